@@ -72,6 +72,11 @@ func prepare(v Volume, dir string) error {
 	if err := makeDirectory(v, dir); err != nil {
 		return fmt.Errorf("data directory %s: %w", dir, err)
 	}
+	return checkContent(dir)
+}
+
+// checkContent refuses a directory that has no identity and is not blank.
+func checkContent(dir string) error {
 	files, err := os.ReadDir(dir)
 	if err != nil {
 		return fmt.Errorf("data directory %s: %w", dir, err)
@@ -82,8 +87,12 @@ func prepare(v Volume, dir string) error {
 	if named(identityFile) {
 		return nil
 	}
+	ours := []string{lockFile, identityFile + temporary}
+	if named(newIdentityFile) {
+		ours = append(ours, newIdentityFile, filesDirectory)
+	}
 	for _, f := range files {
-		if name := f.Name(); name != lockFile && name != identityFile+temporary && !ofVolume(name) {
+		if name := f.Name(); !slices.Contains(ours, name) && !ofVolume(name) {
 			return fmt.Errorf("data directory %s is not empty but has no file %q, so it belongs to something else "+
 				"or has lost its identity: it holds %q. Choose an empty directory", dir, identityFile, name)
 		}
@@ -110,7 +119,9 @@ func openIdentity(v Volume, dir string, id Identity) (*registry, error) {
 	r.label, err = readLabel(r.path)
 	if errors.Is(err, os.ErrNotExist) {
 		r.label = label{Identity: id, directory: rand.Uint32()}
-	} else if err != nil {
+		err = undoCreation(v, dir)
+	}
+	if err != nil {
 		return nil, err
 	}
 	if err := r.label.check(dir, id); err != nil {
@@ -143,6 +154,9 @@ func removeUnlisted(v Volume, dir string, r *registry) error {
 
 const lockFile = "LOCK"
 
+// ErrInUse is wrapped by the error for a directory that another process has locked.
+var ErrInUse = errors.New("in use by another process")
+
 // lockDirectory takes the directory for this process, until the file returned is
 // closed or the process ends.
 func lockDirectory(dir string) (*os.File, error) {
@@ -153,8 +167,8 @@ func lockDirectory(dir string) (*os.File, error) {
 	}
 	err = syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
 	if errors.Is(err, syscall.EWOULDBLOCK) {
-		err = fmt.Errorf("data directory %s is in use by another process%s. Stop that one first, "+
-			"or choose another directory", dir, holder(path))
+		err = fmt.Errorf("data directory %s is %w%s. Stop that one first, "+
+			"or choose another directory", dir, ErrInUse, holder(path))
 	} else if err != nil {
 		err = fmt.Errorf("data directory %s: lock %s: %w", dir, path, err)
 	} else {

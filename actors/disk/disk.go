@@ -69,6 +69,9 @@ func (s *Store) Incarnation() uint64 { return s.directory.registry.incarnation()
 // Directory returns a random number that was drawn when the directory was made.
 func (s *Store) Directory() uint32 { return s.directory.registry.directory() }
 
+// Files returns the files of the directory, for use before the first actor runs.
+func (s *Store) Files() *Files { return s.directory.Files }
+
 // Observe lets f be called with the duration of each sync of a log, by several goroutines. It must be
 // called before the first log is opened.
 func (s *Store) Observe(f func(time.Duration)) { s.directory.synced = f }

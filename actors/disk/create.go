@@ -1,0 +1,102 @@
+package disk
+
+import (
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+)
+
+// newIdentityFile is the name of the identity file until [Create] has finished. It tells the files of
+// an unfinished creation, which may be removed, from those of a directory that lost its identity.
+const newIdentityFile = identityFile + ".new"
+
+var (
+	// ErrBlank is wrapped by the error of [Peek] for a directory that belongs to no node yet.
+	ErrBlank = errors.New("holds no data of a node")
+	// ErrNotBlank is wrapped by the error of [Create] for a directory that has an identity.
+	ErrNotBlank = errors.New("belongs to a node already")
+)
+
+// Peek returns whose data a directory holds. It changes nothing and takes no lock. A directory is
+// [ErrBlank] if it is missing or empty, or if [Create] has not finished it.
+func Peek(dir string) (Identity, error) {
+	if err := checkContent(dir); err != nil && !errors.Is(err, os.ErrNotExist) {
+		return Identity{}, err
+	}
+	l, err := readLabel(filepath.Join(dir, identityFile))
+	if errors.Is(err, os.ErrNotExist) {
+		return Identity{}, fmt.Errorf("data directory %s %w", dir, ErrBlank)
+	}
+	return l.Identity, err
+}
+
+// Create turns a blank directory into that of a node. It calls fill, with the directory locked, to
+// seal the first files and to say which node it is. After an error or a crash the directory is either
+// blank, or has the identity and all these files.
+func Create(v Volume, dir string, fill func(*Files) (Identity, error)) error {
+	if err := prepare(v, dir); err != nil {
+		return err
+	}
+	lock, err := lockDirectory(dir)
+	if err != nil {
+		return err
+	}
+	defer lock.Close()
+	if id, err := Peek(dir); err == nil {
+		return fmt.Errorf("data directory %s %w: to node %d of cluster %016x", dir, ErrNotBlank, id.Node, id.Cluster)
+	} else if !errors.Is(err, ErrBlank) {
+		return err
+	}
+	files, err := beginCreation(v, dir)
+	if err != nil {
+		return fmt.Errorf("data directory %s: %w", dir, err)
+	}
+	id, err := fill(files)
+	if err := errors.Join(err, files.close()); err != nil {
+		return err
+	}
+	if err := finishCreation(v, dir, id); err != nil {
+		return fmt.Errorf("data directory %s: %w", dir, err)
+	}
+	return nil
+}
+
+func beginCreation(v Volume, dir string) (*Files, error) {
+	if err := undoCreation(v, dir); err != nil {
+		return nil, err
+	}
+	if err := writeFile(v, filepath.Join(dir, newIdentityFile), nil); err != nil {
+		return nil, err
+	}
+	if err := v.SyncDirectory(dir); err != nil {
+		return nil, err
+	}
+	return openFiles(v, filepath.Join(dir, filesDirectory))
+}
+
+func finishCreation(v Volume, dir string, id Identity) error {
+	path := filepath.Join(dir, newIdentityFile)
+	if err := writeFile(v, path, label{Identity: id, directory: rand.Uint32()}.appendTo(nil)); err != nil {
+		return err
+	}
+	if err := v.Rename(path, filepath.Join(dir, identityFile)); err != nil {
+		return err
+	}
+	return v.SyncDirectory(dir)
+}
+
+// undoCreation removes what an unfinished [Create] has left in a directory without identity.
+func undoCreation(v Volume, dir string) error {
+	path := filepath.Join(dir, newIdentityFile)
+	if _, err := os.Lstat(path); errors.Is(err, os.ErrNotExist) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	if err := removeDurably(v, filepath.Join(dir, filesDirectory)); err != nil {
+		return err
+	}
+	return removeDurably(v, path)
+}
