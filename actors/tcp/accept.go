@@ -44,7 +44,7 @@ func (t *Transport) accept() {
 		}
 		if err != nil {
 			t.warnings.warn("accept", "cannot accept connections", "error", err)
-			t.sleep(acceptPause, nil)
+			sleep(t.dialling, acceptPause, nil)
 			continue
 		}
 		handshakes.add(conn)
@@ -80,22 +80,23 @@ func (t *Transport) receive(conn net.Conn, handshakes *pendingHandshakes) {
 	t.read(l)
 }
 
-// serverHandshake is the handshake on the accepting side. It returns no link to a probe.
+// serverHandshake is the handshake on the accepting side. It returns no link to a probe, nor while
+// this process is [Waiting].
 func (t *Transport) serverHandshake(conn net.Conn) (*link, error) {
 	if err := conn.SetDeadline(time.Now().Add(t.limits.HandshakeTime)); err != nil {
 		return nil, err
 	}
 	setKeepAlive(conn)
 	if t.config.TLS != nil {
-		secured := newServerConn(conn, t.config.TLS, tlsMismatch())
+		secured := newServerConn(conn, t.config.TLS, t.config.versions.tlsMismatch())
 		if err := secured.HandshakeContext(t.dialling); err != nil {
 			return nil, err
 		}
 		conn = secured
 	}
-	theirs, err := readHello(conn)
+	theirs, err := t.config.versions.readHello(conn)
 	if errors.Is(err, errTLS) {
-		_, _ = conn.Write(tlsMismatch()) // the TLS client reports that this is no TLS
+		_, _ = conn.Write(t.config.versions.tlsMismatch()) // the TLS client reports that this is no TLS
 		closeGracefully(conn)
 		return nil, err
 	}
@@ -115,7 +116,7 @@ func (t *Transport) serverHandshake(conn net.Conn) (*link, error) {
 		t.removeLinkIfAny(l)
 		return nil, err
 	}
-	if answer.verdict != Accepted {
+	if answer.verdict != Accepted && answer.verdict != Waiting {
 		closeGracefully(conn)
 		return nil, refusal(answer.verdict, theirs, answer)
 	}
@@ -129,7 +130,7 @@ func (t *Transport) serverHandshake(conn net.Conn) (*link, error) {
 // judgeHello judges a hello, adds the connection if it is accepted, and returns the answer.
 func (t *Transport) judgeHello(conn net.Conn, theirs hello, failed error) (*link, hello) {
 	answer := hello{
-		Identity: t.identity, version: Version, class: theirs.class, peer: theirs.Node,
+		Identity: t.identity, version: t.config.versions.nearest(theirs.version), class: theirs.class, peer: theirs.Node,
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -140,6 +141,8 @@ func (t *Transport) judgeHello(conn net.Conn, theirs hello, failed error) (*link
 		answer.verdict = WrongCertificate
 	case failed != nil:
 		answer.verdict = Malformed
+	case t.identity.Node == 0:
+		answer.verdict, answer.Cluster = Waiting, t.reservation.request(theirs, time.Now())
 	default:
 		answer.verdict = t.identity.judge(theirs, 0, t.connections.latest[theirs.Node])
 	}

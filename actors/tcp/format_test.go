@@ -38,7 +38,7 @@ func TestHelloEncoding(t *testing.T) {
 		if got := test.hello.append(nil); !bytes.Equal(got, test.bytes) {
 			t.Errorf("got  % x\nwant % x", got, test.bytes)
 		}
-		got, err := decodeHello(test.bytes)
+		got, err := spoken.decodeHello(test.bytes)
 		if err != nil || got != test.hello {
 			t.Errorf("decoded %+v, %v", got, err)
 		}
@@ -81,14 +81,14 @@ func TestMalformedHello(t *testing.T) {
 		{"nothing", nil, io.EOF},
 	}
 	for _, test := range tests {
-		if _, err := readHello(bytes.NewReader(test.bytes)); !errors.Is(err, test.want) {
+		if _, err := spoken.readHello(bytes.NewReader(test.bytes)); !errors.Is(err, test.want) {
 			t.Errorf("%s: got %v, want %v", test.name, err, test.want)
 		}
 	}
 }
 
 func TestForeignProtocolIsQuoted(t *testing.T) {
-	_, err := readHello(strings.NewReader("GET / HTTP/1.1\r\n"))
+	_, err := spoken.readHello(strings.NewReader("GET / HTTP/1.1\r\n"))
 	if err == nil || !strings.Contains(err.Error(), `"GET / HT"`) {
 		t.Errorf("got %v", err)
 	}
@@ -105,7 +105,7 @@ func TestFlippedBits(t *testing.T) {
 	for bit := prefixBytes * 8; bit < len(specHello)*8; bit++ {
 		h := slices.Clone(specHello)
 		h[bit/8] ^= 1 << (bit % 8)
-		if _, err := decodeHello(h); err == nil {
+		if _, err := spoken.decodeHello(h); err == nil {
 			t.Errorf("bit %d flipped, and the hello was taken", bit)
 		}
 	}
@@ -236,12 +236,12 @@ func FuzzHello(f *testing.F) {
 	f.Add(specAnswer)
 	f.Add([]byte("GET / HTTP/1.1\r\n"))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		h, err := readHello(bytes.NewReader(b))
+		h, err := spoken.readHello(bytes.NewReader(b))
 		_ = refusal(Identity{Node: 1, Cluster: 7}.judge(h, 0, Identity{Incarnation: 3}), h, h).Error()
 		if err != nil {
 			return
 		}
-		again, err := decodeHello(h.append(nil))
+		again, err := spoken.decodeHello(h.append(nil))
 		if err != nil || again != h {
 			t.Errorf("%+v became %+v, %v", h, again, err)
 		}

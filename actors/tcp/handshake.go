@@ -16,14 +16,27 @@ import (
 	"github.com/understudy-kv/understudy/actors"
 )
 
-// Version is the version of the protocol this package speaks. docs/wire.md says what
+// Version is the newest version of the protocol that this package speaks. docs/wire.md says what
 // takes a new one.
 const Version = 3
+
+// versions is a range of versions of the protocol. Two processes speak the newest one that is in the
+// ranges of both.
+type versions struct{ oldest, newest uint16 }
+
+// spoken is the range of this release. It includes the newest version of the release before it, so
+// that nodes can be upgraded one at a time.
+var spoken = versions{oldest: 3, newest: Version}
+
+// nearest returns the version of the range that is closest to the given one.
+func (v versions) nearest(version uint16) uint16 { return min(max(version, v.oldest), v.newest) }
+
+func (v versions) has(version uint16) bool { return v.nearest(version) == version }
 
 const (
 	magic       = "USTY"
 	prefixBytes = 8  // of a hello of any version
-	helloBytes  = 48 // of a hello of this version
+	helloBytes  = 48 // of a hello of the versions spoken
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -105,7 +118,7 @@ func (h hello) append(b []byte) []byte {
 
 // decodePrefix reads the part of a hello that is the same in all versions. With
 // [errVersion] the hello holds that part.
-func decodePrefix(b []byte) (hello, error) {
+func (v versions) decodePrefix(b []byte) (hello, error) {
 	if len(b) > 1 && b[0] == 0x16 && b[1] == 3 { // a TLS record that begins a handshake
 		return hello{}, errTLS
 	}
@@ -120,15 +133,15 @@ func decodePrefix(b []byte) (hello, error) {
 		class:   class(b[6]),
 		verdict: Verdict(b[7]),
 	}
-	if h.version != Version {
+	if !v.has(h.version) {
 		return h, errVersion
 	}
 	return h, nil
 }
 
-// decodeHello reads a whole hello of this version.
-func decodeHello(b []byte) (hello, error) {
-	h, err := decodePrefix(b)
+// decodeHello reads a whole hello of a version in the range.
+func (v versions) decodeHello(b []byte) (hello, error) {
+	h, err := v.decodePrefix(b)
 	if err != nil {
 		return h, err
 	}
@@ -149,22 +162,22 @@ func decodeHello(b []byte) (hello, error) {
 
 // readHello reads no byte beyond the hello. Of another version it reads only what
 // decodePrefix understands.
-func readHello(r io.Reader) (hello, error) {
+func (v versions) readHello(r io.Reader) (hello, error) {
 	b := make([]byte, helloBytes)
 	n, err := io.ReadFull(r, b[:prefixBytes])
 	if errors.Is(err, io.ErrUnexpectedEOF) {
-		_, err = decodePrefix(b[:n])
+		_, err = v.decodePrefix(b[:n])
 	}
 	if err != nil {
 		return hello{}, err
 	}
-	if h, err := decodePrefix(b); err != nil {
+	if h, err := v.decodePrefix(b); err != nil {
 		return h, err
 	}
 	if _, err := io.ReadFull(r, b[prefixBytes:]); err != nil {
 		return hello{}, err
 	}
-	return decodeHello(b)
+	return v.decodeHello(b)
 }
 
 // A Verdict is what one side of a handshake thinks of the other.
@@ -182,6 +195,7 @@ const (
 	TooManyConnections
 	TLSMismatch
 	WrongCertificate
+	Waiting // the acceptor belongs to no cluster yet
 )
 
 // A Refusal is the error of a handshake that ended with a [Verdict] other than
@@ -216,6 +230,8 @@ func (r *Refusal) Error() string {
 	case TooManyConnections:
 		return fmt.Sprintf("%s has as many connections as it takes: use another node, "+
 			"or close connections", acceptor)
+	case Waiting:
+		return "the process at this address belongs to no cluster yet: it waits for 'understudy init', or to join one"
 	case TLSMismatch:
 		return "one side uses TLS and the other does not: give certificates to both, or to neither"
 	case WrongCertificate:
@@ -269,10 +285,22 @@ func (h hello) valid() bool {
 }
 
 // dial opens a connection to addr and runs the handshake of mine on it. It returns
-// the answer, which has been judged.
-func dial(ctx context.Context, addr string, c *tls.Config, l Limits, mine hello, latest Identity) (net.Conn, hello, error) {
+// the answer, which has been judged. It offers the newest version, and falls back to the one that a
+// refusal names. The outcome is not remembered: the next process at addr may be of another release.
+func (v versions) dial(ctx context.Context, addr string, c *tls.Config, l Limits, mine hello, latest Identity) (net.Conn, hello, error) {
+	mine.version = v.newest
+	conn, theirs, err := dialOnce(ctx, addr, c, l, mine, latest)
+	if r, ok := errors.AsType[*Refusal](err); ok && r.Verdict == WrongVersion && v.has(r.Versions[1]) {
+		mine.version = r.Versions[1]
+		return dialOnce(ctx, addr, c, l, mine, latest)
+	}
+	return conn, theirs, err
+}
+
+// dialOnce is dial in the version of mine.
+func dialOnce(ctx context.Context, addr string, c *tls.Config, l Limits, mine hello, latest Identity) (net.Conn, hello, error) {
 	dialer := net.Dialer{Timeout: l.DialTimeout}
-	conn, err := dialer.DialContext(ctx, "tcp", addr)
+	conn, err := dialer.DialContext(ctx, "tcp", endpointOf(addr))
 	if err != nil {
 		return nil, hello{}, err
 	}
@@ -298,7 +326,7 @@ func clientHandshake(conn net.Conn, addr string, c *tls.Config, l Limits, mine h
 	if _, err := conn.Write(mine.append(nil)); err != nil {
 		return nil, hello{}, explain(err)
 	}
-	theirs, err := readHello(conn)
+	theirs, err := versions{mine.version, mine.version}.readHello(conn)
 	if err != nil && !errors.Is(err, errVersion) {
 		return nil, hello{}, explain(err)
 	}
@@ -311,7 +339,7 @@ func clientHandshake(conn net.Conn, addr string, c *tls.Config, l Limits, mine h
 // judgeAnswer returns the verdict of the other side, or that of this side if it was accepted.
 func (h hello) judgeAnswer(theirs hello, latest Identity) Verdict {
 	switch {
-	case theirs.version != Version:
+	case theirs.version != h.version:
 		return WrongVersion
 	case theirs.verdict != Accepted:
 		return theirs.verdict
@@ -319,16 +347,4 @@ func (h hello) judgeAnswer(theirs hello, latest Identity) Verdict {
 		return Malformed // not an answer to this, or not from a server
 	}
 	return h.judge(theirs, h.peer, latest)
-}
-
-// Probe returns which process answers at addr. It opens no lasting connection. The error is a
-// [*Refusal] if the node speaks another version.
-func Probe(ctx context.Context, addr string, c *tls.Config) (Identity, error) {
-	mine := hello{version: Version, class: probe}
-	conn, theirs, err := dial(ctx, addr, c, Limits{}.withDefaults(), mine, Identity{})
-	if err != nil {
-		return Identity{}, fmt.Errorf("tcp: probe %s: %w", addr, err)
-	}
-	conn.Close()
-	return theirs.Identity, nil
 }

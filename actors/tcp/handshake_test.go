@@ -91,7 +91,7 @@ func TestLastConnectionForgetsIncarnation(t *testing.T) {
 		defer a.mu.RUnlock()
 		return len(a.connections.links) == 1
 	})
-	if answer, err := readHello(raw(t, a.addr(), hello(4, small).append(nil))); err != nil || answer.verdict != StaleIncarnation {
+	if answer, err := spoken.readHello(raw(t, a.addr(), hello(4, small).append(nil))); err != nil || answer.verdict != StaleIncarnation {
 		t.Errorf("while a later process is connected: verdict %d, %v", answer.verdict, err)
 	}
 	other.Close()
@@ -111,7 +111,7 @@ func TestIncarnationsOfDifferentDirectories(t *testing.T) {
 	}{{5, 1, Accepted}, {1, 2, Accepted}, {9, 2, Accepted}, {6, 1, Accepted}, {5, 1, StaleIncarnation}, {6, 1, Accepted}} {
 		h := hello{Identity: Identity{2, 7, step.incarnation, step.directory}, version: Version, class: small}
 		conn := raw(t, a.addr(), h.append(nil))
-		if answer, err := readHello(conn); err != nil || answer.verdict != step.want {
+		if answer, err := spoken.readHello(conn); err != nil || answer.verdict != step.want {
 			t.Fatalf("%+v: verdict %d, %v", step, answer.verdict, err)
 		}
 		if step.want != Accepted {
@@ -136,7 +136,7 @@ func TestIncarnationOfDialledPeer(t *testing.T) {
 	a.Send(a.ref("a"), actors.Ref{Node: 2, Name: "b"}, "m")
 	<-dialled
 	h := hello{Identity: Identity{Node: 2, Cluster: 7, Incarnation: 4}, version: Version, class: small}
-	if answer, err := readHello(raw(t, a.addr(), h.append(nil))); err != nil || answer.verdict != StaleIncarnation {
+	if answer, err := spoken.readHello(raw(t, a.addr(), h.append(nil))); err != nil || answer.verdict != StaleIncarnation {
 		t.Errorf("answer %+v, %v", answer, err)
 	}
 }
@@ -149,7 +149,7 @@ func TestRefusalReachesTalkativeDialler(t *testing.T) {
 	conn := raw(t, a.addr(), append(later, "what a later version has to add"...))
 	a.logs("connection refused")
 	a.Close() // so the connection is closed before the answer is read
-	if answer, err := readHello(conn); err != nil || answer.verdict != WrongVersion {
+	if answer, err := spoken.readHello(conn); err != nil || answer.verdict != WrongVersion {
 		t.Errorf("answer %+v, %v", answer, err)
 	}
 	if _, err := conn.Read(make([]byte, 1)); err != io.EOF {
@@ -161,7 +161,7 @@ func TestSameNodeIsRefused(t *testing.T) {
 	a := start(t, Config{Node: 1})
 	h := hello{Identity: Identity{Node: 1, Cluster: 7, Incarnation: 9}, version: Version, class: small, peer: 1}
 	conn := raw(t, a.addr(), h.append(nil))
-	if answer, err := readHello(conn); err != nil || answer.verdict != SameNode {
+	if answer, err := spoken.readHello(conn); err != nil || answer.verdict != SameNode {
 		t.Errorf("answer %+v, %v", answer, err)
 	}
 	a.logs("both sides are node 1: give each node an id and a data directory of its own")
@@ -172,7 +172,7 @@ func TestOtherVersionIsRefused(t *testing.T) {
 	a := start(t, Config{Node: 1})
 	later := hello{Identity: Identity{Node: 2, Cluster: 7}, version: Version + 1, class: small}.append(nil)
 	conn := raw(t, a.addr(), append(later, "what a later version has to add"...))
-	answer, err := readHello(conn)
+	answer, err := spoken.readHello(conn)
 	if err != nil || answer.verdict != WrongVersion || answer.Node != 1 {
 		t.Errorf("answer %+v, %v", answer, err)
 	}
@@ -180,7 +180,7 @@ func TestOtherVersionIsRefused(t *testing.T) {
 	a.logs(want)
 
 	addr := host(t, func(conn net.Conn) {
-		readHello(conn)
+		spoken.readHello(conn)
 		conn.Write(hello{version: Version + 1, verdict: WrongVersion}.append(nil)[:prefixBytes])
 	})
 	b := start(t, Config{Node: 2, Peers: map[actors.NodeID]string{1: addr}})
@@ -200,13 +200,13 @@ func TestInvalidHellosAreRefused(t *testing.T) {
 	// any order: each case stands alone
 	for name, h := range tests {
 		conn := raw(t, a.addr(), h.append(nil))
-		if answer, err := readHello(conn); err != nil || answer.verdict != Malformed {
+		if answer, err := spoken.readHello(conn); err != nil || answer.verdict != Malformed {
 			t.Errorf("%s: answer %+v, %v", name, answer, err)
 		}
 	}
 	damaged := hello{Identity: Identity{Node: 2, Cluster: 7}, version: Version, class: small}.append(nil)
 	damaged[20]++
-	if answer, err := readHello(raw(t, a.addr(), damaged)); err != nil || answer.verdict != Malformed {
+	if answer, err := spoken.readHello(raw(t, a.addr(), damaged)); err != nil || answer.verdict != Malformed {
 		t.Errorf("wrong checksum: answer %+v, %v", answer, err)
 	}
 	a.logs("makes no sense")
@@ -230,12 +230,12 @@ func TestDiallerChecksAnswer(t *testing.T) {
 	}
 	for _, test := range tests {
 		addr := host(t, func(conn net.Conn) {
-			readHello(conn)
+			spoken.readHello(conn)
 			test.answer.version = Version
 			conn.Write(test.answer.append(nil))
 		})
 		mine := hello{Identity: Identity{Node: 2, Cluster: 7}, version: Version, class: small, peer: 1}
-		conn, _, err := dial(t.Context(), addr, nil, quick.withDefaults(), mine, Identity{1, 7, 3, 0})
+		conn, _, err := spoken.dial(t.Context(), addr, nil, quick.withDefaults(), mine, Identity{1, 7, 3, 0})
 		got := Accepted
 		if refused := (*Refusal)(nil); errors.As(err, &refused) {
 			got = refused.Verdict
@@ -369,11 +369,11 @@ func TestProbeOfOtherProtocols(t *testing.T) {
 func TestCancelledHandshake(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	silent := host(t, func(conn net.Conn) {
-		readHello(conn)
+		spoken.readHello(conn)
 		cancel()
 	})
 	limits := Limits{HandshakeTime: time.Hour}.withDefaults()
-	_, _, err := dial(ctx, silent, nil, limits, hello{version: Version, class: probe}, Identity{})
+	_, _, err := spoken.dial(ctx, silent, nil, limits, hello{version: Version, class: probe}, Identity{})
 	if !errors.Is(err, context.Canceled) {
 		t.Errorf("got %v", err)
 	}
@@ -400,5 +400,53 @@ func TestWarningsAreLimited(t *testing.T) {
 	}
 	if len(n.last) > maxWarnings {
 		t.Errorf("%d warnings remembered", len(n.last))
+	}
+}
+
+func TestVersionsOverlap(t *testing.T) {
+	for _, test := range []struct {
+		a, b versions
+		want string // in both logs
+	}{
+		{versions{3, 4}, versions{3, 3}, "version=3"},
+		{versions{3, 4}, versions{3, 4}, "version=4"},
+		{versions{3, 6}, versions{2, 4}, "version=4"},
+		{versions{3, 4}, versions{4, 5}, "version=4"},
+		{versions{3, 4}, versions{5, 6}, "run releases that speak the same version"},
+	} {
+		a, b := start(t, Config{Node: 1, versions: test.a}), start(t, Config{Node: 2, versions: test.b})
+		for _, way := range [][2]*process{{a, b}, {b, a}} {
+			from, to := way[0], way[1]
+			from.Learn(to.config.Node, to.addr())
+			from.Send(from.ref("a"), to.ref("b"), "m")
+			from.logs(test.want)
+			if test.a.newest >= test.b.oldest && (to.receive().m != "m" || from.Stats().FailedDials > 0) {
+				t.Errorf("%+v: %+v", test, from.Stats())
+			}
+		}
+	}
+}
+
+func TestForget(t *testing.T) {
+	a, b := start(t, Config{Node: 1}), start(t, Config{Node: 2})
+	a.Learn(2, b.addr())
+	a.talk(b, "a member")
+	a.Forget(2)
+	eventually(t, "end of the connection", func() bool { return b.latest(1) == Identity{} })
+	if a.Send(a.ref("a"), b.ref("b"), "removed"); a.Stats().Unroutable != 1 {
+		t.Errorf("%+v", a.Stats())
+	}
+	a.Learn(2, b.addr())
+	a.talk(b, "known again")
+}
+
+func TestUnreachable(t *testing.T) {
+	a, b, other := start(t, Config{Node: 1}), start(t, Config{Node: 2}), start(t, Config{Node: 3})
+	a.Learn(2, other.addr())
+	a.Send(a.ref("a"), b.ref("b"), "m")
+	eventually(t, "failed dial", func() bool { return a.Unreachable(2) })
+	a.Learn(2, b.addr())
+	if b.receive(); a.Unreachable(2) || !a.Unreachable(3) {
+		t.Errorf("unreachable: a connected node %v, one without address %v", a.Unreachable(2), a.Unreachable(3))
 	}
 }

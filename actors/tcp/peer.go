@@ -5,6 +5,7 @@ import (
 	"errors"
 	"math/rand/v2"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
@@ -12,19 +13,22 @@ import (
 
 // A peer is a server that this process dials. It has a lane for each class of connections.
 type peer struct {
-	id    actors.NodeID
-	lanes [classes]*lane // none for probes
+	id     actors.NodeID
+	lanes  [classes]*lane     // none for probes
+	forget context.CancelFunc // ends the lanes
 }
 
 // A lane is a queue and the goroutine that keeps a connection for it, so that a
 // peer that is dead, slow or unreachable costs no other peer anything.
 type lane struct {
 	transport *Transport
+	dialling  context.Context // done when the peer is forgotten, or the transport closed
 	node      actors.NodeID
 	class     class
 	queue     *queue
 	once      sync.Once     // starts the goroutine with the first message
 	retryNow  chan struct{} // a token ends a pause between two dials
+	failed    atomic.Bool   // the last dial
 
 	mu   sync.Mutex
 	addr string
@@ -32,10 +36,11 @@ type lane struct {
 }
 
 func (t *Transport) newPeer(id actors.NodeID) *peer {
-	p := &peer{id: id}
+	dialling, forget := context.WithCancel(t.dialling)
+	p := &peer{id: id, forget: forget}
 	for c := small; c < classes; c++ {
 		p.lanes[c] = &lane{
-			transport: t, node: id, class: c, queue: t.newQueue(c), retryNow: make(chan struct{}, 1),
+			transport: t, dialling: dialling, node: id, class: c, queue: t.newQueue(c), retryNow: make(chan struct{}, 1),
 		}
 	}
 	return p
@@ -92,12 +97,11 @@ func (l *lane) retrySoon() {
 	}
 }
 
-// run keeps a connection while there is something to send, until the transport is
-// closed.
+// run keeps a connection while there is something to send, until the lane is ended.
 func (l *lane) run() {
 	t := l.transport
 	pause := time.Duration(0)
-	for l.queue.ready(t.dialling.Done()) {
+	for l.queue.ready(l.dialling.Done()) {
 		began := time.Now()
 		if err := l.connect(); err != nil {
 			l.warn(err)
@@ -107,18 +111,19 @@ func (l *lane) run() {
 			pause = 0
 		}
 		pause = min(max(2*pause, t.limits.BackoffMin), t.limits.BackoffMax)
-		t.sleep(pause+rand.N(pause), l.retryNow)
+		sleep(l.dialling, pause+rand.N(pause), l.retryNow)
 	}
 }
 
 // connect dials the peer and serves the connection to its end.
 func (l *lane) connect() error {
 	t := l.transport
-	mine := hello{Identity: t.identity, version: Version, class: l.class, peer: l.node}
+	mine := hello{Identity: t.identity, class: l.class, peer: l.node}
 	t.counters.dials.Add(1)
 	l.clearRetry()
 	addr := l.address()
-	conn, theirs, err := dial(t.dialling, addr, t.config.TLS, t.limits, mine, t.latest(l.node))
+	conn, theirs, err := t.config.versions.dial(l.dialling, addr, t.config.TLS, t.limits, mine, t.latest(l.node))
+	l.failed.Store(err != nil)
 	if err != nil {
 		t.counters.failedDials.Add(1)
 		return err
@@ -129,8 +134,8 @@ func (l *lane) connect() error {
 		return nil
 	}
 	t.warnings.forget(l.warningKey())
-	t.config.Log.Info("connected", "peer", describe(theirs.Identity), "class", l.class.String(), "address", addr)
-	stop := context.AfterFunc(t.dialling, k.close)
+	t.config.Log.Info("connected", "peer", describe(theirs.Identity), "class", l.class.String(), "address", addr, "version", theirs.version)
+	stop := context.AfterFunc(l.dialling, k.close)
 	defer stop()
 	if t.start(func() { t.read(k) }) {
 		t.write(k)
@@ -187,7 +192,7 @@ func (l *lane) warningKey() string { return "dial " + l.node.String() + l.class.
 
 func (l *lane) warn(err error) {
 	t := l.transport
-	if t.dialling.Err() != nil {
+	if l.dialling.Err() != nil {
 		return // closing
 	}
 	key := l.warningKey()
@@ -201,13 +206,13 @@ func (l *lane) warn(err error) {
 		"address", l.address(), "reason", err.Error())
 }
 
-// sleep waits for d, a token in hurry, or the end of the transport.
-func (t *Transport) sleep(d time.Duration, hurry <-chan struct{}) {
+// sleep waits for d, a token in hurry, or the end of ctx.
+func sleep(ctx context.Context, d time.Duration, hurry <-chan struct{}) {
 	timer := time.NewTimer(d)
 	defer timer.Stop()
 	select {
 	case <-timer.C:
 	case <-hurry:
-	case <-t.dialling.Done():
+	case <-ctx.Done():
 	}
 }

@@ -54,6 +54,8 @@ type Config struct {
 	Foreign string
 	Log     *slog.Logger // slog.Default if nil
 	Limits  Limits
+
+	versions versions // spoken if zero; tests give those of other releases
 }
 
 // A Transport sends to other nodes and receives from them.
@@ -74,6 +76,7 @@ type Transport struct {
 	closed      bool
 	peers       map[actors.NodeID]*peer
 	connections connections // connections that others opened
+	reservation reservation // of a process that waits
 }
 
 // New returns a transport that listens, if c says so. It dials a server when there is a message to
@@ -82,6 +85,11 @@ func New(c Config) (*Transport, error) {
 	if err := c.validate(); err != nil {
 		return nil, fmt.Errorf("tcp: %w", err)
 	}
+	return open(c)
+}
+
+func open(c Config) (*Transport, error) {
+	c.versions = cmp.Or(c.versions, spoken)
 	if c.Log == nil {
 		c.Log = slog.Default()
 	}
@@ -133,9 +141,9 @@ func (t *Transport) Addr() net.Addr {
 }
 
 // Learn tells the address of a server, or its new address. A connection to its old
-// address is closed.
+// address is closed. An empty address changes nothing.
 func (t *Transport) Learn(id actors.NodeID, addr string) {
-	if id == 0 || id == t.config.Node || id.IsClient() {
+	if id == 0 || id == t.config.Node || id.IsClient() || addr == "" {
 		return
 	}
 	t.mu.Lock()
@@ -146,6 +154,25 @@ func (t *Transport) Learn(id actors.NodeID, addr string) {
 	}
 	t.mu.Unlock()
 	p.setAddr(addr)
+}
+
+// Forget drops the address of a server and the messages that wait for it, and closes the connections
+// that were dialled to it. The server may still dial this process.
+func (t *Transport) Forget(id actors.NodeID) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if p := t.peers[id]; p != nil {
+		p.forget()
+		delete(t.peers, id)
+	}
+}
+
+// Unreachable reports whether a server has no address, or the last dial of it failed.
+func (t *Transport) Unreachable(id actors.NodeID) bool {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	p := t.peers[id]
+	return p == nil || p.lanes[small].failed.Load()
 }
 
 // Send encodes m and queues it for the node of to. It never blocks, and does not report whether m

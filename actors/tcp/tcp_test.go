@@ -397,7 +397,7 @@ func TestBadPeerDelaysNoOther(t *testing.T) {
 
 // answer accepts the hello on conn.
 func answer(conn net.Conn, as Identity) (hello, error) {
-	theirs, err := readHello(conn)
+	theirs, err := spoken.readHello(conn)
 	if err == nil {
 		mine := hello{Identity: as, version: Version, class: theirs.class, peer: theirs.Node}
 		_, err = conn.Write(mine.append(nil))

@@ -80,7 +80,9 @@ func (l *limited) Read(b []byte) (int, error) {
 
 // tlsMismatch is the answer to a side that uses TLS where the other does not. It says nothing
 // about this process.
-func tlsMismatch() []byte { return hello{version: Version, verdict: TLSMismatch}.append(nil) }
+func (v versions) tlsMismatch() []byte {
+	return hello{version: v.oldest, verdict: TLSMismatch}.append(nil)
+}
 
 // certificateFits reports whether a node that has dialled in has a certificate for the host at which
 // this process dials that node. So a process with the certificate of a client, or of another node,
@@ -116,14 +118,6 @@ func clientConfig(c *tls.Config, conn net.Conn, addr string) *tls.Config {
 		c.ServerName = hostOf(addr)
 	}
 	return c
-}
-
-func hostOf(addr string) string {
-	host, _, err := net.SplitHostPort(addr)
-	if err != nil {
-		return addr
-	}
-	return host
 }
 
 // closedSilently reports whether a handshake failed because the other side closed the connection at

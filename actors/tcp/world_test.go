@@ -187,7 +187,7 @@ func raw(t *testing.T, addr string, b []byte) net.Conn {
 func welcomed(t *testing.T, addr string, h hello) net.Conn {
 	t.Helper()
 	conn := raw(t, addr, h.append(nil))
-	if answer, err := readHello(conn); err != nil || answer.verdict != Accepted {
+	if answer, err := spoken.readHello(conn); err != nil || answer.verdict != Accepted {
 		t.Fatalf("answer %+v, %v", answer, err)
 	}
 	return conn

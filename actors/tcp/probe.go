@@ -1,0 +1,167 @@
+package tcp
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"iter"
+	"math/rand/v2"
+	"net"
+	"strings"
+	"sync"
+	"time"
+)
+
+// Probe returns which node answers at addr. It opens no lasting connection. The error is a
+// [*Refusal] if the process there has no version in common with this one, or is [Waiting].
+func Probe(ctx context.Context, addr string, c *tls.Config) (Identity, error) {
+	return probeAs(ctx, Identity{}, addr, c)
+}
+
+func probeAs(ctx context.Context, id Identity, addr string, c *tls.Config) (Identity, error) {
+	conn, theirs, err := spoken.dial(ctx, addr, c, Limits{}.withDefaults(), hello{Identity: id, class: probe}, Identity{})
+	if err != nil {
+		return Identity{}, fmt.Errorf("tcp: probe %s: %w", addr, err)
+	}
+	conn.Close()
+	return theirs.Identity, nil
+}
+
+// An Answer is what a probe of one address found.
+type Answer struct {
+	// Address leads to this very process, also by [Transport.Learn]. For one of several records of a
+	// name it is name@ip:port: the IP address is dialled, and TLS verifies the name.
+	Address  string
+	Identity // of the node, if Err is nil
+	Err      error
+}
+
+// Waiting reports whether a process answered that belongs to no cluster yet, and returns the random
+// number that tells it from others.
+func (a Answer) Waiting() (process uint32, ok bool) {
+	if r, ok := errors.AsType[*Refusal](a.Err); ok && r.Verdict == Waiting {
+		return r.Acceptor.Directory, true
+	}
+	return 0, false
+}
+
+// lookupHost is replaced by tests.
+var lookupHost = net.DefaultResolver.LookupHost
+
+// ProbeAll probes all addresses at once, each record of a name by itself, and yields the answers as
+// they arrive: at least one for each address. To leave the loop ends the remaining probes.
+func ProbeAll(ctx context.Context, addresses []string, c *tls.Config) iter.Seq[Answer] {
+	return func(yield func(Answer) bool) {
+		ctx, cancel := context.WithCancel(ctx)
+		defer cancel()
+		answers := make(chan Answer)
+		var probes sync.WaitGroup
+		for _, addr := range addresses {
+			probes.Go(func() {
+				records, err := resolve(ctx, addr)
+				if err != nil {
+					answers <- Answer{Address: addr, Err: fmt.Errorf("tcp: probe %s: %w", addr, err)}
+				}
+				for _, record := range records {
+					probes.Go(func() {
+						id, err := Probe(ctx, record, c)
+						answers <- Answer{record, id, err}
+					})
+				}
+			})
+		}
+		go func() {
+			probes.Wait()
+			close(answers)
+		}()
+		wanted := true
+		for a := range answers {
+			if wanted = wanted && yield(a); !wanted {
+				cancel()
+			}
+		}
+	}
+}
+
+// resolve returns one address for each record of the host of addr, or addr itself if there is only one.
+func resolve(ctx context.Context, addr string) ([]string, error) {
+	host, port, err := net.SplitHostPort(addr)
+	if err != nil || host == "" || endpointOf(addr) != addr {
+		return []string{addr}, nil // if it is malformed, the dial says how
+	}
+	ctx, cancel := context.WithTimeout(ctx, Limits{}.withDefaults().DialTimeout)
+	defer cancel()
+	ips, err := lookupHost(ctx, host)
+	if len(ips) == 1 {
+		return []string{addr}, nil
+	}
+	var records []string
+	for _, ip := range ips {
+		records = append(records, host+"@"+net.JoinHostPort(ip, port))
+	}
+	return records, err
+}
+
+// endpointOf returns the part of an address that is dialled.
+func endpointOf(addr string) string { return addr[strings.IndexByte(addr, '@')+1:] }
+
+// hostOf returns the part of an address that a certificate must name.
+func hostOf(addr string) string {
+	if name, _, pinned := strings.Cut(addr, "@"); pinned {
+		return name
+	}
+	host, _, err := net.SplitHostPort(addr)
+	if err != nil {
+		return addr
+	}
+	return host
+}
+
+// NewWaiting returns the transport of a process that belongs to no cluster yet. It carries no
+// messages, and answers each hello with [Waiting]. Of c it needs no ids, peers, Codec or Deliver.
+func NewWaiting(c Config) (*Transport, error) {
+	c.Node, c.Cluster, c.Directory = 0, 0, rand.Uint32()
+	return open(c)
+}
+
+// ReservationTime is how long a reservation by [Reserve] lasts. It ends, so that a founder that
+// failed halfway does not block the next one for ever.
+const ReservationTime = time.Minute
+
+// ErrReserved is wrapped by the error of [Reserve] for a process that another founder was first to reserve.
+var ErrReserved = errors.New("reserved for another new cluster")
+
+// Reserve reserves the waiting process at addr for a cluster that is about to be founded. Of two
+// founders that need the same process, only one gets it.
+func Reserve(ctx context.Context, addr string, c *tls.Config, cluster uint64) error {
+	_, err := probeAs(ctx, Identity{Cluster: cluster}, addr, c)
+	r, refused := errors.AsType[*Refusal](err)
+	switch {
+	case err == nil || refused && r.Verdict == WrongCluster:
+		return fmt.Errorf("the process at %s has become a node of a cluster", addr)
+	case !refused || r.Verdict != Waiting:
+		return err
+	case r.Acceptor.Cluster != cluster:
+		return fmt.Errorf("the process at %s is %w", addr, ErrReserved)
+	}
+	return nil
+}
+
+// A reservation is what a waiting process remembers of [Reserve].
+type reservation struct {
+	cluster uint64 // 0: none
+	until   time.Time
+}
+
+// request grants the reservation that a hello asks for, unless another one lasts. It returns the
+// cluster that holds it.
+func (r *reservation) request(h hello, now time.Time) uint64 {
+	if now.After(r.until) {
+		r.cluster = 0
+	}
+	if r.cluster == 0 && h.class == probe {
+		*r = reservation{h.Cluster, now.Add(ReservationTime)}
+	}
+	return r.cluster
+}
