@@ -1,14 +1,16 @@
 package ring
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"iter"
 	"slices"
-
-	"google.golang.org/protobuf/encoding/protowire"
-
-	"github.com/understudy-kv/understudy/raft/field"
+	"time"
 )
+
+// Directory stands in the place of a partition for the Raft group that replicates the map itself.
+const Directory = Slots
 
 // A Map says which members hold which partitions during one epoch. It is never changed once made.
 type Map struct {
@@ -22,6 +24,41 @@ type Map struct {
 	// same in every epoch, even if they have left the cluster. Nil: they are the Owners,
 	// except in the map of a client, which is not told them.
 	Founders [][]NodeID
+
+	// The other fields are zero in a map without a directory, which never changes.
+
+	Name              string // of the cluster, for people
+	DirectoryOwners   []NodeID
+	DirectoryFounders []NodeID
+	// Moves are under way, at most one for each group. The owners change when a move has ended.
+	Moves []Move
+	// NextID is the id of the next node that joins. No id is given twice.
+	NextID NodeID
+	// Replicas is the replication factor in force. It rises to that of the Settings as nodes join.
+	Replicas int
+	Settings Settings
+	// Level is the level of the state machine that the programs of all members must know.
+	Level uint64
+}
+
+// Settings are what an operator has chosen for the whole cluster.
+type Settings struct {
+	Replicas int // the replication factor
+	// Grace is how long a member may be down before its replicas are made anew on others.
+	Grace time.Duration
+	// ElectionTimeout is the one that nodes start with unless they are told another.
+	ElectionTimeout time.Duration
+}
+
+// A Move is a change of the voters of one group.
+type Move struct {
+	Partition int // or Directory
+	To        []NodeID
+	// Via are the nodes that an earlier To of this move named. The group may have reached them
+	// before it heard of the present one, and then they hold its data.
+	Via []NodeID
+	// Epoch is that of the map in which To was set. It orders the requests to the group.
+	Epoch uint64
 }
 
 // A Member is a node of the cluster and how to reach it.
@@ -32,6 +69,54 @@ type Member struct {
 	Zone    string
 	Address string // host:port for nodes and clients
 	Redis   string // host:port for Redis clients; empty if it serves none
+
+	// Nonce is the random number by which a node that joins recognises its member. It is
+	// zero for the members of the first map.
+	Nonce uint64
+	// Token decides where the member stands on the ring; zero stands for its id. A node takes
+	// the token of the one that it Replaces, and so gets the same partitions.
+	Token    uint64
+	Replaces NodeID
+	State    State
+	// Down says that the member does not serve at present. Downtime grows meanwhile, up to the
+	// grace, and falls while it serves: a node that fails again and again runs out of grace, too.
+	Down     bool
+	Downtime time.Duration
+}
+
+// A State says whether a member is to hold replicas.
+type State uint8
+
+// The states. Their numbers are part of the format.
+const (
+	Active   State = iota // holds its share
+	Joining               // has an id, and has not been seen running yet
+	Draining              // gives up its replicas and stays a member
+	Removing              // gives up its replicas and is no member then
+)
+
+// String names the state.
+func (s State) String() string {
+	if names := [...]string{"active", "joining", "draining", "removing"}; int(s) < len(names) {
+		return names[s]
+	}
+	return fmt.Sprintf("State(%d)", uint8(s))
+}
+
+// Elastic reports whether the cluster has a directory, so that its map can change.
+func (m Map) Elastic() bool { return len(m.DirectoryOwners) > 0 }
+
+// Bootstrapped reports whether m comes from the directory. Each founder computes the first map
+// by itself; from the second on, an epoch has the same content everywhere.
+func (m Map) Bootstrapped() bool { return m.Elastic() && m.Epoch > 1 }
+
+// Dead reports whether a member has been down for the grace.
+func (m Map) Dead(member Member) bool { return member.Down && member.Downtime >= m.Settings.Grace }
+
+// WasRemoved reports whether id is no member, and never will be one.
+func (m Map) WasRemoved(id NodeID) bool {
+	_, member := m.Member(id)
+	return !member && id != 0 && id < m.NextID
 }
 
 // Partitions returns how many partitions there are.
@@ -56,8 +141,91 @@ func (m Map) Member(id NodeID) (Member, bool) {
 	return Member{}, false
 }
 
-// FoundersOf returns the first voters of the Raft group of partition p.
+// Groups yields [Directory] if there is one, and then the partitions.
+func (m Map) Groups() iter.Seq[int] {
+	return func(yield func(int) bool) {
+		if m.Elastic() && !yield(Directory) {
+			return
+		}
+		for p := range m.Owners {
+			if !yield(p) {
+				return
+			}
+		}
+	}
+}
+
+// HasGroup reports whether p is among the [Map.Groups].
+func (m Map) HasGroup(p int) bool {
+	return p >= 0 && p < len(m.Owners) || p == Directory && m.Elastic()
+}
+
+// GroupName is what people call partition p, or the directory.
+func GroupName(p int) string {
+	if p == Directory {
+		return "the directory"
+	}
+	return fmt.Sprintf("partition %d", p)
+}
+
+// OwnersOf returns the owners of partition p, or of the directory.
+func (m Map) OwnersOf(p int) []NodeID {
+	if p == Directory {
+		return m.DirectoryOwners
+	}
+	return m.Owners[p]
+}
+
+// Move returns the move of partition p, or of the directory, if one is under way.
+func (m Map) Move(p int) (Move, bool) {
+	for _, move := range m.Moves {
+		if move.Partition == p {
+			return move, true
+		}
+	}
+	return Move{}, false
+}
+
+// Holders returns the nodes that may be members of the group p: its owners, and then the other
+// nodes that its move names. The list must not be changed.
+func (m Map) Holders(p int) []NodeID {
+	holders := slices.Clip(m.OwnersOf(p))
+	if move, moves := m.Move(p); moves {
+		holders = append(holders, Without(move.To, holders)...)
+		holders = append(holders, Without(move.Via, holders)...)
+	}
+	return holders
+}
+
+// Held returns of how many groups each node is a holder.
+func (m Map) Held() map[NodeID]int {
+	held := make(map[NodeID]int, len(m.Members))
+	for p := range m.Groups() {
+		for _, id := range m.Holders(p) {
+			held[id]++
+		}
+	}
+	return held
+}
+
+// Without returns a new list of the nodes that are not among others, in their order.
+func Without(nodes, others []NodeID) (rest []NodeID) {
+	for _, id := range nodes {
+		if !slices.Contains(others, id) {
+			rest = append(rest, id)
+		}
+	}
+	return rest
+}
+
+// SameNodes reports whether two lists of distinct nodes differ at most in their order.
+func SameNodes(a, b []NodeID) bool { return len(a) == len(b) && len(Without(a, b)) == 0 }
+
+// FoundersOf returns the first voters of the Raft group of partition p, or of the directory.
 func (m Map) FoundersOf(p int) []NodeID {
+	if p == Directory {
+		return m.DirectoryFounders
+	}
 	if m.Founders == nil {
 		return m.Owners[p]
 	}
@@ -82,7 +250,7 @@ func (m *Map) omitFounders() {
 }
 
 // Owns reports whether id holds a replica of partition p.
-func (m Map) Owns(id NodeID, p int) bool { return slices.Contains(m.Owners[p], id) }
+func (m Map) Owns(id NodeID, p int) bool { return slices.Contains(m.OwnersOf(p), id) }
 
 // PartitionsOf returns the partitions of which id holds a replica, in order.
 func (m Map) PartitionsOf(id NodeID) (partitions []int) {
@@ -95,7 +263,7 @@ func (m Map) PartitionsOf(id NodeID) (partitions []int) {
 }
 
 // Validate returns nil if m makes sense: its ids are distinct and not zero, there are
-// partitions, each has owners, which are distinct members, and each has founders.
+// partitions, each group has founders, and its owners and moves name distinct members.
 func (m Map) Validate() error {
 	if err := validateMembers(m.Members); err != nil {
 		return err
@@ -103,34 +271,55 @@ func (m Map) Validate() error {
 	if err := validatePartitions(len(m.Owners)); err != nil {
 		return err
 	}
-	for p, owners := range m.Owners {
-		if len(owners) == 0 {
-			return fmt.Errorf("ring: partition %d has no owners", p)
-		}
-		for i, id := range owners {
-			if slices.Contains(owners[:i], id) {
-				return fmt.Errorf("ring: partition %d has owner %d twice", p, id)
-			}
-			if _, known := m.Member(id); !known {
-				return fmt.Errorf("ring: partition %d has owner %d, who is no member", p, id)
-			}
-		}
-	}
-	return m.validateFounders()
-}
-
-func (m Map) validateFounders() error {
 	if m.Founders != nil && len(m.Founders) != len(m.Owners) {
 		return fmt.Errorf("ring: founders of %d partitions, and owners of %d", len(m.Founders), len(m.Owners))
 	}
-	for p, founders := range m.Founders {
-		if len(founders) == 0 {
-			return fmt.Errorf("ring: partition %d has no founders", p)
+	for p := range m.Groups() {
+		if err := cmp.Or(m.validateOwners(p, m.OwnersOf(p)), validateFounders(p, m.FoundersOf(p))); err != nil {
+			return err
 		}
-		for i, id := range founders {
-			if id == 0 || slices.Contains(founders[:i], id) {
-				return fmt.Errorf("ring: partition %d has the founders %d: want distinct ids from 1", p, founders)
-			}
+	}
+	for i, move := range m.Moves {
+		p := move.Partition
+		if !m.HasGroup(p) || slices.ContainsFunc(m.Moves[:i], func(other Move) bool { return other.Partition == p }) {
+			return fmt.Errorf("ring: %s moves twice, or does not exist", GroupName(p))
+		}
+		if err := cmp.Or(m.validateOwners(p, move.To), m.validateOwners(p, m.Holders(p))); err != nil {
+			return err
+		}
+	}
+	switch {
+	case !m.Elastic():
+	case m.Replicas < 1 || m.Replicas > m.Settings.Replicas || m.Settings.Grace <= 0:
+		return fmt.Errorf("ring: %d replicas under the settings %+v", m.Replicas, m.Settings)
+	case slices.ContainsFunc(m.Members, func(member Member) bool { return member.ID >= m.NextID }):
+		return errors.New("ring: a member has an id that is yet to be given")
+	}
+	return nil
+}
+
+func (m Map) validateOwners(p int, owners []NodeID) error {
+	if len(owners) == 0 {
+		return fmt.Errorf("ring: %s has no owners", GroupName(p))
+	}
+	for i, id := range owners {
+		if slices.Contains(owners[:i], id) {
+			return fmt.Errorf("ring: %s has owner %d twice", GroupName(p), id)
+		}
+		if _, known := m.Member(id); !known {
+			return fmt.Errorf("ring: %s has owner %d, who is no member", GroupName(p), id)
+		}
+	}
+	return nil
+}
+
+func validateFounders(p int, founders []NodeID) error {
+	if len(founders) == 0 {
+		return fmt.Errorf("ring: %s has no founders", GroupName(p))
+	}
+	for i, id := range founders {
+		if id == 0 || slices.Contains(founders[:i], id) {
+			return fmt.Errorf("ring: %s has the founders %d: want distinct ids from 1", GroupName(p), founders)
 		}
 	}
 	return nil
@@ -158,130 +347,4 @@ func validatePartitions(count int) error {
 		return fmt.Errorf("ring: %d partitions: choose 1 to %d", count, Slots)
 	}
 	return nil
-}
-
-// Limits of a map.
-const (
-	// MaxMembers is how many members a cluster has at most.
-	MaxMembers = 1024
-	// MaxReplicas is how many replicas all partitions have together at most.
-	MaxReplicas = 1 << 18
-	// MaxTextBytes is the longest zone or address.
-	MaxTextBytes = 512
-	// MaxMapBytes is the longest encoded map.
-	MaxMapBytes = 8 << 20
-)
-
-// The longest encodings of what stands around texts and ids.
-const (
-	maxVarintBytes = 10
-	maxHeadBytes   = 2 * (1 + maxVarintBytes)
-	maxMemberBytes = 3 + 1 + maxVarintBytes + 3*(3+MaxTextBytes)
-	maxOwnersBytes = 2 * (1 + 4)
-)
-
-// The largest map fits; the compiler checks it.
-const _ uint = MaxMapBytes - maxHeadBytes - MaxMembers*maxMemberBytes -
-	2*(Slots*maxOwnersBytes+MaxReplicas*maxVarintBytes) // owners and founders
-
-// ErrCorrupt means that bytes are not the encoding of a map.
-var ErrCorrupt = errors.New("ring: corrupt encoding")
-
-// AppendTo appends the encoding of m, as docs/wire.md specifies it, to b.
-func (m Map) AppendTo(b []byte) []byte {
-	b = field.AppendNumber(b, 1, m.Cluster)
-	b = field.AppendNumber(b, 2, m.Epoch)
-	for _, member := range m.Members {
-		e := field.AppendNumber(nil, 1, member.ID)
-		e = field.AppendBytes(e, 2, []byte(member.Zone))
-		e = field.AppendBytes(e, 3, []byte(member.Address))
-		e = field.AppendBytes(e, 4, []byte(member.Redis))
-		b = field.AppendElement(b, 3, e)
-	}
-	b = appendOwners(b, 4, m.Owners)
-	m.omitFounders()
-	return appendOwners(b, 5, m.Founders)
-}
-
-func appendOwners(b []byte, number protowire.Number, partitions [][]NodeID) []byte {
-	for _, owners := range partitions {
-		var packed []byte
-		for _, id := range owners {
-			packed = protowire.AppendVarint(packed, id)
-		}
-		b = field.AppendElement(b, number, field.AppendElement(nil, 1, packed))
-	}
-	return b
-}
-
-// DecodeMap decodes a map and validates it. What it returns does not alias b.
-func DecodeMap(b []byte) (Map, error) {
-	if len(b) > MaxMapBytes {
-		return Map{}, fmt.Errorf("%w: map of %d bytes", ErrCorrupt, len(b))
-	}
-	var m Map
-	replicas, founders := 0, 0
-	r := field.NewReader(b)
-	for r.Next() {
-		switch r.Number {
-		case 1:
-			m.Cluster = r.Uint()
-		case 2:
-			m.Epoch = r.Uint()
-		case 3:
-			r.Check(len(m.Members) < MaxMembers)
-			m.Members = append(m.Members, decodeMember(&r))
-		case 4:
-			owners := decodeOwners(&r)
-			replicas += len(owners)
-			r.Check(len(m.Owners) < Slots && replicas <= MaxReplicas)
-			m.Owners = append(m.Owners, owners)
-		case 5:
-			first := decodeOwners(&r)
-			founders += len(first)
-			r.Check(len(m.Founders) < Slots && founders <= MaxReplicas)
-			m.Founders = append(m.Founders, first)
-		}
-	}
-	if r.Failed() {
-		return Map{}, ErrCorrupt
-	}
-	if err := m.Validate(); err != nil {
-		return Map{}, fmt.Errorf("%w: %w", ErrCorrupt, err)
-	}
-	m.omitFounders()
-	return m, nil
-}
-
-func decodeMember(outer *field.Reader) (m Member) {
-	r := field.NewReader(outer.Bytes())
-	text := func() string {
-		r.Check(len(r.Bytes()) <= MaxTextBytes)
-		return string(r.Bytes())
-	}
-	for r.Next() {
-		switch r.Number {
-		case 1:
-			m.ID = r.Uint()
-		case 2:
-			m.Zone = text()
-		case 3:
-			m.Address = text()
-		case 4:
-			m.Redis = text()
-		}
-	}
-	outer.Check(!r.Failed())
-	return m
-}
-
-func decodeOwners(outer *field.Reader) (owners []NodeID) {
-	r := field.NewReader(outer.Bytes())
-	for r.Next() {
-		if r.Number == 1 {
-			owners = append(owners, r.Uints(MaxMembers-len(owners))...)
-		}
-	}
-	outer.Check(!r.Failed())
-	return owners
 }

@@ -39,7 +39,7 @@ func (c Config) Validate() error {
 }
 
 // Place returns the owners of each partition, the preferred leader first. It depends
-// on the ids and zones of the members alone, not on their order.
+// on the tokens and zones of the members alone, not on their order.
 //
 // Each partition walks the ring clockwise from its point and takes the members it
 // meets: the first round one of each zone, the second round another one of each zone,
@@ -49,8 +49,7 @@ func Place(c Config) ([][]NodeID, error) {
 	if err := c.Validate(); err != nil {
 		return nil, err
 	}
-	members := slices.SortedFunc(slices.Values(c.Members),
-		func(a, b Member) int { return cmp.Compare(a.ID, b.ID) })
+	members := byToken(c.Members)
 	p := newPlacement(members, c.Partitions, c.Replicas)
 	for partition := range c.Partitions {
 		p.place(partition)
@@ -66,7 +65,23 @@ func Place(c Config) ([][]NodeID, error) {
 	return ids, nil
 }
 
-// A placement is a ring being filled. Members are known by their rank by id.
+// byToken returns the members, each with a token, sorted by these. Of several with the same
+// token the oldest keeps it, and the others stand where their ids put them.
+func byToken(members []Member) []Member {
+	sorted := slices.SortedFunc(slices.Values(members), func(a, b Member) int { return cmp.Compare(a.ID, b.ID) })
+	taken := make(map[uint64]bool, len(sorted))
+	for i := range sorted {
+		m := &sorted[i]
+		if m.Token == 0 || taken[m.Token] {
+			m.Token = m.ID
+		}
+		taken[m.Token] = true
+	}
+	slices.SortStableFunc(sorted, func(a, b Member) int { return cmp.Compare(a.Token, b.Token) })
+	return sorted
+}
+
+// A placement is a ring being filled. Members are known by their rank by token.
 type placement struct {
 	replicas int
 	zones    zones
@@ -268,7 +283,7 @@ func (l *leaders) handOver(reached map[int]handover, taker, member int) {
 // its neighbours more even.
 const virtualNodes = 128
 
-// A circle is the ring: the points of the members in order.
+// A hashRing is the ring: the points of the members in order.
 type hashRing struct {
 	points  []point
 	members int
@@ -283,7 +298,7 @@ func newHashRing(members []Member) hashRing {
 	c := hashRing{members: len(members)}
 	for rank, member := range members {
 		for i := range uint64(virtualNodes) {
-			c.points = append(c.points, point{hash(member.ID, i), rank})
+			c.points = append(c.points, point{hash(member.Token, i), rank})
 		}
 	}
 	slices.SortFunc(c.points, func(a, b point) int {
@@ -294,7 +309,7 @@ func newHashRing(members []Member) hashRing {
 
 // from yields every member once, in the order in which a partition meets them.
 func (c hashRing) from(partition int) iter.Seq[int] {
-	at := hash(0, uint64(partition)) // no member has id 0
+	at := hash(0, uint64(partition)) // no member has token 0
 	start := sort.Search(len(c.points), func(i int) bool { return c.points[i].at >= at })
 	return func(yield func(int) bool) {
 		seen := make([]bool, c.members)

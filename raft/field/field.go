@@ -65,6 +65,15 @@ func AppendElement(b []byte, n protowire.Number, v []byte) []byte {
 	return protowire.AppendBytes(protowire.AppendTag(b, n, protowire.BytesType), v)
 }
 
+// AppendUints appends a packed list of numbers unless it is empty.
+func AppendUints(b []byte, n protowire.Number, list []uint64) []byte {
+	var packed []byte
+	for _, v := range list {
+		packed = protowire.AppendVarint(packed, v)
+	}
+	return AppendBytes(b, n, packed)
+}
+
 // A Reader walks over the fields of one message. A failure sticks: after it the Reader
 // is at its end, and what its methods return means nothing.
 type Reader struct {
@@ -186,6 +195,12 @@ func (r *Reader) Bytes() []byte {
 		return nil
 	}
 	return r.bytes[:len(r.bytes):len(r.bytes)]
+}
+
+// Text is the current field as a string of at most limit bytes.
+func (r *Reader) Text(limit int) string {
+	r.Check(len(r.Bytes()) <= limit)
+	return string(r.Bytes())
 }
 
 // Uints is the current field as a packed list of at most limit numbers.

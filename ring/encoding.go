@@ -1,0 +1,243 @@
+package ring
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"time"
+
+	"google.golang.org/protobuf/encoding/protowire"
+
+	"github.com/understudy-kv/understudy/raft/field"
+)
+
+// Limits of a map.
+const (
+	// MaxMembers is how many members a cluster has at most.
+	MaxMembers = 1024
+	// MaxReplicas is how many replicas all partitions have together at most.
+	MaxReplicas = 1 << 18
+	// MaxVoters is the highest replication factor of a cluster whose replicas move, and how
+	// many nodes each list of a [Move] names at most.
+	MaxVoters = 64
+	// MaxMoves is how many moves are under way at most.
+	MaxMoves = 64
+	// MaxTextBytes is the longest name, zone or address.
+	MaxTextBytes = 512
+	// MaxMapBytes is the longest encoded map.
+	MaxMapBytes = 8 << 20
+)
+
+// The longest encodings of what stands around texts and ids.
+const (
+	maxVarintBytes = 10
+	maxHeadBytes   = 10*(1+maxVarintBytes) + MaxTextBytes
+	maxMemberBytes = 3 + 7*(1+maxVarintBytes) + 3*(3+MaxTextBytes)
+	maxOwnersBytes = 2 * (1 + 4)
+	maxMoveBytes   = 3*(1+maxVarintBytes) + 2*(3+MaxVoters*maxVarintBytes)
+)
+
+// The largest map fits; the compiler checks it.
+const _ uint = MaxMapBytes - maxHeadBytes - MaxMembers*maxMemberBytes -
+	(MaxMoves+1)*maxMoveBytes - // and the nodes of the directory
+	2*(Slots*maxOwnersBytes+MaxReplicas*maxVarintBytes) // owners and founders
+
+// ErrCorrupt means that bytes are not the encoding of a map.
+var ErrCorrupt = errors.New("ring: corrupt encoding")
+
+// AppendTo appends the encoding of m, as docs/wire.md specifies it, to b.
+func (m Map) AppendTo(b []byte) []byte {
+	b = field.AppendNumber(b, 1, m.Cluster)
+	b = field.AppendNumber(b, 2, m.Epoch)
+	for _, member := range m.Members {
+		b = field.AppendElement(b, 3, member.AppendTo(nil))
+	}
+	b = appendOwners(b, 4, m.Owners)
+	m.omitFounders()
+	b = appendOwners(b, 5, m.Founders)
+	b = field.AppendBytes(b, 6, []byte(m.Name))
+	b = field.AppendUints(b, 7, m.DirectoryOwners)
+	b = field.AppendUints(b, 8, m.DirectoryFounders)
+	for _, move := range m.Moves {
+		b = field.AppendElement(b, 9, move.AppendTo(nil))
+	}
+	b = field.AppendNumber(b, 10, m.NextID)
+	b = field.AppendNumber(b, 11, uint64(m.Replicas))
+	b = field.AppendBytes(b, 12, m.Settings.AppendTo(nil))
+	return field.AppendNumber(b, 13, m.Level)
+}
+
+func appendOwners(b []byte, number protowire.Number, partitions [][]NodeID) []byte {
+	for _, owners := range partitions {
+		b = field.AppendElement(b, number, field.AppendUints(nil, 1, owners))
+	}
+	return b
+}
+
+// DecodeMap decodes a map and validates it. What it returns does not alias b.
+func DecodeMap(b []byte) (Map, error) {
+	if len(b) > MaxMapBytes {
+		return Map{}, fmt.Errorf("%w: map of %d bytes", ErrCorrupt, len(b))
+	}
+	var m Map
+	replicas, founders := 0, 0
+	r := field.NewReader(b)
+	for r.Next() {
+		switch r.Number {
+		case 1:
+			m.Cluster = r.Uint()
+		case 2:
+			m.Epoch = r.Uint()
+		case 3:
+			r.Check(len(m.Members) < MaxMembers)
+			m.Members = append(m.Members, ReadMember(&r))
+		case 4:
+			owners := decodeOwners(&r)
+			replicas += len(owners)
+			r.Check(len(m.Owners) < Slots && replicas <= MaxReplicas)
+			m.Owners = append(m.Owners, owners)
+		case 5:
+			first := decodeOwners(&r)
+			founders += len(first)
+			r.Check(len(m.Founders) < Slots && founders <= MaxReplicas)
+			m.Founders = append(m.Founders, first)
+		case 6:
+			m.Name = r.Text(MaxTextBytes)
+		case 7:
+			m.DirectoryOwners = r.Uints(MaxVoters)
+		case 8:
+			m.DirectoryFounders = r.Uints(MaxVoters)
+		case 9:
+			r.Check(len(m.Moves) < MaxMoves)
+			m.Moves = append(m.Moves, ReadMove(&r))
+		case 10:
+			m.NextID = r.Uint()
+		case 11:
+			m.Replicas = r.Int(MaxVoters)
+		case 12:
+			m.Settings = ReadSettings(&r)
+		case 13:
+			m.Level = r.Uint()
+		}
+	}
+	if r.Failed() {
+		return Map{}, ErrCorrupt
+	}
+	if err := m.Validate(); err != nil {
+		return Map{}, fmt.Errorf("%w: %w", ErrCorrupt, err)
+	}
+	m.omitFounders()
+	return m, nil
+}
+
+func decodeOwners(outer *field.Reader) (owners []NodeID) {
+	r := field.NewReader(outer.Bytes())
+	for r.Next() {
+		if r.Number == 1 {
+			owners = append(owners, r.Uints(MaxMembers-len(owners))...)
+		}
+	}
+	outer.Check(!r.Failed())
+	return owners
+}
+
+// AppendTo appends the encoding of m to b.
+func (m Member) AppendTo(b []byte) []byte {
+	b = field.AppendNumber(b, 1, m.ID)
+	b = field.AppendBytes(b, 2, []byte(m.Zone))
+	b = field.AppendBytes(b, 3, []byte(m.Address))
+	b = field.AppendBytes(b, 4, []byte(m.Redis))
+	b = field.AppendNumber(b, 5, m.Nonce)
+	b = field.AppendNumber(b, 6, m.Token)
+	b = field.AppendNumber(b, 7, m.Replaces)
+	b = field.AppendNumber(b, 8, uint64(m.State))
+	b = field.AppendBool(b, 9, m.Down)
+	return field.AppendNumber(b, 10, uint64(m.Downtime))
+}
+
+// ReadMember decodes the current field of outer.
+func ReadMember(outer *field.Reader) (m Member) {
+	r := field.NewReader(outer.Bytes())
+	for r.Next() {
+		switch r.Number {
+		case 1:
+			m.ID = r.Uint()
+		case 2:
+			m.Zone = r.Text(MaxTextBytes)
+		case 3:
+			m.Address = r.Text(MaxTextBytes)
+		case 4:
+			m.Redis = r.Text(MaxTextBytes)
+		case 5:
+			m.Nonce = r.Uint()
+		case 6:
+			m.Token = r.Uint()
+		case 7:
+			m.Replaces = r.Uint()
+		case 8:
+			m.State = State(r.Byte())
+		case 9:
+			m.Down = r.Bool()
+		case 10:
+			m.Downtime = readDuration(&r)
+		}
+	}
+	outer.Check(!r.Failed())
+	return m
+}
+
+// AppendTo appends the encoding of m to b.
+func (m Move) AppendTo(b []byte) []byte {
+	b = field.AppendNumber(b, 1, uint64(m.Partition))
+	b = field.AppendUints(b, 2, m.To)
+	b = field.AppendUints(b, 3, m.Via)
+	return field.AppendNumber(b, 4, m.Epoch)
+}
+
+// ReadMove decodes the current field of outer.
+func ReadMove(outer *field.Reader) (m Move) {
+	r := field.NewReader(outer.Bytes())
+	for r.Next() {
+		switch r.Number {
+		case 1:
+			m.Partition = r.Int(Directory)
+		case 2:
+			m.To = r.Uints(MaxVoters)
+		case 3:
+			m.Via = r.Uints(MaxVoters)
+		case 4:
+			m.Epoch = r.Uint()
+		}
+	}
+	outer.Check(!r.Failed())
+	return m
+}
+
+// AppendTo appends the encoding of s to b.
+func (s Settings) AppendTo(b []byte) []byte {
+	b = field.AppendNumber(b, 1, uint64(s.Replicas))
+	b = field.AppendNumber(b, 2, uint64(s.Grace))
+	return field.AppendNumber(b, 3, uint64(s.ElectionTimeout))
+}
+
+// ReadSettings decodes the current field of outer.
+func ReadSettings(outer *field.Reader) (s Settings) {
+	r := field.NewReader(outer.Bytes())
+	for r.Next() {
+		switch r.Number {
+		case 1:
+			s.Replicas = r.Int(math.MaxInt32)
+		case 2:
+			s.Grace = readDuration(&r)
+		case 3:
+			s.ElectionTimeout = readDuration(&r)
+		}
+	}
+	outer.Check(!r.Failed())
+	return s
+}
+
+func readDuration(r *field.Reader) time.Duration {
+	r.Check(r.Uint() <= math.MaxInt64)
+	return time.Duration(r.Uint())
+}
