@@ -1,9 +1,9 @@
 package wire
 
 import (
+	"cmp"
+	"slices"
 	"time"
-
-	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/raft"
@@ -32,11 +32,7 @@ type ClusterMap struct {
 // AppendTo appends the encoding of m to b.
 func (m ClusterMap) AppendTo(b []byte) []byte {
 	b = field.AppendElement(b, 1, m.Map.AppendTo(nil))
-	var leaders []byte
-	for _, leader := range m.Leaders {
-		leaders = protowire.AppendVarint(leaders, leader)
-	}
-	b = field.AppendElement(b, 2, leaders)
+	b = field.AppendUints(b, 2, m.Leaders)
 	return field.AppendNumber(b, 3, uint64(m.Stamp))
 }
 
@@ -65,6 +61,9 @@ func DecodeClusterMap(b []byte) (ClusterMap, error) {
 // zero and groups from one, because group zero is none.
 func Group(partition int) raft.GroupID { return raft.GroupID(partition) + 1 }
 
+// DirectoryGroup is the Raft group of the directory.
+const DirectoryGroup raft.GroupID = ring.Directory + 1
+
 // Partition is the inverse of [Group].
 func Partition(g raft.GroupID) int { return int(g) - 1 }
 
@@ -76,7 +75,24 @@ type Host struct {
 }
 
 // A StatusRequest asks a node for its [NodeStatus].
-type StatusRequest struct{}
+type StatusRequest struct {
+	// ID comes back in the answer, and tells it from an old one that the network repeats.
+	ID uint64
+}
+
+// AppendTo appends the encoding of q to b.
+func (q StatusRequest) AppendTo(b []byte) []byte { return field.AppendNumber(b, 1, q.ID) }
+
+// DecodeStatusRequest is the inverse of [StatusRequest.AppendTo].
+func DecodeStatusRequest(b []byte) (q StatusRequest, err error) {
+	d := field.NewReader(b)
+	for d.Next() {
+		if d.Number == 1 {
+			q.ID = d.Uint()
+		}
+	}
+	return q, d.Err("status request")
+}
 
 // A NodeStatus is the state of a node and of its replicas, for operators and for tests.
 type NodeStatus struct {
@@ -104,7 +120,48 @@ type NodeStatus struct {
 	// CaughtUp says that its replicas have once come as far as their leaders were, since the
 	// process began.
 	CaughtUp bool
+	// Request is the ID of the [StatusRequest].
+	Request uint64
+
+	// The other fields are zero if the node knows of no directory, as those of older releases.
+
+	// Epoch is that of the node's map.
+	Epoch uint64
+	// Level is the highest level of the state machine that the node's program knows. DiskLevel is
+	// the level below which no program starts on its disk any more.
+	Level, DiskLevel uint64
+	// Directory is its replica of the directory. Its Group is zero if there is none.
+	Directory message.Status
+	// Waits are set on the node that leads the directory: at most [MaxWaits] of them.
+	Waits []Wait
 }
+
+// Replica returns the status of the replica of partition p, or of the directory, if there is one.
+func (s NodeStatus) Replica(p int) (message.Status, bool) {
+	if p == ring.Directory {
+		return s.Directory, s.Directory.Group != 0
+	}
+	i, found := slices.BinarySearchFunc(s.Replicas, Group(p), func(r message.Status, g raft.GroupID) int {
+		return cmp.Compare(r.Group, g)
+	})
+	if !found {
+		return message.Status{}, false
+	}
+	return s.Replicas[i], true
+}
+
+// A Wait says why a group is not where it belongs yet. A group that only waits for its turn has none.
+type Wait struct {
+	Partition int // or ring.Directory, or WholeCluster
+	Reason    string
+}
+
+const (
+	// WholeCluster stands in the place of a partition for all groups.
+	WholeCluster = -1
+	// MaxWaits limits the Waits of a [NodeStatus].
+	MaxWaits = 256
+)
 
 // A Hearing is what a node has received from another one since its own process began.
 type Hearing struct {
@@ -118,6 +175,8 @@ type Hearing struct {
 	// Forgotten says that the note of its disk is lost, or was never made because the log
 	// of notes is damaged: should it come with another disk, this node cannot tell.
 	Forgotten bool
+	// Deaf says that the other node, by its last heartbeat, does not hear this one.
+	Deaf bool
 }
 
 // Lateness is the bounds that [Hearing] counts by, in heartbeats: a heartbeat in time comes
@@ -148,7 +207,17 @@ func (s NodeStatus) AppendTo(b []byte) []byte {
 	}
 	b = field.AppendBool(b, 8, s.Stuck)
 	b = field.AppendBool(b, 9, s.Forgetful)
-	return field.AppendBool(b, 10, s.CaughtUp)
+	b = field.AppendBool(b, 10, s.CaughtUp)
+	b = field.AppendNumber(b, 11, s.Request)
+	b = field.AppendNumber(b, 12, s.Epoch)
+	b = field.AppendNumber(b, 13, s.Level)
+	b = field.AppendNumber(b, 14, s.DiskLevel)
+	b = field.AppendBytes(b, 15, s.Directory.AppendTo(nil))
+	for _, w := range s.Waits {
+		group := field.AppendNumber(nil, 1, uint64(Group(w.Partition)))
+		b = field.AppendElement(b, 16, field.AppendBytes(group, 2, []byte(w.Reason)))
+	}
+	return b
 }
 
 // DecodeNodeStatus is the inverse of [NodeStatus.AppendTo].
@@ -163,9 +232,7 @@ func DecodeNodeStatus(b []byte) (NodeStatus, error) {
 			s.Recovered = d.Bool()
 		case 3:
 			d.Check(len(s.Replicas) < ring.Slots)
-			replica, err := message.DecodeStatus(d.Bytes())
-			d.Check(err == nil)
-			s.Replicas = append(s.Replicas, replica)
+			s.Replicas = append(s.Replicas, readReplica(&d))
 		case 4:
 			s.Waiting = d.Bool()
 		case 5:
@@ -183,21 +250,52 @@ func DecodeNodeStatus(b []byte) (NodeStatus, error) {
 			s.Forgetful = d.Bool()
 		case 10:
 			s.CaughtUp = d.Bool()
+		case 11:
+			s.Request = d.Uint()
+		case 12:
+			s.Epoch = d.Uint()
+		case 13:
+			s.Level = d.Uint()
+		case 14:
+			s.DiskLevel = d.Uint()
+		case 15:
+			s.Directory = readReplica(&d)
+		case 16:
+			d.Check(len(s.Waits) < MaxWaits)
+			s.Waits = append(s.Waits, readWait(&d))
 		}
 	}
 	return s, d.Err("node status")
+}
+
+func readReplica(outer *field.Reader) message.Status {
+	s, err := message.DecodeStatus(outer.Bytes())
+	outer.Check(err == nil)
+	return s
+}
+
+func readWait(outer *field.Reader) Wait {
+	w := Wait{Partition: WholeCluster}
+	d := field.NewReader(outer.Bytes())
+	for d.Next() {
+		switch d.Number {
+		case 1:
+			w.Partition = Partition(raft.GroupID(d.Int(int(DirectoryGroup))))
+		case 2:
+			w.Reason = string(d.Bytes())
+		}
+	}
+	outer.Check(!d.Failed())
+	return w
 }
 
 // AppendTo appends the encoding of h to b.
 func (h Hearing) AppendTo(b []byte) []byte {
 	b = field.AppendNumber(b, 1, uint64(h.Node))
 	b = field.AppendBool(b, 2, h.Silent)
-	var late []byte
-	for _, n := range h.Late {
-		late = protowire.AppendVarint(late, n)
-	}
-	b = field.AppendElement(b, 3, late)
-	return field.AppendBool(b, 4, h.Forgotten)
+	b = field.AppendUints(b, 3, h.Late[:])
+	b = field.AppendBool(b, 4, h.Forgotten)
+	return field.AppendBool(b, 5, h.Deaf)
 }
 
 // DecodeHearing is the inverse of [Hearing.AppendTo].
@@ -214,6 +312,8 @@ func DecodeHearing(b []byte) (Hearing, error) {
 			copy(h.Late[:], d.Uints(len(h.Late)))
 		case 4:
 			h.Forgotten = d.Bool()
+		case 5:
+			h.Deaf = d.Bool()
 		}
 	}
 	d.Check(h.Node != 0)

@@ -53,7 +53,7 @@ func (Codec) Append(b []byte, m actors.Message) ([]byte, error) {
 	case ClusterMap:
 		return m.AppendTo(append(b, tagClusterMap)), nil
 	case StatusRequest:
-		return append(b, tagNodeStatusReq), nil
+		return m.AppendTo(append(b, tagNodeStatusReq)), nil
 	case NodeStatus:
 		return m.AppendTo(append(b, tagNodeStatus)), nil
 	case message.ChangeRequest:
@@ -85,7 +85,7 @@ func (Codec) Decode(b []byte) (actors.Message, error) {
 	case tagClusterMap:
 		return Checked(DecodeClusterMap(body))
 	case tagNodeStatusReq:
-		return StatusRequest{}, nil
+		return Checked(DecodeStatusRequest(body))
 	case tagNodeStatus:
 		return Checked(DecodeNodeStatus(body))
 	case tagChangeRequest:

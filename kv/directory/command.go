@@ -1,0 +1,219 @@
+package directory
+
+import (
+	"fmt"
+
+	"google.golang.org/protobuf/encoding/protowire"
+
+	"github.com/understudy-kv/understudy/raft/field"
+	"github.com/understudy-kv/understudy/ring"
+)
+
+// A Command asks for another map. Its Kind says which of the other fields count.
+type Command struct {
+	Kind     Kind
+	Map      ring.Map
+	Member   ring.Member
+	Nodes    []ring.NodeID
+	Lost     bool
+	Settings ring.Settings
+	Steps    Steps
+}
+
+// A Kind says what a command does.
+type Kind uint8
+
+// The kinds. Their numbers are part of the format.
+const (
+	// Bootstrap gives an empty directory the first Map. It is a command so that replicas which are
+	// added later find the map in the log.
+	Bootstrap Kind = iota + 1
+	// Join gives the next id to Member, of which Nonce, Zone, the addresses and Replaces count.
+	// A node at the address of a member that is down replaces that member.
+	Join
+	// Announce sets the zone and the addresses of Member.
+	Announce
+	// Drain takes all replicas from Nodes.
+	Drain
+	// Remove drains Nodes, which are no members afterwards. Lost says that they are down for
+	// good, so that their grace is over.
+	Remove
+	// Keep calls off Drain and Remove for Nodes.
+	Keep
+	// Configure sets those of the Settings that are not zero.
+	Configure
+	// Reconcile takes the Steps of the controller.
+	Reconcile
+	// Upgrade is sent to each node, not to the directory: it lets the directory start although
+	// Nodes were not seen with a program that knows of it.
+	Upgrade
+)
+
+// String names the kind.
+func (k Kind) String() string {
+	names := [...]string{"read", "bootstrap", "join", "announce", "drain", "remove", "keep", "configure", "reconcile", "upgrade"}
+	if int(k) < len(names) {
+		return names[k]
+	}
+	return fmt.Sprintf("Kind(%d)", uint8(k))
+}
+
+// Steps are what the controller has decided in one round. They make one epoch together.
+type Steps struct {
+	// Epoch is that of the map on which they were decided. Under any other they are refused.
+	Epoch uint64
+	// Members have another State, Down or Downtime.
+	Members []ring.Member
+	// Moves begin, or get another To.
+	Moves []ring.Move
+	// Settle makes To the owners: those that a move has reached, or the present ones in another order.
+	Settle []ring.Move
+	// Forget are members that hold nothing, and are no members afterwards.
+	Forget []ring.NodeID
+	// Level, unless zero, is one that all members know.
+	Level uint64
+}
+
+// Empty reports whether s asks for nothing.
+func (s Steps) Empty() bool {
+	return len(s.Members)+len(s.Moves)+len(s.Settle)+len(s.Forget) == 0 && s.Level == 0
+}
+
+// A Reply answers a command with the map after it, or with a refusal. The controller gets no map.
+type Reply struct {
+	Map     ring.Map
+	Refusal *Refusal
+}
+
+// A Refusal says why a command had no effect, and what to do instead.
+type Refusal struct {
+	Code   Code
+	Reason string
+}
+
+// A Code says what the sender of a command that was refused may do.
+type Code uint8
+
+// The codes. Their numbers are part of the format.
+const (
+	Rejected    Code = iota + 1 // ask for something else
+	TryAgain                    // the same command may succeed soon
+	NodeRemoved                 // the node is no member any more, and never will be one
+)
+
+func (r *Refusal) Error() string { return r.Reason }
+
+func refuse(code Code, format string, args ...any) *Refusal {
+	return &Refusal{code, fmt.Sprintf(format, args...)}
+}
+
+// AppendTo appends the encoding of c, as docs/wire.md specifies it, to b.
+func (c Command) AppendTo(b []byte) []byte {
+	b = field.AppendNumber(b, 1, uint64(c.Kind))
+	b = field.AppendBytes(b, 2, c.Map.AppendTo(nil))
+	b = field.AppendBytes(b, 3, c.Member.AppendTo(nil))
+	b = field.AppendUints(b, 4, c.Nodes)
+	b = field.AppendBool(b, 5, c.Lost)
+	b = field.AppendBytes(b, 6, c.Settings.AppendTo(nil))
+	return field.AppendBytes(b, 7, c.Steps.appendTo(nil))
+}
+
+// DecodeCommand is the inverse of [Command.AppendTo].
+func DecodeCommand(b []byte) (c Command, err error) {
+	r := field.NewReader(b)
+	for r.Next() {
+		switch r.Number {
+		case 1:
+			c.Kind = Kind(r.Byte())
+		case 2:
+			c.Map = readMap(&r)
+		case 3:
+			c.Member = ring.ReadMember(&r)
+		case 4:
+			c.Nodes = r.Uints(ring.MaxMembers)
+		case 5:
+			c.Lost = r.Bool()
+		case 6:
+			c.Settings = ring.ReadSettings(&r)
+		case 7:
+			c.Steps = readSteps(&r)
+		}
+	}
+	return c, r.Err("command for the directory")
+}
+
+func (s Steps) appendTo(b []byte) []byte {
+	b = field.AppendNumber(b, 1, s.Epoch)
+	b = appendAll(b, 2, s.Members)
+	b = appendAll(b, 3, s.Moves)
+	b = appendAll(b, 4, s.Settle)
+	b = field.AppendUints(b, 5, s.Forget)
+	return field.AppendNumber(b, 6, s.Level)
+}
+
+func appendAll[T interface{ AppendTo([]byte) []byte }](b []byte, n protowire.Number, list []T) []byte {
+	for _, element := range list {
+		b = field.AppendElement(b, n, element.AppendTo(nil))
+	}
+	return b
+}
+
+func readSteps(outer *field.Reader) (s Steps) {
+	r := field.NewReader(outer.Bytes())
+	for r.Next() {
+		switch r.Number {
+		case 1:
+			s.Epoch = r.Uint()
+		case 2:
+			r.Check(len(s.Members) < ring.MaxMembers)
+			s.Members = append(s.Members, ring.ReadMember(&r))
+		case 3:
+			r.Check(len(s.Moves) < ring.MaxMoves)
+			s.Moves = append(s.Moves, ring.ReadMove(&r))
+		case 4:
+			r.Check(len(s.Settle) <= ring.Slots)
+			s.Settle = append(s.Settle, ring.ReadMove(&r))
+		case 5:
+			s.Forget = r.Uints(ring.MaxMembers)
+		case 6:
+			s.Level = r.Uint()
+		}
+	}
+	outer.Check(!r.Failed())
+	return s
+}
+
+// AppendTo appends the encoding of p to b.
+func (p Reply) AppendTo(b []byte) []byte {
+	if p.Refusal == nil {
+		return field.AppendBytes(b, 1, p.Map.AppendTo(nil))
+	}
+	b = field.AppendNumber(b, 2, uint64(p.Refusal.Code))
+	return field.AppendBytes(b, 3, []byte(p.Refusal.Reason))
+}
+
+// DecodeReply is the inverse of [Reply.AppendTo].
+func DecodeReply(b []byte) (p Reply, err error) {
+	var refusal Refusal
+	r := field.NewReader(b)
+	for r.Next() {
+		switch r.Number {
+		case 1:
+			p.Map = readMap(&r)
+		case 2:
+			refusal.Code = Code(r.Byte())
+		case 3:
+			refusal.Reason = string(r.Bytes())
+		}
+	}
+	if refusal.Code != 0 {
+		p = Reply{Refusal: &refusal}
+	}
+	return p, r.Err("reply of the directory")
+}
+
+func readMap(r *field.Reader) ring.Map {
+	m, err := ring.DecodeMap(r.Bytes())
+	r.Check(err == nil)
+	return m
+}

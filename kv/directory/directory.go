@@ -1,0 +1,378 @@
+// Package directory is the state machine of the Raft group that holds the cluster map: the commands
+// that change the map, and the placement that follows from it. It has values and pure functions only.
+//
+// [Apply] keeps these invariants:
+//
+//  1. A command that has an effect adds one to the epoch. Commands name an end, not a step, so they
+//     may be repeated and need no sessions.
+//  2. Cluster, partitions and founders never change, the level never falls, and no id is given twice.
+//  3. Each holder of a group is a member.
+//  4. No two members have the same address.
+//  5. There are at least as many active members as the replication factor in force.
+package directory
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/understudy-kv/understudy/ring"
+)
+
+// The defaults and limits of [ring.Settings].
+const (
+	DefaultReplicas = 3
+	// DefaultGrace is longer than a machine takes to boot, or Kubernetes to move a pod.
+	DefaultGrace = 15 * time.Minute
+	MinGrace     = time.Second
+)
+
+// maxID is the highest id of a node: those above are of clients.
+const maxID = math.MaxInt64
+
+// FirstMap returns the map with which the members found a cluster. Settings that are zero stand for
+// their defaults.
+func FirstMap(cluster uint64, name string, members []ring.Member, partitions int, s ring.Settings) (ring.Map, error) {
+	s.Replicas, s.Grace = cmp.Or(s.Replicas, DefaultReplicas), cmp.Or(s.Grace, DefaultGrace)
+	m := ring.Map{
+		Cluster: cluster, Epoch: 1, Members: members, Name: name,
+		Replicas: min(s.Replicas, len(members)), Settings: s, Level: 1,
+	}
+	for _, member := range members {
+		m.NextID = max(m.NextID, member.ID+1)
+	}
+	var err error
+	if m.Owners, err = place(members, partitions, m.Replicas); err != nil {
+		return ring.Map{}, err
+	}
+	if m.DirectoryOwners, err = placeDirectory(members, len(members)); err != nil {
+		return ring.Map{}, err
+	}
+	m.DirectoryFounders = m.DirectoryOwners
+	if refusal := checkSettings(s, partitions); refusal != nil {
+		return ring.Map{}, refusal
+	}
+	if _, err := ring.DecodeMap(m.AppendTo(nil)); err != nil {
+		return ring.Map{}, fmt.Errorf("the name of a cluster, zones and addresses have at most %d bytes", ring.MaxTextBytes)
+	}
+	return m, nil
+}
+
+// Apply returns the map after the command c, or m and why c has no effect. The map of an empty
+// directory is zero. The zero command changes nothing.
+func Apply(m ring.Map, c Command) (ring.Map, *Refusal) {
+	if m.Epoch == 0 && c.Kind != Bootstrap {
+		return m, refuse(TryAgain, "the directory of the cluster is starting")
+	}
+	d := draft{m}
+	d.Members, d.Moves = slices.Clone(m.Members), slices.Clone(m.Moves)
+	var refusal *Refusal
+	switch c.Kind {
+	case 0:
+	case Bootstrap:
+		refusal = d.bootstrap(c.Map)
+	case Join:
+		refusal = d.join(c.Member)
+	case Announce:
+		refusal = d.announce(c.Member)
+	case Drain:
+		refusal = d.vacate(c.Nodes, ring.Draining, false)
+	case Remove:
+		refusal = d.vacate(c.Nodes, ring.Removing, c.Lost)
+	case Keep:
+		refusal = d.keep(c.Nodes)
+	case Configure:
+		refusal = d.configure(c.Settings)
+	case Reconcile:
+		refusal = d.reconcile(c.Steps)
+	default:
+		refusal = refuse(Rejected, "the directory does not know the command %v", c.Kind)
+	}
+	if refusal != nil {
+		return m, refusal
+	}
+	_, alive := activeMembers(d.Map)
+	d.Replicas = min(max(d.Replicas, alive), d.Settings.Replicas)
+	encoded := d.AppendTo(nil)
+	if bytes.Equal(encoded, m.AppendTo(nil)) {
+		return m, nil
+	}
+	next, err := ring.DecodeMap(encoded) // what nodes would refuse must not become the state
+	if err != nil {
+		return m, refuse(Rejected, "the map would be invalid: %v", err)
+	}
+	next.Epoch++
+	return next, nil
+}
+
+// A draft is a map whose members and moves are copies, and may be changed.
+type draft struct{ ring.Map }
+
+func (d *draft) bootstrap(first ring.Map) *Refusal {
+	switch {
+	case d.Epoch > 0:
+	case !first.Elastic() || first.Epoch != 1:
+		return refuse(Rejected, "the map of epoch %d is not the first one of a cluster", first.Epoch)
+	default:
+		d.Map = first
+	}
+	return nil
+}
+
+// join adds a member. It gets replicas, and takes the place of another, only when the controller
+// has seen it run: its process may end before it has noted its id.
+func (d *draft) join(node ring.Member) *Refusal {
+	switch {
+	case node.Nonce == 0:
+		return refuse(Rejected, "a node that joins needs a nonce")
+	case slices.ContainsFunc(d.Members, func(m ring.Member) bool { return m.Nonce == node.Nonce }):
+		return nil
+	case len(d.Members) >= ring.MaxMembers || d.NextID > maxID:
+		return refuse(Rejected, "a cluster has at most %d members, with numbers up to %d", ring.MaxMembers, uint64(maxID))
+	}
+	if old := d.at(node.Address); old != nil {
+		if !old.Down {
+			return refuse(TryAgain, "the address %q is that of node %d, which is not down: "+
+				"stop that node, or advertise another address", node.Address, old.ID)
+		}
+		node.Replaces = cmp.Or(node.Replaces, old.ID)
+		old.Address, old.Redis = "", ""
+	}
+	added := ring.Member{
+		ID: d.NextID, Zone: node.Zone, Address: node.Address, Redis: node.Redis, Nonce: node.Nonce, State: ring.Joining,
+	}
+	if node.Replaces != 0 {
+		old, refusal := d.find(node.Replaces)
+		if refusal != nil {
+			return refuse(Rejected, "%v, so no node can replace it", refusal)
+		}
+		added.Token, added.Replaces = cmp.Or(old.Token, old.ID), old.ID
+		if old.State == ring.Joining { // it never ran: take over what it was to do
+			added.Replaces = old.Replaces
+			d.forget(old.ID)
+		}
+	}
+	d.Members = append(d.Members, added)
+	d.NextID++
+	return nil
+}
+
+// announce always gives a node its address: two nodes may have swapped theirs. The member that had
+// it has none until it announces one.
+func (d *draft) announce(node ring.Member) *Refusal {
+	m, refusal := d.find(node.ID)
+	if refusal != nil {
+		return refusal
+	}
+	if old := d.at(node.Address); old != nil {
+		old.Address, old.Redis = "", ""
+	}
+	m.Zone, m.Address, m.Redis = node.Zone, node.Address, node.Redis
+	return nil
+}
+
+// vacate puts nodes into a state without replicas, unless that could never be reached.
+func (d *draft) vacate(nodes []ring.NodeID, state ring.State, lost bool) *Refusal {
+	_, aliveBefore := activeMembers(d.Map)
+	var changed []ring.NodeID
+	for _, id := range nodes {
+		m, refusal := d.find(id)
+		switch {
+		case state == ring.Removing && d.WasRemoved(id):
+		case refusal != nil:
+			return refusal
+		case m.State == ring.Joining && state == ring.Removing:
+			d.forget(id)
+		case m.State == ring.Joining:
+			return refuse(TryAgain, "node %d is still joining: wait until it is up, or remove it", id)
+		case lost && !m.Down:
+			return refuse(TryAgain, "node %d is not down, so it is not lost: remove it without --lost", id)
+		default:
+			if lost {
+				m.Downtime = d.Settings.Grace
+			}
+			if m.State != state {
+				m.State, changed = state, append(changed, id)
+			}
+		}
+	}
+	for p := range d.Groups() {
+		owners := d.OwnersOf(p)
+		if down := d.down(owners); 2*len(down) >= len(owners) && len(ring.Without(owners, changed)) < len(owners) {
+			return refuse(Rejected, "%s cannot be emptied: %s has no majority without %s. Start what is down; "+
+				"if it is lost for good, see understudy recover --help", NodeNames(changed), ring.GroupName(p), NodeNames(down))
+		}
+	}
+	switch active, alive := activeMembers(d.Map); {
+	case len(active) >= d.Replicas && alive >= min(aliveBefore, d.Replicas):
+		return nil
+	case alive == 0:
+		return refuse(Rejected, "%s cannot be emptied: no node would remain to hold the data. Add a node first", NodeNames(nodes))
+	default:
+		return refuse(Rejected, "%s cannot be emptied: %d replicas need as many nodes, and %d would remain. Add a node "+
+			"first, or keep fewer copies with understudy settings --replication-factor %d", NodeNames(nodes), d.Replicas, alive, alive)
+	}
+}
+
+func (d *draft) keep(nodes []ring.NodeID) *Refusal {
+	for _, id := range nodes {
+		m, refusal := d.find(id)
+		if refusal != nil {
+			return refusal
+		}
+		if m.State != ring.Joining {
+			m.State = ring.Active
+		}
+		d.cancelReplacement(id)
+	}
+	return nil
+}
+
+func (d *draft) configure(s ring.Settings) *Refusal {
+	s.Replicas, s.Grace = cmp.Or(s.Replicas, d.Settings.Replicas), cmp.Or(s.Grace, d.Settings.Grace)
+	s.ElectionTimeout = cmp.Or(s.ElectionTimeout, d.Settings.ElectionTimeout)
+	if _, alive := activeMembers(d.Map); s.Replicas > max(alive, d.Settings.Replicas) {
+		return refuse(Rejected, "%d replicas need as many nodes, and the cluster has %d for them: add nodes first", s.Replicas, alive)
+	}
+	for i, m := range d.Members {
+		if d.Dead(m) || m.Downtime > s.Grace { // a longer grace brings no dead node back
+			d.Members[i].Downtime = s.Grace
+		}
+	}
+	d.Settings = s
+	return checkSettings(s, d.Partitions())
+}
+
+func checkSettings(s ring.Settings, partitions int) *Refusal {
+	if most := min(ring.MaxVoters, ring.MaxReplicas/partitions); s.Replicas < 1 || s.Replicas > most {
+		return refuse(Rejected, "a replication factor of %d: choose 1 to %d", s.Replicas, most)
+	}
+	if s.Grace < MinGrace {
+		return refuse(Rejected, "a grace of %v: choose %v or more", s.Grace, MinGrace)
+	}
+	return nil
+}
+
+func (d *draft) reconcile(s Steps) *Refusal {
+	if s.Epoch != d.Epoch {
+		return refuse(Rejected, "the steps follow epoch %d, and the map is of epoch %d", s.Epoch, d.Epoch)
+	}
+	for _, seen := range s.Members {
+		m, refusal := d.find(seen.ID)
+		if refusal != nil {
+			return refusal
+		}
+		m.State, m.Down, m.Downtime = seen.State, seen.Down, seen.Downtime
+	}
+	if refusal := d.settle(s.Settle); refusal != nil {
+		return refusal
+	}
+	for _, move := range s.Moves {
+		earlier := d.takeMove(move.Partition)
+		move.Via, move.Epoch = ring.Without(slices.Concat(earlier.Via, earlier.To), move.To), d.Epoch+1
+		d.Moves = append(d.Moves, move)
+	}
+	for _, id := range s.Forget {
+		d.forget(id)
+	}
+	d.Level = max(d.Level, s.Level)
+	if active, _ := activeMembers(d.Map); len(active) < d.Replicas {
+		return refuse(Rejected, "%d active members would remain for %d replicas", len(active), d.Replicas)
+	}
+	return nil
+}
+
+func (d *draft) settle(ended []ring.Move) *Refusal {
+	owners := slices.Clone(d.Owners)
+	for _, end := range ended {
+		p := end.Partition
+		if !d.HasGroup(p) {
+			return refuse(Rejected, "there is no %s", ring.GroupName(p))
+		}
+		reached := d.takeMove(p).To
+		if reached == nil {
+			reached = d.OwnersOf(p)
+		}
+		switch {
+		case !ring.SameNodes(end.To, reached):
+			return refuse(Rejected, "%s has not moved to %s", ring.GroupName(p), NodeNames(end.To))
+		case p == ring.Directory:
+			d.DirectoryOwners = end.To
+		default:
+			owners[p] = end.To
+		}
+	}
+	d.Map = d.WithOwners(owners)
+	return nil
+}
+
+// takeMove removes the move of a group and returns it: the zero move if there is none.
+func (d *draft) takeMove(p int) ring.Move {
+	move, _ := d.Move(p)
+	d.Moves = slices.DeleteFunc(d.Moves, func(m ring.Move) bool { return m.Partition == p })
+	return move
+}
+
+func (d *draft) forget(id ring.NodeID) {
+	d.Members = slices.DeleteFunc(d.Members, func(m ring.Member) bool { return m.ID == id })
+	d.cancelReplacement(id)
+}
+
+func (d *draft) cancelReplacement(of ring.NodeID) {
+	for i, m := range d.Members {
+		if m.Replaces == of {
+			d.Members[i].Replaces = 0
+		}
+	}
+}
+
+// find returns the member with that id, to be changed.
+func (d *draft) find(id ring.NodeID) (*ring.Member, *Refusal) {
+	if i := slices.IndexFunc(d.Members, func(m ring.Member) bool { return m.ID == id }); i >= 0 {
+		return &d.Members[i], nil
+	}
+	if d.WasRemoved(id) {
+		return nil, refuse(NodeRemoved, "node %d was removed from the cluster", id)
+	}
+	return nil, refuse(Rejected, "the cluster has no node %d", id)
+}
+
+// at returns the member with that address, to be changed, or nil.
+func (d *draft) at(address string) *ring.Member {
+	i := slices.IndexFunc(d.Members, func(m ring.Member) bool { return m.Address == address })
+	if i < 0 || address == "" {
+		return nil
+	}
+	return &d.Members[i]
+}
+
+// down returns those of the nodes that are down.
+func (d *draft) down(nodes []ring.NodeID) (down []ring.NodeID) {
+	for _, id := range nodes {
+		if m, _ := d.Member(id); m.Down {
+			down = append(down, id)
+		}
+	}
+	return down
+}
+
+// NodeNames names nodes for people: "node 4", or "nodes 1, 2 and 4".
+func NodeNames(nodes []ring.NodeID) string {
+	text := "no node"
+	for i, id := range slices.Sorted(slices.Values(nodes)) {
+		switch {
+		case len(nodes) == 1:
+			text = fmt.Sprint("node ", id)
+		case i == 0:
+			text = fmt.Sprint("nodes ", id)
+		case i < len(nodes)-1:
+			text += fmt.Sprint(", ", id)
+		default:
+			text += fmt.Sprint(" and ", id)
+		}
+	}
+	return text
+}

@@ -1,0 +1,80 @@
+package directory
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/understudy-kv/understudy/ring"
+)
+
+// Goal returns m with the owners that its groups are to have, and without moves. These are the
+// active members that are not dead, as the ring places them; dead ones stay only where there are
+// too few others. So the goal stands still while groups move towards it.
+//
+// All data is in memory, so to heal a large loss could end the other nodes, too. There is no goal
+// if their shares would grow by more than half: the error asks an operator to decide.
+func Goal(m ring.Map) (ring.Map, error) {
+	members, alive := activeMembers(m)
+	held, dead := m.Held(), members[alive:]
+	slices.SortStableFunc(dead, func(a, b ring.Member) int { return cmp.Compare(held[b.ID], held[a.ID]) })
+	placed := min(max(alive, m.Replicas), len(members))
+	var replaced []ring.NodeID
+	for _, member := range members[placed:] {
+		if held[member.ID] > 0 {
+			replaced = append(replaced, member.ID)
+		}
+	}
+	if 2*len(replaced) > placed {
+		return m, fmt.Errorf("the replicas of dead %s are not made anew, because the other nodes would hold over half as much "+
+			"again: add nodes, or if there is enough memory, remove the dead with understudy node remove", NodeNames(replaced))
+	}
+	owners, err := place(members[:placed], m.Partitions(), m.Replicas)
+	if err != nil {
+		return m, err
+	}
+	goal := m.WithOwners(owners)
+	goal.Moves = nil
+	goal.DirectoryOwners, err = placeDirectory(members, alive)
+	return goal, err
+}
+
+// activeMembers returns the active members, of which the first so many are not dead.
+func activeMembers(m ring.Map) (members []ring.Member, alive int) {
+	var dead []ring.Member
+	for _, member := range m.Members {
+		switch {
+		case member.State != ring.Active:
+		case m.Dead(member):
+			dead = append(dead, member)
+		default:
+			members = append(members, member)
+		}
+	}
+	return append(members, dead...), len(members)
+}
+
+// The directory has so many replicas in a small cluster, and in one with at least as many members as
+// the second number.
+const (
+	smallDirectory = 3
+	largeDirectory = 5
+)
+
+// placeDirectory returns the owners of the directory among members of which the first so many are
+// alive. The death of a member never takes a replica from one that lives.
+func placeDirectory(members []ring.Member, alive int) ([]ring.NodeID, error) {
+	replicas := min(smallDirectory, len(members))
+	if len(members) >= largeDirectory {
+		replicas = min(max(replicas, alive), largeDirectory)
+	}
+	owners, err := place(members[:max(alive, replicas)], 1, replicas)
+	if err != nil {
+		return nil, err
+	}
+	return owners[0], nil
+}
+
+func place(members []ring.Member, partitions, replicas int) ([][]ring.NodeID, error) {
+	return ring.Place(ring.Config{Members: members, Partitions: partitions, Replicas: replicas})
+}
