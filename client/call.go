@@ -93,11 +93,7 @@ func (a *Actor) submit(c *Call) {
 		a.fail(c, Overloaded, errTooMany)
 		return
 	}
-	timeout := c.Timeout
-	if timeout <= 0 {
-		timeout = a.config.Timeout
-	}
-	a.timers.set(&c.deadline, c, a.now+timeout)
+	a.timers.set(&c.deadline, c, a.deadlineAfter(c.Timeout))
 	a.route(c)
 }
 
@@ -249,6 +245,8 @@ func (a *Actor) receive(ctx actors.Context, from actors.NodeID, r message.Respon
 		request.call.partition.handleResponse(ctx, from, request.call, r)
 	case request.search != nil:
 		request.search.handleSearchResponse(ctx, from, r)
+	case request.admin != nil:
+		request.admin.handleResponse(ctx, from, r)
 	default:
 		a.note(markLate)
 	}
@@ -460,6 +458,7 @@ type requestEntry struct {
 	generation uint64
 	call       *Call
 	search     *partition
+	admin      *AdminCall
 }
 
 // indexBits is how many of the lower bits of a number are the index of the entry. Above
@@ -467,7 +466,7 @@ type requestEntry struct {
 const indexBits = 24
 
 // The numbers of all calls and of all searches fit beside one another.
-const _ uint = 1<<indexBits - maxCalls - ring.Slots
+const _ uint = 1<<indexBits - maxCalls - 2*(maxAdminCalls+1) - ring.Slots
 
 // add keeps e and returns its number.
 func (t *requestTable) add(e requestEntry) uint64 {

@@ -71,7 +71,7 @@ type mapTimer struct{ actor *Actor }
 
 func (m mapTimer) expire(ctx actors.Context) {
 	a := m.actor
-	if a.pending == 0 && len(a.partitions) > 0 {
+	if a.pending+a.adminCalls.count == 0 && len(a.partitions) > 0 {
 		a.maps.asking = false // no call needs it
 		return
 	}

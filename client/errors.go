@@ -35,6 +35,13 @@ var (
 	ErrOverloaded  = errors.New("overloaded")
 )
 
+// Why the directory does not answer [Client.Admin], for [errors.Is].
+var (
+	ErrNoDirectory = errors.New("the directory of the cluster has not started: " +
+		"it waits until every member has run a release that has one (see understudy upgrade)")
+	ErrDirectoryDown = errors.New("the directory of the cluster has no leader")
+)
+
 // The causes that are told apart nowhere but in texts.
 var (
 	errTimeout          = errors.New("no answer in time")
