@@ -1,0 +1,131 @@
+package ring
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// The clusters on which placements are compared.
+const (
+	comparedPartitions     = 64
+	comparedReplicas       = 3
+	fewestNodes, mostNodes = 4, 16
+)
+
+// A scheme returns the owners of each partition. Each one knows a member by its token, so none
+// is at a disadvantage when a member is replaced.
+type scheme func(members []Member) [][]NodeID
+
+// firstOwners gives each partition to the first members in its order of preference.
+func firstOwners(members []Member, order func(partition int) []int) [][]NodeID {
+	owners := make([][]NodeID, comparedPartitions)
+	for p := range owners {
+		for _, i := range order(p)[:comparedReplicas] {
+			owners[p] = append(owners[p], members[i].ID)
+		}
+	}
+	return owners
+}
+
+// plainRing is the ring of [Place] without its bound on load.
+func plainRing(members []Member) [][]NodeID {
+	r := newHashRing(byToken(members)) // which keeps their order
+	return firstOwners(members, func(p int) []int { return slices.Collect(r.from(p)) })
+}
+
+// rendezvous orders the members by a hash of member and partition.
+func rendezvous(members []Member) [][]NodeID {
+	return firstOwners(members, func(p int) (order []int) {
+		for i := range members {
+			order = append(order, i)
+		}
+		weight := func(i int) uint64 { return hash(cmp.Or(members[i].Token, members[i].ID), uint64(p)) }
+		slices.SortFunc(order, func(a, b int) int { return cmp.Compare(weight(b), weight(a)) })
+		return order
+	})
+}
+
+// jump draws buckets until it has enough distinct ones. A key jumps to bucket b with probability
+// 1/(b+1); this is the form of jump hashing that takes linear time.
+func jump(members []Member) [][]NodeID {
+	return firstOwners(members, func(p int) (order []int) {
+		for draw := uint64(0); len(order) < comparedReplicas; draw++ {
+			key, bucket := hash(uint64(p), draw), 0
+			for b := range members {
+				if hash(key, uint64(b))%uint64(b+1) == 0 {
+					bucket = b
+				}
+			}
+			if !slices.Contains(order, bucket) {
+				order = append(order, bucket)
+			}
+		}
+		return order
+	})
+}
+
+// A score has one ratio for each cluster or change that was tried. The ideal is 1.
+type score []float64
+
+func (s score) mean() (mean float64) {
+	for _, ratio := range s {
+		mean += ratio / float64(len(s))
+	}
+	return mean
+}
+
+func (s score) String() string { return fmt.Sprintf("%.2f (%.2f)", s.mean(), slices.Max(s)) }
+
+// measure adds a member to each cluster, and removes and replaces each of its members in turn.
+func measure(place scheme) (fullest, add, remove, replace score) {
+	const all = comparedPartitions * comparedReplicas
+	for n := fewestNodes; n <= mostNodes; n++ {
+		before := place(cluster(n, 1))
+		load, _ := tally(before)
+		fullest = append(fullest, float64(n*slices.Max(slices.Collect(maps.Values(load))))/all)
+		add = append(add, float64((n+1)*moved(before, place(cluster(n+1, 1))))/all)
+		for i, old := range cluster(n, 1) {
+			fewer, replaced := slices.Delete(cluster(n, 1), i, i+1), cluster(n, 1)
+			replaced[i].ID, replaced[i].Token = NodeID(n+1), old.ID
+			remove = append(remove, float64(n*moved(before, place(fewer)))/all)
+			replace = append(replace, float64(moved(before, place(replaced)))/float64(load[old.ID]))
+		}
+	}
+	return fullest, add, remove, replace
+}
+
+func TestComparePlacements(t *testing.T) {
+	ours := func(members []Member) [][]NodeID {
+		return mustPlace(t, Config{Members: members, Partitions: comparedPartitions, Replicas: comparedReplicas})
+	}
+	_, add, _, replace := measure(ours)
+	if add.mean() < 0.75 || add.mean() > 1.25 {
+		t.Errorf("one node more moves %v times 1/(n+1) of the replicas, want about 1", add)
+	}
+	if slices.Max(replace) != 1 {
+		t.Errorf("a replacement moves %v times what the old node held, want only that", replace)
+	}
+
+	var table strings.Builder
+	for _, row := range []struct {
+		name  string
+		place scheme
+	}{
+		{"ring with bounded load (ours)", ours},
+		{"plain consistent hashing", plainRing},
+		{"rendezvous hashing", rendezvous},
+		{"jump hashing", jump},
+	} {
+		fullest, add, remove, replace := measure(row.place)
+		fmt.Fprintf(&table, "| %-29s | %12v | %v | %v | %v |\n", row.name, fullest, add, remove, replace)
+	}
+	t.Logf("\n%s", &table)
+	if page, err := os.ReadFile("../docs/benchmarks.md"); !strings.Contains(string(page), table.String()) {
+		t.Errorf("docs/benchmarks.md does not have this table (%v)", err)
+	}
+}
