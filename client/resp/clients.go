@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/understudy-kv/understudy/ring"
 )
 
 // RESET
@@ -96,13 +98,18 @@ func wait(r *request) {
 
 // ackedReplicas returns how many replicas beside the leader have each acknowledged write.
 func (c *conn) ackedReplicas() int {
-	owners := c.server.config.Store.Map().Owners
-	if len(owners) == 0 {
+	m := c.server.config.Store.Map()
+	if m.Partitions() == 0 {
 		return 0
 	}
-	least := len(owners[0])
-	for _, o := range owners {
+	least := len(m.Owners[0])
+	for _, o := range m.Owners {
 		least = min(least, len(o))
+	}
+	for _, move := range m.Moves { // the group may be there already
+		if move.Partition != ring.Directory {
+			least = min(least, len(move.To))
+		}
 	}
 	return least / 2
 }

@@ -36,7 +36,8 @@ func leaderOf(m wire.ClusterMap, slot uint16) (ring.Member, bool) {
 	if p >= len(m.Leaders) || m.Leaders[p] == 0 {
 		return ring.Member{}, false
 	}
-	return m.Member(m.Leaders[p])
+	leader, known := m.Member(m.Leaders[p])
+	return leader, known && !leader.Down
 }
 
 // endpoint returns where this client should reach a node. A node that listens on
@@ -87,16 +88,21 @@ func slotRanges(m wire.ClusterMap) (list []slotRange) {
 }
 
 // masterOf returns the node that leads a partition, or else the first that holds it and answers
-// Redis clients.
+// Redis clients. If all of them are down it is any other node: libraries give up a cluster in which
+// a slot has no master.
 func masterOf(m wire.ClusterMap, p int) (ring.Member, bool) {
-	nodes := m.Owners[p]
+	serves := func(member ring.Member) bool { return member.Redis != "" && !member.Down }
+	nodes := m.Holders(p)
 	if p < len(m.Leaders) && m.Leaders[p] != 0 {
 		nodes = append([]ring.NodeID{m.Leaders[p]}, nodes...)
 	}
 	for _, id := range nodes {
-		if member, known := m.Member(id); known && member.Redis != "" {
+		if member, known := m.Member(id); known && serves(member) {
 			return member, true
 		}
+	}
+	if i := slices.IndexFunc(m.Members, serves); i >= 0 {
+		return m.Members[i], true
 	}
 	return ring.Member{}, false
 }
@@ -188,7 +194,14 @@ func (r *request) encodeShardNode(member ring.Member) {
 	w.text("replication-offset")
 	w.integer(0)
 	w.text("health")
-	w.text("online")
+	switch {
+	case member.Down:
+		w.text("fail")
+	case member.State == ring.Joining:
+		w.text("loading")
+	default:
+		w.text("online")
+	}
 }
 
 // CLUSTER NODES
@@ -204,12 +217,17 @@ func clusterNodes(r *request) {
 	for _, member := range m.Members {
 		host, port := r.conn.endpoint(member)
 		_, peerPort, _ := net.SplitHostPort(member.Address)
-		myself := ""
+		flags, link := "master", "connected"
 		if member.ID == r.conn.server.config.Self {
-			myself = "myself,"
+			flags = "myself,master"
+		} else if member.Down {
+			flags, link = "master,fail", "disconnected"
 		}
-		fmt.Fprintf(&b, "%s %s:%s@%d %smaster - 0 0 %d connected", nodeName(member.ID),
-			host, port, portNumber(peerPort), myself, m.Epoch)
+		if member.Address == "" && member.Redis == "" {
+			flags += ",noaddr"
+		}
+		fmt.Fprintf(&b, "%s %s:%s@%d %s - 0 0 %d %s", nodeName(member.ID),
+			host, port, portNumber(peerPort), flags, m.Epoch, link)
 		for _, slots := range led[member.ID] {
 			b.WriteString(" " + slots.String())
 		}

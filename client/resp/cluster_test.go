@@ -158,3 +158,35 @@ func TestANodeThatListensEverywhereIsWhereTheClientFoundIt(t *testing.T) {
 		}
 	}
 }
+
+func TestChangingMembers(t *testing.T) {
+	down := func(f *fake) { f.nodes.Members[1].Down = true }
+	for _, c := range []struct {
+		name          string
+		change        func(*fake)
+		command, want string
+	}{
+		{"no MOVED to a node that is down", down, "CLIENT CAPA redirect\r\nGET " + keyOf(2), "+OK\r\n$-1\r\n"},
+		{"down in NODES", down, "CLUSTER NODES", " master,fail - 0 0 3 disconnected\n"},
+		{"down in SHARDS", down, "CLUSTER SHARDS", "health\r\n$4\r\nfail\r\n"},
+		{"down in INFO", down, "CLUSTER INFO", "cluster_slots_pfail:4096\r\n"},
+		{"all holders down", func(f *fake) {
+			down(f)
+			f.nodes.Owners[2] = []ring.NodeID{2}
+		}, "CLUSTER SLOTS", ":0\r\n:12287\r\n"},
+		{"address taken over", func(f *fake) { f.nodes.Members[1] = ring.Member{ID: 2, Down: true} },
+			"CLUSTER NODES", " :0@0 master,fail,noaddr - 0 0 3 disconnected\n"},
+		{"joining", func(f *fake) { f.nodes.Members[1].State = ring.Joining }, "CLUSTER SHARDS", "loading"},
+		{"partition shrinks", func(f *fake) { f.nodes.Moves = []ring.Move{{To: []ring.NodeID{1}}} }, "WAIT 1 0", ":0\r\n"},
+		{"directory shrinks", func(f *fake) {
+			f.nodes.Moves = []ring.Move{{Partition: ring.Directory, To: []ring.NodeID{1}}}
+		}, "WAIT 1 0", ":1\r\n"},
+	} {
+		f := newFake()
+		c.change(f)
+		_, address := start(t, Config{Store: f})
+		if got := exchange(t, address, c.command+"\r\n"); !strings.Contains(got, c.want) {
+			t.Errorf("%s: no %q in %q", c.name, c.want, got)
+		}
+	}
+}
