@@ -5,6 +5,7 @@ package admin
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -20,6 +21,8 @@ import (
 // A State is the health of a node.
 type State struct {
 	wire.NodeStatus
+	// Map is the newest map of the cluster that the node has told.
+	Map ring.Map
 	// LastAnswer is when the node reported its status.
 	LastAnswer time.Time
 	// Problems are what keeps it from being ready.
@@ -68,7 +71,9 @@ func (m *Monitor) run(ctx context.Context, r *Readiness, caughtUp func()) {
 		began := time.Now()
 		status, problems, err := r.Check(ctx)
 		last := m.State()
-		next := &State{NodeStatus: status, LastAnswer: time.Now(), Problems: problems, LeaderChanges: last.LeaderChanges}
+		next := &State{
+			NodeStatus: status, Map: r.nodes.Map().Map, LastAnswer: time.Now(), Problems: problems, LeaderChanges: last.LeaderChanges,
+		}
 		if err != nil { // its last status is the best that is known
 			next.NodeStatus, next.LastAnswer = last.NodeStatus, last.LastAnswer
 		}
@@ -114,12 +119,15 @@ type Nodes interface {
 // A Readiness finds out whether a node is ready: whether each of its replicas has once caught up
 // with its leader. From then on only problems of the node itself make it unready, not that others
 // are down. So a rolling restart waits for the data of each node, and the loss of two nodes does not
-// take the third out of service. It is for one goroutine.
+// take the third out of service. Nor do replicas that move to or from a node that was ready. It is for
+// one goroutine.
 type Readiness struct {
 	nodes    Nodes
 	self     actors.NodeID
 	targets  map[raft.GroupID]raft.Index // where leaders were when they were first asked
 	caughtUp map[raft.GroupID]bool
+	wasReady bool
+	missing  map[raft.GroupID]uint64 // replicas that the last status lacked, with the epoch of the map then
 }
 
 // NewReadiness returns the readiness of the node self.
@@ -136,6 +144,7 @@ func (r *Readiness) Check(ctx context.Context) (s wire.NodeStatus, problems []st
 	if !s.Recovered { // perhaps it has been started again
 		clear(r.targets)
 		clear(r.caughtUp)
+		r.wasReady = false
 	}
 	switch {
 	case s.Leaving:
@@ -147,13 +156,40 @@ func (r *Readiness) Check(ctx context.Context) (s wire.NodeStatus, problems []st
 	case s.Stuck:
 		problems = append(problems, "the disk does not answer")
 	}
-	for _, replica := range s.Replicas {
-		if s.CaughtUp {
+	m, replicas := r.nodes.Map().Map, allReplicas(s)
+	if r.wasReady = r.wasReady || s.CaughtUp; r.wasReady {
+		for _, replica := range replicas {
 			r.caughtUp[replica.Group] = true
 		}
+	} else if text := r.memberProblem(m, s); text != "" {
+		problems = append(problems, text)
 	}
-	r.setTargets(ctx, s.Replicas)
-	return s, append(problems, r.replicaProblems(s)...), nil
+	r.setTargets(ctx, replicas)
+	problems = append(problems, r.replicaProblems(m, s)...)
+	r.wasReady = r.wasReady || len(problems) == 0
+	return s, problems, nil
+}
+
+// allReplicas returns the replicas of a node with that of the directory.
+func allReplicas(s wire.NodeStatus) []message.Status {
+	if replica, has := s.Replica(ring.Directory); has {
+		return append(slices.Clip(s.Replicas), replica)
+	}
+	return s.Replicas
+}
+
+// memberProblem says why a node has not taken its place in the cluster yet, whatever its replicas say:
+// it may have none.
+func (r *Readiness) memberProblem(m ring.Map, s wire.NodeStatus) string {
+	heard := func(h wire.Hearing) bool { return !h.Silent }
+	switch member, _ := m.Member(ring.NodeID(r.self)); {
+	case !m.Bootstrapped():
+	case member.State == ring.Joining:
+		return "the node is joining the cluster"
+	case m.Held()[member.ID] == 0 && !slices.ContainsFunc(s.Hearings, heard):
+		return "the node holds no replica, and hears no node that does"
+	}
+	return ""
 }
 
 func (r *Readiness) status(ctx context.Context, id actors.NodeID) (wire.NodeStatus, error) {
@@ -186,7 +222,7 @@ func (r *Readiness) setTargets(ctx context.Context, replicas []message.Status) {
 	wait.Wait()
 	close(answers)
 	for answer := range answers {
-		for _, s := range answer.Replicas {
+		for _, s := range allReplicas(answer) {
 			if s.Raft.Role == raft.Leader && r.targets[s.Group] == 0 {
 				r.targets[s.Group] = s.Raft.Commit
 			}
@@ -195,18 +231,27 @@ func (r *Readiness) setTargets(ctx context.Context, replicas []message.Status) {
 }
 
 // replicaProblems lists why replicas keep the node from being ready.
-func (r *Readiness) replicaProblems(s wire.NodeStatus) (list []string) {
-	replicas := map[raft.GroupID]message.Status{}
-	for _, replica := range s.Replicas {
-		replicas[replica.Group] = replica
-	}
-	m := r.nodes.Map()
+func (r *Readiness) replicaProblems(m ring.Map, s wire.NodeStatus) (list []string) {
+	missedBefore := r.missing
+	r.missing = map[raft.GroupID]uint64{}
 	faults := map[string][]int{}
 	var texts []string // in the order found
-	for _, p := range m.PartitionsOf(ring.NodeID(r.self)) {
-		replica, answered := replicas[wire.Group(p)]
-		text := r.replicaProblem(replica, answered, len(m.Owners[p]) > 1)
+	for p := range m.Groups() {
+		if !countsOn(m, p, s) {
+			continue
+		}
+		replica, answered := s.Replica(p)
+		if g := wire.Group(p); !answered && r.wasReady && m.Bootstrapped() {
+			if r.missing[g] = m.Epoch; missedBefore[g] != m.Epoch {
+				continue // a replica may leave a moment before the map with its move arrives
+			}
+		}
+		text := r.replicaProblem(replica, answered, len(m.OwnersOf(p)) > 1)
 		if text == "" {
+			continue
+		}
+		if p == ring.Directory {
+			list = append(list, ring.GroupName(p)+": "+text)
 			continue
 		}
 		if faults[text] == nil {
@@ -218,6 +263,20 @@ func (r *Readiness) replicaProblems(s wire.NodeStatus) (list []string) {
 		list = append(list, formatPartitions(faults[text])+": "+text)
 	}
 	return list
+}
+
+// countsOn reports whether the group p needs a replica on the node whose status is s. Of one that comes
+// or goes by a move, only the replica itself knows whether it votes at present.
+func countsOn(m ring.Map, p int, s wire.NodeStatus) bool {
+	self := ring.NodeID(s.ID)
+	if p == ring.Directory && !m.Bootstrapped() || !slices.Contains(m.Holders(p), self) {
+		return false
+	}
+	if move, moves := m.Move(p); !moves || m.Owns(self, p) && slices.Contains(move.To, self) {
+		return true
+	}
+	replica, _ := s.Replica(p)
+	return replica.Raft.Configuration.Votes(raft.ID(self))
 }
 
 // replicaProblem says why a replica keeps its node from being ready. The only replica of a partition

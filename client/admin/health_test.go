@@ -120,3 +120,73 @@ func TestReadinessIsForOneLife(t *testing.T) {
 		t.Error("it is ready without what it missed")
 	}
 }
+
+// An elastic is the sound nodes with a directory, which node 2 leads.
+type elastic struct {
+	nodes
+	m ring.Map
+}
+
+func (e *elastic) Map() wire.ClusterMap { return wire.ClusterMap{Map: e.m} }
+
+func newElastic() *elastic {
+	e := &elastic{sound(), nodes{}.Map().Map}
+	e.m.Epoch, e.m.DirectoryOwners, e.m.Members = 2, []ring.NodeID{2, 1, 3}, []ring.Member{{ID: 1}, {ID: 2}, {ID: 3}}
+	for id, role := range map[actors.NodeID]raft.Role{1: raft.Follower, 2: raft.Leader} {
+		s := e.nodes[id]
+		s.Directory = replica(ring.Directory, role, 2, 10)
+		e.nodes[id] = s
+	}
+	return e
+}
+
+func TestReadinessWithDirectory(t *testing.T) {
+	type step = func(*ring.Map, *wire.NodeStatus)
+	same := func(*ring.Map, *wire.NodeStatus) {}
+	drop := func(_ *ring.Map, s *wire.NodeStatus) { s.Replicas = s.Replicas[:2] }
+	empty := func(m *ring.Map, s *wire.NodeStatus) {
+		m.Owners, m.DirectoryOwners = [][]ring.NodeID{{2}}, []ring.NodeID{2}
+		s.Replicas, s.Directory, s.Hearings = nil, message.Status{}, []wire.Hearing{{Node: 2, Silent: true}}
+	}
+	arrive := func(voters ...raft.ID) step {
+		return func(m *ring.Map, s *wire.NodeStatus) {
+			m.Owners[1], m.Moves = []ring.NodeID{2}, []ring.Move{{Partition: 1, To: []ring.NodeID{2, 1}}}
+			s.Replicas[1].Raft.Delivered, s.Replicas[1].Raft.Configuration.Voters = 1, voters
+		}
+	}
+	for _, c := range []struct {
+		name  string
+		steps []step // each is followed by a check
+		want  string // of the last
+	}{
+		{"directory is behind", []step{func(_ *ring.Map, s *wire.NodeStatus) { s.Directory.Raft.Delivered = 9 }},
+			"the directory: the replica has not caught up with its leader"},
+		{"directory has not started", []step{func(m *ring.Map, s *wire.NodeStatus) { m.Epoch, s.Directory = 1, message.Status{} }}, ""},
+		{"joining", []step{func(m *ring.Map, _ *wire.NodeStatus) { m.Members[0].State = ring.Joining }}, "the node is joining the cluster"},
+		{"empty and cut off", []step{empty}, "the node holds no replica, and hears no node that does"},
+		{"empty", []step{empty, func(_ *ring.Map, s *wire.NodeStatus) { s.Hearings[0].Silent = false }}, ""},
+		{"learner at the start", []step{arrive(2)}, ""},
+		{"new voter at the start", []step{arrive(1, 2)}, "partition 1: the replica has not caught up with its leader"},
+		{"new voter later", []step{arrive(2), arrive(1, 2)}, ""},
+		{"replica leaves before the map says so", []step{same, drop}, ""},
+		{"replica has left", []step{same, drop, func(m *ring.Map, _ *wire.NodeStatus) {
+			m.Epoch, m.Moves = 3, []ring.Move{{Partition: 2, To: []ring.NodeID{2}}}
+		}, same}, ""},
+		{"replica stays missing", []step{same, drop, same}, "partition 2: no answer of the replica"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			e := newElastic()
+			r := admin.NewReadiness(e, 1)
+			var problems []string
+			for _, change := range c.steps {
+				s := e.nodes[1]
+				change(&e.m, &s)
+				e.nodes[1] = s
+				_, problems, _ = r.Check(t.Context())
+			}
+			if got := strings.Join(problems, "; "); got != c.want {
+				t.Errorf("problems: %q, want %q", got, c.want)
+			}
+		})
+	}
+}

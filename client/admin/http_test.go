@@ -16,10 +16,12 @@ import (
 	"github.com/understudy-kv/understudy/client/admin"
 	"github.com/understudy-kv/understudy/client/resp"
 	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/raft"
+	"github.com/understudy-kv/understudy/ring"
 )
 
 // serve answers for node 1 of all, and returns the URL and what the metrics are read from.
-func serve(t *testing.T, all nodes) (url string, s admin.Sources) {
+func serve(t *testing.T, all admin.Nodes) (url string, s admin.Sources) {
 	t.Helper()
 	caughtUp := make(chan bool, 1)
 	m := admin.StartMonitor(all, 1, func() { caughtUp <- true })
@@ -34,7 +36,7 @@ func serve(t *testing.T, all nodes) (url string, s admin.Sources) {
 	}
 	server := admin.Serve(l, m, admin.Metrics(s), slog.New(slog.DiscardHandler))
 	t.Cleanup(server.Close)
-	if all[1].Recovered {
+	if status, _ := all.Status(t.Context(), 1); status.Recovered {
 		<-caughtUp
 	}
 	return "http://" + l.Addr().String(), s
@@ -163,5 +165,24 @@ func TestCommandsAreMeasured(t *testing.T) {
 	}
 	if answered != 3 || counts["write"] != 3 || counts["read"] != 0 {
 		t.Errorf("%d of 3 calls answered, measured %v", answered, counts)
+	}
+}
+
+func TestMetricsOfTheCluster(t *testing.T) {
+	e := newElastic()
+	e.m.Replicas, e.m.Settings.Grace = 3, time.Minute
+	e.m.Members[2].Down, e.m.Members[2].Downtime = true, time.Minute
+	e.m.Owners[2], e.m.Moves = []ring.NodeID{2}, []ring.Move{{Partition: 2, To: []ring.NodeID{2, 1}}}
+	e.nodes[1].Replicas[2].Raft = raft.Status{} // it waits to be added
+	url, _ := serve(t, e)
+	_, body := ask(t, "GET", url+"/metrics")
+	for _, want := range []string{
+		`members{state="active"} 2`, `members{state="dead"} 1`, "moves 1", "map_epoch 2", "partitions_under_replicated 3",
+		`warning{code="node_dead"} 1`, `warning{code="node_down"} 0`, `warning{code="under_replicated"} 1`,
+		`warning{code="no_leader"} 0`, `warning{code="directory_no_leader"} 0`,
+	} {
+		if !strings.Contains(body, "\nunderstudy_"+want+"\n") {
+			t.Errorf("the metrics lack %s", want)
+		}
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/understudy-kv/understudy/client/resp"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
+	"github.com/understudy-kv/understudy/ring"
 )
 
 // Sources are what the metrics of a node are read from.
@@ -57,26 +58,31 @@ func newDesc(name, help string, labels ...string) *prometheus.Desc {
 
 // The metrics. docs/operations.md has the same table.
 var (
-	buildInfo     = newDesc("build_info", "1, labelled with the version of the program.", "version")
-	readyNow      = newDesc("ready", "Whether the node is ready to serve what it holds, as /readyz says.")
-	warning       = newDesc("warning", "Whether something needs attention, by what it is.", "code")
-	replicas      = newDesc("replicas", "Replicas on this node.", "state")
-	replicaLag    = newDesc("replica_lag_entries", "Entries that are committed and not applied yet, at the replica with most of them.")
-	leaderChanges = newDesc("leader_changes_total", "How often a replica of this node was seen with another leader than before.")
-	partitionKeys = newDesc("partition_keys", "Keys of a partition, told by its leader only.", "partition")
-	partitionLog  = newDesc("partition_log_bytes", "Bytes of the log of a partition in memory, told by its leader only.", "partition")
-	commands      = newDesc("commands_total", "Commands of Redis clients.")
-	connections   = newDesc("connections", "Open connections of Redis clients.")
-	refused       = newDesc("connections_refused_total", "Connections that were refused.", "kind")
-	dropped       = newDesc("messages_dropped_total", "Messages to other nodes and Go clients that were lost.", "reason")
-	sentBytes     = newDesc("peer_sent_bytes_total", "Bytes of messages sent to other nodes and Go clients.")
-	receivedBytes = newDesc("peer_received_bytes_total", "Bytes of messages received from other nodes and Go clients.")
-	peerUp        = newDesc("peer_up", "Whether another node has been heard within an election timeout.", "node")
-	diskFree      = newDesc("disk_free_bytes", "Free space on the volume of the data directory.")
-	diskSize      = newDesc("disk_size_bytes", "Size of the volume of the data directory.")
-	expiry        = newDesc("certificate_expiry_timestamp_seconds", "When the certificate in use ends.", "file")
-	allMetrics    = []*prometheus.Desc{buildInfo, readyNow, warning, replicas, replicaLag, leaderChanges, partitionKeys,
-		partitionLog, commands, connections, refused, dropped, sentBytes, receivedBytes, peerUp, diskFree, diskSize, expiry}
+	buildInfo       = newDesc("build_info", "1, labelled with the version of the program.", "version")
+	readyNow        = newDesc("ready", "Whether the node is ready to serve what it holds, as /readyz says.")
+	warning         = newDesc("warning", "Whether something needs attention, by what it is.", "code")
+	replicas        = newDesc("replicas", "Replicas on this node.", "state")
+	replicaLag      = newDesc("replica_lag_entries", "Entries that are committed and not applied yet, at the replica with most of them.")
+	leaderChanges   = newDesc("leader_changes_total", "How often a replica of this node was seen with another leader than before.")
+	partitionKeys   = newDesc("partition_keys", "Keys of a partition, told by its leader only.", "partition")
+	partitionLog    = newDesc("partition_log_bytes", "Bytes of the log of a partition in memory, told by its leader only.", "partition")
+	commands        = newDesc("commands_total", "Commands of Redis clients.")
+	connections     = newDesc("connections", "Open connections of Redis clients.")
+	refused         = newDesc("connections_refused_total", "Connections that were refused.", "kind")
+	dropped         = newDesc("messages_dropped_total", "Messages to other nodes and Go clients that were lost.", "reason")
+	sentBytes       = newDesc("peer_sent_bytes_total", "Bytes of messages sent to other nodes and Go clients.")
+	receivedBytes   = newDesc("peer_received_bytes_total", "Bytes of messages received from other nodes and Go clients.")
+	peerUp          = newDesc("peer_up", "Whether another node has been heard within an election timeout.", "node")
+	diskFree        = newDesc("disk_free_bytes", "Free space on the volume of the data directory.")
+	diskSize        = newDesc("disk_size_bytes", "Size of the volume of the data directory.")
+	expiry          = newDesc("certificate_expiry_timestamp_seconds", "When the certificate in use ends.", "file")
+	mapEpoch        = newDesc("map_epoch", "Epoch of the cluster map that this node has.")
+	members         = newDesc("members", "Members of the cluster.", "state")
+	moves           = newDesc("moves", "Groups that are moving to other nodes.")
+	underReplicated = newDesc("partitions_under_replicated", "Partitions with fewer replicas on nodes that are up than the replication factor in force.")
+	allMetrics      = []*prometheus.Desc{buildInfo, readyNow, warning, replicas, replicaLag, leaderChanges, partitionKeys,
+		partitionLog, commands, connections, refused, dropped, sentBytes, receivedBytes, peerUp, diskFree, diskSize, expiry,
+		mapEpoch, members, moves, underReplicated}
 )
 
 // Metrics returns the registry of a node.
@@ -106,6 +112,7 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 	gauge(readyNow, boolValue(s.Ready()))
 	counter(leaderChanges, s.LeaderChanges)
 	c.collectReplicas(s, gauge)
+	c.collectCluster(s, gauge)
 	for _, h := range s.Hearings {
 		gauge(peerUp, boolValue(!h.Silent), strconv.FormatUint(uint64(h.Node), 10))
 	}
@@ -138,7 +145,7 @@ func (c collector) collectReplicas(s *State, gauge func(*prometheus.Desc, float6
 	for _, r := range s.Replicas {
 		states[stateOf(r.Stopped != "", r.Raft)]++
 		lag = max(lag, r.Raft.Commit-min(r.Raft.Delivered, r.Raft.Commit))
-		if r.Raft.Leader == raft.None {
+		if r.Raft.Leader == raft.None && countsOn(s.Map, wire.Partition(r.Group), s.NodeStatus) {
 			leaderless++
 		}
 		if r.Raft.Role == raft.Leader && len(s.Replicas) <= maxPartitions {
@@ -155,11 +162,48 @@ func (c collector) collectReplicas(s *State, gauge func(*prometheus.Desc, float6
 		code string
 		is   bool
 	}{
-		{"damaged", s.Damaged || states["damaged"] > 0}, {"stopped", states["stopped"] > 0}, {"no_leader", leaderless > 0},
+		{"damaged", s.Damaged || states["damaged"] > 0 || s.Directory.Raft.Damaged},
+		{"stopped", states["stopped"] > 0 || s.Directory.Stopped != ""}, {"no_leader", leaderless > 0},
 		{"disk_stuck", s.Stuck}, {"disk_unknown", s.Waiting}, {"notes_lost", s.Forgetful},
 	} {
 		gauge(warning, boolValue(w.is), w.code)
 	}
+}
+
+// collectCluster tells what the map says of the whole cluster.
+func (c collector) collectCluster(s *State, gauge func(*prometheus.Desc, float64, ...string)) {
+	m := s.Map
+	states := map[string]int{"active": 0, "joining": 0, "draining": 0, "removing": 0, "down": 0, "dead": 0}
+	var down []ring.NodeID
+	for _, member := range m.Members {
+		switch {
+		case !member.Down:
+			states[member.State.String()]++
+			continue
+		case m.Dead(member):
+			states["dead"]++
+		default:
+			states["down"]++
+		}
+		down = append(down, member.ID)
+	}
+	for state, n := range states { // any order: the library sorts them
+		gauge(members, float64(n), state)
+	}
+	short := 0
+	for _, owners := range m.Owners {
+		if len(ring.Without(owners, down)) < m.Replicas {
+			short++
+		}
+	}
+	gauge(mapEpoch, float64(m.Epoch))
+	gauge(moves, float64(len(m.Moves)))
+	gauge(underReplicated, float64(short))
+	gauge(warning, boolValue(states["down"] > 0), "node_down")
+	gauge(warning, boolValue(states["dead"] > 0), "node_dead")
+	gauge(warning, boolValue(short > 0), "under_replicated")
+	gauge(warning, boolValue(len(s.Waits) > 0), "move_waits")
+	gauge(warning, boolValue(countsOn(m, ring.Directory, s.NodeStatus) && s.Directory.Raft.Leader == raft.None), "directory_no_leader")
 }
 
 func stateOf(stopped bool, s raft.Status) string {
