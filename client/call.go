@@ -239,6 +239,9 @@ func (a *Actor) encode(c *Call) []byte {
 // twice, belongs to nothing.
 func (a *Actor) receive(ctx actors.Context, from actors.NodeID, r message.Response) {
 	a.lastStamp = max(a.lastStamp, r.Stamp)
+	if r.Outcome != message.Done && a.maps.current.Elastic() && ring.NodeID(r.Leader) >= a.maps.current.NextID {
+		a.askForMapAt(ctx, from) // the leader has joined since the map was made
+	}
 	request := a.requests.find(r.ID)
 	switch {
 	case request.call != nil:

@@ -17,9 +17,14 @@ type mapCache struct {
 	confirmedAt time.Duration // when a node last told current
 	asking      bool
 	tries       int
+	unanswered  int // requests since the last map, also for calls that are done
 	retry       timer
 	survey      timer
 }
+
+// silentRequests is how many requests for the map stay unanswered before the client looks for nodes
+// that its map lacks.
+const silentRequests = 2
 
 // isMember reports whether a node is one of the cluster.
 func (a *Actor) isMember(id actors.NodeID) bool {
@@ -43,27 +48,49 @@ func (a *Actor) askForMap(ctx actors.Context) {
 	}
 }
 
+// askForMapAt begins to ask for the map at a node that is known to have a newer one.
+func (a *Actor) askForMapAt(ctx actors.Context, node actors.NodeID) {
+	if t := &a.maps; !t.asking {
+		t.asking, t.tries = true, 1
+		sendMapRequest(ctx, node)
+		a.timers.set(&t.retry, mapTimer{a}, a.now+a.config.Silence)
+	}
+}
+
 // requestMap asks all contacts while there is no map, and afterwards a random member. It
 // goes on until a map comes.
 func (a *Actor) requestMap(ctx actors.Context) {
 	t := &a.maps
 	pause := a.backoff(ctx, t.tries)
-	if len(t.current.Members) == 0 {
-		for _, contact := range a.config.Contacts {
-			ctx.Send(actors.Ref{Node: contact, Name: wire.Name}, wire.MapRequest{})
-		}
-	} else {
+	known, silent := len(t.current.Members) > 0, t.unanswered >= silentRequests
+	if known {
 		a.askRandomMember(ctx)
 		pause = max(pause, a.config.Silence)
 	}
+	if !known || silent && t.current.Elastic() {
+		for _, contact := range a.config.Contacts {
+			sendMapRequest(ctx, contact)
+		}
+	}
+	if silent && a.config.OnSilence != nil {
+		a.config.OnSilence(ctx.Self())
+	}
 	t.tries++
+	t.unanswered++
 	a.timers.set(&t.retry, mapTimer{a}, a.now+pause)
 }
 
+// askRandomMember leaves out members that are down, unless the others do not answer either.
 func (a *Actor) askRandomMember(ctx actors.Context) {
-	members := a.maps.current.Members
-	id := members[ctx.Rand()%uint64(len(members))].ID
-	ctx.Send(actors.Ref{Node: actors.NodeID(id), Name: wire.Name}, wire.MapRequest{})
+	members := slices.DeleteFunc(slices.Clone(a.maps.current.Members), func(m ring.Member) bool { return m.Down })
+	if len(members) == 0 || a.maps.unanswered >= silentRequests {
+		members = a.maps.current.Members
+	}
+	sendMapRequest(ctx, actors.NodeID(members[ctx.Rand()%uint64(len(members))].ID))
+}
+
+func sendMapRequest(ctx actors.Context, node actors.NodeID) {
+	ctx.Send(actors.Ref{Node: node, Name: wire.Name}, wire.MapRequest{})
 }
 
 // A mapTimer asks again when no map came.
@@ -86,7 +113,7 @@ type surveyTimer struct{ actor *Actor }
 func (s surveyTimer) expire(ctx actors.Context) {
 	a := s.actor
 	a.timers.set(&a.maps.survey, s, a.now+a.config.Survey)
-	ctx.Send(actors.Ref{Node: a.config.Home, Name: wire.Name}, wire.MapRequest{})
+	sendMapRequest(ctx, a.config.Home)
 	m := &a.maps.current
 	if len(m.PartitionsOf(ring.NodeID(a.config.Home))) < m.Partitions() {
 		a.askRandomMember(ctx)
@@ -107,7 +134,8 @@ func (a *Actor) adoptMap(from actors.NodeID, m wire.ClusterMap) {
 	if m.Stamp == 0 {
 		m.Stamp = t.current.Stamp
 	}
-	t.current, t.confirmedAt, t.asking = m, a.now, false
+	changed := m.Elastic() && m.Epoch > t.current.Epoch
+	t.current, t.confirmedAt, t.asking, t.unanswered = m, a.now, false, 0
 	t.retry.remove()
 	for i := len(a.partitions); i < m.Partitions(); i++ {
 		a.partitions = append(a.partitions, &partition{
@@ -115,7 +143,10 @@ func (a *Actor) adoptMap(from actors.NodeID, m wire.ClusterMap) {
 		})
 	}
 	for i, p := range a.partitions {
-		p.owners = m.Owners[i]
+		p.owners = m.Holders(i)
+		if changed && p.pending.calls == 0 && !slices.Contains(p.owners, ring.NodeID(p.leader)) {
+			p.dropLeader() // it may be gone, and the next call would wait for its silence
+		}
 		// What the partition has found out itself is newer than what a map says.
 		if p.leader == 0 && p.search.requestID == 0 && slices.Contains(p.owners, m.Leaders[i]) {
 			p.leader, p.lastHeard = actors.NodeID(m.Leaders[i]), a.now
@@ -133,7 +164,7 @@ func (a *Actor) adoptMap(from actors.NodeID, m wire.ClusterMap) {
 
 // mergeLeaders returns which nodes lead now that a node has told its map. A client that lives
 // on a node believes about each partition the nodes that hold it, only its own if that is one
-// of them, and otherwise keeps what it knew.
+// of them, and otherwise keeps what it knew while that node holds the partition.
 func (a *Actor) mergeLeaders(from actors.NodeID, m wire.ClusterMap) []ring.NodeID {
 	home := ring.NodeID(a.config.Home)
 	if home == 0 {
@@ -143,6 +174,8 @@ func (a *Actor) mergeLeaders(from actors.NodeID, m wire.ClusterMap) []ring.NodeI
 	for p := range leaders {
 		if m.Owns(ring.NodeID(from), p) && (ring.NodeID(from) == home || !m.Owns(home, p)) {
 			leaders[p] = m.Leaders[p]
+		} else if m.Elastic() && !slices.Contains(m.Holders(p), leaders[p]) {
+			leaders[p] = 0
 		}
 	}
 	return leaders

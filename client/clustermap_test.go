@@ -1,6 +1,7 @@
 package client
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -13,15 +14,7 @@ import (
 )
 
 // mapRequests counts the requests for the map and forgets what else was sent.
-func (s *harness) mapRequests() (count int) {
-	for _, m := range s.Sent {
-		if m.Message == (wire.MapRequest{}) {
-			count++
-		}
-	}
-	s.Sent = nil
-	return count
-}
+func (s *harness) mapRequests() int { return len(s.askedForMap()) }
 
 func TestMapIsRequestedWhenSearchFails(t *testing.T) {
 	s := newHarness(t, ActorConfig{})
@@ -158,4 +151,79 @@ func TestSurveyOfAttachedClient(t *testing.T) {
 			t.Errorf("node %d says %v: %v, want %v", row.from, row.says, got, row.want)
 		}
 	}
+}
+
+// askedForMap lists the nodes that were asked for the map, and forgets what was sent.
+func (s *harness) askedForMap() (nodes []actors.NodeID) {
+	for _, m := range s.Sent {
+		if m.Message == (wire.MapRequest{}) {
+			nodes = append(nodes, m.To.Node)
+		}
+	}
+	s.Sent = nil
+	return nodes
+}
+
+func TestChangingMembers(t *testing.T) {
+	start := func(t *testing.T, c ActorConfig, m wire.ClusterMap) *harness {
+		s := newHarness(t, c)
+		s.deliver(1, m)
+		return s
+	}
+	t.Run("search asks all holders", func(t *testing.T) {
+		m := elasticMap(2, 1, 2, 3)
+		m.Owners, m.Moves = [][]ring.NodeID{{1}}, []ring.Move{{To: []ring.NodeID{2}, Via: []ring.NodeID{3}}}
+		s := start(t, ActorConfig{}, m)
+		s.submit(put("k"))
+		s.turnDown(s.request(), message.NotLeader, raft.None)
+		if asked := s.requests(); len(asked) != 3 {
+			t.Errorf("the search is %v", asked)
+		}
+	})
+	t.Run("hint at a new node", func(t *testing.T) {
+		s := start(t, ActorConfig{}, elasticMap(2, 1, 2, 3))
+		s.submit(put("a"), put("b"))
+		for _, q := range s.requests() {
+			s.turnDown(q, message.NotLeader, 4)
+		}
+		if asked := s.askedForMap(); !slices.Equal(asked, []actors.NodeID{1}) {
+			t.Errorf("asked %v for the map", asked)
+		}
+	})
+	t.Run("status of a later epoch", func(t *testing.T) {
+		s := start(t, ActorConfig{}, elasticMap(2, 1, 2, 3))
+		s.deliver(2, wire.NodeStatus{Epoch: 2})
+		s.deliver(3, wire.NodeStatus{Epoch: 3})
+		if asked := s.askedForMap(); !slices.Equal(asked, []actors.NodeID{3}) {
+			t.Errorf("asked %v for the map", asked)
+		}
+	})
+	t.Run("leader was removed", func(t *testing.T) {
+		s := start(t, ActorConfig{}, elasticMap(2, 2, 3, 4))
+		s.submit(put("k"))
+		if q := s.request(); q.to != 2 {
+			t.Errorf("sent to node %v", q.to)
+		}
+	})
+	t.Run("members that are down are asked last", func(t *testing.T) {
+		m := elasticMap(2, 4, 5, 6)
+		m.Members[0].Down, m.Members[1].Down = true, true
+		s := start(t, ActorConfig{}, m)
+		s.submit(put("k"))
+		s.pass(time.Minute)
+		if asked := s.askedForMap(); asked[0] != 6 || asked[1] != 6 || !slices.Contains(asked, 4) {
+			t.Errorf("asked %v for the map", asked)
+		}
+	})
+	t.Run("silence outlasts short calls", func(t *testing.T) {
+		silences := 0
+		s := start(t, ActorConfig{Timeout: 50 * time.Millisecond, OnSilence: func(actors.Ref) { silences++ }}, elasticMap(2, 4, 5, 6))
+		for range silentRequests + 1 {
+			s.pass(time.Minute)
+			s.submit(put("k"))
+		}
+		if asked := s.askedForMap(); silences != 1 || !slices.Contains(asked, 1) {
+			t.Errorf("told of silence %d times, and asked %v for the map", silences, asked)
+		}
+	})
 }

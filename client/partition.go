@@ -15,7 +15,7 @@ import (
 type partition struct {
 	actor  *Actor
 	peer   string        // what the peers of its group are called
-	owners []ring.NodeID // the nodes that hold a replica
+	owners []ring.NodeID // the nodes that hold a replica, or may by a move
 	// leader is where calls are sent. While it is zero nothing is sent, so that calls
 	// which find no leader before their deadline are known to have done nothing.
 	leader actors.NodeID

@@ -26,7 +26,7 @@ var deterministic = []string{
 
 // shells are the files of those packages that may use goroutines, locks and
 // clocks, because they wrap a deterministic actor for callers who do.
-var shells = []string{"client/client.go", "sim/campaign/runner.go", "sim/shrink/runner.go"}
+var shells = []string{"client/client.go", "client/network.go", "sim/campaign/runner.go", "sim/shrink/runner.go"}
 
 // forbiddenImports lead to clocks, chance, scheduling or the outside.
 var forbiddenImports = []string{
