@@ -337,10 +337,23 @@ func (r *Replica) leave(f Floor, c Configuration) {
 type membershipQuery struct {
 	round uint64 // marks the answers
 	// newest is the newest configuration in the answers that names this replica.
-	newest configurationEntry
+	newest  configurationEntry
+	movedTo []ID // from the Input
 }
 
 const maxQueryRound = 1<<31 - 1
+
+// updateMovedTo notes where the group is said to be. A follower without a deadline gets one, and asks
+// then.
+func (r *Replica) updateMovedTo(ids []ID) {
+	if slices.Equal(ids, r.query.movedTo) {
+		return
+	}
+	r.query.movedTo = ids
+	if f, following := r.role.(*follower); following && len(ids) > 0 && f.deadline(r) == Never {
+		r.wakeFollower(f)
+	}
+}
 
 // askIfMember asks other replicas whether this one is still a member. It is called when an election
 // timeout has passed without a leader. It reports false if no other replica is known.
@@ -348,7 +361,7 @@ func (r *Replica) askIfMember() bool {
 	if r.query.round == 0 {
 		r.query.round = 1 + uint64(r.rand(maxQueryRound))
 	}
-	known := r.possibleMembers()
+	known := union(r.possibleMembers(), r.query.movedTo)
 	if r.query.newest.index > r.commit {
 		known = union(known, r.query.newest.configuration.Members())
 	}

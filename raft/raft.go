@@ -199,7 +199,10 @@ type Input struct {
 	// durable, and ready to be restored if Output.Restored says so.
 	Installed Snapshot
 	// Liveness tells which other members are silent or alive again.
-	Liveness  []Liveness
+	Liveness []Liveness
+	// MovedTo is where the caller believes the group to be, for as long as it believes that this replica
+	// is no member. These replicas are asked as well: all that the log names may be gone for good.
+	MovedTo   []ID
 	Messages  []Message
 	Proposals []Proposal
 	// NoOp asks a leader for an empty entry, so that there is a newer state to capture
@@ -398,6 +401,7 @@ func (r *Replica) Step(in *Input) *Output {
 		r.installSnapshot(in.Installed)
 	}
 	r.updateLiveness(in.Liveness)
+	r.updateMovedTo(in.MovedTo)
 	for i := range in.Messages {
 		r.receive(&in.Messages[i])
 	}

@@ -112,7 +112,7 @@ func (r *Replica) askResponders() {
 	leader := r.role.leader(r.config.ID)
 	all := !d.fenced || leader == None
 	receives := d.targetTerm == r.vote.Term && r.log.last() > d.lastSeen
-	for _, id := range union(r.responders(), d.unknown) {
+	for _, id := range union(r.responders(), union(d.unknown, r.query.movedTo)) {
 		answer, answered := d.responses[id]
 		if all || !answered || answer.damaged || id == leader && !receives {
 			r.send(Message{Kind: AskTerm, To: id, Round: d.round})

@@ -39,6 +39,10 @@ type Config struct {
 	// of the earlier process may have lost. A [NodeLiveness] brings a shorter list. The
 	// list is shared and never changed.
 	Unmet []actors.NodeID
+	// Members are the nodes of the cluster, sorted. Any other node is unmet, unless the list is nil.
+	Members []actors.NodeID
+	// MovedTo is as in [raft.Input].
+	MovedTo []raft.ID
 	// Label names the group in logs; if zero, by its number.
 	Label slog.Attr
 	// Machine is new and empty.
@@ -79,6 +83,12 @@ type NodeLiveness struct {
 	Unmet []actors.NodeID
 }
 
+// MapChanged comes from the node of a peer, and takes the place of these fields of its [Config].
+type MapChanged struct {
+	Members, Unmet []actors.NodeID
+	MovedTo        []raft.ID
+}
+
 // A Peer is the actor that drives one replica. Create one with [New].
 type Peer struct {
 	config         Config
@@ -117,7 +127,8 @@ func New(c Config) *Peer {
 	return &Peer{
 		config: c, machine: c.Machine, pending: pendingRequests{queries: map[uint64]query{}},
 		leaderInfo: LeaderInfo{Group: c.Group, Voters: slices.Sorted(slices.Values(c.Raft.Voters))},
-		outbox:     outbox{unmet: c.Unmet},
+		outbox:     outbox{members: c.Members, unmet: c.Unmet},
+		input:      raft.Input{MovedTo: c.MovedTo},
 	}
 }
 
@@ -141,6 +152,9 @@ func (p *Peer) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 		return
 	case journal.Removed:
 		p.removalDurable(ctx)
+		return
+	case MapChanged:
+		p.outbox.members, p.outbox.unmet, p.input.MovedTo = m.Members, m.Unmet, m.MovedTo
 		return
 	case NodeLiveness:
 		p.releaseHeld(ctx, m.Unmet)
@@ -282,7 +296,7 @@ func (p *Peer) step(ctx actors.Context) *raft.Output {
 	return out
 }
 
-// resetInput empties in for the next turn. Saved stays, and lists keep their memory.
+// resetInput empties in for the next turn. Saved and MovedTo stay, and lists keep their memory.
 // Snapshots are large and rare, so they are only cleared where there is one.
 func resetInput(in *raft.Input) {
 	if in.Captured.Index > 0 {
@@ -345,9 +359,14 @@ func (p *Peer) apply(ctx actors.Context, committed []raft.Entry) {
 // clockTolerance is how far the clock offset may move before the owner is told.
 const clockTolerance = 10 * time.Second
 
-// notifyOwner tells the owner of another leader, other voters or another clock offset, and
-// logs that a damaged replica has been repaired.
+// notifyOwner tells the owner of another leader, other voters, another clock offset or what the state
+// machine publishes, and logs that a damaged replica has been repaired.
 func (p *Peer) notifyOwner(ctx actors.Context) {
+	if m, publishes := p.machine.(Publisher); publishes {
+		if news := m.Publish(); news != nil {
+			ctx.Send(p.config.Owner, news)
+		}
+	}
 	s := &p.status
 	if s.ClockOffset != 0 && (s.ClockOffset-p.clockOffset.Ahead).Abs() > clockTolerance {
 		p.clockOffset.Ahead = s.ClockOffset

@@ -1,8 +1,6 @@
 package peer
 
 import (
-	"slices"
-
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/journal"
@@ -47,8 +45,8 @@ type RemovedReplicaConfig struct {
 	Tombstone raft.Tombstone
 	// Owner is sent [ReAdded].
 	Owner actors.Ref
-	// Unmet is as in [Config].
-	Unmet []actors.NodeID
+	// Members and Unmet are as in [Config].
+	Members, Unmet []actors.NodeID
 }
 
 // A RemovedReplica is the actor in the place of a peer whose replica was removed. It answers
@@ -67,10 +65,12 @@ func (r *RemovedReplica) Receive(ctx actors.Context, from actors.Ref, m actors.M
 	switch m := m.(type) {
 	case raft.Message:
 		member := actors.Ref{Node: actors.NodeID(m.From), Name: ctx.Self().Name}
-		unmet := slices.Contains(r.config.Unmet, from.Node)
-		if from == member && m.To == r.config.ID && !r.readded && !unmet {
+		met := isMet(from.Node, r.config.Members, r.config.Unmet)
+		if from == member && m.To == r.config.ID && !r.readded && met {
 			r.receiveRaft(ctx, from, m)
 		}
+	case MapChanged:
+		r.config.Members, r.config.Unmet = m.Members, m.Unmet
 	case NodeLiveness:
 		r.config.Unmet = m.Unmet
 	case message.Request:

@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
 )
@@ -28,6 +29,12 @@ type StateMachine interface {
 type Marker interface {
 	// Reached returns the names of the marks that were reached since the last call.
 	Reached() []string
+}
+
+// A Publisher is a [StateMachine] whose state matters to the owner of its peer.
+type Publisher interface {
+	// Publish returns a message for the owner, or nil if nothing has changed since the last call.
+	Publish() actors.Message
 }
 
 // A WorkCounter is a [StateMachine] whose entries may hold many operations each. They count

@@ -11,8 +11,14 @@ import (
 
 // An outbox holds back the messages to replicas on unmet nodes: see [Config.Unmet].
 type outbox struct {
-	unmet []actors.NodeID // as in [Config]
-	held  []heldMessage
+	members, unmet []actors.NodeID // as in [Config]
+	held           []heldMessage
+}
+
+// isMet reports whether the replica on a node may be sent messages.
+func isMet(node actors.NodeID, members, unmet []actors.NodeID) bool {
+	_, member := slices.BinarySearch(members, node)
+	return (member || members == nil) && !slices.Contains(unmet, node)
 }
 
 // A heldMessage waits until its receiver is met. Only refusals are kept for longer than until
@@ -65,7 +71,7 @@ func (p *Peer) send(ctx actors.Context, messages []raft.Message) {
 		p.dropOutdated()
 	}
 	for i := range messages {
-		if len(p.outbox.unmet) > 0 && p.holdBack(ctx, &messages[i]) {
+		if p.holdBack(ctx, &messages[i]) {
 			continue
 		}
 		ctx.Send(p.address(ctx, messages[i].To), messages[i])
@@ -75,7 +81,7 @@ func (p *Peer) send(ctx actors.Context, messages []raft.Message) {
 // holdBack reports whether m must not be sent yet, and keeps it for later. Entries are not
 // kept: the leader sends them again once their receiver answers.
 func (p *Peer) holdBack(ctx actors.Context, m *raft.Message) bool {
-	if !slices.Contains(p.outbox.unmet, actors.NodeID(m.To)) {
+	if isMet(actors.NodeID(m.To), p.outbox.members, p.outbox.unmet) {
 		return false
 	}
 	if len(m.Entries) == 0 {
@@ -108,7 +114,7 @@ func (p *Peer) dropOutdated() {
 func (p *Peer) releaseHeld(ctx actors.Context, unmet []actors.NodeID) {
 	p.outbox.unmet = unmet
 	p.outbox.held = slices.DeleteFunc(p.outbox.held, func(h heldMessage) bool {
-		if slices.Contains(unmet, actors.NodeID(h.message.To)) {
+		if !isMet(actors.NodeID(h.message.To), p.outbox.members, unmet) {
 			return false
 		}
 		if p.running() && ctx.Now()-h.since < p.config.Raft.ElectionTimeout {

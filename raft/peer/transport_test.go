@@ -58,3 +58,17 @@ func TestMessagesToUnmetNodes(t *testing.T) {
 		})
 	}
 }
+
+// A node that the map here does not name yet has not noted this run either.
+func TestMessagesToUnknownNodes(t *testing.T) {
+	s := startWith(t, raft.State{Vote: raft.Vote{Term: 2}}, func(c *peer.Config) { c.Members = []actors.NodeID{1, 2} }, 1, 2, 3)
+	s.pass(2 * election)
+	s.turn(peer.MapChanged{Members: []actors.NodeID{1, 2, 3}, Unmet: []actors.NodeID{3}})
+	if got := kindsTo(3, s.Sent); len(got) > 0 {
+		t.Fatalf("before it was met node 3 was sent %v", got)
+	}
+	s.turn(peer.NodeLiveness{Node: 3})
+	if got := kindsTo(3, s.Sent); !slices.Equal(got, []raft.MessageKind{raft.RequestPreVote}) {
+		t.Errorf("when it was met node 3 was sent %v", got)
+	}
+}
