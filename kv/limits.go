@@ -128,7 +128,7 @@ func (o *Op) bytes() int {
 // to change.
 func (o Op) Validate() error {
 	switch {
-	case o.Kind < Get || o.Kind > Overwrite:
+	case o.Kind < Get || o.Kind > lastKind[Level]:
 		return fmt.Errorf("kv: unknown operation %d", uint8(o.Kind))
 	case o.If > IfVersion:
 		return fmt.Errorf("kv: unknown condition %d", uint8(o.If))

@@ -161,12 +161,12 @@ func (l *Loader) takeHeader(r *stateReader) {
 		return
 	case string(magic) != stateMagic:
 		l.fail("it begins with %q", magic)
-	case version != stateVersion:
-		l.fail("its format is version %d, and this program reads %d", version, stateVersion)
+	case version < FirstLevel || version > Level:
+		l.fail("its format is version %d, and this program reads %d to %d", version, FirstLevel, Level)
 	case sessions > MaxSessions:
 		l.fail("it has %d sessions", sessions)
 	default:
-		l.store.stamp, l.store.hash = stamp, hash
+		l.store.stamp, l.store.hash, l.store.level = stamp, hash, uint64(version)
 		l.sessions, l.records = sessions, records
 	}
 }

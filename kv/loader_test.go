@@ -172,11 +172,11 @@ func TestLoadInvalid(t *testing.T) {
 	other := stated(9, 0, 0)
 	other[0]++
 	newer := stated(9, 0, 0)
-	newer[4]++
+	newer[4] = Level + 1
 	long := binary.AppendUvarint(nil, MaxKeyBytes+1)
 	for want, b := range map[string][]byte{
 		"begins with":        other,
-		"version 2":          newer,
+		"version 3":          newer,
 		"131073 sessions":    stated(9, MaxSessions+1, 0),
 		`"b" comes after`:    stated(9, 0, 2, join(entry("b", 1), entry("b", 2))...),
 		`"a" comes after`:    stated(9, 0, 2, join(entry("b", 1), entry("a", 2))...),

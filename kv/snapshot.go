@@ -14,7 +14,6 @@ import (
 // format is specified in docs/storage-format.md, section "Captured state".
 const (
 	stateMagic       = "USTS"
-	stateVersion     = 1
 	stateHeaderBytes = 4 + 4 + 8 + 8 + 8 + 8
 	stateSumBytes    = 4
 )
@@ -65,7 +64,7 @@ func (s *Store) Snapshot() *Snapshot {
 func (c *Snapshot) header() {
 	b := make([]byte, 0, stateHeaderBytes)
 	b = append(b, stateMagic...)
-	b = binary.LittleEndian.AppendUint32(b, stateVersion)
+	b = binary.LittleEndian.AppendUint32(b, uint32(c.store.level))
 	b = binary.LittleEndian.AppendUint64(b, c.store.stamp)
 	b = binary.LittleEndian.AppendUint64(b, c.store.hash)
 	b = binary.LittleEndian.AppendUint64(b, uint64(len(c.sessions.left)))

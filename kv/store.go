@@ -32,6 +32,7 @@ type Store struct {
 	work       uint64 // operations of all commands applied
 	stamp      uint64 // of the last command applied
 	hash       uint64
+	level      uint64
 	snapshot   *recordSnapshot // under way, or nil
 
 	// Room for the command at hand, to use again.
@@ -67,6 +68,7 @@ func NewWithTTL(ttl uint64) *Store {
 		records:  make(map[string]*record),
 		order:    btree.NewG(degree, item.less),
 		sessions: newSessions(ttl),
+		level:    FirstLevel,
 	}
 }
 
@@ -94,7 +96,7 @@ func (s *Store) Work() uint64 { return s.work }
 // sessions. It is equal in all replicas at the same position of the log. It looks at
 // everything, so it is for tests and the simulator.
 func (s *Store) Digest() uint64 {
-	h := mix(0, s.stamp)
+	h := mix(s.level-FirstLevel, s.stamp)
 	s.order.Ascend(func(i item) bool {
 		h = i.value.digest(mixBytes(mix(h, i.version), []byte(i.key)))
 		return true
@@ -124,7 +126,10 @@ func (s *Store) Apply(stamp uint64, command []byte) []byte {
 // execute answers a command: with what its session remembers, or by running it.
 func (s *Store) execute(command []byte) []byte {
 	c := &s.command
-	if c.decode(command) != nil || c.Validate() != nil {
+	if c.decode(command) != nil || c.Validate() != nil || !s.knows(c) {
+		return s.encode(Reply{Verdict: Invalid})
+	}
+	if len(c.Ops) == 0 && !s.raise(command) {
 		return s.encode(Reply{Verdict: Invalid})
 	}
 	if c.Session.ID == 0 {
@@ -150,7 +155,7 @@ func (s *Store) Read(query []byte) []byte {
 	c := &s.command
 	err := c.decode(query)
 	c.Session = Session{}
-	if err != nil || c.IsWrite() || c.Validate() != nil {
+	if err != nil || c.IsWrite() || c.Validate() != nil || !s.knows(c) {
 		return s.encode(Reply{Verdict: Invalid})
 	}
 	return s.encode(s.run(c.Ops))

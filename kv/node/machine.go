@@ -69,7 +69,11 @@ func (r restorer) Machine() (peer.StateMachine, error) {
 // Digest returns the hash of the whole state: see [kv.Store.Digest].
 func (m *machine) Digest() uint64 { return m.store.Digest() }
 
-// Summary returns the number of keys and their hash.
+// Summary returns the number of keys, their hash and the level.
 func (m *machine) Summary() message.Summary {
-	return message.Summary{Items: uint64(m.store.Len()), Hash: m.store.Hash()}
+	s := message.Summary{Items: uint64(m.store.Len()), Hash: m.store.Hash()}
+	if level := m.store.Level(); level > kv.FirstLevel {
+		s.Level = level
+	}
+	return s
 }

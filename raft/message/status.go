@@ -25,6 +25,8 @@ type Summary struct {
 	// Hash runs over everything it applied: replicas that applied the same entries
 	// have the same hash.
 	Hash uint64
+	// Level says which commands it runs. It is zero until it was raised for the first time.
+	Level uint64
 }
 
 // AppendTo appends the encoding of s to b.
@@ -50,7 +52,8 @@ func (s Status) AppendTo(b []byte) []byte {
 	b = field.AppendNumber(b, 19, uint64(s.Raft.TransferTarget))
 	b = field.AppendBytes(b, 20, []byte(s.Stopped))
 	b = field.AppendBool(b, 21, s.Raft.Damaged)
-	return field.AppendBool(b, 22, s.Raft.Quiesced)
+	b = field.AppendBool(b, 22, s.Raft.Quiesced)
+	return field.AppendNumber(b, 23, s.Summary.Level)
 }
 
 // DecodeStatus is the inverse of [Status.AppendTo].
@@ -105,6 +108,8 @@ func DecodeStatus(b []byte) (Status, error) {
 			s.Raft.Damaged = d.Bool()
 		case 22:
 			s.Raft.Quiesced = d.Bool()
+		case 23:
+			s.Summary.Level = d.Uint()
 		}
 	}
 	return s, d.Err("status")

@@ -1,0 +1,48 @@
+package kv
+
+import "github.com/understudy-kv/understudy/raft/field"
+
+// The level of a store says which operations it runs and how its snapshots are written. It is part of
+// the state, and rises by a command in the log ([RaiseCommand]), so replicas agree on what an entry
+// means even if their programs are of different releases. An operation that is new, or answers
+// otherwise than before, is a new kind of a new level.
+const (
+	// FirstLevel is that of an empty store.
+	FirstLevel = 1
+	// Level is the highest that this program knows. Level 2 has the operations of level 1: it is the
+	// first that programs without levels refuse.
+	Level = 2
+)
+
+// lastKind is the last kind of operations of each level.
+var lastKind = [Level + 1]Kind{1: Overwrite, 2: Overwrite}
+
+// Level returns the level of the store.
+func (s *Store) Level() uint64 { return s.level }
+
+// raiseField holds the level in an encoded command without operations.
+const raiseField = 3
+
+// RaiseCommand returns the encoded command after which a store has at least the given level. The
+// cluster sends it when the programs of all nodes know that level. It is no operation, because clients
+// cannot tell when that is.
+func RaiseCommand(level uint64) []byte { return field.AppendNumber(nil, raiseField, level) }
+
+// raise follows command if that is a [RaiseCommand]. It reports false for a level that is not known.
+func (s *Store) raise(command []byte) bool {
+	r := field.NewReader(command)
+	if r.Next() && r.Number == raiseField {
+		s.level = max(s.level, uint64(r.Int(Level)))
+	}
+	return !r.Failed()
+}
+
+// knows reports whether the level of the store has all operations of c.
+func (s *Store) knows(c *Command) bool {
+	for i := range c.Ops {
+		if c.Ops[i].Kind > lastKind[s.level] {
+			return false
+		}
+	}
+	return true
+}
