@@ -91,7 +91,33 @@ var pinned = []struct {
 		},
 		"07" + "0a13" + "0801" + "1002" + "1a02" + "0801" + "2203" + "0a0101" + "2a04" + "0a020203" + "120101",
 	},
+	{
+		wire.ClusterMap{
+			Map: ring.Map{
+				Epoch: 2, Owners: [][]ring.NodeID{{1}},
+				Members: []ring.Member{{ID: 1}, {ID: 2, Nonce: 5, Token: 1, Replaces: 1, State: ring.Draining, Down: true, Downtime: 6}},
+				Name:    "n", DirectoryOwners: []ring.NodeID{1}, DirectoryFounders: []ring.NodeID{3},
+				Moves:  []ring.Move{{Partition: ring.Directory, To: []ring.NodeID{1}, Via: []ring.NodeID{2}, Epoch: 2}},
+				NextID: 4, Replicas: 1, Settings: ring.Settings{Replicas: 3, Grace: 7, ElectionTimeout: 8}, Level: 2,
+			},
+			Leaders: []ring.NodeID{1},
+		},
+		"07" + "0a40" + "1002" + "1a02" + "0801" + "1a0e" + "0802" + "2805" + "3001" + "3801" + "4002" + "4801" + "5006" +
+			"2203" + "0a0101" + "32016e" + "3a0101" + "420103" + "4a0c" + "08808001" + "120101" + "1a0102" + "2002" +
+			"5004" + "5801" + "6206" + "0803" + "1007" + "1808" + "6802" + "120101",
+	},
 	{wire.StatusRequest{}, "08"},
+	{wire.StatusRequest{ID: 300}, "08" + "08ac02"},
+	{
+		wire.NodeStatus{
+			Hearings: []wire.Hearing{{Node: 2, Deaf: true}}, Request: 3, Epoch: 4, Level: 2, DiskLevel: 1,
+			Directory: message.Status{Group: wire.DirectoryGroup, Summary: message.Summary{Level: 2}},
+			Waits:     []wire.Wait{{Partition: wire.WholeCluster, Reason: "a"}, {Partition: 0, Reason: "b"}},
+		},
+		"09" + "3a0b" + "0802" + "1a050000000000" + "2801" + "5803" + "6004" + "6802" + "7001" + "7a07" + "08818001" + "b80102" +
+			"820103" + "120161" + "820105" + "0801" + "120162",
+	},
+	{node.Heartbeat{DiskID: 1, RunID: 2, Sequence: 5, Epoch: 6, Deaf: true}, "0a" + "0801" + "1002" + "2805" + "4006" + "4801"},
 	{
 		wire.NodeStatus{
 			ID: 1, Recovered: true,

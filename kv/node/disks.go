@@ -8,6 +8,7 @@ import (
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/raft/field"
 	"github.com/understudy-kv/understudy/raft/journal"
+	"github.com/understudy-kv/understudy/ring"
 )
 
 // disksLog is the log in which a node keeps its [disks].
@@ -64,8 +65,9 @@ func (h *heartbeats) disksOpened(ctx actors.Context, m actors.LogOpened) {
 		h.writeNote(ctx, diskNote{Node: ctx.Self().Node, ID: diskID(randomID(ctx))})
 	default:
 		if h.disks.incomplete && !h.disks.joined {
-			// The note that says so may be lost. A node creates its journal only after it joined.
-			h.disks.joined = journal.Exists(h.logs)
+			// The note that says so may be lost. A node creates its journal, and adopts maps, only
+			// after it joined.
+			h.disks.joined = journal.Exists(h.logs) || h.cluster.Bootstrapped()
 		}
 		h.idDurable = true
 		h.startWhenDurable(ctx)
@@ -107,7 +109,8 @@ func (h *heartbeats) refuse(ctx actors.Context, m *member, b diskID) {
 func otherDisk(self, other actors.NodeID, remembered, own diskID) error {
 	return fmt.Errorf("node %v: node %v remembers another disk of this node: its id was %016x, and this disk has "+
 		"%016x. A node that lost its disk does not know what it promised, and never returns under its old number. "+
-		"Start it with the data directory it had, or leave it stopped: docs/troubleshooting.md says what to do",
+		"Start it with the data directory it had, or as a new node with an empty one and --join in place of --node "+
+		"and --members: docs/troubleshooting.md says what to do",
 		self, other, uint64(remembered), uint64(own))
 }
 
@@ -117,6 +120,9 @@ func otherDisk(self, other actors.NodeID, remembered, own diskID) error {
 // them were new when they met this node: then a majority of the members is new, so the cluster
 // is. Each note is durable before it counts, so the other nodes of that majority join in the same
 // way, in any order.
+//
+// That is for founders, among founders: nodes that came later may never have met the old disk. A node
+// whose id is from the directory joins at once, since no other disk can have had that id.
 func (h *heartbeats) tryJoin(ctx actors.Context) {
 	self := ctx.Self().Node
 	if h.disks.joined || h.isNoting(self) {
@@ -133,13 +139,22 @@ func (h *heartbeats) tryJoin(ctx actors.Context) {
 		}
 	}
 	switch others := len(h.members); {
-	case 2*noted <= others && 2*bothNew < others:
+	case h.isFounder() && h.cluster.Bootstrapped():
+		ctx.Halt(fmt.Errorf("node %v has founded the cluster, and this disk has never been part of it: "+
+			"delete the data directory, and start it with --join as a new node", self))
+	case h.isFounder() && 2*noted <= others && 2*bothNew < others:
 	case h.disks.incomplete: // this log is never written again; that a journal exists will show it
 		h.disks.joined = true
 		ctx.Send(h.owner, joined{})
 	default:
 		h.writeNote(ctx, diskNote{Node: self, ID: h.disks.own, Joined: true})
 	}
+}
+
+// isFounder reports whether this node is a member of the first map.
+func (h *heartbeats) isFounder() bool {
+	self, _ := h.cluster.Member(ring.NodeID(h.owner.Node))
+	return self.Nonce == 0
 }
 
 // writeNote appends a note to the log of disk ids. It takes effect in noteSynced.

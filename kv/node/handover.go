@@ -19,9 +19,9 @@ type Leave struct{}
 
 // Left says that the node leads no group any more, or that its time to hand over is up.
 type Left struct {
-	// Moved counts the groups that it led and other nodes lead now.
+	// Moved counts the partitions that it led and other nodes lead now.
 	Moved int
-	// Kept counts the groups for which it found no successor.
+	// Kept counts the partitions for which it found no successor.
 	Kept int
 }
 
@@ -45,13 +45,21 @@ type handover struct {
 }
 
 func (n *Node) leave(ctx actors.Context, asker actors.Ref) {
-	n.handover = &handover{asker: asker, until: ctx.Now() + leaveElections*n.config.Raft.ElectionTimeout}
+	n.handover = &handover{asker: asker, until: ctx.Now() + leaveElections*n.config.Raft.ElectionTimeout, done: map[raft.GroupID]bool{}}
 	for _, p := range n.peers {
-		if n.leaders[wire.Partition(p.group)] == ring.NodeID(n.self) {
+		if n.leads(wire.Partition(p.group)) {
 			n.handover.led = append(n.handover.led, p.group)
 		}
 	}
 	n.handOver(ctx)
+}
+
+// leads reports whether this node leads partition p, or the directory.
+func (n *Node) leads(p int) bool {
+	if p == ring.Directory {
+		return n.directory.leads
+	}
+	return n.leaders[p] == ring.NodeID(n.self)
 }
 
 // handOver asks each replica that still leads to transfer its leadership. It does so again and
@@ -80,7 +88,10 @@ func (f *handover) answer(ctx actors.Context) {
 			ctx.Mark(markHandedOver)
 		}
 		f.answered = true
-		ctx.Send(f.asker, Left{Moved: f.count(true), Kept: len(f.led) + f.count(false)})
+		for _, g := range f.led {
+			f.done[g] = false
+		}
+		ctx.Send(f.asker, Left{Moved: f.count(true), Kept: f.count(false)})
 	}
 }
 
@@ -109,10 +120,10 @@ func (n *Node) transferRefused(ctx actors.Context, from actors.Ref, r message.Re
 	}
 }
 
-// count counts the groups that were moved, or those that were not.
+// count counts the partitions that were moved, or those that were not.
 func (f *handover) count(moved bool) (n int) {
-	for _, m := range f.done { // any order: they are counted
-		if m == moved {
+	for g, m := range f.done { // any order: they are counted
+		if m == moved && g != wire.DirectoryGroup {
 			n++
 		}
 	}
@@ -121,9 +132,6 @@ func (f *handover) count(moved bool) (n int) {
 
 // settle finishes with group i of those that this node led: another node leads it now, or none can.
 func (f *handover) settle(ctx actors.Context, i int, moved bool) {
-	if f.done == nil {
-		f.done = map[raft.GroupID]bool{}
-	}
 	f.done[f.led[i]] = moved
 	f.led = slices.Delete(f.led, i, i+1)
 	if len(f.led) == 0 {

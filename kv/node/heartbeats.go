@@ -10,6 +10,7 @@ import (
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft/field"
 	"github.com/understudy-kv/understudy/raft/peer"
+	"github.com/understudy-kv/understudy/ring"
 )
 
 // heartbeatsName is the name of the actor on each node that sends and receives heartbeats.
@@ -39,6 +40,10 @@ type Heartbeat struct {
 	// KnownRun is the run of the receiver that the sender has met last, as it durably
 	// remembers it; zero: none.
 	KnownRun uint64
+	// Epoch is that of the sender's map. Zero: it knows of no directory.
+	Epoch uint64
+	// Deaf says that the sender does not hear the receiver. It comes only with an Epoch.
+	Deaf bool
 }
 
 // String prints the numbers as they appear in logs.
@@ -47,6 +52,12 @@ func (b Heartbeat) String() string {
 		b.Sequence, b.DiskID, b.RunID, b.PastRun, b.KnownDisk, b.KnownRun)
 	if b.WasNew {
 		s += " was new"
+	}
+	if b.Epoch > 0 {
+		s += fmt.Sprint(" epoch=", b.Epoch)
+	}
+	if b.Deaf {
+		s += " deaf"
 	}
 	return s
 }
@@ -69,10 +80,20 @@ type heartbeats struct {
 	sent      uint64 // number of heartbeats sent
 	members   []member
 	checked   time.Duration // time of the last tick
+
+	cluster   ring.Map
+	ahead     []actors.NodeID // have named a higher epoch since the last tick
+	nextFetch time.Duration   // when one of them may be asked for its map
 }
 
 // joined tells the owner of the heartbeats, once, that replicas may be started here.
 type joined struct{}
+
+// newerMap tells the owner of the heartbeats which node to ask for its map.
+type newerMap struct{ At actors.NodeID }
+
+// upgraded tells the owner of the heartbeats which members know of the directory, until that runs.
+type upgraded []ring.NodeID
 
 // tick comes every interval.
 type tick struct{}
@@ -96,6 +117,7 @@ type member struct {
 	heard         time.Duration // last contact, or when this process itself was suspended last
 	lastHeartbeat time.Duration
 	hearing       wire.Hearing
+	upgraded      bool // its last heartbeat had an epoch
 	// knownOn is the id of the member's disk that holds a note about this node; zero until the
 	// member has said so. If wasNew is set, the member had not joined when it wrote the note.
 	knownOn diskID
@@ -110,14 +132,26 @@ const maxProcesses = 64
 // A process of a member, and the sequence number of its latest heartbeat.
 type process struct{ id, latest uint64 }
 
-// newHeartbeats returns an actor that does nothing before it is started. Others are the members
-// of the cluster besides this node.
-func newHeartbeats(owner actors.Ref, others []actors.NodeID, interval, silence time.Duration) *heartbeats {
+// newHeartbeats returns an actor that does nothing before it is started. Its owner sends it each map
+// that is newer than m.
+func newHeartbeats(owner actors.Ref, m ring.Map, interval, silence time.Duration) *heartbeats {
 	h := &heartbeats{owner: owner, interval: interval, timeout: silence}
-	for _, id := range others {
-		h.members = append(h.members, member{id: id, hearing: wire.Hearing{Node: id}})
-	}
+	h.adopt(m, 0)
 	return h
+}
+
+// adopt follows the members of a map. New ones have a whole timeout from now.
+func (h *heartbeats) adopt(m ring.Map, now time.Duration) {
+	var members []member
+	for _, listed := range m.Members {
+		id := actors.NodeID(listed.ID)
+		if known := h.member(id); known != nil {
+			members = append(members, *known)
+		} else if id != h.owner.Node {
+			members = append(members, member{id: id, heard: now, hearing: wire.Hearing{Node: id}})
+		}
+	}
+	h.cluster, h.members, h.ahead, h.nextFetch = m, members, nil, 0
 }
 
 // Receive handles one message.
@@ -141,6 +175,8 @@ func (h *heartbeats) Receive(ctx actors.Context, from actors.Ref, m actors.Messa
 		}
 	case Heartbeat:
 		h.receive(ctx, from, m)
+	case ring.Map:
+		h.adopt(m, ctx.Now())
 	case tick:
 		h.tick(ctx)
 	case hearingsRequest:
@@ -168,8 +204,10 @@ func (h *heartbeats) startWhenDurable(ctx actors.Context) {
 	if h.disks.joined {
 		ctx.Send(h.owner, joined{})
 	} else {
-		ctx.Log().Info("the disk of this node is new: the node joins once enough other members have noted the id of the disk",
-			"disk", fmt.Sprintf("%016x", uint64(h.disks.own)))
+		if h.isFounder() {
+			ctx.Log().Info("the disk of this node is new: the node joins once enough other members have noted the id of the disk",
+				"disk", fmt.Sprintf("%016x", uint64(h.disks.own)))
+		}
 		h.tryJoin(ctx)
 	}
 	h.tick(ctx)
@@ -196,31 +234,59 @@ func (h *heartbeats) tick(ctx actors.Context) {
 		}
 		h.send(ctx, m.id)
 	}
+	h.fetchMap(ctx)
 	ctx.After(h.interval, tick{})
 }
 
+// fetchMap has the owner ask one of the nodes with a newer map for it: any, since some may not hear it.
+func (h *heartbeats) fetchMap(ctx actors.Context) {
+	if len(h.ahead) > 0 && ctx.Now() >= h.nextFetch {
+		ctx.Send(h.owner, newerMap{At: h.ahead[ctx.Rand()%uint64(len(h.ahead))]})
+		h.nextFetch = ctx.Now() + h.timeout/2
+	}
+	h.ahead = h.ahead[:0]
+}
+
 func (h *heartbeats) send(ctx actors.Context, to actors.NodeID) {
-	known := h.disks.met[to]
+	known, m := h.disks.met[to], h.member(to)
+	if m == nil {
+		m = &member{} // it was removed
+	}
 	h.sent++
-	ctx.Send(actors.Ref{Node: to, Name: heartbeatsName}, Heartbeat{
+	b := Heartbeat{
 		DiskID:    uint64(h.disks.own),
 		RunID:     uint64(h.runs.current),
 		KnownDisk: uint64(known.id),
 		WasNew:    known.wasNew,
 		Sequence:  h.sent,
-		PastRun:   uint64(cmp.Or(h.member(to).remembered, h.runs.previous())),
+		PastRun:   uint64(cmp.Or(m.remembered, h.runs.previous())),
 		KnownRun:  uint64(h.runs.met[to]),
-	})
+	}
+	if h.cluster.Elastic() {
+		b.Epoch, b.Deaf = h.cluster.Epoch, m.hearing.Silent
+	}
+	ctx.Send(actors.Ref{Node: to, Name: heartbeatsName}, b)
 }
 
-// receive handles a heartbeat of a member. It ignores all until the ids of this node are durable.
+// receive handles a heartbeat. It ignores all until the ids of this node are durable. The sender may
+// be a member that only a newer map names, or one that has yet to learn that it was removed.
 func (h *heartbeats) receive(ctx actors.Context, from actors.Ref, b Heartbeat) {
-	m := h.member(from.Node)
-	if m == nil || from.Name != heartbeatsName || !h.started {
+	m, ahead := h.member(from.Node), h.cluster.Elastic() && b.Epoch > h.cluster.Epoch
+	switch {
+	case from.Node.IsClient() || from.Name != heartbeatsName || !h.started:
 		return
+	case m == nil && h.cluster.WasRemoved(ring.NodeID(from.Node)):
+		if b.Epoch < h.cluster.Epoch {
+			h.send(ctx, from.Node)
+		}
+		return
+	case (m != nil || ahead) && b.KnownDisk != 0 && diskID(b.KnownDisk) != h.disks.own:
+		ctx.Halt(otherDisk(ctx.Self().Node, from.Node, diskID(b.KnownDisk), h.disks.own))
+		return
+	case ahead:
+		h.ahead = append(h.ahead, from.Node)
 	}
-	if b.KnownDisk != 0 && diskID(b.KnownDisk) != h.disks.own {
-		ctx.Halt(otherDisk(ctx.Self().Node, m.id, diskID(b.KnownDisk), h.disks.own))
+	if m == nil {
 		return
 	}
 	if b.KnownDisk != 0 {
@@ -248,6 +314,8 @@ func (h *heartbeats) recordContact(ctx actors.Context, m *member, b Heartbeat) {
 		return
 	}
 	m.heard = ctx.Now()
+	m.hearing.Deaf = b.Deaf
+	h.noteUpgrade(ctx, m, b.Epoch > 0)
 	if m.run == b.RunID {
 		m.hearing.Count(m.heard-m.lastHeartbeat, h.interval)
 	}
@@ -264,6 +332,21 @@ func (h *heartbeats) recordContact(ctx actors.Context, m *member, b Heartbeat) {
 	m.run = b.RunID
 	m.hearing.Silent = false
 	ctx.Send(h.owner, peer.NodeLiveness{Node: m.id})
+}
+
+// noteUpgrade tells the owner if a member was upgraded, or has gone back.
+func (h *heartbeats) noteUpgrade(ctx actors.Context, m *member, is bool) {
+	if m.upgraded == is || h.cluster.Bootstrapped() {
+		return
+	}
+	m.upgraded = is
+	var all upgraded
+	for _, m := range h.members {
+		if m.upgraded {
+			all = append(all, ring.NodeID(m.id))
+		}
+	}
+	ctx.Send(h.owner, all)
 }
 
 // isNewer reports whether b was sent after every heartbeat of its process that has arrived. Only
@@ -308,7 +391,9 @@ func (b Heartbeat) AppendTo(buf []byte) []byte {
 	buf = field.AppendBool(buf, 4, b.WasNew)
 	buf = field.AppendNumber(buf, 5, b.Sequence)
 	buf = field.AppendNumber(buf, 6, b.PastRun)
-	return field.AppendNumber(buf, 7, b.KnownRun)
+	buf = field.AppendNumber(buf, 7, b.KnownRun)
+	buf = field.AppendNumber(buf, 8, b.Epoch)
+	return field.AppendBool(buf, 9, b.Deaf)
 }
 
 // DecodeHeartbeat is the inverse of [Heartbeat.AppendTo]. A heartbeat without a disk id, a run id
@@ -332,6 +417,10 @@ func DecodeHeartbeat(buf []byte) (Heartbeat, error) {
 			b.PastRun = d.Uint()
 		case 7:
 			b.KnownRun = d.Uint()
+		case 8:
+			b.Epoch = d.Uint()
+		case 9:
+			b.Deaf = d.Bool()
 		}
 	}
 	d.Check(b.DiskID != 0 && b.RunID != 0 && b.Sequence != 0)

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/ring"
@@ -87,4 +88,90 @@ func mapEpochs(files []string) (epochs []uint64) {
 	}
 	slices.Sort(epochs)
 	return epochs
+}
+
+// mapWriterName is the name of the [mapWriter] of a node.
+const mapWriterName = "maps"
+
+// mapRetryPause is how long a mapWriter waits after a failure of the disk.
+const mapRetryPause = time.Second
+
+// mapStored tells the node that a map of this level is durable.
+type mapStored struct{ Level uint64 }
+
+// retryMap ends the pause after a failure.
+type retryMap struct{}
+
+// A mapWriter is the actor that keeps the newest map on disk. It is sent each [ring.Map], and skips those
+// that are overtaken while it writes. It removes older files when a newer one is sealed. A failure halts
+// nothing: an old map only makes the next start slower.
+type mapWriter struct {
+	owner   actors.Ref
+	first   uint64 // epoch of the map with which the node started
+	newest  ring.Map
+	writing ring.Map // zero while there is nothing to do
+	onDisk  []uint64 // epochs
+	warned  bool
+}
+
+// Receive handles one message.
+func (w *mapWriter) Receive(ctx actors.Context, _ actors.Ref, m actors.Message) {
+	switch m := m.(type) {
+	case actors.Started, retryMap:
+		w.begin(ctx)
+	case ring.Map:
+		if w.newest = m; w.writing.Epoch == 0 {
+			w.begin(ctx)
+		}
+	case actors.FilesListed:
+		w.onDisk = mapEpochs(m.Files)
+		if m.Err != nil || w.writing.Epoch == w.first && slices.Contains(w.onDisk, w.first) {
+			w.finish(ctx, m.Err)
+		} else {
+			w.write(ctx)
+		}
+	case actors.FileSealed:
+		if m.Err != nil {
+			ctx.Disk().RemoveFile(m.File)
+		}
+		w.finish(ctx, m.Err)
+	}
+}
+
+func (w *mapWriter) begin(ctx actors.Context) {
+	w.writing = w.newest
+	ctx.Disk().ListFiles()
+}
+
+func (w *mapWriter) write(ctx actors.Context) {
+	name := mapName(w.writing.Epoch)
+	if slices.Contains(w.onDisk, w.writing.Epoch) {
+		ctx.Disk().RemoveFile(name) // it could not be read at the start
+	}
+	for piece := range slices.Chunk(w.writing.AppendTo(nil), actors.MaxPieceBytes) {
+		ctx.Disk().WriteFile(name, piece)
+	}
+	ctx.Disk().SealFile(name)
+}
+
+func (w *mapWriter) finish(ctx actors.Context, err error) {
+	if err != nil {
+		if !w.warned {
+			ctx.Log().Warn("the cluster map cannot be written to the disk; trying on", "error", err)
+		}
+		w.warned = true
+		ctx.After(mapRetryPause, retryMap{})
+		return
+	}
+	stored := w.writing
+	w.writing, w.warned = ring.Map{}, false
+	for _, epoch := range w.onDisk {
+		if epoch < stored.Epoch {
+			ctx.Disk().RemoveFile(mapName(epoch))
+		}
+	}
+	ctx.Send(w.owner, mapStored{stored.Level})
+	if w.newest.Epoch > stored.Epoch {
+		w.begin(ctx)
+	}
 }

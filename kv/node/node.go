@@ -13,6 +13,9 @@
 //  4. The journal reads its log and tells what it has recovered. The node starts a peer for each
 //     replica, or the actor of its tombstone.
 //  5. A peer restores its snapshot, if it has one, and begins with its replica.
+//
+// From step 3 on it adopts each newer map, from its replica of the directory or from a node whose
+// heartbeat names a higher epoch (clustermap.go).
 package node
 
 import (
@@ -24,6 +27,7 @@ import (
 
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/controller"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/journal"
@@ -38,6 +42,10 @@ type Config struct {
 	// Map is the newest cluster map. Its owners may differ from those at an earlier start of the
 	// node, its founders may not.
 	Map ring.Map
+	// OnMap, unless nil, is called with each newer map. It must not block.
+	OnMap func(ring.Map)
+	// Controller holds the times of the controller, which runs while this node leads the directory.
+	Controller controller.Config
 	// Raft holds the settings that all groups have in common: ID, Voters, Founders and
 	// Preferred are filled in for each.
 	Raft raft.Config
@@ -54,14 +62,15 @@ type Config struct {
 	// StatusTimeout is how long a [wire.StatusRequest] waits for peers that do not answer.
 	StatusTimeout time.Duration
 	// Machine returns the state machine of a group, new and empty. If nil, it is
-	// [NewMachine] with [kv.SessionTTL].
+	// [NewMachine] with [kv.SessionTTL], or [NewDirectory].
 	Machine func(raft.GroupID) peer.StateMachine
 }
 
 // Default returns the settings of a node in production.
 func Default(m ring.Map) Config {
 	return Config{
-		Map: m,
+		Map:        m,
+		Controller: controller.Default(),
 		Raft: raft.Config{
 			ElectionTimeout:   time.Second,
 			HeartbeatInterval: 100 * time.Millisecond,
@@ -103,9 +112,10 @@ type Node struct {
 	clock   peer.ClockOffset // the latest that a peer reported
 	survey  survey
 	silent  []actors.NodeID // members that send no heartbeats
-	// unmet are the members that have not recorded the present run of this node. It is
-	// replaced, never changed in place.
-	unmet []actors.NodeID
+	// members are those of the map, sorted; unmet are those that have not recorded the present run
+	// of this node. Both are replaced, never changed in place.
+	members, unmet []actors.NodeID
+	directory      directoryState
 	// handover is nil unless this node is going to be stopped.
 	handover *handover
 }
@@ -123,7 +133,12 @@ type CaughtUp struct{}
 // New returns a node that does nothing before it is started.
 func New(c Config) *Node {
 	if c.Machine == nil {
-		c.Machine = func(raft.GroupID) peer.StateMachine { return NewMachine(time.Duration(kv.SessionTTL)) }
+		c.Machine = func(g raft.GroupID) peer.StateMachine {
+			if g == wire.DirectoryGroup {
+				return NewDirectory(ring.Map{})
+			}
+			return NewMachine(time.Duration(kv.SessionTTL))
+		}
 	}
 	return &Node{config: c, owners: c.Map.Owners, leaders: make([]ring.NodeID, c.Map.Partitions())}
 }
@@ -139,6 +154,9 @@ func (n *Node) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 		ctx.Spawn(journal.Name, journal.New(journal.Config{
 			Owner: ctx.Self(), GenerationBytes: n.config.GenerationBytes, CopyBytes: n.config.PieceBytes,
 		}))
+		if first := n.config.Map; first.Elastic() {
+			ctx.Spawn(mapWriterName, &mapWriter{owner: ctx.Self(), first: first.Epoch, newest: first})
+		}
 	case journal.Recovered:
 		n.startPeers(ctx, m)
 	case journal.DiskStall:
@@ -159,8 +177,25 @@ func (n *Node) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 		n.peerReadded(ctx, from, m)
 	case wire.MapRequest:
 		ctx.Send(from, n.clusterMap(ctx, from.Node))
+	case newerMap:
+		ctx.Send(actors.Ref{Node: m.At, Name: wire.Name}, wire.MapRequest{})
+	case wire.ClusterMap:
+		if !from.Node.IsClient() {
+			n.adopt(ctx, m.Map)
+		}
+	case ring.Map:
+		n.adopt(ctx, m)
+	case mapStored:
+		n.directory.storedLevel = m.Level
+	case upgraded:
+		n.directory.upgraded = m
+		n.hostByMap(ctx)
+	case message.Request:
+		n.receiveUpgrade(ctx, from, m)
+	case controller.Waits:
+		n.directory.waits = m
 	case wire.StatusRequest:
-		n.receiveStatusRequest(ctx, from)
+		n.receiveStatusRequest(ctx, asker{from, m.ID})
 	case message.Status:
 		n.receiveStatus(ctx, from, m)
 	case hearings:
@@ -182,14 +217,10 @@ func (n *Node) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 // is the one that other nodes know.
 func (n *Node) start(ctx actors.Context) {
 	n.self = ctx.Self().Node
-	var others []actors.NodeID
-	for _, m := range n.config.Map.Members {
-		if id := actors.NodeID(m.ID); id != ctx.Self().Node {
-			others = append(others, id)
-		}
+	if n.mayServe(ctx, n.config.Map) {
+		n.updateMembers()
+		ctx.Spawn(heartbeatsName, newHeartbeats(ctx.Self(), n.config.Map, n.config.Raft.HeartbeatInterval, n.config.Raft.ElectionTimeout))
 	}
-	n.unmet = others
-	ctx.Spawn(heartbeatsName, newHeartbeats(ctx.Self(), others, n.config.Raft.HeartbeatInterval, n.config.Raft.ElectionTimeout))
 }
 
 // startPeers starts a peer for each partition that the map gives this node, and for each other group
@@ -219,12 +250,13 @@ func (n *Node) startPeers(ctx actors.Context, m journal.Recovered) {
 		n.host(ctx, g)
 	}
 	n.toHost = nil
+	n.hostByMap(ctx)
 }
 
 // checkMap halts the node if its journal holds a group that its map does not have.
 func (n *Node) checkMap(ctx actors.Context, states []journal.GroupState) bool {
 	for _, s := range states {
-		if wire.Partition(s.Group) >= n.config.Map.Partitions() {
+		if !n.config.Map.HasGroup(wire.Partition(s.Group)) {
 			ctx.Halt(fmt.Errorf("node %v: its journal holds partition %d, and its map has %d of them: "+
 				"start it with the members, partitions and replication factor it had",
 				ctx.Self().Node, wire.Partition(s.Group), n.config.Map.Partitions()))
@@ -237,7 +269,7 @@ func (n *Node) checkMap(ctx actors.Context, states []journal.GroupState) bool {
 // host starts an empty replica of a group unless this node has one. Before the journal is
 // read it is not known which there are, so the group is kept for later.
 func (n *Node) host(ctx actors.Context, g raft.GroupID) {
-	known := g >= 1 && wire.Partition(g) < n.config.Map.Partitions()
+	known := n.config.Map.HasGroup(wire.Partition(g))
 	switch {
 	case !known || n.hosts(g) || n.wasRemoved(g):
 	case n.recovered:
@@ -252,7 +284,7 @@ func (n *Node) spawn(ctx actors.Context, group raft.GroupID, s raft.State) {
 	if n.damaged && s.Vote.Term == 0 && len(s.Entries) == 0 && s.Snapshot.Index == 0 {
 		ctx.Mark(markHostedDamaged)
 	}
-	ref := ctx.Spawn(message.PeerName(group), peer.New(peer.Config{
+	c := peer.Config{
 		Group:         group,
 		Raft:          n.raftConfig(raft.ID(ctx.Self().Node), wire.Partition(group)),
 		State:         s,
@@ -265,7 +297,13 @@ func (n *Node) spawn(ctx actors.Context, group raft.GroupID, s raft.State) {
 		SnapshotBytes: n.config.SnapshotBytes,
 		PieceBytes:    n.config.PieceBytes,
 		Unmet:         n.unmet,
-	}))
+		Members:       n.members,
+		MovedTo:       n.movedTo(n.config.Map, group),
+	}
+	if group == wire.DirectoryGroup {
+		c.Label, c.SnapshotBytes = slog.String("group", "directory"), min(c.SnapshotBytes, directorySnapshotBytes)
+	}
+	ref := ctx.Spawn(message.PeerName(group), peer.New(c))
 	i, _ := n.find(group)
 	n.peers = slices.Insert(n.peers, i, hostedPeer{group, ref})
 	for _, id := range n.silent {
@@ -279,16 +317,13 @@ func (n *Node) spawn(ctx actors.Context, group raft.GroupID, s raft.State) {
 func (n *Node) raftConfig(id raft.ID, partition int) raft.Config {
 	c := n.config.Raft
 	c.ID, c.Voters = id, nil
-	var founders []raft.ID
-	for _, founder := range n.config.Map.FoundersOf(partition) {
-		founders = append(founders, raft.ID(founder))
-	}
+	founders := raftIDs(n.config.Map.FoundersOf(partition))
 	if !slices.Contains(founders, id) {
 		c.Founders = founders // the replica was added later, and learns the members from the others
 		return c
 	}
 	c.Voters = founders
-	c.Preferred = n.config.Map.Owners[partition][0] == ring.NodeID(id)
+	c.Preferred = n.config.Map.OwnersOf(partition)[0] == ring.NodeID(id)
 	return c
 }
 
@@ -313,6 +348,9 @@ func (n *Node) forwardLiveness(ctx actors.Context, m peer.NodeLiveness) {
 	} else if slices.Contains(n.unmet, m.Node) {
 		n.unmet = slices.DeleteFunc(slices.Clone(n.unmet), func(id actors.NodeID) bool { return id == m.Node })
 	}
+	if n.directory.leads {
+		ctx.Send(n.local(controller.Name), controller.Liveness{Node: ring.NodeID(m.Node), Silent: m.Silent})
+	}
 	m.Unmet = n.unmet
 	for _, p := range n.peers {
 		ctx.Send(p.ref, m)
@@ -322,22 +360,27 @@ func (n *Node) forwardLiveness(ctx actors.Context, m peer.NodeLiveness) {
 	}
 }
 
-// leaderChanged records the leader of a partition, and its owners if the group has other voters.
+// leaderChanged records the leader of a group. Without a directory, the voters of a group are the only
+// source of its owners.
 func (n *Node) leaderChanged(ctx actors.Context, m peer.LeaderInfo) {
+	if n.handover != nil {
+		n.handover.leaderChanged(ctx, m)
+	}
 	p := wire.Partition(m.Group)
+	if p == ring.Directory {
+		n.directoryLeaderChanged(ctx, m.Leader)
+		return
+	}
 	n.leaders = slices.Clone(n.leaders)
 	n.leaders[p] = ring.NodeID(m.Leader)
 	var voters []ring.NodeID
 	for _, id := range m.Voters {
 		voters = append(voters, ring.NodeID(id))
 	}
-	if old := slices.Sorted(slices.Values(n.owners[p])); len(voters) > 0 && !slices.Equal(old, voters) {
+	if !n.config.Map.Elastic() && len(voters) > 0 && !ring.SameNodes(n.owners[p], voters) {
 		ctx.Mark(markOwnersMoved)
 		n.owners = slices.Clone(n.owners)
 		n.owners[p] = voters
-	}
-	if n.handover != nil {
-		n.handover.leaderChanged(ctx, m)
 	}
 }
 
@@ -364,7 +407,7 @@ func (n *Node) peerRemoved(ctx actors.Context, from actors.Ref, m peer.Removed) 
 func (n *Node) addTombstone(ctx actors.Context, g raft.GroupID, t raft.Tombstone) {
 	ctx.Send(n.local(snapshot.Name), snapshot.Drop{Group: g})
 	ctx.Spawn(message.PeerName(g), peer.NewRemovedReplica(peer.RemovedReplicaConfig{
-		Group: g, ID: raft.ID(n.self), Tombstone: t, Owner: ctx.Self(), Unmet: n.unmet,
+		Group: g, ID: raft.ID(n.self), Tombstone: t, Owner: ctx.Self(), Members: n.members, Unmet: n.unmet,
 	}))
 	n.removed = append(n.removed, g)
 	n.leaderChanged(ctx, peer.LeaderInfo{Group: g, Voters: t.Configuration.Voters})
@@ -382,25 +425,6 @@ func (n *Node) peerReadded(ctx actors.Context, from actors.Ref, m peer.ReAdded) 
 
 // wasRemoved reports whether a replica of this node was removed from g.
 func (n *Node) wasRemoved(g raft.GroupID) bool { return slices.Contains(n.removed, g) }
-
-// clusterMap returns the newest map that this node knows. Only nodes start replicas, so clients are
-// not told the founders, which would double the size of their maps.
-func (n *Node) clusterMap(ctx actors.Context, to actors.NodeID) wire.ClusterMap {
-	m := wire.ClusterMap{Map: n.config.Map.WithOwners(n.owners), Leaders: n.leaders, Stamp: n.clusterTime(ctx)}
-	if to.IsClient() {
-		m.Founders = nil
-	}
-	return m
-}
-
-// clusterTime is the time of day by the clock of the groups here, or zero while none has had a
-// leader.
-func (n *Node) clusterTime(ctx actors.Context) raft.Stamp {
-	if n.clock == (peer.ClockOffset{}) {
-		return 0
-	}
-	return raft.Stamp(max(ctx.Now()+n.clock.Ahead, 0))
-}
 
 // find returns the position of the peer of a group in n.peers, or where to insert it.
 func (n *Node) find(g raft.GroupID) (int, bool) {

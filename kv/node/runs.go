@@ -90,6 +90,7 @@ func (h *heartbeats) beginRun(ctx actors.Context) {
 		ctx.Halt(fmt.Errorf("node %v: %w", self, err))
 		return
 	}
+	maps.DeleteFunc(history.met, func(id actors.NodeID, _ runID) bool { return h.cluster.WasRemoved(ring.NodeID(id)) })
 	history.current = runID(randomID(ctx))
 	history.add(self, []nodeRuns{{self, []runID{history.current}}})
 	if len(history.old) == 1 && !history.old[0].damaged && len(history.old[0].records) < maxRunRecords {
@@ -137,8 +138,10 @@ func (h *heartbeats) runsSynced(ctx actors.Context, m actors.LogSynced) {
 	}
 	history.add(self, record)
 	of := record[0].Node
-	h.member(of).pending = 0
-	h.send(ctx, of)
+	if m := h.member(of); m != nil {
+		m.pending = 0
+		h.send(ctx, of)
+	}
 }
 
 // checkRuns reports whether the histories of this node and of a member fit together: the member's

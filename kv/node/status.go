@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
@@ -19,21 +20,32 @@ type surveyTimeout struct{}
 // A survey asks every peer of the node once for its status. Requests that arrive while it runs
 // share the next survey.
 type survey struct {
-	askers   []actors.Ref // who waits for the running survey; empty if none runs
-	next     []actors.Ref // who waits for the next one
+	askers   []asker // who waits for the running survey; empty if none runs
+	next     []asker // who waits for the next one
 	replicas []message.Status
 	heard    *hearings // nil until the heartbeats have answered
 	cancel   func()    // cancels the timer of surveyTimeout
 }
 
-// receiveStatusRequest answers asker after the next survey, which begins at once if none is running.
-func (n *Node) receiveStatusRequest(ctx actors.Context, asker actors.Ref) {
+// An asker is the sender of a status request, and the number that it gave it.
+type asker struct {
+	ref actors.Ref
+	id  uint64
+}
+
+func (a asker) answer(ctx actors.Context, s wire.NodeStatus) {
+	s.Request = a.id
+	ctx.Send(a.ref, s)
+}
+
+// receiveStatusRequest answers after the next survey, which begins at once if none is running.
+func (n *Node) receiveStatusRequest(ctx actors.Context, a asker) {
 	if !n.recovered {
-		ctx.Send(asker, n.status())
+		a.answer(ctx, n.status())
 		return
 	}
 	if len(n.survey.next) < maxAskers {
-		n.survey.next = append(n.survey.next, asker)
+		n.survey.next = append(n.survey.next, a)
 	}
 	if len(n.survey.askers) == 0 {
 		n.beginSurvey(ctx)
@@ -88,10 +100,10 @@ func (n *Node) reportIfComplete(ctx actors.Context) {
 // waits for it.
 func (n *Node) report(ctx actors.Context) {
 	status := n.status()
-	for _, asker := range n.survey.askers {
-		ctx.Send(asker, status)
+	for _, a := range n.survey.askers {
+		a.answer(ctx, status)
 	}
-	n.survey.askers = nil
+	n.survey.askers, n.survey.replicas = nil, nil // the answers hold the list
 	if len(n.survey.next) > 0 {
 		n.beginSurvey(ctx)
 	}
@@ -111,6 +123,15 @@ func (n *Node) status() wire.NodeStatus {
 	}
 	if n.survey.heard != nil {
 		s.Hearings, s.Forgetful = n.survey.heard.list, n.survey.heard.forgetful
+	}
+	if last := len(s.Replicas) - 1; last >= 0 && s.Replicas[last].Group == wire.DirectoryGroup {
+		s.Replicas, s.Directory = s.Replicas[:last], s.Replicas[last]
+	}
+	if n.config.Map.Elastic() {
+		s.Epoch, s.Level, s.DiskLevel = n.config.Map.Epoch, kv.Level, n.diskLevel(s.Directory)
+	}
+	if n.directory.leads {
+		s.Waits = n.directory.waits
 	}
 	return s
 }

@@ -1,0 +1,253 @@
+package controller
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/actors/actorstest"
+	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/kv/wire"
+	"github.com/understudy-kv/understudy/raft"
+	"github.com/understudy-kv/understudy/raft/message"
+	"github.com/understudy-kv/understudy/ring"
+)
+
+const grace = time.Minute
+
+// A model is a cluster around a controller in which groups do at once what they are asked for. It shows
+// what takes hours, or what no fault of the simulator causes; kv/node tests the controller with real groups.
+type model struct {
+	actorstest.Context
+	t          *testing.T
+	controller *Controller
+	m          ring.Map
+	groups     map[int]*raft.Status // as their leaders have it
+	waits      Waits
+	// full is a node on which no new replica catches up, shy one that never takes over as leader.
+	full, shy raft.ID
+	alter     func(*wire.NodeStatus) // each answer
+
+	rounds, copies, transfers int
+}
+
+func (*model) Rand() uint64 { return 1 << 63 }
+
+func newModel(t *testing.T, zones ...string) *model {
+	var members []ring.Member
+	for i, zone := range zones {
+		members = append(members, ring.Member{ID: ring.NodeID(i + 1), Zone: zone})
+	}
+	m, err := directory.FirstMap(1, "", members, 32, ring.Settings{Grace: grace})
+	if err != nil {
+		t.Fatal(err)
+	}
+	w := &model{t: t, controller: New(Default(), m), groups: map[int]*raft.Status{}, alter: func(*wire.NodeStatus) {}}
+	for p := range m.Groups() {
+		voters := convert[raft.ID](m.OwnersOf(p))
+		w.groups[p] = &raft.Status{Vote: raft.Vote{Term: 1}, Leader: voters[0], Configuration: raft.Configuration{Voters: voters}}
+	}
+	w.deliver(actors.Started{})
+	w.run(time.Minute)
+	return w
+}
+
+func (w *model) run(d time.Duration) { w.Pass(d, w.deliver) }
+
+// deliver gives the controller a message, and carries out all that follows at once.
+func (w *model) deliver(m actors.Message) {
+	for w.controller.Receive(w, actors.Ref{}, m); len(w.Sent) > 0; {
+		sent := w.Sent[0]
+		w.Sent = w.Sent[1:]
+		group, _ := message.GroupOf(sent.To.Name)
+		g := w.groups[wire.Partition(group)]
+		switch m := sent.Message.(type) {
+		case wire.StatusRequest:
+			w.controller.Receive(w, sent.To, w.status(sent.To.Node, m))
+		case message.Request:
+			c, _ := directory.DecodeCommand(m.Body)
+			w.command(c)
+		case message.ChangeRequest:
+			w.change(g, m)
+		case message.TransferRequest:
+			if w.transfers++; m.To != w.shy {
+				g.Leader = m.To
+			}
+		case Waits:
+			w.waits = m
+		}
+	}
+}
+
+func (w *model) command(c directory.Command) {
+	m, refusal := directory.Apply(w.m, c)
+	if refusal != nil {
+		w.t.Fatalf("%+v: %v", c, refusal)
+	}
+	w.m = m
+	w.After(time.Millisecond, m)
+}
+
+func (w *model) join(zone string) {
+	w.command(directory.Command{Kind: directory.Join, Member: ring.Member{Nonce: w.m.NextID, Zone: zone}})
+}
+
+func (w *model) change(g *raft.Status, q message.ChangeRequest) {
+	c := raft.Configuration{Voters: q.Voters, Epoch: q.Epoch}
+	for _, id := range q.Voters {
+		if !g.Configuration.Votes(id) {
+			if w.copies++; id == w.full {
+				c.Voters, c.Learners, c.Target = g.Configuration.Voters, []raft.ID{id}, q.Voters
+			}
+		}
+	}
+	if g.Configuration = c; !c.Votes(g.Leader) {
+		g.Leader = c.Voters[0]
+	}
+}
+
+func (w *model) status(id actors.NodeID, q wire.StatusRequest) wire.NodeStatus {
+	if id == 1 {
+		w.rounds++
+	}
+	s := wire.NodeStatus{ID: id, Request: q.ID, Recovered: true, Epoch: w.m.Epoch, Level: kv.Level, DiskLevel: w.m.Level}
+	for _, other := range w.m.Members {
+		s.Hearings = append(s.Hearings, wire.Hearing{Node: actors.NodeID(other.ID)})
+	}
+	for p := range w.m.Groups() {
+		replica := message.Status{Group: wire.Group(p), Raft: *w.groups[p], Summary: message.Summary{Level: kv.Level}}
+		if replica.Raft.Leader == raft.ID(id) {
+			replica.Raft.Role = raft.Leader
+		}
+		switch {
+		case !replica.Raft.Configuration.Has(raft.ID(id)):
+		case p == ring.Directory:
+			s.Directory = replica
+		default:
+			s.Replicas = append(s.Replicas, replica)
+		}
+	}
+	w.alter(&s)
+	return s
+}
+
+func (w *model) wantWait(reason string) {
+	w.t.Helper()
+	if !strings.Contains(fmt.Sprint(w.waits), reason) {
+		w.t.Errorf("no wait says %q: %v", reason, w.waits)
+	}
+}
+
+func TestJoinsTogetherCopyNothingTwice(t *testing.T) {
+	w := newModel(t, "a", "b", "c")
+	first := w.m
+	w.alter = func(*wire.NodeStatus) {
+		incoming := map[ring.NodeID]int{}
+		for _, move := range w.m.Moves {
+			zones := map[string]bool{}
+			for _, id := range move.To {
+				member, _ := w.m.Member(id)
+				zones[member.Zone] = true
+				if !w.m.Owns(id, move.Partition) {
+					incoming[id]++
+				}
+				if incoming[id] > maxIncoming {
+					t.Fatalf("too many moves to node %d: %v", id, w.m.Moves)
+				}
+			}
+			if len(zones) < 3 {
+				t.Fatalf("%v gives up a zone", move)
+			}
+		}
+	}
+	for _, zone := range []string{"a", "b", "c"} {
+		w.join(zone)
+		w.run(2 * time.Second)
+	}
+	w.run(time.Minute)
+	goal, _ := directory.Goal(w.m)
+	needed := 0
+	for p := range goal.Groups() {
+		needed += len(ring.Without(goal.OwnersOf(p), first.OwnersOf(p)))
+	}
+	if w.copies != needed || needed == 0 {
+		t.Errorf("%d replicas were copied, and %d had to", w.copies, needed)
+	}
+	epoch, rounds := w.m.Epoch, w.rounds
+	if w.run(time.Minute); w.m.Epoch != epoch || w.rounds-rounds != 6 {
+		t.Errorf("a minute without work had %d epochs and %d rounds", w.m.Epoch-epoch, w.rounds-rounds)
+	}
+}
+
+func TestOthersStandInForFullNode(t *testing.T) {
+	w := newModel(t, "", "", "", "", "")
+	w.full = 4
+	w.command(directory.Command{Kind: directory.Remove, Nodes: []ring.NodeID{5}})
+	w.run(time.Minute)
+	w.wantWait("node 4 copies it")
+	if w.run(Default().MoveTimeout); !w.m.WasRemoved(5) {
+		t.Errorf("node 5 is still there: %v", w.m.Moves)
+	}
+	w.wantWait("replicas have failed on node 4")
+	w.full = 0
+	if w.run(Default().Backoff); len(w.waits) > 0 {
+		t.Errorf("when it has room again: %v", w.waits)
+	}
+}
+
+func TestStoppedReplicaIsReplaced(t *testing.T) {
+	w := newModel(t, "", "", "", "")
+	stopped := w.m.Owners[0][1]
+	w.alter = func(s *wire.NodeStatus) {
+		if ring.NodeID(s.ID) == stopped {
+			others := slices.DeleteFunc(s.Replicas, func(r message.Status) bool { return r.Group == 1 })
+			s.Replicas = slices.Insert(others, 0, message.Status{Group: 1, Stopped: "diverged"})
+		}
+	}
+	if w.run(grace); w.copies > 0 {
+		t.Error("it was replaced within the grace")
+	}
+	if w.run(10 * grace); w.copies != 1 || w.m.Owns(stopped, 0) || len(w.m.Owners[0]) != 3 {
+		t.Errorf("after %d copies the owners are %v", w.copies, w.m.Owners[0])
+	}
+}
+
+func TestHealthyReplicaStaysBesideDamagedOne(t *testing.T) {
+	w := newModel(t, "", "", "", "")
+	damaged, drained := w.m.Owners[0][1], w.m.Owners[0][2]
+	w.alter = func(s *wire.NodeStatus) {
+		if ring.NodeID(s.ID) == damaged {
+			s.Replicas[0].Raft.Damaged = true
+		}
+	}
+	w.command(directory.Command{Kind: directory.Drain, Nodes: []ring.NodeID{drained}})
+	if w.run(grace); !slices.Equal(w.m.PartitionsOf(drained), []int{0}) {
+		t.Errorf("node %d holds %v", drained, w.m.PartitionsOf(drained))
+	}
+	w.wantWait("gives up no healthy replica")
+}
+
+func TestOldAnswersDoNotCount(t *testing.T) {
+	w := newModel(t, "", "", "", "")
+	old := w.Rand() + uint64(w.controller.askedAt)
+	w.alter = func(s *wire.NodeStatus) {
+		if s.Hearings[3].Silent = true; s.ID == 4 {
+			s.Request = old
+		}
+	}
+	if w.run(grace / 2); !w.m.Members[3].Down {
+		t.Error("node 4 counts as up")
+	}
+}
+
+func TestFailedTransferIsNotRepeatedAtOnce(t *testing.T) {
+	w := newModel(t, "", "", "")
+	w.shy, w.groups[0].Leader = raft.ID(w.m.Owners[0][0]), raft.ID(w.m.Owners[0][1])
+	if w.run(2 * time.Minute); w.transfers != 2 {
+		t.Errorf("%d transfers in two minutes", w.transfers)
+	}
+}

@@ -1,0 +1,138 @@
+package controller
+
+import (
+	"slices"
+
+	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/raft"
+	"github.com/understudy-kv/understudy/raft/message"
+	"github.com/understudy-kv/understudy/ring"
+)
+
+// A group is what the holders of a partition, or of the directory, say about it.
+type group struct {
+	p      int
+	owners []ring.NodeID
+	leader ring.NodeID    // of the latest term; zero if none answers
+	status message.Status // of the leader
+	// healthy are the holders whose replicas may vote, and are close behind the leader.
+	healthy []ring.NodeID
+	// committedEpoch is that of the latest change of members whose end is committed.
+	committedEpoch uint64
+}
+
+// maxLag is by how many entries a healthy replica may seem to be behind its leader. The two do not
+// answer at the same moment.
+const maxLag = 1024
+
+func (r *round) group(p int) group {
+	g, holders := group{p: p, owners: r.m.OwnersOf(p)}, r.m.Holders(p)
+	for _, id := range holders {
+		s, _ := r.nodes[id].status.Replica(p)
+		c := s.Raft.Configuration
+		if c.Settled() && s.Raft.Configured <= s.Raft.Commit {
+			g.committedEpoch = max(g.committedEpoch, c.Epoch)
+		}
+		if s.Raft.Role == raft.Leader && s.Raft.Vote.Term > g.status.Raft.Vote.Term {
+			g.leader, g.status = id, s
+		}
+	}
+	leader := g.status.Raft
+	strangers := ring.Without(convert[ring.NodeID](leader.Configuration.Voters), holders)
+	if leader.Configuration.Epoch < g.committedEpoch || len(strangers) > 0 {
+		g.leader = 0 // its answer is out of date, or the map is
+	}
+	g.healthy = filter(holders, func(id ring.NodeID) bool {
+		s, _ := r.nodes[id].status.Replica(p)
+		follows := g.leader != 0 && ring.NodeID(s.Raft.Leader) == g.leader
+		near := s.Raft.Last+1 >= leader.First && s.Raft.Delivered+maxLag >= leader.Commit
+		return r.nodes[id].available() && follows && near && !s.Raft.Damaged
+	})
+	return g
+}
+
+// weakenedBy returns the voters that stay and are not healthy, if a change of voters lets a healthy
+// one go.
+func (g group) weakenedBy(from, to []ring.NodeID) []ring.NodeID {
+	going := ring.Without(from, to)
+	if len(ring.Without(going, g.healthy)) == len(going) {
+		return nil
+	}
+	return ring.Without(ring.Without(from, going), g.healthy)
+}
+
+// noLeader describes a group without a leader.
+func (r *round) noLeader(g group) string {
+	away := filter(r.m.Holders(g.p), func(id ring.NodeID) bool { return !r.nodes[id].serves() })
+	if len(away) == 0 {
+		return "it has no leader"
+	}
+	return "it has no leader without " + directory.NodeNames(away)
+}
+
+const (
+	// transferShare limits the leaders that hand over in one round: one for so many partitions.
+	// Each holds up the writes to its partition for a moment.
+	transferShare = 64
+	// failedTransferPause is how long a node that did not take over is not asked again, as a multiple
+	// of Config.Stable.
+	failedTransferPause = 6
+)
+
+// balanceLeaders lets the first owner of each partition lead it: the ring spreads these evenly.
+func (r *round) balanceLeaders() {
+	budget := 1 + (r.m.Partitions()-1)/transferShare
+	for p, owners := range r.m.Owners {
+		g, preferred := r.group(p), r.nodes[owners[0]]
+		_, moves := r.m.Move(p)
+		askedAt, asked := r.transfers[p]
+		switch {
+		case g.leader == preferred.ID || moves || preferred.Down || !slices.Equal(owners, r.target(p)):
+			delete(r.transfers, p)
+		case asked && r.now-askedAt > freshIntervals*r.config.Interval:
+			delete(r.transfers, p)
+			preferred.noLeadersUntil = r.now + failedTransferPause*r.config.Stable
+		case !asked && budget > 0 && r.canLead(g, preferred):
+			budget--
+			r.transfers[p] = r.now
+			r.send(g.leader, p, message.TransferRequest{To: raft.ID(preferred.ID)})
+			r.hurry()
+		default:
+			r.watch()
+		}
+	}
+}
+
+// canLead reports whether n would lead a group as well as its leader does.
+func (r *round) canLead(g group, n *node) bool {
+	cutOff := func(id ring.NodeID) bool {
+		reaches, _ := n.reaches(id)
+		return id != n.ID && !reaches
+	}
+	return n.uptime >= r.config.Stable && r.now >= n.noLeadersUntil &&
+		slices.Contains(g.healthy, n.ID) && !slices.ContainsFunc(g.healthy, cutOff)
+}
+
+// raiseLevel raises the level of the state machine in two steps. The map gets the level that the
+// programs of all members know. The partitions get it when no older program starts on any disk.
+func (r *round) raiseLevel() {
+	known, onDisk := uint64(kv.Level), r.m.Level
+	for _, member := range r.m.Members {
+		s := r.nodes[member.ID].status
+		known, onDisk = min(known, s.Level), min(onDisk, s.DiskLevel)
+	}
+	switch {
+	case known > r.m.Level:
+		r.steps.Level = known
+	case onDisk == r.m.Level:
+		for p := range r.m.Owners {
+			if g := r.group(p); g.leader != 0 && max(g.status.Summary.Level, kv.FirstLevel) < onDisk {
+				r.send(g.leader, p, message.Request{Body: kv.RaiseCommand(onDisk)})
+				r.watch()
+			}
+		}
+	case known == r.m.Level:
+		r.watch()
+	}
+}

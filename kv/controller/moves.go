@@ -1,0 +1,267 @@
+package controller
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/kv/wire"
+	"github.com/understudy-kv/understudy/raft"
+	"github.com/understudy-kv/understudy/raft/message"
+	"github.com/understudy-kv/understudy/ring"
+)
+
+const (
+	// maxIncoming is how many replicas a node receives at a time. Their bytes are limited by the
+	// snapshot managers.
+	maxIncoming = 4
+	// maxFailures is how often a node may go down during moves to it before others take its share.
+	maxFailures = 3
+)
+
+// moveReplicas continues the moves that are under way and begins further ones: that of the directory
+// first, then those of the groups with the fewest healthy replicas.
+func (r *round) moveReplicas() {
+	if old := r.outdated(); len(old) > 0 {
+		r.wait(wire.WholeCluster, "no replicas move while an older release runs on "+directory.NodeNames(old))
+		return
+	}
+	incoming := map[ring.NodeID]int{}
+	for _, move := range r.m.Moves {
+		g := r.group(move.Partition)
+		if r.continueMove(g, move); g.leader != 0 { // a group that has stopped holds up no other
+			for _, id := range ring.Without(move.To, g.owners) {
+				incoming[id]++
+			}
+		}
+	}
+	if r.noGoal != nil {
+		r.wait(wire.WholeCluster, r.noGoal.Error())
+		return
+	}
+	misplaced := r.misplaced()
+	if len(misplaced) > 0 {
+		r.watch()
+	}
+	if r.now-r.goalSince < r.config.Debounce {
+		return
+	}
+	slices.SortStableFunc(misplaced, func(a, b group) int {
+		return cmp.Or(prefer(a.p == ring.Directory, b.p == ring.Directory), cmp.Compare(len(a.healthy), len(b.healthy)))
+	})
+	for _, g := range misplaced {
+		if len(r.m.Moves)+len(r.steps.Moves) < ring.MaxMoves {
+			r.beginMove(g, incoming)
+		}
+	}
+}
+
+// outdated returns the nodes that know nothing of moves.
+func (r *round) outdated() (nodes []ring.NodeID) {
+	for _, member := range r.m.Members {
+		if n := r.nodes[member.ID]; n.answers() && n.status.Epoch == 0 {
+			nodes = append(nodes, n.ID)
+		}
+	}
+	return nodes
+}
+
+// misplaced returns the groups that need a move and have none. Owners that differ from the target in
+// their order alone are settled at once.
+func (r *round) misplaced() (groups []group) {
+	for p := range r.m.Groups() {
+		if _, moves := r.m.Move(p); moves {
+			continue
+		}
+		owners, target := r.m.OwnersOf(p), r.target(p)
+		dead, passedBy := filter(owners, r.dead), ring.Without(r.goal.OwnersOf(p), target)
+		switch {
+		case !ring.SameNodes(owners, target):
+			groups = append(groups, r.group(p))
+		case !slices.Equal(owners, target):
+			r.steps.Settle = append(r.steps.Settle, ring.Move{Partition: p, To: target})
+		case len(dead) > 0:
+			r.wait(p, fmt.Sprintf("no node is left to take the place of dead %s: add one", directory.NodeNames(dead)))
+		case len(passedBy) > 0:
+			r.wait(p, fmt.Sprintf("replicas have failed on %s, so others stand in: see the log there", directory.NodeNames(passedBy)))
+		}
+	}
+	return groups
+}
+
+// target returns the owners that the group p is to have: those of the goal, with substitutes for nodes
+// on which its replica has been stopped for the grace, or to which moves have failed.
+func (r *round) target(p int) []ring.NodeID {
+	target, holders := r.goal.OwnersOf(p), r.m.Holders(p)
+	unfit := func(n *node) bool {
+		since, stopped := n.stopped[p]
+		return stopped && r.now-since >= r.m.Settings.Grace || r.now < n.noReplicasUntil && !r.m.Owns(n.ID, p)
+	}
+	for i, id := range target {
+		if !unfit(r.nodes[id]) {
+			continue
+		}
+		var substitutes []*node
+		for _, member := range r.m.Members {
+			n := r.nodes[member.ID]
+			usable := n.State == ring.Active && !r.m.Dead(member) && (!n.Down || r.m.Owns(n.ID, p))
+			if usable && !unfit(n) && !slices.Contains(target, n.ID) {
+				substitutes = append(substitutes, n)
+			}
+		}
+		if zone := r.nodes[id].Zone; len(substitutes) > 0 {
+			target = slices.Clone(target)
+			target[i] = slices.MinFunc(substitutes, func(a, b *node) int {
+				return cmp.Or(prefer(slices.Contains(holders, a.ID), slices.Contains(holders, b.ID)),
+					prefer(a.Zone == zone, b.Zone == zone), cmp.Compare(r.held[a.ID], r.held[b.ID]))
+			}).ID
+		}
+	}
+	return target
+}
+
+// beginMove takes a group one step towards its target: one node comes, one goes, or both. The new
+// replica has caught up before the old one goes, so there are never fewer healthy ones.
+func (r *round) beginMove(g group, incoming map[ring.NodeID]int) {
+	if g.leader == 0 {
+		r.wait(g.p, r.noLeader(g))
+		return
+	}
+	target := r.target(g.p)
+	coming, going := ring.Without(target, g.owners), ring.Without(g.owners, target)
+	to, zone := slices.Clone(g.owners), ""
+	if len(coming) > 0 {
+		ready := filter(coming, func(id ring.NodeID) bool { return r.cannotReceive(g.p, id) == "" })
+		if len(ready) == 0 {
+			r.wait(g.p, r.cannotReceive(g.p, coming[0]))
+			return
+		}
+		newcomer := slices.MinFunc(ready, func(a, b ring.NodeID) int { return cmp.Compare(incoming[a], incoming[b]) })
+		if incoming[newcomer] >= maxIncoming {
+			return
+		}
+		to, zone = append(to, newcomer), r.nodes[newcomer].Zone
+	}
+	switch dead := filter(going, r.dead); {
+	case len(dead) > 0: // they go first: a replica that is damaged waits for all members of its group
+		to = ring.Without(g.owners, dead)
+	case len(to) > len(target):
+		to = ring.Without(to, []ring.NodeID{slices.MinFunc(going, func(a, b ring.NodeID) int {
+			return cmp.Or(prefer(!slices.Contains(g.healthy, a), !slices.Contains(g.healthy, b)),
+				prefer(r.nodes[a].Zone == zone, r.nodes[b].Zone == zone))
+		})})
+	}
+	if weak := g.weakenedBy(g.owners, to); len(weak) > 0 {
+		r.wait(g.p, fmt.Sprintf("it gives up no healthy replica while that of %s is down, damaged or behind", directory.NodeNames(weak)))
+		return
+	}
+	if ring.SameNodes(to, target) {
+		to = target
+	}
+	for _, id := range ring.Without(to, g.owners) {
+		incoming[id]++
+	}
+	r.steps.Moves = append(r.steps.Moves, ring.Move{Partition: g.p, To: to})
+}
+
+// cannotReceive says why a node cannot be given a replica of the group p now, if so.
+func (r *round) cannotReceive(p int, id ring.NodeID) string {
+	n := r.nodes[id]
+	switch replica, _ := n.status.Replica(p); {
+	case !n.available() || n.Down:
+		return fmt.Sprintf("node %d, where it belongs, is not up: start that node, or remove it", id)
+	case n.Downtime > 0 && n.uptime < r.config.Stable:
+		return fmt.Sprintf("node %d, where it belongs, has been back for less than %v", id, r.config.Stable)
+	case replica.Stopped != "":
+		return fmt.Sprintf("its replica on node %d takes no part: %s", id, replica.Stopped)
+	}
+	return ""
+}
+
+// continueMove ends a move that is done, calls off one that is of no use, or asks the leader for it. A
+// move is called off towards the voters that the group has, which need not be its owners any more.
+func (r *round) continueMove(g group, move ring.Move) {
+	c := g.status.Raft.Configuration
+	voters := convert[ring.NodeID](c.Voters)
+	coming := ring.Without(move.To, voters)
+	switch {
+	case g.committedEpoch == move.Epoch:
+		for _, id := range ring.Without(move.To, g.owners) {
+			r.nodes[id].failures = 0
+		}
+		r.steps.Settle = append(r.steps.Settle, move)
+	case g.leader == 0:
+		r.wait(g.p, r.noLeader(g))
+	case c.Joint() || g.status.Raft.Configured > g.status.Raft.Commit:
+		r.wait(g.p, "a majority has to confirm its new members")
+		r.hurry()
+	case r.mustCallOff(g, voters, move):
+		r.steps.Moves = append(r.steps.Moves, ring.Move{Partition: g.p, To: voters})
+	case c.Epoch < move.Epoch:
+		r.send(g.leader, g.p, message.ChangeRequest{Voters: convert[raft.ID](move.To), Epoch: move.Epoch})
+		r.wait(g.p, "its leader begins the change when a majority is healthy")
+		r.hurry()
+	default:
+		r.copying[g.p] += r.elapsed
+		r.wait(g.p, fmt.Sprintf("%s copies it", directory.NodeNames(coming)))
+		r.hurry()
+	}
+}
+
+// mustCallOff reports whether a group had better keep its voters than go on with a move. It counts
+// that against a new replica which has failed.
+func (r *round) mustCallOff(g group, voters []ring.NodeID, move ring.Move) bool {
+	coming, going, target := ring.Without(move.To, voters), ring.Without(voters, move.To), r.target(g.p)
+	for _, id := range coming {
+		n := r.nodes[id]
+		replica, _ := n.status.Replica(g.p)
+		switch late := r.copying[g.p]>>n.failures > r.config.MoveTimeout; {
+		case !slices.Contains(target, id):
+			return true
+		case replica.Raft.Damaged && slices.ContainsFunc(ring.Without(voters, target), r.dead):
+			return true // the dead must go first
+		case late || n.Down:
+			r.moveFailed(n, late)
+			return true
+		}
+	}
+	wanted := len(ring.Without(going, target)) < len(going)
+	return len(coming) == 0 && (wanted || len(g.weakenedBy(voters, move.To)) > 0)
+}
+
+// moveFailed counts a failure of n, once for all moves that fail together.
+func (r *round) moveFailed(n *node, late bool) {
+	if n.failures == 0 || r.now-n.failedAt > r.config.Stable {
+		n.failures, n.failedAt = n.failures+1, r.now
+	}
+	if (late || n.failures >= maxFailures) && r.now >= n.noReplicasUntil {
+		r.ctx.Log().Warn("replicas do not arrive on a node: others take its share for a while", "member", n.ID, "for", r.config.Backoff)
+		n.noReplicasUntil = r.now + r.config.Backoff
+	}
+}
+
+// dead reports whether a node is dead by the map, and has not come back since.
+func (r *round) dead(id ring.NodeID) bool { return r.m.Dead(r.nodes[id].Member) && r.nodes[id].absent }
+
+// prefer compares two elements so that one with a property comes before one without.
+func prefer(a, b bool) int {
+	switch {
+	case a == b:
+		return 0
+	case a:
+		return -1
+	}
+	return 1
+}
+
+func filter(nodes []ring.NodeID, keep func(ring.NodeID) bool) []ring.NodeID {
+	return slices.DeleteFunc(slices.Clone(nodes), func(id ring.NodeID) bool { return !keep(id) })
+}
+
+func convert[To, From ~uint64](ids []From) (list []To) {
+	for _, id := range ids {
+		list = append(list, To(id))
+	}
+	return list
+}

@@ -1,0 +1,219 @@
+package node
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/controller"
+	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/kv/wire"
+	"github.com/understudy-kv/understudy/raft"
+	"github.com/understudy-kv/understudy/raft/message"
+	"github.com/understudy-kv/understudy/raft/peer"
+	"github.com/understudy-kv/understudy/ring"
+)
+
+// ErrRemoved is wrapped by the reason for which a node halts that is no member any more.
+var ErrRemoved = errors.New("removed from the cluster")
+
+// directoryState is what a node knows of the directory of its cluster.
+type directoryState struct {
+	// The directory starts when each other member is upgraded or excused. Until then a node
+	// can go back to a release without one.
+	upgraded, excused []ring.NodeID
+	leads             bool // the controller runs here
+	waits             controller.Waits
+	storedLevel       uint64 // of the newest map on disk
+}
+
+// adopt goes on with the map m, from the directory or from another node, if it is newer. A node that
+// has not joined keeps its first map: only the other founders can tell that its disk is its first.
+func (n *Node) adopt(ctx actors.Context, m ring.Map) {
+	old := n.config.Map
+	if !old.Elastic() || !m.Elastic() || m.Cluster != old.Cluster || m.Partitions() != old.Partitions() || m.Epoch <= old.Epoch {
+		return
+	}
+	if !n.mayServe(ctx, m) || !n.joined {
+		return
+	}
+	n.config.Map, n.owners = m, m.Owners
+	if n.config.OnMap != nil {
+		n.config.OnMap(m)
+	}
+	logMembers(ctx, old, m)
+	ctx.Send(n.local(mapWriterName), m)
+	ctx.Send(n.local(heartbeatsName), m)
+	if n.directory.leads {
+		ctx.Send(n.local(controller.Name), m)
+	}
+	newMembers := n.updateMembers()
+	tell := func(g raft.GroupID) {
+		if movedTo := n.movedTo(m, g); newMembers || !slices.Equal(movedTo, n.movedTo(old, g)) {
+			ctx.Send(n.local(message.PeerName(g)), peer.MapChanged{Members: n.members, Unmet: n.unmet, MovedTo: movedTo})
+		}
+	}
+	for _, p := range n.peers {
+		tell(p.group)
+	}
+	for _, g := range n.removed {
+		tell(g)
+	}
+	n.hostByMap(ctx)
+}
+
+// mayServe halts the node if it must not run under the map m.
+func (n *Node) mayServe(ctx actors.Context, m ring.Map) bool {
+	switch {
+	case m.WasRemoved(ring.NodeID(n.self)):
+		ctx.Halt(fmt.Errorf("node %v was %w, and other nodes hold its data. To use the machine again, "+
+			"delete its data directory and start it with --join", n.self, ErrRemoved))
+	case m.Level > kv.Level:
+		ctx.Halt(fmt.Errorf("node %v: the cluster is at level %d, and this program knows level %d: "+
+			"start the release that the other nodes run", n.self, m.Level, kv.Level))
+	default:
+		return true
+	}
+	return false
+}
+
+// logMembers tells operators what has become of members between two maps.
+func logMembers(ctx actors.Context, old, m ring.Map) {
+	for _, member := range m.Members {
+		before, known := old.Member(member.ID)
+		if !known || before.State != member.State {
+			ctx.Log().Info("a member has another state", "member", member.ID, "state", member.State.String())
+		}
+		switch {
+		case m.Dead(member) && !old.Dead(before):
+			ctx.Log().Warn("a member is dead: its grace is over", "member", member.ID)
+		case member.Down && !before.Down:
+			ctx.Log().Warn("a member is down", "member", member.ID, "grace", m.Settings.Grace)
+		case before.Down && !member.Down:
+			ctx.Log().Info("a member is up again", "member", member.ID)
+		}
+	}
+	for _, member := range old.Members {
+		if m.WasRemoved(member.ID) {
+			ctx.Log().Info("a member was removed", "member", member.ID)
+		}
+	}
+}
+
+// updateMembers follows the members of the map, and reports whether they have changed. A new one is
+// unmet.
+func (n *Node) updateMembers() bool {
+	var members, unmet []actors.NodeID
+	for _, m := range n.config.Map.Members {
+		id := actors.NodeID(m.ID)
+		members = append(members, id)
+		if id != n.self && (slices.Contains(n.unmet, id) || !slices.Contains(n.members, id)) {
+			unmet = append(unmet, id)
+		}
+	}
+	slices.Sort(members)
+	changed := !slices.Equal(members, n.members)
+	n.members, n.unmet = members, unmet
+	n.silent = slices.DeleteFunc(n.silent, func(id actors.NodeID) bool { return !slices.Contains(members, id) })
+	return changed
+}
+
+// movedTo returns the holders of a group by the map m, unless this node is one of them.
+func (n *Node) movedTo(m ring.Map, g raft.GroupID) []raft.ID {
+	holders := m.Holders(wire.Partition(g))
+	if !m.Bootstrapped() || slices.Contains(holders, ring.NodeID(n.self)) {
+		return nil
+	}
+	return raftIDs(holders)
+}
+
+func raftIDs(nodes []ring.NodeID) (ids []raft.ID) {
+	for _, id := range nodes {
+		ids = append(ids, raft.ID(id))
+	}
+	return ids
+}
+
+// hostByMap starts the replicas that the map gives this node and that it lacks. None is ever stopped
+// by the map: a replica leaves when its group proves that it was removed.
+//
+// Once there is a directory each node starts a replica of it, which leaves a tombstone where it is no
+// member. Releases that know neither maps on disk nor levels refuse a journal with either.
+func (n *Node) hostByMap(ctx actors.Context) {
+	m := n.config.Map
+	if !n.recovered || !m.Elastic() {
+		return
+	}
+	for p := range m.Groups() {
+		holds := slices.Contains(m.Holders(p), ring.NodeID(n.self))
+		if p == ring.Directory {
+			holds = m.Bootstrapped() || holds && n.allUpgraded()
+		}
+		if holds {
+			n.host(ctx, wire.Group(p))
+		}
+	}
+}
+
+func (n *Node) allUpgraded() bool {
+	ready := slices.Concat(n.directory.upgraded, n.directory.excused, []ring.NodeID{ring.NodeID(n.self)})
+	return !slices.ContainsFunc(n.config.Map.Members, func(m ring.Member) bool { return !slices.Contains(ready, m.ID) })
+}
+
+// diskLevel returns the level below which no program starts on this disk. It needs the status of the
+// replica of the directory.
+func (n *Node) diskLevel(replica message.Status) uint64 {
+	if replica.Raft.Durable == 0 && !n.wasRemoved(wire.DirectoryGroup) {
+		return kv.FirstLevel
+	}
+	return n.directory.storedLevel
+}
+
+// receiveUpgrade takes the one command that goes to nodes, because the directory does not run yet.
+func (n *Node) receiveUpgrade(ctx actors.Context, from actors.Ref, q message.Request) {
+	c, err := directory.DecodeCommand(q.Body)
+	if err != nil || c.Kind != directory.Upgrade || !n.config.Map.Elastic() {
+		ctx.Send(from, message.Response{ID: q.ID, Outcome: message.Refused, Body: []byte("this node takes no such command")})
+		return
+	}
+	n.directory.excused = c.Nodes
+	n.hostByMap(ctx)
+	ctx.Send(from, message.Response{ID: q.ID, Outcome: message.Done, Body: directory.Reply{Map: n.config.Map}.AppendTo(nil)})
+}
+
+// directoryLeaderChanged lets the controller run while this node leads the directory.
+func (n *Node) directoryLeaderChanged(ctx actors.Context, leader raft.ID) {
+	leads := leader == raft.ID(n.self)
+	switch {
+	case leads && !n.directory.leads:
+		ref := ctx.Spawn(controller.Name, controller.New(n.config.Controller, n.config.Map))
+		for _, id := range n.silent {
+			ctx.Send(ref, controller.Liveness{Node: ring.NodeID(id), Silent: true})
+		}
+		n.directory.waits = nil
+	case !leads && n.directory.leads:
+		ctx.Stop(n.local(controller.Name))
+	}
+	n.directory.leads = leads
+}
+
+// clusterMap returns the newest map that this node knows. Only nodes start replicas, so clients are
+// not told the founders, which would double the size of their maps.
+func (n *Node) clusterMap(ctx actors.Context, to actors.NodeID) wire.ClusterMap {
+	m := wire.ClusterMap{Map: n.config.Map.WithOwners(n.owners), Leaders: n.leaders, Stamp: n.clusterTime(ctx)}
+	if to.IsClient() {
+		m.Founders = nil
+	}
+	return m
+}
+
+// clusterTime is the time of day by the clock of the groups here, or zero while none has had a
+// leader.
+func (n *Node) clusterTime(ctx actors.Context) raft.Stamp {
+	if n.clock == (peer.ClockOffset{}) {
+		return 0
+	}
+	return raft.Stamp(max(ctx.Now()+n.clock.Ahead, 0))
+}

@@ -1,0 +1,298 @@
+package node_test
+
+import (
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/kv/node"
+	"github.com/understudy-kv/understudy/kv/wire"
+	"github.com/understudy-kv/understudy/raft"
+	"github.com/understudy-kv/understudy/raft/message"
+	"github.com/understudy-kv/understudy/ring"
+	"github.com/understudy-kv/understudy/sim"
+	"github.com/understudy-kv/understudy/sim/disk"
+	"github.com/understudy-kv/understudy/sim/network"
+)
+
+const grace = time.Minute
+
+// An elastic cluster has a directory. Its servers start as processes do: with the map on their disk.
+type elastic struct {
+	*cluster
+	network *network.Network
+	newest  ring.Map                 // that any server has adopted
+	old     map[actors.NodeID]bool   // start as a release without a directory
+	halts   map[actors.NodeID]string // why they halted
+}
+
+// newElastic starts the founders 1 to n, of which some may be of an older release.
+func newElastic(t *testing.T, n int, old ...actors.NodeID) *elastic {
+	c := &elastic{old: map[actors.NodeID]bool{}}
+	c.network = network.New(func(purpose string, keys ...uint64) network.Stream { return sim.Seed(1).Stream(purpose, keys...) })
+	c.cluster = newClusterOn(t, c.network, n)
+	var err error
+	if c.places, err = directory.FirstMap(5, "test", c.places.Members, 8, ring.Settings{Grace: grace}); err != nil {
+		t.Fatal(err)
+	}
+	c.newest, c.halts = c.places, c.record().halts
+	for id := range actors.NodeID(n) {
+		c.old[id+1] = slices.Contains(old, id+1)
+		c.start(id+1, c.places)
+	}
+	c.world.Run(5 * time.Second)
+	return c
+}
+
+func (c *elastic) start(id actors.NodeID, first ring.Map) {
+	c.boot(id, func(config *node.Config) {
+		config.Map = first
+		if stored, err := node.LoadMap(sealedFiles{c.disks[id]}); err == nil {
+			config.Map = stored
+		}
+		if c.old[id] {
+			config.Map = ring.Map{Cluster: first.Cluster, Epoch: 1, Members: first.Members, Owners: first.Owners}
+		}
+		config.OnMap = func(m ring.Map) {
+			if m.Epoch > c.newest.Epoch {
+				c.newest = m
+			}
+		}
+	})
+}
+
+type sealedFiles struct{ *disk.Disk }
+
+func (f sealedFiles) List() ([]string, error) { return f.Files(), nil }
+
+func (f sealedFiles) Read(name string, piece int) actors.FileRead {
+	return actors.FileRead{Data: f.Pieces(name)[piece], Pieces: len(f.Pieces(name))}
+}
+
+// leader returns the server that leads the group p, or zero.
+func (c *elastic) leader(p int) actors.NodeID {
+	for _, id := range c.newest.Holders(p) {
+		if !c.world.Up(actors.NodeID(id)) {
+			continue
+		}
+		if s, _ := c.status(actors.NodeID(id)).Replica(p); s.Raft.Role == raft.Leader {
+			return actors.NodeID(id)
+		}
+	}
+	return 0
+}
+
+func (c *elastic) command(command directory.Command) ring.Map {
+	c.t.Helper()
+	to := actors.Ref{Node: c.leader(ring.Directory), Name: message.PeerName(wire.DirectoryGroup)}
+	response := c.ask(to, message.Request{Body: command.AppendTo(nil)}).(message.Response)
+	reply, err := directory.DecodeReply(response.Body)
+	if response.Outcome != message.Done || err != nil || reply.Refusal != nil {
+		c.t.Fatalf("%v: %v, %v, %v", command.Kind, response, err, reply.Refusal)
+	}
+	return reply.Map
+}
+
+// join starts a new server at the address of each host.
+func (c *elastic) join(hosts ...int) {
+	c.t.Helper()
+	for _, host := range hosts {
+		m := c.command(directory.Command{Kind: directory.Join, Member: ring.Member{Nonce: c.newest.NextID, Address: fmt.Sprint("host:", host)}})
+		c.start(actors.NodeID(m.NextID-1), m)
+	}
+}
+
+func (c *elastic) remove(nodes ...ring.NodeID) {
+	c.t.Helper()
+	c.command(directory.Command{Kind: directory.Remove, Nodes: nodes})
+}
+
+// settle waits until the groups are where they belong, on exactly these nodes, and wants each
+// server that is up to have the replicas that the map gives it and no other.
+func (c *elastic) settle(nodes ...ring.NodeID) {
+	c.t.Helper()
+	c.world.Run(grace * 3 / 4)
+	m := c.newest
+	goal, err := directory.Goal(m)
+	if err != nil || !reflect.DeepEqual(goal, m) {
+		c.t.Fatalf("the map is\n%+v, its goal\n%+v, %v; waits: %v", m, goal, err, c.waits())
+	}
+	for _, member := range m.Members {
+		if holds := m.Held()[member.ID] > 0; holds != slices.Contains(nodes, member.ID) {
+			c.t.Fatalf("want the replicas on %v: %+v", nodes, m)
+		}
+		if !c.world.Up(actors.NodeID(member.ID)) {
+			continue
+		}
+		s := c.status(actors.NodeID(member.ID))
+		for p := range m.Groups() {
+			if replica, hosts := s.Replica(p); hosts != m.Owns(member.ID, p) {
+				c.t.Fatalf("%s is on %v, and node %d has %+v", ring.GroupName(p), m.OwnersOf(p), member.ID, replica)
+			}
+		}
+	}
+}
+
+func (c *elastic) waits() string { return fmt.Sprint(c.status(c.leader(ring.Directory)).Waits) }
+
+func (c *elastic) member(id ring.NodeID) ring.Member {
+	m, _ := c.newest.Member(id)
+	return m
+}
+
+func (c *elastic) wantHalt(id actors.NodeID, why string) {
+	c.t.Helper()
+	if !strings.Contains(c.halts[id], why) {
+		c.t.Errorf("node %v halted with %q, want %q", id, c.halts[id], why)
+	}
+}
+
+// reboot restarts servers one at a time.
+func (c *elastic) reboot(ids ...actors.NodeID) {
+	for _, id := range ids {
+		c.world.Crash(id)
+		c.world.Restart(id)
+		c.world.Run(5 * time.Second)
+	}
+}
+
+func TestGrowAndShrink(t *testing.T) {
+	c := newElastic(t, 1)
+	c.put(0, "key")
+	c.join(2, 3, 4, 5)
+	c.settle(1, 2, 3, 4, 5)
+	c.remove(1, 2)
+	c.settle(3, 4, 5)
+	for p, owners := range c.newest.Owners {
+		if leader := c.leader(p); len(owners) != 3 || ring.NodeID(leader) != owners[0] {
+			t.Errorf("partition %d is on %v, and node %v leads it", p, owners, leader)
+		}
+	}
+	if s, _ := c.status(5).Replica(0); s.Summary.Items != 1 || s.Summary.Level != kv.Level {
+		t.Errorf("partition 0 holds %+v", s.Summary)
+	}
+	c.wantHalt(1, "was removed from the cluster")
+}
+
+func TestReplicaLeavesWhenAllItKnewAreGone(t *testing.T) {
+	c := newElastic(t, 3)
+	c.world.Crash(3)
+	c.world.Run(5 * time.Second)
+	c.join(4, 5, 6)
+	c.world.Run(2 * time.Second)
+	c.command(directory.Command{Kind: directory.Drain, Nodes: []ring.NodeID{3}})
+	c.remove(1, 2)
+	c.settle(4, 5, 6)
+	c.world.Restart(3)
+	c.settle(4, 5, 6)
+}
+
+func TestRemovedNodeReturns(t *testing.T) {
+	c := newElastic(t, 4)
+	c.world.Crash(4)
+	c.world.Run(5 * time.Second)
+	c.remove(4)
+	c.settle(1, 2, 3)
+	c.world.Restart(4)
+	c.world.Run(time.Second)
+	c.wantHalt(4, "was removed from the cluster")
+}
+
+func TestFounderWithEmptyDisk(t *testing.T) {
+	t.Run("later members do not admit it", func(t *testing.T) {
+		c := newElastic(t, 3)
+		c.wipe(3)
+		c.world.Run(5 * time.Second)
+		c.join(4, 5, 6, 7, 8, 9)
+		c.world.Run(2 * time.Second)
+		c.world.Crash(1)
+		c.world.Crash(2)
+		c.world.Restart(3)
+		if c.world.Run(10 * time.Second); c.up(3) {
+			t.Error("node 3 has started replicas")
+		}
+	})
+	t.Run("the only one", func(t *testing.T) {
+		c := newElastic(t, 1)
+		c.join(2, 3)
+		c.settle(1, 2, 3)
+		c.wipe(1)
+		c.reboot(1)
+		c.wantHalt(1, "remembers another disk")
+	})
+}
+
+func TestUpgrade(t *testing.T) {
+	t.Run("leads back until the last node", func(t *testing.T) {
+		c := newElastic(t, 3, 3)
+		c.old[1], c.old[2] = true, true
+		if c.reboot(1, 2); len(c.halts) > 0 || c.newest.Bootstrapped() {
+			t.Errorf("halts %v at epoch %d", c.halts, c.newest.Epoch)
+		}
+	})
+	t.Run("no node goes back afterwards", func(t *testing.T) {
+		c := newElastic(t, 4, 1, 2, 3, 4)
+		clear(c.old)
+		c.reboot(1, 2, 3, 4)
+		c.settle(1, 2, 3, 4)
+		for id := range actors.NodeID(4) {
+			c.old[id+1] = true
+			c.reboot(id + 1)
+			c.wantHalt(id+1, "its journal holds partition 16384")
+		}
+	})
+	t.Run("without one node", func(t *testing.T) {
+		c := newElastic(t, 3, 3)
+		for id := range actors.NodeID(2) {
+			c.ask(root(id+1), message.Request{Body: directory.Command{Kind: directory.Upgrade, Nodes: []ring.NodeID{3}}.AppendTo(nil)})
+		}
+		c.world.Run(5 * time.Second)
+		c.join(4)
+		c.world.Run(grace / 2)
+		if s, _ := c.status(1).Replica(0); c.newest.Held()[4] > 0 || s.Summary.Level > 0 || !strings.Contains(c.waits(), "older release runs on node 3") {
+			t.Errorf("map %+v, level %d, waits %s", c.newest, s.Summary.Level, c.waits())
+		}
+		clear(c.old)
+		c.reboot(3)
+		c.settle(1, 2, 3, 4)
+		if s := c.status(3).Replicas[0]; s.Summary.Level != kv.Level {
+			t.Errorf("the level is %d", s.Summary.Level)
+		}
+	})
+	t.Run("a level that the program does not know", func(t *testing.T) {
+		c := newElastic(t, 1)
+		next := c.newest
+		next.Epoch, next.Level = next.Epoch+1, kv.Level+1
+		c.world.Send(root(1), next)
+		c.world.Run(time.Second)
+		c.wantHalt(1, "this program knows level")
+	})
+}
+
+func TestMapsOfClientsAreIgnored(t *testing.T) {
+	c := newElastic(t, 1)
+	m := c.clusterMap(1)
+	m.Epoch++
+	c.world.Send(me, ask{root(1), m})
+	if c.world.Run(time.Second); c.newest.Epoch == m.Epoch {
+		t.Error("the node has adopted it")
+	}
+}
+
+func TestMapIsWrittenAfterFailure(t *testing.T) {
+	c := newElastic(t, 1)
+	before := c.disks[1].Files()
+	c.disks[1].FailFile()
+	m := c.command(directory.Command{Kind: directory.Configure, Settings: ring.Settings{Grace: time.Hour}})
+	for _, want := range [][]string{before, {fmt.Sprint("map-", m.Epoch)}} {
+		if c.world.Run(700 * time.Millisecond); !slices.Equal(c.disks[1].Files(), want) {
+			t.Errorf("the files are %v, want %v", c.disks[1].Files(), want)
+		}
+	}
+}

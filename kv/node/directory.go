@@ -1,0 +1,110 @@
+package node
+
+import (
+	"hash/fnv"
+
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/raft"
+	"github.com/understudy-kv/understudy/raft/message"
+	"github.com/understudy-kv/understudy/raft/peer"
+	"github.com/understudy-kv/understudy/ring"
+)
+
+// directorySnapshotBytes limits the log of the directory between two snapshots. Its commands are
+// short, and each takes as long to apply as the whole map takes to copy.
+const directorySnapshotBytes = 64 << 10
+
+// A directoryMachine is the cluster map as a Raft group sees it.
+type directoryMachine struct {
+	m         ring.Map
+	published uint64 // epoch
+}
+
+// NewDirectory returns the state machine of the directory with the state m. An empty one has the zero
+// map.
+func NewDirectory(m ring.Map) peer.StateMachine { return &directoryMachine{m: m} }
+
+// Apply ignores entries that Raft appends for itself.
+func (d *directoryMachine) Apply(e raft.Entry) []byte {
+	if e.Kind != raft.Command {
+		return nil
+	}
+	c, err := directory.DecodeCommand(e.Data)
+	if err != nil {
+		return directory.Reply{Refusal: &directory.Refusal{Code: directory.Rejected, Reason: err.Error()}}.AppendTo(nil)
+	}
+	return d.run(c)
+}
+
+// Read answers any query with the map.
+func (d *directoryMachine) Read([]byte, raft.Stamp) []byte { return d.run(directory.Command{}) }
+
+func (d *directoryMachine) run(c directory.Command) []byte {
+	var reply directory.Reply
+	if d.m, reply.Refusal = directory.Apply(d.m, c); c.Kind != directory.Reconcile {
+		reply.Map = d.m
+	}
+	return reply.AppendTo(nil)
+}
+
+// Publish implements [peer.Publisher]: the node is sent each newer map.
+func (d *directoryMachine) Publish() actors.Message {
+	if d.published == d.m.Epoch {
+		return nil
+	}
+	d.published = d.m.Epoch
+	return d.m
+}
+
+// Digest returns the hash of the map.
+func (d *directoryMachine) Digest() uint64 {
+	h := fnv.New64a()
+	h.Write(d.m.AppendTo(nil))
+	return h.Sum64()
+}
+
+// Summary returns the number of members and the hash of the map.
+func (d *directoryMachine) Summary() message.Summary {
+	return message.Summary{Items: uint64(len(d.m.Members)), Hash: d.Digest()}
+}
+
+// Capture returns the encoded map.
+func (d *directoryMachine) Capture() peer.Capture { return &encodedMap{d.m.AppendTo(nil)} }
+
+// Restore begins to collect an encoded map.
+func (d *directoryMachine) Restore() peer.Restorer { return &encodedMap{} }
+
+// An encodedMap is a snapshot of the directory that is being written or read.
+type encodedMap struct{ bytes []byte }
+
+// Next implements [peer.Capture].
+func (e *encodedMap) Next(limit int) (piece []byte, more bool) {
+	n := min(max(limit, 1), len(e.bytes))
+	piece, e.bytes = e.bytes[:n:n], e.bytes[n:]
+	return piece, len(e.bytes) > 0
+}
+
+// Close implements [peer.Capture].
+func (e *encodedMap) Close() {}
+
+// Add implements [peer.Restorer].
+func (e *encodedMap) Add(piece []byte) error {
+	if len(e.bytes)+len(piece) > ring.MaxMapBytes {
+		return ring.ErrCorrupt
+	}
+	e.bytes = append(e.bytes, piece...)
+	return nil
+}
+
+// Machine implements [peer.Restorer].
+func (e *encodedMap) Machine() (peer.StateMachine, error) {
+	if len(e.bytes) == 0 {
+		return NewDirectory(ring.Map{}), nil
+	}
+	m, err := ring.DecodeMap(e.bytes)
+	if err != nil {
+		return nil, err
+	}
+	return NewDirectory(m), nil
+}
