@@ -138,8 +138,13 @@ func (d *draft) join(node ring.Member) *Refusal {
 			return refuse(TryAgain, "the address %q is that of node %d, which is not down: "+
 				"stop that node, or advertise another address", node.Address, old.ID)
 		}
-		node.Replaces = cmp.Or(node.Replaces, old.ID)
 		old.Address, old.Redis = "", ""
+		if old.State == ring.Joining { // an earlier attempt of the same machine
+			node.Replaces = cmp.Or(node.Replaces, old.Replaces)
+			d.forget(old.ID)
+		} else {
+			node.Replaces = cmp.Or(node.Replaces, old.ID)
+		}
 	}
 	added := ring.Member{
 		ID: d.NextID, Zone: node.Zone, Address: node.Address, Redis: node.Redis, Nonce: node.Nonce, State: ring.Joining,
@@ -150,10 +155,6 @@ func (d *draft) join(node ring.Member) *Refusal {
 			return refuse(Rejected, "%v, so no node can replace it", refusal)
 		}
 		added.Token, added.Replaces = cmp.Or(old.Token, old.ID), old.ID
-		if old.State == ring.Joining { // it never ran: take over what it was to do
-			added.Replaces = old.Replaces
-			d.forget(old.ID)
-		}
 	}
 	d.Members = append(d.Members, added)
 	d.NextID++

@@ -1,0 +1,206 @@
+package directory
+
+import (
+	"bytes"
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/understudy-kv/understudy/ring"
+)
+
+type ids = []ring.NodeID
+
+// cluster returns the map of the founders 1 to n, at the addresses a1, a2 and so on, after some commands.
+func cluster(t testing.TB, n int, commands ...Command) ring.Map {
+	t.Helper()
+	var members []ring.Member
+	for id := range ring.NodeID(n) {
+		members = append(members, ring.Member{ID: id + 1, Address: fmt.Sprint("a", id+1)})
+	}
+	first, err := FirstMap(7, "test", members, 16, ring.Settings{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	m, refusal := Apply(ring.Map{}, Command{Kind: Bootstrap, Map: first})
+	for _, c := range commands {
+		if c.Steps.Epoch = m.Epoch; refusal == nil {
+			m, refusal = Apply(m, c)
+		}
+	}
+	if refusal != nil {
+		t.Fatal(refusal)
+	}
+	return m
+}
+
+func join(nonce uint64, address string, replaces ring.NodeID) Command {
+	return Command{Kind: Join, Member: ring.Member{Nonce: nonce, Address: address, Replaces: replaces}}
+}
+
+func on(kind Kind, nodes ...ring.NodeID) Command { return Command{Kind: kind, Nodes: nodes} }
+func set(s ring.Settings) Command                { return Command{Kind: Configure, Settings: s} }
+func steps(s Steps) Command                      { return Command{Kind: Reconcile, Steps: s} }
+func seen(m ring.Member) Command                 { return steps(Steps{Members: []ring.Member{m}}) }
+func down(id ring.NodeID) Command                { return seen(ring.Member{ID: id, Down: true}) }
+func dead(id ring.NodeID) Command {
+	return seen(ring.Member{ID: id, Down: true, Downtime: DefaultGrace})
+}
+func move(to ...ring.NodeID) Command   { return steps(Steps{Moves: []ring.Move{{To: to}}}) }
+func settle(to ...ring.NodeID) Command { return steps(Steps{Settle: []ring.Move{{To: to}}}) }
+
+// describe prints the factor in force and the members.
+func describe(m ring.Map) string {
+	text := fmt.Sprint(m.Replicas, " of")
+	for _, member := range m.Members {
+		text += fmt.Sprintf(" %d@%s", member.ID, member.Address)
+		if member.State != ring.Active {
+			text += "," + member.State.String()
+		}
+		if m.Dead(member) {
+			text += ",dead"
+		}
+		if member.Token != 0 {
+			text += fmt.Sprintf(",token=%d,replaces=%d", member.Token, member.Replaces)
+		}
+	}
+	return text
+}
+
+func TestCommands(t *testing.T) {
+	lost := Command{Kind: Remove, Nodes: ids{4}, Lost: true}
+	announce := func(id ring.NodeID, address string) Command {
+		return Command{Kind: Announce, Member: ring.Member{ID: id, Address: address}}
+	}
+	for _, test := range []struct {
+		name    string
+		before  ring.Map
+		command Command
+		code    Code
+		want    string // the map, or a part of the refusal
+	}{
+		{"before the first map", ring.Map{}, join(1, "b", 0), TryAgain, "is starting"},
+		{"a second first map", cluster(t, 1), Command{Kind: Bootstrap, Map: cluster(t, 2)}, 0, "1 of 1@a1"},
+		{"join", cluster(t, 1), join(1, "b", 0), 0, "1 of 1@a1 2@b,joining"},
+		{"the factor rises", cluster(t, 1, join(1, "b", 0)), seen(ring.Member{ID: 2}), 0, "2 of 1@a1 2@b"},
+		{"no id twice", cluster(t, 1, join(1, "b", 0), on(Remove, 2)), join(2, "b", 0), 0, "1 of 1@a1 3@b,joining"},
+		{"address in use", cluster(t, 3), join(1, "a2", 0), TryAgain, "that of node 2"},
+		{"address too long", cluster(t, 3), join(1, strings.Repeat("a", 513), 0), Rejected, "invalid"},
+		{"lost volume", cluster(t, 3, down(2)), join(1, "a2", 0), 0, "3 of 1@a1 2@ 3@a3 4@a2,joining,token=2,replaces=2"},
+		{"crash while replacing", cluster(t, 1, join(1, "b", 1), seen(ring.Member{ID: 2, State: ring.Joining, Down: true})),
+			join(2, "b", 1), 0, "1 of 1@a1 3@b,joining,token=1,replaces=1"},
+		{"replace no member", cluster(t, 3), join(1, "b", 9), Rejected, "no node 9"},
+		{"swap addresses", cluster(t, 2, announce(1, "a2")), announce(2, "a1"), 0, "2 of 1@a2 2@a1"},
+		{"announce when removed", cluster(t, 1, join(1, "b", 0), on(Remove, 2)), announce(2, "b"), NodeRemoved, "was removed"},
+		{"drain", cluster(t, 4), on(Drain, 4), 0, "3 of 1@a1 2@a2 3@a3 4@a4,draining"},
+		{"drain too many", cluster(t, 4), on(Drain, 4, 3), Rejected, "nodes 3 and 4 cannot be emptied: 3 replicas need"},
+		{"drain onto the dead", cluster(t, 4, dead(1)), on(Drain, 4), Rejected, "--replication-factor 2"},
+		{"remove the last", cluster(t, 1), on(Remove, 1), Rejected, "no node would remain"},
+		{"remove without a majority", cluster(t, 5, down(4), down(5)), on(Remove, 5), Rejected, "no majority without nodes 4 and 5"},
+		{"lost", cluster(t, 4, down(4)), lost, 0, "3 of 1@a1 2@a2 3@a3 4@a4,removing,dead"},
+		{"lost and up", cluster(t, 4), lost, TryAgain, "not down"},
+		{"keep", cluster(t, 4, on(Remove, 4)), on(Keep, 4), 0, "3 of 1@a1 2@a2 3@a3 4@a4"},
+		{"keep what is replaced", cluster(t, 1, join(1, "b", 1)), on(Keep, 1), 0, "1 of 1@a1 2@b,joining,token=1,replaces=0"},
+		{"lower factor", cluster(t, 2), set(ring.Settings{Replicas: 1}), 0, "1 of 1@a1 2@a2"},
+		{"factor without nodes", cluster(t, 4), set(ring.Settings{Replicas: 5}), Rejected, "add nodes first"},
+		{"short grace", cluster(t, 1), set(ring.Settings{Grace: time.Millisecond}), Rejected, "1s or more"},
+		{"longer grace", cluster(t, 3, dead(3)), set(ring.Settings{Grace: time.Hour}), 0, "3 of 1@a1 2@a2 3@a3,dead"},
+		{"settle elsewhere", cluster(t, 3, move(1, 2)), settle(1, 3), Rejected, "has not moved"},
+		{"forget who may hold a group", cluster(t, 1, join(1, "b", 0), move(2), move(1)), steps(Steps{Forget: ids{2}}), Rejected, "no member"},
+		{"forget afterwards", cluster(t, 1, join(1, "b", 0), move(2), move(1), settle(1)), steps(Steps{Forget: ids{2}}), 0, "1 of 1@a1"},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			test.command.Steps.Epoch = test.before.Epoch
+			switch m, refusal := apply(t, test.before, test.command); {
+			case refusal == nil && describe(m) != test.want:
+				t.Errorf("got %s, want %s", describe(m), test.want)
+			case refusal != nil && (refusal.Code != test.code || !strings.Contains(refusal.Reason, test.want)):
+				t.Errorf("got %d %q, want %d %q", refusal.Code, refusal, test.code, test.want)
+			}
+		})
+	}
+}
+
+// apply is Apply, and checks the encodings and the invariants of the package.
+func apply(t *testing.T, before ring.Map, c Command) (ring.Map, *Refusal) {
+	t.Helper()
+	encoded := before.AppendTo(nil)
+	m, refusal := Apply(before, c)
+	if !bytes.Equal(before.AppendTo(nil), encoded) {
+		t.Error("the old map was changed")
+	}
+	if reply, err := DecodeReply(Reply{m, refusal}.AppendTo(nil)); err != nil || !reflect.DeepEqual(reply.Refusal, refusal) ||
+		refusal == nil && !reflect.DeepEqual(reply.Map, m) {
+		t.Errorf("the reply is decoded as %+v, %v", reply, err)
+	}
+	if reflect.DeepEqual(m, before) {
+		return m, refusal
+	}
+	if decoded, err := DecodeCommand(c.AppendTo(nil)); err != nil || !reflect.DeepEqual(decoded, c) {
+		t.Errorf("the command is decoded as %+v, %v", decoded, err)
+	}
+	if again, _ := Apply(m, c); !reflect.DeepEqual(again, m) {
+		t.Errorf("repeated, the command makes %+v of %+v", again, m)
+	}
+	active, _ := activeMembers(m)
+	if refusal != nil || m.Epoch != before.Epoch+1 || m.NextID < before.NextID || m.Level < before.Level || len(active) < m.Replicas {
+		t.Errorf("%+v became %+v, %v", before, m, refusal)
+	}
+	for p := range before.Groups() {
+		if !slices.Equal(m.FoundersOf(p), before.FoundersOf(p)) {
+			t.Errorf("%s has other founders", ring.GroupName(p))
+		}
+	}
+	return m, refusal
+}
+
+func TestGoal(t *testing.T) {
+	for _, test := range []struct {
+		name      string
+		m         ring.Map
+		holders   ids // none: there is no goal
+		directory int
+	}{
+		{"two nodes", cluster(t, 2), ids{1, 2}, 2},
+		{"down", cluster(t, 4, down(4)), ids{1, 2, 3, 4}, 3},
+		{"dead", cluster(t, 4, dead(4)), ids{1, 2, 3}, 3},
+		{"dead, and no other", cluster(t, 3, dead(3)), ids{1, 2, 3}, 3},
+		{"joining", cluster(t, 3, join(1, "b", 0)), ids{1, 2, 3}, 3},
+		{"one of five dead", cluster(t, 5, dead(1)), ids{2, 3, 4, 5}, 4},
+		{"one of five drained", cluster(t, 5, on(Drain, 1)), ids{2, 3, 4, 5}, 3},
+		{"a third dead", cluster(t, 6, dead(1), dead(2)), ids{3, 4, 5, 6}, 4},
+		{"more dead", cluster(t, 5, dead(1), dead(2)), nil, 0},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			goal, err := Goal(test.m)
+			if (err != nil) != (test.holders == nil) {
+				t.Fatalf("the error is %v", err)
+			}
+			holders := slices.Compact(slices.Sorted(slices.Values(append(slices.Concat(goal.Owners...), goal.DirectoryOwners...))))
+			if err == nil && (!slices.Equal(holders, test.holders) || len(goal.DirectoryOwners) != test.directory) {
+				t.Errorf("replicas on %v, the directory on %v", holders, goal.DirectoryOwners)
+			}
+		})
+	}
+}
+
+// No command that a client can send ends the directory, or leaves a map that nodes cannot use.
+func FuzzApply(f *testing.F) {
+	m := cluster(f, 5, down(4), join(1, "b", 3), move(1, 2))
+	for _, c := range []Command{join(2, "a4", 0), on(Remove, 4, 6), set(ring.Settings{Replicas: 5}), move(3), settle(2, 1), dead(2), {Kind: Bootstrap, Map: m}} {
+		c.Steps.Epoch = m.Epoch
+		f.Add(c.AppendTo(nil))
+	}
+	f.Fuzz(func(t *testing.T, b []byte) {
+		_, _ = DecodeReply(b) // must not panic
+		if c, err := DecodeCommand(b); err == nil {
+			next, _ := apply(t, m, c)
+			if goal, err := Goal(next); err == nil && goal.Validate() != nil {
+				t.Errorf("the goal of %+v: %v", next, goal.Validate())
+			}
+		}
+	})
+}
