@@ -5,8 +5,9 @@
 // nothing: it is compared with that.
 //
 // [Consensus] judges what Raft and the disks promise, [Protocol] what replicas owe one another,
-// [Contract] and [History] what clients are promised, and [Transfers] how snapshots travel. Their
-// methods are named after the event that they are told, such as Consensus.Voted.
+// [Contract] and [History] what clients are promised, [Transfers] how snapshots travel, and
+// [Directory] how the map of an elastic cluster changes. Their methods are named after the event that
+// they are told, such as Consensus.Voted.
 package check
 
 import (
@@ -16,13 +17,17 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/raft"
+	"github.com/understudy-kv/understudy/ring"
 )
 
 // A Group is the number of a Raft group.
 type Group uint64
 
-// String names the partition that the group replicates, whose number is one less.
-func (g Group) String() string { return fmt.Sprintf("partition %d", uint64(g)-1) }
+// DirectoryGroup replicates the map of an elastic cluster.
+const DirectoryGroup Group = ring.Directory + 1
+
+// String names the partition that the group replicates, whose number is one less, or the directory.
+func (g Group) String() string { return ring.GroupName(int(g) - 1) }
 
 // A Node is the number of a server. Its replicas carry the same number.
 type Node = raft.ID
@@ -315,4 +320,41 @@ const (
 	// SilentSenders: a node that fetches a snapshot does not go on asking one of which nothing
 	// comes for twice its fetch timeout.
 	SilentSenders = "silent-senders-are-given-up"
+
+	// The checks of elastic clusters: those of [Directory], then those after healing.
+
+	// OneMap: from the second epoch on, each map of a node is the one that the directory has
+	// committed under that epoch, and each change of the map adds one to it.
+	OneMap = "one-map-per-epoch"
+	// EpochsAscend: a process takes no map that is older than its own, and starts with none that is
+	// older than the last one that its node has sealed.
+	EpochsAscend = "epochs-never-go-back"
+	// IDsOnce: no server gets an id that another one has, or had.
+	IDsOnce = "ids-are-given-once"
+	// FoundersStay: all maps name the same founders, and a replica whose log names no members yet
+	// takes these for the voters, or none.
+	FoundersStay = "founders-never-change"
+	// HoldersKnown: the newest map names each member of a group as an owner or in a move, and a
+	// move ends only when its configuration is committed. So no group counts on a node that is
+	// forgotten, or of which an operator is told that it holds nothing.
+	HoldersKnown = "maps-name-all-holders"
+	// CopiesKept: no move leaves a group with fewer owners that are not dead, or fewer that are not
+	// down, than it had and the replication factor asks for.
+	CopiesKept = "copies-are-kept"
+	// GraceKept: the downtime of a member grows no faster than time passes, and does not fall while
+	// its process is gone. Until it is dead it loses no replica that the ring gives it.
+	GraceKept = "grace-is-respected"
+	// WitnessesNeeded: the controller does not call a node down that has served all the while and
+	// that most others have heard.
+	WitnessesNeeded = "one-witness-is-not-enough"
+	// DeadReplaced: a node that is lost becomes dead and holds nothing, without an operator if
+	// enough others are left.
+	DeadReplaced = "the-dead-are-replaced"
+	// MovesEnd: within a minute and the grace no member is joining or being removed, none that runs
+	// is down, no move is left, and the voters of each group are the owners that the ring gives it.
+	MovesEnd = "moves-end"
+	// LeadersSpread: by then each partition is led by the owner that the ring prefers.
+	LeadersSpread = "leaders-spread"
+	// ControllerRests: after that the map stays, and the controller seldom asks for a status.
+	ControllerRests = "controller-rests"
 )

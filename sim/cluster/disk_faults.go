@@ -106,7 +106,7 @@ func (r *run) restartHalted(n actors.NodeID) {
 	if r.disks[n].Failed() {
 		r.world.Crash(n)
 	}
-	r.world.Restart(n)
+	r.boot(n)
 }
 
 // corrupt damages something durable on the disk of a node and crashes it, so that it
@@ -144,8 +144,11 @@ func (r *run) rotSnapshot(s *plan.Strike, n actors.NodeID) func() {
 }
 
 // canLose reports whether every group can do without what n holds of it. After a disk
-// was wiped none can.
+// was wiped none can, unless a controller has replaced it.
 func (r *run) canLose(n actors.NodeID) bool {
+	if r.elastic() {
+		return r.fleet.minFactor >= safeFactor && r.whole() && r.monitor.directory.Expendable(check.Node(n))
+	}
 	if len(r.disksHit.wiped) > 0 {
 		return false
 	}
@@ -213,12 +216,19 @@ func (r *run) logToDamage(pick uint64, n actors.NodeID) string {
 	return r.newestJournal(n)
 }
 
-// joining reports whether a server has not noted yet all disk ids and that it has joined.
+// joining reports whether a server has not noted yet all disk ids and that it has joined. In an
+// elastic cluster only founders wait for one another.
 func (r *run) joining() bool {
 	return slices.ContainsFunc(r.servers, func(o actors.NodeID) bool {
+		if r.elastic() {
+			return r.isFounder(o) && r.newestJournal(o) == ""
+		}
 		return len(r.disks[o].Durable(identityLog)) <= len(r.servers)
 	})
 }
+
+// isFounder reports whether the first map names n.
+func (r *run) isFounder(n actors.NodeID) bool { return int(n) <= len(r.places.Members) }
 
 // newestJournal is the log of the newest generation of the journal on a disk; none if
 // there is none.
@@ -237,10 +247,18 @@ func (r *run) wipe(_ *plan.Strike, n actors.NodeID) func() {
 	if !r.canLose(n) || r.copies.newest != nil || r.joining() || len(r.disksHit.identity) > 0 {
 		return nil
 	}
+	// Only a founder knows its id without its disk, and only if it was told all members.
+	if r.elastic() && (!r.isFounder(n) || len(r.places.Members) == 1 || len(r.disksHit.wiped) > 0 || !r.wellKnown(n)) {
+		return nil
+	}
 	r.disksHit.wiped[n], r.monitor.excused[n] = true, true
 	r.world.Crash(n)
 	r.disks[n].Wipe()
 	r.monitor.consensus.DiskWiped(check.Node(n))
+	if r.elastic() {
+		r.noteLoss(n)
+		return func() { r.restart(n) }
+	}
 	return func() {
 		r.restart(n)
 		for p := range r.plan.Cluster.Partitions {
@@ -336,7 +354,7 @@ func (r *run) staleDisk(s *plan.Strike, n actors.NodeID) func() {
 	}
 	r.world.Crash(n)
 	r.copies.of[n] = append(r.copies.of[n], r.copyDisk(n))
-	r.world.Restart(n)
+	r.boot(n)
 	over, went := false, false
 	at := int(s.Pick % uint64(len(r.copies.of[n])))
 	var goBack, supervise func()
@@ -357,7 +375,7 @@ func (r *run) staleDisk(s *plan.Strike, n actors.NodeID) func() {
 	}
 	supervise = func() {
 		if !over {
-			r.world.Restart(n)
+			r.boot(n)
 			r.world.After(supervised, supervise)
 		}
 	}

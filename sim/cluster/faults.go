@@ -87,6 +87,15 @@ var injectors = map[plan.FaultKind]func(r *run, s *plan.Strike, n actors.NodeID)
 	plan.DriftClock:      (*run).driftClock,
 	plan.Transfer:        (*run).transfer,
 	plan.ChangeMembers:   (*run).changeMembers,
+	plan.Join:            (*run).join,
+	plan.Drain:           (*run).drain,
+	plan.Remove:          (*run).remove,
+	plan.Keep:            (*run).keep,
+	plan.Replace:         (*run).replace,
+	plan.LoseNode:        (*run).loseNode,
+	plan.LoseVolume:      (*run).loseVolume,
+	plan.ChangeFactor:    (*run).changeFactor,
+	plan.Upgrade:         (*run).upgrade,
 }
 
 // inject carries out one strike of the plan, and notes in it which node was struck.
@@ -103,19 +112,19 @@ func (r *run) inject(s *plan.Strike) {
 // targets returns the servers that may be struck: the first on which the fault has an effect
 // will be. If the target is down or paused, that is the next server that runs, or none for
 // what only a leader can do: a fault of what is not running shows nothing. If the fault needs
-// something on the disk, all servers are tried in turn.
+// something on the disk, all servers are tried in turn. Servers come and go whether they run or not.
 func (r *run) targets(s *plan.Strike) (servers []actors.NodeID) {
 	if c := s.Target.Client; c != 0 {
 		return r.targetClient(actors.ClientBit | actors.NodeID(c))
 	}
 	n := actors.NodeID(s.Target.Node)
 	if n == 0 {
-		n = actors.NodeID(r.monitor.leaders[groupAt(s.Target.LeaderOf)])
+		n = actors.NodeID(r.monitor.leaders[groupAt(s.Target.Group())])
 	}
-	first := slices.Index(r.servers, n)
+	first := r.position(n)
 	for i := range r.servers {
 		n := r.servers[(first+i)%len(r.servers)]
-		if r.world.Up(n) && !r.world.Paused(n) {
+		if r.world.Up(n) && !r.world.Paused(n) || s.Kind.Family() == plan.Growth {
 			servers = append(servers, n)
 		}
 		if s.Kind.OfPartition() || len(servers) > 0 && !s.Kind.TriesAllServers() {
@@ -123,6 +132,15 @@ func (r *run) targets(s *plan.Strike) (servers []actors.NodeID) {
 		}
 	}
 	return servers
+}
+
+// position returns where n stands among the servers. The number of one that is not there counts
+// round those that are.
+func (r *run) position(n actors.NodeID) int {
+	if i := slices.Index(r.servers, n); i >= 0 {
+		return i
+	}
+	return int(n-1) % len(r.servers)
 }
 
 // targetClient returns a client if it runs.
@@ -150,6 +168,14 @@ func (r *run) recordInjection(s *plan.Strike, n actors.NodeID, lift func()) {
 // annotate notes a strike in the trace and as a band for the picture.
 func (r *run) annotate(s *plan.Strike, n actors.NodeID) {
 	text := fmt.Sprintf("%s node %v for %v", s.Kind, n, s.For)
+	switch s.Kind {
+	case plan.Join:
+		text = "join a new server"
+	case plan.ChangeFactor:
+		text = fmt.Sprintf("%s to %d", s.Kind, s.Factor)
+	case plan.Drain, plan.Remove, plan.Keep, plan.Replace, plan.LoseNode, plan.Upgrade:
+		text = fmt.Sprintf("%s node %v", s.Kind, n)
+	}
 	r.world.Note(text)
 	end := min(s.At+s.For, r.plan.Duration)
 	r.bands = append(r.bands, check.Annotation{Tag: fmt.Sprintf("node %v", n), From: s.At, To: end, Text: string(s.Kind)})
@@ -221,7 +247,14 @@ func (r *run) stop(s *plan.Strike, n actors.NodeID) func() {
 // crashes now.
 func (r *run) restart(n actors.NodeID) {
 	r.world.CrashAfter(n, noCrash)
-	r.world.Restart(n)
+	r.boot(n)
+}
+
+// boot starts the process of a server that is down, unless it is gone for good.
+func (r *run) boot(n actors.NodeID) {
+	if slices.Contains(r.servers, n) {
+		r.world.Restart(n)
+	}
 }
 
 // noCrash is more effects than any run has.
@@ -356,9 +389,11 @@ func (r *run) others(n actors.NodeID) []actors.NodeID {
 // plan names, or the one after it if that turned out to be n itself. It is noted in the
 // strike.
 func (r *run) other(s *plan.Strike, n actors.NodeID) []actors.NodeID {
-	if actors.NodeID(s.To) == n {
-		s.To = int(r.servers[int(n)%len(r.servers)])
+	i := r.position(actors.NodeID(s.To))
+	if r.servers[i] == n {
+		i = (i + 1) % len(r.servers)
 	}
+	s.To = int(r.servers[i])
 	return nodeIDs([]int{s.To})
 }
 

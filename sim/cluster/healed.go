@@ -86,7 +86,7 @@ func (r *run) keyIn(partition int) []byte {
 func (r *run) checkConvergence() {
 	var lagging error
 	converged := func() bool {
-		for p := range r.plan.Cluster.Partitions {
+		for p := range r.places.Groups() {
 			if lagging = r.monitor.consensus.Converged(groupAt(p)); lagging != nil {
 				return false
 			}
@@ -110,7 +110,7 @@ func (r *run) extraTime() time.Duration {
 	for _, pair := range r.plan.SlowLinks {
 		far = max(far, pair.Wait)
 	}
-	for p := range r.plan.Cluster.Partitions {
+	for p := range r.places.Groups() {
 		lag = max(lag, r.monitor.consensus.Lag(groupAt(p)))
 	}
 	roundTrip := 2*(r.plan.Network.Latency+far) + r.plan.Disk.Sync
@@ -128,7 +128,7 @@ func (r *run) checkRemovedMembers() {
 // findLeftover finds a server that holds something of a group of which it is no member, if
 // there is one.
 func (r *run) findLeftover() error {
-	for p := range r.plan.Cluster.Partitions {
+	for p := range r.places.Groups() {
 		g := groupAt(p)
 		members := r.monitor.consensus.Configuration(g)
 		for _, n := range r.servers {
@@ -207,7 +207,7 @@ const (
 	// deliveryLimit is how long what clients sent may be under way: longer than any
 	// network makes it travel.
 	deliveryLimit = time.Hour
-	// keptFiles is how many generations of its journal, or snapshots of one group, a
+	// keptFiles is how many generations of its journal, maps, or snapshots of one group, a
 	// server at rest may hold: one, and one more to take its place.
 	keptFiles = 2
 )
@@ -244,19 +244,18 @@ func (r *run) clientMessagesArrived() bool {
 func (r *run) groupsWithNewTerms() (groups []check.Group) {
 	before := r.newestTerms()
 	r.waitFor(func() bool { return false }, idleTime)
-	for p, term := range r.newestTerms() {
-		if term != before[p] {
-			groups = append(groups, groupAt(p))
+	for i, term := range r.newestTerms() {
+		if term != before[i] {
+			groups = append(groups, r.monitor.consensus.Groups()[i])
 		}
 	}
 	return groups
 }
 
-// newestTerms returns the newest term of each partition.
-func (r *run) newestTerms() []uint64 {
-	terms := make([]uint64, r.plan.Cluster.Partitions)
-	for p := range terms {
-		terms[p] = uint64(r.monitor.consensus.NewestTerm(groupAt(p)))
+// newestTerms returns the newest term of each group.
+func (r *run) newestTerms() (terms []uint64) {
+	for _, g := range r.monitor.consensus.Groups() {
+		terms = append(terms, uint64(r.monitor.consensus.NewestTerm(g)))
 	}
 	return terms
 }
@@ -294,6 +293,9 @@ func (r *run) piledOn(n actors.NodeID) error {
 	if files := d.Unsealed(); len(files) > 0 {
 		return fmt.Errorf("node %v never finished or removed %s", n, files[0])
 	}
+	if maps := slices.DeleteFunc(d.Files(), func(f string) bool { return epochOfFile(f) == 0 }); len(maps) > keptFiles {
+		return fmt.Errorf("node %v holds %d maps", n, len(maps))
+	}
 	snapshots := map[string]int{}
 	for _, f := range d.Files() {
 		if parts := strings.SplitN(f, "-", 3); len(parts) == 3 && parts[0] == "snapshot" {
@@ -308,7 +310,7 @@ func (r *run) piledOn(n actors.NodeID) error {
 // checkLeadersStay refuses that a leader loses its group where nothing ever disturbed it:
 // each change costs clients an election.
 func (r *run) checkLeadersStay() {
-	if len(r.plan.Strikes)+len(r.plan.Conditions()) > 0 {
+	if len(r.plan.Strikes)+len(r.plan.Conditions()) > 0 || r.elastic() && r.plan.Elastic.Start != plan.FromMembers {
 		return
 	}
 	for p := range r.plan.Cluster.Partitions {
@@ -346,7 +348,7 @@ func (r *run) waitQuiet(when string) {
 func (r *run) findActivity() error {
 	since := r.world.Now() - quietTime
 	for _, n := range r.servers {
-		for p := range r.plan.Cluster.Partitions {
+		for p := range r.places.Groups() {
 			if said := r.last.sent[replicaID{groupAt(p), n}]; said.at > since {
 				return fmt.Errorf("%v has no work, and node %v still sends %v to %d", groupAt(p), n, said.kind, said.partner)
 			}

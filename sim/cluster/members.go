@@ -17,13 +17,13 @@ import (
 // transfer asks a leader to hand over: to a server, which may be no member or down, or to one
 // of its choice.
 func (r *run) transfer(s *plan.Strike, n actors.NodeID) func() {
-	r.world.Send(peerOf(n, s.Target.LeaderOf), message.TransferRequest{ID: r.newAdminRequest(n, s.Target.LeaderOf), To: raft.ID(s.To)})
+	r.world.Send(peerOf(n, s.Target.Group()), message.TransferRequest{ID: r.newAdminRequest(n, s.Target.Group()), To: raft.ID(s.To)})
 	return func() {}
 }
 
 // changeMembers asks a leader for other members, and these to host a replica.
 func (r *run) changeMembers(s *plan.Strike, n actors.NodeID) func() {
-	p := s.Target.LeaderOf
+	p := s.Target.Group()
 	for _, member := range slices.Concat(s.Voters, s.Learners) {
 		r.requestHost(actors.NodeID(member), p)
 	}
@@ -109,18 +109,18 @@ func (r *run) mayNeedAll() bool {
 	return slices.ContainsFunc(r.plan.Strikes, changed) || r.joining() || len(r.disksHit.identity)+len(r.disksHit.wiped) > 0
 }
 
-// canSpare reports whether every group can decide if n stays away, too.
+// canSpare reports whether n is a server, and every group can decide if it stays away, too.
 func (r *run) canSpare(n actors.NodeID) bool {
 	present := func(o check.Node) bool {
 		_, absent := r.absent[actors.NodeID(o)]
 		return !absent && actors.NodeID(o) != n
 	}
-	for p := range r.plan.Cluster.Partitions {
+	for p := range r.places.Groups() {
 		if g := groupAt(p); r.monitor.protocol.AdminPending(g) || !r.monitor.consensus.CanCommit(g, present) {
 			return false
 		}
 	}
-	return true
+	return slices.Contains(r.servers, n)
 }
 
 // separate keeps a server from the others, and returns what brings it back.
@@ -136,7 +136,7 @@ func (r *run) separate(a *plan.Absence) (back func()) {
 		return r.network.Add(name, network.Cut{From: []actors.NodeID{n}, To: others})
 	}
 	r.world.Crash(n)
-	return func() { r.world.Restart(n) }
+	return func() { r.boot(n) }
 }
 
 // returnAbsent brings back the servers that stayed away.

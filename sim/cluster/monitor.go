@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"errors"
 	"fmt"
 	"regexp"
 	"strconv"
@@ -8,7 +9,9 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/node"
+	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/journal"
 	"github.com/understudy-kv/understudy/raft/message"
@@ -34,6 +37,13 @@ type monitor struct {
 	// sentHeartbeat is told each heartbeat that leaves, and told each that arrives.
 	sentHeartbeat, gotHeartbeat func(n, other actors.NodeID, b node.Heartbeat)
 	copied                      []byte // the command at hand, as the state machine gets it
+
+	// The rest is zero unless the cluster is elastic.
+	directory *check.Directory
+	detector  *check.Detector
+	waits     []wire.Wait // that a controller gave last
+	// forgotten is told each node that ceases to be a member.
+	forgotten func(actors.NodeID)
 }
 
 func newMonitor(w *sim.World, snapshots snapshot.Config, report func(check.Violation)) *monitor {
@@ -61,6 +71,9 @@ var electionTimeout = node.Default(ring.Map{}).Raft.ElectionTimeout
 // pollChecks lets the checks see, again and again, what does not happen.
 func (o *monitor) pollChecks() {
 	o.protocol.Tick()
+	if o.detector != nil {
+		o.detector.Tick()
+	}
 	o.world.After(electionTimeout/2, o.pollChecks)
 }
 
@@ -138,7 +151,8 @@ func (o *monitor) restarted(n actors.NodeID) {
 
 // halted accuses a node that gave up without a reason.
 func (o *monitor) halted(e *sim.Event) {
-	if !o.excused[e.Node] && e.Node != o.onOldCopy {
+	removed := errors.Is(e.Err, node.ErrRemoved) && o.directory != nil && o.directory.Map().WasRemoved(ring.NodeID(e.Node))
+	if !removed && !o.excused[e.Node] && e.Node != o.onOldCopy {
 		o.fail(check.Recovery, check.Node(e.Node), fmt.Sprintf("%v halted though nothing was wrong with its disk: %v", e.From, e.Err))
 	}
 }
@@ -151,13 +165,15 @@ func (o *monitor) sent(e *sim.Event) {
 		o.sentRaft(g, m)
 		o.protocol.MessageSent(g, m)
 	case message.Request:
-		o.asked(e, m)
+		if e.To.Name != wire.Name {
+			o.asked(e, m)
+		}
 	case message.Response:
 		if e.To == (actors.Ref{}) {
 			o.protocol.AdminAnswered(m.ID)
-			return
+		} else if e.From.Name != wire.Name {
+			o.answered(e, m)
 		}
-		o.answered(e, m)
 	case journal.Append:
 		o.protocol.SaveRequested(check.Group(m.Group), check.Node(e.Node))
 	case node.Heartbeat:
@@ -199,7 +215,7 @@ func (o *monitor) asked(e *sim.Event, q message.Request) {
 	g := groupOf(e.To.Name)
 	if q.Read {
 		o.consensus.ReadRequested(g, question(actors.Ref{Node: e.Node}, e.To.Node, q.ID, q.Client))
-	} else if q.Client == nil {
+	} else if q.Client == nil && g != check.DirectoryGroup {
 		o.contract.CommandSent(clientOf(e.Node), g, q.Body)
 	}
 }
@@ -303,6 +319,80 @@ func (o *monitor) pieceResponse(kind sim.Kind, sender, by check.Node, m snapshot
 // fileOf is the name of the file of a snapshot.
 func fileOf(g raft.GroupID, i raft.Index, t raft.Term) string {
 	return fmt.Sprintf("snapshot-%d-%d-%d", g, i, t)
+}
+
+// watchDirectory adds the checks of an elastic cluster.
+func (o *monitor) watchDirectory(first ring.Map) {
+	o.directory = check.NewDirectory(o.consensus, first)
+	unmet := o.protocol.MayNotSend
+	o.protocol.MayNotSend = func(n, other check.Node) bool {
+		return unmet(n, other) || o.directory.Map().WasRemoved(ring.NodeID(other))
+	}
+	o.detector = check.NewDetector(o.directory, o.protocol)
+	o.world.Observe(sim.KindsOf(sim.Sent, sim.Delivered, sim.DiskDone), o.observeElastic)
+}
+
+func (o *monitor) observeElastic(e *sim.Event) {
+	n := check.Node(e.Node)
+	switch m := e.Message.(type) {
+	case node.Heartbeat:
+		if e.Kind == sim.Delivered {
+			o.detector.HeartbeatReceived(n, check.Node(e.From.Node))
+		}
+	case actors.FileSealed:
+		if m.Err == nil && e.Node != o.onOldCopy {
+			o.directory.MapSealed(n, epochOfFile(m.File))
+		}
+	case message.Status:
+		o.directory.StatusReported(check.Group(m.Group), m.Raft)
+	case wire.NodeStatus:
+		if !m.Recovered || m.Stuck {
+			o.detector.Unfit(check.Node(e.From.Node))
+		}
+		if m.Directory.Raft.Role == raft.Leader {
+			o.waits = m.Waits
+		}
+	case message.Request:
+		if e.Packet == 0 && e.To == peerOf(e.Node, ring.Directory) {
+			c, _ := directory.DecodeCommand(m.Body) // what is none has no steps
+			o.detector.StepsProposed(c.Steps)
+		}
+	}
+}
+
+// A MapChange is what observers of [sim.Shown] are told of each map that the directory commits.
+type MapChange struct{ Before, After ring.Map }
+
+// String names the epoch.
+func (c MapChange) String() string { return fmt.Sprintf("the map of epoch %d", c.After.Epoch) }
+
+// mapCommitted is told what the replica of n answers to a read, when it was the first to apply an entry
+// of the directory.
+func (o *monitor) mapCommitted(n check.Node, answer []byte) {
+	reply, err := directory.DecodeReply(answer)
+	if err != nil {
+		o.fail(check.OneMap, n, fmt.Sprintf("the directory of node %d holds no map: %v", n, err))
+		return
+	}
+	if reply.Refusal != nil {
+		return // it is empty yet
+	}
+	c := MapChange{o.directory.Map(), reply.Map}
+	if o.directory.MapCommitted(c.After); c.After.Epoch <= c.Before.Epoch {
+		return
+	}
+	o.world.Show(actors.NodeID(n), c)
+	for _, member := range c.Before.Members {
+		if c.After.WasRemoved(member.ID) {
+			o.forgotten(actors.NodeID(member.ID))
+		}
+	}
+}
+
+// epochOfFile returns the epoch of the map in a file, or zero if it holds something else.
+func epochOfFile(file string) uint64 {
+	epoch, _ := strconv.ParseUint(strings.TrimPrefix(file, "map-"), 10, 64)
+	return epoch
 }
 
 // groupNamed is how code that knows no partitions names a group.

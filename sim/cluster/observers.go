@@ -43,9 +43,18 @@ func (m *observedMachine) Apply(e raft.Entry) []byte {
 	m.spendApplyTime(e)
 	result := m.applyCopy(e)
 	m.monitor.world.Show(actors.NodeID(m.node), Applied{raft.GroupID(m.group), e})
+	first := int(e.Index) > m.monitor.consensus.Committed(m.group)
 	m.monitor.consensus.Applied(m.group, m.node, e, m.Summary().Hash)
 	m.compareDigest(e.Index)
-	m.monitor.contract.EntryApplied(m.group, e, result)
+	switch {
+	case m.group != check.DirectoryGroup:
+		m.monitor.contract.EntryApplied(m.group, e, result)
+	case first:
+		m.monitor.mapCommitted(m.node, m.Read(nil, e.Stamp))
+	}
+	if first && e.Kind == raft.Membership && m.monitor.directory != nil {
+		m.monitor.directory.MembersChanged(m.group)
+	}
 	return result
 }
 
@@ -109,6 +118,14 @@ func (m *observedMachine) compareDigest(i raft.Index) {
 func (m *observedMachine) Reached() []string {
 	if marker, marks := m.StateMachine.(peer.Marker); marks {
 		return marker.Reached()
+	}
+	return nil
+}
+
+// Publish implements [peer.Publisher] for machines that do.
+func (m *observedMachine) Publish() actors.Message {
+	if publisher, publishes := m.StateMachine.(peer.Publisher); publishes {
+		return publisher.Publish()
 	}
 	return nil
 }

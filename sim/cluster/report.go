@@ -75,7 +75,7 @@ func (r *run) judge() Report {
 		Faults:    r.faults(),
 		Marks:     r.marks(),
 	}
-	for p := range r.plan.Cluster.Partitions {
+	for p := range r.places.Groups() {
 		report.Decided += r.monitor.consensus.Committed(groupAt(p))
 		report.Terms += r.monitor.consensus.Terms(groupAt(p))
 	}
@@ -154,7 +154,7 @@ func (r *run) ambientFaults() (list []Count) {
 	}
 	list = append(list, Count{"full mailbox", int(r.world.Stats().Refused)}, Count{"absence", r.returned})
 	torn, lost, recovered := 0, 0, 0
-	for _, n := range r.servers {
+	for _, n := range slices.Concat(r.servers, r.fleet.retired) {
 		c := r.disks[n].Counts()
 		torn += int(c.Torn)
 		lost += int(c.LostRecords)
@@ -216,8 +216,8 @@ func (r *run) neverHappened(k plan.FaultKind) bool {
 		return false
 	case r.strikes[k]+r.idle[k] == 0:
 		return true
-	case ordered < frequent || k.OfPartition() || k.TriesAllServers() || failuresOf[k] != nil:
-		return false // it is rare, or needs a leader, or what a disk may not hold or be asked for
+	case ordered < frequent || k.OfPartition() || k.TriesAllServers() || failuresOf[k] != nil || k.Family() == plan.Growth:
+		return false // it is rare, or needs a leader, a server to spare, or what a disk may not hold or be asked for
 	case r.strikes[k] == 0:
 		return true
 	}
@@ -253,7 +253,7 @@ func (r *run) missingTraits(report Report) (list []string) {
 // first line says what, the second which faults are in force still, and those after them
 // what is known of each group that is not at one.
 func (r *run) failf(rule, format string, args ...any) {
-	lines := append([]string{fmt.Sprintf(format, args...), r.faultsInForce()}, r.describeGroups()...)
+	lines := slices.Concat([]string{fmt.Sprintf(format, args...), r.faultsInForce()}, r.describeMap(), r.describeGroups())
 	r.fail(rule, strings.Join(lines, "\n"))
 }
 
@@ -287,7 +287,7 @@ func (r *run) faultsInForce() string {
 // any.
 func (r *run) describeGroups() []string {
 	var all, open []string
-	for p := range r.plan.Cluster.Partitions {
+	for p := range r.places.Groups() {
 		report := r.describeGroup(p)
 		all = append(all, report...)
 		if r.monitor.consensus.Converged(groupAt(p)) != nil {

@@ -9,7 +9,6 @@ import (
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/journal"
-	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/ring"
 	"github.com/understudy-kv/understudy/sim"
 	"github.com/understudy-kv/understudy/sim/check"
@@ -58,7 +57,7 @@ func (r *run) checkJournal(n actors.NodeID) {
 // The largest entry of each group does not count: when it was appended the journal may have asked for
 // snapshots, which hold only what was applied by then, and it asks again when as much has come.
 func (r *run) liveBytes(n check.Node) (bytes int) {
-	for p := range r.plan.Cluster.Partitions {
+	for p := range r.places.Groups() {
 		f := r.monitor.consensus.Replica(groupAt(p), n)
 		largest := 0
 		for i := f.Snapshot + 1; i <= f.Last; i++ {
@@ -117,7 +116,7 @@ func (r *run) checkAnswer(n actors.NodeID, answer actors.Message) bool {
 	switch m := answer.(type) {
 	case wire.NodeStatus:
 		lies = append(r.wrongAboutItself(m), r.wrongAboutOthers(m)...)
-		r.compareReplicas(n, m.Replicas)
+		r.compareReplicas(n, m)
 	case wire.ClusterMap:
 		lies = r.wrongAboutMap(n, m)
 	default:
@@ -150,7 +149,7 @@ func (r *run) wrongAboutItself(s wire.NodeStatus) (lies []string) {
 // wrongAboutOthers returns the nodes that a node takes for up or down wrongly.
 func (r *run) wrongAboutOthers(s wire.NodeStatus) (lies []string) {
 	for _, h := range s.Hearings {
-		switch up := r.world.Up(h.Node); {
+		switch up := slices.Contains(r.servers, h.Node) && r.world.Up(h.Node); {
 		case h.Silent && up:
 			lies = append(lies, fmt.Sprintf("node %v is silent, which it is not", h.Node))
 		case !h.Silent && !up:
@@ -193,16 +192,16 @@ func (r *run) leaderOf(partition int) check.Node {
 }
 
 // compareReplicas tells the checks what the replicas of a node say, and misses those that say nothing.
-func (r *run) compareReplicas(n actors.NodeID, replicas []message.Status) {
-	for p := range r.plan.Cluster.Partitions {
+func (r *run) compareReplicas(n actors.NodeID, status wire.NodeStatus) {
+	for p := range r.places.Groups() {
 		g := groupAt(p)
-		i := slices.IndexFunc(replicas, func(s message.Status) bool { return check.Group(s.Group) == g })
+		s, told := status.Replica(p)
 		switch {
-		case i < 0 && r.monitor.consensus.Configuration(g).Has(check.Node(n)):
+		case !told && r.monitor.consensus.Configuration(g).Has(check.Node(n)):
 			r.failf(check.StatusTrue, "node %v says nothing at rest of its replica of %v", n, g)
-		case i >= 0 && r.monitor.consensus.DiskUntouched(g, check.Node(n)):
-			r.monitor.consensus.StatusReported(g, replicas[i].Raft)
-			r.checkLog(n, g, replicas[i].Raft)
+		case told && r.monitor.consensus.DiskUntouched(g, check.Node(n)):
+			r.monitor.consensus.StatusReported(g, s.Raft)
+			r.checkLog(n, g, s.Raft)
 		}
 	}
 }

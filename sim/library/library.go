@@ -15,7 +15,8 @@ import (
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 
-// order is how the scenarios are listed: from the simplest to the harshest.
+// order is how the scenarios are listed: from the simplest to the harshest, first those
+// with a fixed map, then the elastic ones.
 var order = []string{
 	"calm", "busy", "pipelines", "deep-pipelines", "lossy-network", "leader-crash", "rolling-crash", "rolling-restart",
 	"long-replays", "slow-starts", "stopped-leaders", "partitioned", "wrong-clocks", "slewed-clocks", "clocks-and-members",
@@ -25,9 +26,11 @@ var order = []string{
 	"fallen-leaders", "crowded-leaders", "hand-overs", "dead-successors", "moving-members",
 	"quick-returns", "early-hosts", "slow-joiners", "dying-members", "crashing-leavers",
 	"damaged-disks", "stale-disks", "failing-disks", "waking-groups", "idle-groups", "everything", Combined,
+	"growing-clusters", "leaving-nodes", "lost-nodes", "lost-volumes", "short-absences", "long-absences",
+	"fallen-controllers", "changing-factors", "static-beginnings", "elastic-everything",
 }
 
-// Combined is the scenario that joins the others.
+// Combined is the scenario that joins the others whose map is fixed.
 const Combined = "combined"
 
 // All returns the scenarios that come with the program, in reading order.
@@ -43,7 +46,7 @@ func All() []plan.Scenario {
 		}
 	}
 	joins := func(s plan.Scenario) bool { return s.Join != plan.Range{} }
-	others := slices.DeleteFunc(slices.Clone(all), joins)
+	others := slices.DeleteFunc(slices.Clone(all), func(s plan.Scenario) bool { return joins(s) || s.Elastic.Enabled() })
 	for i := range all {
 		if joins(all[i]) {
 			all[i].Joinable = others

@@ -24,6 +24,7 @@ func Draw(s Scenario, seed sim.Seed) Plan {
 		d.plan.Disk.Files = RealFiles
 	}
 	d.drawSizes(s)
+	d.drawElastic(s.Elastic)
 	d.plan.Work = Work{
 		Clients: d.size("clients", s.Workload.Clients), Keys: d.size("keys", s.Workload.Keys),
 		Pause: s.Workload.Pause, Reads: s.Workload.Reads,
@@ -149,14 +150,14 @@ func (d *drawing) drawClocks(c Clock) {
 	drift := int(c.Drift * 1e6)
 	d.drift = drift
 	wrong := d.seed.Stream("wrong clock")
-	years, node := time.Duration(0), 1+wrong.IntN(d.plan.Cluster.Nodes)
+	years, node := time.Duration(0), 1+wrong.IntN(d.plan.Servers())
 	if wrong.Chance(c.Wrong) {
 		years = wrong.Between(0, 2*maxWrong) - maxWrong
 	}
 	if drift == 0 && c.Offset == 0 && years == 0 {
 		return
 	}
-	for n := 1; n <= d.plan.Cluster.Nodes; n++ {
+	for n := 1; n <= d.plan.Servers(); n++ {
 		s := d.seed.Stream("clock", uint64(n))
 		skew := ClockSkew{Node: n}
 		if drift > 0 {
@@ -175,7 +176,7 @@ func (d *drawing) drawClocks(c Clock) {
 // drawHardware draws which two servers are far from each other, how fast machines are,
 // and which one is slow.
 func (d *drawing) drawHardware(h Hardware) {
-	nodes, s := d.plan.Cluster.Nodes, d.seed.Stream("hardware")
+	nodes, s := d.plan.Servers(), d.seed.Stream("hardware")
 	a, b, slow := 1+s.IntN(nodes), 1+s.IntN(nodes), 1+s.IntN(nodes)
 	if h.Far > 0 && a != b {
 		d.plan.SlowLinks = []SlowLink{{A: min(a, b), B: max(a, b), Wait: d.distance(h.Far)}}
@@ -215,7 +216,7 @@ func (d *drawing) drawAbsences(share float64) {
 		return
 	}
 	for range (d.plan.Cluster.Nodes - 1) / 2 {
-		n := 1 + s.IntN(d.plan.Cluster.Nodes)
+		n := 1 + s.IntN(d.plan.Servers())
 		how := absenceKinds[s.IntN(len(absenceKinds))]
 		if !slices.ContainsFunc(d.plan.Absent, func(a Absence) bool { return a.Node == n }) {
 			d.plan.Absent = append(d.plan.Absent, Absence{Node: n, Kind: how})
@@ -226,7 +227,7 @@ func (d *drawing) drawAbsences(share float64) {
 // leavesOut reports whether a fault of the scenario has no part in the plan.
 func (d *drawing) leavesOut(s Scenario, fault int) bool {
 	kind := s.Faults[fault].Kind
-	return d.plan.Cluster.Nodes == 1 && kind.needsPeers() ||
+	return d.plan.Servers() == 1 && kind.needsPeers() ||
 		s.Swarm && d.seed.Stream("swarm fault", uint64(fault)).Chance(0.5) ||
 		d.mustSpare(kind) || kind == DriftClock && d.drift == 0
 }
@@ -278,10 +279,12 @@ func (d *drawing) strikes(fault uint64, f Fault) (list []Strike) {
 
 // targets draws who is struck by the strike of that number.
 func (d *drawing) targets(f Fault, number uint64, s *sim.Stream) []Target {
-	nodes, partition := d.plan.Cluster.Nodes, s.IntN(d.plan.Cluster.Partitions)
+	nodes, partition := d.plan.Servers(), s.IntN(d.plan.Cluster.Partitions)
 	switch {
 	case f.Kind.OfClient():
 		return []Target{OnClient(1 + s.IntN(d.plan.Work.Clients))}
+	case f.Target == Controller:
+		return []Target{OnController()}
 	case f.Target == Leader || f.Kind.OfPartition():
 		return []Target{LeaderOf(partition)}
 	case f.Target == Next:
@@ -334,7 +337,7 @@ func (d *drawing) complete(s *Strike, from *sim.Stream) {
 	case CutLink, CutPair, ClogLink:
 		s.To = d.other(s.Target, from)
 	case CutClient:
-		s.To = 1 + from.IntN(d.plan.Cluster.Nodes)
+		s.To = 1 + from.IntN(d.plan.Servers())
 	case FillDisk:
 		s.After = from.IntN(maxRoom >> from.IntN(8)) // often so little that it does not last
 	case DriftClock:
@@ -344,11 +347,19 @@ func (d *drawing) complete(s *Strike, from *sim.Stream) {
 		s.By *= jumpFactors[from.IntN(len(jumpFactors))]
 		s.Reverts = sometimes
 	case Transfer:
-		s.To = from.IntN(d.plan.Cluster.Nodes + 1)
+		s.To = from.IntN(d.plan.Servers() + 1)
 	case ChangeMembers:
 		s.Voters, s.Learners = d.members(from)
 	case Corrupt, CorruptSnapshot, RotSnapshot, Misdirect, LoseSnapshot, StaleDisk:
 		s.Pick = from.Uint64()
+	case Join, Replace, LoseVolume:
+		if from.Chance(0.25) {
+			s.After = 1
+		}
+	case LoseNode:
+		s.Then = followUps[from.IntN(len(followUps))]
+	case ChangeFactor:
+		s.Factor = d.factor(from)
 	}
 }
 
@@ -370,7 +381,7 @@ func (d *drawing) orders(s *sim.Stream) [][]int {
 
 // other draws a server that is not the target, as far as that is known.
 func (d *drawing) other(t Target, s *sim.Stream) int {
-	n := 1 + s.IntN(d.plan.Cluster.Nodes-1)
+	n := 1 + s.IntN(d.plan.Servers()-1)
 	if t.Node != 0 && n >= t.Node {
 		n++
 	}
@@ -388,7 +399,7 @@ func (d *drawing) members(s *sim.Stream) (voters, learners []int) {
 
 // shuffled returns the servers in a drawn order.
 func (d *drawing) shuffled(s *sim.Stream) []int {
-	servers := make([]int, d.plan.Cluster.Nodes)
+	servers := make([]int, d.plan.Servers())
 	for i := range servers {
 		servers[i] = 1 + i
 	}

@@ -6,6 +6,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/understudy-kv/understudy/ring"
 )
 
 // A Fault of a scenario strikes again and again while the scenario lasts.
@@ -21,13 +23,14 @@ type TargetRule string
 
 // The aims.
 const (
-	Any    TargetRule = "any"    // a server drawn anew each time
-	Leader TargetRule = "leader" // the leader of a partition drawn anew each time
-	Next   TargetRule = "next"   // the servers in turn
-	All    TargetRule = "all"    // every server at once
+	Any        TargetRule = "any"        // a server drawn anew each time
+	Leader     TargetRule = "leader"     // the leader of a partition drawn anew each time
+	Next       TargetRule = "next"       // the servers in turn
+	All        TargetRule = "all"        // every server at once
+	Controller TargetRule = "controller" // the leader of the directory of an elastic cluster
 )
 
-var targetRules = []TargetRule{Any, Leader, Next, All}
+var targetRules = []TargetRule{Any, Leader, Next, All, Controller}
 
 // A FaultKind is what a fault does. In brackets: the fields of a [Strike] that it
 // needs besides its time and target.
@@ -124,6 +127,28 @@ const (
 	// ChangeMembers asks the target, the leader of a partition, for other members
 	// [Voters Learners].
 	ChangeMembers FaultKind = "change-members"
+
+	// The other kinds need an [Elastic] cluster.
+
+	// Join starts a new server, which joins. Its process loses the first so many ids [After].
+	Join FaultKind = "join"
+	// Drain asks the directory to take all replicas from a server.
+	Drain FaultKind = "drain"
+	// Remove asks it to drain a server and to forget it. The server must stop then.
+	Remove FaultKind = "remove"
+	// Keep calls off the draining or the removal of a server.
+	Keep FaultKind = "keep"
+	// Replace starts a new server that takes the place of the target [After].
+	Replace FaultKind = "replace"
+	// LoseNode ends a server for good. When it is lifted an operator may act [Then].
+	LoseNode FaultKind = "lose-node"
+	// LoseVolume ends a server for good. When it is lifted a new one joins at its address [After].
+	LoseVolume FaultKind = "lose-volume"
+	// ChangeFactor asks the directory for another replication [Factor].
+	ChangeFactor FaultKind = "change-factor"
+	// Upgrade restarts a server of a static cluster with a map that has a directory. It may go
+	// back [Reverts] as long as another server has never had one.
+	Upgrade FaultKind = "upgrade"
 )
 
 // kinds lists the kinds in the order in which they are explained.
@@ -131,6 +156,7 @@ var kinds = []FaultKind{
 	Crash, Stop, Pause, Stall, SlowNode, CrashClient, Isolate, Split, CutLink, CutPair, CutClient, Swizzle, Clog, ClogLink,
 	SlowDisk, StickDisk, ExhaustFiles, FailSync, FailAppend, FailFile, FailRead, FillDisk, Corrupt, CorruptSnapshot, RotSnapshot,
 	Misdirect, LoseLog, LoseSnapshot, Wipe, StaleDisk, JumpClock, DriftClock, Transfer, ChangeMembers,
+	Join, Drain, Remove, Keep, Replace, LoseNode, LoseVolume, ChangeFactor, Upgrade,
 }
 
 // Kinds returns the kinds of fault in the order in which they are explained.
@@ -168,7 +194,9 @@ func (k FaultKind) DamagesDisk() bool {
 
 // TriesAllServers reports whether a fault that finds nothing to do on its target strikes the next
 // server on which it does.
-func (k FaultKind) TriesAllServers() bool { return k.DamagesDisk() || k == FailRead }
+func (k FaultKind) TriesAllServers() bool {
+	return k.DamagesDisk() || k == FailRead || k == Keep || k == LoseNode || k == LoseVolume
+}
 
 // hasPeer reports whether a fault concerns the link to another server.
 func (k FaultKind) hasPeer() bool {
@@ -201,6 +229,8 @@ type Strike struct {
 	Drift       int           `yaml:"drift,omitempty"`   // the new rate of a clock, in millionths
 	Voters      []int         `yaml:"voters,omitempty"`
 	Learners    []int         `yaml:"learners,omitempty"`
+	Factor      int           `yaml:"factor,omitempty"` // of replication
+	Then        FaultKind     `yaml:"then,omitempty"`   // Remove or Replace, of a node that is lost
 	// Pick says which of the things that are there is damaged, and how. What is there
 	// is known only when the time comes.
 	Pick uint64 `yaml:"pick,omitempty"`
@@ -210,11 +240,12 @@ type Strike struct {
 	Struck int `yaml:"struck,omitempty"`
 }
 
-// A Target is what is struck: a server, a client, or the leader of a partition at that time.
+// A Target is what is struck: a server, a client, or the leader of a group at that time.
 type Target struct {
-	Node     int // unless zero
-	Client   int // unless zero
-	LeaderOf int // a partition, from 0
+	Node       int  // unless zero
+	Client     int  // unless zero
+	LeaderOf   int  // a partition, from 0
+	Controller bool // the leader of the directory instead
 }
 
 // On is the server of that number.
@@ -223,8 +254,19 @@ func On(node int) Target { return Target{Node: node} }
 // LeaderOf is the leader of a partition at the time of the strike.
 func LeaderOf(partition int) Target { return Target{LeaderOf: partition} }
 
+// OnController is the server on which the controller runs at the time of the strike.
+func OnController() Target { return Target{Controller: true} }
+
 // OnClient is the client of that number.
 func OnClient(client int) Target { return Target{Client: client} }
+
+// Group returns the partition whose leader a dynamic target is, or [ring.Directory].
+func (t Target) Group() int {
+	if t.Controller {
+		return ring.Directory
+	}
+	return t.LeaderOf
+}
 
 // Dynamic reports whether the target is known only at the time of the strike.
 func (t Target) Dynamic() bool { return t.Node == 0 && t.Client == 0 }
@@ -241,12 +283,17 @@ func (t Target) String() string {
 		return strconv.Itoa(t.Node)
 	case t.Client != 0:
 		return clientAt + strconv.Itoa(t.Client)
+	case t.Controller:
+		return string(Controller)
 	}
 	return leaderOf + strconv.Itoa(t.LeaderOf)
 }
 
 // ParseTarget reads what String prints.
 func ParseTarget(text string) (Target, error) {
+	if text == string(Controller) {
+		return OnController(), nil
+	}
 	if rest, leads := strings.CutPrefix(text, leaderOf); leads {
 		if p, err := parseInt(rest); err == nil && p >= 0 {
 			return LeaderOf(p), nil
@@ -258,7 +305,7 @@ func ParseTarget(text string) (Target, error) {
 	} else if n, err := parseInt(text); err == nil && n > 0 {
 		return On(n), nil
 	}
-	return Target{}, fmt.Errorf("%q is neither the number of a server nor one such as %q or %q", text, LeaderOf(2), OnClient(1))
+	return Target{}, fmt.Errorf("%q is neither the number of a server nor one such as %q, %q or %q", text, LeaderOf(2), OnClient(1), OnController())
 }
 
 // A Family is faults, and conditions that hold all the time, which have one cause. A
@@ -278,6 +325,7 @@ const (
 	Clocks       Family = "clocks"
 	Transfers    Family = "transfers"
 	Members      Family = "members"
+	Growth       Family = "growth"
 	SmallSizes   Family = "sizes"
 	LostClients  Family = "clients"
 	FileDisks    Family = "real-files"
@@ -311,6 +359,7 @@ var families = []struct {
 		off: func(p *Plan) { p.Clocks = nil }},
 	{name: Transfers, kinds: []FaultKind{Transfer}},
 	{name: Members, kinds: []FaultKind{ChangeMembers}},
+	{name: Growth, kinds: []FaultKind{Join, Drain, Remove, Keep, Replace, LoseNode, LoseVolume, ChangeFactor, Upgrade}},
 	{name: SmallSizes, conditions: "sizes below those of production",
 		off: func(p *Plan) { p.Limits = Limits{Bandwidth: p.Limits.Bandwidth, Queue: p.Limits.Queue} }},
 	{name: LostClients, kinds: []FaultKind{CrashClient}},

@@ -24,6 +24,7 @@ type Plan struct {
 	Seed      sim.Seed      `yaml:"seed"`
 	Duration  time.Duration `yaml:"duration"` // how long clients work and faults strike
 	Cluster   Cluster       `yaml:"cluster"`
+	Elastic   Elastic       `yaml:"elastic"`
 	Work      Work          `yaml:"workload"`
 	Network   Network       `yaml:"network"`
 	Disk      Disk          `yaml:"disk"`

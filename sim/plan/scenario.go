@@ -21,6 +21,7 @@ type Scenario struct {
 	// need something turned off.
 	Swarm    bool        `yaml:"swarm"`
 	Cluster  ClusterSize `yaml:"cluster"`
+	Elastic  Elastic     `yaml:"elastic"`
 	Workload Workload    `yaml:"workload"`
 	Network  Network     `yaml:"network"`
 	Disk     Disks       `yaml:"disk"`
@@ -35,7 +36,7 @@ type Scenario struct {
 	Without []Family `yaml:"without"`
 	// Join is how many of Others each seed joins to one scenario, if it is not zero.
 	Join Range `yaml:"join"`
-	// Joinable are the scenarios that come with the program and do not join.
+	// Joinable are the scenarios that come with the program, do not join and are not elastic.
 	Joinable []Scenario `yaml:"-"`
 	// NodesOverride is how many nodes every plan has, whatever Cluster.Nodes says. Zero: as it
 	// says.

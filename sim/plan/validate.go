@@ -63,6 +63,7 @@ func (s Scenario) Validate() error {
 	}
 	return cmp.Or(
 		s.validateRanges(),
+		s.Elastic.validate(append(slices.Clip(starts), FromAny)),
 		validateSizes(s.Sizes),
 		validateDuration(s.Duration),
 		validateRates(s.Workload.rates(), s.Workload.Pause, s.Network, Disk{Sync: s.Disk.Sync, Open: s.Disk.Open, Torn: s.Disk.Torn}),
@@ -163,7 +164,8 @@ func (h Hardware) validate() error {
 // validateFaults judges the faults, and the families that are left out.
 func (s Scenario) validateFaults() error {
 	for i, f := range s.Faults {
-		if err := f.validate(fmt.Sprintf("faults[%d]", i)); err != nil {
+		path := fmt.Sprintf("faults[%d]", i)
+		if err := cmp.Or(f.validate(path), s.Elastic.validateFault(path, f.Kind, f.Target == Controller)); err != nil {
 			return err
 		}
 	}
@@ -206,7 +208,7 @@ func (s Scenario) validateStrikes() error {
 	for i, f := range s.Faults {
 		strikes := float64(s.Duration) / float64(f.Every+time.Millisecond)
 		if f.Target == All {
-			strikes *= float64(s.Cluster.Nodes.Max)
+			strikes *= float64(s.Cluster.Nodes.Max + s.Elastic.Spare)
 		}
 		if total += strikes; total > maxStrikes {
 			return badField(fmt.Sprintf("faults[%d].every", i), "is too short, %v: a run would have more than %d faults", f.Every, maxStrikes)
@@ -310,6 +312,7 @@ func (p Plan) Validate() error {
 	}
 	return cmp.Or(
 		p.validateNumbers(),
+		p.Elastic.validate(starts),
 		validateLimits(p.Limits),
 		validateDuration(p.Duration),
 		validateRates(p.Work.rates(), p.Work.Pause, p.Network, p.Disk),
@@ -432,10 +435,10 @@ func (p Plan) validateAbsences() error {
 	return nil
 }
 
-// server refuses a number that no server has.
+// server refuses a number that no server has. In an elastic cluster each stands for one.
 func (p Plan) server(path string, n int) error {
-	if n < 1 || n > p.Cluster.Nodes {
-		return badField(path, "must be a server, 1..%d, not %d", p.Cluster.Nodes, n)
+	if n < 1 || n > p.Cluster.Nodes && !p.Elastic.Enabled() {
+		return badField(path, "must be a server, 1..%d, not %d", p.Servers(), n)
 	}
 	return nil
 }
@@ -481,6 +484,10 @@ func (p Plan) validateStrike(path string, s Strike) error {
 		return badField(path+".drift", "must lie within %v millionths either way, not be %d", maxDrift*1e6, s.Drift)
 	case s.Kind.hasPeer() && s.To == 0:
 		return badField(path+".to", "is missing")
+	case s.Kind == ChangeFactor && (s.Factor < 1 || s.Factor > MaxNodes):
+		return badField(path+".factor", "must lie in 1..%d, not %d", MaxNodes, s.Factor)
+	case !slices.Contains(followUps, s.Then):
+		return badField(path+".then", "must be %s or %s, or be left out, not %q", Remove, Replace, s.Then)
 	}
 	servers := slices.Concat(append(slices.Clip(s.Sides), s.Voters, s.Learners)...)
 	for _, n := range append(servers, max(s.Target.Node, 1), max(s.To, 1)) {
@@ -488,7 +495,7 @@ func (p Plan) validateStrike(path string, s Strike) error {
 			return err
 		}
 	}
-	return nil
+	return p.Elastic.validateFault(path, s.Kind, s.Target.Controller)
 }
 
 // sameServers reports whether two lists hold the same servers, each once.

@@ -427,6 +427,9 @@ func (p Plan) Encode() []byte {
 	line("seed", uint64(p.Seed))
 	line("duration", p.Duration)
 	line("cluster", p.Cluster)
+	if p.Elastic.Enabled() {
+		line("elastic", p.Elastic)
+	}
 	line("workload", p.Work)
 	line("network", p.Network)
 	line("disk", p.Disk)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/ring"
 	"github.com/understudy-kv/understudy/sim"
 	"github.com/understudy-kv/understudy/sim/plan"
 )
@@ -65,6 +66,17 @@ var faultTexts = map[plan.FaultKind]func(plan.Strike) string{
 	plan.ChangeMembers: func(s plan.Strike) string {
 		return fmt.Sprintf("%s was asked for voters %v and learners %v of partition %d", nodeName(s), s.Voters, s.Learners, s.Target.LeaderOf)
 	},
+	plan.Join:       func(plan.Strike) string { return "a new server asked to join" },
+	plan.Drain:      faultText("an operator asked to drain %s"),
+	plan.Remove:     faultText("an operator asked to remove %s"),
+	plan.Keep:       faultText("an operator asked to keep %s"),
+	plan.Replace:    faultText("a new server asked to replace %s"),
+	plan.LoseNode:   tellLoss,
+	plan.LoseVolume: faultText("%s lost its volume, and a new server was to join at its address"),
+	plan.ChangeFactor: func(s plan.Strike) string {
+		return fmt.Sprintf("an operator asked for a replication factor of %d", s.Factor)
+	},
+	plan.Upgrade: tellUpgrade,
 }
 
 // faultLines tells the faults of a plan that struck.
@@ -98,10 +110,13 @@ func lastingFaultText(text string) func(plan.Strike) string {
 // nodeName names the node that a strike struck, or that it is to strike.
 func nodeName(s plan.Strike) string {
 	if s.Struck == 0 && s.Target.Dynamic() {
-		return fmt.Sprintf("the leader of partition %d", s.Target.LeaderOf)
+		return "the leader of " + groupName(s.Target)
 	}
 	return fmt.Sprintf("node %d", cmp.Or(s.Struck, s.Target.Node))
 }
+
+// groupName names the group whose leader is a target.
+func groupName(t plan.Target) string { return ring.GroupName(t.Group()) }
 
 func during(s plan.Strike) string { return fmt.Sprintf(", for %v", s.For.Round(time.Millisecond)) }
 
@@ -124,7 +139,7 @@ func Faults(p plan.Plan) (lines []string) {
 			text = faultTexts[s.Kind](s)
 		}
 		if node := nodeName(s); s.Struck != 0 && s.Target.Dynamic() {
-			text = strings.Replace(text, node, fmt.Sprintf("%s, the leader of partition %d,", node, s.Target.LeaderOf), 1)
+			text = strings.Replace(text, node, fmt.Sprintf("%s, the leader of %s,", node, groupName(s.Target)), 1)
 		}
 		lines = append(lines, fmt.Sprintf("at %.3f s %s", s.At.Seconds(), text))
 	}
@@ -150,9 +165,25 @@ func tellIsolation(s plan.Strike) string {
 }
 
 func tellTransfer(s plan.Strike) string {
-	text := fmt.Sprintf("%s was asked to hand partition %d over", nodeName(s), s.Target.LeaderOf)
+	text := fmt.Sprintf("%s was asked to hand %s over", nodeName(s), groupName(s.Target))
 	if s.To != 0 {
 		text += fmt.Sprintf(" to %d", s.To)
+	}
+	return text
+}
+
+func tellLoss(s plan.Strike) string {
+	text := nodeName(s) + " was lost for good"
+	if s.Then != "" {
+		text += fmt.Sprintf(", and an operator was to %s it %v later", s.Then, s.For.Round(time.Millisecond))
+	}
+	return text
+}
+
+func tellUpgrade(s plan.Strike) string {
+	text := nodeName(s) + " was upgraded to a map with a directory"
+	if s.Reverts {
+		text += during(s)
 	}
 	return text
 }
@@ -222,7 +253,7 @@ func (r *Recorder) allBands(p plan.Plan) []band {
 			struck = nil // bands stand on servers
 		}
 		for _, n := range append(struck, named(s)...) {
-			if lane := r.lanes.of(actors.NodeID(n)); !slices.Contains(b.Lanes, lane) {
+			if lane, ran := r.lanes.byNode[actors.NodeID(n)]; ran && !slices.Contains(b.Lanes, lane) {
 				b.Lanes = append(b.Lanes, lane)
 			}
 		}

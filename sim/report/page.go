@@ -214,6 +214,9 @@ func facts(r cluster.Report) []string {
 		fmt.Sprintf("%s answered, %d failed for certain, %d unknown", countOf(r.Answered, "operation"), r.Failed, r.Unknown),
 		fmt.Sprintf("%d entries decided in %s", r.Decided, countOf(r.Terms, "term")),
 	}
+	if r.Plan.Elastic.Enabled() {
+		list = slices.Insert(list, 1, tellElastic(r.Plan.Elastic))
+	}
 	for _, f := range r.Faults {
 		list = append(list, fmt.Sprintf("%s × %d", f.Name, f.Count))
 	}
@@ -226,7 +229,7 @@ func facts(r cluster.Report) []string {
 // afterwards are the checks that judge what has happened when it is over.
 var afterwards = []string{
 	check.Linearizability, check.Progress, check.Convergence, check.TermsAtRest, check.NothingPilesUp, check.NothingLeft,
-	check.StatusTrue,
+	check.StatusTrue, check.DeadReplaced, check.MovesEnd, check.LeadersSpread, check.ControllerRests,
 }
 
 // ofEntries are the checks that look at entries when they are applied.

@@ -147,14 +147,19 @@ func (r *Recorder) asked(e *sim.Event) {
 
 // shown takes what the harness saw beside the trace.
 func (r *Recorder) shown(e *sim.Event) {
-	seen, ok := e.Message.(cluster.Applied)
-	if !ok {
-		return
+	switch seen := e.Message.(type) {
+	case cluster.MapChange:
+		if news := tellMap(seen); len(news) > 0 {
+			who := actors.Ref{Node: e.Node, Name: message.PeerName(wire.DirectoryGroup)}
+			row := r.add(e, note, who, r.mail.turn[who], fmt.Sprintf("%v: %s", seen, strings.Join(news, "; ")))
+			r.rows.about(row, wire.DirectoryGroup, "map")
+		}
+	case cluster.Applied:
+		who := actors.Ref{Node: e.Node, Name: message.PeerName(seen.Group)}
+		row := r.add(e, apply, who, r.mail.turn[who], seen.Entry.String())
+		r.rows.about(row, seen.Group, "apply")
+		r.rows.list[row].applied = uint64(seen.Entry.Index)
 	}
-	who := actors.Ref{Node: e.Node, Name: message.PeerName(seen.Group)}
-	row := r.add(e, apply, who, r.mail.turn[who], seen.Entry.String())
-	r.rows.about(row, seen.Group, "apply")
-	r.rows.list[row].applied = uint64(seen.Entry.Index)
 }
 
 // noted takes what the harness says of itself.
@@ -326,6 +331,9 @@ func (l *lanes) actor(r actors.Ref) int {
 
 // laneName is what people call a node.
 func laneName(n actors.NodeID) string {
+	if n == cluster.Operator {
+		return "operator"
+	}
 	if n.IsClient() {
 		return "client " + strings.TrimPrefix(n.String(), "c")
 	}
@@ -387,15 +395,23 @@ func describe(m actors.Message) string {
 	case fmt.Stringer:
 		return m.String()
 	case peer.LeaderInfo:
-		return fmt.Sprintf("Led partition=%d leader=%d term=%d voters=%v", wire.Partition(m.Group), m.Leader, m.Term, m.Voters)
+		return fmt.Sprintf("Led %s leader=%d term=%d voters=%v", groupField(m.Group), m.Leader, m.Term, m.Voters)
 	case journal.Append:
-		return fmt.Sprintf("Append partition=%d %s", wire.Partition(m.Group), describeSave(m.Save))
+		return fmt.Sprintf("Append %s %s", groupField(m.Group), describeSave(m.Save))
 	case journal.Saved:
-		return fmt.Sprintf("Saved partition=%d number=%d", wire.Partition(m.Group), m.Number)
+		return fmt.Sprintf("Saved %s number=%d", groupField(m.Group), m.Number)
 	case wire.ClusterMap:
 		return fmt.Sprintf("ClusterMap epoch=%d leaders=%v", m.Epoch, m.Leaders)
 	}
 	return fmt.Sprintf("%T", m)
+}
+
+// groupField names a group among the fields of a message.
+func groupField(g raft.GroupID) string {
+	if g == wire.DirectoryGroup {
+		return "directory"
+	}
+	return fmt.Sprintf("partition=%d", wire.Partition(g))
 }
 
 // describeSave prints what a replica wants to remember.
@@ -427,7 +443,7 @@ func (r *Recorder) appended(e *sim.Event) string {
 	text := fmt.Sprintf("%s %d bytes", e.Log, len(e.Record))
 	for _, a := range changes(e) {
 		r.replicas.saved(e, a)
-		text += fmt.Sprintf("; partition=%d %s", wire.Partition(a.Group), describeSave(a.Save))
+		text += fmt.Sprintf("; %s %s", groupField(a.Group), describeSave(a.Save))
 	}
 	return text
 }

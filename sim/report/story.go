@@ -11,7 +11,6 @@ import (
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/client"
 	"github.com/understudy-kv/understudy/kv"
-	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/journal"
 	"github.com/understudy-kv/understudy/sim"
@@ -39,6 +38,7 @@ type Story struct {
 	elections map[leadershipID]*election
 	decided   map[raft.GroupID][]decision // by index, from one
 	messages  []said
+	elastic   bool // a directory has made a map
 }
 
 // A logName is a log of a node.
@@ -122,6 +122,7 @@ func (t *Story) Observe(e *sim.Event) {
 		t.opened(e)
 	case sim.Shown:
 		t.applied(e)
+		t.mapChanged(e)
 	case sim.Noted:
 		t.noted(e)
 	default:
@@ -233,7 +234,7 @@ func (t *Story) saved(e *sim.Event, c journal.Change) {
 	before := p.damaged
 	t.replicas.saved(e, c)
 	if c.Tombstone != nil {
-		t.say(e.At, leadership, "node %v left %s", at.node, partition(at.group))
+		t.say(e.At, t.memberWeight(), "node %v left %s", at.node, partition(at.group))
 		return
 	}
 	if i := c.Save.Snapshot.Index; i > p.applied {
@@ -278,8 +279,26 @@ func (t *Story) applied(e *sim.Event) {
 		return
 	}
 	if c, err := raft.DecodeConfiguration(a.Entry.Data); err == nil {
-		t.say(e.At, leadership, "the members of %s became %v", partition(a.Group), c)
+		t.say(e.At, t.memberWeight(), "the members of %s became %v", partition(a.Group), c)
 	}
+}
+
+// mapChanged tells what the directory has decided.
+func (t *Story) mapChanged(e *sim.Event) {
+	if c, ok := e.Message.(cluster.MapChange); ok {
+		if news := tellMap(c); len(news) > 0 {
+			t.elastic = true
+			t.say(e.At, leadership, "%v said: %s", c, strings.Join(news, "; "))
+		}
+	}
+}
+
+// memberWeight is that of a change of the members of a group. A map tells the same in fewer words.
+func (t *Story) memberWeight() weight {
+	if t.elastic {
+		return detail
+	}
+	return leadership
 }
 
 func (t *Story) say(at time.Duration, w weight, format string, args ...any) *line {
@@ -289,7 +308,7 @@ func (t *Story) say(at time.Duration, w weight, format string, args ...any) *lin
 }
 
 // partition names a group as clients do.
-func partition(g raft.GroupID) string { return fmt.Sprintf("partition %d", wire.Partition(g)) }
+func partition(g raft.GroupID) string { return check.Group(g).String() }
 
 // Tell tells the run up to the first promise that was seen broken, a line each, from
 // what the story saw and from the report of the run.
@@ -298,6 +317,9 @@ func (t *Story) Tell(r cluster.Report) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "Seed %d of %s: %s, %s of %s, %s.\n", p.Seed, p.Scenario, countOf(p.Cluster.Nodes, "node"),
 		countOf(p.Cluster.Partitions, "partition"), countOf(p.Cluster.Replication, "replica"), countOf(p.Work.Clients, "client"))
+	if p.Elastic.Enabled() {
+		fmt.Fprintf(&b, "The cluster is %s.\n", tellElastic(p.Elastic))
+	}
 	if list := p.Conditions(); len(list) > 0 {
 		fmt.Fprintf(&b, "All the time: %s.\n", strings.Join(list, "; "))
 	}
@@ -406,7 +428,7 @@ func (t *Story) decision(about check.About) []*line {
 	d := decided[about.Index-1]
 	text := fmt.Sprintf("entry %d of term %d was decided in %s: node %v was the first to apply it",
 		d.entry.Index, d.entry.Term, partition(g), d.node)
-	if c, err := kv.DecodeCommand(d.entry.Data); err == nil && d.entry.Kind == raft.Command {
+	if c, err := kv.DecodeCommand(d.entry.Data); err == nil && d.entry.Kind == raft.Command && about.Group != check.DirectoryGroup {
 		text += ", " + (&client.Call{Ops: c.Ops}).String()
 	}
 	return []*line{{d.at, always, text}}

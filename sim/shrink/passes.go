@@ -114,13 +114,14 @@ func (s *shrinker) cluster() {
 		})
 	})
 	s.least(1, s.plan.Cluster.Nodes, withNodes)
+	s.least(0, s.plan.Elastic.Spare, func(p *plan.Plan, n int) { p.Elastic.Spare = n })
 	s.least(1, s.plan.Cluster.Replication, func(p *plan.Plan, n int) { p.Cluster.Replication = n })
 }
 
-// withNodes takes the servers above n out of a plan.
+// withNodes takes the servers above n out of a plan. In an elastic one their numbers stand for others.
 func withNodes(p *plan.Plan, n int) {
 	p.Cluster.Nodes, p.Cluster.Replication = n, min(p.Cluster.Replication, n)
-	gone := func(server int) bool { return server > n }
+	gone := func(server int) bool { return server > n && !p.Elastic.Enabled() }
 	p.Clocks = slices.DeleteFunc(slices.Clone(p.Clocks), func(c plan.ClockSkew) bool { return gone(c.Node) })
 	p.Machines = slices.DeleteFunc(slices.Clone(p.Machines), func(m plan.Machine) bool { return gone(m.Node) })
 	p.Absent = slices.DeleteFunc(slices.Clone(p.Absent), func(a plan.Absence) bool { return gone(a.Node) })
@@ -175,6 +176,11 @@ var simplifications = []func(*plan.Plan){
 	func(p *plan.Plan) { p.Work.Cancel = 0 },
 	func(p *plan.Plan) { p.Work.Long = 0 },
 	func(p *plan.Plan) { p.Cluster.Leases = false },
+	func(p *plan.Plan) {
+		if p.Elastic.Enabled() {
+			p.Elastic.Start = plan.FromMembers
+		}
+	},
 }
 
 // conditions makes the network, the disks, the clocks and the sizes harmless.
@@ -207,8 +213,8 @@ func unchanged(p plan.Plan, change func(*plan.Plan)) bool {
 }
 
 // traits are what can be made harmless.
-func traits(p plan.Plan) [8]any {
-	return [...]any{p.Network, p.Disk, p.Limits, p.Cluster, p.Work.Together, p.Work.Ahead, p.Work.Cancel, p.Work.Long}
+func traits(p plan.Plan) [9]any {
+	return [...]any{p.Network, p.Disk, p.Limits, p.Cluster, p.Elastic, p.Work.Together, p.Work.Ahead, p.Work.Cancel, p.Work.Long}
 }
 
 // An operation is one of a lane.
@@ -274,6 +280,9 @@ func (s *shrinker) details() {
 		}
 		if f.After != 0 {
 			edit(func(f *plan.Strike) { f.After = 0 })
+		}
+		if f.Then != "" {
+			edit(func(f *plan.Strike) { f.Then = "" })
 		}
 		if f.Clients {
 			edit(func(f *plan.Strike) { f.Clients = false })

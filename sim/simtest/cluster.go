@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"regexp"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -18,10 +19,11 @@ import (
 
 // A Cluster is a simulated one. Its methods are for all goroutines of the test.
 type Cluster struct {
-	t       *testing.T
-	live    *cluster.Live
-	driver  *driver
-	running sync.WaitGroup // goroutines of servers
+	t         *testing.T
+	live      *cluster.Live
+	driver    *driver
+	running   sync.WaitGroup // goroutines of servers
+	addresses []string       // of the first nodes
 
 	mu      sync.Mutex
 	clients []*client.Client
@@ -42,6 +44,9 @@ type Cluster struct {
 func open(t *testing.T, r *run, rec *recording) *Cluster {
 	c := &Cluster{t: t, servers: map[actors.NodeID]*server{}, recording: rec}
 	c.live = cluster.Open(r.plan, c.tellFaults, rec.observe)
+	for _, n := range c.live.Servers() {
+		c.addresses = append(c.addresses, cluster.RedisAddress(ring.NodeID(n)))
+	}
 	rec.follow(c.live.World())
 	c.driver = startDriver(c.live.World(), &r.watchdog.pulse, r.plan.Seed)
 	c.driver.call(0, func() {
@@ -127,12 +132,9 @@ func (c *Cluster) Client() *client.Client {
 // Address is that of a load balancer in front of all nodes, which knows those that are up.
 func (c *Cluster) Address() string { return "10.0.0.100:6379" }
 
-// Addresses are those of the nodes, for libraries that know Redis Cluster.
-func (c *Cluster) Addresses() (list []string) {
-	for _, n := range c.live.Servers() {
-		list = append(list, cluster.RedisAddress(ring.NodeID(n)))
-	}
-	return list
+// Addresses are those of the first nodes, for libraries that know Redis Cluster.
+func (c *Cluster) Addresses() []string {
+	return slices.Clone(c.addresses)
 }
 
 // Leader returns the node that leads a key when a fault strikes, for [Cluster.Strike].

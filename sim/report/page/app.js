@@ -186,8 +186,8 @@ class App {
   }
 
   stepGroup(by) {
-    const n = this.run.groups + 1
-    this.setGroup((this.filter.group + by + n) % n)
+    const choices = [0, ...this.run.groups]
+    this.setGroup(choices.at((choices.indexOf(this.filter.group) + by) % choices.length))
   }
 
   // refilter changes what is shown, and what there is to be found.

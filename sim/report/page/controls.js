@@ -31,7 +31,7 @@ async function copyText(text) {
 function fillControls(app) {
   const { run } = app
   const groups = [el('option', { value: 0 }, 'all partitions')]
-  for (let g = 1; g <= run.groups; g++) groups.push(el('option', { value: g }, `partition ${g - 1}`))
+  for (const g of run.groups) groups.push(el('option', { value: g }, groupName(g)))
   byId('group').replaceChildren(...groups)
   byId('group').addEventListener('change', (e) => {
     app.setGroup(Number(e.target.value))

@@ -53,7 +53,7 @@ function writeState(c, d, group, { role, term, applied }, y) {
   const { view, run } = d
   const wide = view.left === GUTTER
   c.textAlign = 'left'
-  c.fillText(`p${group - 1}`, 64, y)
+  c.fillText(group === DIRECTORY ? 'dir' : `p${group - 1}`, 64, y)
   if (wide) c.fillText(run.head.names.roles[role].slice(0, 9), 82, y)
   c.textAlign = 'right'
   if (role > Role.down) c.fillText(wide ? `t${term} #${applied ?? '?'}` : roleLetters[role] + term, view.left - 8, y)

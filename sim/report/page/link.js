@@ -26,7 +26,7 @@ function parseLink(text, run) {
   const out = { selection: selected(numbers, run), query: q.get('find') ?? '' }
   const time = /^(-?\d+)-(-?\d+)$/.exec(q.get('t') ?? '')
   if (time && Number(time[1]) < Number(time[2])) Object.assign(out, { from: time[1] * 1000, to: time[2] * 1000 })
-  const [partition = -1] = numbers('p', run.groups)
+  const [partition = -1] = numbers('p', DIRECTORY).filter((p) => run.groups.includes(p + 1))
   out.filter = {
     group: partition + 1,
     hiddenLanes: new Set(numbers('without-lanes', run.head.lanes.length)),

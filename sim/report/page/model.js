@@ -48,7 +48,7 @@ class Run {
     this.otherLane = Int16Array.from(this.other, (a) => laneOf[a])
     this.cause = Uint32Array.from(t['row cause'], (back, i) => (back ? i - back : NONE))
     this.applied = t['row applied']
-    this.groups = this.group.reduce((a, b) => Math.max(a, b), 0)
+    this.groups = [...new Set(this.group)].filter((g) => g).sort((a, b) => a - b)
     this.linkRows()
   }
 
@@ -123,7 +123,7 @@ class Run {
       r.role.push(t['state role'][i])
       r.term.push(t['state term'][i])
     }
-    this.highest = new Array(this.groups + 1).fill(1)
+    this.highest = Object.fromEntries(this.groups.map((g) => [g, 1]))
     for (const [key, list] of this.applies) {
       const group = Number(key.split(' ')[1])
       this.highest[group] = list.index.reduce((a, b) => Math.max(a, b), this.highest[group])

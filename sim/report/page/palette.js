@@ -29,7 +29,9 @@ const faultGroups = {
     'corrupt-snapshot', 'rot-snapshot', 'misdirect', 'lose-log', 'lose-snapshot', 'wipe', 'stale-disk',
   ],
   clock: ['jump-clock', 'drift-clock'],
-  members: ['transfer', 'change-members'],
+  members: [
+    'transfer', 'change-members', 'join', 'drain', 'remove', 'keep', 'replace', 'lose-node', 'lose-volume', 'change-factor', 'upgrade',
+  ],
 }
 
 function faultColour(palette, kind) {

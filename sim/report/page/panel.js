@@ -75,7 +75,7 @@ class Panel {
     if (!row) return list
     if (call === undefined && !violation) list.push(['when', clockText(run.at[row], 1)])
     if (call === undefined) list.push([violation ? 'seen in' : 'what', rowLine(run, row)])
-    if (run.group[row]) list.push(['partition', `${run.group[row] - 1} (group ${run.group[row]})`])
+    if (run.group[row]) list.push(['group', `${run.group[row]} (${groupName(run.group[row])})`])
     if (call === undefined) list.push(...this.journey(row, copy))
     return list
   }

@@ -65,3 +65,10 @@ function bandLine(run, band) {
   return `${bandNames(run, band)}: ${band.text}, from ${clockText(band.from, 1e5)} to ${clockText(band.to, 1e5)}`
 }
 
+
+// DIRECTORY is the group that replicates the map. Each other one is its partition plus one.
+const DIRECTORY = 16385
+
+function groupName(group) {
+  return group === DIRECTORY ? 'directory' : `partition ${group - 1}`
+}

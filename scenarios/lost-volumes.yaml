@@ -1,0 +1,14 @@
+name: lost-volumes
+claim: A node with an empty disk takes the place of the member at its address, and never its id.
+duration: 25s
+cluster: {nodes: 3..5, partitions: 2..4, replication: 3}
+elastic: {start: any, grace: 10s, spare: 4}
+workload: {clients: 2..3, keys: 4..10, pause: 100ms, reads: 0.4}
+network: {latency: 2ms, loss: 0.01, duplicate: 0.01, reorder: 0.05}
+disk: {sync: 2ms, torn: 0.5}
+sizes: {snapshot: 500..50000, trailing: 0..10000, generation: 10000..200000}
+faults:
+  - {kind: lose-volume, target: any, every: 5s, for: 1s}
+  - {kind: wipe, target: any, every: 20s, for: 1s}
+  - {kind: crash, target: any, every: 6s, for: 1s}
+  - {kind: cut-pair, target: any, every: 8s, for: 2s}

@@ -1,0 +1,122 @@
+package check
+
+import (
+	"time"
+
+	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/ring"
+)
+
+// A Detector holds the checks of the controller's failure detection: which nodes it calls down, and for
+// how long. It compares that with the processes that ran and the heartbeats that arrived.
+type Detector struct {
+	directory *Directory
+	protocol  *Protocol
+	links     map[link]linkState
+	unfit     map[Node]time.Duration // when each node last said that it does not serve
+	baselines map[Node]baseline
+}
+
+// A link carries the heartbeats of one node to another.
+type link struct{ from, to Node }
+
+// A linkState says when a heartbeat last arrived, and since when they have without a gap.
+type linkState struct{ last, steady time.Duration }
+
+// A baseline is the downtime of a member when there was last no reason for it to grow.
+type baseline struct{ at, downtime time.Duration }
+
+const (
+	// memory is for how long a failure may show in what a controller decides.
+	memory = 4 * time.Second
+	// maxRate bounds how fast a clock runs, and maxUnrecorded what a controller has counted beside the map.
+	maxRate       = 1.5
+	maxUnrecorded = 2 * time.Second
+)
+
+// NewDetector returns checks that take the maps from d, and from p which processes run.
+func NewDetector(d *Directory, p *Protocol) *Detector {
+	return &Detector{directory: d, protocol: p, links: map[link]linkState{}, unfit: map[Node]time.Duration{}, baselines: map[Node]baseline{}}
+}
+
+// HeartbeatReceived is told when n gets a heartbeat of another node.
+func (d *Detector) HeartbeatReceived(n, from Node) {
+	l, now := d.links[link{from, n}], d.protocol.now()
+	if now-l.last > d.protocol.election/2 || d.protocol.MayNotSend != nil && d.protocol.MayNotSend(n, from) {
+		l.steady = now
+	}
+	d.links[link{from, n}] = linkState{now, l.steady}
+}
+
+// Unfit is told when n says that it has not read its journal, or that its disk is stuck.
+func (d *Detector) Unfit(n Node) { d.unfit[n] = d.protocol.now() }
+
+// Tick is called at least twice in an election timeout.
+func (d *Detector) Tick() {
+	for _, member := range d.directory.newest.Members {
+		if n := Node(member.ID); !d.suspect(n) {
+			d.baselines[n] = baseline{d.protocol.now(), member.Downtime}
+		}
+	}
+}
+
+// StepsProposed is told when a controller proposes steps. Those on an old map do not count.
+func (d *Detector) StepsProposed(s directory.Steps) {
+	m, now := d.directory.newest, d.protocol.now()
+	if s.Epoch != m.Epoch {
+		return
+	}
+	for _, next := range s.Members {
+		n := Node(next.ID)
+		old, _ := m.Member(next.ID)
+		base := d.baselines[n]
+		most := base.downtime + time.Duration(maxRate*float64(now-base.at)) + maxUnrecorded
+		switch {
+		case next.Down && !old.Down && !d.suspect(n):
+			d.directory.violate(WitnessesNeeded, n, "node %d is called down; for %v it has served, and at most one node has missed it", n, memory)
+		case next.Downtime > max(most, old.Downtime):
+			d.directory.violate(GraceKept, n, "node %d has a downtime of %v; it had %v when all was well with it, %v ago", n, next.Downtime, base.downtime, now-base.at)
+		case next.Downtime < old.Downtime && d.gone(n):
+			d.directory.violate(GraceKept, n, "the downtime of node %d falls from %v to %v while it does not run", n, old.Downtime, next.Downtime)
+		}
+	}
+}
+
+// suspect reports whether a controller may have reason to call n down: something was wrong with n
+// itself, or with its links to two nodes, or to the only one that counts.
+func (d *Detector) suspect(n Node) bool {
+	if !d.steady(n) || d.recent(d.unfit[n]) {
+		return true
+	}
+	possible, witnesses := 0, 0
+	for _, member := range d.directory.newest.Members {
+		o := Node(member.ID)
+		if o == n {
+			continue
+		}
+		if member.State == ring.Active {
+			possible++
+		}
+		if !d.gone(o) && !(d.steady(o) && d.works(link{n, o}) && d.works(link{o, n})) {
+			witnesses++
+		}
+	}
+	return witnesses >= min(2, possible)
+}
+
+// steady reports whether n has run, at its usual pace, for as long as a controller remembers.
+func (d *Detector) steady(n Node) bool {
+	since, started := d.protocol.since[n]
+	return started && !d.recent(since) && !d.protocol.absent[n] && !d.protocol.exempt[n]
+}
+
+// gone reports whether n has not run for as long.
+func (d *Detector) gone(n Node) bool { return d.protocol.absent[n] && !d.recent(d.protocol.since[n]) }
+
+// works reports whether a link has had no gap for as long.
+func (d *Detector) works(l link) bool {
+	s := d.links[l]
+	return d.protocol.now()-s.last <= d.protocol.election/2 && !d.recent(s.steady)
+}
+
+func (d *Detector) recent(t time.Duration) bool { return d.protocol.now()-t < memory }

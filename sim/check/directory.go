@@ -1,0 +1,258 @@
+package check
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+
+	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/raft"
+	"github.com/understudy-kv/understudy/ring"
+)
+
+// A Directory holds the checks of the maps of an elastic cluster, and of the moves in them. A map
+// counts as committed when a replica of the directory has applied the entry that made it.
+type Directory struct {
+	consensus *Consensus
+	newest    ring.Map
+	encoded   map[uint64][]byte  // by epoch, from the second on
+	nonces    map[Node]uint64    // of all that ever were members
+	running   map[Node]uint64    // the epoch that the process of each node has
+	sealed    map[Node]uint64    // the newest epoch on the disk of each node
+	copyFrom  map[int]raft.Index // by partition: what was committed when its move began
+}
+
+// NewDirectory returns checks that know the first map. They take time and the groups, which were
+// added before, from c, and report violations where it does.
+func NewDirectory(c *Consensus, first ring.Map) *Directory {
+	d := &Directory{
+		consensus: c, newest: first, encoded: map[uint64][]byte{}, nonces: map[Node]uint64{},
+		running: map[Node]uint64{}, sealed: map[Node]uint64{}, copyFrom: map[int]raft.Index{},
+	}
+	for _, m := range first.Members {
+		d.nonces[Node(m.ID)] = m.Nonce
+	}
+	return d
+}
+
+// Map returns the newest committed map, or the first one.
+func (d *Directory) Map() ring.Map { return d.newest }
+
+// EpochOf returns the epoch of the map that the process of n has.
+func (d *Directory) EpochOf(n Node) uint64 { return d.running[n] }
+
+// MapCommitted is told the map after each entry of the directory, when that is first applied.
+func (d *Directory) MapCommitted(m ring.Map) {
+	before, encoded := d.newest, m.AppendTo(nil)
+	if bytes.Equal(encoded, d.encoded[before.Epoch]) {
+		return
+	}
+	if m.Epoch != before.Epoch+1 {
+		d.violate(OneMap, 0, "the map changes from epoch %d to epoch %d", before.Epoch, m.Epoch)
+	}
+	d.newest, d.encoded[m.Epoch] = m, encoded
+	for _, member := range m.Members {
+		n := Node(member.ID)
+		_, stays := before.Member(member.ID)
+		if nonce, given := d.nonces[n]; given && (!stays || nonce != member.Nonce) {
+			d.violate(IDsOnce, n, "epoch %d gives the id %d, which was given before", m.Epoch, n)
+		}
+		d.nonces[n] = member.Nonce
+	}
+	for p := range m.Groups() {
+		g := d.group(p)
+		if founders := g.configurations[0].configuration.Voters; !sameNodes(m.FoundersOf(p), founders) {
+			d.consensus.violate(FoundersStay, g, "epoch %d names the founders %d; they were %d", m.Epoch, m.FoundersOf(p), founders)
+		}
+		old, moved := before.Move(p)
+		switch move, moves := m.Move(p); {
+		case moves && !moved:
+			g.membersMayChange, d.copyFrom[p] = true, raft.Index(len(g.committed))
+			d.mustKeepCopies(g, move)
+			d.mustWaitForGrace(g, before, move)
+		case moved && !moves:
+			d.mustHaveEnded(g, old, ring.Without(old.To, before.OwnersOf(p)))
+		}
+		d.MembersChanged(g.id)
+	}
+}
+
+// smallDirectory is how many replicas the directory keeps if there are as many active members.
+const smallDirectory = 3
+
+// mustKeepCopies judges a move that begins.
+func (d *Directory) mustKeepCopies(g *group, move ring.Move) {
+	m, factor := d.newest, d.newest.Replicas
+	if move.Partition == ring.Directory {
+		active := slices.DeleteFunc(slices.Clone(m.Members), func(o ring.Member) bool { return o.State != ring.Active })
+		factor = min(smallDirectory, len(active))
+	}
+	owners := m.OwnersOf(move.Partition)
+	for _, rule := range []struct {
+		what   string
+		counts func(ring.Member) bool
+	}{
+		{"dead", func(o ring.Member) bool { return !dead(m, o) }},
+		{"down", func(o ring.Member) bool { return !o.Down }},
+	} {
+		if had, has := count(m, owners, rule.counts), count(m, move.To, rule.counts); has < min(had, factor) {
+			d.consensus.violate(CopiesKept, g, "it moves from %d to %d: %d owners were not %s, %d will be, and the factor is %d",
+				owners, move.To, had, rule.what, has, factor)
+			return
+		}
+	}
+}
+
+// mustWaitForGrace refuses a move, decided on the map m, away from a node whose only fault is to be down.
+func (d *Directory) mustWaitForGrace(g *group, m ring.Map, move ring.Move) {
+	patient := m
+	patient.Members = slices.Clone(m.Members)
+	for i, member := range m.Members {
+		patient.Members[i].Down = dead(m, member)
+	}
+	goal, _ := directory.Goal(patient) // without one the owners stay
+	for _, id := range ring.Without(m.OwnersOf(move.Partition), move.To) {
+		if member, _ := m.Member(id); member.Down && !dead(m, member) && goal.Owns(id, move.Partition) {
+			d.consensus.violate(GraceKept, g, "it moves away from node %d, which has been down for %v of %v", id, member.Downtime, m.Settings.Grace)
+		}
+	}
+}
+
+// mustHaveEnded judges a move that is taken out of the map.
+func (d *Directory) mustHaveEnded(g *group, move ring.Move, newcomers []ring.NodeID) {
+	if !g.mayHaveCommitted(func(c raft.Configuration) bool { return c.Epoch == move.Epoch && c.Settled() }) {
+		d.consensus.violate(HoldersKnown, g, "its move to %d of epoch %d ends, and no such configuration is committed", move.To, move.Epoch)
+	}
+	for _, id := range newcomers {
+		if m := g.image(Node(id)); m.healthy() && m.last() < d.copyFrom[move.Partition] {
+			d.consensus.violate(CopiesKept, g, "node %d becomes an owner with a log up to %d; before the move %d entries were committed",
+				id, m.last(), d.copyFrom[move.Partition])
+		}
+	}
+}
+
+// MembersChanged is told when a configuration of the group was committed.
+func (d *Directory) MembersChanged(id Group) {
+	g, holders := d.consensus.groups[id], d.newest.Holders(int(id)-1)
+	named := func(c raft.Configuration) bool {
+		return !slices.ContainsFunc(c.Members(), func(n Node) bool { return !slices.Contains(holders, ring.NodeID(n)) })
+	}
+	if !g.mayHaveCommitted(named) {
+		d.consensus.violate(HoldersKnown, g, "its members are %d, and the map of epoch %d names %d",
+			d.consensus.Configuration(id).Members(), d.newest.Epoch, holders)
+	}
+}
+
+// mayHaveCommitted reports whether is holds for the last configuration that was applied, or for a later
+// one that a quorum of disks holds: its leader may know that before any replica applies it.
+func (g *group) mayHaveCommitted(is func(raft.Configuration) bool) bool {
+	now := g.configurations[len(g.configurations)-1]
+	for _, m := range g.images { // any order: one is enough
+		for _, l := range m.configurations {
+			holds := func(n Node) bool {
+				return g.images[n].counts(l.index, func(o *image) bool { return o.last() >= l.index && g.term(o, l.index) == g.term(m, l.index) })
+			}
+			if l.index > now.index && is(l.configuration) && quorum(l.configuration, holds) {
+				return true
+			}
+		}
+	}
+	return is(now.configuration)
+}
+
+// MapSealed is told when the disk of n has answered that the map of an epoch is durable.
+func (d *Directory) MapSealed(n Node, epoch uint64) { d.sealed[n] = max(d.sealed[n], epoch) }
+
+// Started is told with which map a process of n starts.
+func (d *Directory) Started(n Node, m ring.Map) {
+	d.running[n] = d.sealed[n]
+	d.MapAdopted(n, m)
+}
+
+// MapAdopted is told when n goes on with another map.
+func (d *Directory) MapAdopted(n Node, m ring.Map) {
+	if m.Epoch < d.running[n] {
+		d.violate(EpochsAscend, n, "node %d goes back from epoch %d to epoch %d", n, d.running[n], m.Epoch)
+	}
+	d.running[n] = m.Epoch
+	if m.Epoch > 1 && !bytes.Equal(m.AppendTo(nil), d.encoded[m.Epoch]) {
+		d.violate(OneMap, n, "node %d has a map of epoch %d that the directory has not committed", n, m.Epoch)
+	}
+}
+
+// StatusReported is told what a replica says of itself, at any time.
+func (d *Directory) StatusReported(id Group, s raft.Status) {
+	g := d.consensus.groups[id]
+	founders, voters := g.configurations[0].configuration.Voters, s.Configuration.Voters
+	if s.Configured == 0 && s.Snapshot == 0 && len(voters) > 0 && !slices.Equal(voters, founders) {
+		d.consensus.violate(FoundersStay, g, "node %d begins with the voters %d; the founders are %d", s.ID, voters, founders)
+	}
+}
+
+// Reached returns an error unless the group p has these owners by the map, as its voters, and no move.
+func (d *Directory) Reached(p int, owners []ring.NodeID) error {
+	g := d.group(p).id
+	_, moves := d.newest.Move(p)
+	switch c := d.consensus.Configuration(g); {
+	case moves:
+		return fmt.Errorf("%v still moves", g)
+	case !slices.Equal(d.newest.OwnersOf(p), owners):
+		return fmt.Errorf("%v has the owners %d, and belongs to %d", g, d.newest.OwnersOf(p), owners)
+	case !c.Settled() || !sameNodes(owners, c.Members()):
+		return fmt.Errorf("%v has the owners %d, and the members %d", g, owners, c.Members())
+	}
+	return nil
+}
+
+// Healthy reports whether no holder of a group has a damaged replica.
+func (d *Directory) Healthy() bool {
+	for p := range d.newest.Groups() {
+		for _, id := range d.newest.Holders(p) {
+			if m := d.group(p).image(Node(id)); !m.healthy() || m.newestCopy != nil {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+// Expendable reports whether each group keeps a majority without n, wherever its move has come to, and
+// if the controller drops the owners that are down.
+func (d *Directory) Expendable(n Node) bool {
+	m := d.newest
+	stays := func(o ring.Member) bool { return Node(o.ID) != n && !o.Down }
+	for p := range m.Groups() {
+		move, moves := m.Move(p)
+		fails := func(voters []ring.NodeID) bool { return 2*count(m, voters, stays) <= len(voters) }
+		if fails(m.OwnersOf(p)) || moves && (fails(move.To) || len(move.Via) > 0) {
+			return false
+		}
+	}
+	return true
+}
+
+func (d *Directory) group(p int) *group { return d.consensus.groups[Group(p+1)] }
+
+func (d *Directory) violate(check string, n Node, format string, args ...any) {
+	d.consensus.report(Violation{Check: check, At: d.consensus.now(), Text: fmt.Sprintf(format, args...), About: About{Node: n}})
+}
+
+// dead is what [ring.Map.Dead] must be.
+func dead(m ring.Map, member ring.Member) bool {
+	return member.Down && member.Downtime >= m.Settings.Grace
+}
+
+// count returns for how many of the nodes yes is true.
+func count(m ring.Map, nodes []ring.NodeID, yes func(ring.Member) bool) (n int) {
+	for _, member := range m.Members {
+		if slices.Contains(nodes, member.ID) && yes(member) {
+			n++
+		}
+	}
+	return n
+}
+
+// sameNodes reports whether the nodes of a map are those of a configuration, which are sorted.
+func sameNodes(nodes []ring.NodeID, sorted []Node) bool {
+	return slices.EqualFunc(slices.Sorted(slices.Values(nodes)), sorted, func(a ring.NodeID, b Node) bool { return Node(a) == b })
+}

@@ -1,0 +1,331 @@
+package cluster
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/client"
+	"github.com/understudy-kv/understudy/kv/controller"
+	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/kv/node"
+	"github.com/understudy-kv/understudy/ring"
+	"github.com/understudy-kv/understudy/sim"
+	"github.com/understudy-kv/understudy/sim/check"
+	"github.com/understudy-kv/understudy/sim/plan"
+)
+
+// Operator is the client from which all commands to the directory come: those of people, and those
+// that the process of a server sends as a client. No fault cuts it off.
+const Operator = actors.ClientBit
+
+// A fleet is what the harness knows of the servers of an elastic cluster, as their processes and
+// their operator would.
+type fleet struct {
+	addresses map[actors.NodeID]string
+	static    map[actors.NodeID]bool // run with a map without a directory
+	upgraded  map[actors.NodeID]bool // have had one with a directory, after a static start
+	// retired are the servers that never run again, and lost those whose disk is gone while the
+	// cluster may count on it.
+	retired, lost []actors.NodeID
+	added         int    // servers that faults have started
+	machines      int    // addresses so far
+	nonces        uint64 // so far
+	commands      int    // so far
+	unanswered    int    // of them
+	minFactor     int    // the lowest replication factor that was ever asked for
+}
+
+// Times of processes and operators.
+const (
+	commandTimeout = 5 * time.Second
+	commandPause   = 500 * time.Millisecond // before a command is repeated
+	// announceAfter is how long the others are silent until a process announces itself again.
+	announceAfter = 5 * time.Second
+)
+
+// controllerTimes are shorter than those of production, so that much happens in a short run.
+var controllerTimes = controller.Config{
+	Interval: 500 * time.Millisecond, Debounce: 500 * time.Millisecond, Stable: 2 * time.Second,
+	MoveTimeout: 20 * time.Second, Backoff: 10 * time.Second,
+}
+
+func (r *run) elastic() bool { return r.plan.Elastic.Enabled() }
+
+// newestMap is the last one that the directory has committed, or else the first.
+func (r *run) newestMap() ring.Map { return r.monitor.directory.Map() }
+
+// found returns the first map of an elastic cluster.
+func (r *run) found(members []ring.Member) (ring.Map, error) {
+	p := &r.plan
+	if p.Elastic.Start == plan.FromInit {
+		members = members[:1]
+	}
+	r.fleet = fleet{
+		addresses: map[actors.NodeID]string{}, static: map[actors.NodeID]bool{}, upgraded: map[actors.NodeID]bool{},
+		minFactor: p.Cluster.Replication,
+	}
+	for i := range members {
+		n := actors.NodeID(members[i].ID)
+		members[i].Address = r.newAddress()
+		r.fleet.addresses[n], r.fleet.static[n] = members[i].Address, p.Elastic.Start == plan.FromStatic
+	}
+	return directory.FirstMap(1, "simulated", members, p.Cluster.Partitions, ring.Settings{
+		Replicas: p.Cluster.Replication, Grace: p.Elastic.Grace, ElectionTimeout: electionTimeout,
+	})
+}
+
+func (r *run) newAddress() string {
+	r.fleet.machines++
+	return fmt.Sprintf("machine-%d:7100", r.fleet.machines)
+}
+
+// addOperator adds the client of the operator, and lets the first servers join that are no founders.
+func (r *run) addOperator() {
+	r.world.AddNode(Operator, func(func(string, actors.Actor) actors.Ref) {})
+	r.world.Observe(sim.KindsOf(sim.Halted), func(e *sim.Event) {
+		if n := e.Node; errors.Is(e.Err, node.ErrRemoved) {
+			r.world.After(0, func() { r.retire(n) })
+		}
+	})
+	r.monitor.forgotten = func(n actors.NodeID) { r.world.After(announceAfter, func() { r.announce(n) }) }
+	for range r.plan.Cluster.Nodes - len(r.servers) {
+		r.joinAs(ring.Member{Address: r.newAddress()}, 0)
+	}
+}
+
+// prepare does what a process does before it starts its node: it saves its first map, or takes the
+// one on its disk, and announces itself. Only a founder can compute its first map again.
+func (r *run) prepare(n actors.NodeID, c node.Config) node.Config {
+	if r.fleet.static[n] {
+		c.Map = ring.Map{Cluster: c.Map.Cluster, Epoch: 1, Members: c.Map.Members, Owners: c.Map.Owners}
+		return c
+	}
+	files := r.disks[n].Offline()
+	m, err := node.LoadMap(files)
+	if r.world.Incarnation(n) == 1 {
+		m, err = c.Map, node.SaveMap(files, c.Map)
+	}
+	switch {
+	case err == nil:
+		c.Map = m
+	case !errors.Is(err, node.ErrNoMap) || !r.isFounder(n):
+		r.monitor.fail(check.Recovery, check.Node(n), fmt.Sprintf("node %v cannot start: %v", n, err))
+	}
+	if n != r.monitor.onOldCopy && !r.disksHit.wiped[n] {
+		r.monitor.directory.Started(check.Node(n), c.Map)
+		c.OnMap = func(m ring.Map) { r.monitor.directory.MapAdopted(check.Node(n), m) }
+	}
+	r.world.After(0, func() { r.announce(n) })
+	return c
+}
+
+// announce tells the directory the addresses of a server while its process lives. That ends if it
+// is no member any more.
+func (r *run) announce(n actors.NodeID) {
+	if !slices.Contains(r.servers, n) || !r.world.Up(n) {
+		return
+	}
+	self, life := ring.Member{ID: ring.NodeID(n), Address: r.fleet.addresses[n]}, r.world.Incarnation(n)
+	if r.redisAddress != nil {
+		self.Redis = r.redisAddress(self.ID)
+	}
+	lives := func() bool { return r.world.Up(n) && r.world.Incarnation(n) == life }
+	r.command(directory.Command{Kind: directory.Announce, Member: self}, lives, func(_ ring.Map, no *directory.Refusal) {
+		if no != nil && no.Code == directory.NodeRemoved {
+			r.retire(n)
+		}
+	})
+}
+
+// joinAs starts the process of a new server. So many times it ends before it has noted its id.
+func (r *run) joinAs(self ring.Member, crashes int) {
+	r.fleet.nonces++
+	self.Nonce = r.fleet.nonces
+	forever := func() bool { return true }
+	r.command(directory.Command{Kind: directory.Join, Member: self}, forever, func(m ring.Map, no *directory.Refusal) {
+		if no != nil {
+			return // the node that it was to replace is gone
+		}
+		i := slices.IndexFunc(m.Members, func(member ring.Member) bool { return member.Nonce == self.Nonce })
+		switch {
+		case i < 0 || r.disks[actors.NodeID(m.Members[i].ID)] != nil:
+			r.fail(check.IDsOnce, fmt.Sprintf("the answer to a server that joins, of epoch %d, has no new id for it", m.Epoch))
+		case crashes > 0:
+			r.joinAs(self, crashes-1)
+		default:
+			n := actors.NodeID(m.Members[i].ID)
+			r.fleet.addresses[n] = self.Address
+			r.servers = append(slices.Clip(r.servers), n)
+			r.addServer(n, m)
+		}
+	})
+}
+
+// rediscover tells a client which servers there are, as the addresses that it was given would.
+func (r *run) rediscover(c actors.Ref) {
+	r.world.After(0, func() {
+		for _, n := range r.servers {
+			r.world.Send(c, client.Contact{Node: n})
+		}
+	})
+}
+
+// retire ends a server for good.
+func (r *run) retire(n actors.NodeID) {
+	if slices.Contains(r.servers, n) {
+		r.servers, r.fleet.retired = r.others(n), append(r.fleet.retired, n)
+		r.world.Crash(n)
+	}
+}
+
+// command sends c to the directory, each time by a new client. It repeats c as long as again says so,
+// until the answer is one that will not change.
+func (r *run) command(c directory.Command, again func() bool, done func(ring.Map, *directory.Refusal)) {
+	r.fleet.commands++
+	r.fleet.unanswered++
+	config := r.clientConfig()
+	config.Contacts = r.servers
+	sender := r.world.Spawn(Operator, fmt.Sprint("client/", r.fleet.commands), client.NewActor(config))
+	r.world.Send(sender, &client.AdminCall{Command: c, Timeout: commandTimeout, Done: func(call *client.AdminCall) {
+		var no *directory.Refusal
+		if call.Err == nil || errors.As(call.Err, &no) && no.Code != directory.TryAgain {
+			r.world.After(0, func() {
+				r.fleet.unanswered--
+				done(call.Map, no)
+			})
+			return
+		}
+		r.world.After(commandPause, func() {
+			if r.fleet.unanswered--; again() {
+				r.command(c, again, done)
+			}
+		})
+	}})
+}
+
+// request sends a command of the operator, who gives up when the faults end, and accepts a refusal.
+func (r *run) request(c directory.Command) (lift func()) {
+	r.command(c, func() bool { return r.world.Now() < r.plan.Duration }, func(ring.Map, *directory.Refusal) {})
+	return func() {}
+}
+
+func (r *run) drain(_ *plan.Strike, n actors.NodeID) func() {
+	return r.request(directory.Command{Kind: directory.Drain, Nodes: ringIDs(n)})
+}
+
+func (r *run) remove(_ *plan.Strike, n actors.NodeID) func() {
+	return r.request(directory.Command{Kind: directory.Remove, Nodes: ringIDs(n), Lost: slices.Contains(r.fleet.lost, n)})
+}
+
+// keep does nothing to a server that is not being emptied.
+func (r *run) keep(_ *plan.Strike, n actors.NodeID) func() {
+	if m, _ := r.newestMap().Member(ring.NodeID(n)); m.State != ring.Draining && m.State != ring.Removing {
+		return nil
+	}
+	return r.request(directory.Command{Kind: directory.Keep, Nodes: ringIDs(n)})
+}
+
+// safeFactor is the lowest replication factor with which a group outlives the loss of a disk.
+const safeFactor = 3
+
+// changeFactor asks for no unsafe factor before the controller can know of each loss: the copies
+// that it keeps might be those that are gone.
+func (r *run) changeFactor(s *plan.Strike, _ actors.NodeID) func() {
+	if s.Factor < safeFactor && !r.whole() {
+		return nil
+	}
+	r.fleet.minFactor = min(r.fleet.minFactor, s.Factor)
+	return r.request(directory.Command{Kind: directory.Configure, Settings: ring.Settings{Replicas: s.Factor}})
+}
+
+func (r *run) join(s *plan.Strike, _ actors.NodeID) func() { return r.replace(s, 0) }
+
+// replace starts a server in the place of n, or of none, if there is one to spare.
+func (r *run) replace(s *plan.Strike, n actors.NodeID) func() {
+	if r.fleet.added >= r.plan.Elastic.Spare {
+		return nil
+	}
+	r.fleet.added++
+	r.joinAs(ring.Member{Address: r.newAddress(), Replaces: ring.NodeID(n)}, s.After)
+	return func() {}
+}
+
+func (r *run) loseNode(s *plan.Strike, n actors.NodeID) func() {
+	if !r.lose(n) {
+		return nil
+	}
+	return func() {
+		switch s.Then {
+		case plan.Remove:
+			r.remove(s, n)
+		case plan.Replace:
+			r.replace(s, n)
+		}
+	}
+}
+
+func (r *run) loseVolume(s *plan.Strike, n actors.NodeID) func() {
+	if r.fleet.added >= r.plan.Elastic.Spare || !r.lose(n) {
+		return nil
+	}
+	r.fleet.added++
+	return func() { r.joinAs(ring.Member{Address: r.fleet.addresses[n]}, s.After) }
+}
+
+// lose takes a server and its disk away, if the cluster can do without them.
+func (r *run) lose(n actors.NodeID) bool {
+	if !r.canLose(n) || r.joining() {
+		return false
+	}
+	r.retire(n)
+	r.noteLoss(n)
+	return true
+}
+
+// noteLoss is told that the disk of n is gone. A directory that has not started waits for n, unless
+// the operator tells the others not to.
+func (r *run) noteLoss(n actors.NodeID) {
+	r.fleet.lost = append(r.fleet.lost, n)
+	if waits := func() bool { return !r.newestMap().Bootstrapped() }; waits() {
+		r.command(directory.Command{Kind: directory.Upgrade, Nodes: ringIDs(n)}, waits, func(ring.Map, *directory.Refusal) {})
+	}
+}
+
+// whole reports whether the cluster has got over all losses and damage.
+func (r *run) whole() bool {
+	m := r.newestMap()
+	for _, n := range r.fleet.lost {
+		if member, is := m.Member(ring.NodeID(n)); is && (!member.Down || m.Held()[member.ID] > 0) {
+			return false
+		}
+	}
+	return r.monitor.directory.Healthy()
+}
+
+// upgrade restarts a server of a static cluster with a map that has a directory.
+func (r *run) upgrade(s *plan.Strike, n actors.NodeID) func() {
+	if !r.fleet.static[n] {
+		return nil
+	}
+	r.setStatic(n, false)
+	return func() {
+		waitedFor := func(o actors.NodeID) bool { return !r.fleet.upgraded[o] }
+		if s.Reverts && len(r.fleet.lost) == 0 && slices.ContainsFunc(r.servers, waitedFor) {
+			r.setStatic(n, true)
+		}
+	}
+}
+
+// setStatic changes with which map a server starts, and restarts it unless it is down.
+func (r *run) setStatic(n actors.NodeID, static bool) {
+	r.fleet.static[n], r.fleet.upgraded[n] = static, true
+	if r.world.Up(n) {
+		r.world.Crash(n)
+		r.boot(n)
+	}
+}
+
+func ringIDs(n actors.NodeID) []ring.NodeID { return []ring.NodeID{ring.NodeID(n)} }

@@ -1,0 +1,156 @@
+package cluster
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/kv/wire"
+	"github.com/understudy-kv/understudy/ring"
+	"github.com/understudy-kv/understudy/sim"
+	"github.com/understudy-kv/understudy/sim/check"
+)
+
+const (
+	// settleLimit is how long the controller of a healed cluster may take for its work, beyond the
+	// grace, in which a lost node dies or the downtime of others runs out.
+	settleLimit = time.Minute
+	// settlePoll is how often the harness looks whether it is done.
+	settlePoll = 100 * time.Millisecond
+	// maxIdleRounds is how often a controller without work may ask for a status in idleTime.
+	maxIdleRounds = 2
+)
+
+// ifElastic returns a step of the recovery that only elastic clusters take.
+func ifElastic(step func(*run)) func(*run) {
+	return func(r *run) {
+		if r.elastic() {
+			step(r)
+		}
+	}
+}
+
+// checkSettled waits until the controller has nothing left to do.
+func (r *run) checkSettled() {
+	for _, n := range slices.Clone(r.fleet.lost) {
+		r.retire(n) // one whose disk was wiped has tried for long enough
+	}
+	limit := settleLimit + r.plan.Elastic.Grace + r.extraTime()
+	for end := r.world.Now() + limit; !r.over(); r.world.RunUntil(r.over, settlePoll) {
+		r.addMissingServer()
+		rule, err := r.findWork()
+		if err == nil {
+			return
+		}
+		if r.world.Now() >= end {
+			r.failf(rule, "%v, %v after healing", err, limit)
+			return
+		}
+	}
+}
+
+// addMissingServer does the one thing for which a cluster needs its operator: it adds a server if too few
+// are left to take the place of those that are lost.
+func (r *run) addMissingServer() {
+	m, left := r.newestMap(), 0
+	for _, n := range r.servers {
+		if member, is := m.Member(ring.NodeID(n)); is && (member.State == ring.Active || member.State == ring.Joining) {
+			left++
+		}
+	}
+	if len(r.fleet.lost) > 0 && r.fleet.unanswered == 0 && left < max(m.Replicas, safeFactor) {
+		r.joinAs(ring.Member{Address: r.newAddress()}, 0)
+	}
+}
+
+// findWork finds what is still to be done in a healed cluster, with the check that demands it.
+func (r *run) findWork() (rule string, err error) {
+	m := r.newestMap()
+	held := m.Held()
+	switch {
+	case !m.Bootstrapped():
+		return check.Progress, errors.New("the directory has not started")
+	case r.fleet.unanswered > 0 || r.world.InFlight(Operator) > 0:
+		return check.Progress, fmt.Errorf("%d commands to the directory have no answer", r.fleet.unanswered)
+	}
+	for _, member := range m.Members {
+		switch runs := slices.Contains(r.servers, actors.NodeID(member.ID)); {
+		case !runs && (held[member.ID] > 0 || !m.Dead(member)):
+			return check.DeadReplaced, fmt.Errorf("node %d is lost, and holds %d replicas with a downtime of %v", member.ID, held[member.ID], member.Downtime)
+		case runs && (member.Down || member.Downtime > 0):
+			return check.MovesEnd, fmt.Errorf("node %d runs, and is still down or has downtime", member.ID)
+		case runs && member.State == ring.Joining, member.State == ring.Removing, member.State == ring.Draining && held[member.ID] > 0:
+			return check.MovesEnd, fmt.Errorf("node %d is still %v", member.ID, member.State)
+		}
+	}
+	goal, err := directory.Goal(m)
+	if err != nil {
+		return check.MovesEnd, err
+	}
+	for p := range m.Groups() {
+		if err := r.monitor.directory.Reached(p, goal.OwnersOf(p)); err != nil {
+			return check.MovesEnd, err
+		}
+	}
+	for _, n := range r.servers {
+		if m.WasRemoved(ring.NodeID(n)) {
+			return check.NothingLeft, fmt.Errorf("node %v is no member, and still runs", n)
+		}
+		if epoch := r.monitor.directory.EpochOf(check.Node(n)); epoch != m.Epoch {
+			return check.Convergence, fmt.Errorf("node %v has the map of epoch %d, and the newest is %d", n, epoch, m.Epoch)
+		}
+	}
+	for p, owners := range goal.Owners {
+		if leader := r.leaderOf(p); ring.NodeID(leader) != owners[0] {
+			return check.LeadersSpread, fmt.Errorf("node %d leads partition %d, and the ring prefers node %d", leader, p, owners[0])
+		}
+	}
+	return "", nil
+}
+
+// checkControllerRests demands that a controller without work changes nothing, and seldom asks.
+func (r *run) checkControllerRests() {
+	epoch, asked, first := r.newestMap().Epoch, 0, r.servers[0]
+	r.world.Observe(sim.KindsOf(sim.Sent), func(e *sim.Event) {
+		if _, asks := e.Message.(wire.StatusRequest); asks && e.To == (actors.Ref{Node: first, Name: wire.Name}) {
+			asked++
+		}
+	})
+	r.world.RunUntil(r.over, idleTime)
+	if made := r.newestMap().Epoch - epoch; made > 0 || asked > maxIdleRounds {
+		r.failf(check.ControllerRests, "in %v without work the controller made %d maps, and asked node %v for its status %d times", idleTime, made, first, asked)
+	}
+}
+
+// describeMap tells what the newest map of an elastic cluster says, and why its moves wait.
+func (r *run) describeMap() (lines []string) {
+	if !r.elastic() {
+		return nil
+	}
+	m := r.newestMap()
+	lines = append(lines, fmt.Sprintf("the map of epoch %d has %d replicas of %d", m.Epoch, m.Replicas, m.Settings.Replicas))
+	for _, member := range m.Members {
+		lines = append(lines, fmt.Sprintf("  node %d is %s", member.ID, Condition(m, member)))
+	}
+	for _, move := range m.Moves {
+		lines = append(lines, fmt.Sprintf("  %s moves from %d to %d since epoch %d", ring.GroupName(move.Partition), m.OwnersOf(move.Partition), move.To, move.Epoch))
+	}
+	for _, w := range r.monitor.waits {
+		lines = append(lines, "  the controller says: "+w.Reason)
+	}
+	return lines
+}
+
+// Condition says in a few words what a map holds of a member, such as "draining and down".
+func Condition(m ring.Map, member ring.Member) string {
+	switch {
+	case m.Dead(member):
+		return member.State.String() + " and dead"
+	case member.Down:
+		return member.State.String() + " and down"
+	}
+	return member.State.String()
+}

@@ -1,0 +1,39 @@
+package disk
+
+import "github.com/understudy-kv/understudy/actors"
+
+// Offline is the files of a disk as a process uses them before its actors start. Calls take no time.
+type Offline struct{ disk *Disk }
+
+// Offline returns the files of d. Nothing may be under way on it.
+func (d *Disk) Offline() Offline { return Offline{d} }
+
+// List returns the names of the sealed files.
+func (o Offline) List() ([]string, error) { return o.disk.Files(), nil }
+
+// Read returns a piece of a sealed file. It leaves the failure of [Disk.FailRead] to the actors.
+func (o Offline) Read(name string, piece int) actors.FileRead {
+	d := o.disk
+	failures := d.failRead
+	d.failRead = 0
+	defer func() { d.failRead = failures }()
+	return d.compareRead(d.read(name, piece))
+}
+
+// Write adds a piece to a file that is not sealed.
+func (o Offline) Write(name string, piece []byte) (pieces int, err error) {
+	return o.disk.write(name, piece)
+}
+
+// Seal makes a file durable.
+func (o Offline) Seal(name string) (pieces int, err error) {
+	return o.disk.seal(name, o.disk.backSeal(name))
+}
+
+// Remove removes a file, if there is one.
+func (o Offline) Remove(name string) error {
+	made := o.disk.backRemoveFile(name)
+	o.disk.removeFile(name)
+	o.disk.acknowledge(made)
+	return made.err
+}

@@ -1,0 +1,102 @@
+package plan
+
+import (
+	"slices"
+	"time"
+
+	"github.com/understudy-kv/understudy/sim"
+)
+
+// Elastic gives a cluster a directory and a controller, so that its members can change. The zero
+// value stands for a cluster whose map is fixed.
+//
+// The directory numbers the servers that join. So a plan may name a server that is not there when
+// the time comes: its number then counts round those that are.
+type Elastic struct {
+	Start Start         `yaml:"start"`
+	Grace time.Duration `yaml:"grace"` // for which a server may be down before it is dead
+	Spare int           `yaml:"spare"` // how many servers faults may add
+}
+
+// Enabled reports whether the cluster is elastic.
+func (e Elastic) Enabled() bool { return e != Elastic{} }
+
+// A Start is how an elastic cluster comes to its first servers.
+type Start string
+
+// The starts.
+const (
+	// FromInit: server 1 founds the cluster alone, and the others join it at once.
+	FromInit Start = "init"
+	// FromMembers: all servers are founders, and compute the same first map.
+	FromMembers Start = "members"
+	// FromStatic: the same, but the map of each is without a directory until its [Upgrade].
+	FromStatic Start = "static"
+	// FromAny, in a scenario, lets the seed draw one of the others.
+	FromAny Start = "any"
+)
+
+var starts = []Start{FromInit, FromMembers, FromStatic}
+
+// followUps are what an operator may do about a node that is lost.
+var followUps = []FaultKind{"", Remove, Replace}
+
+// Limits of elastic clusters.
+const (
+	minGrace  = time.Second // as in production
+	maxFactor = 5           // of those that are drawn
+)
+
+// Servers returns how many servers a plan has, with those that faults may add.
+func (p Plan) Servers() int { return p.Cluster.Nodes + p.Elastic.Spare }
+
+// drawElastic draws the start. A static cluster is upgraded in the first third of the run, and some
+// of its servers go back once before.
+func (d *drawing) drawElastic(e Elastic) {
+	if e.Start == FromAny {
+		e.Start = starts[d.seed.Stream("start").IntN(len(starts))]
+	}
+	d.plan.Elastic = e
+	if e.Start != FromStatic {
+		return
+	}
+	for n := 1; n <= d.plan.Cluster.Nodes; n++ {
+		s := d.seed.Stream("upgrade", uint64(n))
+		at := s.Between(0, d.plan.Duration/3)
+		if s.Chance(0.5) {
+			d.plan.Strikes = append(d.plan.Strikes, Strike{At: at / 4, For: at / 2, Kind: Upgrade, Target: On(n), Reverts: true})
+		}
+		d.plan.Strikes = append(d.plan.Strikes, Strike{At: at, Kind: Upgrade, Target: On(n)})
+	}
+}
+
+// factor draws a replication factor.
+func (d *drawing) factor(s *sim.Stream) int { return 1 + s.IntN(min(d.plan.Servers(), maxFactor)) }
+
+// validate judges e for a cluster that begins in one of these ways.
+func (e Elastic) validate(allowed []Start) error {
+	switch {
+	case !e.Enabled():
+	case !slices.Contains(allowed, e.Start):
+		return badField("elastic.start", "must be one of %v, not %q", allowed, e.Start)
+	case e.Grace < minGrace || e.Grace > maxDuration:
+		return badField("elastic.grace", "must lie between %v and %v, not %v", minGrace, maxDuration, e.Grace)
+	case e.Spare < 0 || e.Spare > MaxNodes:
+		return badField("elastic.spare", "must lie in 0..%d, not %d", MaxNodes, e.Spare)
+	}
+	return nil
+}
+
+// validateFault refuses a fault that is for the other kind of cluster.
+func (e Elastic) validateFault(path string, k FaultKind, ofController bool) error {
+	const remedy = "needs an elastic cluster: add a line such as elastic: {start: members, grace: 5s, spare: 3}"
+	switch {
+	case !e.Enabled() && k.Family() == Growth:
+		return badField(path+".kind", "%s %s", k, remedy)
+	case !e.Enabled() && ofController:
+		return badField(path+".target", "%s %s", Controller, remedy)
+	case e.Enabled() && k == ChangeMembers:
+		return badField(path+".kind", "%s does not go with an elastic cluster, whose controller chooses the members: take %s or %s", k, Drain, ChangeFactor)
+	}
+	return nil
+}
