@@ -41,15 +41,14 @@ type task struct {
 func (d *Disk) queue(t task) {
 	d.tasks = append(d.tasks, t)
 	if len(d.tasks) == 1 {
-		d.work()
+		d.work(func() {})
 	}
 }
 
-// work begins the first task.
-func (d *Disk) work() {
-	if begin := d.tasks[0].begin; begin != nil {
-		begin()
-	}
+// work begins the first task. The backing hears of it after the task before it has ended: a seal
+// may follow a write at once.
+func (d *Disk) work(endPrevious func()) {
+	begin := d.tasks[0].begin
 	later := d.later
 	if d.tasks[0].opens {
 		later = d.laterOpened
@@ -58,10 +57,15 @@ func (d *Disk) work() {
 		do := d.tasks[0].do
 		d.tasks = slices.Delete(d.tasks, 0, 1)
 		if len(d.tasks) > 0 {
-			d.work()
+			d.work(do)
+		} else {
+			do()
 		}
-		do()
 	})
+	endPrevious()
+	if begin != nil {
+		begin()
+	}
 }
 
 // pace returns how long it takes to do something to so many bytes of a file.
