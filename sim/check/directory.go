@@ -68,7 +68,7 @@ func (d *Directory) MapCommitted(m ring.Map) {
 		switch move, moves := m.Move(p); {
 		case moves && !moved:
 			g.membersMayChange, d.copyFrom[p] = true, raft.Index(len(g.committed))
-			d.mustKeepCopies(g, move)
+			d.mustKeepCopies(g, before, move)
 			d.mustWaitForGrace(g, before, move)
 		case moved && !moves:
 			d.mustHaveEnded(g, old, ring.Without(old.To, before.OwnersOf(p)))
@@ -80,11 +80,12 @@ func (d *Directory) MapCommitted(m ring.Map) {
 // smallDirectory is how many replicas the directory keeps if there are as many active members.
 const smallDirectory = 3
 
-// mustKeepCopies judges a move that begins.
-func (d *Directory) mustKeepCopies(g *group, move ring.Move) {
-	m, factor := d.newest, d.newest.Replicas
+// mustKeepCopies judges a move that begins. It was decided on the map before, with the knowledge of
+// which members are down that the newest one has.
+func (d *Directory) mustKeepCopies(g *group, before ring.Map, move ring.Move) {
+	m, factor := d.newest, before.Replicas
 	if move.Partition == ring.Directory {
-		active := slices.DeleteFunc(slices.Clone(m.Members), func(o ring.Member) bool { return o.State != ring.Active })
+		active := slices.DeleteFunc(slices.Clone(before.Members), func(o ring.Member) bool { return o.State != ring.Active })
 		factor = min(smallDirectory, len(active))
 	}
 	owners := m.OwnersOf(move.Partition)

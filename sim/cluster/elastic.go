@@ -312,7 +312,7 @@ func (r *run) upgrade(s *plan.Strike, n actors.NodeID) func() {
 	}
 	r.setStatic(n, false)
 	return func() {
-		waitedFor := func(o actors.NodeID) bool { return !r.fleet.upgraded[o] }
+		waitedFor := func(o actors.NodeID) bool { return r.fleet.static[o] && !r.fleet.upgraded[o] }
 		if s.Reverts && len(r.fleet.lost) == 0 && slices.ContainsFunc(r.servers, waitedFor) {
 			r.setStatic(n, true)
 		}
