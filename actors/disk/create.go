@@ -6,6 +6,8 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+
+	"github.com/understudy-kv/understudy/actors"
 )
 
 // newIdentityFile is the name of the identity file until [Create] has finished. It tells the files of
@@ -31,6 +33,21 @@ func Peek(dir string) (Identity, error) {
 	}
 	return l.Identity, err
 }
+
+// Sealed reads the sealed files of the data directory that it names. Like [Peek] it changes nothing.
+type Sealed string
+
+// List is that of [Files].
+func (s Sealed) List() ([]string, error) { return s.files().List() }
+
+// Read is that of [Files].
+func (s Sealed) Read(name string, piece int) actors.FileRead {
+	f := s.files()
+	defer f.close()
+	return f.Read(name, piece)
+}
+
+func (s Sealed) files() *Files { return &Files{dir: filepath.Join(string(s), filesDirectory)} }
 
 // Create turns a blank directory into that of a node. It calls fill, with the directory locked, to
 // seal the first files and to say which node it is. After an error or a crash the directory is either

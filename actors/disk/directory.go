@@ -124,7 +124,7 @@ func openIdentity(v Volume, dir string, id Identity) (*registry, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := r.label.check(dir, id); err != nil {
+	if err := r.label.Check(dir, id); err != nil {
 		return nil, err
 	}
 	next := r.label
@@ -178,6 +178,15 @@ func lockDirectory(dir string) (*os.File, error) {
 		return nil, errors.Join(err, f.Close())
 	}
 	return f, nil
+}
+
+// CheckUnused returns an error that wraps [ErrInUse] while another process has locked the directory.
+func CheckUnused(dir string) error {
+	lock, err := lockDirectory(dir)
+	if err != nil {
+		return err
+	}
+	return lock.Close()
 }
 
 // holder returns the process id in the lock file.

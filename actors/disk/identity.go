@@ -51,15 +51,15 @@ type listing struct {
 	salt uint64
 }
 
-// check describes why the directory that bears l is not that of id.
-func (l label) check(dir string, id Identity) error {
-	if l.Cluster != id.Cluster {
+// Check describes why the directory dir, which has this identity, is not the one that is wanted.
+func (id Identity) Check(dir string, want Identity) error {
+	if id.Cluster != want.Cluster {
 		return foreignError{fmt.Sprintf("data directory %s belongs to cluster %016x, not to cluster %016x. "+
-			"Choose another directory, or start the node with the cluster it belongs to", dir, l.Cluster, id.Cluster)}
+			"Choose another directory, or start the node with the cluster it belongs to", dir, id.Cluster, want.Cluster)}
 	}
-	if l.Node != id.Node {
+	if id.Node != want.Node {
 		return foreignError{fmt.Sprintf("data directory %s belongs to node %d of this cluster, not to node %d. "+
-			"Choose another directory, or start the node with its own number", dir, l.Node, id.Node)}
+			"Choose another directory, or start the node with its own number", dir, id.Node, want.Node)}
 	}
 	return nil
 }

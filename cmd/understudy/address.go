@@ -285,13 +285,19 @@ func listenAt(address string) string {
 func (c serverConfig) warnOfMembers() {
 	for _, m := range c.members {
 		for _, address := range []string{m.Address, m.Redis} {
-			host, _, _ := net.SplitHostPort(address)
-			if ip, err := netip.ParseAddr(host); err == nil && ip.IsUnspecified() {
+			if isUnspecified(address) {
 				c.log.Warn("others cannot find a member at this address: name the one that they dial in --members, "+
 					"and give this one to --listen or --listen-redis", "member", m.ID, "address", address)
 			}
 		}
 	}
+}
+
+// isUnspecified reports whether an address names no machine, as that of all interfaces does.
+func isUnspecified(address string) bool {
+	host, _, _ := net.SplitHostPort(address)
+	ip, err := netip.ParseAddr(host)
+	return host == "" || err == nil && ip.IsUnspecified()
 }
 
 // shown is how people know an address to listen at.

@@ -61,7 +61,7 @@ A figure of one machine says little; compare figures that were measured side by 
 	flags.DurationVar(&f.duration, "duration", 5*time.Second, "time for each cell of the table")
 	flags.Var(&f.password, "password-file", "file with the password of what answers at --addr; its own cluster has none")
 	f.add(cmd)
-	cmd.AddCommand(newCatchUp(), newRestart(), newReclaim())
+	cmd.AddCommand(newCatchUp(), newRestart(), newRolling(), newReclaim())
 	return cmd
 }
 

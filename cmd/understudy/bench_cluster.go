@@ -32,6 +32,7 @@ import (
 type clusterFlags struct {
 	partitions int
 	data       string
+	program    string // this one if empty
 	json       bool
 	tls        tlsFlags
 	secured    *tls.Config // of these flags
@@ -54,7 +55,7 @@ func (f *clusterFlags) secure() (err error) {
 // start starts a cluster of so many processes, with flags for them.
 func (f clusterFlags) start(ctx context.Context, nodes int, serve ...string) (*localCluster, error) {
 	flags := slices.Concat([]string{"--partitions", strconv.Itoa(f.partitions)}, f.tls.arguments(), serve)
-	p := &localCluster{data: f.data, flags: flags, tls: f.secured, errors: os.Stderr, commands: make([]*exec.Cmd, nodes)}
+	p := &localCluster{program: f.program, data: f.data, flags: flags, tls: f.secured, errors: os.Stderr, commands: make([]*exec.Cmd, nodes)}
 	return p, p.begin(ctx)
 }
 

@@ -9,9 +9,11 @@ import (
 	"net"
 	"strconv"
 	"strings"
+	"sync"
 
 	"github.com/spf13/cobra"
 
+	"github.com/understudy-kv/understudy/kv/node"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -78,14 +80,13 @@ func (f devFlags) validate() error {
 	if last := f.port + peerPortOffset + f.nodes - 1; f.port < 1 || last > 65535 {
 		return fmt.Errorf("--port %d: the ports %d to %d must lie in 1..65535", f.port, f.port, last)
 	}
-	_, err := replicationOf(f.replication, f.nodes)
+	err := checkReplication(f.replication, f.nodes)
 	return errors.Join(err, f.http.validate(f.nodes), f.settings.validate())
 }
 
 // shape is the cluster of valid flags.
 func (f devFlags) shape() shape {
-	s := shape{name: "dev", partitions: f.partitions}
-	s.replication, _ = replicationOf(f.replication, f.nodes)
+	s := shape{name: "dev", partitions: f.partitions, replication: f.replication}
 	for i := range f.nodes {
 		s.members = append(s.members, ring.Member{
 			ID:      ring.NodeID(i + 1),
@@ -118,24 +119,39 @@ func dev(ctx context.Context, f devFlags, out, errs io.Writer) (err error) {
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
 	go secured.watch(ctx)
+	var running sync.WaitGroup
+	unstopped := make([]error, f.nodes)
+	defer func() {
+		running.Wait()
+		err = cmp.Or(err, cmp.Or(unstopped...))
+	}()
 	var health []string
 	for _, m := range s.members {
+		life, end := context.WithCancelCause(ctx)
 		server, failure := startServer(ctx, serverConfig{
-			shape: s, settings: f.settings, id: m.ID, dir: nodeDir(f.data, m.ID), listen: m.Address, redis: m.Redis, nodes: f.nodes,
+			shape: s, settings: f.settings, self: m, dir: nodeDir(f.data, m.ID), dev: true,
 			http: f.http.of(s.members, int(m.ID)-1), security: secured, log: log.With("node", m.ID),
-			failed: func(err error) { fail(fmt.Errorf("node %d: %w", m.ID, err)) },
+			failed: end,
 		})
-		if failure == nil {
-			defer func() { err = cmp.Or(err, stopWithin(f.settings.stopTimeout(), server.stop)) }()
-		}
-		if ctx.Err() != nil {
-			return ended(ctx) // perhaps because of a node that was started before
-		}
 		if failure != nil {
-			return fmt.Errorf("node %d: %w", m.ID, failure)
-		}
-		if server.health != "" {
+			end(failure)
+		} else if server.health != "" {
 			health = append(health, server.health)
+		}
+		running.Go(func() {
+			<-life.Done()
+			if cause := context.Cause(life); errors.Is(cause, node.ErrRemoved) {
+				fmt.Fprintf(out, "node %d was removed from the cluster; the others go on\n", m.ID)
+			} else {
+				fail(fmt.Errorf("node %d: %w", m.ID, cause))
+			}
+			if failure == nil {
+				unstopped[m.ID-1] = server.stopInTime()
+			}
+		})
+		if ctx.Err() != nil || failure != nil && !errors.Is(failure, node.ErrRemoved) {
+			<-ctx.Done()
+			return ended(ctx) // perhaps because of a node that was started before
 		}
 	}
 	printDev(out, f, s, health)
@@ -154,7 +170,7 @@ func ended(ctx context.Context) error {
 
 func printDev(out io.Writer, f devFlags, s shape, health []string) {
 	fmt.Fprintf(out, "understudy %s: %d nodes, %d partitions of %d replicas, data in %s\n\n",
-		version(), f.nodes, s.partitions, s.replication, f.data)
+		version(), f.nodes, s.partitions, s.replicas(), f.data)
 	for _, m := range s.members {
 		fmt.Fprintf(out, "  node %d   redis-cli -p %d   understudy get KEY --addr %s\n",
 			m.ID, f.port+int(m.ID)-1, m.Address)

@@ -136,7 +136,7 @@ func TestServeRefusesForeignDirectory(t *testing.T) {
 	}
 	s := devFlags{nodes: 3, port: devPort(t), partitions: 4, replication: 3}.shape()
 	_, err := startServer(t.Context(), serverConfig{
-		shape: s, settings: defaults(), id: 2, dir: nodeDir(data, 1), listen: loopback(0), redis: loopback(0), failed: func(error) {},
+		shape: s, settings: defaults(), self: s.members[1], dir: nodeDir(data, 1), listen: loopback(0), redis: loopback(0), failed: func(error) {},
 	})
 	if err == nil || !strings.Contains(err.Error(), "belongs to node 1 of this cluster, not to node 2") {
 		t.Errorf("startServer: %v", err)

@@ -9,6 +9,7 @@ import (
 	"github.com/KimMachineGun/automemlimit/memlimit"
 
 	"github.com/understudy-kv/understudy/actors/tcp"
+	"github.com/understudy-kv/understudy/ring"
 )
 
 // A descriptors says how the file descriptors of a node are shared out, so that clients never
@@ -35,11 +36,12 @@ const (
 
 // shareDescriptors shares out what the process may open; each of so many nodes in it gets the
 // same. The runtime has already raised the soft limit to the hard one.
-func shareDescriptors(s shape, nodes int) (descriptors, error) {
+func shareDescriptors(m ring.Map, nodes int) (descriptors, error) {
 	var limit syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit); err != nil {
 		return descriptors{}, fmt.Errorf("how many files may be open: %w", err)
 	}
+	s := shape{members: m.Members, partitions: m.Partitions(), replication: m.Replicas}
 	return s.descriptors(int(min(limit.Cur, 1<<30)) / max(nodes, 1)), nil
 }
 

@@ -85,7 +85,7 @@ func TestWrongUse(t *testing.T) {
 		{[]string{"dev", "--data", t.TempDir(), "--partitions", "0"}, "partitions"},
 		{[]string{"dev", "--replication-factor", "4"}, "--replication-factor 4: choose 1 to 3, the number of nodes"},
 		{[]string{"serve", "--members", members, "--node", "1", "--replication-factor", "2"}, "choose 1 to 1"},
-		{[]string{"serve"}, "--members is missing"},
+		{[]string{"serve"}, "--data-dir is missing"},
 		{[]string{"serve", "--members", "one"}, `"one" is not of the form ID=ADDRESS/REDIS`},
 		{[]string{"serve", "--members", members}, "--node is missing"},
 		{[]string{"serve", "--members", members, "--node", "2"}, "--node 2 is not among the members"},

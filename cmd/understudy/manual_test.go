@@ -24,7 +24,7 @@ func TestManualListsFlags(t *testing.T) {
 		}
 	}
 	root, known := newRoot(), []string{}
-	for _, verb := range []string{"serve", "dev", "status", "ready", "get", "put", "del", "incr", "cas"} {
+	for _, verb := range []string{"init", "serve", "dev", "status", "ready", "get", "put", "del", "incr", "cas"} {
 		cmd, _, err := root.Find([]string{verb})
 		if err != nil {
 			t.Fatal(err)

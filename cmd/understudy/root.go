@@ -108,7 +108,7 @@ Simulations have more, see 'understudy sim --help'.`,
 		return usage(fmt.Errorf("%w; see '%s --help'", flagError(cmd, err), cmd.CommandPath()))
 	})
 	root.SetUsageTemplate(strings.ReplaceAll(root.UsageTemplate(), ".FlagUsages", fmt.Sprintf(".FlagUsagesWrapped %d", helpWidth)))
-	return group(root, newDev(), newServe(), newStatus(), newReady(),
+	return group(root, newDev(), newInit(), newServe(), newStatus(), newReady(),
 		newGet(), newPut(), newDel(), newIncr(), newCas(),
 		newSim(), newBench(), newVersion())
 }

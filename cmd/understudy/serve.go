@@ -8,19 +8,21 @@ import (
 	"io"
 	"log/slog"
 	"slices"
+	"strings"
+	"unicode"
+	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/ring"
 )
 
 // serveFlags say which node to run.
 type serveFlags struct {
-	node        uint64
-	cluster     string
+	memberFlags
 	members     []string
-	data        string
 	listen      string
 	redis       string
 	partitions  int
@@ -29,21 +31,30 @@ type serveFlags struct {
 	settings    settings
 	tls         nodeTLSFlags
 	log         logFlags
+	given       func(flag string) bool
 }
 
 func newServe() *cobra.Command {
 	var f serveFlags
 	cmd := &cobra.Command{
-		Use:   "serve --node ID --members LIST --data-dir DIR",
+		Use:   "serve --data-dir DIR [--join ADDRESSES --advertise ADDRESS]",
 		Short: "Run one node of a cluster",
-		Long: `Serve runs one node. Every node is given the same --cluster, --members, --partitions,
---replication-factor and --election-timeout, and its own --node and --data-dir.
+		Long: `Serve runs one node. On an empty data directory it joins the cluster that answers at
+--join, and gets its share of the data. While there is none, it waits: a cluster is founded
+by 'understudy init', once, on one machine. Later starts need only --data-dir; --join then
+helps to find nodes whose addresses have changed.
 
+A new node at the address of a member that is down replaces that member. At another
+address --replace does the same.
+
+Nodes can also found a cluster together, without init. Each is given the same --cluster,
+--members, --partitions, --replication-factor and --election-timeout, and its own --node.
 A member is ID=ADDRESS/REDIS: its number, host:port for nodes and Go clients, and
 host:port for Redis clients. Members are separated by commas.
 
 With --tls-cert, --tls-key and --tls-ca all connections use TLS. The certificate of a node
-names the host of its ADDRESS. Nodes and Go clients show one another certificates;
+names the host that it advertises, and any by which --join finds it. Nodes and Go clients
+show one another certificates.
 Redis clients show one as well, unless --tls-auth-clients says otherwise.
 
 The data directory belongs to one node of one cluster, and says so when it is given
@@ -53,7 +64,10 @@ An interrupt or SIGTERM ends the node in order: it hands over what it leads, ans
 clients that wait, and stops, which takes a few seconds at most. A second one ends it at
 once, which is as safe, but the others have to miss it first. SIGHUP changes nothing, nor
 does a closed output.`,
-		Example: `  M=1=10.0.0.1:7100/10.0.0.1:7000,2=10.0.0.2:7100/10.0.0.2:7000,3=10.0.0.3:7100/10.0.0.3:7000
+		Example: `  understudy serve --data-dir /var/lib/understudy --advertise 10.0.0.2:7100 --join 10.0.0.1:7100
+  understudy serve --data-dir /var/lib/understudy --advertise 10.0.0.9:7100 --join 10.0.0.1:7100 --replace 2
+
+  M=1=10.0.0.1:7100/10.0.0.1:7000,2=10.0.0.2:7100/10.0.0.2:7000,3=10.0.0.3:7100/10.0.0.3:7000
   understudy serve --node 1 --members $M --data-dir /var/lib/understudy`,
 		Args: exactly(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -64,11 +78,12 @@ does a closed output.`,
 		},
 	}
 	flags := cmd.Flags()
-	flags.Uint64Var(&f.node, "node", 0, "number of this node among the members")
-	flags.StringVar(&f.cluster, "cluster", "understudy", "name of the cluster")
-	flags.Var(&list{items: &f.members}, "members", "all members of the cluster, each ID=ADDRESS/REDIS")
-	flags.StringVar(&f.data, "data-dir", "", "directory for the data of this node")
-	flags.StringVar(&f.listen, "listen", "", "address to listen on for nodes and Go clients (default: as in --members; if that is a name, all interfaces)")
+	f.given = flags.Changed
+	f.memberFlags.add(flags)
+	flags.Uint64Var(&f.self.Replaces, "replace", 0, "number of the member whose place this node takes when it joins; that one is then removed")
+	flags.Uint64Var(&f.self.ID, "node", 0, "number of this node among --members")
+	flags.Var(&list{items: &f.members}, "members", "all nodes that found the cluster together, each ID=ADDRESS/REDIS")
+	flags.StringVar(&f.listen, "listen", "", "address to listen on for nodes and Go clients (default: as advertised; if that is a name, all interfaces)")
 	flags.StringVar(&f.redis, "listen-redis", "", "address to listen on for Redis clients (default: the same)")
 	f.http.add(flags, `address to tell by HTTP whether the node is ready, and its metrics; or "off"`)
 	addShapeFlags(flags, &f.partitions, &f.replication)
@@ -78,63 +93,113 @@ does a closed output.`,
 	return cmd
 }
 
-// defaultReplication is how many nodes hold each partition where there are enough.
-const defaultReplication = 3
+// memberFlags are what init and serve have in common, so that both run with the same environment.
+type memberFlags struct {
+	data    string
+	cluster string
+	seeds   []string
+	self    ring.Member
+}
+
+func (f *memberFlags) add(flags *pflag.FlagSet) {
+	flags.StringVar(&f.data, "data-dir", "", "directory for the data of this node")
+	flags.StringVar(&f.cluster, "cluster", "understudy", "name of the cluster; a node that is given one joins no other")
+	flags.Var(&list{items: &f.seeds}, "join", "addresses of nodes, each host:port; a name stands for all its DNS records")
+	flags.StringVar(&f.self.Address, "advertise", "", "host:port at which nodes and Go clients reach this node (default: as before)")
+	flags.StringVar(&f.self.Redis, "advertise-redis", "", "the same for Redis clients (default: as before, or port 7000 of that host)")
+	flags.StringVar(&f.self.Zone, "zone", "", "what fails together with this node, such as a rack; replicas are spread over zones (default: as before)")
+}
+
+func (f memberFlags) validate() error {
+	if f.data == "" {
+		return errors.New("--data-dir is missing: say where this node keeps its data")
+	}
+	zone := f.self.Zone
+	if len(zone) > ring.MaxTextBytes || !utf8.ValidString(zone) || strings.ContainsFunc(zone, func(r rune) bool { return !unicode.IsPrint(r) }) {
+		return fmt.Errorf("--zone %q: choose printable text of up to %d bytes", zone, ring.MaxTextBytes)
+	}
+	return cmp.Or(
+		checkAddresses("join", examplePort, f.seeds...),
+		checkAdvertised("advertise", examplePort, f.self.Address),
+		checkAdvertised("advertise-redis", exampleRedisPort, f.self.Redis),
+	)
+}
+
+// checkAdvertised says why others could not dial an address, if one is given.
+func checkAdvertised(flag, port, address string) error {
+	switch err := checkAddresses(flag, port, address); {
+	case address == "":
+	case err != nil:
+		return err
+	case len(address) > ring.MaxTextBytes:
+		return fmt.Errorf("--%s: an address has at most %d bytes", flag, ring.MaxTextBytes)
+	case isUnspecified(address):
+		return fmt.Errorf("--%s %s names no machine: write it as others find it, such as 10.0.0.1:%s", flag, address, port)
+	}
+	return nil
+}
+
+const (
+	// shapePartitions is the default of --members and dev. It is part of the id of their clusters, so
+	// it can never change.
+	shapePartitions = 16
+	partitionsUsage = "how many partitions the keys are divided into; fixed for the life of the cluster"
+)
 
 // addShapeFlags adds what dev and serve have in common.
 func addShapeFlags(flags *pflag.FlagSet, partitions, replication *int) {
-	flags.IntVar(partitions, "partitions", 16, "how many partitions the keys are divided into; fixed for the life of the cluster")
+	flags.IntVar(partitions, "partitions", shapePartitions, partitionsUsage)
 	flags.IntVar(replication, "replication-factor", 0,
-		fmt.Sprintf("how many nodes hold each partition (default %d, or all if there are fewer)", defaultReplication))
+		fmt.Sprintf("how many nodes hold each partition of a new cluster (default %d, or all if there are fewer)", directory.DefaultReplicas))
 }
 
-// replicationOf is the replication factor that was asked for, or the default.
-func replicationOf(asked, nodes int) (int, error) {
-	switch {
-	case asked == 0:
-		return min(defaultReplication, nodes), nil
-	case asked < 0 || asked > nodes:
-		return 0, fmt.Errorf("--replication-factor %d: choose 1 to %d, the number of nodes", asked, nodes)
+// checkReplication checks the factor of a cluster that so many nodes found; 0 is the default.
+func checkReplication(asked, nodes int) error {
+	if asked < 0 || asked > nodes {
+		return fmt.Errorf("--replication-factor %d: choose 1 to %d, the number of nodes", asked, nodes)
 	}
-	return asked, nil
+	return nil
 }
 
 func (f serveFlags) config() (serverConfig, error) {
-	s := shape{name: f.cluster, partitions: f.partitions}
-	var err error
-	if s.members, err = parseMembers(f.members); err != nil {
+	s, err := f.shape()
+	checked := f.settings
+	if len(s.members) == 0 && !checked.electionGiven() {
+		checked.election = 2 * checked.heartbeat // that of the cluster is not known yet
+	}
+	if err := cmp.Or(err, f.validate(), checked.validate(), f.checkListen(), f.http.validate(1)); err != nil {
 		return serverConfig{}, err
 	}
-	slices.SortFunc(s.members, func(a, b ring.Member) int { return int(int64(a.ID) - int64(b.ID)) })
-	replication, err := replicationOf(f.replication, len(s.members))
-	s.replication = replication
-	me := slices.IndexFunc(s.members, func(m ring.Member) bool { return m.ID == f.node })
-	switch {
-	case len(s.members) == 0:
-		return serverConfig{}, errors.New("--members is missing: name every node of the cluster")
-	case f.node == 0:
-		return serverConfig{}, errors.New("--node is missing: say which of the members this is")
-	case me < 0:
-		return serverConfig{}, fmt.Errorf("--node %d is not among the members", f.node)
-	case err != nil:
-		return serverConfig{}, err
-	case f.data == "":
-		return serverConfig{}, errors.New("--data-dir is missing: say where this node keeps its data")
-	}
-	if err := cmp.Or(f.settings.validate(), f.checkListen(), f.http.validate(1)); err != nil {
-		return serverConfig{}, err
-	}
-	listen := cmp.Or(f.listen, listenAt(s.members[me].Address))
-	redis := cmp.Or(f.redis, listenAt(s.members[me].Redis))
-	taken := append(slices.Clone(s.members), ring.Member{ID: f.node, Address: listen, Redis: redis})
-	if err := f.http.checkDistinct(taken, 1); err != nil {
-		return serverConfig{}, err
-	}
+	self, listed := f.self, s.listed(f.self.ID)
+	self.Address, self.Redis = cmp.Or(self.Address, listed.Address), cmp.Or(self.Redis, listed.Redis)
 	return serverConfig{
-		shape: s, settings: f.settings, id: f.node, dir: f.data,
-		listen: listen, redis: redis,
-		http: f.http.of(s.members, 0),
-	}, nil
+		shape: s, settings: f.settings, self: self, seeds: f.seeds, dir: f.data,
+		listen: f.listen, redis: f.redis, http: f.http,
+	}, f.http.checkDistinct(s.members, 1)
+}
+
+// shape returns what the flags say of the cluster. Without --members defaults say nothing.
+func (f serveFlags) shape() (s shape, err error) {
+	if len(f.members) > 0 || f.given("cluster") {
+		s.name = f.cluster
+	}
+	if len(f.members) > 0 || f.given("partitions") {
+		s.partitions = f.partitions
+	}
+	if s.members, err = parseMembers(f.members); err != nil || len(s.members) == 0 {
+		return s, err
+	}
+	slices.SortFunc(s.members, func(a, b ring.Member) int { return cmp.Compare(a.ID, b.ID) })
+	switch {
+	case len(f.seeds) > 0 || f.self.Replaces != 0:
+		return s, errors.New("--members founds a cluster, --join and --replace are for one that exists: leave --members and --node out")
+	case f.self.ID == 0:
+		return s, errors.New("--node is missing: say which of the members this is")
+	case s.listed(f.self.ID).ID == 0:
+		return s, fmt.Errorf("--node %d is not among the members", f.self.ID)
+	}
+	s.replication = f.replication
+	return s, checkReplication(f.replication, len(s.members))
 }
 
 // checkListen looks at the addresses that are given beside those of the members.
@@ -159,7 +224,7 @@ func serve(ctx context.Context, f serveFlags, out, errs io.Writer) (err error) {
 		return usage(err)
 	}
 	slog.SetDefault(c.log) // for packages that are not given one
-	if c.security, err = f.tls.load(c.address(), c.log); err != nil {
+	if c.security, err = f.tls.load(c.self.Address, c.log); err != nil {
 		return usage(err)
 	}
 	respectMemoryLimit(c.log)
@@ -167,9 +232,15 @@ func serve(ctx context.Context, f serveFlags, out, errs io.Writer) (err error) {
 	defer fail(nil)
 	c.failed = fail
 	go c.security.watch(ctx)
-	s, err := startServer(ctx, c)
+	var s *server
+	if len(c.members) == 0 {
+		err = awaitIdentity(ctx, c, out)
+	}
 	if err == nil {
-		defer func() { err = cmp.Or(err, stopWithin(f.settings.stopTimeout(), s.stop)) }()
+		s, err = startServer(ctx, c)
+	}
+	if err == nil {
+		defer func() { err = cmp.Or(err, s.stopInTime()) }()
 	}
 	if ctx.Err() != nil && !errors.Is(err, errUnstopped) {
 		return ended(ctx)
@@ -177,8 +248,9 @@ func serve(ctx context.Context, f serveFlags, out, errs io.Writer) (err error) {
 	if err != nil {
 		return err
 	}
+	c = s.config
 	fmt.Fprintf(out, "understudy %s: node %d of %d, Redis clients at %s, nodes and Go clients at %s\n",
-		version(), c.id, len(c.members), shown(c.redis), shown(c.listen))
+		version(), c.self.ID, len(c.stored.Members), shown(c.redis), shown(c.listen))
 	if s.health != "" {
 		fmt.Fprintf(out, "health and metrics at %s\n", s.health)
 	}
@@ -187,7 +259,7 @@ func serve(ctx context.Context, f serveFlags, out, errs io.Writer) (err error) {
 	<-ctx.Done()
 	err = ended(ctx)
 	if err == nil {
-		s.drain(out, f.settings.stopTimeout(), len(c.members))
+		s.drain(out)
 	}
 	return err
 }

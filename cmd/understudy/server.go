@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"hash/fnv"
 	"io"
 	"log/slog"
 	"net"
@@ -28,71 +27,29 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// A shape is what all nodes of a cluster must agree on.
-type shape struct {
-	name        string // of the cluster
-	members     []ring.Member
-	partitions  int
-	replication int
-}
-
-// places draws the cluster map.
-func (s shape) places() (ring.Map, error) {
-	owners, err := ring.Place(ring.Config{Members: s.members, Partitions: s.partitions, Replicas: s.replication})
-	if err != nil {
-		return ring.Map{}, err
-	}
-	return ring.Map{Cluster: s.id(), Epoch: 1, Members: s.members, Owners: owners}, nil
-}
-
-// id stands for the shape, addresses aside: nodes that were told different shapes
-// place partitions differently, and must refuse one another and one another's data.
-func (s shape) id() uint64 {
-	h := fnv.New64a()
-	fmt.Fprintf(h, "%s/%d/%d", s.name, s.partitions, s.replication)
-	for _, m := range s.members {
-		fmt.Fprintf(h, "/%d %s", m.ID, m.Zone)
-	}
-	return max(h.Sum64(), 1)
-}
-
-// network stands for all that nodes must agree on to talk to one another. A leader relies on
-// vote leases of one election timeout: if that of its followers were shorter, it would answer
-// reads when another one may lead.
-func (c serverConfig) network() uint64 {
-	h := fnv.New64a()
-	fmt.Fprintf(h, "%d/%d", c.shape.id(), c.settings.election)
-	return max(h.Sum64(), 1)
-}
-
-// A serverConfig says which node to run.
+// A serverConfig says which node to run. What it leaves open, [serverConfig.identify] fills in.
 type serverConfig struct {
 	shape
 	settings settings
-	id       ring.NodeID
+	self     ring.Member
+	seeds    []string
+	stored   ring.Map // the newest on its disk, or the first
 	dir      string
 	listen   string // for nodes and clients
 	redis    string
 	http     httpFlags
 	security security
 	log      *slog.Logger
-	nodes    int // that share this process; 0 is one
-	// failed is told once why the node gave up.
+	dev      bool // all members of the shape run in this process
+	// failed is told why the node gave up.
 	failed func(error)
-}
-
-// address is where others dial the node.
-func (c serverConfig) address() string {
-	for _, m := range c.members {
-		if m.ID == c.id {
-			return m.Address
-		}
-	}
-	return ""
 }
 
 // A server is one running node: the only place where the real world is assembled.
 type server struct {
+	config    serverConfig // complete
+	discovery *discovery
+	cancel    context.CancelFunc // ends the discovery
 	store     *disk.Store
 	engine    *hollywood.Engine
 	transport *tcp.Transport
@@ -108,80 +65,99 @@ type server struct {
 // startServer runs a node until [server.stop]. What cannot be had, such as a port
 // or the data directory, is told at once.
 func startServer(ctx context.Context, c serverConfig) (_ *server, err error) {
-	s := &server{}
-	var listeners []net.Listener
-	defer func() {
-		if err != nil {
-			for _, l := range listeners { // to close one twice does no harm
-				l.Close()
-			}
-			err = cmp.Or(stopWithin(c.settings.stopTimeout(), s.stop), err)
-		}
-	}()
-	files, err := shareDescriptors(c.shape, c.nodes)
+	if err := c.identify(ctx); err != nil {
+		return nil, err
+	}
+	nodes := 1
+	if c.dev {
+		nodes = len(c.members)
+	} else if err := c.checkRivals(ctx); err != nil {
+		return nil, err
+	}
+	files, err := shareDescriptors(c.stored, nodes)
 	if err != nil {
-		return s, err
+		return nil, err
 	}
 	files.warn(c.log)
 	password, err := c.settings.password.judge(c.log)
 	if err != nil {
-		return s, usage(err)
+		return nil, usage(err)
 	}
-	peers, err := listenOn("listen", c.listen)
+	ports, err := c.openPorts()
 	if err != nil {
+		return nil, err
+	}
+	s := &server{config: c}
+	ctx, s.cancel = context.WithCancel(ctx)
+	defer func() {
+		if err != nil {
+			ports.close()
+			err = cmp.Or(s.stopInTime(), err)
+		}
+	}()
+	if err := s.assemble(c, ports.peers, files.peers); err != nil {
 		return s, err
 	}
-	listeners = append(listeners, peers)
-	redis, err := listenOn("listen-redis", c.redis)
-	if err != nil {
+	if s.client, err = client.Attach(ctx, s.engine, actors.NodeID(c.self.ID), client.Config{Log: c.log}); err != nil {
 		return s, err
 	}
-	listeners = append(listeners, redis)
-	redis = c.security.listener(redis, c.log)
-	health, err := c.http.listen(c.log)
-	if err != nil {
-		return s, err
-	}
-	if health != nil {
-		listeners = append(listeners, health)
-	}
-	if err := s.assemble(c, peers, files.peers); err != nil {
-		return s, err
-	}
-	if s.client, err = client.Attach(ctx, s.engine, actors.NodeID(c.id), client.Config{Log: c.log}); err != nil {
-		return s, err
-	}
-	s.monitor = admin.StartMonitor(s.client, actors.NodeID(c.id), func() {
-		s.engine.Send(actors.Ref{Node: actors.NodeID(c.id), Name: wire.Name}, node.CaughtUp{})
+	s.monitor = admin.StartMonitor(s.client, actors.NodeID(c.self.ID), func() {
+		s.engine.Send(actors.Ref{Node: actors.NodeID(c.self.ID), Name: wire.Name}, node.CaughtUp{})
 	})
+	s.wait.Go(func() { s.discovery.watch(ctx, s.monitor) })
+	s.wait.Go(func() { s.discovery.announce(ctx, s.client, s.monitor) })
 	durations := admin.NewTimedStore(s.client)
 	s.redis = resp.New(resp.Config{
-		Store: durations, Self: uint64(c.id), Version: version(), Log: c.log, MaxConnections: files.redis,
+		Store: durations, Self: c.self.ID, Version: version(), Log: c.log, MaxConnections: files.redis,
 		Password: password,
 		Loading:  func() bool { return s.monitor.State().Loading() },
 	})
-	s.serveHTTP(c, health, durations)
+	s.serveHTTP(c, ports.health, durations)
 	s.wait.Go(func() {
-		if err := s.redis.Serve(redis); err != nil && !errors.Is(err, net.ErrClosed) {
+		if err := s.redis.Serve(c.security.listener(ports.redis, c.log)); err != nil && !errors.Is(err, net.ErrClosed) {
 			c.failed(fmt.Errorf("serving Redis clients: %w", err))
 		}
 	})
 	return s, nil
 }
 
+// ports are the listeners of a node.
+type ports struct {
+	peers, redis net.Listener
+	health       net.Listener // nil for none
+}
+
+func (c serverConfig) openPorts() (p ports, err error) {
+	if p.peers, err = listenOn("listen", c.listen); err == nil {
+		p.redis, err = listenOn("listen-redis", c.redis)
+	}
+	if err == nil {
+		p.health, err = c.http.listen(c.log)
+	}
+	if err != nil {
+		p.close()
+	}
+	return p, err
+}
+
+// close closes all listeners. To close one twice does no harm.
+func (p ports) close() {
+	for _, l := range []net.Listener{p.peers, p.redis, p.health} {
+		if l != nil {
+			l.Close()
+		}
+	}
+}
+
 // assemble starts the node's actors on a real disk and a real network.
 func (s *server) assemble(c serverConfig, peers net.Listener, limits tcp.Limits) (err error) {
-	places, err := c.places()
-	if err != nil {
-		return usage(err)
-	}
-	if s.store, err = disk.Open(c.dir, disk.Identity{Cluster: c.shape.id(), Node: actors.NodeID(c.id)}); err != nil {
-		return explainDirectory(err)
+	if s.store, err = disk.Open(c.dir, disk.Identity{Cluster: c.stored.Cluster, Node: actors.NodeID(c.self.ID)}); err != nil {
+		return err
 	}
 	s.syncs = admin.NewSyncDurations()
 	s.store.Observe(s.syncs.Record)
 	s.engine, err = hollywood.New(hollywood.Config{
-		Node: actors.NodeID(c.id), Storage: s.store, Log: c.log,
+		Node: actors.NodeID(c.self.ID), Storage: s.store, Log: c.log,
 		Halt: func(err error) { c.failed(fmt.Errorf("data directory %s: %w", c.dir, err)) },
 	})
 	if err != nil {
@@ -190,7 +166,10 @@ func (s *server) assemble(c serverConfig, peers net.Listener, limits tcp.Limits)
 	if err := s.connect(c, peers, limits); err != nil {
 		return err
 	}
-	s.engine.Spawn(wire.Name, node.New(c.settings.apply(node.Default(places))))
+	config := c.settings.apply(node.Default(c.startMap()))
+	config.OnMap = s.discovery.setMap
+	s.engine.Spawn(wire.Name, node.New(config))
+	s.engine.Spawn(discoveryName, s.discovery)
 	return nil
 }
 
@@ -200,14 +179,12 @@ const strayRedis = "-ERR this port is for nodes and Go clients: Redis clients ha
 
 // connect gives the engine its network.
 func (s *server) connect(c serverConfig, peers net.Listener, limits tcp.Limits) (err error) {
-	addresses := make(map[actors.NodeID]string, len(c.members))
-	for _, m := range c.members {
-		if m.ID != c.id {
-			addresses[actors.NodeID(m.ID)] = m.Address
-		}
+	addresses := map[actors.NodeID]string{} // at once, since certificates are checked against them
+	for _, m := range withAddresses(c.stored, c.listed).Members {
+		addresses[actors.NodeID(m.ID)] = m.Address
 	}
 	s.transport, err = tcp.New(tcp.Config{
-		Node:        actors.NodeID(c.id),
+		Node:        actors.NodeID(c.self.ID),
 		Cluster:     c.network(),
 		Incarnation: s.store.Incarnation(),
 		Directory:   s.store.Directory(),
@@ -222,21 +199,17 @@ func (s *server) connect(c serverConfig, peers net.Listener, limits tcp.Limits) 
 	})
 	if err == nil {
 		s.engine.SetTransport(s.transport)
+		s.discovery = newDiscovery(c, s.transport)
 	}
 	return err
 }
 
-// explainDirectory says what a user who named the right directory may have changed.
-func explainDirectory(err error) error {
-	if errors.Is(err, disk.ErrForeign) {
-		return fmt.Errorf("%w. The name of the cluster, the numbers of its members, the partitions and the "+
-			"replication factor must be those that the directory was made with", err)
-	}
-	return err
-}
+// stopInTime is stop, unless the disk does not answer.
+func (s *server) stopInTime() error { return stopWithin(s.config.settings.stopTimeout(), s.stop) }
 
 // stop ends the node in order: no more requests, no more messages, then the disk.
 func (s *server) stop() {
+	s.cancel()
 	if s.redis != nil {
 		s.redis.Close()
 	}
@@ -373,10 +346,11 @@ func (s *server) serveHTTP(c serverConfig, l net.Listener, durations *admin.Time
 
 // drain ends the service in order. First the node hands over what it leads while it still
 // serves, so that no client waits for an election timeout. Then it answers the requests
-// under way. Each may take as long as timeout allows. The only node of a cluster hands
+// under way. Each may take as long as the stop timeout allows. The only node of a cluster hands
 // nothing over.
-func (s *server) drain(out io.Writer, timeout time.Duration, members int) {
-	if members > 1 {
+func (s *server) drain(out io.Writer) {
+	timeout := s.config.settings.stopTimeout()
+	if len(s.discovery.newest().Members) > 1 {
 		fmt.Fprintln(out, "handing over to the other nodes; another signal ends this one at once")
 		s.transferLeadership(out, timeout)
 	}

@@ -115,7 +115,7 @@ func TestShutdownOfOnlyNode(t *testing.T) {
 	port := devPort(t)
 	s := shape{partitions: 1, replication: 1, members: []ring.Member{{ID: 1, Address: loopback(port + peerPortOffset), Redis: loopback(port)}}}
 	server, err := startServer(t.Context(), serverConfig{
-		shape: s, settings: defaults(), id: 1, dir: t.TempDir(), listen: s.members[0].Address, redis: s.members[0].Redis,
+		shape: s, settings: defaults(), self: s.members[0], dir: t.TempDir(), listen: s.members[0].Address, redis: s.members[0].Redis,
 		log: slog.New(slog.DiscardHandler), failed: func(err error) { t.Error(err) },
 	})
 	if err != nil {
@@ -123,7 +123,7 @@ func TestShutdownOfOnlyNode(t *testing.T) {
 	}
 	defer server.stop()
 	var said strings.Builder
-	if server.drain(&said, defaults().stopTimeout(), len(s.members)); said.Len() > 0 {
+	if server.drain(&said); said.Len() > 0 {
 		t.Errorf("it says %q", said.String())
 	}
 }

@@ -21,9 +21,15 @@ type settings struct {
 	rate       int // a second
 	generation int
 	password   passwordPath
+
+	electionFlag *pflag.Flag
 }
 
-const mib = 1 << 20
+const (
+	mib           = 1 << 20
+	minHeartbeat  = time.Millisecond
+	electionUsage = "a partition whose leader is silent for once to twice this long elects another; the same on all nodes"
+)
 
 // defaults are the settings of a node that is told none.
 func defaults() settings {
@@ -46,8 +52,8 @@ func (s *settings) add(flags *pflag.FlagSet) {
 			"without, each batch of reads costs a round of messages, and clocks may run as they like")
 	flags.Float64Var(&s.drift, "clock-drift", s.drift,
 		"how much faster one clock may run than another, as a fraction; with --leases reads rest on it")
-	flags.DurationVar(&s.election, "election-timeout", s.election,
-		"a partition whose leader is silent for once to twice this long elects another; the same on all nodes")
+	flags.DurationVar(&s.election, "election-timeout", s.election, electionUsage+",\nwhich keep that of their cluster unless it is given")
+	s.electionFlag = flags.Lookup("election-timeout")
 	flags.DurationVar(&s.heartbeat, "heartbeat", s.heartbeat, "how often a leader that has nothing to say says so")
 	flags.IntVar(&s.snapshots, "snapshot-every", s.snapshots,
 		"MiB written to a partition before its whole state goes to disk, where each write counts about 200 bytes more than "+
@@ -57,6 +63,9 @@ func (s *settings) add(flags *pflag.FlagSet) {
 		"MiB that the journal grows before what is of no use in it goes; bounds the time of a start")
 	flags.Var(&s.password, "password-file", "file with the password that Redis clients have to give; read again when it changes")
 }
+
+// electionGiven reports whether the election timeout counts even if the cluster map has another.
+func (s settings) electionGiven() bool { return s.electionFlag != nil && s.electionFlag.Changed }
 
 // maxSizeMiB bounds sizes: far more than makes sense, and nothing overflows.
 const maxSizeMiB = 1 << 20
@@ -75,7 +84,7 @@ func (s settings) validateTimes() error {
 	switch {
 	case !(s.drift >= 0 && s.drift < 1):
 		return fmt.Errorf("--clock-drift %v: choose a fraction from 0 to below 1, such as 0.05 for 5 %%", s.drift)
-	case s.heartbeat < time.Millisecond:
+	case s.heartbeat < minHeartbeat:
 		return fmt.Errorf("--heartbeat %v: choose 1ms or more", s.heartbeat)
 	case s.election < 2*s.heartbeat:
 		return fmt.Errorf("--election-timeout %v: choose at least twice the --heartbeat of %v: one that is lost "+

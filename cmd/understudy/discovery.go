@@ -1,0 +1,331 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"log/slog"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/actors/tcp"
+	"github.com/understudy-kv/understudy/client"
+	"github.com/understudy-kv/understudy/client/admin"
+	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/kv/wire"
+	"github.com/understudy-kv/understudy/raft/message"
+	"github.com/understudy-kv/understudy/ring"
+)
+
+// discoveryName is the actor that answers [exchangeAddresses].
+const discoveryName = "discovery"
+
+const (
+	maxSearchPause = 8 * time.Second
+	// forgetAfter is how long a node is still dialled after its removal, so that it gets the map that
+	// says so.
+	forgetAfter = 5 * time.Second
+)
+
+// A discovery keeps the transport of a node supplied with the addresses of the others, and the
+// directory with its own. The map alone cannot do that: it changes only while a majority of the
+// directory reach one another.
+//
+//  1. A member is first dialled at its address in --members, or else in the map.
+//  2. While members are missing, the node probes its seeds and all addresses it has heard for them.
+//     An address is replaced only by one at which that member of this cluster has answered.
+//  3. It also tells other nodes its address and asks for those they use. It does so as a client,
+//     since they may be unable to dial it. A node that was removed learns of it this way.
+//  4. While the map differs from the node's own addresses or settings, it asks the directory for them.
+type discovery struct {
+	config    serverConfig
+	transport *tcp.Transport
+	wake      chan struct{} // holds a token when there is a new address to try
+
+	mu      sync.Mutex
+	current ring.Map
+	dialled map[ring.NodeID]string
+	hints   map[ring.NodeID]string // the other address that was last heard for a member
+	warned  map[string]bool
+}
+
+func newDiscovery(c serverConfig, transport *tcp.Transport) *discovery {
+	d := &discovery{
+		config: c, transport: transport, wake: make(chan struct{}, 1),
+		dialled: map[ring.NodeID]string{c.self.ID: c.self.Address}, hints: map[ring.NodeID]string{}, warned: map[string]bool{},
+	}
+	d.setMap(c.stored)
+	return d
+}
+
+// setMap takes each newer map of the node.
+func (d *discovery) setMap(m ring.Map) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for _, member := range m.Members {
+		if old, known := d.current.Member(member.ID); !known || old.Address != member.Address {
+			d.hint(member)
+		}
+	}
+	for id := range d.dialled {
+		if m.WasRemoved(id) {
+			delete(d.dialled, id)
+			delete(d.hints, id)
+			time.AfterFunc(forgetAfter, func() { d.transport.Forget(actors.NodeID(id)) })
+		}
+	}
+	d.current = m
+	sameID := func(a, b ring.Member) bool { return a.ID == b.ID }
+	if c := d.config; len(c.members) > 0 && !c.dev && !slices.EqualFunc(c.members, m.Members, sameID) {
+		d.warnOnce("the members are no longer those of --members: give --join in the place of --members and --node, " +
+			"or founders that lose their disks could found the cluster a second time")
+	}
+}
+
+// hint notes an address that a member is said to have. The caller holds the mutex.
+func (d *discovery) hint(m ring.Member) {
+	if d.dialled[m.ID] == "" {
+		d.dial(m.ID, cmp.Or(d.config.listed(m.ID).Address, m.Address))
+	}
+	if m.ID != d.config.self.ID && m.Address != "" && m.Address != d.dialled[m.ID] && m.Address != d.hints[m.ID] {
+		d.hints[m.ID] = m.Address
+		select {
+		case d.wake <- struct{}{}:
+		default:
+		}
+	}
+}
+
+// dial sets the address at which a member is dialled. The caller holds the mutex.
+func (d *discovery) dial(id ring.NodeID, address string) {
+	d.dialled[id] = address
+	d.transport.Learn(actors.NodeID(id), address)
+}
+
+// warnOnce logs a text the first time. The caller holds the mutex.
+func (d *discovery) warnOnce(text string, args ...any) {
+	if !d.warned[text] {
+		d.warned[text] = true
+		d.config.log.Warn(text, args...)
+	}
+}
+
+func (d *discovery) newest() ring.Map {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.current
+}
+
+// watch searches for missing members, with backoff, until ctx ends. The first search is made in any
+// case, to find seeds of another cluster.
+func (d *discovery) watch(ctx context.Context, monitor *admin.Monitor) {
+	var before []ring.NodeID
+	d.search(ctx, nil)
+	for pause, next := seedPause, time.Now(); ctx.Err() == nil; sleep(ctx, seedPause) {
+		missing := d.missing(monitor.State().Hearings)
+		changed := !slices.Equal(missing, before)
+		select {
+		case <-d.wake:
+			changed = true
+		default:
+		}
+		if before = missing; changed {
+			pause, next = seedPause, time.Time{}
+		}
+		if len(missing) > 0 && time.Now().After(next) {
+			d.search(ctx, missing)
+			pause = min(2*pause, maxSearchPause)
+			next = time.Now().Add(pause)
+		}
+		if pause == maxSearchPause {
+			d.warnIfJoining()
+		}
+	}
+}
+
+func (d *discovery) warnIfJoining() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if self, _ := d.current.Member(d.config.self.ID); self.State == ring.Joining {
+		d.warnOnce("this node has joined, but the others do not reach it: look at --advertise, and at firewalls", "address", d.config.self.Address)
+	}
+}
+
+// missing returns the members that this node cannot dial, or does not hear.
+func (d *discovery) missing(hearings []wire.Hearing) (missing []ring.NodeID) {
+	silent := map[actors.NodeID]bool{}
+	for _, h := range hearings {
+		silent[h.Node] = h.Silent
+	}
+	for _, m := range d.newest().Members {
+		id := actors.NodeID(m.ID)
+		if m.ID != d.config.self.ID && (silent[id] || d.transport.Unreachable(id)) {
+			missing = append(missing, m.ID)
+		}
+	}
+	return missing
+}
+
+// search exchanges addresses with each missing member that it finds, and with one other node.
+func (d *discovery) search(ctx context.Context, missing []ring.NodeID) {
+	c := d.config
+	ctx, cancel := context.WithTimeout(ctx, seedTimeout)
+	defer cancel()
+	var exchanges sync.WaitGroup
+	defer exchanges.Wait()
+	asked, askedOther := map[ring.NodeID]bool{c.self.ID: true}, len(missing) == 0
+	for a := range tcp.ProbeAll(ctx, d.candidates(missing), c.security.peers) {
+		id := ring.NodeID(a.Node)
+		wanted := slices.Contains(missing, id)
+		if a.Err != nil || !d.accept(a, wanted && !asked[id]) || asked[id] || !wanted && askedOther {
+			continue
+		}
+		asked[id], askedOther = true, askedOther || !wanted
+		exchanges.Go(func() {
+			if m, err := exchangeAddresses(ctx, a, c.security.peers, c.self); err == nil {
+				d.learnFrom(m)
+			}
+		})
+	}
+}
+
+// candidates returns the addresses at which to look for the missing members, and for a node that
+// knows where they are.
+func (d *discovery) candidates(missing []ring.NodeID) []string {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	addresses := slices.Clone(d.config.seeds)
+	for _, id := range missing {
+		m, _ := d.current.Member(id)
+		addresses = append(addresses, d.dialled[id], d.config.listed(id).Address)
+		// Other dev clusters have the same id, and may have the ports that this one had before.
+		if !d.config.dev || d.config.listed(id).ID == 0 {
+			addresses = append(addresses, d.hints[id], m.Address)
+		}
+	}
+	others := ring.Without(slices.Collect(maps.Keys(d.dialled)), append(slices.Clip(missing), d.config.self.ID))
+	if len(missing) > 0 && len(others) > 0 {
+		addresses = append(addresses, d.dialled[others[rand.N(len(others))]])
+	}
+	slices.Sort(addresses)
+	return slices.DeleteFunc(slices.Compact(addresses), func(a string) bool { return a == "" })
+}
+
+// accept reports whether a node of this cluster has answered. If it was missing, it is dialled at
+// that address from now on.
+func (d *discovery) accept(a tcp.Answer, missing bool) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if a.Cluster != d.config.network() {
+		d.warnOnce("a node of another cluster, or with another election timeout, answers at an address of this one", "address", a.Address)
+		return false
+	}
+	if id := ring.NodeID(a.Node); missing && d.dialled[id] != a.Address && d.transport.Unreachable(a.Node) && !d.current.WasRemoved(id) {
+		d.config.log.Info("found a member at another address", "member", id, "address", a.Address)
+		d.dial(id, a.Address)
+	}
+	return true
+}
+
+// learnFrom takes the map of another node, with the addresses that it dials.
+func (d *discovery) learnFrom(m ring.Map) {
+	if self := d.config.self.ID; m.WasRemoved(self) {
+		d.config.failed(errRemoved(self))
+		return
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for _, member := range m.Members {
+		if !d.current.WasRemoved(member.ID) {
+			d.hint(member)
+		}
+	}
+}
+
+// Receive answers [exchangeAddresses].
+func (d *discovery) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
+	request, ok := m.(message.Request)
+	if !ok {
+		return
+	}
+	command, err := directory.DecodeCommand(request.Body)
+	if err != nil {
+		return
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	answer := d.current
+	if _, member := d.current.Member(command.Member.ID); member {
+		d.hint(command.Member)
+		answer = withAddresses(answer, func(id ring.NodeID) ring.Member { return ring.Member{Address: d.dialled[id]} })
+	}
+	ctx.Send(from, message.Response{ID: request.ID, Outcome: message.Done, Body: directory.Reply{Map: answer}.AppendTo(nil)})
+}
+
+// exchangeAddresses tells a node the address of self, and returns its map. If self is a member, that
+// has the addresses which the node dials.
+func exchangeAddresses(ctx context.Context, with tcp.Answer, secured *tls.Config, self ring.Member) (ring.Map, error) {
+	ctx, cancel := context.WithTimeout(ctx, seedTimeout)
+	defer cancel()
+	answers := make(chan actors.Message, 1)
+	from := actors.Ref{Node: actors.ClientBit | actors.NodeID(rand.Uint64()), Name: discoveryName}
+	transport, err := tcp.New(tcp.Config{
+		Node: from.Node, Cluster: with.Cluster, Peers: map[actors.NodeID]string{with.Node: with.Address},
+		Codec: wire.Codec{}, TLS: secured, Log: slog.New(slog.DiscardHandler),
+		Deliver: func(_, _ actors.Ref, m actors.Message) {
+			select {
+			case answers <- m:
+			default:
+			}
+		},
+	})
+	if err != nil {
+		return ring.Map{}, err
+	}
+	defer transport.Close()
+	transport.Send(from, actors.Ref{Node: with.Node, Name: discoveryName},
+		message.Request{Body: directory.Command{Kind: directory.Announce, Member: self}.AppendTo(nil)})
+	select {
+	case m := <-answers:
+		response, _ := m.(message.Response)
+		reply, err := directory.DecodeReply(response.Body)
+		return reply.Map, err
+	case <-ctx.Done():
+		return ring.Map{}, ctx.Err()
+	}
+}
+
+// announce keeps the map true to this node until ctx ends. It begins when the node has read its
+// journal: one that the others refuse for its disk changes nothing.
+func (d *discovery) announce(ctx context.Context, cluster *client.Client, monitor *admin.Monitor) {
+	for pause := seedPause; ctx.Err() == nil; sleep(ctx, pause) {
+		command := d.config.correction(d.newest())
+		if command.Kind == 0 || !monitor.State().Recovered {
+			continue
+		}
+		if _, err := cluster.Admin(ctx, command); err != nil {
+			d.config.log.Debug("the directory has not taken a command; trying on", "command", command.Kind, "error", err)
+			continue
+		}
+		pause = min(2*pause, maxSearchPause) // two nodes that claim one address take it from each other
+	}
+}
+
+// correction returns the command that brings m in line with this node: zero if it is. The election
+// timeout of a node that reaches the directory is that of the cluster, or they would not talk.
+func (c serverConfig) correction(m ring.Map) directory.Command {
+	known, member := m.Member(c.self.ID)
+	switch {
+	case !m.Bootstrapped() || !member:
+	case m.Settings.ElectionTimeout != c.settings.election:
+		return directory.Command{Kind: directory.Configure, Settings: ring.Settings{ElectionTimeout: c.settings.election}}
+	case isUnspecified(c.self.Address): // in --members; it tells others nothing
+	case known.Address != c.self.Address || known.Redis != c.self.Redis || known.Zone != c.self.Zone:
+		return directory.Command{Kind: directory.Announce, Member: c.self}
+	}
+	return directory.Command{}
+}

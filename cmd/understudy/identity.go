@@ -1,0 +1,248 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"hash/fnv"
+	"net"
+	"slices"
+	"time"
+
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/actors/disk"
+	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/kv/node"
+	"github.com/understudy-kv/understudy/ring"
+)
+
+// A shape is what nodes must agree on that found a cluster together, by --members or dev. Other
+// nodes have one without members, in which what they were not told is zero.
+type shape struct {
+	name        string // of the cluster
+	members     []ring.Member
+	partitions  int
+	replication int // 0: the default
+}
+
+// replicas is the replication factor that the cluster begins with.
+func (s shape) replicas() int {
+	return cmp.Or(s.replication, min(directory.DefaultReplicas, len(s.members)))
+}
+
+// id stands for the shape, addresses aside: nodes that were told different shapes
+// place partitions differently, and must refuse one another and one another's data.
+func (s shape) id() uint64 {
+	h := fnv.New64a()
+	fmt.Fprintf(h, "%s/%d/%d", s.name, s.partitions, s.replicas())
+	for _, m := range s.members {
+		fmt.Fprintf(h, "/%d %s", m.ID, m.Zone)
+	}
+	return max(h.Sum64(), 1)
+}
+
+// listed returns the member with that id, or zero.
+func (s shape) listed(id ring.NodeID) ring.Member {
+	m, _ := ring.Map{Members: s.members}.Member(id)
+	return m
+}
+
+// networkID stands for all that nodes must agree on to talk to one another. A leader relies on
+// vote leases of one election timeout: if that of its followers were shorter, it would answer
+// reads when another one may lead.
+func networkID(cluster uint64, election time.Duration) uint64 {
+	h := fnv.New64a()
+	fmt.Fprintf(h, "%d/%d", cluster, election)
+	return max(h.Sum64(), 1)
+}
+
+func (c serverConfig) network() uint64 { return networkID(c.stored.Cluster, c.settings.election) }
+
+// identify completes c by what its data directory says: which node this is, of which cluster, and
+// at which addresses.
+func (c *serverConfig) identify(ctx context.Context) (err error) {
+	if len(c.members) > 0 {
+		c.stored, err = c.founderMap()
+	} else {
+		c.self.ID, c.stored, err = c.memberMap(ctx)
+	}
+	if err != nil {
+		return err
+	}
+	known, member := c.stored.Member(c.self.ID)
+	if !member {
+		return errRemoved(c.self.ID)
+	}
+	return cmp.Or(c.adopt(c.stored), c.completeAddresses(known))
+}
+
+// founderMap returns the map of a node that is given all founders.
+func (c serverConfig) founderMap() (ring.Map, error) {
+	first, err := directory.FirstMap(c.id(), c.name, c.members, c.partitions,
+		ring.Settings{Replicas: c.replication, ElectionTimeout: c.settings.election})
+	if err != nil {
+		return first, usage(err)
+	}
+	id, err := disk.Peek(c.dir)
+	if errors.Is(err, disk.ErrBlank) {
+		return first, nil
+	} else if err != nil {
+		return first, err
+	}
+	stored, unreadable := node.LoadMap(disk.Sealed(c.dir))
+	want := disk.Identity{Cluster: first.Cluster, Node: actors.NodeID(c.self.ID)}
+	if self, _ := stored.Member(c.self.ID); self.Nonce != 0 && stored.Name == c.name && stored.Partitions() == c.partitions {
+		want.Cluster = stored.Cluster // recover has given the cluster a new id
+	}
+	if err := id.Check(c.dir, want); err != nil {
+		return first, fmt.Errorf("%w. The name of the cluster, the numbers of its members, the partitions and the "+
+			"replication factor must be those that the directory was made with; further nodes are added by serve --join", err)
+	}
+	if unreadable != nil && !errors.Is(unreadable, node.ErrNoMap) {
+		c.log.Error("the cluster map is damaged: this node starts with the first one, and takes a newer one from the others", "error", unreadable)
+	}
+	if !stored.Bootstrapped() {
+		return first, nil
+	}
+	return stored, nil
+}
+
+// memberMap returns the id and the map of a node that has only its data directory to go by.
+func (c serverConfig) memberMap(ctx context.Context) (ring.NodeID, ring.Map, error) {
+	id, err := disk.Peek(c.dir)
+	if err == nil && c.self.ID != 0 {
+		err = id.Check(c.dir, disk.Identity{Cluster: id.Cluster, Node: actors.NodeID(c.self.ID)})
+	}
+	if err != nil {
+		return 0, ring.Map{}, err
+	}
+	m, err := node.LoadMap(disk.Sealed(c.dir))
+	if err != nil && len(c.seeds) == 0 {
+		return 0, m, fmt.Errorf("%s: %w. Start the node with --join and the address of another node, which has the map, "+
+			"or with the --members that it had", c.dir, err)
+	} else if err != nil {
+		c.log.Error("the cluster map is damaged or missing: this node takes it from another", "error", err)
+		m, err = c.restoreMap(ctx, id)
+	}
+	return ring.NodeID(id.Node), m, err
+}
+
+// restoreMap waits until a seed tells the map of the cluster, and saves it.
+func (c serverConfig) restoreMap(ctx context.Context, id disk.Identity) (ring.Map, error) {
+	store, err := disk.Open(c.dir, id)
+	if err != nil {
+		return ring.Map{}, err
+	}
+	defer store.Close()
+	for waits := (waitLog{log: c.log}); ctx.Err() == nil; sleep(ctx, seedPause) {
+		found := probeSeeds(ctx, c.seeds, c.security.peers)
+		for _, seed := range found.nodes {
+			m, _ := exchangeAddresses(ctx, seed, c.security.peers, ring.Member{})
+			if m.Cluster == id.Cluster && m.Bootstrapped() && m.NextID > ring.NodeID(id.Node) {
+				return m, node.SaveMap(store.Files(), m)
+			}
+		}
+		waits.note(fmt.Errorf("no seed has the map of cluster %016x: %v", id.Cluster, found))
+	}
+	return ring.Map{}, ctx.Err()
+}
+
+// adopt checks the flags against the map of a cluster, and takes its election timeout unless one
+// was given.
+func (c *serverConfig) adopt(m ring.Map) error {
+	if c.name != "" && c.name != m.Name {
+		return fmt.Errorf("the cluster is called %q, not %q: correct --cluster, or else --join and --data-dir", m.Name, c.name)
+	}
+	if c.partitions != 0 && c.partitions != m.Partitions() {
+		c.log.Warn("--partitions has no effect: their number is fixed when a cluster is founded", "partitions", m.Partitions())
+		c.partitions = 0
+	}
+	if !c.settings.electionGiven() {
+		c.settings.election = cmp.Or(m.Settings.ElectionTimeout, c.settings.election)
+	}
+	if err := c.settings.validateTimes(); err != nil {
+		return usage(fmt.Errorf("lower --heartbeat, for the cluster has %w", err))
+	}
+	return nil
+}
+
+// completeAddresses fills in the addresses and the zone that were not given, from what is known of
+// the member.
+func (c *serverConfig) completeAddresses(known ring.Member) error {
+	self := &c.self
+	self.Zone, self.Address = cmp.Or(self.Zone, known.Zone), cmp.Or(self.Address, known.Address)
+	if self.Address == "" && !isUnspecified(c.listen) {
+		self.Address = c.listen
+	}
+	if self.Address == "" {
+		return usage(errors.New("--advertise is missing: say at which host:port other nodes reach this one, such as 10.0.0.1:7100"))
+	}
+	if self.Address == known.Address {
+		self.Redis = cmp.Or(self.Redis, known.Redis)
+	}
+	host, _, _ := net.SplitHostPort(self.Address)
+	_, port, _ := net.SplitHostPort(cmp.Or(c.redis, known.Redis))
+	self.Redis = cmp.Or(self.Redis, net.JoinHostPort(host, cmp.Or(port, exampleRedisPort)))
+	if canonical(self.Address) == canonical(self.Redis) {
+		return usage(fmt.Errorf("%s is the address for nodes and for Redis clients: give --advertise and --advertise-redis two ports", self.Redis))
+	}
+	c.listen, c.redis = cmp.Or(c.listen, listenAt(self.Address)), cmp.Or(c.redis, listenAt(self.Redis))
+	c.http = c.http.of(append(c.startMap().Members, *self), 0)
+	return usage(c.http.checkDistinct([]ring.Member{*self, {ID: self.ID, Address: c.listen, Redis: c.redis}}, 1))
+}
+
+// startMap returns the stored map with the addresses that the nodes of this process have now.
+// Clients need them before the directory can know them.
+func (c serverConfig) startMap() ring.Map {
+	return withAddresses(c.stored, func(id ring.NodeID) ring.Member {
+		switch {
+		case id == c.self.ID:
+			return c.self
+		case c.dev:
+			return c.listed(id)
+		}
+		return ring.Member{}
+	})
+}
+
+// withAddresses returns m with other addresses, where these are not empty.
+func withAddresses(m ring.Map, of func(ring.NodeID) ring.Member) ring.Map {
+	m.Members = slices.Clone(m.Members)
+	for i, old := range m.Members {
+		now := of(old.ID)
+		m.Members[i].Address, m.Members[i].Redis = cmp.Or(now.Address, old.Address), cmp.Or(now.Redis, old.Redis)
+	}
+	return m
+}
+
+// rivalTimeout is how long a start waits for a machine that may be gone.
+const rivalTimeout = time.Second
+
+// checkRivals refuses to start if this node runs already, or another process has its address. It is
+// called before the node listens or dials: its first connection would displace those of the original.
+func (c serverConfig) checkRivals(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, rivalTimeout)
+	defer cancel()
+	known, _ := c.stored.Member(c.self.ID)
+	networks := []uint64{c.network(), networkID(c.stored.Cluster, c.stored.Settings.ElectionTimeout)}
+	for _, address := range slices.Compact([]string{c.self.Address, cmp.Or(known.Address, c.self.Address)}) {
+		found := probeSeeds(ctx, []string{address}, c.security.peers)
+		for _, other := range found.nodes {
+			if other.Node == actors.NodeID(c.self.ID) && slices.Contains(networks, other.Cluster) {
+				return fmt.Errorf("node %d runs already, at %q: two processes must never be the same node. Stop that one first; "+
+					"to add a node, start it with --join on an empty directory, not on a copy", c.self.ID, address)
+			}
+		}
+		if address == c.self.Address && len(found.nodes)+len(found.waiting) > 0 {
+			return fmt.Errorf("another process answers at the address of this node (%v): stop it, or advertise another address", found)
+		}
+	}
+	return nil
+}
+
+// errRemoved says what becomes of a node that is no member any more.
+func errRemoved(id ring.NodeID) error {
+	return fmt.Errorf("node %d was %w, and other nodes hold its data. To use the machine again, "+
+		"delete its data directory and start it with --join", id, node.ErrRemoved)
+}

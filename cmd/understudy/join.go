@@ -1,0 +1,215 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"math/rand/v2"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/actors/disk"
+	"github.com/understudy-kv/understudy/actors/tcp"
+	"github.com/understudy-kv/understudy/client"
+	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/kv/node"
+	"github.com/understudy-kv/understudy/ring"
+)
+
+const (
+	seedPause   = 250 * time.Millisecond // between two attempts
+	seedTimeout = 3 * time.Second        // of one probe or command
+)
+
+// A notYet is a reason to try again.
+type notYet struct{ error }
+
+// awaitIdentity returns once the data directory belongs to a node: because it did before, because
+// init has founded a cluster in it, or because this process has joined one. It never founds one
+// itself, since a machine that has lost its volume starts with the flags it always had.
+func awaitIdentity(ctx context.Context, c serverConfig, out io.Writer) error {
+	_, err := disk.Peek(c.dir)
+	switch {
+	case !errors.Is(err, disk.ErrBlank):
+		return err
+	case c.self.ID != 0:
+		return usage(fmt.Errorf("--members is missing, and %w: leave --node out if it is to --join a cluster, which gives it a number", err))
+	case len(c.seeds) == 0 && c.self.Address == "" && c.listen == "":
+		return usage(fmt.Errorf("%w: found a cluster with 'understudy init', or give --join and --advertise", err))
+	}
+	if err := c.completeAddresses(ring.Member{}); err != nil {
+		return err
+	}
+	if err := c.checkRivals(ctx); err != nil {
+		return err
+	}
+	stop, err := answerAsWaiting(c)
+	if err != nil {
+		return err
+	}
+	defer stop()
+	fmt.Fprintf(out, "%s is empty: waiting for a cluster to join, or for 'understudy init'\n", c.dir)
+	c.self.Nonce = max(rand.Uint64(), 1)
+	for waits := (waitLog{log: c.log}); ctx.Err() == nil; sleep(ctx, seedPause) {
+		if _, err = disk.Peek(c.dir); errors.Is(err, disk.ErrBlank) {
+			err = c.join(ctx, out)
+		} else if err == nil {
+			err = disk.CheckUnused(c.dir) // init may not have ended
+		}
+		if !errors.As(err, new(notYet)) && !errors.Is(err, disk.ErrInUse) && !errors.Is(err, disk.ErrNotBlank) {
+			return err
+		}
+		waits.note(err)
+	}
+	return ctx.Err()
+}
+
+// answerAsWaiting tells init and health checks that this process lives and is no node yet. It
+// tries all ports, so that a process which could not serve does not become a member.
+func answerAsWaiting(c serverConfig) (stop func(), err error) {
+	ports, err := c.openPorts()
+	if err != nil {
+		return nil, err
+	}
+	ports.redis.Close()
+	transport, err := tcp.NewWaiting(tcp.Config{Listener: ports.peers, TLS: c.security.peers, Foreign: strayRedis, Log: c.log})
+	if err != nil {
+		ports.close()
+		return nil, err
+	}
+	mux := http.NewServeMux()
+	mux.HandleFunc("GET /livez", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ok") })
+	mux.HandleFunc("/", func(w http.ResponseWriter, _ *http.Request) {
+		http.Error(w, "not ready: this process belongs to no cluster yet", http.StatusServiceUnavailable)
+	})
+	health := &http.Server{Handler: mux, ReadTimeout: seedTimeout}
+	if ports.health != nil {
+		go health.Serve(ports.health)
+	}
+	return func() {
+		transport.Close()
+		health.Close()
+		ports.close()
+	}, nil
+}
+
+// join makes one attempt to become a member of the cluster of the seeds. All that can be wrong with
+// the flags or the data directory is found before the cluster is asked.
+func (c *serverConfig) join(ctx context.Context, out io.Writer) error {
+	found := probeSeeds(ctx, c.seeds, c.security.peers)
+	if len(found.nodes) == 0 {
+		return notYet{fmt.Errorf("no node of a cluster answers: %v", found)}
+	}
+	seed := found.nodes[rand.N(len(found.nodes))]
+	if i := slices.IndexFunc(found.nodes, func(a tcp.Answer) bool { return a.Cluster != seed.Cluster }); i >= 0 {
+		return fmt.Errorf("--join leads to two clusters, or to nodes with different election timeouts: %s and %s "+
+			"do not belong together. Name the nodes of one cluster", seed.Address, found.nodes[i].Address)
+	}
+	ctx, cancel := context.WithTimeout(ctx, seedTimeout)
+	defer cancel()
+	cluster, err := client.New(ctx, client.Config{Addresses: []string{seed.Address}, TLS: c.security.peers, Log: slog.New(slog.DiscardHandler)})
+	if err != nil {
+		return notYet{err}
+	}
+	defer cluster.Close()
+	m := cluster.Map().Map
+	if !m.Bootstrapped() {
+		return notYet{errors.New("the directory of the cluster has not started: it needs all founders up and upgraded, see 'understudy upgrade --help'")}
+	}
+	if err := c.adopt(m); err != nil {
+		return err
+	}
+	if networkID(m.Cluster, c.settings.election) != seed.Cluster {
+		if !c.settings.electionGiven() {
+			return notYet{errors.New("the election timeout of the cluster is being changed")}
+		}
+		return fmt.Errorf("--election-timeout %v is not that of the cluster, %v: leave it out", c.settings.election, m.Settings.ElectionTimeout)
+	}
+	return disk.Create(disk.OS{}, c.dir, func(files *disk.Files) (disk.Identity, error) {
+		m, self, err := requestMembership(ctx, cluster, c.self)
+		if err != nil {
+			return disk.Identity{}, err
+		}
+		place := ""
+		if self.Replaces != 0 {
+			place = fmt.Sprintf(", in the place of node %d", self.Replaces)
+		}
+		fmt.Fprintf(out, "joined the cluster %q as node %d%s\n", m.Name, self.ID, place)
+		return disk.Identity{Cluster: m.Cluster, Node: actors.NodeID(self.ID)}, node.SaveMap(files, m)
+	})
+}
+
+// requestMembership asks the directory for an id. A request with the same nonce gets the same one.
+func requestMembership(ctx context.Context, cluster *client.Client, self ring.Member) (ring.Map, ring.Member, error) {
+	m, err := cluster.Admin(ctx, directory.Command{Kind: directory.Join, Member: self})
+	if refusal, ok := errors.AsType[*directory.Refusal](err); ok && refusal.Code != directory.TryAgain {
+		return m, self, fmt.Errorf("the cluster refuses this node: %w", err)
+	}
+	for _, member := range m.Members {
+		if member.Nonce == self.Nonce {
+			return m, member, nil
+		}
+	}
+	return m, self, notYet{cmp.Or(err, errors.New("the map of the cluster does not name this node"))}
+}
+
+// probeResults are the answers at some addresses, by kind.
+type probeResults struct {
+	nodes   []tcp.Answer
+	waiting map[uint32]string // an address of each process that is no node yet, by its number
+	failed  []tcp.Answer
+}
+
+func probeSeeds(ctx context.Context, seeds []string, secured *tls.Config) probeResults {
+	ctx, cancel := context.WithTimeout(ctx, seedTimeout)
+	defer cancel()
+	found := probeResults{waiting: map[uint32]string{}}
+	for a := range tcp.ProbeAll(ctx, seeds, secured) {
+		switch process, waits := a.Waiting(); {
+		case waits:
+			found.waiting[process] = a.Address
+		case a.Err != nil:
+			found.failed = append(found.failed, a)
+		default:
+			found.nodes = append(found.nodes, a)
+		}
+	}
+	return found
+}
+
+// String says what each address answered.
+func (r probeResults) String() string {
+	var parts []string
+	for _, a := range r.nodes {
+		parts = append(parts, fmt.Sprintf("%s is node %v", a.Address, a.Node))
+	}
+	for _, address := range r.waiting {
+		parts = append(parts, address+" waits")
+	}
+	for _, a := range r.failed {
+		parts = append(parts, a.Err.Error())
+	}
+	slices.Sort(parts)
+	return cmp.Or(strings.Join(parts, "; "), "there is no --join")
+}
+
+// A waitLog says why a process waits: when the reason changes, and again each minute.
+type waitLog struct {
+	log    *slog.Logger
+	reason string // up to the first colon: the details differ from one attempt to the next
+	at     time.Time
+}
+
+func (w *waitLog) note(err error) {
+	if reason, _, _ := strings.Cut(err.Error(), ":"); reason != w.reason || time.Since(w.at) > time.Minute {
+		w.reason, w.at = reason, time.Now()
+		w.log.Warn("cannot start yet; trying on", "reason", err.Error())
+	}
+}
