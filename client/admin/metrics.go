@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"slices"
 	"strconv"
 	"syscall"
 	"time"
@@ -196,13 +197,17 @@ func (c collector) collectCluster(s *State, gauge func(*prometheus.Desc, float64
 			short++
 		}
 	}
+	cannotBegin := func(w wire.Wait) bool {
+		_, begun := m.Move(w.Partition)
+		return !begun
+	}
 	gauge(mapEpoch, float64(m.Epoch))
 	gauge(moves, float64(len(m.Moves)))
 	gauge(underReplicated, float64(short))
 	gauge(warning, boolValue(states["down"] > 0), "node_down")
 	gauge(warning, boolValue(states["dead"] > 0), "node_dead")
 	gauge(warning, boolValue(short > 0), "under_replicated")
-	gauge(warning, boolValue(len(s.Waits) > 0), "move_waits")
+	gauge(warning, boolValue(slices.ContainsFunc(s.Waits, cannotBegin)), "move_waits")
 	gauge(warning, boolValue(countsOn(m, ring.Directory, s.NodeStatus) && s.Directory.Raft.Leader == raft.None), "directory_no_leader")
 }
 

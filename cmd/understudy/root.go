@@ -109,6 +109,7 @@ Simulations have more, see 'understudy sim --help'.`,
 	})
 	root.SetUsageTemplate(strings.ReplaceAll(root.UsageTemplate(), ".FlagUsages", fmt.Sprintf(".FlagUsagesWrapped %d", helpWidth)))
 	return group(root, newDev(), newInit(), newServe(), newStatus(), newReady(),
+		newNode(), newSettings(), newUpgrade(),
 		newGet(), newPut(), newDel(), newIncr(), newCas(),
 		newSim(), newBench(), newVersion())
 }
@@ -181,7 +182,7 @@ func fromEnvironment(flags *pflag.FlagSet) error {
 	flags.VisitAll(func(f *pflag.Flag) {
 		variable := "UNDERSTUDY_" + strings.ToUpper(strings.ReplaceAll(f.Name, "-", "_"))
 		value, set := os.LookupEnv(variable)
-		if f.Changed || !set || failed != nil || isServiceLink(variable, value) {
+		if f.Changed || !set || failed != nil || isServiceLink(variable, value) || f.Annotations[commandLineOnly] != nil {
 			return
 		}
 		if err := flags.Set(f.Name, value); err != nil {
@@ -189,6 +190,15 @@ func fromEnvironment(flags *pflag.FlagSet) error {
 		}
 	})
 	return failed
+}
+
+const commandLineOnly = "command-line-only"
+
+// notFromEnvironment marks flags that change a cluster: no variable that is set for another verb may do that.
+func notFromEnvironment(flags *pflag.FlagSet, names ...string) {
+	for _, name := range names {
+		flags.Lookup(name).Annotations = map[string][]string{commandLineOnly: {}}
+	}
 }
 
 // isServiceLink reports whether a variable comes from Kubernetes or Docker: where a service

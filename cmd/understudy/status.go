@@ -4,18 +4,15 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
+	"math"
 	"slices"
 	"strings"
-	"sync"
 	"text/tabwriter"
-	"time"
 
 	"github.com/spf13/cobra"
 
-	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/client"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
@@ -30,15 +27,16 @@ func newStatus() *cobra.Command {
 		Use:   "status",
 		Short: "Show the cluster map, who leads what, and the state of each replica",
 		Long: `Status asks every node and prints what they answer: first whatever needs attention,
-then the nodes, then for each partition who leads it and how far each replica has
-applied its log, as NODE:ROLE@INDEX. With --replicas each replica has a line of its own.
+then the nodes, then for each partition and the directory who leads it and how far each
+replica has applied its log, as NODE:ROLE@INDEX, then the moves that are under way. With
+--replicas each replica has a line of its own.
 
 With --check the exit code is 1 if something needs attention or a node is not up. Whether
 one node is ready says 'understudy ready'.`,
 		Args: exactly(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return f.with(cmd.Context(), cmd.ErrOrStderr(), func(ctx context.Context, c *client.Client) error {
-				s := survey(ctx, c)
+				s := newClusterStatus(observe(ctx, c))
 				print := func() error { return s.print(cmd.OutOrStdout(), replicas) }
 				if asJSON {
 					print = func() error { return json.NewEncoder(cmd.OutOrStdout()).Encode(s) }
@@ -64,6 +62,23 @@ type clusterStatus struct {
 	Warnings   []string          `json:"warnings"`
 	Nodes      []nodeStatus      `json:"nodes"`
 	Partitions []partitionStatus `json:"partitions"`
+	Directory  *directoryStatus  `json:"directory,omitempty"` // once it has started
+	Moves      []moveStatus      `json:"moves"`
+}
+
+type directoryStatus struct {
+	Leader   uint64          `json:"leader"`
+	Term     uint64          `json:"term"`
+	Replicas []replicaStatus `json:"replicas"`
+}
+
+// groups returns the partitions, and the directory as if it were one more.
+func (s clusterStatus) groups() []partitionStatus {
+	d := s.Directory
+	if d == nil {
+		return s.Partitions
+	}
+	return append(slices.Clip(s.Partitions), partitionStatus{Partition: ring.Directory, Leader: d.Leader, Term: d.Term, Replicas: d.Replicas})
 }
 
 // sound reports whether nothing needs attention.
@@ -76,7 +91,7 @@ type nodeStatus struct {
 	ID      uint64 `json:"id"`
 	Address string `json:"address"`
 	Redis   string `json:"redis"`
-	State   string `json:"state"` // up, leaving, recovering, waiting, or why it did not answer
+	State   string `json:"state"` // up, leaving, recovering, waiting, or no answer
 	// Damaged says that the journal had lost something when the node started.
 	Damaged bool `json:"damaged,omitempty"`
 	// Stuck says that the disk of the node does not answer.
@@ -85,6 +100,15 @@ type nodeStatus struct {
 	// whose it has lost.
 	Forgetful bool     `json:"forgetful,omitempty"`
 	Forgotten []uint64 `json:"forgotten,omitempty"`
+
+	// The other fields are what the map says of the node.
+
+	Zone       string  `json:"zone,omitempty"`
+	Membership string  `json:"membership"` // active, joining, draining or removing
+	Replaces   uint64  `json:"replaces,omitempty"`
+	Down       bool    `json:"down,omitempty"`
+	Dead       bool    `json:"dead,omitempty"`
+	DeadIn     seconds `json:"deadInSeconds,omitempty"`
 }
 
 type partitionStatus struct {
@@ -120,48 +144,45 @@ type replicaStatus struct {
 	HandingOver uint64 `json:"handingOver,omitempty"`
 }
 
-// survey asks every node, all at once: one that is down must not use up the time of
-// the others.
-func survey(ctx context.Context, c *client.Client) clusterStatus {
-	m := c.Map()
-	s := clusterStatus{Cluster: m.Cluster, Epoch: m.Epoch, Nodes: make([]nodeStatus, len(m.Members))}
-	answers := make([]wire.NodeStatus, len(m.Members))
-	var wait sync.WaitGroup
-	for i, member := range m.Members {
-		wait.Go(func() { s.Nodes[i], answers[i] = ask(ctx, c, member) })
-	}
-	wait.Wait()
+func newClusterStatus(v clusterView) clusterStatus {
+	s := clusterStatus{Cluster: v.Cluster, Epoch: v.Epoch, Moves: v.moves()}
 	replicas := map[int][]replicaStatus{}
-	for i, answer := range answers {
-		for _, r := range answer.Replicas {
-			p := wire.Partition(r.Group)
-			if p < 0 || p >= m.Partitions() {
-				continue // of a cluster that this map is not of
+	for _, m := range v.Members {
+		s.Nodes = append(s.Nodes, v.nodeStatus(m))
+		answer := v.answers[m.ID]
+		for _, r := range append(slices.Clip(answer.Replicas), answer.Directory) {
+			if p := wire.Partition(r.Group); v.HasGroup(p) {
+				replicas[p] = append(replicas[p], newReplicaStatus(m.ID, r, v.OwnersOf(p)))
 			}
-			replicas[p] = append(replicas[p], newReplicaStatus(m.Members[i].ID, r, m.Owners[p]))
 		}
 	}
-	for p := range m.Partitions() {
-		first, last := m.SlotsOf(p)
+	for p := range v.Partitions() {
+		first, last := v.SlotsOf(p)
 		s.Partitions = append(s.Partitions, newPartitionStatus(p, first, last, replicas[p]))
 	}
-	s.Warnings = s.warnings()
+	if v.Bootstrapped() {
+		d := newPartitionStatus(ring.Directory, 0, 0, replicas[ring.Directory])
+		s.Directory = &directoryStatus{d.Leader, d.Term, d.Replicas}
+	}
+	s.Warnings = append(v.warnings(), s.warnings()...)
 	return s
 }
 
-// statusTimeout is how long one node may take to answer.
-const statusTimeout = time.Second
+// noAnswer is the state of a node that gave none.
+const noAnswer = "no answer"
 
-func ask(ctx context.Context, c *client.Client, member ring.Member) (nodeStatus, wire.NodeStatus) {
-	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
-	defer cancel()
-	n := nodeStatus{ID: member.ID, Address: member.Address, Redis: member.Redis, State: "up"}
-	answer, err := c.Status(ctx, actors.NodeID(member.ID))
+func (v clusterView) nodeStatus(m ring.Member) nodeStatus {
+	n := nodeStatus{
+		ID: m.ID, Address: m.Address, Redis: m.Redis, State: "up",
+		Zone: m.Zone, Membership: m.State.String(), Replaces: m.Replaces, Down: m.Down, Dead: v.Dead(m),
+	}
+	if n.Down && !n.Dead {
+		n.DeadIn = seconds(math.Ceil((v.Settings.Grace - m.Downtime).Seconds()))
+	}
+	answer, answered := v.answers[m.ID]
 	switch {
-	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, client.ErrUnavailable):
-		n.State = "no answer"
-	case err != nil:
-		n.State = err.Error()
+	case !answered:
+		n.State = noAnswer
 	case answer.Waiting:
 		n.State = "waiting"
 	case !answer.Recovered:
@@ -175,7 +196,25 @@ func ask(ctx context.Context, c *client.Client, member ring.Member) (nodeStatus,
 			n.Forgotten = append(n.Forgotten, uint64(h.Node))
 		}
 	}
-	return n, answer
+	return n
+}
+
+// describe says how a node is, and what is to become of it.
+func (n nodeStatus) describe() string {
+	parts := []string{n.State}
+	switch {
+	case n.Dead:
+		parts = append(parts, "dead")
+	case n.Down:
+		parts = append(parts, fmt.Sprint("dead in ", n.DeadIn))
+	}
+	if n.Membership != ring.Active.String() {
+		parts = append(parts, n.Membership)
+	}
+	if n.Replaces != 0 {
+		parts = append(parts, fmt.Sprint("replaces ", n.Replaces))
+	}
+	return strings.Join(parts, ", ")
 }
 
 func newReplicaStatus(id uint64, s message.Status, owners []ring.NodeID) replicaStatus {
@@ -217,22 +256,22 @@ func newPartitionStatus(p int, first, last uint16, replicas []replicaStatus) par
 	return s
 }
 
-// A concern is something about replicas of one node that needs attention. It is told
+// A warning is something about replicas of one node that needs attention. It is told
 // once for all of them.
 type warning struct {
 	node uint64
 	text string
 }
 
-// warnings lists what needs attention.
+// warnings lists what needs attention in the answers of the nodes.
 func (s clusterStatus) warnings() []string {
 	list := []string{}
 	for _, n := range s.Nodes {
 		list = append(list, n.warnings()...)
 	}
 	concerns := map[warning][]int{}
-	for _, p := range s.Partitions {
-		if p.Leader == 0 {
+	for _, p := range s.groups() {
+		if p.Leader == 0 && p.Partition != ring.Directory {
 			c := warning{0, "no replica that answers leads"}
 			concerns[c] = append(concerns[c], p.Partition)
 		}
@@ -287,7 +326,7 @@ func (r replicaStatus) concern() string {
 }
 
 func (c warning) describe(partitions []int) string {
-	where := numbered("partition", partitions)
+	where := groupNames(partitions)
 	if c.node == 0 {
 		return where + ": " + c.text
 	}
@@ -320,31 +359,60 @@ func ranges[N int | uint64](numbers []N) string {
 
 // print writes for people; if they ask for it, with a line for each replica.
 func (s clusterStatus) print(out io.Writer, replicas bool) error {
-	for _, text := range s.Warnings {
-		fmt.Fprintf(out, "WARNING  %s\n", text)
-	}
-	if len(s.Warnings) > 0 {
-		fmt.Fprintln(out)
-	}
+	printWarnings(out, s.Warnings)
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	fmt.Fprintf(w, "NODE\tADDRESS\tREDIS\tSTATE\n")
 	for _, n := range s.Nodes {
-		fmt.Fprintf(w, "%d\t%s\t%s\t%s\n", n.ID, n.Address, n.Redis, n.State)
+		fmt.Fprintf(w, "%d\t%s\t%s\t%s\n", n.ID, textCell(n.Address), textCell(n.Redis), n.describe())
 	}
 	fmt.Fprintf(w, "\nPARTITION\tSLOTS\tLEADER\tTERM\tCOMMIT\tKEYS\tREPLICAS\n")
-	for _, p := range s.Partitions {
-		fmt.Fprintf(w, "%d\t%d-%d\t%s\n", p.Partition, p.FirstSlot, p.LastSlot, p.columns())
+	for _, p := range s.groups() {
+		slots := fmt.Sprintf("%d-%d", p.FirstSlot, p.LastSlot)
+		if p.Partition == ring.Directory {
+			slots = "-"
+		}
+		fmt.Fprintf(w, "%s\t%s\t%s\n", groupCell(p.Partition), slots, p.columns())
 	}
+	printMoves(w, s.Moves)
 	if replicas {
 		fmt.Fprintf(w, "\nPARTITION\tNODE\tROLE\tTERM\tAPPLIED\tSNAPSHOT\tLOG BYTES\tKEYS\tHASH\tREMARKS\n")
-		for _, p := range s.Partitions {
+		for _, p := range s.groups() {
 			for _, r := range p.Replicas {
-				fmt.Fprintf(w, "%d\t%s\n", p.Partition, r.columns())
+				fmt.Fprintf(w, "%s\t%s\n", groupCell(p.Partition), r.columns())
 			}
 		}
 	}
 	return w.Flush()
 }
+
+func printWarnings(out io.Writer, warnings []string) {
+	for _, text := range warnings {
+		fmt.Fprintf(out, "WARNING  %s\n", printable(text))
+	}
+	if len(warnings) > 0 {
+		fmt.Fprintln(out)
+	}
+}
+
+func printMoves(w *tabwriter.Writer, moves []moveStatus) {
+	if len(moves) > 0 {
+		fmt.Fprintf(w, "\nMOVING\tFROM\tTO\tSTATE\n")
+	}
+	nodes := func(ids []uint64) string { return ranges(slices.Sorted(slices.Values(ids))) }
+	for _, m := range moves {
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", groupCell(m.Partition), nodes(m.From), nodes(m.To), textCell(m.Waits))
+	}
+}
+
+func groupCell(p int) string {
+	if p == ring.Directory {
+		return "directory"
+	}
+	return fmt.Sprint(p)
+}
+
+// textCell returns text for a table in which no cell is empty.
+func textCell(text string) string { return cmp.Or(printable(text), "-") }
 
 // columns is the part of a row that depends on the leader.
 func (p partitionStatus) columns() string {
@@ -374,7 +442,7 @@ func (r replicaStatus) brief() string {
 // columns is all there is to say of a replica.
 func (r replicaStatus) columns() string {
 	return fmt.Sprintf("%d\t%s\t%d\t%d\t%d\t%d\t%d\t%s\t%s",
-		r.Node, r.Role, r.Term, r.Applied, r.Snapshot, r.LogBytes, r.Keys, r.Hash, cmp.Or(r.remarks(), "-"))
+		r.Node, r.Role, r.Term, r.Applied, r.Snapshot, r.LogBytes, r.Keys, r.Hash, textCell(r.remarks()))
 }
 
 func (r replicaStatus) remarks() string {

@@ -1,0 +1,288 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+	"strings"
+	"text/tabwriter"
+
+	"github.com/spf13/cobra"
+
+	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/ring"
+)
+
+func newNode() *cobra.Command {
+	return group(&cobra.Command{
+		Use:   "node",
+		Short: "List, drain and remove the nodes of a cluster",
+		Long: `These verbs say what shall become of nodes; the cluster moves the replicas by itself.
+Each may be interrupted and repeated. A node is named by its number or by an address.
+
+To add a node, start it with 'understudy serve --join'; to replace one, add --replace.`,
+	}, newNodeList(), newNodeDrain(), newNodeRemove(), newNodeKeep())
+}
+
+func newNodeList() *cobra.Command {
+	var expected int
+	cmd := adminVerb{
+		until: "the cluster has settled", readOnly: true,
+		validate: func() error {
+			if expected < 0 || expected > ring.MaxMembers {
+				return fmt.Errorf("--expect %d: choose 0 to %d", expected, ring.MaxMembers)
+			}
+			return nil
+		},
+		do: func(ctx context.Context, r adminRun, _ []string) error { return r.listNodes(ctx, expected) },
+	}.command(&cobra.Command{
+		Use:   "list",
+		Short: "Show the nodes and what they hold; wait until the cluster has settled",
+		Long: `List shows how each member is, how many replicas of partitions it holds and leads, and
+how many are still to come or to go. One node that answers is enough.
+
+The cluster has settled when all replicas and leaders are where they belong, and every
+node that holds a replica is up.`,
+		Example: `  understudy node list
+  understudy node list --wait --expect 5   # after two nodes were started beside three`,
+	})
+	cmd.Flags().IntVar(&expected, "expect", 0, "the cluster has not settled before this many nodes are up")
+	return cmd
+}
+
+func newNodeDrain() *cobra.Command {
+	return changesNodes(&directory.Command{Kind: directory.Drain}, "the nodes hold nothing", &cobra.Command{
+		Use:   "drain NODE...",
+		Short: "Move all replicas away from nodes, which stay members",
+		Long: `Drain moves all replicas of the nodes to others. They stay members and answer clients,
+and get replicas again after 'understudy node keep'. A restart needs no drain.`,
+		Example: `  understudy node drain 4 --dry-run
+  understudy node drain 4 10.0.0.5:7100 --wait`,
+	})
+}
+
+func newNodeRemove() *cobra.Command {
+	c := &directory.Command{Kind: directory.Remove}
+	cmd := changesNodes(c, "the nodes are no members any more", &cobra.Command{
+		Use:   "remove NODE...",
+		Short: "Move all replicas away from nodes, and take them out of the cluster",
+		Long: `Remove moves all replicas of the nodes to others. Then they are no members any more, and
+their processes end. Leave them running until then; 'understudy node keep' calls it off.
+Name all nodes in one command, so that no replica moves twice.`,
+		Example: `  understudy node remove 4 5 --wait
+  understudy node remove 3 --lost --wait 1h`,
+	})
+	cmd.Flags().BoolVar(&c.Lost, "lost", false, "the nodes are down and never return: count them as dead at once")
+	notFromEnvironment(cmd.Flags(), "lost")
+	return cmd
+}
+
+func newNodeKeep() *cobra.Command {
+	return changesNodes(&directory.Command{Kind: directory.Keep}, "the nodes have their share again", &cobra.Command{
+		Use:     "keep NODE...",
+		Short:   "Call off the drain, removal or replacement of nodes",
+		Long:    `Keep gives nodes their share of the replicas again, as long as they are members.`,
+		Example: `  understudy node keep 4 --wait`,
+	})
+}
+
+// changesNodes makes cmd send c for the nodes that its arguments name.
+func changesNodes(c *directory.Command, until string, cmd *cobra.Command) *cobra.Command {
+	return adminVerb{until: until, takesNodes: true, do: func(ctx context.Context, r adminRun, nodes []string) error {
+		return r.change(ctx, *c, nodes)
+	}}.command(cmd)
+}
+
+func checkNodeNames(names []string) error {
+	for _, name := range names {
+		if id, err := strconv.ParseUint(name, 10, 64); (err != nil || id == 0) && checkAddress(name, examplePort) != nil {
+			return fmt.Errorf("%q is neither the number of a node nor an address such as 10.0.0.4:%s", name, examplePort)
+		}
+	}
+	return nil
+}
+
+// resolveNodes returns the ids of nodes that are named by number, or by either of their addresses.
+func resolveNodes(m ring.Map, names []string) (ids []ring.NodeID, _ error) {
+	for _, name := range names {
+		if id, err := strconv.ParseUint(name, 10, 64); err == nil {
+			ids = append(ids, id)
+			continue
+		}
+		var found []ring.NodeID
+		for _, member := range m.Members {
+			if address := canonical(name); address == canonical(member.Address) || address == canonical(member.Redis) {
+				found = append(found, member.ID)
+			}
+		}
+		if len(found) != 1 {
+			return nil, fmt.Errorf("%q is the address of %s: see understudy node list", name, directory.NodeNames(found))
+		}
+		ids = append(ids, found[0])
+	}
+	slices.Sort(ids)
+	return slices.Compact(ids), nil
+}
+
+func (r adminRun) listNodes(ctx context.Context, expected int) error {
+	remains := func(v clusterView) backlog { return v.untilSettled(expected) }
+	v, err := r.await(ctx, remains)
+	result := newMembership(v, remains(v))
+	return r.report(ctx, err, result, result.print)
+}
+
+// change gives a command to the directory, or with --dry-run to a copy of its map. It says what follows
+// from the command, and waits for that if asked to.
+func (r adminRun) change(ctx context.Context, c directory.Command, nodes []string) error {
+	m, err := r.send(ctx, directory.Command{})
+	if err != nil {
+		return err
+	}
+	if c.Nodes, err = resolveNodes(m, nodes); err != nil {
+		return err
+	}
+	remains, outcome := endOf(c)
+	if r.dryRun {
+		next, refusal := directory.Apply(m, c)
+		if refusal != nil {
+			return refusal
+		}
+		v := observe(ctx, r.cluster).withMap(next)
+		result := newMembership(v, remains(v))
+		result.DryRun, result.Epoch, result.Warnings = true, m.Epoch, v.withMap(m).warnings()
+		return r.report(ctx, nil, result, func(out io.Writer) error {
+			fmt.Fprintf(out, "dry run: nothing is changed\n%s\n", describePlan(next, c))
+			return result.print(out)
+		})
+	}
+	if m, err = r.send(ctx, c); err != nil {
+		return err
+	}
+	if !r.json {
+		fmt.Fprint(r.out, describePlan(m, c))
+	}
+	v, failure := r.await(ctx, remains)
+	result := newMembership(v, remains(v))
+	return r.report(ctx, failure, result, func(out io.Writer) (err error) {
+		if result.Done {
+			_, err = fmt.Fprintln(out, outcome)
+		} else if failure == nil {
+			_, err = fmt.Fprintln(out, "the cluster does that by itself; repeat the command with --wait to follow it")
+		}
+		return err
+	})
+}
+
+// endOf returns what remains until a command has had its whole effect, and what to say then.
+func endOf(c directory.Command) (remains func(clusterView) backlog, outcome string) {
+	switch c.Kind {
+	case directory.Drain:
+		return func(v clusterView) backlog { return v.untilVacated(c.Nodes, ring.Draining) },
+			"drained " + directory.NodeNames(c.Nodes)
+	case directory.Remove:
+		return func(v clusterView) backlog { return v.untilVacated(c.Nodes, ring.Removing) },
+			"removed " + directory.NodeNames(c.Nodes) + "; the data there may be deleted"
+	}
+	return clusterView.untilPlaced, "all replicas are where they belong"
+}
+
+// describePlan says in lines what has to happen under the map m, which the command c has led to.
+func describePlan(m ring.Map, c directory.Command) string {
+	var text strings.Builder
+	if c.Kind == directory.Configure {
+		text.WriteString(newSettingsStatus(m).String())
+	}
+	v := clusterView{}.withMap(m)
+	var to, from []ring.NodeID
+	copied, dropped := 0, 0
+	for _, n := range v.members() {
+		if n.Incoming > 0 {
+			to, copied = append(to, n.ID), copied+n.Incoming
+		}
+		if n.Outgoing > 0 {
+			from, dropped = append(from, n.ID), dropped+n.Outgoing
+		}
+	}
+	if copied > 0 {
+		fmt.Fprintf(&text, "replicas to copy: %d, to %s\n", copied, directory.NodeNames(to))
+	}
+	if dropped > 0 {
+		fmt.Fprintf(&text, "replicas to drop: %d, from %s\n", dropped, directory.NodeNames(from))
+	}
+	if v.noGoal != nil {
+		fmt.Fprintf(&text, "nothing moves for now: %v\n", v.noGoal)
+	}
+	return text.String()
+}
+
+// A membership is what the verbs of node, and settings, print as JSON.
+type membership struct {
+	Epoch  uint64 `json:"epoch"`
+	DryRun bool   `json:"dryRun,omitempty"`
+	// Done says that --wait has nothing to wait for; otherwise Pending says for what.
+	Done     bool           `json:"done"`
+	Pending  string         `json:"pending,omitempty"`
+	Warnings []string       `json:"warnings"`
+	Settings settingsStatus `json:"settings,omitzero"`
+	Nodes    []memberStatus `json:"nodes"`
+	Moves    []moveStatus   `json:"moves"`
+}
+
+// A memberStatus is a node with the number of its replicas of partitions.
+type memberStatus struct {
+	nodeStatus
+	Replicas  int    `json:"replicas"`
+	Leads     int    `json:"leads"`
+	Incoming  int    `json:"incoming"`
+	Outgoing  int    `json:"outgoing"`
+	Directory string `json:"directory,omitempty"` // leader or replica
+}
+
+func newMembership(v clusterView, b backlog) membership {
+	return membership{
+		Epoch: v.Epoch, Done: b == backlog{}, Pending: b.activity, Warnings: v.warnings(),
+		Settings: newSettingsStatus(v.Map), Nodes: v.members(), Moves: v.moves(),
+	}
+}
+
+func (v clusterView) members() []memberStatus {
+	list, byID := make([]memberStatus, len(v.Members)), map[ring.NodeID]*memberStatus{}
+	for i, m := range v.Members {
+		list[i].nodeStatus, byID[m.ID] = v.nodeStatus(m), &list[i]
+	}
+	for p, owners := range v.Owners {
+		for _, id := range owners {
+			byID[id].Replicas++
+		}
+		for _, id := range ring.Without(v.goal.Owners[p], owners) {
+			byID[id].Incoming++
+		}
+		for _, id := range ring.Without(owners, v.goal.Owners[p]) {
+			byID[id].Outgoing++
+		}
+		if id := v.leader(p); id != 0 {
+			byID[id].Leads++
+		}
+	}
+	for _, id := range v.DirectoryOwners {
+		byID[id].Directory = "replica"
+	}
+	if id := v.leader(ring.Directory); id != 0 {
+		byID[id].Directory = "leader"
+	}
+	return list
+}
+
+func (s membership) print(out io.Writer) error {
+	printWarnings(out, s.Warnings)
+	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(w, "NODE\tADDRESS\tZONE\tREPLICAS\tLEADS\tIN\tOUT\tDIRECTORY\tSTATE")
+	for _, n := range s.Nodes {
+		fmt.Fprintf(w, "%d\t%s\t%s\t%d\t%d\t%d\t%d\t%s\t%s\n", n.ID, textCell(n.Address), textCell(n.Zone),
+			n.Replicas, n.Leads, n.Incoming, n.Outgoing, textCell(n.Directory), n.describe())
+	}
+	printMoves(w, s.Moves)
+	return w.Flush()
+}

@@ -1,0 +1,100 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/understudy-kv/understudy/client"
+	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/ring"
+)
+
+func newSettings() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "settings",
+		Short: "Show or change the replication factor and the grace of a running cluster",
+		Long: `Settings shows what holds for the whole cluster, and changes what its flags name. The
+cluster then adds or drops replicas by itself; the command may be interrupted and repeated.
+
+The two flags count only on the command line: their variables are meant for servers.`,
+		Example: `  understudy settings
+  understudy settings --replication-factor 5 --wait
+  understudy settings --grace 2h   # before a long repair of a machine`,
+	}
+	var s ring.Settings
+	flags := cmd.Flags()
+	flags.IntVar(&s.Replicas, "replication-factor", 0, "replicas of each partition: 3 bear the loss of one node, 5 of two")
+	flags.DurationVar(&s.Grace, "grace", 0, "how long a node may be down before its replicas are made anew on others")
+	notFromEnvironment(flags, "replication-factor", "grace")
+	return adminVerb{
+		until: "all replicas are where they belong",
+		validate: func() error {
+			switch {
+			case flags.Changed("replication-factor") && (s.Replicas < 1 || s.Replicas > ring.MaxVoters):
+				return fmt.Errorf("--replication-factor %d: choose 1 to %d", s.Replicas, ring.MaxVoters)
+			case flags.Changed("grace") && s.Grace < directory.MinGrace:
+				return fmt.Errorf("--grace %v: choose %v or more", s.Grace, directory.MinGrace)
+			}
+			return nil
+		},
+		do: func(ctx context.Context, r adminRun, _ []string) error {
+			if s == (ring.Settings{}) {
+				return r.showSettings(ctx)
+			}
+			return r.change(ctx, directory.Command{Kind: directory.Configure, Settings: s}, nil)
+		},
+	}.command(cmd)
+}
+
+func (r adminRun) showSettings(ctx context.Context) error {
+	v, err := r.await(ctx, clusterView.untilPlaced)
+	if err == nil && !v.Elastic() {
+		return client.ErrNoDirectory
+	}
+	result := newMembership(v, v.untilPlaced())
+	return r.report(ctx, err, result, func(out io.Writer) error {
+		_, err := fmt.Fprint(out, result.Settings)
+		return err
+	})
+}
+
+type settingsStatus struct {
+	Name              string `json:"name"`
+	Partitions        int    `json:"partitions"`
+	ReplicationFactor int    `json:"replicationFactor"`
+	// InForce is less than the ReplicationFactor until the cluster has had as many nodes.
+	InForce int     `json:"replicationFactorInForce"`
+	Grace   seconds `json:"graceSeconds"`
+}
+
+func newSettingsStatus(m ring.Map) settingsStatus {
+	if !m.Elastic() {
+		return settingsStatus{}
+	}
+	return settingsStatus{m.Name, m.Partitions(), m.Settings.Replicas, m.Replicas, seconds(m.Settings.Grace.Seconds())}
+}
+
+// String has a line for each setting.
+func (s settingsStatus) String() string {
+	factor := fmt.Sprint(s.ReplicationFactor)
+	if s.InForce < s.ReplicationFactor {
+		factor += fmt.Sprintf(", but %d until more nodes join", s.InForce)
+	}
+	switch {
+	case s.InForce == 1:
+		factor += " (the loss of one disk loses data)"
+	case s.InForce%2 == 0:
+		factor += fmt.Sprintf(" (no more nodes may be down than with %d)", s.InForce-1)
+	}
+	return fmt.Sprintf("cluster             %s\npartitions          %d\nreplication factor  %s\ngrace               %v\n",
+		textCell(s.Name), s.Partitions, factor, s.Grace)
+}
+
+// seconds are a length of time that is a number in JSON.
+type seconds float64
+
+func (s seconds) String() string { return (time.Duration(s*1000) * time.Millisecond).String() }

@@ -1,0 +1,186 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"text/tabwriter"
+
+	"github.com/spf13/cobra"
+
+	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/ring"
+)
+
+func newUpgrade() *cobra.Command {
+	var without []string
+	cmd := adminVerb{
+		until:    "the upgrade is complete",
+		validate: func() error { return checkNodeNames(without) },
+		do:       func(ctx context.Context, r adminRun, _ []string) error { return r.upgrade(ctx, without) },
+	}.command(&cobra.Command{
+		Use:   "upgrade",
+		Short: "Show which nodes run an older release, and the level of the cluster",
+		Long: `Upgrade shows how far a rolling upgrade is. The cluster raises its level by itself when the
+programs of all members know the next one. From then on older releases do not start.
+
+A cluster of level 1 starts its directory, which 'understudy node' needs, when every member
+has been upgraded. If one is lost for good, --without starts it all the same.`,
+		Example: `  understudy upgrade --wait
+  understudy upgrade --without 3`,
+	})
+	cmd.Flags().Var(&list{items: &without}, "without", "start the directory without waiting for these nodes, which are down")
+	notFromEnvironment(cmd.Flags(), "without")
+	return cmd
+}
+
+func (r adminRun) upgrade(ctx context.Context, without []string) error {
+	remains, note := clusterView.untilUpgraded, ""
+	if len(without) > 0 {
+		v := observe(ctx, r.cluster)
+		excepted, err := resolveNodes(v.Map, without)
+		if err == nil && !v.Bootstrapped() {
+			err = v.checkStartWithout(excepted)
+		}
+		switch {
+		case err != nil:
+			return err
+		case v.Bootstrapped():
+			note = "the directory runs already\n\n"
+		case r.dryRun:
+			note = "dry run: the directory would start without " + directory.NodeNames(excepted) + "\n\n"
+		default:
+			if _, err := r.send(ctx, directory.Command{Kind: directory.Upgrade, Nodes: excepted}); err != nil {
+				return err
+			}
+			note = "the directory has started without " + directory.NodeNames(excepted) + "\n\n"
+		}
+		remains = func(clusterView) backlog { return backlog{} } // the level stays while they are members
+	}
+	v, err := r.await(ctx, remains)
+	result := newUpgradeStatus(v)
+	result.DryRun = r.dryRun
+	return r.report(ctx, err, result, func(out io.Writer) error {
+		fmt.Fprint(out, note)
+		return result.print(out)
+	})
+}
+
+// checkStartWithout says why the directory would not start without some nodes, or should not.
+func (v clusterView) checkStartWithout(excepted []ring.NodeID) error {
+	old, silent := v.below(kv.FirstLevel + 1)
+	if strangers := ring.Without(excepted, memberIDs(v.Map)); len(strangers) > 0 {
+		return fmt.Errorf("the cluster has no %s", directory.NodeNames(strangers))
+	}
+	if len(old) > 0 {
+		return fmt.Errorf("an older release runs on %s: restart with this one there first", directory.NodeNames(old))
+	}
+	if others := ring.Without(silent, excepted); len(others) > 0 {
+		return fmt.Errorf("no answer from %s: start what is down, or name it in --without", directory.NodeNames(others))
+	}
+	if v.lacksMajority(ring.Directory) {
+		return fmt.Errorf("the directory needs a majority of %s: start what is down; if it is lost for good, see understudy recover --help",
+			directory.NodeNames(v.DirectoryOwners))
+	}
+	return nil
+}
+
+// below returns the members whose programs do not know a level, and those that do not answer.
+func (v clusterView) below(level uint64) (old, silent []ring.NodeID) {
+	for _, m := range v.Members {
+		if s, answered := v.answers[m.ID]; !answered {
+			silent = append(silent, m.ID)
+		} else if max(s.Level, kv.FirstLevel) < level {
+			old = append(old, m.ID)
+		}
+	}
+	return old, silent
+}
+
+// newestLevel returns the highest level that this program or that of any node knows.
+func (v clusterView) newestLevel() uint64 {
+	level := uint64(kv.Level)
+	for _, s := range v.answers {
+		level = max(level, s.Level)
+	}
+	return level
+}
+
+// untilUpgraded returns what remains until all partitions are at the newest level.
+func (v clusterView) untilUpgraded() backlog {
+	level := v.newestLevel()
+	old, silent := v.below(level)
+	behind := v.groupsWhere(func(p int) bool {
+		return p != ring.Directory && !slices.ContainsFunc(v.Holders(p), func(id ring.NodeID) bool {
+			s, _ := v.answers[id].Replica(p)
+			return s.Summary.Level >= level
+		})
+	})
+	noAnswer := "no answer from " + directory.NodeNames(silent) + ": start what is down; if it is lost, "
+	switch {
+	case len(old) > 0:
+		return backlog{activity: "an older release runs on " + directory.NodeNames(old) + ": restart with the new one, a node at a time"}
+	case len(behind) == 0:
+		return backlog{}
+	case len(silent) > 0 && !v.Bootstrapped():
+		return backlog{activity: noAnswer + "name it in --without"}
+	case len(silent) > 0:
+		return backlog{activity: noAnswer + "replace or remove it"}
+	case !v.Bootstrapped():
+		return backlog{activity: "the directory is starting"}
+	}
+	return backlog{activity: fmt.Sprintf("raising %s to level %d", groupNames(behind), level)}
+}
+
+// An upgradeStatus is what upgrade prints as JSON.
+type upgradeStatus struct {
+	DryRun      bool        `json:"dryRun,omitempty"`
+	Done        bool        `json:"done"`
+	Pending     string      `json:"pending,omitempty"`
+	Level       uint64      `json:"level"`
+	NewestLevel uint64      `json:"newestLevel"`
+	Directory   bool        `json:"directory"` // whether it has started
+	Nodes       []nodeLevel `json:"nodes"`
+}
+
+type nodeLevel struct {
+	ID      uint64 `json:"id"`
+	Address string `json:"address"`
+	Level   uint64 `json:"level"` // that its program knows; zero if it does not answer
+}
+
+func newUpgradeStatus(v clusterView) upgradeStatus {
+	b := v.untilUpgraded()
+	s := upgradeStatus{
+		Done: b == backlog{}, Pending: b.activity,
+		Level: max(v.Level, kv.FirstLevel), NewestLevel: v.newestLevel(), Directory: v.Bootstrapped(),
+	}
+	for _, m := range v.Members {
+		n := nodeLevel{ID: m.ID, Address: m.Address}
+		if answer, answered := v.answers[m.ID]; answered {
+			n.Level = max(answer.Level, kv.FirstLevel)
+		}
+		s.Nodes = append(s.Nodes, n)
+	}
+	return s
+}
+
+func (s upgradeStatus) print(out io.Writer) error {
+	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(w, "NODE\tADDRESS\tLEVEL\tRELEASE")
+	for _, n := range s.Nodes {
+		level, release := fmt.Sprint(n.Level), "older"
+		switch n.Level {
+		case 0:
+			level, release = "-", noAnswer
+		case s.NewestLevel:
+			release = "current"
+		}
+		fmt.Fprintf(w, "%d\t%s\t%s\t%s\n", n.ID, textCell(n.Address), level, release)
+	}
+	fmt.Fprintf(w, "\nthe cluster is at level %d of %d\n%s\n", s.Level, s.NewestLevel, cmp.Or(s.Pending, "the upgrade is complete"))
+	return w.Flush()
+}

@@ -1,0 +1,108 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/understudy-kv/understudy/client"
+	"github.com/understudy-kv/understudy/client/admin"
+	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/ring"
+)
+
+// adminFlags are those of the verbs that show or change members and settings.
+type adminFlags struct {
+	clientFlags
+	wait   waitLimit
+	dryRun bool
+	json   bool
+}
+
+// An adminClient is what these verbs need of a [client.Client].
+type adminClient interface {
+	admin.Nodes
+	Admin(context.Context, directory.Command) (ring.Map, error)
+}
+
+// An adminRun is one run of such a verb. Results go to out, and progress to errs.
+type adminRun struct {
+	adminFlags
+	cluster   adminClient
+	out, errs io.Writer
+}
+
+// An adminVerb describes such a verb.
+type adminVerb struct {
+	until      string // what --wait waits for
+	readOnly   bool   // it has no --dry-run
+	takesNodes bool
+	validate   func() error // of its own flags; may be nil
+	do         func(ctx context.Context, r adminRun, nodes []string) error
+}
+
+// command gives cmd the flags and arguments that these verbs share.
+func (v adminVerb) command(cmd *cobra.Command) *cobra.Command {
+	var f adminFlags
+	var nodes []string
+	flags := cmd.Flags()
+	f.add(flags)
+	flags.VarPF(&f.wait, "wait", "", "wait until "+v.until+"; with a time such as 10m, for that long at most").NoOptDefVal = forever.String()
+	flags.BoolVar(&f.json, "json", false, "print as JSON")
+	if !v.readOnly {
+		flags.BoolVar(&f.dryRun, "dry-run", false, "say what would happen, and change nothing")
+	}
+	cmd.Args = func(cmd *cobra.Command, args []string) error {
+		switch nodes = f.wait.takeFrom(args); {
+		case !v.takesNodes:
+			return exactly(0)(cmd, nodes)
+		case len(nodes) == 0:
+			return usage(fmt.Errorf("%s takes one or more nodes, each by its number or address; see 'understudy node list'", verbOf(cmd)))
+		}
+		return usage(checkNodeNames(nodes))
+	}
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		if v.validate != nil {
+			if err := v.validate(); err != nil {
+				return usage(err)
+			}
+		}
+		return f.with(cmd.Context(), cmd.ErrOrStderr(), func(_ context.Context, c *client.Client) error {
+			return v.do(cmd.Context(), adminRun{f, c, cmd.OutOrStdout(), cmd.ErrOrStderr()}, nodes) // --timeout is for each step
+		})
+	}
+	return cmd
+}
+
+// send gives a command to the directory, again and again within the timeout while that may help.
+func (r adminRun) send(ctx context.Context, c directory.Command) (ring.Map, error) {
+	for end := time.Now().Add(r.timeout); ; {
+		m, err := r.cluster.Admin(ctx, c)
+		refusal, refused := errors.AsType[*directory.Refusal](err)
+		switch {
+		case errors.Is(err, client.ErrUnknown):
+			return m, fmt.Errorf("%w. The command may still take effect; it is safe to repeat it", errors.Unwrap(err))
+		case errors.Is(err, client.ErrUnavailable):
+			return m, fmt.Errorf("%w. Nothing was changed; see understudy status", errors.Unwrap(err))
+		case !refused || refusal.Code != directory.TryAgain || !pollPause(ctx, end):
+			return m, err
+		}
+	}
+}
+
+// report prints a result as JSON, or by print, also after a wait that failed. It returns that failure.
+func (r adminRun) report(ctx context.Context, failure error, result any, print func(io.Writer) error) error {
+	switch {
+	case failure != nil && ctx.Err() != nil: // the nodes had no time to answer
+		return failure
+	case r.json:
+		return cmp.Or(json.NewEncoder(r.out).Encode(result), failure)
+	}
+	return cmp.Or(print(r.out), failure)
+}

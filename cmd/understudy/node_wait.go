@@ -1,0 +1,189 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/ring"
+)
+
+// A waitLimit is a flag that says for how long to wait.
+type waitLimit time.Duration
+
+const forever waitLimit = math.MaxInt64
+
+// Set implements pflag.Value.
+func (w *waitLimit) Set(text string) error {
+	switch d, err := time.ParseDuration(text); {
+	case text == forever.String() || text == "true":
+		*w = forever
+	case text == "false" || err == nil && d >= 0:
+		*w = waitLimit(d)
+	default:
+		return errors.New("choose a length of time, such as 10m")
+	}
+	return nil
+}
+
+// String implements pflag.Value.
+func (w waitLimit) String() string {
+	switch w {
+	case 0:
+		return "0"
+	case forever:
+		return "forever"
+	}
+	return time.Duration(w).String()
+}
+
+// Type implements pflag.Value.
+func (waitLimit) Type() string { return "time" }
+
+// takeFrom returns the arguments without the 10m of "--wait 10m", which pflag takes for one because the
+// value is optional. No node has such a name.
+func (w *waitLimit) takeFrom(args []string) []string {
+	for i, arg := range args {
+		if d, _ := time.ParseDuration(arg); *w == forever && d > 0 {
+			*w = waitLimit(d)
+			return slices.Delete(slices.Clone(args), i, i+1)
+		}
+	}
+	return args
+}
+
+// A backlog is what remains until the end that a verb waits for. The zero value is that end.
+type backlog struct {
+	replicas int    // that have to move
+	activity string // what goes on, or is waited for
+	// calledOff says that the end will not come, and activity why.
+	calledOff bool
+}
+
+const (
+	// observeEvery is the pause between two looks at a cluster. It is longer where a look takes longer.
+	observeEvery = 250 * time.Millisecond
+	// logEvery is the least time between two lines of progress that do not go to a terminal.
+	logEvery = 2 * time.Second
+)
+
+// await looks at the cluster until nothing remains or --wait is over, and returns what it saw last.
+func (r adminRun) await(ctx context.Context, remains func(clusterView) backlog) (clusterView, error) {
+	p := waitProgress{line: newStatusLine(r.errs)}
+	defer p.line.clear()
+	for began := time.Now(); ; {
+		asked := time.Now()
+		v := observe(ctx, r.cluster)
+		b := remains(v)
+		switch {
+		case ctx.Err() != nil:
+			return v, &exitError{exitInterrupted, errors.New("interrupted. The cluster goes on; repeat the command to wait again")}
+		case b == backlog{} || r.wait == 0 || r.dryRun:
+			return v, nil
+		case b.calledOff:
+			return v, errors.New(b.activity)
+		case time.Since(began) >= time.Duration(r.wait):
+			return v, fmt.Errorf("not done after %v: %s. The cluster goes on; repeat the command to wait again", r.wait, printable(b.activity))
+		case len(v.answers) == 0:
+			_, _ = r.cluster.Admin(ctx, directory.Command{}) // so that the client looks for other nodes
+		}
+		p.show(b, v.obstacles())
+		sleep(ctx, max(observeEvery, time.Since(asked)/2))
+	}
+}
+
+// A waitProgress shows how a backlog shrinks.
+type waitProgress struct {
+	line    *statusLine
+	total   int // the most replicas that were to move
+	shown   string
+	shownAt time.Time
+	told    []string // reasons of obstacles
+}
+
+// show tells of each obstacle once, in a line that stays.
+func (p *waitProgress) show(b backlog, obstacles []obstacle) {
+	for _, o := range obstacles {
+		if !slices.Contains(p.told, o.reason) {
+			p.told = append(p.told, o.reason)
+			p.line.clear()
+			fmt.Fprintf(p.line.out, "understudy: waiting: %s\n", printable(o.String()))
+		}
+	}
+	text := printable(b.activity)
+	if p.total = max(p.total, b.replicas); p.total > 0 {
+		text = fmt.Sprintf("%d of %d replicas; %s", p.total-b.replicas, p.total, text)
+	}
+	if text != p.shown && time.Since(p.shownAt) >= logEvery || p.line.terminal != nil {
+		p.line.show(text, func(width int) string { return fmt.Sprintf("%.*s", width, text) })
+		p.shown, p.shownAt = text, time.Now()
+	}
+}
+
+// untilPlaced returns what remains until each group is where it belongs.
+func (v clusterView) untilPlaced() (b backlog) {
+	for p, owners := range v.Owners {
+		b.replicas += max(len(ring.Without(v.goal.Owners[p], owners)), len(ring.Without(owners, v.goal.Owners[p])))
+	}
+	misplaced := b.replicas > 0 || v.noGoal != nil || !ring.SameNodes(v.DirectoryOwners, v.goal.DirectoryOwners)
+	switch {
+	case !v.Bootstrapped():
+		b.activity = "the directory has not started: see understudy upgrade"
+	case v.leader(ring.Directory) == 0:
+		b.activity = "the directory has no leader"
+	case len(v.Moves) > 0:
+		b.activity = v.moves()[0].String()
+	case misplaced && len(v.obstacles()) > 0:
+		b.activity = "no move can begin"
+	case misplaced:
+		b.activity = "the next moves are about to begin"
+	}
+	return b
+}
+
+// untilVacated returns what remains until nodes that are draining hold nothing, or nodes that are being
+// removed are no members.
+func (v clusterView) untilVacated(nodes []ring.NodeID, state ring.State) (b backlog) {
+	held := v.Held()
+	for _, id := range nodes {
+		switch m, member := v.Member(id); {
+		case !member:
+		case m.State != state && m.State != ring.Removing:
+			return backlog{activity: fmt.Sprintf("called off by another command: node %d is %v", id, m.State), calledOff: true}
+		case held[id] > 0 || state == ring.Removing:
+			b.replicas += len(v.PartitionsOf(id))
+			b.activity = cmp.Or(v.untilPlaced().activity, fmt.Sprintf("node %d hands over", id))
+		}
+	}
+	return b
+}
+
+// untilSettled returns what remains until the controller has nothing to do, and so many nodes are up.
+func (v clusterView) untilSettled(expected int) backlog {
+	if b := v.untilPlaced(); b != (backlog{}) {
+		return b
+	}
+	held, up := v.Held(), 0
+	for _, m := range v.Members {
+		switch n := v.nodeStatus(m); {
+		case m.State == ring.Joining, m.State == ring.Removing:
+			return backlog{activity: fmt.Sprintf("node %d: %s", m.ID, n.describe())}
+		case n.State == "up" && !m.Down:
+			up++
+		case held[m.ID] > 0 || n.State != noAnswer:
+			return backlog{activity: fmt.Sprintf("node %d: %s", m.ID, n.describe())}
+		}
+	}
+	if up < expected {
+		return backlog{activity: fmt.Sprintf("%d of %d nodes are up", up, expected)}
+	}
+	if led := v.groupsWhere(func(p int) bool { return p != ring.Directory && v.leader(p) != v.goal.Owners[p][0] }); len(led) > 0 {
+		return backlog{activity: "leaders are being spread: " + groupNames(led)}
+	}
+	return backlog{}
+}
