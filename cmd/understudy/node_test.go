@@ -1,0 +1,272 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/client"
+	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/kv/wire"
+	"github.com/understudy-kv/understudy/raft"
+	"github.com/understudy-kv/understudy/raft/message"
+	"github.com/understudy-kv/understudy/ring"
+)
+
+// A scriptedCluster has the real rules of the directory and no controller: the test changes the map.
+// Each group is led by the first of its owners that answers.
+type scriptedCluster struct {
+	m           ring.Map
+	silent, old []ring.NodeID
+	waits       []wire.Wait
+	// later, unless nil, happens once at laterAt.
+	later   func(*scriptedCluster)
+	laterAt time.Time
+}
+
+// newScriptedCluster has four nodes and four partitions.
+func newScriptedCluster(t *testing.T) *scriptedCluster {
+	var members []ring.Member
+	for id := ring.NodeID(1); id <= 4; id++ {
+		members = append(members, ring.Member{ID: id, Address: fmt.Sprintf("n%d:7100", id), Redis: fmt.Sprintf("n%d:7000", id)})
+	}
+	m, err := directory.FirstMap(7, "test", members, 4, ring.Settings{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	m.Epoch = 2
+	return &scriptedCluster{m: m, laterAt: time.Now().Add(3 * time.Second)}
+}
+
+func (c *scriptedCluster) Map() wire.ClusterMap {
+	if later := c.later; later != nil && time.Now().After(c.laterAt) {
+		c.later = nil
+		later(c)
+	}
+	return wire.ClusterMap{Map: c.m}
+}
+
+func (c *scriptedCluster) Status(_ context.Context, node actors.NodeID) (wire.NodeStatus, error) {
+	id, s := ring.NodeID(node), wire.NodeStatus{ID: node, Recovered: true, Waits: c.waits}
+	if slices.Contains(c.silent, id) {
+		return s, client.ErrUnavailable
+	}
+	if !slices.Contains(c.old, id) {
+		s.Level = kv.Level
+	}
+	for p := range c.m.Groups() {
+		if !c.m.Owns(id, p) {
+			continue
+		}
+		r := message.Status{Group: wire.Group(p), Summary: message.Summary{Level: c.m.Level}}
+		if ring.Without(c.m.OwnersOf(p), c.silent)[0] == id {
+			r.Raft.Role = raft.Leader
+		}
+		if p == ring.Directory {
+			s.Directory = r
+		} else {
+			s.Replicas = append(s.Replicas, r)
+		}
+	}
+	return s, nil
+}
+
+func (c *scriptedCluster) Admin(_ context.Context, command directory.Command) (ring.Map, error) {
+	if command.Kind == directory.Upgrade {
+		c.m.Epoch, command = 2, directory.Command{}
+	}
+	if !c.m.Bootstrapped() {
+		return ring.Map{}, &client.Error{Code: client.Unavailable, Err: client.ErrNoDirectory}
+	}
+	m, refusal := directory.Apply(c.Map().Map, command)
+	if refusal != nil {
+		return ring.Map{}, refusal
+	}
+	c.m = m
+	return m, nil
+}
+
+func (c *scriptedCluster) reachGoal() {
+	c.m, _ = directory.Goal(c.m)
+	c.m.Members = slices.DeleteFunc(slices.Clone(c.m.Members), func(m ring.Member) bool { return m.State == ring.Removing })
+}
+
+func (c *scriptedCluster) loseNode4() {
+	c.silent, c.m.Members[3].Down, c.m.Members[3].Downtime = []ring.NodeID{4}, true, 4*time.Minute
+}
+
+func TestAdminVerbs(t *testing.T) {
+	type (
+		script = func(*scriptedCluster)
+		action = func(adminRun, context.Context) error
+	)
+	change := func(c directory.Command, nodes ...string) action {
+		return func(r adminRun, ctx context.Context) error { return r.change(ctx, c, nodes) }
+	}
+	list := func(expected int) action {
+		return func(r adminRun, ctx context.Context) error { return r.listNodes(ctx, expected) }
+	}
+	upgrade := func(without ...string) action {
+		return func(r adminRun, ctx context.Context) error { return r.upgrade(ctx, without) }
+	}
+	static := func(old []ring.NodeID, silent ...ring.NodeID) script {
+		return func(c *scriptedCluster) { c.m.Epoch, c.old, c.silent = 1, old, silent }
+	}
+	drain, remove := directory.Command{Kind: directory.Drain}, directory.Command{Kind: directory.Remove}
+	lost := directory.Command{Kind: directory.Remove, Lost: true}
+	reachGoal, loseNode4 := (*scriptedCluster).reachGoal, (*scriptedCluster).loseNode4
+	wait, dry := adminFlags{wait: waitLimit(10 * time.Second)}, adminFlags{dryRun: true, wait: forever}
+	for _, c := range []struct {
+		name         string
+		first, later script
+		flags        adminFlags
+		do           action
+		changes      bool
+		code         int
+		says         string // parts in their order, separated by …
+	}{
+		{name: "drain", do: change(drain, "4"), changes: true, says: "to drop: 3, from node 4…with --wait"},
+		{name: "by addresses", do: change(drain, "N4:7100", "n4:7000"), flags: wait, later: reachGoal, changes: true,
+			says: "0 of 3 replicas…drained node 4\n"},
+		{name: "dry run", do: change(remove, "4"), flags: dry, says: "dry run…to copy: 3…up, removing"},
+		{name: "dry run refused", do: change(remove, "3", "4"), flags: dry, code: 1, says: "Add a node first"},
+		{name: "unknown address", do: change(remove, "n9:7100"), code: 1, says: "address of no node"},
+		{name: "remove", do: change(remove, "4"), flags: wait, later: reachGoal, changes: true, says: "removed node 4"},
+		{name: "remove again", first: func(c *scriptedCluster) { c.m.NextID = 6 }, do: change(remove, "5"), says: "removed node 5"},
+		{name: "lost but up", do: change(lost, "4"), code: 1, says: "is not down"},
+		{name: "lost a moment ago", do: change(lost, "4"), later: loseNode4, changes: true, says: "to copy: 3"},
+		{name: "called off", do: change(drain, "4"), flags: wait, changes: true, code: 1, says: "called off",
+			later: func(c *scriptedCluster) { c.m.Members[3].State = ring.Active }},
+		{name: "interrupted", do: change(drain, "4"), flags: adminFlags{wait: forever}, changes: true, code: 130, says: "goes on"},
+		{name: "moves wait", do: change(drain, "4"), flags: wait, changes: true, code: 1,
+			says: "waiting: the directory and partition 1: full\n…not done after 10s: partition 0 leaves …: slow",
+			later: func(c *scriptedCluster) {
+				c.m.Moves = []ring.Move{{To: c.m.Owners[0][:2]}}
+				c.waits = []wire.Wait{{Reason: "slow"}, {Partition: ring.Directory, Reason: "full"}, {Partition: 1, Reason: "full"}}
+			}},
+		{name: "no directory", first: static(nil), do: change(drain, "4"), code: 1, says: "understudy upgrade…Nothing was changed"},
+
+		{name: "settled", do: list(4), flags: wait, says: "n4:7100"},
+		{name: "too few", do: list(5), flags: wait, code: 1, says: "4 of 5 nodes are up"},
+		{name: "down", first: loseNode4, do: list(0), flags: wait, code: 1, says: "only 2 of 3 replicas up…no answer, dead in 11m"},
+		{name: "healed", first: loseNode4, do: list(0), flags: wait, says: "node 4 is dead and holds nothing",
+			later: func(c *scriptedCluster) {
+				c.m.Members[3].Downtime = c.m.Settings.Grace
+				c.reachGoal()
+			}},
+		{name: "leader elsewhere", first: func(c *scriptedCluster) { slices.Reverse(c.m.Owners[2]) },
+			do: list(0), flags: wait, code: 1, says: "leaders are being spread: partition 2"},
+		{name: "no majority", first: func(c *scriptedCluster) { c.silent = []ring.NodeID{2, 3, 4} }, do: list(0),
+			says: "the directory and partitions 0-3: no majority without nodes 2, 3 and 4…understudy recover"},
+		{name: "text stays text", first: func(c *scriptedCluster) { c.m.Members[0].Zone = "a\x1b[2J\n" }, do: list(0), says: "a\ufffd[2J\ufffd"},
+
+		{name: "settings", do: adminRun.showSettings, says: "replication factor  3\ngrace               15m0s"},
+		{name: "one copy", do: change(directory.Command{Kind: directory.Configure, Settings: ring.Settings{Replicas: 1}}),
+			flags: wait, later: reachGoal, changes: true, says: "loses data…to drop…all replicas are where they belong"},
+
+		{name: "old nodes", first: static([]ring.NodeID{2, 3}), do: upgrade(), says: "level 1 of…older release runs on nodes 2 and 3"},
+		{name: "upgrade ends", do: upgrade(), flags: wait, later: func(c *scriptedCluster) { c.m.Level = kv.Level },
+			says: "raising partitions 0-3…is complete"},
+		{name: "without", first: static(nil, 3), do: upgrade("3"), flags: wait, changes: true, says: "started without node 3…replace or remove it"},
+		{name: "without, dry", first: static(nil, 3), do: upgrade("3"), flags: dry, says: "would start"},
+		{name: "without one that runs", first: static([]ring.NodeID{3}), do: upgrade("3"), code: 1, says: "older release runs on node 3"},
+		{name: "without another", first: static(nil, 3), do: upgrade("2"), code: 1, says: "no answer from node 3"},
+		{name: "without a majority", first: static(nil, 1, 2, 3), do: upgrade("1", "2", "3"), code: 1, says: "needs a majority"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				cluster := newScriptedCluster(t)
+				if cluster.later = c.later; c.first != nil {
+					c.first(cluster)
+				}
+				ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+				defer cancel()
+				var out strings.Builder
+				epoch, code := cluster.m.Epoch, exitOK
+				c.flags.timeout = 5 * time.Second
+				if err := c.do(adminRun{c.flags, cluster, &out, &out}, ctx); err != nil {
+					code = asExit(err).code
+					asExit(err).print(&out)
+				}
+				if changed := cluster.m.Epoch != epoch; code != c.code || changed != c.changes {
+					t.Errorf("exit code %d, map changed: %v\n%s", code, changed, &out)
+				}
+				rest, found := out.String(), false
+				for part := range strings.SplitSeq(c.says, "…") {
+					if _, rest, found = strings.Cut(rest, part); !found {
+						t.Fatalf("no %q in\n%s", part, &out)
+					}
+				}
+			})
+		})
+	}
+}
+
+// The standard output has one object and nothing else, also when the wait fails.
+func TestAdminJSON(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var out, errs strings.Builder
+		r := adminRun{adminFlags{json: true, wait: waitLimit(time.Second)}, newScriptedCluster(t), &out, &errs}
+		failure := r.change(t.Context(), directory.Command{Kind: directory.Drain}, []string{"4"})
+		var got membership
+		if err := json.Unmarshal([]byte(out.String()), &got); err != nil || failure == nil {
+			t.Fatalf("%v, %v: %s", err, failure, &out)
+		}
+		if n := got.Nodes[3]; got.Done || got.Pending == "" || n.Membership != "draining" || n.Outgoing != 3 || got.Settings.Grace != 900 {
+			t.Error(&out)
+		}
+	})
+}
+
+func TestAdminWrongUse(t *testing.T) {
+	for args, want := range map[string]string{
+		"node drain":                      "one or more nodes",
+		"node drain --wait 10m":           "one or more nodes",
+		"node remove four":                "neither the number of a node nor an address",
+		"node keep 0":                     "neither the number",
+		"node list --wait=-1s":            "a length of time",
+		"node list --expect -1":           "choose 0 to",
+		"settings 5":                      "takes 0 arguments",
+		"settings --replication-factor 0": "choose 1 to",
+		"settings --grace 0":              "choose 1s or more",
+		"upgrade --without x":             "neither the number",
+	} {
+		if code, _, errs := understudy(t, append(strings.Fields(args), "--addr=")...); code != exitUsage || !strings.Contains(errs, want) {
+			t.Errorf("%s: exit code %d, %s", args, code, errs)
+		}
+	}
+}
+
+func TestSettingsIgnoreVariablesOfServers(t *testing.T) {
+	t.Setenv("UNDERSTUDY_REPLICATION_FACTOR", "1")
+	t.Setenv("UNDERSTUDY_JSON", "true")
+	flags := newSettings().Flags()
+	if err := fromEnvironment(flags); err != nil || flags.Changed("replication-factor") || !flags.Changed("json") {
+		t.Errorf("the factor is %v, --json is %v: %v", flags.Lookup("replication-factor").Value, flags.Lookup("json").Value, err)
+	}
+}
+
+func TestStatusOfDirectory(t *testing.T) {
+	c := newScriptedCluster(t)
+	c.m.Moves = []ring.Move{{Partition: ring.Directory, To: []ring.NodeID{1, 2, 3, 4}}}
+	c.waits = []wire.Wait{{Partition: ring.Directory, Reason: "it is copied"}}
+	s := newClusterStatus(observe(t.Context(), c))
+	var out strings.Builder
+	if err := s.print(&out, false); err != nil || !strings.Contains(out.String(), "1-4  it is copied") {
+		t.Errorf("%v\n%s", err, &out)
+	}
+	if !s.sound() || len(s.Partitions) != 4 || s.Directory.Leader != c.m.DirectoryOwners[0] {
+		t.Errorf("while the directory moves: %+v", s)
+	}
+	c.m.Epoch, c.m.Moves, c.waits = 1, nil, nil
+	if s := newClusterStatus(observe(t.Context(), c)); !s.sound() || s.Directory != nil {
+		t.Errorf("during an upgrade: %+v", s)
+	}
+}
