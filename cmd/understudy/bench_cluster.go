@@ -192,10 +192,13 @@ func (p *localCluster) dir(i int) string { return filepath.Join(p.data, strconv.
 
 // start runs node i, counted from zero, on the data it has.
 func (p *localCluster) start(i int) error {
-	cmd := exec.Command(p.program, append([]string{
-		"serve", "--node", strconv.Itoa(i + 1), "--cluster", "bench", "--log-level", "error", "--http", "off",
-		"--members", strings.Join(p.members, ","), "--data-dir", p.dir(i),
-	}, p.flags...)...)
+	return p.startWith(i, "--node", strconv.Itoa(i+1), "--cluster", "bench", "--members", strings.Join(p.members, ","))
+}
+
+// startWith is start with the flags that say which member it is.
+func (p *localCluster) startWith(i int, member ...string) error {
+	serve := []string{"serve", "--log-level", "error", "--http", "off", "--data-dir", p.dir(i)}
+	cmd := exec.Command(p.program, slices.Concat(serve, member, p.flags)...)
 	if p.output != nil {
 		cmd.Stdout = p.output
 	}

@@ -76,3 +76,21 @@ func TestBenchReclaim(t *testing.T) {
 		t.Errorf("the journal had %d bytes of %d; at last %+v", r.Longest, r.Bound, last)
 	}
 }
+
+// The exit code says that no operation failed.
+func TestBenchRolling(t *testing.T) {
+	out := benchmark(t, "rolling", "--partitions", "4", "--clients", "3", "--pause", "200ms", "--json")
+	var steps []string
+	for line := range bytes.Lines([]byte(out)) {
+		var r rollingRow
+		if err := json.Unmarshal(line, &r); err != nil {
+			t.Fatal(err)
+		}
+		if steps = append(steps, r.Step); r.Step == "restart 2" && (r.Operations == 0 || r.Reconnects == 0 || r.Longest == 0) {
+			t.Errorf("no client noticed %+v", r)
+		}
+	}
+	if want := []string{"before", "restart 1", "restart 2", "restart 3", "after"}; !slices.Equal(steps, want) {
+		t.Errorf("the steps were %v, not %v", steps, want)
+	}
+}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/understudy-kv/understudy/actors/disk"
 	"github.com/understudy-kv/understudy/actors/tcp/tcptest"
+	"github.com/understudy-kv/understudy/client"
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/node"
 	"github.com/understudy-kv/understudy/ring"
@@ -333,4 +334,59 @@ func TestMembersGrow(t *testing.T) {
 	newMachine(t).serve("--join", founder.address).settles(1, 2)
 	founder.says("no longer those of --members").stop()
 	founder.start(flags...).says("node 1 of 2").ask("", "put", "k", "by both")
+}
+
+func TestWrongAdvertise(t *testing.T) {
+	t.Parallel()
+	first, second := newMachine(t).found(), newMachine(t)
+	second.serve("--join", first.address, "--listen", second.address, "--advertise", unusedAddress(t))
+	second.says("the others do not reach it").stop()
+	second.serve().settles(1, 2)
+}
+
+func TestDevOutlivesRemovedNode(t *testing.T) {
+	if testing.Short() {
+		t.Skip("short: moves replicas for some seconds")
+	}
+	t.Parallel()
+	f := devFlags{nodes: 2, port: devPort(t), data: t.TempDir(), partitions: 2, replication: 1, settings: defaults()}
+	for _, start := range []string{"first", "second"} {
+		err := devClusterOf(t, f, func(c *client.Client, _ string) {
+			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+			defer cancel()
+			for removed := false; ctx.Err() == nil && !(removed && isFree(f.port+1)); sleep(ctx, seedPause) {
+				m, _ := c.Admin(ctx, directory.Command{Kind: directory.Remove, Nodes: []ring.NodeID{2}})
+				removed = m.WasRemoved(2)
+			}
+			if err := c.Put(ctx, "k", nil); err != nil {
+				t.Errorf("%s start: %v", start, err)
+			}
+		})
+		if err != nil {
+			t.Fatalf("%s start: %v", start, err)
+		}
+	}
+}
+
+func TestJoinWrongUse(t *testing.T) {
+	for args, want := range map[string]string{
+		"serve":                                "found a cluster with 'understudy init'",
+		"serve --node 2":                       "--members is missing",
+		"serve --join 127.0.0.1:1":             "--advertise is missing",
+		"serve --join 127.0.0.1":               "write 127.0.0.1:7100",
+		"serve --advertise 0.0.0.0:1":          "names no machine",
+		"serve --advertise 127.0.0.1:7000":     "two ports",
+		"serve --zone a\x1b[2J":                "choose printable text",
+		"serve --members 1=a:1/a:2 --join a:1": "leave --members and --node out",
+		"init --join 127.0.0.1:1":              "--expect is missing",
+		"init --expect 3":                      "--join is missing",
+		"init --partitions 0":                  "partitions",
+		"init --replication-factor 1000":       "choose 1 to",
+		"init --grace 0s":                      "choose 1s or more",
+	} {
+		code, _, errs := understudy(t, append(strings.Fields(args), "--data-dir", t.TempDir())...)
+		if code != exitUsage || !strings.Contains(errs, want) {
+			t.Errorf("%q: exit code %d, %q; want 2 and %q", args, code, errs, want)
+		}
+	}
 }

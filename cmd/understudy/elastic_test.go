@@ -1,0 +1,177 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/ring"
+	"github.com/understudy-kv/understudy/sim/check"
+)
+
+// TestElasticProcesses moves the data of the released program to wholly other processes while
+// clients of both kinds work. No call of the Go client may fail, and all answers must have an order.
+func TestElasticProcesses(t *testing.T) {
+	if testing.Short() {
+		t.Skip("short: starts processes and moves replicas for half a minute")
+	}
+	t.Parallel()
+	r := releasedCluster(t, 6)
+	working, rest := context.WithCancel(t.Context())
+	var clients sync.WaitGroup
+	defer clients.Wait()
+	defer rest()
+	mustAnswer := func(ctx context.Context, op kv.Op) (kv.Result, error) {
+		result, err := r.askClient(ctx, op)
+		if err != nil {
+			t.Errorf("after %v a call of the Go client failed: %v", time.Since(r.began), err)
+		}
+		return result, err
+	}
+	for i := range 2 {
+		clients.Go(func() { r.work(working, i, mustAnswer) })
+		clients.Go(func() { r.work(working, 2+i, r.redisUser(i)) })
+	}
+
+	r.join(4)
+	r.join(5)
+	r.settle("joined two", 1, 2, 3, 4, 5)
+
+	r.end(2-1, syscall.SIGKILL)
+	r.join(6, "--replace", "2")
+	members := []ring.NodeID{1, 3, 4, 5, 6}
+	r.settle("replaced one", members...)
+
+	r.command(4, "node", "drain", "1", "3", "--wait")
+	if held := r.settle("drained two", members...).Held(); held[1]+held[3] > 0 {
+		t.Errorf("nodes 1 and 3 are drained, and the nodes hold %v", held)
+	}
+
+	for _, id := range members {
+		r.terminate(int(id - 1))
+		r.serve(id) // with nothing but its data directory
+	}
+	r.settle("restarted each", members...)
+
+	rest()
+	clients.Wait()
+	r.demandAgreement(t.Context())
+	r.end(1-1, syscall.SIGKILL)
+	r.end(3-1, syscall.SIGKILL)
+	for key, want := range releasedValues() {
+		if got, _, err := r.client.Get(t.Context(), key); err != nil || !bytes.Equal(got, want) {
+			t.Fatalf("%q has %d bytes, want %d: %v", key, len(got), len(want), err)
+		}
+	}
+	r.readAll(t.Context())
+	if judgement := r.history.Check(time.Minute); judgement.Verdict != check.Pass {
+		misfit, _ := judgement.Unexplained()
+		t.Errorf("the history is %v at %q: %v", judgement.Verdict, judgement.Key, misfit)
+	}
+}
+
+// An elasticRound is a round in which members change. Node N is process N-1.
+type elasticRound struct {
+	*round
+	addresses []string
+	answered  int // calls until the last step
+}
+
+// releasedCluster starts the three nodes of the released data, with room for so many in all.
+func releasedCluster(t *testing.T, nodes int) *elasticRound {
+	logs, err := os.Create(filepath.Join(t.TempDir(), "logs"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	p := &localCluster{
+		data: t.TempDir(), errors: logs, commands: make([]*exec.Cmd, nodes),
+		flags: []string{"--cluster", "dev", "--partitions", "4", "--snapshot-every", "1", "--journal-generation", "4", "--log-level", "warn"},
+	}
+	t.Cleanup(func() {
+		p.stop()
+		logs.Close()
+		if text, _ := os.ReadFile(logs.Name()); t.Failed() {
+			t.Logf("the end of what the nodes logged:\n%s", text[max(0, len(text)-8000):])
+		}
+	})
+	if p.program, err = os.Executable(); err != nil {
+		t.Fatal(err)
+	}
+	r := &elasticRound{round: &round{t: t, localCluster: p, began: time.Now()}}
+	for range nodes {
+		r.addresses, p.redis = append(r.addresses, unusedAddress(t)), append(p.redis, unusedAddress(t))
+	}
+	unpack(t, filepath.Join("testdata", "released-fdaae1f.tar.gz"), p.data)
+	for i := range 3 {
+		p.members = append(p.members, fmt.Sprintf("%d=%s/%s", i+1, r.addresses[i], p.redis[i]))
+	}
+	for i := range p.members {
+		if err := os.Rename(nodeDir(p.data, ring.NodeID(i+1)), p.dir(i)); err != nil {
+			t.Fatal(err)
+		}
+		if err := p.start(i); err != nil {
+			t.Fatal(err)
+		}
+	}
+	r.command(1, "ready", "--wait", "1m")
+	if r.client, err = p.dial(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { r.client.Close() })
+	return r
+}
+
+func (r *elasticRound) join(id ring.NodeID, flags ...string) {
+	r.t.Helper()
+	r.serve(id, append(flags, "--join", strings.Join(r.addresses[:3], ","), "--advertise", r.addresses[id-1], "--advertise-redis", r.redis[id-1])...)
+}
+
+// serve starts a node, and waits until it is ready.
+func (r *elasticRound) serve(id ring.NodeID, flags ...string) {
+	r.t.Helper()
+	if err := r.startWith(int(id-1), flags...); err != nil {
+		r.t.Fatal(err)
+	}
+	r.command(id, "ready", "--wait", "1m")
+}
+
+// command runs a verb against a node.
+func (r *elasticRound) command(id ring.NodeID, args ...string) {
+	r.t.Helper()
+	ctx, cancel := context.WithTimeout(r.t.Context(), 2*time.Minute)
+	defer cancel()
+	var out, errs bytes.Buffer
+	if code := run(ctx, append(args, "--addr", r.addresses[id-1]), &out, &errs); code != exitOK {
+		r.t.Fatalf("%q at node %d: exit code %d: %s%s", args, id, code, &out, &errs)
+	}
+}
+
+// settle ends a step: the cluster has these members, no replica has to move, and clients were served.
+func (r *elasticRound) settle(step string, members ...ring.NodeID) (m ring.Map) {
+	r.t.Helper()
+	var err error
+	for end := time.Now().Add(time.Minute); !isSettled(m, members); time.Sleep(100 * time.Millisecond) {
+		if m, err = r.client.Admin(r.t.Context(), directory.Command{}); time.Now().After(end) {
+			r.t.Fatalf("%s: the cluster does not settle: %+v, %v", step, m, err)
+		}
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	calls := r.history.Answered() - r.answered
+	r.answered += calls
+	r.t.Logf("%s after %v: epoch %d, %d calls answered", step, time.Since(r.began).Round(time.Second), m.Epoch, calls)
+	if calls < 20 {
+		r.t.Errorf("%s: so few calls show nothing", step)
+	}
+	return m
+}
