@@ -103,7 +103,8 @@ func (l *lane) run() {
 	pause := time.Duration(0)
 	for l.queue.ready(l.dialling.Done()) {
 		began := time.Now()
-		if err := l.connect(); err != nil {
+		// A node that has just joined is still waiting for a moment: that is no news unless it lasts.
+		if err := l.connect(); err != nil && (!isWaiting(err) || pause == t.limits.BackoffMax) {
 			l.warn(err)
 		}
 		// A connection that lasted for a short time counts as a failed dial.
@@ -186,6 +187,11 @@ func (l *lane) clearRetry() {
 	case <-l.retryNow:
 	default:
 	}
+}
+
+func isWaiting(err error) bool {
+	_, waiting := Answer{Err: err}.Waiting()
+	return waiting
 }
 
 func (l *lane) warningKey() string { return "dial " + l.node.String() + l.class.String() }

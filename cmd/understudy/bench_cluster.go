@@ -197,13 +197,14 @@ func (p *localCluster) start(i int) error {
 
 // startWith is start with the flags that say which member it is.
 func (p *localCluster) startWith(i int, member ...string) error {
-	serve := []string{"serve", "--log-level", "error", "--http", "off", "--data-dir", p.dir(i)}
+	serve := []string{"serve", "--log-level", "error", "--data-dir", p.dir(i)}
 	cmd := exec.Command(p.program, slices.Concat(serve, member, p.flags)...)
 	if p.output != nil {
 		cmd.Stdout = p.output
 	}
 	cmd.Stderr = p.errors
 	cmd.Env = slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "UNDERSTUDY_PASSWORD_FILE=") })
+	cmd.Env = append(cmd.Env, "UNDERSTUDY_HTTP="+noHTTP) // no flag, which the first release would refuse
 	if err := cmd.Start(); err != nil {
 		return err
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/actors/disk"
+	"github.com/understudy-kv/understudy/actors/tcp"
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/node"
 	"github.com/understudy-kv/understudy/ring"
@@ -219,15 +220,25 @@ func withAddresses(m ring.Map, of func(ring.NodeID) ring.Member) ring.Map {
 // rivalTimeout is how long a start waits for a machine that may be gone.
 const rivalTimeout = time.Second
 
-// checkRivals refuses to start if this node runs already, or another process has its address. It is
-// called before the node listens or dials: its first connection would displace those of the original.
+// checkRivals refuses to start if this node runs already or was removed, or if another process has its
+// address. It is called before the node listens or dials: its first connection would displace those of
+// the original.
 func (c serverConfig) checkRivals(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, rivalTimeout)
-	defer cancel()
-	known, _ := c.stored.Member(c.self.ID)
+	newest := c.mapOfOthers(ctx)
+	if newest.Bootstrapped() && newest.WasRemoved(c.self.ID) {
+		return errRemoved(c.self.ID)
+	}
+	addresses := []string{c.self.Address}
+	for _, m := range []ring.Map{c.stored, newest} {
+		if known, _ := m.Member(c.self.ID); known.Address != "" && !slices.Contains(addresses, known.Address) {
+			addresses = append(addresses, known.Address)
+		}
+	}
 	networks := []uint64{c.network(), networkID(c.stored.Cluster, c.stored.Settings.ElectionTimeout)}
-	for _, address := range slices.Compact([]string{c.self.Address, cmp.Or(known.Address, c.self.Address)}) {
+	for _, address := range addresses {
+		ctx, cancel := context.WithTimeout(ctx, rivalTimeout)
 		found := probeSeeds(ctx, []string{address}, c.security.peers)
+		cancel()
 		for _, other := range found.nodes {
 			if other.Node == actors.NodeID(c.self.ID) && slices.Contains(networks, other.Cluster) {
 				return fmt.Errorf("node %d runs already, at %q: two processes must never be the same node. Stop that one first; "+
@@ -239,6 +250,28 @@ func (c serverConfig) checkRivals(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// mapOfOthers returns the map of the first node that answers, or zero. It says where a copy of this
+// node has gone since the stored map was written.
+func (c serverConfig) mapOfOthers(ctx context.Context) ring.Map {
+	if !c.stored.Bootstrapped() {
+		return ring.Map{} // the others may be of a release that does not answer
+	}
+	ctx, cancel := context.WithTimeout(ctx, rivalTimeout)
+	defer cancel()
+	addresses := slices.Clone(c.seeds)
+	for _, id := range c.stored.DirectoryOwners {
+		m, _ := c.stored.Member(id)
+		addresses = append(addresses, cmp.Or(c.listed(id).Address, m.Address))
+	}
+	for a := range tcp.ProbeAll(ctx, addresses, c.security.peers) {
+		if a.Cluster == c.network() {
+			m, _ := exchangeAddresses(ctx, a, c.security.peers, ring.Member{})
+			return m
+		}
+	}
+	return ring.Map{}
 }
 
 // errRemoved says what becomes of a node that is no member any more.

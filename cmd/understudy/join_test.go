@@ -135,6 +135,15 @@ func (m *testMachine) storedMap() ring.Map {
 	return stored
 }
 
+func (m *testMachine) damageMap() {
+	files, _ := filepath.Glob(filepath.Join(m.dir, "files", "map-*"))
+	for _, file := range files {
+		if err := os.Truncate(file, 20); err != nil {
+			m.t.Fatal(err)
+		}
+	}
+}
+
 // settles waits until the node knows these members, and all replicas are where they belong.
 func (m *testMachine) settles(members ...ring.NodeID) {
 	m.t.Helper()
@@ -257,14 +266,20 @@ func TestLostVolume(t *testing.T) {
 	lost.settles(2, 3, 4)
 	lost.ask("kept", "get", "k")
 
-	for _, m := range all[1:] { // so that they no longer dial node 1
+	for _, m := range all {
 		m.settles(2, 3, 4)
-		m.stop()
-		m.start().says("Redis clients at")
+	}
+	for _, m := range all {
+		m.stop() // so that node 1 can start, and is dialled no more
 	}
 	found := newMachine(t)
 	found.dir = volume
-	found.serve().fails("delete its data directory")
+	found.serve().says("node 1 of 3")
+	all[1].start()
+	found.fails("delete its data directory")
+	if found.serve().fails("delete its data directory"); strings.Contains(found.output(), "Redis clients at") {
+		t.Error("a removed node starts although a member can be asked")
+	}
 }
 
 func TestReplaceRunningNode(t *testing.T) {
@@ -299,6 +314,25 @@ func TestAllAddressesChange(t *testing.T) {
 	all[2].ask("kept", "get", "k")
 }
 
+// Of two nodes one moves, so the directory has no majority until the other was told directly.
+func TestOriginalOfMovedNode(t *testing.T) {
+	t.Parallel()
+	all, moved := growCluster(t, 2), newMachine(t)
+	all[1].stop()
+	if err := os.CopyFS(moved.dir, os.DirFS(all[1].dir)); err != nil {
+		t.Fatal(err)
+	}
+	moved.serve()
+	all[0].await("the new address", func() bool {
+		m, _ := all[0].storedMap().Member(2)
+		return m.Address == moved.address
+	})
+	all[1].start().fails("node 2 runs already")
+	moved.ask("", "put", "k", "by both")
+	moved.stop()
+	all[1].start().fails("older copy")
+}
+
 func TestChangeElectionTimeout(t *testing.T) {
 	t.Parallel()
 	first := growCluster(t, 1)[0]
@@ -314,12 +348,7 @@ func TestDamagedMap(t *testing.T) {
 	all := growCluster(t, 2)
 	m := all[1]
 	m.stop()
-	files, _ := filepath.Glob(filepath.Join(m.dir, "files", "map-*"))
-	for _, file := range files {
-		if err := os.Truncate(file, 20); err != nil {
-			t.Fatal(err)
-		}
-	}
+	m.damageMap()
 	m.start().fails("Start the node with --join")
 	m.start("--join", newMachine(t).found().address).says("no seed has the map").stop()
 	m.start("--join", all[0].address).says("node 2 of 2").ask("", "put", "k", "by both")
@@ -334,6 +363,10 @@ func TestMembersGrow(t *testing.T) {
 	newMachine(t).serve("--join", founder.address).settles(1, 2)
 	founder.says("no longer those of --members").stop()
 	founder.start(flags...).says("node 1 of 2").ask("", "put", "k", "by both")
+	founder.stop()
+	founder.damageMap()
+	founder.start(flags...).says("the cluster map is damaged").settles(1, 2)
+	founder.ask("by both", "get", "k")
 }
 
 func TestWrongAdvertise(t *testing.T) {
