@@ -1,0 +1,204 @@
+package disk
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"syscall"
+
+	"github.com/understudy-kv/understudy/actors"
+)
+
+// Two data directories can lie within another.
+const (
+	// BackupDirectory holds what [Offline.Replace] has replaced.
+	BackupDirectory = "before-recovery"
+	// stagingDirectory holds the replacement while it is written.
+	stagingDirectory = "recovery" + temporary
+)
+
+// An Offline is the locked data directory of a node that does not run. Reading it repairs nothing,
+// and does not count as an incarnation.
+type Offline struct {
+	Identity
+	Files *Files // to be read only
+
+	volume Volume
+	path   string
+	lock   *os.File
+	label  label
+}
+
+// OpenOffline locks a data directory. If a crash has left it half-way between two contents, it
+// puts the one from before [Offline.Replace] back.
+func OpenOffline(v Volume, path string) (*Offline, error) {
+	if !exists(path, identityFile) && !halfReplaced(path) {
+		return nil, fmt.Errorf("%s is not the data directory of a node: it has no file %q", path, identityFile)
+	}
+	lock, err := lockDirectory(path)
+	if err != nil {
+		return nil, err
+	}
+	o := &Offline{volume: v, path: path, lock: lock, Files: &Files{dir: filepath.Join(path, filesDirectory)}}
+	if halfReplaced(path) {
+		err = o.Restore()
+	}
+	if err == nil {
+		o.label, err = readLabel(filepath.Join(path, identityFile))
+	}
+	if err != nil {
+		return nil, errors.Join(err, o.Close())
+	}
+	o.Identity = o.label.Identity
+	return o, nil
+}
+
+// halfReplaced reports whether an exchange of contents was interrupted.
+func halfReplaced(path string) bool {
+	return !exists(path, identityFile) && exists(path, BackupDirectory, identityFile) && exists(path, stagingDirectory, identityFile)
+}
+
+// exists reports false only for a file that is known to be absent.
+func exists(path ...string) bool {
+	_, err := os.Lstat(filepath.Join(path...))
+	return !errors.Is(err, os.ErrNotExist)
+}
+
+// Close unlocks the directory.
+func (o *Offline) Close() error { return errors.Join(o.Files.close(), o.lock.Close()) }
+
+// Incarnation returns how often the directory has been opened for writing. After
+// [Offline.Replace] that is once.
+func (o *Offline) Incarnation() uint64 { return o.label.incarnation }
+
+// Logs returns the names of all logs, sorted.
+func (o *Offline) Logs() []string { return (&registry{label: o.label}).names() }
+
+// ReadLog returns what [Log.Open] would find in one of the [Offline.Logs].
+func (o *Offline) ReadLog(name string) actors.LogOpened {
+	d := &Directory{path: o.path, registry: &registry{label: o.label}, segmentBytes: segmentBytes}
+	l := d.Log(name)
+	salt, _ := d.registry.find(name)
+	found, err := recoverLog(unchanged{}, l.path, salt, segmentBytes)
+	l.fail(err)
+	switch {
+	case errors.Is(err, actors.ErrCorrupt):
+		return l.salvage()
+	case err != nil:
+		return actors.LogOpened{Log: name, Err: l.err}
+	}
+	return actors.LogOpened{Log: name, Records: found.records, Repaired: found.repaired}
+}
+
+// unchanged is a volume, and a file on it, that drops the repairs of [recoverLog].
+type unchanged struct{ Volume }
+
+func (u unchanged) Create(string) (File, error) { return u, nil }
+func (unchanged) Rename(_, _ string) error      { return nil }
+func (unchanged) RemoveAll(string) error        { return nil }
+func (unchanged) SyncDirectory(string) error    { return nil }
+func (unchanged) Write(b []byte) (int, error)   { return len(b), nil }
+func (unchanged) Sync() error                   { return nil }
+func (unchanged) Close() error                  { return nil }
+
+// Replace gives the directory another identity, and the content that fill writes to an empty one.
+// Fill may read o. The old content moves to [BackupDirectory]. Afterwards o can only be closed.
+func (o *Offline) Replace(id Identity, fill func(*Directory) error) error {
+	staging, backup := filepath.Join(o.path, stagingDirectory), filepath.Join(o.path, BackupDirectory)
+	if exists(backup, identityFile) || exists(backup, logsDirectory) || exists(backup, filesDirectory) {
+		return fmt.Errorf("%s holds the data from before an earlier recovery: delete it, or move it elsewhere", backup)
+	}
+	info, err := os.Stat(filepath.Join(o.path, identityFile))
+	if err != nil {
+		return err
+	}
+	if owner := int(info.Sys().(*syscall.Stat_t).Uid); owner != os.Geteuid() {
+		return fmt.Errorf("the data in %s belongs to user %d, who could not open the new files: run this as that user", o.path, owner)
+	}
+	if err := removeDurably(o.volume, staging); err != nil {
+		return err
+	}
+	d, err := OpenDirectory(o.volume, staging, id, segmentBytes)
+	if err != nil {
+		return err
+	}
+	if err := errors.Join(fill(d), d.Close()); err != nil {
+		return errors.Join(err, o.volume.RemoveAll(staging)) // the disk may be full
+	}
+	for _, part := range []string{logsDirectory, filesDirectory} { // damage may have taken one
+		if err := makeDirectory(o.volume, filepath.Join(o.path, part)); err != nil {
+			return err
+		}
+	}
+	return o.exchange(staging, backup)
+}
+
+// WriteLog creates a log with these records, makes it durable and closes it.
+func (d *Directory) WriteLog(name string, records [][]byte) error {
+	l := d.Log(name)
+	if err := l.Open().Err; err != nil {
+		return err
+	}
+	for _, record := range records {
+		l.Append(record)
+	}
+	l.fail(l.Sync())
+	l.Seal()
+	l.release()
+	return l.err
+}
+
+// Settle makes a replacement durable whose process may have ended right after its last step.
+func (o *Offline) Settle() error {
+	if err := o.volume.SyncDirectory(o.path); err != nil {
+		return err
+	}
+	return removeDurably(o.volume, filepath.Join(o.path, stagingDirectory))
+}
+
+// HasBackup reports whether there is something to restore.
+func (o *Offline) HasBackup() bool { return exists(o.path, BackupDirectory, identityFile) }
+
+// Restore undoes [Offline.Replace], and deletes what that wrote. Afterwards o can only be closed.
+func (o *Offline) Restore() error {
+	if err := o.exchange(filepath.Join(o.path, BackupDirectory), filepath.Join(o.path, stagingDirectory)); err != nil {
+		return err
+	}
+	return o.Settle()
+}
+
+// exchange moves the content of the directory to out, and that of in into its place. The identity
+// leaves first and comes last, so no node starts on a mixture. From any state in between, an
+// exchange in either direction comes to its end.
+func (o *Offline) exchange(in, out string) error {
+	if err := makeDirectory(o.volume, out); err != nil {
+		return err
+	}
+	if err := o.move(identityFile, o.path, out); err != nil {
+		return err
+	}
+	for _, part := range []string{logsDirectory, filesDirectory, identityFile} {
+		if !exists(in, part) {
+			continue // it is in place
+		}
+		if err := o.move(part, o.path, out); err != nil {
+			return err
+		}
+		if err := o.move(part, in, o.path); err != nil {
+			return err
+		}
+	}
+	return removeDurably(o.volume, in)
+}
+
+// move durably moves a name from one directory to another, if it is there.
+func (o *Offline) move(name, from, to string) error {
+	if !exists(from, name) {
+		return nil
+	}
+	if err := o.volume.Rename(filepath.Join(from, name), filepath.Join(to, name)); err != nil {
+		return err
+	}
+	return errors.Join(o.volume.SyncDirectory(to), o.volume.SyncDirectory(from))
+}

@@ -1,0 +1,97 @@
+package recovery
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+
+	"github.com/understudy-kv/understudy/actors/disk"
+	"github.com/understudy-kv/understudy/kv/node"
+	"github.com/understudy-kv/understudy/kv/wire"
+	"github.com/understudy-kv/understudy/raft"
+	"github.com/understudy-kv/understudy/raft/journal"
+	"github.com/understudy-kv/understudy/raft/snapshot"
+	"github.com/understudy-kv/understudy/ring"
+)
+
+// Apply makes the data directory of a survivor one of the new cluster, and reports whether it was
+// not yet. It may be repeated after a crash at any point.
+func Apply(ctx context.Context, d *disk.Offline, p Plan) (changed bool, err error) {
+	survivor, planned := p.survivor(ring.NodeID(d.Node))
+	switch {
+	case ID(d.Cluster) == p.NewCluster:
+		return false, d.Settle()
+	case ID(d.Cluster) != p.Cluster:
+		return false, fmt.Errorf("the plan is for cluster %v, and this node is of cluster %v. If it has applied "+
+			"another plan, take that back with understudy recover undo", p.Cluster, ID(d.Cluster))
+	case !planned:
+		return false, fmt.Errorf("the plan takes node %d for lost: %s", d.Node, planAgain)
+	}
+	s, err := openSource(d)
+	if err != nil {
+		return false, err
+	}
+	report, err := s.report(ctx)
+	if err != nil {
+		return false, err
+	}
+	if report.fingerprint() != survivor.Fingerprint {
+		return false, fmt.Errorf("node %d has run, or its data has changed, since it was inspected: %s", d.Node, planAgain)
+	}
+	id := disk.Identity{Cluster: uint64(p.NewCluster), Node: d.Node}
+	return true, d.Replace(id, func(to *disk.Directory) error { return s.write(ctx, to, p, report) })
+}
+
+const planAgain = "inspect it, and make a new plan. Where this one was applied, take it back with understudy recover undo"
+
+// write fills an empty data directory. Each log begins with a snapshot, also that of an empty
+// partition: it carries the stamp, and replicas that are added later must fetch it.
+func (s *source) write(ctx context.Context, to *disk.Directory, plan Plan, report Report) error {
+	m := plan.Map.Map
+	m.Cluster = uint64(plan.NewCluster)
+	var saves []journal.Append
+	for p := range m.Groups() {
+		if !m.Owns(report.Node, p) {
+			continue
+		}
+		machine := node.NewDirectory(m)
+		if p != ring.Directory {
+			replica, replayed, err := s.replay(ctx, p)
+			if err != nil {
+				return err
+			}
+			if replica.Readable != report.replica(p).Readable {
+				return fmt.Errorf("partition %d could be read once and not again: copy the directory to a sound disk", p)
+			}
+			machine = replayed
+		}
+		members := raft.Configuration{Voters: convert[raft.ID](m.OwnersOf(p)), Epoch: m.Epoch}
+		slices.Sort(members.Voters)
+		first := raft.Snapshot{Index: 1, Term: 1, Stamp: plan.Stamp, Configuration: members}
+		state := machine.Capture()
+		err := snapshot.WriteFile(to.Files, wire.Group(p), first, rand.Uint64(), state.Next)
+		state.Close()
+		if err != nil {
+			return err
+		}
+		saves = append(saves, journal.Append{Group: wire.Group(p), Save: raft.Save{Vote: raft.Vote{Term: first.Term}, Snapshot: first}})
+	}
+	if err := node.SaveMap(to.Files, m); err != nil {
+		return err
+	}
+	return to.WriteLog(journal.FirstLog(saves))
+}
+
+// Undo takes [Apply] back, and reports whether there was something to take back. It refuses once
+// the node has run in the new cluster.
+func Undo(d *disk.Offline) (changed bool, err error) {
+	switch {
+	case !d.HasBackup():
+		return false, d.Settle()
+	case d.Incarnation() > 1:
+		return false, fmt.Errorf("node %d has run since the recovery, and writes that it took would be lost. To go back "+
+			"all the same, use its subdirectory %s as the data directory", d.Node, disk.BackupDirectory)
+	}
+	return true, d.Restore()
+}

@@ -1,0 +1,253 @@
+package recovery
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/understudy-kv/understudy/actors/disk"
+	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/node"
+	"github.com/understudy-kv/understudy/raft"
+	"github.com/understudy-kv/understudy/raft/journal"
+	"github.com/understudy-kv/understudy/raft/snapshot"
+	"github.com/understudy-kv/understudy/ring"
+)
+
+var oldIdentity = disk.Identity{Cluster: oldCluster, Node: 1}
+
+// newSurvivor writes the data directory of node 1. Its partition has a key in a snapshot, and in the
+// log two more and the joint configuration of a move. A second snapshot is not in the journal yet.
+func newSurvivor(t *testing.T) string {
+	dir := t.TempDir()
+	d := must(disk.OpenDirectory(disk.OS{}, dir, oldIdentity, 1<<20))
+	defer d.Close()
+	var entries []raft.Entry
+	var snapshots []raft.Snapshot
+	machine, voters := emptyMachine(0), []raft.ID{1, 2, 3}
+	for i := raft.Index(1); i <= 3; i++ {
+		put := kv.Command{
+			Session: kv.Session{ID: 1, Born: 1, Serial: uint64(i)},
+			Ops:     []kv.Op{{Kind: kv.Put, Key: fmt.Append(nil, i), Value: []byte("value")}},
+		}
+		e := raft.Entry{Index: i, Term: 1, Stamp: raft.Stamp(i), Kind: raft.Command, Data: put.AppendTo(nil)}
+		s := raft.Snapshot{Index: i, Term: 1, Stamp: e.Stamp, Configuration: raft.Configuration{Voters: voters}}
+		entries, snapshots = append(entries, e), append(snapshots, s)
+		if machine.Apply(e); i < 3 {
+			check(snapshot.WriteFile(d.Files, 1, s, 1, machine.Capture().Next))
+		}
+	}
+	joint := raft.Configuration{Voters: []raft.ID{2, 3, 4}, Outgoing: voters, Epoch: 2}
+	entries = append(entries, raft.Entry{Index: 4, Term: 1, Stamp: 4, Kind: raft.Membership, Data: joint.AppendTo(nil)})
+	save := raft.Save{Vote: raft.Vote{Term: 1}, Snapshot: snapshots[0], Entries: entries[1:]}
+	check(d.WriteLog(journal.FirstLog([]journal.Append{{Group: 1, Save: save}})))
+	check(node.SaveMap(d.Files, mapOf(1, 2, 3)))
+	return dir
+}
+
+func inspect(dir string) Report {
+	d := must(disk.OpenOffline(disk.OS{}, dir))
+	defer d.Close()
+	return must(Inspect(context.Background(), d, time.Now()))
+}
+
+func planFor(dir string) Plan { return must(NewPlan([]Report{inspect(dir)}, ring.Map{})) }
+
+// A step is Apply or Undo.
+type step func(*disk.Offline) (bool, error)
+
+func applying(p Plan) step {
+	return func(d *disk.Offline) (bool, error) { return Apply(context.Background(), d, p) }
+}
+
+func run(v disk.Volume, dir string, s step) error {
+	d, err := disk.OpenOffline(v, dir)
+	if err != nil {
+		return err
+	}
+	defer d.Close()
+	_, err = s(d)
+	return err
+}
+
+// contents returns all files below dir but locks.
+func contents(dir string) map[string]string {
+	files, root := map[string]string{}, os.DirFS(dir)
+	check(fs.WalkDir(root, ".", func(path string, e fs.DirEntry, err error) error {
+		if err == nil && !e.IsDir() && e.Name() != "LOCK" {
+			files[path] = string(must(fs.ReadFile(root, path)))
+		}
+		return err
+	}))
+	return files
+}
+
+// corrupt changes a value in each file that matches a pattern.
+func corrupt(dir, pattern string) {
+	for _, path := range must(filepath.Glob(filepath.Join(dir, pattern))) {
+		check(os.WriteFile(path, bytes.Replace(must(os.ReadFile(path)), []byte("value"), []byte("valve"), 1), 0o600))
+	}
+}
+
+func TestDamage(t *testing.T) {
+	for pattern, want := range map[string]string{
+		"nothing":              "may-lose, 3 keys, entry 4 of 4, voters [2 3 4] [1 2 3], damaged false",
+		"files/snapshot-1-1-1": "may-lose, 3 keys, entry 4 of 4, voters [2 3 4] [1 2 3], damaged false",
+		"files/snapshot-1-2-1": "may-lose, 3 keys, entry 4 of 4, voters [2 3 4] [1 2 3], damaged false",
+		"files/snapshot-*":     "empty, 0 keys, entry 0 of 4, voters [] [], damaged false",
+		"logs/journal-1/0*":    "may-lose, 2 keys, entry 2 of 0, voters [1 2 3] [], damaged true",
+	} {
+		t.Run(pattern, func(t *testing.T) {
+			dir := newSurvivor(t)
+			corrupt(dir, pattern)
+			before := contents(dir)
+			r, p := inspect(dir).replica(0), planFor(dir)
+			got := fmt.Sprintf("%s, %d keys, entry %d of %d, voters %v %v, damaged %v",
+				p.Partitions[0].Outcome, r.Keys, r.Readable.Index, r.Logged.Index, r.Voters, r.Outgoing, r.Damaged)
+			if got != want {
+				t.Errorf("got  %s\nwant %s", got, want)
+			}
+			check(run(unsynced{}, dir, applying(p)))
+			checkApplied(t, dir, p, r, before)
+		})
+	}
+}
+
+// checkApplied wants the state of old in the new cluster, and all files from before in the backup.
+func checkApplied(t *testing.T, dir string, p Plan, old Replica, before map[string]string) {
+	t.Helper()
+	after := inspect(dir)
+	r := after.replica(0)
+	if after.Cluster != p.NewCluster || ID(after.Replayed.Cluster) != p.NewCluster || after.Damaged ||
+		r.Hash != old.Hash || r.Readable.Stamp != p.Stamp || fmt.Sprint(r.Voters, r.Outgoing) != "[1] []" {
+		t.Errorf("after the recovery: %+v", after)
+	}
+	if !maps.Equal(contents(filepath.Join(dir, disk.BackupDirectory)), before) {
+		t.Error("the backup differs from the old data")
+	}
+}
+
+// An unsynced volume saves the time of syncs, which change nothing when only a process crashes.
+type unsynced struct{ disk.OS }
+type unsyncedFile struct{ disk.File }
+
+func (unsyncedFile) Sync() error            { return nil }
+func (unsynced) SyncDirectory(string) error { return nil }
+func (u unsynced) Create(path string) (disk.File, error) {
+	f, err := u.OS.Create(path)
+	return unsyncedFile{f}, err
+}
+
+var errCrashed = errors.New("crashed")
+
+// A crashing volume makes so many changes, and none after them.
+type crashing struct {
+	unsynced
+	left int
+}
+
+func (c *crashing) do(change func(string) error, path string) error {
+	if c.left--; c.left < 0 {
+		return errCrashed
+	}
+	return change(path)
+}
+
+func (c *crashing) Mkdir(path string) error         { return c.do(c.OS.Mkdir, path) }
+func (c *crashing) RemoveAll(path string) error     { return c.do(c.OS.RemoveAll, path) }
+func (c *crashing) SyncDirectory(path string) error { return c.do(c.unsynced.SyncDirectory, path) }
+func (c *crashing) Rename(from, to string) error {
+	return c.do(func(to string) error { return c.OS.Rename(from, to) }, to)
+}
+
+// Apply and Undo crash at each of their changes. After that either of them comes to its end.
+func TestCrashes(t *testing.T) {
+	original := newSurvivor(t)
+	before, old, p := contents(original), inspect(original).replica(0), planFor(original)
+	for _, c := range []struct{ crashes, follows string }{{"apply", "apply"}, {"apply", "undo"}, {"undo", "undo"}, {"undo", "apply"}} {
+		t.Run(c.crashes+" then "+c.follows, func(t *testing.T) {
+			steps := map[string]step{"apply": applying(p), "undo": Undo}
+			for changes, err := 0, errCrashed; err != nil; changes++ {
+				dir := t.TempDir()
+				check(os.CopyFS(dir, os.DirFS(original)))
+				if c.crashes == "undo" {
+					check(run(unsynced{}, dir, applying(p)))
+				}
+				if err = run(&crashing{left: changes}, dir, steps[c.crashes]); !errors.Is(err, errCrashed) && (err != nil || changes < 10) {
+					t.Fatalf("after %d changes: %v", changes, err)
+				}
+				// A node that is started now finds all of one cluster, or refuses.
+				if _, refusal := disk.Peek(dir); errors.Is(refusal, disk.ErrBlank) {
+					t.Fatalf("after %d changes the directory looks blank", changes)
+				} else if refusal == nil {
+					if r := inspect(dir); r.Damaged || r.replica(0).Hash != old.Hash || ID(r.Sealed.Cluster) != r.Cluster {
+						t.Fatalf("after %d changes a node would start on %+v", changes, r)
+					}
+				}
+				check(run(unsynced{}, dir, steps[c.follows]))
+				if c.follows == "apply" {
+					checkApplied(t, dir, p, old, before)
+				} else if !maps.Equal(contents(dir), before) {
+					t.Fatalf("after %d changes undo does not bring the old files back", changes)
+				}
+			}
+		})
+	}
+}
+
+func TestRefusals(t *testing.T) {
+	for want, prepare := range map[string]func(dir string, p Plan) step{
+		"in use by another process": func(dir string, p Plan) step {
+			running := must(disk.Open(dir, oldIdentity))
+			t.Cleanup(func() { running.Close() })
+			return applying(p)
+		},
+		"node 1 has run, or": func(dir string, p Plan) step {
+			check(must(disk.Open(dir, oldIdentity)).Close())
+			return applying(p)
+		},
+		"its data has changed": func(dir string, p Plan) step {
+			corrupt(dir, "files/snapshot-*")
+			return applying(p)
+		},
+		"this program knows level": func(dir string, p Plan) step {
+			store, m := must(disk.Open(dir, oldIdentity)), mapOf(1, 2, 3)
+			m.Level = kv.Level + 1
+			check(errors.Join(node.SaveMap(store.Files(), m), store.Close()))
+			return applying(p)
+		},
+		"takes node 1 for lost": func(string, Plan) step {
+			return applying(must(NewPlan(survivors{2: {}}.reports(mapOf(1, 2, 3)), ring.Map{})))
+		},
+		"has applied another plan": func(dir string, p Plan) step {
+			check(run(unsynced{}, dir, applying(planFor(dir))))
+			return applying(p)
+		},
+		"before an earlier recovery": func(dir string, p Plan) step {
+			check(run(unsynced{}, dir, applying(p)))
+			return applying(planFor(dir))
+		},
+		"has run since the recovery": func(dir string, p Plan) step {
+			check(run(unsynced{}, dir, applying(p)))
+			check(must(disk.Open(dir, must(disk.Peek(dir)))).Close())
+			return Undo
+		},
+	} {
+		t.Run(want, func(t *testing.T) {
+			dir := newSurvivor(t)
+			refused := prepare(dir, planFor(dir))
+			before := contents(dir)
+			wantError(t, run(unsynced{}, dir, refused), want)
+			if !maps.Equal(contents(dir), before) {
+				t.Error("the directory was changed")
+			}
+		})
+	}
+}
