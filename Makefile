@@ -7,7 +7,7 @@ NODES  ?= 3
 PORT   ?= 7000
 DATA   ?= understudy-data
 
-.PHONY: help build dev test fmt vet static unit interop race sim mutants fastmutants zoo fastzoo fuzz record bench
+.PHONY: help build dev test fmt vet static unit schemas interop race sim mutants fastmutants zoo fastzoo fuzz record bench
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z]+:.*## / {printf "  %-11s %s\n", $$1, $$2}' Makefile
@@ -18,7 +18,7 @@ build: ## build bin/understudy
 dev: build ## start NODES nodes in one process; Redis clients connect to PORT
 	bin/understudy dev --nodes $(NODES) --port $(PORT) --data $(DATA)
 
-test: fmt vet static unit interop race sim fastmutants ## everything CI checks
+test: fmt vet static unit schemas interop race sim fastmutants ## everything CI checks
 
 fmt: ## fail if a file is not formatted
 	@files=$$(gofmt -l .); test -z "$$files" || { echo "not formatted: $$files"; exit 1; }
@@ -34,6 +34,10 @@ TESTSUM = $(GO) tool gotestsum --format pkgname --format-hide-empty-pkg --
 
 unit: ## all tests
 	$(TESTSUM) ./...
+
+# Without optimisation the types of Kubernetes compile faster.
+schemas: ## check the manifests in docs/examples against the API of Kubernetes
+	cd docs/schemas && $(GO) test -count=1 -vet=off -gcflags='k8s.io/...=-N -l' .
 
 interop: ## simulate other Raft libraries, and groups that mix them with ours
 	@for module in sim/interop sim/interop/etcd36; do \

@@ -1,0 +1,120 @@
+// Package schemas_test checks the manifests in docs/examples against the API types of Kubernetes.
+// It is a module of its own, so that users of Understudy do not depend on those.
+package schemas_test
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	apps "k8s.io/api/apps/v1"
+	batch "k8s.io/api/batch/v1"
+	core "k8s.io/api/core/v1"
+	policy "k8s.io/api/policy/v1"
+	meta "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/runtime/serializer/json"
+	"k8s.io/apimachinery/pkg/util/intstr"
+)
+
+func TestManifests(t *testing.T) {
+	if _, err := decode(read(t, "kubernetes-job.yaml")); err != nil {
+		t.Error(err)
+	}
+	if err := checkCluster(read(t, "kubernetes.yaml")); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestMistakes(t *testing.T) {
+	for _, c := range []struct{ right, wrong, want string }{
+		{"readinessProbe", "readinessprobe", "unknown field"},
+		{"replicas: 3", "replicas: three", "cannot unmarshal string"},
+		{"minReadySeconds", "replicas", "already set"},
+		{"10Gi", "10GB", "quantities must match"},
+		{"policy/v1", "policy/v1beta1", "no kind"},
+		{"name: understudy}", "name: other}", "selects no pod"},
+		{"targetPort: redis", "targetPort: resp", "no port resp"},
+		{"port: http", "port: web", "no port web"},
+		{"Addresses: true", "Addresses: false", "no headless service"},
+		{"serviceName: understudy-nodes", "serviceName: understudy", "no headless service"},
+	} {
+		err := checkCluster(strings.Replace(read(t, "kubernetes.yaml"), c.right, c.wrong, 1))
+		if err == nil || !strings.Contains(err.Error(), c.want) {
+			t.Errorf("%s: got %v, want %q", c.wrong, err, c.want)
+		}
+	}
+}
+
+func read(t *testing.T, name string) string {
+	t.Helper()
+	text, err := os.ReadFile("../examples/" + name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(text)
+}
+
+// decode reads manifests as an API server does with strict field validation.
+func decode(text string) (objects []runtime.Object, err error) {
+	scheme := runtime.NewScheme()
+	groups := runtime.NewSchemeBuilder(apps.AddToScheme, batch.AddToScheme, core.AddToScheme, policy.AddToScheme)
+	if err := groups.AddToScheme(scheme); err != nil {
+		return nil, err
+	}
+	strict := json.NewSerializerWithOptions(json.DefaultMetaFactory, scheme, scheme, json.SerializerOptions{Yaml: true, Strict: true})
+	for document := range strings.SplitSeq(text, "\n---\n") {
+		object, _, err := strict.Decode([]byte(document), nil, nil)
+		if err != nil {
+			return nil, err
+		}
+		objects = append(objects, object)
+	}
+	return objects, nil
+}
+
+// checkCluster also checks what no schema does: that the objects refer to the StatefulSet, which is
+// the last of them.
+func checkCluster(text string) error {
+	objects, err := decode(text)
+	if err != nil {
+		return err
+	}
+	set := objects[len(objects)-1].(*apps.StatefulSet).Spec
+	container := set.Template.Spec.Containers[0]
+	selectors := []*meta.LabelSelector{set.Selector}
+	ports := []intstr.IntOrString{container.ReadinessProbe.HTTPGet.Port, container.LivenessProbe.HTTPGet.Port}
+	headless := false
+	for _, object := range objects {
+		switch o := object.(type) {
+		case *policy.PodDisruptionBudget:
+			selectors = append(selectors, o.Spec.Selector)
+		case *core.Service:
+			selectors = append(selectors, meta.SetAsLabelSelector(o.Spec.Selector))
+			for _, p := range o.Spec.Ports {
+				ports = append(ports, p.TargetPort)
+			}
+			if o.Name == set.ServiceName {
+				headless = o.Spec.ClusterIP == core.ClusterIPNone && o.Spec.PublishNotReadyAddresses
+			}
+		}
+	}
+	for _, s := range selectors {
+		if !labels.SelectorFromSet(s.MatchLabels).Matches(labels.Set(set.Template.Labels)) {
+			return fmt.Errorf("%v selects no pod", s.MatchLabels)
+		}
+	}
+	for _, port := range ports {
+		if !slices.ContainsFunc(container.Ports, func(p core.ContainerPort) bool { return p.Name == port.String() }) {
+			return fmt.Errorf("the container has no port %s", &port)
+		}
+	}
+	if !headless {
+		return errors.New("no headless service names the pods before they are ready")
+	}
+	return nil
+}
