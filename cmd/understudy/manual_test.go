@@ -24,8 +24,9 @@ func TestManualListsFlags(t *testing.T) {
 		}
 	}
 	root, known := newRoot(), []string{}
-	for _, verb := range []string{"init", "serve", "dev", "status", "ready", "get", "put", "del", "incr", "cas"} {
-		cmd, _, err := root.Find([]string{verb})
+	for _, verb := range []string{"init", "serve", "dev", "status", "ready", "get", "put", "del", "incr", "cas",
+		"recover inspect", "recover plan", "recover apply", "recover undo"} {
+		cmd, _, err := root.Find(strings.Fields(verb))
 		if err != nil {
 			t.Fatal(err)
 		}

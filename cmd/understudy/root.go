@@ -109,7 +109,7 @@ Simulations have more, see 'understudy sim --help'.`,
 	})
 	root.SetUsageTemplate(strings.ReplaceAll(root.UsageTemplate(), ".FlagUsages", fmt.Sprintf(".FlagUsagesWrapped %d", helpWidth)))
 	return group(root, newDev(), newInit(), newServe(), newStatus(), newReady(),
-		newNode(), newSettings(), newUpgrade(),
+		newNode(), newSettings(), newUpgrade(), newRecover(),
 		newGet(), newPut(), newDel(), newIncr(), newCas(),
 		newSim(), newBench(), newVersion())
 }

@@ -1,0 +1,355 @@
+package main
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"text/tabwriter"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/understudy-kv/understudy/actors/disk"
+	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/kv/recovery"
+	"github.com/understudy-kv/understudy/ring"
+)
+
+func newRecover() *cobra.Command {
+	return group(&cobra.Command{
+		Use:   "recover",
+		Short: "Go on with the nodes that are left when a majority is lost for good",
+		Long: `Recover makes a new cluster of the nodes that are left, and says beforehand which
+partitions may lose acknowledged writes. It is the last resort: if enough of the missing
+nodes can be started again, the cluster goes on by itself and loses nothing.
+
+  1. Stop the clients, then all nodes.
+  2. Inspect each node that is left, and bring the reports to one machine.
+  3. Make a plan of all reports, and read it.
+  4. Apply the plan on each of these nodes.
+  5. Start them as before, then the clients. Add new nodes with serve --join.
+
+Nodes without a report can never take part again.`,
+		Example: `  understudy recover inspect --data-dir /var/lib/understudy --out node-1.json
+  understudy recover plan node-1.json node-4.json --out plan.json
+  understudy recover apply plan.json --data-dir /var/lib/understudy --accept-loss`,
+	}, newRecoverInspect(), newRecoverPlan(), newRecoverApply(), newRecoverUndo())
+}
+
+// recoverFlags are those that the steps of a recovery share.
+type recoverFlags struct {
+	data string
+	out  string
+	json bool
+}
+
+func (f *recoverFlags) addDirectory(flags *pflag.FlagSet) {
+	flags.StringVar(&f.data, "data-dir", "", "directory with the data of the node, which is stopped")
+	flags.BoolVar(&f.json, "json", false, "print as JSON")
+}
+
+// withDirectory holds the lock of the data directory while it calls do.
+func (f recoverFlags) withDirectory(do func(*disk.Offline) error) error {
+	if f.data == "" {
+		return usage(errors.New("--data-dir is missing: say where this node keeps its data"))
+	}
+	d, err := disk.OpenOffline(disk.OS{}, f.data)
+	if err != nil {
+		return err
+	}
+	defer d.Close() // all that was written is durable before
+	return do(d)
+}
+
+// emit writes the result of a step to the file of --out, and prints it as JSON or for people.
+func (f recoverFlags) emit(cmd *cobra.Command, result any, print func(io.Writer)) error {
+	text, err := json.MarshalIndent(result, "", "  ")
+	text = append(text, '\n')
+	if err == nil && f.out != "" {
+		err = os.WriteFile(f.out, text, 0o644)
+	}
+	if err != nil {
+		return err
+	}
+	if f.json {
+		_, err = cmd.OutOrStdout().Write(text)
+		return err
+	}
+	w := tabwriter.NewWriter(cmd.OutOrStdout(), 0, 0, 2, ' ', 0)
+	print(w)
+	return w.Flush()
+}
+
+// readEmitted reads what an earlier step has emitted. The path - stands for the standard input.
+func readEmitted[T any](cmd *cobra.Command, path string, read func(io.Reader) (T, error)) (result T, err error) {
+	in := cmd.InOrStdin()
+	if path != "-" {
+		file, err := os.Open(path)
+		if err != nil {
+			return result, usage(err)
+		}
+		defer file.Close()
+		in = file
+	}
+	if result, err = read(in); err != nil {
+		return result, usage(fmt.Errorf("%s: %w", path, err))
+	}
+	return result, nil
+}
+
+func newRecoverInspect() *cobra.Command {
+	var f recoverFlags
+	cmd := &cobra.Command{
+		Use:   "inspect --data-dir DIR --out REPORT",
+		Short: "Report what the data directory of a stopped node holds",
+		Long: `Inspect reads all data of a stopped node, and reports how far each replica has come and
+whether it is damaged. It changes no data. The report holds no keys or values.`,
+		Args: exactly(0),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return f.withDirectory(func(d *disk.Offline) error {
+				r, err := recovery.Inspect(cmd.Context(), d, time.Now())
+				if err != nil {
+					return err
+				}
+				return f.emit(cmd, r, func(out io.Writer) { printInspection(out, r, f.out) })
+			})
+		},
+	}
+	f.addDirectory(cmd.Flags())
+	cmd.Flags().StringVar(&f.out, "out", "", "file to write the report to")
+	return cmd
+}
+
+func printInspection(out io.Writer, r recovery.Report, file string) {
+	fmt.Fprintf(out, "node %d of cluster %v\n", r.Node, r.Cluster)
+	if r.Damaged {
+		fmt.Fprintln(out, "its journal is missing or has lost records, now or earlier")
+	}
+	fmt.Fprintln(out, "\nPARTITION\tSTATE\tTERM\tINDEX\tKEYS\tLAST ENTRY")
+	for _, replica := range r.Replicas {
+		name, keys, state, last := fmt.Sprint(replica.Partition), fmt.Sprint(replica.Keys), "intact", replica.Readable
+		if replica.Partition == ring.Directory {
+			name, keys = "directory", "-"
+		}
+		switch {
+		case replica.Logged.Compare(last) > 0:
+			state = "snapshot lost"
+		case replica.Removed:
+			state = "removed"
+		case replica.Damaged:
+			state = "damaged"
+		}
+		fmt.Fprintf(out, "%s\t%s\t%d\t%d\t%s\t%s\n", name, state, last.Term, last.Index, keys, timeOfEntry(last))
+	}
+	if file == "" {
+		fmt.Fprintln(out, "\nTo save the report for understudy recover plan, add --out FILE.")
+	} else {
+		fmt.Fprintf(out, "\nGive %s and the reports of all other survivors to understudy recover plan.\n", file)
+	}
+}
+
+func timeOfEntry(p recovery.Position) string {
+	if p.Index == 0 {
+		return "-"
+	}
+	return time.Unix(0, int64(p.Stamp)).UTC().Format(time.RFC3339)
+}
+
+func newRecoverPlan() *cobra.Command {
+	var f recoverFlags
+	var founded serveFlags
+	cmd := &cobra.Command{
+		Use:   "plan REPORT... --out PLAN",
+		Short: "Say what a recovery would keep and lose",
+		Long: `Plan takes the reports of all nodes that are left, and says of each partition:
+
+  complete   it keeps every acknowledged write
+  may-lose   it goes on from its best copy; later writes, if there were any, are lost
+  empty      no copy is left, and it begins without keys
+
+It changes nothing, and may run on any machine. Early releases kept no map of the cluster
+on disk: for their data, add the --members, --cluster, --partitions,
+--replication-factor and --election-timeout that serve was given.`,
+		RunE: func(cmd *cobra.Command, paths []string) (err error) {
+			if len(paths) == 0 {
+				return usage(errors.New("recover plan takes the report of each node that is left; see 'understudy recover --help'"))
+			}
+			reports := make([]recovery.Report, len(paths))
+			for i, path := range paths {
+				if reports[i], err = readEmitted(cmd, path, recovery.ReadReport); err != nil {
+					return err
+				}
+			}
+			p, err := recovery.NewPlan(reports, ring.Map{})
+			if errors.Is(err, recovery.ErrNoMap) {
+				p, err = planWithoutMap(reports, founded)
+			}
+			if err != nil {
+				return usage(err)
+			}
+			return f.emit(cmd, p, func(out io.Writer) { printRecoveryPlan(out, p, f.out) })
+		},
+	}
+	flags := cmd.Flags()
+	flags.StringVar(&f.out, "out", "", "file to write the plan to")
+	flags.BoolVar(&f.json, "json", false, "print as JSON")
+	const asServe = "as for serve; only for data without a map"
+	flags.Var(&list{items: &founded.members}, "members", asServe)
+	flags.StringVar(&founded.cluster, "cluster", "understudy", asServe)
+	flags.IntVar(&founded.partitions, "partitions", shapePartitions, asServe)
+	flags.IntVar(&founded.replication, "replication-factor", 0, asServe)
+	flags.DurationVar(&founded.settings.election, "election-timeout", defaults().election, asServe)
+	return cmd
+}
+
+// planWithoutMap computes the first map as serve does. The cluster id shows whether it is the right one.
+func planWithoutMap(reports []recovery.Report, f serveFlags) (p recovery.Plan, err error) {
+	const advice = "give the --members, --cluster, --partitions and --replication-factor that it was founded with"
+	if len(f.members) == 0 {
+		return p, fmt.Errorf("%w: %s", recovery.ErrNoMap, advice)
+	}
+	if f.settings.election < 2*minHeartbeat {
+		return p, fmt.Errorf("--election-timeout %v: give that of the nodes", f.settings.election)
+	}
+	f.self.ID = reports[0].Node
+	s, err := f.shape()
+	if err != nil {
+		return p, err
+	}
+	if id := recovery.ID(s.id()); id != reports[0].Cluster {
+		return p, fmt.Errorf("these flags make cluster %v, and the reports are of cluster %v: %s", id, reports[0].Cluster, advice)
+	}
+	first, err := directory.FirstMap(s.id(), s.name, s.members, s.partitions,
+		ring.Settings{Replicas: s.replication, ElectionTimeout: f.settings.election})
+	if err != nil {
+		return p, err
+	}
+	return recovery.NewPlan(reports, first)
+}
+
+func printRecoveryPlan(out io.Writer, p recovery.Plan, file string) {
+	var survivors []ring.NodeID
+	for _, s := range p.Survivors {
+		survivors = append(survivors, s.Node)
+		if s.Outdated {
+			fmt.Fprintf(out, "The directory of node %d is an older copy: it proves no partition complete.\n", s.Node)
+		}
+	}
+	fmt.Fprintf(out, "goes on with:\t%s\nshuts out for good:\t%s\n", directory.NodeNames(survivors), directory.NodeNames(p.Lost))
+	fmt.Fprintln(out, "\nPARTITION\tSLOTS\tOUTCOME\tCOPIES ON\tMISSING\tKEYS\tLAST ENTRY")
+	for i, partition := range p.Partitions {
+		first, last := p.Map.SlotsOf(i)
+		fmt.Fprintf(out, "%d\t%d-%d\t%s\t%s\t%s\t%d\t%s\n", i, first, last, partition.Outcome,
+			cmp.Or(ranges(partition.Copies), "-"), cmp.Or(ranges(partition.Missing), "-"), partition.Keys, timeOfEntry(partition.Last))
+	}
+	fmt.Fprintf(out, "\n%s\n", describeLoss(p))
+	if p.Growth > 1.5 { // where a cluster would not heal by itself
+		fmt.Fprintf(out, "Once healed, each node holds %.1f times as much as before: see that it has the memory.\n", p.Growth)
+	}
+	switch {
+	case !p.Needed:
+		fmt.Fprintln(out, "No recovery is needed: these nodes are a majority everywhere. Start them, and remove\n"+
+			"others with understudy node remove --lost.")
+	case file == "":
+		fmt.Fprintln(out, "Nothing was changed. To save the plan for understudy recover apply, add --out FILE.")
+	default:
+		fmt.Fprintf(out, "Nothing was changed. Next, on each survivor: understudy recover apply %s --data-dir DIR\n", file)
+	}
+}
+
+// describeLoss returns a line for each outcome in a plan.
+func describeLoss(p recovery.Plan) (text string) {
+	line := func(o recovery.Outcome, meaning string) {
+		if partitions := p.With(o); len(partitions) > 0 {
+			text += fmt.Sprintf("%s: %s\n", numbered("partition", partitions), meaning)
+		}
+	}
+	line(recovery.Complete, "every acknowledged write is kept")
+	line(recovery.MayLose, "acknowledged writes MAY BE LOST")
+	line(recovery.Empty, "no copy is left, ALL KEYS ARE LOST")
+	if p.Directory != recovery.Complete {
+		text += "the directory: the last changes of members and settings may be lost\n"
+	}
+	return text
+}
+
+// A recoveryStep is what apply and undo print as JSON.
+type recoveryStep struct {
+	Node    ring.NodeID `json:"node"`
+	Changed bool        `json:"changed"`
+}
+
+func newRecoverApply() *cobra.Command {
+	var f recoverFlags
+	var accepted bool
+	cmd := &cobra.Command{
+		Use:   "apply PLAN --data-dir DIR",
+		Short: "Make a stopped node a member of the recovered cluster",
+		Long: `Apply writes the data of a stopped node anew, as the plan says, and keeps the old data in
+the subdirectory ` + disk.BackupDirectory + `. It refuses a node that has run since it was inspected.
+If it is interrupted, run it again. With - for PLAN it reads the standard input.
+
+Apply the same plan on all nodes that it names before you start any of them.`,
+		Args: exactly(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			p, err := readEmitted(cmd, args[0], recovery.ReadPlan)
+			if err != nil {
+				return err
+			}
+			if !p.Lossless() && !accepted {
+				return usage(fmt.Errorf("this plan may lose data:\n%sTo apply it all the same, add --accept-loss", describeLoss(p)))
+			}
+			return f.withDirectory(func(d *disk.Offline) error {
+				changed, err := recovery.Apply(cmd.Context(), d, p)
+				if err != nil {
+					return err
+				}
+				return f.emit(cmd, recoveryStep{ring.NodeID(d.Node), changed}, func(out io.Writer) {
+					if !changed {
+						fmt.Fprintf(out, "node %d has applied this plan already\n", d.Node)
+						return
+					}
+					fmt.Fprintf(out, "node %d is of the new cluster %v. Start it when all survivors have applied the plan.\n"+
+						"Its old data is in %s: delete that when the cluster has healed.\n",
+						d.Node, p.NewCluster, filepath.Join(f.data, disk.BackupDirectory))
+				})
+			})
+		},
+	}
+	f.addDirectory(cmd.Flags())
+	cmd.Flags().BoolVar(&accepted, "accept-loss", false, "apply a plan that may lose acknowledged writes")
+	return cmd
+}
+
+func newRecoverUndo() *cobra.Command {
+	var f recoverFlags
+	cmd := &cobra.Command{
+		Use:   "undo --data-dir DIR",
+		Short: "Take apply back on a node that has not been started since",
+		Long: `Undo puts the data back that apply has replaced. Use it if the plan cannot be applied on
+all nodes, or if a node turns up that was taken for lost.`,
+		Args: exactly(0),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return f.withDirectory(func(d *disk.Offline) error {
+				changed, err := recovery.Undo(d)
+				if err != nil {
+					return err
+				}
+				return f.emit(cmd, recoveryStep{ring.NodeID(d.Node), changed}, func(out io.Writer) {
+					if changed {
+						fmt.Fprintf(out, "node %d has its data from before the recovery again\n", d.Node)
+					} else {
+						fmt.Fprintf(out, "node %d has no recovery to take back\n", d.Node)
+					}
+				})
+			})
+		},
+	}
+	f.addDirectory(cmd.Flags())
+	return cmd
+}
