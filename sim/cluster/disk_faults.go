@@ -310,24 +310,32 @@ type diskCopies struct {
 	met  map[pair]uint64
 	// heard is in which life each server was told last that another one had met it in that.
 	heard map[pair]uint64
+	// noted says that a server has noted the disk of another one. Until then it takes no heartbeat for contact.
+	noted map[pair]bool
 }
 
 // A pair is a server and another one that it has met.
 type pair struct{ node, other actors.NodeID }
 
 func newDiskCopies() diskCopies {
-	return diskCopies{of: map[actors.NodeID][]diskCopy{}, life: map[actors.NodeID]uint64{}, met: map[pair]uint64{}, heard: map[pair]uint64{}}
+	return diskCopies{
+		of: map[actors.NodeID][]diskCopy{}, life: map[actors.NodeID]uint64{},
+		met: map[pair]uint64{}, heard: map[pair]uint64{}, noted: map[pair]bool{},
+	}
 }
 
 // sentHeartbeat is told what a server says of itself and of another one.
 func (c *diskCopies) sentHeartbeat(from, to actors.NodeID, b node.Heartbeat) {
 	c.life[from], c.met[pair{from, to}] = b.RunID, b.KnownRun
+	if b.KnownDisk != 0 {
+		c.noted[pair{from, to}] = true
+	}
 }
 
 // gotHeartbeat is told that a server gets a heartbeat of another one. One that comes before the server has
 // noted the life it speaks of tells it nothing: the next one does.
 func (c *diskCopies) gotHeartbeat(n, other actors.NodeID, b node.Heartbeat) {
-	if b.KnownRun == c.life[n] && b.RunID == c.met[pair{n, other}] { // and not a late one
+	if c.noted[pair{n, other}] && b.KnownRun == c.life[n] && b.RunID == c.met[pair{n, other}] { // and not a late one
 		c.heard[pair{n, other}] = b.KnownRun
 	}
 }
@@ -351,6 +359,9 @@ const (
 func (r *run) staleDisk(s *plan.Strike, n actors.NodeID) func() {
 	if r.plan.Disk.Files != plan.ModelFiles || len(r.disksHit.wiped) > 0 {
 		return nil
+	}
+	if r.elastic() && !r.canLose(n) {
+		return nil // on the copy it might be a majority by itself
 	}
 	r.world.Crash(n)
 	r.copies.of[n] = append(r.copies.of[n], r.copyDisk(n))
