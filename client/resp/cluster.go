@@ -7,9 +7,10 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
+	"time"
 
 	"github.com/understudy-kv/understudy/kv/wire"
-
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -20,11 +21,44 @@ func (c *conn) redirect(slot uint16, spec *command) string {
 	}
 	m := c.server.config.Store.Map()
 	leader, known := leaderOf(m, slot)
-	if !known || leader.ID == c.server.config.Self || leader.Redis == "" {
+	if !known || c.server.leaders.isNew(m, m.Partition(slot)) || leader.ID == c.server.config.Self || leader.Redis == "" {
 		return ""
 	}
 	host, port := c.endpoint(leader)
 	return "MOVED " + strconv.Itoa(int(slot)) + " " + host + ":" + port // without brackets, as in Redis: clients cut at the last colon
+}
+
+// newLeaderTime is for how long commands are forwarded to a new leader before clients are sent there. Each
+// node learns who leads within one survey of its client, half of this time. Until then the new leader would
+// send them back, and libraries give up after a few redirects.
+const newLeaderTime = time.Second
+
+// A leaderHistory knows since when each partition has had its leader. Its clock is the stamp of the maps.
+type leaderHistory struct{ newest atomic.Pointer[leadersSeen] }
+
+type leadersSeen struct {
+	at        time.Duration
+	leaders   []ring.NodeID
+	changedAt []time.Duration // zero if no change was seen
+}
+
+// isNew takes note of m, and reports whether the leader that it names for partition p is a new one.
+func (h *leaderHistory) isNew(m wire.ClusterMap, p int) bool {
+	seen, now := h.newest.Load(), time.Duration(m.Stamp)
+	if before := seen; seen == nil || seen.at != now || seen.leaders[p] != m.Leaders[p] {
+		seen = &leadersSeen{now, m.Leaders, make([]time.Duration, len(m.Leaders))}
+		for i, leader := range m.Leaders {
+			switch {
+			case before == nil:
+			case before.leaders[i] == leader:
+				seen.changedAt[i] = before.changedAt[i]
+			default:
+				seen.changedAt[i] = now
+			}
+		}
+		h.newest.Store(seen)
+	}
+	return seen.changedAt[p] != 0 && (now-seen.changedAt[p]).Abs() < newLeaderTime
 }
 
 // leaderOf returns the node that leads a slot, as far as the map tells.

@@ -4,7 +4,9 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -187,6 +189,33 @@ func TestChangingMembers(t *testing.T) {
 		_, address := start(t, Config{Store: f})
 		if got := exchange(t, address, c.command+"\r\n"); !strings.Contains(got, c.want) {
 			t.Errorf("%s: no %q in %q", c.name, c.want, got)
+		}
+	}
+}
+
+// A new leader may not know yet that it leads, and would send the client back.
+func TestMovedWaitsForNewLeader(t *testing.T) {
+	f := newFake()
+	_, address := start(t, Config{Store: f})
+	client := talk{t: t, socket: dial(t, address)}
+	client.say("CLIENT CAPA redirect")
+	for _, step := range []struct {
+		at     time.Duration
+		leader ring.NodeID
+		moved  bool
+	}{
+		{0, 1, false},
+		{time.Minute, 2, false},
+		{time.Minute + newLeaderTime/2, 2, false},
+		{time.Minute + newLeaderTime, 2, true},
+		{time.Minute + newLeaderTime, 3, false},
+		{0, 3, true}, // the clock was set back
+	} {
+		f.mu.Lock()
+		f.nodes.Stamp, f.nodes.Leaders = raft.Stamp(time.Hour+step.at), []ring.NodeID{step.leader, 1, 2, 3}
+		f.mu.Unlock()
+		if got := client.say("GET " + keyOf(0)); strings.HasPrefix(got, "-MOVED") != step.moved {
+			t.Errorf("%+v: %q", step, got)
 		}
 	}
 }

@@ -165,6 +165,7 @@ type Server struct {
 	config     Config
 	started    time.Time
 	cursors    cursors
+	leaders    leaderHistory
 	tlsWarning sync.Once
 
 	// Memory that all connections share.
