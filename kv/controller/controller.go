@@ -99,8 +99,8 @@ func New(c Config, m ring.Map) *Controller {
 	return &Controller{config: c, m: m, transfers: map[int]time.Duration{}, stopTimer: func() {}}
 }
 
-// Receive handles one message. Answers to proposals and requests do not matter: the next round sees
-// what came of them.
+// Receive handles one message. Nothing depends on the answers to proposals and requests: the next
+// round sees what came of them.
 func (c *Controller) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 	switch m := m.(type) {
 	case actors.Started:
@@ -117,6 +117,11 @@ func (c *Controller) Receive(ctx actors.Context, from actors.Ref, m actors.Messa
 		}
 	case wire.NodeStatus:
 		c.receiveStatus(ctx, ring.NodeID(from.Node), m)
+	case message.Response:
+		reply, _ := directory.DecodeReply(m.Body)
+		if m.ID == proposalID && m.Outcome == message.Done && reply.Refusal != nil && reply.Refusal.Code != directory.TryAgain {
+			ctx.Log().Error("the directory refuses the steps of the controller: this is a bug", "reason", reply.Refusal.Reason)
+		}
 	case timerFired:
 		if c.asking {
 			c.decide(ctx)
@@ -190,9 +195,10 @@ type round struct {
 	elapsed time.Duration
 	held    map[ring.NodeID]int
 
-	steps   directory.Steps
-	reasons Waits
-	pause   time.Duration // until the next round
+	steps        directory.Steps
+	statesChange bool // of members, by these steps: the goal is out of date
+	reasons      Waits
+	pause        time.Duration // until the next round
 }
 
 // decide ends a round.
@@ -227,8 +233,11 @@ func (c *Controller) setTimer(ctx actors.Context, d time.Duration) {
 	c.stopTimer = ctx.After(d, timerFired{})
 }
 
+// proposalID tells the answers of the directory from those to other requests.
+const proposalID = 1
+
 func (r *round) propose(c directory.Command) {
-	r.send(ring.NodeID(r.ctx.Self().Node), ring.Directory, message.Request{Body: c.AppendTo(nil)})
+	r.send(ring.NodeID(r.ctx.Self().Node), ring.Directory, message.Request{ID: proposalID, Body: c.AppendTo(nil)})
 	r.watch()
 }
 

@@ -223,6 +223,9 @@ func TestHealthyReplicaStaysBesideDamagedOne(t *testing.T) {
 		if ring.NodeID(s.ID) == damaged {
 			s.Replicas[0].Raft.Damaged = true
 		}
+		if ring.NodeID(s.ID) == drained {
+			s.Replicas = slices.DeleteFunc(s.Replicas, func(r message.Status) bool { return r.Group == 1 }) // it answers too late
+		}
 	}
 	w.command(directory.Command{Kind: directory.Drain, Nodes: []ring.NodeID{drained}})
 	if w.run(grace); !slices.Equal(w.m.PartitionsOf(drained), []int{0}) {
@@ -249,5 +252,19 @@ func TestFailedTransferIsNotRepeatedAtOnce(t *testing.T) {
 	w.shy, w.groups[0].Leader = raft.ID(w.m.Owners[0][0]), raft.ID(w.m.Owners[0][1])
 	if w.run(2 * time.Minute); w.transfers != 2 {
 		t.Errorf("%d transfers in two minutes", w.transfers)
+	}
+}
+
+func TestNoMoveBeginsToNodeThatIsForgotten(t *testing.T) {
+	for wait := time.Second; wait <= Default().Debounce+time.Second; wait += time.Second / 2 {
+		w := newModel(t, "", "", "")
+		w.join("")
+		w.run(time.Second / 2)
+		w.command(directory.Command{Kind: directory.Join, Member: ring.Member{Nonce: 5, Replaces: 4}})
+		up := w.Time + wait
+		w.alter = func(s *wire.NodeStatus) { s.Recovered = s.ID != 5 || w.Time >= up }
+		if w.run(time.Minute); !w.m.WasRemoved(4) {
+			t.Errorf("replaced after %v, node 4 stays", wait)
+		}
 	}
 }

@@ -16,8 +16,9 @@ type group struct {
 	owners []ring.NodeID
 	leader ring.NodeID    // of the latest term; zero if none answers
 	status message.Status // of the leader
-	// healthy are the holders whose replicas may vote, and are close behind the leader.
-	healthy []ring.NodeID
+	// healthy are the holders whose replicas may vote, and are close behind the leader. Those that
+	// are broken are known to be of no use at present. A holder that merely does not answer is neither.
+	healthy, broken []ring.NodeID
 	// committedEpoch is that of the latest change of members whose end is committed.
 	committedEpoch uint64
 }
@@ -33,6 +34,9 @@ func (r *round) group(p int) group {
 		c := s.Raft.Configuration
 		if c.Settled() && s.Raft.Configured <= s.Raft.Commit {
 			g.committedEpoch = max(g.committedEpoch, c.Epoch)
+		}
+		if n := r.nodes[id]; n.Down && !n.serves() || s.Raft.Damaged || r.stoppedForGrace(n, p) {
+			g.broken = append(g.broken, id)
 		}
 		if s.Raft.Role == raft.Leader && s.Raft.Vote.Term > g.status.Raft.Vote.Term {
 			g.leader, g.status = id, s
@@ -52,11 +56,17 @@ func (r *round) group(p int) group {
 	return g
 }
 
-// weakenedBy returns the voters that stay and are not healthy, if a change of voters lets a healthy
-// one go.
+// stoppedForGrace reports whether the replica of the group p on n has taken no part for the grace.
+func (r *round) stoppedForGrace(n *node, p int) bool {
+	since, stopped := n.stopped[p]
+	return stopped && r.now-since >= r.m.Settings.Grace
+}
+
+// weakenedBy returns the voters that stay and are not healthy, if a change of voters lets one go that
+// is not broken.
 func (g group) weakenedBy(from, to []ring.NodeID) []ring.NodeID {
 	going := ring.Without(from, to)
-	if len(ring.Without(going, g.healthy)) == len(going) {
+	if len(ring.Without(going, g.broken)) == 0 {
 		return nil
 	}
 	return ring.Without(ring.Without(from, going), g.healthy)

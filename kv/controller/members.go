@@ -126,6 +126,7 @@ func (r *round) updateMembers() {
 			states[n.ID], states[replaced.ID] = ring.Removing, ring.Active
 		}
 	}
+	r.statesChange = len(states) > 0
 	for _, member := range r.m.Members {
 		n := r.nodes[member.ID]
 		next := r.withDowntime(n)

@@ -44,7 +44,7 @@ func (r *round) moveReplicas() {
 	if len(misplaced) > 0 {
 		r.watch()
 	}
-	if r.now-r.goalSince < r.config.Debounce {
+	if r.statesChange || r.now-r.goalSince < r.config.Debounce {
 		return
 	}
 	slices.SortStableFunc(misplaced, func(a, b group) int {
@@ -95,8 +95,7 @@ func (r *round) misplaced() (groups []group) {
 func (r *round) target(p int) []ring.NodeID {
 	target, holders := r.goal.OwnersOf(p), r.m.Holders(p)
 	unfit := func(n *node) bool {
-		since, stopped := n.stopped[p]
-		return stopped && r.now-since >= r.m.Settings.Grace || r.now < n.noReplicasUntil && !r.m.Owns(n.ID, p)
+		return r.stoppedForGrace(n, p) || r.now < n.noReplicasUntil && !r.m.Owns(n.ID, p)
 	}
 	for i, id := range target {
 		if !unfit(r.nodes[id]) {
@@ -148,7 +147,8 @@ func (r *round) beginMove(g group, incoming map[ring.NodeID]int) {
 		to = ring.Without(g.owners, dead)
 	case len(to) > len(target):
 		to = ring.Without(to, []ring.NodeID{slices.MinFunc(going, func(a, b ring.NodeID) int {
-			return cmp.Or(prefer(!slices.Contains(g.healthy, a), !slices.Contains(g.healthy, b)),
+			return cmp.Or(prefer(slices.Contains(g.broken, a), slices.Contains(g.broken, b)),
+				prefer(!slices.Contains(g.healthy, a), !slices.Contains(g.healthy, b)),
 				prefer(r.nodes[a].Zone == zone, r.nodes[b].Zone == zone))
 		})})
 	}

@@ -259,7 +259,7 @@ func checkSettings(s ring.Settings, partitions int) *Refusal {
 
 func (d *draft) reconcile(s Steps) *Refusal {
 	if s.Epoch != d.Epoch {
-		return refuse(Rejected, "the steps follow epoch %d, and the map is of epoch %d", s.Epoch, d.Epoch)
+		return refuse(TryAgain, "the steps follow epoch %d, and the map is of epoch %d", s.Epoch, d.Epoch)
 	}
 	for _, seen := range s.Members {
 		m, refusal := d.find(seen.ID)
