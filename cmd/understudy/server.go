@@ -359,12 +359,19 @@ func (s *server) drain(out io.Writer) {
 	_ = s.redis.Shutdown(ctx) // clients that still wait then are disconnected
 }
 
+// redirectTime is how long a node goes on after its hand-over, to name the new leaders to clients
+// that still ask it. Later ones have to notice its silence.
+const redirectTime = 500 * time.Millisecond
+
 func (s *server) transferLeadership(out io.Writer, timeout time.Duration) {
 	l := transferClient{make(chan node.Left, 1)}
 	s.engine.Spawn("leaver", l)
 	select {
 	case left := <-l.left:
 		fmt.Fprintln(out, describeTransfers(left))
+		if left.Moved > 0 {
+			time.Sleep(redirectTime)
+		}
 	case <-time.After(timeout): // the node had to stop before
 	}
 }
