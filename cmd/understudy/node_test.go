@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"log/slog"
 	"slices"
 	"strings"
 	"testing"
@@ -268,5 +269,27 @@ func TestStatusOfDirectory(t *testing.T) {
 	c.m.Epoch, c.m.Moves, c.waits = 1, nil, nil
 	if s := newClusterStatus(observe(t.Context(), c)); !s.sound() || s.Directory != nil {
 		t.Errorf("during an upgrade: %+v", s)
+	}
+}
+
+// Real nodes: the only one is removed in favour of another, while a client that knows only the first is idle.
+func TestNodeVerbsMoveWholeCluster(t *testing.T) {
+	t.Parallel()
+	first, second := growCluster(t, 1)[0], newMachine(t)
+	idle, err := client.New(t.Context(), client.Config{
+		Addresses: []string{first.address, second.address}, Timeout: 30 * time.Second, Log: slog.New(slog.DiscardHandler),
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer idle.Close()
+	first.ask("the upgrade is complete", "upgrade", "--wait", "1m")
+	first.ask("1h0m0s", "settings", "--replication-factor", "1", "--grace", "1h")
+	second.serve("--join", first.address).ask("ready", "ready", "--wait", "1m")
+	first.ask("removed node 1", "node", "remove", first.address, "--wait", "1m")
+	first.says("was removed").stop()
+	second.ask(`"done":true`, "node", "list", "--json", "--wait", "1m")
+	if value, _, err := idle.Get(t.Context(), "k"); string(value) != "kept" {
+		t.Errorf("the client reads %q: %v", value, err)
 	}
 }

@@ -113,6 +113,7 @@ func (p *waitProgress) show(b backlog, obstacles []obstacle) {
 			p.told = append(p.told, o.reason)
 			p.line.clear()
 			fmt.Fprintf(p.line.out, "understudy: waiting: %s\n", printable(o.String()))
+			p.shownAt = time.Now()
 		}
 	}
 	text := printable(b.activity)
@@ -139,7 +140,7 @@ func (v clusterView) untilPlaced() (b backlog) {
 	case len(v.Moves) > 0:
 		b.activity = v.moves()[0].String()
 	case misplaced && len(v.obstacles()) > 0:
-		b.activity = "no move can begin"
+		b.activity = v.obstacles()[0].String()
 	case misplaced:
 		b.activity = "the next moves are about to begin"
 	}
