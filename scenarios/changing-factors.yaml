@@ -13,3 +13,4 @@ faults:
   - {kind: remove, target: any, every: 12s, for: 1s}
   - {kind: crash, target: any, every: 5s, for: 2s}
   - {kind: split, target: all, every: 12s, for: 2s}
+  - {kind: crash-client, target: any, every: 6s, for: 2s}

@@ -355,3 +355,71 @@
   bug: a leader that wakes up takes the quiet time for silence and steps down
   scenarios: [waking-groups]
   checks: [leaders-stay]
+
+# Elastic clusters
+- id: E01
+  bug: a replica takes its first voters from the newest map
+  scenarios: [growing-clusters]
+  checks: [founders-never-change, no-panic]
+- id: E02
+  bug: a move ends before its configuration is committed
+  scenarios: [leaving-nodes, changing-factors]
+  checks: [maps-name-all-holders]
+- id: E03
+  bug: the id of the newest member is given again after its removal
+  scenarios: [leaving-nodes, lost-volumes]
+  checks: [ids-are-given-once]
+- id: E04
+  bug: a move that is called off forgets the nodes that its group may have reached
+  scenarios: [leaving-nodes, growing-clusters]
+  checks: [maps-name-all-holders]
+  fast: true
+- id: E05
+  bug: a leader obeys the late request of an earlier move
+  scenarios: [fallen-controllers]
+  checks: [maps-name-all-holders]
+- id: E06
+  bug: one witness is enough to call a node down
+  scenarios: [short-absences]
+  checks: [one-witness-is-not-enough]
+- id: E07
+  bug: the grace begins anew with each controller
+  source: 'pd#3226'
+  scenarios: [fallen-controllers]
+  checks: [grace-is-respected]
+- id: E08
+  bug: a move to a node that is lost is never called off
+  scenarios: [lost-nodes]
+  checks: [the-dead-are-replaced]
+- id: E09
+  bug: a node adopts a map of a lower epoch
+  scenarios: [fallen-controllers]
+  checks: [epochs-never-go-back]
+- id: E10
+  bug: the old file of the map is removed before the new one is sealed
+  scenarios: [growing-clusters]
+  checks: [epochs-never-go-back, recovery]
+- id: E11
+  bug: a client looks for no other nodes when all that it knows have left
+  scenarios: [changing-factors]
+  checks: [progress]
+- id: E12
+  bug: a dead owner and its successor change places in one step
+  scenarios: [lost-nodes]
+  checks: [the-dead-are-replaced]
+- id: E13
+  bug: a node is replaced as soon as it is down
+  scenarios: [short-absences]
+  checks: [grace-is-respected, copies-are-kept]
+- id: E14
+  bug: the old replica goes before the new one comes
+  scenarios: [leaving-nodes]
+  checks: [copies-are-kept]
+- id: E15
+  bug: leaders stay where failures have put them
+  scenarios: [growing-clusters]
+  checks: [leaders-spread]
+- id: E16
+  bug: the directory starts before all members are upgraded
+  scenarios: [static-beginnings]
+  checks: [recovery]

@@ -188,6 +188,7 @@ func (r *run) command(c directory.Command, again func() bool, done func(ring.Map
 	r.fleet.unanswered++
 	config := r.clientConfig()
 	config.Contacts = r.servers
+	r.world.Restart(Operator) // after a panic, which is reported
 	sender := r.world.Spawn(Operator, fmt.Sprint("client/", r.fleet.commands), client.NewActor(config))
 	r.world.Send(sender, &client.AdminCall{Command: c, Timeout: commandTimeout, Done: func(call *client.AdminCall) {
 		var no *directory.Refusal
@@ -272,7 +273,32 @@ func (r *run) loseVolume(s *plan.Strike, n actors.NodeID) func() {
 		return nil
 	}
 	r.fleet.added++
-	return func() { r.joinAs(ring.Member{Address: r.fleet.addresses[n]}, s.After) }
+	return func() {
+		r.joinAs(ring.Member{Address: r.fleet.addresses[n]}, s.After)
+		if s.Reverts {
+			r.remount(n, max(s.For, lookAgain))
+		}
+	}
+}
+
+// remount gives n its volume back while the faults last: the server that has started at its address
+// is lost instead, once the cluster can do without that. It looks so often.
+func (r *run) remount(n actors.NodeID, every time.Duration) {
+	f, d := &r.fleet, r.monitor.directory
+	i := slices.IndexFunc(r.servers, func(o actors.NodeID) bool { return f.addresses[o] == f.addresses[n] })
+	switch {
+	case r.world.Now() >= r.plan.Duration || f.lost[len(f.lost)-1] != n || f.minFactor < safeFactor:
+	case i < 0 || !d.Healthy() || !d.Expendable(check.Node(r.servers[i])):
+		r.world.After(every, func() { r.remount(n, every) })
+	default:
+		successor := r.servers[i]
+		r.retire(successor)
+		f.lost[len(f.lost)-1] = successor
+		f.retired = slices.DeleteFunc(f.retired, func(o actors.NodeID) bool { return o == n })
+		r.servers = append(slices.Clip(r.servers), n)
+		r.world.Note(fmt.Sprintf("node %v is lost, and the volume of node %v is back", successor, n))
+		r.restart(n)
+	}
 }
 
 // lose takes a server and its disk away, if the cluster can do without them.

@@ -76,6 +76,9 @@ var effects = map[plan.FaultKind]effect{
 // not there without it.
 func TestFaultEffects(t *testing.T) {
 	for _, kind := range plan.Kinds() {
+		if kind.Family() == plan.Growth {
+			continue // see TestGrowthEffects
+		}
 		t.Run(string(kind), func(t *testing.T) {
 			e, known := effects[kind]
 			if !known {

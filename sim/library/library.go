@@ -27,7 +27,7 @@ var order = []string{
 	"quick-returns", "early-hosts", "slow-joiners", "dying-members", "crashing-leavers",
 	"damaged-disks", "stale-disks", "failing-disks", "waking-groups", "idle-groups", "everything", Combined,
 	"growing-clusters", "leaving-nodes", "lost-nodes", "lost-volumes", "short-absences", "long-absences",
-	"fallen-controllers", "changing-factors", "static-beginnings", "elastic-everything",
+	"fallen-controllers", "changing-factors", "static-beginnings", "damaged-moves", "elastic-everything",
 }
 
 // Combined is the scenario that joins the others whose map is fixed.

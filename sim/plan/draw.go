@@ -356,6 +356,7 @@ func (d *drawing) complete(s *Strike, from *sim.Stream) {
 		if from.Chance(0.25) {
 			s.After = 1
 		}
+		s.Reverts = sometimes && s.Kind == LoseVolume
 	case LoseNode:
 		s.Then = followUps[from.IntN(len(followUps))]
 	case ChangeFactor:

@@ -142,7 +142,8 @@ const (
 	Replace FaultKind = "replace"
 	// LoseNode ends a server for good. When it is lifted an operator may act [Then].
 	LoseNode FaultKind = "lose-node"
-	// LoseVolume ends a server for good. When it is lifted a new one joins at its address [After].
+	// LoseVolume takes a server and its disk away. When it is lifted a new one joins at its address
+	// [After]. The disk may be mounted again after that [Reverts]: then the new server is lost.
 	LoseVolume FaultKind = "lose-volume"
 	// ChangeFactor asks the directory for another replication [Factor].
 	ChangeFactor FaultKind = "change-factor"

@@ -32,8 +32,11 @@ func TestFaultFamilies(t *testing.T) {
 
 // What is left out leaves everything else as it was.
 func TestWithoutFamily(t *testing.T) {
-	all := everything(t)
 	for _, f := range plan.Families() {
+		all := everything(t)
+		if f == plan.Growth {
+			all = elasticEverything(t)
+		}
 		s := all
 		s.Without = []plan.Family{f}
 		met := 0

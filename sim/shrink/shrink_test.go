@@ -171,3 +171,20 @@ func TestUnreachedOperations(t *testing.T) {
 		t.Errorf("lanes came to %v, and %v are left", came, got.Work.Only)
 	}
 }
+
+// An elastic plan stays one, with the plainest start and no more servers to spare than it needs.
+func TestMinimizeElastic(t *testing.T) {
+	s, err := library.Find("elastic-everything")
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.Swarm, s.Elastic.Start = false, plan.FromStatic
+	fails := func(p plan.Plan) bool {
+		return p.Elastic.Spare > 0 && slices.ContainsFunc(p.Strikes, func(s plan.Strike) bool { return s.Kind == plan.LoseNode })
+	}
+	got := shrink.Minimize(whole(plan.Draw(s, 1)), oneByOne(t, fails, new(int)), func(shrink.Progress) {})
+	want := plan.Elastic{Start: plan.FromMembers, Grace: s.Elastic.Grace, Spare: 1}
+	if got.Elastic != want || got.Cluster.Nodes != 1 || len(got.Strikes) != 1 || got.Strikes[0].Then != "" {
+		t.Errorf("this is left:\n%s", got.Encode())
+	}
+}
