@@ -157,8 +157,11 @@ func (o *Offline) Settle() error {
 	return removeDurably(o.volume, filepath.Join(o.path, stagingDirectory))
 }
 
-// HasBackup reports whether there is something to restore.
-func (o *Offline) HasBackup() bool { return exists(o.path, BackupDirectory, identityFile) }
+// HasBackup reports whether there are all parts of a directory to restore.
+func (o *Offline) HasBackup() bool {
+	backup := filepath.Join(o.path, BackupDirectory)
+	return exists(backup, identityFile) && exists(backup, logsDirectory) && exists(backup, filesDirectory)
+}
 
 // Restore undoes [Offline.Replace], and deletes what that wrote. Afterwards o can only be closed.
 func (o *Offline) Restore() error {
