@@ -37,7 +37,7 @@ func TestManualListsFlags(t *testing.T) {
 			initial := strings.Trim(f.DefValue, "[]")
 			if !found {
 				t.Errorf("the manual does not explain %s --%s", verb, f.Name)
-			} else if !slices.Contains([]string{"", "0", "false"}, initial) && !strings.Contains(defaults, "`"+initial+"`") {
+			} else if !slices.Contains([]string{"", "0", "0s", "false"}, initial) && !strings.Contains(defaults, "`"+initial+"`") {
 				t.Errorf("the default of %s --%s is %s; the manual says %s", verb, f.Name, initial, defaults)
 			}
 		})
