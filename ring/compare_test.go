@@ -83,9 +83,9 @@ func (s score) String() string { return fmt.Sprintf("%.2f (%.2f)", s.mean(), sli
 
 // measure adds a member to each cluster, and removes and replaces each of its members in turn.
 func measure(place scheme) (fullest, add, remove, replace score) {
-	const all = comparedPartitions * comparedReplicas
 	for n := fewestNodes; n <= mostNodes; n++ {
 		before := place(cluster(n, 1))
+		all := float64(len(before) * comparedReplicas)
 		load, _ := tally(before)
 		fullest = append(fullest, float64(n*slices.Max(slices.Collect(maps.Values(load))))/all)
 		add = append(add, float64((n+1)*moved(before, place(cluster(n+1, 1))))/all)
@@ -100,10 +100,12 @@ func measure(place scheme) (fullest, add, remove, replace score) {
 }
 
 func TestComparePlacements(t *testing.T) {
-	ours := func(members []Member) [][]NodeID {
-		return mustPlace(t, Config{Members: members, Partitions: comparedPartitions, Replicas: comparedReplicas})
+	ours := func(partitions int) scheme {
+		return func(members []Member) [][]NodeID {
+			return mustPlace(t, Config{Members: members, Partitions: partitions, Replicas: comparedReplicas})
+		}
 	}
-	_, add, _, replace := measure(ours)
+	_, add, _, replace := measure(ours(comparedPartitions))
 	if add.mean() < 0.75 || add.mean() > 1.25 {
 		t.Errorf("one node more moves %v times 1/(n+1) of the replicas, want about 1", add)
 	}
@@ -116,10 +118,11 @@ func TestComparePlacements(t *testing.T) {
 		name  string
 		place scheme
 	}{
-		{"ring with bounded load (ours)", ours},
+		{"ring with bounded load (ours)", ours(comparedPartitions)},
 		{"plain consistent hashing", plainRing},
 		{"rendezvous hashing", rendezvous},
 		{"jump hashing", jump},
+		{"ours with 16 partitions", ours(16)},
 	} {
 		fullest, add, remove, replace := measure(row.place)
 		fmt.Fprintf(&table, "| %-29s | %12v | %v | %v | %v |\n", row.name, fullest, add, remove, replace)
