@@ -190,6 +190,14 @@ func TestChangingMembers(t *testing.T) {
 			t.Errorf("asked %v for the map", asked)
 		}
 	})
+	t.Run("call lost in a quick restart", func(t *testing.T) {
+		s := start(t, ActorConfig{}, elasticMap(2, 1, 2, 3))
+		s.submit(put("lost"), put("refused"), put("on its way"))
+		s.turnDown(s.requests()[1], message.NotLeader, 2)
+		if again := s.requests(); len(again) != 2 || again[0].to != 2 || string(again[0].Ops[0].Key) != "lost" {
+			t.Errorf("sent again: %v", again)
+		}
+	})
 	t.Run("status of a later epoch", func(t *testing.T) {
 		s := start(t, ActorConfig{}, elasticMap(2, 1, 2, 3))
 		s.deliver(2, wire.NodeStatus{Epoch: 2})
