@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/actors/tcp/tcptest"
 )
 
 func TestProbeAll(t *testing.T) {
@@ -73,5 +74,19 @@ func TestWaiting(t *testing.T) {
 	expired := reservation{8, time.Now()}
 	if got := expired.request(hello{Identity: Identity{Cluster: 9}}, expired.until.Add(1)); got != 9 {
 		t.Errorf("cluster %d holds a reservation beyond its time", got)
+	}
+}
+
+func TestProbeVerifiesName(t *testing.T) {
+	files := tcptest.NewAuthority(t).Issue(t.TempDir(), tcptest.Leaf{Hosts: []string{"nodes.test"}})
+	secured, err := LoadTLS(Files{Cert: files.Cert, Key: files.Key, CA: files.CA}, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	a := start(t, Config{Node: 1, TLS: secured})
+	for name, fits := range map[string]bool{"nodes.test@": true, "other.test@": false, "": false} {
+		if _, err := Probe(t.Context(), name+a.addr(), secured); (err == nil) != fits {
+			t.Errorf("%q: %v", name, err)
+		}
 	}
 }
