@@ -47,7 +47,7 @@ func TestElasticProcesses(t *testing.T) {
 	r.join(5)
 	r.settle("joined two", 1, 2, 3, 4, 5)
 
-	r.end(2-1, syscall.SIGKILL)
+	r.kill(2)
 	r.join(6, "--replace", "2")
 	members := []ring.NodeID{1, 3, 4, 5, 6}
 	r.settle("replaced one", members...)
@@ -66,8 +66,8 @@ func TestElasticProcesses(t *testing.T) {
 	rest()
 	clients.Wait()
 	r.demandAgreement(t.Context())
-	r.end(1-1, syscall.SIGKILL)
-	r.end(3-1, syscall.SIGKILL)
+	r.kill(1)
+	r.kill(3)
 	for key, want := range releasedValues() {
 		if got, _, err := r.client.Get(t.Context(), key); err != nil || !bytes.Equal(got, want) {
 			t.Fatalf("%q has %d bytes, want %d: %v", key, len(got), len(want), err)
@@ -135,6 +135,8 @@ func (r *elasticRound) join(id ring.NodeID, flags ...string) {
 	r.t.Helper()
 	r.serve(id, append(flags, "--join", strings.Join(r.addresses[:3], ","), "--advertise", r.addresses[id-1], "--advertise-redis", r.redis[id-1])...)
 }
+
+func (r *elasticRound) kill(id ring.NodeID) { r.end(int(id-1), syscall.SIGKILL) }
 
 // serve starts a node, and waits until it is ready.
 func (r *elasticRound) serve(id ring.NodeID, flags ...string) {

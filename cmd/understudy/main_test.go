@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"flag"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -25,6 +26,7 @@ func TestMain(m *testing.M) {
 		main()
 	}
 	os.Setenv("UNDERSTUDY_TEST_PROCESS", "1") // for those that the program starts
+	flag.Set("test.parallel", "6")            // whatever the cores: parallel tests mostly wait for a controller
 	os.Exit(m.Run())
 }
 
