@@ -87,6 +87,9 @@ func checkContent(dir string) error {
 	if named(identityFile) {
 		return nil
 	}
+	if halfReplaced(dir) {
+		return fmt.Errorf("data directory %s is half-way through a recovery: run 'understudy recover apply' again", dir)
+	}
 	ours := []string{lockFile, identityFile + temporary}
 	if named(newIdentityFile) {
 		ours = append(ours, newIdentityFile, filesDirectory)
