@@ -112,7 +112,7 @@ func (c *Controller) Receive(ctx actors.Context, from actors.Ref, m actors.Messa
 		c.ask(ctx)
 	case Liveness:
 		if n := c.nodes[m.Node]; n != nil {
-			n.silent, n.uptime, n.status = m.Silent, 0, wire.NodeStatus{}
+			n.silent, n.uptime, n.noLeadersUntil, n.status = m.Silent, 0, 0, wire.NodeStatus{}
 			c.ask(ctx)
 		}
 	case wire.NodeStatus:
@@ -148,6 +148,8 @@ func (c *Controller) adopt(ctx actors.Context, m ring.Map) {
 	for _, move := range m.Moves {
 		if move.Epoch <= c.m.Epoch {
 			copying[move.Partition] = c.copying[move.Partition]
+		} else {
+			ctx.Log().Info(ring.GroupName(move.Partition)+" moves", "from", m.OwnersOf(move.Partition), "to", move.To)
 		}
 	}
 	goal, err := directory.Goal(m)

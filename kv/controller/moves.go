@@ -200,7 +200,11 @@ func (r *round) continueMove(g group, move ring.Move) {
 		r.steps.Moves = append(r.steps.Moves, ring.Move{Partition: g.p, To: voters})
 	case c.Epoch < move.Epoch:
 		r.send(g.leader, g.p, message.ChangeRequest{Voters: convert[raft.ID](move.To), Epoch: move.Epoch})
-		r.wait(g.p, "its leader begins the change when a majority is healthy")
+		if unwell := ring.Without(voters, g.healthy); 2*len(unwell) >= len(voters) {
+			r.wait(g.p, "its leader begins the change when a majority is healthy; it waits for "+directory.NodeNames(unwell))
+		} else {
+			r.wait(g.p, "its leader begins the change")
+		}
 		r.hurry()
 	default:
 		r.copying[g.p] += r.elapsed

@@ -187,6 +187,18 @@ func TestGoal(t *testing.T) {
 	}
 }
 
+func TestLeadersAreSpread(t *testing.T) {
+	for nodes := 2; nodes <= 7; nodes++ {
+		leads := make([]int, nodes)
+		for _, owners := range cluster(t, nodes).Owners {
+			leads[owners[0]-1]++
+		}
+		if slices.Max(leads)-slices.Min(leads) > 1 {
+			t.Errorf("the nodes lead %v partitions", leads)
+		}
+	}
+}
+
 // No command that a client can send ends the directory, or leaves a map that nodes cannot use.
 func FuzzApply(f *testing.F) {
 	m := cluster(f, 5, down(4), join(1, "b", 3), move(1, 2))

@@ -13,7 +13,7 @@ import (
 // too few others. So the goal stands still while groups move towards it.
 //
 // All data is in memory, so to heal a large loss could end the other nodes, too. There is no goal
-// if their shares would grow by more than half: the error asks an operator to decide.
+// if their shares would grow by more than half on average: the error asks an operator to decide.
 func Goal(m ring.Map) (ring.Map, error) {
 	members, alive := activeMembers(m)
 	held, dead := m.Held(), members[alive:]
@@ -76,5 +76,28 @@ func placeDirectory(members []ring.Member, alive int) ([]ring.NodeID, error) {
 }
 
 func place(members []ring.Member, partitions, replicas int) ([][]ring.NodeID, error) {
-	return ring.Place(ring.Config{Members: members, Partitions: partitions, Replicas: replicas})
+	owners, err := ring.Place(ring.Config{Members: members, Partitions: partitions, Replicas: replicas})
+	spreadLeaders(owners)
+	return owners, err
+}
+
+// spreadLeaders puts another owner first wherever that leads at least two partitions fewer. The ring limits
+// only how many a node leads at most.
+func spreadLeaders(partitions [][]ring.NodeID) {
+	leads := map[ring.NodeID]int{}
+	for _, owners := range partitions {
+		leads[owners[0]]++
+	}
+	for changed := true; changed; {
+		changed = false
+		for _, owners := range partitions {
+			for i, other := range owners {
+				if leads[other]+1 < leads[owners[0]] {
+					leads[owners[0]]--
+					leads[other]++
+					owners[0], owners[i], changed = other, owners[0], true
+				}
+			}
+		}
+	}
 }
