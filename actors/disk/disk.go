@@ -1,8 +1,8 @@
 // Package disk implements [actors.Disk] with the files of one data directory per node.
 //
-// It stores logs with github.com/tidwall/wal, which has no checksums, does not survive a torn write
-// and never syncs a directory. docs/storage-format.md specifies what this package adds: each record
-// is in a frame with a checksum, and the files are scanned and repaired before the wal opens them. A
+// Logs are segments of github.com/tidwall/wal, which has no checksums, does not survive a torn write
+// and never syncs a directory. docs/storage-format.md specifies what this package adds: it writes each
+// record in a frame with a checksum, and scans and repairs the files before the wal reads them. A
 // log that has failed once does nothing more.
 //
 // The package needs flock and directories that can be synced, as on Unix.
@@ -23,8 +23,8 @@ import (
 // the log.
 const MaxRecordBytes = 64 << 20
 
-// segmentBytes is the size at which a segment is full. The wal keeps the last segment
-// in memory and recovery writes it anew, so it is small.
+// segmentBytes is the size at which a segment is full. Recovery writes the last one anew,
+// so it is small.
 const segmentBytes = 16 << 20
 
 var errClosed = errors.New("the data directory is closed")

@@ -10,18 +10,16 @@ import (
 	"testing"
 	"time"
 
-	"github.com/tidwall/wal"
-
 	"github.com/understudy-kv/understudy/actors"
 )
 
 var errDisk = errors.New("input/output error")
 
-// A faultyWAL is a real wal on real files, in which writes and syncs can be made to
+// A faultyLog is a volume and its last segment, whose writes and syncs can be made to
 // fail or to wait.
-type faultyWAL struct {
-	WAL
-	dir string
+type faultyLog struct {
+	OS
+	Segment
 
 	writes, syncs, closes atomic.Int64
 	failures              atomic.Int64 // of writes and syncs
@@ -30,59 +28,46 @@ type faultyWAL struct {
 	// never.
 	failWrite atomic.Int64
 	failSync  atomic.Bool
+	failOpen  bool
 	gate      chan struct{} // if not nil, each sync takes one from it
 	syncing   chan struct{} // and announces itself here before
 }
 
-// A walVolume opens the segments of logs as a test wants them.
-type walVolume struct {
-	OS
-	open func(dir string, segmentBytes int) (WAL, error)
-}
-
-func (v walVolume) OpenWAL(dir string, segmentBytes int) (WAL, error) {
-	return v.open(dir, segmentBytes)
-}
-
 // faulty makes the logs of c's store fail as the result is told to.
-func faulty(c *client) *faultyWAL {
-	f := &faultyWAL{}
+func faulty(c *client) *faultyLog {
+	f := &faultyLog{}
 	f.failWrite.Store(-1)
-	c.store.directory.volume = walVolume{open: func(dir string, segmentBytes int) (WAL, error) {
-		var err error
-		f.dir = dir
-		f.WAL, err = OS{}.OpenWAL(dir, segmentBytes)
-		return f, err
-	}}
+	c.store.directory.volume = f
 	return f
 }
 
-func (f *faultyWAL) WriteBatch(b *wal.Batch) error {
+func (f *faultyLog) OpenSegment(path string) (_ Segment, err error) {
+	if f.failOpen {
+		return nil, errDisk
+	}
+	f.Segment, err = f.OS.OpenSegment(path)
+	return f, err
+}
+
+func (f *faultyLog) WriteAt(b []byte, at int64) (int, error) {
 	f.writes.Add(1)
 	keep := f.failWrite.Load()
 	if keep < 0 {
-		return f.WAL.WriteBatch(b)
+		return f.Segment.WriteAt(b, at)
 	}
 	f.failures.Add(1)
-	tail, before := f.tail()
-	return errors.Join(errDisk, f.WAL.WriteBatch(b), os.Truncate(tail, before+keep))
+	n, err := f.Segment.WriteAt(b[:min(int(keep), len(b))], at)
+	return n, errors.Join(errDisk, err)
 }
 
-// tail returns the last segment and its size.
-func (f *faultyWAL) tail() (path string, size int64) {
-	all, err := listSegments(f.dir)
-	if err != nil {
-		panic(err)
+func (f *faultyLog) SyncData() error {
+	if f.failSync.Load() {
+		return errDisk
 	}
-	path = all[len(all)-1].path
-	info, err := os.Stat(path)
-	if err != nil {
-		panic(err)
-	}
-	return path, info.Size()
+	return f.Segment.SyncData()
 }
 
-func (f *faultyWAL) Sync() error {
+func (f *faultyLog) Sync() error {
 	f.syncs.Add(1)
 	if f.gate != nil {
 		f.syncing <- struct{}{}
@@ -92,17 +77,17 @@ func (f *faultyWAL) Sync() error {
 		f.failures.Add(1)
 		return errDisk
 	}
-	return f.WAL.Sync()
+	return f.Segment.Sync()
 }
 
-func (f *faultyWAL) Close() error {
+func (f *faultyLog) Close() error {
 	f.closes.Add(1)
-	return f.WAL.Close()
+	return f.Segment.Close()
 }
 
 // wantDead checks that each request to the log fails with cause, that the failed operation was not
 // repeated, and that the log no longer changes the files.
-func wantDead(t *testing.T, c *client, f *faultyWAL, cause error) {
+func wantDead(t *testing.T, c *client, f *faultyLog, cause error) {
 	t.Helper()
 	if n := f.failures.Load(); n > 1 {
 		t.Errorf("what failed was tried %d times", n)
@@ -124,7 +109,7 @@ func wantDead(t *testing.T, c *client, f *faultyWAL, cause error) {
 		t.Errorf("Close returned %v, want %v", err, cause)
 	}
 	if w, s, n := f.writes.Load()-writes, f.syncs.Load()-syncs, f.closes.Load(); w+s+n > 0 {
-		t.Errorf("after the failure the wal was written %d times, synced %d times and closed %d times", w, s, n)
+		t.Errorf("after the failure the segment was written %d times, synced %d times and closed %d times", w, s, n)
 	}
 	if !slices.Equal(before, read(t, segmentPath(c.store.directory.path, 1))) {
 		t.Error("the file changed after the failure")
@@ -224,7 +209,7 @@ func TestFailedSealIsFinal(t *testing.T) {
 
 func TestFailedOpenIsFinal(t *testing.T) {
 	c := start(t, fastDirectory(t), segmentBytes)
-	c.store.directory.volume = walVolume{open: func(string, int) (WAL, error) { return nil, errDisk }}
+	faulty(c).failOpen = true
 	if opened := c.open(); !errors.Is(opened.Err, errDisk) {
 		t.Errorf("opened with %v", opened.Err)
 	}
@@ -240,19 +225,11 @@ func TestFailedOpenIsFinal(t *testing.T) {
 
 func TestWALThatDisagreesIsRefused(t *testing.T) {
 	c := start(t, fastDirectory(t), segmentBytes)
-	c.store.directory.volume = walVolume{open: func(dir string, segmentBytes int) (WAL, error) {
-		return OS{}.OpenWAL(filepath.Join(dir, "elsewhere"), segmentBytes)
-	}}
-	c.mustOpen() // both are empty
-	c.append("one")
-	c.mustSync()
+	c.mustOpen()
+	c.append("one", "two")
 	c.mustClose()
-	next := start(t, c.store.directory.path, segmentBytes)
-	if opened := next.open(); !errors.Is(opened.Err, actors.ErrCorrupt) {
-		t.Errorf("without its segments the log opened with %v", opened.Err)
-	}
-	r := recovered{floor: floor{number: 4}}
-	if r.agrees(4) != nil || r.agrees(5) == nil {
+	dir := logDirectory(c.store.directory.path)
+	if _, err := newWriter(OS{}, dir, &recovered{floor: floor{number: 1}}, segmentBytes); err == nil {
 		t.Error("recovery and the wal may disagree")
 	}
 }
@@ -266,7 +243,7 @@ func TestTooLargeRecordFailsTheLog(t *testing.T) {
 	}
 }
 
-// TestSyncsDuringASyncShareTheNext counts the syncs of the wal.
+// TestSyncsDuringASyncShareTheNext counts the syncs of the segment.
 func TestSyncsDuringASyncShareTheNext(t *testing.T) {
 	c := start(t, fastDirectory(t), segmentBytes)
 	f := faulty(c)
@@ -286,7 +263,7 @@ func TestSyncsDuringASyncShareTheNext(t *testing.T) {
 		}
 	}
 	if n := f.syncs.Load(); n != 2 {
-		t.Errorf("the wal was synced %d times, want 2", n)
+		t.Errorf("the segment was synced %d times, want 2", n)
 	}
 }
 

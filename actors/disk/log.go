@@ -54,7 +54,7 @@ func (l *Log) recover() (found *recovered, err error) {
 	if err != nil {
 		return nil, err
 	}
-	// 9. Open the wal.
+	// 9. Go on at its end.
 	w, err := newWriter(d.volume, l.path, found, d.segmentBytes)
 	if err != nil {
 		return nil, err

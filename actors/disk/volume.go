@@ -10,12 +10,10 @@ import (
 	"strings"
 	"syscall"
 	"time"
-
-	"github.com/tidwall/wal"
 )
 
 // A Volume is where a data directory lies. All that this package changes there, it changes
-// through these methods, and through the WAL. Reading needs no volume.
+// through these methods. Reading needs no volume.
 type Volume interface {
 	// Create creates a file or empties it.
 	Create(path string) (File, error)
@@ -26,10 +24,8 @@ type Volume interface {
 	RemoveAll(path string) error
 	// SyncDirectory makes the names in a directory durable.
 	SyncDirectory(path string) error
-	// SyncData makes the content of a file durable whose size has not changed.
-	SyncData(f *os.File) error
-	// OpenWAL opens the segments of a log, of which each is full at that size.
-	OpenWAL(dir string, segmentBytes int) (WAL, error)
+	// OpenSegment opens a file of a log, and creates it if there is none.
+	OpenSegment(path string) (Segment, error)
 }
 
 // A File is one that is being written.
@@ -38,13 +34,14 @@ type File interface {
 	Sync() error
 }
 
-// A WAL is [*wal.Log] without the methods that a log does not need.
-type WAL interface {
-	WriteBatch(*wal.Batch) error
+// A Segment is the file at the end of a log.
+type Segment interface {
+	io.WriterAt
+	io.Closer
+	Truncate(size int64) error
 	Sync() error
-	ClearCache() error
-	Close() error
-	LastIndex() (uint64, error)
+	// SyncData is Sync for a file whose size has not changed.
+	SyncData() error
 }
 
 // OS is the volume of the operating system.
@@ -79,16 +76,15 @@ func (OS) SyncDirectory(path string) error {
 	return d.Close()
 }
 
-// SyncData implements [Volume].
-func (OS) SyncData(f *os.File) error { return datasync(f) }
-
-// OpenWAL implements [Volume].
-func (OS) OpenWAL(dir string, segmentBytes int) (WAL, error) {
-	return wal.Open(dir, &wal.Options{
-		NoSync: true, SegmentSize: segmentBytes, SegmentCacheSize: 1, NoCopy: true,
-		DirPerms: directoryMode, FilePerms: fileMode,
-	})
+// OpenSegment implements [Volume].
+func (OS) OpenSegment(path string) (Segment, error) {
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE, fileMode)
+	return osFile{f}, err
 }
+
+type osFile struct{ *os.File }
+
+func (f osFile) SyncData() error { return datasync(f.File) }
 
 // temporary ends the name of a file that is not yet what it is going to be.
 const temporary = ".tmp"

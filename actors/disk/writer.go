@@ -1,77 +1,106 @@
 package disk
 
 import (
+	"encoding/binary"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 
 	"github.com/tidwall/wal"
 )
 
-// batchBytes is the size at which a batch is handed to the wal though more waits. It
-// bounds the copies that the wal makes; the sync is shared all the same.
-const batchBytes = 4 << 20
+// batchBytes bounds the buffer in which frames gather for one write. A longer record is written
+// from the memory that it came in.
+const batchBytes = 64 << 10
 
-// A writer appends frames to an open wal. After its first error it must not be used
-// again.
+// A margin is zeros behind the frames of the last segment, which the next frames replace. As long
+// as they do, the file does not grow, and a sync has to write nothing but them: no size, no place
+// of new blocks. It never reaches beyond the size at which a segment is full, so no segment but
+// the last has one, and recovery takes it for what a crash may leave anyway.
+//
+// Space that fallocate reserves would not do: the file system marks it as written at each sync.
+const (
+	// marginFrom is the size from which on a segment has a margin. Smaller ones belong
+	// to logs in which little happens.
+	marginFrom = 16 << 10
+	// marginBytes is the longest margin: what a sync costs that makes one.
+	marginBytes = 256 << 10
+	// marginSyncs is how many syncs a margin must last to be worth writing each byte twice.
+	marginSyncs = 4
+)
+
+var zeros [marginBytes]byte
+
+// A writer appends frames to the segments of a log, byte for byte as [wal.Log] would. That type
+// itself keeps the last segment in a growing buffer, and copies each record several times. After
+// its first error a writer must not be used again.
 type writer struct {
 	volume       Volume
 	dir          string
 	segmentBytes int
-	wal          WAL
 	salt         uint64
 
-	batch   wal.Batch
-	pending int    // bytes in batch
-	buffer  []byte // reused for one frame at a time
+	tail  Segment // the last segment
+	first uint64  // the number of its first frame
+	size  int     // of the frames written to it
+	end   int     // of its margin; durable
+	batch []byte  // frames that are not written yet
+
+	unsyncedBytes int // written since the last sync
+	bytesPerSync  int // a moving average
 
 	last    uint64 // the number of the last frame, in the batch or written
+	reached uint64 // the first frame of the segment that holds the last frame
 	record  uint64 // the number of the last frame that is no seal
 	claimed uint64 // the highest claim written
 	synced  uint64 // every frame up to here is durable
 	floor   uint64 // what the floor file says
-	cursor  cursor
-	margin  margin
 }
 
-// newWriter opens the wal of a log that has been recovered.
+// newWriter goes on at the end of a log that has been recovered.
 func newWriter(v Volume, dir string, r *recovered, segmentBytes int) (*writer, error) {
 	w := &writer{
 		volume: v, dir: dir, segmentBytes: segmentBytes, salt: r.floor.salt,
 		last: r.last(), record: r.last(), claimed: r.last(), synced: r.last(), floor: r.last(),
-		cursor: newCursor(r, segmentBytes),
-		margin: margin{segmentBytes: segmentBytes, datasync: v.SyncData},
 	}
-	if err := w.openWAL(); err != nil {
-		return nil, err
+	if r.last() > 0 {
+		if err := checkWAL(dir, r); err != nil {
+			return nil, err
+		}
 	}
-	last, err := w.wal.LastIndex()
-	if err != nil {
-		return nil, err
+	if r.size >= segmentBytes {
+		return w, w.openSegment(w.last+1, 0)
 	}
-	return w, r.agrees(last)
+	return w, w.openSegment(max(r.tail.first, 1), r.size)
 }
 
-func (w *writer) openWAL() error {
+// checkWAL lets the wal read the segments, and fails unless they end where recovery says.
+func checkWAL(dir string, r *recovered) error {
+	return retryOpen(func() error {
+		l, err := wal.Open(dir, &wal.Options{})
+		if err != nil {
+			return err
+		}
+		last, err := l.LastIndex()
+		return errors.Join(err, r.agrees(last), l.Close())
+	})
+}
+
+func (w *writer) openSegment(first uint64, size int) error {
+	w.first, w.size, w.end = first, size, size
 	return retryOpen(func() (err error) {
-		w.wal, err = w.volume.OpenWAL(w.dir, w.segmentBytes)
+		w.tail, err = w.volume.OpenSegment(filepath.Join(w.dir, segmentName(first)))
 		return err
 	})
 }
 
-// append adds a record to the batch, and writes the batch out if it has grown large, or
-// fills a segment: then the wal begins the next one, which may fail, behind all of it.
+// append adds a record, of which it keeps nothing.
 func (w *writer) append(record []byte) error {
 	if len(record) > MaxRecordBytes {
 		return fmt.Errorf("a record of %d bytes is longer than a log takes (%d)", len(record), MaxRecordBytes)
 	}
-	w.add(recordKind, record)
-	w.record = w.last
-	if w.pending >= batchBytes || w.cursor.first > w.last {
-		return w.write()
-	}
-	return nil
+	w.record = w.last + 1
+	return w.add(recordKind, record)
 }
 
 // seal writes a frame that claims what has been synced, unless that is claimed
@@ -80,37 +109,67 @@ func (w *writer) seal() error {
 	if w.claimed == w.synced {
 		return nil
 	}
-	w.add(sealKind, nil)
+	if err := w.add(sealKind, nil); err != nil {
+		return err
+	}
 	return w.write()
 }
 
-func (w *writer) add(kind byte, body []byte) {
+// add puts a frame into the batch, or writes both if it does not fit. The frame with which a
+// segment reaches its size is the last one in it.
+func (w *writer) add(kind byte, body []byte) error {
 	w.last++
-	w.claimed = w.synced
-	w.buffer = frame{kind: kind, number: w.last, claim: w.claimed, body: body}.appendTo(w.buffer[:0], w.salt)
-	w.batch.Write(w.last, w.buffer)
-	w.pending += len(w.buffer)
-	w.cursor.add(w.last, entrySize(len(w.buffer)))
-}
-
-// write hands the batch to the wal.
-func (w *writer) write() error {
-	if w.pending == 0 {
+	w.claimed, w.reached = w.synced, w.first
+	w.batch = binary.AppendUvarint(w.batch, uint64(frameHeader+len(body)))
+	w.batch = frame{kind: kind, number: w.last, claim: w.claimed, body: body}.appendHeader(w.batch, w.salt)
+	if len(w.batch)+len(body) <= batchBytes {
+		w.batch = append(w.batch, body...)
+	} else if err := w.write(); err != nil {
+		return err
+	} else if err := w.writeTail(body); err != nil {
+		return err
+	}
+	if w.size+len(w.batch) < w.segmentBytes {
 		return nil
 	}
-	err := w.wal.WriteBatch(&w.batch)
-	for written := false; tooManyOpenFiles(err) && !written; { // the wal could not begin a segment
-		if written, err = w.resume(); written {
-			w.batch.Clear()
-		} else if err == nil {
-			err = w.wal.WriteBatch(&w.batch)
+	if err := w.closeSegment(); err != nil {
+		return err
+	}
+	return w.openSegment(w.last+1, 0)
+}
+
+// write hands the batch to the file system.
+func (w *writer) write() error {
+	batch := w.batch
+	w.batch = w.batch[:0]
+	return w.writeTail(batch)
+}
+
+func (w *writer) writeTail(b []byte) error {
+	if len(b) == 0 {
+		return nil
+	}
+	_, err := w.tail.WriteAt(b, int64(w.size))
+	w.size += len(b)
+	w.unsyncedBytes += len(b)
+	return err
+}
+
+// closeSegment leaves the last segment durable and without a margin. Recovery relies on that in
+// each segment that has another behind it.
+func (w *writer) closeSegment() error {
+	if err := w.write(); err != nil {
+		return err
+	}
+	if w.size < w.end {
+		if err := w.tail.Truncate(int64(w.size)); err != nil {
+			return err
 		}
 	}
-	if w.pending >= batchBytes {
-		w.batch, w.buffer = wal.Batch{}, nil // rare: do not keep that much for ever
+	if err := w.tail.Sync(); err != nil {
+		return err
 	}
-	w.pending = 0
-	return err
+	return w.tail.Close()
 }
 
 // sync makes every record written durable, the names of their files included.
@@ -118,178 +177,45 @@ func (w *writer) sync() error {
 	if w.record <= w.synced {
 		return nil
 	}
-	if err := w.syncFile(); err != nil {
+	if err := w.syncTail(); err != nil {
 		return err
 	}
 	w.synced = w.last
-	if w.floor < w.cursor.reached {
+	if w.floor < w.reached {
 		return w.raise()
 	}
 	return nil
 }
 
-// syncFile syncs the last segment; the wal has synced those before it. If that has
-// grown it is made larger than it need be, so that the next syncs cost less.
-func (w *writer) syncFile() error {
-	if done, err := w.margin.sync(w.cursor.first, w.cursor.size); done {
-		return err
+// syncTail syncs the last segment. If that has grown it gets a margin, unless syncs are long.
+func (w *writer) syncTail() error {
+	w.bytesPerSync += (w.unsyncedBytes - w.bytesPerSync) / 8
+	w.unsyncedBytes = 0
+	if w.size <= w.end {
+		return w.tail.SyncData()
 	}
-	if err := w.margin.extend(w.dir, w.cursor.first, w.cursor.size); err != nil {
-		return err
+	if w.size >= marginFrom && w.bytesPerSync <= marginBytes/marginSyncs {
+		w.end = min(w.size+marginBytes, w.segmentBytes)
+		if _, err := w.tail.WriteAt(zeros[:w.end-w.size], int64(w.size)); err != nil {
+			return err
+		}
 	}
-	return w.wal.Sync()
+	return w.tail.Sync()
 }
 
-// raise writes the floor, and with it syncs the directory. It comes with a new
-// segment, so it is also the time to make the wal forget the full ones.
+// raise writes the floor, and with it syncs the directory.
 func (w *writer) raise() error {
 	w.floor = w.synced
-	err := replaceFile(w.volume, filepath.Join(w.dir, floorFile), floor{salt: w.salt, number: w.floor}.appendTo(nil))
-	return errors.Join(err, w.wal.ClearCache())
+	return replaceFile(w.volume, filepath.Join(w.dir, floorFile), floor{salt: w.salt, number: w.floor}.appendTo(nil))
 }
 
 // close makes everything durable and promises it.
 func (w *writer) close() error {
-	if err := w.write(); err != nil {
+	if err := w.closeSegment(); err != nil {
 		return err
 	}
-	if err := w.sync(); err != nil {
-		return err
+	if w.record > w.synced {
+		w.synced = w.last
 	}
-	if err := w.raise(); err != nil {
-		return err
-	}
-	if err := w.margin.cut(w.cursor.first, w.cursor.size); err != nil {
-		return err
-	}
-	return w.wal.Close()
-}
-
-// A cursor follows the wal through its segments, by the wal's own rule: an entry
-// with which a segment reaches its size is the last one in it.
-type cursor struct {
-	segmentBytes int
-	first        uint64 // the number of the first frame of the current segment
-	size         int    // of the current segment
-	reached      uint64 // the first frame of the segment that holds the last frame
-}
-
-func newCursor(r *recovered, segmentBytes int) cursor {
-	first := max(r.tail.first, 1)
-	c := cursor{segmentBytes: segmentBytes, first: first, size: r.size, reached: first}
-	if r.size > segmentBytes { // the wal will begin a new one before it writes
-		c.first, c.size = r.last()+1, 0
-	}
-	return c
-}
-
-// add takes notice of the frame of that number and its size in the wal.
-func (c *cursor) add(number uint64, size int) {
-	c.reached = c.first
-	c.size += size
-	if c.size >= c.segmentBytes {
-		c.first, c.size = number+1, 0
-	}
-}
-
-// resume goes on after the wal closed a full segment and could not begin the next: it begins
-// it in its place and has the wal opened anew. It reports whether the batch, which is written
-// up to the end of that segment or not at all, is written.
-func (w *writer) resume() (written bool, err error) {
-	last, err := w.wal.LastIndex()
-	if err != nil {
-		return false, err
-	}
-	next, err := openFile(filepath.Join(w.dir, segmentName(last+1)), os.O_CREATE|os.O_WRONLY)
-	if err != nil {
-		return false, err
-	}
-	if err := next.Close(); err != nil {
-		return false, err
-	}
-	if err := w.openWAL(); err != nil {
-		return false, err
-	}
-	found, err := w.wal.LastIndex()
-	if err == nil && found != last {
-		err = errors.New("the wal ends elsewhere than before it was opened anew")
-	}
-	return last == w.last, err
-}
-
-const (
-	// marginFrom is the size from which on a segment has a margin. Smaller ones belong
-	// to logs in which little happens.
-	marginFrom = 16 << 10
-	// marginBytes is the longest margin: what a sync costs that makes one.
-	marginBytes = 256 << 10
-)
-
-// A margin is zeros behind the frames of the last segment, which the next frames
-// replace. As long as they do, the file does not grow, and a sync has to write nothing
-// but them: no size, no place of new blocks. It never reaches beyond the size at which
-// a segment is full, so no segment but the last has one, and recovery takes it for
-// what a crash may leave anyway.
-//
-// Space that fallocate reserves would not do: the file system marks it as written at each
-// sync.
-type margin struct {
-	segmentBytes int
-	datasync     func(*os.File) error
-
-	file  *os.File // the segment, nil while it has no margin
-	first uint64   // the number of its first frame
-	end   int      // of the margin; durable
-}
-
-// sync makes the frames of a segment durable, if it ends inside the margin at that
-// size. It reports whether it was able to.
-func (m *margin) sync(first uint64, size int) (done bool, err error) {
-	if m.file == nil || first != m.first || size > m.end {
-		return false, nil
-	}
-	return true, m.datasync(m.file)
-}
-
-// extend writes a margin behind a segment of that size. A sync of the whole file has to
-// follow before [margin.sync] is asked again.
-func (m *margin) extend(dir string, first uint64, size int) error {
-	end := min(size+marginBytes, m.segmentBytes)
-	if size < marginFrom || end <= size {
-		return nil
-	}
-	if m.file == nil || first != m.first {
-		if err := m.open(dir, first); err != nil {
-			return err
-		}
-	}
-	_, err := m.file.WriteAt(make([]byte, end-size), int64(size))
-	m.end = end
-	return err
-}
-
-func (m *margin) open(dir string, first uint64) error {
-	if err := m.close(); err != nil {
-		return err
-	}
-	f, err := openFile(filepath.Join(dir, segmentName(first)), os.O_WRONLY)
-	m.file, m.first = f, first
-	return err
-}
-
-// cut removes the margin of a segment of that size.
-func (m *margin) cut(first uint64, size int) error {
-	if m.file == nil || first != m.first {
-		return m.close() // the segment it belonged to is full
-	}
-	return errors.Join(m.file.Truncate(int64(size)), m.close())
-}
-
-func (m *margin) close() error {
-	if m.file == nil {
-		return nil
-	}
-	f := m.file
-	m.file = nil
-	return f.Close()
+	return w.raise()
 }

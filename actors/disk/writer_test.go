@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"slices"
 	"strings"
 	"syscall"
@@ -99,7 +98,7 @@ func TestSealIsWrittenOnce(t *testing.T) {
 		c.mustSync()
 	}
 	if n := f.syncs.Load(); n != 1 {
-		t.Errorf("the wal was synced %d times, want once", n)
+		t.Errorf("the segment was synced %d times, want once", n)
 	}
 	c.mustClose()
 	if n := countFrames(t, dir); n != 2 {
@@ -108,7 +107,7 @@ func TestSealIsWrittenOnce(t *testing.T) {
 }
 
 // padded starts a log that has just got a margin.
-func padded(t *testing.T, segmentBytes int) (*client, *faultyWAL, []string) {
+func padded(t *testing.T, segmentBytes int) (*client, *faultyLog, []string) {
 	t.Helper()
 	c := start(t, fastDirectory(t), segmentBytes)
 	f := faulty(c)
@@ -167,6 +166,17 @@ func TestMarginOfLastSegmentOnly(t *testing.T) {
 	}
 }
 
+func TestLongSyncsGetNoMargin(t *testing.T) {
+	c, _, _ := padded(t, segmentBytes)
+	for range 8 {
+		c.append(strings.Repeat("x", marginBytes+1))
+		c.mustSync()
+	}
+	if bytes.HasSuffix(read(t, segmentPath(c.store.directory.path, 1)), zeros[:100]) {
+		t.Error("zeros were written that no sync can stay within")
+	}
+}
+
 func TestCloseRemovesMargin(t *testing.T) {
 	c, _, records := padded(t, segmentBytes)
 	write(c, 3, records)
@@ -212,7 +222,7 @@ func TestDamageBeforeMargin(t *testing.T) {
 func TestFailedSyncWithinMarginIsFinal(t *testing.T) {
 	c, f, records := padded(t, segmentBytes)
 	write(c, 1, records)
-	c.store.logs[logName].log.writer.margin.datasync = func(*os.File) error { return errDisk }
+	f.failSync.Store(true)
 	c.append("lost")
 	if err := c.sync(2); !errors.Is(err, errDisk) {
 		t.Fatalf("a failed sync was answered with %v", err)
@@ -222,6 +232,10 @@ func TestFailedSyncWithinMarginIsFinal(t *testing.T) {
 	if err := c.sync(3); !errors.Is(err, errDisk) || f.writes.Load() != writes {
 		t.Errorf("the log went on after a failed sync: %v", err)
 	}
+}
+
+func (f frame) appendTo(b []byte, salt uint64) []byte {
+	return append(f.appendHeader(b, salt), f.body...)
 }
 
 func TestLogEncoding(t *testing.T) {
@@ -287,54 +301,47 @@ func TestFlippedBitsOfFloor(t *testing.T) {
 	}
 }
 
-// TestCursorFollowsTheWAL compares where the cursor believes that the wal is with
-// the files that the wal made.
-func TestCursorFollowsTheWAL(t *testing.T) {
-	const segmentBytes = 300
+// TestSegmentsAreThoseOfTheWAL gives the same frames to a writer and to the wal.
+func TestSegmentsAreThoseOfTheWAL(t *testing.T) {
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
 	random := rand.New(rand.NewPCG(1, 2))
-	dir := t.TempDir()
-	r, err := createLog(OS{}, dir)
-	for range 20 {
-		if err != nil {
-			t.Fatal(err)
-		}
-		var w *writer
-		w, err = newWriter(OS{}, dir, r, segmentBytes)
-		if err != nil {
-			t.Fatal(err)
-		}
+	for _, segmentBytes := range []int{300, 4 * batchBytes} {
+		ours, theirs := fastDirectory(t), fastDirectory(t)
+		l, err := wal.Open(theirs, &wal.Options{NoSync: true, SegmentSize: segmentBytes})
+		must(err)
+		r, err := createLog(OS{}, ours)
+		must(err)
 		for range 20 {
-			for range random.IntN(4) {
-				if err := w.append(make([]byte, random.IntN(200))); err != nil {
-					t.Fatal(err)
+			w, err := newWriter(OS{}, ours, r, segmentBytes)
+			must(err)
+			for range 5 {
+				f := frame{kind: recordKind, number: w.last + 1, claim: w.synced}
+				f.body = bytes.Repeat([]byte{byte(f.number)}, random.IntN(segmentBytes/2))
+				must(errors.Join(w.append(f.body), l.Write(f.number, f.appendTo(nil, w.salt))))
+				if random.IntN(2) == 0 {
+					must(errors.Join(w.write(), w.sync()))
 				}
 			}
-			if err := w.write(); err != nil {
-				t.Fatal(err)
-			}
-			checkCursor(t, dir, w.cursor)
+			must(w.close())
+			dropEmptyTail(t, ours)
+			r, err = recoverLog(OS{}, ours, r.floor.salt, segmentBytes)
+			must(err)
 		}
-		if err := w.close(); err != nil {
-			t.Fatal(err)
+		must(l.Close())
+		dropEmptyTail(t, theirs)
+		got, err := listSegments(ours)
+		must(err)
+		want, err := listSegments(theirs)
+		must(err)
+		same := func(a, b segment) bool { return a.first == b.first && bytes.Equal(read(t, a.path), read(t, b.path)) }
+		if len(got) < 10 || !slices.EqualFunc(got, want, same) {
+			t.Errorf("%d segments of %d bytes are not the %d of the wal", len(got), segmentBytes, len(want))
 		}
-		dropEmptyTail(t, dir)
-		r, err = recoverLog(OS{}, dir, r.floor.salt, segmentBytes)
-	}
-}
-
-func checkCursor(t *testing.T, dir string, c cursor) {
-	t.Helper()
-	segments, err := listSegments(dir)
-	if err != nil {
-		t.Fatal(err)
-	}
-	tail := segments[len(segments)-1]
-	content := read(t, tail.path)
-	// A tail that the wal has found full it replaces at the next write.
-	if full := len(content) > c.segmentBytes; tail.first != c.first && !full {
-		t.Fatalf("the last segment is %d, the cursor says %d", tail.first, c.first)
-	} else if !full && len(content) != c.size {
-		t.Fatalf("the last segment has %d bytes, the cursor says %d", len(content), c.size)
 	}
 }
 

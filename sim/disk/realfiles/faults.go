@@ -2,10 +2,7 @@ package realfiles
 
 import (
 	"errors"
-	"os"
 	"syscall"
-
-	"github.com/tidwall/wal"
 
 	production "github.com/understudy-kv/understudy/actors/disk"
 )
@@ -16,12 +13,12 @@ type faultyVolume struct {
 	recorder
 	failIn   int // which change of a name or a file from now on fails; 0: none
 	sync     bool
-	shorten  bool            // whether a batch is written in part
-	keep     int             // how many bytes of it then are
-	cause    syscall.Errno   // of the write that fails
-	failures int             // that happened
-	lost     map[string]bool // the files of which a sync failed: no later one proves anything
-	wals     []*faultyWAL    // all that were opened, to give their files back
+	shorten  bool                 // whether a batch is written in part
+	keep     int                  // how many bytes of it then are
+	cause    syscall.Errno        // of the write that fails
+	failures int                  // that happened
+	lost     map[string]bool      // the files of which a sync failed: no later one proves anything
+	segments []production.Segment // all that were opened, to give their files back
 }
 
 // failNow counts down to the failure of a change.
@@ -62,11 +59,6 @@ func (v *faultyVolume) SyncDirectory(path string) error {
 	return v.recorder.SyncDirectory(path)
 }
 
-// SyncData implements [production.Volume].
-func (v *faultyVolume) SyncData(f *os.File) error {
-	return v.syncOf(f.Name(), func() error { return v.recorder.SyncData(f) })
-}
-
 // syncOf syncs a file, unless that is to fail. After a failure a sync succeeds and
 // proves nothing.
 func (v *faultyVolume) syncOf(path string, sync func() error) error {
@@ -102,65 +94,39 @@ func (o *faultyFile) Sync() error {
 	return o.File.Sync()
 }
 
-// A faultyWAL is a recorded wal on a disk that may fail.
-type faultyWAL struct {
-	*recordedWAL
+// A faultySegment is a recorded segment on a disk that may fail.
+type faultySegment struct {
+	production.Segment
 	volume *faultyVolume
+	path   string
 	short  bool // a batch was written in part
 }
 
-// OpenWAL implements [production.Volume].
-func (v *faultyVolume) OpenWAL(dir string, segmentBytes int) (production.WAL, error) {
-	recorded, err := v.record(dir, segmentBytes)
+// OpenSegment implements [production.Volume].
+func (v *faultyVolume) OpenSegment(path string) (production.Segment, error) {
+	s, err := v.recorder.OpenSegment(path)
 	if err != nil {
 		return nil, err
 	}
-	w := &faultyWAL{recordedWAL: recorded, volume: v}
-	v.wals = append(v.wals, w)
-	return w, nil
+	s = &faultySegment{Segment: s, volume: v, path: path}
+	v.segments = append(v.segments, s)
+	return s, nil
 }
 
-func (w *faultyWAL) Sync() error { return w.volume.syncOf(w.tail, w.recordedWAL.Sync) }
+func (s *faultySegment) Sync() error     { return s.volume.syncOf(s.path, s.Segment.Sync) }
+func (s *faultySegment) SyncData() error { return s.volume.syncOf(s.path, s.Segment.SyncData) }
 
-// WriteBatch writes a batch, or a part of one. A log that writes on after that is told that all
-// is well, as by a disk on which there is room again.
-func (w *faultyWAL) WriteBatch(b *wal.Batch) error {
-	if w.short {
-		return nil
+// WriteAt writes a batch, or a part of one. A log that writes on after that is told that all is
+// well, and has lost its bytes.
+func (s *faultySegment) WriteAt(b []byte, at int64) (int, error) {
+	if s.short {
+		return len(b), nil
 	}
-	if !w.volume.shorten {
-		return w.recordedWAL.WriteBatch(b)
+	if !s.volume.shorten {
+		return s.Segment.WriteAt(b, at)
 	}
-	w.volume.shorten, w.short = false, true
-	w.volume.failures++
-	return errors.Join(w.volume.cause, w.writePart(b, w.volume.keep))
-}
-
-// writePart lets only the first bytes of a batch reach the last segment.
-func (w *faultyWAL) writePart(b *wal.Batch, keep int) error {
-	path := w.tail
-	before := w.known[path]
-	if err := w.WAL.WriteBatch(b); err != nil {
-		return err
-	}
-	after, err := os.ReadFile(path)
-	if err != nil {
-		return err
-	}
-	if from, _ := difference(before, after); from+keep < len(after) {
-		copy(after[from+keep:], before[min(from+keep, len(before)):])
-		after = after[:max(from+keep, len(before))]
-	}
-	return errors.Join(w.forget(path), os.WriteFile(path, after, 0o640), w.lookAtAll())
-}
-
-// forget removes the segments that the wal began behind the one of that path.
-func (w *faultyWAL) forget(path string) error {
-	all, err := segmentsIn(w.dir)
-	for _, segment := range all {
-		if segment > path {
-			err = errors.Join(err, os.Remove(segment))
-		}
-	}
-	return err
+	s.volume.shorten, s.short = false, true
+	s.volume.failures++
+	n, err := s.Segment.WriteAt(b[:min(s.volume.keep, len(b))], at)
+	return n, errors.Join(s.volume.cause, err)
 }

@@ -7,8 +7,8 @@ import (
 	"slices"
 )
 
-// What docs/storage-format.md says of a data directory, as far as it is needed to watch the WAL
-// and to damage what was synced.
+// What docs/storage-format.md says of a data directory, as far as it is needed to damage
+// what was synced.
 const (
 	segmentDigits = 20
 	frameHeader   = 28
@@ -39,28 +39,24 @@ type frame struct {
 }
 
 // cutFrame returns the frame at the front of b, and its size with the length before it: zero if
-// it is not there in full. Then more says whether it may be on its way; behind the last frame
-// stand zeros.
-func cutFrame(b []byte) (f frame, size int, more bool) {
+// it is not there in full. Behind the last frame stand zeros.
+func cutFrame(b []byte) (f frame, size int) {
 	length, n := binary.Uvarint(b)
-	if n > 0 && length < frameHeader {
-		return frame{}, 0, false
-	}
-	if n <= 0 || length > uint64(len(b)-n) {
-		return frame{}, 0, true
+	if n <= 0 || length < frameHeader || length > uint64(len(b)-n) {
+		return frame{}, 0
 	}
 	head := b[n:]
 	f = frame{
 		at: n, size: int(length), isRecord: head[3] == 'r',
 		number: binary.LittleEndian.Uint64(head[4:]), claim: binary.LittleEndian.Uint64(head[12:]),
 	}
-	return f, n + int(length), true
+	return f, n + int(length)
 }
 
 // framesOf returns the frames in the content of a segment.
 func framesOf(content []byte) (frames []frame) {
 	for at := 0; ; {
-		f, size, _ := cutFrame(content[at:])
+		f, size := cutFrame(content[at:])
 		if size == 0 {
 			return frames
 		}

@@ -317,7 +317,7 @@ func TestSyncAfterFailedSync(t *testing.T) {
 		r.AppendLog("journal-1", []byte("one"))
 		r.FailSync()
 		r.SyncLog("journal-1")
-		if err := r.volume.wals[0].Sync(); err != nil {
+		if err := r.volume.segments[0].Sync(); err != nil {
 			t.Fatal(err)
 		}
 		r.Promise(r.Moment())
