@@ -140,7 +140,9 @@ func raftIDs(nodes []ring.NodeID) (ids []raft.ID) {
 // by the map: a replica leaves when its group proves that it was removed.
 //
 // Once there is a directory each node starts a replica of it, which leaves a tombstone where it is no
-// member. Releases that know neither maps on disk nor levels refuse a journal with either.
+// member. Releases that know neither maps on disk nor levels refuse a journal with either. A node
+// whose journal has lost records does the same for each group: it may have lost a tombstone, without
+// which the snapshots of that group would stay for ever.
 func (n *Node) hostByMap(ctx actors.Context) {
 	m := n.config.Map
 	if !n.recovered || !m.Elastic() {
@@ -151,7 +153,7 @@ func (n *Node) hostByMap(ctx actors.Context) {
 		if p == ring.Directory {
 			holds = m.Bootstrapped() || holds && n.allUpgraded()
 		}
-		if holds {
+		if holds || n.damaged && m.Bootstrapped() {
 			n.host(ctx, wire.Group(p))
 		}
 	}

@@ -17,7 +17,6 @@ import (
 	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/ring"
 	"github.com/understudy-kv/understudy/sim"
-	"github.com/understudy-kv/understudy/sim/disk"
 	"github.com/understudy-kv/understudy/sim/network"
 )
 
@@ -53,7 +52,7 @@ func newElastic(t *testing.T, n int, old ...actors.NodeID) *elastic {
 func (c *elastic) start(id actors.NodeID, first ring.Map) {
 	c.boot(id, func(config *node.Config) {
 		config.Map = first
-		if stored, err := node.LoadMap(sealedFiles{c.disks[id]}); err == nil {
+		if stored, err := node.LoadMap(c.disks[id].Offline()); err == nil {
 			config.Map = stored
 		}
 		if c.old[id] {
@@ -65,14 +64,6 @@ func (c *elastic) start(id actors.NodeID, first ring.Map) {
 			}
 		}
 	})
-}
-
-type sealedFiles struct{ *disk.Disk }
-
-func (f sealedFiles) List() ([]string, error) { return f.Files(), nil }
-
-func (f sealedFiles) Read(name string, piece int) actors.FileRead {
-	return actors.FileRead{Data: f.Pieces(name)[piece], Pieces: len(f.Pieces(name))}
 }
 
 // leader returns the server that leads the group p, or zero.
@@ -294,5 +285,24 @@ func TestMapIsWrittenAfterFailure(t *testing.T) {
 		if c.world.Run(700 * time.Millisecond); !slices.Equal(c.disks[1].Files(), want) {
 			t.Errorf("the files are %v, want %v", c.disks[1].Files(), want)
 		}
+	}
+}
+
+// A journal may lose the tombstone of a replica whose snapshot was not removed yet.
+func TestSnapshotOfLostTombstone(t *testing.T) {
+	c := newElastic(t, 4)
+	c.command(directory.Command{Kind: directory.Drain, Nodes: []ring.NodeID{4}})
+	c.settle(1, 2, 3)
+	c.world.Crash(4)
+	const left = "snapshot-1-1-1"
+	files := c.disks[4].Offline()
+	files.Write(left, []byte("state"))
+	if _, err := files.Seal(left); err != nil || !c.disks[4].LoseLog("journal-1") {
+		t.Fatalf("the disk has the logs %v: %v", c.disks[4].Logs(), err)
+	}
+	c.world.Restart(4)
+	c.settle(1, 2, 3)
+	if slices.Contains(c.disks[4].Files(), left) {
+		t.Error("the snapshot stays")
 	}
 }
