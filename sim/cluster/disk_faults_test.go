@@ -101,6 +101,11 @@ func TestCorruptLeaderSnapshot(t *testing.T) {
 func TestUnmetServers(t *testing.T) {
 	c := newDiskCopies()
 	c.sentHeartbeat(1, 3, node.Heartbeat{RunID: 10, KnownRun: 30})
+	c.gotHeartbeat(1, 3, node.Heartbeat{RunID: 30, KnownRun: 10})
+	if !c.unmet(1, 3) {
+		t.Error("server 1 has not noted the disk of server 3, and has met it")
+	}
+	c.sentHeartbeat(1, 3, node.Heartbeat{RunID: 10, KnownRun: 30, KnownDisk: 3})
 	c.gotHeartbeat(1, 3, node.Heartbeat{RunID: 31, KnownRun: 10})
 	if !c.unmet(1, 3) {
 		t.Error("server 1 has not noted life 31 of server 3, and has met it")

@@ -35,6 +35,7 @@ type fleet struct {
 	nonces        uint64 // so far
 	commands      int    // so far
 	unanswered    int    // of them
+	wasAlone      bool   // a fault struck while there was one server
 	minFactor     int    // the lowest replication factor that was ever asked for
 }
 
@@ -297,6 +298,7 @@ func (r *run) remount(n actors.NodeID, every time.Duration) {
 		f.retired = slices.DeleteFunc(f.retired, func(o actors.NodeID) bool { return o == n })
 		r.servers = append(slices.Clip(r.servers), n)
 		r.world.Note(fmt.Sprintf("node %v is lost, and the volume of node %v is back", successor, n))
+		r.setStatic(n, false) // the program is that of its successor
 		r.restart(n)
 	}
 }

@@ -100,6 +100,9 @@ var injectors = map[plan.FaultKind]func(r *run, s *plan.Strike, n actors.NodeID)
 
 // inject carries out one strike of the plan, and notes in it which node was struck.
 func (r *run) inject(s *plan.Strike) {
+	if r.elastic() && len(r.servers) == 1 {
+		r.fleet.wasAlone = true
+	}
 	for _, n := range r.targets(s) {
 		if lift := injectors[s.Kind](r, s, n); lift != nil {
 			r.recordInjection(s, n, lift)

@@ -221,7 +221,7 @@ func (r *run) neverHappened(k plan.FaultKind) bool {
 	case r.strikes[k] == 0:
 		return true
 	}
-	return r.strikes[k] >= frequent && r.hadNoEffect(k)
+	return r.strikes[k] >= frequent && !r.fleet.wasAlone && r.hadNoEffect(k)
 }
 
 // hadNoEffect reports whether a kind of fault that concerns packets did nothing to any.

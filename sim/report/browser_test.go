@@ -79,7 +79,9 @@ func open(t *testing.T, browser string, page []byte) string {
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()
 	args := []string{"--headless", "--disable-gpu", "--dump-dom", "--user-data-dir=" + filepath.Join(dir, "profile"),
-		"--window-size=1500,900", "--virtual-time-budget=20000"}
+		"--window-size=1500,900", "--virtual-time-budget=20000",
+		"--disable-quic", "--no-first-run", "--disable-background-networking", "--disable-component-update", "--disable-sync",
+		"--host-resolver-rules=MAP * ~NOTFOUND"} // the page needs no network
 	if os.Geteuid() == 0 {
 		args = append(args, "--no-sandbox") // without it Chromium refuses to be root's
 	}
