@@ -41,6 +41,7 @@ type Store struct {
 	directory *Directory
 	changes   *worker // writes, seals and removes files
 	reads     *worker // reads files, so that neither holds up a log
+	visit     func(post func())
 
 	mu     sync.Mutex
 	logs   map[string]*logWorker
@@ -60,7 +61,10 @@ func Open(dir string, id Identity) (*Store, error) {
 
 // NewStore returns the disk of a node that keeps everything in d, which belongs to it.
 func NewStore(d *Directory) *Store {
-	return &Store{directory: d, changes: newWorker(), reads: newWorker(), logs: map[string]*logWorker{}}
+	return &Store{
+		directory: d, changes: newWorker(), reads: newWorker(), logs: map[string]*logWorker{},
+		visit: func(post func()) { post() },
+	}
 }
 
 // Incarnation returns how often the directory has been opened, this time included.
@@ -75,6 +79,10 @@ func (s *Store) Files() *Files { return s.directory.Files }
 // Observe lets f be called with the duration of each sync of a log, by several goroutines. It must be
 // called before the first log is opened.
 func (s *Store) Observe(f func(time.Duration)) { s.directory.synced = f }
+
+// SetVisit has the answers to syncs posted within visit, which may use the goroutine of the log for a moment
+// to handle them. It must be called before the first log is opened.
+func (s *Store) SetVisit(visit func(post func())) { s.visit = visit }
 
 // For returns the disk as the actor owner sees it. Completions are handed to post,
 // which must not block; those of one log come in order.

@@ -211,7 +211,9 @@ func (l *logWorker) commit(syncs []request) {
 		return
 	}
 	err := l.log.Sync()
-	for _, r := range syncs {
-		r.post(actors.LogSynced{Log: l.log.name, Mark: r.mark, Err: err})
-	}
+	l.store.visit(func() {
+		for _, r := range syncs {
+			r.post(actors.LogSynced{Log: l.log.name, Mark: r.mark, Err: err})
+		}
+	})
 }

@@ -21,10 +21,12 @@ import (
 	"github.com/understudy-kv/understudy/actors"
 )
 
-// A Transport carries messages to other nodes. Send must not block and may be
+// A Transport carries messages to other nodes. Its methods must not block and may be
 // called by many actors at once. Messages to nodes it does not know are lost.
 type Transport interface {
-	Send(from, to actors.Ref, m actors.Message)
+	// Queue takes a message, which need not leave before the next Flush.
+	Queue(from, to actors.Ref, m actors.Message)
+	Flush()
 }
 
 // Storage gives each actor its view of the node's disk. Completions go to post,
@@ -57,10 +59,11 @@ type Config struct {
 type Engine struct {
 	config    Config
 	hollywood *actor.Engine
+	transport atomic.Pointer[Transport] // may bring messages before it is set
 	started   time.Time
 	mu        sync.Mutex // held to add and remove processes
 	processes registry
-	workers   workerPool
+	scheduler *scheduler
 	running   sync.RWMutex // read-held by each process that runs its actor
 	silent    atomic.Bool  // stopped or failed: nothing leaves any more
 	failed    atomic.Bool  // Halt or Panic has been called
@@ -85,12 +88,15 @@ func New(c Config) (*Engine, error) {
 	if err != nil {
 		return nil, fmt.Errorf("hollywood: start engine: %w", err)
 	}
-	return &Engine{config: c, hollywood: h, started: time.Now()}, nil
+	e := &Engine{config: c, hollywood: h, started: time.Now()}
+	e.scheduler = newScheduler(e.flush)
+	e.SetTransport(c.Transport)
+	return e, nil
 }
 
 // SetTransport sets the transport when it can only be built after the engine,
 // because it needs [Engine.Deliver]. It must be called before the first Spawn.
-func (e *Engine) SetTransport(t Transport) { e.config.Transport = t }
+func (e *Engine) SetTransport(t Transport) { e.transport.Store(&t) }
 
 // Spawn starts a under a name that no actor of this node has; otherwise it panics. The message Started
 // has no sender.
@@ -105,6 +111,7 @@ func (e *Engine) Send(to actors.Ref, m actors.Message) {
 		return
 	}
 	e.forward(actors.Ref{}, to, m)
+	e.flush()
 }
 
 // Deliver hands over a message that arrived from another node. A message that is
@@ -114,6 +121,11 @@ func (e *Engine) Deliver(from, to actors.Ref, m actors.Message) {
 		e.post(to.Name, actor.Envelope{Msg: &inbound{from, m}})
 	}
 }
+
+// Visit calls post, which hands messages to actors and does not block. Unless another goroutine runs actors
+// at the time, the caller then runs them for a moment, so that no other has to be woken. It must hold no
+// lock that an actor may need.
+func (e *Engine) Visit(post func()) { e.scheduler.visit(post) }
 
 // Marks returns how often actors have reached the branches of the marks by these
 // names.
@@ -125,7 +137,7 @@ func (e *Engine) Stop() {
 	e.silence()
 	e.running.Lock()
 	defer e.running.Unlock()
-	e.workers.close()
+	e.scheduler.close()
 }
 
 // silence ends every actor, without waiting for those that are running. From then on no message
@@ -175,8 +187,14 @@ func (e *Engine) post(name string, m actor.Envelope) {
 }
 
 func (e *Engine) forward(from, to actors.Ref, m actors.Message) {
-	if e.config.Transport != nil && to.Node != 0 && !e.silent.Load() {
-		e.config.Transport.Send(from, to, m)
+	if t := *e.transport.Load(); t != nil && to.Node != 0 && !e.silent.Load() {
+		t.Queue(from, to, m)
+	}
+}
+
+func (e *Engine) flush() {
+	if t := *e.transport.Load(); t != nil {
+		t.Flush()
 	}
 }
 

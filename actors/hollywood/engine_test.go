@@ -37,7 +37,9 @@ type envelope struct {
 // A post office is a transport that keeps everything.
 type postOffice chan envelope
 
-func (p postOffice) Send(from, to actors.Ref, m actors.Message) { p <- envelope{from, to, m} }
+func (postOffice) Flush() {}
+
+func (p postOffice) Queue(from, to actors.Ref, m actors.Message) { p <- envelope{from, to, m} }
 
 const node = actors.NodeID(7)
 

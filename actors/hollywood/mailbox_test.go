@@ -94,6 +94,84 @@ func TestMessageDuringTurnIsDelivered(t *testing.T) {
 	}
 }
 
+// A countingTransport counts the messages that have left, and the flushes that took any.
+type countingTransport struct{ queued, left, writes atomic.Int64 }
+
+func (c *countingTransport) Queue(_, _ actors.Ref, _ actors.Message) { c.queued.Add(1) }
+
+func (c *countingTransport) Flush() {
+	if n := c.queued.Swap(0); n > 0 {
+		c.writes.Add(1)
+		c.left.Add(n)
+	}
+}
+
+// forwarder sends each ball on to another node.
+var forwarder = script(func(ctx actors.Context, _ actors.Ref, m actors.Message) {
+	if m == (ball{}) {
+		ctx.Send(actors.Ref{Node: node + 1}, m)
+	}
+})
+
+// Visitors come while others leave. Each round must end by itself, since no later message helps it along.
+func TestVisitorsLeaveNothingBehind(t *testing.T) {
+	const rounds, visitors = 50_000, 3
+	var transport countingTransport
+	e := engine(t, hollywood.Config{Transport: &transport})
+	to := []actors.Ref{e.Spawn("a", forwarder), e.Spawn("b", forwarder)}
+	for round := range int64(rounds) {
+		for i := range visitors {
+			go e.Visit(func() { e.Send(to[i%2], ball{}) })
+		}
+		for began := time.Now(); transport.left.Load() < (round+1)*visitors; runtime.Gosched() {
+			if time.Since(began) > 10*time.Second {
+				t.Fatalf("a message of round %d has not left", round)
+			}
+		}
+	}
+}
+
+func TestMessagesOfOneVisitLeaveTogether(t *testing.T) {
+	var transport countingTransport
+	e := engine(t, hollywood.Config{Transport: &transport})
+	a, b := e.Spawn("a", forwarder), e.Spawn("b", forwarder)
+	eventually(t, "visit that ends with one write", func() bool {
+		left, writes := transport.left.Load(), transport.writes.Load()
+		e.Visit(func() { e.Send(a, ball{}); e.Send(b, ball{}) })
+		return transport.left.Load() == left+2 && transport.writes.Load() == writes+1
+	})
+}
+
+func TestBusyActorHoldsUpNothing(t *testing.T) {
+	for name, busy := range map[string]func(*testing.T, actors.Context){
+		"one long turn":     func(t *testing.T, _ actors.Context) { <-t.Context().Done() },
+		"turns without end": func(_ *testing.T, ctx actors.Context) { ctx.Send(ctx.Self(), ball{}) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			var transport countingTransport
+			e := engine(t, hollywood.Config{Transport: &transport})
+			e.Send(e.Spawn("before", forwarder), ball{})
+			e.Spawn("busy", script(func(ctx actors.Context, _ actors.Ref, _ actors.Message) { busy(t, ctx) }))
+			eventually(t, "message from before", func() bool { return transport.left.Load() == 1 })
+			e.Send(e.Spawn("behind", forwarder), ball{})
+			eventually(t, "message from behind", func() bool { return transport.left.Load() == 2 })
+		})
+	}
+}
+
+func TestVisitEnds(t *testing.T) {
+	e := engine(t, hollywood.Config{})
+	var turns atomic.Int64
+	e.Visit(func() {
+		e.Spawn("a", script(func(ctx actors.Context, _ actors.Ref, _ actors.Message) {
+			turns.Add(1)
+			ctx.Send(ctx.Self(), ball{})
+		}))
+	})
+	during := turns.Load()
+	eventually(t, "turn after the visit", func() bool { return turns.Load() > during })
+}
+
 func eventually(t *testing.T, what string, is func() bool) {
 	t.Helper()
 	for end := time.Now().Add(10 * time.Second); !is(); time.Sleep(time.Millisecond) {

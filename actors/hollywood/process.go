@@ -49,7 +49,7 @@ func newProcess(e *Engine, name string, a actors.Actor) *process {
 		actor:   a,
 		self:    self,
 		pid:     actor.NewPID(e.hollywood.Address(), name),
-		mailbox: newMailbox(&e.workers),
+		mailbox: newMailbox(e.scheduler),
 		random:  newRandom(),
 		log:     e.config.Log.With("actor", self.String()),
 	}

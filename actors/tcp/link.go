@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/actors/socket"
 )
 
 // A link is a connection after its handshake.
@@ -17,12 +18,17 @@ type link struct {
 	class class
 	queue *queue // what is sent on it; nil if nothing is
 
+	writing       sync.Mutex
+	batch         batch  // taken from the queue
+	frame         []byte // taken from the batch: what is not written yet
+	frameMessages int
+
 	once sync.Once
 	done chan struct{} // closed by close
 }
 
 func newLink(conn net.Conn, peer Identity, c class, q *queue) *link {
-	return &link{conn: conn, peer: peer, class: c, queue: q, done: make(chan struct{})}
+	return &link{conn: socket.Wrap(conn), peer: peer, class: c, queue: q, done: make(chan struct{})}
 }
 
 // close may be called by any goroutine and more than once.
@@ -33,38 +39,85 @@ func (l *link) close() {
 	})
 }
 
-// write sends what is queued until the link ends. All that waits at one time goes
-// out in one write, up to the size of a frame.
+// write sends what [Transport.Flush] could not send without waiting, until the link ends.
 func (t *Transport) write(l *link) {
-	defer l.close()
-	for l.queue.ready(l.done) {
-		b := l.queue.take()
-		if err := t.writeBatch(l, &b); err != nil {
-			t.drop(b.count())
-			return
+	l.queue.link.Store(l)
+	for open := true; open; {
+		l.writing.Lock()
+		open = t.writeQueued(l, true)
+		l.writing.Unlock()
+		if open {
+			select {
+			case <-l.queue.wake:
+			case <-l.done:
+				open = false
+			}
 		}
-		l.queue.recycle(b)
+	}
+	l.queue.link.Store(nil)
+	l.close()
+	l.writing.Lock() // for good
+	t.drop(l.frameMessages + l.batch.count())
+}
+
+// flush sends what the connection of q takes at once, and leaves the rest to its goroutine.
+func (t *Transport) flush(q *queue) {
+	sent := false
+	if l := q.link.Load(); l != nil && l.writing.TryLock() {
+		sent = t.writeQueued(l, false)
+		l.writing.Unlock()
+	}
+	if !sent {
+		q.signal()
 	}
 }
 
-func (t *Transport) writeBatch(l *link, b *batch) error {
-	for before := b.count(); before > 0; before = b.count() {
-		frame := b.next()
-		sent := before - b.count()
-		if err := l.conn.SetWriteDeadline(time.Now().Add(t.limits.WriteTime)); err != nil {
-			t.drop(sent)
-			return err
+// writeQueued writes until the queue is empty, and reports whether it came so far. All that waits at one time
+// goes out in one write, up to the size of a frame. The caller holds l.writing.
+func (t *Transport) writeQueued(l *link, wait bool) bool {
+	for len(l.frame) > 0 || l.nextFrame() {
+		rest := socket.TryWrite(l.conn, l.frame)
+		t.counters.sentBytes.Add(uint64(len(l.frame) - len(rest)))
+		if l.frame = rest; len(rest) > 0 && !(wait && t.writeRest(l)) {
+			return false
 		}
-		if _, err := l.conn.Write(frame); err != nil {
-			t.drop(sent)
-			t.warnStuck(l, err)
-			return err
-		}
-		t.counters.sent.Add(uint64(sent))
-		t.counters.sentBytes.Add(uint64(len(frame)))
+		t.counters.sent.Add(uint64(l.frameMessages))
 		t.counters.writes.Add(1)
+		l.frame, l.frameMessages = nil, 0
 	}
-	return nil
+	return true
+}
+
+// nextFrame takes the next frame from the queue, and reports whether there is one. A link that has ended
+// leaves the queue to the next one.
+func (l *link) nextFrame() bool {
+	if l.batch.count() == 0 {
+		select {
+		case <-l.done:
+			return false
+		default:
+			l.batch = l.queue.exchange(l.batch)
+		}
+	}
+	before := l.batch.count()
+	l.frame = l.batch.next()
+	l.frameMessages = before - l.batch.count()
+	return l.frame != nil
+}
+
+// writeRest waits until the frame is written. If that fails the link ends.
+func (t *Transport) writeRest(l *link) bool {
+	err := l.conn.SetWriteDeadline(time.Now().Add(t.limits.WriteTime))
+	if err == nil {
+		_, err = l.conn.Write(l.frame)
+	}
+	if err != nil {
+		t.warnStuck(l, err)
+		l.close()
+		return false
+	}
+	t.counters.sentBytes.Add(uint64(len(l.frame)))
+	return true
 }
 
 // warnStuck logs that a node reads nothing any more. A node that has closed its connection shows in
@@ -82,13 +135,16 @@ func (t *Transport) warnStuck(l *link, err error) {
 func (t *Transport) read(l *link) {
 	defer l.close()
 	r := reader{buf: make([]byte, readBytes)}
+	deliver := func() { t.deliver(l, &r) }
 	for {
 		n, err := l.conn.Read(r.space())
 		t.counters.receivedBytes.Add(uint64(n))
 		if broken := r.filled(n, t.config.Codec); broken != nil {
 			err = broken
 		}
-		t.deliver(l, &r)
+		if len(r.arrived) > 0 {
+			t.config.Visit(deliver)
+		}
 		if errors.Is(err, errFrame) {
 			t.counters.broken.Add(1)
 			t.warnings.warn("broken "+l.peer.Node.String(), "connection closed: it carried what cannot be decoded",

@@ -1,8 +1,8 @@
 package tcp
 
 import (
-	"runtime"
 	"sync"
+	"sync/atomic"
 )
 
 // A queue holds encoded messages until a connection takes them, all at once. A full queue drops its
@@ -14,9 +14,10 @@ type queue struct {
 
 	mu      sync.Mutex
 	waiting batch
-	spare   batch         // the memory of the last batch taken, if it came back
-	asleep  bool          // a writer waits for wake
-	wake    chan struct{} // holds a token when something was pushed after asleep
+
+	wake      chan struct{}        // holds a token when the goroutine that dials or writes has work
+	link      atomic.Pointer[link] // that takes from the queue, or nil
+	unflushed atomic.Bool          // it is in the transport's list
 }
 
 func newQueue(maxMessages, maxBytes int, dropped func(int)) *queue {
@@ -33,14 +34,9 @@ func (q *queue) push(head, message []byte) {
 	q.mu.Lock()
 	n := q.waiting.makeRoom(q.maxMessages-1, q.maxBytes-len(head)-len(message))
 	q.waiting.add(head, message)
-	asleep := q.asleep
-	q.asleep = false
 	q.mu.Unlock()
 	if n > 0 {
 		q.dropped(n)
-	}
-	if asleep {
-		q.signal()
 	}
 }
 
@@ -52,7 +48,7 @@ func (q *queue) signal() {
 }
 
 // ready waits until something waits, which it reports as true, or done is closed.
-// Only one goroutine at a time may use ready and take.
+// Only one goroutine at a time may use it.
 func (q *queue) ready(done <-chan struct{}) bool {
 	for {
 		select {
@@ -62,41 +58,35 @@ func (q *queue) ready(done <-chan struct{}) bool {
 		}
 		q.mu.Lock()
 		empty := q.waiting.count() == 0
-		q.asleep = empty
 		q.mu.Unlock()
 		if !empty {
 			return true
 		}
 		select {
 		case <-q.wake:
-			// The goroutine that pushed is likely to push more: let it run first, so that one
-			// write takes all of it.
-			runtime.Gosched()
 		case <-done:
 			return false
 		}
 	}
 }
 
-// take returns everything that waits, at once.
-func (q *queue) take() batch {
+// exchange returns everything that waits, and collects further messages in the memory of a batch that
+// was sent.
+func (q *queue) exchange(sent batch) batch {
+	if sent.clear(); cap(sent.buf) > keepBytes {
+		longBuffers.Put(new(sent.buf))
+		sent = batch{}
+	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	b := q.waiting
-	q.waiting, q.spare = q.spare, batch{}
+	q.waiting = sent
 	return b
 }
 
-// recycle gives back the memory of a batch that take returned.
-func (q *queue) recycle(b batch) {
-	if cap(b.buf) > keepBytes {
-		return
-	}
-	b.clear()
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	q.spare = b
-}
+// longBuffers holds the memory of long batches, as *[]byte. No queue keeps it while it is idle, and a run of
+// long messages does not allocate it again and again.
+var longBuffers sync.Pool
 
 // A batch is packets end to end. There is always room for a frame header before
 // the first of them: at the beginning of buf, or over packets that were taken.
@@ -122,6 +112,11 @@ func (b *batch) start() int {
 }
 
 func (b *batch) add(head, message []byte) {
+	if cap(b.buf) <= keepBytes && len(b.buf)+len(message) > max(cap(b.buf), keepBytes/2) {
+		if long, some := longBuffers.Get().(*[]byte); some {
+			b.buf = append(*long, b.buf...)
+		}
+	}
 	if len(b.buf) == 0 {
 		b.buf = append(b.buf, make([]byte, headerBytes)...)
 	}

@@ -13,7 +13,7 @@ import (
 // drain takes everything out of q the way a connection does.
 func drain(t *testing.T, q *queue) (messages []actors.Message, writes int) {
 	t.Helper()
-	b := q.take()
+	b := q.exchange(batch{})
 	for frame := b.next(); frame != nil; frame = b.next() {
 		got, err := readAll(frame, len(frame))
 		if err != nil {
@@ -22,7 +22,6 @@ func drain(t *testing.T, q *queue) (messages []actors.Message, writes int) {
 		messages = append(messages, got...)
 		writes++
 	}
-	q.recycle(b)
 	return messages, writes
 }
 
@@ -121,15 +120,15 @@ func TestQueueCountsDroppedMessages(t *testing.T) {
 func TestPushDoesNotAllocate(t *testing.T) {
 	q := newQueue(100, 1<<20, func(int) {})
 	head, message := appendPacketHead(nil, "to", "from", 100), make([]byte, 100)
+	var b batch
 	turn := func() {
 		for range 200 {
 			q.push(head, message)
 		}
-		b := q.take()
+		b = q.exchange(b)
 		for b.next() != nil {
 			continue
 		}
-		q.recycle(b)
 	}
 	turn()
 	turn()

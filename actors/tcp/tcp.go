@@ -44,6 +44,9 @@ type Config struct {
 	// Deliver takes each message that arrives. It is called by a goroutine of each
 	// connection and should return soon.
 	Deliver func(from, to actors.Ref, m actors.Message)
+	// Visit, unless nil, is given a function that delivers all messages of one read, and calls it. It may
+	// use the goroutine of the connection for a moment to handle them.
+	Visit func(deliver func())
 	// TLS protects all connections if it is not nil. It is used for dialling and for
 	// accepting, so for mutual TLS it holds RootCAs, ClientCAs, ClientAuth and
 	// Certificates. Without ServerName the host dialled must be in the certificate. One of
@@ -67,6 +70,9 @@ type Transport struct {
 	counters counters
 	listener net.Listener // nil if it only dials
 	scratch  sync.Pool    // of *[]byte, to encode into
+
+	flushing  sync.Mutex
+	unflushed []*queue
 
 	dialling context.Context // done when the transport is closed
 	cancel   context.CancelFunc
@@ -92,6 +98,9 @@ func open(c Config) (*Transport, error) {
 	c.versions = cmp.Or(c.versions, spoken)
 	if c.Log == nil {
 		c.Log = slog.Default()
+	}
+	if c.Visit == nil {
+		c.Visit = func(deliver func()) { deliver() }
 	}
 	t := &Transport{
 		config:      c,
@@ -175,11 +184,16 @@ func (t *Transport) Unreachable(id actors.NodeID) bool {
 	return p == nil || p.lanes[small].failed.Load()
 }
 
-// Send encodes m and queues it for the node of to. It never blocks, and does not report whether m
-// arrives.
+// Send is Queue and Flush.
 func (t *Transport) Send(from, to actors.Ref, m actors.Message) {
+	t.Queue(from, to, m)
+	t.Flush()
+}
+
+// Queue encodes m for the node of to. It never blocks, and does not report whether m arrives.
+func (t *Transport) Queue(from, to actors.Ref, m actors.Message) {
 	scratch := t.scratch.Get().(*[]byte)
-	defer t.release(scratch)
+	defer t.scratch.Put(scratch)
 	b, err := t.config.Codec.Append((*scratch)[:0], m)
 	if err == nil {
 		err = sendable(from, to, len(b))
@@ -193,10 +207,30 @@ func (t *Transport) Send(from, to actors.Ref, m actors.Message) {
 	message := len(b)
 	b = appendPacketHead(b, to.Name, from.Name, message)
 	*scratch = b
-	if q := t.route(to.Node, classOf(message)); q != nil {
-		q.push(b[message:], b[:message])
-	} else {
+	q := t.route(to.Node, classOf(message))
+	if q == nil {
 		t.counters.unroutable.Add(1)
+		return
+	}
+	q.push(b[message:], b[:message])
+	if !q.unflushed.Load() && !q.unflushed.Swap(true) {
+		t.flushing.Lock()
+		t.unflushed = append(t.unflushed, q)
+		t.flushing.Unlock()
+	}
+}
+
+// Flush lets all messages that were queued leave, those for one node together. It never blocks.
+func (t *Transport) Flush() {
+	var room [8]*queue
+	t.flushing.Lock()
+	queues := append(room[:0], t.unflushed...)
+	clear(t.unflushed)
+	t.unflushed = t.unflushed[:0]
+	t.flushing.Unlock()
+	for _, q := range queues {
+		q.unflushed.Store(false)
+		t.flush(q)
 	}
 }
 
@@ -215,13 +249,6 @@ func classOf(messageBytes int) class {
 		return bulk
 	}
 	return small
-}
-
-// release keeps the memory of an encoding for the next one, unless it is a lot.
-func (t *Transport) release(scratch *[]byte) {
-	if cap(*scratch) <= keepBytes {
-		t.scratch.Put(scratch)
-	}
 }
 
 // route returns the queue for messages of a class to a node, or nil.

@@ -346,6 +346,41 @@ func TestBrokenConnectionRepeatsNothing(t *testing.T) {
 	}
 }
 
+// Senders write to the socket themselves, and the goroutine of the link takes over in the middle of a frame when
+// that is full. Each round must arrive by itself, once and in order.
+func TestSendersShareConnection(t *testing.T) {
+	const rounds, senders = 2000, 4
+	b := start(t, Config{Node: 2})
+	limits := quick
+	limits.QueueBytes = 64 << 20
+	a := start(t, Config{Node: 1, Peers: map[actors.NodeID]string{2: b.addr()}, Limits: limits})
+	for round := range rounds {
+		each, padding := 1, ""
+		if round%200 == 1 {
+			each, padding = 50, string(make([]byte, BulkBytes-2))
+		}
+		for sender := range senders {
+			go func() {
+				for i := range each {
+					a.Send(a.ref("x"), b.ref("y"), string([]byte{byte(sender), byte(round + i)})+padding)
+				}
+			}()
+		}
+		var got [senders]int
+		for range senders * each {
+			select {
+			case l := <-b.letters:
+				m := l.m.(string)
+				if got[m[0]]++; m[1] != byte(round+got[m[0]]-1) {
+					t.Fatalf("round %d: message %d of sender %d is out of order", round, m[1], m[0])
+				}
+			case <-time.After(10 * time.Second):
+				t.Fatalf("round %d: only %v have arrived", round, got)
+			}
+		}
+	}
+}
+
 // Each peer accepts connections and then does what a slow, dead or hostile process might do.
 func TestBadPeerDelaysNoOther(t *testing.T) {
 	peers := map[string]func(t *testing.T) string{

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/understudy-kv/understudy/actors/socket"
 	"github.com/understudy-kv/understudy/client"
 	"github.com/understudy-kv/understudy/kv"
 )
@@ -185,7 +186,7 @@ func (w *replyWriter) release(out output) {
 func (w *replyWriter) write(b []byte, now time.Time) bool {
 	const piece = 256 << 10 // each piece has a deadline of its own
 	w.server.sent.Add(uint64(len(b)))
-	for len(b) > 0 {
+	for b = socket.TryWrite(w.socket, b); len(b) > 0; {
 		n := min(len(b), piece)
 		if err := w.socket.SetWriteDeadline(now.Add(w.server.config.WriteTimeout)); err != nil {
 			return false

@@ -68,6 +68,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/understudy-kv/understudy/actors/socket"
 	"github.com/understudy-kv/understudy/client"
 	"github.com/understudy-kv/understudy/kv/wire"
 )
@@ -221,11 +222,11 @@ func (s *Server) Serve(l net.Listener) error {
 	}
 	defer s.removeListener(l)
 	for wait := time.Duration(0); ; {
-		socket, err := l.Accept()
+		accepted, err := l.Accept()
 		switch {
 		case err == nil:
 			wait = 0
-			s.accept(socket)
+			s.accept(socket.Wrap(accepted))
 		case s.isClosed():
 			return ErrClosed
 		case errors.Is(err, net.ErrClosed):

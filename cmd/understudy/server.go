@@ -163,6 +163,7 @@ func (s *server) assemble(c serverConfig, peers net.Listener, limits tcp.Limits)
 	if err != nil {
 		return err
 	}
+	s.store.SetVisit(s.engine.Visit)
 	if err := s.connect(c, peers, limits); err != nil {
 		return err
 	}
@@ -193,6 +194,7 @@ func (s *server) connect(c serverConfig, peers net.Listener, limits tcp.Limits) 
 		Peers:       addresses,
 		Codec:       node.Codec{},
 		Deliver:     s.engine.Deliver,
+		Visit:       s.engine.Visit,
 		TLS:         c.security.peers,
 		Foreign:     strayRedis,
 		Log:         c.log,

@@ -1,0 +1,11 @@
+//go:build !linux || race
+
+package socket
+
+import "syscall"
+
+// Other systems are called through their C libraries, and the race detector must see each transfer.
+
+func read(fd uintptr, b []byte) (int, error) { return syscall.Read(int(fd), b) }
+
+func write(fd uintptr, b []byte) (int, error) { return syscall.Write(int(fd), b) }
