@@ -1,0 +1,6 @@
+//go:build !linux
+
+package main
+
+// raiseTimerSlack does nothing: only Linux has one.
+func raiseTimerSlack() {}
