@@ -1,6 +1,7 @@
 package client
 
 import (
+	"bytes"
 	"errors"
 	"time"
 
@@ -49,6 +50,8 @@ type callState struct {
 	deadline  timer
 	bytes     int // of its keys and values
 	write     bool
+	batch     *batch // that it is a member of, or that it is
+	alone     bool   // it joins no batch
 
 	positions   []position // one for each of its keys, if it has a stream
 	onePosition [1]position
@@ -183,6 +186,9 @@ func (p *partition) sendQueued(ctx actors.Context) {
 	case a.now >= p.pausedUntil:
 		for _, queue := range [...]*list[*Call]{&p.retries, &p.reads, &p.writes} {
 			for queue.first != nil {
+				if queue != &p.retries {
+					p.batchFirst(queue)
+				}
 				c := queue.first.value
 				if !p.inFlightLoad.hasRoom(c, p.maxInFlight, a.config.FlightBytes) ||
 					queue == &p.writes && !p.numberWrite(ctx, c) {
@@ -222,17 +228,18 @@ func (p *partition) send(ctx actors.Context, c *Call) {
 
 // encode returns the command of c as it is sent.
 func (a *Actor) encode(c *Call) []byte {
-	const keptBytes = 64 << 10 // one long command must not cost its memory for ever
+	// The log keeps the body, so a short one is copied into memory of its exact size. A long one is
+	// encoded in place, with room for what usually stands around its session and each operation.
+	const copiedBytes, opBytes = 16 << 10, 48
 	command := kv.Command{Ops: c.Ops}
 	if c.session != nil {
 		command.Session = c.session.header(c.serial)
 	}
-	a.scratch = command.AppendTo(a.scratch[:0])
-	body := append(make([]byte, 0, len(a.scratch)), a.scratch...)
-	if cap(a.scratch) > keptBytes {
-		a.scratch = nil
+	if c.bytes > copiedBytes {
+		return command.AppendTo(make([]byte, 0, c.bytes+(1+len(c.Ops))*opBytes))
 	}
-	return body
+	a.scratch = command.AppendTo(a.scratch[:0])
+	return bytes.Clone(a.scratch)
 }
 
 // receive takes a response to a call or to a search for a leader. One that comes late, or
@@ -367,16 +374,20 @@ func (a *Actor) fail(c *Call, code Code, cause error) {
 func (a *Actor) finish(c *Call, err error) {
 	c.dequeue()
 	c.deadline.remove()
-	a.pending--
 	if c.requestID != 0 {
 		a.requests.remove(c.requestID)
-	}
-	if c.partition != nil {
-		c.partition.pending.remove(c)
 	}
 	if c.session != nil {
 		c.session.end(c.serial)
 		c.partition.markDirty() // the session may have room for others now
+	}
+	if c.batch != nil {
+		a.finishBatch(c.batch, err)
+		return
+	}
+	a.pending--
+	if c.partition != nil {
+		c.partition.pending.remove(c)
 	}
 	a.unblocked = a.streams.remove(c, a.unblocked[:0])
 	for _, next := range a.unblocked {

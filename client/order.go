@@ -1,5 +1,7 @@
 package client
 
+import "slices"
+
 // A streamOrder keeps the calls of each stream that share a key in the order they were
 // submitted: there is a queue for each key, a call has a position in that of each of its keys,
 // and it may be sent when it is first in all of them. Keys are told apart by a hash; calls on
@@ -66,6 +68,19 @@ func (o *streamOrder) remove(c *Call, free []*Call) []*Call {
 	}
 	c.positions = nil
 	return free
+}
+
+// replace gives the positions of c, which is first in all its queues, to another call.
+func (o *streamOrder) replace(c, other *Call) {
+	other.positions, c.positions = slices.Clone(c.positions), nil
+	for i := range other.positions {
+		p := &other.positions[i]
+		if p.call = other; p.next != nil {
+			p.next.prev = p
+		} else {
+			o.ends[p.key] = p
+		}
+	}
 }
 
 // unlink links the neighbours of p with each other.

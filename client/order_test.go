@@ -1,6 +1,7 @@
 package client
 
 import (
+	"fmt"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -43,7 +44,7 @@ func TestStreamOnOneKey(t *testing.T) {
 func TestStreamOnDifferentKeys(t *testing.T) {
 	s := newHarness(t, ActorConfig{})
 	s.submit(streamed(1, "a"), streamed(1, "b"), streamed(1, "a"), streamed(1, "c"))
-	if got := keys(s.requests()); !slices.Equal(got, []string{"a", "b", "c"}) {
+	if got := s.request().Ops; fmt.Sprint(got) != fmt.Sprint(streamed(1, "a", "b", "c").Ops) {
 		t.Errorf("sent %v", got)
 	}
 }
@@ -58,7 +59,8 @@ func TestStreamsAreIndependent(t *testing.T) {
 
 func TestStreamWithManyKeys(t *testing.T) {
 	s := newHarness(t, ActorConfig{})
-	s.submit(streamed(1, "a"), streamed(1, "b"), streamed(1, "a", "b", "a", "c"), streamed(1, "c"))
+	s.submit(streamed(1, "a"))
+	s.submit(streamed(1, "b"), streamed(1, "a", "b", "a", "c"), streamed(1, "c"))
 	first := s.requests()
 	if got := keys(first); !slices.Equal(got, []string{"a", "b"}) {
 		t.Fatalf("sent %v", got)
@@ -112,7 +114,7 @@ func TestStreamBeforeMap(t *testing.T) {
 	s.pass(time.Second)
 	s.Sent = nil
 	s.deliver(1, testMap())
-	if got := keys(s.requests()); !slices.Equal(got, []string{"a", "b"}) {
+	if got := s.request().Ops; fmt.Sprint(got) != fmt.Sprint(streamed(1, "a", "b").Ops) {
 		t.Errorf("sent %v", got)
 	}
 }

@@ -11,8 +11,8 @@ import (
 )
 
 // A Contract holds the checks of what clients are promised. It joins what a client was told of an
-// operation with what came of the commands that it sent for it. They belong together if they
-// contain the same operations.
+// operation with what came of the commands that it sent for it. They belong together if the
+// command contains the same operations, perhaps between those of others.
 type Contract struct {
 	now      func() time.Duration
 	report   func(Violation)
@@ -39,13 +39,19 @@ type Operation struct {
 	client      *clientState
 	write       bool
 	ops         []kv.Op
-	hash        uint64        // of ops
-	sent        []commandID   // the commands that left the client for it
-	ambiguous   bool          // another one has the same ops, so that commands prove nothing
+	hashes      []uint64      // of each of ops
+	sent        []part        // the commands that left the client for it
+	ambiguous   bool          // another one contains the same ops, so that commands prove nothing
 	newestStamp raft.Stamp    // that the client knew when it was asked
 	waitsFor    []*Operation  // that must be over before it begins
 	deadline    time.Duration // when the client may give up
 	done        bool
+}
+
+// A part is where the operations of a call begin in a command.
+type part struct {
+	commandID
+	from int
 }
 
 // A session belongs to one client and one group.
@@ -69,6 +75,7 @@ func (id commandID) String() string { return fmt.Sprintf("#%d of session %d", id
 
 // A command is what was seen of all that was sent under one ID.
 type command struct {
+	sent      bool       // it has left its client
 	hash      uint64     // of its operations
 	index     raft.Index // at which it ran, or zero
 	stamp     raft.Stamp // of that entry
@@ -95,10 +102,10 @@ func (c *Contract) Begin(client Client, ops []kv.Op) *Operation {
 		c.clients[client] = a
 	}
 	o := &Operation{
-		contract: c, client: a, write: kv.Command{Ops: ops}.IsWrite(), ops: ops, hash: c.hashOps(ops), newestStamp: a.newestStamp,
+		contract: c, client: a, write: kv.Command{Ops: ops}.IsWrite(), ops: ops, hashes: c.hashEach(ops), newestStamp: a.newestStamp,
 	}
 	for _, other := range a.open {
-		if other.hash == o.hash {
+		if indexOf(o.hashes, other.hashes) >= 0 || indexOf(other.hashes, o.hashes) >= 0 {
 			o.ambiguous, other.ambiguous = true, true
 		}
 	}
@@ -117,12 +124,28 @@ func (c *Contract) CommandSent(client Client, g Group, body []byte) {
 	if err != nil || a == nil || sent.Session.ID == 0 {
 		return
 	}
-	hash, id := c.hashOps(sent.Ops), commandIDOf(g, sent.Session)
+	id := commandIDOf(g, sent.Session)
+	cmd := c.command(id)
+	if cmd.sent {
+		return // it is not for what was asked since
+	}
+	cmd.sent = true
+	hashes := c.hashEach(sent.Ops)
 	for _, o := range a.open {
-		if o.hash == hash && !slices.Contains(o.sent, id) {
-			o.sent = append(o.sent, id)
+		if from := indexOf(o.hashes, hashes); from >= 0 {
+			o.sent = append(o.sent, part{id, from})
 		}
 	}
+}
+
+// indexOf returns where run begins in all, or -1.
+func indexOf(run, all []uint64) int {
+	for i := 0; i+len(run) <= len(all); i++ {
+		if slices.Equal(all[i:i+len(run)], run) {
+			return i
+		}
+	}
+	return -1
 }
 
 // EntryApplied is told when a node applied e, and what came of it. Only the first node counts.
@@ -214,7 +237,7 @@ func (o *Operation) Failed() {
 		return
 	}
 	for _, id := range o.sent {
-		cmd := o.contract.command(id)
+		cmd := o.contract.command(id.commandID)
 		if cmd.failed = true; cmd.index != 0 {
 			o.violate(DefiniteFailure, cmd.index, "was told that nothing will come of command %v; it ran at index %d\nit was asked for %v",
 				id, cmd.index, o.ops)
@@ -245,8 +268,8 @@ func (o *Operation) mustKeepStreamOrder() {
 // mustUseItsTime demands that an operation ends without an answer only at its deadline, unless a
 // store has forgotten the session or the answer.
 func (o *Operation) mustUseItsTime() {
-	forgotten := func(id commandID) bool {
-		cmd := o.contract.commands[id]
+	forgotten := func(p part) bool {
+		cmd := o.contract.commands[p.commandID]
 		return cmd != nil && (cmd.forgotten || cmd.refused == kv.SessionExpired)
 	}
 	if left := o.deadline - o.contract.now(); left > 0 && !slices.ContainsFunc(o.sent, forgotten) {
@@ -257,11 +280,14 @@ func (o *Operation) mustUseItsTime() {
 // mustHaveRun demands that an acknowledged write has run, with the answer that the client got, and
 // with a stamp above all that the client knew when it asked.
 func (o *Operation) mustHaveRun(results []kv.Result) {
-	c, reply := o.contract, o.contract.encode(results)
+	c, reply := o.contract, bytes.Clone(o.contract.encode(results))
 	var ran *command
-	for _, id := range o.sent {
-		if cmd := c.commands[id]; cmd != nil && cmd.index != 0 && (ran == nil || bytes.Equal(cmd.reply, reply)) {
-			ran = cmd
+	same := false
+	for _, p := range o.sent {
+		if cmd := c.commands[p.commandID]; cmd.index != 0 && !same {
+			all := cmd.results()
+			own := all[min(p.from, len(all)):min(p.from+len(o.ops), len(all))]
+			ran, same = cmd, bytes.Equal(c.encode(own), reply)
 		}
 	}
 	story := func() string { return fmt.Sprintf("it was asked for %v, and told %v", o.ops, results) }
@@ -269,7 +295,7 @@ func (o *Operation) mustHaveRun(results []kv.Result) {
 	case ran == nil:
 		o.violate(AcknowledgedDecided, 0, "was told that its write is done; none of %v has run\n%s", o.sent, story())
 		return
-	case !bytes.Equal(ran.reply, reply):
+	case !same:
 		o.violate(AcknowledgedDecided, ran.index, "was told something else of its write than came of it at index %d\n%s; %v had come of it",
 			ran.index, story(), ran.results())
 	case ran.stamp <= o.newestStamp:
@@ -298,6 +324,13 @@ func (c *command) results() []kv.Result {
 func (c *Contract) hashOps(ops []kv.Op) uint64 {
 	c.buffer = kv.Command{Ops: ops}.AppendTo(c.buffer[:0])
 	return extendHash(0, raft.Entry{Data: c.buffer})
+}
+
+func (c *Contract) hashEach(ops []kv.Op) (hashes []uint64) {
+	for i := range ops {
+		hashes = append(hashes, c.hashOps(ops[i:i+1]))
+	}
+	return hashes
 }
 
 // encode returns results as bytes to compare, which are valid until the next call.

@@ -1,0 +1,150 @@
+package client
+
+import (
+	"bytes"
+	"slices"
+	"time"
+
+	"github.com/understudy-kv/understudy/kv"
+)
+
+// A batch is calls of streams that go to their partition as one command: together they cost one request, one
+// answer and, if they write, one entry of the log. Each operation of a command stands for itself, so all that
+// callers could tell is that they happen at one moment.
+//
+// The batch is a call like any other, which is sent, repeated and given up in the place of its members.
+type batch struct {
+	Call
+	members []batchMember
+}
+
+// A batchMember is a call and its part of the operations.
+type batchMember struct {
+	call      *Call
+	from, to  int
+	cancelled bool // call stands in for one that was
+}
+
+// A batch is short enough for others to wait for it, and for a store to remember its reply.
+const (
+	maxBatchOps   = 128
+	maxBatchBytes = 32 << 10
+	// maxSpareBatches is how many are kept to be used again.
+	maxSpareBatches = 256
+)
+
+// batchFirst replaces the first calls of a queue by a batch, if there are several that fit together. They have
+// not been sent.
+func (p *partition) batchFirst(queue *list[*Call]) {
+	a, first := p.actor, queue.first.value
+	if queue.count < 2 || !first.batchable() || !first.fits(queue.first.next.value) {
+		return
+	}
+	b := a.newBatch()
+	b.callState = callState{actor: a, partition: p, write: first.write, readyAt: first.readyAt, batch: b}
+	b.queue.value = &b.Call
+	a.timers.set(&b.deadline, &b.Call, time.Duration(first.deadline.tick-1)*tick)
+	for queue.first != nil && b.fits(queue.first.value) {
+		c := queue.first.value
+		c.queue.remove()
+		c.deadline.remove()
+		c.batch = b
+		b.members = append(b.members, batchMember{call: c, from: len(b.Ops), to: len(b.Ops) + len(c.Ops)})
+		b.Ops, b.bytes = append(b.Ops, c.Ops...), b.bytes+c.bytes
+	}
+	queue.pushFront(&b.queue)
+}
+
+func (a *Actor) newBatch() *batch {
+	last := len(a.spareBatches) - 1
+	if last < 0 {
+		return new(batch)
+	}
+	b := a.spareBatches[last]
+	a.spareBatches = a.spareBatches[:last]
+	return b
+}
+
+// batchable reports whether c may share a command. A write must have a short answer, and need nothing of which
+// a command has a limited amount. Calls without a stream stay alone because they are often cancelled, and a
+// write that leaves its batch cannot be known to have had no effect.
+func (c *Call) batchable() bool {
+	if c.Stream == 0 || c.alone || c.keyless() {
+		return false
+	}
+	for i := range c.Ops {
+		if o := &c.Ops[i]; c.write && (!o.IsWrite() || o.ReturnOld || o.Kind == kv.Overwrite) {
+			return false
+		}
+	}
+	return true
+}
+
+// fits reports whether the next call may share a command with c. They must end at the same time. Two writes
+// must not share a key, which would get two values of one version.
+func (c *Call) fits(next *Call) bool {
+	if !next.batchable() || next.deadline.tick != c.deadline.tick ||
+		len(c.Ops)+len(next.Ops) > maxBatchOps || c.bytes+next.bytes > maxBatchBytes {
+		return false
+	}
+	for i := 0; c.write && i < len(next.Ops); i++ {
+		for j := range c.Ops {
+			if bytes.Equal(next.Ops[i].Key, c.Ops[j].Key) {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+// finishBatch ends the members of a batch with their results, or with its error. A read for whose value the
+// others have left no room is sent again by itself.
+func (a *Actor) finishBatch(b *batch, err error) {
+	tooLarge := func(r kv.Result) bool { return r.Code == kv.TooLarge }
+	failure, _ := err.(*Error)
+	for _, m := range b.members {
+		c := m.call
+		switch c.batch = nil; {
+		case failure != nil:
+			a.finish(c, c.newError(failure.Code, failure.Err))
+		case !c.write && !m.cancelled && slices.ContainsFunc(b.Results[m.from:m.to], tooLarge):
+			c.alone = true
+			a.timers.set(&c.deadline, c, time.Duration(c.deadline.tick-1)*tick)
+			c.partition.enqueue(c)
+		default:
+			c.Results = b.Results[m.from:m.to:m.to]
+			a.finish(c, nil)
+		}
+	}
+	clear(b.Ops)
+	clear(b.members)
+	*b = batch{Call: Call{Ops: b.Ops[:0]}, members: b.members[:0]}
+	if len(a.spareBatches) < maxSpareBatches {
+		a.spareBatches = append(a.spareBatches, b)
+	}
+}
+
+// cancelMember gives up a call whose batch goes on. A copy stands in for it, so that its memory is the caller's
+// again and later calls of its stream still cannot overtake it. The last member takes the batch with it.
+func (a *Actor) cancelMember(c *Call, cause error) {
+	b := c.batch
+	if !slices.ContainsFunc(b.members, func(m batchMember) bool { return !m.cancelled && m.call != c }) {
+		a.giveUp(&b.Call, cause)
+		return
+	}
+	m := &b.members[slices.IndexFunc(b.members, func(m batchMember) bool { return m.call == c })]
+	for i := m.from; i < m.to; i++ {
+		o := &b.Ops[i]
+		o.Key, o.Value, o.Expected, o.End, o.Match = bytes.Clone(o.Key), bytes.Clone(o.Value), bytes.Clone(o.Expected), nil, nil
+	}
+	m.call, m.cancelled = &Call{Ops: b.Ops[m.from:m.to], callState: callState{actor: a, partition: c.partition}}, true
+	a.pending++
+	c.partition.pending.add(m.call)
+	a.streams.replace(c, m.call)
+	c.batch = nil
+	if c.write {
+		a.fail(c, Unknown, cause)
+	} else {
+		a.fail(c, Unavailable, cause)
+	}
+}
