@@ -73,5 +73,5 @@ fuzz: ## run every fuzz target for TIME
 record: ## record golden traces and summaries anew; read the diff before committing
 	$(GO) test ./raft ./sim/campaign -rewrite
 
-bench: build ## drive a 3-node cluster of real processes over RESP
-	bin/understudy bench
+bench: build ## drive a cluster of three processes, in turns with redis-server if there is one
+	bin/understudy bench $(if $(shell command -v redis-server),--redis-server redis-server,--routing any --routing leader)

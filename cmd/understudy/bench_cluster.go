@@ -39,8 +39,17 @@ type clusterFlags struct {
 }
 
 func (f *clusterFlags) add(cmd *cobra.Command) {
+	cmd.Flags().IntVar(&f.partitions, "partitions", 16, "partitions of its own cluster")
+	f.addCommon(cmd)
+}
+
+func (f *clusterFlags) addProgram(cmd *cobra.Command) {
+	cmd.Flags().StringVar(&f.program, "program", "", "another build of understudy, for the nodes to run")
+	notFromEnvironment(cmd.Flags(), "program")
+}
+
+func (f *clusterFlags) addCommon(cmd *cobra.Command) {
 	flags := cmd.Flags()
-	flags.IntVar(&f.partitions, "partitions", 16, "partitions of its own cluster")
 	flags.StringVar(&f.data, "data", "", "directory for the data of its own cluster (default: a temporary one)")
 	flags.BoolVar(&f.json, "json", false, "print JSON")
 	f.tls.add(flags, "of the client and its own nodes")
@@ -90,7 +99,10 @@ func runsMeasurement(m measurement) func(*cobra.Command, []string) error {
 		// However it ends, it has to end the nodes that it started: they ignore these signals.
 		ctx, stop := untilHangup(cmd.Context(), syscall.SIGPIPE)
 		defer stop()
-		return m.measure(ctx, cmd.OutOrStdout(), cmd.ErrOrStderr())
+		if err := m.measure(ctx, cmd.OutOrStdout(), cmd.ErrOrStderr()); err != nil {
+			return cmp.Or(context.Cause(ctx), err) // a signal closes connections, which is no news
+		}
+		return nil
 	}
 }
 
@@ -229,6 +241,33 @@ func (p *localCluster) ready(ctx context.Context) error {
 	return nil
 }
 
+// awaitLeaders waits until all nodes have caught up and each partition is led by its preferred
+// node. After that no leader changes without a failure.
+func (p *localCluster) awaitLeaders(ctx context.Context) error {
+	const timeout = time.Minute
+	ctx, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("the leaders were not on their preferred nodes within %v", timeout))
+	defer cancel()
+	c, err := p.dial(ctx)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	w := observer{cluster: p, client: c}
+	for ; ctx.Err() == nil; sleep(ctx, 50*time.Millisecond) {
+		v, settled := w.views(ctx), true
+		for i := range p.commands {
+			settled = settled && v[i].CaughtUp
+		}
+		for partition, owners := range c.Map().Owners {
+			settled = settled && v.leader(partition)+1 == int(owners[0])
+		}
+		if settled {
+			return nil
+		}
+	}
+	return context.Cause(ctx)
+}
+
 // answers reports whether node i runs a command.
 func (p *localCluster) answers(ctx context.Context, i int, command ...[]byte) bool {
 	c, err := dialRedis(ctx, p.redis[i], p.tls)
@@ -247,9 +286,11 @@ func (p *localCluster) cpu() (total time.Duration) {
 	return total
 }
 
-// cpuOf is [processes.cpu] of one node, zero if it does not run.
+// procTick is the unit of times in /proc: USER_HZ is 100 on every Linux port of Go.
+const procTick = 10 * time.Millisecond
+
+// cpuOf is [localCluster.cpu] of one node, zero if it does not run.
 func (p *localCluster) cpuOf(i int) time.Duration {
-	const tick = 10 * time.Millisecond // USER_HZ is 100 on every Linux port of Go
 	cmd := p.commands[i]
 	if cmd == nil {
 		return 0
@@ -261,7 +302,7 @@ func (p *localCluster) cpuOf(i int) time.Duration {
 	fields := bytes.Fields(stat[bytes.LastIndexByte(stat, ')')+1:])
 	user, _ := strconv.Atoi(string(fields[11]))
 	system, _ := strconv.Atoi(string(fields[12]))
-	return time.Duration(user+system) * tick
+	return time.Duration(user+system) * procTick
 }
 
 // stop kills all processes at once: what they acknowledged is on their disks, and the last
@@ -284,6 +325,14 @@ func (p *localCluster) end(i int, s os.Signal) {
 	_ = cmd.Process.Signal(s) // it may have ended by itself
 	_ = cmd.Wait()            // how it ended is its own affair
 	p.commands[i] = nil
+}
+
+// freeze stops node i with its connections open, and waits until it stands still.
+func (p *localCluster) freeze(i int) {
+	process := p.commands[i].Process
+	if process.Signal(syscall.SIGSTOP) == nil {
+		_, _ = syscall.Wait4(process.Pid, nil, syscall.WUNTRACED, nil) // it stops either way
+	}
 }
 
 // resident returns the memory that the process of a node occupies, in bytes, or zero if
@@ -362,6 +411,12 @@ func sizeOfTree(dir string) (bytes int64, err error) {
 		return err
 	})
 	return bytes, err
+}
+
+// writesSnapshot reports whether any node has a snapshot that is not complete.
+func (p *localCluster) writesSnapshot() bool {
+	names, _ := fs.Glob(os.DirFS(p.data), "*/files/snapshot-*.tmp") // the pattern is sound
+	return len(names) > 0
 }
 
 // A snapshotFile is a snapshot of a group on the disk of a node.

@@ -1,7 +1,7 @@
 package main
 
 import (
-	"bytes"
+	"cmp"
 	"context"
 	"crypto/tls"
 	"encoding/binary"
@@ -18,7 +18,7 @@ import (
 	"github.com/understudy-kv/understudy/kv"
 )
 
-// A filler writes keys in their order, and again from the first one on.
+// A keyWriter writes keys in their order, and again from the first one on.
 type keyWriter struct {
 	addresses  []string
 	keys       int
@@ -26,9 +26,10 @@ type keyWriter struct {
 	tls        *tls.Config
 	next       int
 	password   []byte
+	numbers    []int // of the keys, unless they count from zero
 }
 
-// How many keys a filler sends before it reads their answers, and over how many
+// How many keys a filler sends at most before it reads their answers, and over how many
 // connections.
 const (
 	fillBatch       = 128
@@ -36,10 +37,14 @@ const (
 )
 
 // keyNumber is the key that loads and fillers have under a number.
-func keyNumber(n int) []byte { return strconv.AppendInt([]byte("key:"), int64(n), 10) }
+func keyNumber(n int) []byte { return appendKey(nil, n) }
+
+func appendKey(b []byte, n int) []byte { return strconv.AppendInt(append(b, "key:"...), int64(n), 10) }
 
 // write writes the next n keys.
 func (f *keyWriter) write(ctx context.Context, n int, progress func(int)) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
 	var wait sync.WaitGroup
 	var taken atomic.Int64
 	errs := make([]error, fillConnections)
@@ -48,7 +53,7 @@ func (f *keyWriter) write(ctx context.Context, n int, progress func(int)) error 
 	}
 	wait.Wait()
 	f.next = (f.next + n) % f.keys
-	return errors.Join(errs...)
+	return cmp.Or(errs...)
 }
 
 // drive is one connection, which takes a batch after the other of those that n keys are
@@ -58,18 +63,22 @@ func (f *keyWriter) drive(ctx context.Context, address string, taken *atomic.Int
 	if err != nil {
 		return err
 	}
-	defer c.Close()
-	value := bytes.Repeat([]byte{'x'}, f.valueBytes)
-	for first := int(taken.Add(fillBatch)) - fillBatch; first < n; first = int(taken.Add(fillBatch)) - fillBatch {
-		count := min(fillBatch, n-first)
-		var commands []byte
+	value := randomValue(f.valueBytes)
+	batch := max(1, min(fillBatch, mib/f.valueBytes))
+	var commands, key []byte
+	for first := int(taken.Add(int64(batch))) - batch; first < n; first = int(taken.Add(int64(batch))) - batch {
+		count := min(batch, n-first)
+		commands = commands[:0]
 		for k := range count {
-			commands = appendCommand(commands, []byte("SET"), keyNumber((f.next+first+k)%f.keys), value)
+			number := (f.next + first + k) % f.keys
+			if f.numbers != nil {
+				number = f.numbers[number]
+			}
+			key = appendKey(key[:0], number)
+			commands = appendCommand(commands, []byte("SET"), key, value)
 		}
+		_ = c.SetDeadline(time.Now().Add(replyTimeout)) // if it fails, so does the write
 		if err := c.do(commands, count); err != nil {
-			return err
-		}
-		if err := ctx.Err(); err != nil {
 			return err
 		}
 		progress(count)

@@ -188,8 +188,12 @@ func (w *observer) replica(ctx context.Context, i, partition int) (message.Statu
 
 // leader returns the node that leads a partition, or -1.
 func (w *observer) leader(ctx context.Context, partition int) int {
+	return w.views(ctx).leader(partition)
+}
+
+func (v views) leader(partition int) int {
 	leader, term := -1, raft.Term(0)
-	for i, s := range w.views(ctx) { // any order: one leader in a term
+	for i, s := range v { // any order: one leader in a term
 		for _, r := range s.Replicas {
 			if r.Group == wire.Group(partition) && uint64(r.Raft.Leader) == uint64(i+1) && r.Raft.Vote.Term > term {
 				leader, term = i, r.Raft.Vote.Term

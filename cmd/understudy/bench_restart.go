@@ -21,6 +21,7 @@ import (
 type restartFlags struct {
 	keys      int
 	value     int
+	writes    int
 	clusters  []int
 	snapshots int
 	clusterFlags
@@ -34,9 +35,15 @@ func newRestart() *cobra.Command {
 		Long: `Restart fills a cluster, kills nodes, and starts them again: one of them, and all at one
 time, with logs that are as long as the defaults allow, and just after all partitions
 have been captured. The files are still in the memory of the system, as after a crash
-of the process alone.`,
+of the process alone.
+
+With --writes it writes that often, key after key, and then kills all nodes once. A large
+--snapshot-every keeps all these writes in the log.
+
+B/key is the most memory that any node had occupied before the kill, divided by --keys.`,
 		Example: `  understudy bench restart
-  understudy bench restart --nodes 1 --keys 100000 --json`,
+  understudy bench restart --nodes 1 --keys 100000 --json
+  understudy bench restart --nodes 3 --writes 6000000 --value-bytes 3`,
 		Args: exactly(0),
 		RunE: runsMeasurement(&f),
 	}
@@ -45,6 +52,8 @@ of the process alone.`,
 	flags.IntVar(&f.value, "value-bytes", 256, "bytes of a value")
 	flags.IntSliceVar(&f.clusters, "nodes", []int{1, 3}, "nodes of the cluster, one cluster after the other")
 	flags.IntVar(&f.snapshots, "snapshot-every", defaults().snapshots, "as for serve: it decides how long logs become")
+	flags.IntVar(&f.writes, "writes", 0, "kill all nodes after so many writes (default: go by the length of the logs)")
+	f.addProgram(cmd)
 	f.add(cmd)
 	return cmd
 }
@@ -52,6 +61,9 @@ of the process alone.`,
 func (f *restartFlags) validate() error {
 	if f.keys < f.partitions || f.value < 1 || f.value > 1<<20 {
 		return fmt.Errorf("--keys must be at least as many as --partitions, and --value-bytes 1 to 1048576")
+	}
+	if f.writes != 0 && f.writes < f.keys {
+		return fmt.Errorf("--writes %d: choose at least as many as --keys, %d", f.writes, f.keys)
 	}
 	if err := inRange("snapshot-every", f.snapshots, 1); err != nil {
 		return err
@@ -88,20 +100,20 @@ func restartTable(out io.Writer, asJSON bool) func(restartRow) {
 		return func(r restartRow) { _ = encoder.Encode(r) }
 	}
 	line := func(cells ...any) { printLine(out, 11, cells...) }
-	line("restarted", "logs", "journal", "log", "snapshots", "recovered s", "first read", "all reads", "caught up", "CPU s", "RSS", "peak")
+	line("restarted", "logs", "journal", "log", "snapshots", "recovered s", "first read", "all reads", "caught up", "CPU s", "RSS", "peak", "B/key")
 	seconds := func(s float64) string { return fmt.Sprintf("%.2f", s) }
 	return func(r restartRow) {
 		line(fmt.Sprintf("%d of %d", r.Restarted, r.Nodes), r.Log, byteSize(r.Journal), byteSize(r.LogBytes), byteSize(r.Snapshots),
 			seconds(r.Recovered), seconds(r.First), seconds(r.Reads), seconds(r.CaughtUp), seconds(r.CPU),
-			byteSize(r.Resident), byteSize(r.Peak))
+			byteSize(r.Resident), byteSize(r.Peak), r.BytesPerKey)
 	}
 }
 
 // A restartRow is one restart.
 type restartRow struct {
 	Nodes int `json:"nodes"` // of the cluster
-	// Log says how much of it there was beside the snapshots: little, or as much as there
-	// may be. Restarted is how many nodes were killed and started again at one time.
+	// Log says how much of it there was beside the snapshots: little, as much as there may be,
+	// or what --writes left. Restarted is how many nodes were killed and started again at one time.
 	Log       string `json:"log"`
 	Restarted int    `json:"restarted"`
 	// What one node has to read: the journal, and snapshots. LogBytes is what of the
@@ -119,6 +131,8 @@ type restartRow struct {
 	Resident int64   `json:"residentBytes"`
 	Peak     int64   `json:"peakBytes"`
 	CPU      float64 `json:"cpuSeconds"` // of all processes that were restarted
+	// BytesPerKey is the most memory that any process had occupied before, for each key.
+	BytesPerKey int64 `json:"bytesPerKey"`
 }
 
 // A restartRun is the benchmark on one cluster.
@@ -133,6 +147,13 @@ type restartRun struct {
 // run fills the cluster, and restarts it with much and with little log.
 func (r *restartRun) run(ctx context.Context, each func(restartRow)) error {
 	if err := r.fill(ctx); err != nil {
+		return err
+	}
+	if r.writes > 0 {
+		row, err := r.restart(ctx, r.nodes())
+		if row.Log = "written"; err == nil {
+			each(row)
+		}
 		return err
 	}
 	for _, log := range []struct {
@@ -160,7 +181,7 @@ func (r *restartRun) run(ctx context.Context, each func(restartRow)) error {
 
 func (r *restartRun) nodes() int { return len(r.cluster.commands) }
 
-// fill writes every key once and picks the probes.
+// fill writes every key, or as many as --writes says, and picks the probes.
 func (r *restartRun) fill(ctx context.Context) error {
 	places := r.client.Map()
 	r.probes = make([][]byte, places.Partitions())
@@ -172,9 +193,10 @@ func (r *restartRun) fill(ctx context.Context) error {
 		}
 	}
 	r.filler = keyWriter{addresses: r.cluster.redis, keys: r.keys, valueBytes: r.value, tls: r.cluster.tls}
-	bar := newCountBar(r.progress, r.keys, "filling")
+	writes := max(r.keys, r.writes)
+	bar := newCountBar(r.progress, writes, "filling")
 	defer bar.Finish()
-	return r.filler.write(ctx, r.keys, func(n int) { _ = bar.Add(n) })
+	return r.filler.write(ctx, writes, func(n int) { _ = bar.Add(n) })
 }
 
 // growLogs overwrites keys until a log is nearly as long as any becomes before its partition
@@ -251,6 +273,9 @@ func (r *restartRun) restart(ctx context.Context, n int) (row restartRow, err er
 	row = restartRow{Nodes: r.nodes(), Restarted: n}
 	for _, l := range r.logs(ctx) {
 		row.LogBytes += l.bytes
+	}
+	for i := range r.nodes() {
+		row.BytesPerKey = max(row.BytesPerKey, r.cluster.procStatus(i, "VmHWM:")/int64(r.keys))
 	}
 	for i := range n {
 		r.cluster.end(i, os.Kill)

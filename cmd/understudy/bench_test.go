@@ -3,7 +3,10 @@ package main
 import (
 	"bytes"
 	"encoding/json"
+	"os"
+	"os/exec"
 	"slices"
+	"strings"
 	"testing"
 )
 
@@ -19,6 +22,67 @@ func benchmark(t *testing.T, args ...string) (out string) {
 		t.Fatalf("exit code %d: %s", code, errs)
 	}
 	return out
+}
+
+func jsonLines[T any](t *testing.T, out string) (all []T) {
+	t.Helper()
+	for line := range strings.Lines(out) {
+		var v T
+		if err := json.Unmarshal([]byte(line), &v); err != nil {
+			t.Fatalf("%v: %s", err, line)
+		}
+		all = append(all, v)
+	}
+	return all
+}
+
+func TestBenchClusters(t *testing.T) {
+	data := t.TempDir()
+	t.Setenv("UNDERSTUDY_ELECTION_TIMEOUT", "300ms")
+	out := benchmark(t, strings.Fields("--replication-factor 1,3 --partitions 4 --mix 50/50 --connections 3 --pipeline 3 "+
+		"--value-bytes 5000 --keys 50 --rounds 1 --duration 20ms --json --data "+data)...)
+	servers := jsonLines[struct{ Conditions conditions }](t, out)[0].Conditions.Servers
+	if len(servers) != 2 || servers[0].Processes != 1 || servers[1].Processes != 3 || servers[1].Sync != "always" {
+		t.Errorf("the servers were %+v", servers)
+	}
+	cells := jsonLines[cell](t, out)[1:]
+	for i, c := range cells {
+		if c.CPU <= 0 || (c.CPURatio.Median > 0) != (i >= 2) {
+			t.Errorf("measured %+v", c)
+		}
+	}
+	if left, _ := os.ReadDir(data); len(cells) != 4 || len(left) > 0 {
+		t.Errorf("%d rows, and %v was left behind", len(cells), left)
+	}
+}
+
+func TestBenchRedis(t *testing.T) {
+	if _, err := exec.LookPath("redis-server"); err != nil {
+		t.Skip("there is no redis-server")
+	}
+	out := benchmark(t, strings.Fields("--redis-server redis-server --mix put --connections 1 --keys 9 --rounds 1 --duration 1ms --addr "+
+		mockRedis(t, replies(nil)))...)
+	for _, want := range []string{"appendfsync always, copies of a key: 1, partitions: -, processes: 1", "Ratios are to redis", "p99.9"} {
+		if !strings.Contains(out, want) {
+			t.Errorf("%q is not in:\n%s", want, out)
+		}
+	}
+}
+
+func TestBenchFailover(t *testing.T) {
+	t.Setenv("UNDERSTUDY_ELECTION_TIMEOUT", "300ms")
+	out := benchmark(t, strings.Fields("failover --partitions 1 --rounds 1 --clients 1 --pause 0 --full-load 0 --json")...)
+	r := jsonLines[failoverReport](t, out)[0]
+	if len(r.Rounds) != 1 || r.Rounds[0].Partitions != 1 || r.Rounds[0].Elections == 0 || r.Median <= 0 {
+		t.Errorf("measured %+v", r)
+	}
+}
+
+func TestBenchRestartWrites(t *testing.T) {
+	out := benchmark(t, strings.Fields("restart --nodes 1 --partitions 1 --keys 500 --writes 5000 --value-bytes 100 --json")...)
+	if rows := jsonLines[restartRow](t, out); len(rows) != 1 || rows[0].LogBytes < 5000*100 || rows[0].Reads == 0 {
+		t.Errorf("measured %+v", rows)
+	}
 }
 
 func TestBenchCatchUp(t *testing.T) {

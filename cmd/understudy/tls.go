@@ -306,16 +306,3 @@ func (f *passwordFile) read() [sha256.Size]byte {
 	}
 	return f.current
 }
-
-// dialAs connects and logs in, if there is a password.
-func dialAs(ctx context.Context, address string, secured *tls.Config, password []byte) (*redisConn, error) {
-	c, err := dialRedis(ctx, address, secured)
-	if err != nil || password == nil {
-		return c, err
-	}
-	if err := c.do(appendCommand(nil, []byte("AUTH"), password), 1); err != nil {
-		c.Close()
-		return nil, err
-	}
-	return c, nil
-}

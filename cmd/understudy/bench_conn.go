@@ -1,0 +1,145 @@
+package main
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"strconv"
+	"time"
+)
+
+const (
+	// replyTimeout is how long a server under measurement may be silent.
+	replyTimeout = 30 * time.Second
+	// maxTextBytes and maxTexts bound what a server may say about itself in one reply.
+	maxTextBytes = 4 * mib
+	maxTexts     = 16
+)
+
+// errRefused marks a reply that is an error, or of a kind that was not asked for.
+var errRefused = errors.New("answered")
+
+// A redisConn speaks just enough RESP2 to be fast.
+type redisConn struct {
+	net.Conn
+	replies *bufio.Reader
+}
+
+// dialRedis connects, with TLS if there is a configuration for it.
+func dialRedis(ctx context.Context, address string, secured *tls.Config) (*redisConn, error) {
+	var dialer interface {
+		DialContext(ctx context.Context, network, address string) (net.Conn, error)
+	} = &net.Dialer{}
+	if secured != nil {
+		dialer = &tls.Dialer{Config: secured}
+	}
+	c, err := dialer.DialContext(ctx, "tcp", address)
+	if err != nil {
+		return nil, err
+	}
+	return &redisConn{Conn: c, replies: bufio.NewReaderSize(c, 64<<10)}, nil
+}
+
+// dialAs connects, and logs in if there is a password. The connection is closed when ctx ends,
+// and has a deadline of [replyTimeout], which the caller renews.
+func dialAs(ctx context.Context, address string, secured *tls.Config, password []byte) (*redisConn, error) {
+	dialing, cancel := context.WithTimeout(ctx, replyTimeout)
+	defer cancel()
+	c, err := dialRedis(dialing, address, secured)
+	if err != nil {
+		return nil, err
+	}
+	context.AfterFunc(ctx, func() { c.Close() })
+	_ = c.SetDeadline(time.Now().Add(replyTimeout)) // if it fails, so does the first write
+	if password != nil {
+		err = c.do(appendCommand(nil, []byte("AUTH"), password), 1)
+	}
+	return c, err
+}
+
+func appendCommand(b []byte, words ...[]byte) []byte {
+	b = appendHeader(b, '*', len(words))
+	for _, w := range words {
+		b = appendBulk(b, w)
+	}
+	return b
+}
+
+func appendBulk(b, word []byte) []byte {
+	return append(append(appendHeader(b, '$', len(word)), word...), "\r\n"...)
+}
+
+func appendHeader(b []byte, kind byte, n int) []byte {
+	return append(strconv.AppendInt(append(b, kind), int64(n), 10), "\r\n"...)
+}
+
+// do sends commands and reads as many replies.
+func (c *redisConn) do(commands []byte, replies int) error {
+	if _, err := c.Write(commands); err != nil {
+		return err
+	}
+	for range replies {
+		if err := c.skipReply(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// skipReply reads one simple reply, and fails if it is an error.
+func (c *redisConn) skipReply() error {
+	line, err := c.replies.ReadSlice('\n')
+	if err != nil {
+		return err
+	}
+	switch line[0] {
+	case '+', ':', '_':
+		return nil
+	case '$':
+		n, err := strconv.Atoi(string(bytes.TrimSpace(line[1:])))
+		if err != nil || n < 0 {
+			return err
+		}
+		_, err = c.replies.Discard(n + len("\r\n"))
+		return err
+	}
+	return c.refusal(line)
+}
+
+// ask sends a command whose reply is a string or a short list of them, and returns the last.
+func (c *redisConn) ask(command string) (string, error) {
+	_ = c.SetDeadline(time.Now().Add(replyTimeout)) // if it fails, so does the write
+	if _, err := c.Write(appendCommand(nil, bytes.Fields([]byte(command))...)); err != nil {
+		return "", err
+	}
+	var text []byte
+	for read, lines := 0, 1; read < lines; read++ {
+		line, err := c.replies.ReadSlice('\n')
+		if err != nil {
+			return "", err
+		}
+		n, err := strconv.Atoi(string(bytes.TrimSpace(line[1:])))
+		switch {
+		case err == nil && line[0] == '*' && read == 0 && n <= maxTexts:
+			lines += n
+		case err == nil && line[0] == '$' && n >= 0 && n <= maxTextBytes:
+			text = make([]byte, n+len("\r\n"))
+			if _, err := io.ReadFull(c.replies, text); err != nil {
+				return "", err
+			}
+			text = text[:n]
+		default:
+			return "", c.refusal(line)
+		}
+	}
+	return string(text), nil
+}
+
+func (c *redisConn) refusal(line []byte) error {
+	return fmt.Errorf("%v %w %.200q", c.RemoteAddr(), errRefused, bytes.TrimSpace(line))
+}

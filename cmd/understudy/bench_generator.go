@@ -1,0 +1,177 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"sync"
+	"time"
+)
+
+// A workload is what the clients do in one cell of the table.
+type workload struct {
+	Mix         string `json:"mix"`
+	Connections int    `json:"connections"`
+	Pipeline    int    `json:"pipeline"`
+	ValueBytes  int    `json:"valueBytes"`
+	Keys        int    `json:"keys"`
+}
+
+func (w workload) String() string {
+	return fmt.Sprintf("%s, connections: %d, in flight: %d, value: %v, keys: %d",
+		w.Mix, w.Connections, w.Pipeline, byteSize(w.ValueBytes), w.Keys)
+}
+
+// readShare returns the share of reads, in percent, of a mix.
+func readShare(mix string) (int, error) {
+	switch mix {
+	case "put":
+		return 0, nil
+	case "get":
+		return 100, nil
+	}
+	var reads, writes int
+	if _, err := fmt.Sscanf(mix, "%d/%d", &reads, &writes); err != nil || reads+writes != 100 || reads < 0 || writes < 0 {
+		return 0, fmt.Errorf("--mix %q is none of put, get, or two shares of 100 such as 95/5", mix)
+	}
+	return reads, nil
+}
+
+// A route is where one connection goes, and the numbers of the keys that it uses: nil for all.
+type route struct {
+	address string
+	keys    []int
+}
+
+// A generator is a closed loop: each connection sends a pipeline, waits for its answers and
+// sends again. It shares the machine with what it measures, so it allocates nothing for a command.
+type generator []*loadConn
+
+// newGenerator opens a connection for each route. They are closed when ctx ends.
+func newGenerator(ctx context.Context, t *target, routes []route, w workload) (g generator, err error) {
+	reads, err := readShare(w.Mix)
+	if err != nil {
+		return nil, err
+	}
+	value := appendBulk(nil, randomValue(w.ValueBytes))
+	for _, r := range routes {
+		c, err := dialAs(ctx, r.address, t.tls, t.password)
+		if err != nil {
+			return nil, err
+		}
+		g = append(g, &loadConn{conn: c, workload: w, route: r, reads: reads, value: value})
+	}
+	return g, nil
+}
+
+// randomValue returns bytes that no server can compress.
+func randomValue(n int) []byte {
+	value := make([]byte, n)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(value) // never fails
+	return value
+}
+
+// run drives all connections for d, each at least once. It returns the time of each pipeline
+// from sending to its last answer, and that of the whole. The first error ends all connections.
+func (g generator) run(d time.Duration) (latencies []time.Duration, took time.Duration, failure error) {
+	var wait sync.WaitGroup
+	var once sync.Once
+	began := time.Now()
+	for _, c := range g {
+		wait.Go(func() {
+			if err := c.run(began, d); err != nil {
+				once.Do(func() {
+					failure = err
+					g.close()
+				})
+			}
+		})
+	}
+	wait.Wait()
+	took = time.Since(began)
+	for _, c := range g {
+		latencies = append(latencies, c.latencies...)
+	}
+	return latencies, took, failure
+}
+
+func (g generator) close() {
+	for _, c := range g {
+		c.conn.Close()
+	}
+}
+
+// A loadConn is one connection of a generator.
+type loadConn struct {
+	workload
+	conn  *redisConn
+	route route
+	reads int    // percent
+	value []byte // encoded, and shared by all connections
+
+	text          []byte      // the commands of a pipeline, without large values
+	parts, unsent net.Buffers // pieces of text, and large values between them
+	latencies     []time.Duration
+}
+
+// maxCopiedBytes is the size above which a value is sent from where it is.
+const maxCopiedBytes = 4 << 10
+
+func (c *loadConn) run(began time.Time, d time.Duration) error {
+	c.latencies = c.latencies[:0]
+	_ = c.conn.SetDeadline(began.Add(d + replyTimeout)) // if it fails, so does the write
+	for {
+		c.encode()
+		sent := time.Since(began)
+		if err := c.exchange(); err != nil {
+			return err
+		}
+		now := time.Since(began)
+		if c.latencies = append(c.latencies, now-sent); now >= d {
+			return nil
+		}
+	}
+}
+
+// encode puts the next pipeline into parts.
+func (c *loadConn) encode() {
+	text, parts, cut := c.text[:0], c.parts[:0], 0
+	var room [32]byte
+	for range c.Pipeline {
+		key := appendKey(room[:0], c.nextKey())
+		if rand.N(100) < c.reads {
+			text = appendBulk(append(text, "*2\r\n$3\r\nGET\r\n"...), key)
+			continue
+		}
+		text = appendBulk(append(text, "*3\r\n$3\r\nSET\r\n"...), key)
+		if len(c.value) <= maxCopiedBytes {
+			text = append(text, c.value...)
+		} else {
+			parts, cut = append(parts, text[cut:], c.value), len(text)
+		}
+	}
+	if cut < len(text) {
+		parts = append(parts, text[cut:])
+	}
+	c.text, c.parts = text, parts
+}
+
+func (c *loadConn) nextKey() int {
+	if keys := c.route.keys; keys != nil {
+		return keys[rand.N(len(keys))]
+	}
+	return rand.N(c.Keys)
+}
+
+func (c *loadConn) exchange() error {
+	if len(c.parts) == 1 {
+		return c.conn.do(c.parts[0], c.Pipeline)
+	}
+	c.unsent = c.parts // WriteTo consumes its receiver
+	_, err := c.unsent.WriteTo(c.conn.Conn)
+	for i := 0; i < c.Pipeline && err == nil; i++ {
+		err = c.conn.skipReply()
+	}
+	return err
+}

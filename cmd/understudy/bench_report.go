@@ -1,0 +1,250 @@
+package main
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"io"
+	"runtime"
+	"slices"
+	"strings"
+	"time"
+)
+
+// A cell is what one side did in all its turns of one workload.
+type cell struct {
+	workload
+	Server     string  `json:"server"`
+	Routing    string  `json:"routing"`
+	Operations int     `json:"operations"`
+	PerSecond  float64 `json:"perSecond"`
+	// Latencies are those of whole pipelines. P999 is zero if there were fewer than 1000.
+	P50  float64 `json:"p50ms"`
+	P99  float64 `json:"p99ms"`
+	P999 float64 `json:"p999ms,omitempty"`
+	// CPU is the seconds that the servers used for 100,000 operations, or zero if it
+	// is not known.
+	CPU          float64 `json:"cpuSecondsPer100k,omitempty"`
+	GeneratorCPU float64 `json:"generatorCpuSecondsPer100k"`
+	// Ratio and CPURatio are PerSecond and CPU divided by those of the baseline, round by round.
+	Ratio    spread `json:"ratio,omitzero"`
+	CPURatio spread `json:"cpuRatio,omitzero"`
+	// BusyTurns counts the turns after which the server did not become idle.
+	BusyTurns int `json:"busyTurns,omitempty"`
+}
+
+// A spread sums up a figure of each round.
+type spread struct {
+	Median float64 `json:"median"`
+	Min    float64 `json:"min"`
+	Max    float64 `json:"max"`
+}
+
+func spreadOf(figures []float64) spread {
+	s, n := slices.Sorted(slices.Values(figures)), len(figures)
+	if n == 0 {
+		return spread{}
+	}
+	return spread{Median: (s[(n-1)/2] + s[n/2]) / 2, Min: s[0], Max: s[n-1]}
+}
+
+func (s spread) String() string {
+	if s == (spread{}) {
+		return "-"
+	}
+	return fmt.Sprintf("%.2f (%.2f-%.2f)", s.Median, s.Min, s.Max)
+}
+
+// cells sums up the turns of each side.
+func (b *benchRun) cells(w workload, turns [][]turn) (cells []cell) {
+	for i, s := range b.sides {
+		c := cell{workload: w, Server: s.Name, Routing: s.routing}
+		var all turn
+		for _, t := range turns[i] {
+			all.operations += t.operations
+			all.took += t.took
+			all.cpu += t.cpu
+			all.generatorCPU += t.generatorCPU
+			all.latencies = append(all.latencies, t.latencies...)
+			if !t.idle {
+				c.BusyTurns++
+			}
+		}
+		slices.Sort(all.latencies)
+		c.Operations, c.PerSecond = all.operations, all.perSecond()
+		c.CPU, c.GeneratorCPU = all.per100k(all.cpu), all.per100k(all.generatorCPU)
+		c.P50, c.P99 = quantile(all.latencies, 0.50), quantile(all.latencies, 0.99)
+		if len(all.latencies) >= 1000 {
+			c.P999 = quantile(all.latencies, 0.999)
+		}
+		if base := b.baseline(s); base != i {
+			c.Ratio, c.CPURatio = ratios(turns[i], turns[base])
+		}
+		cells = append(cells, c)
+	}
+	return cells
+}
+
+// baseline returns the side that s is compared with: that of the first target with the same
+// routing. If there is none, or no second target, it is the first side.
+func (b *benchRun) baseline(s side) int {
+	if len(b.targets) == 1 {
+		return 0
+	}
+	return max(0, slices.Index(b.sides, side{b.targets[0], s.routing}))
+}
+
+func ratios(turns, baseline []turn) (throughput, cpu spread) {
+	var rates, costs []float64
+	for round, t := range turns {
+		base := baseline[round]
+		rates = append(rates, t.perSecond()/base.perSecond())
+		if t.cpu > 0 && base.cpu > 0 {
+			costs = append(costs, t.per100k(t.cpu)/base.per100k(base.cpu))
+		}
+	}
+	return spreadOf(rates), spreadOf(costs)
+}
+
+// quantile returns a latency in milliseconds; latencies are sorted.
+func quantile(latencies []time.Duration, q float64) float64 {
+	if len(latencies) == 0 {
+		return 0
+	}
+	return float64(latencies[int(q*float64(len(latencies)-1))]) / float64(time.Millisecond)
+}
+
+// conditions are what a reader must know to judge a comparison.
+type conditions struct {
+	Servers     []facts  `json:"servers"`
+	Cores       int      `json:"cores"`
+	BusyCores   float64  `json:"busyCores"` // by other programs, before the run
+	Rounds      int      `json:"rounds"`
+	TurnSeconds float64  `json:"turnSeconds"`
+	Fair        []string `json:"fair"`
+	Caveats     []string `json:"caveats"`
+}
+
+func (b *benchRun) conditions() conditions {
+	c := conditions{Cores: runtime.GOMAXPROCS(0), BusyCores: b.busyCores, Rounds: b.rounds, TurnSeconds: b.duration.Seconds() / float64(b.rounds)}
+	for _, t := range b.targets {
+		c.Servers = append(c.Servers, t.facts)
+	}
+	c.judge()
+	return c
+}
+
+// judge fills in Fair and Caveats.
+func (c *conditions) judge() {
+	caveat := func(format string, args ...any) { c.Caveats = append(c.Caveats, fmt.Sprintf(format, args...)) }
+	some := func(is func(facts) bool) bool { return slices.ContainsFunc(c.Servers, is) }
+	c.Fair = []string{"All get the same keys, random values and number of connections, in alternating turns."}
+	if !some(func(s facts) bool { return s.Sync != "always" }) {
+		c.Fair = append(c.Fair, "All sync a write before they answer it.")
+	}
+	if !some(func(s facts) bool { return s.Processes == 0 }) {
+		c.Fair = append(c.Fair, "Each finishes its background work before the next turn. That counts as its CPU, not as its time.")
+	}
+	for _, s := range c.Servers {
+		switch s.Sync {
+		case "always":
+		case "":
+			caveat("%s does not tell whether it syncs a write before it answers.", s.Name)
+		default:
+			caveat("%s answers writes before they are on disk, which favours it: set appendonly yes, appendfsync always.", s.Name)
+		}
+		switch {
+		case s.Majority:
+		case s.Copies > 1:
+			caveat("%s does not wait for its replicas; Understudy waits for a majority.", s.Name)
+		case s.Copies == 1 && some(func(s facts) bool { return s.Majority && s.Copies != 1 }):
+			caveat("%s has no replicas, so it does less for a write; --replication-factor 1 is its equal.", s.Name)
+		}
+		if s.Processes == 0 {
+			caveat("%s does not tell its CPU time or background work, which may slow the next turn.", s.Name)
+		}
+		if !s.Local {
+			caveat("%s is on another machine, with its own cores and disk and a network between.", s.Name)
+		}
+	}
+	if some(func(s facts) bool { return s.Local }) {
+		caveat("The generator shares %d cores with all nodes on this machine.", c.Cores)
+	}
+	if c.BusyCores >= 0.25 {
+		caveat("Other programs kept %.1f cores busy before the run: trust CPU more than op/s.", c.BusyCores)
+	}
+	caveat("Clients wait for each answer, so a pause shows in fewer latencies than at a fixed rate.")
+}
+
+// A benchTable prints cells as they come, aligned or as lines of JSON.
+type benchTable struct {
+	out       io.Writer
+	json      bool
+	compares  bool
+	nameWidth int
+}
+
+func (t *benchTable) begin(c conditions) {
+	switch {
+	case t.json && t.compares:
+		_ = json.NewEncoder(t.out).Encode(map[string]conditions{"conditions": c})
+	case t.compares:
+		t.printConditions(c)
+	case !t.json:
+		printLine(t.out, 12, "mix", "connections", "op/s", "p50 ms", "p99 ms", "CPU s/100k", "p99.9 ms")
+	}
+}
+
+func (t *benchTable) printConditions(c conditions) {
+	for _, s := range c.Servers {
+		t.nameWidth = max(t.nameWidth, len(s.Name))
+		fmt.Fprintf(t.out, "%s: %s, appendfsync %s, copies of a key: %s, partitions: %s, processes: %s\n",
+			s.Name, cmp.Or(s.Version, "version unknown"), cmp.Or(s.Sync, "unknown"),
+			figure("%d", s.Copies), figure("%d", s.Partitions), figure("%d", s.Processes))
+	}
+	fmt.Fprintf(t.out, "\nFair:\n  %s\nCaveats:\n  %s\n\n", strings.Join(c.Fair, "\n  "), strings.Join(c.Caveats, "\n  "))
+	fmt.Fprintf(t.out, "Ratios are to %s: median (lowest-highest) of %d rounds with turns of %.3g s.\n", c.Servers[0].Name, c.Rounds, c.TurnSeconds)
+	fmt.Fprintln(t.out, "CPU is seconds for 100,000 operations, of all processes of a server and of the generator.")
+}
+
+// rows prints the cells of one workload.
+func (t *benchTable) rows(cells []cell) {
+	switch c := cells[0]; {
+	case t.json:
+		for _, c := range cells {
+			_ = json.NewEncoder(t.out).Encode(c)
+		}
+	case t.compares:
+		t.printComparison(cells)
+	default:
+		printLine(t.out, 12, c.Mix, c.Connections, figure("%.0f", c.PerSecond), figure("%.2f", c.P50), figure("%.2f", c.P99),
+			figure("%.1f", c.CPU), figure("%.2f", c.P999))
+	}
+}
+
+func (t *benchTable) printComparison(cells []cell) {
+	const line = "  %-*s  %-7s %7s %17v %7s %7s %8s %8s %19v %9s\n"
+	fmt.Fprintf(t.out, "\n%v\n", cells[0].workload)
+	fmt.Fprintf(t.out, line, t.nameWidth, "server", "routing", "op/s", "ratio", "p50 ms", "p99 ms", "p99.9 ms", "CPU", "CPU ratio", "generator")
+	for _, c := range cells {
+		fmt.Fprintf(t.out, line, t.nameWidth, c.Server, c.Routing, figure("%.0f", c.PerSecond), c.Ratio,
+			figure("%.2f", c.P50), figure("%.2f", c.P99), figure("%.2f", c.P999),
+			figure("%.2f", c.CPU), c.CPURatio, figure("%.2f", c.GeneratorCPU))
+	}
+	for _, c := range cells {
+		if c.CPU > 0 && c.GeneratorCPU > c.CPU {
+			fmt.Fprintf(t.out, "  The generator used more CPU than %s (%s), and may have held it back.\n", c.Server, c.Routing)
+		}
+		if c.BusyTurns > 0 {
+			fmt.Fprintf(t.out, "  %s was still busy %v after %d of its turns, and may have slowed the next.\n", c.Server, idleTimeout, c.BusyTurns)
+		}
+	}
+}
+
+// figure formats a number of which zero means that it is not known.
+func figure[N int | float64](format string, n N) string {
+	if n == 0 {
+		return "-"
+	}
+	return fmt.Sprintf(format, n)
+}

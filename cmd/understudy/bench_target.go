@@ -1,0 +1,302 @@
+package main
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/understudy-kv/understudy/ring"
+)
+
+// A target is a server or a cluster under measurement. All that is known of it comes by the Redis
+// protocol, so that ours and others are measured alike.
+type target struct {
+	facts
+	addresses []string
+	tls       *tls.Config
+	password  []byte
+	cluster   *localCluster // if it is one of our own
+	stop      func()        // nil unless it was started for the benchmark
+
+	sharded   bool         // it tells which node leads a slot
+	forwards  bool         // any node answers for any key
+	processes []*redisConn // for INFO: a connection to each process that answers it
+}
+
+// facts are what decides whether a comparison with a target is fair. Zero is unknown.
+type facts struct {
+	Name       string `json:"name"`
+	Version    string `json:"version,omitempty"`
+	Processes  int    `json:"processes,omitempty"` // whose CPU is counted
+	Partitions int    `json:"partitions,omitempty"`
+	Copies     int    `json:"copies,omitempty"` // of each key
+	// Sync is the setting appendfsync, or "off" without a log.
+	Sync string `json:"appendfsync,omitempty"`
+	// Majority says that a write is answered only when a majority of its copies has it.
+	Majority bool `json:"waitsForMajority"`
+	Local    bool `json:"onThisMachine"`
+}
+
+// startRedis runs a Redis on the loopback interface that syncs each write, with its data in a
+// new directory in parent.
+func startRedis(ctx context.Context, program, parent string) (*target, error) {
+	ports, err := freePorts(1)
+	if err != nil {
+		return nil, err
+	}
+	dir, err := tempDirIn(parent)
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	cmd := exec.CommandContext(ctx, program, "--bind", "127.0.0.1", "--port", strconv.Itoa(ports[0]), "--dir", dir,
+		"--appendonly", "yes", "--appendfsync", "always", "--save", "", "--loglevel", "warning")
+	var log bytes.Buffer
+	cmd.Stdout, cmd.Stderr = &log, &log
+	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) } // so that it ends its children
+	cmd.WaitDelay = 5 * time.Second
+	ended := make(chan error, 1)
+	go func() {
+		ended <- cmd.Run()
+		cancel()
+	}()
+	var exit error
+	t := &target{facts: facts{Name: "redis"}, addresses: []string{loopback(ports[0])}, stop: func() {
+		cancel()
+		exit = <-ended
+		os.RemoveAll(dir)
+	}}
+	for end := time.Now().Add(replyTimeout); ctx.Err() == nil && time.Now().Before(end); sleep(ctx, 10*time.Millisecond) {
+		if c, err := dialRedis(ctx, t.addresses[0], nil); err == nil {
+			c.Close()
+			return t, nil
+		}
+	}
+	t.stop()
+	return nil, fmt.Errorf("--redis-server %s took no connection: %w %s", program, cmp.Or(exit, errors.New("it ended")), bytes.TrimSpace(log.Bytes()))
+}
+
+// inspect asks the target what it is. What it refuses to tell stays unknown.
+func (t *target) inspect(ctx context.Context) error {
+	c, err := dialAs(ctx, t.addresses[0], t.tls, t.password)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	if err := c.do(appendCommand(nil, []byte("GET"), keyNumber(0)), 1); err != nil && strings.Contains(err.Error(), "NOAUTH") {
+		return fmt.Errorf("%w: see --password-file and --against-password-file", err)
+	} else if err != nil && !errors.Is(err, errRefused) {
+		return err
+	}
+	info, err := c.ask("INFO")
+	if err != nil && !errors.Is(err, errRefused) {
+		return err
+	}
+	here, there := c.LocalAddr().(*net.TCPAddr).IP, c.RemoteAddr().(*net.TCPAddr).IP
+	name := cmp.Or(infoField(info, "server_name"), "redis")
+	if version := infoField(info, name+"_version"); version != "" {
+		t.Version = printable(name + " " + version)
+	}
+	t.Local, t.Majority = there.IsLoopback() || there.Equal(here), name == "understudy"
+	t.sharded = infoField(info, "cluster_enabled") == "1"
+	t.forwards = t.Majority || !t.sharded
+	if n, err := strconv.Atoi(infoField(info, "connected_slaves")); err == nil && !t.Majority {
+		t.Copies = 1 + n
+	}
+	if infoField(info, "aof_enabled") == "0" {
+		t.Sync = "off"
+	} else if sync, err := c.ask("CONFIG GET appendfsync"); err == nil {
+		t.Sync = printable(sync)
+	}
+	return nil
+}
+
+// infoField returns a value from the reply to INFO, empty if it is absent.
+func infoField(info, name string) string {
+	_, rest, _ := strings.Cut("\n"+info, "\n"+name+":")
+	value, _, _ := strings.Cut(rest, "\n")
+	return strings.TrimSpace(value)
+}
+
+// watch connects to each process of the target until ctx ends. If one does not tell its CPU time
+// none is watched, because a part would pass for the whole.
+func (t *target) watch(ctx context.Context) {
+	addresses := t.addresses
+	if t.sharded {
+		nodes, err := t.clusterNodes(ctx)
+		if err != nil {
+			return
+		}
+		addresses = nodes.addresses
+	}
+	var processes []*redisConn
+	seen := map[[2]string]bool{}
+	for _, address := range addresses {
+		c, err := dialAs(ctx, address, t.tls, t.password)
+		if err != nil {
+			return
+		}
+		info, _ := c.ask("INFO")
+		if infoField(info, "used_cpu_user") == "" {
+			return
+		}
+		host, _, _ := net.SplitHostPort(address)
+		if id := [2]string{host, infoField(info, "process_id")}; !seen[id] { // the nodes of dev share a process
+			seen[id], processes = true, append(processes, c)
+		}
+	}
+	t.processes, t.Processes = processes, len(processes)
+}
+
+// activity returns the CPU seconds that the target has used, those of ended children included, and
+// whether it is rewriting its log or writing a snapshot.
+func (t *target) activity() (cpu float64, background bool, err error) {
+	for _, c := range t.processes {
+		persistence, err := c.ask("INFO persistence") // first: a child that has ended by now is counted below
+		if err != nil {
+			return 0, false, err
+		}
+		for _, name := range []string{"aof_rewrite_in_progress", "aof_rewrite_scheduled", "rdb_bgsave_in_progress"} {
+			background = background || infoField(persistence, name) == "1"
+		}
+		info, err := c.ask("INFO cpu")
+		if err != nil {
+			return 0, false, err
+		}
+		for _, name := range []string{"used_cpu_user", "used_cpu_sys", "used_cpu_user_children", "used_cpu_sys_children"} {
+			used, _ := time.ParseDuration(infoField(info, name) + "s") // zero if it is absent
+			cpu += used.Seconds()
+		}
+	}
+	return cpu, background || t.cluster != nil && t.cluster.writesSnapshot(), nil
+}
+
+// A target is idle when each process uses less than idleShare of a core for idleWindow. That is
+// longer than the 100 ms after which Redis looks whether to rewrite its log.
+const (
+	idleWindow  = 110 * time.Millisecond
+	idleShare   = 0.1
+	idleTimeout = 5 * time.Second
+)
+
+// awaitIdle waits for the end of the target's background work, and reports whether it came in
+// time. It returns the CPU seconds used until then.
+func (t *target) awaitIdle(ctx context.Context, timeout time.Duration) (cpu float64, idle bool, err error) {
+	cpu, _, err = t.activity()
+	for end := time.Now().Add(timeout); err == nil && time.Now().Before(end); {
+		sleep(ctx, idleWindow)
+		before, background := cpu, false
+		cpu, background, err = t.activity()
+		if !background && cpu-before <= idleShare*idleWindow.Seconds()*float64(len(t.processes)) {
+			return cpu, true, err
+		}
+	}
+	return cpu, false, err
+}
+
+// slotOwners is the reply to CLUSTER NODES.
+type slotOwners struct {
+	addresses []string // of the nodes that are up
+	leaders   [ring.Slots]string
+}
+
+// clusterNodes asks on a connection of its own, since one that has asked is sent MOVED afterwards.
+func (t *target) clusterNodes(ctx context.Context) (*slotOwners, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	c, err := dialAs(ctx, t.addresses[0], t.tls, t.password)
+	if err != nil {
+		return nil, err
+	}
+	text, err := c.ask("CLUSTER NODES")
+	if err != nil {
+		return nil, err
+	}
+	return parseClusterNodes(text, t.addresses[0])
+}
+
+// parseClusterNodes reads what the node at an address answered.
+func parseClusterNodes(text, asked string) (*slotOwners, error) {
+	nodes := &slotOwners{}
+	for line := range strings.Lines(text) {
+		words := strings.Fields(printable(strings.TrimSpace(line)))
+		if len(words) < 8 || !strings.Contains(words[1], ":") {
+			return nil, fmt.Errorf("CLUSTER NODES: %.200q describes no node", line)
+		}
+		if words[7] != "connected" {
+			continue
+		}
+		address, _, _ := strings.Cut(words[1], "@")
+		if colon := strings.LastIndexByte(address, ':'); strings.Contains(words[2], "myself") {
+			address = asked
+		} else if colon >= 0 {
+			host, _, _ := net.SplitHostPort(asked)
+			address = net.JoinHostPort(cmp.Or(address[:colon], host), address[colon+1:])
+		}
+		nodes.addresses = append(nodes.addresses, address)
+		for _, slots := range words[8:] {
+			from, to, _ := strings.Cut(slots, "-")
+			first, err1 := strconv.Atoi(from)
+			last, err2 := strconv.Atoi(cmp.Or(to, from))
+			if err1 != nil || err2 != nil || last >= ring.Slots {
+				return nil, fmt.Errorf("CLUSTER NODES: %.200q is no range of slots", slots)
+			}
+			for slot := first; slot <= last; slot++ {
+				nodes.leaders[slot] = address
+			}
+		}
+	}
+	return nodes, nil
+}
+
+// leaderRoutes returns a route to each node that leads any of so many keys.
+func (t *target) leaderRoutes(ctx context.Context, keys int) (routes []route, err error) {
+	nodes, err := t.clusterNodes(ctx)
+	if err != nil {
+		return nil, err
+	}
+	var key []byte
+	for n := range keys {
+		key = appendKey(key[:0], n)
+		leader := nodes.leaders[ring.Slot(key)]
+		if leader == "" {
+			return nil, fmt.Errorf("no node leads %s", key)
+		}
+		i := slices.IndexFunc(routes, func(r route) bool { return r.address == leader })
+		if i < 0 {
+			i, routes = len(routes), append(routes, route{address: leader})
+		}
+		routes[i].keys = append(routes[i].keys, n)
+	}
+	return routes, nil
+}
+
+// fill writes each key of a workload.
+func (t *target) fill(ctx context.Context, w workload, progress func(int)) error {
+	writer := keyWriter{addresses: t.addresses, keys: w.Keys, valueBytes: w.ValueBytes, tls: t.tls, password: t.password}
+	if t.forwards {
+		return writer.write(ctx, w.Keys, progress)
+	}
+	routes, err := t.leaderRoutes(ctx, w.Keys)
+	if err != nil {
+		return err
+	}
+	for _, r := range routes {
+		writer.addresses, writer.numbers, writer.keys = []string{r.address}, r.keys, len(r.keys)
+		if err := writer.write(ctx, len(r.keys), progress); err != nil {
+			return err
+		}
+	}
+	return nil
+}

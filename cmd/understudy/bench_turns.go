@@ -1,0 +1,209 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"syscall"
+	"time"
+)
+
+// The routings: which node a client asks.
+const (
+	anyNode     = "any"
+	leaderKnown = "leader"
+)
+
+// A benchRun drives its sides in turns. The speed of a machine drifts, so only turns of one round
+// are compared, and every other round runs backwards.
+type benchRun struct {
+	targets   []*target
+	sides     []side
+	duration  time.Duration // of all turns of a side in one workload
+	rounds    int
+	busyCores float64
+	progress  io.Writer
+}
+
+// A side is a target as one kind of client sees it.
+type side struct {
+	*target
+	routing string
+}
+
+// add takes over a target, with a side for each of the routings that differ for it.
+func (b *benchRun) add(ctx context.Context, t *target, routings []string) error {
+	b.targets = append(b.targets, t)
+	if err := t.inspect(ctx); err != nil {
+		return fmt.Errorf("%s: %w", t.Name, err)
+	}
+	switch {
+	case !t.sharded:
+		routings = []string{anyNode}
+	case !t.forwards:
+		routings = []string{leaderKnown}
+	}
+	for _, r := range routings {
+		b.sides = append(b.sides, side{t, r})
+	}
+	return nil
+}
+
+func (b *benchRun) stop() {
+	for _, t := range b.targets {
+		if t.stop != nil {
+			t.stop()
+		}
+	}
+}
+
+func (b *benchRun) run(ctx context.Context, workloads []workload, table *benchTable) error {
+	for _, t := range b.targets {
+		if t.stop == nil {
+			fmt.Fprintf(b.progress, "Overwriting key:0 to key:%d at %s. They stay there.\n", workloads[0].Keys-1, t.Name)
+		}
+		if t.stop != nil || table.compares { // --addr alone dials no node but those given
+			t.watch(ctx)
+		}
+	}
+	table.begin(b.conditions())
+	for i, w := range workloads {
+		if i == 0 || w.ValueBytes != workloads[i-1].ValueBytes {
+			if err := b.fill(ctx, w); err != nil {
+				return err
+			}
+		}
+		turns, err := b.alternate(ctx, w, fmt.Sprintf("load %d of %d", i+1, len(workloads)))
+		if err != nil {
+			return err
+		}
+		table.rows(b.cells(w, turns))
+	}
+	return nil
+}
+
+func (b *benchRun) fill(ctx context.Context, w workload) error {
+	bar := newCountBar(b.progress, len(b.targets)*w.Keys, "filling")
+	defer bar.Finish()
+	for _, t := range b.targets {
+		err := t.fill(ctx, w, func(n int) { _ = bar.Add(n) })
+		if err == nil {
+			_, _, err = t.awaitIdle(ctx, idleTimeout)
+		}
+		if err != nil {
+			return fmt.Errorf("filling %s: %w", t.Name, err)
+		}
+	}
+	return nil
+}
+
+// alternate returns the turns of a workload, by side and round.
+func (b *benchRun) alternate(ctx context.Context, w workload, name string) ([][]turn, error) {
+	bar := newStepBar(b.progress, b.rounds*len(b.sides), name)
+	defer bar.Finish()
+	turns := make([][]turn, len(b.sides))
+	for round := range b.rounds {
+		order := slices.All(b.sides)
+		if round%2 == 1 {
+			order = slices.Backward(b.sides)
+		}
+		for i, s := range order {
+			t, err := s.turn(ctx, w, b.duration/time.Duration(b.rounds))
+			if err != nil {
+				return nil, fmt.Errorf("%s (%v): %w", s.Name, w, err)
+			}
+			turns[i] = append(turns[i], t)
+			_ = bar.Add(1)
+		}
+	}
+	return turns, nil
+}
+
+// A turn is what one side did while the others were idle.
+type turn struct {
+	operations   int
+	took         time.Duration
+	latencies    []time.Duration
+	cpu          float64 // seconds of the target, with the background work that followed
+	generatorCPU float64
+	idle         bool // whether that work ended before the next turn
+}
+
+func (t turn) perSecond() float64 { return float64(t.operations) / t.took.Seconds() }
+
+func (t turn) per100k(seconds float64) float64 { return seconds / float64(t.operations) * 100_000 }
+
+// warmUp is not measured: buffers of new connections grow, and quiesced partitions wake.
+const warmUp = 30 * time.Millisecond
+
+// turn drives the side for d, and waits until it is idle again.
+func (s side) turn(ctx context.Context, w workload, d time.Duration) (t turn, err error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	routes, err := s.routes(ctx, w)
+	if err != nil {
+		return t, err
+	}
+	g, err := newGenerator(ctx, s.target, routes, w)
+	if err != nil {
+		return t, err
+	}
+	defer g.close()
+	if _, _, err := g.run(min(warmUp, d)); err != nil {
+		return t, err
+	}
+	before, _, err := s.activity()
+	if err != nil {
+		return t, err
+	}
+	own := ownCPU()
+	if t.latencies, t.took, err = g.run(d); err != nil {
+		return t, err
+	}
+	t.operations, t.generatorCPU = len(t.latencies)*w.Pipeline, ownCPU()-own
+	after, idle, err := s.awaitIdle(ctx, idleTimeout)
+	t.cpu, t.idle = after-before, idle
+	return t, err
+}
+
+// routes returns one for each connection. If leaders are known, a connection uses only keys that its
+// node leads, as in redis-benchmark --cluster, and each node gets connections by its share of the keys.
+func (s side) routes(ctx context.Context, w workload) (routes []route, err error) {
+	if s.routing == anyNode {
+		for i := range w.Connections {
+			routes = append(routes, route{address: s.addresses[i%len(s.addresses)]})
+		}
+		return routes, nil
+	}
+	leaders, err := s.leaderRoutes(ctx, w.Keys)
+	keys := 0
+	for _, r := range leaders {
+		keys += len(r.keys)
+		for len(routes) < (keys*w.Connections+w.Keys/2)/w.Keys {
+			routes = append(routes, r)
+		}
+	}
+	return routes, err
+}
+
+// busyCores returns how many cores of the machine are in use, or zero if the system does not tell.
+func busyCores(ctx context.Context) float64 {
+	used := func() time.Duration {
+		var user, nice, system time.Duration
+		stat, _ := os.ReadFile("/proc/stat")
+		_, _ = fmt.Sscanf(string(stat), "cpu %d %d %d", &user, &nice, &system)
+		return (user + nice + system) * procTick
+	}
+	before, began := used(), time.Now()
+	sleep(ctx, 20*procTick)
+	return float64(used()-before) / float64(time.Since(began))
+}
+
+// ownCPU returns the seconds that this process has used.
+func ownCPU() float64 {
+	var used syscall.Rusage
+	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &used) // zero if the system does not tell
+	return time.Duration(used.Utime.Nano() + used.Stime.Nano()).Seconds()
+}
