@@ -25,6 +25,8 @@ type restartFlags struct {
 	clusters  []int
 	snapshots int
 	clusterFlags
+
+	given func(flag string) bool
 }
 
 func newRestart() *cobra.Command {
@@ -55,6 +57,7 @@ B/key is the most memory that any node had occupied before the kill, divided by 
 	flags.IntVar(&f.writes, "writes", 0, "kill all nodes after so many writes (default: go by the length of the logs)")
 	f.addProgram(cmd)
 	f.add(cmd)
+	f.given = flags.Changed
 	return cmd
 }
 
@@ -80,7 +83,11 @@ func (f *restartFlags) validate() error {
 }
 
 func (f *restartFlags) measure(ctx context.Context, out, progress io.Writer) error {
-	each, serve := restartTable(out, f.json), []string{"--snapshot-every", strconv.Itoa(f.snapshots)}
+	var serve []string
+	if f.given("snapshot-every") {
+		serve = []string{"--snapshot-every", strconv.Itoa(f.snapshots)}
+	}
+	each := restartTable(out, f.json)
 	for _, n := range f.clusters {
 		err := f.with(ctx, n, serve, func(cluster *localCluster, c *client.Client) error {
 			r := &restartRun{restartFlags: *f, observer: observer{cluster: cluster, client: c}, progress: progress}
