@@ -22,9 +22,8 @@ type Loader struct {
 
 	sessions, replies, records uint64 // of which so many have not arrived
 	session                    *session
-	serial                     uint64 // of the last reply of session
-	key                        string
-	record                     *record // at key; nil before the first
+	serial                     uint64  // of the last reply of session
+	record                     *record // the last one; nil before the first
 	missing                    int     // bytes of its value that have not arrived
 }
 
@@ -218,8 +217,8 @@ func (l *Loader) takeRecord(r *stateReader) {
 	switch {
 	case !r.whole():
 		return
-	case l.record != nil && string(key) <= l.key:
-		l.fail("key %s comes after key %s", cut(key), cut([]byte(l.key)))
+	case l.record != nil && string(key) <= l.record.key:
+		l.fail("key %s comes after key %s", cut(key), cut([]byte(l.record.key)))
 	case version == 0 || version > l.store.stamp:
 		l.fail("key %s was written at %d, and the state is of %d", cut(key), version, l.store.stamp)
 	default:
@@ -227,14 +226,13 @@ func (l *Loader) takeRecord(r *stateReader) {
 			l.presize()
 		}
 		l.records--
-		l.key, l.record, l.missing = string(key), &record{version: version}, int(size)
-		l.store.records[l.key] = l.record
-		l.store.order.ReplaceOrInsert(item{l.key, l.record})
+		l.record, l.missing = l.store.records.insert(key), int(size)
+		l.record.version = version
 	}
 }
 
 // A count in a header is believed when so many records have come; then room is made for
-// all at once, but for no more than maxPresized, which is 54 MiB: a map that grows by and
+// all at once, but for no more than maxPresized, which is 18 MiB: a map that grows by and
 // by makes loading take half as long again.
 const (
 	provenRecords = 1 << 14
@@ -242,9 +240,9 @@ const (
 )
 
 func (l *Loader) presize() {
-	records := make(map[string]*record, min(provenRecords+l.records, maxPresized))
-	maps.Copy(records, l.store.records)
-	l.store.records = records
+	byHash := make(map[uint32]recordID, min(provenRecords+l.records, maxPresized))
+	maps.Copy(byHash, l.store.records.byHash)
+	l.store.records.byHash = byHash
 }
 
 func (l *Loader) takeValue(b []byte) int {

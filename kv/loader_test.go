@@ -223,7 +223,7 @@ func TestLoadManyRecords(t *testing.T) {
 	}
 	got := loaded(t, c.store, all(c.store.Snapshot(), 1<<24))
 	for i := range keys {
-		if got.records[fmt.Sprint(i)] == nil {
+		if got.records.get([]byte(fmt.Sprint(i))) == nil {
 			t.Fatalf("key %d is in the order only", i)
 		}
 	}

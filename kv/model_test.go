@@ -318,18 +318,18 @@ func checkState(t *testing.T, s, twin *Store, m *model) {
 		t.Fatal("two stores that applied the same differ")
 	}
 	var keys []string
-	s.order.Ascend(func(i item) bool {
-		if s.records[i.key] != i.record {
+	s.records.ascend("", func(i *record) bool {
+		if s.records.get([]byte(i.key)) != i {
 			t.Fatalf("%q has two records", i.key)
 		}
 		keys = append(keys, i.key)
 		return true
 	})
-	if want := slices.Sorted(maps.Keys(m.keys)); !slices.Equal(keys, want) || len(s.records) != len(want) {
-		t.Fatalf("keys %q and %d records, want %q", keys, len(s.records), want)
+	if want := slices.Sorted(maps.Keys(m.keys)); !slices.Equal(keys, want) || s.records.indexed() != len(want) {
+		t.Fatalf("keys %q and %d records, want %q", keys, s.records.indexed(), want)
 	}
 	for key, want := range m.keys {
-		if r := s.records[key]; string(r.value.bytes()) != want.value || r.version != want.version {
+		if r := s.records.get([]byte(key)); string(r.value.bytes()) != want.value || r.version != want.version {
 			t.Fatalf("%q is %v, want %v", key, r, want)
 		}
 	}

@@ -29,7 +29,7 @@ func (s *Store) runOne(o *Op, left *budget) Result {
 	case Scan:
 		return s.scan(o)
 	}
-	old := s.records[string(o.Key)]
+	old := s.records.get(o.Key)
 	if o.IsWrite() {
 		return s.write(o, old, left)
 	}
@@ -157,8 +157,7 @@ func (s *Store) delete(o *Op, old *record) Result {
 	if old == nil {
 		return Result{Code: OK}
 	}
-	delete(s.records, string(o.Key))
-	s.order.Delete(item{key: string(o.Key)})
+	s.records.delete(o.Key)
 	return Result{Code: OK, Number: 1}
 }
 
@@ -223,12 +222,9 @@ func (r *record) size() int {
 // under way has kept its content, or a new one where old is nil.
 func (s *Store) writable(key []byte, old *record) *record {
 	if old == nil {
-		old = &record{}
-		name := string(key)
-		s.records[name] = old
-		s.order.ReplaceOrInsert(item{name, old})
+		old = s.records.insert(key)
 	} else if s.snapshot != nil {
-		s.snapshot.keep(key, old)
+		s.snapshot.keep(old)
 	}
 	old.version = s.stamp
 	return old

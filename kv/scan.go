@@ -14,7 +14,7 @@ func (s *Store) scan(o *Op) Result {
 	if o.Limit > 0 {
 		w.limit = min(w.limit, o.Limit)
 	}
-	s.order.AscendGreaterOrEqual(item{key: max(string(o.Key), w.prefix)}, w.visit)
+	s.records.ascend(max(string(o.Key), w.prefix), w.visit)
 	return w.result
 }
 
@@ -29,8 +29,8 @@ type scanner struct {
 }
 
 // visit looks at the next key and reports whether to go on.
-func (w *scanner) visit(i item) bool {
-	key := i.key
+func (w *scanner) visit(r *record) bool {
+	key := r.key
 	if !strings.HasPrefix(key, w.prefix) || len(w.op.End) > 0 && key >= string(w.op.End) {
 		return false
 	}
@@ -43,10 +43,10 @@ func (w *scanner) visit(i item) bool {
 	if len(w.op.Match) > 0 && !matches(w.op.Match, key) {
 		return true
 	}
-	if w.op.WithValues && i.value.len() > MaxValueBytes {
-		return w.takeLong(i)
+	if w.op.WithValues && r.value.len() > MaxValueBytes {
+		return w.takeLong(r)
 	}
-	w.take(i)
+	w.take(r)
 	return true
 }
 
@@ -58,21 +58,21 @@ func (w *scanner) isFull() bool {
 
 // takeLong leaves a key whose value cannot be told to the next Scan, or tells the key
 // alone. It reports whether to go on.
-func (w *scanner) takeLong(i item) bool {
+func (w *scanner) takeLong(r *record) bool {
 	if len(w.result.Keys) > 0 {
-		w.result.Next = []byte(i.key)
+		w.result.Next = []byte(r.key)
 		return false
 	}
-	w.result = Result{Code: OnlyRanges, Keys: [][]byte{[]byte(i.key)}, Number: int64(i.value.len())}
+	w.result = Result{Code: OnlyRanges, Keys: [][]byte{[]byte(r.key)}, Number: int64(r.value.len())}
 	return true
 }
 
-func (w *scanner) take(i item) {
-	w.result.Keys = append(w.result.Keys, []byte(i.key))
-	w.bytes += len(i.key)
+func (w *scanner) take(r *record) {
+	w.result.Keys = append(w.result.Keys, []byte(r.key))
+	w.bytes += len(r.key)
 	if w.op.WithValues {
-		w.result.Values = append(w.result.Values, i.value.bytes())
-		w.bytes += i.value.len()
+		w.result.Values = append(w.result.Values, r.value.bytes())
+		w.bytes += r.value.len()
 	}
 }
 

@@ -6,8 +6,6 @@ import (
 	"errors"
 	"hash/crc32"
 	"slices"
-
-	"github.com/google/btree"
 )
 
 // The parts of an encoded state that [Snapshot] and [Loader] must agree about. The
@@ -52,10 +50,11 @@ func (s *Store) Snapshot() *Snapshot {
 		sessions: s.sessions.startSnapshot(s.stamp),
 		records: recordSnapshot{
 			stamp: s.stamp,
-			order: s.order.Clone(),
+			table: s.records,
 			kept:  make(map[*record]record),
 		},
 	}
+	s.records.freeze()
 	c.header()
 	s.snapshot, s.sessions.snapshot = &c.records, &c.sessions
 	return c
@@ -99,6 +98,7 @@ func (c *Snapshot) release() {
 	if c.store == nil {
 		return
 	}
+	c.records.table.thaw()
 	c.store.snapshot, c.store.sessions.snapshot = nil, nil
 	c.store, c.sessions, c.records = nil, sessionSnapshot{}, recordSnapshot{}
 }
@@ -106,7 +106,9 @@ func (c *Snapshot) release() {
 // fill writes until the buffer has limit bytes, and up to a key and a chunk more, or
 // the state is at its end.
 func (c *Snapshot) fill(limit int) {
+	const usualRecordBytes = 256 // a guess that saves growing the buffer in small steps
 	before := len(c.buffer)
+	c.buffer = slices.Grow(c.buffer, min(limit-before, c.store.Len()*usualRecordBytes))
 	b := c.sessions.appendTo(c.buffer, limit)
 	b = c.records.appendTo(b, limit)
 	c.sum = crc32.Update(c.sum, castagnoli, b[before:])
@@ -121,7 +123,7 @@ func (c *Snapshot) fill(limit int) {
 // A recordSnapshot is the part of a [Snapshot] that is about records.
 type recordSnapshot struct {
 	stamp  uint64 // of the last command that is in the state
-	order  *btree.BTreeG[item]
+	table  *table // frozen
 	next   string // no record before it is still to be written
 	passed bool   // no record at all is
 	// kept holds records that were changed before they were written, as they were.
@@ -129,11 +131,11 @@ type recordSnapshot struct {
 	rest [][]byte // chunks still to be written of the last value
 }
 
-// keep must be called before the record at key is changed. A record that was deleted
+// keep must be called before a record is changed. A record that was deleted
 // is not changed, and the order of the snapshot still leads to it.
-func (c *recordSnapshot) keep(key []byte, r *record) {
-	if r.version <= c.stamp && string(key) >= c.next && !c.passed {
-		c.kept[r] = record{r.version, r.value.frozen()}
+func (c *recordSnapshot) keep(r *record) {
+	if r.version <= c.stamp && r.key >= c.next && !c.passed {
+		c.kept[r] = record{r.key, r.version, r.value.frozen()}
 	}
 }
 
@@ -144,28 +146,27 @@ func (c *recordSnapshot) appendTo(b []byte, limit int) []byte {
 		return b
 	}
 	c.passed = true
-	c.order.AscendGreaterOrEqual(item{key: c.next}, func(i item) bool {
+	c.table.ascendFrozen(c.next, func(r *record) bool {
 		if len(b) >= limit {
-			c.next, c.passed = i.key, false
+			c.next, c.passed = r.key, false
 			return false
 		}
-		b = c.appendRest(c.appendRecord(b, i), limit)
+		b = c.appendRest(c.appendRecord(b, r), limit)
 		return true
 	})
 	return b
 }
 
-// appendRecord writes the record at i as it was at the snapshot; a value of several chunks
+// appendRecord writes a record as it was at the snapshot; a value of several chunks
 // becomes the rest.
-func (c *recordSnapshot) appendRecord(b []byte, i item) []byte {
-	r, changed := c.kept[i.record]
-	if changed {
-		delete(c.kept, i.record)
-	} else {
-		r = *i.record
+func (c *recordSnapshot) appendRecord(b []byte, now *record) []byte {
+	r := *now
+	if r.version > c.stamp {
+		r = c.kept[now]
+		delete(c.kept, now)
 	}
-	b = binary.AppendUvarint(b, uint64(len(i.key)))
-	b = append(b, i.key...)
+	b = binary.AppendUvarint(b, uint64(len(r.key)))
+	b = append(b, r.key...)
 	b = binary.LittleEndian.AppendUint64(b, r.version)
 	b = binary.AppendUvarint(b, uint64(r.value.len()))
 	if r.value.full == nil {

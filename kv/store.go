@@ -16,17 +16,11 @@ import (
 	"encoding/binary"
 	"fmt"
 	"math/bits"
-
-	"github.com/google/btree"
 )
-
-// degree is half the fan-out of the tree.
-const degree = 32
 
 // A Store is the state of one partition. It is for one goroutine.
 type Store struct {
-	records    map[string]*record
-	order      *btree.BTreeG[item] // the same records by their keys
+	records    *table
 	sessions   sessions
 	duplicates uint64 // commands answered with what their sessions remember
 	work       uint64 // operations of all commands applied
@@ -41,21 +35,6 @@ type Store struct {
 	buffer  []byte
 }
 
-// A record is what a key was last written to be. It stays in its place until the key
-// is deleted; what changes it calls [Store.writable] first.
-type record struct {
-	version uint64
-	value   value
-}
-
-// An item is a record and its key, in the order of the keys.
-type item struct {
-	key string
-	*record
-}
-
-func (i item) less(j item) bool { return i.key < j.key }
-
 // New returns an empty store as production has it: sessions live for [SessionTTL].
 func New() *Store { return NewWithTTL(SessionTTL) }
 
@@ -65,15 +44,14 @@ func New() *Store { return NewWithTTL(SessionTTL) }
 // for sessions to expire in them otherwise.
 func NewWithTTL(ttl uint64) *Store {
 	return &Store{
-		records:  make(map[string]*record),
-		order:    btree.NewG(degree, item.less),
+		records:  newTable(),
 		sessions: newSessions(ttl),
 		level:    FirstLevel,
 	}
 }
 
 // Len returns how many keys the store holds.
-func (s *Store) Len() int { return len(s.records) }
+func (s *Store) Len() int { return s.records.len() }
 
 // RoomAfter returns a stamp that the next command is to exceed, because there is no room
 // for new sessions before, or zero if there is. Stamps may stand still, or clients come
@@ -97,8 +75,8 @@ func (s *Store) Work() uint64 { return s.work }
 // everything, so it is for tests and the simulator.
 func (s *Store) Digest() uint64 {
 	h := mix(s.level-FirstLevel, s.stamp)
-	s.order.Ascend(func(i item) bool {
-		h = i.value.digest(mixBytes(mix(h, i.version), []byte(i.key)))
+	s.records.ascend("", func(r *record) bool {
+		h = r.value.digest(mixBytes(mix(h, r.version), []byte(r.key)))
 		return true
 	})
 	return s.sessions.digest(h)

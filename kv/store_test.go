@@ -347,7 +347,7 @@ func TestCommandBytesMayBeReused(t *testing.T) {
 	s.Apply(2, command)
 	digest := s.Digest()
 	clear(command)
-	if s.Digest() != digest || s.records["key"] == nil || string(s.records["log"].value.bytes()) != "entry" {
+	if s.Digest() != digest || s.records.get([]byte("key")) == nil || string(s.records.get([]byte("log")).value.bytes()) != "entry" {
 		t.Error("the store changed with the bytes of a command it had applied")
 	}
 }

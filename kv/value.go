@@ -16,7 +16,13 @@ type value struct {
 
 // newValue returns a value that holds a copy of b.
 func newValue(b []byte) (v value) {
-	v.append(b, 0)
+	for ; len(b) > chunkBytes; b = b[chunkBytes:] {
+		v.last = bytes.Clone(b[:chunkBytes])
+		v.seal()
+	}
+	if len(b) > 0 {
+		v.last = bytes.Clone(b)[:len(b):len(b)] // unlike make, this does not clear the memory first
+	}
 	return v
 }
 

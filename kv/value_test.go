@@ -155,7 +155,7 @@ func TestLongIsOptIn(t *testing.T) {
 func TestMaxLongBytes(t *testing.T) {
 	c := newClient(t)
 	c.do(op(Put, "k", ""))
-	r := c.store.records["k"]
+	r := c.store.records.get([]byte("k"))
 	r.value.full = new([][]byte)
 	chunk := make([]byte, chunkBytes)
 	for range MaxLongBytes/chunkBytes - 1 {

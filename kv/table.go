@@ -1,0 +1,135 @@
+package kv
+
+import "github.com/google/btree"
+
+const (
+	degree      = 32  // half the fan-out of the tree
+	pageRecords = 146 // fill 8 KiB, which is a size that Go allocates
+)
+
+// A record is a key and what it was last written to be. It stays in its place until the key
+// is deleted; what changes it calls [Store.writable] first.
+type record struct {
+	key     string
+	version uint64
+	value   value
+}
+
+// A recordID is the place of a record in its table.
+type recordID uint32
+
+// pivot is no record of the store. It holds the key that the tree is searched for.
+const pivot recordID = 0
+
+// A table holds records, by key and in the order of their keys. Both indexes hold numbers in place
+// of pointers. So they are small, and the garbage collector skips them and reads the records page
+// by page: collections are cheap enough to be frequent, which keeps the heap close to the data.
+type table struct {
+	pages []*[pageRecords]record
+	last  recordID   // the highest that was ever used
+	free  []recordID // of deleted records, to be used again
+	held  []recordID // of deleted records that the frozen order leads to
+
+	byHash   map[uint32]recordID
+	collided map[string]recordID // keys whose hash was taken when they came, by chance or on purpose
+	order    *btree.BTreeG[recordID]
+	frozen   *btree.BTreeG[recordID] // order as it was at the call of freeze, or nil
+}
+
+func newTable() *table {
+	t := &table{pages: []*[pageRecords]record{{}}, byHash: map[uint32]recordID{}, collided: map[string]recordID{}}
+	t.order = btree.NewG(degree, func(a, b recordID) bool { return t.at(a).key < t.at(b).key })
+	return t
+}
+
+func (t *table) len() int { return t.order.Len() }
+
+func (t *table) at(id recordID) *record { return &t.pages[id/pageRecords][id%pageRecords] }
+
+func hashKey(key []byte) uint32 { return uint32(mixBytes(0, key)) }
+
+// get returns the record of a key, or nil.
+func (t *table) get(key []byte) *record {
+	if id, found := t.byHash[hashKey(key)]; found && t.at(id).key == string(key) {
+		return t.at(id)
+	}
+	if id, found := t.collided[string(key)]; found {
+		return t.at(id)
+	}
+	return nil
+}
+
+// insert returns an empty record for a key that is absent.
+func (t *table) insert(key []byte) *record {
+	id, hash := t.allocate(), hashKey(key)
+	r := t.at(id)
+	r.key = string(key)
+	if _, taken := t.byHash[hash]; taken {
+		t.collided[r.key] = id
+	} else {
+		t.byHash[hash] = id
+	}
+	t.order.ReplaceOrInsert(id)
+	return r
+}
+
+func (t *table) allocate() (id recordID) {
+	if n := len(t.free); n > 0 {
+		id, t.free = t.free[n-1], t.free[:n-1]
+		return id
+	}
+	if t.last++; t.last == pivot {
+		panic("kv: a partition has 2^32 keys")
+	}
+	if t.last%pageRecords == 0 {
+		t.pages = append(t.pages, new([pageRecords]record))
+	}
+	return t.last
+}
+
+// delete removes a key that is present.
+func (t *table) delete(key []byte) {
+	id, collided := t.collided[string(key)]
+	if collided {
+		delete(t.collided, string(key))
+	} else {
+		hash := hashKey(key)
+		id = t.byHash[hash]
+		delete(t.byHash, hash)
+	}
+	t.order.Delete(id)
+	if t.frozen != nil {
+		if same, _ := t.frozen.Get(id); same == id {
+			t.held = append(t.held, id)
+			return
+		}
+	}
+	t.release(id)
+}
+
+func (t *table) release(id recordID) {
+	*t.at(id) = record{}
+	t.free = append(t.free, id)
+}
+
+// ascend visits the records from a key on, until visit returns false. That may only call get.
+func (t *table) ascend(from string, visit func(*record) bool) { t.walk(t.order, from, visit) }
+
+// ascendFrozen is ascend for the records that there were at the call of freeze.
+func (t *table) ascendFrozen(from string, visit func(*record) bool) { t.walk(t.frozen, from, visit) }
+
+func (t *table) walk(order *btree.BTreeG[recordID], from string, visit func(*record) bool) {
+	t.at(pivot).key = from
+	order.AscendGreaterOrEqual(pivot, func(id recordID) bool { return visit(t.at(id)) })
+}
+
+// freeze notes in constant time which records there are. Until thaw they stay in their places,
+// even if they are deleted.
+func (t *table) freeze() { t.frozen = t.order.Clone() }
+
+func (t *table) thaw() {
+	for _, id := range t.held {
+		t.release(id)
+	}
+	t.frozen, t.held = nil, nil
+}

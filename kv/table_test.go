@@ -1,0 +1,84 @@
+package kv
+
+import (
+	"maps"
+	"math/rand/v2"
+	"runtime"
+	"slices"
+	"testing"
+)
+
+// indexed returns how many keys can be looked up.
+func (t *table) indexed() int { return len(t.byHash) + len(t.collided) }
+
+// collidingKeys returns pairs of keys with equal hashes.
+func collidingKeys(pairs int) (keys [][]byte) {
+	seen := map[uint32]uint64{}
+	for i := uint64(0); len(keys) < 2*pairs; i++ {
+		hash := hashKey(benchKey(i))
+		if other, taken := seen[hash]; taken {
+			keys = append(keys, benchKey(other), benchKey(i))
+		}
+		seen[hash] = i
+	}
+	return keys
+}
+
+func TestTableFollowsModel(t *testing.T) {
+	keys := append(collidingKeys(2), nil)
+	random := rand.New(rand.NewPCG(1, 2))
+	table, model := newTable(), map[string]uint64{}
+	var frozen map[string]uint64
+	check := func(ascend func(string, func(*record) bool), want map[string]uint64) {
+		t.Helper()
+		var got []string
+		ascend("", func(r *record) bool {
+			if got = append(got, r.key); r.version != want[r.key] {
+				t.Fatalf("%+v, want %v", r, want)
+			}
+			return true
+		})
+		if !slices.Equal(got, slices.Sorted(maps.Keys(want))) {
+			t.Fatalf("keys %q, want %v", got, want)
+		}
+	}
+	for step := uint64(1); step < 5000; step++ {
+		key := keys[random.IntN(len(keys))]
+		switch r, want := table.get(key), model[string(key)]; {
+		case r == nil && want == 0:
+			table.insert(key).version, model[string(key)] = step, step
+		case r != nil && r.version == want:
+			table.delete(key)
+			delete(model, string(key))
+		default:
+			t.Fatalf("%q is %+v, want version %d", key, r, want)
+		}
+		switch step % 50 {
+		case 10:
+			table.freeze()
+			frozen = maps.Clone(model)
+		case 40:
+			check(table.ascendFrozen, frozen)
+			table.thaw()
+		}
+		check(table.ascend, model)
+	}
+	if int(table.last) > 2*len(keys) || table.indexed() != len(model) {
+		t.Errorf("%d places and %d indexed for %d keys", table.last, table.indexed(), len(model))
+	}
+}
+
+func TestBytesPerKey(t *testing.T) {
+	const keys, most = 30_000, 16 + 256 + 100
+	heap := func() int {
+		var m runtime.MemStats
+		runtime.GC()
+		runtime.ReadMemStats(&m)
+		return int(m.HeapAlloc)
+	}
+	before, s := heap(), New()
+	load(s, keys)
+	if each := (heap() - before) / s.Len(); each > most {
+		t.Errorf("a key takes %d bytes, want %d at most", each, most)
+	}
+}
