@@ -241,7 +241,7 @@ func (r *reader) name(b []byte) string {
 func (r *reader) makeRoom(need int) {
 	waiting := r.buf[r.begin:r.end]
 	switch {
-	case len(waiting) == 0 && len(r.buf) > keepBytes:
+	case len(waiting) == 0 && len(r.buf) > keepBytes+readBytes: // a full batch of entries is a little longer than keepBytes
 		r.buf = make([]byte, readBytes)
 	case len(waiting) == len(r.buf):
 		r.buf = make([]byte, min(need, 2*len(r.buf)))

@@ -15,9 +15,10 @@ import (
 // What it holds is bounded by [MaxRequestBytes] and by twice what was received: a
 // length that is only announced takes no memory.
 type parser struct {
-	chunk      []byte // what has been received; the next bytes are read behind it, up to its capacity
-	pos        int    // in chunk, the first byte that is not parsed
-	chunkBytes int    // capacity of the next chunk
+	chunk       []byte // what has been received; the next bytes are read behind it, up to its capacity
+	pos         int    // in chunk, the first byte that is not parsed
+	chunkBytes  int    // capacity of the next chunk
+	provenBytes int    // length of the longest argument that has arrived in full
 
 	// The command at hand.
 	args          [][]byte
@@ -40,12 +41,18 @@ func newParser() *parser { return &parser{chunkBytes: minChunkBytes, argBytes: u
 
 // buffer returns where to read to. What was read is reported to received.
 func (p *parser) buffer() []byte {
-	if cap(p.chunk)-len(p.chunk) < minChunkBytes/8 {
-		rest := p.chunk[p.pos:]
+	rest, whole := p.chunk[p.pos:], p.argBytes+len("\r\n")
+	switch {
+	case p.argBytes >= maxChunkBytes/2 && p.argBytes <= 2*p.provenBytes && len(rest) < whole:
+		// A connection that has sent long arguments is believed, and the next is read into its place.
+		if cap(rest) < whole {
+			p.chunk, p.pos = append(make([]byte, 0, whole), rest...), 0
+		}
+	case cap(p.chunk)-len(p.chunk) < minChunkBytes/8:
 		// Of an argument that is still coming expect as many bytes as have come: so chunks double.
 		expected := 0
 		if p.argBytes != unknownLength {
-			expected = max(0, min(p.argBytes+len("\r\n")-len(rest), len(rest)))
+			expected = max(0, min(whole-len(rest), len(rest)))
 		}
 		chunk := make([]byte, len(rest), max(p.chunkBytes, len(rest)+max(expected, minChunkBytes/2)))
 		copy(chunk, rest)
@@ -60,6 +67,8 @@ func (p *parser) received(n int) {
 	full := len(p.chunk)+n == cap(p.chunk)
 	p.chunk = p.chunk[:len(p.chunk)+n]
 	switch {
+	case p.argBytes >= maxChunkBytes/2:
+		p.chunkBytes = minChunkBytes // what it gets of another long argument has to be copied
 	case full && n >= p.chunkBytes/2:
 		p.chunkBytes = min(2*p.chunkBytes, maxChunkBytes)
 	case n < p.chunkBytes/8:
@@ -197,6 +206,7 @@ func (p *parser) parseArgument() (bool, error) {
 		return false, protocolError("expected CRLF after a bulk string")
 	}
 	p.args = append(p.args, p.chunk[p.pos:end:end])
+	p.provenBytes = max(p.provenBytes, p.argBytes)
 	p.pos, p.argBytes = end+len("\r\n"), unknownLength
 	p.missingArgs--
 	return true, nil

@@ -148,6 +148,23 @@ func TestAnnouncedLengthsReserveNothing(t *testing.T) {
 	}
 }
 
+func TestLongArgumentIsReadIntoItsPlace(t *testing.T) {
+	const n = 1 << 20
+	p, value := newParser(), strings.Repeat("abcd", n/4)
+	head := fmt.Sprintf("*1\r\n$%d\r\n", n)
+	feed(p, []byte(head+value+"\r\n"+head+value[:3]), 1000)
+	if room := len(p.buffer()); room != n-3+len("\r\n") {
+		t.Errorf("room for %d bytes of the second argument", room)
+	}
+	got, err := feed(p, fmt.Appendf(nil, "%s\r\n*1\r\n$%d\r\n", value[3:], 3*n), 1000)
+	if err != nil || len(got) != 1 || got[0] != fmt.Sprintf("%q", []string{value}) {
+		t.Errorf("%d commands, %v", len(got), err)
+	}
+	if room := len(p.buffer()); room > maxChunkBytes {
+		t.Errorf("room for %d bytes of an argument far longer than any before", room)
+	}
+}
+
 func TestArgumentsStayWhatTheyAre(t *testing.T) {
 	p := newParser()
 	var kept [][]byte
