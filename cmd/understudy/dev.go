@@ -115,7 +115,7 @@ func dev(ctx context.Context, f devFlags, out, errs io.Writer) (err error) {
 	if err != nil {
 		return usage(err)
 	}
-	respectMemoryLimit(log)
+	tuneCollector(log)
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
 	go secured.watch(ctx)

@@ -3,10 +3,7 @@ package main
 import (
 	"fmt"
 	"log/slog"
-	"math"
 	"syscall"
-
-	"github.com/KimMachineGun/automemlimit/memlimit"
 
 	"github.com/understudy-kv/understudy/actors/tcp"
 	"github.com/understudy-kv/understudy/ring"
@@ -67,17 +64,5 @@ func (d descriptors) warn(log *slog.Logger) {
 	case d.redis < maxRedisClients:
 		log.Warn("few files may be open, so fewer Redis clients can be connected: raise 'ulimit -n' if they are not enough",
 			"files", d.limit, "clients", d.redis, "usual", maxRedisClients)
-	}
-}
-
-// respectMemoryLimit has the garbage collector keep below the limit of the container, which
-// would end the process. GOMEMLIMIT wins. What cannot be found out changes nothing.
-func respectMemoryLimit(log *slog.Logger) {
-	switch limit, err := memlimit.Set(); {
-	case err != nil:
-		log.Debug("it is not known how much memory there may be", "error", err)
-	case limit < math.MaxInt64:
-		log.Info("the garbage collector keeps memory below a limit, that of GOMEMLIMIT or 90 % of that of the container",
-			"MiB", limit/mib)
 	}
 }

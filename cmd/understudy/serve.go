@@ -227,7 +227,7 @@ func serve(ctx context.Context, f serveFlags, out, errs io.Writer) (err error) {
 	if c.security, err = f.tls.load(c.self.Address, c.log); err != nil {
 		return usage(err)
 	}
-	respectMemoryLimit(c.log)
+	tuneCollector(c.log)
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
 	c.failed = fail

@@ -1,0 +1,53 @@
+package main
+
+import (
+	"log/slog"
+	"math"
+	"os"
+	"runtime"
+	"runtime/debug"
+	"runtime/metrics"
+	"sync"
+
+	"github.com/KimMachineGun/automemlimit/memlimit"
+)
+
+// Go lets a heap double between two collections. That of a node is mostly data that stays, so a
+// large one gets less: headroomBytes, or leastGCPercent if that is more.
+const (
+	headroomBytes    = 112 * mib
+	leastGCPercent   = 20
+	defaultGCPercent = 100
+)
+
+var pacing sync.Once
+
+// tuneCollector sets the garbage collector up for a node, and has it keep below the limit of the
+// container, which would end the process. GOGC and GOMEMLIMIT win.
+func tuneCollector(log *slog.Logger) {
+	if os.Getenv("GOGC") == "" && os.Getenv("GOMEMLIMIT") == "" {
+		pacing.Do(func() { paceCollector(defaultGCPercent) })
+	}
+	switch limit, err := memlimit.Set(); {
+	case err != nil:
+		log.Debug("it is not known how much memory there may be", "error", err)
+	case limit < math.MaxInt64:
+		log.Info("the garbage collector keeps memory below a limit, that of GOMEMLIMIT or 90 % of that of the container",
+			"MiB", limit/mib)
+	}
+}
+
+// paceCollector sets GOGC, which was before, by the live heap: now and after each collection.
+func paceCollector(before int) {
+	live := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
+	metrics.Read(live)
+	percent := gcPercent(live[0].Value.Uint64())
+	if percent != before {
+		debug.SetGCPercent(percent)
+	}
+	runtime.AddCleanup(new(*byte), paceCollector, percent) // garbage at once
+}
+
+func gcPercent(liveBytes uint64) int {
+	return int(min(max(100*headroomBytes/max(liveBytes, 1), leastGCPercent), defaultGCPercent))
+}
