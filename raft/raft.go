@@ -137,6 +137,9 @@ type Config struct {
 	// TrailingBytes is how much of the log is kept from before the newest snapshot, for
 	// followers that are a little behind.
 	TrailingBytes int
+	// LaggingBytes is how much a leader keeps instead, at most, if that spares a follower the
+	// snapshot.
+	LaggingBytes int
 }
 
 // Validate says what is wrong with c, if anything.

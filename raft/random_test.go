@@ -131,7 +131,7 @@ func (w *world) config(i int) Config {
 		ID: ID(i + 1), ElectionTimeout: testElection, HeartbeatInterval: testHeartbeat, ClockDrift: 0.1,
 		Leases: w.leases, Preferred: i == 0,
 		BatchBytes: 1000, InflightMessages: 8, InflightBytes: 4000, UncommittedBytes: 10000,
-		TrailingBytes: w.trailing, QuiesceAfter: w.rest,
+		TrailingBytes: w.trailing, LaggingBytes: 2 * w.trailing, QuiesceAfter: w.rest,
 	}
 	if w.tiny {
 		c.BatchBytes, c.InflightMessages, c.InflightBytes, c.UncommittedBytes = 1, 2, 100, 300

@@ -282,6 +282,7 @@ func (s *scriptRun) group(a args) {
 	a.set("inflight", &s.config.InflightMessages)
 	a.set("inflight-bytes", &s.config.InflightBytes)
 	a.set("uncommitted", &s.config.UncommittedBytes)
+	a.set("lagging", &s.config.LaggingBytes)
 	a.set("trailing", &s.config.TrailingBytes)
 	for id := range ID(a.get("voters")) {
 		s.config.Voters = append(s.config.Voters, id+1)

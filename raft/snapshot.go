@@ -100,7 +100,23 @@ func (r *Replica) snapshotCaptured(s Snapshot) {
 	assert(s.Equal(r.snapshotAt(s.Index)), "the state is %v; captured was %v", r.snapshotAt(s.Index), s)
 	r.members.compact(s.Index, s.Configuration)
 	r.setSnapshot(s)
-	r.log.compact(s.Index, r.config.TrailingBytes)
+	r.log.compact(s.Index, r.trailingBytes(s.Index))
+}
+
+// trailingBytes returns how much to keep of the log up to the entry i.
+func (r *Replica) trailingBytes(i Index) int {
+	keep := r.config.TrailingBytes
+	if l, leading := r.role.(*leader); leading {
+		for _, p := range l.followers {
+			if p.match < r.log.base.Index || p.match >= i {
+				continue
+			}
+			if lacks := r.log.sizeBetween(p.match, i); lacks <= r.config.LaggingBytes {
+				keep = max(keep, lacks)
+			}
+		}
+	}
+	return keep
 }
 
 // setSnapshot makes s the newest snapshot. It is in the next Save, and the entries up to

@@ -22,7 +22,7 @@ type settings struct {
 	generation int
 	password   passwordPath
 
-	electionFlag *pflag.Flag
+	electionFlag, snapshotsFlag *pflag.Flag
 }
 
 const (
@@ -57,7 +57,9 @@ func (s *settings) add(flags *pflag.FlagSet) {
 	flags.DurationVar(&s.heartbeat, "heartbeat", s.heartbeat, "how often a leader that has nothing to say says so")
 	flags.IntVar(&s.snapshots, "snapshot-every", s.snapshots,
 		"MiB written to a partition before its whole state goes to disk, where each write counts about 200 bytes more than "+
-			"its value; as many as the state has, if more, up to 16 times this")
+			"its value; as many as the state has, if more, up to 16 times this;\n"+
+			"unless this is given, earlier when the logs of all partitions together are long")
+	s.snapshotsFlag = flags.Lookup("snapshot-every")
 	flags.IntVar(&s.rate, "snapshot-rate", s.rate, "MiB of snapshots sent to other nodes each second; 0: without limit")
 	flags.IntVar(&s.generation, "journal-generation", s.generation,
 		"MiB that the journal grows before what is of no use in it goes; bounds the time of a start")
@@ -106,6 +108,9 @@ func (s settings) apply(c node.Config) node.Config {
 	c.Raft.ElectionTimeout, c.Raft.HeartbeatInterval = s.election, s.heartbeat
 	c.SnapshotBytes = s.snapshots * mib
 	c.Raft.TrailingBytes = c.SnapshotBytes / 4
+	if s.snapshotsFlag != nil && s.snapshotsFlag.Changed {
+		c.Logs = node.LogLimits{}
+	}
 	c.Snapshots.BytesPerSecond = s.rate * mib
 	c.GenerationBytes = s.generation * mib
 	return c

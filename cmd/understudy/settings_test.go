@@ -26,6 +26,9 @@ func TestSettingsReachNode(t *testing.T) {
 	if c.Raft.Leases || c.Raft.ClockDrift != 0.1 || c.Raft.ElectionTimeout != 3*time.Second || c.Raft.HeartbeatInterval != time.Second/2 {
 		t.Errorf("the settings of groups are %+v", c.Raft)
 	}
+	if c.Logs != (node.LogLimits{}) {
+		t.Errorf("snapshots come earlier than was asked for: %+v", c.Logs)
+	}
 	if c.SnapshotBytes != 8*mib || c.Raft.TrailingBytes != 2*mib || c.Snapshots.BytesPerSecond != 2*mib || c.GenerationBytes != 32*mib {
 		t.Errorf("snapshots after %d bytes, and %d are kept; %d a second; generations of %d",
 			c.SnapshotBytes, c.Raft.TrailingBytes, c.Snapshots.BytesPerSecond, c.GenerationBytes)
@@ -35,7 +38,7 @@ func TestSettingsReachNode(t *testing.T) {
 func TestDefaultSettings(t *testing.T) {
 	want := node.Default(ring.Map{})
 	if c := defaults().apply(want); c.Raft.ElectionTimeout != want.Raft.ElectionTimeout || c.Raft.TrailingBytes != want.Raft.TrailingBytes ||
-		c.SnapshotBytes != want.SnapshotBytes || c.GenerationBytes != want.GenerationBytes || c.Snapshots != want.Snapshots {
+		c.SnapshotBytes != want.SnapshotBytes || c.GenerationBytes != want.GenerationBytes || c.Snapshots != want.Snapshots || c.Logs != want.Logs {
 		t.Errorf("%+v, want %+v", c, want)
 	}
 }

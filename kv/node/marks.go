@@ -13,6 +13,7 @@ const (
 	markOwnersMoved     = "node/owners-moved"
 	markHostedEarly     = "node/hosted-before-recovery"
 	markHostedDamaged   = "node/hosted-damaged"
+	markLogsFull        = "node/logs-full"
 	markHandedOver      = "node/handed-over"
 	markKept            = "node/hand-over-incomplete"
 	markLedMeanwhile    = "node/led-while-leaving"
@@ -30,6 +31,7 @@ func Marks() []actors.Mark {
 		{Name: markOwnersMoved, Meaning: "a replica told of other voters than those of the map"},
 		{Name: markHostedEarly, Meaning: "a node was asked to host a group before it had read its journal"},
 		{Name: markHostedDamaged, Meaning: "a group without any record was taken for damaged, because the journal is damaged"},
+		{Name: markLogsFull, Meaning: "the logs of a node were too long together, and the longest was to be compacted"},
 		{Name: markHandedOver, Meaning: "a node that is going to be stopped handed over all that it led"},
 		{Name: markKept, Meaning: "a node that is going to be stopped could not hand over all that it led"},
 		{Name: markLedMeanwhile, Meaning: "a node that is going to be stopped was elected"},

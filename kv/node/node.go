@@ -54,6 +54,8 @@ type Config struct {
 	MaxPending      int
 	SnapshotBytes   int
 	GenerationBytes int
+	// Logs bounds the logs of all replicas together.
+	Logs LogLimits
 	// PieceBytes is how much of a snapshot, or of a copy of the journal, is written at a
 	// time. Zero selects the default of each.
 	PieceBytes int
@@ -87,6 +89,7 @@ func Default(m ring.Map) Config {
 		MaxPending:      1 << 14,
 		SnapshotBytes:   16 << 20,
 		GenerationBytes: journal.DefaultGenerationBytes,
+		Logs:            LogLimits{Operations: 128 << 10, Bytes: 64 << 20},
 		Snapshots:       snapshot.Config{BytesPerSecond: 64 << 20},
 		StatusTimeout:   time.Second,
 	}
@@ -124,6 +127,7 @@ type Node struct {
 type hostedPeer struct {
 	group raft.GroupID
 	ref   actors.Ref
+	log   peer.LogSize // as last reported
 }
 
 // CaughtUp tells a node that its replicas have caught up with their leaders; [NodeStatus] then
@@ -167,6 +171,8 @@ func (n *Node) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 		n.host(ctx, m.Group)
 	case peer.LeaderInfo:
 		n.leaderChanged(ctx, m)
+	case peer.LogSize:
+		n.logGrew(ctx, m)
 	case peer.ClockOffset:
 		n.clock = m
 	case peer.NodeLiveness:
@@ -305,7 +311,7 @@ func (n *Node) spawn(ctx actors.Context, group raft.GroupID, s raft.State) {
 	}
 	ref := ctx.Spawn(message.PeerName(group), peer.New(c))
 	i, _ := n.find(group)
-	n.peers = slices.Insert(n.peers, i, hostedPeer{group, ref})
+	n.peers = slices.Insert(n.peers, i, hostedPeer{group: group, ref: ref})
 	for _, id := range n.silent {
 		ctx.Send(ref, peer.NodeLiveness{Node: id, Silent: true, Unmet: n.unmet})
 	}
@@ -315,7 +321,7 @@ func (n *Node) spawn(ctx actors.Context, group raft.GroupID, s raft.State) {
 // the founders, whatever the owners are by now: with other first voters after a restart, two majorities
 // of the group need not overlap. The first owner of a partition is its preferred leader.
 func (n *Node) raftConfig(id raft.ID, partition int) raft.Config {
-	c := n.config.Raft
+	c := n.config.Logs.shareTrailing(n.config.Raft, n.config.Map.Partitions())
 	c.ID, c.Voters = id, nil
 	founders := raftIDs(n.config.Map.FoundersOf(partition))
 	if !slices.Contains(founders, id) {

@@ -17,6 +17,7 @@ type generation struct {
 	log         string // its name on disk
 	bytes       int    // of its records
 	copiedBytes int    // of those among them that repeat what earlier generations held
+	announced   bool   // peers know that it is going to be copied
 }
 
 const logPrefix = "journal-"
@@ -109,12 +110,23 @@ func (j *Journal) requestSnapshots(ctx actors.Context) {
 			return
 		}
 		excess -= g.bytes
-		to := g.sender
-		if to == (actors.Ref{}) {
-			to = j.config.Owner
-		}
 		ctx.Mark(markAsked)
-		ctx.Send(to, Compact{id})
+		ctx.Send(cmp.Or(g.sender, j.config.Owner), Compact{Group: id})
+	}
+}
+
+// announceCopy gives peers the last sixteenth of a generation to replace their entries by
+// snapshots, unless there is little to copy. So many bytes were appended to that generation.
+func (j *Journal) announceCopy(ctx actors.Context, appended int) {
+	lead := j.config.GenerationBytes / 16
+	if j.current.announced || appended < max(j.config.GenerationBytes, j.current.copiedBytes)-lead {
+		return
+	}
+	j.current.announced = true
+	for _, id := range j.replay.ids() {
+		if g := j.replay.groups[id]; g.bytes > j.config.CopyBytes {
+			ctx.Send(cmp.Or(g.sender, j.config.Owner), Compact{Group: id, IfShorter: true})
+		}
 	}
 }
 

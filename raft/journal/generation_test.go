@@ -338,6 +338,24 @@ func TestCompactRequestsAreRepeated(t *testing.T) {
 	}
 }
 
+func TestCopyIsAnnounced(t *testing.T) {
+	w := begin(t, journal.Config{GenerationBytes: 20000, CopyBytes: 1000})
+	w.turn(save(2, 1, 1, 1))
+	for n := uint64(1); w.size("journal-1") < 19500; n++ {
+		w.turn(save(1, n, 1, raft.Index(n)))
+		w.settle()
+	}
+	var told []raft.GroupID
+	for _, e := range w.Sent {
+		if c, is := e.Message.(journal.Compact); is && c.IfShorter {
+			told = append(told, c.Group)
+		}
+	}
+	if !slices.Equal(told, []raft.GroupID{1}) {
+		t.Errorf("told the groups %v, want the long one once", told)
+	}
+}
+
 func TestNoCompactRequestsWhileSmall(t *testing.T) {
 	w := begin(t, small)
 	for n := range raft.Index(300) {

@@ -51,6 +51,9 @@ type Removed struct {
 // owner of the journal if there was none since the start.
 type Compact struct {
 	Group raft.GroupID
+	// IfShorter says that the entries are about to be copied to the next generation, and that a
+	// snapshot is wanted only if it is much shorter than they are.
+	IfShorter bool
 }
 
 // DiskStall tells the owner of the journal that a sync takes too long, or that it has ended.
@@ -191,6 +194,9 @@ func (j *Journal) Flush(ctx actors.Context) {
 		j.requestSnapshots(ctx)
 	}
 	appended := j.current.bytes - j.current.copiedBytes
+	if j.recovery == nil {
+		j.announceCopy(ctx, appended)
+	}
 	switch n := j.next; {
 	case n == nil && j.recovery == nil && appended >= max(j.config.GenerationBytes, j.current.copiedBytes):
 		ctx.Mark(markBegun)

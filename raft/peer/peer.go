@@ -32,7 +32,7 @@ type Config struct {
 	State     raft.State
 	Journal   actors.Ref
 	Snapshots actors.Ref
-	// Owner is sent [LeaderInfo], [ClockOffset] and [Removed].
+	// Owner is sent [LeaderInfo], [ClockOffset], [LogSize] and [Removed].
 	Owner actors.Ref
 	// Unmet are the nodes that have not recorded yet that this node runs a new process.
 	// Their replicas are sent nothing, so that they cannot rely on promises that the disk
@@ -148,7 +148,7 @@ func (p *Peer) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 		p.loaded(ctx, m)
 		return
 	case journal.Compact:
-		p.requestSnapshot()
+		p.requestSnapshot(m)
 		return
 	case journal.Removed:
 		p.removalDurable(ctx)
@@ -265,6 +265,7 @@ func (p *Peer) Flush(ctx actors.Context) {
 	p.refuseReads(ctx, out.Refused)
 	p.fetch(ctx, out.Fetch)
 	p.maybeCapture(ctx)
+	p.reportLogSize(ctx)
 	p.notifyOwner(ctx)
 	if out.More {
 		ctx.After(0, applyMore{})

@@ -10,12 +10,22 @@ import (
 	"github.com/understudy-kv/understudy/raft/snapshot"
 )
 
+// LogSize tells the owner of a peer how much was applied since the last snapshot began, and how
+// long the newest snapshot is. The owner may answer with [journal.Compact].
+type LogSize struct {
+	Group             raft.GroupID
+	Operations, Bytes int
+	StateBytes        int
+}
+
 // snapshotState is what a peer knows of snapshots.
 type snapshotState struct {
 	newestIndex  raft.Index // of the newest one that was captured or restored
 	newestBytes  int        // length of that one
 	appliedBytes int        // applied since the last capture began, with overhead
 	countedWork  uint64     // operations of the state machine that appliedBytes has counted
+	capturedWork uint64     // countedWork when the last capture began
+	reported     LogSize    // to the owner
 	requested    bool       // begin one before it is due
 	truncation   truncationPoint
 	capturing    *capture // or nil
@@ -40,8 +50,11 @@ type capture struct {
 
 // requestSnapshot asks for a snapshot before it is due. The one being written is new enough
 // unless much has been applied since it began.
-func (p *Peer) requestSnapshot() {
+func (p *Peer) requestSnapshot(m journal.Compact) {
 	s := &p.snapshots
+	if m.IfShorter && s.newestBytes > s.appliedBytes/2 {
+		return
+	}
 	if s.capturing == nil || s.appliedBytes >= s.capturing.logBytes/4 {
 		s.requested = true
 	}
@@ -89,7 +102,23 @@ func (p *Peer) maybeCapture(ctx actors.Context) {
 	}
 	s.capturing = &capture{snapshot: next, state: p.machine.Capture(), logBytes: s.appliedBytes}
 	s.requested, s.appliedBytes = false, 0
+	s.capturedWork = s.countedWork
 	p.writePiece(ctx)
+}
+
+// A log is reported each time it has grown by a part of [Config.SnapshotBytes].
+const (
+	logReports       = 256
+	leastReportBytes = 1 << 10
+)
+
+func (p *Peer) reportLogSize(ctx actors.Context) {
+	s := &p.snapshots
+	step := max(p.config.SnapshotBytes/logReports, leastReportBytes)
+	if grown := s.appliedBytes - s.reported.Bytes; grown < 0 || grown >= step {
+		s.reported = LogSize{p.config.Group, int(s.countedWork - s.capturedWork), s.appliedBytes, s.newestBytes}
+		ctx.Send(p.config.Owner, s.reported)
+	}
 }
 
 func (p *Peer) writePiece(ctx actors.Context) {
@@ -280,6 +309,6 @@ func (p *Peer) useRestored(r *restore) {
 	p.machine = r.machine
 	p.applied, p.appliedStamp = r.snapshot.Index, r.snapshot.Stamp
 	s.newestIndex, s.newestBytes = r.snapshot.Index, r.bytes
-	s.appliedBytes, s.countedWork = 0, 0
+	s.appliedBytes, s.countedWork, s.capturedWork = 0, 0, 0
 	p.checksums.own = nil
 }

@@ -163,6 +163,21 @@ func TestNextSnapshotAfterLongCapture(t *testing.T) {
 	expect(t, "when that is done", asked(s.take()), "write 8@1 #0 last=false", "keep 4@1")
 }
 
+func TestCompactIfShorter(t *testing.T) {
+	s := few(t, 1000)
+	s.follow(200)
+	s.turn(journal.Compact{Group: group})
+	s.keep()
+	s.saved()
+	s.follow(201)
+	s.take()
+	s.turn(journal.Compact{Group: group, IfShorter: true})
+	expect(t, "with a log shorter than the state", asked(s.take()))
+	s.follow(400)
+	s.turn(journal.Compact{Group: group, IfShorter: true})
+	expect(t, "with a longer one", asked(s.take()), "write 400@1 #0 last=false")
+}
+
 func TestCompactIsDoneOnce(t *testing.T) {
 	s := few(t, 1000)
 	s.turn(journal.Compact{Group: group})
