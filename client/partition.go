@@ -55,7 +55,12 @@ type leaderSearch struct {
 	rounds    int
 	startedAt time.Duration
 	nextRound time.Duration
+	nextMap   time.Duration // from when on a round asks for the map, too
 }
+
+// An election may end at any moment. So the pause between two rounds of a search is at most this share of
+// the time that it has taken, or a quarter of ActorConfig.Silence if that is more.
+const searchPauseShare = 16
 
 // markDirty has the next Flush call p.sendQueued.
 func (p *partition) markDirty() {
@@ -91,10 +96,12 @@ func (p *partition) askOwners(ctx actors.Context) {
 		p.endSearch()
 		return
 	}
-	if p.search.rounds > 0 {
+	pause := a.backoff(ctx, p.search.rounds)
+	if p.search.rounds > 0 && a.now >= p.search.nextMap {
 		a.askForMap(ctx)
+		p.search.nextMap = a.now + pause
 	}
-	p.search.nextRound = a.now + a.backoff(ctx, p.search.rounds)
+	p.search.nextRound = a.now + min(pause, max(a.config.Silence/4, (a.now-p.search.startedAt)/searchPauseShare))
 	if p.relayed {
 		p.search.nextRound = a.now + a.config.Resend
 	}
