@@ -9,6 +9,10 @@ import (
 // cannot win disturbs no leader (pre-vote, §9.6 of the dissertation).
 func (r *Replica) preCampaign() {
 	p := &preCandidate{votes: map[ID]bool{r.config.ID: true}, until: r.now + r.electionTimeout()}
+	if r.quickRounds > 0 {
+		r.quickRounds--
+		p.until = r.now + r.quickTimeout()
+	}
 	r.become(p)
 	r.requestVotes(Message{Kind: RequestPreVote, Term: r.vote.Term + 1})
 	r.countPreVotes(p)
@@ -26,12 +30,12 @@ func (r *Replica) requestVotes(m Message) {
 	}
 }
 
-// receiveRequestPreVote promises nothing and changes nothing: the sender may never
-// campaign.
+// receiveRequestPreVote promises nothing: the sender may never campaign.
 func (r *Replica) receiveRequestPreVote(m Message) {
 	electable := m.Term > r.vote.Term && r.healthy() && r.upToDate(m.Index, m.LogTerm)
 	if electable && !r.holdsVoteLease() {
 		r.send(Message{Kind: GrantPreVote, To: m.From, Term: m.Term})
+		r.yieldTo(m.From)
 		return
 	}
 	r.noteIf(electable, preVoteRefusedByLease)
@@ -79,6 +83,7 @@ func (r *Replica) receiveRequestVote(m Message) {
 	if r.vote.For == None {
 		r.setVote(Vote{Term: m.Term, For: m.From})
 	}
+	r.quickRounds = 0
 	r.becomeFollower(None) // draws a new election timeout: another replica campaigns
 	r.send(Message{Kind: GrantVote, To: m.From, Clock: r.wallClock})
 }
@@ -154,6 +159,7 @@ func (r *Replica) healthy() bool { return !r.damaged() && r.floorReached() }
 // holdsVoteLease reports whether this replica gives no vote because there may be a
 // leader: it leads, or it had contact with a leader less than an election timeout ago, or
 // may have had just before it restarted. A leader's lease rests on a majority of these.
+// A hint can end it earlier: see failover.go.
 func (r *Replica) holdsVoteLease() bool {
 	_, leading := r.role.(*leader)
 	return leading || r.now < r.voteLease
@@ -167,8 +173,9 @@ func (r *Replica) holdsVoteLease() bool {
 // contact, the replica would never campaign. So only new messages count. What stale messages say
 // about the log is still true.
 type leaderContact struct {
-	term  Term
-	round uint64
+	term      Term
+	round     uint64
+	leaseTime time.Duration // of that leader
 }
 
 // isNew reports whether m, from the leader of the current term, is certainly newer than all that it
@@ -209,13 +216,17 @@ func (r *Replica) receiveFromLeader(m Message) *follower {
 		f = r.becomeFollower(m.From)
 	}
 	if r.contact.term != m.Term {
-		r.contact = leaderContact{term: m.Term}
+		r.contact = leaderContact{term: m.Term, leaseTime: r.config.ElectionTimeout}
+	}
+	if m.LeaseTime > 0 {
+		r.contact.leaseTime = min(m.LeaseTime, r.config.ElectionTimeout)
 	}
 	if m.Kind == Heartbeat || m.Kind == Quiesce {
 		r.contact.round = m.Round
 	}
 	f.until = r.now + f.timeout
 	r.voteLease = r.now + r.config.ElectionTimeout
-	r.lastLeader = m.From
+	r.promise = max(r.promise, r.now+r.contact.leaseTime)
+	r.lastLeader, r.quickRounds = m.From, 0
 	return f
 }

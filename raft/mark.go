@@ -59,6 +59,8 @@ const (
 	wokenByOtherReplica
 	staleHeartbeat
 	staleHeartbeatAnswer
+	leaderSuspected
+	campaignYielded
 
 	marks
 )
@@ -118,6 +120,8 @@ var marksTable = [marks]markText{
 	wokenByOtherReplica:       {"rest-ended-by-stranger", "a quiesced follower was woken by a replica that is not its leader"},
 	staleHeartbeat:            {"stale-word-of-leader", "a heartbeat that is repeated or late did not count as a sign of life"},
 	staleHeartbeatAnswer:      {"stale-answer-of-follower", "an answer to a heartbeat that is late did not count as a sign of life"},
+	leaderSuspected:           {"leader-suspected", "a follower got a hint that the process of its leader has ended"},
+	campaignYielded:           {"campaign-yielded", "a replica put off its campaign for one to which it granted a pre-vote"},
 }
 
 // String returns the name of the mark: raft/ and what happened.

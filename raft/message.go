@@ -2,6 +2,7 @@ package raft
 
 import (
 	"fmt"
+	"time"
 
 	"google.golang.org/protobuf/encoding/protowire"
 
@@ -130,6 +131,9 @@ type Message struct {
 	// Clock is a time of day: in a Heartbeat that of the group, in GrantVote and
 	// AcceptHeartbeat that of the sender. Zero: it was not told.
 	Clock Stamp
+	// LeaseTime, in a Heartbeat, is for how long From relies on the vote lease of To. It is the same
+	// throughout a term. Unless it is positive, that is the whole election timeout.
+	LeaseTime time.Duration
 }
 
 // String prints the message on one line, entries as their positions.
@@ -221,7 +225,8 @@ func (m Message) AppendTo(b []byte) []byte {
 	b = field.AppendBool(b, 11, m.Forced)
 	b = field.AppendBytes(b, 12, m.Data)
 	b = field.AppendBool(b, 13, m.Abstains)
-	return field.AppendNumber(b, 14, uint64(m.Clock))
+	b = field.AppendNumber(b, 14, uint64(m.Clock))
+	return field.AppendNumber(b, 15, uint64(m.LeaseTime))
 }
 
 // DecodeMessage is the inverse of [Message.AppendTo]. Data, also that of entries,
@@ -259,6 +264,8 @@ func DecodeMessage(b []byte) (Message, error) {
 			m.Abstains = d.Bool()
 		case 14:
 			m.Clock = Stamp(d.Uint())
+		case 15:
+			m.LeaseTime = time.Duration(d.Uint())
 		}
 	}
 	if err := d.Err("raft message"); err != nil {

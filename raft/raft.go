@@ -120,6 +120,9 @@ type Config struct {
 	ClockDrift float64
 	// Leases lets a leader answer reads without a round of messages.
 	Leases bool
+	// FastFailover shortens the wait for an election after Input.Ended and after a restart, at the
+	// price of a shorter lease. The replicas of a group may differ in it.
+	FastFailover bool
 	// Preferred is set for the preferred leader of the group: its first election timeout
 	// is short.
 	Preferred bool
@@ -205,8 +208,10 @@ type Input struct {
 	Liveness []Liveness
 	// MovedTo is where the caller believes the group to be, for as long as it believes that this replica
 	// is no member. These replicas are asked as well: all that the log names may be gone for good.
-	MovedTo   []ID
-	Messages  []Message
+	MovedTo  []ID
+	Messages []Message
+	// Ended are members whose process seems to have ended. Such a hint may be false or missing.
+	Ended     []ID
 	Proposals []Proposal
 	// NoOp asks a leader for an empty entry, so that there is a newer state to capture
 	// than that of the newest snapshot. Like any proposal it may be refused; there is no
@@ -333,16 +338,18 @@ type Replica struct {
 	delivered Index // the last one handed out in Output.Committed
 	// voteLease is the time until which this replica gives no vote, because it may have a
 	// leader. It survives every change of role and term.
-	voteLease  time.Duration
-	contact    leaderContact
-	lastLeader ID // may be the only other replica that this one knows
-	repair     repair
-	floor      Floor // State.Floor
-	wasMember  bool  // a configuration above the floor has named this replica
-	query      membershipQuery
-	silent     []ID // from Input.Liveness; sorted
-	refused    uint64
-	out        Output
+	voteLease   time.Duration
+	promise     time.Duration // the end of the part of voteLease that a leader may rely on
+	quickRounds int           // of pre-votes, that are left: see failover.go
+	contact     leaderContact
+	lastLeader  ID // may be the only other replica that this one knows
+	repair      repair
+	floor       Floor // State.Floor
+	wasMember   bool  // a configuration above the floor has named this replica
+	query       membershipQuery
+	silent      []ID // from Input.Liveness; sorted
+	refused     uint64
+	out         Output
 }
 
 // New returns a replica that continues from the state s at the time now. The function rand returns
@@ -378,9 +385,11 @@ func New(c Config, s State, now time.Duration, rand func(n int) int) *Replica {
 	// anew. In term zero it had none, because it answers a leader only after it has saved
 	// the term. Then it may vote at once, and campaign early if it is preferred.
 	f := r.becomeFollower(None)
-	r.voteLease = r.now
+	r.voteLease, r.promise = r.now, r.now
 	if r.vote.Term > 0 {
 		r.voteLease = r.now + c.ElectionTimeout
+		r.promise = r.voteLease
+		r.campaignSoon(f)
 	} else if c.Preferred {
 		f.until = r.now + c.HeartbeatInterval
 	}
@@ -408,6 +417,7 @@ func (r *Replica) Step(in *Input) *Output {
 	for i := range in.Messages {
 		r.receive(&in.Messages[i])
 	}
+	r.suspectLeader(in.Ended)
 
 	// What is asked for.
 	if l, leading := r.role.(*leader); leading && in.hasWork() {

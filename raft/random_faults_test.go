@@ -383,6 +383,16 @@ func (w *world) liveness(i int) (news []Liveness) {
 	return news
 }
 
+// drawHints tells host i now and then that those have ended which are down, or only cut off.
+func (w *world) drawHints(i int) (ended []ID) {
+	for j, h := range w.hosts {
+		if id := ID(j + 1); (h.replica == nil || w.blocked[[2]ID{id, ID(i + 1)}]) && w.random.IntN(20) == 0 {
+			ended = append(ended, id)
+		}
+	}
+	return ended
+}
+
 // crashQuiescedLeader crashes a host. It comes back soon, unless the others can do without it.
 func (w *world) crashQuiescedLeader(h *host) {
 	w.marks["quiesced leader crashes"]++

@@ -21,6 +21,7 @@ type conditions struct {
 	crash, cut, pause    float64
 	syncing              float64 // how likely a disk finishes something in a tick
 	leases               bool
+	fast                 uint // a bit for each host with FastFailover
 	tiny                 bool // limits
 	proposals, questions float64
 	pace                 time.Duration // of time and messages
@@ -49,6 +50,7 @@ func drawConditions(r *rand.Rand) conditions {
 		captures: maybe(0.2), trailing: r.IntN(4) * 80, churn: drawChurn(r),
 		damage: maybe(1), rest: r.IntN(4),
 	}
+	w.fast = r.Uint() | r.Uint()
 	w.skew(r)
 	if w.rest > 0 && r.IntN(2) == 0 {
 		w.proposals, w.questions = 0.002, 0.002 // so that there is work to wake for
@@ -129,7 +131,7 @@ func newWorld(seed uint64, size int) *world {
 func (w *world) config(i int) Config {
 	c := Config{
 		ID: ID(i + 1), ElectionTimeout: testElection, HeartbeatInterval: testHeartbeat, ClockDrift: 0.1,
-		Leases: w.leases, Preferred: i == 0,
+		Leases: w.leases, Preferred: i == 0, FastFailover: w.fast>>i&1 == 1,
 		BatchBytes: 1000, InflightMessages: 8, InflightBytes: 4000, UncommittedBytes: 10000,
 		TrailingBytes: w.trailing, LaggingBytes: 2 * w.trailing, QuiesceAfter: w.rest,
 	}
@@ -248,11 +250,12 @@ func (w *world) turn(i int, h *host, inbox []Message) {
 		Change:    w.drawChange(h),
 		Transfer:  w.drawTransfer(),
 		Liveness:  w.liveness(i),
+		Ended:     w.drawHints(i),
 	}
 	w.capture(h)
 	stored := w.store(h, &in)
 	if !synced && !stored && in.Now < h.replica.Deadline() && in.Change == nil && in.Transfer == None &&
-		len(in.Messages)+len(in.Proposals)+len(in.Reads)+len(in.Liveness) == 0 {
+		len(in.Messages)+len(in.Proposals)+len(in.Reads)+len(in.Liveness)+len(in.Ended) == 0 {
 		return
 	}
 	before := h.replica.Status().Quiesced

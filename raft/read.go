@@ -96,13 +96,14 @@ func (r *Replica) startRound(l *leader) {
 		p.health.request(s.lastRound, r.now)
 		held := r.log.position(p.match) // zero if it is compacted
 		r.send(Message{
-			Kind:    Heartbeat,
-			To:      p.id,
-			Index:   held.Index,
-			LogTerm: held.Term,
-			Commit:  r.commit,
-			Round:   s.lastRound,
-			Clock:   clock,
+			Kind:      Heartbeat,
+			To:        p.id,
+			Index:     held.Index,
+			LogTerm:   held.Term,
+			Commit:    r.commit,
+			Round:     s.lastRound,
+			Clock:     clock,
+			LeaseTime: r.leaseTime(),
 		})
 	}
 }
@@ -146,8 +147,8 @@ func (r *Replica) receiveAcceptHeartbeat(m Message) {
 }
 
 // endRounds confirms the reads of the rounds that a majority has answered. The lease begins when the
-// round was sent. The vote leases of the followers begin at that time or later, and last an election
-// timeout on their clocks, which may run faster by ClockDrift.
+// round was sent. The vote leases of the followers begin at that time or later, and last at least the
+// lease time on their clocks, which may run faster by ClockDrift.
 func (r *Replica) endRounds(l *leader) {
 	answered := quorumValue(r.configuration(), func(id ID) uint64 {
 		if id == r.config.ID {
@@ -155,7 +156,7 @@ func (r *Replica) endRounds(l *leader) {
 		}
 		return l.voter(id).answeredRound
 	})
-	length := time.Duration(float64(r.config.ElectionTimeout) * (1 - r.config.ClockDrift))
+	length := time.Duration(float64(r.leaseTime()) * (1 - r.config.ClockDrift))
 	s, done := &l.reads, 0
 	for done < len(s.rounds) && s.rounds[done].number <= answered {
 		o := s.rounds[done]

@@ -23,6 +23,7 @@ type follower struct {
 	until   time.Duration // when it campaigns, unless the leader makes contact
 	// quiesced says that it has no deadline, because its leader has quiesced.
 	quiesced    bool
+	yielded     bool          // it has put off a quick round for another replica
 	clockOffset time.Duration // Status.ClockOffset, from the leader; zero: unknown
 }
 
@@ -133,7 +134,7 @@ func (r *Replica) timeout() {
 		return
 	}
 	if r.mayCampaign() {
-		if _, following := r.role.(*follower); !following {
+		if _, following := r.role.(*follower); !following && r.quickRounds == 0 {
 			r.askIfMember() // an election failed: perhaps because the others have removed this replica
 		}
 		r.preCampaign()

@@ -40,6 +40,7 @@ func (r *Replica) setVote(v Vote) {
 		clear(r.saves.deferred)
 		r.saves.deferred = r.saves.deferred[:0]
 	}
+	r.quickRounds = 0 // an election is under way
 	r.vote = v
 	r.saves.voteSave = r.saves.issued + 1
 }

@@ -152,7 +152,7 @@ func (s *scriptRun) run(line string) {
 
 func (s *scriptRun) commands() map[string]func(args) {
 	return map[string]func(args){
-		"group":    s.group,    // voters=N spare=N and limits: start replicas 1 to N, and more that know no group
+		"group":    s.group,    // voters=N spare=N fast=1,2 and limits: start replicas 1 to N, and more that know no group
 		"state":    s.state,    // N term= vote= snapshot= of= entries=1,1,2x3 damaged=1 floor=2@1: start N anew with this on its disk
 		"wait":     s.wait,     // N: N milliseconds pass
 		"wall":     s.setWall,  // N [ID]: the time of day is set to N, for all or for one
@@ -164,6 +164,7 @@ func (s *scriptRun) commands() map[string]func(args) {
 		"change":   s.change,   // N VOTER... [learners=4,5] [epoch=7]: ask N for these members
 		"transfer": s.transfer, // N TO, or N anyone: ask N to hand over
 		"liveness": s.liveness, // N ABOUT [silent=1]: N is told of the process of ABOUT
+		"ended":    s.ended,    // N ABOUT: N gets a hint that the process of ABOUT has ended
 		"members":  s.members,  // [N]: what each takes for the group
 		"capture":  s.capture,  // N: its state is captured, and durable at once
 		"mark":     s.mark,     // N: its state is captured, and durable when it says
@@ -290,7 +291,9 @@ func (s *scriptRun) group(a args) {
 	for i := range a.get("voters") + a.get("spare") {
 		id := ID(i + 1)
 		s.rands[id] = time.Duration(i) * testHeartbeat
-		s.hosts[id] = newHost(s.configOf(id, a.get("preferred") == uint64(id)), s.now, s.rand(id))
+		c := s.configOf(id, a.get("preferred") == uint64(id))
+		c.FastFailover = slices.Contains(ids(a.named["fast"], ","), id)
+		s.hosts[id] = newHost(c, s.now, s.rand(id))
 	}
 }
 
@@ -400,6 +403,8 @@ func (s *scriptRun) transfer(a args) {
 func (s *scriptRun) liveness(a args) {
 	s.step(a.id(0), Input{Liveness: []Liveness{{ID: a.id(1), Silent: a.get("silent") == 1}}})
 }
+
+func (s *scriptRun) ended(a args) { s.step(a.id(0), Input{Ended: []ID{a.id(1)}}) }
 
 func (s *scriptRun) members(a args) {
 	for _, id := range s.chosenHosts(a) {

@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
@@ -29,6 +30,7 @@ type lane struct {
 	once      sync.Once     // starts the goroutine with the first message
 	retryNow  chan struct{} // a token ends a pause between two dials
 	failed    atomic.Bool   // the last dial
+	hints     int           // how many refused dials are still reported; used by the goroutine only
 
 	mu   sync.Mutex
 	addr string
@@ -127,8 +129,10 @@ func (l *lane) connect() error {
 	l.failed.Store(err != nil)
 	if err != nil {
 		t.counters.failedDials.Add(1)
+		l.reportRefused(err)
 		return err
 	}
+	l.hints = maxHints
 	k := newLink(conn, theirs.Identity, l.class, l.queue)
 	if !l.attach(k, addr) {
 		l.closeLink(k)
@@ -143,6 +147,18 @@ func (l *lane) connect() error {
 	}
 	l.detach(k)
 	return nil
+}
+
+// maxHints is how many refused dials are reported after a connection: more than one, since the first
+// may overtake the last messages of the peer, which come on another connection.
+const maxHints = 3
+
+func (l *lane) reportRefused(err error) {
+	report := l.transport.config.OnRefused
+	if report != nil && l.class == small && l.hints > 0 && errors.Is(err, syscall.ECONNREFUSED) {
+		l.hints--
+		report(l.node)
+	}
 }
 
 // attach makes k the link of the lane, unless the peer has moved in the meantime.

@@ -47,6 +47,10 @@ type Config struct {
 	// Visit, unless nil, is given a function that delivers all messages of one read, and calls it. It may
 	// use the goroutine of the connection for a moment to handle them.
 	Visit func(deliver func())
+	// OnRefused, unless nil, is called when the connection to a server has ended and one of the next
+	// few dials is refused. Its process has probably ended, but a firewall looks the same. It must
+	// not block.
+	OnRefused func(actors.NodeID)
 	// TLS protects all connections if it is not nil. It is used for dialling and for
 	// accepting, so for mutual TLS it holds RootCAs, ClientCAs, ClientAuth and
 	// Certificates. Without ServerName the host dialled must be in the certificate. One of

@@ -129,6 +129,21 @@ func TestPeerRestarts(t *testing.T) {
 	second.talk(a, "hello to you")
 }
 
+func TestRefusedDialsAreReported(t *testing.T) {
+	hints := make(chan actors.NodeID, 100)
+	b := start(t, Config{Node: 2})
+	a := start(t, Config{Node: 1, Peers: map[actors.NodeID]string{2: b.addr()}, OnRefused: func(n actors.NodeID) { hints <- n }})
+	a.talk(b, "hello")
+	b.Close()
+	eventually(t, "failed dials", func() bool {
+		a.Send(a.ref("a"), b.ref("b"), "lost")
+		return a.Stats().FailedDials > maxHints+2
+	})
+	if n := len(hints); n != maxHints || <-hints != 2 {
+		t.Errorf("%d hints, want %d about node 2", n, maxHints)
+	}
+}
+
 // Messages of a process that has ended must not be taken for those of the one that runs.
 func TestNewIncarnationReplacesAcceptedConnections(t *testing.T) {
 	a := start(t, Config{Node: 1})

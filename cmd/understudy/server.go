@@ -24,6 +24,7 @@ import (
 	"github.com/understudy-kv/understudy/client/resp"
 	"github.com/understudy-kv/understudy/kv/node"
 	"github.com/understudy-kv/understudy/kv/wire"
+	"github.com/understudy-kv/understudy/raft/peer"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -198,6 +199,9 @@ func (s *server) connect(c serverConfig, peers net.Listener, limits tcp.Limits) 
 		TLS:         c.security.peers,
 		Foreign:     strayRedis,
 		Log:         c.log,
+		OnRefused: func(id actors.NodeID) {
+			s.engine.Send(actors.Ref{Node: actors.NodeID(c.self.ID), Name: wire.Name}, peer.NodeEnded{Node: id})
+		},
 	})
 	if err == nil {
 		s.engine.SetTransport(s.transport)

@@ -325,6 +325,7 @@ func (h *heartbeats) recordContact(ctx actors.Context, m *member, b Heartbeat) {
 		ctx.Mark(markMemberBack)
 	case m.run != 0 && m.run != b.RunID:
 		ctx.Mark(markMemberRestarted)
+		ctx.Send(h.owner, peer.NodeEnded{Node: m.id}) // it may have been back before a dial was refused
 	}
 	if !m.hearing.Silent && m.run == b.RunID {
 		return

@@ -79,6 +79,7 @@ func Default(m ring.Map) Config {
 			QuiesceAfter:      20,
 			ClockDrift:        0.2, // NTP slews a clock by up to a twelfth, another one the other way
 			Leases:            true,
+			FastFailover:      true,
 			BatchBytes:        1 << 20,
 			InflightMessages:  64,
 			InflightBytes:     16 << 20,
@@ -99,6 +100,7 @@ func Default(m ring.Map) Config {
 type Node struct {
 	config       Config
 	self         actors.NodeID
+	startedAt    time.Duration
 	joined       bool
 	recovered    bool
 	damaged      bool           // the journal has lost records at some time, perhaps whole groups
@@ -177,6 +179,10 @@ func (n *Node) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 		n.clock = m
 	case peer.NodeLiveness:
 		n.forwardLiveness(ctx, m)
+	case peer.NodeEnded:
+		for _, p := range n.peers {
+			ctx.Send(p.ref, m)
+		}
 	case peer.Removed:
 		n.peerRemoved(ctx, from, m)
 	case peer.ReAdded:
@@ -222,7 +228,7 @@ func (n *Node) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 // start starts the heartbeats. Journal and peers start once these have made sure that the disk
 // is the one that other nodes know.
 func (n *Node) start(ctx actors.Context) {
-	n.self = ctx.Self().Node
+	n.self, n.startedAt = ctx.Self().Node, ctx.Now()
 	if n.mayServe(ctx, n.config.Map) {
 		n.updateMembers()
 		ctx.Spawn(heartbeatsName, newHeartbeats(ctx.Self(), n.config.Map, n.config.Raft.HeartbeatInterval, n.config.Raft.ElectionTimeout))
@@ -305,6 +311,9 @@ func (n *Node) spawn(ctx actors.Context, group raft.GroupID, s raft.State) {
 		Unmet:         n.unmet,
 		Members:       n.members,
 		MovedTo:       n.movedTo(n.config.Map, group),
+	}
+	if !n.recovered && s.Vote.Term > 0 {
+		c.Waited = ctx.Now() - n.startedAt
 	}
 	if group == wire.DirectoryGroup {
 		c.Label, c.SnapshotBytes = slog.String("group", "directory"), min(c.SnapshotBytes, directorySnapshotBytes)

@@ -29,7 +29,10 @@ type Config struct {
 	Group raft.GroupID
 	Raft  raft.Config
 	// State is what the journal recovered for this group: the zero State if nothing.
-	State     raft.State
+	State raft.State
+	// Waited is for how long the process had run when the peer was spawned, if State is from an
+	// earlier process. It counts towards the vote lease after a restart.
+	Waited    time.Duration
 	Journal   actors.Ref
 	Snapshots actors.Ref
 	// Owner is sent [LeaderInfo], [ClockOffset], [LogSize] and [Removed].
@@ -82,6 +85,10 @@ type NodeLiveness struct {
 	// Unmet takes the place of [Config.Unmet].
 	Unmet []actors.NodeID
 }
+
+// NodeEnded is a hint that the process of another node has ended, as in [raft.Input]. A node passes it
+// on to its peers.
+type NodeEnded struct{ Node actors.NodeID }
 
 // MapChanged comes from the node of a peer, and takes the place of these fields of its [Config].
 type MapChanged struct {
@@ -178,6 +185,8 @@ func (p *Peer) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 		p.receiveChangeRequest(ctx, m, client{ref: from, id: m.ID})
 	case message.TransferRequest:
 		p.receiveTransferRequest(ctx, m, client{ref: from, id: m.ID})
+	case NodeEnded:
+		p.input.Ended = append(p.input.Ended, raft.ID(m.Node))
 	case Checksum:
 		p.receiveChecksum(ctx, from, m)
 	case journal.Saved:
@@ -197,7 +206,7 @@ func (p *Peer) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 // start restores the state machine from the snapshot that the journal names. Without one
 // the replica begins at once.
 func (p *Peer) start(ctx actors.Context) {
-	p.startedAt = ctx.Now()
+	p.startedAt = ctx.Now() - p.config.Waited
 	if s := p.config.State.Snapshot; s.Index > 0 {
 		p.beginRestore(ctx, s)
 		return
@@ -206,7 +215,7 @@ func (p *Peer) start(ctx actors.Context) {
 }
 
 // startReplica creates the replica once the state machine holds its snapshot. It counts as
-// having waited for a leader since the peer was started, however long the snapshot took:
+// having waited for a leader since Peer.startedAt, however long the snapshot took:
 // what it promised to a leader, it promised before that.
 func (p *Peer) startReplica(ctx actors.Context) {
 	s := p.config.State
@@ -307,7 +316,7 @@ func resetInput(in *raft.Input) {
 		in.Installed = raft.Snapshot{}
 	}
 	in.Messages, in.Proposals, in.Reads = reuse(in.Messages), reuse(in.Proposals), reuse(in.Reads)
-	in.NoOp, in.Change, in.Transfer, in.Liveness = false, nil, raft.None, nil
+	in.NoOp, in.Change, in.Transfer, in.Liveness, in.Ended = false, nil, raft.None, nil, nil
 }
 
 // maxReused is the capacity of the longest list that is kept for the next turn.

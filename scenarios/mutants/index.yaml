@@ -239,6 +239,19 @@
   source: 'sofa-jraft#26, tikv@82b257c3cf'
   scenarios: [hand-overs]
   checks: [leases-rest-on-loyalty]
+- id: N30.a
+  bug: a hint that the leader has ended frees a follower from its promise
+  scenarios: [slewed-clocks, deposed-leaders]
+  checks: [followers-are-loyal, leases-are-disjoint]
+  fast: true
+- id: N30.b
+  bug: a leader relies on vote leases for longer than it has said
+  scenarios: [slewed-clocks]
+  checks: [leases-rest-on-loyalty]
+- id: N30.c
+  bug: a node counts time before its start towards the vote lease after a restart
+  scenarios: [quick-returns, deposed-leaders]
+  checks: [followers-are-loyal]
 - id: N10.a
   bug: a leader believes its own clock alone
   scenarios: [wrong-clocks]

@@ -248,12 +248,14 @@ const (
 	CandidatesPreVoted = "candidates-were-polled"
 	// VoteLeasesKept: a replica that has answered a heartbeat grants no pre-vote, and no vote
 	// that its leader does not want, for an election timeout from when the heartbeat came.
+	// A restart does not end that. A hint that the leader's process has ended shortens it to the
+	// lease time that the heartbeat names.
 	VoteLeasesKept = "followers-are-loyal"
 	// RefusalsReasoned: a replica refuses a vote if it has voted, has lost something or has the
 	// longer log; a pre-vote also if it may have a live leader.
 	RefusalsReasoned = "refusals-have-reasons"
 	// VotersWait: a replica that has voted for another one asks for no pre-vote for an election
-	// timeout.
+	// timeout, unless it gets a hint that the process of its new leader has ended.
 	VotersWait = "voters-wait"
 	// SilenceEnds: a voter that hears of no leader for longer than the longest election timeout
 	// campaigns, whichever others do. One whose group is quiesced does when no packet of its
@@ -295,7 +297,7 @@ const (
 	// if the others can decide without it.
 	StuckYield = "stuck-leaders-yield"
 	// LeasesKept: when a leader answers a read, so many replicas had answered heartbeats that
-	// came less than an election timeout, by their clocks, before the read did, or later, that
+	// came less than their lease time, by their clocks, before the read did, or later, that
 	// no majority was left to elect another leader.
 	LeasesKept = "leases-rest-on-loyalty"
 

@@ -1,6 +1,7 @@
 package check
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -38,7 +39,7 @@ func (r *replica) noteStale(m *raft.Message) {
 	}
 	r.stale = m.Term < newest.Term || m.Term == newest.Term && m.Round <= newest.Round
 	if !r.stale {
-		*newest = raft.Message{Term: m.Term, Round: m.Round}
+		*newest = raft.Message{From: m.From, Term: m.Term, Round: m.Round}
 	}
 }
 
@@ -119,9 +120,33 @@ func (p *Protocol) mayAskNoVoter(r *replica) bool {
 	})
 }
 
+// HintReceived is told when the replica of n gets a hint that the process of another node has ended.
+func (p *Protocol) HintReceived(id Group, n, ended Node) {
+	r := p.replica(id, n)
+	if r.hints == nil {
+		r.hints = map[Node]time.Duration{}
+	}
+	r.hints[ended] = p.now()
+}
+
+// suspectsLeader reports whether a replica may have handled a hint about its leader after the last
+// heartbeat that it has answered. It may have a newer leader that it could not answer yet.
+func (r *replica) suspectsLeader() bool {
+	at := max(r.hints[r.answered.From], r.hints[r.newestHeartbeat.From])
+	return at > 0 && at >= r.answered.at-slack
+}
+
+// leaseTime is for how long the sender of a heartbeat has said that it relies on the answer.
+func (p *Protocol) leaseTime(heartbeat *request) time.Duration {
+	return min(cmp.Or(heartbeat.LeaseTime, p.election), p.election)
+}
+
 // mustWaitAfterVote demands that a replica asks for no pre-vote just after it has voted for
-// another one.
+// another one, unless it has had a leader since then whose process seems to have ended.
 func (p *Protocol) mustWaitAfterVote(r *replica, m raft.Message) {
+	if r.leaderContact >= r.votedAt && r.suspectsLeader() {
+		return
+	}
 	if end := r.votedAt + atLeast(p.election); !p.exempt[r.id] && r.votedAt > 0 && p.now() < end {
 		p.violate(VotersWait, r, "wants to be elected in term %d; at %v it was asked for the vote that it gave another",
 			m.Term, r.votedAt)
@@ -179,20 +204,23 @@ func (r *replica) takeVoteRequests(m raft.Message, now time.Duration) (all []req
 }
 
 // mustBeFreeToVote demands that a replica grants no vote or pre-vote that it was asked for within
-// an election timeout after a heartbeat that it has answered, unless the leader wants it. It also
-// notes when the replica voted.
+// an election timeout after a heartbeat that it has answered, unless the leader wants it. After a hint
+// about that leader its lease time is enough. It also notes when the replica voted.
 func (p *Protocol) mustBeFreeToVote(r *replica, m raft.Message) {
 	all := r.takeVoteRequests(m, p.now())
 	if len(all) == 0 {
 		return
 	}
-	free := r.answeredHeartbeat + atLeast(p.election)
+	free := r.answered.at + atLeast(p.election)
+	if r.suspectsLeader() {
+		free = r.answered.at + atLeast(p.leaseTime(&r.answered))
+	}
 	first := slices.IndexFunc(all, func(q request) bool {
-		return q.Forced || r.answeredHeartbeat == 0 || q.at < r.answeredHeartbeat || q.at >= free
+		return q.Forced || r.answered.at == 0 || q.at < r.answered.at || q.at >= free
 	})
 	if first < 0 && !p.exempt[r.id] {
 		p.violate(VoteLeasesKept, r, "answers %v to %d, which asked at %v; at %v it had heard from its leader, and said so",
-			m.Kind, m.To, all[0].at, r.answeredHeartbeat)
+			m.Kind, m.To, all[0].at, r.answered.at)
 	}
 	if m.Kind == raft.GrantVote {
 		r.votedAt = max(r.votedAt, all[max(first, 0)].at)
@@ -273,7 +301,7 @@ type lease struct {
 	until  time.Duration
 }
 
-// extendLease takes the answer to a heartbeat: until an election timeout has passed since that
+// extendLease takes the answer to a heartbeat: until the lease time has passed since that
 // came, by the clock of the voter, it votes for no other replica.
 func (p *Protocol) extendLease(r *replica, answer *raft.Message) {
 	answers := false
@@ -282,7 +310,7 @@ func (p *Protocol) extendLease(r *replica, answer *raft.Message) {
 			return false
 		}
 		if h.Round == answer.Round {
-			r.answeredHeartbeat, answers = max(r.answeredHeartbeat, h.at), true
+			r.answered, answers = h, true
 		}
 		return true
 	})
@@ -293,7 +321,7 @@ func (p *Protocol) extendLease(r *replica, answer *raft.Message) {
 	if !known {
 		factor = 1
 	}
-	until := r.answeredHeartbeat + time.Duration(float64(p.election)*factor)
+	until := r.answered.at + time.Duration(float64(p.leaseTime(&r.answered))*factor)
 	for i := range r.leases {
 		if l := &r.leases[i]; l.leader == answer.To {
 			l.until = max(l.until, until)

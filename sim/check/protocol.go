@@ -53,22 +53,23 @@ type replica struct {
 	// Contact with others.
 	waitsSince      time.Duration // it last received anything but a request for a pre-vote, campaigned or led
 	leaderContact   time.Duration // it last received or sent what only a leader sends
-	newestHeartbeat raft.Message  // or Quiesce: its term and round
+	newestHeartbeat raft.Message  // or Quiesce: its sender, term and round
 	stale           bool          // the message that came last is no new sign of its leader
 	quiesced        bool          // it has accepted to quiesce, and nothing has woken it since
 	lastLeader      Node          // that quiesced it
 	quiescedAt      time.Duration
 
 	// Votes.
-	voteRequests      []request          // that it received, for pre-votes too
-	preVotes          map[Node]raft.Term // that it received, the newest term of each sender
-	votes             map[Node]raft.Term // the same
-	newestEntry       entryID            // that it received or sent: its log may go as far
-	heartbeats        []request          // that it has not answered
-	answeredHeartbeat time.Duration      // when the newest one arrived that it has answered
-	votedAt           time.Duration      // when the request arrived that its newest vote answers
-	leases            []lease            // of this start of its node and those before
-	staleSenders      []staleSender      // that it has to tell a newer term
+	voteRequests []request              // that it received, for pre-votes too
+	preVotes     map[Node]raft.Term     // that it received, the newest term of each sender
+	votes        map[Node]raft.Term     // the same
+	newestEntry  entryID                // that it received or sent: its log may go as far
+	heartbeats   []request              // that it has not answered
+	answered     request                // the newest one that it has answered, in this start of its node or before
+	hints        map[Node]time.Duration // when it was last told that the process of each node has ended
+	votedAt      time.Duration          // when the request arrived that its newest vote answers
+	leases       []lease                // of this start of its node and those before
+	staleSenders []staleSender          // that it has to tell a newer term
 
 	// Leadership.
 	leadsTerm       raft.Term     // the newest one that it was seen to lead
@@ -201,6 +202,7 @@ func (p *Protocol) NodeDown(n Node) {
 // NodeUp is told when n starts, or goes on after a pause. What had reached it before it handles
 // from now on, or not at all.
 func (p *Protocol) NodeUp(n Node, started bool) {
+	paused := p.since[n]
 	p.absent[n], p.since[n] = false, p.now()
 	if started {
 		p.adminRequests = slices.DeleteFunc(p.adminRequests, func(a adminRequest) bool { return a.node == n })
@@ -212,7 +214,14 @@ func (p *Protocol) NodeUp(n Node, started bool) {
 			continue
 		}
 		if started {
+			answered := r.answered
 			r.reset()
+			r.answered = answered
+		}
+		for other, at := range r.hints { // any order: each by itself
+			if at >= paused-slack {
+				r.hints[other] = p.now()
+			}
 		}
 		r.voteRequests, r.staleSenders, r.saving, r.lead.quorumSince = nil, nil, 0, 0
 		r.startWaiting(p.now())

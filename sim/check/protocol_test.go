@@ -81,6 +81,17 @@ func (d *protocolTest) read(after time.Duration) {
 	d.Protocol.ReadAnswered(1, readID)
 }
 
+// promise lets 2 answer a heartbeat with a lease time, and get hints that some nodes have ended.
+func (d *protocolTest) promise(leaseTime time.Duration, ended ...check.Node) {
+	m := heartbeat
+	m.LeaseTime = leaseTime
+	d.get(m)
+	d.say(acceptHeartbeat)
+	for _, n := range ended {
+		d.HintReceived(1, 2, n)
+	}
+}
+
 // admit lets 1 make a voter of 4 a while after its term was opened.
 func (d *protocolTest) admit(after time.Duration) {
 	d.save(1, vote(5, 1), opening(1))
@@ -179,6 +190,31 @@ var protocolCases = []struct {
 }{
 	{check.LeasesKept, true, func(d *protocolTest) { d.read(980 * time.Millisecond) }},
 	{check.LeasesKept, false, func(d *protocolTest) { d.read(970 * time.Millisecond) }},
+	{check.LeasesKept, true, func(d *protocolTest) { // longer than it has said
+		d.promise(400 * time.Millisecond)
+		d.read(410 * time.Millisecond)
+	}},
+	{check.VoteLeasesKept, false, func(d *protocolTest) { // a hint, and the lease time is over
+		d.promise(400*time.Millisecond, 1)
+		d.ask(400*time.Millisecond, requestVote, raft.GrantVote)
+	}},
+	{check.VoteLeasesKept, true, func(d *protocolTest) { // a hint shortens no promise
+		d.promise(400*time.Millisecond, 1)
+		d.ask(370*time.Millisecond, requestVote, raft.GrantVote)
+	}},
+	{check.VoteLeasesKept, true, func(d *protocolTest) { // the leader has named no time
+		d.promise(0, 1)
+		d.ask(900*time.Millisecond, requestVote, raft.GrantVote)
+	}},
+	{check.VoteLeasesKept, true, func(d *protocolTest) { // the hint is about another node
+		d.promise(400*time.Millisecond, 3)
+		d.ask(900*time.Millisecond, requestVote, raft.GrantVote)
+	}},
+	{check.VoteLeasesKept, true, func(d *protocolTest) { // a restart ends no vote lease
+		d.promise(400 * time.Millisecond)
+		d.NodeUp(2, true)
+		d.ask(900*time.Millisecond, requestVote, raft.GrantVote)
+	}},
 	{check.LeasesKept, false, func(d *protocolTest) { // of four, 3 and 4 can elect no leader
 		d.disks.AddGroup(2, []check.Node{1, 2, 3, 4})
 		d.MessageReceived(2, heartbeat)
@@ -302,6 +338,19 @@ var protocolCases = []struct {
 		d.say(acceptHeartbeat)
 		d.refuse(900*time.Millisecond, requestPreVote, 5)
 		d.refuse(2*time.Second, requestPreVote, 6)
+	}},
+	{check.VotersWait, false, func(d *protocolTest) { // entries of its leader came after the vote, then a hint
+		d.promise(400 * time.Millisecond)
+		d.ask(time.Millisecond, requestForcedVote, raft.GrantVote)
+		d.get(withChange(opening(1)))
+		d.HintReceived(1, 2, 1)
+		d.now += 450 * time.Millisecond
+		d.say(ownPreVote)
+	}},
+	{check.VotersWait, true, func(d *protocolTest) { // the hint was about the leader before the vote
+		d.promise(400*time.Millisecond, 1)
+		d.ask(400*time.Millisecond, requestVote, raft.GrantVote)
+		d.say(ownPreVote)
 	}},
 	{check.VotersWait, true, func(d *protocolTest) {
 		d.ask(0, requestVote, raft.GrantVote)

@@ -161,6 +161,9 @@ func (r *run) recordInjection(s *plan.Strike, n actors.NodeID, lift func()) {
 	if s.Kind != plan.Crash && s.Kind != plan.Stop {
 		r.monitor.protocol.FaultInjected()
 	}
+	if f := s.Kind.Family(); f == plan.Cuts || f == plan.Clogs {
+		r.hintEnded(n) // falsely: n lives, and may serve reads
+	}
 	r.annotate(s, n)
 	if failures := failuresOf[s.Kind]; failures != nil {
 		lift = r.countIfUsed(s.Kind, n, failures, lift)

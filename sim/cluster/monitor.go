@@ -15,6 +15,7 @@ import (
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/journal"
 	"github.com/understudy-kv/understudy/raft/message"
+	"github.com/understudy-kv/understudy/raft/peer"
 	"github.com/understudy-kv/understudy/raft/snapshot"
 	"github.com/understudy-kv/understudy/ring"
 	"github.com/understudy-kv/understudy/sim"
@@ -178,6 +179,10 @@ func (o *monitor) sent(e *sim.Event) {
 		o.protocol.SaveRequested(check.Group(m.Group), check.Node(e.Node))
 	case node.Heartbeat:
 		o.sentHeartbeat(e.Node, e.To.Node, m)
+	case peer.NodeEnded:
+		if g, isPeer := message.GroupOf(e.To.Name); isPeer {
+			o.protocol.HintReceived(check.Group(g), check.Node(e.Node), check.Node(m.Node))
+		}
 	case node.Left:
 		o.protocol.LeadershipHandedOver(check.Node(e.Node), m.Kept)
 	case snapshot.PieceRequest, snapshot.Piece:

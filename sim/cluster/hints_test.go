@@ -1,0 +1,74 @@
+package cluster_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/understudy-kv/understudy/kv/wire"
+	"github.com/understudy-kv/understudy/raft/message"
+	"github.com/understudy-kv/understudy/raft/peer"
+	"github.com/understudy-kv/understudy/sim"
+	"github.com/understudy-kv/understudy/sim/check"
+	"github.com/understudy-kv/understudy/sim/cluster"
+	"github.com/understudy-kv/understudy/sim/plan"
+)
+
+// outage runs a plan, and returns the longest time in which partition 0 answered no client, from its
+// first answer on, and how many hints the harness gave.
+func outage(t *testing.T, p plan.Plan) (longest time.Duration, hints int) {
+	t.Helper()
+	var last time.Duration
+	report := cluster.Run(p, func(e *sim.Event) {
+		if e.Kind != sim.Sent || e.At > p.Duration {
+			return
+		}
+		switch m := e.Message.(type) {
+		case peer.NodeEnded:
+			if e.From.Name == "" {
+				hints++
+			}
+		case message.Response:
+			if m.Outcome == message.Done && e.From.Name == message.PeerName(wire.Group(0)) {
+				if last > 0 {
+					longest = max(longest, e.At-last)
+				}
+				last = e.At
+			}
+		}
+	})
+	if report.Verdict != check.Pass {
+		t.Errorf("%v", report)
+	}
+	return max(longest, p.Duration-last), hints
+}
+
+// With hints at both followers a failover is short. Otherwise it takes an election timeout.
+func TestFailoverTime(t *testing.T) {
+	seen := map[bool]bool{}
+	for seed := range sim.Seed(10) {
+		p := plan.Draw(calm, seed)
+		p.Strikes = []plan.Strike{{At: 2 * time.Second, For: 3 * time.Second, Kind: plan.Crash, Target: plan.LeaderOf(0)}}
+		took, hints := outage(t, p)
+		hinted := hints == 2
+		if seen[hinted] = true; hinted && took > 650*time.Millisecond || !hinted && took < 900*time.Millisecond {
+			t.Errorf("seed %d: no answer for %v, with %d hints", seed, took, hints)
+		}
+	}
+	if len(seen) < 2 {
+		t.Error("hints are always there, or always missing")
+	}
+}
+
+// The election timeout after a restart passes while the journal is read.
+func TestRestartTime(t *testing.T) {
+	for seed := range sim.Seed(5) {
+		p := plan.Draw(calm, seed)
+		p.Disk.Open = 150 * time.Millisecond
+		for n := range 3 {
+			p.Strikes = append(p.Strikes, plan.Strike{At: 3 * time.Second, For: time.Millisecond, Kind: plan.Crash, Target: plan.On(n + 1)})
+		}
+		if took, _ := outage(t, p); took < time.Second || took > 1300*time.Millisecond {
+			t.Errorf("seed %d: no answer for %v", seed, took)
+		}
+	}
+}
