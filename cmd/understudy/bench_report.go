@@ -26,9 +26,9 @@ type cell struct {
 	// is not known.
 	CPU          float64 `json:"cpuSecondsPer100k,omitempty"`
 	GeneratorCPU float64 `json:"generatorCpuSecondsPer100k"`
-	// Ratio and CPURatio are PerSecond and CPU divided by those of the baseline, round by round.
-	Ratio    spread `json:"ratio,omitzero"`
-	CPURatio spread `json:"cpuRatio,omitzero"`
+	// Ratio and CPURatio are PerSecond and CPU divided by those of the baseline.
+	Ratio    ratio `json:"ratio,omitzero"`
+	CPURatio ratio `json:"cpuRatio,omitzero"`
 	// BusyTurns counts the turns after which the server did not become idle.
 	BusyTurns int `json:"busyTurns,omitempty"`
 }
@@ -48,23 +48,26 @@ func spreadOf(figures []float64) spread {
 	return spread{Median: (s[(n-1)/2] + s[n/2]) / 2, Min: s[0], Max: s[n-1]}
 }
 
-func (s spread) String() string {
-	if s == (spread{}) {
+// A ratio is that of all rounds together, with the spread of those of each round. The median
+// alone would hide the few rounds in which a server rewrites its log.
+type ratio struct {
+	Overall float64 `json:"overall"`
+	spread
+}
+
+func (r ratio) String() string {
+	if r == (ratio{}) {
 		return "-"
 	}
-	return fmt.Sprintf("%.2f (%.2f-%.2f)", s.Median, s.Min, s.Max)
+	return fmt.Sprintf("%.2f (%.2f-%.2f)", r.Overall, r.Min, r.Max)
 }
 
 // cells sums up the turns of each side.
 func (b *benchRun) cells(w workload, turns [][]turn) (cells []cell) {
 	for i, s := range b.sides {
 		c := cell{workload: w, Server: s.Name, Routing: s.routing}
-		var all turn
+		all := sumTurns(turns[i])
 		for _, t := range turns[i] {
-			all.operations += t.operations
-			all.took += t.took
-			all.cpu += t.cpu
-			all.generatorCPU += t.generatorCPU
 			all.latencies = append(all.latencies, t.latencies...)
 			if !t.idle {
 				c.BusyTurns++
@@ -85,6 +88,17 @@ func (b *benchRun) cells(w workload, turns [][]turn) (cells []cell) {
 	return cells
 }
 
+// sumTurns adds up operations and times.
+func sumTurns(turns []turn) (all turn) {
+	for _, t := range turns {
+		all.operations += t.operations
+		all.took += t.took
+		all.cpu += t.cpu
+		all.generatorCPU += t.generatorCPU
+	}
+	return all
+}
+
 // baseline returns the side that s is compared with: that of the first target with the same
 // routing. If there is none, or no second target, it is the first side.
 func (b *benchRun) baseline(s side) int {
@@ -94,7 +108,7 @@ func (b *benchRun) baseline(s side) int {
 	return max(0, slices.Index(b.sides, side{b.targets[0], s.routing}))
 }
 
-func ratios(turns, baseline []turn) (throughput, cpu spread) {
+func ratios(turns, baseline []turn) (throughput, cpu ratio) {
 	var rates, costs []float64
 	for round, t := range turns {
 		base := baseline[round]
@@ -103,7 +117,11 @@ func ratios(turns, baseline []turn) (throughput, cpu spread) {
 			costs = append(costs, t.per100k(t.cpu)/base.per100k(base.cpu))
 		}
 	}
-	return spreadOf(rates), spreadOf(costs)
+	all, base := sumTurns(turns), sumTurns(baseline)
+	if len(costs) == len(turns) {
+		cpu = ratio{all.per100k(all.cpu) / base.per100k(base.cpu), spreadOf(costs)}
+	}
+	return ratio{all.perSecond() / base.perSecond(), spreadOf(rates)}, cpu
 }
 
 // quantile returns a latency in milliseconds; latencies are sorted.
@@ -203,7 +221,7 @@ func (t *benchTable) printConditions(c conditions) {
 			figure("%d", s.Copies), figure("%d", s.Partitions), figure("%d", s.Processes))
 	}
 	fmt.Fprintf(t.out, "\nFair:\n  %s\nCaveats:\n  %s\n\n", strings.Join(c.Fair, "\n  "), strings.Join(c.Caveats, "\n  "))
-	fmt.Fprintf(t.out, "Ratios are to %s: median (lowest-highest) of %d rounds with turns of %.3g s.\n", c.Servers[0].Name, c.Rounds, c.TurnSeconds)
+	fmt.Fprintf(t.out, "Ratios are to %s: of all rounds together (lowest-highest round). Rounds: %d, with turns of %.3g s.\n", c.Servers[0].Name, c.Rounds, c.TurnSeconds)
 	fmt.Fprintln(t.out, "CPU is seconds for 100,000 operations, of all processes of a server and of the generator.")
 }
 

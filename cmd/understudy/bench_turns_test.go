@@ -163,8 +163,8 @@ func TestBenchRatios(t *testing.T) {
 		}
 		return turns
 	}
-	c := b.cells(workload{}, [][]turn{of(8, 1, 4, 2), of(2, 1, 1, 4)})[1]
-	if c.Ratio != (spread{0.625, 0.25, 2}) || c.CPURatio.String() != "2.50 (0.50-4.00)" || c.PerSecond != 200_000 || c.CPU != 1 || c.BusyTurns != 4 {
+	c := b.cells(workload{}, [][]turn{of(8, 2, 4, 2), of(2, 1, 1, 4)})[1]
+	if c.Ratio != (ratio{0.5, spread{0.375, 0.25, 2}}) || c.CPURatio.String() != "2.00 (0.50-4.00)" || c.PerSecond != 200_000 || c.CPU != 1 || c.BusyTurns != 4 {
 		t.Errorf("summed up as %+v", c)
 	}
 }
