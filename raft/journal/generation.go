@@ -15,6 +15,7 @@ import (
 type generation struct {
 	number      uint64
 	log         string // its name on disk
+	weighedAt   int    // bytes that had been appended when it was last seen how much of it is needed
 	bytes       int    // of its records
 	copiedBytes int    // of those among them that repeat what earlier generations held
 	announced   bool   // peers know that it is going to be copied
@@ -128,6 +129,27 @@ func (j *Journal) announceCopy(ctx actors.Context, appended int) {
 			ctx.Send(cmp.Or(g.sender, j.config.Owner), Compact{Group: id, IfShorter: true})
 		}
 	}
+}
+
+// A generation is weighed each time it has grown by a part of [Config.GenerationBytes], and ends if it
+// is so many times as long as its copy would be.
+const (
+	weighings      = 4
+	obsoleteFactor = 8
+)
+
+// generationDue reports whether to begin the next generation, now that so many bytes were appended to
+// this one. A start reads obsolete entries, too, so they go early where that is cheap.
+func (j *Journal) generationDue(appended int) bool {
+	g := &j.current
+	if appended >= max(j.config.GenerationBytes, g.copiedBytes) {
+		return true
+	}
+	if appended-g.weighedAt <= j.config.GenerationBytes/weighings {
+		return false
+	}
+	g.weighedAt = appended
+	return g.bytes >= obsoleteFactor*j.replay.liveBytes()
 }
 
 // openNext opens the log of the next generation.

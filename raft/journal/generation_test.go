@@ -85,6 +85,25 @@ func TestSnapshotFreesRoom(t *testing.T) {
 	}
 }
 
+func TestObsoleteGenerationEndsEarly(t *testing.T) {
+	c := journal.Config{GenerationBytes: 16000}
+	for _, compacted := range []bool{false, true} {
+		w, size := begin(t, c), 0
+		for n := raft.Index(1); w.newest == "journal-1"; n++ {
+			size = w.size(w.newest)
+			a := save(1, uint64(n), 1, n)
+			if compacted && n > 1 {
+				a.Save.Snapshot = mark(n-1, 1)
+			}
+			w.turn(a)
+			w.settle()
+		}
+		if early := size < c.GenerationBytes/2; early != compacted || size < c.GenerationBytes/5 {
+			t.Errorf("compacted %v: the generation ended at %d bytes", compacted, size)
+		}
+	}
+}
+
 func TestCopyInPieces(t *testing.T) {
 	w := begin(t, small)
 	last := w.fill(1, 1)

@@ -86,7 +86,7 @@ type Config struct {
 	Owner actors.Ref
 	// GenerationBytes is how much is appended to a generation before the next one begins,
 	// or as much as was copied into it, if that is more. So a start reads at most this
-	// much and twice what is still needed.
+	// much and twice what is still needed. A generation of which little is needed ends earlier.
 	GenerationBytes int
 	// CopyBytes is how much is copied into the next generation between two batches, or as
 	// much as was appended meanwhile, if that is more. It bounds how long appends wait for
@@ -201,7 +201,7 @@ func (j *Journal) Flush(ctx actors.Context) {
 		j.announceCopy(ctx, appended)
 	}
 	switch n := j.next; {
-	case n == nil && j.recovery == nil && appended >= max(j.config.GenerationBytes, j.current.copiedBytes):
+	case n == nil && j.recovery == nil && j.generationDue(appended):
 		ctx.Mark(markBegun)
 		j.openNext(ctx.Disk())
 	case n.isOpen() && !n.syncing && len(n.todo) > 0:
