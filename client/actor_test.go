@@ -147,6 +147,17 @@ func TestSilentLeader(t *testing.T) {
 	}
 }
 
+func TestRestartedLeaderRelays(t *testing.T) {
+	s := newHarness(t, ActorConfig{})
+	s.submit(put("k"))
+	lost := s.request()
+	s.pass(450 * time.Millisecond)
+	s.deliver(lost.to, message.Response{ID: s.requests()[0].ID, Outcome: message.Done, Leader: 3})
+	if again := s.request(); !again.Relay || !bytes.Equal(lost.Body, again.Body) {
+		t.Errorf("sent %v, then %v", lost, again)
+	}
+}
+
 func TestLateRefusalOfOldLeader(t *testing.T) {
 	s := newHarness(t, ActorConfig{})
 	s.submit(put("k"))

@@ -140,14 +140,15 @@ func (p *partition) handleSearchResponse(ctx actors.Context, from actors.NodeID,
 }
 
 // setLeader ends a search with a leader, or with a node that relays to it. What is in flight
-// to another node is sent to this one.
+// to another node is sent to this one. So is what a node that now relays was sent as the leader: it may
+// have been restarted.
 func (p *partition) setLeader(leader actors.NodeID, relayed bool) {
 	p.endSearch()
 	p.leader, p.relayed, p.lastHeard = leader, relayed, p.actor.now
 	for k := p.inFlight.first; k != nil; {
 		c := k.value
 		k = k.next
-		if c.sentTo != leader {
+		if c.sentTo != leader || relayed {
 			p.actor.note(markElsewhere)
 			p.retry(c)
 		}
