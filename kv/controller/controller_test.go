@@ -216,6 +216,22 @@ func TestStoppedReplicaIsReplaced(t *testing.T) {
 	}
 }
 
+// An operator restarts a node to mend its stopped replica. The node has its whole grace for that.
+func TestRestartAfterStoppedReplica(t *testing.T) {
+	w := newModel(t, "", "", "", "")
+	stopped, restarts := w.m.Owners[0][1], false
+	w.alter = func(s *wire.NodeStatus) {
+		if ring.NodeID(s.ID) == stopped {
+			s.Recovered, s.Replicas = !restarts, []message.Status{{Group: 1, Stopped: "diverged"}}
+		}
+	}
+	w.run(grace * 3 / 4)
+	restarts = true
+	if w.run(grace * 3 / 4); w.copies > 0 {
+		t.Error("it was replaced within the grace of its node")
+	}
+}
+
 func TestHealthyReplicaStaysBesideDamagedOne(t *testing.T) {
 	w := newModel(t, "", "", "", "")
 	damaged, drained := w.m.Owners[0][1], w.m.Owners[0][2]

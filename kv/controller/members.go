@@ -68,7 +68,7 @@ func (r *round) observeNodes() {
 		case n.absent && wasAbsent:
 			n.absence, n.counted = n.absence+r.elapsed, min(n.counted+r.elapsed, r.m.Settings.Grace)
 		case n.absent:
-			n.uptime = 0
+			n.uptime, n.stopped = 0, nil // its next process starts those replicas again
 		}
 		if well, gone := n.serves() && n.counted == 0, n.absent && r.m.Dead(member); !well && !gone {
 			r.watch()
