@@ -268,6 +268,9 @@ func (f *traceFlags) fits(p plan.Plan) error {
 	if err != nil {
 		return err
 	}
+	if !n.IsClient() && p.Elastic.Enabled() {
+		return nil // the run decides which ids are given
+	}
 	if !n.IsClient() && n > actors.NodeID(p.Cluster.Nodes) || n.IsClient() && n&^actors.ClientBit > actors.NodeID(p.Work.Clients) {
 		return fmt.Errorf("--node %s: this run has nodes 1 to %d and clients c1 to c%d", f.node, p.Cluster.Nodes, p.Work.Clients)
 	}
