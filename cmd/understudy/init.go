@@ -21,8 +21,9 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// initPartitions is the default number of partitions of a cluster that init founds.
-const initPartitions = 16
+// initPartitions is the default number of partitions of a cluster that init founds. More cost CPU for each
+// write, with fewer a node that joins moves more than its share: docs/benchmarks.md has both.
+const initPartitions = 64
 
 // initFlags say what cluster to found.
 type initFlags struct {
