@@ -331,10 +331,10 @@ func (p *partition) retryLater(ctx actors.Context, from actors.NodeID, c *Call) 
 
 // retryElsewhere sends a call again because the node does not lead. It may know the leader.
 // Earlier calls that the node has not answered go along: if it was restarted they are lost, and would
-// wait for ActorConfig.Resend. Without a directory they do wait, so that recorded simulations stay the same.
+// wait for ActorConfig.Resend.
 func (p *partition) retryElsewhere(from actors.NodeID, c *Call, leader actors.NodeID) {
 	if c.isWith(from) {
-		for k := p.inFlight.first; k.value != c && p.actor.maps.current.Elastic(); {
+		for k := p.inFlight.first; k.value != c; {
 			earlier := k.value
 			if k = k.next; earlier.sentTo == from {
 				p.retry(earlier)
