@@ -16,6 +16,7 @@ import (
 	"github.com/understudy-kv/understudy/client"
 	"github.com/understudy-kv/understudy/client/admin"
 	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/kv/node"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/ring"
@@ -234,7 +235,7 @@ func (d *discovery) accept(a tcp.Answer, missing bool) bool {
 // learnFrom takes the map of another node, with the addresses that it dials.
 func (d *discovery) learnFrom(m ring.Map) {
 	if self := d.config.self.ID; m.WasRemoved(self) {
-		d.config.failed(errRemoved(self))
+		d.config.failed(node.RemovedError(self))
 		return
 	}
 	d.mu.Lock()

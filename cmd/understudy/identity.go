@@ -73,7 +73,7 @@ func (c *serverConfig) identify(ctx context.Context) (err error) {
 	}
 	known, member := c.stored.Member(c.self.ID)
 	if !member {
-		return errRemoved(c.self.ID)
+		return node.RemovedError(c.self.ID)
 	}
 	return cmp.Or(c.adopt(c.stored), c.completeAddresses(known))
 }
@@ -226,7 +226,7 @@ const rivalTimeout = time.Second
 func (c serverConfig) checkRivals(ctx context.Context) error {
 	newest := c.mapOfOthers(ctx)
 	if newest.Bootstrapped() && newest.WasRemoved(c.self.ID) {
-		return errRemoved(c.self.ID)
+		return node.RemovedError(c.self.ID)
 	}
 	addresses := []string{c.self.Address}
 	for _, m := range []ring.Map{c.stored, newest} {
@@ -272,10 +272,4 @@ func (c serverConfig) mapOfOthers(ctx context.Context) ring.Map {
 		}
 	}
 	return ring.Map{}
-}
-
-// errRemoved says what becomes of a node that is no member any more.
-func errRemoved(id ring.NodeID) error {
-	return fmt.Errorf("node %d was %w, and other nodes hold its data. To use the machine again, "+
-		"delete its data directory and start it with --join", id, node.ErrRemoved)
 }

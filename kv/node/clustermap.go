@@ -19,6 +19,12 @@ import (
 // ErrRemoved is wrapped by the reason for which a node halts that is no member any more.
 var ErrRemoved = errors.New("removed from the cluster")
 
+// RemovedError says what becomes of a node that is no member any more.
+func RemovedError(id ring.NodeID) error {
+	return fmt.Errorf("node %d was %w, and other nodes hold its data. To use the machine again, "+
+		"delete its data directory and start it with --join", id, ErrRemoved)
+}
+
 // directoryState is what a node knows of the directory of its cluster.
 type directoryState struct {
 	// The directory starts when each other member is upgraded or excused. Until then a node
@@ -68,8 +74,7 @@ func (n *Node) adopt(ctx actors.Context, m ring.Map) {
 func (n *Node) mayServe(ctx actors.Context, m ring.Map) bool {
 	switch {
 	case m.WasRemoved(ring.NodeID(n.self)):
-		ctx.Halt(fmt.Errorf("node %v was %w, and other nodes hold its data. To use the machine again, "+
-			"delete its data directory and start it with --join", n.self, ErrRemoved))
+		ctx.Halt(RemovedError(ring.NodeID(n.self)))
 	case m.Level > kv.Level:
 		ctx.Halt(fmt.Errorf("node %v: the cluster is at level %d, and this program knows level %d: "+
 			"start the release that the other nodes run", n.self, m.Level, kv.Level))
