@@ -36,7 +36,7 @@ func caught(t *testing.T, message string) bool {
 	return true
 }
 
-// seeds is how many runs an example has. A program that is wrong needs eleven at most, and a few more
+// seeds is how many runs an example has. A program that is wrong needs some forty at most, and more
 // where other versions of Go or of a library give seeds another meaning.
 func seeds() int {
 	switch {
