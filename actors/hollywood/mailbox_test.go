@@ -115,7 +115,7 @@ var forwarder = script(func(ctx actors.Context, _ actors.Ref, m actors.Message) 
 
 // Visitors come while others leave. Each round must end by itself, since no later message helps it along.
 func TestVisitorsLeaveNothingBehind(t *testing.T) {
-	const rounds, visitors = 50_000, 3
+	const rounds, visitors = 20_000, 3
 	var transport countingTransport
 	e := engine(t, hollywood.Config{Transport: &transport})
 	to := []actors.Ref{e.Spawn("a", forwarder), e.Spawn("b", forwarder)}

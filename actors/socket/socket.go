@@ -9,10 +9,11 @@ import (
 	"io"
 	"net"
 	"os"
+	"sync"
 	"syscall"
 )
 
-// A Conn is a TCP connection. One goroutine at a time may read it, and one may write.
+// A Conn is a TCP connection. Like any, it may be used by several goroutines at a time.
 type Conn struct {
 	*net.TCPConn
 	raw              syscall.RawConn
@@ -24,6 +25,7 @@ type Conn struct {
 
 // A transfer holds the argument and the results of a system call.
 type transfer struct {
+	mu  sync.Mutex
 	b   []byte
 	n   int
 	err error
@@ -53,10 +55,12 @@ func Wrap(c net.Conn) net.Conn {
 
 // Read is that of [net.Conn].
 func (c *Conn) Read(b []byte) (int, error) {
-	c.reading.b = b
+	r := &c.reading
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.b = b
 	err := c.raw.Read(c.read)
-	r := c.reading
-	c.reading = transfer{}
+	r.b = nil
 	switch {
 	case err != nil:
 		return 0, err
@@ -69,16 +73,19 @@ func (c *Conn) Read(b []byte) (int, error) {
 }
 
 // TryWrite writes as much of b as c takes at once, whatever its deadline, and returns the rest. That is all of
-// b unless c is a [*Conn]. If the connection has failed, a Write of the rest says so.
+// b unless c is a [*Conn]. If the connection has failed, a Write of the rest says so. It does not wait
+// for a Write that is under way.
 func TryWrite(c net.Conn, b []byte) (rest []byte) {
 	s, ok := c.(*Conn)
 	if !ok || len(b) == 0 {
 		return b
 	}
+	s.writing.mu.Lock()
+	defer s.writing.mu.Unlock()
 	s.writing.b = b
 	if s.raw.Control(s.write) == nil && s.writing.err == nil {
 		b = b[s.writing.n:]
 	}
-	s.writing = transfer{}
+	s.writing.b = nil
 	return b
 }
