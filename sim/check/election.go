@@ -216,7 +216,7 @@ func (p *Protocol) mustBeFreeToVote(r *replica, m raft.Message) {
 		free = r.answered.at + atLeast(p.leaseTime(&r.answered))
 	}
 	first := slices.IndexFunc(all, func(q request) bool {
-		return q.Forced || r.answered.at == 0 || q.at < r.answered.at || q.at >= free
+		return q.Forced || r.answered.at == 0 || q.at < r.answered.at || max(q.at, min(p.busyUntil[r.id], p.now())) >= free
 	})
 	if first < 0 && !p.exempt[r.id] {
 		p.violate(VoteLeasesKept, r, "answers %v to %d, which asked at %v; at %v it had heard from its leader, and said so",

@@ -36,6 +36,7 @@ type Protocol struct {
 	exempt      map[Node]bool
 	slow        map[Node]bool          // exempt for other reasons than a stuck disk
 	stuck       map[Node]bool          // the disk completes nothing
+	busyUntil   map[Node]time.Duration // packets wait until then, because the node applies entries
 	clockFactor map[Node]float64       // how long a second lasts by the clock of the node, at most
 	packets     [][]time.Duration      // by receiver and sender, when the last packet arrived
 	leaving     map[Node]time.Duration // when the node was told to hand over, because it will be stopped
@@ -105,7 +106,8 @@ func NewProtocol(c *Consensus, election time.Duration) *Protocol {
 		now: c.now, report: c.report, consensus: c, election: election,
 		replicas: map[Group][]*replica{}, leaderships: map[leadershipID]*leadership{}, reads: map[ReadID]time.Duration{},
 		absent: map[Node]bool{}, since: map[Node]time.Duration{}, exempt: map[Node]bool{}, slow: map[Node]bool{},
-		stuck: map[Node]bool{}, clockFactor: map[Node]float64{}, handedOver: map[Node]time.Duration{}, leaving: map[Node]time.Duration{},
+		stuck: map[Node]bool{}, busyUntil: map[Node]time.Duration{},
+		clockFactor: map[Node]float64{}, handedOver: map[Node]time.Duration{}, leaving: map[Node]time.Duration{},
 	}
 }
 
@@ -238,6 +240,11 @@ func (p *Protocol) ReplicaRemoved(id Group, n Node) {
 
 // NodeSlow is told when n computes or writes slowly, or its clocks run oddly, or begin to.
 func (p *Protocol) NodeSlow(n Node) { p.exempt[n], p.slow[n] = true, true }
+
+// NodeWorks is told when n takes so much longer before it handles the next packet.
+func (p *Protocol) NodeWorks(n Node, d time.Duration) {
+	p.busyUntil[n] = max(p.busyUntil[n], p.now()) + d
+}
 
 // ClockDrifts is told by how many millionths the clocks of n are fast from now on, or slow if that
 // is below zero.

@@ -210,6 +210,20 @@ var protocolCases = []struct {
 		d.promise(400*time.Millisecond, 3)
 		d.ask(900*time.Millisecond, requestVote, raft.GrantVote)
 	}},
+	{check.VoteLeasesKept, false, func(d *protocolTest) { // the request waited until the vote lease was over
+		d.promise(0)
+		d.NodeWorks(2, time.Second)
+		d.get(requestPreVote)
+		d.now += time.Second
+		d.say(raft.Message{Kind: raft.GrantPreVote, From: 2, To: requestPreVote.From, Term: requestPreVote.Term})
+	}},
+	{check.VoteLeasesKept, true, func(d *protocolTest) { // it waited, but not for that long
+		d.promise(0)
+		d.NodeWorks(2, time.Second/2)
+		d.get(requestPreVote)
+		d.now += time.Second
+		d.say(raft.Message{Kind: raft.GrantPreVote, From: 2, To: requestPreVote.From, Term: requestPreVote.Term})
+	}},
 	{check.VoteLeasesKept, true, func(d *protocolTest) { // a restart ends no vote lease
 		d.promise(400 * time.Millisecond)
 		d.NodeUp(2, true)

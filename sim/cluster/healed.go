@@ -32,15 +32,20 @@ func (r *run) checkQuiescedWithoutAbsent() {
 	}
 }
 
-// checkProgress writes to every partition.
+// checkProgress writes to every partition. While servers stay away, a majority may need a replica that
+// lags.
 func (r *run) checkProgress() {
+	limit := healLimit
+	if len(r.absent) > 0 {
+		limit += r.extraTime()
+	}
 	r.writable = 0
 	for p := range r.plan.Cluster.Partitions {
-		r.probe(p, r.world.Now()+healLimit)
+		r.probe(p, r.world.Now()+limit)
 	}
-	if !r.waitFor(func() bool { return r.writable == r.plan.Cluster.Partitions }, healLimit) {
+	if !r.waitFor(func() bool { return r.writable == r.plan.Cluster.Partitions }, limit) {
 		r.failf(check.Progress, "%d of %d partitions accepted a write within %v of healing",
-			r.writable, r.plan.Cluster.Partitions, healLimit)
+			r.writable, r.plan.Cluster.Partitions, limit)
 	}
 }
 

@@ -216,6 +216,19 @@ func TestExtraTime(t *testing.T) {
 	}
 }
 
+func TestMajorityNeedsReplicaThatLags(t *testing.T) {
+	calm := leaderCrashes
+	calm.Duration, calm.Faults = 8*time.Second, nil
+	p := plan.Draw(calm, 1)
+	p.Limits.Inflight, p.Limits.Batch = 1, 1
+	p.SlowLinks = []plan.SlowLink{{A: 1, B: 3, Wait: 50 * time.Millisecond}, {A: 2, B: 3, Wait: 50 * time.Millisecond}}
+	p.Absent = []plan.Absence{{Node: 1, Kind: plan.Down}}
+	report := Run(p)
+	if a := report.Plan.Absent[0]; len(report.Violations) > 0 || a.To-a.From < healLimit {
+		t.Errorf("node 1 was away from %v to %v: %v", a.From, a.To, report.Violations)
+	}
+}
+
 // A replica that is removed and added again while it is far behind leaves when its log comes to its
 // removal, and needs the whole log once more. It gets the time for that, and not for ever.
 func TestReplicaThatStartsOver(t *testing.T) {

@@ -85,6 +85,9 @@ type applyPace struct {
 // may: while it lasts the node sends no heartbeat and no answer.
 func (m *observedMachine) spendApplyTime(e raft.Entry) {
 	m.monitor.world.AddWork(actors.NodeID(m.node), m.entry)
+	if m.entry > 0 {
+		m.monitor.protocol.NodeWorks(m.node, m.entry)
+	}
 	weight := len(e.Data) + raft.EntryOverhead
 	if step := m.monitor.world.Stats().Steps; step != m.step {
 		m.step, m.applied = step, 0
