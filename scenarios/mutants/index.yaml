@@ -76,7 +76,6 @@
   source: 'figure 8 of the Raft paper, PySyncObj#169'
   scenarios: [fallen-leaders]
   checks: [leader-completeness]
-  fast: true
 - id: M16
   bug: the search for what to commit stops at an entry of an earlier term
   source: 'RaftOS#30'
