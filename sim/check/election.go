@@ -154,9 +154,10 @@ func (p *Protocol) mustWaitAfterVote(r *replica, m raft.Message) {
 }
 
 // mustHavePreVotes demands that a majority had granted a pre-vote to a replica that campaigns,
-// unless its leader asked it to campaign: a candidate that cannot win disturbs the others.
+// unless its leader asked it to campaign: a candidate that cannot win disturbs the others. A request that
+// was held back may leave when the pre-votes for the next term have come.
 func (p *Protocol) mustHavePreVotes(r *replica, m raft.Message) {
-	if !m.Forced && !r.hasQuorum(func(n Node) bool { return n == r.id || r.preVotes[n] == m.Term }) {
+	if !m.Forced && !r.hasQuorum(func(n Node) bool { return n == r.id || r.preVotes[n] >= m.Term }) {
 		p.violate(CandidatesPreVoted, r, "campaigns in term %d, which its leader did not ask for; no majority had told it that they would vote for it",
 			m.Term)
 	}
@@ -250,7 +251,8 @@ func (p *Protocol) mayRefuse(r *replica, q request, m raft.Message) bool {
 	case m.Kind == raft.RefuseVote:
 		return disk.vote.Term != q.Term || disk.vote.For != raft.None && disk.vote.For != q.From
 	}
-	return m.Term >= q.Term || m.Term == r.leadsTerm || r.leaderContact+atMost(p.election) >= q.at
+	handled := max(r.leaderContact, p.busyUntil[r.id]) // at the latest
+	return m.Term >= q.Term || m.Term == r.leadsTerm || handled+atMost(p.election) >= q.at
 }
 
 // A staleSender is told that its term is over.

@@ -106,8 +106,8 @@ func NewProtocol(c *Consensus, election time.Duration) *Protocol {
 		now: c.now, report: c.report, consensus: c, election: election,
 		replicas: map[Group][]*replica{}, leaderships: map[leadershipID]*leadership{}, reads: map[ReadID]time.Duration{},
 		absent: map[Node]bool{}, since: map[Node]time.Duration{}, exempt: map[Node]bool{}, slow: map[Node]bool{},
-		stuck: map[Node]bool{}, busyUntil: map[Node]time.Duration{},
-		clockFactor: map[Node]float64{}, handedOver: map[Node]time.Duration{}, leaving: map[Node]time.Duration{},
+		stuck: map[Node]bool{}, busyUntil: map[Node]time.Duration{}, clockFactor: map[Node]float64{},
+		handedOver: map[Node]time.Duration{}, leaving: map[Node]time.Duration{},
 	}
 }
 

@@ -291,6 +291,16 @@ var protocolCases = []struct {
 		d.say(raft.Message{Kind: raft.RequestVote, From: 2, To: 3, Term: 6})
 		d.say(raft.Message{Kind: raft.RequestVote, From: 1, To: 3, Term: 7, Forced: true})
 	}},
+	{check.CandidatesPreVoted, false, func(d *protocolTest) { // its request was held back for long
+		d.get(raft.Message{Kind: raft.GrantPreVote, From: 3, To: 2, Term: 6})
+		d.get(raft.Message{Kind: raft.GrantPreVote, From: 3, To: 2, Term: 7})
+		d.say(raft.Message{Kind: raft.RequestVote, From: 2, To: 1, Term: 6})
+	}},
+	{check.RefusalsReasoned, false, func(d *protocolTest) { // the heartbeat had to wait
+		d.NodeWorks(2, time.Second)
+		d.get(heartbeat)
+		d.refuse(2*time.Second, requestPreVote, 5)
+	}},
 	{check.LeadersElected, true, func(d *protocolTest) { d.say(raft.Message{Kind: raft.Heartbeat, From: 2, To: 3, Term: 6}) }},
 	{check.LeadersElected, true, func(d *protocolTest) { // these were votes of another term, and a promise of one
 		d.elect(2, 6)

@@ -65,7 +65,6 @@ func (t *Transfers) FileDamaged(n Node, file string) { t.damaged[nodeFile{n, fil
 // that it has got and not written yet.
 func (t *Transfers) PieceRequested(sender, by Node, file string) {
 	f := fetch{nodeFile{sender, file}, by}
-	delete(t.cancelled, f)
 	since, waits := t.waitsSince[f]
 	switch {
 	case !waits:
@@ -75,6 +74,11 @@ func (t *Transfers) PieceRequested(sender, by Node, file string) {
 			by, sender, file, since, t.fetchTimeout)
 		delete(t.waitsSince, f)
 	}
+}
+
+// RequestReceived is told when such a request reached the sender. It outdates a cancellation that came before.
+func (t *Transfers) RequestReceived(sender, by Node, file string) {
+	delete(t.cancelled, fetch{nodeFile{sender, file}, by})
 }
 
 // AnswerReceived is told when any answer about a file reached the node that asked for it.

@@ -77,12 +77,14 @@ var transferCases = []struct {
 	}},
 	{"given a piece before the last word that had come was handled", "", func(e *transferTest) {
 		e.CancelReceived(1, 2, sent)
+		e.PieceRequested(1, 2, sent) // still on its way
 		e.PieceSent(1, 2, sent)
 		e.FileRemoved(1, sent, 0)
 	}},
 	{"asked for anew after the last word", check.SentIsKept, func(e *transferTest) {
 		e.CancelReceived(1, 2, sent)
 		e.PieceRequested(1, 2, sent)
+		e.RequestReceived(1, 2, sent)
 		e.PieceSent(1, 2, sent)
 		e.FileRemoved(1, sent, 0)
 	}},

@@ -304,6 +304,8 @@ func (o *monitor) pieceRequest(kind sim.Kind, sender, by check.Node, m snapshot.
 		o.transfers.PieceRequested(sender, by, file)
 	case m.Done:
 		o.transfers.CancelReceived(sender, by, file)
+	default:
+		o.transfers.RequestReceived(sender, by, file)
 	}
 }
 

@@ -199,6 +199,8 @@ func (r *run) compareReplicas(n actors.NodeID, status wire.NodeStatus) {
 		switch {
 		case !told && r.monitor.consensus.Configuration(g).Has(check.Node(n)):
 			r.failf(check.StatusTrue, "node %v says nothing at rest of its replica of %v", n, g)
+		case s.Raft.Snapshot > r.monitor.consensus.Replica(g, check.Node(n)).Snapshot && r.disks[n].Waiting() > 0:
+			// A long capture has just ended, and the journal is noting it.
 		case told && r.monitor.consensus.DiskUntouched(g, check.Node(n)):
 			r.monitor.consensus.StatusReported(g, s.Raft)
 			r.checkLog(n, g, s.Raft)
