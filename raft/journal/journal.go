@@ -126,7 +126,6 @@ type Journal struct {
 	replies  []reply         // to send after the running sync
 	syncing  bool            // a sync of the current generation runs
 	lastSync uint64          // number of the newest sync
-	pace     pacer
 	stall    stallWatch
 	failed   bool // nothing is written after a failure of the disk
 }
@@ -167,8 +166,6 @@ func (j *Journal) Receive(ctx actors.Context, from actors.Ref, m actors.Message)
 		j.logSynced(ctx, m)
 	case actors.LogRemoved:
 		j.logRemoved(ctx, m)
-	case pauseOver:
-		j.pace.timerSet = false
 	case checkStall:
 		j.checkStall(ctx, m)
 	}
@@ -184,7 +181,7 @@ func (j *Journal) Flush(ctx actors.Context) {
 		if j.next.complete() {
 			j.switchGeneration(ctx)
 		}
-		if len(j.obsolete) > 0 || len(j.pending) > 0 && !j.pace.wait(ctx) {
+		if len(j.pending)+len(j.obsolete) > 0 {
 			j.write(ctx)
 			j.stall.begin(ctx, j.lastSync)
 		}
@@ -273,7 +270,6 @@ func (j *Journal) write(ctx actors.Context) {
 	}
 	ctx.Disk().SyncLog(j.current.log, j.lastSync)
 	j.syncing = true
-	j.pace.begin(ctx.Now(), len(j.pending), written)
 	j.replies = make([]reply, 0, len(j.pending))
 	for _, c := range j.pending {
 		switch g := c.group; {
@@ -304,7 +300,6 @@ func (j *Journal) logSynced(ctx actors.Context, m actors.LogSynced) {
 	}
 	assert(j.syncing && m.Log == j.current.log && m.Mark == j.lastSync, "a sync is done that was not asked for")
 	j.syncing = false
-	j.pace.end(ctx.Now())
 	j.stallEnded(ctx)
 	j.removeObsolete(ctx.Disk())
 	for _, r := range j.replies {

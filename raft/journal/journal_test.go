@@ -49,38 +49,6 @@ func TestAppendsDuringSync(t *testing.T) {
 	}
 }
 
-func TestBusyJournalPausesBetweenSyncs(t *testing.T) {
-	const us = time.Microsecond
-	for name, test := range map[string]struct {
-		saves       int
-		sync, pause time.Duration
-	}{
-		"few saves":  {2, 300 * us, 0},
-		"fast disk":  {10, 100 * us, 300 * us},
-		"usual disk": {10, 800 * us, 1200 * us},
-		"slow disk":  {10, 3000 * us, 0},
-	} {
-		t.Run(name, func(t *testing.T) {
-			w := started(t)
-			var saves []actors.Message
-			for g := range raft.GroupID(test.saves) {
-				saves = append(saves, save(g+1, 1, 1, 1))
-			}
-			w.turn(saves...)
-			w.turn(save(1, 2, 1, 2))
-			w.Time += test.sync
-			w.synced(nil)
-			answers, ended := len(w.answers()), w.Time
-			for len(w.syncs) == 0 && w.Time < time.Second {
-				w.Pass(100*us, func(m actors.Message) { w.turn(m) })
-			}
-			if pause := w.Time - ended; pause != test.pause || answers != test.saves {
-				t.Errorf("%d answers, and the next sync after %v, want %v", answers, pause, test.pause)
-			}
-		})
-	}
-}
-
 func TestSavedFollowsSync(t *testing.T) {
 	w := started(t)
 	w.turn(save(1, 1, 1, 1))
