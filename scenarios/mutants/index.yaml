@@ -80,7 +80,7 @@
   bug: the search for what to commit stops at an entry of an earlier term
   source: 'RaftOS#30'
   scenarios: [everything]
-  checks: [progress]
+  checks: [new-leaders-commit, progress]
 - id: M18.a
   bug: learners count for a commit
   source: hashicorp/raft@259e54d, openraft@beb0302b
@@ -335,7 +335,7 @@
   bug: a command is answered by the entry that took its place
   source: openraft@43dd8b6f, RATIS-2011
   scenarios: [deposed-leaders]
-  checks: [acknowledged-is-decided, calls-are-tried-to-the-end]
+  checks: [acknowledged-is-decided, calls-are-tried-to-the-end, no-panic]
 - id: M87.b
   bug: a reply depends on the order of a map
   source: 'etcd-io/etcd#14571, RedisRaft@baa72db'
@@ -344,7 +344,7 @@
 - id: N06.a
   bug: a leader takes a command behind one that it refused
   scenarios: [crowded-leaders]
-  checks: [acknowledged-is-decided]
+  checks: [acknowledged-is-decided, calls-are-tried-to-the-end]
 - id: N06.c
   bug: a client gives up while no node leads
   scenarios: [everything]
