@@ -3,6 +3,7 @@ package client
 import (
 	"bytes"
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -488,6 +489,27 @@ func TestInquiry(t *testing.T) {
 	s.pass(6 * time.Second)
 	if !errors.Is(silent.Err, ErrUnavailable) {
 		t.Errorf("no answer came as %v", silent.Err)
+	}
+}
+
+// The node may have moved, which only a newer map tells.
+func TestInquiryIsRepeated(t *testing.T) {
+	s := newHarness(t, ActorConfig{})
+	s.deliver(self.Node, &Inquiry{Node: 2, Done: func(*Inquiry) {}})
+	sentInSilence := func() (sent []actors.Message) {
+		s.Sent = nil
+		s.pass(s.actor.config.Silence + 2*tick)
+		for _, m := range s.Sent {
+			sent = append(sent, m.Message)
+		}
+		return sent
+	}
+	if sent := sentInSilence(); !slices.Equal(sent, []actors.Message{wire.MapRequest{}, wire.StatusRequest{}}) {
+		t.Errorf("without an answer it sent %v", sent)
+	}
+	s.deliver(2, wire.NodeStatus{ID: 2})
+	if sent := sentInSilence(); len(sent) > 0 {
+		t.Errorf("after the answer it sent %v", sent)
 	}
 }
 
