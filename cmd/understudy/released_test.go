@@ -19,6 +19,7 @@ import (
 	"github.com/understudy-kv/understudy/client"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft/message"
+	"github.com/understudy-kv/understudy/ring"
 )
 
 // The archive holds the data of a cluster that the release fdaae1f ran with
@@ -33,12 +34,17 @@ func TestOpenReleasedData(t *testing.T) {
 	want := releasedValues()
 	for _, start := range []string{"first", "second"} { // the second reads what the first has made of it
 		err := devCluster(t, data, func(c *client.Client) {
+			members := c.Map().Members // each start has other ports, which the directory learns one by one
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 			defer cancel()
 			for key, value := range want {
 				got, found, err := c.Get(ctx, key)
 				if err != nil {
 					t.Errorf("%s start: %q: %v", start, key, err)
+					return
+				}
+				if now := c.Map().Members; !slices.EqualFunc(now, members, sameAddress) {
+					t.Errorf("%s start: the members were %v and are %v", start, members, now)
 					return
 				}
 				if !found || !bytes.Equal(got, value) {
@@ -61,6 +67,8 @@ func TestOpenReleasedData(t *testing.T) {
 		}
 	}
 }
+
+func sameAddress(a, b ring.Member) bool { return a.Address == b.Address }
 
 // waitForReplicas returns the status of a node once all its replicas are sound, or when ctx ends.
 func waitForReplicas(ctx context.Context, c *client.Client, id actors.NodeID) (s wire.NodeStatus) {

@@ -170,6 +170,9 @@ func (s *server) assemble(c serverConfig, peers net.Listener, limits tcp.Limits)
 	}
 	config := c.settings.apply(node.Default(c.startMap()))
 	config.OnMap = s.discovery.setMap
+	if c.dev { // another dev cluster, which has the same id, may be at the ports that this one had before
+		config.MapForClients = func(m ring.Map) ring.Map { return withAddresses(m, c.listed) }
+	}
 	s.engine.Spawn(wire.Name, node.New(config))
 	s.engine.Spawn(discoveryName, s.discovery)
 	return nil

@@ -213,6 +213,9 @@ func (n *Node) clusterMap(ctx actors.Context, to actors.NodeID) wire.ClusterMap 
 	if to.IsClient() {
 		m.Founders = nil
 	}
+	if n.config.MapForClients != nil && (to.IsClient() || to == ctx.Self().Node) {
+		m.Map = n.config.MapForClients(m.Map)
+	}
 	return m
 }
 

@@ -44,6 +44,9 @@ type Config struct {
 	Map ring.Map
 	// OnMap, unless nil, is called with each newer map. It must not block.
 	OnMap func(ring.Map)
+	// MapForClients, unless nil, returns a copy of a map with the addresses that clients are told: the
+	// process may know them before the directory does.
+	MapForClients func(ring.Map) ring.Map
 	// Controller holds the times of the controller, which runs while this node leads the directory.
 	Controller controller.Config
 	// Raft holds the settings that all groups have in common: ID, Voters, Founders and
