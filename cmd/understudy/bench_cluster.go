@@ -90,6 +90,21 @@ type measurement interface {
 	measure(ctx context.Context, out, progress io.Writer) error
 }
 
+// A cancelingWriter ends a context when a write fails. SIGPIPE cannot tell that nobody reads the
+// output any more: a write to a closed socket raises it too.
+type cancelingWriter struct {
+	io.Writer
+	cancel context.CancelCauseFunc
+}
+
+func (w cancelingWriter) Write(p []byte) (int, error) {
+	n, err := w.Writer.Write(p)
+	if err != nil {
+		w.cancel(err)
+	}
+	return n, err
+}
+
 // runsMeasurement makes m what a command does when its flags are set.
 func runsMeasurement(m measurement) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, _ []string) error {
@@ -97,9 +112,12 @@ func runsMeasurement(m measurement) func(*cobra.Command, []string) error {
 			return usage(err)
 		}
 		// However it ends, it has to end the nodes that it started: they ignore these signals.
-		ctx, stop := untilHangup(cmd.Context(), syscall.SIGPIPE)
+		ctx, stop := untilHangup(cmd.Context())
 		defer stop()
-		if err := m.measure(ctx, cmd.OutOrStdout(), cmd.ErrOrStderr()); err != nil {
+		defer ignoreBrokenPipes()()
+		ctx, cancel := context.WithCancelCause(ctx)
+		defer cancel(nil)
+		if err := m.measure(ctx, cancelingWriter{cmd.OutOrStdout(), cancel}, cmd.ErrOrStderr()); err != nil {
 			return cmp.Or(context.Cause(ctx), err) // a signal closes connections, which is no news
 		}
 		return nil

@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -218,6 +219,28 @@ func TestBenchErrors(t *testing.T) {
 		if code != c.code || !strings.Contains(errs, c.want) {
 			t.Errorf("%+v: exit code %d: %s", c, code, errs)
 		}
+	}
+}
+
+func TestBenchOutlivesBrokenSocket(t *testing.T) {
+	server := mockRedis(t, func(words []string) string {
+		if words[0] == "SET" {
+			syscall.Kill(os.Getpid(), syscall.SIGPIPE)
+		}
+		return "+OK\r\n"
+	})
+	if code, _, errs := understudy(t, strings.Fields(briefBench+"--addr "+server)...); code != 0 {
+		t.Errorf("exit code %d: %s", code, errs)
+	}
+}
+
+func TestBenchEndsWithoutReader(t *testing.T) {
+	reader, writer := io.Pipe()
+	reader.Close()
+	var errs strings.Builder
+	code := run(t.Context(), strings.Fields(briefBench+"--duration 1m --addr "+mockRedis(t, replies(nil))), writer, &errs)
+	if code != exitFailure || !strings.Contains(errs.String(), io.ErrClosedPipe.Error()) {
+		t.Errorf("exit code %d: %s", code, &errs)
 	}
 }
 

@@ -19,9 +19,7 @@ import (
 // asServer runs a verb that serves until it is told to end. Output that is read slowly, or
 // not at all any more, ends a command, but no server.
 func asServer(cmd *cobra.Command, serve func(ctx context.Context, out, errs io.Writer) error) error {
-	pipes := make(chan os.Signal, 1) // never read: a write to a closed pipe returns an error instead of ending the process
-	signal.Notify(pipes, syscall.SIGPIPE)
-	defer signal.Stop(pipes)
+	defer ignoreBrokenPipes()()
 	out, errs := newAsyncWriter(cmd.OutOrStdout()), newAsyncWriter(cmd.ErrOrStderr())
 	defer out.close()
 	defer errs.close()
@@ -41,16 +39,20 @@ func ignoreHangup() (stop func()) {
 	return func() { signal.Stop(hangups) }
 }
 
-// untilHangup returns a context that ends also when the terminal of the process is closed,
-// or by one of the other signals. What nohup started ignores the first, and goes on to do so.
-func untilHangup(ctx context.Context, others ...os.Signal) (_ context.Context, stop context.CancelFunc) {
-	if !signal.Ignored(syscall.SIGHUP) {
-		others = append(others, syscall.SIGHUP)
-	}
-	if len(others) == 0 {
+// ignoreBrokenPipes makes a write to closed output return an error instead of ending the process.
+func ignoreBrokenPipes() (restore func()) {
+	pipes := make(chan os.Signal, 1) // never read
+	signal.Notify(pipes, syscall.SIGPIPE)
+	return func() { signal.Stop(pipes) }
+}
+
+// untilHangup returns a context that ends also when the terminal of the process is closed.
+// What nohup started ignores that, and goes on to do so.
+func untilHangup(ctx context.Context) (_ context.Context, stop context.CancelFunc) {
+	if signal.Ignored(syscall.SIGHUP) {
 		return context.WithCancel(ctx)
 	}
-	return signal.NotifyContext(ctx, others...)
+	return signal.NotifyContext(ctx, syscall.SIGHUP)
 }
 
 // hasTerminal reports whether a terminal controls the process.
