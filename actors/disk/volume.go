@@ -42,6 +42,8 @@ type Segment interface {
 	Sync() error
 	// SyncData is Sync for a file whose size has not changed.
 	SyncData() error
+	// Uncache advises that the first bytes, which are durable, will not be used soon.
+	Uncache(bytes int64)
 }
 
 // OS is the volume of the operating system.
@@ -85,6 +87,8 @@ func (OS) OpenSegment(path string) (Segment, error) {
 type osFile struct{ *os.File }
 
 func (f osFile) SyncData() error { return datasync(f.File) }
+
+func (f osFile) Uncache(bytes int64) { uncache(f.File, bytes) }
 
 // temporary ends the name of a file that is not yet what it is going to be.
 const temporary = ".tmp"

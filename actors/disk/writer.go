@@ -29,6 +29,10 @@ const (
 	marginSyncs = 4
 )
 
+// uncacheBytes is the unit in which a log with long syncs leaves the memory of the system. Only a start
+// reads it again, and pages that are used in turn cost far less than ever new ones.
+const uncacheBytes = 1 << 20
+
 var zeros [marginBytes]byte
 
 // A writer appends frames to the segments of a log, byte for byte as [wal.Log] would. That type
@@ -169,6 +173,9 @@ func (w *writer) closeSegment() error {
 	if err := w.tail.Sync(); err != nil {
 		return err
 	}
+	if w.longSyncs() {
+		w.tail.Uncache(int64(w.size))
+	}
 	return w.tail.Close()
 }
 
@@ -194,14 +201,22 @@ func (w *writer) syncTail() error {
 	if w.size <= w.end {
 		return w.tail.SyncData()
 	}
-	if w.size >= marginFrom && w.bytesPerSync <= marginBytes/marginSyncs {
+	if w.size >= marginFrom && !w.longSyncs() {
 		w.end = min(w.size+marginBytes, w.segmentBytes)
 		if _, err := w.tail.WriteAt(zeros[:w.end-w.size], int64(w.size)); err != nil {
 			return err
 		}
 	}
-	return w.tail.Sync()
+	if err := w.tail.Sync(); err != nil {
+		return err
+	}
+	if w.size >= uncacheBytes && w.longSyncs() {
+		w.tail.Uncache(int64(w.size - w.size%uncacheBytes))
+	}
+	return nil
 }
+
+func (w *writer) longSyncs() bool { return w.bytesPerSync > marginBytes/marginSyncs }
 
 // raise writes the floor, and with it syncs the directory.
 func (w *writer) raise() error {

@@ -18,3 +18,8 @@ func datasync(f *os.File) error {
 		}
 	}
 }
+
+// uncache advises the system to drop the first bytes of a file from its memory.
+func uncache(f *os.File, bytes int64) {
+	_ = unix.Fadvise(int(f.Fd()), 0, bytes, unix.FADV_DONTNEED) // a system that ignores it is slower, no more
+}

@@ -6,3 +6,6 @@ import "os"
 
 // datasync makes the content of a file durable whose size has not changed.
 func datasync(f *os.File) error { return f.Sync() }
+
+// uncache leaves it to the system what it keeps in memory.
+func uncache(*os.File, int64) {}
