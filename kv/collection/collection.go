@@ -1,0 +1,97 @@
+// Package collection holds the lists, sets, hashes and sorted sets of a store.
+//
+// A collection in a store is frozen. A command takes a clone, which costs O(1), changes
+// that and stores it, so undoing a command or taking a snapshot only keeps a pointer.
+// Reading or changing one element costs O(log n). For all four types:
+//
+//   - The zero value is empty. A collection is copied by Clone, never by assignment.
+//   - Methods copy the bytes they are given. The strings they return stay valid.
+//   - Positions count from 0, and a range excludes its end. Out of bounds is a panic.
+//   - A collection must not be changed while it is iterated; its clones may be.
+//   - Every result depends on the content alone, not on the changes that led to it, so a
+//     replica that loaded a snapshot agrees with one that applied the log.
+package collection
+
+import (
+	"fmt"
+	"iter"
+)
+
+// A Type tells the collections apart. Its numbers are part of the format of snapshots.
+type Type uint8
+
+// The types. None is that of anything but a collection.
+const (
+	None Type = iota
+	ListType
+	SetType
+	HashType
+	SortedSetType
+)
+
+var typeNames = [...]string{"none", "list", "set", "hash", "zset"}
+
+// String returns the name that Redis has for t.
+func (t Type) String() string {
+	if int(t) >= len(typeNames) {
+		return fmt.Sprintf("type(%d)", uint8(t))
+	}
+	return typeNames[t]
+}
+
+// A Collection is a *[List], *[Set], *[Hash] or *[SortedSet]: a sequence of elements, each a
+// name and a value. The value is that of a field in a hash, a [Score] in a sorted set, and
+// empty otherwise.
+type Collection interface {
+	Type() Type
+	// Len returns the number of elements.
+	Len() int
+	// Bytes estimates the memory of the collection, in O(1).
+	Bytes() int
+	// Freeze makes every later change panic. A clone is not frozen.
+	Freeze()
+	// Elements yields the names and values from a position on.
+	Elements(from int) iter.Seq2[string, string]
+	// Load appends the next of what Elements yielded. It reports false, and changes nothing,
+	// if the element is out of order, repeated or malformed.
+	Load(name, value []byte) bool
+}
+
+// New returns an empty collection, or nil if t is not the type of one.
+func New(t Type) Collection {
+	switch t {
+	case ListType:
+		return new(List)
+	case SetType:
+		return new(Set)
+	case HashType:
+		return new(Hash)
+	case SortedSetType:
+		return new(SortedSet)
+	}
+	return nil
+}
+
+// A List holds elements in the order that its caller gives them.
+type List struct{ tree }
+
+// Type returns [ListType].
+func (*List) Type() Type { return ListType }
+
+// Clone returns a copy that may be changed.
+func (l *List) Clone() *List { return &List{l.clone()} }
+
+// Insert puts an element before position i, or at the end if i is Len.
+func (l *List) Insert(i int, element []byte) { l.splice(i, i, pack(0, element, nil)) }
+
+// Set replaces the element at position i.
+func (l *List) Set(i int, element []byte) { l.splice(i, i+1, pack(0, element, nil)) }
+
+// Load implements [Collection].
+func (l *List) Load(element, value []byte) bool {
+	if len(value) > 0 {
+		return false
+	}
+	l.Insert(l.Len(), element)
+	return true
+}

@@ -1,0 +1,148 @@
+package collection
+
+import (
+	"sort"
+
+	"github.com/cespare/xxhash/v2"
+)
+
+// A Hash maps fields to values. Its order is that of the hashes of the fields.
+type Hash struct{ table }
+
+// Type returns [HashType].
+func (*Hash) Type() Type { return HashType }
+
+// Clone returns a copy that may be changed.
+func (h *Hash) Clone() *Hash { return &Hash{table{h.clone()}} }
+
+// Get returns the value of a field.
+func (h *Hash) Get(field []byte) (value string, found bool) { return h.get(field) }
+
+// Set gives a field a value and reports whether the field is new.
+func (h *Hash) Set(field, value []byte) (added bool) {
+	_, found := h.put(hashOf(field), field, value)
+	return !found
+}
+
+// Load implements [Collection].
+func (h *Hash) Load(field, value []byte) bool { return h.putLast(hashOf(field), field, value) }
+
+// A Set holds distinct members. Its order is that of their hashes.
+type Set struct{ table }
+
+// Type returns [SetType].
+func (*Set) Type() Type { return SetType }
+
+// Clone returns a copy that may be changed.
+func (s *Set) Clone() *Set { return &Set{table{s.clone()}} }
+
+// Add adds a member and reports whether it is new.
+func (s *Set) Add(member []byte) (added bool) {
+	_, found := s.put(hashOf(member), member, nil)
+	return !found
+}
+
+// Load implements [Collection].
+func (s *Set) Load(member, value []byte) bool {
+	return len(value) == 0 && s.putLast(hashOf(member), member, nil)
+}
+
+// A table is a sorted tree whose keys are the hashes of the names. A hash is thus a place in
+// the order that no change moves: a cursor that is valid on every replica.
+type table struct{ tree }
+
+// hashOf is part of the format of snapshots. It has 53 bits because some clients keep a
+// cursor in a float64.
+func hashOf(name []byte) uint64 { return xxhash.Sum64(name) >> (64 - 53) }
+
+func (t *table) get(name []byte) (value string, found bool) {
+	_, value, found = t.find(hashOf(name), name)
+	return value, found
+}
+
+// Has reports whether there is an element of that name.
+func (t *table) Has(name []byte) bool {
+	_, found := t.get(name)
+	return found
+}
+
+// Delete removes the element of that name and reports whether there was one.
+func (t *table) Delete(name []byte) bool {
+	_, found := t.remove(hashOf(name), name)
+	return found
+}
+
+// Scan visits count elements from a cursor on, and any more that have the hash of the last. It
+// returns the cursor to go on from. A scan from 0 until it returns 0 visits no name twice, and
+// every name that was there all the time.
+func (t *table) Scan(cursor uint64, count int, visit func(name, value string)) (next uint64) {
+	from, _, _ := t.find(cursor, nil)
+	t.root.ascend(from, func(e element) bool {
+		if count <= 0 && e.key != cursor {
+			next = e.key
+			return false
+		}
+		visit(e.name, e.value)
+		cursor, count = e.key, count-1
+		return true
+	})
+	return next
+}
+
+// The methods below are for trees that are sorted by key, and by name where keys are equal.
+
+// find returns the position that an element has or would have, and its value.
+func (t *tree) find(key uint64, name []byte) (position int, value string, found bool) {
+	n := &t.root
+	for n.branch != nil {
+		// The last child that does not begin after the element.
+		i := sort.Search(len(n.children)-1, func(i int) bool {
+			next := &n.children[i+1]
+			return next.key > key || next.key == key && next.page.first().name > string(name)
+		})
+		for j := range i {
+			position += n.children[j].count
+		}
+		n = &n.children[i]
+	}
+	var e element
+	for p := n.page; p != ""; position++ {
+		p = p.next(&e)
+		if e.key == key && e.name == string(name) {
+			return position, e.value, true
+		}
+		if e.key > key || e.key == key && e.name > string(name) {
+			break
+		}
+	}
+	return position, "", false
+}
+
+// put adds an element or replaces its value.
+func (t *tree) put(key uint64, name, value []byte) (old string, found bool) {
+	i, old, found := t.find(key, name)
+	if !found {
+		t.splice(i, i, pack(key, name, value))
+	} else if old != string(value) {
+		t.splice(i, i+1, pack(key, name, value))
+	}
+	return old, found
+}
+
+// putLast adds an element if it sorts after all others.
+func (t *tree) putLast(key uint64, name, value []byte) bool {
+	i, _, _ := t.find(key, name)
+	if i < t.Len() {
+		return false
+	}
+	t.splice(i, i, pack(key, name, value))
+	return true
+}
+
+func (t *tree) remove(key uint64, name []byte) (old string, found bool) {
+	i, old, found := t.find(key, name)
+	if found {
+		t.RemoveRange(i, i+1)
+	}
+	return old, found
+}

@@ -1,0 +1,98 @@
+package collection
+
+import (
+	"encoding/binary"
+	"strings"
+)
+
+// An element is what a tree holds. The key is what a sorted tree is sorted by.
+type element struct {
+	key         uint64
+	name, value string
+}
+
+// A page is elements packed one after the other, each as:
+//
+//	uvarint  length of the name << 2 | hasValue | hasKey
+//	uvarint  length of the value, unless it is empty
+//	8 bytes  key, unless it is 0
+//	name, value
+//
+// It is a string, so names and values are handed out without a copy, and the garbage
+// collector does not look into it. It exists in memory only.
+type page string
+
+const (
+	hasKey = 1 << iota
+	hasValue
+	flagBits = iota
+)
+
+// pack returns a page of one element.
+func pack(key uint64, name, value []byte) page {
+	head := make([]byte, 0, 2*binary.MaxVarintLen64+8)
+	head = binary.AppendUvarint(head, uint64(len(name))<<flagBits)
+	if len(value) > 0 {
+		head[0] |= hasValue
+		head = binary.AppendUvarint(head, uint64(len(value)))
+	}
+	if key != 0 {
+		head[0] |= hasKey
+		head = binary.LittleEndian.AppendUint64(head, key)
+	}
+	var b strings.Builder
+	b.Grow(len(head) + len(name) + len(value))
+	b.Write(head)
+	b.Write(name)
+	b.Write(value)
+	return page(b.String())
+}
+
+// next decodes the first element into e and returns the others.
+func (p page) next(e *element) page {
+	head, at := p.uvarint(0)
+	valueBytes := 0
+	if head&hasValue != 0 {
+		valueBytes, at = p.uvarint(at)
+	}
+	e.key = 0
+	if head&hasKey != 0 {
+		e.key = binary.LittleEndian.Uint64([]byte(p[at : at+8]))
+		at += 8
+	}
+	nameEnd := at + head>>flagBits
+	e.name, e.value = string(p[at:nameEnd]), string(p[nameEnd:nameEnd+valueBytes])
+	return p[nameEnd+valueBytes:]
+}
+
+func (p page) uvarint(at int) (n, end int) {
+	for shift := 0; ; shift += 7 {
+		b := p[at]
+		n, at = n|int(b&0x7f)<<shift, at+1
+		if b < 0x80 {
+			return n, at
+		}
+	}
+}
+
+func (p page) first() (e element) {
+	p.next(&e)
+	return e
+}
+
+// skip returns p without its first n elements.
+func (p page) skip(n int) page {
+	var e element
+	for range n {
+		p = p.next(&e)
+	}
+	return p
+}
+
+// detach returns a part of p in a form that does not keep the rest of p in memory.
+func (p page) detach(part page) page {
+	if len(part) == len(p) {
+		return part
+	}
+	return page(strings.Clone(string(part)))
+}

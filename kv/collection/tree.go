@@ -1,0 +1,281 @@
+package collection
+
+import (
+	"fmt"
+	"iter"
+	"slices"
+)
+
+// Nodes are small because a command copies the path to what it changes. No result depends on
+// these numbers.
+const (
+	maxPageBytes    = 512 // a longer element has a page to itself, which its neighbours never copy
+	maxPageElements = 64
+	maxChildren     = 16
+)
+
+// A tree is a sequence of elements: a copy-on-write B+ tree whose leaves are pages and whose
+// nodes count their elements. A small tree is one page.
+//
+// All leaves are equally deep, no child is empty, the root has no single child, and no two
+// adjacent children would fit into one node. So nodes are half full on average, and the height
+// is logarithmic.
+type tree struct {
+	root   node
+	owner  *owner // of the branches that no other tree shares; nil if there are none
+	frozen bool
+}
+
+// An owner is only an address. It has a size so that addresses differ.
+type owner byte
+
+// A node is a leaf, or a branch with a summary of the leaves below it.
+type node struct {
+	*branch        // nil in a leaf
+	page    page   // of the first leaf
+	key     uint64 // of the first element, which spares a search the look into the page
+	count   int    // of elements
+	bytes   int    // of all pages
+}
+
+type branch struct {
+	owner    *owner
+	children []node
+}
+
+// Len returns the number of elements.
+func (t *tree) Len() int { return t.root.count }
+
+// Bytes estimates the memory of the collection.
+func (t *tree) Bytes() int {
+	const treeBytes, nodeBytes = 64, 80
+	return treeBytes + t.root.bytes + nodeBytes*min(t.root.count, t.root.bytes/(maxPageBytes*2/3))
+}
+
+// Freeze makes every later change panic.
+func (t *tree) Freeze() { t.frozen, t.owner = true, nil }
+
+func (t *tree) clone() tree {
+	if !t.frozen {
+		t.owner = nil
+	}
+	return tree{root: t.root}
+}
+
+// At returns the element at position i.
+func (t *tree) At(i int) (name, value string) {
+	t.checkRange(i, i+1)
+	n := &t.root
+	for n.branch != nil {
+		child, within := locate(n.children, i)
+		n, i = &n.children[child], within
+	}
+	e := n.page.skip(i).first()
+	return e.name, e.value
+}
+
+// Elements yields the elements from a position on, none if that is Len.
+func (t *tree) Elements(from int) iter.Seq2[string, string] {
+	return func(yield func(name, value string) bool) {
+		t.checkRange(from, t.Len())
+		t.root.ascend(from, func(e element) bool { return yield(e.name, e.value) })
+	}
+}
+
+// Backward yields the elements from a position down to the first, none if that is -1.
+func (t *tree) Backward(from int) iter.Seq2[string, string] {
+	return func(yield func(name, value string) bool) {
+		t.checkRange(0, from+1)
+		t.root.descend(from, yield)
+	}
+}
+
+// RemoveRange removes the elements at a range of positions, in O(log n) however many they are.
+func (t *tree) RemoveRange(from, to int) { t.splice(from, to, "") }
+
+func (t *tree) checkRange(from, to int) {
+	if from < 0 || from > to || to > t.Len() {
+		panic(fmt.Sprintf("collection: range [%d, %d) of %d elements", from, to, t.Len()))
+	}
+}
+
+// locate returns the child that holds a position, and the position within that child. The end
+// belongs to the last child.
+func locate(row []node, position int) (child, within int) {
+	for child < len(row)-1 && position >= row[child].count {
+		position -= row[child].count
+		child++
+	}
+	return child, position
+}
+
+func (n *node) ascend(from int, yield func(element) bool) bool {
+	if n.branch == nil {
+		var e element
+		for p := n.page.skip(from); p != ""; {
+			if p = p.next(&e); !yield(e) {
+				return false
+			}
+		}
+		return true
+	}
+	for i, from := locate(n.children, from); i < len(n.children); i, from = i+1, 0 {
+		if !n.children[i].ascend(from, yield) {
+			return false
+		}
+	}
+	return true
+}
+
+// descend begins with the last element if from is beyond it.
+func (n *node) descend(from int, yield func(name, value string) bool) bool {
+	if n.branch == nil {
+		var buffer [maxPageElements]element
+		elements, p := buffer[:min(from+1, n.count)], n.page
+		for i := range elements {
+			p = p.next(&elements[i])
+		}
+		for _, e := range slices.Backward(elements) {
+			if !yield(e.name, e.value) {
+				return false
+			}
+		}
+		return true
+	}
+	for i, from := locate(n.children, from); i >= 0; i, from = i-1, n.count {
+		if !n.children[i].descend(from, yield) {
+			return false
+		}
+	}
+	return true
+}
+
+// splice replaces a range of positions with add, which is one element or none. Every change of
+// a tree is a splice.
+func (t *tree) splice(from, to int, add page) {
+	if t.frozen {
+		panic("collection: a frozen collection is changed")
+	}
+	t.checkRange(from, to)
+	if from == to && add == "" {
+		return
+	}
+	var buffer [3]node
+	top := t.spliceChildren(append(buffer[:0], t.root), from, to, add)
+	for len(top) == 1 && top[0].branch != nil && len(top[0].children) == 1 {
+		top = top[0].children
+	}
+	switch len(top) {
+	case 0:
+		t.root = node{}
+	case 1:
+		t.root = top[0]
+	default:
+		t.root = t.newBranch(top).summary()
+	}
+}
+
+// spliceChildren is splice for a row of siblings, which it changes in place and may lengthen by two.
+func (t *tree) spliceChildren(row []node, from, to int, add page) []node {
+	i, within := locate(row, from)
+	from, to = within, within+to-from
+	others := len(row) - i - 1 // at the end of the row, and not touched
+	for beyond := to - row[i].count; beyond > 0; others-- {
+		n := min(beyond, row[i+1].count)
+		row, beyond = t.spliceChild(row, i+1, 0, n, ""), beyond-n
+	}
+	row = t.spliceChild(row, i, from, min(to, row[i].count), add)
+	for seam := len(row) - others; seam >= i; seam-- {
+		row = t.merge(row, seam)
+	}
+	return row
+}
+
+// spliceChild is splice within row[i], which it replaces with up to three nodes.
+func (t *tree) spliceChild(row []node, i, from, to int, add page) []node {
+	n := &row[i]
+	if to-from == n.count && add == "" {
+		return slices.Delete(row, i, i+1)
+	}
+	if n.branch == nil {
+		return spliceLeaf(row, i, from, to, add)
+	}
+	b := t.own(n.branch)
+	b.children = t.spliceChildren(b.children, from, to, add)
+	if len(b.children) > maxChildren {
+		half := len(b.children) / 2
+		return slices.Replace(row, i, i+1, t.newBranch(b.children[:half]).summary(), t.newBranch(b.children[half:]).summary())
+	}
+	*n = b.summary()
+	return row
+}
+
+// spliceLeaf is spliceChild for a leaf. A page that overflows is cut on both sides of the new
+// element, so that pushing at either end leaves full pages behind.
+func spliceLeaf(row []node, i, from, to int, add page) []node {
+	p, kept := row[i].page, row[i].count-to
+	rest := p.skip(from)
+	before, after := p[:len(p)-len(rest)], rest.skip(to-from)
+	if count := from + min(len(add), 1) + kept; fitsPage(count, len(before)+len(add)+len(after)) {
+		row[i] = leaf(before+add+after, count)
+		return row
+	}
+	row[i] = leaf(add, 1)
+	if after != "" {
+		row = slices.Insert(row, i+1, leaf(p.detach(after), kept))
+	}
+	if before != "" {
+		row = slices.Insert(row, i, leaf(p.detach(before), from))
+	}
+	return row
+}
+
+// merge makes one node of row[i-1] and row[i], if both exist and fit into one.
+func (t *tree) merge(row []node, i int) []node {
+	if i == 0 || i == len(row) {
+		return row
+	}
+	switch left, right := &row[i-1], &row[i]; {
+	case left.branch == nil && fitsPage(left.count+right.count, left.bytes+right.bytes):
+		*left = leaf(left.page+right.page, left.count+right.count)
+	case left.branch != nil && len(left.children)+len(right.children) <= maxChildren:
+		b := t.own(left.branch)
+		b.children = t.merge(slices.Concat(b.children, right.children), len(b.children))
+		*left = b.summary()
+	default:
+		return row
+	}
+	return slices.Delete(row, i, i+1)
+}
+
+func fitsPage(count, bytes int) bool { return count <= maxPageElements && bytes <= maxPageBytes }
+
+func leaf(p page, count int) node {
+	return node{page: p, key: p.first().key, count: count, bytes: len(p)}
+}
+
+// own returns b if t may change it, or else a copy.
+func (t *tree) own(b *branch) *branch {
+	if b.owner == t.owner {
+		return b
+	}
+	return t.newBranch(b.children)
+}
+
+func (t *tree) newBranch(children []node) *branch {
+	if t.owner == nil {
+		t.owner = new(owner)
+	}
+	b := &branch{t.owner, make([]node, len(children))}
+	copy(b.children, children)
+	return b
+}
+
+func (b *branch) summary() node {
+	count, bytes := 0, 0
+	for i := range b.children {
+		count += b.children[i].count
+		bytes += b.children[i].bytes
+	}
+	return node{b, b.children[0].page, b.children[0].key, count, bytes}
+}
