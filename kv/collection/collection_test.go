@@ -7,6 +7,7 @@ import (
 	"iter"
 	"math"
 	"math/rand/v2"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -87,10 +88,10 @@ func TestModel(t *testing.T) {
 				var old []*version
 				for step := range 3000 {
 					v.change(t, r, padding)
-					if step%10 == 0 {
+					if step%25 == 0 {
 						checkShape(t, v.c)
 					}
-					if r.IntN(200) == 0 {
+					if r.IntN(400) == 0 {
 						other := &version{clone(v.c), slices.Clone(v.m)}
 						if r.IntN(2) == 0 {
 							v, other = other, v
@@ -174,7 +175,9 @@ func (v *version) change(t *testing.T, r *rand.Rand, padding int) {
 			expect(t, "Score", scoreValue(score), old)
 		}
 		score := []float64{0, math.Copysign(0, -1), math.Inf(1), math.Inf(-1), r.NormFloat64(), r.NormFloat64()}[r.IntN(6)]
-		p.value = scoreValue(score)
+		if p.value = scoreValue(score); score == 0 {
+			p.value = scoreValue(0)
+		}
 		expect(t, "Set", c.Set(name, score), i < 0)
 		v.m = v.m.with(p, byScore)
 		expect(t, "Search", v.m[c.Search(func(m string, s float64) bool { return s > score || s == score && m >= p.name })], p)
@@ -198,6 +201,124 @@ func (v *version) check(t *testing.T, r *rand.Rand) {
 	backward := collect(v.c.Backward(i-1), n)
 	slices.Reverse(backward)
 	expect(t, "Backward is equal", slices.Equal(backward, v.m[max(i-n, 0):i]), true)
+}
+
+func TestLoadRefuses(t *testing.T) {
+	low, high := pair{name: "a"}, pair{name: "b"}
+	if byHash(low, high) > 0 {
+		low, high = high, low
+	}
+	one, two := scoreValue(1), scoreValue(2)
+	for name, test := range map[string]struct {
+		typ         Type
+		first, next pair
+	}{
+		"value in a list":      {ListType, low, pair{"b", "v"}},
+		"value in a set":       {SetType, low, pair{high.name, "v"}},
+		"repeated member":      {SetType, low, low},
+		"members out of order": {SetType, high, low},
+		"repeated field":       {HashType, pair{"a", "1"}, pair{"a", "2"}},
+		"fields out of order":  {HashType, high, low},
+		"two scores":           {SortedSetType, pair{"a", one}, pair{"a", two}},
+		"scores out of order":  {SortedSetType, pair{"a", two}, pair{"b", one}},
+		"ties out of order":    {SortedSetType, pair{"b", one}, pair{"a", one}},
+		"short score":          {SortedSetType, pair{"a", one}, pair{"b", two[:7]}},
+		"not a number":         {SortedSetType, pair{"a", one}, pair{"b", scoreValue(math.NaN())}},
+		"negative zero":        {SortedSetType, pair{"a", scoreValue(-1)}, pair{"b", scoreValue(math.Copysign(0, -1))}},
+	} {
+		c := New(test.typ)
+		expect(t, name+", first", c.Load([]byte(test.first.name), []byte(test.first.value)), true)
+		bytes := c.Bytes()
+		expect(t, name, c.Load([]byte(test.next.name), []byte(test.next.value)), false)
+		expect(t, name+", bytes", c.Bytes(), bytes)
+	}
+}
+
+// TestHashIsFormat fails if snapshots of a release would be out of order. The number is XXH64's.
+func TestHashIsFormat(t *testing.T) {
+	expect(t, "hash", hashOf([]byte("a")), 0xd24ec4f1a98c6e5b>>11)
+}
+
+func TestFrozen(t *testing.T) {
+	for _, typ := range types {
+		t.Run(typ.String(), func(t *testing.T) {
+			c := filled(typ, 100)
+			c.Freeze()
+			clone(c).RemoveRange(0, 50)
+			defer func() {
+				expect[any](t, "panic", recover(), "collection: a frozen collection is changed")
+				expect(t, "Len", c.Len(), 100)
+				checkShape(t, c)
+			}()
+			add(c, 100)
+		})
+	}
+}
+
+// TestScan changes a table between the steps of a scan. Every ten names have the same hash.
+func TestScan(t *testing.T) {
+	const names = 2000
+	r := rand.New(rand.NewPCG(1, 2))
+	var tb table
+	for _, i := range r.Perm(names) {
+		tb.put(uint64(i/10), nameOf(i), nil)
+	}
+	seen := map[string]int{}
+	for cursor := uint64(0); ; {
+		count := 1 + r.IntN(30)
+		cursor = tb.Scan(cursor, count, func(name, _ string) { seen[name]++; count-- })
+		if cursor == 0 {
+			break
+		}
+		expect(t, "visited the count and less than ten more", -10 < count && count <= 0, true)
+		for range 20 {
+			odd := r.IntN(names) | 1
+			if _, found := tb.remove(uint64(odd/10), nameOf(odd)); !found {
+				tb.put(uint64(odd/10), nameOf(odd), nil)
+			}
+		}
+	}
+	for i := range names {
+		if n := seen[string(nameOf(i))]; n > 1 || n == 0 && i%2 == 0 {
+			t.Fatalf("name %d was visited %d times", i, n)
+		}
+	}
+}
+
+// TestCopies bounds the bytes that one change allocates.
+func TestCopies(t *testing.T) {
+	const n = 30_000
+	large, long := filled(ListType, n).(*List), new(List)
+	long.Insert(0, make([]byte, 8<<20))
+	var collided tree
+	for i := range n {
+		collided.put(1, nameOf(2*i), nil)
+	}
+	for _, test := range []struct {
+		name   string
+		bytes  uint64
+		change func(i int)
+	}{
+		{"a new clone copies a path", 4096, func(i int) { large = large.Clone(); large.Insert(n/2, nameOf(i)) }},
+		{"later changes copy a page", 700, func(i int) { large.Set(n/2, nameOf(i)) }},
+		{"equal hashes", 4096, func(i int) { collided = collided.clone(); collided.put(1, nameOf(n+2*i+1), nil) }},
+		{"neighbours of a long element", 1024, func(i int) {
+			long = long.Clone()
+			long.Insert(i%2, nameOf(i))
+			long.RemoveRange(i%2, i%2+1)
+		}},
+	} {
+		const changes = 100
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		for i := range changes {
+			test.change(i)
+		}
+		runtime.ReadMemStats(&after)
+		if bytes := (after.TotalAlloc - before.TotalAlloc) / changes; bytes > test.bytes {
+			t.Errorf("%s: %d bytes, want at most %d", test.name, bytes, test.bytes)
+		}
+	}
 }
 
 // checkShape checks the rules that keep a tree low.

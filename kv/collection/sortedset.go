@@ -20,7 +20,7 @@ func Score(value string) float64 {
 	return math.Float64frombits(binary.BigEndian.Uint64([]byte(value)))
 }
 
-// scoreKey returns a number that sorts as the score does. Both zeros have the same.
+// scoreKey returns a number that sorts as the score does.
 func scoreKey(score float64) uint64 {
 	if score < 0 {
 		return ^math.Float64bits(score)
@@ -80,9 +80,13 @@ func (z *SortedSet) Scan(cursor uint64, count int, visit func(member, value stri
 }
 
 // Set gives a member a score, which must be a number, and reports whether the member is new.
+// Negative zero becomes zero, as it does in the small sorted sets of Redis.
 func (z *SortedSet) Set(member []byte, score float64) (added bool) {
 	if math.IsNaN(score) {
 		panic("collection: a score is not a number")
+	}
+	if score == 0 {
+		score = 0
 	}
 	value := binary.BigEndian.AppendUint64(make([]byte, 0, scoreBytes), math.Float64bits(score))
 	old, found := z.byName.put(hashOf(member), member, value)
@@ -117,7 +121,10 @@ func (z *SortedSet) Load(member, value []byte) bool {
 		return false
 	}
 	score := Score(string(value))
-	if math.IsNaN(score) || z.Has(member) || !z.putLast(scoreKey(score), member, value) {
+	if math.IsNaN(score) || score == 0 && math.Signbit(score) {
+		return false
+	}
+	if z.Has(member) || !z.putLast(scoreKey(score), member, value) {
 		return false
 	}
 	z.byName.put(hashOf(member), member, value)
