@@ -7,7 +7,7 @@ NODES  ?= 3
 PORT   ?= 7000
 DATA   ?= understudy-data
 
-.PHONY: help build dev test fmt vet static unit schemas interop race sim mutants fastmutants zoo fastzoo fuzz record bench
+.PHONY: help build dev test fmt vet static unit schemas interop race sim mutants fastmutants zoo fastzoo fuzz suite record bench
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z]+:.*## / {printf "  %-11s %s\n", $$1, $$2}' Makefile
@@ -69,6 +69,9 @@ fuzz: ## run every fuzz target for TIME
 		for target in $$($(GO) test -list '^Fuzz' $$package | grep '^Fuzz'); do \
 			echo "$$package $$target"; \
 			$(GO) test -run '^$$' -fuzz "^$$target$$" -fuzztime $(TIME) $$package || exit 1; done; done
+
+suite: build ## the test suite of Redis in the directory SUITE, or UNITS of it, against three nodes on PORT
+	@client/resp/suite.sh bin/understudy "$(SUITE)" $(PORT) bin/suite $(UNITS)
 
 record: ## record golden traces and summaries anew; read the diff before committing
 	$(GO) test ./raft ./sim/campaign -rewrite

@@ -1,0 +1,70 @@
+#!/usr/bin/env bash
+# Runs units of the test suite of Redis 7.0.15 against one node of a cluster of three.
+#
+#   suite.sh PROGRAM SUITE PORT LOGS [UNIT...]
+#
+# It uses the ports PORT to PORT+299. See docs/compatibility.md.
+set -euo pipefail
+
+if [[ $# -lt 4 || ! -f $2/tests/test_helper.tcl ]] || ! command -v tclsh >/dev/null; then
+	echo "make suite needs tclsh, and SUITE=directory with the source of Redis 7.0.15" >&2
+	exit 2
+fi
+program=$1 suite=$2 port=$3 logs=$4
+shift 4
+[[ $# -gt 0 ]] || set -- type/{string,incr,list,list-2,list-3,set,hash,zset} expire keyspace scan multi protocol quit other
+
+limit=300 # seconds for a unit
+profile=(
+	--durable --cluster-mode --ignore-encoding --ignore-digest
+	--tags "-needs:debug -needs:repl -needs:save -needs:config-maxmemory -needs:config-resetstat"
+	--skipfile "$(realpath "$(dirname "$0")")/testdata/suite-skip.txt"
+)
+
+# A test that fails leaves keys and settings behind, so each unit has a cluster of its own.
+start_cluster() {
+	"$program" dev --port "$port" --data "$work/data" --http off >"$1" 2>&1 &
+	cluster=$!
+	until grep -qs Ctrl-C "$1"; do
+		kill -0 "$cluster" 2>/dev/null || { cat "$1" >&2; exit 2; }
+		sleep 0.1
+	done
+}
+
+stop_cluster() {
+	if kill "$cluster" 2>/dev/null; then wait "$cluster" || true; fi
+	cluster=
+	rm -rf "$work/data"
+}
+
+# results prints the lines of a log that begin with one of the given verdicts.
+results() { sed '/The following tests failed/,$d' "$1" | grep -aE "^\[($2)\]: " || true; }
+
+row() { printf '%-12s %7s %7s %8s %8s\n' "$@"; }
+
+work=$(mktemp -d) cluster=
+trap 'stop_cluster; rm -rf "$work"' EXIT
+cp -R "$suite/tests" "$work" # the suite writes below its own directory
+mkdir -p "$logs"
+
+row unit passed failed skipped seconds
+passed=0 failed=0 skipped=0
+for unit; do
+	name=$logs/${unit##*/} began=$SECONDS status=0
+	rm -f "$name.cluster.log"
+	start_cluster "$name.cluster.log"
+	(cd "$work" && TERM=dumb timeout --foreground $limit tclsh tests/test_helper.tcl "${profile[@]}" \
+		--host 127.0.0.1 --port "$port" --baseport $((port + 299)) --single "unit/$unit") >"$name.log" 2>&1 </dev/null || status=$?
+	stop_cluster
+	grep -q 'The End' "$name.log" || echo "[err]: the unit did not finish: exit code $status" >>"$name.log"
+
+	ok=$(results "$name.log" ok | wc -l)
+	err=$(results "$name.log" err | wc -l)
+	skip=$(results "$name.log" 'ignore|skip' | wc -l)
+	row "$unit" $ok $err $skip $((SECONDS - began))
+	results "$name.log" err | sed 's/^/    /'
+	passed=$((passed + ok)) failed=$((failed + err)) skipped=$((skipped + skip))
+done
+row total $passed $failed $skipped $SECONDS
+echo "logs are in $logs"
+[[ $failed -eq 0 ]]
