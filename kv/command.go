@@ -1,15 +1,16 @@
 package kv
 
 import (
-	"fmt"
-	"strconv"
-	"strings"
+	"iter"
+
+	"github.com/understudy-kv/understudy/kv/collection"
+	"github.com/understudy-kv/understudy/kv/redis"
 )
 
 // A Command is a batch of operations on one store. They run in order, each seeing
 // what those before it did, and nothing runs between them. Each stands for itself:
 // where one has no effect (a [Mismatch], say, or [NotANumber]) the others still have
-// theirs.
+// theirs, unless the first is a [Begin].
 type Command struct {
 	Session Session
 	Ops     []Op
@@ -37,8 +38,8 @@ type Session struct {
 
 // IsWrite reports whether c may change a store.
 func (c Command) IsWrite() bool {
-	for _, op := range c.Ops {
-		if op.IsWrite() {
+	for i := range c.Ops {
+		if c.Ops[i].IsWrite() {
 			return true
 		}
 	}
@@ -70,21 +71,31 @@ type Op struct {
 	End        []byte
 	Match      []byte
 	WithValues bool
+
+	KeepTTL bool // of Put
+	RESP3   bool // of Do
+	// Type, unless empty, limits a Scan to the keys that have this [TypeName]. Stores below [TypesLevel]
+	// ignore it.
+	Type string
+	Args [][]byte // of Do
+	// TTL and ExpiresAt are of PutExpiring, in milliseconds. One of them is above zero.
+	TTL, ExpiresAt int64
 }
 
 // A Kind says what an operation does.
 type Kind uint8
 
 // The kinds. Unless told otherwise their results have [OK] as Code and the stamp of
-// the key's last write as Version, zero for an absent key.
+// the key's last write as Version, zero for an absent key. An operation that reads or changes
+// the bytes of a value is [WrongType] for a collection.
 const (
 	// Get returns the Value of Key, or [Absent], or [OnlyRanges].
 	Get Kind = iota + 1
-	// Exists returns as Number whether Key is there: 0 or 1.
+	// Exists returns as Number whether Key is there, 0 or 1, and its Type.
 	Exists
 	// Length returns as Number the bytes of the value of Key, 0 when absent.
 	Length
-	// Size returns as Number how many keys the store holds.
+	// Size returns as Number how many keys the store holds, and how many are Expiring.
 	Size
 	// Scan returns in byte order up to Limit Keys from Key on (inclusive) to End
 	// (exclusive, none when empty) that match Match (as Redis MATCH; all when empty),
@@ -93,9 +104,9 @@ const (
 	// bounded per call. A Scan for Values ends before a key whose value is longer than
 	// MaxValueBytes; if that is where it begins, it returns [OnlyRanges], that key alone,
 	// the bytes of its value as Number, and Next. A Scan is the only operation of its
-	// command.
+	// command. The value of a collection is empty.
 	Scan
-	// Put makes Value the value of Key.
+	// Put makes Value the value of Key, which then does not expire unless KeepTTL says so.
 	Put
 	// Delete removes Key and returns as Number how many keys that were: 0 or 1.
 	Delete
@@ -114,6 +125,28 @@ const (
 	// counting as empty, and returns the length as Number; or [TooLarge]. The value grows
 	// where it is too short, with zeros up to Offset.
 	Overwrite
+
+	// PutExpiring is a Put of a key that expires after TTL, or after ExpiresAt of Unix time; or
+	// [Overflow]. It and the kinds that follow are of [TypesLevel].
+	PutExpiring
+	// Do runs Args, a command of package redis: see [DoOp]. Value is its reply in the Redis protocol,
+	// of version 3 where RESP3 says so. That is an error if the code is [Failed], [TooLarge] or
+	// [Internal], and missing if it is [Aborted] or [OutOfMemory]. A blocking command that has found
+	// nothing is [Absent]. Version is that of its first key, if it only reads.
+	Do
+	// Begin, as the first operation, makes a command a transaction. Its Key is any key of the others.
+	// If a Require fails, a reply does not fit, or an operation is over the budget, Internal or
+	// OutOfMemory, then that operation has its result, all others are [Aborted], and nothing changes.
+	Begin
+	// Require is [Mismatch] unless the last write of Key is stamped Version; zero means absent.
+	Require
+	// Clear removes all keys of the store.
+	Clear
+	// RandomKey returns a key as Value, and as Number how many there are; or [Absent]. It is the only
+	// operation of a read.
+	RandomKey
+	// withheld takes the place of an operation that found the memory full: see [Store.WithoutGrowth].
+	withheld
 )
 
 // A Condition decides whether a write happens. Where it fails the result is
@@ -129,14 +162,73 @@ const (
 	IfVersion           // the key's last write is stamped Version; zero means absent
 )
 
+// DoOp returns the operation that runs a Redis command, given as its name and its arguments.
+func DoOp(args [][]byte) Op {
+	o := Op{Kind: Do, Args: args}
+	o.Key = o.firstKey()
+	return o
+}
+
+func (o *Op) firstKey() []byte {
+	for key := range o.Keys() {
+		return key
+	}
+	return nil
+}
+
+// Keys returns the keys that o may read or change: none if it is [Op.Keyless].
+func (o *Op) Keys() iter.Seq[[]byte] {
+	return func(yield func([]byte) bool) { o.eachKey(yield) }
+}
+
+func (o *Op) eachKey(yield func([]byte) bool) {
+	if o.Kind == Do {
+		if c := redis.Lookup(o.Args); c != nil {
+			c.Keys.In(o.Args)(yield)
+		}
+	} else if !o.Keyless() {
+		yield(o.Key)
+	}
+}
+
+// Keyless reports whether o is about a store as a whole.
+func (o *Op) Keyless() bool {
+	return o.Kind == Size || o.Kind == Scan || o.Kind == Clear || o.Kind == RandomKey
+}
+
 // IsWrite reports whether o may change the store.
 func (o Op) IsWrite() bool {
 	switch o.Kind {
-	case Put, Delete, Add, Append, Overwrite:
+	case Put, Delete, Add, Append, Overwrite, PutExpiring, Clear, withheld:
 		return true
+	case Do:
+		return redis.Lookup(o.Args).Is(redis.Write)
 	default:
 		return false
 	}
+}
+
+// Batchable reports whether o may share a command with operations of other callers, of which all write or
+// all read. A write then has a short result, and needs little of what a command has a limited amount of. A
+// read that is [TooLarge] in a batch has to be repeated alone.
+func (o *Op) Batchable() bool {
+	switch o.Kind {
+	case Get, Exists, Length, Range, Put, PutExpiring, Delete, Add, Append:
+		return !o.ReturnOld
+	case Do:
+		return redis.Lookup(o.Args).Is(redis.Short | redis.ReadOnly)
+	default:
+		return false
+	}
+}
+
+// Bytes returns how long the keys, values and arguments of o are together.
+func (o *Op) Bytes() int {
+	n := len(o.Key) + len(o.Value) + len(o.Expected) + len(o.End) + len(o.Match) + len(o.Type)
+	for _, arg := range o.Args {
+		n += maxArgBytes + len(arg)
+	}
+	return n
 }
 
 // A Reply answers a command.
@@ -184,6 +276,9 @@ type Result struct {
 	Keys   [][]byte // of Scan
 	Values [][]byte // of Scan with WithValues: one for each of Keys
 	Next   []byte   // of Scan: where to go on; nil at the end
+
+	Type     collection.Type // of Exists: zero for a string
+	Expiring int64           // of Size
 }
 
 // A Code says how one operation went. It is data, never an error: all replicas agree
@@ -192,174 +287,16 @@ type Code uint8
 
 // The codes. In all cases but OK the operation changed nothing.
 const (
-	OK         Code = iota + 1
-	Absent          // there is no such key
-	Mismatch        // its condition failed
-	NotANumber      // the value is not a decimal integer of 64 bits
-	Overflow        // the sum does not fit in 64 bits
-	TooLarge        // the new value, or the whole reply, would be too long
-	OnlyRanges      // the value is longer than MaxValueBytes: Range reads it; Number is its length
+	OK          Code = iota + 1
+	Absent           // there is no such key
+	Mismatch         // its condition failed
+	NotANumber       // the value is not a decimal integer of 64 bits
+	Overflow         // the sum does not fit in 64 bits
+	TooLarge         // the new value, or the whole reply, would be too long
+	OnlyRanges       // the value is longer than MaxValueBytes: Range reads it; Number is its length
+	WrongType        // the key holds a collection
+	Failed           // the Redis command has replied with an error
+	Aborted          // another operation has ended the transaction
+	OutOfMemory      // it may need more memory, and a node has reached its limit
+	Internal         // the code of the Redis command has a bug
 )
-
-var kindNames = [...]string{
-	Get: "get", Exists: "exists", Length: "length", Size: "size", Scan: "scan",
-	Put: "put", Delete: "delete", Add: "add", Append: "append",
-	Range: "range", Overwrite: "overwrite",
-}
-
-var conditionNames = [...]string{
-	Always: "always", IfAbsent: "if-absent", IfPresent: "if-present",
-	IfValue: "if-value", IfVersion: "if-version",
-}
-
-var codeNames = [...]string{
-	OK: "ok", Absent: "absent", Mismatch: "mismatch", NotANumber: "not-a-number",
-	Overflow: "overflow", TooLarge: "too-large", OnlyRanges: "only-ranges",
-}
-
-var verdictNames = [...]string{
-	Applied: "applied", Invalid: "invalid", SessionExpired: "session-expired",
-	StaleSerial: "stale-serial", Forgotten: "forgotten", WindowFull: "window-full",
-	Crowded: "crowded", Early: "early",
-}
-
-// String names k in lower case.
-func (k Kind) String() string { return name(kindNames[:], uint8(k)) }
-
-// String names c in lower case.
-func (c Condition) String() string { return name(conditionNames[:], uint8(c)) }
-
-// String names c in lower case.
-func (c Code) String() string { return name(codeNames[:], uint8(c)) }
-
-// String names v in lower case.
-func (v Verdict) String() string { return name(verdictNames[:], uint8(v)) }
-
-func name(names []string, i uint8) string {
-	if int(i) >= len(names) || names[i] == "" {
-		return strconv.Itoa(int(i))
-	}
-	return names[i]
-}
-
-// String prints o in one line, with long keys and values cut.
-func (o Op) String() string {
-	var b strings.Builder
-	b.WriteString(o.Kind.String())
-	if o.Kind != Size {
-		b.WriteString(" " + cut(o.Key))
-	}
-	switch o.Kind {
-	case Put, Append:
-		b.WriteString(" " + cut(o.Value))
-	case Range:
-		fmt.Fprintf(&b, " [%d:%d]", o.Offset, o.Until)
-	case Overwrite:
-		fmt.Fprintf(&b, " [%d:] %s", o.Offset, cut(o.Value))
-	case Add:
-		fmt.Fprintf(&b, " %+d", o.Delta)
-	case Scan:
-		o.stringScan(&b)
-	}
-	o.stringCondition(&b)
-	return b.String()
-}
-
-func (o Op) stringScan(b *strings.Builder) {
-	if len(o.End) > 0 {
-		b.WriteString(" end=" + cut(o.End))
-	}
-	if len(o.Match) > 0 {
-		b.WriteString(" match=" + cut(o.Match))
-	}
-	if o.Limit > 0 {
-		fmt.Fprintf(b, " limit=%d", o.Limit)
-	}
-	if o.WithValues {
-		b.WriteString(" values")
-	}
-}
-
-func (o Op) stringCondition(b *strings.Builder) {
-	switch o.If {
-	case Always:
-	case IfValue:
-		b.WriteString(" if-value=" + cut(o.Expected))
-	case IfVersion:
-		fmt.Fprintf(b, " if-version=%d", o.Version)
-	default:
-		b.WriteString(" " + o.If.String())
-	}
-	if o.Long {
-		b.WriteString(" long")
-	}
-	if o.ReturnOld {
-		b.WriteString(" old")
-	}
-}
-
-// String prints s in one line, or nothing if it is zero.
-func (s Session) String() string {
-	if s == (Session{}) {
-		return ""
-	}
-	return fmt.Sprintf("%x@%d#%d>%d", s.ID, s.Born, s.Serial, s.Acked)
-}
-
-// String prints c in one line: its session as ID@Born#Serial>Acked, then its
-// operations, of a long batch the first few.
-func (c Command) String() string {
-	const shown = 4
-	parts := make([]string, 0, shown+1)
-	for i := range min(len(c.Ops), shown) {
-		parts = append(parts, c.Ops[i].String())
-	}
-	if len(c.Ops) > shown {
-		parts = append(parts, fmt.Sprintf("and %d more", len(c.Ops)-shown))
-	}
-	return strings.TrimSpace(c.Session.String() + " " + strings.Join(parts, "; "))
-}
-
-// String prints r in one line.
-func (r Result) String() string {
-	var b strings.Builder
-	b.WriteString(r.Code.String())
-	if r.Value != nil {
-		b.WriteString(" " + cut(r.Value))
-	}
-	if r.Number != 0 {
-		fmt.Fprintf(&b, " %d", r.Number)
-	}
-	if r.Keys != nil {
-		fmt.Fprintf(&b, " %d keys", len(r.Keys))
-	}
-	if r.Next != nil {
-		b.WriteString(" next=" + cut(r.Next))
-	}
-	if r.Version != 0 {
-		fmt.Fprintf(&b, " v%d", r.Version)
-	}
-	return b.String()
-}
-
-// String prints r in one line.
-func (r Reply) String() string {
-	const shown = 4
-	parts := []string{r.Verdict.String()}
-	for i := range min(len(r.Results), shown) {
-		parts = append(parts, r.Results[i].String())
-	}
-	if len(r.Results) > shown {
-		parts = append(parts, fmt.Sprintf("and %d more", len(r.Results)-shown))
-	}
-	return strings.Join(parts, "; ")
-}
-
-// cut quotes b, of a long one the beginning and its length.
-func cut(b []byte) string {
-	const shown = 24
-	if len(b) <= shown {
-		return strconv.Quote(string(b))
-	}
-	return fmt.Sprintf("%q…(%d)", b[:shown], len(b))
-}

@@ -3,9 +3,11 @@ package kv
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"google.golang.org/protobuf/encoding/protowire"
 
+	"github.com/understudy-kv/understudy/kv/collection"
 	"github.com/understudy-kv/understudy/raft/field"
 )
 
@@ -25,7 +27,7 @@ func (c Command) AppendTo(b []byte) []byte {
 	}
 	for i := range c.Ops {
 		o := &c.Ops[i]
-		size := len(o.Key) + len(o.Value) + len(o.Expected) + 8
+		size := o.Bytes() + 8
 		var body int
 		b, body = openMessage(b, 2, size)
 		b = o.appendTo(b)
@@ -36,6 +38,12 @@ func (c Command) AppendTo(b []byte) []byte {
 
 func (o *Op) appendTo(b []byte) []byte {
 	b = field.AppendNumber(b, 1, uint64(o.Kind))
+	if o.Kind == Do {
+		for _, arg := range o.Args {
+			b = field.AppendElement(b, 16, arg)
+		}
+		return field.AppendBool(b, 17, o.RESP3)
+	}
 	b = field.AppendBytes(b, 2, o.Key)
 	b = field.AppendBytes(b, 3, o.Value)
 	b = appendSigned(b, 4, o.Delta)
@@ -49,20 +57,31 @@ func (o *Op) appendTo(b []byte) []byte {
 	b = field.AppendBool(b, 12, o.WithValues)
 	b = appendSigned(b, 13, o.Offset)
 	b = appendSigned(b, 14, o.Until)
-	return field.AppendBool(b, 15, o.Long)
+	b = field.AppendBool(b, 15, o.Long)
+	b = appendSigned(b, 18, o.TTL)
+	b = appendSigned(b, 19, o.ExpiresAt)
+	b = field.AppendBool(b, 20, o.KeepTTL)
+	return field.AppendBytes(b, 21, []byte(o.Type))
 }
 
 // DecodeCommand decodes a command. What it returns aliases b. It does not judge what
 // the command means; [Command.Validate] does.
 func DecodeCommand(b []byte) (Command, error) {
-	var c Command
+	var c entry
 	err := c.decode(b)
-	return c, err
+	return c.Command, err
+}
+
+// An entry is a command as it is in the log.
+type entry struct {
+	Command
+	time uint64   // see WithTime; zero: that of its stamp
+	args [][]byte // of all its operations
 }
 
 // decode makes c the command that b encodes. It uses the memory of c.Ops again.
-func (c *Command) decode(b []byte) error {
-	c.Session, c.Ops = Session{}, c.Ops[:0]
+func (c *entry) decode(b []byte) error {
+	c.Session, c.Ops, c.time, c.args = Session{}, c.Ops[:0], 0, c.args[:0]
 	if len(b) > MaxCommandBytes {
 		return fmt.Errorf("%w: command of %d bytes", ErrCorrupt, len(b))
 	}
@@ -76,7 +95,9 @@ func (c *Command) decode(b []byte) error {
 				return fmt.Errorf("%w: more than %d operations", ErrCorrupt, MaxOps)
 			}
 			c.Ops = append(c.Ops, Op{})
-			c.Ops[len(c.Ops)-1].decode(&r)
+			c.decodeOp(&c.Ops[len(c.Ops)-1], &r)
+		case timeField:
+			c.time = r.Fixed64()
 		}
 	}
 	return corrupt(&r)
@@ -100,7 +121,8 @@ func decodeSession(outer *field.Reader) (s Session) {
 	return s
 }
 
-func (o *Op) decode(outer *field.Reader) {
+func (c *entry) decodeOp(o *Op, outer *field.Reader) {
+	first, resp3 := len(c.args), false
 	r := field.NewReader(outer.Bytes())
 	for r.Next() {
 		switch r.Number {
@@ -134,7 +156,24 @@ func (o *Op) decode(outer *field.Reader) {
 			o.Until = signed(&r)
 		case 15:
 			o.Long = r.Bool()
+		case 16:
+			r.Check(len(c.args) < MaxArgs)
+			c.args = append(c.args, r.Bytes())
+		case 17:
+			resp3 = r.Bool()
+		case 18:
+			o.TTL = signed(&r)
+		case 19:
+			o.ExpiresAt = signed(&r)
+		case 20:
+			o.KeepTTL = r.Bool()
+		case 21:
+			o.Type = string(r.Bytes())
 		}
+	}
+	if o.Kind == Do {
+		*o = DoOp(slices.Clip(c.args[first:]))
+		o.RESP3 = resp3
 	}
 	outer.Check(!r.Failed())
 }
@@ -153,7 +192,12 @@ func (r Reply) AppendTo(b []byte) []byte {
 }
 
 func (r *Result) appendTo(b []byte) []byte {
-	b = field.AppendNumber(b, 1, uint64(r.Code))
+	// A client of the first release takes a code that it does not know for success, so it is told another failure.
+	if r.Code > OnlyRanges {
+		b = field.AppendNumber(field.AppendNumber(b, 1, uint64(TooLarge)), 8, uint64(r.Code))
+	} else {
+		b = field.AppendNumber(b, 1, uint64(r.Code))
+	}
 	b = appendSigned(b, 2, r.Number)
 	b = field.AppendFixed64(b, 3, r.Version)
 	if r.Value != nil {
@@ -168,7 +212,8 @@ func (r *Result) appendTo(b []byte) []byte {
 	if r.Next != nil {
 		b = field.AppendElement(b, 7, r.Next)
 	}
-	return b
+	b = field.AppendNumber(b, 9, uint64(r.Type))
+	return appendSigned(b, 10, r.Expiring)
 }
 
 // bytes returns how long the parts of r are that vary in length.
@@ -217,7 +262,7 @@ func decodeResult(outer *field.Reader) (result Result) {
 	r := field.NewReader(outer.Bytes())
 	for r.Next() {
 		switch r.Number {
-		case 1:
+		case 1, 8:
 			result.Code = Code(r.Byte())
 		case 2:
 			result.Number = signed(&r)
@@ -233,6 +278,10 @@ func decodeResult(outer *field.Reader) (result Result) {
 			result.Values = append(result.Values, r.Bytes())
 		case 7:
 			result.Next = r.Bytes()
+		case 9:
+			result.Type = collection.Type(r.Byte())
+		case 10:
+			result.Expiring = signed(&r)
 		}
 	}
 	outer.Check(!r.Failed())

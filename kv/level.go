@@ -9,13 +9,15 @@ import "github.com/understudy-kv/understudy/raft/field"
 const (
 	// FirstLevel is that of an empty store.
 	FirstLevel = 1
-	// Level is the highest that this program knows. Level 2 has the operations of level 1: it is the
+	// TypesLevel has collections, expiry and transactions. Level 2 has the operations of level 1: it is the
 	// first that programs without levels refuse.
-	Level = 2
+	TypesLevel = 3
+	// Level is the highest that this program knows.
+	Level = TypesLevel
 )
 
 // lastKind is the last kind of operations of each level.
-var lastKind = [Level + 1]Kind{1: Overwrite, 2: Overwrite}
+var lastKind = [Level + 1]Kind{1: Overwrite, 2: Overwrite, TypesLevel: withheld}
 
 // Level returns the level of the store.
 func (s *Store) Level() uint64 { return s.level }
@@ -37,12 +39,23 @@ func (s *Store) raise(command []byte) bool {
 	return !r.Failed()
 }
 
-// knows reports whether the level of the store has all operations of c.
-func (s *Store) knows(c *Command) bool {
+// Level returns the level that a store needs for c, if it is valid.
+func (c Command) Level() uint64 {
+	level := uint64(FirstLevel)
 	for i := range c.Ops {
-		if c.Ops[i].Kind > lastKind[s.level] {
-			return false
+		for level < Level && c.Ops[i].Kind > lastKind[level] {
+			level++
 		}
 	}
-	return true
+	return level
+}
+
+// Premature reports whether an encoded command needs a level that the store has yet to reach. A leader keeps
+// it out of the log: it would be answered [Invalid], and another copy of it could still run later.
+func (s *Store) Premature(command []byte) bool {
+	if s.level == Level {
+		return false
+	}
+	defer s.release()
+	return s.command.decode(command) == nil && s.command.Level() > s.level
 }

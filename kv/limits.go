@@ -3,6 +3,8 @@ package kv
 import (
 	"errors"
 	"fmt"
+
+	"github.com/understudy-kv/understudy/kv/redis"
 )
 
 // What one request may ask for. A request beyond a limit is [Invalid], except where
@@ -26,6 +28,8 @@ const (
 	MaxPatternBytes = 1 << 10
 	// MaxOps is how many operations one command holds.
 	MaxOps = 4096
+	// MaxArgs is how many arguments all Dos of one command have together. Each is as long as a value at most.
+	MaxArgs = 1 << 20
 	// MaxCommandBytes is the longest encoded command.
 	MaxCommandBytes = 18 << 20
 	// MaxReplyBytes is the longest encoded reply. An operation whose result no longer
@@ -49,8 +53,10 @@ const (
 	MaxSessionWindow = 1024
 	// MaxSessions is how many sessions one store knows. Beyond it: [Crowded].
 	MaxSessions = 1 << 17
-	// MaxRememberedReply is the longest reply a session remembers; of a longer one it
-	// remembers only that there was one: [Forgotten].
+	// MaxRememberedReply is the longest reply a session is sure to remember; of a longer one it
+	// may remember only that there was one: [Forgotten]. From [TypesLevel] on, longer ones are
+	// remembered while all take half of MaxRememberedBytes at most, and a command with a Do is
+	// TooLarge rather than Forgotten.
 	MaxRememberedReply = 64 << 10
 	// MaxRememberedBytes is how many bytes of replies one store remembers. Replies
 	// that find it full are Forgotten at once.
@@ -65,7 +71,9 @@ const (
 	maxSessionBytes = 2 + 2*9 + 2*11
 	maxOpBytes      = 128
 	maxResultBytes  = 64
-	maxEntryBytes   = 4 // of one key or value in a list
+	maxArgBytes     = 6
+	maxErrorBytes   = 256 // of a Do that has found no room for its reply
+	maxEntryBytes   = 4   // of one key or value in a list
 )
 
 // The compiler checks the arithmetic: a difference below zero does not compile.
@@ -87,15 +95,21 @@ func (c Command) Validate() error {
 	if len(c.Ops) > MaxOps {
 		return fmt.Errorf("kv: %d operations in one command, %d are allowed", len(c.Ops), MaxOps)
 	}
-	size := maxSessionBytes
+	size, args := maxSessionBytes, 0
 	for i := range c.Ops {
-		size += c.Ops[i].bytes()
+		size, args = size+maxOpBytes+c.Ops[i].Bytes(), args+len(c.Ops[i].Args)
 		if err := c.Ops[i].Validate(); err != nil {
 			return err
 		}
-		if c.Ops[i].Kind == Scan && len(c.Ops) > 1 {
-			return errors.New("kv: a scan must be the only operation of its command")
+		switch kind := c.Ops[i].Kind; {
+		case (kind == Scan || kind == RandomKey) && len(c.Ops) > 1:
+			return fmt.Errorf("kv: a %v must be the only operation of its command", kind)
+		case kind == Begin && i > 0:
+			return errors.New("kv: a begin must be the first operation of its command")
 		}
+	}
+	if args > MaxArgs {
+		return fmt.Errorf("kv: %d arguments in one command, %d are allowed", args, MaxArgs)
 	}
 	if size > MaxCommandBytes {
 		return fmt.Errorf("kv: command of %d bytes, %d are allowed", size, MaxCommandBytes)
@@ -119,11 +133,6 @@ func (s Session) validate(writes bool) error {
 	return nil
 }
 
-// bytes returns what the encoding of o takes at most.
-func (o *Op) bytes() int {
-	return maxOpBytes + len(o.Key) + len(o.Value) + len(o.Expected) + len(o.End) + len(o.Match)
-}
-
 // Validate returns nil if a store will run o, and otherwise an error that says what
 // to change.
 func (o Op) Validate() error {
@@ -144,8 +153,31 @@ func (o Op) Validate() error {
 		return fmt.Errorf("kv: offset %d is negative", o.Offset)
 	case o.Limit < 0:
 		return fmt.Errorf("kv: limit %d is negative", o.Limit)
-	case !o.IsWrite() && (o.If != Always || o.ReturnOld):
+	case o.Kind > PutExpiring && (o.If != Always || o.ReturnOld):
+		return fmt.Errorf("kv: %v takes no condition, and returns no old value", o.Kind)
+	case o.Kind == PutExpiring && (o.TTL > 0) == (o.ExpiresAt > 0):
+		return errors.New("kv: one of TTL and ExpiresAt must be above zero")
+	case o.Kind == Do:
+		return o.validateArgs()
+	case (o.If != Always || o.ReturnOld) && !o.IsWrite():
 		return fmt.Errorf("kv: %v reads; a condition or the old value is for writes", o.Kind)
+	}
+	return nil
+}
+
+func (o *Op) validateArgs() error {
+	if redis.Lookup(o.Args) == nil {
+		return errors.New("kv: stores have no such Redis command, or not with so many arguments")
+	}
+	for _, arg := range o.Args {
+		if len(arg) > MaxValueBytes {
+			return fmt.Errorf("kv: argument of %d bytes, %d are allowed", len(arg), MaxValueBytes)
+		}
+	}
+	for key := range o.Keys() {
+		if len(key) > MaxKeyBytes {
+			return fmt.Errorf("kv: key of %d bytes, %d are allowed", len(key), MaxKeyBytes)
+		}
 	}
 	return nil
 }

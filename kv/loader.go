@@ -6,6 +6,9 @@ import (
 	"fmt"
 	"hash/crc32"
 	"maps"
+	"math"
+
+	"github.com/understudy-kv/understudy/kv/collection"
 )
 
 // A Loader makes a store of the bytes of a [Snapshot]. It takes them in pieces, cut
@@ -22,9 +25,10 @@ type Loader struct {
 
 	sessions, replies, records uint64 // of which so many have not arrived
 	session                    *session
-	serial                     uint64  // of the last reply of session
-	record                     *record // the last one; nil before the first
-	missing                    int     // bytes of its value that have not arrived
+	serial                     uint64                // of the last reply of session
+	record                     *record               // the last one; nil before the first
+	missing                    int                   // bytes or elements of its value that have not arrived
+	elements                   collection.Collection // those that have; nil for a string
 }
 
 // A loadStep says which item comes next.
@@ -36,6 +40,7 @@ const (
 	loadReply
 	loadRecord // up to its value
 	loadValue  // as much of it as there is
+	loadElement
 	loadSum
 	loadNothing
 )
@@ -91,7 +96,7 @@ func (l *Loader) complete(piece []byte) []byte {
 
 // take takes the items that are whole in b, and returns how many bytes they have.
 // Unless it fails, what it leaves is the beginning of one item: of a session without
-// its replies, a reply, or a record without its value, which are all short.
+// its replies, a reply, a record without its value, or an element.
 func (l *Loader) take(b []byte) (taken int) {
 	for l.step < loadSum {
 		n := l.item(b[taken:])
@@ -118,6 +123,8 @@ func (l *Loader) next() loadStep {
 		return loadReply
 	case l.sessions > 0:
 		return loadSession
+	case l.elements != nil:
+		return loadElement
 	case l.missing > 0:
 		return loadValue
 	case l.records > 0:
@@ -139,6 +146,8 @@ func (l *Loader) item(b []byte) int {
 		l.takeReply(&r)
 	case loadRecord:
 		l.takeRecord(&r)
+	case loadElement:
+		l.takeElement(&r)
 	case loadValue:
 		return l.takeValue(b)
 	}
@@ -155,6 +164,10 @@ func (l *Loader) takeHeader(r *stateReader) {
 	magic, version := r.bytes(len(stateMagic)), r.fixed32()
 	stamp, hash := r.fixed64(), r.fixed64()
 	sessions, records := r.fixed64(), r.fixed64()
+	var clock uint64
+	if version >= TypesLevel && version <= Level {
+		clock = r.fixed64()
+	}
 	switch {
 	case !r.whole():
 		return
@@ -162,11 +175,13 @@ func (l *Loader) takeHeader(r *stateReader) {
 		l.fail("it begins with %q", magic)
 	case version < FirstLevel || version > Level:
 		l.fail("its format is version %d, and this program reads %d to %d", version, FirstLevel, Level)
+	case clock > maxClock:
+		l.fail("its clock shows %d", clock)
 	case sessions > MaxSessions:
 		l.fail("it has %d sessions", sessions)
 	default:
 		l.store.stamp, l.store.hash, l.store.level = stamp, hash, uint64(version)
-		l.sessions, l.records = sessions, records
+		l.sessions, l.records, l.store.clock = sessions, records, int64(clock)
 	}
 }
 
@@ -196,7 +211,11 @@ func (l *Loader) takeSession(r *stateReader) {
 
 func (l *Loader) takeReply(r *stateReader) {
 	above := r.uvarint(MaxSessionWindow)
-	reply := r.sized(MaxRememberedReply)
+	longest := uint64(MaxRememberedReply)
+	if l.store.level >= TypesLevel {
+		longest = MaxReplyBytes
+	}
+	reply := r.sized(longest)
 	serial := l.session.acked + above
 	switch {
 	case !r.whole():
@@ -213,10 +232,19 @@ func (l *Loader) takeReply(r *stateReader) {
 func (l *Loader) takeRecord(r *stateReader) {
 	key := r.sized(MaxKeyBytes)
 	version := r.fixed64()
-	size := r.uvarint(MaxLongBytes)
+	expires, kind, longest := int64(0), collection.None, uint64(MaxLongBytes)
+	if l.store.level >= TypesLevel {
+		expires, kind = int64(r.uvarint(math.MaxInt64)), collection.Type(r.uvarint(uint64(collection.SortedSetType)))
+	}
+	if kind != collection.None {
+		longest = math.MaxInt
+	}
+	size := r.uvarint(longest)
 	switch {
 	case !r.whole():
 		return
+	case kind != collection.None && size == 0:
+		l.fail("the %v at key %s is empty", kind, cut(key))
 	case l.record != nil && string(key) <= l.record.key:
 		l.fail("key %s comes after key %s", cut(key), cut([]byte(l.record.key)))
 	case version == 0 || version > l.store.stamp:
@@ -228,6 +256,24 @@ func (l *Loader) takeRecord(r *stateReader) {
 		l.records--
 		l.record, l.missing = l.store.records.insert(key), int(size)
 		l.record.version = version
+		l.store.records.update(l.record, value{}, expires)
+		if kind != collection.None {
+			l.elements = collection.New(kind)
+		}
+	}
+}
+
+func (l *Loader) takeElement(r *stateReader) {
+	name, value := r.sized(MaxValueBytes), r.sized(MaxValueBytes)
+	switch {
+	case !r.whole():
+	case !l.elements.Load(name, value):
+		l.fail("element %s at key %s is out of order or malformed", cut(name), cut([]byte(l.record.key)))
+	default:
+		if l.missing--; l.missing == 0 {
+			l.store.records.update(l.record, collectionValue(l.elements), l.record.expires)
+			l.elements = nil
+		}
 	}
 }
 
@@ -249,6 +295,7 @@ func (l *Loader) takeValue(b []byte) int {
 	n := min(len(b), l.missing)
 	l.missing -= n
 	l.record.value.append(b[:n], l.missing)
+	l.store.records.bytes += n
 	return n
 }
 

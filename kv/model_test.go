@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strconv"
 	"testing"
+
+	"github.com/understudy-kv/understudy/kv/redis"
 )
 
 // A model is a store in the plainest way: maps that are sorted and searched from end
@@ -171,7 +173,7 @@ func (m *model) scan(o Op) Result {
 		if key < string(o.Key) || len(o.End) > 0 && key >= string(o.End) {
 			continue
 		}
-		if len(o.Match) > 0 && !matchesPlainly(o.Match, key) {
+		if len(o.Match) > 0 && !redis.Match(o.Match, key) {
 			continue
 		}
 		if len(result.Keys) == limit {

@@ -1,44 +1,128 @@
 package kv
 
 import (
+	"math"
 	"strconv"
+
+	"github.com/understudy-kv/understudy/kv/redis"
 )
 
-// A budget is what is left for the operations of a command.
-type budget struct {
-	reply   int // bytes of keys and values in results
-	padding int // bytes of zeros
-}
-
-// run runs operations in order. It uses the memory of its results again.
-func (s *Store) run(ops []Op) Reply {
-	s.results = s.results[:0]
-	left := budget{MaxReplyBytes - len(ops)*maxResultBytes, MaxPaddingBytes}
+// run runs operations in order, whose results may hold so many bytes. It uses the memory of its results again.
+func (s *Store) run(ops []Op, room int) Reply {
+	overhead := maxResultBytes
+	if has(ops, Do) {
+		overhead += maxErrorBytes
+	}
+	s.env.Keyspace, s.env.Steps = redisKeyspace{&s.keyspace}, redis.MaxSteps
+	s.env.ReplyBytes = min(room, MaxReplyBytes-len(ops)*overhead)
+	s.results, s.padding = s.results[:0], MaxPaddingBytes
+	transaction := len(ops) > 0 && ops[0].Kind == Begin
 	for i := range ops {
-		result := s.runOne(&ops[i], &left)
-		left.reply -= result.bytes()
+		s.undoable = transaction || ops[i].Kind == Do
+		result := s.runOne(&ops[i])
+		if transaction && aborts(&ops[i], result.Code) {
+			s.undo(0)
+			s.results = s.results[:0]
+			for range ops {
+				s.results = append(s.results, Result{Code: Aborted})
+			}
+			s.results[i] = result
+			break
+		}
+		s.env.ReplyBytes -= result.bytes()
 		s.results = append(s.results, result)
 	}
+	s.commit()
+	s.steps += uint64(redis.MaxSteps - s.env.Steps)
 	return Reply{Verdict: Applied, Results: s.results}
 }
 
-func (s *Store) runOne(o *Op, left *budget) Result {
+func has(ops []Op, kind Kind) bool {
+	for i := range ops {
+		if ops[i].Kind == kind {
+			return true
+		}
+	}
+	return false
+}
+
+// aborts reports whether an operation ends its transaction. Errors that Redis has as well do not. Others do,
+// since what follows may delete what the client has not been shown.
+func aborts(o *Op, code Code) bool {
+	switch code {
+	case Mismatch:
+		return o.Kind == Require
+	case TooLarge:
+		return o.Kind != Append && o.Kind != Overwrite
+	}
+	return code == OnlyRanges || code == OutOfMemory || code == Internal
+}
+
+func (s *Store) runOne(o *Op) Result {
 	switch o.Kind {
 	case Size:
-		return Result{Code: OK, Number: int64(s.Len())}
+		s.noteDue()
+		return Result{Code: OK, Number: int64(s.Len()), Expiring: int64(s.records.deadlines.Len())}
 	case Scan:
 		return s.scan(o)
+	case RandomKey:
+		return s.randomKey()
+	case Clear:
+		s.clear()
+		return Result{Code: OK}
+	case Do:
+		return s.do(o)
+	case Begin:
+		return Result{Code: OK}
+	case withheld:
+		return Result{Code: OutOfMemory}
 	}
-	old := s.records.get(o.Key)
-	if o.IsWrite() {
-		return s.write(o, old, left)
+	switch old := s.find(o.Key); {
+	case old != nil && old.value.collection() != nil && o.needsString():
+		return Result{Code: WrongType, Version: old.version}
+	case o.IsWrite():
+		return s.write(o, old)
+	default:
+		return s.read(o, old)
 	}
-	return read(o, old, left)
+}
+
+// needsString reports whether o reads or changes the bytes at its key.
+func (o *Op) needsString() bool {
+	switch o.Kind {
+	case Exists, Require, Put, PutExpiring, Delete:
+		return o.ReturnOld || o.If == IfValue
+	}
+	return true
+}
+
+var outcomeCodes = [...]Code{
+	redis.Done: OK, redis.WouldBlock: Absent, redis.Failed: Failed, redis.OverBudget: TooLarge, redis.Panicked: Internal,
+}
+
+// do runs a Redis command, and undoes it if it fails.
+func (s *Store) do(o *Op) Result {
+	command, changes, start := redis.Lookup(o.Args), len(s.changes), len(s.replies.Buf)
+	s.replies.RESP3 = o.RESP3
+	outcome, bug := command.Run(&s.env, o.Args, &s.replies)
+	if outcome >= redis.Failed {
+		s.undo(changes)
+	}
+	if bug != nil {
+		s.bug = bug
+	}
+	result := Result{Code: outcomeCodes[outcome], Value: s.replies.Buf[start:]}
+	if !command.Is(redis.Write) {
+		result.Version = s.find(o.Key).lastWrite()
+	}
+	return result
 }
 
 // read runs o on the record at its key, which is nil where the key is absent.
-func read(o *Op, r *record, left *budget) Result {
+func (s *Store) read(o *Op, r *record) Result {
 	switch {
+	case o.Kind == Require && r.lastWrite() != o.Version:
+		return Result{Code: Mismatch, Version: r.lastWrite()}
 	case r == nil && (o.Kind == Get || o.Kind == Range):
 		return Result{Code: Absent}
 	case r == nil:
@@ -46,37 +130,37 @@ func read(o *Op, r *record, left *budget) Result {
 	}
 	switch o.Kind {
 	case Get:
-		return left.readValue(r)
+		return s.readValue(r)
 	case Range:
-		return left.readRange(r, o)
+		return s.readRange(r, o)
 	case Length:
 		return Result{Code: OK, Number: int64(r.value.len()), Version: r.version}
-	case Exists:
-		return Result{Code: OK, Number: 1, Version: r.version}
+	case Exists, Require:
+		return Result{Code: OK, Number: 1, Version: r.version, Type: r.value.kind()}
 	}
 	panic("kv: a read of kind " + o.Kind.String()) // Validate knows them all
 }
 
 // readValue returns the value of r, if it can be told at all and still fits.
-func (left *budget) readValue(r *record) Result {
+func (s *Store) readValue(r *record) Result {
 	size := r.value.len()
 	switch {
 	case size > MaxValueBytes:
 		return Result{Code: OnlyRanges, Number: int64(size), Version: r.version}
-	case size > left.reply:
+	case size > s.env.ReplyBytes:
 		return Result{Code: TooLarge, Version: r.version}
 	}
 	return Result{Code: OK, Value: r.value.bytes(), Version: r.version}
 }
 
-func (left *budget) readRange(r *record, o *Op) Result {
+func (s *Store) readRange(r *record, o *Op) Result {
 	size := int64(r.value.len())
 	from, to := position(o.Offset, size), size
 	if o.Until != 0 {
 		to = max(from, position(o.Until, size))
 	}
 	result := Result{Code: OK, Number: size, Version: r.version}
-	if to-from > min(MaxValueBytes, int64(left.reply)) {
+	if to-from > min(MaxValueBytes, int64(s.env.ReplyBytes)) {
 		result.Code = TooLarge
 		return result
 	}
@@ -95,13 +179,10 @@ func position(at, size int64) int64 {
 
 // write runs o if its condition holds and its result fits. The record at its key is
 // old, or nil.
-func (s *Store) write(o *Op, old *record, left *budget) Result {
-	var was Result // what there is to say if nothing happens
-	if old != nil {
-		was.Version = old.version
-	}
+func (s *Store) write(o *Op, old *record) Result {
+	was := Result{Version: old.lastWrite()} // what there is to say if nothing happens
 	if old != nil && o.ReturnOld {
-		was = left.readValue(old)
+		was = s.readValue(old)
 		if was.Code != OK {
 			return was
 		}
@@ -112,16 +193,16 @@ func (s *Store) write(o *Op, old *record, left *budget) Result {
 	}
 	var result Result
 	switch o.Kind {
-	case Put:
+	case Put, PutExpiring:
 		result = s.put(o, old)
 	case Delete:
 		result = s.delete(o, old)
 	case Add:
 		result = s.add(o, old)
 	case Append:
-		result = s.append(o, old)
+		result = s.writeAt(o, old, int64(old.size()))
 	case Overwrite:
-		result = s.overwrite(o, old, left)
+		result = s.writeAt(o, old, o.Offset)
 	default:
 		panic("kv: a write of kind " + o.Kind.String()) // Validate knows them all
 	}
@@ -142,29 +223,40 @@ func holds(o *Op, old *record) bool {
 	case IfValue:
 		return old != nil && old.value.equal(o.Expected)
 	case IfVersion:
-		return old == nil && o.Version == 0 || old != nil && old.version == o.Version
+		return old.lastWrite() == o.Version
 	}
 	return true
 }
 
 func (s *Store) put(o *Op, old *record) Result {
-	s.writable(o.Key, old).value = newValue(o.Value)
+	var expires int64
+	switch {
+	case o.Kind == Put && o.KeepTTL:
+		expires = old.expiry()
+	case o.Kind == Put:
+	case o.ExpiresAt > 0:
+		expires = o.ExpiresAt
+	case o.TTL > math.MaxInt64-s.clock:
+		return Result{Code: Overflow}
+	default:
+		expires = s.clock + o.TTL
+	}
+	s.set(o.Key, old, newValue(o.Value), expires)
 	return Result{Code: OK, Version: s.stamp}
 }
 
-// delete leaves the record itself as it is: a snapshot may be about to read it.
 func (s *Store) delete(o *Op, old *record) Result {
 	if old == nil {
 		return Result{Code: OK}
 	}
-	s.records.delete(o.Key)
+	s.remove(old)
 	return Result{Code: OK, Number: 1}
 }
 
 func (s *Store) add(o *Op, old *record) Result {
 	before := int64(0)
 	if old != nil {
-		n, ok := parseInteger(old.value.slice(0, min(old.value.len(), maxIntegerBytes+1)))
+		n, ok := redis.ParseInt(old.value.slice(0, min(old.value.len(), maxIntegerBytes+1)))
 		if !ok {
 			return Result{Code: NotANumber}
 		}
@@ -174,31 +266,16 @@ func (s *Store) add(o *Op, old *record) Result {
 	if (sum > before) != (o.Delta > 0) && o.Delta != 0 {
 		return Result{Code: Overflow}
 	}
-	s.writable(o.Key, old).value = value{last: formatInteger(sum)}
+	s.set(o.Key, old, value{last: formatInteger(sum)}, old.expiry())
 	return Result{Code: OK, Number: sum, Version: s.stamp}
 }
 
-func (s *Store) append(o *Op, old *record) Result {
-	size := old.size() + len(o.Value)
-	if size > o.maxValueBytes() {
+// writeAt runs an Append or an Overwrite.
+func (s *Store) writeAt(o *Op, old *record, offset int64) Result {
+	size, ok := s.overwrite(o.Key, old, offset, o.Value, o.maxValueBytes())
+	if !ok {
 		return Result{Code: TooLarge}
 	}
-	s.writable(o.Key, old).value.append(o.Value, 0)
-	return Result{Code: OK, Number: int64(size), Version: s.stamp}
-}
-
-func (s *Store) overwrite(o *Op, old *record, left *budget) Result {
-	padding := max(o.Offset-int64(old.size()), 0)
-	if padding > int64(left.padding) {
-		return Result{Code: TooLarge}
-	}
-	offset := int(o.Offset)
-	size := max(old.size(), offset+len(o.Value))
-	if size > o.maxValueBytes() {
-		return Result{Code: TooLarge}
-	}
-	left.padding -= int(padding)
-	s.writable(o.Key, old).value.overwrite(offset, o.Value)
 	return Result{Code: OK, Number: int64(size), Version: s.stamp}
 }
 
@@ -218,33 +295,23 @@ func (r *record) size() int {
 	return r.value.len()
 }
 
-// writable returns the record at key to be changed by the command at hand: old, after a snapshot
-// under way has kept its content, or a new one where old is nil.
-func (s *Store) writable(key []byte, old *record) *record {
-	if old == nil {
-		old = s.records.insert(key)
-	} else if s.snapshot != nil {
-		s.snapshot.keep(old)
+// lastWrite returns the version of r; nil stands for an absent key.
+func (r *record) lastWrite() uint64 {
+	if r == nil {
+		return 0
 	}
-	old.version = s.stamp
-	return old
+	return r.version
+}
+
+// expiry returns when r expires; nil stands for an absent key.
+func (r *record) expiry() int64 {
+	if r == nil {
+		return 0
+	}
+	return r.expires
 }
 
 // maxIntegerBytes is how long the longest integer is.
 const maxIntegerBytes = len("-9223372036854775808")
-
-// parseInteger reads an integer as Redis does: the one way to write it in decimal,
-// with no plus, no spaces, no leading zeros and no negative zero.
-func parseInteger(b []byte) (n int64, ok bool) {
-	if len(b) == 0 || len(b) > maxIntegerBytes {
-		return 0, false
-	}
-	n, err := strconv.ParseInt(string(b), 10, 64)
-	if err != nil {
-		return 0, false
-	}
-	var canonical [maxIntegerBytes]byte
-	return n, string(strconv.AppendInt(canonical[:0], n, 10)) == string(b)
-}
 
 func formatInteger(n int64) []byte { return strconv.AppendInt(nil, n, 10) }

@@ -1,15 +1,23 @@
 package kv
 
-import "strings"
+import (
+	"strings"
+
+	"github.com/understudy-kv/understudy/kv/redis"
+)
 
 // scan runs a Scan. A pattern that begins with plain bytes looks only at the keys that
 // begin with them.
 func (s *Store) scan(o *Op) Result {
 	w := scanner{
 		op:     o,
-		prefix: literal(o.Match),
+		keys:   &s.keyspace,
+		prefix: redis.MatchPrefix(o.Match),
 		limit:  MaxScanKeys,
 		result: Result{Code: OK},
+	}
+	if s.level < TypesLevel {
+		o.Type = "" // as in programs that do not know the field
 	}
 	if o.Limit > 0 {
 		w.limit = min(w.limit, o.Limit)
@@ -18,9 +26,21 @@ func (s *Store) scan(o *Op) Result {
 	return w.result
 }
 
+// randomKey runs a RandomKey. Which key that is depends on how the table lies in memory.
+func (s *Store) randomKey() Result {
+	const tries = 100
+	for i := uint64(0); i < tries && s.Len() > 0; i++ {
+		if r := s.records.pick(mix(s.env.Random, i)); !s.expired(r) {
+			return Result{Code: OK, Value: []byte(r.key), Number: int64(s.Len())}
+		}
+	}
+	return Result{Code: Absent}
+}
+
 // A scanner is a Scan on its way.
 type scanner struct {
 	op     *Op
+	keys   *keyspace
 	prefix string
 	limit  int
 	work   int
@@ -40,7 +60,10 @@ func (w *scanner) visit(r *record) bool {
 	}
 	const perKey = 64 // about what a visit costs before the first byte is compared
 	w.work += perKey + len(key)*(1+len(w.op.Match))
-	if len(w.op.Match) > 0 && !matches(w.op.Match, key) {
+	if len(w.op.Match) > 0 && !redis.Match(w.op.Match, key) {
+		return true
+	}
+	if w.keys.expired(r) || w.op.Type != "" && w.op.Type != TypeName(r.value.kind()) {
 		return true
 	}
 	if w.op.WithValues && r.value.len() > MaxValueBytes {
@@ -74,87 +97,4 @@ func (w *scanner) take(r *record) {
 		w.result.Values = append(w.result.Values, r.value.bytes())
 		w.bytes += r.value.len()
 	}
-}
-
-// matches reports whether key matches pattern as Redis matches them: * any bytes,
-// ? one byte, [a-z] one of a set, [^a-z] one not in it, \x the byte x. An unclosed set
-// ends with the pattern.
-//
-// A mismatch goes back to the last star only, since an earlier one cannot help; so the
-// work is at most the product of the lengths.
-func matches(pattern []byte, key string) bool {
-	p, k := 0, 0
-	star, resume := -1, 0 // after the last star; where its rest is tried next
-	for k < len(key) {
-		if p < len(pattern) && pattern[p] == '*' {
-			star, resume = p+1, k
-			p = star
-			continue
-		}
-		if p < len(pattern) {
-			if ok, next := matchOne(pattern, p, key[k]); ok {
-				p, k = next, k+1
-				continue
-			}
-		}
-		if star < 0 {
-			return false
-		}
-		resume++
-		p, k = star, resume
-	}
-	for p < len(pattern) && pattern[p] == '*' {
-		p++
-	}
-	return p == len(pattern)
-}
-
-// matchOne matches c with the element of pattern at p, which is no star, and returns
-// where the next element is.
-func matchOne(pattern []byte, p int, c byte) (ok bool, next int) {
-	switch {
-	case pattern[p] == '?':
-		return true, p + 1
-	case pattern[p] == '[':
-		return matchSet(pattern, p+1, c)
-	case pattern[p] == '\\' && p+1 < len(pattern):
-		return pattern[p+1] == c, p + 2
-	}
-	return pattern[p] == c, p + 1
-}
-
-// matchSet matches c with the set whose first byte after the bracket is at p.
-func matchSet(pattern []byte, p int, c byte) (ok bool, next int) {
-	not := p < len(pattern) && pattern[p] == '^'
-	if not {
-		p++
-	}
-	found := false
-	for p < len(pattern) && pattern[p] != ']' {
-		low, high := pattern[p], pattern[p]
-		switch {
-		case pattern[p] == '\\' && p+1 < len(pattern):
-			p++
-			low, high = pattern[p], pattern[p]
-		case p+2 < len(pattern) && pattern[p+1] == '-':
-			high = pattern[p+2]
-			p += 2
-		}
-		found = found || min(low, high) <= c && c <= max(low, high)
-		p++
-	}
-	if p < len(pattern) {
-		p++ // the closing bracket
-	}
-	return found != not, p
-}
-
-// literal returns the bytes that all keys matching pattern begin with.
-func literal(pattern []byte) string {
-	for i, c := range pattern {
-		if c == '*' || c == '?' || c == '[' || c == '\\' {
-			return string(pattern[:i])
-		}
-	}
-	return string(pattern)
 }

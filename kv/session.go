@@ -131,9 +131,13 @@ func (ss *sessions) acknowledge(s *session, acked uint64) {
 	s.acked = acked
 }
 
+// longRoom returns how long a reply may be where long ones are remembered. They leave half of the room to
+// short ones.
+func (ss *sessions) longRoom() int { return max(MaxRememberedBytes/2-ss.bytes, MaxRememberedReply) }
+
 // remember keeps the reply to a command that ran, or at least that it ran.
-func (ss *sessions) remember(s *session, serial uint64, reply []byte) {
-	if len(reply) > MaxRememberedReply || ss.bytes+len(reply) > MaxRememberedBytes {
+func (ss *sessions) remember(s *session, serial uint64, reply []byte, longest int) {
+	if len(reply) > longest || ss.bytes+len(reply) > MaxRememberedBytes {
 		reply = forgotten
 	}
 	ss.keep(s, serial, reply)

@@ -6,6 +6,8 @@ import (
 	"errors"
 	"hash/crc32"
 	"slices"
+
+	"github.com/understudy-kv/understudy/kv/collection"
 )
 
 // The parts of an encoded state that [Snapshot] and [Loader] must agree about. The
@@ -50,6 +52,7 @@ func (s *Store) Snapshot() *Snapshot {
 		sessions: s.sessions.startSnapshot(s.stamp),
 		records: recordSnapshot{
 			stamp: s.stamp,
+			typed: s.level >= TypesLevel,
 			table: s.records,
 			kept:  make(map[*record]record),
 		},
@@ -68,6 +71,9 @@ func (c *Snapshot) header() {
 	b = binary.LittleEndian.AppendUint64(b, c.store.hash)
 	b = binary.LittleEndian.AppendUint64(b, uint64(len(c.sessions.left)))
 	b = binary.LittleEndian.AppendUint64(b, uint64(c.store.Len()))
+	if c.records.typed {
+		b = binary.LittleEndian.AppendUint64(b, uint64(c.store.clock))
+	}
 	c.buffer = b
 	c.sum = crc32.Checksum(b, castagnoli)
 }
@@ -82,7 +88,11 @@ func (c *Snapshot) Next(limit int) (piece []byte, more bool) {
 	}
 	n := min(limit, len(c.buffer))
 	piece = bytes.Clone(c.buffer[:n])
-	c.buffer = c.buffer[:copy(c.buffer, c.buffer[n:])]
+	if rest := c.buffer[n:]; len(rest) > limit { // of a long element or reply
+		c.buffer = rest
+	} else {
+		c.buffer = c.buffer[:copy(c.buffer, rest)]
+	}
 	return piece, len(c.buffer) > 0 || !c.written
 }
 
@@ -103,7 +113,7 @@ func (c *Snapshot) release() {
 	c.store, c.sessions, c.records = nil, sessionSnapshot{}, recordSnapshot{}
 }
 
-// fill writes until the buffer has limit bytes, and up to a key and a chunk more, or
+// fill writes until the buffer has limit bytes, and up to a chunk, element or reply more, or
 // the state is at its end.
 func (c *Snapshot) fill(limit int) {
 	const usualRecordBytes = 256 // a guess that saves growing the buffer in small steps
@@ -124,18 +134,22 @@ func (c *Snapshot) fill(limit int) {
 type recordSnapshot struct {
 	stamp  uint64 // of the last command that is in the state
 	table  *table // frozen
+	typed  bool   // records have a type and an expiry
 	next   string // no record before it is still to be written
 	passed bool   // no record at all is
 	// kept holds records that were changed before they were written, as they were.
 	kept map[*record]record
 	rest [][]byte // chunks still to be written of the last value
+	// elements is the last value if that is a collection, of which so many are written.
+	elements collection.Collection
+	written  int
 }
 
 // keep must be called before a record is changed. A record that was deleted
 // is not changed, and the order of the snapshot still leads to it.
 func (c *recordSnapshot) keep(r *record) {
 	if r.version <= c.stamp && r.key >= c.next && !c.passed {
-		c.kept[r] = record{r.key, r.version, r.value.frozen()}
+		c.kept[r] = r.frozen()
 	}
 }
 
@@ -157,7 +171,7 @@ func (c *recordSnapshot) appendTo(b []byte, limit int) []byte {
 	return b
 }
 
-// appendRecord writes a record as it was at the snapshot; a value of several chunks
+// appendRecord writes a record as it was at the snapshot; a collection, or a value of several chunks,
 // becomes the rest.
 func (c *recordSnapshot) appendRecord(b []byte, now *record) []byte {
 	r := *now
@@ -168,11 +182,17 @@ func (c *recordSnapshot) appendRecord(b []byte, now *record) []byte {
 	b = binary.AppendUvarint(b, uint64(len(r.key)))
 	b = append(b, r.key...)
 	b = binary.LittleEndian.AppendUint64(b, r.version)
+	if c.typed {
+		b = append(binary.AppendUvarint(b, uint64(r.expires)), byte(r.value.kind()))
+	}
+	if c.elements, c.written = r.value.collection(), 0; c.elements != nil {
+		return binary.AppendUvarint(b, uint64(c.elements.Len()))
+	}
 	b = binary.AppendUvarint(b, uint64(r.value.len()))
-	if r.value.full == nil {
+	if r.value.body == nil {
 		return append(b, r.value.last...)
 	}
-	c.rest = append(slices.Clone(*r.value.full), r.value.last)
+	c.rest = append(slices.Clone(r.value.body.full), r.value.last)
 	return b
 }
 
@@ -182,6 +202,22 @@ func (c *recordSnapshot) appendRest(b []byte, limit int) []byte {
 		b = append(b, c.rest[0]...)
 		c.rest = c.rest[1:]
 	}
+	if c.elements != nil {
+		return c.appendElements(b, limit)
+	}
+	return b
+}
+
+func (c *recordSnapshot) appendElements(b []byte, limit int) []byte {
+	for name, value := range c.elements.Elements(c.written) {
+		if len(b) >= limit {
+			return b
+		}
+		b = append(binary.AppendUvarint(b, uint64(len(name))), name...)
+		b = append(binary.AppendUvarint(b, uint64(len(value))), value...)
+		c.written++
+	}
+	c.elements = nil
 	return b
 }
 

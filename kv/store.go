@@ -1,5 +1,5 @@
 // Package kv is the state of one partition: a deterministic store of keys and values
-// that runs typed commands.
+// that runs typed operations, and the Redis commands of package redis.
 //
 // Two stores that apply the same commands under the same stamps hold the same state,
 // give the same replies, byte for byte, and have the same [Store.Hash]. Nothing else
@@ -13,24 +13,31 @@
 package kv
 
 import (
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"math/bits"
+
+	"github.com/understudy-kv/understudy/kv/redis"
+	"github.com/understudy-kv/understudy/kv/reply"
 )
 
 // A Store is the state of one partition. It is for one goroutine.
 type Store struct {
-	records    *table
+	keyspace
 	sessions   sessions
 	duplicates uint64 // commands answered with what their sessions remember
 	work       uint64 // operations of all commands applied
-	stamp      uint64 // of the last command applied
+	steps      uint64 // of all Redis commands, reads included
+	reads      uint64 // which seeds their random numbers
+	bug        error  // see Bug
 	hash       uint64
 	level      uint64
-	snapshot   *recordSnapshot // under way, or nil
 
 	// Room for the command at hand, to use again.
-	command Command
+	command entry
+	env     redis.Env
+	replies reply.Writer // of its Dos
 	results []Result
 	buffer  []byte
 }
@@ -44,7 +51,7 @@ func New() *Store { return NewWithTTL(SessionTTL) }
 // for sessions to expire in them otherwise.
 func NewWithTTL(ttl uint64) *Store {
 	return &Store{
-		records:  newTable(),
+		keyspace: keyspace{records: newTable()},
 		sessions: newSessions(ttl),
 		level:    FirstLevel,
 	}
@@ -67,16 +74,28 @@ func (s *Store) Hash() uint64 { return s.hash }
 func (s *Store) Duplicates() uint64 { return s.duplicates }
 
 // Work returns how many operations the commands had that were applied since the store was
-// made or loaded.
+// made or loaded. A long Redis command counts as several.
 func (s *Store) Work() uint64 { return s.work }
+
+// stepsPerOperation is about what a typed operation costs.
+const stepsPerOperation = 32
+
+// Steps returns the work of all Redis commands since then, of reads too: see [redis.MaxSteps].
+func (s *Store) Steps() uint64 { return s.steps }
+
+// Bug describes the last operation that was [Internal] since the last call, or returns nil.
+func (s *Store) Bug() (err error) {
+	err, s.bug = s.bug, nil
+	return err
+}
 
 // Digest returns a hash of all that the store holds: keys, values, versions and
 // sessions. It is equal in all replicas at the same position of the log. It looks at
 // everything, so it is for tests and the simulator.
 func (s *Store) Digest() uint64 {
-	h := mix(s.level-FirstLevel, s.stamp)
+	h := mix(s.level-FirstLevel, s.stamp) + uint64(s.clock)
 	s.records.ascend("", func(r *record) bool {
-		h = r.value.digest(mixBytes(mix(h, r.version), []byte(r.key)))
+		h = r.value.digest(mixBytes(mix(h+uint64(r.expires), r.version), []byte(r.key)))
 		return true
 	})
 	return s.sessions.digest(h)
@@ -94,8 +113,9 @@ func (s *Store) Apply(stamp uint64, command []byte) []byte {
 	}
 	s.stamp = stamp
 	s.sessions.expire(stamp)
+	steps := s.steps
 	reply := s.execute(command)
-	s.work += uint64(len(s.command.Ops))
+	s.work += uint64(len(s.command.Ops)) + (s.steps-steps)/stepsPerOperation
 	s.release()
 	s.hash = mixBytes(mixBytes(mix(s.hash, stamp), command), reply)
 	return reply
@@ -104,14 +124,20 @@ func (s *Store) Apply(stamp uint64, command []byte) []byte {
 // execute answers a command: with what its session remembers, or by running it.
 func (s *Store) execute(command []byte) []byte {
 	c := &s.command
-	if c.decode(command) != nil || c.Validate() != nil || !s.knows(c) {
+	if c.decode(command) != nil || c.Validate() != nil || c.Level() > s.level || has(c.Ops, RandomKey) {
 		return s.encode(Reply{Verdict: Invalid})
 	}
 	if len(c.Ops) == 0 && !s.raise(command) {
 		return s.encode(Reply{Verdict: Invalid})
 	}
+	remembered := MaxRememberedReply
+	if s.level >= TypesLevel {
+		s.advanceClock(c)
+		remembered = s.sessions.longRoom()
+	}
+	s.env.Now, s.env.Random = s.clock, mix(s.hash, s.stamp)
 	if c.Session.ID == 0 {
-		return s.encode(s.run(c.Ops))
+		return s.encode(s.run(c.Ops, MaxReplyBytes))
 	}
 	session, verdict := s.sessions.admit(c.Session, s.stamp)
 	if verdict != Applied {
@@ -121,28 +147,48 @@ func (s *Store) execute(command []byte) []byte {
 		s.duplicates++
 		return reply
 	}
-	reply := s.encode(s.run(c.Ops))
-	s.sessions.remember(session, c.Session.Serial, reply)
+	room := MaxReplyBytes
+	if has(c.Ops, Do) { // it may remove what it returns, so its reply has to fit and is never forgotten
+		room, remembered = remembered, MaxReplyBytes
+	}
+	reply := s.encode(s.run(c.Ops, room))
+	s.sessions.remember(session, c.Session.Serial, reply, remembered)
 	return reply
 }
 
 // Read answers an encoded [Command] that only reads with an encoded [Reply], from
 // the state as it is. A command that writes is [Invalid]; a session is ignored.
 func (s *Store) Read(query []byte) []byte {
+	reply, _ := s.ReadAt(query, 0)
+	return reply
+}
+
+// ReadAt is Read at a time of day, in nanoseconds. It reports false if the query meets a key that has expired
+// by then and not by the log. It can be answered after an entry of that time or a later one.
+func (s *Store) ReadAt(query []byte, now uint64) (reply []byte, ok bool) {
 	defer s.release()
 	c := &s.command
 	err := c.decode(query)
 	c.Session = Session{}
-	if err != nil || c.IsWrite() || c.Validate() != nil || !s.knows(c) {
-		return s.encode(Reply{Verdict: Invalid})
+	if err != nil || c.IsWrite() || c.Validate() != nil || c.Level() > s.level {
+		return s.encode(Reply{Verdict: Invalid}), true
 	}
-	return s.encode(s.run(c.Ops))
+	s.reads++
+	s.reading = reading{active: true, now: cmp.Or(milliseconds(now), s.clock)}
+	s.env.Now, s.env.Random = s.reading.now, mix(s.hash, s.reads)
+	results := s.run(c.Ops, MaxReplyBytes)
+	early := s.reading.early
+	if s.reading = (reading{}); early {
+		return nil, false
+	}
+	return s.encode(results), true
 }
 
 // Room for a command and its reply is used again up to these sizes: one long batch
 // must not cost its memory for ever.
 const (
 	keptOps   = 64
+	keptArgs  = 256
 	keptBytes = 4 << 10
 )
 
@@ -151,6 +197,13 @@ func (s *Store) release() {
 	if cap(s.command.Ops) > keptOps {
 		s.command.Ops, s.results = nil, nil
 	}
+	if cap(s.command.args) > keptArgs {
+		s.command.args = nil
+	}
+	if s.replies.Buf = s.replies.Buf[:0]; cap(s.replies.Buf) > keptBytes {
+		s.replies.Buf = nil
+	}
+	clear(s.command.args)
 	clear(s.command.Ops)
 	clear(s.results)
 }

@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/understudy-kv/understudy/kv/redis"
 )
 
 // A client is one session of one store, whose commands are each answered before the
@@ -198,8 +200,8 @@ func TestParseInteger(t *testing.T) {
 		c.expect("not-a-number v1001", add("n", 1))
 	}
 	for _, text := range []string{"0", "7", "-7", "9223372036854775807", "-9223372036854775808"} {
-		if n, ok := parseInteger([]byte(text)); !ok || strconv.FormatInt(n, 10) != text {
-			t.Errorf("parseInteger(%q) = %d, %v", text, n, ok)
+		if n, ok := redis.ParseInt([]byte(text)); !ok || strconv.FormatInt(n, 10) != text {
+			t.Errorf("ParseInt(%q) = %d, %v", text, n, ok)
 		}
 	}
 }
@@ -265,7 +267,7 @@ func TestInvalidCommands(t *testing.T) {
 	long := strings.Repeat("x", MaxValueBytes+1)
 	for want, command := range map[string]Command{
 		"unknown operation 0":    {session, []Op{{}}},
-		"unknown operation 12":   {session, []Op{{Kind: Overwrite + 1}}},
+		"unknown operation 19":   {session, []Op{{Kind: withheld + 1}}},
 		"unknown condition 5":    {session, []Op{put.when(IfVersion+1, "")}},
 		"key of 16385":           {session, []Op{op(Put, long[:MaxKeyBytes+1], "")}},
 		"key of 16386":           {Session{}, []Op{{Kind: Scan, End: []byte(long[:MaxKeyBytes+2])}}},

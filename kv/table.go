@@ -4,15 +4,42 @@ import "github.com/google/btree"
 
 const (
 	degree      = 32  // half the fan-out of the tree
-	pageRecords = 146 // fill 8 KiB, which is a size that Go allocates
+	pageRecords = 127 // fill 8 KiB, which is a size that Go allocates
 )
 
 // A record is a key and what it was last written to be. It stays in its place until the key
-// is deleted; what changes it calls [Store.writable] first.
+// is deleted; a [keyspace] changes it.
 type record struct {
 	key     string
 	version uint64
+	expires int64 // its last millisecond of Unix time; zero: it never expires
 	value   value
+}
+
+// frozen returns r as it is now, whatever changes r later.
+func (r *record) frozen() record { return record{r.key, r.version, r.expires, r.value.frozen()} }
+
+// memoryBytes estimates what r takes, with its places in the indexes.
+func (r *record) memoryBytes() int {
+	const recordBytes, deadlineBytes, bodyBytes = 96, 32, 48
+	n := recordBytes + len(r.key) + r.value.len()
+	if r.expires != 0 {
+		n += deadlineBytes
+	}
+	if c := r.value.collection(); c != nil {
+		n += bodyBytes + c.Bytes()
+	}
+	return n
+}
+
+// A deadline is the place of a record in the order of expiry.
+type deadline struct {
+	at     int64
+	record *record
+}
+
+func (d deadline) before(e deadline) bool {
+	return d.at < e.at || d.at == e.at && d.record.key < e.record.key
 }
 
 // A recordID is the place of a record in its table.
@@ -34,11 +61,15 @@ type table struct {
 	collided map[string]recordID // keys whose hash was taken when they came, by chance or on purpose
 	order    *btree.BTreeG[recordID]
 	frozen   *btree.BTreeG[recordID] // order as it was at the call of freeze, or nil
+
+	deadlines *btree.BTreeG[deadline] // of the records that expire
+	bytes     int                     // memoryBytes of all records
 }
 
 func newTable() *table {
 	t := &table{pages: []*[pageRecords]record{{}}, byHash: map[uint32]recordID{}, collided: map[string]recordID{}}
 	t.order = btree.NewG(degree, func(a, b recordID) bool { return t.at(a).key < t.at(b).key })
+	t.deadlines = btree.NewG(degree, deadline.before)
 	return t
 }
 
@@ -70,7 +101,33 @@ func (t *table) insert(key []byte) *record {
 		t.byHash[hash] = id
 	}
 	t.order.ReplaceOrInsert(id)
+	t.bytes += r.memoryBytes()
 	return r
+}
+
+// update gives a record of the table another value and expiry.
+func (t *table) update(r *record, v value, expires int64) {
+	if r.expires != expires && r.expires != 0 {
+		t.deadlines.Delete(deadline{r.expires, r})
+	}
+	if r.expires != expires && expires != 0 {
+		t.deadlines.ReplaceOrInsert(deadline{expires, r})
+	}
+	t.bytes -= r.memoryBytes()
+	r.value, r.expires = v, expires
+	t.bytes += r.memoryBytes()
+}
+
+// pick returns a random record of a table that is not empty. Where nearly all places are free, that may be
+// the first in order.
+func (t *table) pick(seed uint64) *record {
+	for i := range uint64(4 * pageRecords) {
+		if r := t.at(recordID(1 + mix(seed, i)%uint64(t.last))); r.version != 0 && t.get([]byte(r.key)) == r {
+			return r
+		}
+	}
+	first, _ := t.order.Min()
+	return t.at(first)
 }
 
 func (t *table) allocate() (id recordID) {
@@ -98,6 +155,10 @@ func (t *table) delete(key []byte) {
 		delete(t.byHash, hash)
 	}
 	t.order.Delete(id)
+	r := t.at(id)
+	if t.bytes -= r.memoryBytes(); r.expires != 0 {
+		t.deadlines.Delete(deadline{r.expires, r})
+	}
 	if t.frozen != nil {
 		if same, _ := t.frozen.Get(id); same == id {
 			t.held = append(t.held, id)

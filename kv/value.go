@@ -1,17 +1,49 @@
 package kv
 
-import "bytes"
+import (
+	"bytes"
+	"slices"
+
+	"github.com/understudy-kv/understudy/kv/collection"
+)
 
 // chunkBytes is how long the parts are in which a long value is kept. A change of a
 // long value costs about this much, wherever it is.
 const chunkBytes = 64 << 10
 
-// A value is a run of bytes, kept in chunks. Bytes that were written are never
+// A value is a string, kept in chunks, or a collection. Bytes that were written are never
 // changed: a change puts other chunks in their place, or adds behind them. So a
 // chunk can still be read up to the length it had, for example by a snapshot.
 type value struct {
-	full *[][]byte // all chunks but the last, chunkBytes each; nil: there is only one
-	last []byte    // empty only if the value is; it may have room for more
+	body *body  // nil for a string of one chunk
+	last []byte // the last chunk, empty only if the string is; it may have room for more
+}
+
+// A body holds what most values do without.
+type body struct {
+	full       [][]byte              // all chunks but the last, chunkBytes each
+	collection collection.Collection // frozen; nil for a string
+}
+
+// collectionValue returns the value that c is from now on.
+func collectionValue(c collection.Collection) value {
+	c.Freeze()
+	return value{body: &body{collection: c}}
+}
+
+// collection returns nil for a string.
+func (v *value) collection() collection.Collection {
+	if v.body == nil {
+		return nil
+	}
+	return v.body.collection
+}
+
+func (v *value) kind() collection.Type {
+	if c := v.collection(); c != nil {
+		return c.Type()
+	}
+	return collection.None
 }
 
 // newValue returns a value that holds a copy of b.
@@ -30,16 +62,16 @@ func (v *value) len() int { return v.chunkCount()*chunkBytes + len(v.last) }
 
 // chunkCount returns how many chunks there are before the last.
 func (v *value) chunkCount() int {
-	if v.full == nil {
+	if v.body == nil {
 		return 0
 	}
-	return len(*v.full)
+	return len(v.body.full)
 }
 
 // chunk returns chunk i, of which the last is chunkCount.
 func (v *value) chunk(i int) []byte {
 	if i < v.chunkCount() {
-		return (*v.full)[i]
+		return v.body.full[i]
 	}
 	return v.last
 }
@@ -74,7 +106,7 @@ func (v *value) overwrite(at int, b []byte) {
 		chunk := bytes.Clone(v.chunk(i))
 		n := copy(chunk[start:], b)
 		if i < v.chunkCount() {
-			(*v.full)[i] = chunk
+			v.body.full[i] = chunk
 		} else {
 			v.last = chunk
 		}
@@ -85,20 +117,19 @@ func (v *value) overwrite(at int, b []byte) {
 
 // seal begins a new last chunk.
 func (v *value) seal() {
-	if v.full == nil {
-		v.full = new([][]byte)
+	if v.body == nil {
+		v.body = new(body)
 	}
-	*v.full = append(*v.full, v.last)
+	v.body.full = append(v.body.full, v.last)
 	v.last = nil
 }
 
 // frozen returns v as it is now, whatever changes v later.
 func (v *value) frozen() value {
-	if v.full == nil {
+	if v.chunkCount() == 0 {
 		return *v
 	}
-	full := append([][]byte(nil), *v.full...)
-	return value{&full, v.last}
+	return value{&body{full: slices.Clone(v.body.full)}, v.last}
 }
 
 // slice returns the bytes from one position to another, never nil. They are not the
@@ -138,6 +169,12 @@ func (v *value) equal(b []byte) bool {
 
 // digest folds v into h.
 func (v *value) digest(h uint64) uint64 {
+	if c := v.collection(); c != nil {
+		for name, value := range c.Elements(0) {
+			h = mixBytes(mixBytes(h, []byte(name)), []byte(value))
+		}
+		return mix(h, uint64(c.Type()))
+	}
 	for i := range v.chunkCount() + 1 {
 		h = mixBytes(h, v.chunk(i))
 	}

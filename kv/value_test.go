@@ -156,10 +156,10 @@ func TestMaxLongBytes(t *testing.T) {
 	c := newClient(t)
 	c.do(op(Put, "k", ""))
 	r := c.store.records.get([]byte("k"))
-	r.value.full = new([][]byte)
+	r.value.body = new(body)
 	chunk := make([]byte, chunkBytes)
 	for range MaxLongBytes/chunkBytes - 1 {
-		*r.value.full = append(*r.value.full, chunk) // the same: half a GiB in 64 KiB
+		r.value.body.full = append(r.value.body.full, chunk) // the same: half a GiB in 64 KiB
 	}
 	r.value.last = chunk[: chunkBytes-1 : chunkBytes-1]
 	at := func(offset int64, value string) Op {
@@ -171,7 +171,7 @@ func TestMaxLongBytes(t *testing.T) {
 	c.expect("too-large v1004; too-large v1004; too-large v1004",
 		at(MaxLongBytes-1, "xx"), at(MaxLongBytes+1, ""), at(math.MaxInt64, "x"))
 	c.expect(`ok "\x00y" 536870912 v1004`, Op{Kind: Range, Key: []byte("k"), Offset: -2})
-	if (*r.value.full)[0] = nil; chunk[0] != 0 {
+	if r.value.body.full[0] = nil; chunk[0] != 0 {
 		t.Error("a chunk was changed")
 	}
 }

@@ -1,0 +1,204 @@
+package kv
+
+import (
+	"slices"
+
+	"github.com/understudy-kv/understudy/kv/collection"
+	"github.com/understudy-kv/understudy/kv/redis"
+)
+
+// A keyspace is the table as operations see it. It hides what has expired, gives versions, keeps old content
+// for a snapshot, and can undo changes.
+type keyspace struct {
+	records  *table
+	stamp    uint64          // of the last command applied
+	clock    int64           // the time of the log, in milliseconds of Unix time: see expiry.go
+	snapshot *recordSnapshot // under way, or nil
+	observer func(key string)
+
+	// Of the command at hand.
+	reading  reading
+	padding  int  // bytes of zeros that it may still write
+	undoable bool // changes are noted
+	changes  []change
+}
+
+// A change is how to undo one.
+type change struct {
+	was   record // without a version if the key was absent
+	table *table // instead, if all were removed
+}
+
+// find returns the record of a key, or nil. A command of the log removes one that has expired.
+func (k *keyspace) find(key []byte) *record {
+	r := k.records.get(key)
+	if r == nil || !k.expired(r) {
+		return r
+	}
+	if !k.reading.active {
+		k.remove(r)
+	}
+	return nil
+}
+
+// writable returns the record at key to be changed by the command at hand: old, after its content was kept
+// where that is needed, or a new one where old is nil.
+func (k *keyspace) writable(key []byte, old *record) *record {
+	k.mustWrite()
+	if old == nil {
+		old = k.records.insert(key)
+	} else if k.snapshot != nil {
+		k.snapshot.keep(old)
+	}
+	k.note(old)
+	old.version = k.stamp
+	return old
+}
+
+// mustWrite keeps a read, which one replica alone runs, from changing the state.
+func (k *keyspace) mustWrite() {
+	if k.reading.active {
+		panic("kv: a read changes a key")
+	}
+}
+
+func (k *keyspace) note(r *record) {
+	if k.undoable {
+		k.changes = append(k.changes, change{was: r.frozen()})
+	}
+}
+
+// set gives a key, whose record is old or nil, a value and an expiry.
+func (k *keyspace) set(key []byte, old *record, v value, expires int64) {
+	r := k.writable(key, old)
+	k.records.update(r, v, expires)
+	if v.collection() != nil && k.observer != nil {
+		k.observer(r.key)
+	}
+}
+
+// overwrite puts b at an offset of a string, and returns the length of that. It reports false if the
+// string would be longer than limit, or needs more zeros than are left.
+func (k *keyspace) overwrite(key []byte, old *record, offset int64, b []byte, limit int) (size int, ok bool) {
+	before := old.size()
+	padding := max(offset-int64(before), 0)
+	size = max(before, int(offset)+len(b))
+	if padding > int64(k.padding) || size > limit {
+		return 0, false
+	}
+	k.padding -= int(padding)
+	k.writable(key, old).value.overwrite(int(offset), b)
+	k.records.bytes += size - before
+	return size, true
+}
+
+func (k *keyspace) remove(r *record) {
+	k.mustWrite()
+	k.note(r)
+	k.records.delete([]byte(r.key))
+}
+
+// clear takes constant time. A snapshot under way goes on with the old table.
+func (k *keyspace) clear() {
+	if k.undoable {
+		k.changes = append(k.changes, change{table: k.records})
+	}
+	k.records = newTable()
+}
+
+// undo takes back all changes but the first n.
+func (k *keyspace) undo(n int) {
+	for _, c := range slices.Backward(k.changes[n:]) {
+		switch key := []byte(c.was.key); {
+		case c.table != nil:
+			k.records = c.table
+		case c.was.version == 0:
+			k.records.delete(key)
+		default:
+			r := k.records.get(key)
+			if r == nil {
+				r = k.records.insert(key)
+			}
+			r.version = c.was.version
+			k.records.update(r, c.was.value, c.was.expires)
+		}
+	}
+	k.changes = slices.Delete(k.changes, n, len(k.changes))
+}
+
+// commit makes the changes of the command at hand final.
+func (k *keyspace) commit() {
+	clear(k.changes)
+	if k.undoable, k.changes = false, k.changes[:0]; cap(k.changes) > keptOps {
+		k.changes = nil
+	}
+}
+
+// Observe has f called whenever a collection is stored at a key, even if that is undone later. It is called
+// in the middle of a command, and must not use the store.
+func (s *Store) Observe(f func(key string)) { s.observer = f }
+
+// Peek returns the type and the length of the collection at a key, or zeros if there is none.
+func (s *Store) Peek(key []byte) (collection.Type, int) {
+	if r := s.records.get(key); r != nil && !s.expired(r) && r.value.collection() != nil {
+		return r.value.kind(), r.value.collection().Len()
+	}
+	return collection.None, 0
+}
+
+// A redisKeyspace implements [redis.Keyspace].
+type redisKeyspace struct{ *keyspace }
+
+func (k redisKeyspace) Lookup(key []byte) redis.Value {
+	r := k.find(key)
+	if r == nil {
+		return redis.Value{}
+	}
+	return redis.Value{
+		Present: true, Collection: r.value.collection(), Length: r.value.len(),
+		ExpiresAt: r.expires, MemoryBytes: r.memoryBytes(),
+	}
+}
+
+func (k redisKeyspace) Bytes(key []byte, from, to int) []byte {
+	if from == to {
+		return []byte{}
+	}
+	return k.find(key).value.slice(from, to)
+}
+
+func (k redisKeyspace) SetString(key, b []byte) {
+	old := k.find(key)
+	k.set(key, old, newValue(b), old.expiry())
+}
+
+func (k redisKeyspace) SetCollection(key []byte, c collection.Collection) {
+	if c.Len() == 0 {
+		k.Delete(key)
+		return
+	}
+	old := k.find(key)
+	k.set(key, old, collectionValue(c), old.expiry())
+}
+
+func (k redisKeyspace) Overwrite(key []byte, offset int, b []byte) bool {
+	_, ok := k.overwrite(key, k.find(key), int64(offset), b, MaxLongBytes)
+	return ok
+}
+
+func (k redisKeyspace) SetExpiry(key []byte, at int64) {
+	r := k.find(key)
+	k.set(key, r, r.value, at)
+}
+
+func (k redisKeyspace) Copy(from, to []byte) {
+	source := k.find(from).frozen()
+	source.value.last = slices.Clip(source.value.last) // the room behind it is the source's
+	k.set(to, k.find(to), source.value, source.expires)
+}
+
+func (k redisKeyspace) Delete(key []byte) {
+	if r := k.find(key); r != nil {
+		k.remove(r)
+	}
+}

@@ -1,0 +1,210 @@
+package redis
+
+import (
+	"fmt"
+	"math/bits"
+
+	"github.com/understudy-kv/understudy/kv/collection"
+	"github.com/understudy-kv/understudy/kv/reply"
+)
+
+// A Keyspace holds the keys that commands work on. Keys that have expired are absent. It copies the bytes
+// that it is given, and each change gives the key a new version, which WATCH notices.
+type Keyspace interface {
+	Lookup(key []byte) Value
+	// Bytes returns a part of the string at key, within its length. It must not be changed.
+	Bytes(key []byte, from, to int) []byte
+	// SetString and SetCollection replace a value of any type, and keep its expiry. A collection must not
+	// be changed afterwards; an empty one deletes the key.
+	SetString(key, value []byte)
+	SetCollection(key []byte, c collection.Collection)
+	// Overwrite puts b at an offset of the string at key, which may be absent, and fills a gap with
+	// zeros. It reports false, and does nothing, if the string or the gap would be too long.
+	Overwrite(key []byte, offset int, b []byte) bool
+	// SetExpiry sets [Value.ExpiresAt] of a key that is present.
+	SetExpiry(key []byte, at int64)
+	// Copy gives another key the value and the expiry of one that is present.
+	Copy(from, to []byte)
+	Delete(key []byte)
+}
+
+// A Value describes what is at a key.
+type Value struct {
+	Present bool
+	// Collection is nil for a string. It is never changed: a command changes a clone, and stores that.
+	Collection collection.Collection
+	// Length is that of a string.
+	Length int
+	// ExpiresAt is the last millisecond of Unix time in which the key is present, or zero.
+	ExpiresAt int64
+	// MemoryBytes is an estimate for key and value.
+	MemoryBytes int
+}
+
+// An Env is what the commands of one entry of the log, or of one read, run in.
+type Env struct {
+	Keyspace Keyspace
+	// Now is the time in milliseconds of Unix time.
+	Now int64
+	// Random is the state of the random numbers.
+	Random uint64
+	// Steps and ReplyBytes are what is left of the budget. A command takes its steps itself.
+	Steps, ReplyBytes int
+
+	call call // to use again
+}
+
+// MaxSteps is the budget of an entry. A step is about the work of passing one element.
+const MaxSteps = 1 << 22
+
+// What other work costs.
+const (
+	lookupSteps  = 8  // to find an element
+	updateSteps  = 16 // to add, change or remove one
+	bytesPerStep = 64 // to copy, hash or compare
+)
+
+// An Outcome says how a command ended.
+type Outcome uint8
+
+// The outcomes. From Failed on the reply is an error, and the caller undoes what the command has changed.
+const (
+	Done Outcome = iota
+	// WouldBlock: a blocking command has found nothing. Its reply is that for a transaction.
+	WouldBlock
+	// Failed: with an error of the command's own.
+	Failed
+	// OverBudget: it takes too much work, or its reply is too long.
+	OverBudget
+	// Panicked: the code of the command has a bug.
+	Panicked
+)
+
+// Errors that several commands have.
+const (
+	SyntaxError  = "ERR syntax error"
+	WrongType    = "WRONGTYPE Operation against a key holding the wrong kind of value"
+	NotAnInteger = "ERR value is not an integer or out of range"
+	NotAFloat    = "ERR value is not a valid float"
+	Overflow     = "ERR increment or decrement would overflow"
+	NoSuchKey    = "ERR no such key"
+
+	TooMuchWork = "ERR not done: this is too much work for one command or transaction; " +
+		"do it in parts, as with ranges, counts, HSCAN, SSCAN and ZSCAN"
+	ReplyTooLong = "ERR not done: the reply is too long for one command or transaction; " +
+		"ask for parts, as with ranges, counts, HSCAN, SSCAN and ZSCAN"
+	// InternalError names no cause, because that may differ between the programs of replicas.
+	InternalError = "ERR not done: internal error, which the log of the node describes; please report it"
+)
+
+// Run evaluates a command that [Lookup] has found, and appends its reply to out. The error describes a panic.
+func (c *Command) Run(env *Env, args [][]byte, out *reply.Writer) (Outcome, error) {
+	start := len(out.Buf)
+	env.call = call{command: c, args: args, env: env, keys: env.Keyspace, out: out, replyEnd: start + env.ReplyBytes}
+	end := attempt(&env.call, func(call *call) {
+		c.run(call)
+		call.charge(len(args) + (len(out.Buf)-start)/bytesPerStep)
+	})
+	switch {
+	case end.outcome != Done:
+		out.Buf = out.Buf[:start]
+		out.Error(end.text)
+	case env.call.wouldBlock:
+		end.outcome = WouldBlock
+	}
+	env.call = call{}
+	return end.outcome, end.bug
+}
+
+// A call is one command being run.
+type call struct {
+	command *Command
+	args    [][]byte // the name first; valid while it runs
+	env     *Env
+	keys    Keyspace
+	out     *reply.Writer
+
+	replyEnd   int  // the length that out may reach
+	wouldBlock bool // set by a blocking command that has found nothing
+}
+
+// An abort ends a call early. It travels as a panic, which has to be recovered for bugs anyway.
+type abort struct {
+	outcome Outcome
+	text    string
+	bug     error
+}
+
+// attempt runs f, and returns what has ended it, or the zero abort.
+func attempt(c *call, f func(*call)) (end abort) {
+	defer func() {
+		switch v := recover().(type) {
+		case nil:
+		case abort:
+			end = v
+		default:
+			end = abort{Panicked, InternalError, fmt.Errorf("%s with %d arguments: %v", c.command.Name, len(c.args)-1, v)}
+		}
+	}()
+	f(c)
+	return abort{}
+}
+
+// fail ends the command with an error, and does not return. What it has changed or replied is undone.
+func (c *call) fail(text string) { panic(abort{outcome: Failed, text: text}) }
+
+// require fails unless ok.
+func (c *call) require(ok bool, text string) {
+	if !ok {
+		c.fail(text)
+	}
+}
+
+// charge takes steps from the budget, before the work is done. It ends the command if there are not as
+// many, or if the reply has become too long: so a loop that replies calls it for each element.
+func (c *call) charge(steps int) {
+	if steps < 0 || steps > c.env.Steps {
+		panic(abort{outcome: OverBudget, text: TooMuchWork})
+	}
+	if len(c.out.Buf) > c.replyEnd {
+		c.env.Steps = 0 // to write it was work, too
+		panic(abort{outcome: OverBudget, text: ReplyTooLong})
+	}
+	c.env.Steps -= steps
+}
+
+// random returns a number in [0, n), by SplitMix64.
+func (c *call) random(n int) int {
+	c.env.Random += 0x9e3779b97f4a7c15
+	z := c.env.Random
+	z = (z ^ z>>30) * 0xbf58476d1ce4e5b9
+	z = (z ^ z>>27) * 0x94d049bb133111eb
+	high, _ := bits.Mul64(z^z>>31, uint64(n))
+	return int(high)
+}
+
+// find returns the collection at key, as in find[collection.Hash](c, key). An absent key has an empty one;
+// a value of another type fails the command.
+func find[T any](c *call, key []byte) *T {
+	c.charge(lookupSteps)
+	v := c.keys.Lookup(key)
+	if !v.Present {
+		return new(T)
+	}
+	found, ok := any(v.Collection).(*T)
+	c.require(ok, WrongType)
+	return found
+}
+
+// findString returns the string at key, which may be absent. A value of another type fails the command.
+func (c *call) findString(key []byte) Value {
+	v := c.keys.Lookup(key)
+	c.require(v.Collection == nil, WrongType)
+	return v
+}
+
+// replace stores the result of a command such as SUNIONSTORE, without the expiry of what was there.
+func (c *call) replace(key []byte, result collection.Collection) {
+	c.keys.Delete(key)
+	c.keys.SetCollection(key, result)
+}
