@@ -213,6 +213,11 @@ type Input struct {
 	// Ended are members whose process seems to have ended. Such a hint may be false or missing.
 	Ended     []ID
 	Proposals []Proposal
+	// WithTime, unless nil, returns the data of the entry for a proposal: so a command can tell the
+	// [Replica.TimeOfDay] at which it was appended, of which its stamp may be far ahead.
+	WithTime func(data []byte, stamp, now Stamp) []byte
+	// Busy says that the caller takes no committed entries in this step.
+	Busy bool
 	// NoOp asks a leader for an empty entry, so that there is a newer state to capture
 	// than that of the newest snapshot. Like any proposal it may be refused; there is no
 	// answer.
@@ -321,14 +326,15 @@ type Accepted struct {
 
 // A Replica is one member of a group. It is not safe for concurrent use.
 type Replica struct {
-	config    Config
-	rand      func(n int) int
-	now       time.Duration
-	clock     Clock
-	wallClock Stamp // the time of day in this turn
-	role      role
-	vote      Vote
-	log       log
+	config       Config
+	rand         func(n int) int
+	now          time.Duration
+	clock        Clock
+	wallClock    Stamp // the time of day in this turn
+	machineClock Stamp // Input.Wall
+	role         role
+	vote         Vote
+	log          log
 	// snapshot is the newest one that was captured or installed. The log may go back
 	// further, for followers that are slow.
 	snapshot  Snapshot
@@ -402,6 +408,7 @@ func New(c Config, s State, now time.Duration, rand func(n int) int) *Replica {
 func (r *Replica) Step(in *Input) *Output {
 	assert(in.Now >= r.now, "time went back from %v to %v", r.now, in.Now)
 	r.now, r.wallClock = in.Now, r.clock.Read(in.Now, in.Wall)
+	r.machineClock = in.Wall
 	r.out.reset()
 
 	// What happened.
@@ -423,7 +430,7 @@ func (r *Replica) Step(in *Input) *Output {
 	if l, leading := r.role.(*leader); leading && in.hasWork() {
 		r.wakeLeader(l)
 	}
-	r.propose(in.Proposals, in.NoOp)
+	r.propose(in)
 	r.startReads(in.Reads)
 	r.changeMembers(in.Change)
 	r.transfer(in.Transfer)
@@ -445,7 +452,9 @@ func (r *Replica) Step(in *Input) *Output {
 	r.finishRepair()
 	r.leaveIfRemoved()
 	r.save()
-	r.deliver()
+	if !in.Busy {
+		r.deliver()
+	}
 	if l, leading := r.role.(*leader); leading {
 		r.out.Reads = l.reads.serve(r.out.Reads, r.delivered)
 	}

@@ -89,24 +89,27 @@ func (r *Replica) recentlyActive(p *progress) bool {
 
 // propose appends what the limit allows, if this replica leads, and then a no-op entry if
 // that is asked for.
-func (r *Replica) propose(proposals []Proposal, noOp bool) {
+func (r *Replica) propose(in *Input) {
 	l, leading := r.role.(*leader)
 	if !leading {
 		return
 	}
 	first := r.log.last() + 1
-	for _, p := range proposals {
+	for _, p := range in.Proposals {
 		if !r.accepts(l, p) {
 			r.noteIf(l.transfer.to != None, transferRefusesProposals)
 			r.noteIf(l.transfer.to == None && p.After <= MaxStamp, uncommittedLimitRefuses)
 			break
+		}
+		if in.WithTime != nil {
+			p = r.withTime(l, p, in.WithTime)
 		}
 		r.appendOwn(l, Command, p)
 	}
 	if count := int(r.log.last() + 1 - first); count > 0 {
 		r.out.Accepted = Accepted{First: first, Term: r.vote.Term, Count: count}
 	}
-	if noOp && r.accepts(l, Proposal{}) {
+	if in.NoOp && r.accepts(l, Proposal{}) {
 		r.appendOwn(l, NoOp, Proposal{})
 	}
 }
