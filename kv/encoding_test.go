@@ -158,7 +158,7 @@ func TestUnknownFields(t *testing.T) {
 	if err == nil {
 		t.Errorf("decoded a cut result: %v", reply)
 	}
-	reply, err = DecodeReply(unknown([]byte{1 << 3, 1, 2<<3 | 2, 4, 9 << 3, 1, 1 << 3, 1}))
+	reply, err = DecodeReply(unknown([]byte{1 << 3, 1, 2<<3 | 2, 4, 15 << 3, 1, 1 << 3, 1}))
 	if err != nil || !reflect.DeepEqual(reply, Reply{Applied, []Result{{Code: OK}}}) {
 		t.Errorf("got %v, %v", reply, err)
 	}

@@ -13,7 +13,6 @@
 package kv
 
 import (
-	"cmp"
 	"encoding/binary"
 	"fmt"
 	"math/bits"
@@ -174,8 +173,8 @@ func (s *Store) ReadAt(query []byte, now uint64) (reply []byte, ok bool) {
 		return s.encode(Reply{Verdict: Invalid}), true
 	}
 	s.reads++
-	s.reading = reading{active: true, now: cmp.Or(milliseconds(now), s.clock)}
-	s.env.Now, s.env.Random = s.reading.now, mix(s.hash, s.reads)
+	s.reading = reading{active: true, now: milliseconds(now)}
+	s.env.Now, s.env.Random = max(s.reading.now, s.clock), mix(s.hash, s.reads)
 	results := s.run(c.Ops, MaxReplyBytes)
 	early := s.reading.early
 	if s.reading = (reading{}); early {

@@ -44,6 +44,8 @@ type Heartbeat struct {
 	Epoch uint64
 	// Deaf says that the sender does not hear the receiver. It comes only with an Epoch.
 	Deaf bool
+	// Full says that the sender has reached its limit of memory.
+	Full bool
 }
 
 // String prints the numbers as they appear in logs.
@@ -58,6 +60,9 @@ func (b Heartbeat) String() string {
 	}
 	if b.Deaf {
 		s += " deaf"
+	}
+	if b.Full {
+		s += " full"
 	}
 	return s
 }
@@ -80,6 +85,7 @@ type heartbeats struct {
 	sent      uint64 // number of heartbeats sent
 	members   []member
 	checked   time.Duration // time of the last tick
+	full      bool          // this node is
 
 	cluster   ring.Map
 	ahead     []actors.NodeID // have named a higher epoch since the last tick
@@ -118,6 +124,7 @@ type member struct {
 	lastHeartbeat time.Duration
 	hearing       wire.Hearing
 	upgraded      bool // its last heartbeat had an epoch
+	full          bool
 	// knownOn is the id of the member's disk that holds a note about this node; zero until the
 	// member has said so. If wasNew is set, the member had not joined when it wrote the note.
 	knownOn diskID
@@ -177,6 +184,8 @@ func (h *heartbeats) Receive(ctx actors.Context, from actors.Ref, m actors.Messa
 		h.receive(ctx, from, m)
 	case ring.Map:
 		h.adopt(m, ctx.Now())
+	case memoryFull:
+		h.full = m.Full
 	case tick:
 		h.tick(ctx)
 	case hearingsRequest:
@@ -230,6 +239,7 @@ func (h *heartbeats) tick(ctx actors.Context) {
 		if !m.hearing.Silent && now-m.heard >= h.timeout {
 			ctx.Mark(markMemberSilent)
 			m.hearing.Silent = true
+			h.noteFull(ctx, m, false)
 			ctx.Send(h.owner, peer.NodeLiveness{Node: m.id, Silent: true})
 		}
 		h.send(ctx, m.id)
@@ -261,6 +271,7 @@ func (h *heartbeats) send(ctx actors.Context, to actors.NodeID) {
 		Sequence:  h.sent,
 		PastRun:   uint64(cmp.Or(m.remembered, h.runs.previous())),
 		KnownRun:  uint64(h.runs.met[to]),
+		Full:      h.full,
 	}
 	if h.cluster.Elastic() {
 		b.Epoch, b.Deaf = h.cluster.Epoch, m.hearing.Silent
@@ -316,6 +327,7 @@ func (h *heartbeats) recordContact(ctx actors.Context, m *member, b Heartbeat) {
 	m.heard = ctx.Now()
 	m.hearing.Deaf = b.Deaf
 	h.noteUpgrade(ctx, m, b.Epoch > 0)
+	h.noteFull(ctx, m, b.Full)
 	if m.run == b.RunID {
 		m.hearing.Count(m.heard-m.lastHeartbeat, h.interval)
 	}
@@ -394,7 +406,8 @@ func (b Heartbeat) AppendTo(buf []byte) []byte {
 	buf = field.AppendNumber(buf, 6, b.PastRun)
 	buf = field.AppendNumber(buf, 7, b.KnownRun)
 	buf = field.AppendNumber(buf, 8, b.Epoch)
-	return field.AppendBool(buf, 9, b.Deaf)
+	buf = field.AppendBool(buf, 9, b.Deaf)
+	return field.AppendBool(buf, 10, b.Full)
 }
 
 // DecodeHeartbeat is the inverse of [Heartbeat.AppendTo]. A heartbeat without a disk id, a run id
@@ -422,6 +435,8 @@ func DecodeHeartbeat(buf []byte) (Heartbeat, error) {
 			b.Epoch = d.Uint()
 		case 9:
 			b.Deaf = d.Bool()
+		case 10:
+			b.Full = d.Bool()
 		}
 	}
 	d.Check(b.DiskID != 0 && b.RunID != 0 && b.Sequence != 0)

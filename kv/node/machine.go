@@ -48,6 +48,37 @@ func (m *machine) Work() uint64 { return m.store.Work() }
 // Read needs no stamp: the store expires sessions by the stamps of the entries it applied.
 func (m *machine) Read(query []byte, _ raft.Stamp) []byte { return m.store.Read(query) }
 
+// WithTime implements [peer.Expiring].
+func (m *machine) WithTime(command []byte, stamp, now raft.Stamp) []byte {
+	return kv.WithTime(command, uint64(stamp), uint64(now))
+}
+
+// ReadAt implements [peer.Expiring].
+func (m *machine) ReadAt(query []byte, now raft.Stamp) ([]byte, bool) {
+	return m.store.ReadAt(query, uint64(now))
+}
+
+// Due implements [peer.Expiring].
+func (m *machine) Due() raft.Stamp { return raft.Stamp(m.store.Due()) }
+
+// stepTime is about how long a step of a Redis command takes.
+const stepTime = 30 * time.Nanosecond
+
+// Effort implements [peer.Metered].
+func (m *machine) Effort() time.Duration { return time.Duration(m.store.Steps()) * stepTime }
+
+// Premature implements [peer.Metered].
+func (m *machine) Premature(request []byte) bool { return m.store.Premature(request) }
+
+// MemoryBytes implements [peer.Metered].
+func (m *machine) MemoryBytes() int { return m.store.MemoryBytes() }
+
+// WithoutGrowth implements [peer.Metered].
+func (m *machine) WithoutGrowth(command []byte) []byte { return m.store.WithoutGrowth(command) }
+
+// Bug implements [peer.Metered].
+func (m *machine) Bug() error { return m.store.Bug() }
+
 // Capture begins a snapshot of the store.
 func (m *machine) Capture() peer.Capture { return m.store.Snapshot() }
 

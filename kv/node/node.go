@@ -59,6 +59,8 @@ type Config struct {
 	GenerationBytes int
 	// Logs bounds the logs of all replicas together.
 	Logs LogLimits
+	// MaxMemory, unless zero, limits the bytes of all stores together: see [kv.Store.MemoryBytes].
+	MaxMemory int
 	// PieceBytes is how much of a snapshot, or of a copy of the journal, is written at a
 	// time. Zero selects the default of each.
 	PieceBytes int
@@ -122,17 +124,20 @@ type Node struct {
 	silent  []actors.NodeID // members that send no heartbeats
 	// members are those of the map, sorted; unmet are those that have not recorded the present run
 	// of this node. Both are replaced, never changed in place.
-	members, unmet []actors.NodeID
-	directory      directoryState
+	members, unmet  []actors.NodeID
+	directory       directoryState
+	full            peer.FullNodes
+	nextFullWarning time.Duration
 	// handover is nil unless this node is going to be stopped.
 	handover *handover
 }
 
 // A hostedPeer is the actor that drives the replica of a group on this node.
 type hostedPeer struct {
-	group raft.GroupID
-	ref   actors.Ref
-	log   peer.LogSize // as last reported
+	group       raft.GroupID
+	ref         actors.Ref
+	log         peer.LogSize // as last reported
+	memoryBytes int          // likewise
 }
 
 // CaughtUp tells a node that its replicas have caught up with their leaders; [NodeStatus] then
@@ -178,6 +183,10 @@ func (n *Node) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 		n.leaderChanged(ctx, m)
 	case peer.LogSize:
 		n.logGrew(ctx, m)
+	case peer.MemoryUse:
+		n.memoryChanged(ctx, m)
+	case memoryFull:
+		n.setFull(ctx, m)
 	case peer.ClockOffset:
 		n.clock = m
 	case peer.NodeLiveness:
@@ -188,6 +197,7 @@ func (n *Node) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 		}
 	case peer.Removed:
 		n.peerRemoved(ctx, from, m)
+		n.checkMemory(ctx)
 	case peer.ReAdded:
 		n.peerReadded(ctx, from, m)
 	case wire.MapRequest:
@@ -311,6 +321,8 @@ func (n *Node) spawn(ctx actors.Context, group raft.GroupID, s raft.State) {
 		MaxPending:    n.config.MaxPending,
 		SnapshotBytes: n.config.SnapshotBytes,
 		PieceBytes:    n.config.PieceBytes,
+		MemoryStep:    n.memoryStep(),
+		Full:          n.full,
 		Unmet:         n.unmet,
 		Members:       n.members,
 		MovedTo:       n.movedTo(n.config.Map, group),

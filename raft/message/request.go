@@ -178,6 +178,9 @@ func (o Outcome) String() string {
 // to lead: it does not lack room, and the next leader may have it.
 const HandingOver = "handing over"
 
+// Premature is the Body of an Overloaded response to a request that the state machine is not upgraded for yet.
+const Premature = "the state machine is not upgraded yet"
+
 // A ChangeRequest asks the replica that leads a group to change its members: the
 // group shall consist of these. It is taken from nodes of the cluster only: a client
 // may write what it likes, and has no say in where that is kept. It is answered with a

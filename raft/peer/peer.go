@@ -35,7 +35,7 @@ type Config struct {
 	Waited    time.Duration
 	Journal   actors.Ref
 	Snapshots actors.Ref
-	// Owner is sent [LeaderInfo], [ClockOffset], [LogSize] and [Removed].
+	// Owner is sent [LeaderInfo], [ClockOffset], [LogSize], [MemoryUse] and [Removed].
 	Owner actors.Ref
 	// Unmet are the nodes that have not recorded yet that this node runs a new process.
 	// Their replicas are sent nothing, so that they cannot rely on promises that the disk
@@ -58,7 +58,20 @@ type Config struct {
 	// PieceBytes is about how long a piece of a snapshot is: if zero,
 	// [snapshot.PieceBytes].
 	PieceBytes int
+	// MemoryStep is by how much the memory of the state machine changes before the owner is told; zero: it
+	// never is. Full is as of the last [FullNodes].
+	MemoryStep int
+	Full       FullNodes
 }
+
+// MemoryUse tells the owner of a peer the [Metered.MemoryBytes] of its state machine.
+type MemoryUse struct {
+	Group raft.GroupID
+	Bytes int
+}
+
+// FullNodes tells a peer which nodes have reached their limit of memory. The list is shared and never changed.
+type FullNodes []actors.NodeID
 
 // LeaderInfo tells the owner of a peer which replica leads the group as far as the peer
 // knows, in which term, and which replicas vote. Leader is raft.None during an election;
@@ -111,6 +124,8 @@ type Peer struct {
 	input   raft.Input // collected for the next step
 	pending pendingRequests
 	outbox  outbox
+	backlog backlog
+	expiry  expiry
 
 	applied      raft.Index // the newest entry that the state machine holds
 	appliedStamp raft.Stamp // of that entry
@@ -118,6 +133,7 @@ type Peer struct {
 	checksums    checksums
 	leaderInfo   LeaderInfo  // as last sent to the owner
 	clockOffset  ClockOffset // likewise
+	memoryBytes  int         // likewise
 	timer        timer
 	ignored      uint64 // messages that no replica of the group sends
 }
@@ -131,11 +147,20 @@ func New(c Config) *Peer {
 	if c.Label.Equal(slog.Attr{}) {
 		c.Label = slog.Uint64("group", uint64(c.Group))
 	}
-	return &Peer{
-		config: c, machine: c.Machine, pending: pendingRequests{queries: map[uint64]query{}},
+	p := &Peer{
+		config: c, pending: pendingRequests{queries: map[uint64]query{}},
 		leaderInfo: LeaderInfo{Group: c.Group, Voters: slices.Sorted(slices.Values(c.Raft.Voters))},
 		outbox:     outbox{members: c.Members, unmet: c.Unmet},
 		input:      raft.Input{MovedTo: c.MovedTo},
+	}
+	p.setMachine(c.Machine)
+	return p
+}
+
+func (p *Peer) setMachine(m StateMachine) {
+	p.machine, p.backlog.entries = m, nil
+	if m, expiring := m.(Expiring); expiring {
+		p.input.WithTime = m.WithTime
 	}
 }
 
@@ -159,6 +184,9 @@ func (p *Peer) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 		return
 	case journal.Removed:
 		p.removalDurable(ctx)
+		return
+	case FullNodes:
+		p.config.Full = m
 		return
 	case MapChanged:
 		p.outbox.members, p.outbox.unmet, p.input.MovedTo = m.Members, m.Unmet, m.MovedTo
@@ -276,16 +304,11 @@ func (p *Peer) Flush(ctx actors.Context) {
 	p.maybeCapture(ctx)
 	p.reportLogSize(ctx)
 	p.notifyOwner(ctx)
-	if out.More {
-		ctx.After(0, applyMore{})
+	if out.More || p.input.Busy || len(p.backlog.entries)+len(p.backlog.reads) > 0 {
+		ctx.After(0, nextTurn{})
 	}
-	p.timer.set(ctx, p.replica.Deadline())
+	p.timer.set(ctx, min(p.replica.Deadline(), p.maybeTick(ctx)))
 }
-
-// applyMore is what a peer sends itself while more is committed than it applies in a turn.
-// It comes from a timer, behind all that arrived meanwhile, so that the other replicas of a
-// node and its network get their turns.
-type applyMore struct{}
 
 // step hands the collected input to the replica.
 func (p *Peer) step(ctx actors.Context) *raft.Output {
@@ -294,6 +317,7 @@ func (p *Peer) step(ctx actors.Context) *raft.Output {
 		first := &p.input.Proposals[0]
 		first.After = max(first.After, m.RoomAfter())
 	}
+	p.input.Busy = len(p.backlog.entries) > 0
 	role := p.status.Role
 	p.ctx = ctx
 	out := p.replica.Step(&p.input)
@@ -306,7 +330,7 @@ func (p *Peer) step(ctx actors.Context) *raft.Output {
 	return out
 }
 
-// resetInput empties in for the next turn. Saved and MovedTo stay, and lists keep their memory.
+// resetInput empties in for the next turn. What tells a state stays, and lists keep their memory.
 // Snapshots are large and rare, so they are only cleared where there is one.
 func resetInput(in *raft.Input) {
 	if in.Captured.Index > 0 {
@@ -331,50 +355,21 @@ func reuse[T any](list []T) []T {
 	return list[:0]
 }
 
-// What an entry, and an operation in it, count towards the next snapshot beside the data.
-// It is about what takes as long to read and apply after a restart, so that a log of short
-// entries is not slower to recover than one of long values.
-const (
-	entryOverhead     = 64
-	operationOverhead = 128
-)
-
-// apply applies committed entries and answers their clients. It stops at an entry whose
-// checksum shows that the state machine has diverged.
-func (p *Peer) apply(ctx actors.Context, committed []raft.Entry) {
-	if len(committed) == 0 {
-		return
-	}
-	for _, e := range committed {
-		assert(e.Index == p.applied+1, "entry %d is to be applied after entry %d", e.Index, p.applied)
-		result := p.machine.Apply(e)
-		p.applied, p.appliedStamp = e.Index, e.Stamp
-		p.snapshots.appliedBytes += len(e.Data) + entryOverhead
-		if e.Kind != raft.Command {
-			result = nil
-		}
-		if p.takeChecksum(ctx, e.Index); !p.running() {
-			return
-		}
-		p.completeCommand(ctx, e, result)
-	}
-	if m, counts := p.machine.(WorkCounter); counts {
-		work := m.Work()
-		p.snapshots.appliedBytes += int(work-p.snapshots.countedWork) * operationOverhead
-		p.snapshots.countedWork = work
-	}
-	markMachine(ctx, p.machine)
-}
-
 // clockTolerance is how far the clock offset may move before the owner is told.
 const clockTolerance = 10 * time.Second
 
 // notifyOwner tells the owner of another leader, other voters, another clock offset or what the state
-// machine publishes, and logs that a damaged replica has been repaired.
+// machine publishes or takes of memory, and logs that a damaged replica has been repaired.
 func (p *Peer) notifyOwner(ctx actors.Context) {
 	if m, publishes := p.machine.(Publisher); publishes {
 		if news := m.Publish(); news != nil {
 			ctx.Send(p.config.Owner, news)
+		}
+	}
+	if m, metered := p.machine.(Metered); metered && p.config.MemoryStep > 0 {
+		if n := m.MemoryBytes(); max(n-p.memoryBytes, p.memoryBytes-n) >= p.config.MemoryStep {
+			p.memoryBytes = n
+			ctx.Send(p.config.Owner, MemoryUse{p.config.Group, n})
 		}
 	}
 	s := &p.status
@@ -464,6 +459,7 @@ func (p *Peer) statusResponse() message.Status {
 	if p.replica != nil {
 		s.Raft, s.Summary = p.status, p.machine.Summary()
 		s.Raft.Refused += p.ignored
+		s.Raft.Delivered -= raft.Index(len(p.backlog.entries))
 	}
 	switch {
 	case p.stopReason != "":

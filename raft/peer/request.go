@@ -38,6 +38,7 @@ type command struct {
 type query struct {
 	client client
 	body   []byte
+	at     raft.Stamp // the time of day at its first try, or zero
 }
 
 // adminRequests are about the group itself. A turn takes one of each kind.
@@ -49,6 +50,8 @@ type adminRequests struct {
 
 // receiveRequest takes a command or a query.
 func (p *Peer) receiveRequest(ctx actors.Context, q message.Request, c client) {
+	m, metered := p.machine.(Metered)
+	premature := metered && m.Premature(q.Body)
 	switch {
 	case len(q.Body) > MaxBodyBytes:
 		p.respond(ctx, c, refusal("a request of %d bytes is too large: the limit is %d bytes", len(q.Body), MaxBodyBytes))
@@ -56,14 +59,28 @@ func (p *Peer) receiveRequest(ctx actors.Context, q message.Request, c client) {
 		p.respond(ctx, c, refusal("no command can be stamped after %d: the limit is %d", q.Seen, raft.MaxStamp))
 	case len(p.pending.proposers)+len(p.pending.commands)+len(p.pending.queries) >= p.config.MaxPending:
 		p.respond(ctx, c, message.Response{Outcome: message.Overloaded})
+	case premature && p.leadingTerm() == 0:
+		p.respond(ctx, c, message.Response{Outcome: message.NotLeader})
+	case premature:
+		p.respond(ctx, c, message.Response{Outcome: message.Overloaded, Body: []byte(message.Premature)})
 	case q.Read:
 		p.pending.lastQuery++
-		p.pending.queries[p.pending.lastQuery] = query{c, q.Body}
+		p.pending.queries[p.pending.lastQuery] = query{client: c, body: q.Body}
 		p.input.Reads = append(p.input.Reads, p.pending.lastQuery)
 	default:
+		if metered && p.memoryFull() {
+			q.Body = m.WithoutGrowth(q.Body)
+		}
 		p.pending.proposers = append(p.pending.proposers, c)
 		p.input.Proposals = append(p.input.Proposals, raft.Proposal{After: q.Seen, Data: q.Body})
 	}
+}
+
+// memoryFull reports whether the node of any member has reached its limit.
+func (p *Peer) memoryFull() bool {
+	return slices.ContainsFunc(p.config.Full, func(id actors.NodeID) bool {
+		return slices.Contains(p.status.Configuration.Members(), raft.ID(id))
+	})
 }
 
 func refusal(format string, args ...any) message.Response {
@@ -72,6 +89,10 @@ func refusal(format string, args ...any) message.Response {
 
 // respond completes and sends a response.
 func (p *Peer) respond(ctx actors.Context, c client, r message.Response) {
+	if c.ref == ctx.Self() {
+		p.ticked(r.Outcome)
+		return
+	}
 	r.ID = c.id
 	if p.running() {
 		r.Leader = p.status.Leader
@@ -130,14 +151,6 @@ func (p *Peer) abandonCommands(ctx actors.Context) {
 		ctx.Mark(markAbandoned)
 		p.respond(ctx, p.pending.commands[0].client, message.Response{Outcome: message.Unknown})
 		p.pending.commands = p.pending.commands[1:]
-	}
-}
-
-// serveReads answers queries from the present state.
-func (p *Peer) serveReads(ctx actors.Context, reads []uint64) {
-	for _, number := range reads {
-		q := p.takeQuery(number)
-		p.respond(ctx, q.client, message.Response{Outcome: message.Done, Body: p.machine.Read(q.body, p.appliedStamp)})
 	}
 }
 

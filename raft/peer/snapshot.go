@@ -86,7 +86,7 @@ const maxSnapshotFactor = 16
 // is the time that recovery takes.
 func (p *Peer) maybeCapture(ctx actors.Context) {
 	s := &p.snapshots
-	if s.capturing != nil || s.restoring != nil || p.applied == s.newestIndex {
+	if s.capturing != nil || s.restoring != nil || p.applied == s.newestIndex || len(p.backlog.entries) > 0 {
 		return
 	}
 	enough := min(max(p.config.SnapshotBytes, s.newestBytes), maxSnapshotFactor*p.config.SnapshotBytes)
@@ -306,7 +306,7 @@ func (p *Peer) install(ctx actors.Context, s *raft.Snapshot) {
 
 func (p *Peer) useRestored(r *restore) {
 	s := &p.snapshots
-	p.machine = r.machine
+	p.setMachine(r.machine)
 	p.applied, p.appliedStamp = r.snapshot.Index, r.snapshot.Stamp
 	s.newestIndex, s.newestBytes = r.snapshot.Index, r.bytes
 	s.appliedBytes, s.countedWork, s.capturedWork = 0, 0, 0

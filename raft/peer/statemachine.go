@@ -1,6 +1,8 @@
 package peer
 
 import (
+	"time"
+
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
@@ -50,6 +52,32 @@ type Limited interface {
 	// RoomAfter returns a stamp above which the next entry makes room, or zero if there
 	// is room.
 	RoomAfter() raft.Stamp
+}
+
+// An Expiring [StateMachine] holds items that end at a time of day. They end by the entries that tell such a
+// time, so its leader appends an empty command when one is needed.
+type Expiring interface {
+	// WithTime is [raft.Input.WithTime]. It does not depend on the state.
+	WithTime(command []byte, stamp, now raft.Stamp) []byte
+	// ReadAt takes the place of Read. It reports false if the query has to wait for an entry of the
+	// time now or later.
+	ReadAt(query []byte, now raft.Stamp) (result []byte, ok bool)
+	// Due returns from which time on an entry would end an item, or zero.
+	Due() raft.Stamp
+}
+
+// A Metered [StateMachine] has requests that take much more time or memory than their length shows.
+type Metered interface {
+	// Premature reports whether a request has to wait until the machine was upgraded by its log.
+	Premature(request []byte) bool
+	// Effort returns about how long all such commands and queries have taken. It is counted, not measured.
+	Effort() time.Duration
+	// MemoryBytes returns about how much memory the state takes.
+	MemoryBytes() int
+	// WithoutGrowth returns what to propose in the place of a command while memory is full.
+	WithoutGrowth(command []byte) []byte
+	// Bug describes a request that has failed since the last call, for a mistake in the machine; or is nil.
+	Bug() error
 }
 
 // A Capture is the state of a machine at one moment, as bytes in pieces. Each call
