@@ -65,15 +65,14 @@ func (a *Actor) newBatch() *batch {
 	return b
 }
 
-// batchable reports whether c may share a command. A write must have a short answer, and need nothing of which
-// a command has a limited amount. Calls without a stream stay alone because they are often cancelled, and a
-// write that leaves its batch cannot be known to have had no effect.
+// batchable reports whether c may share a command. Calls without a stream stay alone because they are often
+// cancelled, and a write that leaves its batch cannot be known to have had no effect.
 func (c *Call) batchable() bool {
 	if c.Stream == 0 || c.alone || c.keyless() {
 		return false
 	}
 	for i := range c.Ops {
-		if o := &c.Ops[i]; c.write && (!o.IsWrite() || o.ReturnOld || o.Kind == kv.Overwrite) {
+		if o := &c.Ops[i]; !o.Batchable() || o.IsWrite() != c.write {
 			return false
 		}
 	}
@@ -81,7 +80,7 @@ func (c *Call) batchable() bool {
 }
 
 // fits reports whether the next call may share a command with c. They must end at the same time. Two writes
-// must not share a key, which would get two values of one version.
+// must not share a key, which would get two values of one version, unless neither is told that version.
 func (c *Call) fits(next *Call) bool {
 	if !next.batchable() || next.deadline.tick != c.deadline.tick ||
 		len(c.Ops)+len(next.Ops) > maxBatchOps || c.bytes+next.bytes > maxBatchBytes {
@@ -89,12 +88,30 @@ func (c *Call) fits(next *Call) bool {
 	}
 	for i := 0; c.write && i < len(next.Ops); i++ {
 		for j := range c.Ops {
-			if bytes.Equal(next.Ops[i].Key, c.Ops[j].Key) {
+			if shareVersion(&next.Ops[i], &c.Ops[j]) {
 				return false
 			}
 		}
 	}
 	return true
+}
+
+func shareVersion(a, b *kv.Op) bool {
+	if a.Kind == kv.Do {
+		a, b = b, a
+	}
+	switch {
+	case a.Kind == kv.Do:
+		return false
+	case b.Kind != kv.Do:
+		return bytes.Equal(a.Key, b.Key)
+	}
+	for key := range b.Keys() {
+		if bytes.Equal(a.Key, key) {
+			return true
+		}
+	}
+	return false
 }
 
 // finishBatch ends the members of a batch with their results, or with its error. A read for whose value the
@@ -136,6 +153,10 @@ func (a *Actor) cancelMember(c *Call, cause error) {
 	for i := m.from; i < m.to; i++ {
 		o := &b.Ops[i]
 		o.Key, o.Value, o.Expected, o.End, o.Match = bytes.Clone(o.Key), bytes.Clone(o.Value), bytes.Clone(o.Expected), nil, nil
+		o.Args = slices.Clone(o.Args)
+		for j, arg := range o.Args {
+			o.Args[j] = bytes.Clone(arg)
+		}
 	}
 	m.call, m.cancelled = &Call{Ops: b.Ops[m.from:m.to], callState: callState{actor: a, partition: c.partition}}, true
 	a.pending++

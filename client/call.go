@@ -18,11 +18,11 @@ import (
 // may be submitted again, unless it was cancelled.
 type Call struct {
 	Ops []kv.Op
-	// Partition is where the call goes if its first operation is a scan or a size,
-	// which have no key to tell.
+	// Partition is where the call goes if its first operation is [kv.Op.Keyless],
+	// as a scan or a size is.
 	Partition int
 	// Stream, unless zero, keeps this call in order with others of the same stream
-	// that share a key with it, as the package comment says. A scan or a size is kept
+	// that share a key with it, as the package comment says. A keyless call is kept
 	// in order with nothing.
 	Stream uint64
 	// Timeout is how long to try, counted from when the actor takes the call. Zero
@@ -52,6 +52,7 @@ type callState struct {
 	write     bool
 	batch     *batch // that it is a member of, or that it is
 	alone     bool   // it joins no batch
+	premature bool   // it waits for the level that it needs
 
 	positions   []position // one for each of its keys, if it has a stream
 	onePosition [1]position
@@ -79,8 +80,7 @@ func (a *Actor) submit(c *Call) {
 	c.callState = callState{actor: a}
 	c.queue.value = c
 	for i := range c.Ops {
-		o := &c.Ops[i]
-		c.bytes += len(o.Key) + len(o.Value) + len(o.Expected) + len(o.End) + len(o.Match)
+		c.bytes += c.Ops[i].Bytes()
 	}
 	c.Results, c.Err = nil, nil
 	a.pending++
@@ -145,13 +145,17 @@ func (a *Actor) route(c *Call) {
 func (a *Actor) locate(c *Call) (*partition, error) {
 	number := c.Partition
 	if !c.keyless() {
-		of := func(o *kv.Op) int { return ring.Partition(ring.Slot(o.Key), len(a.partitions)) }
-		number = of(&c.Ops[0])
-		for i := 1; i < len(c.Ops); i++ {
-			if c.Ops[i].Kind != kv.Size && of(&c.Ops[i]) != number {
-				return nil, errManyPartitions
+		number = -1
+		for i := range c.Ops {
+			for key := range c.Ops[i].Keys() {
+				of := ring.Partition(ring.Slot(key), len(a.partitions))
+				if number >= 0 && of != number {
+					return nil, errManyPartitions
+				}
+				number = of
 			}
 		}
+		number = max(number, 0) // any partition can tell a command that its count of keys is wrong
 	}
 	if number < 0 || number >= len(a.partitions) {
 		return nil, errNoPartition
@@ -160,14 +164,17 @@ func (a *Actor) locate(c *Call) (*partition, error) {
 }
 
 // keyless reports whether c says by Partition where it goes.
-func (c *Call) keyless() bool { return c.Ops[0].Kind == kv.Scan || c.Ops[0].Kind == kv.Size }
+func (c *Call) keyless() bool { return c.Ops[0].Keyless() }
 
 // enqueue has a call sent that no other call of its stream blocks.
 func (p *partition) enqueue(c *Call) {
 	c.readyAt = p.actor.now
-	if c.write {
+	switch {
+	case p.actor.isPremature(c):
+		p.actor.holdBack(c)
+	case c.write:
 		p.writes.pushBack(&c.queue)
-	} else {
+	default:
 		p.reads.pushBack(&c.queue)
 	}
 	p.markDirty()
@@ -274,7 +281,7 @@ func (p *partition) handleResponse(ctx actors.Context, from actors.NodeID, c *Ca
 		a.finish(c, c.newError(Invalid, errors.New(string(r.Body))))
 		return
 	case message.Overloaded: // there may be room soon, so the call goes on until its deadline
-		if string(r.Body) != message.HandingOver {
+		if c.premature = string(r.Body) == message.Premature; !c.premature && string(r.Body) != message.HandingOver {
 			c.overloads++
 		}
 		p.retryLater(ctx, from, c)
@@ -417,6 +424,8 @@ func (c *Call) expire(actors.Context) {
 	switch {
 	case c.partition == nil:
 		cause = errNoMap
+	case c.premature:
+		cause = ErrNotUpgraded
 	case c.partition.leader == 0 && c.sends == 0:
 		cause = errNoLeader
 	case c.heldUp():
@@ -439,7 +448,7 @@ func (a *Actor) giveUp(c *Call, cause error) {
 func (c *Call) heldUp() bool {
 	p := c.partition
 	return c.overloads > 0 ||
-		c.sends == 0 && p != nil && p.leader != 0 && c.blockedBy == 0 && c.readyAt < c.actor.now
+		c.sends == 0 && !c.premature && p != nil && p.leader != 0 && c.blockedBy == 0 && c.readyAt < c.actor.now
 }
 
 // failureCode says whether a call that ends without a result may have an effect. A refusal

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/ring"
@@ -20,6 +21,7 @@ type mapCache struct {
 	unanswered  int // requests since the last map, also for calls that are done
 	retry       timer
 	survey      timer
+	upgrade     timer
 }
 
 // silentRequests is how many requests for the map stay unanswered before the client looks for nodes
@@ -120,6 +122,26 @@ func (s surveyTimer) expire(ctx actors.Context) {
 	}
 }
 
+// isPremature reports whether c needs a level that not all members are known to have. A leader of an older
+// release would log it and answer that it is invalid, and another copy of it could still run later.
+func (a *Actor) isPremature(c *Call) bool {
+	level := a.maps.current.Level
+	return level < kv.Level && kv.Command{Ops: c.Ops}.Level() > max(level, kv.FirstLevel)
+}
+
+// holdBack keeps a premature call until the next map, which is asked for soon.
+func (a *Actor) holdBack(c *Call) {
+	c.premature = true
+	a.premature.pushBack(&c.queue)
+	if a.maps.upgrade.list == nil {
+		a.timers.set(&a.maps.upgrade, upgradeTimer{a}, a.now+a.config.Silence/2)
+	}
+}
+
+type upgradeTimer struct{ actor *Actor }
+
+func (u upgradeTimer) expire(ctx actors.Context) { u.actor.askForMap(ctx) }
+
 // adoptMap takes a map from a node, unless it is older than the one we have or of another
 // cluster. It brings the partitions in line with it, and routes the calls that waited for it.
 func (a *Actor) adoptMap(from actors.NodeID, m wire.ClusterMap) {
@@ -154,6 +176,12 @@ func (a *Actor) adoptMap(from actors.NodeID, m wire.ClusterMap) {
 	}
 	if a.config.OnMap != nil {
 		a.config.OnMap(m)
+	}
+	for range a.premature.count {
+		c := a.premature.first.value
+		c.dequeue()
+		c.premature = false
+		c.partition.enqueue(c)
 	}
 	for a.unrouted.first != nil {
 		c := a.unrouted.first.value

@@ -42,6 +42,10 @@ var (
 	ErrDirectoryDown = errors.New("the directory of the cluster has no leader")
 )
 
+// ErrNotUpgraded is why a call fails that needs a higher level than the cluster has. Nothing happened.
+var ErrNotUpgraded = errors.New("the cluster offers this once every member runs a release that knows it " +
+	"(see understudy upgrade)")
+
 // The causes that are told apart nowhere but in texts.
 var (
 	errTimeout          = errors.New("no answer in time")
@@ -92,6 +96,8 @@ func (e *Error) Error() string {
 // verb names an operation after the method of a client that does it.
 func verb(o *kv.Op) string {
 	switch {
+	case o.Kind == kv.Do && len(o.Args) > 0:
+		return "do " + quote(string(o.Args[0]))
 	case o.Kind == kv.Add:
 		return "increment"
 	case o.Kind == kv.Put && o.If != kv.Always:

@@ -14,7 +14,11 @@ var (
 	ErrNotANumber    = errors.New("the value is not a decimal integer of 64 bits")
 	ErrOverflow      = errors.New("the sum does not fit in 64 bits")
 	ErrValueTooLarge = errors.New("the value would be too long")
+	ErrWrongType     = errors.New("the key holds a collection, not a string")
 )
+
+// ErrOutOfMemory says that a node has reached its --max-memory. The code is [Overloaded].
+var ErrOutOfMemory = errors.New("a node that holds the key has reached its limit of memory")
 
 // Why a long value is not to be had.
 var (
@@ -91,6 +95,10 @@ func (c *Client) one(ctx context.Context, op kv.Op) (kv.Result, error) {
 		cause = ErrOverflow
 	case kv.TooLarge:
 		cause = ErrValueTooLarge
+	case kv.WrongType:
+		cause = ErrWrongType
+	case kv.OutOfMemory:
+		return kv.Result{}, call.newError(Overloaded, ErrOutOfMemory)
 	case kv.OnlyRanges:
 		cause = ErrLong
 	default:

@@ -30,11 +30,19 @@ func (o *streamOrder) add(c *Call) {
 		o.ends = map[streamKey]*position{}
 	}
 	c.positions = c.onePosition[:0]
-	if n := len(c.Ops); n > 1 {
+	n := 0
+	for i := range c.Ops {
+		for range c.Ops[i].Keys() {
+			n++
+		}
+	}
+	if n > 1 {
 		c.positions = make([]position, 0, n) // never grown: positions are pointed to
 	}
 	for i := range c.Ops {
-		o.addKey(c, streamKey{c.Stream, hash(c.Ops[i].Key)})
+		for key := range c.Ops[i].Keys() {
+			o.addKey(c, streamKey{c.Stream, hash(key)})
+		}
 	}
 }
 
