@@ -32,6 +32,15 @@ type Call struct {
 	// call. It must not block.
 	Done func(*Call)
 
+	// Block lets a call whose one operation is a blocking command of Redis, such as BLPOP, wait for as
+	// long as its arguments say, or until [Client.Unblock]. Then its result has the code [kv.Absent] and
+	// no value, and nothing was taken. Timeout limits each attempt to reach a leader, and Stream is ignored.
+	// The keys of a command that has only keys and a timeout may lie in several partitions.
+	Block bool
+	// Parked, if not nil, is called by the actor when such a call has its place in line: at most
+	// once, before Done. It must not block.
+	Parked func()
+
 	// Results holds a result for each of Ops if Err is nil. Its bytes may be shared
 	// with the store that answered, so they must not be changed.
 	Results []kv.Result
@@ -39,6 +48,7 @@ type Call struct {
 	Err error
 
 	callState
+	ticket *ticket // of the waiter whose pop this is, or nil
 }
 
 // A callState is what the actor knows of a call that is not done. Such a call is in at
@@ -50,9 +60,10 @@ type callState struct {
 	deadline  timer
 	bytes     int // of its keys and values
 	write     bool
-	batch     *batch // that it is a member of, or that it is
-	alone     bool   // it joins no batch
-	premature bool   // it waits for the level that it needs
+	batch     *batch  // that it is a member of, or that it is
+	alone     bool    // it joins no batch
+	premature bool    // it waits for the level that it needs
+	waiter    *waiter // that carries it out, or nil
 
 	positions   []position // one for each of its keys, if it has a stream
 	onePosition [1]position
@@ -121,6 +132,9 @@ func (a *Actor) route(c *Call) {
 		a.unrouted.pushBack(&c.queue)
 		return
 	}
+	if c.Block && a.block(c) {
+		return
+	}
 	p, err := a.locate(c)
 	if err != nil {
 		a.finish(c, c.newError(Invalid, err))
@@ -148,7 +162,7 @@ func (a *Actor) locate(c *Call) (*partition, error) {
 		number = -1
 		for i := range c.Ops {
 			for key := range c.Ops[i].Keys() {
-				of := ring.Partition(ring.Slot(key), len(a.partitions))
+				of := a.partitionOf(key)
 				if number >= 0 && of != number {
 					return nil, errManyPartitions
 				}
@@ -162,6 +176,8 @@ func (a *Actor) locate(c *Call) (*partition, error) {
 	}
 	return a.partitions[number], nil
 }
+
+func (a *Actor) partitionOf(key []byte) int { return ring.Partition(ring.Slot(key), len(a.partitions)) }
 
 // keyless reports whether c says by Partition where it goes.
 func (c *Call) keyless() bool { return c.Ops[0].Keyless() }
@@ -205,6 +221,7 @@ func (p *partition) sendQueued(ctx actors.Context) {
 			}
 		}
 	}
+	p.sendTickets(ctx)
 	p.setTimer()
 }
 
@@ -225,12 +242,16 @@ func (p *partition) send(ctx actors.Context, c *Call) {
 	if c.requestID == 0 {
 		c.requestID = a.requests.add(requestEntry{call: c})
 	}
+	var wait *message.Wait
+	if c.ticket != nil {
+		wait = c.ticket.preparePop(c)
+	}
 	c.sends++
 	c.sentTo, c.sentAt = p.leader, a.now
 	p.inFlight.pushBack(&c.queue)
 	p.inFlightLoad.add(c)
 	ctx.Send(actors.Ref{Node: p.leader, Name: p.peer},
-		message.Request{ID: c.requestID, Read: !c.write, Seen: a.lastStamp, Body: c.body, Relay: p.relayed})
+		message.Request{ID: c.requestID, Read: !c.write, Seen: a.lastStamp, Body: c.body, Relay: p.relayed, Wait: wait})
 }
 
 // encode returns the command of c as it is sent.
@@ -251,7 +272,8 @@ func (a *Actor) encode(c *Call) []byte {
 
 // receive takes a response to a call or to a search for a leader. One that comes late, or
 // twice, belongs to nothing.
-func (a *Actor) receive(ctx actors.Context, from actors.NodeID, r message.Response) {
+func (a *Actor) receive(ctx actors.Context, peer actors.Ref, r message.Response) {
+	from := peer.Node
 	a.lastStamp = max(a.lastStamp, r.Stamp)
 	if r.Outcome != message.Done && a.maps.current.Elastic() && ring.NodeID(r.Leader) >= a.maps.current.NextID {
 		a.askForMapAt(ctx, from) // the leader has joined since the map was made
@@ -264,6 +286,12 @@ func (a *Actor) receive(ctx actors.Context, from actors.NodeID, r message.Respon
 		request.search.handleSearchResponse(ctx, from, r)
 	case request.admin != nil:
 		request.admin.handleResponse(ctx, from, r)
+	case request.ticket != nil:
+		request.ticket.handleResponse(from, r)
+	case request.renewal != nil:
+		request.renewal.handleRenewal(from, r)
+	case r.Place != 0:
+		turnDown(ctx, peer, r.ID)
 	default:
 		a.note(markLate)
 	}
@@ -286,6 +314,11 @@ func (p *partition) handleResponse(ctx actors.Context, from actors.NodeID, c *Ca
 		}
 		p.retryLater(ctx, from, c)
 		return
+	case message.Parked:
+		if c.refusals++; c.ticket != nil && c.failureCode() == Unavailable {
+			a.finish(c, errParked)
+		}
+		return
 	case message.NotLeader:
 		c.refusals++
 		p.retryElsewhere(from, c, actors.NodeID(r.Leader))
@@ -307,7 +340,7 @@ func (p *partition) handleResponse(ctx actors.Context, from actors.NodeID, c *Ca
 		if from == p.leader {
 			p.redirects, p.overloads = 0, 0
 		}
-		if len(reply.Results) != len(c.Ops) {
+		if voided := c.ticket != nil && len(reply.Results) == 0; !voided && len(reply.Results) != len(c.Ops) {
 			a.fail(c, c.failureCode(), errResults)
 			return
 		}
@@ -422,10 +455,10 @@ func (c *Call) dequeue() {
 func (c *Call) expire(actors.Context) {
 	cause := errTimeout
 	switch {
-	case c.partition == nil:
-		cause = errNoMap
 	case c.premature:
 		cause = ErrNotUpgraded
+	case c.partition == nil:
+		cause = errNoMap
 	case c.partition.leader == 0 && c.sends == 0:
 		cause = errNoLeader
 	case c.heldUp():
@@ -484,20 +517,22 @@ type requestTable struct {
 	first uint64
 }
 
-// A requestEntry holds one call, or the partition of one search for a leader.
+// A requestEntry holds one call or ticket, or the partition of a search for a leader or of renewals.
 type requestEntry struct {
 	generation uint64
 	call       *Call
 	search     *partition
 	admin      *AdminCall
+	ticket     *ticket
+	renewal    *partition
 }
 
 // indexBits is how many of the lower bits of a number are the index of the entry. Above
 // them is the generation.
 const indexBits = 24
 
-// The numbers of all calls and of all searches fit beside one another.
-const _ uint = 1<<indexBits - maxCalls - 2*(maxAdminCalls+1) - ring.Slots
+// The numbers of all these fit beside one another. There are fewer tickets than maxCalls.
+const _ uint = 1<<indexBits - 2*maxCalls - 2*(maxAdminCalls+1) - 2*ring.Slots
 
 // add keeps e and returns its number.
 func (t *requestTable) add(e requestEntry) uint64 {

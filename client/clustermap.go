@@ -166,7 +166,7 @@ func (a *Actor) adoptMap(from actors.NodeID, m wire.ClusterMap) {
 	}
 	for i, p := range a.partitions {
 		p.owners = m.Holders(i)
-		if changed && p.pending.calls == 0 && !slices.Contains(p.owners, ring.NodeID(p.leader)) {
+		if changed && p.idle() && !slices.Contains(p.owners, ring.NodeID(p.leader)) {
 			p.dropLeader() // it may be gone, and the next call would wait for its silence
 		}
 		// What the partition has found out itself is newer than what a map says.
@@ -181,7 +181,11 @@ func (a *Actor) adoptMap(from actors.NodeID, m wire.ClusterMap) {
 		c := a.premature.first.value
 		c.dequeue()
 		c.premature = false
-		c.partition.enqueue(c)
+		if c.partition == nil { // it blocks
+			a.route(c)
+		} else {
+			c.partition.enqueue(c)
+		}
 	}
 	for a.unrouted.first != nil {
 		c := a.unrouted.first.value

@@ -1,7 +1,6 @@
 package client
 
 import (
-	"math"
 	"slices"
 	"time"
 
@@ -33,6 +32,7 @@ type partition struct {
 	pending      load        // calls not done; some wait for others of their stream
 	inFlightLoad load        // of inFlight
 
+	tickets tickets
 	session *session
 	// maxInFlight is how many calls may be in flight. A leader that is overloaded halves
 	// it, each answer adds one.
@@ -61,6 +61,9 @@ type leaderSearch struct {
 // An election may end at any moment. So the pause between two rounds of a search is at most this share of
 // the time that it has taken, or a quarter of ActorConfig.Silence if that is more.
 const searchPauseShare = 16
+
+// idle reports whether nothing needs the leader.
+func (p *partition) idle() bool { return p.pending.calls+p.tickets.count == 0 }
 
 // markDirty has the next Flush call p.sendQueued.
 func (p *partition) markDirty() {
@@ -92,7 +95,7 @@ func (p *partition) startSearch(ctx actors.Context) {
 // without success the map may be out of date.
 func (p *partition) askOwners(ctx actors.Context) {
 	a := p.actor
-	if p.pending.calls == 0 {
+	if p.idle() {
 		p.endSearch()
 		return
 	}
@@ -203,8 +206,7 @@ func (p *partition) slowDown(ctx actors.Context, from actors.NodeID, overloads i
 // setTimer has p.expire called for the next round of a search, at the end of a pause, or when
 // the leader has been silent for too long.
 func (p *partition) setTimer() {
-	const never = math.MaxInt64
-	due, searching := time.Duration(never), p.search.requestID != 0
+	due, searching := never, p.search.requestID != 0
 	if searching {
 		due = p.search.nextRound
 	}

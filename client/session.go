@@ -35,12 +35,15 @@ func (p *partition) numberWrite(ctx actors.Context, c *Call) bool {
 	a := p.actor
 	if s := p.session; s == nil || s.idle() && s.stale(a.now, a.lastStamp, a.config.SessionTTL) {
 		a.lastStamp = max(a.lastStamp, a.maps.current.Stamp)
-		p.session = &session{id: max(ctx.Rand(), 1), born: a.lastStamp}
+		p.session = &session{id: max(ctx.Rand(), 1), born: a.lastStamp, usedAt: a.now, usedStamp: a.lastStamp}
 	}
 	if p.session.full() {
 		return false
 	}
-	c.session, c.serial = p.session, p.session.begin(a.now, a.lastStamp)
+	c.session, c.serial = p.session, p.session.begin()
+	if c.ticket == nil { // a pop may never reach the store
+		p.session.usedAt, p.session.usedStamp = a.now, a.lastStamp
+	}
 	return true
 }
 
@@ -84,10 +87,9 @@ func (s *session) stale(now time.Duration, seen raft.Stamp, ttl time.Duration) b
 }
 
 // begin gives out the next serial; the session is not full.
-func (s *session) begin(now time.Duration, seen raft.Stamp) uint64 {
+func (s *session) begin() uint64 {
 	s.last++
 	s.ended[s.last%window] = false
-	s.usedAt, s.usedStamp = now, seen
 	return s.last
 }
 

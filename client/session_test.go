@@ -16,7 +16,7 @@ func TestAcked(t *testing.T) {
 	outstanding := map[uint64]bool{}
 	for range 20000 {
 		if rng.IntN(2) == 0 && !s.full() {
-			outstanding[s.begin(0, 0)] = true
+			outstanding[s.begin()] = true
 		}
 		for serial := range outstanding { // any order: all are as good
 			if rng.IntN(4) == 0 || s.full() {

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"math"
 	"math/bits"
 	"time"
 
@@ -12,6 +13,9 @@ const (
 	tick       time.Duration = 1 << 22
 	wheelTicks               = 1 << 10
 )
+
+// never is later than all deadlines.
+const never time.Duration = math.MaxInt64
 
 // An expirer is called when its time has come.
 type expirer interface {

@@ -138,12 +138,12 @@ func (k *keyspace) commit() {
 // in the middle of a command, and must not use the store.
 func (s *Store) Observe(f func(key string)) { s.observer = f }
 
-// Peek returns the type and the length of the collection at a key, or zeros if there is none.
-func (s *Store) Peek(key []byte) (collection.Type, int) {
-	if r := s.records.get(key); r != nil && !s.expired(r) && r.value.collection() != nil {
-		return r.value.kind(), r.value.collection().Len()
+// Peek reports whether a key is present, and returns its collection: nil for a string.
+func (s *Store) Peek(key []byte) (c collection.Collection, present bool) {
+	if r := s.records.get(key); r != nil && !s.expired(r) {
+		return r.value.collection(), true
 	}
-	return collection.None, 0
+	return nil, false
 }
 
 // A redisKeyspace implements [redis.Keyspace].

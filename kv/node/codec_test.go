@@ -48,6 +48,11 @@ var pinned = []struct {
 		message.Response{ID: 1, Outcome: message.Done, Client: &actors.Ref{Node: 300, Name: "c"}},
 		"03" + "0801" + "1001" + "38ac02" + "420163",
 	},
+	{
+		message.Request{Wait: &message.Wait{Step: message.Try, Waiter: 2, Keys: []string{"a", ""}, Type: 1, Place: 300, Waiters: 4}},
+		"02" + "4003" + "4802" + "520161" + "5200" + "5801" + "60ac02" + "6804",
+	},
+	{message.Response{Outcome: message.Ready, Place: 300, Registration: 2}, "03" + "1007" + "48ac02" + "5002"},
 	{message.StatusRequest{}, "04"},
 	{
 		message.Status{

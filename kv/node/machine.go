@@ -1,6 +1,7 @@
 package node
 
 import (
+	"math"
 	"time"
 
 	"github.com/understudy-kv/understudy/kv"
@@ -78,6 +79,26 @@ func (m *machine) WithoutGrowth(command []byte) []byte { return m.store.WithoutG
 
 // Bug implements [peer.Metered].
 func (m *machine) Bug() error { return m.store.Bug() }
+
+// Peek implements [peer.Awaitable]. Strings get a type that no collection has.
+func (m *machine) Peek(key string) (kind uint8, elements int) {
+	switch c, present := m.store.Peek([]byte(key)); {
+	case c != nil:
+		return uint8(c.Type()), c.Len()
+	case present:
+		return math.MaxUint8, 0
+	}
+	return 0, 0
+}
+
+// Observe implements [peer.Awaitable].
+func (m *machine) Observe(f func(key string)) { m.store.Observe(f) }
+
+// Served implements [peer.Awaitable].
+func (m *machine) Served(result []byte) bool {
+	reply, err := kv.DecodeReply(result)
+	return err == nil && len(reply.Results) == 1 && reply.Results[0].Code != kv.Absent
+}
 
 // Capture begins a snapshot of the store.
 func (m *machine) Capture() peer.Capture { return m.store.Snapshot() }

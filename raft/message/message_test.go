@@ -40,11 +40,13 @@ func fuzz[M encoder](f *testing.F, decode func([]byte) (M, error), seeds ...M) {
 
 func FuzzDecodeRequest(f *testing.F) {
 	fuzz(f, message.DecodeRequest, message.Request{ID: 1, Read: true, Seen: 300, Body: []byte("ab")},
-		message.Request{ID: 1, Relay: true, Client: &actors.Ref{Node: 300, Name: "client/1"}})
+		message.Request{ID: 1, Relay: true, Client: &actors.Ref{Node: 300, Name: "client/1"}},
+		message.Request{Wait: &message.Wait{Step: message.Try, Waiter: 2, Keys: []string{"a", ""}, Type: 1, Place: 300, Waiters: 4}})
 }
 
 func FuzzDecodeResponse(f *testing.F) {
-	fuzz(f, message.DecodeResponse, message.Response{ID: 1, Outcome: message.Done, Leader: 2, Body: []byte("ab"), Stamp: 300, Position: 4})
+	fuzz(f, message.DecodeResponse, message.Response{ID: 1, Outcome: message.Done, Leader: 2, Body: []byte("ab"), Stamp: 300, Position: 4},
+		message.Response{ID: 1, Outcome: message.Parked, Place: 300, Registration: 2})
 }
 
 func FuzzDecodeStatus(f *testing.F) { fuzz(f, message.DecodeStatus, fullStatus()) }
@@ -89,6 +91,15 @@ func TestChangeRequestLimits(t *testing.T) {
 	} {
 		if _, err := message.DecodeChangeRequest(q.AppendTo(nil)); !errors.Is(err, field.ErrMalformed) {
 			t.Errorf("%d and %d were taken, error %v", len(q.Voters), len(q.Learners), err)
+		}
+	}
+}
+
+func TestWaitLimit(t *testing.T) {
+	for keys, want := range map[int]error{message.MaxWaitKeys: nil, message.MaxWaitKeys + 1: field.ErrMalformed} {
+		q := message.Request{Wait: &message.Wait{Keys: make([]string, keys)}}
+		if _, err := message.DecodeRequest(q.AppendTo(nil)); !errors.Is(err, want) {
+			t.Errorf("%d keys: error %v", keys, err)
 		}
 	}
 }

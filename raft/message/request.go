@@ -32,6 +32,8 @@ type Request struct {
 	Relay bool
 	// Client is the client of a request that was handed on, or nil.
 	Client *actors.Ref
+	// Wait is nil unless the request is about a waiter. Then it says how that is answered.
+	Wait *Wait
 }
 
 // AppendTo appends the encoding of q to b.
@@ -41,7 +43,7 @@ func (q Request) AppendTo(b []byte) []byte {
 	b = field.AppendNumber(b, 3, uint64(q.Seen))
 	b = field.AppendBytes(b, 4, q.Body)
 	b = field.AppendBool(b, 5, q.Relay)
-	return appendRef(b, 6, q.Client)
+	return q.Wait.appendTo(appendRef(b, 6, q.Client))
 }
 
 // DecodeRequest is the inverse of [Request.AppendTo]. Body aliases b.
@@ -62,6 +64,11 @@ func DecodeRequest(b []byte) (Request, error) {
 			q.Relay = d.Bool()
 		case 6, 7:
 			readRef(&q.Client, &d, 6)
+		case 8, 9, 10, 11, 12, 13:
+			if q.Wait == nil {
+				q.Wait = new(Wait)
+			}
+			q.Wait.read(&d)
 		}
 	}
 	return q, d.Err("request")
@@ -72,6 +79,8 @@ func (q Request) String() string {
 	kind := "command"
 	if q.Read {
 		kind = "query"
+	} else if q.Wait != nil {
+		kind = q.Wait.Step.String()
 	}
 	return fmt.Sprintf("Request %d %s %d bytes seen=%d", q.ID, kind, len(q.Body), q.Seen)
 }
@@ -93,6 +102,9 @@ type Response struct {
 	Position raft.Index
 	// Client is that of the [Request].
 	Client *actors.Ref
+	// Place is that of a waiter in its lines: the lowest is served first. Registration is a number
+	// that the leader has for all waiters of this client, until it drops them; zero if it has none.
+	Place, Registration uint64
 }
 
 // AppendTo appends the encoding of p to b.
@@ -103,7 +115,9 @@ func (p Response) AppendTo(b []byte) []byte {
 	b = field.AppendBytes(b, 4, p.Body)
 	b = field.AppendNumber(b, 5, uint64(p.Stamp))
 	b = field.AppendNumber(b, 6, uint64(p.Position))
-	return appendRef(b, 7, p.Client)
+	b = appendRef(b, 7, p.Client)
+	b = field.AppendNumber(b, 9, p.Place)
+	return field.AppendNumber(b, 10, p.Registration)
 }
 
 // DecodeResponse is the inverse of [Response.AppendTo]. Body aliases b.
@@ -126,6 +140,10 @@ func DecodeResponse(b []byte) (Response, error) {
 			p.Position = raft.Index(d.Uint())
 		case 7, 8:
 			readRef(&p.Client, &d, 7)
+		case 9:
+			p.Place = d.Uint()
+		case 10:
+			p.Registration = d.Uint()
 		}
 	}
 	return p, d.Err("response")
@@ -155,6 +173,10 @@ const (
 	Overloaded
 	// Refused: no replica will ever take this request as it is.
 	Refused
+	// Parked: the waiter stands in line, and this copy of the request had no other effect. See [Wait].
+	Parked
+	// Ready: the turn of the waiter has come. It is to take or to leave.
+	Ready
 )
 
 // String names the outcome.
@@ -170,6 +192,10 @@ func (o Outcome) String() string {
 		return "Overloaded"
 	case Refused:
 		return "Refused"
+	case Parked:
+		return "Parked"
+	case Ready:
+		return "Ready"
 	}
 	return fmt.Sprintf("Outcome(%d)", uint8(o))
 }

@@ -65,6 +65,9 @@ func (p *Peer) apply(ctx actors.Context, committed []raft.Entry) {
 			return
 		}
 		p.completeCommand(ctx, e, result)
+		if p.waitlist != nil {
+			p.waitlist.serveStored(nil) // by an entry of an earlier leader
+		}
 	}
 	if m, counts := p.machine.(WorkCounter); counts {
 		work := m.Work()
@@ -89,6 +92,10 @@ func (p *Peer) serveReads(ctx actors.Context, reads []uint64) {
 }
 
 func (p *Peer) serveRead(ctx actors.Context, number uint64) {
+	if number == waitlistRead {
+		p.confirmWaiters(ctx)
+		return
+	}
 	q := p.takeQuery(number)
 	switch m, expiring := p.machine.(Expiring); {
 	case !expiring:

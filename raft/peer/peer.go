@@ -127,6 +127,9 @@ type Peer struct {
 	backlog backlog
 	expiry  expiry
 
+	waitlist     *waitlist // nil unless the replica leads, and was asked to wait
+	leadingSince time.Duration
+
 	applied      raft.Index // the newest entry that the state machine holds
 	appliedStamp raft.Stamp // of that entry
 	snapshots    snapshotState
@@ -206,8 +209,12 @@ func (p *Peer) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 	case raft.Message:
 		p.receiveRaft(ctx, from, m)
 	case message.Request:
-		if !p.forward(ctx, from, m) {
-			p.receiveRequest(ctx, m, client{from, m.ID, m.Client})
+		switch c := (client{ref: from, id: m.ID, forwardedFor: m.Client}); {
+		case p.forward(ctx, from, m):
+		case m.Wait != nil:
+			p.receiveWait(ctx, m, c)
+		default:
+			p.receiveRequest(ctx, m, c)
 		}
 	case message.ChangeRequest:
 		p.receiveChangeRequest(ctx, m, client{ref: from, id: m.ID})
@@ -276,6 +283,7 @@ func (p *Peer) Flush(ctx actors.Context) {
 	if !p.running() {
 		return
 	}
+	p.proposeTurns(ctx)
 	out := p.step(ctx)
 	if out.Removed != nil {
 		p.send(ctx, out.Messages)
@@ -307,7 +315,7 @@ func (p *Peer) Flush(ctx actors.Context) {
 	if out.More || p.input.Busy || len(p.backlog.entries)+len(p.backlog.reads) > 0 {
 		ctx.After(0, nextTurn{})
 	}
-	p.timer.set(ctx, min(p.replica.Deadline(), p.maybeTick(ctx)))
+	p.timer.set(ctx, min(p.replica.Deadline(), p.maybeTick(ctx), p.callWaiters(ctx)))
 }
 
 // step hands the collected input to the replica.
@@ -318,13 +326,17 @@ func (p *Peer) step(ctx actors.Context) *raft.Output {
 		first.After = max(first.After, m.RoomAfter())
 	}
 	p.input.Busy = len(p.backlog.entries) > 0
-	role := p.status.Role
+	role, leading := p.status.Role, p.leadingTerm()
 	p.ctx = ctx
 	out := p.replica.Step(&p.input)
 	p.ctx = nil
 	p.replica.FillStatus(&p.status)
 	if p.status.Role != role {
 		p.dropOutdated()
+	}
+	if p.leadingTerm() != leading {
+		p.closeWaitlist(ctx)
+		p.leadingSince = p.input.Now
 	}
 	resetInput(&p.input)
 	return out
@@ -430,6 +442,7 @@ func (p *Peer) shutDown(ctx actors.Context, why string) {
 	p.abortCapture(ctx)
 	p.snapshots.restoring = nil
 	p.input = raft.Input{}
+	p.closeWaitlist(ctx)
 	p.failPending(ctx)
 	p.wakeOthers(ctx)
 	if p.leaderInfo.Leader != raft.None {

@@ -24,6 +24,7 @@ type client struct {
 	ref          actors.Ref
 	id           uint64
 	forwardedFor *actors.Ref // the client for which the follower ref forwards, or nil
+	turn         *turn       // that the answer ends, or nil
 }
 
 // A command is in the log. The commands of a peer are in the order of their indexes, and of
@@ -98,7 +99,9 @@ func (p *Peer) respond(ctx actors.Context, c client, r message.Response) {
 		r.Leader = p.status.Leader
 	}
 	r.Stamp, r.Position, r.Client = p.appliedStamp, p.applied, c.forwardedFor
-	ctx.Send(c.ref, r)
+	if p.waitlist == nil || !p.waitlist.holds(c, r, ctx.Now()) {
+		ctx.Send(c.ref, r)
+	}
 }
 
 // trackAccepted records which proposals are in the log now, and answers the others. An entry
@@ -157,7 +160,9 @@ func (p *Peer) abandonCommands(ctx actors.Context) {
 // refuseReads sends queries to the leader.
 func (p *Peer) refuseReads(ctx actors.Context, reads []uint64) {
 	for _, number := range reads {
-		p.respond(ctx, p.takeQuery(number).client, message.Response{Outcome: message.NotLeader})
+		if number != waitlistRead {
+			p.respond(ctx, p.takeQuery(number).client, message.Response{Outcome: message.NotLeader})
+		}
 	}
 }
 

@@ -80,6 +80,16 @@ type Metered interface {
 	Bug() error
 }
 
+// An Awaitable [StateMachine] has keys with elements that clients wait for: see [message.Wait].
+type Awaitable interface {
+	// Peek returns the type of what a key holds, zero for nothing, and how many elements that has.
+	Peek(key string) (kind uint8, elements int)
+	// Observe has Apply call f with each key that may have got elements. Nil ends that.
+	Observe(f func(key string))
+	// Served reports whether the result of the command of a waiter ends its waiting.
+	Served(result []byte) bool
+}
+
 // A Capture is the state of a machine at one moment, as bytes in pieces. Each call
 // does little work, so that nothing else waits long.
 type Capture interface {
