@@ -4,6 +4,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/understudy-kv/understudy/kv/reply"
 )
 
 // A backlog is the replies that a client has not taken.
@@ -53,7 +55,7 @@ func (w *replyWriter) handOver() {
 	}
 	b.mu.Unlock()
 	if stuck {
-		w.queue.answered(w.sending.commands, w.sending.bytes)
+		w.queue.answered(w.sending.weight, w.sending.bytes)
 		w.sending = output{}
 		go w.run()
 	}
@@ -115,7 +117,7 @@ func (w *replyWriter) keep(out output) (result sendResult, kept bool) {
 	b := &w.backlog
 	if len(out.buf) == 0 || b.appendToLast(out.buf) {
 		w.release(out)
-		w.encoder.buf = out.buf[:0]
+		w.encoder.Buf = out.buf[:0]
 		return sent, true
 	}
 	if len(out.buf) < flushBytes/2 {
@@ -210,14 +212,14 @@ func (w *replyWriter) releaseUnread(bytes int64) {
 func (w *replyWriter) overflow() {
 	w.server.config.Log.Warn("a Redis client sends commands and does not read the replies: its connection ends",
 		"client", w.socket.RemoteAddr(), "bytes", w.backlog.bytes)
-	var e encoder
-	e.error("ERR too many replies wait for this client, which has to read while it sends: this command and those " +
+	var e reply.Writer
+	e.Error("ERR too many replies wait for this client, which has to read while it sends: this command and those " +
 		"behind it may or may not have taken effect, and the connection is closed")
 	b := &w.backlog
-	w.server.unreadReplies.release(-int64(cap(e.buf))) // a few bytes more than there are
+	w.server.unreadReplies.release(-int64(cap(e.Buf))) // a few bytes more than there are
 	b.mu.Lock()
-	b.buffers = append(b.buffers, e.buf)
-	b.bytes += int64(cap(e.buf))
+	b.buffers = append(b.buffers, e.Buf)
+	b.bytes += int64(cap(e.Buf))
 	b.closed, b.linger = true, true
 	active := b.active.Load()
 	b.mu.Unlock()

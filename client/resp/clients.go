@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -16,16 +17,16 @@ func reset(r *request) {
 	c.endTransaction()
 	c.options = clientOptions{}
 	c.setInfo(func(a *connInfo) { a.name, a.resp3 = "", false })
-	r.out.resp3 = false
+	r.out.RESP3 = false
 	if c.server.config.Password != nil {
 		c.requireLogin()
 	}
-	r.out.status("RESET")
+	r.out.Status("RESET")
 }
 
 // QUIT
 func quit(r *request) {
-	r.out.ok()
+	r.out.OK()
 	r.closeAfter = true
 }
 
@@ -35,26 +36,26 @@ func ping(r *request) {
 	case n <= 2 && r.conn.server.config.Loading():
 		r.fail(stillLoading)
 	case n == 1:
-		r.out.status("PONG")
+		r.out.Status("PONG")
 	case n == 2:
-		r.out.bulk(r.args[1])
+		r.out.Bulk(r.args[1])
 	default:
-		r.fail("ERR wrong number of arguments for 'ping' command")
+		r.fail(r.spec.arityError())
 	}
 }
 
 // ECHO message
-func echo(r *request) { r.out.bulk(r.args[1]) }
+func echo(r *request) { r.out.Bulk(r.args[1]) }
 
 // SELECT index
 func selectDB(r *request) {
-	switch n, ok := parseInt(r.args[1]); {
+	switch n, ok := redis.ParseInt(r.args[1]); {
 	case !ok:
-		r.fail(notAnInteger)
+		r.fail(redis.NotAnInteger)
 	case n != 0:
 		r.fail("ERR SELECT is not allowed in cluster mode")
 	default:
-		r.out.ok()
+		r.out.OK()
 	}
 }
 
@@ -62,19 +63,19 @@ func selectDB(r *request) {
 // elsewhere.
 func readOnly(r *request) {
 	r.conn.options.readonly = true
-	r.out.ok()
+	r.out.OK()
 }
 
 // READWRITE
 func readWrite(r *request) {
 	r.conn.options.readonly = false
-	r.out.ok()
+	r.out.OK()
 }
 
 // ASKING: the next command is meant for this node.
 func asking(r *request) {
 	r.conn.options.asking = true
-	r.out.ok()
+	r.out.OK()
 }
 
 // WAIT numreplicas timeout
@@ -82,17 +83,17 @@ func asking(r *request) {
 // What was answered before is on a majority of its replicas, so there is nothing to
 // wait for.
 func wait(r *request) {
-	_, okCount := parseInt(r.args[1])
-	timeout, okTimeout := parseInt(r.args[2])
+	_, okCount := redis.ParseInt(r.args[1])
+	timeout, okTimeout := redis.ParseInt(r.args[2])
 	switch {
 	case !okCount:
-		r.fail(notAnInteger)
+		r.fail(redis.NotAnInteger)
 	case !okTimeout:
 		r.fail("ERR timeout is not an integer or out of range")
 	case timeout < 0:
 		r.fail("ERR timeout is negative")
 	default:
-		r.out.integer(int64(r.conn.ackedReplicas()))
+		r.out.Integer(int64(r.conn.ackedReplicas()))
 	}
 }
 
@@ -140,7 +141,7 @@ func printableWord(text []byte) bool {
 }
 
 // CLIENT ID
-func clientID(r *request) { r.out.integer(int64(r.conn.id)) }
+func clientID(r *request) { r.out.Integer(int64(r.conn.id)) }
 
 // CLIENT SETNAME name
 func clientSetName(r *request) {
@@ -150,7 +151,7 @@ func clientSetName(r *request) {
 	}
 	name := string(r.args[2])
 	r.conn.setInfo(func(a *connInfo) { a.name = name })
-	r.out.ok()
+	r.out.OK()
 }
 
 // CLIENT GETNAME
@@ -159,18 +160,18 @@ func clientGetName(r *request) {
 	name := r.conn.info.name
 	r.conn.info.Unlock()
 	if name == "" {
-		r.out.null()
+		r.out.Null()
 		return
 	}
-	r.out.text(name)
+	r.out.Text(name)
 }
 
 // CLIENT SETINFO LIB-NAME|LIB-VER value
 func clientSetInfo(r *request) {
 	option, value := r.args[2], string(r.args[3])
-	library := equalFold(option, "lib-name")
+	library := redis.EqualFold(option, "lib-name")
 	switch {
-	case !library && !equalFold(option, "lib-ver"):
+	case !library && !redis.EqualFold(option, "lib-ver"):
 		r.fail("ERR Unrecognized option '" + truncate(option) + "'")
 	case !printableWord(r.args[3]):
 		r.fail("ERR " + strings.ToLower(string(option)) + " cannot contain spaces, newlines or special characters.")
@@ -182,25 +183,25 @@ func clientSetInfo(r *request) {
 				a.version = value
 			}
 		})
-		r.out.ok()
+		r.out.OK()
 	}
 }
 
 // CLIENT INFO
-func clientInfo(r *request) { r.out.verbatim(r.conn.infoLine(time.Now())) }
+func clientInfo(r *request) { r.out.Verbatim(r.conn.infoLine(time.Now())) }
 
 // CLIENT LIST [TYPE type] [ID id [id ...]]
 func clientList(r *request) {
 	keep := func(*conn) bool { return true }
 	switch options := r.args[2:]; {
 	case len(options) == 0:
-	case equalFold(options[0], "type") && len(options) == 2:
-		normal := equalFold(options[1], "normal")
+	case redis.EqualFold(options[0], "type") && len(options) == 2:
+		normal := redis.EqualFold(options[1], "normal")
 		keep = func(*conn) bool { return normal }
-	case equalFold(options[0], "id") && len(options) > 1:
+	case redis.EqualFold(options[0], "id") && len(options) > 1:
 		ids := map[uint64]bool{}
 		for _, arg := range options[1:] {
-			id, ok := parseInt(arg)
+			id, ok := redis.ParseInt(arg)
 			if !ok || id < 1 {
 				r.fail("ERR Invalid client ID")
 				return
@@ -209,16 +210,20 @@ func clientList(r *request) {
 		}
 		keep = func(c *conn) bool { return ids[c.id] }
 	default:
-		r.fail(syntaxError)
+		r.fail(redis.SyntaxError)
 		return
 	}
-	r.out.verbatim(r.conn.server.listClients(keep))
+	var b strings.Builder
+	now := time.Now()
+	for _, c := range r.conn.server.findClients(keep) {
+		b.WriteString(c.infoLine(now))
+	}
+	r.out.Verbatim(b.String())
 }
 
-// listClients describes connections, a line each, the oldest first.
-func (s *Server) listClients(keep func(*conn) bool) string {
+// findClients returns the connections that keep accepts, the oldest first.
+func (s *Server) findClients(keep func(*conn) bool) (conns []*conn) {
 	s.mu.Lock()
-	conns := make([]*conn, 0, len(s.conns))
 	for c := range s.conns {
 		if keep(c) {
 			conns = append(conns, c)
@@ -226,12 +231,7 @@ func (s *Server) listClients(keep func(*conn) bool) string {
 	}
 	s.mu.Unlock()
 	slices.SortFunc(conns, func(a, b *conn) int { return cmp.Compare(a.id, b.id) })
-	var b strings.Builder
-	now := time.Now()
-	for _, c := range conns {
-		b.WriteString(c.infoLine(now))
-	}
-	return b.String()
+	return conns
 }
 
 // infoLine is a line of CLIENT LIST.
@@ -245,43 +245,123 @@ func (c *conn) infoLine(now time.Time) string {
 	}
 	current := "NULL"
 	if spec := c.lastCommand.Load(); spec != nil {
-		current = spec.fullName()
+		current = spec.Name
+	}
+	flags, queued := "N", c.queued.Load()
+	if queued >= 0 {
+		flags = "x"
+	} else if c.parkedCall() != nil {
+		flags = "b"
 	}
 	idle := now.Sub(time.Unix(0, c.lastActive.Load()))
-	return fmt.Sprintf("id=%d addr=%s laddr=%s fd=-1 name=%s age=%d idle=%d flags=N db=0 sub=0 psub=0 ssub=0 "+
+	return fmt.Sprintf("id=%d addr=%s laddr=%s fd=-1 name=%s age=%d idle=%d flags=%s db=0 sub=0 psub=0 ssub=0 "+
 		"multi=%d cmd=%s user=default redir=-1 resp=%d lib-name=%s lib-ver=%s\n",
 		c.id, c.socket.RemoteAddr(), c.socket.LocalAddr(), name,
-		int64(now.Sub(c.created).Seconds()), max(0, int64(idle.Seconds())), c.queued.Load(), current, protocol, library, version)
+		int64(now.Sub(c.created).Seconds()), max(0, int64(idle.Seconds())), flags, queued, current, protocol, library, version)
+}
+
+// CLIENT KILL address, CLIENT KILL filter value [filter value ...]
+func clientKill(r *request) {
+	filter, byAddress := clientFilter{skipCaller: true}, len(r.args) == 3
+	if byAddress {
+		filter = clientFilter{remote: r.args[2]}
+	} else if problem := filter.parse(r.args[2:]); problem != "" {
+		r.fail(problem)
+		return
+	}
+	s := r.conn.server
+	found := s.findClients(func(c *conn) bool { return filter.matches(c) && (c != r.conn || !filter.skipCaller) })
+	for _, c := range found {
+		if c == r.conn {
+			r.closeAfter = true
+			continue
+		}
+		s.unblock(c.parkedCall(), asClosed) // before the caller can push
+		c.abort()
+	}
+	switch {
+	case !byAddress:
+		r.out.Integer(int64(len(found)))
+	case len(found) == 0:
+		r.fail("ERR No such client")
+	default:
+		r.out.OK()
+	}
+}
+
+// A clientFilter chooses connections. A field that is zero accepts all.
+type clientFilter struct {
+	id            int64
+	remote, local []byte // addresses
+	otherType     bool   // than normal, which all are
+	skipCaller    bool
+}
+
+func (f *clientFilter) parse(args [][]byte) (problem string) {
+	for ; len(args) > 1; args = args[2:] {
+		switch name, value := args[0], args[1]; {
+		case redis.EqualFold(name, "id"):
+			if f.id, _ = redis.ParseInt(value); f.id < 1 {
+				return "ERR client-id should be greater than 0"
+			}
+		case redis.EqualFold(name, "addr"):
+			f.remote = value
+		case redis.EqualFold(name, "laddr"):
+			f.local = value
+		case redis.EqualFold(name, "user"):
+			if string(value) != defaultUser {
+				return "ERR No such user '" + truncate(value) + "'"
+			}
+		case redis.EqualFold(name, "type"):
+			if f.otherType = !redis.EqualFold(value, "normal"); f.otherType && !isOneOf(value, "master", "replica", "slave", "pubsub") {
+				return "ERR Unknown client type '" + truncate(value) + "'"
+			}
+		case redis.EqualFold(name, "skipme") && isOneOf(value, "yes", "no"):
+			f.skipCaller = redis.EqualFold(value, "yes")
+		default:
+			return redis.SyntaxError
+		}
+	}
+	if len(args) > 0 {
+		return redis.SyntaxError
+	}
+	return ""
+}
+
+func (f *clientFilter) matches(c *conn) bool {
+	return !f.otherType && (f.id == 0 || uint64(f.id) == c.id) &&
+		(f.remote == nil || string(f.remote) == c.socket.RemoteAddr().String()) &&
+		(f.local == nil || string(f.local) == c.socket.LocalAddr().String())
 }
 
 // CLIENT REPLY ON|OFF|SKIP
 func clientReply(r *request) {
 	switch m := &r.conn.options; {
-	case equalFold(r.args[2], "on"):
+	case redis.EqualFold(r.args[2], "on"):
 		m.noReplies, m.skipReplies = false, 0
-		r.out.ok()
-	case equalFold(r.args[2], "off"):
+		r.out.OK()
+	case redis.EqualFold(r.args[2], "off"):
 		m.noReplies = true
-	case equalFold(r.args[2], "skip"):
+	case redis.EqualFold(r.args[2], "skip"):
 		m.skipReplies = 2 // this command and the next
 	default:
-		r.fail(syntaxError)
+		r.fail(redis.SyntaxError)
 	}
 }
 
 // CLIENT NO-EVICT ON|OFF, CLIENT NO-TOUCH ON|OFF: nothing here is evicted.
 func clientSwitch(r *request) {
-	if !equalFold(r.args[2], "on") && !equalFold(r.args[2], "off") {
-		r.fail(syntaxError)
+	if !isOneOf(r.args[2], "on", "off") {
+		r.fail(redis.SyntaxError)
 		return
 	}
-	r.out.ok()
+	r.out.OK()
 }
 
 // CLIENT TRACKING ON|OFF [option ...]
 func clientTracking(r *request) {
-	if equalFold(r.args[2], "off") {
-		r.out.ok()
+	if redis.EqualFold(r.args[2], "off") {
+		r.out.OK()
 		return
 	}
 	r.fail("ERR client-side caching is not supported by this server: turn it off in the options of the client library")
@@ -290,9 +370,9 @@ func clientTracking(r *request) {
 // CLIENT CAPA capability [capability ...]
 func clientCapa(r *request) {
 	for _, capability := range r.args[2:] {
-		if equalFold(capability, "redirect") {
+		if redis.EqualFold(capability, "redirect") {
 			r.conn.options.clusterAware = true
 		}
 	}
-	r.out.ok()
+	r.out.OK()
 }

@@ -10,13 +10,53 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/ring"
 )
 
+// A location is where the keys of a command or a transaction are.
+type location struct {
+	keyed bool   // there is a key
+	slot  uint16 // of the first
+}
+
+// locate finds where the keys of a request are, or returns why it cannot be run here.
+func (c *conn) locate(r *request) (problem string) {
+	for key := range r.spec.Keys.In(r.args) {
+		if problem = c.include(&r.location, ring.Slot(key)); problem != "" {
+			break
+		}
+	}
+	switch {
+	case problem == crossPartition && r.spec.canSplit() && c.tx == nil:
+		r.split = true
+		return ""
+	case problem != "" || !r.keyed:
+		return problem
+	}
+	return c.redirect(r.slot, r.spec)
+}
+
+// include adds the slot of a key to l, or returns the error if the keys cannot be used together. That
+// takes one partition. A client that follows MOVED is held to one slot, as Redis holds it.
+func (c *conn) include(l *location, slot uint16) (problem string) {
+	if !l.keyed || l.slot == slot {
+		*l = location{true, slot}
+		return ""
+	}
+	switch m := c.server.config.Store.Map(); {
+	case c.options.clusterAware || m.Partitions() == 0:
+		return crossSlot
+	case m.Partition(slot) != m.Partition(l.slot):
+		return crossPartition
+	}
+	return ""
+}
+
 // redirect returns the error MOVED if another node leads the slot and the client follows it.
 func (c *conn) redirect(slot uint16, spec *command) string {
-	if !c.options.clusterAware || c.options.asking || c.options.readonly && spec.flags&readonly != 0 {
+	if !c.options.clusterAware || c.options.asking || c.options.readonly && spec.Is(redis.ReadOnly) {
 		return ""
 	}
 	m := c.server.config.Store.Map()
@@ -170,17 +210,17 @@ func clusterSlots(r *request) {
 	}
 	list := slotRanges(m)
 	w := &r.out
-	w.array(len(list))
+	w.Array(len(list))
 	for _, s := range list {
 		host, port := r.conn.endpoint(s.master)
-		w.array(3)
-		w.integer(int64(s.first))
-		w.integer(int64(s.last))
-		w.array(4)
-		w.text(host)
-		w.integer(portNumber(port))
-		w.text(nodeName(s.master.ID))
-		w.array(0)
+		w.Array(3)
+		w.Integer(int64(s.first))
+		w.Integer(int64(s.last))
+		w.Array(4)
+		w.Text(host)
+		w.Integer(portNumber(port))
+		w.Text(nodeName(s.master.ID))
+		w.Array(0)
 	}
 }
 
@@ -195,18 +235,18 @@ func clusterShards(r *request) {
 	led := rangesByLeader(m)
 	members := slices.DeleteFunc(slices.Clone(m.Members), func(m ring.Member) bool { return m.Redis == "" })
 	w := &r.out
-	w.array(len(members))
+	w.Array(len(members))
 	for _, member := range members {
 		slots := led[member.ID]
-		w.dictionary(2)
-		w.text("slots")
-		w.array(2 * len(slots))
+		w.Map(2)
+		w.Text("slots")
+		w.Array(2 * len(slots))
 		for _, s := range slots {
-			w.integer(int64(s.first))
-			w.integer(int64(s.last))
+			w.Integer(int64(s.first))
+			w.Integer(int64(s.last))
 		}
-		w.text("nodes")
-		w.array(1)
+		w.Text("nodes")
+		w.Array(1)
 		r.encodeShardNode(member)
 	}
 }
@@ -214,27 +254,27 @@ func clusterShards(r *request) {
 func (r *request) encodeShardNode(member ring.Member) {
 	host, port := r.conn.endpoint(member)
 	w := &r.out
-	w.dictionary(7)
-	w.text("id")
-	w.text(nodeName(member.ID))
-	w.text("port")
-	w.integer(portNumber(port))
-	w.text("ip")
-	w.text(host)
-	w.text("endpoint")
-	w.text(host)
-	w.text("role")
-	w.text("master")
-	w.text("replication-offset")
-	w.integer(0)
-	w.text("health")
+	w.Map(7)
+	w.Text("id")
+	w.Text(nodeName(member.ID))
+	w.Text("port")
+	w.Integer(portNumber(port))
+	w.Text("ip")
+	w.Text(host)
+	w.Text("endpoint")
+	w.Text(host)
+	w.Text("role")
+	w.Text("master")
+	w.Text("replication-offset")
+	w.Integer(0)
+	w.Text("health")
 	switch {
 	case member.Down:
-		w.text("fail")
+		w.Text("fail")
 	case member.State == ring.Joining:
-		w.text("loading")
+		w.Text("loading")
 	default:
-		w.text("online")
+		w.Text("online")
 	}
 }
 
@@ -267,7 +307,7 @@ func clusterNodes(r *request) {
 		}
 		b.WriteByte('\n')
 	}
-	r.out.verbatim(b.String())
+	r.out.Verbatim(b.String())
 }
 
 func (s slotRange) String() string {
@@ -279,7 +319,7 @@ func (s slotRange) String() string {
 
 // portNumber returns a port as a number, zero if it is not one.
 func portNumber(port string) int64 {
-	n, _ := parseInt([]byte(port))
+	n, _ := redis.ParseInt([]byte(port))
 	return n
 }
 
@@ -316,11 +356,11 @@ func clusterInfo(r *request) {
 	fmt.Fprintf(&b, "cluster_size:%d\r\n", len(leading))
 	fmt.Fprintf(&b, "cluster_current_epoch:%d\r\n", m.Epoch)
 	fmt.Fprintf(&b, "cluster_my_epoch:%d\r\n", m.Epoch)
-	r.out.verbatim(b.String())
+	r.out.Verbatim(b.String())
 }
 
 // CLUSTER KEYSLOT key
-func clusterKeySlot(r *request) { r.out.integer(int64(ring.Slot(r.args[2]))) }
+func clusterKeySlot(r *request) { r.out.Integer(int64(ring.Slot(r.args[2]))) }
 
 // CLUSTER MYID
-func clusterMyID(r *request) { r.out.text(nodeName(r.conn.server.config.Self)) }
+func clusterMyID(r *request) { r.out.Text(nodeName(r.conn.server.config.Self)) }

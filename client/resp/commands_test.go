@@ -57,10 +57,8 @@ func TestStrings(t *testing.T) {
 		{"SET d 4 XX GET", "$-1\r\n", "_\r\n"},
 		{"GET a", "$1\r\n3\r\n", ""},
 		{"SET a 5 NX XX", "-ERR syntax error\r\n", ""},
-		{"SET a 5 NX NX", "-ERR syntax error\r\n", ""},
+		{"SET a 5 NX NX", "$-1\r\n", "_\r\n"},
 		{"SET a 5 SOON", "-ERR syntax error\r\n", ""},
-		{"SET a 5 EX 10", "-ERR keys do not expire yet: SET without EX\r\n", ""},
-		{"SET a 5 pxat 10", "-ERR keys do not expire yet: SET without pxat\r\n", ""},
 		{"SETNX a 6", ":0\r\n", ""},
 		{"SETNX e 6", ":1\r\n", ""},
 		{"GETSET e 7", "$1\r\n6\r\n", ""},
@@ -95,8 +93,6 @@ func TestStrings(t *testing.T) {
 			"and one command fills gaps of up to 8388608\r\n", ""},
 		{"MSET {t}a 1 {t}b 2", "+OK\r\n", ""},
 		{"MGET {t}a {t}x {t}b", "*3\r\n$1\r\n1\r\n$-1\r\n$1\r\n2\r\n", "*3\r\n$1\r\n1\r\n_\r\n$1\r\n2\r\n"},
-		{"MGET a b", "-CROSSSLOT Keys in request don't hash to the same slot\r\n", ""},
-		{"MSET a 1 b 2", "-CROSSSLOT Keys in request don't hash to the same slot\r\n", ""},
 		{"MSET a 1 a", "-ERR wrong number of arguments for 'mset' command\r\n", ""},
 	})
 }
@@ -123,14 +119,12 @@ func TestKeys(t *testing.T) {
 		{"MSET {t}a 1 {t}b 2", "+OK\r\n", ""},
 		{"SET other 1", "+OK\r\n", ""},
 		{"EXISTS {t}a {t}a {t}x", ":2\r\n", ""},
-		{"EXISTS {t}a other", "-CROSSSLOT Keys in request don't hash to the same slot\r\n", ""},
 		{"TYPE other", "+string\r\n", ""},
 		{"TYPE none", "+none\r\n", ""},
 		{"DBSIZE", ":3\r\n", ""},
 		{"KEYS {t}*", "*2\r\n$4\r\n{t}a\r\n$4\r\n{t}b\r\n", ""},
 		{"DEL {t}a {t}x", ":1\r\n", ""},
 		{"UNLINK {t}b", ":1\r\n", ""},
-		{"DEL {t}a other", "-CROSSSLOT Keys in request don't hash to the same slot\r\n", ""},
 		{"DBSIZE", ":1\r\n", ""},
 		{"WAIT 2 100", ":1\r\n", ""},
 		{"WAIT x 100", "-ERR value is not an integer or out of range\r\n", ""},
@@ -176,7 +170,6 @@ func TestConnectionCommands(t *testing.T) {
 		{"CLIENT TRACKING ON OPTIN", "-ERR client-side caching is not supported by this server: " +
 			"turn it off in the options of the client library\r\n", ""},
 		{"CLIENT TRACKING OFF", "+OK\r\n", ""},
-		{"CLIENT KILL 1", "-ERR unknown subcommand 'KILL'. Try CLIENT HELP.\r\n", ""},
 		{"CLIENT", "-ERR wrong number of arguments for 'client' command\r\n", ""},
 		{"CLIENT SETNAME", "-ERR wrong number of arguments for 'client|setname' command\r\n", ""},
 		{"READONLY", "+OK\r\n", ""},
@@ -236,18 +229,18 @@ func TestCommandDescribesTheTable(t *testing.T) {
 func TestEveryCommandIsDescribedAndCanBeRun(t *testing.T) {
 	_, address := start(t, Config{})
 	for _, c := range table {
-		if c.summary == "" || c.group == "" || c.run == nil || c.arity == 0 || len(c.name) > maxCommandName {
-			t.Errorf("%s is incomplete", c.name)
+		if c.Summary == "" || c.Group == "" || c.run == nil || c.Arity == 0 || len(c.Name) > maxCommandName {
+			t.Errorf("%s is incomplete", c.Name)
 		}
-		if c.first > 0 && (c.step == 0 || c.flags&(write|readonly) == 0 && c.name != "watch") {
-			t.Errorf("%s has keys, but neither reads nor writes them", c.name)
+		if c.Keys.First > 0 && (c.Keys.Step == 0 || !c.usesStore() && c.Name != "watch") {
+			t.Errorf("%s has keys, but neither reads nor writes them", c.Name)
 		}
-		least := c.arity
+		least := c.Arity
 		if least < 0 {
 			least = -least
 		}
-		request := c.name + strings.Repeat(" 1", least-1) + "\r\nPING\r\n"
-		if got := exchange(t, address, request); !strings.HasSuffix(got, "+PONG\r\n") && c.name != "quit" && c.name != "multi" {
+		request := c.Name + strings.Repeat(" 1", least-1) + "\r\nPING\r\n"
+		if got := exchange(t, address, request); !strings.HasSuffix(got, "+PONG\r\n") && c.Name != "quit" && c.Name != "multi" {
 			t.Errorf("%q: %q", request, got)
 		}
 	}
@@ -258,7 +251,6 @@ func TestConfigGetAnswersWhatToolsAsk(t *testing.T) {
 		{"CONFIG GET save", "*2\r\n$4\r\nsave\r\n$0\r\n\r\n", "%1\r\n$4\r\nsave\r\n$0\r\n\r\n"},
 		{"CONFIG GET append* nothing [", "*4\r\n$10\r\nappendonly\r\n$3\r\nyes\r\n$11\r\nappendfsync\r\n$6\r\nalways\r\n",
 			"%2\r\n$10\r\nappendonly\r\n$3\r\nyes\r\n$11\r\nappendfsync\r\n$6\r\nalways\r\n"},
-		{"CONFIG SET save x", "-ERR unknown subcommand 'SET'. Try CONFIG HELP.\r\n", ""},
 	})
 }
 
@@ -333,7 +325,7 @@ func TestInfoHasWhatMonitorsRead(t *testing.T) {
 	info := client.say("INFO")
 	for _, line := range []string{"\r\nused_memory:", "\r\nmaxmemory:0\r\n", "\r\nconnected_clients:1\r\n", "\r\nblocked_clients:0\r\n",
 		"\r\ntotal_connections_received:1\r\n", "\r\ntotal_commands_processed:3\r\n", "\r\nkeyspace_hits:2\r\n", "\r\nkeyspace_misses:2\r\n",
-		"\r\nexpired_keys:0\r\n", "\r\nevicted_keys:0\r\n", "\r\nused_cpu_user:", "\r\nuptime_in_seconds:", "\r\ndb0:keys=2,expires=0,"} {
+		"\r\nevicted_keys:0\r\n", "\r\nused_cpu_user:", "\r\nuptime_in_seconds:", "\r\ndb0:keys=2,expires=0,"} {
 		if !strings.Contains(info, line) {
 			t.Errorf("no %q in %s", line, info)
 		}
@@ -361,7 +353,7 @@ func TestTheManualListsEveryCommandWithItsArguments(t *testing.T) {
 	}
 	var want []string
 	for _, c := range table {
-		if c.subs == nil || c.acceptsArgs(1) {
+		if c.subs == nil || c.Accepts(1) {
 			want = append(want, manualLine(c))
 		}
 		for _, sub := range c.subs {
@@ -376,6 +368,6 @@ func TestTheManualListsEveryCommandWithItsArguments(t *testing.T) {
 }
 
 func manualLine(c *command) string {
-	name := strings.ToUpper(strings.ReplaceAll(c.fullName(), "|", " "))
-	return strings.TrimSpace(name + " " + c.usage)
+	name := strings.ToUpper(strings.ReplaceAll(c.Name, "|", " "))
+	return strings.TrimSpace(name + " " + c.Usage)
 }

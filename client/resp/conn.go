@@ -10,7 +10,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/understudy-kv/understudy/client"
 	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/redis"
 )
 
 // A conn is one client. One goroutine receives its commands and submits them, in run; another
@@ -38,9 +40,10 @@ type conn struct {
 	loginElement    *list.Element // in server.unauthenticated; guarded by the server's lock
 	evicted         atomic.Bool   // too many connections are unauthenticated
 
-	lastActive  atomic.Int64            // when it last sent something, in nanoseconds of Unix time
-	lastCommand atomic.Pointer[command] // for CLIENT LIST
-	queued      atomic.Int32            // commands since MULTI, or -1
+	blocked     atomic.Pointer[blockedCall] // nothing is parsed until it is answered
+	lastActive  atomic.Int64                // when it last sent something, in nanoseconds of Unix time
+	lastCommand atomic.Pointer[command]     // for CLIENT LIST
+	queued      atomic.Int32                // commands since MULTI, or -1
 	info        connInfo
 }
 
@@ -71,7 +74,7 @@ func newConn(s *Server, socket net.Conn) *conn {
 	}
 	c.lastActive.Store(c.created.UnixNano())
 	c.queued.Store(-1)
-	c.queue.init(s.config, &s.inFlight)
+	c.queue.init(s.config, &s.inFlight, &s.resultBytes)
 	c.queue.onStuck = c.replies.handOver
 	c.replies.server, c.replies.socket, c.replies.queue = s, socket, &c.queue
 	return c
@@ -85,6 +88,7 @@ func (c *conn) serve() {
 	if c.startLogin() == nil {
 		c.run()
 	}
+	c.server.unblock(c.blocked.Load(), asClosed)
 	c.queue.close()
 	c.replies.running.Wait()
 	c.replies.releaseBacklog()
@@ -100,7 +104,7 @@ func (c *conn) serve() {
 func (c *conn) run() {
 	for c.isOpen() {
 		receiveErr := c.receive()
-		for c.isOpen() {
+		for c.isOpen() && c.blocked.Load() == nil {
 			args, needBytes, err := c.parser.next()
 			if err != nil {
 				c.protocolError(err)
@@ -115,16 +119,21 @@ func (c *conn) run() {
 				break
 			}
 			spec := lookup(args)
-			if spec != nil && spec.flags&barrier != 0 {
+			ordered := c.isBarrier(spec)
+			if ordered {
 				c.submit()
 				c.queue.waitUntilEmpty()
-				c.execute(spec, args)
-				c.submit()
-				c.queue.waitUntilEmpty()
-				continue
+				if !c.isOpen() {
+					break
+				}
 			}
 			c.execute(spec, args)
-			if c.queue.full(len(c.pipeline.requests), c.pipeline.bytes) {
+			switch {
+			case c.blocked.Load() != nil: // receive waits for it
+			case ordered:
+				c.submit()
+				c.queue.waitUntilEmpty()
+			case c.queue.full(c.pipeline.weight, c.pipeline.bytes):
 				c.submit()
 				c.queue.waitForRoom()
 			}
@@ -139,9 +148,22 @@ func (c *conn) run() {
 // isOpen reports whether commands are still taken, and their replies written.
 func (c *conn) isOpen() bool { return !c.closing && !c.queue.broken.Load() }
 
+// isBarrier reports whether a command runs when all before it are answered, and before all behind it.
+func (c *conn) isBarrier(spec *command) bool {
+	switch {
+	case spec == nil:
+		return false
+	case c.tx != nil:
+		return c.tx.barrier && spec.Name == "exec"
+	}
+	return spec.Is(barrier | redis.Blocking)
+}
+
 // receive reads once from the socket, whatever has arrived.
 func (c *conn) receive() error {
-	buffer := c.parser.buffer()
+	if b := c.blocked.Load(); b != nil {
+		return c.receiveBlocked(b)
+	}
 	for {
 		if err := c.setReadDeadline(); err != nil {
 			return err
@@ -149,13 +171,8 @@ func (c *conn) receive() error {
 		if c.replies.shuttingDown.Load() || c.evicted.Load() { // perhaps since before the deadline was set
 			return net.ErrClosed
 		}
-		n, err := c.socket.Read(buffer)
+		n, err := c.read()
 		if n > 0 {
-			now := time.Now()
-			c.lastActive.Store(now.UnixNano())
-			c.server.received.Add(uint64(n))
-			c.replies.extendWriteDeadline(now)
-			c.parser.received(n)
 			return err
 		}
 		waitsForReply := !c.queue.empty() && c.incomingBytes == 0 && !c.unauthenticated
@@ -165,6 +182,22 @@ func (c *conn) receive() error {
 		// A client that waits for replies is not idle.
 	}
 }
+
+// read hands the parser what one read of the socket returns.
+func (c *conn) read() (int, error) {
+	n, err := c.socket.Read(c.parser.buffer())
+	if n > 0 {
+		now := time.Now()
+		c.lastActive.Store(now.UnixNano())
+		c.server.received.Add(uint64(n))
+		c.replies.extendWriteDeadline(now)
+		c.parser.received(n)
+	}
+	return n, err
+}
+
+// interruptRead makes reads of a socket fail, also one that waits, until the next deadline is set.
+func interruptRead(socket net.Conn) { _ = socket.SetReadDeadline(time.Unix(1, 0)) }
 
 // setReadDeadline limits the next read: by the time to log in, by the time to send a command for
 // which memory is held, or by the time that a client may be idle.
@@ -225,17 +258,18 @@ func (c *conn) execute(spec *command, args [][]byte) {
 	r.bytes = c.parser.commandBytes + len(args)*argumentBytes
 	if problem := c.validate(r); problem != "" {
 		c.reject(r, problem)
-	} else if c.tx != nil && spec.flags&direct == 0 {
+	} else if c.tx != nil && !spec.Is(direct) {
 		c.queueCommand(r)
 	} else {
 		c.lastCommand.Store(spec)
 		spec.run(r)
 	}
 	r.args = nil
+	r.bytes += len(r.out.Buf)
 	o := &c.options
 	r.noReply = o.noReplies || o.skipReplies > 0
 	o.skipReplies = max(0, o.skipReplies-1)
-	o.asking = o.asking && spec != nil && spec.name == "asking"
+	o.asking = o.asking && spec != nil && spec.Name == "asking"
 	c.closing = c.closing || r.closeAfter
 	c.pipeline.add(r)
 }
@@ -243,7 +277,7 @@ func (c *conn) execute(spec *command, args [][]byte) {
 // validate returns the error that keeps a command from running, if there is one, and finds the
 // slot of its keys.
 func (c *conn) validate(r *request) string {
-	if c.unauthenticated && (r.spec == nil || r.spec.flags&noauth == 0) {
+	if c.unauthenticated && (r.spec == nil || !r.spec.Is(noauth)) {
 		r.closeAfter = isBrowser(r.args[0])
 		return noLogin
 	}
@@ -258,18 +292,13 @@ func (c *conn) validate(r *request) string {
 		r.closeAfter = isBrowser(r.args[0])
 		return unknownCommand(r.args)
 	}
-	if !r.spec.acceptsArgs(len(r.args)) {
-		return "ERR wrong number of arguments for '" + r.spec.fullName() + "' command"
+	if !r.spec.Accepts(len(r.args)) {
+		return r.spec.arityError()
 	}
-	if r.spec.first == 0 {
-		return ""
+	if r.spec.subs != nil {
+		return r.spec.unknownSubcommandError(r.args)
 	}
-	slot, same := r.spec.slot(r.args)
-	if !same {
-		return crossSlot
-	}
-	r.slot = slot
-	return c.redirect(slot, r.spec)
+	return c.locate(r)
 }
 
 // submit hands the pipeline on: its calls to the store, with one call of Submit, and its requests
@@ -286,9 +315,24 @@ func (c *conn) submit() {
 			store := c.server.config.Store
 			store.Submit(p.storeCalls(store.Map().Partitions()))
 		}
-		c.queue.push(p.requests)
+		c.queue.push(p.requests, p.weight)
 	}
 	p.clear()
+}
+
+// await runs the operations of a barrier at once, for a command that changes the connection by
+// their results. It reports false if the connection ends first.
+func (c *conn) await(r *request, ops []kv.Op) bool {
+	done := make(chan struct{})
+	call := &client.Call{Ops: ops, Done: func(*client.Call) { close(done) }}
+	c.server.config.Store.Submit([]*client.Call{call})
+	select {
+	case <-done:
+		r.call.Ops, r.call.Results, r.call.Err = ops, call.Results, call.Err
+		return true
+	case <-c.queue.abandoned:
+		return false
+	}
 }
 
 // reserveIncoming gets memory until the connection holds so many bytes for commands that are not
@@ -328,5 +372,6 @@ func (c *conn) abort() {
 // shutdown ends the connection from outside, behind the replies to what has been received.
 func (c *conn) shutdown() {
 	c.replies.shuttingDown.Store(true)
-	_ = c.socket.SetReadDeadline(time.Unix(1, 0))
+	c.server.unblock(c.parkedCall(), asClosed)
+	interruptRead(c.socket)
 }

@@ -142,9 +142,9 @@ func FuzzConversation(f *testing.F) {
 	_, address := start(f, Config{Store: store, MaxInFlight: 8})
 	f.Add([]byte("SET a 1\r\nGET a\r\n*2\r\n$3\r\nGET\r\n$1\r\na\r\nQUIT\r\n"))
 	for _, c := range table {
-		f.Add([]byte(c.name + strings.Repeat(" 1", rand.IntN(4)) + "\r\n"))
+		f.Add([]byte(c.Name + strings.Repeat(" 1", rand.IntN(4)) + "\r\n"))
 		for _, sub := range c.subs {
-			f.Add([]byte("HELLO 3\r\n" + c.name + " " + sub.name + " 1\r\n"))
+			f.Add([]byte("HELLO 3\r\n" + sub.displayName() + " 1\r\n"))
 		}
 	}
 	f.Fuzz(func(t *testing.T, input []byte) {

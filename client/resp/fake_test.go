@@ -32,10 +32,15 @@ type fake struct {
 	batches []int
 }
 
-func newFake() *fake {
-	f := &fake{nodes: testMap()}
+func newFake() *fake { return newFakeAt(kv.Level) }
+
+func newFakeAt(level uint64) *fake {
+	f := &fake{nodes: testMap(), stamp: 1}
+	f.nodes.Level = level
 	for range f.nodes.Owners {
-		f.stores = append(f.stores, kv.New())
+		store := kv.New()
+		store.Apply(f.stamp, kv.RaiseCommand(level))
+		f.stores = append(f.stores, store)
 	}
 	return f
 }
@@ -96,11 +101,15 @@ func (f *fake) run(c *client.Call) {
 		}
 	}
 	p := c.Partition
-	if kind := c.Ops[0].Kind; kind != kv.Scan && kind != kv.Size {
+	if !c.Ops[0].Keyless() {
 		p = f.nodes.Locate(c.Ops[0].Key)
 	}
 	f.stamp++
 	command := kv.Command{Ops: c.Ops}
+	if command.Level() > f.nodes.Level {
+		c.Err = &client.Error{Code: client.Unavailable, Err: client.ErrNotUpgraded}
+		return
+	}
 	var reply []byte
 	if command.IsWrite() {
 		command.Session = kv.Session{ID: 1, Serial: f.stamp, Acked: f.stamp - 1}

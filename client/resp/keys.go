@@ -4,12 +4,10 @@ import (
 	"bytes"
 	"fmt"
 	"math"
-	"strconv"
-	"sync"
-	"time"
 
-	"github.com/understudy-kv/understudy/client"
 	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/redis"
+	"github.com/understudy-kv/understudy/kv/reply"
 )
 
 // GET key
@@ -18,19 +16,25 @@ func get(r *request) {
 	r.replyWith(kv.Op{Kind: kv.Get, Key: r.args[1]}, renderValue)
 }
 
-// GETRANGE key start end
+// GETRANGE key start end, SUBSTR key start end
 func getRange(r *request) {
-	start, okStart := parseInt(r.args[2])
-	end, okEnd := parseInt(r.args[3])
+	start, okStart := redis.ParseInt(r.args[2])
+	end, okEnd := redis.ParseInt(r.args[3])
 	if !okStart || !okEnd {
-		r.fail(notAnInteger)
+		r.fail(redis.NotAnInteger)
 		return
 	}
+	part := kv.Op{Kind: kv.Range, Key: r.args[1], Offset: start, Until: end}
 	if end < math.MaxInt64 {
-		end++ // the end is included here, and left out there; behind the last byte is 0
+		part.Until++ // the end is included here, and left out there; behind the last byte is 0
 	}
 	r.mayBeLong = true
-	r.replyWith(kv.Op{Kind: kv.Range, Key: r.args[1], Offset: start, Until: end}, renderPart)
+	if end < -1 && (start == 0 || start <= end) {
+		// Redis takes an end before the first byte for that byte, so the part is never empty.
+		r.replyWithAll([]kv.Op{part, {Kind: kv.Range, Key: part.Key, Until: 1}}, renderPart)
+	} else {
+		r.replyWith(part, renderPart)
+	}
 }
 
 // STRLEN key
@@ -39,43 +43,71 @@ func strlen(r *request) { r.replyWith(kv.Op{Kind: kv.Length, Key: r.args[1]}, re
 // MGET key [key ...]
 func mget(r *request) { r.forEachKey(kv.Get, renderValues) }
 
-// SET key value [NX|XX] [GET] [KEEPTTL]
+// SET key value [NX|XX] [GET] [EX seconds|PX milliseconds|EXAT time|PXAT time|KEEPTTL]
+//
+// An option may be repeated, as in Redis.
 func set(r *request) {
 	op := kv.Op{Kind: kv.Put, Key: r.args[1], Value: r.args[2]}
-	for _, option := range r.args[3:] {
-		switch problem := setOption(&op, option); problem {
-		case "":
-		case syntaxError:
-			r.fail(problem)
-			return
+	var unit, amount []byte
+	for rest := r.args[3:]; len(rest) > 0; rest = rest[1:] {
+		switch option := rest[0]; {
+		case redis.EqualFold(option, "nx") && op.If != kv.IfPresent:
+			op.If = kv.IfAbsent
+		case redis.EqualFold(option, "xx") && op.If != kv.IfAbsent:
+			op.If = kv.IfPresent
+		case redis.EqualFold(option, "get"):
+			op.ReturnOld = true
+		case redis.EqualFold(option, "keepttl") && unit == nil:
+			op.KeepTTL = true
+		case isOneOf(option, "ex", "px", "exat", "pxat") && len(rest) > 1 && !op.KeepTTL &&
+			(unit == nil || bytes.EqualFold(option, unit)):
+			unit, amount, rest = option, rest[1], rest[1:]
 		default:
-			r.failUnsupported(problem)
+			r.fail(redis.SyntaxError)
 			return
 		}
 	}
-	if op.ReturnOld {
-		r.replyWith(op, renderValue)
-	} else {
+	if unit == nil {
 		r.replyWith(op, renderSet)
+	} else {
+		r.putExpiring(op, unit, amount)
 	}
 }
 
-func setOption(op *kv.Op, option []byte) (problem string) {
-	switch {
-	case equalFold(option, "nx") && op.If == kv.Always:
-		op.If = kv.IfAbsent
-	case equalFold(option, "xx") && op.If == kv.Always:
-		op.If = kv.IfPresent
-	case equalFold(option, "get"):
-		op.ReturnOld = true
-	case equalFold(option, "keepttl"):
-		// No key has a time to live, so all keep theirs.
-	case equalFold(option, "ex"), equalFold(option, "px"), equalFold(option, "exat"), equalFold(option, "pxat"):
-		return "ERR keys do not expire yet: SET without " + truncate(option)
-	default:
-		return syntaxError
+// SETEX key seconds value
+func setEx(r *request) {
+	r.putExpiring(kv.Op{Key: r.args[1], Value: r.args[3]}, []byte("ex"), r.args[2])
+}
+
+// PSETEX key milliseconds value
+func pSetEx(r *request) {
+	r.putExpiring(kv.Op{Key: r.args[1], Value: r.args[3]}, []byte("px"), r.args[2])
+}
+
+// putExpiring runs a put with an expiry, given as an option of SET and its argument.
+func (r *request) putExpiring(op kv.Op, unit, amount []byte) {
+	milliseconds := int64(1)
+	if isOneOf(unit, "ex", "exat") {
+		milliseconds = 1000
 	}
-	return ""
+	switch n, ok := redis.ParseInt(amount); {
+	case !ok:
+		r.fail(redis.NotAnInteger)
+		return
+	case n <= 0 || n > math.MaxInt64/milliseconds:
+		r.fail(r.expiryError())
+		return
+	case isOneOf(unit, "ex", "px"):
+		op.TTL = n * milliseconds
+	default:
+		op.ExpiresAt = n * milliseconds
+	}
+	op.Kind = kv.PutExpiring
+	r.replyWith(op, renderSet)
+}
+
+func (r *request) expiryError() string {
+	return "ERR invalid expire time in '" + r.spec.Name + "' command"
 }
 
 // SETNX key value
@@ -103,10 +135,11 @@ func compareAndSet(r *request) {
 func mset(r *request) {
 	pairs := r.args[1:]
 	if len(pairs)%2 != 0 {
-		r.fail("ERR wrong number of arguments for 'mset' command")
+		r.fail(r.spec.arityError())
 		return
 	}
-	if r.hasTooManyKeys(len(pairs) / 2) {
+	if len(pairs)/2 > kv.MaxOps {
+		evaluate(r)
 		return
 	}
 	ops := make([]kv.Op, 0, len(pairs)/2)
@@ -123,10 +156,10 @@ func appendTo(r *request) {
 
 // SETRANGE key offset value
 func setRange(r *request) {
-	offset, ok := parseInt(r.args[2])
+	offset, ok := redis.ParseInt(r.args[2])
 	switch {
 	case !ok:
-		r.fail(notAnInteger)
+		r.fail(redis.NotAnInteger)
 	case offset < 0:
 		r.fail("ERR offset is out of range")
 	case len(r.args[3]) == 0: // which makes nothing longer
@@ -144,9 +177,9 @@ func decr(r *request) { r.addDelta(-1) }
 
 // INCRBY key increment
 func incrBy(r *request) {
-	delta, ok := parseInt(r.args[2])
+	delta, ok := redis.ParseInt(r.args[2])
 	if !ok {
-		r.fail(notAnInteger)
+		r.fail(redis.NotAnInteger)
 		return
 	}
 	r.addDelta(delta)
@@ -154,10 +187,10 @@ func incrBy(r *request) {
 
 // DECRBY key decrement
 func decrBy(r *request) {
-	delta, ok := parseInt(r.args[2])
+	delta, ok := redis.ParseInt(r.args[2])
 	switch {
 	case !ok:
-		r.fail(notAnInteger)
+		r.fail(redis.NotAnInteger)
 	case delta == math.MinInt64:
 		r.fail("ERR decrement would overflow")
 	default:
@@ -172,29 +205,29 @@ func (r *request) addDelta(delta int64) {
 // DEL key [key ...], UNLINK key [key ...]
 func del(r *request) { r.forEachKey(kv.Delete, renderSum) }
 
-// EXISTS key [key ...]
+// EXISTS key [key ...], TOUCH key [key ...]
 func exists(r *request) { r.forEachKey(kv.Exists, renderSum) }
 
 // TYPE key
 func typeOf(r *request) {
-	r.replyWith(kv.Op{Kind: kv.Exists, Key: r.args[1]}, func(w *encoder, r *request) {
+	r.replyWith(kv.Op{Kind: kv.Exists, Key: r.args[1]}, func(w *reply.Writer, r *request) {
 		if r.result().Number == 0 {
-			w.status("none")
+			w.Status("none")
 		} else {
-			w.status("string")
+			w.Status(kv.TypeName(r.result().Type))
 		}
 	})
 }
 
-// forEachKey runs the same operation on each key of a command that has nothing but keys, all at
-// one moment.
-func (r *request) forEachKey(kind kv.Kind, render func(*encoder, *request)) {
+// forEachKey runs the same operation on each key of a command that has nothing but keys.
+func (r *request) forEachKey(kind kv.Kind, render func(*reply.Writer, *request)) {
 	keys := r.args[1:]
 	if len(keys) == 1 {
 		r.replyWith(kv.Op{Kind: kind, Key: keys[0]}, render)
 		return
 	}
-	if r.hasTooManyKeys(len(keys)) {
+	if len(keys) > kv.MaxOps {
+		r.failUnsupported(fmt.Sprintf("ERR %d keys in one command, %d are allowed", len(keys), kv.MaxOps))
 		return
 	}
 	ops := make([]kv.Op, 0, len(keys))
@@ -204,82 +237,59 @@ func (r *request) forEachKey(kind kv.Kind, render func(*encoder, *request)) {
 	r.replyWithAll(ops, render)
 }
 
-// hasTooManyKeys reports whether a command has more keys than one call may, and answers that.
-func (r *request) hasTooManyKeys(keys int) bool {
-	if keys > kv.MaxOps {
-		r.failUnsupported(fmt.Sprintf("ERR %d keys in one command, %d are allowed", keys, kv.MaxOps))
-	}
-	return keys > kv.MaxOps
-}
-
-// DBSIZE
-func dbsize(r *request) {
-	if r.askAllPartitions(kv.Op{Kind: kv.Size}) {
-		r.render = renderTotal
-	}
-}
-
-// askAllPartitions runs an operation on each partition. It reports false, and has answered, if there
-// is no map yet that says how many there are.
-func (r *request) askAllPartitions(op kv.Op) bool {
-	partitions := r.conn.server.config.Store.Map().Partitions()
-	if partitions == 0 {
-		r.fail(noMap)
-		return false
-	}
-	calls := make([]client.Call, partitions)
-	for p := range calls {
-		calls[p].Ops, calls[p].Partition = []kv.Op{op}, p
-		r.addCall(&calls[p])
-	}
-	return true
-}
-
-// renderSet writes whether writes were done.
-func renderSet(w *encoder, r *request) {
-	switch r.results()[0].Code {
-	case kv.OK:
-		w.ok()
-	case kv.Mismatch:
-		w.null()
+// renderSet writes whether puts were done, or the value before if that was asked for.
+func renderSet(w *reply.Writer, r *request) {
+	switch code := r.result().Code; {
+	case code == kv.Overflow:
+		w.Error(r.expiryError())
+	case r.call.Ops[0].ReturnOld:
+		renderValue(w, r)
+	case code == kv.OK:
+		w.OK()
+	case code == kv.Mismatch:
+		w.Null()
 	default:
-		w.error(codeError(r.results()[0].Code))
+		w.Error(codeError(code))
 	}
 }
 
 // renderApplied writes whether a write's condition held.
-func renderApplied(w *encoder, r *request) {
+func renderApplied(w *reply.Writer, r *request) {
 	switch code := r.result().Code; code {
 	case kv.OK, kv.Mismatch:
-		w.boolean(code == kv.OK)
+		w.Boolean(code == kv.OK)
 	default:
-		w.error(codeError(code))
+		w.Error(codeError(code))
 	}
 }
 
 // renderValue writes the value found, or null.
-func renderValue(w *encoder, r *request) {
+func renderValue(w *reply.Writer, r *request) {
 	switch code := r.result().Code; code {
 	case kv.OK, kv.Absent, kv.Mismatch:
-		w.value(r.result().Value)
+		w.Value(r.result().Value)
 	default:
-		w.error(codeError(code))
+		w.Error(codeError(code))
 	}
 }
 
 // renderPart writes the part of a value that was found: nothing of an absent key.
-func renderPart(w *encoder, r *request) {
+func renderPart(w *reply.Writer, r *request) {
 	if code := r.result().Code; code != kv.OK && code != kv.Absent {
-		w.error(codeError(code))
+		w.Error(codeError(code))
 		return
 	}
-	w.bulk(r.result().Value)
+	part := r.result().Value
+	if len(part) == 0 {
+		part = r.results()[len(r.results())-1].Value // see getRange
+	}
+	w.Bulk(part)
 }
 
 // renderLength writes how long a value is that may become long.
-func renderLength(w *encoder, r *request) {
+func renderLength(w *reply.Writer, r *request) {
 	if r.result().Code == kv.TooLarge {
-		w.error(fmt.Sprintf("ERR string exceeds maximum allowed size: values may have %d bytes, "+
+		w.Error(fmt.Sprintf("ERR string exceeds maximum allowed size: values may have %d bytes, "+
 			"and one command fills gaps of up to %d", kv.MaxLongBytes, kv.MaxPaddingBytes))
 		return
 	}
@@ -287,35 +297,39 @@ func renderLength(w *encoder, r *request) {
 }
 
 // renderValues writes the values of several keys. They come together or not at all.
-func renderValues(w *encoder, r *request) {
+func renderValues(w *reply.Writer, r *request) {
 	for _, result := range r.results() {
-		if result.Code != kv.OK && result.Code != kv.Absent {
-			w.error(codeError(result.Code))
+		if result.Code != kv.OK && result.Code != kv.Absent && result.Code != kv.WrongType {
+			w.Error(codeError(result.Code))
 			return
 		}
 	}
-	w.array(len(r.results()))
+	w.Array(len(r.results()))
 	for _, result := range r.results() {
-		w.value(result.Value)
+		w.Value(result.Value)
 	}
 }
 
 // renderNumber writes a number.
-func renderNumber(w *encoder, r *request) {
+func renderNumber(w *reply.Writer, r *request) {
 	if code := r.result().Code; code != kv.OK {
-		w.error(codeError(code))
+		w.Error(codeError(code))
 		return
 	}
-	w.integer(r.result().Number)
+	w.Integer(r.result().Number)
 }
 
 // codeError returns the error for the code of an operation that was not done.
 func codeError(c kv.Code) string {
 	switch c {
 	case kv.NotANumber:
-		return notAnInteger
+		return redis.NotAnInteger
 	case kv.Overflow:
-		return overflow
+		return redis.Overflow
+	case kv.WrongType:
+		return redis.WrongType
+	case kv.OutOfMemory:
+		return outOfMemory
 	case kv.TooLarge:
 		return fmt.Sprintf("ERR string exceeds maximum allowed size: values may have %d bytes, replies %d",
 			kv.MaxValueBytes, kv.MaxReplyBytes)
@@ -327,243 +341,10 @@ func codeError(c kv.Code) string {
 }
 
 // renderSum writes the sum of the numbers of one call.
-func renderSum(w *encoder, r *request) {
+func renderSum(w *reply.Writer, r *request) {
 	var sum int64
 	for _, result := range r.results() {
 		sum += result.Number
 	}
-	w.integer(sum)
-}
-
-// renderTotal writes the sum of the numbers of many calls.
-func renderTotal(w *encoder, r *request) { w.integer(r.total()) }
-
-func (r *request) total() (sum int64) {
-	for _, call := range r.calls {
-		sum += call.Results[0].Number
-	}
-	return sum
-}
-
-// scanOptions are those of SCAN.
-type scanOptions struct {
-	match   []byte
-	matches bool // there is a pattern, though it may be empty
-	count   int64
-	empty   bool // no key is of the type asked for
-}
-
-// SCAN cursor [MATCH pattern] [COUNT count] [TYPE type]
-//
-// One call scans a piece of one partition, so it may return nothing and a cursor.
-func scanKeys(r *request) {
-	id, ok := parseCursor(r.args[1])
-	if !ok {
-		r.fail("ERR invalid cursor")
-		return
-	}
-	options := scanOptions{count: 10}
-	if problem := options.parse(r.args[2:]); problem != "" {
-		r.fail(problem)
-		return
-	}
-	s := r.conn.server
-	at, known := s.cursors.get(id)
-	partitions := s.config.Store.Map().Partitions()
-	emptyPattern := options.matches && len(options.match) == 0
-	switch {
-	case partitions == 0:
-		r.fail(noMap)
-	case !known || at.partition >= partitions:
-		r.fail("ERR cursor " + truncate(r.args[1]) + " is not known to this node: begin again with SCAN 0")
-	case options.empty || emptyPattern && id != 0:
-		renderPage(&r.out, 0, nil)
-	case emptyPattern:
-		r.replyWith(findEmptyKey, renderEmptyKeyPage)
-	default:
-		r.call.Partition, r.partitions = at.partition, partitions
-		limit := int(min(options.count, kv.MaxScanKeys))
-		r.replyWith(kv.Op{Kind: kv.Scan, Key: at.key, Match: options.match, Limit: limit}, renderScan)
-	}
-}
-
-// findEmptyKey looks for the only key that an empty pattern matches: that with the empty name.
-// The store takes an empty pattern for none, and would return every key.
-var findEmptyKey = kv.Op{Kind: kv.Exists, Key: []byte{}}
-
-// emptyKeyFound returns the key with the empty name, if it is there.
-func (r *request) emptyKeyFound() [][]byte { return make([][]byte, r.result().Number) }
-
-func renderEmptyKey(w *encoder, r *request) { renderList(w, r.emptyKeyFound()) }
-
-func renderEmptyKeyPage(w *encoder, r *request) { renderPage(w, 0, r.emptyKeyFound()) }
-
-func (s *scanOptions) parse(args [][]byte) (problem string) {
-	for ; len(args) > 0; args = args[2:] {
-		if len(args) == 1 {
-			return syntaxError
-		}
-		switch value := args[1]; {
-		case equalFold(args[0], "match"):
-			s.match, s.matches = value, true
-		case equalFold(args[0], "type"):
-			s.empty = !equalFold(value, "string")
-		case equalFold(args[0], "count"):
-			count, ok := parseInt(value)
-			if !ok {
-				return notAnInteger
-			}
-			if count < 1 {
-				return syntaxError
-			}
-			s.count = count
-		default:
-			return syntaxError
-		}
-	}
-	return ""
-}
-
-// renderScan writes the keys found and where to go on: in this partition, or at the
-// beginning of the next, until there is none.
-func renderScan(w *encoder, r *request) {
-	next := scanPosition{partition: r.call.Partition, key: r.result().Next}
-	if next.key == nil {
-		next.partition++
-	}
-	var cursor uint64
-	if next.partition < r.partitions {
-		cursor = r.conn.server.cursors.put(next)
-	}
-	renderPage(w, cursor, r.result().Keys)
-}
-
-func renderPage(w *encoder, cursor uint64, keys [][]byte) {
-	w.array(2)
-	w.text(strconv.FormatUint(cursor, 10))
-	renderList(w, keys)
-}
-
-func renderList(w *encoder, keys [][]byte) {
-	w.array(len(keys))
-	for _, key := range keys {
-		w.bulk(key)
-	}
-}
-
-// What KEYS returns at most, and of how many partitions.
-const (
-	maxListed           = kv.MaxScanKeys
-	maxListedPartitions = 256
-)
-
-var tooManyKeys = fmt.Sprintf("ERR more than %d keys to look through: use SCAN", maxListed)
-
-// KEYS pattern
-func listKeys(r *request) {
-	if len(r.args[1]) == 0 {
-		r.replyWith(findEmptyKey, renderEmptyKey)
-		return
-	}
-	if r.conn.server.config.Store.Map().Partitions() > maxListedPartitions {
-		r.fail("ERR too many partitions to look through at once: use SCAN")
-		return
-	}
-	if r.askAllPartitions(kv.Op{Kind: kv.Scan, Match: r.args[1]}) {
-		r.render = renderKeys
-	}
-}
-
-// renderKeys writes the keys of all partitions, or that they are too many.
-func renderKeys(w *encoder, r *request) {
-	count := 0
-	for _, call := range r.calls {
-		count += len(call.Results[0].Keys)
-		if call.Results[0].Next != nil || count > maxListed {
-			w.error(tooManyKeys)
-			return
-		}
-	}
-	w.array(count)
-	for _, call := range r.calls {
-		for _, key := range call.Results[0].Keys {
-			w.bulk(key)
-		}
-	}
-}
-
-// cursors remember where the scans of this node go on. A cursor that Redis clients
-// can carry is one number; where a scan goes on is a key, which does not fit. So the
-// node keeps the keys of the newest cursors, and forgets the oldest: then the scan has
-// to begin again.
-//
-// The numbers below firstCursor stand for the beginnings of partitions and need not
-// be remembered.
-type cursors struct {
-	mu        sync.Mutex
-	positions map[uint64]scanPosition
-	oldest    uint64
-	next      uint64
-	bytes     int
-}
-
-// A scanPosition is where a scan goes on.
-type scanPosition struct {
-	partition int
-	key       []byte
-}
-
-const (
-	// maxCursors and maxCursorBytes are what a node remembers of scans.
-	maxCursors     = 1 << 14
-	maxCursorBytes = 8 << 20
-	// firstCursor is above all partitions.
-	firstCursor = 1 << 20
-	// cursorBits is the length of a cursor: even languages whose numbers are all
-	// floating can hold it.
-	cursorBits = 53
-)
-
-// newCursors begins at a number that depends on the time, so that a cursor from
-// before a restart, or of another node, is not taken for one of ours.
-func newCursors() cursors {
-	first := firstCursor + uint64(time.Now().UnixNano())>>4&(1<<(cursorBits-1)-1)
-	return cursors{positions: map[uint64]scanPosition{}, oldest: first, next: first}
-}
-
-// put remembers where a scan goes on and returns its cursor.
-func (c *cursors) put(p scanPosition) uint64 {
-	if len(p.key) == 0 {
-		return uint64(p.partition)
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	id := c.next
-	c.next++
-	p.key = bytes.Clone(p.key) // it came in a message that is not worth keeping
-	c.positions[id] = p
-	c.bytes += len(p.key)
-	for len(c.positions) > maxCursors || c.bytes > maxCursorBytes {
-		c.bytes -= len(c.positions[c.oldest].key)
-		delete(c.positions, c.oldest)
-		c.oldest++
-	}
-	return id
-}
-
-// get returns where a scan goes on.
-func (c *cursors) get(id uint64) (scanPosition, bool) {
-	if id < firstCursor {
-		return scanPosition{partition: int(id)}, true
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	p, known := c.positions[id]
-	return p, known
-}
-
-// parseCursor reads a cursor as a client sends it.
-func parseCursor(arg []byte) (uint64, bool) {
-	id, err := strconv.ParseUint(string(arg), 10, 64)
-	return id, err == nil
+	w.Integer(sum)
 }

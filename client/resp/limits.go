@@ -54,6 +54,14 @@ const (
 	argumentBytes  = 256      // what an argument costs while it is in flight, beside its bytes
 )
 
+// How long a result is, and how much work, shows only when it is there.
+const (
+	// slowWeight is for how many commands in flight one counts whose work grows with a collection.
+	slowWeight      = 32
+	longResultBytes = 16 << 10 // shorter results of a call are not counted
+	ownResultBytes  = 4 << 20  // what a connection may hold of long results whatever others have
+)
+
 // A write batch is one entry of the log, which should not be so long that others wait for it.
 const (
 	maxBatchOps    = 128

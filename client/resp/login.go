@@ -3,7 +3,12 @@ package resp
 import (
 	"container/list"
 	"context"
+	"crypto/rand"
+	"encoding/hex"
+	"strings"
 	"time"
+
+	"github.com/understudy-kv/understudy/kv/redis"
 )
 
 // A connection is unauthenticated until it has logged in, if there is a password, and until
@@ -88,7 +93,7 @@ func (c *conn) requireLogin() {
 		oldest := s.unauthenticated.Remove(s.unauthenticated.Front()).(*conn)
 		oldest.loginElement = nil
 		oldest.evicted.Store(true)
-		_ = oldest.socket.SetReadDeadline(time.Unix(1, 0))
+		interruptRead(oldest.socket)
 	}
 }
 
@@ -129,14 +134,10 @@ func auth(r *request) {
 	case 3:
 		user, password = r.args[1], r.args[2]
 	default:
-		r.fail(syntaxError)
+		r.fail(redis.SyntaxError)
 		return
 	}
-	if problem := r.conn.login(user, password); problem != "" {
-		r.fail(problem)
-		return
-	}
-	r.out.ok()
+	r.okUnless(r.conn.login(user, password))
 }
 
 // HELLO [protover [AUTH username password] [SETNAME clientname]]
@@ -145,9 +146,9 @@ func hello(r *request) {
 	name, named := []byte(nil), false
 	for rest := r.args[min(2, len(r.args)):]; len(rest) > 0 && problem == ""; {
 		switch {
-		case equalFold(rest[0], "auth") && len(rest) > 2:
+		case redis.EqualFold(rest[0], "auth") && len(rest) > 2:
 			problem, rest = r.conn.login(rest[1], rest[2]), rest[3:]
-		case equalFold(rest[0], "setname") && len(rest) > 1:
+		case redis.EqualFold(rest[0], "setname") && len(rest) > 1:
 			name, named, rest = rest[1], true, rest[2:]
 			problem = checkName(name)
 		default:
@@ -161,7 +162,7 @@ func hello(r *request) {
 		r.fail(problem)
 		return
 	}
-	r.conn.options.resp3, r.out.resp3 = version == 3, version == 3
+	r.conn.options.resp3, r.out.RESP3 = version == 3, version == 3
 	r.conn.setInfo(func(a *connInfo) {
 		a.resp3 = version == 3
 		if named {
@@ -175,13 +176,13 @@ func hello(r *request) {
 // is spoken already if it asks for none.
 func (r *request) helloVersion() (version int64, problem string) {
 	version = 2
-	if r.out.resp3 {
+	if r.out.RESP3 {
 		version = 3
 	}
 	if len(r.args) == 1 {
 		return version, ""
 	}
-	asked, ok := parseInt(r.args[1])
+	asked, ok := redis.ParseInt(r.args[1])
 	switch {
 	case !ok:
 		return version, "ERR Protocol version is not an integer or out of range"
@@ -193,23 +194,93 @@ func (r *request) helloVersion() (version int64, problem string) {
 
 func (r *request) encodeHello(version int64) {
 	w := &r.out
-	w.dictionary(7)
-	w.text("server")
-	w.text("redis")
-	w.text("version")
-	w.text(redisVersion)
-	w.text("proto")
-	w.integer(version)
-	w.text("id")
-	w.integer(int64(r.conn.id))
-	w.text("mode")
-	w.text("cluster")
-	w.text("role")
-	w.text("master")
-	w.text("modules")
-	w.array(0)
+	w.Map(7)
+	w.Text("server")
+	w.Text("redis")
+	w.Text("version")
+	w.Text(redisVersion)
+	w.Text("proto")
+	w.Integer(version)
+	w.Text("id")
+	w.Integer(int64(r.conn.id))
+	w.Text("mode")
+	w.Text("cluster")
+	w.Text("role")
+	w.Text("master")
+	w.Text("modules")
+	w.Array(0)
 }
 
 // redisVersion is the version of Redis whose commands and replies are spoken here,
 // as far as there are such commands.
 const redisVersion = "7.2.0"
+
+// ACL LIST
+//
+// Neither it nor ACL GETUSER tells a hash of the password, which the server does not have.
+func aclList(r *request) {
+	writeTexts(&r.out, "user "+defaultUser+" "+strings.Join(r.conn.server.userFlags(), " ")+" ~* &* +@all")
+}
+
+func (s *Server) userFlags() []string {
+	if s.config.Password == nil {
+		return []string{"on", "nopass"}
+	}
+	return []string{"on"}
+}
+
+// ACL GETUSER username
+func aclGetUser(r *request) {
+	w, flags := &r.out, r.conn.server.userFlags()
+	if string(r.args[2]) != defaultUser {
+		w.Null()
+		return
+	}
+	w.Map(6)
+	w.Text("flags")
+	w.Set(len(flags))
+	for _, flag := range flags {
+		w.Text(flag)
+	}
+	w.Text("passwords")
+	w.Array(0)
+	for _, text := range []string{"commands", "+@all", "keys", "~*", "channels", "&*"} {
+		w.Text(text)
+	}
+	w.Text("selectors")
+	w.Array(0)
+}
+
+// ACL DRYRUN username command [arg ...]
+func aclDryRun(r *request) {
+	switch spec := lookup(r.args[3:]); {
+	case string(r.args[2]) != defaultUser:
+		r.fail("ERR User '" + truncate(r.args[2]) + "' not found")
+	case spec == nil:
+		r.fail("ERR Command '" + truncate(r.args[3]) + "' not found")
+	case !spec.Accepts(len(r.args) - 3):
+		r.fail(spec.arityError())
+	default:
+		r.out.OK()
+	}
+}
+
+// ACL GENPASS [bits]
+func aclGenPass(r *request) {
+	bits, ok := int64(256), true
+	if len(r.args) > 2 {
+		bits, ok = redis.ParseInt(r.args[2])
+	}
+	switch {
+	case len(r.args) > 3:
+		r.fail(r.subcommandSyntaxError())
+	case !ok:
+		r.fail(redis.NotAnInteger)
+	case bits < 1 || bits > 4096:
+		r.fail("ERR ACL GENPASS argument must be the number of bits for the output password, a positive number up to 4096")
+	default:
+		random := make([]byte, (bits+7)/8)
+		rand.Read(random)
+		r.out.Text(hex.EncodeToString(random)[:(bits+3)/4])
+	}
+}

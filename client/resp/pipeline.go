@@ -4,7 +4,6 @@ import (
 	"sync"
 
 	"github.com/understudy-kv/understudy/client"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -12,6 +11,7 @@ import (
 type pipeline struct {
 	requests  []*request
 	bytes     int // of their arguments
+	weight    int // of all of them
 	callCount int // of all of them
 
 	open  []*writeBatch // that may still grow, while storeCalls runs
@@ -21,12 +21,13 @@ type pipeline struct {
 func (p *pipeline) add(r *request) {
 	p.requests = append(p.requests, r)
 	p.bytes += r.bytes
+	p.weight += r.weight
 	p.callCount += len(r.calls)
 }
 
 func (p *pipeline) clear() {
 	clear(p.requests)
-	p.requests, p.bytes, p.callCount = p.requests[:0], 0, 0
+	p.requests, p.bytes, p.weight, p.callCount = p.requests[:0], 0, 0, 0
 }
 
 // storeCalls returns the calls of all requests. Writes to one partition become one call, and
@@ -41,18 +42,23 @@ func (p *pipeline) storeCalls(partitions int) []*client.Call {
 	for _, r := range p.requests {
 		switch {
 		case len(r.calls) == 0:
-		case r.spec.first == 0 && r.tx == nil:
+		case !r.keyed || r.split || r.blocked != nil:
+			p.sealBatches()
 			p.calls = append(p.calls, r.calls...)
 		default:
 			p.addCall(r, ring.Partition(r.slot, partitions))
 		}
 	}
+	p.sealBatches()
+	return p.calls
+}
+
+func (p *pipeline) sealBatches() {
 	for _, b := range p.open {
 		b.seal()
 	}
 	clear(p.open)
 	p.open = p.open[:0]
-	return p.calls
 }
 
 // addCall puts the call of a request into the write batch of its partition, or beside it. What
@@ -84,14 +90,13 @@ func (p *pipeline) addCall(r *request, partition int) {
 }
 
 // batchable reports whether a request may share a call with others: it is one write with a
-// short answer, and it is valid, so that others do not fail with it. All overwrites of a call
-// share a limit, [kv.MaxPaddingBytes], so each has its own.
+// short answer, and it is valid, so that others do not fail with it.
 func (r *request) batchable() bool {
 	if len(r.call.Ops) != 1 || r.tx != nil {
 		return false
 	}
 	op := &r.op[0]
-	return op.IsWrite() && op.Kind != kv.Overwrite && !op.ReturnOld && r.bytes <= maxBatchBytes && op.Validate() == nil
+	return op.IsWrite() && op.Batchable() && r.bytes <= maxBatchBytes && op.Validate() == nil
 }
 
 // A writeBatch is writes of one pipeline to one partition, which become one call: together they

@@ -7,6 +7,7 @@ import (
 
 	"github.com/understudy-kv/understudy/client"
 	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/redis"
 )
 
 // callsOf runs commands that arrive together and returns the calls that came of
@@ -62,7 +63,7 @@ func TestWithoutAMapOnlyOneSlotTravelsTogether(t *testing.T) {
 		for _, key := range keys {
 			spec := byName["incr"]
 			r := newRequest(c, spec, [][]byte{[]byte("incr"), []byte(key)})
-			r.slot, _ = spec.slot(r.args)
+			c.locate(r)
 			incr(r)
 			p.add(r)
 		}
@@ -82,7 +83,7 @@ func TestWhatIsWrongWithOneCommandIsNotBlamedOnOthers(t *testing.T) {
 	got := exchange(t, address, fmt.Sprintf("INCR {t}n\nINCR {t}%s\nSET {t}s x\nINCR {t}s\nINCR {t}n\n", long))
 	parts := strings.Split(got, "\r\n")
 	if len(parts) != 6 || parts[0] != ":1" || !strings.Contains(parts[1], "16388 bytes") || parts[2] != "+OK" ||
-		parts[3] != "-"+notAnInteger || parts[4] != ":2" {
+		parts[3] != "-"+redis.NotAnInteger || parts[4] != ":2" {
 		t.Errorf("%q", got)
 	}
 }

@@ -3,9 +3,8 @@ package resp
 import (
 	"bytes"
 	"fmt"
-	"math"
-	"strconv"
-	"strings"
+
+	"github.com/understudy-kv/understudy/kv/redis"
 )
 
 // A parser cuts the bytes of a connection into commands. It copies nothing: the
@@ -75,6 +74,9 @@ func (p *parser) received(n int) {
 		p.chunkBytes = max(p.chunkBytes/2, minChunkBytes)
 	}
 }
+
+// unparsedBytes returns how much has been received behind the last command.
+func (p *parser) unparsedBytes() int { return len(p.chunk) - p.pos }
 
 // next returns the arguments of the next command: at least one, or none if the command has
 // not arrived in full. The slice, not what it points to, is valid until the next call. After
@@ -151,7 +153,7 @@ func (p *parser) parseHeader() (bool, error) {
 	if line == nil {
 		return false, err
 	}
-	count, ok := parseInt(line)
+	count, ok := redis.ParseInt(line)
 	if !ok || count > MaxArguments {
 		return false, protocolError("invalid multibulk length")
 	}
@@ -174,7 +176,7 @@ func (p *parser) parseLength() (bool, error) {
 	if line == nil {
 		return false, err
 	}
-	n, ok := parseInt(line)
+	n, ok := redis.ParseInt(line)
 	if !ok || n < 0 || n > MaxSkippedBytes {
 		return false, protocolError("invalid bulk length")
 	}
@@ -380,144 +382,4 @@ func unhex(c byte) byte {
 	default:
 		return c&^0x20 - 'A' + 10
 	}
-}
-
-// parseInt reads a decimal integer of 64 bits as Redis does: no plus, no space, no
-// leading zero, nothing that would be written in another way.
-func parseInt(b []byte) (n int64, ok bool) {
-	digits, negative := b, false
-	if len(b) > 0 && b[0] == '-' {
-		digits, negative = b[1:], true
-	}
-	if len(digits) == 0 || len(digits) > len("9223372036854775808") ||
-		digits[0] == '0' && len(b) > 1 {
-		return 0, false
-	}
-	var u uint64
-	for _, c := range digits {
-		if c < '0' || c > '9' {
-			return 0, false
-		}
-		u = u*10 + uint64(c-'0')
-	}
-	switch {
-	case negative && u <= -math.MinInt64:
-		return int64(-u), true
-	case !negative && u <= math.MaxInt64:
-		return int64(u), true
-	}
-	return 0, false
-}
-
-// An encoder appends replies in one of the two versions of the protocol. What version
-// 2 has no type for is written as Redis does it: a map as a flat array, a null as a
-// null bulk string, text as a bulk string.
-type encoder struct {
-	buf   []byte
-	resp3 bool
-}
-
-func (w *encoder) line(kind byte, text string) {
-	w.buf = append(w.buf, kind)
-	w.buf = append(w.buf, text...)
-	w.buf = append(w.buf, '\r', '\n')
-}
-
-func (w *encoder) count(kind byte, n int64) {
-	w.buf = append(w.buf, kind)
-	w.buf = strconv.AppendInt(w.buf, n, 10)
-	w.buf = append(w.buf, '\r', '\n')
-}
-
-// status appends a short text without line breaks, such as OK.
-func (w *encoder) status(text string) { w.line('+', text) }
-
-func (w *encoder) ok() { w.status("OK") }
-
-var lineBreaks = strings.NewReplacer("\r", " ", "\n", " ")
-
-// error appends an error: its code in capitals, then a text for people.
-func (w *encoder) error(text string) { w.line('-', lineBreaks.Replace(text)) }
-
-func (w *encoder) integer(n int64) { w.count(':', n) }
-
-// boolean appends 1 or 0.
-func (w *encoder) boolean(set bool) {
-	if set {
-		w.integer(1)
-	} else {
-		w.integer(0)
-	}
-}
-
-func (w *encoder) bulk(b []byte) {
-	w.count('$', int64(len(b)))
-	w.buf = append(w.buf, b...)
-	w.buf = append(w.buf, '\r', '\n')
-}
-
-func (w *encoder) text(s string) {
-	w.count('$', int64(len(s)))
-	w.buf = append(w.buf, s...)
-	w.buf = append(w.buf, '\r', '\n')
-}
-
-// value appends a bulk string, or null for nil.
-func (w *encoder) value(b []byte) {
-	if b == nil {
-		w.null()
-		return
-	}
-	w.bulk(b)
-}
-
-func (w *encoder) null() {
-	if w.resp3 {
-		w.buf = append(w.buf, "_\r\n"...)
-	} else {
-		w.buf = append(w.buf, "$-1\r\n"...)
-	}
-}
-
-// nullArray appends what stands in the place of an array.
-func (w *encoder) nullArray() {
-	if w.resp3 {
-		w.null()
-	} else {
-		w.buf = append(w.buf, "*-1\r\n"...)
-	}
-}
-
-// array announces n elements.
-func (w *encoder) array(n int) { w.count('*', int64(n)) }
-
-// dictionary announces n pairs of a key and a value.
-func (w *encoder) dictionary(n int) {
-	if w.resp3 {
-		w.count('%', int64(n))
-	} else {
-		w.count('*', 2*int64(n))
-	}
-}
-
-// set announces n elements without order.
-func (w *encoder) set(n int) {
-	if w.resp3 {
-		w.count('~', int64(n))
-	} else {
-		w.array(n)
-	}
-}
-
-// verbatim appends text of several lines for people, such as that of INFO.
-func (w *encoder) verbatim(s string) {
-	if !w.resp3 {
-		w.text(s)
-		return
-	}
-	const kind = "txt:"
-	w.count('=', int64(len(kind)+len(s)))
-	w.buf = append(w.buf, kind...)
-	w.buf = append(w.buf, s...)
-	w.buf = append(w.buf, '\r', '\n')
 }

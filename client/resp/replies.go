@@ -11,6 +11,8 @@ import (
 	"github.com/understudy-kv/understudy/actors/socket"
 	"github.com/understudy-kv/understudy/client"
 	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/redis"
+	"github.com/understudy-kv/understudy/kv/reply"
 )
 
 // A replyWriter writes the replies of a connection, in the order of the commands. One goroutine
@@ -26,7 +28,7 @@ type replyWriter struct {
 	// Of the goroutine that encodes.
 	taken      []*request // from the queue
 	next       int        // of taken, the first that is not answered
-	encoder    encoder
+	encoder    reply.Writer
 	closeAfter bool // the connection ends behind what was answered, which the client has to read
 
 	// sending is what is being written, and sendingSince when that began, in nanoseconds of Unix
@@ -40,6 +42,7 @@ type replyWriter struct {
 type output struct {
 	buf       []byte
 	commands  int   // that it answers
+	weight    int   // of these
 	bytes     int   // of their arguments
 	longBytes int64 // taken from server.longValues
 }
@@ -80,7 +83,7 @@ func (w *replyWriter) run() {
 // for the next result. It reports false behind the last reply of the connection.
 func (w *replyWriter) encodeReplies() (out output, more bool) {
 	hits, misses := 0, 0
-	for more = true; more && len(w.encoder.buf) < flushBytes; {
+	for more = true; more && len(w.encoder.Buf) < flushBytes; {
 		if w.next == len(w.taken) {
 			if out.commands > 0 {
 				break
@@ -107,7 +110,7 @@ func (w *replyWriter) encodeReplies() (out output, more bool) {
 			}
 		}
 		long := !r.noReply && r.isLong()
-		if long && len(w.encoder.buf) > 0 {
+		if long && len(w.encoder.Buf) > 0 {
 			break // it is sent by itself
 		}
 		w.next++
@@ -117,7 +120,7 @@ func (w *replyWriter) encodeReplies() (out output, more bool) {
 		} else if !r.noReply {
 			r.encodeReply(&w.encoder)
 		}
-		if r.spec != nil && r.spec.flags&readonly != 0 {
+		if r.keyed && r.spec.Is(redis.ReadOnly) {
 			for i := range r.call.Results {
 				if r.call.Results[i].Version > 0 { // that of an absent key is zero
 					hits++
@@ -126,10 +129,17 @@ func (w *replyWriter) encodeReplies() (out output, more bool) {
 				}
 			}
 		}
+		if r.resultBytes > 0 {
+			w.queue.releaseResults(r.resultBytes)
+		}
 		out.commands++
+		out.weight += r.weight
 		out.bytes += r.bytes
 		if r.closeAfter {
 			w.closeAfter, more = true, false
+		}
+		if r.blocked != nil {
+			r.blocked.resume(w.socket)
 		}
 		r.recycle()
 	}
@@ -139,7 +149,8 @@ func (w *replyWriter) encodeReplies() (out output, more bool) {
 	if misses > 0 {
 		w.server.misses.Add(uint64(misses))
 	}
-	out.buf, w.encoder.buf = w.encoder.buf, nil
+	w.queue.noteReplies(len(w.encoder.Buf) / out.commands)
+	out.buf, w.encoder.Buf = w.encoder.Buf, nil
 	return out, more
 }
 
@@ -164,7 +175,7 @@ func (w *replyWriter) send(out output) sendResult {
 	w.sending = output{}
 	w.release(out)
 	if cap(out.buf) <= 2*flushBytes {
-		w.encoder.buf = out.buf[:0]
+		w.encoder.Buf = out.buf[:0]
 	}
 	if !ok {
 		return failed
@@ -175,7 +186,7 @@ func (w *replyWriter) send(out output) sendResult {
 // release gives back what the commands of an output had in flight.
 func (w *replyWriter) release(out output) {
 	if out.commands > 0 {
-		w.queue.answered(out.commands, out.bytes)
+		w.queue.answered(out.weight, out.bytes)
 	}
 	if out.longBytes > 0 {
 		w.server.longValues.release(out.longBytes)
@@ -245,15 +256,15 @@ func (r *request) isLong() bool {
 // encodeLongValue puts a long value together, as it was at one moment, or encodes an error. It
 // returns how much it has taken from server.longValues. The encoder is empty before.
 func (w *replyWriter) encodeLongValue(r *request) (taken int64) {
-	from, to := byteRange(&r.op[0], r.result().Number)
+	from, to := byteRange(&r.call.Ops[0], r.result().Number)
 	if !w.server.longValues.acquire(nil, to-from, longValueTimeout) {
 		w.encodeLongError(r, errTooManyLongValues)
 		return 0
 	}
-	reply := encoder{buf: make([]byte, 0, to-from+maxHeaderBytes)}
-	reply.count('$', to-from)
+	value := reply.Writer{Buf: make([]byte, 0, to-from+maxHeaderBytes)}
+	value.Header('$', to-from)
 	for at := from; at < to; at += partBytes {
-		part, err := w.readPart(r.op[0].Key, at, min(at+partBytes, to))
+		part, err := w.readPart(r.call.Ops[0].Key, at, min(at+partBytes, to))
 		if err == nil && (part.Code != kv.OK || part.Version != r.result().Version || w.queue.broken.Load()) {
 			err = errChanged
 		}
@@ -262,9 +273,9 @@ func (w *replyWriter) encodeLongValue(r *request) (taken int64) {
 			w.encodeLongError(r, err)
 			return 0
 		}
-		reply.buf = append(reply.buf, part.Value...)
+		value.Buf = append(value.Buf, part.Value...)
 	}
-	w.encoder.buf = append(reply.buf, '\r', '\n')
+	w.encoder.Buf = append(value.Buf, '\r', '\n')
 	return to - from
 }
 
@@ -304,8 +315,8 @@ func (w *replyWriter) readPart(key []byte, from, to int64) (kv.Result, error) {
 func (w *replyWriter) encodeLongError(r *request, cause error) {
 	var failure *client.Error
 	if !errors.As(cause, &failure) {
-		op := &r.op[0]
+		op := &r.call.Ops[0]
 		cause = &client.Error{Code: client.Unavailable, Op: op.Kind.String(), Key: string(op.Key), Err: cause}
 	}
-	w.encoder.error(r.explain(cause))
+	w.encoder.Error(r.explain(cause))
 }

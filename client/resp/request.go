@@ -3,12 +3,14 @@ package resp
 import (
 	"errors"
 	"fmt"
-	"strings"
 	"sync"
 	"sync/atomic"
 
 	"github.com/understudy-kv/understudy/client"
 	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/redis"
+	"github.com/understudy-kv/understudy/kv/reply"
+	"github.com/understudy-kv/understudy/ring"
 )
 
 // A request is one command of a connection on its way to its reply. It is answered
@@ -17,25 +19,29 @@ type request struct {
 	conn *conn
 	spec *command
 	args [][]byte // of the command, its name included; valid while the handler runs
-	slot uint16   // of its keys, if it has any
+	location
+	split bool // its keys lie in several partitions
 
 	// out is the reply, where it is known at once. The version of the protocol in it
 	// is that of the moment in which the command was read.
-	out encoder
+	out reply.Writer
 	// render writes the reply from the results of the calls.
-	render     func(w *encoder, r *request)
-	partitions int        // for renderScan
+	render     func(w *reply.Writer, r *request)
+	partitions int        // for renderScan and joinResults
 	info       *infoReply // for renderInfo
 
-	pending    atomic.Int32 // calls that are not done
-	bytes      int          // of the arguments
-	alone      bool         // no other command waits behind it
-	closeAfter bool         // the connection closes behind the reply
-	mayBeLong  bool         // the reply is one value, which may have to be read in parts
-	noReply    bool         // the client does not want the reply
+	pending     atomic.Int32 // calls that are not done
+	bytes       int          // of the arguments, and of out
+	weight      int          // for how many commands in flight it counts
+	resultBytes int          // see queue.holdResults
+	alone       bool         // no other command waits behind it
+	closeAfter  bool         // the connection closes behind the reply
+	mayBeLong   bool         // the reply is one value, which may have to be read in parts
+	noReply     bool         // the client does not want the reply
 	// unsupported says that the reply is an error which Redis would not have returned.
 	unsupported bool
 	tx          *transaction // of EXEC
+	blocked     *blockedCall
 
 	call   client.Call // the only call of most commands
 	op     [1]kv.Op
@@ -49,7 +55,10 @@ const maxPooled = 1 << 10
 
 var requestPool = sync.Pool{New: func() any {
 	r := new(request)
-	r.onDone = func(*client.Call) { r.callDone() }
+	r.onDone = func(call *client.Call) {
+		r.limitResults(call)
+		r.callDone()
+	}
 	return r
 }}
 
@@ -57,13 +66,14 @@ var requestPool = sync.Pool{New: func() any {
 func newRequest(c *conn, spec *command, args [][]byte) *request {
 	r := requestPool.Get().(*request)
 	r.conn, r.spec, r.args = c, spec, args
-	r.out.resp3 = c.options.resp3
+	r.out.RESP3 = c.options.resp3
+	r.weight = max(1, int(c.queue.replyWeight.Load()))
 	return r
 }
 
 // recycle gives r back: its reply is written, and all its calls are done.
 func (r *request) recycle() {
-	buf := r.out.buf
+	buf := r.out.Buf
 	if cap(buf) > maxPooled {
 		buf = nil
 	}
@@ -72,20 +82,26 @@ func (r *request) recycle() {
 		calls = nil
 	}
 	clear(calls)
-	r.conn, r.spec, r.args, r.render, r.info = nil, nil, nil, nil, nil
-	r.slot, r.partitions, r.bytes = 0, 0, 0
-	r.alone, r.closeAfter, r.noReply, r.mayBeLong, r.unsupported = false, false, false, false, false
 	if r.tx != nil {
 		r.tx.release()
-		r.tx = nil
 	}
-	r.call, r.op[0] = client.Call{}, kv.Op{}
-	r.out, r.calls = encoder{buf: buf[:0]}, calls[:0]
+	onDone := r.onDone
+	*r = request{}
+	r.out.Buf, r.calls, r.onDone = buf[:0], calls[:0], onDone
 	requestPool.Put(r)
 }
 
 // fail answers with an error.
-func (r *request) fail(text string) { r.out.error(text) }
+func (r *request) fail(text string) { r.out.Error(text) }
+
+// okUnless answers with an error if there is one.
+func (r *request) okUnless(problem string) {
+	if problem != "" {
+		r.fail(problem)
+	} else {
+		r.out.OK()
+	}
+}
 
 // failUnsupported answers with an error that Redis would not have returned.
 func (r *request) failUnsupported(text string) {
@@ -95,16 +111,40 @@ func (r *request) failUnsupported(text string) {
 
 // replyWith has the request answered with the result of one operation, which runs when the
 // pipeline is submitted.
-func (r *request) replyWith(op kv.Op, render func(*encoder, *request)) {
+func (r *request) replyWith(op kv.Op, render func(*reply.Writer, *request)) {
 	r.op[0] = op
 	r.replyWithAll(r.op[:], render)
 }
 
-// replyWithAll does the same with operations that happen together.
-func (r *request) replyWithAll(ops []kv.Op, render func(*encoder, *request)) {
-	r.call.Ops = ops
-	r.addCall(&r.call)
-	r.render = render
+// replyWithAll does the same with operations that happen together, in each of their partitions.
+func (r *request) replyWithAll(ops []kv.Op, render func(*reply.Writer, *request)) {
+	r.call.Ops, r.render = ops, render
+	if !r.split {
+		r.addCall(&r.call)
+		return
+	}
+	r.partitions = r.conn.server.config.Store.Map().Partitions()
+	calls := map[int]*client.Call{}
+	for _, op := range ops {
+		p := ring.Partition(ring.Slot(op.Key), r.partitions)
+		if calls[p] == nil {
+			calls[p] = &client.Call{Partition: p}
+			r.addCall(calls[p])
+		}
+		calls[p].Ops = append(calls[p].Ops, op)
+	}
+}
+
+// joinResults puts the results of the calls of a split request into the order of its operations.
+func (r *request) joinResults() {
+	results := map[int][]kv.Result{}
+	for _, call := range r.calls {
+		results[call.Partition] = call.Results
+	}
+	for i := range r.call.Ops {
+		p := ring.Partition(ring.Slot(r.call.Ops[i].Key), r.partitions)
+		r.call.Results, results[p] = append(r.call.Results, results[p][0]), results[p][1:]
+	}
 }
 
 // addCall adds a call, which is submitted with the pipeline.
@@ -112,6 +152,24 @@ func (r *request) addCall(call *client.Call) {
 	call.Stream, call.Done = r.conn.id, r.onDone
 	r.calls = append(r.calls, call)
 	r.pending.Add(1)
+}
+
+var errUnread = errors.New("its reply was dropped, because too many long ones wait for this client")
+
+// limitResults replaces the results of a call by an error if there is no memory for them.
+func (r *request) limitResults(call *client.Call) {
+	bytes := 0
+	for i := range call.Results {
+		bytes += len(call.Results[i].Value)
+	}
+	if bytes < longResultBytes || r.conn.queue.holdResults(r, bytes) {
+		return
+	}
+	failure := &client.Error{Code: client.Overloaded, Err: errUnread}
+	if (kv.Command{Ops: call.Ops}).IsWrite() {
+		failure.Code = client.Unknown
+	}
+	call.Results, call.Err = nil, failure
 }
 
 // callDone counts one call as done. It is called by the store and does not block; the
@@ -127,44 +185,52 @@ func (r *request) callDone() {
 func (r *request) ready() bool { return r.pending.Load() == 0 }
 
 // encodeReply writes the reply of a request that is ready.
-func (r *request) encodeReply(w *encoder) {
+func (r *request) encodeReply(w *reply.Writer) {
 	if r.render == nil {
-		w.buf = append(w.buf, r.out.buf...)
+		w.Buf = append(w.Buf, r.out.Buf...)
 		return
 	}
-	w.resp3 = r.out.resp3
+	w.RESP3 = r.out.RESP3
 	if err := r.err(); err != nil && r.info == nil {
-		w.error(r.explain(err))
+		w.Error(r.explain(err))
 		return
+	}
+	if r.split && r.blocked == nil {
+		r.joinResults()
 	}
 	r.render(w, r)
 }
 
-// err returns the first error of the calls.
+// err returns the first error of the calls. A write to several partitions has had no effect only
+// if it has had none in any.
 func (r *request) err() error {
+	first, effect := r.call.Err, false
 	for _, call := range r.calls {
-		if call.Err != nil {
-			return call.Err
+		if first == nil {
+			first = call.Err
 		}
+		effect = effect || call.Err == nil || errors.Is(call.Err, client.ErrUnknown)
 	}
-	return nil
+	if first == nil || len(r.calls) <= 1 || !effect || !r.spec.Is(redis.Write) {
+		return first
+	}
+	return &client.Error{Code: client.Unknown, Err: fmt.Errorf("in one of its partitions: %w", errors.Unwrap(first))}
 }
 
 // results returns those of the only call.
 func (r *request) results() []kv.Result { return r.call.Results }
 
 // result returns that of the only operation.
-func (r *request) result() kv.Result { return r.call.Results[0] }
+func (r *request) result() *kv.Result { return &r.call.Results[0] }
 
 // Error texts that clients know from Redis.
 const (
-	crossSlot    = "CROSSSLOT Keys in request don't hash to the same slot"
-	syntaxError  = "ERR syntax error"
-	notAnInteger = "ERR value is not an integer or out of range"
-	overflow     = "ERR increment or decrement would overflow"
-	stillLoading = "LOADING Understudy is loading the dataset of this node"
-	noMap        = "CLUSTERDOWN The map of the cluster is not known yet; nothing happened"
-	noMemory     = "OVERLOADED this node is receiving as many commands as it has memory for; " +
+	crossSlot      = "CROSSSLOT Keys in request don't hash to the same slot"
+	crossPartition = crossSlot + ": give them a common hash tag, as in {user1}name, or create the cluster with --partitions 1"
+	outOfMemory    = "OOM command not allowed when used memory > 'maxmemory'."
+	stillLoading   = "LOADING Understudy is loading the dataset of this node"
+	noMap          = "CLUSTERDOWN The map of the cluster is not known yet; nothing happened"
+	noMemory       = "OVERLOADED this node is receiving as many commands as it has memory for; " +
 		"nothing happened, so it may be tried again, later and more slowly"
 )
 
@@ -206,24 +272,22 @@ func (r *request) explain(err error) string {
 	}
 }
 
-// unknownCommand is the error for a command that is not in the table.
-func unknownCommand(args [][]byte) string {
-	var shown strings.Builder
-	for _, arg := range args[1:] {
-		if shown.Len() >= maxShownBytes {
-			break
-		}
-		fmt.Fprintf(&shown, "'%.*s' ", maxShownBytes-shown.Len(), arg)
-	}
-	return fmt.Sprintf("ERR unknown command '%s', with args beginning with: %s", truncate(args[0]), shown.String())
-}
-
 // isBrowser reports whether a web page may have made a browser connect: then what follows may be
 // commands that the user of the browser does not know of.
-func isBrowser(command []byte) bool { return equalFold(command, "post") || equalFold(command, "host:") }
+func isBrowser(command []byte) bool {
+	return redis.EqualFold(command, "post") || redis.EqualFold(command, "host:")
+}
 
 // maxShownBytes is how much of what a client sent is repeated in an error.
 const maxShownBytes = 128
 
 // truncate returns an argument for an error.
 func truncate(arg []byte) string { return string(arg[:min(len(arg), maxShownBytes)]) }
+
+// writeTexts writes an array of bulk strings.
+func writeTexts(w *reply.Writer, texts ...string) {
+	w.Array(len(texts))
+	for _, text := range texts {
+		w.Text(text)
+	}
+}

@@ -90,6 +90,8 @@ type Config struct {
 	Self uint64
 	// Version is of this program, for INFO.
 	Version string
+	// MaxMemory is the limit of the node in bytes, or zero, for INFO and CONFIG GET.
+	MaxMemory int64
 	// Log may be nil.
 	Log *slog.Logger
 	// Loading reports whether the node still reads its data from disk. Nil stands for never.
@@ -123,6 +125,9 @@ type Config struct {
 	// MaxTotalUnreadBytes is the same of all clients together: by default 1 GiB, or a quarter of
 	// the memory limit of the Go runtime if that is less.
 	MaxTotalUnreadBytes int
+	// MaxResultBytes is how many bytes of results may wait behind those replies, for one client half of
+	// it. The default is that of MaxTotalUnreadBytes. Beyond it commands are answered with an error.
+	MaxResultBytes int
 	// MemoryTimeout is how long a connection waits for memory for a command that it is
 	// about to receive, or for replies that its client does not take: 2 seconds by default.
 	// It may hold memory for the beginning of that command, for which others may wait, so it
@@ -147,7 +152,9 @@ func (c Config) withDefaults() Config {
 	orDefault(&c.MaxInFlight, 1024)
 	orDefault(&c.MaxInFlightBytes, 32<<20)
 	orDefault(&c.MaxTotalInFlightBytes, 256<<20)
-	orDefault(&c.MaxTotalUnreadBytes, int(min(1<<30, debug.SetMemoryLimit(-1)/4)))
+	forReplies := int(min(1<<30, debug.SetMemoryLimit(-1)/4))
+	orDefault(&c.MaxTotalUnreadBytes, forReplies)
+	orDefault(&c.MaxResultBytes, forReplies)
 	orDefault(&c.MaxUnreadBytes, min(512<<20, c.MaxTotalUnreadBytes))
 	orDefault(&c.MemoryTimeout, 2*time.Second)
 	orDefault(&c.WriteTimeout, 30*time.Second)
@@ -166,6 +173,7 @@ type Server struct {
 	config     Config
 	started    time.Time
 	cursors    cursors
+	settings   settings
 	leaders    leaderHistory
 	tlsWarning sync.Once
 
@@ -174,15 +182,17 @@ type Server struct {
 	inFlight      budget // for commands
 	longValues    budget
 	unreadReplies budget
+	resultBytes   atomic.Int64 // see queue.holdResults
 
 	lastID   atomic.Uint64 // of connections
-	accepted atomic.Uint64
-	rejected atomic.Uint64
-	commands atomic.Uint64
-	received atomic.Uint64 // bytes
-	sent     atomic.Uint64 // bytes
-	hits     atomic.Uint64 // reads of keys that were there
-	misses   atomic.Uint64 // reads of absent keys
+	blocked  atomic.Int64  // connections that wait for an element
+	accepted counter
+	rejected counter
+	commands counter
+	received counter // bytes
+	sent     counter // bytes
+	hits     counter // reads of keys that were there
+	misses   counter // reads of absent keys
 
 	mu              sync.Mutex
 	listeners       map[net.Listener]struct{}
@@ -198,6 +208,7 @@ func New(c Config) *Server {
 	return &Server{
 		config:          c,
 		started:         time.Now(),
+		settings:        settings{list: defaultSettings(c)},
 		cursors:         newCursors(),
 		longValues:      budget{free: maxLongBytes},
 		inFlight:        budget{free: int64(c.MaxTotalInFlightBytes)},

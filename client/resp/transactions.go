@@ -8,24 +8,27 @@ import (
 
 	"github.com/understudy-kv/understudy/client"
 	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/redis"
+	"github.com/understudy-kv/understudy/kv/reply"
 	"github.com/understudy-kv/understudy/ring"
 )
 
 // A transaction is what a connection has sent since MULTI. Nothing of it is sent to the
 // store before EXEC, and then all of it as one call: it takes effect at one moment or not
-// at all. So its keys lie in one slot.
+// at all. So its keys lie in one partition.
 type transaction struct {
 	commands []*request // with the operations that they consist of
 	ops      int
-	bytes    int    // of arguments
-	slot     uint16 // of all keys
-	keyed    bool   // there is a key
+	bytes    int // of arguments
+	location
+	// barrier says that a command is not about certain keys, but about all, or about the server.
+	barrier bool
 	// failure is the first error that a command was answered with; then EXEC runs nothing,
 	// and no command is kept.
 	failure string
 
-	// watched are the keys whose versions are read behind the operations of the commands.
-	watched []watchedKey
+	// guards are the operations of the call before those of the commands.
+	guards []kv.Op
 }
 
 // A watched key has changed if its version has: zero stands for an absent key.
@@ -62,7 +65,7 @@ func multi(r *request) {
 		c.tx.abort(c.watch.failure)
 	}
 	c.queued.Store(0)
-	r.out.ok()
+	r.out.OK()
 }
 
 // DISCARD
@@ -72,7 +75,7 @@ func discard(r *request) {
 		return
 	}
 	r.conn.endTransaction()
-	r.out.ok()
+	r.out.OK()
 }
 
 // endTransaction makes the connection as it was before MULTI and WATCH.
@@ -111,13 +114,13 @@ func (t *transaction) abort(reason string) {
 func (c *conn) reject(r *request, reason string) {
 	switch {
 	case c.tx == nil:
-	case r.spec != nil && r.spec.name == "exec":
+	case r.spec != nil && r.spec.Name == "exec":
 		c.endTransaction()
-		reason = "EXECABORT Transaction discarded because of: " + strings.TrimPrefix(reason, "ERR ")
+		reason = execRefused(reason)
 	default:
 		c.tx.abort(reason)
 	}
-	if r.spec != nil && r.spec.name == "watch" {
+	if r.spec != nil && r.spec.Name == "watch" {
 		c.watch.failure = reason
 	}
 	r.fail(reason)
@@ -131,23 +134,27 @@ func (c *conn) queueCommand(r *request) {
 		return
 	}
 	c.queued.Add(1)
-	r.out.status("QUEUED")
+	r.out.Status("QUEUED")
 }
 
 // addToTransaction returns the error if a command cannot be part of the transaction.
 func (c *conn) addToTransaction(r *request) (problem string) {
 	t := c.tx
 	switch {
-	case r.spec.flags&nomulti != 0:
+	case r.spec.Is(nomulti):
+		return notInMulti
+	case r.spec.Is(barrier) && r.spec.usesStore() && c.server.config.Store.Map().Partitions() != 1:
 		return notInMulti
 	case t.failure != "":
 		return ""
-	case r.spec.first > 0 && t.keyed && r.slot != t.slot:
-		return crossSlot
+	case r.keyed:
+		if problem = c.include(&t.location, r.slot); problem != "" {
+			return problem
+		}
 	}
 	part := newRequest(c, r.spec, r.args)
 	part.bytes = r.bytes
-	if r.spec.first == 0 {
+	if !r.spec.usesStore() {
 		part.args = slices.Clone(r.args) // it runs with EXEC
 	} else if problem = part.prepare(); problem != "" {
 		part.recycle()
@@ -156,9 +163,7 @@ func (c *conn) addToTransaction(r *request) (problem string) {
 	t.commands = append(t.commands, part)
 	t.ops += max(len(part.call.Ops), 1)
 	t.bytes += part.bytes
-	if r.spec.first > 0 {
-		t.slot, t.keyed = r.slot, true
-	}
+	t.barrier = t.barrier || !r.keyed
 	switch {
 	case t.ops > kv.MaxOps || t.bytes > maxTransactionBytes:
 		return transactionTooLarge
@@ -168,14 +173,14 @@ func (c *conn) addToTransaction(r *request) (problem string) {
 	return ""
 }
 
-// prepare turns a command with keys into its operations, or returns the error. Errors that Redis
+// prepare turns a command into its operations, or returns the error. Errors that Redis
 // finds when it runs the command are for the reply to EXEC.
 func (r *request) prepare() (problem string) {
 	r.spec.run(r)
 	r.args = nil
 	r.pending.Store(0) // its operations are those of EXEC
 	if r.unsupported {
-		return string(bytes.TrimSpace(r.out.buf[1:]))
+		return errorText(r.out.Buf)
 	}
 	for i := range r.call.Ops {
 		if err := r.call.Ops[i].Validate(); err != nil {
@@ -185,115 +190,158 @@ func (r *request) prepare() (problem string) {
 	return ""
 }
 
+// errorText returns the text of an encoded error.
+func errorText(encoded []byte) string { return string(bytes.TrimSpace(encoded[1:])) }
+
+// execRefused is the reply of an EXEC that has done nothing for a reason of its own.
+func execRefused(reason string) string {
+	return "EXECABORT Transaction discarded because of: " + strings.TrimPrefix(reason, "ERR ")
+}
+
 // EXEC
 func exec(r *request) {
 	c := r.conn
-	t, watch := c.tx, c.watch
+	t, watched := c.tx, c.watch.keys
 	if t == nil {
 		r.fail("ERR EXEC without MULTI")
 		return
 	}
 	c.forgetTransaction()
-	if t.failure == "" {
-		t.guardWrites(watch.keys)
+	for _, w := range watched {
+		if problem := c.include(&t.location, ring.Slot(w.key)); problem != "" {
+			t.abort(problem)
+		}
+	}
+	ops := t.operations(watched, c.server.config.Store.Map().Level)
+	if len(ops) > kv.MaxOps {
+		t.abort(transactionTooLarge)
 	}
 	if t.failure != "" {
 		r.fail(execAborted + t.failure)
 		return
 	}
-	ops := make([]kv.Op, 0, t.ops+len(t.watched))
+	r.tx, r.location, r.bytes = t, t.location, r.bytes+t.bytes
 	for _, part := range t.commands {
-		if part.spec.first == 0 {
-			part.out.resp3 = c.options.resp3
-			part.spec.run(part)
-			part.args = nil
-		}
+		r.weight = max(r.weight, part.weight)
+	}
+	if len(ops) > 0 && !t.barrier {
+		r.replyWithAll(ops, renderExec)
+		return
+	}
+	// Commands of the server take effect only if the others have.
+	if len(ops) > 0 && !c.await(r, ops) {
+		return
+	}
+	r.render = renderExec
+	if r.call.Err == nil && !r.watchFailed() && r.abortedBy() == nil {
+		r.runServerCommands()
+	}
+}
+
+// operations returns the call of the transaction in a cluster of the given level: its guards, then
+// the operations of its commands.
+func (t *transaction) operations(watched []watchedKey, level uint64) []kv.Op {
+	ops := append(make([]kv.Op, 0, 1+len(watched)+t.ops), kv.Op{Kind: kv.Begin})
+	for _, w := range watched {
+		ops = append(ops, kv.Op{Kind: kv.Require, Key: w.key, Version: w.version})
+	}
+	t.guards = ops
+	for _, part := range t.commands {
 		ops = append(ops, part.call.Ops...)
 	}
-	for _, w := range t.watched {
-		ops = append(ops, kv.Op{Kind: kv.Exists, Key: w.key})
+	if len(ops) == 1 {
+		t.guards = nil
+		return nil
 	}
-	r.tx, r.slot, r.bytes = t, t.slot, r.bytes+t.bytes
-	r.render = renderExec
-	if len(ops) > 0 {
-		r.replyWithAll(ops, renderExec)
-	}
-}
-
-// guardWrites makes t run only if no watched key has changed. A store has conditions on single
-// writes and none on a whole command, so there can be one write at most, to the only key
-// that is watched. Where nothing is written it is enough to look at the versions.
-func (t *transaction) guardWrites(keys []watchedKey) {
-	if len(keys) == 0 {
-		return
-	}
-	var write *kv.Op
-	writes := 0
-	for _, part := range t.commands {
-		for i := range part.call.Ops {
-			if op := &part.call.Ops[i]; op.IsWrite() {
-				write, writes = op, writes+1
-			}
+	if level < kv.TypesLevel || len(ops) > kv.MaxOps {
+		commands := ops[len(t.guards):]
+		if guards, ok := firstLevelGuards(watched, commands); ok {
+			t.guards = guards
+			return slices.Concat(guards, commands)
 		}
 	}
+	if i := slices.IndexFunc(ops, func(o kv.Op) bool { return len(o.Key) > 0 }); i >= 0 {
+		ops[0].Key = ops[i].Key
+	}
+	return ops
+}
+
+// firstLevelGuards does without [kv.Begin] and [kv.Require], if it can. Where nothing is written it
+// is enough to read the versions. One write to the only watched key gets a condition instead.
+func firstLevelGuards(watched []watchedKey, ops []kv.Op) (guards []kv.Op, ok bool) {
+	write := slices.IndexFunc(ops, kv.Op.IsWrite)
 	switch {
-	case writes == 0 && t.ops+len(keys) <= kv.MaxOps:
-		t.readVersions(keys)
-	case writes == 1 && len(keys) == 1 && bytes.Equal(write.Key, keys[0].key) && write.If == kv.Always:
-		write.If, write.Version = kv.IfVersion, keys[0].version
-	default:
-		t.abort("ERR after WATCH a transaction can have one write, without a condition, to the only watched key")
-	}
-}
-
-// readVersions has the transaction read the versions of watched keys.
-func (t *transaction) readVersions(keys []watchedKey) {
-	for _, w := range keys {
-		slot := ring.Slot(w.key)
-		if t.keyed && slot != t.slot {
-			t.abort(crossSlot)
-			return
+	case kv.Command{Ops: ops}.Level() > kv.FirstLevel:
+		return nil, false
+	case write < 0 || len(watched) == 0:
+		for _, w := range watched {
+			guards = append(guards, kv.Op{Kind: kv.Exists, Key: w.key, Version: w.version})
 		}
-		t.slot, t.keyed = slot, true
+		return guards, true
+	case len(watched) > 1 || slices.ContainsFunc(ops[write+1:], kv.Op.IsWrite) ||
+		!bytes.Equal(ops[write].Key, watched[0].key) || ops[write].If != kv.Always:
+		return nil, false
 	}
-	t.watched = keys
+	ops[write].If, ops[write].Version = kv.IfVersion, watched[0].version
+	return nil, true
 }
 
-// renderExec writes the replies of all commands, or null if a watched key has changed.
-func renderExec(w *encoder, r *request) {
-	results, resp3 := r.call.Results, w.resp3
-	if r.tx.watchFailed(results) {
-		w.nullArray()
-		return
-	}
-	w.array(len(r.tx.commands))
+// runServerCommands runs the commands of a transaction that have no operations.
+func (r *request) runServerCommands() {
+	replyBytes := 0
 	for _, part := range r.tx.commands {
-		n := len(part.call.Ops)
-		part.call.Results, results = results[:n:n], results[n:]
-		if part.spec.first > 0 {
-			part.out.resp3 = resp3
+		switch {
+		case part.spec.usesStore():
+		case replyBytes > kv.MaxReplyBytes:
+			part.fail(redis.ReplyTooLong)
+		default:
+			part.out.RESP3 = r.conn.options.resp3
+			part.spec.run(part)
+			replyBytes += len(part.out.Buf)
+			r.closeAfter = r.closeAfter || part.closeAfter
 		}
-		part.encodeReply(w)
+	}
+	r.bytes += replyBytes
+}
+
+// renderExec writes the replies of all commands, or why none has taken effect.
+func renderExec(w *reply.Writer, r *request) {
+	switch cause := r.abortedBy(); {
+	case r.watchFailed():
+		w.NullArray()
+	case cause != nil && len(cause.Value) > 0:
+		w.Error(execRefused(errorText(cause.Value)))
+	case cause != nil:
+		w.Error(execRefused(codeError(cause.Code)))
+	default:
+		results := r.results()[len(r.tx.guards):]
+		w.Array(len(r.tx.commands))
+		for _, part := range r.tx.commands {
+			n := len(part.call.Ops)
+			part.call.Results, results = results[:n:n], results[n:]
+			part.encodeReply(w)
+		}
 	}
 }
 
-// watchFailed reports whether a watched key has changed.
-func (t *transaction) watchFailed(results []kv.Result) bool {
-	seen := results[len(results)-len(t.watched):]
-	for i, w := range t.watched {
-		if seen[i].Version != w.version {
+// watchFailed reports whether a watched key had changed before EXEC.
+func (r *request) watchFailed() bool {
+	for i := range r.call.Ops {
+		op, result := &r.call.Ops[i], &r.call.Results[i]
+		guards := i < len(r.tx.guards) && result.Code != kv.Aborted
+		if guards && result.Version != op.Version || op.If == kv.IfVersion && result.Code == kv.Mismatch {
 			return true
 		}
 	}
-	for _, part := range t.commands {
-		for i := range part.call.Ops {
-			if part.call.Ops[i].If == kv.IfVersion && results[i].Code == kv.Mismatch {
-				return true
-			}
-		}
-		results = results[len(part.call.Ops):]
-	}
 	return false
+}
+
+// abortedBy returns the result for which the store has undone the transaction, or nil.
+func (r *request) abortedBy() *kv.Result {
+	if i := slices.IndexFunc(r.results(), func(r kv.Result) bool { return r.Code != kv.Aborted }); i > 0 {
+		return &r.results()[i]
+	}
+	return nil
 }
 
 // WATCH key [key ...]
@@ -311,29 +359,22 @@ func watchKeys(r *request) {
 		c.failWatch(r, transactionTooLarge)
 		return
 	}
-	call := client.Call{Ops: make([]kv.Op, 0, len(keys))}
+	ops := make([]kv.Op, 0, len(keys))
 	for _, key := range keys {
-		call.Ops = append(call.Ops, kv.Op{Kind: kv.Exists, Key: bytes.Clone(key)})
+		ops = append(ops, kv.Op{Kind: kv.Exists, Key: bytes.Clone(key)})
 	}
-	done := make(chan struct{})
-	call.Done = func(*client.Call) { close(done) }
-	c.server.config.Store.Submit([]*client.Call{&call})
-	select {
-	case <-done:
-	case <-c.queue.abandoned:
-		c.closing = true
+	if !c.await(r, ops) {
 		return
 	}
-	if call.Err != nil {
-		r.call.Ops = call.Ops // which the error names
+	if r.call.Err != nil {
 		r.alone = true
-		c.failWatch(r, r.explain(call.Err))
+		c.failWatch(r, r.explain(r.call.Err))
 		return
 	}
-	for i := range call.Ops {
-		c.watch.add(watchedKey{call.Ops[i].Key, call.Results[i].Version})
+	for i, result := range r.results() {
+		c.watch.add(watchedKey{ops[i].Key, result.Version})
 	}
-	r.out.ok()
+	r.out.OK()
 }
 
 // failWatch refuses a WATCH, and with it the next transaction.
@@ -352,5 +393,5 @@ func (w *watch) add(key watchedKey) {
 // UNWATCH
 func unwatch(r *request) {
 	r.conn.watch = watch{}
-	r.out.ok()
+	r.out.OK()
 }

@@ -63,15 +63,13 @@ func TestErrorsThatAbortATransaction(t *testing.T) {
 	for command, reason := range map[string]string{
 		"FOO x":                     "ERR unknown command 'FOO', with args beginning with: 'x' ",
 		"SET {t}b":                  "ERR wrong number of arguments for 'set' command",
-		"SET b 1":                   crossSlot,
-		"DEL {t}b b":                crossSlot,
-		"SET {t}b 1 EX 10":          "ERR keys do not expire yet: SET without EX",
+		"SET b 1":                   crossPartition,
+		"DEL {t}b b":                crossPartition,
 		"KEYS *":                    notInMulti,
 		"SCAN 0":                    notInMulti,
 		"DBSIZE":                    notInMulti,
 		"INFO":                      notInMulti,
 		"CLIENT REPLY OFF":          notInMulti,
-		"LPUSH {t}l x":              "ERR unknown command 'LPUSH', with args beginning with: '{t}l' 'x' ",
 		"GET {t}" + long(16384):     fmt.Sprintf("ERR GET %q… (16387 bytes): kv: key of 16387 bytes, 16384 are allowed; it can never take effect as it is", "{t}"+long(61)),
 		"DEL" + manyKeys(kv.MaxOps): transactionTooLarge,
 	} {
@@ -121,20 +119,18 @@ func TestATransactionIsOneCall(t *testing.T) {
 
 func TestWatchGuardsWhatItCan(t *testing.T) {
 	for name, row := range map[string]struct{ before, between, after, want string }{
-		"unchanged": {"WATCH k", "", "SET k 2", "*1\r\n+OK\r\n"},
-		"changed":   {"WATCH k", "SET k 1", "SET k 2", "*-1\r\n"},
-		"created":   {"DEL k\r\nWATCH k", "SET k 1", "INCR k", "*-1\r\n"},
-		"deleted":   {"WATCH k", "DEL k", "APPEND k x", "*-1\r\n"},
-		"unwatched": {"WATCH k\r\nUNWATCH", "SET k 1", "SET k 2", "*1\r\n+OK\r\n"},
-		"discarded": {"WATCH k\r\nMULTI\r\nDISCARD", "SET k 1", "SET k 2", "*1\r\n+OK\r\n"},
-		"read":      {"WATCH k {k}b", "", "GET k", "*1\r\n$1\r\n0\r\n"},
-		"read late": {"WATCH k {k}b", "SET {k}b 1", "GET k", "*-1\r\n"},
-		"no keys":   {"WATCH k", "SET k 1", "PING", "*-1\r\n"},
-		"two writes": {"WATCH k", "", "SET k 2\r\nSET {k}b 2",
-			"-" + execAborted + "ERR after WATCH a transaction can have one write, without a condition, to the only watched key\r\n"},
-		"another key": {"WATCH k", "", "SET {k}b 2",
-			"-" + execAborted + "ERR after WATCH a transaction can have one write, without a condition, to the only watched key\r\n"},
-		"refused": {"WATCH k other", "", "SET k 2", "-" + execAborted + crossSlot + "\r\n"},
+		"unchanged":   {"WATCH k", "", "SET k 2", "*1\r\n+OK\r\n"},
+		"changed":     {"WATCH k", "SET k 1", "SET k 2", "*-1\r\n"},
+		"created":     {"DEL k\r\nWATCH k", "SET k 1", "INCR k", "*-1\r\n"},
+		"deleted":     {"WATCH k", "DEL k", "APPEND k x", "*-1\r\n"},
+		"unwatched":   {"WATCH k\r\nUNWATCH", "SET k 1", "SET k 2", "*1\r\n+OK\r\n"},
+		"discarded":   {"WATCH k\r\nMULTI\r\nDISCARD", "SET k 1", "SET k 2", "*1\r\n+OK\r\n"},
+		"read":        {"WATCH k {k}b", "", "GET k", "*1\r\n$1\r\n0\r\n"},
+		"read late":   {"WATCH k {k}b", "SET {k}b 1", "GET k", "*-1\r\n"},
+		"no keys":     {"WATCH k", "SET k 1", "PING", "*-1\r\n"},
+		"two writes":  {"WATCH k", "", "SET k 2\r\nSET {k}b 2", "*2\r\n+OK\r\n+OK\r\n"},
+		"another key": {"WATCH k", "", "SET {k}b 2", "*1\r\n+OK\r\n"},
+		"refused":     {"WATCH k other", "", "SET k 2", "-" + execAborted + crossPartition + "\r\n"},
 	} {
 		_, address := start(t, Config{})
 		one, other := talk{t: t, socket: dial(t, address)}, talk{t: t, socket: dial(t, address)}
@@ -160,7 +156,7 @@ func TestWatchGuardsWhatItCan(t *testing.T) {
 
 func TestAFailureOfTheStoreIsThatOfTheWholeTransaction(t *testing.T) {
 	f := newFake()
-	f.verdict = failing(kv.Put, client.Unknown)
+	f.verdict = failing(kv.Begin, client.Unknown)
 	_, address := start(t, Config{Store: f})
 	got := exchange(t, address, "MULTI\r\nSET k 1\r\nEXEC\r\n")
 	if want := "+OK\r\n+QUEUED\r\n-UNKNOWN EXEC \"k\": cause; it may or may not take effect, so look before trying again\r\n"; got != want {
@@ -210,7 +206,7 @@ func TestGoRedisRunsTransactions(t *testing.T) {
 	}
 	_, err = c.TxPipelined(ctx, func(p redis.Pipeliner) error {
 		p.Incr(ctx, "k")
-		p.LPush(ctx, "k", "x")
+		p.Publish(ctx, "k", "x")
 		return nil
 	})
 	if n, _ := c.Get(ctx, "k").Int(); n != 2 || err == nil {
@@ -247,11 +243,11 @@ func TestMovedAbortsATransaction(t *testing.T) {
 	}
 }
 
-func TestALongValueInATransactionIsAnErrorInItsPlace(t *testing.T) {
+func TestALongValueUndoesATransaction(t *testing.T) {
 	_, address := start(t, Config{})
-	request := "SETRANGE k 8388607 x\r\nAPPEND k x\r\nMULTI\r\nINCR {k}n\r\nGET k\r\nSTRLEN k\r\nEXEC\r\n"
-	want := ":8388608\r\n:8388609\r\n+OK\r\n+QUEUED\r\n+QUEUED\r\n+QUEUED\r\n*3\r\n:1\r\n" +
-		"-ERR not done: the value has more than 8388608 bytes; GET and GETRANGE return such values, outside of MULTI\r\n:8388609\r\n"
+	request := "SETRANGE k 8388607 x\r\nAPPEND k x\r\nMULTI\r\nINCR {k}n\r\nGET k\r\nSTRLEN k\r\nEXEC\r\nEXISTS {k}n\r\n"
+	want := ":8388608\r\n:8388609\r\n+OK\r\n+QUEUED\r\n+QUEUED\r\n+QUEUED\r\n-EXECABORT Transaction discarded because of: " +
+		"not done: the value has more than 8388608 bytes; GET and GETRANGE return such values, outside of MULTI\r\n:0\r\n"
 	if got := exchange(t, address, request); got != want {
 		t.Errorf("%.400q, want %q", got, want)
 	}

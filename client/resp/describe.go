@@ -1,0 +1,270 @@
+package resp
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/understudy-kv/understudy/kv/redis"
+)
+
+// COMMAND
+func commandRoot(r *request) {
+	if len(r.args) > 1 {
+		help(r)
+		return
+	}
+	commandAll(r)
+}
+
+func commandAll(r *request) {
+	r.out.Array(len(table))
+	for _, c := range table {
+		r.encodeCommand(c)
+	}
+}
+
+// COMMAND COUNT
+func commandCount(r *request) { r.out.Integer(int64(len(table))) }
+
+// COMMAND LIST
+func commandList(r *request) {
+	r.out.Array(len(table))
+	for _, c := range table {
+		r.out.Text(c.Name)
+	}
+}
+
+// COMMAND INFO [name ...]
+func commandInfo(r *request) {
+	if len(r.args) == 2 {
+		commandAll(r)
+		return
+	}
+	r.out.Array(len(r.args) - 2)
+	for _, name := range r.args[2:] {
+		if c := lookupName(name); c != nil {
+			r.encodeCommand(c)
+		} else {
+			r.out.Null()
+		}
+	}
+}
+
+// COMMAND DOCS [name ...]
+func commandDocs(r *request) {
+	list := table
+	if len(r.args) > 2 {
+		list = nil
+		for _, name := range r.args[2:] {
+			if c := lookupName(name); c != nil {
+				list = append(list, c)
+			}
+		}
+	}
+	r.encodeDocs(list)
+}
+
+// COMMAND GETKEYS command [arg ...]
+func commandGetKeys(r *request) {
+	args := r.args[2:]
+	c := lookup(args)
+	switch {
+	case c == nil:
+		r.fail("ERR Invalid command specified")
+	case c.Keys == redis.KeySpec{}:
+		r.fail("ERR The command has no key arguments")
+	case !c.Accepts(len(args)):
+		r.fail("ERR Invalid number of arguments specified for command")
+	default:
+		if keys := slices.Collect(c.Keys.In(args)); len(keys) > 0 {
+			renderList(&r.out, keys)
+		} else {
+			r.fail("ERR Invalid arguments specified for command")
+		}
+	}
+}
+
+// ACL CAT [category]
+func aclCat(r *request) {
+	members := map[string][]string{}
+	for _, name := range slices.Sorted(maps.Keys(byName)) {
+		for _, category := range byName[name].categories() {
+			members[category[1:]] = append(members[category[1:]], name)
+		}
+	}
+	switch last := truncate(r.args[len(r.args)-1]); {
+	case len(r.args) == 2:
+		writeTexts(&r.out, slices.Sorted(maps.Keys(members))...)
+	case len(r.args) > 3:
+		r.fail(r.subcommandSyntaxError())
+	case members[strings.ToLower(last)] == nil:
+		r.fail("ERR Unknown category '" + last + "'")
+	default:
+		writeTexts(&r.out, members[strings.ToLower(last)]...)
+	}
+}
+
+// lookupName returns the command, or container|subcommand, of that name, or nil.
+func lookupName(name []byte) *command {
+	if len(name) > 2*maxCommandName {
+		return nil
+	}
+	return byName[strings.ToLower(string(name))]
+}
+
+// encodeCommand writes what COMMAND INFO tells about a command.
+func (r *request) encodeCommand(c *command) {
+	w := &r.out
+	w.Array(10)
+	w.Text(c.Name)
+	w.Integer(int64(c.Arity))
+	r.encodeNames(c.flagNames())
+	w.Integer(int64(c.Keys.First))
+	w.Integer(int64(c.Keys.Last))
+	w.Integer(int64(c.Keys.Step))
+	r.encodeNames(c.categories())
+	w.Array(0) // tips
+	r.encodeKeySpecs(c)
+	w.Array(len(c.subs))
+	for _, sub := range c.subs {
+		r.encodeCommand(sub)
+	}
+}
+
+func (r *request) encodeNames(names []string) {
+	r.out.Set(len(names))
+	for _, name := range names {
+		r.out.Status(name)
+	}
+}
+
+// redisFlags are the flags that Redis has, in its order, with the ACL categories that they imply.
+var redisFlags = []struct {
+	flag           redis.Flags
+	name, category string
+}{
+	{redis.Write, "write", "@write"},
+	{redis.ReadOnly, "readonly", "@read"},
+	{redis.DenyOOM, "denyoom", ""},
+	{redis.NoScript, "noscript", ""},
+	{redis.Blocking, "blocking", "@blocking"},
+	{loading, "loading", ""},
+	{stale, "stale", ""},
+	{redis.Fast, "fast", "@fast"},
+	{noauth, "no_auth", ""},
+	{nomulti, "no_multi", ""},
+}
+
+func (c *command) flagNames() (names []string) {
+	for _, f := range redisFlags {
+		if c.Is(f.flag) {
+			names = append(names, f.name)
+		}
+	}
+	if c.Keys.CountAt > 0 {
+		names = append(names, "movablekeys")
+	}
+	return names
+}
+
+// groupCategories holds the ACL categories that are not called as their groups are.
+var groupCategories = map[string]string{"generic": "keyspace", "sorted-set": "sortedset", "transactions": "transaction"}
+
+// categories are the ACL categories of a command.
+func (c *command) categories() []string {
+	list := []string{"@" + cmp.Or(groupCategories[c.Group], c.Group)}
+	for _, f := range redisFlags {
+		if c.Is(f.flag) && f.category != "" {
+			list = append(list, f.category)
+		}
+	}
+	if !c.Is(redis.Fast) {
+		list = append(list, "@slow")
+	}
+	return list
+}
+
+// encodeKeySpecs writes where the keys are, in the notation of Redis 7.
+func (r *request) encodeKeySpecs(c *command) {
+	w, keys, access := &r.out, c.Keys, "RO"
+	if c.Is(redis.Write) {
+		access = "RW"
+	}
+	beginAt := func(index int) {
+		w.Map(3)
+		w.Text("flags")
+		r.encodeNames([]string{access})
+		w.Text("begin_search")
+		r.encodeKeySpec("index", []string{"index"}, []int{index})
+		w.Text("find_keys")
+	}
+	w.Array(min(keys.First, 1) + min(keys.CountAt, 1))
+	if keys.First > 0 {
+		if keys.Last > 0 {
+			keys.Last -= keys.First // counted from the first key
+		}
+		beginAt(keys.First)
+		r.encodeKeySpec("range", []string{"lastkey", "keystep", "limit"}, []int{keys.Last, keys.Step, 0})
+	}
+	if keys.CountAt > 0 {
+		beginAt(keys.CountAt)
+		r.encodeKeySpec("keynum", []string{"keynumidx", "firstkey", "keystep"}, []int{0, 1, 1})
+	}
+}
+
+func (r *request) encodeKeySpec(kind string, names []string, values []int) {
+	w := &r.out
+	w.Map(2)
+	w.Text("type")
+	w.Text(kind)
+	w.Text("spec")
+	w.Map(len(names))
+	for i, name := range names {
+		w.Text(name)
+		w.Integer(int64(values[i]))
+	}
+}
+
+// encodeDocs writes what COMMAND DOCS tells about commands.
+func (r *request) encodeDocs(list []*command) {
+	w := &r.out
+	w.Map(len(list))
+	for _, c := range list {
+		w.Text(c.Name)
+		fields := 2
+		if c.Usage != "" {
+			fields++
+		}
+		if len(c.subs) > 0 {
+			fields++
+		}
+		w.Map(fields)
+		w.Text("summary")
+		w.Text(c.Summary)
+		w.Text("group")
+		w.Text(c.Group)
+		if c.Usage != "" {
+			r.encodeUsage(c)
+		}
+		if len(c.subs) > 0 {
+			w.Text("subcommands")
+			r.encodeDocs(c.subs)
+		}
+	}
+}
+
+// encodeUsage writes the arguments as if they were one, which redis-cli shows as it is.
+func (r *request) encodeUsage(c *command) {
+	w := &r.out
+	w.Text("arguments")
+	w.Array(1)
+	w.Map(3)
+	w.Text("name")
+	w.Text(c.Usage)
+	w.Text("type")
+	w.Text("string")
+	w.Text("display_text")
+	w.Text(c.Usage)
+}

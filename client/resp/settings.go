@@ -1,0 +1,162 @@
+package resp
+
+import (
+	"bytes"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+
+	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/redis"
+)
+
+// A setting is a parameter of Redis that tools read or set.
+type setting struct {
+	name, value string
+	// fixed says why the value cannot be another. Where it is empty the parameter tunes a part of
+	// Redis that is not there, which no reply depends on: its value is kept and has no effect.
+	fixed string
+}
+
+// settings are those of one server, until it ends. They are safe for concurrent use.
+type settings struct {
+	mu   sync.Mutex
+	list []setting // replaced, never changed
+}
+
+func defaultSettings(c Config) []setting {
+	const (
+		durable   = "every write is synced on a majority of its replicas"
+		immutable = "can't set immutable config"
+		untracked = "durations are in the metrics of the node"
+	)
+	return []setting{
+		{"appendonly", "yes", durable},
+		{"appendfsync", "always", durable},
+		{"cluster-enabled", "yes", immutable},
+		{"databases", "1", immutable},
+		{"latency-monitor-threshold", "0", untracked},
+		{"latency-tracking", "no", untracked},
+		{"maxclients", strconv.Itoa(c.MaxConnections), immutable},
+		{"maxmemory", strconv.FormatInt(c.MaxMemory, 10), "start the node with --max-memory"},
+		{"maxmemory-policy", "noeviction", "keys are never evicted"},
+		{"notify-keyspace-events", "", noMessages},
+		{"proto-max-bulk-len", strconv.Itoa(kv.MaxValueBytes), immutable},
+		{"save", "", noFiles},
+		{"slowlog-log-slower-than", "-1", untracked},
+		{"slowlog-max-len", "0", untracked},
+		{"timeout", strconv.Itoa(int(c.IdleTimeout.Seconds())), immutable},
+
+		{name: "activedefrag", value: "no"},
+		{name: "activerehashing", value: "yes"},
+		{name: "hash-max-listpack-entries", value: "512"},
+		{name: "hash-max-listpack-value", value: "64"},
+		{name: "hz", value: "10"},
+		{name: "lazyfree-lazy-expire", value: "no"},
+		{name: "lazyfree-lazy-server-del", value: "no"},
+		{name: "lazyfree-lazy-user-del", value: "no"},
+		{name: "lazyfree-lazy-user-flush", value: "no"},
+		{name: "list-compress-depth", value: "0"},
+		{name: "list-max-listpack-size", value: "-2"},
+		{name: "set-max-intset-entries", value: "512"},
+		{name: "zset-max-listpack-entries", value: "128"},
+		{name: "zset-max-listpack-value", value: "64"},
+	}
+}
+
+// names returns the name of s, and that which it had before Redis 7 if that is another.
+func (s setting) names() []string {
+	return slices.Compact([]string{s.name, strings.Replace(s.name, "listpack", "ziplist", 1)})
+}
+
+// CONFIG GET pattern [pattern ...]
+func configGet(r *request) {
+	var found []string
+	for _, s := range r.conn.server.settings.all() {
+		for _, name := range s.names() {
+			if matchesAny(r.args[2:], name) {
+				found = append(found, name, s.value)
+			}
+		}
+	}
+	r.out.Map(len(found) / 2)
+	for _, text := range found {
+		r.out.Text(text)
+	}
+}
+
+func (s *settings) all() []setting {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.list
+}
+
+func matchesAny(patterns [][]byte, name string) bool {
+	return slices.ContainsFunc(patterns, func(pattern []byte) bool {
+		return len(pattern) <= maxShownBytes && redis.Match(bytes.ToLower(pattern), name) // longer ones are costly
+	})
+}
+
+// CONFIG SET parameter value [parameter value ...]
+func configSet(r *request) { r.okUnless(r.conn.server.settings.change(r.args[2:])) }
+
+// change sets all parameters, or none and returns the error.
+func (s *settings) change(pairs [][]byte) (problem string) {
+	if len(pairs)%2 != 0 {
+		return redis.SyntaxError
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	list := slices.Clone(s.list)
+	for pair := range slices.Chunk(pairs, 2) {
+		name, value := strings.ToLower(truncate(pair[0])), strings.ToLower(truncate(pair[1]))
+		i := slices.IndexFunc(list, func(s setting) bool { return slices.Contains(s.names(), name) })
+		if i < 0 {
+			return "ERR Unknown option or number of arguments for CONFIG SET - '" + truncate(pair[0]) + "'"
+		}
+		if reason := list[i].check(value); reason != "" {
+			return "ERR CONFIG SET failed (possibly related to argument '" + name + "') - " + reason
+		}
+		list[i].value = value
+	}
+	s.list = list
+	return ""
+}
+
+// check returns why s cannot have a value, or nothing if it can.
+func (s setting) check(value string) (reason string) {
+	_, numeric := redis.ParseInt([]byte(s.value))
+	_, isNumber := redis.ParseInt([]byte(value))
+	switch {
+	case value == s.value:
+	case s.fixed != "":
+		return s.fixed
+	case numeric && !isNumber:
+		return "argument couldn't be parsed into an integer"
+	case !numeric && value != "yes" && value != "no":
+		return "argument must be 'yes' or 'no'"
+	}
+	return ""
+}
+
+// A counter counts since the server started, for metrics, and since CONFIG RESETSTAT, for INFO.
+type counter struct {
+	atomic.Uint64
+	atReset atomic.Uint64
+}
+
+func (c *counter) sinceReset() uint64 {
+	before := c.atReset.Load() // first, or a reset in between makes it the larger
+	return c.Load() - before
+}
+
+// CONFIG RESETSTAT
+func configResetStat(r *request) {
+	s := r.conn.server
+	for _, c := range []*counter{&s.accepted, &s.rejected, &s.commands, &s.received, &s.sent, &s.hits, &s.misses} {
+		c.atReset.Store(c.Load())
+	}
+	r.out.OK()
+}
