@@ -12,6 +12,7 @@ import (
 	"github.com/understudy-kv/understudy/actors/tcp"
 	"github.com/understudy-kv/understudy/client"
 	"github.com/understudy-kv/understudy/client/resp"
+	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/ring"
@@ -233,7 +234,7 @@ func boolValue(is bool) float64 {
 }
 
 // A TimedStore measures how long the commands of Redis clients take in a store: of the calls that
-// come together, as those of a pipeline do, the first.
+// come together, as those of a pipeline do, the first. Blocking commands are left out.
 type TimedStore struct {
 	resp.Store
 	vector        *prometheus.HistogramVec
@@ -252,7 +253,7 @@ func NewTimedStore(store resp.Store) *TimedStore {
 
 // Submit implements [resp.Store].
 func (d *TimedStore) Submit(calls []*client.Call) {
-	if len(calls) > 0 && len(calls[0].Ops) > 0 {
+	if len(calls) > 0 && len(calls[0].Ops) > 0 && !calls[0].Block {
 		d.observe(calls[0])
 	}
 	d.Store.Submit(calls)
@@ -261,7 +262,7 @@ func (d *TimedStore) Submit(calls []*client.Call) {
 // observe replaces the Done of a call until it is called, since the call may be used again.
 func (d *TimedStore) observe(call *client.Call) {
 	to := d.reads
-	if call.Ops[0].IsWrite() {
+	if (kv.Command{Ops: call.Ops}).IsWrite() {
 		to = d.writes
 	}
 	began, done := time.Now(), call.Done

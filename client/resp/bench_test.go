@@ -7,10 +7,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/understudy-kv/understudy/kv/wire"
-
 	"github.com/understudy-kv/understudy/client"
 	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/wire"
 )
 
 // An instant store answers everything at once and alike.
@@ -20,6 +19,8 @@ type instant struct {
 }
 
 func (s *instant) Map() wire.ClusterMap { return s.nodes }
+
+func (s *instant) Unblock(*client.Call) {}
 
 func (s *instant) Submit(calls []*client.Call) {
 	for _, c := range calls {

@@ -43,13 +43,21 @@ const (
 
 // block has the request answered when op has found something, or its time is up.
 func (r *request) block(op kv.Op) {
-	if r.bytes > ownBytes { // it would hold shared memory for as long as it likes
-		r.fail(fmt.Sprintf("ERR a blocking command may have %d bytes, each argument counting %d more", ownBytes, argumentBytes))
+	if _, problem := r.spec.Wait(op.Args); problem != "" {
+		r.fail(problem)
+		return
+	}
+	if r.bytes = op.Bytes(); r.bytes > ownBytes { // it would hold shared memory for as long as it likes
+		r.fail(fmt.Sprintf("ERR a blocking command of %d bytes, %d are allowed", r.bytes, ownBytes))
 		return
 	}
 	b, s := &blockedCall{answered: make(chan struct{})}, r.conn.server
-	b.Ops = []kv.Op{op}
+	b.Ops, b.Block = []kv.Op{op}, true
 	r.addCall(&b.Call)
+	b.Parked = func() {
+		b.parked.Store(true)
+		s.blocked.Add(1)
+	}
 	b.Done = func(*client.Call) {
 		if b.parked.Swap(false) {
 			s.blocked.Add(-1)
@@ -140,6 +148,7 @@ func (s *Server) unblock(b *blockedCall, reason unblockReason) bool {
 	if b == nil || !b.reason.CompareAndSwap(0, int32(reason)) {
 		return false
 	}
+	s.config.Store.Unblock(&b.Call)
 	return true
 }
 

@@ -139,7 +139,7 @@ func evaluate(r *request) {
 	op := kv.DoOp(slices.Clone(r.args))
 	op.RESP3 = r.out.RESP3
 	if r.spec.Is(redis.Blocking) && r.conn.tx == nil {
-		r.fail("ERR blocking is not supported yet")
+		r.block(op)
 		return
 	}
 	if !r.spec.Is(redis.Fast | redis.Short) {

@@ -5,6 +5,7 @@ import (
 	"io"
 	"math/rand/v2"
 	"net"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -23,6 +24,7 @@ type fake struct {
 	nodes  wire.ClusterMap
 	stores []*kv.Store
 	stamp  uint64
+	parked []*client.Call // blocking calls that have found nothing; their time is never up
 
 	// verdict, if set, decides which calls fail instead.
 	verdict func(*client.Call) error
@@ -77,13 +79,42 @@ func (f *fake) Submit(calls []*client.Call) {
 	}
 	f.batches = append(f.batches, ops)
 	late := f.late
+	calls = f.park(calls)
 	f.mu.Unlock()
-	calls = append([]*client.Call(nil), calls...)
 	if late != nil {
 		late(calls)
 		return
 	}
 	finish(calls)
+}
+
+// park keeps the calls that have to wait, tries those again that do, and returns all that are done.
+func (f *fake) park(calls []*client.Call) (done []*client.Call) {
+	waits := func(c *client.Call) bool { return c.Block && c.Err == nil && c.Results[0].Code == kv.Absent }
+	f.parked = slices.DeleteFunc(f.parked, func(c *client.Call) bool {
+		if f.run(c); !waits(c) {
+			done = append(done, c)
+		}
+		return !waits(c)
+	})
+	for _, c := range calls {
+		if waits(c) {
+			f.parked = append(f.parked, c)
+			c.Parked()
+		} else {
+			done = append(done, c)
+		}
+	}
+	return done
+}
+
+func (f *fake) Unblock(c *client.Call) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if i := slices.Index(f.parked, c); i >= 0 {
+		f.parked = slices.Delete(f.parked, i, i+1)
+		c.Done(c)
+	}
 }
 
 func finish(calls []*client.Call) {

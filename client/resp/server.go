@@ -78,6 +78,8 @@ type Store interface {
 	// Submit puts calls under way and returns at once. It keeps the calls until they
 	// are done, but not the slice.
 	Submit(calls []*client.Call)
+	// Unblock ends the wait of a blocking call as its timeout would, unless it is done.
+	Unblock(call *client.Call)
 	// Map returns the newest map of the cluster that is known, or the zero map.
 	Map() wire.ClusterMap
 }
