@@ -1,10 +1,13 @@
 package redis
 
-import "math"
+import (
+	"fmt"
+	"math"
+)
 
 // ParseInt reads a decimal integer of 64 bits as Redis does: no plus, no space, no
 // leading zero, nothing that would be written in another way.
-func ParseInt(b []byte) (n int64, ok bool) {
+func ParseInt[T string | []byte](b T) (n int64, ok bool) {
 	digits, negative := b, false
 	if len(b) > 0 && b[0] == '-' {
 		digits, negative = b[1:], true
@@ -14,7 +17,8 @@ func ParseInt(b []byte) (n int64, ok bool) {
 		return 0, false
 	}
 	var u uint64
-	for _, c := range digits {
+	for i := range len(digits) {
+		c := digits[i]
 		if c < '0' || c > '9' {
 			return 0, false
 		}
@@ -54,4 +58,78 @@ func lower(b byte) byte {
 		return b + 'a' - 'A'
 	}
 	return b
+}
+
+// Errors of counts.
+const (
+	notPositive = "ERR value is out of range, must be positive"
+	noKeys      = "ERR numkeys should be greater than 0"
+)
+
+// atLeast reads a count. All that is wrong with it has the same error.
+func (c *call) atLeast(arg []byte, least int64, problem string) int {
+	n, ok := ParseInt(arg)
+	c.require(ok && n >= least, problem)
+	return int(min(n, math.MaxInt))
+}
+
+// between reads an integer within bounds, which its error names.
+func (c *call) between(arg []byte, least, most int64) int64 {
+	n := c.integer(arg)
+	if n < least || n > most {
+		c.fail(fmt.Sprintf("ERR value is out of range, value must between %d and %d", least, most))
+	}
+	return n
+}
+
+// either reads one of two words, and reports whether it is the second.
+func (c *call) either(arg []byte, first, second string) bool {
+	if EqualFold(arg, first) {
+		return false
+	}
+	c.require(EqualFold(arg, second), SyntaxError)
+	return true
+}
+
+// requireArity is for a rule on the number of arguments that [Command.Arity] cannot express.
+func (c *call) requireArity(ok bool) {
+	if !ok {
+		c.fail("ERR wrong number of arguments for '" + c.command.Name + "' command")
+	}
+}
+
+// span returns the positions [from, to) among n that start and stop stand for, as in LRANGE: both are
+// included, and negative ones count from the end. An empty range is [0, 0).
+func span(start, stop int64, n int) (from, to int) {
+	start, stop = max(position(start, n), 0), min(position(stop, n), int64(n)-1)
+	if start > stop {
+		return 0, 0
+	}
+	return int(start), int(stop) + 1
+}
+
+// position resolves an index that counts from the end if it is negative. The result may be out of bounds.
+func position(index int64, n int) int64 {
+	if index < 0 {
+		return index + int64(n)
+	}
+	return index
+}
+
+// options are the arguments that are still to be read.
+type options [][]byte
+
+// take reads the next argument if it is that word, and at least so many values follow it.
+func (o *options) take(word string, values int) bool {
+	if len(*o) <= values || !EqualFold((*o)[0], word) {
+		return false
+	}
+	o.next()
+	return true
+}
+
+func (o *options) next() []byte {
+	arg := (*o)[0]
+	*o = (*o)[1:]
+	return arg
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/kv/collection"
+	"github.com/understudy-kv/understudy/kv/reply"
 )
 
 // A Command is one row of the table. Its arguments are counted as Redis does: the name is the first.
@@ -98,8 +99,10 @@ func (k KeySpec) counted(args [][]byte) [][]byte {
 }
 
 var (
-	table = slices.Concat[[]*Command](
-	// one line for each file
+	table = slices.Concat(
+		hashCommands,
+		listCommands,
+		setCommands,
 	)
 	byName = index(table)
 )
@@ -152,6 +155,7 @@ type Wait struct {
 
 // Wait returns what a [Blocking] command waits for, or the error that its arguments are answered with.
 func (c *Command) Wait(args [][]byte) (w Wait, problem string) {
-	end := attempt(&call{command: c, args: args}, func(call *call) { w = c.wait(call) })
+	parser := call{command: c, args: args, env: &Env{Steps: MaxSteps}, out: new(reply.Writer)}
+	end := attempt(&parser, func(call *call) { w = c.wait(call) })
 	return w, end.text
 }

@@ -1,0 +1,262 @@
+package redis
+
+import (
+	"bytes"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/understudy-kv/understudy/kv/collection"
+)
+
+// This file has what the commands of several types of collection share.
+
+// An indexed is a pointer to any collection.
+type indexed[T any] interface {
+	*T
+	collection.Collection
+	At(i int) (name, value string)
+	Clone() *T
+}
+
+// A named is a pointer to a hash, a set or a sorted set.
+type named[T any] interface {
+	indexed[T]
+	Has(name []byte) bool
+	Delete(name []byte) bool
+	Scan(cursor uint64, count int, visit func(name, value string)) (next uint64)
+}
+
+// A valueWriter writes the value of an element: that of a field, or a score. Sets have none.
+type valueWriter func(c *call, value string)
+
+// chargeEach charges for n times the same work, where the product may overflow.
+func (c *call) chargeEach(n, steps int) {
+	c.charge(int(min(int64(min(n, math.MaxInt32))*int64(steps), MaxSteps+1)))
+}
+
+// chargeLookup and chargeUpdate charge for one element of so many bytes.
+func (c *call) chargeLookup(bytes int) { c.charge(lookupSteps + bytes/bytesPerStep) }
+func (c *call) chargeUpdate(bytes int) { c.charge(updateSteps + 2*bytes/bytesPerStep) }
+
+// replyElement writes one of the many strings of a reply.
+func (c *call) replyElement(s string) {
+	c.charge(1)
+	c.out.Text(s)
+}
+
+// cardinality is LLEN, HLEN, SCARD and ZCARD.
+func cardinality[T any, P indexed[T]](c *call) { c.out.Count(P(find[T](c, c.args[1])).Len()) }
+
+// hasNames is HEXISTS and SISMEMBER. It replies once for each name.
+func hasNames[T any, P named[T]](c *call) {
+	found := P(find[T](c, c.args[1]))
+	for _, name := range c.args[2:] {
+		c.chargeLookup(len(name))
+		c.out.Boolean(found.Has(name))
+	}
+}
+
+// deleteNames is HDEL, SREM and ZREM.
+func deleteNames[T any, P named[T]](c *call) {
+	old := P(find[T](c, c.args[1]))
+	rest := P(old.Clone())
+	for _, name := range c.args[2:] {
+		c.chargeUpdate(len(name))
+		rest.Delete(name)
+	}
+	if rest.Len() < old.Len() {
+		c.keys.SetCollection(c.args[1], rest)
+	}
+	c.out.Count(old.Len() - rest.Len())
+}
+
+// A collection within these bounds is scanned in one call whatever the COUNT, as small ones are in Redis.
+const (
+	wholeScanElements = 128
+	wholeScanBytes    = 32 << 10
+)
+
+// scanElements returns HSCAN, SSCAN or ZSCAN.
+func scanElements[T any, P named[T]](writeValue valueWriter) func(*call) {
+	return func(c *call) {
+		cursor, found := c.cursor(c.args[2]), P(find[T](c, c.args[1]))
+		count, pattern := 10, []byte("*")
+		for o := options(c.args[3:]); len(o) > 0 && found.Len() > 0; {
+			switch {
+			case o.take("count", 1):
+				n := c.integer(o.next())
+				c.require(n > 0, SyntaxError)
+				count = int(min(n, math.MaxInt))
+			case o.take("match", 1):
+				pattern = o.next()
+			default:
+				c.fail(SyntaxError)
+			}
+		}
+		if found.Len() <= wholeScanElements && found.Bytes() <= wholeScanBytes {
+			count = wholeScanElements
+		}
+		start, replies := len(c.out.Buf), 0
+		cursor = found.Scan(cursor, count, func(name, value string) {
+			if !c.matches(pattern, name) {
+				return
+			}
+			c.replyElement(name)
+			replies++
+			if writeValue != nil {
+				writeValue(c, value)
+				replies++
+			}
+		})
+		c.replyBefore(start, func() {
+			c.out.Array(2)
+			c.out.Text(strconv.FormatUint(cursor, 10))
+			c.out.Array(replies)
+		})
+	}
+}
+
+// replyBefore inserts what write replies at an earlier offset. It is for a header whose count is known last.
+func (c *call) replyBefore(offset int, write func()) {
+	end := len(c.out.Buf)
+	write()
+	c.out.Buf = slices.Insert(c.out.Buf[:end], offset, slices.Clone(c.out.Buf[end:])...)
+}
+
+// cursor reads a number as strtoul of C does.
+func (c *call) cursor(arg []byte) uint64 {
+	text, _, _ := strings.Cut(string(arg), "\x00")
+	digits, negative := strings.CutPrefix(text, "-")
+	if !negative {
+		digits = strings.TrimPrefix(text, "+")
+	}
+	n, err := strconv.ParseUint(digits, 10, 64)
+	c.require(err == nil || text == "", "ERR invalid cursor")
+	if negative {
+		return -n
+	}
+	return n
+}
+
+// matches charges for the worst case of [Match], in which all behind the first star is tried at each byte.
+func (c *call) matches(pattern []byte, name string) bool {
+	const comparisonsPerStep = 4
+	if string(pattern) == "*" {
+		return true
+	}
+	c.charge(1 + len(pattern)/comparisonsPerStep)
+	if star := bytes.IndexByte(pattern, '*'); star >= 0 {
+		c.chargeEach(1+len(name)/comparisonsPerStep, len(pattern)-star)
+	}
+	return Match(pattern, name) && (name != "" || len(pattern) == 0) // in Redis, ** needs a byte
+}
+
+// randomElements returns HRANDFIELD, SRANDMEMBER or ZRANDMEMBER. The option asks for values, too.
+func randomElements[T any, P indexed[T]](option string, writeValue valueWriter) func(*call) {
+	return func(c *call) {
+		if len(c.args) == 2 {
+			if found := P(find[T](c, c.args[1])); found.Len() > 0 {
+				name, _ := found.At(c.random(found.Len()))
+				c.out.Text(name)
+			} else {
+				c.out.Null()
+			}
+			return
+		}
+		withValues := len(c.args) > 3
+		c.require(!withValues || writeValue != nil, SyntaxError)
+		count := c.between(c.args[2], -math.MaxInt64, math.MaxInt64)
+		if withValues {
+			c.require(len(c.args) == 4 && EqualFold(c.args[3], option), SyntaxError)
+			c.require(max(count, -count) <= math.MaxInt64/2, "ERR value is out of range")
+		}
+		found := P(find[T](c, c.args[1]))
+		positions := c.sample(found.Len(), count)
+		if withValues {
+			c.out.Pairs(len(positions))
+		} else {
+			c.out.Array(len(positions))
+		}
+		for _, i := range positions {
+			if name, value := found.At(i); withValues {
+				c.out.Pair()
+				c.replyElement(name)
+				writeValue(c, value)
+			} else {
+				c.replyElement(name)
+			}
+		}
+	}
+}
+
+// sample draws positions among n, and charges for looking them up: at most count distinct ones, or exactly
+// -count that may repeat. All n are returned in order.
+func (c *call) sample(n int, count int64) []int {
+	if n == 0 {
+		return nil
+	}
+	size := int(min(max(-count, min(count, int64(n))), math.MaxInt))
+	c.chargeEach(size, lookupSteps)
+	positions := make([]int, size)
+	moved := map[int]int{} // a Fisher-Yates shuffle that stores only what differs: place i holds i+moved[i]
+	for i := range positions {
+		switch {
+		case count < 0:
+			positions[i] = c.random(n)
+		case size == n:
+			positions[i] = i
+		default:
+			j := i + c.random(n-i)
+			positions[i], moved[j] = j+moved[j], i+moved[i]-j
+		}
+	}
+	return positions
+}
+
+// keysBeforeTimeout are those of BLPOP and its like.
+var keysBeforeTimeout = KeySpec{First: 1, Last: -2, Step: 1}
+
+// waitForAny returns the parser of "key [key ...] timeout".
+func waitForAny(t collection.Type) func(*call) Wait {
+	return func(c *call) Wait {
+		last := len(c.args) - 1
+		return Wait{Keys: c.args[1:last], Type: t, Timeout: c.timeout(c.args[last])}
+	}
+}
+
+// A multiPop is the arguments of LMPOP, ZMPOP, BLMPOP or BZMPOP.
+type multiPop struct {
+	Wait
+	fromBack bool // RIGHT or MAX
+	count    int
+}
+
+// multiPop reads them, given the words for the two ends of a collection of that type.
+func (c *call) multiPop(t collection.Type, front, back string) multiPop {
+	o := options(c.args[c.command.Keys.CountAt:])
+	n := c.atLeast(o.next(), 1, noKeys)
+	c.require(n < len(o), SyntaxError)
+	p := multiPop{Wait: Wait{Keys: o[:n], Type: t}, fromBack: c.either(o[n], front, back), count: 1}
+	if o = o[n+1:]; o.take("count", 1) {
+		p.count = c.atLeast(o.next(), 1, "ERR count should be greater than 0")
+	}
+	c.require(len(o) == 0, SyntaxError)
+	if c.command.Is(Blocking) {
+		p.Timeout = c.timeout(c.args[1])
+	}
+	return p
+}
+
+// popFirst calls pop with the first of the keys that is present, or replies that there is none.
+func popFirst[T any, P indexed[T]](c *call, keys [][]byte, pop func(key []byte, found *T)) {
+	for _, key := range keys {
+		if found := find[T](c, key); P(found).Len() > 0 {
+			pop(key, found)
+			return
+		}
+	}
+	c.wouldBlock = c.command.Is(Blocking)
+	c.out.NullArray()
+}

@@ -1,0 +1,121 @@
+package redis
+
+import (
+	"errors"
+	"math"
+	"math/big"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// Redis reads floats with strtod and strtold of C. INCRBYFLOAT and timeouts use the long double of x86, which
+// a big.Float of the same precision equals on every machine.
+const (
+	longDoubleBits     = 64
+	longDoubleMaxExp   = 16384  // as big.Float.MantExp counts
+	longDoubleMinExp   = -16445 // anything smaller is rounded to zero
+	maxLongDoubleBytes = 5<<10 - 1
+	longDoubleSteps    = 128 // to read or write a short one
+)
+
+// A numeral is a float in the syntax of C, other than NaN.
+type numeral struct {
+	mantissa, exponent string
+	value              float64
+	overflows          bool // a float64
+}
+
+func (n numeral) isZero() bool { return strings.Trim(n.mantissa, "+-0.xX") == "" }
+
+func (c *call) numeral(text, problem string) numeral {
+	c.charge(len(text))
+	n, marks := numeral{mantissa: text}, "eE"
+	if strings.ContainsAny(text, "xX") {
+		if marks = "pP"; !strings.ContainsAny(text, marks) {
+			text += "p0" // which Go insists on
+		}
+	}
+	if i := strings.IndexAny(text, marks); i >= 0 {
+		n.mantissa, n.exponent = text[:i], text[i+1:]
+	}
+	value, err := strconv.ParseFloat(text, 64)
+	n.value, n.overflows = value, errors.Is(err, strconv.ErrRange)
+	c.require((err == nil || n.overflows) && !math.IsNaN(value) && !strings.Contains(text, "_"), problem)
+
+	// At worst, to round correctly takes time by the square of the binary exponent.
+	_, exp := math.Frexp(value)
+	if n.overflows || value == 0 && !n.isZero() {
+		exp = 1024
+	}
+	c.charge(exp * exp / 1024)
+	return n
+}
+
+// float reads a float64, such as a score. It may be infinite, but not too large or too small.
+func (c *call) float(arg []byte, problem string) float64 {
+	n := c.numeral(string(arg), problem)
+	c.require(!n.overflows && (n.value != 0 || n.isZero()), problem)
+	return n.value
+}
+
+// lenientFloat reads a float64 as Redis reads the ends of a range of scores. The text ends at a zero byte, may
+// be empty or begin with spaces, and is rounded to zero or infinity.
+func (c *call) lenientFloat(arg []byte, problem string) float64 {
+	c.charge(len(arg) / bytesPerStep)
+	text, _, _ := strings.Cut(string(arg), "\x00")
+	if text == "" {
+		return 0
+	}
+	return c.numeral(strings.TrimLeft(text, " \t\n\v\f\r"), problem).value
+}
+
+// longDouble is float for a long double.
+func (c *call) longDouble(text, problem string) *big.Float {
+	c.require(len(text) <= maxLongDoubleBytes, problem)
+	n, f := c.numeral(text, problem), new(big.Float).SetPrec(longDoubleBits)
+	if n.isZero() || math.IsInf(n.value, 0) && !n.overflows {
+		return f.SetFloat64(n.value)
+	}
+	// No mantissa is long enough to make up for a larger exponent.
+	const maxExponent = 4*maxLongDoubleBytes - longDoubleMinExp
+	exponent, _ := strconv.Atoi(n.exponent) // zero if there is none, extreme if it is too long
+	c.require(-maxExponent <= exponent && exponent <= maxExponent, problem)
+	c.charge(longDoubleSteps + 8*len(text) + max(exponent, -exponent))
+	exact, _ := new(big.Rat).SetString(text) // big.Float would round twice
+	exp := f.SetRat(exact).MantExp(nil)
+	c.require(longDoubleMinExp <= exp && exp <= longDoubleMaxExp, problem)
+	return f
+}
+
+// addLongDoubles returns a sum as INCRBYFLOAT stores it: with up to 17 decimals, and no exponent.
+func (c *call) addLongDoubles(a, b *big.Float) []byte {
+	const notFinite = "ERR increment would produce NaN or Infinity"
+	c.require(!a.IsInf() && !b.IsInf(), notFinite)
+	sum := new(big.Float).Add(a, b)
+	exp := sum.MantExp(nil)
+	c.require(exp <= longDoubleMaxExp, notFinite)
+	if exp < -64 {
+		return []byte("0") // Text would first work out thousands of digits
+	}
+	c.charge(longDoubleSteps + max(exp, 0))
+	text := strings.TrimSuffix(strings.TrimRight(sum.Text('f', 17), "0"), ".")
+	if text == "-0" {
+		text = "0"
+	}
+	return []byte(text)
+}
+
+// maxTimeout can be added to the time of day without an overflow.
+const maxTimeout = 100 * 365 * 24 * time.Hour
+
+// timeout reads the seconds of a blocking command, and rounds them up to milliseconds.
+func (c *call) timeout(arg []byte) time.Duration {
+	f := c.longDouble(string(arg), "ERR timeout is not a float or out of range")
+	milliseconds, _ := f.Mul(f, big.NewFloat(1000)).Int64()
+	if f.Cmp(new(big.Float).SetInt64(milliseconds)) > 0 {
+		milliseconds++ // too many become negative, as they do in Redis
+	}
+	c.require(milliseconds >= 0, "ERR timeout is negative")
+	return time.Duration(min(milliseconds, maxTimeout.Milliseconds())) * time.Millisecond
+}

@@ -1,0 +1,152 @@
+package redis
+
+import (
+	"slices"
+	"strconv"
+
+	"github.com/understudy-kv/understudy/kv/collection"
+)
+
+var hashCommands = []*Command{
+	{Name: "hset", Arity: -4, Flags: Write | DenyOOM | Fast | Short, Keys: oneKey, Group: "hash", run: hset,
+		Usage: "key field value [field value ...]", Summary: "Sets fields of a hash, and counts the new ones."},
+	{Name: "hmset", Arity: -4, Flags: Write | DenyOOM | Fast | Short, Keys: oneKey, Group: "hash", run: hmset,
+		Usage: "key field value [field value ...]", Summary: "Sets fields of a hash."},
+	{Name: "hsetnx", Arity: 4, Flags: Write | DenyOOM | Fast | Short, Keys: oneKey, Group: "hash", run: hsetnx,
+		Usage: "key field value", Summary: "Sets a field that a hash does not have."},
+	{Name: "hget", Arity: 3, Flags: ReadOnly | Fast, Keys: oneKey, Group: "hash", run: hget,
+		Usage: "key field", Summary: "Returns the value of a field."},
+	{Name: "hmget", Arity: -3, Flags: ReadOnly | Fast, Keys: oneKey, Group: "hash", run: hmget,
+		Usage: "key field [field ...]", Summary: "Returns the values of several fields."},
+	{Name: "hstrlen", Arity: 3, Flags: ReadOnly | Fast | Short, Keys: oneKey, Group: "hash", run: hstrlen,
+		Usage: "key field", Summary: "Counts the bytes in the value of a field."},
+	{Name: "hgetall", Arity: 2, Flags: ReadOnly, Keys: oneKey, Group: "hash", run: hgetall,
+		Usage: "key", Summary: "Returns a whole hash."},
+	{Name: "hkeys", Arity: 2, Flags: ReadOnly, Keys: oneKey, Group: "hash", run: hkeys,
+		Usage: "key", Summary: "Lists the fields of a hash."},
+	{Name: "hvals", Arity: 2, Flags: ReadOnly, Keys: oneKey, Group: "hash", run: hvals,
+		Usage: "key", Summary: "Lists the values of a hash."},
+	{Name: "hincrby", Arity: 4, Flags: Write | DenyOOM | Fast | Short, Keys: oneKey, Group: "hash", run: hincrby,
+		Usage: "key field increment", Summary: "Adds an integer to a field."},
+	{Name: "hincrbyfloat", Arity: 4, Flags: Write | DenyOOM | Fast, Keys: oneKey, Group: "hash", run: hincrbyfloat,
+		Usage: "key field increment", Summary: "Adds a float to a field."},
+	{Name: "hdel", Arity: -3, Flags: Write | Fast | Short, Keys: oneKey, Group: "hash", run: deleteNames[collection.Hash],
+		Usage: "key field [field ...]", Summary: "Removes fields from a hash."},
+	{Name: "hexists", Arity: 3, Flags: ReadOnly | Fast | Short, Keys: oneKey, Group: "hash",
+		run:   hasNames[collection.Hash],
+		Usage: "key field", Summary: "Tells whether a hash has a field."},
+	{Name: "hlen", Arity: 2, Flags: ReadOnly | Fast | Short, Keys: oneKey, Group: "hash",
+		run:   cardinality[collection.Hash],
+		Usage: "key", Summary: "Counts the fields of a hash."},
+	{Name: "hrandfield", Arity: -2, Flags: ReadOnly, Keys: oneKey, Group: "hash",
+		run:   randomElements[collection.Hash]("withvalues", (*call).replyElement),
+		Usage: "key [count [WITHVALUES]]", Summary: "Picks fields of a hash at random."},
+	{Name: "hscan", Arity: -3, Flags: ReadOnly, Keys: oneKey, Group: "hash",
+		run:   scanElements[collection.Hash]((*call).replyElement),
+		Usage: "key cursor [MATCH pattern] [COUNT count]", Summary: "Returns a hash part by part."},
+}
+
+// field returns the value of the field that the arguments "key field" name, or a default.
+func (c *call) field(absent string) (value string, found bool) {
+	c.chargeLookup(len(c.args[2]))
+	if value, found = find[collection.Hash](c, c.args[1]).Get(c.args[2]); !found {
+		value = absent
+	}
+	return value, found
+}
+
+// setFields stores pairs of a field and a value at the command's key, and counts the new fields.
+func (c *call) setFields(pairs ...[]byte) (added int) {
+	c.requireArity(len(pairs)%2 == 0)
+	hash := find[collection.Hash](c, c.args[1]).Clone()
+	for pair := range slices.Chunk(pairs, 2) {
+		c.chargeUpdate(len(pair[0]) + len(pair[1]))
+		if hash.Set(pair[0], pair[1]) {
+			added++
+		}
+	}
+	c.keys.SetCollection(c.args[1], hash)
+	return added
+}
+
+func hset(c *call) { c.out.Count(c.setFields(c.args[2:]...)) }
+
+func hmset(c *call) {
+	c.setFields(c.args[2:]...)
+	c.out.OK()
+}
+
+func hsetnx(c *call) {
+	if _, found := c.field(""); found {
+		c.out.Count(0)
+		return
+	}
+	hset(c)
+}
+
+func hget(c *call) {
+	hash := find[collection.Hash](c, c.args[1])
+	for _, field := range c.args[2:] {
+		c.chargeLookup(len(field))
+		if value, found := hash.Get(field); found {
+			c.out.Text(value)
+		} else {
+			c.out.Null()
+		}
+	}
+}
+
+func hmget(c *call) {
+	c.out.Array(len(c.args) - 2)
+	hget(c)
+}
+
+func hstrlen(c *call) {
+	value, _ := c.field("")
+	c.out.Count(len(value))
+}
+
+func hgetall(c *call) {
+	hash := find[collection.Hash](c, c.args[1])
+	c.out.Map(hash.Len())
+	for field, value := range hash.Elements(0) {
+		c.replyElement(field)
+		c.replyElement(value)
+	}
+}
+
+func hkeys(c *call) {
+	hash := find[collection.Hash](c, c.args[1])
+	c.out.Array(hash.Len())
+	for field := range hash.Elements(0) {
+		c.replyElement(field)
+	}
+}
+
+func hvals(c *call) {
+	hash := find[collection.Hash](c, c.args[1])
+	c.out.Array(hash.Len())
+	for _, value := range hash.Elements(0) {
+		c.replyElement(value)
+	}
+}
+
+func hincrby(c *call) {
+	increment := c.integer(c.args[3])
+	value, _ := c.field("0")
+	n, ok := ParseInt(value)
+	c.require(ok, "ERR hash value is not an integer")
+	sum := n + increment
+	c.require((sum < n) == (increment < 0), Overflow)
+	c.setFields(c.args[2], strconv.AppendInt(nil, sum, 10))
+	c.out.Integer(sum)
+}
+
+func hincrbyfloat(c *call) {
+	increment := c.longDouble(string(c.args[3]), NotAFloat)
+	c.require(!increment.IsInf(), "ERR value is NaN or Infinity")
+	value, _ := c.field("0")
+	sum := c.addLongDoubles(c.longDouble(value, "ERR hash value is not a float"), increment)
+	c.setFields(c.args[2], sum)
+	c.out.Bulk(sum)
+}

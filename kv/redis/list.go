@@ -1,0 +1,363 @@
+package redis
+
+import (
+	"cmp"
+	"iter"
+	"math"
+
+	"github.com/understudy-kv/understudy/kv/collection"
+)
+
+var listCommands = []*Command{
+	{Name: "lpush", Arity: -3, Flags: Write | DenyOOM | Fast | Short, Keys: oneKey, Group: "list", run: left.push,
+		Usage: "key element [element ...]", Summary: "Adds elements at the head of a list."},
+	{Name: "rpush", Arity: -3, Flags: Write | DenyOOM | Fast | Short, Keys: oneKey, Group: "list", run: right.push,
+		Usage: "key element [element ...]", Summary: "Adds elements at the tail of a list."},
+	{Name: "lpushx", Arity: -3, Flags: Write | DenyOOM | Fast | Short, Keys: oneKey, Group: "list",
+		run:   left.pushIfPresent,
+		Usage: "key element [element ...]", Summary: "Adds elements at the head of a list that exists."},
+	{Name: "rpushx", Arity: -3, Flags: Write | DenyOOM | Fast | Short, Keys: oneKey, Group: "list",
+		run:   right.pushIfPresent,
+		Usage: "key element [element ...]", Summary: "Adds elements at the tail of a list that exists."},
+	{Name: "lpop", Arity: -2, Flags: Write | Fast, Keys: oneKey, Group: "list", run: left.pop,
+		Usage: "key [count]", Summary: "Takes elements from the head of a list."},
+	{Name: "rpop", Arity: -2, Flags: Write | Fast, Keys: oneKey, Group: "list", run: right.pop,
+		Usage: "key [count]", Summary: "Takes elements from the tail of a list."},
+	{Name: "blpop", Arity: -3, Flags: Write | NoScript | Blocking, Keys: keysBeforeTimeout, Group: "list",
+		run: left.blockingPop, wait: waitForAny(collection.ListType),
+		Usage: "key [key ...] timeout", Summary: "Takes the head of the first list that exists, or waits for one."},
+	{Name: "brpop", Arity: -3, Flags: Write | NoScript | Blocking, Keys: keysBeforeTimeout, Group: "list",
+		run: right.blockingPop, wait: waitForAny(collection.ListType),
+		Usage: "key [key ...] timeout", Summary: "Takes the tail of the first list that exists, or waits for one."},
+	{Name: "lmpop", Arity: -4, Flags: Write, Keys: KeySpec{CountAt: 1}, Group: "list", run: lmpop,
+		Usage: "numkeys key [key ...] <LEFT | RIGHT> [COUNT count]", Summary: "Takes elements from the first list that exists."},
+	{Name: "blmpop", Arity: -5, Flags: Write | Blocking, Keys: KeySpec{CountAt: 2}, Group: "list",
+		run: lmpop, wait: func(c *call) Wait { return parseLmpop(c).Wait },
+		Usage:   "timeout numkeys key [key ...] <LEFT | RIGHT> [COUNT count]",
+		Summary: "Takes elements from the first list that exists, or waits for one."},
+	{Name: "lmove", Arity: 5, Flags: Write | DenyOOM, Keys: twoKeys, Group: "list", run: lmove,
+		Usage: "source destination <LEFT | RIGHT> <LEFT | RIGHT>", Summary: "Moves an element from one list to another."},
+	{Name: "blmove", Arity: 6, Flags: Write | DenyOOM | NoScript | Blocking, Keys: twoKeys, Group: "list",
+		run: lmove, wait: waitForMove,
+		Usage:   "source destination <LEFT | RIGHT> <LEFT | RIGHT> timeout",
+		Summary: "Moves an element from one list to another, or waits for one."},
+	{Name: "rpoplpush", Arity: 3, Flags: Write | DenyOOM, Keys: twoKeys, Group: "list", run: lmove,
+		Usage: "source destination", Summary: "Moves the tail of one list to the head of another."},
+	{Name: "brpoplpush", Arity: 4, Flags: Write | DenyOOM | NoScript | Blocking, Keys: twoKeys, Group: "list",
+		run: lmove, wait: waitForMove,
+		Usage: "source destination timeout", Summary: "Moves the tail of one list to the head of another, or waits for one."},
+	{Name: "llen", Arity: 2, Flags: ReadOnly | Fast | Short, Keys: oneKey, Group: "list",
+		run:   cardinality[collection.List],
+		Usage: "key", Summary: "Counts the elements of a list."},
+	{Name: "lindex", Arity: 3, Flags: ReadOnly, Keys: oneKey, Group: "list", run: lindex,
+		Usage: "key index", Summary: "Returns the element at a position of a list."},
+	{Name: "lset", Arity: 4, Flags: Write | DenyOOM | Short, Keys: oneKey, Group: "list", run: lset,
+		Usage: "key index element", Summary: "Replaces the element at a position of a list."},
+	{Name: "lrange", Arity: 4, Flags: ReadOnly, Keys: oneKey, Group: "list", run: lrange,
+		Usage: "key start stop", Summary: "Returns a part of a list."},
+	{Name: "ltrim", Arity: 4, Flags: Write | Short, Keys: oneKey, Group: "list", run: ltrim,
+		Usage: "key start stop", Summary: "Keeps only a part of a list."},
+	{Name: "linsert", Arity: 5, Flags: Write | DenyOOM, Keys: oneKey, Group: "list", run: linsert,
+		Usage: "key <BEFORE | AFTER> pivot element", Summary: "Puts an element next to another in a list."},
+	{Name: "lrem", Arity: 4, Flags: Write, Keys: oneKey, Group: "list", run: lrem,
+		Usage: "key count element", Summary: "Removes occurrences of an element from a list."},
+	{Name: "lpos", Arity: -3, Flags: ReadOnly, Keys: oneKey, Group: "list", run: lpos,
+		Usage: "key element [RANK rank] [COUNT num-matches] [MAXLEN len]", Summary: "Finds an element in a list."},
+}
+
+// A side is one end of a list.
+type side bool
+
+const left, right side = false, true
+
+// walk yields the positions and elements of a list from this side on.
+func (s side) walk(list *collection.List) iter.Seq2[int, string] {
+	return func(yield func(int, string) bool) {
+		i, step, elements := 0, 1, list.Elements
+		if s == right {
+			i, step, elements = list.Len()-1, -1, list.Backward
+		}
+		for element := range elements(i) {
+			if !yield(i, element) {
+				return
+			}
+			i += step
+		}
+	}
+}
+
+// start returns where the n elements at this side begin.
+func (s side) start(list *collection.List, n int) int {
+	if s == right {
+		return list.Len() - n
+	}
+	return 0
+}
+
+// add adds elements to the list at key, and returns its length.
+func (s side) add(c *call, key []byte, elements ...[]byte) int {
+	list := find[collection.List](c, key).Clone()
+	for _, element := range elements {
+		c.chargeUpdate(len(element))
+		list.Insert(s.start(list, 0), element)
+	}
+	c.keys.SetCollection(key, list)
+	return list.Len()
+}
+
+// take removes n elements of the list, which is at key, and replies with each.
+func (s side) take(c *call, key []byte, list *collection.List, n int) {
+	if n == 0 {
+		return
+	}
+	c.charge(updateSteps)
+	rest, from := list.Clone(), s.start(list, n)
+	rest.RemoveRange(from, from+n)
+	c.keys.SetCollection(key, rest)
+	for _, element := range s.walk(list) {
+		c.replyElement(element)
+		if n--; n == 0 {
+			break
+		}
+	}
+}
+
+// takeArray is take for an array of up to count elements.
+func (s side) takeArray(c *call, key []byte, list *collection.List, count int) {
+	count = min(count, list.Len())
+	c.out.Array(count)
+	s.take(c, key, list, count)
+}
+
+func (s side) push(c *call) { c.out.Count(s.add(c, c.args[1], c.args[2:]...)) }
+
+func (s side) pushIfPresent(c *call) {
+	if find[collection.List](c, c.args[1]).Len() == 0 {
+		c.out.Count(0)
+		return
+	}
+	s.push(c)
+}
+
+func (s side) pop(c *call) {
+	c.requireArity(len(c.args) <= 3)
+	key, count, counted := c.args[1], 1, len(c.args) == 3
+	if counted {
+		count = c.atLeast(c.args[2], 0, notPositive)
+	}
+	switch list := find[collection.List](c, key); {
+	case list.Len() == 0 && counted:
+		c.out.NullArray()
+	case list.Len() == 0:
+		c.out.Null()
+	case counted:
+		s.takeArray(c, key, list, count)
+	default:
+		s.take(c, key, list, 1)
+	}
+}
+
+func (s side) blockingPop(c *call) {
+	popFirst(c, c.command.wait(c).Keys, func(key []byte, list *collection.List) {
+		c.out.Array(2)
+		c.out.Bulk(key)
+		s.take(c, key, list, 1)
+	})
+}
+
+func parseLmpop(c *call) multiPop { return c.multiPop(collection.ListType, "left", "right") }
+
+func lmpop(c *call) {
+	p := parseLmpop(c)
+	popFirst(c, p.Keys, func(key []byte, list *collection.List) {
+		c.out.Array(2)
+		c.out.Bulk(key)
+		side(p.fromBack).takeArray(c, key, list, p.count)
+	})
+}
+
+// parseMove reads the arguments of LMOVE, RPOPLPUSH and their blocking forms.
+func parseMove(c *call) (from, to side, w Wait) {
+	from, to = right, left
+	if len(c.args) >= 5 {
+		from, to = side(c.either(c.args[3], "left", "right")), side(c.either(c.args[4], "left", "right"))
+	}
+	if c.command.Is(Blocking) {
+		w = Wait{Keys: c.args[1:2], Type: collection.ListType, Timeout: c.timeout(c.args[len(c.args)-1])}
+	}
+	return from, to, w
+}
+
+func waitForMove(c *call) Wait {
+	_, _, w := parseMove(c)
+	return w
+}
+
+func lmove(c *call) {
+	from, to, _ := parseMove(c)
+	source, destination := c.args[1], c.args[2]
+	list := find[collection.List](c, source)
+	if list.Len() == 0 {
+		c.wouldBlock = c.command.Is(Blocking)
+		c.out.Null()
+		return
+	}
+	// The push comes first, so that a list that is rotated never is empty and keeps its expiry.
+	element, _ := list.At(from.start(list, 1))
+	c.chargeLookup(len(element))
+	to.add(c, destination, []byte(element))
+	from.take(c, source, find[collection.List](c, source), 1)
+}
+
+// listIndex reads a position, and reports whether the list has it.
+func (c *call) listIndex(arg []byte, list *collection.List) (int, bool) {
+	if list.Len() == 0 {
+		return 0, false // whatever the argument is
+	}
+	i := position(c.integer(arg), list.Len())
+	return int(i), 0 <= i && i < int64(list.Len())
+}
+
+func lindex(c *call) {
+	list := find[collection.List](c, c.args[1])
+	i, ok := c.listIndex(c.args[2], list)
+	if !ok {
+		c.out.Null()
+		return
+	}
+	element, _ := list.At(i)
+	c.out.Text(element)
+}
+
+func lset(c *call) {
+	list := find[collection.List](c, c.args[1]).Clone()
+	c.require(list.Len() > 0, NoSuchKey)
+	i, ok := c.listIndex(c.args[2], list)
+	c.require(ok, "ERR index out of range")
+	c.chargeUpdate(len(c.args[3]))
+	list.Set(i, c.args[3])
+	c.keys.SetCollection(c.args[1], list)
+	c.out.OK()
+}
+
+// listRange reads "key start stop".
+func (c *call) listRange() (list *collection.List, from, to int) {
+	start, stop := c.integer(c.args[2]), c.integer(c.args[3])
+	list = find[collection.List](c, c.args[1])
+	from, to = span(start, stop, list.Len())
+	return list, from, to
+}
+
+func lrange(c *call) {
+	list, from, to := c.listRange()
+	c.out.Array(to - from)
+	for element := range list.Elements(from) {
+		if from == to {
+			break
+		}
+		c.replyElement(element)
+		from++
+	}
+}
+
+func ltrim(c *call) {
+	list, from, to := c.listRange()
+	c.charge(2 * updateSteps)
+	list = list.Clone()
+	list.RemoveRange(to, list.Len())
+	list.RemoveRange(0, from)
+	c.keys.SetCollection(c.args[1], list) // a change for WATCH even if nothing is removed
+	c.out.OK()
+}
+
+// search yields the positions of an element among the first limit from this side.
+func (s side) search(c *call, list *collection.List, wanted []byte, limit int) iter.Seq[int] {
+	return func(yield func(int) bool) {
+		seen := 0
+		for i, element := range s.walk(list) {
+			c.charge(1 + min(len(element), len(wanted))/bytesPerStep)
+			if seen++; element == string(wanted) && !yield(i) || seen == limit {
+				return
+			}
+		}
+	}
+}
+
+func linsert(c *call) {
+	after := c.either(c.args[2], "before", "after")
+	list := find[collection.List](c, c.args[1])
+	if list.Len() == 0 {
+		c.out.Count(0)
+		return
+	}
+	for i := range left.search(c, list, c.args[3], list.Len()) {
+		if after {
+			i++
+		}
+		c.chargeUpdate(len(c.args[4]))
+		longer := list.Clone()
+		longer.Insert(i, c.args[4])
+		c.keys.SetCollection(c.args[1], longer)
+		c.out.Count(longer.Len())
+		return
+	}
+	c.out.Count(-1)
+}
+
+func lrem(c *call) {
+	count := c.integer(c.args[2])
+	list := find[collection.List](c, c.args[1])
+	from, rest, removed := side(count < 0), list.Clone(), 0
+	for i := range from.search(c, list, c.args[3], list.Len()) {
+		if from == left {
+			i -= removed
+		}
+		c.charge(updateSteps)
+		rest.RemoveRange(i, i+1)
+		if removed++; int64(removed) == max(count, -count) {
+			break
+		}
+	}
+	if removed > 0 {
+		c.keys.SetCollection(c.args[1], rest)
+	}
+	c.out.Count(removed)
+}
+
+func lpos(c *call) {
+	rank, count, counted, limit := int64(1), 1, false, 0
+	for o := options(c.args[3:]); len(o) > 0; {
+		switch {
+		case o.take("rank", 1):
+			rank = c.integer(o.next())
+			c.require(rank != 0, "ERR RANK can't be zero: use 1 to start from the first match, "+
+				"2 from the second ... or use negative to start from the end of the list")
+		case o.take("count", 1):
+			count, counted = c.atLeast(o.next(), 0, "ERR COUNT can't be negative"), true
+		case o.take("maxlen", 1):
+			limit = c.atLeast(o.next(), 0, "ERR MAXLEN can't be negative")
+		default:
+			c.fail(SyntaxError)
+		}
+	}
+	if rank == math.MinInt64 && counted {
+		count = 0 // Redis cannot negate this rank, and returns every match
+	}
+	list := find[collection.List](c, c.args[1])
+	start, matches, replies := len(c.out.Buf), int64(0), 0
+	for i := range side(rank < 0).search(c, list, c.args[2], cmp.Or(limit, list.Len())) {
+		if matches++; matches < max(rank, -rank) {
+			continue
+		}
+		c.charge(1)
+		c.out.Count(i)
+		if replies++; replies == count {
+			break
+		}
+	}
+	if counted {
+		c.replyBefore(start, func() { c.out.Array(replies) })
+	} else if replies == 0 {
+		c.out.Null()
+	}
+}

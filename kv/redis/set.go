@@ -1,0 +1,213 @@
+package redis
+
+import (
+	"bytes"
+	"cmp"
+	"iter"
+	"slices"
+
+	"github.com/understudy-kv/understudy/kv/collection"
+)
+
+var setCommands = []*Command{
+	{Name: "sadd", Arity: -3, Flags: Write | DenyOOM | Fast | Short, Keys: oneKey, Group: "set", run: sadd,
+		Usage: "key member [member ...]", Summary: "Adds members to a set."},
+	{Name: "srem", Arity: -3, Flags: Write | Fast | Short, Keys: oneKey, Group: "set", run: deleteNames[collection.Set],
+		Usage: "key member [member ...]", Summary: "Removes members from a set."},
+	{Name: "smove", Arity: 4, Flags: Write | Fast | Short, Keys: twoKeys, Group: "set", run: smove,
+		Usage: "source destination member", Summary: "Moves a member to another set."},
+	{Name: "scard", Arity: 2, Flags: ReadOnly | Fast | Short, Keys: oneKey, Group: "set", run: cardinality[collection.Set],
+		Usage: "key", Summary: "Counts the members of a set."},
+	{Name: "sismember", Arity: 3, Flags: ReadOnly | Fast | Short, Keys: oneKey, Group: "set",
+		run:   hasNames[collection.Set],
+		Usage: "key member", Summary: "Tells whether a set has a member."},
+	{Name: "smismember", Arity: -3, Flags: ReadOnly | Fast | Short, Keys: oneKey, Group: "set", run: smismember,
+		Usage: "key member [member ...]", Summary: "Tells which of several members a set has."},
+	{Name: "smembers", Arity: 2, Flags: ReadOnly, Keys: oneKey, Group: "set", run: smembers,
+		Usage: "key", Summary: "Returns a whole set."},
+	{Name: "spop", Arity: -2, Flags: Write | Fast, Keys: oneKey, Group: "set", run: spop,
+		Usage: "key [count]", Summary: "Takes members from a set at random."},
+	{Name: "srandmember", Arity: -2, Flags: ReadOnly, Keys: oneKey, Group: "set",
+		run:   randomElements[collection.Set]("", nil),
+		Usage: "key [count]", Summary: "Picks members of a set at random."},
+	{Name: "sscan", Arity: -3, Flags: ReadOnly, Keys: oneKey, Group: "set", run: scanElements[collection.Set](nil),
+		Usage: "key cursor [MATCH pattern] [COUNT count]", Summary: "Returns a set part by part."},
+	{Name: "sinter", Arity: -2, Flags: ReadOnly, Keys: allKeys, Group: "set", run: setOperator(inAll).reply,
+		Usage: "key [key ...]", Summary: "Returns the members that all sets have."},
+	{Name: "sinterstore", Arity: -3, Flags: Write | DenyOOM, Keys: allKeys, Group: "set", run: setOperator(inAll).store,
+		Usage: "destination key [key ...]", Summary: "Stores the members that all sets have."},
+	{Name: "sintercard", Arity: -3, Flags: ReadOnly, Keys: KeySpec{CountAt: 1}, Group: "set", run: sintercard,
+		Usage: "numkeys key [key ...] [LIMIT limit]", Summary: "Counts the members that all sets have."},
+	{Name: "sunion", Arity: -2, Flags: ReadOnly, Keys: allKeys, Group: "set", run: setOperator(inAny).reply,
+		Usage: "key [key ...]", Summary: "Returns the members that any of the sets has."},
+	{Name: "sunionstore", Arity: -3, Flags: Write | DenyOOM, Keys: allKeys, Group: "set", run: setOperator(inAny).store,
+		Usage: "destination key [key ...]", Summary: "Stores the members that any of the sets has."},
+	{Name: "sdiff", Arity: -2, Flags: ReadOnly, Keys: allKeys, Group: "set", run: setOperator(inFirstOnly).reply,
+		Usage: "key [key ...]", Summary: "Returns the members that only the first set has."},
+	{Name: "sdiffstore", Arity: -3, Flags: Write | DenyOOM, Keys: allKeys, Group: "set",
+		run:   setOperator(inFirstOnly).store,
+		Usage: "destination key [key ...]", Summary: "Stores the members that only the first set has."},
+}
+
+// addMembers adds to the set at key, and counts the new members.
+func (c *call) addMembers(key []byte, members ...[]byte) (added int) {
+	set := find[collection.Set](c, key).Clone()
+	for _, member := range members {
+		c.chargeUpdate(len(member))
+		if set.Add(member) {
+			added++
+		}
+	}
+	if added > 0 {
+		c.keys.SetCollection(key, set)
+	}
+	return added
+}
+
+func sadd(c *call) { c.out.Count(c.addMembers(c.args[1], c.args[2:]...)) }
+
+func smove(c *call) {
+	source, destination, member := c.args[1], c.args[2], c.args[3]
+	set := find[collection.Set](c, source).Clone()
+	if set.Len() > 0 {
+		find[collection.Set](c, destination) // its type counts even if nothing moves
+	}
+	c.chargeUpdate(len(member))
+	found := set.Delete(member)
+	if found && !bytes.Equal(source, destination) {
+		c.keys.SetCollection(source, set)
+		c.addMembers(destination, member)
+	}
+	c.out.Boolean(found)
+}
+
+func smismember(c *call) {
+	c.out.Array(len(c.args) - 2)
+	hasNames[collection.Set](c)
+}
+
+func smembers(c *call) {
+	set := find[collection.Set](c, c.args[1])
+	c.out.Set(set.Len())
+	for member := range set.Elements(0) {
+		c.replyElement(member)
+	}
+}
+
+func spop(c *call) {
+	c.require(len(c.args) <= 3, SyntaxError)
+	key, count, counted := c.args[1], 1, len(c.args) == 3
+	if counted {
+		count = c.atLeast(c.args[2], 0, notPositive)
+	}
+	set := find[collection.Set](c, key).Clone()
+	switch {
+	case counted && count >= set.Len():
+		smembers(c)
+		c.keys.Delete(key)
+		return
+	case set.Len() == 0:
+		c.out.Null()
+		return
+	case counted:
+		c.out.Set(count)
+	}
+	c.chargeEach(count, updateSteps)
+	for range count {
+		i := c.random(set.Len())
+		member, _ := set.At(i)
+		c.replyElement(member)
+		set.RemoveRange(i, i+1)
+	}
+	if count > 0 {
+		c.keys.SetCollection(key, set)
+	}
+}
+
+// A setOperator yields the members of an intersection, a union or a difference, each once.
+type setOperator func(c *call, sets []*collection.Set) iter.Seq[string]
+
+func (operator setOperator) reply(c *call) {
+	start, n := len(c.out.Buf), 0
+	for member := range operator(c, c.findSets(c.args[1:])) {
+		c.replyElement(member)
+		n++
+	}
+	c.replyBefore(start, func() { c.out.Set(n) })
+}
+
+func (operator setOperator) store(c *call) {
+	result := new(collection.Set)
+	for member := range operator(c, c.findSets(c.args[2:])) {
+		c.chargeUpdate(len(member))
+		result.Add([]byte(member))
+	}
+	c.replace(c.args[1], result)
+	c.out.Count(result.Len())
+}
+
+func sintercard(c *call) {
+	keys, limit := c.atLeast(c.args[1], 1, noKeys), 0
+	c.require(keys <= len(c.args)-2, "ERR Number of keys can't be greater than number of args")
+	for o := options(c.args[2+keys:]); len(o) > 0; {
+		c.require(o.take("limit", 1), SyntaxError)
+		limit = c.atLeast(o.next(), 0, "ERR LIMIT can't be negative")
+	}
+	n := 0
+	for range inAll(c, c.findSets(c.args[2:2+keys])) {
+		if n++; n == limit {
+			break
+		}
+	}
+	c.out.Count(n)
+}
+
+func (c *call) findSets(keys [][]byte) []*collection.Set {
+	sets := make([]*collection.Set, len(keys))
+	for i, key := range keys {
+		sets[i] = find[collection.Set](c, key)
+	}
+	return sets
+}
+
+func inAll(c *call, sets []*collection.Set) iter.Seq[string] {
+	slices.SortStableFunc(sets, func(a, b *collection.Set) int { return cmp.Compare(a.Len(), b.Len()) })
+	return c.filterSet(sets[0], sets[1:], true)
+}
+
+func inFirstOnly(c *call, sets []*collection.Set) iter.Seq[string] {
+	return c.filterSet(sets[0], sets[1:], false)
+}
+
+// filterSet yields the members of a set that all others have, or that none has.
+func (c *call) filterSet(set *collection.Set, others []*collection.Set, shared bool) iter.Seq[string] {
+	return func(yield func(string) bool) {
+		var name []byte
+		rulesOut := func(other *collection.Set) bool {
+			c.chargeLookup(len(name))
+			return other.Has(name) != shared
+		}
+		for member := range set.Elements(0) {
+			c.charge(1 + len(member)/bytesPerStep)
+			name = append(name[:0], member...)
+			if !slices.ContainsFunc(others, rulesOut) && !yield(member) {
+				return
+			}
+		}
+	}
+}
+
+func inAny(c *call, sets []*collection.Set) iter.Seq[string] {
+	return func(yield func(string) bool) {
+		seen := map[string]bool{}
+		for _, set := range sets {
+			for member := range set.Elements(0) {
+				c.chargeLookup(len(member))
+				if !seen[member] && !yield(member) {
+					return
+				}
+				seen[member] = true
+			}
+		}
+	}
+}
