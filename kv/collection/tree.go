@@ -46,10 +46,11 @@ type branch struct {
 // Len returns the number of elements.
 func (t *tree) Len() int { return t.root.count }
 
-// Bytes estimates the memory of the collection.
+// Bytes estimates the memory of the collection. It assumes the usual number of leaves, because the
+// real one depends on history. Replies in the log tell it, so changing it takes a new level.
 func (t *tree) Bytes() int {
-	const treeBytes, nodeBytes = 64, 80
-	return treeBytes + t.root.bytes + nodeBytes*min(t.root.count, t.root.bytes/(maxPageBytes*2/3))
+	const treeBytes, leafBytes, usualPageBytes = 64, 80, 340
+	return treeBytes + t.root.bytes + leafBytes*min(t.root.count, t.root.bytes/usualPageBytes)
 }
 
 // Freeze makes every later change panic.
@@ -214,7 +215,10 @@ func (t *tree) spliceChild(row []node, i, from, to int, add page) []node {
 // element, so that pushing at either end leaves full pages behind.
 func spliceLeaf(row []node, i, from, to int, add page) []node {
 	p, kept := row[i].page, row[i].count-to
-	rest := p.skip(from)
+	var rest page
+	if from < row[i].count { // else it is a push, which need not decode the page
+		rest = p.skip(from)
+	}
 	before, after := p[:len(p)-len(rest)], rest.skip(to-from)
 	if count := from + min(len(add), 1) + kept; fitsPage(count, len(before)+len(add)+len(after)) {
 		row[i] = leaf(before+add+after, count)

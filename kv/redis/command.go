@@ -103,6 +103,9 @@ var (
 		hashCommands,
 		listCommands,
 		setCommands,
+		sortedSetCommands,
+		sortedSetRangeCommands,
+		sortedSetCombineCommands,
 	)
 	byName = index(table)
 )

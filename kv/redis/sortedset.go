@@ -1,0 +1,245 @@
+package redis
+
+import (
+	"math"
+
+	"github.com/understudy-kv/understudy/kv/collection"
+	"github.com/understudy-kv/understudy/kv/reply"
+)
+
+var sortedSetCommands = []*Command{
+	{Name: "zadd", Arity: -4, Flags: Write | DenyOOM | Fast | Short, Keys: oneKey, Group: "sorted-set", run: zadd,
+		Usage:   "key [NX | XX] [GT | LT] [CH] [INCR] score member [score member ...]",
+		Summary: "Sets scores in a sorted set, and counts the new members."},
+	{Name: "zincrby", Arity: 4, Flags: Write | DenyOOM | Fast | Short, Keys: oneKey, Group: "sorted-set", run: zadd,
+		Usage: "key increment member", Summary: "Adds a float to a score."},
+	{Name: "zrem", Arity: -3, Flags: Write | Fast | Short, Keys: oneKey, Group: "sorted-set",
+		run:   deleteNames[collection.SortedSet],
+		Usage: "key member [member ...]", Summary: "Removes members from a sorted set."},
+	{Name: "zcard", Arity: 2, Flags: ReadOnly | Fast | Short, Keys: oneKey, Group: "sorted-set",
+		run:   cardinality[collection.SortedSet],
+		Usage: "key", Summary: "Counts the members of a sorted set."},
+	{Name: "zscore", Arity: 3, Flags: ReadOnly | Fast | Short, Keys: oneKey, Group: "sorted-set", run: zscore,
+		Usage: "key member", Summary: "Tells the score of a member."},
+	{Name: "zmscore", Arity: -3, Flags: ReadOnly | Fast | Short, Keys: oneKey, Group: "sorted-set", run: zmscore,
+		Usage: "key member [member ...]", Summary: "Tells the scores of several members."},
+	{Name: "zrank", Arity: 3, Flags: ReadOnly | Fast | Short, Keys: oneKey, Group: "sorted-set", run: ascending.rank,
+		Usage: "key member", Summary: "Counts the members below one."},
+	{Name: "zrevrank", Arity: 3, Flags: ReadOnly | Fast | Short, Keys: oneKey, Group: "sorted-set", run: descending.rank,
+		Usage: "key member", Summary: "Counts the members above one."},
+	{Name: "zpopmin", Arity: -2, Flags: Write | Fast, Keys: oneKey, Group: "sorted-set", run: ascending.pop,
+		Usage: "key [count]", Summary: "Takes the lowest members of a sorted set."},
+	{Name: "zpopmax", Arity: -2, Flags: Write | Fast, Keys: oneKey, Group: "sorted-set", run: descending.pop,
+		Usage: "key [count]", Summary: "Takes the highest members of a sorted set."},
+	{Name: "bzpopmin", Arity: -3, Flags: Write | NoScript | Fast | Blocking, Keys: keysBeforeTimeout, Group: "sorted-set",
+		run: ascending.blockingPop, wait: waitForAny(collection.SortedSetType),
+		Usage:   "key [key ...] timeout",
+		Summary: "Takes the lowest member of the first sorted set that exists, or waits for one."},
+	{Name: "bzpopmax", Arity: -3, Flags: Write | NoScript | Fast | Blocking, Keys: keysBeforeTimeout, Group: "sorted-set",
+		run: descending.blockingPop, wait: waitForAny(collection.SortedSetType),
+		Usage:   "key [key ...] timeout",
+		Summary: "Takes the highest member of the first sorted set that exists, or waits for one."},
+	{Name: "zmpop", Arity: -4, Flags: Write, Keys: KeySpec{CountAt: 1}, Group: "sorted-set", run: zmpop,
+		Usage:   "numkeys key [key ...] <MIN | MAX> [COUNT count]",
+		Summary: "Takes members from the first sorted set that exists."},
+	{Name: "bzmpop", Arity: -5, Flags: Write | Blocking, Keys: KeySpec{CountAt: 2}, Group: "sorted-set",
+		run: zmpop, wait: func(c *call) Wait { return parseZmpop(c).Wait },
+		Usage:   "timeout numkeys key [key ...] <MIN | MAX> [COUNT count]",
+		Summary: "Takes members from the first sorted set that exists, or waits for one."},
+	{Name: "zrandmember", Arity: -2, Flags: ReadOnly, Keys: oneKey, Group: "sorted-set",
+		run:   randomElements[collection.SortedSet]("withscores", writeScore),
+		Usage: "key [count [WITHSCORES]]", Summary: "Picks members of a sorted set at random."},
+	{Name: "zscan", Arity: -3, Flags: ReadOnly, Keys: oneKey, Group: "sorted-set",
+		run:   scanElements[collection.SortedSet](writeScoreAsText),
+		Usage: "key cursor [MATCH pattern] [COUNT count]", Summary: "Returns a sorted set part by part."},
+}
+
+// scoreSteps is the cost of writing a score in decimal.
+const scoreSteps = 4
+
+func (c *call) replyScore(score float64) {
+	c.charge(scoreSteps)
+	c.out.Double(score)
+}
+
+func writeScore(c *call, value string) { c.replyScore(collection.Score(value)) }
+
+func writeScoreAsText(c *call, value string) {
+	c.charge(scoreSteps)
+	c.out.Text(reply.FormatDouble(collection.Score(value)))
+}
+
+// setScore charges twice, because a sorted set holds a member by name and by score.
+func (c *call) setScore(z *collection.SortedSet, member []byte, score float64) {
+	c.chargeUpdate(len(member))
+	c.chargeUpdate(len(member))
+	z.Set(member, score)
+}
+
+// zaddArgs are the arguments of ZADD, or of ZINCRBY, which Redis reads as ZADD INCR.
+type zaddArgs struct {
+	nx, xx, gt, lt, ch, incr bool
+
+	pairs [][]byte // a score and a member each
+}
+
+func parseZadd(c *call) zaddArgs {
+	a := zaddArgs{incr: c.command.Name == "zincrby"}
+	for o := options(c.args[2:]); len(o) > 0; {
+		switch {
+		case o.take("nx", 0):
+			a.nx = true
+		case o.take("xx", 0):
+			a.xx = true
+		case o.take("gt", 0):
+			a.gt = true
+		case o.take("lt", 0):
+			a.lt = true
+		case o.take("ch", 0):
+			a.ch = true
+		case o.take("incr", 0):
+			a.incr = true
+		default:
+			a.pairs, o = o, nil
+		}
+	}
+	switch {
+	case len(a.pairs) == 0 || len(a.pairs)%2 != 0:
+		c.fail(SyntaxError)
+	case a.nx && a.xx:
+		c.fail("ERR XX and NX options at the same time are not compatible")
+	case a.gt && a.lt || a.nx && (a.gt || a.lt):
+		c.fail("ERR GT, LT, and/or NX options at the same time are not compatible")
+	case a.incr && len(a.pairs) > 2:
+		c.fail("ERR INCR option supports a single increment-element pair")
+	}
+	return a
+}
+
+func zadd(c *call) {
+	a := parseZadd(c)
+	scores := make([]float64, len(a.pairs)/2)
+	for i := range scores {
+		scores[i] = c.float(a.pairs[2*i], NotAFloat)
+	}
+	before := find[collection.SortedSet](c, c.args[1])
+	z, allowed, changed := before.Clone(), false, 0
+	for i := range scores {
+		member := a.pairs[2*i+1]
+		c.chargeLookup(len(member))
+		old, found := z.Score(member)
+		if a.nx && found || a.xx && !found {
+			continue
+		}
+		if a.incr && found {
+			scores[i] += old
+			c.require(!math.IsNaN(scores[i]), "ERR resulting score is not a number (NaN)")
+		}
+		allowed = !(found && (a.gt && scores[i] <= old || a.lt && scores[i] >= old))
+		if allowed && (!found || scores[i] != old) {
+			c.setScore(z, member, scores[i])
+			changed++
+		}
+	}
+	if changed > 0 {
+		c.keys.SetCollection(c.args[1], z)
+	}
+	switch {
+	case a.incr && allowed:
+		c.replyScore(scores[0])
+	case a.incr:
+		c.out.Null()
+	case a.ch:
+		c.out.Count(changed)
+	default:
+		c.out.Count(z.Len() - before.Len())
+	}
+}
+
+func zscore(c *call) {
+	z := find[collection.SortedSet](c, c.args[1])
+	for _, member := range c.args[2:] {
+		c.chargeLookup(len(member))
+		if score, found := z.Score(member); found {
+			c.replyScore(score)
+		} else {
+			c.out.Null()
+		}
+	}
+}
+
+func zmscore(c *call) {
+	c.out.Array(len(c.args) - 2)
+	zscore(c)
+}
+
+// A direction says from which end a command counts the members of a sorted set.
+type direction bool
+
+const (
+	ascending  direction = false
+	descending direction = true
+)
+
+func (d direction) rank(c *call) {
+	z := find[collection.SortedSet](c, c.args[1])
+	c.chargeLookup(len(c.args[2]))
+	switch rank, found := z.Rank(c.args[2]); {
+	case !found:
+		c.out.Null()
+	case d == descending:
+		c.out.Count(z.Len() - 1 - rank)
+	default:
+		c.out.Count(rank)
+	}
+}
+
+// take removes up to count members from the sorted set at key, and returns them.
+func (d direction) take(c *call, key []byte, z *collection.SortedSet, count int) window {
+	taken := window{z, 0, z.Len(), d}.slice(0, min(count, z.Len()))
+	c.removeWindow(key, taken)
+	return taken
+}
+
+func (d direction) pop(c *call) {
+	c.require(len(c.args) <= 3, SyntaxError)
+	count, counted := 1, len(c.args) == 3
+	if counted {
+		count = c.atLeast(c.args[2], 0, notPositive)
+	}
+	taken := d.take(c, c.args[1], find[collection.SortedSet](c, c.args[1]), count)
+	if counted {
+		c.replyMembers(taken.len(), taken.members, true)
+		return
+	}
+	c.out.Array(2 * taken.len())
+	for m := range taken.members {
+		c.replyScored(m)
+	}
+}
+
+func (d direction) blockingPop(c *call) {
+	popFirst(c, c.command.wait(c).Keys, func(key []byte, z *collection.SortedSet) {
+		c.out.Array(3)
+		c.out.Bulk(key)
+		for m := range d.take(c, key, z, 1).members {
+			c.replyScored(m)
+		}
+	})
+}
+
+func parseZmpop(c *call) multiPop { return c.multiPop(collection.SortedSetType, "min", "max") }
+
+func zmpop(c *call) {
+	p := parseZmpop(c)
+	popFirst(c, p.Keys, func(key []byte, z *collection.SortedSet) {
+		taken := direction(p.fromBack).take(c, key, z, p.count)
+		c.out.Array(2)
+		c.out.Bulk(key)
+		c.out.Array(taken.len())
+		for m := range taken.members {
+			c.out.Array(2)
+			c.replyScored(m)
+		}
+	})
+}

@@ -1,0 +1,251 @@
+package redis
+
+import (
+	"bytes"
+	"iter"
+
+	"github.com/understudy-kv/understudy/kv/collection"
+)
+
+var sortedSetRangeCommands = []*Command{
+	{Name: "zrange", Arity: -4, Flags: ReadOnly, Keys: oneKey, Group: "sorted-set", run: rangeQuery{}.reply,
+		Usage:   "key start stop [BYSCORE | BYLEX] [REV] [LIMIT offset count] [WITHSCORES]",
+		Summary: "Lists a range of a sorted set."},
+	{Name: "zrangestore", Arity: -5, Flags: Write | DenyOOM, Keys: twoKeys, Group: "sorted-set", run: zrangestore,
+		Usage:   "destination source start stop [BYSCORE | BYLEX] [REV] [LIMIT offset count]",
+		Summary: "Copies a range of a sorted set to a key."},
+	{Name: "zrevrange", Arity: -4, Flags: ReadOnly, Keys: oneKey, Group: "sorted-set",
+		run:   rangeQuery{by: byRank, direction: descending}.reply,
+		Usage: "key start stop [WITHSCORES]", Summary: "Lists the members between two ranks, the highest first."},
+	{Name: "zrangebyscore", Arity: -4, Flags: ReadOnly, Keys: oneKey, Group: "sorted-set",
+		run:   rangeQuery{by: byScore}.reply,
+		Usage: "key min max [WITHSCORES] [LIMIT offset count]", Summary: "Lists the members between two scores."},
+	{Name: "zrevrangebyscore", Arity: -4, Flags: ReadOnly, Keys: oneKey, Group: "sorted-set",
+		run:     rangeQuery{by: byScore, direction: descending}.reply,
+		Usage:   "key max min [WITHSCORES] [LIMIT offset count]",
+		Summary: "Lists the members between two scores, the highest first."},
+	{Name: "zrangebylex", Arity: -4, Flags: ReadOnly, Keys: oneKey, Group: "sorted-set", run: rangeQuery{by: byLex}.reply,
+		Usage: "key min max [LIMIT offset count]", Summary: "Lists the members between two names."},
+	{Name: "zrevrangebylex", Arity: -4, Flags: ReadOnly, Keys: oneKey, Group: "sorted-set",
+		run:   rangeQuery{by: byLex, direction: descending}.reply,
+		Usage: "key max min [LIMIT offset count]", Summary: "Lists the members between two names, the highest first."},
+	{Name: "zcount", Arity: 4, Flags: ReadOnly | Fast | Short, Keys: oneKey, Group: "sorted-set", run: byScore.count,
+		Usage: "key min max", Summary: "Counts the members between two scores."},
+	{Name: "zlexcount", Arity: 4, Flags: ReadOnly | Fast | Short, Keys: oneKey, Group: "sorted-set", run: byLex.count,
+		Usage: "key min max", Summary: "Counts the members between two names."},
+	{Name: "zremrangebyrank", Arity: 4, Flags: Write, Keys: oneKey, Group: "sorted-set", run: byRank.remove,
+		Usage: "key start stop", Summary: "Removes the members between two ranks."},
+	{Name: "zremrangebyscore", Arity: 4, Flags: Write, Keys: oneKey, Group: "sorted-set", run: byScore.remove,
+		Usage: "key min max", Summary: "Removes the members between two scores."},
+	{Name: "zremrangebylex", Arity: 4, Flags: Write, Keys: oneKey, Group: "sorted-set", run: byLex.remove,
+		Usage: "key min max", Summary: "Removes the members between two names."},
+}
+
+// A scored is a member with its score.
+type scored struct {
+	member string
+	score  float64
+}
+
+func (c *call) replyScored(m scored) {
+	c.replyElement(m.member)
+	c.replyScore(m.score)
+}
+
+// replyMembers replies with n members.
+func (c *call) replyMembers(n int, members iter.Seq[scored], withScores bool) {
+	if withScores {
+		c.out.Pairs(n)
+		for m := range members {
+			c.out.Pair()
+			c.replyScored(m)
+		}
+		return
+	}
+	c.out.Array(n)
+	for m := range members {
+		c.replyElement(m.member)
+	}
+}
+
+func (c *call) newSortedSet(parts ...iter.Seq[scored]) *collection.SortedSet {
+	z := new(collection.SortedSet)
+	for _, members := range parts {
+		for m := range members {
+			c.setScore(z, []byte(m.member), m.score)
+		}
+	}
+	return z
+}
+
+// storeMembers replaces the value of the command's first key, and replies how many they are.
+func (c *call) storeMembers(members iter.Seq[scored]) {
+	z := c.newSortedSet(members)
+	c.replace(c.args[1], z)
+	c.out.Count(z.Len())
+}
+
+// A window is the members of a sorted set at the ranks [from, to), read in a direction.
+type window struct {
+	set       *collection.SortedSet
+	from, to  int
+	direction direction
+}
+
+func (w window) len() int { return w.to - w.from }
+
+// slice returns the part [from, to) of w, counted in its direction.
+func (w window) slice(from, to int) window {
+	if w.direction == descending {
+		return window{w.set, w.to - to, w.to - from, descending}
+	}
+	return window{w.set, w.from + from, w.from + to, ascending}
+}
+
+func (w window) members(yield func(scored) bool) {
+	elements, n := w.set.Elements(w.from), w.len()
+	if w.direction == descending {
+		elements = w.set.Backward(w.to - 1)
+	}
+	for member, value := range elements {
+		if n--; n < 0 || !yield(scored{member, collection.Score(value)}) {
+			return
+		}
+	}
+}
+
+// removeWindow removes members from the sorted set at key. It copies those that stay if that is less work, so
+// that a set of any size can be trimmed to its top.
+func (c *call) removeWindow(key []byte, w window) {
+	switch n := w.set.Len(); {
+	case w.len() > 2*(n-w.len()):
+		below, above := window{w.set, 0, w.from, ascending}, window{w.set, w.to, n, ascending}
+		c.keys.SetCollection(key, c.newSortedSet(below.members, above.members))
+	case w.len() > 0:
+		for m := range w.members {
+			c.chargeUpdate(len(m.member))
+		}
+		rest := w.set.Clone()
+		rest.RemoveRange(w.from, w.to)
+		c.keys.SetCollection(key, rest)
+	}
+}
+
+// A rangeKind says what the ends of a range are.
+type rangeKind uint8
+
+const (
+	byOption rangeKind = iota // the options of the command say it, and the direction
+	byRank
+	byScore
+	byLex // well defined only where all scores are equal
+)
+
+func (by rangeKind) count(c *call) { c.out.Count(c.findWindow(c.args[1:], by, ascending).len()) }
+
+func (by rangeKind) remove(c *call) {
+	w := c.findWindow(c.args[1:], by, ascending)
+	c.removeWindow(c.args[1], w)
+	c.out.Count(w.len())
+}
+
+// findWindow returns the members that the arguments "key start stop" name.
+func (c *call) findWindow(args [][]byte, by rangeKind, d direction) window {
+	if by == byRank {
+		start, stop := c.integer(args[1]), c.integer(args[2])
+		z := find[collection.SortedSet](c, args[0])
+		return window{z, 0, z.Len(), d}.slice(span(start, stop, z.Len()))
+	}
+	low, high, parse := args[1], args[2], c.scoreBound
+	if d == descending {
+		low, high = high, low
+	}
+	if by == byLex {
+		parse = c.lexBound
+	}
+	lower, upper := parse(low, false), parse(high, true)
+	z := find[collection.SortedSet](c, args[0])
+	from := z.Search(lower)
+	return window{z, from, max(from, z.Search(upper)), d}
+}
+
+// A bound is an end of a range, which lies between members. It reports whether a member is above it.
+type bound func(member string, score float64) bool
+
+// scoreBound reads a score, which "(" excludes.
+func (c *call) scoreBound(arg []byte, upper bool) bound {
+	arg, excluded := bytes.CutPrefix(arg, []byte("("))
+	end := c.lenientFloat(arg, "ERR min or max is not a float")
+	return func(_ string, score float64) bool {
+		c.charge(lookupSteps)
+		return score > end || score == end && excluded == upper
+	}
+}
+
+// lexBound reads "-", "+", or a name that "[" includes or "(" excludes.
+func (c *call) lexBound(arg []byte, upper bool) bound {
+	if sign, _, _ := bytes.Cut(arg, []byte{0}); string(sign) == "-" || string(sign) == "+" {
+		return func(string, float64) bool {
+			c.charge(lookupSteps)
+			return sign[0] == '-'
+		}
+	}
+	c.require(len(arg) > 0 && (arg[0] == '[' || arg[0] == '('), "ERR min or max not valid string range item")
+	end, excluded := arg[1:], arg[0] == '('
+	return func(member string, _ float64) bool {
+		c.chargeLookup(min(len(member), len(end)))
+		return member > string(end) || member == string(end) && excluded == upper
+	}
+}
+
+// A rangeQuery is what the name of a command such as ZREVRANGEBYLEX says.
+type rangeQuery struct {
+	by        rangeKind
+	direction direction
+}
+
+func (q rangeQuery) reply(c *call) {
+	w, withScores := q.find(c, c.args[1:])
+	c.replyMembers(w.len(), w.members, withScores)
+}
+
+func zrangestore(c *call) {
+	w, _ := rangeQuery{}.find(c, c.args[2:])
+	c.storeMembers(w.members)
+}
+
+// find returns the members that the arguments "key start stop [option ...]" name.
+func (q rangeQuery) find(c *call, args [][]byte) (w window, withScores bool) {
+	by, d := q.by, q.direction
+	offset, count := int64(0), int64(-1)
+	for o := options(args[3:]); len(o) > 0; {
+		switch {
+		case c.command.Is(ReadOnly) && o.take("withscores", 0):
+			withScores = true
+		case o.take("limit", 2):
+			offset, count = c.integer(o.next()), c.integer(o.next())
+		case q.by == byOption && d == ascending && o.take("rev", 0):
+			d = descending
+		case by == byOption && o.take("byscore", 0):
+			by = byScore
+		case by == byOption && o.take("bylex", 0):
+			by = byLex
+		default:
+			c.fail(SyntaxError)
+		}
+	}
+	if by == byOption || by == byRank {
+		c.require(count == -1, SyntaxError+", LIMIT is only supported in combination with either BYSCORE or BYLEX")
+		return c.findWindow(args, byRank, d), withScores
+	}
+	c.require(by != byLex || !withScores, SyntaxError+", WITHSCORES not supported in combination with BYLEX")
+	w = c.findWindow(args, by, d)
+	n := int64(w.len())
+	if offset < 0 || offset > n {
+		offset = n
+	}
+	if count < 0 || count > n-offset {
+		count = n - offset
+	}
+	return w.slice(int(offset), int(offset+count)), withScores
+}
