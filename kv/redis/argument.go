@@ -1,8 +1,10 @@
 package redis
 
 import (
+	"bytes"
 	"fmt"
 	"math"
+	"slices"
 )
 
 // ParseInt reads a decimal integer of 64 bits as Redis does: no plus, no space, no
@@ -82,13 +84,16 @@ func (c *call) between(arg []byte, least, most int64) int64 {
 	return n
 }
 
+// oneOf returns which of some words in lower case an argument is.
+func (c *call) oneOf(arg []byte, problem string, words ...string) string {
+	i := slices.IndexFunc(words, func(word string) bool { return EqualFold(arg, word) })
+	c.require(i >= 0, problem)
+	return words[i]
+}
+
 // either reads one of two words, and reports whether it is the second.
 func (c *call) either(arg []byte, first, second string) bool {
-	if EqualFold(arg, first) {
-		return false
-	}
-	c.require(EqualFold(arg, second), SyntaxError)
-	return true
+	return c.oneOf(arg, SyntaxError, first, second) == second
 }
 
 // requireArity is for a rule on the number of arguments that [Command.Arity] cannot express.
@@ -96,6 +101,12 @@ func (c *call) requireArity(ok bool) {
 	if !ok {
 		c.fail("ERR wrong number of arguments for '" + c.command.Name + "' command")
 	}
+}
+
+// cString returns what functions of C see of an argument: all before the first zero byte.
+func cString(arg []byte) string {
+	text, _, _ := bytes.Cut(arg, []byte{0})
+	return string(text)
 }
 
 // span returns the positions [from, to) among n that start and stop stand for, as in LRANGE: both are
@@ -109,7 +120,7 @@ func span(start, stop int64, n int) (from, to int) {
 }
 
 // position resolves an index that counts from the end if it is negative. The result may be out of bounds.
-func position(index int64, n int) int64 {
+func position[N int | int64](index int64, n N) int64 {
 	if index < 0 {
 		return index + int64(n)
 	}

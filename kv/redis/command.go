@@ -58,6 +58,8 @@ type KeySpec struct {
 	First, Last, Step int
 	// CountAt, unless zero, is an argument that says how many keys follow it.
 	CountAt int
+	// Store says that the option STORE of SORT may name one more.
+	Store bool
 }
 
 var (
@@ -84,6 +86,11 @@ func (k KeySpec) In(args [][]byte) iter.Seq[[]byte] {
 				return
 			}
 		}
+		if k.Store {
+			if key, ok := sortDestination(args); ok {
+				yield(key)
+			}
+		}
 	}
 }
 
@@ -100,6 +107,11 @@ func (k KeySpec) counted(args [][]byte) [][]byte {
 
 var (
 	table = slices.Concat(
+		keyCommands,
+		expiryCommands,
+		sortCommands,
+		stringCommands,
+		bitmapCommands,
 		hashCommands,
 		listCommands,
 		setCommands,

@@ -127,7 +127,7 @@ func (c *call) replyBefore(offset int, write func()) {
 
 // cursor reads a number as strtoul of C does.
 func (c *call) cursor(arg []byte) uint64 {
-	text, _, _ := strings.Cut(string(arg), "\x00")
+	text := cString(arg)
 	digits, negative := strings.CutPrefix(text, "-")
 	if !negative {
 		digits = strings.TrimPrefix(text, "+")

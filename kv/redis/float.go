@@ -62,12 +62,16 @@ func (c *call) float(arg []byte, problem string) float64 {
 // lenientFloat reads a float64 as Redis reads the ends of a range of scores. The text ends at a zero byte, may
 // be empty or begin with spaces, and is rounded to zero or infinity.
 func (c *call) lenientFloat(arg []byte, problem string) float64 {
+	return c.lenientNumeral(arg, problem).value
+}
+
+func (c *call) lenientNumeral(arg []byte, problem string) numeral {
 	c.charge(len(arg) / bytesPerStep)
-	text, _, _ := strings.Cut(string(arg), "\x00")
+	text := cString(arg)
 	if text == "" {
-		return 0
+		return numeral{}
 	}
-	return c.numeral(strings.TrimLeft(text, " \t\n\v\f\r"), problem).value
+	return c.numeral(strings.TrimLeft(text, " \t\n\v\f\r"), problem)
 }
 
 // longDouble is float for a long double.

@@ -1,0 +1,340 @@
+package redis
+
+import (
+	"bytes"
+	"encoding/binary"
+	"iter"
+	"math"
+	"math/bits"
+	"slices"
+)
+
+var bitmapCommands = []*Command{
+	{Name: "getbit", Arity: 3, Flags: ReadOnly | Fast | Short, Keys: oneKey, Group: "bitmap", run: getbit,
+		Usage: "key offset", Summary: "Returns one bit of a string."},
+	{Name: "setbit", Arity: 4, Flags: Write | DenyOOM, Keys: oneKey, Group: "bitmap", run: setbit,
+		Usage: "key offset value", Summary: "Sets or clears one bit of a string."},
+	{Name: "bitfield", Arity: -2, Flags: Write | DenyOOM, Keys: oneKey, Group: "bitmap", run: bitfield,
+		Usage: "key [GET encoding offset | SET encoding offset value | INCRBY encoding offset increment | " +
+			"OVERFLOW <WRAP | SAT | FAIL> ...]",
+		Summary: "Reads and changes integers of any width within a string."},
+	{Name: "bitfield_ro", Arity: -2, Flags: ReadOnly | Fast, Keys: oneKey, Group: "bitmap", run: bitfield,
+		Usage: "key [GET encoding offset ...]", Summary: "Reads integers of any width within a string."},
+	{Name: "bitcount", Arity: -2, Flags: ReadOnly, Keys: oneKey, Group: "bitmap", run: bitcount,
+		Usage: "key [start end [BYTE | BIT]]", Summary: "Counts the ones in a string."},
+	{Name: "bitpos", Arity: -3, Flags: ReadOnly, Keys: oneKey, Group: "bitmap", run: bitpos,
+		Usage: "key bit [start [end [BYTE | BIT]]]", Summary: "Finds the first one or zero in a string."},
+	{Name: "bitop", Arity: -4, Flags: Write | DenyOOM, Keys: KeySpec{First: 2, Last: -1, Step: 1}, Group: "bitmap",
+		run:   bitop,
+		Usage: "<AND | OR | XOR | NOT> destkey key [key ...]", Summary: "Combines strings bit by bit."},
+}
+
+const (
+	// maxBitOffset is the last bit of the longest string.
+	maxBitOffset = 1<<32 - 1
+	// chunkBytes is the length of the parts in which a store keeps a string. To read within one copies
+	// nothing, and to change one copies it and the list of all.
+	chunkBytes = 64 << 10
+)
+
+// A bitField is an integer within the string at the command's key. Its most significant bit comes first.
+type bitField struct {
+	offset, width int64
+	signed        bool
+}
+
+// bitOffset reads an offset that counts units of so many bits.
+func (c *call) bitOffset(arg []byte, unit int64) int64 {
+	n, ok := ParseInt(arg)
+	c.require(ok && 0 <= n && n <= maxBitOffset/unit, "ERR bit offset is not an integer or out of range")
+	return n * unit
+}
+
+// bitField reads arguments such as "u8 #2".
+func (c *call) bitField(encoding, offset []byte) bitField {
+	const problem = "ERR Invalid bitfield type. Use something like i16 u8. Note that u64 is not supported but i64 is."
+	c.require(len(encoding) > 0, problem)
+	width, _ := ParseInt(encoding[1:])
+	signed := encoding[0] == 'i'
+	c.require(width > 0 && (signed && width <= 64 || encoding[0] == 'u' && width < 64), problem)
+	if index, ok := bytes.CutPrefix(offset, []byte("#")); ok {
+		return bitField{c.bitOffset(index, width), width, signed}
+	}
+	return bitField{c.bitOffset(offset, 1), width, signed}
+}
+
+// load returns a copy of the bytes that hold the field, with zeros behind the end of the string, and the
+// length of the string.
+func (f bitField) load(c *call) (window []byte, length int) {
+	from, to := int(f.offset/8), int((f.offset+f.width+7)/8)
+	window, length = make([]byte, to-from), c.findString(c.args[1]).Length
+	copy(window, c.substring(c.args[1], min(from, length), min(to, length)))
+	return window, length
+}
+
+func (f bitField) get(c *call) (n int64) {
+	window, _ := f.load(c)
+	for i := f.offset % 8; i < f.offset%8+f.width; i++ {
+		n = n<<1 | int64(window[i/8]>>(7-i%8)&1)
+	}
+	return f.wrap(n)
+}
+
+// set leaves the key alone if the string is long enough and has these bits already.
+func (f bitField) set(c *call, n int64) {
+	old, length := f.load(c)
+	window, at := bytes.Clone(old), int(f.offset/8)
+	for i := f.offset%8 + f.width - 1; i >= f.offset%8; i, n = i-1, n>>1 {
+		window[i/8] = window[i/8]&^(0x80>>(i%8)) | byte(n&1)<<(7-i%8)
+	}
+	if at+len(window) <= length && bytes.Equal(window, old) {
+		return
+	}
+	chunks := 1 + (at%chunkBytes+len(window)-1)/chunkBytes
+	c.chargeUpdate(min(length, chunks*chunkBytes))
+	c.charge(length / chunkBytes)
+	if !c.keys.Overwrite(c.args[1], at, window) {
+		panic(abort{outcome: OverBudget, text: "ERR not done: a string grows by at most 8 MiB at a time, up to 512 MiB; " +
+			"set bits at lower offsets first"})
+	}
+	c.chargeUpdate(max(at-length, 0))
+}
+
+// wrap cuts n to the width of the field.
+func (f bitField) wrap(n int64) int64 {
+	if unused := 64 - f.width; f.signed {
+		return n << unused >> unused
+	}
+	return n & (1<<f.width - 1)
+}
+
+// saturate returns n+increment, or the bound of the field that this is beyond.
+func (f bitField) saturate(n, increment int64) (sum int64, overflows bool) {
+	var least, most int64 = 0, 1<<f.width - 1
+	if f.signed {
+		least, most = -1<<(f.width-1), 1<<(f.width-1)-1
+	}
+	sum = n + increment
+	wrapped := (sum < n) != (increment < 0)
+	switch {
+	case !f.signed && n < 0, f.width < 64 && n <= math.MinInt64+most:
+		return most, true // the arithmetic of Redis takes these for large numbers
+	case wrapped && increment > 0, !wrapped && sum > most:
+		return most, true
+	case wrapped, sum < least:
+		return least, true
+	}
+	return sum, false
+}
+
+func getbit(c *call) { c.out.Integer(bitField{offset: c.bitOffset(c.args[2], 1), width: 1}.get(c)) }
+
+func setbit(c *call) {
+	f := bitField{offset: c.bitOffset(c.args[2], 1), width: 1}
+	bit, ok := ParseInt(c.args[3])
+	c.require(ok && (bit == 0 || bit == 1), "ERR bit is not an integer or out of range")
+	c.out.Integer(f.get(c))
+	f.set(c, bit)
+}
+
+// A fieldOp is one part of a BITFIELD.
+type fieldOp struct {
+	bitField
+	action, overflow string // in lower case
+	operand          int64
+}
+
+func bitfield(c *call) {
+	var ops []fieldOp
+	overflow, writes := "wrap", false
+	for o := options(c.args[2:]); len(o) > 0; {
+		if o.take("overflow", 1) {
+			overflow = c.oneOf(o.next(), "ERR Invalid OVERFLOW type specified", "wrap", "sat", "fail")
+			continue
+		}
+		op := fieldOp{action: c.oneOf(o.next(), SyntaxError, "get", "set", "incrby"), overflow: overflow}
+		c.require(len(o) >= 3 || len(o) == 2 && op.action == "get", SyntaxError)
+		op.bitField = c.bitField(o.next(), o.next())
+		if op.action != "get" {
+			op.operand, writes = c.integer(o.next()), true
+		}
+		c.charge(lookupSteps)
+		ops = append(ops, op)
+	}
+	c.require(!writes || c.command.Is(Write), "ERR BITFIELD_RO only supports the GET subcommand")
+	c.findString(c.args[1])
+	c.out.Array(len(ops))
+	for _, op := range ops {
+		op.run(c)
+	}
+}
+
+func (op fieldOp) run(c *call) {
+	old := op.get(c)
+	if op.action == "get" {
+		c.out.Integer(old)
+		return
+	}
+	n, increment := old, op.operand
+	if op.action == "set" {
+		n, increment = op.operand, 0
+	}
+	sum, overflows := op.saturate(n, increment)
+	if op.overflow == "wrap" {
+		sum = op.wrap(n + increment)
+	}
+	switch {
+	case overflows && op.overflow == "fail":
+		sum = old // the string grows all the same
+		c.out.Null()
+	case op.action == "set":
+		c.out.Integer(old)
+	default:
+		c.out.Integer(sum)
+	}
+	op.set(c, sum)
+}
+
+// bitSpan returns the bits [from, to) that start and end stand for in a string of that length. Unlike with
+// [span], an end before the string stands for its first byte or bit.
+func bitSpan(start, end int64, inBits bool, length int) (from, to int64) {
+	unit := int64(8)
+	if inBits {
+		unit = 1
+	}
+	n := int64(length) * 8 / unit
+	from, to = max(position(start, n), 0), min(max(position(end, n), 0), n-1)+1
+	return min(from, to) * unit, to * unit
+}
+
+// chunks yields a range of the string at key in parts, each with its offset.
+func (c *call) chunks(key []byte, from, to int) iter.Seq2[int, []byte] {
+	return func(yield func(int, []byte) bool) {
+		for at := from; at < to; {
+			end := min(to, (at/chunkBytes+1)*chunkBytes)
+			if !yield(at, c.substring(key, at, end)) {
+				return
+			}
+			at = end
+		}
+	}
+}
+
+// words yields the bits [from, to) of the string at the command's key, XORed with flip, 64 at a time and
+// each word with its offset. Bits outside of the range are zero.
+func (c *call) words(from, to int64, flip uint64) iter.Seq2[int64, uint64] {
+	const ones = uint64(math.MaxUint64)
+	return func(yield func(int64, uint64) bool) {
+		for offset, chunk := range c.chunks(c.args[1], int(from/64*8), int((to+7)/8)) {
+			c.charge(len(chunk) / bytesPerStep)
+			for at := int64(offset) * 8; len(chunk) > 0; at, chunk = at+64, chunk[8:] {
+				if len(chunk) < 8 {
+					chunk = slices.Concat(chunk, make([]byte, 8-len(chunk)))
+				}
+				inRange := ones >> max(from-at, 0) &^ (ones >> (to - at))
+				if !yield(at, (binary.BigEndian.Uint64(chunk)^flip)&inRange) {
+					return
+				}
+			}
+		}
+	}
+}
+
+func bitcount(c *call) {
+	v := c.findString(c.args[1])
+	start, end, inBits := int64(0), int64(-1), false
+	if v.Present && len(c.args) > 2 {
+		c.require(len(c.args) == 4 || len(c.args) == 5, SyntaxError)
+		if start, end = c.integer(c.args[2]), c.integer(c.args[3]); end < start && start < 0 {
+			c.out.Count(0)
+			return
+		}
+		inBits = len(c.args) == 5 && c.either(c.args[4], "byte", "bit")
+	}
+	from, to := bitSpan(start, end, inBits, v.Length)
+	count := 0
+	for _, word := range c.words(from, to, 0) {
+		count += bits.OnesCount64(word)
+	}
+	c.out.Count(count)
+}
+
+func bitpos(c *call) {
+	bit := c.integer(c.args[2])
+	c.require(bit == 0 || bit == 1, "ERR The bit argument must be 1 or 0.")
+	v := c.findString(c.args[1])
+	if !v.Present {
+		c.out.Integer(-bit) // all its bits are zero
+		return
+	}
+	c.require(len(c.args) <= 6, SyntaxError)
+	start, end, hasEnd := int64(0), int64(-1), len(c.args) > 4
+	if len(c.args) > 3 {
+		start = c.integer(c.args[3])
+	}
+	inBits := len(c.args) == 6 && c.either(c.args[5], "byte", "bit")
+	if hasEnd {
+		end = c.integer(c.args[4])
+	}
+	from, to := bitSpan(start, end, inBits, v.Length)
+	for at, word := range c.words(from, to, uint64(bit-1)) {
+		if word != 0 {
+			c.out.Integer(at + int64(bits.LeadingZeros64(word)))
+			return
+		}
+	}
+	if bit == 0 && !hasEnd && from < to {
+		c.out.Integer(to) // zeros follow the string
+	} else {
+		c.out.Integer(-1)
+	}
+}
+
+func bitop(c *call) {
+	operator := c.oneOf(c.args[1], SyntaxError, "and", "or", "xor", "not")
+	destination, sources := c.args[2], c.args[3:]
+	c.require(operator != "not" || len(sources) == 1, "ERR BITOP NOT must be called with a single source key.")
+	longest := 0
+	for _, key := range sources {
+		longest = max(longest, c.findString(key).Length)
+	}
+	const combinedBytesPerStep = 16
+	c.chargeEach(len(sources)+1, lookupSteps+longest/combinedBytesPerStep)
+	var initial byte
+	if operator == "and" || operator == "not" {
+		initial = 0xff
+	}
+	result := bytes.Repeat([]byte{initial}, longest)
+	for _, key := range sources {
+		length := c.findString(key).Length
+		for at, chunk := range c.chunks(key, 0, length) {
+			combineBytes(operator, result[at:], chunk)
+		}
+		if operator == "and" {
+			clear(result[length:])
+		}
+	}
+	if longest == 0 {
+		c.keys.Delete(destination)
+	} else {
+		c.replaceString(destination, result)
+	}
+	c.out.Count(longest)
+}
+
+func combineBytes(operator string, result, operand []byte) {
+	switch operator {
+	case "and":
+		for i, b := range operand {
+			result[i] &= b
+		}
+	case "or":
+		for i, b := range operand {
+			result[i] |= b
+		}
+	case "xor", "not":
+		for i, b := range operand {
+			result[i] ^= b
+		}
+	}
+}

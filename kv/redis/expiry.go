@@ -1,0 +1,125 @@
+package redis
+
+import (
+	"math"
+	"strings"
+)
+
+var expiryCommands = []*Command{
+	{Name: "expire", Arity: -3, Flags: Write | Fast | Short, Keys: oneKey, Group: "generic", run: inSeconds.expire,
+		Usage: "key seconds [NX | XX | GT | LT]", Summary: "Lets a key expire in so many seconds."},
+	{Name: "pexpire", Arity: -3, Flags: Write | Fast | Short, Keys: oneKey, Group: "generic", run: inMilliseconds.expire,
+		Usage: "key milliseconds [NX | XX | GT | LT]", Summary: "Lets a key expire in so many milliseconds."},
+	{Name: "expireat", Arity: -3, Flags: Write | Fast | Short, Keys: oneKey, Group: "generic", run: unixSeconds.expire,
+		Usage: "key unix-time-seconds [NX | XX | GT | LT]", Summary: "Lets a key expire at a second of Unix time."},
+	{Name: "pexpireat", Arity: -3, Flags: Write | Fast | Short, Keys: oneKey, Group: "generic",
+		run:   unixMilliseconds.expire,
+		Usage: "key unix-time-milliseconds [NX | XX | GT | LT]", Summary: "Lets a key expire at a millisecond of Unix time."},
+	{Name: "ttl", Arity: 2, Flags: ReadOnly | Fast | Short, Keys: oneKey, Group: "generic", run: inSeconds.ttl,
+		Usage: "key", Summary: "Tells in how many seconds a key expires."},
+	{Name: "pttl", Arity: 2, Flags: ReadOnly | Fast | Short, Keys: oneKey, Group: "generic", run: inMilliseconds.ttl,
+		Usage: "key", Summary: "Tells in how many milliseconds a key expires."},
+	{Name: "expiretime", Arity: 2, Flags: ReadOnly | Fast | Short, Keys: oneKey, Group: "generic", run: unixSeconds.ttl,
+		Usage: "key", Summary: "Tells at which second of Unix time a key expires."},
+	{Name: "pexpiretime", Arity: 2, Flags: ReadOnly | Fast | Short, Keys: oneKey, Group: "generic",
+		run:   unixMilliseconds.ttl,
+		Usage: "key", Summary: "Tells at which millisecond of Unix time a key expires."},
+	{Name: "persist", Arity: 2, Flags: Write | Fast | Short, Keys: oneKey, Group: "generic", run: persist,
+		Usage: "key", Summary: "Removes the expiry of a key."},
+}
+
+// A timeFormat is one of the ways in which commands give a time.
+type timeFormat struct {
+	unit     int64 // in milliseconds
+	relative bool
+}
+
+var (
+	inSeconds        = timeFormat{unit: 1000, relative: true}
+	inMilliseconds   = timeFormat{unit: 1, relative: true}
+	unixSeconds      = timeFormat{unit: 1000}
+	unixMilliseconds = timeFormat{unit: 1}
+)
+
+func (f timeFormat) origin(c *call) int64 {
+	if f.relative {
+		return c.env.Now
+	}
+	return 0
+}
+
+// parse reads a number of units that is not below least, and returns milliseconds of Unix time.
+func (f timeFormat) parse(c *call, arg []byte, least int64) int64 {
+	n := c.integer(arg)
+	if n < least || n > (math.MaxInt64-f.origin(c))/f.unit {
+		c.fail("ERR invalid expire time in '" + c.command.Name + "' command")
+	}
+	return f.origin(c) + n*f.unit
+}
+
+// maxQuotedBytes is how much of an argument an error repeats.
+const maxQuotedBytes = 128
+
+func (f timeFormat) expire(c *call) {
+	var nx, xx, gt, lt bool
+	for _, option := range c.args[3:] {
+		switch {
+		case EqualFold(option, "nx"):
+			nx = true
+		case EqualFold(option, "xx"):
+			xx = true
+		case EqualFold(option, "gt"):
+			gt = true
+		case EqualFold(option, "lt"):
+			lt = true
+		default:
+			quoted := cString(option[:min(len(option), maxQuotedBytes)])
+			c.fail("ERR Unsupported option " + strings.TrimRight(quoted, "\r\n"))
+		}
+	}
+	c.require(!(nx && (xx || gt || lt)), "ERR NX and XX, GT or LT options at the same time are not compatible")
+	c.require(!(gt && lt), "ERR GT and LT options at the same time are not compatible")
+
+	at, v := f.parse(c, c.args[2], math.MinInt64/f.unit), c.lookup(c.args[1])
+	refused := !v.Present || xx || gt // never is later than every time
+	if v.ExpiresAt != 0 {
+		refused = nx || gt && at <= v.ExpiresAt || lt && at >= v.ExpiresAt
+	}
+	if !refused {
+		c.expireAt(c.args[1], at)
+	}
+	c.out.Boolean(!refused)
+}
+
+// expireAt sets the expiry of a key that is present, or deletes the key if that time has come.
+func (c *call) expireAt(key []byte, at int64) {
+	c.charge(updateSteps)
+	if at <= c.env.Now {
+		c.keys.Delete(key)
+	} else {
+		c.keys.SetExpiry(key, at)
+	}
+}
+
+func (f timeFormat) ttl(c *call) {
+	switch v := c.lookup(c.args[1]); {
+	case !v.Present:
+		c.out.Integer(-2)
+	case v.ExpiresAt == 0:
+		c.out.Integer(-1)
+	default:
+		c.out.Integer((max(v.ExpiresAt-f.origin(c), 0) + f.unit/2) / f.unit)
+	}
+}
+
+func persist(c *call) { c.out.Boolean(c.removeExpiry(c.args[1])) }
+
+// removeExpiry reports whether the key had one.
+func (c *call) removeExpiry(key []byte) bool {
+	if c.lookup(key).ExpiresAt == 0 {
+		return false
+	}
+	c.charge(updateSteps)
+	c.keys.SetExpiry(key, 0)
+	return true
+}

@@ -1,0 +1,156 @@
+package redis
+
+import (
+	"bytes"
+	"math"
+
+	"github.com/understudy-kv/understudy/kv/collection"
+)
+
+var keyCommands = []*Command{
+	{Name: "rename", Arity: 3, Flags: Write, Keys: twoKeys, Group: "generic", run: rename,
+		Usage: "key newkey", Summary: "Moves a value to another key."},
+	{Name: "renamenx", Arity: 3, Flags: Write | Fast, Keys: twoKeys, Group: "generic", run: renamenx,
+		Usage: "key newkey", Summary: "Moves a value to a key that does not exist."},
+	{Name: "copy", Arity: -3, Flags: Write | DenyOOM, Keys: twoKeys, Group: "generic", run: copyKey,
+		Usage: "source destination [DB destination-db] [REPLACE]", Summary: "Copies a value to another key."},
+	{Name: "object|encoding", Arity: 3, Flags: ReadOnly, Keys: subcommandKey, Group: "generic",
+		run:   inspect(objectEncoding),
+		Usage: "key", Summary: "Names the encoding that Redis would choose for a value."},
+	{Name: "object|refcount", Arity: 3, Flags: ReadOnly | Short, Keys: subcommandKey, Group: "generic",
+		run:   inspect(objectRefcount),
+		Usage: "key", Summary: "Returns 1 for a key that exists."},
+	{Name: "object|idletime", Arity: 3, Flags: ReadOnly | Short, Keys: subcommandKey, Group: "generic",
+		run:   inspect(objectIdletime),
+		Usage: "key", Summary: "Fails for a key that exists: reads are not recorded."},
+	{Name: "object|freq", Arity: 3, Flags: ReadOnly | Short, Keys: subcommandKey, Group: "generic",
+		run:   inspect(objectFreq),
+		Usage: "key", Summary: "Fails for a key that exists: reads are not counted."},
+	{Name: "memory|usage", Arity: -3, Flags: ReadOnly | Short, Keys: subcommandKey, Group: "server", run: memoryUsage,
+		Usage: "key [SAMPLES count]", Summary: "Estimates the bytes that a key and its value take in one replica."},
+}
+
+var subcommandKey = KeySpec{First: 2, Last: 2, Step: 1}
+
+// lookup returns the value at a key, of any type.
+func (c *call) lookup(key []byte) Value {
+	c.chargeLookup(len(key))
+	return c.keys.Lookup(key)
+}
+
+func rename(c *call) {
+	c.moveValue(true)
+	c.out.OK()
+}
+
+func renamenx(c *call) { c.out.Boolean(c.moveValue(false)) }
+
+// moveValue is copyValue for a key that has to be present, and is deleted.
+func (c *call) moveValue(replace bool) bool {
+	c.require(c.lookup(c.args[1]).Present, NoSuchKey)
+	if bytes.Equal(c.args[1], c.args[2]) || !c.copyValue(replace) {
+		return false
+	}
+	c.keys.Delete(c.args[1])
+	return true
+}
+
+func copyKey(c *call) {
+	replace := false
+	for o := options(c.args[3:]); len(o) > 0; {
+		switch {
+		case o.take("replace", 0):
+			replace = true
+		case o.take("db", 1):
+			c.require(c.between(o.next(), math.MinInt32, math.MaxInt32) == 0, "ERR DB index is out of range")
+		default:
+			c.fail(SyntaxError)
+		}
+	}
+	c.require(!bytes.Equal(c.args[1], c.args[2]), "ERR source and destination objects are the same")
+	c.out.Boolean(c.copyValue(replace))
+}
+
+// copyValue copies from the command's first key to its second, and reports whether it did.
+func (c *call) copyValue(replace bool) bool {
+	source := c.lookup(c.args[1])
+	if !source.Present || !replace && c.lookup(c.args[2]).Present {
+		return false
+	}
+	c.charge(updateSteps + source.Length/chunkBytes)
+	c.keys.Copy(c.args[1], c.args[2])
+	return true
+}
+
+// inspect returns a subcommand that describes a value, or replies null.
+func inspect(describe func(*call, Value)) func(*call) {
+	return func(c *call) {
+		if v := c.lookup(c.args[2]); v.Present {
+			describe(c, v)
+		} else {
+			c.out.Null()
+		}
+	}
+}
+
+// objectEncoding answers as a Redis with default settings that has just loaded the value. How a replica
+// really holds it depends on its history, which no reply may show.
+func objectEncoding(c *call, v Value) {
+	short := func(name, value string) bool { return max(len(name), len(value)) <= 64 }
+	integer := func(name, _ string) bool {
+		_, ok := ParseInt(name)
+		return ok
+	}
+	choose := func(compact, general string, limit int, fits func(name, value string) bool) string {
+		if v.Collection.Len() > limit {
+			return general
+		}
+		c.chargeEach(v.Collection.Len(), 2)
+		for name, value := range v.Collection.Elements(0) {
+			if !fits(name, value) {
+				return general
+			}
+		}
+		return compact
+	}
+	switch v.Collection.(type) {
+	case *collection.List:
+		c.out.Text("quicklist")
+	case *collection.Set:
+		c.out.Text(choose("intset", "hashtable", 512, integer))
+	case *collection.Hash:
+		c.out.Text(choose("listpack", "hashtable", 512, short))
+	case *collection.SortedSet:
+		c.out.Text(choose("listpack", "skiplist", 128, short))
+	default:
+		c.out.Text(c.stringEncoding(c.args[2], v.Length))
+	}
+}
+
+func (c *call) stringEncoding(key []byte, length int) string {
+	if length > 44 {
+		return "raw"
+	}
+	if _, ok := ParseInt(c.substring(key, 0, length)); ok {
+		return "int"
+	}
+	return "embstr"
+}
+
+func objectRefcount(c *call, _ Value) { c.out.Count(1) }
+
+func objectIdletime(c *call, _ Value) {
+	c.fail("ERR idle time is not tracked, because reads are not in the log")
+}
+
+func objectFreq(c *call, _ Value) {
+	c.fail("ERR An LFU maxmemory policy is not selected, access frequency not tracked. " +
+		"Please note that when switching between policies at runtime LRU and LFU data will take some time to adjust.")
+}
+
+func memoryUsage(c *call) {
+	for o := options(c.args[3:]); len(o) > 0; {
+		c.require(o.take("samples", 1) && c.integer(o.next()) >= 0, SyntaxError) // the estimate needs none
+	}
+	inspect(func(c *call, v Value) { c.out.Count(v.MemoryBytes) })(c)
+}

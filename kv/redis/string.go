@@ -1,0 +1,213 @@
+package redis
+
+import (
+	"bytes"
+	"iter"
+	"slices"
+)
+
+// The other commands of strings are operations of the store.
+var stringCommands = []*Command{
+	{Name: "getex", Arity: -2, Flags: Write | Fast, Keys: oneKey, Group: "string", run: getex,
+		Usage:   "key [EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT unix-time-milliseconds | PERSIST]",
+		Summary: "Returns a string, and changes its expiry."},
+	{Name: "incrbyfloat", Arity: 3, Flags: Write | DenyOOM | Fast, Keys: oneKey, Group: "string", run: incrbyfloat,
+		Usage: "key increment", Summary: "Adds a float to a string."},
+	{Name: "mset", Arity: -3, Flags: Write | DenyOOM, Keys: keysWithValues, Group: "string", run: mset,
+		Usage: "key value [key value ...]", Summary: "Sets several strings."},
+	{Name: "msetnx", Arity: -3, Flags: Write | DenyOOM, Keys: keysWithValues, Group: "string", run: msetnx,
+		Usage: "key value [key value ...]", Summary: "Sets several strings if none of the keys exists."},
+	{Name: "lcs", Arity: -3, Flags: ReadOnly, Keys: twoKeys, Group: "string", run: lcs,
+		Usage:   "key1 key2 [LEN] [IDX] [MINMATCHLEN len] [WITHMATCHLEN]",
+		Summary: "Finds the longest common subsequence of two strings."},
+}
+
+var keysWithValues = KeySpec{First: 1, Last: -1, Step: 2}
+
+// substring returns a part of the string at key, within its length. It must not be changed.
+func (c *call) substring(key []byte, from, to int) []byte {
+	c.chargeLookup(len(key) + to - from)
+	return c.keys.Bytes(key, from, to)
+}
+
+// replaceString stores a string without the expiry of what was there.
+func (c *call) replaceString(key, value []byte) {
+	c.chargeUpdate(len(key) + len(value))
+	c.keys.Delete(key)
+	c.keys.SetString(key, value)
+}
+
+func getex(c *call) {
+	key := c.args[1]
+	var format timeFormat
+	var amount []byte
+	for o := options(c.args[2:]); len(o) > 0; {
+		c.require(bytes.EqualFold(o[0], c.args[2]), SyntaxError) // one option, which may be repeated
+		switch {
+		case o.take("ex", 1):
+			format, amount = inSeconds, o.next()
+		case o.take("px", 1):
+			format, amount = inMilliseconds, o.next()
+		case o.take("exat", 1):
+			format, amount = unixSeconds, o.next()
+		case o.take("pxat", 1):
+			format, amount = unixMilliseconds, o.next()
+		default:
+			c.require(o.take("persist", 0), SyntaxError)
+		}
+	}
+	v := c.findString(key)
+	if !v.Present {
+		c.out.Null()
+		return
+	}
+	var at int64
+	if format != (timeFormat{}) {
+		at = format.parse(c, amount, 1)
+	}
+	if v.Length > c.env.ReplyBytes {
+		panic(abort{outcome: OverBudget, text: ReplyTooLong}) // before a long string is copied
+	}
+	c.out.Bulk(c.substring(key, 0, v.Length))
+	if at != 0 {
+		c.expireAt(key, at)
+	} else if len(c.args) > 2 {
+		c.removeExpiry(key)
+	}
+}
+
+func incrbyfloat(c *call) {
+	key, value := c.args[1], "0"
+	if v := c.findString(key); v.Present {
+		c.require(v.Length <= maxLongDoubleBytes, NotAFloat)
+		value = string(c.substring(key, 0, v.Length))
+	}
+	sum := c.addLongDoubles(c.longDouble(value, NotAFloat), c.longDouble(string(c.args[2]), NotAFloat))
+	c.chargeUpdate(len(sum))
+	c.keys.SetString(key, sum)
+	c.out.Bulk(sum)
+}
+
+// pairs yields the arguments of MSET and MSETNX.
+func (c *call) pairs() iter.Seq[[][]byte] {
+	c.requireArity(len(c.args)%2 == 1)
+	return slices.Chunk(c.args[1:], 2)
+}
+
+func mset(c *call) {
+	for pair := range c.pairs() {
+		c.replaceString(pair[0], pair[1])
+	}
+	c.out.OK()
+}
+
+func msetnx(c *call) {
+	for pair := range c.pairs() {
+		if c.lookup(pair[0]).Present {
+			c.out.Boolean(false)
+			return
+		}
+	}
+	for pair := range c.pairs() {
+		c.replaceString(pair[0], pair[1])
+	}
+	c.out.Boolean(true)
+}
+
+func lcs(c *call) {
+	first, second := c.lookup(c.args[1]), c.lookup(c.args[2])
+	c.require(first.Collection == nil && second.Collection == nil, "ERR The specified keys must contain string values")
+	var onlyLength, indexes, withLengths bool
+	var shortest int64
+	for o := options(c.args[3:]); len(o) > 0; {
+		switch {
+		case o.take("len", 0):
+			onlyLength = true
+		case o.take("idx", 0):
+			indexes = true
+		case o.take("withmatchlen", 0):
+			withLengths = true
+		case o.take("minmatchlen", 1):
+			shortest = c.integer(o.next())
+		default:
+			c.fail(SyntaxError)
+		}
+	}
+	c.require(!onlyLength || !indexes, "ERR If you want both the length and indexes, please just use IDX.")
+
+	const cellsPerStep = 3
+	c.chargeEach(first.Length+1, second.Length/cellsPerStep+1)
+	a, b := c.substring(c.args[1], 0, first.Length), c.substring(c.args[2], 0, second.Length)
+	runs := commonRuns(a, b)
+	var common []byte
+	for _, r := range slices.Backward(runs) {
+		common = append(common, a[r.inA:r.inA+r.length]...)
+	}
+	switch {
+	case onlyLength:
+		c.out.Count(len(common))
+	case indexes:
+		runs = slices.DeleteFunc(runs, func(r commonRun) bool { return int64(r.length) < shortest })
+		c.out.Map(2)
+		c.out.Text("matches")
+		c.out.Array(len(runs))
+		for _, r := range runs {
+			r.reply(c, withLengths)
+		}
+		c.out.Text("len")
+		c.out.Count(len(common))
+	default:
+		c.out.Bulk(common)
+	}
+}
+
+// A commonRun is a part of a common subsequence that has no gap in either string.
+type commonRun struct{ inA, inB, length int }
+
+// commonRuns returns a longest common subsequence, from its end to its start. Of several it is that of Redis.
+func commonRuns(a, b []byte) (runs []commonRun) {
+	// At i*width+j is the length for a[:i] and b[:j]. It fits: the budget bounds the shorter string.
+	width := len(b) + 1
+	lengths := make([]uint16, (len(a)+1)*width)
+	for i := range a {
+		above, row := lengths[i*width:], lengths[(i+1)*width:]
+		for j := range b {
+			if a[i] == b[j] {
+				row[j+1] = above[j] + 1
+			} else {
+				row[j+1] = max(above[j+1], row[j])
+			}
+		}
+	}
+	for i, j := len(a), len(b); i > 0 && j > 0; {
+		switch {
+		case a[i-1] == b[j-1]:
+			end := i
+			for i > 0 && j > 0 && a[i-1] == b[j-1] {
+				i, j = i-1, j-1
+			}
+			runs = append(runs, commonRun{i, j, end - i})
+		case lengths[(i-1)*width+j] > lengths[i*width+j-1]:
+			i--
+		default:
+			j--
+		}
+	}
+	return runs
+}
+
+func (r commonRun) reply(c *call, withLength bool) {
+	if withLength {
+		c.out.Array(3)
+	} else {
+		c.out.Array(2)
+	}
+	for _, start := range []int{r.inA, r.inB} {
+		c.out.Array(2)
+		c.out.Count(start)
+		c.out.Count(start + r.length - 1)
+	}
+	if withLength {
+		c.out.Count(r.length)
+	}
+}
