@@ -2,6 +2,7 @@ package redis
 
 import (
 	"math"
+	"strconv"
 
 	"github.com/understudy-kv/understudy/kv/collection"
 	"github.com/understudy-kv/understudy/kv/reply"
@@ -64,9 +65,14 @@ func (c *call) replyScore(score float64) {
 
 func writeScore(c *call, value string) { c.replyScore(collection.Score(value)) }
 
+// writeScoreAsText is for ZSCAN, which in the small sorted sets of Redis writes integers without an exponent.
 func writeScoreAsText(c *call, value string) {
 	c.charge(scoreSteps)
-	c.out.Text(reply.FormatDouble(collection.Score(value)))
+	if score := collection.Score(value); score == math.Trunc(score) && math.Abs(score) <= 1<<62 {
+		c.out.Text(strconv.FormatInt(int64(score), 10))
+	} else {
+		c.out.Text(reply.FormatDouble(score))
+	}
 }
 
 // setScore charges twice, because a sorted set holds a member by name and by score.
