@@ -74,8 +74,8 @@ type Op struct {
 
 	KeepTTL bool // of Put
 	RESP3   bool // of Do
-	// Type, unless empty, limits a Scan to the keys that have this [TypeName]. Stores below [TypesLevel]
-	// ignore it.
+	// Type, unless empty, limits a Scan to the keys that have this [TypeName]. Programs without
+	// [TypesLevel] ignore it.
 	Type string
 	Args [][]byte // of Do
 	// TTL and ExpiresAt are of PutExpiring, in milliseconds. One of them is above zero.

@@ -2,6 +2,7 @@ package kv
 
 import (
 	"bytes"
+	"os"
 	"testing"
 )
 
@@ -33,15 +34,35 @@ func TestRaise(t *testing.T) {
 }
 
 func TestOperationsWaitForTheirLevel(t *testing.T) {
-	defer func(kind Kind) { lastKind[FirstLevel] = kind }(lastKind[FirstLevel])
-	lastKind[FirstLevel] = Append // as if Range and Overwrite were new
 	c := newClient(t)
-	write := Command{Session{ID: 1, Born: c.stamp, Serial: 1}, []Op{op(Put, "a", "1"), op(Overwrite, "b", "2")}}
-	read := Command{Ops: []Op{op(Range, "b", "")}}.AppendTo(nil)
+	write := Command{Session{ID: 1, Born: c.stamp, Serial: 1}, []Op{op(Put, "a", "1"), expiring("b", 5)}}
+	read := Command{Ops: []Op{redisOp("llen l")}}.AppendTo(nil)
 	for i, want := range []Verdict{Invalid, Applied} {
+		if got := c.store.Premature(read); got != (want == Invalid) {
+			t.Errorf("at level %d: premature is %v", c.store.Level(), got)
+		}
 		if w, r := c.apply(write).Verdict, c.decode(c.store.Read(read)).Verdict; w != want || r != want || c.store.Len() != 2*i {
 			t.Errorf("at level %d: the write is %v, the read %v, and there are %d keys", c.store.Level(), w, r, c.store.Len())
 		}
 		c.raise(Level)
 	}
+}
+
+// testdata/state-1 was written by the first release, which also computed the two numbers.
+func TestStateOfFirstRelease(t *testing.T) {
+	state, err := os.ReadFile("testdata/state-1")
+	if err != nil {
+		t.Fatal(err)
+	}
+	c, l := newClient(t), NewLoader()
+	_ = l.Add(state) // Store repeats the error
+	if c.store, err = l.Store(); err != nil {
+		t.Fatal(err)
+	}
+	if s := c.store; s.Hash() != 0xf7ea941494293993 || s.Digest() != 0xa96517de5c120dc0 || !bytes.Equal(all(s.Snapshot(), 64), state) {
+		t.Errorf("it has hash %x and digest %x, or is written otherwise", s.Hash(), s.Digest())
+	}
+	c.raise(Level)
+	c.store = loaded(t, c.store, all(c.store.Snapshot(), 64))
+	c.expect(`ok "hello" v101; ok "" v102; ok ":-1\r\n" v103`, op(Get, "greeting", ""), op(Get, "", ""), redisOp("ttl visits"))
 }

@@ -16,8 +16,8 @@ func (s *Store) scan(o *Op) Result {
 		limit:  MaxScanKeys,
 		result: Result{Code: OK},
 	}
-	if s.level < TypesLevel {
-		o.Type = "" // as in programs that do not know the field
+	if s.level < TypesLevel && !s.reading.active {
+		o.Type = "" // as in replicas whose programs do not know the field
 	}
 	if o.Limit > 0 {
 		w.limit = min(w.limit, o.Limit)

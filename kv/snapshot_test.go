@@ -45,6 +45,9 @@ func checkEqual(t *testing.T, s, want *Store) {
 	if s.Hash() != want.Hash() || s.Digest() != want.Digest() {
 		t.Fatalf("hash %x and digest %x, want %x and %x", s.Hash(), s.Digest(), want.Hash(), want.Digest())
 	}
+	if s.MemoryBytes() != want.MemoryBytes() || s.Due() != want.Due() {
+		t.Fatalf("%d bytes, due at %d, want %d and %d", s.MemoryBytes(), s.Due(), want.MemoryBytes(), want.Due())
+	}
 	if s.Len() != want.Len() || s.records.indexed() != want.Len() || s.sessions.bytes != want.sessions.bytes {
 		t.Fatalf("%d keys, %d in order, %d bytes of replies, want %d keys and %d bytes",
 			s.Len(), s.records.indexed(), s.sessions.bytes, want.Len(), want.sessions.bytes)

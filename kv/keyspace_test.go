@@ -1,0 +1,157 @@
+package kv
+
+import (
+	"bytes"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+)
+
+func newTypedClient(t *testing.T) *client {
+	c := newClient(t)
+	c.raise(TypesLevel)
+	return c
+}
+
+func redisOp(line string) Op { return DoOp(bytes.Fields([]byte(line))) }
+
+var begin = Op{Kind: Begin}
+
+func TestTypedOperationsOnCollections(t *testing.T) {
+	c := newTypedClient(t)
+	c.do(redisOp("rpush l a"))
+	for _, o := range []Op{
+		op(Get, "l", ""), op(Length, "l", ""), op(Range, "l", ""), add("l", 1), op(Append, "l", ""), op(Overwrite, "l", ""),
+		op(Put, "l", "").old(), op(Delete, "l", "").old(), op(Put, "l", "").when(IfValue, ""),
+	} {
+		c.expect("wrong-type v1002", o)
+	}
+	c.expect("ok 1 keys", Op{Kind: Scan, Type: "list"})
+	c.expect("ok", Op{Kind: Scan, Type: "string"})
+	c.expect(`ok v1014; ok "x" v1014`, op(Put, "l", "x"), op(Get, "l", ""))
+}
+
+func TestTransaction(t *testing.T) {
+	c := newTypedClient(t)
+	c.do(op(Put, "s", "x"))
+	watch := Op{Kind: Require, Key: []byte("s"), Version: c.stamp}
+	c.expect("ok; ok 1 v1002; not-a-number v1002; ok v1003", begin, watch, add("s", 1), op(Put, "s", "y"))
+	c.expect("aborted; mismatch v1003; aborted", begin, watch, op(Delete, "s", ""))
+
+	for range 3 {
+		c.do(redisOp("rpush q " + strings.Repeat("x", MaxValueBytes)))
+	}
+	if got := c.do(begin, redisOp("lrange q 0 -1"), op(Delete, "q", "")); !strings.HasPrefix(got, "aborted; too-large") || c.store.Len() != 2 {
+		t.Errorf("a reply that does not fit gave %s, and left %d keys", got, c.store.Len())
+	}
+}
+
+// An aborted transaction leaves the state of an empty one, and neither disturbs a snapshot under way.
+func TestUndo(t *testing.T) {
+	for seed := range uint64(40) {
+		r := rand.New(rand.NewPCG(seed, 0))
+		c, twin := newTypedClient(t), newTypedClient(t)
+		var snapshot *Snapshot
+		var want, got []byte
+		for now := uint64(1); now < 100; now++ {
+			if snapshot == nil {
+				want, got = all(c.store.Snapshot(), 1<<20), nil
+				snapshot = c.store.Snapshot()
+			}
+			ops := randomOps(r)
+			if r.IntN(2) == 0 {
+				c.at(now, ops...)
+				twin.at(now, ops...)
+			} else {
+				c.at(now, slices.Concat([]Op{begin}, ops, []Op{{Kind: Require, Version: 1}})...)
+				twin.at(now)
+			}
+			c.at(now) // the sessions forget the replies that differ
+			twin.at(now)
+			if c.store.Digest() != twin.store.Digest() || c.store.MemoryBytes() != twin.store.MemoryBytes() {
+				t.Fatalf("seed %d: the states differ after %v", seed, ops)
+			}
+			piece, more := snapshot.Next(len(want) / 6)
+			if got = append(got, piece...); !more {
+				if snapshot = nil; !bytes.Equal(got, want) {
+					t.Fatalf("seed %d: a snapshot has changed while it was written", seed)
+				}
+				loaded(t, c.store, all(c.store.Snapshot(), 1<<20))
+			}
+		}
+	}
+}
+
+func randomOps(r *rand.Rand) (ops []Op) {
+	for range 1 + r.IntN(6) {
+		a, b, text := fmt.Sprint(r.IntN(6)), fmt.Sprint(r.IntN(6)), fmt.Sprint(r.Uint32())
+		choices := []Op{
+			op(Put, a, text), op(Delete, a, ""), op(Append, a, text), op(Overwrite, a, text), expiring(a, 3),
+			{Kind: Overwrite, Key: []byte(a), Offset: chunkBytes - 3, Value: []byte(text)},
+			redisOp("rpush " + a + strings.Repeat(" "+text, 100)), redisOp("lpop " + a + " 50"), redisOp("pexpire " + a + " 5"),
+			redisOp("rename " + a + " " + b), redisOp("copy " + a + " " + b + " replace"), redisOp("hset " + a + " " + b + " " + text),
+		}
+		if ops = append(ops, choices[r.IntN(len(choices))]); r.IntN(50) == 0 {
+			ops = append(ops, Op{Kind: Clear})
+		}
+	}
+	return ops
+}
+
+func TestCopiesOfStringsAreIndependent(t *testing.T) {
+	c := newTypedClient(t)
+	c.do(op(Put, "a", "123"), op(Append, "a", "4"), redisOp("copy a b"), op(Append, "a", "a"), op(Append, "b", "b"))
+	c.expect(`ok "1234a" v1002; ok "1234b" v1002`, op(Get, "a", ""), op(Get, "b", ""))
+}
+
+func TestPanicIsUndone(t *testing.T) {
+	c := newTypedClient(t)
+	c.store.Observe(func(string) { panic("a bug") })
+	const internal = `internal "-ERR not done: internal "…(86)`
+	c.expect("aborted; aborted; "+internal, begin, op(Put, "a", ""), redisOp("rpush l x"))
+	c.expect(internal+"; ok v1003; ok 1", redisOp("rpush l x"), op(Put, "b", ""), Op{Kind: Size})
+	if err := c.store.Bug(); err == nil || err.Error() != "rpush with 2 arguments: a bug" || c.store.Bug() != nil {
+		t.Errorf("the bug is told as %v, or twice", err)
+	}
+}
+
+func TestLongPopIsRememberedOrNotDone(t *testing.T) {
+	c := newTypedClient(t)
+	job := strings.Repeat(" "+strings.Repeat("x", 2*MaxRememberedReply), 2)
+	c.do(redisOp("rpush q" + job))
+	pop := Command{Session{ID: 2, Born: 1, Serial: 1}, []Op{redisOp("lpop q")}}
+	first := c.results(c.apply(pop))
+	c.store = loaded(t, c.store, all(c.store.Snapshot(), 1<<10))
+	if again := c.results(c.apply(pop)); again != first || !strings.HasPrefix(first, "ok") {
+		t.Errorf("a pop gave %s, and repeated %s", first, again)
+	}
+	c.store.sessions.bytes += MaxRememberedBytes / 2
+	if got := c.do(redisOp("lpop q")); !strings.HasPrefix(got, "too-large") || c.store.Len() != 1 {
+		t.Errorf("without room to remember it, a pop gave %s and left %d keys", got, c.store.Len())
+	}
+}
+
+func TestWithoutGrowth(t *testing.T) {
+	c := newTypedClient(t)
+	c.do(op(Put, "a", "1"), redisOp("rpush l x"))
+	for i, step := range []struct {
+		ops  []Op
+		want string
+	}{
+		{nil, `ok v1002; ok ":1\r\n"`}, // the same command again
+		{[]Op{begin, op(Delete, "a", "")}, "aborted; aborted; out-of-memory; aborted"},
+		{[]Op{op(Delete, "a", ""), redisOp("lpop l")}, `ok 1; ok "$1\r\nx\r\n"; out-of-memory; out-of-memory`},
+	} {
+		c.stamp++
+		ops := append(step.ops, op(Put, "a", "growth"), redisOp("rpush l growth"))
+		logged := c.store.WithoutGrowth(Command{Session{1, 1, uint64(i + 1), 0}, ops}.AppendTo(nil))
+		if got := c.results(c.decode(c.store.Apply(c.stamp, logged))); got != step.want || bytes.Contains(logged, []byte("growth")) {
+			t.Errorf("%q gave %s, want %s", logged, got, step.want)
+		}
+	}
+	if n := c.store.MemoryBytes(); n != 0 {
+		t.Errorf("an empty store takes %d bytes", n)
+	}
+}
