@@ -110,8 +110,8 @@ func startServer(ctx context.Context, c serverConfig) (_ *server, err error) {
 	durations := admin.NewTimedStore(s.client)
 	s.redis = resp.New(resp.Config{
 		Store: durations, Self: c.self.ID, Version: version(), Log: c.log, MaxConnections: files.redis,
-		Password: password,
-		Loading:  func() bool { return s.monitor.State().Loading() },
+		Password: password, MaxMemory: int64(c.settings.maxMemory),
+		Loading: func() bool { return s.monitor.State().Loading() },
 	})
 	s.serveHTTP(c, ports.health, durations)
 	s.wait.Go(func() {

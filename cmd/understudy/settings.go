@@ -3,6 +3,8 @@ package main
 import (
 	"errors"
 	"fmt"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/pflag"
@@ -20,6 +22,7 @@ type settings struct {
 	snapshots  int
 	rate       int // a second
 	generation int
+	maxMemory  memorySize
 	password   passwordPath
 
 	electionFlag, snapshotsFlag *pflag.Flag
@@ -63,6 +66,8 @@ func (s *settings) add(flags *pflag.FlagSet) {
 	flags.IntVar(&s.rate, "snapshot-rate", s.rate, "MiB of snapshots sent to other nodes each second; 0: without limit")
 	flags.IntVar(&s.generation, "journal-generation", s.generation,
 		"MiB that the journal grows before what is of no use in it goes; bounds the time of a start")
+	flags.Var(&s.maxMemory, "max-memory", "limit for the keys and values of this node, such as 4GiB; beyond it its partitions "+
+		"refuse writes that need more.\nChoose about half of the memory that the process may have; 0: no limit")
 	flags.Var(&s.password, "password-file", "file with the password that Redis clients have to give; read again when it changes")
 }
 
@@ -113,9 +118,36 @@ func (s settings) apply(c node.Config) node.Config {
 	}
 	c.Snapshots.BytesPerSecond = s.rate * mib
 	c.GenerationBytes = s.generation * mib
+	c.MaxMemory = int(s.maxMemory)
 	return c
 }
 
 // stopTimeout is how long each part of an orderly end may take: the node itself stops
 // trying to hand over after two election timeouts.
 func (s settings) stopTimeout() time.Duration { return 3*s.election + time.Second }
+
+// A memorySize is a flag in bytes, written as for Redis, Docker or Kubernetes. Units are powers of 1024, and a
+// number without one is MiB, as in the other flags.
+type memorySize int
+
+var memoryUnits = map[string]float64{"": mib, "k": 1 << 10, "m": mib, "g": 1 << 30, "t": 1 << 40}
+
+func (m *memorySize) Set(text string) error {
+	text = strings.ToLower(strings.TrimSpace(text))
+	number := strings.TrimRight(text, "kmgtib")
+	unit := text[len(number):]
+	if len(unit) > 1 {
+		unit = strings.TrimSuffix(strings.TrimSuffix(unit, "b"), "i")
+	}
+	n, err := strconv.ParseFloat(strings.TrimSpace(number), 64)
+	bytes := n * memoryUnits[unit]
+	if err != nil || n != 0 && !(bytes >= mib && bytes <= maxSizeMiB*mib) {
+		return errors.New("choose a size from 1MiB to 1TiB, such as 512MiB or 4GiB, or 0; a number alone is MiB")
+	}
+	*m = memorySize(bytes)
+	return nil
+}
+
+func (m memorySize) String() string { return strconv.Itoa(int(m) / mib) }
+
+func (memorySize) Type() string { return "size" }

@@ -121,9 +121,9 @@ func (r restorer) Machine() (peer.StateMachine, error) {
 // Digest returns the hash of the whole state: see [kv.Store.Digest].
 func (m *machine) Digest() uint64 { return m.store.Digest() }
 
-// Summary returns the number of keys, their hash and the level.
+// Summary returns the number of keys, their hash and memory, and the level.
 func (m *machine) Summary() message.Summary {
-	s := message.Summary{Items: uint64(m.store.Len()), Hash: m.store.Hash()}
+	s := message.Summary{Items: uint64(m.store.Len()), Hash: m.store.Hash(), MemoryBytes: uint64(m.store.MemoryBytes())}
 	if level := m.store.Level(); level > kv.FirstLevel {
 		s.Level = level
 	}

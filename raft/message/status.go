@@ -27,6 +27,8 @@ type Summary struct {
 	Hash uint64
 	// Level says which commands it runs. It is zero until it was raised for the first time.
 	Level uint64
+	// MemoryBytes estimates what its items take.
+	MemoryBytes uint64
 }
 
 // AppendTo appends the encoding of s to b.
@@ -53,7 +55,8 @@ func (s Status) AppendTo(b []byte) []byte {
 	b = field.AppendBytes(b, 20, []byte(s.Stopped))
 	b = field.AppendBool(b, 21, s.Raft.Damaged)
 	b = field.AppendBool(b, 22, s.Raft.Quiesced)
-	return field.AppendNumber(b, 23, s.Summary.Level)
+	b = field.AppendNumber(b, 23, s.Summary.Level)
+	return field.AppendNumber(b, 24, s.Summary.MemoryBytes)
 }
 
 // DecodeStatus is the inverse of [Status.AppendTo].
@@ -110,6 +113,8 @@ func DecodeStatus(b []byte) (Status, error) {
 			s.Raft.Quiesced = d.Bool()
 		case 23:
 			s.Summary.Level = d.Uint()
+		case 24:
+			s.Summary.MemoryBytes = d.Uint()
 		}
 	}
 	return s, d.Err("status")
