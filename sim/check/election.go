@@ -306,19 +306,14 @@ type lease struct {
 // extendLease takes the answer to a heartbeat: until the lease time has passed since that
 // came, by the clock of the voter, it votes for no other replica.
 func (p *Protocol) extendLease(r *replica, answer *raft.Message) {
-	answers := false
-	r.heartbeats = slices.DeleteFunc(r.heartbeats, func(h request) bool {
-		if h.From != answer.To || h.Term != answer.Term || h.Round > answer.Round {
-			return false
-		}
-		if h.Round == answer.Round {
-			r.answered, answers = h, true
-		}
-		return true
-	})
-	if !answers {
-		return // it answers again, or one that was stale
+	// A heartbeat that was stale is covered by the later one that came before it.
+	asked := func(h request) bool { return h.From == answer.To && h.Term == answer.Term }
+	i := slices.IndexFunc(r.heartbeats, func(h request) bool { return asked(h) && h.Round >= answer.Round })
+	if i < 0 || asked(r.answered) && r.answered.Round >= answer.Round {
+		return // it promises nothing new
 	}
+	r.answered = r.heartbeats[i]
+	r.heartbeats = slices.DeleteFunc(r.heartbeats, func(h request) bool { return asked(h) && h.Round <= r.answered.Round })
 	factor, known := p.clockFactor[r.id]
 	if !known {
 		factor = 1

@@ -190,6 +190,12 @@ var protocolCases = []struct {
 }{
 	{check.LeasesKept, true, func(d *protocolTest) { d.read(980 * time.Millisecond) }},
 	{check.LeasesKept, false, func(d *protocolTest) { d.read(970 * time.Millisecond) }},
+	{check.LeasesKept, false, func(d *protocolTest) { // only a heartbeat that was overtaken is answered
+		later := heartbeat
+		later.Round += 2
+		d.get(later)
+		d.read(970 * time.Millisecond)
+	}},
 	{check.LeasesKept, true, func(d *protocolTest) { // longer than it has said
 		d.promise(400 * time.Millisecond)
 		d.read(410 * time.Millisecond)
