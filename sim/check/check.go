@@ -165,7 +165,7 @@ const (
 	// FreshReads: the same of what was committed in its own term or before.
 	FreshReads = "reads-are-fresh"
 	// ExactlyOnce: a command runs once, no other one has its name, and if it is in the log
-	// again the answer is the same.
+	// again the answer is the same. That to a Redis command is not forgotten, however long it is.
 	ExactlyOnce = "exactly-once"
 	// SessionOrder: a command does not run when its client has acknowledged it already; a write
 	// is stamped above all that its client knew when it asked.
@@ -188,9 +188,27 @@ const (
 	// versions included. Commands and scans on keys that share a tag have one that all these
 	// keys have in common, with nothing between the operations of a command. Porcupine searches
 	// it: a write without an answer may take effect at any later time or never, and reads
-	// without an answer and writes that failed for certain are left out.
+	// without an answer and writes that failed for certain are left out. A key with a time to
+	// live may be deleted at any moment, and then stays absent until it is written. A blocking pop
+	// is a pop, or has no effect if it times out.
 	Linearizability = "linearizability"
-	// NoPanic: no actor panics, no packet fails to decode, and nothing that was sent or
+	// ExpiryOnTime: unless a clock is off by 20 s, there is such an order in which no key expires earlier or
+	// later than the clocks of the servers explain, and in which PTTL tells when it will.
+	ExpiryOnTime = "keys-expire-on-time"
+	// ExpiredRemoved: with such clocks a partition without work removes the keys that expire.
+	ExpiredRemoved = "expired-keys-are-removed"
+	// WaitersServed: in a healed cluster no blocking pop goes on waiting while one of its keys has
+	// an element, or after its timeout.
+	WaitersServed = "waiters-are-served"
+	// WaitersInOrder: while a healed partition keeps its leader, blocking pops get the elements of a
+	// key in the order in which they came, also if one comes together with an element.
+	WaitersInOrder = "waiters-keep-order"
+	// WaitingIsFree: they add nothing to the log while they wait.
+	WaitingIsFree = "waiting-is-free"
+	// MemoryLimited: a healed partition that is filled to sizes.memory soon refuses to grow, still
+	// deletes, and then grows again.
+	MemoryLimited = "memory-is-limited"
+	// NoPanic: no actor or Redis command panics, no packet fails to decode, and nothing that was sent or
 	// appended is changed afterwards.
 	NoPanic = "no-panic"
 	// Recovery: no node halts unless its disk was made to fail in this run, every durable

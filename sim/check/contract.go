@@ -164,9 +164,12 @@ func (c *Contract) EntryApplied(g Group, e raft.Entry, reply []byte) {
 	}
 	id := commandIDOf(g, run.Session)
 	cmd := c.command(id)
-	if hash := c.hashOps(run.Ops); cmd.hash == 0 {
+	switch hash := c.hashOps(run.Ops); {
+	case len(run.Ops) == 0: // it fetches the reply of a blocking pop, or takes its place
+	case slices.ContainsFunc(run.Ops, withheld):
+	case cmd.hash == 0:
 		cmd.hash = hash
-	} else if cmd.hash != hash {
+	case cmd.hash != hash:
 		c.violate(ExactlyOnce, g, "index %d holds command %v, which was another one before", e.Index, id)
 	}
 	switch answer.Verdict {
@@ -182,11 +185,17 @@ func (c *Contract) EntryApplied(g Group, e raft.Entry, reply []byte) {
 		if cmd.index == 0 {
 			c.violate(ExactlyOnce, g, "command %v was answered at index %d as if it had run before; it had not", id, e.Index)
 		}
+		if slices.ContainsFunc(run.Ops, func(op kv.Op) bool { return op.Kind == kv.Do }) {
+			c.violate(ExactlyOnce, g, "the reply to command %v was forgotten at index %d; it may hold what was popped", id, e.Index)
+		}
 		cmd.forgotten = true
 	case kv.SessionExpired, kv.StaleSerial:
 		cmd.refused = answer.Verdict
 	}
 }
+
+// withheld reports whether a leader has put op in the place of one that needs memory.
+func withheld(op kv.Op) bool { return op.Kind > kv.RandomKey }
 
 // mayRun demands that nothing forbids that a command runs, which has just run for the first time.
 func (c *Contract) mayRun(id commandID, cmd *command) {
@@ -196,7 +205,7 @@ func (c *Contract) mayRun(id commandID, cmd *command) {
 	if acked := c.sessions[id.session]; id.serial <= acked {
 		c.violate(SessionOrder, id.group, "command %v ran at index %d; its client had acknowledged all up to %d", id, cmd.index, acked)
 	}
-	if cmd.failed {
+	if cmd.failed && cmd.hadEffect() {
 		c.violate(DefiniteFailure, id.group, "command %v ran at index %d; its client had been told that it never will", id, cmd.index)
 	}
 }
@@ -229,7 +238,8 @@ func (o *Operation) Answered(results []kv.Result) {
 	}
 }
 
-// Failed is told when the client returned that the operation had no effect and never will.
+// Failed is told when the client returned that the operation had no effect and never will, which is
+// also what the timeout of a blocking pop means.
 func (o *Operation) Failed() {
 	o.mustUseItsTime()
 	o.close()
@@ -238,7 +248,7 @@ func (o *Operation) Failed() {
 	}
 	for _, id := range o.sent {
 		cmd := o.contract.command(id.commandID)
-		if cmd.failed = true; cmd.index != 0 {
+		if cmd.failed = true; cmd.hadEffect() {
 			o.violate(DefiniteFailure, cmd.index, "was told that nothing will come of command %v; it ran at index %d\nit was asked for %v",
 				id, cmd.index, o.ops)
 		}
@@ -309,6 +319,11 @@ func (c *Contract) command(id commandID) *command {
 		c.commands[id] = &command{}
 	}
 	return c.commands[id]
+}
+
+// hadEffect reports whether c has run, other than as a blocking pop that got nothing.
+func (c *command) hadEffect() bool {
+	return c.index != 0 && slices.ContainsFunc(c.results(), func(r kv.Result) bool { return r.Code != kv.Absent })
 }
 
 // results is what came of a command that ran.

@@ -17,6 +17,12 @@ import (
 // A History is what the clients of a run asked and were told. Each call concerns one
 // key, or several that share a hash tag; see [Domain].
 type History struct {
+	// ClockError, unless zero, is how far the time by which keys expire may be from simulated time.
+	// Without it a key that has a time to live may expire at any moment.
+	ClockError time.Duration
+	// LimitedMemory says that writes may be refused for lack of memory.
+	LimitedMemory bool
+
 	calls     []*call
 	clock     int64
 	processes int // numbers given so far
@@ -25,13 +31,15 @@ type History struct {
 // A call is operations that take effect together. If it was not answered it may take effect at any
 // later time, or never.
 type call struct {
-	process  int
-	ops      []kv.Op
-	called   int64
-	returned int64 // zero: there was no answer, or it said that the outcome is unknown
-	results  []kv.Result
-	failed   bool
-	keys     []string // all of the domain, sorted, if it has a hash tag
+	process   int
+	ops       []kv.Op
+	called    int64
+	returned  int64 // zero: there was no answer, or it said that the outcome is unknown
+	results   []kv.Result
+	failed    bool
+	mayRefuse bool     // see History.LimitedMemory
+	keys      []string // all of the domain, sorted, if it has a hash tag
+	during    span     // holds the time that the store had for it
 }
 
 func (c *call) answered() bool { return c.returned != 0 }
@@ -52,7 +60,7 @@ func (h *History) NewProcess() *Process {
 // Invoke notes at simulated time now that the process asks for ops, all at once. They are of one
 // domain.
 func (p *Process) Invoke(now time.Duration, ops ...kv.Op) {
-	p.open = &call{process: p.number, ops: ops, called: p.history.tick(now)}
+	p.open = &call{process: p.number, ops: ops, called: p.history.tick(now), mayRefuse: p.history.LimitedMemory}
 	p.history.calls = append(p.history.calls, p.open)
 }
 
@@ -106,22 +114,31 @@ func (h *History) Unanswered() (n int) {
 // A HistoryResult is what Porcupine found out about a history.
 type HistoryResult struct {
 	Verdict    Verdict               // Pass, Violated, or Inconclusive when the time ran out
+	Check      string                // [Linearizability] or [ExpiryOnTime], when Violated
 	Key        string                // a key with no linearization, or a [Domain] of several, when Violated
 	operations []porcupine.Operation // all, or those on Key
 	limit      time.Duration
 }
 
 // Check searches an order of the operations on each key, or on keys that share a tag, that explains
-// every answer. It takes at most limit of real time.
+// every answer. Then it searches one in which keys also expire on time. Each takes at most limit of real time.
 func (h *History) Check(limit time.Duration) HistoryResult {
-	j := HistoryResult{operations: h.operations(), limit: limit}
+	j := h.search(Linearizability, never, limit)
+	if j.Verdict == Pass && h.ClockError > 0 {
+		return h.search(ExpiryOnTime, h.ClockError, limit)
+	}
+	return j
+}
+
+func (h *History) search(check string, clockError, limit time.Duration) HistoryResult {
+	j := HistoryResult{operations: h.operations(clockError), limit: limit}
 	switch porcupine.CheckOperationsTimeout(model, j.operations, limit) {
 	case porcupine.Ok:
 		j.Verdict = Pass
 	case porcupine.Unknown:
 		j.Verdict = Inconclusive
 	case porcupine.Illegal:
-		j.Verdict = Violated
+		j.Verdict, j.Check = Violated, check
 		for _, one := range byDomain(j.operations) {
 			if porcupine.CheckOperationsTimeout(model, one, limit) == porcupine.Illegal {
 				j.Key, j.operations = domainOf(one[0]), one
@@ -157,7 +174,7 @@ func (j HistoryResult) Visualize(w io.Writer, annotations []Annotation) error {
 
 // operations returns the history in Porcupine's form, in which a call is both input and output. It
 // leaves out calls that failed for certain, and reads without an answer, which constrain nothing.
-func (h *History) operations() []porcupine.Operation {
+func (h *History) operations(clockError time.Duration) []porcupine.Operation {
 	list := make([]porcupine.Operation, 0, len(h.calls))
 	for _, c := range h.calls {
 		if c.failed || !c.answered() && !c.writes() {
@@ -167,6 +184,7 @@ func (h *History) operations() []porcupine.Operation {
 		if !c.answered() {
 			o.Return = math.MaxInt64
 		}
+		c.during = span{time.Duration(o.Call) - clockError, min(time.Duration(o.Return), never) + clockError}
 		list = append(list, o)
 	}
 	listKeys(list)

@@ -18,42 +18,96 @@ import (
 // has to be made twice to stay unseen.
 var model = porcupine.Model{
 	Partition:         byDomain,
-	Init:              func() any { return cells(nil) },
+	Init:              func() any { return states{nil} },
 	Step:              applyCall,
-	Equal:             func(a, b any) bool { return a.(cells).equal(b.(cells)) },
+	Equal:             func(a, b any) bool { return a.(states).equal(b.(states)) },
 	DescribeOperation: func(_, output any) string { return describe(output.(*call)) },
-	DescribeState:     func(state any) string { return state.(cells).String() },
+	DescribeState:     func(state any) string { return state.(states).String() },
 }
 
-// applyCall reports whether all answers to a call are right, and the state after it. Its operations
-// happen one after the other, with nothing between them.
+// applyCall reports whether all answers to a call can be right, and the states after it.
 func applyCall(state, _, output any) (bool, any) {
-	c, after, changed := output.(*call), state.(cells), false
+	c := output.(*call)
 	if c.answered() && len(c.results) != len(c.ops) {
 		return false, state
 	}
-	for i := range c.ops {
-		op, answer := &c.ops[i], c.result(i)
-		if op.Kind == kv.Scan {
-			if answer != nil && !c.scanFits(after, op, answer) {
-				return false, state
-			}
-			continue
+	var after states
+	for _, s := range state.(states) {
+		c.expireFrom(0, s, &after)
+	}
+	return len(after) > 0, after
+}
+
+// expireFrom goes on with the call in each way in which the keys from the ith on may have expired before it.
+// An expired key is deleted, so nothing but a write brings it back.
+func (c *call) expireFrom(i int, s cells, after *states) {
+	if i == len(s) {
+		c.applyFrom(0, s, after)
+		return
+	}
+	if !s[i].expires() || c.during.from <= s[i].expiry.to {
+		c.expireFrom(i+1, s, after)
+	}
+	if s[i].expires() && s[i].expiry.from <= c.during.to {
+		c.expireFrom(i+1, s.with(i, cell{}), after)
+	}
+}
+
+// applyFrom runs the operations from the ith on, with nothing between them, and adds to after the states
+// that agree with their answers.
+func (c *call) applyFrom(i int, s cells, after *states) {
+	if i == len(c.ops) {
+		after.add(s)
+		return
+	}
+	op, answer := &c.ops[i], c.result(i)
+	if c.ops[0].Kind != kv.Begin && c.mayRefuse && (answer == nil || answer.Code == kv.OutOfMemory) {
+		c.applyFrom(i+1, s, after)
+	}
+	switch op.Kind {
+	case kv.Begin, kv.Require:
+		by, code := c.changedWatch(s), kv.Mismatch
+		if by < 0 && c.mayRefuse {
+			by, code = slices.IndexFunc(c.results, func(r kv.Result) bool { return r.Code == kv.OutOfMemory }), kv.OutOfMemory
 		}
-		at := c.cellOf(op.Key)
-		before := after.at(at)
-		right, then := applyOp(before, op, answer)
-		if !right {
-			return false, state
+		switch {
+		case by >= 0 && c.abortedBy(by, code):
+			after.add(s)
+		case by < 0 && (answer == nil || answer.Code == kv.OK):
+			c.applyFrom(i+1, s, after)
 		}
-		if then != before {
-			after, changed = after.with(at, then), true
+	case kv.Scan:
+		if answer == nil || c.scanFits(s, op, answer) {
+			c.applyFrom(i+1, s, after)
+		}
+	case kv.Do:
+		for _, then := range c.applyCommand(s, op, answer) {
+			c.applyFrom(i+1, then, after)
+		}
+	default:
+		at := c.cellOf(string(op.Key))
+		if right, then := applyOp(s.at(at), op, answer, c.during); right {
+			c.applyFrom(i+1, s.with(at, then), after)
 		}
 	}
-	if !changed {
-		return true, state // as it is, without a copy
+}
+
+// changedWatch returns the first operation that requires another version than its key has, or -1. Such
+// operations stand before the writes of their transaction.
+func (c *call) changedWatch(s cells) int {
+	return slices.IndexFunc(c.ops, func(op kv.Op) bool {
+		return op.Kind == kv.Require && !holds(s.at(c.cellOf(string(op.Key))), kv.Op{If: kv.IfVersion, Version: op.Version})
+	})
+}
+
+// abortedBy reports whether the answers, if any, are those of a transaction that an operation has ended.
+func (c *call) abortedBy(op int, code kv.Code) bool {
+	for i, r := range c.results {
+		if i == op && r.Code != code || i != op && r.Code != kv.Aborted {
+			return false
+		}
 	}
-	return true, after
+	return true
 }
 
 // result is the answer to one of the operations, or nil if there is none.
@@ -65,25 +119,25 @@ func (c *call) result(i int) *kv.Result {
 }
 
 // cellOf is the index of a key in cells.
-func (c *call) cellOf(key []byte) int {
+func (c *call) cellOf(key string) int {
 	if len(c.keys) < 2 {
 		return 0
 	}
-	i, _ := slices.BinarySearch(c.keys, string(key))
+	i, _ := slices.BinarySearch(c.keys, key)
 	return i
 }
 
 // applyOp reports whether the answer to op is right in this state of its key, and the state after it.
 // Without an answer any would be right.
-func applyOp(before cell, op *kv.Op, answer *kv.Result) (bool, cell) {
-	after, want := expect(before, *op)
+func applyOp(before cell, op *kv.Op, answer *kv.Result, during span) (bool, cell) {
+	after, want := expect(before, *op, during)
 	if answer == nil {
 		return true, after
 	}
 	if !sameAnswer(*op, want, *answer) {
 		return false, before
 	}
-	if after.present && after.version == 0 {
+	if after.present() && after.version == 0 {
 		after.version = answer.Version
 	}
 	return want.Version == 0 || answer.Version == want.Version, after
@@ -102,9 +156,14 @@ func sameAnswer(op kv.Op, want, got kv.Result) bool {
 
 // expect returns the state after op and its answer. After a write both have no version: only the
 // real answer tells it.
-func expect(c cell, op kv.Op) (cell, kv.Result) {
+func expect(c cell, op kv.Op, during span) (cell, kv.Result) {
 	r := kv.Result{Code: kv.OK, Version: c.version}
-	if op.ReturnOld && c.present {
+	anyType := op.Kind == kv.Exists || op.Kind == kv.Put || op.Kind == kv.PutExpiring || op.Kind == kv.Delete
+	if !c.fits(stringKey) && (!anyType || op.ReturnOld || op.If == kv.IfValue) {
+		r.Code = kv.WrongType
+		return c, r
+	}
+	if op.ReturnOld && c.present() {
 		r.Value = []byte(c.value)
 	}
 	switch op.Kind {
@@ -113,7 +172,7 @@ func expect(c cell, op kv.Op) (cell, kv.Result) {
 	case kv.Range:
 		return c, readRange(c, op)
 	case kv.Exists:
-		r.Number = number(c.present)
+		r.Number = number(c.present())
 		return c, r
 	case kv.Length:
 		r.Number = int64(len(c.value))
@@ -123,12 +182,16 @@ func expect(c cell, op kv.Op) (cell, kv.Result) {
 		r.Code = kv.Mismatch
 		return c, r
 	}
-	after := cell{present: true}
+	after := cell{kind: stringKey, expiry: c.expiry}
 	switch op.Kind {
 	case kv.Put:
-		after.value = string(op.Value)
+		if after.value = string(op.Value); !op.KeepTTL {
+			after.expiry = span{}
+		}
+	case kv.PutExpiring:
+		after.value, after.expiry = string(op.Value), during.after(op.TTL)
 	case kv.Delete:
-		r.Number, after.present = number(c.present), false
+		r.Number, after = number(c.present()), cell{}
 	case kv.Append:
 		after.value = c.value + string(op.Value)
 		r.Number = int64(len(after.value))
@@ -151,14 +214,14 @@ func expect(c cell, op kv.Op) (cell, kv.Result) {
 func holds(c cell, op kv.Op) bool {
 	switch op.If {
 	case kv.IfAbsent:
-		return !c.present
+		return !c.present()
 	case kv.IfPresent:
-		return c.present
+		return c.present()
 	case kv.IfValue:
-		return c.present && c.value == string(op.Expected)
+		return c.present() && c.value == string(op.Expected)
 	case kv.IfVersion:
 		// A version that no answer told is zero here, and no client can ask for it.
-		return c.present == (op.Version != 0) && c.version == op.Version
+		return c.present() == (op.Version != 0) && c.version == op.Version
 	case kv.Always:
 		return true
 	}
@@ -166,7 +229,7 @@ func holds(c cell, op kv.Op) bool {
 }
 
 func read(c cell) kv.Result {
-	if !c.present {
+	if !c.present() {
 		return kv.Result{Code: kv.Absent}
 	}
 	return kv.Result{Code: kv.OK, Value: []byte(c.value), Version: c.version}
@@ -175,7 +238,7 @@ func read(c cell) kv.Result {
 // readRange picks the bytes that an operation asks for one by one.
 func readRange(c cell, op kv.Op) kv.Result {
 	r := read(c)
-	if !c.present {
+	if !c.present() {
 		return r
 	}
 	r.Number = int64(len(c.value))
@@ -205,7 +268,7 @@ func overwrite(old string, at int, part string) string {
 
 func add(c cell, delta int64) (int64, kv.Code) {
 	old := int64(0)
-	if c.present {
+	if c.present() {
 		var err error
 		if old, err = strconv.ParseInt(c.value, 10, 64); err != nil {
 			return 0, kv.NotANumber
@@ -237,7 +300,7 @@ func (c *call) scanFits(s cells, op *kv.Op, answer *kv.Result) bool {
 	}
 	var keys, values [][]byte
 	for i, name := range c.keys {
-		if name >= string(op.Key) && name < end && s.at(i).present && matches(op.Match, name) {
+		if name >= string(op.Key) && name < end && s.at(i).present() && matches(op.Match, name) {
 			keys, values = append(keys, []byte(name)), append(values, []byte(s.at(i).value))
 		}
 	}
@@ -256,61 +319,6 @@ func matches(pattern []byte, name string) bool {
 	}
 	is, err := path.Match(string(pattern), name)
 	return err == nil && is
-}
-
-// A cell is the state of one key.
-type cell struct {
-	present bool
-	value   string
-	version uint64 // the stamp of the last write; zero if there is none, or no answer that told it
-}
-
-// String prints a cell as its value.
-func (c cell) String() string {
-	if !c.present {
-		return "absent"
-	}
-	return strconv.Quote(c.value)
-}
-
-// cells are the states of the keys of a domain, in the order of call.keys. Those behind the end are
-// absent. A cells is never changed in place.
-type cells []cell
-
-func (s cells) at(i int) cell {
-	if i < len(s) {
-		return s[i]
-	}
-	return cell{}
-}
-
-// with returns a copy of s with another cell at i.
-func (s cells) with(i int, c cell) cells {
-	after := make(cells, max(len(s), i+1))
-	copy(after, s)
-	after[i] = c
-	return after
-}
-
-func (s cells) equal(other cells) bool {
-	for i := range max(len(s), len(other)) {
-		if s.at(i) != other.at(i) {
-			return false
-		}
-	}
-	return true
-}
-
-// String prints cells as their values.
-func (s cells) String() string {
-	if len(s) == 0 {
-		return cell{}.String()
-	}
-	texts := make([]string, len(s))
-	for i, c := range s {
-		texts[i] = c.String()
-	}
-	return strings.Join(texts, ", ")
 }
 
 // Domain names what a key is judged with. Keys that share a hash tag, such as {a}x and
@@ -355,8 +363,8 @@ func listKeys(history []porcupine.Operation) {
 		var names []string
 		for _, o := range part {
 			for _, op := range o.Input.(*call).ops {
-				if op.Kind != kv.Scan {
-					names = append(names, string(op.Key))
+				for key := range op.Keys() {
+					names = append(names, string(key))
 				}
 			}
 		}

@@ -101,7 +101,7 @@ func (r *run) addOperator() {
 // one on its disk, and announces itself. Only a founder can compute its first map again.
 func (r *run) prepare(n actors.NodeID, c node.Config) node.Config {
 	if r.fleet.static[n] {
-		c.Map = ring.Map{Cluster: c.Map.Cluster, Epoch: 1, Members: c.Map.Members, Owners: c.Map.Owners}
+		c.Map = ring.Map{Cluster: c.Map.Cluster, Epoch: 1, Members: c.Map.Members, Owners: c.Map.Owners, Level: r.level}
 		return c
 	}
 	files := r.disks[n].Offline()

@@ -35,6 +35,7 @@ type monitor struct {
 	excused   map[actors.NodeID]bool // nodes that were given a reason to halt
 	onOldCopy actors.NodeID          // has one as long as it runs on an older copy of its disk
 	leaders   map[check.Group]check.Node
+	newest    map[check.Group]peer.StateMachine // that was the first to apply the last entry
 	// sentHeartbeat is told each heartbeat that leaves, and told each that arrives.
 	sentHeartbeat, gotHeartbeat func(n, other actors.NodeID, b node.Heartbeat)
 	copied                      []byte // the command at hand, as the state machine gets it
@@ -55,6 +56,7 @@ func newMonitor(w *sim.World, snapshots snapshot.Config, report func(check.Viola
 		transfers: check.NewTransfers(w.Now, report, snapshots.FetchTimeout, snapshots.IdleTimeout, snapshots.BytesPerSecond),
 		report:    report,
 		excused:   map[actors.NodeID]bool{},
+		newest:    map[check.Group]peer.StateMachine{},
 		leaders:   map[check.Group]check.Node{},
 	}
 	o.consensus.Epoch = raft.StampOf(sim.Epoch())

@@ -24,6 +24,36 @@ type observedMachine struct {
 	applyPace
 }
 
+// A store has what the state machine of a partition can do and that of the directory cannot.
+type store interface {
+	peer.Expiring
+	peer.Metered
+	peer.Awaitable
+}
+
+// An observedStore is the observedMachine of a store.
+type observedStore struct {
+	*observedMachine
+	store
+}
+
+// complete returns m with all the methods of the machine that it watches.
+func (m *observedMachine) complete() peer.StateMachine {
+	if s, is := m.StateMachine.(store); is {
+		return observedStore{m, s}
+	}
+	return m
+}
+
+// Bug fails the run for the panic of a command, which a store outlives.
+func (s observedStore) Bug() error {
+	err := s.store.Bug()
+	if err != nil {
+		s.monitor.fail(check.NoPanic, s.node, fmt.Sprintf("%v: internal error: %v", s.group, err))
+	}
+	return err
+}
+
 // Applied is what observers of [sim.Shown] are told of each entry that a replica hands
 // to its state machine.
 type Applied struct {
@@ -44,6 +74,9 @@ func (m *observedMachine) Apply(e raft.Entry) []byte {
 	result := m.applyCopy(e)
 	m.monitor.world.Show(actors.NodeID(m.node), Applied{raft.GroupID(m.group), e})
 	first := int(e.Index) > m.monitor.consensus.Committed(m.group)
+	if first {
+		m.monitor.newest[m.group] = m.StateMachine
+	}
 	m.monitor.consensus.Applied(m.group, m.node, e, m.Summary().Hash)
 	m.compareDigest(e.Index)
 	switch {
@@ -157,7 +190,7 @@ func (r observedRestorer) Machine() (peer.StateMachine, error) {
 	var err error
 	m.StateMachine, err = r.Restorer.Machine()
 	m.restored = true
-	return &m, err
+	return m.complete(), err
 }
 
 // A diskObserver watches one disk, and tells the checks what survives any crash from now

@@ -8,10 +8,20 @@ import (
 	"strconv"
 
 	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/sim/plan"
 )
 
 // draw makes up what to do next.
 func (l *lane) draw() *operation {
+	if w := &l.plan.Work; w.Typed() > 0 && l.chance.Chance(w.Typed()) {
+		switch {
+		case l.chance.Chance(w.Blocking / w.Typed()):
+			return l.drawQueued()
+		case l.chance.Chance(w.Expiring / (w.Types + w.Expiring)):
+			return l.drawTyped(l.keys.expiring, true)
+		}
+		return l.drawTyped(l.keys.typed, false)
+	}
 	if t := l.plan.Work.Together; t > 0 && l.chance.Chance(t) {
 		return l.drawMultiKey()
 	}
@@ -95,8 +105,7 @@ func (l *lane) overwriteFar(op kv.Op) kv.Op {
 
 // drawMultiKey makes up a command on keys that share a tag: several operations, or a scan.
 func (l *lane) drawMultiKey() *operation {
-	pack := l.chance.IntN(tags)
-	e := &operation{pool: l.keys.tagged, key: pack, name: l.keys.tagged.use(pack)}
+	e := l.drawTag(l.keys.tagged)
 	reads := l.chance.Chance(l.plan.Work.Reads)
 	if reads && l.chance.Chance(0.5) {
 		e.ops = []kv.Op{l.drawScan(e.name)}
@@ -160,7 +169,19 @@ func (l *lane) drawScan(pack []byte) kv.Op {
 }
 
 // keyPools are the keys of a run: those that are used one at a time, and those that share a tag.
-type keyPools struct{ single, tagged keyPool }
+type keyPools struct{ single, tagged, typed, expiring, queues keyPool }
+
+func newKeyPools(w plan.Work) keyPools {
+	// Porcupine tries the orders of all calls on a tag that overlap, so more clients get more tags.
+	sets := 1 + w.Clients*max(w.Ahead, 1)/8
+	return keyPools{
+		single:   newKeyPool(w.Keys),
+		tagged:   newTagPool("pack", tags),
+		typed:    newTagPool("typed", sets*len(repertoires)),
+		expiring: newTagPool("expiring", sets*len(repertoires)),
+		queues:   newTagPool("queue", max(sets, 2)*len(queues)),
+	}
+}
 
 // A keyPool is keys of a run, or what several have in common. A key that has collected
 // too much is replaced by a fresh one.
@@ -205,10 +226,10 @@ const (
 	keysPerTag = 3
 )
 
-func newTaggedKeys() keyPool { return keyPool{make([]slot, tags), tagName} }
-
-// tagName is a hash tag. The names of its keys are longer by a letter.
-func tagName(pack, generation int) []byte { return fmt.Appendf(nil, "{pack-%d-%d}", pack, generation) }
+// newTagPool returns hash tags. The names of their keys are longer by a letter.
+func newTagPool(stem string, size int) keyPool {
+	return keyPool{make([]slot, size), func(tag, generation int) []byte { return fmt.Appendf(nil, "{%s-%d-%d}", stem, tag, generation) }}
+}
 
 // use returns the name of a key for one more operation.
 func (k keyPool) use(key int) []byte {

@@ -31,7 +31,7 @@ func TestKeyPool(t *testing.T) {
 }
 
 func TestTaggedKeys(t *testing.T) {
-	k := newTaggedKeys()
+	k := newTagPool("pack", tags)
 	if name := string(k.use(1)); name != "{pack-1-0}" {
 		t.Errorf("its name is %q", name)
 	}

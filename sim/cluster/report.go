@@ -80,7 +80,7 @@ func (r *run) judge() Report {
 		report.Terms += r.monitor.consensus.Terms(groupAt(p))
 	}
 	if report.Judgement.Verdict == check.Violated {
-		r.fail(check.Linearizability, fmt.Sprintf("no order of the operations on %q explains what clients saw", report.Judgement.Key))
+		r.fail(report.Judgement.Check, fmt.Sprintf("no order of the operations on %q explains what clients saw", report.Judgement.Key))
 	}
 	report.Violations = r.violations
 	report.Missing = r.missing(report)
@@ -90,8 +90,11 @@ func (r *run) judge() Report {
 
 // judgement asks Porcupine, unless it does not matter any more.
 func (r *run) judgement() check.HistoryResult {
-	if r.over() || r.goal.check != "" && r.goal.check != check.Linearizability {
+	if r.over() || r.goal.check != "" && r.goal.check != check.Linearizability && r.goal.check != check.ExpiryOnTime {
 		return check.HistoryResult{}
+	}
+	if r.plan.Work.Expiring > 0 {
+		r.history.ClockError = r.clockError()
 	}
 	return r.history.Check(judgeLimit)
 }

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -33,6 +34,7 @@ type lane struct {
 	turns    int // operations so far, also those that the plan leaves out
 	keys     keyPools
 	seen     map[string]seenValue // by key: what was read last, for compare-and-set
+	watched  map[string]uint64    // by key: the version that was watched last
 	scans    map[string]kv.Op     // by their end: scans that are to be gone on with
 	running  []*operation         // in the order in which they were handed over
 	until    time.Duration
@@ -48,11 +50,18 @@ type seenValue struct {
 // An operation is what a lane asks for, or several in one command.
 type operation struct {
 	ops      []kv.Op
+	keys     []string // of ops
 	pool     keyPool
 	key      int    // of the ring
 	name     []byte // of the key
 	contract *check.Operation
 	limits
+	blocks bool          // it is a blocking pop
+	wait   time.Duration // its timeout; zero: none
+	call   *client.Call
+	// twin, unless nil, is the second key of a blocking pop over two partitions. To the checks these are two
+	// pops, of which at most one has an effect.
+	twin *operation
 	// process is whose call it is in the history. It is nil until all is over that the
 	// operation waits for.
 	process *check.Process
@@ -77,6 +86,7 @@ func (r *run) newLane(c actors.Ref, number int) *lane {
 		contract: r.monitor.contract,
 		keys:     r.keys,
 		seen:     map[string]seenValue{},
+		watched:  map[string]uint64{},
 		scans:    map[string]kv.Op{},
 		until:    r.plan.Duration,
 		outcomes: &r.outcomes,
@@ -105,8 +115,11 @@ func (l *lane) begin() {
 		l.chance = l.world.Stream("operation", uint64(l.client.Node), uint64(l.number), uint64(l.turns))
 		if l.plan.Work.Selects(l.clientNumber(), l.number, l.turns) {
 			e := l.draw()
-			e.limits = l.drawLimits()
-			l.running = append(l.running, e)
+			e.limits, e.keys = l.drawLimits(), keysOf(e.ops)
+			if l.running = append(l.running, e); e.twin != nil {
+				e.twin.keys = keysOf(e.twin.ops)
+				l.running = append(l.running, e.twin)
+			}
 		}
 	}
 	l.submit()
@@ -133,25 +146,48 @@ func (l *lane) submit() {
 	var calls []*client.Call
 	for i, e := range l.running {
 		e.contract = l.contract.Begin(clientOf(l.client.Node), e.ops)
-		e.contract.SetDeadline(l.world.Now() + e.timeout)
+		if e.call != nil {
+			continue // it is a twin
+		}
+		e.contract.SetDeadline(l.world.Now() + min(e.timeout, cmp.Or(e.wait, e.timeout)))
 		for _, before := range l.running[:i] {
 			if e.sharesKey(before) {
 				e.contract.WaitFor(before.contract)
 			}
 		}
-		c := &client.Call{
+		e.call = &client.Call{
 			Ops:       e.ops,
 			Partition: l.places.Locate(e.name),
 			Stream:    l.stream(),
 			Timeout:   e.timeout,
+			Block:     e.blocks,
 			Done:      func(c *client.Call) { l.done(e, c) },
 		}
-		calls = append(calls, c)
-		l.scheduleCancel(e, c)
+		if e.twin != nil {
+			l.joinTwin(e)
+		}
+		calls = append(calls, e.call)
+		l.scheduleCancel(e)
 	}
 	l.recordInvocations()
 	if len(calls) > 0 {
 		l.world.Send(l.client, client.Submit{Calls: calls})
+	}
+}
+
+// joinTwin makes the call of a blocking pop that of its twin, too.
+func (l *lane) joinTwin(e *operation) {
+	op := e.ops[0]
+	op.Args = slices.Insert(slices.Clone(op.Args), 2, e.twin.ops[0].Key)
+	e.call.Ops, e.twin.call = []kv.Op{op}, e.call
+	e.contract.Cancelled() // either may end it
+	e.call.Done = func(c *client.Call) {
+		served, other := e, e.twin
+		if c.Err == nil && bytes.Contains(c.Results[0].Value, other.name) {
+			served, other = other, served
+		}
+		l.done(served, c)
+		l.done(other, &client.Call{Err: c.Err, Results: []kv.Result{{Code: kv.Absent}}})
 	}
 }
 
@@ -163,14 +199,19 @@ func (l *lane) stream() uint64 {
 	return 1 + uint64(l.number)
 }
 
-// sharesKey reports whether e and another one share a key. A scan is kept in order with
+// sharesKey reports whether e and another one share a key. A scan or a blocking pop is kept in order with
 // nothing.
 func (e *operation) sharesKey(other *operation) bool {
-	return slices.ContainsFunc(e.ops, func(a kv.Op) bool {
-		return slices.ContainsFunc(other.ops, func(b kv.Op) bool {
-			return a.Kind != kv.Scan && b.Kind != kv.Scan && bytes.Equal(a.Key, b.Key)
-		})
-	})
+	return !e.blocks && !other.blocks && slices.ContainsFunc(e.keys, func(key string) bool { return slices.Contains(other.keys, key) })
+}
+
+func keysOf(ops []kv.Op) (keys []string) {
+	for i := range ops {
+		for key := range ops[i].Keys() {
+			keys = append(keys, string(key))
+		}
+	}
+	return keys
 }
 
 // Most operations of the workload are tried for usualTimeout, which is longer than an
@@ -205,16 +246,25 @@ func (l *lane) drawLimits() limits {
 
 // scheduleCancel gives a call up in time, if its client is to change its mind and it is not over
 // by then.
-func (l *lane) scheduleCancel(e *operation, c *client.Call) {
+func (l *lane) scheduleCancel(e *operation) {
 	if e.cancelAfter == 0 {
 		return
 	}
 	l.world.After(e.cancelAfter, func() {
 		if slices.Contains(l.running, e) {
-			e.contract.Cancelled()
-			l.world.Send(l.client, client.Cancel{Call: c})
+			l.cancel(e)
 		}
 	})
+}
+
+// cancel ends an operation as the end of its connection would.
+func (l *lane) cancel(e *operation) {
+	e.contract.Cancelled()
+	if e.blocks {
+		l.world.Send(l.client, client.Unblock{Call: e.call})
+	} else {
+		l.world.Send(l.client, client.Cancel{Call: e.call})
+	}
 }
 
 // recordInvocations notes in the history what may take effect from now on.
@@ -243,14 +293,17 @@ func (l *lane) recordInvocations() {
 // done tells the checks what the client was told.
 func (l *lane) done(e *operation, c *client.Call) {
 	l.running = slices.DeleteFunc(l.running, func(o *operation) bool { return o == e })
-	var failure *client.Error
 	switch {
+	case c.Err == nil && e.blocks && c.Results[0].Code == kv.Absent: // it has timed out
+		l.outcomes.answered++
+		e.contract.Failed()
+		e.recordFailure()
 	case c.Err == nil:
 		l.outcomes.answered++
 		e.contract.Answered(c.Results)
 		e.recordAnswer(l.world.Now(), c.Results)
 		l.remember(c)
-	case errors.As(c.Err, &failure) && failure.Code == client.Unknown:
+	case outcomeUnknown(c):
 		l.lose(e)
 	default:
 		l.outcomes.unavailable++
@@ -258,6 +311,11 @@ func (l *lane) done(e *operation, c *client.Call) {
 		e.recordFailure()
 	}
 	l.recordInvocations()
+}
+
+func outcomeUnknown(c *client.Call) bool {
+	var failure *client.Error
+	return errors.As(c.Err, &failure) && failure.Code == client.Unknown
 }
 
 // recordAnswer notes an answer in the history. One that came before its time is not in it: an
@@ -281,6 +339,8 @@ func (l *lane) remember(c *client.Call) {
 		switch next := c.Results[i].Next; {
 		case op.Kind == kv.Get:
 			l.seen[string(op.Key)] = seenValue{c.Results[i].Value, c.Results[i].Version}
+		case op.Kind == kv.Exists && len(c.Ops) == 1: // a transaction may write again under the same version
+			l.watched[string(op.Key)] = c.Results[i].Version
 		case next != nil:
 			op.Key = next
 			l.scans[string(op.End)] = op

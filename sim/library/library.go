@@ -25,9 +25,10 @@ var order = []string{
 	"stuck-leaders", "unequal-servers", "deposed-leaders", "returning-leaders",
 	"fallen-leaders", "crowded-leaders", "hand-overs", "dead-successors", "moving-members",
 	"quick-returns", "early-hosts", "slow-joiners", "dying-members", "crashing-leavers",
-	"damaged-disks", "stale-disks", "failing-disks", "waking-groups", "idle-groups", "everything", Combined,
+	"damaged-disks", "stale-disks", "failing-disks", "waking-groups", "idle-groups",
+	"all-types", "full-memory", "expiring-keys", "expiry-and-clocks", "blocking-pops", "everything", Combined,
 	"growing-clusters", "leaving-nodes", "lost-nodes", "lost-volumes", "short-absences", "long-absences",
-	"fallen-controllers", "changing-factors", "static-beginnings", "damaged-moves", "elastic-everything",
+	"fallen-controllers", "changing-factors", "static-beginnings", "rising-levels", "damaged-moves", "elastic-everything",
 }
 
 // Combined is the scenario that joins the others whose map is fixed.

@@ -25,11 +25,8 @@ func Draw(s Scenario, seed sim.Seed) Plan {
 	}
 	d.drawSizes(s)
 	d.drawElastic(s.Elastic)
-	d.plan.Work = Work{
-		Clients: d.size("clients", s.Workload.Clients), Keys: d.size("keys", s.Workload.Keys),
-		Pause: s.Workload.Pause, Reads: s.Workload.Reads,
-		Together: s.Workload.Together, Ahead: s.Workload.Ahead, Cancel: s.Workload.Cancel, Long: s.Workload.Long,
-	}
+	d.plan.Work = s.Workload.work()
+	d.plan.Work.Clients, d.plan.Work.Keys = d.size("clients", s.Workload.Clients), d.size("keys", s.Workload.Keys)
 	if beyond := d.seed.Stream("beyond").Chance(0.5); beyond && s.Clock.Beyond > 0 && !d.plan.Cluster.Leases {
 		s.Clock.Drift = s.Clock.Beyond
 	}
@@ -122,14 +119,18 @@ func (d *drawing) leaveOut(clock *Clock, machines *Hardware) {
 		{"run", func() { l.Run = 0 }},
 		{"mailbox", func() { l.Mailbox = 0 }},
 		{"session", func() { l.Session = 0 }},
-		{"together", func() { d.plan.Work.Together = 0 }},
+		{"memory", func() { l.Memory = 0 }},
 		{"ahead", func() { d.plan.Work.Ahead = 0 }},
-		{"cancel", func() { d.plan.Work.Cancel = 0 }},
-		{"long", func() { d.plan.Work.Long = 0 }},
 	}
+	leftOut := func(name string) bool { return d.seed.Stream("swarm " + name).Chance(0.5) }
 	for _, t := range traits {
-		if d.seed.Stream("swarm " + t.name).Chance(0.5) {
+		if leftOut(t.name) {
 			t.off()
+		}
+	}
+	for name, share := range d.plan.Work.shares {
+		if leftOut(name) {
+			*share = 0
 		}
 	}
 }
@@ -454,6 +455,7 @@ func (s *Scenario) add(o Scenario) {
 	w, n, d, c, h := &s.Workload, &s.Network, &s.Disk, &s.Clock, &s.Hardware
 	w.Together, w.Ahead = max(w.Together, o.Workload.Together), max(w.Ahead, o.Workload.Ahead)
 	w.Cancel, w.Long = max(w.Cancel, o.Workload.Cancel), max(w.Long, o.Workload.Long)
+	w.Types, w.Expiring, w.Blocking = max(w.Types, o.Workload.Types), max(w.Expiring, o.Workload.Expiring), max(w.Blocking, o.Workload.Blocking)
 	n.Loss, n.Duplicate, n.Late = max(n.Loss, o.Network.Loss), max(n.Duplicate, o.Network.Duplicate), max(n.Late, o.Network.Late)
 	n.Reorder, n.Tail = max(n.Reorder, o.Network.Reorder), max(n.Tail, o.Network.Tail)
 	d.Open, d.Torn, d.Real = max(d.Open, o.Disk.Open), max(d.Torn, o.Disk.Torn), max(d.Real, o.Disk.Real)

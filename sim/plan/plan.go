@@ -36,6 +36,9 @@ type Plan struct {
 	Strikes   []Strike      `yaml:"faults"` // in order of time
 }
 
+// NeedsTypes reports whether p uses what stores know only from the level on that has types.
+func (p Plan) NeedsTypes() bool { return p.Work.Typed() > 0 || p.Limits.Memory > 0 }
+
 // A Cluster says how large the cluster is.
 type Cluster struct {
 	Nodes       int  `yaml:"nodes"` // numbered from 1
@@ -62,10 +65,25 @@ type Work struct {
 	Cancel float64 `yaml:"cancel,omitempty"`
 	// Long is the share of writes to values that are longer than a store keeps in one piece.
 	Long float64 `yaml:"long,omitempty"`
+	// Types is the share of commands on keys of all types, and of transactions.
+	Types float64 `yaml:"types,omitempty"`
+	// Expiring is the share of commands on such keys that also expire.
+	Expiring float64 `yaml:"expiring,omitempty"`
+	// Blocking is the share of commands on queues, whose consumers wait for elements.
+	Blocking float64 `yaml:"blocking,omitempty"`
 	// Only lists the operations that are done, if it is not empty. Each lane counts
 	// its operations from 1; one that is not done still takes its turn.
 	Only []Selection `yaml:"only,omitempty"`
 }
+
+// shares hands out the share of each optional kind of work, which may be changed, with its name in files.
+func (w *Work) shares(yield func(string, *float64) bool) {
+	_ = yield("together", &w.Together) && yield("cancel", &w.Cancel) && yield("long", &w.Long) &&
+		yield("types", &w.Types) && yield("expiring", &w.Expiring) && yield("blocking", &w.Blocking)
+}
+
+// Typed returns the sum of the shares of commands that need more than strings.
+func (w Work) Typed() float64 { return w.Types + w.Expiring + w.Blocking }
 
 // A Selection is some operations of one lane.
 type Selection struct {
@@ -176,13 +194,15 @@ func (p Plan) Conditions() (list []string) {
 		{"disk.open", p.Disk.Open.String(), "0s"},
 		{"disk.torn", p.Disk.Torn, 0.0},
 		{"disk.files", p.Disk.Files, ModelFiles},
-		{"workload.together", p.Work.Together, 0.0},
 		{"workload.ahead", p.Work.Ahead, 0},
-		{"workload.cancel", p.Work.Cancel, 0.0},
-		{"workload.long", p.Work.Long, 0.0},
 	} {
 		if c.value != c.harmless {
 			list = append(list, fmt.Sprintf("%s %v", c.field, c.value))
+		}
+	}
+	for name, share := range p.Work.shares {
+		if *share != 0 {
+			list = append(list, fmt.Sprintf("workload.%s %v", name, *share))
 		}
 	}
 	for l, n := range p.Limits.each {

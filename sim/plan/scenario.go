@@ -66,6 +66,20 @@ type Workload struct {
 	Cancel float64 `yaml:"cancel"`
 	// Long is the share of writes to values that are longer than a store keeps in one piece.
 	Long float64 `yaml:"long"`
+	// Types is the share of commands on keys of all types, and of transactions.
+	Types float64 `yaml:"types"`
+	// Expiring is the share of commands on such keys that also expire.
+	Expiring float64 `yaml:"expiring"`
+	// Blocking is the share of commands on queues, whose consumers wait for elements.
+	Blocking float64 `yaml:"blocking"`
+}
+
+// work returns what all plans of w have in common.
+func (w Workload) work() Work {
+	return Work{
+		Pause: w.Pause, Reads: w.Reads, Together: w.Together, Ahead: w.Ahead, Cancel: w.Cancel, Long: w.Long,
+		Types: w.Types, Expiring: w.Expiring, Blocking: w.Blocking,
+	}
 }
 
 // A Network says how packets between nodes fare at all times.
@@ -140,6 +154,8 @@ type SizesOf[T any] struct {
 	Turn T `yaml:"turn,omitempty"`
 	// Apply is how long a state machine takes for an entry, in microseconds.
 	Apply T `yaml:"apply,omitempty"`
+	// Memory is what the keys and values of a server may take.
+	Memory T `yaml:"memory,omitempty"`
 }
 
 // Sizes are what a scenario says of the limits. What is left out is as in production,
@@ -166,7 +182,9 @@ const (
 	maxSession      = 600_000   // as in production
 	minFetchTimeout = 100       // milliseconds
 	maxFetchTimeout = 600_000
-	maxApply        = 10_000 // microseconds
+	maxApply        = 10_000  // microseconds
+	minMemory       = 1000    // for the keys of checks
+	maxMemory       = 1 << 20 // which a check fills with one write
 )
 
 // each hands out every limit with its value, which may be changed.
@@ -193,6 +211,7 @@ func (z *SizesOf[T]) each(yield func(limit, *T) bool) {
 		{limit{"pace", 1, maxSize}, &z.Pace},
 		{limit{"turn", 1, maxSize}, &z.Turn},
 		{limit{"apply", 1, maxApply}, &z.Apply},
+		{limit{"memory", minMemory, maxMemory}, &z.Memory},
 	} {
 		if !yield(l.limit, l.value) {
 			return

@@ -66,13 +66,13 @@ func (s Scenario) Validate() error {
 		s.Elastic.validate(append(slices.Clip(starts), FromAny)),
 		validateSizes(s.Sizes),
 		validateDuration(s.Duration),
-		validateRates(s.Workload.rates(), s.Workload.Pause, s.Network, Disk{Sync: s.Disk.Sync, Open: s.Disk.Open, Torn: s.Disk.Torn}),
+		validateRates(s.Workload.work(), s.Network, Disk{Sync: s.Disk.Sync, Open: s.Disk.Open, Torn: s.Disk.Torn}),
 		validateShare("disk.real", s.Disk.Real),
 		validateShare("absent", s.Absent),
 		s.Clock.validate(),
 		s.Hardware.validate(),
 		s.validateFaults(),
-		validateCost(s.Duration, s.Workload.Clients.Max, s.Workload.rates(), s.Workload.Pause, s.Network),
+		validateCost(s.Duration, s.Workload.Clients.Max, s.Workload.work(), s.Network),
 		s.validateStrikes(),
 	)
 }
@@ -217,18 +217,8 @@ func (s Scenario) validateStrikes() error {
 	return nil
 }
 
-// rates say what clients ask for.
-type rates struct {
-	reads, together, cancel, long float64
-	ahead                         int
-}
-
-func (w Workload) rates() rates { return rates{w.Reads, w.Together, w.Cancel, w.Long, w.Ahead} }
-
-func (w Work) rates() rates { return rates{w.Reads, w.Together, w.Cancel, w.Long, w.Ahead} }
-
 // validateRates judges what scenarios and plans have in common.
-func validateRates(w rates, pause time.Duration, n Network, d Disk) error {
+func validateRates(w Work, n Network, d Disk) error {
 	if err := w.validate(); err != nil {
 		return err
 	}
@@ -253,7 +243,7 @@ func validateRates(w rates, pause time.Duration, n Network, d Disk) error {
 		value time.Duration
 		max   time.Duration
 	}{
-		{"workload.pause", pause, maxTime},
+		{"workload.pause", w.Pause, maxTime},
 		{"network.latency", n.Latency, maxWait},
 		{"disk.sync", d.Sync, maxWait},
 	}
@@ -271,33 +261,29 @@ func validateRates(w rates, pause time.Duration, n Network, d Disk) error {
 	return nil
 }
 
-func (w rates) validate() error {
-	switch {
-	case w.reads < 0 || w.reads > 1:
-		return badField("workload.reads", "must lie between 0 and 1, not %v", w.reads)
-	case w.together < 0 || w.together > 1:
-		return badField("workload.together", "must lie between 0 and 1, not %v", w.together)
-	case w.cancel < 0 || w.cancel > 1:
-		return badField("workload.cancel", "must lie between 0 and 1, not %v", w.cancel)
-	case w.long < 0 || w.long > 1:
-		return badField("workload.long", "must lie between 0 and 1, not %v", w.long)
-	case w.ahead < 0 || w.ahead > maxAhead:
-		return badField("workload.ahead", "must lie in 0..%d, not %d", maxAhead, w.ahead)
+func (w Work) validate() error {
+	for name, share := range w.shares {
+		if err := validateShare("workload."+name, *share); err != nil {
+			return err
+		}
 	}
-	return nil
+	if w.Ahead < 0 || w.Ahead > maxAhead {
+		return badField("workload.ahead", "must lie in 0..%d, not %d", maxAhead, w.Ahead)
+	}
+	return validateShare("workload.reads", w.Reads)
 }
 
 // validateCost refuses runs that would not end in any time that people have.
-func validateCost(duration time.Duration, clients int, w rates, pause time.Duration, n Network) error {
+func validateCost(duration time.Duration, clients int, w Work, n Network) error {
 	lanes := float64(clients * LanesPerClient)
-	if turns := lanes * float64(duration) / float64(pause); turns > maxTurns {
+	if turns := lanes * float64(duration) / float64(w.Pause); turns > maxTurns {
 		least := time.Duration(lanes * float64(duration) / maxTurns).Round(time.Microsecond)
 		return badField("workload.pause", "is too short, %v: %d clients would never be done with %v; choose %v or more",
-			pause, clients, duration, max(least, time.Microsecond))
+			w.Pause, clients, duration, max(least, time.Microsecond))
 	}
 	// An answer takes a round trip, and half of the commands that are handed over at once are
 	// fewer than there may be.
-	operations := lanes * float64(w.ahead+2) / 2 * float64(duration) / float64(pause+2*n.Latency)
+	operations := lanes * float64(w.Ahead+2) / 2 * float64(duration) / float64(w.Pause+2*n.Latency)
 	if operations > maxOperations {
 		return badField("duration", "is too long, %v: %d clients would do some %.0f million operations, and a run has %d million at most; "+
 			"take fewer clients, longer pauses or a shorter time", duration, clients, operations/1e6, maxOperations/1_000_000)
@@ -315,13 +301,13 @@ func (p Plan) Validate() error {
 		p.Elastic.validate(starts),
 		validateLimits(p.Limits),
 		validateDuration(p.Duration),
-		validateRates(p.Work.rates(), p.Work.Pause, p.Network, p.Disk),
+		validateRates(p.Work, p.Network, p.Disk),
 		p.Disk.Files.validate(),
 		p.validateOnly(),
 		p.validateMachines(),
 		p.validateAbsences(),
 		p.validateStrikes(),
-		validateCost(p.Duration, p.Work.Clients, p.Work.rates(), p.Work.Pause, p.Network),
+		validateCost(p.Duration, p.Work.Clients, p.Work, p.Network),
 	)
 }
 

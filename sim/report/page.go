@@ -191,7 +191,7 @@ func (r *Recorder) head(report cluster.Report) head {
 // that has no place in any.
 func (r *Recorder) violation(v check.Violation, j check.HistoryResult) violation {
 	told := violation{At: v.At, Check: v.Check, Text: v.Text, Row: r.seen(v)}
-	if v.Check != check.Linearizability {
+	if v.Check != j.Check {
 		return told
 	}
 	m, found := j.Unexplained()
@@ -230,6 +230,7 @@ func facts(r cluster.Report) []string {
 var afterwards = []string{
 	check.Linearizability, check.Progress, check.Convergence, check.TermsAtRest, check.NothingPilesUp, check.NothingLeft,
 	check.StatusTrue, check.DeadReplaced, check.MovesEnd, check.LeadersSpread, check.ControllerRests,
+	check.ExpiryOnTime, check.ExpiredRemoved, check.WaitersServed, check.WaitersInOrder, check.WaitingIsFree, check.MemoryLimited,
 }
 
 // ofEntries are the checks that look at entries when they are applied.

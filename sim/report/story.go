@@ -374,7 +374,7 @@ type noOrder struct {
 // whyNoOrder returns why the first violation of a run is that there is no linearization, or
 // nil if it is another.
 func whyNoOrder(r cluster.Report) *noOrder {
-	if len(r.Violations) == 0 || r.Violations[0].Check != check.Linearizability {
+	if len(r.Violations) == 0 || r.Violations[0].Check != r.Judgement.Check {
 		return nil
 	}
 	m, found := r.Judgement.Unexplained()

@@ -167,6 +167,7 @@ var simplifications = []func(*plan.Plan){
 	func(p *plan.Plan) { p.Limits.Pace = 0 },
 	func(p *plan.Plan) { p.Limits.Turn = 0 },
 	func(p *plan.Plan) { p.Limits.Apply = 0 },
+	func(p *plan.Plan) { p.Limits.Memory = 0 },
 	func(p *plan.Plan) { p.Limits.Bandwidth, p.Limits.Queue = 0, 0 },
 	func(p *plan.Plan) { p.Limits.Run = 0 },
 	func(p *plan.Plan) { p.Limits.Mailbox = 0 },
@@ -175,6 +176,9 @@ var simplifications = []func(*plan.Plan){
 	func(p *plan.Plan) { p.Work.Ahead = 0 },
 	func(p *plan.Plan) { p.Work.Cancel = 0 },
 	func(p *plan.Plan) { p.Work.Long = 0 },
+	func(p *plan.Plan) { p.Work.Types = 0 },
+	func(p *plan.Plan) { p.Work.Expiring = 0 },
+	func(p *plan.Plan) { p.Work.Blocking = 0 },
 	func(p *plan.Plan) { p.Cluster.Leases = false },
 	func(p *plan.Plan) {
 		if p.Elastic.Enabled() {
@@ -213,8 +217,9 @@ func unchanged(p plan.Plan, change func(*plan.Plan)) bool {
 }
 
 // traits are what can be made harmless.
-func traits(p plan.Plan) [9]any {
-	return [...]any{p.Network, p.Disk, p.Limits, p.Cluster, p.Elastic, p.Work.Together, p.Work.Ahead, p.Work.Cancel, p.Work.Long}
+func traits(p plan.Plan) [12]any {
+	w := p.Work
+	return [...]any{p.Network, p.Disk, p.Limits, p.Cluster, p.Elastic, w.Together, w.Ahead, w.Cancel, w.Long, w.Types, w.Expiring, w.Blocking}
 }
 
 // An operation is one of a lane.

@@ -1,0 +1,333 @@
+package check
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/understudy-kv/understudy/kv"
+)
+
+// commandModels say what Redis commands do, in the forms that simulated clients use. Their options and
+// the shapes of their replies are left to the comparison with Redis.
+var commandModels = map[string]struct {
+	kind keyType // that its first key must fit, if any
+	run  func(*evaluation) words
+}{
+	"hset":    {hashKey, func(e *evaluation) words { return e.put(pairs(e.args, 0, 1)) }},
+	"hincrby": {hashKey, func(e *evaluation) words { return e.increment(pairs(e.args, 0, 1)[0]) }},
+	"hdel":    {hashKey, (*evaluation).remove},
+	"hgetall": {hashKey, (*evaluation).all},
+
+	"sadd":     {setKey, func(e *evaluation) words { return e.put(named(e.args...)) }},
+	"srem":     {setKey, (*evaluation).remove},
+	"spop":     {setKey, func(e *evaluation) words { return e.take(e.choice, 1).orNull() }},
+	"smove":    {setKey, (*evaluation).moveMember},
+	"smembers": {setKey, (*evaluation).all},
+
+	"rpush":  {listKey, func(e *evaluation) words { return e.push(e.key, e.args) }},
+	"lpop":   {listKey, func(e *evaluation) words { return e.take(0, integer(e.args[0])).orNull() }},
+	"lmove":  {listKey, (*evaluation).moveFirst},
+	"blmove": {listKey, (*evaluation).moveFirst},
+	"blpop":  {listKey, (*evaluation).popAny},
+	"lrange": {listKey, (*evaluation).all},
+
+	"zadd":     {sortedSetKey, func(e *evaluation) words { return e.put(pairs(e.args, 1, 0)) }},
+	"zincrby":  {sortedSetKey, func(e *evaluation) words { return e.increment(pairs(e.args, 1, 0)[0]) }},
+	"zrem":     {sortedSetKey, (*evaluation).remove},
+	"zpopmin":  {sortedSetKey, func(e *evaluation) words { return e.take(0, integer(e.args[0])) }},
+	"bzpopmin": {sortedSetKey, (*evaluation).popAny},
+	"zrange":   {sortedSetKey, (*evaluation).all},
+
+	"rename":  {run: (*evaluation).rename},
+	"copy":    {run: (*evaluation).copy},
+	"pexpire": {run: func(e *evaluation) words { return e.setExpiry(e.call.during.after(int64(integer(e.args[0])))) }},
+	"persist": {run: func(e *evaluation) words { return e.setExpiry(span{}) }},
+	"pttl":    {run: (*evaluation).timeToLive},
+}
+
+// An evaluation is a command that is run in the model.
+type evaluation struct {
+	call   *call
+	state  cells
+	kind   keyType // that it works on
+	key    string
+	args   []string // behind the key
+	choice int      // the position that a random command picks
+	told   words    // what was answered, if anything
+}
+
+// applyCommand returns the states in which a Redis command may leave s, given its answer.
+func (c *call) applyCommand(s cells, op *kv.Op, answer *kv.Result) (after states) {
+	name := strings.ToLower(string(op.Args[0]))
+	m, known := commandModels[name]
+	if !known {
+		panic(fmt.Sprintf("the model knows no command %v", op))
+	}
+	e := evaluation{call: c, state: s, kind: m.kind, key: string(op.Key)}
+	for _, arg := range op.Args[2:] {
+		e.args = append(e.args, string(arg))
+	}
+	if answer != nil {
+		e.told = parseReply(string(answer.Value))
+	}
+	choices := 1
+	switch name {
+	case "spop":
+		choices = max(len(e.get(e.key).elements), 1)
+	case "smembers":
+		e.told = e.told.sorted(1)
+	case "hgetall":
+		e.told = e.told.sorted(2)
+	}
+	for choice := range choices {
+		e.state, e.choice = s, choice
+		want := wrongType
+		if m.kind == absentKey || e.get(e.key).fits(m.kind) {
+			want = m.run(&e)
+		}
+		if answer == nil || slices.Equal(want, e.told) {
+			after.add(e.state)
+		}
+	}
+	return after
+}
+
+func (e *evaluation) get(key string) cell { return e.state.at(e.call.cellOf(key)) }
+
+// set writes a key, which gives it a version that no answer has told.
+func (e *evaluation) set(key string, c cell) {
+	c.version = 0
+	e.state = e.state.with(e.call.cellOf(key), c)
+}
+
+// elements returns a copy of those of a key.
+func (e *evaluation) elements(key string) []element { return slices.Clone(e.get(key).elements) }
+
+// store gives a key other elements, or removes it if there are none. Only a hash counts as written if
+// they are the same.
+func (e *evaluation) store(key string, all []element) {
+	if e.kind != listKey {
+		slices.SortFunc(all, func(a, b element) int { return cmp.Compare(a.name, b.name) })
+	}
+	if e.kind == sortedSetKey {
+		slices.SortStableFunc(all, func(a, b element) int { return cmp.Compare(a.number, b.number) })
+	}
+	switch old := e.get(key); {
+	case len(all) == 0:
+		e.set(key, cell{})
+	case e.kind == hashKey || !slices.Equal(all, old.elements):
+		e.set(key, cell{kind: e.kind, elements: all, expiry: old.expiry})
+	}
+}
+
+func (e *evaluation) all() words { return wordsOf(e.kind, e.get(e.key).elements) }
+
+// find returns the position of an element, or -1.
+func find(all []element, name string) int {
+	return slices.IndexFunc(all, func(one element) bool { return one.name == name })
+}
+
+// put adds or replaces elements, and replies how many are new.
+func (e *evaluation) put(given []element) words {
+	all, added := e.elements(e.key), 0
+	for _, one := range given {
+		if i := find(all, one.name); i >= 0 {
+			all[i] = one
+		} else {
+			all, added = append(all, one), added+1
+		}
+	}
+	e.store(e.key, all)
+	return decimal(added)
+}
+
+func (e *evaluation) increment(by element) words {
+	all := e.get(e.key).elements
+	if i := find(all, by.name); i >= 0 {
+		by.number += all[i].number
+	}
+	e.put([]element{by})
+	return decimal(by.number)
+}
+
+func (e *evaluation) remove() words {
+	all := e.elements(e.key)
+	rest := slices.DeleteFunc(all, func(one element) bool { return slices.Contains(e.args, one.name) })
+	if len(rest) < len(all) {
+		e.store(e.key, rest)
+	}
+	return decimal(len(all) - len(rest))
+}
+
+// take removes up to n elements from a position on, and replies with them.
+func (e *evaluation) take(from, n int) words {
+	all := e.elements(e.key)
+	to := min(from+n, len(all))
+	taken := wordsOf(e.kind, all[from:to])
+	e.store(e.key, slices.Delete(all, from, to))
+	return taken
+}
+
+func (e *evaluation) push(key string, names []string) words {
+	all := append(e.elements(key), named(names...)...)
+	e.store(key, all)
+	return decimal(len(all))
+}
+
+// moveMember moves a member to another set.
+func (e *evaluation) moveMember() words {
+	source, target, member := e.get(e.key), e.args[0], e.args[1]
+	at := find(source.elements, member)
+	switch {
+	case source.present() && !e.get(target).fits(setKey):
+		return wrongType
+	case at < 0:
+		return decimal(0)
+	}
+	e.take(at, 1)
+	e.key = target
+	e.put(named(member))
+	return decimal(1)
+}
+
+// moveFirst moves the first element of a list to the end of another one.
+func (e *evaluation) moveFirst() words {
+	switch {
+	case !e.get(e.key).present():
+		return null
+	case !e.get(e.args[0]).fits(listKey):
+		return wrongType
+	}
+	moved := e.take(0, 1)
+	e.push(e.args[0], moved)
+	return moved
+}
+
+// popAny pops the first element of a key that is there. Its last argument is a timeout.
+func (e *evaluation) popAny() words {
+	for _, e.key = range append([]string{e.key}, e.args[:len(e.args)-1]...) {
+		switch c := e.get(e.key); {
+		case !c.fits(e.kind):
+			return wrongType
+		case c.present():
+			return append(words{e.key}, e.take(0, 1)...)
+		}
+	}
+	return null
+}
+
+// copy replaces another key.
+func (e *evaluation) copy() words {
+	if !e.get(e.key).present() {
+		return decimal(0)
+	}
+	e.set(e.args[0], e.get(e.key))
+	return decimal(1)
+}
+
+func (e *evaluation) rename() words {
+	if !e.get(e.key).present() {
+		return words{"-ERR"}
+	}
+	e.copy()
+	e.set(e.key, cell{})
+	return words{"OK"}
+}
+
+func (e *evaluation) setExpiry(expiry span) words {
+	c := e.get(e.key)
+	if !c.present() || !c.expires() && expiry == (span{}) {
+		return decimal(0)
+	}
+	c.expiry = expiry
+	e.set(e.key, c)
+	return decimal(1)
+}
+
+// timeToLive agrees with any answer by which the key expires when it may.
+func (e *evaluation) timeToLive() words {
+	left, err := strconv.ParseInt(strings.Join(e.told, " "), 10, 64)
+	switch c := e.get(e.key); {
+	case !c.present():
+		return decimal(-2)
+	case !c.expires():
+		return decimal(-1)
+	case err == nil && left >= 0 && e.call.during.after(left).overlaps(c.expiry):
+		return e.told
+	}
+	return words{"another time"}
+}
+
+func named(names ...string) (all []element) {
+	for _, name := range names {
+		all = append(all, element{name: name})
+	}
+	return all
+}
+
+// pairs returns the elements of arguments that come in pairs, with name and number at these positions.
+func pairs(args []string, name, number int) (all []element) {
+	for pair := range slices.Chunk(args, 2) {
+		all = append(all, element{pair[name], integer(pair[number])})
+	}
+	return all
+}
+
+func integer(arg string) int {
+	n, err := strconv.Atoi(arg)
+	if err != nil {
+		panic(fmt.Sprintf("the model knows integers only, not %q", arg))
+	}
+	return n
+}
+
+// words are the strings and numbers of a reply, without the arrays around them: the same in both
+// versions of the protocol. An error is its first word.
+type words []string
+
+var null, wrongType = words{"(null)"}, words{"-WRONGTYPE"}
+
+func decimal(n int) words { return words{strconv.Itoa(n)} }
+
+func wordsOf(kind keyType, all []element) (w words) {
+	for _, one := range all {
+		if w = append(w, one.name); kind == hashKey || kind == sortedSetKey {
+			w = append(w, strconv.Itoa(one.number))
+		}
+	}
+	return w
+}
+
+func (w words) orNull() words {
+	if len(w) == 0 {
+		return null
+	}
+	return w
+}
+
+// sorted sorts elements of so many words each.
+func (w words) sorted(each int) words {
+	return slices.Concat(slices.SortedFunc(slices.Chunk(w, each), slices.Compare)...)
+}
+
+// parseReply reads a reply in the Redis protocol whose strings are not empty, and begin with none of the
+// characters that tell its types.
+func parseReply(reply string) (w words) {
+	for line := range strings.SplitSeq(reply, "\r\n") {
+		switch {
+		case line == "_" || line == "$-1" || line == "*-1":
+			w = append(w, null...)
+		case line == "" || strings.Contains("$*%~", line[:1]): // a length
+		case strings.Contains("+:,", line[:1]):
+			w = append(w, line[1:])
+		case line[0] == '-':
+			w = append(w, strings.Fields(line)[0])
+		default:
+			w = append(w, line)
+		}
+	}
+	return w
+}

@@ -1,0 +1,259 @@
+package cluster
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/understudy-kv/understudy/kv"
+)
+
+// A repertoire is what clients do with keys of one type. [lane.expand] fills in the words in lower case.
+// No command that increments, pushes or pops may run twice unnoticed.
+type repertoire struct {
+	read   string
+	writes []string
+	small  []string // more writes, for keys that stay small
+	large  []string // and for the others
+}
+
+var repertoires = []repertoire{
+	{read: "GET key", writes: []string{"SET key unique", "SET key number", "INCR key", "APPEND key unique"}},
+	{
+		read:   "HGETALL key",
+		writes: []string{"HSET key name number", "HINCRBY key name number", "HDEL key name name"},
+		large:  []string{"HSET key fields", "HDEL key names"},
+	},
+	{
+		read:   "SMEMBERS key",
+		writes: []string{"SADD key name name", "SREM key name", "SMOVE key other name"},
+		small:  []string{"SPOP key"}, // if its answer is lost, the model tries each member
+		large:  []string{"SADD key names", "SREM key names"},
+	},
+	{
+		read:   "LRANGE key 0 -1",
+		writes: []string{"RPUSH key unique", "RPUSH key unique unique", "LPOP key 2", "LMOVE key other LEFT RIGHT", "BLPOP key other 0"},
+		large:  []string{"RPUSH key names", "LPOP key 150"},
+	},
+	{
+		read:   "ZRANGE key 0 -1 WITHSCORES",
+		writes: []string{"ZADD key number name", "ZINCRBY key number name", "ZREM key name", "ZPOPMIN key 1"},
+		large:  []string{"ZADD key scores", "ZPOPMIN key 100"},
+	},
+}
+
+// Writes to keys of any type.
+var (
+	keyWrites          = []string{"DEL key", "DEL key", "RENAME key other", "COPY key other REPLACE"}
+	expiryWrites       = []string{"PEXPIRE key ttl", "PEXPIRE key ttl", "PEXPIRE key ttl", "PERSIST key"}
+	stringExpiryWrites = []string{"PSETEX key ttl number", "PSETEX key ttl unique NX", "SET key number KEEPTTL"}
+)
+
+// queues are what the producers and the consumers of each kind of queue do. Producers also take elements
+// away for which a consumer has been woken.
+var queues = []struct{ produce, consume []string }{
+	{
+		[]string{"RPUSH key job", "RPUSH key job", "RPUSH key job job", "LMOVE key other LEFT RIGHT", "LPOP key 100"},
+		[]string{"BLPOP key timeout", "BLPOP key other timeout", "BLMOVE key other LEFT RIGHT timeout"},
+	},
+	{
+		[]string{"ZADD key number job", "ZADD key number job", "ZADD key number job number job", "RENAME key other", "ZPOPMIN key 100"},
+		[]string{"BZPOPMIN key timeout", "BZPOPMIN key other timeout"},
+	},
+}
+
+const (
+	fewNames = 6 // of which most elements have one
+	// manyNames is how many elements come or go at once: more than a collection keeps in one page.
+	manyNames = 140
+	// longestTTL is longer than an election takes, and than a group takes to quiesce.
+	longestTTL = 4 * time.Second
+	// longestWait is the longest timeout of a blocking command that has one.
+	longestWait = 4 * time.Second
+)
+
+func pick[T any](l *lane, choices []T) T { return choices[l.chance.IntN(len(choices))] }
+
+// drawTag returns an operation on one of the hash tags of a pool, with nothing to do yet.
+func (l *lane) drawTag(pool keyPool) *operation {
+	tag := l.chance.IntN(len(pool.slots))
+	return &operation{pool: pool, key: tag, name: pool.use(tag)}
+}
+
+// drawTyped makes up a command or a transaction on keys that mostly have the type of their tag.
+func (l *lane) drawTyped(pool keyPool, expiring bool) *operation {
+	e := l.drawTag(pool)
+	commands := 1
+	if l.chance.Chance(0.2) {
+		commands = 2 + l.chance.IntN(2)
+		e.ops = []kv.Op{l.drawCommand(e, "MULTI key")}
+		for range l.chance.IntN(3) {
+			e.ops = append(e.ops, l.drawCommand(e, "REQUIRE key"))
+		}
+	}
+	for range commands {
+		e.ops = append(e.ops, l.drawCommand(e, pick(l, l.drawTemplates(e.key, expiring))))
+	}
+	return e
+}
+
+// drawTemplates draws among which commands the next one on a tag is chosen.
+func (l *lane) drawTemplates(tag int, expiring bool) []string {
+	kind := tag % len(repertoires)
+	if l.chance.Chance(0.05) {
+		kind = l.chance.IntN(len(repertoires))
+	}
+	r, reads, ofExpiry := repertoires[kind], l.chance.Chance(l.plan.Work.Reads), expiring && l.chance.Chance(0.35)
+	switch {
+	case reads && ofExpiry:
+		return []string{"PTTL key"}
+	case reads:
+		return []string{r.read, r.read, "WATCH key"}
+	case ofExpiry && kind == 0:
+		return slices.Concat(expiryWrites, stringExpiryWrites)
+	case ofExpiry:
+		return expiryWrites
+	case l.chance.Chance(0.1):
+		return keyWrites
+	case l.world.Stream("small keys", uint64(tag)).Chance(0.5):
+		return slices.Concat(r.writes, r.small)
+	case r.large != nil && l.chance.Chance(0.1):
+		return r.large
+	}
+	return r.writes
+}
+
+// drawQueued makes up a command on a queue. The first lane of a client produces, so that not all lanes wait.
+func (l *lane) drawQueued() *operation {
+	e := l.drawTag(l.keys.queues)
+	q := queues[e.key%len(queues)]
+	templates := q.produce
+	if e.blocks = l.number > 0; e.blocks {
+		templates = q.consume
+		if !l.chance.Chance(0.1) {
+			e.wait = l.drawTime(longestWait)
+		}
+	}
+	e.ops = []kv.Op{l.drawCommand(e, pick(l, templates))}
+	if e.blocks && len(e.ops[0].Args) == 3 && l.chance.Chance(0.5) {
+		l.addTwin(e, q.consume[0])
+	}
+	return e
+}
+
+// addTwin lets a blocking pop on one key wait for the next queue of its kind, too, if another partition has that.
+func (l *lane) addTwin(e *operation, template string) {
+	twin := *e
+	twin.key = (e.key + len(queues)) % len(e.pool.slots)
+	twin.name = e.pool.use(twin.key)
+	if l.places.Locate(twin.name) != l.places.Locate(e.name) {
+		twin.ops = []kv.Op{l.drawCommand(&twin, template)}
+		e.twin = &twin
+	}
+}
+
+// sources returns the keys from which a blocking pop takes.
+func (e *operation) sources() []string {
+	switch {
+	case e.twin != nil:
+		return slices.Concat(e.keys, e.twin.keys)
+	case string(e.ops[0].Args[0]) == "BLMOVE":
+		return e.keys[:1]
+	}
+	return e.keys
+}
+
+// drawTime draws whole milliseconds, short times as often as long ones.
+func (l *lane) drawTime(longest time.Duration) time.Duration {
+	return l.chance.Between(time.Millisecond, longest>>l.chance.IntN(9)).Truncate(time.Millisecond)
+}
+
+// drawCommand makes an operation of a template, as a Redis server makes one of a command. REQUIRE is what
+// EXEC does for a key that was watched.
+func (l *lane) drawCommand(e *operation, template string) kv.Op {
+	args := l.expand(e, template)
+	key, option := []byte(args[1]), args[len(args)-1]
+	switch args[0] {
+	case "GET":
+		return kv.Op{Kind: kv.Get, Key: key}
+	case "SET":
+		return kv.Op{Kind: kv.Put, Key: key, Value: []byte(args[2]), KeepTTL: option == "KEEPTTL"}
+	case "PSETEX":
+		op := kv.Op{Kind: kv.PutExpiring, Key: key, Value: []byte(args[3])}
+		op.TTL, _ = strconv.ParseInt(args[2], 10, 64)
+		if option == "NX" {
+			op.If = kv.IfAbsent
+		}
+		return op
+	case "INCR":
+		return kv.Op{Kind: kv.Add, Key: key, Delta: 1}
+	case "APPEND":
+		return kv.Op{Kind: kv.Append, Key: key, Value: []byte(args[2])}
+	case "DEL":
+		return kv.Op{Kind: kv.Delete, Key: key}
+	case "WATCH":
+		return kv.Op{Kind: kv.Exists, Key: key}
+	case "MULTI":
+		return kv.Op{Kind: kv.Begin, Key: key}
+	case "REQUIRE":
+		return kv.Op{Kind: kv.Require, Key: key, Version: l.watched[args[1]]}
+	}
+	op := doOp(args...)
+	op.RESP3 = l.clientNumber()%2 == 0
+	return op
+}
+
+// doOp returns the operation of a Redis command.
+func doOp(words ...string) kv.Op {
+	args := make([][]byte, len(words))
+	for i, word := range words {
+		args[i] = []byte(word)
+	}
+	return kv.DoOp(args)
+}
+
+// expand returns the words of a template, with those in lower case filled in. A tag has two keys.
+func (l *lane) expand(e *operation, template string) (args []string) {
+	key := l.chance.IntN(2)
+	for i, word := range strings.Fields(template) {
+		switch word {
+		case "key":
+			word = fmt.Sprintf("%s%c", e.name, 'a'+key)
+		case "other":
+			word = fmt.Sprintf("%s%c", e.name, 'b'-key)
+		case "name":
+			word = fmt.Sprint("n", l.chance.IntN(fewNames))
+		case "number":
+			word = fmt.Sprint(1 + l.chance.IntN(99))
+		case "ttl":
+			word = fmt.Sprint(l.drawTime(longestTTL).Milliseconds())
+		case "timeout":
+			word = fmt.Sprintf("%.3f", e.wait.Seconds())
+		case "unique", "job":
+			long := word == "job" && l.chance.Chance(l.plan.Work.Long/10)
+			if word = fmt.Sprintf("%s%d.%d%d", l.stem, l.turns, len(e.ops), i); long {
+				word += strings.Repeat(".", kv.MaxRememberedReply)
+			}
+		case "names":
+			word = l.drawMany("n%d ")
+		case "fields":
+			word = l.drawMany("n%d 1 ")
+		case "scores":
+			word = l.drawMany("%d n%[1]d ")
+		}
+		args = append(args, strings.Fields(word)...)
+	}
+	return args
+}
+
+// drawMany formats a run of numbers, which overlaps with other such runs.
+func (l *lane) drawMany(format string) string {
+	var text []byte
+	first := l.chance.IntN(manyNames / 2)
+	for i := range manyNames {
+		text = fmt.Appendf(text, format, first+i)
+	}
+	return string(text)
+}

@@ -1,0 +1,243 @@
+package cluster
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/understudy-kv/understudy/client"
+	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/sim/check"
+)
+
+// The checks here try waiting, expiry and the limit of memory on a healed cluster, in plans that use them.
+// What faults excuse is not excused there.
+
+// trialPause is how long it takes until a question is asked again.
+const trialPause = 250 * time.Millisecond
+
+// ask has a client do one operation, and waits for the result. That is zero if the call fails, as it may where
+// sessions are short. The partition counts for an operation without a key.
+func (r *run) ask(partition int, op kv.Op) kv.Result {
+	done := false
+	c := &client.Call{Ops: []kv.Op{op}, Partition: partition, Timeout: healLimit, Done: func(*client.Call) { done = true }}
+	r.world.Send(r.clients[0], client.Submit{Calls: []*client.Call{c}})
+	if r.waitFor(func() bool { return done }, healLimit); len(c.Results) == 0 {
+		return kv.Result{}
+	}
+	return c.Results[0]
+}
+
+// eventually reports whether a condition, which may let the world run, comes true in time.
+func (r *run) eventually(limit time.Duration, holds func() bool) bool {
+	for end := r.world.Now() + limit; !r.over() && !holds(); r.world.RunUntil(r.over, trialPause) {
+		if r.world.Now() >= end {
+			return false
+		}
+	}
+	return true
+}
+
+// insist repeats an operation until its result has a code, and blames a check if it does not come to that.
+func (r *run) insist(rule string, partition int, op kv.Op, code kv.Code) {
+	if !r.eventually(healLimit, func() bool { return r.ask(partition, op).Code == code }) {
+		r.failf(rule, "%v has not answered %v to a %v within %v", groupAt(partition), code, op.Kind, healLimit)
+	}
+}
+
+func (r *run) clearStores(rule string) {
+	for p := range r.plan.Cluster.Partitions {
+		r.insist(rule, p, kv.Op{Kind: kv.Clear}, kv.OK)
+	}
+}
+
+// peek reads from the replica that is furthest ahead. The cluster does not notice that.
+func (r *run) peek(partition int, op kv.Op) kv.Result {
+	if store := r.monitor.newest[groupAt(partition)]; store != nil {
+		reply, _ := kv.DecodeReply(store.Read(kv.Command{Ops: []kv.Op{op}}.AppendTo(nil), 0))
+		return reply.Results[0]
+	}
+	return kv.Result{}
+}
+
+// checkWaitersServed demands that the blocking pops which the faults have left get what there is, and
+// that they time out. It ends the others.
+func (r *run) checkWaitersServed() {
+	present := func(key string) bool {
+		return r.peek(r.places.Locate([]byte(key)), kv.Op{Kind: kv.Exists, Key: []byte(key)}).Number > 0
+	}
+	for _, l := range r.lanes {
+		for !l.idle() && !r.over() {
+			e := l.running[0]
+			done := func() bool { return !slices.Contains(l.running, e) }
+			if !r.eventually(healLimit, func() bool { return done() || !slices.ContainsFunc(e.sources(), present) }) {
+				r.failf(check.WaitersServed, "client %d still waits beside an element, %v after healing\nit was asked for %v", l.clientNumber(), healLimit, e.call)
+			}
+			if e.wait == 0 {
+				l.cancel(e)
+			}
+			if !r.waitFor(done, drainLimit) {
+				r.failf(check.WaitersServed, "client %d still waits, %v after its time\nit was asked for %v", l.clientNumber(), drainLimit, e.call)
+				return
+			}
+		}
+	}
+}
+
+// awaitLateCommands waits until no command of the workload can disturb the checks that follow.
+func (r *run) awaitLateCommands() {
+	if r.plan.NeedsTypes() {
+		r.waitFor(r.clientMessagesArrived, deliveryLimit)
+	}
+}
+
+// checkMemoryLimit fills each partition in turn, and empties it again.
+func (r *run) checkMemoryLimit() {
+	limit := r.plan.Limits.Memory
+	if limit == 0 {
+		return
+	}
+	r.clearStores(check.MemoryLimited)
+	for p := range r.plan.Cluster.Partitions {
+		key := r.keyIn(p)
+		fill, grow := kv.Op{Kind: kv.Overwrite, Key: key, Offset: int64(limit), Value: key}, kv.Op{Kind: kv.Append, Key: key}
+		r.insist(check.MemoryLimited, p, grow, kv.OK)
+		r.insist(check.MemoryLimited, p, fill, kv.OutOfMemory)
+		r.insist(check.MemoryLimited, p, kv.Op{Kind: kv.Delete, Key: key}, kv.OK)
+		r.insist(check.MemoryLimited, p, grow, kv.OK)
+	}
+}
+
+// maxClockError is how far clocks may be off for each leader to believe its own.
+const maxClockError = 20 * time.Second
+
+// clockError returns how far the time of day of any server may be from simulated time while clients work,
+// or zero if that is too far to demand anything.
+func (r *run) clockError() time.Duration {
+	offset, drift := time.Duration(0), 0
+	for _, c := range r.plan.Clocks {
+		offset, drift = max(offset, c.Offset.Abs()), max(drift, c.Drift, -c.Drift)
+	}
+	for _, s := range r.plan.Strikes {
+		offset, drift = min(offset+s.By.Abs(), maxClockError), max(drift, s.Drift, -s.Drift)
+	}
+	// Stores count in milliseconds.
+	if sum := offset + (r.plan.Duration+drainLimit)/1e6*time.Duration(drift) + time.Millisecond; sum < maxClockError {
+		return sum
+	}
+	return 0
+}
+
+// checkExpiredRemoved gives each partition a key that expires after its group has quiesced, and demands
+// that it goes with all others, unasked. Then one that expires much later must not keep the group from resting.
+func (r *run) checkExpiredRemoved() {
+	if r.plan.Work.Expiring == 0 {
+		return
+	}
+	putInEach := func(ttl time.Duration) {
+		for p := range r.plan.Cluster.Partitions {
+			r.insist(check.ExpiredRemoved, p, kv.Op{Kind: kv.PutExpiring, Key: r.keyIn(p), TTL: ttl.Milliseconds()}, kv.OK)
+		}
+	}
+	putInEach(longestTTL)
+	limit := healLimit + 2*r.clockError()
+	for p := range r.plan.Cluster.Partitions {
+		if r.eventually(limit, func() bool { return r.peek(p, kv.Op{Kind: kv.Size}).Expiring == 0 }) {
+			continue
+		}
+		if r.clockError() > 0 {
+			r.failf(check.ExpiredRemoved, "%v holds keys that were to live for %v, %v later", groupAt(p), longestTTL, limit)
+		}
+		r.waitQuiet("while keys are to expire")
+		r.clearStores(check.ExpiredRemoved) // they may expire at any time, and the cluster has to be idle in the end
+	}
+	if r.clockError() > 0 {
+		putInEach(24 * time.Hour)
+	}
+}
+
+// A line is blocking pops on one key, in the order in which they were parked.
+type line struct {
+	run     *run
+	key     string
+	waiters []*client.Call
+}
+
+// lineLength is how many wait at a time in the check of their order.
+const lineLength = 3
+
+// checkWaitersInOrder lets some clients wait for a while, and then pushes one element after the other,
+// each together with one more waiter.
+func (r *run) checkWaitersInOrder() {
+	if r.plan.Work.Blocking == 0 {
+		return
+	}
+	l := &line{run: r, key: "line"}
+	g, consensus := groupAt(r.places.Locate([]byte(l.key))), r.monitor.consensus
+	defer l.dismiss()
+	r.waitQuiet("before clients wait")
+	term := consensus.NewestTerm(g)
+	fail := func(rule, format string, args ...any) {
+		if consensus.NewestTerm(g) == term && !r.over() {
+			r.failf(rule, "%v: %s", g, fmt.Sprintf(format, args...))
+		}
+	}
+	for range lineLength {
+		r.waitFor(l.join(), healLimit)
+	}
+	entries := consensus.Committed(g)
+	r.world.RunUntil(r.over, idleTime)
+	if added := consensus.Committed(g) - entries; added > 0 {
+		fail(check.WaitingIsFree, "%d entries were committed in %v in which clients only waited", added, idleTime)
+	}
+	for i := range 2 * lineLength {
+		element, parked := fmt.Sprint("element-", i), l.join()
+		if r.ask(0, doOp("RPUSH", l.key, element)).Code != kv.OK {
+			return
+		}
+		taker := func() int {
+			return slices.IndexFunc(l.waiters, func(c *client.Call) bool {
+				return outcomeUnknown(c) || c.Results != nil && bytes.Contains(c.Results[0].Value, []byte(element))
+			})
+		}
+		r.waitFor(func() bool { return taker() >= 0 && parked() }, healLimit)
+		switch got := taker(); {
+		case got < 0:
+			fail(check.WaitersServed, "%d clients wait beside an element for %v", len(l.waiters)-i, healLimit)
+			return
+		case l.waiters[got].Err != nil: // its session has expired
+			return
+		case got != i:
+			fail(check.WaitersInOrder, "waiter %d got an element while waiter %d had none", got+1, i+1)
+			return
+		}
+	}
+}
+
+// join adds a waiter within about the time of a write. The function that it returns reports whether that is
+// parked or done.
+func (l *line) join() (parked func() bool) {
+	r, i, is := l.run, len(l.waiters), false
+	c := &client.Call{
+		Ops: []kv.Op{doOp("BLPOP", l.key, "0")}, Block: true, Timeout: healLimit,
+		Parked: func() { is = true }, Done: func(*client.Call) { is = true },
+	}
+	l.waiters = append(l.waiters, c)
+	delay := r.world.Stream("line", uint64(i)).Exp(2*r.plan.Network.Latency + r.plan.Disk.Sync)
+	r.world.After(delay, func() {
+		if l.waiters != nil {
+			r.world.Send(r.clients[i%len(r.clients)], client.Submit{Calls: []*client.Call{c}})
+		}
+	})
+	return func() bool { return is }
+}
+
+// dismiss ends the waiters that are left.
+func (l *line) dismiss() {
+	r := l.run
+	for i, c := range l.waiters {
+		r.world.Send(r.clients[i%len(r.clients)], client.Unblock{Call: c})
+	}
+	l.waiters = nil
+}
