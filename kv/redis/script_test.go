@@ -1,0 +1,191 @@
+package redis_test
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/understudy-kv/understudy/kv"
+)
+
+// TestScripts plays each file of testdata on a new store, in both protocols. A line is
+//
+//	COMMAND argument "in quotes" -> reply ; changes key ...
+//
+// where the keys are those for which WATCH notices the command. Replies are written as [format] does for
+// RESP3; besides, nil[] is a null array and (a b) a pair that is flat in RESP2. SLEEP 5ms lets time pass.
+// The replies are those of Redis 7.0.15 unless a comment says otherwise.
+func TestScripts(t *testing.T) {
+	files, _ := filepath.Glob("testdata/*.txt")
+	if len(files) == 0 {
+		t.Fatal("no scripts")
+	}
+	for _, file := range files {
+		script, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Run(filepath.Base(file), func(t *testing.T) {
+			play(t, string(script), false, strings.NewReplacer("{", "[", "}", "]", "~", "", "(", "", ")", "", ",", ""))
+			play(t, string(script), true, strings.NewReplacer("nil[]", "nil", "(", "[", ")", "]"))
+		})
+	}
+}
+
+func play(t *testing.T, script string, resp3 bool, notation *strings.Replacer) {
+	r := newReplica(t)
+	r.resp3 = resp3
+	for i, line := range strings.Split(script, "\n") {
+		if line == "" || line[0] == '#' {
+			continue
+		}
+		if pause, err := time.ParseDuration(strings.TrimPrefix(line, "SLEEP ")); err == nil {
+			r.stamp += uint64(pause)
+			r.apply()
+			continue
+		}
+		command, want, _ := strings.Cut(line, " -> ")
+		if !strings.HasPrefix(want, "-ERR") {
+			want = notation.Replace(want)
+		}
+		if got := r.watch(split(command)); got != want {
+			t.Errorf("line %d, resp3=%v: %s\n got %s\nwant %s", i+1, resp3, command, got, want)
+		}
+	}
+}
+
+// A replica is a store with one client.
+type replica struct {
+	t             testing.TB
+	store         *kv.Store
+	stamp, serial uint64
+	resp3         bool
+}
+
+const startTime = 1_800_000_000 * uint64(time.Second)
+
+func newReplica(t testing.TB) *replica {
+	r := &replica{t: t, store: kv.New(), stamp: startTime}
+	r.store.Apply(r.stamp, kv.RaiseCommand(kv.Level))
+	return r
+}
+
+// apply runs operations as one entry of the log.
+func (r *replica) apply(ops ...kv.Op) []kv.Result {
+	r.stamp, r.serial = r.stamp+1, r.serial+1
+	session := kv.Session{ID: 1, Born: startTime, Serial: r.serial, Acked: r.serial - 1}
+	return r.results(ops, r.store.Apply(r.stamp, kv.Command{Session: session, Ops: ops}.AppendTo(nil)))
+}
+
+// run runs an operation as a leader does: a read is answered beside the log.
+func (r *replica) run(op kv.Op) kv.Result {
+	if op.RESP3 = r.resp3; op.IsWrite() {
+		return r.apply(op)[0]
+	}
+	ops := []kv.Op{op}
+	return r.results(ops, r.store.Read(kv.Command{Ops: ops}.AppendTo(nil)))[0]
+}
+
+func (r *replica) results(ops []kv.Op, encoded []byte) []kv.Result {
+	reply, err := kv.DecodeReply(encoded)
+	if bug := r.store.Bug(); err != nil || bug != nil || reply.Verdict != kv.Applied {
+		r.t.Fatalf("%v: verdict %v, error %v, bug %v", ops, reply.Verdict, err, bug)
+	}
+	return reply.Results
+}
+
+// do runs a command, and returns its reply as [format] writes it.
+func (r *replica) do(command string) string { return format(r.t, r.run(kv.DoOp(split(command))).Value) }
+
+func (r *replica) version(key []byte) uint64 { return r.run(kv.Op{Kind: kv.Exists, Key: key}).Version }
+
+// watch runs a command, and returns its reply and the keys that it has changed.
+func (r *replica) watch(args [][]byte) string {
+	op := kv.DoOp(args)
+	var before []uint64
+	for key := range op.Keys() {
+		before = append(before, r.version(key))
+	}
+	text := format(r.t, r.run(op).Value)
+	var changed []string
+	for i, key := range slices.Collect(op.Keys()) {
+		if r.version(key) != before[i] && !slices.Contains(changed, string(key)) {
+			changed = append(changed, string(key))
+		}
+	}
+	if changed != nil {
+		text += " ; changes " + strings.Join(changed, " ")
+	}
+	return text
+}
+
+var (
+	argument  = regexp.MustCompile(`"[^"]*"|\S+`)
+	plainWord = regexp.MustCompile(`^[\w.-]+$`)
+)
+
+func split(command string) (args [][]byte) {
+	for _, word := range argument.FindAllString(command, -1) {
+		if unquoted, err := strconv.Unquote(word); err == nil {
+			word = unquoted
+		}
+		args = append(args, []byte(word))
+	}
+	return args
+}
+
+// format writes a reply in one line: bulk, +status, -error, :integer, ,double, nil, [array], ~[set], {map}.
+// It fails the test unless there is exactly one reply, which is well-formed.
+func format(t testing.TB, reply []byte) string {
+	rest := string(reply)
+	check := func(ok bool) {
+		if !ok {
+			t.Fatalf("malformed reply %.200q", reply)
+		}
+	}
+	var next func() string
+	list := func(n int) string {
+		var items []string
+		for range n {
+			items = append(items, next())
+		}
+		return strings.Join(items, " ")
+	}
+	next = func() string {
+		line, after, ok := strings.Cut(rest, "\r\n")
+		check(ok && line != "")
+		rest = after
+		n, err := strconv.Atoi(line[1:])
+		switch {
+		case line == "_" || line == "$-1":
+			return "nil"
+		case line == "*-1":
+			return "nil[]"
+		case strings.Contains("+-,", line[:1]) || line[0] == ':' && err == nil:
+			return line
+		}
+		check(err == nil && n >= 0)
+		switch line[0] {
+		case '*':
+			return "[" + list(n) + "]"
+		case '~':
+			return "~[" + list(n) + "]"
+		case '%':
+			return "{" + list(2*n) + "}"
+		}
+		check(line[0] == '$' && n <= len(rest) && strings.HasPrefix(rest[n:], "\r\n"))
+		bulk := rest[:n]
+		if rest = rest[n+2:]; plainWord.MatchString(bulk) {
+			return bulk
+		}
+		return strconv.QuoteToASCII(bulk)
+	}
+	text := next()
+	check(rest == "")
+	return text
+}
