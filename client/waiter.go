@@ -82,6 +82,7 @@ func (a *Actor) startWaiter(c *Call, tickets []*ticket, timeout time.Duration) {
 	if timeout > 0 {
 		w.timeoutAt = a.now + min(timeout, never-a.now)
 	}
+	c.deadline.remove() // advance sets it from now on
 	c.waiter, w.link.value = w, w
 	a.waiters.pushBack(&w.link)
 	for _, t := range tickets {
@@ -181,16 +182,15 @@ func (w *waiter) startPop(t *ticket, step message.WaitStep) {
 	t.link.remove()
 	t.joined, t.ready, t.wait.Step = true, false, step
 	t.partition.tickets.pops++
-	w.call.deadline.remove()
 	w.pop = &Call{Ops: []kv.Op{t.op}, Timeout: w.call.Timeout, Done: t.popDone, ticket: t}
 	w.call.actor.submit(w.pop)
 }
 
-// preparePop returns what goes with a pop that is about to be sent. If an earlier copy may have run, and
-// this one would overtake others or serve a caller who has left, it is sent without its operation. Then
-// the session answers with what the earlier copy took, or else never runs that.
+// preparePop returns what goes with a pop that is about to be sent. It loses its operation if the caller has
+// left, or if it has had no turn and only the log can tell what became of it. Then the session answers
+// with what an earlier copy took, or else never runs that.
 func (t *ticket) preparePop(pop *Call) *message.Wait {
-	if pop.failureCode() == Unknown && (t.wait.Step == message.Try || t.waiter.over()) {
+	if t.waiter.over() || t.wait.Step == message.Try && pop.failureCode() == Unknown {
 		pop.body = kv.Command{Session: pop.session.header(pop.serial)}.AppendTo(nil)
 		return nil
 	}

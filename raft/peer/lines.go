@@ -10,8 +10,8 @@ import (
 	"github.com/understudy-kv/understudy/raft/message"
 )
 
-// lines decide whose turn it is. There is a line for each key that is waited for. Each element
-// of the key is promised to one waiter, that with the lowest place first. A waiter stands in
+// lines decide whose turn it is to take an element. There is a line for each key that is waited for.
+// Each element of the key is promised to one waiter, that with the lowest place first. A waiter stands in
 // the lines of all its keys until its turn comes, and in none during it.
 type lines struct {
 	machine Awaitable

@@ -250,10 +250,11 @@ func (p *Peer) tell(ctx actors.Context, w *waiter, o message.Outcome) {
 
 // proposeTurns drops the clients that are gone, and adds to the input of the replica what waiters need.
 func (p *Peer) proposeTurns(ctx actors.Context) {
-	wl, now := p.waitlist, ctx.Now()
+	wl := p.waitlist
 	if wl == nil {
 		return
 	}
+	now := ctx.Now()
 	p.openLines(ctx)
 	for _, node := range p.input.Ended {
 		wl.drop(func(r *registration) bool { return raft.ID(r.client.origin().Node) == node })

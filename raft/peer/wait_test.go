@@ -1,0 +1,98 @@
+package peer_test
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/raft"
+	"github.com/understudy-kv/understudy/raft/message"
+	"github.com/understudy-kv/understudy/raft/peer"
+)
+
+// The tests of package client have waiters and leaders work together.
+
+// A shelf is a tape whose commands add an element to the key that they name.
+type shelf struct {
+	tape
+	observer func(string)
+}
+
+func (m *shelf) Apply(e raft.Entry) []byte {
+	if m.observer != nil {
+		m.observer(string(e.Data))
+	}
+	return m.tape.Apply(e)
+}
+func (m *shelf) Peek(key string) (uint8, int) {
+	return 1, strings.Count(strings.Join(m.words, " "), key)
+}
+func (m *shelf) Observe(f func(string)) { m.observer = f }
+func (m *shelf) Served([]byte) bool     { return true }
+
+// leadShelf returns a leader that is no longer new.
+func leadShelf(t *testing.T) *stage {
+	s := startWith(t, raft.State{}, func(c *peer.Config) { c.Machine = &shelf{} }, 1, 2, 3)
+	s.elect()
+	s.pass(election / 2)
+	s.obey()
+	return s
+}
+
+func waiter(step message.WaitStep, id uint64, keys ...string) message.Request {
+	return message.Request{ID: id, Wait: &message.Wait{Step: step, Waiter: id, Keys: keys, Type: 1}}
+}
+
+// exchange hands over messages, lets the group commit and confirm, and compares the responses.
+func (s *stage) exchange(want string, run ...actors.Message) {
+	s.t.Helper()
+	s.turn(run...)
+	s.saved()
+	s.obey()
+	if got := strings.Join(strings.Fields(strings.Join(responses(s.take()), " ")), " "); got != want {
+		s.t.Fatalf("responses %q, want %q", got, want)
+	}
+}
+
+func TestNewWaiterNeedsAMajority(t *testing.T) {
+	s := leadShelf(t)
+	if s.turn(waiter(message.Join, 1, "k")); len(responses(s.Sent)) > 0 {
+		t.Errorf("answered %v", responses(s.Sent))
+	}
+	s.exchange("1 Parked")
+}
+
+func TestDeposedLeaderAnswersWhatItHolds(t *testing.T) {
+	s := leadShelf(t)
+	s.exchange("1 Parked 2 Parked", waiter(message.Join, 1, "k"), waiter(message.Join, 2, "k"))
+	s.exchange("1 Ready 2 Ready", command(3, "k"), command(4, "k"))
+	s.exchange("", waiter(message.Take, 2))
+	s.exchange("3 Done k@2 4 Done k@3 2 NotLeader", from(2, raft.Message{Kind: raft.Heartbeat, Term: s.term() + 1, Round: 1}))
+	s.exchange("5 NotLeader", waiter(message.Renew, 5))
+}
+
+func TestWaitersEndWithTheirNode(t *testing.T) {
+	s := leadShelf(t)
+	s.exchange("1 Parked 2 Parked", post{operator, waiter(message.Join, 1, "k")}, waiter(message.Join, 2, "k"))
+	s.exchange("1 Ready", command(3, "k"))
+	s.exchange("2 Ready", peer.NodeEnded{Node: operator.Node})
+}
+
+func TestWaitersAreLimited(t *testing.T) {
+	s := leadShelf(t)
+	keys := slices.Repeat([]string{strings.Repeat("k", 1<<10)}, message.MaxWaitKeys)
+	for id := range uint64(128 << 20 / message.WaiterBytes(keys)) {
+		s.turn(waiter(message.Join, 10+id, keys...))
+		s.obey()
+	}
+	s.take()
+	s.exchange("1 Overloaded 2 Done x@2", waiter(message.Join, 1, keys...), command(2, "x"))
+	s.exchange("3 Parked", waiter(message.Renew, 3)) // which says that the client knows of none
+	s.exchange("1 Parked", waiter(message.Join, 1, keys...))
+}
+
+func TestWaitsThatAreRefused(t *testing.T) {
+	leadShelf(t).exchange("1 Refused WaitStep(9) is not known", waiter(9, 1))
+	lead(t, 1).exchange("1 Refused this group has nothing to wait for", waiter(message.Join, 1, "k"))
+}
