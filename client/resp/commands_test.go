@@ -10,6 +10,7 @@ import (
 
 	"github.com/understudy-kv/understudy/client"
 	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/redis"
 )
 
 // A row is a command typed by hand and its reply in both versions of the protocol;
@@ -80,6 +81,10 @@ func TestStrings(t *testing.T) {
 		{"GETRANGE r -3 -2", "$2\r\nxy\r\n", ""},
 		{"GETRANGE r 3 -1", "$3\r\nxyz\r\n", ""},
 		{"GETRANGE r 4 9223372036854775807", "$2\r\nyz\r\n", ""},
+		{"GETRANGE e 0 -100", "$1\r\n8\r\n", ""},
+		{"SUBSTR e -200 -100", "$1\r\n8\r\n", ""},
+		{"GETRANGE e -100 -200", "$0\r\n\r\n", ""},
+		{"GETRANGE e 1 -100", "$0\r\n\r\n", ""},
 		{"GETRANGE r 4 2", "$0\r\n\r\n", ""},
 		{"GETRANGE none 0 -1", "$0\r\n\r\n", ""},
 		{"GETRANGE r 0 x", "-ERR value is not an integer or out of range\r\n", ""},
@@ -94,6 +99,90 @@ func TestStrings(t *testing.T) {
 		{"MSET {t}a 1 {t}b 2", "+OK\r\n", ""},
 		{"MGET {t}a {t}x {t}b", "*3\r\n$1\r\n1\r\n$-1\r\n$1\r\n2\r\n", "*3\r\n$1\r\n1\r\n_\r\n$1\r\n2\r\n"},
 		{"MSET a 1 a", "-ERR wrong number of arguments for 'mset' command\r\n", ""},
+	})
+}
+
+func TestSetWithExpiry(t *testing.T) {
+	play(t, []row{
+		{"SET a 1 EX 5 ex 100", "+OK\r\n", ""},
+		{"SET a 2 KEEPTTL GET", "$1\r\n1\r\n", ""},
+		{"PTTL a", ":100000\r\n", ""},
+		{"SET a 3 PX 7 NX", "$-1\r\n", "_\r\n"},
+		{"SET a 3 EXAT 4000000000", "+OK\r\n", ""},
+		{"PEXPIRETIME a", ":4000000000000\r\n", ""},
+		{"PSETEX a 7 v", "+OK\r\n", ""},
+		{"PTTL a", ":7\r\n", ""},
+		{"SETEX a 7 v", "+OK\r\n", ""},
+		{"PTTL a", ":7000\r\n", ""},
+		{"SETEX a 0 v", "-ERR invalid expire time in 'setex' command\r\n", ""},
+		{"SET a 1 EX 9223372036854776", "-ERR invalid expire time in 'set' command\r\n", ""},
+		{"SET a 1 EX x", "-" + redis.NotAnInteger + "\r\n", ""},
+		{"SET a 1 EX x PX 1", "-" + redis.SyntaxError + "\r\n", ""},
+		{"SET a 1 EX 1 KEEPTTL", "-" + redis.SyntaxError + "\r\n", ""},
+		{"SET a 1 EX", "-" + redis.SyntaxError + "\r\n", ""},
+	})
+}
+
+func TestOtherTypes(t *testing.T) {
+	play(t, []row{
+		{"HSET h f v", ":1\r\n", ""},
+		{"HGETALL h", "*2\r\n$1\r\nf\r\n$1\r\nv\r\n", "%1\r\n$1\r\nf\r\n$1\r\nv\r\n"},
+		{"TYPE h", "+hash\r\n", ""},
+		{"SET {h}s 1", "+OK\r\n", ""},
+		{"SCAN 2 TYPE HASH", "*2\r\n$1\r\n3\r\n*1\r\n$1\r\nh\r\n", ""},
+		{"GET h", "-" + redis.WrongType + "\r\n", ""},
+		{"SET h 1 GET", "-" + redis.WrongType + "\r\n", ""},
+		{"INCR h", "-" + redis.WrongType + "\r\n", ""},
+		{"SETRANGE h 0 ''", "-" + redis.WrongType + "\r\n", ""},
+		{"MGET h", "*1\r\n$-1\r\n", "*1\r\n_\r\n"},
+		{"FLUSHALL now", "-" + redis.SyntaxError + "\r\n", ""},
+		{"FLUSHALL ASYNC", "+OK\r\n", ""},
+		{"RANDOMKEY", "$-1\r\n", "_\r\n"},
+		{"SET '' 1", "+OK\r\n", ""},
+		{"RANDOMKEY", "$0\r\n\r\n", ""},
+	})
+}
+
+// The keys a and x are of one partition, b and c of two others.
+func TestKeysOfSeveralSlots(t *testing.T) {
+	play(t, []row{
+		{"MSET a 1 x 2", "+OK\r\n", ""},
+		{"SET b 3", "+OK\r\n", ""},
+		{"MGET a b c x", "*4\r\n$1\r\n1\r\n$1\r\n3\r\n$-1\r\n$1\r\n2\r\n", "*4\r\n$1\r\n1\r\n$1\r\n3\r\n_\r\n$1\r\n2\r\n"},
+		{"TOUCH a b c a", ":3\r\n", ""},
+		{"MSET a 1 b 2", "-" + crossPartition + "\r\n", ""},
+		{"RENAME a b", "-" + crossPartition + "\r\n", ""},
+		{"RENAME a x", "+OK\r\n", ""},
+		{"DEL a b c x", ":2\r\n", ""},
+		{"CLIENT CAPA redirect", "+OK\r\n", ""},
+		{"MGET a x", "-" + crossSlot + "\r\n", ""},
+	})
+}
+
+func TestServerCommands(t *testing.T) {
+	play(t, []row{
+		{"CONFIG SET list-max-ziplist-size 5 appendonly YES", "+OK\r\n", ""},
+		{"CONFIG SET list-max-ziplist-size 6 appendonly no", "-ERR CONFIG SET failed (possibly related to argument 'appendonly') - every write is synced on a majority of its replicas\r\n", ""},
+		{"CONFIG GET list-max-listpack-size", "*2\r\n$22\r\nlist-max-listpack-size\r\n$1\r\n5\r\n", "%1\r\n$22\r\nlist-max-listpack-size\r\n$1\r\n5\r\n"},
+		{"CONFIG SET maxmemory-policy allkeys-lru", "-ERR CONFIG SET failed (possibly related to argument 'maxmemory-policy') - keys are never evicted\r\n", ""},
+		{"CONFIG SET hz x", "-ERR CONFIG SET failed (possibly related to argument 'hz') - argument couldn't be parsed into an integer\r\n", ""},
+		{"CONFIG SET activedefrag 1", "-ERR CONFIG SET failed (possibly related to argument 'activedefrag') - argument must be 'yes' or 'no'\r\n", ""},
+		{"CONFIG SET dir x", "-ERR Unknown option or number of arguments for CONFIG SET - 'dir'\r\n", ""},
+		{"CONFIG SET hz 1 hz", "-" + redis.SyntaxError + "\r\n", ""},
+		{"FUNCTION FLUSH SYNC", "+OK\r\n", ""},
+		{"ACL WHOAMI", "$7\r\ndefault\r\n", ""},
+		{"ACL LIST", "*1\r\n$34\r\nuser default on nopass ~* &* +@all\r\n", ""},
+		{"ACL GETUSER other", "$-1\r\n", "_\r\n"},
+		{"ACL DRYRUN default GET a", "+OK\r\n", ""},
+		{"ACL DRYRUN other GET a", "-ERR User 'other' not found\r\n", ""},
+		{"ACL CAT x", "-ERR Unknown category 'x'\r\n", ""},
+		{"ACL CAT transaction", "*5\r\n$7\r\ndiscard\r\n$4\r\nexec\r\n$5\r\nmulti\r\n$7\r\nunwatch\r\n$5\r\nwatch\r\n", ""},
+		{"CLIENT KILL 1", "-ERR No such client\r\n", ""},
+		{"CLIENT KILL TYPE normal", ":0\r\n", ""},
+		{"CLIENT KILL TYPE pubsub SKIPME no", ":0\r\n", ""},
+		{"CLIENT KILL ADDR '' SKIPME no", ":0\r\n", ""},
+		{"CLIENT KILL ID 0", "-ERR client-id should be greater than 0\r\n", ""},
+		{"CLIENT KILL USER default SKIPME no", ":1\r\n", ""},
 	})
 }
 
@@ -193,6 +282,9 @@ func TestUnknownCommandsAndWrongAritiesAreToldInTheWordsOfRedis(t *testing.T) {
 		{"GET", "-ERR wrong number of arguments for 'get' command\r\n", ""},
 		{"get a b", "-ERR wrong number of arguments for 'get' command\r\n", ""},
 		{"SET a", "-ERR wrong number of arguments for 'set' command\r\n", ""},
+		{"CLIENT|ID x", "-ERR unknown command 'CLIENT|ID', with args beginning with: 'x' \r\n", ""},
+		{"XADD s * a 1", "-ERR unknown command 'XADD': streams are not supported\r\n", ""},
+		{"FUNCTION LOAD x", "-ERR unknown subcommand 'LOAD': scripts, functions and modules are not supported\r\n", ""},
 		{"CLUSTER what", "-ERR unknown subcommand 'what'. Try CLUSTER HELP.\r\n", ""},
 	})
 }
@@ -219,6 +311,9 @@ func TestCommandDescribesTheTable(t *testing.T) {
 			"%1\r\n$4\r\nping\r\n%3\r\n$7\r\nsummary\r\n$30\r\nReturns PONG, or its argument.\r\n$5\r\ngroup\r\n$10\r\nconnection\r\n" +
 				"$9\r\narguments\r\n*1\r\n%3\r\n$4\r\nname\r\n$9\r\n[message]\r\n$4\r\ntype\r\n$6\r\nstring\r\n$12\r\ndisplay_text\r\n$9\r\n[message]\r\n"},
 		{"COMMAND GETKEYS MSET a 1 b 2", "*2\r\n$1\r\na\r\n$1\r\nb\r\n", ""},
+		{"COMMAND GETKEYS ZUNIONSTORE d 2 a b WEIGHTS 1 2", "*3\r\n$1\r\nd\r\n$1\r\na\r\n$1\r\nb\r\n", ""},
+		{"COMMAND GETKEYS OBJECT ENCODING a", "*1\r\n$1\r\na\r\n", ""},
+		{"COMMAND GETKEYS ZUNION 3 a", "-ERR Invalid arguments specified for command\r\n", ""},
 		{"COMMAND GETKEYS GET", "-ERR Invalid number of arguments specified for command\r\n", ""},
 		{"COMMAND GETKEYS PING", "-ERR The command has no key arguments\r\n", ""},
 		{"COMMAND GETKEYS FOO", "-ERR Invalid command specified\r\n", ""},
@@ -234,6 +329,12 @@ func TestEveryCommandIsDescribedAndCanBeRun(t *testing.T) {
 		}
 		if c.Keys.First > 0 && (c.Keys.Step == 0 || !c.usesStore() && c.Name != "watch") {
 			t.Errorf("%s has keys, but neither reads nor writes them", c.Name)
+		}
+		if c.subs == nil && whyRefused[c.Name] != "" {
+			t.Errorf("%s is both served and refused", c.Name)
+		}
+		if c.Is(redis.Blocking) {
+			continue
 		}
 		least := c.Arity
 		if least < 0 {
@@ -333,6 +434,9 @@ func TestInfoHasWhatMonitorsRead(t *testing.T) {
 	if strings.Contains(info, "used_memory:0\r\n") || strings.Contains(info, "net_input_bytes:0\r\n") {
 		t.Errorf("nothing is used: %s", info)
 	}
+	if info := client.say("CONFIG RESETSTAT") + client.say("INFO stats"); !strings.Contains(info, "keyspace_hits:0") {
+		t.Errorf("after a reset: %s", info)
+	}
 	for bytes, want := range map[uint64]string{1: "1B", 1536: "1.50K", 3 << 20: "3.00M", 5 << 40: "5.00T", 1 << 50: "1024.00T"} {
 		if got := humanBytes(bytes); got != want {
 			t.Errorf("%d bytes are %s, want %s", bytes, got, want)
@@ -340,7 +444,7 @@ func TestInfoHasWhatMonitorsRead(t *testing.T) {
 	}
 }
 
-func TestTheManualListsEveryCommandWithItsArguments(t *testing.T) {
+func TestTheManualListsEveryCommand(t *testing.T) {
 	text, err := os.ReadFile("../../docs/redis.md")
 	if err != nil {
 		t.Fatal(err)
@@ -349,15 +453,15 @@ func TestTheManualListsEveryCommandWithItsArguments(t *testing.T) {
 	commands, _, _ := strings.Cut(rest, "\n\n")
 	var listed []string
 	for _, match := range regexp.MustCompile("`([^`]+)`").FindAllStringSubmatch(commands, -1) {
-		listed = append(listed, strings.ReplaceAll(match[1], `\|`, "|"))
+		listed = append(listed, match[1])
 	}
 	var want []string
 	for _, c := range table {
 		if c.subs == nil || c.Accepts(1) {
-			want = append(want, manualLine(c))
+			want = append(want, c.displayName())
 		}
 		for _, sub := range c.subs {
-			want = append(want, manualLine(sub))
+			want = append(want, sub.displayName())
 		}
 	}
 	slices.Sort(listed)
@@ -365,9 +469,4 @@ func TestTheManualListsEveryCommandWithItsArguments(t *testing.T) {
 	if !slices.Equal(listed, want) {
 		t.Errorf("the manual lists\n%s\nthe table\n%s", strings.Join(listed, "\n"), strings.Join(want, "\n"))
 	}
-}
-
-func manualLine(c *command) string {
-	name := strings.ToUpper(strings.ReplaceAll(c.Name, "|", " "))
-	return strings.TrimSpace(name + " " + c.Usage)
 }

@@ -256,6 +256,7 @@ func (c *conn) closeWithError(text string) {
 func (c *conn) execute(spec *command, args [][]byte) {
 	r := newRequest(c, spec, args)
 	r.bytes = c.parser.commandBytes + len(args)*argumentBytes
+	r.alone = c.parser.unparsedBytes() == 0
 	if problem := c.validate(r); problem != "" {
 		c.reject(r, problem)
 	} else if c.tx != nil && !spec.Is(direct) {

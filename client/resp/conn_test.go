@@ -217,8 +217,12 @@ func TestNodesAndGoClientsAreToldThatThePortIsNotTheirs(t *testing.T) {
 
 // untilClosed reads nothing until the server has hung up, and reports whether it did.
 func untilClosed(s *Server) bool {
+	return eventually(func() bool { return s.Stats().Connections == 0 })
+}
+
+func eventually(holds func() bool) bool {
 	for range 10_000 {
-		if s.Stats().Connections == 0 {
+		if holds() {
 			return true
 		}
 		time.Sleep(time.Millisecond)

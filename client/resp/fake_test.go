@@ -275,6 +275,21 @@ func (c *talk) say(command string) string {
 	return c.hear()
 }
 
+func (c *talk) expect(command, want string) {
+	c.t.Helper()
+	if got := c.say(command); got != want {
+		c.t.Errorf("%.60q: %q, want %q", command, got, want)
+	}
+}
+
+// expectRest reads until the connection ends.
+func (c *talk) expectRest(want string) {
+	c.t.Helper()
+	if got, err := io.ReadAll(c.input); string(got) != want || err != nil {
+		c.t.Errorf("%.200q, %v; want %.200q", got, err, want)
+	}
+}
+
 // hear returns the next reply, with all that belongs to it.
 func (c *talk) hear() string {
 	c.t.Helper()

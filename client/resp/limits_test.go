@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -224,5 +225,27 @@ func TestBytesAreRationedInOrder(t *testing.T) {
 	r.release(8)
 	if <-order+<-order != 4 {
 		t.Error("the others got nothing")
+	}
+}
+
+func TestResultsThatWaitAreBounded(t *testing.T) {
+	s, address := start(t, Config{MaxResultBytes: 2 * ownResultBytes})
+	got := exchange(t, address, "SETRANGE k 999999 x\n"+strings.Repeat("GET k\n", 8)+"GETDEL k\n")
+	for text, want := range map[string]int{"$1000000\r\n": 5, "-OVERLOADED GET ": 3, "-UNKNOWN GETDEL ": 1} {
+		if n := strings.Count(got, text); n != want {
+			t.Errorf("%d times %q, want %d", n, text, want)
+		}
+	}
+	if untilClosed(s); s.resultBytes.Load() != 0 {
+		t.Errorf("%d bytes are still held", s.resultBytes.Load())
+	}
+}
+
+func TestFewSlowCommandsAreInFlight(t *testing.T) {
+	f := newFake()
+	_, address := start(t, Config{Store: f, MaxInFlight: 4 * slowWeight})
+	exchange(t, address, strings.Repeat("SINTER a a\n", 100))
+	if most := slices.Max(f.batchesSoFar()); most != 4 {
+		t.Errorf("%d were submitted together, want 4", most)
 	}
 }

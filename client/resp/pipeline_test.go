@@ -37,6 +37,8 @@ func TestWritesToOnePartitionTravelTogether(t *testing.T) {
 		"long answers":     {"SET a 1\nGETSET a 2\nSET a 3 GET\nGETDEL a\nSET a 4\n", "[put put put delete put]"},
 		"several keys":     {"SET {t}a 1\nMSET {t}a 1 {t}b 2\nDEL {t}a {t}b\nDEL {t}c\n", "[put put+put delete+delete delete]"},
 		"gaps":             {"SET a 1\nSETRANGE a 5000000 x\nSETRANGE a 5000000 y\nSET a 2\n", "[put overwrite overwrite put]"},
+		"collections":      {"RPUSH a x\nEXPIRE a 9\nSETEX {a}b 9 v\nLPOP a 5\n", "[do+do+put-expiring do]"},
+		"a split between":  {"INCR a\nDEL b a\nINCR a\n", "[add delete delete add]"},
 		"local commands":   {"INCR a\nPING\nFOO\nINCR a\n", "[add+add]"},
 	} {
 		if got := fmt.Sprint(callsOf(t, newFake(), row.request)); got != row.want {

@@ -114,7 +114,7 @@ func (w *replyWriter) encodeReplies() (out output, more bool) {
 			break // it is sent by itself
 		}
 		w.next++
-		r.alone = w.next == len(w.taken) && w.queue.noneWaiting()
+		r.alone = r.alone && w.next == len(w.taken) && w.queue.noneWaiting()
 		if long {
 			out.longBytes = w.encodeLongValue(r)
 		} else if !r.noReply {

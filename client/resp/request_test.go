@@ -107,3 +107,21 @@ func TestWithoutAMapNothingPretendsToKnowTheCluster(t *testing.T) {
 		t.Errorf("%q", got)
 	}
 }
+
+func TestAWriteThatIsDoneInPartIsUnknown(t *testing.T) {
+	f := newFake()
+	f.verdict = func(c *client.Call) error {
+		if c.Partition == 3 { // that of the key a
+			return nil
+		}
+		return &client.Error{Code: client.Unavailable, Err: errors.New("cause")}
+	}
+	_, address := start(t, Config{Store: f})
+	for command, want := range map[string]string{
+		"DEL b a": "-UNKNOWN ", "FLUSHALL": "-UNKNOWN ", "DEL b c": "-CLUSTERDOWN ", "MGET b a": "-CLUSTERDOWN ",
+	} {
+		if got := exchange(t, address, command+"\r\n"); !strings.HasPrefix(got, want) {
+			t.Errorf("%s: %q, want %q", command, got, want)
+		}
+	}
+}

@@ -367,7 +367,6 @@ func watchKeys(r *request) {
 		return
 	}
 	if r.call.Err != nil {
-		r.alone = true
 		c.failWatch(r, r.explain(r.call.Err))
 		return
 	}

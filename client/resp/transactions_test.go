@@ -67,6 +67,8 @@ func TestErrorsThatAbortATransaction(t *testing.T) {
 		"DEL {t}b b":                crossPartition,
 		"KEYS *":                    notInMulti,
 		"SCAN 0":                    notInMulti,
+		"FLUSHALL":                  notInMulti,
+		"CLIENT WHAT":               "ERR unknown subcommand 'WHAT'. Try CLIENT HELP.",
 		"DBSIZE":                    notInMulti,
 		"INFO":                      notInMulti,
 		"CLIENT REPLY OFF":          notInMulti,
@@ -117,22 +119,28 @@ func TestATransactionIsOneCall(t *testing.T) {
 	}
 }
 
-func TestWatchGuardsWhatItCan(t *testing.T) {
+func TestWatch(t *testing.T) {
+	t.Run("first level", func(t *testing.T) {
+		testWatch(t, kv.FirstLevel, "-CLUSTERDOWN EXEC \"k\": "+client.ErrNotUpgraded.Error()+"; nothing happened, so it may be tried again\r\n")
+	})
+	t.Run("types", func(t *testing.T) { testWatch(t, kv.TypesLevel, "*2\r\n+OK\r\n+OK\r\n") })
+}
+
+func testWatch(t *testing.T, level uint64, twoWrites string) {
 	for name, row := range map[string]struct{ before, between, after, want string }{
-		"unchanged":   {"WATCH k", "", "SET k 2", "*1\r\n+OK\r\n"},
-		"changed":     {"WATCH k", "SET k 1", "SET k 2", "*-1\r\n"},
-		"created":     {"DEL k\r\nWATCH k", "SET k 1", "INCR k", "*-1\r\n"},
-		"deleted":     {"WATCH k", "DEL k", "APPEND k x", "*-1\r\n"},
-		"unwatched":   {"WATCH k\r\nUNWATCH", "SET k 1", "SET k 2", "*1\r\n+OK\r\n"},
-		"discarded":   {"WATCH k\r\nMULTI\r\nDISCARD", "SET k 1", "SET k 2", "*1\r\n+OK\r\n"},
-		"read":        {"WATCH k {k}b", "", "GET k", "*1\r\n$1\r\n0\r\n"},
-		"read late":   {"WATCH k {k}b", "SET {k}b 1", "GET k", "*-1\r\n"},
-		"no keys":     {"WATCH k", "SET k 1", "PING", "*-1\r\n"},
-		"two writes":  {"WATCH k", "", "SET k 2\r\nSET {k}b 2", "*2\r\n+OK\r\n+OK\r\n"},
-		"another key": {"WATCH k", "", "SET {k}b 2", "*1\r\n+OK\r\n"},
-		"refused":     {"WATCH k other", "", "SET k 2", "-" + execAborted + crossPartition + "\r\n"},
+		"unchanged":  {"WATCH k", "", "SET k 2", "*1\r\n+OK\r\n"},
+		"changed":    {"WATCH k", "SET k 1", "SET k 2", "*-1\r\n"},
+		"created":    {"DEL k\r\nWATCH k", "SET k 1", "INCR k", "*-1\r\n"},
+		"deleted":    {"WATCH k", "DEL k", "APPEND k x", "*-1\r\n"},
+		"unwatched":  {"WATCH k\r\nUNWATCH", "SET k 1", "SET k 2", "*1\r\n+OK\r\n"},
+		"discarded":  {"WATCH k\r\nMULTI\r\nDISCARD", "SET k 1", "SET k 2", "*1\r\n+OK\r\n"},
+		"read":       {"WATCH k {k}b", "", "GET k", "*1\r\n$1\r\n0\r\n"},
+		"read late":  {"WATCH k {k}b", "SET {k}b 1", "GET k", "*-1\r\n"},
+		"no keys":    {"WATCH k", "SET k 1", "PING", "*-1\r\n"},
+		"two writes": {"WATCH k", "", "SET k 2\r\nSET {k}b 2", twoWrites},
+		"refused":    {"WATCH k other", "", "SET k 2", "-" + execAborted + crossPartition + "\r\n"},
 	} {
-		_, address := start(t, Config{})
+		_, address := start(t, Config{Store: newFakeAt(level)})
 		one, other := talk{t: t, socket: dial(t, address)}, talk{t: t, socket: dial(t, address)}
 		one.say("SET k 0")
 		for _, command := range strings.Split(row.before, "\r\n") {
@@ -250,5 +258,28 @@ func TestALongValueUndoesATransaction(t *testing.T) {
 		"not done: the value has more than 8388608 bytes; GET and GETRANGE return such values, outside of MULTI\r\n:0\r\n"
 	if got := exchange(t, address, request); got != want {
 		t.Errorf("%.400q, want %q", got, want)
+	}
+}
+
+func TestAFailedWatchLeavesNothing(t *testing.T) {
+	play(t, []row{
+		{"WATCH a", "+OK\r\n", ""},
+		{"SADD a m", ":1\r\n", ""},
+		{"MULTI", "+OK\r\n", ""},
+		{"RPUSH x 1", "+QUEUED\r\n", ""},
+		{"CLIENT SETNAME me", "+QUEUED\r\n", ""},
+		{"EXEC", "*-1\r\n", "_\r\n"},
+		{"EXISTS x", ":0\r\n", ""},
+		{"CLIENT GETNAME", "$-1\r\n", "_\r\n"},
+	})
+}
+
+func TestTransactionsOfOnePartitionHoldAllKeys(t *testing.T) {
+	f := newFake()
+	f.nodes.Owners = f.nodes.Owners[:1]
+	_, address := start(t, Config{Store: f})
+	got := exchange(t, address, "SET c 1\nMULTI\nFLUSHDB\nMSET a 1 b 2\nDBSIZE\nEXEC\n")
+	if !strings.HasSuffix(got, "*3\r\n+OK\r\n+OK\r\n:2\r\n") {
+		t.Errorf("%q", got)
 	}
 }

@@ -1,0 +1,128 @@
+package resp
+
+import (
+	"io"
+	"net"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/understudy-kv/understudy/client"
+	"github.com/understudy-kv/understudy/kv"
+)
+
+// untilBlocked returns when so many connections wait for an element.
+func untilBlocked(t *testing.T, s *Server, count int64) {
+	t.Helper()
+	if !eventually(func() bool { return s.blocked.Load() == count }) {
+		t.Fatalf("%d connections are blocked, want %d", s.blocked.Load(), count)
+	}
+}
+
+// startBlocked returns a server and its first connection, which has sent the commands and is blocked.
+func startBlocked(t *testing.T, c Config, commands string) (s *Server, waiter, other *talk) {
+	t.Helper()
+	s, address := start(t, c)
+	waiter = &talk{t: t, socket: dial(t, address)}
+	waiter.expect("CLIENT ID\r\n"+commands, ":1\r\n") // an earlier reply does not wait
+	untilBlocked(t, s, 1)
+	return s, waiter, &talk{t: t, socket: dial(t, address)}
+}
+
+const popped = "*2\r\n$1\r\nq\r\n$3\r\njob\r\n"
+
+func TestBlockingEnds(t *testing.T) {
+	const later = ":1\r\n+OK\r\n"
+	for command, want := range map[string]string{
+		"RPUSH q job":              popped + later,
+		"CLIENT UNBLOCK 1":         "*-1\r\n" + later,
+		"CLIENT UNBLOCK 1 TIMEOUT": "*-1\r\n" + later,
+		"CLIENT UNBLOCK 1 error":   "-UNBLOCKED client unblocked via CLIENT UNBLOCK\r\n" + later,
+		"CLIENT KILL ID 1":         "",
+	} {
+		t.Run(command, func(t *testing.T) {
+			s, waiter, other := startBlocked(t, Config{}, "BLPOP q 0\r\nINCR n\r\nQUIT")
+			other.expect("EXISTS n", ":0\r\n")
+			if got := other.say("INFO clients") + other.say("CLIENT LIST ID 1"); !strings.Contains(got, "blocked_clients:1") ||
+				!strings.Contains(got, "flags=b") {
+				t.Errorf("not shown as blocked: %s", got)
+			}
+			other.expect(command, ":1\r\n")
+			waiter.expectRest(want)
+			untilBlocked(t, s, 0)
+		})
+	}
+}
+
+func TestBlockedConnection(t *testing.T) {
+	beyondBuffer := strings.Repeat("\r\nPING", ownBytes/4)
+	t.Run("hangs up", func(t *testing.T) {
+		s, waiter, other := startBlocked(t, Config{}, "BLPOP q 0\r\nBLPOP q 0")
+		waiter.socket.Close()
+		untilBlocked(t, s, 0)
+		other.expect("RPUSH q job", ":1\r\n")
+		other.expect("LLEN q", ":1\r\n")
+	})
+	t.Run("sends much", func(t *testing.T) {
+		_, waiter, other := startBlocked(t, Config{}, "BLPOP q 0"+beyondBuffer+"\r\nQUIT")
+		other.say("RPUSH q job")
+		waiter.expectRest(popped + strings.Repeat("+PONG\r\n", ownBytes/4) + "+OK\r\n")
+	})
+	t.Run("sends much and is given up", func(t *testing.T) {
+		s, waiter, _ := startBlocked(t, Config{WriteTimeout: 20 * time.Millisecond}, "BLPOP q 0")
+		_, _ = io.WriteString(waiter.socket, beyondBuffer+beyondBuffer) // it may be closed before the end
+		untilBlocked(t, s, 0)
+	})
+	t.Run("shutdown", func(t *testing.T) {
+		s, waiter, _ := startBlocked(t, Config{}, "BLPOP q 0\r\nPING")
+		go s.Shutdown(t.Context())
+		waiter.expectRest("")
+		untilBlocked(t, s, 0)
+	})
+}
+
+func TestBlockedIsNotIdle(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := New(Config{Store: newFake(), IdleTimeout: time.Second})
+		defer s.Close()
+		connect := func() *talk {
+			near, far := net.Pipe()
+			s.accept(far)
+			return &talk{t: t, socket: near}
+		}
+		waiter := connect()
+		waiter.say("PING\r\nBLPOP q 0")
+		time.Sleep(time.Hour)
+		connect().say("RPUSH q job")
+		began := time.Now()
+		waiter.expectRest(popped)
+		if idle := time.Since(began); idle != time.Second {
+			t.Errorf("closed %v after the reply", idle)
+		}
+	})
+}
+
+func TestWhatDoesNotBlock(t *testing.T) {
+	play(t, []row{
+		{"BLPOP a b -1", "-ERR timeout is negative\r\n", ""},
+		{"BLMOVE a b LEFT LEFT 0", "-" + crossPartition + "\r\n", ""},
+		{"BLPOP" + strings.Repeat(" q", 10_000) + " 0", "-ERR a blocking command of 70019 bytes, 65536 are allowed\r\n", ""},
+		{"MULTI", "+OK\r\n", ""},
+		{"BLPOP q 0", "+QUEUED\r\n", ""},
+		{"EXEC", "*1\r\n*-1\r\n", "*1\r\n_\r\n"},
+		{"CLIENT UNBLOCK 1", ":0\r\n", ""},
+		{"CLIENT UNBLOCK 99", ":0\r\n", ""},
+		{"CLIENT UNBLOCK x", "-ERR value is not an integer or out of range\r\n", ""},
+		{"CLIENT UNBLOCK 1 now", "-ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR\r\n", ""},
+	})
+}
+
+// After CLUSTERDOWN a library would send the INCR again.
+func TestFailedBlockingAheadOfOthers(t *testing.T) {
+	f := newFake()
+	f.verdict = failing(kv.Do, client.Unavailable)
+	_, address := start(t, Config{Store: f})
+	c := talk{t: t, socket: dial(t, address)}
+	c.expect("BLPOP q 0\r\nINCR n", "-ERR BLPOP \"q\": cause; nothing happened, so it may be tried again\r\n")
+}
