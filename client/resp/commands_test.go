@@ -94,8 +94,9 @@ func TestStrings(t *testing.T) {
 		{"EXISTS none", ":0\r\n", ""},
 		{"SETRANGE r -1 x", "-ERR offset is out of range\r\n", ""},
 		{"SETRANGE r x x", "-ERR value is not an integer or out of range\r\n", ""},
-		{"SETRANGE r 536870912 x", "-ERR string exceeds maximum allowed size: values may have 536870912 bytes, " +
-			"and one command fills gaps of up to 8388608\r\n", ""},
+		{"SETRANGE r 536870912 x", "-ERR string exceeds maximum allowed size (proto-max-bulk-len)\r\n", ""},
+		{"SETRANGE r 536870911 x", "-ERR string exceeds maximum allowed size: one command fills gaps of up to 8388608 bytes\r\n", ""},
+		{"MSET" + strings.Repeat(" m 1", kv.MaxOps+1), "+OK\r\n", ""},
 		{"MSET {t}a 1 {t}b 2", "+OK\r\n", ""},
 		{"MGET {t}a {t}x {t}b", "*3\r\n$1\r\n1\r\n$-1\r\n$1\r\n2\r\n", "*3\r\n$1\r\n1\r\n_\r\n$1\r\n2\r\n"},
 		{"MSET a 1 a", "-ERR wrong number of arguments for 'mset' command\r\n", ""},

@@ -288,12 +288,14 @@ func renderPart(w *reply.Writer, r *request) {
 
 // renderLength writes how long a value is that may become long.
 func renderLength(w *reply.Writer, r *request) {
-	if r.result().Code == kv.TooLarge {
-		w.Error(fmt.Sprintf("ERR string exceeds maximum allowed size: values may have %d bytes, "+
-			"and one command fills gaps of up to %d", kv.MaxLongBytes, kv.MaxPaddingBytes))
-		return
+	switch op := &r.call.Ops[0]; {
+	case r.result().Code != kv.TooLarge:
+		renderNumber(w, r)
+	case op.Kind == kv.Append || op.Offset > int64(kv.MaxLongBytes-len(op.Value)):
+		w.Error("ERR string exceeds maximum allowed size (proto-max-bulk-len)")
+	default:
+		w.Error(fmt.Sprintf("ERR string exceeds maximum allowed size: one command fills gaps of up to %d bytes", kv.MaxPaddingBytes))
 	}
-	renderNumber(w, r)
 }
 
 // renderValues writes the values of several keys. They come together or not at all.

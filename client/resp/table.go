@@ -140,7 +140,7 @@ func ownCommands() []*command {
 				"Describes all commands."),
 			define("info [section [section ...]]", -1, loading|stale|barrier|nomulti, noKeys, info,
 				"Returns facts about this node."),
-			define("dbsize", 1, readonly|barrier, noKeys, dbsize,
+			define("dbsize", 1, readonly|fast|barrier, noKeys, dbsize,
 				"Returns how many keys the whole cluster holds."),
 			define("flushall [ASYNC | SYNC]", -1, write|barrier, noKeys, flush,
 				"Deletes all keys of the whole cluster."),
@@ -262,6 +262,6 @@ var refusals = []struct{ reason, names string }{
 	{"nodes and replicas are managed with the program understudy", "shutdown failover replicaof slaveof replconf role sync psync " +
 		"config|rewrite cluster|meet cluster|forget cluster|failover cluster|replicate cluster|reset cluster|setslot"},
 	{"there is only the default user, whose password is in --password-file", "acl|setuser acl|deluser acl|load acl|save"},
-	{"this command of Redis is not supported", "sort sort_ro bitop bitpos bitfield_ro monitor debug lolwut " +
+	{"this command of Redis is not supported", "monitor debug lolwut " +
 		"acl|log client|pause client|unpause memory|doctor memory|malloc-stats"},
 }

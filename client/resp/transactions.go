@@ -113,14 +113,12 @@ func (t *transaction) abort(reason string) {
 // reject answers a command that does not run, and with it a transaction around it.
 func (c *conn) reject(r *request, reason string) {
 	switch {
-	case c.tx == nil:
-	case r.spec != nil && r.spec.Name == "exec":
+	case r.spec == byName["exec"] && !c.unauthenticated:
 		c.endTransaction()
 		reason = execRefused(reason)
-	default:
+	case c.tx != nil:
 		c.tx.abort(reason)
-	}
-	if r.spec != nil && r.spec.Name == "watch" {
+	case r.spec == byName["watch"] && len(r.args) > 1:
 		c.watch.failure = reason
 	}
 	r.fail(reason)
