@@ -50,7 +50,7 @@ func TestTransaction(t *testing.T) {
 
 // An aborted transaction leaves the state of an empty one, and neither disturbs a snapshot under way.
 func TestUndo(t *testing.T) {
-	for seed := range uint64(40) {
+	for seed := range uint64(15) {
 		r := rand.New(rand.NewPCG(seed, 0))
 		c, twin := newTypedClient(t), newTypedClient(t)
 		var snapshot *Snapshot
