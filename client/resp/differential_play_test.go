@@ -1,0 +1,353 @@
+package resp_test
+
+import (
+	"bufio"
+	"fmt"
+	"io"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+)
+
+// An observation is the reply to a step, without what Redis leaves open.
+type observation struct {
+	step  drawnStep
+	reply respValue
+}
+
+// play empties a server, sends it a sequence, and reads all that it holds then. Consecutive steps of a
+// connection are one pipeline.
+func play(t *testing.T, server net.Addr, s sequence) (seen []observation) {
+	var conns [3]*endpoint // the last is never in a transaction
+	for i := range conns {
+		conns[i] = dialEndpoint(t, server)
+		defer conns[i].Close()
+		conns[i].do("HELLO", fmt.Sprint(s.protocol))
+	}
+	e := conns[2]
+	e.do("FLUSHALL")
+	for _, step := range s.steps {
+		observe := observerOf(step)
+		if e != conns[step.conn] || observe != nil || step.row == "watch" || step.row == "exec" && e.absent != nil {
+			seen = append(seen, e.drain()...)
+		}
+		switch e = conns[step.conn]; step.row {
+		case "watch":
+			e.absent = append(e.absent, conns[2].absentOf(step.args[1:])...)
+		case "exec":
+			step.staysAbsent = conns[2].absentOf(e.absent) != nil
+		}
+		if observe == nil {
+			e.send(step)
+		} else if !e.inMulti {
+			seen = append(seen, observation{step, observe(e, step)})
+		}
+	}
+	return slices.Concat(seen, e.drain(), conns[2].dump())
+}
+
+// An observer carries out a step that takes further commands or a pause. Transactions go without these.
+type observer func(*endpoint, drawnStep) respValue
+
+func observerOf(step drawnStep) observer {
+	switch {
+	case strings.HasSuffix(step.row, "scan"):
+		return observeScan
+	case strings.Contains(step.row, "rand"), step.row == "spop":
+		return observeRandom
+	case strings.Contains(step.row, "lex"), step.has("BYLEX"):
+		return observeLex
+	case strings.HasPrefix(step.row, "sort") && step.has("BY"):
+		return observeUnsorted
+	case step.row == "keys": // refused in a transaction
+		return func(e *endpoint, step drawnStep) respValue { return normalize(step, e.do(step.args...)) }
+	case step.expires:
+		return observeExpiry
+	}
+	return nil
+}
+
+func (s drawnStep) has(option string) bool {
+	return slices.ContainsFunc(s.args, func(arg string) bool { return strings.EqualFold(arg, option) })
+}
+
+// observeScan follows the cursor to its end, because the pages are open.
+func observeScan(e *endpoint, step drawnStep) respValue {
+	args, cursor, width := slices.Clone(step.args), 2, 1
+	switch step.row {
+	case "scan":
+		cursor = 1
+	case "hscan", "zscan":
+		width = 2
+	}
+	var all []respValue
+	for {
+		page := e.do(args...)
+		if len(page.items) != 2 {
+			return page
+		}
+		all = append(all, page.items[1].items...)
+		if args[cursor] = page.items[0].text; args[cursor] == "0" {
+			page.items[1].items = sortGroups(all, width)
+			return page
+		}
+	}
+}
+
+// observeRandom blanks the elements that may have been chosen, and leaves those that may not.
+func observeRandom(e *endpoint, step drawnStep) respValue {
+	args := append(slices.Clone(step.args), "", "")
+	key, repeats := args[1], strings.HasPrefix(args[2], "-")
+	list, width := []string{"SMEMBERS", key}, 1
+	switch {
+	case step.row == "randomkey":
+		list = []string{"KEYS", "*"}
+	case step.has("WITHVALUES"):
+		list, width = []string{"HGETALL", key}, 2
+	case step.has("WITHSCORES"):
+		list, width = []string{"ZRANGE", key, "0", "-1", "WITHSCORES"}, 2
+	case step.row == "hrandfield":
+		list = []string{"HKEYS", key}
+	case step.row == "zrandmember":
+		list = []string{"ZRANGE", key, "0", "-1"}
+	}
+	before, reply := e.do(list...), e.do(step.args...)
+	if step.row == "spop" && reply.succeeded() {
+		// What was popped and what is left make up what was there. What is left differs, so it goes.
+		reply = respValue{kind: '*', items: []respValue{reply, e.do(list...), e.do("DEL", key)}}
+	}
+	available := map[string]bool{}
+	for element := range slices.Chunk(before.leaves(), width) {
+		available[fmt.Sprint(element)] = true
+	}
+	for element := range slices.Chunk(reply.leaves(), width) {
+		if name := fmt.Sprint(element); available[name] {
+			available[name] = repeats
+			for _, part := range element {
+				part.text = "(any)"
+			}
+		}
+	}
+	return reply
+}
+
+// observeLex leaves out a range by name unless all scores are equal: only then is it defined.
+func observeLex(e *endpoint, step drawnStep) respValue {
+	for _, key := range step.args[1:min(3, len(step.args))] {
+		all := e.do("ZRANGE", key, "0", "-1", "WITHSCORES")
+		if flat := all.leaves(); len(flat) > 2 && flat[1].text != flat[len(flat)-1].text {
+			return respValue{kind: '_'}
+		}
+	}
+	return e.do(step.args...)
+}
+
+// observeUnsorted leaves out a SORT that keeps the order of a set.
+func observeUnsorted(e *endpoint, step drawnStep) respValue {
+	if e.do("TYPE", step.args[1]).text == "set" {
+		return respValue{kind: '_'}
+	}
+	return e.do(step.args...)
+}
+
+func observeExpiry(e *endpoint, step drawnStep) respValue {
+	defer time.Sleep(3 * time.Millisecond)
+	return e.do(step.args...)
+}
+
+// normalize removes from a reply what Redis leaves open.
+func normalize(step drawnStep, v respValue) respValue {
+	switch step.row {
+	case "keys", "smembers", "sinter", "sunion", "sdiff", "hkeys", "hvals":
+		v.items = sortGroups(v.items, 1)
+	case "hgetall":
+		v.items = sortGroups(v.items, 2)
+	case "exec": // we go on to say which error it was
+		v.text, _, _ = strings.Cut(v.text, " The first: ")
+	case "ttl", "expiretime":
+		v.unit = time.Second
+	case "pttl", "pexpiretime":
+		v.unit = time.Millisecond
+	case "object|encoding", "object|refcount", "memory|usage":
+		if v.succeeded() {
+			v.text = "(any)"
+		}
+	}
+	return v
+}
+
+// sortGroups sorts a list whose elements are width items each.
+func sortGroups(items []respValue, width int) []respValue {
+	byText := func(a, b []respValue) int { return strings.Compare(a[0].text, b[0].text) }
+	return slices.Concat(slices.SortedFunc(slices.Chunk(items, width), byText)...)
+}
+
+// An endpoint is a connection that keeps the types of replies apart, as libraries do not.
+type endpoint struct {
+	net.Conn
+	t       *testing.T
+	in      *bufio.Reader
+	unsent  []drawnStep
+	inMulti bool
+	queued  []drawnStep // since MULTI
+	absent  []string    // keys that were absent when they were watched
+}
+
+func dialEndpoint(t *testing.T, server net.Addr) *endpoint {
+	c := must(net.Dial(server.Network(), server.String()))(t)
+	return &endpoint{Conn: c, t: t, in: bufio.NewReader(c)}
+}
+
+// do returns the reply to a command as it is. The pipeline must be empty.
+func (e *endpoint) do(args ...string) respValue {
+	e.send(drawnStep{args: args})
+	return e.drain()[0].reply
+}
+
+func (e *endpoint) send(step drawnStep) { e.unsent = append(e.unsent, step) }
+
+// drain writes the pipeline and reads its replies.
+func (e *endpoint) drain() (seen []observation) {
+	var out []byte
+	for _, step := range e.unsent {
+		out = fmt.Appendf(out, "*%d\r\n", len(step.args))
+		for _, arg := range step.args {
+			out = fmt.Appendf(out, "$%d\r\n%s\r\n", len(arg), arg)
+		}
+	}
+	_ = e.SetDeadline(time.Now().Add(patience))
+	must(e.Write(out))(e.t)
+	for _, step := range e.unsent {
+		v, err := readValue(e.in)
+		switch {
+		case err != nil:
+			e.t.Fatalf("%v did not answer %v: %v", e.RemoteAddr(), step, err)
+		case v.text == "QUEUED":
+			e.queued = append(e.queued, step)
+		case step.row == "multi" && v.succeeded():
+			e.inMulti = true
+		case step.row == "exec" && e.inMulti, step.row == "discard" && v.succeeded():
+			for i := range min(len(v.items), len(e.queued)) {
+				v.items[i] = normalize(e.queued[i], v.items[i])
+			}
+			e.inMulti, e.queued, e.absent = false, nil, nil
+		}
+		seen = append(seen, observation{step, normalize(step, v)})
+	}
+	e.unsent = nil
+	return seen
+}
+
+func (e *endpoint) absentOf(keys []string) (absent []string) {
+	for _, key := range keys {
+		if e.do("EXISTS", key).text == "0" {
+			absent = append(absent, key)
+		}
+	}
+	return absent
+}
+
+// dump reads every key as every type.
+func (e *endpoint) dump() []observation {
+	e.send(drawnStep{row: "keys", args: []string{"keys", "*"}})
+	keys := e.drain()
+	for _, key := range keys[0].reply.items {
+		for _, read := range []string{"pexpiretime", "get", "lrange 0 -1", "smembers", "hgetall", "zrange 0 -1 withscores"} {
+			args := slices.Insert(strings.Fields(read), 1, key.text)
+			e.send(drawnStep{row: args[0], args: args})
+		}
+	}
+	return append(keys, e.drain()...)
+}
+
+// A respValue is a reply, or a part of one.
+type respValue struct {
+	kind  byte // its first byte
+	null  bool
+	text  string
+	items []respValue
+	unit  time.Duration // of a number that depends on a clock
+}
+
+func readValue(in *bufio.Reader) (respValue, error) {
+	line, err := in.ReadString('\n')
+	if err != nil {
+		return respValue{}, err
+	}
+	v, text := respValue{kind: line[0]}, strings.TrimSuffix(line[1:], "\r\n")
+	if !strings.Contains("$=*~%", line[:1]) {
+		v.text, v.null = text, v.kind == '_'
+		return v, nil
+	}
+	n, err := strconv.Atoi(text)
+	switch {
+	case err != nil, n < 0:
+		v.null = true
+		return v, err
+	case v.kind == '$', v.kind == '=':
+		body := make([]byte, n+2)
+		_, err = io.ReadFull(in, body)
+		v.text = string(body[:n])
+		return v, err
+	case v.kind == '%':
+		n *= 2
+	}
+	v.items = make([]respValue, n)
+	for i := 0; i < n && err == nil; i++ {
+		v.items[i], err = readValue(in)
+	}
+	return v, err
+}
+
+func (v respValue) String() string {
+	switch {
+	case v.null && v.kind != '_':
+		return fmt.Sprintf("%c-1", v.kind)
+	case len(v.items) > 0:
+		return fmt.Sprintf("%c%v", v.kind, v.items)
+	}
+	return fmt.Sprintf("%c%q", v.kind, v.text)
+}
+
+// equal compares replies that were given up to elapsed apart. Times may differ by so much, except for
+// deadlines that were given as such.
+func (v respValue) equal(want respValue, elapsed time.Duration) bool {
+	if v.unit != 0 && v.kind == ':' && want.kind == ':' {
+		a, _ := strconv.ParseInt(v.text, 10, 64)
+		b, _ := strconv.ParseInt(want.text, 10, 64)
+		seconds := b / int64(time.Second/v.unit)
+		if given := seconds >= firstDeadline && seconds <= firstDeadline+deadlineSpan; a > 0 && b > 0 && !given {
+			return max(a-b, b-a) <= int64(elapsed/v.unit)+1
+		}
+	}
+	return v.kind == want.kind && v.null == want.null && v.text == want.text &&
+		slices.EqualFunc(v.items, want.items, func(a, b respValue) bool { return a.equal(b, elapsed) })
+}
+
+// succeeded reports whether a command has run and returned something.
+func (v respValue) succeeded() bool {
+	return len(v.items) > 0 || v.kind == '$' && !v.null || v.kind != '-' && v.text != "" && v.text != "QUEUED"
+}
+
+// fields returns the items as names and their values.
+func (v respValue) fields() map[string]respValue {
+	fields := map[string]respValue{}
+	for pair := range slices.Chunk(v.items, 2) {
+		fields[pair[0].text] = pair[1]
+	}
+	return fields
+}
+
+// leaves returns the strings and doubles at any depth.
+func (v *respValue) leaves() (all []*respValue) {
+	if v.kind == '$' && !v.null || v.kind == ',' {
+		return []*respValue{v}
+	}
+	for i := range v.items {
+		all = append(all, v.items[i].leaves()...)
+	}
+	return all
+}

@@ -1,0 +1,253 @@
+package resp_test
+
+import (
+	"flag"
+	"fmt"
+	"maps"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/ring"
+)
+
+const defaultSequences = 200
+
+var (
+	firstSeed = flag.Uint64("seed", 1, "seed of the first sequence of TestDifferential")
+	sequences = flag.Uint64("sequences", defaultSequences, "how many sequences TestDifferential draws")
+)
+
+// notDrawn are the commands whose replies describe the server or the connection, and not the data.
+// Every other row of the table is drawn.
+var notDrawn = strings.Fields(`acl asking auth client cluster command config function hello info latency
+	memory|stats object|freq object|idletime quit readonly readwrite reset select slowlog time wait`)
+
+// notInRedis are the rows that Redis 7.0 does not have.
+var notInRedis = []string{"cas", "client|capa", "client|no-touch", "client|setinfo"}
+
+// otherInfo are the rows that are described differently on purpose.
+var otherInfo = []string{
+	"command|getkeys", // takes a command without arguments
+	"command|list",    // has no filters
+	"function|flush",  // writes nothing
+	"sort_ro",         // has no patterns that name further keys
+}
+
+// TestDifferential sends the same commands to a node and to Redis. See docs/compatibility.md.
+func TestDifferential(t *testing.T) {
+	servers := serverPair{redis: startRedis(t), ours: startOnePartition(t)}
+	ours, redis := dialEndpoint(t, servers.ours), dialEndpoint(t, servers.redis)
+	defer ours.Close()
+	defer redis.Close()
+	ours.do("FLUSHALL") // waits for a leader
+	rows := readRows(ours.do("COMMAND", "DOCS"))
+	drawn := slices.DeleteFunc(slices.Clone(rows), func(r tableRow) bool {
+		return slices.Contains(notDrawn, r.words()[0]) || slices.Contains(notDrawn, r.name)
+	})
+
+	t.Run("table", func(t *testing.T) {
+		for _, r := range rows {
+			if got, want := commandInfo(ours, r.name), commandInfo(redis, r.name); got != want && !slices.Contains(otherInfo, r.name) {
+				t.Errorf("%s has %s; in Redis %s", r.name, got, want)
+			}
+		}
+		for _, r := range drawn {
+			for seed := range uint64(4) {
+				ask := append([]string{"COMMAND", "GETKEYS"}, outline(seed, r)...)
+				if got, want := ours.do(ask...), redis.do(ask...); len(ask) > 3 && !got.equal(want, 0) {
+					t.Errorf("%v: %v; in Redis %v", ask, got, want)
+				}
+			}
+			for _, option := range options(redis.do("COMMAND", "DOCS", r.name)) {
+				refused := strings.HasPrefix(r.name, "sort") && option == "GET" // as by a Redis cluster
+				if !refused && !slices.Contains(usageToken.FindAllString(r.usage, -1), option) {
+					t.Errorf("the usage of %s lacks %s, so that is never drawn", r.name, option)
+				}
+			}
+		}
+	})
+
+	t.Run("sequences", func(t *testing.T) {
+		n := *sequences
+		if testing.Short() {
+			n /= 20
+		}
+		compared, succeeded := 0, map[string]bool{}
+		for seed := *firstSeed; seed < *firstSeed+n; seed++ {
+			s := drawSequence(seed, drawn)
+			same, d := servers.compare(t, s)
+			if d != nil {
+				s, d = servers.shrink(t, s, d)
+				t.Errorf("-seed %d -sequences 1 differs. Shrunk:\n%v%v", seed, s, d)
+			}
+			for _, o := range same {
+				compared++
+				succeeded[o.step.row] = succeeded[o.step.row] || o.reply.succeeded()
+			}
+		}
+		t.Logf("%d replies to %d commands were the same", compared, len(drawn))
+		for _, r := range drawn {
+			if n >= defaultSequences && !succeeded[r.name] {
+				t.Errorf("%s never had a reply but an error, a null or an empty one", r.name)
+			}
+		}
+	})
+}
+
+// startRedis runs Redis until the test ends, or skips the test.
+func startRedis(t *testing.T) net.Addr {
+	version, err := exec.Command("redis-server", "--version").Output()
+	if err != nil {
+		t.Skipf("needs redis-server 7.0: %v", err)
+	} else if !strings.Contains(string(version), " v=7.0.") {
+		t.Skipf("needs redis-server 7.0, and this is %s", version)
+	}
+	dir := t.TempDir()
+	socket := filepath.Join(dir, "s")
+	// The shell ends Redis when its input is closed, which a panic of the test does too.
+	server := exec.Command("sh", "-c", `redis-server "$@" & read _; kill $!; wait`, "sh",
+		"--port", "0", "--unixsocket", socket, "--dir", dir, "--save", "", "--databases", "1",
+		"--hz", "500", // blocking commands time out at the next tick
+		// Redis stores a score of -0 as 0, as we do, only in this encoding.
+		"--zset-max-listpack-entries", "10000", "--zset-max-listpack-value", "10000")
+	server.Env = append(os.Environ(), "LC_ALL=C") // for SORT ALPHA
+	input := must(server.StdinPipe())(t)
+	if err := server.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		input.Close()
+		_ = server.Wait()
+	})
+	for began := time.Now(); ; time.Sleep(10 * time.Millisecond) {
+		c, err := net.Dial("unix", socket)
+		if err == nil {
+			c.Close()
+			return c.RemoteAddr()
+		} else if time.Since(began) > patience {
+			t.Fatalf("redis-server does not answer: %v", err)
+		}
+	}
+}
+
+// startOnePartition runs a node on which, as on a single Redis, a command may have any keys.
+func startOnePartition(t *testing.T) net.Addr {
+	peer, front := listen(t), listen(t)
+	members := []ring.Member{{ID: 1, Address: peer.Addr().String(), Redis: front.Addr().String()}}
+	startMachine(t, must(directory.FirstMap(7, "differential", members, 1, ring.Settings{Replicas: 1}))(t), 0, peer, front)
+	return front.Addr()
+}
+
+// A tableRow is a command, or a subcommand such as "object|encoding".
+type tableRow struct{ name, group, usage string }
+
+func (r tableRow) words() []string { return strings.Split(r.name, "|") }
+
+// readRows returns the rows in our reply to COMMAND DOCS that Redis has too.
+func readRows(docs respValue) (rows []tableRow) {
+	commands := docs.fields()
+	for _, name := range slices.Sorted(maps.Keys(commands)) {
+		doc := commands[name].fields()
+		if subcommands, ok := doc["subcommands"]; ok {
+			rows = append(rows, readRows(subcommands)...)
+		} else if !slices.Contains(notInRedis, name) {
+			row := tableRow{name: name, group: doc["group"].text}
+			if arguments, ok := doc["arguments"]; ok {
+				row.usage = arguments.items[0].fields()["name"].text
+			}
+			rows = append(rows, row)
+		}
+	}
+	return rows
+}
+
+// routingFlags are the flags by which libraries decide where to send a command, and whether again.
+var routingFlags = []string{"write", "readonly", "denyoom", "fast", "blocking", "movablekeys"}
+
+func commandInfo(e *endpoint, name string) string {
+	info := e.do("COMMAND", "INFO", name).items[0].items
+	if info == nil {
+		return "no row"
+	}
+	flags := slices.DeleteFunc(info[2].items, func(v respValue) bool { return !slices.Contains(routingFlags, v.text) })
+	return fmt.Sprintf("arity %v, flags %v, keys %v", info[1], sortGroups(flags, 1), info[3:6])
+}
+
+// options returns the keywords in Redis's reply to COMMAND DOCS.
+func options(docs respValue) (words []string) {
+	for i, item := range docs.items {
+		if item.text == "token" {
+			words = append(words, docs.items[i+1].text)
+		}
+		words = append(words, options(item)...)
+	}
+	return words
+}
+
+type serverPair struct{ ours, redis net.Addr }
+
+// A difference is the first step to which the servers reply differently.
+type difference struct{ ours, redis observation }
+
+func (d *difference) String() string {
+	return fmt.Sprintf("at    %v\nours  %.1000v\nRedis %.1000v", d.redis.step, d.ours.reply, d.redis.reply)
+}
+
+// compare plays a sequence on both servers, and returns the replies before the first difference.
+func (p serverPair) compare(t *testing.T, s sequence) ([]observation, *difference) {
+	began := time.Now()
+	ours, redis := play(t, p.ours, s), play(t, p.redis, s)
+	elapsed := time.Since(began)
+	for i := range redis { // the lengths differ only after the replies to KEYS have
+		switch got, want := ours[i].reply, redis[i].reply; {
+		case got.equal(want, elapsed):
+		case redis[i].step.staysAbsent && want.null && got.kind == '*' && !got.null:
+			return redis[:i], nil // only Redis notices a key that came and went; the data may differ from here on
+		default:
+			return redis[:i], &difference{ours[i], redis[i]}
+		}
+	}
+	return redis, nil
+}
+
+// shrink removes steps, then elements that fill a collection, for as long as the servers differ.
+func (p serverPair) shrink(t *testing.T, s sequence, d *difference) (sequence, *difference) {
+	differs := func(steps []drawnStep) bool {
+		candidate := sequence{s.protocol, steps}
+		_, found := p.compare(t, candidate)
+		if found != nil {
+			s, d = candidate, found
+		}
+		return found != nil
+	}
+	removeRuns(s.steps, differs)
+	for i, step := range s.steps {
+		if step.fills {
+			removeRuns(step.args[2:], func(elements []string) bool {
+				steps := slices.Clone(s.steps)
+				steps[i].args = slices.Concat(step.args[:2], elements)
+				return differs(steps)
+			})
+		}
+	}
+	return s, d
+}
+
+// removeRuns offers a list without ever shorter runs of it, and goes on from each that is accepted.
+// The lengths are powers of two, so that pairs stay together.
+func removeRuns[T any](list []T, accept func([]T) bool) {
+	for n := 256; n > 0; n /= 2 {
+		for end := len(list); end >= n; end -= n {
+			if shorter := slices.Concat(list[:end-n], list[end:]); accept(shorter) {
+				list = shorter
+			}
+		}
+	}
+}
