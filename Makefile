@@ -7,7 +7,7 @@ NODES  ?= 3
 PORT   ?= 7000
 DATA   ?= understudy-data
 
-.PHONY: help build dev test fmt vet static unit schemas interop race sim mutants fastmutants zoo fastzoo fuzz suite record bench
+.PHONY: help build dev test fmt vet static unit schemas interop race sim mutants fastmutants zoo fastzoo fuzz suite libraries record bench
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z]+:.*## / {printf "  %-11s %s\n", $$1, $$2}' Makefile
@@ -72,6 +72,9 @@ fuzz: ## run every fuzz target for TIME
 
 suite: build ## the test suite of Redis in the directory SUITE, or UNITS of it, against three nodes on PORT
 	@client/resp/suite.sh bin/understudy "$(SUITE)" $(PORT) bin/suite $(UNITS)
+
+libraries: build ## client libraries against three processes whose leader is killed; needs redis-cli and npm
+	cd client/resp/libraries && npm ci --ignore-scripts --no-audit --no-fund && $(GO) test -count=1 -v .
 
 record: ## record golden traces and summaries anew; read the diff before committing
 	$(GO) test ./raft ./sim/campaign -rewrite
