@@ -435,3 +435,59 @@
   bug: the directory starts before all members are upgraded
   scenarios: [static-beginnings]
   checks: [recovery]
+
+# Types, expiry, blocking and the limit of memory
+- id: T01
+  bug: a transaction goes on though a watched key has changed
+  scenarios: [all-types]
+  checks: [linearizability]
+  fast: true
+- id: T02
+  bug: a change of a collection keeps the version of its key, so WATCH misses it
+  scenarios: [all-types]
+  checks: [linearizability]
+- id: T03
+  bug: a Redis command that is in the log twice runs twice
+  scenarios: [all-types]
+  checks: [exactly-once]
+- id: T04
+  bug: the long reply of a pop is forgotten
+  scenarios: [blocking-pops]
+  checks: [exactly-once]
+- id: T05
+  bug: a command changes a list that snapshots may share, and fails with an internal error
+  scenarios: [all-types]
+  checks: [no-panic]
+- id: T06
+  bug: a command that its store does not know yet gets into the log
+  scenarios: [rising-levels]
+  checks: [calls-are-tried-to-the-end, definite-failure-stays-invisible]
+- id: T07
+  bug: a read hides a key by the clock of the leader, so it returns under the next one
+  scenarios: [expiry-and-clocks]
+  checks: [linearizability]
+- id: T08
+  bug: keys expire by stamps, which run ahead after an election
+  scenarios: [expiring-keys]
+  checks: [keys-expire-on-time]
+  fast: true
+- id: T09
+  bug: a leader sets no timer for the next key that expires
+  scenarios: [expiring-keys]
+  checks: [expired-keys-are-removed]
+- id: T10
+  bug: a blocking pop times out while its command is under way, which loses an element
+  scenarios: [blocking-pops]
+  checks: [definite-failure-stays-invisible, linearizability]
+- id: T11
+  bug: a new waiter pops at once, past those that wait
+  scenarios: [blocking-pops]
+  checks: [waiters-keep-order]
+- id: T12
+  bug: a new leader does not serve the waiters that come back to it
+  scenarios: [blocking-pops]
+  checks: [waiters-are-served]
+- id: T13
+  bug: a node that was full once stays so for the others
+  scenarios: [full-memory]
+  checks: [memory-is-limited]
