@@ -1,0 +1,122 @@
+package redis_test
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"runtime"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/redis"
+)
+
+// largeReplica has collections of n elements, a few long elements, and strings of up to so many MiB.
+func largeReplica(t testing.TB, n, longMiB int) *replica {
+	r := newReplica(t)
+	must := func(args [][]byte) {
+		if result := r.run(kv.DoOp(args)); result.Code != kv.OK {
+			t.Fatalf("%s: %s", args[0], result.Value)
+		}
+	}
+	for from := 0; from < n; from += 1000 {
+		var singles, pairs [][]byte
+		for i := from; i < from+1000; i++ {
+			number := fmt.Append(nil, i)
+			singles, pairs = append(singles, number), append(pairs, number, number)
+		}
+		must(append(split("RPUSH list"), singles...))
+		must(append(split("RPUSH same"), slices.Repeat(split("a"), 1000)...))
+		must(append(split("SADD set"), singles...))
+		must(append(split("HSET hash"), pairs...))
+		must(append(split("ZADD zset"), pairs...))
+		if from < 20_000 {
+			must(append(split("SADD medium"), singles...))
+		}
+	}
+	must(append(split("SADD wide"), make([]byte, 1<<20)))
+	must(append(split("RPUSH widelist"), make([]byte, 1<<20)))
+	must(split("SETBIT short 8000000 1"))
+	for size := 8; size <= longMiB; size += 8 {
+		must(split(fmt.Sprintf("SETBIT long %d 1", size<<23-1)))
+	}
+	random, text := rand.New(rand.NewPCG(1, 1)), make([]byte, 2000)
+	for i := range text {
+		text[i] = "ab"[random.IntN(2)]
+	}
+	must(append(split("MSET text"), text))
+	return r
+}
+
+func TestExtremesAreRefusedBeforeTheWork(t *testing.T) {
+	r := largeReplica(t, 1000, 40)
+	for command, want := range map[string]string{
+		"SRANDMEMBER set -9223372036854775807":            redis.TooMuchWork,
+		"HRANDFIELD hash -4611686018427387903 WITHVALUES": redis.TooMuchWork,
+		"ZRANDMEMBER zset -1000000":                       redis.TooMuchWork,
+		"SSCAN wide 0 MATCH *" + strings.Repeat("?", 999): redis.TooMuchWork,
+		"LCS short short":                                 redis.TooMuchWork,
+		"LCS absent long":                                 redis.TooMuchWork,
+		"BITOP OR out long long":                          redis.TooMuchWork,
+		"GETEX long":                                      redis.ReplyTooLong,
+		"INCRBYFLOAT long 1":                              redis.NotAFloat,
+		"INCRBYFLOAT out 1e999999999":                     redis.NotAFloat,
+		"INCRBYFLOAT out 0x1p-999999999":                  redis.NotAFloat,
+		"BITFIELD out SET u8 0 1 SET u8 #99999999 1":      "ERR not done",
+		"LMPOP 9223372036854775807 list LEFT":             redis.SyntaxError,
+	} {
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		got := r.watch(split(command))
+		runtime.ReadMemStats(&after)
+		allocated := after.TotalAlloc - before.TotalAlloc
+		if !strings.HasPrefix(got, "-"+want) || strings.Contains(got, "; changes") || allocated > 512<<10 {
+			t.Errorf("%.50s: %.200s, with %d bytes allocated", command, got, allocated)
+		}
+	}
+	if got := r.do("SRANDMEMBER wide -10000"); got != "-"+redis.ReplyTooLong {
+		t.Errorf("a reply of 10 GiB: %.200s", got)
+	}
+}
+
+// BenchmarkBudget measures how long one entry can hold a replica: a transaction repeats a command until the
+// budget ends or it has as many as are allowed, and is undone. Each % is another number below a million.
+func BenchmarkBudget(b *testing.B) {
+	const elements = 1_000_000
+	r, random := largeReplica(b, elements, 512), rand.New(rand.NewPCG(1, 1))
+	many := func(args string) string { return strings.Repeat(" "+args, 100) }
+	for _, command := range []string{
+		"RPUSH list" + many("%"), "LSET list % a", "LRANGE same 0 -1", "RPOP list 1000", "LPOS list a RANK -1",
+		"LREM same 1000 a", "RPOPLPUSH widelist widelist", "BLPOP" + many("% %") + " 1e-4000",
+		"HSET hash" + many("% a"), "HDEL hash" + many("%"), "HMGET hash" + many("% %"), "HGETALL hash",
+		"HRANDFIELD hash 10000", "HSCAN hash 0 COUNT 100000 MATCH *a",
+		"SADD set" + many("a%"), "SPOP set 1000", "SRANDMEMBER wide -100", "SSCAN wide 0 MATCH *??????a",
+		"SINTERCARD 2 set set", "SINTERCARD 2 medium set", "SUNION set", "SUNIONSTORE out medium", "SDIFFSTORE out wide",
+		"ZADD zset" + many("% %"), "ZADD out" + many("5e-324 a"), "ZREM zset" + many("%"), "ZRANGE zset 0 9999 WITHSCORES",
+		"ZUNIONSTORE out 1 medium", "ZPOPMIN zset 1000",
+		"SORT medium", "MSET" + many("% a"), "COPY long %", "EXPIRE long 1%", "LCS text text",
+		"INCRBYFLOAT % 1e4900", "INCRBYFLOAT % 0." + strings.Repeat("1428", 1000), "INCRBYFLOAT % 1e-35000",
+		"SETBIT short % 1", "SETBIT long % 1", "BITFIELD out" + strings.Repeat(" INCRBY i64 1 1", 50),
+		"BITCOUNT long", "BITOP NOT out short",
+	} {
+		b.Run(fmt.Sprintf("%.24s", command), func(b *testing.B) {
+			ops, template := []kv.Op{{Kind: kv.Begin}}, split(command)
+			for len(ops) < kv.MaxOps-1 {
+				args := slices.Clone(template)
+				for i, arg := range args {
+					if prefix, ok := strings.CutSuffix(string(arg), "%"); ok {
+						args[i] = fmt.Append([]byte(prefix), random.IntN(elements))
+					}
+				}
+				ops = append(ops, kv.DoOp(args))
+			}
+			ops = append(ops, kv.Op{Kind: kv.Require, Key: []byte("absent"), Version: 1})
+			steps := r.store.Steps()
+			for b.Loop() {
+				r.apply(ops...)
+			}
+			b.ReportMetric(float64(r.store.Steps()-steps)/float64(b.N), "steps/op")
+		})
+	}
+}
