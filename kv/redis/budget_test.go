@@ -80,16 +80,30 @@ func TestExtremesAreRefusedBeforeTheWork(t *testing.T) {
 	}
 }
 
+// A new collection can be filled with about as many arguments as the server takes.
+func TestBulkCommandsFitTheBudget(t *testing.T) {
+	r := newReplica(t)
+	for command, n := range map[string]int{"RPUSH list": 65534, "SADD set": 65534, "HSET hash": 65534, "ZADD zset": 60000} {
+		args := split(command)
+		for i := range n {
+			args = append(args, fmt.Append(nil, i))
+		}
+		if result := r.run(kv.DoOp(args)); result.Code != kv.OK {
+			t.Errorf("%s with %d arguments: %s", command, n, result.Value)
+		}
+	}
+}
+
 // BenchmarkBudget measures how long one entry can hold a replica: a transaction repeats a command until the
 // budget ends or it has as many as are allowed, and is undone. Each % is another number below a million.
 func BenchmarkBudget(b *testing.B) {
 	const elements = 1_000_000
 	r, random := largeReplica(b, elements, 512), rand.New(rand.NewPCG(1, 1))
-	many := func(args string) string { return strings.Repeat(" "+args, 100) }
+	many := func(args string) string { return strings.Repeat(" "+args, 25) }
 	for _, command := range []string{
 		"RPUSH list" + many("%"), "LSET list % a", "LRANGE same 0 -1", "RPOP list 1000", "LPOS list a RANK -1",
-		"LREM same 1000 a", "RPOPLPUSH widelist widelist", "BLPOP" + many("% %") + " 1e-4000",
-		"HSET hash" + many("% a"), "HDEL hash" + many("%"), "HMGET hash" + many("% %"), "HGETALL hash",
+		"LREM same 1000 a", "RPOPLPUSH widelist widelist", "BLPOP a 1e-4000",
+		"HSET hash" + many("% a"), "HDEL hash" + many("%"), "HMGET hash" + many("%"), "HGETALL hash",
 		"HRANDFIELD hash 10000", "HSCAN hash 0 COUNT 100000 MATCH *a",
 		"SADD set" + many("a%"), "SPOP set 1000", "SRANDMEMBER wide -100", "SSCAN wide 0 MATCH *??????a",
 		"SINTERCARD 2 set set", "SINTERCARD 2 medium set", "SUNION set", "SUNIONSTORE out medium", "SDIFFSTORE out wide",
@@ -97,7 +111,7 @@ func BenchmarkBudget(b *testing.B) {
 		"ZUNIONSTORE out 1 medium", "ZPOPMIN zset 1000",
 		"SORT medium", "MSET" + many("% a"), "COPY long %", "EXPIRE long 1%", "LCS text text",
 		"INCRBYFLOAT % 1e4900", "INCRBYFLOAT % 0." + strings.Repeat("1428", 1000), "INCRBYFLOAT % 1e-35000",
-		"SETBIT short % 1", "SETBIT long % 1", "BITFIELD out" + strings.Repeat(" INCRBY i64 1 1", 50),
+		"SETBIT short % 1", "SETBIT long % 1", "BITFIELD out" + many("INCRBY i64 1 1"),
 		"BITCOUNT long", "BITOP NOT out short",
 	} {
 		b.Run(fmt.Sprintf("%.24s", command), func(b *testing.B) {

@@ -57,11 +57,16 @@ type Env struct {
 // MaxSteps is the budget of an entry. A step is about the work of passing one element.
 const MaxSteps = 1 << 22
 
-// What other work costs.
+// What other work costs. BenchmarkBudget shows the time that results.
 const (
-	lookupSteps  = 8  // to find an element
-	updateSteps  = 16 // to add, change or remove one
+	lookupSteps  = 16 // to find an element
+	updateSteps  = 48 // to add, change or remove one
 	bytesPerStep = 64 // to copy, hash or compare
+
+	// A hash, set or sorted set of more elements does not fit the caches of a processor. Lookups and updates
+	// cost several times as much in a command that has found one.
+	cachedElements = 100_000
+	uncachedFactor = 3
 )
 
 // An Outcome says how a command ended.
@@ -125,6 +130,7 @@ type call struct {
 	out     *reply.Writer
 
 	replyEnd   int  // the length that out may reach
+	uncached   bool // see cachedElements
 	wouldBlock bool // set by a blocking command that has found nothing
 }
 
@@ -193,6 +199,9 @@ func find[T any](c *call, key []byte) *T {
 	}
 	found, ok := any(v.Collection).(*T)
 	c.require(ok, WrongType)
+	if v.Collection.Len() > cachedElements && v.Collection.Type() != collection.ListType {
+		c.uncached = true
+	}
 	return found
 }
 

@@ -37,12 +37,24 @@ func (c *call) chargeEach(n, steps int) {
 }
 
 // chargeLookup and chargeUpdate charge for one element of so many bytes.
-func (c *call) chargeLookup(bytes int) { c.charge(lookupSteps + bytes/bytesPerStep) }
-func (c *call) chargeUpdate(bytes int) { c.charge(updateSteps + 2*bytes/bytesPerStep) }
+func (c *call) chargeLookup(bytes int) { c.charge(c.scaled(lookupSteps) + bytes/bytesPerStep) }
+func (c *call) chargeUpdate(bytes int) { c.charge(c.scaled(updateSteps) + 2*bytes/bytesPerStep) }
+
+// scaled returns the cost of work at a random place of the collections that the command has found.
+func (c *call) scaled(steps int) int {
+	if c.uncached {
+		return uncachedFactor * steps
+	}
+	return steps
+}
 
 // replyElement writes one of the many strings of a reply.
 func (c *call) replyElement(s string) {
 	c.charge(1)
+	const framingBytes = 16
+	if buf := c.out.Buf; cap(buf)-len(buf) < framingBytes+len(s) {
+		c.out.Buf = slices.Grow(buf, len(buf)) // append grows by a quarter, and would copy a long reply five times
+	}
 	c.out.Text(s)
 }
 
@@ -64,7 +76,9 @@ func deleteNames[T any, P named[T]](c *call) {
 	rest := P(old.Clone())
 	for _, name := range c.args[2:] {
 		c.chargeUpdate(len(name))
-		rest.Delete(name)
+		if rest.Delete(name) && rest.Type() == collection.SortedSetType {
+			c.chargeUpdate(len(name)) // it was held by score, too
+		}
 	}
 	if rest.Len() < old.Len() {
 		c.keys.SetCollection(c.args[1], rest)
@@ -198,7 +212,7 @@ func (c *call) sample(n int, count int64) []int {
 		return nil
 	}
 	size := int(min(max(-count, min(count, int64(n))), math.MaxInt))
-	c.chargeEach(size, lookupSteps)
+	c.chargeEach(size, c.scaled(lookupSteps))
 	positions := make([]int, size)
 	moved := map[int]int{} // a Fisher-Yates shuffle that stores only what differs: place i holds i+moved[i]
 	for i := range positions {

@@ -112,7 +112,7 @@ func spop(c *call) {
 	case counted:
 		c.out.Set(count)
 	}
-	c.chargeEach(count, updateSteps)
+	c.chargeEach(count, c.scaled(updateSteps))
 	for range count {
 		i := c.random(set.Len())
 		member, _ := set.At(i)
@@ -184,7 +184,11 @@ func (c *call) filterSet(set *collection.Set, others []*collection.Set, shared b
 	return func(yield func(string) bool) {
 		var name []byte
 		rulesOut := func(other *collection.Set) bool {
-			c.chargeLookup(len(name))
+			steps := lookupSteps // sets have one order, so in one of similar size each lookup is near the last
+			if other.Len()/8 > set.Len() {
+				steps = c.scaled(steps)
+			}
+			c.charge(steps + len(name)/bytesPerStep)
 			return other.Has(name) != shared
 		}
 		for member := range set.Elements(0) {
@@ -202,7 +206,7 @@ func inAny(c *call, sets []*collection.Set) iter.Seq[string] {
 		seen := map[string]bool{}
 		for _, set := range sets {
 			for member := range set.Elements(0) {
-				c.chargeLookup(len(member))
+				c.charge(lookupSteps + len(member)/bytesPerStep)
 				if !seen[member] && !yield(member) {
 					return
 				}

@@ -32,8 +32,9 @@ func (c *call) substring(key []byte, from, to int) []byte {
 
 // replaceString stores a string without the expiry of what was there.
 func (c *call) replaceString(key, value []byte) {
-	c.chargeUpdate(len(key) + len(value))
+	c.charge(updateSteps)
 	c.keys.Delete(key)
+	c.chargeUpdate(len(key) + len(value))
 	c.keys.SetString(key, value)
 }
 
