@@ -66,6 +66,7 @@ var (
 	replicas        = newDesc("replicas", "Replicas on this node.", "state")
 	replicaLag      = newDesc("replica_lag_entries", "Entries that are committed and not applied yet, at the replica with most of them.")
 	leaderChanges   = newDesc("leader_changes_total", "How often a replica of this node was seen with another leader than before.")
+	dataBytes       = newDesc("data_bytes", "Estimated memory of the keys and values of the replicas on this node.")
 	partitionKeys   = newDesc("partition_keys", "Keys of a partition, told by its leader only.", "partition")
 	partitionLog    = newDesc("partition_log_bytes", "Bytes of the log of a partition in memory, told by its leader only.", "partition")
 	commands        = newDesc("commands_total", "Commands of Redis clients.")
@@ -82,7 +83,7 @@ var (
 	members         = newDesc("members", "Members of the cluster.", "state")
 	moves           = newDesc("moves", "Groups that are moving to other nodes.")
 	underReplicated = newDesc("partitions_under_replicated", "Partitions with fewer replicas on nodes that are up than the replication factor in force.")
-	allMetrics      = []*prometheus.Desc{buildInfo, readyNow, warning, replicas, replicaLag, leaderChanges, partitionKeys,
+	allMetrics      = []*prometheus.Desc{buildInfo, readyNow, warning, replicas, replicaLag, leaderChanges, dataBytes, partitionKeys,
 		partitionLog, commands, connections, refused, dropped, sentBytes, receivedBytes, peerUp, diskFree, diskSize, expiry,
 		mapEpoch, members, moves, underReplicated}
 )
@@ -143,9 +144,10 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 // collectReplicas tells of the replicas, and what needs attention.
 func (c collector) collectReplicas(s *State, gauge func(*prometheus.Desc, float64, ...string)) {
 	states := map[string]int{"leader": 0, "follower": 0, "candidate": 0, "damaged": 0, "stopped": 0}
-	leaderless, lag := 0, raft.Index(0)
+	leaderless, lag, memory := 0, raft.Index(0), uint64(0)
 	for _, r := range s.Replicas {
 		states[stateOf(r.Stopped != "", r.Raft)]++
+		memory += r.Summary.MemoryBytes
 		lag = max(lag, r.Raft.Commit-min(r.Raft.Delivered, r.Raft.Commit))
 		if r.Raft.Leader == raft.None && countsOn(s.Map, wire.Partition(r.Group), s.NodeStatus) {
 			leaderless++
@@ -159,6 +161,7 @@ func (c collector) collectReplicas(s *State, gauge func(*prometheus.Desc, float6
 	for state, n := range states { // any order: the library sorts them
 		gauge(replicas, float64(n), state)
 	}
+	gauge(dataBytes, float64(memory))
 	gauge(replicaLag, float64(lag))
 	for _, w := range []struct {
 		code string

@@ -142,9 +142,7 @@ func evaluate(r *request) {
 		r.block(op)
 		return
 	}
-	if !r.spec.Is(redis.Fast | redis.Short) {
-		r.weight = max(r.weight, slowWeight)
-	}
+	r.slow = !r.spec.Is(redis.Fast | redis.Short)
 	r.replyWith(op, renderEncoded)
 }
 

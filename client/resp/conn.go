@@ -19,13 +19,14 @@ import (
 // writes the replies, in replyWriter.run. Between them is a queue. Unless told otherwise the
 // fields belong to the first.
 type conn struct {
-	server  *Server
-	socket  net.Conn
-	id      uint64
-	created time.Time
-	parser  *parser
-	queue   queue
-	replies replyWriter
+	server   *Server
+	socket   net.Conn
+	id       uint64
+	created  time.Time
+	parser   *parser
+	queue    queue
+	throttle throttle
+	replies  replyWriter
 
 	pipeline      pipeline
 	options       clientOptions
@@ -74,9 +75,10 @@ func newConn(s *Server, socket net.Conn) *conn {
 	}
 	c.lastActive.Store(c.created.UnixNano())
 	c.queued.Store(-1)
-	c.queue.init(s.config, &s.inFlight, &s.resultBytes)
+	c.queue.init(s.config, &s.inFlight)
+	c.throttle.init(s)
 	c.queue.onStuck = c.replies.handOver
-	c.replies.server, c.replies.socket, c.replies.queue = s, socket, &c.queue
+	c.replies.server, c.replies.socket, c.replies.queue, c.replies.throttle = s, socket, &c.queue, &c.throttle
 	return c
 }
 
@@ -93,6 +95,7 @@ func (c *conn) serve() {
 	c.replies.running.Wait()
 	c.replies.releaseBacklog()
 	c.queue.releaseShared()
+	c.throttle.close()
 	c.releaseIncoming(0)
 }
 
@@ -267,6 +270,7 @@ func (c *conn) execute(spec *command, args [][]byte) {
 	}
 	r.args = nil
 	r.bytes += len(r.out.Buf)
+	r.weight = c.throttle.weigh(r)
 	o := &c.options
 	r.noReply = o.noReplies || o.skipReplies > 0
 	o.skipReplies = max(0, o.skipReplies-1)

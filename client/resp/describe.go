@@ -163,7 +163,7 @@ func (c *command) flagNames() (names []string) {
 			names = append(names, f.name)
 		}
 	}
-	if c.Keys.CountAt > 0 {
+	if c.Keys.CountAt > 0 || c.Keys.Store {
 		names = append(names, "movablekeys")
 	}
 	return names
@@ -192,25 +192,33 @@ func (r *request) encodeKeySpecs(c *command) {
 	if c.Is(redis.Write) {
 		access = "RW"
 	}
-	beginAt := func(index int) {
+	begin := func(kind string, names []string, values ...int) {
 		w.Map(3)
 		w.Text("flags")
 		r.encodeNames([]string{access})
 		w.Text("begin_search")
-		r.encodeKeySpec("index", []string{"index"}, []int{index})
+		r.encodeKeySpec(kind, names, values)
 		w.Text("find_keys")
 	}
-	w.Array(min(keys.First, 1) + min(keys.CountAt, 1))
+	specs := min(keys.First, 1) + min(keys.CountAt, 1)
+	if keys.Store {
+		specs++
+	}
+	w.Array(specs)
 	if keys.First > 0 {
 		if keys.Last > 0 {
 			keys.Last -= keys.First // counted from the first key
 		}
-		beginAt(keys.First)
+		begin("index", []string{"index"}, keys.First)
 		r.encodeKeySpec("range", []string{"lastkey", "keystep", "limit"}, []int{keys.Last, keys.Step, 0})
 	}
 	if keys.CountAt > 0 {
-		beginAt(keys.CountAt)
+		begin("index", []string{"index"}, keys.CountAt)
 		r.encodeKeySpec("keynum", []string{"keynumidx", "firstkey", "keystep"}, []int{0, 1, 1})
+	}
+	if keys.Store { // clients have to ask COMMAND GETKEYS
+		begin("unknown", nil)
+		r.encodeKeySpec("unknown", nil, nil)
 	}
 }
 

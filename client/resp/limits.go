@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/redis"
 )
 
 // What one connection may ask for. What goes beyond a limit is answered with an
@@ -54,10 +55,12 @@ const (
 	argumentBytes  = 256      // what an argument costs while it is in flight, beside its bytes
 )
 
-// How long a result is, and how much work, shows only when it is there.
+// The limits of a throttle.
 const (
-	// slowWeight is for how many commands in flight one counts whose work grows with a collection.
-	slowWeight      = 32
+	// How many slow commands a connection has in flight at first, and at most.
+	firstSlowCommands, maxSlowCommands = 4, 32
+	// stepsInFlight is the work that they are expected to be together: some milliseconds.
+	stepsInFlight   = redis.MaxSteps / 16
 	longResultBytes = 16 << 10 // shorter results of a call are not counted
 	ownResultBytes  = 4 << 20  // what a connection may hold of long results whatever others have
 )

@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"fmt"
 	"io"
-	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -241,11 +240,20 @@ func TestResultsThatWaitAreBounded(t *testing.T) {
 	}
 }
 
-func TestFewSlowCommandsAreInFlight(t *testing.T) {
-	f := newFake()
-	_, address := start(t, Config{Store: f, MaxInFlight: 4 * slowWeight})
-	exchange(t, address, strings.Repeat("SINTER a a\n", 100))
-	if most := slices.Max(f.batchesSoFar()); most != 4 {
-		t.Errorf("%d were submitted together, want 4", most)
+func TestExpensiveCommandsRunOneByOne(t *testing.T) {
+	for command, want := range map[string]int{"LRANGE short 0 -1": maxSlowCommands, "GET huge": 1} {
+		f := newFake()
+		_, address := start(t, Config{Store: f, MaxInFlightBytes: 100_000})
+		c := talk{t: t, socket: dial(t, address)}
+		c.say("SETRANGE long 1000 x")
+		c.say("SETRANGE huge 100000 x")
+		for range 3 * want { // from which it learns
+			c.say(command)
+		}
+		before := len(f.batchesSoFar())
+		c.say(strings.Repeat(command+"\n", 2*want))
+		if got := f.batchesSoFar()[before]; got < want-1 || got > want { // the last may still count
+			t.Errorf("%s: %d were submitted together, want %d", command, got, want)
+		}
 	}
 }

@@ -14,18 +14,12 @@ type queue struct {
 	shared             *budget // of all connections, for what one holds beyond ownBytes
 	maxSharedBytes     int
 
-	allResultBytes *atomic.Int64 // resultBytes of all connections
-	maxResultBytes int
-	// replyWeight is the weight of a request whose reply is as long as the last ones were.
-	replyWeight atomic.Int64
-
 	mu          sync.Mutex
 	room        sync.Cond // for the reader
 	waiting     []*request
 	count       int  // weight of the requests that are not answered, those included that the writer holds
 	bytes       int  // of their arguments, and of those that are about to be pushed
 	sharedBytes int  // taken from shared, or asked of it
-	resultBytes int  // of long results that are not encoded yet
 	idle        bool // the writer found nothing and sleeps
 	closed      bool // nothing more will be pushed
 
@@ -42,8 +36,7 @@ type queue struct {
 	readerWaits atomic.Bool
 }
 
-func (q *queue) init(c Config, shared *budget, allResultBytes *atomic.Int64) {
-	q.allResultBytes, q.maxResultBytes = allResultBytes, c.MaxResultBytes
+func (q *queue) init(c Config, shared *budget) {
 	q.maxCount, q.maxBytes = c.MaxInFlight, c.MaxInFlightBytes
 	q.shared, q.maxSharedBytes = shared, c.MaxTotalInFlightBytes
 	q.abandoned = make(chan struct{})
@@ -203,34 +196,6 @@ func (q *queue) answered(count, bytes int) {
 	}
 }
 
-// noteReplies tells how long replies are at present. Fewer commands are let in while they are long.
-func (q *queue) noteReplies(averageBytes int) {
-	q.replyWeight.Store(int64(averageBytes) * int64(q.maxCount) / int64(q.maxBytes))
-}
-
-// releaseResults says that what holdResults has counted is encoded.
-func (q *queue) releaseResults(bytes int) {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	q.resultBytes -= bytes
-	q.allResultBytes.Add(int64(-bytes))
-}
-
-// holdResults counts long results of r until they are encoded. It reports false if they have to be
-// dropped: their length was not known when they were asked for, and the store, which calls it, cannot wait.
-func (q *queue) holdResults(r *request, bytes int) bool {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	tooMany := q.resultBytes > q.maxResultBytes/2 || q.allResultBytes.Load() > int64(q.maxResultBytes)
-	if q.broken.Load() || tooMany && q.resultBytes > ownResultBytes {
-		return false
-	}
-	r.resultBytes += bytes
-	q.resultBytes += bytes
-	q.allResultBytes.Add(int64(bytes))
-	return true
-}
-
 // The writer is woken by these.
 
 func (q *queue) wakeWhenDone(r *request) {
@@ -271,5 +236,4 @@ func (q *queue) abandon() {
 func (q *queue) releaseShared() {
 	q.shared.release(int64(q.sharedBytes))
 	q.sharedBytes = 0
-	q.releaseResults(q.resultBytes) // the queue is broken, so they do not grow
 }

@@ -22,6 +22,7 @@ type replyWriter struct {
 	server       *Server
 	socket       net.Conn
 	queue        *queue
+	throttle     *throttle
 	shuttingDown atomic.Bool // the connection ends behind what has been received
 	running      sync.WaitGroup
 
@@ -129,9 +130,7 @@ func (w *replyWriter) encodeReplies() (out output, more bool) {
 				}
 			}
 		}
-		if r.resultBytes > 0 {
-			w.queue.releaseResults(r.resultBytes)
-		}
+		w.throttle.encoded(r)
 		out.commands++
 		out.weight += r.weight
 		out.bytes += r.bytes
@@ -149,7 +148,7 @@ func (w *replyWriter) encodeReplies() (out output, more bool) {
 	if misses > 0 {
 		w.server.misses.Add(uint64(misses))
 	}
-	w.queue.noteReplies(len(w.encoder.Buf) / out.commands)
+	w.throttle.replyBytes.Store(int64(len(w.encoder.Buf) / out.commands))
 	out.buf, w.encoder.Buf = w.encoder.Buf, nil
 	return out, more
 }

@@ -33,7 +33,8 @@ type request struct {
 	pending     atomic.Int32 // calls that are not done
 	bytes       int          // of the arguments, and of out
 	weight      int          // for how many commands in flight it counts
-	resultBytes int          // see queue.holdResults
+	resultBytes int          // that the throttle holds for it
+	slow        bool         // its work grows with a collection
 	alone       bool         // no other command waits behind it
 	closeAfter  bool         // the connection closes behind the reply
 	mayBeLong   bool         // the reply is one value, which may have to be read in parts
@@ -67,7 +68,7 @@ func newRequest(c *conn, spec *command, args [][]byte) *request {
 	r := requestPool.Get().(*request)
 	r.conn, r.spec, r.args = c, spec, args
 	r.out.RESP3 = c.options.resp3
-	r.weight = max(1, int(c.queue.replyWeight.Load()))
+	r.weight = 1
 	return r
 }
 
@@ -152,24 +153,6 @@ func (r *request) addCall(call *client.Call) {
 	call.Stream, call.Done = r.conn.id, r.onDone
 	r.calls = append(r.calls, call)
 	r.pending.Add(1)
-}
-
-var errUnread = errors.New("its reply was dropped, because too many long ones wait for this client")
-
-// limitResults replaces the results of a call by an error if there is no memory for them.
-func (r *request) limitResults(call *client.Call) {
-	bytes := 0
-	for i := range call.Results {
-		bytes += len(call.Results[i].Value)
-	}
-	if bytes < longResultBytes || r.conn.queue.holdResults(r, bytes) {
-		return
-	}
-	failure := &client.Error{Code: client.Overloaded, Err: errUnread}
-	if (kv.Command{Ops: call.Ops}).IsWrite() {
-		failure.Code = client.Unknown
-	}
-	call.Results, call.Err = nil, failure
 }
 
 // callDone counts one call as done. It is called by the store and does not block; the

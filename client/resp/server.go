@@ -23,7 +23,7 @@
 // connection are one stream of the client: those that share a key take effect in
 // the order they were sent. Writes that arrive together for one partition travel as
 // one call. Commands that look at more than some keys (DBSIZE, SCAN,
-// KEYS, INFO) wait for those before them, and those behind them wait.
+// FLUSHALL, INFO) wait for those before them, and those behind them wait.
 //
 // What a connection may have in flight is limited in number and bytes. Beyond the
 // limit it is not read from, so TCP slows the client down. For a client that writes
@@ -33,6 +33,9 @@
 // that are not complete: a connection asks for its share when a length is announced, and
 // a command that gets none in time is answered OVERLOADED while its bytes are dropped.
 // No memory is used for a length that is only announced.
+//
+// Commands count for more while their replies are long, or their work is much (see throttle).
+// A blocking command holds up those behind it on its connection, and no others (see blocking.go).
 //
 // A value that is too long for one reply of a store is read in parts by the writer of
 // the connection, which sends it only if all parts are of one version. So a connection
@@ -184,7 +187,7 @@ type Server struct {
 	inFlight      budget // for commands
 	longValues    budget
 	unreadReplies budget
-	resultBytes   atomic.Int64 // see queue.holdResults
+	resultBytes   atomic.Int64 // of all throttles
 
 	lastID   atomic.Uint64 // of connections
 	blocked  atomic.Int64  // connections that wait for an element

@@ -219,9 +219,7 @@ func exec(r *request) {
 		return
 	}
 	r.tx, r.location, r.bytes = t, t.location, r.bytes+t.bytes
-	for _, part := range t.commands {
-		r.weight = max(r.weight, part.weight)
-	}
+	r.slow = slices.ContainsFunc(t.commands, func(part *request) bool { return part.slow })
 	if len(ops) > 0 && !t.barrier {
 		r.replyWithAll(ops, renderExec)
 		return

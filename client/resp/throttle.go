@@ -1,0 +1,123 @@
+package resp
+
+import (
+	"errors"
+	"sync"
+	"sync/atomic"
+
+	"github.com/understudy-kv/understudy/client"
+	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/redis"
+)
+
+// A throttle keeps one connection from taking the time of a leader, or the memory of its node.
+//
+// What a command costs shows only in its result: an LRANGE of 30 bytes may return 18 MiB. So the
+// next commands are expected to cost what the last ones did, and each gets a weight: for how many
+// of [Config.MaxInFlight] it counts. Expensive commands then run one by one, and those of other
+// clients run between them. Where the expectation is wrong, there is a limit for the results that
+// wait to be encoded.
+type throttle struct {
+	server *Server
+
+	// What is expected: set by the writer of the connection, used by the reader.
+	replyBytes atomic.Int64
+	steps      atomic.Int64 // of a slow command
+
+	mu          sync.Mutex
+	resultBytes int
+	closed      bool
+}
+
+func (t *throttle) init(s *Server) {
+	t.server = s
+	t.steps.Store(stepsInFlight / firstSlowCommands)
+}
+
+// weigh returns the weight of a request: the share of what may be in flight that it is expected to take.
+func (t *throttle) weigh(r *request) int {
+	config, weight := &t.server.config, int64(1)
+	if bytes := t.replyBytes.Load(); bytes >= longResultBytes {
+		weight = max(weight, bytes*int64(config.MaxInFlight)/int64(config.MaxInFlightBytes))
+	}
+	if r.slow {
+		weight = max(weight, t.steps.Load()*int64(config.MaxInFlight)/stepsInFlight)
+	}
+	return int(weight)
+}
+
+// encoded takes note of a request whose reply is encoded. The expected work rises at once, and
+// falls slowly.
+func (t *throttle) encoded(r *request) {
+	if r.resultBytes > 0 {
+		t.mu.Lock()
+		t.add(-r.resultBytes)
+		t.mu.Unlock()
+	}
+	if r.slow {
+		t.steps.Store(max(min(r.steps(), stepsInFlight), t.steps.Load()*31/32, stepsInFlight/maxSlowCommands))
+	}
+}
+
+// steps returns how much work a request was, or may have been.
+func (r *request) steps() (steps int64) {
+	if r.call.Err != nil {
+		return redis.MaxSteps
+	}
+	for i := range r.call.Results {
+		switch result := &r.call.Results[i]; {
+		case result.Code == kv.TooLarge:
+			return redis.MaxSteps
+		case r.call.Ops[i].Kind == kv.Do:
+			steps += result.Number
+		}
+	}
+	return steps
+}
+
+var errUnread = errors.New("its reply was dropped, because too many long ones wait for this client")
+
+// limitResults replaces the results of a call by an error if there is no memory for them. The store
+// calls it, and cannot wait.
+func (r *request) limitResults(call *client.Call) {
+	bytes := 0
+	for i := range call.Results {
+		bytes += len(call.Results[i].Value)
+	}
+	if bytes < longResultBytes || r.conn.throttle.hold(r, bytes) {
+		return
+	}
+	failure := &client.Error{Code: client.Overloaded, Err: errUnread}
+	if (kv.Command{Ops: call.Ops}).IsWrite() {
+		failure.Code = client.Unknown
+	}
+	call.Results, call.Err = nil, failure
+}
+
+// hold counts results of r until they are encoded, unless there are too many.
+func (t *throttle) hold(r *request, bytes int) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	limit := t.server.config.MaxResultBytes
+	tooMany := t.resultBytes > limit/2 || t.server.resultBytes.Load() > int64(limit)
+	if t.closed || tooMany && t.resultBytes > ownResultBytes {
+		return false
+	}
+	r.resultBytes += bytes
+	t.add(bytes)
+	return true
+}
+
+// close says that no more replies are encoded.
+func (t *throttle) close() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.closed = true
+	t.add(-t.resultBytes)
+}
+
+// add counts bytes of results. The caller holds the lock.
+func (t *throttle) add(bytes int) {
+	t.resultBytes += bytes
+	t.server.resultBytes.Add(int64(bytes))
+}
