@@ -111,7 +111,7 @@ func (c *redisConn) skipReply() error {
 	return c.refusal(line)
 }
 
-// ask sends a command whose reply is a string or a short list of them, and returns the last.
+// ask sends a command whose reply is a string, an integer or a short list of them, and returns the last.
 func (c *redisConn) ask(command string) (string, error) {
 	_ = c.SetDeadline(time.Now().Add(replyTimeout)) // if it fails, so does the write
 	if _, err := c.Write(appendCommand(nil, bytes.Fields([]byte(command))...)); err != nil {
@@ -127,6 +127,8 @@ func (c *redisConn) ask(command string) (string, error) {
 		switch {
 		case err == nil && line[0] == '*' && read == 0 && n <= maxTexts:
 			lines += n
+		case err == nil && line[0] == ':':
+			text = strconv.AppendInt(nil, int64(n), 10)
 		case err == nil && line[0] == '$' && n >= 0 && n <= maxTextBytes:
 			text = make([]byte, n+len("\r\n"))
 			if _, err := io.ReadFull(c.replies, text); err != nil {

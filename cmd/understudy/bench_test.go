@@ -141,6 +141,13 @@ func TestBenchReclaim(t *testing.T) {
 	}
 }
 
+func TestBenchMemory(t *testing.T) {
+	rows := jsonLines[memoryRow](t, benchmark(t, "memory", "--types", "hash", "--elements", "500", "--sizes", "250", "--json"))
+	if len(rows) != 1 || rows[0].Type != "hash" || rows[0].Usage < 14+8 || rows[0].Usage > 50 {
+		t.Errorf("%+v", rows)
+	}
+}
+
 // The exit code says that no operation failed.
 func TestBenchRolling(t *testing.T) {
 	out := benchmark(t, "rolling", "--partitions", "4", "--clients", "3", "--pause", "200ms", "--json")
