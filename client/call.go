@@ -34,7 +34,8 @@ type Call struct {
 
 	// Block lets a call whose one operation is a blocking command of Redis, such as BLPOP, wait for as
 	// long as its arguments say, or until [Client.Unblock]. Then its result has the code [kv.Absent] and
-	// no value, and nothing was taken. Timeout limits each attempt to reach a leader, and Stream is ignored.
+	// no value, and nothing was taken. Timeout limits each attempt to reach a leader. Stream keeps no order
+	// with other calls; of those that begin to wait within a millisecond, the lowest is served first.
 	// The keys of a command that has only keys and a timeout may lie in several partitions.
 	Block bool
 	// Parked, if not nil, is called by the actor when such a call has its place in line: at most

@@ -102,7 +102,8 @@ func (ts *tickets) resend(l *list[*ticket], lost func(*ticket) bool) {
 // handleResponse takes what a leader says of a ticket, asked or not.
 func (t *ticket) handleResponse(from actors.NodeID, r message.Response) {
 	w, p := t.waiter, t.partition
-	if w.pop != nil { // all tickets are sent again after it
+	// Tickets are sent again after a pop, except after a Try that is parked, whose answer this may overtake.
+	if w.pop != nil && (t.wait.Step != message.Try || r.Place == 0) {
 		return
 	}
 	switch r.Outcome {

@@ -46,6 +46,18 @@ func TestRefusedPopIsNotRepeatedAfterUnblock(t *testing.T) {
 	}
 }
 
+func TestReadyOvertakesParked(t *testing.T) {
+	s := newHarness(t, ActorConfig{Once: true})
+	s.raiseLevel()
+	s.submit(blpop())
+	try := s.request()
+	s.deliver(1, message.Response{ID: try.Wait.Waiter, Outcome: message.Ready, Place: 1})
+	s.turnDown(try, message.Parked, 1)
+	if q := s.request(); q.Wait.Step != message.Take {
+		t.Errorf("sent %v", q.Request)
+	}
+}
+
 func TestCancelledPopIsUnknown(t *testing.T) {
 	s := newHarness(t, ActorConfig{Once: true})
 	s.raiseLevel()

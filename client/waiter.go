@@ -87,7 +87,7 @@ func (a *Actor) startWaiter(c *Call, tickets []*ticket, timeout time.Duration) {
 	a.waiters.pushBack(&w.link)
 	for _, t := range tickets {
 		t.waiter, t.link.value = w, t
-		t.wait.Waiter = a.requests.add(requestEntry{ticket: t})
+		t.wait.Waiter, t.wait.Rank = a.requests.add(requestEntry{ticket: t}), c.Stream
 		t.partition.tickets.count++
 		a.waiterBytes += message.WaiterBytes(t.wait.Keys)
 	}
@@ -209,8 +209,9 @@ func (t *ticket) popDone(pop *Call) {
 		w.finish(pop.Results, nil)
 		return
 	case pop.Err == errParked: // it has served as a Join
-		t.sentAt = a.now
-		t.moveTo(&t.partition.tickets.sent)
+		if t.sentAt = a.now; !t.ready && t.link.list == nil {
+			t.moveTo(&t.partition.tickets.sent)
+		}
 	case failure != nil && failure.Code != Unavailable:
 		w.finish(nil, failure)
 		return

@@ -49,8 +49,8 @@ var pinned = []struct {
 		"03" + "0801" + "1001" + "38ac02" + "420163",
 	},
 	{
-		message.Request{Wait: &message.Wait{Step: message.Try, Waiter: 2, Keys: []string{"a", ""}, Type: 1, Place: 300, Waiters: 4}},
-		"02" + "4003" + "4802" + "520161" + "5200" + "5801" + "60ac02" + "6804",
+		message.Request{Wait: &message.Wait{Step: message.Try, Waiter: 2, Keys: []string{"a", ""}, Type: 1, Place: 300, Waiters: 4, Rank: 5}},
+		"02" + "4003" + "4802" + "520161" + "5200" + "5801" + "60ac02" + "6804" + "7005",
 	},
 	{message.Response{Outcome: message.Ready, Place: 300, Registration: 2}, "03" + "1007" + "48ac02" + "5002"},
 	{message.StatusRequest{}, "04"},

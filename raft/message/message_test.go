@@ -41,7 +41,7 @@ func fuzz[M encoder](f *testing.F, decode func([]byte) (M, error), seeds ...M) {
 func FuzzDecodeRequest(f *testing.F) {
 	fuzz(f, message.DecodeRequest, message.Request{ID: 1, Read: true, Seen: 300, Body: []byte("ab")},
 		message.Request{ID: 1, Relay: true, Client: &actors.Ref{Node: 300, Name: "client/1"}},
-		message.Request{Wait: &message.Wait{Step: message.Try, Waiter: 2, Keys: []string{"a", ""}, Type: 1, Place: 300, Waiters: 4}})
+		message.Request{Wait: &message.Wait{Step: message.Try, Waiter: 2, Keys: []string{"a", ""}, Type: 1, Place: 300, Waiters: 4, Rank: 5}})
 }
 
 func FuzzDecodeResponse(f *testing.F) {

@@ -20,6 +20,8 @@ type Wait struct {
 	Type uint8
 	// Place is what this leader or an earlier one has told the waiter, or zero.
 	Place uint64
+	// Rank orders waiters that came at one moment, and so share a place: the lowest first.
+	Rank uint64
 	// Waiters is how many the client has in this group, for Renew.
 	Waiters int
 }
@@ -73,7 +75,8 @@ func (w *Wait) appendTo(b []byte) []byte {
 	}
 	b = field.AppendNumber(b, 11, uint64(w.Type))
 	b = field.AppendNumber(b, 12, w.Place)
-	return field.AppendNumber(b, 13, uint64(w.Waiters))
+	b = field.AppendNumber(b, 13, uint64(w.Waiters))
+	return field.AppendNumber(b, 14, w.Rank)
 }
 
 // read takes the current field of a request.
@@ -92,5 +95,7 @@ func (w *Wait) read(d *field.Reader) {
 		w.Place = d.Uint()
 	case 13:
 		w.Waiters = d.Int(math.MaxInt32)
+	case 14:
+		w.Rank = d.Uint()
 	}
 }

@@ -37,7 +37,8 @@ type waiter struct {
 	owner   *registration
 	id      uint64 // as its client calls it
 	place   uint64
-	arrival uint64 // its place, had it come without one
+	rank    uint64
+	arrival uint64 // no two have the same
 	bytes   int
 	lines   []*line // nil when it has left
 	turn    *turn   // or nil
@@ -59,7 +60,7 @@ func (t *turn) ended() bool { return t.waiter.turn != t }
 func (t *turn) awaitsCommand() bool { return t.command == nil && !t.ended() }
 
 func comparePlaces(a, b *waiter) int {
-	return cmp.Or(cmp.Compare(a.place, b.place), cmp.Compare(a.arrival, b.arrival))
+	return cmp.Or(cmp.Compare(a.place, b.place), cmp.Compare(a.rank, b.rank), cmp.Compare(a.arrival, b.arrival))
 }
 
 func newLines(m Awaitable) lines {

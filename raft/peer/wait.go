@@ -13,6 +13,9 @@ import (
 const (
 	// turnTimeout is how long a waiter has to bring its command, and how long a push waits for waiters.
 	turnTimeout = 500 * time.Millisecond
+	// tieTime is how long newcomers share a place. The order in which a server reads commands that reach its
+	// connections so close together is chance, and often the reverse of that in which they were sent.
+	tieTime = time.Millisecond
 	// rejoinTime is how long a new leader gives no turns, so that the waiters of the last one can
 	// take their places again.
 	rejoinTime = 500 * time.Millisecond
@@ -35,12 +38,15 @@ type waitlist struct {
 	registrations []*registration
 	byClient      map[actors.Ref]*registration
 	bytes         int
-	// lastNumber is the newest place or registration. Its upper bits are the term, so that the places
-	// of earlier leaders come first.
+	// lastNumber is the newest arrival; places and registrations are such numbers. Its upper bits are
+	// the term, so that the places of earlier leaders come first.
 	lastNumber uint64
+	place      uint64 // of newcomers
+	placeUntil time.Duration
 	nextSweep  time.Duration
 
-	// A new waiter is told Parked after a linearizable read: a deposed leader may lack elements.
+	// A new waiter is told Parked when its place is given out no more, so that it is not overtaken
+	// afterwards, and after a linearizable read, since a deposed leader may lack elements.
 	// One read is under way for all, under the number waitlistRead.
 	unconfirmed, confirming []*waiter
 
@@ -146,7 +152,7 @@ func (p *Peer) openLines(ctx actors.Context) {
 func (p *Peer) joinLines(ctx actors.Context, q message.Request, c client, w *waiter) {
 	wl := p.waitlist
 	if w == nil {
-		if w = wl.add(c, q.Wait); w == nil {
+		if w = wl.add(c, q.Wait, ctx.Now()); w == nil {
 			p.respond(ctx, c, message.Response{Outcome: message.Overloaded})
 			return
 		}
@@ -170,19 +176,21 @@ func (p *Peer) joinLines(ctx actors.Context, q message.Request, c client, w *wai
 }
 
 // add returns a new waiter that has joined its lines, or nil if there is no room.
-func (wl *waitlist) add(c client, q *message.Wait) *waiter {
+func (wl *waitlist) add(c client, q *message.Wait, now time.Duration) *waiter {
 	bytes := message.WaiterBytes(q.Keys)
 	if wl.bytes+bytes > maxWaiterBytes {
 		return nil
 	}
 	wl.bytes += bytes
-	wl.lastNumber++
+	if wl.lastNumber++; now >= wl.placeUntil {
+		wl.place, wl.placeUntil = wl.lastNumber, now+tieTime
+	}
 	r := wl.byClient[c.origin()]
 	if r == nil {
 		r = &registration{number: wl.lastNumber, client: c, heard: true, waiters: map[uint64]*waiter{}}
 		wl.byClient[c.origin()], wl.registrations = r, append(wl.registrations, r)
 	}
-	w := &waiter{owner: r, id: q.Waiter, place: cmp.Or(q.Place, wl.lastNumber), arrival: wl.lastNumber, bytes: bytes}
+	w := &waiter{owner: r, id: q.Waiter, place: cmp.Or(q.Place, wl.place), rank: q.Rank, arrival: wl.lastNumber, bytes: bytes}
 	r.waiters[w.id] = w
 	wl.join(w, q.Keys, q.Type)
 	return w
@@ -275,8 +283,13 @@ func (p *Peer) proposeTurns(ctx actors.Context) {
 		t.sender.turn = t
 		p.receiveRequest(ctx, *t.command, t.sender)
 	}
-	if len(wl.confirming) == 0 && len(wl.unconfirmed) > 0 {
-		wl.confirming, wl.unconfirmed = wl.unconfirmed, nil
+	if len(wl.confirming) > 0 {
+		return
+	}
+	for len(wl.unconfirmed) > 0 && (wl.unconfirmed[0].place != wl.place || now >= wl.placeUntil) {
+		wl.confirming, wl.unconfirmed = append(wl.confirming, wl.unconfirmed[0]), wl.unconfirmed[1:]
+	}
+	if len(wl.confirming) > 0 {
 		p.input.Reads = append(p.input.Reads, waitlistRead)
 	}
 }
@@ -354,7 +367,7 @@ func (p *Peer) callWaiters(ctx actors.Context) time.Duration {
 	})
 	switch {
 	case len(wl.confirming) == 0 && len(wl.unconfirmed) > 0:
-		return ctx.Now()
+		return min(next, wl.placeUntil)
 	case !wl.open:
 		return min(next, p.leadingSince+rejoinTime)
 	case len(wl.registrations) > 0:

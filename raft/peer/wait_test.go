@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/raft"
@@ -41,13 +42,14 @@ func leadShelf(t *testing.T) *stage {
 }
 
 func waiter(step message.WaitStep, id uint64, keys ...string) message.Request {
-	return message.Request{ID: id, Wait: &message.Wait{Step: step, Waiter: id, Keys: keys, Type: 1}}
+	return message.Request{ID: id, Wait: &message.Wait{Step: step, Waiter: id, Keys: keys, Type: 1, Rank: id}}
 }
 
 // exchange hands over messages, lets the group commit and confirm, and compares the responses.
 func (s *stage) exchange(want string, run ...actors.Message) {
 	s.t.Helper()
 	s.turn(run...)
+	s.pass(time.Millisecond)
 	s.saved()
 	s.obey()
 	if got := strings.Join(strings.Fields(strings.Join(responses(s.take()), " ")), " "); got != want {
@@ -57,10 +59,22 @@ func (s *stage) exchange(want string, run ...actors.Message) {
 
 func TestNewWaiterNeedsAMajority(t *testing.T) {
 	s := leadShelf(t)
-	if s.turn(waiter(message.Join, 1, "k")); len(responses(s.Sent)) > 0 {
+	s.turn(waiter(message.Join, 1, "k"))
+	if s.pass(time.Millisecond); len(responses(s.Sent)) > 0 {
 		t.Errorf("answered %v", responses(s.Sent))
 	}
 	s.exchange("1 Parked")
+}
+
+func TestRankCountsUntilAWaiterIsParked(t *testing.T) {
+	s := leadShelf(t)
+	s.turn(waiter(message.Join, 3, "k"))
+	if s.obey(); len(responses(s.Sent)) > 0 {
+		t.Errorf("answered %v", responses(s.Sent))
+	}
+	s.exchange("3 Parked 2 Parked", waiter(message.Join, 2, "k"))
+	s.exchange("1 Parked", waiter(message.Join, 1, "k"))
+	s.exchange("2 Ready 3 Ready 1 Ready", command(4, "k"), command(5, "k"), command(6, "k"))
 }
 
 func TestDeposedLeaderAnswersWhatItHolds(t *testing.T) {
@@ -84,8 +98,9 @@ func TestWaitersAreLimited(t *testing.T) {
 	keys := slices.Repeat([]string{strings.Repeat("k", 1<<10)}, message.MaxWaitKeys)
 	for id := range uint64(128 << 20 / message.WaiterBytes(keys)) {
 		s.turn(waiter(message.Join, 10+id, keys...))
-		s.obey()
 	}
+	s.pass(time.Millisecond)
+	s.obey()
 	s.take()
 	s.exchange("1 Overloaded 2 Done x@2", waiter(message.Join, 1, keys...), command(2, "x"))
 	s.exchange("3 Parked", waiter(message.Renew, 3)) // which says that the client knows of none
