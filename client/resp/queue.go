@@ -14,6 +14,9 @@ type queue struct {
 	shared             *budget // of all connections, for what one holds beyond ownBytes
 	maxSharedBytes     int
 
+	// count and bytes after the last push, since which they have only fallen. They are the reader's.
+	pushedCount, pushedBytes int
+
 	mu          sync.Mutex
 	room        sync.Cond // for the reader
 	waiting     []*request
@@ -79,6 +82,7 @@ func (q *queue) push(requests []*request, weight int) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.count += weight
+	q.pushedCount, q.pushedBytes = q.count, q.bytes
 	q.waiting = append(q.waiting, requests...)
 	if q.idle {
 		q.idle = false
@@ -88,6 +92,9 @@ func (q *queue) push(requests []*request, weight int) {
 
 // full reports whether so much more is too much to have in flight.
 func (q *queue) full(count, bytes int) bool {
+	if q.pushedCount+count < q.maxCount && q.pushedBytes+bytes < q.maxBytes {
+		return false
+	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return q.count+count >= q.maxCount || q.bytes+bytes >= q.maxBytes
