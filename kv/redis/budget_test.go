@@ -80,6 +80,20 @@ func TestExtremesAreRefusedBeforeTheWork(t *testing.T) {
 	}
 }
 
+func TestCopiesCostTheirSize(t *testing.T) {
+	r := largeReplica(t, 0, 0)
+	var ops []kv.Op
+	for i := range 300 {
+		ops = append(ops, kv.DoOp(split(fmt.Sprint("COPY wide ", i))))
+	}
+	if results := r.apply(ops...); results[250].Code != kv.OK || results[256].Code != kv.TooLarge {
+		t.Errorf("copies of 1 MiB: number 250 is %v, number 256 is %v", results[250], results[256])
+	}
+	if got := r.do("SCARD 256"); got != ":0" {
+		t.Errorf("a refused copy has %s members", got)
+	}
+}
+
 // A new collection can be filled with about as many arguments as the server takes.
 func TestBulkCommandsFitTheBudget(t *testing.T) {
 	r := newReplica(t)
@@ -109,7 +123,7 @@ func BenchmarkBudget(b *testing.B) {
 		"SINTERCARD 2 set set", "SINTERCARD 2 medium set", "SUNION set", "SUNIONSTORE out medium", "SDIFFSTORE out wide",
 		"ZADD zset" + many("% %"), "ZADD out" + many("5e-324 a"), "ZREM zset" + many("%"), "ZRANGE zset 0 9999 WITHSCORES",
 		"ZUNIONSTORE out 1 medium", "ZPOPMIN zset 1000",
-		"SORT medium", "MSET" + many("% a"), "COPY long %", "EXPIRE long 1%", "LCS text text",
+		"SORT medium", "MSET" + many("% a"), "COPY short %", "EXPIRE long 1%", "LCS text text",
 		"INCRBYFLOAT % 1e4900", "INCRBYFLOAT % 0." + strings.Repeat("1428", 1000), "INCRBYFLOAT % 1e-35000",
 		"SETBIT short % 1", "SETBIT long % 1", "BITFIELD out" + many("INCRBY i64 1 1"),
 		"BITCOUNT long", "BITOP NOT out short",

@@ -68,7 +68,12 @@ func copyKey(c *call) {
 		}
 	}
 	c.require(!bytes.Equal(c.args[1], c.args[2]), "ERR source and destination objects are the same")
-	c.out.Boolean(c.copyValue(replace))
+	copied := c.copyValue(replace)
+	if copied {
+		// The copy shares its memory here, but a snapshot and a replica that loads one hold it in full.
+		c.charge(c.lookup(c.args[2]).MemoryBytes / bytesPerStep)
+	}
+	c.out.Boolean(copied)
 }
 
 // copyValue copies from the command's first key to its second, and reports whether it did.
