@@ -64,7 +64,7 @@ func (k *keyspace) mustWrite() {
 
 func (k *keyspace) note(r *record) {
 	if k.undoable {
-		k.changes = append(k.changes, change{was: r.frozen()})
+		k.changes = append(k.changes, change{was: *r})
 	}
 }
 
@@ -87,7 +87,11 @@ func (k *keyspace) overwrite(key []byte, old *record, offset int64, b []byte, li
 		return 0, false
 	}
 	k.padding -= int(padding)
-	k.writable(key, old).value.overwrite(int(offset), b)
+	v := &k.writable(key, old).value
+	if k.undoable {
+		v.detach(int(offset))
+	}
+	v.overwrite(int(offset), b)
 	k.records.bytes += size - before
 	return size, true
 }
@@ -117,7 +121,7 @@ func (k *keyspace) undo(n int) {
 		default:
 			r := k.records.get(key)
 			if r == nil {
-				r = k.records.insert(key)
+				r, c.was = k.records.insert(key), c.was.frozen() // a snapshot may still read the deleted record
 			}
 			r.version = c.was.version
 			k.records.update(r, c.was.value, c.was.expires)

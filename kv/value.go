@@ -132,6 +132,16 @@ func (v *value) frozen() value {
 	return value{&body{full: slices.Clone(v.body.full)}, v.last}
 }
 
+// detach lets v be overwritten from a position on, without a change of its plain copies. Unlike frozen it
+// takes constant time where only the last chunk is concerned.
+func (v *value) detach(at int) {
+	if at < v.chunkCount()*chunkBytes {
+		*v = v.frozen()
+	} else if v.body != nil {
+		v.body = &body{full: v.body.full}
+	}
+}
+
 // slice returns the bytes from one position to another, never nil. They are not the
 // caller's to change.
 func (v *value) slice(from, to int) []byte {
