@@ -278,6 +278,7 @@ type Result struct {
 	Next   []byte   // of Scan: where to go on; nil at the end
 
 	Type     collection.Type // of Exists: zero for a string
+	Steps    int32           // of Do: how much work it was
 	Expiring int64           // of Size
 }
 

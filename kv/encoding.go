@@ -3,6 +3,7 @@ package kv
 import (
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 
 	"google.golang.org/protobuf/encoding/protowire"
@@ -213,7 +214,8 @@ func (r *Result) appendTo(b []byte) []byte {
 		b = field.AppendElement(b, 7, r.Next)
 	}
 	b = field.AppendNumber(b, 9, uint64(r.Type))
-	return appendSigned(b, 10, r.Expiring)
+	b = appendSigned(b, 10, r.Expiring)
+	return field.AppendNumber(b, 11, uint64(r.Steps))
 }
 
 // bytes returns how long the parts of r are that vary in length.
@@ -282,6 +284,8 @@ func decodeResult(outer *field.Reader) (result Result) {
 			result.Type = collection.Type(r.Byte())
 		case 10:
 			result.Expiring = signed(&r)
+		case 11:
+			result.Steps = int32(r.Int(math.MaxInt32))
 		}
 	}
 	outer.Check(!r.Failed())

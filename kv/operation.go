@@ -104,6 +104,7 @@ var outcomeCodes = [...]Code{
 func (s *Store) do(o *Op) Result {
 	command, changes, start := redis.Lookup(o.Args), len(s.changes), len(s.replies.Buf)
 	s.replies.RESP3 = o.RESP3
+	steps := s.env.Steps
 	outcome, bug := command.Run(&s.env, o.Args, &s.replies)
 	if outcome >= redis.Failed {
 		s.undo(changes)
@@ -111,7 +112,7 @@ func (s *Store) do(o *Op) Result {
 	if bug != nil {
 		s.bug = bug
 	}
-	result := Result{Code: outcomeCodes[outcome], Value: s.replies.Buf[start:]}
+	result := Result{Code: outcomeCodes[outcome], Value: s.replies.Buf[start:], Steps: int32(steps - s.env.Steps)}
 	if !command.Is(redis.Write) {
 		result.Version = s.find(o.Key).lastWrite()
 	}

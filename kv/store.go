@@ -16,6 +16,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"math/bits"
+	"slices"
 
 	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/kv/reply"
@@ -181,6 +182,13 @@ func (s *Store) ReadAt(query []byte, now uint64) (reply []byte, ok bool) {
 		return nil, false
 	}
 	return s.encode(results), true
+}
+
+// Quick reports whether the work of a query does not depend on the size of a collection.
+func (s *Store) Quick(query []byte) bool {
+	defer s.release()
+	slow := func(o Op) bool { return o.Kind == Do && !redis.Lookup(o.Args).Is(redis.Fast|redis.Short) }
+	return s.command.decode(query) != nil || !slices.ContainsFunc(s.command.Ops, slow)
 }
 
 // Room for a command and its reply is used again up to these sizes: one long batch

@@ -68,6 +68,9 @@ const stepTime = 30 * time.Nanosecond
 // Effort implements [peer.Metered].
 func (m *machine) Effort() time.Duration { return time.Duration(m.store.Steps()) * stepTime }
 
+// Quick implements [peer.Metered].
+func (m *machine) Quick(query []byte) bool { return m.store.Quick(query) }
+
 // Premature implements [peer.Metered].
 func (m *machine) Premature(request []byte) bool { return m.store.Premature(request) }
 

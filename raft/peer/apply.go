@@ -18,7 +18,10 @@ const turnEffort = 5 * time.Millisecond
 type backlog struct {
 	entries []raft.Entry
 	reads   []uint64 // may be answered when there are no entries
+	slow    []uint64 // likewise, but quick ones go first
 }
+
+func (b *backlog) empty() bool { return len(b.entries)+len(b.reads)+len(b.slow) == 0 }
 
 // nextTurn is what a peer sends itself while it has more to do than fits into a turn. It comes from a
 // timer, behind all that arrived meanwhile, so that the other replicas of a node and its network get their turns.
@@ -77,18 +80,40 @@ func (p *Peer) apply(ctx actors.Context, committed []raft.Entry) {
 	p.reportMachine(ctx)
 }
 
-// serveReads answers queries from the present state: first those of the backlog.
+// serveReads answers queries from the present state. Slow ones and the others each get the effort of a turn. They
+// are told apart only once a turn was not enough.
 func (p *Peer) serveReads(ctx actors.Context, reads []uint64) {
 	b := &p.backlog
-	if b.reads = append(b.reads, reads...); len(b.reads) == 0 || len(b.entries) > 0 {
+	if b.reads = append(b.reads, reads...); b.empty() || len(b.entries) > 0 {
 		return
 	}
-	served := 0
-	for enough := p.effort() + turnEffort; served < len(b.reads) && p.effort() < enough; served++ {
-		p.serveRead(ctx, b.reads[served])
+	if len(b.slow) > 0 {
+		p.sortOutSlowReads()
+		b.slow = p.serveSome(ctx, b.slow)
 	}
-	b.reads = slices.Delete(b.reads, 0, served)
+	b.reads = p.serveSome(ctx, b.reads)
+	p.sortOutSlowReads()
 	p.reportMachine(ctx)
+}
+
+// serveSome answers queries for the effort of a turn, and returns the rest.
+func (p *Peer) serveSome(ctx actors.Context, reads []uint64) []uint64 {
+	served := 0
+	for enough := p.effort() + turnEffort; served < len(reads) && p.effort() < enough; served++ {
+		p.serveRead(ctx, reads[served])
+	}
+	return slices.Delete(reads, 0, served)
+}
+
+func (p *Peer) sortOutSlowReads() {
+	b := &p.backlog
+	b.reads = slices.DeleteFunc(b.reads, func(number uint64) bool {
+		slow := !p.machine.(Metered).Quick(p.pending.queries[number].body) // no other machine leaves any
+		if slow {
+			b.slow = append(b.slow, number)
+		}
+		return slow
+	})
 }
 
 func (p *Peer) serveRead(ctx actors.Context, number uint64) {

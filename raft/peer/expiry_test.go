@@ -31,6 +31,7 @@ func (m *slowTape) ReadAt(query []byte, now raft.Stamp) ([]byte, bool) {
 func (m *slowTape) WithTime(command []byte, _, _ raft.Stamp) []byte { return command }
 func (m *slowTape) Due() raft.Stamp                                 { return m.due }
 func (m *slowTape) Premature(request []byte) bool                   { return string(request) == "new" }
+func (m *slowTape) Quick(query []byte) bool                         { return string(query) == "quick" }
 func (m *slowTape) Effort() time.Duration                           { return m.effort }
 func (m *slowTape) MemoryBytes() int                                { return 0 }
 func (m *slowTape) WithoutGrowth(command []byte) []byte             { return command }
@@ -97,6 +98,14 @@ func TestLongRequestsTakeTurns(t *testing.T) {
 	s.expectResponses("3 Done c@4", "4 Done x")
 	s.pass(time.Millisecond)
 	s.expectResponses("6 Done d@5", "5 Done y")
+}
+
+func TestQuickReadsOvertake(t *testing.T) {
+	s, _ := leadSlowly(t, 1)
+	s.turn(query(1, "a"), query(2, "b"), query(3, "c"))
+	s.turn(query(4, "d"), query(5, "quick"))
+	s.pass(time.Millisecond)
+	s.expectResponses("1 Done a", "2 Done b", "5 Done quick", "3 Done c", "4 Done d")
 }
 
 func TestPrematureRequestIsNotLogged(t *testing.T) {

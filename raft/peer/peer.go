@@ -312,7 +312,7 @@ func (p *Peer) Flush(ctx actors.Context) {
 	p.maybeCapture(ctx)
 	p.reportLogSize(ctx)
 	p.notifyOwner(ctx)
-	if out.More || p.input.Busy || len(p.backlog.entries)+len(p.backlog.reads) > 0 {
+	if out.More || p.input.Busy || !p.backlog.empty() {
 		ctx.After(0, nextTurn{})
 	}
 	p.timer.set(ctx, min(p.replica.Deadline(), p.maybeTick(ctx), p.callWaiters(ctx)))

@@ -72,6 +72,8 @@ type Metered interface {
 	Premature(request []byte) bool
 	// Effort returns about how long all such commands and queries have taken. It is counted, not measured.
 	Effort() time.Duration
+	// Quick reports whether a query is none of them, so that it may overtake them.
+	Quick(query []byte) bool
 	// MemoryBytes returns about how much memory the state takes.
 	MemoryBytes() int
 	// WithoutGrowth returns what to propose in the place of a command while memory is full.
