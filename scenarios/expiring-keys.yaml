@@ -5,7 +5,7 @@ cluster: {nodes: 3..5, partitions: 1..3, replication: 3}
 workload: {clients: 2..4, keys: 4, pause: 25ms, reads: 0.6, expiring: 0.9}
 network: {latency: 1ms, loss: 0.01, duplicate: 0.02, reorder: 0.05}
 disk: {sync: 1ms, torn: 0.5}
-sizes: {snapshot: 2000..50000, trailing: 0..5000, piece: 200..10000}
+sizes: {snapshot: 2000..50000, trailing: 0..5000, piece: 200..10000, effort: 10..100000}
 faults:
   - {kind: crash, target: any, every: 5s, for: 1s}
   - {kind: crash, target: all, every: 30s, for: 500ms}

@@ -470,7 +470,6 @@
   bug: keys expire by stamps, which run ahead after an election
   scenarios: [expiring-keys]
   checks: [keys-expire-on-time]
-  fast: true
 - id: T09
   bug: a leader sets no timer for the next key that expires
   scenarios: [expiring-keys]

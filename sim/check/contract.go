@@ -321,9 +321,9 @@ func (c *Contract) command(id commandID) *command {
 	return c.commands[id]
 }
 
-// hadEffect reports whether c has run, other than as a blocking pop that got nothing.
+// hadEffect reports whether c has run, other than as a Redis command that has popped nothing or failed.
 func (c *command) hadEffect() bool {
-	return c.index != 0 && slices.ContainsFunc(c.results(), func(r kv.Result) bool { return r.Code != kv.Absent })
+	return c.index != 0 && slices.ContainsFunc(c.results(), func(r kv.Result) bool { return r.Code != kv.Absent && r.Code != kv.Failed })
 }
 
 // results is what came of a command that ran.

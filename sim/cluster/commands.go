@@ -59,7 +59,7 @@ var queues = []struct{ produce, consume []string }{
 		[]string{"BLPOP key timeout", "BLPOP key other timeout", "BLMOVE key other LEFT RIGHT timeout"},
 	},
 	{
-		[]string{"ZADD key number job", "ZADD key number job", "ZADD key number job number job", "RENAME key other", "ZPOPMIN key 100"},
+		[]string{"ZADD key number job", "ZADD key number job", "ZADD key number job number job", "ZPOPMIN key 100"},
 		[]string{"BZPOPMIN key timeout", "BZPOPMIN key other timeout"},
 	},
 }
@@ -130,11 +130,18 @@ func (l *lane) drawQueued() *operation {
 	e := l.drawTag(l.keys.queues)
 	q := queues[e.key%len(queues)]
 	templates := q.produce
-	if e.blocks = l.number > 0; e.blocks {
+	switch e.blocks = l.number > 0; {
+	case e.blocks:
 		templates = q.consume
 		if !l.chance.Chance(0.1) {
 			e.wait = l.drawTime(longestWait)
 		}
+	case l.chance.Chance(0.1):
+		templates = keyWrites
+	case l.chance.Chance(l.plan.Work.Expiring / 2):
+		templates = expiryWrites
+	case l.chance.Chance(0.005):
+		templates = []string{"SET key unique"}
 	}
 	e.ops = []kv.Op{l.drawCommand(e, pick(l, templates))}
 	if e.blocks && len(e.ops[0].Args) == 3 && l.chance.Chance(0.5) {

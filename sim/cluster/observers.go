@@ -45,6 +45,9 @@ func (m *observedMachine) complete() peer.StateMachine {
 	return m
 }
 
+// Effort lets short commands end a turn as long ones do.
+func (s observedStore) Effort() time.Duration { return s.store.Effort() * time.Duration(s.effort) }
+
 // Bug fails the run for the panic of a command, which a store outlives.
 func (s observedStore) Bug() error {
 	err := s.store.Bug()
@@ -107,8 +110,9 @@ func (m *observedMachine) applyCopy(e raft.Entry) []byte {
 
 // An applyPace is how fast a state machine applies, and how much of it in one turn of its actor.
 type applyPace struct {
-	turn  int           // what entries may weigh that are applied in one turn
-	entry time.Duration // how long each takes
+	turn   int           // what entries may weigh that are applied in one turn
+	entry  time.Duration // how long each takes
+	effort int           // how many times the work of a store counts
 
 	step    uint64 // of the world, in which the newest was applied
 	applied int    // what those weigh that were applied in it

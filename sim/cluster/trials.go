@@ -64,14 +64,14 @@ func (r *run) peek(partition int, op kv.Op) kv.Result {
 // checkWaitersServed demands that the blocking pops which the faults have left get what there is, and
 // that they time out. It ends the others.
 func (r *run) checkWaitersServed() {
-	present := func(key string) bool {
-		return r.peek(r.places.Locate([]byte(key)), kv.Op{Kind: kv.Exists, Key: []byte(key)}).Number > 0
+	hasElements := func(key string) bool {
+		return r.peek(r.places.Locate([]byte(key)), kv.Op{Kind: kv.Exists, Key: []byte(key)}).Type != 0
 	}
 	for _, l := range r.lanes {
 		for !l.idle() && !r.over() {
 			e := l.running[0]
 			done := func() bool { return !slices.Contains(l.running, e) }
-			if !r.eventually(healLimit, func() bool { return done() || !slices.ContainsFunc(e.sources(), present) }) {
+			if !r.eventually(healLimit, func() bool { return done() || !slices.ContainsFunc(e.sources(), hasElements) }) {
 				r.failf(check.WaitersServed, "client %d still waits beside an element, %v after healing\nit was asked for %v", l.clientNumber(), healLimit, e.call)
 			}
 			if e.wait == 0 {

@@ -182,12 +182,13 @@ func (l *lane) joinTwin(e *operation) {
 	e.call.Ops, e.twin.call = []kv.Op{op}, e.call
 	e.contract.Cancelled() // either may end it
 	e.call.Done = func(c *client.Call) {
-		served, other := e, e.twin
-		if c.Err == nil && bytes.Contains(c.Results[0].Value, other.name) {
-			served, other = other, served
+		for _, part := range []*operation{e, e.twin} {
+			if c.Err != nil || bytes.Contains(c.Results[0].Value, part.name) {
+				l.done(part, c)
+			} else {
+				l.done(part, &client.Call{Results: []kv.Result{{Code: kv.Absent}}})
+			}
 		}
-		l.done(served, c)
-		l.done(other, &client.Call{Err: c.Err, Results: []kv.Result{{Code: kv.Absent}}})
 	}
 }
 

@@ -156,6 +156,8 @@ type SizesOf[T any] struct {
 	Apply T `yaml:"apply,omitempty"`
 	// Memory is what the keys and values of a server may take.
 	Memory T `yaml:"memory,omitempty"`
+	// Effort is how many times the work of Redis commands counts towards the end of a turn.
+	Effort T `yaml:"effort,omitempty"`
 }
 
 // Sizes are what a scenario says of the limits. What is left out is as in production,
@@ -183,6 +185,7 @@ const (
 	minFetchTimeout = 100       // milliseconds
 	maxFetchTimeout = 600_000
 	maxApply        = 10_000  // microseconds
+	maxEffort       = 100_000 // at which each command ends its turn
 	minMemory       = 1000    // for the keys of checks
 	maxMemory       = 1 << 20 // which a check fills with one write
 )
@@ -212,6 +215,7 @@ func (z *SizesOf[T]) each(yield func(limit, *T) bool) {
 		{limit{"turn", 1, maxSize}, &z.Turn},
 		{limit{"apply", 1, maxApply}, &z.Apply},
 		{limit{"memory", minMemory, maxMemory}, &z.Memory},
+		{limit{"effort", 1, maxEffort}, &z.Effort},
 	} {
 		if !yield(l.limit, l.value) {
 			return

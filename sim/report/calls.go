@@ -32,6 +32,7 @@ type call struct {
 	node    actors.NodeID
 	track   int // which bar of its client
 	key     []byte
+	lastKey []byte // of its first operation; a blocking pop may have it in another partition
 	begun   time.Duration
 	ended   time.Duration // when its client was told, or crashed; zero if neither
 	asked   int           // the row in which it began
@@ -79,11 +80,14 @@ func (c *calls) observe(e *sim.Event, row int) {
 	case sim.Received:
 		c.last[e.Node] = acted{e.At, row}
 		for _, one := range submitted(e.Message) {
-			var key []byte
+			next := call{node: e.Node, begun: e.At, asked: row, said: one.String(), flying: one}
 			if len(one.Ops) > 0 { // else it will fail
-				key = slices.Clone(one.Ops[0].Key)
+				next.key = slices.Clone(one.Ops[0].Key)
+				for key := range one.Ops[0].Keys() {
+					next.lastKey = slices.Clone(key)
+				}
 			}
-			c.begin(call{node: e.Node, key: key, begun: e.At, asked: row, said: one.String(), flying: one})
+			c.begin(next)
 		}
 	case sim.Flushed:
 		c.last[e.Node] = acted{e.At, row}

@@ -383,7 +383,8 @@ func whyNoOrder(r cluster.Report) *noOrder {
 
 // concerns reports whether a call may matter: a message takes a moment to reach a client.
 func (n *noOrder) concerns(c call) bool {
-	return check.Domain(c.key) == n.domain && !(n.found && c.begun > n.misfit.Called+time.Millisecond)
+	inDomain := check.Domain(c.key) == n.domain || check.Domain(c.lastKey) == n.domain
+	return inDomain && !(n.found && c.begun > n.misfit.Called+time.Millisecond)
 }
 
 // callLines tells the operations that matter, up to the end: those on the keys that have no
