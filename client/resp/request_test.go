@@ -74,7 +74,7 @@ func TestLimitsOfTheStoreCostAnErrorAndNotTheConnection(t *testing.T) {
 		"many keys":    {"*4098\r\n$3\r\nDEL\r\n" + strings.Repeat("$1\r\nk\r\n", 4097), "4097 keys in one command, 4096 are allowed"},
 		"long pattern": {"SCAN 0 MATCH " + strings.Repeat("p", 1025) + "\r\n", "pattern of 1025 bytes"},
 		"far longer":   {"*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$20000000\r\n" + strings.Repeat("v", 20000000) + "\r\n", "an argument of 20000000 bytes is too long"},
-		"gap":          {"SETRANGE k 8388609 x\r\n", "string exceeds maximum allowed size: values may have 536870912 bytes"},
+		"gap":          {"SETRANGE k 8388609 x\r\n", "string exceeds maximum allowed size: one command fills gaps of up to 8388608 bytes"},
 	} {
 		got := exchange(t, address, row.request+"PING\r\n")
 		if !strings.Contains(got, row.want) || !strings.HasSuffix(got, "+PONG\r\n") {

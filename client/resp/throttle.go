@@ -65,12 +65,11 @@ func (r *request) steps() (steps int64) {
 		return redis.MaxSteps
 	}
 	for i := range r.call.Results {
-		switch result := &r.call.Results[i]; {
-		case result.Code == kv.TooLarge:
+		result := &r.call.Results[i]
+		if result.Code == kv.TooLarge {
 			return redis.MaxSteps
-		case r.call.Ops[i].Kind == kv.Do:
-			steps += result.Number
 		}
+		steps += int64(result.Steps)
 	}
 	return steps
 }
