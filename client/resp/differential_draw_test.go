@@ -63,12 +63,12 @@ var dataGroups = []string{"string", "list", "set", "hash", "sorted-set"}
 var (
 	notNumbers  = []string{"", "x", " 1", "1 ", "1x", "-", "nan", "1,5"}
 	notIntegers = append(strings.Fields("1.5 +1 01 -0 1e2 0x10 9223372036854775808 -9223372036854775809"), notNumbers...)
-	oddIntegers = append(strings.Fields(`9223372036854775807 9223372036854775806 -9223372036854775808
-		-9223372036854775807 4611686018427387904 2147483647 2147483648 -2147483649 4294967296`), notIntegers...)
-	oddFloats = append(strings.Fields(`inf +inf -inf Infinity 1e308 -1e308 1e309 5e-324 1e-400 1e5000 1e17 1e-7 .5 5.
-		1e 0x1p4 0x.8 1_0 9007199254740993 3.0000000000000004`), oddIntegers...)
-	oddTimes    = append(strings.Fields("0 -1 9223372036854775807 -9223372036854775808"), notIntegers...)
-	oddStrings  = []string{"", "\x00", "a\r\nb", "\xff\xfe", "a b", "*", strings.Repeat("long", 20), strings.Repeat("page", 1100)}
+	oddIntegers = append(slices.Repeat(strings.Fields(`9223372036854775807 9223372036854775806 -9223372036854775808
+		-9223372036854775807 4611686018427387904 2147483647 2147483648 -2147483649 4294967296`), 3), notIntegers...)
+	oddFloats = append(slices.Repeat(strings.Fields(`inf +inf -inf Infinity 1e308 -1e308 1e309 5e-324 1e-400 1e5000 1e17 1e-7 .5 5.
+		1e 0x1p4 0x.8 1_0 9007199254740993 3.0000000000000004 -1e-30`), 3), oddIntegers...)
+	oddTimes    = strings.Fields("0 -1 9223372036854775807 -9223372036854775808 9223372036854775808 1.5")
+	oddStrings  = []string{"", "\x00", "a\r\nb", "\xff\xff", "a b", "*", strings.Repeat("long", 20), strings.Repeat("page", 1100)}
 	oddPatterns = []string{"", "[", "[^", "[a-", "[]", `\`, `\*`, "**?", "[z-a]*", `[\]]`, "*[0-9"}
 )
 
@@ -135,7 +135,7 @@ func (g *generator) mostly(usual any, odd ...string) string {
 	return fmt.Sprint(usual)
 }
 
-// fill adds to a key what belongs there.
+// fill adds to a key what belongs there, and may give it a lifetime.
 func (g *generator) fill(group string) {
 	name := map[string]string{"string": "set", "list": "rpush", "set": "sadd", "hash": "hset", "sorted-set": "zadd"}[group]
 	args := []string{name, fmt.Sprint(group, g.IntN(keysPerType))}
@@ -153,6 +153,9 @@ func (g *generator) fill(group string) {
 		}
 	}
 	g.steps = append(g.steps, drawnStep{row: name, args: args, fills: true})
+	if g.oneIn(3) {
+		g.steps = append(g.steps, drawnStep{row: "expire", args: []string{"expire", args[1], fmt.Sprint(g.lifetime())}})
+	}
 }
 
 // command draws the arguments of a row from its usage, and sometimes damages them. No damage moves a
@@ -305,7 +308,7 @@ func (g *generator) argument(word string, words []string) string {
 	case "encoding":
 		return g.mostly(oneOf(g, "i", "u")+fmt.Sprint(oneOf(g, 1, 3, 8, 13, 32, 63, 64)), "i0", "i65", "I8", "u", "8")
 	case "seconds":
-		return g.mostly(g.lifetime(), oddTimes...)
+		return g.mostly(g.mostly(g.lifetime(), "9223372036854775", "-9223372036854776"), oddTimes...)
 	case "milliseconds":
 		if g.oneIn(4) {
 			g.step.expires = true

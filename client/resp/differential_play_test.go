@@ -62,8 +62,8 @@ func observerOf(step drawnStep) observer {
 		return observeLex
 	case strings.HasPrefix(step.row, "sort") && step.has("BY"):
 		return observeUnsorted
-	case step.row == "keys": // refused in a transaction
-		return func(e *endpoint, step drawnStep) respValue { return normalize(step, e.do(step.args...)) }
+	case step.row == "keys", step.row == "dbsize":
+		return observeKeys
 	case step.expires:
 		return observeExpiry
 	}
@@ -74,7 +74,7 @@ func (s drawnStep) has(option string) bool {
 	return slices.ContainsFunc(s.args, func(arg string) bool { return strings.EqualFold(arg, option) })
 }
 
-// observeScan follows the cursor to its end, because the pages are open.
+// observeScan follows the cursor to its end, because the pages are open, and so are repetitions.
 func observeScan(e *endpoint, step drawnStep) respValue {
 	args, cursor, width := slices.Clone(step.args), 2, 1
 	switch step.row {
@@ -84,12 +84,17 @@ func observeScan(e *endpoint, step drawnStep) respValue {
 		width = 2
 	}
 	var all []respValue
+	seen := map[string]bool{}
 	for {
 		page := e.do(args...)
 		if len(page.items) != 2 {
 			return page
 		}
-		all = append(all, page.items[1].items...)
+		for element := range slices.Chunk(page.items[1].items, width) {
+			if name := element[0].text; !seen[name] {
+				all, seen[name] = append(all, element...), true
+			}
+		}
 		if args[cursor] = page.items[0].text; args[cursor] == "0" {
 			page.items[1].items = sortGroups(all, width)
 			return page
@@ -151,6 +156,12 @@ func observeUnsorted(e *endpoint, step drawnStep) respValue {
 		return respValue{kind: '_'}
 	}
 	return e.do(step.args...)
+}
+
+// observeKeys scans first: Redis counts a key that has expired until something looks at it.
+func observeKeys(e *endpoint, step drawnStep) respValue {
+	e.do("SCAN", "0", "COUNT", "1000")
+	return normalize(step, e.do(step.args...))
 }
 
 func observeExpiry(e *endpoint, step drawnStep) respValue {

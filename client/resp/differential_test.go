@@ -85,7 +85,7 @@ func TestDifferential(t *testing.T) {
 			same, d := servers.compare(t, s)
 			if d != nil {
 				s, d = servers.shrink(t, s, d)
-				t.Errorf("-seed %d -sequences 1 differs. Shrunk:\n%v%v", seed, s, d)
+				t.Fatalf("-seed %d -sequences 1 differs. Shrunk:\n%v%v", seed, s, d)
 			}
 			for _, o := range same {
 				compared++
