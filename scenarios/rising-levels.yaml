@@ -10,4 +10,5 @@ sizes: {snapshot: 500..20000, trailing: 0..2000}
 faults:
   - {kind: crash, target: any, every: 5s, for: 500ms}
   - {kind: transfer, target: any, every: 2s, for: 1s}
+  - {kind: lose-node, target: any, every: 15s, for: 4s}
   - {kind: join, target: any, every: 12s, for: 1s}

@@ -201,7 +201,8 @@ const (
 	// an element, or after its timeout.
 	WaitersServed = "waiters-are-served"
 	// WaitersInOrder: while a healed partition keeps its leader, blocking pops get the elements of a
-	// key in the order in which they came, also if one comes together with an element.
+	// key in the order in which they came, also if one comes together with an element. One may be
+	// passed over whose command has not come within 500 ms.
 	WaitersInOrder = "waiters-keep-order"
 	// WaitingIsFree: they add nothing to the log while they wait.
 	WaitingIsFree = "waiting-is-free"
@@ -372,6 +373,7 @@ const (
 	DeadReplaced = "the-dead-are-replaced"
 	// MovesEnd: within a minute and the grace no member is joining or being removed, none that runs
 	// is down, no move is left, and the voters of each group are the owners that the ring gives it.
+	// Where clients need the newest level, all partitions have it once dead members are removed.
 	MovesEnd = "moves-end"
 	// LeadersSpread: by then each partition is led by the owner that the ring prefers.
 	LeadersSpread = "leaders-spread"

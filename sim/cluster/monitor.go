@@ -237,7 +237,7 @@ func (o *monitor) answered(e *sim.Event, r message.Response) {
 		q := question(e.To, e.Node, r.ID, r.Client)
 		o.consensus.ReadAnswered(g, q)
 		o.protocol.ReadAnswered(g, q)
-	case r.Outcome == message.Overloaded:
+	case r.Outcome == message.Overloaded && string(r.Body) != message.Premature:
 		o.protocol.CommandRefused(g, n)
 	}
 }

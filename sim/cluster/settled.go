@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/ring"
@@ -41,6 +42,7 @@ func (r *run) checkSettled() {
 	limit := settleLimit + r.plan.Elastic.Grace + r.extraTime()
 	for end := r.world.Now() + limit; !r.over(); r.world.RunUntil(r.over, settlePoll) {
 		r.addMissingServer()
+		r.removeDeadForLevel()
 		rule, err := r.findWork()
 		if err == nil {
 			return
@@ -52,7 +54,7 @@ func (r *run) checkSettled() {
 	}
 }
 
-// addMissingServer does the one thing for which a cluster needs its operator: it adds a server if too few
+// addMissingServer does what a cluster needs its operator for: it adds a server if too few
 // are left to take the place of those that are lost.
 func (r *run) addMissingServer() {
 	m, left := r.newestMap(), 0
@@ -63,6 +65,27 @@ func (r *run) addMissingServer() {
 	}
 	if len(r.fleet.lost) > 0 && r.fleet.unanswered == 0 && left < max(m.Replicas, safeFactor) {
 		r.joinAs(ring.Member{Address: r.newAddress()}, 0)
+	}
+}
+
+// lacksLevel reports whether the plan needs a level that a partition has not been raised to.
+func (r *run) lacksLevel() bool {
+	for p := range r.plan.Cluster.Partitions {
+		if store := r.monitor.newest[groupAt(p)]; store == nil || store.Summary().Level < kv.TypesLevel {
+			return r.plan.NeedsTypes()
+		}
+	}
+	return false
+}
+
+// removeDeadForLevel has the operator remove a member that is gone, if that holds up the level.
+func (r *run) removeDeadForLevel() {
+	m := r.newestMap()
+	for _, member := range m.Members {
+		n := actors.NodeID(member.ID)
+		if r.lacksLevel() && r.fleet.unanswered == 0 && m.Dead(member) && member.State != ring.Removing && !slices.Contains(r.servers, n) {
+			r.remove(nil, n)
+		}
 	}
 }
 
@@ -107,6 +130,9 @@ func (r *run) findWork() (rule string, err error) {
 		if leader := r.leaderOf(p); ring.NodeID(leader) != owners[0] {
 			return check.LeadersSpread, fmt.Errorf("node %d leads partition %d, and the ring prefers node %d", leader, p, owners[0])
 		}
+	}
+	if r.lacksLevel() {
+		return check.MovesEnd, fmt.Errorf("not all partitions have level %d", kv.TypesLevel)
 	}
 	return "", nil
 }

@@ -164,8 +164,12 @@ type line struct {
 	waiters []*client.Call
 }
 
-// lineLength is how many wait at a time in the check of their order.
-const lineLength = 3
+const (
+	// lineLength is how many wait at a time in the check of their order.
+	lineLength = 3
+	// turnTimeout is how long a leader keeps an element for a waiter. A healed network may still be slower.
+	turnTimeout = 500 * time.Millisecond
+)
 
 // checkWaitersInOrder lets some clients wait for a while, and then pushes one element after the other,
 // each together with one more waiter.
@@ -192,7 +196,7 @@ func (r *run) checkWaitersInOrder() {
 		fail(check.WaitingIsFree, "%d entries were committed in %v in which clients only waited", added, idleTime)
 	}
 	for i := range 2 * lineLength {
-		element, parked := fmt.Sprint("element-", i), l.join()
+		element, parked, pushed := fmt.Sprint("element-", i), l.join(), r.world.Now()
 		if r.ask(0, doOp("RPUSH", l.key, element)).Code != kv.OK {
 			return
 		}
@@ -201,17 +205,20 @@ func (r *run) checkWaitersInOrder() {
 				return outcomeUnknown(c) || c.Results != nil && bytes.Contains(c.Results[0].Value, []byte(element))
 			})
 		}
-		r.waitFor(func() bool { return taker() >= 0 && parked() }, healLimit)
+		r.waitFor(func() bool { return taker() >= 0 }, healLimit)
 		switch got := taker(); {
 		case got < 0:
 			fail(check.WaitersServed, "%d clients wait beside an element for %v", len(l.waiters)-i, healLimit)
 			return
 		case l.waiters[got].Err != nil: // its session has expired
 			return
+		case got != i && r.world.Now()-pushed >= turnTimeout:
+			return
 		case got != i:
 			fail(check.WaitersInOrder, "waiter %d got an element while waiter %d had none", got+1, i+1)
 			return
 		}
+		r.waitFor(parked, healLimit)
 	}
 }
 

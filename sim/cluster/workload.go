@@ -34,7 +34,7 @@ type lane struct {
 	turns    int // operations so far, also those that the plan leaves out
 	keys     keyPools
 	seen     map[string]seenValue // by key: what was read last, for compare-and-set
-	watched  map[string]uint64    // by key: the version that was watched last
+	watched  map[string]uint64    // by key: the version that any lane has watched last
 	scans    map[string]kv.Op     // by their end: scans that are to be gone on with
 	running  []*operation         // in the order in which they were handed over
 	until    time.Duration
@@ -86,7 +86,7 @@ func (r *run) newLane(c actors.Ref, number int) *lane {
 		contract: r.monitor.contract,
 		keys:     r.keys,
 		seen:     map[string]seenValue{},
-		watched:  map[string]uint64{},
+		watched:  r.watched,
 		scans:    map[string]kv.Op{},
 		until:    r.plan.Duration,
 		outcomes: &r.outcomes,
