@@ -129,7 +129,7 @@ func (a *Actor) finishBatch(b *batch, err error) {
 			a.timers.set(&c.deadline, c, time.Duration(c.deadline.tick-1)*tick)
 			c.partition.enqueue(c)
 		default:
-			c.Results = b.Results[m.from:m.to:m.to]
+			c.Results, c.Stamp = b.Results[m.from:m.to:m.to], b.Stamp
 			a.finish(c, nil)
 		}
 	}

@@ -45,6 +45,8 @@ type Call struct {
 	// Results holds a result for each of Ops if Err is nil. Its bytes may be shared
 	// with the store that answered, so they must not be changed.
 	Results []kv.Result
+	// Stamp is that of the state from which the Results of a read are.
+	Stamp uint64
 	// Err is nil or an [*Error].
 	Err error
 
@@ -345,7 +347,7 @@ func (p *partition) handleResponse(ctx actors.Context, from actors.NodeID, c *Ca
 			a.fail(c, c.failureCode(), errResults)
 			return
 		}
-		c.Results = reply.Results
+		c.Results, c.Stamp = reply.Results, uint64(r.Stamp)
 		a.finish(c, nil)
 	case kv.Invalid:
 		a.finish(c, c.newError(Invalid, errInvalid))

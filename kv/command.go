@@ -80,6 +80,7 @@ type Op struct {
 	Args [][]byte // of Do
 	// TTL and ExpiresAt are of PutExpiring, in milliseconds. One of them is above zero.
 	TTL, ExpiresAt int64
+	Since          uint64 // of Require
 }
 
 // A Kind says what an operation does.
@@ -138,7 +139,8 @@ const (
 	// If a Require fails, a reply does not fit, or an operation is over the budget, Internal or
 	// OutOfMemory, then that operation has its result, all others are [Aborted], and nothing changes.
 	Begin
-	// Require is [Mismatch] unless the last write of Key is stamped Version; zero means absent.
+	// Require is [Mismatch] unless the last write of Key is stamped Version; zero means absent. With
+	// Since, an absent key must have been so from that stamp on; in rare cases of doubt it is Mismatch.
 	Require
 	// Clear removes all keys of the store.
 	Clear

@@ -62,7 +62,8 @@ func (o *Op) appendTo(b []byte) []byte {
 	b = appendSigned(b, 18, o.TTL)
 	b = appendSigned(b, 19, o.ExpiresAt)
 	b = field.AppendBool(b, 20, o.KeepTTL)
-	return field.AppendBytes(b, 21, []byte(o.Type))
+	b = field.AppendBytes(b, 21, []byte(o.Type))
+	return field.AppendFixed64(b, 22, o.Since)
 }
 
 // DecodeCommand decodes a command. What it returns aliases b. It does not judge what
@@ -170,6 +171,8 @@ func (c *entry) decodeOp(o *Op, outer *field.Reader) {
 			o.KeepTTL = r.Bool()
 		case 21:
 			o.Type = string(r.Bytes())
+		case 22:
+			o.Since = r.Fixed64()
 		}
 	}
 	if o.Kind == Do {

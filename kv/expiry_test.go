@@ -91,6 +91,9 @@ func TestExpiredKeysDoNotReturn(t *testing.T) {
 	}
 	c.expectAt(101, "absent", op(Get, "z", ""))
 	c.expectAt(101, "ok 1 keys", Op{Kind: Scan})
+	if got := c.at(101, begin, Op{Kind: Require, Key: []byte("z"), Since: 1}); got != "aborted; mismatch" {
+		t.Errorf("a watch from before the key was written gave %s", got)
+	}
 	c.at(102)
 	if s := c.store; s.Len() != 1 || s.Due() != 0 || s.clock != 102 {
 		t.Errorf("%d keys are left, due at %d, and the clock shows %d", s.Len(), s.Due(), s.clock)

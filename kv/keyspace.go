@@ -14,6 +14,8 @@ type keyspace struct {
 	stamp    uint64          // of the last command applied
 	clock    int64           // the time of the log, in milliseconds of Unix time: see expiry.go
 	snapshot *recordSnapshot // under way, or nil
+	removals removals        // from TypesLevel on
+	level    uint64
 	observer func(key string)
 
 	// Of the command at hand.
@@ -25,8 +27,9 @@ type keyspace struct {
 
 // A change is how to undo one.
 type change struct {
-	was   record // without a version if the key was absent
-	table *table // instead, if all were removed
+	was     record // without a version if the key was absent
+	table   *table // instead, if all were removed
+	removed bool
 }
 
 // find returns the record of a key, or nil. A command of the log removes one that has expired.
@@ -36,6 +39,7 @@ func (k *keyspace) find(key []byte) *record {
 		return r
 	}
 	if !k.reading.active {
+		k.removals.note(r) // at once: no undo brings it back to life
 		k.remove(r)
 	}
 	return nil
@@ -50,7 +54,9 @@ func (k *keyspace) writable(key []byte, old *record) *record {
 	} else if k.snapshot != nil {
 		k.snapshot.keep(old)
 	}
-	k.note(old)
+	if k.undoable {
+		k.changes = append(k.changes, change{was: *old})
+	}
 	old.version = k.stamp
 	return old
 }
@@ -59,12 +65,6 @@ func (k *keyspace) writable(key []byte, old *record) *record {
 func (k *keyspace) mustWrite() {
 	if k.reading.active {
 		panic("kv: a read changes a key")
-	}
-}
-
-func (k *keyspace) note(r *record) {
-	if k.undoable {
-		k.changes = append(k.changes, change{was: *r})
 	}
 }
 
@@ -98,16 +98,32 @@ func (k *keyspace) overwrite(key []byte, old *record, offset int64, b []byte, li
 
 func (k *keyspace) remove(r *record) {
 	k.mustWrite()
-	k.note(r)
+	k.noteRemoval(change{was: *r, removed: true})
 	k.records.delete([]byte(r.key))
 }
 
 // clear takes constant time. A snapshot under way goes on with the old table.
 func (k *keyspace) clear() {
-	if k.undoable {
-		k.changes = append(k.changes, change{table: k.records})
-	}
+	k.noteRemoval(change{table: k.records, removed: true})
 	k.records = newTable()
+}
+
+// noteRemoval keeps a removal for undo while that is possible, and then for WATCH.
+func (k *keyspace) noteRemoval(c change) {
+	switch {
+	case k.undoable:
+		k.changes = append(k.changes, c)
+	case c.table != nil:
+		k.removals.noteAll(c.table, k.stamp)
+	case k.level >= TypesLevel:
+		k.removals.note(&c.was)
+	}
+}
+
+// cameAndWent reports whether a key that is absent may have been written after a stamp.
+func (k *keyspace) cameAndWent(key []byte, since uint64) bool {
+	expired := k.records.get(key) // a read leaves it
+	return max(k.removals.newest(key), expired.lastWrite()) > since
 }
 
 // undo takes back all changes but the first n.
@@ -132,8 +148,14 @@ func (k *keyspace) undo(n int) {
 
 // commit makes the changes of the command at hand final.
 func (k *keyspace) commit() {
+	k.undoable = false
+	for _, c := range k.changes {
+		if c.removed {
+			k.noteRemoval(c)
+		}
+	}
 	clear(k.changes)
-	if k.undoable, k.changes = false, k.changes[:0]; cap(k.changes) > keptOps {
+	if k.changes = k.changes[:0]; cap(k.changes) > keptOps {
 		k.changes = nil
 	}
 }

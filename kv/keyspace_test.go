@@ -48,6 +48,37 @@ func TestTransaction(t *testing.T) {
 	}
 }
 
+func TestWatchedKeyThatCameAndWent(t *testing.T) {
+	var many []Op
+	for i := range removalBuckets {
+		many = append(many, op(Put, fmt.Sprint(i), ""))
+	}
+	put, flush := op(Put, "k", ""), Op{Kind: Clear}
+	for name, row := range map[string]struct {
+		between []Op
+		want    string
+	}{
+		"deleted":       {[]Op{put, op(Delete, "k", "")}, "mismatch"},
+		"popped":        {[]Op{redisOp("rpush k a"), redisOp("lpop k")}, "mismatch"},
+		"expired":       {[]Op{{Kind: PutExpiring, Key: []byte("k"), ExpiresAt: 1}}, "mismatch"},
+		"flushed":       {[]Op{put, flush}, "mismatch"},
+		"flushed many":  {append(many, put, flush), "mismatch"},
+		"another key":   {[]Op{op(Put, "other", ""), op(Delete, "other", "")}, "ok"},
+		"another flush": {[]Op{op(Put, "other", ""), flush}, "ok"},
+	} {
+		c := newTypedClient(t)
+		c.at(5, put, op(Delete, "k", ""))
+		watch := Op{Kind: Require, Key: []byte("k"), Since: c.stamp}
+		for _, o := range row.between {
+			c.at(5, o)
+		}
+		c.store = loaded(t, c.store, all(c.store.Snapshot(), 1<<10))
+		if read, logged := c.read(watch), c.at(5, watch); read != row.want || logged != row.want {
+			t.Errorf("%s: %s in a read and %s in the log, want %s", name, read, logged, row.want)
+		}
+	}
+}
+
 // An aborted transaction leaves the state of an empty one, and neither disturbs a snapshot under way.
 func TestUndo(t *testing.T) {
 	for seed := range uint64(15) {

@@ -165,8 +165,9 @@ func (l *Loader) takeHeader(r *stateReader) {
 	stamp, hash := r.fixed64(), r.fixed64()
 	sessions, records := r.fixed64(), r.fixed64()
 	var clock uint64
+	var removed removals
 	if version >= TypesLevel && version <= Level {
-		clock = r.fixed64()
+		clock, removed = r.fixed64(), r.removals(stamp)
 	}
 	switch {
 	case !r.whole():
@@ -181,7 +182,8 @@ func (l *Loader) takeHeader(r *stateReader) {
 		l.fail("it has %d sessions", sessions)
 	default:
 		l.store.stamp, l.store.hash, l.store.level = stamp, hash, uint64(version)
-		l.sessions, l.records, l.store.clock = sessions, records, int64(clock)
+		l.store.clock, l.store.removals = int64(clock), removed
+		l.sessions, l.records = sessions, records
 	}
 }
 

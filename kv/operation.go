@@ -78,6 +78,8 @@ func (s *Store) runOne(o *Op) Result {
 		return Result{Code: OutOfMemory}
 	}
 	switch old := s.find(o.Key); {
+	case o.Kind == PutExpiring && o.TTL > math.MaxInt64-s.clock:
+		return Result{Code: Overflow, Version: old.lastWrite()}
 	case old != nil && old.value.collection() != nil && o.needsString():
 		return Result{Code: WrongType, Version: old.version}
 	case o.IsWrite():
@@ -122,7 +124,7 @@ func (s *Store) do(o *Op) Result {
 // read runs o on the record at its key, which is nil where the key is absent.
 func (s *Store) read(o *Op, r *record) Result {
 	switch {
-	case o.Kind == Require && r.lastWrite() != o.Version:
+	case o.Kind == Require && (r.lastWrite() != o.Version || r == nil && o.Since != 0 && s.cameAndWent(o.Key, o.Since)):
 		return Result{Code: Mismatch, Version: r.lastWrite()}
 	case r == nil && (o.Kind == Get || o.Kind == Range):
 		return Result{Code: Absent}
@@ -237,8 +239,6 @@ func (s *Store) put(o *Op, old *record) Result {
 	case o.Kind == Put:
 	case o.ExpiresAt > 0:
 		expires = o.ExpiresAt
-	case o.TTL > math.MaxInt64-s.clock:
-		return Result{Code: Overflow}
 	default:
 		expires = s.clock + o.TTL
 	}

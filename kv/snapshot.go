@@ -73,6 +73,7 @@ func (c *Snapshot) header() {
 	b = binary.LittleEndian.AppendUint64(b, uint64(c.store.Len()))
 	if c.records.typed {
 		b = binary.LittleEndian.AppendUint64(b, uint64(c.store.clock))
+		b = c.store.removals.appendTo(b)
 	}
 	c.buffer = b
 	c.sum = crc32.Checksum(b, castagnoli)

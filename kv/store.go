@@ -32,7 +32,6 @@ type Store struct {
 	reads      uint64 // which seeds their random numbers
 	bug        error  // see Bug
 	hash       uint64
-	level      uint64
 
 	// Room for the command at hand, to use again.
 	command entry
@@ -51,9 +50,8 @@ func New() *Store { return NewWithTTL(SessionTTL) }
 // for sessions to expire in them otherwise.
 func NewWithTTL(ttl uint64) *Store {
 	return &Store{
-		keyspace: keyspace{records: newTable()},
+		keyspace: keyspace{records: newTable(), level: FirstLevel},
 		sessions: newSessions(ttl),
-		level:    FirstLevel,
 	}
 }
 
@@ -93,7 +91,10 @@ func (s *Store) Bug() (err error) {
 // sessions. It is equal in all replicas at the same position of the log. It looks at
 // everything, so it is for tests and the simulator.
 func (s *Store) Digest() uint64 {
-	h := mix(s.level-FirstLevel, s.stamp) + uint64(s.clock)
+	h := mix(s.level-FirstLevel, s.stamp)
+	if s.level >= TypesLevel {
+		h = mixBytes(mix(h, uint64(s.clock)), s.removals.appendTo(nil))
+	}
 	s.records.ascend("", func(r *record) bool {
 		h = r.value.digest(mixBytes(mix(h+uint64(r.expires), r.version), []byte(r.key)))
 		return true

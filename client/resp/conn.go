@@ -333,7 +333,7 @@ func (c *conn) await(r *request, ops []kv.Op) bool {
 	c.server.config.Store.Submit([]*client.Call{call})
 	select {
 	case <-done:
-		r.call.Ops, r.call.Results, r.call.Err = ops, call.Results, call.Err
+		r.call.Ops, r.call.Results, r.call.Stamp, r.call.Err = ops, call.Results, call.Stamp, call.Err
 		return true
 	case <-c.queue.abandoned:
 		return false

@@ -22,8 +22,6 @@ type drawnStep struct {
 	args    []string
 	fills   bool // its arguments are a key and any number of elements
 	expires bool // it gives a key one millisecond, which passes before the next step
-	// staysAbsent is set by play on an EXEC: a key that was absent at WATCH is absent now.
-	staysAbsent bool
 }
 
 // String returns lines to paste into redis-cli.

@@ -31,15 +31,10 @@ func play(t *testing.T, server net.Addr, s sequence) (seen []observation) {
 	e.do("FLUSHALL")
 	for _, step := range s.steps {
 		observe := observerOf(step)
-		if e != conns[step.conn] || observe != nil || step.row == "watch" || step.row == "exec" && e.absent != nil {
+		if e != conns[step.conn] || observe != nil {
 			seen = append(seen, e.drain()...)
 		}
-		switch e = conns[step.conn]; step.row {
-		case "watch":
-			e.absent = append(e.absent, conns[2].absentOf(step.args[1:])...)
-		case "exec":
-			step.staysAbsent = conns[2].absentOf(e.absent) != nil
-		}
+		e = conns[step.conn]
 		if observe == nil {
 			e.send(step)
 		} else if !e.inMulti {
@@ -204,7 +199,6 @@ type endpoint struct {
 	unsent  []drawnStep
 	inMulti bool
 	queued  []drawnStep // since MULTI
-	absent  []string    // keys that were absent when they were watched
 }
 
 func dialEndpoint(t *testing.T, server net.Addr) *endpoint {
@@ -244,21 +238,12 @@ func (e *endpoint) drain() (seen []observation) {
 			for i := range min(len(v.items), len(e.queued)) {
 				v.items[i] = normalize(e.queued[i], v.items[i])
 			}
-			e.inMulti, e.queued, e.absent = false, nil, nil
+			e.inMulti, e.queued = false, nil
 		}
 		seen = append(seen, observation{step, normalize(step, v)})
 	}
 	e.unsent = nil
 	return seen
-}
-
-func (e *endpoint) absentOf(keys []string) (absent []string) {
-	for _, key := range keys {
-		if e.do("EXISTS", key).text == "0" {
-			absent = append(absent, key)
-		}
-	}
-	return absent
 }
 
 // dump reads every key as every type.

@@ -206,11 +206,7 @@ func (p serverPair) compare(t *testing.T, s sequence) ([]observation, *differenc
 	ours, redis := play(t, p.ours, s), play(t, p.redis, s)
 	elapsed := time.Since(began)
 	for i := range redis { // the lengths differ only after the replies to KEYS have
-		switch got, want := ours[i].reply, redis[i].reply; {
-		case got.equal(want, elapsed):
-		case redis[i].step.staysAbsent && want.null && got.kind == '*' && !got.null:
-			return redis[:i], nil // only Redis notices a key that came and went; the data may differ from here on
-		default:
+		if !ours[i].reply.equal(redis[i].reply, elapsed) {
 			return redis[:i], &difference{ours[i], redis[i]}
 		}
 	}

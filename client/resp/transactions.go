@@ -35,6 +35,7 @@ type transaction struct {
 type watchedKey struct {
 	key     []byte
 	version uint64
+	since   uint64 // the stamp at which it had that
 }
 
 // A watch is what WATCH has asked for since the last transaction.
@@ -239,7 +240,7 @@ func exec(r *request) {
 func (t *transaction) operations(watched []watchedKey, level uint64) []kv.Op {
 	ops := append(make([]kv.Op, 0, 1+len(watched)+t.ops), kv.Op{Kind: kv.Begin})
 	for _, w := range watched {
-		ops = append(ops, kv.Op{Kind: kv.Require, Key: w.key, Version: w.version})
+		ops = append(ops, kv.Op{Kind: kv.Require, Key: w.key, Version: w.version, Since: w.since})
 	}
 	t.guards = ops
 	for _, part := range t.commands {
@@ -325,7 +326,7 @@ func (r *request) watchFailed() bool {
 	for i := range r.call.Ops {
 		op, result := &r.call.Ops[i], &r.call.Results[i]
 		guards := i < len(r.tx.guards) && result.Code != kv.Aborted
-		if guards && result.Version != op.Version || op.If == kv.IfVersion && result.Code == kv.Mismatch {
+		if guards && result.Version != op.Version || (guards || op.If == kv.IfVersion) && result.Code == kv.Mismatch {
 			return true
 		}
 	}
@@ -367,7 +368,7 @@ func watchKeys(r *request) {
 		return
 	}
 	for i, result := range r.results() {
-		c.watch.add(watchedKey{ops[i].Key, result.Version})
+		c.watch.add(watchedKey{ops[i].Key, result.Version, r.call.Stamp})
 	}
 	r.out.OK()
 }

@@ -1,0 +1,72 @@
+package kv
+
+import "encoding/binary"
+
+// removals tell whether a key that is absent has been there since some stamp, as WATCH needs: its client may
+// have read the key meanwhile. Keys share buckets by their hashes, and each bucket holds the newest version that
+// one of them had when it was removed. So the answer is wrong only where another key of the bucket was both
+// written and removed since, and then a transaction is repeated without need.
+type removals struct {
+	versions *[removalBuckets]uint64 // nil until there is one
+}
+
+const removalBuckets = 1 << 12
+
+// note takes note of a record that is removed for good.
+func (rs *removals) note(r *record) { rs.raise(bucketOf([]byte(r.key)), r.version) }
+
+// noteAll does so for a whole table at a stamp, in bounded time.
+func (rs *removals) noteAll(t *table, stamp uint64) {
+	if t.len() <= removalBuckets {
+		t.ascend("", func(r *record) bool {
+			rs.note(r)
+			return true
+		})
+		return
+	}
+	for bucket := range removalBuckets {
+		rs.raise(bucket, stamp)
+	}
+}
+
+func (rs *removals) raise(bucket int, version uint64) {
+	if rs.versions == nil {
+		rs.versions = new([removalBuckets]uint64)
+	}
+	rs.versions[bucket] = max(rs.versions[bucket], version)
+}
+
+// newest returns a stamp after which a key was not written and removed again.
+func (rs *removals) newest(key []byte) uint64 {
+	if rs.versions == nil {
+		return 0
+	}
+	return rs.versions[bucketOf(key)]
+}
+
+func bucketOf(key []byte) int { return int(hashKey(key) % removalBuckets) }
+
+// appendTo writes the buckets that are in use, each behind its distance from the last, and then a zero.
+func (rs *removals) appendTo(b []byte) []byte {
+	for last, bucket := -1, 0; rs.versions != nil && bucket < removalBuckets; bucket++ {
+		if version := rs.versions[bucket]; version != 0 {
+			b = binary.LittleEndian.AppendUint64(binary.AppendUvarint(b, uint64(bucket-last)), version)
+			last = bucket
+		}
+	}
+	return append(b, 0)
+}
+
+// removals is the inverse of [removals.appendTo], in a state of that stamp.
+func (r *stateReader) removals(stamp uint64) (rs removals) {
+	for bucket := -1; ; {
+		distance := r.uvarint(uint64(removalBuckets - 1 - bucket))
+		if distance == 0 {
+			return rs
+		}
+		bucket += int(distance)
+		version := r.fixed64()
+		r.wrong = r.whole() && (version == 0 || version > stamp)
+		rs.raise(bucket, version)
+	}
+}
