@@ -443,9 +443,9 @@
   checks: [linearizability]
   fast: true
 - id: T02
-  bug: a change of a collection keeps the version of its key, so WATCH misses it
+  bug: a change of a collection keeps the version of its key, so WATCH and snapshots miss it
   scenarios: [all-types]
-  checks: [linearizability]
+  checks: [linearizability, replicas-agree]
 - id: T03
   bug: a Redis command that is in the log twice runs twice
   scenarios: [all-types]
@@ -490,3 +490,7 @@
   bug: a node that was full once stays so for the others
   scenarios: [full-memory]
   checks: [memory-is-limited]
+- id: T14
+  bug: WATCH misses a key that came and went
+  scenarios: [all-types]
+  checks: [linearizability]

@@ -28,6 +28,7 @@ type cell struct {
 	elements []element // of a collection; never changed in place
 	version  uint64    // the stamp of the last write; zero if there is none, or no answer that told it
 	expiry   span      // within which it expires; zero if it does not
+	absentAt uint64    // the first stamp at which it was watched since it is absent, or zero
 }
 
 // An element of a hash or a sorted set has a number: its value, or its score.
@@ -58,7 +59,8 @@ func (c cell) expires() bool { return c.expiry != span{} }
 func (c cell) fits(kind keyType) bool { return !c.present() || c.kind == kind }
 
 func (c cell) equal(o cell) bool {
-	return c.kind == o.kind && c.version == o.version && c.expiry == o.expiry && c.value == o.value && slices.Equal(c.elements, o.elements)
+	return c.kind == o.kind && c.version == o.version && c.expiry == o.expiry && c.absentAt == o.absentAt &&
+		c.value == o.value && slices.Equal(c.elements, o.elements)
 }
 
 // String prints the value of c, or its first elements, and when it expires.

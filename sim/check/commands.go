@@ -117,7 +117,7 @@ func (e *evaluation) store(key string, all []element) {
 	}
 	switch old := e.get(key); {
 	case len(all) == 0:
-		e.set(key, cell{})
+		e.set(key, cell{absentAt: old.absentAt})
 	case e.kind == hashKey || !slices.Equal(all, old.elements):
 		e.set(key, cell{kind: e.kind, elements: all, expiry: old.expiry})
 	}

@@ -37,6 +37,7 @@ type call struct {
 	returned  int64 // zero: there was no answer, or it said that the outcome is unknown
 	results   []kv.Result
 	failed    bool
+	watchedAt uint64   // see Process.Watched
 	mayRefuse bool     // see History.LimitedMemory
 	keys      []string // all of the domain, sorted, if it has a hash tag
 	during    span     // holds the time that the store had for it
@@ -69,6 +70,9 @@ func (p *Process) Answer(now time.Duration, results ...kv.Result) {
 	p.open.returned, p.open.results = p.history.tick(now), results
 	p.open = nil
 }
+
+// Watched notes that the running call is a WATCH, which is about to be answered from the state of that stamp.
+func (p *Process) Watched(stamp uint64) { p.open.watchedAt = stamp }
 
 // Fail notes that the running call had no effect and never will. If it has one all the same, no
 // order explains the read that returns it.

@@ -2,6 +2,7 @@ package check
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"math"
 	"path"
@@ -66,15 +67,10 @@ func (c *call) applyFrom(i int, s cells, after *states) {
 	}
 	switch op.Kind {
 	case kv.Begin, kv.Require:
-		by, code := c.changedWatch(s), kv.Mismatch
-		if by < 0 && c.mayRefuse {
-			by, code = slices.IndexFunc(c.results, func(r kv.Result) bool { return r.Code == kv.OutOfMemory }), kv.OutOfMemory
-		}
-		switch {
-		case by >= 0 && c.abortedBy(by, code):
-			after.add(s)
-		case by < 0 && (answer == nil || answer.Code == kv.OK):
+		if changed := c.changedWatch(s); changed == len(c.ops) && (answer == nil || answer.Code == kv.OK) {
 			c.applyFrom(i+1, s, after)
+		} else if answer == nil || c.mayAbort(changed) {
+			after.add(s)
 		}
 	case kv.Scan:
 		if answer == nil || c.scanFits(s, op, answer) {
@@ -87,27 +83,39 @@ func (c *call) applyFrom(i int, s cells, after *states) {
 	default:
 		at := c.cellOf(string(op.Key))
 		if right, then := applyOp(s.at(at), op, answer, c.during); right {
+			if c.watchedAt != 0 && !then.present() {
+				then.absentAt = min(cmp.Or(then.absentAt, c.watchedAt), c.watchedAt)
+			}
 			c.applyFrom(i+1, s.with(at, then), after)
 		}
 	}
 }
 
-// changedWatch returns the first operation that requires another version than its key has, or -1. Such
-// operations stand before the writes of their transaction.
+// changedWatch returns the first operation whose key has changed since it was watched, or the number of all.
+// Such operations stand before the writes of their transaction.
 func (c *call) changedWatch(s cells) int {
-	return slices.IndexFunc(c.ops, func(op kv.Op) bool {
-		return op.Kind == kv.Require && !holds(s.at(c.cellOf(string(op.Key))), kv.Op{If: kv.IfVersion, Version: op.Version})
-	})
-}
-
-// abortedBy reports whether the answers, if any, are those of a transaction that an operation has ended.
-func (c *call) abortedBy(op int, code kv.Code) bool {
-	for i, r := range c.results {
-		if i == op && r.Code != code || i != op && r.Code != kv.Aborted {
-			return false
+	for i, op := range c.ops {
+		key := s.at(c.cellOf(string(op.Key)))
+		cameAndWent := !key.present() && op.Since != 0 && (key.absentAt == 0 || key.absentAt > op.Since)
+		if op.Kind == kv.Require && (cameAndWent || !holds(key, kv.Op{If: kv.IfVersion, Version: op.Version})) {
+			return i
 		}
 	}
-	return true
+	return len(c.ops)
+}
+
+// mayAbort reports whether the answers are those of a transaction that one operation has ended for a reason,
+// no later than at the changed watch. A store may be in doubt whether a key has stayed absent.
+func (c *call) mayAbort(changed int) bool {
+	hasResult := func(r kv.Result) bool { return r.Code != kv.Aborted }
+	by := slices.IndexFunc(c.results, hasResult)
+	switch {
+	case by < 0 || by > changed || slices.ContainsFunc(c.results[by+1:], hasResult):
+		return false
+	case c.results[by].Code == kv.Mismatch:
+		return by == changed || c.ops[by].Version == 0 && c.ops[by].Since != 0
+	}
+	return c.results[by].Code == kv.OutOfMemory && c.mayRefuse
 }
 
 // result is the answer to one of the operations, or nil if there is none.
@@ -191,7 +199,7 @@ func expect(c cell, op kv.Op, during span) (cell, kv.Result) {
 	case kv.PutExpiring:
 		after.value, after.expiry = string(op.Value), during.after(op.TTL)
 	case kv.Delete:
-		r.Number, after = number(c.present()), cell{}
+		r.Number, after = number(c.present()), cell{absentAt: c.absentAt}
 	case kv.Append:
 		after.value = c.value + string(op.Value)
 		r.Number = int64(len(after.value))

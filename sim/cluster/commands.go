@@ -201,11 +201,13 @@ func (l *lane) drawCommand(e *operation, template string) kv.Op {
 	case "DEL":
 		return kv.Op{Kind: kv.Delete, Key: key}
 	case "WATCH":
+		e.watches = len(e.ops) == 0 // in a transaction it is an EXISTS
 		return kv.Op{Kind: kv.Exists, Key: key}
 	case "MULTI":
 		return kv.Op{Kind: kv.Begin, Key: key}
 	case "REQUIRE":
-		return kv.Op{Kind: kv.Require, Key: key, Version: l.watched[args[1]]}
+		w := l.watched[args[1]]
+		return kv.Op{Kind: kv.Require, Key: key, Version: w.version, Since: w.stamp}
 	}
 	op := doOp(args...)
 	op.RESP3 = l.clientNumber()%2 == 0

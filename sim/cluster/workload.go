@@ -34,7 +34,7 @@ type lane struct {
 	turns    int // operations so far, also those that the plan leaves out
 	keys     keyPools
 	seen     map[string]seenValue // by key: what was read last, for compare-and-set
-	watched  map[string]uint64    // by key: the version that any lane has watched last
+	watched  map[string]watch     // by key: what any lane has watched last
 	scans    map[string]kv.Op     // by their end: scans that are to be gone on with
 	running  []*operation         // in the order in which they were handed over
 	until    time.Duration
@@ -47,6 +47,9 @@ type seenValue struct {
 	version uint64
 }
 
+// A watch is the version that a key had at a stamp.
+type watch struct{ version, stamp uint64 }
+
 // An operation is what a lane asks for, or several in one command.
 type operation struct {
 	ops      []kv.Op
@@ -56,9 +59,10 @@ type operation struct {
 	name     []byte // of the key
 	contract *check.Operation
 	limits
-	blocks bool          // it is a blocking pop
-	wait   time.Duration // its timeout; zero: none
-	call   *client.Call
+	watches bool          // it is a WATCH
+	blocks  bool          // it is a blocking pop
+	wait    time.Duration // its timeout; zero: none
+	call    *client.Call
 	// twin, unless nil, is the second key of a blocking pop over two partitions. To the checks these are two
 	// pops, of which at most one has an effect.
 	twin *operation
@@ -302,6 +306,10 @@ func (l *lane) done(e *operation, c *client.Call) {
 	case c.Err == nil:
 		l.outcomes.answered++
 		e.contract.Answered(c.Results)
+		if e.watches && e.process != nil {
+			l.watched[e.keys[0]] = watch{c.Results[0].Version, c.Stamp}
+			e.process.Watched(c.Stamp)
+		}
 		e.recordAnswer(l.world.Now(), c.Results)
 		l.remember(c)
 	case outcomeUnknown(c):
@@ -340,8 +348,6 @@ func (l *lane) remember(c *client.Call) {
 		switch next := c.Results[i].Next; {
 		case op.Kind == kv.Get:
 			l.seen[string(op.Key)] = seenValue{c.Results[i].Value, c.Results[i].Version}
-		case op.Kind == kv.Exists && len(c.Ops) == 1: // a transaction may write again under the same version
-			l.watched[string(op.Key)] = c.Results[i].Version
 		case next != nil:
 			op.Key = next
 			l.scans[string(op.End)] = op
