@@ -122,7 +122,7 @@ func BenchmarkBudget(b *testing.B) {
 		"SADD set" + many("a%"), "SPOP set 1000", "SRANDMEMBER wide -100", "SSCAN wide 0 MATCH *??????a",
 		"SINTERCARD 2 set set", "SINTERCARD 2 medium set", "SUNION set", "SUNIONSTORE out medium", "SDIFFSTORE out wide",
 		"ZADD zset" + many("% %"), "ZADD out" + many("5e-324 a"), "ZREM zset" + many("%"), "ZRANGE zset 0 9999 WITHSCORES",
-		"ZUNIONSTORE out 1 medium", "ZPOPMIN zset 1000",
+		"ZUNIONSTORE out 1 medium", "ZPOPMIN zset 1000", "ZCOUNT zset % %", "ZUNION 1 medium WITHSCORES",
 		"SORT medium", "MSET" + many("% a"), "COPY short %", "EXPIRE long 1%", "LCS text text",
 		"INCRBYFLOAT % 1e4900", "INCRBYFLOAT % 0." + strings.Repeat("1428", 1000), "INCRBYFLOAT % 1e-35000",
 		"SETBIT short % 1", "SETBIT long % 1", "BITFIELD out" + many("INCRBY i64 1 1"),
