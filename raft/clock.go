@@ -150,24 +150,3 @@ func (r *Replica) nextStamp(l *leader) Stamp {
 	last := r.log.stamp(r.log.last())
 	return max(timeAt(r.now, r.clockOffset()), last+1, last+Stamp(r.now-l.lastAppend)/2)
 }
-
-// TimeOfDay returns the time of a leader at its last step. That is what its machine shows, unless the group
-// differs by a minute or more. The time of the group is robust, but off by the delays of messages and for a
-// while after a start, and stamps may be ahead of both.
-func (r *Replica) TimeOfDay() Stamp {
-	group := r.clockOffset()
-	if (clockOffset(r.machineClock, r.now) - group).Abs() < clockSettles {
-		return r.machineClock
-	}
-	return timeAt(r.now, group)
-}
-
-// withTime lets p tell the time of day. A stamp that would lag by the delay of a message is moved up to
-// that time, so as a rule the two are equal.
-func (r *Replica) withTime(l *leader, p Proposal, tell func(data []byte, stamp, now Stamp) []byte) Proposal {
-	stamp, now := max(r.nextStamp(l), p.After+1), r.TimeOfDay()
-	if stamp < now && now-stamp <= Stamp(r.config.HeartbeatInterval) {
-		stamp = now
-	}
-	return Proposal{After: stamp - 1, Data: tell(p.Data, stamp, now)}
-}

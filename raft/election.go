@@ -66,7 +66,7 @@ func (r *Replica) campaign(forced bool) {
 	r.noteIf(forced, forcedVote)
 	r.noteIf(!r.configuration().Votes(r.config.ID), removedReplicaCampaigns)
 	r.setVote(Vote{Term: r.vote.Term + 1, For: r.config.ID})
-	r.become(&candidate{votes: map[ID]bool{}, clocks: map[ID]time.Duration{}, until: r.now + r.electionTimeout()})
+	r.become(&candidate{votes: map[ID]bool{}, clocks: map[ID]clockReadings{}, until: r.now + r.electionTimeout()})
 	r.requestVotes(Message{Kind: RequestVote, Term: r.vote.Term, Forced: forced})
 }
 
@@ -85,7 +85,7 @@ func (r *Replica) receiveRequestVote(m Message) {
 	}
 	r.quickRounds = 0
 	r.becomeFollower(None) // draws a new election timeout: another replica campaigns
-	r.send(Message{Kind: GrantVote, To: m.From, Clock: r.wallClock})
+	r.send(r.tellClocks(Message{Kind: GrantVote, To: m.From}))
 }
 
 func (r *Replica) receiveGrantVote(m Message) {
@@ -95,7 +95,7 @@ func (r *Replica) receiveGrantVote(m Message) {
 	}
 	c.votes[m.From] = true
 	if m.Clock != 0 {
-		c.clocks[m.From] = clockOffset(m.Clock, r.now)
+		c.clocks[m.From] = r.readingsOf(&m)
 	}
 	r.countVotes(c)
 }
@@ -113,7 +113,7 @@ func (r *Replica) countVotes(c *candidate) {
 // becomeLeader opens the term with a no-op entry and sends heartbeats. The stamp of the entry keeps
 // the distance [TermStampGap] from the entry before it. The clocks are those of the voters that
 // elected this replica.
-func (r *Replica) becomeLeader(clocks map[ID]time.Duration) {
+func (r *Replica) becomeLeader(clocks map[ID]clockReadings) {
 	assert(r.vote.For == r.config.ID, "elected by %d itself; the vote is %+v", r.config.ID, r.vote)
 	assert(r.saves.voteSave <= r.saves.completed,
 		"the own vote is in Save %d; durable is %d", r.saves.voteSave, r.saves.completed)
@@ -125,7 +125,7 @@ func (r *Replica) becomeLeader(clocks map[ID]time.Duration) {
 	}
 	for i := range l.followers {
 		if clock, told := clocks[l.followers[i].id]; told {
-			l.followers[i].clockOffset = clock
+			l.followers[i].clockReadings = clock
 		}
 	}
 	r.become(l)

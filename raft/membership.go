@@ -242,7 +242,7 @@ func (r *Replica) possibleMembers() (all []ID) {
 // newProgress is the progress of a follower of which nothing is known. It counts as recently active. The
 // entry next is the first that it is sent.
 func (r *Replica) newProgress(id ID, next Index) progress {
-	return progress{id: id, next: next, lastContact: r.now, clockOffset: unknownOffset}
+	return progress{id: id, next: next, lastContact: r.now, clockReadings: noReadings}
 }
 
 // updateFollowers follows a new configuration. A removed follower stays until it knows that it was

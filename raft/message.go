@@ -131,6 +131,8 @@ type Message struct {
 	// Clock is a time of day: in a Heartbeat that of the group, in GrantVote and
 	// AcceptHeartbeat that of the sender. Zero: it was not told.
 	Clock Stamp
+	// MachineClock, in GrantVote and AcceptHeartbeat, is what the machine of the sender shows, believed or not.
+	MachineClock Stamp
 	// LeaseTime, in a Heartbeat, is for how long From relies on the vote lease of To. It is the same
 	// throughout a term. Unless it is positive, that is the whole election timeout.
 	LeaseTime time.Duration
@@ -226,7 +228,8 @@ func (m Message) AppendTo(b []byte) []byte {
 	b = field.AppendBytes(b, 12, m.Data)
 	b = field.AppendBool(b, 13, m.Abstains)
 	b = field.AppendNumber(b, 14, uint64(m.Clock))
-	return field.AppendNumber(b, 15, uint64(m.LeaseTime))
+	b = field.AppendNumber(b, 15, uint64(m.LeaseTime))
+	return field.AppendNumber(b, 16, uint64(m.MachineClock))
 }
 
 // DecodeMessage is the inverse of [Message.AppendTo]. Data, also that of entries,
@@ -266,6 +269,8 @@ func DecodeMessage(b []byte) (Message, error) {
 			m.Clock = Stamp(d.Uint())
 		case 15:
 			m.LeaseTime = time.Duration(d.Uint())
+		case 16:
+			m.MachineClock = Stamp(d.Uint())
 		}
 	}
 	if err := d.Err("raft message"); err != nil {

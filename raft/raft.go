@@ -326,15 +326,15 @@ type Accepted struct {
 
 // A Replica is one member of a group. It is not safe for concurrent use.
 type Replica struct {
-	config       Config
-	rand         func(n int) int
-	now          time.Duration
-	clock        Clock
-	wallClock    Stamp // the time of day in this turn
-	machineClock Stamp // Input.Wall
-	role         role
-	vote         Vote
-	log          log
+	config        Config
+	rand          func(n int) int
+	now           time.Duration
+	clock         Clock
+	wallClock     Stamp         // the time of day in this turn
+	machineOffset time.Duration // of Input.Wall from Input.Now
+	role          role
+	vote          Vote
+	log           log
 	// snapshot is the newest one that was captured or installed. The log may go back
 	// further, for followers that are slow.
 	snapshot  Snapshot
@@ -408,7 +408,7 @@ func New(c Config, s State, now time.Duration, rand func(n int) int) *Replica {
 func (r *Replica) Step(in *Input) *Output {
 	assert(in.Now >= r.now, "time went back from %v to %v", r.now, in.Now)
 	r.now, r.wallClock = in.Now, r.clock.Read(in.Now, in.Wall)
-	r.machineClock = in.Wall
+	r.readMachineClock(in.Wall)
 	r.out.reset()
 
 	// What happened.

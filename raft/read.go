@@ -121,7 +121,7 @@ func (r *Replica) receiveHeartbeat(m Message) {
 		f.clockOffset = clockOffset(m.Clock, r.now)
 		r.wallClock = r.clock.SetByGroup(r.now, f.clockOffset)
 	}
-	r.send(Message{Kind: AcceptHeartbeat, To: m.From, Round: m.Round, Abstains: !r.healthy(), Clock: r.wallClock})
+	r.send(r.tellClocks(Message{Kind: AcceptHeartbeat, To: m.From, Round: m.Round, Abstains: !r.healthy()}))
 }
 
 // receiveAcceptHeartbeat handles an answer. Only the first one to a round counts as contact with the
@@ -140,7 +140,7 @@ func (r *Replica) receiveAcceptHeartbeat(m Message) {
 	case m.Round != 0:
 		p.answeredRound, p.lastContact = m.Round, r.now
 		if m.Clock != 0 {
-			p.clockOffset = clockOffset(m.Clock, r.now)
+			p.clockReadings = r.readingsOf(&m)
 		}
 	}
 	p.health.renew(m, r.config.ElectionTimeout)

@@ -22,10 +22,10 @@ type progress struct {
 	lastContact   time.Duration // when its last new message arrived
 	answeredRound uint64        // the latest round of heartbeats it answered
 	quiesceRound  uint64        // the latest offer to quiesce that it accepted
-	clockOffset   time.Duration // of its time of day from the leader's monotonic clock, or unknownOffset
-	health        healthLease
-	catchUp       catchUp       // used while it is to become a voter
-	removal       removalNotice // used after it was removed
+	clockReadings
+	health  healthLease
+	catchUp catchUp       // used while it is to become a voter
+	removal removalNotice // used after it was removed
 }
 
 // An inflight is a message with entries that has not been answered.
@@ -102,6 +102,9 @@ func (r *Replica) propose(in *Input) {
 			break
 		}
 		if in.WithTime != nil {
+			if !r.knowsTime(l) {
+				break
+			}
 			p = r.withTime(l, p, in.WithTime)
 		}
 		r.appendOwn(l, Command, p)

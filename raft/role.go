@@ -36,7 +36,7 @@ type preCandidate struct {
 // A candidate has entered a term and voted for itself in it.
 type candidate struct {
 	votes  map[ID]bool
-	clocks map[ID]time.Duration // offsets of the clocks of those who voted for it
+	clocks map[ID]clockReadings // of those who voted for it
 	until  time.Duration
 }
 
@@ -54,6 +54,7 @@ type leader struct {
 	// handedOver says that another voter was asked to campaign in this term.
 	handedOver bool
 	clock      clockSpan     // the range of the voters' clocks
+	clockRound uint64        // the round after which the time of day is known again, or zero
 	lastAppend time.Duration // when the newest entry was stamped
 }
 

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/peer"
 )
@@ -12,8 +13,8 @@ import (
 // A slowTape has one item that an empty command ends, and each of its requests takes a second.
 type slowTape struct {
 	tape
-	due    raft.Stamp
-	effort time.Duration
+	due, told raft.Stamp
+	effort    time.Duration
 }
 
 func (m *slowTape) Apply(e raft.Entry) []byte {
@@ -28,14 +29,18 @@ func (m *slowTape) ReadAt(query []byte, now raft.Stamp) ([]byte, bool) {
 	return query, m.due == 0 || now < m.due
 }
 
-func (m *slowTape) WithTime(command []byte, _, _ raft.Stamp) []byte { return command }
-func (m *slowTape) Due() raft.Stamp                                 { return m.due }
-func (m *slowTape) Premature(request []byte) bool                   { return string(request) == "new" }
-func (m *slowTape) Quick(query []byte) bool                         { return string(query) == "quick" }
-func (m *slowTape) Effort() time.Duration                           { return m.effort }
-func (m *slowTape) MemoryBytes() int                                { return 0 }
-func (m *slowTape) WithoutGrowth(command []byte) []byte             { return command }
-func (m *slowTape) Bug() error                                      { return nil }
+func (m *slowTape) WithTime(command []byte, _, now raft.Stamp) []byte {
+	m.told = now
+	return command
+}
+
+func (m *slowTape) Due() raft.Stamp                     { return m.due }
+func (m *slowTape) Premature(request []byte) bool       { return string(request) == "new" }
+func (m *slowTape) Quick(query []byte) bool             { return string(query) == "quick" }
+func (m *slowTape) Effort() time.Duration               { return m.effort }
+func (m *slowTape) MemoryBytes() int                    { return 0 }
+func (m *slowTape) WithoutGrowth(command []byte) []byte { return command }
+func (m *slowTape) Bug() error                          { return nil }
 
 func leadSlowly(t *testing.T, voters ...raft.ID) (*stage, *slowTape) {
 	m := &slowTape{}
@@ -113,4 +118,39 @@ func TestPrematureRequestIsNotLogged(t *testing.T) {
 	s.turn(command(1, "new"), command(2, "old"))
 	s.saved()
 	s.expectResponses("1 Overloaded the state machine is not upgraded yet", "2 Done old@2")
+}
+
+func TestTimeOfCommands(t *testing.T) {
+	const later = 48 * time.Hour
+	for name, row := range map[string]struct {
+		restarted         bool          // with the clocks as they are then; otherwise they jump
+		own, others, want time.Duration // ahead of the time for stamps
+	}{
+		"old_log":     {true, later, later, later},
+		"wrong_start": {true, later, 0, 0},
+		"wrong_alone": {true, 2 * later, later, later},
+		"all_set":     {false, later, later, later},
+		"one_set":     {false, later, 0, 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			m := &slowTape{}
+			state := raft.State{Vote: raft.Vote{Term: 1}, Entries: []raft.Entry{{Index: 1, Term: 1, Stamp: 1, Kind: raft.NoOp}}}
+			s := prepare(t, state, func(c *peer.Config) { c.Machine = m }, 1, 2, 3)
+			if row.restarted {
+				s.ahead, s.othersAhead = row.own, row.others
+			}
+			s.turn(actors.Started{})
+			s.elect()
+			s.ahead, s.othersAhead = row.own, row.others
+			if s.turn(command(1, "a")); !row.restarted {
+				s.expectResponses("1 Overloaded ")
+				s.pass(heartbeat)
+				s.obey()
+				s.turn(command(1, "a"))
+			}
+			if got := time.Duration(m.told) - s.Time; got != row.want {
+				t.Errorf("the command is told a time that is ahead by %v, want %v", got, row.want)
+			}
+		})
+	}
 }

@@ -117,7 +117,7 @@ func (p *Peer) trackAccepted(ctx actors.Context, a raft.Accepted) {
 			p.respond(ctx, c, message.Response{Outcome: message.NotLeader})
 		case p.status.TransferTarget != raft.None:
 			p.respond(ctx, c, message.Response{Outcome: message.Overloaded, Body: []byte(message.HandingOver)})
-		default: // the log has no room
+		default: // the log has no room, or the clock has just jumped
 			p.respond(ctx, c, message.Response{Outcome: message.Overloaded})
 		}
 	}

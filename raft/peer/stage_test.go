@@ -42,6 +42,8 @@ type stage struct {
 	newest  uint64 // number of the newest save
 	blank   bool   // entries of follow have no data
 	logged  int
+	// The time of day of the machines: of this one, and of the replicas that obey.
+	ahead, othersAhead time.Duration
 }
 
 // A tape is a state machine that remembers what it was told.
@@ -123,6 +125,12 @@ func start(t *testing.T, s raft.State, voters ...raft.ID) *stage {
 }
 
 func startWith(t *testing.T, s raft.State, change func(*peer.Config), voters ...raft.ID) *stage {
+	st := prepare(t, s, change, voters...)
+	st.turn(actors.Started{})
+	return st
+}
+
+func prepare(t *testing.T, s raft.State, change func(*peer.Config), voters ...raft.ID) *stage {
 	machine := &tape{}
 	config := peer.Config{
 		Group: group,
@@ -134,9 +142,7 @@ func startWith(t *testing.T, s raft.State, change func(*peer.Config), voters ...
 		SnapshotBytes: 1 << 20,
 	}
 	change(&config)
-	st := &stage{t: t, peer: peer.New(config), machine: machine, Context: actorstest.Context{Ref: replica(1)}}
-	st.turn(actors.Started{})
-	return st
+	return &stage{t: t, peer: peer.New(config), machine: machine, Context: actorstest.Context{Ref: replica(1)}}
 }
 
 // lead starts a peer and makes it the leader of its term, with its no-op entry applied
@@ -171,6 +177,7 @@ func (s *stage) obey() {
 			continue
 		}
 		if answer := obedience(m); answer.Kind != 0 {
+			answer.Clock, answer.MachineClock = raft.Stamp(s.Time), raft.Stamp(s.Time+s.othersAhead)
 			s.turn(from(m.To, answer))
 		}
 	}
@@ -255,6 +262,8 @@ func (s *stage) status() message.Status {
 	s.Sent = kept
 	return status
 }
+
+func (s *stage) Wall() time.Time { return s.Context.Wall().Add(s.ahead) }
 
 func (s *stage) Rand() uint64 { return 1 << 62 }
 
