@@ -44,7 +44,7 @@ var (
 )
 
 // ErrNotUpgraded is why a call fails that needs a higher level than the cluster has. Nothing happened.
-var ErrNotUpgraded = errors.New("the cluster offers this once every member runs a release that knows it " +
+var ErrNotUpgraded = errors.New("the cluster offers this once every member is up with a release that knows it " +
 	"(see understudy upgrade)")
 
 // The causes that are told apart nowhere but in texts.

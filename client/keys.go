@@ -174,7 +174,7 @@ type Range struct {
 	From, To string
 	// Match is a pattern as Redis has it, such as "user:*"; all keys if empty.
 	Match string
-	// Values asks for the values as well.
+	// Values asks for the values as well. That of a collection is empty.
 	Values bool
 }
 

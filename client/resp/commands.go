@@ -134,6 +134,9 @@ func isOneOf(arg []byte, words ...string) bool {
 	return slices.ContainsFunc(words, func(word string) bool { return redis.EqualFold(arg, word) })
 }
 
+// popsWithCount are fast for Redis, however many elements they take.
+var popsWithCount = []string{"lpop", "rpop", "spop", "zpopmin", "zpopmax"}
+
 // evaluate has a store run a command of package redis.
 func evaluate(r *request) {
 	op := kv.DoOp(slices.Clone(r.args))
@@ -142,7 +145,7 @@ func evaluate(r *request) {
 		r.block(op)
 		return
 	}
-	r.slow = !r.spec.Is(redis.Fast | redis.Short)
+	r.slow = !r.spec.Is(redis.Fast|redis.Short) || len(r.args) > 2 && slices.Contains(popsWithCount, r.spec.Name)
 	r.replyWith(op, renderEncoded)
 }
 

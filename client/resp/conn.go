@@ -269,7 +269,7 @@ func (c *conn) execute(spec *command, args [][]byte) {
 		spec.run(r)
 	}
 	r.args = nil
-	r.bytes += len(r.out.Buf)
+	r.bytes += len(r.out.Buf) + r.paddingBytes()
 	r.weight = c.throttle.weigh(r)
 	o := &c.options
 	r.noReply = o.noReplies || o.skipReplies > 0
@@ -318,7 +318,8 @@ func (c *conn) submit() {
 		c.server.commands.Add(uint64(len(p.requests)))
 		if p.callCount > 0 {
 			store := c.server.config.Store
-			store.Submit(p.storeCalls(store.Map().Partitions()))
+			m := store.Map()
+			store.Submit(p.storeCalls(m.Partitions(), m.Level))
 		}
 		c.queue.push(p.requests, p.weight)
 	}

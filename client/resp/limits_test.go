@@ -241,7 +241,10 @@ func TestResultsThatWaitAreBounded(t *testing.T) {
 }
 
 func TestExpensiveCommandsRunOneByOne(t *testing.T) {
-	for command, want := range map[string]int{"LRANGE short 0 -1": maxSlowCommands, "LCS long long LEN": 1, "GET huge": 1} {
+	for command, want := range map[string]int{
+		"LRANGE short 0 -1": maxSlowCommands, "SPOP short 5": maxSlowCommands, "LCS long long LEN": 1, "GET huge": 1,
+		"SETRANGE huge 100000 x": 1,
+	} {
 		f := newFake()
 		_, address := start(t, Config{Store: f, MaxInFlightBytes: 100_000})
 		c := talk{t: t, socket: dial(t, address)}

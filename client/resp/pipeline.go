@@ -4,6 +4,7 @@ import (
 	"sync"
 
 	"github.com/understudy-kv/understudy/client"
+	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -33,7 +34,7 @@ func (p *pipeline) clear() {
 // storeCalls returns the calls of all requests. Writes to one partition become one call, and
 // what shares a key stays in the order of the commands. If it is not known how many partitions
 // there are, only what shares a slot becomes one call. The slice is valid until the next time.
-func (p *pipeline) storeCalls(partitions int) []*client.Call {
+func (p *pipeline) storeCalls(partitions int, level uint64) []*client.Call {
 	if partitions == 0 {
 		partitions = ring.Slots
 	}
@@ -42,7 +43,7 @@ func (p *pipeline) storeCalls(partitions int) []*client.Call {
 	for _, r := range p.requests {
 		switch {
 		case len(r.calls) == 0:
-		case !r.keyed || r.split || r.blocked != nil:
+		case !r.keyed || r.split || r.blocked != nil || level < kv.Level && r.needsMoreThan(level):
 			p.sealBatches()
 			p.calls = append(p.calls, r.calls...)
 		default:
@@ -51,6 +52,11 @@ func (p *pipeline) storeCalls(partitions int) []*client.Call {
 	}
 	p.sealBatches()
 	return p.calls
+}
+
+// needsMoreThan reports whether a request has to wait for a higher level, which others must not do with it.
+func (r *request) needsMoreThan(level uint64) bool {
+	return kv.Command{Ops: r.call.Ops}.Level() > max(level, kv.FirstLevel)
 }
 
 func (p *pipeline) sealBatches() {

@@ -69,7 +69,7 @@ func TestWithoutAMapOnlyOneSlotTravelsTogether(t *testing.T) {
 			incr(r)
 			p.add(r)
 		}
-		return p.storeCalls(partitions)
+		return p.storeCalls(partitions, kv.Level)
 	}
 	if c := calls(0, "a", "b", "a", "{a}1"); len(c) != 2 || len(c[0].Ops) != 3 {
 		t.Errorf("%d calls", len(c))
@@ -99,5 +99,12 @@ func TestAFailureTellsEveryCommandItsOwnKey(t *testing.T) {
 		"-UNKNOWN INCR \"{t}b\": cause; it may or may not take effect, so look before trying again\r\n"
 	if got != want {
 		t.Errorf("%q, want %q", got, want)
+	}
+}
+
+func TestPlainWritesDoNotWaitForALevel(t *testing.T) {
+	_, address := start(t, Config{Store: newFakeAt(kv.FirstLevel)})
+	if got := exchange(t, address, "SET {k}a 1\nEXPIRE {k}b 10\n"); !strings.HasPrefix(got, "+OK\r\n-") {
+		t.Errorf("%q", got)
 	}
 }

@@ -46,6 +46,17 @@ func (t *throttle) weigh(r *request) int {
 	return int(weight)
 }
 
+// paddingBytes returns how many zeros a request may add to strings. They count as bytes in flight, or a short
+// pipeline would be far beyond the memory limit before its leader knows.
+func (r *request) paddingBytes() (n int) {
+	for i := range r.call.Ops {
+		if op := &r.call.Ops[i]; op.Kind == kv.Overwrite {
+			n += int(min(op.Offset, kv.MaxPaddingBytes))
+		}
+	}
+	return min(n, kv.MaxPaddingBytes)
+}
+
 // encoded takes note of a request whose reply is encoded. The expected work rises at once, and
 // falls slowly.
 func (t *throttle) encoded(r *request) {
