@@ -190,6 +190,7 @@ func (r *run) checkWaitersInOrder() {
 	for range lineLength {
 		r.waitFor(l.join(), healLimit)
 	}
+	r.waitForAnswers() // a first try whose answer is late costs an entry, also after its waiter was parked
 	entries := consensus.Committed(g)
 	r.world.RunUntil(r.over, idleTime)
 	if added := consensus.Committed(g) - entries; added > 0 {
@@ -238,6 +239,17 @@ func (l *line) join() (parked func() bool) {
 		}
 	})
 	return func() bool { return is }
+}
+
+// waitForAnswers waits until each client has had no write under way.
+func (r *run) waitForAnswers() {
+	for _, c := range r.clients {
+		answered := false
+		for end := r.world.Now() + healLimit; !answered && !r.over() && r.world.Now() < end; {
+			r.world.Send(c, client.Audit{Done: func(h client.Holdings) { answered = h.Serials == 0 }})
+			r.waitFor(func() bool { return answered }, quietTime/4)
+		}
+	}
 }
 
 // dismiss ends the waiters that are left.
