@@ -74,7 +74,8 @@ suite: build ## the test suite of Redis in the directory SUITE, or UNITS of it, 
 	@client/resp/suite.sh bin/understudy "$(SUITE)" $(PORT) bin/suite $(UNITS)
 
 libraries: build ## client libraries against three processes whose leader is killed; needs redis-cli and npm
-	cd client/resp/libraries && npm ci --ignore-scripts --no-audit --no-fund && $(GO) test -count=1 -v .
+	cd client/resp/libraries && npm ci --ignore-scripts --no-audit --no-fund && $(GO) vet . && \
+		$(GO) tool -modfile=$(CURDIR)/go.mod staticcheck . && $(GO) test -count=1 -v .
 
 record: ## record golden traces and summaries anew; read the diff before committing
 	$(GO) test ./raft ./sim/campaign -rewrite
