@@ -72,7 +72,7 @@ func (c *Call) batchable() bool {
 		return false
 	}
 	for i := range c.Ops {
-		if o := &c.Ops[i]; !o.Batchable() || o.IsWrite() != c.write {
+		if o := &c.Ops[i]; !o.Batchable() || c.write && !o.IsWrite() {
 			return false
 		}
 	}

@@ -1,6 +1,10 @@
 package client
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/understudy-kv/understudy/kv"
+)
 
 // A streamOrder keeps the calls of each stream that share a key in the order they were
 // submitted: there is a queue for each key, a call has a position in that of each of its keys,
@@ -30,6 +34,10 @@ func (o *streamOrder) add(c *Call) {
 		o.ends = map[streamKey]*position{}
 	}
 	c.positions = c.onePosition[:0]
+	if first := &c.Ops[0]; len(c.Ops) == 1 && first.Kind != kv.Do {
+		o.addKey(c, streamKey{c.Stream, hash(first.Key)})
+		return
+	}
 	n := 0
 	for i := range c.Ops {
 		for range c.Ops[i].Keys() {

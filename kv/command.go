@@ -39,7 +39,7 @@ type Session struct {
 // IsWrite reports whether c may change a store.
 func (c Command) IsWrite() bool {
 	for i := range c.Ops {
-		if c.Ops[i].IsWrite() {
+		if isWrite(c.Ops[i].Kind, c.Ops[i].Args) {
 			return true
 		}
 	}
@@ -199,12 +199,15 @@ func (o *Op) Keyless() bool {
 }
 
 // IsWrite reports whether o may change the store.
-func (o Op) IsWrite() bool {
-	switch o.Kind {
+func (o Op) IsWrite() bool { return isWrite(o.Kind, o.Args) }
+
+// isWrite stands apart so that no call copies the whole operation.
+func isWrite(kind Kind, args [][]byte) bool {
+	switch kind {
 	case Put, Delete, Add, Append, Overwrite, PutExpiring, Clear, withheld:
 		return true
 	case Do:
-		return redis.Lookup(o.Args).Is(redis.Write)
+		return redis.Lookup(args).Is(redis.Write)
 	default:
 		return false
 	}

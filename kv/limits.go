@@ -98,7 +98,7 @@ func (c Command) Validate() error {
 	size, args := maxSessionBytes, 0
 	for i := range c.Ops {
 		size, args = size+maxOpBytes+c.Ops[i].Bytes(), args+len(c.Ops[i].Args)
-		if err := c.Ops[i].Validate(); err != nil {
+		if err := c.Ops[i].validate(); err != nil {
 			return err
 		}
 		switch kind := c.Ops[i].Kind; {
@@ -135,7 +135,9 @@ func (s Session) validate(writes bool) error {
 
 // Validate returns nil if a store will run o, and otherwise an error that says what
 // to change.
-func (o Op) Validate() error {
+func (o Op) Validate() error { return o.validate() }
+
+func (o *Op) validate() error {
 	switch {
 	case o.Kind < Get || o.Kind > lastKind[Level]:
 		return fmt.Errorf("kv: unknown operation %d", uint8(o.Kind))
