@@ -55,8 +55,8 @@ func observerOf(step drawnStep) observer {
 		return observeRandom
 	case strings.Contains(step.row, "lex"), step.has("BYLEX"):
 		return observeLex
-	case strings.HasPrefix(step.row, "sort") && step.has("BY"):
-		return observeUnsorted
+	case strings.HasPrefix(step.row, "sort"):
+		return observeSort
 	case step.row == "keys", step.row == "dbsize":
 		return observeKeys
 	case step.expires:
@@ -145,9 +145,10 @@ func observeLex(e *endpoint, step drawnStep) respValue {
 	return e.do(step.args...)
 }
 
-// observeUnsorted leaves out a SORT that keeps the order of a set.
-func observeUnsorted(e *endpoint, step drawnStep) respValue {
-	if e.do("TYPE", step.args[1]).text == "set" {
+// observeSort leaves out a SORT that keeps the order of a set.
+func observeSort(e *endpoint, step drawnStep) respValue {
+	e.do("SCAN", "0") // clears errno: Redis's SORT fails if any earlier command has left ERANGE there
+	if step.has("BY") && e.do("TYPE", step.args[1]).text == "set" {
 		return respValue{kind: '_'}
 	}
 	return e.do(step.args...)
