@@ -49,38 +49,38 @@ func (c Command) IsWrite() bool {
 // An Op is one operation on one key, or on the keys of a store. Which fields it
 // reads is its Kind's to say; the others are ignored.
 type Op struct {
-	Kind  Kind
-	Key   []byte
-	Value []byte
-	Delta int64 // of Add
-
-	Offset int64 // of Range and Overwrite
-	Until  int64 // of Range
-	// Long lets an Append or Overwrite make a value longer than MaxValueBytes, which can
-	// be read with Range only.
-	Long bool
-
-	If       Condition // of writes
-	Expected []byte    // of IfValue
-	Version  uint64    // of IfVersion
+	Kind Kind
+	If   Condition // of writes
 	// ReturnOld asks a write for the value before it, as the result's Value: nil when
 	// the key was absent. It is returned also where the condition fails.
 	ReturnOld bool
+	// Long lets an Append or Overwrite make a value longer than MaxValueBytes, which can
+	// be read with Range only.
+	Long       bool
+	KeepTTL    bool // of Put
+	WithValues bool // of Scan
+	RESP3      bool // of Do
 
-	Limit      int // of Scan; zero stands for MaxScanKeys, which it cannot exceed
-	End        []byte
-	Match      []byte
-	WithValues bool
+	Key   []byte
+	Value []byte
+	Args  [][]byte // of Do
 
-	KeepTTL bool // of Put
-	RESP3   bool // of Do
+	Delta  int64 // of Add
+	Offset int64 // of Range and Overwrite
+	Until  int64 // of Range
+	// TTL and ExpiresAt are of PutExpiring, in milliseconds. One of them is above zero.
+	TTL, ExpiresAt int64
+
+	Expected []byte // of IfValue
+	Version  uint64 // of IfVersion and Require
+	Since    uint64 // of Require
+
+	Limit int // of Scan; zero stands for MaxScanKeys, which it cannot exceed
+	End   []byte
+	Match []byte
 	// Type, unless empty, limits a Scan to the keys that have this [TypeName]. Programs without
 	// [TypesLevel] ignore it.
 	Type string
-	Args [][]byte // of Do
-	// TTL and ExpiresAt are of PutExpiring, in milliseconds. One of them is above zero.
-	TTL, ExpiresAt int64
-	Since          uint64 // of Require
 }
 
 // A Kind says what an operation does.
@@ -274,6 +274,8 @@ const (
 // A Result answers one operation.
 type Result struct {
 	Code    Code
+	Type    collection.Type // of Exists: zero for a string
+	Steps   int32           // of Do: how much work it was
 	Number  int64
 	Version uint64 // the stamp of the key's last write; zero when it is absent
 	// Value is nil where there is none; an empty value is not nil.
@@ -282,9 +284,7 @@ type Result struct {
 	Values [][]byte // of Scan with WithValues: one for each of Keys
 	Next   []byte   // of Scan: where to go on; nil at the end
 
-	Type     collection.Type // of Exists: zero for a string
-	Steps    int32           // of Do: how much work it was
-	Expiring int64           // of Size
+	Expiring int64 // of Size
 }
 
 // A Code says how one operation went. It is data, never an error: all replicas agree

@@ -248,15 +248,22 @@ func DecodeReply(b []byte) (Reply, error) {
 	if len(b) > MaxReplyBytes {
 		return reply, fmt.Errorf("%w: reply of %d bytes", ErrCorrupt, len(b))
 	}
+	results := 0
+	for r := field.NewReader(b); r.Next(); {
+		if r.Number == 2 {
+			results++
+		}
+	}
+	if results > MaxOps {
+		return reply, fmt.Errorf("%w: more than %d results", ErrCorrupt, MaxOps)
+	}
+	reply.Results = slices.Grow(reply.Results, results)
 	r := field.NewReader(b)
 	for r.Next() {
 		switch r.Number {
 		case 1:
 			reply.Verdict = Verdict(r.Byte())
 		case 2:
-			if len(reply.Results) == MaxOps {
-				return Reply{}, fmt.Errorf("%w: more than %d results", ErrCorrupt, MaxOps)
-			}
 			reply.Results = append(reply.Results, decodeResult(&r))
 		}
 	}
@@ -303,7 +310,10 @@ func corrupt(r *field.Reader) error {
 }
 
 func appendSigned(b []byte, n protowire.Number, v int64) []byte {
-	return field.AppendNumber(b, n, protowire.EncodeZigZag(v))
+	if v == 0 {
+		return b
+	}
+	return field.AppendItem(b, n, uint64(v<<1^v>>63)) // zigzag, written out so that this is inlined
 }
 
 func signed(r *field.Reader) int64 { return protowire.DecodeZigZag(r.Uint()) }

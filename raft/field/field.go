@@ -49,6 +49,10 @@ func AppendFixed64(b []byte, n protowire.Number, v uint64) []byte {
 	if v == 0 {
 		return b
 	}
+	return appendFixed64(b, n, v) // apart, so that the test for zero is inlined
+}
+
+func appendFixed64(b []byte, n protowire.Number, v uint64) []byte {
 	return protowire.AppendFixed64(protowire.AppendTag(b, n, protowire.Fixed64Type), v)
 }
 

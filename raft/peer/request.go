@@ -230,7 +230,7 @@ func (p *Peer) forward(ctx actors.Context, from actors.Ref, q message.Request) b
 	if !q.Relay || q.Client != nil || leader == raft.None || leader == p.config.Raft.ID {
 		return false
 	}
-	q.Relay, q.Client = false, &from
+	q.Relay, q.Client = false, new(from)
 	ctx.Send(p.address(ctx, leader), q)
 	return true
 }
