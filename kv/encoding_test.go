@@ -11,7 +11,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// everyField is a command with no field zero.
+// everyField is a command with no field of the first level zero.
 func everyField() Command {
 	return Command{
 		Session: Session{ID: 1, Born: 2, Serial: 300, Acked: 4},
@@ -20,6 +20,40 @@ func everyField() Command {
 			Expected: []byte("e"), Version: 5, ReturnOld: true, Limit: 10, End: []byte("z"),
 			Match: []byte("*"), WithValues: true, Offset: -3, Until: 4, Long: true,
 		}},
+	}
+}
+
+// everyType is a command with the fields of TypesLevel, which leaves a key of each type and a removed one.
+func everyType() Command {
+	hset := redisOp("hset h a 1 b 2")
+	hset.RESP3 = true
+	return Command{Session{ID: 1, Serial: 1}, []Op{
+		begin, {Kind: Require, Key: []byte("w"), Since: 1}, {Kind: Size, Type: "list"},
+		expiring("s", 5), {Kind: Put, Key: []byte("s"), KeepTTL: true}, {Kind: PutExpiring, Key: []byte("t"), ExpiresAt: 9},
+		hset, redisOp("rpush l a b"), redisOp("sadd m a b"), redisOp("zadd z 1 a 2 b"), {Kind: Delete, Key: []byte("t")},
+	}}
+}
+
+func typedResult() Reply {
+	return Reply{Applied, []Result{{Code: WrongType, Type: 2, Steps: 3, Expiring: 4}}}
+}
+
+func TestEncodingOfTypes(t *testing.T) {
+	if got, err := DecodeCommand(everyType().AppendTo(nil)); err != nil || !reflect.DeepEqual(got, everyType()) {
+		t.Errorf("the command became %v, %v", got, err)
+	}
+	want := []byte{
+		1 << 3, 1, 2<<3 | 2, 10,
+		1 << 3, byte(TooLarge), // all that a client of the first release reads
+		8 << 3, byte(WrongType), 9 << 3, 2, 10 << 3, 8, 11 << 3, 3,
+	}
+	b := typedResult().AppendTo(nil)
+	if got, err := DecodeReply(b); !bytes.Equal(b, want) || err != nil || !reflect.DeepEqual(got, typedResult()) {
+		t.Errorf("the reply became %v, and then %v, %v", b, got, err)
+	}
+	c := newTypedClient(t)
+	if reply := c.apply(everyType()); c.store.Len() != 5 {
+		t.Errorf("the command gave %v, and left %d keys", reply, c.store.Len())
 	}
 }
 
@@ -218,6 +252,7 @@ func TestStrings(t *testing.T) {
 
 func FuzzDecodeCommand(f *testing.F) {
 	f.Add(everyField().AppendTo(nil))
+	f.Add(everyType().AppendTo(nil))
 	f.Add([]byte{2<<3 | 2, 3, 1 << 3, 0x80, 2})
 	f.Fuzz(func(t *testing.T, b []byte) {
 		c, err := DecodeCommand(b)
@@ -234,6 +269,7 @@ func FuzzDecodeCommand(f *testing.F) {
 
 func FuzzDecodeReply(f *testing.F) {
 	f.Add(everyResult().AppendTo(nil))
+	f.Add(typedResult().AppendTo(nil))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		r, err := DecodeReply(b)
 		if err != nil {
@@ -253,6 +289,7 @@ func FuzzApply(f *testing.F) {
 	f.Add(Command{Session{1, 0, 1, 0}, []Op{{Kind: Overwrite, Offset: 1 << 20, Value: []byte("x")}}}.AppendTo(nil),
 		Command{Ops: []Op{{Kind: Range, Offset: -9, Until: 5}, {Kind: Range, Offset: math.MinInt64}}}.AppendTo(nil))
 	f.Add(count(1, 0, 1, 0).AppendTo(nil), count(1, 0, math.MaxUint64, math.MaxUint64-1).AppendTo(nil))
+	f.Add(RaiseCommand(TypesLevel), WithTime(everyType().AppendTo(nil), 0, 7*millisecond))
 	f.Fuzz(func(t *testing.T, first, second []byte) {
 		s, twin := New(), New()
 		for stamp, b := range [][]byte{first, second, first} {
@@ -270,5 +307,9 @@ func FuzzApply(f *testing.F) {
 		if s.Hash() != twin.Hash() || s.Digest() != twin.Digest() {
 			t.Fatal("the twins differ")
 		}
+		if err := s.Bug(); err != nil {
+			t.Fatal(err)
+		}
+		loaded(t, s, all(s.Snapshot(), 1<<20))
 	})
 }

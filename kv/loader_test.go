@@ -272,6 +272,10 @@ func FuzzLoader(f *testing.F) {
 	f.Add(stated(9, 1, 0, 1, 0, 0, 0, 0, 0, 0, 0, 2, 0, 0, 0, 0, 0, 0, 0, 3, 0, 0, 0, 0, 0, 0, 0, 4, 1, 1, 1, 'r'),
 		uint64(2), true)
 	f.Add(all(c.first.Snapshot(), 1<<20), uint64(3), false)
+	typed := New()
+	typed.Apply(1, RaiseCommand(TypesLevel))
+	typed.Apply(2, everyType().AppendTo(nil))
+	f.Add(all(typed.Snapshot(), 1<<20), uint64(4), true)
 	f.Fuzz(func(t *testing.T, b []byte, seed uint64, repair bool) {
 		if n := len(b) - stateSumBytes; repair && n >= 0 {
 			b = binary.LittleEndian.AppendUint32(b[:n:n], crc32.Checksum(b[:n], castagnoli))
