@@ -67,7 +67,7 @@ func (s *settings) add(flags *pflag.FlagSet) {
 	flags.IntVar(&s.generation, "journal-generation", s.generation,
 		"MiB that the journal grows before what is of no use in it goes; bounds the time of a start")
 	flags.Var(&s.maxMemory, "max-memory", "limit for the keys and values of this node, such as 4GiB; beyond it its partitions "+
-		"refuse writes that need more.\nChoose about half of the memory that the process may have; 0: no limit")
+		"refuse writes that need more.\nChoose at most half of the memory that the process may have; 0: no limit")
 	flags.Var(&s.password, "password-file", "file with the password that Redis clients have to give; read again when it changes")
 }
 
