@@ -52,7 +52,10 @@ const (
 	maxTransactionBytes = kv.MaxCommandBytes - 64<<10 // bytes of one transaction; each operation costs less than its arguments do
 )
 
-var transactionTooLarge = fmt.Sprintf("ERR a transaction may have %d commands or keys, and %d bytes", kv.MaxOps, maxTransactionBytes)
+// maxTransactionOps leaves room for the [kv.Begin].
+const maxTransactionOps = kv.MaxOps - 1
+
+var transactionTooLarge = fmt.Sprintf("ERR a transaction may have %d commands or keys, and %d bytes", maxTransactionOps, maxTransactionBytes)
 
 // MULTI
 func multi(r *request) {
@@ -164,7 +167,7 @@ func (c *conn) addToTransaction(r *request) (problem string) {
 	t.bytes += part.bytes
 	t.barrier = t.barrier || !r.keyed
 	switch {
-	case t.ops > kv.MaxOps || t.bytes > maxTransactionBytes:
+	case t.ops > maxTransactionOps || t.bytes > maxTransactionBytes:
 		return transactionTooLarge
 	case !c.reserveIncoming(t.reservedBytes()):
 		return noMemory
@@ -250,7 +253,7 @@ func (t *transaction) operations(watched []watchedKey, level uint64) []kv.Op {
 		t.guards = nil
 		return nil
 	}
-	if level < kv.TypesLevel || len(ops) > kv.MaxOps {
+	if level < kv.TypesLevel {
 		commands := ops[len(t.guards):]
 		if guards, ok := firstLevelGuards(watched, commands); ok {
 			t.guards = guards
@@ -352,7 +355,7 @@ func watchKeys(r *request) {
 		return
 	}
 	keys := r.args[1:]
-	if len(keys)+len(c.watch.keys) > kv.MaxOps {
+	if len(keys)+len(c.watch.keys) > maxTransactionOps {
 		c.failWatch(r, transactionTooLarge)
 		return
 	}

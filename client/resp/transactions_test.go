@@ -283,3 +283,13 @@ func TestTransactionsOfOnePartitionHoldAllKeys(t *testing.T) {
 		t.Errorf("%q", got)
 	}
 }
+
+// One more would leave no room for the operation that makes it all or nothing.
+func TestLongestTransaction(t *testing.T) {
+	_, address := start(t, Config{})
+	for keys, want := range map[int]string{4095: "*1\r\n:0\r\n", 4096: transactionTooLarge + "\r\n"} {
+		if got := exchange(t, address, "MULTI\r\nDEL"+manyKeys(keys)+"\r\nEXEC\r\n"); !strings.HasSuffix(got, want) {
+			t.Errorf("%d keys: %q, want %q at its end", keys, got, want)
+		}
+	}
+}
