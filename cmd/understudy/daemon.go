@@ -69,7 +69,7 @@ const (
 	flushTime = time.Second
 )
 
-// An outlet passes on what a server says, in a goroutine of its own: its reader may be
+// An asyncWriter passes on what a server says, in a goroutine of its own: its reader may be
 // slow, stuck or gone. A failed write is not the last: a collector may come back.
 type asyncWriter struct {
 	to    io.Writer
@@ -116,7 +116,7 @@ func (o *asyncWriter) reportLost() {
 	}
 }
 
-// close ends the outlet, which is not written to any more, once all has been taken, or time
+// close ends the writer, which is not written to any more, once all has been taken, or time
 // is up.
 func (o *asyncWriter) close() {
 	go func() {

@@ -1,12 +1,14 @@
 package main
 
 import (
+	"fmt"
 	"io"
 	"os"
 	"os/exec"
 	"strings"
 	"syscall"
 	"testing"
+	"testing/synctest"
 )
 
 // A node whose output is not read any more must serve on, and end in order.
@@ -55,33 +57,24 @@ func TestOutputClosed(t *testing.T) {
 	}
 }
 
-// TestOutputLost says more than an outlet keeps.
+// TestOutputLost says more than an asyncWriter keeps while its reader is stuck.
 func TestOutputLost(t *testing.T) {
-	reader, writer, err := os.Pipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer reader.Close()
-	o := newAsyncWriter(writer)
-	line := []byte("a line of a log\n")
-	written := 0
-	for ; o.lost < 3; written++ {
-		if _, err := o.Write(line); err != nil {
-			t.Fatal(err)
+	synctest.Test(t, func(t *testing.T) {
+		const line = "a line of a log\n"
+		reader, writer := io.Pipe()
+		o := newAsyncWriter(writer)
+		for range asyncLines + 3 {
+			fmt.Fprint(o, line)
+			synctest.Wait()
 		}
-	}
-	read := make(chan string)
-	go func() {
+		go func() {
+			o.close()
+			writer.Close()
+		}()
 		text, _ := io.ReadAll(reader) // it ends when the writer is closed
-		read <- string(text)
-	}()
-	o.close()
-	writer.Close()
-	text := <-read
-	if got := strings.Count(text, string(line)); got != written-3 {
-		t.Errorf("%d of %d lines arrived", got, written)
-	}
-	if !strings.HasSuffix(text, "understudy: 3 lines are missing here: they were not read in time\n") {
-		t.Errorf("the gap is not told of: …%q", text[max(0, len(text)-100):])
-	}
+		want := strings.Repeat(line, asyncLines) + "understudy: 3 lines are missing here: they were not read in time\n"
+		if string(text) != want {
+			t.Errorf("%d of %d bytes arrived: …%q", len(text), len(want), text[max(0, len(text)-100):])
+		}
+	})
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/understudy-kv/understudy/client"
 )
 
-// A patient is a cluster of processes whose logs can be read.
+// A loggedCluster is a cluster of processes whose logs can be read.
 type loggedCluster struct {
 	*localCluster
 	log string
@@ -76,9 +76,9 @@ func size(t *testing.T, path string) int64 {
 	return info.Size()
 }
 
-// whole reports whether all replicas take part and hold the same.
+// whole reports whether all replicas, those of the directory too, take part and hold the same.
 func whole(s clusterStatus) bool {
-	for _, p := range s.Partitions {
+	for _, p := range s.groups() {
 		for _, r := range p.Replicas {
 			if r.Damaged || r.Stopped != "" || r.Applied != p.Replicas[0].Applied || r.Hash != p.Replicas[0].Hash {
 				return false
