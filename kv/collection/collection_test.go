@@ -285,6 +285,25 @@ func TestScan(t *testing.T) {
 	}
 }
 
+// TestSortedSetIndex keeps a sorted set near the size at which it gets and loses its index.
+func TestSortedSetIndex(t *testing.T) {
+	r, v := rand.New(rand.NewPCG(1, 2)), &version{c: new(SortedSet)}
+	for range 3000 {
+		before := &version{clone(v.c), slices.Clone(v.m)}
+		if v.change(t, r, 40); len(v.m) > 30 {
+			v.removeRange(10, 20)
+		}
+		checkShape(t, v.c)
+		before.check(t, r)
+
+		// A cursor means the same with and without the index.
+		cursor, rest := r.Uint64N(1<<53), model{}
+		next := v.c.(*SortedSet).Scan(cursor, len(v.m), func(name, value string) { rest = rest.with(pair{name, value}, byScore) })
+		want := slices.DeleteFunc(slices.Clone(v.m), func(p pair) bool { return hashOf([]byte(p.name)) < cursor })
+		expect(t, "the scan visits the rest", next == 0 && slices.Equal(rest, want), true)
+	}
+}
+
 // TestCopies bounds the bytes that one change allocates.
 func TestCopies(t *testing.T) {
 	const n = 30_000
@@ -325,8 +344,11 @@ func TestCopies(t *testing.T) {
 func checkShape(t *testing.T, c Collection) {
 	c.(interface{ check(*testing.T) int }).check(t)
 	if z, ok := c.(*SortedSet); ok {
-		z.byName.check(t)
-		expect(t, "members by name", z.byName.Len(), z.Len())
+		expect(t, "has an index", z.byName != nil, z.root.bytes > maxUnindexedBytes)
+		if z.byName != nil {
+			z.byName.check(t)
+			expect(t, "members by name", z.byName.Len(), z.Len())
+		}
 	}
 }
 

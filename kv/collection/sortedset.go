@@ -9,11 +9,16 @@ import (
 // A SortedSet holds distinct members, each with a score. Its order is that of the scores, and
 // of the members' bytes where scores are equal. A position is a rank.
 type SortedSet struct {
-	tree         // in that order
-	byName table // the same elements
+	tree          // in that order
+	byName *table // the same elements; nil while they are few
 }
 
-const scoreBytes = 8
+const (
+	scoreBytes = 8
+	// maxUnindexedBytes is up to which size a sorted set is searched from its start instead of held twice: about
+	// 30 members. It shows in Bytes and Scan, so changing it takes a new level.
+	maxUnindexedBytes = 1024
+)
 
 // Score decodes the value of an element of a sorted set.
 func Score(value string) float64 {
@@ -32,27 +37,54 @@ func scoreKey(score float64) uint64 {
 func (*SortedSet) Type() Type { return SortedSetType }
 
 // Clone returns a copy that may be changed.
-func (z *SortedSet) Clone() *SortedSet { return &SortedSet{z.clone(), table{z.byName.clone()}} }
+func (z *SortedSet) Clone() *SortedSet {
+	if z.byName == nil {
+		return &SortedSet{tree: z.clone()}
+	}
+	return &SortedSet{z.clone(), &table{z.byName.clone()}}
+}
 
 // Bytes implements [Collection].
-func (z *SortedSet) Bytes() int { return z.tree.Bytes() + z.byName.Bytes() }
+func (z *SortedSet) Bytes() int {
+	if z.byName == nil {
+		return z.tree.Bytes()
+	}
+	return z.tree.Bytes() + z.byName.Bytes()
+}
 
 // Freeze implements [Collection].
 func (z *SortedSet) Freeze() {
 	z.tree.Freeze()
-	z.byName.Freeze()
+	if z.byName != nil {
+		z.byName.Freeze()
+	}
 }
 
 // Has reports whether member is one.
-func (z *SortedSet) Has(member []byte) bool { return z.byName.Has(member) }
+func (z *SortedSet) Has(member []byte) bool {
+	_, found := z.value(member)
+	return found
+}
 
 // Score returns the score of a member.
 func (z *SortedSet) Score(member []byte) (score float64, found bool) {
-	value, found := z.byName.get(member)
+	value, found := z.value(member)
 	if !found {
 		return 0, false
 	}
 	return Score(value), true
+}
+
+func (z *SortedSet) value(member []byte) (value string, found bool) {
+	if z.byName != nil {
+		return z.byName.get(member)
+	}
+	for name, value := range z.Elements(0) {
+		if name == string(member) {
+			return value, true
+		}
+	}
+	return "", false
 }
 
 // Rank returns the position of a member.
@@ -74,9 +106,17 @@ func (z *SortedSet) Search(reached func(member string, score float64) bool) int 
 	})
 }
 
-// Scan is like that of a [Hash].
+// Scan is like that of a [Hash], but visits all the rest of a small set at once, by rank.
 func (z *SortedSet) Scan(cursor uint64, count int, visit func(member, value string)) (next uint64) {
-	return z.byName.Scan(cursor, count, visit)
+	if z.byName != nil {
+		return z.byName.Scan(cursor, count, visit)
+	}
+	for member, value := range z.Elements(0) {
+		if hashOf([]byte(member)) >= cursor {
+			visit(member, value)
+		}
+	}
+	return 0
 }
 
 // Set gives a member a score, which must be a number, and reports whether the member is new.
@@ -89,30 +129,33 @@ func (z *SortedSet) Set(member []byte, score float64) (added bool) {
 		score = 0
 	}
 	value := binary.BigEndian.AppendUint64(make([]byte, 0, scoreBytes), math.Float64bits(score))
-	old, found := z.byName.put(hashOf(member), member, value)
+	old, found := z.index(member, value)
 	if found && Score(old) != score {
 		z.remove(scoreKey(Score(old)), member)
 	}
 	z.put(scoreKey(score), member, value)
+	z.fitIndex()
 	return !found
 }
 
 // Delete removes a member and reports whether it was one.
 func (z *SortedSet) Delete(member []byte) bool {
-	old, found := z.byName.remove(hashOf(member), member)
+	old, found := z.unindex(member)
 	if found {
 		z.remove(scoreKey(Score(old)), member)
+		z.fitIndex()
 	}
 	return found
 }
 
 // RemoveRange removes the members at a range of ranks, each in O(log n).
 func (z *SortedSet) RemoveRange(from, to int) {
-	for rank := from; rank < to; rank++ {
+	for rank := from; rank < to && z.byName != nil; rank++ {
 		member, _ := z.At(rank)
 		z.byName.Delete([]byte(member))
 	}
 	z.tree.RemoveRange(from, to)
+	z.fitIndex()
 }
 
 // Load implements [Collection].
@@ -127,6 +170,36 @@ func (z *SortedSet) Load(member, value []byte) bool {
 	if z.Has(member) || !z.putLast(scoreKey(score), member, value) {
 		return false
 	}
-	z.byName.put(hashOf(member), member, value)
+	z.index(member, value)
+	z.fitIndex()
 	return true
+}
+
+// index and unindex change byName, if there is one, and return the value that a member had.
+
+func (z *SortedSet) index(member, value []byte) (old string, found bool) {
+	if z.byName == nil {
+		return z.value(member)
+	}
+	return z.byName.put(hashOf(member), member, value)
+}
+
+func (z *SortedSet) unindex(member []byte) (old string, found bool) {
+	if z.byName == nil {
+		return z.value(member)
+	}
+	return z.byName.remove(hashOf(member), member)
+}
+
+// fitIndex builds or drops byName after a change of size.
+func (z *SortedSet) fitIndex() {
+	switch {
+	case z.root.bytes <= maxUnindexedBytes:
+		z.byName = nil
+	case z.byName == nil:
+		z.byName = new(table)
+		for member, value := range z.Elements(0) {
+			z.index([]byte(member), []byte(value))
+		}
+	}
 }

@@ -75,7 +75,7 @@ func writeScoreAsText(c *call, value string) {
 	}
 }
 
-// setScore charges twice, because a sorted set holds a member by name and by score.
+// setScore charges twice, because a large sorted set holds a member by name and by score.
 func (c *call) setScore(z *collection.SortedSet, member []byte, score float64) {
 	c.chargeUpdate(len(member))
 	c.chargeUpdate(len(member))
