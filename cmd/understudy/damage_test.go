@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/understudy-kv/understudy/client"
+	"github.com/understudy-kv/understudy/ring"
 )
 
 // A loggedCluster is a cluster of processes whose logs can be read.
@@ -84,7 +85,7 @@ func whole(s clusterStatus) bool {
 				return false
 			}
 		}
-		if p.Leader == 0 || len(p.Replicas) != 3 {
+		if p.Leader == 0 || len(p.Replicas) < 3 || len(p.Replicas) > 3 && p.Partition != ring.Directory {
 			return false
 		}
 	}
