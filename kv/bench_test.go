@@ -18,7 +18,7 @@ func load(s *Store, keys uint64) (stamp uint64) {
 	var b []byte
 	for i := range keys {
 		put := Op{Kind: Put, Key: benchKey(i), Value: make([]byte, 256)}
-		b = Command{Session{1, 0, i + 1, i}, []Op{put}}.AppendTo(b[:0])
+		b = Command{Session: Session{1, 0, i + 1, i}, Ops: []Op{put}}.AppendTo(b[:0])
 		s.Apply(i+1, b)
 	}
 	return keys
@@ -32,7 +32,7 @@ func benchApply(b *testing.B, o Op) {
 	for i := range keys {
 		keys[i] = benchKey(uint64(i) * 97 % benchKeys)
 	}
-	command := Command{Session{2, 1, 0, 0}, []Op{o}}
+	command := Command{Session: Session{2, 1, 0, 0}, Ops: []Op{o}}
 	var encoded []byte
 	b.ReportAllocs()
 	for b.Loop() {
@@ -51,7 +51,7 @@ func BenchmarkApplyPut(b *testing.B) { benchApply(b, Op{Kind: Put, Value: make([
 func BenchmarkApplyAppend(b *testing.B) {
 	s := New()
 	const most, step = 64 << 20, 1 << 10
-	command := Command{Session{1, 0, 0, 0}, []Op{{Kind: Append, Value: make([]byte, step), Long: true}}}
+	command := Command{Session: Session{1, 0, 0, 0}, Ops: []Op{{Kind: Append, Value: make([]byte, step), Long: true}}}
 	var encoded []byte
 	b.SetBytes(step)
 	b.ReportAllocs()
@@ -71,7 +71,7 @@ func BenchmarkApplyGet(b *testing.B) { benchApply(b, Op{Kind: Get}) }
 
 func BenchmarkApplyAdd(b *testing.B) {
 	s := New()
-	command := Command{Session{1, 0, 0, 0}, []Op{{Kind: Add, Key: []byte("counter"), Delta: 1}}}
+	command := Command{Session: Session{1, 0, 0, 0}, Ops: []Op{{Kind: Add, Key: []byte("counter"), Delta: 1}}}
 	var encoded []byte
 	b.ReportAllocs()
 	for b.Loop() {
@@ -109,7 +109,7 @@ func BenchmarkScan(b *testing.B) {
 
 func BenchmarkDecodeCommand(b *testing.B) {
 	put := Op{Kind: Put, Key: benchKey(1), Value: make([]byte, 256)}
-	encoded := Command{Session{2, 1, 9, 8}, []Op{put}}.AppendTo(nil)
+	encoded := Command{Session: Session{2, 1, 9, 8}, Ops: []Op{put}}.AppendTo(nil)
 	b.ReportAllocs()
 	for b.Loop() {
 		if _, err := DecodeCommand(encoded); err != nil {

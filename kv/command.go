@@ -14,6 +14,11 @@ import (
 type Command struct {
 	Session Session
 	Ops     []Op
+	// Parts, unless empty, divides Ops among several callers: it holds the number of operations of each. A part
+	// runs as a command of its own would, and may be a transaction, but all share one stamp and a small budget.
+	// The first part that meets a limit, and all behind it, change nothing and are [TooLarge]: their callers
+	// send them again. It is of [TypesLevel].
+	Parts []uint8
 }
 
 // A Session makes a command run once however often it is in the log. A session is
@@ -213,9 +218,9 @@ func isWrite(kind Kind, args [][]byte) bool {
 	}
 }
 
-// Batchable reports whether o may share a command with operations of other callers, of which all write or
-// all read. A write then has a short result, and needs little of what a command has a limited amount of. A
-// read that is [TooLarge] in a batch has to be repeated alone.
+// Batchable reports whether o needs no [Command.Parts] to share a command with operations of other callers, of
+// which all write or all read. A write then has a short result, and needs little of what a command has a limited
+// amount of. A read that is [TooLarge] in a batch has to be repeated alone.
 func (o *Op) Batchable() bool {
 	switch o.Kind {
 	case Get, Exists, Length, Range, Put, PutExpiring, Delete, Add, Append:

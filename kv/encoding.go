@@ -34,7 +34,7 @@ func (c Command) AppendTo(b []byte) []byte {
 		b = o.appendTo(b)
 		b = closeMessage(b, body, size)
 	}
-	return b
+	return field.AppendBytes(b, 5, c.Parts)
 }
 
 func (o *Op) appendTo(b []byte) []byte {
@@ -83,7 +83,7 @@ type entry struct {
 
 // decode makes c the command that b encodes. It uses the memory of c.Ops again.
 func (c *entry) decode(b []byte) error {
-	c.Session, c.Ops, c.time, c.args = Session{}, c.Ops[:0], 0, c.args[:0]
+	*c = entry{Command: Command{Ops: c.Ops[:0]}, args: c.args[:0]}
 	if len(b) > MaxCommandBytes {
 		return fmt.Errorf("%w: command of %d bytes", ErrCorrupt, len(b))
 	}
@@ -100,6 +100,8 @@ func (c *entry) decode(b []byte) error {
 			c.decodeOp(&c.Ops[len(c.Ops)-1], &r)
 		case timeField:
 			c.time = r.Fixed64()
+		case 5:
+			c.Parts = r.Bytes()
 		}
 	}
 	return corrupt(&r)

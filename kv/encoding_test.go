@@ -27,7 +27,7 @@ func everyField() Command {
 func everyType() Command {
 	hset := redisOp("hset h a 1 b 2")
 	hset.RESP3 = true
-	return Command{Session{ID: 1, Serial: 1}, []Op{
+	return Command{Session: Session{ID: 1, Serial: 1}, Parts: []uint8{7, 4}, Ops: []Op{
 		begin, {Kind: Require, Key: []byte("w"), Since: 1}, {Kind: Size, Type: "list"},
 		expiring("s", 5), {Kind: Put, Key: []byte("s"), KeepTTL: true}, {Kind: PutExpiring, Key: []byte("t"), ExpiresAt: 9},
 		hset, redisOp("rpush l a b"), redisOp("sadd m a b"), redisOp("zadd z 1 a 2 b"), {Kind: Delete, Key: []byte("t")},
@@ -184,7 +184,7 @@ func TestUnknownFields(t *testing.T) {
 	b = protowire.AppendTag(b, 2, protowire.BytesType)
 	b = protowire.AppendBytes(b, unknown([]byte{1 << 3, 1}))
 	command, err := DecodeCommand(unknown(b))
-	want := Command{Session{Serial: 7}, []Op{{Kind: Get}}}
+	want := Command{Session: Session{Serial: 7}, Ops: []Op{{Kind: Get}}}
 	if err != nil || !reflect.DeepEqual(command, want) {
 		t.Errorf("got %v, %v", command, err)
 	}
@@ -286,7 +286,7 @@ func FuzzDecodeReply(f *testing.F) {
 // Whatever is in the log, a store answers it and a twin answers alike.
 func FuzzApply(f *testing.F) {
 	f.Add(everyField().AppendTo(nil), Command{Ops: []Op{{Kind: Scan, Match: []byte("[")}}}.AppendTo(nil))
-	f.Add(Command{Session{1, 0, 1, 0}, []Op{{Kind: Overwrite, Offset: 1 << 20, Value: []byte("x")}}}.AppendTo(nil),
+	f.Add(Command{Session: Session{1, 0, 1, 0}, Ops: []Op{{Kind: Overwrite, Offset: 1 << 20, Value: []byte("x")}}}.AppendTo(nil),
 		Command{Ops: []Op{{Kind: Range, Offset: -9, Until: 5}, {Kind: Range, Offset: math.MinInt64}}}.AppendTo(nil))
 	f.Add(count(1, 0, 1, 0).AppendTo(nil), count(1, 0, math.MaxUint64, math.MaxUint64-1).AppendTo(nil))
 	f.Add(RaiseCommand(TypesLevel), WithTime(everyType().AppendTo(nil), 0, 7*millisecond))

@@ -14,7 +14,7 @@ func expiring(key string, ttl int64) Op {
 func (c *client) at(now uint64, ops ...Op) string {
 	c.stamp++
 	c.serial++
-	command := Command{Session{1, 1, c.serial, c.serial - 1}, ops}.AppendTo(nil)
+	command := Command{Session: Session{1, 1, c.serial, c.serial - 1}, Ops: ops}.AppendTo(nil)
 	return c.results(c.decode(c.store.Apply(c.stamp, WithTime(command, c.stamp, now*millisecond))))
 }
 

@@ -48,6 +48,41 @@ func TestTransaction(t *testing.T) {
 	}
 }
 
+func TestParts(t *testing.T) {
+	put, get, remove := op(Put, "k", "v"), op(Get, "k", ""), op(Delete, "k", "")
+	absent, long := Op{Kind: Require, Key: []byte("k"), Since: 1}, op(Get, "long", "")
+	for name, row := range map[string]struct {
+		parts   [][]Op
+		want    string
+		present bool // k, afterwards
+	}{
+		"in order":       {[][]Op{{get}, {put}, {get}}, "[absent ok ok]", true},
+		"transactions":   {[][]Op{{begin, absent, put}, {begin, absent, remove}, {get}}, "[ok ok ok aborted mismatch aborted ok]", true},
+		"came and went":  {[][]Op{{put}, {remove}, {begin, absent, put}}, "[ok ok aborted mismatch aborted]", false},
+		"a long reply":   {[][]Op{{put, long}, {remove, long}, {remove}}, "[ok ok too-large too-large too-large]", true},
+		"much work":      {[][]Op{{put}, {begin, remove, redisOp("lcs long short")}}, "[ok too-large too-large too-large]", true},
+		"an empty part":  {[][]Op{{put}, {}}, "[]", false},
+		"a begin within": {[][]Op{{put, begin}}, "[]", false},
+	} {
+		c := newTypedClient(t)
+		c.do(op(Put, "long", strings.Repeat("x", partsReplyBytes*2/3)), op(Put, "short", "x"))
+		command := Command{Session: Session{ID: 99, Born: c.stamp, Serial: 1}}
+		for _, part := range row.parts {
+			command.Ops, command.Parts = append(command.Ops, part...), append(command.Parts, uint8(len(part)))
+		}
+		for repeat := range uint64(2) {
+			reply, err := DecodeReply(c.store.Apply(c.stamp+1+repeat, command.AppendTo(nil)))
+			var codes []Code
+			for _, r := range reply.Results {
+				codes = append(codes, r.Code)
+			}
+			if _, present := c.store.Peek([]byte("k")); err != nil || fmt.Sprint(codes) != row.want || present != row.present {
+				t.Errorf("%s: %v, %v; present: %v", name, codes, err, present)
+			}
+		}
+	}
+}
+
 func TestWatchedKeyThatCameAndWent(t *testing.T) {
 	var many []Op
 	for i := range removalBuckets {
@@ -152,7 +187,7 @@ func TestLongPopIsRememberedOrNotDone(t *testing.T) {
 	c := newTypedClient(t)
 	job := strings.Repeat(" "+strings.Repeat("x", 2*MaxRememberedReply), 2)
 	c.do(redisOp("rpush q" + job))
-	pop := Command{Session{ID: 2, Born: 1, Serial: 1}, []Op{redisOp("lpop q")}}
+	pop := Command{Session: Session{ID: 2, Born: 1, Serial: 1}, Ops: []Op{redisOp("lpop q")}}
 	first := c.results(c.apply(pop))
 	c.store = loaded(t, c.store, all(c.store.Snapshot(), 1<<10))
 	if again := c.results(c.apply(pop)); again != first || !strings.HasPrefix(first, "ok") {
@@ -177,7 +212,7 @@ func TestWithoutGrowth(t *testing.T) {
 	} {
 		c.stamp++
 		ops := append(step.ops, op(Put, "a", "growth"), redisOp("rpush l growth"))
-		logged := c.store.WithoutGrowth(Command{Session{1, 1, uint64(i + 1), 0}, ops}.AppendTo(nil))
+		logged := c.store.WithoutGrowth(Command{Session: Session{1, 1, uint64(i + 1), 0}, Ops: ops}.AppendTo(nil))
 		if got := c.results(c.decode(c.store.Apply(c.stamp, logged))); got != step.want || bytes.Contains(logged, []byte("growth")) {
 			t.Errorf("%q gave %s, want %s", logged, got, step.want)
 		}

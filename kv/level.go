@@ -42,6 +42,9 @@ func (s *Store) raise(command []byte) bool {
 // Level returns the level that a store needs for c, if it is valid.
 func (c Command) Level() uint64 {
 	level := uint64(FirstLevel)
+	if len(c.Parts) > 0 {
+		level = TypesLevel
+	}
 	for i := range c.Ops {
 		for level < Level && c.Ops[i].Kind > lastKind[level] {
 			level++

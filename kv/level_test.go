@@ -35,7 +35,7 @@ func TestRaise(t *testing.T) {
 
 func TestOperationsWaitForTheirLevel(t *testing.T) {
 	c := newClient(t)
-	write := Command{Session{ID: 1, Born: c.stamp, Serial: 1}, []Op{op(Put, "a", "1"), expiring("b", 5)}}
+	write := Command{Session: Session{ID: 1, Born: c.stamp, Serial: 1}, Ops: []Op{op(Put, "a", "1"), expiring("b", 5)}}
 	read := Command{Ops: []Op{redisOp("llen l")}}.AppendTo(nil)
 	for i, want := range []Verdict{Invalid, Applied} {
 		if got := c.store.Premature(read); got != (want == Invalid) {

@@ -43,6 +43,13 @@ const (
 	MaxScanWork = 4 << 20
 )
 
+// The budget of a command with [Command.Parts]. It is small because what exceeds it is done twice, and because
+// reads among the parts cost every replica their work and their reply.
+const (
+	partsSteps      = redis.MaxSteps / 16
+	partsReplyBytes = 1 << 20
+)
+
 // What a store remembers of its clients.
 const (
 	// SessionTTL is how long a session lives after its last command, in stamps
@@ -101,12 +108,12 @@ func (c Command) Validate() error {
 		if err := c.Ops[i].validate(); err != nil {
 			return err
 		}
-		switch kind := c.Ops[i].Kind; {
-		case (kind == Scan || kind == RandomKey) && len(c.Ops) > 1:
+		if kind := c.Ops[i].Kind; (kind == Scan || kind == RandomKey) && len(c.Ops) > 1 {
 			return fmt.Errorf("kv: a %v must be the only operation of its command", kind)
-		case kind == Begin && i > 0:
-			return errors.New("kv: a begin must be the first operation of its command")
 		}
+	}
+	if err := c.validateParts(); err != nil {
+		return err
 	}
 	if args > MaxArgs {
 		return fmt.Errorf("kv: %d arguments in one command, %d are allowed", args, MaxArgs)
@@ -115,6 +122,32 @@ func (c Command) Validate() error {
 		return fmt.Errorf("kv: command of %d bytes, %d are allowed", size, MaxCommandBytes)
 	}
 	return c.Session.validate(c.IsWrite())
+}
+
+var (
+	errParts     = errors.New("kv: the parts of a command must add up to its operations")
+	errLateBegin = errors.New("kv: a begin must be the first operation of its command")
+)
+
+func (c Command) validateParts() error {
+	rest := c.Ops
+	for _, n := range c.Parts {
+		if n == 0 || int(n) > len(rest) {
+			return errParts
+		}
+		if has(rest[1:n], Begin) {
+			return errLateBegin
+		}
+		rest = rest[n:]
+	}
+	switch {
+	case len(rest) == 0:
+	case len(c.Parts) > 0:
+		return errParts
+	case has(rest[1:], Begin):
+		return errLateBegin
+	}
+	return nil
 }
 
 func (s Session) validate(writes bool) error {

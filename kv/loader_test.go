@@ -19,7 +19,7 @@ func small(t *testing.T) *Store {
 	c.do(op(Put, "long", strings.Repeat("0123456789", 30)), add("n", 7))
 	c.verdict(Applied, count(7, 1, 300, 299))
 	c.verdict(Applied, count(7, 1, 302, 299))
-	c.verdict(StaleSerial, Command{Session{8, 1, 5, 4}, []Op{op(Get, "n", "")}}.stale(c))
+	c.verdict(StaleSerial, Command{Session: Session{8, 1, 5, 4}, Ops: []Op{op(Get, "n", "")}}.stale(c))
 	return c.store
 }
 
@@ -35,7 +35,7 @@ func (command Command) stale(c *client) Command {
 
 func TestStateEncoding(t *testing.T) {
 	c := newClient(t)
-	c.verdict(Applied, Command{Session{9, 5, 300, 298}, []Op{op(Put, "k", "val"), op(Get, "none", "")}})
+	c.verdict(Applied, Command{Session: Session{9, 5, 300, 298}, Ops: []Op{op(Put, "k", "val"), op(Get, "none", "")}})
 	want := []byte{
 		'U', 'S', 'T', 'S', 1, 0, 0, 0, // version 1
 		0xe9, 3, 0, 0, 0, 0, 0, 0, // stamp 1001

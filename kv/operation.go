@@ -2,39 +2,71 @@ package kv
 
 import (
 	"math"
+	"slices"
 	"strconv"
 
 	"github.com/understudy-kv/understudy/kv/redis"
 )
 
-// run runs operations in order, whose results may hold so many bytes. It uses the memory of its results again.
-func (s *Store) run(ops []Op, room int) Reply {
-	overhead := maxResultBytes
-	if has(ops, Do) {
+// run runs a command whose results may hold so many bytes. It uses the memory of its results again.
+func (s *Store) run(c *Command, room int) Reply {
+	steps, overhead := redis.MaxSteps, maxResultBytes
+	if has(c.Ops, Do) {
 		overhead += maxErrorBytes
 	}
-	s.env.Keyspace, s.env.Steps = redisKeyspace{&s.keyspace}, redis.MaxSteps
-	s.env.ReplyBytes = min(room, MaxReplyBytes-len(ops)*overhead)
+	if len(c.Parts) > 0 {
+		steps, room = partsSteps, min(room, partsReplyBytes)
+	}
+	s.env.Keyspace, s.env.Steps = redisKeyspace{&s.keyspace}, steps
+	s.env.ReplyBytes = min(room, MaxReplyBytes-len(c.Ops)*overhead)
 	s.results, s.padding = s.results[:0], MaxPaddingBytes
-	transaction := len(ops) > 0 && ops[0].Kind == Begin
+	if len(c.Parts) > 0 {
+		s.runParts(c)
+	} else {
+		s.runOps(c.Ops, false)
+	}
+	s.commit()
+	s.steps += uint64(steps - s.env.Steps)
+	return Reply{Verdict: Applied, Results: s.results}
+}
+
+// runParts runs the parts of a command until one meets a limit. OnlyRanges counts as that, because its caller
+// goes on by the version, which a later part would not change.
+func (s *Store) runParts(c *Command) {
+	metLimit := func(r Result) bool { return r.Code == TooLarge || r.Code == OnlyRanges }
+	for _, n := range c.Parts {
+		from := len(s.results)
+		s.runOps(c.Ops[from:from+int(n)], true)
+		if slices.ContainsFunc(s.results[from:], metLimit) {
+			s.abort(from, len(c.Ops), TooLarge)
+			return
+		}
+		s.commit()
+	}
+}
+
+// runOps runs the operations of one caller in order, and appends their results.
+func (s *Store) runOps(ops []Op, undoable bool) {
+	from, transaction := len(s.results), len(ops) > 0 && ops[0].Kind == Begin
 	for i := range ops {
-		s.undoable = transaction || ops[i].Kind == Do
+		s.undoable = undoable || transaction || ops[i].Kind == Do
 		result := s.runOne(&ops[i])
 		if transaction && aborts(&ops[i], result.Code) {
-			s.undo(0)
-			s.results = s.results[:0]
-			for range ops {
-				s.results = append(s.results, Result{Code: Aborted})
-			}
-			s.results[i] = result
-			break
+			s.abort(from, from+len(ops), Aborted)
+			s.results[from+i] = result
+			return
 		}
 		s.env.ReplyBytes -= result.bytes()
 		s.results = append(s.results, result)
 	}
-	s.commit()
-	s.steps += uint64(redis.MaxSteps - s.env.Steps)
-	return Reply{Verdict: Applied, Results: s.results}
+}
+
+// abort undoes what is not committed, and answers the operations at [from, to) with a code.
+func (s *Store) abort(from, to int, code Code) {
+	s.undo(0)
+	for s.results = s.results[:from]; len(s.results) < to; {
+		s.results = append(s.results, Result{Code: code})
+	}
 }
 
 func has(ops []Op, kind Kind) bool {

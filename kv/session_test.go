@@ -9,7 +9,7 @@ import (
 
 // count is a command that must not run twice.
 func count(id, born, serial, acked uint64) Command {
-	return Command{Session{id, born, serial, acked}, []Op{add("n", 1)}}
+	return Command{Session: Session{id, born, serial, acked}, Ops: []Op{add("n", 1)}}
 }
 
 func (c *client) verdict(want Verdict, command Command) {
@@ -167,7 +167,7 @@ func TestSessionFromTheFuture(t *testing.T) {
 
 func TestMaxSessions(t *testing.T) {
 	c := newClient(t)
-	read := func(id uint64) Command { return Command{Session{id, 1, 1, 0}, []Op{op(Exists, "k", "")}} }
+	read := func(id uint64) Command { return Command{Session: Session{id, 1, 1, 0}, Ops: []Op{op(Exists, "k", "")}} }
 	for id := uint64(1); id <= MaxSessions; id++ {
 		c.stamp++
 		c.store.Apply(c.stamp, read(id).AppendTo(nil))
@@ -208,8 +208,8 @@ func TestRoomAfter(t *testing.T) {
 func TestLongReplyIsForgotten(t *testing.T) {
 	c := newClient(t)
 	long := strings.Repeat("x", MaxRememberedReply)
-	swap := Command{Session{1, 1, 2, 0}, []Op{op(Put, "n", "1").old()}}
-	c.verdict(Applied, Command{Session{1, 1, 1, 0}, []Op{op(Put, "n", long)}})
+	swap := Command{Session: Session{1, 1, 2, 0}, Ops: []Op{op(Put, "n", "1").old()}}
+	c.verdict(Applied, Command{Session: Session{1, 1, 1, 0}, Ops: []Op{op(Put, "n", long)}})
 	if reply := c.apply(swap); string(reply.Results[0].Value) != long {
 		t.Errorf("swap: %v", reply)
 	}

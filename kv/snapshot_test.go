@@ -286,7 +286,7 @@ func BenchmarkSnapshot(b *testing.B) {
 	b.Run(fmt.Sprint("sessions=", MaxSessions), func(b *testing.B) {
 		s := New()
 		for id := range uint64(MaxSessions) {
-			s.Apply(id+1, Command{Session{id + 1, 0, 1, 0}, []Op{{Kind: Get}}}.AppendTo(nil))
+			s.Apply(id+1, Command{Session: Session{id + 1, 0, 1, 0}, Ops: []Op{{Kind: Get}}}.AppendTo(nil))
 		}
 		benchSnapshot(b, s)
 	})
@@ -313,7 +313,7 @@ func benchOverwrite(b *testing.B, withSnapshot bool) {
 	s := New()
 	stamp := load(s, benchKeys)
 	snapshot := &Snapshot{}
-	put := Command{Session{2, 1, 0, 0}, []Op{{Kind: Put, Value: make([]byte, 256)}}}
+	put := Command{Session: Session{2, 1, 0, 0}, Ops: []Op{{Kind: Put, Value: make([]byte, 256)}}}
 	keys := make([][]byte, benchKeys)
 	for i := range keys {
 		keys[i] = benchKey(uint64(i))

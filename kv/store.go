@@ -138,7 +138,7 @@ func (s *Store) execute(command []byte) []byte {
 	}
 	s.env.Now, s.env.Random = s.clock, mix(s.hash, s.stamp)
 	if c.Session.ID == 0 {
-		return s.encode(s.run(c.Ops, MaxReplyBytes))
+		return s.encode(s.run(&c.Command, MaxReplyBytes))
 	}
 	session, verdict := s.sessions.admit(c.Session, s.stamp)
 	if verdict != Applied {
@@ -149,10 +149,10 @@ func (s *Store) execute(command []byte) []byte {
 		return reply
 	}
 	room := MaxReplyBytes
-	if has(c.Ops, Do) { // it may remove what it returns, so its reply has to fit and is never forgotten
+	if len(c.Parts) > 0 || has(c.Ops, Do) { // it may remove what it returns, so its reply has to fit and is never forgotten
 		room, remembered = remembered, MaxReplyBytes
 	}
-	reply := s.encode(s.run(c.Ops, room))
+	reply := s.encode(s.run(&c.Command, room))
 	s.sessions.remember(session, c.Session.Serial, reply, remembered)
 	return reply
 }
@@ -177,7 +177,7 @@ func (s *Store) ReadAt(query []byte, now uint64) (reply []byte, ok bool) {
 	s.reads++
 	s.reading = reading{active: true, now: milliseconds(now)}
 	s.env.Now, s.env.Random = max(s.reading.now, s.clock), mix(s.hash, s.reads)
-	results := s.run(c.Ops, MaxReplyBytes)
+	results := s.run(&c.Command, MaxReplyBytes)
 	early := s.reading.early
 	if s.reading = (reading{}); early {
 		return nil, false
@@ -211,6 +211,7 @@ func (s *Store) release() {
 	if s.replies.Buf = s.replies.Buf[:0]; cap(s.replies.Buf) > keptBytes {
 		s.replies.Buf = nil
 	}
+	s.command.Parts = nil
 	clear(s.command.args)
 	clear(s.command.Ops)
 	clear(s.results)

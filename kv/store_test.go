@@ -266,26 +266,28 @@ func TestInvalidCommands(t *testing.T) {
 	put := op(Put, "k", "v")
 	long := strings.Repeat("x", MaxValueBytes+1)
 	for want, command := range map[string]Command{
-		"unknown operation 0":    {session, []Op{{}}},
-		"unknown operation 19":   {session, []Op{{Kind: withheld + 1}}},
-		"unknown condition 5":    {session, []Op{put.when(IfVersion+1, "")}},
-		"key of 16385":           {session, []Op{op(Put, long[:MaxKeyBytes+1], "")}},
-		"key of 16386":           {Session{}, []Op{{Kind: Scan, End: []byte(long[:MaxKeyBytes+2])}}},
-		"value of 8388609":       {session, []Op{op(Put, "k", long)}},
-		"value of 8388609 ":      {session, []Op{put.when(IfValue, long)}},
-		"pattern of 1025":        {Session{}, []Op{{Kind: Scan, Match: []byte(long[:MaxPatternBytes+1])}}},
-		"limit -1":               {Session{}, []Op{{Kind: Scan, Limit: -1}}},
-		"offset -1":              {session, []Op{{Kind: Overwrite, Offset: -1}}},
-		"only operation":         {Session{}, []Op{{Kind: Scan}, {Kind: Size}}},
-		"get reads":              {session, []Op{op(Get, "k", "").when(IfAbsent, "")}},
-		"size reads":             {session, []Op{op(Size, "", "").old()}},
-		"4097 operations":        {session, make([]Op, MaxOps+1)},
-		"command of":             {session, slices.Repeat([]Op{op(Put, "k", long[1:])}, 3)},
-		"needs a session":        {Session{}, []Op{put}},
-		"without an id":          {Session{0, 1, 1, 0}, []Op{put}},
-		"serial 0 is not above":  {Session{1, 1, 0, 0}, []Op{put}},
-		"serial 3 is not above":  {Session{1, 1, 3, 3}, []Op{put}},
-		"serial 461168601842738": {Session{1, 1, maxSerial + 1, 3}, []Op{put}},
+		"unknown operation 0":    {Session: session, Ops: []Op{{}}},
+		"unknown operation 19":   {Session: session, Ops: []Op{{Kind: withheld + 1}}},
+		"unknown condition 5":    {Session: session, Ops: []Op{put.when(IfVersion+1, "")}},
+		"key of 16385":           {Session: session, Ops: []Op{op(Put, long[:MaxKeyBytes+1], "")}},
+		"key of 16386":           {Session: Session{}, Ops: []Op{{Kind: Scan, End: []byte(long[:MaxKeyBytes+2])}}},
+		"value of 8388609":       {Session: session, Ops: []Op{op(Put, "k", long)}},
+		"value of 8388609 ":      {Session: session, Ops: []Op{put.when(IfValue, long)}},
+		"pattern of 1025":        {Session: Session{}, Ops: []Op{{Kind: Scan, Match: []byte(long[:MaxPatternBytes+1])}}},
+		"limit -1":               {Session: Session{}, Ops: []Op{{Kind: Scan, Limit: -1}}},
+		"offset -1":              {Session: session, Ops: []Op{{Kind: Overwrite, Offset: -1}}},
+		"only operation":         {Session: Session{}, Ops: []Op{{Kind: Scan}, {Kind: Size}}},
+		"get reads":              {Session: session, Ops: []Op{op(Get, "k", "").when(IfAbsent, "")}},
+		"size reads":             {Session: session, Ops: []Op{op(Size, "", "").old()}},
+		"4097 operations":        {Session: session, Ops: make([]Op, MaxOps+1)},
+		"command of":             {Session: session, Ops: slices.Repeat([]Op{op(Put, "k", long[1:])}, 3)},
+		"needs a session":        {Session: Session{}, Ops: []Op{put}},
+		"without an id":          {Session: Session{0, 1, 1, 0}, Ops: []Op{put}},
+		"serial 0 is not above":  {Session: Session{1, 1, 0, 0}, Ops: []Op{put}},
+		"serial 3 is not above":  {Session: Session{1, 1, 3, 3}, Ops: []Op{put}},
+		"serial 461168601842738": {Session: Session{1, 1, maxSerial + 1, 3}, Ops: []Op{put}},
+		"must add up":            {Session: session, Ops: []Op{put, put}, Parts: []uint8{1}},
+		"the parts of":           {Session: session, Ops: []Op{put}, Parts: []uint8{2}},
 	} {
 		if err := command.Validate(); err == nil || !strings.Contains(err.Error(), strings.TrimSpace(want)) {
 			t.Errorf("got %v, want an error that says %q", err, want)
@@ -294,7 +296,7 @@ func TestInvalidCommands(t *testing.T) {
 		if reply := c.apply(command); reply.Verdict != Invalid || c.store.Len() != 0 {
 			t.Errorf("%s: got %v and %d keys", want, reply, c.store.Len())
 		}
-		if reply := c.apply(Command{session, []Op{put}}); reply.Verdict != Applied {
+		if reply := c.apply(Command{Session: session, Ops: []Op{put}}); reply.Verdict != Applied {
 			t.Errorf("%s: it used up serial 1: %v", want, reply)
 		}
 	}
@@ -345,7 +347,7 @@ func TestReadIgnoresSession(t *testing.T) {
 
 func TestCommandBytesMayBeReused(t *testing.T) {
 	s := New()
-	command := Command{Session{1, 1, 1, 0}, []Op{op(Put, "key", "value"), op(Append, "log", "entry")}}.AppendTo(nil)
+	command := Command{Session: Session{1, 1, 1, 0}, Ops: []Op{op(Put, "key", "value"), op(Append, "log", "entry")}}.AppendTo(nil)
 	s.Apply(2, command)
 	digest := s.Digest()
 	clear(command)
@@ -376,7 +378,7 @@ func TestLongCommandIsReleased(t *testing.T) {
 // The value and the reply; the key and its record are there already.
 func TestPutAllocations(t *testing.T) {
 	s := New()
-	command := Command{Session{1, 1, 1, 0}, []Op{op(Put, "key", "value")}}
+	command := Command{Session: Session{1, 1, 1, 0}, Ops: []Op{op(Put, "key", "value")}}
 	var encoded []byte
 	stamp := uint64(1)
 	got := testing.AllocsPerRun(100, func() {
@@ -404,7 +406,7 @@ func TestStampsMustGrow(t *testing.T) {
 
 func TestHash(t *testing.T) {
 	put := func(value string) []byte {
-		return Command{Session{1, 1, 1, 0}, []Op{op(Put, "k", value)}}.AppendTo(nil)
+		return Command{Session: Session{1, 1, 1, 0}, Ops: []Op{op(Put, "k", value)}}.AppendTo(nil)
 	}
 	seen := make(map[uint64]string)
 	for name, run := range map[string]func(*Store){
@@ -428,7 +430,7 @@ func TestHash(t *testing.T) {
 
 func TestPinnedHash(t *testing.T) {
 	s := New()
-	s.Apply(2, Command{Session{1, 1, 1, 0}, []Op{op(Put, "k", "value of some length")}}.AppendTo(nil))
+	s.Apply(2, Command{Session: Session{1, 1, 1, 0}, Ops: []Op{op(Put, "k", "value of some length")}}.AppendTo(nil))
 	s.Apply(3, nil)
 	if got := s.Hash(); got != 0xe8fd6b9bd7c83a71 {
 		t.Errorf("hash %#x", got)
