@@ -15,7 +15,8 @@ import (
 // The batch is a call like any other, which is sent, repeated and given up in the place of its members.
 type batch struct {
 	Call
-	members []batchMember
+	members []batchMember // in the order of their streams
+	parted  bool          // the store has to tell them apart
 }
 
 // A batchMember is a call and its part of the operations.
@@ -27,30 +28,34 @@ type batchMember struct {
 
 // A batch is short enough for others to wait for it, and for a store to remember its reply.
 const (
-	maxBatchOps   = 128
+	maxBatchOps   = 128 // the length of a part fits into a byte
 	maxBatchBytes = 32 << 10
 	// maxSpareBatches is how many are kept to be used again.
 	maxSpareBatches = 256
 )
 
 // batchFirst replaces the first calls of a queue by a batch, if there are several that fit together. They have
-// not been sent.
+// not been sent. Pipelined calls that wait for none but these come along.
 func (p *partition) batchFirst(queue *list[*Call]) {
 	a, first := p.actor, queue.first.value
-	if queue.count < 2 || !first.batchable() || !first.fits(queue.first.next.value) {
+	followed := func(at position) bool { return at.next != nil && first.Pipelined && first.fits(at.next.call) }
+	several := queue.count > 1 && first.fits(queue.first.next.value) || slices.ContainsFunc(first.positions, followed)
+	if !several || !first.batchable(first.write) {
 		return
 	}
 	b := a.newBatch()
 	b.callState = callState{actor: a, partition: p, write: first.write, readyAt: first.readyAt, batch: b}
-	b.queue.value = &b.Call
+	b.queue.value, b.Pipelined = &b.Call, first.Pipelined
 	a.timers.set(&b.deadline, &b.Call, time.Duration(first.deadline.tick-1)*tick)
 	for queue.first != nil && b.fits(queue.first.value) {
-		c := queue.first.value
-		c.queue.remove()
-		c.deadline.remove()
-		c.batch = b
-		b.members = append(b.members, batchMember{call: c, from: len(b.Ops), to: len(b.Ops) + len(c.Ops)})
-		b.Ops, b.bytes = append(b.Ops, c.Ops...), b.bytes+c.bytes
+		b.add(queue.first.value)
+	}
+	for i := 0; b.Pipelined && i < len(b.members); i++ { // they become more, so that streams take turns
+		for _, at := range b.members[i].call.positions {
+			if at.next != nil && b.unblocks(at.next.call) && b.fits(at.next.call) {
+				b.add(at.next.call)
+			}
+		}
 	}
 	queue.pushFront(&b.queue)
 }
@@ -65,28 +70,58 @@ func (a *Actor) newBatch() *batch {
 	return b
 }
 
-// batchable reports whether c may share a command. Calls without a stream stay alone because they are often
-// cancelled, and a write that leaves its batch cannot be known to have had no effect.
-func (c *Call) batchable() bool {
+func (b *batch) add(c *Call) {
+	c.queue.remove()
+	c.deadline.remove()
+	c.batch = b
+	b.members = append(b.members, batchMember{call: c, from: len(b.Ops), to: len(b.Ops) + len(c.Ops)})
+	b.Ops, b.bytes = append(b.Ops, c.Ops...), b.bytes+c.bytes
+	b.parted = b.parted || c.needsPart(b.write)
+}
+
+// parts returns the [kv.Command.Parts] of b.
+func (b *batch) parts() []uint8 {
+	parts := make([]uint8, len(b.members))
+	for i, m := range b.members {
+		parts[i] = uint8(m.to - m.from)
+	}
+	return parts
+}
+
+// unblocks reports whether c waits for nothing but members of b.
+func (b *batch) unblocks(c *Call) bool {
+	behindOther := func(at position) bool { return at.prev != nil && at.prev.call.batch != b }
+	return c.batch == nil && c.partition == b.partition && !slices.ContainsFunc(c.positions, behindOther) &&
+		!c.actor.isPremature(c)
+}
+
+// batchable reports whether c may share a command that writes, or one that reads. Calls without a stream stay
+// alone because they are often cancelled, and a write that leaves its batch cannot be known to have had no effect.
+func (c *Call) batchable(write bool) bool {
 	if c.Stream == 0 || c.alone || c.keyless() {
 		return false
 	}
+	return write && c.Pipelined && c.actor.maps.current.Level >= kv.TypesLevel || !c.needsPart(write)
+}
+
+// needsPart reports whether c can share such a command only as one of its [kv.Command.Parts].
+func (c *Call) needsPart(write bool) bool {
 	for i := range c.Ops {
-		if o := &c.Ops[i]; !o.Batchable() || c.write && !o.IsWrite() {
-			return false
+		if o := &c.Ops[i]; !o.Batchable() || o.IsWrite() != write {
+			return true
 		}
 	}
-	return true
+	return false
 }
 
 // fits reports whether the next call may share a command with c. They must end at the same time. Two writes
-// must not share a key, which would get two values of one version, unless neither is told that version.
+// must not share a key, which would get two values of one version, unless neither relies on that version.
 func (c *Call) fits(next *Call) bool {
-	if !next.batchable() || next.deadline.tick != c.deadline.tick ||
+	if !next.batchable(c.write) || next.Pipelined != c.Pipelined || next.deadline.tick != c.deadline.tick ||
 		len(c.Ops)+len(next.Ops) > maxBatchOps || c.bytes+next.bytes > maxBatchBytes {
 		return false
 	}
-	for i := 0; c.write && i < len(next.Ops); i++ {
+	for i := 0; c.write && !c.Pipelined && i < len(next.Ops); i++ {
 		for j := range c.Ops {
 			if shareVersion(&next.Ops[i], &c.Ops[j]) {
 				return false
@@ -114,20 +149,27 @@ func shareVersion(a, b *kv.Op) bool {
 	return false
 }
 
-// finishBatch ends the members of a batch with their results, or with its error. A read for whose value the
-// others have left no room is sent again by itself.
+// finishBatch ends the members of a batch with their results, or with its error. One for which the others have
+// left no room is sent again by itself, and then those that wait for it.
 func (a *Actor) finishBatch(b *batch, err error) {
 	tooLarge := func(r kv.Result) bool { return r.Code == kv.TooLarge }
 	failure, _ := err.(*Error)
 	for _, m := range b.members {
 		c := m.call
 		switch c.batch = nil; {
+		case m.cancelled:
+			a.finish(c, nil)
+		case failure != nil && failure.Code == Unknown && !c.write:
+			a.finish(c, c.newError(Unavailable, failure.Err))
 		case failure != nil:
 			a.finish(c, c.newError(failure.Code, failure.Err))
-		case !c.write && !m.cancelled && slices.ContainsFunc(b.Results[m.from:m.to], tooLarge):
-			c.alone = true
+		case c.blockedBy > 0 || (b.parted || !b.write) && slices.ContainsFunc(b.Results[m.from:m.to], tooLarge):
+			a.note(markNoRoom)
 			a.timers.set(&c.deadline, c, time.Duration(c.deadline.tick-1)*tick)
-			c.partition.enqueue(c)
+			if c.blockedBy == 0 {
+				c.alone = true
+				c.partition.enqueue(c)
+			}
 		default:
 			c.Results, c.Stamp = b.Results[m.from:m.to:m.to], b.Stamp
 			a.finish(c, nil)
@@ -158,7 +200,7 @@ func (a *Actor) cancelMember(c *Call, cause error) {
 			o.Args[j] = bytes.Clone(arg)
 		}
 	}
-	m.call, m.cancelled = &Call{Ops: b.Ops[m.from:m.to], callState: callState{actor: a, partition: c.partition}}, true
+	m.call, m.cancelled = &Call{Ops: b.Ops[m.from:m.to], callState: callState{actor: a, partition: c.partition, batch: b}}, true
 	a.pending++
 	c.partition.pending.add(m.call)
 	a.streams.replace(c, m.call)

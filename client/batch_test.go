@@ -1,6 +1,7 @@
 package client
 
 import (
+	"bytes"
 	"fmt"
 	"slices"
 	"testing"
@@ -59,6 +60,85 @@ func TestReadWithoutRoomGoesAlone(t *testing.T) {
 	}
 	if s.pass(6 * time.Second); codeOf(t, calls[0]) != Unavailable {
 		t.Errorf("at its deadline: %v", calls[0].Err)
+	}
+}
+
+// pipelined returns calls of one stream, each a Redis command.
+func pipelined(commands ...string) (calls []*Call) {
+	for _, c := range commands {
+		calls = append(calls, &Call{Stream: 1, Pipelined: true, Ops: []kv.Op{kv.DoOp(bytes.Fields([]byte(c)))}})
+	}
+	return calls
+}
+
+func newTypedHarness(t *testing.T) *harness {
+	s, m := newHarness(t, ActorConfig{Once: true}), testMap()
+	m.Level = kv.TypesLevel
+	s.deliver(1, m)
+	return s
+}
+
+func TestPipelinedCallsShareCommand(t *testing.T) {
+	for name, test := range map[string]struct {
+		calls []*Call
+		want  string // operations and parts of each request
+	}{
+		"short writes":           {pipelined("rpush a 1", "rpush a 2"), "2[] "},
+		"reads":                  {pipelined("llen a", "llen a", "llen b"), "3[] "},
+		"pops":                   {pipelined("lpop a", "lpop a"), "2[1 1] "},
+		"a read behind a write":  {pipelined("llen a", "rpush a 1", "llen a"), "1[] 2[1 1] "},
+		"behind another command": {pipelined("llen b", "lpop a", "lpop a", "rename a b"), "1[] 2[1 1] 1[] "},
+		"not pipelined":          {append(pipelined("rpush a 1"), streamed(1, "a")), "1[] 1[] "},
+	} {
+		s, got := newTypedHarness(t), ""
+		s.submit(test.calls...)
+		for range test.calls {
+			for _, q := range s.requests() {
+				got += fmt.Sprintf("%d%v ", len(q.Ops), q.Parts)
+				s.apply(q)
+			}
+		}
+		if h := s.actor.holdings(); got != test.want || h != (Holdings{Room: h.Room}) {
+			t.Errorf("%s: sent %s, want %s; left are %+v", name, got, test.want, h)
+		}
+	}
+}
+
+func TestPipelineWithoutRoomKeepsOrder(t *testing.T) {
+	for command, behind := range map[string]kv.Code{"lpop a ": kv.TooLarge, "lindex a ": kv.OK} {
+		s := newTypedHarness(t)
+		calls := s.submit(pipelined(command+"0", command+"1", command+"2", command+"3", command+"4")...)
+		q := s.request()
+		s.deliver(self.Node, Cancel{Call: calls[3]})
+		results := []kv.Result{{Code: kv.OK}, {Code: kv.TooLarge}, {Code: behind}, {Code: behind}, {Code: behind}}
+		s.verdict(q, 1, kv.Reply{Verdict: kv.Applied, Results: results})
+		for _, want := range [][]kv.Op{calls[1].Ops, slices.Concat(calls[2].Ops, calls[4].Ops)} {
+			if q = s.request(); fmt.Sprint(q.Ops) != fmt.Sprint(want) {
+				t.Errorf("sent %v, want %v", q.Ops, want)
+			}
+			s.apply(q)
+		}
+		if h := s.actor.holdings(); h != (Holdings{Room: h.Room}) {
+			t.Errorf("left are %+v", h)
+		}
+	}
+}
+
+func TestReadBehindUnknownWrite(t *testing.T) {
+	s := newTypedHarness(t)
+	calls := s.submit(pipelined("lpop a", "llen a")...)
+	if s.pass(6 * time.Second); codeOf(t, calls[0]) != Unknown || codeOf(t, calls[1]) != Unavailable {
+		t.Errorf("the errors are %v and %v", calls[0].Err, calls[1].Err)
+	}
+}
+
+func TestPartsWaitForTheirLevel(t *testing.T) {
+	s := newHarness(t, ActorConfig{})
+	write, read := streamed(1, "a"), streamedGet(1, "a")
+	write.Pipelined, read.Pipelined = true, true
+	s.submit(write, read)
+	if q := s.request(); len(q.Ops) != 1 || q.Level() != kv.FirstLevel {
+		t.Errorf("sent %v", q.Command)
 	}
 }
 

@@ -25,6 +25,10 @@ type Call struct {
 	// that share a key with it, as the package comment says. A keyless call is kept
 	// in order with nothing.
 	Stream uint64
+	// Pipelined lets a call of a stream share an entry of the log with others on its keys, instead of waiting
+	// for their answers. The order is kept. But a key may then have several values of one version, so the
+	// versions and the Stamp that the call is told are no ground for a condition.
+	Pipelined bool
 	// Timeout is how long to try, counted from when the actor takes the call. Zero
 	// stands for the timeout of the client.
 	Timeout time.Duration
@@ -266,6 +270,9 @@ func (a *Actor) encode(c *Call) []byte {
 	if c.session != nil {
 		command.Session = c.session.header(c.serial)
 	}
+	if c.batch != nil && c.batch.parted {
+		command.Parts = c.batch.parts()
+	}
 	if c.bytes > copiedBytes {
 		return command.AppendTo(make([]byte, 0, c.bytes+(1+len(c.Ops))*opBytes))
 	}
@@ -434,7 +441,9 @@ func (a *Actor) finish(c *Call, err error) {
 	}
 	a.unblocked = a.streams.remove(c, a.unblocked[:0])
 	for _, next := range a.unblocked {
-		next.partition.enqueue(next)
+		if next.batch == nil {
+			next.partition.enqueue(next)
+		}
 	}
 	c.callState = callState{}
 	c.Err = err

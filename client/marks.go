@@ -14,6 +14,7 @@ const (
 	markOverloaded       = "client/leader-overloaded"
 	markFailedOverloaded = "client/crowded-out"
 	markLate             = "client/late-answer"
+	markNoRoom           = "client/no-room-in-batch"
 	markMapAgain         = "client/map-asked-again"
 )
 
@@ -30,6 +31,7 @@ func Marks() []actors.Mark {
 		{Name: markOverloaded, Meaning: "a leader refused a call for the moment"},
 		{Name: markFailedOverloaded, Meaning: "a call ended, certainly without effect, because of too much other work"},
 		{Name: markLate, Meaning: "an answer came to a call that was done already"},
+		{Name: markNoRoom, Meaning: "a call was sent again because its batch had no room for it"},
 		{Name: markMapAgain, Meaning: "the map was asked for again because none came"},
 	}
 }

@@ -8,8 +8,9 @@ import (
 
 // A streamOrder keeps the calls of each stream that share a key in the order they were
 // submitted: there is a queue for each key, a call has a position in that of each of its keys,
-// and it may be sent when it is first in all of them. Keys are told apart by a hash; calls on
-// two keys that share it wait for each other without need, but without harm.
+// and it may be sent when it is first in all of them, or in one batch with those before it. Keys
+// are told apart by a hash; calls on two keys that share it wait for each other without need, but
+// without harm.
 type streamOrder struct {
 	ends map[streamKey]*position // the last of each queue
 }
@@ -86,11 +87,15 @@ func (o *streamOrder) remove(c *Call, free []*Call) []*Call {
 	return free
 }
 
-// replace gives the positions of c, which is first in all its queues, to another call.
+// replace gives the positions of c to another call.
 func (o *streamOrder) replace(c, other *Call) {
 	other.positions, c.positions = slices.Clone(c.positions), nil
+	other.blockedBy = c.blockedBy
 	for i := range other.positions {
 		p := &other.positions[i]
+		if p.prev != nil {
+			p.prev.next = p
+		}
 		if p.call = other; p.next != nil {
 			p.next.prev = p
 		} else {

@@ -124,7 +124,7 @@ func newWriteBatch(partition int, stream uint64) *writeBatch {
 		b = new(writeBatch)
 		b.call.Done = func(*client.Call) { b.done() }
 	}
-	b.partition, b.call.Stream = partition, stream
+	b.partition, b.call.Stream, b.call.Pipelined = partition, stream, true
 	return b
 }
 

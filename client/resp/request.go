@@ -150,7 +150,7 @@ func (r *request) joinResults() {
 
 // addCall adds a call, which is submitted with the pipeline.
 func (r *request) addCall(call *client.Call) {
-	call.Stream, call.Done = r.conn.id, r.onDone
+	call.Stream, call.Pipelined, call.Done = r.conn.id, true, r.onDone
 	r.calls = append(r.calls, call)
 	r.pending.Add(1)
 }

@@ -494,3 +494,11 @@
   bug: WATCH misses a key that came and went
   scenarios: [all-types]
   checks: [linearizability]
+- id: T15
+  bug: a pipelined command joins a batch although it waits for a command outside of it
+  scenarios: [typed-pipelines]
+  checks: [linearizability, streams-keep-order]
+- id: T16
+  bug: a command for which its batch has no room is not undone, and runs twice
+  scenarios: [typed-pipelines]
+  checks: [linearizability]

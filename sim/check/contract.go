@@ -45,6 +45,7 @@ type Operation struct {
 	newestStamp raft.Stamp    // that the client knew when it was asked
 	waitsFor    []*Operation  // that must be over before it begins
 	deadline    time.Duration // when the client may give up
+	pipelined   bool          // it may be sent with those that it waits for
 	done        bool
 }
 
@@ -205,7 +206,7 @@ func (c *Contract) mayRun(id commandID, cmd *command) {
 	if acked := c.sessions[id.session]; id.serial <= acked {
 		c.violate(SessionOrder, id.group, "command %v ran at index %d; its client had acknowledged all up to %d", id, cmd.index, acked)
 	}
-	if cmd.failed && cmd.hadEffect() {
+	if cmd.failed && hadEffect(cmd.results()) {
 		c.violate(DefiniteFailure, id.group, "command %v ran at index %d; its client had been told that it never will", id, cmd.index)
 	}
 }
@@ -213,6 +214,10 @@ func (c *Contract) mayRun(id commandID, cmd *command) {
 // WaitFor is told when the client promised that other is over before o begins: they share a key and
 // a stream of calls.
 func (o *Operation) WaitFor(other *Operation) { o.waitsFor = append(o.waitsFor, other) }
+
+// Pipelined is told when o may be sent together with those that it waits for. If it is cancelled, its outcome
+// can then be unknown before they are over.
+func (o *Operation) Pipelined() { o.pipelined = true }
 
 // Ready reports whether everything is over that o waits for.
 func (o *Operation) Ready() bool {
@@ -248,7 +253,7 @@ func (o *Operation) Failed() {
 	}
 	for _, id := range o.sent {
 		cmd := o.contract.command(id.commandID)
-		if cmd.failed = true; cmd.hadEffect() {
+		if cmd.failed = true; cmd.index != 0 && hadEffect(o.resultsIn(id)) {
 			o.violate(DefiniteFailure, cmd.index, "was told that nothing will come of command %v; it ran at index %d\nit was asked for %v",
 				id, cmd.index, o.ops)
 		}
@@ -258,7 +263,9 @@ func (o *Operation) Failed() {
 // OutcomeUnknown is told when the client returned that it does not know whether the operation has
 // had an effect, or will have one.
 func (o *Operation) OutcomeUnknown() {
-	o.mustKeepStreamOrder()
+	if !o.pipelined {
+		o.mustKeepStreamOrder()
+	}
 	o.mustUseItsTime()
 	o.close()
 }
@@ -295,9 +302,7 @@ func (o *Operation) mustHaveRun(results []kv.Result) {
 	same := false
 	for _, p := range o.sent {
 		if cmd := c.commands[p.commandID]; cmd.index != 0 && !same {
-			all := cmd.results()
-			own := all[min(p.from, len(all)):min(p.from+len(o.ops), len(all))]
-			ran, same = cmd, bytes.Equal(c.encode(own), reply)
+			ran, same = cmd, bytes.Equal(c.encode(o.resultsIn(p)), reply)
 		}
 	}
 	story := func() string { return fmt.Sprintf("it was asked for %v, and told %v", o.ops, results) }
@@ -321,9 +326,15 @@ func (c *Contract) command(id commandID) *command {
 	return c.commands[id]
 }
 
-// hadEffect reports whether c has run, other than as a Redis command that has popped nothing or failed.
-func (c *command) hadEffect() bool {
-	return c.index != 0 && slices.ContainsFunc(c.results(), func(r kv.Result) bool { return r.Code != kv.Absent && r.Code != kv.Failed })
+// hadEffect reports whether results say more than that nothing was popped, a Redis command failed, or there was no room.
+func hadEffect(results []kv.Result) bool {
+	return slices.ContainsFunc(results, func(r kv.Result) bool { return r.Code != kv.Absent && r.Code != kv.Failed && r.Code != kv.TooLarge })
+}
+
+// resultsIn is what came of o in a command that ran.
+func (o *Operation) resultsIn(p part) []kv.Result {
+	all := o.contract.commands[p.commandID].results()
+	return all[min(p.from, len(all)):min(p.from+len(o.ops), len(all))]
 }
 
 // results is what came of a command that ran.

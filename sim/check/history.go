@@ -37,6 +37,8 @@ type call struct {
 	returned  int64 // zero: there was no answer, or it said that the outcome is unknown
 	results   []kv.Result
 	failed    bool
+	follows   []*call  // see Process.Follow
+	followed  bool     // by another one
 	watchedAt uint64   // see Process.Watched
 	mayRefuse bool     // see History.LimitedMemory
 	keys      []string // all of the domain, sorted, if it has a hash tag
@@ -63,6 +65,12 @@ func (h *History) NewProcess() *Process {
 func (p *Process) Invoke(now time.Duration, ops ...kv.Op) {
 	p.open = &call{process: p.number, ops: ops, called: p.history.tick(now), mayRefuse: p.history.LimitedMemory}
 	p.history.calls = append(p.history.calls, p.open)
+}
+
+// Follow notes that the running call takes effect after that of another process, of the same domain, if that
+// is answered: they are in one pipeline.
+func (p *Process) Follow(other *Process) {
+	p.open.follows, other.open.followed = append(p.open.follows, other.open), true
 }
 
 // Answer notes that the running call was answered, with a result for each operation.

@@ -206,3 +206,18 @@ func TestUnexplained(t *testing.T) {
 		t.Errorf("of an answer that cannot be the first is told: %s", text)
 	}
 }
+
+func TestPipelineKeepsOrder(t *testing.T) {
+	for want, result := range map[check.Verdict]kv.Result{check.Pass: saw("a"), check.Violated: absent} {
+		var h check.History
+		writer, reader := h.NewProcess(), h.NewProcess()
+		writer.Invoke(1, put("a"))
+		reader.Invoke(1, get)
+		reader.Follow(writer)
+		writer.Answer(5, done)
+		reader.Answer(5, result)
+		if got := h.Check(time.Minute).Verdict; got != want {
+			t.Errorf("a read behind a write returned %v: %v", result, got)
+		}
+	}
+}

@@ -19,24 +19,49 @@ import (
 // has to be made twice to stay unseen.
 var model = porcupine.Model{
 	Partition:         byDomain,
-	Init:              func() any { return states{nil} },
+	Init:              func() any { return progress{states: states{nil}} },
 	Step:              applyCall,
-	Equal:             func(a, b any) bool { return a.(states).equal(b.(states)) },
+	Equal:             func(a, b any) bool { return a.(progress).equal(b.(progress).states) },
 	DescribeOperation: func(_, output any) string { return describe(output.(*call)) },
-	DescribeState:     func(state any) string { return state.(states).String() },
+	DescribeState:     func(state any) string { return state.(progress).String() },
+}
+
+// A progress is what an order of calls has led to.
+type progress struct {
+	states
+	// followed lists those of the calls that others follow. It takes no part in equality: Porcupine compares
+	// the states of equal sets of calls only.
+	followed *trail
+}
+
+// A trail is a list of calls, the last one first.
+type trail struct {
+	call   *call
+	before *trail
+}
+
+// lacks reports whether c was answered, and is not in t.
+func (t *trail) lacks(c *call) bool {
+	for t != nil && t.call != c {
+		t = t.before
+	}
+	return t == nil && c.answered()
 }
 
 // applyCall reports whether all answers to a call can be right, and the states after it.
 func applyCall(state, _, output any) (bool, any) {
-	c := output.(*call)
-	if c.answered() && len(c.results) != len(c.ops) {
+	c, before := output.(*call), state.(progress)
+	if c.answered() && len(c.results) != len(c.ops) || slices.ContainsFunc(c.follows, before.followed.lacks) {
 		return false, state
 	}
-	var after states
-	for _, s := range state.(states) {
-		c.expireFrom(0, s, &after)
+	after := progress{followed: before.followed}
+	if c.followed {
+		after.followed = &trail{c, before.followed}
 	}
-	return len(after) > 0, after
+	for _, s := range before.states {
+		c.expireFrom(0, s, &after.states)
+	}
+	return len(after.states) > 0, after
 }
 
 // expireFrom goes on with the call in each way in which the keys from the ith on may have expired before it.
@@ -204,6 +229,10 @@ func expect(c cell, op kv.Op, during span) (cell, kv.Result) {
 		after.value = c.value + string(op.Value)
 		r.Number = int64(len(after.value))
 	case kv.Overwrite:
+		if op.Offset > kv.MaxLongBytes {
+			r.Code = kv.TooLarge
+			return c, r
+		}
 		after.value = overwrite(c.value, int(op.Offset), string(op.Value))
 		r.Number = int64(len(after.value))
 	case kv.Add:

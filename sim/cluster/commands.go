@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/sim"
 )
 
 // A repertoire is what clients do with keys of one type. [lane.expand] fills in the words in lower case.
@@ -77,14 +78,18 @@ const (
 func pick[T any](l *lane, choices []T) T { return choices[l.chance.IntN(len(choices))] }
 
 // drawTag returns an operation on one of the hash tags of a pool, with nothing to do yet.
-func (l *lane) drawTag(pool keyPool) *operation {
-	tag := l.chance.IntN(len(pool.slots))
+func drawTag(pool keyPool, chance *sim.Stream) *operation {
+	tag := chance.IntN(len(pool.slots))
 	return &operation{pool: pool, key: tag, name: pool.use(tag)}
 }
 
 // drawTyped makes up a command or a transaction on keys that mostly have the type of their tag.
 func (l *lane) drawTyped(pool keyPool, expiring bool) *operation {
-	e := l.drawTag(pool)
+	chance := l.chance
+	if chance.Chance(0.5) { // commands of one pipeline often share their keys
+		chance = l.world.Stream("tag", uint64(l.client.Node), uint64(l.number), uint64(l.pipeline))
+	}
+	e := drawTag(pool, chance)
 	commands := 1
 	if l.chance.Chance(0.2) {
 		commands = 2 + l.chance.IntN(2)
@@ -96,6 +101,7 @@ func (l *lane) drawTyped(pool keyPool, expiring bool) *operation {
 	for range commands {
 		e.ops = append(e.ops, l.drawCommand(e, pick(l, l.drawTemplates(e.key, expiring))))
 	}
+	e.pipelined = !e.watches
 	return e
 }
 
@@ -117,6 +123,8 @@ func (l *lane) drawTemplates(tag int, expiring bool) []string {
 		return expiryWrites
 	case l.chance.Chance(0.1):
 		return keyWrites
+	case l.chance.Chance(0.05):
+		return []string{"SETRANGE key unique"}
 	case l.world.Stream("small keys", uint64(tag)).Chance(0.5):
 		return slices.Concat(r.writes, r.small)
 	case r.large != nil && l.chance.Chance(0.1):
@@ -127,7 +135,7 @@ func (l *lane) drawTemplates(tag int, expiring bool) []string {
 
 // drawQueued makes up a command on a queue. The first lane of a client produces, so that not all lanes wait.
 func (l *lane) drawQueued() *operation {
-	e := l.drawTag(l.keys.queues)
+	e := drawTag(l.keys.queues, l.chance)
 	q := queues[e.key%len(queues)]
 	templates := q.produce
 	switch e.blocks = l.number > 0; {
@@ -143,7 +151,7 @@ func (l *lane) drawQueued() *operation {
 	case l.chance.Chance(0.005):
 		templates = []string{"SET key unique"}
 	}
-	e.ops = []kv.Op{l.drawCommand(e, pick(l, templates))}
+	e.ops, e.pipelined = []kv.Op{l.drawCommand(e, pick(l, templates))}, !e.blocks
 	if e.blocks && len(e.ops[0].Args) == 3 && l.chance.Chance(0.5) {
 		l.addTwin(e, q.consume[0])
 	}
@@ -198,6 +206,8 @@ func (l *lane) drawCommand(e *operation, template string) kv.Op {
 		return kv.Op{Kind: kv.Add, Key: key, Delta: 1}
 	case "APPEND":
 		return kv.Op{Kind: kv.Append, Key: key, Value: []byte(args[2])}
+	case "SETRANGE": // beyond the limit, which ends its batch
+		return kv.Op{Kind: kv.Overwrite, Key: key, Value: []byte(args[2]), Offset: kv.MaxLongBytes + 1}
 	case "DEL":
 		return kv.Op{Kind: kv.Delete, Key: key}
 	case "WATCH":

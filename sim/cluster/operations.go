@@ -105,7 +105,7 @@ func (l *lane) overwriteFar(op kv.Op) kv.Op {
 
 // drawMultiKey makes up a command on keys that share a tag: several operations, or a scan.
 func (l *lane) drawMultiKey() *operation {
-	e := l.drawTag(l.keys.tagged)
+	e := drawTag(l.keys.tagged, l.chance)
 	reads := l.chance.Chance(l.plan.Work.Reads)
 	if reads && l.chance.Chance(0.5) {
 		e.ops = []kv.Op{l.drawScan(e.name)}

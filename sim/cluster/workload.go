@@ -32,6 +32,7 @@ type lane struct {
 	process  []*check.Process // for each thing that it may do at once
 	contract *check.Contract
 	turns    int // operations so far, also those that the plan leaves out
+	pipeline int // the turn before those that are handed over together
 	keys     keyPools
 	seen     map[string]seenValue // by key: what was read last, for compare-and-set
 	watched  map[string]watch     // by key: what any lane has watched last
@@ -59,15 +60,15 @@ type operation struct {
 	name     []byte // of the key
 	contract *check.Operation
 	limits
-	watches bool          // it is a WATCH
-	blocks  bool          // it is a blocking pop
-	wait    time.Duration // its timeout; zero: none
-	call    *client.Call
+	pipelined bool          // see [client.Call.Pipelined]
+	watches   bool          // it is a WATCH
+	blocks    bool          // it is a blocking pop
+	wait      time.Duration // its timeout; zero: none
+	call      *client.Call
 	// twin, unless nil, is the second key of a blocking pop over two partitions. To the checks these are two
 	// pops, of which at most one has an effect.
 	twin *operation
-	// process is whose call it is in the history. It is nil until all is over that the
-	// operation waits for.
+	// process is whose call it is in the history. It is nil until the operation may be sent.
 	process *check.Process
 }
 
@@ -114,6 +115,7 @@ func (l *lane) idle() bool { return len(l.running) == 0 }
 // begin hands over the next operation, or the next few. Each has a stream of its own, so
 // that one that is left out changes no other.
 func (l *lane) begin() {
+	l.pipeline = l.turns
 	for range l.drawBatchSize() {
 		l.turns++
 		l.chance = l.world.Stream("operation", uint64(l.client.Node), uint64(l.number), uint64(l.turns))
@@ -131,7 +133,8 @@ func (l *lane) begin() {
 
 // A lane may hand over several commands at once, in one stream of its client: then those
 // that share a key take effect in their order, each being sent when the one before it is
-// over. In the history a command begins when nothing is left that it waits for.
+// over. In the history a command begins when nothing is left that it waits for. A pipelined
+// one begins with those, and follows them.
 
 // drawBatchSize draws how many commands a lane hands over next.
 func (l *lane) drawBatchSize() int {
@@ -159,10 +162,14 @@ func (l *lane) submit() {
 				e.contract.WaitFor(before.contract)
 			}
 		}
+		if e.pipelined {
+			e.contract.Pipelined()
+		}
 		e.call = &client.Call{
 			Ops:       e.ops,
 			Partition: l.places.Locate(e.name),
 			Stream:    l.stream(),
+			Pipelined: e.pipelined,
 			Timeout:   e.timeout,
 			Block:     e.blocks,
 			Done:      func(c *client.Call) { l.done(e, c) },
@@ -279,8 +286,9 @@ func (l *lane) recordInvocations() {
 		busy[e.process] = true
 	}
 	free := 0 // before it all are busy
-	for _, e := range l.running {
-		if e.process != nil || !e.contract.Ready() {
+	for i, e := range l.running {
+		holdsBack := func(before *operation) bool { return before.process == nil && e.sharesKey(before) }
+		if e.process != nil || !e.contract.Ready() && (!e.pipelined || slices.ContainsFunc(l.running[:i], holdsBack)) {
 			continue
 		}
 		for free < len(l.process) && busy[l.process[free]] {
@@ -292,6 +300,11 @@ func (l *lane) recordInvocations() {
 		e.process = l.process[free]
 		free++
 		e.process.Invoke(l.world.Now(), e.ops...)
+		for _, before := range l.running[:i] {
+			if e.pipelined && e.sharesKey(before) {
+				e.process.Follow(before.process)
+			}
+		}
 	}
 }
 
