@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"iter"
+	"maps"
 	"math"
 	"math/rand/v2"
 	"runtime"
@@ -301,6 +302,37 @@ func TestSortedSetIndex(t *testing.T) {
 		next := v.c.(*SortedSet).Scan(cursor, len(v.m), func(name, value string) { rest = rest.with(pair{name, value}, byScore) })
 		want := slices.DeleteFunc(slices.Clone(v.m), func(p pair) bool { return hashOf([]byte(p.name)) < cursor })
 		expect(t, "the scan visits the rest", next == 0 && slices.Equal(rest, want), true)
+	}
+}
+
+// TestBulk builds collections at once, and goes on changing them.
+func TestBulk(t *testing.T) {
+	for seed := range uint64(24) {
+		r, padding := rand.New(rand.NewPCG(seed, 1)), []int{1, 40, 900}[seed%3]
+		set, sorted := &version{c: new(Set)}, &version{c: new(SortedSet)}
+		for range 1 << (seed / 2) {
+			set.change(t, r, padding)
+			sorted.change(t, r, padding)
+		}
+		members, scores := map[string]string{}, map[string]float64{}
+		maps.Insert(members, set.c.Elements(0))
+		for _, p := range sorted.m {
+			scores[p.name] = Score(p.value)
+		}
+		from := r.IntN(len(sorted.m) + 1)
+		to := from + r.IntN(len(sorted.m)-from+1)
+		for _, v := range []*version{
+			{CollectSet(maps.Keys(members)), set.m},
+			{CollectSortedSet(maps.All(scores)), slices.Clone(sorted.m)},
+			{sorted.c.(*SortedSet).Without(from, to), slices.Concat(sorted.m[:from], sorted.m[to:])},
+			sorted,
+		} {
+			checkShape(t, v.c)
+			for range 200 {
+				v.change(t, r, padding)
+			}
+			v.check(t, r)
+		}
 	}
 }
 

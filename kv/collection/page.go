@@ -30,22 +30,28 @@ const (
 
 // pack returns a page of one element.
 func pack(key uint64, name, value []byte) page {
-	head := make([]byte, 0, 2*binary.MaxVarintLen64+8)
-	head = binary.AppendUvarint(head, uint64(len(name))<<flagBits)
-	if len(value) > 0 {
-		head[0] |= hasValue
-		head = binary.AppendUvarint(head, uint64(len(value)))
-	}
-	if key != 0 {
-		head[0] |= hasKey
-		head = binary.LittleEndian.AppendUint64(head, key)
-	}
+	head := appendHead(make([]byte, 0, 2*binary.MaxVarintLen64+8), key, len(name), len(value))
 	var b strings.Builder
 	b.Grow(len(head) + len(name) + len(value))
 	b.Write(head)
 	b.Write(name)
 	b.Write(value)
 	return page(b.String())
+}
+
+// appendHead appends what stands before the name of an element.
+func appendHead(b []byte, key uint64, nameBytes, valueBytes int) []byte {
+	flags := len(b)
+	b = binary.AppendUvarint(b, uint64(nameBytes)<<flagBits)
+	if valueBytes > 0 {
+		b[flags] |= hasValue
+		b = binary.AppendUvarint(b, uint64(valueBytes))
+	}
+	if key != 0 {
+		b[flags] |= hasKey
+		b = binary.LittleEndian.AppendUint64(b, key)
+	}
+	return b
 }
 
 // next decodes the first element into e and returns the others.

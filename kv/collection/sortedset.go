@@ -122,12 +122,7 @@ func (z *SortedSet) Scan(cursor uint64, count int, visit func(member, value stri
 // Set gives a member a score, which must be a number, and reports whether the member is new.
 // Negative zero becomes zero, as it does in the small sorted sets of Redis.
 func (z *SortedSet) Set(member []byte, score float64) (added bool) {
-	if math.IsNaN(score) {
-		panic("collection: a score is not a number")
-	}
-	if score == 0 {
-		score = 0
-	}
+	score = storedScore(score)
 	value := binary.BigEndian.AppendUint64(make([]byte, 0, scoreBytes), math.Float64bits(score))
 	old, found := z.index(member, value)
 	if found && Score(old) != score {
@@ -136,6 +131,16 @@ func (z *SortedSet) Set(member []byte, score float64) (added bool) {
 	z.put(scoreKey(score), member, value)
 	z.fitIndex()
 	return !found
+}
+
+func storedScore(score float64) float64 {
+	if math.IsNaN(score) {
+		panic("collection: a score is not a number")
+	}
+	if score == 0 {
+		return 0
+	}
+	return score
 }
 
 // Delete removes a member and reports whether it was one.

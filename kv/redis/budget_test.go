@@ -108,6 +108,19 @@ func TestBulkCommandsFitTheBudget(t *testing.T) {
 	}
 }
 
+// A sliding window that has fallen behind has no other way to catch up.
+func TestLargeRangesFitTheBudget(t *testing.T) {
+	r := largeReplica(t, 120_000, 0)
+	for _, step := range [][2]string{
+		{"ZRANGESTORE copy zset 0 99999", ":100000"}, {"ZUNIONSTORE out 1 copy", ":100000"}, {"SUNIONSTORE out set", ":120000"},
+		{"ZREMRANGEBYSCORE zset 0 (60000", ":60000"}, {"ZREM zset 59999 60000", ":1"},
+	} {
+		if got := r.do(step[0]); got != step[1] {
+			t.Errorf("%s: %s", step[0], got)
+		}
+	}
+}
+
 // BenchmarkBudget measures how long one entry can hold a replica: a transaction repeats a command until the
 // budget ends or it has as many as are allowed, and is undone. Each % is another number below a million.
 func BenchmarkBudget(b *testing.B) {
@@ -123,6 +136,7 @@ func BenchmarkBudget(b *testing.B) {
 		"SINTERCARD 2 set set", "SINTERCARD 2 medium set", "SUNION set", "SUNIONSTORE out medium", "SDIFFSTORE out wide",
 		"ZADD zset" + many("% %"), "ZADD out" + many("5e-324 a"), "ZREM zset" + many("%"), "ZRANGE zset 0 9999 WITHSCORES",
 		"ZUNIONSTORE out 1 medium", "ZPOPMIN zset 1000", "ZCOUNT zset % %", "ZUNION 1 medium WITHSCORES",
+		"ZREMRANGEBYRANK zset 1000 50000", "ZRANGESTORE out zset 0 199999",
 		"SORT medium", "MSET" + many("% a"), "COPY short %", "EXPIRE long 1%", "LCS text text",
 		"INCRBYFLOAT % 1e4900", "INCRBYFLOAT % 0." + strings.Repeat("1428", 1000), "INCRBYFLOAT % 1e-35000",
 		"SETBIT short % 1", "SETBIT long % 1", "BITFIELD out" + many("INCRBY i64 1 1"),

@@ -61,6 +61,8 @@ const MaxSteps = 1 << 22
 const (
 	lookupSteps  = 16 // to find an element
 	updateSteps  = 48 // to add, change or remove one
+	sortSteps    = 10 // to put one into its place in a new collection
+	filterSteps  = 2  // to copy one in its order
 	bytesPerStep = 64 // to copy, hash or compare
 
 	// A hash, set or sorted set of more elements does not fit the caches of a processor. Lookups and updates

@@ -40,6 +40,9 @@ func (c *call) chargeEach(n, steps int) {
 func (c *call) chargeLookup(bytes int) { c.charge(c.scaled(lookupSteps) + bytes/bytesPerStep) }
 func (c *call) chargeUpdate(bytes int) { c.charge(c.scaled(updateSteps) + 2*bytes/bytesPerStep) }
 
+// collectSteps returns the cost of an element of so many bytes in a new collection.
+func collectSteps(bytes int) int { return sortSteps + 2*bytes/bytesPerStep }
+
 // scaled returns the cost of work at a random place of the collections that the command has found.
 func (c *call) scaled(steps int) int {
 	if c.uncached {

@@ -137,11 +137,13 @@ func (operator setOperator) reply(c *call) {
 }
 
 func (operator setOperator) store(c *call) {
-	result := new(collection.Set)
-	for member := range operator(c, c.findSets(c.args[2:])) {
-		c.chargeUpdate(len(member))
-		result.Add([]byte(member))
-	}
+	result := collection.CollectSet(func(yield func(string) bool) {
+		for member := range operator(c, c.findSets(c.args[2:])) {
+			if c.charge(collectSteps(len(member))); !yield(member) {
+				return
+			}
+		}
+	})
 	c.replace(c.args[1], result)
 	c.out.Count(result.Len())
 }

@@ -69,13 +69,15 @@ func (c *call) replyMembers(n int, members iter.Seq[scored], withScores bool) {
 }
 
 func (c *call) newSortedSet(parts ...iter.Seq[scored]) *collection.SortedSet {
-	z := new(collection.SortedSet)
-	for _, members := range parts {
-		for m := range members {
-			c.setScore(z, []byte(m.member), m.score)
+	return collection.CollectSortedSet(func(yield func(string, float64) bool) {
+		for _, members := range parts {
+			for m := range members {
+				if c.charge(2 * collectSteps(len(m.member))); !yield(m.member, m.score) {
+					return
+				}
+			}
 		}
-	}
-	return z
+	})
 }
 
 // storeMembers replaces the value of the command's first key, and replies how many they are.
@@ -114,14 +116,22 @@ func (w window) members(yield func(scored) bool) {
 	}
 }
 
-// removeWindow removes members from the sorted set at key. It copies those that stay if that is less work, so
-// that a set of any size can be trimmed to its top.
+// removeWindow removes members from the sorted set at key in the cheapest of three ways: one by one, by a pass
+// over all, or by copying those that stay.
 func (c *call) removeWindow(key []byte, w window) {
-	switch n := w.set.Len(); {
-	case w.len() > 2*(n-w.len()):
+	if w.len() == 0 {
+		return
+	}
+	n := w.set.Len()
+	oneByOne, pass := w.len()*c.scaled(updateSteps), n*filterSteps+w.set.Bytes()/2/bytesPerStep
+	switch copying := (n - w.len()) * 2 * collectSteps(w.set.Bytes()/2/n); {
+	case copying < min(oneByOne, pass):
 		below, above := window{w.set, 0, w.from, ascending}, window{w.set, w.to, n, ascending}
 		c.keys.SetCollection(key, c.newSortedSet(below.members, above.members))
-	case w.len() > 0:
+	case pass < oneByOne:
+		c.charge(pass)
+		c.keys.SetCollection(key, w.set.Without(w.from, w.to))
+	default:
 		for m := range w.members {
 			c.chargeUpdate(len(m.member))
 		}

@@ -1,0 +1,116 @@
+package collection
+
+import (
+	"cmp"
+	"encoding/binary"
+	"iter"
+	"math"
+	"slices"
+	"strings"
+)
+
+// Collections that are built in order, page by page, cost a fraction of what single changes do.
+
+// CollectSet returns the set of members, which must be distinct.
+func CollectSet(members iter.Seq[string]) *Set {
+	var elements []element
+	for member := range members {
+		elements = append(elements, element{name: member})
+	}
+	return &Set{buildTable(elements)}
+}
+
+// CollectSortedSet returns the sorted set of members, which must be distinct, with scores as for [SortedSet.Set].
+func CollectSortedSet(members iter.Seq2[string, float64]) *SortedSet {
+	var elements []element
+	for member, score := range members {
+		score = storedScore(score)
+		value := binary.BigEndian.AppendUint64(make([]byte, 0, scoreBytes), math.Float64bits(score))
+		elements = append(elements, element{scoreKey(score), member, string(value)})
+	}
+	z := &SortedSet{tree: buildSorted(elements)}
+	if z.root.bytes > maxUnindexedBytes {
+		z.byName = new(buildTable(elements))
+	}
+	return z
+}
+
+// Without returns z without a range of ranks. Unlike [SortedSet.RemoveRange] it passes once over all members,
+// which is faster if more than a few hundredths of them go.
+func (z *SortedSet) Without(from, to int) *SortedSet {
+	if from == to {
+		return z.Clone()
+	}
+	rest := &SortedSet{tree: z.clone()}
+	if rest.tree.RemoveRange(from, to); rest.root.bytes <= maxUnindexedBytes {
+		return rest
+	}
+	byScore := func(name, value string) element { return element{key: scoreKey(Score(value)), name: name} }
+	first, last := byScore(z.At(from)), byScore(z.At(to-1))
+	var b builder
+	z.byName.root.ascend(0, func(e element) bool {
+		if at := byScore(e.name, e.value); at.compare(first) < 0 || at.compare(last) > 0 {
+			b.add(e)
+		}
+		return true
+	})
+	rest.byName = &table{b.finish()}
+	return rest
+}
+
+// compare is the order of sorted trees.
+func (e element) compare(other element) int {
+	if e.key != other.key {
+		return cmp.Compare(e.key, other.key)
+	}
+	return strings.Compare(e.name, other.name)
+}
+
+func buildTable(elements []element) table {
+	for i := range elements {
+		elements[i].key = hashOf([]byte(elements[i].name))
+	}
+	return table{buildSorted(elements)}
+}
+
+func buildSorted(elements []element) tree {
+	slices.SortFunc(elements, element.compare)
+	var b builder
+	for _, e := range elements {
+		b.add(e)
+	}
+	return b.finish()
+}
+
+// A builder makes a tree of elements in their order. All nodes but the last of each row are full.
+type builder struct {
+	leaves []node
+	open   []byte // the next page
+	count  int    // of its elements
+}
+
+func (b *builder) add(e element) {
+	full := len(b.open)
+	b.open = append(append(appendHead(b.open, e.key, len(e.name), len(e.value)), e.name...), e.value...)
+	if b.count > 0 && !fitsPage(b.count+1, len(b.open)) {
+		b.leaves = append(b.leaves, leaf(page(b.open[:full]), b.count))
+		b.open, b.count = append(b.open[:0], b.open[full:]...), 0
+	}
+	b.count++
+}
+
+func (b *builder) finish() (t tree) {
+	if b.count == 0 {
+		return t
+	}
+	row := append(b.leaves, leaf(page(b.open), b.count))
+	for len(row) > 1 {
+		var above []node
+		for children := range slices.Chunk(row, maxChildren) {
+			above = append(above, t.newBranch(children).summary())
+		}
+		row = above
+	}
+	t.root = row[0]
+	return t
+}
