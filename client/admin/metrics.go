@@ -144,10 +144,9 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 // collectReplicas tells of the replicas, and what needs attention.
 func (c collector) collectReplicas(s *State, gauge func(*prometheus.Desc, float64, ...string)) {
 	states := map[string]int{"leader": 0, "follower": 0, "candidate": 0, "damaged": 0, "stopped": 0}
-	leaderless, lag, memory := 0, raft.Index(0), uint64(0)
+	leaderless, lag := 0, raft.Index(0)
 	for _, r := range s.Replicas {
 		states[stateOf(r.Stopped != "", r.Raft)]++
-		memory += r.Summary.MemoryBytes
 		lag = max(lag, r.Raft.Commit-min(r.Raft.Delivered, r.Raft.Commit))
 		if r.Raft.Leader == raft.None && countsOn(s.Map, wire.Partition(r.Group), s.NodeStatus) {
 			leaderless++
@@ -161,7 +160,7 @@ func (c collector) collectReplicas(s *State, gauge func(*prometheus.Desc, float6
 	for state, n := range states { // any order: the library sorts them
 		gauge(replicas, float64(n), state)
 	}
-	gauge(dataBytes, float64(memory))
+	gauge(dataBytes, float64(s.DataBytes()))
 	gauge(replicaLag, float64(lag))
 	for _, w := range []struct {
 		code string
@@ -169,7 +168,7 @@ func (c collector) collectReplicas(s *State, gauge func(*prometheus.Desc, float6
 	}{
 		{"damaged", s.Damaged || states["damaged"] > 0 || s.Directory.Raft.Damaged},
 		{"stopped", states["stopped"] > 0 || s.Directory.Stopped != ""}, {"no_leader", leaderless > 0},
-		{"disk_stuck", s.Stuck}, {"disk_unknown", s.Waiting}, {"notes_lost", s.Forgetful},
+		{"disk_stuck", s.Stuck}, {"disk_unknown", s.Waiting}, {"notes_lost", s.Forgetful}, {"memory_full", s.Full},
 	} {
 		gauge(warning, boolValue(w.is), w.code)
 	}

@@ -150,6 +150,9 @@ func infoMemory(b *strings.Builder, c *conn) {
 	used := heapInUse()
 	fmt.Fprintf(b, "used_memory:%d\r\n", used)
 	fmt.Fprintf(b, "used_memory_human:%s\r\n", humanBytes(used))
+	if data := c.server.config.DataBytes; data != nil {
+		fmt.Fprintf(b, "used_memory_dataset:%d\r\n", data())
+	}
 	if rss := procKiB("/proc/self/status", "VmRSS:") << 10; rss > 0 {
 		fmt.Fprintf(b, "used_memory_rss:%d\r\n", rss)
 		fmt.Fprintf(b, "used_memory_rss_human:%s\r\n", humanBytes(rss))

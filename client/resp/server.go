@@ -97,6 +97,8 @@ type Config struct {
 	Version string
 	// MaxMemory is the limit of the node in bytes, or zero, for INFO and CONFIG GET.
 	MaxMemory int64
+	// DataBytes returns what counts towards that limit. It may be nil.
+	DataBytes func() uint64
 	// Log may be nil.
 	Log *slog.Logger
 	// Loading reports whether the node still reads its data from disk. Nil stands for never.

@@ -111,7 +111,8 @@ func startServer(ctx context.Context, c serverConfig) (_ *server, err error) {
 	s.redis = resp.New(resp.Config{
 		Store: durations, Self: c.self.ID, Version: version(), Log: c.log, MaxConnections: files.redis,
 		Password: password, MaxMemory: int64(c.settings.maxMemory),
-		Loading: func() bool { return s.monitor.State().Loading() },
+		DataBytes: func() uint64 { return s.monitor.State().DataBytes() },
+		Loading:   func() bool { return s.monitor.State().Loading() },
 	})
 	s.serveHTTP(c, ports.health, durations)
 	s.wait.Go(func() {

@@ -96,6 +96,8 @@ type nodeStatus struct {
 	Damaged bool `json:"damaged,omitempty"`
 	// Stuck says that the disk of the node does not answer.
 	Stuck bool `json:"stuck,omitempty"`
+	// Full says that it has reached --max-memory.
+	Full bool `json:"full,omitempty"`
 	// Forgetful says that its notes of the disks of the others are damaged, Forgotten
 	// whose it has lost.
 	Forgetful bool     `json:"forgetful,omitempty"`
@@ -190,7 +192,7 @@ func (v clusterView) nodeStatus(m ring.Member) nodeStatus {
 	case answer.Leaving:
 		n.State = "leaving"
 	}
-	n.Damaged, n.Stuck, n.Forgetful = answer.Damaged, answer.Stuck, answer.Forgetful
+	n.Damaged, n.Stuck, n.Full, n.Forgetful = answer.Damaged, answer.Stuck, answer.Full, answer.Forgetful
 	for _, h := range answer.Hearings {
 		if h.Forgotten {
 			n.Forgotten = append(n.Forgotten, uint64(h.Node))
@@ -302,6 +304,9 @@ func (n nodeStatus) warnings() (list []string) {
 	}
 	if n.Stuck {
 		say(": its disk does not answer; it promises nothing and falls behind: have a look at the disk, or end the process")
+	}
+	if n.Full {
+		say(" has reached --max-memory, so its partitions refuse to grow: delete keys, add nodes, or raise the limit")
 	}
 	switch {
 	case len(n.Forgotten) > 0:

@@ -2,6 +2,7 @@ package main
 
 import (
 	"encoding/json"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -128,4 +129,21 @@ func TestRanges(t *testing.T) {
 	if got := ranges([]int{0, 1, 2, 5, 7, 8}); got != "0-2,5,7-8" {
 		t.Error(got)
 	}
+}
+
+func TestFullMemoryIsShown(t *testing.T) {
+	p := startLoggedCluster(t, "--partitions", "1", "--max-memory", "1MiB")
+	c, err := dialAs(t.Context(), p.redis[0], nil, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	if _, err := c.ask("SETRANGE k 2000000 x"); err != nil {
+		t.Fatal(err)
+	}
+	waitUntil(t, p.localCluster, "status and INFO tell it", func(s clusterStatus) bool {
+		info, _ := c.ask("INFO memory")
+		data, _ := strconv.Atoi(infoField(info, "used_memory_dataset"))
+		return data > 2_000_000 && strings.Contains(strings.Join(s.Warnings, "\n"), "node 3 has reached --max-memory")
+	})
 }

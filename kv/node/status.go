@@ -119,6 +119,7 @@ func (n *Node) status() wire.NodeStatus {
 		Damaged:   n.newlyDamaged,
 		Leaving:   n.handover != nil,
 		Stuck:     n.stuck,
+		Full:      slices.Contains(n.full, n.self),
 		CaughtUp:  n.caughtUp,
 	}
 	if n.survey.heard != nil {

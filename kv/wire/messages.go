@@ -112,6 +112,8 @@ type NodeStatus struct {
 	// Stuck says that the disk does not answer: the node acknowledges nothing meanwhile, and
 	// falls behind.
 	Stuck bool
+	// Full says that its keys and values have reached the limit of memory.
+	Full bool
 	// Hearings is what the node has received from each other node, in the order of the map.
 	Hearings []Hearing
 	// Forgetful says that the log in which the node notes the disks of the others is
@@ -134,6 +136,14 @@ type NodeStatus struct {
 	Directory message.Status
 	// Waits are set on the node that leads the directory: at most [MaxWaits] of them.
 	Waits []Wait
+}
+
+// DataBytes estimates the memory of the keys and values of all replicas.
+func (s NodeStatus) DataBytes() (n uint64) {
+	for _, r := range s.Replicas {
+		n += r.Summary.MemoryBytes
+	}
+	return n
 }
 
 // Replica returns the status of the replica of partition p, or of the directory, if there is one.
@@ -217,7 +227,7 @@ func (s NodeStatus) AppendTo(b []byte) []byte {
 		group := field.AppendNumber(nil, 1, uint64(Group(w.Partition)))
 		b = field.AppendElement(b, 16, field.AppendBytes(group, 2, []byte(w.Reason)))
 	}
-	return b
+	return field.AppendBool(b, 17, s.Full)
 }
 
 // DecodeNodeStatus is the inverse of [NodeStatus.AppendTo].
@@ -263,6 +273,8 @@ func DecodeNodeStatus(b []byte) (NodeStatus, error) {
 		case 16:
 			d.Check(len(s.Waits) < MaxWaits)
 			s.Waits = append(s.Waits, readWait(&d))
+		case 17:
+			s.Full = d.Bool()
 		}
 	}
 	return s, d.Err("node status")
