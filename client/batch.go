@@ -30,15 +30,17 @@ type batchMember struct {
 const (
 	maxBatchOps   = 128 // the length of a part fits into a byte
 	maxBatchBytes = 32 << 10
+	// Calls that would otherwise wait for its answer make it longer. The arguments bound its work.
+	maxPipelineOps, maxPipelineArgs, maxPipelineBytes = 1024, 4096, 1 << 20
 	// maxSpareBatches is how many are kept to be used again.
 	maxSpareBatches = 256
 )
 
 // batchFirst replaces the first calls of a queue by a batch, if there are several that fit together. They have
-// not been sent. Pipelined calls that wait for none but these come along.
+// not been sent.
 func (p *partition) batchFirst(queue *list[*Call]) {
 	a, first := p.actor, queue.first.value
-	followed := func(at position) bool { return at.next != nil && first.Pipelined && first.fits(at.next.call) }
+	followed := func(at position) bool { return at.next != nil && first.fitsBehind(at.next.call) }
 	several := queue.count > 1 && first.fits(queue.first.next.value) || slices.ContainsFunc(first.positions, followed)
 	if !several || !first.batchable(first.write) {
 		return
@@ -47,15 +49,9 @@ func (p *partition) batchFirst(queue *list[*Call]) {
 	b.callState = callState{actor: a, partition: p, write: first.write, readyAt: first.readyAt, batch: b}
 	b.queue.value, b.Pipelined = &b.Call, first.Pipelined
 	a.timers.set(&b.deadline, &b.Call, time.Duration(first.deadline.tick-1)*tick)
+	b.add(first)
 	for queue.first != nil && b.fits(queue.first.value) {
 		b.add(queue.first.value)
-	}
-	for i := 0; b.Pipelined && i < len(b.members); i++ { // they become more, so that streams take turns
-		for _, at := range b.members[i].call.positions {
-			if at.next != nil && b.unblocks(at.next.call) && b.fits(at.next.call) {
-				b.add(at.next.call)
-			}
-		}
 	}
 	queue.pushFront(&b.queue)
 }
@@ -70,13 +66,19 @@ func (a *Actor) newBatch() *batch {
 	return b
 }
 
+// add makes c a member, and the pipelined calls behind it that then wait for members only.
 func (b *batch) add(c *Call) {
 	c.queue.remove()
 	c.deadline.remove()
 	c.batch = b
 	b.members = append(b.members, batchMember{call: c, from: len(b.Ops), to: len(b.Ops) + len(c.Ops)})
-	b.Ops, b.bytes = append(b.Ops, c.Ops...), b.bytes+c.bytes
+	b.Ops, b.bytes, b.args = append(b.Ops, c.Ops...), b.bytes+c.bytes, b.args+c.args
 	b.parted = b.parted || c.needsPart(b.write)
+	for _, at := range c.positions {
+		if at.next != nil && b.unblocks(at.next.call) && b.fitsBehind(at.next.call) {
+			b.add(at.next.call)
+		}
+	}
 }
 
 // parts returns the [kv.Command.Parts] of b.
@@ -98,7 +100,7 @@ func (b *batch) unblocks(c *Call) bool {
 // batchable reports whether c may share a command that writes, or one that reads. Calls without a stream stay
 // alone because they are often cancelled, and a write that leaves its batch cannot be known to have had no effect.
 func (c *Call) batchable(write bool) bool {
-	if c.Stream == 0 || c.alone || c.keyless() {
+	if c.Stream == 0 || c.alone || c.keyless() || len(c.Ops) > maxBatchOps {
 		return false
 	}
 	return write && c.Pipelined && c.actor.maps.current.Level >= kv.TypesLevel || !c.needsPart(write)
@@ -112,6 +114,13 @@ func (c *Call) needsPart(write bool) bool {
 		}
 	}
 	return false
+}
+
+// fitsBehind reports whether a call that waits for c may share its command, and so its deadline.
+func (c *Call) fitsBehind(next *Call) bool {
+	return c.Pipelined && next.Pipelined && next.batchable(c.write) && next.deadline.tick <= c.deadline.tick &&
+		len(c.Ops)+len(next.Ops) <= maxPipelineOps && c.args+next.args <= maxPipelineArgs &&
+		c.bytes+next.bytes <= maxPipelineBytes
 }
 
 // fits reports whether the next call may share a command with c. They must end at the same time. Two writes
@@ -158,14 +167,14 @@ func (a *Actor) finishBatch(b *batch, err error) {
 		c := m.call
 		switch c.batch = nil; {
 		case m.cancelled:
-			a.finish(c, nil)
+			a.finish(c, err)
 		case failure != nil && failure.Code == Unknown && !c.write:
 			a.finish(c, c.newError(Unavailable, failure.Err))
 		case failure != nil:
 			a.finish(c, c.newError(failure.Code, failure.Err))
 		case c.blockedBy > 0 || (b.parted || !b.write) && slices.ContainsFunc(b.Results[m.from:m.to], tooLarge):
 			a.note(markNoRoom)
-			a.timers.set(&c.deadline, c, time.Duration(c.deadline.tick-1)*tick)
+			a.timers.set(&c.deadline, c, time.Duration(b.deadline.tick-1)*tick)
 			if c.blockedBy == 0 {
 				c.alone = true
 				c.partition.enqueue(c)
@@ -178,7 +187,7 @@ func (a *Actor) finishBatch(b *batch, err error) {
 	clear(b.Ops)
 	clear(b.members)
 	*b = batch{Call: Call{Ops: b.Ops[:0]}, members: b.members[:0]}
-	if len(a.spareBatches) < maxSpareBatches {
+	if len(a.spareBatches) < maxSpareBatches && cap(b.Ops) <= 2*maxBatchOps {
 		a.spareBatches = append(a.spareBatches, b)
 	}
 }

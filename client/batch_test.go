@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -71,10 +72,12 @@ func pipelined(commands ...string) (calls []*Call) {
 	return calls
 }
 
-func newTypedHarness(t *testing.T) *harness {
-	s, m := newHarness(t, ActorConfig{Once: true}), testMap()
-	m.Level = kv.TypesLevel
+// newTypedHarness has so many partitions. Of two, one has the keys a and d, the other b and c.
+func newTypedHarness(t *testing.T, partitions int) *harness {
+	s, m := newHarnessWithoutMap(t, ActorConfig{Once: true}), testMap()
+	m.Level, m.Owners, m.Leaders = kv.TypesLevel, slices.Repeat(m.Owners, partitions), slices.Repeat(m.Leaders, partitions)
 	s.deliver(1, m)
+	s.Sent = nil
 	return s
 }
 
@@ -84,13 +87,14 @@ func TestPipelinedCallsShareCommand(t *testing.T) {
 		want  string // operations and parts of each request
 	}{
 		"short writes":           {pipelined("rpush a 1", "rpush a 2"), "2[] "},
-		"reads":                  {pipelined("llen a", "llen a", "llen b"), "3[] "},
+		"reads":                  {pipelined("llen a", "llen a", "llen d"), "3[] "},
 		"pops":                   {pipelined("lpop a", "lpop a"), "2[1 1] "},
 		"a read behind a write":  {pipelined("llen a", "rpush a 1", "llen a"), "1[] 2[1 1] "},
-		"behind another command": {pipelined("llen b", "lpop a", "lpop a", "rename a b"), "1[] 2[1 1] 1[] "},
-		"not pipelined":          {append(pipelined("rpush a 1"), streamed(1, "a")), "1[] 1[] "},
+		"behind another command": {pipelined("llen b", "lpop c", "lpop c", "rename c b"), "1[] 2[1 1] 1[] "},
+		"one hash tag":           {pipelined("llen {b}1", "lpop {b}2", "llen {b}3"), "1[] 2[1 1] "},
+		"not pipelined":          {append(pipelined("rpush a 1"), streamed(2, "a")), "1[] 1[] "},
 	} {
-		s, got := newTypedHarness(t), ""
+		s, got := newTypedHarness(t, 2), ""
 		s.submit(test.calls...)
 		for range test.calls {
 			for _, q := range s.requests() {
@@ -106,7 +110,7 @@ func TestPipelinedCallsShareCommand(t *testing.T) {
 
 func TestPipelineWithoutRoomKeepsOrder(t *testing.T) {
 	for command, behind := range map[string]kv.Code{"lpop a ": kv.TooLarge, "lindex a ": kv.OK} {
-		s := newTypedHarness(t)
+		s := newTypedHarness(t, 1)
 		calls := s.submit(pipelined(command+"0", command+"1", command+"2", command+"3", command+"4")...)
 		q := s.request()
 		s.deliver(self.Node, Cancel{Call: calls[3]})
@@ -125,10 +129,28 @@ func TestPipelineWithoutRoomKeepsOrder(t *testing.T) {
 }
 
 func TestReadBehindUnknownWrite(t *testing.T) {
-	s := newTypedHarness(t)
+	s := newTypedHarness(t, 1)
 	calls := s.submit(pipelined("lpop a", "llen a")...)
 	if s.pass(6 * time.Second); codeOf(t, calls[0]) != Unknown || codeOf(t, calls[1]) != Unavailable {
 		t.Errorf("the errors are %v and %v", calls[0].Err, calls[1].Err)
+	}
+}
+
+func TestLongPipelineOutlastsTimeout(t *testing.T) {
+	s := newTypedHarness(t, 1)
+	var calls []*Call
+	for i := range 60 { // each is too long to share a command
+		calls = append(calls, pipelined(fmt.Sprint("rpush ", i, strings.Repeat(" x", maxPipelineArgs)))...)
+	}
+	for _, c := range s.submit(calls...)[:57] {
+		q := s.request()
+		s.pass(200 * time.Millisecond)
+		if s.apply(q); len(c.Results) != 1 {
+			t.Fatalf("%v: %v", c, c.Err)
+		}
+	}
+	if s.pass(6 * time.Second); s.actor.pending != 0 {
+		t.Errorf("%d calls outlast a partition that does not answer", s.actor.pending)
 	}
 }
 

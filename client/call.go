@@ -25,9 +25,12 @@ type Call struct {
 	// that share a key with it, as the package comment says. A keyless call is kept
 	// in order with nothing.
 	Stream uint64
-	// Pipelined lets a call of a stream share an entry of the log with others on its keys, instead of waiting
-	// for their answers. The order is kept. But a key may then have several values of one version, so the
-	// versions and the Stamp that the call is told are no ground for a condition.
+	// Pipelined treats the calls of a stream as the commands of a connection to Redis:
+	//
+	//   - From [kv.TypesLevel] on they also keep their order if they share a hash tag, or the only partition.
+	//   - They may share an entry of the log instead of waiting for each other. A key then has several values of
+	//     one version, so the versions and the Stamp that they are told are no ground for a condition.
+	//   - Time in which they wait for earlier ones does not count towards Timeout, while the partition answers.
 	Pipelined bool
 	// Timeout is how long to try, counted from when the actor takes the call. Zero
 	// stands for the timeout of the client.
@@ -66,15 +69,16 @@ type callState struct {
 	queue     link[*Call]
 	deadline  timer
 	bytes     int // of its keys and values
+	args      int // of its Redis commands
 	write     bool
 	batch     *batch  // that it is a member of, or that it is
 	alone     bool    // it joins no batch
 	premature bool    // it waits for the level that it needs
 	waiter    *waiter // that carries it out, or nil
 
-	positions   []position // one for each of its keys, if it has a stream
-	onePosition [1]position
-	blockedBy   int // how many of its keys an earlier call of the stream has as well
+	positions    []position // one in each of its queues, if it has a stream
+	fewPositions [2]position
+	blockedBy    int // in how many of them an earlier call is
 
 	readyAt    time.Duration // when it began to wait for the leader alone
 	session    *session      // nil until the first send, and for reads
@@ -98,7 +102,7 @@ func (a *Actor) submit(c *Call) {
 	c.callState = callState{actor: a}
 	c.queue.value = c
 	for i := range c.Ops {
-		c.bytes += c.Ops[i].Bytes()
+		c.bytes, c.args = c.bytes+c.Ops[i].Bytes(), c.args+len(c.Ops[i].Args)
 	}
 	c.Results, c.Err = nil, nil
 	a.pending++
@@ -155,7 +159,7 @@ func (a *Actor) route(c *Call) {
 	c.write = kv.Command{Ops: c.Ops}.IsWrite()
 	p.pending.add(c)
 	if c.Stream != 0 && !c.keyless() {
-		a.streams.add(c)
+		a.streams.add(c, a.orderScope(c))
 	}
 	if c.blockedBy == 0 {
 		p.enqueue(c)
@@ -345,6 +349,7 @@ func (p *partition) handleResponse(ctx actors.Context, from actors.NodeID, c *Ca
 	}
 	switch reply.Verdict {
 	case kv.Applied:
+		p.lastApplied = a.now
 		// This counts also if the leader was given up because it took so long.
 		p.maxInFlight = min(p.maxInFlight+1, a.config.Limit)
 		if from == p.leader {
@@ -441,9 +446,13 @@ func (a *Actor) finish(c *Call, err error) {
 	}
 	a.unblocked = a.streams.remove(c, a.unblocked[:0])
 	for _, next := range a.unblocked {
-		if next.batch == nil {
-			next.partition.enqueue(next)
+		if next.batch != nil {
+			continue
 		}
+		if next.Pipelined && err == nil {
+			a.timers.set(&next.deadline, next, a.deadlineAfter(next.Timeout))
+		}
+		next.partition.enqueue(next)
 	}
 	c.callState = callState{}
 	c.Err = err
@@ -465,6 +474,12 @@ func (c *Call) dequeue() {
 
 // expire ends a call at its deadline.
 func (c *Call) expire(actors.Context) {
+	if a := c.actor; c.Pipelined && c.blockedBy > 0 {
+		if later := a.deadlineAfter(c.Timeout) - (a.now - c.partition.lastApplied); later > a.now {
+			a.timers.set(&c.deadline, c, later)
+			return
+		}
+	}
 	cause := errTimeout
 	switch {
 	case c.premature:

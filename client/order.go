@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/ring"
 )
 
 // A streamOrder keeps the calls of each stream that share a key in the order they were
@@ -12,7 +13,8 @@ import (
 // are told apart by a hash; calls on two keys that share it wait for each other without need, but
 // without harm.
 type streamOrder struct {
-	ends map[streamKey]*position // the last of each queue
+	ends   map[streamKey]*position // the last of each queue
+	hashes []uint64                // of the call at hand
 }
 
 // A streamKey names the queue of the calls of one stream on one key.
@@ -28,30 +30,47 @@ type position struct {
 	prev, next *position
 }
 
-// add puts c at the end of the queues of its keys. Afterwards c.blockedBy counts those in which
+// An orderScope says which queues a call has beside those of its keys.
+type orderScope uint8
+
+const (
+	byKey    orderScope = iota // none
+	byTag                      // one for each hash tag, as if that were a key
+	byStream                   // one for all keys
+)
+
+// orderScope returns that of c. A wide one would cost each call a round trip where stores take no parts.
+func (a *Actor) orderScope(c *Call) orderScope {
+	switch {
+	case !c.Pipelined || a.maps.current.Level < kv.TypesLevel:
+		return byKey
+	case len(a.partitions) > 1:
+		return byTag
+	}
+	return byStream
+}
+
+// add puts c at the end of its queues. Afterwards c.blockedBy counts those in which
 // another call is before it.
-func (o *streamOrder) add(c *Call) {
+func (o *streamOrder) add(c *Call, scope orderScope) {
 	if o.ends == nil {
 		o.ends = map[streamKey]*position{}
 	}
-	c.positions = c.onePosition[:0]
-	if first := &c.Ops[0]; len(c.Ops) == 1 && first.Kind != kv.Do {
-		o.addKey(c, streamKey{c.Stream, hash(first.Key)})
-		return
-	}
-	n := 0
-	for i := range c.Ops {
-		for range c.Ops[i].Keys() {
-			n++
-		}
-	}
-	if n > 1 {
-		c.positions = make([]position, 0, n) // never grown: positions are pointed to
-	}
+	o.hashes = o.hashes[:0]
 	for i := range c.Ops {
 		for key := range c.Ops[i].Keys() {
-			o.addKey(c, streamKey{c.Stream, hash(key)})
+			o.hashes = append(o.hashes, hash(key))
+			if tag := ring.Tag(key); scope == byTag && len(tag) < len(key) {
+				o.hashes = append(o.hashes, hash(tag))
+			}
 		}
+	}
+	if scope == byStream {
+		o.hashes = append(o.hashes, 0)
+	}
+	c.positions = slices.Grow(c.fewPositions[:0], len(o.hashes)) // never grown later: positions are pointed to
+	for _, h := range o.hashes {
+		o.addKey(c, streamKey{c.Stream, h})
 	}
 }
 

@@ -130,7 +130,7 @@ func TestStreamOrderMatchesModel(t *testing.T) {
 			for range 1 + rng.IntN(3) {
 				c.Ops = append(c.Ops, kv.Op{Key: []byte{byte(rng.IntN(4))}})
 			}
-			o.add(c)
+			o.add(c, byKey)
 			waiting = append(waiting, c)
 		} else if len(waiting) > 0 {
 			i := rng.IntN(len(waiting))

@@ -15,9 +15,10 @@ type NodeID = uint64
 // Slot returns the slot of key as Redis Cluster has it: CRC16 of the key, or only of
 // its hash tag, the part between the first { and the first } after it, if that part
 // is not empty.
-func Slot(key []byte) uint16 { return crc16(tag(key)) % Slots }
+func Slot(key []byte) uint16 { return crc16(Tag(key)) % Slots }
 
-func tag(key []byte) []byte {
+// Tag returns the part of a key that decides its slot: its hash tag, or all of it.
+func Tag(key []byte) []byte {
 	open := bytes.IndexByte(key, '{')
 	if open < 0 {
 		return key

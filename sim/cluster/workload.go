@@ -31,8 +31,9 @@ type lane struct {
 	history  *check.History
 	process  []*check.Process // for each thing that it may do at once
 	contract *check.Contract
-	turns    int // operations so far, also those that the plan leaves out
-	pipeline int // the turn before those that are handed over together
+	turns    int  // operations so far, also those that the plan leaves out
+	pipeline int  // the turn before those that are handed over together
+	hasTypes bool // its client knows that the cluster is at kv.TypesLevel
 	keys     keyPools
 	seen     map[string]seenValue // by key: what was read last, for compare-and-set
 	watched  map[string]watch     // by key: what any lane has watched last
@@ -61,6 +62,7 @@ type operation struct {
 	contract *check.Operation
 	limits
 	pipelined bool          // see [client.Call.Pipelined]
+	byTag     bool          // its hash tag counts as a key
 	watches   bool          // it is a WATCH
 	blocks    bool          // it is a blocking pop
 	wait      time.Duration // its timeout; zero: none
@@ -121,7 +123,7 @@ func (l *lane) begin() {
 		l.chance = l.world.Stream("operation", uint64(l.client.Node), uint64(l.number), uint64(l.turns))
 		if l.plan.Work.Selects(l.clientNumber(), l.number, l.turns) {
 			e := l.draw()
-			e.limits, e.keys = l.drawLimits(), keysOf(e.ops)
+			e.limits, e.keys, e.byTag = l.drawLimits(), keysOf(e.ops), e.pipelined && l.hasTypes
 			if l.running = append(l.running, e); e.twin != nil {
 				e.twin.keys = keysOf(e.twin.ops)
 				l.running = append(l.running, e.twin)
@@ -214,6 +216,9 @@ func (l *lane) stream() uint64 {
 // sharesKey reports whether e and another one share a key. A scan or a blocking pop is kept in order with
 // nothing.
 func (e *operation) sharesKey(other *operation) bool {
+	if e.byTag && other.byTag {
+		return bytes.Equal(e.name, other.name)
+	}
 	return !e.blocks && !other.blocks && slices.ContainsFunc(e.keys, func(key string) bool { return slices.Contains(other.keys, key) })
 }
 
@@ -325,6 +330,7 @@ func (l *lane) done(e *operation, c *client.Call) {
 		}
 		e.recordAnswer(l.world.Now(), c.Results)
 		l.remember(c)
+		l.hasTypes = l.hasTypes || c.Ops[0].Kind == kv.Do
 	case outcomeUnknown(c):
 		l.lose(e)
 	default:
@@ -384,5 +390,5 @@ func (l *lane) abandon() {
 		e.contract.Cancelled()
 		l.lose(e)
 	}
-	l.running = nil
+	l.running, l.hasTypes = nil, false
 }
