@@ -307,7 +307,7 @@ func (c *conn) validate(r *request) string {
 }
 
 // submit hands the pipeline on: its calls to the store, with one call of Submit, and its requests
-// to the queue, from which they are answered. Before that it waits for memory.
+// to the queue, from which they are answered. Before that it waits for memory, and for its turn.
 func (c *conn) submit() {
 	p := &c.pipeline
 	if len(p.requests) == 0 {
@@ -319,6 +319,7 @@ func (c *conn) submit() {
 		if p.callCount > 0 {
 			store := c.server.config.Store
 			m := store.Map()
+			c.throttle.awaitTurn(p.requests, m.Partitions(), c.queue.abandoned)
 			store.Submit(p.storeCalls(m.Partitions(), m.Level))
 		}
 		c.queue.push(p.requests, p.weight)

@@ -60,7 +60,10 @@ const (
 	// How many slow commands a connection has in flight at first, and at most.
 	firstSlowCommands, maxSlowCommands = 4, 32
 	// stepsInFlight is the work that they are expected to be together: some milliseconds.
-	stepsInFlight   = redis.MaxSteps / 16
+	stepsInFlight = redis.MaxSteps / 16
+	// Two heavy writes at a time keep a partition busy. Partitions beyond heavyQueues share their turns.
+	maxHeavyWrites, heavyQueues = 2, 64
+
 	longResultBytes = 16 << 10 // shorter results of a call are not counted
 	ownResultBytes  = 4 << 20  // what a connection may hold of long results whatever others have
 )
@@ -72,7 +75,7 @@ const (
 	maxOpenBatches = 64 // at a time, each of another partition
 )
 
-// A budget is memory that many connections share. It is granted in the order asked, and is safe
+// A budget is memory, or turns, that many connections share. It is granted in the order asked, and is safe
 // for concurrent use.
 type budget struct {
 	mu      sync.Mutex

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/client"
+	"github.com/understudy-kv/understudy/kv"
 )
 
 // half is a value of which two fill the memory of the servers below.
@@ -258,5 +259,44 @@ func TestExpensiveCommandsRunOneByOne(t *testing.T) {
 		if got := f.batchesSoFar()[before]; got < want-1 || got > want { // the last may still count
 			t.Errorf("%s: %d were submitted together, want %d", command, got, want)
 		}
+	}
+}
+
+func TestHeavyWritesTakeTurns(t *testing.T) {
+	const heavy, pool = "BITOP NOT {a}out {a}long", maxHeavyWrites + 2
+	f := newFake()
+	s, address := start(t, Config{Store: f})
+	modest := talk{t: t, socket: dial(t, address)}
+	modest.say("SETRANGE {a}long 3000000 x")
+	var greedy []talk
+	for i := range pool {
+		greedy = append(greedy, talk{t: t, socket: dial(t, address)})
+		greedy[i].say(heavy) // from which it learns
+	}
+	held := make(chan []*client.Call, pool)
+	f.mu.Lock()
+	f.late = func(calls []*client.Call) {
+		if calls[0].Ops[0].Kind == kv.Do {
+			held <- calls
+		} else {
+			finish(calls)
+		}
+	}
+	f.mu.Unlock()
+	for _, c := range greedy {
+		fmt.Fprint(c.socket, heavy+"\r\n")
+	}
+	turns := &s.heavyWrites[f.Map().Locate([]byte("a"))]
+	othersWait := func() bool {
+		turns.mu.Lock()
+		defer turns.mu.Unlock()
+		return len(held) == maxHeavyWrites && len(turns.waiting) == pool-maxHeavyWrites
+	}
+	if !eventually(othersWait) {
+		t.Errorf("%d heavy writes are under way", len(held))
+	}
+	modest.say("INCR {a}n")
+	for range pool {
+		finish(<-held)
 	}
 }

@@ -35,6 +35,7 @@ type request struct {
 	weight      int          // for how many commands in flight it counts
 	resultBytes int          // that the throttle holds for it
 	slow        bool         // its work grows with a collection
+	turn        *budget      // that it holds as a heavy write, or nil
 	alone       bool         // no other command waits behind it
 	closeAfter  bool         // the connection closes behind the reply
 	mayBeLong   bool         // the reply is one value, which may have to be read in parts
@@ -159,6 +160,9 @@ func (r *request) addCall(call *client.Call) {
 // request may be that of another command as soon as its last call is done.
 func (r *request) callDone() {
 	c := r.conn
+	if r.turn != nil {
+		r.turn.release(1)
+	}
 	if r.pending.Add(-1) == 0 {
 		c.queue.requestDone(r)
 	}

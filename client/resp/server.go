@@ -191,6 +191,8 @@ type Server struct {
 	unreadReplies budget
 	resultBytes   atomic.Int64 // of all throttles
 
+	heavyWrites [heavyQueues]budget // turns, by partition
+
 	lastID   atomic.Uint64 // of connections
 	blocked  atomic.Int64  // connections that wait for an element
 	accepted counter
@@ -212,7 +214,7 @@ type Server struct {
 // New returns a server that has no listener yet.
 func New(c Config) *Server {
 	c = c.withDefaults()
-	return &Server{
+	s := &Server{
 		config:          c,
 		started:         time.Now(),
 		settings:        settings{list: defaultSettings(c)},
@@ -225,6 +227,10 @@ func New(c Config) *Server {
 		conns:           map[*conn]struct{}{},
 		unauthenticated: loginList{max: max(c.MaxConnections/loginShare, minLogins)},
 	}
+	for i := range s.heavyWrites {
+		s.heavyWrites[i].free = maxHeavyWrites
+	}
+	return s
 }
 
 // ErrClosed is returned by [Server.Serve] after [Server.Close] or [Server.Shutdown]. It wraps

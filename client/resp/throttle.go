@@ -2,12 +2,14 @@ package resp
 
 import (
 	"errors"
+	"slices"
 	"sync"
 	"sync/atomic"
 
 	"github.com/understudy-kv/understudy/client"
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/redis"
+	"github.com/understudy-kv/understudy/ring"
 )
 
 // A throttle keeps one connection from taking the time of a leader, or the memory of its node.
@@ -17,12 +19,16 @@ import (
 // of [Config.MaxInFlight] it counts. Expensive commands then run one by one, and those of other
 // clients run between them. Where the expectation is wrong, there is a limit for the results that
 // wait to be encoded.
+//
+// A pool of connections could still put seconds of work into a log, which nothing overtakes. So heavy
+// writes of all connections take turns at their partition.
 type throttle struct {
 	server *Server
 
 	// What is expected: set by the writer of the connection, used by the reader.
 	replyBytes atomic.Int64
 	steps      atomic.Int64 // of a slow command
+	heavy      atomic.Bool  // the last slow write that was answered took all of stepsInFlight
 
 	mu          sync.Mutex
 	resultBytes int
@@ -67,6 +73,26 @@ func (t *throttle) encoded(r *request) {
 	}
 	if r.slow {
 		t.steps.Store(max(min(r.steps(), stepsInFlight), t.steps.Load()*31/32, stepsInFlight/maxSlowCommands))
+	}
+	if r.isSlowWrite() && r.call.Err == nil {
+		t.heavy.Store(r.steps() >= stepsInFlight)
+	}
+}
+
+func (r *request) isSlowWrite() bool {
+	return r.slow && r.blocked == nil && len(r.calls) == 1 && kv.Command{Ops: r.call.Ops}.IsWrite()
+}
+
+// awaitTurn waits until a write among requests that is expected to be heavy has its turn, which ends with its call.
+func (t *throttle) awaitTurn(requests []*request, partitions int, abandoned <-chan struct{}) {
+	if !t.heavy.Load() {
+		return
+	}
+	if i := slices.IndexFunc(requests, (*request).isSlowWrite); i >= 0 {
+		turns := &t.server.heavyWrites[ring.Partition(requests[i].slot, partitions)%heavyQueues]
+		if turns.acquire(abandoned, 1, forever) {
+			requests[i].turn = turns
+		}
 	}
 }
 
