@@ -307,9 +307,10 @@ func breaking(t *testing.T, addr string, most int64, more <-chan bool) string {
 		if err != nil {
 			return
 		}
-		_ = from.(*net.TCPConn).SetReadBuffer(16 << 10)
+		// Not less: into a window below the 64 KiB of a segment, Linux sends only five times a second.
+		_ = from.(*net.TCPConn).SetReadBuffer(200 << 10)
 		go func() { _, _ = io.Copy(from, to) }()                              // ends with one of them
-		if _, err := io.CopyN(to, from, 1000+rand.Int64N(most)); err == nil { // else it is broken already
+		if _, err := io.CopyN(to, from, most-rand.Int64N(most/2)); err == nil { // else it is broken already
 			select {
 			case <-more:
 			case <-t.Context().Done():
@@ -356,9 +357,12 @@ func TestBrokenConnectionRepeatsNothing(t *testing.T) {
 			return a.Stats().Dials > dials
 		})
 	}
-	if len(seen) < burst {
-		t.Errorf("only %d messages got through", len(seen))
-	}
+	eventually(t, "burst of messages that got through", func() bool {
+		for len(b.letters) > 0 {
+			see(<-b.letters)
+		}
+		return len(seen) >= burst
+	})
 }
 
 // Senders write to the socket themselves, and the goroutine of the link takes over in the middle of a frame when
