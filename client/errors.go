@@ -44,8 +44,8 @@ var (
 )
 
 // ErrNotUpgraded is why a call fails that needs a higher level than the cluster has. Nothing happened.
-var ErrNotUpgraded = errors.New("the cluster offers this once every member is up with a release that knows it " +
-	"(see understudy upgrade)")
+var ErrNotUpgraded = errors.New("the cluster offers this once all members have been up together, with a release that " +
+	"knows it: start or remove those that understudy status misses, or see understudy upgrade")
 
 // The causes that are told apart nowhere but in texts.
 var (

@@ -14,6 +14,7 @@ func (s *Store) run(c *Command, room int) Reply {
 	if has(c.Ops, Do) {
 		overhead += maxErrorBytes
 	}
+	s.env.Crowded = room < MaxReplyBytes
 	if len(c.Parts) > 0 {
 		steps, room = partsSteps, min(room, partsReplyBytes)
 	}

@@ -3,6 +3,7 @@ package resp
 import (
 	"bytes"
 	"fmt"
+	"math"
 
 	"github.com/understudy-kv/understudy/kv/redis"
 )
@@ -154,8 +155,11 @@ func (p *parser) parseHeader() (bool, error) {
 		return false, err
 	}
 	count, ok := redis.ParseInt(line)
-	if !ok || count > MaxArguments {
+	if !ok || count > math.MaxInt32 {
 		return false, protocolError("invalid multibulk length")
+	}
+	if count > MaxArguments {
+		return false, protocolError(fmt.Sprintf("invalid multibulk length: a command may have %d arguments", MaxArguments))
 	}
 	if p.unauthenticated && count > loginArguments {
 		return false, protocolError("unauthenticated multibulk length")

@@ -65,7 +65,7 @@ func TestCommandsAreCutTheSameHoweverTheyArrive(t *testing.T) {
 func TestWhatIsNotTheProtocolIsRefusedAsRedisDoes(t *testing.T) {
 	for input, want := range map[string]string{
 		"*x\r\n":                            "invalid multibulk length",
-		"*65537\r\n":                        "invalid multibulk length",
+		"*65537\r\n":                        "invalid multibulk length: a command may have 65536 arguments",
 		"*01\r\n":                           "invalid multibulk length",
 		"*99999999999999999999\r\n":         "invalid multibulk length",
 		"*1\r\n:1\r\n":                      "expected '$', got ':'",

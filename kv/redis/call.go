@@ -50,6 +50,8 @@ type Env struct {
 	Random uint64
 	// Steps and ReplyBytes are what is left of the budget. A command takes its steps itself.
 	Steps, ReplyBytes int
+	// Crowded says that ReplyBytes is less than usual, for the time being.
+	Crowded bool
 
 	call call // to use again
 }
@@ -100,6 +102,8 @@ const (
 		"do it in parts, as with ranges, counts, HSCAN, SSCAN and ZSCAN"
 	ReplyTooLong = "ERR not done: the reply is too long for one command or transaction; " +
 		"ask for parts, as with ranges, counts, HSCAN, SSCAN and ZSCAN"
+	noRoomForReply = "OVERLOADED the partition keeps as many long replies as it has room for; " +
+		"nothing happened, so it may be tried again"
 	// InternalError names no cause, because that may differ between the programs of replicas.
 	InternalError = "ERR not done: internal error, which the log of the node describes; please report it"
 )
@@ -176,9 +180,17 @@ func (c *call) charge(steps int) {
 	}
 	if len(c.out.Buf) > c.replyEnd {
 		c.env.Steps = 0 // to write it was work, too
-		panic(abort{outcome: OverBudget, text: ReplyTooLong})
+		c.refuseReply()
 	}
 	c.env.Steps -= steps
+}
+
+// refuseReply ends a command whose reply does not fit.
+func (c *call) refuseReply() {
+	if c.env.Crowded {
+		panic(abort{outcome: OverBudget, text: noRoomForReply})
+	}
+	panic(abort{outcome: OverBudget, text: ReplyTooLong})
 }
 
 // random returns a number in [0, n), by SplitMix64.

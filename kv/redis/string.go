@@ -67,7 +67,7 @@ func getex(c *call) {
 		at = format.parse(c, amount, 1)
 	}
 	if v.Length > c.env.ReplyBytes {
-		panic(abort{outcome: OverBudget, text: ReplyTooLong}) // before a long string is copied
+		c.refuseReply() // before a long string is copied
 	}
 	c.out.Bulk(c.substring(key, 0, v.Length))
 	if at != 0 {
