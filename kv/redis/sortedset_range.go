@@ -123,8 +123,9 @@ func (c *call) removeWindow(key []byte, w window) {
 		return
 	}
 	n := w.set.Len()
-	oneByOne, pass := w.len()*c.scaled(updateSteps), n*filterSteps+w.set.Bytes()/2/bytesPerStep
-	switch copying := (n - w.len()) * 2 * collectSteps(w.set.Bytes()/2/n); {
+	memberBytes := w.set.Bytes() / 2 / n // on average: each is held twice
+	oneByOne, pass := w.len()*(c.scaled(updateSteps)+2*memberBytes/bytesPerStep), n*filterSteps+n*memberBytes/bytesPerStep
+	switch copying := (n - w.len()) * 2 * collectSteps(memberBytes); {
 	case copying < min(oneByOne, pass):
 		below, above := window{w.set, 0, w.from, ascending}, window{w.set, w.to, n, ascending}
 		c.keys.SetCollection(key, c.newSortedSet(below.members, above.members))
