@@ -63,6 +63,8 @@ const (
 	stepsInFlight = redis.MaxSteps / 16
 	// Two heavy writes at a time keep a partition busy. Partitions beyond heavyQueues share their turns.
 	maxHeavyWrites, heavyQueues = 2, 64
+	// writesAfterHeavy is how many slow writes of a connection are expected to be heavy after one that was.
+	writesAfterHeavy = 8
 
 	longResultBytes = 16 << 10 // shorter results of a call are not counted
 	ownResultBytes  = 4 << 20  // what a connection may hold of long results whatever others have

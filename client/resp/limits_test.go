@@ -272,6 +272,7 @@ func TestHeavyWritesTakeTurns(t *testing.T) {
 	for i := range pool {
 		greedy = append(greedy, talk{t: t, socket: dial(t, address)})
 		greedy[i].say(heavy) // from which it learns
+		greedy[i].say("LREM {a}cheap 1 x")
 	}
 	held := make(chan []*client.Call, pool)
 	f.mu.Lock()
@@ -286,7 +287,7 @@ func TestHeavyWritesTakeTurns(t *testing.T) {
 	for _, c := range greedy {
 		fmt.Fprint(c.socket, heavy+"\r\n")
 	}
-	turns := &s.heavyWrites[f.Map().Locate([]byte("a"))]
+	turns := &s.heavyTurns[f.Map().Locate([]byte("a"))]
 	othersWait := func() bool {
 		turns.mu.Lock()
 		defer turns.mu.Unlock()
@@ -298,5 +299,17 @@ func TestHeavyWritesTakeTurns(t *testing.T) {
 	modest.say("INCR {a}n")
 	for range pool {
 		finish(<-held)
+	}
+}
+
+func TestHeavyWriteWithoutTurn(t *testing.T) {
+	f := newFake()
+	s, address := start(t, Config{Store: f, TurnTimeout: time.Millisecond})
+	c := talk{t: t, socket: dial(t, address)}
+	c.say("SETRANGE {a}long 3000000 x")
+	c.say("BITOP NOT {a}out {a}long")
+	s.heavyTurns[f.Map().Locate([]byte("a"))].acquire(nil, maxHeavyWrites, forever)
+	if got := c.say("BITOP NOT {a}new {a}long") + c.say("EXISTS {a}new"); !strings.HasPrefix(got, "-OVERLOADED") || !strings.Contains(got, ":0") {
+		t.Errorf("the replies are %q", got)
 	}
 }

@@ -32,12 +32,9 @@ func (p *pipeline) clear() {
 }
 
 // storeCalls returns the calls of all requests. Writes to one partition become one call, and
-// what shares a key stays in the order of the commands. If it is not known how many partitions
-// there are, only what shares a slot becomes one call. The slice is valid until the next time.
+// what shares a partition stays in the order of the commands. If it is not known how many partitions
+// there are, only neighbours of one slot become one call. The slice is valid until the next time.
 func (p *pipeline) storeCalls(partitions int, level uint64) []*client.Call {
-	if partitions == 0 {
-		partitions = ring.Slots
-	}
 	clear(p.calls)
 	p.calls = p.calls[:0]
 	for _, r := range p.requests {
@@ -46,6 +43,11 @@ func (p *pipeline) storeCalls(partitions int, level uint64) []*client.Call {
 		case !r.keyed || r.split || r.blocked != nil || level < kv.Level && r.needsMoreThan(level):
 			p.sealBatches()
 			p.calls = append(p.calls, r.calls...)
+		case partitions == 0:
+			if len(p.open) > 0 && p.open[0].partition != int(r.slot) {
+				p.sealBatches()
+			}
+			p.addCall(r, int(r.slot))
 		default:
 			p.addCall(r, ring.Partition(r.slot, partitions))
 		}

@@ -71,7 +71,7 @@ func TestWithoutAMapOnlyOneSlotTravelsTogether(t *testing.T) {
 		}
 		return p.storeCalls(partitions, kv.Level)
 	}
-	if c := calls(0, "a", "b", "a", "{a}1"); len(c) != 2 || len(c[0].Ops) != 3 {
+	if c := calls(0, "a", "b", "a", "{a}1"); len(c) != 3 || len(c[2].Ops) != 2 { // b may be of the same partition
 		t.Errorf("%d calls", len(c))
 	}
 	if c := calls(1, "a", "b", "a", "{a}1"); len(c) != 1 {

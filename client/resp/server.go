@@ -140,6 +140,8 @@ type Config struct {
 	// It may hold memory for the beginning of that command, for which others may wait, so it
 	// must not wait for ever.
 	MemoryTimeout time.Duration
+	// TurnTimeout is how long an expensive write waits for those of other connections: 10 seconds by default.
+	TurnTimeout time.Duration
 	// IdleTimeout closes a connection that sends nothing for so long. By default, as
 	// in Redis, none is closed.
 	IdleTimeout time.Duration
@@ -164,6 +166,7 @@ func (c Config) withDefaults() Config {
 	orDefault(&c.MaxResultBytes, forReplies)
 	orDefault(&c.MaxUnreadBytes, min(512<<20, c.MaxTotalUnreadBytes))
 	orDefault(&c.MemoryTimeout, 2*time.Second)
+	orDefault(&c.TurnTimeout, 10*time.Second)
 	orDefault(&c.WriteTimeout, 30*time.Second)
 	orDefault(&c.LoginTimeout, 10*time.Second)
 	return c
@@ -191,7 +194,7 @@ type Server struct {
 	unreadReplies budget
 	resultBytes   atomic.Int64 // of all throttles
 
-	heavyWrites [heavyQueues]budget // turns, by partition
+	heavyTurns [heavyQueues]budget // by partition
 
 	lastID   atomic.Uint64 // of connections
 	blocked  atomic.Int64  // connections that wait for an element
@@ -227,8 +230,8 @@ func New(c Config) *Server {
 		conns:           map[*conn]struct{}{},
 		unauthenticated: loginList{max: max(c.MaxConnections/loginShare, minLogins)},
 	}
-	for i := range s.heavyWrites {
-		s.heavyWrites[i].free = maxHeavyWrites
+	for i := range s.heavyTurns {
+		s.heavyTurns[i].free = maxHeavyWrites
 	}
 	return s
 }

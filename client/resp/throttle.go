@@ -26,9 +26,9 @@ type throttle struct {
 	server *Server
 
 	// What is expected: set by the writer of the connection, used by the reader.
-	replyBytes atomic.Int64
-	steps      atomic.Int64 // of a slow command
-	heavy      atomic.Bool  // the last slow write that was answered took all of stepsInFlight
+	replyBytes  atomic.Int64
+	steps       atomic.Int64 // of a slow command
+	heavyWrites atomic.Int32 // how many of its next slow writes take turns
 
 	mu          sync.Mutex
 	resultBytes int
@@ -74,8 +74,12 @@ func (t *throttle) encoded(r *request) {
 	if r.slow {
 		t.steps.Store(max(min(r.steps(), stepsInFlight), t.steps.Load()*31/32, stepsInFlight/maxSlowCommands))
 	}
-	if r.isSlowWrite() && r.call.Err == nil {
-		t.heavy.Store(r.steps() >= stepsInFlight)
+	switch {
+	case !r.isSlowWrite() || r.call.Err != nil:
+	case r.steps() >= stepsInFlight:
+		t.heavyWrites.Store(writesAfterHeavy)
+	case t.heavyWrites.Load() > 0:
+		t.heavyWrites.Add(-1)
 	}
 }
 
@@ -83,16 +87,26 @@ func (r *request) isSlowWrite() bool {
 	return r.slow && r.blocked == nil && len(r.calls) == 1 && kv.Command{Ops: r.call.Ops}.IsWrite()
 }
 
-// awaitTurn waits until a write among requests that is expected to be heavy has its turn, which ends with its call.
+var errNoTurn = errors.New("too many expensive writes wait for its partition")
+
+// awaitTurn waits until the last slow write among requests has its turn, if it is expected to be heavy. The turn
+// ends with its call. If none comes, the request is answered without that.
 func (t *throttle) awaitTurn(requests []*request, partitions int, abandoned <-chan struct{}) {
-	if !t.heavy.Load() {
+	if t.heavyWrites.Load() == 0 {
 		return
 	}
-	if i := slices.IndexFunc(requests, (*request).isSlowWrite); i >= 0 {
-		turns := &t.server.heavyWrites[ring.Partition(requests[i].slot, partitions)%heavyQueues]
-		if turns.acquire(abandoned, 1, forever) {
-			requests[i].turn = turns
+	for _, r := range slices.Backward(requests) {
+		if !r.isSlowWrite() {
+			continue
 		}
+		turns := &t.server.heavyTurns[ring.Partition(r.slot, partitions)%heavyQueues]
+		if turns.acquire(abandoned, 1, t.server.config.TurnTimeout) {
+			r.turn = turns
+		} else {
+			r.calls, r.call.Err = nil, &client.Error{Code: client.Overloaded, Err: errNoTurn}
+			r.pending.Store(0)
+		}
+		return
 	}
 }
 
