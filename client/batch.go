@@ -3,7 +3,6 @@ package client
 import (
 	"bytes"
 	"slices"
-	"time"
 
 	"github.com/understudy-kv/understudy/kv"
 )
@@ -48,7 +47,7 @@ func (p *partition) batchFirst(queue *list[*Call]) {
 	b := a.newBatch()
 	b.callState = callState{actor: a, partition: p, write: first.write, readyAt: first.readyAt, batch: b}
 	b.queue.value, b.Pipelined = &b.Call, first.Pipelined
-	a.timers.set(&b.deadline, &b.Call, time.Duration(first.deadline.tick-1)*tick)
+	b.shareDeadline(first)
 	b.add(first)
 	for queue.first != nil && b.fits(queue.first.value) {
 		b.add(queue.first.value)
@@ -73,7 +72,8 @@ func (b *batch) add(c *Call) {
 	c.batch = b
 	b.members = append(b.members, batchMember{call: c, from: len(b.Ops), to: len(b.Ops) + len(c.Ops)})
 	b.Ops, b.bytes, b.args = append(b.Ops, c.Ops...), b.bytes+c.bytes, b.args+c.args
-	b.parted = b.parted || c.needsPart(b.write)
+	manyReplies := b.write && b.args > 0 && len(b.Ops) > maxBatchOps // as errors they may be too long to remember
+	b.parted = b.parted || manyReplies || c.needsPart(b.write)
 	for _, at := range c.positions {
 		if at.next != nil && b.unblocks(at.next.call) && b.fitsBehind(at.next.call) {
 			b.add(at.next.call)
@@ -118,6 +118,9 @@ func (c *Call) needsPart(write bool) bool {
 
 // fitsBehind reports whether a call that waits for c may share its command, and so its deadline.
 func (c *Call) fitsBehind(next *Call) bool {
+	if next.bounced && c.bytes+next.bytes > maxBatchBytes {
+		return false // it may be logged in vain many times
+	}
 	return c.Pipelined && next.Pipelined && next.batchable(c.write) && next.deadline.tick <= c.deadline.tick &&
 		len(c.Ops)+len(next.Ops) <= maxPipelineOps && c.args+next.args <= maxPipelineArgs &&
 		c.bytes+next.bytes <= maxPipelineBytes
@@ -174,8 +177,8 @@ func (a *Actor) finishBatch(b *batch, err error) {
 			a.finish(c, c.newError(failure.Code, failure.Err))
 		case c.blockedBy > 0 || (b.parted || !b.write) && slices.ContainsFunc(b.Results[m.from:m.to], tooLarge):
 			a.note(markNoRoom)
-			a.timers.set(&c.deadline, c, time.Duration(b.deadline.tick-1)*tick)
-			if c.blockedBy == 0 {
+			c.shareDeadline(&b.Call)
+			if c.bounced = true; c.blockedBy == 0 {
 				c.alone = true
 				c.partition.enqueue(c)
 			}

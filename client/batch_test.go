@@ -149,8 +149,25 @@ func TestLongPipelineOutlastsTimeout(t *testing.T) {
 			t.Fatalf("%v: %v", c, c.Err)
 		}
 	}
-	if s.pass(6 * time.Second); s.actor.pending != 0 {
-		t.Errorf("%d calls outlast a partition that does not answer", s.actor.pending)
+	for range 60 { // other streams are answered
+		s.pass(100 * time.Millisecond)
+		s.Sent = nil
+		s.submit(streamedGet(2, "other"))
+		s.apply(s.request())
+	}
+	if s.actor.pending != 0 {
+		t.Errorf("%d calls outlast one that got no answer", s.actor.pending)
+	}
+}
+
+func TestLongBatchShrinksWithoutRoom(t *testing.T) {
+	s := newTypedHarness(t, 1)
+	s.submit(pipelined(slices.Repeat([]string{"rpush a " + strings.Repeat("x", 1000)}, 200)...)...)
+	long := s.request()
+	s.verdict(long, 1, kv.Reply{Verdict: kv.Applied, Results: slices.Repeat([]kv.Result{{Code: kv.TooLarge}}, 200)})
+	s.apply(s.request())
+	if next := s.request(); len(long.Parts) != 200 || len(next.Ops) != maxBatchBytes/1025 {
+		t.Errorf("%d parts, and then %d operations", len(long.Parts), len(next.Ops))
 	}
 }
 

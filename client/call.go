@@ -30,7 +30,7 @@ type Call struct {
 	//   - From [kv.TypesLevel] on they also keep their order if they share a hash tag, or the only partition.
 	//   - They may share an entry of the log instead of waiting for each other. A key then has several values of
 	//     one version, so the versions and the Stamp that they are told are no ground for a condition.
-	//   - Time in which they wait for earlier ones does not count towards Timeout, while the partition answers.
+	//   - They time out no sooner than the calls that they wait for, and Timeout begins anew when those are answered.
 	Pipelined bool
 	// Timeout is how long to try, counted from when the actor takes the call. Zero
 	// stands for the timeout of the client.
@@ -73,6 +73,7 @@ type callState struct {
 	write     bool
 	batch     *batch  // that it is a member of, or that it is
 	alone     bool    // it joins no batch
+	bounced   bool    // a batch has had no room for it
 	premature bool    // it waits for the level that it needs
 	waiter    *waiter // that carries it out, or nil
 
@@ -349,7 +350,6 @@ func (p *partition) handleResponse(ctx actors.Context, from actors.NodeID, c *Ca
 	}
 	switch reply.Verdict {
 	case kv.Applied:
-		p.lastApplied = a.now
 		// This counts also if the leader was given up because it took so long.
 		p.maxInFlight = min(p.maxInFlight+1, a.config.Limit)
 		if from == p.leader {
@@ -474,11 +474,9 @@ func (c *Call) dequeue() {
 
 // expire ends a call at its deadline.
 func (c *Call) expire(actors.Context) {
-	if a := c.actor; c.Pipelined && c.blockedBy > 0 {
-		if later := a.deadlineAfter(c.Timeout) - (a.now - c.partition.lastApplied); later > a.now {
-			a.timers.set(&c.deadline, c, later)
-			return
-		}
+	if ahead := c.outlastedBy(); ahead != nil {
+		c.shareDeadline(ahead)
+		return
 	}
 	cause := errTimeout
 	switch {
@@ -492,6 +490,11 @@ func (c *Call) expire(actors.Context) {
 		cause = errLeaderOverloaded
 	}
 	c.actor.giveUp(c, cause)
+}
+
+// shareDeadline has c expire when another call does.
+func (c *Call) shareDeadline(other *Call) {
+	c.actor.timers.set(&c.deadline, c, time.Duration(other.deadline.tick-1)*tick)
 }
 
 // giveUp ends a call at its deadline, or because its caller does not wait any longer.

@@ -123,6 +123,22 @@ func (o *streamOrder) replace(c, other *Call) {
 	}
 }
 
+// outlastedBy returns a call or batch that c waits for and whose deadline is later, if c is pipelined, or nil.
+func (c *Call) outlastedBy() *Call {
+	for _, at := range c.positions {
+		for p := at.prev; p != nil && c.Pipelined; p = p.prev {
+			ahead := p.call
+			if ahead.batch != nil {
+				ahead = &ahead.batch.Call
+			}
+			if ahead.deadline.tick > c.deadline.tick {
+				return ahead
+			}
+		}
+	}
+	return nil
+}
+
 // unlink links the neighbours of p with each other.
 func (o *streamOrder) unlink(p *position) {
 	if p.prev != nil {

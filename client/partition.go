@@ -20,11 +20,10 @@ type partition struct {
 	leader actors.NodeID
 	// relayed says that leader only hands calls on to the one that leads, which this
 	// client does not reach. The search goes on meanwhile, for the straight way.
-	relayed     bool
-	lastApplied time.Duration // when a call last got its results
-	lastHeard   time.Duration // when the leader last said something, or became it
-	redirects   int           // how often the leader changed since it last answered
-	search      leaderSearch
+	relayed   bool
+	lastHeard time.Duration // when the leader last said something, or became it
+	redirects int           // how often the leader changed since it last answered
+	search    leaderSearch
 
 	retries      list[*Call] // sent before, to be sent again
 	reads        list[*Call] // never sent
