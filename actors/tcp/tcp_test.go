@@ -309,7 +309,7 @@ func breaking(t *testing.T, addr string, most int64, more <-chan bool) string {
 		}
 		// Not less: into a window below the 64 KiB of a segment, Linux sends only five times a second.
 		_ = from.(*net.TCPConn).SetReadBuffer(200 << 10)
-		go func() { _, _ = io.Copy(from, to) }()                              // ends with one of them
+		go func() { _, _ = io.Copy(from, to) }()                                // ends with one of them
 		if _, err := io.CopyN(to, from, most-rand.Int64N(most/2)); err == nil { // else it is broken already
 			select {
 			case <-more:
