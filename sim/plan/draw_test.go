@@ -71,6 +71,20 @@ func TestAScenarioThatJoinsOthersSaysNothingElse(t *testing.T) {
 	}
 }
 
+func TestJoinedCollectionsOfManyClientsAreNotPaced(t *testing.T) {
+	s, err := library.Find(library.Combined)
+	if err != nil {
+		t.Fatal(err)
+	}
+	joined := []string{"stuck-leaders", "typed-pipelines", "crashing-leavers"}
+	s.Joinable = slices.DeleteFunc(s.Joinable, func(o plan.Scenario) bool { return !slices.Contains(joined, o.Name) })
+	for seed := range sim.Seed(30) {
+		if p := plan.Draw(s, seed); p.Work.Types > 0 && p.Work.Clients > 20 && p.Limits.Pace > 0 {
+			t.Errorf("seed %d sends the collections of %d clients at %d bytes a second", seed, p.Work.Clients, p.Limits.Pace)
+		}
+	}
+}
+
 // Snapshots of long values under a thousand keys take longer than a healed cluster may.
 func TestJoinedLongValuesAreUnderFewKeys(t *testing.T) {
 	s, err := library.Find(library.Combined)
