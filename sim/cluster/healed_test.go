@@ -229,6 +229,20 @@ func TestMajorityNeedsReplicaThatLags(t *testing.T) {
 	}
 }
 
+// A group cannot rest while its damaged replica waits for a member that is down. It does when that is back.
+func TestRepairWaitsForAbsentMember(t *testing.T) {
+	calm := leaderCrashes
+	calm.Duration, calm.Faults = 4*time.Second, nil
+	calm.Cluster.Nodes, calm.Cluster.Replication = plan.Range{Min: 5, Max: 5}, plan.Range{Min: 5, Max: 5}
+	p := plan.Draw(calm, 1)
+	p.Strikes = []plan.Strike{{At: 3 * time.Second, For: 2 * time.Second, Kind: plan.CorruptSnapshot, Target: plan.On(2), Pick: 7}}
+	p.Limits.Snapshot = 2000
+	p.Absent = []plan.Absence{{Node: 5, Kind: plan.Down}}
+	if report := Run(p); len(report.Violations) > 0 || report.Plan.Absent[0].To == 0 {
+		t.Errorf("with %+v: %v", report.Plan.Absent, report.Violations)
+	}
+}
+
 // A replica that is removed and added again while it is far behind leaves when its log comes to its
 // removal, and needs the whole log once more. It gets the time for that, and not for ever.
 func TestReplicaThatStartsOver(t *testing.T) {
