@@ -418,7 +418,7 @@
 - id: E12
   bug: a dead owner and its successor change places in one step
   scenarios: [lost-nodes]
-  checks: [the-dead-are-replaced]
+  checks: [the-dead-are-replaced, moves-end]
 - id: E13
   bug: a node is replaced as soon as it is down
   scenarios: [short-absences]
@@ -497,7 +497,7 @@
 - id: T15
   bug: a pipelined command joins a batch although it waits for a command outside of it
   scenarios: [typed-pipelines]
-  checks: [linearizability, streams-keep-order]
+  checks: [linearizability, streams-keep-order, definite-failure-stays-invisible]
 - id: T16
   bug: a command for which its batch has no room is not undone, and runs twice
   scenarios: [typed-pipelines]
