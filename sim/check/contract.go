@@ -263,7 +263,7 @@ func (o *Operation) Failed() {
 // OutcomeUnknown is told when the client returned that it does not know whether the operation has
 // had an effect, or will have one.
 func (o *Operation) OutcomeUnknown() {
-	if !o.pipelined {
+	if cancelled := o.deadline == 0; !o.pipelined || !cancelled {
 		o.mustKeepStreamOrder()
 	}
 	o.mustUseItsTime()
