@@ -2,9 +2,7 @@ package collection
 
 import (
 	"cmp"
-	"encoding/binary"
 	"iter"
-	"math"
 	"slices"
 	"strings"
 )
@@ -25,8 +23,7 @@ func CollectSortedSet(members iter.Seq2[string, float64]) *SortedSet {
 	var elements []element
 	for member, score := range members {
 		score = storedScore(score)
-		value := binary.BigEndian.AppendUint64(make([]byte, 0, scoreBytes), math.Float64bits(score))
-		elements = append(elements, element{scoreKey(score), member, string(value)})
+		elements = append(elements, element{scoreKey(score), member, string(encodeScore(score))})
 	}
 	z := &SortedSet{tree: buildSorted(elements)}
 	if z.root.bytes > maxUnindexedBytes {

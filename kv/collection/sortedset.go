@@ -25,6 +25,10 @@ func Score(value string) float64 {
 	return math.Float64frombits(binary.BigEndian.Uint64([]byte(value)))
 }
 
+func encodeScore(score float64) []byte {
+	return binary.BigEndian.AppendUint64(make([]byte, 0, scoreBytes), math.Float64bits(score))
+}
+
 // scoreKey returns a number that sorts as the score does.
 func scoreKey(score float64) uint64 {
 	if score < 0 {
@@ -123,7 +127,7 @@ func (z *SortedSet) Scan(cursor uint64, count int, visit func(member, value stri
 // Negative zero becomes zero, as it does in the small sorted sets of Redis.
 func (z *SortedSet) Set(member []byte, score float64) (added bool) {
 	score = storedScore(score)
-	value := binary.BigEndian.AppendUint64(make([]byte, 0, scoreBytes), math.Float64bits(score))
+	value := encodeScore(score)
 	old, found := z.index(member, value)
 	if found && Score(old) != score {
 		z.remove(scoreKey(Score(old)), member)
