@@ -29,7 +29,7 @@ const (
 	// direct commands are run between MULTI and EXEC, and not kept for EXEC.
 	direct
 	// barrier keeps a command in order with all others of its connection. Others are
-	// kept in order with those that share a key with them.
+	// kept in order with those that share a key or hash tag with them.
 	barrier
 	// splittable commands may have keys of several partitions, each of which does its part.
 	splittable

@@ -20,7 +20,7 @@
 // A connection has two goroutines. The reader parses everything that has arrived,
 // turns it into calls and submits them together; the writer sends the replies in
 // the order of the commands, with one write for all that are ready. All calls of a
-// connection are one stream of the client: those that share a key take effect in
+// connection are one stream of the client: those that share a key or hash tag take effect in
 // the order they were sent. Writes that arrive together for one partition travel as
 // one call. Commands that look at more than some keys (DBSIZE, SCAN,
 // FLUSHALL, INFO) wait for those before them, and those behind them wait.
