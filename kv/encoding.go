@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/understudy-kv/understudy/kv/collection"
+	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/raft/field"
 )
 
@@ -244,7 +245,8 @@ func (r Reply) bytes() int {
 	return n
 }
 
-// DecodeReply decodes a reply. What it returns aliases b.
+// DecodeReply decodes a reply, and gives the errors of Redis commands the wording of this release. What it
+// returns aliases b.
 func DecodeReply(b []byte) (Reply, error) {
 	var reply Reply
 	if len(b) > MaxReplyBytes {
@@ -299,6 +301,9 @@ func decodeResult(outer *field.Reader) (result Result) {
 		case 11:
 			result.Steps = int32(r.Int(math.MaxInt32))
 		}
+	}
+	if result.Code == Failed || result.Code == TooLarge || result.Code == Internal {
+		result.Value = redis.Reword(result.Value)
 	}
 	outer.Check(!r.Failed())
 	return result

@@ -12,12 +12,14 @@ const (
 	// TypesLevel has collections, expiry and transactions. Level 2 has the operations of level 1: it is the
 	// first that programs without levels refuse.
 	TypesLevel = 3
+	// LargeLevel has large commands. Its hash and its random choices do not depend on the bytes of replies.
+	LargeLevel = 4
 	// Level is the highest that this program knows.
-	Level = TypesLevel
+	Level = LargeLevel
 )
 
 // lastKind is the last kind of operations of each level.
-var lastKind = [Level + 1]Kind{1: Overwrite, 2: Overwrite, TypesLevel: withheld}
+var lastKind = [Level + 1]Kind{1: Overwrite, 2: Overwrite, TypesLevel: withheld, LargeLevel: withheld}
 
 // Level returns the level of the store.
 func (s *Store) Level() uint64 { return s.level }

@@ -63,7 +63,7 @@ func (s *Store) Len() int { return s.records.len() }
 // faster than sessions expire.
 func (s *Store) RoomAfter() uint64 { return s.sessions.roomAfter() }
 
-// Hash returns a running hash of everything applied: stamps, commands and replies.
+// Hash returns a running hash of everything applied: stamps, commands and their results.
 // It is equal in all replicas that have applied the same entries.
 func (s *Store) Hash() uint64 { return s.hash }
 
@@ -115,11 +115,29 @@ func (s *Store) Apply(stamp uint64, command []byte) []byte {
 	s.stamp = stamp
 	s.sessions.expire(stamp)
 	steps := s.steps
+	s.results, s.env.Sum = s.results[:0], 0
 	reply := s.execute(command)
 	s.work += uint64(len(s.command.Ops)) + (s.steps-steps)/stepsPerOperation
+	if s.hash = mixBytes(mix(s.hash, stamp), command); s.level < LargeLevel {
+		s.hash = mixBytes(s.hash, reply)
+	} else {
+		s.hashResults()
+	}
 	s.release()
-	s.hash = mixBytes(mixBytes(mix(s.hash, stamp), command), reply)
 	return reply
+}
+
+// hashResults folds the results of the command at hand into the hash, without the spelling of Redis replies.
+func (s *Store) hashResults() {
+	h := mix(mix(s.hash, s.env.Sum), uint64(s.sessions.lru.Len()))
+	for i := range s.results {
+		r := &s.results[i]
+		h = mix(mix(mix(h, uint64(r.Code)), uint64(r.Number)), r.Version)
+		if s.command.Ops[i].Kind != Do {
+			h = mixBytes(h, r.Value)
+		}
+	}
+	s.hash = h
 }
 
 // execute answers a command: with what its session remembers, or by running it.
@@ -136,7 +154,10 @@ func (s *Store) execute(command []byte) []byte {
 		s.advanceClock(c)
 		remembered = s.sessions.longRoom()
 	}
-	s.env.Now, s.env.Random = s.clock, mix(s.hash, s.stamp)
+	s.env.Now, s.env.Random, s.env.Summing = s.clock, mix(s.hash, s.stamp), s.level >= LargeLevel
+	if s.level >= LargeLevel {
+		s.env.Random = mix(c.Session.ID, s.stamp)
+	}
 	if c.Session.ID == 0 {
 		return s.encode(s.run(&c.Command, MaxReplyBytes))
 	}
@@ -176,7 +197,7 @@ func (s *Store) ReadAt(query []byte, now uint64) (reply []byte, ok bool) {
 	}
 	s.reads++
 	s.reading = reading{active: true, now: milliseconds(now)}
-	s.env.Now, s.env.Random = max(s.reading.now, s.clock), mix(s.hash, s.reads)
+	s.env.Now, s.env.Random, s.env.Summing = max(s.reading.now, s.clock), mix(s.stamp, s.reads), false
 	results := s.run(&c.Command, MaxReplyBytes)
 	early := s.reading.early
 	if s.reading = (reading{}); early {

@@ -62,12 +62,6 @@ func lower(b byte) byte {
 	return b
 }
 
-// Errors of counts.
-const (
-	notPositive = "ERR value is out of range, must be positive"
-	noKeys      = "ERR numkeys should be greater than 0"
-)
-
 // atLeast reads a count. All that is wrong with it has the same error.
 func (c *call) atLeast(arg []byte, least int64, problem string) int {
 	n, ok := ParseInt(arg)
@@ -79,7 +73,7 @@ func (c *call) atLeast(arg []byte, least int64, problem string) int {
 func (c *call) between(arg []byte, least, most int64) int64 {
 	n := c.integer(arg)
 	if n < least || n > most {
-		c.fail(fmt.Sprintf("ERR value is out of range, value must between %d and %d", least, most))
+		c.failWith(notBetween, fmt.Sprintf("%d and %d", least, most))
 	}
 	return n
 }
@@ -99,7 +93,7 @@ func (c *call) either(arg []byte, first, second string) bool {
 // requireArity is for a rule on the number of arguments that [Command.Arity] cannot express.
 func (c *call) requireArity(ok bool) {
 	if !ok {
-		c.fail("ERR wrong number of arguments for '" + c.command.Name + "' command")
+		c.failWith(wrongArity, c.command.Name)
 	}
 }
 

@@ -46,17 +46,16 @@ type bitField struct {
 // bitOffset reads an offset that counts units of so many bits.
 func (c *call) bitOffset(arg []byte, unit int64) int64 {
 	n, ok := ParseInt(arg)
-	c.require(ok && 0 <= n && n <= maxBitOffset/unit, "ERR bit offset is not an integer or out of range")
+	c.require(ok && 0 <= n && n <= maxBitOffset/unit, badBitOffset)
 	return n * unit
 }
 
 // bitField reads arguments such as "u8 #2".
 func (c *call) bitField(encoding, offset []byte) bitField {
-	const problem = "ERR Invalid bitfield type. Use something like i16 u8. Note that u64 is not supported but i64 is."
-	c.require(len(encoding) > 0, problem)
+	c.require(len(encoding) > 0, badBitfieldType)
 	width, _ := ParseInt(encoding[1:])
 	signed := encoding[0] == 'i'
-	c.require(width > 0 && (signed && width <= 64 || encoding[0] == 'u' && width < 64), problem)
+	c.require(width > 0 && (signed && width <= 64 || encoding[0] == 'u' && width < 64), badBitfieldType)
 	if index, ok := bytes.CutPrefix(offset, []byte("#")); ok {
 		return bitField{c.bitOffset(index, width), width, signed}
 	}
@@ -94,8 +93,7 @@ func (f bitField) set(c *call, n int64) {
 	c.chargeUpdate(min(length, chunks*chunkBytes))
 	c.charge(length / chunkBytes)
 	if !c.keys.Overwrite(c.args[1], at, window) {
-		panic(abort{outcome: OverBudget, text: "ERR not done: a string grows by at most 8 MiB at a time, up to 512 MiB; " +
-			"set bits at lower offsets first"})
+		panic(abort{outcome: OverBudget, text: gapTooLong})
 	}
 	c.chargeUpdate(max(at-length, 0))
 }
@@ -132,7 +130,7 @@ func getbit(c *call) { c.out.Integer(bitField{offset: c.bitOffset(c.args[2], 1),
 func setbit(c *call) {
 	f := bitField{offset: c.bitOffset(c.args[2], 1), width: 1}
 	bit, ok := ParseInt(c.args[3])
-	c.require(ok && (bit == 0 || bit == 1), "ERR bit is not an integer or out of range")
+	c.require(ok && (bit == 0 || bit == 1), badBit)
 	c.out.Integer(f.get(c))
 	f.set(c, bit)
 }
@@ -149,7 +147,7 @@ func bitfield(c *call) {
 	overflow, writes := "wrap", false
 	for o := options(c.args[2:]); len(o) > 0; {
 		if o.take("overflow", 1) {
-			overflow = c.oneOf(o.next(), "ERR Invalid OVERFLOW type specified", "wrap", "sat", "fail")
+			overflow = c.oneOf(o.next(), badOverflowType, "wrap", "sat", "fail")
 			continue
 		}
 		op := fieldOp{action: c.oneOf(o.next(), SyntaxError, "get", "set", "incrby"), overflow: overflow}
@@ -161,7 +159,7 @@ func bitfield(c *call) {
 		c.charge(lookupSteps)
 		ops = append(ops, op)
 	}
-	c.require(!writes || c.command.Is(Write), "ERR BITFIELD_RO only supports the GET subcommand")
+	c.require(!writes || c.command.Is(Write), readOnlyBitfield)
 	c.findString(c.args[1])
 	c.out.Array(len(ops))
 	for _, op := range ops {
@@ -261,7 +259,7 @@ func bitcount(c *call) {
 
 func bitpos(c *call) {
 	bit := c.integer(c.args[2])
-	c.require(bit == 0 || bit == 1, "ERR The bit argument must be 1 or 0.")
+	c.require(bit == 0 || bit == 1, badBitArgument)
 	v := c.findString(c.args[1])
 	if !v.Present {
 		c.out.Integer(-bit) // all its bits are zero
@@ -293,7 +291,7 @@ func bitpos(c *call) {
 func bitop(c *call) {
 	operator := c.oneOf(c.args[1], SyntaxError, "and", "or", "xor", "not")
 	destination, sources := c.args[2], c.args[3:]
-	c.require(operator != "not" || len(sources) == 1, "ERR BITOP NOT must be called with a single source key.")
+	c.require(operator != "not" || len(sources) == 1, notWithSeveralKeys)
 	longest := 0
 	for _, key := range sources {
 		longest = max(longest, c.findString(key).Length)

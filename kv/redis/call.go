@@ -52,6 +52,10 @@ type Env struct {
 	Steps, ReplyBytes int
 	// Crowded says that ReplyBytes is less than usual, for the time being.
 	Crowded bool
+	// Sum is a hash of the data that commands have returned: numbers, scores and stored bytes, but not the way in
+	// which a reply spells them. It is complete only if Summing is set.
+	Sum     uint64
+	Summing bool
 
 	call call // to use again
 }
@@ -89,29 +93,11 @@ const (
 	Panicked
 )
 
-// Errors that several commands have.
-const (
-	SyntaxError  = "ERR syntax error"
-	WrongType    = "WRONGTYPE Operation against a key holding the wrong kind of value"
-	NotAnInteger = "ERR value is not an integer or out of range"
-	NotAFloat    = "ERR value is not a valid float"
-	Overflow     = "ERR increment or decrement would overflow"
-	NoSuchKey    = "ERR no such key"
-
-	TooMuchWork = "ERR not done: this is too much work for one command or transaction; " +
-		"do it in parts, as with ranges, counts, HSCAN, SSCAN and ZSCAN"
-	ReplyTooLong = "ERR not done: the reply is too long for one command or transaction; " +
-		"ask for parts, as with ranges, counts, HSCAN, SSCAN and ZSCAN"
-	noRoomForReply = "OVERLOADED the partition keeps as many long replies as it has room for; " +
-		"nothing happened, so it may be tried again"
-	// InternalError names no cause, because that may differ between the programs of replicas.
-	InternalError = "ERR not done: internal error, which the log of the node describes; please report it"
-)
-
-// Run evaluates a command that [Lookup] has found, and appends its reply to out. The error describes a panic.
+// Run evaluates a command that [Lookup] has found, and appends its reply to out. Clients are to get that reply
+// through [Reword]. The error describes a panic.
 func (c *Command) Run(env *Env, args [][]byte, out *reply.Writer) (Outcome, error) {
 	start := len(out.Buf)
-	env.call = call{command: c, args: args, env: env, keys: env.Keyspace, out: out, replyEnd: start + env.ReplyBytes}
+	env.call = call{command: c, args: args, env: env, keys: env.Keyspace, out: output{out, env}, replyEnd: start + env.ReplyBytes}
 	end := attempt(&env.call, func(call *call) {
 		c.run(call)
 		call.charge(len(args) + (len(out.Buf)-start)/bytesPerStep)
@@ -119,7 +105,7 @@ func (c *Command) Run(env *Env, args [][]byte, out *reply.Writer) (Outcome, erro
 	switch {
 	case end.outcome != Done:
 		out.Buf = out.Buf[:start]
-		out.Error(end.text)
+		out.Error(loggedText(end.text, end.detail))
 	case env.call.wouldBlock:
 		end.outcome = WouldBlock
 	}
@@ -133,7 +119,7 @@ type call struct {
 	args    [][]byte // the name first; valid while it runs
 	env     *Env
 	keys    Keyspace
-	out     *reply.Writer
+	out     output
 
 	replyEnd   int  // the length that out may reach
 	uncached   bool // see cachedElements
@@ -143,7 +129,8 @@ type call struct {
 // An abort ends a call early. It travels as a panic, which has to be recovered for bugs anyway.
 type abort struct {
 	outcome Outcome
-	text    string
+	text    string // one of errors.go
+	detail  string
 	bug     error
 }
 
@@ -155,7 +142,8 @@ func attempt(c *call, f func(*call)) (end abort) {
 		case abort:
 			end = v
 		default:
-			end = abort{Panicked, InternalError, fmt.Errorf("%s with %d arguments: %v", c.command.Name, len(c.args)-1, v)}
+			end = abort{outcome: Panicked, text: InternalError}
+			end.bug = fmt.Errorf("%s with %d arguments: %v", c.command.Name, len(c.args)-1, v)
 		}
 	}()
 	f(c)
@@ -164,6 +152,11 @@ func attempt(c *call, f func(*call)) (end abort) {
 
 // fail ends the command with an error, and does not return. What it has changed or replied is undone.
 func (c *call) fail(text string) { panic(abort{outcome: Failed, text: text}) }
+
+// failWith is fail for an error that names a detail.
+func (c *call) failWith(text, detail string) {
+	panic(abort{outcome: Failed, text: text, detail: detail})
+}
 
 // require fails unless ok.
 func (c *call) require(ok bool, text string) {

@@ -3,7 +3,7 @@
 //
 // Reply, effect and cost of a command depend on nothing but its arguments, the keyspace and the [Env]. They
 // are part of the format of the log: to add a command, or to change any of the three, takes a new level of
-// the store.
+// the store. The wording of errors is the exception: see errors.go.
 package redis
 
 import (
@@ -170,7 +170,8 @@ type Wait struct {
 
 // Wait returns what a [Blocking] command waits for, or the error that its arguments are answered with.
 func (c *Command) Wait(args [][]byte) (w Wait, problem string) {
-	parser := call{command: c, args: args, env: &Env{Steps: MaxSteps}, out: new(reply.Writer)}
+	env := &Env{Steps: MaxSteps}
+	parser := call{command: c, args: args, env: env, out: output{new(reply.Writer), env}}
 	end := attempt(&parser, func(call *call) { w = c.wait(call) })
-	return w, end.text
+	return w, withDetail(end.text, end.detail)
 }

@@ -150,7 +150,7 @@ func (c *call) cursor(arg []byte) uint64 {
 		digits = strings.TrimPrefix(text, "+")
 	}
 	n, err := strconv.ParseUint(digits, 10, 64)
-	c.require(err == nil || text == "", "ERR invalid cursor")
+	c.require(err == nil || text == "", invalidCursor)
 	if negative {
 		return -n
 	}
@@ -187,7 +187,7 @@ func randomElements[T any, P indexed[T]](option string, writeValue valueWriter) 
 		count := c.between(c.args[2], -math.MaxInt64, math.MaxInt64)
 		if withValues {
 			c.require(len(c.args) == 4 && EqualFold(c.args[3], option), SyntaxError)
-			c.require(max(count, -count) <= math.MaxInt64/2, "ERR value is out of range")
+			c.require(max(count, -count) <= math.MaxInt64/2, outOfRange)
 		}
 		found := P(find[T](c, c.args[1]))
 		positions := c.sample(found.Len(), count)
@@ -257,7 +257,7 @@ func (c *call) multiPop(t collection.Type, front, back string) multiPop {
 	c.require(n < len(o), SyntaxError)
 	p := multiPop{Wait: Wait{Keys: o[:n], Type: t}, fromBack: c.either(o[n], front, back), count: 1}
 	if o = o[n+1:]; o.take("count", 1) {
-		p.count = c.atLeast(o.next(), 1, "ERR count should be greater than 0")
+		p.count = c.atLeast(o.next(), 1, countNotPositive)
 	}
 	c.require(len(o) == 0, SyntaxError)
 	if c.command.Is(Blocking) {

@@ -52,7 +52,7 @@ func (f timeFormat) origin(c *call) int64 {
 func (f timeFormat) parse(c *call, arg []byte, least int64) int64 {
 	n := c.integer(arg)
 	if n < least || n > (math.MaxInt64-f.origin(c))/f.unit {
-		c.fail("ERR invalid expire time in '" + c.command.Name + "' command")
+		c.failWith(invalidExpiry, c.command.Name)
 	}
 	return f.origin(c) + n*f.unit
 }
@@ -74,11 +74,11 @@ func (f timeFormat) expire(c *call) {
 			lt = true
 		default:
 			quoted := cString(option[:min(len(option), maxQuotedBytes)])
-			c.fail("ERR Unsupported option " + strings.TrimRight(quoted, "\r\n"))
+			c.failWith(unsupportedOption, strings.TrimRight(quoted, "\r\n"))
 		}
 	}
-	c.require(!(nx && (xx || gt || lt)), "ERR NX and XX, GT or LT options at the same time are not compatible")
-	c.require(!(gt && lt), "ERR GT and LT options at the same time are not compatible")
+	c.require(!(nx && (xx || gt || lt)), expiryNXConflict)
+	c.require(!(gt && lt), expiryGTConflict)
 
 	at, v := f.parse(c, c.args[2], math.MinInt64/f.unit), c.lookup(c.args[1])
 	refused := !v.Present || xx || gt // never is later than every time

@@ -94,7 +94,6 @@ func (c *call) longDouble(text, problem string) *big.Float {
 
 // addLongDoubles returns a sum as INCRBYFLOAT stores it: with up to 17 decimals, and no exponent.
 func (c *call) addLongDoubles(a, b *big.Float) []byte {
-	const notFinite = "ERR increment would produce NaN or Infinity"
 	c.require(!a.IsInf() && !b.IsInf(), notFinite)
 	sum := new(big.Float).Add(a, b)
 	exp := sum.MantExp(nil)
@@ -115,11 +114,11 @@ const maxTimeout = 100 * 365 * 24 * time.Hour
 
 // timeout reads the seconds of a blocking command, and rounds them up to milliseconds.
 func (c *call) timeout(arg []byte) time.Duration {
-	f := c.longDouble(string(arg), "ERR timeout is not a float or out of range")
+	f := c.longDouble(string(arg), badTimeout)
 	milliseconds, _ := f.Mul(f, big.NewFloat(1000)).Int64()
 	if f.Cmp(new(big.Float).SetInt64(milliseconds)) > 0 {
 		milliseconds++ // too many become negative, as they do in Redis
 	}
-	c.require(milliseconds >= 0, "ERR timeout is negative")
+	c.require(milliseconds >= 0, negativeTimeout)
 	return time.Duration(min(milliseconds, maxTimeout.Milliseconds())) * time.Millisecond
 }

@@ -135,7 +135,7 @@ func hincrby(c *call) {
 	increment := c.integer(c.args[3])
 	value, _ := c.field("0")
 	n, ok := ParseInt(value)
-	c.require(ok, "ERR hash value is not an integer")
+	c.require(ok, fieldNotAnInteger)
 	sum := n + increment
 	c.require((sum < n) == (increment < 0), Overflow)
 	c.setFields(c.args[2], strconv.AppendInt(nil, sum, 10))
@@ -144,9 +144,9 @@ func hincrby(c *call) {
 
 func hincrbyfloat(c *call) {
 	increment := c.longDouble(string(c.args[3]), NotAFloat)
-	c.require(!increment.IsInf(), "ERR value is NaN or Infinity")
+	c.require(!increment.IsInf(), incrementNotFinite)
 	value, _ := c.field("0")
-	sum := c.addLongDoubles(c.longDouble(value, "ERR hash value is not a float"), increment)
+	sum := c.addLongDoubles(c.longDouble(value, fieldNotAFloat), increment)
 	c.setFields(c.args[2], sum)
 	c.out.Bulk(sum)
 }

@@ -62,12 +62,12 @@ func copyKey(c *call) {
 		case o.take("replace", 0):
 			replace = true
 		case o.take("db", 1):
-			c.require(c.between(o.next(), math.MinInt32, math.MaxInt32) == 0, "ERR DB index is out of range")
+			c.require(c.between(o.next(), math.MinInt32, math.MaxInt32) == 0, badDatabase)
 		default:
 			c.fail(SyntaxError)
 		}
 	}
-	c.require(!bytes.Equal(c.args[1], c.args[2]), "ERR source and destination objects are the same")
+	c.require(!bytes.Equal(c.args[1], c.args[2]), sameObject)
 	copied := c.copyValue(replace)
 	if copied {
 		// The copy shares its memory here, but a snapshot and a replica that loads one hold it in full.
@@ -120,15 +120,15 @@ func objectEncoding(c *call, v Value) {
 	}
 	switch v.Collection.(type) {
 	case *collection.List:
-		c.out.Text("quicklist")
+		c.out.Label("quicklist")
 	case *collection.Set:
-		c.out.Text(choose("intset", "hashtable", 512, integer))
+		c.out.Label(choose("intset", "hashtable", 512, integer))
 	case *collection.Hash:
-		c.out.Text(choose("listpack", "hashtable", 512, short))
+		c.out.Label(choose("listpack", "hashtable", 512, short))
 	case *collection.SortedSet:
-		c.out.Text(choose("listpack", "skiplist", 128, short))
+		c.out.Label(choose("listpack", "skiplist", 128, short))
 	default:
-		c.out.Text(c.stringEncoding(c.args[2], v.Length))
+		c.out.Label(c.stringEncoding(c.args[2], v.Length))
 	}
 }
 
@@ -145,12 +145,11 @@ func (c *call) stringEncoding(key []byte, length int) string {
 func objectRefcount(c *call, _ Value) { c.out.Count(1) }
 
 func objectIdletime(c *call, _ Value) {
-	c.fail("ERR idle time is not tracked, because reads are not in the log")
+	c.fail(noIdleTime)
 }
 
 func objectFreq(c *call, _ Value) {
-	c.fail("ERR An LFU maxmemory policy is not selected, access frequency not tracked. " +
-		"Please note that when switching between policies at runtime LRU and LFU data will take some time to adjust.")
+	c.fail(noFrequency)
 }
 
 func memoryUsage(c *call) {

@@ -233,7 +233,7 @@ func lset(c *call) {
 	list := find[collection.List](c, c.args[1]).Clone()
 	c.require(list.Len() > 0, NoSuchKey)
 	i, ok := c.listIndex(c.args[2], list)
-	c.require(ok, "ERR index out of range")
+	c.require(ok, badIndex)
 	c.chargeUpdate(len(c.args[3]))
 	list.Set(i, c.args[3])
 	c.keys.SetCollection(c.args[1], list)
@@ -330,12 +330,11 @@ func lpos(c *call) {
 		switch {
 		case o.take("rank", 1):
 			rank = c.integer(o.next())
-			c.require(rank != 0, "ERR RANK can't be zero: use 1 to start from the first match, "+
-				"2 from the second ... or use negative to start from the end of the list")
+			c.require(rank != 0, zeroRank)
 		case o.take("count", 1):
-			count, counted = c.atLeast(o.next(), 0, "ERR COUNT can't be negative"), true
+			count, counted = c.atLeast(o.next(), 0, negativeCount), true
 		case o.take("maxlen", 1):
-			limit = c.atLeast(o.next(), 0, "ERR MAXLEN can't be negative")
+			limit = c.atLeast(o.next(), 0, negativeMaxLen)
 		default:
 			c.fail(SyntaxError)
 		}

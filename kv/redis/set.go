@@ -150,10 +150,10 @@ func (operator setOperator) store(c *call) {
 
 func sintercard(c *call) {
 	keys, limit := c.atLeast(c.args[1], 1, noKeys), 0
-	c.require(keys <= len(c.args)-2, "ERR Number of keys can't be greater than number of args")
+	c.require(keys <= len(c.args)-2, tooFewKeys)
 	for o := options(c.args[2+keys:]); len(o) > 0; {
 		c.require(o.take("limit", 1), SyntaxError)
-		limit = c.atLeast(o.next(), 0, "ERR LIMIT can't be negative")
+		limit = c.atLeast(o.next(), 0, negativeLimit)
 	}
 	n := 0
 	for range inAll(c, c.findSets(c.args[2:2+keys])) {

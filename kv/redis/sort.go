@@ -38,10 +38,10 @@ func parseSort(c *call) sortOptions {
 		case !c.command.Is(ReadOnly) && o.take("store", 1):
 			s.store, s.destination = true, o.next()
 		case o.take("by", 1):
-			c.require(!bytes.ContainsRune(o.next(), '*'), "ERR BY option of SORT denied in Cluster mode.")
+			c.require(!bytes.ContainsRune(o.next(), '*'), sortByDenied)
 			s.unsorted = true
 		case o.take("get", 1):
-			c.fail("ERR GET option of SORT denied in Cluster mode.")
+			c.fail(sortGetDenied)
 		default:
 			s.descending = c.either(o.next(), "asc", "desc")
 		}
@@ -116,8 +116,7 @@ func (s sortOptions) order(c *call, source collection.Collection) []sortItem {
 
 // sortNumber refuses what strtod reports as out of range, which includes subnormal numbers.
 func (c *call) sortNumber(name string) float64 {
-	const problem = "ERR One or more scores can't be converted into double"
-	n := c.lenientNumeral([]byte(name), problem)
-	c.require(!n.overflows && (max(n.value, -n.value) >= 0x1p-1022 || n.isZero()), problem)
+	n := c.lenientNumeral([]byte(name), sortNotANumber)
+	c.require(!n.overflows && (max(n.value, -n.value) >= 0x1p-1022 || n.isZero()), sortNotANumber)
 	return n.value
 }

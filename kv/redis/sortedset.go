@@ -68,10 +68,12 @@ func writeScore(c *call, value string) { c.replyScore(collection.Score(value)) }
 // writeScoreAsText is for ZSCAN, which in the small sorted sets of Redis writes integers without an exponent.
 func writeScoreAsText(c *call, value string) {
 	c.charge(scoreSteps)
-	if score := collection.Score(value); score == math.Trunc(score) && math.Abs(score) <= 1<<62 {
-		c.out.Text(strconv.FormatInt(int64(score), 10))
+	score := collection.Score(value)
+	c.out.fold(math.Float64bits(score))
+	if score == math.Trunc(score) && math.Abs(score) <= 1<<62 {
+		c.out.Label(strconv.FormatInt(int64(score), 10))
 	} else {
-		c.out.Text(reply.FormatDouble(score))
+		c.out.Label(reply.FormatDouble(score))
 	}
 }
 
@@ -113,11 +115,11 @@ func parseZadd(c *call) zaddArgs {
 	case len(a.pairs) == 0 || len(a.pairs)%2 != 0:
 		c.fail(SyntaxError)
 	case a.nx && a.xx:
-		c.fail("ERR XX and NX options at the same time are not compatible")
+		c.fail(zaddNXConflict)
 	case a.gt && a.lt || a.nx && (a.gt || a.lt):
-		c.fail("ERR GT, LT, and/or NX options at the same time are not compatible")
+		c.fail(zaddGTConflict)
 	case a.incr && len(a.pairs) > 2:
-		c.fail("ERR INCR option supports a single increment-element pair")
+		c.fail(incrWithSeveralPairs)
 	}
 	return a
 }
@@ -139,7 +141,7 @@ func zadd(c *call) {
 		}
 		if a.incr && found {
 			scores[i] += old
-			c.require(!math.IsNaN(scores[i]), "ERR resulting score is not a number (NaN)")
+			c.require(!math.IsNaN(scores[i]), scoreNotANumber)
 		}
 		allowed = !(found && (a.gt && scores[i] <= old || a.lt && scores[i] >= old))
 		if allowed && (!found || scores[i] != old) {

@@ -86,7 +86,9 @@ type combination struct {
 func (op operator) parse(c *call) *combination {
 	o := options(c.args[c.command.Keys.CountAt:])
 	n := c.integer(o.next())
-	c.require(n > 0, "ERR at least 1 input key is needed for '"+c.command.Name+"' command")
+	if n <= 0 {
+		c.failWith(noInputKeys, c.command.Name)
+	}
 	c.require(n <= int64(len(o)), SyntaxError)
 	q := &combination{call: c, operator: op, aggregate: addScores}
 	for range n {
@@ -96,14 +98,14 @@ func (op operator) parse(c *call) *combination {
 		switch {
 		case weighs && o.take("weights", len(q.operands)):
 			for i := range q.operands {
-				q.operands[i].weight = c.float(o.next(), "ERR weight value is not a float")
+				q.operands[i].weight = c.float(o.next(), badWeight)
 			}
 		case weighs && o.take("aggregate", 1):
 			q.aggregate = c.aggregate(o.next())
 		case op != intersectionSize && c.command.Is(ReadOnly) && o.take("withscores", 0):
 			q.withScores = true
 		case op == intersectionSize && o.take("limit", 1):
-			q.limit = c.atLeast(o.next(), 0, "ERR LIMIT can't be negative")
+			q.limit = c.atLeast(o.next(), 0, negativeLimit)
 		default:
 			c.fail(SyntaxError)
 		}

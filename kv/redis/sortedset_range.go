@@ -186,7 +186,7 @@ type bound func(member string, score float64) bool
 // scoreBound reads a score, which "(" excludes.
 func (c *call) scoreBound(arg []byte, upper bool) bound {
 	arg, excluded := bytes.CutPrefix(arg, []byte("("))
-	end := c.lenientFloat(arg, "ERR min or max is not a float")
+	end := c.lenientFloat(arg, badScoreBound)
 	return func(_ string, score float64) bool {
 		c.charge(lookupSteps)
 		return score > end || score == end && excluded == upper
@@ -201,7 +201,7 @@ func (c *call) lexBound(arg []byte, upper bool) bound {
 			return sign[0] == '-'
 		}
 	}
-	c.require(len(arg) > 0 && (arg[0] == '[' || arg[0] == '('), "ERR min or max not valid string range item")
+	c.require(len(arg) > 0 && (arg[0] == '[' || arg[0] == '('), badLexBound)
 	end, excluded := arg[1:], arg[0] == '('
 	return func(member string, _ float64) bool {
 		c.chargeLookup(min(len(member), len(end)))
@@ -246,10 +246,10 @@ func (q rangeQuery) find(c *call, args [][]byte) (w window, withScores bool) {
 		}
 	}
 	if by == byOption || by == byRank {
-		c.require(count == -1, SyntaxError+", LIMIT is only supported in combination with either BYSCORE or BYLEX")
+		c.require(count == -1, limitWithRanks)
 		return c.findWindow(args, byRank, d), withScores
 	}
-	c.require(by != byLex || !withScores, SyntaxError+", WITHSCORES not supported in combination with BYLEX")
+	c.require(by != byLex || !withScores, scoresWithLex)
 	w = c.findWindow(args, by, d)
 	n := int64(w.len())
 	if offset < 0 || offset > n {

@@ -117,7 +117,7 @@ func msetnx(c *call) {
 
 func lcs(c *call) {
 	first, second := c.lookup(c.args[1]), c.lookup(c.args[2])
-	c.require(first.Collection == nil && second.Collection == nil, "ERR The specified keys must contain string values")
+	c.require(first.Collection == nil && second.Collection == nil, lcsNotStrings)
 	var onlyLength, indexes, withLengths bool
 	var shortest int64
 	for o := options(c.args[3:]); len(o) > 0; {
@@ -134,7 +134,7 @@ func lcs(c *call) {
 			c.fail(SyntaxError)
 		}
 	}
-	c.require(!onlyLength || !indexes, "ERR If you want both the length and indexes, please just use IDX.")
+	c.require(!onlyLength || !indexes, lcsLengthAndIndexes)
 
 	const cellsPerStep = 3
 	c.chargeEach(first.Length+1, second.Length/cellsPerStep+1)
@@ -150,12 +150,12 @@ func lcs(c *call) {
 	case indexes:
 		runs = slices.DeleteFunc(runs, func(r commonRun) bool { return int64(r.length) < shortest })
 		c.out.Map(2)
-		c.out.Text("matches")
+		c.out.Label("matches")
 		c.out.Array(len(runs))
 		for _, r := range runs {
 			r.reply(c, withLengths)
 		}
-		c.out.Text("len")
+		c.out.Label("len")
 		c.out.Count(len(common))
 	default:
 		c.out.Bulk(common)

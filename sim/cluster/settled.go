@@ -71,7 +71,7 @@ func (r *run) addMissingServer() {
 // lacksLevel reports whether the plan needs a level that a partition has not been raised to.
 func (r *run) lacksLevel() bool {
 	for p := range r.plan.Cluster.Partitions {
-		if store := r.monitor.newest[groupAt(p)]; store == nil || store.Summary().Level < kv.TypesLevel {
+		if store := r.monitor.newest[groupAt(p)]; store == nil || store.Summary().Level < kv.Level {
 			return r.plan.NeedsTypes()
 		}
 	}
@@ -132,7 +132,7 @@ func (r *run) findWork() (rule string, err error) {
 		}
 	}
 	if r.lacksLevel() {
-		return check.MovesEnd, fmt.Errorf("not all partitions have level %d", kv.TypesLevel)
+		return check.MovesEnd, fmt.Errorf("not all partitions have level %d", kv.Level)
 	}
 	return "", nil
 }

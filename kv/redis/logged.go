@@ -1,0 +1,122 @@
+package redis
+
+import (
+	"bytes"
+	"slices"
+	"strings"
+
+	"github.com/understudy-kv/understudy/kv/reply"
+)
+
+// loggedErrors gives the text that stands for each error inside a store. Replicas remember, count and hash these
+// bytes, so they are part of the format of the log and must never change. Clients get the wording of errors.go
+// from [Reword].
+var loggedErrors = []loggedError{
+	{SyntaxError, "ERR syntax error"},
+	{WrongType, "WRONGTYPE Operation against a key holding the wrong kind of value"},
+	{NotAnInteger, "ERR value is not an integer or out of range"},
+	{NotAFloat, "ERR value is not a valid float"},
+	{Overflow, "ERR increment or decrement would overflow"},
+	{NoSuchKey, "ERR no such key"},
+	{notPositive, "ERR value is out of range, must be positive"},
+	{noKeys, "ERR numkeys should be greater than 0"},
+	{notBetween, "ERR value is out of range, value must between %s"},
+	{wrongArity, "ERR wrong number of arguments for '%s' command"},
+	{invalidExpiry, "ERR invalid expire time in '%s' command"},
+	{unsupportedOption, "ERR Unsupported option %s"},
+	{noInputKeys, "ERR at least 1 input key is needed for '%s' command"},
+	{badBitfieldType, "ERR Invalid bitfield type. Use something like i16 u8. Note that u64 is not " +
+		"supported but i64 is."},
+	{notFinite, "ERR increment would produce NaN or Infinity"},
+	{sortNotANumber, "ERR One or more scores can't be converted into double"},
+	{noFrequency, "ERR An LFU maxmemory policy is not selected, access frequency not tracked. " +
+		"Please note that when switching between policies at runtime LRU and LFU data will take some time to adjust."},
+	{zeroRank, "ERR RANK can't be zero: use 1 to start from the first match, 2 from the second " +
+		"... or use negative to start from the end of the list"},
+	{limitWithRanks, "ERR syntax error, LIMIT is only supported in combination with either BYSCORE or BYLEX"},
+	{scoresWithLex, "ERR syntax error, WITHSCORES not supported in combination with BYLEX"},
+	{badBitOffset, "ERR bit offset is not an integer or out of range"},
+	{badBit, "ERR bit is not an integer or out of range"},
+	{badOverflowType, "ERR Invalid OVERFLOW type specified"},
+	{readOnlyBitfield, "ERR BITFIELD_RO only supports the GET subcommand"},
+	{badBitArgument, "ERR The bit argument must be 1 or 0."},
+	{notWithSeveralKeys, "ERR BITOP NOT must be called with a single source key."},
+	{invalidCursor, "ERR invalid cursor"},
+	{outOfRange, "ERR value is out of range"},
+	{countNotPositive, "ERR count should be greater than 0"},
+	{expiryNXConflict, "ERR NX and XX, GT or LT options at the same time are not compatible"},
+	{expiryGTConflict, "ERR GT and LT options at the same time are not compatible"},
+	{badTimeout, "ERR timeout is not a float or out of range"},
+	{negativeTimeout, "ERR timeout is negative"},
+	{fieldNotAnInteger, "ERR hash value is not an integer"},
+	{incrementNotFinite, "ERR value is NaN or Infinity"},
+	{fieldNotAFloat, "ERR hash value is not a float"},
+	{badDatabase, "ERR DB index is out of range"},
+	{sameObject, "ERR source and destination objects are the same"},
+	{noIdleTime, "ERR idle time is not tracked, because reads are not in the log"},
+	{badIndex, "ERR index out of range"},
+	{negativeCount, "ERR COUNT can't be negative"},
+	{negativeMaxLen, "ERR MAXLEN can't be negative"},
+	{tooFewKeys, "ERR Number of keys can't be greater than number of args"},
+	{negativeLimit, "ERR LIMIT can't be negative"},
+	{sortByDenied, "ERR BY option of SORT denied in Cluster mode."},
+	{sortGetDenied, "ERR GET option of SORT denied in Cluster mode."},
+	{zaddNXConflict, "ERR XX and NX options at the same time are not compatible"},
+	{zaddGTConflict, "ERR GT, LT, and/or NX options at the same time are not compatible"},
+	{incrWithSeveralPairs, "ERR INCR option supports a single increment-element pair"},
+	{scoreNotANumber, "ERR resulting score is not a number (NaN)"},
+	{badWeight, "ERR weight value is not a float"},
+	{badScoreBound, "ERR min or max is not a float"},
+	{badLexBound, "ERR min or max not valid string range item"},
+	{lcsNotStrings, "ERR The specified keys must contain string values"},
+	{lcsLengthAndIndexes, "ERR If you want both the length and indexes, please just use IDX."},
+	{TooMuchWork, "ERR not done: this is too much work for one command or transaction; do it in " +
+		"parts, as with ranges, counts, HSCAN, SSCAN and ZSCAN"},
+	{ReplyTooLong, "ERR not done: the reply is too long for one command or transaction; ask for " +
+		"parts, as with ranges, counts, HSCAN, SSCAN and ZSCAN"},
+	{noRoomForReply, "OVERLOADED the partition keeps as many long replies as it has room for; nothing " +
+		"happened, so it may be tried again"},
+	{gapTooLong, "ERR not done: a string grows by at most 8 MiB at a time, up to 512 MiB; set " +
+		"bits at lower offsets first"},
+	{InternalError, "ERR not done: internal error, which the log of the node describes; please report it"},
+}
+
+type loggedError struct{ wording, logged string }
+
+// loggedText returns what a store records for an error of errors.go with its detail.
+func loggedText(wording, detail string) string {
+	if i := slices.IndexFunc(loggedErrors, func(e loggedError) bool { return e.wording == wording }); i >= 0 {
+		wording = loggedErrors[i].logged
+	}
+	return withDetail(wording, detail)
+}
+
+func withDetail(text, detail string) string { return strings.Replace(text, "%s", detail, 1) }
+
+// Reword returns an encoded error reply of [Command.Run] in the wording of this release. It returns any
+// other reply unchanged.
+func Reword(encoded []byte) []byte {
+	if len(encoded) == 0 || encoded[0] != '-' {
+		return encoded
+	}
+	text := string(bytes.TrimSuffix(encoded[1:], []byte("\r\n")))
+	for _, e := range loggedErrors {
+		if e.wording == e.logged {
+			continue
+		}
+		if detail, matches := e.match(text); matches {
+			var w reply.Writer
+			w.Error(withDetail(e.wording, detail))
+			return w.Buf
+		}
+	}
+	return encoded
+}
+
+// match reports whether a recorded text is this error, and returns its detail.
+func (e loggedError) match(text string) (detail string, matches bool) {
+	before, after, hasDetail := strings.Cut(e.logged, "%s")
+	detail, begins := strings.CutPrefix(text, before)
+	detail, ends := strings.CutSuffix(detail, after)
+	return detail, begins && ends && (hasDetail || detail == "")
+}

@@ -1,0 +1,57 @@
+package redis
+
+import (
+	"math"
+	"math/bits"
+
+	"github.com/cespare/xxhash/v2"
+
+	"github.com/understudy-kv/understudy/kv/reply"
+)
+
+// An output writes the reply of a call, and folds the data in the reply into [Env.Sum].
+type output struct {
+	*reply.Writer
+	env *Env
+}
+
+func (o output) fold(v uint64) {
+	o.env.Sum = (bits.RotateLeft64(o.env.Sum, 27) ^ v) * 0x9e3779b97f4a7c15
+}
+
+func (o output) Integer(n int64) {
+	o.fold(uint64(n))
+	o.Writer.Integer(n)
+}
+
+func (o output) Count(n int) { o.Integer(int64(n)) }
+
+func (o output) Boolean(set bool) {
+	if set {
+		o.Integer(1)
+	} else {
+		o.Integer(0)
+	}
+}
+
+func (o output) Double(f float64) {
+	o.fold(math.Float64bits(f))
+	o.Writer.Double(f)
+}
+
+func (o output) Bulk(b []byte) {
+	if o.env.Summing {
+		o.fold(xxhash.Sum64(b))
+	}
+	o.Writer.Bulk(b)
+}
+
+func (o output) Text(s string) {
+	if o.env.Summing {
+		o.fold(xxhash.Sum64String(s))
+	}
+	o.Writer.Text(s)
+}
+
+// Label writes a bulk string whose spelling is wording and not data, such as the name of an encoding.
+func (o output) Label(s string) { o.Writer.Text(s) }
