@@ -166,6 +166,9 @@ func (r *Readiness) Check(ctx context.Context) (s wire.NodeStatus, problems []st
 	}
 	r.setTargets(ctx, replicas)
 	problems = append(problems, r.replicaProblems(m, s)...)
+	if s.Raising && !r.wasReady && len(problems) == 0 {
+		problems = append(problems, "the new cluster is raising its feature level")
+	}
 	r.wasReady = r.wasReady || len(problems) == 0
 	return s, problems, nil
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/understudy-kv/understudy/client"
+	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
@@ -64,6 +65,7 @@ type clusterStatus struct {
 	Partitions []partitionStatus `json:"partitions"`
 	Directory  *directoryStatus  `json:"directory,omitempty"` // once it has started
 	Moves      []moveStatus      `json:"moves"`
+	Level      levelStatus       `json:"featureLevel"`
 }
 
 type directoryStatus struct {
@@ -147,7 +149,7 @@ type replicaStatus struct {
 }
 
 func newClusterStatus(v clusterView) clusterStatus {
-	s := clusterStatus{Cluster: v.Cluster, Epoch: v.Epoch, Moves: v.moves()}
+	s := clusterStatus{Cluster: v.Cluster, Epoch: v.Epoch, Moves: v.moves(), Level: v.levelStatus()}
 	replicas := map[int][]replicaStatus{}
 	for _, m := range v.Members {
 		s.Nodes = append(s.Nodes, v.nodeStatus(m))
@@ -166,7 +168,7 @@ func newClusterStatus(v clusterView) clusterStatus {
 		d := newPartitionStatus(ring.Directory, 0, 0, replicas[ring.Directory])
 		s.Directory = &directoryStatus{d.Leader, d.Term, d.Replicas}
 	}
-	s.Warnings = append(v.warnings(), s.warnings()...)
+	s.Warnings = append(append(v.warnings(), v.levelWarnings()...), s.warnings()...)
 	return s
 }
 
@@ -269,6 +271,7 @@ type warning struct {
 func (s clusterStatus) warnings() []string {
 	list := []string{}
 	for _, n := range s.Nodes {
+		n.Full = n.Full && s.Level.Level >= kv.TypesLevel // below that, levelWarnings says that it refuses nothing
 		list = append(list, n.warnings()...)
 	}
 	concerns := map[warning][]int{}
@@ -365,6 +368,9 @@ func ranges[N int | uint64](numbers []N) string {
 // print writes for people; if they ask for it, with a line for each replica.
 func (s clusterStatus) print(out io.Writer, replicas bool) error {
 	printWarnings(out, s.Warnings)
+	if len(s.Level.Older) > 0 && len(s.Level.Silent) == 0 {
+		fmt.Fprintf(out, "NOTE  %v\n\n", s.Level)
+	}
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	fmt.Fprintf(w, "NODE\tADDRESS\tREDIS\tSTATE\n")
 	for _, n := range s.Nodes {

@@ -3,7 +3,6 @@ package controller
 import (
 	"slices"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
@@ -123,27 +122,4 @@ func (r *round) canLead(g group, n *node) bool {
 	}
 	return n.uptime >= r.config.Stable && r.now >= n.noLeadersUntil &&
 		slices.Contains(g.healthy, n.ID) && !slices.ContainsFunc(g.healthy, cutOff)
-}
-
-// raiseLevel raises the level of the state machine in two steps. The map gets the level that the
-// programs of all members know. The partitions get it when no older program starts on any disk.
-func (r *round) raiseLevel() {
-	known, onDisk := uint64(kv.Level), r.m.Level
-	for _, member := range r.m.Members {
-		s := r.nodes[member.ID].status
-		known, onDisk = min(known, s.Level), min(onDisk, s.DiskLevel)
-	}
-	switch {
-	case known > r.m.Level:
-		r.steps.Level = known
-	case onDisk == r.m.Level:
-		for p := range r.m.Owners {
-			if g := r.group(p); g.leader != 0 && max(g.status.Summary.Level, kv.FirstLevel) < onDisk {
-				r.send(g.leader, p, message.Request{Body: kv.RaiseCommand(onDisk)})
-				r.watch()
-			}
-		}
-	case known == r.m.Level:
-		r.watch()
-	}
 }

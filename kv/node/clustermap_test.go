@@ -94,7 +94,7 @@ func (c *elastic) command(command directory.Command) ring.Map {
 func (c *elastic) join(hosts ...int) {
 	c.t.Helper()
 	for _, host := range hosts {
-		m := c.command(directory.Command{Kind: directory.Join, Member: ring.Member{Nonce: c.newest.NextID, Address: fmt.Sprint("host:", host)}})
+		m := c.command(directory.Command{Kind: directory.Join, Member: ring.Member{Nonce: uint64(host), Address: fmt.Sprint("host:", host)}})
 		c.start(actors.NodeID(m.NextID-1), m)
 	}
 }

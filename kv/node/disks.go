@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/raft/field"
 	"github.com/understudy-kv/understudy/raft/journal"
 	"github.com/understudy-kv/understudy/ring"
@@ -28,6 +29,8 @@ type disks struct {
 	// incomplete says that notes are lost. Then the log is never written again, and no member is
 	// noted any more: one that seems new may have been known with another disk.
 	incomplete bool
+	// joinedLevel is the feature level of the binary with which this node joined. Zero: an older release.
+	joinedLevel uint64
 }
 
 // errNoDiskID says that the id of this disk is lost.
@@ -47,6 +50,7 @@ type diskNote struct {
 	ID     diskID
 	WasNew bool
 	Joined bool
+	Level  uint64 // with Joined: the feature level of the binary
 }
 
 // disksOpened reads the notes about disks, and gives an empty disk its id.
@@ -147,7 +151,7 @@ func (h *heartbeats) tryJoin(ctx actors.Context) {
 		h.disks.joined = true
 		ctx.Send(h.owner, joined{})
 	default:
-		h.writeNote(ctx, diskNote{Node: self, ID: h.disks.own, Joined: true})
+		h.writeNote(ctx, diskNote{Node: self, ID: h.disks.own, Joined: true, Level: kv.Level})
 	}
 }
 
@@ -244,7 +248,7 @@ func (b *disks) add(self actors.NodeID, n diskNote) error {
 	case n.Node == self && b.own == 0 && !n.Joined:
 		b.own = n.ID
 	case n.Node == self && b.own == n.ID && n.Joined:
-		b.joined = true
+		b.joined, b.joinedLevel = true, n.Level
 	default:
 		return fmt.Errorf("%w: the note %+v does not follow from those before it", ErrMalformed, n)
 	}
@@ -256,6 +260,7 @@ func (n diskNote) appendTo(b []byte) []byte {
 	b = field.AppendNumber(b, 1, uint64(n.Node))
 	b = field.AppendNumber(b, 2, uint64(n.ID))
 	b = field.AppendBool(b, 3, n.WasNew)
+	b = field.AppendNumber(b, 9, n.Level)
 	return field.AppendBool(b, 4, n.Joined)
 }
 
@@ -273,6 +278,8 @@ func decodeDiskNote(b []byte) (diskNote, error) {
 			n.WasNew = d.Bool()
 		case 4:
 			n.Joined = d.Bool()
+		case 9:
+			n.Level = d.Uint()
 		}
 	}
 	d.Check(n.Node != 0 && n.ID != 0)

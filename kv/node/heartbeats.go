@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft/field"
 	"github.com/understudy-kv/understudy/raft/peer"
@@ -46,6 +47,8 @@ type Heartbeat struct {
 	Deaf bool
 	// Full says that the sender has reached its limit of memory.
 	Full bool
+	// Level is the highest feature level that the sender's binary supports. Zero: an older release.
+	Level uint64
 }
 
 // String prints the numbers as they appear in logs.
@@ -88,6 +91,7 @@ type heartbeats struct {
 	full      bool          // this node is
 
 	cluster   ring.Map
+	upgraded  upgraded        // as last reported to the owner
 	ahead     []actors.NodeID // have named a higher epoch since the last tick
 	nextFetch time.Duration   // when one of them may be asked for its map
 }
@@ -112,6 +116,9 @@ type hearingsRequest struct{}
 type hearings struct {
 	list      []wire.Hearing
 	forgetful bool
+	// level is the feature level below which heartbeats were refused when the list was made.
+	level        uint64
+	levelBlocked bool
 }
 
 // A member is what this process knows of another node.
@@ -123,7 +130,8 @@ type member struct {
 	heard         time.Duration // last contact, or when this process itself was suspended last
 	lastHeartbeat time.Duration
 	hearing       wire.Hearing
-	upgraded      bool // its last heartbeat had an epoch
+	upgraded      bool   // its last heartbeat had an epoch
+	level         uint64 // that its binary supports
 	full          bool
 	// knownOn is the id of the member's disk that holds a note about this node; zero until the
 	// member has said so. If wasNew is set, the member had not joined when it wrote the note.
@@ -245,6 +253,7 @@ func (h *heartbeats) tick(ctx actors.Context) {
 		h.send(ctx, m.id)
 	}
 	h.fetchMap(ctx)
+	h.reportUpgraded(ctx)
 	ctx.After(h.interval, tick{})
 }
 
@@ -274,7 +283,7 @@ func (h *heartbeats) send(ctx actors.Context, to actors.NodeID) {
 		Full:      h.full,
 	}
 	if h.cluster.Elastic() {
-		b.Epoch, b.Deaf = h.cluster.Epoch, m.hearing.Silent
+		b.Epoch, b.Deaf, b.Level = h.cluster.Epoch, m.hearing.Silent, kv.Level
 	}
 	ctx.Send(actors.Ref{Node: to, Name: heartbeatsName}, b)
 }
@@ -297,7 +306,7 @@ func (h *heartbeats) receive(ctx actors.Context, from actors.Ref, b Heartbeat) {
 	case ahead:
 		h.ahead = append(h.ahead, from.Node)
 	}
-	if m == nil {
+	if m == nil || !h.admitsRelease(ctx, m, b) {
 		return
 	}
 	if b.KnownDisk != 0 {
@@ -326,7 +335,8 @@ func (h *heartbeats) recordContact(ctx actors.Context, m *member, b Heartbeat) {
 	}
 	m.heard = ctx.Now()
 	m.hearing.Deaf = b.Deaf
-	h.noteUpgrade(ctx, m, b.Epoch > 0)
+	m.upgraded = b.Epoch > 0
+	h.reportUpgraded(ctx)
 	h.noteFull(ctx, m, b.Full)
 	if m.run == b.RunID {
 		m.hearing.Count(m.heard-m.lastHeartbeat, h.interval)
@@ -345,21 +355,6 @@ func (h *heartbeats) recordContact(ctx actors.Context, m *member, b Heartbeat) {
 	m.run = b.RunID
 	m.hearing.Silent = false
 	ctx.Send(h.owner, peer.NodeLiveness{Node: m.id})
-}
-
-// noteUpgrade tells the owner if a member was upgraded, or has gone back.
-func (h *heartbeats) noteUpgrade(ctx actors.Context, m *member, is bool) {
-	if m.upgraded == is || h.cluster.Bootstrapped() {
-		return
-	}
-	m.upgraded = is
-	var all upgraded
-	for _, m := range h.members {
-		if m.upgraded {
-			all = append(all, ring.NodeID(m.id))
-		}
-	}
-	ctx.Send(h.owner, all)
 }
 
 // isNewer reports whether b was sent after every heartbeat of its process that has arrived. Only
@@ -387,10 +382,11 @@ func (h *heartbeats) member(id actors.NodeID) *member {
 }
 
 func (h *heartbeats) hearings() hearings {
-	all := hearings{make([]wire.Hearing, 0, len(h.members)), h.disks.incomplete}
+	all := hearings{make([]wire.Hearing, 0, len(h.members)), h.disks.incomplete, h.cluster.Level, h.levelBlocked()}
 	for _, m := range h.members {
 		_, known := h.disks.met[m.id]
 		m.hearing.Forgotten = h.disks.incomplete && !known
+		m.hearing.NeverMet = h.neverMet(m.id)
 		all.list = append(all.list, m.hearing)
 	}
 	return all
@@ -407,6 +403,7 @@ func (b Heartbeat) AppendTo(buf []byte) []byte {
 	buf = field.AppendNumber(buf, 7, b.KnownRun)
 	buf = field.AppendNumber(buf, 8, b.Epoch)
 	buf = field.AppendBool(buf, 9, b.Deaf)
+	buf = field.AppendNumber(buf, 15, b.Level)
 	return field.AppendBool(buf, 10, b.Full)
 }
 
@@ -437,6 +434,8 @@ func DecodeHeartbeat(buf []byte) (Heartbeat, error) {
 			b.Deaf = d.Bool()
 		case 10:
 			b.Full = d.Bool()
+		case 15:
+			b.Level = d.Uint()
 		}
 	}
 	d.Check(b.DiskID != 0 && b.RunID != 0 && b.Sequence != 0)

@@ -107,6 +107,7 @@ type Node struct {
 	self         actors.NodeID
 	startedAt    time.Duration
 	joined       bool
+	joinedAt     time.Duration
 	recovered    bool
 	damaged      bool           // the journal has lost records at some time, perhaps whole groups
 	newlyDamaged bool           // this process found the damage
@@ -163,7 +164,7 @@ func (n *Node) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 	case actors.Started:
 		n.start(ctx)
 	case joined:
-		n.joined = true
+		n.joined, n.joinedAt = true, ctx.Now()
 		ctx.Spawn(snapshot.Name, snapshot.New(n.config.Snapshots))
 		ctx.Spawn(journal.Name, journal.New(journal.Config{
 			Owner: ctx.Self(), GenerationBytes: n.config.GenerationBytes, CopyBytes: n.config.PieceBytes,

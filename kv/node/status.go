@@ -100,6 +100,7 @@ func (n *Node) reportIfComplete(ctx actors.Context) {
 // waits for it.
 func (n *Node) report(ctx actors.Context) {
 	status := n.status()
+	status.Raising = n.raising(ctx.Now(), status.Replicas)
 	for _, a := range n.survey.askers {
 		a.answer(ctx, status)
 	}
@@ -121,6 +122,7 @@ func (n *Node) status() wire.NodeStatus {
 		Stuck:     n.stuck,
 		Full:      slices.Contains(n.full, n.self),
 		CaughtUp:  n.caughtUp,
+		MaxMemory: uint64(n.config.MaxMemory),
 	}
 	if n.survey.heard != nil {
 		s.Hearings, s.Forgetful = n.survey.heard.list, n.survey.heard.forgetful
@@ -130,6 +132,9 @@ func (n *Node) status() wire.NodeStatus {
 	}
 	if n.config.Map.Elastic() {
 		s.Epoch, s.Level, s.DiskLevel = n.config.Map.Epoch, kv.Level, n.diskLevel(s.Directory)
+		if heard := n.survey.heard; heard != nil { // its Hearings may be older than the map on disk
+			s.DiskLevel = min(s.DiskLevel, heard.level)
+		}
 	}
 	if n.directory.leads {
 		s.Waits = n.directory.waits

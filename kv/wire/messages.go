@@ -124,6 +124,10 @@ type NodeStatus struct {
 	CaughtUp bool
 	// Request is the ID of the [StatusRequest].
 	Request uint64
+	// MaxMemory is the node's memory limit in bytes. Zero: it has none, or runs an older release.
+	MaxMemory uint64
+	// Raising says that the cluster is new and about to enable all commands and memory limits.
+	Raising bool
 
 	// The other fields are zero if the node knows of no directory, as those of older releases.
 
@@ -187,6 +191,8 @@ type Hearing struct {
 	Forgotten bool
 	// Deaf says that the other node, by its last heartbeat, does not hear this one.
 	Deaf bool
+	// NeverMet says that both nodes are initial members, and this node has never recorded the other's disk.
+	NeverMet bool
 }
 
 // Lateness is the bounds that [Hearing] counts by, in heartbeats: a heartbeat in time comes
@@ -227,6 +233,8 @@ func (s NodeStatus) AppendTo(b []byte) []byte {
 		group := field.AppendNumber(nil, 1, uint64(Group(w.Partition)))
 		b = field.AppendElement(b, 16, field.AppendBytes(group, 2, []byte(w.Reason)))
 	}
+	b = field.AppendNumber(b, 24, s.MaxMemory)
+	b = field.AppendBool(b, 25, s.Raising)
 	return field.AppendBool(b, 17, s.Full)
 }
 
@@ -270,6 +278,10 @@ func DecodeNodeStatus(b []byte) (NodeStatus, error) {
 			s.DiskLevel = d.Uint()
 		case 15:
 			s.Directory = readReplica(&d)
+		case 24:
+			s.MaxMemory = d.Uint()
+		case 25:
+			s.Raising = d.Bool()
 		case 16:
 			d.Check(len(s.Waits) < MaxWaits)
 			s.Waits = append(s.Waits, readWait(&d))
@@ -307,6 +319,7 @@ func (h Hearing) AppendTo(b []byte) []byte {
 	b = field.AppendBool(b, 2, h.Silent)
 	b = field.AppendUints(b, 3, h.Late[:])
 	b = field.AppendBool(b, 4, h.Forgotten)
+	b = field.AppendBool(b, 9, h.NeverMet)
 	return field.AppendBool(b, 5, h.Deaf)
 }
 
@@ -326,6 +339,8 @@ func DecodeHearing(b []byte) (Hearing, error) {
 			h.Forgotten = d.Bool()
 		case 5:
 			h.Deaf = d.Bool()
+		case 9:
+			h.NeverMet = d.Bool()
 		}
 	}
 	d.Check(h.Node != 0)

@@ -1,0 +1,84 @@
+package main
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/ring"
+)
+
+// A levelStatus is the feature level of a cluster, and the members that keep it from rising.
+type levelStatus struct {
+	// Level is the lowest feature level of any partition, and Newest the highest that any node supports.
+	Level  uint64 `json:"level"`
+	Newest uint64 `json:"newest"`
+	// Silent members do not answer, and Older members run an older release. Both are empty at the newest level.
+	Silent []ring.NodeID `json:"blockedBySilent,omitempty"`
+	Older  []ring.NodeID `json:"blockedByOlder,omitempty"`
+}
+
+func (v clusterView) levelStatus() levelStatus {
+	s := levelStatus{Level: max(v.Level, kv.FirstLevel)}
+	for p := range v.Owners {
+		if level := v.partitionLevel(p); level > 0 {
+			s.Level = min(s.Level, level)
+		}
+	}
+	s.Newest = s.Level
+	for _, answer := range v.answers {
+		s.Newest = max(s.Newest, answer.Level)
+	}
+	if s.Level < s.Newest {
+		s.Older, s.Silent = v.below(s.Newest)
+	}
+	return s
+}
+
+// partitionLevel returns the feature level of the partition's leader, or zero if it has none.
+func (v clusterView) partitionLevel(p int) uint64 {
+	if replica, has := v.answers[v.leader(p)].Replica(p); has {
+		return max(replica.Summary.Level, kv.FirstLevel)
+	}
+	return 0
+}
+
+// String names the members that block the feature level. It is empty if there are none.
+func (s levelStatus) String() string {
+	var blockers []string
+	if len(s.Older) > 0 {
+		blockers = append(blockers, directory.NodeNames(s.Older)+" (older release: upgrade it)")
+	}
+	if len(s.Silent) > 0 {
+		blockers = append(blockers, directory.NodeNames(s.Silent)+" (no answer: start, replace or remove it)")
+	}
+	if len(blockers) == 0 {
+		return ""
+	}
+	text := fmt.Sprintf("feature level %d is blocked by %s; the cluster stays at level %d", s.Newest, strings.Join(blockers, " and "), s.Level)
+	if s.Level < kv.TypesLevel {
+		text += ", without collections, expiry and memory limits"
+	}
+	return text
+}
+
+// levelWarnings lists absent members that block the feature level, and memory limits that are not enforced. A
+// member that is up and runs an older release needs no attention: that is a rolling upgrade.
+func (v clusterView) levelWarnings() (list []string) {
+	s := v.levelStatus()
+	if len(s.Silent) > 0 {
+		list = append(list, s.String())
+	}
+	var limited []ring.NodeID
+	for _, m := range v.Members {
+		if answer := v.answers[m.ID]; answer.MaxMemory > 0 || answer.Full {
+			limited = append(limited, m.ID)
+		}
+	}
+	if s.Level < kv.TypesLevel && len(limited) > 0 {
+		list = append(list, fmt.Sprintf("--max-memory is not enforced on %s: it needs feature level %d, and the cluster is at level %d",
+			directory.NodeNames(limited), kv.TypesLevel, s.Level))
+	}
+	return list
+}

@@ -1,0 +1,74 @@
+package controller
+
+import (
+	"slices"
+
+	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/wire"
+	"github.com/understudy-kv/understudy/raft/message"
+	"github.com/understudy-kv/understudy/ring"
+)
+
+// raiseLevel raises the feature level in two steps. The map gets the level that the binaries of all members
+// support. The partitions get it when no older binary starts on any disk. A new cluster does not wait for
+// members that have never started: the others refuse them if they arrive with an older binary.
+func (r *round) raiseLevel() {
+	known, onDisk := uint64(kv.Level), r.m.Level
+	knownIfNew, onDiskIfNew := known, onDisk
+	for _, member := range r.m.Members {
+		n := r.nodes[member.ID]
+		known, onDisk = min(known, n.status.Level), min(onDisk, n.status.DiskLevel)
+		if !r.neverStarted(member) {
+			knownIfNew, onDiskIfNew = min(knownIfNew, n.status.Level), min(onDiskIfNew, n.status.DiskLevel)
+		}
+	}
+	if r.m.Level == kv.FirstLevel {
+		known = knownIfNew
+	}
+	if known > r.m.Level {
+		r.steps.Level = known
+		return
+	}
+	for p := range r.m.Owners {
+		g := r.group(p)
+		level := max(g.status.Summary.Level, kv.FirstLevel)
+		switch first := level == kv.FirstLevel; {
+		case level >= r.m.Level:
+		case g.leader == 0:
+			r.watch()
+		case onDisk == r.m.Level || first && onDiskIfNew == r.m.Level:
+			r.send(g.leader, p, message.Request{Body: kv.RaiseCommand(r.m.Level)})
+			r.watch()
+		case first && knownIfNew == r.m.Level: // nodes are storing the map, and are not ready until this is done
+			r.hurry()
+		case known == r.m.Level:
+			r.watch()
+		}
+	}
+}
+
+// neverStarted reports whether all initial members that run attest that they have never recorded the disk of a
+// member, without which it starts no replica. An initial member that has started and is silent now blocks the
+// feature level itself.
+func (r *round) neverStarted(member ring.Member) bool {
+	if member.Nonce != 0 || slices.ContainsFunc(r.m.DirectoryFounders, r.m.WasRemoved) { // a witness is gone
+		return false
+	}
+	witnessed := false
+	for _, other := range r.m.Members {
+		if n := r.nodes[other.ID]; other.Nonce == 0 && n.status.Recovered {
+			if !n.neverMet(member.ID) {
+				return false
+			}
+			witnessed = true
+		}
+	}
+	return witnessed
+}
+
+// neverMet reports whether n attests that it has never recorded the disk of another member.
+func (n *node) neverMet(other ring.NodeID) bool {
+	return slices.ContainsFunc(n.status.Hearings, func(h wire.Hearing) bool {
+		return ring.NodeID(h.Node) == other && h.NeverMet
+	})
+}
