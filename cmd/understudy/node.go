@@ -143,6 +143,9 @@ func (r adminRun) change(ctx context.Context, c directory.Command, nodes []strin
 	if c.Nodes, err = resolveNodes(m, nodes); err != nil {
 		return err
 	}
+	if err := r.checkRoom(ctx, m, c); err != nil {
+		return err
+	}
 	remains, outcome := endOf(c)
 	if r.dryRun {
 		next, refusal := directory.Apply(m, c)

@@ -196,6 +196,7 @@ type round struct {
 	// elapsed is the time since the round before, as far as the controller was there to watch.
 	elapsed time.Duration
 	held    map[ring.NodeID]int
+	ledger  ledger
 
 	steps        directory.Steps
 	statesChange bool // of members, by these steps: the goal is out of date

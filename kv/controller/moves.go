@@ -27,6 +27,7 @@ func (r *round) moveReplicas() {
 		r.wait(wire.WholeCluster, "no replicas move while an older release runs on "+directory.NodeNames(old))
 		return
 	}
+	r.ledger = r.newLedger()
 	incoming := map[ring.NodeID]int{}
 	for _, move := range r.m.Moves {
 		g := r.group(move.Partition)
@@ -130,6 +131,10 @@ func (r *round) beginMove(g group, incoming map[ring.NodeID]int) {
 	target := r.target(g.p)
 	coming, going := ring.Without(target, g.owners), ring.Without(g.owners, target)
 	to, zone := slices.Clone(g.owners), ""
+	hasRoom := func(id ring.NodeID) bool { return r.lacksRoom(g.p, id) == "" }
+	if len(g.owners) > len(target) && !slices.ContainsFunc(coming, hasRoom) {
+		coming = nil // dropping the surplus replicas first makes room
+	}
 	if len(coming) > 0 {
 		ready := filter(coming, func(id ring.NodeID) bool { return r.cannotReceive(g.p, id) == "" })
 		if len(ready) == 0 {
@@ -161,6 +166,7 @@ func (r *round) beginMove(g group, incoming map[ring.NodeID]int) {
 	}
 	for _, id := range ring.Without(to, g.owners) {
 		incoming[id]++
+		r.ledger.reserve(g.p, id)
 	}
 	r.steps.Moves = append(r.steps.Moves, ring.Move{Partition: g.p, To: to})
 }
@@ -176,7 +182,7 @@ func (r *round) cannotReceive(p int, id ring.NodeID) string {
 	case replica.Stopped != "":
 		return fmt.Sprintf("its replica on node %d takes no part: %s", id, replica.Stopped)
 	}
-	return ""
+	return r.lacksRoom(p, id)
 }
 
 // continueMove ends a move that is done, calls off one that is of no use, or asks the leader for it. A
@@ -221,7 +227,7 @@ func (r *round) mustCallOff(g group, voters []ring.NodeID, move ring.Move) bool 
 		n := r.nodes[id]
 		replica, _ := n.status.Replica(g.p)
 		switch late := r.copying[g.p]>>n.failures > r.config.MoveTimeout; {
-		case !slices.Contains(target, id):
+		case !slices.Contains(target, id), r.outgrown(g.p, id):
 			return true
 		case replica.Raft.Damaged && slices.ContainsFunc(ring.Without(voters, target), r.dead):
 			return true // the dead must go first

@@ -502,3 +502,13 @@
   bug: a command for which its batch has no room is not undone, and runs twice
   scenarios: [typed-pipelines]
   checks: [linearizability]
+
+# Memory limits and moves
+- id: B01
+  bug: a replica moves to a node that has no room for it
+  scenarios: [tight-memory]
+  checks: [moves-fit-in-memory]
+- id: B02
+  bug: moves that begin in the same round count on the same free memory
+  scenarios: [tight-memory]
+  checks: [moves-fit-in-memory]

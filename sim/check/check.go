@@ -209,6 +209,8 @@ const (
 	// MemoryLimited: a healed partition that is filled to sizes.memory soon refuses to grow, still
 	// deletes, and then grows again.
 	MemoryLimited = "memory-is-limited"
+	// MovesFit: no move takes a node to its memory limit. The controller reports the moves that wait for room.
+	MovesFit = "moves-fit-in-memory"
 	// NoPanic: no actor or Redis command panics, no packet fails to decode, and nothing that was sent or
 	// appended is changed afterwards.
 	NoPanic = "no-panic"

@@ -43,6 +43,7 @@ func (r *run) checkSettled() {
 	for end := r.world.Now() + limit; !r.over(); r.world.RunUntil(r.over, settlePoll) {
 		r.addMissingServer()
 		r.removeDeadForLevel()
+		r.makeRoom()
 		rule, err := r.findWork()
 		if err == nil {
 			return

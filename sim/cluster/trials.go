@@ -98,6 +98,7 @@ func (r *run) checkMemoryLimit() {
 	if limit == 0 {
 		return
 	}
+	r.liftMemoryLimits(false)
 	r.clearStores(check.MemoryLimited)
 	for p := range r.plan.Cluster.Partitions {
 		key := r.keyIn(p)

@@ -1,0 +1,107 @@
+package controller
+
+import (
+	"testing"
+	"time"
+
+	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/kv/wire"
+	"github.com/understudy-kv/understudy/raft"
+	"github.com/understudy-kv/understudy/ring"
+)
+
+// weigh gives each replica the size that size points to, and nodes their memory limits. It fails the test if a
+// node ever reaches its limit.
+func (w *model) weigh(size *uint64, limits map[ring.NodeID]uint64) {
+	w.alter = func(s *wire.NodeStatus) {
+		s.MaxMemory = limits[ring.NodeID(s.ID)]
+		for i, r := range s.Replicas {
+			if r.Raft.Configuration.Votes(raft.ID(s.ID)) {
+				s.Replicas[i].Summary.MemoryBytes = *size
+			}
+		}
+		if s.MaxMemory > 0 && s.DataBytes() >= s.MaxMemory {
+			w.t.Fatalf("node %d holds %d bytes, and its limit is %d", s.ID, s.DataBytes(), s.MaxMemory)
+		}
+	}
+}
+
+func TestMovesWaitForRoom(t *testing.T) {
+	const size = 1 << 20
+	factor := func(w *model, n int) {
+		w.command(directory.Command{Kind: directory.Configure, Settings: ring.Settings{Replicas: n}})
+	}
+	for _, c := range []struct {
+		name   string
+		change func(*model)
+		node   ring.NodeID
+		limit  uint64 // in partitions; each of the four nodes begins with about 24
+		holds  int
+	}{
+		{"a join leaves room for writes", func(w *model) { w.join("") }, 5, 15, 13},
+		{"replacement", func(w *model) {
+			w.command(directory.Command{Kind: directory.Join, Member: ring.Member{Nonce: 5, Replaces: 4}})
+		}, 5, 15, 14},
+		{"removal", func(w *model) { w.command(directory.Command{Kind: directory.Remove, Nodes: []ring.NodeID{4}}) }, 1, 30, 29},
+		{"higher factor", func(w *model) { factor(w, 4) }, 1, 30, 29},
+		{"healing", func(w *model) {
+			weigh := w.alter
+			w.alter = func(s *wire.NodeStatus) {
+				if weigh(s); s.ID == 4 {
+					*s = wire.NodeStatus{ID: 4, Request: s.Request, Epoch: s.Epoch}
+				}
+			}
+			for _, g := range w.groups {
+				if g.Leader == 4 {
+					g.Leader = g.Configuration.Voters[1]
+				}
+			}
+		}, 1, 30, 29},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			w, limits := newModel(t, "", "", "", ""), map[ring.NodeID]uint64{c.node: c.limit * size}
+			w.weigh(new(uint64(size)), limits)
+			c.change(w)
+			w.run(3 * grace)
+			if holds := len(w.m.PartitionsOf(c.node)); holds != c.holds {
+				t.Errorf("node %d holds %d partitions, want %d", c.node, holds, c.holds)
+			}
+			w.wantWait("waiting for room on node")
+			limits[c.node] = 40 * size
+			if w.run(grace); len(w.waits) > 0 {
+				t.Errorf("with a higher limit: %v", w.waits)
+			}
+		})
+	}
+}
+
+func TestMoveIsCancelledWhenItsPartitionOutgrowsTheNode(t *testing.T) {
+	w, size := newModel(t, "", "", ""), uint64(100)
+	w.full = 4 // its replicas stay learners
+	w.weigh(&size, map[ring.NodeID]uint64{4: 1000})
+	w.join("")
+	if w.run(10 * time.Second); len(w.m.Moves) == 0 {
+		t.Fatal("no move has begun")
+	}
+	size = 1000
+	w.run(10 * time.Second)
+	for _, move := range w.m.Moves {
+		if move.Partition != ring.Directory {
+			t.Errorf("%+v continues", move)
+		}
+	}
+}
+
+func TestLowerFactorDropsReplicasWithoutRoom(t *testing.T) {
+	w := newModel(t, "", "", "")
+	w.weigh(new(uint64(100)), map[ring.NodeID]uint64{4: 50})
+	w.join("")
+	w.run(time.Second)
+	w.command(directory.Command{Kind: directory.Configure, Settings: ring.Settings{Replicas: 2}})
+	w.run(grace)
+	for p, owners := range w.m.Owners {
+		if len(owners) != 2 {
+			t.Errorf("partition %d is on %v", p, owners)
+		}
+	}
+}

@@ -1,0 +1,114 @@
+package cluster
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/kv/wire"
+	"github.com/understudy-kv/understudy/ring"
+	"github.com/understudy-kv/understudy/sim/check"
+)
+
+// memoryLimits are the departures from the plan's memory limit.
+type memoryLimits struct {
+	lifted     bool // on all servers
+	small      actors.NodeID
+	smallLimit int
+}
+
+// memoryLimit returns the limit with which a server starts, given the usual one.
+func (r *run) memoryLimit(n actors.NodeID, usual int) int {
+	switch {
+	case r.memory.lifted:
+		return 0
+	case n == r.memory.small:
+		return r.memory.smallLimit
+	}
+	return usual
+}
+
+func (r *run) movesWaitForRoom() bool {
+	return slices.ContainsFunc(r.monitor.waits, func(w wire.Wait) bool { return strings.HasPrefix(w.Reason, "waiting for room") })
+}
+
+// makeRoom does what the operator of a healed cluster must do if the workload has filled it so far that moves
+// wait: it restarts the servers without a memory limit. [run.checkMemoryLimit] restores the limit.
+func (r *run) makeRoom() {
+	if r.memory.small == 0 && r.movesWaitForRoom() {
+		r.liftMemoryLimits(true)
+	}
+}
+
+func (r *run) liftMemoryLimits(lifted bool) {
+	if r.memory.lifted == lifted {
+		return
+	}
+	r.memory.lifted = lifted
+	for _, n := range r.servers {
+		if r.world.Up(n) {
+			r.world.Crash(n)
+			r.boot(n)
+		}
+	}
+}
+
+const (
+	// minTrialValue is the shortest value that outweighs the keys that other checks leave behind.
+	minTrialValue = 1000
+	// overfillTime is how long a server that has no more room is watched.
+	overfillTime = 5 * time.Second
+)
+
+// checkMovesFit stores one value in each partition, and adds a server that has room for only one of them, as an
+// additional member or as a replacement. It must receive one partition and no more, the controller must report
+// that the others wait, and they must follow when the values are deleted.
+func (r *run) checkMovesFit() {
+	value := make([]byte, r.plan.Limits.Memory/2/r.plan.Cluster.Partitions)
+	if len(value) < minTrialValue {
+		return
+	}
+	r.clearStores(check.MovesFit)
+	for p := range r.plan.Cluster.Partitions {
+		r.insist(check.MovesFit, p, kv.Op{Kind: kv.Put, Key: r.keyIn(p), Value: value}, kv.OK)
+	}
+	if r.over() {
+		return
+	}
+	small, limit := actors.NodeID(r.newestMap().NextID), int(r.monitor.newest[groupAt(0)].Summary().MemoryBytes)*3/2
+	r.memory.small, r.memory.smallLimit = small, limit
+	member := ring.Member{Address: r.newAddress()}
+	if r.plan.Seed.Stream("small server").Chance(0.5) {
+		member.Replaces = r.newestMap().Owners[0][0]
+	}
+	r.joinAs(member, 0)
+
+	holds := func() (partitions, bytes int) {
+		for p := range r.plan.Cluster.Partitions {
+			if g := groupAt(p); r.monitor.consensus.Configuration(g).Votes(check.Node(small)) {
+				partitions, bytes = partitions+1, bytes+int(r.monitor.newest[g].Summary().MemoryBytes)
+			}
+		}
+		return partitions, bytes
+	}
+	overfilled := func() bool { _, bytes := holds(); return bytes >= limit }
+	filled := r.eventually(settleLimit, func() bool {
+		m := r.newestMap()
+		joined, is := m.Member(ring.NodeID(small))
+		goal, _ := directory.Goal(m)
+		share := len(goal.PartitionsOf(joined.ID))
+		partitions, _ := holds()
+		return overfilled() || is && joined.State == ring.Active && partitions == min(share, 1) && (share < 2 || r.movesWaitForRoom())
+	})
+	if partitions, _ := holds(); !filled {
+		r.failf(check.MovesFit, "node %v has room for one partition and holds %d; the controller reports %v", small, partitions, r.monitor.waits)
+	} else if r.eventually(overfillTime, overfilled) && overfilled() {
+		_, bytes := holds()
+		r.failf(check.MovesFit, "moves have brought %d bytes to node %v, whose memory limit is %d", bytes, small, limit)
+	}
+	r.clearStores(check.MovesFit)
+	r.checkSettled()
+}
