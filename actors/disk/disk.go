@@ -1,8 +1,8 @@
 // Package disk implements [actors.Disk] with the files of one data directory per node.
 //
-// Logs are segments of github.com/tidwall/wal, which has no checksums, does not survive a torn write
-// and never syncs a directory. docs/storage-format.md specifies what this package adds: it writes each
-// record in a frame with a checksum, and scans and repairs the files before the wal reads them. A
+// Logs are written by github.com/tidwall/wal, which has no checksums, does not survive a torn write
+// and never syncs a directory. docs/storage-format.md specifies what this package adds: it puts each
+// record in a frame with a checksum, and scans and repairs the files before the wal opens them. A
 // log that has failed once does nothing more.
 //
 // The package needs flock and directories that can be synced, as on Unix.
@@ -23,9 +23,12 @@ import (
 // the log.
 const MaxRecordBytes = 64 << 20
 
-// segmentBytes is the size at which a segment is full. Recovery writes the last one anew,
-// so it is small.
-const segmentBytes = 16 << 20
+// segmentBytes is the size at which a segment is full. The wal keeps the last one in a buffer that
+// it copies as it grows, and recovery rewrites the last one, so it is small.
+const segmentBytes = 2 << 20
+
+// formerSegmentBytes is the segment size of earlier releases, whose logs must still open.
+const formerSegmentBytes = 16 << 20
 
 var errClosed = errors.New("the data directory is closed")
 

@@ -10,16 +10,19 @@ import (
 	"testing"
 	"time"
 
+	"github.com/tidwall/wal"
+
 	"github.com/understudy-kv/understudy/actors"
 )
 
 var errDisk = errors.New("input/output error")
 
-// A faultyLog is a volume and its last segment, whose writes and syncs can be made to
+// A faultyLog is a volume and its wal, whose writes and syncs can be made to
 // fail or to wait.
 type faultyLog struct {
 	OS
-	Segment
+	WAL
+	dir string
 
 	writes, syncs, closes atomic.Int64
 	failures              atomic.Int64 // of writes and syncs
@@ -41,30 +44,44 @@ func faulty(c *client) *faultyLog {
 	return f
 }
 
-func (f *faultyLog) OpenSegment(path string) (_ Segment, err error) {
+func (f *faultyLog) OpenSegment(path string) (Segment, error) {
 	if f.failOpen {
 		return nil, errDisk
 	}
-	f.Segment, err = f.OS.OpenSegment(path)
-	return f, err
+	s, err := f.OS.OpenSegment(path)
+	return faultySegment{s, f}, err
 }
 
-func (f *faultyLog) WriteAt(b []byte, at int64) (int, error) {
+type faultySegment struct {
+	Segment
+	log *faultyLog
+}
+
+func (s faultySegment) SyncData() error {
+	if s.log.failSync.Load() {
+		return errDisk
+	}
+	return s.Segment.SyncData()
+}
+
+func (f *faultyLog) WrapWAL(w WAL, dir string) (WAL, error) {
+	f.WAL, f.dir = w, dir
+	return f, nil
+}
+
+func (f *faultyLog) WriteBatch(b *wal.Batch) error {
 	f.writes.Add(1)
 	keep := f.failWrite.Load()
 	if keep < 0 {
-		return f.Segment.WriteAt(b, at)
+		return f.WAL.WriteBatch(b)
 	}
 	f.failures.Add(1)
-	n, err := f.Segment.WriteAt(b[:min(int(keep), len(b))], at)
-	return n, errors.Join(errDisk, err)
-}
-
-func (f *faultyLog) SyncData() error {
-	if f.failSync.Load() {
-		return errDisk
+	first := filepath.Join(f.dir, segmentName(1))
+	before, err := os.Stat(first)
+	if err != nil {
+		return err
 	}
-	return f.Segment.SyncData()
+	return errors.Join(errDisk, f.WAL.WriteBatch(b), os.Truncate(first, before.Size()+keep))
 }
 
 func (f *faultyLog) Sync() error {
@@ -77,12 +94,12 @@ func (f *faultyLog) Sync() error {
 		f.failures.Add(1)
 		return errDisk
 	}
-	return f.Segment.Sync()
+	return f.WAL.Sync()
 }
 
 func (f *faultyLog) Close() error {
 	f.closes.Add(1)
-	return f.Segment.Close()
+	return f.WAL.Close()
 }
 
 // wantDead checks that each request to the log fails with cause, that the failed operation was not

@@ -32,15 +32,16 @@ type frame struct {
 	body   []byte
 }
 
-// appendHeader appends what stands before the body of f in a log of that salt.
-func (f frame) appendHeader(b []byte, salt uint64) []byte {
+// appendTo appends the encoding of f in a log of that salt.
+func (f frame) appendTo(b []byte, salt uint64) []byte {
 	start := len(b)
 	b = append(b, magic...)
 	b = append(b, f.kind)
 	b = binary.LittleEndian.AppendUint64(b, f.number)
 	b = binary.LittleEndian.AppendUint64(b, f.claim)
 	b = binary.LittleEndian.AppendUint32(b, headerSum(b[start:], salt))
-	return binary.LittleEndian.AppendUint32(b, bodySum(b[start:], f.body))
+	b = binary.LittleEndian.AppendUint32(b, bodySum(b[start:], f.body))
+	return append(b, f.body...)
 }
 
 // headerSum is the checksum over the first 20 bytes of a frame.

@@ -5,7 +5,6 @@ import (
 	"crypto/rand"
 	"encoding/binary"
 	"errors"
-	"fmt"
 	"io"
 	"os"
 	"path/filepath"
@@ -143,7 +142,7 @@ func (r *recovered) read(segments []segment, promised floor, sizeMax int64) ([]b
 // maxSegmentBytes is the size that no segment exceeds: one byte short of full, and
 // then the largest record.
 func maxSegmentBytes(segmentBytes int) int64 {
-	return int64(segmentBytes + entrySize(frameHeader+MaxRecordBytes))
+	return int64(max(segmentBytes, formerSegmentBytes) + entrySize(frameHeader+MaxRecordBytes))
 }
 
 func readSegment(path string, sizeMax int64) ([]byte, error) {
@@ -177,14 +176,6 @@ func judge(s segment, content []byte, found scan, promised floor, isLast bool) e
 	}
 	return corrupt("%s: frame %d at byte %d is damaged although it had been synced: %s",
 		s.path, found.next, found.end, why)
-}
-
-// agrees checks that the wal sees what recovery saw.
-func (r *recovered) agrees(last uint64) error {
-	if last != r.last() {
-		return fmt.Errorf("the wal ends with entry %d, recovery with %d", last, r.last())
-	}
-	return nil
 }
 
 // A salvage is what can still be read of a log that is corrupt.

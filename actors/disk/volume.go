@@ -10,10 +10,12 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/tidwall/wal"
 )
 
 // A Volume is where a data directory lies. All that this package changes there, it changes
-// through these methods. Reading needs no volume.
+// through these methods and through the [WAL]. Reading needs no volume.
 type Volume interface {
 	// Create creates a file or empties it.
 	Create(path string) (File, error)
@@ -34,7 +36,7 @@ type File interface {
 	Sync() error
 }
 
-// A Segment is the file at the end of a log.
+// A Segment is the file at the end of a log. The [WAL] writes its frames.
 type Segment interface {
 	io.WriterAt
 	io.Closer
@@ -44,6 +46,35 @@ type Segment interface {
 	SyncData() error
 	// Uncache advises that the first bytes, which are durable, will not be used soon.
 	Uncache(bytes int64)
+}
+
+// A WAL is the part of [wal.Log] that a log uses.
+type WAL interface {
+	WriteBatch(*wal.Batch) error
+	Sync() error
+	LastIndex() (uint64, error)
+	ClearCache() error
+	Close() error
+}
+
+// A WALWrapper is a [Volume] that observes or disturbs the library, which opens its files itself.
+type WALWrapper interface {
+	// WrapWAL returns what to use in the place of w, which was just opened in dir.
+	WrapWAL(w WAL, dir string) (WAL, error)
+}
+
+// openWAL opens the segments in dir, each of which is full at that size.
+func openWAL(v Volume, dir string, segmentBytes int) (WAL, error) {
+	w, err := wal.Open(dir, &wal.Options{
+		NoSync: true, SegmentSize: segmentBytes, SegmentCacheSize: 1, DirPerms: directoryMode, FilePerms: fileMode,
+	})
+	if err != nil {
+		return nil, err
+	}
+	if wrapper, ok := v.(WALWrapper); ok {
+		return wrapper.WrapWAL(w, dir)
+	}
+	return w, nil
 }
 
 // OS is the volume of the operating system.

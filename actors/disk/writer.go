@@ -1,17 +1,20 @@
 package disk
 
 import (
-	"encoding/binary"
 	"errors"
 	"fmt"
+	"io/fs"
 	"path/filepath"
 
 	"github.com/tidwall/wal"
 )
 
-// batchBytes bounds the buffer in which frames gather for one write. A longer record is written
-// from the memory that it came in.
+// batchBytes is the size at which a batch is written although more frames wait. It is small enough
+// for the copies on the way to stay in the processor's cache.
 const batchBytes = 64 << 10
+
+// keptBytes is the size of the largest buffers that are kept for the next frame.
+const keptBytes = 4 << 20
 
 // A margin is zeros behind the frames of the last segment, which the next frames replace. As long
 // as they do, the file does not grow, and a sync has to write nothing but them: no size, no place
@@ -35,20 +38,24 @@ const uncacheBytes = 1 << 20
 
 var zeros [marginBytes]byte
 
-// A writer appends frames to the segments of a log, byte for byte as [wal.Log] would. That type
-// itself keeps the last segment in a growing buffer, and copies each record several times. After
-// its first error a writer must not be used again.
+// A writer appends frames to a log through a [wal.Log], which writes the segments and begins new
+// ones. The writer follows it by the library's rule: the frame with which a segment reaches its size is
+// the last one in it. After its first error a writer must not be used again.
 type writer struct {
 	volume       Volume
 	dir          string
 	segmentBytes int
 	salt         uint64
 
-	tail  Segment // the last segment
+	wal     WAL
+	batch   wal.Batch // frames that are not written yet; they all belong to the last segment
+	pending int       // their size there
+	frame   []byte    // reused, because the library takes header and body in one slice
+
+	tail  Segment // the last segment, for what the library does not offer: margin, fdatasync, fadvise
 	first uint64  // the number of its first frame
 	size  int     // of the frames written to it
 	end   int     // of its margin; durable
-	batch []byte  // frames that are not written yet
 
 	unsyncedBytes int // written since the last sync
 	bytesPerSync  int // a moving average
@@ -61,41 +68,45 @@ type writer struct {
 	floor   uint64 // what the floor file says
 }
 
-// newWriter goes on at the end of a log that has been recovered.
+// newWriter continues at the end of a log that has been recovered.
 func newWriter(v Volume, dir string, r *recovered, segmentBytes int) (*writer, error) {
 	w := &writer{
 		volume: v, dir: dir, segmentBytes: segmentBytes, salt: r.floor.salt,
 		last: r.last(), record: r.last(), claimed: r.last(), synced: r.last(), floor: r.last(),
 	}
-	if r.last() > 0 {
-		if err := checkWAL(dir, r); err != nil {
-			return nil, err
-		}
+	first, size := max(r.tail.first, 1), r.size
+	if size >= segmentBytes {
+		first, size = w.last+1, 0
 	}
-	if r.size >= segmentBytes {
-		return w, w.openSegment(w.last+1, 0)
+	if err := w.openTail(first, size); err != nil {
+		return nil, err
 	}
-	return w, w.openSegment(max(r.tail.first, 1), r.size)
+	return w, w.openWAL(w.last)
 }
 
-// checkWAL lets the wal read the segments, and fails unless they end where recovery says.
-func checkWAL(dir string, r *recovered) error {
-	return retryOpen(func() error {
-		l, err := wal.Open(dir, &wal.Options{})
-		if err != nil {
-			return err
-		}
-		last, err := l.LastIndex()
-		return errors.Join(err, r.agrees(last), l.Close())
-	})
-}
-
-func (w *writer) openSegment(first uint64, size int) error {
+// openTail opens the last segment, and creates it if the library has not.
+func (w *writer) openTail(first uint64, size int) error {
 	w.first, w.size, w.end = first, size, size
 	return retryOpen(func() (err error) {
 		w.tail, err = w.volume.OpenSegment(filepath.Join(w.dir, segmentName(first)))
 		return err
 	})
+}
+
+// openWAL opens the library's log, whose last segment has no margin and must end with that frame.
+func (w *writer) openWAL(last uint64) error {
+	err := retryOpen(func() (err error) {
+		w.wal, err = openWAL(w.volume, w.dir, w.segmentBytes)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	found, err := w.wal.LastIndex()
+	if err == nil && found != last {
+		err = fmt.Errorf("the wal ends with entry %d, but the log with frame %d", found, last)
+	}
+	return err
 }
 
 // append adds a record, of which it keeps nothing.
@@ -119,60 +130,60 @@ func (w *writer) seal() error {
 	return w.write()
 }
 
-// add puts a frame into the batch, or writes both if it does not fit. The frame with which a
-// segment reaches its size is the last one in it.
+// add puts a frame into the batch, and writes the batch if it is long or fills the segment.
 func (w *writer) add(kind byte, body []byte) error {
 	w.last++
 	w.claimed, w.reached = w.synced, w.first
-	w.batch = binary.AppendUvarint(w.batch, uint64(frameHeader+len(body)))
-	w.batch = frame{kind: kind, number: w.last, claim: w.claimed, body: body}.appendHeader(w.batch, w.salt)
-	if len(w.batch)+len(body) <= batchBytes {
-		w.batch = append(w.batch, body...)
-	} else if err := w.write(); err != nil {
-		return err
-	} else if err := w.writeTail(body); err != nil {
-		return err
-	}
-	if w.size+len(w.batch) < w.segmentBytes {
+	w.frame = frame{kind: kind, number: w.last, claim: w.claimed, body: body}.appendTo(w.frame[:0], w.salt)
+	w.batch.Write(w.last, w.frame)
+	w.pending += entrySize(len(w.frame))
+	if w.pending < batchBytes && w.size+w.pending < w.segmentBytes {
 		return nil
 	}
-	if err := w.closeSegment(); err != nil {
-		return err
-	}
-	return w.openSegment(w.last+1, 0)
+	return w.write()
 }
 
-// write hands the batch to the file system.
+// write hands the batch to the library. If that fills the segment, the library syncs it and begins
+// the next one.
 func (w *writer) write() error {
-	batch := w.batch
-	w.batch = w.batch[:0]
-	return w.writeTail(batch)
-}
-
-func (w *writer) writeTail(b []byte) error {
-	if len(b) == 0 {
+	if w.pending == 0 {
 		return nil
 	}
-	_, err := w.tail.WriteAt(b, int64(w.size))
-	w.size += len(b)
-	w.unsyncedBytes += len(b)
-	return err
+	err := w.wal.WriteBatch(&w.batch)
+	// The batch is written and durable if only the next segment could not be created.
+	stranded := failedCall(err) == "open" && tooManyOpenFiles(err)
+	if err != nil && !stranded {
+		return err
+	}
+	w.size += w.pending
+	w.unsyncedBytes += w.pending
+	w.pending = 0
+	w.batch.Clear()
+	if cap(w.frame) > keptBytes {
+		w.batch, w.frame = wal.Batch{}, nil
+	}
+	if w.size < w.segmentBytes {
+		return nil
+	}
+	if err := errors.Join(w.closeTail(), w.openTail(w.last+1, 0)); err != nil {
+		return err
+	}
+	if stranded { // the library has no file any more
+		return w.openWAL(w.last)
+	}
+	return w.wal.ClearCache() // it would keep the full segment in memory
 }
 
-// closeSegment leaves the last segment durable and without a margin. Recovery relies on that in
-// each segment that has another behind it.
-func (w *writer) closeSegment() error {
-	if err := w.write(); err != nil {
-		return err
+// failedCall returns the operation on a file that failed with err, such as "write", or nothing.
+func failedCall(err error) string {
+	if e, ok := errors.AsType[*fs.PathError](err); ok {
+		return e.Op
 	}
-	if w.size < w.end {
-		if err := w.tail.Truncate(int64(w.size)); err != nil {
-			return err
-		}
-	}
-	if err := w.tail.Sync(); err != nil {
-		return err
-	}
+	return ""
+}
+
+// closeTail closes the last segment, which is durable.
+func (w *writer) closeTail() error {
 	if w.longSyncs() {
 		w.tail.Uncache(int64(w.size))
 	}
@@ -207,7 +218,7 @@ func (w *writer) syncTail() error {
 			return err
 		}
 	}
-	if err := w.tail.Sync(); err != nil {
+	if err := w.wal.Sync(); err != nil {
 		return err
 	}
 	if w.size >= uncacheBytes && w.longSyncs() {
@@ -226,7 +237,18 @@ func (w *writer) raise() error {
 
 // close makes everything durable and promises it.
 func (w *writer) close() error {
-	if err := w.closeSegment(); err != nil {
+	if err := w.write(); err != nil {
+		return err
+	}
+	if w.size < w.end {
+		if err := w.tail.Truncate(int64(w.size)); err != nil {
+			return err
+		}
+	}
+	if err := w.wal.Close(); err != nil { // it syncs
+		return err
+	}
+	if err := w.closeTail(); err != nil {
 		return err
 	}
 	if w.record > w.synced {

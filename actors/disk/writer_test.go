@@ -234,10 +234,6 @@ func TestFailedSyncWithinMarginIsFinal(t *testing.T) {
 	}
 }
 
-func (f frame) appendTo(b []byte, salt uint64) []byte {
-	return append(f.appendHeader(b, salt), f.body...)
-}
-
 func TestLogEncoding(t *testing.T) {
 	got := frame{kind: recordKind, number: 0x0102, claim: 3, body: []byte("body")}.appendTo(nil, 0x1122334455667788)
 	want := []byte{
@@ -301,7 +297,55 @@ func TestFlippedBitsOfFloor(t *testing.T) {
 	}
 }
 
-// TestSegmentsAreThoseOfTheWAL gives the same frames to a writer and to the wal.
+// The library learns of a frame only by writing it or by being opened again, so this fails if the
+// writer appends to the segments itself.
+func TestLibraryWritesEveryFrame(t *testing.T) {
+	s, err := Open(fastDirectory(t), us)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.Close()
+	l := s.directory.Log(logName)
+	if opened := l.Open(); opened.Err != nil {
+		t.Fatal(opened.Err)
+	}
+	defer l.release()
+	library := l.writer.wal.(*wal.Log)
+	for i, size := range []int{0, 10, marginFrom, 10, batchBytes + 1, segmentBytes, 10} {
+		record := bytes.Repeat([]byte{byte(i)}, size)
+		l.Append(record)
+		if err := l.Sync(); err != nil {
+			t.Fatal(err)
+		}
+		entry, err := library.Read(uint64(i + 1))
+		if f, ok := decodeFrame(entry, l.writer.salt); err != nil || !ok || !bytes.Equal(f.body, record) {
+			t.Errorf("the library has not written the record of %d bytes: %v", size, err)
+		}
+	}
+}
+
+func TestFormerSegmentsOpen(t *testing.T) {
+	dir := fastDirectory(t)
+	c := start(t, dir, formerSegmentBytes)
+	c.mustOpen()
+	records := slices.Repeat([]string{strings.Repeat("x", segmentBytes)}, 2)
+	c.append(records...)
+	c.mustSync()
+	c.mustClose()
+	for range 2 {
+		c = start(t, dir, segmentBytes)
+		if got := texts(c.mustOpen()); !slices.Equal(got, records) {
+			t.Fatalf("the log holds %d records, want %d", len(got), len(records))
+		}
+		records = write(c, 3, records)
+		c.mustClose()
+	}
+	if largest := int64(formerSegmentBytes + MaxRecordBytes); maxSegmentBytes(segmentBytes) < largest {
+		t.Errorf("a former segment of %d bytes would count as damaged", largest)
+	}
+}
+
+// TestSegmentsAreThoseOfTheWAL checks that margins and restarts leave no trace in the segments.
 func TestSegmentsAreThoseOfTheWAL(t *testing.T) {
 	must := func(err error) {
 		t.Helper()

@@ -2,7 +2,10 @@ package realfiles
 
 import (
 	"errors"
+	"os"
 	"syscall"
+
+	"github.com/tidwall/wal"
 
 	production "github.com/understudy-kv/understudy/actors/disk"
 )
@@ -19,6 +22,7 @@ type faultyVolume struct {
 	failures int                  // that happened
 	lost     map[string]bool      // the files of which a sync failed: no later one proves anything
 	segments []production.Segment // all that were opened, to give their files back
+	wals     []production.WAL     // likewise
 }
 
 // failNow counts down to the failure of a change.
@@ -99,7 +103,6 @@ type faultySegment struct {
 	production.Segment
 	volume *faultyVolume
 	path   string
-	short  bool // a batch was written in part
 }
 
 // OpenSegment implements [production.Volume].
@@ -116,17 +119,57 @@ func (v *faultyVolume) OpenSegment(path string) (production.Segment, error) {
 func (s *faultySegment) Sync() error     { return s.volume.syncOf(s.path, s.Segment.Sync) }
 func (s *faultySegment) SyncData() error { return s.volume.syncOf(s.path, s.Segment.SyncData) }
 
-// WriteAt writes a batch, or a part of one. A log that writes on after that is told that all is
-// well, and has lost its bytes.
-func (s *faultySegment) WriteAt(b []byte, at int64) (int, error) {
-	if s.short {
-		return len(b), nil
+// A faultyWAL is a recorded wal on a disk that may fail.
+type faultyWAL struct {
+	*recordedWAL
+	volume *faultyVolume
+	short  bool // a batch was written in part
+}
+
+// WrapWAL implements [production.WALWrapper].
+func (v *faultyVolume) WrapWAL(w production.WAL, dir string) (production.WAL, error) {
+	v.wals = append(v.wals, w)
+	recorded, err := v.record(w, dir)
+	return &faultyWAL{recordedWAL: recorded, volume: v}, err
+}
+
+func (w *faultyWAL) Sync() error { return w.volume.syncOf(w.tail, w.recordedWAL.Sync) }
+
+// WriteBatch writes a batch, or a part of one. A log that continues with the same wal after that is told
+// that all is well, and has lost its bytes.
+func (w *faultyWAL) WriteBatch(b *wal.Batch) error {
+	if w.short {
+		return nil
 	}
-	if !s.volume.shorten {
-		return s.Segment.WriteAt(b, at)
+	if !w.volume.shorten {
+		return w.recordedWAL.WriteBatch(b)
 	}
-	s.volume.shorten, s.short = false, true
-	s.volume.failures++
-	n, err := s.Segment.WriteAt(b[:min(s.volume.keep, len(b))], at)
-	return n, errors.Join(s.volume.cause, err)
+	w.volume.shorten, w.short = false, true
+	w.volume.failures++
+	return errors.Join(w.volume.cause, w.writePart(*b, w.volume.keep))
+}
+
+// writePart lets only the first bytes of a batch reach the last segment: it has the library write all
+// of it, and takes the rest back.
+func (w *faultyWAL) writePart(b wal.Batch, keep int) error {
+	before, err := os.ReadFile(w.tail)
+	if err != nil {
+		return err
+	}
+	if err := w.WAL.WriteBatch(&b); err != nil {
+		return err
+	}
+	part, next, err := w.written()
+	if err == nil && next != "" {
+		err = os.Remove(next)
+	}
+	if err != nil {
+		return err
+	}
+	part = part[:min(keep, len(part))]
+	after := stretched(before, max(len(before), w.end+len(part)))
+	copy(after[w.end:], part)
+	return w.recorder.note(change{kind: writes, path: w.tail, at: w.end, data: part}, func() error {
+		return os.WriteFile(w.tail, after, 0o640)
+	})
 }

@@ -26,7 +26,7 @@ import (
 // texts of errors may, as they are those of the operating system. It is used by one
 // goroutine at a time.
 //
-// The wal reads its files itself and has no interface below it, so a file system in memory
+// The wal writes its files itself and has no interface below it, so a file system in memory
 // would need a fork of it. One in user space (FUSE) needs rights and goroutines.
 type Disk struct {
 	parent       string // holds a directory for each life
@@ -93,6 +93,9 @@ func (r *Disk) end() {
 	r.volume.seen = func(change) {}
 	for _, s := range r.volume.segments {
 		s.Close() // what fails is no concern of the next life
+	}
+	for _, w := range r.volume.wals {
+		w.Close()
 	}
 	if r.directory != nil {
 		r.directory.Close()
