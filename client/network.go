@@ -53,6 +53,9 @@ func connect(ctx context.Context, c Config) (*network, error) {
 		Deliver: n.engine.Deliver,
 		TLS:     c.TLS,
 		Log:     c.Log,
+
+		Secret:         c.Secret,
+		SecretOptional: c.SecretOptional,
 	})
 	if err != nil {
 		n.engine.Stop()
@@ -68,13 +71,17 @@ func discover(ctx context.Context, c Config) (tcp.Answer, error) {
 		return tcp.Answer{}, errors.New("no address given: name at least one node of the cluster, as host:port")
 	}
 	var failures []error
-	for answer := range tcp.ProbeAll(ctx, c.Addresses, c.TLS) {
+	for answer := range c.credentials().ProbeAll(ctx, c.Addresses) {
 		if answer.Err == nil {
 			return answer, nil
 		}
 		failures = append(failures, answer.Err)
 	}
-	return tcp.Answer{}, fmt.Errorf("no node of the cluster answers: %w", errors.Join(failures...))
+	failure, summary := errors.Join(failures...), "no node of the cluster answers"
+	if errors.Is(failure, ErrSecret) {
+		summary = "authentication failed"
+	}
+	return tcp.Answer{}, fmt.Errorf("%s: %w", summary, failure)
 }
 
 // learn tells the transport what has changed since the last map. So an address that a probe has
@@ -111,7 +118,7 @@ func (n *network) probe(actor actors.Ref) {
 	}
 	n.probes.Go(func() {
 		defer n.probing.Store(false)
-		for answer := range tcp.ProbeAll(n.ctx, addresses, n.config.TLS) {
+		for answer := range n.config.credentials().ProbeAll(n.ctx, addresses) {
 			if answer.Err != nil || answer.Cluster != n.first.Cluster {
 				continue
 			}

@@ -32,6 +32,9 @@ func (t *Transport) listen() error {
 	if t.listener != nil {
 		t.start(t.accept)
 	}
+	if t.listener != nil && t.config.Secret != nil {
+		t.start(t.revokeOldSecrets)
+	}
 	return nil
 }
 
@@ -108,11 +111,17 @@ func (t *Transport) serverHandshake(conn net.Conn) (*link, error) {
 	if err != nil && !errors.Is(err, errVersion) && !errors.Is(err, errChecksum) {
 		return nil, explain(err)
 	}
-	if err == nil && !t.certificateFits(conn, theirs.Node) {
-		err = errCertificateHost
+	var proved *proof
+	if err == nil {
+		if proved, err = t.authenticate(conn, theirs); err != nil {
+			return nil, err
+		}
+		if !t.certificateFits(conn, theirs.Node) {
+			err = errCertificateHost
+		}
 	}
-	l, answer := t.judgeHello(conn, theirs, err)
-	if _, err := conn.Write(answer.append(nil)); err != nil {
+	l, answer := t.judgeHello(conn, theirs, proved, err)
+	if _, err := conn.Write(proved.appendAnswer(nil, answer)); err != nil {
 		t.removeLinkIfAny(l)
 		return nil, err
 	}
@@ -128,9 +137,12 @@ func (t *Transport) serverHandshake(conn net.Conn) (*link, error) {
 }
 
 // judgeHello judges a hello, adds the connection if it is accepted, and returns the answer.
-func (t *Transport) judgeHello(conn net.Conn, theirs hello, failed error) (*link, hello) {
+func (t *Transport) judgeHello(conn net.Conn, theirs hello, proved *proof, failed error) (*link, hello) {
 	answer := hello{
 		Identity: t.identity, version: t.config.versions.nearest(theirs.version), class: theirs.class, peer: theirs.Node,
+	}
+	if proved == nil && t.config.credentials().RequiresSecret() {
+		answer.Identity = Identity{} // the hello was unreadable, so the dialler is a stranger
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -156,7 +168,9 @@ func (t *Transport) judgeHello(conn net.Conn, theirs hello, failed error) (*link
 	if answer.verdict != Accepted || theirs.class == probe {
 		return nil, answer
 	}
-	return t.addLink(conn, theirs), answer
+	l := t.addLink(conn, theirs)
+	l.proof = proved
+	return l, answer
 }
 
 // addLink is called with the mutex held.
@@ -203,6 +217,9 @@ func (t *Transport) refuse(conn net.Conn, err error) {
 func kind(err error) string {
 	var r *Refusal
 	if errors.As(err, &r) {
+		if r.Is(ErrSecret) { // the id is only a claim, and a client draws a new one at each start
+			return fmt.Sprintf(" %d", r.Verdict)
+		}
 		return fmt.Sprintf(" %d %v", r.Verdict, r.Dialler.Node)
 	}
 	return ""

@@ -85,7 +85,8 @@ func (c class) String() string {
 	return fmt.Sprintf("class(%d)", byte(c))
 }
 
-// A hello is what both sides say first. The dialler's verdict is always [Accepted].
+// A hello is what both sides say first. The dialler's verdict is [Challenge] if it has a secret, and
+// otherwise [Accepted].
 type hello struct {
 	Identity
 	version uint16
@@ -195,7 +196,11 @@ const (
 	TooManyConnections
 	TLSMismatch
 	WrongCertificate
-	Waiting // the acceptor belongs to no cluster yet
+	Waiting        // the acceptor belongs to no cluster yet
+	Challenge      // from the dialler: it has a secret; from the acceptor: it asks for the proof
+	SecretRequired // the dialler has no secret
+	WrongSecret
+	NoSecret // the acceptor has no secret; found by the dialler, and never sent
 )
 
 // A Refusal is the error of a handshake that ended with a [Verdict] other than
@@ -232,6 +237,14 @@ func (r *Refusal) Error() string {
 			"or close connections", acceptor)
 	case Waiting:
 		return "the process at this address belongs to no cluster yet: it waits for 'understudy init', or to join one"
+	case SecretRequired:
+		return "the node requires the cluster's secret, and the connecting process has none: " +
+			"give that process --secret-file, or Config.Secret in Go"
+	case WrongSecret:
+		return "the two sides have different secrets: give both the same secret file"
+	case NoSecret:
+		return "the connecting process has a secret, but the node has none: start the node with --secret-file, " +
+			"or use --secret-optional (Config.SecretOptional in Go) until all nodes have the secret"
 	case TLSMismatch:
 		return "one side uses TLS and the other does not: give certificates to both, or to neither"
 	case WrongCertificate:
@@ -287,7 +300,7 @@ func (h hello) valid() bool {
 // dial opens a connection to addr and runs the handshake of mine on it. It returns
 // the answer, which has been judged. It offers the newest version, and falls back to the one that a
 // refusal names. The outcome is not remembered: the next process at addr may be of another release.
-func (v versions) dial(ctx context.Context, addr string, c *tls.Config, l Limits, mine hello, latest Identity) (net.Conn, hello, error) {
+func (v versions) dial(ctx context.Context, addr string, c Credentials, l Limits, mine hello, latest Identity) (net.Conn, hello, error) {
 	mine.version = v.newest
 	conn, theirs, err := dialOnce(ctx, addr, c, l, mine, latest)
 	if r, ok := errors.AsType[*Refusal](err); ok && r.Verdict == WrongVersion && v.has(r.Versions[1]) {
@@ -298,9 +311,8 @@ func (v versions) dial(ctx context.Context, addr string, c *tls.Config, l Limits
 }
 
 // dialOnce is dial in the version of mine.
-func dialOnce(ctx context.Context, addr string, c *tls.Config, l Limits, mine hello, latest Identity) (net.Conn, hello, error) {
-	dialer := net.Dialer{Timeout: l.DialTimeout}
-	conn, err := dialer.DialContext(ctx, "tcp", endpointOf(addr))
+func dialOnce(ctx context.Context, addr string, c Credentials, l Limits, mine hello, latest Identity) (net.Conn, hello, error) {
+	conn, err := dialTCP(ctx, endpointOf(addr), l.DialTimeout)
 	if err != nil {
 		return nil, hello{}, err
 	}
@@ -315,19 +327,31 @@ func dialOnce(ctx context.Context, addr string, c *tls.Config, l Limits, mine he
 }
 
 // clientHandshake is the handshake on the dialling side.
-func clientHandshake(conn net.Conn, addr string, c *tls.Config, l Limits, mine hello, latest Identity) (net.Conn, hello, error) {
+func clientHandshake(conn net.Conn, addr string, c Credentials, l Limits, mine hello, latest Identity) (net.Conn, hello, error) {
 	if err := conn.SetDeadline(time.Now().Add(l.HandshakeTime)); err != nil {
 		return nil, hello{}, err
 	}
 	setKeepAlive(conn)
-	if c != nil {
-		conn = tls.Client(conn, clientConfig(c, conn, addr))
+	if c.TLS != nil {
+		conn = tls.Client(conn, clientConfig(c.TLS, conn, addr))
+	}
+	if c.Secret != nil {
+		mine.verdict = Challenge // an acceptor without a secret ignores this field, in every release
 	}
 	if _, err := conn.Write(mine.append(nil)); err != nil {
 		return nil, hello{}, explain(err)
 	}
 	theirs, err := versions{mine.version, mine.version}.readHello(conn)
-	if err != nil && !errors.Is(err, errVersion) {
+	switch {
+	case errors.Is(err, errVersion):
+		err = nil // judged below
+	case err != nil:
+	case c.Secret != nil && theirs.verdict == Challenge:
+		theirs, err = answerChallenge(conn, c.Secret.current(), mine)
+	case c.RequiresSecret() && theirs.verdict != TLSMismatch && theirs.verdict != WrongVersion:
+		theirs = mine.anonymousAnswer(NoSecret) // nothing in an unproved answer can be trusted
+	}
+	if err != nil {
 		return nil, hello{}, explain(err)
 	}
 	if v := mine.judgeAnswer(theirs, latest); v != Accepted {

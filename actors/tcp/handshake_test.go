@@ -235,7 +235,7 @@ func TestDiallerChecksAnswer(t *testing.T) {
 			conn.Write(test.answer.append(nil))
 		})
 		mine := hello{Identity: Identity{Node: 2, Cluster: 7}, version: Version, class: small, peer: 1}
-		conn, _, err := spoken.dial(t.Context(), addr, nil, quick.withDefaults(), mine, Identity{1, 7, 3, 0})
+		conn, _, err := spoken.dial(t.Context(), addr, Credentials{}, quick.withDefaults(), mine, Identity{1, 7, 3, 0})
 		got := Accepted
 		if refused := (*Refusal)(nil); errors.As(err, &refused) {
 			got = refused.Verdict
@@ -373,7 +373,7 @@ func TestCancelledHandshake(t *testing.T) {
 		cancel()
 	})
 	limits := Limits{HandshakeTime: time.Hour}.withDefaults()
-	_, _, err := spoken.dial(ctx, silent, nil, limits, hello{version: Version, class: probe}, Identity{})
+	_, _, err := spoken.dial(ctx, silent, Credentials{}, limits, hello{version: Version, class: probe}, Identity{})
 	if !errors.Is(err, context.Canceled) {
 		t.Errorf("got %v", err)
 	}

@@ -125,7 +125,7 @@ func (l *lane) connect() error {
 	t.counters.dials.Add(1)
 	l.clearRetry()
 	addr := l.address()
-	conn, theirs, err := t.config.versions.dial(l.dialling, addr, t.config.TLS, t.limits, mine, t.latest(l.node))
+	conn, theirs, err := t.config.versions.dial(l.dialling, addr, t.config.credentials(), t.limits, mine, t.latest(l.node))
 	l.failed.Store(err != nil)
 	if err != nil {
 		t.counters.failedDials.Add(1)

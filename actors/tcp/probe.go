@@ -16,10 +16,10 @@ import (
 // Probe returns which node answers at addr. It opens no lasting connection. The error is a
 // [*Refusal] if the process there has no version in common with this one, or is [Waiting].
 func Probe(ctx context.Context, addr string, c *tls.Config) (Identity, error) {
-	return probeAs(ctx, Identity{}, addr, c)
+	return Credentials{TLS: c}.probe(ctx, Identity{}, addr)
 }
 
-func probeAs(ctx context.Context, id Identity, addr string, c *tls.Config) (Identity, error) {
+func (c Credentials) probe(ctx context.Context, id Identity, addr string) (Identity, error) {
 	conn, theirs, err := spoken.dial(ctx, addr, c, Limits{}.withDefaults(), hello{Identity: id, class: probe}, Identity{})
 	if err != nil {
 		return Identity{}, fmt.Errorf("tcp: probe %s: %w", addr, err)
@@ -46,12 +46,14 @@ func (a Answer) Waiting() (process uint32, ok bool) {
 	return 0, false
 }
 
-// lookupHost is replaced by tests.
-var lookupHost = net.DefaultResolver.LookupHost
+// ProbeAll is [Credentials.ProbeAll] without a secret.
+func ProbeAll(ctx context.Context, addresses []string, c *tls.Config) iter.Seq[Answer] {
+	return Credentials{TLS: c}.ProbeAll(ctx, addresses)
+}
 
 // ProbeAll probes all addresses at once, each record of a name by itself, and yields the answers as
 // they arrive: at least one for each address. To leave the loop ends the remaining probes.
-func ProbeAll(ctx context.Context, addresses []string, c *tls.Config) iter.Seq[Answer] {
+func (c Credentials) ProbeAll(ctx context.Context, addresses []string) iter.Seq[Answer] {
 	return func(yield func(Answer) bool) {
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
@@ -65,7 +67,7 @@ func ProbeAll(ctx context.Context, addresses []string, c *tls.Config) iter.Seq[A
 				}
 				for _, record := range records {
 					probes.Go(func() {
-						id, err := Probe(ctx, record, c)
+						id, err := c.probe(ctx, Identity{}, record)
 						answers <- Answer{record, id, err}
 					})
 				}
@@ -90,8 +92,6 @@ func resolve(ctx context.Context, addr string) ([]string, error) {
 	if err != nil || host == "" || endpointOf(addr) != addr {
 		return []string{addr}, nil // if it is malformed, the dial says how
 	}
-	ctx, cancel := context.WithTimeout(ctx, Limits{}.withDefaults().DialTimeout)
-	defer cancel()
 	ips, err := lookupHost(ctx, host)
 	if len(ips) == 1 {
 		return []string{addr}, nil
@@ -132,10 +132,15 @@ const ReservationTime = time.Minute
 // ErrReserved is wrapped by the error of [Reserve] for a process that another founder was first to reserve.
 var ErrReserved = errors.New("reserved for another new cluster")
 
+// Reserve is [Credentials.Reserve] without a secret.
+func Reserve(ctx context.Context, addr string, c *tls.Config, cluster uint64) error {
+	return Credentials{TLS: c}.Reserve(ctx, addr, cluster)
+}
+
 // Reserve reserves the waiting process at addr for a cluster that is about to be founded. Of two
 // founders that need the same process, only one gets it.
-func Reserve(ctx context.Context, addr string, c *tls.Config, cluster uint64) error {
-	_, err := probeAs(ctx, Identity{Cluster: cluster}, addr, c)
+func (c Credentials) Reserve(ctx context.Context, addr string, cluster uint64) error {
+	_, err := c.probe(ctx, Identity{Cluster: cluster}, addr)
 	r, refused := errors.AsType[*Refusal](err)
 	switch {
 	case err == nil || refused && r.Verdict == WrongCluster:

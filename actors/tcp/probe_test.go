@@ -21,7 +21,7 @@ func TestProbeAll(t *testing.T) {
 		t.Skip("this system has one loopback address:", err)
 	}
 	b := start(t, Config{Node: 2, Listener: second})
-	t.Cleanup(func() { lookupHost = net.DefaultResolver.LookupHost })
+	t.Cleanup(func() { lookupHost = lookupPastSilentServers })
 	lookupHost = func(_ context.Context, host string) ([]string, error) {
 		if host != "nodes.test" {
 			return nil, errors.New("no such host")

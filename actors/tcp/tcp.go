@@ -56,6 +56,11 @@ type Config struct {
 	// Certificates. Without ServerName the host dialled must be in the certificate. One of
 	// [LoadTLS] follows its files.
 	TLS *tls.Config
+	// Secret, unless nil, must be proved by both sides of every connection, with or without TLS.
+	Secret *Secret
+	// SecretOptional also allows connections with processes that have no secret, so that a running
+	// cluster can introduce one. A wrong secret is still refused.
+	SecretOptional bool
 	// Foreign is the answer to a client of another protocol, so that its user learns what this port
 	// is for. If empty, there is no answer.
 	Foreign string
@@ -351,7 +356,7 @@ type Limits struct {
 	BulkQueueBytes int           // waiting for one connection of bulk messages; 64 MiB
 	Handshakes     int           // incoming at one time; 1,024
 	Connections    int           // accepted and open; 16,384
-	DialTimeout    time.Duration // 3 s
+	DialTimeout    time.Duration // after the name is resolved; 3 s
 	HandshakeTime  time.Duration // from connected to welcomed; 5 s
 	WriteTime      time.Duration // for the other side to take one write; 10 s
 	BackoffMin     time.Duration // between two dials; 50 ms

@@ -1,13 +1,13 @@
 package admin
 
 import (
+	"cmp"
 	"fmt"
 	"log/slog"
 	"net"
 	"net/http"
 	"net/http/pprof"
 	"net/netip"
-	"sync"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -15,11 +15,25 @@ import (
 )
 
 const (
-	// MaxConnections is how many a [Server] has at a time. Others wait.
+	// MaxConnections is how many connections a [Server] keeps by default.
 	MaxConnections = 16
 	// livenessTimeout is how long ago the last answer of a node may be that counts as alive.
 	livenessTimeout = 30 * time.Second
 )
+
+// A Config describes a [Server].
+type Config struct {
+	// Monitor is nil for a process that belongs to no cluster yet. Such a process is alive but not ready,
+	// and has neither metrics nor profiles.
+	Monitor *Monitor
+	Metrics *prometheus.Registry
+	// Password, unless nil, protects profiles. It checks the password of HTTP basic authentication.
+	Password func(password []byte) bool
+	// Connections is how many connections are kept, [MaxConnections] if zero. Each further connection
+	// replaces the connection that was used least recently.
+	Connections int
+	Log         *slog.Logger
+}
 
 // A Server answers load balancers, Kubernetes, Prometheus and the like by HTTP.
 type Server struct {
@@ -27,18 +41,25 @@ type Server struct {
 	ended chan struct{}
 }
 
-// Serve answers the clients that connect to l until [Server.Close].
+// Serve is [Config.Serve] with the default number of connections and without a password.
 func Serve(l net.Listener, m *Monitor, metrics *prometheus.Registry, log *slog.Logger) *Server {
+	return Config{Monitor: m, Metrics: metrics, Log: log}.Serve(l)
+}
+
+// Serve answers the clients that connect to l until [Server.Close].
+func (c Config) Serve(l net.Listener) *Server {
 	s := &Server{ended: make(chan struct{}), http: http.Server{
-		Handler:           handler(m, metrics),
-		ReadHeaderTimeout: 5 * time.Second,
-		IdleTimeout:       time.Minute,
-		MaxHeaderBytes:    16 << 10,
-		ErrorLog:          slog.NewLogLogger(log.Handler(), slog.LevelDebug), // about clients that are broken
+		Handler:        c.handler(),
+		ReadTimeout:    5 * time.Second,
+		WriteTimeout:   time.Minute, // a profile adds its own duration
+		IdleTimeout:    time.Minute,
+		MaxHeaderBytes: 16 << 10,
+		ConnState:      newConnectionPool(cmp.Or(c.Connections, MaxConnections)).track,
+		ErrorLog:       slog.NewLogLogger(c.Log.Handler(), slog.LevelDebug), // about clients that are broken
 	}}
 	go func() {
 		defer close(s.ended)
-		_ = s.http.Serve(limitConnections(l, MaxConnections)) // it was closed
+		_ = s.http.Serve(l) // it was closed
 	}()
 	return s
 }
@@ -49,8 +70,15 @@ func (s *Server) Close() {
 	<-s.ended
 }
 
-func handler(m *Monitor, metrics *prometheus.Registry) http.Handler {
-	mux := http.NewServeMux()
+func (c Config) handler() http.Handler {
+	mux, m, metrics := http.NewServeMux(), c.Monitor, c.Metrics
+	if m == nil {
+		mux.HandleFunc("GET /livez", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ok") })
+		mux.HandleFunc("/", func(w http.ResponseWriter, _ *http.Request) {
+			http.Error(w, "not ready: this process belongs to no cluster yet", http.StatusServiceUnavailable)
+		})
+		return mux
+	}
 	mux.HandleFunc("GET /{$}", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, index) })
 	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, r *http.Request) { writeReadiness(w, r, m.State()) })
 	mux.HandleFunc("GET /livez", func(w http.ResponseWriter, _ *http.Request) {
@@ -64,7 +92,7 @@ func handler(m *Monitor, metrics *prometheus.Registry) http.Handler {
 	for path, h := range map[string]http.HandlerFunc{ // any order: each has its own path
 		"": pprof.Index, "cmdline": pprof.Cmdline, "profile": pprof.Profile, "symbol": pprof.Symbol, "trace": pprof.Trace,
 	} {
-		mux.HandleFunc("GET /debug/pprof/"+path, loopbackOnly(h))
+		mux.HandleFunc("GET /debug/pprof/"+path, loopbackOnly(c.withPassword(h)))
 	}
 	return mux
 }
@@ -107,46 +135,13 @@ func loopbackOnly(h http.HandlerFunc) http.HandlerFunc {
 	}
 }
 
-// limitConnections admits n connections at a time to a listener.
-func limitConnections(l net.Listener, n int) net.Listener {
-	return &limitedListener{Listener: l, slots: make(chan struct{}, n), closed: make(chan struct{})}
-}
-
-type limitedListener struct {
-	net.Listener
-	slots  chan struct{} // taken
-	once   sync.Once
-	closed chan struct{}
-}
-
-// Accept implements net.Listener.
-func (l *limitedListener) Accept() (net.Conn, error) {
-	select {
-	case l.slots <- struct{}{}:
-	case <-l.closed:
-		return nil, net.ErrClosed
+func (c Config) withPassword(h http.HandlerFunc) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		if _, password, _ := r.BasicAuth(); c.Password != nil && !c.Password([]byte(password)) {
+			w.Header().Set("WWW-Authenticate", `Basic realm="understudy", charset="UTF-8"`)
+			http.Error(w, "profiles require the cluster's secret: send it as the password, with any user name", http.StatusUnauthorized)
+			return
+		}
+		h(w, r)
 	}
-	c, err := l.Listener.Accept()
-	if err != nil {
-		<-l.slots
-		return nil, err
-	}
-	return &limitedConn{Conn: c, release: sync.OnceFunc(func() { <-l.slots })}, nil
-}
-
-// Close implements net.Listener.
-func (l *limitedListener) Close() error {
-	l.once.Do(func() { close(l.closed) })
-	return l.Listener.Close()
-}
-
-type limitedConn struct {
-	net.Conn
-	release func()
-}
-
-// Close implements net.Conn.
-func (g *limitedConn) Close() error {
-	defer g.release()
-	return g.Conn.Close()
 }

@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"os"
 	"strings"
 	"testing"
 	"time"
@@ -89,31 +90,39 @@ func TestAnswersByHTTP(t *testing.T) {
 	}
 }
 
-// Idle connections must not take the file descriptors of the node.
-func TestConnectionsAreFew(t *testing.T) {
-	url, _ := serve(t, sound())
-	var idle []net.Conn
-	for range admin.MaxConnections {
-		c, err := net.Dial("tcp", strings.TrimPrefix(url, "http://"))
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer c.Close()
-		idle = append(idle, c)
-	}
-	answered := make(chan int)
-	go func() {
-		status, _ := ask(t, "GET", url+"/livez")
-		answered <- status
-	}()
-	select {
-	case <-answered:
-		t.Error("one more is answered")
-	case <-time.After(50 * time.Millisecond):
-	}
-	idle[0].Close()
-	if status := <-answered; status != 200 {
-		t.Errorf("then it is answered %d", status)
+// Stalled clients of any kind and number neither delay a probe nor use up the node's file descriptors.
+func TestStalledClientsDoNotDelayProbes(t *testing.T) {
+	for name, sent := range map[string]string{
+		"silent":         "",
+		"keep-alive":     "GET /livez HTTP/1.1\r\nHost: x\r\n\r\n",
+		"partial header": "GET /livez HTTP/1.1\r\nHo",
+		"missing body":   "GET /livez HTTP/1.1\r\nHost: x\r\nContent-Length: 9\r\n\r\n",
+		"long response":  "GET /debug/pprof/goroutine?seconds=600 HTTP/1.1\r\nHost: x\r\n\r\n",
+	} {
+		t.Run(name, func(t *testing.T) {
+			url, _ := serve(t, sound())
+			var stalled []net.Conn
+			for range 5 * admin.MaxConnections {
+				c, err := net.Dial("tcp", strings.TrimPrefix(url, "http://"))
+				if err != nil {
+					t.Fatal(err)
+				}
+				defer c.Close()
+				io.WriteString(c, sent) // the server may have closed it already
+				stalled = append(stalled, c)
+			}
+			const patience = 4 * time.Second // less than any timeout of the server
+			for _, path := range []string{"/livez", "/readyz", "/metrics"} {
+				r, err := (&http.Client{Timeout: patience}).Get(url + path)
+				if err != nil || r.Body.Close() != nil || r.StatusCode != http.StatusOK {
+					t.Fatalf("%s: %v, %v", path, r, err)
+				}
+			}
+			stalled[0].SetReadDeadline(time.Now().Add(patience))
+			if _, err := io.Copy(io.Discard, stalled[0]); os.IsTimeout(err) {
+				t.Error("the oldest connection is still open")
+			}
+		})
 	}
 }
 

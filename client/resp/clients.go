@@ -18,7 +18,7 @@ func reset(r *request) {
 	c.options = clientOptions{}
 	c.setInfo(func(a *connInfo) { a.name, a.resp3 = "", false })
 	r.out.RESP3 = false
-	if c.server.config.Password != nil {
+	if c.server.needsLogin() {
 		c.requireLogin()
 	}
 	r.out.Status("RESET")

@@ -58,10 +58,13 @@ type tlsConn interface {
 	HandshakeContext(context.Context) error
 }
 
+// needsLogin reports whether clients must give the password before they send commands.
+func (s *Server) needsLogin() bool { return s.config.Password != nil && !s.config.PasswordOptional }
+
 // startLogin is called when a connection begins. It finishes the handshake of one with TLS.
 func (c *conn) startLogin() error {
 	socket, encrypted := c.socket.(tlsConn)
-	if c.server.config.Password != nil || encrypted {
+	if c.server.needsLogin() || encrypted {
 		c.requireLogin()
 	}
 	if !encrypted {
@@ -72,7 +75,7 @@ func (c *conn) startLogin() error {
 	if err := socket.HandshakeContext(ctx); err != nil {
 		return err
 	}
-	if c.server.config.Password == nil {
+	if !c.server.needsLogin() {
 		c.finishLogin()
 	}
 	return nil
@@ -223,7 +226,7 @@ func aclList(r *request) {
 }
 
 func (s *Server) userFlags() []string {
-	if s.config.Password == nil {
+	if !s.needsLogin() {
 		return []string{"on", "nopass"}
 	}
 	return []string{"on"}

@@ -108,6 +108,8 @@ type Config struct {
 	// nil there is none. It is called for each login, by many connections at once, and
 	// compares in constant time.
 	Password func(password []byte) bool
+	// PasswordOptional lets clients work without logging in. A wrong password is still refused.
+	PasswordOptional bool
 	// LoginTimeout closes a connection that needs longer to log in, or for its TLS
 	// handshake: 10 seconds by default.
 	LoginTimeout time.Duration

@@ -233,7 +233,9 @@ func (p *localCluster) startWith(i int, member ...string) error {
 		cmd.Stdout = p.output
 	}
 	cmd.Stderr = p.errors
-	cmd.Env = slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "UNDERSTUDY_PASSWORD_FILE=") })
+	cmd.Env = slices.DeleteFunc(os.Environ(), func(v string) bool {
+		return strings.HasPrefix(v, "UNDERSTUDY_PASSWORD") || strings.HasPrefix(v, "UNDERSTUDY_SECRET")
+	})
 	cmd.Env = append(cmd.Env, "UNDERSTUDY_HTTP="+noHTTP) // no flag, which the first release would refuse
 	if err := cmd.Start(); err != nil {
 		return err

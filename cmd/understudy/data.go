@@ -20,6 +20,7 @@ type clientFlags struct {
 	addresses []string
 	timeout   time.Duration
 	tls       tlsFlags
+	secret    secretFlags
 }
 
 func (f *clientFlags) add(flags *pflag.FlagSet) {
@@ -27,6 +28,7 @@ func (f *clientFlags) add(flags *pflag.FlagSet) {
 	flags.Var(&list{items: &f.addresses}, "addr", "addresses of one or more nodes, host:port")
 	flags.DurationVar(&f.timeout, "timeout", 5*time.Second, "how long to try")
 	f.tls.add(flags, "of this client")
+	f.secret.add(flags)
 }
 
 func (f *clientFlags) validate() error {
@@ -48,13 +50,18 @@ func (f *clientFlags) with(ctx context.Context, errs io.Writer, do func(context.
 	if err != nil {
 		return err
 	}
-	secured, err := f.tls.load("", log)
+	secured, err := clientCredentials(f.secret, f.tls, log)
 	if err != nil {
 		return usage(err)
 	}
 	ctx, cancel := context.WithTimeout(ctx, f.timeout)
 	defer cancel()
-	c, err := client.New(ctx, client.Config{Addresses: f.addresses, TLS: secured, Timeout: f.timeout, Log: log})
+	config := clientConfig(secured, log, f.addresses...)
+	config.Timeout = f.timeout
+	c, err := client.New(ctx, config)
+	if errors.Is(err, client.ErrSecret) {
+		return &exitError{code: exitFailure, cause: err} // final, even for subcommands that wait
+	}
 	if err != nil {
 		return err
 	}

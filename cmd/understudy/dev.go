@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"net"
 	"strconv"
 	"strings"
@@ -30,6 +31,7 @@ type devFlags struct {
 	http        httpFlags
 	settings    settings
 	tls         nodeTLSFlags
+	secret      secretFlags
 	log         logFlags
 }
 
@@ -69,6 +71,7 @@ which must name 127.0.0.1.`,
 	addShapeFlags(flags, &f.partitions, &f.replication)
 	f.settings.add(flags)
 	f.tls.add(flags)
+	f.secret.add(flags)
 	f.log.add(flags, "error") // its nodes come up one by one, and warn of each other until they have
 	return cmd
 }
@@ -111,14 +114,18 @@ func dev(ctx context.Context, f devFlags, out, errs io.Writer) (err error) {
 	if err := f.http.checkDistinct(s.members, f.nodes); err != nil {
 		return usage(err)
 	}
-	secured, err := f.tls.load(s.members[0].Address, log)
+	warnings := log
+	if !log.Enabled(ctx, slog.LevelWarn) { // the default level of dev would hide mistakes in security settings
+		warnings, _ = logFlags{level: "warn", format: f.log.format}.logger(errs)
+	}
+	secured, err := loadSecurity(f.secret, f.settings.password, f.tls, s.members[0].Address, warnings)
 	if err != nil {
 		return usage(err)
 	}
+	serverConfig{listen: s.members[0].Address, redis: s.members[0].Redis, security: secured, log: warnings}.warnIfOpen()
 	tuneCollector(log)
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
-	go secured.watch(ctx)
 	var running sync.WaitGroup
 	unstopped := make([]error, f.nodes)
 	defer func() {
@@ -179,5 +186,6 @@ func printDev(out io.Writer, f devFlags, s shape, health []string) {
 		fmt.Fprintf(out, "\nhealth and metrics: %s\n", strings.Join(health, " "))
 	}
 	f.tls.explain(out)
+	f.secret.explain(out)
 	fmt.Fprintf(out, "\nCtrl-C ends it; the same command finds the data again.\n")
 }

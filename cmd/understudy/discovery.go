@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"context"
-	"crypto/tls"
 	"log/slog"
 	"maps"
 	"math/rand/v2"
@@ -179,7 +178,7 @@ func (d *discovery) search(ctx context.Context, missing []ring.NodeID) {
 	var exchanges sync.WaitGroup
 	defer exchanges.Wait()
 	asked, askedOther := map[ring.NodeID]bool{c.self.ID: true}, len(missing) == 0
-	for a := range tcp.ProbeAll(ctx, d.candidates(missing), c.security.peers) {
+	for a := range c.security.peers.ProbeAll(ctx, d.candidates(missing)) {
 		id := ring.NodeID(a.Node)
 		wanted := slices.Contains(missing, id)
 		if a.Err != nil || !d.accept(a, wanted && !asked[id]) || asked[id] || !wanted && askedOther {
@@ -269,14 +268,14 @@ func (d *discovery) Receive(ctx actors.Context, from actors.Ref, m actors.Messag
 
 // exchangeAddresses tells a node the address of self, and returns its map. If self is a member, that
 // has the addresses which the node dials.
-func exchangeAddresses(ctx context.Context, with tcp.Answer, secured *tls.Config, self ring.Member) (ring.Map, error) {
+func exchangeAddresses(ctx context.Context, with tcp.Answer, secured tcp.Credentials, self ring.Member) (ring.Map, error) {
 	ctx, cancel := context.WithTimeout(ctx, seedTimeout)
 	defer cancel()
 	answers := make(chan actors.Message, 1)
 	from := actors.Ref{Node: actors.ClientBit | actors.NodeID(rand.Uint64()), Name: discoveryName}
 	transport, err := tcp.New(tcp.Config{
 		Node: from.Node, Cluster: with.Cluster, Peers: map[actors.NodeID]string{with.Node: with.Address},
-		Codec: wire.Codec{}, TLS: secured, Log: slog.New(slog.DiscardHandler),
+		Codec: wire.Codec{}, TLS: secured.TLS, Secret: secured.Secret, SecretOptional: secured.SecretOptional, Log: slog.New(slog.DiscardHandler),
 		Deliver: func(_, _ actors.Ref, m actors.Message) {
 			select {
 			case answers <- m:

@@ -12,7 +12,6 @@ import (
 
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/actors/disk"
-	"github.com/understudy-kv/understudy/actors/tcp"
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/node"
 	"github.com/understudy-kv/understudy/ring"
@@ -188,6 +187,9 @@ func (c *serverConfig) completeAddresses(known ring.Member) error {
 	if canonical(self.Address) == canonical(self.Redis) {
 		return usage(fmt.Errorf("%s is the address for nodes and for Redis clients: give --advertise and --advertise-redis two ports", self.Redis))
 	}
+	if err := c.security.loadCertificate(self.Address, c.log); err != nil { // the host is certain only now
+		return usage(err)
+	}
 	c.listen, c.redis = cmp.Or(c.listen, listenAt(self.Address)), cmp.Or(c.redis, listenAt(self.Redis))
 	c.http = c.http.of(append(c.startMap().Members, *self), 0)
 	return usage(c.http.checkDistinct([]ring.Member{*self, {ID: self.ID, Address: c.listen, Redis: c.redis}}, 1))
@@ -265,7 +267,7 @@ func (c serverConfig) mapOfOthers(ctx context.Context) ring.Map {
 		m, _ := c.stored.Member(id)
 		addresses = append(addresses, cmp.Or(c.listed(id).Address, m.Address))
 	}
-	for a := range tcp.ProbeAll(ctx, addresses, c.security.peers) {
+	for a := range c.security.peers.ProbeAll(ctx, addresses) {
 		if a.Cluster == c.network() {
 			m, _ := exchangeAddresses(ctx, a, c.security.peers, ring.Member{})
 			return m

@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -33,6 +32,7 @@ type initFlags struct {
 	expect     int
 	timeout    time.Duration
 	tls        tlsFlags
+	secret     secretFlags
 }
 
 func newInit() *cobra.Command {
@@ -66,6 +66,7 @@ refused. Expect all machines: one that does not answer may hold the data of a cl
 	flags.IntVar(&f.expect, "expect", 0, "how many waiting serve processes must answer at the addresses of --join")
 	flags.DurationVar(&f.timeout, "timeout", 30*time.Second, "how long to wait for these processes")
 	f.tls.add(flags, "to ask them")
+	f.secret.add(flags)
 	return cmd
 }
 
@@ -93,8 +94,8 @@ func (f initFlags) validate(expects bool) error {
 func (f initFlags) found(ctx context.Context, out io.Writer) error {
 	f.self.ID = 1
 	m, err := directory.FirstMap(max(rand.Uint64(), 1), f.cluster, []ring.Member{f.self}, f.partitions, f.settings)
-	secured, noTLS := f.tls.load("", nil)
-	if err := cmp.Or(err, noTLS); err != nil {
+	secured, unusable := clientCredentials(f.secret, f.tls, nil)
+	if err := cmp.Or(err, unusable); err != nil {
 		return usage(err)
 	}
 	if id, err := disk.Peek(f.data); err == nil {
@@ -122,13 +123,13 @@ func (f initFlags) found(ctx context.Context, out io.Writer) error {
 
 // reserveSeeds reserves all waiting processes for the new cluster. Each init takes them in the same
 // order, so that one of two rivals gets all, and not each a part.
-func (f initFlags) reserveSeeds(ctx context.Context, secured *tls.Config, cluster uint64) error {
+func (f initFlags) reserveSeeds(ctx context.Context, secured tcp.Credentials, cluster uint64) error {
 	waiting, err := f.awaitSeeds(ctx, secured)
 	if err != nil {
 		return err
 	}
 	for _, process := range slices.Sorted(maps.Keys(waiting)) {
-		if err := tcp.Reserve(ctx, waiting[process], secured, cluster); errors.Is(err, tcp.ErrReserved) {
+		if err := secured.Reserve(ctx, waiting[process], cluster); errors.Is(err, tcp.ErrReserved) {
 			return fmt.Errorf("another init came first: %w. Only if that one has failed, try again in %v", err, tcp.ReservationTime)
 		} else if err != nil {
 			return err
@@ -138,7 +139,7 @@ func (f initFlags) reserveSeeds(ctx context.Context, secured *tls.Config, cluste
 }
 
 // awaitSeeds returns the waiting processes once there are as many as expected.
-func (f initFlags) awaitSeeds(ctx context.Context, secured *tls.Config) (map[uint32]string, error) {
+func (f initFlags) awaitSeeds(ctx context.Context, secured tcp.Credentials) (map[uint32]string, error) {
 	for end := time.Now().Add(f.timeout); ; sleep(ctx, seedPause) {
 		found := probeSeeds(ctx, f.seeds, secured)
 		refusing := slices.IndexFunc(found.failed, func(a tcp.Answer) bool { return errors.As(a.Err, new(*tcp.Refusal)) })

@@ -3,13 +3,11 @@ package main
 import (
 	"cmp"
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
 	"log/slog"
 	"math/rand/v2"
-	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -18,6 +16,7 @@ import (
 	"github.com/understudy-kv/understudy/actors/disk"
 	"github.com/understudy-kv/understudy/actors/tcp"
 	"github.com/understudy-kv/understudy/client"
+	"github.com/understudy-kv/understudy/client/admin"
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/node"
 	"github.com/understudy-kv/understudy/ring"
@@ -79,23 +78,20 @@ func answerAsWaiting(c serverConfig) (stop func(), err error) {
 		return nil, err
 	}
 	ports.redis.Close()
-	transport, err := tcp.NewWaiting(tcp.Config{Listener: ports.peers, TLS: c.security.peers, Foreign: strayRedis, Log: c.log})
+	transport, err := tcp.NewWaiting(c.transportConfig(tcp.Config{Listener: ports.peers}))
 	if err != nil {
 		ports.close()
 		return nil, err
 	}
-	mux := http.NewServeMux()
-	mux.HandleFunc("GET /livez", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ok") })
-	mux.HandleFunc("/", func(w http.ResponseWriter, _ *http.Request) {
-		http.Error(w, "not ready: this process belongs to no cluster yet", http.StatusServiceUnavailable)
-	})
-	health := &http.Server{Handler: mux, ReadTimeout: seedTimeout}
+	var health *admin.Server
 	if ports.health != nil {
-		go health.Serve(ports.health)
+		health = admin.Config{Log: c.log}.Serve(ports.health)
 	}
 	return func() {
 		transport.Close()
-		health.Close()
+		if health != nil {
+			health.Close()
+		}
 		ports.close()
 	}, nil
 }
@@ -105,7 +101,7 @@ func answerAsWaiting(c serverConfig) (stop func(), err error) {
 func (c *serverConfig) join(ctx context.Context, out io.Writer) error {
 	found := probeSeeds(ctx, c.seeds, c.security.peers)
 	if len(found.nodes) == 0 {
-		return notYet{fmt.Errorf("no node of a cluster answers: %v", found)}
+		return cmp.Or[error](secretMismatch(found), notYet{fmt.Errorf("no node of a cluster answers: %v", found)})
 	}
 	seed := found.nodes[rand.N(len(found.nodes))]
 	if i := slices.IndexFunc(found.nodes, func(a tcp.Answer) bool { return a.Cluster != seed.Cluster }); i >= 0 {
@@ -114,7 +110,7 @@ func (c *serverConfig) join(ctx context.Context, out io.Writer) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, seedTimeout)
 	defer cancel()
-	cluster, err := client.New(ctx, client.Config{Addresses: []string{seed.Address}, TLS: c.security.peers, Log: slog.New(slog.DiscardHandler)})
+	cluster, err := client.New(ctx, clientConfig(c.security.peers, slog.New(slog.DiscardHandler), seed.Address))
 	if err != nil {
 		return notYet{err}
 	}
@@ -167,11 +163,11 @@ type probeResults struct {
 	failed  []tcp.Answer
 }
 
-func probeSeeds(ctx context.Context, seeds []string, secured *tls.Config) probeResults {
+func probeSeeds(ctx context.Context, seeds []string, secured tcp.Credentials) probeResults {
 	ctx, cancel := context.WithTimeout(ctx, seedTimeout)
 	defer cancel()
 	found := probeResults{waiting: map[uint32]string{}}
-	for a := range tcp.ProbeAll(ctx, seeds, secured) {
+	for a := range secured.ProbeAll(ctx, seeds) {
 		switch process, waits := a.Waiting(); {
 		case waits:
 			found.waiting[process] = a.Address

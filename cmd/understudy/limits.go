@@ -6,6 +6,7 @@ import (
 	"syscall"
 
 	"github.com/understudy-kv/understudy/actors/tcp"
+	"github.com/understudy-kv/understudy/client/admin"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -14,6 +15,7 @@ import (
 type descriptors struct {
 	limit int // of the node, all together
 	redis int // Redis clients
+	http  int // clients of probes and metrics
 	peers tcp.Limits
 }
 
@@ -49,8 +51,9 @@ func (s shape) descriptors(limit int) descriptors {
 	return descriptors{
 		limit: limit,
 		redis: min(maxRedisClients, free-free/8-free/4),
+		http:  admin.MaxConnections + min(1<<10, free/16),
 		peers: tcp.Limits{
-			Handshakes:  min(1<<10, max(free/8, 2)),
+			Handshakes:  min(1<<10, max(free/16, 2)),
 			Connections: min(16<<10, free/4) + linksOfPeer/2*len(s.members),
 		},
 	}

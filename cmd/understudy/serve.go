@@ -30,6 +30,7 @@ type serveFlags struct {
 	http        httpFlags
 	settings    settings
 	tls         nodeTLSFlags
+	secret      secretFlags
 	log         logFlags
 	given       func(flag string) bool
 }
@@ -51,6 +52,10 @@ Nodes can also found a cluster together, without init. Each is given the same --
 --members, --partitions, --replication-factor and --election-timeout, and its own --node.
 A member is ID=ADDRESS/REDIS: its number, host:port for nodes and Go clients, and
 host:port for Redis clients. Members are separated by commas.
+
+With --secret-file, nodes, Go clients and subcommands must prove that they have the same
+secret, and Redis clients give it as their password. Create it with 'openssl rand -hex 32'.
+Changes to the file take effect without a restart. The secret does not encrypt anything.
 
 With --tls-cert, --tls-key and --tls-ca all connections use TLS. The certificate of a node
 names the host that it advertises, and any by which --join finds it. Nodes and Go clients
@@ -89,6 +94,7 @@ does a closed output.`,
 	addShapeFlags(flags, &f.partitions, &f.replication)
 	f.settings.add(flags)
 	f.tls.add(flags)
+	f.secret.add(flags)
 	f.log.add(flags, "info")
 	return cmd
 }
@@ -224,14 +230,13 @@ func serve(ctx context.Context, f serveFlags, out, errs io.Writer) (err error) {
 		return usage(err)
 	}
 	slog.SetDefault(c.log) // for packages that are not given one
-	if c.security, err = f.tls.load(c.self.Address, c.log); err != nil {
+	if c.security, err = loadSecurity(f.secret, f.settings.password, f.tls, c.self.Address, c.log); err != nil {
 		return usage(err)
 	}
 	tuneCollector(c.log)
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
 	c.failed = fail
-	go c.security.watch(ctx)
 	var s *server
 	if len(c.members) == 0 {
 		err = awaitIdentity(ctx, c, out)
@@ -256,6 +261,7 @@ func serve(ctx context.Context, f serveFlags, out, errs io.Writer) (err error) {
 	}
 	c.warnOfMembers()
 	c.warnIfOpen()
+	c.warnOfRedisHost()
 	<-ctx.Done()
 	err = ended(ctx)
 	if err == nil {

@@ -80,10 +80,6 @@ func startServer(ctx context.Context, c serverConfig) (_ *server, err error) {
 		return nil, err
 	}
 	files.warn(c.log)
-	password, err := c.settings.password.judge(c.log)
-	if err != nil {
-		return nil, usage(err)
-	}
 	ports, err := c.openPorts()
 	if err != nil {
 		return nil, err
@@ -107,14 +103,16 @@ func startServer(ctx context.Context, c serverConfig) (_ *server, err error) {
 	})
 	s.wait.Go(func() { s.discovery.watch(ctx, s.monitor) })
 	s.wait.Go(func() { s.discovery.announce(ctx, s.client, s.monitor) })
+	go c.security.watch(ctx)
+	password, optional := c.security.redisLogin()
 	durations := admin.NewTimedStore(s.client)
 	s.redis = resp.New(resp.Config{
 		Store: durations, Self: c.self.ID, Version: version(), Log: c.log, MaxConnections: files.redis,
-		Password: password, MaxMemory: int64(c.settings.maxMemory),
+		Password: password, PasswordOptional: optional, MaxMemory: int64(c.settings.maxMemory),
 		DataBytes: func() uint64 { return s.monitor.State().DataBytes() },
 		Loading:   func() bool { return s.monitor.State().Loading() },
 	})
-	s.serveHTTP(c, ports.health, durations)
+	s.serveHTTP(c, ports.health, files.http, durations)
 	s.wait.Go(func() {
 		if err := s.redis.Serve(c.security.listener(ports.redis, c.log)); err != nil && !errors.Is(err, net.ErrClosed) {
 			c.failed(fmt.Errorf("serving Redis clients: %w", err))
@@ -170,6 +168,7 @@ func (s *server) assemble(c serverConfig, peers net.Listener, limits tcp.Limits)
 		return err
 	}
 	config := c.settings.apply(node.Default(c.startMap()))
+	config.PeerPortOpen, config.RedisPortOpen = c.security.openPorts()
 	config.OnMap = s.discovery.setMap
 	if c.dev { // another dev cluster, which has the same id, may be at the ports that this one had before
 		config.MapForClients = func(m ring.Map) ring.Map { return withAddresses(m, c.listed) }
@@ -183,13 +182,20 @@ func (s *server) assemble(c serverConfig, peers net.Listener, limits tcp.Limits)
 const strayRedis = "-ERR this port is for nodes and Go clients: Redis clients have another, " +
 	"such as 7000 where this one is 7100\r\n"
 
+// transportConfig adds the settings that the peer port has both before and after the process joins.
+func (c serverConfig) transportConfig(t tcp.Config) tcp.Config {
+	t.TLS, t.Secret, t.SecretOptional = c.security.peers.TLS, c.security.peers.Secret, c.security.peers.SecretOptional
+	t.Foreign, t.Log = strayRedis, c.log
+	return t
+}
+
 // connect gives the engine its network.
 func (s *server) connect(c serverConfig, peers net.Listener, limits tcp.Limits) (err error) {
 	addresses := map[actors.NodeID]string{} // at once, since certificates are checked against them
 	for _, m := range withAddresses(c.stored, c.listed).Members {
 		addresses[actors.NodeID(m.ID)] = m.Address
 	}
-	s.transport, err = tcp.New(tcp.Config{
+	s.transport, err = tcp.New(c.transportConfig(tcp.Config{
 		Node:        actors.NodeID(c.self.ID),
 		Cluster:     c.network(),
 		Incarnation: s.store.Incarnation(),
@@ -200,13 +206,10 @@ func (s *server) connect(c serverConfig, peers net.Listener, limits tcp.Limits) 
 		Codec:       node.Codec{},
 		Deliver:     s.engine.Deliver,
 		Visit:       s.engine.Visit,
-		TLS:         c.security.peers,
-		Foreign:     strayRedis,
-		Log:         c.log,
 		OnRefused: func(id actors.NodeID) {
 			s.engine.Send(actors.Ref{Node: actors.NodeID(c.self.ID), Name: wire.Name}, peer.NodeEnded{Node: id})
 		},
-	})
+	}))
 	if err == nil {
 		s.engine.SetTransport(s.transport)
 		s.discovery = newDiscovery(c, s.transport)
@@ -343,15 +346,16 @@ func (f httpFlags) listen(log *slog.Logger) (net.Listener, error) {
 }
 
 // serveHTTP lets the node say by HTTP how it is.
-func (s *server) serveHTTP(c serverConfig, l net.Listener, durations *admin.TimedStore) {
+func (s *server) serveHTTP(c serverConfig, l net.Listener, connections int, durations *admin.TimedStore) {
 	if l == nil {
 		return
 	}
 	metrics := admin.Metrics(admin.Sources{
 		Version: version(), Directory: c.dir, Monitor: s.monitor, Redis: s.redis.Stats, Peers: s.transport.Stats, Syncs: s.syncs, Commands: durations,
-		Certificate: c.security.cert, Expiry: c.security.expiry(),
+		Certificate: c.security.files.cert, Expiry: c.security.expiry(),
 	})
-	s.http, s.health = admin.Serve(l, s.monitor, metrics, c.log), "http://"+l.Addr().String()
+	s.http = admin.Config{Monitor: s.monitor, Metrics: metrics, Password: c.security.profileLogin(), Connections: connections, Log: c.log}.Serve(l)
+	s.health = "http://" + l.Addr().String()
 }
 
 // drain ends the service in order. First the node hands over what it leads while it still

@@ -68,7 +68,7 @@ func (s *settings) add(flags *pflag.FlagSet) {
 		"MiB that the journal grows before what is of no use in it goes; bounds the time of a start")
 	flags.Var(&s.maxMemory, "max-memory", "limit for the keys and values of this node, such as 4GiB; beyond it its partitions "+
 		"refuse writes that need more.\nChoose at most half of the memory that the process may have; 0: no limit")
-	flags.Var(&s.password, "password-file", "file with the password that Redis clients have to give; read again when it changes")
+	flags.Var(&s.password, "password-file", "file with the password for Redis clients, used instead of the secret; alone, it protects only the Redis port")
 }
 
 // electionGiven reports whether the election timeout counts even if the cluster map has another.
@@ -80,7 +80,6 @@ const maxSizeMiB = 1 << 20
 func (s settings) validate() error {
 	return errors.Join(
 		s.validateTimes(),
-		s.password.validate(),
 		inRange("snapshot-every", s.snapshots, 1),
 		inRange("snapshot-rate", s.rate, 0),
 		inRange("journal-generation", s.generation, 1),

@@ -94,6 +94,8 @@ type nodeStatus struct {
 	Address string `json:"address"`
 	Redis   string `json:"redis"`
 	State   string `json:"state"` // up, leaving, recovering, waiting, or no answer
+	// OpenPorts accept clients without any credentials: peer, redis, or both.
+	OpenPorts []string `json:"openPorts,omitempty"`
 	// Damaged says that the journal had lost something when the node started.
 	Damaged bool `json:"damaged,omitempty"`
 	// Stuck says that the disk of the node does not answer.
@@ -184,6 +186,7 @@ func (v clusterView) nodeStatus(m ring.Member) nodeStatus {
 		n.DeadIn = seconds(math.Ceil((v.Settings.Grace - m.Downtime).Seconds()))
 	}
 	answer, answered := v.answers[m.ID]
+	n.OpenPorts = openPortsOf(answer)
 	switch {
 	case !answered:
 		n.State = noAnswer
@@ -371,6 +374,7 @@ func (s clusterStatus) print(out io.Writer, replicas bool) error {
 	if len(s.Level.Older) > 0 && len(s.Level.Silent) == 0 {
 		fmt.Fprintf(out, "NOTE  %v\n\n", s.Level)
 	}
+	printOpenPorts(out, s.Nodes)
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	fmt.Fprintf(w, "NODE\tADDRESS\tREDIS\tSTATE\n")
 	for _, n := range s.Nodes {

@@ -1,22 +1,16 @@
 package main
 
 import (
-	"bytes"
 	"cmp"
 	"context"
-	"crypto/sha256"
-	"crypto/subtle"
 	"crypto/tls"
 	"crypto/x509"
-	"errors"
 	"fmt"
 	"io"
 	"log/slog"
 	"net"
-	"net/netip"
 	"os"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/spf13/pflag"
@@ -30,9 +24,9 @@ type tlsFlags struct {
 }
 
 func (f *tlsFlags) add(flags *pflag.FlagSet, whose string) {
-	flags.StringVar(&f.cert, "tls-cert", "", "use TLS, with this certificate "+whose+", a PEM file")
-	flags.StringVar(&f.key, "tls-key", "", "the private key of --tls-cert, a PEM file")
-	flags.StringVar(&f.ca, "tls-ca", "", "the authorities whose certificates are accepted, a PEM file")
+	flags.Var((*securityPath)(&f.cert), "tls-cert", "use TLS, with this certificate "+whose+", a PEM file")
+	flags.Var((*securityPath)(&f.key), "tls-key", "the private key of --tls-cert, a PEM file")
+	flags.Var((*securityPath)(&f.ca), "tls-ca", "the authorities whose certificates are accepted, a PEM file")
 }
 
 // load returns the configuration that the flags ask for, nil for none. The host is where
@@ -99,43 +93,23 @@ func (f *nodeTLSFlags) add(flags *pflag.FlagSet) {
 		"whether Redis clients must show a certificate: yes, optional or no; nodes and Go clients always must")
 }
 
-// A security is how a node protects its connections. The zero value does not.
-type security struct {
-	peers *tls.Config // for nodes and Go clients
-	redis *tls.Config // for Redis clients
-	auth  tls.ClientAuthType
-	cert  string // the file of the certificate
-}
-
-// expiry tells the metrics when the certificate in use ends; nil if there is none.
-func (s security) expiry() func() time.Time {
-	if s.peers == nil {
-		return nil
-	}
-	return func() time.Time {
-		c, err := s.peers.GetConfigForClient(nil)
-		if err != nil || len(c.Certificates) == 0 || c.Certificates[0].Leaf == nil {
-			return time.Time{}
-		}
-		return c.Certificates[0].Leaf.NotAfter
-	}
-}
-
-// load returns what the flags ask for. The address is where others dial the node.
-func (f nodeTLSFlags) load(address string, log *slog.Logger) (security, error) {
-	auth, known := clientAuth[cmp.Or(f.clients, "yes")]
+// loadCertificate loads the node's certificate, which must name the host of the address. The address is
+// empty while it is not known, so that only the files are checked.
+func (s *security) loadCertificate(address string, log *slog.Logger) error {
+	auth, known := clientAuth[cmp.Or(s.files.clients, "yes")]
 	if !known {
-		return security{}, fmt.Errorf("--tls-auth-clients %q: choose yes, optional or no", f.clients)
+		return fmt.Errorf("--tls-auth-clients %q: choose yes, optional or no", s.files.clients)
 	}
 	host, _, _ := net.SplitHostPort(address)
-	peers, err := f.tlsFlags.load(host, log)
+	peers, err := s.files.load(host, log)
 	if peers == nil {
 		if err == nil && auth != tls.RequireAndVerifyClientCert {
-			err = fmt.Errorf("--tls-auth-clients %s: there is no TLS without --tls-cert, --tls-key and --tls-ca", f.clients)
+			err = fmt.Errorf("--tls-auth-clients %s: there is no TLS without --tls-cert, --tls-key and --tls-ca", s.files.clients)
 		}
-		return security{}, err
+		return err
 	}
-	redis := &tls.Config{GetConfigForClient: func(h *tls.ClientHelloInfo) (*tls.Config, error) {
+	s.peers.TLS, s.auth = peers, auth
+	s.redis = &tls.Config{GetConfigForClient: func(h *tls.ClientHelloInfo) (*tls.Config, error) {
 		c, err := peers.GetConfigForClient(h)
 		if err == nil {
 			c = c.Clone()
@@ -143,7 +117,21 @@ func (f nodeTLSFlags) load(address string, log *slog.Logger) (security, error) {
 		}
 		return c, err
 	}}
-	return security{peers: peers, redis: redis, auth: auth, cert: f.cert}, nil
+	return nil
+}
+
+// certificate returns the certificate in use. The node must have TLS.
+func (s security) certificate() *x509.Certificate {
+	c, _ := s.peers.TLS.GetConfigForClient(nil) // never fails: unusable files are logged
+	return c.Certificates[0].Leaf
+}
+
+// expiry tells the metrics when the certificate in use ends; nil if there is none.
+func (s security) expiry() func() time.Time {
+	if s.peers.TLS == nil {
+		return nil
+	}
+	return func() time.Time { return s.certificate().NotAfter }
 }
 
 // plainRedis is what a Redis client reads that does not use TLS.
@@ -162,33 +150,10 @@ func (s security) listener(l net.Listener, log *slog.Logger) net.Listener {
 const watchInterval = 5 * time.Second
 
 func (s security) watch(ctx context.Context) {
-	for s.peers != nil && ctx.Err() == nil {
-		_, _ = s.peers.GetConfigForClient(nil) // what is wrong is in the log
+	for s.peers.TLS != nil && ctx.Err() == nil {
+		s.certificate()
 		sleep(ctx, watchInterval)
 	}
-}
-
-// warnIfOpen warns if ports are open to the network without a certificate or password.
-func (c serverConfig) warnIfOpen() {
-	var open []string
-	if c.security.peers == nil && !isLoopback(c.listen) {
-		open = append(open, shown(c.listen))
-	}
-	if c.security.auth != tls.RequireAndVerifyClientCert && c.settings.password == "" && !isLoopback(c.redis) {
-		open = append(open, shown(c.redis))
-	}
-	if len(open) > 0 {
-		c.log.Warn("anyone who reaches these ports can read, change and delete all data: give the nodes certificates "+
-			"(--tls-cert, --tls-key, --tls-ca) and Redis clients a password (--password-file), or let only machines "+
-			"that you trust reach them", "ports", strings.Join(open, " "))
-	}
-}
-
-// isLoopback reports whether only this machine reaches an address.
-func isLoopback(address string) bool {
-	host, _, err := net.SplitHostPort(address)
-	ip, noIP := netip.ParseAddr(host)
-	return err == nil && (noIP == nil && ip.Unmap().IsLoopback() || noIP != nil && isLocalhost(host))
 }
 
 // explain says what commands need to reach a node with these flags.
@@ -197,112 +162,4 @@ func (f tlsFlags) explain(out io.Writer) {
 		fmt.Fprintf(out, "\nwith TLS: redis-cli … --tls --cacert %s --cert %s --key %s\n          understudy … %s\n",
 			f.ca, f.cert, f.key, strings.Join(f.arguments(), " "))
 	}
-}
-
-// maxPasswordBytes is the longest password that a client can send before it has logged in.
-const maxPasswordBytes = 16 << 10
-
-// A passwordPath is a flag that names a file with a password for Redis clients. It cannot be
-// empty: a variable that is not set must not leave a node without a password.
-type passwordPath string
-
-func (p *passwordPath) String() string { return string(*p) }
-
-func (p *passwordPath) Type() string { return "file" }
-
-func (p *passwordPath) Set(path string) error {
-	if path == "" {
-		return errors.New("the name of the file is empty; leave the flag, or the variable, out for no password")
-	}
-	*p = passwordPath(path)
-	return nil
-}
-
-// read returns the password, or nil if there is no file.
-func (p passwordPath) read() ([]byte, error) {
-	if p == "" {
-		return nil, nil
-	}
-	return readPassword(string(p))
-}
-
-func (p passwordPath) validate() error {
-	_, err := p.read()
-	return err
-}
-
-// readPassword returns the password in a file: all of it but one line end, and the mark that
-// Windows puts at the beginning.
-func readPassword(path string) ([]byte, error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return nil, fmt.Errorf("--password-file: %w", err)
-	}
-	defer f.Close()
-	text, err := io.ReadAll(io.LimitReader(f, maxPasswordBytes+16))
-	if err != nil {
-		return nil, fmt.Errorf("--password-file: %w", err)
-	}
-	password := bytes.TrimPrefix(text, []byte("\ufeff"))
-	password = bytes.TrimSuffix(bytes.TrimSuffix(password, []byte("\n")), []byte("\r"))
-	problem := ""
-	switch {
-	case len(password) == 0:
-		problem = "is empty"
-	case bytes.HasPrefix(text, []byte("\xff\xfe")), bytes.HasPrefix(text, []byte("\xfe\xff")):
-		problem = "is UTF-16: save it as UTF-8"
-	case bytes.ContainsAny(password, "\r\n\x00"):
-		problem = "has more than one line: it holds the password and nothing else"
-	case len(password) > maxPasswordBytes:
-		problem = fmt.Sprintf("has more than %d bytes", maxPasswordBytes)
-	}
-	if problem != "" {
-		return nil, fmt.Errorf("--password-file: %s %s", path, problem)
-	}
-	return password, nil
-}
-
-// A passwordFile knows the password that its file has at the moment.
-type passwordFile struct {
-	path string
-	log  *slog.Logger
-
-	mu      sync.Mutex
-	current [sha256.Size]byte
-	problem string // of the file as it is now, for which the last good password stands
-}
-
-// judge returns what decides about passwords, or nil if there is no file, and so no password.
-func (p passwordPath) judge(log *slog.Logger) (func([]byte) bool, error) {
-	password, err := p.read()
-	if password == nil || err != nil {
-		return nil, err
-	}
-	f := &passwordFile{path: string(p), log: log, current: sha256.Sum256(password)}
-	return f.isRight, nil
-}
-
-// isRight reads the file for each login, so that a new password needs no restart.
-func (f *passwordFile) isRight(given []byte) bool {
-	right, sum := f.read(), sha256.Sum256(given)
-	return subtle.ConstantTimeCompare(right[:], sum[:]) == 1
-}
-
-func (f *passwordFile) read() [sha256.Size]byte {
-	password, err := readPassword(f.path)
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if err != nil {
-		if f.problem != err.Error() {
-			f.problem = err.Error()
-			f.log.Error("the password stays as it was, for its file cannot be used", "error", err)
-		}
-		return f.current
-	}
-	f.problem = ""
-	if sum := sha256.Sum256(password); sum != f.current {
-		f.current = sum
-		f.log.Info("the password has changed", "file", f.path)
-	}
-	return f.current
 }

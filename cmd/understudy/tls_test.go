@@ -13,6 +13,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/understudy-kv/understudy/actors/tcp"
 	"github.com/understudy-kv/understudy/actors/tcp/tcptest"
 	"github.com/understudy-kv/understudy/client"
 	"github.com/understudy-kv/understudy/client/resp"
@@ -85,7 +86,7 @@ func TestTLSAuthClients(t *testing.T) {
 		clients                string
 		nothing, mine, foreign bool // certificates that are accepted
 	}{{"", false, true, false}, {"yes", false, true, false}, {"optional", true, true, false}, {"no", true, true, true}} {
-		s, err := nodeTLSFlags{certified(t, ca), test.clients}.load("127.0.0.1:7100", nil)
+		s, err := loadSecurity(secretFlags{}, "", nodeTLSFlags{certified(t, ca), test.clients}, "127.0.0.1:7100", nil)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -144,8 +145,8 @@ func TestOpenPortsWarning(t *testing.T) {
 		{"localhost:7100", "127.0.0.2:7000", security{}, ""},
 		{"10.0.0.1:7100", "127.0.0.1:7000", security{}, "ports=10.0.0.1:7100"},
 		{":7100", "0.0.0.0:7000", security{}, `ports="*:7100 0.0.0.0:7000"`},
-		{":7100", ":7000", security{peers: &tls.Config{}, auth: tls.RequireAndVerifyClientCert}, ""},
-		{":7100", ":7000", security{peers: &tls.Config{}, auth: tls.VerifyClientCertIfGiven}, "ports=*:7000"},
+		{":7100", ":7000", security{peers: tcp.Credentials{TLS: &tls.Config{}}, auth: tls.RequireAndVerifyClientCert}, ""},
+		{":7100", ":7000", security{peers: tcp.Credentials{TLS: &tls.Config{}}, auth: tls.VerifyClientCertIfGiven}, "ports=*:7000"},
 	} {
 		var said strings.Builder
 		c := serverConfig{listen: test.listen, redis: test.redis, security: test.security, log: slog.New(slog.NewTextHandler(&said, nil))}
@@ -178,6 +179,11 @@ func TestManualCertificates(t *testing.T) {
 		if _, err := f.load(host, nil); err != nil {
 			t.Error(err)
 		}
+		for _, purpose := range []string{"sslserver", "sslclient"} {
+			if out, err := exec.Command("openssl", "verify", "-x509_strict", "-purpose", purpose, "-CAfile", f.ca, f.cert).CombinedOutput(); err != nil {
+				t.Errorf("%v: %s", err, out)
+			}
+		}
 	}
 }
 
@@ -193,6 +199,8 @@ func TestPasswordFiles(t *testing.T) {
 		"only a line": {"\r\n", "", "is empty"},
 		"two lines":   {"secret\n\n", "", "has more than one line"},
 		"UTF-16":      {"\xff\xfes\x00\n\x00", "", "is UTF-16: save it as UTF-8"},
+		"blanks":      {" \t\u00a0\r\n", "", "contains only whitespace"},
+		"no mark":     {"s\x00e\x00", "", "as UTF-16 does"},
 		"long":        {strings.Repeat("x", maxPasswordBytes+1), "", "has more than 16384 bytes"},
 	} {
 		if err := os.WriteFile(path, []byte(row.text), 0o600); err != nil {
@@ -201,6 +209,18 @@ func TestPasswordFiles(t *testing.T) {
 		password, err := readPassword(path)
 		if string(password) != row.password || (err == nil) != (row.problem == "") || err != nil && !strings.Contains(err.Error(), row.problem) {
 			t.Errorf("%s: %q, %v", name, password, err)
+		}
+	}
+}
+
+func TestPasswordWarnings(t *testing.T) {
+	for password, warns := range map[string]bool{
+		"two words": false, "pässword": false, "secret ": true, "\tsecret": true, "secret\u00a0": true, "\u200bsecret": true, "p\xe4ss": true,
+	} {
+		var log strings.Builder
+		_, err := passwordPath(secretFile(t, password)).judge(slog.New(slog.NewTextHandler(&log, nil)))
+		if err != nil || strings.Contains(log.String(), "WARN") != warns {
+			t.Errorf("%q: %v, log %q", password, err, &log)
 		}
 	}
 }

@@ -68,6 +68,8 @@ type Config struct {
 	Snapshots snapshot.Config
 	// StatusTimeout is how long a [wire.StatusRequest] waits for peers that do not answer.
 	StatusTimeout time.Duration
+	// PeerPortOpen and RedisPortOpen are reported in [wire.NodeStatus].
+	PeerPortOpen, RedisPortOpen bool
 	// Machine returns the state machine of a group, new and empty. If nil, it is
 	// [NewMachine] with [kv.SessionTTL], or [NewDirectory].
 	Machine func(raft.GroupID) peer.StateMachine

@@ -124,6 +124,7 @@ func (n *Node) status() wire.NodeStatus {
 		CaughtUp:  n.caughtUp,
 		MaxMemory: uint64(n.config.MaxMemory),
 	}
+	s.PeerPortOpen, s.RedisPortOpen = n.config.PeerPortOpen, n.config.RedisPortOpen
 	if n.survey.heard != nil {
 		s.Hearings, s.Forgetful = n.survey.heard.list, n.survey.heard.forgetful
 	}

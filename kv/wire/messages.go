@@ -128,6 +128,8 @@ type NodeStatus struct {
 	MaxMemory uint64
 	// Raising says that the cluster is new and about to enable all commands and memory limits.
 	Raising bool
+	// PeerPortOpen and RedisPortOpen report that the port accepts clients without any credentials.
+	PeerPortOpen, RedisPortOpen bool
 
 	// The other fields are zero if the node knows of no directory, as those of older releases.
 
@@ -212,6 +214,8 @@ func (h *Hearing) Count(after, heartbeat time.Duration) {
 func (s NodeStatus) AppendTo(b []byte) []byte {
 	b = field.AppendNumber(b, 1, uint64(s.ID))
 	b = field.AppendBool(b, 2, s.Recovered)
+	b = field.AppendBool(b, 30, s.PeerPortOpen)
+	b = field.AppendBool(b, 31, s.RedisPortOpen)
 	for _, replica := range s.Replicas {
 		b = field.AppendElement(b, 3, replica.AppendTo(nil))
 	}
@@ -248,6 +252,10 @@ func DecodeNodeStatus(b []byte) (NodeStatus, error) {
 			s.ID = actors.NodeID(d.Uint())
 		case 2:
 			s.Recovered = d.Bool()
+		case 30:
+			s.PeerPortOpen = d.Bool()
+		case 31:
+			s.RedisPortOpen = d.Bool()
 		case 3:
 			d.Check(len(s.Replicas) < ring.Slots)
 			s.Replicas = append(s.Replicas, readReplica(&d))

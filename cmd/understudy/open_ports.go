@@ -1,0 +1,42 @@
+package main
+
+import (
+	"fmt"
+	"io"
+
+	"github.com/understudy-kv/understudy/kv/wire"
+)
+
+// openPortsOf names the ports of a node that accept clients without any credentials.
+func openPortsOf(s wire.NodeStatus) (names []string) {
+	if s.PeerPortOpen {
+		names = append(names, "peer")
+	}
+	if s.RedisPortOpen {
+		names = append(names, "redis")
+	}
+	return names
+}
+
+// printOpenPorts writes the lines of status about open ports. They are not warnings, so that a cluster on
+// a trusted network passes --check. An unprotected cluster on the loopback interface gets no line.
+func printOpenPorts(out io.Writer, nodes []nodeStatus) {
+	var texts []string
+	ids := map[string][]uint64{}
+	for _, n := range nodes {
+		if len(n.OpenPorts) == 0 || len(n.OpenPorts) == 2 && isLoopback(n.Address) && isLoopback(n.Redis) {
+			continue
+		}
+		text := describeOpenPorts(n.OpenPorts)
+		if ids[text] == nil {
+			texts = append(texts, text)
+		}
+		ids[text] = append(ids[text], n.ID)
+	}
+	for _, text := range texts {
+		fmt.Fprintf(out, "NOTE  %s: %s; see --secret-file\n", numbered("node", ids[text]), text)
+	}
+	if len(texts) > 0 {
+		fmt.Fprintln(out)
+	}
+}
