@@ -16,7 +16,7 @@ build: ## build bin/understudy
 	$(GO) build -trimpath -o bin/understudy ./cmd/understudy
 
 dev: build ## start NODES nodes in one process; Redis clients connect to PORT
-	bin/understudy dev --nodes $(NODES) --port $(PORT) --data $(DATA)
+	bin/understudy dev --nodes $(NODES) --port $(PORT) --data-dir $(DATA)
 
 test: fmt vet static unit schemas interop race sim fastmutants ## everything CI checks
 

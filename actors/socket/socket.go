@@ -31,10 +31,10 @@ type transfer struct {
 	err error
 }
 
-// Wrap returns c as a [*Conn] if it is a plain TCP connection, and otherwise c itself.
+// Wrap returns c as a [*Conn] if it is a plain TCP connection on a Unix system, and otherwise c itself.
 func Wrap(c net.Conn) net.Conn {
 	plain, ok := c.(*net.TCPConn)
-	if !ok {
+	if !ok || !direct {
 		return c
 	}
 	raw, err := plain.SyscallConn()

@@ -7,6 +7,8 @@ import (
 	"unsafe"
 )
 
+const direct = true
+
 // maxRawBytes is the longest transfer of which the runtime is not told. It cannot stop the goroutine
 // meanwhile, as the garbage collector needs.
 const maxRawBytes = 256 << 10

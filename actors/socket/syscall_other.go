@@ -1,8 +1,10 @@
-//go:build !linux || race
+//go:build (!linux || race) && !windows
 
 package socket
 
 import "syscall"
+
+const direct = true
 
 // Other systems are called through their C libraries, and the race detector must see each transfer.
 

@@ -47,7 +47,7 @@ func newBench() *cobra.Command {
 		Short: "Measure throughput and latency, alone or in turns with another server",
 		Long: `Bench drives servers that speak the Redis protocol in a closed loop: each connection
 sends, waits for the answer and sends again. It starts a cluster of its own, on real disks
-below --data, or drives what answers at --addr.
+below --data-dir, or drives what answers at --addr.
 
 It overwrites key:0, key:1, ... at --addr and --against, and leaves them there.
 

@@ -50,7 +50,8 @@ func (f *clusterFlags) addProgram(cmd *cobra.Command) {
 
 func (f *clusterFlags) addCommon(cmd *cobra.Command) {
 	flags := cmd.Flags()
-	flags.StringVar(&f.data, "data", "", "directory for the data of its own cluster (default: a temporary one)")
+	flags.StringVar(&f.data, "data-dir", "", "directory for the data of its own cluster (default: a temporary one)")
+	setVariables(flags, "data-dir", "UNDERSTUDY_DATA") // UNDERSTUDY_DATA_DIR may name the directory of a real node
 	flags.BoolVar(&f.json, "json", false, "print JSON")
 	f.tls.add(flags, "of the client and its own nodes")
 }

@@ -77,7 +77,7 @@ func (f *restartFlags) validate() error {
 		}
 	}
 	if f.data != "" && len(f.clusters) > 1 {
-		return fmt.Errorf("--data is the directory of one cluster: choose one number of --nodes")
+		return fmt.Errorf("--data-dir is the directory of one cluster: choose one number of --nodes")
 	}
 	return nil
 }

@@ -152,7 +152,10 @@ func newGet() *cobra.Command {
 		Use:   "get KEY",
 		Short: "Print the value of a key; exit code 1 if there is none",
 		Long: `Get prints the value of a key, however long it is, and a line break. With --file it writes
-the value, and nothing else, to a file. Give long values a longer --timeout.`,
+the value, and nothing else, to a file. Give long values a longer --timeout.
+
+On a terminal, control characters and invalid UTF-8 are shown as escapes such as \x1b. A
+pipe or file gets the exact bytes.`,
 		Args: exactly(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return f.with(cmd.Context(), cmd.ErrOrStderr(), func(ctx context.Context, c *client.Client) error {
@@ -201,8 +204,9 @@ func newPut() *cobra.Command {
 	var f clientFlags
 	var file string
 	cmd := &cobra.Command{
-		Use:   "put KEY VALUE | put KEY --file FILE",
-		Short: "Set the value of a key",
+		Use:     "put KEY VALUE | put KEY --file FILE",
+		Aliases: []string{"set"},
+		Short:   "Set the value of a key",
 		Long: `Put sets the value of a key. With --file the value is what a file holds, or for - what
 comes on the standard input, up to 512 MiB. A value of more than 4 MiB is written piece
 by piece: others see the beginning of it meanwhile, and if that is interrupted it is what

@@ -14,6 +14,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/understudy-kv/understudy/actors/disk"
 	"github.com/understudy-kv/understudy/kv/node"
 	"github.com/understudy-kv/understudy/ring"
 )
@@ -49,7 +50,7 @@ it finds its data.
 With --tls-cert, --tls-key and --tls-ca all nodes use TLS with the same certificate,
 which must name 127.0.0.1.`,
 		Example: `  understudy dev
-  understudy dev --nodes 5 --port 7100 --data five-nodes`,
+  understudy dev --nodes 5 --port 8000 --data-dir five-nodes`,
 		Args: exactly(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return asServer(cmd, func(ctx context.Context, out, errs io.Writer) error {
@@ -66,7 +67,8 @@ which must name 127.0.0.1.`,
 	flags := cmd.Flags()
 	flags.IntVar(&f.nodes, "nodes", 3, "how many nodes")
 	flags.IntVar(&f.port, "port", 7000, "port of the first node for Redis clients")
-	flags.StringVar(&f.data, "data", "understudy-data", "directory for the data of all nodes")
+	flags.StringVar(&f.data, "data-dir", "understudy-data", "directory for the data of all nodes")
+	setVariables(flags, "data-dir", "UNDERSTUDY_DATA", "UNDERSTUDY_DATA_DIR")
 	f.http.add(flags, `address of the first node to tell by HTTP whether it is ready, and its metrics; or "off"`)
 	addShapeFlags(flags, &f.partitions, &f.replication)
 	f.settings.add(flags)
@@ -82,6 +84,9 @@ func (f devFlags) validate() error {
 	}
 	if last := f.port + peerPortOffset + f.nodes - 1; f.port < 1 || last > 65535 {
 		return fmt.Errorf("--port %d: the ports %d to %d must lie in 1..65535", f.port, f.port, last)
+	}
+	if _, err := disk.Peek(f.data); err == nil {
+		return fmt.Errorf("%s is the data directory of a node: run it with 'understudy serve', or give dev another --data-dir", f.data)
 	}
 	err := checkReplication(f.replication, f.nodes)
 	return errors.Join(err, f.http.validate(f.nodes), f.settings.validate())
@@ -184,6 +189,10 @@ func printDev(out io.Writer, f devFlags, s shape, health []string) {
 	}
 	if len(health) > 0 {
 		fmt.Fprintf(out, "\nhealth and metrics: %s\n", strings.Join(health, " "))
+	}
+	if s.partitions > 1 {
+		fmt.Fprint(out, "\nAs in Redis Cluster, the keys of one command need a common hash tag: MSET {u}a 1 {u}b 2.\n"+
+			"A cluster created with --partitions 1 has no such rule.\n")
 	}
 	f.tls.explain(out)
 	f.secret.explain(out)

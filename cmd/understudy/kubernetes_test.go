@@ -28,6 +28,7 @@ type container struct {
 	Mounts  []struct {
 		Path string `yaml:"mountPath"`
 	} `yaml:"volumeMounts"`
+	Resources struct{ Limits struct{ Memory string } }
 	Readiness httpProbe `yaml:"readinessProbe"`
 	Liveness  httpProbe `yaml:"livenessProbe"`
 }
@@ -54,7 +55,7 @@ func readStatefulSet(t *testing.T) (container, string) {
 	return set.Spec.Template.Spec.Containers[0], set.Spec.Service
 }
 
-// The program ignores variables that it does not know, so they are tried as flags.
+// The program only warns of variables that it does not know, so they are tried as flags.
 func TestKubernetesArguments(t *testing.T) {
 	c, _ := readStatefulSet(t)
 	line := c.Command
@@ -65,6 +66,25 @@ func TestKubernetesArguments(t *testing.T) {
 	}
 	if err := parsed(line); err != nil {
 		t.Errorf("%q: %v", line, err)
+	}
+}
+
+func TestKubernetesManifestIsSafe(t *testing.T) {
+	c, _ := readStatefulSet(t)
+	env := map[string]string{}
+	for _, v := range c.Env {
+		env[v.Name] = v.Value
+	}
+	var data, limit memorySize
+	if err := cmp.Or(data.Set(env["UNDERSTUDY_MAX_MEMORY"]), limit.Set(c.Resources.Limits.Memory)); err != nil || data == 0 || data > limit/2 {
+		t.Errorf("--max-memory is %v MiB of %v: %v", data, limit, err)
+	}
+	if env["UNDERSTUDY_SECRET_FILE"] == "" || env["UNDERSTUDY_SECRET_OPTIONAL"] != "" {
+		t.Error("the manifest does not require a secret")
+	}
+	text, _ := os.ReadFile(filepath.Join(examples, "kubernetes.yaml"))
+	if bytes.Contains(text, []byte("Policy: Parallel")) && !bytes.Contains(text, []byte("\n  updateStrategy: {type: OnDelete}")) {
+		t.Error("an update can stop a pod while another is down")
 	}
 }
 
@@ -90,11 +110,12 @@ func newPods(t *testing.T, n int) (pods []*pod) {
 		m := &testMachine{t: t, dir: t.TempDir(), address: podAddress(), redis: podAddress(), log: filepath.Join(t.TempDir(), "log")}
 		pods, records = append(pods, &pod{testMachine: m, container: c, http: podAddress()}), append(records, m.address)
 	}
-	domain := service + ".$(NAMESPACE).svc"
+	domain, secret := service+".$(NAMESPACE).svc", secretFile(t, oldSecret)
 	for _, p := range pods {
 		local := map[string]string{
 			domain + ":7100": strings.Join(records[:3], ","), "$(POD)." + domain + ":7100": p.address,
 			"$(POD)." + domain + ":7000": p.redis, "0.0.0.0:7200": p.http, c.Mounts[0].Path: p.dir,
+			c.Mounts[1].Path + "/secret": secret, "1536MiB": "1536MiB",
 		}
 		for _, v := range c.Env {
 			if v.Value != "" && local[v.Value] == "" {

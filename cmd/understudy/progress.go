@@ -4,12 +4,10 @@ import (
 	"fmt"
 	"io"
 	"math"
-	"os"
 	"strconv"
 	"strings"
 
 	"github.com/schollz/progressbar/v3"
-	"golang.org/x/term"
 )
 
 // newCountBar shows on a terminal how many of a total have been done, and how many a
@@ -20,27 +18,25 @@ func newCountBar(w io.Writer, total int, name string) *progressbar.ProgressBar {
 
 // newStepBar shows on a terminal how many of some slow steps have been done.
 func newStepBar(w io.Writer, total int, name string, more ...progressbar.Option) *progressbar.ProgressBar {
-	file, isFile := w.(*os.File)
 	return progressbar.NewOptions(total, append(more,
-		progressbar.OptionSetWriter(w),
-		progressbar.OptionSetDescription(name),
+		progressbar.OptionSetWriter(unescaped(w)),
+		progressbar.OptionSetDescription(printable(name)),
 		progressbar.OptionShowCount(),
 		progressbar.OptionClearOnFinish(),
-		progressbar.OptionSetVisibility(isFile && term.IsTerminal(int(file.Fd()))),
+		progressbar.OptionSetVisibility(terminalOf(w) != nil),
 	)...)
 }
 
 // newBytesBar shows on a terminal how many bytes have come of a total, or, if that is
 // -1, that there are more and more.
 func newBytesBar(w io.Writer, total int64, name string) *progressbar.ProgressBar {
-	file, isFile := w.(*os.File)
 	return progressbar.NewOptions64(total,
-		progressbar.OptionSetWriter(w),
-		progressbar.OptionSetDescription(name),
+		progressbar.OptionSetWriter(unescaped(w)),
+		progressbar.OptionSetDescription(printable(name)),
 		progressbar.OptionShowBytes(true),
 		progressbar.OptionShowElapsedTimeOnFinish(),
 		progressbar.OptionClearOnFinish(),
-		progressbar.OptionSetVisibility(isFile && term.IsTerminal(int(file.Fd()))),
+		progressbar.OptionSetVisibility(terminalOf(w) != nil),
 	)
 }
 

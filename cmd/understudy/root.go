@@ -1,11 +1,11 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"runtime"
 	"runtime/debug"
 	"slices"
@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 
@@ -69,6 +70,7 @@ func usage(err error) error {
 
 // run is the program without its process: it returns the exit code.
 func run(ctx context.Context, args []string, out, errs io.Writer) int {
+	out, errs = escapeIfTerminal(out), escapeIfTerminal(errs)
 	root := newRoot()
 	root.SetArgs(args)
 	root.SetOut(out)
@@ -93,17 +95,30 @@ func newRoot() *cobra.Command {
 the Redis protocol, and the simulator in which it is tested.
 
 Every flag can be given as an environment variable: --data-dir is
-UNDERSTUDY_DATA_DIR. A flag on the command line wins.
+UNDERSTUDY_DATA_DIR. A flag on the command line wins. An empty variable counts as unset,
+except that an empty security setting is an error.
 
 Exit codes: 0 success; 1 failure, or a simulation found a violation; 2 wrong use.
 Simulations have more, see 'understudy sim --help'.`,
 		Example: `  understudy dev                             # a cluster on this machine; then: redis-cli -p 7000
   understudy sim run everything --seeds 1000 # simulate failures
   understudy status --addr 127.0.0.1:7100    # who leads what`,
-		SilenceErrors:     true,
-		SilenceUsage:      true,
-		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error { return fromEnvironment(cmd.Flags()) },
+		SilenceErrors: true,
+		SilenceUsage:  true,
+		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error {
+			return cmp.Or(checkVariables(cmd), fromEnvironment(cmd.Flags()))
+		},
+		Version: version(),
 	}
+	root.SetVersionTemplate(versionLine())
+	root.Flags().BoolP("version", "v", false, "print the version")
+	notFromEnvironment(root.Flags(), "version")
+	root.SetGlobalNormalizationFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
+		if name == "data" { // the earlier name in dev and bench
+			name = "data-dir"
+		}
+		return pflag.NormalizedName(name)
+	})
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
 		return usage(fmt.Errorf("%w; see '%s --help'", flagError(cmd, err), cmd.CommandPath()))
 	})
@@ -121,7 +136,11 @@ func flagError(cmd *cobra.Command, err error) error {
 	if errors.As(err, &unknown) {
 		var names []string
 		cmd.Flags().VisitAll(func(f *pflag.Flag) { names = append(names, "--"+f.Name) })
-		return fmt.Errorf("%w%s", err, plan.Suggest("--"+unknown.GetSpecifiedName(), names))
+		name := "--" + unknown.GetSpecifiedName()
+		if slices.Contains(names, name+"-file") {
+			return fmt.Errorf("%w; put the value in a file, and use %s-file", err, name)
+		}
+		return fmt.Errorf("%w%s", err, plan.Suggest(name, names))
 	}
 	if errors.As(err, &invalid) {
 		if f := invalid.GetFlag(); valuesOf[f.Value.Type()] != "" {
@@ -146,7 +165,7 @@ func group(cmd *cobra.Command, verbs ...*cobra.Command) *cobra.Command {
 	cmd.Args = cobra.ArbitraryArgs
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if len(args) > 0 {
-			return usage(fmt.Errorf("unknown verb %q%s; see '%s --help'", args[0], plan.Suggest(args[0], verbNames(verbs)), cmd.CommandPath()))
+			return usage(fmt.Errorf("unknown verb %q%s; see '%s --help'", args[0], suggestVerb(cmd, args[0], verbs), cmd.CommandPath()))
 		}
 		return cmd.Help()
 	}
@@ -154,9 +173,17 @@ func group(cmd *cobra.Command, verbs ...*cobra.Command) *cobra.Command {
 	return cmd
 }
 
+func suggestVerb(parent *cobra.Command, word string, verbs []*cobra.Command) string {
+	isRedis := func(c *redis.Command) bool { return strings.EqualFold(c.Name, word) }
+	if !parent.HasParent() && slices.ContainsFunc(redis.Commands(), isRedis) {
+		return "; send Redis commands with a Redis client, such as redis-cli -p 7000"
+	}
+	return plan.Suggest(word, verbNames(verbs))
+}
+
 func verbNames(verbs []*cobra.Command) (names []string) {
 	for _, v := range verbs {
-		names = append(names, v.Name())
+		names = append(append(names, v.Name()), v.Aliases...)
 	}
 	return names
 }
@@ -176,49 +203,19 @@ func exactly(n int) cobra.PositionalArgs {
 	}
 }
 
-// fromEnvironment sets the flags that were not given and whose variable is set.
-func fromEnvironment(flags *pflag.FlagSet) error {
-	var failed error
-	flags.VisitAll(func(f *pflag.Flag) {
-		variable := "UNDERSTUDY_" + strings.ToUpper(strings.ReplaceAll(f.Name, "-", "_"))
-		value, set := os.LookupEnv(variable)
-		if f.Changed || !set || failed != nil || isServiceLink(variable, value) || f.Annotations[commandLineOnly] != nil {
-			return
-		}
-		if err := flags.Set(f.Name, value); err != nil {
-			failed = usage(fmt.Errorf("%s=%q: %w", variable, value, err))
-		}
-	})
-	return failed
-}
-
-const commandLineOnly = "command-line-only"
-
-// notFromEnvironment marks flags that change a cluster: no variable that is set for another verb may do that.
-func notFromEnvironment(flags *pflag.FlagSet, names ...string) {
-	for _, name := range names {
-		flags.Lookup(name).Annotations = map[string][]string{commandLineOnly: {}}
-	}
-}
-
-// isServiceLink reports whether a variable comes from Kubernetes or Docker: where a service
-// is called understudy, they say to all programs beside it where it is, as in
-// UNDERSTUDY_PORT=tcp://10.0.0.1:7000.
-func isServiceLink(variable, value string) bool {
-	protocol, _, found := strings.Cut(value, "://")
-	return found && strings.Contains(variable, "_PORT") && slices.Contains([]string{"tcp", "udp", "sctp"}, strings.ToLower(protocol))
-}
-
 func newVersion() *cobra.Command {
 	return &cobra.Command{
 		Use:   "version",
 		Short: "Print the version of the program",
 		Args:  exactly(0),
 		Run: func(cmd *cobra.Command, _ []string) {
-			fmt.Fprintf(cmd.OutOrStdout(), "understudy %s %s %s/%s\n",
-				version(), runtime.Version(), runtime.GOOS, runtime.GOARCH)
+			fmt.Fprint(cmd.OutOrStdout(), versionLine())
 		},
 	}
+}
+
+func versionLine() string {
+	return fmt.Sprintf("understudy %s %s %s/%s\n", version(), runtime.Version(), runtime.GOOS, runtime.GOARCH)
 }
 
 // version is the module version, or the commit it was built from.

@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/understudy-kv/understudy/actors/disk"
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/ring"
 )
@@ -205,6 +206,12 @@ func (f serveFlags) shape() (s shape, err error) {
 		return s, fmt.Errorf("--node %d is not among the members", f.self.ID)
 	}
 	s.replication = f.replication
+	// An earlier release took an empty UNDERSTUDY_CLUSTER as the name, which is part of the cluster's id.
+	unnamed := s
+	unnamed.name = ""
+	if id, err := disk.Peek(f.data); err == nil && !f.given("cluster") && id.Cluster == unnamed.id() {
+		s = unnamed
+	}
 	return s, checkReplication(f.replication, len(s.members))
 }
 

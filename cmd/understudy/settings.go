@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 	"fmt"
+	"math"
 	"strconv"
 	"strings"
 	"time"
@@ -74,8 +75,8 @@ func (s *settings) add(flags *pflag.FlagSet) {
 // electionGiven reports whether the election timeout counts even if the cluster map has another.
 func (s settings) electionGiven() bool { return s.electionFlag != nil && s.electionFlag.Changed }
 
-// maxSizeMiB bounds sizes: far more than makes sense, and nothing overflows.
-const maxSizeMiB = 1 << 20
+// maxSizeMiB bounds sizes so that their bytes fit in an int, also on 32-bit systems.
+const maxSizeMiB = min(1<<20, math.MaxInt/mib)
 
 func (s settings) validate() error {
 	return errors.Join(
@@ -141,7 +142,7 @@ func (m *memorySize) Set(text string) error {
 	n, err := strconv.ParseFloat(strings.TrimSpace(number), 64)
 	bytes := n * memoryUnits[unit]
 	if err != nil || n != 0 && !(bytes >= mib && bytes <= maxSizeMiB*mib) {
-		return errors.New("choose a size from 1MiB to 1TiB, such as 512MiB or 4GiB, or 0; a number alone is MiB")
+		return fmt.Errorf("choose a size from 1MiB to %v, such as 512MiB, or 0; a number alone is MiB", byteSize(maxSizeMiB*mib))
 	}
 	*m = memorySize(bytes)
 	return nil

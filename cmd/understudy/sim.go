@@ -245,7 +245,7 @@ type statusLine struct {
 }
 
 func newStatusLine(out io.Writer) *statusLine {
-	if file, ok := out.(*os.File); ok && term.IsTerminal(int(file.Fd())) {
+	if file := terminalOf(out); file != nil {
 		return &statusLine{out: out, terminal: file, every: drawEvery}
 	}
 	return &statusLine{out: out, every: sayEvery}
@@ -261,14 +261,14 @@ func (l *statusLine) show(line string, draw func(width int) string) {
 	if err != nil || width < 20 {
 		width = 80
 	}
-	fmt.Fprintf(l.out, "\r\x1b[K%s", draw(width-1))
+	fmt.Fprintf(l.terminal, "\r\x1b[K%s", printable(draw(width-1)))
 	l.drawn = true
 }
 
 // clear makes room for something that is to stay.
 func (l *statusLine) clear() {
 	if l.drawn {
-		fmt.Fprint(l.out, "\r\x1b[K")
+		fmt.Fprint(l.terminal, "\r\x1b[K")
 		l.drawn = false
 	}
 }

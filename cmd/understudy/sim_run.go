@@ -92,7 +92,7 @@ func (f *runFlags) declare(cmd *cobra.Command) {
 }
 
 // maxSeeds is more than there is ever time for.
-const maxSeeds = 1 << 40
+const maxSeeds = min(1<<40, math.MaxInt)
 
 // runner checks the flags and says what to do.
 func (f runFlags) runner(names []string) (campaign.Runner, error) {

@@ -39,6 +39,8 @@ spec:
   replicas: 3 # before you lower it: understudy node remove
   serviceName: understudy-nodes
   podManagementPolicy: Parallel # one pod alone is no majority, and would never get ready
+  # With Parallel, RollingUpdate would stop a pod while another is down, and it ignores the disruption budget.
+  updateStrategy: {type: OnDelete}
   minReadySeconds: 5
   selector:
     matchLabels: {app.kubernetes.io/name: understudy}
@@ -77,6 +79,8 @@ spec:
             - {name: UNDERSTUDY_ADVERTISE_REDIS, value: "$(POD).understudy-nodes.$(NAMESPACE).svc:7000"}
             - {name: UNDERSTUDY_HTTP, value: "0.0.0.0:7200"}
             - {name: UNDERSTUDY_DATA_DIR, value: /var/lib/understudy}
+            - {name: UNDERSTUDY_SECRET_FILE, value: /etc/understudy/secret}
+            - {name: UNDERSTUDY_MAX_MEMORY, value: 1536MiB} # keys and values only; change it with limits.memory
           ports:
             - {name: redis, containerPort: 7000}
             - {name: nodes, containerPort: 7100}
@@ -97,6 +101,10 @@ spec:
             capabilities: {drop: [ALL]}
           volumeMounts:
             - {name: data, mountPath: /var/lib/understudy}
+            - {name: secret, mountPath: /etc/understudy, readOnly: true} # no subPath, which would never see a rotation
+      volumes:
+        - name: secret
+          secret: {secretName: understudy, defaultMode: 0440} # create it first, as docs/kubernetes.md shows
   volumeClaimTemplates:
     - metadata:
         name: data

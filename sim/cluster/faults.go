@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"fmt"
+	"math/bits"
 	"slices"
 	"time"
 
@@ -264,7 +265,7 @@ func (r *run) boot(n actors.NodeID) {
 }
 
 // noCrash is more effects than any run has.
-const noCrash = 1 << 60
+const noCrash = 1 << (bits.UintSize - 4)
 
 func (r *run) pause(_ *plan.Strike, n actors.NodeID) func() {
 	r.world.Pause(n)

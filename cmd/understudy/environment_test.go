@@ -1,0 +1,108 @@
+package main
+
+import (
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+)
+
+// withoutStart runs serve up to its first check after the environment, and returns what it printed.
+func withoutStart(t *testing.T) (errs string, passed bool) {
+	_, _, errs = understudy(t, "serve")
+	return errs, strings.Contains(errs, "--data-dir is missing")
+}
+
+func TestUnknownSecurityVariablesStopServers(t *testing.T) {
+	for _, name := range strings.Fields(`PASSWORD SECRET PASSWD PASWORD_FILE PSSWORDFILE PASSWORD-FILE SECERT_FILE SCRET SECRETFILE
+		SECRET_PATH REQUIREPASS REDIS_PASSWORD AUTH AUTH_TOKEN TLS TLS_CERT_FILE TSL_CERT SSL_KEY CA_FILE KEY TLS_AUTH_CLIENT USER ACL_FILE
+		understudy_password_file UNDERSTDY_SECRET_FILE`) {
+		if !strings.HasPrefix(strings.ToUpper(name), "UNDERST") {
+			name = variablePrefix + name
+		}
+		t.Run(name, func(t *testing.T) {
+			t.Setenv(name, "hunter2")
+			for _, args := range [][]string{{"serve"}, {"dev", "--nodes", "0"}, {"version"}} {
+				code, _, errs := understudy(t, args...)
+				warns := args[0] == "version"
+				if (code == exitOK) != warns || strings.Contains(errs, "warning") != warns || !strings.Contains(errs, name+" is not a setting; ") || strings.Contains(errs, "hunter2") {
+					t.Errorf("%s: exit code %d, %s", args[0], code, errs)
+				}
+			}
+		})
+	}
+}
+
+func TestOtherVariablesDoNotStopServers(t *testing.T) {
+	for name, want := range map[string]string{
+		"MAX_MEMROY": `warning: UNDERSTUDY_MAX_MEMROY is not a setting; did you mean "UNDERSTUDY_MAX_MEMORY"?`,
+		"KEYS":       "", "AGAINST_PASSWORD_FILE": "", "VERSION": "", "TLS_SERVICE_HOST": "", "AUTH_PORT_7000_TCP_ADDR": "",
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Setenv(variablePrefix+name, "1")
+			if errs, passed := withoutStart(t); !passed || !strings.Contains(errs, want) || want == "" && strings.Contains(errs, name) {
+				t.Error(errs)
+			}
+		})
+	}
+}
+
+func TestEmptyVariables(t *testing.T) {
+	everyCommand(newRoot(), func(cmd *cobra.Command) {
+		cmd.Flags().VisitAll(func(f *pflag.Flag) {
+			secures := strings.HasPrefix(f.Name, "tls-") || strings.HasPrefix(f.Name, "secret-") || strings.HasSuffix(f.Name, "password-file")
+			for _, variable := range variablesOf(f) {
+				for _, value := range []string{"", " "} {
+					t.Setenv(variable, value)
+					if err := fromEnvironment(cmd.Flags()); (err != nil) != secures || f.Changed {
+						t.Errorf("%s with %s=%q: %v; the flag is set: %v", cmd.CommandPath(), variable, value, err, f.Changed)
+					}
+					os.Unsetenv(variable)
+				}
+			}
+		})
+	})
+	for _, flag := range []string{"--secret-file", "--tls-cert", "--tls-key", "--tls-ca"} {
+		if code, _, errs := understudy(t, "serve", flag, ""); code != exitUsage || !strings.Contains(errs, "name of the file is empty") {
+			t.Errorf("%s '': exit code %d, %s", flag, code, errs)
+		}
+	}
+}
+
+func TestUnnamedClusterStillOpens(t *testing.T) {
+	m := newMachine(t)
+	flags := []string{"--node", "1", "--partitions", "1", "--members", "1=" + m.address + "/" + m.redis}
+	m.start(append(flags, "--cluster", "")...).says("node 1 of 1").stop()
+	t.Setenv("UNDERSTUDY_CLUSTER", "")
+	m.start(flags...).says("node 1 of 1")
+}
+
+func TestFamiliarNames(t *testing.T) {
+	everyCommand(newRoot(), func(cmd *cobra.Command) {
+		if f := cmd.Flags().Lookup("data"); f != cmd.Flags().Lookup("data-dir") || f != nil && f.Name != "data-dir" {
+			t.Errorf("%s: --data and --data-dir differ", cmd.CommandPath())
+		}
+	})
+	for line, want := range map[string]string{
+		"--version":             versionLine(),
+		"set --help":            "Put sets the value",
+		"hget":                  "redis-cli",
+		"serve --password=x":    "use --password-file",
+		"get k --secret-file x": "not its content",
+	} {
+		if _, out, errs := understudy(t, strings.Fields(line)...); !strings.Contains(out+errs, want) {
+			t.Errorf("%s: %s%s", line, out, errs)
+		}
+	}
+	dir := t.TempDir()
+	t.Setenv("UNDERSTUDY_DATA_DIR", dir)
+	understudy(t, "init")
+	if code, _, errs := understudy(t, "dev", "--clock-drift", "1"); code != exitUsage || !strings.Contains(errs, "is the data directory of a node") {
+		t.Errorf("dev on a node's directory: exit code %d, %s", code, errs)
+	}
+	if bench, _, _ := newRoot().Find([]string{"bench"}); fromEnvironment(bench.Flags()) != nil || bench.Flags().Changed("data-dir") {
+		t.Error("bench would write to a node's directory")
+	}
+}
