@@ -4,7 +4,10 @@ import (
 	"context"
 	"errors"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft/message"
@@ -172,6 +175,7 @@ func TestReadinessWithDirectory(t *testing.T) {
 		{"replica has left", []step{same, drop, func(m *ring.Map, _ *wire.NodeStatus) {
 			m.Epoch, m.Moves = 3, []ring.Move{{Partition: 2, To: []ring.NodeID{2}}}
 		}, same}, ""},
+		{"older map than the node's", []step{func(_ *ring.Map, s *wire.NodeStatus) { s.Epoch = 3 }}, "the cluster map is out of date"},
 		{"replica stays missing", []step{same, drop, same}, "partition 2: no answer of the replica"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -189,4 +193,30 @@ func TestReadinessWithDirectory(t *testing.T) {
 			}
 		})
 	}
+}
+
+// pausedOnce delays one answer, like a process that is paused during a poll.
+type pausedOnce struct {
+	nodes
+	paused atomic.Bool
+}
+
+func (p *pausedOnce) Status(ctx context.Context, id actors.NodeID) (wire.NodeStatus, error) {
+	if !p.paused.Swap(true) {
+		time.Sleep(1500 * time.Millisecond)
+	}
+	return p.nodes.Status(ctx, id)
+}
+
+func TestMonitorStaysCurrentAfterPause(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := admin.StartMonitor(&pausedOnce{nodes: sound()}, 1, func() {})
+		defer m.Close()
+		for range 60 {
+			time.Sleep(time.Second)
+			if age := time.Since(m.State().LastAnswer); age > 5*time.Second {
+				t.Fatalf("the state is %v old", age)
+			}
+		}
+	})
 }

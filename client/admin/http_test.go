@@ -179,7 +179,10 @@ func TestCommandsAreMeasured(t *testing.T) {
 
 func TestMetricsOfTheCluster(t *testing.T) {
 	e := newElastic()
-	e.m.Replicas, e.m.Settings.Grace = 3, time.Minute
+	e.m.Replicas, e.m.Settings = 2, ring.Settings{Replicas: 3, Grace: time.Minute} // the configured factor counts
+	self := e.nodes[1]
+	self.CaughtUp = true
+	e.nodes[1] = self
 	e.m.Members[2].Down, e.m.Members[2].Downtime = true, time.Minute
 	e.m.Owners[2], e.m.Moves = []ring.NodeID{2}, []ring.Move{{Partition: 2, To: []ring.NodeID{2, 1}}}
 	e.nodes[1].Replicas[2].Raft = raft.Status{} // it waits to be added

@@ -13,6 +13,7 @@ import (
 	"github.com/understudy-kv/understudy/client"
 	"github.com/understudy-kv/understudy/client/resp"
 	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/readiness"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/ring"
@@ -82,7 +83,7 @@ var (
 	mapEpoch        = newDesc("map_epoch", "Epoch of the cluster map that this node has.")
 	members         = newDesc("members", "Members of the cluster.", "state")
 	moves           = newDesc("moves", "Groups that are moving to other nodes.")
-	underReplicated = newDesc("partitions_under_replicated", "Partitions with fewer replicas on nodes that are up than the replication factor in force.")
+	underReplicated = newDesc("partitions_under_replicated", "Partitions with fewer replicas on nodes that are up than the configured replication factor.")
 	allMetrics      = []*prometheus.Desc{buildInfo, readyNow, warning, replicas, replicaLag, leaderChanges, dataBytes, partitionKeys,
 		partitionLog, commands, connections, refused, dropped, sentBytes, receivedBytes, peerUp, diskFree, diskSize, expiry,
 		mapEpoch, members, moves, underReplicated}
@@ -148,7 +149,7 @@ func (c collector) collectReplicas(s *State, gauge func(*prometheus.Desc, float6
 	for _, r := range s.Replicas {
 		states[stateOf(r.Stopped != "", r.Raft)]++
 		lag = max(lag, r.Raft.Commit-min(r.Raft.Delivered, r.Raft.Commit))
-		if r.Raft.Leader == raft.None && countsOn(s.Map, wire.Partition(r.Group), s.NodeStatus) {
+		if r.Raft.Leader == raft.None && readiness.CountsOn(s.Map, wire.Partition(r.Group), s.NodeStatus) {
 			leaderless++
 		}
 		if r.Raft.Role == raft.Leader && len(s.Replicas) <= maxPartitions {
@@ -194,9 +195,18 @@ func (c collector) collectCluster(s *State, gauge func(*prometheus.Desc, float64
 	for state, n := range states { // any order: the library sorts them
 		gauge(members, float64(n), state)
 	}
+	for _, h := range s.Hearings { // the map says nothing while the directory group has no majority
+		if h.Silent {
+			down = append(down, ring.NodeID(h.Node))
+		}
+	}
 	short := 0
-	for _, owners := range m.Owners {
-		if len(ring.Without(owners, down)) < m.Replicas {
+	for p, owners := range m.Owners {
+		copies := ring.Without(owners, down)
+		if r, _ := s.Replica(p); r.Raft.Damaged || r.Stopped != "" {
+			copies = ring.Without(copies, []ring.NodeID{ring.NodeID(s.ID)})
+		}
+		if len(copies) < m.Settings.Replicas {
 			short++
 		}
 	}
@@ -211,7 +221,7 @@ func (c collector) collectCluster(s *State, gauge func(*prometheus.Desc, float64
 	gauge(warning, boolValue(states["dead"] > 0), "node_dead")
 	gauge(warning, boolValue(short > 0), "under_replicated")
 	gauge(warning, boolValue(slices.ContainsFunc(s.Waits, cannotBegin)), "move_waits")
-	gauge(warning, boolValue(countsOn(m, ring.Directory, s.NodeStatus) && s.Directory.Raft.Leader == raft.None), "directory_no_leader")
+	gauge(warning, boolValue(readiness.CountsOn(m, ring.Directory, s.NodeStatus) && s.Directory.Raft.Leader == raft.None), "directory_no_leader")
 }
 
 func stateOf(stopped bool, s raft.Status) string {

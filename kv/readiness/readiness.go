@@ -1,0 +1,242 @@
+// Package readiness decides whether a node is ready. It does no I/O, so that /readyz, understudy ready
+// and the simulator share one set of rules.
+//
+// A node becomes ready when the cluster can rely on it: each of its replicas has caught up with its
+// leader, and it has received the replicas that other nodes can no longer provide. The next node may
+// then be stopped. From then on only the node's own problems make it unready. The loss of two nodes does
+// not take the third out of service, and neither do replicas that move.
+package readiness
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/kv/wire"
+	"github.com/understudy-kv/understudy/raft"
+	"github.com/understudy-kv/understudy/raft/message"
+	"github.com/understudy-kv/understudy/ring"
+)
+
+// A Tracker follows the readiness of one node. The zero value is ready to use. One check is a call of
+// [Tracker.Observe] with the node's status, and then a call of [Tracker.Problems].
+type Tracker struct {
+	wasReady bool
+	targets  map[raft.GroupID]raft.Index // how far each leader was when it was first asked
+	epoch    uint64                      // of the newest map that the node or those leaders had then
+	caughtUp map[raft.GroupID]bool
+	missing  map[raft.GroupID]uint64 // replicas that the last status lacked, with the map's epoch then
+	goal     ring.Map                // cached for its epoch
+}
+
+// Observe takes the node's status, and returns the leaders whose status Problems needs, sorted.
+func (t *Tracker) Observe(s wire.NodeStatus) (leaders []actors.NodeID) {
+	if !s.Recovered || t.targets == nil { // the node may have restarted
+		*t = Tracker{targets: map[raft.GroupID]raft.Index{}, caughtUp: map[raft.GroupID]bool{}}
+	}
+	t.wasReady = t.wasReady || s.CaughtUp && s.Recovered
+	t.epoch = cmp.Or(t.epoch, s.Epoch)
+	for _, r := range replicas(s) {
+		switch {
+		case t.wasReady:
+			t.caughtUp[r.Group] = true
+		case t.targets[r.Group] > 0:
+		case r.Raft.Role == raft.Leader:
+			t.targets[r.Group] = r.Raft.Last // committing it takes a majority
+		case r.Raft.Leader != raft.None:
+			leaders = append(leaders, actors.NodeID(r.Raft.Leader))
+		}
+	}
+	slices.Sort(leaders)
+	return slices.Compact(leaders)
+}
+
+// Problems returns why the node is not ready, or nothing if it is. It takes the newest known map, the
+// status that Observe was given, and the statuses of those leaders that have answered.
+func (t *Tracker) Problems(m ring.Map, s wire.NodeStatus, leaders []wire.NodeStatus) (problems []string) {
+	switch {
+	case s.Leaving:
+		return []string{"the node is being stopped"}
+	case s.Waiting:
+		return []string{"the node waits until enough others have said that they know no other disk of it"}
+	case !s.Recovered:
+		return []string{"the node reads its journal"}
+	case s.Stuck:
+		problems = append(problems, "the disk does not answer")
+	}
+	if !t.wasReady {
+		t.setTargets(s, leaders)
+		if text := t.memberProblem(m, s); text != "" {
+			problems = append(problems, text)
+		}
+	}
+	problems = append(problems, t.groupProblems(m, s)...)
+	if s.Raising && !t.wasReady && len(problems) == 0 {
+		problems = append(problems, "the new cluster is raising its feature level")
+	}
+	t.wasReady = t.wasReady || len(problems) == 0
+	return problems
+}
+
+// replicas returns all replicas of a node, including the directory group's.
+func replicas(s wire.NodeStatus) []message.Status {
+	if replica, has := s.Replica(ring.Directory); has {
+		return append(slices.Clip(s.Replicas), replica)
+	}
+	return s.Replicas
+}
+
+// setTargets notes how far the leaders are, for the node's replicas that have no target yet.
+func (t *Tracker) setTargets(s wire.NodeStatus, leaders []wire.NodeStatus) {
+	for _, leader := range leaders {
+		for _, r := range replicas(leader) {
+			if _, hosted := s.Replica(wire.Partition(r.Group)); hosted && r.Raft.Role == raft.Leader && t.targets[r.Group] == 0 {
+				t.targets[r.Group], t.epoch = r.Raft.Commit, max(t.epoch, leader.Epoch)
+			}
+		}
+	}
+}
+
+// memberProblem returns why a node has not taken its place in the cluster yet, whatever the state of
+// its replicas. It may have none.
+func (t *Tracker) memberProblem(m ring.Map, s wire.NodeStatus) string {
+	if m.Elastic() && m.Epoch < t.epoch { // a newer map may give the node more replicas
+		return "the cluster map is out of date"
+	}
+	if !m.Bootstrapped() {
+		return ""
+	}
+	self, _ := m.Member(ring.NodeID(s.ID))
+	if self.State == ring.Joining {
+		return "the node is joining the cluster"
+	}
+	held := m.Held()
+	for _, old := range m.Members {
+		if held[old.ID] > 0 && replaces(self, old) {
+			return fmt.Sprintf("the node replaces node %d, which still holds replicas (%d left)", old.ID, held[old.ID])
+		}
+	}
+	if held[self.ID] == 0 && !slices.ContainsFunc(s.Hearings, func(h wire.Hearing) bool { return !h.Silent }) {
+		return "the node holds no replica, and hears no node that does"
+	}
+	return ""
+}
+
+// replaces reports whether self is taking the place of old. If the first successor of a lost node was
+// lost too, only the token links the next successor to that node.
+func replaces(self, old ring.Member) bool {
+	inherits := self.Token == cmp.Or(old.Token, old.ID) && old.Down
+	return self.State == ring.Active && old.State == ring.Removing && (self.Replaces == old.ID || inherits)
+}
+
+// groupProblems lists the groups that keep the node from being ready, by reason.
+func (t *Tracker) groupProblems(m ring.Map, s wire.NodeStatus) (list []string) {
+	missedBefore := t.missing
+	t.missing = map[raft.GroupID]uint64{}
+	partitions := map[string][]int{}
+	var texts []string // in the order found
+	for p := range m.Groups() {
+		text := ""
+		replica, answered := s.Replica(p)
+		switch g := wire.Group(p); {
+		case !t.wasReady && t.awaited(m, p, ring.NodeID(s.ID)):
+			text = "too few copies until this node has received its replica"
+		case !CountsOn(m, p, s):
+		case !answered && t.wasReady && m.Bootstrapped() && missedBefore[g] != m.Epoch:
+			t.missing[g] = m.Epoch // a replica may leave a moment before the map with its move arrives
+		case !answered:
+			t.missing[g], text = m.Epoch, "no answer of the replica"
+		default:
+			text = t.replicaProblem(replica, len(m.OwnersOf(p)) > 1)
+		}
+		switch {
+		case text == "":
+		case p == ring.Directory:
+			list = append(list, ring.GroupName(p)+": "+text)
+		default:
+			if partitions[text] == nil {
+				texts = append(texts, text)
+			}
+			partitions[text] = append(partitions[text], p)
+		}
+	}
+	for _, text := range texts {
+		list = append(list, formatPartitions(partitions[text])+": "+text)
+	}
+	return list
+}
+
+// safeVoters is the smallest group that tolerates the failure of one node.
+const safeVoters = 3
+
+// awaited reports whether the group p needs a new replica on the node self before it can tolerate a
+// failure. An owner that is merely down still counts: it is expected back, and it is not ready itself.
+func (t *Tracker) awaited(m ring.Map, p int, self ring.NodeID) bool {
+	if !m.Bootstrapped() || m.Owns(self, p) {
+		return false
+	}
+	copies := 0
+	for _, id := range m.OwnersOf(p) {
+		if owner, _ := m.Member(id); !m.Dead(owner) && !(owner.Down && owner.State == ring.Removing) {
+			copies++
+		}
+	}
+	if copies >= safeVoters {
+		return false
+	}
+	if t.goal.Epoch != m.Epoch {
+		t.goal, _ = directory.Goal(m) // without a goal the owners stay
+	}
+	return t.goal.Owns(self, p) && len(t.goal.OwnersOf(p)) >= safeVoters
+}
+
+// CountsOn reports whether the group p relies on a replica on the node whose status is s. While a
+// replica comes or goes by a move, only the replica itself knows whether it votes.
+func CountsOn(m ring.Map, p int, s wire.NodeStatus) bool {
+	self := ring.NodeID(s.ID)
+	if p == ring.Directory && !m.Bootstrapped() || !slices.Contains(m.Holders(p), self) {
+		return false
+	}
+	if move, moves := m.Move(p); !moves || m.Owns(self, p) && slices.Contains(move.To, self) {
+		return true
+	}
+	replica, _ := s.Replica(p)
+	return replica.Raft.Configuration.Votes(raft.ID(self))
+}
+
+// replicaProblem returns why a replica keeps its node from being ready. A broken replica that is the
+// only one of its partition does not, because no other node could serve that partition.
+func (t *Tracker) replicaProblem(s message.Status, replaceable bool) string {
+	g := s.Group
+	switch {
+	case s.Stopped != "" && replaceable:
+		return "the replica takes no part in its group: " + s.Stopped
+	case s.Raft.Damaged && replaceable:
+		return "the replica is damaged, and is being repaired"
+	case t.caughtUp[g] || s.Stopped != "" || s.Raft.Damaged:
+		return ""
+	case s.Raft.Leader == raft.None || t.targets[g] == 0:
+		return "no leader is known"
+	case s.Raft.Delivered < t.targets[g]:
+		return "the replica has not caught up with its leader"
+	}
+	t.caughtUp[g] = true
+	return ""
+}
+
+// maxShown is how many partitions are named.
+const maxShown = 8
+
+func formatPartitions(numbers []int) string {
+	text := strings.Trim(strings.ReplaceAll(fmt.Sprint(numbers[:min(maxShown, len(numbers))]), " ", ", "), "[]")
+	switch more := len(numbers) - maxShown; {
+	case len(numbers) == 1:
+		return "partition " + text
+	case more > 0:
+		return fmt.Sprintf("partitions %s and %d more", text, more)
+	}
+	return "partitions " + text
+}

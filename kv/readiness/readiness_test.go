@@ -1,0 +1,70 @@
+package readiness
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/understudy-kv/understudy/kv/wire"
+	"github.com/understudy-kv/understudy/raft"
+	"github.com/understudy-kv/understudy/raft/message"
+	"github.com/understudy-kv/understudy/ring"
+)
+
+// Node 9 is new. The replicas that the map gives it have caught up.
+func TestNewNode(t *testing.T) {
+	type (
+		ids     = []ring.NodeID
+		members = []ring.Member
+	)
+	const grace = time.Minute
+	const awaited = "partition 0: too few copies until this node has received its replica"
+	plain, successor := ring.Member{ID: 9}, ring.Member{ID: 9, Token: 3, Replaces: 3}
+	lost := ring.Member{ID: 3, State: ring.Removing, Down: true}
+	for _, c := range []struct {
+		name              string
+		members           members // besides node 1
+		owners, directory ids
+		want              string
+	}{
+		{"second node", members{plain}, ids{1}, ids{1}, ""},
+		{"third node", members{{ID: 2}, plain}, ids{1, 2}, ids{1, 2, 9}, awaited},
+		{"third node, directory group", members{{ID: 2}, plain}, ids{1, 2, 9}, ids{1, 2}, "the directory: too few copies"},
+		{"third node with its replicas", members{{ID: 2}, plain}, ids{1, 2, 9}, ids{1, 2, 9}, ""},
+		{"fourth node", members{{ID: 2}, {ID: 3}, plain}, ids{1, 2, 3}, ids{1, 2, 3}, ""},
+		{"beside a node that is down", members{{ID: 2}, {ID: 3, Down: true}, plain}, ids{1, 2, 3}, ids{1, 2, 3}, ""},
+		{"beside a dead node", members{{ID: 2}, {ID: 3, Down: true, Downtime: grace}, plain}, ids{1, 2, 3}, ids{1, 2, 9}, awaited},
+		{"for a lost node", members{{ID: 2}, lost, successor}, ids{1, 2, 3}, ids{1, 2, 9}, "the node replaces node 3"},
+		{"for a running node", members{{ID: 2}, {ID: 3, State: ring.Removing}, successor}, ids{1, 2, 9}, ids{1, 2, 3}, "the node replaces node 3"},
+		{"for a lost successor", members{{ID: 2}, lost, {ID: 9, Token: 3}}, ids{1, 2, 3}, ids{1, 2, 9}, "the node replaces node 3"},
+		{"for a node that was dropped first", members{{ID: 2}, {ID: 9, Token: 3}}, ids{1, 2}, ids{1, 2, 9}, awaited},
+		{"replacement complete", members{{ID: 2}, lost, successor}, ids{1, 2, 9}, ids{1, 2, 9}, ""},
+		{"replacement cancelled", members{{ID: 2}, {ID: 3}, {ID: 9, Token: 3}}, ids{1, 2, 3}, ids{1, 2, 3}, ""},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			m := ring.Map{
+				Epoch: 2, Members: append(members{{ID: 1}}, c.members...), Owners: [][]ring.NodeID{c.owners}, DirectoryOwners: c.directory,
+				Replicas: min(3, len(c.members)+1), Settings: ring.Settings{Replicas: 3, Grace: grace},
+			}
+			s := wire.NodeStatus{ID: 9, Recovered: true, Hearings: []wire.Hearing{{Node: 1}}}
+			leading := raft.Status{Role: raft.Leader, Leader: 9, Last: 5, Delivered: 5}
+			if m.Owns(9, 0) {
+				s.Replicas = []message.Status{{Group: wire.Group(0), Raft: leading}}
+			}
+			if m.Owns(9, ring.Directory) {
+				s.Directory = message.Status{Group: wire.DirectoryGroup, Raft: leading}
+			}
+			var tracker Tracker
+			tracker.Observe(s)
+			got := strings.Join(tracker.Problems(m, s, nil), "; ")
+			if (got == "") != (c.want == "") || !strings.HasPrefix(got, c.want) {
+				t.Errorf("problems: %q, want %q", got, c.want)
+			}
+			s.CaughtUp = true
+			tracker.Observe(s)
+			if got := tracker.Problems(m, s, nil); len(got) > 0 {
+				t.Errorf("a node that was ready has the problems %q", got)
+			}
+		})
+	}
+}
