@@ -39,13 +39,17 @@ func (r *run) checkProgress() {
 	if len(r.absent) > 0 {
 		limit += r.extraTime()
 	}
-	r.writable = 0
-	for p := range r.plan.Cluster.Partitions {
-		r.probe(p, r.world.Now()+limit)
+	writable, partitions := map[int]bool{}, r.plan.Cluster.Partitions
+	attempt := func() bool {
+		for p := range partitions {
+			if !writable[p] {
+				r.probe(p, r.world.Now()+limit, writable)
+			}
+		}
+		return r.waitFor(func() bool { return len(writable) == partitions }, limit)
 	}
-	if !r.waitFor(func() bool { return r.writable == r.plan.Cluster.Partitions }, limit) {
-		r.failf(check.Progress, "%d of %d partitions accepted a write within %v of healing",
-			r.writable, r.plan.Cluster.Partitions, limit)
+	if !r.whileCopying(attempt) {
+		r.failf(check.Progress, "%d of %d partitions accepted a write within %v of healing", len(writable), partitions, limit)
 	}
 }
 
@@ -55,7 +59,7 @@ const probeAgain = 100 * time.Millisecond
 // probe writes to a partition until it succeeds, or until its time is over.
 // Its outcome may be unknown before its time is up, to a client that has not heard for so
 // long that its new session is old.
-func (r *run) probe(partition int, until time.Duration) {
+func (r *run) probe(partition int, until time.Duration, writable map[int]bool) {
 	left := until - r.world.Now()
 	if left <= 0 {
 		return
@@ -67,11 +71,11 @@ func (r *run) probe(partition int, until time.Duration) {
 			var failure *client.Error
 			switch {
 			case c.Err == nil:
-				r.writable++
+				writable[partition] = true
 			case !errors.As(c.Err, &failure) || failure.Code == client.Invalid:
 				r.fail(check.Progress, fmt.Sprintf("a write to partition %d was refused: %v", partition, c.Err))
 			default:
-				r.world.After(probeAgain, func() { r.probe(partition, until) })
+				r.world.After(probeAgain, func() { r.probe(partition, until, writable) })
 			}
 		},
 	}}})
@@ -99,7 +103,7 @@ func (r *run) checkConvergence() {
 		return true
 	}
 	limit := healLimit + r.extraTime()
-	if !r.waitFor(converged, limit) {
+	if !r.waitHealed(converged, limit) {
 		r.failf(check.Convergence, "%v, %v after healing", lagging, limit)
 	}
 }
@@ -111,21 +115,17 @@ func (r *run) extraTime() time.Duration {
 	if r.plan.Limits.Inflight == 0 {
 		return 0
 	}
-	far, lag := time.Duration(0), 0
-	for _, pair := range r.plan.SlowLinks {
-		far = max(far, pair.Wait)
-	}
+	lag := 0
 	for p := range r.places.Groups() {
 		lag = max(lag, r.monitor.consensus.Lag(groupAt(p)))
 	}
-	roundTrip := 2*(r.plan.Network.Latency+far) + r.plan.Disk.Sync
-	return roundTrip * time.Duration(lag/r.plan.Limits.Inflight)
+	return r.roundTrip() * time.Duration(lag/r.plan.Limits.Inflight)
 }
 
 // checkRemovedMembers waits until no node holds anything of a group that it is no member of.
 func (r *run) checkRemovedMembers() {
 	var lingering error
-	if !r.waitFor(func() bool { lingering = r.findLeftover(); return lingering == nil }, healLimit) {
+	if !r.waitHealed(func() bool { lingering = r.findLeftover(); return lingering == nil }, healLimit) {
 		r.failf(check.NothingLeft, "%v, %v after healing", lingering, healLimit)
 	}
 }
@@ -144,13 +144,17 @@ func (r *run) findLeftover() error {
 				return fmt.Errorf("node %v holds a log of %v, of which %v are the members", n, g, members)
 			}
 			for _, file := range r.disks[n].Files() {
-				if strings.HasPrefix(file, fmt.Sprintf("snapshot-%d-", g)) {
+				if isSnapshotOf(g, file) {
 					return fmt.Errorf("node %v holds %s of %v, of which %v are the members", n, file, g, members)
 				}
 			}
 		}
 	}
 	return nil
+}
+
+func isSnapshotOf(g check.Group, file string) bool {
+	return strings.HasPrefix(file, fmt.Sprintf("snapshot-%d-", g))
 }
 
 const (
@@ -234,7 +238,7 @@ func (r *run) checkIdle() {
 		r.failf(check.TermsAtRest, "%v still begins new terms, %v after it converged", terms[0], idleTries*idleTime)
 	}
 	var piled error
-	if !r.waitFor(func() bool { piled = r.findPileUp(); return piled == nil }, healLimit) {
+	if !r.waitHealed(func() bool { piled = r.findPileUp(); return piled == nil }, healLimit) {
 		r.failf(check.NothingPilesUp, "%v", piled)
 	}
 }
@@ -336,15 +340,10 @@ func (r *run) checkQuiesced() { r.waitQuiet("after everything converged") }
 // waitQuiet waits until no group was busy for a while.
 func (r *run) waitQuiet(when string) {
 	limit := healLimit + r.extraTime()
-	for end := r.world.Now() + limit; ; r.waitFor(func() bool { return false }, quietTime/4) {
-		busy := r.findActivity()
-		if busy == nil || r.over() {
-			return
-		}
-		if r.world.Now() >= end {
-			r.failf(check.GroupsRest, "%v, %v %s", busy, limit, when)
-			return
-		}
+	var busy error
+	quiet := func() bool { busy = r.findActivity(); return busy == nil }
+	if !r.whileCopying(func() bool { return r.eventually(limit, quiet) }) {
+		r.failf(check.GroupsRest, "%v, %v %s", busy, limit, when)
 	}
 }
 

@@ -107,10 +107,10 @@ func testAstray(t *testing.T, seed sim.Seed, which int) {
 	r.start()
 	r.world.Run(r.plan.Duration)
 	r.awaitClients()
-	answered := r.outcomes.answered
+	answered, stuck := r.outcomes.answered, func(v check.Violation) bool { return v.Check == check.Progress }
 	r.checkProgress()
-	if r.writable != 1 || answered < 1000 {
-		t.Errorf("the others do not go on: %d calls were answered, and %d of 1 writes afterwards", answered, r.writable)
+	if slices.ContainsFunc(r.violations, stuck) || answered < 1000 {
+		t.Errorf("the others do not go on: %d calls were answered, violations: %v", answered, r.violations)
 	}
 	stopped := visitor.stopped(r)
 	if len(stopped) != 1 {

@@ -40,18 +40,21 @@ func (r *run) checkSettled() {
 		r.retire(n) // one whose disk was wiped has tried for long enough
 	}
 	limit := settleLimit + r.plan.Elastic.Grace + r.extraTime()
-	for end := r.world.Now() + limit; !r.over(); r.world.RunUntil(r.over, settlePoll) {
-		r.addMissingServer()
-		r.removeDeadForLevel()
-		r.makeRoom()
-		rule, err := r.findWork()
-		if err == nil {
-			return
+	var rule string
+	var err error
+	attempt := func() bool {
+		for end := r.world.Now() + limit; !r.over(); r.world.RunUntil(r.over, settlePoll) {
+			r.addMissingServer()
+			r.removeDeadForLevel()
+			r.makeRoom()
+			if rule, err = r.findWork(); err == nil || r.world.Now() >= end {
+				return err == nil
+			}
 		}
-		if r.world.Now() >= end {
-			r.failf(rule, "%v, %v after healing", err, limit)
-			return
-		}
+		return true
+	}
+	if !r.whileCopying(attempt) {
+		r.failf(rule, "%v, %v after healing", err, limit)
 	}
 }
 

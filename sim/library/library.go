@@ -21,14 +21,14 @@ var order = []string{
 	"calm", "busy", "pipelines", "deep-pipelines", "lossy-network", "leader-crash", "rolling-crash", "rolling-restart",
 	"long-replays", "slow-starts", "stopped-leaders", "partitioned", "wrong-clocks", "slewed-clocks", "clocks-and-members",
 	"short-sessions", "torn-disks", "real-files", "long-values", "small-windows", "compacted-logs",
-	"heavy-journals", "slow-captures", "slow-snapshots", "stalled-disks", "exhausted-files",
+	"heavy-journals", "slow-captures", "slow-snapshots", "slow-links", "stalled-disks", "exhausted-files",
 	"stuck-leaders", "unequal-servers", "deposed-leaders", "returning-leaders",
 	"fallen-leaders", "crowded-leaders", "hand-overs", "dead-successors", "moving-members",
 	"quick-returns", "early-hosts", "slow-joiners", "dying-members", "crashing-leavers",
 	"damaged-disks", "stale-disks", "failing-disks", "waking-groups", "idle-groups",
 	"all-types", "typed-pipelines", "full-memory", "tight-memory", "expiring-keys", "expiry-and-clocks", "blocking-pops", "everything", Combined,
 	"growing-clusters", "leaving-nodes", "lost-nodes", "lost-volumes", "short-absences", "long-absences",
-	"fallen-controllers", "changing-factors", "static-beginnings", "rising-levels", "damaged-moves", "elastic-everything",
+	"fallen-controllers", "changing-factors", "static-beginnings", "rising-levels", "damaged-moves", "slow-moves", "elastic-everything",
 }
 
 // Combined is the scenario that joins the others whose map is fixed.

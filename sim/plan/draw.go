@@ -477,23 +477,20 @@ func (s *Scenario) add(o Scenario) {
 }
 
 // limitJoined leaves enough for something to happen. Of two servers each fault stops both, and a
-// client that thinks for seconds may meet no leader. Long values under many keys, and the collections of
-// many clients, take longer than a healed cluster may if they are sent in tiny pieces or over a narrow link. So
-// does a log of thousands of entries where each message has one. Clients that hand over thousands of writes at
-// once are for short runs.
+// client that thinks for seconds may meet no leader. Clients that hand over thousands of writes at once are for
+// short runs. Long values make snapshots of megabytes, so pieces and pace grow with them: a transfer then takes
+// minutes of simulated time instead of hours.
 func (s *Scenario) limitJoined() {
-	const replicas, piece, ahead, longKeys, typedCalls = 3, 2000, 10, 100, 64
-	pause := 100 * time.Millisecond * time.Duration(max(s.Workload.Clients.Max/8, 1)) // 80 operations a second
+	const replicas, pause, ahead, piece, paceFactor = 3, 100 * time.Millisecond, 10, 2000, 16
 	c, z := &s.Cluster, &s.Sizes
 	for _, r := range []*Range{&c.Nodes, &c.Replication} {
 		*r = Range{max(r.Min, replicas), max(r.Max, replicas)}
 	}
 	s.Workload.Pause, s.Workload.Ahead = min(s.Workload.Pause, pause), min(s.Workload.Ahead, ahead)
-	if w := s.Workload; w.Long == 0 && (w.Types+w.Expiring == 0 || w.Clients.Max*w.Ahead <= typedCalls) {
+	if s.Workload.Long == 0 {
 		return
 	}
-	s.Workload.Keys = Range{min(s.Workload.Keys.Min, longKeys), min(s.Workload.Keys.Max, longKeys)}
-	z.Bandwidth, z.Queue, z.Pace, z.Flight = Range{}, Range{}, Range{}, Range{}
+	z.Pace = Range{paceFactor * z.Pace.Min, paceFactor * z.Pace.Max}
 	if z.Piece != (Range{}) {
 		z.Piece = Range{max(z.Piece.Min, piece), max(z.Piece.Max, 5*piece)}
 	}

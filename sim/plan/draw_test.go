@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/understudy-kv/understudy/sim"
 	"github.com/understudy-kv/understudy/sim/library"
@@ -39,9 +40,6 @@ func TestPlansJoinWhatScenariosHaveApart(t *testing.T) {
 				met[name]++
 			}
 		}
-		if perSecond := float64(p.Work.Clients) / p.Work.Pause.Seconds(); p.Work.Clients > 20 && perSecond > 100 {
-			t.Fatalf("seed %d has %.0f operations a second: in small messages they do not reach new members in time", seed, perSecond)
-		}
 		if strikes(p, plan.ChangeMembers) && strikes(p, plan.Corrupt) {
 			t.Fatalf("seed %d damages disks where members come and go", seed)
 		}
@@ -71,39 +69,37 @@ func TestAScenarioThatJoinsOthersSaysNothingElse(t *testing.T) {
 	}
 }
 
-func TestJoinedCollectionsOfManyClientsAreNotPaced(t *testing.T) {
+func TestJoinedPlansSendLargeStateOverSlowLinks(t *testing.T) {
 	s, err := library.Find(library.Combined)
 	if err != nil {
 		t.Fatal(err)
 	}
-	joined := []string{"stuck-leaders", "typed-pipelines", "crashing-leavers"}
-	s.Joinable = slices.DeleteFunc(s.Joinable, func(o plan.Scenario) bool { return !slices.Contains(joined, o.Name) })
-	for seed := range sim.Seed(30) {
-		if p := plan.Draw(s, seed); p.Work.Types > 0 && p.Work.Clients > 20 && p.Limits.Pace > 0 {
-			t.Errorf("seed %d sends the collections of %d clients at %d bytes a second", seed, p.Work.Clients, p.Limits.Pace)
+	for _, c := range []struct {
+		name   string
+		joined []string
+		holds  func(plan.Plan) bool
+	}{
+		{"paced collections of many clients", []string{"stuck-leaders", "typed-pipelines", "crashing-leavers"}, func(p plan.Plan) bool {
+			return p.Work.Types > 0 && p.Work.Clients > 20 && p.Limits.Pace > 0
+		}},
+		{"long values under many keys", []string{"deep-pipelines", "long-values"}, func(p plan.Plan) bool {
+			return p.Work.Long > 0 && p.Work.Keys >= 1000
+		}},
+		{"long values over narrow links", []string{"long-values", "everything", "crashing-leavers"}, func(p plan.Plan) bool {
+			return p.Work.Long > 0 && p.Limits.Bandwidth > 0 && p.Limits.Pace > 0
+		}},
+		{"long logs in small messages", []string{"stuck-leaders", "small-windows"}, func(p plan.Plan) bool {
+			return p.Work.Clients > 20 && p.Work.Pause <= 100*time.Millisecond && p.Limits.Inflight > 0
+		}},
+	} {
+		some := s
+		some.Joinable = slices.DeleteFunc(slices.Clone(s.Joinable), func(o plan.Scenario) bool { return !slices.Contains(c.joined, o.Name) })
+		found := false
+		for seed := sim.Seed(0); seed < 100 && !found; seed++ {
+			found = c.holds(plan.Draw(some, seed))
 		}
-	}
-}
-
-// Snapshots of long values under a thousand keys take longer than a healed cluster may.
-func TestJoinedLongValuesAreUnderFewKeys(t *testing.T) {
-	s, err := library.Find(library.Combined)
-	if err != nil {
-		t.Fatal(err)
-	}
-	joined := []string{"deep-pipelines", "long-values"}
-	s.Joinable = slices.DeleteFunc(s.Joinable, func(o plan.Scenario) bool { return !slices.Contains(joined, o.Name) })
-	long := 0
-	for seed := range sim.Seed(10) {
-		p := plan.Draw(s, seed)
-		if p.Work.Long == 0 {
-			continue // half of the plans leave something out
+		if !found {
+			t.Errorf("no plan has %s", c.name)
 		}
-		if long++; p.Work.Keys > 100 {
-			t.Errorf("seed %d writes long values under %d keys", seed, p.Work.Keys)
-		}
-	}
-	if long == 0 {
-		t.Error("no plan has long values")
 	}
 }
