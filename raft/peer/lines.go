@@ -59,6 +59,12 @@ func (t *turn) ended() bool { return t.waiter.turn != t }
 
 func (t *turn) awaitsCommand() bool { return t.command == nil && !t.ended() }
 
+// accepts reports whether q is the command of t, or repeats it before it is proposed. A copy that went into the
+// log by itself would overtake earlier waiters.
+func (t *turn) accepts(q message.Request) bool {
+	return t.command == nil || t.command.ID == q.ID && t.sender.turn == nil
+}
+
 func comparePlaces(a, b *waiter) int {
 	return cmp.Or(cmp.Compare(a.place, b.place), cmp.Compare(a.rank, b.rank), cmp.Compare(a.arrival, b.arrival))
 }

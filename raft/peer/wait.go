@@ -69,6 +69,7 @@ type registration struct {
 // A heldResponse answers a push when the turns that it has begun, and those that their commands begin,
 // have ended. So its sender finds the waiters served, as if that were a part of the push.
 type heldResponse struct {
+	origin   actors.Ref
 	to       actors.Ref
 	response message.Response
 	turns    int
@@ -107,9 +108,9 @@ func (p *Peer) receiveWait(ctx actors.Context, q message.Request, c client) {
 	case message.Join, message.Try:
 		p.joinLines(ctx, q, c, w)
 	case message.Take:
-		if w != nil && w.turn != nil && w.turn.command == nil {
+		if w != nil && w.turn != nil && w.turn.accepts(q) {
 			w.turn.command, w.turn.sender = &q, c
-		} else { // repeated, late, or called by an earlier leader: only the log can answer it
+		} else { // proposed already, late, or called by an earlier leader: only the log can answer it
 			p.receiveRequest(ctx, q, c)
 		}
 	case message.Leave:
@@ -326,10 +327,17 @@ func (wl *waitlist) holds(c client, r message.Response, now time.Duration) bool 
 		}
 		wl.serveStored(t.push)
 	case len(wl.stored) > 0:
-		push := &heldResponse{to: c.ref, response: r, deadline: now + turnTimeout}
+		push := &heldResponse{origin: c.origin(), to: c.ref, response: r, deadline: now + turnTimeout}
 		if wl.serveStored(push); push.turns > 0 {
 			wl.held = append(wl.held, push)
 			return true
+		}
+	case r.Outcome == message.Done: // a client repeats a push whose answer takes long
+		for _, h := range wl.held {
+			if h.origin == c.origin() && h.response.ID == r.ID {
+				h.to, h.response = c.ref, r
+				return true
+			}
 		}
 	}
 	return false
