@@ -78,3 +78,4 @@ faults:
   - {kind: rot-snapshot, target: any, every: 16s, for: 1s}
   - {kind: cut-client, target: any, every: 6s, for: 3s}
   - {kind: stale-disk, target: any, every: 24s, for: 3s}
+  - {kind: roll-back, target: any, every: 8s, for: 4s}

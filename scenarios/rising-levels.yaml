@@ -1,6 +1,6 @@
 name: rising-levels
 claim: A command that comes while a cluster is being upgraded to it runs once or fails, and replicas agree on which.
-duration: 12s
+duration: 15s
 cluster: {nodes: 3..4, partitions: 1..3, replication: 3}
 elastic: {start: any, grace: 5s, spare: 1}
 workload: {clients: 3..4, keys: 6, pause: 50ms, reads: 0.3, cancel: 0.2, types: 0.2, expiring: 0.2, blocking: 0.1}
@@ -8,6 +8,9 @@ network: {latency: 2ms, loss: 0.02, duplicate: 0.2, reorder: 0.05, late: 1s}
 disk: {sync: 2ms, torn: 0.5}
 sizes: {snapshot: 500..20000, trailing: 0..2000}
 faults:
+  - {kind: roll-back, target: any, every: 4s, for: 4s}
+  - {kind: crash, target: any, every: 10s, for: 5s}
+  - {kind: exhaust-files, target: any, every: 5s, for: 2s}
   - {kind: crash, target: any, every: 5s, for: 500ms}
   - {kind: transfer, target: any, every: 2s, for: 1s}
   - {kind: lose-node, target: any, every: 15s, for: 4s}

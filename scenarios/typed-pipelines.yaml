@@ -1,6 +1,6 @@
 name: typed-pipelines
 claim: Reads, writes and transactions of a pipeline that share an entry of the log run once and in their order.
-duration: 8s
+duration: 10s
 cluster: {nodes: 3, partitions: 1..2, replication: 3}
 workload: {clients: 2..3, keys: 4, pause: 40ms, reads: 0.35, ahead: 8, cancel: 0.02, types: 0.7, expiring: 0.3}
 network: {latency: 1ms, loss: 0.01, duplicate: 0.05, reorder: 0.05}
@@ -9,3 +9,4 @@ sizes: {snapshot: 2000..50000, trailing: 0..5000}
 faults:
   - {kind: crash, target: any, every: 4s, for: 1s}
   - {kind: transfer, target: any, every: 3s, for: 1s}
+  - {kind: pause, target: all, every: 16s, for: 3s}

@@ -171,10 +171,11 @@ const (
 	// is stamped above all that its client knew when it asked.
 	SessionOrder = "session-order"
 	// StreamOrder: nothing comes of a command that shares a key and a stream with an earlier
-	// one before that one is over.
+	// one before that one is over. Pipelined commands also keep their order if they share a hash tag or
+	// the only partition.
 	StreamOrder = "streams-keep-order"
 	// DefiniteFailure: a write of which its client was told that it failed for certain never
-	// runs.
+	// runs. The outcome of a read is never unknown.
 	DefiniteFailure = "definite-failure-stays-invisible"
 	// AcknowledgedDecided: a write that is acknowledged was committed before, and its client is
 	// told what came of it. With the checks of logs and of leaders it follows that acknowledged
@@ -197,6 +198,10 @@ const (
 	ExpiryOnTime = "keys-expire-on-time"
 	// ExpiredRemoved: with such clocks a partition without work removes the keys that expire.
 	ExpiredRemoved = "expired-keys-are-removed"
+	// ExpiredStayAbsent: no read or write finds a key that has expired, also if clocks go back before it is removed.
+	ExpiredStayAbsent = "expired-keys-stay-absent"
+	// MajorityTime: where clocks differ by minutes, keys expire by the time of the majority.
+	MajorityTime = "the-majority-keeps-time"
 	// WaitersServed: in a healed cluster no blocking pop goes on waiting while one of its keys has
 	// an element, or after its timeout.
 	WaitersServed = "waiters-are-served"
@@ -204,7 +209,13 @@ const (
 	// key in the order in which they came, also if one comes together with an element. One may be
 	// passed over whose command has not come within 500 ms.
 	WaitersInOrder = "waiters-keep-order"
-	// WaitingIsFree: they add nothing to the log while they wait.
+	// WaitersTimeOut: a blocking pop ends without an element when its timeout is over and not before, and not if
+	// its key had an element for it.
+	WaitersTimeOut = "waiters-time-out-on-time"
+	// PushesWait: a push is answered as soon as its waiters have taken their elements, and after 500 ms if one
+	// is silent.
+	PushesWait = "pushes-wait-for-pops"
+	// WaitingIsFree: waiters add nothing to the log, and their client sends one request in 200 ms for all.
 	WaitingIsFree = "waiting-is-free"
 	// MemoryLimited: a healed partition that is filled to sizes.memory soon refuses to grow, still
 	// deletes, and then grows again.
@@ -362,20 +373,40 @@ const (
 	// forgotten, or of which an operator is told that it holds nothing.
 	HoldersKnown = "maps-name-all-holders"
 	// CopiesKept: no move leaves a group with fewer owners that are not dead, or fewer that are not
-	// down, than it had and the replication factor asks for.
+	// down, than it had and the replication factor asks for. No healthy replica goes while an unhealthy one stays.
 	CopiesKept = "copies-are-kept"
-	// GraceKept: the downtime of a member grows no faster than time passes, and does not fall while
-	// its process is gone. Until it is dead it loses no replica that the ring gives it.
+	// GraceKept: a member is down only after it was absent for two rounds. Its downtime changes no faster
+	// than time passes, and does not fall while its process is gone. Until it is dead it loses no replica that the ring gives it.
 	GraceKept = "grace-is-respected"
 	// WitnessesNeeded: the controller does not call a node down that has served all the while and
 	// that most others have heard.
 	WitnessesNeeded = "one-witness-is-not-enough"
+	// AbsenceNoticed: the controller soon calls a node down that answers that it does not serve, or that
+	// gives no answer and is cut off from all that do, in either direction.
+	AbsenceNoticed = "the-absent-are-called-down"
+	// MovesOrderly: a move adds at most one node, which is active and up, and drops at most one that is not
+	// dead. It begins when the goal has been the same for a while. The directory moves first, then the groups
+	// with the fewest healthy replicas. A node receives four replicas at a time.
+	MovesOrderly = "moves-are-orderly"
+	// LeadersFit: the controller hands a partition only to a node that has served for a while, has caught up,
+	// and reaches the healthy replicas.
+	LeadersFit = "only-fit-nodes-lead"
+	// LevelsAgreed: the map gets a feature level only when all members run a release that has it, and never
+	// loses it. A partition gets it only when all members have such a map on disk. Initial members that have
+	// never started do not count.
+	LevelsAgreed = "levels-wait-for-all"
+	// LevelsKept: no client sends a request above the feature level of the newest map, no log holds a command
+	// above its own level, and a store has the level of its log.
+	LevelsKept = "levels-are-kept"
+	// PlacedWell: when no move is left, each partition has as many living owners as the replication factor
+	// asks for, the directory has three or five, and no node holds much more than its fair share.
+	PlacedWell = "replicas-are-spread"
 	// DeadReplaced: a node that is lost becomes dead and holds nothing, without an operator if
 	// enough others are left.
 	DeadReplaced = "the-dead-are-replaced"
 	// MovesEnd: within a minute and the grace no member is joining or being removed, none that runs
 	// is down, no move is left, and the voters of each group are the owners that the ring gives it.
-	// Where clients need the newest level, all partitions have it once dead members are removed.
+	// All partitions have the newest level, unless a dead member holds it up.
 	MovesEnd = "moves-end"
 	// LeadersSpread: by then each partition is led by the owner that the ring prefers.
 	LeadersSpread = "leaders-spread"

@@ -47,6 +47,8 @@ type Operation struct {
 	deadline    time.Duration // when the client may give up
 	pipelined   bool          // it may be sent with those that it waits for
 	done        bool
+	ranAt       raft.Index // of the entry that ran it, once it is answered; zero if that is not known
+	ranFrom     int        // where it stands in that entry
 }
 
 // A part is where the operations of a call begin in a command.
@@ -246,6 +248,9 @@ func (o *Operation) Answered(results []kv.Result) {
 // Failed is told when the client returned that the operation had no effect and never will, which is
 // also what the timeout of a blocking pop means.
 func (o *Operation) Failed() {
+	if cancelled := o.deadline == 0; o.pipelined && !cancelled {
+		o.mustKeepStreamOrder()
+	}
 	o.mustUseItsTime()
 	o.close()
 	if !o.write || o.ambiguous {
@@ -303,6 +308,7 @@ func (o *Operation) mustHaveRun(results []kv.Result) {
 	for _, p := range o.sent {
 		if cmd := c.commands[p.commandID]; cmd.index != 0 && !same {
 			ran, same = cmd, bytes.Equal(c.encode(o.resultsIn(p)), reply)
+			o.ranAt, o.ranFrom = cmd.index, p.from
 		}
 	}
 	story := func() string { return fmt.Sprintf("it was asked for %v, and told %v", o.ops, results) }
@@ -317,6 +323,15 @@ func (o *Operation) mustHaveRun(results []kv.Result) {
 		o.violate(SessionOrder, ran.index, "wrote with the stamp %d; it knew of %d before it asked\n%s", ran.stamp, o.newestStamp, story())
 	}
 	o.client.newestStamp = max(o.client.newestStamp, ran.stamp)
+	if !hadEffect(results) {
+		o.ranAt = 0 // a batch without room gives the same answer
+		return
+	}
+	for _, before := range o.waitsFor {
+		if before.ranAt > o.ranAt || before.ranAt == o.ranAt && before.ranFrom > o.ranFrom {
+			o.violate(StreamOrder, o.ranAt, "has a write in the log before one that it sent earlier\n%v is before %v", o.ops, before.ops)
+		}
+	}
 }
 
 func (c *Contract) command(id commandID) *command {

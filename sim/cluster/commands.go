@@ -90,6 +90,10 @@ func (l *lane) drawTyped(pool keyPool, expiring bool) *operation {
 		chance = l.world.Stream("tag", uint64(l.client.Node), uint64(l.number), uint64(l.pipeline))
 	}
 	e := drawTag(pool, chance)
+	if expiring && l.chance.Chance(0.03) {
+		e.ops = []kv.Op{{Kind: kv.Scan, Key: e.name, End: append(slices.Clone(e.name), '~')}}
+		return e
+	}
 	commands := 1
 	if l.chance.Chance(0.2) {
 		commands = 2 + l.chance.IntN(2)

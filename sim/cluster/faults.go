@@ -96,6 +96,7 @@ var injectors = map[plan.FaultKind]func(r *run, s *plan.Strike, n actors.NodeID)
 	plan.LoseNode:        (*run).loseNode,
 	plan.LoseVolume:      (*run).loseVolume,
 	plan.ChangeFactor:    (*run).changeFactor,
+	plan.RollBack:        (*run).rollBack,
 	plan.Upgrade:         (*run).upgrade,
 }
 

@@ -43,6 +43,7 @@ type monitor struct {
 	// The rest is zero unless the cluster is elastic.
 	directory *check.Directory
 	detector  *check.Detector
+	decisions *decisions
 	waits     []wire.Wait // that a controller gave last
 	// forgotten is told each node that ceases to be a member.
 	forgotten func(actors.NodeID)
@@ -64,6 +65,7 @@ func newMonitor(w *sim.World, snapshots snapshot.Config, report func(check.Viola
 	o.protocol = check.NewProtocol(o.consensus, electionTimeout)
 	w.Observe(sim.KindsOf(sim.Sent, sim.Delivered, sim.Restarted, sim.Halted, sim.Panicked), o.observe)
 	w.Observe(sim.KindsOf(sim.Crashed, sim.Halted, sim.Panicked, sim.Paused, sim.Restarted, sim.Resumed), o.nodeChanged)
+	o.watchNewWaiters()
 	o.pollChecks()
 	return o
 }
@@ -76,6 +78,7 @@ func (o *monitor) pollChecks() {
 	o.protocol.Tick()
 	if o.detector != nil {
 		o.detector.Tick()
+		o.decisions.controller.Tick()
 	}
 	o.world.After(electionTimeout/2, o.pollChecks)
 }
@@ -338,6 +341,7 @@ func (o *monitor) watchDirectory(first ring.Map) {
 		return unmet(n, other) || o.directory.Map().WasRemoved(ring.NodeID(other))
 	}
 	o.detector = check.NewDetector(o.directory, o.protocol)
+	o.decisions = o.watchDecisions()
 	o.world.Observe(sim.KindsOf(sim.Sent, sim.Delivered, sim.DiskDone), o.observeElastic)
 }
 

@@ -176,7 +176,7 @@ func newKeyPools(w plan.Work) keyPools {
 	sets := 1 + w.Clients*max(w.Ahead, 1)/8
 	return keyPools{
 		single:   newKeyPool(w.Keys),
-		tagged:   newTagPool("pack", tags),
+		tagged:   newTagPool("pack", max(tags, sets/2)),
 		typed:    newTagPool("typed", sets*len(repertoires)),
 		expiring: newTagPool("expiring", sets*len(repertoires)),
 		queues:   newTagPool("queue", max(sets, 2)*len(queues)),
@@ -222,7 +222,7 @@ func keyName(key, generation int) []byte {
 // Some keys share a hash tag, so that one command may concern several of
 // them, and a scan all.
 const (
-	tags       = 2 // in each run whose clients use several keys at once
+	tags       = 2 // at least, in each run whose clients use several keys at once
 	keysPerTag = 3
 )
 

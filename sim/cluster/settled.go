@@ -55,6 +55,8 @@ func (r *run) checkSettled() {
 	}
 	if !r.whileCopying(attempt) {
 		r.failf(rule, "%v, %v after healing", err, limit)
+	} else if !r.over() {
+		r.monitor.directory.Settled()
 	}
 }
 
@@ -72,11 +74,13 @@ func (r *run) addMissingServer() {
 	}
 }
 
-// lacksLevel reports whether the plan needs a level that a partition has not been raised to.
+// lacksLevel reports whether a partition has not been raised to the newest level. A dead member excuses that,
+// unless the plan needs the level.
 func (r *run) lacksLevel() bool {
+	m := r.newestMap()
 	for p := range r.plan.Cluster.Partitions {
 		if store := r.monitor.newest[groupAt(p)]; store == nil || store.Summary().Level < kv.Level {
-			return r.plan.NeedsTypes()
+			return r.plan.NeedsTypes() || !slices.ContainsFunc(m.Members, m.Dead)
 		}
 	}
 	return false

@@ -41,6 +41,7 @@ type lane struct {
 	running  []*operation         // in the order in which they were handed over
 	until    time.Duration
 	outcomes *outcomes
+	fail     func(rule, text string)
 }
 
 // A seenValue is what a lane saw of a key.
@@ -66,6 +67,7 @@ type operation struct {
 	watches   bool          // it is a WATCH
 	blocks    bool          // it is a blocking pop
 	wait      time.Duration // its timeout; zero: none
+	cancelled bool
 	call      *client.Call
 	// twin, unless nil, is the second key of a blocking pop over two partitions. To the checks these are two
 	// pops, of which at most one has an effect.
@@ -97,6 +99,7 @@ func (r *run) newLane(c actors.Ref, number int) *lane {
 		scans:    map[string]kv.Op{},
 		until:    r.plan.Duration,
 		outcomes: &r.outcomes,
+		fail:     r.fail,
 	}
 }
 
@@ -160,7 +163,7 @@ func (l *lane) submit() {
 		}
 		e.contract.SetDeadline(l.world.Now() + min(e.timeout, cmp.Or(e.wait, e.timeout)))
 		for _, before := range l.running[:i] {
-			if e.sharesKey(before) {
+			if e.sharesKey(before) || e.byTag && before.byTag && l.places.Partitions() == 1 {
 				e.contract.WaitFor(before.contract)
 			}
 		}
@@ -178,6 +181,9 @@ func (l *lane) submit() {
 		}
 		if e.twin != nil {
 			l.joinTwin(e)
+		}
+		if e.blocks {
+			l.watchTimeout(e)
 		}
 		calls = append(calls, e.call)
 		l.scheduleCancel(e)
@@ -202,6 +208,18 @@ func (l *lane) joinTwin(e *operation) {
 				l.done(part, &client.Call{Results: []kv.Result{{Code: kv.Absent}}})
 			}
 		}
+	}
+}
+
+// watchTimeout demands that a blocking pop does not time out early.
+func (l *lane) watchTimeout(e *operation) {
+	began, done := l.world.Now(), e.call.Done
+	e.call.Done = func(c *client.Call) {
+		waited := l.world.Now() - began
+		if c.Err == nil && c.Results[0].Code == kv.Absent && !e.cancelled && (e.wait == 0 || waited < e.wait) {
+			l.fail(check.WaitersTimeOut, fmt.Sprintf("client %d was told of a timeout after %v\nit was asked for %v", l.clientNumber(), waited, c))
+		}
+		done(c)
 	}
 }
 
@@ -276,6 +294,7 @@ func (l *lane) scheduleCancel(e *operation) {
 
 // cancel ends an operation as the end of its connection would.
 func (l *lane) cancel(e *operation) {
+	e.cancelled = true
 	e.contract.Cancelled()
 	if e.blocks {
 		l.world.Send(l.client, client.Unblock{Call: e.call})
@@ -332,6 +351,9 @@ func (l *lane) done(e *operation, c *client.Call) {
 		l.remember(c)
 		l.hasTypes = l.hasTypes || c.Ops[0].Kind == kv.Do
 	case outcomeUnknown(c):
+		if !slices.ContainsFunc(e.ops, kv.Op.IsWrite) {
+			l.fail(check.DefiniteFailure, fmt.Sprintf("client %d was told that the outcome of a read is unknown\nit was asked for %v", l.clientNumber(), c))
+		}
 		l.lose(e)
 	default:
 		l.outcomes.unavailable++

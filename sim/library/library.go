@@ -28,7 +28,7 @@ var order = []string{
 	"damaged-disks", "stale-disks", "failing-disks", "waking-groups", "idle-groups",
 	"all-types", "typed-pipelines", "full-memory", "tight-memory", "expiring-keys", "expiry-and-clocks", "blocking-pops", "everything", Combined,
 	"growing-clusters", "leaving-nodes", "lost-nodes", "lost-volumes", "short-absences", "long-absences",
-	"fallen-controllers", "changing-factors", "static-beginnings", "rising-levels", "damaged-moves", "slow-moves", "elastic-everything",
+	"fallen-controllers", "changing-factors", "static-beginnings", "rising-levels", "damaged-moves", "slow-moves", "crowded-moves", "elastic-everything",
 }
 
 // Combined is the scenario that joins the others whose map is fixed.

@@ -265,6 +265,8 @@ func (d *drawing) strikes(fault uint64, f Fault) (list []Strike) {
 		at := times.Exp(f.Every) + time.Millisecond
 		if n > 0 {
 			at += list[len(list)-1].At
+		} else if f.Kind == RollBack {
+			at = time.Millisecond
 		}
 		if at >= d.plan.Duration {
 			return list
@@ -351,7 +353,7 @@ func (d *drawing) complete(s *Strike, from *sim.Stream) {
 		s.To = from.IntN(d.plan.Servers() + 1)
 	case ChangeMembers:
 		s.Voters, s.Learners = d.members(from)
-	case Corrupt, CorruptSnapshot, RotSnapshot, Misdirect, LoseSnapshot, StaleDisk:
+	case Corrupt, CorruptSnapshot, RotSnapshot, Misdirect, LoseSnapshot, StaleDisk, RollBack:
 		s.Pick = from.Uint64()
 	case Join, Replace, LoseVolume:
 		if from.Chance(0.25) {
@@ -487,6 +489,8 @@ func (s *Scenario) limitJoined() {
 		*r = Range{max(r.Min, replicas), max(r.Max, replicas)}
 	}
 	s.Workload.Pause, s.Workload.Ahead = min(s.Workload.Pause, pause), min(s.Workload.Ahead, ahead)
+	keys := s.Workload.Clients.Max * s.Workload.Ahead / 2 // Porcupine tries the orders of all overlapping calls on a key
+	s.Workload.Keys = Range{max(s.Workload.Keys.Min, keys), max(s.Workload.Keys.Max, keys)}
 	if s.Workload.Long == 0 {
 		return
 	}

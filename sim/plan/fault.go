@@ -150,6 +150,9 @@ const (
 	// Upgrade restarts a server of a static cluster with a map that has a directory. It may go
 	// back [Reverts] as long as another server has never had one.
 	Upgrade FaultKind = "upgrade"
+	// RollBack restarts a server with a release of a lower feature level [Pick], if its map allows that. The
+	// first strike of a scenario comes at the start, before the level has risen.
+	RollBack FaultKind = "roll-back"
 )
 
 // kinds lists the kinds in the order in which they are explained.
@@ -157,7 +160,7 @@ var kinds = []FaultKind{
 	Crash, Stop, Pause, Stall, SlowNode, CrashClient, Isolate, Split, CutLink, CutPair, CutClient, Swizzle, Clog, ClogLink,
 	SlowDisk, StickDisk, ExhaustFiles, FailSync, FailAppend, FailFile, FailRead, FillDisk, Corrupt, CorruptSnapshot, RotSnapshot,
 	Misdirect, LoseLog, LoseSnapshot, Wipe, StaleDisk, JumpClock, DriftClock, Transfer, ChangeMembers,
-	Join, Drain, Remove, Keep, Replace, LoseNode, LoseVolume, ChangeFactor, Upgrade,
+	Join, Drain, Remove, Keep, Replace, LoseNode, LoseVolume, ChangeFactor, Upgrade, RollBack,
 }
 
 // Kinds returns the kinds of fault in the order in which they are explained.
@@ -360,7 +363,7 @@ var families = []struct {
 		off: func(p *Plan) { p.Clocks = nil }},
 	{name: Transfers, kinds: []FaultKind{Transfer}},
 	{name: Members, kinds: []FaultKind{ChangeMembers}},
-	{name: Growth, kinds: []FaultKind{Join, Drain, Remove, Keep, Replace, LoseNode, LoseVolume, ChangeFactor, Upgrade}},
+	{name: Growth, kinds: []FaultKind{Join, Drain, Remove, Keep, Replace, LoseNode, LoseVolume, ChangeFactor, Upgrade, RollBack}},
 	{name: SmallSizes, conditions: "sizes below those of production",
 		off: func(p *Plan) { p.Limits = Limits{Bandwidth: p.Limits.Bandwidth, Queue: p.Limits.Queue} }},
 	{name: LostClients, kinds: []FaultKind{CrashClient}},

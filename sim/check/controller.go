@@ -1,0 +1,373 @@
+package check
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/kv/wire"
+	"github.com/understudy-kv/understudy/raft"
+	"github.com/understudy-kv/understudy/ring"
+)
+
+// A Controller holds the checks of what controllers decide. It compares their decisions with the newest map and
+// with the answers that they received in the same round. A missing answer proves nothing.
+type Controller struct {
+	directory *Directory
+	detector  *Detector
+	times     ControllerTimes
+	views     map[Node]*view           // by the node of the controller
+	goals     map[string]time.Duration // when a map first had each goal
+	changedAt map[Node]time.Duration   // when the map last changed the downtime of each member
+	downUntil map[Node]time.Duration   // when each member was last seen stopped, and down but not dead by the map
+}
+
+// ControllerTimes are the settings of all controllers.
+type ControllerTimes struct {
+	// Down is how long a node is absent before it is down.
+	Down time.Duration
+	// Debounce is how long the goal stays the same before moves begin.
+	Debounce time.Duration
+	// Stable is how long a node serves before it is made a leader.
+	Stable time.Duration
+	// Round is the longest time between two rounds while a node is down.
+	Round time.Duration
+}
+
+// A view is what one controller was told.
+type view struct {
+	request uint64                   // of the newest round
+	latest  map[Node]wire.NodeStatus // the last answer of each member, of any round
+	answers map[Node]wire.NodeStatus // in the newest round
+	cases   map[Node]*suspicion
+}
+
+// A suspicion is what a controller has heard against a member since it last served.
+type suspicion struct {
+	silent      bool          // its heartbeats do not reach the node of the controller
+	accused     bool          // by any of the latest answers
+	served      bool          // since it was last accused
+	since       time.Duration // it was first accused
+	rounds      int           // in a row in which it was absent beyond doubt, and was not called down
+	roundsSince time.Duration
+}
+
+const (
+	// maxIncoming is how many replicas a node receives at a time.
+	maxIncoming = 4
+	// A member that is absent beyond doubt is called down within so many rounds and so much time.
+	absentRounds, absentTime = 6, 5 * time.Second
+	// cutTime is after how long without a heartbeat both ends of a link know of it.
+	cutTime = 2500 * time.Millisecond
+)
+
+// NewController returns checks that take the maps from d, and the processes and links from detector.
+func NewController(d *Directory, detector *Detector, times ControllerTimes) *Controller {
+	c := &Controller{
+		directory: d, detector: detector, times: times, views: map[Node]*view{},
+		goals: map[string]time.Duration{}, changedAt: map[Node]time.Duration{}, downUntil: map[Node]time.Duration{},
+	}
+	c.noteGoal(d.newest)
+	return c
+}
+
+// Started is told when a controller starts on n.
+func (c *Controller) Started(n Node) {
+	c.views[n] = &view{latest: map[Node]wire.NodeStatus{}, answers: map[Node]wire.NodeStatus{}, cases: map[Node]*suspicion{}}
+}
+
+// Asked is told each status request of the controller on n. Those of one round have the same ID.
+func (c *Controller) Asked(n Node, id uint64) {
+	if v := c.views[n]; v.request != id {
+		c.mustNoticeAbsence(n, v)
+		v.request = id
+		clear(v.answers)
+	}
+}
+
+// Answered is told when the controller on n receives a status.
+func (c *Controller) Answered(n Node, s wire.NodeStatus) {
+	v, from := c.views[n], Node(s.ID)
+	if old, known := v.latest[from]; known && int64(s.Request-old.Request) < 0 {
+		return
+	}
+	if v.suspicion(from).silent {
+		return
+	}
+	if v.latest[from] = s; s.Request == v.request {
+		v.answers[from] = s
+	}
+	if serves(s) {
+		v.suspicion(from).served = true
+	}
+	for _, member := range c.directory.newest.Members {
+		k := v.suspicion(Node(member.ID))
+		accused := v.accuses(Node(member.ID))
+		if accused && !k.accused && k.served {
+			k.since, k.served = c.now(), false
+		}
+		k.accused = accused
+	}
+}
+
+// LivenessChanged is told when the controller on n learns that another node fell silent or is back. Its answer
+// does not count any more, nor do those that come while it is silent.
+func (c *Controller) LivenessChanged(n, other Node, silent bool) {
+	v := c.views[n]
+	v.suspicion(other).silent = silent
+	delete(v.answers, other)
+}
+
+func (v *view) suspicion(n Node) *suspicion {
+	if v.cases[n] == nil {
+		v.cases[n] = &suspicion{served: true}
+	}
+	return v.cases[n]
+}
+
+// accuses reports whether any of the latest answers says that something is wrong with n.
+func (v *view) accuses(n Node) bool {
+	for from, s := range v.latest { // any order: one is enough
+		if from == n && !serves(s) || misses(s, n) {
+			return true
+		}
+	}
+	return false
+}
+
+func serves(s wire.NodeStatus) bool { return s.Recovered && !s.Stuck }
+
+func misses(s wire.NodeStatus, n Node) bool {
+	return slices.ContainsFunc(s.Hearings, func(h wire.Hearing) bool { return Node(h.Node) == n && (h.Silent || h.Deaf) })
+}
+
+// Tick is called at least twice in an election timeout.
+func (c *Controller) Tick() {
+	m := c.directory.newest
+	for _, member := range m.Members {
+		if n := Node(member.ID); member.Down && !dead(m, member) && c.detector.protocol.absent[n] {
+			c.downUntil[n] = c.now()
+		}
+	}
+}
+
+// mustNoticeAbsence judges the round that the controller on n has ended.
+func (c *Controller) mustNoticeAbsence(n Node, v *view) {
+	m := c.directory.newest
+	for _, member := range m.Members {
+		o := Node(member.ID)
+		k := v.suspicion(o)
+		if member.Down || !m.Bootstrapped() || c.directory.running[n] != m.Epoch || !c.detector.steady(n) || !c.absent(v, o) {
+			k.rounds = 0
+			continue
+		}
+		if k.rounds++; k.rounds == 1 {
+			k.roundsSince = c.now()
+		}
+		if k.rounds >= absentRounds && c.now()-k.roundsSince >= absentTime {
+			c.directory.violate(AbsenceNoticed, o, "node %d has been absent for %d rounds and %v, and is not called down", o, k.rounds, c.now()-k.roundsSince)
+			k.rounds = 0
+		}
+	}
+}
+
+// absent reports whether n has answered that it does not serve, or has not answered and is cut off, in at least
+// one direction, from all that have. These must be two.
+func (c *Controller) absent(v *view, n Node) bool {
+	if s, answered := v.answers[n]; answered {
+		return !serves(s)
+	}
+	d := c.detector
+	cut := func(l link) bool { return c.now()-d.links[l].last > cutTime }
+	for o, s := range v.answers { // any order: all must agree
+		knows := slices.ContainsFunc(s.Hearings, func(h wire.Hearing) bool { return Node(h.Node) == n })
+		if !knows || !d.steady(o) || !cut(link{n, o}) && !(cut(link{o, n}) && d.steady(n) && d.works(link{n, o})) {
+			return false
+		}
+	}
+	return len(v.answers) >= 2
+}
+
+// StepsProposed is told when the controller on n proposes steps. Those on an old map do not count.
+func (c *Controller) StepsProposed(n Node, s directory.Steps) {
+	m, v := c.directory.newest, c.views[n]
+	for _, next := range s.Members {
+		if next.Down {
+			v.suspicion(Node(next.ID)).rounds = 0
+		}
+	}
+	if s.Epoch != m.Epoch {
+		return
+	}
+	for _, next := range s.Members {
+		c.judgeMember(v, next)
+	}
+	begun := slices.DeleteFunc(slices.Clone(s.Moves), func(move ring.Move) bool {
+		_, calledOff := m.Move(move.Partition)
+		return calledOff
+	})
+	for i, move := range begun {
+		c.judgeMove(v, move)
+		c.mustLimitIncoming(v, move, begun[:i+1])
+		if i > 0 {
+			c.mustComeAfter(v, move.Partition, begun[i-1].Partition)
+		}
+	}
+}
+
+// judgeMember judges what a controller wants the map to say of a member.
+func (c *Controller) judgeMember(v *view, next ring.Member) {
+	n, d := Node(next.ID), c.directory
+	old, _ := d.newest.Member(next.ID)
+	absence, passed := c.now()-v.suspicion(n).since, c.now()-c.changedAt[n]
+	switch {
+	case next.Down && serves(v.answers[n]):
+		d.violate(WitnessesNeeded, n, "node %d is called down; it has just answered that it serves", n)
+	case next.Down && !old.Down && fastest(absence) < c.times.Down:
+		d.violate(GraceKept, n, "node %d is called down %v after the first complaint; it may be absent for %v", n, absence, c.times.Down)
+	case old.Downtime-next.Downtime > fastest(passed)+maxUnrecorded:
+		d.violate(GraceKept, n, "the downtime of node %d falls from %v to %v in %v", n, old.Downtime, next.Downtime, passed)
+	}
+}
+
+// fastest is the most that a clock counts in a time.
+func fastest(d time.Duration) time.Duration { return time.Duration(maxRate * float64(d)) }
+
+// judgeMove judges a move that begins.
+func (c *Controller) judgeMove(v *view, move ring.Move) {
+	m, p := c.directory.newest, move.Partition
+	owners := m.OwnersOf(p)
+	coming, going := ring.Without(move.To, owners), ring.Without(owners, move.To)
+	switch age := c.now() - c.goals[goalOf(m)]; {
+	case len(coming) > 1 || count(m, going, func(o ring.Member) bool { return !dead(m, o) }) > 1:
+		c.violate(MovesOrderly, p, "it moves from %d to %d in one step", owners, move.To)
+	case count(m, coming, func(o ring.Member) bool { return o.Down || o.State != ring.Active }) > 0:
+		c.violate(MovesOrderly, p, "it moves to node %d, which is down or not active", coming[0])
+	case fastest(age) < c.times.Debounce:
+		c.violate(MovesOrderly, p, "it moves %v after the goal has changed; moves wait for %v", age, c.times.Debounce)
+	}
+	for _, stays := range ring.Without(owners, going) {
+		if i := slices.IndexFunc(going, func(id ring.NodeID) bool { return v.healthy(m, p, id) }); i >= 0 && v.unhealthy(m, p, stays) {
+			c.violate(CopiesKept, p, "it gives up the healthy replica of node %d while the replica of node %d is down or damaged", going[i], stays)
+		}
+	}
+}
+
+// mustLimitIncoming counts the replicas on their way to the newcomer of a move. A group without a leader holds
+// up no other.
+func (c *Controller) mustLimitIncoming(v *view, move ring.Move, begun []ring.Move) {
+	m := c.directory.newest
+	for _, id := range ring.Without(move.To, m.OwnersOf(move.Partition)) {
+		incoming := 0
+		for i, other := range slices.Concat(begun, m.Moves) {
+			_, led := v.leader(m, other.Partition)
+			if (i < len(begun) || led) && slices.Contains(other.To, id) && !m.Owns(id, other.Partition) {
+				incoming++
+			}
+		}
+		if incoming > maxIncoming {
+			c.violate(MovesOrderly, move.Partition, "it moves to node %d, which then receives %d replicas at a time", id, incoming)
+		}
+	}
+}
+
+// mustComeAfter judges the order of two moves that begin together.
+func (c *Controller) mustComeAfter(v *view, later, earlier int) {
+	m := c.directory.newest
+	most := count(m, m.OwnersOf(later), func(o ring.Member) bool { return !v.unhealthy(m, later, o.ID) })
+	least := count(m, m.OwnersOf(earlier), func(o ring.Member) bool { return v.healthy(m, earlier, o.ID) })
+	if later == ring.Directory || earlier != ring.Directory && most < least {
+		c.violate(MovesOrderly, later, "it moves after %s, which is less urgent", ring.GroupName(earlier))
+	}
+}
+
+// leader returns the status of the leader of the group p, if all holders that answer at all have answered in
+// this round, and none knows more than that leader.
+func (v *view) leader(m ring.Map, p int) (leader raft.Status, led bool) {
+	var all []raft.Status
+	for _, id := range m.Holders(p) {
+		s, answered := v.answers[Node(id)]
+		if member, _ := m.Member(id); !answered && !member.Down {
+			return raft.Status{}, false
+		}
+		replica, _ := s.Replica(p)
+		if all = append(all, replica.Raft); replica.Raft.Role == raft.Leader {
+			leader = replica.Raft
+		}
+	}
+	newer := func(s raft.Status) bool {
+		return s.Vote.Term > leader.Vote.Term || s.Configuration.Epoch > leader.Configuration.Epoch
+	}
+	stranger := func(n Node) bool { return !slices.Contains(m.Holders(p), ring.NodeID(n)) }
+	return leader, leader.ID != 0 && !slices.ContainsFunc(all, newer) && !slices.ContainsFunc(leader.Configuration.Voters, stranger)
+}
+
+// healthy reports whether the answers prove that a replica is in step with its leader.
+func (v *view) healthy(m ring.Map, p int, id ring.NodeID) bool {
+	const maxLag = 100
+	s := v.answers[Node(id)]
+	replica, _ := s.Replica(p)
+	leader, led := v.leader(m, p)
+	r := replica.Raft
+	return led && serves(s) && !s.Leaving && !r.Damaged && r.Leader == leader.ID && r.Last >= leader.First && r.Delivered+maxLag >= leader.Commit
+}
+
+// unhealthy reports whether the answers prove that a replica is of no use at present.
+func (v *view) unhealthy(m ring.Map, p int, id ring.NodeID) bool {
+	s, answered := v.answers[Node(id)]
+	if member, _ := m.Member(id); !answered {
+		return member.Down && !serves(v.latest[Node(id)])
+	}
+	replica, _ := s.Replica(p)
+	leader, led := v.leader(m, p)
+	return !serves(s) || replica.Raft.Damaged || led && replica.Raft.Last+1 < leader.First
+}
+
+// TransferRequested is told when the controller on n asks the leader of a partition to hand over to another node.
+func (c *Controller) TransferRequested(n Node, g Group, to Node) {
+	m, v, p := c.directory.newest, c.views[n], int(g)-1
+	if c.directory.running[n] != m.Epoch {
+		return
+	}
+	cutOff := func(id ring.NodeID) bool { return misses(v.answers[to], Node(id)) && v.healthy(m, p, id) }
+	until, wasDown := c.downUntil[to]
+	switch uptime := c.now() - until; {
+	case wasDown && c.detector.steady(n) && fastest(uptime) < c.times.Stable-c.times.Round:
+		c.violate(LeadersFit, p, "it is handed to node %d, which did not run %v ago; a leader has served for %v", to, uptime, c.times.Stable)
+	case v.unhealthy(m, p, ring.NodeID(to)):
+		c.violate(LeadersFit, p, "it is handed to node %d, whose replica is damaged or behind", to)
+	case slices.ContainsFunc(m.OwnersOf(p), cutOff):
+		c.violate(LeadersFit, p, "it is handed to node %d, which does not reach all healthy replicas", to)
+	}
+}
+
+// MapChanged is told each new map, the one before it, and the command that made it.
+func (c *Controller) MapChanged(before, after ring.Map, by directory.Command) {
+	if by.Kind == directory.Reconcile && by.Steps.Epoch != before.Epoch {
+		c.directory.violate(OneMap, 0, "steps that were decided on epoch %d change the map of epoch %d", by.Steps.Epoch, before.Epoch)
+	}
+	for _, member := range after.Members {
+		if old, _ := before.Member(member.ID); old.Downtime != member.Downtime {
+			c.changedAt[Node(member.ID)] = c.now()
+		}
+	}
+	c.noteGoal(after)
+}
+
+func (c *Controller) noteGoal(m ring.Map) {
+	if _, before := c.goals[goalOf(m)]; !before {
+		c.goals[goalOf(m)] = c.now()
+	}
+}
+
+func goalOf(m ring.Map) string {
+	goal, _ := directory.Goal(m) // without one the owners stay
+	return fmt.Sprint(goal.Owners)
+}
+
+func (c *Controller) now() time.Duration { return c.directory.consensus.now() }
+
+func (c *Controller) violate(check string, p int, format string, args ...any) {
+	c.directory.consensus.violate(check, c.directory.group(p), format, args...)
+}

@@ -1,0 +1,40 @@
+package check
+
+import "github.com/understudy-kv/understudy/ring"
+
+// largeDirectory is how many replicas the directory has if as many active members are alive.
+const largeDirectory = 5
+
+// Settled is told when the controller has nothing left to do. It judges the placement without the code that
+// computes it.
+func (d *Directory) Settled() {
+	m := d.newest
+	alive := func(o ring.Member) bool { return o.State == ring.Active && !dead(m, o) }
+	living, active := 0, 0
+	for _, member := range m.Members {
+		living, active = living+int(number(alive(member))), active+int(number(member.State == ring.Active))
+	}
+	held := map[ring.NodeID]int{}
+	for p := range m.Groups() {
+		owners, want := m.OwnersOf(p), min(m.Settings.Replicas, living)
+		switch {
+		case p != ring.Directory:
+			for _, id := range owners {
+				held[id]++
+			}
+		case active >= largeDirectory:
+			want = min(largeDirectory, living)
+		default:
+			want = min(smallDirectory, living)
+		}
+		if has := count(m, owners, alive); has != want {
+			d.consensus.violate(PlacedWell, d.group(p), "%d of its owners %d are active and alive; it needs %d of the %d such members", has, owners, want, living)
+		}
+	}
+	fair := (m.Partitions()*m.Replicas + living - 1) / max(living, 1)
+	for _, member := range m.Members {
+		if n := held[member.ID]; n > fair+fair/8+1 {
+			d.violate(PlacedWell, Node(member.ID), "node %d holds %d replicas; its fair share is %d", member.ID, n, fair)
+		}
+	}
+}

@@ -1,0 +1,37 @@
+package cluster
+
+import (
+	"github.com/understudy-kv/understudy/raft/message"
+	"github.com/understudy-kv/understudy/sim"
+	"github.com/understudy-kv/understudy/sim/check"
+)
+
+// watchNewWaiters shows the checks the first place that a waiter gets as a read: the leader says with it that the
+// keys have no element, and the waiter may time out on that.
+func (o *monitor) watchNewWaiters() {
+	placed := map[check.ReadID]bool{} // waiters that have told a node of a place, which it confirms at once
+	waiter := func(q check.ReadID) check.ReadID {
+		q.Number = ^q.Number // apart from the numbers of queries
+		return q
+	}
+	o.world.Observe(sim.KindsOf(sim.Sent, sim.Delivered), func(e *sim.Event) {
+		switch m := e.Message.(type) {
+		case message.Request:
+			if e.Kind != sim.Delivered || m.Wait == nil || m.Wait.Step != message.Join && m.Wait.Step != message.Try {
+				return
+			}
+			q := waiter(question(e.From, e.Node, m.Wait.Waiter, m.Client))
+			placed[q] = placed[q] || m.Wait.Place != 0
+			o.consensus.ReadRequested(groupOf(e.To.Name), q)
+			o.protocol.ReadReceived(q)
+		case message.Response:
+			if e.Kind != sim.Sent || m.Outcome != message.Parked || m.Place == 0 || m.Leader != check.Node(e.Node) {
+				return
+			}
+			if q := waiter(question(e.To, e.Node, m.ID, m.Client)); !placed[q] {
+				o.consensus.ReadAnswered(groupOf(e.From.Name), q)
+				o.protocol.ReadAnswered(groupOf(e.From.Name), q)
+			}
+		}
+	})
+}

@@ -1,0 +1,309 @@
+package cluster
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/client"
+	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/raft/message"
+	"github.com/understudy-kv/understudy/sim"
+	"github.com/understudy-kv/understudy/sim/check"
+	"github.com/understudy-kv/understudy/sim/network"
+)
+
+// In these scripts the first client pushes. Faults strike the second one.
+var waiterScripts = []step{
+	{"one push for several waiters", (*script).pushSeveral},
+	{"every way to bring an element", (*script).bringElements},
+	{"a chain of moves", (*script).chainMoves},
+	{"an element is taken away", (*script).takeAway},
+	{"the first waiter leaves", (*script).leaveLine},
+	{"waiters come together", (*script).comeTogether},
+	{"timeouts", (*script).timeOut},
+	{"keys of two partitions", (*script).waitInTwoPartitions},
+	{"idle waiters", (*script).waitIdly},
+	{"a client pauses", func(s *script) { s.pauseBriefly(false) }},
+	{"requests are repeated", func(s *script) { s.pauseBriefly(true) }},
+	{"a client misses its turn", (*script).missTurn},
+	{"a client falls silent", (*script).fallSilent},
+	{"the leader hands over", func(s *script) { s.waitForNextLeader(false) }},
+	{"the leader crashes", func(s *script) { s.waitForNextLeader(true) }},
+}
+
+const (
+	// renewal is how often a client tells a leader that its waiters are still there.
+	renewal = 200 * time.Millisecond
+	// longestHold is how long a push waits for a waiter that does not answer.
+	longestHold = 500 * time.Millisecond
+	// longSilence is longer than a leader keeps the waiters of a silent client.
+	longSilence = 12 * time.Second
+)
+
+// checkWaiterScripts plays the scripts of blocking commands.
+func (r *run) checkWaiterScripts() {
+	if r.plan.Work.Blocking > 0 && r.runsScripts() {
+		r.play(waiterScripts)
+	}
+}
+
+// newWaiter returns a blocking command that a client is to submit. The script unblocks it in the end.
+func (s *script) newWaiter(by actors.Ref, op kv.Op) *request {
+	q := s.newRequest(op)
+	q.Block = true
+	s.cleanup = append(s.cleanup, func() { s.world.Send(by, client.Unblock{Call: &q.Call}) })
+	return q
+}
+
+// wait has the client of a number submit a blocking command, and returns when that is parked or done.
+func (s *script) wait(by int, command string) *request {
+	q := s.newWaiter(s.clients[by], s.op(command))
+	s.submit(s.clients[by], q)
+	s.expect(s.waitFor(func() bool { return q.parked || q.done }, healLimit), check.WaitersServed, "%s gets no place in line", command)
+	return q
+}
+
+// push runs commands that bring no more elements than there are waiters. When it is answered they have taken all.
+func (s *script) push(commands ...string) {
+	var ops []kv.Op
+	if len(commands) > 1 {
+		ops = append(ops, kv.Op{Kind: kv.Begin, Key: s.key("a")})
+	}
+	for _, command := range commands {
+		ops = append(ops, s.op(command))
+	}
+	began := s.world.Now()
+	s.do(ops...)
+	took := s.world.Now() - began
+	s.expect(!s.holds("a") && !s.holds("b"), check.PushesWait, "%v is answered before the waiters have taken its elements", commands)
+	s.expect(took < promptly, check.PushesWait, "%v is answered after %v, though its waiters are there", commands, took)
+}
+
+func (q *request) got(element string) bool {
+	return q.done && len(q.Results) > 0 && bytes.Contains(q.Results[0].Value, []byte(element))
+}
+
+// expectTaker demands that the first of some waiters gets an element within a time.
+func (s *script) expectTaker(element string, limit time.Duration, waiters ...*request) {
+	taker := func() int { return slices.IndexFunc(waiters, func(q *request) bool { return q.got(element) }) }
+	s.expect(s.waitFor(func() bool { return taker() >= 0 }, limit), check.WaitersServed, "no waiter has got %s after %v", element, limit)
+	s.expect(taker() == 0, check.WaitersInOrder, "%s goes to waiter %d of the line", element, taker()+1)
+}
+
+// expectInOrder demands that waiters get job-1, job-2 and so on.
+func (s *script) expectInOrder(limit time.Duration, waiters ...*request) {
+	for i := range waiters {
+		s.expectTaker(fmt.Sprint("job-", i+1), limit, waiters[i:]...)
+	}
+}
+
+func (s *script) pushSeveral() {
+	waiters := []*request{s.wait(1, "BLPOP $a 0"), s.wait(0, "BLPOP $b $a 0"), s.wait(1, "BLPOP $a $b 0"), s.wait(0, "BLPOP $a 0")}
+	s.push("RPUSH $a job-1 job-2 job-3 job-4")
+	s.expectInOrder(promptly, waiters...)
+}
+
+func (s *script) bringElements() {
+	for _, c := range []struct {
+		prepare, wait string
+		bring         []string
+	}{
+		{"RPUSH $c job-1", "BLPOP $a 0", []string{"RENAME $c $a"}},
+		{"RPUSH $d job-1", "BRPOP $a 0", []string{"COPY $d $a"}},
+		{"RPUSH $e job-1", "BLMPOP 0 2 $a $b LEFT", []string{"LMOVE $e $b LEFT LEFT"}},
+		{"RPUSH $f job-1", "BLPOP $b 0", []string{"SORT $f ALPHA STORE $b"}},
+		{"ZADD $g 1 job-1", "BZPOPMAX $a 0", []string{"ZUNIONSTORE $a 1 $g"}},
+		{"ZADD $h 1 job-1", "BZMPOP 0 1 $a MIN", []string{"RPUSH $h x", "ZADD $a 1 job-1", "RPUSH $i x"}},
+	} {
+		s.do(s.op(c.prepare))
+		waiter := s.wait(1, c.wait)
+		s.push(c.bring...)
+		s.expectInOrder(promptly, waiter)
+	}
+	s.do(kv.Op{Kind: kv.Put, Key: s.key("a"), Value: []byte("text")})
+	s.expectTaker("WRONGTYPE", promptly, s.wait(1, "BLPOP $a 0"))
+}
+
+func (s *script) chainMoves() {
+	last, first := s.wait(0, "BLPOP $b 0"), s.wait(1, "BLMOVE $a $b LEFT RIGHT 0")
+	s.push("RPUSH $a job-1")
+	s.expectInOrder(promptly, first)
+	s.expectInOrder(promptly, last)
+}
+
+// takeAway pops the element for which a waiter has been called. The waiter keeps its place.
+func (s *script) takeAway() {
+	first, second := s.wait(1, "BLPOP $a 0"), s.wait(0, "BLPOP $a 0")
+	resume := s.pauseClient()
+	push := s.newRequest(s.op("RPUSH $a job-0"))
+	s.submit(s.clients[0], push)
+	s.waitFor(func() bool { return s.holds("a") }, promptly)
+	s.do(s.op("LPOP $a"))
+	resume()
+	s.await(push)
+	s.sleep(promptly)
+	s.expect(!first.done && !second.done, check.WaitersServed, "a waiter without a timeout has ended without an element")
+	s.push("RPUSH $a job-1 job-2")
+	s.expectInOrder(promptly, first, second)
+}
+
+func (s *script) leaveLine() {
+	first, second := s.wait(1, "BLPOP $a 0"), s.wait(0, "BLPOP $a 0")
+	s.world.Send(s.clients[1], client.Unblock{Call: &first.Call})
+	s.expect(s.waitFor(func() bool { return first.done }, promptly), check.WaitersTimeOut, "a waiter that is unblocked goes on waiting")
+	s.push("RPUSH $a job-1")
+	s.expectInOrder(promptly, second)
+}
+
+// observeWaits returns the list of times at which the leader receives requests about waiters from now on.
+func (s *script) observeWaits() *[]time.Duration {
+	times, over := new([]time.Duration), false
+	s.cleanup = append(s.cleanup, func() { over = true })
+	s.world.Observe(sim.KindsOf(sim.Received), func(e *sim.Event) {
+		if q, is := e.Message.(message.Request); is && !over && q.Wait != nil && e.To == peerOf(s.leader(), s.partition) {
+			*times = append(*times, e.At)
+		}
+	})
+	return times
+}
+
+// comeTogether submits the commands of three connections in the reverse order of their numbers.
+func (s *script) comeTogether() {
+	const tie = 900 * time.Microsecond
+	s.sleep(2 * renewal)
+	arrivals := s.observeWaits()
+	var waiters []*request
+	for i := range 3 {
+		waiters = append(waiters, s.newWaiter(s.clients[0], s.op("BLPOP $a 0")))
+		waiters[i].Stream = uint64(i + 1)
+	}
+	s.submit(s.clients[0], waiters[2], waiters[1], waiters[0])
+	s.waitFor(func() bool { return waiters[0].parked && waiters[1].parked && waiters[2].parked }, healLimit)
+	if at := *arrivals; len(at) == len(waiters) && at[2]-at[0] < tie {
+		s.push("RPUSH $a job-1 job-2 job-3")
+		s.expectInOrder(promptly, waiters...)
+	}
+}
+
+func (s *script) timeOut() {
+	began := s.world.Now()
+	s.await(s.wait(0, "BLPOP $a 0.7"))
+	late := s.world.Now() - began - 700*time.Millisecond
+	s.expect(late >= 0 && late < promptly/2, check.WaitersTimeOut, "a timeout of 700ms ends %v after its time", late)
+	s.do(s.op("RPUSH $a job-1"))
+	s.expectPresentElement("BLPOP $a 0.001")
+}
+
+// expectPresentElement demands that a command gets the element that its list has, however short its timeout.
+func (s *script) expectPresentElement(command string) {
+	q := s.wait(0, command)
+	s.await(q)
+	s.expect(q.got("job-1"), check.WaitersTimeOut, "%s times out beside an element", command)
+}
+
+// waitInTwoPartitions demands that the first key with an element is popped, and that any key ends the waiting.
+func (s *script) waitInTwoPartitions() {
+	if s.plan.Cluster.Partitions < 2 {
+		return
+	}
+	other := "{" + string(s.keyIn((s.partition+1)%s.plan.Cluster.Partitions)) + "}list"
+	for _, keys := range [][2]string{{"$a", other}, {other, "$a"}} {
+		pop := fmt.Sprintf("BLPOP %s %s 0", keys[0], keys[1])
+		s.do(s.op("RPUSH " + keys[0] + " job-1"))
+		s.do(s.op("RPUSH " + keys[1] + " job-2"))
+		for _, element := range []string{"job-1", "job-2"} {
+			q := s.wait(0, pop)
+			s.await(q)
+			s.expect(q.got(element), check.WaitersInOrder, "%s passes over its first key that has an element", pop)
+		}
+		first, second := s.wait(1, pop), s.wait(0, pop)
+		s.do(s.op("RPUSH " + keys[1] + " job-1"))
+		s.do(s.op("RPUSH " + keys[0] + " job-2"))
+		s.expectInOrder(promptly, first, second)
+	}
+}
+
+func (s *script) waitIdly() {
+	waiters := []*request{s.wait(1, "BLPOP $a 0"), s.wait(1, "BLPOP $a 0"), s.wait(1, "BLPOP $b $a 0")}
+	s.waitQuiet("while clients only wait")
+	requests := s.observeWaits()
+	s.sleep(idleTime)
+	sent := len(*requests)
+	s.expect(sent <= int(idleTime/renewal)+1, check.WaitingIsFree, "a client with three waiters sends %d requests in %v", sent, idleTime)
+	s.push("RPUSH $a job-1 job-2 job-3")
+	s.expectInOrder(promptly, waiters...)
+}
+
+// pauseClient stops the second client until the function that it returns is called, or the script ends.
+func (s *script) pauseClient() (resume func()) {
+	n := s.clients[1].Node
+	s.world.Pause(n)
+	resume = func() { s.world.Resume(n) }
+	s.cleanup = append(s.cleanup, resume)
+	return resume
+}
+
+// pauseBriefly delays the pop of the first waiter. The second one must not take the first element meanwhile. A
+// client that has to go through a follower repeats its push and its pop in that time.
+func (s *script) pauseBriefly(relayed bool) {
+	const pause = 300 * time.Millisecond
+	mend := func() {}
+	if relayed && len(s.followers()) > 0 {
+		mend = s.network.Add("cut-client", network.Partition{{s.clients[0].Node}, {s.leader()}})
+		s.write()
+	}
+	first, second := s.wait(1, "BLPOP $a 0"), s.wait(0, "BLPOP $a 0")
+	mend()
+	s.world.After(pause, s.pauseClient())
+	s.do(s.op("RPUSH $a job-1 job-2"))
+	s.expect(!s.holds("a"), check.PushesWait, "a push does not wait %v for a waiter", pause)
+	s.expectInOrder(promptly, first, second)
+}
+
+// missTurn lets a client miss the turn of its waiter, which is first in line again when the client is back.
+func (s *script) missTurn() {
+	first, second, third := s.wait(1, "BLPOP $a 0"), s.wait(0, "BLPOP $a 0"), s.wait(0, "BLPOP $a 0")
+	resume, began := s.pauseClient(), s.world.Now()
+	s.do(s.op("RPUSH $a job-0"))
+	s.expect(s.world.Now()-began < longestHold+promptly, check.PushesWait, "a push waits %v for a silent client", s.world.Now()-began)
+	s.expectTaker("job-0", longSilence, second, third)
+	s.resumeFirst(resume, first, third)
+}
+
+// fallSilent lets a client stop renewing. Its waiter holds up no other, and gets its place back later.
+func (s *script) fallSilent() {
+	first, second, third := s.wait(1, "BLPOP $a 0"), s.wait(0, "BLPOP $a 0"), s.wait(0, "BLPOP $a 0")
+	resume := s.pauseClient()
+	s.sleep(longSilence)
+	s.push("RPUSH $a job-0")
+	s.expectTaker("job-0", promptly, second, third)
+	s.resumeFirst(resume, first, third)
+}
+
+func (s *script) resumeFirst(resume func(), waiters ...*request) {
+	resume()
+	s.sleep(5 * renewal)
+	s.push("RPUSH $a job-1 job-2")
+	s.expectInOrder(promptly, waiters...)
+}
+
+// waitForNextLeader has a newcomer and a push reach a new leader, as a rule before the earlier waiters do.
+func (s *script) waitForNextLeader(crash bool) {
+	followers, to := s.followers(), actors.NodeID(0)
+	if len(followers) < 2 || s.monitor.consensus.Configuration(s.group()).Joint() {
+		return
+	}
+	if !crash {
+		to = followers[0]
+	}
+	s.do(s.op("RPUSH $c job-1"))
+	first, second := s.wait(1, "BLPOP $a 0"), s.wait(1, "BLPOP $a 0")
+	s.changeLeader(to)
+	third := s.wait(0, "BLPOP $a 0")
+	s.do(s.op("RPUSH $a job-1 job-2 job-3"))
+	s.expectPresentElement("BLPOP $c 0.001")
+	s.expectInOrder(longestHold+promptly, first, second, third)
+}
