@@ -32,7 +32,7 @@ const (
 const (
 	maxVarintBytes = 10
 	maxHeadBytes   = 10*(1+maxVarintBytes) + MaxTextBytes
-	maxMemberBytes = 3 + 7*(1+maxVarintBytes) + 3*(3+MaxTextBytes)
+	maxMemberBytes = 3 + 9*(1+maxVarintBytes) + 3*(3+MaxTextBytes)
 	maxOwnersBytes = 2 * (1 + 4)
 	maxMoveBytes   = 3*(1+maxVarintBytes) + 2*(3+MaxVoters*maxVarintBytes)
 )
@@ -152,7 +152,9 @@ func (m Member) AppendTo(b []byte) []byte {
 	b = field.AppendNumber(b, 7, m.Replaces)
 	b = field.AppendNumber(b, 8, uint64(m.State))
 	b = field.AppendBool(b, 9, m.Down)
-	return field.AppendNumber(b, 10, uint64(m.Downtime))
+	b = field.AppendNumber(b, 10, uint64(m.Downtime))
+	b = field.AppendBool(b, 11, m.Displaced)
+	return field.AppendNumber(b, 12, uint64(m.Prior))
 }
 
 // ReadMember decodes the current field of outer.
@@ -180,6 +182,10 @@ func ReadMember(outer *field.Reader) (m Member) {
 			m.Down = r.Bool()
 		case 10:
 			m.Downtime = readDuration(&r)
+		case 11:
+			m.Displaced = r.Bool()
+		case 12:
+			m.Prior = State(r.Byte())
 		}
 	}
 	outer.Check(!r.Failed())

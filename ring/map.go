@@ -82,6 +82,10 @@ type Member struct {
 	// grace, and falls while it serves: a node that fails again and again runs out of grace, too.
 	Down     bool
 	Downtime time.Duration
+	// Displaced says that the member is being replaced only because a new node took its address. If
+	// it returns, it goes back to the state Prior. Both are zero below feature level 4.
+	Displaced bool
+	Prior     State
 }
 
 // A State says whether a member is to hold replicas.

@@ -114,6 +114,7 @@ func (n *node) noteStopped(now time.Duration) {
 // updateMembers records which members are down, and takes each through its states.
 func (r *round) updateMembers() {
 	states := map[ring.NodeID]ring.State{}
+	var restored []ring.NodeID
 	for _, member := range r.m.Members {
 		n, replaced := r.nodes[member.ID], r.nodes[member.Replaces]
 		switch {
@@ -126,6 +127,12 @@ func (r *round) updateMembers() {
 			states[n.ID], states[replaced.ID] = ring.Removing, ring.Active
 		}
 	}
+	for _, member := range r.m.Members {
+		state, changes := states[member.ID]
+		if successorFailed := changes && state == ring.Active; member.Displaced && (successorFailed || r.returned(r.nodes[member.ID])) {
+			states[member.ID], restored = member.Prior, append(restored, member.ID)
+		}
+	}
 	r.statesChange = len(states) > 0
 	for _, member := range r.m.Members {
 		n := r.nodes[member.ID]
@@ -133,8 +140,13 @@ func (r *round) updateMembers() {
 		if state, changes := states[n.ID]; changes {
 			next.State = state
 		}
+		if slices.Contains(restored, n.ID) {
+			r.ctx.Log().Info("a member has returned with its data, so its replacement is cancelled", "member", n.ID)
+			next.Displaced, next.Prior = false, 0
+		}
+		awaited := next.Displaced && n.serves() // its replacement is about to be cancelled
 		switch {
-		case next.State == ring.Joining && r.m.Dead(next), next.State == ring.Removing && r.held[n.ID] == 0 && !n.leads():
+		case next.State == ring.Joining && r.m.Dead(next), next.State == ring.Removing && r.held[n.ID] == 0 && !n.leads() && !awaited:
 			r.steps.Forget = append(r.steps.Forget, n.ID)
 		case next != member:
 			r.steps.Members = append(r.steps.Members, next)
@@ -142,6 +154,17 @@ func (r *round) updateMembers() {
 			r.watch()
 		}
 	}
+}
+
+// returned reports whether a displaced member is back with its data, and its successor can stay as an
+// additional member. If the member has taken its address back instead, [round.replacementFailed] removes the
+// successor first. So the decision waits for the member's announcement, but not for ever.
+func (r *round) returned(n *node) bool {
+	if !n.serves() || r.missed(n.ID) {
+		return false
+	}
+	lostAddress := func(m ring.Member) bool { return m.Replaces == n.ID && m.Address == "" }
+	return n.Address != "" && !slices.ContainsFunc(r.m.Members, lostAddress) || n.uptime >= r.config.Stable
 }
 
 // replacementFailed reports whether a node that was to be replaced is there, and its successor is gone

@@ -62,7 +62,7 @@ func (k Kind) String() string {
 type Steps struct {
 	// Epoch is that of the map on which they were decided. Under any other they are refused.
 	Epoch uint64
-	// Members have another State, Down or Downtime.
+	// Members have another State, Down or Downtime, or are no longer Displaced.
 	Members []ring.Member
 	// Moves begin, or get another To.
 	Moves []ring.Move

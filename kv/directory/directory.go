@@ -33,6 +33,9 @@ const (
 // maxID is the highest id of a node: those above are of clients.
 const maxID = math.MaxInt64
 
+// displacedLevel is the feature level from which the map records that a replacement was inferred.
+const displacedLevel = 4
+
 // FirstMap returns the map with which the members found a cluster. Settings that are zero stand for
 // their defaults.
 func FirstMap(cluster uint64, name string, members []ring.Member, partitions int, s ring.Settings) (ring.Map, error) {
@@ -133,6 +136,7 @@ func (d *draft) join(node ring.Member) *Refusal {
 	case len(d.Members) >= ring.MaxMembers || d.NextID > maxID:
 		return refuse(Rejected, "a cluster has at most %d members, with numbers up to %d", ring.MaxMembers, uint64(maxID))
 	}
+	explicit := node.Replaces != 0
 	if old := d.at(node.Address); old != nil {
 		if !old.Down {
 			return refuse(TryAgain, "the address %q is that of node %d, which is not down: "+
@@ -142,8 +146,11 @@ func (d *draft) join(node ring.Member) *Refusal {
 		if old.State == ring.Joining { // an earlier attempt of the same machine
 			node.Replaces = cmp.Or(node.Replaces, old.Replaces)
 			d.forget(old.ID)
-		} else {
-			node.Replaces = cmp.Or(node.Replaces, old.ID)
+		} else if !explicit {
+			node.Replaces = old.ID
+			if d.Level >= displacedLevel && old.State != ring.Removing {
+				old.Displaced, old.Prior = true, old.State
+			}
 		}
 	}
 	added := ring.Member{
@@ -155,6 +162,9 @@ func (d *draft) join(node ring.Member) *Refusal {
 			return refuse(Rejected, "%v, so no node can replace it", refusal)
 		}
 		added.Token, added.Replaces = cmp.Or(old.Token, old.ID), old.ID
+		if explicit {
+			clearDisplaced(old)
+		}
 	}
 	d.Members = append(d.Members, added)
 	d.NextID++
@@ -192,6 +202,7 @@ func (d *draft) vacate(nodes []ring.NodeID, state ring.State, lost bool) *Refusa
 		case lost && !m.Down:
 			return refuse(TryAgain, "node %d is not down, so it is not lost: remove it without --lost", id)
 		default:
+			clearDisplaced(m)
 			if lost {
 				m.Downtime = d.Settings.Grace
 			}
@@ -227,6 +238,7 @@ func (d *draft) keep(nodes []ring.NodeID) *Refusal {
 		if m.State != ring.Joining {
 			m.State = ring.Active
 		}
+		clearDisplaced(m)
 		d.cancelReplacement(id)
 	}
 	return nil
@@ -267,6 +279,10 @@ func (d *draft) reconcile(s Steps) *Refusal {
 			return refusal
 		}
 		m.State, m.Down, m.Downtime = seen.State, seen.Down, seen.Downtime
+		if m.Displaced && !seen.Displaced { // it has returned
+			clearDisplaced(m)
+			d.cancelReplacement(m.ID)
+		}
 	}
 	if refusal := d.settle(s.Settle); refusal != nil {
 		return refusal
@@ -329,6 +345,8 @@ func (d *draft) cancelReplacement(of ring.NodeID) {
 		}
 	}
 }
+
+func clearDisplaced(m *ring.Member) { m.Displaced, m.Prior = false, 0 }
 
 // find returns the member with that id, to be changed.
 func (d *draft) find(id ring.NodeID) (*ring.Member, *Refusal) {

@@ -117,6 +117,23 @@ func TestLostVolume(t *testing.T) {
 		c.command(directory.Command{Kind: directory.Announce, Member: c.places.Members[1]})
 		c.settle(1, 2, 3, 4, 5)
 	})
+	returns := func(c *elastic) {
+		c.world.Restart(2)
+		c.command(directory.Command{Kind: directory.Announce, Member: ring.Member{ID: 2, Address: "elsewhere:2"}})
+	}
+	t.Run("the member comes back at another address", func(t *testing.T) {
+		c := lose()
+		c.world.Run(2 * time.Second)
+		returns(c)
+		c.settle(1, 2, 3, 4, 5, 6)
+	})
+	t.Run("the member comes back after an operator removed it", func(t *testing.T) {
+		c := lose()
+		c.world.Run(2 * time.Second)
+		c.remove(2)
+		returns(c)
+		c.settle(1, 3, 4, 5, 6)
+	})
 }
 
 func TestTargetFails(t *testing.T) {
