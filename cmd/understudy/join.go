@@ -133,6 +133,9 @@ func (c *serverConfig) join(ctx context.Context, out io.Writer) error {
 		if err != nil {
 			return disk.Identity{}, err
 		}
+		if old := c.self.Replaces; old != 0 && m.WasRemoved(old) {
+			c.log.Info("--replace is skipped, because that node has already been replaced or removed", "node", old)
+		}
 		place := ""
 		if self.Replaces != 0 {
 			place = fmt.Sprintf(", in the place of node %d", self.Replaces)
@@ -144,14 +147,16 @@ func (c *serverConfig) join(ctx context.Context, out io.Writer) error {
 
 // requestMembership asks the directory for an id. A request with the same nonce gets the same one.
 func requestMembership(ctx context.Context, cluster *client.Client, self ring.Member) (ring.Map, ring.Member, error) {
-	m, err := cluster.Admin(ctx, directory.Command{Kind: directory.Join, Member: self})
+	command := directory.JoinCommand(cluster.Map().Map, self)
+	m, err := cluster.Admin(ctx, command)
 	if refusal, ok := errors.AsType[*directory.Refusal](err); ok && refusal.Code != directory.TryAgain {
+		if m, unread := cluster.Admin(ctx, directory.Command{}); unread != nil || directory.JoinCommand(m, self).Member != command.Member {
+			return m, self, notYet{err} // the seed's map may have been out of date
+		}
 		return m, self, fmt.Errorf("the cluster refuses this node: %w", err)
 	}
-	for _, member := range m.Members {
-		if member.Nonce == self.Nonce {
-			return m, member, nil
-		}
+	if member, joined := directory.Joined(m, self); joined {
+		return m, member, nil
 	}
 	return m, self, notYet{cmp.Or(err, errors.New("the map of the cluster does not name this node"))}
 }

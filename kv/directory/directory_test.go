@@ -63,6 +63,9 @@ func describe(m ring.Map) string {
 		if m.Dead(member) {
 			text += ",dead"
 		}
+		if member.Displaced {
+			text += ",displaced"
+		}
 		if member.Token != 0 {
 			text += fmt.Sprintf(",token=%d,replaces=%d", member.Token, member.Replaces)
 		}
@@ -75,6 +78,8 @@ func TestCommands(t *testing.T) {
 	announce := func(id ring.NodeID, address string) Command {
 		return Command{Kind: Announce, Member: ring.Member{ID: id, Address: address}}
 	}
+	level4 := steps(Steps{Level: displacedLevel})
+	displaced := cluster(t, 3, level4, down(3), join(1, "a3", 0))
 	for _, test := range []struct {
 		name    string
 		before  ring.Map
@@ -90,6 +95,11 @@ func TestCommands(t *testing.T) {
 		{"address in use", cluster(t, 3), join(1, "a2", 0), TryAgain, "that of node 2"},
 		{"address too long", cluster(t, 3), join(1, strings.Repeat("a", 513), 0), Rejected, "invalid"},
 		{"lost volume", cluster(t, 3, down(2)), join(1, "a2", 0), 0, "3 of 1@a1 2@ 3@a3 4@a2,joining,token=2,replaces=2"},
+		{"inferred replacement", cluster(t, 3, level4, down(3)), join(1, "a3", 0), 0, "3 of 1@a1 2@a2 3@,displaced 4@a3,joining,token=3,replaces=3"},
+		{"explicit replacement", cluster(t, 3, level4, down(3)), join(1, "a3", 3), 0, "3 of 1@a1 2@a2 3@ 4@a3,joining,token=3,replaces=3"},
+		{"displaced member returns", displaced, seen(ring.Member{ID: 3}), 0, "3 of 1@a1 2@a2 3@ 4@a3,joining,token=3,replaces=0"},
+		{"displaced member is removed", cluster(t, 4, level4, down(4), join(1, "a4", 0)), on(Remove, 4), 0,
+			"3 of 1@a1 2@a2 3@a3 4@,removing 5@a4,joining,token=4,replaces=4"},
 		{"crash while replacing", cluster(t, 1, join(1, "b", 1), seen(ring.Member{ID: 2, State: ring.Joining, Down: true})),
 			join(2, "b", 1), 0, "1 of 1@a1 3@b,joining,token=1,replaces=1"},
 		{"replace no member", cluster(t, 3), join(1, "b", 9), Rejected, "no node 9"},
@@ -155,6 +165,28 @@ func apply(t *testing.T, before ring.Map, c Command) (ring.Map, *Refusal) {
 		}
 	}
 	return m, refusal
+}
+
+// The machine at the address b starts with --replace 3 and an empty disk.
+func TestLeftoverReplace(t *testing.T) {
+	begun := []Command{join(1, "b", 3), seen(ring.Member{ID: 4}), seen(ring.Member{ID: 3, State: ring.Removing}), down(4)}
+	done := cluster(t, 3, begun...)
+	done.Members, done.Owners, done.DirectoryOwners = slices.Delete(done.Members, 2, 3), [][]ring.NodeID{{1, 2, 4}}, ids{1, 2, 4}
+	for _, test := range []struct {
+		name     string
+		m        ring.Map
+		replaces ring.NodeID
+	}{
+		{"first start", cluster(t, 3), 3},
+		{"replacement under way", cluster(t, 3, begun...), 4},
+		{"replacement complete", done, 4},
+	} {
+		self := ring.Member{Nonce: 2, Address: "b", Replaces: 3}
+		m, refusal := Apply(test.m, JoinCommand(test.m, self))
+		if member, joined := Joined(m, self); !joined || member.Replaces != test.replaces || member.Token != 3 {
+			t.Errorf("%s: joins as %+v: %v", test.name, member, refusal)
+		}
+	}
 }
 
 func TestGoal(t *testing.T) {

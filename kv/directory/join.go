@@ -1,0 +1,33 @@
+package directory
+
+import (
+	"slices"
+
+	"github.com/understudy-kv/understudy/ring"
+)
+
+// JoinCommand returns the command by which a node with an empty disk joins the cluster whose map is m.
+// If the command is refused, the node tries again when a newer map leads to another command.
+//
+// A machine that has lost its disk starts with the flags it always had. So Replaces is dropped if that
+// member is gone, or if an earlier node at the same address has already taken its place. The new node
+// then replaces that earlier node, as it would without the flag.
+func JoinCommand(m ring.Map, self ring.Member) Command {
+	old, _ := m.Member(self.Replaces)
+	tookPlace := func(earlier ring.Member) bool {
+		return earlier.Address == self.Address && earlier.ID > old.ID && earlier.State != ring.Joining
+	}
+	if m.WasRemoved(self.Replaces) || old.State == ring.Removing && slices.ContainsFunc(m.Members, tookPlace) {
+		self.Replaces = 0
+	}
+	return Command{Kind: Join, Member: self}
+}
+
+// Joined returns the member that a [JoinCommand] for self has added to m.
+func Joined(m ring.Map, self ring.Member) (ring.Member, bool) {
+	i := slices.IndexFunc(m.Members, func(member ring.Member) bool { return member.Nonce == self.Nonce })
+	if i < 0 {
+		return ring.Member{}, false
+	}
+	return m.Members[i], true
+}
