@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -44,7 +45,7 @@ func newNodeList() *cobra.Command {
 how many are still to come or to go. One node that answers is enough.
 
 The cluster has settled when all replicas and leaders are where they belong, and every
-node that holds a replica is up.`,
+replica is up, intact and caught up.`,
 		Example: `  understudy node list
   understudy node list --wait --expect 5   # after two nodes were started beside three`,
 	})
@@ -53,7 +54,7 @@ node that holds a replica is up.`,
 }
 
 func newNodeDrain() *cobra.Command {
-	return changesNodes(&directory.Command{Kind: directory.Drain}, "the nodes hold nothing", &cobra.Command{
+	return changesNodes(&directory.Command{Kind: directory.Drain}, "other nodes hold all their replicas", &cobra.Command{
 		Use:   "drain NODE...",
 		Short: "Move all replicas away from nodes, which stay members",
 		Long: `Drain moves all replicas of the nodes to others. They stay members and answer clients,
@@ -65,7 +66,7 @@ and get replicas again after 'understudy node keep'. A restart needs no drain.`,
 
 func newNodeRemove() *cobra.Command {
 	c := &directory.Command{Kind: directory.Remove}
-	cmd := changesNodes(c, "the nodes are no members any more", &cobra.Command{
+	cmd := changesNodes(c, "the nodes are removed and their replicas rebuilt", &cobra.Command{
 		Use:   "remove NODE...",
 		Short: "Move all replicas away from nodes, and take them out of the cluster",
 		Long: `Remove moves all replicas of the nodes to others. Then they are no members any more, and
@@ -146,7 +147,7 @@ func (r adminRun) change(ctx context.Context, c directory.Command, nodes []strin
 	if err := r.checkRoom(ctx, m, c); err != nil {
 		return err
 	}
-	remains, outcome := endOf(c)
+	remains, outcome := endOf(m, c)
 	if r.dryRun {
 		next, refusal := directory.Apply(m, c)
 		if refusal != nil {
@@ -178,17 +179,25 @@ func (r adminRun) change(ctx context.Context, c directory.Command, nodes []strin
 	})
 }
 
-// endOf returns what remains until a command has had its whole effect, and what to say then.
-func endOf(c directory.Command) (remains func(clusterView) backlog, outcome string) {
+// endOf returns what remains until a command that is sent under the map m has had its whole effect, and
+// what to print then.
+func endOf(m ring.Map, c directory.Command) (remains func(clusterView) backlog, outcome string) {
+	next, _ := directory.Apply(m, c)
+	goal, _ := directory.Goal(next)
+	affected := func(p int) bool {
+		named := slices.Concat(m.Holders(p), goal.OwnersOf(p))
+		return c.Settings.Replicas != 0 || len(ring.Without(named, c.Nodes)) < len(named)
+	}
+	moved, outcome := clusterView.untilPlaced, "all replicas are where they belong"
 	switch c.Kind {
 	case directory.Drain:
-		return func(v clusterView) backlog { return v.untilVacated(c.Nodes, ring.Draining) },
-			"drained " + directory.NodeNames(c.Nodes)
+		moved = func(v clusterView) backlog { return v.untilVacated(c.Nodes, ring.Draining) }
+		outcome = "drained " + directory.NodeNames(c.Nodes)
 	case directory.Remove:
-		return func(v clusterView) backlog { return v.untilVacated(c.Nodes, ring.Removing) },
-			"removed " + directory.NodeNames(c.Nodes) + "; the data there may be deleted"
+		moved = func(v clusterView) backlog { return v.untilVacated(c.Nodes, ring.Removing) }
+		outcome = "removed " + directory.NodeNames(c.Nodes) + "; the data there may be deleted"
 	}
-	return clusterView.untilPlaced, "all replicas are where they belong"
+	return func(v clusterView) backlog { return cmp.Or(moved(v), v.untilReplicated(affected)) }, outcome
 }
 
 // describePlan says in lines what has to happen under the map m, which the command c has led to.

@@ -51,11 +51,11 @@ The two flags count only on the command line: their variables are meant for serv
 }
 
 func (r adminRun) showSettings(ctx context.Context) error {
-	v, err := r.await(ctx, clusterView.untilPlaced)
+	v, err := r.await(ctx, clusterView.untilComplete)
 	if err == nil && !v.Elastic() {
 		return client.ErrNoDirectory
 	}
-	result := newMembership(v, v.untilPlaced())
+	result := newMembership(v, v.untilComplete())
 	return r.report(ctx, err, result, func(out io.Writer) error {
 		_, err := fmt.Fprint(out, result.Settings)
 		return err

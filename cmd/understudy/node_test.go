@@ -26,6 +26,7 @@ import (
 type scriptedCluster struct {
 	m           ring.Map
 	silent, old []ring.NodeID
+	damaged     ring.NodeID
 	waits       []wire.Wait
 	// later, unless nil, happens once at laterAt.
 	later   func(*scriptedCluster)
@@ -67,6 +68,7 @@ func (c *scriptedCluster) Status(_ context.Context, node actors.NodeID) (wire.No
 			continue
 		}
 		r := message.Status{Group: wire.Group(p), Summary: message.Summary{Level: c.m.Level}}
+		r.Raft.Damaged = id == c.damaged
 		if ring.Without(c.m.OwnersOf(p), c.silent)[0] == id {
 			r.Raft.Role = raft.Leader
 		}
@@ -101,6 +103,16 @@ func (c *scriptedCluster) reachGoal() {
 
 func (c *scriptedCluster) loseNode4() {
 	c.silent, c.m.Members[3].Down, c.m.Members[3].Downtime = []ring.NodeID{4}, true, 4*time.Minute
+}
+
+// dropNode4 removes node 4 before its replicas are rebuilt.
+func (c *scriptedCluster) dropNode4() {
+	var owners [][]ring.NodeID
+	for _, old := range c.m.Owners {
+		owners = append(owners, ring.Without(old, []ring.NodeID{4}))
+	}
+	c.m = c.m.WithOwners(owners)
+	c.m.Members, c.m.DirectoryOwners = c.m.Members[:3], []ring.NodeID{1, 2, 3}
 }
 
 func TestAdminVerbs(t *testing.T) {
@@ -143,6 +155,16 @@ func TestAdminVerbs(t *testing.T) {
 		{name: "remove again", first: func(c *scriptedCluster) { c.m.NextID = 6 }, do: change(remove, "5"), says: "removed node 5"},
 		{name: "lost but up", do: change(lost, "4"), code: 1, says: "is not down"},
 		{name: "lost a moment ago", do: change(lost, "4"), later: loseNode4, changes: true, says: "to copy: 3"},
+		{name: "lost and not rebuilt", first: loseNode4, do: change(lost, "4"), flags: wait, later: (*scriptedCluster).dropNode4,
+			changes: true, code: 1, says: "not done after 10s"},
+		{name: "lost, repeated", first: (*scriptedCluster).dropNode4, do: change(lost, "4"), flags: wait, later: reachGoal,
+			says: "0 of 3 replicas…removed node 4"},
+		{name: "drained onto a damaged replica", do: change(drain, "4"), flags: wait, changes: true, code: 1, says: "on node 2 is down, damaged",
+			later: func(c *scriptedCluster) { c.damaged = 2; c.reachGoal() }},
+		{name: "keep a node that is down", first: loseNode4, do: change(directory.Command{Kind: directory.Keep}, "4"), flags: wait,
+			code: 1, says: "on node 4 is down"},
+		{name: "grace while a node is down", first: loseNode4, flags: wait, changes: true, says: "where they belong",
+			do: change(directory.Command{Kind: directory.Configure, Settings: ring.Settings{Grace: time.Hour}})},
 		{name: "called off", do: change(drain, "4"), flags: wait, changes: true, code: 1, says: "called off",
 			later: func(c *scriptedCluster) { c.m.Members[3].State = ring.Active }},
 		{name: "interrupted", do: change(drain, "4"), flags: adminFlags{wait: forever}, changes: true, code: 130, says: "goes on"},
@@ -155,6 +177,9 @@ func TestAdminVerbs(t *testing.T) {
 		{name: "no directory", first: static(nil), do: change(drain, "4"), code: 1, says: "understudy upgrade…Nothing was changed"},
 
 		{name: "settled", do: list(4), flags: wait, says: "n4:7100"},
+		{name: "damaged", first: func(c *scriptedCluster) { c.damaged = 2 }, do: list(4), flags: wait, code: 1, says: "on node 2 is down, damaged"},
+		{name: "fewer nodes than the factor", first: func(c *scriptedCluster) { c.m.Settings.Replicas = 5 }, do: list(4), flags: wait,
+			says: "WARNING  partitions 0-3: only 3 of 5 replicas up: add nodes"},
 		{name: "too few", do: list(5), flags: wait, code: 1, says: "4 of 5 nodes are up"},
 		{name: "down", first: loseNode4, do: list(0), flags: wait, code: 1, says: "only 2 of 3 replicas up…no answer, dead in 11m"},
 		{name: "healed", first: loseNode4, do: list(0), flags: wait, says: "node 4 is dead and holds nothing",

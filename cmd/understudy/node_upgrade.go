@@ -58,7 +58,12 @@ func (r adminRun) upgrade(ctx context.Context, without []string) error {
 			}
 			note = "the directory has started without " + directory.NodeNames(excepted) + "\n\n"
 		}
-		remains = func(clusterView) backlog { return backlog{} } // the level stays while they are members
+		remains = func(v clusterView) (b backlog) { // the level stays while they are members
+			if !v.Bootstrapped() {
+				b.activity = "the directory is starting"
+			}
+			return b
+		}
 	}
 	v, err := r.await(ctx, remains)
 	result := newUpgradeStatus(v)

@@ -164,6 +164,51 @@ func (v clusterView) untilVacated(nodes []ring.NodeID, state ring.State) (b back
 	return b
 }
 
+// untilReplicated returns what remains until no group is short of owners, and the affected groups have a
+// working replica on each owner. Shortness is checked for all groups, because a repeated command cannot
+// know any more which groups a removed node held.
+func (v clusterView) untilReplicated(affected func(p int) bool) (b backlog) {
+	short := v.groupsWhere(func(p int) bool {
+		missing := len(v.goal.OwnersOf(p)) - len(v.OwnersOf(p))
+		if p != ring.Directory {
+			missing = v.Replicas - len(v.Owners[p])
+			b.replicas += max(missing, 0)
+		}
+		return missing > 0
+	})
+	if len(short) > 0 {
+		b.activity = cmp.Or(v.untilPlaced().activity, groupNames(short)+": replicas are missing")
+		return b
+	}
+	for _, m := range v.Members {
+		broken := v.groupsWhere(func(p int) bool { return v.Owns(m.ID, p) && affected(p) && !v.works(m.ID, p) })
+		if len(broken) > 0 {
+			b.activity = fmt.Sprintf("%s: the replica on node %d is down, damaged or behind", groupNames(broken), m.ID)
+			break
+		}
+	}
+	return b
+}
+
+// maxLag is how many entries a working replica may seem to be behind its leader, whose status is of
+// another moment.
+const maxLag = 1024
+
+// works reports whether the replica of the group p on a node is intact and close behind its leader.
+func (v clusterView) works(id ring.NodeID, p int) bool {
+	s, running := v.answers[id].Replica(p)
+	leader, led := v.answers[v.leader(p)].Replica(p)
+	near := s.Raft.Last+1 >= leader.Raft.First && s.Raft.Delivered+maxLag >= leader.Raft.Commit
+	return running && led && near && !s.Raft.Damaged && s.Stopped == "" && !v.answers[id].Stuck
+}
+
+func anyGroup(int) bool { return true }
+
+// untilComplete returns what remains until each group is where it belongs, with all its replicas.
+func (v clusterView) untilComplete() backlog {
+	return cmp.Or(v.untilPlaced(), v.untilReplicated(anyGroup))
+}
+
 // untilSettled returns what remains until the controller has nothing to do, and so many nodes are up.
 func (v clusterView) untilSettled(expected int) backlog {
 	if b := v.untilPlaced(); b != (backlog{}) {
@@ -179,6 +224,9 @@ func (v clusterView) untilSettled(expected int) backlog {
 		case held[m.ID] > 0 || n.State != noAnswer:
 			return backlog{activity: fmt.Sprintf("node %d: %s", m.ID, n.describe())}
 		}
+	}
+	if b := v.untilReplicated(anyGroup); b != (backlog{}) {
+		return b
 	}
 	if up < expected {
 		return backlog{activity: fmt.Sprintf("%d of %d nodes are up", up, expected)}

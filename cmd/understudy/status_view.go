@@ -164,6 +164,7 @@ func (v clusterView) warnings() []string {
 	for _, o := range v.obstacles() {
 		list = append(list, o.String())
 	}
+	list = append(list, v.copyWarnings()...)
 	if !v.Bootstrapped() {
 		return list
 	}
@@ -176,12 +177,21 @@ func (v clusterView) warnings() []string {
 			list = append(list, fmt.Sprintf("node %d is dead and holds nothing any more: start it, or run understudy node remove %[1]d", m.ID))
 		}
 	}
-	for up := v.Replicas - 1; up > 0; up-- {
+	return list
+}
+
+// copyWarnings lists the partitions that work with fewer copies than the configured replication factor.
+func (v clusterView) copyWarnings() (list []string) {
+	factor, advice := v.Settings.Replicas, ""
+	if v.Replicas < factor {
+		advice = fmt.Sprintf(": add nodes, or accept fewer copies with understudy settings --replication-factor %d", v.Replicas)
+	}
+	for up := factor - 1; up > 0; up-- {
 		short := v.groupsWhere(func(p int) bool {
 			return p != ring.Directory && !v.lacksMajority(p) && len(v.Owners[p])-len(v.absent(v.Owners[p])) == up
 		})
 		if len(short) > 0 {
-			list = append(list, fmt.Sprintf("%s: only %d of %d replicas up", groupNames(short), up, v.Replicas))
+			list = append(list, fmt.Sprintf("%s: only %d of %d replicas up%s", groupNames(short), up, factor, advice))
 		}
 	}
 	return list
