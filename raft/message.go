@@ -60,7 +60,7 @@ const (
 	// AskTerm asks for the term of To and for the members. From is damaged, or has found no
 	// leader for an election timeout, or was removed. Round comes back in the answer. Term is
 	// the term of From, which may be zero; no replica enters it because of this message or
-	// its answers.
+	// its answers. A leader whose log ends at Index appends an entry, for the repair of From.
 	AskTerm
 	// TellTerm says in what Term From durably is and, if it leads, in Index where its
 	// log ends. Data is the configuration in force at Commit, its commit index, an entry

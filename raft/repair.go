@@ -15,6 +15,9 @@ import (
 //     the term of the promise before. So the highest term in the answers is at least that term. The
 //     replica enters it and counts its vote there as given. From then on it follows and
 //     acknowledges like any follower, but does not vote.
+//     If a member stays silent, the fence is also set when a leader has committed an entry that it
+//     appended after this process began. No candidate that this replica has voted for holds that
+//     entry, so none can win a later term than that leader's (docs/raft.md has the argument).
 //  2. Catching up. A committed entry whose acknowledgement is forgotten is held by others. A leader
 //     of the term of the fence or a later one is elected without this replica, so it holds the
 //     entry, too. The replica learns where the log of such a leader ends. When its own log is
@@ -22,8 +25,8 @@ import (
 //
 // Other replicas may be damaged as well, if the damaged ones together are no majority: what all of a
 // majority have forgotten is lost. There must be a leader, or the others must be able to elect one:
-// a group of one is never repaired, and a group of two only if the other replica leads already. A
-// member that does not answer must return, or the others must remove it. One case is not covered: a
+// a group of one is never repaired, and a group of two only if the other replica leads already.
+// One case is not covered: a
 // vote for a candidate that was added to the group, if this replica has forgotten that and none of
 // the replicas that it asks knows it.
 type repair struct {
@@ -31,6 +34,9 @@ type repair struct {
 	round     uint64
 	responses map[ID]repairResponse
 	fenced    bool
+	// overtaken says that the group has committed a new entry without this replica, so that the
+	// terms of silent members do not matter.
+	overtaken bool
 	// unknown are the replicas that sent a message before the fence, and that were not known to
 	// be members.
 	unknown []ID
@@ -115,7 +121,11 @@ func (r *Replica) askResponders() {
 	for _, id := range union(r.responders(), union(d.unknown, r.query.movedTo)) {
 		answer, answered := d.responses[id]
 		if all || !answered || answer.damaged || id == leader && !receives {
-			r.send(Message{Kind: AskTerm, To: id, Round: d.round})
+			ask := Message{Kind: AskTerm, To: id, Round: d.round}
+			if !d.fenced && answer.term == d.targetTerm {
+				ask.Index = d.target // a leader appends an entry unless it has one after this
+			}
+			r.send(ask)
 		}
 	}
 	d.nextAsk, d.lastSeen = r.now+r.config.ElectionTimeout, r.log.last()
@@ -133,7 +143,7 @@ func (r *Replica) askUnknownSender(m Message) {
 }
 
 // receiveAskTerm answers with the durable term of this replica, the committed configuration and, if it
-// leads, the end of its log.
+// leads, the end of its log. An idle leader appends the entry that a damaged replica waits for.
 func (r *Replica) receiveAskTerm(m Message) {
 	answer := Message{Kind: TellTerm, To: m.From, Round: m.Round, Commit: r.commit, LogTerm: r.log.term(r.commit)}
 	if c := r.members.at(r.commit); len(c.Voters) > 0 {
@@ -150,6 +160,9 @@ func (r *Replica) receiveAskTerm(m Message) {
 			} else {
 				r.forgetMatch(p)
 			}
+		}
+		if m.Index == r.log.last() && r.accepts(l, Proposal{}) {
+			r.appendOwn(l, NoOp, Proposal{})
 		}
 	}
 	r.send(answer)
@@ -185,12 +198,20 @@ func (r *Replica) receiveTellTerm(m Message) {
 	if m.Index > 0 && m.Term > d.targetTerm {
 		d.target, d.targetTerm = m.Index, m.Term
 	}
-	if !d.fenced && r.allResponded() {
+	// Before the fence this replica has acknowledged nothing, so the others have committed the entry.
+	if !d.fenced && m.Index > 0 && m.Term == d.targetTerm && m.Commit > d.target {
+		d.overtaken = true
+	}
+	if !d.fenced && r.knowsFence() {
 		d.fenced, d.unknown = true, nil
 		r.note(damagedFenced)
 		r.raiseVoteFence()
 	}
 }
+
+// knowsFence reports whether no forgotten vote can elect a leader in a later term than those in the
+// answers.
+func (r *Replica) knowsFence() bool { return r.repair.overtaken || r.allResponded() }
 
 // allResponded reports whether all responders have answered, and the damaged ones among them are no
 // majority together with this replica.
@@ -209,7 +230,7 @@ func (r *Replica) allResponded() bool {
 // raiseVoteFence enters the highest term in the answers. This replica never votes in it or an earlier
 // one.
 func (r *Replica) raiseVoteFence() {
-	spent := Vote{Term: max(r.vote.Term, 1), For: r.config.ID}
+	spent := Vote{Term: max(r.vote.Term, r.repair.targetTerm, 1), For: r.config.ID}
 	for _, id := range r.responders() {
 		spent.Term = max(spent.Term, r.repair.responses[id].term)
 	}
@@ -226,7 +247,7 @@ func (r *Replica) raiseVoteFence() {
 func (r *Replica) finishRepair() {
 	f, following := r.role.(*follower)
 	if !following || !r.repair.fenced || r.repair.targetTerm != r.vote.Term ||
-		min(max(f.matched, r.commit), r.saves.durable) < r.repair.target || !r.allResponded() {
+		min(max(f.matched, r.commit), r.saves.durable) < r.repair.target || !r.knowsFence() {
 		return
 	}
 	r.raiseVoteFence()

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
@@ -193,4 +194,16 @@ func (r *round) withDowntime(n *node) ring.Member {
 func (n *node) leads() bool {
 	leads := func(s message.Status) bool { return s.Raft.Role == raft.Leader }
 	return leads(n.status.Directory) || slices.ContainsFunc(n.status.Replicas, leads)
+}
+
+// safeVoters is the smallest group that tolerates the failure of one node.
+const safeVoters = 3
+
+// dropsFirst reports whether dead voters leave a group in a step of their own, before others come. That
+// lets a large group tolerate another failure sooner. A group of three gains nothing, and with two voters
+// it could not survive a failure even after the dead node has returned. But the damaged replicas of
+// releases below feature level 4 wait for every member, so the dead must go first while one of those runs.
+func (r *round) dropsFirst(voters, dead []ring.NodeID) bool {
+	older := func(m ring.Member) bool { return r.nodes[m.ID].answers() && r.nodes[m.ID].status.Level < kv.LargeLevel }
+	return len(dead) > 0 && (len(voters)-len(dead) >= safeVoters || slices.ContainsFunc(r.m.Members, older))
 }

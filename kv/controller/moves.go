@@ -148,7 +148,7 @@ func (r *round) beginMove(g group, incoming map[ring.NodeID]int) {
 		to, zone = append(to, newcomer), r.nodes[newcomer].Zone
 	}
 	switch dead := filter(going, r.dead); {
-	case len(dead) > 0: // they go first: a replica that is damaged waits for all members of its group
+	case r.dropsFirst(g.owners, dead):
 		to = ring.Without(g.owners, dead)
 	case len(to) > len(target):
 		to = ring.Without(to, []ring.NodeID{slices.MinFunc(going, func(a, b ring.NodeID) int {
@@ -229,7 +229,7 @@ func (r *round) mustCallOff(g group, voters []ring.NodeID, move ring.Move) bool 
 		switch late := r.copying[g.p]>>n.failures > r.config.MoveTimeout; {
 		case !slices.Contains(target, id), r.outgrown(g.p, id):
 			return true
-		case replica.Raft.Damaged && slices.ContainsFunc(ring.Without(voters, target), r.dead):
+		case replica.Raft.Damaged && r.dropsFirst(voters, filter(ring.Without(voters, target), r.dead)):
 			return true // the dead must go first
 		case late || n.Down:
 			r.moveFailed(n, late)

@@ -100,7 +100,8 @@ const (
 	// ElectionSafety: a term of a group has one leader. It shows in AppendEntries and
 	// Heartbeat.
 	ElectionSafety = "election-safety"
-	// OneVote: a node votes for one candidate in a term, across restarts.
+	// OneVote: a node votes for one candidate in a term, across restarts. A vote that was lost to
+	// damage does not count once the group has committed an entry that its candidate lacks.
 	OneVote = "one-vote-per-term"
 	// DurablePromise: a vote that is sent is on the disk of its node, and so is every entry
 	// that is acknowledged.
@@ -146,7 +147,8 @@ const (
 	// committed.
 	SnapshotOfDecided = "snapshots-are-of-what-was-decided"
 	// DamagedAbstains: a replica whose disk says that it has lost something does not vote, and
-	// counts itself repaired only when all others have told it their terms. One whose disk was
+	// counts itself repaired only when all others have told it their terms, or have committed
+	// a new entry without it. One whose disk was
 	// wiped says nothing. One that was removed and is back does not vote before its log has
 	// come as far as when it left.
 	DamagedAbstains = "damaged-replicas-abstain"

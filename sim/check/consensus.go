@@ -206,7 +206,7 @@ func (c *Consensus) Synced(id Group, n Node, s raft.Save) {
 		c.violate(TermsAscend, g, "node %d saved term %d after term %d", n, s.Vote.Term, m.vote.Term)
 	}
 	if m.damaged && !s.Damaged {
-		c.mustKnowAllTerms(g, n, m)
+		c.mustBeFenced(g, n, m, s.Vote.Term)
 	}
 	m.vote, m.damaged, m.corrupted, m.floor = s.Vote, s.Damaged, m.corrupted && s.Damaged, s.Floor
 	if !s.Damaged {
@@ -340,6 +340,7 @@ func (c *Consensus) Restarted(n Node) {
 	for _, g := range c.groups { // any order: each group is changed by itself
 		if m := g.images[n]; m != nil {
 			m.applied, m.started, m.commitSent, m.round, m.termsFrom = 0, false, 0, heartbeatRound{}, nil
+			m.committedAtStart = raft.Index(len(g.committed))
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package check
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/understudy-kv/understudy/raft"
@@ -34,6 +35,8 @@ type image struct {
 	round       heartbeatRound // the newest that it began
 	roundCommit raft.Index     // the commit index in the first heartbeat of that
 	termsFrom   []Node         // that have told it their terms because it asked
+	// committedAtStart is the last entry that was committed when the process began.
+	committedAtStart raft.Index
 
 	ledTerm raft.Term // the newest that it was seen to lead
 }
@@ -146,7 +149,7 @@ func (c *Consensus) JournalRewritten(id Group, n Node, s raft.State) {
 	old := g.image(n)
 	m := &image{
 		applied: old.applied, started: old.started, commitSent: old.commitSent, round: old.round, roundCommit: old.roundCommit, ledTerm: old.ledTerm,
-		termsFrom: old.termsFrom, newestCopy: old.newestCopy,
+		termsFrom: old.termsFrom, committedAtStart: old.committedAtStart, newestCopy: old.newestCopy,
 	}
 	g.images[n] = m
 	c.Synced(id, n, raft.Save{Vote: s.Vote, Snapshot: s.Snapshot, Entries: s.Entries, Damaged: s.Damaged, Floor: s.Floor})
@@ -184,19 +187,24 @@ func (c *Consensus) TermReceived(id Group, n, other Node) {
 	}
 }
 
-// mustKnowAllTerms demands that all others have told a replica their terms before it counts itself
-// repaired: one of these terms is as new as any promise that the replica has lost. Where members
-// may change the check does not know which ones to ask.
-func (c *Consensus) mustKnowAllTerms(g *group, n Node, m *image) {
-	if g.membersMayChange {
-		return
-	}
-	for _, o := range c.Configuration(g.id).Members() {
-		if o != n && !slices.Contains(m.termsFrom, o) {
-			c.violate(DamagedAbstains, g, "node %d counts itself whole; its disk says that it has lost something, and node %d has not told it its term",
-				n, o)
-			return
-		}
+// mustBeFenced judges a replica that counts itself repaired in a term. All other members must have told it
+// their terms, because one of these is as new as any promise that it has lost. Or else a quorum without it
+// must hold an entry that was not committed when its process began. Then no candidate for which it has
+// voted in a later term can win, so it may give those votes again. Where members may change, the check
+// does not know which ones to ask.
+func (c *Consensus) mustBeFenced(g *group, n Node, m *image, term raft.Term) {
+	members := c.Configuration(g.id)
+	silent := slices.DeleteFunc(slices.Clone(members.Members()), func(o Node) bool { return o == n || slices.Contains(m.termsFrom, o) })
+	next := m.committedAtStart + 1
+	overtaken := quorum(members, func(o Node) bool {
+		return o != n && g.images[o].counts(next, func(other *image) bool { return other.last() >= next })
+	})
+	switch {
+	case overtaken && (len(silent) > 0 || g.membersMayChange):
+		maps.DeleteFunc(g.votes, func(b ballot, _ Node) bool { return b.node == n && b.term > term }) // any order: each for itself
+	case len(silent) > 0 && !g.membersMayChange:
+		c.violate(DamagedAbstains, g, "node %d counts itself whole; its disk says that it has lost something, node %d has not told it its term, "+
+			"and the others have committed nothing new", n, silent[0])
 	}
 }
 

@@ -353,7 +353,7 @@ func (r *run) findActivity() error {
 	since := r.world.Now() - quietTime
 	for _, n := range r.servers {
 		for p := range r.places.Groups() {
-			if said := r.last.sent[replicaID{groupAt(p), n}]; said.at > since && !r.repairWaits(groupAt(p)) {
+			if said := r.last.sent[replicaID{groupAt(p), n}]; said.at > since {
 				return fmt.Errorf("%v has no work, and node %v still sends %v to %d", groupAt(p), n, said.kind, said.partner)
 			}
 		}
@@ -362,19 +362,4 @@ func (r *run) findActivity() error {
 		}
 	}
 	return nil
-}
-
-// repairWaits reports whether a damaged replica of a group needs the term of a member that stays away.
-func (r *run) repairWaits(g check.Group) bool {
-	consensus, damaged, absent := r.monitor.consensus, false, false
-	for _, n := range r.servers {
-		switch {
-		case !consensus.Configuration(g).Has(check.Node(n)):
-		case r.absent[n] != nil && !r.world.Up(n):
-			absent = true
-		case consensus.Replica(g, check.Node(n)).Damaged:
-			damaged = true
-		}
-	}
-	return damaged && absent
 }

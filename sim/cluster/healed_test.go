@@ -229,8 +229,8 @@ func TestMajorityNeedsReplicaThatLags(t *testing.T) {
 	}
 }
 
-// A group cannot rest while its damaged replica waits for a member that is down. It does when that is back.
-func TestRepairWaitsForAbsentMember(t *testing.T) {
+// A damaged replica is repaired, and its group rests, while another member is down.
+func TestRepairWithoutAbsentMember(t *testing.T) {
 	calm := leaderCrashes
 	calm.Duration, calm.Faults = 4*time.Second, nil
 	calm.Cluster.Nodes, calm.Cluster.Replication = plan.Range{Min: 5, Max: 5}, plan.Range{Min: 5, Max: 5}

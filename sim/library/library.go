@@ -25,7 +25,7 @@ var order = []string{
 	"stuck-leaders", "unequal-servers", "deposed-leaders", "returning-leaders",
 	"fallen-leaders", "crowded-leaders", "hand-overs", "dead-successors", "moving-members",
 	"quick-returns", "early-hosts", "slow-joiners", "dying-members", "crashing-leavers",
-	"damaged-disks", "stale-disks", "failing-disks", "waking-groups", "idle-groups",
+	"damaged-disks", "absent-and-damaged", "stale-disks", "failing-disks", "waking-groups", "idle-groups",
 	"all-types", "typed-pipelines", "full-memory", "tight-memory", "expiring-keys", "expiry-and-clocks", "blocking-pops", "everything", Combined,
 	"growing-clusters", "leaving-nodes", "lost-nodes", "lost-volumes", "short-absences", "long-absences",
 	"fallen-controllers", "changing-factors", "static-beginnings", "rising-levels", "damaged-moves", "slow-moves", "crowded-moves", "elastic-everything",
