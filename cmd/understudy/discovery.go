@@ -29,6 +29,8 @@ const (
 	// forgetAfter is how long a node is still dialled after its removal, so that it gets the map that
 	// says so.
 	forgetAfter = 5 * time.Second
+	// patrolInterval is the time between two searches for a removed initial member.
+	patrolInterval = 5 * time.Second
 )
 
 // A discovery keeps the transport of a node supplied with the addresses of the others, and the
@@ -41,21 +43,27 @@ const (
 //  3. It also tells other nodes its address and asks for those they use. It does so as a client,
 //     since they may be unable to dial it. A node that was removed learns of it this way.
 //  4. While the map differs from the node's own addresses or settings, it asks the directory for them.
+//  5. If the sole initial member was removed, the node keeps looking for it at its seeds and at that
+//     member's last address. An early copy of that member knows no other node that it could ask.
 type discovery struct {
 	config    serverConfig
 	transport *tcp.Transport
 	wake      chan struct{} // holds a token when there is a new address to try
+	// sendToNode delivers a message to the root actor of this node.
+	sendToNode func(actors.Message)
 
 	mu      sync.Mutex
 	current ring.Map
 	dialled map[ring.NodeID]string
 	hints   map[ring.NodeID]string // the other address that was last heard for a member
 	warned  map[string]bool
+	// founderAddress is the last address of the sole initial member.
+	founderAddress string
 }
 
-func newDiscovery(c serverConfig, transport *tcp.Transport) *discovery {
+func newDiscovery(c serverConfig, transport *tcp.Transport, sendToNode func(actors.Message)) *discovery {
 	d := &discovery{
-		config: c, transport: transport, wake: make(chan struct{}, 1),
+		config: c, transport: transport, sendToNode: sendToNode, wake: make(chan struct{}, 1),
 		dialled: map[ring.NodeID]string{c.self.ID: c.self.Address}, hints: map[ring.NodeID]string{}, warned: map[string]bool{},
 	}
 	d.setMap(c.stored)
@@ -67,6 +75,9 @@ func (d *discovery) setMap(m ring.Map) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for _, member := range m.Members {
+		if slices.Equal(m.DirectoryFounders, []ring.NodeID{member.ID}) {
+			d.founderAddress = cmp.Or(member.Address, d.founderAddress)
+		}
 		if old, known := d.current.Member(member.ID); !known || old.Address != member.Address {
 			d.hint(member)
 		}
@@ -143,6 +154,27 @@ func (d *discovery) watch(ctx context.Context, monitor *admin.Monitor) {
 		}
 		if pause == maxSearchPause {
 			d.warnIfJoining()
+		}
+	}
+}
+
+// patrol sends the map to the removed initial member whenever that runs, until ctx ends.
+func (d *discovery) patrol(ctx context.Context) {
+	for ; ctx.Err() == nil; sleep(ctx, patrolInterval) {
+		d.mu.Lock()
+		m, addresses := d.current, slices.Clone(d.config.seeds)
+		if d.founderAddress != "" && !slices.Contains(addresses, d.founderAddress) {
+			addresses = append(addresses, d.founderAddress)
+		}
+		d.mu.Unlock()
+		if d.config.dev || len(m.DirectoryFounders) != 1 || !m.WasRemoved(m.DirectoryFounders[0]) {
+			continue
+		}
+		for _, a := range probeSeeds(ctx, addresses, d.config.security.peers).nodes {
+			if a.Cluster == d.config.network() && m.WasRemoved(ring.NodeID(a.Node)) {
+				d.config.log.Warn("a removed node is running on an old copy of its data: telling it to exit", "node", a.Node, "address", a.Address)
+				_, _ = askDiscovery(ctx, a, d.config.security.peers, directory.Command{Kind: directory.Announce, Map: m}) // repeated if it stays
+			}
 		}
 	}
 }
@@ -233,8 +265,8 @@ func (d *discovery) accept(a tcp.Answer, missing bool) bool {
 
 // learnFrom takes the map of another node, with the addresses that it dials.
 func (d *discovery) learnFrom(m ring.Map) {
-	if self := d.config.self.ID; m.WasRemoved(self) {
-		d.config.failed(node.RemovedError(self))
+	if m.WasRemoved(d.config.self.ID) {
+		d.removed(m)
 		return
 	}
 	d.mu.Lock()
@@ -243,6 +275,16 @@ func (d *discovery) learnFrom(m ring.Map) {
 		if !d.current.WasRemoved(member.ID) {
 			d.hint(member)
 		}
+	}
+}
+
+// removed ends this node, which is no member in the map m. If m is newer than its own map, the node
+// records that on its disk first.
+func (d *discovery) removed(m ring.Map) {
+	if own := d.newest(); m.Cluster == own.Cluster && m.Epoch > own.Epoch {
+		d.sendToNode(m)
+	} else {
+		d.config.failed(node.RemovedError(d.config.self.ID))
 	}
 }
 
@@ -255,6 +297,9 @@ func (d *discovery) Receive(ctx actors.Context, from actors.Ref, m actors.Messag
 	command, err := directory.DecodeCommand(request.Body)
 	if err != nil {
 		return
+	}
+	if command.Map.Cluster == d.config.stored.Cluster && command.Map.WasRemoved(d.config.self.ID) {
+		d.removed(command.Map)
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -269,6 +314,11 @@ func (d *discovery) Receive(ctx actors.Context, from actors.Ref, m actors.Messag
 // exchangeAddresses tells a node the address of self, and returns its map. If self is a member, that
 // has the addresses which the node dials.
 func exchangeAddresses(ctx context.Context, with tcp.Answer, secured tcp.Credentials, self ring.Member) (ring.Map, error) {
+	return askDiscovery(ctx, with, secured, directory.Command{Kind: directory.Announce, Member: self})
+}
+
+// askDiscovery sends a command to the discovery of a node, and returns the map in its answer.
+func askDiscovery(ctx context.Context, with tcp.Answer, secured tcp.Credentials, command directory.Command) (ring.Map, error) {
 	ctx, cancel := context.WithTimeout(ctx, seedTimeout)
 	defer cancel()
 	answers := make(chan actors.Message, 1)
@@ -287,8 +337,7 @@ func exchangeAddresses(ctx context.Context, with tcp.Answer, secured tcp.Credent
 		return ring.Map{}, err
 	}
 	defer transport.Close()
-	transport.Send(from, actors.Ref{Node: with.Node, Name: discoveryName},
-		message.Request{Body: directory.Command{Kind: directory.Announce, Member: self}.AppendTo(nil)})
+	transport.Send(from, actors.Ref{Node: with.Node, Name: discoveryName}, message.Request{Body: command.AppendTo(nil)})
 	select {
 	case m := <-answers:
 		response, _ := m.(message.Response)

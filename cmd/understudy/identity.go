@@ -70,6 +70,9 @@ func (c *serverConfig) identify(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+	if err := node.CheckUsable(disk.Sealed(c.dir), c.self.ID); err != nil {
+		return fmt.Errorf("data directory %s: %w", c.dir, err)
+	}
 	known, member := c.stored.Member(c.self.ID)
 	if !member {
 		return node.RemovedError(c.self.ID)
@@ -228,6 +231,9 @@ const rivalTimeout = time.Second
 func (c serverConfig) checkRivals(ctx context.Context) error {
 	newest := c.mapOfOthers(ctx)
 	if newest.Bootstrapped() && newest.WasRemoved(c.self.ID) {
+		if newest.Epoch > c.stored.Epoch {
+			c.markRemoved()
+		}
 		return node.RemovedError(c.self.ID)
 	}
 	addresses := []string{c.self.Address}
@@ -252,6 +258,18 @@ func (c serverConfig) checkRivals(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// markRemoved keeps the node from serving after a restart at which it reaches no other node.
+func (c serverConfig) markRemoved() {
+	store, err := disk.Open(c.dir, disk.Identity{Cluster: c.stored.Cluster, Node: actors.NodeID(c.self.ID)})
+	if err == nil {
+		defer store.Close()
+		err = node.MarkRemoved(store.Files(), c.self.ID)
+	}
+	if err != nil {
+		c.log.Warn("cannot record that this node was removed: do not start it on this directory again", "error", err)
+	}
 }
 
 // mapOfOthers returns the map of the first node that answers, or zero. It says where a copy of this

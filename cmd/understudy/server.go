@@ -102,6 +102,7 @@ func startServer(ctx context.Context, c serverConfig) (_ *server, err error) {
 		s.engine.Send(actors.Ref{Node: actors.NodeID(c.self.ID), Name: wire.Name}, node.CaughtUp{})
 	})
 	s.wait.Go(func() { s.discovery.watch(ctx, s.monitor) })
+	s.wait.Go(func() { s.discovery.patrol(ctx) })
 	s.wait.Go(func() { s.discovery.announce(ctx, s.client, s.monitor) })
 	go c.security.watch(ctx)
 	password, optional := c.security.redisLogin()
@@ -212,7 +213,9 @@ func (s *server) connect(c serverConfig, peers net.Listener, limits tcp.Limits) 
 	}))
 	if err == nil {
 		s.engine.SetTransport(s.transport)
-		s.discovery = newDiscovery(c, s.transport)
+		s.discovery = newDiscovery(c, s.transport, func(m actors.Message) {
+			s.engine.Send(actors.Ref{Node: actors.NodeID(c.self.ID), Name: wire.Name}, m)
+		})
 	}
 	return err
 }

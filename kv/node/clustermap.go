@@ -72,8 +72,10 @@ func (n *Node) adopt(ctx actors.Context, m ring.Map) {
 
 // mayServe halts the node if it must not run under the map m.
 func (n *Node) mayServe(ctx actors.Context, m ring.Map) bool {
-	switch {
-	case m.WasRemoved(ring.NodeID(n.self)):
+	switch removed := m.WasRemoved(ring.NodeID(n.self)); {
+	case removed && n.joined && (len(n.peers) > 0 || !n.recovered): // its replicas might serve after a restart
+		n.retire(ctx, RemovedError(ring.NodeID(n.self)))
+	case removed:
 		ctx.Halt(RemovedError(ring.NodeID(n.self)))
 	case m.Level > kv.Level:
 		ctx.Halt(fmt.Errorf("node %v: the cluster is at level %d, and this program knows level %d: "+

@@ -109,6 +109,17 @@ func (h *heartbeats) refuse(ctx actors.Context, m *member, b diskID) {
 		"remembered", fmt.Sprintf("%016x", uint64(h.disks.met[m.id].id)))
 }
 
+// haltOnOtherDisk ends a node that another one knows with another disk. A sole initial member has waited
+// for no other node before it created the cluster a second time, so its disk has to remember the verdict.
+func (h *heartbeats) haltOnOtherDisk(ctx actors.Context, other actors.NodeID, remembered diskID) {
+	reason := otherDisk(ctx.Self().Node, other, remembered, h.disks.own)
+	if len(h.members) == 0 {
+		ctx.Send(h.owner, outdated{reason})
+	} else {
+		ctx.Halt(reason)
+	}
+}
+
 // otherDisk is the reason to halt for a node that another member knows with another disk.
 func otherDisk(self, other actors.NodeID, remembered, own diskID) error {
 	return fmt.Errorf("node %v: node %v remembers another disk of this node: its id was %016x, and this disk has "+

@@ -98,7 +98,7 @@ func TestSalvageDisks(t *testing.T) {
 }
 
 func TestRunsEncoding(t *testing.T) {
-	record := []nodeRuns{{1, []runID{300, 7}}, {2, []runID{5}}}
+	record := []nodeRuns{{1, []runID{300, 7}, nil}, {2, []runID{5}, nil}}
 	const text = "0a07" + "0801" + "1203" + "ac0207" + "0a05" + "0802" + "1201" + "05"
 	if got := hex.EncodeToString(encodeRuns(record)); got != text {
 		t.Errorf("%v is encoded as %s, not as %s", record, got, text)
@@ -116,7 +116,7 @@ func TestRunsEncoding(t *testing.T) {
 }
 
 func FuzzDecodeRuns(f *testing.F) {
-	f.Add(encodeRuns([]nodeRuns{{1, []runID{300, 7}}, {2, []runID{5}}}))
+	f.Add(encodeRuns([]nodeRuns{{1, []runID{300, 7}, []uint64{4, 0}}, {2, []runID{5}, nil}}))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		record, err := decodeRuns(b)
 		if err != nil {

@@ -41,6 +41,9 @@ type Heartbeat struct {
 	// KnownRun is the run of the receiver that the sender has met last, as it durably
 	// remembers it; zero: none.
 	KnownRun uint64
+	// Revision, PastRevision and KnownRevision are the durable revisions of RunID, PastRun and
+	// KnownRun: see [runs].
+	Revision, PastRevision, KnownRevision uint64
 	// Epoch is that of the sender's map. Zero: it knows of no directory.
 	Epoch uint64
 	// Deaf says that the sender does not hear the receiver. It comes only with an Epoch.
@@ -55,6 +58,9 @@ type Heartbeat struct {
 func (b Heartbeat) String() string {
 	s := fmt.Sprintf("Heartbeat %d disk=%016x run=%016x past=%016x known disk=%016x run=%016x",
 		b.Sequence, b.DiskID, b.RunID, b.PastRun, b.KnownDisk, b.KnownRun)
+	if b.Revision+b.PastRevision+b.KnownRevision > 0 {
+		s += fmt.Sprintf(" revision=%d past=%d known=%d", b.Revision, b.PastRevision, b.KnownRevision)
+	}
 	if b.WasNew {
 		s += " was new"
 	}
@@ -191,6 +197,7 @@ func (h *heartbeats) Receive(ctx actors.Context, from actors.Ref, m actors.Messa
 	case Heartbeat:
 		h.receive(ctx, from, m)
 	case ring.Map:
+		h.runs.revised = h.runs.revised || !samePlacement(h.cluster, m)
 		h.adopt(m, ctx.Now())
 	case memoryFull:
 		h.full = m.Full
@@ -253,6 +260,7 @@ func (h *heartbeats) tick(ctx actors.Context) {
 		h.send(ctx, m.id)
 	}
 	h.fetchMap(ctx)
+	h.writeRevisions(ctx)
 	h.reportUpgraded(ctx)
 	ctx.After(h.interval, tick{})
 }
@@ -282,6 +290,8 @@ func (h *heartbeats) send(ctx actors.Context, to actors.NodeID) {
 		KnownRun:  uint64(h.runs.met[to]),
 		Full:      h.full,
 	}
+	revisions := h.runs.revisions
+	b.Revision, b.PastRevision, b.KnownRevision = revisions[runID(b.RunID)], revisions[runID(b.PastRun)], revisions[runID(b.KnownRun)]
 	if h.cluster.Elastic() {
 		b.Epoch, b.Deaf, b.Level = h.cluster.Epoch, m.hearing.Silent, kv.Level
 	}
@@ -301,9 +311,13 @@ func (h *heartbeats) receive(ctx actors.Context, from actors.Ref, b Heartbeat) {
 		}
 		return
 	case (m != nil || ahead) && b.KnownDisk != 0 && diskID(b.KnownDisk) != h.disks.own:
-		ctx.Halt(otherDisk(ctx.Self().Node, from.Node, diskID(b.KnownDisk), h.disks.own))
+		h.haltOnOtherDisk(ctx, from.Node, diskID(b.KnownDisk))
 		return
-	case ahead:
+	case m == nil && diskID(b.KnownDisk) == h.disks.own && h.runs.lacks(b):
+		// The sender joined after this copy was made. Epochs prove nothing: a copy counts on by itself.
+		ctx.Send(h.owner, outdated{outdatedDirectory(ctx.Self().Node, from.Node, b, h.runs.runs)})
+		return
+	case ahead && (m == nil || m.unproven != runID(b.RunID)):
 		h.ahead = append(h.ahead, from.Node)
 	}
 	if m == nil || !h.admitsRelease(ctx, m, b) {
@@ -404,6 +418,9 @@ func (b Heartbeat) AppendTo(buf []byte) []byte {
 	buf = field.AppendNumber(buf, 8, b.Epoch)
 	buf = field.AppendBool(buf, 9, b.Deaf)
 	buf = field.AppendNumber(buf, 15, b.Level)
+	buf = field.AppendNumber(buf, 16, b.Revision)
+	buf = field.AppendNumber(buf, 17, b.PastRevision)
+	buf = field.AppendNumber(buf, 18, b.KnownRevision)
 	return field.AppendBool(buf, 10, b.Full)
 }
 
@@ -436,6 +453,12 @@ func DecodeHeartbeat(buf []byte) (Heartbeat, error) {
 			b.Full = d.Bool()
 		case 15:
 			b.Level = d.Uint()
+		case 16:
+			b.Revision = d.Uint()
+		case 17:
+			b.PastRevision = d.Uint()
+		case 18:
+			b.KnownRevision = d.Uint()
 		}
 	}
 	d.Check(b.DiskID != 0 && b.RunID != 0 && b.Sequence != 0)

@@ -133,6 +133,8 @@ type Node struct {
 	nextFullWarning time.Duration
 	// handover is nil unless this node is going to be stopped.
 	handover *handover
+	// retired is why the node halts as soon as its disk has recorded that.
+	retired error
 }
 
 // A hostedPeer is the actor that drives the replica of a group on this node.
@@ -162,9 +164,15 @@ func New(c Config) *Node {
 
 // Receive handles one message.
 func (n *Node) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
+	if n.retired != nil {
+		n.receiveRetired(ctx, m)
+		return
+	}
 	switch m := m.(type) {
 	case actors.Started:
 		n.start(ctx)
+	case outdated:
+		n.retire(ctx, m.Reason)
 	case joined:
 		n.joined, n.joinedAt = true, ctx.Now()
 		ctx.Spawn(snapshot.Name, snapshot.New(n.config.Snapshots))

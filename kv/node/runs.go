@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/raft/field"
 	"github.com/understudy-kv/understudy/ring"
 )
@@ -26,6 +27,7 @@ type runHistory struct {
 	runs
 	current runID // the present one
 	durable bool  // it is durable
+	revised bool  // members or owners have changed since its last revision was written
 	// old are the logs found at the start, until one of them is continued or a new one has
 	// replaced them.
 	old      []runLog
@@ -41,6 +43,9 @@ type runProof struct {
 	remembered runID
 	// pending is a run of the member that is being noted.
 	pending runID
+	// revision is the newest that the member has reported for its run revisionOf.
+	revision   uint64
+	revisionOf runID
 	// unproven is a run of the member that has not proven, since that time, that its disk has
 	// been through the run met last. If warned is set, the log says so.
 	unproven runID
@@ -92,7 +97,7 @@ func (h *heartbeats) beginRun(ctx actors.Context) {
 	}
 	maps.DeleteFunc(history.met, func(id actors.NodeID, _ runID) bool { return h.cluster.WasRemoved(ring.NodeID(id)) })
 	history.current = runID(randomID(ctx))
-	history.add(self, []nodeRuns{{self, []runID{history.current}}})
+	history.add(self, []nodeRuns{history.of(self, history.current)})
 	if len(history.old) == 1 && !history.old[0].damaged && len(history.old[0].records) < maxRunRecords {
 		history.log, history.old = history.old[0].name(), nil
 		h.writeRuns(ctx, history.latest(self), 2)
@@ -144,6 +149,35 @@ func (h *heartbeats) runsSynced(ctx actors.Context, m actors.LogSynced) {
 	}
 }
 
+// samePlacement reports whether two maps have the same members and owners.
+func samePlacement(a, b ring.Map) bool {
+	return a.NextID == b.NextID && len(a.Members) == len(b.Members) &&
+		ring.SameNodes(a.DirectoryOwners, b.DirectoryOwners) && slices.EqualFunc(a.Owners, b.Owners, ring.SameNodes)
+}
+
+// writeRevisions writes the revisions that have risen, of this node and of members, as one record. Before
+// feature level 4 there are none: a node may go back to a release that cannot prove them.
+func (h *heartbeats) writeRevisions(ctx actors.Context) {
+	history := &h.runs
+	if len(history.unsynced) > 0 || h.cluster.Level < kv.LargeLevel {
+		return
+	}
+	var record []nodeRuns
+	for _, m := range h.members {
+		if met := history.met[m.id]; met == m.revisionOf && m.revision > history.revisions[met] {
+			record = append(record, nodeRuns{m.id, []runID{met}, []uint64{m.revision}})
+		}
+	}
+	if !history.revised && len(record) == 0 {
+		return
+	}
+	own := history.revisions[history.current]
+	if history.revised {
+		own, history.revised = own+1, false
+	}
+	h.writeRuns(ctx, slices.Insert(record, 0, nodeRuns{ctx.Self().Node, []runID{history.current}, []uint64{own}}), 2)
+}
+
 // checkRuns reports whether the histories of this node and of a member fit together: the member's
 // disk has been through the run that this node met last, and the member has noted the present run
 // of this node. Until then its heartbeats do not count and nothing is sent to its replicas. So
@@ -153,17 +187,20 @@ func (h *heartbeats) checkRuns(ctx actors.Context, m *member, b Heartbeat) bool 
 		return true // the member's release keeps no run ids
 	}
 	accepted := h.acceptRun(ctx, m, b)
+	if run := runID(b.RunID); accepted && (run != m.revisionOf || b.Revision > m.revision) {
+		m.revision, m.revisionOf = b.Revision, run
+	}
 	switch known := runID(b.KnownRun); {
 	case known == h.runs.current:
 		return accepted && m.pending == 0
 	case known == 0:
-	case h.runs.has(known):
+	case !h.runs.lacks(b):
 		if m.remembered != known {
 			m.remembered = known
 			h.send(ctx, m.id)
 		}
 	case accepted: // else the member may itself be out of date
-		ctx.Halt(outdatedDirectory(ctx.Self().Node, m.id, known, h.runs.runs))
+		ctx.Send(h.owner, outdated{outdatedDirectory(ctx.Self().Node, m.id, b, h.runs.runs)})
 	}
 	return false
 }
@@ -176,9 +213,9 @@ func (h *heartbeats) acceptRun(ctx actors.Context, m *member, b Heartbeat) bool 
 	case met == sender || m.pending == sender:
 	case m.pending != 0:
 		return false // one note at a time
-	case met == 0 || met == runID(b.PastRun):
+	case met == 0 || met == runID(b.PastRun) && b.PastRevision >= h.runs.revisions[met]:
 		m.pending = sender
-		h.writeRuns(ctx, []nodeRuns{{m.id, []runID{sender}}}, 1)
+		h.writeRuns(ctx, []nodeRuns{h.runs.of(m.id, sender)}, 1)
 	default:
 		h.challenge(ctx, m, sender)
 		return false
@@ -204,13 +241,14 @@ func (h *heartbeats) challenge(ctx actors.Context, m *member, run runID) {
 		"stop it, and start it with the directory it used last", "node", m.id)
 }
 
-// outdatedDirectory is the reason to halt for a node that another has met in a run that is not on
+// outdatedDirectory is the reason to halt for a node that another has met in a state that is not on
 // its disk.
-func outdatedDirectory(self, other actors.NodeID, met runID, known runs) error {
+func outdatedDirectory(self, other actors.NodeID, b Heartbeat, known runs) error {
 	return fmt.Errorf("node %v: its data directory is an older copy: node %v has met a later run of this node "+
-		"(%016x) than the last one that is noted here (%016x). What the node has promised since then is not in this "+
+		"(%016x.%d) than the last one that is noted here (%016x.%d). What the node has promised since then is not in this "+
 		"directory, so acknowledged writes could be lost if it took part. Start it with the directory it used last, or "+
-		"leave it stopped: docs/troubleshooting.md says what to do", self, other, uint64(met), uint64(known.previous()))
+		"leave it stopped: docs/troubleshooting.md says what to do",
+		self, other, b.KnownRun, b.KnownRevision, uint64(known.previous()), known.revisions[known.previous()])
 }
 
 // runs are the processes that a node must remember: its own, and the last one that it has met of
@@ -219,6 +257,9 @@ type runs struct {
 	own   []runID // in order; the last is the newest
 	known map[runID]bool
 	met   map[actors.NodeID]runID
+	// revisions counts for each of these runs how often it has seen members or owners change. That
+	// exposes a copy which was made during the run, and so has its id.
+	revisions map[runID]uint64
 }
 
 const (
@@ -236,17 +277,35 @@ const (
 	repeatedRuns = 8
 )
 
-func newRuns() runs { return runs{known: map[runID]bool{}, met: map[actors.NodeID]runID{}} }
+func newRuns() runs {
+	return runs{known: map[runID]bool{}, met: map[actors.NodeID]runID{}, revisions: map[runID]uint64{}}
+}
 
 // nodeRuns are a part of a record: the runs of a node, in order. Unless the node wrote the record
 // itself, only the last one counts.
 type nodeRuns struct {
 	Node actors.NodeID
 	Runs []runID
+	// Revisions has one for each run, or is empty if all are zero.
+	Revisions []uint64
 }
 
-// has reports whether this node has been, or is, in that run.
-func (l *runs) has(run runID) bool { return l.known[run] }
+// lacks reports whether the sender of b has met this node in a run, or a revision, that is not on this disk.
+func (l *runs) lacks(b Heartbeat) bool {
+	run := runID(b.KnownRun)
+	return run != 0 && (!l.known[run] || b.KnownRevision > l.revisions[run])
+}
+
+// of returns some runs of a node with their revisions.
+func (l *runs) of(node actors.NodeID, ids ...runID) nodeRuns {
+	part := nodeRuns{Node: node, Runs: ids}
+	if slices.ContainsFunc(ids, func(id runID) bool { return l.revisions[id] > 0 }) {
+		for _, id := range ids {
+			part.Revisions = append(part.Revisions, l.revisions[id])
+		}
+	}
+	return part
+}
 
 // previous returns the run before the present one; the present one if it is the first.
 func (l *runs) previous() runID { return l.own[max(0, len(l.own)-2)] }
@@ -254,6 +313,9 @@ func (l *runs) previous() runID { return l.own[max(0, len(l.own)-2)] }
 // add adds the runs of a record. It skips those that it knows.
 func (l *runs) add(self actors.NodeID, record []nodeRuns) {
 	for _, of := range record {
+		for i, revision := range of.Revisions {
+			l.revisions[of.Runs[i]] = max(l.revisions[of.Runs[i]], revision)
+		}
 		if of.Node != self {
 			l.met[of.Node] = of.Runs[len(of.Runs)-1]
 			continue
@@ -268,14 +330,14 @@ func (l *runs) add(self actors.NodeID, record []nodeRuns) {
 
 // latest is the record of the newest own run.
 func (l *runs) latest(self actors.NodeID) []nodeRuns {
-	return []nodeRuns{{self, l.own[max(0, len(l.own)-1-repeatedRuns):]}}
+	return []nodeRuns{l.of(self, l.own[max(0, len(l.own)-1-repeatedRuns):]...)}
 }
 
 // all is a record of all runs that l holds.
 func (l *runs) all(self actors.NodeID) []nodeRuns {
-	record := []nodeRuns{{self, l.own[max(0, len(l.own)-maxPastRuns):]}}
+	record := []nodeRuns{l.of(self, l.own[max(0, len(l.own)-maxPastRuns):]...)}
 	for _, n := range slices.Sorted(maps.Keys(l.met)) { // any order: sorted
-		record = append(record, nodeRuns{n, []runID{l.met[n]}})
+		record = append(record, l.of(n, l.met[n]))
 	}
 	return record
 }
@@ -288,7 +350,7 @@ func encodeRuns(record []nodeRuns) (b []byte) {
 			names = protowire.AppendVarint(names, uint64(one))
 		}
 		element := field.AppendNumber(nil, 1, uint64(of.Node))
-		b = field.AppendElement(b, 1, field.AppendElement(element, 2, names))
+		b = field.AppendElement(b, 1, field.AppendUints(field.AppendElement(element, 2, names), 3, of.Revisions))
 	}
 	return b
 }
@@ -319,9 +381,12 @@ func decodeNodeRuns(b []byte) (of nodeRuns, err error) {
 			for _, one := range d.Uints(maxPastRuns) {
 				of.Runs = append(of.Runs, runID(one))
 			}
+		case 3:
+			of.Revisions = d.Uints(maxPastRuns)
 		}
 	}
 	d.Check(of.Node != 0 && len(of.Runs) > 0 && !slices.Contains(of.Runs, 0))
+	d.Check(len(of.Revisions) == 0 || len(of.Revisions) == len(of.Runs))
 	return of, d.Err("runs of a node")
 }
 

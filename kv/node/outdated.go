@@ -1,0 +1,85 @@
+package node
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/kv/controller"
+	"github.com/understudy-kv/understudy/raft/message"
+	"github.com/understudy-kv/understudy/ring"
+)
+
+// An old copy of a data directory may be a majority by itself, and only another node can tell it that it is
+// outdated. A supervisor restarts the process, perhaps while that node is out of reach. So the node seals one
+// of these files before it halts. Only the name counts; the content is the reason, for people.
+const (
+	outdatedFile = "outdated"
+	removedFile  = "removed"
+)
+
+// outdated tells a node that its data directory must never serve again.
+type outdated struct{ Reason error }
+
+// markTimeout ends the wait for a disk that does not seal the file.
+type markTimeout struct{}
+
+// CheckUsable returns why the node id must not start on a disk, if an earlier process has recorded that.
+func CheckUsable(files FileReader, id ring.NodeID) error {
+	names, _ := files.List() // a disk that cannot be listed fails with a better message when it is opened
+	switch {
+	case slices.Contains(names, removedFile):
+		return RemovedError(id)
+	case slices.Contains(names, outdatedFile):
+		return fmt.Errorf("node %d: its data directory is an older copy, as another node reported to an earlier process. "+
+			"Start it with the directory it used last, or leave it stopped: docs/troubleshooting.md says what to do", id)
+	}
+	return nil
+}
+
+// MarkRemoved records on the disk of a node that has not started that it is no member any more.
+func MarkRemoved(files FileWriter, id ring.NodeID) error {
+	_, err := files.Write(removedFile, []byte(RemovedError(id).Error()))
+	if err == nil {
+		_, err = files.Seal(removedFile)
+	}
+	return err
+}
+
+// retire stops all replicas at once, and halts the node when its disk has recorded the reason.
+func (n *Node) retire(ctx actors.Context, reason error) {
+	n.retired = reason
+	ctx.Stop(n.local(heartbeatsName))
+	if n.directory.leads {
+		ctx.Stop(n.local(controller.Name))
+	}
+	for _, p := range n.peers {
+		ctx.Stop(p.ref)
+	}
+	for _, g := range n.removed {
+		ctx.Stop(n.local(message.PeerName(g)))
+	}
+	file := outdatedFile
+	if errors.Is(reason, ErrRemoved) {
+		file = removedFile
+	}
+	ctx.Disk().WriteFile(file, []byte(reason.Error()))
+	ctx.Disk().SealFile(file)
+	ctx.After(n.config.Raft.ElectionTimeout, markTimeout{})
+}
+
+// receiveRetired handles a message after [Node.retire].
+func (n *Node) receiveRetired(ctx actors.Context, m actors.Message) {
+	const unrecorded = "%w. The disk has not recorded this (%v), so do not start the node on this directory again"
+	switch m := m.(type) {
+	case actors.FileSealed:
+		if m.Err != nil {
+			ctx.Halt(fmt.Errorf(unrecorded, n.retired, m.Err))
+		} else {
+			ctx.Halt(n.retired)
+		}
+	case markTimeout:
+		ctx.Halt(fmt.Errorf(unrecorded, n.retired, "it does not answer"))
+	}
+}
