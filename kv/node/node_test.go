@@ -613,22 +613,13 @@ func newDamagedCluster(t *testing.T) *cluster {
 	return c
 }
 
-// Node 4 may have been a member of any group, and may have voted for node 3. Only node 3 could tell,
-// so it must be removed first.
-func TestDamagedNodeReplacesLostOneInTwoSteps(t *testing.T) {
+// Node 4 may have been a member of any group, and may have voted for node 3. That vote is void once the
+// others have committed a new entry.
+func TestDamagedNodeReplacesLostOne(t *testing.T) {
 	c := newDamagedCluster(t)
 	c.world.Send(root(4), wire.Host{Group: 1})
 	c.change(1, 2, 4)
 	c.world.Run(20 * time.Second)
-	if n := c.holds(4); n > 0 {
-		t.Fatalf("node 4 took %d keys although node 3 has told it nothing", n)
-	}
-	c.change(1, 2, 3) // the old members again: this aborts the change
-	c.world.Run(5 * time.Second)
-	c.change(1, 2)
-	c.world.Run(5 * time.Second)
-	c.change(1, 2, 4)
-	c.world.Run(10 * time.Second)
 	if mine, other := c.holds(4), c.holds(1); mine != other || mine == 0 {
 		t.Fatalf("node 4 holds %d keys, and node 1 %d", mine, other)
 	}
