@@ -43,7 +43,7 @@ type Call struct {
 	// long as its arguments say, or until [Client.Unblock]. Then its result has the code [kv.Absent] and
 	// no value, and nothing was taken. Timeout limits each attempt to reach a leader. Stream keeps no order
 	// with other calls; of those that begin to wait within a millisecond, the lowest is served first.
-	// The keys of a command that has only keys and a timeout may lie in several partitions.
+	// The keys of a command other than BLMOVE and BRPOPLPUSH may lie in several partitions.
 	Block bool
 	// Parked, if not nil, is called by the actor when such a call has its place in line: at most
 	// once, before Done. It must not block.
@@ -561,8 +561,8 @@ type requestEntry struct {
 // them is the generation.
 const indexBits = 24
 
-// The numbers of all these fit beside one another. There are fewer tickets than maxCalls.
-const _ uint = 1<<indexBits - 2*maxCalls - 2*(maxAdminCalls+1) - 2*ring.Slots
+// The numbers of all these fit beside one another. There are at most maxTickets tickets.
+const _ uint = 1<<indexBits - maxTickets - maxCalls - 2*(maxAdminCalls+1) - 2*ring.Slots
 
 // add keeps e and returns its number.
 func (t *requestTable) add(e requestEntry) uint64 {

@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/understudy-kv/understudy/kv"
-	"github.com/understudy-kv/understudy/raft/message"
 )
 
 // A Code says what the caller of a failed call may do.
@@ -54,7 +53,7 @@ var (
 	errNoLeader         = errors.New("no node leads these keys at present")
 	errTooMany          = errors.New("too many calls, or too large ones, are waiting")
 	errTooManyWaiters   = errors.New("too many blocking commands are waiting")
-	errTooManyKeys      = fmt.Errorf("a blocking command waits for at most %d keys", message.MaxWaitKeys)
+	errTooManyKeys      = fmt.Errorf("a blocking command waits for at most %d keys", maxWaiterKeys)
 	errLeaderOverloaded = errors.New("the node that leads these keys has more work than it can do")
 	errClosed           = errors.New("the client is closed")
 	errExpired          = errors.New("the cluster forgot the session of this client")

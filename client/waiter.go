@@ -2,7 +2,6 @@ package client
 
 import (
 	"errors"
-	"slices"
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
@@ -23,34 +22,40 @@ func (u Unblock) String() string { return "Unblock " + u.Call.String() }
 // waiter does not end before it. So no element is taken twice, or for a caller who was told that there is none.
 type waiter struct {
 	call    *Call
-	link    link[*waiter] // in Actor.waiters
-	tickets []*ticket     // one, or one for each key if they lie in several partitions
-	pop     *Call         // or nil
+	link    link[*waiter]    // in Actor.waiters
+	tickets []ticket         // one, or one for each key if the command is split
+	pop     *Call            // or nil
+	step    message.WaitStep // of the pop
+
+	placeless int // tickets that have never had a place
+	ready     int // tickets whose turn has come
 
 	joinedAt  time.Duration // when it last asked for all its places
 	timeoutAt time.Duration // as the command says
-	failAt    time.Duration // unless it is parked by then
+	failAt    time.Duration // unless it is parked by then, or its leaders are still placing others
 	parked    bool          // each ticket has had a place
 	unblocked bool
 }
 
-// A ticket is what a waiter has at one leader.
-type ticket struct {
-	waiter    *waiter
-	partition *partition
-	op        kv.Op
-	wait      message.Wait
-	link      link[*ticket] // in a list of partition.tickets
-
-	joined       bool // the leader may know of it
-	ready        bool // its turn has come
-	sentAt       time.Duration
-	registration uint64 // under which it is parked
+// A waitingLoad is what the waiters of an actor hold.
+type waitingLoad struct {
+	bytes   int
+	tickets int    // that may need a request number
+	sent    int    // tickets that leaders know of, or will
+	held    uint64 // tickets that were ever held back
 }
 
-// maxWaiterBytes limits the waiters of an actor, as [message.WaiterBytes] counts them: to about
-// 60,000 with one short key each.
-const maxWaiterBytes = 32 << 20
+const (
+	// waiterBytesShare limits the memory of an actor's waiters, as a multiple of ActorConfig.LimitBytes. The
+	// default of 2 GiB is enough for 10,000 connections that each wait on the same 1,400 short keys.
+	waiterBytesShare = 16
+	// ticketBytes is what a ticket and its argument take, beside the bytes of the key.
+	ticketBytes = 120
+	// maxWaiterKeys limits the keys of one command.
+	maxWaiterKeys = 1 << 16
+	// maxTickets limits the tickets of an actor with their stand-ins, whatever their bytes.
+	maxTickets = 1<<indexBits - 2*maxCalls
+)
 
 // maxTries is how many pops may be under way to a partition for a new waiter to send its own without a turn.
 // It leaves the limits of calls to others when many waiters come at once.
@@ -66,75 +71,101 @@ func (a *Actor) block(c *Call) bool {
 	if problem != "" {
 		return false
 	}
-	switch tickets, err := a.ticketsFor(c, wait); {
-	case err != nil:
+	p, err := a.locate(c)
+	switch split := err != nil || len(wait.Keys) > message.MaxWaitKeys; {
+	case len(wait.Keys) > maxWaiterKeys:
+		a.finish(c, c.newError(Invalid, errTooManyKeys))
+	case split && len(wait.Keys) == 1: // it moves an element to another partition
 		a.finish(c, c.newError(Invalid, err))
 	case a.isPremature(c):
 		a.holdBack(c)
-	default:
+	case split:
+		tickets := make([]ticket, len(wait.Keys))
+		for i, key := range wait.Keys {
+			tickets[i].line = a.partitions[a.partitionOf(key)].sharedLine(key, uint8(wait.Type))
+		}
 		a.startWaiter(c, tickets, wait.Timeout)
+	default:
+		l := &line{partition: p, keys: make([]string, len(wait.Keys)), kind: uint8(wait.Type)}
+		for i, key := range wait.Keys {
+			l.keys[i] = string(key)
+		}
+		a.startWaiter(c, []ticket{{line: l}}, wait.Timeout)
 	}
 	return true
 }
 
-func (a *Actor) startWaiter(c *Call, tickets []*ticket, timeout time.Duration) {
-	w := &waiter{call: c, tickets: tickets, timeoutAt: never, failAt: a.deadlineAfter(c.Timeout)}
+func (a *Actor) startWaiter(c *Call, tickets []ticket, timeout time.Duration) {
+	w := &waiter{
+		call: c, tickets: tickets, placeless: len(tickets),
+		joinedAt: a.now, timeoutAt: never, failAt: a.deadlineAfter(c.Timeout),
+	}
 	if timeout > 0 {
 		w.timeoutAt = a.now + min(timeout, never-a.now)
 	}
 	c.deadline.remove() // advance sets it from now on
 	c.waiter, w.link.value = w, w
 	a.waiters.pushBack(&w.link)
-	for _, t := range tickets {
-		t.waiter, t.link.value = w, t
-		t.wait.Waiter, t.wait.Rank = a.requests.add(requestEntry{ticket: t}), c.Stream
-		t.partition.tickets.count++
-		a.waiterBytes += message.WaiterBytes(t.wait.Keys)
+	a.waiting.bytes += w.bytes()
+	for i := range tickets {
+		t := &tickets[i]
+		t.waiter, t.link.value, t.rank = w, t, c.Stream
+		t.line.retain()
 	}
-	switch p := tickets[0].partition; {
-	case a.waiterBytes > maxWaiterBytes:
+	switch p := tickets[0].line.partition; {
+	case a.waiting.bytes/waiterBytesShare > a.config.LimitBytes || a.waiting.tickets > maxTickets:
 		w.fail(Overloaded, errTooManyWaiters)
 	// Where messages may be repeated, a pop that was turned away could still run.
 	case a.config.Once && len(tickets) == 1 && p.leader != 0 && p.tickets.unsent.count == 0 && p.tickets.pops < maxTries:
-		w.startPop(tickets[0], message.Try)
+		w.startPop(&tickets[0], message.Try)
 	default:
-		w.join()
+		for i := range tickets {
+			tickets[i].line.admit(&tickets[i])
+		}
 		w.advance()
 	}
 }
 
-// ticketsFor returns the tickets of a command. One that consists of keys and a timeout can be split.
-func (a *Actor) ticketsFor(c *Call, wait redis.Wait) ([]*ticket, error) {
-	if len(wait.Keys) > message.MaxWaitKeys {
-		return nil, errTooManyKeys
+// bytes is what w takes beside its lines.
+func (w *waiter) bytes() int { return w.call.bytes + len(w.tickets)*ticketBytes }
+
+// popOp returns the waiter's command, for the keys of a line alone.
+func (w *waiter) popOp(l *line) kv.Op {
+	op := w.call.Ops[0]
+	if !l.shared {
+		return op
 	}
-	keys := make([]string, len(wait.Keys))
-	for i, key := range wait.Keys {
-		keys[i] = string(key)
+	// The command is NAME key... timeout, or NAME timeout numkeys key... and the options.
+	args, key := op.Args, []byte(l.keys[0])
+	part := [][]byte{args[0], key, args[len(args)-1]}
+	if len(args) > len(w.tickets)+2 {
+		part = append([][]byte{args[0], args[1], []byte("1"), key}, args[3+len(w.tickets):]...)
 	}
-	op, kind := c.Ops[0], uint8(wait.Type)
-	p, err := a.locate(c)
-	if err == nil {
-		return []*ticket{{partition: p, op: op, wait: message.Wait{Keys: keys, Type: kind}}}, nil
-	}
-	if len(op.Args) != 1+len(keys)+1 {
-		return nil, err
-	}
-	tickets := make([]*ticket, len(keys))
-	for i, key := range wait.Keys {
-		part := kv.DoOp([][]byte{op.Args[0], key, op.Args[len(op.Args)-1]})
-		part.RESP3 = op.RESP3
-		tickets[i] = &ticket{partition: a.partitions[a.partitionOf(key)], op: part, wait: message.Wait{Keys: keys[i : i+1], Type: kind}}
-	}
-	return tickets, nil
+	op.Args, op.Key = part, key
+	return op
 }
 
-// join has all tickets sent to their leaders.
-func (w *waiter) join() {
+// rejoin has all tickets sent to their leaders again, with the places that they have.
+func (w *waiter) rejoin() {
 	w.joinedAt = w.call.actor.now
-	for _, t := range w.tickets {
-		t.moveTo(&t.partition.tickets.unsent)
+	for i := range w.tickets {
+		w.tickets[i].send()
 	}
+}
+
+// placed is called when a ticket was told its place.
+func (w *waiter) placed() {
+	if w.call.waiter != w { // it has ended, by another ticket for the same key
+		return
+	}
+	if !w.parked && w.placeless == 0 {
+		if w.parked = true; w.call.Parked != nil {
+			w.call.Parked()
+		}
+	} else if w.ready == 0 {
+		return
+	}
+	w.advance()
 }
 
 // over reports whether the waiter shall take nothing any more. The timeout counts only when its keys
@@ -150,19 +181,22 @@ func (w *waiter) advance() {
 		}
 		return
 	}
+	if !w.parked && a.now >= w.failAt {
+		w.failAt = w.lastProgress() + a.deadlineAfter(w.call.Timeout) - a.now
+	}
 	due := w.failAt
 	if w.parked {
 		due = w.timeoutAt
 	}
 	// Earlier keys come first, so their leaders get some time to answer.
-	ready, patience := slices.IndexFunc(w.tickets, func(t *ticket) bool { return t.ready }), w.joinedAt+a.config.Silence
-	switch {
+	ready, overtakes := w.firstReady()
+	switch patience := w.joinedAt + a.config.Silence; {
 	case w.over():
 		w.finish([]kv.Result{{Code: kv.Absent}}, nil)
-	case ready >= 0 && a.now < patience && slices.ContainsFunc(w.tickets[:ready], (*ticket).unanswered):
+	case ready != nil && overtakes && a.now < patience:
 		a.timers.set(&w.call.deadline, w, patience)
-	case ready >= 0:
-		w.startPop(w.tickets[ready], message.Take)
+	case ready != nil:
+		w.startPop(ready, message.Take)
 	case a.now >= due:
 		w.fail(Unavailable, errTimeout)
 	case due < never:
@@ -170,19 +204,45 @@ func (w *waiter) advance() {
 	}
 }
 
+// firstReady returns the first ticket whose turn has come, or nil, and whether an earlier one has no answer yet.
+func (w *waiter) firstReady() (_ *ticket, overtakes bool) {
+	for i := 0; w.ready > 0; i++ {
+		t := &w.tickets[i]
+		if t.ready {
+			return t, overtakes
+		}
+		overtakes = overtakes || t.unanswered()
+	}
+	return nil, false
+}
+
+// lastProgress returns since when a leader that owes w a place has answered no new ticket. A waiter that is
+// only queued behind many others does not fail.
+func (w *waiter) lastProgress() time.Duration {
+	since := w.call.actor.now
+	for i := range w.tickets {
+		if t := &w.tickets[i]; t.place == 0 {
+			since = min(since, t.line.partition.tickets.progressAt)
+		}
+	}
+	return since
+}
+
 func (w *waiter) expire(actors.Context) { w.advance() }
 
 // startPop sends the command of a ticket. The others leave their lines meanwhile, which they would hold up.
 func (w *waiter) startPop(t *ticket, step message.WaitStep) {
-	for _, other := range w.tickets {
-		if other != t {
+	for i := range w.tickets {
+		if other := &w.tickets[i]; other != t {
 			other.leave()
 		}
 	}
+	t.register()
 	t.link.remove()
-	t.joined, t.ready, t.wait.Step = true, false, step
-	t.partition.tickets.pops++
-	w.pop = &Call{Ops: []kv.Op{t.op}, Timeout: w.call.Timeout, Done: t.popDone, ticket: t}
+	t.setReady(false)
+	t.joined, w.step = true, step
+	t.line.partition.tickets.pops++
+	w.pop = &Call{Ops: []kv.Op{w.popOp(t.line)}, Timeout: w.call.Timeout, Done: t.popDone, ticket: t}
 	w.call.actor.submit(w.pop)
 }
 
@@ -190,38 +250,39 @@ func (w *waiter) startPop(t *ticket, step message.WaitStep) {
 // left, or if it has had no turn and only the log can tell what became of it. Then the session answers
 // with what an earlier copy took, or else never runs that.
 func (t *ticket) preparePop(pop *Call) *message.Wait {
-	if t.waiter.over() || t.wait.Step == message.Try && pop.failureCode() == Unknown {
+	if t.waiter.over() || t.waiter.step == message.Try && pop.failureCode() == Unknown {
 		pop.body = kv.Command{Session: pop.session.header(pop.serial)}.AppendTo(nil)
 		return nil
 	}
-	return t.request(t.wait.Step)
+	return t.request(t.waiter.step)
 }
 
 // popDone ends the waiter, or lets it wait on if the pop is known to have taken nothing.
 func (t *ticket) popDone(pop *Call) {
-	w, a := t.waiter, t.partition.actor
+	w, p := t.waiter, t.line.partition
 	w.pop = nil
-	t.partition.tickets.pops--
+	p.tickets.pops--
 	failure, _ := pop.Err.(*Error)
 	switch {
 	case len(pop.Results) == 1 && pop.Results[0].Code != kv.Absent:
 		t.joined = false // the leader has seen the result
 		w.finish(pop.Results, nil)
 		return
-	case pop.Err == errParked: // it has served as a Join
-		if t.sentAt = a.now; !t.ready && t.link.list == nil {
-			t.moveTo(&t.partition.tickets.sent)
+	case pop.Err == errParked && w.step == message.Try: // it has served as a Join
+		if t.sentAt = p.actor.now; !t.ready && t.link.list == nil {
+			t.moveTo(&p.tickets.sent)
 		}
-	case failure != nil && failure.Code != Unavailable:
+	case failure != nil && !errors.Is(failure, ErrUnavailable):
 		w.finish(nil, failure)
 		return
 	default:
-		w.join()
+		w.rejoin()
 	}
 	w.advance()
 }
 
-// errParked ends a pop that was sent without a turn, and got none. No caller sees it.
+// errParked ends a pop that the leader has not proposed: it has no turn, or an earlier waiter is late.
+// No caller sees it.
 var errParked = errors.New("parked")
 
 // unblock takes an [Unblock].
@@ -242,7 +303,7 @@ func (w *waiter) cancel(cause error) {
 	code := Unavailable
 	if pop := w.pop; pop != nil {
 		code, pop.Done = pop.failureCode(), nil
-		pop.ticket.partition.tickets.pops--
+		pop.ticket.line.partition.tickets.pops--
 		w.call.actor.finish(pop, nil)
 	}
 	w.fail(code, cause)
@@ -252,12 +313,11 @@ func (w *waiter) fail(code Code, cause error) { w.finish(nil, w.call.newError(co
 
 func (w *waiter) finish(results []kv.Result, err error) {
 	a := w.call.actor
-	for _, t := range w.tickets {
-		t.leave()
-		a.requests.remove(t.wait.Waiter)
-		t.partition.tickets.count--
-		a.waiterBytes -= message.WaiterBytes(t.wait.Keys)
+	for i := range w.tickets {
+		w.tickets[i].leave()
+		w.tickets[i].line.release()
 	}
+	a.waiting.bytes -= w.bytes()
 	w.link.remove()
 	w.call.Results = results
 	a.finish(w.call, err)

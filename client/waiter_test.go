@@ -67,7 +67,7 @@ func newQueueWorld(t *testing.T, seed sim.Seed, once bool) *queueWorld {
 	w.Run(2 * time.Second)
 	for id := ann; id <= eve; id++ {
 		w.AddNode(id, func(spawn func(string, actors.Actor) actors.Ref) {
-			spawn("client", client.NewActor(client.ActorConfig{Contacts: servers, Once: once, Limit: 512, Timeout: time.Minute}))
+			spawn("client", client.NewActor(client.ActorConfig{Contacts: servers, Once: once, Limit: 512, LimitBytes: 2 << 20, Timeout: time.Minute}))
 		})
 	}
 	w.Run(moment)
@@ -189,7 +189,7 @@ var waitingScripts = map[string]func(w *queueWorld){
 	"bad arguments": func(w *queueWorld) {
 		w.do(ann, "blpop b -1", "-ERR timeout is negative")
 		w.do(ann, "brpoplpush a b 0", "Invalid")
-		w.do(ann, "blpop "+strings.Repeat("b ", message.MaxWaitKeys+1)+"0", "Invalid")
+		w.do(ann, "blpop "+strings.Repeat("b ", 1<<16+1)+"0", "Invalid")
 	},
 	"several partitions": func(w *queueWorld) {
 		c := w.do(ann, "brpop a b 0", "parked")
@@ -240,8 +240,66 @@ var waitingScripts = map[string]func(w *queueWorld){
 		c := w.do(bob, "blpop b 0", "parked")
 		w.Crash(ann)
 		push := w.start(eve, "rpush b x")
-		w.expect(time.Second/2+moment, c, "b x")
-		w.expect(0, push, ":1")
+		w.expect(time.Second/2+moment, push, ":1")
+		w.expect(3*time.Second, c, "b x")
+	},
+	"a paused client keeps its turn": func(w *queueWorld) {
+		first, second := w.do(ann, "blpop b 0", "parked"), w.do(bob, "blpop a b 0", "parked")
+		third := w.do(bob, "blpop b 4", "parked")
+		w.Pause(ann)
+		w.do(eve, "rpush b x y", ":2")
+		w.Run(2 * time.Second)
+		w.Resume(ann)
+		w.expect(time.Second, first, "b x")
+		w.expect(0, second, "b y")
+		w.expect(2*time.Second, third, "nil")
+	},
+	"a slow client keeps its turn": func(w *queueWorld) {
+		first, second := w.do(ann, "blpop b 0", "parked"), w.do(bob, "blpop b 9", "parked")
+		w.net.Add("far", network.Only{From: []actors.NodeID{ann}, To: servers, Rule: network.Delay{Floor: 1500 * time.Millisecond}})
+		w.do(eve, "rpush b x", ":1")
+		w.expect(10*time.Second, first, "b x")
+		w.expect(0, second, "nil")
+	},
+	"many keys": func(w *queueWorld) {
+		w.do(eve, "rpush b x y z", ":3")
+		w.do(ann, "blpop "+strings.Repeat("c ", message.MaxWaitKeys)+"b 0", "b x")
+		w.do(ann, "blmpop 0 3 a c b right count 2", "b z y")
+		c := w.do(ann, "bzmpop 0 2 b a max", "parked")
+		w.do(eve, "zadd a 1 x 2 y", ":2")
+		w.expect(0, c, "a y 2")
+	},
+	"crowds cost few messages and keep their order": func(w *queueWorld) {
+		const crowd, queues = 500, " a b c d q0 q1 q2 q3 q4 q5 q6 q7 q8 q9 "
+		w.crowd(ann)
+		w.crowd(bob)
+		var calls []*redisCall
+		for i := range 150 {
+			calls = append(calls, w.do([]actors.NodeID{ann, bob}[i%2], "blpop a b 0", "parked"))
+		}
+		for i, c := range calls {
+			w.do(eve, fmt.Sprintf("rpush %c %d", "ab"[i/7%2], i), ":1")
+			w.expect(0, c, fmt.Sprintf("%c %d", "ab"[i/7%2], i))
+		}
+		clear(w.sent)
+		calls = nil
+		for range crowd {
+			calls = append(calls, w.start(ann, "brpop"+queues+"1"))
+		}
+		w.do(eve, "rpush q3"+strings.Repeat(" x", crowd/2), fmt.Sprint(":", crowd/2))
+		w.Run(2 * time.Second)
+		for i, c := range calls {
+			w.expect(0, c, []string{"q3 x", "nil"}[i/(crowd/2)])
+		}
+		if w.sent["Join"] > 2*crowd {
+			w.t.Errorf("sent %v", w.sent)
+		}
+		w.do(eve, "setbit d 0 1", ":0")
+		for range 100 {
+			calls[0] = w.start(ann, "brpop a d 1")
+		}
+		w.expect(time.Second, calls[0], wrongType)
+		w.Run(30 * time.Second)
 	},
 	"a client that was dropped gets its place back": func(w *queueWorld) {
 		c := w.do(ann, "blpop b 0", "parked")
@@ -279,13 +337,18 @@ var waitingScripts = map[string]func(w *queueWorld){
 		if w.Run(5 * time.Second); len(w.sent) != 1 || w.sent["Renew"] > 25 {
 			w.t.Errorf("sent %v", w.sent)
 		}
-		wide := "blpop " + strings.Repeat("c0{b} ", message.MaxWaitKeys) + "1"
-		for range 128 {
+		wide := "blpop " + strings.Repeat(strings.Repeat("c", 250)+"{b} ", message.MaxWaitKeys) + "1"
+		for range 64 {
 			w.start(ann, wide)
 		}
 		w.do(ann, wide, "Overloaded")
 		w.expect(6*time.Second, calls[0], "nil")
 	},
+}
+
+// crowd gives a client so many tickets for 30 s that it holds further ones back.
+func (w *queueWorld) crowd(from actors.NodeID) {
+	w.do(from, "blpop"+strings.Repeat(" {a}idle {b}idle", 1<<8)+" 30", "parked")
 }
 
 // expectPlacesKept has a fault strike between three waiters and a newcomer.
@@ -330,6 +393,11 @@ func TestEachElementOnceUnderFaults(t *testing.T) {
 		if seed%2 != 0 {
 			w.net.Add("duplicate", network.Duplicate{Chance: 0.1, Late: 500 * time.Millisecond})
 		}
+		copies := 1
+		if seed < 4 {
+			w.crowd(ann)
+			copies = 20
+		}
 		var pushed, popped []string
 		var consume func(actors.NodeID, string)
 		consume = func(from actors.NodeID, command string) {
@@ -341,7 +409,9 @@ func TestEachElementOnceUnderFaults(t *testing.T) {
 			}
 		}
 		for _, command := range []string{"blpop b 0", "brpop a b 0.3", "blpop c b 0.05", "blpop d a 0"} {
-			consume(ann, command)
+			for range copies {
+				consume(ann, command)
+			}
 			consume(bob, command)
 		}
 		for i := range 200 {

@@ -41,16 +41,21 @@ const (
 	asClosed // nothing: the connection ends
 )
 
+// maxBlockingBytes limits one blocking command.
+const maxBlockingBytes = 1 << 20
+
 // block has the request answered when op has found something, or its time is up.
 func (r *request) block(op kv.Op) {
 	if _, problem := r.spec.Wait(op.Args); problem != "" {
 		r.fail(problem)
 		return
 	}
-	if r.bytes = op.Bytes(); r.bytes > ownBytes { // it would hold shared memory for as long as it likes
-		r.fail(fmt.Sprintf("ERR a blocking command of %d bytes, %d are allowed", r.bytes, ownBytes))
+	if op.Bytes() > maxBlockingBytes {
+		r.fail(fmt.Sprintf("ERR a blocking command of %d bytes, %d are allowed", op.Bytes(), maxBlockingBytes))
 		return
 	}
+	// It must not hold memory that other connections wait for. The store limits what all waiters take.
+	r.bytes = min(op.Bytes(), ownBytes)
 	b, s := &blockedCall{answered: make(chan struct{})}, r.conn.server
 	b.Ops, b.Block = []kv.Op{op}, true
 	r.addCall(&b.Call)

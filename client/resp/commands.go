@@ -120,9 +120,9 @@ func (c *command) displayName() string { return strings.ToUpper(strings.ReplaceA
 func (c *command) usesStore() bool { return c.Is(redis.Write | redis.ReadOnly) }
 
 // canSplit reports whether the keys of the command may lie in several partitions. The store's
-// client splits a blocking command that has nothing but keys before its timeout.
+// client splits the blocking commands that pop from one of many keys.
 func (c *command) canSplit() bool {
-	return c.Is(splittable) || c.Is(redis.Blocking) && c.Keys.Last == -2
+	return c.Is(splittable) || c.Is(redis.Blocking) && (c.Keys.Last == -2 || strings.HasSuffix(c.Name, "mpop"))
 }
 
 func (c *command) arityError() string {

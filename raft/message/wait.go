@@ -55,7 +55,7 @@ const MaxWaitKeys = 1024
 
 // WaiterBytes is what a waiter counts towards the limits of clients and leaders.
 func WaiterBytes(keys []string) int {
-	const waiterOverhead, keyOverhead = 256, 256
+	const waiterOverhead, keyOverhead = 256, 32
 	bytes := waiterOverhead
 	for _, key := range keys {
 		bytes += keyOverhead + len(key)

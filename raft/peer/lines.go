@@ -50,9 +50,17 @@ type turn struct {
 	line   *line
 	push   *heldResponse // that waits for its end, or nil
 
-	deadline time.Duration    // for the command to come; zero until the waiter is told
-	command  *message.Request // nil until it comes
-	sender   client           // of command
+	called    bool             // the waiter was told
+	command   *message.Request // nil until it comes
+	sender    client           // of command
+	heldUntil time.Duration    // when command is returned unless it has been proposed
+}
+
+func (t *turn) accept(command message.Request, sender client, now time.Duration) {
+	if t.command == nil {
+		t.heldUntil = now + holdTime
+	}
+	t.command, t.sender = &command, sender
 }
 
 func (t *turn) ended() bool { return t.waiter.turn != t }

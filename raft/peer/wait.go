@@ -11,19 +11,23 @@ import (
 )
 
 const (
-	// turnTimeout is how long a waiter has to bring its command, and how long a push waits for waiters.
-	turnTimeout = 500 * time.Millisecond
+	// holdTime is how long a push waits for the waiters that it serves, and how long the command of a waiter is
+	// held behind that of an earlier waiter before it is returned to be sent again.
+	holdTime = 500 * time.Millisecond
 	// tieTime is how long newcomers share a place. The order in which a server reads commands that reach its
 	// connections so close together is chance, and often the reverse of that in which they were sent.
 	tieTime = time.Millisecond
 	// rejoinTime is how long a new leader gives no turns, so that the waiters of the last one can
 	// take their places again.
 	rejoinTime = 500 * time.Millisecond
-	// renewTimeout is how long a client with waiters may be silent: at least that, at most twice.
-	renewTimeout = time.Second
-	// maxWaiterBytes limits the waiters of a group, as [message.WaiterBytes] counts them. It is four
-	// times what one client sends.
-	maxWaiterBytes = 128 << 20
+	// A client keeps its places and turns until it has been silent for maxSilentSweeps sweeps. They are
+	// counted, so that a leader that was paused itself drops nobody.
+	sweepInterval   = 500 * time.Millisecond
+	maxSilentSweeps = 6
+	// maxWaiterBytes limits the waiters of a group, as [message.WaiterBytes] counts them, with their lines.
+	maxWaiterBytes = 2 << 30
+	// lineBytes is what a line takes.
+	lineBytes = 256
 	// maxTurns is how many elements of one key are promised at a time.
 	maxTurns = 256
 	// maxStrays is how many waiters a registration may have beyond twice what its client knows of:
@@ -62,7 +66,7 @@ const waitlistRead = 0
 type registration struct {
 	number  uint64
 	client  client // of its last request
-	heard   bool   // since the last sweep
+	silence int    // sweeps since then
 	waiters map[uint64]*waiter
 }
 
@@ -102,14 +106,17 @@ func (p *Peer) receiveWait(ctx actors.Context, q message.Request, c client) {
 	var w *waiter
 	r := wl.byClient[c.origin()]
 	if r != nil {
-		r.client, r.heard, w = c, true, r.waiters[q.Wait.Waiter]
+		r.client, r.silence, w = c, 0, r.waiters[q.Wait.Waiter]
 	}
 	switch q.Wait.Step {
 	case message.Join, message.Try:
 		p.joinLines(ctx, q, c, w)
 	case message.Take:
 		if w != nil && w.turn != nil && w.turn.accepts(q) {
-			w.turn.command, w.turn.sender = &q, c
+			if w.turn.command != nil {
+				p.respond(ctx, w.turn.sender, message.Response{Outcome: message.Parked}) // this copy replaces that one
+			}
+			w.turn.accept(q, c, ctx.Now())
 		} else { // proposed already, late, or called by an earlier leader: only the log can answer it
 			p.receiveRequest(ctx, q, c)
 		}
@@ -161,7 +168,7 @@ func (p *Peer) joinLines(ctx actors.Context, q message.Request, c client, w *wai
 	called := w.turn != nil && w.turn.command == nil
 	if q.Wait.Step == message.Try {
 		if called {
-			w.turn.command, w.turn.sender = &q, c
+			w.turn.accept(q, c, ctx.Now())
 			return
 		}
 		p.respond(ctx, c, message.Response{Outcome: message.Parked})
@@ -179,7 +186,7 @@ func (p *Peer) joinLines(ctx actors.Context, q message.Request, c client, w *wai
 // add returns a new waiter that has joined its lines, or nil if there is no room.
 func (wl *waitlist) add(c client, q *message.Wait, now time.Duration) *waiter {
 	bytes := message.WaiterBytes(q.Keys)
-	if wl.bytes+bytes > maxWaiterBytes {
+	if int64(wl.bytes)+int64(bytes+len(wl.byKey)*lineBytes) >= maxWaiterBytes {
 		return nil
 	}
 	wl.bytes += bytes
@@ -188,7 +195,7 @@ func (wl *waitlist) add(c client, q *message.Wait, now time.Duration) *waiter {
 	}
 	r := wl.byClient[c.origin()]
 	if r == nil {
-		r = &registration{number: wl.lastNumber, client: c, heard: true, waiters: map[uint64]*waiter{}}
+		r = &registration{number: wl.lastNumber, client: c, waiters: map[uint64]*waiter{}}
 		wl.byClient[c.origin()], wl.registrations = r, append(wl.registrations, r)
 	}
 	w := &waiter{owner: r, id: q.Waiter, place: cmp.Or(q.Place, wl.place), rank: q.Rank, arrival: wl.lastNumber, bytes: bytes}
@@ -247,7 +254,7 @@ func (p *Peer) renew(ctx actors.Context, c client, r *registration, waiters int)
 
 // call tells a waiter that its turn has come.
 func (p *Peer) call(ctx actors.Context, t *turn) {
-	t.deadline = cmp.Or(t.deadline, ctx.Now()+turnTimeout)
+	t.called = true
 	p.tell(ctx, t.waiter, message.Ready)
 }
 
@@ -269,20 +276,22 @@ func (p *Peer) proposeTurns(ctx actors.Context) {
 		wl.drop(func(r *registration) bool { return raft.ID(r.client.origin().Node) == node })
 	}
 	if now >= wl.nextSweep {
-		wl.nextSweep = now + renewTimeout
-		wl.drop(func(r *registration) bool { return !r.heard })
+		wl.nextSweep = now + sweepInterval
 		for _, r := range wl.registrations {
-			r.heard = false
+			r.silence++
 		}
-	}
-	for _, t := range wl.turns {
-		if t.awaitsCommand() && t.deadline != 0 && now >= t.deadline {
-			wl.drop(func(r *registration) bool { return r == t.waiter.owner })
-		}
+		wl.drop(func(r *registration) bool { return r.silence > maxSilentSweeps })
 	}
 	for _, t := range wl.takeDue() {
 		t.sender.turn = t
 		p.receiveRequest(ctx, *t.command, t.sender)
+	}
+	for _, t := range wl.turns {
+		// The sender's call would time out behind a waiter that is this late. It keeps its turn, and is called again.
+		if t.command != nil && now >= t.heldUntil {
+			p.respond(ctx, t.sender, message.Response{Outcome: message.Parked})
+			t.command, t.called = nil, false
+		}
 	}
 	if len(wl.confirming) > 0 {
 		return
@@ -327,7 +336,7 @@ func (wl *waitlist) holds(c client, r message.Response, now time.Duration) bool 
 		}
 		wl.serveStored(t.push)
 	case len(wl.stored) > 0:
-		push := &heldResponse{origin: c.origin(), to: c.ref, response: r, deadline: now + turnTimeout}
+		push := &heldResponse{origin: c.origin(), to: c.ref, response: r, deadline: now + holdTime}
 		if wl.serveStored(push); push.turns > 0 {
 			wl.held = append(wl.held, push)
 			return true
@@ -358,11 +367,11 @@ func (p *Peer) callWaiters(ctx actors.Context) time.Duration {
 		return next
 	}
 	for _, t := range wl.turns {
-		if t.awaitsCommand() {
-			if t.deadline == 0 {
-				p.call(ctx, t)
-			}
-			next = min(next, t.deadline)
+		switch {
+		case t.awaitsCommand() && !t.called:
+			p.call(ctx, t)
+		case t.command != nil:
+			next = min(next, t.heldUntil)
 		}
 	}
 	wl.held = slices.DeleteFunc(wl.held, func(h *heldResponse) bool {

@@ -95,8 +95,8 @@ func TestWaitersEndWithTheirNode(t *testing.T) {
 
 func TestWaitersAreLimited(t *testing.T) {
 	s := leadShelf(t)
-	keys := slices.Repeat([]string{strings.Repeat("k", 1<<10)}, message.MaxWaitKeys)
-	for id := range uint64(128 << 20 / message.WaiterBytes(keys)) {
+	keys := slices.Repeat([]string{strings.Repeat("k", 1<<14)}, message.MaxWaitKeys)
+	for id := range uint64(2 << 30 / int64(message.WaiterBytes(keys))) {
 		s.turn(waiter(message.Join, 10+id, keys...))
 	}
 	s.pass(time.Millisecond)
