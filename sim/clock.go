@@ -6,12 +6,11 @@ import (
 	"github.com/understudy-kv/understudy/actors"
 )
 
-// Epoch returns the time of day when a world begins.
-func Epoch() time.Time { return bootEpoch }
+// Epoch returns the wall clock time at which a world begins, unless [Config.Epoch] sets another.
+func Epoch() time.Time { return time.Date(2026, time.January, 1, 0, 0, 0, 0, time.UTC) }
 
-var bootEpoch = time.Date(2026, time.January, 1, 0, 0, 0, 0, time.UTC)
-
-var bootNanos = bootEpoch.UnixNano()
+// Epoch returns the wall clock time at which w began.
+func (w *World) Epoch() time.Time { return w.config.Epoch }
 
 // A Clock is the pair of clocks of one node: a monotonic one, which begins
 // somewhere else at every start of the node, and the time of day. Both run at the
@@ -21,7 +20,7 @@ type Clock struct {
 	drift int64         // ns gained in each ms of the world: parts per million
 	since time.Duration // world time at which the rate last changed
 	mono  time.Duration // monotonic reading then
-	wall  time.Duration // time since bootEpoch, by this node, then
+	wall  time.Duration // time since the epoch of the world, by this node, then
 }
 
 // Clock returns the clocks of a node.
@@ -31,7 +30,9 @@ func (w *World) Clock(id actors.NodeID) *Clock { return &w.mustNode(id).clock }
 func (c *Clock) Now() time.Duration { return c.mono + c.elapsed() }
 
 // Wall returns the time of day.
-func (c *Clock) Wall() time.Time { return time.Unix(0, bootNanos+int64(c.wall+c.elapsed())).UTC() }
+func (c *Clock) Wall() time.Time {
+	return time.Unix(0, c.node.world.config.Epoch.UnixNano()+int64(c.wall+c.elapsed())).UTC()
+}
 
 // Drift returns by how many parts per million the clocks run fast.
 func (c *Clock) Drift() int64 { return c.drift }

@@ -60,7 +60,7 @@ func newMonitor(w *sim.World, snapshots snapshot.Config, report func(check.Viola
 		newest:    map[check.Group]peer.StateMachine{},
 		leaders:   map[check.Group]check.Node{},
 	}
-	o.consensus.Epoch = raft.StampOf(sim.Epoch())
+	o.consensus.Epoch = raft.StampOf(w.Epoch())
 	o.consensus.Clock = func(n check.Node) raft.Stamp { return raft.StampOf(w.Clock(actors.NodeID(n)).Wall()) }
 	o.protocol = check.NewProtocol(o.consensus, electionTimeout)
 	w.Observe(sim.KindsOf(sim.Sent, sim.Delivered, sim.Restarted, sim.Halted, sim.Panicked), o.observe)

@@ -43,7 +43,7 @@ type Cluster struct {
 // open starts the cluster of a plan in the bubble of a test.
 func open(t *testing.T, r *run, rec *recording) *Cluster {
 	c := &Cluster{t: t, servers: map[actors.NodeID]*server{}, recording: rec}
-	c.live = cluster.Open(r.plan, c.tellFaults, rec.observe)
+	c.live = cluster.OpenAt(time.Now(), r.plan, c.tellFaults, rec.observe)
 	for _, n := range c.live.Servers() {
 		c.addresses = append(c.addresses, cluster.RedisAddress(ring.NodeID(n)))
 	}
