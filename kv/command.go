@@ -86,6 +86,9 @@ type Op struct {
 	// Type, unless empty, limits a Scan to the keys that have this [TypeName]. Programs without
 	// [TypesLevel] ignore it.
 	Type string
+	// Cursor, unless zero, makes a Scan begin at the key that it stands for, if that is later than Key and the store
+	// can find it: see [Cursor]. Older releases and commands in the log ignore it.
+	Cursor uint64
 }
 
 // A Kind says what an operation does.

@@ -62,6 +62,7 @@ func (o *Op) appendTo(b []byte) []byte {
 	b = field.AppendBool(b, 15, o.Long)
 	b = appendSigned(b, 18, o.TTL)
 	b = appendSigned(b, 19, o.ExpiresAt)
+	b = field.AppendFixed64(b, 30, o.Cursor)
 	b = field.AppendBool(b, 20, o.KeepTTL)
 	b = field.AppendBytes(b, 21, []byte(o.Type))
 	return field.AppendFixed64(b, 22, o.Since)
@@ -170,6 +171,8 @@ func (c *entry) decodeOp(o *Op, outer *field.Reader) {
 			o.TTL = signed(&r)
 		case 19:
 			o.ExpiresAt = signed(&r)
+		case 30:
+			o.Cursor = r.Fixed64()
 		case 20:
 			o.KeepTTL = r.Bool()
 		case 21:

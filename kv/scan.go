@@ -22,7 +22,14 @@ func (s *Store) scan(o *Op) Result {
 	if o.Limit > 0 {
 		w.limit = min(w.limit, o.Limit)
 	}
-	s.records.ascend(max(string(o.Key), w.prefix), w.visit)
+	from := max(string(o.Key), w.prefix)
+	if s.reading.active && o.Cursor != 0 {
+		from = max(from, s.resolveCursor(o.Cursor))
+	}
+	s.records.ascend(from, w.visit)
+	if s.reading.active && w.result.Next != nil {
+		s.rememberScanEnd(w.result.Next)
+	}
 	return w.result
 }
 

@@ -26,6 +26,7 @@ import (
 type Store struct {
 	keyspace
 	sessions   sessions
+	scanEnds   []scanEnd
 	duplicates uint64 // commands answered with what their sessions remember
 	work       uint64 // operations of all commands applied
 	steps      uint64 // of all Redis commands, reads included

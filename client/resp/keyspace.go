@@ -1,14 +1,12 @@
 package resp
 
 import (
-	"bytes"
 	"cmp"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strconv"
 	"strings"
-	"sync"
-	"time"
 
 	"github.com/understudy-kv/understudy/client"
 	"github.com/understudy-kv/understudy/kv"
@@ -83,8 +81,8 @@ func randomKey(r *request) {
 //
 // One call scans a piece of one partition, so it may return nothing and a cursor.
 func scanKeys(r *request) {
-	id, ok := parseCursor(r.args[1])
-	if !ok {
+	cursor, err := strconv.ParseUint(string(r.args[1]), 10, 64)
+	if err != nil {
 		r.fail("ERR invalid cursor")
 		return
 	}
@@ -94,19 +92,14 @@ func scanKeys(r *request) {
 		return
 	}
 	s := r.conn.server
-	at, known := s.cursors.get(id)
 	switch m := s.config.Store.Map(); {
 	case m.Partitions() == 0:
 		r.fail(noMap)
-	case !known || at.partition >= m.Partitions():
-		r.fail("ERR cursor " + truncate(r.args[1]) + " is not known to this node: begin again with SCAN 0")
 	case m.Level < kv.TypesLevel && op.Type != "" && op.Type != "string": // stores would ignore the type
 		renderPage(&r.out, 0, nil)
 	default:
-		op.Key, r.call.Partition, r.partitions = at.key, at.partition, m.Partitions()
-		if op.End != nil {
-			r.partitions = 1 // the empty key is in the first
-		}
+		op.Key = s.cursors.get(cursor)
+		r.call.Partition, op.Cursor = decodeCursor(cursor, m.Partitions())
 		r.replyWith(op, renderScan)
 	}
 }
@@ -148,13 +141,17 @@ func parseScanOptions(op *kv.Op, args [][]byte) (problem string) {
 // renderScan writes the keys found and where to go on: in this partition, or at the
 // beginning of the next, until there is none.
 func renderScan(w *reply.Writer, r *request) {
-	next := scanPosition{partition: r.call.Partition, key: r.result().Next}
-	if next.key == nil {
-		next.partition++
+	s, partition, next := r.conn.server, r.call.Partition, r.result().Next
+	if next == nil {
+		partition++
 	}
 	var cursor uint64
-	if next.partition < r.partitions {
-		cursor = r.conn.server.cursors.put(next)
+	m, onlyEmptyKey := s.config.Store.Map(), r.call.Ops[0].End != nil // which is in the first partition
+	if partition < m.Partitions() && !onlyEmptyKey {
+		cursor = encodeCursor(partition, m.Partitions(), next)
+		if m.Level < kv.LargeLevel {
+			s.cursors.put(cursor, next)
+		}
 	}
 	renderPage(w, cursor, r.result().Keys)
 }
@@ -172,115 +169,112 @@ func renderList(w *reply.Writer, keys [][]byte) {
 	}
 }
 
-// What KEYS returns at most, and of how many partitions.
 const (
-	maxListed           = kv.MaxScanKeys
-	maxListedPartitions = 256
+	// maxKeysBytes limits the reply of KEYS.
+	maxKeysBytes = 512 << 20
+	// keysPagesInFlight is how many partitions KEYS reads at a time.
+	keysPagesInFlight = 32
 )
 
-var tooManyKeys = fmt.Sprintf("ERR more than %d keys to look through: use SCAN", maxListed)
-
 // KEYS pattern
+//
+// It is a barrier, so it can wait for its pages.
 func listKeys(r *request) {
-	if r.conn.server.config.Store.Map().Partitions() > maxListedPartitions {
-		r.fail("ERR too many partitions to look through at once: use SCAN")
+	partitions := r.conn.server.config.Store.Map().Partitions()
+	if partitions == 0 {
+		r.fail(noMap)
 		return
 	}
 	op := kv.Op{Kind: kv.Scan}
 	setPattern(&op, r.args[1])
-	r.askAllPartitions(op, renderKeys)
-}
-
-// renderKeys writes the keys of all partitions, or that they are too many.
-func renderKeys(w *reply.Writer, r *request) {
-	count := 0
-	for _, call := range r.calls {
-		count += len(call.Results[0].Keys)
-		if call.Results[0].Next != nil || count > maxListed {
-			w.Error(tooManyKeys)
-			return
-		}
+	var list keyList
+	if problem := list.collect(r, op, partitions); problem != "" {
+		r.fail(problem)
+		return
 	}
-	w.Array(count)
-	for _, call := range r.calls {
-		for _, key := range call.Results[0].Keys {
-			w.Bulk(key)
+	r.bytes += list.bytes
+	r.render = func(w *reply.Writer, _ *request) {
+		w.Buf = slices.Grow(w.Buf, maxHeaderBytes+list.bytes)
+		w.Array(list.count)
+		for _, page := range list.pages {
+			for _, key := range page {
+				w.Bulk(key)
+			}
 		}
 	}
 }
 
-// cursors remember where the scans of this node go on. A cursor that Redis clients
-// can carry is one number; where a scan goes on is a key, which does not fit. So the
-// node keeps the keys of the newest cursors, and forgets the oldest: then the scan has
-// to begin again.
-//
-// The numbers below firstCursor stand for the beginnings of partitions and need not
-// be remembered.
-type cursors struct {
-	mu        sync.Mutex
-	positions map[uint64]scanPosition
-	oldest    uint64
-	next      uint64
-	bytes     int
+// A keyList is the result of KEYS.
+type keyList struct {
+	pages [][][]byte
+	count int
+	bytes int // in the reply
 }
 
-// A scanPosition is where a scan goes on.
-type scanPosition struct {
-	partition int
-	key       []byte
-}
-
-const (
-	// maxCursors and maxCursorBytes are what a node remembers of scans.
-	maxCursors     = 1 << 14
-	maxCursorBytes = 8 << 20
-	// firstCursor is above all partitions.
-	firstCursor = 1 << 20
-	// cursorBits is the length of a cursor: even languages whose numbers are all
-	// floating can hold it.
-	cursorBits = 53
-)
-
-// newCursors begins at a number that depends on the time, so that a cursor from
-// before a restart, or of another node, is not taken for one of ours.
-func newCursors() cursors {
-	first := firstCursor + uint64(time.Now().UnixNano())>>4&(1<<(cursorBits-1)-1)
-	return cursors{positions: map[uint64]scanPosition{}, oldest: first, next: first}
-}
-
-// put remembers where a scan goes on and returns its cursor.
-func (c *cursors) put(p scanPosition) uint64 {
-	if len(p.key) == 0 {
-		return uint64(p.partition)
+// collect scans all partitions to their ends, or returns the error reply. Meanwhile a long list takes its memory
+// from the budget for long values, so that many connections cannot exhaust the node together.
+func (l *keyList) collect(r *request, op kv.Op, partitions int) (problem string) {
+	c, reserved := r.conn, 0
+	defer func() { c.server.longValues.release(int64(reserved)) }()
+	scan := func(partition int, from []byte) *client.Call {
+		op.Key = from
+		return &client.Call{Ops: []kv.Op{op}, Partition: partition}
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	id := c.next
-	c.next++
-	p.key = bytes.Clone(p.key) // it came in a message that is not worth keeping
-	c.positions[id] = p
-	c.bytes += len(p.key)
-	for len(c.positions) > maxCursors || c.bytes > maxCursorBytes {
-		c.bytes -= len(c.positions[c.oldest].key)
-		delete(c.positions, c.oldest)
-		c.oldest++
+	var calls []*client.Call
+	for unread := 0; unread < partitions || len(calls) > 0; {
+		for ; unread < partitions && len(calls) < keysPagesInFlight; unread++ {
+			calls = append(calls, scan(unread, nil))
+		}
+		if !c.awaitAll(calls) {
+			return "ERR the connection is closed"
+		}
+		var next []*client.Call
+		for _, call := range calls {
+			if call.Err != nil {
+				return r.explain(call.Err)
+			}
+			if l.add(call.Results[0].Keys); call.Results[0].Next != nil {
+				next = append(next, scan(call.Partition, call.Results[0].Next))
+			}
+		}
+		if calls = next; l.bytes > maxKeysBytes {
+			return fmt.Sprintf("ERR the reply of KEYS exceeds the limit of %d MiB: use SCAN, or a narrower pattern", maxKeysBytes>>20)
+		}
+		if more := l.bytes - ownResultBytes - reserved; more > 0 {
+			if !c.server.longValues.acquire(c.queue.abandoned, int64(more), longValueTimeout) {
+				return "OVERLOADED too many long replies are being read from this node: try again later, or use SCAN"
+			}
+			reserved += more
+		}
 	}
-	return id
+	return ""
 }
 
-// get returns where a scan goes on.
-func (c *cursors) get(id uint64) (scanPosition, bool) {
-	if id < firstCursor {
-		return scanPosition{partition: int(id)}, true
+func (l *keyList) add(page [][]byte) {
+	if len(page) > 0 {
+		l.pages, l.count = append(l.pages, page), l.count+len(page)
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	p, known := c.positions[id]
-	return p, known
+	for _, key := range page {
+		l.bytes += len("$0\r\n\r\n") + len(key)
+		for n := len(key); n >= 10; n /= 10 {
+			l.bytes++
+		}
+	}
 }
 
-// parseCursor reads a cursor as a client sends it.
-func parseCursor(arg []byte) (uint64, bool) {
-	id, err := strconv.ParseUint(string(arg), 10, 64)
-	return id, err == nil
+// awaitAll runs calls for a barrier. It reports false if the connection ends first.
+func (c *conn) awaitAll(calls []*client.Call) bool {
+	done := make(chan struct{}, len(calls))
+	for _, call := range calls {
+		call.Done = func(*client.Call) { done <- struct{}{} }
+	}
+	c.server.config.Store.Submit(slices.Clone(calls))
+	for range calls {
+		select {
+		case <-done:
+		case <-c.queue.abandoned:
+			return false
+		}
+	}
+	return true
 }

@@ -27,7 +27,7 @@ type request struct {
 	out reply.Writer
 	// render writes the reply from the results of the calls.
 	render     func(w *reply.Writer, r *request)
-	partitions int        // for renderScan and joinResults
+	partitions int        // for joinResults
 	info       *infoReply // for renderInfo
 
 	pending     atomic.Int32 // calls that are not done

@@ -184,7 +184,7 @@ func orDefault[T int | time.Duration](v *T, otherwise T) {
 type Server struct {
 	config     Config
 	started    time.Time
-	cursors    cursors
+	cursors    cursorKeys
 	settings   settings
 	leaders    leaderHistory
 	tlsWarning sync.Once
@@ -223,7 +223,6 @@ func New(c Config) *Server {
 		config:          c,
 		started:         time.Now(),
 		settings:        settings{list: defaultSettings(c)},
-		cursors:         newCursors(),
 		longValues:      budget{free: maxLongBytes},
 		inFlight:        budget{free: int64(c.MaxTotalInFlightBytes)},
 		incoming:        budget{free: int64(c.MaxTotalInFlightBytes)},

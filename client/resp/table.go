@@ -69,7 +69,7 @@ func ownCommands() []*command {
 			define("type key", 2, readonly|fast, oneKey, typeOf,
 				"Returns the type of the value of a key, or none."),
 			define("keys pattern", 2, readonly|barrier|nomulti, noKeys, listKeys,
-				"Returns the keys of the whole cluster that match a pattern, if they are not many."),
+				"Returns the keys of the whole cluster that match a pattern."),
 			define("scan cursor [MATCH pattern] [COUNT count] [TYPE type]", -2, readonly|barrier|nomulti, noKeys, scanKeys,
 				"Walks through the keys of the whole cluster."),
 			define("wait numreplicas timeout", 3, 0, noKeys, wait,

@@ -1,0 +1,163 @@
+package resp
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/understudy-kv/understudy/client"
+	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/ring"
+)
+
+// reload replaces each store by one that was loaded from its snapshot, as after a restart or a change of leader.
+func (f *fake) reload(t *testing.T) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for i, store := range f.stores {
+		snapshot, loader := store.Snapshot(), store.Loader()
+		for more := true; more; {
+			var piece []byte
+			piece, more = snapshot.Next(1 << 20)
+			if err := loader.Add(piece); err != nil {
+				t.Fatal(err)
+			}
+		}
+		snapshot.Close()
+		var err error
+		if f.stores[i], err = loader.Store(); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+func TestScanContinuesAnywhere(t *testing.T) {
+	const keys = 300
+	for _, c := range []struct {
+		name             string
+		reloads, deletes bool // after each page; it deletes the key at which the scan is to continue
+	}{{"other nodes", false, false}, {"restarts", true, false}, {"deletions", false, true}, {"both", true, true}} {
+		t.Run(c.name, func(t *testing.T) {
+			f := newFake()
+			var nodes [2]talk
+			for i := range nodes {
+				_, address := start(t, Config{Store: f})
+				nodes[i] = talk{t: t, socket: dial(t, address)}
+			}
+			seen := map[string]int{}
+			for i := range keys {
+				nodes[0].say(fmt.Sprintf("SET key%d x", i))
+				seen[fmt.Sprint("key", i)] = 0
+			}
+			for page, cursor := 0, "0"; page == 0 || cursor != "0"; page++ {
+				parts := strings.Split(nodes[page%2].say("SCAN "+cursor), "\r\n")
+				cursor = parts[2]
+				n, err := strconv.ParseUint(cursor, 10, 53)
+				if err != nil || page > keys {
+					t.Fatalf("page %d: %q, %v", page, parts, err)
+				}
+				for i := 5; i < len(parts); i += 2 {
+					seen[parts[i]]++
+				}
+				for key := range seen {
+					p := ring.Partition(ring.Slot([]byte(key)), len(f.stores))
+					if c.deletes && page%8 == 0 && encodeCursor(p, len(f.stores), []byte(key)) == n {
+						nodes[0].expect("DEL "+key, ":1\r\n")
+						delete(seen, key)
+					}
+				}
+				if c.reloads {
+					f.reload(t)
+				}
+			}
+			for key, times := range seen {
+				if times == 0 || times > 1 && !(c.reloads && c.deletes) {
+					t.Errorf("%s was returned %d times", key, times)
+				}
+			}
+			if c.deletes && len(seen) == keys {
+				t.Error("no key was deleted")
+			}
+		})
+	}
+}
+
+func TestScanWithLeadersOfOlderRelease(t *testing.T) {
+	f := newFake()
+	f.nodes.Level = kv.TypesLevel
+	f.verdict = func(c *client.Call) error { c.Ops[0].Cursor = 0; return nil }
+	_, address := start(t, Config{Store: f})
+	c := talk{t: t, socket: dial(t, address)}
+	for i := range 100 {
+		c.say(fmt.Sprintf("SET key%d x", i))
+	}
+	if seen := walk(t, &c, ""); len(seen) != 100 {
+		t.Errorf("found %d keys", len(seen))
+	}
+}
+
+func TestCursors(t *testing.T) {
+	for _, partitions := range []int{1, 3, 64, ring.Slots} {
+		cursor := encodeCursor(partitions-1, partitions, []byte("key"))
+		if p, position := decodeCursor(cursor, partitions); p != partitions-1 || position != kv.Cursor([]byte("key"), hashBits(partitions)) {
+			t.Errorf("%d partitions: cursor %d is %d in partition %d", partitions, cursor, position, p)
+		}
+		for _, foreign := range []uint64{uint64(partitions), 99999999, 1 << 53, 1<<64 - 1} {
+			if p, position := decodeCursor(foreign, partitions); p != 0 || position != 0 {
+				t.Errorf("%d partitions: cursor %d does not start again", partitions, foreign)
+			}
+		}
+	}
+	var c cursorKeys
+	for i := range uint64(maxCursors + 1) {
+		c.put(i, []byte("key"))
+	}
+	if c.get(0) != nil || c.get(1) == nil {
+		t.Error("it must forget the oldest cursor, and no other")
+	}
+	for i := range uint64(2 * maxCursorBytes / kv.MaxKeyBytes) {
+		c.put(cursorMark+i, make([]byte, kv.MaxKeyBytes))
+	}
+	if len(c.keys) > maxCursorBytes/kv.MaxKeyBytes {
+		t.Errorf("%d long keys are kept", len(c.keys))
+	}
+}
+
+func TestKeysPagesThroughPartitions(t *testing.T) {
+	const keys = 5 * kv.MaxScanKeys
+	_, address := start(t, Config{})
+	var many strings.Builder
+	for i := range keys {
+		fmt.Fprintf(&many, "SET key%d x\r\n", i)
+	}
+	_, got, _ := strings.Cut(exchange(t, address, many.String()+"KEYS *\r\n"), fmt.Sprintf("*%d\r\n", keys))
+	seen := map[string]bool{}
+	for word := range strings.FieldsSeq(got) {
+		if word[0] != '$' {
+			seen[word] = true
+		}
+	}
+	if len(seen) != keys {
+		t.Errorf("KEYS returned %d distinct keys, want %d", len(seen), keys)
+	}
+}
+
+func TestKeysLimit(t *testing.T) {
+	f, key := newFake(), make([]byte, kv.MaxKeyBytes)
+	f.late = func(calls []*client.Call) { // partitions without an end
+		for _, c := range calls {
+			c.Results[0].Next = key
+			for range 64 {
+				c.Results[0].Keys = append(c.Results[0].Keys, key)
+			}
+		}
+		finish(calls)
+	}
+	_, address := start(t, Config{Store: f})
+	c := talk{t: t, socket: dial(t, address)}
+	for range 2 { // the first must return its memory
+		c.expect("KEYS *", "-ERR the reply of KEYS exceeds the limit of 512 MiB: use SCAN, or a narrower pattern\r\n")
+	}
+	c.expect("PING", "+PONG\r\n")
+}
