@@ -247,7 +247,8 @@ func (p *partition) expire(ctx actors.Context) {
 	for k := p.inFlight.first; k != nil && k.value.sentAt+a.config.Resend <= a.now; {
 		c := k.value
 		k = k.next
-		if c.sentAt+a.config.Resend<<min(c.sends-1, 10) <= a.now {
+		// A pop may have been sent many times while it waited behind others.
+		if c.ticket != nil || c.sentAt+a.config.Resend<<min(c.sends-1, 10) <= a.now {
 			a.note(markResent)
 			p.retry(c)
 		}

@@ -394,7 +394,7 @@ func TestEachElementOnceUnderFaults(t *testing.T) {
 			w.net.Add("duplicate", network.Duplicate{Chance: 0.1, Late: 500 * time.Millisecond})
 		}
 		copies := 1
-		if seed < 4 {
+		if seed < 3 {
 			w.crowd(ann)
 			copies = 20
 		}

@@ -503,7 +503,7 @@
   scenarios: [typed-pipelines]
   checks: [linearizability]
 
-# Memory limits and moves
+# Memory limits of moves, and turns of waiters
 - id: B01
   bug: a replica moves to a node that has no room for it
   scenarios: [tight-memory]
@@ -512,3 +512,7 @@
   bug: moves that begin in the same round count on the same free memory
   scenarios: [tight-memory]
   checks: [moves-fit-in-memory]
+- id: B03
+  bug: a waiter loses its turn when its client is silent for half a second
+  scenarios: [blocking-pops]
+  checks: [waiters-keep-order]

@@ -28,6 +28,7 @@ var waiterScripts = []step{
 	{"idle waiters", (*script).waitIdly},
 	{"a client pauses", func(s *script) { s.pauseBriefly(false) }},
 	{"requests are repeated", func(s *script) { s.pauseBriefly(true) }},
+	{"a client is late for its turn", (*script).comeLate},
 	{"a client misses its turn", (*script).missTurn},
 	{"a client falls silent", (*script).fallSilent},
 	{"the leader hands over", func(s *script) { s.waitForNextLeader(false) }},
@@ -261,6 +262,15 @@ func (s *script) pauseBriefly(relayed bool) {
 	s.do(s.op("RPUSH $a job-1 job-2"))
 	s.expect(!s.holds("a"), check.PushesWait, "a push does not wait %v for a waiter", pause)
 	s.expectInOrder(promptly, first, second)
+}
+
+// comeLate delays the pop of the first waiter for longer than a push waits, but not until its client counts as dead.
+func (s *script) comeLate() {
+	const pause = 2 * time.Second
+	first, second := s.wait(1, "BLPOP $a 0"), s.wait(0, "BLPOP $a 0")
+	s.world.After(pause, s.pauseClient())
+	s.do(s.op("RPUSH $a job-1 job-2"))
+	s.expectInOrder(pause+promptly, first, second)
 }
 
 // missTurn lets a client miss the turn of its waiter, which is first in line again when the client is back.

@@ -168,8 +168,6 @@ type line struct {
 const (
 	// lineLength is how many wait at a time in the check of their order.
 	lineLength = 3
-	// turnTimeout is how long a leader keeps an element for a waiter. A healed network may still be slower.
-	turnTimeout = 500 * time.Millisecond
 )
 
 // checkWaitersInOrder lets some clients wait for a while, and then pushes one element after the other,
@@ -198,7 +196,7 @@ func (r *run) checkWaitersInOrder() {
 		fail(check.WaitingIsFree, "%d entries were committed in %v in which clients only waited", added, idleTime)
 	}
 	for i := range 2 * lineLength {
-		element, parked, pushed := fmt.Sprint("element-", i), l.join(), r.world.Now()
+		element, parked := fmt.Sprint("element-", i), l.join()
 		if r.ask(0, doOp("RPUSH", l.key, element)).Code != kv.OK {
 			return
 		}
@@ -213,8 +211,6 @@ func (r *run) checkWaitersInOrder() {
 			fail(check.WaitersServed, "%d clients wait beside an element for %v", len(l.waiters)-i, healLimit)
 			return
 		case l.waiters[got].Err != nil: // its session has expired
-			return
-		case got != i && r.world.Now()-pushed >= turnTimeout:
 			return
 		case got != i:
 			fail(check.WaitersInOrder, "waiter %d got an element while waiter %d had none", got+1, i+1)
