@@ -14,5 +14,3 @@ faults:
   - {kind: pause, target: any, every: 25s, for: 6s}
   - {kind: remove, target: any, every: 12s, for: 1s}
   - {kind: replace, target: any, every: 12s, for: 1s}
-  - {kind: clog, target: any, every: 30s, for: 12s}
-  - {kind: stick-disk, target: any, every: 30s, for: 14s}

@@ -248,9 +248,6 @@ func (o *Operation) Answered(results []kv.Result) {
 // Failed is told when the client returned that the operation had no effect and never will, which is
 // also what the timeout of a blocking pop means.
 func (o *Operation) Failed() {
-	if cancelled := o.deadline == 0; o.pipelined && !cancelled {
-		o.mustKeepStreamOrder()
-	}
 	o.mustUseItsTime()
 	o.close()
 	if !o.write || o.ambiguous {

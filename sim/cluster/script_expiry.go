@@ -13,6 +13,7 @@ import (
 
 var expiryScripts = []step{
 	{"reads at the moment of expiry", (*script).readWhenDue},
+	{"writes at the moment of expiry", (*script).writeWhenDue},
 	{"an idle partition", (*script).expireIdly},
 	{"the leader's clock is a little ahead", (*script).leadAhead},
 	{"the leader's clock is wrong", (*script).leadWrongly},
@@ -88,6 +89,24 @@ func (s *script) readWhenDue() {
 		s.sleep(shortTTL + 2*time.Millisecond)
 		s.expect(c.misses(s.do(c.read)[0]), check.ExpiryOnTime, "%v finds a key that has expired", c.read)
 	}
+}
+
+// writeWhenDue demands that writes miss keys that have expired, though their entry has not removed them.
+func (s *script) writeWhenDue() {
+	s.putExpiring(manyKeys, shortTTL)
+	s.sleep(shortTTL + 2*time.Millisecond)
+	key := func(fromEnd int) []byte { return s.key(strconv.Itoa(manyKeys/2 - fromEnd)) } // no entry removes so many
+	results := s.do(
+		kv.Op{Kind: kv.Add, Key: key(1), Delta: 1},
+		kv.Op{Kind: kv.Put, Key: key(2), Value: []byte("new"), If: kv.IfAbsent, KeepTTL: true},
+		kv.Op{Kind: kv.Delete, Key: key(2)}, kv.Op{Kind: kv.Delete, Key: key(3)},
+	)
+	var told []int64
+	for _, r := range results {
+		told = append(told, r.Number)
+	}
+	s.expect(slices.Equal(told, []int64{1, 0, 1, 0}), check.ExpiredStayAbsent, "writes find keys that have expired: %v", results)
+	s.sleep(expiryLag + promptly)
 }
 
 // expireIdly demands that keys leave the memory of a group that has quiesced, neither early nor late.
@@ -183,17 +202,6 @@ func (s *script) jumpAndReturn() {
 	s.waitFor(func() bool { return s.monitor.consensus.Committed(s.group()) > entries }, healLimit)
 	s.expect(!present(), check.MajorityTime, "keys outlive their time by all clocks")
 	undo()
-	write := s.newRequest(
-		kv.Op{Kind: kv.Add, Key: key(1), Delta: 1},
-		kv.Op{Kind: kv.Put, Key: key(2), Value: []byte("new"), If: kv.IfAbsent, KeepTTL: true},
-		kv.Op{Kind: kv.Delete, Key: key(1)}, kv.Op{Kind: kv.Delete, Key: key(2)}, kv.Op{Kind: kv.Delete, Key: key(3)},
-	)
-	s.submit(s.clients[1], write)
-	var told []int64
-	for _, r := range s.await(write) {
-		told = append(told, r.Number)
-	}
-	s.expect(slices.Equal(told, []int64{1, 0, 1, 1, 0}), check.ExpiredStayAbsent, "writes find keys that have expired: %v", write.Results)
 	s.sleep(expiryLag + promptly)
 	s.expect(!present(), check.ExpiredStayAbsent, "keys that have expired are back")
 	s.putExpiring(1, longTTL)
