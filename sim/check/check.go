@@ -384,11 +384,12 @@ const (
 	// that most others have heard.
 	WitnessesNeeded = "one-witness-is-not-enough"
 	// AbsenceNoticed: the controller soon calls a node down that answers that it does not serve, or that
-	// gives no answer and is cut off from all that do, in either direction.
+	// gives no answer and is cut off from all that do, in either direction. Then it notes the downtime in the map.
 	AbsenceNoticed = "the-absent-are-called-down"
 	// MovesOrderly: a move adds at most one node, which is active and up, and drops at most one that is not
 	// dead. It begins when the goal has been the same for a while. The directory moves first, then the groups
-	// with the fewest healthy replicas. A node receives four replicas at a time.
+	// with the fewest healthy replicas. A node receives four replicas at a time. A move that takes too long is
+	// called off.
 	MovesOrderly = "moves-are-orderly"
 	// LeadersFit: the controller hands a partition only to a node that has served for a while, has caught up,
 	// and reaches the healthy replicas.

@@ -33,6 +33,8 @@ type ControllerTimes struct {
 	Stable time.Duration
 	// Round is the longest time between two rounds while a node is down.
 	Round time.Duration
+	// Move is how long a new replica may take to catch up, if no move to its node has failed.
+	Move time.Duration
 }
 
 // A view is what one controller was told.
@@ -41,6 +43,8 @@ type view struct {
 	latest  map[Node]wire.NodeStatus // the last answer of each member, of any round
 	answers map[Node]wire.NodeStatus // in the newest round
 	cases   map[Node]*suspicion
+	askedAt time.Duration               // when the newest round began
+	copying map[[2]uint64]time.Duration // by partition and epoch: how long a move has certainly been copying
 }
 
 // A suspicion is what a controller has heard against a member since it last served.
@@ -49,8 +53,9 @@ type suspicion struct {
 	accused     bool          // by any of the latest answers
 	served      bool          // since it was last accused
 	since       time.Duration // it was first accused
-	rounds      int           // in a row in which it was absent beyond doubt, and was not called down
+	rounds      int           // in a row in which it was absent beyond doubt, and nothing was noted of that
 	roundsSince time.Duration
+	callOffs    int // of moves to it
 }
 
 const (
@@ -75,13 +80,15 @@ func NewController(d *Directory, detector *Detector, times ControllerTimes) *Con
 // Started is told when a controller starts on n.
 func (c *Controller) Started(n Node) {
 	c.views[n] = &view{latest: map[Node]wire.NodeStatus{}, answers: map[Node]wire.NodeStatus{}, cases: map[Node]*suspicion{}}
+	c.views[n].copying = map[[2]uint64]time.Duration{}
 }
 
 // Asked is told each status request of the controller on n. Those of one round have the same ID.
 func (c *Controller) Asked(n Node, id uint64) {
 	if v := c.views[n]; v.request != id {
 		c.mustNoticeAbsence(n, v)
-		v.request = id
+		c.mustCallOffLateMoves(n, v)
+		v.request, v.askedAt = id, c.now()
 		clear(v.answers)
 	}
 }
@@ -158,16 +165,40 @@ func (c *Controller) mustNoticeAbsence(n Node, v *view) {
 	for _, member := range m.Members {
 		o := Node(member.ID)
 		k := v.suspicion(o)
-		if member.Down || !m.Bootstrapped() || c.directory.running[n] != m.Epoch || !c.detector.steady(n) || !c.absent(v, o) {
+		if dead(m, member) || !m.Bootstrapped() || c.directory.running[n] != m.Epoch || !c.responsive(n) || !c.absent(v, o) {
 			k.rounds = 0
 			continue
 		}
 		if k.rounds++; k.rounds == 1 {
 			k.roundsSince = c.now()
 		}
-		if k.rounds >= absentRounds && c.now()-k.roundsSince >= absentTime {
-			c.directory.violate(AbsenceNoticed, o, "node %d has been absent for %d rounds and %v, and is not called down", o, k.rounds, c.now()-k.roundsSince)
+		if k.rounds >= absentRounds && c.now()-k.roundsSince >= absentTime+m.Settings.Grace/20 {
+			c.directory.violate(AbsenceNoticed, o, "node %d has been absent for %d rounds and %v, and the map does not note it", o, k.rounds, c.now()-k.roundsSince)
 			k.rounds = 0
+		}
+	}
+}
+
+// responsive reports whether the process of n has run at its usual pace for a while, whatever its disk does.
+func (c *Controller) responsive(n Node) bool {
+	p := c.detector.protocol
+	return !p.absent[n] && !p.slow[n] && !c.detector.recent(p.since[n])
+}
+
+// mustCallOffLateMoves judges the same round. The time for a move doubles with each failure of its newcomer.
+func (c *Controller) mustCallOffLateMoves(n Node, v *view) {
+	m := c.directory.newest
+	for _, move := range m.Moves {
+		leader, led := v.leader(m, move.Partition)
+		now := leader.Configuration
+		if !led || !c.responsive(n) || c.directory.running[n] != m.Epoch || now.Epoch != move.Epoch || len(now.Learners) != 1 || leader.Configured > leader.Commit {
+			continue
+		}
+		key := [2]uint64{uint64(move.Partition), move.Epoch}
+		v.copying[key] += min(c.now()-v.askedAt, c.times.Round)
+		if limit := c.times.Move << min(v.suspicion(now.Learners[0]).callOffs, 16); v.copying[key] > fastest(limit)+memory {
+			c.violate(MovesOrderly, move.Partition, "node %d has been copying it for %v; the move is not called off after %v", now.Learners[0], v.copying[key], limit)
+			v.copying[key] = 0
 		}
 	}
 }
@@ -182,7 +213,7 @@ func (c *Controller) absent(v *view, n Node) bool {
 	cut := func(l link) bool { return c.now()-d.links[l].last > cutTime }
 	for o, s := range v.answers { // any order: all must agree
 		knows := slices.ContainsFunc(s.Hearings, func(h wire.Hearing) bool { return Node(h.Node) == n })
-		if !knows || !d.steady(o) || !cut(link{n, o}) && !(cut(link{o, n}) && d.steady(n) && d.works(link{n, o})) {
+		if !knows || !c.responsive(o) || !cut(link{n, o}) && !(cut(link{o, n}) && c.responsive(n) && d.works(link{n, o})) {
 			return false
 		}
 	}
@@ -195,6 +226,12 @@ func (c *Controller) StepsProposed(n Node, s directory.Steps) {
 	for _, next := range s.Members {
 		if next.Down {
 			v.suspicion(Node(next.ID)).rounds = 0
+		}
+	}
+	for _, move := range s.Moves {
+		old, _ := m.Move(move.Partition)
+		for _, id := range ring.Without(old.To, move.To) {
+			v.suspicion(Node(id)).callOffs++
 		}
 	}
 	if s.Epoch != m.Epoch {
@@ -333,7 +370,7 @@ func (c *Controller) TransferRequested(n Node, g Group, to Node) {
 	cutOff := func(id ring.NodeID) bool { return misses(v.answers[to], Node(id)) && v.healthy(m, p, id) }
 	until, wasDown := c.downUntil[to]
 	switch uptime := c.now() - until; {
-	case wasDown && c.detector.steady(n) && fastest(uptime) < c.times.Stable-c.times.Round:
+	case wasDown && c.responsive(n) && fastest(uptime) < c.times.Stable-c.times.Round:
 		c.violate(LeadersFit, p, "it is handed to node %d, which did not run %v ago; a leader has served for %v", to, uptime, c.times.Stable)
 	case v.unhealthy(m, p, ring.NodeID(to)):
 		c.violate(LeadersFit, p, "it is handed to node %d, whose replica is damaged or behind", to)

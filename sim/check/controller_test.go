@@ -100,7 +100,7 @@ func TestDecisionChecks(t *testing.T) {
 		{"down at once", check.GraceKept, func(s test) { s.round(stuck); s.propose(down) }},
 		{"down in time", "", func(s test) { s.round(stuck); s.beat(); s.round(stuck); s.propose(down) }},
 		{"never down", check.AbsenceNoticed, func(s test) {
-			for range 60 {
+			for range 100 {
 				s.round(stuck)
 			}
 		}},

@@ -133,6 +133,9 @@ func (r *run) findWork() (rule string, err error) {
 		if epoch := r.monitor.directory.EpochOf(check.Node(n)); epoch != m.Epoch {
 			return check.Convergence, fmt.Errorf("node %v has the map of epoch %d, and the newest is %d", n, epoch, m.Epoch)
 		}
+		if !slices.ContainsFunc(r.disks[n].Files(), func(file string) bool { return epochOfFile(file) == m.Epoch }) {
+			return check.Convergence, fmt.Errorf("node %v has not stored the map of epoch %d", n, m.Epoch)
+		}
 	}
 	for p, owners := range goal.Owners {
 		if leader := r.leaderOf(p); ring.NodeID(leader) != owners[0] {
