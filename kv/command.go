@@ -19,6 +19,9 @@ type Command struct {
 	// The first part that meets a limit, and all behind it, change nothing and are [TooLarge]: their callers
 	// send them again. It is of [TypesLevel].
 	Parts []uint8
+	// Large raises the limits of the command to [MaxLargeValueBytes] and those listed with it, and lets it run
+	// as a [Job]. Below [LargeLevel] the usual limits hold all the same. It cannot be combined with Parts.
+	Large bool
 }
 
 // A Session makes a command run once however often it is in the log. A session is
@@ -65,6 +68,7 @@ type Op struct {
 	KeepTTL    bool // of Put
 	WithValues bool // of Scan
 	RESP3      bool // of Do
+	Grows      bool // of Piece: the whole command [Command.Grows]
 
 	Key   []byte
 	Value []byte
@@ -157,6 +161,11 @@ const (
 	RandomKey
 	// withheld takes the place of an operation that found the memory full: see [Store.WithoutGrowth].
 	withheld
+
+	// Piece holds as Value a part of an encoded command, and Join runs that command and has its results: see
+	// pieces.go. Each is the only operation of its command. Clients make them as needed. They are of [LargeLevel].
+	Piece
+	Join
 )
 
 // A Condition decides whether a write happens. Where it fails the result is
@@ -203,7 +212,7 @@ func (o *Op) eachKey(yield func([]byte) bool) {
 
 // Keyless reports whether o is about a store as a whole.
 func (o *Op) Keyless() bool {
-	return o.Kind == Size || o.Kind == Scan || o.Kind == Clear || o.Kind == RandomKey
+	return o.Kind == Size || o.Kind == Scan || o.Kind == Clear || o.Kind == RandomKey || o.Kind == Piece || o.Kind == Join
 }
 
 // IsWrite reports whether o may change the store.
@@ -212,7 +221,7 @@ func (o Op) IsWrite() bool { return isWrite(o.Kind, o.Args) }
 // isWrite stands apart so that no call copies the whole operation.
 func isWrite(kind Kind, args [][]byte) bool {
 	switch kind {
-	case Put, Delete, Add, Append, Overwrite, PutExpiring, Clear, withheld:
+	case Put, Delete, Add, Append, Overwrite, PutExpiring, Clear, withheld, Piece, Join:
 		return true
 	case Do:
 		return redis.Lookup(args).Is(redis.Write)
@@ -234,6 +243,9 @@ func (o *Op) Batchable() bool {
 		return false
 	}
 }
+
+// Quick reports whether the work of o does not depend on the size of a collection.
+func (o *Op) Quick() bool { return o.Kind != Do || redis.Lookup(o.Args).Is(redis.Fast|redis.Short) }
 
 // Bytes returns how long the keys, values and arguments of o are together.
 func (o *Op) Bytes() int {

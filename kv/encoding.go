@@ -16,8 +16,12 @@ import (
 // ErrCorrupt means that bytes are not the encoding of a command or a reply.
 var ErrCorrupt = errors.New("kv: corrupt encoding")
 
+// largeField holds [Command.Large]. It comes first, because the limits of all other fields depend on it.
+const largeField = 6
+
 // AppendTo appends the encoding of c, as docs/wire.md specifies it, to b.
 func (c Command) AppendTo(b []byte) []byte {
+	b = field.AppendBool(b, largeField, c.Large)
 	if s := c.Session; s != (Session{}) {
 		var body int
 		b, body = openMessage(b, 1, maxSessionBytes)
@@ -65,7 +69,8 @@ func (o *Op) appendTo(b []byte) []byte {
 	b = field.AppendFixed64(b, 30, o.Cursor)
 	b = field.AppendBool(b, 20, o.KeepTTL)
 	b = field.AppendBytes(b, 21, []byte(o.Type))
-	return field.AppendFixed64(b, 22, o.Since)
+	b = field.AppendFixed64(b, 22, o.Since)
+	return field.AppendBool(b, 23, o.Grows)
 }
 
 // DecodeCommand decodes a command. What it returns aliases b. It does not judge what
@@ -84,10 +89,16 @@ type entry struct {
 }
 
 // decode makes c the command that b encodes. It uses the memory of c.Ops again.
-func (c *entry) decode(b []byte) error {
-	*c = entry{Command: Command{Ops: c.Ops[:0]}, args: c.args[:0]}
-	if len(b) > MaxCommandBytes {
+func (c *entry) decode(b []byte) error { return c.decodePaced(b, nil) }
+
+func (c *entry) decodePaced(b []byte, p pacer) error {
+	*c = entry{Command: Command{Ops: c.Ops[:0], Large: isLarge(b)}, args: c.args[:0]}
+	l := c.limits()
+	if len(b) > l.commandBytes {
 		return fmt.Errorf("%w: command of %d bytes", ErrCorrupt, len(b))
+	}
+	if c.Large {
+		c.Ops = slices.Grow(c.Ops, min(countFields(b, 2), l.ops))
 	}
 	r := field.NewReader(b)
 	for r.Next() {
@@ -95,11 +106,11 @@ func (c *entry) decode(b []byte) error {
 		case 1:
 			c.Session = decodeSession(&r)
 		case 2:
-			if len(c.Ops) == MaxOps {
-				return fmt.Errorf("%w: more than %d operations", ErrCorrupt, MaxOps)
+			if len(c.Ops) == l.ops {
+				return fmt.Errorf("%w: more than %d operations", ErrCorrupt, l.ops)
 			}
 			c.Ops = append(c.Ops, Op{})
-			c.decodeOp(&c.Ops[len(c.Ops)-1], &r)
+			c.decodeOp(&c.Ops[len(c.Ops)-1], &r, p)
 		case timeField:
 			c.time = r.Fixed64()
 		case 5:
@@ -107,6 +118,16 @@ func (c *entry) decode(b []byte) error {
 		}
 	}
 	return corrupt(&r)
+}
+
+// countFields returns how often a message has a field.
+func countFields(b []byte, n protowire.Number) (count int) {
+	for r := field.NewReader(b); r.Next(); {
+		if r.Number == n {
+			count++
+		}
+	}
+	return count
 }
 
 func decodeSession(outer *field.Reader) (s Session) {
@@ -127,10 +148,14 @@ func decodeSession(outer *field.Reader) (s Session) {
 	return s
 }
 
-func (c *entry) decodeOp(o *Op, outer *field.Reader) {
-	first, resp3 := len(c.args), false
+func (c *entry) decodeOp(o *Op, outer *field.Reader, p pacer) {
+	first, resp3, maxArgs := len(c.args), false, c.limits().args
+	if c.Large && len(outer.Bytes()) > keptBytes {
+		c.args = slices.Grow(c.args, min(countFields(outer.Bytes(), 16), maxArgs-first))
+	}
 	r := field.NewReader(outer.Bytes())
 	for r.Next() {
+		p.pace(1)
 		switch r.Number {
 		case 1:
 			o.Kind = Kind(r.Byte())
@@ -163,7 +188,7 @@ func (c *entry) decodeOp(o *Op, outer *field.Reader) {
 		case 15:
 			o.Long = r.Bool()
 		case 16:
-			r.Check(len(c.args) < MaxArgs)
+			r.Check(len(c.args) < maxArgs)
 			c.args = append(c.args, r.Bytes())
 		case 17:
 			resp3 = r.Bool()
@@ -179,6 +204,8 @@ func (c *entry) decodeOp(o *Op, outer *field.Reader) {
 			o.Type = string(r.Bytes())
 		case 22:
 			o.Since = r.Fixed64()
+		case 23:
+			o.Grows = r.Bool()
 		}
 	}
 	if o.Kind == Do {
@@ -189,19 +216,22 @@ func (c *entry) decodeOp(o *Op, outer *field.Reader) {
 }
 
 // AppendTo appends the encoding of r, as docs/wire.md specifies it, to b.
-func (r Reply) AppendTo(b []byte) []byte {
+func (r Reply) AppendTo(b []byte) []byte { return r.appendPaced(b, nil) }
+
+func (r Reply) appendPaced(b []byte, p pacer) []byte {
 	b = field.AppendNumber(b, 1, uint64(r.Verdict))
 	for i := range r.Results {
 		size := r.Results[i].bytes() + 16
 		var body int
 		b, body = openMessage(b, 2, size)
-		b = r.Results[i].appendTo(b)
+		p.pace(stepsPerOperation / 4)
+		b = r.Results[i].appendTo(b, p)
 		b = closeMessage(b, body, size)
 	}
 	return b
 }
 
-func (r *Result) appendTo(b []byte) []byte {
+func (r *Result) appendTo(b []byte, p pacer) []byte {
 	// A client of the first release takes a code that it does not know for success, so it is told another failure.
 	if r.Code > OnlyRanges {
 		b = field.AppendNumber(field.AppendNumber(b, 1, uint64(TooLarge)), 8, uint64(r.Code))
@@ -210,7 +240,9 @@ func (r *Result) appendTo(b []byte) []byte {
 	}
 	b = appendSigned(b, 2, r.Number)
 	b = field.AppendFixed64(b, 3, r.Version)
-	if r.Value != nil {
+	if len(r.Value) > keptBytes {
+		b = field.AppendLongElement(b, 4, r.Value, p.copied)
+	} else if r.Value != nil {
 		b = field.AppendElement(b, 4, r.Value)
 	}
 	for _, key := range r.Keys {
@@ -252,17 +284,12 @@ func (r Reply) bytes() int {
 // returns aliases b.
 func DecodeReply(b []byte) (Reply, error) {
 	var reply Reply
-	if len(b) > MaxReplyBytes {
+	if len(b) > MaxLargeReplyBytes {
 		return reply, fmt.Errorf("%w: reply of %d bytes", ErrCorrupt, len(b))
 	}
-	results := 0
-	for r := field.NewReader(b); r.Next(); {
-		if r.Number == 2 {
-			results++
-		}
-	}
-	if results > MaxOps {
-		return reply, fmt.Errorf("%w: more than %d results", ErrCorrupt, MaxOps)
+	results := countFields(b, 2)
+	if results > MaxLargeOps {
+		return reply, fmt.Errorf("%w: more than %d results", ErrCorrupt, MaxLargeOps)
 	}
 	reply.Results = slices.Grow(reply.Results, results)
 	r := field.NewReader(b)

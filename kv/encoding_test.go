@@ -210,7 +210,7 @@ func TestCorruptBytes(t *testing.T) {
 		"wire type of fixed":    {2<<3 | 2, 2, 7 << 3, 0, 2<<3 | 2, 2, 3 << 3, 0},
 		"wire type of bytes":    {2<<3 | 2, 2, 3 << 3, 0, 2<<3 | 2, 2, 4 << 3, 0},
 		"kind of two bytes":     {2<<3 | 2, 3, 1 << 3, 0x80, 2},
-		"many":                  bytes.Repeat([]byte{2<<3 | 2, 0}, MaxOps+1),
+		"many":                  bytes.Repeat([]byte{2<<3 | 2, 0}, MaxLargeOps+1),
 		"many keys, many parts": manyKeys.AppendTo([]byte{2<<3 | 2, 1, 0}),
 		"long":                  make([]byte, max(MaxCommandBytes, MaxReplyBytes)+1),
 	} {

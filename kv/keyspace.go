@@ -19,10 +19,12 @@ type keyspace struct {
 	observer func(key string)
 
 	// Of the command at hand.
-	reading  reading
-	padding  int  // bytes of zeros that it may still write
-	undoable bool // changes are noted
-	changes  []change
+	pacer
+	reading    reading
+	valueBytes int  // the longest value that it may return
+	padding    int  // bytes of zeros that it may still write
+	undoable   bool // changes are noted
+	changes    []change
 }
 
 // A change is how to undo one.
@@ -129,6 +131,7 @@ func (k *keyspace) cameAndWent(key []byte, since uint64) bool {
 // undo takes back all changes but the first n.
 func (k *keyspace) undo(n int) {
 	for _, c := range slices.Backward(k.changes[n:]) {
+		k.pace(stepsPerOperation)
 		switch key := []byte(c.was.key); {
 		case c.table != nil:
 			k.records = c.table
@@ -150,6 +153,7 @@ func (k *keyspace) undo(n int) {
 func (k *keyspace) commit() {
 	k.undoable = false
 	for _, c := range k.changes {
+		k.pace(1)
 		if c.removed {
 			k.noteRemoval(c)
 		}
@@ -190,12 +194,12 @@ func (k redisKeyspace) Bytes(key []byte, from, to int) []byte {
 	if from == to {
 		return []byte{}
 	}
-	return k.find(key).value.slice(from, to)
+	return k.find(key).value.slice(from, to, k.pacer)
 }
 
 func (k redisKeyspace) SetString(key, b []byte) {
 	old := k.find(key)
-	k.set(key, old, newValue(b), old.expiry())
+	k.set(key, old, newValue(b, k.pacer), old.expiry())
 }
 
 func (k redisKeyspace) SetCollection(key []byte, c collection.Collection) {

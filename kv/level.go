@@ -1,6 +1,9 @@
 package kv
 
-import "github.com/understudy-kv/understudy/raft/field"
+import (
+	"github.com/understudy-kv/understudy/kv/redis"
+	"github.com/understudy-kv/understudy/raft/field"
+)
 
 // The level of a store says which operations it runs and how its snapshots are written. It is part of
 // the state, and rises by a command in the log ([RaiseCommand]), so replicas agree on what an entry
@@ -19,7 +22,7 @@ const (
 )
 
 // lastKind is the last kind of operations of each level.
-var lastKind = [Level + 1]Kind{1: Overwrite, 2: Overwrite, TypesLevel: withheld, LargeLevel: withheld}
+var lastKind = [Level + 1]Kind{1: Overwrite, 2: Overwrite, TypesLevel: withheld, LargeLevel: Join}
 
 // Level returns the level of the store.
 func (s *Store) Level() uint64 { return s.level }
@@ -51,6 +54,12 @@ func (c Command) Level() uint64 {
 		for level < Level && c.Ops[i].Kind > lastKind[level] {
 			level++
 		}
+		if c.Ops[i].Kind == Do && redis.Lookup(c.Ops[i].Args).Is(redis.Large) {
+			level = max(level, LargeLevel)
+		}
+	}
+	if level < LargeLevel && c.checkSize(&usualLimits) != nil {
+		level = LargeLevel
 	}
 	return level
 }
@@ -61,6 +70,6 @@ func (s *Store) Premature(command []byte) bool {
 	if s.level == Level {
 		return false
 	}
-	defer s.release()
-	return s.command.decode(command) == nil && s.command.Level() > s.level
+	defer s.inspected.release()
+	return s.inspected.decode(command) == nil && s.inspected.Level() > s.level
 }

@@ -1,13 +1,14 @@
 package kv
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 
 	"github.com/understudy-kv/understudy/kv/redis"
 )
 
-// What one request may ask for. A request beyond a limit is [Invalid], except where
+// What one request may ask for, unless it is [Command.Large]. A request beyond a limit is [Invalid], except where
 // a limit names an outcome. Every replica of a store must use the same numbers, so
 // they are constants: changing one is a change of format.
 const (
@@ -43,6 +44,32 @@ const (
 	MaxScanWork = 4 << 20
 )
 
+// The limits of a [Command.Large]. A value may have up to MaxLongBytes of padding.
+const (
+	MaxLargeValueBytes   = 64 << 20
+	MaxLargeOps          = 1 << 20
+	MaxLargeArgs         = 1 << 22
+	MaxLargeCommandBytes = 512 << 20
+	MaxLargeReplyBytes   = 512 << 20
+)
+
+// limits are one of the two sets.
+type limits struct{ valueBytes, paddingBytes, ops, args, commandBytes, replyBytes, steps int }
+
+var (
+	usualLimits = limits{MaxValueBytes, MaxPaddingBytes, MaxOps, MaxArgs, MaxCommandBytes, MaxReplyBytes, redis.MaxSteps}
+	largeLimits = limits{
+		MaxLargeValueBytes, MaxLongBytes, MaxLargeOps, MaxLargeArgs, MaxLargeCommandBytes, MaxLargeReplyBytes, redis.MaxLargeSteps,
+	}
+)
+
+func (c *Command) limits() *limits {
+	if c.Large {
+		return &largeLimits
+	}
+	return &usualLimits
+}
+
 // The budget of a command with [Command.Parts]. It is small because what exceeds it is done twice, and because
 // reads among the parts cost every replica their work and their reply.
 const (
@@ -68,6 +95,9 @@ const (
 	// MaxRememberedBytes is how many bytes of replies one store remembers. Replies
 	// that find it full are Forgotten at once.
 	MaxRememberedBytes = 256 << 20
+	// maxLongRemembered is up to how many bytes long replies and pieces are kept from [LargeLevel] on. Short
+	// replies have half of MaxRememberedBytes on top of that.
+	maxLongRemembered = 1 << 30
 )
 
 // maxSerial leaves room to add to a serial.
@@ -89,6 +119,7 @@ const (
 	_ uint = MaxCommandBytes - maxSessionBytes - maxOpBytes - MaxKeyBytes - 2*MaxValueBytes
 	// MaxOps results fit whatever they are, beside one longest value.
 	_ uint = MaxReplyBytes - MaxOps*maxResultBytes - MaxValueBytes
+	_ uint = MaxLargeReplyBytes - MaxLargeOps*(maxResultBytes+maxErrorBytes) - MaxLargeValueBytes
 	// A Scan stops after the entry that crosses MaxScanBytes, and then tells the next key.
 	_ uint = MaxReplyBytes - maxResultBytes - 2*maxEntryBytes*MaxScanKeys -
 		MaxScanBytes - MaxKeyBytes - MaxValueBytes - MaxKeyBytes
@@ -98,38 +129,57 @@ const (
 
 // Validate returns nil if a store will run c, given its session, and otherwise an
 // error that says what to change. A store answers what fails here with [Invalid].
-func (c Command) Validate() error {
-	if len(c.Ops) > MaxOps {
-		return fmt.Errorf("kv: %d operations in one command, %d are allowed", len(c.Ops), MaxOps)
+func (c Command) Validate() error { return c.validate(nil) }
+
+func (c *Command) validate(p pacer) error {
+	if err := c.checkSize(c.limits()); err != nil {
+		return err
 	}
-	size, args := maxSessionBytes, 0
 	for i := range c.Ops {
-		size, args = size+maxOpBytes+c.Ops[i].Bytes(), args+len(c.Ops[i].Args)
+		p.pace(stepsPerOperation)
 		if err := c.Ops[i].validate(); err != nil {
 			return err
 		}
-		if kind := c.Ops[i].Kind; (kind == Scan || kind == RandomKey) && len(c.Ops) > 1 {
+		if kind := c.Ops[i].Kind; (kind == Scan || kind == RandomKey || kind == Piece || kind == Join) && len(c.Ops) > 1 {
 			return fmt.Errorf("kv: a %v must be the only operation of its command", kind)
 		}
 	}
 	if err := c.validateParts(); err != nil {
 		return err
 	}
-	if args > MaxArgs {
-		return fmt.Errorf("kv: %d arguments in one command, %d are allowed", args, MaxArgs)
-	}
-	if size > MaxCommandBytes {
-		return fmt.Errorf("kv: command of %d bytes, %d are allowed", size, MaxCommandBytes)
-	}
 	return c.Session.validate(c.IsWrite())
 }
 
+func (c *Command) checkSize(l *limits) error {
+	if len(c.Ops) > l.ops {
+		return fmt.Errorf("kv: %d operations in one command, %d are allowed", len(c.Ops), l.ops)
+	}
+	size, args := int64(maxSessionBytes), 0
+	for i := range c.Ops {
+		size, args = size+maxOpBytes+int64(c.Ops[i].Bytes()), args+len(c.Ops[i].Args)
+		if err := c.Ops[i].checkSize(l); err != nil {
+			return err
+		}
+	}
+	if args > l.args {
+		return fmt.Errorf("kv: %d arguments in one command, %d are allowed", args, l.args)
+	}
+	if size > int64(l.commandBytes) {
+		return fmt.Errorf("kv: command of %d bytes, %d are allowed", size, l.commandBytes)
+	}
+	return nil
+}
+
 var (
-	errParts     = errors.New("kv: the parts of a command must add up to its operations")
-	errLateBegin = errors.New("kv: a begin must be the first operation of its command")
+	errParts      = errors.New("kv: the parts of a command must add up to its operations")
+	errLargeParts = errors.New("kv: a large command cannot have parts")
+	errLateBegin  = errors.New("kv: a begin must be the first operation of its command")
 )
 
 func (c Command) validateParts() error {
+	if c.Large && len(c.Parts) > 0 {
+		return errLargeParts
+	}
 	rest := c.Ops
 	for _, n := range c.Parts {
 		if n == 0 || int(n) > len(rest) {
@@ -166,9 +216,20 @@ func (s Session) validate(writes bool) error {
 	return nil
 }
 
-// Validate returns nil if a store will run o, and otherwise an error that says what
+// Validate returns nil if a store will run o in a [Command.Large], and otherwise an error that says what
 // to change.
-func (o Op) Validate() error { return o.validate() }
+func (o Op) Validate() error { return cmp.Or(o.validate(), o.checkSize(&largeLimits)) }
+
+func (o *Op) checkSize(l *limits) error {
+	longest := max(len(o.Value), len(o.Expected))
+	for _, arg := range o.Args {
+		longest = max(longest, len(arg))
+	}
+	if longest > l.valueBytes {
+		return fmt.Errorf("kv: value of %d bytes, %d are allowed", longest, l.valueBytes)
+	}
+	return nil
+}
 
 func (o *Op) validate() error {
 	switch {
@@ -179,9 +240,6 @@ func (o *Op) validate() error {
 	case len(o.Key) > MaxKeyBytes || len(o.End) > MaxKeyBytes:
 		size := max(len(o.Key), len(o.End))
 		return fmt.Errorf("kv: key of %d bytes, %d are allowed", size, MaxKeyBytes)
-	case len(o.Value) > MaxValueBytes || len(o.Expected) > MaxValueBytes:
-		size := max(len(o.Value), len(o.Expected))
-		return fmt.Errorf("kv: value of %d bytes, %d are allowed", size, MaxValueBytes)
 	case len(o.Match) > MaxPatternBytes:
 		return fmt.Errorf("kv: pattern of %d bytes, %d are allowed", len(o.Match), MaxPatternBytes)
 	case o.Kind == Overwrite && o.Offset < 0:
@@ -203,11 +261,6 @@ func (o *Op) validate() error {
 func (o *Op) validateArgs() error {
 	if redis.Lookup(o.Args) == nil {
 		return errors.New("kv: stores have no such Redis command, or not with so many arguments")
-	}
-	for _, arg := range o.Args {
-		if len(arg) > MaxValueBytes {
-			return fmt.Errorf("kv: argument of %d bytes, %d are allowed", len(arg), MaxValueBytes)
-		}
 	}
 	for key := range o.Keys() {
 		if len(key) > MaxKeyBytes {

@@ -9,6 +9,7 @@ import (
 	"math"
 
 	"github.com/understudy-kv/understudy/kv/collection"
+	"github.com/understudy-kv/understudy/raft/field"
 )
 
 // A Loader makes a store of the bytes of a [Snapshot]. It takes them in pieces, cut
@@ -84,8 +85,8 @@ func (l *Loader) Store() (*Store, error) {
 func (l *Loader) complete(piece []byte) []byte {
 	const enough = 1 << 10 // for most items, and for a value to begin
 	before := len(l.rest)
-	n := min(enough, len(piece))
-	l.rest = append(l.rest, piece[:n]...)
+	n := min(max(enough, before), len(piece))
+	l.rest = field.AppendLong(l.rest, piece[:n], nil)
 	taken := l.take(l.rest)
 	if taken == 0 {
 		return piece[n:]
@@ -215,7 +216,7 @@ func (l *Loader) takeReply(r *stateReader) {
 	above := r.uvarint(MaxSessionWindow)
 	longest := uint64(MaxRememberedReply)
 	if l.store.level >= TypesLevel {
-		longest = MaxReplyBytes
+		longest = uint64(l.store.limitsOf(&Command{Large: true}).replyBytes)
 	}
 	reply := r.sized(longest)
 	serial := l.session.acked + above
@@ -266,7 +267,8 @@ func (l *Loader) takeRecord(r *stateReader) {
 }
 
 func (l *Loader) takeElement(r *stateReader) {
-	name, value := r.sized(MaxValueBytes), r.sized(MaxValueBytes)
+	longest := uint64(l.store.limitsOf(&Command{Large: true}).valueBytes)
+	name, value := r.sized(longest), r.sized(longest)
 	switch {
 	case !r.whole():
 	case !l.elements.Load(name, value):

@@ -10,17 +10,18 @@ import (
 
 // run runs a command whose results may hold so many bytes. It uses the memory of its results again.
 func (s *Store) run(c *Command, room int) Reply {
-	steps, overhead := redis.MaxSteps, maxResultBytes
+	l := s.limitsOf(c)
+	steps, overhead := l.steps, maxResultBytes
 	if has(c.Ops, Do) {
 		overhead += maxErrorBytes
 	}
-	s.env.Crowded = room < MaxReplyBytes
+	s.env.Crowded, s.env.Large, s.env.Pace = room < l.replyBytes, l == &largeLimits, s.pacer
 	if len(c.Parts) > 0 {
 		steps, room = partsSteps, min(room, partsReplyBytes)
 	}
 	s.env.Keyspace, s.env.Steps = redisKeyspace{&s.keyspace}, steps
-	s.env.ReplyBytes = min(room, MaxReplyBytes-len(c.Ops)*overhead)
-	s.results, s.padding = s.results[:0], MaxPaddingBytes
+	s.env.ReplyBytes = min(room, l.replyBytes-len(c.Ops)*overhead)
+	s.results, s.padding, s.valueBytes = slices.Grow(s.results[:0], len(c.Ops)), l.paddingBytes, l.valueBytes
 	if len(c.Parts) > 0 {
 		s.runParts(c)
 	} else {
@@ -51,6 +52,7 @@ func (s *Store) runOps(ops []Op, undoable bool) {
 	from, transaction := len(s.results), len(ops) > 0 && ops[0].Kind == Begin
 	for i := range ops {
 		s.undoable = undoable || transaction || ops[i].Kind == Do
+		s.pace(stepsPerOperation)
 		result := s.runOne(&ops[i])
 		if transaction && aborts(&ops[i], result.Code) {
 			s.abort(from, from+len(ops), Aborted)
@@ -142,12 +144,16 @@ func (s *Store) do(o *Op) Result {
 	steps := s.env.Steps
 	outcome, bug := command.Run(&s.env, o.Args, &s.replies)
 	if outcome >= redis.Failed {
+		s.pace(0) // Run takes the cancellation of a job for a bug, and this resumes it
 		s.undo(changes)
 	}
 	if bug != nil {
 		s.bug = bug
 	}
 	result := Result{Code: outcomeCodes[outcome], Value: s.replies.Buf[start:], Steps: int32(steps - s.env.Steps)}
+	if len(s.replies.Buf) > chunkBytes {
+		s.replies.Buf = nil // the results keep it; to grow it would copy them in vain
+	}
 	if !command.Is(redis.Write) {
 		result.Version = s.find(o.Key).lastWrite()
 	}
@@ -181,12 +187,12 @@ func (s *Store) read(o *Op, r *record) Result {
 func (s *Store) readValue(r *record) Result {
 	size := r.value.len()
 	switch {
-	case size > MaxValueBytes:
+	case size > s.valueBytes:
 		return Result{Code: OnlyRanges, Number: int64(size), Version: r.version}
 	case size > s.env.ReplyBytes:
 		return Result{Code: TooLarge, Version: r.version}
 	}
-	return Result{Code: OK, Value: r.value.bytes(), Version: r.version}
+	return Result{Code: OK, Value: r.value.slice(0, size, s.pacer), Version: r.version}
 }
 
 func (s *Store) readRange(r *record, o *Op) Result {
@@ -196,11 +202,11 @@ func (s *Store) readRange(r *record, o *Op) Result {
 		to = max(from, position(o.Until, size))
 	}
 	result := Result{Code: OK, Number: size, Version: r.version}
-	if to-from > min(MaxValueBytes, int64(s.env.ReplyBytes)) {
+	if to-from > int64(min(s.valueBytes, s.env.ReplyBytes)) {
 		result.Code = TooLarge
 		return result
 	}
-	result.Value = r.value.slice(int(from), int(to))
+	result.Value = r.value.slice(int(from), int(to), s.pacer)
 	return result
 }
 
@@ -275,7 +281,7 @@ func (s *Store) put(o *Op, old *record) Result {
 	default:
 		expires = s.clock + o.TTL
 	}
-	s.set(o.Key, old, newValue(o.Value), expires)
+	s.set(o.Key, old, newValue(o.Value, s.pacer), expires)
 	return Result{Code: OK, Version: s.stamp}
 }
 
@@ -290,7 +296,7 @@ func (s *Store) delete(o *Op, old *record) Result {
 func (s *Store) add(o *Op, old *record) Result {
 	before := int64(0)
 	if old != nil {
-		n, ok := redis.ParseInt(old.value.slice(0, min(old.value.len(), maxIntegerBytes+1)))
+		n, ok := redis.ParseInt(old.value.slice(0, min(old.value.len(), maxIntegerBytes+1), nil))
 		if !ok {
 			return Result{Code: NotANumber}
 		}

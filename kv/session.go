@@ -131,13 +131,26 @@ func (ss *sessions) acknowledge(s *session, acked uint64) {
 	s.acked = acked
 }
 
-// longRoom returns how long a reply may be where long ones are remembered. They leave half of the room to
-// short ones.
-func (ss *sessions) longRoom() int { return max(MaxRememberedBytes/2-ss.bytes, MaxRememberedReply) }
+// longLimit returns up to how many remembered bytes a store of that level accepts long replies.
+func longLimit(level uint64) int {
+	switch {
+	case level >= LargeLevel:
+		return maxLongRemembered
+	case level >= TypesLevel:
+		return MaxRememberedBytes / 2
+	}
+	return 0
+}
 
-// remember keeps the reply to a command that ran, or at least that it ran.
-func (ss *sessions) remember(s *session, serial uint64, reply []byte, longest int) {
-	if len(reply) > longest || ss.bytes+len(reply) > MaxRememberedBytes {
+// longRoom returns how long a reply may be to be remembered.
+func (ss *sessions) longRoom(level uint64) int {
+	return max(longLimit(level)-ss.bytes, MaxRememberedReply)
+}
+
+// remember keeps the reply to a command that ran, or at least that it ran. Short replies always have half of
+// MaxRememberedBytes beside the long ones.
+func (ss *sessions) remember(s *session, serial uint64, reply []byte, longest int, level uint64) {
+	if len(reply) > longest || ss.bytes+len(reply) > longLimit(max(level, TypesLevel))+MaxRememberedBytes/2 {
 		reply = forgotten
 	}
 	ss.keep(s, serial, reply)

@@ -44,7 +44,7 @@ type Snapshot struct {
 // and a few nanoseconds and 8 bytes for each session. A store has one snapshot at a time: the
 // one before must have been read to its end or closed.
 func (s *Store) Snapshot() *Snapshot {
-	if s.snapshot != nil {
+	if s.mustBeWhole(); s.snapshot != nil {
 		panic("kv: a snapshot is begun and the one before it is not closed")
 	}
 	c := &Snapshot{
@@ -228,7 +228,8 @@ type sessionSnapshot struct {
 	left    []*session // to be written, in the order of their last use
 	begun   bool       // the first of them is
 	serials []uint64   // of all its replies
-	replies int        // of which so many are written
+	replies int        // of which so many are begun
+	rest    []byte     // still to be written of the last reply
 }
 
 // startSnapshot returns the sessions as they are; none of them was used after stamp.
@@ -248,7 +249,7 @@ func (c *sessionSnapshot) needs(s *session) bool {
 
 // appendTo writes sessions until b has limit bytes.
 func (c *sessionSnapshot) appendTo(b []byte, limit int) []byte {
-	for len(b) < limit && len(c.left) > 0 {
+	for b = c.appendRest(b, limit); len(b) < limit && len(c.left) > 0; {
 		s := c.left[0]
 		if !c.begun {
 			b = c.begin(b, s)
@@ -257,13 +258,20 @@ func (c *sessionSnapshot) appendTo(b []byte, limit int) []byte {
 			serial := c.serials[c.replies]
 			b = binary.AppendUvarint(b, serial-s.acked)
 			b = binary.AppendUvarint(b, uint64(len(s.replies[serial])))
-			b = append(b, s.replies[serial]...)
+			c.rest = s.replies[serial]
+			b = c.appendRest(b, limit)
 		}
 		if c.replies == len(c.serials) {
 			c.left[0] = nil // it may be an old copy that is needed no more
 			c.begun, c.left = false, c.left[1:]
 		}
 	}
+	return b
+}
+
+func (c *sessionSnapshot) appendRest(b []byte, limit int) []byte {
+	n := min(len(c.rest), max(limit-len(b), 0))
+	b, c.rest = append(b, c.rest[:n]...), c.rest[n:]
 	return b
 }
 

@@ -25,14 +25,15 @@ import (
 // A Store is the state of one partition. It is for one goroutine.
 type Store struct {
 	keyspace
-	sessions   sessions
-	scanEnds   []scanEnd
-	duplicates uint64 // commands answered with what their sessions remember
-	work       uint64 // operations of all commands applied
-	steps      uint64 // of all Redis commands, reads included
-	reads      uint64 // which seeds their random numbers
-	bug        error  // see Bug
-	hash       uint64
+	sessions    sessions
+	scanEnds    []scanEnd
+	duplicates  uint64 // commands answered with what their sessions remember
+	work        uint64 // operations of all commands applied
+	steps       uint64 // of all Redis commands, reads included
+	reads       uint64 // which seeds their random numbers
+	bug         error  // see Bug
+	hash        uint64
+	halfApplied bool // a job is suspended, or was cancelled
 
 	// Room for the command at hand, to use again.
 	command entry
@@ -40,6 +41,8 @@ type Store struct {
 	replies reply.Writer // of its Dos
 	results []Result
 	buffer  []byte
+
+	inspected entry // room for a request that is only looked at, perhaps while a job is suspended
 }
 
 // New returns an empty store as production has it: sessions live for [SessionTTL].
@@ -110,7 +113,7 @@ func (s *Store) Digest() uint64 {
 // The store keeps nothing of command. The reply may be remembered: it must not be
 // changed.
 func (s *Store) Apply(stamp uint64, command []byte) []byte {
-	if stamp <= s.stamp {
+	if s.mustBeWhole(); stamp <= s.stamp {
 		panic(fmt.Sprintf("kv: stamp %d after %d", stamp, s.stamp))
 	}
 	s.stamp = stamp
@@ -135,7 +138,10 @@ func (s *Store) hashResults() {
 		r := &s.results[i]
 		h = mix(mix(mix(h, uint64(r.Code)), uint64(r.Number)), r.Version)
 		if s.command.Ops[i].Kind != Do {
-			h = mixBytes(h, r.Value)
+			for chunk := range slices.Chunk(r.Value, chunkBytes) {
+				s.copied(len(chunk))
+				h = mixBytes(h, chunk)
+			}
 		}
 	}
 	s.hash = h
@@ -144,39 +150,65 @@ func (s *Store) hashResults() {
 // execute answers a command: with what its session remembers, or by running it.
 func (s *Store) execute(command []byte) []byte {
 	c := &s.command
-	if c.decode(command) != nil || c.Validate() != nil || c.Level() > s.level || has(c.Ops, RandomKey) {
+	if c.decodePaced(command, s.pacer) != nil || !s.mayLog(&c.Command) || len(c.Ops) == 0 && !s.raise(command) {
 		return s.encode(Reply{Verdict: Invalid})
 	}
-	if len(c.Ops) == 0 && !s.raise(command) {
-		return s.encode(Reply{Verdict: Invalid})
-	}
-	remembered := MaxRememberedReply
 	if s.level >= TypesLevel {
 		s.advanceClock(c)
-		remembered = s.sessions.longRoom()
 	}
 	s.env.Now, s.env.Random, s.env.Summing = s.clock, mix(s.hash, s.stamp), s.level >= LargeLevel
 	if s.level >= LargeLevel {
 		s.env.Random = mix(c.Session.ID, s.stamp)
 	}
 	if c.Session.ID == 0 {
-		return s.encode(s.run(&c.Command, MaxReplyBytes))
+		return s.encode(s.run(&c.Command, MaxLargeReplyBytes))
 	}
+	var pieces [][]byte
+	if c.only(Join) {
+		pieces = s.sessions.piecesOf(c.Session) // before admit forgets them
+	}
+	longRoom := s.sessions.longRoom(s.level)
 	session, verdict := s.sessions.admit(c.Session, s.stamp)
 	if verdict != Applied {
 		return s.encode(Reply{Verdict: verdict})
 	}
+	if s.level >= LargeLevel {
+		longRoom = s.sessions.longRoom(s.level) // with what this command has acknowledged
+	}
 	if reply, known := session.replies[c.Session.Serial]; known {
-		s.duplicates++
+		if s.duplicates++; isPiece(reply) {
+			return pieceAccepted
+		}
 		return reply
 	}
-	room := MaxReplyBytes
+	if c.only(Piece) {
+		return s.keepPiece(session, &c.Command)
+	}
+	if c.only(Join) && !s.join(pieces) {
+		return s.encode(Reply{Verdict: Invalid})
+	}
+	room, longest := MaxLargeReplyBytes, longRoom
 	if len(c.Parts) > 0 || has(c.Ops, Do) { // it may remove what it returns, so its reply has to fit and is never forgotten
-		room, remembered = remembered, MaxReplyBytes
+		room, longest = longRoom, s.limitsOf(&c.Command).replyBytes
 	}
 	reply := s.encode(s.run(&c.Command, room))
-	s.sessions.remember(session, c.Session.Serial, reply, remembered)
+	s.sessions.remember(session, c.Session.Serial, reply, longest, s.level)
 	return reply
+}
+
+// valid reports whether this store runs c at its present level.
+func (s *Store) valid(c *Command) bool {
+	return c.validate(s.pacer) == nil && (s.level == Level || c.Level() <= s.level)
+}
+
+// mayLog reports whether c is valid as an entry of the log.
+func (s *Store) mayLog(c *Command) bool { return s.valid(c) && !has(c.Ops, RandomKey) }
+
+func (s *Store) limitsOf(c *Command) *limits {
+	if s.level < LargeLevel {
+		return &usualLimits
+	}
+	return c.limits()
 }
 
 // Read answers an encoded [Command] that only reads with an encoded [Reply], from
@@ -189,17 +221,18 @@ func (s *Store) Read(query []byte) []byte {
 // ReadAt is Read at a time of day, in nanoseconds. It reports false if the query meets a key that has expired
 // by then and not by the log. It can be answered after an entry of that time or a later one.
 func (s *Store) ReadAt(query []byte, now uint64) (reply []byte, ok bool) {
+	s.mustBeWhole()
 	defer s.release()
 	c := &s.command
-	err := c.decode(query)
+	err := c.decodePaced(query, s.pacer)
 	c.Session = Session{}
-	if err != nil || c.IsWrite() || c.Validate() != nil || c.Level() > s.level {
+	if err != nil || c.IsWrite() || !s.valid(&c.Command) {
 		return s.encode(Reply{Verdict: Invalid}), true
 	}
 	s.reads++
 	s.reading = reading{active: true, now: milliseconds(now)}
 	s.env.Now, s.env.Random, s.env.Summing = max(s.reading.now, s.clock), mix(s.stamp, s.reads), false
-	results := s.run(&c.Command, MaxReplyBytes)
+	results := s.run(&c.Command, MaxLargeReplyBytes)
 	early := s.reading.early
 	if s.reading = (reading{}); early {
 		return nil, false
@@ -209,9 +242,10 @@ func (s *Store) ReadAt(query []byte, now uint64) (reply []byte, ok bool) {
 
 // Quick reports whether the work of a query does not depend on the size of a collection.
 func (s *Store) Quick(query []byte) bool {
-	defer s.release()
-	slow := func(o Op) bool { return o.Kind == Do && !redis.Lookup(o.Args).Is(redis.Fast|redis.Short) }
-	return s.command.decode(query) != nil || !slices.ContainsFunc(s.command.Ops, slow)
+	c := &s.inspected
+	defer c.release()
+	slow := func(o Op) bool { return !o.Quick() }
+	return !isLarge(query) && (c.decode(query) != nil || !slices.ContainsFunc(c.Ops, slow))
 }
 
 // Room for a command and its reply is used again up to these sizes: one long batch
@@ -224,25 +258,31 @@ const (
 
 // release lets go of what the command at hand, and its results, point to.
 func (s *Store) release() {
-	if cap(s.command.Ops) > keptOps {
-		s.command.Ops, s.results = nil, nil
-	}
-	if cap(s.command.args) > keptArgs {
-		s.command.args = nil
+	if s.command.release(); cap(s.results) > 2*keptOps {
+		s.results = nil
 	}
 	if s.replies.Buf = s.replies.Buf[:0]; cap(s.replies.Buf) > keptBytes {
 		s.replies.Buf = nil
 	}
-	s.command.Parts = nil
-	clear(s.command.args)
-	clear(s.command.Ops)
 	clear(s.results)
+}
+
+func (c *entry) release() {
+	if cap(c.Ops) > keptOps {
+		c.Ops = nil
+	}
+	if cap(c.args) > keptArgs {
+		c.args = nil
+	}
+	c.Parts = nil
+	clear(c.args)
+	clear(c.Ops)
 }
 
 // encode returns the encoding of r in memory of its own.
 func (s *Store) encode(r Reply) []byte {
 	if size := r.bytes(); size > keptBytes {
-		return r.AppendTo(make([]byte, 0, size))
+		return r.appendPaced(make([]byte, 0, size), s.pacer)
 	}
 	s.buffer = r.AppendTo(s.buffer[:0])
 	return append(make([]byte, 0, len(s.buffer)), s.buffer...)

@@ -267,7 +267,7 @@ func TestInvalidCommands(t *testing.T) {
 	long := strings.Repeat("x", MaxValueBytes+1)
 	for want, command := range map[string]Command{
 		"unknown operation 0":    {Session: session, Ops: []Op{{}}},
-		"unknown operation 19":   {Session: session, Ops: []Op{{Kind: withheld + 1}}},
+		"unknown operation 99":   {Session: session, Ops: []Op{{Kind: 99}}},
 		"unknown condition 5":    {Session: session, Ops: []Op{put.when(IfVersion+1, "")}},
 		"key of 16385":           {Session: session, Ops: []Op{op(Put, long[:MaxKeyBytes+1], "")}},
 		"key of 16386":           {Session: Session{}, Ops: []Op{{Kind: Scan, End: []byte(long[:MaxKeyBytes+2])}}},

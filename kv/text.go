@@ -13,7 +13,7 @@ var kindNames = [...]string{
 	Put: "put", Delete: "delete", Add: "add", Append: "append",
 	Range: "range", Overwrite: "overwrite",
 	PutExpiring: "put-expiring", Do: "do", Begin: "begin", Require: "require", Clear: "clear", RandomKey: "random-key",
-	withheld: "withheld",
+	withheld: "withheld", Piece: "piece", Join: "join",
 }
 
 var conditionNames = [...]string{

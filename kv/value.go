@@ -19,6 +19,9 @@ type value struct {
 	last []byte // the last chunk, empty only if the string is; it may have room for more
 }
 
+// zeros is the chunk that all gaps share.
+var zeros [chunkBytes]byte
+
 // A body holds what most values do without.
 type body struct {
 	full       [][]byte              // all chunks but the last, chunkBytes each
@@ -47,8 +50,9 @@ func (v *value) kind() collection.Type {
 }
 
 // newValue returns a value that holds a copy of b.
-func newValue(b []byte) (v value) {
+func newValue(b []byte, p pacer) (v value) {
 	for ; len(b) > chunkBytes; b = b[chunkBytes:] {
+		p.copied(chunkBytes)
 		v.last = bytes.Clone(b[:chunkBytes])
 		v.seal()
 	}
@@ -98,8 +102,16 @@ func (v *value) append(b []byte, more int) {
 // where it is too short, with zeros up to there. What is replaced is replaced chunk by
 // chunk.
 func (v *value) overwrite(at int, b []byte) {
-	if gap := at - v.len(); gap > 0 {
-		v.append(make([]byte, gap), len(b))
+	for gap := at - v.len(); gap > 0; gap = at - v.len() {
+		if len(v.last) == chunkBytes {
+			v.seal()
+		}
+		if len(v.last) == 0 && gap >= chunkBytes {
+			v.last = zeros[:]
+		} else {
+			n := min(gap, chunkBytes-len(v.last))
+			v.append(zeros[:n], gap-n+len(b))
+		}
 	}
 	for at < v.len() && len(b) > 0 {
 		i, start := at/chunkBytes, at%chunkBytes
@@ -144,7 +156,7 @@ func (v *value) detach(at int) {
 
 // slice returns the bytes from one position to another, never nil. They are not the
 // caller's to change.
-func (v *value) slice(from, to int) []byte {
+func (v *value) slice(from, to int, p pacer) []byte {
 	if from == to {
 		return []byte{}
 	}
@@ -155,6 +167,7 @@ func (v *value) slice(from, to int) []byte {
 	}
 	b := make([]byte, 0, to-from)
 	for i := first; i <= last; i++ {
+		p.copied(chunkBytes)
 		start := i * chunkBytes
 		b = append(b, v.chunk(i)[max(from-start, 0):min(to-start, chunkBytes)]...)
 	}
@@ -162,7 +175,7 @@ func (v *value) slice(from, to int) []byte {
 }
 
 // bytes returns all of v, as slice does.
-func (v *value) bytes() []byte { return v.slice(0, v.len()) }
+func (v *value) bytes() []byte { return v.slice(0, v.len(), nil) }
 
 func (v *value) equal(b []byte) bool {
 	if v.len() != len(b) {

@@ -36,7 +36,7 @@ func TestValueMatchesBytes(t *testing.T) {
 			case 3:
 				from := chance.IntN(len(want) + 1)
 				to := from + chance.IntN(len(want)-from+1)
-				part := v.slice(from, to)
+				part := v.slice(from, to, nil)
 				if part == nil || !bytes.Equal(part, want[from:to]) {
 					t.Fatalf("seed %d: [%d:%d] of %d bytes is wrong", seed, from, to, len(want))
 				}
@@ -65,7 +65,7 @@ func checkValue(t *testing.T, v *value, want []byte) {
 			t.Fatal("equal to other bytes")
 		}
 	}
-	whole := newValue(want)
+	whole := newValue(want, nil)
 	if whole.digest(1) != v.digest(1) {
 		t.Fatal("the digest depends on how the value came about")
 	}
@@ -93,7 +93,7 @@ func TestAppendByteByByte(t *testing.T) {
 
 func TestPutAllocatesItsValue(t *testing.T) {
 	for _, size := range []int{0, 1, 100, chunkBytes, chunkBytes + 1} {
-		if v := newValue(make([]byte, size)); cap(v.last) > max(len(v.last), 1) {
+		if v := newValue(make([]byte, size), nil); cap(v.last) > max(len(v.last), 1) {
 			t.Errorf("%d bytes in room for %d", len(v.last), cap(v.last))
 		}
 	}

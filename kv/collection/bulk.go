@@ -9,32 +9,53 @@ import (
 
 // Collections that are built in order, page by page, cost a fraction of what single changes do.
 
+// A Pacer builds collections, and is called with the number of elements that were passed or compared meanwhile.
+// It may be nil.
+type Pacer func(elements int)
+
+func (p Pacer) step() {
+	if p != nil {
+		p(1)
+	}
+}
+
 // CollectSet returns the set of members, which must be distinct.
-func CollectSet(members iter.Seq[string]) *Set {
+func CollectSet(members iter.Seq[string]) *Set { return Pacer(nil).CollectSet(members) }
+
+// CollectSet is the function [CollectSet] with calls of p.
+func (p Pacer) CollectSet(members iter.Seq[string]) *Set {
 	var elements []element
 	for member := range members {
 		elements = append(elements, element{name: member})
 	}
-	return &Set{buildTable(elements)}
+	return &Set{p.buildTable(elements)}
 }
 
 // CollectSortedSet returns the sorted set of members, which must be distinct, with scores as for [SortedSet.Set].
 func CollectSortedSet(members iter.Seq2[string, float64]) *SortedSet {
+	return Pacer(nil).CollectSortedSet(members)
+}
+
+// CollectSortedSet is the function [CollectSortedSet] with calls of p.
+func (p Pacer) CollectSortedSet(members iter.Seq2[string, float64]) *SortedSet {
 	var elements []element
 	for member, score := range members {
 		score = storedScore(score)
 		elements = append(elements, element{scoreKey(score), member, string(encodeScore(score))})
 	}
-	z := &SortedSet{tree: buildSorted(elements)}
+	z := &SortedSet{tree: p.buildSorted(elements)}
 	if z.root.bytes > maxUnindexedBytes {
-		z.byName = new(buildTable(elements))
+		z.byName = new(p.buildTable(elements))
 	}
 	return z
 }
 
 // Without returns z without a range of ranks. Unlike [SortedSet.RemoveRange] it passes once over all members,
 // which is faster if more than a few hundredths of them go.
-func (z *SortedSet) Without(from, to int) *SortedSet {
+func (z *SortedSet) Without(from, to int) *SortedSet { return Pacer(nil).Without(z, from, to) }
+
+// Without is [SortedSet.Without] with calls of p.
+func (p Pacer) Without(z *SortedSet, from, to int) *SortedSet {
 	if from == to {
 		return z.Clone()
 	}
@@ -46,6 +67,7 @@ func (z *SortedSet) Without(from, to int) *SortedSet {
 	first, last := byScore(z.At(from)), byScore(z.At(to-1))
 	var b builder
 	z.byName.root.ascend(0, func(e element) bool {
+		p.step()
 		if at := byScore(e.name, e.value); at.compare(first) < 0 || at.compare(last) > 0 {
 			b.add(e)
 		}
@@ -63,17 +85,22 @@ func (e element) compare(other element) int {
 	return strings.Compare(e.name, other.name)
 }
 
-func buildTable(elements []element) table {
+func (p Pacer) buildTable(elements []element) table {
 	for i := range elements {
+		p.step()
 		elements[i].key = hashOf([]byte(elements[i].name))
 	}
-	return table{buildSorted(elements)}
+	return table{p.buildSorted(elements)}
 }
 
-func buildSorted(elements []element) tree {
-	slices.SortFunc(elements, element.compare)
+func (p Pacer) buildSorted(elements []element) tree {
+	slices.SortFunc(elements, func(a, b element) int {
+		p.step()
+		return a.compare(b)
+	})
 	var b builder
 	for _, e := range elements {
+		p.step()
 		b.add(e)
 	}
 	return b.finish()

@@ -68,6 +68,31 @@ const stepTime = 30 * time.Nanosecond
 // Effort implements [peer.Metered].
 func (m *machine) Effort() time.Duration { return time.Duration(m.store.Steps()) * stepTime }
 
+// StartApply implements [peer.Sliced].
+func (m *machine) StartApply(e raft.Entry) peer.Job {
+	if e.Kind != raft.Command {
+		return nil
+	}
+	return asJob(m.store.StartApply(uint64(e.Stamp), e.Data))
+}
+
+// StartRead implements [peer.Sliced].
+func (m *machine) StartRead(query []byte, now raft.Stamp) peer.Job {
+	return asJob(m.store.StartRead(query, uint64(now)))
+}
+
+// A job is a [kv.Job] as a Raft group sees it.
+type job struct{ *kv.Job }
+
+func asJob(j *kv.Job) peer.Job {
+	if j == nil {
+		return nil
+	}
+	return job{j}
+}
+
+func (j job) Run(effort time.Duration) bool { return j.Job.Run(int(effort / stepTime)) }
+
 // Quick implements [peer.Metered].
 func (m *machine) Quick(query []byte) bool { return m.store.Quick(query) }
 

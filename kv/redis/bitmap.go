@@ -7,6 +7,8 @@ import (
 	"math"
 	"math/bits"
 	"slices"
+
+	"github.com/understudy-kv/understudy/raft/field"
 )
 
 var bitmapCommands = []*Command{
@@ -93,7 +95,7 @@ func (f bitField) set(c *call, n int64) {
 	c.chargeUpdate(min(length, chunks*chunkBytes))
 	c.charge(length / chunkBytes)
 	if !c.keys.Overwrite(c.args[1], at, window) {
-		panic(abort{outcome: OverBudget, text: gapTooLong})
+		c.overBudget(gapTooLong, largeGapLimit)
 	}
 	c.chargeUpdate(max(at-length, 0))
 }
@@ -302,7 +304,10 @@ func bitop(c *call) {
 	if operator == "and" || operator == "not" {
 		initial = 0xff
 	}
-	result := bytes.Repeat([]byte{initial}, longest)
+	result, filler := make([]byte, 0, longest), bytes.Repeat([]byte{initial}, min(longest, chunkBytes))
+	for len(result) < longest {
+		result = field.AppendLong(result, filler[:min(len(filler), longest-len(result))], c.env.copied)
+	}
 	for _, key := range sources {
 		length := c.findString(key).Length
 		for at, chunk := range c.chunks(key, 0, length) {

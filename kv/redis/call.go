@@ -52,6 +52,10 @@ type Env struct {
 	Steps, ReplyBytes int
 	// Crowded says that ReplyBytes is less than usual, for the time being.
 	Crowded bool
+	// Large says that the budget is that of a large command.
+	Large bool
+	// Pace, unless nil, is told of steps while they are done. It may suspend the command.
+	Pace func(steps int)
 	// Sum is a hash of the data that commands have returned: numbers, scores and stored bytes, but not the way in
 	// which a reply spells them. It is complete only if Summing is set.
 	Sum     uint64
@@ -62,6 +66,9 @@ type Env struct {
 
 // MaxSteps is the budget of an entry. A step is about the work of passing one element.
 const MaxSteps = 1 << 22
+
+// MaxLargeSteps is the budget of a large command, which runs in slices.
+const MaxLargeSteps = 1 << 30
 
 // What other work costs. BenchmarkBudget shows the time that results.
 const (
@@ -169,13 +176,34 @@ func (c *call) require(ok bool, text string) {
 // many, or if the reply has become too long: so a loop that replies calls it for each element.
 func (c *call) charge(steps int) {
 	if steps < 0 || steps > c.env.Steps {
-		panic(abort{outcome: OverBudget, text: TooMuchWork})
+		c.overBudget(TooMuchWork, largeWorkLimit)
 	}
 	if len(c.out.Buf) > c.replyEnd {
 		c.env.Steps = 0 // to write it was work, too
 		c.refuseReply()
 	}
 	c.env.Steps -= steps
+	c.env.pace(steps)
+}
+
+// pace lets the command be suspended. Work that was charged in advance calls it as it goes.
+func (e *Env) pace(steps int) {
+	if e.Pace != nil {
+		e.Pace(steps)
+	}
+}
+
+func (e *Env) copied(bytes int) { e.pace(2 * bytes / bytesPerStep) }
+
+// pacer lets the command be suspended while it builds a collection.
+func (c *call) pacer() collection.Pacer { return c.env.Pace }
+
+// overBudget ends the command with the error that names its limit.
+func (c *call) overBudget(usual, large string) {
+	if c.env.Large {
+		usual = large
+	}
+	panic(abort{outcome: OverBudget, text: usual})
 }
 
 // refuseReply ends a command whose reply does not fit.
@@ -183,7 +211,7 @@ func (c *call) refuseReply() {
 	if c.env.Crowded {
 		panic(abort{outcome: OverBudget, text: noRoomForReply})
 	}
-	panic(abort{outcome: OverBudget, text: ReplyTooLong})
+	c.overBudget(ReplyTooLong, largeReplyLimit)
 }
 
 // random returns a number in [0, n), by SplitMix64.

@@ -36,7 +36,7 @@ type Command struct {
 // Flags say what kind of command one is.
 type Flags uint
 
-// The flags. All but Short are those of Redis.
+// The flags. All but Short and Large are those of Redis.
 const (
 	Write Flags = 1 << iota
 	ReadOnly
@@ -49,6 +49,8 @@ const (
 	// Short commands have a reply of a few bytes for each argument, and work in proportion to their
 	// arguments. So they may share an entry of the log with those of other clients.
 	Short
+	// Large commands need the level of large commands. [Commands] does not list them.
+	Large
 )
 
 // A KeySpec says which arguments are keys.
@@ -119,7 +121,7 @@ var (
 		sortedSetRangeCommands,
 		sortedSetCombineCommands,
 	)
-	byName = index(table)
+	byName = index(slices.Concat(table, bulkCommands))
 )
 
 func index(commands []*Command) map[string]*Command {

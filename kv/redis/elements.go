@@ -33,7 +33,7 @@ type valueWriter func(c *call, value string)
 
 // chargeEach charges for n times the same work, where the product may overflow.
 func (c *call) chargeEach(n, steps int) {
-	c.charge(int(min(int64(min(n, math.MaxInt32))*int64(steps), MaxSteps+1)))
+	c.charge(int(min(int64(min(n, math.MaxInt32))*int64(steps), MaxLargeSteps+1)))
 }
 
 // chargeLookup and chargeUpdate charge for one element of so many bytes.
@@ -54,10 +54,6 @@ func (c *call) scaled(steps int) int {
 // replyElement writes one of the many strings of a reply.
 func (c *call) replyElement(s string) {
 	c.charge(1)
-	const framingBytes = 16
-	if buf := c.out.Buf; cap(buf)-len(buf) < framingBytes+len(s) {
-		c.out.Buf = slices.Grow(buf, len(buf)) // append grows by a quarter, and would copy a long reply five times
-	}
 	c.out.Text(s)
 }
 
@@ -117,7 +113,7 @@ func scanElements[T any, P named[T]](writeValue valueWriter) func(*call) {
 		}
 		start, replies := len(c.out.Buf), 0
 		cursor = found.Scan(cursor, count, func(name, value string) {
-			if !c.matches(pattern, name) {
+			if c.env.pace(1); !c.matches(pattern, name) {
 				return
 			}
 			c.replyElement(name)
@@ -139,7 +135,14 @@ func scanElements[T any, P named[T]](writeValue valueWriter) func(*call) {
 func (c *call) replyBefore(offset int, write func()) {
 	end := len(c.out.Buf)
 	write()
-	c.out.Buf = slices.Insert(c.out.Buf[:end], offset, slices.Clone(c.out.Buf[end:])...)
+	buf := c.out.Buf
+	inserted := slices.Clone(buf[end:])
+	for end > offset { // from the back, chunk by chunk
+		from := max(offset, end-chunkBytes)
+		c.env.copied(copy(buf[from+len(inserted):], buf[from:end]))
+		end = from
+	}
+	copy(buf[offset:], inserted)
 }
 
 // cursor reads a number as strtoul of C does.
@@ -157,6 +160,9 @@ func (c *call) cursor(arg []byte) uint64 {
 	return n
 }
 
+// maxMatchSteps limits the match of one element, which cannot be suspended.
+const maxMatchSteps = 8 * MaxSteps
+
 // matches charges for the worst case of [Match], in which all behind the first star is tried at each byte.
 func (c *call) matches(pattern []byte, name string) bool {
 	const comparisonsPerStep = 4
@@ -165,6 +171,9 @@ func (c *call) matches(pattern []byte, name string) bool {
 	}
 	c.charge(1 + len(pattern)/comparisonsPerStep)
 	if star := bytes.IndexByte(pattern, '*'); star >= 0 {
+		if int64(1+len(name)/comparisonsPerStep)*int64(len(pattern)-star) > maxMatchSteps {
+			c.overBudget(TooMuchWork, matchLimit)
+		}
 		c.chargeEach(1+len(name)/comparisonsPerStep, len(pattern)-star)
 	}
 	return Match(pattern, name) && (name != "" || len(pattern) == 0) // in Redis, ** needs a byte
@@ -197,6 +206,7 @@ func randomElements[T any, P indexed[T]](option string, writeValue valueWriter) 
 			c.out.Array(len(positions))
 		}
 		for _, i := range positions {
+			c.env.pace(lookupSteps)
 			if name, value := found.At(i); withValues {
 				c.out.Pair()
 				c.replyElement(name)
@@ -219,6 +229,7 @@ func (c *call) sample(n int, count int64) []int {
 	positions := make([]int, size)
 	moved := map[int]int{} // a Fisher-Yates shuffle that stores only what differs: place i holds i+moved[i]
 	for i := range positions {
+		c.env.pace(filterSteps)
 		switch {
 		case count < 0:
 			positions[i] = c.random(n)

@@ -67,6 +67,14 @@ const (
 
 // Errors of this store.
 const (
+	largeWorkLimit = "ERR the command or transaction exceeds the work limit of 1,073,741,824 steps, and had no effect; " +
+		"split it, for example with ranges, counts, HSCAN, SSCAN or ZSCAN"
+	largeReplyLimit = "ERR the reply exceeds the limit of 512 MiB, and the command had no effect; " +
+		"ask for less, for example with ranges, counts, HSCAN, SSCAN or ZSCAN"
+	largeGapLimit = "ERR string exceeds maximum allowed size: the limit is 512 MiB for a string, " +
+		"and for all gaps that one command or transaction fills"
+	matchLimit  = "ERR the pattern is too long for an element: the product of their lengths exceeds the limit of 134,217,728"
+	lcsLimit    = "ERR Insufficient memory, transient memory for LCS exceeds proto-max-bulk-len"
 	TooMuchWork = "ERR not done: this is too much work for one command or transaction; do it in " +
 		"parts, as with ranges, counts, HSCAN, SSCAN and ZSCAN"
 	ReplyTooLong = "ERR not done: the reply is too long for one command or transaction; ask for " +

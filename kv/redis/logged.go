@@ -79,6 +79,13 @@ var loggedErrors = []loggedError{
 	{gapTooLong, "ERR not done: a string grows by at most 8 MiB at a time, up to 512 MiB; set " +
 		"bits at lower offsets first"},
 	{InternalError, "ERR not done: internal error, which the log of the node describes; please report it"},
+
+	// Level 4.
+	{largeWorkLimit, "ERR work limit"},
+	{largeReplyLimit, "ERR reply limit"},
+	{largeGapLimit, "ERR gap limit"},
+	{matchLimit, "ERR match limit"},
+	{lcsLimit, "ERR LCS limit"},
 }
 
 type loggedError struct{ wording, logged string }

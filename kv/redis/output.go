@@ -7,6 +7,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/understudy-kv/understudy/kv/reply"
+	"github.com/understudy-kv/understudy/raft/field"
 )
 
 // An output writes the reply of a call, and folds the data in the reply into [Env.Sum].
@@ -39,18 +40,25 @@ func (o output) Double(f float64) {
 	o.Writer.Double(f)
 }
 
-func (o output) Bulk(b []byte) {
-	if o.env.Summing {
-		o.fold(xxhash.Sum64(b))
-	}
-	o.Writer.Bulk(b)
-}
+func (o output) Bulk(b []byte) { writeString(o, b, xxhash.Sum64) }
+func (o output) Text(s string) { writeString(o, s, xxhash.Sum64String) }
 
-func (o output) Text(s string) {
-	if o.env.Summing {
-		o.fold(xxhash.Sum64String(s))
+// writeString writes a bulk string chunk by chunk, so that a long one can be suspended.
+func writeString[S string | []byte](o output, s S, hash func(S) uint64) {
+	const framingBytes = 16
+	if cap(o.Buf)-len(o.Buf) < framingBytes+len(s) {
+		o.Buf = field.GrowLong(o.Buf, framingBytes+len(s), o.env.copied)
 	}
-	o.Writer.Text(s)
+	o.Header('$', int64(len(s)))
+	for len(s) > 0 {
+		chunk := s[:min(len(s), chunkBytes)]
+		if o.env.Summing {
+			o.fold(hash(chunk))
+		}
+		o.Buf, s = append(o.Buf, chunk...), s[len(chunk):]
+		o.env.copied(len(chunk))
+	}
+	o.Buf = append(o.Buf, '\r', '\n')
 }
 
 // Label writes a bulk string whose spelling is wording and not data, such as the name of an encoding.

@@ -114,6 +114,7 @@ func spop(c *call) {
 	}
 	c.chargeEach(count, c.scaled(updateSteps))
 	for range count {
+		c.env.pace(updateSteps)
 		i := c.random(set.Len())
 		member, _ := set.At(i)
 		c.replyElement(member)
@@ -137,7 +138,7 @@ func (operator setOperator) reply(c *call) {
 }
 
 func (operator setOperator) store(c *call) {
-	result := collection.CollectSet(func(yield func(string) bool) {
+	result := c.pacer().CollectSet(func(yield func(string) bool) {
 		for member := range operator(c, c.findSets(c.args[2:])) {
 			if c.charge(collectSteps(len(member))); !yield(member) {
 				return

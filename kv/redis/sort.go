@@ -97,6 +97,7 @@ func (s sortOptions) order(c *call, source collection.Collection) []sortItem {
 	c.chargeEach(source.Len()+source.Bytes()/bytesPerStep, 1+bits.Len(uint(source.Len())))
 	items := make([]sortItem, 0, source.Len())
 	for name := range source.Elements(0) {
+		c.env.pace(filterSteps)
 		item := sortItem{name: name}
 		if !s.unsorted && !s.alpha {
 			item.number = c.sortNumber(name)
@@ -105,6 +106,7 @@ func (s sortOptions) order(c *call, source collection.Collection) []sortItem {
 	}
 	if !s.unsorted {
 		slices.SortFunc(items, func(a, b sortItem) int {
+			c.env.pace(1)
 			return cmp.Or(cmp.Compare(a.number, b.number), strings.Compare(a.name, b.name))
 		})
 	}

@@ -128,6 +128,7 @@ func zadd(c *call) {
 	a := parseZadd(c)
 	scores := make([]float64, len(a.pairs)/2)
 	for i := range scores {
+		c.env.pace(scoreSteps)
 		scores[i] = c.float(a.pairs[2*i], NotAFloat)
 	}
 	before := find[collection.SortedSet](c, c.args[1])

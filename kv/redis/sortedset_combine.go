@@ -53,7 +53,7 @@ func (op operator) reply(c *call) {
 		members = append(members, m)
 	}
 	slices.SortFunc(members, func(a, b scored) int {
-		if a.score != b.score {
+		if c.env.pace(1); a.score != b.score {
 			return cmp.Compare(a.score, b.score)
 		}
 		return strings.Compare(a.member, b.member)

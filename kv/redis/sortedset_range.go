@@ -69,7 +69,7 @@ func (c *call) replyMembers(n int, members iter.Seq[scored], withScores bool) {
 }
 
 func (c *call) newSortedSet(parts ...iter.Seq[scored]) *collection.SortedSet {
-	return collection.CollectSortedSet(func(yield func(string, float64) bool) {
+	return c.pacer().CollectSortedSet(func(yield func(string, float64) bool) {
 		for _, members := range parts {
 			for m := range members {
 				if c.charge(2 * collectSteps(len(m.member))); !yield(m.member, m.score) {
@@ -131,13 +131,18 @@ func (c *call) removeWindow(key []byte, w window) {
 		c.keys.SetCollection(key, c.newSortedSet(below.members, above.members))
 	case pass < oneByOne:
 		c.charge(pass)
-		c.keys.SetCollection(key, w.set.Without(w.from, w.to))
+		c.keys.SetCollection(key, c.pacer().Without(w.set, w.from, w.to))
 	default:
 		for m := range w.members {
 			c.chargeUpdate(len(m.member))
 		}
+		const atOnce = 1024
 		rest := w.set.Clone()
-		rest.RemoveRange(w.from, w.to)
+		for to := w.to; to > w.from; to -= atOnce {
+			from := max(w.from, to-atOnce)
+			rest.RemoveRange(from, to)
+			c.env.pace((to - from) * updateSteps)
+		}
 		c.keys.SetCollection(key, rest)
 	}
 }

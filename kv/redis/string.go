@@ -30,6 +30,14 @@ func (c *call) substring(key []byte, from, to int) []byte {
 	return c.keys.Bytes(key, from, to)
 }
 
+// replyString replies with the whole string at key, which has that length.
+func (c *call) replyString(key []byte, length int) {
+	if length > c.env.ReplyBytes {
+		c.refuseReply() // before a long string is copied
+	}
+	c.out.Bulk(c.substring(key, 0, length))
+}
+
 // replaceString stores a string without the expiry of what was there.
 func (c *call) replaceString(key, value []byte) {
 	c.charge(updateSteps)
@@ -66,10 +74,7 @@ func getex(c *call) {
 	if format != (timeFormat{}) {
 		at = format.parse(c, amount, 1)
 	}
-	if v.Length > c.env.ReplyBytes {
-		c.refuseReply() // before a long string is copied
-	}
-	c.out.Bulk(c.substring(key, 0, v.Length))
+	c.replyString(key, v.Length)
 	if at != 0 {
 		c.expireAt(key, at)
 	} else if len(c.args) > 2 {
@@ -115,6 +120,11 @@ func msetnx(c *call) {
 	c.out.Boolean(true)
 }
 
+const (
+	maxLCSCells  = 128 << 20 // as in Redis
+	cellsPerStep = 3
+)
+
 func lcs(c *call) {
 	first, second := c.lookup(c.args[1]), c.lookup(c.args[2])
 	c.require(first.Collection == nil && second.Collection == nil, lcsNotStrings)
@@ -136,10 +146,12 @@ func lcs(c *call) {
 	}
 	c.require(!onlyLength || !indexes, lcsLengthAndIndexes)
 
-	const cellsPerStep = 3
+	if c.env.Large && int64(first.Length+1)*int64(second.Length+1) > maxLCSCells {
+		c.fail(lcsLimit)
+	}
 	c.chargeEach(first.Length+1, second.Length/cellsPerStep+1)
 	a, b := c.substring(c.args[1], 0, first.Length), c.substring(c.args[2], 0, second.Length)
-	runs := commonRuns(a, b)
+	runs := c.commonRuns(a, b)
 	var common []byte
 	for _, r := range slices.Backward(runs) {
 		common = append(common, a[r.inA:r.inA+r.length]...)
@@ -166,13 +178,16 @@ func lcs(c *call) {
 type commonRun struct{ inA, inB, length int }
 
 // commonRuns returns a longest common subsequence, from its end to its start. Of several it is that of Redis.
-func commonRuns(a, b []byte) (runs []commonRun) {
+func (c *call) commonRuns(a, b []byte) (runs []commonRun) {
 	// At i*width+j is the length for a[:i] and b[:j]. It fits: the budget bounds the shorter string.
 	width := len(b) + 1
 	lengths := make([]uint16, (len(a)+1)*width)
 	for i := range a {
 		above, row := lengths[i*width:], lengths[(i+1)*width:]
 		for j := range b {
+			if j%chunkBytes == 0 {
+				c.env.pace(1 + min(len(b), chunkBytes)/cellsPerStep)
+			}
 			if a[i] == b[j] {
 				row[j+1] = above[j] + 1
 			} else {

@@ -5,6 +5,8 @@ import (
 	"math"
 	"strconv"
 	"strings"
+
+	"github.com/understudy-kv/understudy/raft/field"
 )
 
 // A Writer appends replies to Buf, in one of the two versions of the protocol. What version 2 has no
@@ -77,7 +79,7 @@ func FormatDouble(f float64) string {
 // Bulk appends a bulk string.
 func (w *Writer) Bulk(b []byte) {
 	w.Header('$', int64(len(b)))
-	w.Buf = append(w.Buf, b...)
+	w.Buf = field.AppendLong(w.Buf, b, nil)
 	w.Buf = append(w.Buf, '\r', '\n')
 }
 

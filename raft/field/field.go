@@ -66,6 +66,9 @@ func AppendBytes(b []byte, n protowire.Number, v []byte) []byte {
 
 // AppendElement appends an element of a list, which counts even if it is empty.
 func AppendElement(b []byte, n protowire.Number, v []byte) []byte {
+	if len(v) > longBytes {
+		return AppendLongElement(b, n, v, nil)
+	}
 	return protowire.AppendBytes(protowire.AppendTag(b, n, protowire.BytesType), v)
 }
 

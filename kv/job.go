@@ -1,0 +1,116 @@
+package kv
+
+import (
+	"iter"
+
+	"github.com/understudy-kv/understudy/raft/field"
+)
+
+// A Job runs a [Command.Large] in slices, so that the goroutine of the store can do other work in between.
+// The result is the same however the work is divided.
+//
+// The command runs as a coroutine, which is only ever active within a call of Run. A job must therefore be run to
+// its end or cancelled.
+type Job struct {
+	resume func() (struct{}, bool)
+	stop   func()
+	left   int // steps of the current slice
+
+	reply []byte
+	ok    bool
+}
+
+// cancelled unwinds the coroutine of a job.
+type cancelled struct{}
+
+// bytesPerStep converts bytes that are copied or hashed into steps.
+const bytesPerStep = 32
+
+// StartApply returns the job that does what [Store.Apply] does, or nil if the command is not large. Until the job
+// has ended, the store holds a part of the command's effect: it must not be read or changed, and no snapshot may
+// begin. A snapshot that is under way may continue. Cancelling the job leaves the store unusable.
+func (s *Store) StartApply(stamp uint64, command []byte) *Job {
+	return s.start(command, func() ([]byte, bool) { return s.Apply(stamp, command), true })
+}
+
+// StartRead returns the job that does what [Store.ReadAt] does, or nil if the query is not large. Until the job
+// has ended, the store must not be changed. It may answer other queries.
+func (s *Store) StartRead(query []byte, now uint64) *Job {
+	if !isLarge(query) {
+		return nil
+	}
+	s.reads++
+	s.mustBeWhole()
+	view := &Store{keyspace: s.keyspace, reads: s.reads} // the same keys, with scratch space of its own
+	return view.start(query, func() ([]byte, bool) {
+		reply, ok := view.ReadAt(query, now)
+		if s.steps += view.steps; view.bug != nil {
+			s.bug = view.bug
+		}
+		return reply, ok
+	})
+}
+
+// isLarge looks at the first field of an encoded command, which is where [Command.Large] is written.
+func isLarge(command []byte) bool {
+	r := field.NewReader(command)
+	return r.Next() && r.Number == largeField
+}
+
+func (s *Store) start(command []byte, work func() ([]byte, bool)) *Job {
+	if !isLarge(command) {
+		return nil
+	}
+	j := new(Job)
+	j.resume, j.stop = iter.Pull(func(yield func(struct{}) bool) {
+		defer func() {
+			s.pacer = nil
+			if v := recover(); v != nil && v != (cancelled{}) {
+				panic(v)
+			}
+		}()
+		s.pacer = func(steps int) {
+			if j.left -= steps; j.left >= 0 {
+				return
+			}
+			if s.halfApplied = true; !yield(struct{}{}) {
+				panic(cancelled{})
+			}
+			s.halfApplied = false
+		}
+		j.reply, j.ok = work()
+	})
+	return j
+}
+
+// Run continues the job for about so many steps, and reports whether it has ended. A step takes some
+// tens of nanoseconds.
+func (j *Job) Run(steps int) (done bool) {
+	j.left = steps
+	_, suspended := j.resume()
+	return !suspended
+}
+
+// Result returns the results of [Store.Apply] or [Store.ReadAt], once Run has reported the end.
+func (j *Job) Result() (reply []byte, ok bool) { return j.reply, j.ok }
+
+// Cancel ends a job early. It does nothing to a job that has ended.
+func (j *Job) Cancel() { j.stop() }
+
+// mustBeWhole panics if a job has left the store in the middle of a command.
+func (s *Store) mustBeWhole() {
+	if s.halfApplied {
+		panic("kv: a store is used in the middle of a job")
+	}
+}
+
+// A pacer is told of work as it is done, and suspends the job when its slice is used up. It is nil outside of jobs.
+type pacer func(steps int)
+
+func (p pacer) pace(steps int) {
+	if p != nil {
+		p(steps)
+	}
+}
+
+func (p pacer) copied(bytes int) { p.pace(bytes / bytesPerStep) }

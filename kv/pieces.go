@@ -1,0 +1,62 @@
+package kv
+
+import "github.com/understudy-kv/understudy/raft/field"
+
+// A command that is too long for one log entry is sent in pieces, under a session of its own:
+//
+//  1. Serials 1 to n each carry a [Piece] of the encoded command. They may arrive in any order.
+//  2. Serial n+1 is a [Join] that acknowledges them. The store runs the whole command in that one entry.
+//
+// The session holds each piece in the place of its reply. So pieces are in snapshots, survive a change of leader,
+// and are freed when the client acknowledges them or the session expires.
+
+// pieceMark is the first byte of a piece that a session holds. No encoded reply begins with it.
+const pieceMark = 0
+
+var pieceAccepted = Reply{Verdict: Applied, Results: []Result{{Code: OK}}}.AppendTo(nil)
+
+func isPiece(remembered []byte) bool { return len(remembered) > 0 && remembered[0] == pieceMark }
+
+// only reports whether c consists of one operation of that kind.
+func (c *Command) only(kind Kind) bool { return len(c.Ops) == 1 && c.Ops[0].Kind == kind }
+
+// keepPiece answers a command that is a Piece.
+func (s *Store) keepPiece(session *session, c *Command) []byte {
+	piece := c.Ops[0].Value
+	if len(piece) >= maxLongRemembered-s.sessions.bytes {
+		return s.encode(Reply{Verdict: Crowded})
+	}
+	s.sessions.keep(session, c.Session.Serial, append(append(make([]byte, 0, 1+len(piece)), pieceMark), piece...))
+	return pieceAccepted
+}
+
+// piecesOf returns the pieces that a Join acknowledges, or nil if one is missing.
+func (ss *sessions) piecesOf(c Session) (pieces [][]byte) {
+	known := ss.byKey[sessionKey{c.ID, c.Born}]
+	for serial := uint64(1); known != nil && serial <= c.Acked; serial++ {
+		if !isPiece(known.replies[serial]) {
+			return nil
+		}
+		pieces = append(pieces, known.replies[serial][1:])
+	}
+	return pieces
+}
+
+// join makes the pieces the command at hand, in the session of the Join. It reports whether that is valid.
+func (s *Store) join(pieces [][]byte) bool {
+	size := 0
+	for _, piece := range pieces {
+		size += len(piece)
+	}
+	if size > MaxLargeCommandBytes {
+		return false
+	}
+	whole := make([]byte, 0, size)
+	for _, piece := range pieces {
+		whole = field.AppendLong(whole, piece, s.copied)
+	}
+	c, session := &s.command, s.command.Session
+	err := c.decodePaced(whole, s.pacer)
+	c.Session = session
+	return err == nil && len(c.Ops) > 0 && s.mayLog(&c.Command) && !c.only(Piece) && !c.only(Join)
+}
