@@ -5,6 +5,7 @@ package message
 
 import (
 	"fmt"
+	"math"
 	"strconv"
 	"strings"
 
@@ -34,6 +35,12 @@ type Request struct {
 	Client *actors.Ref
 	// Wait is nil unless the request is about a waiter. Then it says how that is answered.
 	Wait *Wait
+	// PieceBytes, unless zero, is the longest Body that the client wants in one Response. Such a client also
+	// understands [Working].
+	PieceBytes int
+	// Download, unless zero, makes this a request for the [Piece] at Offset of a long Response.
+	Download uint64
+	Offset   int
 }
 
 // AppendTo appends the encoding of q to b.
@@ -43,6 +50,9 @@ func (q Request) AppendTo(b []byte) []byte {
 	b = field.AppendNumber(b, 3, uint64(q.Seen))
 	b = field.AppendBytes(b, 4, q.Body)
 	b = field.AppendBool(b, 5, q.Relay)
+	b = field.AppendNumber(b, 20, uint64(q.PieceBytes))
+	b = field.AppendFixed64(b, 21, q.Download)
+	b = field.AppendNumber(b, 22, uint64(q.Offset))
 	return q.Wait.appendTo(appendRef(b, 6, q.Client))
 }
 
@@ -69,6 +79,12 @@ func DecodeRequest(b []byte) (Request, error) {
 				q.Wait = new(Wait)
 			}
 			q.Wait.read(&d)
+		case 20:
+			q.PieceBytes = d.Int(math.MaxInt32)
+		case 21:
+			q.Download = d.Fixed64()
+		case 22:
+			q.Offset = d.Int(math.MaxInt32)
 		}
 	}
 	return q, d.Err("request")
@@ -77,7 +93,9 @@ func DecodeRequest(b []byte) (Request, error) {
 // String prints what identifies a request, not its body.
 func (q Request) String() string {
 	kind := "command"
-	if q.Read {
+	if q.Download != 0 {
+		kind = "fetch"
+	} else if q.Read {
 		kind = "query"
 	} else if q.Wait != nil {
 		kind = q.Wait.Step.String()
@@ -105,6 +123,10 @@ type Response struct {
 	// Place is that of a waiter in its lines: the lowest is served first. Registration is a number
 	// that the leader has for all waiters of this client, until it drops them; zero if it has none.
 	Place, Registration uint64
+	// Download, unless zero, says that Body is only the piece at Offset of a longer body, and names that body
+	// for further requests. The first piece is Done and has the Length of the whole.
+	Download       uint64
+	Offset, Length int
 }
 
 // AppendTo appends the encoding of p to b.
@@ -117,7 +139,10 @@ func (p Response) AppendTo(b []byte) []byte {
 	b = field.AppendNumber(b, 6, uint64(p.Position))
 	b = appendRef(b, 7, p.Client)
 	b = field.AppendNumber(b, 9, p.Place)
-	return field.AppendNumber(b, 10, p.Registration)
+	b = field.AppendNumber(b, 10, p.Registration)
+	b = field.AppendFixed64(b, 20, p.Download)
+	b = field.AppendNumber(b, 21, uint64(p.Offset))
+	return field.AppendNumber(b, 22, uint64(p.Length))
 }
 
 // DecodeResponse is the inverse of [Response.AppendTo]. Body aliases b.
@@ -144,6 +169,12 @@ func DecodeResponse(b []byte) (Response, error) {
 			p.Place = d.Uint()
 		case 10:
 			p.Registration = d.Uint()
+		case 20:
+			p.Download = d.Fixed64()
+		case 21:
+			p.Offset = d.Int(math.MaxInt32)
+		case 22:
+			p.Length = d.Int(math.MaxInt32)
 		}
 	}
 	return p, d.Err("response")
@@ -177,6 +208,11 @@ const (
 	Parked
 	// Ready: the turn of the waiter has come. It is to take or to leave.
 	Ready
+	// Working: the request waits for a long command, or is one. Its answer follows.
+	Working
+	// Piece: Body continues a [Response.Download]. If it is empty the download is gone, and the client repeats
+	// its request.
+	Piece
 )
 
 // String names the outcome.
@@ -196,6 +232,10 @@ func (o Outcome) String() string {
 		return "Parked"
 	case Ready:
 		return "Ready"
+	case Working:
+		return "Working"
+	case Piece:
+		return "Piece"
 	}
 	return fmt.Sprintf("Outcome(%d)", uint8(o))
 }

@@ -9,8 +9,8 @@ import (
 	"github.com/understudy-kv/understudy/raft/message"
 )
 
-// turnEffort is after how much [Metered.Effort] a turn begins no further entry, or no further query. So
-// heartbeats wait for one long request of each kind at most, however many there are.
+// turnEffort is after how much [Metered.Effort] a turn begins no further entry, or no further query. It is
+// also the length of a slice of a [Job].
 const turnEffort = 5 * time.Millisecond
 
 // A backlog is what a turn has left of the output of the replica, which delivers no entries until those
@@ -19,9 +19,14 @@ type backlog struct {
 	entries []raft.Entry
 	reads   []uint64 // may be answered when there are no entries
 	slow    []uint64 // likewise, but quick ones go first
+	job     runningJob
 }
 
-func (b *backlog) empty() bool { return len(b.entries)+len(b.reads)+len(b.slow) == 0 }
+// hasWork reports whether another turn would work off some of the backlog.
+func (p *Peer) hasWork() bool {
+	b := &p.backlog
+	return len(b.entries)+len(b.reads) > 0 || b.job.Job != nil || len(b.slow) > 0 && !p.downloads.full()
+}
 
 // nextTurn is what a peer sends itself while it has more to do than fits into a turn. It comes from a
 // timer, behind all that arrived meanwhile, so that the other replicas of a node and its network get their turns.
@@ -45,6 +50,10 @@ const (
 // apply applies committed entries, or those of the backlog, and answers their clients. It stops at an entry
 // whose checksum shows that the state machine has diverged.
 func (p *Peer) apply(ctx actors.Context, committed []raft.Entry) {
+	if p.backlog.job.query != 0 { // it needs the state as it is
+		p.backlog.entries = append(p.backlog.entries, committed...)
+		return
+	}
 	if len(p.backlog.entries) > 0 {
 		committed, p.backlog.entries = p.backlog.entries, nil
 	}
@@ -58,7 +67,11 @@ func (p *Peer) apply(ctx actors.Context, committed []raft.Entry) {
 			break
 		}
 		assert(e.Index == p.applied+1, "entry %d is to be applied after entry %d", e.Index, p.applied)
-		result := p.machine.Apply(e)
+		result, done := p.applyEntry(e)
+		if !done {
+			p.backlog.entries = slices.Clone(committed[i:])
+			break
+		}
 		p.applied, p.appliedStamp = e.Index, e.Stamp
 		p.snapshots.appliedBytes += len(e.Data) + entryOverhead
 		if e.Kind != raft.Command {
@@ -84,31 +97,49 @@ func (p *Peer) apply(ctx actors.Context, committed []raft.Entry) {
 // are told apart only once a turn was not enough.
 func (p *Peer) serveReads(ctx actors.Context, reads []uint64) {
 	b := &p.backlog
-	if b.reads = append(b.reads, reads...); b.empty() || len(b.entries) > 0 {
+	if b.reads = append(b.reads, reads...); !p.hasWork() {
 		return
 	}
-	if len(b.slow) > 0 {
-		p.sortOutSlowReads()
-		b.slow = p.serveSome(ctx, b.slow)
+	continued := b.job.query != 0
+	if continued {
+		p.continueQuery(ctx)
 	}
-	b.reads = p.serveSome(ctx, b.reads)
-	p.sortOutSlowReads()
+	if len(b.entries) == 0 {
+		if len(b.slow) > 0 || continued {
+			p.sortOutSlowReads()
+		}
+		// The turn in which a job ends begins no other, so that entries which are about to arrive get their turn.
+		if !continued {
+			b.slow = p.serveSome(ctx, b.slow, false)
+		}
+		b.reads = p.serveSome(ctx, b.reads, true)
+		p.sortOutSlowReads()
+	}
 	p.reportMachine(ctx)
 }
 
-// serveSome answers queries for the effort of a turn, and returns the rest.
-func (p *Peer) serveSome(ctx actors.Context, reads []uint64) []uint64 {
+// serveSome answers queries for the effort of a turn, and returns the rest. Slow queries wait while there is a job,
+// or while too many long answers are yet to be fetched.
+func (p *Peer) serveSome(ctx actors.Context, reads []uint64, mayBeQuick bool) []uint64 {
 	served := 0
 	for enough := p.effort() + turnEffort; served < len(reads) && p.effort() < enough; served++ {
+		if (p.backlog.job.Job != nil || p.downloads.full()) && (!mayBeQuick || p.isSlow(reads[served])) {
+			break
+		}
 		p.serveRead(ctx, reads[served])
 	}
 	return slices.Delete(reads, 0, served)
 }
 
+func (p *Peer) isSlow(number uint64) bool {
+	m, metered := p.machine.(Metered)
+	return metered && !m.Quick(p.pending.queries[number].body)
+}
+
 func (p *Peer) sortOutSlowReads() {
 	b := &p.backlog
 	b.reads = slices.DeleteFunc(b.reads, func(number uint64) bool {
-		slow := !p.machine.(Metered).Quick(p.pending.queries[number].body) // no other machine leaves any
+		slow := p.isSlow(number)
 		if slow {
 			b.slow = append(b.slow, number)
 		}
@@ -121,22 +152,35 @@ func (p *Peer) serveRead(ctx actors.Context, number uint64) {
 		p.confirmWaiters(ctx)
 		return
 	}
-	q := p.takeQuery(number)
+	q := p.pending.queries[number]
 	switch m, expiring := p.machine.(Expiring); {
 	case !expiring:
-		p.respond(ctx, q.client, message.Response{Outcome: message.Done, Body: p.machine.Read(q.body, p.appliedStamp)})
+		p.answerQuery(ctx, number, p.machine.Read(q.body, p.appliedStamp), true)
 	case p.leadingTerm() == 0: // only a leader knows the time
-		p.respond(ctx, q.client, message.Response{Outcome: message.NotLeader})
+		p.respond(ctx, p.takeQuery(number).client, message.Response{Outcome: message.NotLeader})
 	default:
 		// A query keeps the time of its first try, or items that go on expiring would starve it.
 		if now := p.replica.TimeOfDay(); q.at == 0 || now < q.at {
 			q.at = now
+			p.pending.queries[number] = q
 		}
-		if result, ok := m.ReadAt(q.body, q.at); ok {
-			p.respond(ctx, q.client, message.Response{Outcome: message.Done, Body: result})
-			return
+		if p.sliced != nil {
+			if j := p.sliced.StartRead(q.body, q.at); j != nil {
+				p.beginJob(j, number)
+				p.continueQuery(ctx)
+				return
+			}
 		}
-		p.pending.queries[number] = q
+		result, ok := m.ReadAt(q.body, q.at)
+		p.answerQuery(ctx, number, result, ok)
+	}
+}
+
+// answerQuery takes the results of [Expiring.ReadAt].
+func (p *Peer) answerQuery(ctx actors.Context, number uint64, result []byte, ok bool) {
+	if ok {
+		p.respond(ctx, p.takeQuery(number).client, message.Response{Outcome: message.Done, Body: result})
+	} else {
 		p.expiry.reads = append(p.expiry.reads, number)
 	}
 }

@@ -20,6 +20,8 @@ const (
 	markChangeAnswered   = "peer/change-done-already"
 	markRemoved          = "peer/left"
 	markReAdded          = "peer/recalled"
+	markSliced           = "peer/job-suspended"
+	markDownloadGone     = "peer/download-gone"
 )
 
 // Marks returns the marks of a peer, among them those of its replica: see
@@ -38,6 +40,8 @@ func Marks() []actors.Mark {
 		{Name: markRefusedRestoring, Meaning: "a replica that is still being restored was sent a request"},
 		{Name: markRemoved, Meaning: "a replica left because it was removed from its group"},
 		{Name: markReAdded, Meaning: "a replica that had left was called back, because it was added again"},
+		{Name: markSliced, Meaning: "a turn ended in the middle of a long entry or query"},
+		{Name: markDownloadGone, Meaning: "a client asked for a piece of a long answer that the replica does not hold"},
 		{Name: markChangeAnswered, Meaning: "a change of members was asked for that has been made"},
 	}, marksOfRaft()...)
 }

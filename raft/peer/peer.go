@@ -115,17 +115,19 @@ type Peer struct {
 	replica        *raft.Replica // nil until the state machine is restored
 	status         raft.Status   // of the replica, since its last step
 	machine        StateMachine
+	sliced         Sliced          // the machine, or nil
 	ctx            actors.Context  // during a call of the replica, for random numbers
 	startedAt      time.Duration   // what the replica promised before a restart is older
 	stopReason     string          // why the replica takes no part any more; empty if it does
 	reportedDamage bool            // the log says that the replica is damaged, and not yet that it is repaired
 	tombstone      *raft.Tombstone // of a replica that was removed, or nil
 
-	input   raft.Input // collected for the next step
-	pending pendingRequests
-	outbox  outbox
-	backlog backlog
-	expiry  expiry
+	input     raft.Input // collected for the next step
+	pending   pendingRequests
+	outbox    outbox
+	backlog   backlog
+	expiry    expiry
+	downloads downloads
 
 	waitlist     *waitlist // nil unless the replica leads, and was asked to wait
 	leadingSince time.Duration
@@ -161,7 +163,9 @@ func New(c Config) *Peer {
 }
 
 func (p *Peer) setMachine(m StateMachine) {
+	p.cancelJob()
 	p.machine, p.backlog.entries = m, nil
+	p.sliced, _ = m.(Sliced)
 	if m, expiring := m.(Expiring); expiring {
 		p.input.WithTime = m.WithTime
 	}
@@ -209,8 +213,10 @@ func (p *Peer) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 	case raft.Message:
 		p.receiveRaft(ctx, from, m)
 	case message.Request:
-		switch c := (client{ref: from, id: m.ID, forwardedFor: m.Client}); {
+		switch c := (client{ref: from, id: m.ID, forwardedFor: m.Client, pieceBytes: m.PieceBytes}); {
 		case p.forward(ctx, from, m):
+		case m.Download != 0:
+			p.nextPiece(ctx, m, c)
 		case m.Wait != nil:
 			p.receiveWait(ctx, m, c)
 		default:
@@ -306,16 +312,18 @@ func (p *Peer) Flush(ctx actors.Context) {
 	p.trackAccepted(ctx, out.Accepted)
 	p.respondAdmin(ctx, out.Change)
 	p.abandonCommands(ctx)
+	p.downloads.expire(p.input.Now)
 	p.serveReads(ctx, out.Reads)
 	p.refuseReads(ctx, out.Refused)
+	p.sendNotices(ctx)
 	p.fetch(ctx, out.Fetch)
 	p.maybeCapture(ctx)
 	p.reportLogSize(ctx)
 	p.notifyOwner(ctx)
-	if out.More || p.input.Busy || !p.backlog.empty() {
+	if out.More || p.input.Busy || p.hasWork() {
 		ctx.After(0, nextTurn{})
 	}
-	p.timer.set(ctx, min(p.replica.Deadline(), p.maybeTick(ctx), p.callWaiters(ctx)))
+	p.timer.set(ctx, min(p.replica.Deadline(), p.maybeTick(ctx), p.callWaiters(ctx), p.downloads.deadline()))
 }
 
 // step hands the collected input to the replica.
@@ -440,7 +448,8 @@ func (p *Peer) stop(ctx actors.Context, why string) {
 func (p *Peer) shutDown(ctx actors.Context, why string) {
 	p.stopReason = why
 	p.abortCapture(ctx)
-	p.snapshots.restoring = nil
+	p.cancelJob()
+	p.snapshots.restoring, p.downloads = nil, nil
 	p.input = raft.Input{}
 	p.closeWaitlist(ctx)
 	p.failPending(ctx)

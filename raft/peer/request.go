@@ -25,6 +25,7 @@ type client struct {
 	id           uint64
 	forwardedFor *actors.Ref // the client for which the follower ref forwards, or nil
 	turn         *turn       // that the answer ends, or nil
+	pieceBytes   int         // see [message.Request.PieceBytes]
 }
 
 // A command is in the log. The commands of a peer are in the order of their indexes, and of
@@ -99,6 +100,7 @@ func (p *Peer) respond(ctx actors.Context, c client, r message.Response) {
 		r.Leader = p.status.Leader
 	}
 	r.Stamp, r.Position, r.Client = p.appliedStamp, p.applied, c.forwardedFor
+	p.firstPiece(ctx, c, &r)
 	if p.waitlist == nil || !p.waitlist.holds(c, r, ctx.Now()) {
 		ctx.Send(c.ref, r)
 	}
@@ -189,12 +191,15 @@ func (p *Peer) failPending(ctx actors.Context) {
 		p.respond(ctx, c, message.Response{Outcome: message.Unknown})
 	}
 	p.pending.commands, p.pending.proposers, p.pending.admin = nil, nil, adminRequests{}
-	var reads []uint64
-	for number := range p.pending.queries { // any order: sorted below
-		reads = append(reads, number)
+	p.refuseReads(ctx, p.pending.queryNumbers())
+}
+
+func (r *pendingRequests) queryNumbers() (numbers []uint64) {
+	for number := range r.queries { // any order: sorted below
+		numbers = append(numbers, number)
 	}
-	slices.Sort(reads)
-	p.refuseReads(ctx, reads)
+	slices.Sort(numbers)
+	return numbers
 }
 
 // refuseRequest answers a request to a replica that takes no part in its group. If it led the

@@ -82,6 +82,25 @@ type Metered interface {
 	Bug() error
 }
 
+// A Sliced [StateMachine] runs long entries and queries as jobs. It is also [Expiring] and [Metered].
+type Sliced interface {
+	// StartApply returns the job that applies an entry, or nil if the entry is for Apply.
+	StartApply(e raft.Entry) Job
+	// StartRead returns the job that answers a query, or nil if the query is for ReadAt. No entry is applied
+	// until the job has ended.
+	StartRead(query []byte, now raft.Stamp) Job
+}
+
+// A Job is work of a state machine that takes several turns. It is run to its end or cancelled.
+type Job interface {
+	// Run continues for about that [Metered.Effort], and reports whether the job has ended.
+	Run(effort time.Duration) (done bool)
+	// Result returns what Apply or ReadAt would have returned.
+	Result() (result []byte, ok bool)
+	// Cancel ends the job early. After that of an entry, the state machine is not used any more.
+	Cancel()
+}
+
 // An Awaitable [StateMachine] has keys with elements that clients wait for: see [message.Wait].
 type Awaitable interface {
 	// Peek returns the type of what a key holds, zero for nothing, and how many elements that has.

@@ -39,6 +39,7 @@ const (
 // replicated. Clients notice when it is lost, and join again with their places.
 type waitlist struct {
 	lines
+	state         wholeState
 	registrations []*registration
 	byClient      map[actors.Ref]*registration
 	bytes         int
@@ -99,7 +100,7 @@ func (p *Peer) receiveWait(ctx actors.Context, q message.Request, c client) {
 		p.respond(ctx, c, message.Response{Outcome: message.NotLeader})
 		return
 	case p.waitlist == nil:
-		p.waitlist = newWaitlist(machine, p.leadingTerm())
+		p.waitlist = newWaitlist(wholeState{machine, p}, p.leadingTerm())
 	}
 	wl := p.waitlist
 	p.openLines(ctx)
@@ -131,9 +132,9 @@ func (p *Peer) receiveWait(ctx actors.Context, q message.Request, c client) {
 	}
 }
 
-func newWaitlist(m Awaitable, term raft.Term) *waitlist {
+func newWaitlist(m wholeState, term raft.Term) *waitlist {
 	const termShift = 40
-	wl := &waitlist{lines: newLines(m), byClient: map[actors.Ref]*registration{}, lastNumber: uint64(term) << termShift}
+	wl := &waitlist{lines: newLines(m), state: m, byClient: map[actors.Ref]*registration{}, lastNumber: uint64(term) << termShift}
 	m.Observe(func(key string) {
 		if len(wl.byKey) > 0 {
 			wl.stored = append(wl.stored, key)
@@ -329,7 +330,7 @@ func (p *Peer) confirmWaiters(ctx actors.Context) {
 func (wl *waitlist) holds(c client, r message.Response, now time.Duration) bool {
 	switch t := c.turn; {
 	case t != nil && !t.ended():
-		if r.Outcome == message.Done && wl.machine.Served(r.Body) {
+		if r.Outcome == message.Done && (r.Download != 0 || wl.machine.Served(r.Body)) {
 			wl.remove(t.waiter)
 		} else {
 			wl.putBack(t.waiter)
@@ -353,6 +354,9 @@ func (wl *waitlist) holds(c client, r message.Response, now time.Duration) bool 
 }
 
 func (wl *waitlist) serveStored(push *heldResponse) {
+	if wl.state.halfApplied() {
+		return
+	}
 	for _, key := range wl.stored {
 		wl.serveKey(push, key)
 	}

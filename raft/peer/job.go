@@ -1,0 +1,118 @@
+package peer
+
+import (
+	"time"
+
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/raft"
+	"github.com/understudy-kv/understudy/raft/message"
+)
+
+// A long entry or query is a [Job], of which each turn runs one slice. The replica takes its steps in between, so
+// heartbeats, replication and elections continue.
+//
+// A peer has one job at a time. While an entry is half applied, nothing else uses the state machine. While a query
+// runs, entries wait, and quick queries are answered until an entry waits.
+
+// noticeInterval is how often a leader tells clients that their requests wait for a job. It is half of the time
+// after which a client looks for another leader.
+const noticeInterval = 100 * time.Millisecond
+
+// A runningJob is the job of a peer. It belongs to the first entry of the backlog unless query is set.
+type runningJob struct {
+	Job
+	query      uint64
+	nextNotice time.Duration
+}
+
+func (p *Peer) beginJob(j Job, query uint64) {
+	p.backlog.job = runningJob{j, query, p.input.Now + noticeInterval}
+}
+
+// applyEntry applies e or continues to. It reports false if e needs further turns.
+func (p *Peer) applyEntry(e raft.Entry) (result []byte, done bool) {
+	b := &p.backlog
+	if b.job.Job == nil {
+		var j Job
+		if p.sliced != nil {
+			j = p.sliced.StartApply(e)
+		}
+		if j == nil {
+			return p.machine.Apply(e), true
+		}
+		p.beginJob(j, 0)
+	}
+	if !b.job.Run(turnEffort) {
+		return nil, false
+	}
+	result, _ = b.job.Result()
+	b.job = runningJob{}
+	return result, true
+}
+
+// continueQuery runs a slice of the job of a query, and answers the query after the last slice.
+func (p *Peer) continueQuery(ctx actors.Context) {
+	j := p.backlog.job
+	if !j.Run(turnEffort) {
+		return
+	}
+	p.backlog.job = runningJob{}
+	result, ok := j.Result()
+	p.answerQuery(ctx, j.query, result, ok)
+}
+
+// cancelJob gives up the job, because the state machine is replaced or stopped. A query stays pending.
+func (p *Peer) cancelJob() {
+	b := &p.backlog
+	if b.job.Job != nil {
+		b.job.Cancel()
+	}
+	if b.job.query != 0 {
+		b.slow = append(b.slow, b.job.query)
+	}
+	b.job = runningJob{}
+}
+
+// A wholeState is the state machine as waiters see it. While an entry is half applied, all keys look empty, and
+// the lines that have looked are served when the entry is complete.
+type wholeState struct {
+	Awaitable
+	peer *Peer
+}
+
+func (s wholeState) halfApplied() bool {
+	j := &s.peer.backlog.job
+	return j.Job != nil && j.query == 0
+}
+
+func (s wholeState) Peek(key string) (kind uint8, elements int) {
+	if !s.halfApplied() {
+		return s.Awaitable.Peek(key)
+	}
+	s.peer.waitlist.stored = append(s.peer.waitlist.stored, key)
+	return 0, 0
+}
+
+// sendNotices keeps clients from repeating or giving up the requests that wait for a long job.
+func (p *Peer) sendNotices(ctx actors.Context) {
+	j := &p.backlog.job
+	if j.Job == nil {
+		return
+	}
+	ctx.Mark(markSliced)
+	if p.input.Now < j.nextNotice || p.leadingTerm() == 0 {
+		return
+	}
+	j.nextNotice = p.input.Now + noticeInterval
+	notify := func(c client) {
+		if c.pieceBytes > 0 { // an older client would take the notice for a failure
+			ctx.Send(c.ref, message.Response{ID: c.id, Outcome: message.Working, Leader: p.status.Leader, Client: c.forwardedFor})
+		}
+	}
+	for _, c := range p.pending.commands {
+		notify(c.client)
+	}
+	for _, number := range p.pending.queryNumbers() {
+		notify(p.pending.queries[number].client)
+	}
+}
