@@ -46,7 +46,7 @@ func (p *partition) batchFirst(queue *list[*Call]) {
 	}
 	b := a.newBatch()
 	b.callState = callState{actor: a, partition: p, write: first.write, readyAt: first.readyAt, batch: b}
-	b.queue.value, b.Pipelined = &b.Call, first.Pipelined
+	b.queue.value, b.Pipelined, b.Timeout = &b.Call, first.Pipelined, first.Timeout
 	b.shareDeadline(first)
 	b.add(first)
 	for queue.first != nil && b.fits(queue.first.value) {
@@ -100,7 +100,7 @@ func (b *batch) unblocks(c *Call) bool {
 // batchable reports whether c may share a command that writes, or one that reads. Calls without a stream stay
 // alone because they are often cancelled, and a write that leaves its batch cannot be known to have had no effect.
 func (c *Call) batchable(write bool) bool {
-	if c.Stream == 0 || c.alone || c.keyless() || len(c.Ops) > maxBatchOps {
+	if c.Stream == 0 || c.alone || c.keyless() || len(c.Ops) > maxBatchOps || c.bytes > maxPipelineBytes {
 		return false
 	}
 	return write && c.Pipelined && c.actor.maps.current.Level >= kv.TypesLevel || !c.needsPart(write)
@@ -164,7 +164,6 @@ func shareVersion(a, b *kv.Op) bool {
 // finishBatch ends the members of a batch with their results, or with its error. One for which the others have
 // left no room is sent again by itself, and then those that wait for it.
 func (a *Actor) finishBatch(b *batch, err error) {
-	tooLarge := func(r kv.Result) bool { return r.Code == kv.TooLarge }
 	failure, _ := err.(*Error)
 	for _, m := range b.members {
 		c := m.call
@@ -175,7 +174,7 @@ func (a *Actor) finishBatch(b *batch, err error) {
 			a.finish(c, c.newError(Unavailable, failure.Err))
 		case failure != nil:
 			a.finish(c, c.newError(failure.Code, failure.Err))
-		case c.blockedBy > 0 || (b.parted || !b.write) && slices.ContainsFunc(b.Results[m.from:m.to], tooLarge):
+		case c.blockedBy > 0 || (b.parted || !b.write) && slices.ContainsFunc(b.Results[m.from:m.to], a.needsMoreRoom):
 			a.note(markNoRoom)
 			c.shareDeadline(&b.Call)
 			if c.bounced = true; c.blockedBy == 0 {

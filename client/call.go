@@ -3,6 +3,7 @@ package client
 import (
 	"bytes"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
@@ -33,7 +34,8 @@ type Call struct {
 	//   - They time out no sooner than the calls that they wait for, and Timeout begins anew when those are answered.
 	Pipelined bool
 	// Timeout is how long to try, counted from when the actor takes the call. Zero
-	// stands for the timeout of the client.
+	// stands for the timeout of the client, which begins again whenever a long call, or one that waits for
+	// a long call, makes progress.
 	Timeout time.Duration
 	// Done is called once, by the actor, when Results and Err say what came of the
 	// call. It must not block.
@@ -58,7 +60,8 @@ type Call struct {
 	Err error
 
 	callState
-	ticket *ticket // of the waiter whose pop this is, or nil
+	ticket   *ticket      // of the waiter whose pop this is, or nil
+	prepared *preparation // or nil
 }
 
 // A callState is what the actor knows of a call that is not done. Such a call is in at
@@ -76,6 +79,13 @@ type callState struct {
 	bounced   bool    // a batch has had no room for it
 	premature bool    // it waits for the level that it needs
 	waiter    *waiter // that carries it out, or nil
+
+	large    bool      // its command was sent as a [kv.Command.Large]
+	whole    bool      // it is not uploaded in pieces
+	upload   *upload   // or nil
+	owner    *Call     // whose piece this is, or nil
+	download *download // or nil
+	fetches  int       // of its sends, those that ask for a further piece
 
 	positions    []position // one in each of its queues, if it has a stream
 	fewPositions [2]position
@@ -102,9 +112,7 @@ type callState struct {
 func (a *Actor) submit(c *Call) {
 	c.callState = callState{actor: a}
 	c.queue.value = c
-	for i := range c.Ops {
-		c.bytes, c.args = c.bytes+c.Ops[i].Bytes(), c.args+len(c.Ops[i].Args)
-	}
+	c.measure()
 	c.Results, c.Err = nil, nil
 	a.pending++
 	if err := c.validate(); err != nil {
@@ -123,12 +131,27 @@ func (a *Actor) submit(c *Call) {
 	a.route(c)
 }
 
+func (c *Call) measure() { c.bytes, c.args = sizeOf(c.Ops) }
+
+func sizeOf(ops []kv.Op) (bytes, args int) {
+	for i := range ops {
+		bytes, args = bytes+ops[i].Bytes(), args+len(ops[i].Args)
+	}
+	return bytes, args
+}
+
 // validate returns why no store would ever run c, or nil.
 func (c *Call) validate() error {
+	if c.prepared != nil {
+		return c.prepared.invalid
+	}
 	if len(c.Ops) == 0 {
 		return errEmpty
 	}
-	command := kv.Command{Ops: c.Ops, Session: kv.Session{ID: 1, Serial: 1}}
+	if kind := c.Ops[0].Kind; kind == kv.Piece || kind == kv.Join {
+		return errInvalid
+	}
+	command := kv.Command{Ops: c.Ops, Large: true, Session: kv.Session{ID: 1, Serial: 1}}
 	return command.Validate()
 }
 
@@ -157,7 +180,7 @@ func (a *Actor) route(c *Call) {
 		return
 	}
 	c.partition = p
-	c.write = kv.Command{Ops: c.Ops}.IsWrite()
+	c.write = c.prepared != nil && c.prepared.write || c.prepared == nil && kv.Command{Ops: c.Ops}.IsWrite()
 	p.pending.add(c)
 	if c.Stream != 0 && !c.keyless() {
 		a.streams.add(c, a.orderScope(c))
@@ -169,24 +192,35 @@ func (a *Actor) route(c *Call) {
 
 // locate returns the partition of a call, or why there is none.
 func (a *Actor) locate(c *Call) (*partition, error) {
+	number, err := c.locate(len(a.partitions))
+	if err != nil {
+		return nil, err
+	}
+	return a.partitions[number], nil
+}
+
+func (c *Call) locate(partitions int) (int, error) {
+	if c.prepared != nil {
+		return c.prepared.partition, nil
+	}
 	number := c.Partition
 	if !c.keyless() {
 		number = -1
 		for i := range c.Ops {
 			for key := range c.Ops[i].Keys() {
-				of := a.partitionOf(key)
+				of := ring.Partition(ring.Slot(key), partitions)
 				if number >= 0 && of != number {
-					return nil, errManyPartitions
+					return 0, errManyPartitions
 				}
 				number = of
 			}
 		}
 		number = max(number, 0) // any partition can tell a command that its count of keys is wrong
 	}
-	if number < 0 || number >= len(a.partitions) {
-		return nil, errNoPartition
+	if number < 0 || number >= partitions {
+		return 0, errNoPartition
 	}
-	return a.partitions[number], nil
+	return number, nil
 }
 
 func (a *Actor) partitionOf(key []byte) int { return ring.Partition(ring.Slot(key), len(a.partitions)) }
@@ -225,6 +259,11 @@ func (p *partition) sendQueued(ctx actors.Context) {
 					p.batchFirst(queue)
 				}
 				c := queue.first.value
+				if queue != &p.retries && c.batch == nil && a.needsUpload(c) {
+					p.beginUpload(ctx, c)
+					p.markDirty()
+					continue
+				}
 				if !p.inFlightLoad.hasRoom(c, p.maxInFlight, a.config.FlightBytes) ||
 					queue == &p.writes && !p.numberWrite(ctx, c) {
 					break
@@ -254,24 +293,35 @@ func (p *partition) send(ctx actors.Context, c *Call) {
 	if c.requestID == 0 {
 		c.requestID = a.requests.add(requestEntry{call: c})
 	}
-	var wait *message.Wait
-	if c.ticket != nil {
-		wait = c.ticket.preparePop(c)
+	q := message.Request{ID: c.requestID, Seen: a.lastStamp, Relay: p.relayed, PieceBytes: a.config.PieceBytes}
+	if d := c.download; d != nil {
+		q.Download, q.Offset = d.Download, len(d.Body)
+	} else {
+		if c.ticket != nil {
+			q.Wait = c.ticket.preparePop(c)
+		}
+		q.Read, q.Body = !c.write && c.upload == nil, c.body
 	}
 	c.sends++
 	c.sentTo, c.sentAt = p.leader, a.now
 	p.inFlight.pushBack(&c.queue)
 	p.inFlightLoad.add(c)
-	ctx.Send(actors.Ref{Node: p.leader, Name: p.peer},
-		message.Request{ID: c.requestID, Read: !c.write, Seen: a.lastStamp, Body: c.body, Relay: p.relayed, Wait: wait})
+	ctx.Send(actors.Ref{Node: p.leader, Name: p.peer}, q)
 }
+
+// opBytes is about what the encoding of an operation adds to its keys and values.
+const opBytes = 48
 
 // encode returns the command of c as it is sent.
 func (a *Actor) encode(c *Call) []byte {
 	// The log keeps the body, so a short one is copied into memory of its exact size. A long one is
 	// encoded in place, with room for what usually stands around its session and each operation.
-	const copiedBytes, opBytes = 16 << 10, 48
-	command := kv.Command{Ops: c.Ops}
+	const copiedBytes = 16 << 10
+	c.large = c.isLarge()
+	if c.large && c.prepared != nil && c.session == nil {
+		return c.prepared.command
+	}
+	command := kv.Command{Ops: c.Ops, Large: c.large}
 	if c.session != nil {
 		command.Session = c.session.header(c.serial)
 	}
@@ -319,13 +369,30 @@ func (p *partition) handleResponse(ctx actors.Context, from actors.NodeID, c *Ca
 		p.lastHeard = a.now
 	}
 	switch r.Outcome {
-	case message.Done: // the store has answered: see below
+	case message.Done, message.Piece: // the store has answered: see below
+		if r.Download == 0 {
+			break
+		}
+		var complete bool
+		if r, complete = p.receivePiece(c, r); !complete {
+			return
+		}
+	case message.Working:
+		if c.advanced(); c.isWith(from) {
+			c.queue.remove()
+			c.sentAt = a.now
+			p.inFlight.pushBack(&c.queue)
+		}
+		return
 	case message.Refused:
 		a.finish(c, c.newError(Invalid, errors.New(string(r.Body))))
 		return
 	case message.Overloaded: // there may be room soon, so the call goes on until its deadline
 		if c.premature = string(r.Body) == message.Premature; !c.premature && string(r.Body) != message.HandingOver {
 			c.overloads++
+		}
+		if c.premature && c.owner != nil && p.sendWhole(c.owner) {
+			return
 		}
 		p.retryLater(ctx, from, c)
 		return
@@ -359,8 +426,16 @@ func (p *partition) handleResponse(ctx actors.Context, from actors.NodeID, c *Ca
 			a.fail(c, c.failureCode(), errResults)
 			return
 		}
+		if !c.write && !c.large && c.batch == nil && !c.bounced && !c.keyless() && a.maps.current.Level >= kv.LargeLevel &&
+			slices.ContainsFunc(reply.Results, a.needsMoreRoom) {
+			p.repeatAsLarge(c)
+			return
+		}
+		remembered := r.Download != 0 && c.session != nil
 		c.Results, c.Stamp = reply.Results, uint64(r.Stamp)
-		a.finish(c, nil)
+		if a.finish(c, nil); remembered {
+			p.acknowledge(kv.Session{})
+		}
 	case kv.Invalid:
 		a.finish(c, c.newError(Invalid, errInvalid))
 	case kv.WindowFull, kv.Crowded, kv.Early:
@@ -436,6 +511,7 @@ func (a *Actor) finish(c *Call, err error) {
 		c.session.end(c.serial)
 		c.partition.markDirty() // the session may have room for others now
 	}
+	a.endUpload(c)
 	if c.batch != nil {
 		a.finishBatch(c.batch, err)
 		return
@@ -454,8 +530,12 @@ func (a *Actor) finish(c *Call, err error) {
 		}
 		next.partition.enqueue(next)
 	}
-	c.callState = callState{}
+	p, owner := c.partition, c.owner
+	c.callState, c.prepared = callState{}, nil
 	c.Err = err
+	if owner != nil {
+		p.pieceEnded(owner, c, err)
+	}
 	if c.Done != nil {
 		c.Done(c)
 	}
@@ -511,7 +591,7 @@ func (a *Actor) giveUp(c *Call, cause error) {
 func (c *Call) heldUp() bool {
 	p := c.partition
 	return c.overloads > 0 ||
-		c.sends == 0 && !c.premature && p != nil && p.leader != 0 && c.blockedBy == 0 && c.readyAt < c.actor.now
+		c.sends == 0 && c.upload == nil && !c.premature && p != nil && p.leader != 0 && c.blockedBy == 0 && c.readyAt < c.actor.now
 }
 
 // failureCode says whether a call that ends without a result may have an effect. A refusal
@@ -528,12 +608,16 @@ func (c *Call) failureCode() Code {
 // A load is a number of calls and the bytes of their keys and values.
 type load struct{ calls, bytes int }
 
-func (l *load) add(c *Call)    { l.calls, l.bytes = l.calls+1, l.bytes+c.bytes }
-func (l *load) remove(c *Call) { l.calls, l.bytes = l.calls-1, l.bytes-c.bytes }
+func (l *load) add(c *Call)    { l.calls, l.bytes = l.calls+1, l.bytes+c.loadBytes() }
+func (l *load) remove(c *Call) { l.calls, l.bytes = l.calls-1, l.bytes-c.loadBytes() }
+
+// loadBytes is what c counts for. One long call must not shut out all others: it travels in pieces, which count
+// for themselves.
+func (c *Call) loadBytes() int { return min(c.bytes, kv.MaxValueBytes) }
 
 // hasRoom reports whether another call is within the limits. Alone, any size is.
 func (l *load) hasRoom(c *Call, calls, bytes int) bool {
-	return l.calls < calls && (l.calls == 0 || l.bytes+c.bytes <= bytes)
+	return l.calls < calls && (l.calls == 0 || l.bytes+c.loadBytes() <= bytes)
 }
 
 // A requestTable finds the call that an answer belongs to by the number that the

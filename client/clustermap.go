@@ -126,7 +126,7 @@ func (s surveyTimer) expire(ctx actors.Context) {
 // release would log it and answer that it is invalid, and another copy of it could still run later.
 func (a *Actor) isPremature(c *Call) bool {
 	level := a.maps.current.Level
-	return level < kv.Level && kv.Command{Ops: c.Ops}.Level() > max(level, kv.FirstLevel)
+	return level < kv.Level && c.neededLevel() > max(level, kv.FirstLevel)
 }
 
 // holdBack keeps a premature call until the next map, which is asked for soon.

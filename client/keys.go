@@ -22,14 +22,14 @@ var ErrOutOfMemory = errors.New("a node that holds the key has reached its limit
 
 // Why a long value is not to be had.
 var (
-	// ErrLong says that a value is too long to be told at once: [Client.Download] reads it.
-	ErrLong = errors.New("the value is too long to be told at once")
+	// ErrLong says that a value is too long for one reply: [Client.Download] reads it.
+	ErrLong = errors.New("the value exceeds 64 MiB (8 MiB below feature level 4); use Download")
 	// ErrChanged says that another client has changed a value while it was on its way.
 	ErrChanged = errors.New("the value was changed by somebody else meanwhile")
 )
 
 // Get returns the value of a key and whether the key is there. The error for a value
-// longer than kv.MaxValueBytes wraps [ErrLong].
+// longer than kv.MaxLargeValueBytes wraps [ErrLong].
 func (c *Client) Get(ctx context.Context, key string) (value []byte, found bool, err error) {
 	r, err := c.one(ctx, kv.Op{Kind: kv.Get, Key: []byte(key)})
 	return r.Value, err == nil && r.Code == kv.OK, err
@@ -107,8 +107,8 @@ func (c *Client) one(ctx context.Context, op kv.Op) (kv.Result, error) {
 	return kv.Result{}, call.newError(Invalid, cause)
 }
 
-// pieceBytes is how much of a long value is written or read by one call. Values longer than
-// kv.MaxValueBytes need several.
+// pieceBytes is how much of a long value is written or read by one call. It works at every
+// feature level.
 const pieceBytes = 4 << 20
 
 // Download writes the value of a key to w, however long it is, and returns how long it

@@ -16,6 +16,7 @@ const (
 	markLate             = "client/late-answer"
 	markNoRoom           = "client/no-room-in-batch"
 	markMapAgain         = "client/map-asked-again"
+	markUploaded         = "client/command-in-pieces"
 )
 
 // Marks returns the marks of a client.
@@ -25,6 +26,7 @@ func Marks() []actors.Mark {
 		{Name: markNoEffect, Meaning: "a call ended without an answer, and is known to have had no effect"},
 		{Name: markRedirectLoop, Meaning: "a hint at a leader was not believed any more, because hints had led in circles"},
 		{Name: markSilentLeader, Meaning: "a leader was given up because it said nothing"},
+		{Name: markUploaded, Meaning: "a long command was sent in pieces"},
 		{Name: markResent, Meaning: "a call was sent again to a leader that answers others"},
 		{Name: markElsewhere, Meaning: "calls that were with one node were sent to another, which was found to lead"},
 		{Name: markLeaderOutsideMap, Meaning: "the leader that was named holds no replica by the map"},

@@ -28,6 +28,7 @@ type partition struct {
 	retries      list[*Call] // sent before, to be sent again
 	reads        list[*Call] // never sent
 	writes       list[*Call] // never sent; their serials are given out when they are
+	uploading    list[*Call] // their pieces are sent first
 	inFlight     list[*Call] // sent, the longest ago first
 	pending      load        // calls not done; some wait for others of their stream
 	inFlightLoad load        // of inFlight
@@ -118,7 +119,10 @@ func (p *partition) askOwners(ctx actors.Context) {
 func (p *partition) askNode(ctx actors.Context, n actors.NodeID) {
 	late := p.actor.now-p.search.startedAt >= p.actor.config.Silence
 	ctx.Send(actors.Ref{Node: n, Name: p.peer},
-		message.Request{ID: p.search.requestID, Read: true, Seen: p.actor.lastStamp, Relay: late && !p.relayed})
+		message.Request{
+			ID: p.search.requestID, Read: true, Seen: p.actor.lastStamp, Relay: late && !p.relayed,
+			PieceBytes: p.actor.config.PieceBytes,
+		})
 }
 
 // handleSearchResponse takes one answer to a search.
@@ -126,7 +130,7 @@ func (p *partition) handleSearchResponse(ctx actors.Context, from actors.NodeID,
 	leader := actors.NodeID(r.Leader)
 	relayed := leader != 0 && leader != from // a leader names itself
 	switch r.Outcome {
-	case message.Done:
+	case message.Done, message.Working:
 		p.setLeader(from, relayed)
 	case message.Overloaded: // only a leader is
 		p.setLeader(from, relayed)
@@ -248,7 +252,7 @@ func (p *partition) expire(ctx actors.Context) {
 		c := k.value
 		k = k.next
 		// A pop may have been sent many times while it waited behind others.
-		if c.ticket != nil || c.sentAt+a.config.Resend<<min(c.sends-1, 10) <= a.now {
+		if c.ticket != nil || c.sentAt+a.config.Resend<<min(max(c.sends-c.fetches-1, 0), 10) <= a.now {
 			a.note(markResent)
 			p.retry(c)
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/kv/reply"
+	"github.com/understudy-kv/understudy/raft/field"
 )
 
 // A command is one row of the table.
@@ -150,9 +151,11 @@ func evaluate(r *request) {
 }
 
 // renderEncoded passes on the reply that a store has written.
-func renderEncoded(w *reply.Writer, r *request) {
-	if result := r.result(); len(result.Value) > 0 {
-		w.Buf = append(w.Buf, result.Value...)
+func renderEncoded(w *reply.Writer, r *request) { renderResult(w, r.result()) }
+
+func renderResult(w *reply.Writer, result *kv.Result) {
+	if len(result.Value) > 0 {
+		w.Buf = field.AppendLong(w.Buf, result.Value, nil)
 	} else {
 		w.Error(codeError(result.Code))
 	}

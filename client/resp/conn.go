@@ -3,7 +3,6 @@ package resp
 import (
 	"container/list"
 	"errors"
-	"fmt"
 	"net"
 	"os"
 	"sync"
@@ -122,7 +121,7 @@ func (c *conn) run() {
 				break
 			}
 			spec := lookup(args)
-			ordered := c.isBarrier(spec)
+			ordered := c.isBarrier(spec) || c.runsAlone(spec, args)
 			if ordered {
 				c.submit()
 				c.queue.waitUntilEmpty()
@@ -160,6 +159,14 @@ func (c *conn) isBarrier(spec *command) bool {
 		return c.tx.barrier && spec.Name == "exec"
 	}
 	return spec.Is(barrier | redis.Blocking)
+}
+
+// runsAlone reports whether a command submits more than manyArguments.
+func (c *conn) runsAlone(spec *command, args [][]byte) bool {
+	if c.tx != nil {
+		return c.tx.args+len(c.watch.keys) > manyArguments && spec != nil && spec.Name == "exec"
+	}
+	return len(args) > manyArguments
 }
 
 // receive reads once from the socket, whatever has arrived.
@@ -258,7 +265,8 @@ func (c *conn) closeWithError(text string) {
 // execute turns a command into its reply, or into calls that submit puts under way.
 func (c *conn) execute(spec *command, args [][]byte) {
 	r := newRequest(c, spec, args)
-	r.bytes = c.parser.commandBytes + len(args)*argumentBytes
+	r.bytes = c.parser.commandBytes + argumentsBytes(len(args))
+	r.unordered = c.runsAlone(spec, args)
 	r.alone = c.parser.unparsedBytes() == 0
 	if problem := c.validate(r); problem != "" {
 		c.reject(r, problem)
@@ -286,9 +294,8 @@ func (c *conn) validate(r *request) string {
 		r.closeAfter = isBrowser(r.args[0])
 		return noLogin
 	}
-	if n := c.parser.tooLong; n > 0 {
-		return fmt.Sprintf("ERR an argument of %d bytes is too long: values of up to %d bytes are sent at once; "+
-			"APPEND and SETRANGE make longer ones", n, kv.MaxValueBytes)
+	if c.parser.tooLarge != "" {
+		return c.parser.tooLarge
 	}
 	if c.parser.noMemory {
 		return noMemory
@@ -350,8 +357,12 @@ func (c *conn) reserveIncoming(total int) bool {
 	if more <= 0 {
 		return true
 	}
-	if !c.server.incoming.acquire(c.queue.abandoned, int64(more), c.server.config.MemoryTimeout) {
-		return false
+	s, began := c.server, time.Now()
+	for !s.incoming.acquire(c.queue.abandoned, int64(more), s.config.MemoryTimeout) {
+		// Memory that complete commands hold is about to be freed.
+		if !s.inFlight.contended() || c.queue.broken.Load() || time.Since(began) > s.config.WriteTimeout {
+			return false
+		}
 	}
 	c.incomingBytes += more
 	return true

@@ -136,7 +136,7 @@ func (f *fake) run(c *client.Call) {
 		p = f.nodes.Locate(c.Ops[0].Key)
 	}
 	f.stamp++
-	command := kv.Command{Ops: c.Ops}
+	command := kv.Command{Ops: c.Ops, Large: true}
 	if command.Level() > f.nodes.Level {
 		c.Err = &client.Error{Code: client.Unavailable, Err: client.ErrNotUpgraded}
 		return

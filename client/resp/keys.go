@@ -227,7 +227,7 @@ func (r *request) forEachKey(kind kv.Kind, render func(*reply.Writer, *request))
 		return
 	}
 	if len(keys) > kv.MaxOps {
-		r.failUnsupported(fmt.Sprintf("ERR %d keys in one command, %d are allowed", len(keys), kv.MaxOps))
+		r.forManyKeys(kind)
 		return
 	}
 	ops := make([]kv.Op, 0, len(keys))
@@ -294,7 +294,8 @@ func renderLength(w *reply.Writer, r *request) {
 	case op.Kind == kv.Append || op.Offset > int64(kv.MaxLongBytes-len(op.Value)):
 		w.Error("ERR string exceeds maximum allowed size (proto-max-bulk-len)")
 	default:
-		w.Error(fmt.Sprintf("ERR string exceeds maximum allowed size: one command fills gaps of up to %d bytes", kv.MaxPaddingBytes))
+		w.Error(fmt.Sprintf("ERR string exceeds maximum allowed size: one command or transaction fills gaps of up to %s",
+			limitByLevel(kv.MaxLongBytes, kv.MaxPaddingBytes)))
 	}
 }
 
@@ -333,13 +334,18 @@ func codeError(c kv.Code) string {
 	case kv.OutOfMemory:
 		return outOfMemory
 	case kv.TooLarge:
-		return fmt.Sprintf("ERR string exceeds maximum allowed size: values may have %d bytes, replies %d",
-			kv.MaxValueBytes, kv.MaxReplyBytes)
+		return "ERR the reply exceeds the limit of " + limitByLevel(kv.MaxLargeReplyBytes, kv.MaxReplyBytes) +
+			", and the command had no effect"
 	case kv.OnlyRanges:
-		return fmt.Sprintf("ERR not done: the value has more than %d bytes; GET and GETRANGE return such values, outside of MULTI",
-			kv.MaxValueBytes)
+		return "ERR the value exceeds the limit of " + limitByLevel(kv.MaxLargeValueBytes, kv.MaxValueBytes) +
+			" for this command, which had no effect; use GET or GETRANGE outside of MULTI"
 	}
 	return "ERR not done: " + c.String()
+}
+
+// limitByLevel names a limit in bytes that is lower until a cluster is upgraded.
+func limitByLevel(large, usual int) string {
+	return fmt.Sprintf("%d MiB (%d MiB below feature level %d)", large>>20, usual>>20, kv.LargeLevel)
 }
 
 // renderSum writes the sum of the numbers of one call.

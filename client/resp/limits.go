@@ -10,20 +10,19 @@ import (
 	"github.com/understudy-kv/understudy/kv/redis"
 )
 
-// What one connection may ask for. What goes beyond a limit is answered with an
-// error, and where the rest of the stream cannot be trusted any more the connection
-// is closed behind it.
+// What one connection may ask for. A command beyond a limit is read to its end and answered with an error.
+// The connection is closed only where Redis closes it too: at MaxInlineBytes and MaxSkippedBytes.
 const (
 	// MaxInlineBytes is the longest command that is not sent as an array.
 	MaxInlineBytes = 64 << 10
 	// MaxArguments is how many arguments one command may have, its name included.
-	MaxArguments = 64 << 10
+	MaxArguments = kv.MaxLargeArgs
 	// MaxBulkBytes is the longest argument that is kept. The command of a longer one is
 	// answered with an error.
-	MaxBulkBytes = 2 * kv.MaxValueBytes
+	MaxBulkBytes = kv.MaxLargeValueBytes
 	// MaxRequestBytes is how long all arguments of one command may be together. Those
 	// beyond are not kept, either.
-	MaxRequestBytes = 3 * kv.MaxValueBytes
+	MaxRequestBytes = kv.MaxLargeCommandBytes
 	// MaxSkippedBytes is the longest argument that is read at all: as long as the
 	// longest of Redis.
 	MaxSkippedBytes = 512 << 20
@@ -42,8 +41,18 @@ const (
 // one of the longest, or some that are shorter. Others wait.
 const maxLongBytes = kv.MaxLongBytes
 
-// The longest command that the store takes can be sent.
-const _ uint = MaxRequestBytes - kv.MaxCommandBytes
+// A command or transaction with more than manyArguments runs alone on its connection. That keeps it in order with
+// the others at less cost than a queue for each of its keys would. Each further argument takes sliceBytes of the
+// memory for incoming commands.
+const (
+	manyArguments = 16 << 10
+	sliceBytes    = 32
+)
+
+// argumentsBytes returns what so many arguments cost while they are in flight, beside their bytes.
+func argumentsBytes(n int) int {
+	return min(n, kv.MaxOps)*argumentBytes + max(n-kv.MaxOps, 0)*sliceBytes
+}
 
 // Buffers of a connection.
 const (
@@ -124,6 +133,13 @@ func (b *budget) acquire(abandoned <-chan struct{}, bytes int64, timeout time.Du
 	b.waiting = slices.Delete(b.waiting, i, i+1)
 	b.grant() // it may have kept smaller ones waiting
 	return false
+}
+
+// contended reports whether anybody waits.
+func (b *budget) contended() bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return len(b.waiting) > 0
 }
 
 // release gives bytes back.

@@ -6,6 +6,7 @@ import (
 	"math"
 
 	"github.com/understudy-kv/understudy/kv/redis"
+	"github.com/understudy-kv/understudy/raft/field"
 )
 
 // A parser cuts the bytes of a connection into commands. It copies nothing: the
@@ -28,8 +29,8 @@ type parser struct {
 	commandBytes  int // of all arguments that are not dropped
 	reservedBytes int // of these, for which there is memory beyond ownBytes
 
-	tooLong  int  // length of the longest argument that was dropped for its length, or zero
-	noMemory bool // an argument was dropped because there was no memory for it
+	tooLarge string // the error for a limit that the command exceeds; its further arguments are dropped
+	noMemory bool   // an argument was dropped because there was no memory for it
 
 	unauthenticated bool // commands are short
 }
@@ -54,9 +55,8 @@ func (p *parser) buffer() []byte {
 		if p.argBytes != unknownLength {
 			expected = max(0, min(whole-len(rest), len(rest)))
 		}
-		chunk := make([]byte, len(rest), max(p.chunkBytes, len(rest)+max(expected, minChunkBytes/2)))
-		copy(chunk, rest)
-		p.chunk, p.pos = chunk, 0
+		chunk := make([]byte, 0, max(p.chunkBytes, len(rest)+max(expected, minChunkBytes/2)))
+		p.chunk, p.pos = field.AppendLong(chunk, rest, nil), 0
 	}
 	return p.chunk[len(p.chunk):cap(p.chunk)]
 }
@@ -98,9 +98,9 @@ func (p *parser) next() (args [][]byte, needBytes int, err error) {
 				if known, err := p.parseLength(); !known {
 					return nil, 0, err
 				}
-				if p.argBytes > 0 && p.commandBytes+p.argBytes > ownBytes {
+				if need := p.sharedBytes(); need > 0 && p.tooLarge == "" {
 					if !p.noMemory {
-						return nil, p.argBytes, nil
+						return nil, need, nil
 					}
 					p.dropArgument()
 				}
@@ -116,11 +116,22 @@ func (p *parser) next() (args [][]byte, needBytes int, err error) {
 	}
 }
 
+// sharedBytes returns what the next argument needs beyond the memory that each connection has to itself.
+func (p *parser) sharedBytes() int {
+	switch {
+	case len(p.args) >= manyArguments:
+		return p.argBytes + sliceBytes
+	case p.commandBytes+p.argBytes > ownBytes:
+		return p.argBytes
+	}
+	return 0
+}
+
 // reserve says whether there is memory for the argument that next has asked for. If not it is
 // dropped as it comes, and so is what else of the command does not fit into ownBytes.
 func (p *parser) reserve(granted bool) {
 	if granted {
-		p.reservedBytes += p.argBytes
+		p.reservedBytes += p.sharedBytes()
 	} else {
 		p.noMemory = true
 		p.dropArgument()
@@ -146,7 +157,7 @@ func (p *parser) parseHeader() (bool, error) {
 	if p.pos == len(p.chunk) {
 		return false, nil
 	}
-	p.tooLong, p.reservedBytes, p.noMemory = 0, 0, false
+	p.tooLarge, p.reservedBytes, p.noMemory = "", 0, false
 	if p.chunk[p.pos] != '*' {
 		return p.parseInline()
 	}
@@ -159,7 +170,7 @@ func (p *parser) parseHeader() (bool, error) {
 		return false, protocolError("invalid multibulk length")
 	}
 	if count > MaxArguments {
-		return false, protocolError(fmt.Sprintf("invalid multibulk length: a command may have %d arguments", MaxArguments))
+		p.tooLarge = fmt.Sprintf("ERR the command has %d arguments; the limit is %d", count, MaxArguments)
 	}
 	if p.unauthenticated && count > loginArguments {
 		return false, protocolError("unauthenticated multibulk length")
@@ -188,8 +199,15 @@ func (p *parser) parseLength() (bool, error) {
 		return false, protocolError("unauthenticated bulk length")
 	}
 	p.argBytes = int(n)
-	if p.argBytes > MaxBulkBytes || p.commandBytes+p.argBytes > MaxRequestBytes {
-		p.tooLong = max(p.tooLong, p.argBytes)
+	switch {
+	case p.tooLarge != "":
+	case p.argBytes > MaxBulkBytes:
+		p.tooLarge = fmt.Sprintf("ERR an argument has %d bytes; the limit is %d (%d MiB). "+
+			"Use APPEND or SETRANGE for longer strings", p.argBytes, MaxBulkBytes, MaxBulkBytes>>20)
+	case p.commandBytes+p.argBytes > MaxRequestBytes:
+		p.tooLarge = fmt.Sprintf("ERR the arguments of the command exceed the limit of %d MiB", MaxRequestBytes>>20)
+	}
+	if p.tooLarge != "" && (len(p.args) > 0 || p.argBytes > maxCommandName) { // the name says whether it is an EXEC
 		p.dropArgument()
 	}
 	return true, nil
@@ -211,7 +229,9 @@ func (p *parser) parseArgument() (bool, error) {
 	if p.chunk[end] != '\r' || p.chunk[end+1] != '\n' {
 		return false, protocolError("expected CRLF after a bulk string")
 	}
-	p.args = append(p.args, p.chunk[p.pos:end:end])
+	if refused := p.tooLarge != "" || p.noMemory; !refused || len(p.args) < manyArguments {
+		p.args = append(p.args, p.chunk[p.pos:end:end])
+	}
 	p.provenBytes = max(p.provenBytes, p.argBytes)
 	p.pos, p.argBytes = end+len("\r\n"), unknownLength
 	p.missingArgs--
@@ -300,7 +320,7 @@ func appendWords(words [][]byte, line []byte) ([][]byte, bool) {
 			return words, true
 		}
 		word, rest, ok := cutWord(line)
-		if !ok || len(words) == MaxArguments {
+		if !ok {
 			return words, false
 		}
 		words, line = append(words, word), rest

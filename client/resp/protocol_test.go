@@ -65,7 +65,6 @@ func TestCommandsAreCutTheSameHoweverTheyArrive(t *testing.T) {
 func TestWhatIsNotTheProtocolIsRefusedAsRedisDoes(t *testing.T) {
 	for input, want := range map[string]string{
 		"*x\r\n":                            "invalid multibulk length",
-		"*65537\r\n":                        "invalid multibulk length: a command may have 65536 arguments",
 		"*01\r\n":                           "invalid multibulk length",
 		"*99999999999999999999\r\n":         "invalid multibulk length",
 		"*1\r\n:1\r\n":                      "expected '$', got ':'",
@@ -88,30 +87,30 @@ func TestWhatIsNotTheProtocolIsRefusedAsRedisDoes(t *testing.T) {
 	}
 }
 
-func TestArgumentsThatAreTooLongAreDropped(t *testing.T) {
+func TestCommandsBeyondALimitAreDropped(t *testing.T) {
 	long := func(n int) string { return fmt.Sprintf("$%d\r\n%s\r\n", n, strings.Repeat("a", n)) }
 	for _, c := range []struct {
-		input   string
-		want    string
-		tooLong int
+		input string
+		begun int // bytes of arguments that stand for earlier ones
+		want  string
 	}{
-		{"*2\r\n$3\r\nSET\r\n" + long(MaxBulkBytes+1), `["SET" ""]`, MaxBulkBytes + 1},
-		{"*4\r\n" + long(1) + long(MaxBulkBytes+2) + long(MaxBulkBytes+1) + long(2), `["a" "" "" "aa"]`, MaxBulkBytes + 2},
-		{"*3\r\n" + long(MaxBulkBytes-1) + long(MaxBulkBytes/2+2) + long(3),
-			fmt.Sprintf("[%q %q %q]", strings.Repeat("a", MaxBulkBytes-1), "", "aaa"), MaxBulkBytes/2 + 2},
+		{"*4\r\n" + long(1) + long(MaxBulkBytes+1) + long(maxChunkBytes) + long(2), 0, "has 67108865 bytes; the limit is 67108864"},
+		{"*3\r\n" + long(1) + long(maxChunkBytes) + long(3), MaxRequestBytes - maxChunkBytes + 1, "exceed the limit of 512 MiB"},
+		{fmt.Sprintf("*%d\r\n", MaxArguments+1) + strings.Repeat(long(1), MaxArguments+1), 0, "the limit is 4194304"},
 	} {
-		for _, piece := range []int{1000, 1 << 20} {
-			p := newParser()
-			got, err := feed(p, []byte(c.input), piece)
-			if err != nil || len(got) != 1 || got[0] != c.want || p.tooLong != c.tooLong {
-				t.Errorf("%.60q: %.60q, %d bytes too long, %v", c.input, got, p.tooLong, err)
-			}
-			if cap(p.chunk) > 3*MaxBulkBytes {
-				t.Errorf("%.60q: holds %d bytes", c.input, cap(p.chunk))
-			}
-			if next, err := feed(p, []byte("*1\r\n"+long(1)), piece); err != nil || next[0] != `["a"]` || p.tooLong != 0 {
-				t.Errorf("%.60q: then %q, %d bytes too long, %v", c.input, next, p.tooLong, err)
-			}
+		p := newParser()
+		header := strings.Index(c.input, "\n") + 1
+		feed(p, []byte(c.input[:header]), 1<<20)
+		p.commandBytes = c.begun
+		got, err := feed(p, []byte(c.input[header:]), 1<<20)
+		if err != nil || len(got) != 1 || !strings.Contains(p.tooLarge, c.want) {
+			t.Errorf("%.60q: %.60q, %q, %v", c.input, got, p.tooLarge, err)
+		}
+		if cap(p.chunk) > 2*maxChunkBytes || cap(p.args) > 2*manyArguments {
+			t.Errorf("%.60q: holds %d bytes and %d arguments", c.input, cap(p.chunk), cap(p.args))
+		}
+		if next, err := feed(p, []byte("*1\r\n"+long(1)), 1000); err != nil || next[0] != `["a"]` || p.tooLarge != "" {
+			t.Errorf("%.60q: then %q, %q, %v", c.input, next, p.tooLarge, err)
 		}
 	}
 }
@@ -130,8 +129,8 @@ func TestArgumentsWithoutMemoryAreDropped(t *testing.T) {
 	if err != nil || len(got) != 1 || got[0] != want || !slices.Equal(asked, []int{ownBytes, ownBytes + 1}) {
 		t.Errorf("%d commands, asked for %d bytes, %v", len(got), asked, err)
 	}
-	if !p.noMemory || p.tooLong != MaxBulkBytes+1 {
-		t.Errorf("no memory %v, %d bytes too long", p.noMemory, p.tooLong)
+	if !p.noMemory || p.tooLarge == "" {
+		t.Errorf("no memory %v, too large %q", p.noMemory, p.tooLarge)
 	}
 	if got, err := feed(p, []byte("PING\r\n"), 100); len(got) != 1 || p.noMemory || err != nil {
 		t.Errorf("then %q, %v", got, err)

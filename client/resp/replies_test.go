@@ -183,11 +183,16 @@ func useLong(ctx context.Context, t *testing.T, c redis.Cmdable) {
 		got != string(want[10<<20-1])+"HERE"+string(want[10<<20+4]) {
 		t.Errorf("GetRange: %q, %v", got, err)
 	}
+	for at := int64(len(want)); at <= kv.MaxLargeValueBytes+kv.MaxPaddingBytes; at += kv.MaxPaddingBytes {
+		if err := c.SetRange(ctx, "long", at, "x").Err(); err != nil {
+			t.Errorf("SetRange: %v", err)
+		}
+	}
 	for name, err := range map[string]error{
 		"MGet": c.MGet(ctx, "long", "{long}").Err(), "GetDel": c.GetDel(ctx, "long").Err(),
 		"GetSet": c.GetSet(ctx, "long", "x").Err(),
 	} {
-		if err == nil || !strings.Contains(err.Error(), "GET and GETRANGE return such values") {
+		if err == nil || !strings.Contains(err.Error(), "the value exceeds the limit of 64 MiB") {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
@@ -197,15 +202,16 @@ func useLong(ctx context.Context, t *testing.T, c redis.Cmdable) {
 }
 
 func TestLongValuesAreReadWhole(t *testing.T) {
-	for _, protocol := range []int{2, 3} {
-		_, address := start(t, Config{})
+	for protocol, level := range map[int]uint64{2: kv.Level, 3: kv.FirstLevel} {
+		store := newFakeAt(level)
+		_, address := start(t, Config{Store: store})
 		useLong(t.Context(), t, goRedis(t, address, protocol))
 	}
 }
 
 // Whoever reads a value in parts may see two moments of it; this reader must not.
 func TestALongValueThatChangesWhileItIsReadIsNotTold(t *testing.T) {
-	store := newFake()
+	store := newFakeAt(kv.TypesLevel)
 	_, address := start(t, Config{Store: store})
 	c := goRedis(t, address, 2)
 	grow(t.Context(), t, c, "long", longValue(9<<20))
@@ -230,7 +236,7 @@ func TestALongValueThatChangesWhileItIsReadIsNotTold(t *testing.T) {
 }
 
 func TestAFailureInTheMiddleOfALongValueIsToldAsAnError(t *testing.T) {
-	store := newFake()
+	store := newFakeAt(kv.TypesLevel)
 	_, address := start(t, Config{Store: store})
 	grow(t.Context(), t, goRedis(t, address, 2), "long", longValue(9<<20))
 	store.mu.Lock()

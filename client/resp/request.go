@@ -10,6 +10,7 @@ import (
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/kv/reply"
+	"github.com/understudy-kv/understudy/raft/field"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -36,6 +37,7 @@ type request struct {
 	resultBytes int          // that the throttle holds for it
 	slow        bool         // its work grows with a collection
 	turn        *budget      // that it holds as a heavy write, or nil
+	unordered   bool         // its connection runs nothing beside it
 	alone       bool         // no other command waits behind it
 	closeAfter  bool         // the connection closes behind the reply
 	mayBeLong   bool         // the reply is one value, which may have to be read in parts
@@ -152,6 +154,9 @@ func (r *request) joinResults() {
 // addCall adds a call, which is submitted with the pipeline.
 func (r *request) addCall(call *client.Call) {
 	call.Stream, call.Pipelined, call.Done = r.conn.id, true, r.onDone
+	if r.unordered && !call.Block {
+		call.Stream = 0
+	}
 	r.calls = append(r.calls, call)
 	r.pending.Add(1)
 }
@@ -184,6 +189,9 @@ func (r *request) encodeReply(w *reply.Writer) {
 	}
 	if r.split && r.blocked == nil {
 		r.joinResults()
+	}
+	if r.resultBytes > 0 {
+		w.Buf = field.GrowLong(w.Buf, r.resultBytes+len(r.call.Results)*maxHeaderBytes, nil)
 	}
 	r.render(w, r)
 }

@@ -70,11 +70,11 @@ func TestLimitsOfTheStoreCostAnErrorAndNotTheConnection(t *testing.T) {
 	_, address := start(t, Config{})
 	for name, row := range map[string]struct{ request, want string }{
 		"long key":     {"*2\r\n$3\r\nGET\r\n$16385\r\n" + strings.Repeat("k", 16385) + "\r\n", "key of 16385 bytes"},
-		"long value":   {"*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$8388609\r\n" + strings.Repeat("v", 8388609) + "\r\n", "value of 8388609 bytes"},
-		"many keys":    {"*4098\r\n$3\r\nDEL\r\n" + strings.Repeat("$1\r\nk\r\n", 4097), "4097 keys in one command, 4096 are allowed"},
+		"long value":   {"*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$67108865\r\n" + strings.Repeat("v", 67108865) + "\r\n", "the limit is 67108864 (64 MiB)"},
 		"long pattern": {"SCAN 0 MATCH " + strings.Repeat("p", 1025) + "\r\n", "pattern of 1025 bytes"},
-		"far longer":   {"*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$20000000\r\n" + strings.Repeat("v", 20000000) + "\r\n", "an argument of 20000000 bytes is too long"},
-		"gap":          {"SETRANGE k 8388609 x\r\n", "string exceeds maximum allowed size: one command fills gaps of up to 8388608 bytes"},
+		"gaps":         {"MULTI\r\nSETRANGE {k}a 300000000 x\r\nSETRANGE {k}b 300000000 x\r\nEXEC\r\n", "fills gaps of up to 512 MiB"},
+		"work":         {"SADD s a\r\nSRANDMEMBER s -2000000000\r\n", "exceeds the work limit of 1,073,741,824 steps"},
+		"reply":        {"SETBIT b 4294967295 1\r\nGETEX b\r\n", "the reply exceeds the limit of 512 MiB"},
 	} {
 		got := exchange(t, address, row.request+"PING\r\n")
 		if !strings.Contains(got, row.want) || !strings.HasSuffix(got, "+PONG\r\n") {
@@ -84,9 +84,9 @@ func TestLimitsOfTheStoreCostAnErrorAndNotTheConnection(t *testing.T) {
 }
 
 func TestValuesThatDoNotFitOneReplyAreRefusedTogether(t *testing.T) {
-	_, address := start(t, Config{})
+	_, address := start(t, Config{Store: newFakeAt(kv.TypesLevel)})
 	request := "*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$8388608\r\n" + strings.Repeat("v", 8388608) + "\r\nMGET k k k\r\n"
-	if got := exchange(t, address, request); !strings.HasPrefix(got, "+OK\r\n-ERR string exceeds maximum allowed size") {
+	if got := exchange(t, address, request); !strings.HasPrefix(got, "+OK\r\n-ERR the reply exceeds the limit") {
 		t.Errorf("%.200q", got)
 	}
 }

@@ -8,7 +8,6 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/redis"
 )
 
@@ -43,7 +42,7 @@ func defaultSettings(c Config) []setting {
 		{"maxmemory", strconv.FormatInt(c.MaxMemory, 10), "start the node with --max-memory"},
 		{"maxmemory-policy", "noeviction", "keys are never evicted"},
 		{"notify-keyspace-events", "", noMessages},
-		{"proto-max-bulk-len", strconv.Itoa(kv.MaxValueBytes), immutable},
+		{"proto-max-bulk-len", strconv.Itoa(MaxBulkBytes), immutable},
 		{"save", "", noFiles},
 		{"slowlog-log-slower-than", "-1", untracked},
 		{"slowlog-max-len", "0", untracked},

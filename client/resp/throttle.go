@@ -14,7 +14,7 @@ import (
 
 // A throttle keeps one connection from taking the time of a leader, or the memory of its node.
 //
-// What a command costs shows only in its result: an LRANGE of 30 bytes may return 18 MiB. So the
+// What a command costs shows only in its result: an LRANGE of 30 bytes may return 512 MiB. So the
 // next commands are expected to cost what the last ones did, and each gets a weight: for how many
 // of [Config.MaxInFlight] it counts. Expensive commands then run one by one, and those of other
 // clients run between them. Where the expectation is wrong, there is a limit for the results that
@@ -134,23 +134,32 @@ func (r *request) limitResults(call *client.Call) {
 	for i := range call.Results {
 		bytes += len(call.Results[i].Value)
 	}
-	if bytes < longResultBytes || r.conn.throttle.hold(r, bytes) {
+	if bytes < longResultBytes {
+		return
+	}
+	write := kv.Command{Ops: call.Ops}.IsWrite()
+	if r.conn.throttle.hold(r, bytes, !write && bytes > kv.MaxReplyBytes) {
+		return
+	}
+	if get := &call.Results[0]; r.mayBeLong && call.Ops[0].Kind == kv.Get && bytes > kv.MaxValueBytes {
+		*get = kv.Result{Code: kv.OnlyRanges, Number: int64(bytes), Version: get.Version} // the writer reads it in its turn
 		return
 	}
 	failure := &client.Error{Code: client.Overloaded, Err: errUnread}
-	if (kv.Command{Ops: call.Ops}).IsWrite() {
+	if write {
 		failure.Code = client.Unknown
 	}
 	call.Results, call.Err = nil, failure
 }
 
-// hold counts results of r until they are encoded, unless there are too many.
-func (t *throttle) hold(r *request, bytes int) bool {
+// hold counts results of r until they are encoded, unless there are too many. Then a connection still
+// gets its first results, except for very long ones that can be asked for again.
+func (t *throttle) hold(r *request, bytes int, dispensable bool) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	limit := t.server.config.MaxResultBytes
 	tooMany := t.resultBytes > limit/2 || t.server.resultBytes.Load() > int64(limit)
-	if t.closed || tooMany && t.resultBytes > ownResultBytes {
+	if t.closed || tooMany && (t.resultBytes > ownResultBytes || dispensable) {
 		return false
 	}
 	r.resultBytes += bytes

@@ -19,7 +19,9 @@ import (
 type transaction struct {
 	commands []*request // with the operations that they consist of
 	ops      int
-	bytes    int // of arguments
+	args     int
+	size     int // of those
+	bytes    int // of memory
 	location
 	// barrier says that a command is not about certain keys, but about all, or about the server.
 	barrier bool
@@ -41,21 +43,22 @@ type watchedKey struct {
 // A watch is what WATCH has asked for since the last transaction.
 type watch struct {
 	keys []watchedKey
+	seen map[string]bool // the same keys
 	// failure is the error of a WATCH that was refused. The next transaction is not run, for
 	// it would not be guarded.
 	failure string
 }
 
 const (
-	execAborted         = "EXECABORT Transaction discarded because of previous errors. The first: "
-	notInMulti          = "ERR Command not allowed inside a transaction"
-	maxTransactionBytes = kv.MaxCommandBytes - 64<<10 // bytes of one transaction; each operation costs less than its arguments do
+	execAborted = "EXECABORT Transaction discarded because of previous errors. The first: "
+	notInMulti  = "ERR Command not allowed inside a transaction"
 )
 
 // maxTransactionOps leaves room for the [kv.Begin].
-const maxTransactionOps = kv.MaxOps - 1
+const maxTransactionOps = kv.MaxLargeOps - 1
 
-var transactionTooLarge = fmt.Sprintf("ERR a transaction may have %d commands or keys, and %d bytes", maxTransactionOps, maxTransactionBytes)
+var transactionTooLarge = fmt.Sprintf("ERR the transaction exceeds a limit: %d commands or keys, %d arguments, or %d MiB",
+	maxTransactionOps, MaxArguments, MaxRequestBytes>>20)
 
 // MULTI
 func multi(r *request) {
@@ -103,7 +106,7 @@ func (t *transaction) release() {
 	for _, part := range t.commands {
 		part.recycle()
 	}
-	t.commands, t.ops, t.bytes = nil, 0, 0
+	t.commands, t.ops, t.args, t.size, t.bytes = nil, 0, 0, 0, 0
 }
 
 // abort has EXEC answer with an error: nothing of t will run.
@@ -164,10 +167,10 @@ func (c *conn) addToTransaction(r *request) (problem string) {
 	}
 	t.commands = append(t.commands, part)
 	t.ops += max(len(part.call.Ops), 1)
-	t.bytes += part.bytes
+	t.args, t.size, t.bytes = t.args+len(r.args), t.size+c.parser.commandBytes, t.bytes+part.bytes
 	t.barrier = t.barrier || !r.keyed
 	switch {
-	case t.ops > maxTransactionOps || t.bytes > maxTransactionBytes:
+	case t.ops > maxTransactionOps || t.args > MaxArguments || t.size > MaxRequestBytes:
 		return transactionTooLarge
 	case !c.reserveIncoming(t.reservedBytes()):
 		return noMemory
@@ -215,7 +218,7 @@ func exec(r *request) {
 		}
 	}
 	ops := t.operations(watched, c.server.config.Store.Map().Level)
-	if len(ops) > kv.MaxOps {
+	if len(ops) > kv.MaxLargeOps {
 		t.abort(transactionTooLarge)
 	}
 	if t.failure != "" {
@@ -384,8 +387,11 @@ func (c *conn) failWatch(r *request, reason string) {
 
 // add watches one more key. One that is watched already is so from the first time on.
 func (w *watch) add(key watchedKey) {
-	if !slices.ContainsFunc(w.keys, func(k watchedKey) bool { return bytes.Equal(k.key, key.key) }) {
-		w.keys = append(w.keys, key)
+	if w.seen == nil {
+		w.seen = map[string]bool{}
+	}
+	if !w.seen[string(key.key)] {
+		w.keys, w.seen[string(key.key)] = append(w.keys, key), true
 	}
 }
 

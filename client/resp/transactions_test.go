@@ -61,19 +61,18 @@ func TestTransactions(t *testing.T) {
 // Each of these commands makes the whole transaction around it come to nothing.
 func TestErrorsThatAbortATransaction(t *testing.T) {
 	for command, reason := range map[string]string{
-		"FOO x":                     "ERR unknown command 'FOO', with args beginning with: 'x' ",
-		"SET {t}b":                  "ERR wrong number of arguments for 'set' command",
-		"SET b 1":                   crossPartition,
-		"DEL {t}b b":                crossPartition,
-		"KEYS *":                    notInMulti,
-		"SCAN 0":                    notInMulti,
-		"FLUSHALL":                  notInMulti,
-		"CLIENT WHAT":               "ERR unknown subcommand 'WHAT'. Try CLIENT HELP.",
-		"DBSIZE":                    notInMulti,
-		"INFO":                      notInMulti,
-		"CLIENT REPLY OFF":          notInMulti,
-		"GET {t}" + long(16384):     fmt.Sprintf("ERR GET %q… (16387 bytes): kv: key of 16387 bytes, 16384 are allowed; it can never take effect as it is", "{t}"+long(61)),
-		"DEL" + manyKeys(kv.MaxOps): transactionTooLarge,
+		"FOO x":                 "ERR unknown command 'FOO', with args beginning with: 'x' ",
+		"SET {t}b":              "ERR wrong number of arguments for 'set' command",
+		"SET b 1":               crossPartition,
+		"DEL {t}b b":            crossPartition,
+		"KEYS *":                notInMulti,
+		"SCAN 0":                notInMulti,
+		"FLUSHALL":              notInMulti,
+		"CLIENT WHAT":           "ERR unknown subcommand 'WHAT'. Try CLIENT HELP.",
+		"DBSIZE":                notInMulti,
+		"INFO":                  notInMulti,
+		"CLIENT REPLY OFF":      notInMulti,
+		"GET {t}" + long(16384): fmt.Sprintf("ERR GET %q… (16387 bytes): kv: key of 16387 bytes, 16384 are allowed; it can never take effect as it is", "{t}"+long(61)),
 	} {
 		_, address := start(t, Config{})
 		request := "MULTI\r\nINCR {t}n\r\n" + command + "\r\nINCR {t}n\r\nEXEC\r\nEXISTS {t}n\r\n"
@@ -253,9 +252,9 @@ func TestMovedAbortsATransaction(t *testing.T) {
 
 func TestALongValueUndoesATransaction(t *testing.T) {
 	_, address := start(t, Config{})
-	request := "SETRANGE k 8388607 x\r\nAPPEND k x\r\nMULTI\r\nINCR {k}n\r\nGET k\r\nSTRLEN k\r\nEXEC\r\nEXISTS {k}n\r\n"
-	want := ":8388608\r\n:8388609\r\n+OK\r\n+QUEUED\r\n+QUEUED\r\n+QUEUED\r\n-EXECABORT Transaction discarded because of: " +
-		"not done: the value has more than 8388608 bytes; GET and GETRANGE return such values, outside of MULTI\r\n:0\r\n"
+	request := "SETRANGE k 67108863 x\r\nAPPEND k x\r\nMULTI\r\nINCR {k}n\r\nGET k\r\nSTRLEN k\r\nEXEC\r\nEXISTS {k}n\r\n"
+	want := ":67108864\r\n:67108865\r\n+OK\r\n+QUEUED\r\n+QUEUED\r\n+QUEUED\r\n-EXECABORT Transaction discarded because of: " +
+		strings.TrimPrefix(codeError(kv.OnlyRanges), "ERR ") + "\r\n:0\r\n"
 	if got := exchange(t, address, request); got != want {
 		t.Errorf("%.400q, want %q", got, want)
 	}
@@ -286,10 +285,12 @@ func TestTransactionsOfOnePartitionHoldAllKeys(t *testing.T) {
 
 // One more would leave no room for the operation that makes it all or nothing.
 func TestLongestTransaction(t *testing.T) {
-	_, address := start(t, Config{})
-	for keys, want := range map[int]string{4095: "*1\r\n:0\r\n", 4096: transactionTooLarge + "\r\n"} {
-		if got := exchange(t, address, "MULTI\r\nDEL"+manyKeys(keys)+"\r\nEXEC\r\n"); !strings.HasSuffix(got, want) {
-			t.Errorf("%d keys: %q, want %q at its end", keys, got, want)
+	s, _ := start(t, Config{})
+	for queued, want := range map[int]string{maxTransactionOps - 1: "", maxTransactionOps: transactionTooLarge} {
+		c := newConn(s, nil)
+		c.tx = &transaction{ops: queued}
+		if got := c.addToTransaction(newRequest(c, byName["get"], [][]byte{[]byte("get"), []byte("k")})); got != want {
+			t.Errorf("behind %d operations: %q, want %q", queued, got, want)
 		}
 	}
 }
