@@ -24,6 +24,7 @@ sizes:
   session: 1000..30000
   flight: 100..1000000
   effort: 10..100000
+  message: 64..1000000
   patience: 5000..30000
 absent: 0.3
 faults:

@@ -516,3 +516,29 @@
   bug: a waiter loses its turn when its client is silent for half a second
   scenarios: [blocking-pops]
   checks: [waiters-keep-order]
+
+# Large commands
+- id: L01
+  bug: entries are applied between the slices of a long read
+  scenarios: [large-commands]
+  checks: [no-panic, linearizability]
+- id: L02
+  bug: a piece of a reply that arrives twice is appended twice
+  scenarios: [large-commands]
+  checks: [linearizability, calls-are-tried-to-the-end, acknowledged-is-decided]
+- id: L03
+  bug: a command is joined although one of its pieces was refused
+  scenarios: [full-memory]
+  checks: [exactly-once]
+- id: L04
+  bug: reads are answered between the slices of a long write
+  scenarios: [large-commands]
+  checks: [no-panic, linearizability, state-machine-safety]
+- id: L05
+  bug: a repeated join runs without its remembered reply
+  scenarios: [large-commands]
+  checks: [calls-are-tried-to-the-end, definite-failure-stays-invisible, linearizability]
+- id: L06
+  bug: waiters are served between the slices of a long write
+  scenarios: [large-commands]
+  checks: [pushes-wait-for-pops, waiters-keep-order]

@@ -20,7 +20,8 @@ type Contract struct {
 	commands map[commandID]*command
 	sessions map[session]uint64   // the serial up to which their clients acknowledged answers
 	newest   map[Group]raft.Index // entry that any node applied
-	buffer   []byte               // for what is being hashed or compared
+	uploads  map[session]*upload
+	buffer   []byte // for what is being hashed or compared
 }
 
 // A Client is the number of a client process.
@@ -41,6 +42,7 @@ type Operation struct {
 	ops         []kv.Op
 	hashes      []uint64      // of each of ops
 	sent        []part        // the commands that left the client for it
+	reduced     []part        // those that may stand for it without its growth
 	ambiguous   bool          // another one contains the same ops, so that commands prove nothing
 	newestStamp raft.Stamp    // that the client knew when it was asked
 	waitsFor    []*Operation  // that must be over before it begins
@@ -93,7 +95,7 @@ type command struct {
 func NewContract(now func() time.Duration, report func(Violation)) *Contract {
 	return &Contract{
 		now: now, report: report, commands: map[commandID]*command{}, sessions: map[session]uint64{},
-		clients: map[Client]*clientState{}, newest: map[Group]raft.Index{},
+		clients: map[Client]*clientState{}, newest: map[Group]raft.Index{}, uploads: map[session]*upload{},
 	}
 }
 
@@ -132,11 +134,16 @@ func (c *Contract) CommandSent(client Client, g Group, body []byte) {
 	if cmd.sent {
 		return // it is not for what was asked since
 	}
-	cmd.sent = true
-	hashes := c.hashEach(sent.Ops)
+	if cmd.sent = true; c.pieceSent(id, sent.Ops) {
+		return
+	}
+	ops := c.joined(id, sent.Ops)
+	hashes := c.hashEach(ops)
 	for _, o := range a.open {
 		if from := indexOf(o.hashes, hashes); from >= 0 {
 			o.sent = append(o.sent, part{id, from})
+		} else if o.reducedTo(ops, hashes) {
+			o.reduced = append(o.reduced, part{id, 0})
 		}
 	}
 }
@@ -167,6 +174,7 @@ func (c *Contract) EntryApplied(g Group, e raft.Entry, reply []byte) {
 	}
 	id := commandIDOf(g, run.Session)
 	cmd := c.command(id)
+	run.Ops = c.joined(id, run.Ops)
 	switch hash := c.hashOps(run.Ops); {
 	case len(run.Ops) == 0: // it fetches the reply of a blocking pop, or takes its place
 	case slices.ContainsFunc(run.Ops, withheld):
@@ -180,6 +188,7 @@ func (c *Contract) EntryApplied(g Group, e raft.Entry, reply []byte) {
 		if results := c.encode(answer.Results); cmd.index == 0 {
 			cmd.index, cmd.stamp, cmd.reply = e.Index, e.Stamp, bytes.Clone(results)
 			c.mayRun(id, cmd)
+			c.pieceAnswered(id, answer.Results)
 		} else if !bytes.Equal(results, cmd.reply) {
 			c.violate(ExactlyOnce, g, "command %v ran at index %d and again at %d", id, cmd.index, e.Index)
 		}
@@ -198,7 +207,7 @@ func (c *Contract) EntryApplied(g Group, e raft.Entry, reply []byte) {
 }
 
 // withheld reports whether a leader has put op in the place of one that needs memory.
-func withheld(op kv.Op) bool { return op.Kind > kv.RandomKey }
+func withheld(op kv.Op) bool { return op.Kind > kv.RandomKey && op.Kind < kv.Piece }
 
 // mayRun demands that nothing forbids that a command runs, which has just run for the first time.
 func (c *Contract) mayRun(id commandID, cmd *command) {
@@ -302,7 +311,7 @@ func (o *Operation) mustHaveRun(results []kv.Result) {
 	c, reply := o.contract, bytes.Clone(o.contract.encode(results))
 	var ran *command
 	same := false
-	for _, p := range o.sent {
+	for _, p := range slices.Concat(o.sent, o.reduced) {
 		if cmd := c.commands[p.commandID]; cmd.index != 0 && !same {
 			ran, same = cmd, bytes.Equal(c.encode(o.resultsIn(p)), reply)
 			o.ranAt, o.ranFrom = cmd.index, p.from

@@ -38,7 +38,12 @@ type monitor struct {
 	newest    map[check.Group]peer.StateMachine // that was the first to apply the last entry
 	// sentHeartbeat is told each heartbeat that leaves, and told each that arrives.
 	sentHeartbeat, gotHeartbeat func(n, other actors.NodeID, b node.Heartbeat)
-	copied                      []byte // the command at hand, as the state machine gets it
+	copied                      []byte         // the command at hand, as the state machine gets it
+	jobs                        []*observedJob // that have not ended
+	// midEntry has the machine in newest that last began a job for an entry, until that job ends.
+	midEntry map[check.Group]peer.StateMachine
+	// healed is set once faults have ended.
+	healed bool
 
 	// The rest is zero unless the cluster is elastic.
 	directory *check.Directory
@@ -58,6 +63,7 @@ func newMonitor(w *sim.World, snapshots snapshot.Config, report func(check.Viola
 		report:    report,
 		excused:   map[actors.NodeID]bool{},
 		newest:    map[check.Group]peer.StateMachine{},
+		midEntry:  map[check.Group]peer.StateMachine{},
 		leaders:   map[check.Group]check.Node{},
 	}
 	o.consensus.Epoch = raft.StampOf(w.Epoch())
@@ -93,6 +99,7 @@ func (o *monitor) nodeChanged(e *sim.Event) {
 		o.protocol.NodeDown(n)
 		if e.Kind != sim.Paused {
 			o.transfers.ProcessEnded(n)
+			o.cancelJobs(n)
 		}
 	}
 }

@@ -29,6 +29,7 @@ type store interface {
 	peer.Expiring
 	peer.Metered
 	peer.Awaitable
+	peer.Sliced
 }
 
 // An observedStore is the observedMachine of a store.
@@ -69,12 +70,21 @@ func (a Applied) String() string { return fmt.Sprintf("%v applies %v", check.Gro
 
 // Apply applies e and tells what became of the state.
 func (m *observedMachine) Apply(e raft.Entry) []byte {
+	m.beginEntry(e)
+	result := m.applyCopy(e)
+	m.endEntry(e, result)
+	return result
+}
+
+func (m *observedMachine) beginEntry(e raft.Entry) {
 	if m.restored {
 		m.restored = false
 		m.monitor.consensus.Restored(m.group, m.node, e.Index-1, m.Summary().Hash)
 	}
 	m.spendApplyTime(e)
-	result := m.applyCopy(e)
+}
+
+func (m *observedMachine) endEntry(e raft.Entry, result []byte) {
 	m.monitor.world.Show(actors.NodeID(m.node), Applied{raft.GroupID(m.group), e})
 	first := int(e.Index) > m.monitor.consensus.Committed(m.group)
 	if first {
@@ -91,7 +101,6 @@ func (m *observedMachine) Apply(e raft.Entry) []byte {
 	if first && e.Kind == raft.Membership && m.monitor.directory != nil {
 		m.monitor.directory.MembersChanged(m.group)
 	}
-	return result
 }
 
 // applyCopy applies an entry of which the state machine gets a copy that is overwritten
@@ -113,6 +122,7 @@ type applyPace struct {
 	turn   int           // what entries may weigh that are applied in one turn
 	entry  time.Duration // how long each takes
 	effort int           // how many times the work of a store counts
+	slice  time.Duration // how long a slice of a job takes
 
 	step    uint64 // of the world, in which the newest was applied
 	applied int    // what those weigh that were applied in it

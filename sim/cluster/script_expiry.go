@@ -119,7 +119,8 @@ func (s *script) expireIdly() {
 	s.putExpiring(keys, ttl)
 	due, entries := s.world.Now()+ttl, s.monitor.consensus.Committed(s.group())
 	s.sleep(began + ttl - time.Millisecond - s.world.Now())
-	s.expect(s.stored() == before+int64(keys), check.ExpiryOnTime, "keys are removed before their time")
+	s.expect(s.stored() == before+int64(keys), check.ExpiryOnTime, "keys are removed before their time: %d of %d are left after %v",
+		s.stored()-before, keys, s.world.Now()-began)
 	s.sleep(due + expiryLag + promptly - s.world.Now())
 	s.expect(s.stored() == before, check.ExpiredRemoved, "%d keys are left %v after their time", s.stored()-before, expiryLag+promptly)
 	entries = s.monitor.consensus.Committed(s.group()) - entries

@@ -26,7 +26,7 @@ var order = []string{
 	"fallen-leaders", "crowded-leaders", "hand-overs", "dead-successors", "moving-members",
 	"quick-returns", "early-hosts", "slow-joiners", "dying-members", "crashing-leavers",
 	"damaged-disks", "absent-and-damaged", "stale-disks", "failing-disks", "waking-groups", "idle-groups",
-	"all-types", "typed-pipelines", "full-memory", "tight-memory", "expiring-keys", "expiry-and-clocks", "blocking-pops", "everything", Combined,
+	"all-types", "typed-pipelines", "large-commands", "full-memory", "tight-memory", "expiring-keys", "expiry-and-clocks", "blocking-pops", "everything", Combined,
 	"growing-clusters", "leaving-nodes", "lost-nodes", "lost-volumes", "short-absences", "long-absences", "ailing-nodes",
 	"fallen-controllers", "changing-factors", "static-beginnings", "rising-levels", "damaged-moves", "slow-moves", "crowded-moves", "elastic-everything",
 }

@@ -158,6 +158,10 @@ type SizesOf[T any] struct {
 	Memory T `yaml:"memory,omitempty"`
 	// Effort is how many times the work of Redis commands counts towards the end of a turn.
 	Effort T `yaml:"effort,omitempty"`
+	// Slice is how long one slice of a long command takes, in microseconds.
+	Slice T `yaml:"slice,omitempty"`
+	// Message is the size of the pieces in which clients send long commands and fetch long replies.
+	Message T `yaml:"message,omitempty"`
 }
 
 // Sizes are what a scenario says of the limits. What is left out is as in production,
@@ -216,6 +220,8 @@ func (z *SizesOf[T]) each(yield func(limit, *T) bool) {
 		{limit{"apply", 1, maxApply}, &z.Apply},
 		{limit{"memory", minMemory, maxMemory}, &z.Memory},
 		{limit{"effort", 1, maxEffort}, &z.Effort},
+		{limit{"slice", 1, maxApply}, &z.Slice},
+		{limit{"message", 1, maxSize}, &z.Message},
 	} {
 		if !yield(l.limit, l.value) {
 			return

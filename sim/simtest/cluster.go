@@ -106,6 +106,7 @@ func (c *Cluster) close() {
 	c.running.Wait()
 	c.driver.stop()
 	<-c.driver.stopped
+	c.live.Close()
 	for _, near := range c.dialed { // the world has stopped, so news of the crash would not reach them
 		near.reset()
 	}

@@ -1,0 +1,60 @@
+package check
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/understudy-kv/understudy/kv"
+)
+
+// An upload is what was seen of the pieces of one long command.
+type upload struct {
+	pieces  map[uint64][]byte // by serial, as the client sent them
+	refused bool              // a store had no space for one
+}
+
+// pieceSent takes note of a command if it is a piece, and reports whether it is.
+func (c *Contract) pieceSent(id commandID, ops []kv.Op) bool {
+	if len(ops) != 1 || ops[0].Kind != kv.Piece {
+		return false
+	}
+	if c.uploads[id.session] == nil {
+		c.uploads[id.session] = &upload{pieces: map[uint64][]byte{}}
+	}
+	c.uploads[id.session].pieces[id.serial] = bytes.Clone(ops[0].Value)
+	return true
+}
+
+// joined returns the operations that a command stands for: for a join, those of its pieces.
+func (c *Contract) joined(id commandID, ops []kv.Op) []kv.Op {
+	u := c.uploads[id.session]
+	if u == nil || len(ops) != 1 || ops[0].Kind != kv.Join {
+		return ops
+	}
+	var encoded []byte
+	for serial := uint64(1); serial < id.serial; serial++ {
+		encoded = append(encoded, u.pieces[serial]...)
+	}
+	whole, err := kv.DecodeCommand(encoded)
+	if err != nil || u.refused {
+		c.violate(ExactlyOnce, id.group, "command %v joins pieces that were not all sent and accepted", id)
+	}
+	return whole.Ops
+}
+
+// pieceAnswered takes note of the first answer to a command, which may be a piece.
+func (c *Contract) pieceAnswered(id commandID, results []kv.Result) {
+	if u := c.uploads[id.session]; u != nil && u.pieces[id.serial] != nil && results[0].Code != kv.OK {
+		u.refused = true
+	}
+}
+
+// reducedTo reports whether ops are those of o, with some withheld. A client sends that after a piece was refused.
+func (o *Operation) reducedTo(ops []kv.Op, hashes []uint64) bool {
+	for i := range min(len(ops), len(o.ops)) {
+		if hashes[i] != o.hashes[i] && !(withheld(ops[i]) && kv.Command{Ops: o.ops[i : i+1]}.Grows()) {
+			return false
+		}
+	}
+	return len(ops) == len(o.ops) && slices.ContainsFunc(ops, withheld)
+}

@@ -1,0 +1,93 @@
+package cluster
+
+import (
+	"slices"
+	"time"
+
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/raft"
+	"github.com/understudy-kv/understudy/raft/peer"
+	"github.com/understudy-kv/understudy/sim/check"
+)
+
+// An observedJob is a job of a store whose slices are as short, and take as long, as the plan says.
+type observedJob struct {
+	peer.Job
+	store  observedStore
+	ended  func(result []byte) // or nil
+	slices int
+}
+
+// healedSlices is how many slices of a job take time in a healed cluster, whose checks expect prompt answers.
+const healedSlices = 8
+
+// StartApply shows the checks an entry when its job ends.
+func (s observedStore) StartApply(e raft.Entry) peer.Job {
+	j := s.store.StartApply(e)
+	if j == nil {
+		return nil
+	}
+	s.beginEntry(e)
+	o := s.monitor
+	if o.newest[s.group] == s.StateMachine {
+		o.midEntry[s.group] = s.StateMachine
+	}
+	return s.watch(j, func(result []byte) {
+		if o.midEntry[s.group] == s.StateMachine {
+			delete(o.midEntry, s.group)
+		}
+		s.endEntry(e, result)
+	})
+}
+
+// StartRead lets short queries take several turns as long ones do.
+func (s observedStore) StartRead(query []byte, now raft.Stamp) peer.Job {
+	if j := s.store.StartRead(query, now); j != nil {
+		return s.watch(j, nil)
+	}
+	return nil
+}
+
+func (s observedStore) watch(j peer.Job, ended func([]byte)) peer.Job {
+	watched := &observedJob{Job: j, store: s, ended: ended}
+	s.monitor.jobs = append(s.monitor.jobs, watched)
+	return watched
+}
+
+func (j *observedJob) Run(effort time.Duration) bool {
+	s := j.store
+	if !j.Job.Run(effort / time.Duration(s.effort)) {
+		if j.slices++; s.slice > 0 && (!s.monitor.healed || j.slices <= healedSlices) {
+			s.monitor.world.AddWork(actors.NodeID(s.node), s.slice)
+			s.monitor.protocol.NodeWorks(s.node, s.slice)
+		}
+		return false
+	}
+	j.forget()
+	if result, _ := j.Result(); j.ended != nil {
+		j.ended(result)
+	}
+	return true
+}
+
+func (j *observedJob) Cancel() {
+	j.forget()
+	j.Job.Cancel()
+}
+
+func (j *observedJob) forget() {
+	o := j.store.monitor
+	o.jobs = slices.DeleteFunc(o.jobs, func(other *observedJob) bool { return other == j })
+}
+
+// cancelJobs ends the coroutines that the process of a node has left behind, or with zero those of all nodes.
+func (o *monitor) cancelJobs(n check.Node) {
+	for _, j := range slices.Clone(o.jobs) {
+		if n == 0 || j.store.node == n {
+			j.Cancel()
+		}
+	}
+}
+
+// Close frees what a cluster holds that is not run any further.
+func (l *Live) Close() { l.run.monitor.cancelJobs(0) }
