@@ -88,7 +88,7 @@ connections, pipelined puts, and puts of 64 KiB and 1 MiB. Any of --mix, --conne
 	f.addProgram(cmd)
 	f.addCommon(cmd)
 	f.given = flags.Changed
-	cmd.AddCommand(newCatchUp(), newRestart(), newRolling(), newFailover(), newReclaim(), newMemory())
+	cmd.AddCommand(newCatchUp(), newRestart(), newRolling(), newFailover(), newReclaim(), newMemory(), newLarge())
 	return cmd
 }
 

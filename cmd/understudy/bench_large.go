@@ -1,0 +1,236 @@
+package main
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/understudy-kv/understudy/client"
+)
+
+// largeFlags say how large the commands of the benchmark are.
+type largeFlags struct {
+	percent int
+	clusterFlags
+}
+
+func newLarge() *cobra.Command {
+	var f largeFlags
+	cmd := &cobra.Command{
+		Use:   "large",
+		Short: "Measure large commands, and what they cost the clients of other partitions",
+		Long: `Large sends commands of a million elements or many MiB to a cluster of three processes,
+one after the other. Meanwhile other connections to the same node send 400 commands a
+second to the other partitions, half GET and half SET. Their latency counts from the time
+at which each command was due.
+
+The command fails if a reply is wrong or if there was an election.`,
+		Example: `  understudy bench large
+  understudy bench large --percent 25`,
+		Args: exactly(0),
+		RunE: runsMeasurement(&f),
+	}
+	cmd.Flags().IntVar(&f.percent, "percent", 100, "size of the commands, in percent of the full size")
+	f.add(cmd)
+	return cmd
+}
+
+func (f *largeFlags) validate() error {
+	if f.percent < 1 || f.percent > 100 || f.partitions < 2 {
+		return errors.New("--percent must be 1 to 100, and --partitions 2 or more")
+	}
+	return nil
+}
+
+// A largeCase is a pipeline. Its last reply is an integer, or has a length, that must be want.
+type largeCase struct {
+	name     string
+	commands func() (encoded []byte, count int)
+	want     int
+}
+
+// largeTag is the hash tag of all keys of the cases.
+const largeTag = "{large}"
+
+func (f *largeFlags) cases() []largeCase {
+	n, valueBytes := 10_000*f.percent, 64*mib/100*f.percent
+	if f.percent == 100 {
+		valueBytes = 64 * mib
+	}
+	// command returns a command in which @ stands for the hash tag, followed by the words of a format for 0 to n-1.
+	command := func(head, format string, n int) func() ([]byte, int) {
+		return func() ([]byte, int) {
+			text := []byte(head)
+			for i := range n {
+				text = fmt.Appendf(text, " "+format, i, i+n/2)
+			}
+			return appendCommand(nil, bytes.Fields(bytes.ReplaceAll(text, []byte("@"), []byte(largeTag)))...), 1
+		}
+	}
+	short := func(text string) func() ([]byte, int) { return command(text, "", 0) }
+	set := func() ([]byte, int) {
+		return appendCommand(nil, []byte("SET"), []byte(largeTag+"v"), make([]byte, valueBytes)), 1
+	}
+	transaction := func() ([]byte, int) {
+		return slices.Concat([]byte("MULTI\r\n"), bytes.Repeat([]byte("RPUSH "+largeTag+"l x\r\n"), n/10), []byte("EXEC\r\n")), n/10 + 2
+	}
+	return []largeCase{
+		{fmt.Sprintf("SET %v", byteSize(valueBytes)), set, 0},
+		{fmt.Sprintf("GET %v", byteSize(valueBytes)), short("GET @v"), valueBytes},
+		{fmt.Sprintf("MGET %v", byteSize(4*valueBytes)), short("MGET @v @v @v @v"), 4},
+		{fmt.Sprint("EXEC ", n/10), transaction, n / 10},
+		{fmt.Sprint("MSET ", n), command("MSET", "@k%d %d", n), 0},
+		{fmt.Sprint("KEYS ", n), short("KEYS @k*"), n},
+		{fmt.Sprint("MGET ", n), command("MGET", "@k%[1]d", n), n},
+		{fmt.Sprint("DEL ", n), command("DEL", "@k%[1]d", n), n},
+		{fmt.Sprint("SADD ", n), command("SADD @a", "m%[1]d", n), n},
+		{fmt.Sprint("ZADD ", n), command("ZADD @z", "%d m%d", n), n},
+		{fmt.Sprint("SMEMBERS ", n), short("SMEMBERS @a"), n},
+		{fmt.Sprint("SUNIONSTORE ", n), short("SUNIONSTORE @b @a @a"), n},
+		{fmt.Sprint("SINTER ", n), short("SINTER @a @b"), n},
+		{fmt.Sprint("ZUNIONSTORE ", n+n/2), short("ZUNIONSTORE @y 2 @a @z"), n + n/2},
+	}
+}
+
+// A largeRow is what was measured of one case.
+type largeRow struct {
+	Command   string  `json:"command"`
+	Seconds   float64 `json:"seconds"`
+	P99       float64 `json:"othersP99Ms"`
+	Longest   float64 `json:"othersMaxMs"`
+	Elections int     `json:"elections"`
+	Resident  int64   `json:"residentBytes"` // of the largest node, afterwards
+}
+
+func (f *largeFlags) measure(ctx context.Context, out, _ io.Writer) error {
+	return f.with(ctx, 3, nil, func(cluster *localCluster, c *client.Client) error {
+		const width = 12
+		if !f.json {
+			printLine(out, width, fmt.Sprintf("%-20s", "command"), "seconds", "others p99", "others max", "elections", "resident")
+		}
+		w := &observer{cluster: cluster, client: c}
+		var rows []largeRow
+		for _, test := range f.cases() {
+			row, err := f.run(ctx, w, test)
+			if err != nil {
+				return fmt.Errorf("%s: %w", test.name, err)
+			}
+			if rows = append(rows, row); !f.json {
+				printLine(out, width, fmt.Sprintf("%-20s", row.Command), fmt.Sprintf("%.2f", row.Seconds), fmt.Sprintf("%.0f ms", row.P99),
+					fmt.Sprintf("%.0f ms", row.Longest), row.Elections, byteSize(row.Resident))
+			}
+		}
+		if f.json {
+			if err := json.NewEncoder(out).Encode(rows); err != nil {
+				return err
+			}
+		}
+		if slices.ContainsFunc(rows, func(r largeRow) bool { return r.Elections > 0 }) {
+			return errors.New("there was an election")
+		}
+		return nil
+	})
+}
+
+// largeAftermath is how long the other clients are watched after a reply: followers and snapshots come later.
+const largeAftermath = time.Second
+
+func (f *largeFlags) run(ctx context.Context, w *observer, test largeCase) (row largeRow, err error) {
+	commands, count := test.commands()
+	conn, err := dialAs(ctx, w.cluster.redis[0], f.secured, nil)
+	if err != nil {
+		return row, err
+	}
+	defer conn.Close()
+	_ = conn.SetDeadline(time.Now().Add(10 * replyTimeout)) // if it fails, so does the write
+	before, began := w.views(ctx), time.Now()
+	stop := f.startOthers(ctx, w)
+	go conn.Write(commands) // a failure shows in the replies
+	got := 0
+	for i := 0; i < count && err == nil; i++ {
+		got, err = conn.measureReply()
+	}
+	row = largeRow{Command: test.name, Seconds: time.Since(began).Seconds()}
+	sleep(ctx, largeAftermath*time.Duration(f.percent)/100)
+	latencies, failure := stop()
+	if err == nil && got != test.want {
+		err = fmt.Errorf("the reply has the size %d instead of %d", got, test.want)
+	}
+	slices.Sort(latencies)
+	row.P99, row.Longest, row.Elections = quantile(latencies, 0.99), quantile(latencies, 1), w.views(ctx).elections(before)
+	for i := range w.cluster.commands {
+		row.Resident = max(row.Resident, w.cluster.resident(i))
+	}
+	return row, cmp.Or(err, failure)
+}
+
+// startOthers starts the clients of the other partitions. Stop returns their latencies.
+func (f *largeFlags) startOthers(ctx context.Context, w *observer) (stop func() ([]time.Duration, error)) {
+	const clients, interval = 16, 40 * time.Millisecond
+	var running sync.WaitGroup
+	latencies, failures := make([][]time.Duration, clients), make([]error, clients)
+	stopped, cancel := context.WithCancel(ctx)
+	m, began := w.client.Map(), time.Now()
+	for i := range clients {
+		running.Go(func() {
+			conn, err := dialAs(ctx, w.cluster.redis[0], f.secured, nil)
+			if failures[i] = err; err != nil {
+				return
+			}
+			defer conn.Close()
+			for n, due := i, began.Add(interval*time.Duration(i)/clients); stopped.Err() == nil && failures[i] == nil; n += clients {
+				key := keyNumber(n)
+				if m.Locate(key) == m.Locate([]byte(largeTag)) {
+					continue
+				}
+				command := appendCommand(nil, []byte("GET"), key)
+				if i%2 == 0 {
+					command = appendCommand(nil, []byte("SET"), key, key)
+				}
+				time.Sleep(time.Until(due))
+				_ = conn.SetDeadline(time.Now().Add(replyTimeout)) // if it fails, so does the write
+				failures[i] = conn.do(command, 1)
+				latencies[i], due = append(latencies[i], time.Since(due)), due.Add(interval)
+			}
+		})
+	}
+	return func() ([]time.Duration, error) {
+		cancel()
+		running.Wait()
+		return slices.Concat(latencies...), cmp.Or(failures...)
+	}
+}
+
+// measureReply reads one reply, and returns its integer, the length of its string, or the number of its elements.
+func (c *redisConn) measureReply() (int, error) {
+	line, err := c.replies.Peek(1)
+	if err != nil {
+		return 0, err
+	}
+	kind := line[0]
+	if line, err = c.replies.ReadSlice('\n'); err != nil || kind == '+' {
+		return 0, err
+	}
+	n, err := strconv.Atoi(string(bytes.TrimSpace(line[1:])))
+	switch {
+	case err != nil || kind == '-':
+		return 0, c.refusal(line)
+	case kind == '$' && n >= 0:
+		_, err = c.replies.Discard(n + len("\r\n"))
+	case kind == '*':
+		for i := 0; i < n && err == nil; i++ {
+			_, err = c.measureReply()
+		}
+	}
+	return n, err
+}
