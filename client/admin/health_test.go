@@ -70,6 +70,11 @@ func TestWhatKeepsANodeFromBeingReady(t *testing.T) {
 		{name: "an election later", later: func(_ nodes, s *wire.NodeStatus) { s.Replicas[1].Raft.Leader = raft.None }},
 		{name: "a leader that cannot commit", first: func(_ nodes, s *wire.NodeStatus) { s.Replicas[0].Raft.Last = 11 },
 			want: "partition 0: the replica has not caught up with its leader"},
+		{name: "a new leader that does not know what is committed", first: func(all nodes, s *wire.NodeStatus) {
+			all[2].Replicas[1].Raft.Commit, s.Replicas[1].Raft.Delivered = 4, 4
+		}, want: "partition 1: the replica has not caught up with its leader"},
+		{name: "entries that a later leader has cut", first: func(_ nodes, s *wire.NodeStatus) { s.Replicas[0].Raft.Last = 99 },
+			later: func(_ nodes, s *wire.NodeStatus) { s.Replicas[0].Raft.Last, s.Replicas[0].Raft.Vote.Term = 10, 2 }},
 		{name: "new entries", later: func(_ nodes, s *wire.NodeStatus) { s.Replicas[1].Raft.Delivered = 3 }},
 		{name: "the loss of all others", later: func(all nodes, s *wire.NodeStatus) {
 			delete(all, 2)

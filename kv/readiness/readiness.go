@@ -25,27 +25,37 @@ import (
 // [Tracker.Observe] with the node's status, and then a call of [Tracker.Problems].
 type Tracker struct {
 	wasReady bool
-	targets  map[raft.GroupID]raft.Index // how far each leader was when it was first asked
-	epoch    uint64                      // of the newest map that the node or those leaders had then
+	targets  map[raft.GroupID]target
+	epoch    uint64                      // of the newest map that the node or its leaders had when they were first asked
 	caughtUp map[raft.GroupID]bool
 	missing  map[raft.GroupID]uint64 // replicas that the last status lacked, with the map's epoch then
 	goal     ring.Map                // cached for its epoch
 }
 
+// A target is where the log of a leader ended when it was first asked. The commit index would not do,
+// because a new leader does not know it yet. A later leader may cut the log, so a target is for one term.
+type target struct {
+	term raft.Term
+	last raft.Index
+}
+
 // Observe takes the node's status, and returns the leaders whose status Problems needs, sorted.
 func (t *Tracker) Observe(s wire.NodeStatus) (leaders []actors.NodeID) {
 	if !s.Recovered || t.targets == nil { // the node may have restarted
-		*t = Tracker{targets: map[raft.GroupID]raft.Index{}, caughtUp: map[raft.GroupID]bool{}}
+		*t = Tracker{targets: map[raft.GroupID]target{}, caughtUp: map[raft.GroupID]bool{}}
 	}
 	t.wasReady = t.wasReady || s.CaughtUp && s.Recovered
 	t.epoch = cmp.Or(t.epoch, s.Epoch)
 	for _, r := range replicas(s) {
+		if t.targets[r.Group].term != r.Raft.Vote.Term {
+			delete(t.targets, r.Group)
+		}
 		switch {
 		case t.wasReady:
 			t.caughtUp[r.Group] = true
-		case t.targets[r.Group] > 0:
+		case t.caughtUp[r.Group] || t.targets[r.Group].last > 0:
 		case r.Raft.Role == raft.Leader:
-			t.targets[r.Group] = r.Raft.Last // committing it takes a majority
+			t.targets[r.Group] = target{r.Raft.Vote.Term, r.Raft.Last}
 		case r.Raft.Leader != raft.None:
 			leaders = append(leaders, actors.NodeID(r.Raft.Leader))
 		}
@@ -93,8 +103,10 @@ func replicas(s wire.NodeStatus) []message.Status {
 func (t *Tracker) setTargets(s wire.NodeStatus, leaders []wire.NodeStatus) {
 	for _, leader := range leaders {
 		for _, r := range replicas(leader) {
-			if _, hosted := s.Replica(wire.Partition(r.Group)); hosted && r.Raft.Role == raft.Leader && t.targets[r.Group] == 0 {
-				t.targets[r.Group], t.epoch = r.Raft.Commit, max(t.epoch, leader.Epoch)
+			own, hosted := s.Replica(wire.Partition(r.Group))
+			leads := hosted && r.Raft.Role == raft.Leader && r.Raft.Vote.Term == own.Raft.Vote.Term
+			if leads && !t.caughtUp[r.Group] && t.targets[r.Group].last == 0 {
+				t.targets[r.Group], t.epoch = target{r.Raft.Vote.Term, r.Raft.Last}, max(t.epoch, leader.Epoch)
 			}
 		}
 	}
@@ -218,9 +230,9 @@ func (t *Tracker) replicaProblem(s message.Status, replaceable bool) string {
 		return "the replica is damaged, and is being repaired"
 	case t.caughtUp[g] || s.Stopped != "" || s.Raft.Damaged:
 		return ""
-	case s.Raft.Leader == raft.None || t.targets[g] == 0:
+	case s.Raft.Leader == raft.None || t.targets[g].last == 0:
 		return "no leader is known"
-	case s.Raft.Delivered < t.targets[g]:
+	case s.Raft.Delivered < t.targets[g].last:
 		return "the replica has not caught up with its leader"
 	}
 	t.caughtUp[g] = true
