@@ -145,7 +145,7 @@ func (r *round) updateMembers() {
 			r.ctx.Log().Info("a member has returned with its data, so its replacement is cancelled", "member", n.ID)
 			next.Displaced, next.Prior = false, 0
 		}
-		awaited := next.Displaced && n.serves() // its replacement is about to be cancelled
+		awaited := next.Displaced && !next.Down // its replacement is about to be cancelled
 		switch {
 		case next.State == ring.Joining && r.m.Dead(next), next.State == ring.Removing && r.held[n.ID] == 0 && !n.leads() && !awaited:
 			r.steps.Forget = append(r.steps.Forget, n.ID)
