@@ -176,6 +176,7 @@ func (s Kinds) Has(k Kind) bool { return s>>k&1 != 0 }
 // A trace is the running hash of everything that happened, and its observers. Events
 // are only made for kinds that have observers.
 type trace struct {
+	hidden    actors.NodeID // see [World.Hide]
 	hash      uint64
 	seq       uint64
 	observers [kinds][]func(*Event)
@@ -190,12 +191,22 @@ func (w *World) Hash() uint64 { return w.trace.hash }
 // observers were added. F may act on the world; what it does happens after the
 // event.
 func (w *World) Observe(kinds Kinds, f func(*Event)) {
+	if observe := f; kinds != AllKinds {
+		f = func(e *Event) {
+			if w.trace.hidden == 0 || e.Node != w.trace.hidden {
+				observe(e)
+			}
+		}
+	}
 	for k := range w.trace.observers {
 		if kinds.Has(Kind(k)) {
 			w.trace.observers[k] = append(w.trace.observers[k], f)
 		}
 	}
 }
+
+// Hide keeps the events of one node from all observers except those of [AllKinds]. Zero hides none.
+func (w *World) Hide(n actors.NodeID) { w.trace.hidden = n }
 
 // Note puts an annotation of the harness into the trace, such as a fault that it
 // injects.

@@ -415,10 +415,6 @@
   bug: a client looks for no other nodes when all that it knows have left
   scenarios: [changing-factors]
   checks: [progress]
-- id: E12
-  bug: a dead owner and its successor change places in one step
-  scenarios: [lost-nodes]
-  checks: [the-dead-are-replaced, moves-end]
 - id: E13
   bug: a node is replaced as soon as it is down
   scenarios: [short-absences]
@@ -435,6 +431,42 @@
   bug: the directory starts before all members are upgraded
   scenarios: [static-beginnings]
   checks: [recovery]
+- id: E20
+  bug: an old copy ignores nodes that joined after it was made
+  scenarios: [old-copies]
+  checks: [old-copies-fall-silent]
+- id: E21
+  bug: an old copy forgets at a restart that it is outdated
+  scenarios: [old-copies]
+  checks: [old-copies-fall-silent]
+- id: E22
+  bug: a replacement is ready before it holds any data
+  scenarios: [replaced-nodes]
+  checks: [ready-means-one-may-stop]
+- id: E23
+  bug: a node is ready before its replicas have caught up
+  scenarios: [replaced-nodes, long-absences, slow-moves]
+  checks: [ready-means-one-may-stop]
+- id: E24
+  bug: a member is removed because a new node briefly took its address
+  scenarios: [replaced-nodes]
+  checks: [returned-members-stay]
+- id: E25
+  bug: a leftover --replace keeps a node from joining again
+  scenarios: [replaced-nodes]
+  checks: [joins-succeed]
+- id: E26
+  bug: a damaged replica waits for an absent member
+  scenarios: [absent-and-damaged]
+  checks: [groups-rest]
+- id: E27
+  bug: a damaged replica takes the term of any leader for its fence
+  scenarios: [absent-and-damaged]
+  checks: [damaged-replicas-abstain]
+- id: E28
+  bug: a dead owner leaves a group of three before its successor comes
+  scenarios: [replaced-nodes, lost-nodes, long-absences]
+  checks: [ready-means-one-may-stop]
 
 # Types, expiry, blocking and the limit of memory
 - id: T01

@@ -413,6 +413,19 @@ const (
 	MovesEnd = "moves-end"
 	// LeadersSpread: by then each partition is led by the owner that the ring prefers.
 	LeadersSpread = "leaders-spread"
+	// ReadyMeansSafe: a node first becomes ready with all that its groups had committed when it started. When
+	// all members are ready, or replaced by one that is, each group that has or had three voters keeps a
+	// healthy majority without any one of them, unless the operator has asked for fewer.
+	ReadyMeansSafe = "ready-means-one-may-stop"
+	// ReadyAtLast: in a healed cluster every node becomes ready.
+	ReadyAtLast = "nodes-become-ready"
+	// JoinsSucceed: a server with an empty disk is admitted, whatever member its flags once replaced.
+	JoinsSucceed = "joins-succeed"
+	// ReturnedStay: a member whose replacement was only inferred from its address is not removed once it is up again.
+	ReturnedStay = "returned-members-stay"
+	// OutdatedSilent: a server that is a majority by itself on an old copy of its disk answers nothing once a
+	// node that knew its newer state has contacted it, and nothing after a restart either.
+	OutdatedSilent = "old-copies-fall-silent"
 	// ControllerRests: after that the map stays, and the controller seldom asks for a status.
 	ControllerRests = "controller-rests"
 )

@@ -2,18 +2,14 @@ package cluster
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv/node"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/journal"
 	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/sim/check"
-	"github.com/understudy-kv/understudy/sim/disk"
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 
@@ -289,145 +285,4 @@ func (r *run) replaceMember(n actors.NodeID, partition int) {
 	}
 	r.monitor.consensus.MembershipRequested(groupAt(partition))
 	r.world.Send(peerOf(leader, partition), message.ChangeRequest{Voters: voters, Learners: learners})
-}
-
-// A diskCopy is a copy of the disk of a server, with what the checks knew of it.
-type diskCopy struct {
-	disk disk.Copy
-	past check.DiskCopy
-	kept map[string]bool
-	life uint64 // the last one that its node said anything in
-}
-
-// DiskCopies are those of the disks of all servers.
-type diskCopies struct {
-	of map[actors.NodeID][]diskCopy
-	// newest is the disk of the server that runs on an older copy, if one does.
-	newest *diskCopy
-	// life is in which one each server was last, as it said; met, in which one each had met
-	// the others.
-	life map[actors.NodeID]uint64
-	met  map[pair]uint64
-	// heard is in which life each server was told last that another one had met it in that.
-	heard map[pair]uint64
-	// noted says that a server has noted the disk of another one. Until then it takes no heartbeat for contact.
-	noted map[pair]bool
-}
-
-// A pair is a server and another one that it has met.
-type pair struct{ node, other actors.NodeID }
-
-func newDiskCopies() diskCopies {
-	return diskCopies{
-		of: map[actors.NodeID][]diskCopy{}, life: map[actors.NodeID]uint64{},
-		met: map[pair]uint64{}, heard: map[pair]uint64{}, noted: map[pair]bool{},
-	}
-}
-
-// sentHeartbeat is told what a server says of itself and of another one.
-func (c *diskCopies) sentHeartbeat(from, to actors.NodeID, b node.Heartbeat) {
-	c.life[from], c.met[pair{from, to}] = b.RunID, b.KnownRun
-	if b.KnownDisk != 0 {
-		c.noted[pair{from, to}] = true
-	}
-}
-
-// gotHeartbeat is told that a server gets a heartbeat of another one. One that comes before the server has
-// noted the life it speaks of tells it nothing: the next one does.
-func (c *diskCopies) gotHeartbeat(n, other actors.NodeID, b node.Heartbeat) {
-	if c.noted[pair{n, other}] && b.KnownRun == c.life[n] && b.RunID == c.met[pair{n, other}] { // and not a late one
-		c.heard[pair{n, other}] = b.KnownRun
-	}
-}
-
-// unmet reports whether a server has not been told yet that another one has met it in its
-// present life.
-func (c *diskCopies) unmet(n, other check.Node) bool {
-	return c.heard[pair{actors.NodeID(n), actors.NodeID(other)}] != c.life[actors.NodeID(n)]
-}
-
-const (
-	// lookAgain is how long it takes until it is tried again to go back to a copy.
-	lookAgain = 50 * time.Millisecond
-	// supervised is how long a process that ended stays away on an older copy.
-	supervised = 200 * time.Millisecond
-)
-
-// staleDisk copies the disk of a node that it takes down, and lets the node go on. After half
-// of the time it goes back to one of the copies that were ever made, and is started there
-// again and again, until it returns to its newest disk. It must not take part on the copy.
-func (r *run) staleDisk(s *plan.Strike, n actors.NodeID) func() {
-	if r.plan.Disk.Files != plan.ModelFiles || len(r.disksHit.wiped) > 0 {
-		return nil
-	}
-	if r.elastic() && !r.canLose(n) {
-		return nil // on the copy it might be a majority by itself
-	}
-	r.world.Crash(n)
-	r.copies.of[n] = append(r.copies.of[n], r.copyDisk(n))
-	r.boot(n)
-	over, went := false, false
-	at := int(s.Pick % uint64(len(r.copies.of[n])))
-	var goBack, supervise func()
-	goBack = func() {
-		switch {
-		case over:
-		case r.copies.newest != nil || len(r.disksHit.wiped) > 0 || !r.wellKnown(n),
-			r.copies.of[n][at].life == r.copies.life[n]: // it is as good as the newest
-			r.world.After(lookAgain, goBack)
-		default:
-			went = true
-			r.world.Crash(n)
-			newest := r.copyDisk(n)
-			r.copies.newest, r.monitor.onOldCopy = &newest, n
-			r.replaceDisk(n, r.copies.of[n][at])
-			supervise()
-		}
-	}
-	supervise = func() {
-		if !over {
-			r.boot(n)
-			r.world.After(supervised, supervise)
-		}
-	}
-	r.world.After(s.For/2, goBack)
-	return func() {
-		over = true
-		if !went {
-			r.strikes[s.Kind]--
-			r.idle[s.Kind]++
-			return
-		}
-		r.world.Crash(n)
-		r.copies.of[n][at] = r.copyDisk(n)
-		r.replaceDisk(n, *r.copies.newest)
-		r.copies.newest, r.monitor.onOldCopy = nil, 0
-		r.restart(n)
-	}
-}
-
-// wellKnown reports whether all other servers have noted the life that a server was in last.
-// Otherwise they cannot tell an older copy of its disk from the newest.
-func (r *run) wellKnown(n actors.NodeID) bool {
-	for _, o := range r.others(n) {
-		if life := r.copies.life[n]; life == 0 || r.copies.met[pair{o, n}] != life {
-			return false
-		}
-	}
-	return true
-}
-
-// copyDisk returns a copy of the disk of a node that is down.
-func (r *run) copyDisk(n actors.NodeID) diskCopy {
-	return diskCopy{r.disks[n].Copy(), r.monitor.consensus.CopyDisk(check.Node(n)), maps.Clone(r.observers[n].kept), r.copies.life[n]}
-}
-
-// replaceDisk gives a node that is down a copy of its disk. What it noted of others on the
-// one before is not on this one.
-func (r *run) replaceDisk(n actors.NodeID, c diskCopy) {
-	r.disks[n].Replace(c.disk)
-	r.copies.life[n] = c.life
-	r.monitor.consensus.DiskReplaced(check.Node(n), c.past)
-	r.observers[n].replaced(r.disks[n], c.kept)
-	maps.DeleteFunc(r.copies.met, func(p pair, _ uint64) bool { return p.node == n }) // any order: each for itself
 }

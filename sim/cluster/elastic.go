@@ -8,6 +8,7 @@ import (
 
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/client"
+	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/controller"
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/node"
@@ -36,13 +37,21 @@ type fleet struct {
 	commands      int    // so far
 	unanswered    int    // of them
 	wasAlone      bool   // a fault struck while there was one server
-	minFactor     int    // the lowest replication factor that was ever asked for
+	// replaceFlags holds the --replace with which each server was first started.
+	replaceFlags map[actors.NodeID]ring.NodeID
+	// unwanted are the members that the operator has asked to drain, remove or replace. Those that are
+	// displaced have only lost their address to a new server.
+	unwanted, displaced map[ring.NodeID]bool
+	probes              *probes
+	minFactor           int // the lowest replication factor that was ever asked for
 }
 
 // Times of processes and operators.
 const (
 	commandTimeout = 5 * time.Second
 	commandPause   = 500 * time.Millisecond // before a command is repeated
+	// joinPause is the time between the first joins, if copies of the initial member's disk are made.
+	joinPause = 2 * time.Second
 	// announceAfter is how long the others are silent until a process announces itself again.
 	announceAfter = 5 * time.Second
 )
@@ -66,7 +75,8 @@ func (r *run) found(members []ring.Member) (ring.Map, error) {
 	}
 	r.fleet = fleet{
 		addresses: map[actors.NodeID]string{}, static: map[actors.NodeID]bool{}, upgraded: map[actors.NodeID]bool{},
-		minFactor: p.Cluster.Replication,
+		replaceFlags: map[actors.NodeID]ring.NodeID{}, unwanted: map[ring.NodeID]bool{}, displaced: map[ring.NodeID]bool{},
+		minFactor: p.Cluster.Replication, probes: newProbes(r),
 	}
 	for i := range members {
 		n := actors.NodeID(members[i].ID)
@@ -92,8 +102,43 @@ func (r *run) addOperator() {
 		}
 	})
 	r.monitor.forgotten = func(n actors.NodeID) { r.world.After(announceAfter, func() { r.announce(n) }) }
-	for range r.plan.Cluster.Nodes - len(r.servers) {
-		r.joinAs(ring.Member{Address: r.newAddress()}, 0)
+	r.world.Observe(sim.KindsOf(sim.Shown), func(e *sim.Event) {
+		if c, is := e.Message.(MapChange); is {
+			r.checkReturnedStay(c)
+		}
+	})
+	joins := r.plan.Cluster.Nodes - len(r.servers)
+	for i := range joins {
+		join := func() { r.joinAs(ring.Member{Address: r.newAddress()}, 0) }
+		if !r.plansOldCopies() {
+			join()
+			continue
+		}
+		r.world.At(time.Duration(i+1)*min(joinPause, r.plan.Duration/time.Duration(joins+1)), func() {
+			r.keepCopy(1) // from before and between the joins
+			join()
+		})
+	}
+}
+
+// checkReturnedStay refuses that the map forgets a member which is up again, if all that spoke against it
+// was a new server at its address.
+func (r *run) checkReturnedStay(c MapChange) {
+	f := &r.fleet
+	for _, member := range c.After.Members {
+		old, _ := c.Before.Member(member.Replaces)
+		if member.ID >= c.Before.NextID && old.ID != 0 && old.State != ring.Removing && c.Before.Level >= kv.LargeLevel {
+			f.displaced[old.ID] = true
+		}
+	}
+	for _, member := range c.Before.Members {
+		after, stays := c.After.Member(member.ID)
+		switch {
+		case member.State == ring.Removing && stays && after.State != ring.Removing:
+			delete(f.displaced, member.ID)
+		case !stays && !member.Down && f.displaced[member.ID] && !f.unwanted[member.ID]:
+			r.fail(check.ReturnedStay, fmt.Sprintf("node %d is removed although it is back with its data: a new server had only taken its address", member.ID))
+		}
 	}
 }
 
@@ -102,6 +147,7 @@ func (r *run) addOperator() {
 func (r *run) prepare(n actors.NodeID, c node.Config) node.Config {
 	if r.fleet.static[n] {
 		c.Map = ring.Map{Cluster: c.Map.Cluster, Epoch: 1, Members: c.Map.Members, Owners: c.Map.Owners, Level: r.level}
+		r.fleet.probes.started(n, c.Map)
 		return c
 	}
 	files := r.disks[n].Offline()
@@ -115,9 +161,14 @@ func (r *run) prepare(n actors.NodeID, c node.Config) node.Config {
 	case !errors.Is(err, node.ErrNoMap) || !r.isFounder(n):
 		r.monitor.fail(check.Recovery, check.Node(n), fmt.Sprintf("node %v cannot start: %v", n, err))
 	}
-	if n != r.monitor.onOldCopy && !r.disksHit.wiped[n] {
+	process, judged := r.fleet.probes.started(n, c.Map), n != r.monitor.onOldCopy && !r.disksHit.wiped[n]
+	if judged {
 		r.monitor.directory.Started(check.Node(n), c.Map)
-		c.OnMap = func(m ring.Map) { r.monitor.directory.MapAdopted(check.Node(n), m) }
+	}
+	c.OnMap = func(m ring.Map) {
+		if process.m = m; judged {
+			r.monitor.directory.MapAdopted(check.Node(n), m)
+		}
 	}
 	r.world.After(0, func() { r.announce(n) })
 	return c
@@ -146,19 +197,21 @@ func (r *run) joinAs(self ring.Member, crashes int) {
 	r.fleet.nonces++
 	self.Nonce = r.fleet.nonces
 	forever := func() bool { return true }
-	r.command(directory.Command{Kind: directory.Join, Member: self}, forever, func(m ring.Map, no *directory.Refusal) {
-		if no != nil {
-			return // the node that it was to replace is gone
-		}
-		i := slices.IndexFunc(m.Members, func(member ring.Member) bool { return member.Nonce == self.Nonce })
-		switch {
-		case i < 0 || r.disks[actors.NodeID(m.Members[i].ID)] != nil:
+	join := r.parts.join(r.newestMap(), self)
+	r.fleet.unwanted[join.Member.Replaces] = true
+	r.command(join, forever, func(m ring.Map, no *directory.Refusal) {
+		member, joined := directory.Joined(m, self)
+		switch n := actors.NodeID(member.ID); {
+		case no != nil && r.parts.join(r.newestMap(), self).Member != join.Member:
+			r.joinAs(self, crashes)
+		case no != nil:
+			r.fail(check.JoinsSucceed, fmt.Sprintf("the server at %s is refused: %v", self.Address, no))
+		case !joined || r.disks[n] != nil:
 			r.fail(check.IDsOnce, fmt.Sprintf("the answer to a server that joins, of epoch %d, has no new id for it", m.Epoch))
 		case crashes > 0:
 			r.joinAs(self, crashes-1)
 		default:
-			n := actors.NodeID(m.Members[i].ID)
-			r.fleet.addresses[n] = self.Address
+			r.fleet.addresses[n], r.fleet.replaceFlags[n] = self.Address, self.Replaces
 			r.servers = append(slices.Clip(r.servers), n)
 			r.addServer(n, m)
 		}
@@ -210,6 +263,9 @@ func (r *run) command(c directory.Command, again func() bool, done func(ring.Map
 
 // request sends a command of the operator, who gives up when the faults end, and accepts a refusal.
 func (r *run) request(c directory.Command) (lift func()) {
+	for _, id := range c.Nodes {
+		r.fleet.unwanted[id] = r.fleet.unwanted[id] || c.Kind != directory.Keep
+	}
 	r.command(c, func() bool { return r.world.Now() < r.plan.Duration }, func(ring.Map, *directory.Refusal) {})
 	return func() {}
 }
@@ -275,11 +331,42 @@ func (r *run) loseVolume(s *plan.Strike, n actors.NodeID) func() {
 	}
 	r.fleet.added++
 	return func() {
-		r.joinAs(ring.Member{Address: r.fleet.addresses[n]}, s.After)
-		if s.Reverts {
+		r.joinAs(ring.Member{Address: r.fleet.addresses[n], Replaces: r.fleet.replaceFlags[n]}, s.After)
+		switch {
+		case s.Reverts && s.Pick%2 == 1:
+			r.mountElsewhere(n, time.Duration(s.Pick/2%uint64(maxMountDelay)))
+		case s.Reverts:
 			r.remount(n, max(s.For, lookAgain))
 		}
 	}
+}
+
+// maxMountDelay is about as long as the replacement of a server takes.
+const maxMountDelay = 2 * time.Second
+
+// mountElsewhere starts n with its volume on another machine, some time after a new server has taken its
+// address. That server stays.
+func (r *run) mountElsewhere(n actors.NodeID, delay time.Duration) {
+	f := &r.fleet
+	if member, _ := r.newestMap().Member(ring.NodeID(n)); member.Address != "" {
+		r.world.After(lookAgain, func() { r.mountElsewhere(n, delay) })
+		return
+	}
+	r.world.After(delay, func() {
+		if r.world.Now() < r.plan.Duration {
+			f.lost, f.addresses[n] = slices.DeleteFunc(f.lost, func(o actors.NodeID) bool { return o == n }), r.newAddress()
+			r.world.Note(fmt.Sprintf("the volume of node %v is back, at another address", n))
+			r.revive(n)
+		}
+	})
+}
+
+// revive starts a server again whose volume was lost.
+func (r *run) revive(n actors.NodeID) {
+	r.fleet.retired = slices.DeleteFunc(r.fleet.retired, func(o actors.NodeID) bool { return o == n })
+	r.servers = append(slices.Clip(r.servers), n)
+	r.setStatic(n, false) // the program is that of its successor
+	r.restart(n)
 }
 
 // remount gives n its volume back while the faults last: the server that has started at its address
@@ -288,18 +375,15 @@ func (r *run) remount(n actors.NodeID, every time.Duration) {
 	f, d := &r.fleet, r.monitor.directory
 	i := slices.IndexFunc(r.servers, func(o actors.NodeID) bool { return f.addresses[o] == f.addresses[n] })
 	switch {
-	case r.world.Now() >= r.plan.Duration || f.lost[len(f.lost)-1] != n || f.minFactor < safeFactor:
+	case r.world.Now() >= r.plan.Duration || len(f.lost) == 0 || f.lost[len(f.lost)-1] != n || f.minFactor < safeFactor:
 	case i < 0 || !d.Healthy() || !d.Expendable(check.Node(r.servers[i])):
 		r.world.After(every, func() { r.remount(n, every) })
 	default:
 		successor := r.servers[i]
 		r.retire(successor)
 		f.lost[len(f.lost)-1] = successor
-		f.retired = slices.DeleteFunc(f.retired, func(o actors.NodeID) bool { return o == n })
-		r.servers = append(slices.Clip(r.servers), n)
 		r.world.Note(fmt.Sprintf("node %v is lost, and the volume of node %v is back", successor, n))
-		r.setStatic(n, false) // the program is that of its successor
-		r.restart(n)
+		r.revive(n)
 	}
 }
 

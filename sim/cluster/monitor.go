@@ -34,6 +34,7 @@ type monitor struct {
 	report    func(check.Violation)
 	excused   map[actors.NodeID]bool // nodes that were given a reason to halt
 	onOldCopy actors.NodeID          // has one as long as it runs on an older copy of its disk
+	hidden    actors.NodeID          // is in [quarantine]
 	leaders   map[check.Group]check.Node
 	newest    map[check.Group]peer.StateMachine // that was the first to apply the last entry
 	// sentHeartbeat is told each heartbeat that leaves, and told each that arrives.

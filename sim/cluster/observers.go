@@ -226,7 +226,7 @@ func newDiskObserver(w *monitor, n check.Node) diskObserver {
 // Durable tells the checks of saves that became durable. They are in the generations
 // of the journal; one that is not complete repeats an earlier one.
 func (p diskObserver) Durable(log string, first int, records [][]byte) {
-	if !isJournal(log) {
+	if !isJournal(log) || p.node == check.Node(p.hidden) {
 		return
 	}
 	if first == 0 {
@@ -305,6 +305,9 @@ func (p diskObserver) Sealed(file string) { p.kept[file] = true }
 
 // Discarded tells the checks of a snapshot that its owner removed.
 func (p diskObserver) Discarded(file string, reads int) {
+	if p.node == check.Node(p.hidden) {
+		return
+	}
 	delete(p.kept, file)
 	p.transfers.FileRemoved(p.node, file, reads)
 	var group, index, term uint64

@@ -359,7 +359,9 @@ func (d *drawing) complete(s *Strike, from *sim.Stream) {
 		if from.Chance(0.25) {
 			s.After = 1
 		}
-		s.Reverts = sometimes && s.Kind == LoseVolume
+		if s.Reverts = sometimes && s.Kind == LoseVolume; s.Reverts {
+			s.Pick = from.Uint64()
+		}
 	case LoseNode:
 		s.Then = followUps[from.IntN(len(followUps))]
 	case ChangeFactor:

@@ -115,6 +115,7 @@ const (
 	Wipe FaultKind = "wipe"
 	// StaleDisk copies the disk of a node, lets it go on, and starts it later on one of the
 	// copies that were ever made of it [Pick], again and again. It must not take part there.
+	// If it is a majority by itself there, it must fall silent when another server contacts it.
 	// At the end it is back on its newest disk.
 	StaleDisk FaultKind = "stale-disk"
 	// JumpClock moves the time of day of a node [By Reverts].
@@ -143,7 +144,8 @@ const (
 	// LoseNode ends a server for good. When it is lifted an operator may act [Then].
 	LoseNode FaultKind = "lose-node"
 	// LoseVolume takes a server and its disk away. When it is lifted a new one joins at its address
-	// [After]. The disk may be mounted again after that [Reverts]: then the new server is lost.
+	// [After]. The disk may be mounted again after that [Reverts]: then the new server is lost,
+	// or with an odd [Pick] the old one returns at another address.
 	LoseVolume FaultKind = "lose-volume"
 	// ChangeFactor asks the directory for another replication [Factor].
 	ChangeFactor FaultKind = "change-factor"

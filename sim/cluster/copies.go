@@ -1,0 +1,198 @@
+package cluster
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/kv/node"
+	"github.com/understudy-kv/understudy/raft"
+	"github.com/understudy-kv/understudy/ring"
+	"github.com/understudy-kv/understudy/sim/check"
+	"github.com/understudy-kv/understudy/sim/disk"
+	"github.com/understudy-kv/understudy/sim/plan"
+)
+
+// A diskCopy is a copy of the disk of a server, with what the checks knew of it.
+type diskCopy struct {
+	disk disk.Copy
+	past check.DiskCopy
+	kept map[string]bool
+	life uint64 // the last one that its node said anything in
+	// alone says that the server may be the only voter of a group on this copy.
+	alone bool
+}
+
+// DiskCopies are those of the disks of all servers.
+type diskCopies struct {
+	of map[actors.NodeID][]diskCopy
+	// newest is the disk of the server that runs on an older copy, if one does.
+	newest *diskCopy
+	// life is in which one each server was last, as it said; met, in which one each had met
+	// the others.
+	life map[actors.NodeID]uint64
+	met  map[pair]uint64
+	// heard is in which life each server was told last that another one had met it in that.
+	heard map[pair]uint64
+	// noted says that a server has noted the disk of another one. Until then it takes no heartbeat for contact.
+	noted map[pair]bool
+}
+
+// A pair is a server and another one that it has met.
+type pair struct{ node, other actors.NodeID }
+
+func newDiskCopies() diskCopies {
+	return diskCopies{
+		of: map[actors.NodeID][]diskCopy{}, life: map[actors.NodeID]uint64{},
+		met: map[pair]uint64{}, heard: map[pair]uint64{}, noted: map[pair]bool{},
+	}
+}
+
+// sentHeartbeat is told what a server says of itself and of another one.
+func (c *diskCopies) sentHeartbeat(from, to actors.NodeID, b node.Heartbeat) {
+	c.life[from], c.met[pair{from, to}] = b.RunID, b.KnownRun
+	if b.KnownDisk != 0 {
+		c.noted[pair{from, to}] = true
+	}
+}
+
+// gotHeartbeat is told that a server gets a heartbeat of another one. One that comes before the server has
+// noted the life it speaks of tells it nothing: the next one does.
+func (c *diskCopies) gotHeartbeat(n, other actors.NodeID, b node.Heartbeat) {
+	if c.noted[pair{n, other}] && b.KnownRun == c.life[n] && b.RunID == c.met[pair{n, other}] { // and not a late one
+		c.heard[pair{n, other}] = b.KnownRun
+	}
+}
+
+// unmet reports whether a server has not been told yet that another one has met it in its
+// present life.
+func (c *diskCopies) unmet(n, other check.Node) bool {
+	return c.heard[pair{actors.NodeID(n), actors.NodeID(other)}] != c.life[actors.NodeID(n)]
+}
+
+const (
+	// lookAgain is how long it takes until it is tried again to go back to a copy.
+	lookAgain = 50 * time.Millisecond
+	// supervised is how long a process that ended stays away on an older copy.
+	supervised = 200 * time.Millisecond
+)
+
+// staleDisk copies the disk of a node that it takes down, and lets the node go on. After half
+// of the time it goes back to one of the copies that were ever made, and is started there
+// again and again, until it returns to its newest disk. It must not take part on the copy,
+// unless it is a majority by itself there: see [quarantine].
+func (r *run) staleDisk(s *plan.Strike, n actors.NodeID) func() {
+	if r.plan.Disk.Files != plan.ModelFiles || len(r.disksHit.wiped) > 0 {
+		return nil
+	}
+	if n == r.monitor.onOldCopy {
+		return nil
+	}
+	r.keepCopy(n)
+	over, went, release := false, false, func() {}
+	at := int(s.Pick % uint64(len(r.copies.of[n])))
+	var goBack, supervise func()
+	goBack = func() {
+		switch {
+		case over:
+		case r.copies.newest != nil || len(r.disksHit.wiped) > 0 || !r.wellKnown(n),
+			r.copies.of[n][at].life == r.copies.life[n]: // it is as good as the newest
+			r.world.After(lookAgain, goBack)
+		default:
+			went = true
+			r.world.Crash(n)
+			newest := r.copyDisk(n)
+			r.copies.newest, r.monitor.onOldCopy = &newest, n
+			r.replaceDisk(n, r.copies.of[n][at])
+			if r.copies.of[n][at].alone {
+				release = r.quarantine(n, newest.life)
+			}
+			supervise()
+		}
+	}
+	supervise = func() {
+		if !over {
+			r.boot(n)
+			r.world.After(supervised, supervise)
+		}
+	}
+	r.world.After(s.For/2, goBack)
+	return func() {
+		over = true
+		if !went {
+			r.strikes[s.Kind]--
+			r.idle[s.Kind]++
+			return
+		}
+		r.world.Crash(n)
+		release()
+		if !r.copies.of[n][at].alone && node.CheckUsable(r.disks[n].Offline(), ring.NodeID(n)) == nil {
+			r.copies.of[n][at] = r.copyDisk(n) // with the runs that it has had meanwhile
+		}
+		r.replaceDisk(n, *r.copies.newest)
+		r.copies.newest, r.monitor.onOldCopy = nil, 0
+		r.restart(n)
+	}
+}
+
+// keepCopy takes a server down for a moment, and keeps a copy of its disk for later strikes.
+func (r *run) keepCopy(n actors.NodeID) {
+	if n == r.monitor.onOldCopy {
+		return
+	}
+	wasUp := r.world.Up(n)
+	r.world.Crash(n)
+	r.copies.of[n] = append(r.copies.of[n], r.copyDisk(n))
+	if wasUp {
+		r.boot(n)
+	}
+}
+
+// plansOldCopies reports whether a server may go back to a copy of its disk.
+func (r *run) plansOldCopies() bool {
+	return r.plan.Disk.Files == plan.ModelFiles && slices.ContainsFunc(r.plan.Strikes, func(s plan.Strike) bool { return s.Kind == plan.StaleDisk })
+}
+
+// mayBeAlone reports whether n is the only voter of a group, or a move may have made it that.
+func (r *run) mayBeAlone(n actors.NodeID) bool {
+	only := func(voters []raft.ID) bool { return slices.Equal(voters, []raft.ID{raft.ID(n)}) }
+	for p := range r.places.Groups() {
+		c := r.monitor.consensus.Configuration(groupAt(p))
+		if only(c.Voters) || only(c.Outgoing) {
+			return true
+		}
+		if r.elastic() {
+			if move, _ := r.newestMap().Move(p); slices.Equal(move.To, ringIDs(n)) || slices.Equal(r.newestMap().OwnersOf(p), ringIDs(n)) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// wellKnown reports whether all other servers have noted the life that a server was in last.
+// Otherwise they cannot tell an older copy of its disk from the newest.
+func (r *run) wellKnown(n actors.NodeID) bool {
+	for _, o := range r.others(n) {
+		if life := r.copies.life[n]; life == 0 || r.copies.met[pair{o, n}] != life {
+			return false
+		}
+	}
+	return true
+}
+
+// copyDisk returns a copy of the disk of a node that is down.
+func (r *run) copyDisk(n actors.NodeID) diskCopy {
+	return diskCopy{r.disks[n].Copy(), r.monitor.consensus.CopyDisk(check.Node(n)), maps.Clone(r.observers[n].kept), r.copies.life[n], r.mayBeAlone(n)}
+}
+
+// replaceDisk gives a node that is down a copy of its disk. What it noted of others on the
+// one before is not on this one.
+func (r *run) replaceDisk(n actors.NodeID, c diskCopy) {
+	r.disks[n].Replace(c.disk)
+	r.copies.life[n] = c.life
+	r.monitor.consensus.DiskReplaced(check.Node(n), c.past)
+	r.observers[n].replaced(r.disks[n], c.kept)
+	maps.DeleteFunc(r.copies.met, func(p pair, _ uint64) bool { return p.node == n }) // any order: each for itself
+}

@@ -1,0 +1,201 @@
+package cluster
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/kv/node"
+	"github.com/understudy-kv/understudy/kv/readiness"
+	"github.com/understudy-kv/understudy/kv/wire"
+	"github.com/understudy-kv/understudy/raft"
+	"github.com/understudy-kv/understudy/ring"
+	"github.com/understudy-kv/understudy/sim"
+	"github.com/understudy-kv/understudy/sim/check"
+)
+
+// probes do for each server of an elastic cluster what the monitor of its process does: they poll its status
+// and apply the rules of package readiness. Then they compare the verdicts with the disks and the logs.
+type probes struct {
+	*run
+	processes map[actors.NodeID]*probed
+	round     uint64 // the id of the status requests
+	stopped   bool
+	// tolerant holds the groups that have or had three voters since the operator last asked for fewer.
+	tolerant map[int]bool
+	// unsafe says what was wrong in the round before. A verdict may be one round out of date.
+	unsafe string
+}
+
+// probed is the present process of a server.
+type probed struct {
+	m         ring.Map        // the newest that it has
+	status    wire.NodeStatus // of this round; zero until it has answered
+	tracker   readiness.Tracker
+	problems  []string
+	wasReady  bool
+	committed map[int]int // how many entries each group had committed when the process began
+}
+
+const (
+	probeRound = 250 * time.Millisecond
+	// firstProbeID keeps the ids of these requests apart from others that the harness sends.
+	firstProbeID = 1 << 32
+)
+
+func newProbes(r *run) *probes {
+	return &probes{run: r, processes: map[actors.NodeID]*probed{}, round: firstProbeID, tolerant: map[int]bool{}}
+}
+
+// started is told with which map a process of n starts.
+func (p *probes) started(n actors.NodeID, m ring.Map) *probed {
+	process := &probed{m: m, problems: []string{"the node starts"}, committed: map[int]int{}}
+	for g := range p.places.Groups() {
+		process.committed[g] = p.monitor.consensus.Committed(groupAt(g))
+	}
+	p.processes[n] = process
+	return process
+}
+
+// watchReadiness polls all servers until [run.checkAllReady].
+func (r *run) watchReadiness() {
+	p := r.fleet.probes
+	r.world.Observe(sim.KindsOf(sim.Sent, sim.Shown), func(e *sim.Event) {
+		switch m := e.Message.(type) {
+		case wire.NodeStatus:
+			if e.To == (actors.Ref{}) && m.Request == p.round {
+				p.processes[e.Node].status = m
+			}
+		case MapChange:
+			p.noteTolerance(m.After)
+		}
+	})
+	r.world.After(probeRound, p.poll)
+}
+
+// noteTolerance notes which groups must tolerate the failure of a node.
+func (p *probes) noteTolerance(m ring.Map) {
+	active := slices.DeleteFunc(slices.Clone(m.Members), func(o ring.Member) bool { return o.State != ring.Active })
+	for g := range m.Groups() {
+		wanted := m.Replicas
+		if g == ring.Directory {
+			wanted = len(active)
+		}
+		_, moves := m.Move(g)
+		p.tolerant[g] = wanted >= safeFactor && (p.tolerant[g] || !moves && len(m.OwnersOf(g)) >= safeFactor)
+	}
+}
+
+// poll ends a round and begins the next.
+func (p *probes) poll() {
+	if p.stopped {
+		return
+	}
+	for _, n := range p.servers {
+		if process := p.processes[n]; process != nil {
+			p.decide(n, process)
+		}
+	}
+	unsafe := p.findUnsafe()
+	if unsafe != "" && unsafe == p.unsafe {
+		p.fail(check.ReadyMeansSafe, unsafe)
+		p.stopped = true
+	}
+	p.unsafe = unsafe
+	p.round++
+	for _, n := range p.servers {
+		if process := p.processes[n]; process != nil && p.world.Up(n) {
+			if process.status = (wire.NodeStatus{}); !p.world.Paused(n) && n != p.monitor.hidden {
+				p.world.Send(actors.Ref{Node: n, Name: wire.Name}, wire.StatusRequest{ID: p.round})
+			}
+		}
+	}
+	p.world.After(probeRound, p.poll)
+}
+
+// decide finds out whether a server is ready.
+func (p *probes) decide(n actors.NodeID, process *probed) {
+	if process.status.ID == 0 || !p.world.Up(n) {
+		process.problems = []string{"the node does not answer"}
+		return
+	}
+	var leaders []wire.NodeStatus
+	for _, id := range process.tracker.Observe(process.status) {
+		if leader := p.processes[id]; leader != nil && slices.Contains(p.servers, id) && p.world.Up(id) {
+			leaders = append(leaders, leader.status)
+		}
+	}
+	process.problems = p.parts.problems(&process.tracker, process.m, process.status, leaders)
+	if len(process.problems) == 0 && !process.wasReady {
+		process.wasReady = true
+		p.world.Send(actors.Ref{Node: n, Name: wire.Name}, node.CaughtUp{})
+		p.checkCaughtUp(n, process)
+	}
+}
+
+// checkCaughtUp judges the replicas of a server that has just become ready. It leaves out those that come or go,
+// and those whose leader has been deposed without knowing it.
+func (p *probes) checkCaughtUp(n actors.NodeID, process *probed) {
+	consensus, m := p.monitor.consensus, p.newestMap()
+	for g := range m.Partitions() {
+		s, _ := process.status.Replica(g)
+		held := consensus.Replica(groupAt(g), check.Node(n))
+		_, moves := process.m.Move(g)
+		stays := m.Owns(ring.NodeID(n), g) && process.m.Owns(ring.NodeID(n), g) && !moves && len(m.Owners[g]) > 1
+		if stays && s.Raft.Vote.Term == consensus.NewestTerm(groupAt(g)) && int(held.Last) < process.committed[g] {
+			p.fail(check.ReadyMeansSafe, fmt.Sprintf("node %v is ready with the log of %v up to %d; %d entries were committed when it started",
+				n, groupAt(g), held.Last, process.committed[g]))
+		}
+	}
+}
+
+// ready reports whether the operator sees a server as ready.
+func (p *probes) ready(id ring.NodeID) bool {
+	process := p.processes[actors.NodeID(id)]
+	return process != nil && len(process.problems) == 0 && slices.Contains(p.servers, actors.NodeID(id))
+}
+
+// findUnsafe returns which group would stop with which server, if the operator sees all servers as ready. An
+// operator takes a member for gone once its successor is ready.
+func (p *probes) findUnsafe() string {
+	m := p.newestMap()
+	var present []ring.NodeID
+	for _, member := range m.Members {
+		succeeds := func(o ring.Member) bool { return o.Replaces == member.ID && o.State == ring.Active && p.ready(o.ID) }
+		switch {
+		case member.State == ring.Removing && slices.ContainsFunc(m.Members, succeeds):
+		case p.ready(member.ID):
+			present = append(present, member.ID)
+		default:
+			return ""
+		}
+	}
+	for g := range m.Groups() {
+		c := p.monitor.consensus.Configuration(groupAt(g))
+		for _, voters := range [][]raft.ID{c.Voters, c.Outgoing} {
+			healthy := slices.DeleteFunc(slices.Clone(voters), func(id raft.ID) bool {
+				return !slices.Contains(present, ring.NodeID(id)) || p.monitor.consensus.Replica(groupAt(g), id).Damaged
+			})
+			if p.tolerant[g] && len(voters) > 0 && 2*(len(healthy)-1) <= len(voters) {
+				return fmt.Sprintf("all nodes are ready, and %v cannot lose one: of its voters %d only %d are healthy", groupAt(g), voters, healthy)
+			}
+		}
+	}
+	return ""
+}
+
+// checkAllReady waits until each server of a healed cluster is ready, and ends the polling.
+func (r *run) checkAllReady() {
+	p, waiting := r.fleet.probes, -1
+	allReady := func() bool {
+		waiting = slices.IndexFunc(r.servers, func(n actors.NodeID) bool { return !p.ready(ring.NodeID(n)) })
+		return waiting < 0 || p.stopped
+	}
+	if !r.waitHealed(allReady, settleLimit) {
+		n := r.servers[waiting]
+		r.failf(check.ReadyAtLast, "node %v is not ready, %v after healing: %s", n, settleLimit, strings.Join(p.processes[n].problems, "; "))
+	}
+	p.stopped = true
+}

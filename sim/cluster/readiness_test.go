@@ -1,0 +1,68 @@
+package cluster
+
+import (
+	"testing"
+	"time"
+
+	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/kv/node"
+	"github.com/understudy-kv/understudy/kv/readiness"
+	"github.com/understudy-kv/understudy/kv/wire"
+	"github.com/understudy-kv/understudy/ring"
+	"github.com/understudy-kv/understudy/sim/check"
+	"github.com/understudy-kv/understudy/sim/plan"
+)
+
+// Each plan passes with the real decisions of a process, and fails with a broken one.
+func TestDecisionsOfProcesses(t *testing.T) {
+	always := func(problems ...string) func(*parts) {
+		return func(p *parts) {
+			p.problems = func(*readiness.Tracker, ring.Map, wire.NodeStatus, []wire.NodeStatus) []string { return problems }
+		}
+	}
+	for _, c := range []struct {
+		rule   string
+		start  plan.Start
+		faults string
+		plant  func(*parts)
+	}{
+		{check.ReadyMeansSafe, plan.FromMembers, "{at: 2s, kind: lose-volume, target: 2}", always()},
+		{check.ReadyAtLast, plan.FromMembers, "", always("never")},
+		{check.JoinsSucceed, plan.FromMembers, "{at: 1s, kind: replace, target: 2}, {at: 7900ms, kind: lose-volume, target: 5}", func(p *parts) {
+			p.join = func(_ ring.Map, self ring.Member) directory.Command {
+				return directory.Command{Kind: directory.Join, Member: self}
+			}
+		}},
+		{check.OutdatedSilent, plan.FromInit, "{at: 7s, for: 7s, kind: stale-disk, target: 1}", func(p *parts) {
+			p.usable = func(node.FileReader, ring.NodeID) error { return nil }
+		}},
+	} {
+		t.Run(c.rule, func(t *testing.T) {
+			violations := func(plant func(*parts)) []check.Violation {
+				r := elasticRun(t, c.start, c.faults)
+				r.plan.Duration, r.plan.Elastic.Spare, r.goal.firstOnly = 15*time.Second, 2, true
+				plant(&r.parts)
+				return r.execute(nil).Violations
+			}
+			if found := violations(func(*parts) {}); len(found) > 0 {
+				t.Errorf("without a bug: %v", found)
+			}
+			if found := violations(c.plant); len(found) == 0 || found[0].Check != c.rule {
+				t.Errorf("with the bug: %v", found)
+			}
+		})
+	}
+}
+
+func TestReturnedMemberIsForgotten(t *testing.T) {
+	r := elasticRun(t, plan.FromMembers, "")
+	r.build(nil)
+	old, successor := ring.Member{ID: 2}, ring.Member{ID: 5, Replaces: 2}
+	joined := ring.Map{Members: []ring.Member{old, successor}, NextID: 6}
+	r.checkReturnedStay(MapChange{ring.Map{Members: []ring.Member{old}, NextID: 5, Level: kv.Level}, joined})
+	r.checkReturnedStay(MapChange{joined, ring.Map{Members: []ring.Member{{ID: 5}}, NextID: 6}})
+	if len(r.violations) != 1 || r.violations[0].Check != check.ReturnedStay {
+		t.Errorf("found %v", r.violations)
+	}
+}
