@@ -23,10 +23,11 @@ func newReady() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "ready",
 		Short: "Tell by the exit code whether a node is ready, and wait until it is",
-		Long: `Ready asks the node at --addr whether it can serve what it holds: whether each of its
-replicas has caught up with its leader since the node started. It ends with exit code 0 if
-so, and with 1 and the reasons if the node is not ready when --wait is over. The same is
-told by HTTP at /readyz.
+		Long: `Ready checks whether the cluster can rely on the node at --addr, so that the next node may be
+stopped. Each of its replicas must have caught up with its leader since the node started.
+A replacement must also have taken over all replicas of its predecessor. The exit code is
+0 if the node is ready, and 1, with the reasons, if it is not when --wait is over. /readyz
+reports the same by HTTP.
 
 A node stays ready when others are lost, even if too few are left to serve anything: whether
 the whole cluster is well says 'understudy status --check'.
