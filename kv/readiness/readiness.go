@@ -26,7 +26,7 @@ import (
 type Tracker struct {
 	wasReady bool
 	targets  map[raft.GroupID]target
-	epoch    uint64                      // of the newest map that the node or its leaders had when they were first asked
+	epoch    uint64 // of the newest map that the node or its leaders had when they were first asked
 	caughtUp map[raft.GroupID]bool
 	missing  map[raft.GroupID]uint64 // replicas that the last status lacked, with the map's epoch then
 	goal     ring.Map                // cached for its epoch
