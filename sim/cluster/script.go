@@ -95,7 +95,7 @@ func (s *script) followers() (nodes []actors.NodeID) {
 	return nodes
 }
 
-func (s *script) sleep(d time.Duration) { s.world.RunUntil(s.over, d) }
+func (s *script) sleep(d time.Duration) { s.world.RunUntil(s.over, max(d, 0)) }
 
 // expect ends the script unless ok. That is a violation if nothing has voided the script.
 func (s *script) expect(ok bool, rule, format string, args ...any) {

@@ -113,7 +113,9 @@ func (s *script) writeWhenDue() {
 func (s *script) expireIdly() {
 	const ttl = 3 * time.Second
 	keys, before, began := manyKeys, s.stored(), s.world.Now()
-	if s.plan.Seed.Stream("many keys").Chance(0.5) {
+	// In tiny pieces, so many keys would take longer to send than they live.
+	tinyPieces := s.plan.Limits.Message > 0 && s.plan.Limits.Message < 4<<10
+	if s.plan.Seed.Stream("many keys").Chance(0.5) && !tinyPieces {
 		keys = veryManyKeys
 	}
 	s.putExpiring(keys, ttl)
