@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/node"
 	"github.com/understudy-kv/understudy/kv/readiness"
 	"github.com/understudy-kv/understudy/kv/wire"
@@ -14,6 +15,7 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 	"github.com/understudy-kv/understudy/sim"
 	"github.com/understudy-kv/understudy/sim/check"
+	"github.com/understudy-kv/understudy/sim/plan"
 )
 
 // probes do for each server of an elastic cluster what the monitor of its process does: they poll its status
@@ -75,7 +77,8 @@ func (r *run) watchReadiness() {
 	r.world.After(probeRound, p.poll)
 }
 
-// noteTolerance notes which groups must tolerate the failure of a node.
+// noteTolerance notes which groups must tolerate the failure of a node. A group is excused while it is
+// rebuilt if an older release has made it drop its dead owner first: those releases cannot repair otherwise.
 func (p *probes) noteTolerance(m ring.Map) {
 	active := slices.DeleteFunc(slices.Clone(m.Members), func(o ring.Member) bool { return o.State != ring.Active })
 	for g := range m.Groups() {
@@ -83,7 +86,10 @@ func (p *probes) noteTolerance(m ring.Map) {
 		if g == ring.Directory {
 			wanted = len(active)
 		}
-		_, moves := m.Move(g)
+		move, moves := m.Move(g)
+		if moves && m.Level < kv.LargeLevel && p.strikes[plan.RollBack] > 0 {
+			wanted = min(wanted, len(move.To))
+		}
 		p.tolerant[g] = wanted >= safeFactor && (p.tolerant[g] || !moves && len(m.OwnersOf(g)) >= safeFactor)
 	}
 }
