@@ -28,6 +28,7 @@ func (l *lane) draw() *operation {
 	key := l.chance.IntN(l.plan.Work.Keys)
 	e := &operation{pool: l.keys.single, key: key, name: l.keys.single.use(key)}
 	e.ops = []kv.Op{l.drawOne(key, kv.Op{Key: e.name})}
+	e.pipelined = l.plan.Work.Typed() > 0 && l.number > 0 // as from a Redis client, at any feature level
 	return e
 }
 
