@@ -4,7 +4,7 @@ duration: 40s
 cluster: {nodes: 4..5, partitions: 2..3, replication: 3..5}
 elastic: {start: members, grace: 20s, spare: 0}
 workload: {clients: 2, keys: 10, pause: 300ms, reads: 0.3}
-network: {latency: 2ms}
+network: {latency: 2ms, loss: 0.03}
 disk: {sync: 2ms}
 faults:
   - {kind: clog, target: any, every: 40s, for: 16s}

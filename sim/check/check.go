@@ -389,10 +389,10 @@ const (
 	// MovesOrderly: a move adds at most one node, which is active and up, and drops at most one that is not
 	// dead. It begins when the goal has been the same for a while. The directory moves first, then the groups
 	// with the fewest healthy replicas. A node receives four replicas at a time. A move that takes too long is
-	// called off.
+	// called off. A new member becomes active only when it serves.
 	MovesOrderly = "moves-are-orderly"
 	// LeadersFit: the controller hands a partition only to a node that has served for a while, has caught up,
-	// and reaches the healthy replicas.
+	// reaches the healthy replicas, and has not just failed to take it.
 	LeadersFit = "only-fit-nodes-lead"
 	// LevelsAgreed: the map gets a feature level only when all members run a release that has it, and never
 	// loses it. A partition gets it only when all members have such a map on disk. Initial members that have

@@ -33,18 +33,28 @@ type ControllerTimes struct {
 	Stable time.Duration
 	// Round is the longest time between two rounds while a node is down.
 	Round time.Duration
+	// Retry is how long a node that has failed to become leader is left alone.
+	Retry time.Duration
 	// Move is how long a new replica may take to catch up, if no move to its node has failed.
 	Move time.Duration
 }
 
 // A view is what one controller was told.
 type view struct {
-	request uint64                   // of the newest round
-	latest  map[Node]wire.NodeStatus // the last answer of each member, of any round
-	answers map[Node]wire.NodeStatus // in the newest round
-	cases   map[Node]*suspicion
-	askedAt time.Duration               // when the newest round began
-	copying map[[2]uint64]time.Duration // by partition and epoch: how long a move has certainly been copying
+	request   uint64                   // of the newest round
+	latest    map[Node]wire.NodeStatus // the last answer of each member, of any round
+	answers   map[Node]wire.NodeStatus // in the newest round
+	cases     map[Node]*suspicion
+	handOvers map[int]handOver            // by partition
+	askedAt   time.Duration               // when the newest round began
+	copying   map[[2]uint64]time.Duration // by partition and epoch: how long a move has certainly been copying
+}
+
+// A handOver is a transfer that a controller has asked for, and has certainly not seen succeed.
+type handOver struct {
+	to    Node
+	at    time.Duration
+	epoch uint64
 }
 
 // A suspicion is what a controller has heard against a member since it last served.
@@ -55,7 +65,8 @@ type suspicion struct {
 	since       time.Duration // it was first accused
 	rounds      int           // in a row in which it was absent beyond doubt, and nothing was noted of that
 	roundsSince time.Duration
-	callOffs    int // of moves to it
+	outvoted    bool // since it last served: it said that it does not, or most witnesses may have missed it
+	callOffs    int  // of moves to it
 }
 
 const (
@@ -79,13 +90,16 @@ func NewController(d *Directory, detector *Detector, times ControllerTimes) *Con
 
 // Started is told when a controller starts on n.
 func (c *Controller) Started(n Node) {
-	c.views[n] = &view{latest: map[Node]wire.NodeStatus{}, answers: map[Node]wire.NodeStatus{}, cases: map[Node]*suspicion{}}
-	c.views[n].copying = map[[2]uint64]time.Duration{}
+	c.views[n] = &view{
+		latest: map[Node]wire.NodeStatus{}, answers: map[Node]wire.NodeStatus{}, cases: map[Node]*suspicion{},
+		handOvers: map[int]handOver{}, copying: map[[2]uint64]time.Duration{},
+	}
 }
 
 // Asked is told each status request of the controller on n. Those of one round have the same ID.
 func (c *Controller) Asked(n Node, id uint64) {
 	if v := c.views[n]; v.request != id {
+		c.countWitnesses(v)
 		c.mustNoticeAbsence(n, v)
 		c.mustCallOffLateMoves(n, v)
 		v.request, v.askedAt = id, c.now()
@@ -108,11 +122,16 @@ func (c *Controller) Answered(n Node, s wire.NodeStatus) {
 	if serves(s) {
 		v.suspicion(from).served = true
 	}
+	for _, replica := range s.Replicas {
+		if p := wire.Partition(replica.Group); replica.Raft.Role == raft.Leader && v.handOvers[p].to == from {
+			delete(v.handOvers, p)
+		}
+	}
 	for _, member := range c.directory.newest.Members {
 		k := v.suspicion(Node(member.ID))
 		accused := v.accuses(Node(member.ID))
 		if accused && !k.accused && k.served {
-			k.since, k.served = c.now(), false
+			k.since, k.served, k.outvoted = c.now(), false, false
 		}
 		k.accused = accused
 	}
@@ -124,6 +143,7 @@ func (c *Controller) LivenessChanged(n, other Node, silent bool) {
 	v := c.views[n]
 	v.suspicion(other).silent = silent
 	delete(v.answers, other)
+	clear(v.handOvers)
 }
 
 func (v *view) suspicion(n Node) *suspicion {
@@ -141,6 +161,27 @@ func (v *view) accuses(n Node) bool {
 		}
 	}
 	return false
+}
+
+// countWitnesses notes against which members the answers may suffice. Old complaints count, old praise does not.
+func (c *Controller) countWitnesses(v *view) {
+	for _, member := range c.directory.newest.Members {
+		n, balance := Node(member.ID), 0
+		for from, s := range v.latest { // any order: a sum
+			if _, current := v.answers[from]; misses(s, n) {
+				balance++
+			} else if current && knows(s, n) {
+				balance--
+			}
+		}
+		own, answered := v.latest[n]
+		k := v.suspicion(n)
+		k.outvoted = k.outvoted || balance > 0 || answered && !serves(own)
+	}
+}
+
+func knows(s wire.NodeStatus, n Node) bool {
+	return slices.ContainsFunc(s.Hearings, func(h wire.Hearing) bool { return Node(h.Node) == n })
 }
 
 func serves(s wire.NodeStatus) bool { return s.Recovered && !s.Stuck }
@@ -212,8 +253,7 @@ func (c *Controller) absent(v *view, n Node) bool {
 	d := c.detector
 	cut := func(l link) bool { return c.now()-d.links[l].last > cutTime }
 	for o, s := range v.answers { // any order: all must agree
-		knows := slices.ContainsFunc(s.Hearings, func(h wire.Hearing) bool { return Node(h.Node) == n })
-		if !knows || !c.responsive(o) || !cut(link{n, o}) && !(cut(link{o, n}) && c.responsive(n) && d.works(link{n, o})) {
+		if !knows(s, n) || !c.responsive(o) || !cut(link{n, o}) && !(cut(link{o, n}) && c.responsive(n) && d.works(link{n, o})) {
 			return false
 		}
 	}
@@ -223,6 +263,7 @@ func (c *Controller) absent(v *view, n Node) bool {
 // StepsProposed is told when the controller on n proposes steps. Those on an old map do not count.
 func (c *Controller) StepsProposed(n Node, s directory.Steps) {
 	m, v := c.directory.newest, c.views[n]
+	c.countWitnesses(v)
 	for _, next := range s.Members {
 		if next.Down {
 			v.suspicion(Node(next.ID)).rounds = 0
@@ -261,8 +302,12 @@ func (c *Controller) judgeMember(v *view, next ring.Member) {
 	switch {
 	case next.Down && serves(v.answers[n]):
 		d.violate(WitnessesNeeded, n, "node %d is called down; it has just answered that it serves", n)
+	case next.Down && !old.Down && !v.suspicion(n).outvoted:
+		d.violate(WitnessesNeeded, n, "node %d is called down; at least half of the nodes that answer reach it", n)
 	case next.Down && !old.Down && fastest(absence) < c.times.Down:
 		d.violate(GraceKept, n, "node %d is called down %v after the first complaint; it may be absent for %v", n, absence, c.times.Down)
+	case old.State == ring.Joining && next.State == ring.Active && !serves(v.latest[n]):
+		d.violate(MovesOrderly, n, "node %d becomes active before it has served", n)
 	case old.Downtime-next.Downtime > fastest(passed)+maxUnrecorded:
 		d.violate(GraceKept, n, "the downtime of node %d falls from %v to %v in %v", n, old.Downtime, next.Downtime, passed)
 	}
@@ -368,10 +413,14 @@ func (c *Controller) TransferRequested(n Node, g Group, to Node) {
 		return
 	}
 	cutOff := func(id ring.NodeID) bool { return misses(v.answers[to], Node(id)) && v.healthy(m, p, id) }
+	failed := v.handOvers[p]
+	v.handOvers[p] = handOver{to, c.now(), m.Epoch}
 	until, wasDown := c.downUntil[to]
 	switch uptime := c.now() - until; {
 	case wasDown && c.responsive(n) && fastest(uptime) < c.times.Stable-c.times.Round:
 		c.violate(LeadersFit, p, "it is handed to node %d, which did not run %v ago; a leader has served for %v", to, uptime, c.times.Stable)
+	case failed.to == to && failed.epoch == m.Epoch && fastest(c.now()-failed.at) < c.times.Retry:
+		c.violate(LeadersFit, p, "it is handed to node %d, which has failed to take it %v ago", to, c.now()-failed.at)
 	case v.unhealthy(m, p, ring.NodeID(to)):
 		c.violate(LeadersFit, p, "it is handed to node %d, whose replica is damaged or behind", to)
 	case slices.ContainsFunc(m.OwnersOf(p), cutOff):
@@ -387,7 +436,13 @@ func (c *Controller) MapChanged(before, after ring.Map, by directory.Command) {
 	for _, member := range after.Members {
 		if old, _ := before.Member(member.ID); old.Downtime != member.Downtime {
 			c.changedAt[Node(member.ID)] = c.now()
+			if by.Kind == directory.Remove && !old.Down {
+				c.directory.violate(GraceKept, Node(member.ID), "node %d is removed as lost, and is not down", member.ID)
+			}
 		}
+	}
+	if active := slices.DeleteFunc(slices.Clone(after.Members), func(o ring.Member) bool { return o.State != ring.Active }); len(active) < after.Replicas {
+		c.directory.violate(CopiesKept, 0, "epoch %d has %d active members for %d replicas", after.Epoch, len(active), after.Replicas)
 	}
 	c.noteGoal(after)
 }

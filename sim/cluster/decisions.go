@@ -20,7 +20,9 @@ type decisions struct {
 
 func (o *monitor) watchDecisions() *decisions {
 	t := controllerTimes
-	times := check.ControllerTimes{Down: 2 * t.Interval, Debounce: t.Debounce, Stable: t.Stable, Round: 2 * t.Interval, Move: t.MoveTimeout}
+	times := check.ControllerTimes{
+		Down: 2 * t.Interval, Debounce: t.Debounce, Stable: t.Stable, Round: 2 * t.Interval, Retry: 6 * t.Stable, Move: t.MoveTimeout,
+	}
 	d := &decisions{monitor: o, controller: check.NewController(o.directory, o.detector, times), levels: check.NewLevels(o.directory)}
 	o.world.Observe(sim.KindsOf(sim.Sent), d.sent)
 	o.world.Observe(sim.KindsOf(sim.Spawned, sim.Received), d.received)

@@ -120,6 +120,9 @@ func (s *script) expireIdly() {
 	}
 	s.putExpiring(keys, ttl)
 	due, entries := s.world.Now()+ttl, s.monitor.consensus.Committed(s.group())
+	if followers := s.followers(); len(followers) > 0 && s.plan.Seed.Stream("idle leader").Chance(0.5) {
+		s.changeLeader(followers[0])
+	}
 	s.sleep(began + ttl - time.Millisecond - s.world.Now())
 	s.expect(s.stored() == before+int64(keys), check.ExpiryOnTime, "keys are removed before their time: %d of %d are left after %v",
 		s.stored()-before, keys, s.world.Now()-began)

@@ -23,6 +23,8 @@ var waiterScripts = []step{
 	{"an element is taken away", (*script).takeAway},
 	{"the first waiter leaves", (*script).leaveLine},
 	{"waiters come together", (*script).comeTogether},
+	{"waiters come one after the other", (*script).comeApart},
+	{"one element for several waiters", (*script).pushOne},
 	{"timeouts", (*script).timeOut},
 	{"keys of two partitions", (*script).waitInTwoPartitions},
 	{"idle waiters", (*script).waitIdly},
@@ -187,6 +189,31 @@ func (s *script) comeTogether() {
 		s.push("RPUSH $a job-1 job-2 job-3")
 		s.expectInOrder(promptly, waiters...)
 	}
+}
+
+// comeApart submits the command of an older connection a little later, while the first may have no place yet.
+func (s *script) comeApart() {
+	first, second := s.newWaiter(s.clients[0], s.op("BLPOP $a 0")), s.newWaiter(s.clients[0], s.op("BLPOP $a 0"))
+	first.Stream, second.Stream = 2, 1
+	arrivals := s.observeWaits()
+	s.submit(s.clients[0], first)
+	s.waitFor(func() bool { return len(*arrivals) > 0 }, healLimit)
+	s.sleep(s.plan.Network.Latency*10 + 2*time.Millisecond)
+	s.submit(s.clients[0], second)
+	s.waitFor(func() bool { return first.parked && second.parked }, healLimit)
+	s.push("RPUSH $a job-1 job-2")
+	s.expectInOrder(promptly, first, second)
+}
+
+// pushOne demands that an element costs the entry of one pop, however many wait for it.
+func (s *script) pushOne() {
+	waiters := []*request{s.wait(1, "BLPOP $a 0"), s.wait(0, "BLPOP $a 0"), s.wait(1, "BLPOP $a 0")}
+	before := s.monitor.consensus.Committed(s.group())
+	s.push("RPUSH $a job-1")
+	s.expectTaker("job-1", promptly, waiters...)
+	s.sleep(promptly)
+	added := s.monitor.consensus.Committed(s.group()) - before
+	s.expect(added <= 2, check.WaitingIsFree, "a push and its pop take %d entries", added)
 }
 
 func (s *script) timeOut() {

@@ -27,7 +27,7 @@ var order = []string{
 	"quick-returns", "early-hosts", "slow-joiners", "dying-members", "crashing-leavers",
 	"damaged-disks", "absent-and-damaged", "stale-disks", "failing-disks", "waking-groups", "idle-groups",
 	"all-types", "typed-pipelines", "large-commands", "full-memory", "tight-memory", "expiring-keys", "expiry-and-clocks", "blocking-pops", "everything", Combined,
-	"growing-clusters", "leaving-nodes", "lost-nodes", "lost-volumes", "replaced-nodes", "old-copies", "short-absences", "long-absences", "ailing-nodes",
+	"growing-clusters", "leaving-nodes", "lost-nodes", "lost-volumes", "replaced-nodes", "old-copies", "short-absences", "long-absences", "ailing-nodes", "split-witnesses",
 	"fallen-controllers", "changing-factors", "static-beginnings", "rising-levels", "damaged-moves", "slow-moves", "crowded-moves", "elastic-everything",
 }
 

@@ -1,0 +1,11 @@
+name: split-witnesses
+claim: A node that only some others cannot reach is not called down.
+duration: 15s
+cluster: {nodes: 5..6, partitions: 1, replication: 3}
+elastic: {start: members, grace: 20s, spare: 0}
+workload: {clients: 2, keys: 4, pause: 300ms, reads: 0.3}
+network: {latency: 2ms}
+disk: {sync: 2ms}
+faults:
+  - {kind: cut-pair, target: controller, every: 6s, for: 10s}
+  - {kind: cut-link, target: any, every: 3s, for: 8s}
