@@ -574,3 +574,209 @@
   bug: waiters are served between the slices of a long write
   scenarios: [large-commands]
   checks: [pushes-wait-for-pops, waiters-keep-order]
+
+# Decisions of the controller
+- id: G01
+  bug: a replica leaves as soon as the map does not name it
+  scenarios: [growing-clusters, leaving-nodes]
+  checks: [only-the-removed-leave]
+- id: G02
+  bug: the directory applies steps that were decided on an older map
+  scenarios: [fallen-controllers]
+  checks: [one-map-per-epoch]
+- id: G03
+  bug: the directory keeps three replicas in a large cluster
+  scenarios: [growing-clusters]
+  checks: [replicas-are-spread]
+- id: G04
+  bug: moves begin as soon as the goal changes
+  scenarios: [crowded-moves]
+  checks: [moves-are-orderly]
+- id: G05
+  bug: a move adds several nodes at once
+  scenarios: [crowded-moves]
+  checks: [moves-are-orderly]
+- id: G06
+  bug: the groups with the most healthy replicas move first
+  scenarios: [crowded-moves]
+  checks: [moves-are-orderly]
+- id: G07
+  bug: moves of earlier rounds do not count towards what a node receives
+  scenarios: [crowded-moves]
+  checks: [moves-are-orderly]
+- id: G08
+  bug: a healthy replica goes while one that stays is down or damaged
+  scenarios: [crowded-moves, damaged-moves]
+  checks: [copies-are-kept]
+- id: G09
+  bug: a move that takes too long is not called off
+  scenarios: [slow-moves]
+  checks: [moves-are-orderly]
+- id: G10
+  bug: the time for a move does not double, so a slow copy never ends
+  scenarios: [slow-moves]
+  checks: [moves-end]
+- id: G11
+  bug: a node is made leader as soon as it is back
+  scenarios: [ailing-nodes]
+  checks: [only-fit-nodes-lead]
+- id: G12
+  bug: a node is made leader though it does not reach a replica
+  scenarios: [ailing-nodes]
+  checks: [only-fit-nodes-lead]
+- id: G13
+  bug: two witnesses call a node down though most nodes reach it
+  scenarios: [split-witnesses]
+  checks: [one-witness-is-not-enough]
+- id: G14
+  bug: a node that hears nothing counts as present
+  scenarios: [ailing-nodes]
+  checks: [the-absent-are-called-down]
+- id: G15
+  bug: a node whose disk hangs counts as serving
+  scenarios: [ailing-nodes]
+  checks: [the-absent-are-called-down, only-fit-nodes-lead]
+- id: G16
+  bug: a node is down as soon as it is absent
+  scenarios: [short-absences]
+  checks: [grace-is-respected]
+- id: G17
+  bug: downtime is forgotten as soon as a node serves
+  scenarios: [short-absences]
+  checks: [grace-is-respected]
+- id: G18
+  bug: the map does not note downtime until the grace period is over
+  scenarios: [ailing-nodes]
+  checks: [the-absent-are-called-down]
+
+# Feature levels
+- id: G19
+  bug: the map gets a level that an older release lacks
+  scenarios: [rising-levels]
+  checks: [levels-wait-for-all]
+- id: G20
+  bug: a member that is down does not hold the level up
+  scenarios: [rising-levels]
+  checks: [levels-wait-for-all]
+- id: G21
+  bug: a node reports the level of its map before that is on disk
+  scenarios: [rising-levels]
+  checks: [levels-wait-for-all]
+- id: G22
+  bug: a client sends commands before the map has their level
+  scenarios: [rising-levels]
+  checks: [levels-are-kept]
+
+# Expiry
+- id: G23
+  bug: the clock of a store goes back before expired keys are removed
+  scenarios: [expiring-keys]
+  checks: [expired-keys-stay-absent]
+- id: G24
+  bug: a write finds a key that has expired and is not removed yet
+  scenarios: [expiring-keys]
+  checks: [expired-keys-stay-absent]
+- id: G25
+  bug: DBSIZE counts a key that has just expired
+  scenarios: [expiring-keys]
+  checks: [keys-expire-on-time]
+- id: G26
+  bug: an empty entry removes few expired keys
+  scenarios: [expiring-keys]
+  checks: [expired-keys-are-removed]
+- id: G27
+  bug: keys expire by the leader's clock, however wrong it is
+  scenarios: [expiring-keys]
+  checks: [the-majority-keeps-time]
+- id: G28
+  bug: a leader goes by old readings of the other clocks after all have jumped
+  scenarios: [expiring-keys]
+  checks: [the-majority-keeps-time]
+
+# Blocking commands
+- id: G29
+  bug: a waiter gets its place without a linearizable read
+  scenarios: [blocking-pops]
+  checks: [leases-rest-on-loyalty, reads-are-fresh, leases-are-disjoint]
+- id: G30
+  bug: waiters that come together are not ordered by their connections
+  scenarios: [blocking-pops]
+  checks: [waiters-keep-order]
+- id: G31
+  bug: an element is promised to all waiters
+  scenarios: [blocking-pops]
+  checks: [waiting-is-free]
+- id: G32
+  bug: a repeated pop overtakes earlier waiters
+  scenarios: [blocking-pops]
+  checks: [waiters-keep-order]
+- id: G33
+  bug: a waiter whose element was taken away loses its place
+  scenarios: [blocking-pops]
+  checks: [waiters-keep-order]
+- id: G34
+  bug: a push is answered before its pops
+  scenarios: [blocking-pops]
+  checks: [pushes-wait-for-pops]
+- id: G35
+  bug: a push does not wait for the pops that its pops set off
+  scenarios: [blocking-pops]
+  checks: [pushes-wait-for-pops]
+- id: G36
+  bug: a push waits for a silent client until that is dropped
+  scenarios: [blocking-pops]
+  checks: [pushes-wait-for-pops]
+- id: G37
+  bug: a client renews more often the more waiters it has
+  scenarios: [blocking-pops]
+  checks: [waiting-is-free]
+- id: G38
+  bug: a new leader serves newcomers before earlier waiters are back
+  scenarios: [blocking-pops]
+  checks: [waiters-keep-order]
+- id: G39
+  bug: the waiters of a silent client are never dropped
+  scenarios: [blocking-pops]
+  checks: [waiters-are-served, pushes-wait-for-pops]
+- id: G40
+  bug: a client does not notice that its waiters were dropped
+  scenarios: [blocking-pops]
+  checks: [waiters-are-served, pushes-wait-for-pops, waiters-keep-order]
+- id: G41
+  bug: a pop on keys of several partitions goes to the first that answers
+  scenarios: [blocking-pops]
+  checks: [waiters-keep-order]
+- id: G42
+  bug: a long timeout ends early
+  scenarios: [blocking-pops]
+  checks: [waiters-time-out-on-time]
+- id: G43
+  bug: a timeout counts before the keys were found empty
+  scenarios: [blocking-pops]
+  checks: [waiters-time-out-on-time]
+
+# Pipelines, errors, disks and slow links
+- id: G44
+  bug: pipelined commands that share a hash tag overtake each other
+  scenarios: [typed-pipelines]
+  checks: [streams-keep-order, linearizability]
+- id: G45
+  bug: pipelined commands overtake each other in a cluster of one partition
+  scenarios: [typed-pipelines]
+  checks: [streams-keep-order]
+- id: G46
+  bug: the parts behind one that has no room run before it
+  scenarios: [typed-pipelines]
+  checks: [streams-keep-order, linearizability]
+- id: G47
+  bug: a read in a batch of writes ends with an unknown outcome
+  scenarios: [typed-pipelines, all-types]
+  checks: [definite-failure-stays-invisible]
+- id: G48
+  bug: a failed fsync counts as done
+  scenarios: [failing-disks]
+  checks: [durable-before-applied, durable-before-promise, durable-before-commit]
+- id: G49
+  bug: the fetch of a long snapshot is given up though pieces arrive
+  scenarios: [slow-links]
+  checks: [convergence, progress]
