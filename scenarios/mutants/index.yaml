@@ -755,7 +755,7 @@
   scenarios: [blocking-pops]
   checks: [waiters-time-out-on-time]
 
-# Pipelines, errors, disks and slow links
+# Pipelines, errors, disks, slow links, and a cluster at rest
 - id: G44
   bug: pipelined commands that share a hash tag overtake each other
   scenarios: [typed-pipelines]
@@ -780,3 +780,11 @@
   bug: the fetch of a long snapshot is given up though pieces arrive
   scenarios: [slow-links]
   checks: [convergence, progress]
+- id: G50
+  bug: partitions take no requests while the directory has no leader
+  scenarios: [growing-clusters]
+  checks: [progress]
+- id: G51
+  bug: a controller without work asks for the status in every interval
+  scenarios: [growing-clusters]
+  checks: [controller-rests]

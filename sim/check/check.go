@@ -231,7 +231,7 @@ const (
 	// record can be read, and a rewritten journal holds what the old one held.
 	Recovery = "recovery"
 	// Progress: operations end by their deadline, and a healed cluster accepts writes in every
-	// partition, also while a minority stays away.
+	// partition, also while a minority stays away, or while the directory has no majority.
 	Progress = "progress"
 	// Convergence: in a healed cluster every member applies everything that is committed,
 	// unless its disk was wiped.

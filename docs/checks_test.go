@@ -1,0 +1,83 @@
+package docs_test
+
+import (
+	"io/fs"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/understudy-kv/understudy/sim/library"
+	"github.com/understudy-kv/understudy/sim/mutants"
+)
+
+// Each rule names checks, scenarios and mutants that exist and belong together, or a test that exists.
+func TestEachRuleNamesWhatChecksIt(t *testing.T) {
+	all, err := mutants.Open("..")
+	if err != nil {
+		t.Fatal(err)
+	}
+	checkNames, tests := read(t, "../sim/check/check.go"), testNames(t)
+	table := strings.Split(strings.TrimSpace(section(t, "checks.md", "| topic |", "\n\n")), "\n")[2:]
+	if len(table) < 80 {
+		t.Fatalf("the table has %d rows", len(table))
+	}
+	for _, row := range table {
+		cells := strings.Split(strings.Trim(row, "|"), "|")
+		if len(cells) != 5 {
+			t.Fatalf("%q has %d cells", row, len(cells))
+		}
+		rule, checks, scenarios, ids := cells[1], inCode(cells[2]), inCode(cells[3]), inCode(cells[4])
+		byTest := false
+		for _, name := range checks {
+			if isTest := strings.HasPrefix(name, "Test"); isTest && !tests[name] || !isTest && !strings.Contains(checkNames, `= "`+name+`"`) {
+				t.Errorf("%s: there is no check or test %s", rule, name)
+			}
+			byTest = byTest || tests[name]
+		}
+		if !byTest && (len(checks) == 0 || len(scenarios) == 0 || len(ids) == 0) {
+			t.Errorf("%s: it needs a check, a scenario and a mutant, or a test", rule)
+		}
+		for _, name := range scenarios {
+			if _, err := library.Find(name); err != nil {
+				t.Errorf("%s: %v", rule, err)
+			}
+		}
+		for _, id := range ids {
+			i := slices.IndexFunc(all, func(m mutants.Mutant) bool { return m.ID == id })
+			if i < 0 || !intersect(all[i].Checks, checks) || !intersect(all[i].Scenarios, scenarios) {
+				t.Errorf("%s: the index has no mutant %s that one of %v notices in one of %v", rule, id, checks, scenarios)
+			}
+		}
+	}
+}
+
+// inCode returns the words of a text that are set as code.
+func inCode(text string) (words []string) {
+	for _, match := range regexp.MustCompile("`([^`]+)`").FindAllStringSubmatch(text, -1) {
+		words = append(words, match[1])
+	}
+	return words
+}
+
+func intersect(a, b []string) bool {
+	return slices.ContainsFunc(a, func(s string) bool { return slices.Contains(b, s) })
+}
+
+// testNames returns the names of all tests in the repository.
+func testNames(t *testing.T) map[string]bool {
+	names, declared := map[string]bool{}, regexp.MustCompile(`(?m)^func (Test\w+)\(`)
+	err := filepath.WalkDir("..", func(path string, _ fs.DirEntry, err error) error {
+		if err == nil && strings.HasSuffix(path, "_test.go") {
+			for _, match := range declared.FindAllStringSubmatch(read(t, path), -1) {
+				names[match[1]] = true
+			}
+		}
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return names
+}

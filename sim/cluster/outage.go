@@ -1,0 +1,41 @@
+package cluster
+
+import (
+	"slices"
+
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/ring"
+	"github.com/understudy-kv/understudy/sim/check"
+)
+
+// checkWithoutDirectory stops a majority of the directory in a settled cluster, if some partition keeps its own
+// majority then. That partition must go on accepting writes. A quarter of the plans do this.
+func (r *run) checkWithoutDirectory() {
+	m := r.newestMap()
+	if !r.plan.Seed.Stream("outage").Chance(0.25) || len(r.violations) > 0 || !r.whole() || len(r.fleet.lost) > 0 {
+		return
+	}
+	for p, owners := range m.Owners {
+		others := ring.Without(m.DirectoryOwners, owners)
+		stopped := slices.Concat(others, ring.Without(m.DirectoryOwners, others))[:(len(m.DirectoryOwners)+1)/2]
+		if 2*len(ring.Without(owners, stopped)) <= len(owners) {
+			continue
+		}
+		r.world.Note("the directory loses its majority")
+		for _, id := range stopped {
+			r.world.Crash(actors.NodeID(id))
+		}
+		r.world.RunUntil(r.over, idleTime)
+		writable := map[int]bool{}
+		r.probe(p, r.world.Now()+healLimit, writable)
+		if !r.waitFor(func() bool { return writable[p] }, healLimit) {
+			r.failf(check.Progress, "%v has a majority, and accepts no write while the directory has none", groupAt(p))
+		}
+		for _, id := range stopped {
+			r.boot(actors.NodeID(id))
+		}
+		r.world.RunUntil(r.over, idleTime)
+		r.checkSettled()
+		return
+	}
+}
