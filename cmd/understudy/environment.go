@@ -68,12 +68,13 @@ func checkVariables(cmd *cobra.Command) error {
 	for _, entry := range slices.Sorted(slices.Values(os.Environ())) {
 		name, value, _ := strings.Cut(entry, "=")
 		prefix, setting, _ := strings.Cut(strings.ToUpper(name), "_")
-		if !resembles(prefix, "UNDERSTUDY") || slices.Contains(known, name) || isServiceLink(name, value) || strings.HasPrefix(setting, "TEST_") {
+		if setting == "" || !resembles(prefix, "UNDERSTUDY") || slices.Contains(known, name) || isServiceLink(name, value) || strings.HasPrefix(setting, "TEST_") {
 			continue
 		}
 		problem := fmt.Errorf("%s is not a setting%s", name, suggestVariable(setting, known))
+		protected := cmd.Flags().Changed(strings.ToLower(setting) + "-file") // the variable may be meant for clients
 		switch security := isSecurityName(setting); {
-		case security && isServer:
+		case security && isServer && !protected:
 			failures = append(failures, problem)
 		case security || isServer:
 			fmt.Fprintf(cmd.ErrOrStderr(), "understudy: warning: %v\n", problem)
@@ -111,7 +112,7 @@ func suggestVariable(setting string, known []string) string {
 	return ""
 }
 
-var securityWords = regexp.MustCompile(`PASS|PWD|SECR|SECUR|TLS|TSL|SSL|AUTH|CERT|TOKEN|CREDENTIAL|ENCRYPT|KEYFILE|(^|_)(KEY|CA|CRT|ACL|PW|PSK|USER|USERNAME)($|_)`)
+var securityWords = regexp.MustCompile(`PASS|PWD|SECR|SECUR|TLS|TSL|SSL|AUTH|CERT|TOKEN|CREDENTIAL|ENCRYPT|KEYFILE|(^|_)(KEY|CA|CRT|ACL|PW|PSK)($|_)`)
 
 // isSecurityName reports whether an upper-case variable name concerns access control, even if misspelt.
 func isSecurityName(name string) bool {

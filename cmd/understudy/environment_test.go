@@ -17,7 +17,7 @@ func withoutStart(t *testing.T) (errs string, passed bool) {
 
 func TestUnknownSecurityVariablesStopServers(t *testing.T) {
 	for _, name := range strings.Fields(`PASSWORD SECRET PASSWD PASWORD_FILE PSSWORDFILE PASSWORD-FILE SECERT_FILE SCRET SECRETFILE
-		SECRET_PATH REQUIREPASS REDIS_PASSWORD AUTH AUTH_TOKEN TLS TLS_CERT_FILE TSL_CERT SSL_KEY CA_FILE KEY TLS_AUTH_CLIENT USER ACL_FILE
+		SECRET_PATH REQUIREPASS REDIS_PASSWORD AUTH AUTH_TOKEN TLS TLS_CERT_FILE TSL_CERT SSL_KEY CA_FILE KEY TLS_AUTH_CLIENT ACL_FILE
 		understudy_password_file UNDERSTDY_SECRET_FILE`) {
 		if !strings.HasPrefix(strings.ToUpper(name), "UNDERST") {
 			name = variablePrefix + name
@@ -46,6 +46,14 @@ func TestOtherVariablesDoNotStopServers(t *testing.T) {
 				t.Error(errs)
 			}
 		})
+	}
+}
+
+func TestPasswordVariableBesideItsFileOnlyWarns(t *testing.T) {
+	t.Setenv("UNDERSTUDY_PASSWORD", "hunter2")
+	t.Setenv("UNDERSTUDY_PASSWORD_FILE", secretFile(t, "hunter2"))
+	if errs, passed := withoutStart(t); !passed || !strings.Contains(errs, "warning: UNDERSTUDY_PASSWORD is not a setting") {
+		t.Error(errs)
 	}
 }
 

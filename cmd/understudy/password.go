@@ -85,7 +85,7 @@ func warnOfPassword(password []byte, path string, log *slog.Logger) {
 
 // A passwordFile knows the password that its file has at the moment.
 type passwordFile struct {
-	path string
+	path string // empty if the password never changes
 	log  *slog.Logger
 
 	mu      sync.Mutex
@@ -101,6 +101,9 @@ func (p passwordPath) judge(log *slog.Logger) (func([]byte) bool, error) {
 	}
 	warnOfPassword(password, string(p), log)
 	f := &passwordFile{path: string(p), log: log, current: sha256.Sum256(password)}
+	if info, err := os.Stat(f.path); err == nil && !info.Mode().IsRegular() {
+		f.path = "" // a pipe can be read only once
+	}
 	return f.isRight, nil
 }
 
@@ -111,6 +114,9 @@ func (f *passwordFile) isRight(given []byte) bool {
 }
 
 func (f *passwordFile) read() [sha256.Size]byte {
+	if f.path == "" {
+		return f.current
+	}
 	password, err := readPassword(f.path)
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -106,7 +106,7 @@ Simulations have more, see 'understudy sim --help'.`,
 		SilenceErrors: true,
 		SilenceUsage:  true,
 		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error {
-			return cmp.Or(checkVariables(cmd), fromEnvironment(cmd.Flags()))
+			return cmp.Or(fromEnvironment(cmd.Flags()), checkVariables(cmd))
 		},
 		Version: version(),
 	}

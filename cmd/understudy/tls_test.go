@@ -3,6 +3,7 @@ package main
 import (
 	"bytes"
 	"crypto/tls"
+	"fmt"
 	"log/slog"
 	"net"
 	"os"
@@ -222,6 +223,24 @@ func TestPasswordWarnings(t *testing.T) {
 		if err != nil || strings.Contains(log.String(), "WARN") != warns {
 			t.Errorf("%q: %v, log %q", password, err, &log)
 		}
+	}
+}
+
+func TestSecretAndPasswordFromPipes(t *testing.T) {
+	pipe := func(text string) string {
+		r, w, err := os.Pipe()
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { r.Close() })
+		w.WriteString(text)
+		w.Close()
+		return fmt.Sprint("/dev/fd/", r.Fd())
+	}
+	var log strings.Builder
+	s, err := loadSecurity(secretFlags{file: securityPath(pipe(oldSecret))}, passwordPath(pipe("one")), nodeTLSFlags{}, "", slog.New(slog.NewTextHandler(&log, nil)))
+	if err != nil || !s.password([]byte("one")) || !s.peers.Secret.Matches([]byte(oldSecret)) || log.Len() > 0 {
+		t.Errorf("%v, log %s", err, &log)
 	}
 }
 
