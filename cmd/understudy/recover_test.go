@@ -40,7 +40,11 @@ func recoverPods(t *testing.T, survivors ...*pod) recovery.Plan {
 
 func (p *pod) dial() *client.Client {
 	p.t.Helper()
-	c, err := client.New(p.t.Context(), client.Config{Addresses: []string{p.address}})
+	secret, err := client.NewSecret(oldSecret)
+	if err != nil {
+		p.t.Fatal(err)
+	}
+	c, err := client.New(p.t.Context(), client.Config{Addresses: []string{p.address}, Secret: secret})
 	if err != nil {
 		p.t.Fatal(err)
 	}
