@@ -118,6 +118,7 @@ func TestRecoverReleasedData(t *testing.T) {
 	left, report := pods[1], filepath.Join(data, "report.json")
 	left.dir = nodeDir(data, 2)
 	left.env = []string{"UNDERSTUDY_NODE=2", "UNDERSTUDY_DATA_DIR=" + left.dir, "UNDERSTUDY_HTTP=" + left.http}
+	left.env = append(left.env, "UNDERSTUDY_SECRET_FILE="+secretFile(t, oldSecret))
 	left.exec(exitOK, "", "recover", "inspect", "--out", report)
 	left.exec(exitUsage, "no survivor has a map", "recover", "plan", report)
 	left.env = append(left.env, "UNDERSTUDY_MEMBERS="+strings.Join(members, ","))

@@ -215,7 +215,7 @@ func (s NodeStatus) AppendTo(b []byte) []byte {
 	b = field.AppendNumber(b, 1, uint64(s.ID))
 	b = field.AppendBool(b, 2, s.Recovered)
 	b = field.AppendBool(b, 30, s.PeerPortOpen)
-	b = field.AppendBool(b, 31, s.RedisPortOpen)
+	b = field.AppendBool(b, 29, s.RedisPortOpen)
 	for _, replica := range s.Replicas {
 		b = field.AppendElement(b, 3, replica.AppendTo(nil))
 	}
@@ -254,7 +254,7 @@ func DecodeNodeStatus(b []byte) (NodeStatus, error) {
 			s.Recovered = d.Bool()
 		case 30:
 			s.PeerPortOpen = d.Bool()
-		case 31:
+		case 29:
 			s.RedisPortOpen = d.Bool()
 		case 3:
 			d.Check(len(s.Replicas) < ring.Slots)
