@@ -14,6 +14,10 @@ import (
 // A peer has one job at a time. While an entry is half applied, nothing else uses the state machine. While a query
 // runs, entries wait, and quick queries are answered until an entry waits.
 
+// sliceEffort is the length of a slice. A request to another partition passes about ten actors, and may wait for a
+// slice at each of them.
+const sliceEffort = 300 * time.Microsecond
+
 // noticeInterval is how often a leader tells clients that their requests wait for a job. It is half of the time
 // after which a client looks for another leader.
 const noticeInterval = 100 * time.Millisecond
@@ -42,7 +46,7 @@ func (p *Peer) applyEntry(e raft.Entry) (result []byte, done bool) {
 		}
 		p.beginJob(j, 0)
 	}
-	if !b.job.Run(turnEffort) {
+	if !b.job.Run(sliceEffort) {
 		return nil, false
 	}
 	result, _ = b.job.Result()
@@ -53,7 +57,7 @@ func (p *Peer) applyEntry(e raft.Entry) (result []byte, done bool) {
 // continueQuery runs a slice of the job of a query, and answers the query after the last slice.
 func (p *Peer) continueQuery(ctx actors.Context) {
 	j := p.backlog.job
-	if !j.Run(turnEffort) {
+	if !j.Run(sliceEffort) {
 		return
 	}
 	p.backlog.job = runningJob{}
