@@ -6,6 +6,7 @@ import (
 
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/raft/field"
 	"github.com/understudy-kv/understudy/raft/message"
 )
 
@@ -16,8 +17,9 @@ import (
 const (
 	// quickBytes is the size of the longest call that a store runs in one go.
 	quickBytes = 32 << 10
-	// uploadWindow is how many pieces of a command are under way at a time.
-	uploadWindow = 4
+	// uploadWindow is how many pieces of a command are under way at a time, and uploadPieceBytes how long they are.
+	// The writes of all other partitions wait behind that much in the journal.
+	uploadWindow, uploadPieceBytes = 2, 512 << 10
 )
 
 // A preparation holds what takes time in proportion to the size of a call. [Client.Submit] prepares a long call
@@ -49,7 +51,7 @@ func (c *Call) prepare(partitions int) {
 		command := kv.Command{Ops: c.Ops, Large: true}
 		bytes, _ := sizeOf(c.Ops)
 		p.level, p.write, p.grows = command.Level(), command.IsWrite(), command.Grows()
-		p.command = command.AppendTo(make([]byte, 0, bytes+len(c.Ops)*opBytes))
+		p.command = command.AppendTo(field.MakeLong(bytes + len(c.Ops)*opBytes))
 	}
 	c.prepared = p
 }
@@ -135,7 +137,7 @@ func (p *partition) beginUpload(ctx actors.Context, c *Call) {
 	a.lastStamp = max(a.lastStamp, a.maps.current.Stamp)
 	c.upload = &upload{
 		command:    c.prepared.command,
-		pieceBytes: max(a.config.PieceBytes, len(c.prepared.command)/(kv.MaxSessionWindow-2)+1),
+		pieceBytes: max(min(a.config.PieceBytes, uploadPieceBytes), len(c.prepared.command)/(kv.MaxSessionWindow-2)+1),
 		session:    kv.Session{ID: max(ctx.Rand(), 1), Born: uint64(a.lastStamp)},
 	}
 	c.dequeue()
@@ -253,7 +255,7 @@ func (p *partition) receivePiece(c *Call, r message.Response) (whole message.Res
 	switch {
 	case r.Outcome == message.Done && d == nil && r.Length <= kv.MaxLargeReplyBytes:
 		d = &download{r}
-		d.Body, c.download = make([]byte, 0, r.Length), d
+		d.Body, c.download = field.MakeLong(r.Length), d
 	case d == nil || r.Outcome != message.Piece || r.Download != d.Download || r.Offset != len(d.Body):
 		return r, false // late or repeated
 	case len(r.Body) == 0: // it is gone: the request is repeated, and a write is answered from its session

@@ -5,6 +5,7 @@ import (
 
 	"github.com/understudy-kv/understudy/kv/collection"
 	"github.com/understudy-kv/understudy/kv/redis"
+	"github.com/understudy-kv/understudy/raft/field"
 )
 
 // A keyspace is the table as operations see it. It hides what has expired, gives versions, keeps old content
@@ -57,7 +58,7 @@ func (k *keyspace) writable(key []byte, old *record) *record {
 		k.snapshot.keep(old)
 	}
 	if k.undoable {
-		k.changes = append(k.changes, change{was: *old})
+		k.changes = field.Push(k.changes, change{was: *old}, k.pacer)
 	}
 	old.version = k.stamp
 	return old
@@ -114,7 +115,7 @@ func (k *keyspace) clear() {
 func (k *keyspace) noteRemoval(c change) {
 	switch {
 	case k.undoable:
-		k.changes = append(k.changes, c)
+		k.changes = field.Push(k.changes, c, k.pacer)
 	case c.table != nil:
 		k.removals.noteAll(c.table, k.stamp)
 	case k.level >= TypesLevel:

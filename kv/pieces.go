@@ -51,7 +51,7 @@ func (s *Store) join(pieces [][]byte) bool {
 	if size > MaxLargeCommandBytes {
 		return false
 	}
-	whole := make([]byte, 0, size)
+	whole := field.MakeLong(size)
 	for _, piece := range pieces {
 		whole = field.AppendLong(whole, piece, s.copied)
 	}

@@ -20,6 +20,7 @@ import (
 
 	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/kv/reply"
+	"github.com/understudy-kv/understudy/raft/field"
 )
 
 // A Store is the state of one partition. It is for one goroutine.
@@ -282,7 +283,7 @@ func (c *entry) release() {
 // encode returns the encoding of r in memory of its own.
 func (s *Store) encode(r Reply) []byte {
 	if size := r.bytes(); size > keptBytes {
-		return r.appendPaced(make([]byte, 0, size), s.pacer)
+		return r.appendPaced(field.MakeLong(size), s.pacer)
 	}
 	s.buffer = r.AppendTo(s.buffer[:0])
 	return append(make([]byte, 0, len(s.buffer)), s.buffer...)

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/understudy-kv/understudy/kv/collection"
+	"github.com/understudy-kv/understudy/raft/field"
 )
 
 // chunkBytes is how long the parts are in which a long value is kept. A change of a
@@ -165,7 +166,7 @@ func (v *value) slice(from, to int, p pacer) []byte {
 		start := first * chunkBytes
 		return v.chunk(first)[from-start : to-start : to-start]
 	}
-	b := make([]byte, 0, to-from)
+	b := field.MakeLong(to - from)
 	for i := first; i <= last; i++ {
 		p.copied(chunkBytes)
 		start := i * chunkBytes

@@ -30,7 +30,7 @@ func newLarge() *cobra.Command {
 		Use:   "large",
 		Short: "Measure large commands, and what they cost the clients of other partitions",
 		Long: `Large sends commands of a million elements or many MiB to a cluster of three processes,
-one after the other. Meanwhile other connections to the same node send 400 commands a
+one after the other. Meanwhile 200 other connections to the same node send 400 commands a
 second to the other partitions, half GET and half SET. Their latency counts from the time
 at which each command was due.
 
@@ -176,7 +176,7 @@ func (f *largeFlags) run(ctx context.Context, w *observer, test largeCase) (row 
 
 // startOthers starts the clients of the other partitions. Stop returns their latencies.
 func (f *largeFlags) startOthers(ctx context.Context, w *observer) (stop func() ([]time.Duration, error)) {
-	const clients, interval = 16, 40 * time.Millisecond
+	const clients, interval = 200, 500 * time.Millisecond
 	var running sync.WaitGroup
 	latencies, failures := make([][]time.Duration, clients), make([]error, clients)
 	stopped, cancel := context.WithCancel(ctx)
@@ -197,7 +197,9 @@ func (f *largeFlags) startOthers(ctx context.Context, w *observer) (stop func() 
 				if i%2 == 0 {
 					command = appendCommand(nil, []byte("SET"), key, key)
 				}
-				time.Sleep(time.Until(due))
+				if sleep(stopped, time.Until(due)); time.Now().Before(due) {
+					return
+				}
 				_ = conn.SetDeadline(time.Now().Add(replyTimeout)) // if it fails, so does the write
 				failures[i] = conn.do(command, 1)
 				latencies[i], due = append(latencies[i], time.Since(due)), due.Add(interval)

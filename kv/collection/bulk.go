@@ -5,6 +5,8 @@ import (
 	"iter"
 	"slices"
 	"strings"
+
+	"github.com/understudy-kv/understudy/raft/field"
 )
 
 // Collections that are built in order, page by page, cost a fraction of what single changes do.
@@ -26,7 +28,7 @@ func CollectSet(members iter.Seq[string]) *Set { return Pacer(nil).CollectSet(me
 func (p Pacer) CollectSet(members iter.Seq[string]) *Set {
 	var elements []element
 	for member := range members {
-		elements = append(elements, element{name: member})
+		elements = field.Push(elements, element{name: member}, p)
 	}
 	return &Set{p.buildTable(elements)}
 }
@@ -41,7 +43,7 @@ func (p Pacer) CollectSortedSet(members iter.Seq2[string, float64]) *SortedSet {
 	var elements []element
 	for member, score := range members {
 		score = storedScore(score)
-		elements = append(elements, element{scoreKey(score), member, string(encodeScore(score))})
+		elements = field.Push(elements, element{scoreKey(score), member, string(encodeScore(score))}, p)
 	}
 	z := &SortedSet{tree: p.buildSorted(elements)}
 	if z.root.bytes > maxUnindexedBytes {

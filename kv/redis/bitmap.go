@@ -304,7 +304,7 @@ func bitop(c *call) {
 	if operator == "and" || operator == "not" {
 		initial = 0xff
 	}
-	result, filler := make([]byte, 0, longest), bytes.Repeat([]byte{initial}, min(longest, chunkBytes))
+	result, filler := field.MakeLong(longest), bytes.Repeat([]byte{initial}, min(longest, chunkBytes))
 	for len(result) < longest {
 		result = field.AppendLong(result, filler[:min(len(filler), longest-len(result))], c.env.copied)
 	}

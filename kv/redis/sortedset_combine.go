@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/understudy-kv/understudy/kv/collection"
+	"github.com/understudy-kv/understudy/raft/field"
 )
 
 var sortedSetCombineCommands = []*Command{
@@ -50,7 +51,7 @@ func (op operator) reply(c *call) {
 	var members []scored
 	for m := range q.members {
 		c.chargeLookup(len(m.member)) // for its share of the sorting
-		members = append(members, m)
+		members = field.Push(members, m, c.env.Pace)
 	}
 	slices.SortFunc(members, func(a, b scored) int {
 		if c.env.pace(1); a.score != b.score {
@@ -175,7 +176,7 @@ func (q *combination) unite() (all []scored) {
 			if i, found := positions[m.member]; found {
 				all[i].score = q.aggregate(all[i].score, m.score)
 			} else {
-				positions[m.member], all = len(all), append(all, m)
+				positions[m.member], all = len(all), field.Push(all, m, q.call.env.Pace)
 			}
 		}
 	}

@@ -1,6 +1,10 @@
 package field
 
-import "google.golang.org/protobuf/encoding/protowire"
+import (
+	"google.golang.org/protobuf/encoding/protowire"
+
+	"github.com/understudy-kv/understudy/raft/internal/uncleared"
+)
 
 // longBytes is the most that is copied at once. The runtime cannot interrupt a copy, so a much longer one can
 // hold up the garbage collector, and with it every goroutine.
@@ -15,12 +19,17 @@ func AppendLong[S string | []byte](b []byte, data S, copied func(bytes int)) []b
 	b = GrowLong(b, len(data), copied)
 	for len(data) > 0 {
 		n := min(len(data), longBytes)
-		if b, data = append(b, data[:n]...), data[n:]; copied != nil {
+		if b, data = appendStep(b, data[:n]), data[n:]; copied != nil {
 			copied(n)
 		}
 	}
 	return b
 }
+
+// appendStep is not inlined, because the entry of a function is where a loop of copies can be interrupted.
+//
+//go:noinline
+func appendStep[S string | []byte](b []byte, data S) []byte { return append(b, data...) }
 
 // AppendLongElement is [AppendElement] that copies as [AppendLong] does.
 func AppendLongElement(b []byte, n protowire.Number, v []byte, copied func(bytes int)) []byte {
@@ -34,5 +43,30 @@ func GrowLong(b []byte, n int, copied func(bytes int)) []byte {
 		return b
 	}
 	const trailerBytes = 64 // so that the few bytes which usually follow do not cost another copy
-	return AppendLong(make([]byte, 0, max(2*len(b), len(b)+n+trailerBytes)), b, copied)
+	return AppendLong(MakeLong(max(2*len(b), len(b)+n+trailerBytes)), b, copied)
+}
+
+// MakeLong returns an empty buffer with room for n bytes, in a time that does not depend on n. It must only be
+// appended to.
+func MakeLong(n int) []byte {
+	if n <= longBytes {
+		return make([]byte, 0, n)
+	}
+	return uncleared.Bytes(n)
+}
+
+// Push is append of one item to a list that may become very long. When the list has to grow it is copied in steps,
+// and moved is called with the number of items of each step unless it is nil.
+func Push[T any](list []T, item T, moved func(items int)) []T {
+	const step = 1024
+	if len(list) < cap(list) || len(list) < step {
+		return append(list, item)
+	}
+	grown := make([]T, 0, len(list)+len(list)/2)
+	for len(grown) < len(list) {
+		if grown = append(grown, list[len(grown):min(len(grown)+step, len(list))]...); moved != nil {
+			moved(step)
+		}
+	}
+	return append(grown, item)
 }

@@ -9,8 +9,7 @@ import (
 	"github.com/understudy-kv/understudy/raft/message"
 )
 
-// turnEffort is after how much [Metered.Effort] a turn begins no further entry, or no further query. It is
-// also the length of a slice of a [Job].
+// turnEffort is after how much [Metered.Effort] a turn begins no further entry, or no further query.
 const turnEffort = 5 * time.Millisecond
 
 // A backlog is what a turn has left of the output of the replica, which delivers no entries until those
