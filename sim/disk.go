@@ -97,6 +97,16 @@ func (s *nodeDisk) RemoveFile(file string) {
 	}
 }
 
+// Space implements [actors.SpaceMeter]. Like the time, it is not part of the trace.
+func (s *nodeDisk) Space() actors.Space { return actors.SpaceOf(s.disk) }
+
+// Reserve implements [actors.SpaceMeter].
+func (s *nodeDisk) Reserve(r actors.Reserve) {
+	if meter, ok := s.disk.(actors.SpaceMeter); ok && s.actor.context.effect() {
+		meter.Reserve(r)
+	}
+}
+
 // ask traces a request that is told by one word and a name, and reports whether it
 // takes place.
 func (s *nodeDisk) ask(what, name string) bool {

@@ -29,6 +29,7 @@ type Directory struct {
 	volume       Volume
 	path         string
 	lock         *os.File
+	reserve      *reserve
 	registry     *registry
 	segmentBytes int
 	synced       func(time.Duration) // nil for none
@@ -47,16 +48,21 @@ func OpenDirectory(v Volume, path string, id Identity, segmentBytes int) (*Direc
 	if err != nil {
 		return nil, err
 	}
-	registry, err := openIdentity(v, path, id)
+	reserve := openReserve(path)
+	registry, err := openIdentity(reservedVolume{v, reserve, forStart}, path, id)
+	if noSpace(err) {
+		err = fmt.Errorf("%w. The volume is full and the directory has no reserve: free a few MiB on it, and start again", err)
+	}
 	if err != nil {
 		return nil, errors.Join(err, lock.Close())
 	}
-	files, err := openFiles(v, filepath.Join(path, filesDirectory))
+	registry.volume = reservedVolume{v, reserve, forLogs}
+	files, err := openFiles(reservedVolume{v, reserve, forFiles}, filepath.Join(path, filesDirectory))
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("data directory %s: %w", path, err), lock.Close())
 	}
 	return &Directory{
-		Files: files, volume: v, path: path, lock: lock, registry: registry, segmentBytes: segmentBytes,
+		Files: files, volume: v, path: path, lock: lock, reserve: reserve, registry: registry, segmentBytes: segmentBytes,
 	}, nil
 }
 
@@ -65,7 +71,13 @@ func (d *Directory) Logs() []string { return d.registry.names() }
 
 // Close removes the files that are not sealed and unlocks the directory. The logs must be closed
 // before.
-func (d *Directory) Close() error { return errors.Join(d.Files.close(), d.lock.Close()) }
+func (d *Directory) Close() error {
+	d.reserve.close()
+	return errors.Join(d.Files.close(), d.lock.Close())
+}
+
+// logVolume returns the volume as logs use it.
+func (d *Directory) logVolume() Volume { return reservedVolume{d.volume, d.reserve, forLogs} }
 
 // prepare makes sure that dir exists and holds nothing foreign.
 func prepare(v Volume, dir string) error {
@@ -90,7 +102,7 @@ func checkContent(dir string) error {
 	if halfReplaced(dir) {
 		return fmt.Errorf("data directory %s is half-way through a recovery: run 'understudy recover apply' again", dir)
 	}
-	ours := []string{lockFile, identityFile + temporary}
+	ours := []string{lockFile, reserveFile, identityFile + temporary}
 	if named(newIdentityFile) {
 		ours = append(ours, newIdentityFile, filesDirectory)
 	}
@@ -174,8 +186,8 @@ func lockDirectory(dir string) (*os.File, error) {
 			"or choose another directory", dir, ErrInUse, holder(path))
 	} else if err != nil {
 		err = fmt.Errorf("data directory %s: lock %s: %w", dir, path, err)
-	} else {
-		err = sign(f)
+	} else if err = sign(f); noSpace(err) {
+		err = nil // the lock holds without a process id
 	}
 	if err != nil {
 		return nil, errors.Join(err, f.Close())

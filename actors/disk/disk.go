@@ -3,7 +3,7 @@
 // Logs are written by github.com/tidwall/wal, which has no checksums, does not survive a torn write
 // and never syncs a directory. docs/storage-format.md specifies what this package adds: it puts each
 // record in a frame with a checksum, and scans and repairs the files before the wal opens them. A
-// log that has failed once does nothing more.
+// log that has failed once does nothing more. A full volume is no such failure: see [actors.SpaceMeter].
 //
 // The package needs flock and directories that can be synced, as on Unix.
 package disk
@@ -105,6 +105,7 @@ func (s *Store) Close() error {
 	s.closed = true
 	logs := slices.Collect(maps.Values(s.logs))
 	s.mu.Unlock()
+	s.directory.reserve.close() // a log that waits for space fails
 	var errs []error
 	for _, l := range logs {
 		errs = append(errs, l.close())
@@ -153,6 +154,12 @@ type view struct {
 	post   func(actors.Message)
 	opened map[string]*logWorker
 }
+
+// Space implements [actors.SpaceMeter].
+func (v *view) Space() actors.Space { return v.store.directory.reserve.space() }
+
+// Reserve implements [actors.SpaceMeter].
+func (v *view) Reserve(r actors.Reserve) { v.store.directory.reserve.want(r) }
 
 // ListLogs answers from the list in the identity file.
 func (v *view) ListLogs() { v.post(actors.LogsListed{Logs: v.store.directory.Logs()}) }

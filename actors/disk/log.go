@@ -47,15 +47,15 @@ func (l *Log) recover() (found *recovered, err error) {
 	d := l.directory
 	salt, listed := d.registry.find(l.name)
 	if listed {
-		found, err = recoverLog(d.volume, l.path, salt, d.segmentBytes)
+		found, err = recoverLog(d.logVolume(), l.path, salt, d.segmentBytes)
 	} else {
-		found, err = createLog(d.volume, l.path)
+		found, err = createLog(d.logVolume(), l.path)
 	}
 	if err != nil {
 		return nil, err
 	}
 	// 9. Go on at its end.
-	w, err := newWriter(d.volume, l.path, found, d.segmentBytes)
+	w, err := newWriter(d.logVolume(), l.path, found, d.segmentBytes)
 	if err != nil {
 		return nil, err
 	}
@@ -118,7 +118,7 @@ func (l *Log) Remove() error {
 	}
 	err := l.directory.registry.unlist(l.name)
 	if err == nil {
-		err = removeDurably(l.directory.volume, l.path)
+		err = removeDurably(l.directory.logVolume(), l.path)
 	}
 	l.fail(err)
 	return l.err

@@ -76,7 +76,7 @@ func recoverLog(v Volume, dir string, salt uint64, segmentBytes int) (*recovered
 	// 7. Write the last segment anew. This cuts the torn end, and makes durable what may so
 	// far have been read from the page cache only: the owner relies on all that it is given.
 	if len(segments) > 0 {
-		if err := replaceFile(v, r.tail.path, tail[:r.size]); err != nil {
+		if err := rewriteSegment(v, r.tail.path, tail[:r.size]); err != nil {
 			return nil, err
 		}
 	}
@@ -85,6 +85,32 @@ func recoverLog(v Volume, dir string, salt uint64, segmentBytes int) (*recovered
 		return nil, err
 	}
 	return r, nil
+}
+
+// rewriteSegment makes the intact beginning of a segment its whole, durable content. If the volume has no
+// space for a copy, it overwrites the bytes with themselves.
+func rewriteSegment(v Volume, path string, content []byte) error {
+	if err := replaceFile(withoutReserve(v), path, content); !noSpace(err) {
+		return err
+	}
+	if err := v.RemoveAll(path + temporary); err != nil {
+		return err
+	}
+	s, err := v.OpenSegment(path)
+	if err != nil {
+		return err
+	}
+	err = withSpace(v, len(content), func() error {
+		if err := s.Truncate(int64(len(content))); err != nil {
+			return err
+		}
+		_, err := s.WriteAt(content, 0)
+		return err
+	})
+	if err == nil {
+		err = s.Sync()
+	}
+	return errors.Join(err, s.Close())
 }
 
 // readFloor returns the floor of the log of that salt.

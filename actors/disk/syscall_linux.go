@@ -23,3 +23,16 @@ func datasync(f *os.File) error {
 func uncache(f *os.File, bytes int64) {
 	_ = unix.Fadvise(int(f.Fd()), 0, bytes, unix.FADV_DONTNEED) // a system that ignores it is slower, no more
 }
+
+// allocate lengthens a file to that size, with space of its own.
+func allocate(f *os.File, size int64) error {
+	for {
+		switch err := unix.Fallocate(int(f.Fd()), 0, 0, size); err {
+		case unix.EINTR:
+		case unix.EOPNOTSUPP:
+			return writeZeros(f, size)
+		default:
+			return os.NewSyscallError("fallocate", err)
+		}
+	}
+}

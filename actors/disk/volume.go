@@ -14,8 +14,8 @@ import (
 	"github.com/tidwall/wal"
 )
 
-// A Volume is where a data directory lies. All that this package changes there, it changes
-// through these methods and through the [WAL]. Reading needs no volume.
+// A Volume is where a data directory lies. This package changes the data there only through
+// these methods and through the [WAL]. Reading needs no volume.
 type Volume interface {
 	// Create creates a file or empties it.
 	Create(path string) (File, error)
@@ -71,7 +71,7 @@ func openWAL(v Volume, dir string, segmentBytes int) (WAL, error) {
 	if err != nil {
 		return nil, err
 	}
-	if wrapper, ok := v.(WALWrapper); ok {
+	if wrapper, ok := withoutReserve(v).(WALWrapper); ok {
 		return wrapper.WrapWAL(w, dir)
 	}
 	return w, nil

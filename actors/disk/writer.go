@@ -61,6 +61,7 @@ type writer struct {
 	bytesPerSync  int // a moving average
 
 	last    uint64 // the number of the last frame, in the batch or written
+	written uint64 // the number of the last frame that is not in the batch
 	reached uint64 // the first frame of the segment that holds the last frame
 	record  uint64 // the number of the last frame that is no seal
 	claimed uint64 // the highest claim written
@@ -72,7 +73,7 @@ type writer struct {
 func newWriter(v Volume, dir string, r *recovered, segmentBytes int) (*writer, error) {
 	w := &writer{
 		volume: v, dir: dir, segmentBytes: segmentBytes, salt: r.floor.salt,
-		last: r.last(), record: r.last(), claimed: r.last(), synced: r.last(), floor: r.last(),
+		last: r.last(), written: r.last(), record: r.last(), claimed: r.last(), synced: r.last(), floor: r.last(),
 	}
 	first, size := max(r.tail.first, 1), r.size
 	if size >= segmentBytes {
@@ -81,7 +82,7 @@ func newWriter(v Volume, dir string, r *recovered, segmentBytes int) (*writer, e
 	if err := w.openTail(first, size); err != nil {
 		return nil, err
 	}
-	return w, w.openWAL(w.last)
+	return w, w.openWAL()
 }
 
 // openTail opens the last segment, and creates it if the library has not.
@@ -93,8 +94,8 @@ func (w *writer) openTail(first uint64, size int) error {
 	})
 }
 
-// openWAL opens the library's log, whose last segment has no margin and must end with that frame.
-func (w *writer) openWAL(last uint64) error {
+// openWAL opens the library's log, whose last segment must have no margin.
+func (w *writer) openWAL() error {
 	err := retryOpen(func() (err error) {
 		w.wal, err = openWAL(w.volume, w.dir, w.segmentBytes)
 		return err
@@ -103,8 +104,8 @@ func (w *writer) openWAL(last uint64) error {
 		return err
 	}
 	found, err := w.wal.LastIndex()
-	if err == nil && found != last {
-		err = fmt.Errorf("the wal ends with entry %d, but the log with frame %d", found, last)
+	if err == nil && found != w.written {
+		err = fmt.Errorf("the wal ends with entry %d, but the log with frame %d", found, w.written)
 	}
 	return err
 }
@@ -149,15 +150,15 @@ func (w *writer) write() error {
 	if w.pending == 0 {
 		return nil
 	}
-	err := w.wal.WriteBatch(&w.batch)
+	err := w.writeBatch()
 	// The batch is written and durable if only the next segment could not be created.
-	stranded := failedCall(err) == "open" && tooManyOpenFiles(err)
+	stranded := failedCall(err) == "open" && (tooManyOpenFiles(err) || noSpace(err))
 	if err != nil && !stranded {
 		return err
 	}
 	w.size += w.pending
 	w.unsyncedBytes += w.pending
-	w.pending = 0
+	w.pending, w.written = 0, w.last
 	w.batch.Clear()
 	if cap(w.frame) > keptBytes {
 		w.batch, w.frame = wal.Batch{}, nil
@@ -169,9 +170,43 @@ func (w *writer) write() error {
 		return err
 	}
 	if stranded { // the library has no file any more
-		return w.openWAL(w.last)
+		return w.openWAL()
 	}
 	return w.wal.ClearCache() // it would keep the full segment in memory
+}
+
+// writeBatch writes the batch, and again as often as it finds no space. No other failure is repeated.
+func (w *writer) writeBatch() (err error) {
+	full := withSpace(w.volume, w.pending, func() error {
+		err = w.wal.WriteBatch(&w.batch)
+		if failedCall(err) != "write" || !noSpace(err) {
+			return nil
+		}
+		full := err
+		if err = w.undoWrite(); err != nil {
+			return nil
+		}
+		return full
+	})
+	return errors.Join(full, err)
+}
+
+// undoWrite removes what a failed write has left of the batch. The library must be opened again: it
+// still has the batch in its buffer, and would write the next one behind the torn part.
+func (w *writer) undoWrite() error {
+	if err := w.wal.Close(); err != nil {
+		return err
+	}
+	if err := w.cutMargin(); err != nil {
+		return err
+	}
+	return w.openWAL()
+}
+
+// cutMargin removes all that follows the frames of the last segment.
+func (w *writer) cutMargin() error {
+	w.end = 0 // the next sync has to write the size
+	return w.tail.Truncate(int64(w.size))
 }
 
 // failedCall returns the operation on a file that failed with err, such as "write", or nothing.
@@ -212,9 +247,13 @@ func (w *writer) syncTail() error {
 	if w.size <= w.end {
 		return w.tail.SyncData()
 	}
-	if w.size >= marginFrom && !w.longSyncs() {
+	if w.size >= marginFrom && !w.longSyncs() && !nearlyFull(w.volume) {
 		w.end = min(w.size+marginBytes, w.segmentBytes)
-		if _, err := w.tail.WriteAt(zeros[:w.end-w.size], int64(w.size)); err != nil {
+		_, err := w.tail.WriteAt(zeros[:w.end-w.size], int64(w.size))
+		if noSpace(err) {
+			err = w.cutMargin()
+		}
+		if err != nil {
 			return err
 		}
 	}
@@ -241,7 +280,7 @@ func (w *writer) close() error {
 		return err
 	}
 	if w.size < w.end {
-		if err := w.tail.Truncate(int64(w.size)); err != nil {
+		if err := w.cutMargin(); err != nil {
 			return err
 		}
 	}

@@ -138,6 +138,7 @@ type Disk struct {
 	asked    int            // operations that have begun and not ended
 	reading  map[string]int // how many reads of each file are under way
 	counts   Counts
+	volume   volume
 	faults
 	backed
 }
@@ -178,7 +179,7 @@ func (d *Disk) Counts() Counts { return d.counts }
 // Waiting returns how many operations were asked for in this life of the node and have not
 // ended, those included that wait for others.
 func (d *Disk) Waiting() int {
-	waiting := d.asked + len(d.unopened) + max(len(d.tasks)-1, 0) // the first has begun
+	waiting := d.asked + len(d.unopened) + len(d.volume.blocked) + max(len(d.tasks)-1, 0) // the first has begun
 	for _, name := range d.names {
 		waiting += len(d.logs[name].next)
 	}
@@ -226,7 +227,7 @@ func (d *Disk) Pieces(file string) [][]byte {
 func (d *Disk) Crash() {
 	d.epoch++
 	d.counts.Crashes++
-	d.held, d.asked = nil, 0
+	d.held, d.asked, d.volume.blocked = nil, 0, nil
 	d.exhausted, d.unopened = 0, nil
 	clear(d.reading)
 	if left, ok := d.crashBacking(); ok {

@@ -101,6 +101,9 @@ func (d *Disk) InForce() (faults []string) {
 	if d.capacity > 0 {
 		faults = append(faults, fmt.Sprintf("full at %d bytes", d.capacity))
 	}
+	if d.volume.foreign > 0 {
+		faults = append(faults, "filled by another process")
+	}
 	if d.failSync+d.failAdd+d.failFile+d.failRead > 0 {
 		faults = append(faults, "about to fail")
 	}

@@ -112,7 +112,11 @@ func (d *Disk) free(name string) error {
 }
 
 func (d *Disk) add(f *file, name string, data []byte) error {
-	if err := d.room(len(data), &d.failFile); err != nil {
+	err := d.room(len(data), &d.failFile)
+	if err == nil && !d.fits(f, len(data)) {
+		err = ErrFull
+	}
+	if err != nil {
 		d.counts.Files.Failures++
 		return failedFile(name, err)
 	}

@@ -66,6 +66,7 @@ func (h *handle) RemoveLog(name string) {
 			d.compareErrors("the removal of log "+name, made.err, err)
 		}
 		h.post(actors.LogRemoved{Log: name, Err: err})
+		d.spaceFreed()
 	})
 }
 
@@ -149,6 +150,7 @@ func (h *handle) RemoveFile(name string) {
 				d.compareErrors("the removal of file "+name, made.err, nil)
 			}
 			h.post(actors.FileRemoved{File: name})
+			d.spaceFreed()
 		},
 		interrupted: func() { d.removeFile(name) },
 	})

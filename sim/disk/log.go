@@ -172,7 +172,7 @@ func (d *Disk) startSync(l *log) {
 	l.syncing, l.next = l.next, l.syncing[:0]
 	end := len(l.records)
 	made := d.backSync(l)
-	d.later(d.config.Sync, func() { d.finishSync(l, end, made) })
+	d.later(d.config.Sync, func() { d.withSpace(func() { d.finishSync(l, end, made) }) })
 }
 
 // finishSync answers the actors that waited, and starts the next sync if others wait by now.
