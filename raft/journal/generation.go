@@ -241,7 +241,7 @@ func (j *Journal) switchGeneration(ctx actors.Context) {
 	if j.recovery != nil {
 		j.obsolete = j.unusedLogs()
 	} else {
-		j.obsolete = []string{j.current.log}
+		j.obsolete, j.space.replaced = []string{j.current.log}, j.current.bytes
 	}
 	j.current, j.next = n.generation, nil
 }

@@ -92,6 +92,8 @@ type Config struct {
 	// much as was appended meanwhile, if that is more. It bounds how long appends wait for
 	// the copying.
 	CopyBytes int
+	// ReportSize has the owner sent [Size].
+	ReportSize bool
 }
 
 // The defaults of [Config].
@@ -119,7 +121,8 @@ type Journal struct {
 	next         *nextGeneration // or nil
 	highest      uint64          // number of a generation ever begun: none is used twice
 	obsolete     []string        // logs to remove after the running sync
-	sinceCompact int             // bytes written since peers were last asked for snapshots
+	space        spaceState
+	sinceCompact int // bytes written since peers were last asked for snapshots
 
 	pending  []pendingChange // not written yet, in the order received
 	batcher  batcher         // empty between two turns
@@ -166,6 +169,8 @@ func (j *Journal) Receive(ctx actors.Context, from actors.Ref, m actors.Message)
 		j.logSynced(ctx, m)
 	case actors.LogRemoved:
 		j.logRemoved(ctx, m)
+	case Renew:
+		j.space.renew = true
 	case checkStall:
 		j.checkStall(ctx, m)
 	}
@@ -186,6 +191,7 @@ func (j *Journal) Flush(ctx actors.Context) {
 			j.stall.begin(ctx, j.lastSync)
 		}
 	}
+	defer j.reportSize(ctx)
 	if len(j.pending) > 0 {
 		return
 	}
@@ -198,10 +204,13 @@ func (j *Journal) Flush(ctx actors.Context) {
 		j.announceCopy(ctx, appended)
 	}
 	switch n := j.next; {
-	case n == nil && j.recovery == nil && j.generationDue(appended):
+	case n == nil && j.recovery == nil && j.shouldBegin(ctx, appended):
 		ctx.Mark(markBegun)
 		j.openNext(ctx.Disk())
-	case n.isOpen() && !n.syncing && len(n.todo) > 0:
+	case !n.isOpen() || n.syncing || len(n.todo) == 0:
+	case j.recovery == nil && !j.restFits(ctx):
+		j.abandonNext(ctx)
+	default:
 		j.copyPiece(ctx)
 	}
 }
@@ -315,6 +324,7 @@ func (j *Journal) logSynced(ctx actors.Context, m actors.LogSynced) {
 func (j *Journal) removeObsolete(disk actors.Disk) {
 	for _, log := range j.obsolete {
 		disk.RemoveLog(log)
+		j.space.removals++
 	}
 	j.obsolete = nil
 }
@@ -322,6 +332,7 @@ func (j *Journal) removeObsolete(disk actors.Disk) {
 // logRemoved logs a failure. It costs no more than room until the next start, because the
 // number of the log is not used again.
 func (j *Journal) logRemoved(ctx actors.Context, m actors.LogRemoved) {
+	j.space.removals--
 	if m.Err != nil {
 		ctx.Log().Error("could not remove an old log of the journal", "log", m.Log, "error", m.Err)
 	}

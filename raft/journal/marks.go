@@ -10,6 +10,7 @@ const (
 	markSalvaged            = "journal/salvaged"
 	markBegun               = "journal/generation-begun"
 	markSwitched            = "journal/generation-switched"
+	markAbandoned           = "journal/generation-abandoned"
 	markBoth                = "journal/both-written"
 	markCopiedInPieces      = "journal/copied-in-pieces"
 	markGroupCopiedInPieces = "journal/group-copied-in-pieces"
@@ -27,6 +28,7 @@ func Marks() []actors.Mark {
 		{Name: markSalvaged, Meaning: "recovery took what could be read of damaged logs"},
 		{Name: markBegun, Meaning: "the next generation was begun because the current one had grown"},
 		{Name: markSwitched, Meaning: "the next generation took the place of the current one"},
+		{Name: markAbandoned, Meaning: "the next generation was removed because the volume had no space for the rest of it"},
 		{Name: markBoth, Meaning: "what was appended went to both generations, because the past was being copied"},
 		{Name: markCopiedInPieces, Meaning: "the past was copied in more than one piece"},
 		{Name: markGroupCopiedInPieces, Meaning: "the past of one group was copied in more than one piece"},

@@ -29,6 +29,7 @@ type world struct {
 	inbox        []actors.Message // answers of the disk
 	stuck        []bool           // what the owner was told
 	halted       error
+	space        actors.Space
 
 	logs     map[string]*diskLog
 	newest   string       // the log that was opened last

@@ -1,0 +1,67 @@
+package journal_test
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/raft"
+	"github.com/understudy-kv/understudy/raft/journal"
+)
+
+func (w *world) Space() actors.Space    { return w.space }
+func (w *world) Reserve(actors.Reserve) {}
+
+// withGarbage returns a journal that holds 20 entries of 1,000 bytes, of which a snapshot has replaced half.
+func withGarbage(free int64) *world {
+	w := create(journal.Config{CopyBytes: 1000, ReportSize: true})
+	w.space = actors.Space{Capacity: 1 << 20, Free: free}
+	w.turn(actors.Started{})
+	save := raft.Save{Number: 1, Vote: raft.Vote{Term: 1}}
+	for i := range raft.Index(20) {
+		save.Entries = append(save.Entries, raft.Entry{
+			Index: i + 1, Term: 1, Stamp: raft.Stamp(i + 1), Kind: raft.Command, Data: make([]byte, 1000),
+		})
+	}
+	w.turn(journal.Append{Group: 1, Save: save})
+	replaced := raft.Snapshot{Index: 10, Term: 1, Stamp: 10, Configuration: raft.Configuration{Voters: []raft.ID{1}}}
+	w.turn(journal.Append{Group: 1, Save: raft.Save{Number: 2, Vote: save.Vote, Snapshot: replaced}})
+	w.settle()
+	return w
+}
+
+func TestRenewalNeedsSpace(t *testing.T) {
+	for _, c := range []struct {
+		name          string
+		before, later int64 // free bytes when it is asked for, and after its first piece
+		want          string
+	}{
+		{"it fits", 30_000, 30_000, "journal-2"},
+		{"it would leave nothing for appends", 15_000, 15_000, "journal-1"},
+		{"another process takes the space", 30_000, 5000, "journal-1"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			w := withGarbage(c.before)
+			w.turn(journal.Renew{})
+			w.space.Free = c.later
+			w.settle()
+			if !slices.Equal(w.names(), []string{c.want}) {
+				t.Errorf("there are the logs %v, want %s", w.names(), c.want)
+			}
+			size, _ := w.Sent[len(w.Sent)-1].Message.(journal.Size)
+			if shrunk := size.Bytes < 15_000; !size.Renewed || size.Extra != 0 || shrunk != (c.want == "journal-2") {
+				t.Errorf("the last report is %+v", size)
+			}
+
+			w.space.Free = 30_000
+			w.turn(journal.Renew{})
+			w.settle()
+			again := start()
+			again.journal, again.logs, again.Sent = journal.New(journal.Config{Owner: owner}), w.logs, nil
+			again.turn(actors.Started{})
+			if states := again.recovered(t); slices.Contains(w.names(), "journal-1") || len(states[0].State.Entries) != 10 {
+				t.Errorf("with space there are the logs %v, and %d entries", w.names(), len(states[0].State.Entries))
+			}
+		})
+	}
+}
