@@ -388,6 +388,10 @@ func (p *partition) handleResponse(ctx actors.Context, from actors.NodeID, c *Ca
 		a.finish(c, c.newError(Invalid, errors.New(string(r.Body))))
 		return
 	case message.Overloaded: // there may be room soon, so the call goes on until its deadline
+		if string(r.Body) == message.DiskFull && a.config.Once && c.refusals+1 == c.sends { // no copy can take effect
+			a.fail(c, Overloaded, ErrDiskFull)
+			return
+		}
 		if c.premature = string(r.Body) == message.Premature; !c.premature && string(r.Body) != message.HandingOver {
 			c.overloads++
 		}

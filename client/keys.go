@@ -20,6 +20,9 @@ var (
 // ErrOutOfMemory says that a node has reached its --max-memory. The code is [Overloaded].
 var ErrOutOfMemory = errors.New("a node that holds the key has reached its limit of memory")
 
+// ErrDiskFull says that a node has no disk space for more data. The code is [Overloaded].
+var ErrDiskFull = errors.New("the disk of a node that holds the key is full")
+
 // Why a long value is not to be had.
 var (
 	// ErrLong says that a value is too long for one reply: [Client.Download] reads it.
@@ -99,6 +102,8 @@ func (c *Client) one(ctx context.Context, op kv.Op) (kv.Result, error) {
 		cause = ErrWrongType
 	case kv.OutOfMemory:
 		return kv.Result{}, call.newError(Overloaded, ErrOutOfMemory)
+	case kv.DiskFull:
+		return kv.Result{}, call.newError(Overloaded, ErrDiskFull)
 	case kv.OnlyRanges:
 		cause = ErrLong
 	default:

@@ -325,4 +325,5 @@ const (
 	Aborted          // another operation has ended the transaction
 	OutOfMemory      // it may need more memory, and a node has reached its limit
 	Internal         // the code of the Redis command has a bug
+	DiskFull         // it may need more disk space, and a node has none
 )

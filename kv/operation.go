@@ -110,7 +110,7 @@ func (s *Store) runOne(o *Op) Result {
 	case Begin:
 		return Result{Code: OK}
 	case withheld:
-		return Result{Code: OutOfMemory}
+		return s.refusalOf(o)
 	}
 	switch old := s.find(o.Key); {
 	case o.Kind == PutExpiring && o.TTL > math.MaxInt64-s.clock:

@@ -41,12 +41,13 @@ type Snapshot struct {
 }
 
 // Snapshot returns the state as it is now. It takes the same time whatever the number of keys,
-// and a few nanoseconds and 8 bytes for each session. A store has one snapshot at a time: the
+// unless most were deleted, and a few nanoseconds and 8 bytes for each session. A store has one snapshot at a time: the
 // one before must have been read to its end or closed.
 func (s *Store) Snapshot() *Snapshot {
 	if s.mustBeWhole(); s.snapshot != nil {
 		panic("kv: a snapshot is begun and the one before it is not closed")
 	}
+	s.records = s.records.shrunk() // nothing points into the table now, and many deletions lead to a snapshot
 	c := &Snapshot{
 		store:    s,
 		sessions: s.sessions.startSnapshot(s.stamp),

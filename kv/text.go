@@ -25,6 +25,7 @@ var codeNames = [...]string{
 	OK: "ok", Absent: "absent", Mismatch: "mismatch", NotANumber: "not-a-number",
 	Overflow: "overflow", TooLarge: "too-large", OnlyRanges: "only-ranges",
 	WrongType: "wrong-type", Failed: "failed", Aborted: "aborted", OutOfMemory: "out-of-memory", Internal: "internal",
+	DiskFull: "disk-full",
 }
 
 var verdictNames = [...]string{

@@ -201,6 +201,8 @@ type Input struct {
 	// Captured is the [Replica.NextSnapshot] of a state that is in durable storage now.
 	// The log before it is dropped, except for Config.TrailingBytes.
 	Captured Snapshot
+	// Lean has a leader keep no entries from before its snapshot, so that followers get the snapshot instead.
+	Lean bool
 	// Installed is a snapshot that was fetched after a [SnapshotOffer]. Its state is
 	// durable, and ready to be restored if Output.Restored says so.
 	Installed Snapshot
@@ -415,6 +417,9 @@ func (r *Replica) Step(in *Input) *Output {
 	r.completeSaves(in.Saved)
 	if in.Captured.Index > 0 {
 		r.snapshotCaptured(in.Captured)
+	}
+	if _, leading := r.role.(*leader); leading && in.Lean {
+		r.log.compact(r.snapshot.Index, 0)
 	}
 	if in.Installed.Index > 0 {
 		r.installSnapshot(in.Installed)

@@ -170,6 +170,7 @@ func (c collector) collectReplicas(s *State, gauge func(*prometheus.Desc, float6
 		{"damaged", s.Damaged || states["damaged"] > 0 || s.Directory.Raft.Damaged},
 		{"stopped", states["stopped"] > 0 || s.Directory.Stopped != ""}, {"no_leader", leaderless > 0},
 		{"disk_stuck", s.Stuck}, {"disk_unknown", s.Waiting}, {"notes_lost", s.Forgetful}, {"memory_full", s.Full},
+		{"disk_low", s.Disk.State >= wire.DiskLow}, {"disk_full", s.Disk.State >= wire.DiskFull},
 	} {
 		gauge(warning, boolValue(w.is), w.code)
 	}

@@ -333,6 +333,8 @@ func codeError(c kv.Code) string {
 		return redis.WrongType
 	case kv.OutOfMemory:
 		return outOfMemory
+	case kv.DiskFull:
+		return diskFull
 	case kv.TooLarge:
 		return "ERR the reply exceeds the limit of " + limitByLevel(kv.MaxLargeReplyBytes, kv.MaxReplyBytes) +
 			", and the command had no effect"

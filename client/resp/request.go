@@ -223,6 +223,7 @@ const (
 	crossSlot      = "CROSSSLOT Keys in request don't hash to the same slot"
 	crossPartition = crossSlot + ": give them a common hash tag, as in {user1}name, or create the cluster with --partitions 1"
 	outOfMemory    = "OOM command not allowed when used memory > 'maxmemory'."
+	diskFull       = "MISCONF the disk of a node that holds the key is full; nothing happened: delete keys, or free space on its volume"
 	stillLoading   = "LOADING Understudy is loading the dataset of this node"
 	noMap          = "CLUSTERDOWN The map of the cluster is not known yet; nothing happened"
 	noMemory       = "OVERLOADED this node is receiving as many commands as it has memory for; " +
@@ -256,6 +257,8 @@ func (r *request) explain(err error) string {
 	}
 	text := err.Error()
 	switch {
+	case errors.Is(err, client.ErrDiskFull):
+		return diskFull
 	case errors.Is(err, client.ErrOverloaded):
 		return "OVERLOADED " + text
 	case errors.Is(err, client.ErrUnavailable) && r.alone:

@@ -48,6 +48,14 @@ func paceCollector(before int) {
 	runtime.AddCleanup(new(*byte), paceCollector, percent) // garbage at once
 }
 
+// returnMemory gives unused memory back to the system. The runtime of an idle process would take minutes to notice it.
+func returnMemory() {
+	go func() {
+		runtime.GC() // pools let go of their buffers in the second collection
+		debug.FreeOSMemory()
+	}()
+}
+
 func gcPercent(liveBytes uint64) int {
 	return int(min(max(100*headroomBytes/max(liveBytes, 1), leastGCPercent), defaultGCPercent))
 }

@@ -102,6 +102,8 @@ type nodeStatus struct {
 	Stuck bool `json:"stuck,omitempty"`
 	// Full says that it has reached --max-memory.
 	Full bool `json:"full,omitempty"`
+	// Disk describes its volume.
+	Disk *diskStatus `json:"disk,omitempty"`
 	// Forgetful says that its notes of the disks of the others are damaged, Forgotten
 	// whose it has lost.
 	Forgetful bool     `json:"forgetful,omitempty"`
@@ -198,6 +200,7 @@ func (v clusterView) nodeStatus(m ring.Member) nodeStatus {
 		n.State = "leaving"
 	}
 	n.Damaged, n.Stuck, n.Full, n.Forgetful = answer.Damaged, answer.Stuck, answer.Full, answer.Forgetful
+	n.Disk = newDiskStatus(answer.Disk)
 	for _, h := range answer.Hearings {
 		if h.Forgotten {
 			n.Forgotten = append(n.Forgotten, uint64(h.Node))
@@ -307,6 +310,9 @@ func (n nodeStatus) warnings() (list []string) {
 	}
 	if n.Damaged {
 		say(" started with a damaged journal: its log says where; have a look at the disk")
+	}
+	if text := n.Disk.warning(); text != "" {
+		say(": %s", text)
 	}
 	if n.Stuck {
 		say(": its disk does not answer; it promises nothing and falls behind: have a look at the disk, or end the process")

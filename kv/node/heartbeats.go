@@ -50,6 +50,10 @@ type Heartbeat struct {
 	Deaf bool
 	// Full says that the sender has reached its limit of memory.
 	Full bool
+	// Disk is the state of the sender's disk if that is full. Then Full is set too, for earlier releases.
+	Disk wire.DiskState
+	// DiskCredit is about how many more bytes that disk takes until then; zero: plenty.
+	DiskCredit uint64
 	// Level is the highest feature level that the sender's binary supports. Zero: an older release.
 	Level uint64
 }
@@ -95,6 +99,7 @@ type heartbeats struct {
 	members   []member
 	checked   time.Duration // time of the last tick
 	full      bool          // this node is
+	disk      diskState
 
 	cluster   ring.Map
 	upgraded  upgraded        // as last reported to the owner
@@ -139,6 +144,7 @@ type member struct {
 	upgraded      bool   // its last heartbeat had an epoch
 	level         uint64 // that its binary supports
 	full          bool
+	disk          diskState
 	// knownOn is the id of the member's disk that holds a note about this node; zero until the
 	// member has said so. If wasNew is set, the member had not joined when it wrote the note.
 	knownOn diskID
@@ -201,6 +207,8 @@ func (h *heartbeats) Receive(ctx actors.Context, from actors.Ref, m actors.Messa
 		h.adopt(m, ctx.Now())
 	case memoryFull:
 		h.full = m.Full
+	case diskState:
+		h.setDisk(ctx, m)
 	case tick:
 		h.tick(ctx)
 	case hearingsRequest:
@@ -255,6 +263,7 @@ func (h *heartbeats) tick(ctx actors.Context) {
 			ctx.Mark(markMemberSilent)
 			m.hearing.Silent = true
 			h.noteFull(ctx, m, false)
+			h.noteDisk(ctx, m, Heartbeat{})
 			ctx.Send(h.owner, peer.NodeLiveness{Node: m.id, Silent: true})
 		}
 		h.send(ctx, m.id)
@@ -288,10 +297,12 @@ func (h *heartbeats) send(ctx actors.Context, to actors.NodeID) {
 		Sequence:  h.sent,
 		PastRun:   uint64(cmp.Or(m.remembered, h.runs.previous())),
 		KnownRun:  uint64(h.runs.met[to]),
-		Full:      h.full,
+		Full:      h.full || h.disk.State != wire.DiskOK,
+		Disk:      h.disk.State,
 	}
 	revisions := h.runs.revisions
 	b.Revision, b.PastRevision, b.KnownRevision = revisions[runID(b.RunID)], revisions[runID(b.PastRun)], revisions[runID(b.KnownRun)]
+	b.DiskCredit = h.disk.Credit
 	if h.cluster.Elastic() {
 		b.Epoch, b.Deaf, b.Level = h.cluster.Epoch, m.hearing.Silent, kv.Level
 	}
@@ -351,7 +362,8 @@ func (h *heartbeats) recordContact(ctx actors.Context, m *member, b Heartbeat) {
 	m.hearing.Deaf = b.Deaf
 	m.upgraded = b.Epoch > 0
 	h.reportUpgraded(ctx)
-	h.noteFull(ctx, m, b.Full)
+	h.noteDisk(ctx, m, b)
+	h.noteFull(ctx, m, b.Full && b.Disk == wire.DiskOK)
 	if m.run == b.RunID {
 		m.hearing.Count(m.heard-m.lastHeartbeat, h.interval)
 	}
@@ -417,6 +429,8 @@ func (b Heartbeat) AppendTo(buf []byte) []byte {
 	buf = field.AppendNumber(buf, 7, b.KnownRun)
 	buf = field.AppendNumber(buf, 8, b.Epoch)
 	buf = field.AppendBool(buf, 9, b.Deaf)
+	buf = field.AppendNumber(buf, 20, uint64(b.Disk))
+	buf = field.AppendNumber(buf, 21, b.DiskCredit)
 	buf = field.AppendNumber(buf, 15, b.Level)
 	buf = field.AppendNumber(buf, 16, b.Revision)
 	buf = field.AppendNumber(buf, 17, b.PastRevision)
@@ -451,6 +465,10 @@ func DecodeHeartbeat(buf []byte) (Heartbeat, error) {
 			b.Deaf = d.Bool()
 		case 10:
 			b.Full = d.Bool()
+		case 20:
+			b.Disk = wire.DiskState(d.Byte())
+		case 21:
+			b.DiskCredit = d.Uint()
 		case 15:
 			b.Level = d.Uint()
 		case 16:

@@ -105,6 +105,17 @@ func (m *machine) MemoryBytes() int { return m.store.MemoryBytes() }
 // WithoutGrowth implements [peer.Metered].
 func (m *machine) WithoutGrowth(command []byte) []byte { return m.store.WithoutGrowth(command) }
 
+// SnapshotBytes implements [peer.Stored].
+func (m *machine) SnapshotBytes() int { return m.store.SnapshotBytes() }
+
+// Grows implements [peer.Stored].
+func (m *machine) Grows(command []byte) bool { return kv.MayGrow(command) }
+
+// WithoutDiskGrowth implements [peer.Stored].
+func (m *machine) WithoutDiskGrowth(command []byte) ([]byte, bool) {
+	return m.store.WithoutDiskGrowth(command)
+}
+
 // Bug implements [peer.Metered].
 func (m *machine) Bug() error { return m.store.Bug() }
 

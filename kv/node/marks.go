@@ -13,6 +13,9 @@ const (
 	markOwnersMoved     = "node/owners-moved"
 	markHostedEarly     = "node/hosted-before-recovery"
 	markHostedDamaged   = "node/hosted-damaged"
+	markDiskFull        = "node/disk-full"
+	markReclaimedShort  = "node/reclaimed-short"
+	markReclaimedIdle   = "node/reclaimed-idle"
 	markLogsFull        = "node/logs-full"
 	markHandedOver      = "node/handed-over"
 	markKept            = "node/hand-over-incomplete"
@@ -31,6 +34,9 @@ func Marks() []actors.Mark {
 		{Name: markOwnersMoved, Meaning: "a replica told of other voters than those of the map"},
 		{Name: markHostedEarly, Meaning: "a node was asked to host a group before it had read its journal"},
 		{Name: markHostedDamaged, Meaning: "a group without any record was taken for damaged, because the journal is damaged"},
+		{Name: markDiskFull, Meaning: "a node had its partitions refuse to grow because its disk was full"},
+		{Name: markReclaimedShort, Meaning: "a node began to free disk space because little was left"},
+		{Name: markReclaimedIdle, Meaning: "an idle node began to free the disk space of obsolete data"},
 		{Name: markLogsFull, Meaning: "the logs of a node were too long together, and the longest was to be compacted"},
 		{Name: markHandedOver, Meaning: "a node that is going to be stopped handed over all that it led"},
 		{Name: markKept, Meaning: "a node that is going to be stopped could not hand over all that it led"},

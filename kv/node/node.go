@@ -44,6 +44,8 @@ type Config struct {
 	Map ring.Map
 	// OnMap, unless nil, is called with each newer map. It must not block.
 	OnMap func(ring.Map)
+	// OnShrunk, unless nil, is called when an idle node has let go of much memory. It must not block.
+	OnShrunk func()
 	// MapForClients, unless nil, returns a copy of a map with the addresses that clients are told: the
 	// process may know them before the directory does.
 	MapForClients func(ring.Map) ring.Map
@@ -131,6 +133,7 @@ type Node struct {
 	directory       directoryState
 	full            peer.FullNodes
 	nextFullWarning time.Duration
+	space           spaceKeeper
 	// handover is nil unless this node is going to be stopped.
 	handover *handover
 	// retired is why the node halts as soon as its disk has recorded that.
@@ -143,6 +146,7 @@ type hostedPeer struct {
 	ref         actors.Ref
 	log         peer.LogSize // as last reported
 	memoryBytes int          // likewise
+	disk        peer.DiskUse // likewise
 }
 
 // CaughtUp tells a node that its replicas have caught up with their leaders; [NodeStatus] then
@@ -177,7 +181,7 @@ func (n *Node) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 		n.joined, n.joinedAt = true, ctx.Now()
 		ctx.Spawn(snapshot.Name, snapshot.New(n.config.Snapshots))
 		ctx.Spawn(journal.Name, journal.New(journal.Config{
-			Owner: ctx.Self(), GenerationBytes: n.config.GenerationBytes, CopyBytes: n.config.PieceBytes,
+			Owner: ctx.Self(), GenerationBytes: n.config.GenerationBytes, CopyBytes: n.config.PieceBytes, ReportSize: true,
 		}))
 		if first := n.config.Map; first.Elastic() {
 			ctx.Spawn(mapWriterName, &mapWriter{owner: ctx.Self(), first: first.Epoch, newest: first})
@@ -198,6 +202,8 @@ func (n *Node) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 		n.memoryChanged(ctx, m)
 	case memoryFull:
 		n.setFull(ctx, m)
+	case spaceTick, diskState, peer.DiskUse, peer.SpaceRequest, journal.Size:
+		n.receiveSpace(ctx, m)
 	case peer.ClockOffset:
 		n.clock = m
 	case peer.NodeLiveness:
@@ -256,6 +262,7 @@ func (n *Node) start(ctx actors.Context) {
 	if n.mayServe(ctx, n.config.Map) {
 		n.updateMembers()
 		ctx.Spawn(heartbeatsName, newHeartbeats(ctx.Self(), n.config.Map, n.config.Raft.HeartbeatInterval, n.config.Raft.ElectionTimeout))
+		n.receiveSpace(ctx, spaceTick{})
 	}
 }
 
@@ -347,6 +354,7 @@ func (n *Node) spawn(ctx actors.Context, group raft.GroupID, s raft.State) {
 	ref := ctx.Spawn(message.PeerName(group), peer.New(c))
 	i, _ := n.find(group)
 	n.peers = slices.Insert(n.peers, i, hostedPeer{group: group, ref: ref})
+	ctx.Send(ref, n.space.limits)
 	for _, id := range n.silent {
 		ctx.Send(ref, peer.NodeLiveness{Node: id, Silent: true, Unmet: n.unmet})
 	}

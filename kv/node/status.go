@@ -121,6 +121,7 @@ func (n *Node) status() wire.NodeStatus {
 		Leaving:   n.handover != nil,
 		Stuck:     n.stuck,
 		Full:      slices.Contains(n.full, n.self),
+		Disk:      n.space.status,
 		CaughtUp:  n.caughtUp,
 		MaxMemory: uint64(n.config.MaxMemory),
 	}

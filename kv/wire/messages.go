@@ -142,6 +142,8 @@ type NodeStatus struct {
 	Directory message.Status
 	// Waits are set on the node that leads the directory: at most [MaxWaits] of them.
 	Waits []Wait
+	// Disk describes the volume of the data directory.
+	Disk DiskStatus
 }
 
 // DataBytes estimates the memory of the keys and values of all replicas.
@@ -232,6 +234,7 @@ func (s NodeStatus) AppendTo(b []byte) []byte {
 	b = field.AppendNumber(b, 12, s.Epoch)
 	b = field.AppendNumber(b, 13, s.Level)
 	b = field.AppendNumber(b, 14, s.DiskLevel)
+	b = field.AppendBytes(b, 40, s.Disk.AppendTo(nil))
 	b = field.AppendBytes(b, 15, s.Directory.AppendTo(nil))
 	for _, w := range s.Waits {
 		group := field.AppendNumber(nil, 1, uint64(Group(w.Partition)))
@@ -284,6 +287,8 @@ func DecodeNodeStatus(b []byte) (NodeStatus, error) {
 			s.Level = d.Uint()
 		case 14:
 			s.DiskLevel = d.Uint()
+		case 40:
+			s.Disk = readDisk(&d)
 		case 15:
 			s.Directory = readReplica(&d)
 		case 24:

@@ -244,6 +244,9 @@ func (o Outcome) String() string {
 // to lead: it does not lack room, and the next leader may have it.
 const HandingOver = "handing over"
 
+// DiskFull is the Body of an Overloaded response to a command that may need more disk space than a member has.
+const DiskFull = "a disk is full"
+
 // Premature is the Body of an Overloaded response to a request that the state machine is not upgraded for yet.
 const Premature = "the state machine is not upgraded yet"
 

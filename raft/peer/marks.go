@@ -11,6 +11,9 @@ const (
 	markSnapshotLost     = "peer/snapshot-lost"
 	markRestored         = "peer/restored"
 	markRestoredInVain   = "peer/restored-in-vain"
+	markRefusedUnlogged  = "peer/refused-unlogged"
+	markParked           = "peer/parked-for-space"
+	markEntriesDropped   = "peer/entries-dropped"
 	markFetchFailed      = "peer/fetch-failed"
 	markCapturedEarly    = "peer/captured-when-asked"
 	markSnapshotDamaged  = "peer/snapshot-damaged"
@@ -32,6 +35,9 @@ func Marks() []actors.Mark {
 		{Name: markSnapshotLost, Meaning: "the snapshot that a replica was to begin with is lost"},
 		{Name: markRestored, Meaning: "the state of a fetched snapshot took the place of the machine"},
 		{Name: markRestoredInVain, Meaning: "the log had overtaken a fetched snapshot by the time its state was built"},
+		{Name: markRefusedUnlogged, Meaning: "a write was refused without a log entry, because a disk had no space even for that"},
+		{Name: markParked, Meaning: "a write waited until its node had granted disk space for it"},
+		{Name: markEntriesDropped, Meaning: "a follower ignored entries for which its disk had no space"},
 		{Name: markFetchFailed, Meaning: "a snapshot that the replica needs could not be fetched"},
 		{Name: markCapturedEarly, Meaning: "a snapshot was begun before it was due, because it was asked for"},
 		{Name: markSnapshotDamaged, Meaning: "the snapshot that the log rests on was found to be damaged while the replica runs"},

@@ -195,6 +195,9 @@ func (p *Peer) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 	case FullNodes:
 		p.config.Full = m
 		return
+	case DiskLimits, SpaceAnswer:
+		p.receiveSpace(ctx, m)
+		return
 	case MapChanged:
 		p.outbox.members, p.outbox.unmet, p.input.MovedTo = m.Members, m.Unmet, m.MovedTo
 		return
@@ -211,7 +214,9 @@ func (p *Peer) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 	}
 	switch m := m.(type) {
 	case raft.Message:
-		p.receiveRaft(ctx, from, m)
+		if p.admitEntries(ctx, from, m) {
+			p.receiveRaft(ctx, from, m)
+		}
 	case message.Request:
 		switch c := (client{ref: from, id: m.ID, forwardedFor: m.Client, pieceBytes: m.PieceBytes}); {
 		case p.forward(ctx, from, m):

@@ -69,7 +69,7 @@ func (p *Peer) receiveRequest(ctx actors.Context, q message.Request, c client) {
 		p.pending.lastQuery++
 		p.pending.queries[p.pending.lastQuery] = query{client: c, body: q.Body}
 		p.input.Reads = append(p.input.Reads, p.pending.lastQuery)
-	default:
+	case p.admitToDisk(ctx, &q, c):
 		if metered && p.memoryFull() {
 			q.Body = m.WithoutGrowth(q.Body)
 		}

@@ -27,6 +27,7 @@ type snapshotState struct {
 	capturedWork uint64     // countedWork when the last capture began
 	reported     LogSize    // to the owner
 	requested    bool       // begin one before it is due
+	space        spaceState
 	truncation   truncationPoint
 	capturing    *capture // or nil
 	restoring    *restore // or nil
@@ -46,12 +47,14 @@ type capture struct {
 	pieces   int // handed over so far
 	bytes    int // of them
 	logBytes int // applied between the capture before and this one
+	estimate int // Stored.SnapshotBytes of its state
 }
 
 // requestSnapshot asks for a snapshot before it is due. The one being written is new enough
 // unless much has been applied since it began.
 func (p *Peer) requestSnapshot(m journal.Compact) {
 	s := &p.snapshots
+	s.space.asked = true
 	if m.IfShorter && s.newestBytes > s.appliedBytes/2 {
 		return
 	}
@@ -100,7 +103,9 @@ func (p *Peer) maybeCapture(ctx actors.Context) {
 	if s.appliedBytes < enough {
 		ctx.Mark(markCapturedEarly)
 	}
-	s.capturing = &capture{snapshot: next, state: p.machine.Capture(), logBytes: s.appliedBytes}
+	s.capturing = &capture{snapshot: next, state: p.machine.Capture(), logBytes: s.appliedBytes, estimate: p.estimateSnapshot()}
+	s.space.retire(s.appliedData(), false)
+	s.space.olderLogBytes, s.space.retired = p.logBytes(), 0
 	s.requested, s.appliedBytes = false, 0
 	s.capturedWork = s.countedWork
 	p.writePiece(ctx)
@@ -119,6 +124,7 @@ func (p *Peer) reportLogSize(ctx actors.Context) {
 		s.reported = LogSize{p.config.Group, int(s.countedWork - s.capturedWork), s.appliedBytes, s.newestBytes}
 		ctx.Send(p.config.Owner, s.reported)
 	}
+	p.reportDiskUse(ctx)
 }
 
 func (p *Peer) writePiece(ctx actors.Context) {
@@ -137,14 +143,22 @@ func (p *Peer) pieceWritten(ctx actors.Context, m snapshot.Written) {
 	switch {
 	case c == nil || !m.Snapshot.Equal(c.snapshot) || m.Pieces != c.pieces: // of an aborted capture
 	case m.Err != nil: // logged by the manager; the next one is due when as much was applied again
+		p.snapshots.space.releasedBytes += c.bytes
 		p.endCapture()
 	case m.Done:
 		p.endCapture()
-		p.snapshots.newestIndex, p.snapshots.newestBytes = c.snapshot.Index, c.bytes
+		p.snapshots.replaceNewest(c.snapshot.Index, c.bytes, c.estimate)
 		p.input.Captured = c.snapshot
 	default:
 		p.writePiece(ctx)
 	}
+}
+
+// replaceNewest notes a snapshot that is complete: its index, its length and the estimate of that.
+func (s *snapshotState) replaceNewest(index raft.Index, bytes, estimate int) {
+	s.space.replacedBytes += s.newestBytes
+	s.space.capturedBytes, s.space.olderLogBytes = estimate, 0
+	s.newestIndex, s.newestBytes = index, bytes
 }
 
 func (p *Peer) endCapture() {
@@ -159,6 +173,9 @@ func (p *Peer) abortCapture(ctx actors.Context) {
 		ctx.Send(p.config.Snapshots, snapshot.Abandon{Group: p.config.Group, Snapshot: c.snapshot})
 		p.endCapture()
 	}
+	if !p.running() { // no further turn reports it
+		p.reportDiskUse(ctx)
+	}
 }
 
 // removeOldSnapshots removes the snapshots before the truncation point once that is durable.
@@ -166,6 +183,8 @@ func (p *Peer) removeOldSnapshots(ctx actors.Context, saved uint64) {
 	if t := p.snapshots.truncation; t.save > 0 && t.save <= saved {
 		ctx.Send(p.config.Snapshots, snapshot.Keep{Group: p.config.Group, Index: t.snapshot.Index, Term: t.snapshot.Term})
 		p.snapshots.truncation = truncationPoint{}
+		space := &p.snapshots.space
+		space.releasedBytes, space.replacedBytes = space.releasedBytes+space.replacedBytes, 0
 	}
 }
 
@@ -188,9 +207,11 @@ var errUnusable = errors.New("the snapshot cannot be restored")
 // each offer, because that is how the manager learns of newer ones.
 func (p *Peer) fetch(ctx actors.Context, o raft.SnapshotOffer) {
 	if o.Index > 0 && p.snapshots.restoring == nil {
-		ctx.Send(p.config.Snapshots, snapshot.Fetch{
-			Group: p.config.Group, Index: o.Index, Term: o.Term, From: actors.NodeID(o.From),
-		})
+		m := snapshot.Fetch{Group: p.config.Group, Index: o.Index, Term: o.Term, From: actors.NodeID(o.From)}
+		if p.snapshots.space.reporting {
+			m.Replaces = p.snapshots.newestBytes + p.logBytes()
+		}
+		ctx.Send(p.config.Snapshots, m)
 	}
 }
 
@@ -308,7 +329,7 @@ func (p *Peer) useRestored(r *restore) {
 	s := &p.snapshots
 	p.setMachine(r.machine)
 	p.applied, p.appliedStamp = r.snapshot.Index, r.snapshot.Stamp
-	s.newestIndex, s.newestBytes = r.snapshot.Index, r.bytes
-	s.appliedBytes, s.countedWork, s.capturedWork = 0, 0, 0
+	s.replaceNewest(r.snapshot.Index, r.bytes, p.estimateSnapshot())
+	s.appliedBytes, s.countedWork, s.capturedWork, s.space.retired = 0, 0, 0, 0
 	p.checksums.own = nil
 }

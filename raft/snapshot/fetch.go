@@ -16,6 +16,7 @@ type fetch struct {
 	manager *Manager
 	from    actors.NodeID // the node that has it
 	to      actors.Ref    // the peer
+	allowed int           // how many more bytes may go into the reserve
 
 	// The rest is for a fetch that runs.
 	file   *file            // nil before
@@ -45,7 +46,7 @@ func (p requestedPiece) missing() bool { return p.data == nil }
 // send than the next one to capture would never arrive.
 func (mgr *Manager) fetch(ctx actors.Context, from actors.Ref, m Fetch) {
 	assert(m.Group != 0 && m.Index != 0, "fetch of snapshot %v", m.key())
-	wanted := &fetch{key: m.key(), manager: mgr, from: m.From, to: from}
+	wanted := &fetch{key: m.key(), manager: mgr, from: m.From, to: from, allowed: m.Replaces}
 	if f := mgr.files[m.key()]; f.intact() {
 		ctx.Mark(markHereAlready)
 		mgr.respondFetched(ctx, f, from)
@@ -189,6 +190,10 @@ func (f *fetch) accept(ctx actors.Context, p *requestedPiece, m Piece) {
 		f.manager.ignore(ctx, actors.Ref{Node: f.from, Name: Name}, m)
 		return
 	}
+	if !f.fits(ctx, len(m.Data)) {
+		f.giveUp(ctx, errNoSpace)
+		return
+	}
 	p.data = m.Data
 	if f.timedOut {
 		ctx.Mark(markResumed)
@@ -203,6 +208,16 @@ func (f *fetch) accept(ctx actors.Context, p *requestedPiece, m Piece) {
 	w.last = f.next == f.pieces
 	f.manager.advanceFile(ctx, f.file)
 	f.requestMore(ctx)
+}
+
+// fits counts a piece, and reports whether the disk has space for it.
+func (f *fetch) fits(ctx actors.Context, bytes int) bool {
+	space := actors.SpaceOf(ctx.Disk())
+	if space.Capacity == 0 || space.Free >= int64(bytes) {
+		return true
+	}
+	f.allowed -= bytes
+	return f.allowed >= -int(space.Reserved/64) // even the snapshot of an empty state has some length
 }
 
 // progressed starts all timeouts anew.

@@ -23,6 +23,7 @@ type file struct {
 	reads    int           // under way
 	damaged  bool          // sealed, but not all of it can be read
 	removing bool          // sealed, to be removed when no upload uses it
+	unused   bool          // found at the start, and not read or relied on since
 	pieces   int           // on the disk; 0 if unknown
 	header   header        // of a sealed file; zero until it was read
 	pending  *pendingWrite // what is being written, or will be once the stale content is removed
@@ -60,7 +61,7 @@ func (mgr *Manager) newFile(key key, w fileWriter) *file {
 		mgr.files[key] = f
 	}
 	f.stale = f.stale || f.busy || f.pieces > 0 || f.sealed
-	f.pending = &pendingWrite{writer: w}
+	f.pending, f.unused = &pendingWrite{writer: w}, false
 	return f
 }
 
@@ -242,7 +243,7 @@ type read struct {
 
 // read asks the disk for a piece of f.
 func (mgr *Manager) read(ctx actors.Context, f *file, piece int, done func(actors.Context, actors.FileRead)) {
-	f.reads++
+	f.reads, f.unused = f.reads+1, false
 	mgr.reads = append(mgr.reads, read{f, piece, done})
 	ctx.Disk().ReadFile(f.name(), piece)
 }

@@ -115,7 +115,7 @@ func (mgr *Manager) filesListed(ctx actors.Context, m actors.FilesListed) {
 	}
 	for _, name := range m.Files {
 		if key, ok := parseName(name); ok {
-			mgr.files[key] = &file{key: key, sealed: true}
+			mgr.files[key] = &file{key: key, sealed: true, unused: true}
 		}
 	}
 	mgr.listed = true
@@ -137,6 +137,8 @@ func (mgr *Manager) handle(ctx actors.Context, from actors.Ref, m actors.Message
 		mgr.keep(ctx, from, m)
 	case Drop:
 		mgr.drop(ctx, m)
+	case Trim:
+		mgr.trim(ctx, m)
 	case Fetch:
 		mgr.fetch(ctx, from, m)
 	case Piece:

@@ -31,6 +31,8 @@ var (
 	ErrTimeout = errors.New("the node that has the snapshot does not answer")
 	// ErrBusy: the same snapshot is being captured and fetched.
 	ErrBusy = errors.New("the snapshot is being written already")
+	// errNoSpace: the rest of a snapshot does not fit on the disk.
+	errNoSpace = errors.New("the disk of this node is too full for it")
 	// ErrOutOfOrder: the piece is not the next one, or there is no such piece.
 	ErrOutOfOrder = errors.New("the piece is not the next one")
 )
@@ -82,7 +84,15 @@ type Fetch struct {
 	Index raft.Index
 	Term  raft.Term
 	From  actors.NodeID
+	// Replaces is about how many bytes on the disk the snapshot makes obsolete. Only so much of it may be
+	// written into the reserve of a full disk, which deletions need.
+	Replaces int
 }
+
+// Trim removes the snapshots of a group that an earlier process has left and that nothing has asked for since: a
+// crash came before the journal named them. They might spare a fetch, but take the space of the next snapshot.
+// The peer must have loaded the one that it needs.
+type Trim struct{ Group raft.GroupID }
 
 // Fetched answers [Fetch].
 type Fetched struct {

@@ -33,7 +33,7 @@ func (mgr *Manager) write(ctx actors.Context, from actors.Ref, m Write) {
 	case m.Number > 0:
 	case f.intact(): // captured or fetched before a restart, and forgotten by the journal
 		ctx.Mark(markCapturedAlready)
-		f.removing = false
+		f.removing, f.unused = false, false
 		answer.Done = true
 		ctx.Send(from, answer)
 		return
@@ -170,6 +170,14 @@ func (mgr *Manager) drop(ctx actors.Context, m Drop) {
 	}
 	for _, f := range mgr.filesOf(m.Group) {
 		mgr.removeWhenUnused(ctx, f)
+	}
+}
+
+func (mgr *Manager) trim(ctx actors.Context, m Trim) {
+	for _, f := range mgr.filesOf(m.Group) {
+		if f.unused {
+			mgr.removeWhenUnused(ctx, f)
+		}
 	}
 }
 

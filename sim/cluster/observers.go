@@ -28,6 +28,7 @@ type observedMachine struct {
 type store interface {
 	peer.Expiring
 	peer.Metered
+	peer.Stored
 	peer.Awaitable
 	peer.Sliced
 }

@@ -1,0 +1,217 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/understudy-kv/understudy/client"
+)
+
+// onSmallVolumes starts nodes on volumes of so many MiB. Only a process in a user namespace may mount them, so the
+// test runs again in such a process; then the result is nil here.
+func onSmallVolumes(t *testing.T, sizes ...int) *localCluster {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("short: starts processes and fills their volumes")
+	}
+	if os.Getenv("UNDERSTUDY_TEST_VOLUME") == "" {
+		t.Parallel()
+		if out, err := exec.Command("unshare", "-rm", "mount", "-t", "tmpfs", "tmpfs", t.TempDir()).CombinedOutput(); err != nil {
+			t.Skipf("cannot mount a small volume in a user namespace: %v: %s", err, out)
+		}
+		cmd := exec.Command("unshare", "-rm", os.Args[0], "-test.run=^"+t.Name()+"$", "-test.timeout=5m")
+		cmd.Env = append(os.Environ(), "UNDERSTUDY_TEST_VOLUME=1", "UNDERSTUDY_TEST_PROCESS=")
+		if out, err := cmd.CombinedOutput(); err != nil {
+			t.Errorf("%v\n%s", err, out)
+		}
+		return nil
+	}
+	layout := localCluster{data: t.TempDir()}
+	for i, size := range sizes {
+		dir := layout.dir(i)
+		if err := errors.Join(os.Mkdir(dir, 0o700), syscall.Mount("tmpfs", dir, "tmpfs", 0, fmt.Sprintf("size=%dm", size))); err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { syscall.Unmount(dir, syscall.MNT_DETACH) })
+	}
+	return startForSpace(t, len(sizes), layout.data)
+}
+
+func startForSpace(t *testing.T, nodes int, data string) *localCluster {
+	t.Helper()
+	p, err := startNodes(t.Context(), nodes, data, "--partitions", "8", "--replication-factor", fmt.Sprint(nodes))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(p.stop)
+	waitUntil(t, p, "all partitions are led", everyPartitionIsLed)
+	return p
+}
+
+// send sends one Redis command to the first node, and returns its error reply.
+func (p *localCluster) send(t *testing.T, words ...string) error {
+	c, err := dialRedis(t.Context(), p.redis[0], nil)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	var command [][]byte
+	for _, w := range words {
+		command = append(command, []byte(w))
+	}
+	return c.do(appendCommand(nil, command...), 1)
+}
+
+func refusedForDisk(err error) bool {
+	return err != nil && strings.Contains(err.Error(), "MISCONF the disk")
+}
+
+func eventually(t *testing.T, what string, is func() bool) {
+	t.Helper()
+	for end := time.Now().Add(time.Minute); !is(); time.Sleep(20 * time.Millisecond) {
+		if time.Now().After(end) {
+			t.Fatalf("waited in vain until %s", what)
+		}
+	}
+}
+
+// fill has many clients write at once until all are refused, and returns the keys that were acknowledged.
+func (p *localCluster) fill(t *testing.T, value string) (keys []string) {
+	var mu sync.Mutex
+	var writers sync.WaitGroup
+	for w := range 30 {
+		writers.Go(func() {
+			for i := range 100 {
+				key := fmt.Sprint("fill-", w, "-", i)
+				err := p.send(t, "SET", key, value)
+				if refusedForDisk(err) {
+					return
+				}
+				if mu.Lock(); err == nil {
+					keys = append(keys, key)
+				}
+				mu.Unlock()
+			}
+			t.Error("a client was never refused")
+		})
+	}
+	writers.Wait()
+	return keys
+}
+
+// crowd fills the volume of a node to the last byte, and returns the file that does.
+func (p *localCluster) crowd(t *testing.T, i int) string {
+	f, err := os.CreateTemp(p.dir(i), "other")
+	for block := make([]byte, 64<<10); err == nil; {
+		_, err = f.Write(block)
+	}
+	if f.Close(); !errors.Is(err, syscall.ENOSPC) {
+		t.Fatal(err)
+	}
+	return f.Name()
+}
+
+func (p *localCluster) awaitDiskWarning(t *testing.T, text string) {
+	t.Helper()
+	waitUntil(t, p, "status warns that "+text, func(s clusterStatus) bool {
+		return !s.sound() && slices.ContainsFunc(s.Warnings, func(w string) bool { return strings.Contains(w, text) })
+	})
+}
+
+func TestFullVolume(t *testing.T) {
+	p := onSmallVolumes(t, 24)
+	if p == nil {
+		return
+	}
+	value := strings.Repeat("x", 200_000)
+	for i := 0; len(statusOf(t, p.running(t)).Warnings) == 0; i++ {
+		if err := p.send(t, "SET", fmt.Sprint("early-", i), value); refusedForDisk(err) || i > 120 {
+			t.Fatalf("no warning before write %d: %v", i, err)
+		}
+	}
+	p.awaitDiskWarning(t, "its disk is nearly full")
+	keys := p.fill(t, value)
+	eventually(t, "the node is full", func() bool { return refusedForDisk(p.send(t, "APPEND", "rest", value[:10_000])) })
+	p.awaitDiskWarning(t, "its disk is full")
+
+	p.end(0, os.Kill)
+	p.crowd(t, 0)
+	if err := p.start(0); err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, "the node has restarted", func() bool { return p.send(t, "DEL", "early-0") == nil })
+	c, err := p.dial(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	for _, key := range keys {
+		if got, _, err := c.Get(t.Context(), key); err != nil || string(got) != value {
+			t.Fatalf("%s has %d bytes: %v", key, len(got), err)
+		}
+	}
+	if err := c.Put(t.Context(), "new", nil); !errors.Is(err, client.ErrDiskFull) {
+		t.Errorf("a write to a full volume returned %v", err)
+	}
+	for i := 1; i < 40; i++ {
+		eventually(t, "a key is deleted", func() bool { return p.send(t, "DEL", fmt.Sprint("early-", i)) == nil })
+	}
+	eventually(t, "deletions have made space", func() bool { return p.send(t, "SET", "new", value) == nil })
+
+	eventually(t, "the running node notices another process", func() bool {
+		p.crowd(t, 0) // compaction may have freed more
+		return refusedForDisk(p.send(t, "SET", "new", "1"))
+	})
+	others, _ := filepath.Glob(filepath.Join(p.dir(0), "other*"))
+	for _, path := range others {
+		os.Remove(path)
+	}
+	eventually(t, "the operator has made space", func() bool { return p.send(t, "SET", "new", value) == nil })
+}
+
+// A burst that the leaders have space for must not keep deletions from reaching the small node.
+func TestOneFullVolumeOfThree(t *testing.T) {
+	p := onSmallVolumes(t, 200, 200, 16)
+	if p == nil {
+		return
+	}
+	value := strings.Repeat("x", 400_000)
+	keys := p.fill(t, value)
+	p.awaitDiskWarning(t, "node 3: its disk is ")
+	eventually(t, "a read is answered", func() bool { return p.send(t, "GET", keys[0]) == nil })
+	eventually(t, "all keys are deleted", func() bool { return p.send(t, "FLUSHALL") == nil })
+	waitUntil(t, p, "all is well", clusterStatus.sound)
+	eventually(t, "writes are accepted", func() bool { return p.send(t, "SET", "new", value) == nil })
+}
+
+func TestIdleNodesShrink(t *testing.T) {
+	if testing.Short() {
+		t.Skip("short: starts processes and waits until they are idle")
+	}
+	t.Parallel()
+	p := startForSpace(t, 2, t.TempDir())
+	const data = 60 * mib
+	value := strings.Repeat("x", mib)
+	for i := range data / mib {
+		eventually(t, "a value is stored", func() bool { return p.send(t, "SET", fmt.Sprint(i), value) == nil })
+	}
+	before := []int64{p.resident(0), p.resident(1)}
+	eventually(t, "all keys are deleted", func() bool { return p.send(t, "FLUSHALL") == nil })
+	for i := range before {
+		eventually(t, "disk use has shrunk", func() bool {
+			logs, errLogs := sizeOfTree(filepath.Join(p.dir(i), "logs"))
+			files, errFiles := sizeOfTree(filepath.Join(p.dir(i), "files"))
+			return errors.Join(errLogs, errFiles) == nil && logs+files < data/10
+		})
+		eventually(t, "resident memory has shrunk", func() bool { return p.resident(i) < before[i]-data })
+	}
+}

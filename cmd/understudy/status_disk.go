@@ -1,0 +1,42 @@
+package main
+
+import (
+	"fmt"
+
+	"github.com/understudy-kv/understudy/kv/wire"
+)
+
+// diskStatus describes the volume of a node.
+type diskStatus struct {
+	State string `json:"state"` // ok, low, full, exhausted or blocked
+	Size  uint64 `json:"size_bytes"`
+	Free  uint64 `json:"free_bytes"`
+	// Room is about how much more data the node accepts.
+	Room uint64 `json:"room_bytes"`
+
+	state wire.DiskState
+}
+
+// newDiskStatus returns nil for a node that does not report its volume.
+func newDiskStatus(s wire.DiskStatus) *diskStatus {
+	if s == (wire.DiskStatus{}) {
+		return nil
+	}
+	return &diskStatus{State: s.State.String(), Size: s.Capacity, Free: s.Free, Room: s.Room, state: s.State}
+}
+
+// warning returns what needs attention, or nothing.
+func (d *diskStatus) warning() string {
+	if d == nil || d.state == wire.DiskOK {
+		return ""
+	}
+	sizes := fmt.Sprintf("%d of %d MiB free", d.Free/mib, d.Size/mib)
+	switch d.state {
+	case wire.DiskLow:
+		return fmt.Sprintf("its disk is nearly full (%s), and writes will be refused after about %d MiB more: "+
+			"delete keys, or free space on the volume", sizes, d.Room/mib)
+	case wire.DiskBlocked:
+		return fmt.Sprintf("its disk is full (%s) and its reserve is used up, so it cannot write at all: free space on the volume", sizes)
+	}
+	return fmt.Sprintf("its disk is full (%s), so its partitions refuse to grow: delete keys, or free space on the volume", sizes)
+}

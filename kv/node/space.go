@@ -1,0 +1,318 @@
+package node
+
+import (
+	"slices"
+	"time"
+
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/kv/wire"
+	"github.com/understudy-kv/understudy/raft/journal"
+	"github.com/understudy-kv/understudy/raft/peer"
+)
+
+// A deletion frees no space by itself: its partition has to write a snapshot, and the journal a new generation.
+// So a node is full while there still is space for that, and its heartbeats then have all its partitions refuse
+// to grow, wherever they are led. reclaim.go does the freeing.
+
+// spaceTick comes every spaceInterval.
+type spaceTick struct{}
+
+const spaceInterval = 250 * time.Millisecond
+
+// diskState tells of a change of a node's disk. A node and its heartbeats send it to each other.
+type diskState struct {
+	Node actors.NodeID
+	// State is DiskOK unless the disk is full. Until then Credit is [budget.credit], rounded down to a power of two,
+	// or zero if there is plenty.
+	State  wire.DiskState
+	Credit uint64
+}
+
+// spaceKeeper is what a node knows about disk space.
+type spaceKeeper struct {
+	status       wire.DiskStatus
+	budget       budget // as of the last check
+	changedBytes int64  // of logs and states, since then
+	journalBytes int64
+	copyBytes    int64           // of the next generation
+	reserve      actors.Reserve  // as last asked of the disk
+	limits       peer.DiskLimits // as the peers know them
+	logged       wire.DiskState  // the state that the log told last
+	nextLog      time.Duration   // before which it tells only of a worse one
+	requests     []spaceRequest  // that wait, the oldest first
+	starvedUntil time.Duration   // see starvedTime
+	// releasing is the length of old snapshots that were released, and whose space the disk has yet to report as free.
+	releasing     int64
+	lastAvailable int64
+	releasedAt    time.Duration
+	told          diskState   // of this node, to the others
+	short         []diskState // of the nodes that are not full and lack plenty of credit
+	reclaimer
+}
+
+// A budget divides the space of a node. All sizes are in bytes.
+type budget struct {
+	actors.Space
+	// Sums over all replicas of what [peer.DiskUse] says. Debt is the sum of positive Growth: it is only in the
+	// journal, and takes space twice until that has been renewed. Deleted is the sum of negative Growth.
+	data, log, debt, deleted, extra, pending int64
+	largest                                  int64 // the longest next snapshot, which is written beside the one it replaces
+	journal, copied                          int64 // its length, and that of its next generation
+}
+
+// The parts of a volume that data never takes are each a sixteenth of it, up to these sizes.
+const (
+	// maxBaseReserve is for deletions, votes and restarts when something else has filled the volume.
+	maxBaseReserve = 16 << 20
+	// maxSlack is for the writes that are under way when the node becomes full, and for logged refusals.
+	maxSlack = 256 << 20
+)
+
+// maxSnapshotReserve limits what the reserve holds for the longest snapshot, beside its base.
+const maxSnapshotReserve = 256 << 20
+
+// lowBytes is the least room that gives no warning, unless that is more than a fifth of the volume.
+const lowBytes = 1 << 30
+
+func (b *budget) base() int64  { return min(b.Capacity/16, maxBaseReserve) }
+func (b *budget) slack() int64 { return min(b.Capacity/16, maxSlack) }
+
+// available is the space that the node can use once the snapshots and the generation under way are finished.
+func (b *budget) available() int64 { return b.Available() + b.copied + b.extra }
+
+// room is the space that is not spoken for.
+func (b *budget) room() int64 { return b.available() - b.base() - b.slack() - b.largest - b.debt }
+
+// reclaimable is how much the room grows when all replicas take snapshots and the journal is renewed.
+func (b *budget) reclaimable() int64 { return b.journal + b.deleted }
+
+// credit is the room that writes may use. It includes some that is yet to be reclaimed, so that a node is not
+// full merely until its next pass ends, and so that deletions count at once. The node is full when there is none.
+func (b *budget) credit() int64 { return b.room() + min(b.reclaimable(), b.slack()/2) }
+
+// resumeRoom is the credit at which a full node accepts growth again.
+func (b *budget) resumeRoom() int64 { return b.slack() / 8 }
+
+// state returns the state that follows the one before.
+func (b *budget) state(before wire.DiskState, reclaiming bool) wire.DiskState {
+	low := min(b.Capacity/5, max(b.data, lowBytes))
+	if before >= wire.DiskLow {
+		low += low / 16
+	}
+	least := int64(0)
+	if reclaiming && b.room()+b.reclaimable() > b.slack() { // meanwhile writes wait, and sizes are not exact
+		least = -b.slack() * 3 / 4
+	}
+	switch {
+	case b.Blocked:
+		return wire.DiskBlocked
+	case b.Capacity == 0:
+		return wire.DiskOK
+	case b.available() < b.base()*3/4+min(b.largest, maxSnapshotReserve):
+		return wire.DiskExhausted
+	case b.credit() < least, before >= wire.DiskFull && b.credit() < b.resumeRoom():
+		return wire.DiskFull
+	case b.room()+b.reclaimable() < low:
+		return wire.DiskLow
+	}
+	return wire.DiskOK
+}
+
+// receiveSpace handles the messages about disk space.
+func (n *Node) receiveSpace(ctx actors.Context, m actors.Message) {
+	switch m := m.(type) {
+	case spaceTick:
+		n.checkSpace(ctx)
+		n.reclaimIfIdle(ctx)
+		ctx.After(spaceInterval, spaceTick{})
+	case peer.DiskUse:
+		n.diskUseChanged(ctx, m)
+	case journal.Size:
+		n.space.journalBytes, n.space.copyBytes = int64(m.Bytes), int64(m.Extra)
+		if m.Renewed {
+			n.endPass(ctx)
+			n.checkSpace(ctx)
+		} else {
+			n.checkSpaceIfChanged(ctx)
+		}
+	case peer.SpaceRequest:
+		n.space.requests = append(n.space.requests, spaceRequest{m, ctx.Now()})
+		n.checkSpace(ctx)
+	case diskState:
+		n.setDiskState(ctx, m)
+	}
+}
+
+func (n *Node) diskUseChanged(ctx actors.Context, m peer.DiskUse) {
+	i, hosted := n.find(m.Group)
+	if !hosted {
+		return
+	}
+	s, old := &n.space, n.peers[i].disk
+	n.peers[i].disk = m
+	if m.Released > 0 {
+		s.noteReleased(ctx, actors.SpaceOf(ctx.Disk()), m.Released)
+	}
+	if m.Log < old.Log {
+		s.noteCompacted()
+	}
+	changed := int64(max(m.Log-old.Log, 0) + max(m.Next-old.Next, old.Next-m.Next))
+	s.changedBytes += changed
+	s.tickBytes += changed
+	if s.answered(m) || len(s.requests) > 0 || s.releasing > 0 {
+		n.checkSpace(ctx)
+	} else {
+		n.checkSpaceIfChanged(ctx)
+	}
+}
+
+// noteReleased adds to the bytes whose removal has yet to show, and takes off what the disk has gained meanwhile.
+func (s *spaceKeeper) noteReleased(ctx actors.Context, now actors.Space, bytes int) {
+	s.releasing = max(s.releasing-max(now.Available()-s.lastAvailable, 0), 0)
+	if s.lastAvailable = now.Available(); ctx.Now()-s.releasedAt > spaceInterval {
+		s.releasing = 0
+	}
+	if bytes > 0 {
+		s.releasing, s.releasedAt = s.releasing+int64(bytes), ctx.Now()
+	}
+}
+
+// reclaiming reports whether space is being freed.
+func (s *spaceKeeper) reclaiming() bool { return s.pass != nil || s.budget.extra+s.budget.copied > 0 }
+
+// checkSpaceIfChanged checks as soon as a sixteenth of the room may be gone, so that fast writers are stopped in time.
+func (n *Node) checkSpaceIfChanged(ctx actors.Context) {
+	s := &n.space
+	taken := s.budget.Available() - actors.SpaceOf(ctx.Disk()).Available()
+	if room := s.budget.credit(); s.budget.Capacity > 0 && taken+s.changedBytes > max(room, -room)/16 {
+		n.checkSpace(ctx)
+	}
+}
+
+// checkSpace updates the budget, and acts on it.
+func (n *Node) checkSpace(ctx actors.Context) {
+	s := &n.space
+	b := budget{Space: actors.SpaceOf(ctx.Disk()), journal: s.journalBytes, copied: s.copyBytes}
+	s.noteReleased(ctx, b.Space, 0)
+	b.extra = s.releasing
+	for i := range n.peers {
+		u := &n.peers[i].disk
+		b.data, b.log, b.extra = b.data+int64(u.Next), b.log+int64(u.Log), b.extra+int64(u.Extra)
+		b.debt, b.deleted = b.debt+int64(max(u.Growth, 0)), b.deleted+int64(max(-u.Growth, 0))
+		b.pending += int64(u.Pending)
+		b.largest = max(b.largest, int64(u.Next))
+	}
+	s.budget, s.changedBytes = b, 0
+	before := s.status.State
+	s.status = wire.DiskStatus{State: b.state(before, s.reclaiming()), Capacity: uint64(b.Capacity), Free: uint64(b.Free)}
+	if ctx.Now() < s.starvedUntil {
+		s.status.State = max(s.status.State, wire.DiskExhausted)
+	}
+	if b.Capacity > 0 && s.status.State < wire.DiskFull {
+		s.status.Room = uint64(b.room() + b.reclaimable())
+	}
+	m := diskState{Node: n.self}
+	if s.status.State >= wire.DiskFull {
+		m.State = s.status.State
+	} else if b.Capacity > 0 && b.credit() < plentyBytes {
+		m.Credit = uint64(roundDown(b.credit()))
+	}
+	if m.State != s.told.State || m.Credit != s.told.Credit {
+		s.told = m
+		ctx.Send(n.local(heartbeatsName), m)
+		n.setDiskState(ctx, m)
+	}
+	n.logDiskState(ctx)
+	n.keepReserve(ctx)
+	n.reclaimIfShort(ctx)
+	n.advancePass(ctx)
+	n.shareSpace(ctx)
+	n.answerSpaceRequests(ctx)
+}
+
+// keepReserve sizes the reserve. It gives nothing back while space is short or replicas are being restored,
+// because another process might take it.
+func (n *Node) keepReserve(ctx actors.Context) {
+	s, b := &n.space, &n.space.budget
+	meter, metered := ctx.Disk().(actors.SpaceMeter)
+	if !metered || b.Capacity == 0 {
+		return
+	}
+	r := actors.Reserve{Bytes: b.base() + min(b.largest, maxSnapshotReserve), ForLogs: b.base() / 2}
+	if !n.recovered || s.status.State >= wire.DiskFull {
+		r.Bytes = max(r.Bytes, b.Reserved)
+	}
+	if change := r.Bytes - s.reserve.Bytes; max(change, -change) > r.Bytes/16 {
+		s.reserve = r
+		meter.Reserve(r)
+	}
+}
+
+// logDiskState logs a worse state at once and a better one after a pause, so that a node at the limit does not
+// fill the log.
+func (n *Node) logDiskState(ctx actors.Context) {
+	s := &n.space
+	state := min(s.status.State, wire.DiskFull)
+	if state == s.logged || state < s.logged && ctx.Now() < s.nextLog {
+		return
+	}
+	log := ctx.Log().With("free_MiB", s.status.Free>>20, "volume_MiB", s.status.Capacity>>20)
+	switch {
+	case state == wire.DiskFull:
+		ctx.Mark(markDiskFull)
+		log.Error("the disk is full: the partitions of this node refuse writes that need more space, and serve reads " +
+			"and deletions; delete keys or free space on the volume")
+	case s.logged == wire.DiskFull:
+		log.Warn("the disk has space again: writes are accepted", "room_MiB", s.status.Room>>20)
+	case state == wire.DiskLow:
+		log.Warn("the disk is nearly full: delete keys or free space on the volume before writes are refused",
+			"room_MiB", s.status.Room>>20)
+	default:
+		log.Info("the disk is no longer nearly full")
+	}
+	s.logged, s.nextLog = state, ctx.Now()+10*time.Second
+}
+
+// setDiskState notes a change of a node's disk, and tells the peers whether it is full.
+func (n *Node) setDiskState(ctx actors.Context, m diskState) {
+	s := &n.space
+	s.short = slices.DeleteFunc(s.short, func(d diskState) bool { return d.Node == m.Node })
+	if m.Credit > 0 {
+		s.short = append(s.short, m)
+	}
+	full := slices.DeleteFunc(slices.Clone(s.limits.Full), func(d peer.FullDisk) bool { return d.Node == m.Node })
+	if m.State >= wire.DiskFull {
+		full = append(full, peer.FullDisk{
+			Node: m.Node, Exhausted: m.State >= wire.DiskExhausted, Blocked: m.State >= wire.DiskBlocked,
+		})
+	}
+	if !slices.Equal(full, s.limits.Full) {
+		s.limits.Full = full
+		n.sendDiskLimits(ctx)
+	}
+	n.shareSpace(ctx)
+}
+
+func (n *Node) sendDiskLimits(ctx actors.Context) {
+	for _, p := range n.peers {
+		ctx.Send(p.ref, n.space.limits)
+	}
+}
+
+// setDisk takes a change of this node's disk. The others are told at once, unless it only has more credit.
+func (h *heartbeats) setDisk(ctx actors.Context, m diskState) {
+	urgent := m.State != h.disk.State || m.Credit < h.disk.Credit
+	h.disk = m
+	for i := 0; urgent && h.started && i < len(h.members); i++ {
+		h.send(ctx, h.members[i].id)
+	}
+}
+
+// noteDisk tells the owner of the heartbeats if a heartbeat shows a change of a member's disk. A member that is
+// silent counts as one with plenty of space: it must not stop the others.
+func (h *heartbeats) noteDisk(ctx actors.Context, m *member, b Heartbeat) {
+	if m.disk.State != b.Disk || m.disk.Credit != b.DiskCredit {
+		m.disk = diskState{m.id, b.Disk, b.DiskCredit}
+		ctx.Send(h.owner, m.disk)
+	}
+}

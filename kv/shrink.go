@@ -1,0 +1,20 @@
+package kv
+
+// maxShrunkRecords bounds the work of [table.shrunk], which is done in one turn.
+const maxShrunkRecords = 128 << 10
+
+// shrunk returns a table with the same records that has no room for those that were deleted: pages and maps
+// never give memory back. It returns t itself unless most of that room is unused. The table must not be frozen.
+func (t *table) shrunk() *table {
+	if int(t.last) < 4*max(t.len(), pageRecords) || t.len() > maxShrunkRecords {
+		return t
+	}
+	small := newTable()
+	t.ascend("", func(old *record) bool {
+		r := small.insert([]byte(old.key))
+		r.version = old.version
+		small.update(r, old.value, old.expires)
+		return true
+	})
+	return small
+}

@@ -1,0 +1,139 @@
+package peer
+
+import (
+	"slices"
+
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/raft"
+	"github.com/understudy-kv/understudy/raft/snapshot"
+)
+
+// A Stored [StateMachine] can grow until a disk is full.
+type Stored interface {
+	// SnapshotBytes estimates the length of a capture that begins now.
+	SnapshotBytes() int
+	// Grows reports whether a command may need more space.
+	Grows(command []byte) bool
+	// WithoutDiskGrowth returns what to propose in the place of a command while a disk is full, and whether
+	// all of the command is refused.
+	WithoutDiskGrowth(command []byte) (reduced []byte, onlyGrowth bool)
+}
+
+// DiskLimits tells a peer how much it may write, and starts its reports of [DiskUse].
+type DiskLimits struct {
+	// Full are the nodes whose disk is full. The list is shared and never changed.
+	Full []FullDisk
+	// Share is how many bytes the replica may have in its log and not applied without a [SpaceRequest]. Zero is no limit.
+	Share int
+}
+
+// A FullDisk is that of a node whose partitions must not grow.
+type FullDisk struct {
+	Node actors.NodeID
+	// Exhausted says that the space which is left is needed for deletions, so that not even refusals are logged.
+	Exhausted bool
+	// Blocked says that the node cannot write at all.
+	Blocked bool
+}
+
+// DiskUse tells the owner of a peer what its replica takes on the disk, and what a snapshot would change.
+// All sizes are estimates in bytes.
+type DiskUse struct {
+	Group raft.GroupID
+	// Log is what was applied after the newest snapshot. The next snapshot replaces it.
+	Log int
+	// Pending is what was admitted to the log and is not applied yet.
+	Pending int
+	// Next is the length of the next snapshot, and Growth by how much that exceeds the newest one. Growth is
+	// negative after deletions.
+	Next, Growth int
+	// Busy says that a snapshot is under way, until the one before it is released. Meanwhile the replica takes
+	// Extra bytes more.
+	Busy  bool
+	Extra int
+	// Released is how much of Extra was handed over for removal since the last report.
+	Released int
+}
+
+// spaceState is what a peer knows about disk space.
+type spaceState struct {
+	limits DiskLimits
+	admission
+	reporting bool    // the owner wants DiskUse
+	trimmed   bool    // snapshots that a crash has left were removed
+	asked     bool    // the owner waits for a report
+	reported  DiskUse // to the owner
+
+	capturedBytes int // Stored.SnapshotBytes of the state in the newest snapshot
+	replacedBytes int // length of the snapshots before it that are still needed
+	releasedBytes int // and of those that are not, until it is reported
+	olderLogBytes int // applied between the newest snapshot and the start of the last capture
+}
+
+// A change of [DiskUse] is reported when it reaches an eighth of the log, within these bounds.
+const (
+	leastUseStep = 256
+	mostUseStep  = 64 << 10
+)
+
+func (p *Peer) estimateSnapshot() int {
+	if m, stored := p.machine.(Stored); stored {
+		return m.SnapshotBytes()
+	}
+	return 0
+}
+
+// appliedData returns the length of the entries that were applied since the last capture began.
+func (s *snapshotState) appliedData() int {
+	return s.appliedBytes - int(s.countedWork-s.capturedWork)*operationOverhead
+}
+
+// logBytes returns the length of what was applied after the newest snapshot.
+func (p *Peer) logBytes() int { return p.snapshots.space.olderLogBytes + p.snapshots.appliedData() }
+
+func (p *Peer) reportDiskUse(ctx actors.Context) {
+	s, space := &p.snapshots, &p.snapshots.space
+	if !space.reporting {
+		return
+	}
+	if space.limits.Share > 0 && !space.trimmed && p.running() {
+		space.trimmed = true
+		ctx.Send(p.config.Snapshots, snapshot.Trim{Group: p.config.Group})
+	}
+	space.retire(s.appliedData(), !p.running() || p.status.Last == p.applied)
+	estimate := p.estimateSnapshot()
+	u := DiskUse{Group: p.config.Group, Log: p.logBytes(), Pending: space.pending, Growth: estimate - space.capturedBytes}
+	u.Next = max(estimate, s.newestBytes+u.Growth)
+	if s.capturing != nil {
+		u.Busy, u.Extra = true, s.capturing.bytes
+	}
+	if s.truncation.save > 0 && p.running() {
+		u.Busy, u.Extra = true, u.Extra+space.replacedBytes
+	}
+	u.Released, space.releasedBytes = space.releasedBytes, 0
+	old := &space.reported
+	step := min(max(old.Log/8, leastUseStep), mostUseStep)
+	moved := func(a, b int) bool { return max(a-b, b-a) >= step }
+	if space.limits.Share == 0 {
+		u.Pending = 0 // nobody waits for space
+	}
+	if space.asked || u.Released > 0 || u.Busy != old.Busy || moved(u.Log, old.Log) || moved(u.Next, old.Next) || u.Extra != old.Extra ||
+		moved(u.Pending, old.Pending) || u.Pending == 0 && old.Pending > 0 {
+		space.asked, space.reported = false, u
+		ctx.Send(p.config.Owner, u)
+	}
+}
+
+// receiveSpace handles what the owner says about disk space.
+func (p *Peer) receiveSpace(ctx actors.Context, m actors.Message) {
+	switch space := &p.snapshots.space; m := m.(type) {
+	case DiskLimits:
+		space.limits, space.reporting = m, true
+		// A follower without space for old entries would never reach the deletions behind them.
+		p.input.Lean = slices.ContainsFunc(m.Full, func(d FullDisk) bool {
+			return d.Exhausted && d.Node != ctx.Self().Node && slices.Contains(p.status.Configuration.Members(), raft.ID(d.Node))
+		})
+	case SpaceAnswer:
+		p.resumeParked(ctx, m)
+	}
+}
