@@ -282,6 +282,34 @@
   source: tidwall/wal
   scenarios: [real-files]
   checks: [real-files]
+- id: D01
+  bug: a node whose disk was full once stays so for the others
+  scenarios: [full-disks]
+  checks: [disk-is-limited]
+- id: D02
+  bug: an idle node keeps the disk space of deleted keys
+  scenarios: [full-disks]
+  checks: [space-is-reclaimed]
+- id: D03
+  bug: a node that is short of space does not compact
+  scenarios: [full-disks]
+  checks: [disk-is-limited]
+- id: D04
+  bug: writes under way do not count against the free space
+  scenarios: [full-disks]
+  checks: [disk-is-limited]
+- id: D05
+  bug: a node does not warn before its disk is full
+  scenarios: [full-disks]
+  checks: [disk-is-limited]
+- id: D06
+  bug: a full disk refuses deletions too
+  scenarios: [full-disks]
+  checks: [disk-is-limited]
+- id: D07
+  bug: a leader ignores that the disk of a follower is full
+  scenarios: [full-disks]
+  checks: [disk-is-limited]
 - id: M48.b
   bug: a replica that lost its log votes at once
   source: 'dragonboat#256, rethinkdb#5289'

@@ -222,6 +222,11 @@ const (
 	// MemoryLimited: a healed partition that is filled to sizes.memory soon refuses to grow, still
 	// deletes, and then grows again.
 	MemoryLimited = "memory-is-limited"
+	// DiskLimited: nodes whose volumes fill up warn before they refuse to grow, never have a log wait for space
+	// that their own data has taken, restart, serve reads and deletions, and grow again when space is free.
+	DiskLimited = "disk-is-limited"
+	// SpaceReclaimed: after all keys were deleted, an idle node gives most of its disk space back.
+	SpaceReclaimed = "space-is-reclaimed"
 	// MovesFit: no move takes a node to its memory limit. The controller reports the moves that wait for room.
 	MovesFit = "moves-fit-in-memory"
 	// NoPanic: no actor or Redis command panics, no packet fails to decode, and nothing that was sent or

@@ -22,6 +22,8 @@ type History struct {
 	ClockError time.Duration
 	// LimitedMemory says that writes may be refused for lack of memory.
 	LimitedMemory bool
+	// LimitedDisk is the same for [kv.DiskFull].
+	LimitedDisk bool
 
 	calls     []*call
 	clock     int64
@@ -41,6 +43,7 @@ type call struct {
 	followed  bool     // by another one
 	watchedAt uint64   // see Process.Watched
 	mayRefuse bool     // see History.LimitedMemory
+	mayBeFull bool     // see History.LimitedDisk
 	keys      []string // all of the domain, sorted, if it has a hash tag
 	during    span     // holds the time that the store had for it
 }
@@ -63,7 +66,8 @@ func (h *History) NewProcess() *Process {
 // Invoke notes at simulated time now that the process asks for ops, all at once. They are of one
 // domain.
 func (p *Process) Invoke(now time.Duration, ops ...kv.Op) {
-	p.open = &call{process: p.number, ops: ops, called: p.history.tick(now), mayRefuse: p.history.LimitedMemory}
+	p.open = &call{process: p.number, ops: ops, called: p.history.tick(now), mayRefuse: p.history.LimitedMemory,
+		mayBeFull: p.history.LimitedDisk}
 	p.history.calls = append(p.history.calls, p.open)
 }
 

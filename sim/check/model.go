@@ -87,7 +87,7 @@ func (c *call) applyFrom(i int, s cells, after *states) {
 		return
 	}
 	op, answer := &c.ops[i], c.result(i)
-	if c.ops[0].Kind != kv.Begin && c.mayRefuse && (answer == nil || answer.Code == kv.OutOfMemory) {
+	if c.ops[0].Kind != kv.Begin && c.mayBeRefusal(answer) {
 		c.applyFrom(i+1, s, after)
 	}
 	switch op.Kind {
@@ -140,7 +140,12 @@ func (c *call) mayAbort(changed int) bool {
 	case c.results[by].Code == kv.Mismatch:
 		return by == changed || c.ops[by].Version == 0 && c.ops[by].Since != 0
 	}
-	return c.results[by].Code == kv.OutOfMemory && c.mayRefuse
+	return c.mayBeRefusal(&c.results[by])
+}
+
+// mayBeRefusal reports whether an answer, nil if it is unknown, may be that for a limit which the run has.
+func (c *call) mayBeRefusal(answer *kv.Result) bool {
+	return c.mayRefuse && (answer == nil || answer.Code == kv.OutOfMemory) || c.mayBeFull && (answer == nil || answer.Code == kv.DiskFull)
 }
 
 // result is the answer to one of the operations, or nil if there is none.

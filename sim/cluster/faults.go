@@ -76,6 +76,7 @@ var injectors = map[plan.FaultKind]func(r *run, s *plan.Strike, n actors.NodeID)
 	plan.FailFile:        (*run).failFile,
 	plan.FailRead:        (*run).failRead,
 	plan.FillDisk:        (*run).fillDisk,
+	plan.CrowdDisk:       (*run).crowdDisk,
 	plan.Corrupt:         (*run).corrupt,
 	plan.CorruptSnapshot: (*run).corrupt,
 	plan.RotSnapshot:     (*run).rotSnapshot,

@@ -58,6 +58,9 @@ var effects = map[plan.FaultKind]effect{
 	plan.FailRead:     {seen: inTurn(kindOf(sim.Restarted)(), failed(sim.DiskDone, disk.ErrIO), kindOf(sim.Restarted)())},
 	plan.FillDisk: {strike: plan.Strike{After: 200}, seen: inTurn(
 		failed(sim.SyncDone, disk.ErrFull), kindOf(sim.Halted)(), kindOf(sim.Restarted)())},
+	plan.CrowdDisk: {seen: inTurn(func(e *sim.Event) bool {
+		return e.Kind == sim.Marked && e.Text == "node/disk-full" && e.At < 5*time.Second
+	})},
 	plan.Corrupt:         {strike: plan.Strike{Pick: 7}, seen: corrupt(sim.OpenDone)},
 	plan.CorruptSnapshot: {strike: plan.Strike{Pick: 7}, seen: corrupt(sim.DiskDone)},
 	plan.RotSnapshot: {strike: plan.Strike{Pick: 7}, seen: corrupt(sim.DiskDone), with: []plan.Strike{{

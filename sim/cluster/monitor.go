@@ -26,6 +26,8 @@ import (
 // packets as they leave, what becomes durable on disks, and entries as they are
 // applied.
 type monitor struct {
+	limitedDisks bool // volumes can fill up
+
 	world     *sim.World
 	consensus *check.Consensus
 	contract  *check.Contract
@@ -248,6 +250,7 @@ func (o *monitor) answered(e *sim.Event, r message.Response) {
 		q := question(e.To, e.Node, r.ID, r.Client)
 		o.consensus.ReadAnswered(g, q)
 		o.protocol.ReadAnswered(g, q)
+	case r.Outcome == message.Overloaded && string(r.Body) == message.DiskFull && o.limitedDisks: // see checkFullDisks
 	case r.Outcome == message.Overloaded && string(r.Body) != message.Premature:
 		o.protocol.CommandRefused(g, n)
 	}

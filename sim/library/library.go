@@ -25,6 +25,7 @@ var order = []string{
 	"stuck-leaders", "unequal-servers", "deposed-leaders", "returning-leaders",
 	"fallen-leaders", "crowded-leaders", "hand-overs", "dead-successors", "moving-members",
 	"quick-returns", "early-hosts", "slow-joiners", "dying-members", "crashing-leavers",
+	"full-disks",
 	"damaged-disks", "absent-and-damaged", "stale-disks", "failing-disks", "waking-groups", "idle-groups",
 	"all-types", "typed-pipelines", "large-commands", "full-memory", "tight-memory", "expiring-keys", "expiry-and-clocks", "blocking-pops", "everything", Combined,
 	"growing-clusters", "leaving-nodes", "lost-nodes", "lost-volumes", "replaced-nodes", "old-copies", "short-absences", "long-absences", "ailing-nodes", "split-witnesses",

@@ -341,7 +341,7 @@ func (d *drawing) complete(s *Strike, from *sim.Stream) {
 		s.To = d.other(s.Target, from)
 	case CutClient:
 		s.To = 1 + from.IntN(d.plan.Servers())
-	case FillDisk:
+	case FillDisk, CrowdDisk:
 		s.After = from.IntN(maxRoom >> from.IntN(8)) // often so little that it does not last
 	case DriftClock:
 		s.Drift = from.IntN(2*d.drift+1) - d.drift

@@ -86,9 +86,12 @@ const (
 	// FailRead ends a process, and in its next life the first read of a file fails, once. The
 	// replica that needs the file must not take it for lost; a third life reads it.
 	FailRead FaultKind = "fail-read"
-	// FillDisk lets a disk take only so many bytes more [After]. A node whose log finds no
-	// room must stop.
+	// FillDisk lets a disk take only so many bytes more [After], and tell that only at a sync, as thin
+	// provisioning does. A node whose log finds no room must stop.
 	FillDisk FaultKind = "fill-disk"
+	// CrowdDisk lets another process take the free space of a volume, except for some bytes [After]. The node
+	// must go on.
+	CrowdDisk FaultKind = "crowd-disk"
 	// StickDisk lets nothing that the disk of a node was asked for end for a while.
 	StickDisk FaultKind = "stick-disk"
 	// ExhaustFiles lets a node open and create no file for a while, as when clients have taken
@@ -160,7 +163,7 @@ const (
 // kinds lists the kinds in the order in which they are explained.
 var kinds = []FaultKind{
 	Crash, Stop, Pause, Stall, SlowNode, CrashClient, Isolate, Split, CutLink, CutPair, CutClient, Swizzle, Clog, ClogLink,
-	SlowDisk, StickDisk, ExhaustFiles, FailSync, FailAppend, FailFile, FailRead, FillDisk, Corrupt, CorruptSnapshot, RotSnapshot,
+	SlowDisk, StickDisk, ExhaustFiles, FailSync, FailAppend, FailFile, FailRead, FillDisk, CrowdDisk, Corrupt, CorruptSnapshot, RotSnapshot,
 	Misdirect, LoseLog, LoseSnapshot, Wipe, StaleDisk, JumpClock, DriftClock, Transfer, ChangeMembers,
 	Join, Drain, Remove, Keep, Replace, LoseNode, LoseVolume, ChangeFactor, Upgrade, RollBack,
 }
@@ -358,7 +361,7 @@ var families = []struct {
 		off: func(p *Plan) { p.Limits.Bandwidth, p.Limits.Queue = 0, 0 }},
 	{name: SlowDisks, kinds: []FaultKind{SlowDisk, StickDisk, ExhaustFiles}, conditions: "logs that take long to open",
 		off: func(p *Plan) { p.Disk.Open = 0 }},
-	{name: FailingDisks, kinds: []FaultKind{FailSync, FailAppend, FailFile, FailRead, FillDisk}, conditions: "torn records",
+	{name: FailingDisks, kinds: []FaultKind{FailSync, FailAppend, FailFile, FailRead, FillDisk, CrowdDisk}, conditions: "torn records",
 		off: func(p *Plan) { p.Disk.Torn = 0 }},
 	{name: Damage, kinds: []FaultKind{Corrupt, CorruptSnapshot, RotSnapshot, Misdirect, LoseLog, LoseSnapshot, Wipe, StaleDisk}},
 	{name: Clocks, kinds: []FaultKind{JumpClock, DriftClock}, conditions: "clocks that are off",

@@ -7,6 +7,7 @@ package plan
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/understudy-kv/understudy/sim"
@@ -37,7 +38,15 @@ type Plan struct {
 }
 
 // NeedsTypes reports whether p uses what stores know only from the level on that has types.
-func (p Plan) NeedsTypes() bool { return p.Work.Typed() > 0 || p.Limits.Memory > 0 }
+func (p Plan) NeedsTypes() bool { return p.Work.Typed() > 0 || p.Limits.Memory > 0 || p.Volume() > 0 }
+
+// Volume returns the size of the volume of each server, or zero if no volume ever fills up.
+func (p Plan) Volume() int {
+	if p.Limits.Volume == 0 && slices.ContainsFunc(p.Strikes, func(s Strike) bool { return s.Kind == CrowdDisk }) {
+		return maxVolume / 4
+	}
+	return p.Limits.Volume
+}
 
 // A Cluster says how large the cluster is.
 type Cluster struct {

@@ -156,6 +156,8 @@ type SizesOf[T any] struct {
 	Apply T `yaml:"apply,omitempty"`
 	// Memory is what the keys and values of a server may take.
 	Memory T `yaml:"memory,omitempty"`
+	// Volume is the size of the volume of each server.
+	Volume T `yaml:"volume,omitempty"`
 	// Effort is how many times the work of Redis commands counts towards the end of a turn.
 	Effort T `yaml:"effort,omitempty"`
 	// Slice is how long one slice of a long command takes, in microseconds.
@@ -183,13 +185,15 @@ type limit struct {
 const (
 	maxSize         = 1 << 30
 	maxPiece        = 256 << 10 // as in production; a disk takes no much longer ones
-	maxSegment      = 16 << 20  // as in production
+	maxSegment      = 16 << 20  // the largest that a release has written
 	minSession      = 100       // in less no answer comes, and nothing but sessions is begun
 	maxSession      = 600_000   // as in production
 	minFetchTimeout = 100       // milliseconds
 	maxFetchTimeout = 600_000
 	maxApply        = 10_000  // microseconds
 	maxEffort       = 100_000 // at which each command ends its turn
+	minVolume       = 100_000 // for the keys of the workload
+	maxVolume       = 4 << 20 // which a check fills
 	minMemory       = 1000    // for the keys of checks
 	maxMemory       = 1 << 20 // which a check fills with one write
 )
@@ -219,6 +223,7 @@ func (z *SizesOf[T]) each(yield func(limit, *T) bool) {
 		{limit{"turn", 1, maxSize}, &z.Turn},
 		{limit{"apply", 1, maxApply}, &z.Apply},
 		{limit{"memory", minMemory, maxMemory}, &z.Memory},
+		{limit{"volume", minVolume, maxVolume}, &z.Volume},
 		{limit{"effort", 1, maxEffort}, &z.Effort},
 		{limit{"slice", 1, maxApply}, &z.Slice},
 		{limit{"message", 1, maxSize}, &z.Message},

@@ -47,6 +47,7 @@ var faultTexts = map[plan.FaultKind]func(plan.Strike) string{
 	plan.FailAppend:      faultText("the next append to a log of %s was made to fail"),
 	plan.FailFile:        faultText("the next write of a file of %s was made to fail"),
 	plan.FailRead:        faultText("%s was ended, and the first read of its next life made to fail"),
+	plan.CrowdDisk:       lastingFaultText("another process filled the volume of %s"),
 	plan.FillDisk:        faultText("the disk of %s was nearly full"),
 	plan.Corrupt:         faultText("a durable record of %s was damaged"),
 	plan.Misdirect:       faultText("a durable record of %s was put in the place of another"),

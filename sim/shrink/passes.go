@@ -168,6 +168,7 @@ var simplifications = []func(*plan.Plan){
 	func(p *plan.Plan) { p.Limits.Turn = 0 },
 	func(p *plan.Plan) { p.Limits.Apply = 0 },
 	func(p *plan.Plan) { p.Limits.Memory = 0 },
+	func(p *plan.Plan) { p.Limits.Volume = 0 },
 	func(p *plan.Plan) { p.Limits.Effort = 0 },
 	func(p *plan.Plan) { p.Limits.Slice = 0 },
 	func(p *plan.Plan) { p.Limits.Message = 0 },

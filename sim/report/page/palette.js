@@ -25,7 +25,7 @@ const faultGroups = {
   process: ['crash', 'stop', 'pause', 'slow-node', 'crash-client', 'absent'],
   net: ['isolate', 'split', 'cut-link', 'cut-pair', 'cut-client', 'swizzle', 'clog', 'clog-link', 'stall'],
   disk: [
-    'slow-disk', 'stick-disk', 'exhaust-files', 'fail-sync', 'fail-append', 'fail-file', 'fail-read', 'fill-disk', 'corrupt',
+    'slow-disk', 'stick-disk', 'exhaust-files', 'fail-sync', 'fail-append', 'fail-file', 'fail-read', 'fill-disk', 'crowd-disk', 'corrupt',
     'corrupt-snapshot', 'rot-snapshot', 'misdirect', 'lose-log', 'lose-snapshot', 'wipe', 'stale-disk',
   ],
   clock: ['jump-clock', 'drift-clock'],

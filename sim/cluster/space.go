@@ -1,0 +1,222 @@
+package cluster
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/client"
+	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/wire"
+	"github.com/understudy-kv/understudy/sim"
+	"github.com/understudy-kv/understudy/sim/check"
+	"github.com/understudy-kv/understudy/sim/plan"
+)
+
+// crowdDisk lets another process take the free space of a volume. That is no reason to halt.
+func (r *run) crowdDisk(s *plan.Strike, n actors.NodeID) func() {
+	return r.disks[n].Occupy(int64(s.After))
+}
+
+// A filling is the trial of full disks on a healed cluster.
+type filling struct {
+	*run
+	value   []byte
+	stored  [][]byte // keys whose write was acknowledged
+	keys    int      // that were tried
+	refused int
+	states  map[actors.NodeID]wire.DiskState // as last reported
+}
+
+const (
+	// valuesPerVolume says how long the values of the trial are, and burstWrites how many it writes at once.
+	valuesPerVolume = 40
+	burstWrites     = valuesPerVolume / 2
+	// refusalTimeout ends a write that a node is too full to log, on a network that may repeat it.
+	refusalTimeout = 5 * time.Second
+)
+
+// checkFullDisks fills all volumes with data, and then one with the files of another process.
+func (r *run) checkFullDisks() {
+	if r.plan.Volume() == 0 {
+		return
+	}
+	defer r.enlargeVolumes()
+	if r.plan.Limits.Memory > 0 { // which would refuse the writes first
+		return
+	}
+	f := &filling{run: r, value: make([]byte, r.plan.Volume()/valuesPerVolume), states: map[actors.NodeID]wire.DiskState{}}
+	r.world.Observe(sim.KindsOf(sim.Sent), func(e *sim.Event) {
+		if s, is := e.Message.(wire.NodeStatus); is {
+			f.states[e.Node] = s.Disk.State
+		}
+	})
+	blockings := 0
+	for _, step := range []func(){
+		f.empty,
+		func() { blockings = f.blockings() },
+		f.fillUntilWarned, f.fillUntilRefused, f.keepWriting, f.restartAll, f.deleteHalf,
+		func() {
+			if f.blockings() > blockings {
+				r.failf(check.DiskLimited, "a log had to wait for space on a volume that only its node writes to")
+			}
+		},
+		f.empty, f.crowdOne,
+	} {
+		if len(r.violations) == 0 && !r.over() {
+			step()
+		}
+	}
+}
+
+// enlargeVolumes makes space for the data of the checks that follow.
+func (r *run) enlargeVolumes() {
+	for _, n := range r.servers {
+		r.disks[n].Resize(1 << 30)
+	}
+	r.world.RunUntil(r.over, time.Second)
+}
+
+func (f *filling) running() []actors.NodeID {
+	return slices.DeleteFunc(slices.Clone(f.servers), func(n actors.NodeID) bool { return !f.world.Up(n) })
+}
+
+func (f *filling) blockings() (sum int) {
+	for _, n := range f.running() {
+		sum += f.disks[n].Blockings()
+	}
+	return sum
+}
+
+// worstState asks all nodes for their status.
+func (f *filling) worstState() (worst wire.DiskState) {
+	clear(f.states)
+	for _, n := range f.running() {
+		f.world.Send(actors.Ref{Node: n, Name: wire.Name}, wire.StatusRequest{})
+	}
+	f.waitFor(func() bool { return len(f.states) >= len(f.running()) }, healLimit)
+	for _, n := range f.running() {
+		worst = max(worst, f.states[n])
+	}
+	return worst
+}
+
+// empty deletes everything, and demands that the space comes back without further writes.
+func (f *filling) empty() {
+	f.clearStores(check.DiskLimited)
+	f.stored = nil
+	for _, n := range f.running() {
+		limit := int64(f.plan.Volume() / 4)
+		if !f.eventually(healLimit+f.extraTime(), func() bool { return f.disks[n].Used() <= limit }) {
+			f.failf(check.SpaceReclaimed, "node %v uses %d bytes of its disk, %v after all keys were deleted", n, f.disks[n].Used(), healLimit)
+		}
+	}
+	f.demandGrowth("all keys were deleted")
+}
+
+func (f *filling) demandGrowth(after string) {
+	for p := range f.plan.Cluster.Partitions {
+		if !f.eventually(healLimit, func() bool { return f.put(nil, f.keyIn(p)) != nil }) {
+			f.failf(check.DiskLimited, "%v refuses to grow, %v after %s", groupAt(p), healLimit, after)
+		}
+	}
+}
+
+// put writes a value to some keys at once, counts the refusals, and returns the keys that were acknowledged.
+func (f *filling) put(value []byte, keys ...[]byte) (stored [][]byte) {
+	waiting := len(keys)
+	for i, key := range keys {
+		call := &client.Call{Ops: []kv.Op{{Kind: kv.Put, Key: key, Value: value}}, Timeout: refusalTimeout}
+		call.Done = func(c *client.Call) {
+			switch waiting--; {
+			case errors.Is(c.Err, client.ErrDiskFull), c.Err == nil && c.Results[0].Code == kv.DiskFull:
+				f.refused++
+			case c.Err == nil && c.Results[0].Code == kv.OK:
+				stored = append(stored, key)
+			case c.Err == nil:
+				f.failf(check.DiskLimited, "a write to a disk that is filling up was answered %v", c.Results[0].Code)
+			}
+		}
+		f.world.Send(f.clients[i%len(f.clients)], client.Submit{Calls: []*client.Call{call}})
+	}
+	f.waitFor(func() bool { return waiting == 0 }, healLimit)
+	return stored
+}
+
+// fill writes values to so many new keys. It reports false once twice as much was tried as all volumes hold.
+func (f *filling) fill(n int) bool {
+	keys := make([][]byte, n)
+	for i := range keys {
+		f.keys++
+		keys[i] = fmt.Appendf(nil, "filling-%d", f.keys)
+	}
+	f.stored = append(f.stored, f.put(f.value, keys...)...)
+	if f.keys > 2*valuesPerVolume*len(f.servers)+10*burstWrites {
+		f.failf(check.DiskLimited, "%d writes of %d bytes, of which %d were acknowledged, have led to no warning or no refusal",
+			f.keys, len(f.value), len(f.stored))
+	}
+	return len(f.violations) == 0 && !f.over()
+}
+
+func (f *filling) fillUntilWarned() {
+	for f.refused = 0; f.refused == 0 && f.worstState() == wire.DiskOK && f.fill(1); {
+	}
+	if f.refused > 0 || f.worstState() > wire.DiskLow {
+		f.failf(check.DiskLimited, "a disk was full before any node had warned of it")
+	}
+}
+
+func (f *filling) fillUntilRefused() {
+	for f.refused == 0 && f.fill(burstWrites) {
+	}
+}
+
+// keepWriting sends more writes than the space that is left could log.
+func (f *filling) keepWriting() {
+	const entryBytes = 100 // at least, with its share of a record
+	for i, end := 0, f.world.Now()+healLimit; i < f.plan.Volume()/4/entryBytes && f.world.Now() < end && !f.over(); i++ {
+		f.put(nil, f.stored[0])
+	}
+}
+
+// restartAll demands that full nodes start, and have all that they acknowledged.
+func (f *filling) restartAll() {
+	for _, n := range f.running() {
+		f.world.Crash(n)
+		f.restart(n)
+	}
+	for _, key := range f.stored {
+		f.insist(check.DiskLimited, 0, kv.Op{Kind: kv.Exists, Key: key}, kv.OK)
+	}
+}
+
+func (f *filling) deleteHalf() {
+	for _, key := range f.stored[:(len(f.stored)+1)/2] {
+		f.insist(check.DiskLimited, 0, kv.Op{Kind: kv.Delete, Key: key}, kv.OK)
+	}
+	f.demandGrowth("half of the data was deleted")
+}
+
+// crowdOne has another process fill the volume of one replica of the first partition.
+func (f *filling) crowdOne() {
+	members := f.monitor.consensus.Configuration(groupAt(0))
+	holders := slices.DeleteFunc(f.running(), func(n actors.NodeID) bool { return !members.Has(check.Node(n)) })
+	n, key := holders[f.world.Stream("crowd").IntN(len(holders))], f.keyIn(0)
+	var lifts []func()
+	refuses := func() bool {
+		lifts = append(lifts, f.disks[n].Occupy(0)) // the node may have freed more
+		f.put(nil, key)
+		return f.refused > 0
+	}
+	if f.refused = 0; !f.eventually(healLimit, refuses) {
+		f.failf(check.DiskLimited, "%v still grows, %v after the volume of node %v was filled", groupAt(0), healLimit, n)
+	}
+	f.insist(check.DiskLimited, 0, kv.Op{Kind: kv.Exists, Key: key}, kv.OK)
+	f.insist(check.DiskLimited, 0, kv.Op{Kind: kv.Delete, Key: key}, kv.OK)
+	for _, lift := range lifts {
+		lift()
+	}
+	f.demandGrowth("another process has freed the volume")
+}

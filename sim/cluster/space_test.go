@@ -1,0 +1,56 @@
+package cluster
+
+import (
+	"testing"
+	"time"
+
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/sim"
+	"github.com/understudy-kv/understudy/sim/check"
+	"github.com/understudy-kv/understudy/sim/disk"
+	"github.com/understudy-kv/understudy/sim/plan"
+)
+
+// A tamperedDisk gives actors another view of a disk.
+type tamperedDisk struct {
+	*disk.Disk
+	tamper func(actors.Disk) actors.Disk
+}
+
+func (d tamperedDisk) For(owner actors.Ref, post func(actors.Message)) actors.Disk {
+	return d.tamper(d.Disk.For(owner, post))
+}
+
+// A roomyView reports far more free space than there is.
+type roomyView struct{ actors.Disk }
+
+func (roomyView) Space() actors.Space    { return actors.Space{Capacity: 1 << 40, Free: 1 << 39} }
+func (roomyView) Reserve(actors.Reserve) {}
+
+func TestPlantedBugsOfSpace(t *testing.T) {
+	roomy := func(d actors.Disk) actors.Disk { return roomyView{d} }
+	for _, c := range []struct {
+		bug      string
+		tamper   func(actors.Disk) actors.Disk
+		duration time.Duration // in which the workload leaves obsolete data
+		rule     string
+	}{
+		{"none", func(d actors.Disk) actors.Disk { return d }, 3 * time.Second, ""},
+		{"nodes do not see that the volume fills", roomy, time.Millisecond, check.DiskLimited},
+		{"nodes keep what is obsolete", roomy, 5 * time.Second, check.SpaceReclaimed},
+	} {
+		t.Run(c.bug, func(t *testing.T) {
+			p := plan.Draw(leaderCrashes, 1)
+			p.Duration, p.Strikes, p.Limits = c.duration, nil, plan.Limits{Volume: 100_000}
+			r, first := newRun(p), check.Violation{}
+			r.parts.disk = func(d *disk.Disk) sim.Disk { return tamperedDisk{d, c.tamper} }
+			r.goal.firstOnly = true
+			if found := r.execute(nil).Violations; len(found) > 0 {
+				first = found[0]
+			}
+			if first.Check != c.rule {
+				t.Errorf("%v, want %q", first, c.rule)
+			}
+		})
+	}
+}
