@@ -25,9 +25,9 @@ func (s *Store) WithoutDiskGrowth(command []byte) (reduced []byte, onlyGrowth bo
 	if err != nil || c.Validate() != nil {
 		return command, false
 	}
-	refusal := Op{Kind: withheld}
+	refusal := markFor(OutOfMemory)
 	if s.level >= LargeLevel {
-		refusal.Offset = onDisk
+		refusal = markFor(DiskFull)
 	}
 	others := 0
 	for i := range c.Ops {
@@ -42,6 +42,14 @@ func (s *Store) WithoutDiskGrowth(command []byte) (reduced []byte, onlyGrowth bo
 		command = c.AppendTo(nil)
 	}
 	return command, grows && others == 0
+}
+
+// markFor returns what takes the place of an operation that is refused with a code.
+func markFor(why Code) Op {
+	if why == DiskFull {
+		return Op{Kind: withheld, Offset: onDisk}
+	}
+	return Op{Kind: withheld}
 }
 
 // refusalOf returns the result of an operation that was withheld.

@@ -35,7 +35,7 @@ func (c Command) Refusing(why Code) Command {
 	c.Ops = slices.Clone(c.Ops)
 	for i := range c.Ops {
 		if c.Ops[i].grows() {
-			c.Ops[i] = Op{Kind: withheld}
+			c.Ops[i] = markFor(why)
 		}
 	}
 	return c

@@ -178,7 +178,8 @@ func (p *Peer) admitToDisk(ctx actors.Context, q *message.Request, c client) boo
 	}
 	if full || denied {
 		reduced, onlyGrowth := m.WithoutDiskGrowth(q.Body)
-		if unchanged := bytes.Equal(reduced, q.Body); unchanged && (denied || onlyGrowth) || onlyGrowth && exhausted {
+		// A machine may be too old to mark a refusal.
+		if denied && bytes.Equal(reduced, q.Body) || onlyGrowth && (exhausted || m.Grows(reduced)) {
 			ctx.Mark(markRefusedUnlogged)
 			p.respond(ctx, c, message.Response{Outcome: message.Overloaded, Body: []byte(message.DiskFull)})
 			return false
