@@ -55,11 +55,12 @@ func (h *heartbeats) neverMet(id actors.NodeID) bool {
 	return h.disks.joinedLevel > 0 && !h.disks.incomplete && h.isFounder() && other.Nonce == 0 && !met && !h.isNoting(id)
 }
 
-// levelBlocked reports whether a member that has started before is silent or runs an older release.
+// levelBlocked reports whether a member that has started before is silent, or runs a release that lacks
+// collections.
 func (h *heartbeats) levelBlocked() bool {
 	return slices.ContainsFunc(h.members, func(m member) bool {
 		other, _ := h.cluster.Member(ring.NodeID(m.id))
-		return other.Nonce == 0 && !h.neverMet(m.id) && (m.hearing.Silent || m.level < kv.Level)
+		return other.Nonce == 0 && !h.neverMet(m.id) && (m.hearing.Silent || m.level < kv.TypesLevel)
 	})
 }
 
