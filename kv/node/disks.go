@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/raft/field"
 	"github.com/understudy-kv/understudy/raft/journal"
 	"github.com/understudy-kv/understudy/ring"
@@ -162,7 +161,7 @@ func (h *heartbeats) tryJoin(ctx actors.Context) {
 		h.disks.joined = true
 		ctx.Send(h.owner, joined{})
 	default:
-		h.writeNote(ctx, diskNote{Node: self, ID: h.disks.own, Joined: true, Level: kv.Level})
+		h.writeNote(ctx, diskNote{Node: self, ID: h.disks.own, Joined: true, Level: h.ownLevel()})
 	}
 }
 

@@ -31,6 +31,14 @@ func (b Heartbeat) level() uint64 {
 	return kv.FirstLevel
 }
 
+// ownLevel returns the feature level that this node records for itself: none if its map has no directory group.
+func (h *heartbeats) ownLevel() uint64 {
+	if !h.cluster.Elastic() {
+		return 0
+	}
+	return kv.Level
+}
+
 // admitsRelease records the feature level of a member's binary, and reports whether that binary may take part
 // in the cluster.
 func (h *heartbeats) admitsRelease(ctx actors.Context, m *member, b Heartbeat) bool {

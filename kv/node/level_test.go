@@ -14,8 +14,11 @@ import (
 )
 
 // newIncomplete starts only the first members of a new cluster, and lets no time pass.
-func newIncomplete(t *testing.T, members int, started actors.NodeID) *elastic {
+func newIncomplete(t *testing.T, members int, started actors.NodeID, old ...actors.NodeID) *elastic {
 	c := &elastic{old: map[actors.NodeID]bool{}}
+	for _, id := range old {
+		c.old[id] = true
+	}
 	c.network = network.New(func(purpose string, keys ...uint64) network.Stream { return sim.Seed(1).Stream(purpose, keys...) })
 	c.cluster = newClusterOn(t, c.network, members)
 	var err error
@@ -98,5 +101,17 @@ func TestMemberThatHasStartedBlocksLevel(t *testing.T) {
 	c.world.Restart(3)
 	if c.world.Run(5 * time.Second); len(c.halts) > 0 || !c.up(3) {
 		t.Errorf("the older release cannot return: %v", c.halts)
+	}
+}
+
+func TestUpgradedClusterWaitsForMemberThatHasNeverStarted(t *testing.T) {
+	c := newIncomplete(t, 3, 2, 1, 2)
+	c.world.Run(5 * time.Second)
+	clear(c.old)
+	c.reboot(1, 2)
+	c.wantLevel(1, kv.FirstLevel)
+	c.old[1] = true
+	if c.reboot(1); len(c.halts) > 0 {
+		t.Errorf("the upgrade cannot be rolled back: %v", c.halts)
 	}
 }

@@ -563,7 +563,7 @@
   scenarios: [typed-pipelines]
   checks: [linearizability]
 
-# Memory limits of moves, and turns of waiters
+# Memory limits of moves, turns of waiters, and the first feature level
 - id: B01
   bug: a replica moves to a node that has no room for it
   scenarios: [tight-memory]
@@ -576,6 +576,10 @@
   bug: a waiter loses its turn when its client is silent for half a second
   scenarios: [blocking-pops]
   checks: [waiters-keep-order]
+- id: B04
+  bug: a new cluster waits for an initial member that has never started
+  scenarios: [late-members]
+  checks: [new-clusters-offer-everything]
 
 # Large commands
 - id: L01

@@ -403,6 +403,9 @@ const (
 	// loses it. A partition gets it only when all members have such a map on disk. Initial members that have
 	// never started do not count.
 	LevelsAgreed = "levels-wait-for-all"
+	// FirstLevelReached: an undisturbed new cluster reaches the newest feature level within seconds, also without
+	// an initial member that has never started.
+	FirstLevelReached = "new-clusters-offer-everything"
 	// LevelsKept: no client sends a request above the feature level of the newest map, no log holds a command
 	// above its own level, and a store has the level of its log.
 	LevelsKept = "levels-are-kept"

@@ -29,7 +29,7 @@ var order = []string{
 	"damaged-disks", "absent-and-damaged", "stale-disks", "failing-disks", "waking-groups", "idle-groups",
 	"all-types", "typed-pipelines", "large-commands", "full-memory", "tight-memory", "expiring-keys", "expiry-and-clocks", "blocking-pops", "everything", Combined,
 	"growing-clusters", "leaving-nodes", "lost-nodes", "lost-volumes", "replaced-nodes", "old-copies", "short-absences", "long-absences", "ailing-nodes", "split-witnesses",
-	"fallen-controllers", "changing-factors", "static-beginnings", "rising-levels", "damaged-moves", "slow-moves", "crowded-moves", "elastic-everything",
+	"fallen-controllers", "changing-factors", "static-beginnings", "late-members", "rising-levels", "damaged-moves", "slow-moves", "crowded-moves", "elastic-everything",
 }
 
 // Combined is the scenario that joins the others whose map is fixed.

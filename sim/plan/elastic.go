@@ -32,7 +32,9 @@ const (
 	FromMembers Start = "members"
 	// FromStatic: the same, but the map of each is without a directory until its [Upgrade].
 	FromStatic Start = "static"
-	// FromAny, in a scenario, lets the seed draw one of the others.
+	// FromIncomplete, in a scenario, is FromMembers with a last server that first starts in the second half of the run.
+	FromIncomplete Start = "incomplete"
+	// FromAny, in a scenario, lets the seed draw one of the first three.
 	FromAny Start = "any"
 )
 
@@ -55,6 +57,11 @@ func (p Plan) Servers() int { return p.Cluster.Nodes + p.Elastic.Spare }
 func (d *drawing) drawElastic(e Elastic) {
 	if e.Start == FromAny {
 		e.Start = starts[d.seed.Stream("start").IntN(len(starts))]
+	}
+	if e.Start == FromIncomplete {
+		e.Start = FromMembers
+		absence := d.seed.Stream("late member").Between(d.plan.Duration/2, d.plan.Duration)
+		d.plan.Strikes = append(d.plan.Strikes, Strike{For: absence, Kind: Crash, Target: On(d.plan.Cluster.Nodes)})
 	}
 	d.plan.Elastic = e
 	if e.Start != FromStatic {

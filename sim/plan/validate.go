@@ -63,7 +63,7 @@ func (s Scenario) Validate() error {
 	}
 	return cmp.Or(
 		s.validateRanges(),
-		s.Elastic.validate(append(slices.Clip(starts), FromAny)),
+		s.Elastic.validate(append(slices.Clip(starts), FromAny, FromIncomplete)),
 		validateSizes(s.Sizes),
 		validateDuration(s.Duration),
 		validateRates(s.Workload.work(), s.Network, Disk{Sync: s.Disk.Sync, Open: s.Disk.Open, Torn: s.Disk.Torn}),

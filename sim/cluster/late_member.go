@@ -1,0 +1,35 @@
+package cluster
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/sim/check"
+	"github.com/understudy-kv/understudy/sim/plan"
+)
+
+// firstLevelLimit is how long an undisturbed new cluster may take to reach the newest feature level.
+const firstLevelLimit = 5 * time.Second
+
+// watchFirstLevel demands that a new cluster offers all commands without an initial member that has never
+// started, in plans in which nothing else happens until then.
+func (r *run) watchFirstLevel() {
+	p := &r.plan
+	early := slices.DeleteFunc(slices.Clone(p.Strikes), func(s plan.Strike) bool { return s.At > firstLevelLimit })
+	absent := len(early) == 1 && early[0].At == 0 && early[0].Kind == plan.Crash
+	harmful := func(condition string) bool { return !strings.HasPrefix(condition, "workload.") }
+	calm := !slices.ContainsFunc(p.Conditions(), harmful) && p.Network.Latency+p.Disk.Sync <= 20*time.Millisecond
+	if !absent || !calm || p.Elastic.Start != plan.FromMembers || p.Cluster.Replication < safeFactor {
+		return
+	}
+	r.world.At(firstLevelLimit, func() {
+		for i := range p.Cluster.Partitions {
+			if store := r.monitor.newest[groupAt(i)]; store == nil || store.Summary().Level < kv.Level {
+				r.failf(check.FirstLevelReached, "%v lacks level %d after %v, and a majority has started", groupAt(i), kv.Level, firstLevelLimit)
+				return
+			}
+		}
+	})
+}
