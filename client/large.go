@@ -202,6 +202,8 @@ func (p *partition) pieceEnded(c, piece *Call, err error) {
 		p.startOver(c)
 	case errors.Is(err, ErrInvalid):
 		a.finish(c, c.newError(Invalid, errors.Unwrap(err)))
+	case errors.Is(err, ErrOverloaded):
+		a.fail(c, Overloaded, errors.Unwrap(err))
 	case err != nil:
 		a.fail(c, Unavailable, errors.Unwrap(err))
 	case piece.Results[0].Code != kv.OK: // there is no space: what needs none runs all the same

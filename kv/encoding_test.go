@@ -253,6 +253,7 @@ func TestStrings(t *testing.T) {
 func FuzzDecodeCommand(f *testing.F) {
 	f.Add(everyField().AppendTo(nil))
 	f.Add(everyType().AppendTo(nil))
+	f.Add(Command{Large: true, Ops: []Op{{Kind: Piece, Value: []byte("p"), Grows: true}}}.AppendTo(nil))
 	f.Add([]byte{2<<3 | 2, 3, 1 << 3, 0x80, 2})
 	f.Fuzz(func(t *testing.T, b []byte) {
 		c, err := DecodeCommand(b)
@@ -280,6 +281,27 @@ func FuzzDecodeReply(f *testing.F) {
 		if err != nil || !reflect.DeepEqual(again, r) {
 			t.Errorf("%v became %v, %v", r, again, err)
 		}
+	})
+}
+
+// Whatever the pieces hold, their join runs in slices as it does at once.
+func FuzzJoin(f *testing.F) {
+	f.Add(Command{Large: true, Ops: everyType().Ops}.AppendTo(nil), uint8(20))
+	f.Add(Command{Ops: []Op{{Kind: Join}}}.AppendTo(nil), uint8(1))
+	f.Add(RaiseCommand(Level), uint8(0))
+	f.Fuzz(func(t *testing.T, command []byte, cut uint8) {
+		whole, sliced := newLargeClient(Level).store, newLargeClient(Level).store
+		at := min(int(cut), len(command))
+		for i, op := range []Op{{Kind: Piece, Value: command[:at]}, {Kind: Piece, Value: command[at:]}, {Kind: Join}} {
+			b := Command{Large: true, Session: Session{ID: 1, Serial: uint64(i + 1), Acked: uint64(i / 2 * 2)}, Ops: []Op{op}}.AppendTo(nil)
+			want, job := whole.Apply(uint64(i+2), b), sliced.StartApply(uint64(i+2), b)
+			for !job.Run(int(cut)) {
+			}
+			if got, _ := job.Result(); !bytes.Equal(got, want) || whole.Hash() != sliced.Hash() || whole.Bug() != nil {
+				t.Fatalf("at once %v, in slices %v", want, got)
+			}
+		}
+		loaded(t, sliced, all(sliced.Snapshot(), 1<<20))
 	})
 }
 

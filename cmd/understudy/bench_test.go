@@ -141,6 +141,20 @@ func TestBenchReclaim(t *testing.T) {
 	}
 }
 
+// The benchmark stops at a wrong reply. At this size commands and replies travel in pieces.
+func TestBenchLarge(t *testing.T) {
+	if testing.Short() {
+		t.Skip("short: starts processes and lets them write for some seconds")
+	}
+	t.Setenv("UNDERSTUDY_TEST_PROCESS", "1")
+	// Tests that run beside this one can cause an election, which makes the exit code 1.
+	_, out, errs := understudy(t, "bench", "large", "--percent", "8", "--partitions", "4", "--json")
+	var rows []largeRow
+	if err := json.Unmarshal([]byte(out), &rows); err != nil || len(rows) != len((&largeFlags{}).cases()) {
+		t.Errorf("%+v, %v: %s", rows, err, errs)
+	}
+}
+
 func TestBenchMemory(t *testing.T) {
 	rows := jsonLines[memoryRow](t, benchmark(t, "memory", "--types", "hash", "--elements", "500", "--sizes", "250", "--json"))
 	if len(rows) != 1 || rows[0].Type != "hash" || rows[0].Usage < 14+8 || rows[0].Usage > 50 {

@@ -40,12 +40,14 @@ func fuzz[M encoder](f *testing.F, decode func([]byte) (M, error), seeds ...M) {
 
 func FuzzDecodeRequest(f *testing.F) {
 	fuzz(f, message.DecodeRequest, message.Request{ID: 1, Read: true, Seen: 300, Body: []byte("ab")},
+		message.Request{ID: 1, PieceBytes: 300, Download: 2, Offset: 600},
 		message.Request{ID: 1, Relay: true, Client: &actors.Ref{Node: 300, Name: "client/1"}},
 		message.Request{Wait: &message.Wait{Step: message.Try, Waiter: 2, Keys: []string{"a", ""}, Type: 1, Place: 300, Waiters: 4, Rank: 5}})
 }
 
 func FuzzDecodeResponse(f *testing.F) {
 	fuzz(f, message.DecodeResponse, message.Response{ID: 1, Outcome: message.Done, Leader: 2, Body: []byte("ab"), Stamp: 300, Position: 4},
+		message.Response{ID: 1, Outcome: message.Piece, Download: 2, Offset: 300, Length: 600},
 		message.Response{ID: 1, Outcome: message.Parked, Place: 300, Registration: 2})
 }
 

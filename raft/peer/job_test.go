@@ -1,0 +1,125 @@
+package peer_test
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/understudy-kv/understudy/raft"
+	"github.com/understudy-kv/understudy/raft/message"
+	"github.com/understudy-kv/understudy/raft/peer"
+)
+
+// A slicedTape runs the entry and the query "long" as jobs, which last until the test lets them end.
+type slicedTape struct {
+	slowTape
+	mayEnd bool
+}
+
+type tapeJob struct {
+	tape *slicedTape
+	end  func() []byte
+}
+
+func (m *slicedTape) StartApply(e raft.Entry) peer.Job {
+	if string(e.Data) != "long" {
+		return nil
+	}
+	return tapeJob{m, func() []byte { return m.tape.Apply(e) }}
+}
+
+func (m *slicedTape) StartRead(query []byte, _ raft.Stamp) peer.Job {
+	if string(query) != "long" {
+		return nil
+	}
+	return tapeJob{m, func() []byte { return []byte(strings.Join(m.words, ",")) }}
+}
+
+func (j tapeJob) Run(time.Duration) bool { return j.tape.mayEnd }
+func (j tapeJob) Result() ([]byte, bool) { return j.end(), true }
+func (j tapeJob) Cancel()                {}
+
+func leadSliced(t *testing.T) (*stage, *slicedTape) {
+	m := &slicedTape{}
+	s := startWith(t, raft.State{}, func(c *peer.Config) { c.Machine = m }, 1, 2, 3)
+	s.elect()
+	s.take()
+	return s, m
+}
+
+// work lets turns of 10 ms pass beside obedient followers, and returns the responses.
+func (s *stage) work(d time.Duration) (answers []string) {
+	for end := s.Time + d; s.Time < end; s.Time += 10 * time.Millisecond {
+		s.turn()
+		s.saved()
+		s.obey()
+		s.obey()
+		answers = append(answers, responses(s.take())...)
+	}
+	return answers
+}
+
+func inPieces(q message.Request) message.Request {
+	q.PieceBytes = 100
+	return q
+}
+
+func TestLeaderStaysDuringALongEntry(t *testing.T) {
+	s, m := leadSliced(t)
+	term := s.term()
+	s.turn(inPieces(command(1, "long")), command(2, "next"))
+	s.work(50 * time.Millisecond)
+	s.turn(inPieces(query(3, "quick")))
+	answers := s.work(10 * election)
+	if notices := len(answers); notices < int(10*election/(100*time.Millisecond)) {
+		t.Errorf("only %d notices", notices)
+	}
+	slices.Sort(answers)
+	if answers = slices.Compact(answers); !slices.Equal(answers, []string{"1 Working ", "3 Working "}) {
+		t.Errorf("in the middle of the entry the responses are %q", answers)
+	}
+	m.mayEnd = true
+	if answers = s.work(50 * time.Millisecond); len(answers) != 3 || s.raft().Role != raft.Leader || s.term() != term {
+		t.Errorf("the responses are %q, and the replica is %v", answers, s.raft())
+	}
+}
+
+func TestLongQueryHoldsEntriesBack(t *testing.T) {
+	s, m := leadSliced(t)
+	s.turn(command(1, "a"))
+	s.work(50 * time.Millisecond)
+	s.turn(query(2, "long"))
+	s.work(50 * time.Millisecond)
+	s.turn(query(3, "quick"))
+	if answers := s.work(50 * time.Millisecond); !slices.Equal(answers, []string{"3 Done quick"}) {
+		t.Errorf("beside the long query the responses are %q", answers)
+	}
+	s.turn(command(4, "b"))
+	s.work(time.Second)
+	m.mayEnd = true
+	if answers := s.work(50 * time.Millisecond); len(answers) != 2 || answers[0] != "2 Done a" {
+		t.Errorf("then they are %q", answers)
+	}
+}
+
+func TestDownloadExpires(t *testing.T) {
+	s, _ := leadSlowly(t, 1)
+	exchange := func(q message.Request) (r message.Response) {
+		s.turn(inPieces(q))
+		for _, sent := range s.take() {
+			if response, is := sent.Message.(message.Response); is {
+				r = response
+			}
+		}
+		return r
+	}
+	first := exchange(query(1, strings.Repeat("x", 350)))
+	fetch := message.Request{ID: 1, Download: first.Download, Offset: 100}
+	s.pass(2 * time.Second)
+	second := exchange(fetch)
+	s.pass(4 * time.Second)
+	if late := exchange(fetch); len(first.Body) != 100 || first.Length != 350 || len(second.Body) != 100 || len(late.Body) > 0 {
+		t.Errorf("the responses are %v, %v and %v", first, second, late)
+	}
+}
