@@ -30,11 +30,11 @@ func (r adminRun) checkRoom(ctx context.Context, m ring.Map, c directory.Command
 	var sizes []string
 	blocked := false
 	for _, s := range controller.Shortages(next, v.goal, v.answers) {
-		sizes, blocked = append(sizes, s.String()), blocked || slices.ContainsFunc(s.Incoming, leaves)
+		sizes, blocked = append(sizes, s.Sizes), blocked || slices.ContainsFunc(s.Incoming, leaves)
 	}
 	if blocked {
 		return fmt.Errorf("%s cannot be emptied, because the replicas do not fit on the other nodes: %s. "+
-			"Add a node, raise the limit, or delete keys first", directory.NodeNames(leaving), strings.Join(sizes, "; "))
+			"Add a node, make room, or delete keys first", directory.NodeNames(leaving), strings.Join(sizes, "; "))
 	}
 	if len(sizes) > 0 {
 		fmt.Fprintf(r.errs, "understudy: some moves will wait for room: %s\n", strings.Join(sizes, "; "))

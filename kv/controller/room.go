@@ -10,41 +10,61 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// rebalanceShare is how much of its memory limit a node may fill with replicas that could stay where they
-// are. The rest is left for writes: a full node stops all partitions that it holds from growing.
+// rebalanceShare is how much of its memory limit, or of its disk space, a node may fill with replicas that could
+// stay where they are. The rest is left for writes: a full node stops all partitions that it holds from growing.
 const rebalanceShare = 0.9
+
+// A weight is what replicas take, in bytes.
+type weight struct{ memory, disk uint64 }
+
+func (w weight) plus(other weight) weight {
+	return weight{w.memory + other.memory, w.disk + other.disk}
+}
+
+// indexBytes is the part of a key's memory that snapshots do not need.
+const indexBytes = 80
+
+// weightOf returns what a node's replica of partition p takes: zero if it has none.
+func weightOf(s wire.NodeStatus, p int) weight {
+	replica, _ := s.Replica(p)
+	memory := replica.Summary.MemoryBytes
+	return weight{memory, memory - min(memory, replica.Summary.Items*indexBytes)}
+}
+
+// partitionWeights returns the weight of the largest replica of each partition.
+func partitionWeights(m ring.Map, status func(ring.NodeID) wire.NodeStatus) []weight {
+	weights := make([]weight, m.Partitions())
+	for p := range weights {
+		for _, id := range m.Holders(p) {
+			w := weightOf(status(id), p)
+			weights[p] = weight{max(weights[p].memory, w.memory), max(weights[p].disk, w.disk)}
+		}
+	}
+	return weights
+}
 
 // A ledger holds what partitions and nodes weigh in one round.
 type ledger struct {
-	size []uint64 // by partition: the bytes of its largest replica
-	// used is what each node holds once all moves to it are done. Replicas that leave count until they are gone.
+	partitions []weight
+	// used is the memory of each node once all moves to it are done. Replicas that leave count until they are gone.
 	used map[ring.NodeID]uint64
-}
-
-// partitionSizes returns the memory that the largest replica of each partition takes.
-func partitionSizes(m ring.Map, status func(ring.NodeID) wire.NodeStatus) []uint64 {
-	sizes := make([]uint64, m.Partitions())
-	for p := range sizes {
-		for _, id := range m.Holders(p) {
-			replica, _ := status(id).Replica(p)
-			sizes[p] = max(sizes[p], replica.Summary.MemoryBytes)
-		}
-	}
-	return sizes
+	// arriving is the disk space that these moves have yet to take.
+	arriving map[ring.NodeID]uint64
 }
 
 func (r *round) newLedger() ledger {
 	l := ledger{
-		size: partitionSizes(r.m, func(id ring.NodeID) wire.NodeStatus { return r.nodes[id].status }),
-		used: map[ring.NodeID]uint64{},
+		partitions: partitionWeights(r.m, func(id ring.NodeID) wire.NodeStatus { return r.nodes[id].status }),
+		used:       map[ring.NodeID]uint64{}, arriving: map[ring.NodeID]uint64{},
 	}
 	for _, member := range r.m.Members {
 		l.used[member.ID] = r.nodes[member.ID].status.DataBytes()
 	}
-	for p, size := range l.size {
+	for p, whole := range l.partitions {
 		for _, id := range r.m.Holders(p) {
-			replica, _ := r.nodes[id].status.Replica(p)
-			l.used[id] += size - replica.Summary.MemoryBytes
+			present := weightOf(r.nodes[id].status, p)
+			l.used[id] += whole.memory - present.memory
+			l.arriving[id] += whole.disk - present.disk
 		}
 	}
 	return l
@@ -53,7 +73,8 @@ func (r *round) newLedger() ledger {
 // reserve counts a new replica of the group p against a node.
 func (l ledger) reserve(p int, id ring.NodeID) {
 	if p != ring.Directory {
-		l.used[id] += l.size[p]
+		l.used[id] += l.partitions[p].memory
+		l.arriving[id] += l.partitions[p].disk
 	}
 }
 
@@ -75,7 +96,11 @@ func (r *round) lacksRoom(p int, id ring.NodeID) string {
 	if p == ring.Directory {
 		return ""
 	}
-	after := r.fullness(id, r.ledger.size[p])
+	w := r.ledger.partitions[p]
+	if r.lacksDiskSpace(p, id) {
+		return fmt.Sprintf("waiting for disk space on node %d: free space on its volume, add nodes, or delete keys", id)
+	}
+	after := r.fullness(id, w.memory)
 	if after < 1 && (after <= rebalanceShare || r.mustMove(p, after)) {
 		return ""
 	}
@@ -85,6 +110,18 @@ func (r *round) lacksRoom(p int, id ring.NodeID) string {
 	}
 	return fmt.Sprintf("waiting for room on node %d, which would come too close to %s: "+
 		"raise the memory limit, add nodes, or delete keys", id, limit)
+}
+
+// lacksDiskSpace reports whether a new replica of partition p would fill the volume of a node. It needs its space
+// twice, because each snapshot is written beside the one before it.
+func (r *round) lacksDiskSpace(p int, id ring.NodeID) bool {
+	s := r.nodes[id].status
+	needed := r.ledger.arriving[id] + 2*r.ledger.partitions[p].disk
+	shortOfSpace := func(owner ring.NodeID) bool { return r.nodes[owner].status.Disk.State >= wire.DiskFull }
+	if !r.mustMove(p, 1) && !slices.ContainsFunc(ring.Without(r.m.Owners[p], r.target(p)), shortOfSpace) {
+		needed += uint64((1 - rebalanceShare) * float64(min(s.Disk.Room+s.DataBytes(), s.Disk.Capacity)))
+	}
+	return s.Disk.State >= wire.DiskFull || s.Disk.Capacity > 0 && needed > s.Disk.Room
 }
 
 // mustMove reports whether a new replica of partition p is worth filling a node to the given share of its
@@ -99,39 +136,47 @@ func (r *round) mustMove(p int, fullness float64) bool {
 
 // outgrown reports whether a node that receives a replica of the group p has run out of room since the move began.
 func (r *round) outgrown(p int, id ring.NodeID) bool {
-	return p != ring.Directory && r.fullness(id, 0) >= 1
+	return p != ring.Directory && (r.fullness(id, 0) >= 1 || r.nodes[id].status.Disk.State >= wire.DiskFull)
 }
 
-// A Shortage is a node whose memory limit is too low for the replicas that a placement gives it.
+// A Shortage is a node whose memory limit or disk is too small for the replicas that a placement gives it.
 type Shortage struct {
 	Node ring.NodeID
-	// Holds is what the node's keys and values take now, Needs what they would take, and Limit its memory
-	// limit. All are in bytes.
-	Holds, Needs, Limit uint64
+	// Sizes describes for people what the node would need and what it has.
+	Sizes string
 	// Incoming are the partitions that the node would receive.
 	Incoming []int
-}
-
-// String gives the sizes.
-func (s Shortage) String() string {
-	return fmt.Sprintf("node %d would need %s, and its --max-memory is %s (it holds %s now)",
-		s.Node, mebibytes(s.Needs), mebibytes(s.Limit), mebibytes(s.Holds))
 }
 
 // Shortages returns the nodes that cannot receive all replicas that goal adds to m, judging by the answers of
 // the members. A node that has not answered, or runs an older release, counts as unlimited.
 func Shortages(m, goal ring.Map, answers map[ring.NodeID]wire.NodeStatus) (list []Shortage) {
-	sizes := partitionSizes(m, func(id ring.NodeID) wire.NodeStatus { return answers[id] })
+	weights := partitionWeights(m, func(id ring.NodeID) wire.NodeStatus { return answers[id] })
 	for _, member := range m.Members {
-		s := Shortage{Node: member.ID, Holds: answers[member.ID].DataBytes(), Limit: answers[member.ID].MaxMemory}
-		for _, p := range goal.PartitionsOf(member.ID) {
-			if s.Needs += sizes[p]; !m.Owns(member.ID, p) {
+		s, status := Shortage{Node: member.ID}, answers[member.ID]
+		var holds, needs weight
+		for p, w := range weights {
+			holds = holds.plus(weightOf(status, p))
+			if goal.Owns(s.Node, p) {
+				needs = needs.plus(w)
+			}
+			if goal.Owns(s.Node, p) && !m.Owns(s.Node, p) {
 				s.Incoming = append(s.Incoming, p)
 			}
 		}
-		if s.Limit > 0 && s.Needs >= s.Limit && len(s.Incoming) > 0 {
-			list = append(list, s)
+		switch {
+		case len(s.Incoming) == 0:
+			continue
+		case status.MaxMemory > 0 && needs.memory >= status.MaxMemory:
+			s.Sizes = fmt.Sprintf("node %d would need %s, and its --max-memory is %s (it holds %s now)",
+				s.Node, mebibytes(needs.memory), mebibytes(status.MaxMemory), mebibytes(holds.memory))
+		case status.Disk.Capacity > 0 && needs.disk > holds.disk+status.Disk.Room:
+			s.Sizes = fmt.Sprintf("node %d would need %s more disk space, and its volume has room for %s",
+				s.Node, mebibytes(needs.disk-holds.disk), mebibytes(status.Disk.Room))
+		default:
+			continue
 		}
+		list = append(list, s)
 	}
 	return list
 }

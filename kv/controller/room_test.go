@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -103,5 +104,31 @@ func TestLowerFactorDropsReplicasWithoutRoom(t *testing.T) {
 		if len(owners) != 2 {
 			t.Errorf("partition %d is on %v", p, owners)
 		}
+	}
+}
+
+func TestMovesWaitForDiskSpace(t *testing.T) {
+	const size = 1 << 20
+	w, capacity := newModel(t, "", "", ""), uint64(10*size+size/2)
+	w.weigh(new(uint64(size)), nil)
+	weigh, answers := w.alter, map[ring.NodeID]wire.NodeStatus{}
+	w.alter = func(s *wire.NodeStatus) {
+		if weigh(s); s.ID == 4 {
+			s.Disk = wire.DiskStatus{Capacity: capacity, Room: capacity - min(capacity, s.DataBytes())}
+		}
+		answers[ring.NodeID(s.ID)] = *s
+	}
+	w.join("")
+	if w.run(grace); len(w.m.PartitionsOf(4)) != 8 {
+		t.Errorf("node 4 holds %v", w.m.PartitionsOf(4))
+	}
+	w.wantWait("waiting for disk space on node 4")
+	goal, _ := directory.Goal(w.m)
+	if list := Shortages(w.m, goal, answers); len(list) != 1 || !strings.HasSuffix(list[0].Sizes, "has room for 2.5 MiB") {
+		t.Errorf("shortages: %+v", list)
+	}
+	capacity *= 4
+	if w.run(grace); len(w.waits) > 0 {
+		t.Errorf("with a larger volume: %v", w.waits)
 	}
 }
