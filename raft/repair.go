@@ -49,6 +49,8 @@ type repair struct {
 	// target is the end of the log of the leader of targetTerm.
 	target     Index
 	targetTerm Term
+	// endSave is the number of the Save that records the end of the repair.
+	endSave uint64
 }
 
 // A repairResponse is the answer of a member.
@@ -59,6 +61,9 @@ type repairResponse struct {
 
 // damaged reports whether this replica may have forgotten a promise.
 func (r *Replica) damaged() bool { return r.repair.round != 0 }
+
+// damagedOnDisk reports whether this replica would be damaged after a crash.
+func (r *Replica) damagedOnDisk() bool { return r.damaged() || r.repair.endSave > r.saves.completed }
 
 // beforeFence reports whether this replica may even have forgotten the term of a promise.
 func (r *Replica) beforeFence() bool { return r.damaged() && !r.repair.fenced }
@@ -255,7 +260,7 @@ func (r *Replica) finishRepair() {
 		return
 	}
 	r.note(damagedRepaired)
-	r.repair = repair{}
 	r.saves.voteSave = r.saves.issued + 1 // a Save that says so
+	r.repair = repair{endSave: r.saves.voteSave}
 	f.until = r.now + f.timeout
 }

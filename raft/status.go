@@ -53,7 +53,7 @@ type Status struct {
 	Quiesced bool
 	// TransferTarget is the voter that this leader is handing over to.
 	TransferTarget ID
-	// Damaged says that this replica has lost something and is not repaired yet. A
+	// Damaged says that this replica has lost something and is not durably repaired yet. A
 	// group of one never will be.
 	Damaged bool
 	// ClockOffset is how far the group's time of day is ahead of the monotonic clock of
@@ -74,7 +74,7 @@ func (r *Replica) FillStatus(s *Status) {
 	s.ID, s.Role, s.Vote, s.Leader = r.config.ID, r.role.kind(), r.vote, r.role.leader(r.config.ID)
 	s.Commit, s.Delivered, s.Durable, s.Last = r.commit, r.delivered, r.saves.durable, r.log.last()
 	s.Snapshot, s.First, s.LogBytes = r.snapshot.Index, r.log.first(), r.log.bytes
-	s.Damaged, s.Refused = r.damaged(), r.refused
+	s.Damaged, s.Refused = r.damagedOnDisk(), r.refused
 	s.Configuration, s.Configured = r.configuration(), r.members.lastChange()
 	s.Quiesced, s.ClockOffset, s.TransferTarget = r.quiesced(), r.clockOffset(), None
 	if l, leading := r.role.(*leader); leading {
