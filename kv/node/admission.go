@@ -81,49 +81,52 @@ func (n *Node) answerSpaceRequests(ctx actors.Context) {
 			return true
 		}
 		late, bytes := ctx.Now()-q.at >= maxSpaceWait, int64(q.Bytes)
-		granted, waits := s.judge(q.SpaceRequest, n.peers[i].disk, late)
-		if granted && q.For == peer.NewGrowth {
+		answer, waits := s.judge(q.SpaceRequest, n.peers[i].disk, late)
+		if answer.Granted && q.For == peer.NewGrowth {
 			if window > 0 && led >= bytes && led+bytes > window && !late {
 				return false
 			}
 			led += bytes
 		}
-		if granted {
+		if answer.Granted {
 			n.peers[i].disk.Pending += q.Bytes
 			s.budget.pending += bytes
 		}
-		if !granted && !waits && q.For != peer.NewGrowth {
+		if answer == (peer.SpaceAnswer{}) && !waits && q.For != peer.NewGrowth {
 			s.starvedUntil = ctx.Now() + starvedTime
 		}
 		if !waits {
-			ctx.Send(n.peers[i].ref, peer.SpaceAnswer{Granted: granted})
+			ctx.Send(n.peers[i].ref, answer)
 		}
 		return !waits
 	})
 }
 
 // judge decides about a request. Growth counts for the journal, for a snapshot, and again in the largest
-// replica. It waits while a pass is about to make room. The last new write may reach into the slack, and so makes the node full. What a leader
-// has accepted may use all the slack, but not the space that compaction needs. What is essential may use
-// anything short of making the journal wait.
-func (s *spaceKeeper) judge(q peer.SpaceRequest, u peer.DiskUse, late bool) (granted, waits bool) {
+// replica. It waits while a pass is about to make room. The last new write may reach into the slack, and so makes
+// the node full. What a leader has accepted may use all the slack, but not the space that compaction needs. What
+// is essential may use anything short of making the journal wait.
+func (s *spaceKeeper) judge(q peer.SpaceRequest, u peer.DiskUse, late bool) (answer peer.SpaceAnswer, waits bool) {
 	b := &s.budget
 	bytes := b.pending + int64(q.Bytes)
 	cost := 2*bytes + max(int64(u.Next+u.Pending+q.Bytes)-b.largest, 0)
 	cost += max(b.extra-b.largest-b.debt, 0) // many snapshots at once take more than is kept for them
+	curable := b.reclaimable() > b.slack()/2
 	switch {
 	case q.For == peer.NewGrowth && s.status.State >= wire.DiskFull:
-		return false, false
+		return answer, false
 	case b.Capacity == 0, cost <= b.credit():
-		return true, false
+		answer.Granted = true
 	case q.For == peer.Essential:
-		granted = bytes <= b.Available()-min(b.base(), b.Available())/2
-	case b.reclaimable() > b.slack()/2 && !late && (s.reclaiming() || q.For == peer.NewGrowth):
-		return false, true
+		answer.Granted = bytes <= b.Available()-min(b.base(), b.Available())/2
+	case curable && s.reclaiming():
+		return peer.SpaceAnswer{Busy: true}, !late
 	case q.For == peer.AcceptedGrowth:
-		granted = cost <= b.room()+b.slack()
+		answer.Granted = cost <= b.room()+b.slack()
+	case curable && !late: // the next pass is due
+		return answer, true
 	default:
-		granted = 2*b.pending <= b.credit() && cost <= b.room()+b.slack()
+		answer.Granted = 2*b.pending <= b.credit() && cost <= b.room()+b.slack()
 	}
-	return granted, !granted && !late && (b.pending > 0 || s.reclaiming())
+	return answer, !answer.Granted && !late && (b.pending > 0 || s.reclaiming())
 }

@@ -204,7 +204,7 @@ func (n *Node) checkSpace(ctx actors.Context) {
 	}
 	s.budget, s.changedBytes = b, 0
 	before := s.status.State
-	s.status = wire.DiskStatus{State: b.state(before, s.reclaiming()), Capacity: uint64(b.Capacity), Free: uint64(b.Free)}
+	s.status = wire.DiskStatus{State: b.state(before, s.reclaiming() || n.mayBeginPass(ctx)), Capacity: uint64(b.Capacity), Free: uint64(b.Free)}
 	if ctx.Now() < s.starvedUntil {
 		s.status.State = max(s.status.State, wire.DiskExhausted)
 	}

@@ -32,13 +32,17 @@ const (
 )
 
 // SpaceAnswer answers a [SpaceRequest].
-type SpaceAnswer struct{ Granted bool }
+type SpaceAnswer struct {
+	Granted bool
+	// Busy says that the space is not there yet, but is being freed.
+	Busy bool
+}
 
 type admission struct {
 	pending int          // bytes admitted and not applied
 	retired int          // snapshotState.appliedData when pending was last reduced
 	parked  []parked     // the first waits for the answer
-	dropped bool         // the last entries that were parked
+	dropped bool         // the last entries that were parked have found no space
 	answer  *SpaceAnswer // while a command that was parked is received again
 }
 
@@ -97,6 +101,8 @@ func (p *Peer) resumeParked(ctx actors.Context, m SpaceAnswer) {
 	switch {
 	case w.entries == nil && !p.running():
 		p.respond(ctx, w.client, message.Response{Outcome: message.NotLeader})
+	case w.entries == nil && m.Busy:
+		p.respond(ctx, w.client, message.Response{Outcome: message.Overloaded})
 	case w.entries == nil:
 		s.answer = &m
 		p.receiveRequest(ctx, w.command, w.client)
@@ -106,7 +112,7 @@ func (p *Peer) resumeParked(ctx actors.Context, m SpaceAnswer) {
 		p.receiveRaft(ctx, w.client.ref, *w.entries)
 	default: // the entries behind these are of no use without them
 		ctx.Mark(markEntriesDropped)
-		s.dropped = true
+		s.dropped = !m.Busy
 		s.parked = slices.DeleteFunc(s.parked, func(w parked) bool { return w.entries != nil })
 	}
 	if len(s.parked) > 0 {

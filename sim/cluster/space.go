@@ -20,6 +20,17 @@ func (r *run) crowdDisk(s *plan.Strike, n actors.NodeID) func() {
 	return r.disks[n].Occupy(int64(s.After))
 }
 
+// largerVolumes is how many times larger some volumes are than the plan says.
+const largerVolumes = 3
+
+// volumeOf returns the size of the volume of a server. In half of the plans only that of the first is small.
+func (r *run) volumeOf(n actors.NodeID) int64 {
+	if n != 1 && r.plan.Seed.Stream("unequal volumes").Chance(0.5) {
+		return largerVolumes * int64(r.plan.Volume())
+	}
+	return int64(r.plan.Volume())
+}
+
 // A filling is the trial of full disks on a healed cluster.
 type filling struct {
 	*run
@@ -57,13 +68,13 @@ func (r *run) checkFullDisks() {
 	for _, step := range []func(){
 		f.empty,
 		func() { blockings = f.blockings() },
-		f.fillUntilWarned, f.fillUntilRefused, f.keepWriting, f.restartAll, f.deleteHalf,
+		f.fillUntilWarned, f.fillUntilRefused, f.keepWriting, f.restartAll, f.deleteHalf, f.empty, f.returnToTooMuch, f.empty,
 		func() {
 			if f.blockings() > blockings {
 				r.failf(check.DiskLimited, "a log had to wait for space on a volume that only its node writes to")
 			}
 		},
-		f.empty, f.crowdOne,
+		f.crowdOne,
 	} {
 		if len(r.violations) == 0 && !r.over() {
 			step()
@@ -108,7 +119,7 @@ func (f *filling) empty() {
 	f.clearStores(check.DiskLimited)
 	f.stored = nil
 	for _, n := range f.running() {
-		limit := int64(f.plan.Volume() / 4)
+		limit := f.volumeOf(n) / 3
 		if !f.eventually(healLimit+f.extraTime(), func() bool { return f.disks[n].Used() <= limit }) {
 			f.failf(check.SpaceReclaimed, "node %v uses %d bytes of its disk, %v after all keys were deleted", n, f.disks[n].Used(), healLimit)
 		}
@@ -153,7 +164,7 @@ func (f *filling) fill(n int) bool {
 		keys[i] = fmt.Appendf(nil, "filling-%d", f.keys)
 	}
 	f.stored = append(f.stored, f.put(f.value, keys...)...)
-	if f.keys > 2*valuesPerVolume*len(f.servers)+10*burstWrites {
+	if f.keys > 2*largerVolumes*valuesPerVolume*len(f.servers)+10*burstWrites {
 		f.failf(check.DiskLimited, "%d writes of %d bytes, of which %d were acknowledged, have led to no warning or no refusal",
 			f.keys, len(f.value), len(f.stored))
 	}
@@ -197,6 +208,19 @@ func (f *filling) deleteHalf() {
 		f.insist(check.DiskLimited, 0, kv.Op{Kind: kv.Delete, Key: key}, kv.OK)
 	}
 	f.demandGrowth("half of the data was deleted")
+}
+
+// returnToTooMuch has the others store more than the volume of the first server holds while that is down. It then
+// lacks the space for entries and snapshots, and yet deletions must reach it.
+func (f *filling) returnToTooMuch() {
+	if f.elastic() || f.plan.Cluster.Replication < safeFactor || len(f.running()) < len(f.servers) || f.volumeOf(2) == f.volumeOf(1) {
+		return
+	}
+	f.world.Crash(1)
+	for end := f.keys + valuesPerVolume; f.keys < end && f.fill(burstWrites); {
+	}
+	f.restart(1)
+	f.world.RunUntil(f.over, idleTime)
 }
 
 // crowdOne has another process fill the volume of one replica of the first partition.
