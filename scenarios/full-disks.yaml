@@ -1,6 +1,7 @@
 name: full-disks
 claim: A node on a full volume refuses growth, serves reads and deletions, restarts, and recovers when space is free.
 duration: 8s
+swarm: true
 cluster: {nodes: 1..5, partitions: 1..4, replication: 2..3}
 workload: {clients: 3, keys: 4..10, pause: 30ms, reads: 0.3, together: 0.3, types: 0.4, expiring: 0.2}
 network: {latency: 1ms, loss: 0.01, duplicate: 0.05}

@@ -171,19 +171,12 @@ func (r *reserve) shorten(size int64) {
 func (r *reserve) draw(bytes int, keep int64) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	defer r.measureLocked()
-	r.drawn = time.Now()
-	if before := r.held; before > keep {
+	before := r.held
+	if r.drawn = time.Now(); before > keep {
 		r.shorten(max(before-int64(bytes)-drawBytes, keep))
-		return r.held < before
 	}
-	if keep > 0 {
-		return false
-	}
-	// The last resort is the block with the process id, which is enough to replace a small file.
-	lock := filepath.Join(r.dir, lockFile)
-	info, err := os.Stat(lock)
-	return err == nil && info.Size() > 0 && os.Truncate(lock, 0) == nil
+	r.measureLocked()
+	return r.held < before
 }
 
 // spend repeats a write of so many bytes while it finds no space and the reserve has some beyond keep.
@@ -196,10 +189,20 @@ func (r *reserve) spend(bytes int, keep int64, write func() error) error {
 	return err
 }
 
-// await is spend, but waits for space when the reserve is used up. For the actor that waits this is a slow
+// spendAll is spend with all of the reserve. Its last resort is the block with the process id, which is enough
+// to replace a small file.
+func (r *reserve) spendAll(bytes int, write func() error) error {
+	err := r.spend(bytes, 0, write)
+	if noSpace(err) && os.Truncate(filepath.Join(r.dir, lockFile), 0) == nil {
+		err = write()
+	}
+	return err
+}
+
+// await is spendAll, but waits for space when the reserve is used up. For the actor that waits this is a slow
 // disk, which is safe; an error would end the node.
 func (r *reserve) await(bytes int, write func() error) error {
-	err := r.spend(bytes, 0, write)
+	err := r.spendAll(bytes, write)
 	if !noSpace(err) {
 		return err
 	}
@@ -242,7 +245,7 @@ func (v reservedVolume) retry(bytes int, fileBytes int64, write func() error) er
 	case forFiles:
 		return v.reserve.spend(bytes, v.reserve.wanted.Load().KeptFrom(fileBytes), write)
 	}
-	return v.reserve.spend(bytes, 0, write)
+	return v.reserve.spendAll(bytes, write)
 }
 
 // withSpace runs a write as v would one of its own.

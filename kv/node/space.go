@@ -41,12 +41,8 @@ type spaceKeeper struct {
 	nextLog      time.Duration   // before which it tells only of a worse one
 	requests     []spaceRequest  // that wait, the oldest first
 	starvedUntil time.Duration   // see starvedTime
-	// releasing is the length of old snapshots that were released, and whose space the disk has yet to report as free.
-	releasing     int64
-	lastAvailable int64
-	releasedAt    time.Duration
-	told          diskState   // of this node, to the others
-	short         []diskState // of the nodes that are not full and lack plenty of credit
+	told         diskState       // of this node, to the others
+	short        []diskState     // of the nodes that are not full and lack plenty of credit
 	reclaimer
 }
 
@@ -150,30 +146,16 @@ func (n *Node) diskUseChanged(ctx actors.Context, m peer.DiskUse) {
 	}
 	s, old := &n.space, n.peers[i].disk
 	n.peers[i].disk = m
-	if m.Released > 0 {
-		s.noteReleased(ctx, actors.SpaceOf(ctx.Disk()), m.Released)
-	}
 	if m.Log < old.Log {
 		s.noteCompacted()
 	}
 	changed := int64(max(m.Log-old.Log, 0) + max(m.Next-old.Next, old.Next-m.Next))
 	s.changedBytes += changed
 	s.tickBytes += changed
-	if s.answered(m) || len(s.requests) > 0 || s.releasing > 0 {
+	if s.answered(m) || len(s.requests) > 0 {
 		n.checkSpace(ctx)
 	} else {
 		n.checkSpaceIfChanged(ctx)
-	}
-}
-
-// noteReleased adds to the bytes whose removal has yet to show, and takes off what the disk has gained meanwhile.
-func (s *spaceKeeper) noteReleased(ctx actors.Context, now actors.Space, bytes int) {
-	s.releasing = max(s.releasing-max(now.Available()-s.lastAvailable, 0), 0)
-	if s.lastAvailable = now.Available(); ctx.Now()-s.releasedAt > spaceInterval {
-		s.releasing = 0
-	}
-	if bytes > 0 {
-		s.releasing, s.releasedAt = s.releasing+int64(bytes), ctx.Now()
 	}
 }
 
@@ -193,8 +175,6 @@ func (n *Node) checkSpaceIfChanged(ctx actors.Context) {
 func (n *Node) checkSpace(ctx actors.Context) {
 	s := &n.space
 	b := budget{Space: actors.SpaceOf(ctx.Disk()), journal: s.journalBytes, copied: s.copyBytes}
-	s.noteReleased(ctx, b.Space, 0)
-	b.extra = s.releasing
 	for i := range n.peers {
 		u := &n.peers[i].disk
 		b.data, b.log, b.extra = b.data+int64(u.Next), b.log+int64(u.Log), b.extra+int64(u.Extra)

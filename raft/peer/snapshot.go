@@ -143,7 +143,6 @@ func (p *Peer) pieceWritten(ctx actors.Context, m snapshot.Written) {
 	switch {
 	case c == nil || !m.Snapshot.Equal(c.snapshot) || m.Pieces != c.pieces: // of an aborted capture
 	case m.Err != nil: // logged by the manager; the next one is due when as much was applied again
-		p.snapshots.space.releasedBytes += c.bytes
 		p.endCapture()
 	case m.Done:
 		p.endCapture()
@@ -181,9 +180,11 @@ func (p *Peer) abortCapture(ctx actors.Context) {
 // removeOldSnapshots removes the snapshots before the truncation point once that is durable.
 func (p *Peer) removeOldSnapshots(ctx actors.Context, saved uint64) {
 	if t := p.snapshots.truncation; t.save > 0 && t.save <= saved {
-		ctx.Send(p.config.Snapshots, snapshot.Keep{Group: p.config.Group, Index: t.snapshot.Index, Term: t.snapshot.Term})
-		p.snapshots.truncation = truncationPoint{}
 		space := &p.snapshots.space
+		ctx.Send(p.config.Snapshots, snapshot.Keep{
+			Group: p.config.Group, Index: t.snapshot.Index, Term: t.snapshot.Term, Confirm: space.reporting,
+		})
+		p.snapshots.truncation = truncationPoint{}
 		space.releasedBytes, space.replacedBytes = space.releasedBytes+space.replacedBytes, 0
 	}
 }

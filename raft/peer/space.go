@@ -47,12 +47,10 @@ type DiskUse struct {
 	// Next is the length of the next snapshot, and Growth by how much that exceeds the newest one. Growth is
 	// negative after deletions.
 	Next, Growth int
-	// Busy says that a snapshot is under way, until the one before it is released. Meanwhile the replica takes
+	// Busy says that a snapshot is under way, until the one before it is removed. Meanwhile the replica takes
 	// Extra bytes more.
 	Busy  bool
 	Extra int
-	// Released is how much of Extra was handed over for removal since the last report.
-	Released int
 }
 
 // spaceState is what a peer knows about disk space.
@@ -66,7 +64,7 @@ type spaceState struct {
 
 	capturedBytes int // Stored.SnapshotBytes of the state in the newest snapshot
 	replacedBytes int // length of the snapshots before it that are still needed
-	releasedBytes int // and of those that are not, until it is reported
+	releasedBytes int // and of those that are not, until they are removed
 	olderLogBytes int // applied between the newest snapshot and the start of the last capture
 }
 
@@ -110,21 +108,23 @@ func (p *Peer) reportDiskUse(ctx actors.Context) {
 	if s.truncation.save > 0 && p.running() {
 		u.Busy, u.Extra = true, u.Extra+space.replacedBytes
 	}
-	u.Released, space.releasedBytes = space.releasedBytes, 0
+	if space.releasedBytes > 0 && p.running() {
+		u.Busy, u.Extra = true, u.Extra+space.releasedBytes
+	}
 	old := &space.reported
 	step := min(max(old.Log/8, leastUseStep), mostUseStep)
 	moved := func(a, b int) bool { return max(a-b, b-a) >= step }
 	if space.limits.Share == 0 {
 		u.Pending = 0 // nobody waits for space
 	}
-	if space.asked || u.Released > 0 || u.Busy != old.Busy || moved(u.Log, old.Log) || moved(u.Next, old.Next) || u.Extra != old.Extra ||
+	if space.asked || u.Busy != old.Busy || moved(u.Log, old.Log) || moved(u.Next, old.Next) || u.Extra != old.Extra ||
 		moved(u.Pending, old.Pending) || u.Pending == 0 && old.Pending > 0 {
 		space.asked, space.reported = false, u
 		ctx.Send(p.config.Owner, u)
 	}
 }
 
-// receiveSpace handles what the owner says about disk space.
+// receiveSpace handles the messages about disk space.
 func (p *Peer) receiveSpace(ctx actors.Context, m actors.Message) {
 	switch space := &p.snapshots.space; m := m.(type) {
 	case DiskLimits:
@@ -133,6 +133,8 @@ func (p *Peer) receiveSpace(ctx actors.Context, m actors.Message) {
 		p.input.Lean = slices.ContainsFunc(m.Full, func(d FullDisk) bool {
 			return d.Exhausted && d.Node != ctx.Self().Node && slices.Contains(p.status.Configuration.Members(), raft.ID(d.Node))
 		})
+	case snapshot.Kept:
+		space.releasedBytes = 0
 	case SpaceAnswer:
 		p.resumeParked(ctx, m)
 	}

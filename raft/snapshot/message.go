@@ -137,7 +137,12 @@ type Keep struct {
 	Group raft.GroupID
 	Index raft.Index
 	Term  raft.Term
+	// Confirm asks for [Kept].
+	Confirm bool
 }
+
+// Kept answers a [Keep] once the older snapshots are off the disk, except for those that are still being sent.
+type Kept struct{}
 
 // Damaged tells the peer that said [Keep] that the snapshot is damaged: after a crash
 // this node could not restore from it, and no other node can fetch it now. It is said

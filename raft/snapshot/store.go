@@ -145,6 +145,9 @@ func (mgr *Manager) keep(ctx actors.Context, from actors.Ref, m Keep) {
 		}
 	}
 	mgr.logBases[m.Group] = logBase{base, from}
+	if m.Confirm {
+		mgr.unconfirmed = append(mgr.unconfirmed, logBase{base, from})
+	}
 	mgr.reportDamage(ctx, mgr.files[base]) // it may have been damaged before it became the base
 }
 
@@ -221,5 +224,16 @@ func (mgr *Manager) removeUnused(ctx actors.Context) {
 			mgr.advanceFile(ctx, f)
 		}
 		return true
+	})
+}
+
+// confirmKept answers each Keep whose removals are done.
+func (mgr *Manager) confirmKept(ctx actors.Context) {
+	mgr.unconfirmed = slices.DeleteFunc(mgr.unconfirmed, func(b logBase) bool {
+		removing := slices.ContainsFunc(mgr.filesOf(b.key.group), func(f *file) bool { return f.stale && f.key.older(b.key) })
+		if !removing {
+			ctx.Send(b.peer, Kept{})
+		}
+		return !removing
 	})
 }

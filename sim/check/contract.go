@@ -258,6 +258,11 @@ func (o *Operation) Answered(results []kv.Result) {
 // also what the timeout of a blocking pop means.
 func (o *Operation) Failed() {
 	o.mustUseItsTime()
+	o.Refused()
+}
+
+// Refused is Failed for an operation that a leader has turned down for good, so that it may end early.
+func (o *Operation) Refused() {
 	o.close()
 	if !o.write || o.ambiguous {
 		return

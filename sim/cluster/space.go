@@ -125,6 +125,9 @@ func (f *filling) empty() {
 		}
 	}
 	f.demandGrowth("all keys were deleted")
+	if !f.eventually(healLimit, func() bool { return f.worstState() == wire.DiskOK }) {
+		f.failf(check.DiskLimited, "a node still warns of its disk, %v after all keys were deleted", healLimit)
+	}
 }
 
 func (f *filling) demandGrowth(after string) {

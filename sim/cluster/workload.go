@@ -357,7 +357,11 @@ func (l *lane) done(e *operation, c *client.Call) {
 		l.lose(e)
 	default:
 		l.outcomes.unavailable++
-		e.contract.Failed()
+		if errors.Is(c.Err, client.ErrDiskFull) && l.plan.Volume() > 0 {
+			e.contract.Refused()
+		} else {
+			e.contract.Failed()
+		}
 		e.recordFailure()
 	}
 	l.recordInvocations()
