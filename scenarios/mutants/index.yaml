@@ -430,7 +430,7 @@
 - id: E08
   bug: a move to a node that is lost is never called off
   scenarios: [lost-nodes]
-  checks: [the-dead-are-replaced]
+  checks: [the-dead-are-replaced, moves-are-orderly]
 - id: E09
   bug: a node adopts a map of a lower epoch
   scenarios: [fallen-controllers]
@@ -521,7 +521,7 @@
 - id: T06
   bug: a command that its store does not know yet gets into the log
   scenarios: [rising-levels]
-  checks: [calls-are-tried-to-the-end, definite-failure-stays-invisible]
+  checks: [levels-are-kept]
 - id: T07
   bug: a read hides a key by the clock of the leader, so it returns under the next one
   scenarios: [expiry-and-clocks]

@@ -137,6 +137,16 @@ func (c *Controller) Answered(n Node, s wire.NodeStatus) {
 	}
 }
 
+// Serving returns the members that have answered the controller on n in this round, and have read their journals.
+func (c *Controller) Serving(n Node) (nodes []Node) {
+	for _, member := range c.directory.newest.Members {
+		if c.views[n].answers[Node(member.ID)].Recovered {
+			nodes = append(nodes, Node(member.ID))
+		}
+	}
+	return nodes
+}
+
 // LivenessChanged is told when the controller on n learns that another node fell silent or is back. Its answer
 // does not count any more, nor do those that come while it is silent.
 func (c *Controller) LivenessChanged(n, other Node, silent bool) {

@@ -2,6 +2,7 @@ package check
 
 import (
 	"bytes"
+	"slices"
 	"time"
 
 	"github.com/understudy-kv/understudy/kv"
@@ -58,11 +59,13 @@ func (l *Levels) TakesPart(n Node) {
 // Started is told the epoch of the map on the disk of n when its process starts.
 func (l *Levels) Started(n Node, epoch uint64) { l.started[n] = max(l.started[n], epoch) }
 
-// RiseProposed is told when a controller proposes a higher level for the newest map.
-func (l *Levels) RiseProposed(level uint64) {
+// RiseProposed is told when a controller proposes a higher level for the newest map. Serving are the members
+// that have just told it that they run.
+func (l *Levels) RiseProposed(level uint64, serving ...Node) {
 	for _, member := range l.directory.newest.Members {
 		n := Node(member.ID)
-		if at, did := l.offered[n][level]; (!did || l.now()-at > memory) && l.counts(member, l.now()) {
+		counts := l.counts(member, l.now()) || slices.Contains(serving, n)
+		if at, did := l.offered[n][level]; counts && (!did || l.now()-at > memory) {
 			l.directory.violate(LevelsAgreed, n, "the map is to get level %d; node %d is down or runs an older release", level, n)
 		}
 	}

@@ -51,7 +51,7 @@ func (d *decisions) sent(e *sim.Event) {
 			c, _ := directory.DecodeCommand(m.Body) // what is none has no steps
 			d.controller.StepsProposed(n, c.Steps)
 			if newest := d.directory.Map(); c.Steps.Epoch == newest.Epoch && c.Steps.Level > newest.Level {
-				d.levels.RiseProposed(c.Steps.Level)
+				d.levels.RiseProposed(c.Steps.Level, d.controller.Serving(n)...)
 			}
 		case isPeer && g != wire.DirectoryGroup && e.Node.IsClient():
 			d.levels.RequestSent(check.Group(g), m.Body, m.Wait != nil)

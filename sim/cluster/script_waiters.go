@@ -217,10 +217,14 @@ func (s *script) pushOne() {
 }
 
 func (s *script) timeOut() {
-	began := s.world.Now()
-	s.await(s.wait(0, "BLPOP $a 0.7"))
-	late := s.world.Now() - began - 700*time.Millisecond
-	s.expect(late >= 0 && late < promptly/2, check.WaitersTimeOut, "a timeout of 700ms ends %v after its time", late)
+	for _, timeout := range []time.Duration{300 * time.Millisecond, 6 * time.Second} {
+		began, q := s.world.Now(), s.newWaiter(s.clients[0], s.op(fmt.Sprint("BLPOP $a ", timeout.Seconds())))
+		q.Timeout = usualTimeout // which limits only the search for a leader
+		s.submit(s.clients[0], q)
+		s.await(q)
+		late := s.world.Now() - began - timeout
+		s.expect(late >= 0 && late < promptly/2, check.WaitersTimeOut, "a timeout of %v ends %v after its time", timeout, late)
+	}
 	s.do(s.op("RPUSH $a job-1"))
 	s.expectPresentElement("BLPOP $a 0.001")
 }
