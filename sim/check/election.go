@@ -54,7 +54,7 @@ func (r *replica) noteSent(m *raft.Message, now time.Duration) {
 		if m.Term != r.leadsTerm || now-r.ledAt > slack {
 			r.leadsTerm, r.followerContact = m.Term, now // or its group was quiesced, and silent for that reason
 		}
-		r.waitsSince, r.ledAt, r.leaderContact, r.quiescedGroup = now, now, now, m.Kind == raft.Quiesce
+		r.waitsSince, r.ledAt, r.leaderContact, r.quiescedGroup = now, now, now, m.Kind == raft.Quiesce || r.quiescedGroup && m.Kind == raft.OfferSnapshot
 		r.quiesced = false
 		r.noteNewestEntry(m)
 	}
