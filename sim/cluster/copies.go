@@ -11,6 +11,7 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 	"github.com/understudy-kv/understudy/sim/check"
 	"github.com/understudy-kv/understudy/sim/disk"
+	"github.com/understudy-kv/understudy/sim/network"
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 
@@ -29,6 +30,8 @@ type diskCopies struct {
 	of map[actors.NodeID][]diskCopy
 	// newest is the disk of the server that runs on an older copy, if one does.
 	newest *diskCopy
+	// shields lift the cuts between that server and those that have come since.
+	shields []func()
 	// life is in which one each server was last, as it said; met, in which one each had met
 	// the others.
 	life map[actors.NodeID]uint64
@@ -127,6 +130,10 @@ func (r *run) staleDisk(s *plan.Strike, n actors.NodeID) func() {
 		}
 		r.world.Crash(n)
 		release()
+		for _, lift := range r.copies.shields {
+			lift()
+		}
+		r.copies.shields = nil
 		if !r.copies.of[n][at].alone && node.CheckUsable(r.disks[n].Offline(), ring.NodeID(n)) == nil {
 			r.copies.of[n][at] = r.copyDisk(n) // with the runs that it has had meanwhile
 		}
@@ -169,6 +176,15 @@ func (r *run) mayBeAlone(n actors.NodeID) bool {
 		}
 	}
 	return false
+}
+
+// shieldFromOldCopy cuts a server that arrives off from the one that runs on an old copy, so that this one
+// stays well known. A server that meets the copy first takes its history for the true one, and rightly
+// refuses the newest disk for good.
+func (r *run) shieldFromOldCopy(n actors.NodeID) {
+	if old := r.monitor.onOldCopy; old != 0 {
+		r.copies.shields = append(r.copies.shields, r.network.Add("old copy", network.Partition{{old}, {n}}))
+	}
 }
 
 // wellKnown reports whether all other servers have noted the life that a server was in last.

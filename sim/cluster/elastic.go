@@ -213,6 +213,7 @@ func (r *run) joinAs(self ring.Member, crashes int) {
 		default:
 			r.fleet.addresses[n], r.fleet.replaceFlags[n] = self.Address, self.Replaces
 			r.servers = append(slices.Clip(r.servers), n)
+			r.shieldFromOldCopy(n)
 			r.addServer(n, m)
 		}
 	})
@@ -365,6 +366,7 @@ func (r *run) mountElsewhere(n actors.NodeID, delay time.Duration) {
 func (r *run) revive(n actors.NodeID) {
 	r.fleet.retired = slices.DeleteFunc(r.fleet.retired, func(o actors.NodeID) bool { return o == n })
 	r.servers = append(slices.Clip(r.servers), n)
+	r.shieldFromOldCopy(n)
 	r.setStatic(n, false) // the program is that of its successor
 	r.restart(n)
 }
