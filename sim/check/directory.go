@@ -125,7 +125,7 @@ func (d *Directory) mustHaveEnded(g *group, move ring.Move, newcomers []ring.Nod
 		d.consensus.violate(HoldersKnown, g, "its move to %d of epoch %d ends, and no such configuration is committed", move.To, move.Epoch)
 	}
 	for _, id := range newcomers {
-		if m := g.image(Node(id)); m.healthy() && m.newestCopy == nil && m.last() < d.copyFrom[move.Partition] {
+		if m := g.image(Node(id)).newest(); m.healthy() && m.last() < d.copyFrom[move.Partition] {
 			d.consensus.violate(CopiesKept, g, "node %d becomes an owner with a log up to %d; before the move %d entries were committed",
 				id, m.last(), d.copyFrom[move.Partition])
 		}

@@ -56,6 +56,14 @@ type loggedConfiguration struct {
 // healthy reports whether nothing on the disk is known to be damaged.
 func (m *image) healthy() bool { return !m.damaged && !m.corrupted && m.corruptSnapshot == 0 }
 
+// newest is the disk that the others know: m, unless that is an older copy.
+func (m *image) newest() *image {
+	if m.newestCopy != nil {
+		return m.newestCopy
+	}
+	return m
+}
+
 // last is the index of the last durable entry.
 func (m *image) last() raft.Index { return m.base + raft.Index(len(m.logHashes)) }
 

@@ -197,7 +197,7 @@ func (p *Protocol) mustPromoteCaughtUp(r *replica, before, next raft.Configurati
 	old := r.logEndAt(e.Term, p.now()-2*atMost(p.election))
 	for _, n := range next.Voters {
 		joins := !before.Votes(n) && n != r.id
-		if has := r.group.image(n).last(); joins && has < old && p.replica(r.group.id, n).canVote() {
+		if has := r.group.image(n).newest().last(); joins && has < old && p.replica(r.group.id, n).canVote() {
 			p.violate(JoinersKeepUp, r, "makes a voter of %d, whose log reaches to %d; its own reached to %d two election timeouts ago",
 				n, has, old)
 		}
