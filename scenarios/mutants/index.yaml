@@ -529,7 +529,7 @@
 - id: T08
   bug: keys expire by stamps, which run ahead after an election
   scenarios: [expiring-keys]
-  checks: [keys-expire-on-time]
+  checks: [keys-expire-on-time, the-majority-keeps-time]
 - id: T09
   bug: a leader sets no timer for the next key that expires
   scenarios: [expiring-keys]
