@@ -36,7 +36,9 @@ type server struct {
 // superviseServers starts a Redis server for each life of a node.
 func (c *Cluster) superviseServers() {
 	for _, n := range c.live.Servers() {
-		c.startServer(n, 1)
+		if c.driver.world.Up(n) { // a fault may have struck at time zero
+			c.startServer(n, 1)
+		}
 	}
 	c.driver.world.Observe(sim.KindsOf(sim.Restarted, sim.Crashed, sim.Resumed), func(e *sim.Event) {
 		if e.Node.IsClient() {
@@ -77,7 +79,7 @@ const backlog = 1024
 func (s *server) serve(ctx context.Context) {
 	c := s.cluster
 	h := &host{driver: c.driver, source: uint64(s.node), spawn: func(a actors.Actor) actors.Ref {
-		if ctx.Err() != nil {
+		if c.servers[s.node] != s { // it has crashed, though ctx may not be cancelled yet
 			return actors.Ref{}
 		}
 		return c.driver.world.Spawn(s.node, fmt.Sprintf("client/%d", s.life), a)
@@ -93,7 +95,7 @@ func (s *server) serve(ctx context.Context) {
 		<-ctx.Done()
 		redis.Close()
 	})
-	c.driver.post(uint64(s.node), func() { s.listening = ctx.Err() == nil })
+	c.driver.post(uint64(s.node), func() { s.listening = c.servers[s.node] == s })
 	redis.Serve(s)
 }
 
