@@ -8,7 +8,7 @@ import (
 
 // diskStatus describes the volume of a node.
 type diskStatus struct {
-	State string `json:"state"` // ok, low, full, exhausted or blocked
+	State string `json:"state"` // ok, low, full, starved, exhausted or blocked
 	Size  uint64 `json:"size_bytes"`
 	Free  uint64 `json:"free_bytes"`
 	// Room is about how much more data the node accepts.

@@ -25,7 +25,7 @@ const (
 	plentyBytes = 4 << 30
 	// maxSpaceWait is how long a request waits for space that is being freed. It is shorter than a client's timeout.
 	maxSpaceWait = 2 * time.Second
-	// starvedTime is how long a node counts as exhausted after it had no space for what a group needs of it.
+	// starvedTime is how long a node counts as starved after it had no space for what a group needs of it.
 	starvedTime = time.Second
 )
 
@@ -110,7 +110,7 @@ func (s *spaceKeeper) judge(q peer.SpaceRequest, u peer.DiskUse, late bool) (ans
 	b := &s.budget
 	bytes := b.pending + int64(q.Bytes)
 	cost := 2*bytes + max(int64(u.Next+u.Pending+q.Bytes)-b.largest, 0)
-	cost += max(b.extra-b.largest-b.debt, 0) // many snapshots at once take more than is kept for them
+	cost += max(b.transient-b.largest-b.debt, 0) // many snapshots at once take more than is kept for them
 	curable := b.reclaimable() > b.slack()/2
 	switch {
 	case q.For == peer.NewGrowth && s.status.State >= wire.DiskFull:

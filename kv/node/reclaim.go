@@ -179,7 +179,11 @@ func (n *Node) advancePass(ctx actors.Context) {
 			continue
 		}
 		u := n.peers[i].disk
-		if bytes := int64(u.Next); b.Capacity == 0 || bytes <= left-n.space.reserve.KeptFrom(bytes) {
+		bytes, kept := int64(u.Next), b.base()+b.slack()+b.pending // only a snapshot by itself may use the reserve
+		if len(p.running) == 0 && b.extra == 0 {
+			kept = n.space.reserve.KeptFrom(bytes)
+		}
+		if b.Capacity == 0 || bytes <= left-kept {
 			left -= bytes
 			p.running = append(p.running, snapshotRequest{group: u.Group, bytes: bytes, at: ctx.Now(), confirmed: u.Busy})
 			ctx.Send(n.peers[i].ref, journal.Compact{Group: u.Group})

@@ -19,6 +19,9 @@ type spaceTick struct{}
 
 const spaceInterval = 250 * time.Millisecond
 
+// fetchRetryTime is more than passes between two tries to fetch a snapshot.
+const fetchRetryTime = 10 * time.Second
+
 // diskState tells of a change of a node's disk. A node and its heartbeats send it to each other.
 type diskState struct {
 	Node actors.NodeID
@@ -30,19 +33,20 @@ type diskState struct {
 
 // spaceKeeper is what a node knows about disk space.
 type spaceKeeper struct {
-	status       wire.DiskStatus
-	budget       budget // as of the last check
-	changedBytes int64  // of logs and states, since then
-	journalBytes int64
-	copyBytes    int64           // of the next generation
-	reserve      actors.Reserve  // as last asked of the disk
-	limits       peer.DiskLimits // as the peers know them
-	logged       wire.DiskState  // the state that the log told last
-	nextLog      time.Duration   // before which it tells only of a worse one
-	requests     []spaceRequest  // that wait, the oldest first
-	starvedUntil time.Duration   // see starvedTime
-	told         diskState       // of this node, to the others
-	short        []diskState     // of the nodes that are not full and lack plenty of credit
+	status        wire.DiskStatus
+	budget        budget // as of the last check
+	changedBytes  int64  // of logs and states, since then
+	journalBytes  int64
+	copyBytes     int64           // of the next generation
+	reserve       actors.Reserve  // as last asked of the disk
+	limits        peer.DiskLimits // as the peers know them
+	logged        wire.DiskState  // the state that the log told last
+	nextLog       time.Duration   // before which it tells only of a worse one
+	requests      []spaceRequest  // that wait, the oldest first
+	starvedUntil  time.Duration   // see starvedTime
+	told          diskState       // of this node, to the others
+	short         []diskState     // of the nodes that are not full and lack plenty of credit
+	fetchFailedAt time.Duration   // for lack of space, the last time
 	reclaimer
 }
 
@@ -52,6 +56,7 @@ type budget struct {
 	// Sums over all replicas of what [peer.DiskUse] says. Debt is the sum of positive Growth: it is only in the
 	// journal, and takes space twice until that has been renewed. Deleted is the sum of negative Growth.
 	data, log, debt, deleted, extra, pending int64
+	transient                                int64 // what extra grows to
 	largest                                  int64 // the longest next snapshot, which is written beside the one it replaces
 	journal, copied                          int64 // its length, and that of its next generation
 }
@@ -146,6 +151,9 @@ func (n *Node) diskUseChanged(ctx actors.Context, m peer.DiskUse) {
 	}
 	s, old := &n.space, n.peers[i].disk
 	n.peers[i].disk = m
+	if m.Starved {
+		s.fetchFailedAt = ctx.Now()
+	}
 	if m.Log < old.Log {
 		s.noteCompacted()
 	}
@@ -175,18 +183,23 @@ func (n *Node) checkSpaceIfChanged(ctx actors.Context) {
 func (n *Node) checkSpace(ctx actors.Context) {
 	s := &n.space
 	b := budget{Space: actors.SpaceOf(ctx.Disk()), journal: s.journalBytes, copied: s.copyBytes}
+	starved := ctx.Now() < s.starvedUntil
 	for i := range n.peers {
 		u := &n.peers[i].disk
 		b.data, b.log, b.extra = b.data+int64(u.Next), b.log+int64(u.Log), b.extra+int64(u.Extra)
 		b.debt, b.deleted = b.debt+int64(max(u.Growth, 0)), b.deleted+int64(max(-u.Growth, 0))
 		b.pending += int64(u.Pending)
+		if u.Busy {
+			b.transient += int64(max(u.Next, u.Extra))
+		}
+		starved = starved || u.Starved && ctx.Now()-s.fetchFailedAt < fetchRetryTime
 		b.largest = max(b.largest, int64(u.Next))
 	}
 	s.budget, s.changedBytes = b, 0
 	before := s.status.State
 	s.status = wire.DiskStatus{State: b.state(before, s.reclaiming() || n.mayBeginPass(ctx)), Capacity: uint64(b.Capacity), Free: uint64(b.Free)}
-	if ctx.Now() < s.starvedUntil {
-		s.status.State = max(s.status.State, wire.DiskExhausted)
+	if starved {
+		s.status.State = max(s.status.State, wire.DiskStarved)
 	}
 	if b.Capacity > 0 && s.status.State < wire.DiskFull {
 		s.status.Room = uint64(b.room() + b.reclaimable())
@@ -263,7 +276,8 @@ func (n *Node) setDiskState(ctx actors.Context, m diskState) {
 	full := slices.DeleteFunc(slices.Clone(s.limits.Full), func(d peer.FullDisk) bool { return d.Node == m.Node })
 	if m.State >= wire.DiskFull {
 		full = append(full, peer.FullDisk{
-			Node: m.Node, Exhausted: m.State >= wire.DiskExhausted, Blocked: m.State >= wire.DiskBlocked,
+			Node: m.Node, Starved: m.State >= wire.DiskStarved,
+			Exhausted: m.State >= wire.DiskExhausted, Blocked: m.State >= wire.DiskBlocked,
 		})
 	}
 	if !slices.Equal(full, s.limits.Full) {

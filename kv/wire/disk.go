@@ -14,13 +14,14 @@ const (
 	DiskOK        DiskState = iota
 	DiskLow                 // the node will be full soon
 	DiskFull                // its partitions refuse to grow
+	DiskStarved             // it has no space for what its replicas must copy, so they fall behind
 	DiskExhausted           // only deletions are logged: it is using up its reserve
 	DiskBlocked             // it cannot write at all, and waits for space
 )
 
 // String returns the name of the state.
 func (s DiskState) String() string {
-	if names := []string{"ok", "low", "full", "exhausted", "blocked"}; int(s) < len(names) {
+	if names := []string{"ok", "low", "full", "starved", "exhausted", "blocked"}; int(s) < len(names) {
 		return names[s]
 	}
 	return fmt.Sprintf("DiskState(%d)", uint8(s))

@@ -195,7 +195,7 @@ func (p *Peer) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 	case FullNodes:
 		p.config.Full = m
 		return
-	case DiskLimits, SpaceAnswer, snapshot.Kept:
+	case DiskLimits, SpaceAnswer, snapshot.RemovalsDone:
 		p.receiveSpace(ctx, m)
 		return
 	case MapChanged:

@@ -143,6 +143,7 @@ func (p *Peer) pieceWritten(ctx actors.Context, m snapshot.Written) {
 	switch {
 	case c == nil || !m.Snapshot.Equal(c.snapshot) || m.Pieces != c.pieces: // of an aborted capture
 	case m.Err != nil: // logged by the manager; the next one is due when as much was applied again
+		p.release(ctx, c.bytes)
 		p.endCapture()
 	case m.Done:
 		p.endCapture()
@@ -180,12 +181,10 @@ func (p *Peer) abortCapture(ctx actors.Context) {
 // removeOldSnapshots removes the snapshots before the truncation point once that is durable.
 func (p *Peer) removeOldSnapshots(ctx actors.Context, saved uint64) {
 	if t := p.snapshots.truncation; t.save > 0 && t.save <= saved {
-		space := &p.snapshots.space
-		ctx.Send(p.config.Snapshots, snapshot.Keep{
-			Group: p.config.Group, Index: t.snapshot.Index, Term: t.snapshot.Term, Confirm: space.reporting,
-		})
+		ctx.Send(p.config.Snapshots, snapshot.Keep{Group: p.config.Group, Index: t.snapshot.Index, Term: t.snapshot.Term})
 		p.snapshots.truncation = truncationPoint{}
-		space.releasedBytes, space.replacedBytes = space.releasedBytes+space.replacedBytes, 0
+		p.release(ctx, p.snapshots.space.replacedBytes)
+		p.snapshots.space.replacedBytes = 0
 	}
 }
 
@@ -222,6 +221,9 @@ func (p *Peer) fetched(ctx actors.Context, m snapshot.Fetched) {
 	switch {
 	case m.Err != nil:
 		ctx.Mark(markFetchFailed)
+		if s := &p.snapshots.space; errors.Is(m.Err, snapshot.ErrNoSpace) {
+			s.starved, s.starvedAt, s.asked = true, p.applied, true
+		}
 	case p.snapshots.restoring == nil && m.Snapshot.Index > p.applied:
 		p.beginRestore(ctx, m.Snapshot)
 	}

@@ -30,6 +30,8 @@ type DiskLimits struct {
 // A FullDisk is that of a node whose partitions must not grow.
 type FullDisk struct {
 	Node actors.NodeID
+	// Starved says that its replicas have no space to catch up.
+	Starved bool
 	// Exhausted says that the space which is left is needed for deletions, so that not even refusals are logged.
 	Exhausted bool
 	// Blocked says that the node cannot write at all.
@@ -51,14 +53,18 @@ type DiskUse struct {
 	// Extra bytes more.
 	Busy  bool
 	Extra int
+	// Starved says that the replica needs a snapshot from its leader that has not fitted. It is reported after each try.
+	Starved bool
 }
 
 // spaceState is what a peer knows about disk space.
 type spaceState struct {
 	limits DiskLimits
 	admission
-	reporting bool    // the owner wants DiskUse
-	trimmed   bool    // snapshots that a crash has left were removed
+	reporting bool // the owner wants DiskUse
+	trimmed   bool // snapshots that a crash has left were removed
+	starved   bool // see DiskUse; it ends when the replica gets beyond starvedAt
+	starvedAt raft.Index
 	asked     bool    // the owner waits for a report
 	reported  DiskUse // to the owner
 
@@ -89,6 +95,14 @@ func (s *snapshotState) appliedData() int {
 // logBytes returns the length of what was applied after the newest snapshot.
 func (p *Peer) logBytes() int { return p.snapshots.space.olderLogBytes + p.snapshots.appliedData() }
 
+// release notes that files of so many bytes are being removed.
+func (p *Peer) release(ctx actors.Context, bytes int) {
+	if space := &p.snapshots.space; space.reporting && bytes > 0 {
+		space.releasedBytes += bytes
+		ctx.Send(p.config.Snapshots, snapshot.AwaitRemovals{Group: p.config.Group})
+	}
+}
+
 func (p *Peer) reportDiskUse(ctx actors.Context) {
 	s, space := &p.snapshots, &p.snapshots.space
 	if !space.reporting {
@@ -111,13 +125,14 @@ func (p *Peer) reportDiskUse(ctx actors.Context) {
 	if space.releasedBytes > 0 && p.running() {
 		u.Busy, u.Extra = true, u.Extra+space.releasedBytes
 	}
+	u.Starved = space.starved && p.applied == space.starvedAt
 	old := &space.reported
 	step := min(max(old.Log/8, leastUseStep), mostUseStep)
 	moved := func(a, b int) bool { return max(a-b, b-a) >= step }
 	if space.limits.Share == 0 {
 		u.Pending = 0 // nobody waits for space
 	}
-	if space.asked || u.Busy != old.Busy || moved(u.Log, old.Log) || moved(u.Next, old.Next) || u.Extra != old.Extra ||
+	if space.asked || u.Busy != old.Busy || u.Starved != old.Starved || moved(u.Log, old.Log) || moved(u.Next, old.Next) || u.Extra != old.Extra ||
 		moved(u.Pending, old.Pending) || u.Pending == 0 && old.Pending > 0 {
 		space.asked, space.reported = false, u
 		ctx.Send(p.config.Owner, u)
@@ -131,9 +146,9 @@ func (p *Peer) receiveSpace(ctx actors.Context, m actors.Message) {
 		space.limits, space.reporting = m, true
 		// A follower without space for old entries would never reach the deletions behind them.
 		p.input.Lean = slices.ContainsFunc(m.Full, func(d FullDisk) bool {
-			return d.Exhausted && d.Node != ctx.Self().Node && slices.Contains(p.status.Configuration.Members(), raft.ID(d.Node))
+			return d.Starved && d.Node != ctx.Self().Node && slices.Contains(p.status.Configuration.Members(), raft.ID(d.Node))
 		})
-	case snapshot.Kept:
+	case snapshot.RemovalsDone:
 		space.releasedBytes = 0
 	case SpaceAnswer:
 		p.resumeParked(ctx, m)

@@ -191,7 +191,7 @@ func (f *fetch) accept(ctx actors.Context, p *requestedPiece, m Piece) {
 		return
 	}
 	if !f.fits(ctx, len(m.Data)) {
-		f.giveUp(ctx, errNoSpace)
+		f.giveUp(ctx, ErrNoSpace)
 		return
 	}
 	p.data = m.Data

@@ -50,19 +50,19 @@ func (c Config) withDefaults() Config {
 
 // A Manager is the actor that manages the snapshots of a node. Create one with [New].
 type Manager struct {
-	config      Config
-	listed      bool       // it is known which files the disk holds
-	early       []envelope // received from this node before that
-	files       map[key]*file
-	removals    []*file // to be removed when no upload uses them
-	reads       []read  // under way, in the order they were asked for
-	logBases    map[raft.GroupID]logBase
-	unconfirmed []logBase // of each Keep that waits for its answer
-	uploads     uploads
-	fetches     []*fetch // in the order they were asked for; the first of them run, the others wait
-	backoffs    map[raft.GroupID]backoff
-	timer       timer
-	ignored     uint64 // messages that no manager sends
+	config   Config
+	listed   bool       // it is known which files the disk holds
+	early    []envelope // received from this node before that
+	files    map[key]*file
+	removals []*file // to be removed when no upload uses them
+	reads    []read  // under way, in the order they were asked for
+	logBases map[raft.GroupID]logBase
+	awaiting []envelope // each an AwaitRemovals
+	uploads  uploads
+	fetches  []*fetch // in the order they were asked for; the first of them run, the others wait
+	backoffs map[raft.GroupID]backoff
+	timer    timer
+	ignored  uint64 // messages that no manager sends
 }
 
 // An envelope is a message that waits, with its sender.
@@ -138,6 +138,8 @@ func (mgr *Manager) handle(ctx actors.Context, from actors.Ref, m actors.Message
 		mgr.keep(ctx, from, m)
 	case Drop:
 		mgr.drop(ctx, m)
+	case AwaitRemovals:
+		mgr.awaiting = append(mgr.awaiting, envelope{from, m})
 	case Trim:
 		mgr.trim(ctx, m)
 	case Fetch:
@@ -163,7 +165,7 @@ func (mgr *Manager) Flush(ctx actors.Context) {
 	mgr.startFetches(ctx)
 	mgr.advanceUploads(ctx)
 	mgr.removeUnused(ctx)
-	mgr.confirmKept(ctx)
+	mgr.confirmRemovals(ctx)
 	deadline := mgr.uploads.deadline(mgr.config, ctx.Now())
 	for _, f := range mgr.running() {
 		deadline = min(deadline, f.deadline())

@@ -31,8 +31,8 @@ var (
 	ErrTimeout = errors.New("the node that has the snapshot does not answer")
 	// ErrBusy: the same snapshot is being captured and fetched.
 	ErrBusy = errors.New("the snapshot is being written already")
-	// errNoSpace: the rest of a snapshot does not fit on the disk.
-	errNoSpace = errors.New("the disk of this node is too full for it")
+	// ErrNoSpace: the rest of a snapshot does not fit on the disk.
+	ErrNoSpace = errors.New("the disk of this node is too full for it")
 	// ErrOutOfOrder: the piece is not the next one, or there is no such piece.
 	ErrOutOfOrder = errors.New("the piece is not the next one")
 )
@@ -137,12 +137,14 @@ type Keep struct {
 	Group raft.GroupID
 	Index raft.Index
 	Term  raft.Term
-	// Confirm asks for [Kept].
-	Confirm bool
 }
 
-// Kept answers a [Keep] once the older snapshots are off the disk, except for those that are still being sent.
-type Kept struct{}
+// AwaitRemovals is answered [RemovalsDone] once the obsolete files of a group are off the disk, except for those
+// that are still being sent.
+type AwaitRemovals struct{ Group raft.GroupID }
+
+// RemovalsDone answers [AwaitRemovals].
+type RemovalsDone struct{}
 
 // Damaged tells the peer that said [Keep] that the snapshot is damaged: after a crash
 // this node could not restore from it, and no other node can fetch it now. It is said

@@ -145,9 +145,6 @@ func (mgr *Manager) keep(ctx actors.Context, from actors.Ref, m Keep) {
 		}
 	}
 	mgr.logBases[m.Group] = logBase{base, from}
-	if m.Confirm {
-		mgr.unconfirmed = append(mgr.unconfirmed, logBase{base, from})
-	}
 	mgr.reportDamage(ctx, mgr.files[base]) // it may have been damaged before it became the base
 }
 
@@ -227,12 +224,12 @@ func (mgr *Manager) removeUnused(ctx actors.Context) {
 	})
 }
 
-// confirmKept answers each Keep whose removals are done.
-func (mgr *Manager) confirmKept(ctx actors.Context) {
-	mgr.unconfirmed = slices.DeleteFunc(mgr.unconfirmed, func(b logBase) bool {
-		removing := slices.ContainsFunc(mgr.filesOf(b.key.group), func(f *file) bool { return f.stale && f.key.older(b.key) })
+// confirmRemovals answers each [AwaitRemovals] that need not wait any longer.
+func (mgr *Manager) confirmRemovals(ctx actors.Context) {
+	mgr.awaiting = slices.DeleteFunc(mgr.awaiting, func(e envelope) bool {
+		removing := slices.ContainsFunc(mgr.filesOf(e.message.(AwaitRemovals).Group), func(f *file) bool { return f.stale })
 		if !removing {
-			ctx.Send(b.peer, Kept{})
+			ctx.Send(e.from, RemovalsDone{})
 		}
 		return !removing
 	})

@@ -34,11 +34,12 @@ func (r *run) volumeOf(n actors.NodeID) int64 {
 // A filling is the trial of full disks on a healed cluster.
 type filling struct {
 	*run
-	value   []byte
-	stored  [][]byte // keys whose write was acknowledged
-	keys    int      // that were tried
-	refused int
-	states  map[actors.NodeID]wire.DiskState // as last reported
+	value         []byte
+	stored        [][]byte // keys whose write was acknowledged
+	keys          int      // that were tried
+	keysAtWarning int
+	refused       int
+	states        map[actors.NodeID]wire.DiskState // as last reported
 }
 
 const (
@@ -159,12 +160,14 @@ func (f *filling) put(value []byte, keys ...[]byte) (stored [][]byte) {
 	return stored
 }
 
+func fillingKey(i int) []byte { return fmt.Appendf(nil, "filling-%d", i) }
+
 // fill writes values to so many new keys. It reports false once twice as much was tried as all volumes hold.
 func (f *filling) fill(n int) bool {
 	keys := make([][]byte, n)
 	for i := range keys {
+		keys[i] = fillingKey(f.keys)
 		f.keys++
-		keys[i] = fmt.Appendf(nil, "filling-%d", f.keys)
 	}
 	f.stored = append(f.stored, f.put(f.value, keys...)...)
 	if f.keys > 2*largerVolumes*valuesPerVolume*len(f.servers)+10*burstWrites {
@@ -176,7 +179,9 @@ func (f *filling) fill(n int) bool {
 
 func (f *filling) fillUntilWarned() {
 	for f.refused = 0; f.refused == 0 && f.worstState() == wire.DiskOK && f.fill(1); {
+		f.checkConvergence() // a replica that lags cannot know what is coming
 	}
+	f.keysAtWarning = f.keys
 	if f.refused > 0 || f.worstState() > wire.DiskLow {
 		f.failf(check.DiskLimited, "a disk was full before any node had warned of it")
 	}
@@ -206,9 +211,10 @@ func (f *filling) restartAll() {
 	}
 }
 
+// deleteHalf leaves half of what was there at the first warning. Large nodes may have taken much more since.
 func (f *filling) deleteHalf() {
-	for _, key := range f.stored[:(len(f.stored)+1)/2] {
-		f.insist(check.DiskLimited, 0, kv.Op{Kind: kv.Delete, Key: key}, kv.OK)
+	for i := f.keysAtWarning / 2; i < f.keys; i++ {
+		f.insist(check.DiskLimited, 0, kv.Op{Kind: kv.Delete, Key: fillingKey(i)}, kv.OK)
 	}
 	f.demandGrowth("half of the data was deleted")
 }
