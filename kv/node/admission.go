@@ -110,6 +110,7 @@ func (s *spaceKeeper) judge(q peer.SpaceRequest, u peer.DiskUse, late bool) (ans
 	b := &s.budget
 	bytes := b.pending + int64(q.Bytes)
 	cost := 2*bytes + max(int64(u.Next+u.Pending+q.Bytes)-b.largest, 0)
+	cost += b.copied + b.unwritten
 	cost += max(b.transient-b.largest-b.debt, 0) // many snapshots at once take more than is kept for them
 	curable := b.reclaimable() > b.slack()/2
 	switch {

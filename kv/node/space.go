@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -8,6 +9,7 @@ import (
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft/journal"
 	"github.com/understudy-kv/understudy/raft/peer"
+	"github.com/understudy-kv/understudy/raft/snapshot"
 )
 
 // A deletion frees no space by itself: its partition has to write a snapshot, and the journal a new generation.
@@ -57,6 +59,7 @@ type budget struct {
 	// journal, and takes space twice until that has been renewed. Deleted is the sum of negative Growth.
 	data, log, debt, deleted, extra, pending int64
 	transient                                int64 // what extra grows to
+	unwritten                                int64 // the part of extra that may not have reached the disk yet
 	largest                                  int64 // the longest next snapshot, which is written beside the one it replaces
 	journal, copied                          int64 // its length, and that of its next generation
 }
@@ -191,6 +194,7 @@ func (n *Node) checkSpace(ctx actors.Context) {
 		b.pending += int64(u.Pending)
 		if u.Busy {
 			b.transient += int64(max(u.Next, u.Extra))
+			b.unwritten += int64(min(u.Extra, cmp.Or(n.config.PieceBytes, snapshot.PieceBytes)))
 		}
 		starved = starved || u.Starved && ctx.Now()-s.fetchFailedAt < fetchRetryTime
 		b.largest = max(b.largest, int64(u.Next))

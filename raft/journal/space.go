@@ -23,6 +23,7 @@ type spaceState struct {
 	copyBytes int  // about how much the next generation had to copy when it began
 	removals  int  // of logs, under way
 	replaced  int  // length of the generation that is being removed
+	abandoned int  // likewise, of one that was never complete
 	reported  Size
 }
 
@@ -57,7 +58,7 @@ func (j *Journal) abandonNext(ctx actors.Context) {
 	ctx.Mark(markAbandoned)
 	ctx.Disk().RemoveLog(j.next.log)
 	j.space.removals++
-	j.next = nil
+	j.space.abandoned, j.next = j.next.bytes, nil
 }
 
 func (j *Journal) reportSize(ctx actors.Context) {
@@ -70,7 +71,9 @@ func (j *Journal) reportSize(ctx actors.Context) {
 	case j.next != nil:
 		m.Extra = j.next.bytes
 	case len(j.obsolete)+s.removals == 0:
-		s.replaced = 0
+		s.replaced, s.abandoned = 0, 0
+	case s.abandoned > 0:
+		m.Extra = s.abandoned
 	case s.replaced > 0:
 		m.Bytes, m.Extra = s.replaced, m.Bytes
 	}
