@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/understudy-kv/understudy/actors"
@@ -74,7 +75,7 @@ type spaceState struct {
 	olderLogBytes int // applied between the newest snapshot and the start of the last capture
 }
 
-// A change of [DiskUse] is reported when it reaches an eighth of the log, within these bounds.
+// A change of [DiskUse] is reported when it reaches an eighth of the log or a quarter of the share, within these bounds.
 const (
 	leastUseStep = 256
 	mostUseStep  = 64 << 10
@@ -127,7 +128,7 @@ func (p *Peer) reportDiskUse(ctx actors.Context) {
 	}
 	u.Starved = space.starved && p.applied == space.starvedAt
 	old := &space.reported
-	step := min(max(old.Log/8, leastUseStep), mostUseStep)
+	step := max(min(old.Log/8, cmp.Or(space.limits.Share, 4*mostUseStep)/4, mostUseStep), leastUseStep)
 	moved := func(a, b int) bool { return max(a-b, b-a) >= step }
 	if space.limits.Share == 0 {
 		u.Pending = 0 // nobody waits for space
