@@ -209,6 +209,10 @@ func (h *heartbeats) Receive(ctx actors.Context, from actors.Ref, m actors.Messa
 		h.full = m.Full
 	case diskState:
 		h.setDisk(ctx, m)
+	case Leave: // an operator who stops a node may be about to restore a snapshot of it
+		if h.runs.revised = true; h.started {
+			h.writeRevisions(ctx)
+		}
 	case tick:
 		h.tick(ctx)
 	case hearingsRequest:

@@ -247,6 +247,7 @@ func (n *Node) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 	case CaughtUp:
 		n.caughtUp = true
 	case Leave:
+		ctx.Send(n.local(heartbeatsName), m)
 		n.leave(ctx, from)
 	case retryHandOver:
 		n.handOver(ctx)

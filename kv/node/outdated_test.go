@@ -76,3 +76,15 @@ func TestCopyOfRemovedNodeRemembersTheRemoval(t *testing.T) {
 		t.Errorf("the next start finds %v", err)
 	}
 }
+
+func TestSnapshotRestoredAfterGracefulStop(t *testing.T) {
+	c := newElastic(t, 3)
+	snapshot := c.disks[3].Copy()
+	c.world.Send(root(3), node.Leave{})
+	c.world.Run(3 * heartbeat)
+	c.world.Crash(3)
+	c.disks[3].Replace(snapshot)
+	c.world.Restart(3)
+	c.world.Run(election)
+	c.wantHalt(3, "older copy")
+}

@@ -27,7 +27,7 @@ type runHistory struct {
 	runs
 	current runID // the present one
 	durable bool  // it is durable
-	revised bool  // members or owners have changed since its last revision was written
+	revised bool  // its next revision is due
 	// old are the logs found at the start, until one of them is continued or a new one has
 	// replaced them.
 	old      []runLog
@@ -257,8 +257,8 @@ type runs struct {
 	own   []runID // in order; the last is the newest
 	known map[runID]bool
 	met   map[actors.NodeID]runID
-	// revisions counts for each of these runs how often it has seen members or owners change. That
-	// exposes a copy which was made during the run, and so has its id.
+	// revisions counts for each of these runs how often it has seen members or owners change, or begun to
+	// stop. That exposes a copy which was made during the run, and so has its id.
 	revisions map[runID]uint64
 }
 
