@@ -73,7 +73,7 @@ func (n *Node) reclaimIfShort(ctx actors.Context) {
 	replaced := 0
 	for i := range n.peers {
 		u := &n.peers[i].disk
-		replaced = max(replaced, u.Next-max(u.Growth, 0))
+		replaced = max(replaced, u.Next-u.Debt)
 	}
 	allFit := b.debt+int64(replaced) <= b.available()-b.base()/2
 	least := gain / int64(4*len(n.peers)+1) // the logs that are copied instead are a quarter at most
@@ -89,7 +89,7 @@ func (n *Node) reclaimIfIdle(ctx actors.Context) {
 	s, b := &n.space, &n.space.budget
 	held := b.data + b.log
 	s.peakBytes = max(s.peakBytes, held)
-	obsolete, freed := b.reclaimable()-b.debt, s.peakBytes-held
+	obsolete, freed := b.reclaimable()-b.grown, s.peakBytes-held
 	if s.idleTicks++; s.tickBytes > max(obsolete, freed, 0)/idlePart {
 		s.idleTicks = 0
 	}

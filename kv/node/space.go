@@ -55,13 +55,13 @@ type spaceKeeper struct {
 // A budget divides the space of a node. All sizes are in bytes.
 type budget struct {
 	actors.Space
-	// Sums over all replicas of what [peer.DiskUse] says. Debt is the sum of positive Growth: it is only in the
-	// journal, and takes space twice until that has been renewed. Deleted is the sum of negative Growth.
-	data, log, debt, deleted, extra, pending int64
-	transient                                int64 // what extra grows to
-	unwritten                                int64 // the part of extra that may not have reached the disk yet
-	largest                                  int64 // the longest next snapshot, which is written beside the one it replaces
-	journal, copied                          int64 // its length, and that of its next generation
+	// Sums over all replicas of what [peer.DiskUse] says. Debt is only in the journal, and takes space twice until
+	// that has been renewed. Grown and deleted are the sums of positive and of negative Growth.
+	data, log, debt, grown, deleted, extra, pending int64
+	transient                                       int64 // what extra grows to
+	unwritten                                       int64 // the part of extra that may not have reached the disk yet
+	largest                                         int64 // the longest next snapshot, which is written beside the one it replaces
+	journal, copied                                 int64 // its length, and that of its next generation
 }
 
 // The parts of a volume that data never takes are each a sixteenth of it, up to these sizes.
@@ -190,7 +190,8 @@ func (n *Node) checkSpace(ctx actors.Context) {
 	for i := range n.peers {
 		u := &n.peers[i].disk
 		b.data, b.log, b.extra = b.data+int64(u.Next), b.log+int64(u.Log), b.extra+int64(u.Extra)
-		b.debt, b.deleted = b.debt+int64(max(u.Growth, 0)), b.deleted+int64(max(-u.Growth, 0))
+		b.debt += int64(u.Debt)
+		b.grown, b.deleted = b.grown+int64(max(u.Growth, 0)), b.deleted+int64(max(-u.Growth, 0))
 		b.pending += int64(u.Pending)
 		if u.Busy {
 			b.transient += int64(max(u.Next, u.Extra))

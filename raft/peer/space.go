@@ -50,6 +50,9 @@ type DiskUse struct {
 	// Next is the length of the next snapshot, and Growth by how much that exceeds the newest one. Growth is
 	// negative after deletions.
 	Next, Growth int
+	// Debt is how much more than the newest snapshot the next one may take. It exceeds Growth if data whose size
+	// is overestimated may have been replaced by other data.
+	Debt int
 	// Busy says that a snapshot is under way, until the one before it is removed. Meanwhile the replica takes
 	// Extra bytes more.
 	Busy  bool
@@ -116,7 +119,9 @@ func (p *Peer) reportDiskUse(ctx actors.Context) {
 	space.retire(s.appliedData(), !p.running() || p.status.Last == p.applied)
 	estimate := p.estimateSnapshot()
 	u := DiskUse{Group: p.config.Group, Log: p.logBytes(), Pending: space.pending, Growth: estimate - space.capturedBytes}
+	u.Growth = max(u.Growth, -s.newestBytes)
 	u.Next = max(estimate, s.newestBytes+u.Growth)
+	u.Debt = max(u.Growth, min(u.Log, estimate-s.newestBytes), 0)
 	if s.capturing != nil {
 		u.Busy, u.Extra = true, s.capturing.bytes
 	}
