@@ -10,6 +10,7 @@ import (
 	"github.com/understudy-kv/understudy/raft/journal"
 	"github.com/understudy-kv/understudy/raft/peer"
 	"github.com/understudy-kv/understudy/raft/snapshot"
+	"github.com/understudy-kv/understudy/ring"
 )
 
 // A deletion frees no space by itself: its partition has to write a snapshot, and the journal a new generation.
@@ -37,7 +38,7 @@ type diskState struct {
 type spaceKeeper struct {
 	status        wire.DiskStatus
 	budget        budget // as of the last check
-	changedBytes  int64  // of logs and states, since then
+	changedBytes  int64  // of logs, states and snapshots, since then
 	journalBytes  int64
 	copyBytes     int64           // of the next generation
 	reserve       actors.Reserve  // as last asked of the disk
@@ -58,10 +59,11 @@ type budget struct {
 	// Sums over all replicas of what [peer.DiskUse] says. Debt is only in the journal, and takes space twice until
 	// that has been renewed. Grown and deleted are the sums of positive and of negative Growth.
 	data, log, debt, grown, deleted, extra, pending int64
-	transient                                       int64 // what extra grows to
-	unwritten                                       int64 // the part of extra that may not have reached the disk yet
-	largest                                         int64 // the longest next snapshot, which is written beside the one it replaces
-	journal, copied                                 int64 // its length, and that of its next generation
+
+	transient       int64 // what extra grows to
+	unwritten       int64 // the part of extra that may not have reached the disk yet
+	largest         int64 // the longest next snapshot, which is written beside the one it replaces
+	journal, copied int64 // lengths of the journal and of its next generation
 }
 
 // The parts of a volume that data never takes are each a sixteenth of it, up to these sizes.
@@ -126,6 +128,9 @@ func (b *budget) state(before wire.DiskState, reclaiming bool) wire.DiskState {
 func (n *Node) receiveSpace(ctx actors.Context, m actors.Message) {
 	switch m := m.(type) {
 	case spaceTick:
+		n.space.short = slices.DeleteFunc(n.space.short, func(d diskState) bool { // a removed member reports no change
+			return d.Node != n.self && !slices.ContainsFunc(n.config.Map.Members, func(m ring.Member) bool { return m.ID == ring.NodeID(d.Node) })
+		})
 		n.checkSpace(ctx)
 		n.reclaimIfIdle(ctx)
 		ctx.After(spaceInterval, spaceTick{})
@@ -135,10 +140,8 @@ func (n *Node) receiveSpace(ctx actors.Context, m actors.Message) {
 		n.space.journalBytes, n.space.copyBytes = int64(m.Bytes), int64(m.Extra)
 		if m.Renewed {
 			n.endPass(ctx)
-			n.checkSpace(ctx)
-		} else {
-			n.checkSpaceIfChanged(ctx)
 		}
+		n.checkSpace(ctx)
 	case peer.SpaceRequest:
 		n.space.requests = append(n.space.requests, spaceRequest{m, ctx.Now()})
 		n.checkSpace(ctx)
@@ -161,7 +164,7 @@ func (n *Node) diskUseChanged(ctx actors.Context, m peer.DiskUse) {
 		s.noteCompacted()
 	}
 	changed := int64(max(m.Log-old.Log, 0) + max(m.Next-old.Next, old.Next-m.Next))
-	s.changedBytes += changed
+	s.changedBytes += changed + int64(max(old.Extra-m.Extra, 0))
 	s.tickBytes += changed
 	if s.answered(m) || len(s.requests) > 0 {
 		n.checkSpace(ctx)
@@ -176,7 +179,7 @@ func (s *spaceKeeper) reclaiming() bool { return s.pass != nil || s.budget.extra
 // checkSpaceIfChanged checks as soon as a sixteenth of the room may be gone, so that fast writers are stopped in time.
 func (n *Node) checkSpaceIfChanged(ctx actors.Context) {
 	s := &n.space
-	taken := s.budget.Available() - actors.SpaceOf(ctx.Disk()).Available()
+	taken := max(s.budget.Available()-actors.SpaceOf(ctx.Disk()).Available(), 0)
 	if room := s.budget.credit(); s.budget.Capacity > 0 && taken+s.changedBytes > max(room, -room)/16 {
 		n.checkSpace(ctx)
 	}
@@ -202,7 +205,8 @@ func (n *Node) checkSpace(ctx actors.Context) {
 	}
 	s.budget, s.changedBytes = b, 0
 	before := s.status.State
-	s.status = wire.DiskStatus{State: b.state(before, s.reclaiming() || n.mayBeginPass(ctx)), Capacity: uint64(b.Capacity), Free: uint64(b.Free)}
+	s.status = wire.DiskStatus{Capacity: uint64(b.Capacity), Free: uint64(b.Free)}
+	s.status.State = b.state(before, s.reclaiming() || n.mayBeginPass(ctx))
 	if starved {
 		s.status.State = max(s.status.State, wire.DiskStarved)
 	}
