@@ -13,7 +13,7 @@ import (
 // for the copies on the way to stay in the processor's cache.
 const batchBytes = 64 << 10
 
-// keptBytes is the size of the largest buffers that are kept for the next frame.
+// keptBytes is the size of the largest buffers that are kept for the next frame, unless syncs are usually as long.
 const keptBytes = 4 << 20
 
 // A margin is zeros behind the frames of the last segment, which the next frames replace. As long
@@ -160,7 +160,7 @@ func (w *writer) write() error {
 	w.unsyncedBytes += w.pending
 	w.pending, w.written = 0, w.last
 	w.batch.Clear()
-	if cap(w.frame) > keptBytes {
+	if cap(w.frame) > max(keptBytes, 8*w.bytesPerSync) {
 		w.batch, w.frame = wal.Batch{}, nil
 	}
 	if w.size < w.segmentBytes {

@@ -37,6 +37,7 @@ type filling struct {
 	value         []byte
 	stored        [][]byte // keys whose write was acknowledged
 	keys          int      // that were tried
+	blockedBefore int      // by the faults of the plan
 	keysAtWarning int
 	refused       int
 	states        map[actors.NodeID]wire.DiskState // as last reported
@@ -65,17 +66,9 @@ func (r *run) checkFullDisks() {
 			f.states[e.Node] = s.Disk.State
 		}
 	})
-	blockings := 0
 	for _, step := range []func(){
-		f.empty,
-		func() { blockings = f.blockings() },
-		f.fillUntilWarned, f.fillUntilRefused, f.keepWriting, f.restartAll, f.deleteHalf, f.empty, f.returnToTooMuch, f.empty,
-		func() {
-			if f.blockings() > blockings {
-				r.failf(check.DiskLimited, "a log had to wait for space on a volume that only its node writes to")
-			}
-		},
-		f.crowdOne,
+		f.empty, f.fillUntilWarned, f.fillUntilRefused, f.keepWriting, f.restartAll, f.deleteHalf,
+		f.empty, f.returnToTooMuch, f.empty, f.checkNoLogWaited, f.crowdOne,
 	} {
 		if len(r.violations) == 0 && !r.over() {
 			step()
@@ -100,6 +93,21 @@ func (f *filling) blockings() (sum int) {
 		sum += f.disks[n].Blockings()
 	}
 	return sum
+}
+
+func (f *filling) checkNoLogWaited() {
+	if f.blockings() > f.blockedBefore {
+		f.failf(check.DiskLimited, "a log had to wait for space on a volume that only its node writes to")
+	}
+}
+
+func (f *filling) converged() bool {
+	for p := range f.plan.Cluster.Partitions {
+		if f.monitor.consensus.Converged(groupAt(p)) != nil {
+			return false
+		}
+	}
+	return true
 }
 
 // worstState asks all nodes for their status.
@@ -178,8 +186,10 @@ func (f *filling) fill(n int) bool {
 }
 
 func (f *filling) fillUntilWarned() {
+	f.blockedBefore = f.blockings()
 	for f.refused = 0; f.refused == 0 && f.worstState() == wire.DiskOK && f.fill(1); {
-		f.checkConvergence() // a replica that lags cannot know what is coming
+		f.waitFor(f.converged, healLimit) // a replica that lags cannot know what is coming
+		f.checkNoLogWaited()
 	}
 	f.keysAtWarning = f.keys
 	if f.refused > 0 || f.worstState() > wire.DiskLow {

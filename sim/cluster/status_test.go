@@ -100,6 +100,11 @@ func TestLogNotCompacted(t *testing.T) {
 			if report := r.execute(nil); report.Verdict != check.Pass {
 				t.Fatal(report)
 			}
+			for range 5 { // idle nodes may have compacted everything
+				r.checkProgress()
+			}
+			r.checkConvergence()
+			r.checkQuiesced()
 			r.plan.Limits = c.allow
 			r.checkJournals()
 			r.checkStatus()
