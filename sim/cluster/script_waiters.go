@@ -205,15 +205,19 @@ func (s *script) comeApart() {
 	s.expectInOrder(promptly, first, second)
 }
 
-// pushOne demands that an element costs the entry of one pop, however many wait for it.
+// pushOne demands that an element costs one pop, however many wait for it.
 func (s *script) pushOne() {
 	waiters := []*request{s.wait(1, "BLPOP $a 0"), s.wait(0, "BLPOP $a 0"), s.wait(1, "BLPOP $a 0")}
-	before := s.monitor.consensus.Committed(s.group())
+	called := map[uint64]bool{}
+	s.world.Observe(sim.KindsOf(sim.Sent), func(e *sim.Event) {
+		if r, is := e.Message.(message.Response); is && r.Outcome == message.Ready {
+			called[r.ID] = true
+		}
+	})
 	s.push("RPUSH $a job-1")
 	s.expectTaker("job-1", promptly, waiters...)
 	s.sleep(promptly)
-	added := s.monitor.consensus.Committed(s.group()) - before
-	s.expect(added <= 2, check.WaitingIsFree, "a push and its pop take %d entries", added)
+	s.expect(len(called) <= 1, check.WaitingIsFree, "%d waiters are called for one element", len(called))
 }
 
 func (s *script) timeOut() {
