@@ -67,15 +67,14 @@ func (j *Journal) reportSize(ctx actors.Context) {
 	}
 	s := &j.space
 	m := Size{Bytes: j.current.bytes, Renewed: s.renewing && j.next == nil && len(j.obsolete)+s.removals == 0}
-	switch {
-	case j.next != nil:
-		m.Extra = j.next.bytes
-	case len(j.obsolete)+s.removals == 0:
+	if len(j.obsolete)+s.removals == 0 {
 		s.replaced, s.abandoned = 0, 0
-	case s.abandoned > 0:
-		m.Extra = s.abandoned
-	case s.replaced > 0:
+	}
+	if s.replaced > 0 {
 		m.Bytes, m.Extra = s.replaced, m.Bytes
+	}
+	if m.Extra += s.abandoned; j.next != nil {
+		m.Extra += j.next.bytes
 	}
 	moved := func(now, before int) bool { return max(now-before, before-now) > before/32 }
 	if m.Renewed || moved(m.Bytes, s.reported.Bytes) || moved(m.Extra, s.reported.Extra) {

@@ -93,7 +93,7 @@ func (p *Peer) maybeCapture(ctx actors.Context) {
 		return
 	}
 	enough := min(max(p.config.SnapshotBytes, s.newestBytes), maxSnapshotFactor*p.config.SnapshotBytes)
-	if s.appliedBytes < enough && !s.requested {
+	if s.appliedBytes < enough && !s.requested && !p.followerNeedsSnapshot() {
 		return
 	}
 	next := p.replica.NextSnapshot()

@@ -99,6 +99,12 @@ func (s *snapshotState) appliedData() int {
 // logBytes returns the length of what was applied after the newest snapshot.
 func (p *Peer) logBytes() int { return p.snapshots.space.olderLogBytes + p.snapshots.appliedData() }
 
+// followerNeedsSnapshot reports whether to replace a long log for the sake of a starved follower. Entries take
+// more of its space than a snapshot does, and may hold data that was deleted since.
+func (p *Peer) followerNeedsSnapshot() bool {
+	return p.input.Lean && p.leadingTerm() != 0 && p.snapshots.appliedData() > max(p.estimateSnapshot()/8, leastUseStep)
+}
+
 // release notes that files of so many bytes are being removed.
 func (p *Peer) release(ctx actors.Context, bytes int) {
 	if space := &p.snapshots.space; space.reporting && bytes > 0 {
