@@ -813,9 +813,9 @@
   scenarios: [slow-links]
   checks: [convergence, progress]
 - id: G50
-  bug: partitions take no requests while the directory has no leader
+  bug: a node stops its replicas when the directory has lost its majority
   scenarios: [growing-clusters]
-  checks: [progress]
+  checks: [progress, who-hears-nothing-stands]
 - id: G51
   bug: a controller without work asks for the status in every interval
   scenarios: [growing-clusters]
