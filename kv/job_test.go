@@ -96,6 +96,26 @@ func TestLongCommandsRunInSlicesWithTheSameResult(t *testing.T) {
 	}
 }
 
+func TestLongTransactionKeepsOneOldValueOfAKey(t *testing.T) {
+	c := newLargeClient(Level)
+	c.store.Apply(c.entry(redisOp("rpush l first")))
+	ops := []Op{{Kind: Begin}}
+	for i := range 5000 {
+		if ops = append(ops, redisOp("rpush l x"), redisOp("sadd s x")); i%1000 == 500 {
+			ops = append(ops, redisOp("del l s"))
+		}
+	}
+	job := c.store.StartApply(c.entry(append(ops, Op{Kind: Require, Key: []byte("l")})...))
+	for !job.Run(1000) {
+		if n := len(c.store.changes); n > 30 {
+			t.Fatalf("%d changes are kept", n)
+		}
+	}
+	if l, _ := c.store.Peek([]byte("l")); c.store.Len() != 1 || l.Len() != 1 {
+		t.Errorf("%d keys are left after the undo", c.store.Len())
+	}
+}
+
 func TestQuickReadsPassALongRead(t *testing.T) {
 	c := newLargeClient(Level)
 	c.store.Apply(c.entry(manyArgs("sadd s #", 5000, func(i int) string { return fmt.Sprint(i) })))

@@ -150,6 +150,14 @@ func (k *keyspace) undo(n int) {
 	k.changes = slices.Delete(k.changes, n, len(k.changes))
 }
 
+// forgetIntermediate drops those of the changes from n on that only lead back to another value of the same entry.
+// It is for a transaction that is the whole entry, which is only ever undone to its beginning. Otherwise a long
+// one would keep every version of its collections.
+func (k *keyspace) forgetIntermediate(n int) {
+	kept := slices.DeleteFunc(k.changes[n:], func(c change) bool { return !c.removed && c.was.version == k.stamp })
+	k.changes = k.changes[:n+len(kept)]
+}
+
 // commit makes the changes of the command at hand final.
 func (k *keyspace) commit() {
 	k.undoable = false

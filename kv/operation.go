@@ -53,11 +53,15 @@ func (s *Store) runOps(ops []Op, undoable bool) {
 	for i := range ops {
 		s.undoable = undoable || transaction || ops[i].Kind == Do
 		s.pace(stepsPerOperation)
+		earlier := len(s.changes)
 		result := s.runOne(&ops[i])
 		if transaction && aborts(&ops[i], result.Code) {
 			s.abort(from, from+len(ops), Aborted)
 			s.results[from+i] = result
 			return
+		}
+		if transaction && !undoable {
+			s.forgetIntermediate(earlier)
 		}
 		s.env.ReplyBytes -= result.bytes()
 		s.results = append(s.results, result)

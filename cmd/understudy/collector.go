@@ -8,6 +8,7 @@ import (
 	"runtime/debug"
 	"runtime/metrics"
 	"sync"
+	"sync/atomic"
 
 	"github.com/KimMachineGun/automemlimit/memlimit"
 )
@@ -20,13 +21,20 @@ const (
 	defaultGCPercent = 100
 )
 
-var pacing sync.Once
+var (
+	pacing  sync.Once
+	paced   atomic.Bool // the environment has left GOGC to us
+	relaxed atomic.Bool // a long command has run since the last collection
+)
 
 // tuneCollector sets the garbage collector up for a node, and has it keep below the limit of the
 // container, which would end the process. GOGC and GOMEMLIMIT win.
 func tuneCollector(log *slog.Logger) {
 	if os.Getenv("GOGC") == "" && os.Getenv("GOMEMLIMIT") == "" {
-		pacing.Do(func() { paceCollector(defaultGCPercent) })
+		pacing.Do(func() {
+			paced.Store(true)
+			paceCollector(defaultGCPercent)
+		})
 	}
 	switch limit, err := memlimit.Set(); {
 	case err != nil:
@@ -42,10 +50,21 @@ func paceCollector(before int) {
 	live := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
 	metrics.Read(live)
 	percent := gcPercent(live[0].Value.Uint64())
+	if relaxed.Swap(false) {
+		percent, before = defaultGCPercent, defaultGCPercent
+	}
 	if percent != before {
 		debug.SetGCPercent(percent)
 	}
 	runtime.AddCleanup(new(*byte), paceCollector, percent) // garbage at once
+}
+
+// relaxCollector lets the heap double while a long command runs. Its allocations would otherwise start one
+// collection after another, and the requests of all partitions would have to assist in them.
+func relaxCollector() {
+	if paced.Load() && !relaxed.Swap(true) {
+		debug.SetGCPercent(defaultGCPercent)
+	}
 }
 
 // returnMemory gives unused memory back to the system. The runtime of an idle process would take minutes to notice it.

@@ -171,7 +171,7 @@ func (s *server) assemble(c serverConfig, peers net.Listener, limits tcp.Limits)
 	config := c.settings.apply(node.Default(c.startMap()))
 	config.PeerPortOpen, config.RedisPortOpen = c.security.openPorts()
 	config.OnMap = s.discovery.setMap
-	config.OnShrunk = returnMemory
+	config.OnShrunk, config.OnLongJob = returnMemory, relaxCollector
 	if c.dev { // another dev cluster, which has the same id, may be at the ports that this one had before
 		config.MapForClients = func(m ring.Map) ring.Map { return withAddresses(m, c.listed) }
 	}

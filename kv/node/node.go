@@ -46,6 +46,8 @@ type Config struct {
 	OnMap func(ring.Map)
 	// OnShrunk, unless nil, is called when an idle node has let go of much memory. It must not block.
 	OnShrunk func()
+	// OnLongJob is [peer.Config.OnLongJob].
+	OnLongJob func()
 	// MapForClients, unless nil, returns a copy of a map with the addresses that clients are told: the
 	// process may know them before the directory does.
 	MapForClients func(ring.Map) ring.Map
@@ -338,6 +340,7 @@ func (n *Node) spawn(ctx actors.Context, group raft.GroupID, s raft.State) {
 		Label:         slog.Int("partition", wire.Partition(group)),
 		Machine:       n.config.Machine(group),
 		MaxPending:    n.config.MaxPending,
+		OnLongJob:     n.config.OnLongJob,
 		SnapshotBytes: n.config.SnapshotBytes,
 		PieceBytes:    n.config.PieceBytes,
 		MemoryStep:    n.memoryStep(),

@@ -22,15 +22,18 @@ const sliceEffort = 300 * time.Microsecond
 // after which a client looks for another leader.
 const noticeInterval = 100 * time.Millisecond
 
+// longJobTime is from when on [Config.OnLongJob] is called.
+const longJobTime = 20 * time.Millisecond
+
 // A runningJob is the job of a peer. It belongs to the first entry of the backlog unless query is set.
 type runningJob struct {
 	Job
-	query      uint64
-	nextNotice time.Duration
+	query             uint64
+	began, nextNotice time.Duration
 }
 
 func (p *Peer) beginJob(j Job, query uint64) {
-	p.backlog.job = runningJob{j, query, p.input.Now + noticeInterval}
+	p.backlog.job = runningJob{j, query, p.input.Now, p.input.Now + noticeInterval}
 }
 
 // applyEntry applies e or continues to. It reports false if e needs further turns.
@@ -103,7 +106,9 @@ func (p *Peer) sendNotices(ctx actors.Context) {
 	if j.Job == nil {
 		return
 	}
-	ctx.Mark(markSliced)
+	if ctx.Mark(markSliced); p.config.OnLongJob != nil && p.input.Now >= j.began+longJobTime {
+		p.config.OnLongJob()
+	}
 	if p.input.Now < j.nextNotice || p.leadingTerm() == 0 {
 		return
 	}

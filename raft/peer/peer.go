@@ -62,6 +62,8 @@ type Config struct {
 	// never is. Full is as of the last [FullNodes].
 	MemoryStep int
 	Full       FullNodes
+	// OnLongJob, unless nil, is called in each turn of a [Job] that has lasted for a while. It must not block.
+	OnLongJob func()
 }
 
 // MemoryUse tells the owner of a peer the [Metered.MemoryBytes] of its state machine.
