@@ -88,6 +88,9 @@ func TestWhatIsNotTheProtocolIsRefusedAsRedisDoes(t *testing.T) {
 }
 
 func TestCommandsBeyondALimitAreDropped(t *testing.T) {
+	if testing.Short() {
+		t.Skip("short: sends more than 64 MiB")
+	}
 	long := func(n int) string { return fmt.Sprintf("$%d\r\n%s\r\n", n, strings.Repeat("a", n)) }
 	for _, c := range []struct {
 		input string

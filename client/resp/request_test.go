@@ -67,6 +67,9 @@ func TestAFailureAheadOfOtherCommandsIsNotRetriable(t *testing.T) {
 }
 
 func TestLimitsOfTheStoreCostAnErrorAndNotTheConnection(t *testing.T) {
+	if testing.Short() {
+		t.Skip("short: sends more than 64 MiB")
+	}
 	_, address := start(t, Config{})
 	for name, row := range map[string]struct{ request, want string }{
 		"long key":     {"*2\r\n$3\r\nGET\r\n$16385\r\n" + strings.Repeat("k", 16385) + "\r\n", "key of 16385 bytes"},
