@@ -9,6 +9,7 @@ import (
 	"runtime/metrics"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/KimMachineGun/automemlimit/memlimit"
 )
@@ -22,9 +23,10 @@ const (
 )
 
 var (
-	pacing  sync.Once
-	paced   atomic.Bool // the environment has left GOGC to us
-	relaxed atomic.Bool // a long command has run since the last collection
+	pacing    sync.Once
+	paced     atomic.Bool  // the environment has left GOGC to us
+	relaxed   atomic.Bool  // a long command has run since the last collection
+	longTurns atomic.Int64 // of all long commands
 )
 
 // tuneCollector sets the garbage collector up for a node, and has it keep below the limit of the
@@ -62,7 +64,7 @@ func paceCollector(before int) {
 // relaxCollector lets the heap double while a long command runs. Its allocations would otherwise start one
 // collection after another, and the requests of all partitions would have to assist in them.
 func relaxCollector() {
-	if paced.Load() && !relaxed.Swap(true) {
+	if longTurns.Add(1); paced.Load() && !relaxed.Swap(true) {
 		debug.SetGCPercent(defaultGCPercent)
 	}
 }
@@ -70,6 +72,10 @@ func relaxCollector() {
 // returnMemory gives unused memory back to the system. The runtime of an idle process would take minutes to notice it.
 func returnMemory() {
 	go func() {
+		// A node that runs a long command only looks idle, and would need the memory again at once.
+		for seen := int64(-1); seen != longTurns.Load(); time.Sleep(time.Second) {
+			seen = longTurns.Load()
+		}
 		runtime.GC() // pools let go of their buffers in the second collection
 		debug.FreeOSMemory()
 	}()
