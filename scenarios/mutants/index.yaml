@@ -585,7 +585,7 @@
 - id: L01
   bug: entries are applied between the slices of a long read
   scenarios: [large-commands]
-  checks: [no-panic, linearizability]
+  checks: [applied-never-goes-back, no-panic, linearizability]
 - id: L02
   bug: a piece of a reply that arrives twice is appended twice
   scenarios: [large-commands]

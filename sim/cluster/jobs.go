@@ -5,7 +5,9 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/raft"
+	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/raft/peer"
 	"github.com/understudy-kv/understudy/sim/check"
 )
@@ -87,6 +89,31 @@ func (o *monitor) cancelJobs(n check.Node) {
 			j.Cancel()
 		}
 	}
+}
+
+// pushInSlices has the leader answer other requests between the slices of a transaction that pushes. The push must
+// still wait for its pop.
+func (s *script) pushInSlices() {
+	if s.plan.Limits.Slice == 0 {
+		return
+	}
+	waiter, leader := s.wait(1, "BLPOP $a 0"), s.leader()
+	ops := []kv.Op{{Kind: kv.Begin, Key: s.key("a")}, s.op("RPUSH $a job-1")}
+	push := s.newRequest(append(ops, slices.Repeat([]kv.Op{s.op("LLEN $b")}, 10)...)...)
+	s.submit(s.clients[0], push)
+	slicesSeen := 0
+	s.waitFor(func() bool {
+		for _, j := range s.monitor.jobs {
+			if j.store.node == check.Node(leader) && j.slices > slicesSeen {
+				slicesSeen = j.slices
+				s.world.Send(actors.Ref{Node: leader, Name: message.PeerName(raft.GroupID(s.group()))},
+					message.Request{Wait: &message.Wait{Step: message.Renew}})
+			}
+		}
+		return push.done
+	}, healLimit)
+	s.expect(!s.holds("a"), check.PushesWait, "a push that ran in slices is answered before the waiter has taken its element")
+	s.expectInOrder(promptly, waiter)
 }
 
 // Close frees what a cluster holds that is not run any further.

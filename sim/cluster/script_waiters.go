@@ -19,6 +19,7 @@ import (
 var waiterScripts = []step{
 	{"one push for several waiters", (*script).pushSeveral},
 	{"every way to bring an element", (*script).bringElements},
+	{"a push in slices", (*script).pushInSlices},
 	{"a chain of moves", (*script).chainMoves},
 	{"an element is taken away", (*script).takeAway},
 	{"the first waiter leaves", (*script).leaveLine},
