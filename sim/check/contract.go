@@ -114,7 +114,7 @@ func (c *Contract) Begin(client Client, ops []kv.Op) *Operation {
 		contract: c, client: a, write: kv.Command{Ops: ops}.IsWrite(), ops: ops, hashes: c.hashEach(ops), newestStamp: a.newestStamp,
 	}
 	for _, other := range a.open {
-		if indexOf(o.hashes, other.hashes) >= 0 || indexOf(other.hashes, o.hashes) >= 0 {
+		if occurrences(o.hashes, other.hashes) != nil || occurrences(other.hashes, o.hashes) != nil {
 			o.ambiguous, other.ambiguous = true, true
 		}
 	}
@@ -151,22 +151,24 @@ func (c *Contract) CommandSent(client Client, g Group, body []byte) {
 	ops := c.joined(id, sent.Ops)
 	hashes := c.hashEach(ops)
 	for _, o := range a.open {
-		if from := indexOf(o.hashes, hashes); from >= 0 {
+		starts := occurrences(o.hashes, hashes)
+		for _, from := range starts {
 			o.sent = append(o.sent, part{id, from})
-		} else if o.reducedTo(ops, hashes) {
+		}
+		if starts == nil && o.reducedTo(ops, hashes) {
 			o.reduced = append(o.reduced, part{id, 0})
 		}
 	}
 }
 
-// indexOf returns where run begins in all, or -1.
-func indexOf(run, all []uint64) int {
+// occurrences returns each index at which run begins in all. A batch may contain the same operations for several calls.
+func occurrences(run, all []uint64) (starts []int) {
 	for i := 0; i+len(run) <= len(all); i++ {
 		if slices.Equal(all[i:i+len(run)], run) {
-			return i
+			starts = append(starts, i)
 		}
 	}
-	return -1
+	return starts
 }
 
 // EntryApplied is told when a node applied e, and what came of it. Only the first node counts.

@@ -210,3 +210,22 @@ func TestContractAllows(t *testing.T) {
 		}
 	}
 }
+
+// A pipeline may send a read twice in one command, with a write between the two.
+func TestRanAtFindsEachOccurrenceOfARead(t *testing.T) {
+	d := newContractTest()
+	before, after := kv.Result{Code: kv.Absent}, kv.Result{Code: kv.OK, Value: []byte("a"), Version: 10}
+	d.Begin(1, []kv.Op{get, put("a")})
+	read := d.Begin(1, []kv.Op{get})
+	command := kv.Command{Session: kv.Session{ID: 7, Serial: 1}, Ops: []kv.Op{get, put("a"), get}}.AppendTo(nil)
+	d.CommandSent(1, 1, command)
+	d.apply(command, kv.Applied, before, written(10)[0], after)
+	for _, test := range []struct {
+		result kv.Result
+		want   raft.Stamp
+	}{{before, 10}, {after, 10}, {kv.Result{Code: kv.OK, Value: []byte("b"), Version: 10}, 0}} {
+		if stamp, certain := read.RanAt([]kv.Result{test.result}); stamp != test.want || certain {
+			t.Errorf("RanAt(%v) = %d, %t; want %d, false", test.result, stamp, certain, test.want)
+		}
+	}
+}
