@@ -3,6 +3,7 @@ package peer
 import (
 	"bytes"
 	"slices"
+	"time"
 
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/raft"
@@ -52,6 +53,7 @@ type parked struct {
 	command message.Request
 	client  client
 	entries *raft.Message
+	since   time.Duration
 }
 
 const (
@@ -59,6 +61,10 @@ const (
 	tinyBytes = 256
 	// maxParkedBytes limits the memory of what waits; senders repeat what is beyond it.
 	maxParkedBytes = 32 << 20
+	// maxParkedTime is how long a command that adds data waits behind others. It is shorter than the time after which
+	// a client sends the command again. Without it, the queue fills with copies and with commands whose sessions have
+	// expired, and these use all the space that compaction frees.
+	maxParkedTime = 500 * time.Millisecond
 )
 
 // retire takes what was applied off the pending bytes. Bytes that never reached the log go when all is applied.
@@ -83,7 +89,7 @@ func (p *Peer) park(ctx actors.Context, w parked) bool {
 		return false
 	}
 	ctx.Mark(markParked)
-	w.space.Group = p.config.Group
+	w.space.Group, w.since = p.config.Group, ctx.Now()
 	if s.parked = append(s.parked, w); len(s.parked) == 1 {
 		ctx.Send(p.config.Owner, w.space)
 	}
@@ -115,9 +121,22 @@ func (p *Peer) resumeParked(ctx actors.Context, m SpaceAnswer) {
 		s.dropped = !m.Busy
 		s.parked = slices.DeleteFunc(s.parked, func(w parked) bool { return w.entries != nil })
 	}
+	p.rejectOverdue(ctx)
 	if len(s.parked) > 0 {
 		ctx.Send(p.config.Owner, s.parked[0].space)
 	}
+}
+
+// rejectOverdue rejects the commands that have waited for maxParkedTime. Their clients back off and retry.
+func (p *Peer) rejectOverdue(ctx actors.Context) {
+	s := &p.snapshots.space
+	s.parked = slices.DeleteFunc(s.parked, func(w parked) bool {
+		overdue := w.space.For == NewGrowth && ctx.Now()-w.since >= maxParkedTime
+		if overdue {
+			p.respond(ctx, w.client, message.Response{Outcome: message.Overloaded})
+		}
+		return overdue
+	})
 }
 
 // admitEntries reports whether the replica may have a message now. Entries keep their order.
