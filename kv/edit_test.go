@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -108,12 +109,14 @@ func TestWriteToLongListDoesNotCopyBranches(t *testing.T) {
 	c := newTypedClient(t)
 	c.do(redisOp("rpush l" + strings.Repeat(" 0123456789", 50_000)))
 	const writes, branchBytes = 1000, 768
-	write, before := redisOp("lset l 25000 9876543210"), allocated()
-	for range writes {
-		c.run(write)
-	}
-	if each := (allocated() - before) / writes; each > 3*branchBytes {
-		t.Errorf("each write allocates %d bytes", each)
+	for _, batch := range []int{1, 100} {
+		ops, before := slices.Repeat([]Op{redisOp("lset l 25000 9876543210")}, batch), allocated()
+		for range writes / batch {
+			c.run(ops...)
+		}
+		if each := (allocated() - before) / writes; each > 3*branchBytes {
+			t.Errorf("in batches of %d, each write allocates %d bytes", batch, each)
+		}
 	}
 }
 

@@ -155,6 +155,8 @@ func (s *Store) do(o *Op) Result {
 	if outcome >= redis.Failed {
 		s.pace(0) // Run takes the cancellation of a job for a bug, and this resumes it
 		s.undo(before)
+	} else if before.edits > 0 {
+		s.edits.Merge(before.edits)
 	}
 	if bug != nil {
 		s.bug = bug

@@ -1,5 +1,7 @@
 package collection
 
+import "slices"
+
 // An Undo lets commands change collections in place, and takes such changes back. It saves each branch before a
 // command first changes it, in memory that is used again. The zero value is ready for use.
 //
@@ -99,6 +101,25 @@ func (u *Undo) Rollback(mark int) {
 		*last = savedBranch{}
 		u.saved, u.nodes = u.saved[:len(u.saved)-1], u.nodes[:from]
 	}
+}
+
+// Merge gives up a mark: the changes since then can only be rolled back together with all earlier ones. It drops the
+// branches that were saved before the mark too, so that many commands on one collection do not use up the Undo.
+func (u *Undo) Merge(mark int) {
+	earlier, from := u.saved[:mark], len(u.nodes)
+	for _, s := range u.saved[mark:] {
+		from -= len(s.children)
+	}
+	saved, nodes := earlier, u.nodes[:from]
+	for _, s := range u.saved[mark:] {
+		if !slices.ContainsFunc(earlier, func(e savedBranch) bool { return e.branch == s.branch }) {
+			saved, nodes = append(saved, s), append(nodes, u.nodes[from:from+len(s.children)]...)
+		}
+		from += len(s.children)
+	}
+	clear(u.saved[len(saved):])
+	clear(u.nodes[len(nodes):])
+	u.saved, u.nodes = saved, nodes
 }
 
 // Commit makes all changes final.
