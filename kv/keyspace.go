@@ -181,10 +181,7 @@ func (k *keyspace) commit() {
 			k.noteRemoval(c)
 		}
 	}
-	clear(k.changes)
-	if k.changes = k.changes[:0]; cap(k.changes) > keptOps {
-		k.changes = nil
-	}
+	k.changes = recycle(k.changes, keptOps)[:0]
 }
 
 // Observe has f called whenever a collection is stored at a key, even if that is undone later. It is called

@@ -271,27 +271,27 @@ const (
 	keptBytes = 4 << 10
 )
 
+// recycle clears a slice for the next command, or drops it if it has room for more than kept elements. A longer one is
+// kept, up to a bound, while commands fill a good part of it, because a busy store gets one long batch after another.
+func recycle[T any](s []T, kept int) []T {
+	if cap(s) > max(kept, min(4*len(s), 8*kept)) {
+		return nil
+	}
+	clear(s)
+	return s
+}
+
 // release lets go of what the command at hand, and its results, point to.
 func (s *Store) release() {
-	if s.command.release(); cap(s.results) > 2*keptOps {
-		s.results = nil
-	}
+	s.command.release()
+	s.results = recycle(s.results, 2*keptOps)
 	if s.replies.Buf = s.replies.Buf[:0]; cap(s.replies.Buf) > keptBytes {
 		s.replies.Buf = nil
 	}
-	clear(s.results)
 }
 
 func (c *entry) release() {
-	if cap(c.Ops) > keptOps {
-		c.Ops = nil
-	}
-	if cap(c.args) > keptArgs {
-		c.args = nil
-	}
-	c.Parts = nil
-	clear(c.args)
-	clear(c.Ops)
+	c.Ops, c.args, c.Parts = recycle(c.Ops, keptOps), recycle(c.args, keptArgs), nil
 }
 
 // encode returns the encoding of r in memory of its own.

@@ -365,11 +365,11 @@ func TestLongCommandIsReleased(t *testing.T) {
 		}
 	}
 	c.do(slices.Repeat([]Op{op(Get, "k", "")}, keptOps+1)...)
+	c.do(op(Put, "k", strings.Repeat("x", 2*keptBytes)))
+	c.do(op(Get, "k", ""))
 	if ops := cap(c.store.command.Ops); ops > keptOps {
 		t.Errorf("keeps room for %d operations", ops)
 	}
-	c.do(op(Put, "k", strings.Repeat("x", 2*keptBytes)))
-	c.do(op(Get, "k", ""))
 	if size := cap(c.store.buffer); size > 2*keptBytes {
 		t.Errorf("keeps a buffer of %d bytes", size)
 	}

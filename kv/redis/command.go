@@ -148,12 +148,29 @@ func fromLevel(level uint64, groups ...[]*Command) []*Command {
 	return rows
 }
 
-func index(commands []*Command) map[string]*Command {
-	m := make(map[string]*Command, len(commands))
+// A nameIndex is a hash table of commands, with linear probing. A command is looked up several times on each replica,
+// and a Go map would need a lowercase copy of its name each time.
+type nameIndex [2048]*Command
+
+func index(commands []*Command) *nameIndex {
+	x := new(nameIndex)
 	for _, c := range commands {
-		m[c.Name] = c
+		*x.place([]byte(c.Name)) = c
 	}
-	return m
+	return x
+}
+
+// place returns where the command with a name is, or would be. It ignores case.
+func (x *nameIndex) place(name []byte) **Command {
+	h := uint(0)
+	for _, b := range name {
+		h = h*131 + uint(b|0x20)
+	}
+	for ; ; h++ {
+		if c := &x[h%uint(len(x))]; *c == nil || EqualFold(name, (*c).Name) {
+			return c
+		}
+	}
 }
 
 // Table returns all data commands. It must not be changed.
@@ -176,20 +193,14 @@ func Lookup(args [][]byte) *Command {
 
 // Find returns the row of [Table] that args name, or nil. It does not check the number of arguments.
 func Find(args [][]byte) *Command {
-	name := make([]byte, 0, maxNameBytes)
-	for _, word := range args[:min(len(args), 2)] {
-		if len(name)+len(word) >= maxNameBytes || slices.Contains(word, '|') {
-			break
-		}
-		for _, b := range word {
-			name = append(name, lower(b))
-		}
-		if c := byName[string(name)]; c != nil {
-			return c
-		}
-		name = append(name, '|')
+	if len(args) == 0 || len(args[0]) >= maxNameBytes || slices.Contains(args[0], '|') {
+		return nil
 	}
-	return nil
+	if c := *byName.place(args[0]); c != nil || len(args) == 1 || len(args[0])+1+len(args[1]) >= maxNameBytes {
+		return c
+	}
+	name := append(append(make([]byte, 0, maxNameBytes), args[0]...), '|')
+	return *byName.place(append(name, args[1]...))
 }
 
 // Accepts reports whether the command can have n arguments.
