@@ -137,11 +137,13 @@ func (t *Tracker) memberProblem(m ring.Map, s wire.NodeStatus) string {
 	return ""
 }
 
-// replaces reports whether self is taking the place of old. If the first successor of a lost node was
-// lost too, only the token links the next successor to that node.
+// replaces reports whether self is taking the place of old. Draining either node does not cancel that. If the
+// first successor of a lost node was lost too, only the token links the next successor to that node.
 func replaces(self, old ring.Member) bool {
-	inherits := self.Token == cmp.Or(old.Token, old.ID) && old.Down
-	return self.State == ring.Active && old.State == ring.Removing && (self.Replaces == old.ID || inherits)
+	if self.Replaces == old.ID {
+		return old.State == ring.Removing || old.State == ring.Draining
+	}
+	return self.State == ring.Active && old.State == ring.Removing && old.Down && self.Token == cmp.Or(old.Token, old.ID)
 }
 
 // groupProblems lists the groups that keep the node from being ready, by reason.
@@ -156,7 +158,7 @@ func (t *Tracker) groupProblems(m ring.Map, s wire.NodeStatus) (list []string) {
 		switch g := wire.Group(p); {
 		case !t.wasReady && t.awaited(m, p, ring.NodeID(s.ID)):
 			text = "under-replicated until this node has received its replica"
-		case !CountsOn(m, p, s):
+		case !CountsOn(m, p, s) && !(answered && t.mayVote(m, p, ring.NodeID(s.ID), replica)):
 		case !answered && t.wasReady && m.Bootstrapped() && missedBefore[g] != m.Epoch:
 			t.missing[g] = m.Epoch // a replica may leave a moment before the map with its move arrives
 		case !answered:
@@ -217,6 +219,20 @@ func CountsOn(m ring.Map, p int, s wire.NodeStatus) bool {
 	}
 	replica, _ := s.Replica(p)
 	return replica.Raft.Configuration.Votes(raft.ID(self))
+}
+
+// mayVote reports whether a replica that comes or goes by a move may be a voter without knowing it. An owner votes
+// until it has seen the move remove it. A destination may have been promoted before its node restarted, and cannot
+// tell while its log is unread or damaged.
+func (t *Tracker) mayVote(m ring.Map, p int, self ring.NodeID, replica message.Status) bool {
+	move, moves := m.Move(p)
+	switch {
+	case !moves || !slices.Contains(m.Holders(p), self):
+		return false
+	case m.Owns(self, p):
+		return replica.Raft.Configuration.Epoch < move.Epoch
+	}
+	return !t.wasReady && (replica.Stopped != "" || replica.Raft.Damaged)
 }
 
 // replicaProblem returns why a replica keeps its node from being ready. A broken replica that is the

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
@@ -36,6 +37,9 @@ func TestNewNode(t *testing.T) {
 		{"beside a dead node", members{{ID: 2}, {ID: 3, Down: true, Downtime: grace}, plain}, ids{1, 2, 3}, ids{1, 2, 9}, awaited},
 		{"for a lost node", members{{ID: 2}, lost, successor}, ids{1, 2, 3}, ids{1, 2, 9}, "the node is replacing node 3"},
 		{"for a running node", members{{ID: 2}, {ID: 3, State: ring.Removing}, successor}, ids{1, 2, 9}, ids{1, 2, 3}, "the node is replacing node 3"},
+		{"for a node that is then drained", members{{ID: 2}, {ID: 3, State: ring.Draining}, successor}, ids{1, 2, 9}, ids{1, 2, 3}, "the node is replacing node 3"},
+		{"drained while it replaces", members{{ID: 2}, lost, {ID: 4}, {ID: 9, Token: 3, Replaces: 3, State: ring.Draining}}, ids{1, 2, 3}, ids{1, 2, 4}, "the node is replacing node 3"},
+		{"replacement failed", members{{ID: 2}, {ID: 3}, {ID: 9, Token: 3, Replaces: 3, State: ring.Removing}}, ids{1, 2, 3}, ids{1, 2, 3}, ""},
 		{"for a lost successor", members{{ID: 2}, lost, {ID: 9, Token: 3}}, ids{1, 2, 3}, ids{1, 2, 9}, "the node is replacing node 3"},
 		{"for a node that was dropped first", members{{ID: 2}, {ID: 9, Token: 3}}, ids{1, 2}, ids{1, 2, 9}, awaited},
 		{"replacement complete", members{{ID: 2}, lost, successor}, ids{1, 2, 9}, ids{1, 2, 9}, ""},
@@ -81,6 +85,45 @@ func TestOnlyReplica(t *testing.T) {
 		tracker.Observe(s)
 		if got := strings.Join(tracker.Problems(m, s, nil), "; "); got != want {
 			t.Errorf("%s: problems: %q, want %q", stopped, got, want)
+		}
+	}
+}
+
+// Partition 0 moves from node 3 to node 4. A replica that does not list itself as a voter may still be one.
+func TestMovingReplica(t *testing.T) {
+	m := ring.Map{
+		Epoch: 9, Members: []ring.Member{{ID: 1}, {ID: 2}, {ID: 3}, {ID: 4}, {ID: 5}}, Replicas: 3,
+		Owners: [][]ring.NodeID{{1, 2, 3}}, DirectoryOwners: []ring.NodeID{1, 2, 5},
+		Moves: []ring.Move{{Partition: 0, To: []ring.NodeID{1, 2, 4}, Epoch: 9}},
+	}
+	learner := func(id raft.ID, epoch uint64) message.Status {
+		return message.Status{Raft: raft.Status{Configuration: raft.Configuration{Voters: []raft.ID{1, 2}, Learners: []raft.ID{id}, Epoch: epoch}}}
+	}
+	damaged, restoring := message.Status{Raft: raft.Status{Damaged: true}}, message.Status{Stopped: message.Restoring}
+	for _, c := range []struct {
+		name     string
+		node     actors.NodeID
+		wasReady bool
+		replica  message.Status
+		want     string
+	}{
+		{"damaged source", 3, false, damaged, "is damaged"},
+		{"damaged source on a node that was ready", 3, true, damaged, "is damaged"},
+		{"restoring source", 3, false, restoring, "is not running"},
+		{"source that missed its promotion by an earlier move", 3, false, learner(3, 5), "no leader is known"},
+		{"source that no longer votes", 3, false, learner(3, 9), ""},
+		{"damaged destination", 4, false, damaged, "is damaged"},
+		{"restoring destination", 4, false, restoring, "is not running"},
+		{"new destination on a node that was ready", 4, true, restoring, ""},
+		{"destination that is catching up", 4, false, learner(4, 9), ""},
+	} {
+		c.replica.Group = wire.Group(0)
+		s := wire.NodeStatus{ID: c.node, Recovered: true, CaughtUp: c.wasReady, Replicas: []message.Status{c.replica}}
+		var tracker Tracker
+		tracker.Observe(s)
+		got := strings.Join(tracker.Problems(m, s, nil), "; ")
+		if (got == "") != (c.want == "") || !strings.Contains(got, c.want) {
+			t.Errorf("%s: problems: %q, want %q", c.name, got, c.want)
 		}
 	}
 }
