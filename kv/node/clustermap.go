@@ -42,7 +42,11 @@ func (n *Node) adopt(ctx actors.Context, m ring.Map) {
 	if !old.Elastic() || !m.Elastic() || m.Cluster != old.Cluster || m.Partitions() != old.Partitions() || m.Epoch <= old.Epoch {
 		return
 	}
-	if !n.mayServe(ctx, m) || !n.joined {
+	if !n.mayServe(ctx, m) {
+		return
+	}
+	if !n.joined {
+		ctx.Send(n.local(heartbeatsName), mapSeen{m})
 		return
 	}
 	n.config.Map, n.owners = m, m.Owners

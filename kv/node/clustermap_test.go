@@ -219,6 +219,67 @@ func TestFounderWithEmptyDisk(t *testing.T) {
 	})
 }
 
+// The last initial member starts for the first time after others were removed.
+func TestLateInitialMemberNeedsWitnesses(t *testing.T) {
+	for _, test := range []struct {
+		members  actors.NodeID
+		removed  []ring.NodeID
+		admitted bool
+	}{
+		{5, []ring.NodeID{1}, true},
+		{5, []ring.NodeID{1, 2}, false},
+		{3, []ring.NodeID{1}, false},
+		{3, []ring.NodeID{1, 2}, false},
+	} {
+		t.Run(fmt.Sprint(test.members, test.removed), func(t *testing.T) {
+			late := test.members
+			c := newIncomplete(t, int(late), late)
+			c.world.Crash(late)
+			c.world.Run(5 * time.Second)
+			c.join(11, 12, 13)
+			c.world.Run(2 * grace)
+			c.remove(test.removed...)
+			c.world.Run(grace)
+			c.world.Restart(late)
+			if c.world.Run(5 * time.Second); c.up(late) != test.admitted {
+				t.Errorf("admitted: %v, want %v", c.up(late), test.admitted)
+			}
+			if !test.admitted {
+				c.wantHalt(late, node.ErrNoWitnesses.Error())
+			}
+		})
+	}
+}
+
+// Node 1 met node 3 when both were new, so it is enough as a witness after node 2 was removed.
+func TestWitnessFromNewClusterIsEnough(t *testing.T) {
+	c := newIncomplete(t, 3, 0)
+	mend := c.network.Add("node 3 hears nothing", network.Cut{From: []actors.NodeID{1, 2}, To: []actors.NodeID{3}})
+	c.start(1, c.places)
+	c.start(3, c.places)
+	c.world.Run(time.Second)
+	c.world.Crash(3)
+	mend()
+	c.start(2, c.places)
+	c.world.Run(5 * time.Second)
+	for id := range actors.NodeID(2) {
+		upgrade := directory.Command{Kind: directory.Upgrade, Nodes: []ring.NodeID{3}}
+		c.ask(actors.Ref{Node: id + 1, Name: wire.Name}, message.Request{Body: upgrade.AppendTo(nil)})
+	}
+	c.world.Run(5 * time.Second)
+	c.join(4, 5)
+	c.world.Run(2 * grace)
+	c.remove(2)
+	c.world.Run(grace)
+	c.world.Crash(1)
+	c.world.Restart(3)
+	c.world.Run(5 * time.Second)
+	c.world.Restart(1)
+	if c.world.Run(5 * time.Second); !c.newest.WasRemoved(2) || !c.up(3) {
+		t.Errorf("node 3 was not admitted; it halted with %q; members: %v", c.halts[3], c.newest.Members)
+	}
+}
+
 func TestUpgrade(t *testing.T) {
 	t.Run("leads back until the last node", func(t *testing.T) {
 		c := newElastic(t, 3, 3)

@@ -35,6 +35,9 @@ type disks struct {
 // errNoDiskID says that the id of this disk is lost.
 var errNoDiskID = errors.New("cannot read the ID of this disk")
 
+// ErrNoWitnesses is wrapped by the reason for which an initial member halts when it can never be admitted.
+var ErrNoWitnesses = errors.New("too few initial members remain to confirm that it has not used a different disk before")
+
 // A knownDisk is the disk of a member that this node has met.
 type knownDisk struct {
 	id diskID
@@ -151,16 +154,47 @@ func (h *heartbeats) tryJoin(ctx actors.Context) {
 			bothNew++
 		}
 	}
-	switch others := len(h.members); {
+	switch {
 	case h.isFounder() && h.cluster.Bootstrapped():
 		ctx.Halt(fmt.Errorf("node %v created the cluster, but this disk has never been part of it: delete the data directory, and start it "+
 			"as a new node with --join", self))
-	case h.isFounder() && 2*noted <= others && 2*bothNew < others:
+	case h.isFounder() && !h.enoughWitnesses(noted, bothNew):
 	case h.disks.incomplete: // this log is never written again; that a journal exists will show it
 		h.disks.joined = true
 		ctx.Send(h.owner, joined{})
 	default:
 		h.writeNote(ctx, diskNote{Node: self, ID: h.disks.own, Joined: true, Level: h.ownLevel()})
+	}
+}
+
+// enoughWitnesses applies the rule of [heartbeats.tryJoin] to the number of other initial members that have recorded
+// this disk, and the number of them that were new at the time.
+func (h *heartbeats) enoughWitnesses(noted, bothNew int) bool {
+	return 2*noted > len(h.members) || 2*bothNew >= len(h.members)
+}
+
+// haltWithoutWitnesses halts an initial member that would wait forever, because the map shows that the members it
+// needs were removed. The remaining members cannot admit it instead: an earlier disk of this node may have voted
+// and acknowledged writes with only the removed members.
+func (h *heartbeats) haltWithoutWitnesses(ctx actors.Context, newer ring.Map) {
+	self := ctx.Self().Node
+	if !h.isFounder() || h.disks.joined || h.isNoting(self) {
+		return
+	}
+	noted, bothNew := 0, 0 // at best
+	for _, m := range h.members {
+		if m.knownOn == 0 && newer.WasRemoved(ring.NodeID(m.id)) {
+			continue
+		}
+		noted++
+		if m.knownOn == 0 || m.wasNew {
+			bothNew++
+		}
+	}
+	if !h.enoughWitnesses(noted, bothNew) {
+		ctx.Halt(fmt.Errorf("node %v cannot join under this ID: %w. If it has run before, start it with its original data directory. "+
+			"Otherwise start it as a new node, with an empty directory and --join instead of --node and --members. See "+
+			"docs/troubleshooting.md", self, ErrNoWitnesses))
 	}
 }
 

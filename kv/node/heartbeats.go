@@ -117,6 +117,9 @@ type joined struct{}
 // newerMap tells the owner of the heartbeats which node to ask for its map.
 type newerMap struct{ At actors.NodeID }
 
+// mapSeen gives the heartbeats a newer map that their owner cannot adopt, because it has not joined.
+type mapSeen struct{ Map ring.Map }
+
 // upgraded tells the owner of the heartbeats which members know of the directory, until that runs.
 type upgraded []ring.NodeID
 
@@ -213,6 +216,8 @@ func (h *heartbeats) Receive(ctx actors.Context, from actors.Ref, m actors.Messa
 	case ring.Map:
 		h.runs.revised = h.runs.revised || !samePlacement(h.cluster, m)
 		h.adopt(m, ctx.Now())
+	case mapSeen:
+		h.haltWithoutWitnesses(ctx, m.Map)
 	case memoryFull:
 		h.full = m.Full
 	case diskState:

@@ -90,10 +90,14 @@ func (r *run) newAddress() string {
 func (r *run) addOperator() {
 	r.world.AddNode(Operator, func(func(string, actors.Actor) actors.Ref) {})
 	r.world.Observe(sim.KindsOf(sim.Halted), func(e *sim.Event) {
-		if n := e.Node; errors.Is(e.Err, node.ErrRemoved) {
+		switch n := e.Node; {
+		case errors.Is(e.Err, node.ErrRemoved):
 			r.world.After(0, func() { r.retire(n) })
+		case errors.Is(e.Err, node.ErrNoWitnesses):
+			r.world.After(0, func() { r.rejoin(n) })
 		}
 	})
+	r.monitor.tooLate = r.tooLate
 	r.monitor.forgotten = func(n actors.NodeID) { r.world.After(announceAfter, func() { r.announce(n) }) }
 	r.world.Observe(sim.KindsOf(sim.Shown), func(e *sim.Event) {
 		if c, is := e.Message.(MapChange); is {

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/ring"
 	"github.com/understudy-kv/understudy/sim/check"
 	"github.com/understudy-kv/understudy/sim/plan"
 )
@@ -31,4 +33,26 @@ func (r *run) watchFirstLevel() {
 			}
 		}
 	})
+}
+
+// tooLate reports whether n is an initial member that has never started a replica, and at least half of the other
+// initial members were removed. They may have been the only ones to know an earlier disk of n.
+func (r *run) tooLate(n actors.NodeID) bool {
+	m, removed := r.newestMap(), 0
+	for _, other := range r.places.Members {
+		if other.ID != ring.NodeID(n) && m.WasRemoved(other.ID) {
+			removed++
+		}
+	}
+	return r.isFounder(n) && r.newestJournal(n) == "" && 2*removed >= len(r.places.Members)-1
+}
+
+// rejoin follows the advice that such a member gives when it halts: its machine joins as a new node.
+func (r *run) rejoin(n actors.NodeID) {
+	if !slices.Contains(r.servers, n) || slices.Contains(r.fleet.lost, n) {
+		return
+	}
+	r.retire(n)
+	r.noteLoss(n)
+	r.joinAs(ring.Member{Address: r.fleet.addresses[n]}, 0)
 }

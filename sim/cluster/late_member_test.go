@@ -40,3 +40,16 @@ func TestWaitingForAbsentInitialMemberIsNoticed(t *testing.T) {
 		t.Errorf("%v, want %q", found, check.FirstLevelReached)
 	}
 }
+
+// Node 4 first starts when two of the three other initial members are gone. Its machine joins under a new ID.
+func TestInitialMemberStartsAfterItsWitnessesLeft(t *testing.T) {
+	r := elasticRun(t, plan.FromMembers, `{at: 0s, for: 12s, kind: crash, target: 4}, {at: 2s, kind: join, target: 3},
+  {at: 2s, kind: join, target: 3}, {at: 4s, kind: remove, target: 1}, {at: 8s, kind: remove, target: 2}`)
+	r.plan.Duration, r.plan.Elastic.Spare = 13*time.Second, 2
+	if found := r.execute(nil).Violations; len(found) > 0 {
+		t.Fatal(found)
+	}
+	if m := r.newestMap(); !m.WasRemoved(4) || m.Held()[7] == 0 {
+		t.Errorf("node 7 has not replaced node 4: %+v", m)
+	}
+}

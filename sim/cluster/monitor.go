@@ -61,6 +61,8 @@ type monitor struct {
 	waits     []wire.Wait // that a controller gave last
 	// forgotten is told each node that ceases to be a member.
 	forgotten func(actors.NodeID)
+	// tooLate reports whether an initial member can no longer be admitted.
+	tooLate func(actors.NodeID) bool
 }
 
 func newMonitor(w *sim.World, snapshots snapshot.Config, report func(check.Violation)) *monitor {
@@ -174,9 +176,10 @@ func (o *monitor) restarted(n actors.NodeID) {
 // halted accuses a node that gave up without a reason.
 func (o *monitor) halted(e *sim.Event) {
 	removed := errors.Is(e.Err, node.ErrRemoved) && o.directory != nil && o.directory.Map().WasRemoved(ring.NodeID(e.Node))
+	tooLate := errors.Is(e.Err, node.ErrNoWitnesses) && o.tooLate(e.Node)
 	if o.directory != nil && o.lacks(e.Node, o.directory.Map().Level) {
 		o.refusedLevel[e.Node] = true
-	} else if !removed && !o.excused[e.Node] && e.Node != o.onOldCopy {
+	} else if !removed && !tooLate && !o.excused[e.Node] && e.Node != o.onOldCopy {
 		o.fail(check.Recovery, check.Node(e.Node), fmt.Sprintf("%v halted although its disk had no fault: %v", e.From, e.Err))
 	}
 }
