@@ -1044,7 +1044,7 @@
 - id: P03
   bug: COPY shares a value that is later changed in place
   scenarios: [all-types]
-  checks: [linearizability]
+  checks: [linearizability, recovery, replicas-agree, no-panic]
 - id: P04
   bug: a scratch store shares a collection that is later changed in place
   checks: [TestScratchStoreIsIndependent]

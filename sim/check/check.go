@@ -255,7 +255,7 @@ const (
 	// appended is changed afterwards.
 	NoPanic = "no-panic"
 	// Recovery: no node halts unless its disk was made to fail in this run, every durable
-	// record can be read, and a rewritten journal holds what the old one held.
+	// record and undamaged snapshot can be read, and a rewritten journal holds what the old one held.
 	Recovery = "recovery"
 	// Progress: operations end by their deadline, and a healed cluster accepts writes in every
 	// partition, also while a minority stays away, or while the directory has no majority.

@@ -212,13 +212,28 @@ type observedRestorer struct {
 	old *observedMachine
 }
 
+// Add passes a piece of the snapshot on.
+func (r observedRestorer) Add(piece []byte) error { return r.mustSucceed(r.Restorer.Add(piece)) }
+
+// mustSucceed fails the run if a snapshot cannot be restored. The disk's checksums catch damage before a piece gets
+// here, so the state machine has written what it cannot read. The replica stops, which other checks notice much later.
+func (r observedRestorer) mustSucceed(err error) error {
+	if m := r.old; err != nil {
+		m.monitor.report(check.Violation{
+			Check: check.Recovery, At: m.monitor.world.Now(), About: check.About{Group: m.group, Node: m.node},
+			Text: fmt.Sprintf("%v: node %d cannot restore an undamaged snapshot: %v", m.group, m.node, err),
+		})
+	}
+	return err
+}
+
 // Machine returns the restored machine, watched.
 func (r observedRestorer) Machine() (peer.StateMachine, error) {
 	m := *r.old
 	var err error
 	m.StateMachine, err = r.Restorer.Machine()
 	m.restored = true
-	return m.complete(), err
+	return m.complete(), r.mustSucceed(err)
 }
 
 // A diskObserver watches one disk, and tells the checks what survives any crash from now

@@ -125,6 +125,8 @@ func TestPlantedBugs(t *testing.T) {
 func TestPlantedBugsInOtherWorlds(t *testing.T) {
 	repeating, wide, drifting, packed := leaderCrashes, leaderCrashes, leaderCrashes, leaderCrashes
 	packed.Workload.Together = 0.5
+	compacting := leaderCrashes
+	compacting.Sizes.Snapshot = plan.Range{Min: 2000, Max: 2000}
 	repeating.Network.Duplicate = 0.2
 	wide.Cluster.Partitions = plan.Range{Min: 3, Max: 3}
 	wide.Clock.Offset = 5 * time.Second
@@ -169,6 +171,10 @@ func TestPlantedBugsInOtherWorlds(t *testing.T) {
 			sound := r.parts.machine
 			r.parts.machine = func() peer.StateMachine { return &squinting{StateMachine: sound()} }
 		}, check.Linearizability},
+		{"a store cannot read its own snapshot", compacting, func(r *run) {
+			sound := r.parts.machine
+			r.parts.machine = func() peer.StateMachine { return truncating{sound()} }
+		}, check.Recovery},
 		{"a scan leaves out a key", packed, func(r *run) {
 			sound := r.parts.machine
 			r.parts.machine = func() peer.StateMachine { return skipping{sound()} }
@@ -490,3 +496,12 @@ func (s skipping) Read(query []byte, at raft.Stamp) []byte {
 	}
 	return reply.AppendTo(nil)
 }
+
+// A truncating machine loses the end of each piece of a snapshot that it restores.
+type truncating struct{ peer.StateMachine }
+
+func (m truncating) Restore() peer.Restorer { return truncatingRestorer{m.StateMachine.Restore()} }
+
+type truncatingRestorer struct{ peer.Restorer }
+
+func (r truncatingRestorer) Add(piece []byte) error { return r.Restorer.Add(piece[:len(piece)/2]) }
