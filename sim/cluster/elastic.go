@@ -377,7 +377,7 @@ func (r *run) remount(n actors.NodeID, every time.Duration) {
 	i := slices.IndexFunc(r.servers, func(o actors.NodeID) bool { return f.addresses[o] == f.addresses[n] })
 	switch {
 	case r.world.Now() >= r.plan.Duration || len(f.lost) == 0 || f.lost[len(f.lost)-1] != n || f.minFactor < safeFactor:
-	case i < 0 || !d.Healthy() || !d.Expendable(check.Node(r.servers[i])):
+	case i < 0 || !d.Healthy() || !d.Expendable(check.Node(r.servers[i])) || r.sharesGroup(r.servers[i], f.lost[:len(f.lost)-1]):
 		r.world.After(every, func() { r.remount(n, every) })
 	default:
 		successor := r.servers[i]
@@ -390,12 +390,32 @@ func (r *run) remount(n actors.NodeID, every time.Duration) {
 
 // lose takes a server and its disk away, if the cluster can do without them.
 func (r *run) lose(n actors.NodeID) bool {
-	if !r.canLose(n) || r.joining() {
+	if !r.canLose(n) && !r.canLoseAnother(n) || r.joining() {
 		return false
 	}
 	r.retire(n)
 	r.noteLoss(n)
 	return true
+}
+
+// canLoseAnother reports whether n can be lost before the cluster has got over earlier losses. No group may lose two
+// holders, because a move can make both of them voters.
+func (r *run) canLoseAnother(n actors.NodeID) bool {
+	d := r.monitor.directory
+	return r.fleet.minFactor >= safeFactor && r.newestMap().Bootstrapped() && !r.sharesGroup(n, r.fleet.lost) &&
+		d.Healthy() && d.Expendable(check.Node(n))
+}
+
+// sharesGroup reports whether n holds a replica of a group that one of the others holds, too.
+func (r *run) sharesGroup(n actors.NodeID, others []actors.NodeID) bool {
+	m := r.newestMap()
+	isOther := func(id ring.NodeID) bool { return slices.Contains(others, actors.NodeID(id)) }
+	for p := range m.Groups() {
+		if holders := m.Holders(p); slices.Contains(holders, ring.NodeID(n)) && slices.ContainsFunc(holders, isOther) {
+			return true
+		}
+	}
+	return false
 }
 
 // noteLoss is told that the disk of n is gone. A directory that has not started waits for n, unless

@@ -60,7 +60,8 @@ func (r *run) checkSettled() {
 }
 
 // addMissingServer does what a cluster needs its operator for: it adds a server if too few
-// are left to take the place of those that are lost.
+// are left to take the place of those that are lost. That includes a loss so large that the
+// others' data would grow by more than half, which the controller leaves to the operator.
 func (r *run) addMissingServer() {
 	m, left := r.newestMap(), 0
 	for _, n := range r.servers {
@@ -68,7 +69,13 @@ func (r *run) addMissingServer() {
 			left++
 		}
 	}
-	if len(r.fleet.lost) > 0 && r.fleet.unanswered == 0 && left < max(m.Replicas, safeFactor) {
+	held, dead := m.Held(), 0
+	for _, n := range r.fleet.lost {
+		if member, is := m.Member(ring.NodeID(n)); is && member.State == ring.Active && m.Dead(member) && held[member.ID] > 0 {
+			dead++
+		}
+	}
+	if len(r.fleet.lost) > 0 && r.fleet.unanswered == 0 && left < max(m.Replicas, safeFactor, 2*dead) {
 		r.joinAs(ring.Member{Address: r.newAddress()}, 0)
 	}
 }
