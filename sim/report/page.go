@@ -171,6 +171,10 @@ func (r *Recorder) head(report cluster.Report) head {
 			Blames: r.flights.blames.list, Forms: r.rows.texts.forms.list, CallForms: r.calls.texts.forms.list,
 		},
 	}
+	if r.omitted > 0 {
+		h.Facts = slices.Insert(h.Facts, 1, fmt.Sprintf("left out: %s between nodes, because the cluster has more than %d nodes; --trace prints them",
+			countOf(r.omitted, "heartbeat"), maxServersWithHeartbeats))
+	}
 	for _, v := range report.Violations {
 		h.Violations = append(h.Violations, r.violation(v, report.Judgement))
 	}

@@ -3,12 +3,14 @@ package report_test
 import (
 	"bytes"
 	"encoding/json"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/node"
 	"github.com/understudy-kv/understudy/sim"
 	"github.com/understudy-kv/understudy/sim/check"
 	"github.com/understudy-kv/understudy/sim/cluster"
@@ -138,6 +140,34 @@ func TestPageMatchesReport(t *testing.T) {
 	}
 	if uint64(crashes) != result.Stats.Crashes || crashes == 0 {
 		t.Errorf("%d bands for %d crashes", crashes, result.Stats.Crashes)
+	}
+}
+
+func TestLargePageLeavesOutHeartbeats(t *testing.T) {
+	for nodes, omits := range map[int]bool{20: false, 21: true} {
+		s, err := library.Find("calm")
+		if err != nil {
+			t.Fatal(err)
+		}
+		s.Duration, s.Cluster.Nodes = 500*time.Millisecond, plan.Range{Min: nodes, Max: nodes}
+		recorder, sent, heartbeats := report.NewRecorder(), 0, 0
+		result := cluster.Run(plan.Draw(s, 1), recorder.Observe, func(e *sim.Event) {
+			if _, is := e.Message.(node.Heartbeat); e.Kind == sim.Sent && is && omits {
+				heartbeats++
+			} else if e.Kind == sim.Sent && e.Packet != 0 {
+				sent++
+			}
+		})
+		var b bytes.Buffer
+		if err := report.Write(&b, recorder, result, ""); err != nil {
+			t.Fatal(err)
+		}
+		if got := headOf(t, b.Bytes()).count("copy sent"); got != sent {
+			t.Errorf("%d nodes: the page has %d packets, want %d", nodes, got, sent)
+		}
+		if says := bytes.Contains(b.Bytes(), fmt.Appendf(nil, "left out: %d heartbeats", heartbeats)); says != omits {
+			t.Errorf("%d nodes: the page says that %d heartbeats are left out: %t", nodes, heartbeats, says)
+		}
 	}
 }
 

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/kv/node"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/journal"
@@ -42,7 +43,12 @@ type Recorder struct {
 	places   *wire.ClusterMap // the newest map that passed, or nil
 	healed   time.Duration    // when every fault was lifted, or zero
 	end      time.Duration    // of the newest event
+	omitted  int              // heartbeats between nodes that were sent and not recorded
 }
+
+// maxServersWithHeartbeats is the size of the largest cluster whose page shows the heartbeats between nodes. Their
+// number grows with the square of the size, and with 100 nodes they are nine tenths of a page of 50 MB.
+const maxServersWithHeartbeats = 20
 
 // NewRecorder returns a recorder that has seen nothing.
 func NewRecorder() *Recorder {
@@ -59,6 +65,9 @@ func NewRecorder() *Recorder {
 // Observe takes the next event of the run.
 func (r *Recorder) Observe(e *sim.Event) {
 	r.end = max(r.end, e.At)
+	if r.omits(e) {
+		return
+	}
 	r.replicas.observe(e)
 	switch e.Kind {
 	case sim.Sent:
@@ -89,6 +98,22 @@ func (r *Recorder) Observe(e *sim.Event) {
 		r.changed(e)
 	}
 	r.calls.observe(e, r.mail.turn[e.To])
+}
+
+// omits reports whether e sends or handles a heartbeat that the page leaves out.
+func (r *Recorder) omits(e *sim.Event) bool {
+	if _, is := e.Message.(node.Heartbeat); !is || e.Packet == 0 || r.lanes.servers <= maxServersWithHeartbeats {
+		return false
+	}
+	switch {
+	case e.Kind == sim.Sent:
+		r.omitted++
+	case r.flights.open[e.Packet] != nil: // it was sent before the cluster grew
+		return false
+	case e.Kind == sim.Received:
+		r.mail.began(e.To, none) // what the actor does next has no recorded cause
+	}
+	return true
 }
 
 // sent takes a message that leaves an actor. One to the same node appears as a row
@@ -299,6 +324,7 @@ type lanes struct {
 	byNode  map[actors.NodeID]int
 	actors  []actors.Ref
 	byActor map[actors.Ref]int
+	servers int // the nodes that are not clients
 }
 
 func (l *lanes) init() {
@@ -314,6 +340,9 @@ func (l *lanes) of(n actors.NodeID) int {
 		i = len(l.nodes)
 		l.nodes = append(l.nodes, n)
 		l.byNode[n] = i
+		if !n.IsClient() {
+			l.servers++
+		}
 	}
 	return i
 }
