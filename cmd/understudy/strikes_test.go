@@ -39,7 +39,8 @@ const (
 
 // TestProcessesUnderStrikes kills, stops and halts serve processes while clients of both
 // kinds work on the same keys, and then looks for an order of all that they were told.
-// Meanwhile sessions read counters at any replica, and must be sequentially consistent.
+// Meanwhile sessions read counters at any replica, and must be sequentially consistent. They are Go
+// sessions and connections to replica ports.
 func TestProcessesUnderStrikes(t *testing.T) {
 	if testing.Short() {
 		t.Skip("short: starts processes and strikes them for some seconds")
@@ -79,7 +80,7 @@ func strikeCluster(ctx context.Context, t *testing.T, seed uint64, goOn func() b
 	}
 	defer logs.Close()
 	p := &localCluster{
-		Data: t.TempDir(), Errors: logs,
+		Data: t.TempDir(), Errors: logs, ReplicaPorts: true,
 		Commands: make([]*exec.Cmd, 3+2*int(seed/10%2)),
 		Flags: []string{
 			"--partitions", "4", "--election-timeout", "500ms", "--heartbeat", "50ms",
@@ -95,14 +96,15 @@ func strikeCluster(ctx context.Context, t *testing.T, seed uint64, goOn func() b
 		t.Fatal(err)
 	}
 	defer c.Close()
-	answered, sessionReads := 0, 0
+	answered, sessionReads, portReads := 0, 0, 0
 	for last := seed + 10; seed < last && goOn() && !t.Failed(); seed++ {
 		r := &round{t: t, localCluster: p, client: c, seed: seed, began: time.Now(), chance: rand.New(rand.NewPCG(seed, 0))}
 		r.run(ctx)
-		answered, sessionReads = answered+r.history.Answered(), sessionReads+r.sessionReads
+		answered, sessionReads, portReads = answered+r.history.Answered(), sessionReads+r.sessionReads, portReads+r.portReads
 	}
-	if answered < 100 || sessionReads < 20 {
-		t.Errorf("before seed %d only %d calls and %d session reads were answered: this shows nothing", seed, answered, sessionReads)
+	if answered < 100 || sessionReads < 20 || portReads < 20 {
+		t.Errorf("before seed %d only %d calls, %d reads in Go sessions and %d reads at replica ports were answered: this shows nothing",
+			seed, answered, sessionReads, portReads)
 	}
 	if t.Failed() {
 		if text, err := os.ReadFile(logs.Name()); err == nil {
@@ -122,7 +124,8 @@ type round struct {
 	chance *rand.Rand
 	struck []string
 
-	sessionReads int // that were answered
+	sessionReads int // that were answered in Go sessions
+	portReads    int // that were answered at replica ports
 
 	mu      sync.Mutex // over history
 	history check.History
@@ -145,8 +148,8 @@ func (r *round) run(ctx context.Context) {
 	r.demandAgreement(ctx)
 	r.readAll(ctx)
 	judgement := r.history.Check(30 * time.Second)
-	r.t.Logf("seed %d, %d nodes: %d calls answered, %d open, %d session reads; %v after %v", r.seed, len(r.Commands),
-		r.history.Answered(), r.history.Unanswered(), r.sessionReads, judgement.Verdict, r.struck)
+	r.t.Logf("seed %d, %d nodes: %d calls answered, %d open, %d session reads, %d reads at replica ports; %v after %v", r.seed, len(r.Commands),
+		r.history.Answered(), r.history.Unanswered(), r.sessionReads, r.portReads, judgement.Verdict, r.struck)
 	if judgement.Verdict == check.Violated {
 		misfit, _ := judgement.Unexplained()
 		r.t.Errorf("seed %d: the answers about %q have no order: %v", r.seed, judgement.Key, misfit)
@@ -417,6 +420,7 @@ func askRedis(ctx context.Context, c *bench.Conn, op kv.Op) (kv.Result, error) {
 	words := map[kv.Kind][][]byte{
 		kv.Get: {[]byte("GET"), op.Key}, kv.Put: {[]byte("SET"), op.Key, op.Value},
 		kv.Append: {[]byte("APPEND"), op.Key, op.Value}, kv.Delete: {[]byte("DEL"), op.Key},
+		kv.Add: {[]byte("INCRBY"), op.Key, strconv.AppendInt(nil, op.Delta, 10)},
 	}[op.Kind]
 	if _, err := c.Write(bench.AppendCommand(nil, words...)); err != nil {
 		return kv.Result{}, err
