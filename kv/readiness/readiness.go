@@ -248,7 +248,7 @@ func (t *Tracker) replicaProblem(s message.Status, replaceable bool) string {
 		return ""
 	case s.Raft.Leader == raft.None || t.targets[g].last == 0:
 		return "no leader is known"
-	case s.Raft.Delivered < t.targets[g].last:
+	case min(s.Raft.Delivered, s.Raft.Durable) < t.targets[g].last: // a snapshot is applied before it is saved
 		return "the replica has not caught up with its leader"
 	}
 	t.caughtUp[g] = true

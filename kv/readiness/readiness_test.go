@@ -51,7 +51,7 @@ func TestNewNode(t *testing.T) {
 				Replicas: min(3, len(c.members)+1), Settings: ring.Settings{Replicas: 3, Grace: grace},
 			}
 			s := wire.NodeStatus{ID: 9, Recovered: true, Hearings: []wire.Hearing{{Node: 1}}}
-			leading := raft.Status{Role: raft.Leader, Leader: 9, Last: 5, Delivered: 5}
+			leading := raft.Status{Role: raft.Leader, Leader: 9, Last: 5, Delivered: 5, Durable: 5}
 			if m.Owns(9, 0) {
 				s.Replicas = []message.Status{{Group: wire.Group(0), Raft: leading}}
 			}

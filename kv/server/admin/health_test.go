@@ -38,7 +38,7 @@ func (n nodes) Status(_ context.Context, id actors.NodeID) (wire.NodeStatus, err
 // far as it knows.
 func replica(partition int, role raft.Role, leader raft.ID, applied raft.Index) message.Status {
 	return message.Status{Group: wire.Group(partition), Raft: raft.Status{
-		Role: role, Leader: leader, Last: applied, Commit: applied, Delivered: applied,
+		Role: role, Leader: leader, Last: applied, Commit: applied, Delivered: applied, Durable: applied,
 	}}
 }
 
@@ -64,6 +64,8 @@ func TestWhatKeepsANodeFromBeingReady(t *testing.T) {
 		{name: "its journal", first: func(_ nodes, s *wire.NodeStatus) { s.Recovered = false }, want: "the node is reading its journal"},
 		{name: "its disk", later: func(_ nodes, s *wire.NodeStatus) { s.Stuck = true }, want: "the disk is not responding"},
 		{name: "a leader that is ahead", first: func(_ nodes, s *wire.NodeStatus) { s.Replicas[1].Raft.Delivered = 9 },
+			want: "partition 1: the replica has not caught up with its leader"},
+		{name: "a snapshot that is not saved yet", first: func(_ nodes, s *wire.NodeStatus) { s.Replicas[1].Raft.Durable = 4 },
 			want: "partition 1: the replica has not caught up with its leader"},
 		{name: "an election at the start", first: func(_ nodes, s *wire.NodeStatus) { s.Replicas[1].Raft.Leader = raft.None },
 			want: "partition 1: no leader is known"},
