@@ -35,8 +35,9 @@ type Tracker struct {
 // A target is where the log of a leader ended when it was first asked. The commit index would not do,
 // because a new leader does not know it yet. A later leader may cut the log, so a target is for one term.
 type target struct {
-	term raft.Term
-	last raft.Index
+	term    raft.Term
+	last    raft.Index
+	learner bool // the leader did not count the node's replica as a voter
 }
 
 // Observe takes the node's status, and returns the leaders whose status Problems needs, sorted.
@@ -55,7 +56,7 @@ func (t *Tracker) Observe(s wire.NodeStatus) (leaders []actors.NodeID) {
 			t.caughtUp[r.Group] = true
 		case t.caughtUp[r.Group] || t.targets[r.Group].last > 0:
 		case r.Raft.Role == raft.Leader:
-			t.targets[r.Group] = target{r.Raft.Vote.Term, r.Raft.Last}
+			t.targets[r.Group] = target{term: r.Raft.Vote.Term, last: r.Raft.Last}
 		case r.Raft.Leader != raft.None:
 			leaders = append(leaders, actors.NodeID(r.Raft.Leader))
 		}
@@ -106,7 +107,8 @@ func (t *Tracker) setTargets(s wire.NodeStatus, leaders []wire.NodeStatus) {
 			own, hosted := s.Replica(wire.Partition(r.Group))
 			leads := hosted && r.Raft.Role == raft.Leader && r.Raft.Vote.Term == own.Raft.Vote.Term
 			if leads && !t.caughtUp[r.Group] && t.targets[r.Group].last == 0 {
-				t.targets[r.Group], t.epoch = target{r.Raft.Vote.Term, r.Raft.Last}, max(t.epoch, leader.Epoch)
+				t.targets[r.Group] = target{r.Raft.Vote.Term, r.Raft.Last, !r.Raft.Configuration.Votes(raft.ID(s.ID))}
+				t.epoch = max(t.epoch, leader.Epoch)
 			}
 		}
 	}
@@ -158,7 +160,7 @@ func (t *Tracker) groupProblems(m ring.Map, s wire.NodeStatus) (list []string) {
 		switch g := wire.Group(p); {
 		case !t.wasReady && t.awaited(m, p, ring.NodeID(s.ID)):
 			text = "under-replicated until this node has received its replica"
-		case !CountsOn(m, p, s) && !(answered && t.mayVote(m, p, ring.NodeID(s.ID), replica)):
+		case !CountsOn(m, p, s) && !t.mayVote(m, p, s):
 		case !answered && t.wasReady && m.Bootstrapped() && missedBefore[g] != m.Epoch:
 			t.missing[g] = m.Epoch // a replica may leave a moment before the map with its move arrives
 		case !answered:
@@ -223,16 +225,25 @@ func CountsOn(m ring.Map, p int, s wire.NodeStatus) bool {
 
 // mayVote reports whether a replica that comes or goes by a move may be a voter without knowing it. An owner votes
 // until it has seen the move remove it. A destination may have been promoted before its node restarted, and cannot
-// tell while its log is unread or damaged.
-func (t *Tracker) mayVote(m ring.Map, p int, self ring.NodeID, replica message.Status) bool {
+// tell while its log is unread or damaged. If its log says that it is a learner, only the leader can tell. A leader
+// promotes no replica that lacks the entry which added it.
+func (t *Tracker) mayVote(m ring.Map, p int, s wire.NodeStatus) bool {
+	self := ring.NodeID(s.ID)
+	replica, answered := s.Replica(p)
 	move, moves := m.Move(p)
 	switch {
 	case !moves || !slices.Contains(m.Holders(p), self):
 		return false
+	case !answered:
+		return !t.wasReady
 	case m.Owns(self, p):
 		return replica.Raft.Configuration.Epoch < move.Epoch
+	case t.wasReady:
+		return false
+	case replica.Stopped != "" || replica.Raft.Damaged:
+		return true
 	}
-	return !t.wasReady && (replica.Stopped != "" || replica.Raft.Damaged)
+	return replica.Raft.Configuration.Has(raft.ID(self)) && !t.targets[replica.Group].learner
 }
 
 // replicaProblem returns why a replica keeps its node from being ready. A broken replica that is the

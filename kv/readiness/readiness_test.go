@@ -115,7 +115,9 @@ func TestMovingReplica(t *testing.T) {
 		{"damaged destination", 4, false, damaged, "is damaged"},
 		{"restoring destination", 4, false, restoring, "is not running"},
 		{"new destination on a node that was ready", 4, true, restoring, ""},
-		{"destination that is catching up", 4, false, learner(4, 9), ""},
+		{"destination that has not been added", 4, false, message.Status{}, ""},
+		{"destination without a leader", 4, false, learner(4, 9), "no leader is known"},
+		{"destination without a leader on a node that was ready", 4, true, learner(4, 9), ""},
 	} {
 		c.replica.Group = wire.Group(0)
 		s := wire.NodeStatus{ID: c.node, Recovered: true, CaughtUp: c.wasReady, Replicas: []message.Status{c.replica}}
@@ -124,6 +126,69 @@ func TestMovingReplica(t *testing.T) {
 		got := strings.Join(tracker.Problems(m, s, nil), "; ")
 		if (got == "") != (c.want == "") || !strings.Contains(got, c.want) {
 			t.Errorf("%s: problems: %q, want %q", c.name, got, c.want)
+		}
+	}
+}
+
+// Node 4 has restarted while partition 0 moves to it. Its log says that it is a learner, but it may have missed
+// its promotion.
+func TestDestinationAsksLeader(t *testing.T) {
+	m := ring.Map{
+		Epoch: 9, Members: []ring.Member{{ID: 1}, {ID: 2}, {ID: 3}, {ID: 4}}, Replicas: 3,
+		Owners: [][]ring.NodeID{{1, 2, 3}}, DirectoryOwners: []ring.NodeID{1, 2, 3},
+		Moves: []ring.Move{{Partition: 0, To: []ring.NodeID{1, 2, 4}, Epoch: 9}},
+	}
+	learning := raft.Configuration{Voters: []raft.ID{1, 2, 3}, Learners: []raft.ID{4}, Target: []raft.ID{1, 2, 4}, Epoch: 9}
+	promoted := raft.Configuration{Voters: []raft.ID{1, 2, 4}, Outgoing: []raft.ID{1, 2, 3}, Epoch: 9}
+	replica := func(s raft.Status) []message.Status { return []message.Status{{Group: wire.Group(0), Raft: s}} }
+	lagging := replica(raft.Status{Leader: 1, Last: 5, Delivered: 5, Durable: 5, Configuration: learning})
+	for _, c := range []struct {
+		name     string
+		replicas []message.Status
+		atLeader raft.Configuration
+		want     string
+	}{
+		{"still a learner", lagging, learning, ""},
+		{"promoted", lagging, promoted, "partition 0: the replica has not caught up with its leader"},
+		{"silent replica", nil, promoted, "partition 0: the replica is not responding"},
+	} {
+		s := wire.NodeStatus{ID: 4, Recovered: true, Replicas: c.replicas}
+		leader := wire.NodeStatus{ID: 1, Replicas: replica(raft.Status{Role: raft.Leader, Last: 50, Configuration: c.atLeader})}
+		var tracker Tracker
+		tracker.Observe(s)
+		if got := strings.Join(tracker.Problems(m, s, []wire.NodeStatus{leader}), "; "); got != c.want {
+			t.Errorf("%s: problems: %q, want %q", c.name, got, c.want)
+		}
+	}
+}
+
+// A failed replacement leaves Replaces set on node 9. In any later state of the two nodes, that field may only
+// make node 9 wait, and only until node 3 has been emptied.
+func TestFailedReplacement(t *testing.T) {
+	ready := func(self, old ring.Member, owners ...ring.NodeID) bool {
+		m := ring.Map{
+			Epoch: 9, Members: []ring.Member{{ID: 1}, {ID: 2}, old, {ID: 4}, self}, Replicas: 3,
+			Owners: [][]ring.NodeID{owners}, DirectoryOwners: owners, Settings: ring.Settings{Replicas: 3, Grace: time.Minute},
+		}
+		s := wire.NodeStatus{ID: 9, Recovered: true, Hearings: []wire.Hearing{{Node: 1}}}
+		var tracker Tracker
+		tracker.Observe(s)
+		return len(tracker.Problems(m, s, nil)) == 0
+	}
+	states := []ring.State{ring.Active, ring.Draining, ring.Removing}
+	for _, own := range states {
+		stale, clean := ring.Member{ID: 9, Token: 3, Replaces: 3, State: own}, ring.Member{ID: 9, Token: 3, State: own}
+		for _, state := range states {
+			for _, down := range []bool{false, true} {
+				old := ring.Member{ID: 3, State: state, Down: down}
+				want := state == ring.Active && ready(clean, old, 1, 2, 3)
+				if got := ready(stale, old, 1, 2, 3); got != want {
+					t.Errorf("node 9 is %v, node 3 is %v (down: %t): ready is %t, want %t", own, state, down, got, want)
+				}
+				if !ready(stale, old, 1, 2, 4) {
+					t.Errorf("node 9 is %v, node 3 is %v (down: %t) and empty: not ready", own, state, down)
+				}
+			}
 		}
 	}
 }

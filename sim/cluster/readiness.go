@@ -38,7 +38,8 @@ type probed struct {
 	tracker   readiness.Tracker
 	problems  []string
 	wasReady  bool
-	committed map[int]int // how many entries each group had committed when the process began
+	committed map[int]int  // how many entries each group had committed when the process began
+	voted     map[int]bool // the groups in which it was a voter then
 }
 
 const (
@@ -53,9 +54,10 @@ func newProbes(r *run) *probes {
 
 // started is told with which map a process of n starts.
 func (p *probes) started(n actors.NodeID, m ring.Map) *probed {
-	process := &probed{m: m, problems: []string{"the node is starting"}, committed: map[int]int{}}
+	process := &probed{m: m, problems: []string{"the node is starting"}, committed: map[int]int{}, voted: map[int]bool{}}
 	for g := range p.places.Groups() {
 		process.committed[g] = p.monitor.consensus.Committed(groupAt(g))
+		process.voted[g] = p.monitor.consensus.Configuration(groupAt(g)).Votes(raft.ID(n))
 	}
 	p.processes[n] = process
 	return process
@@ -141,16 +143,17 @@ func (p *probes) decide(n actors.NodeID, process *probed) {
 	}
 }
 
-// checkCaughtUp judges the replicas of a server that has just become ready. It leaves out those that come or go,
-// and those whose leader has been deposed without knowing it.
+// checkCaughtUp judges the replicas of a server that has just become ready. It leaves out replicas that come or go,
+// unless they voted when the process began and still do, and replicas whose leader has been deposed without knowing it.
 func (p *probes) checkCaughtUp(n actors.NodeID, process *probed) {
 	consensus, m := p.monitor.consensus, p.newestMap()
 	for g := range m.Partitions() {
 		s, _ := process.status.Replica(g)
 		held := consensus.Replica(groupAt(g), check.Node(n))
 		_, moves := process.m.Move(g)
-		stays := m.Owns(ring.NodeID(n), g) && process.m.Owns(ring.NodeID(n), g) && !moves && len(m.Owners[g]) > 1
-		if stays && s.Raft.Vote.Term == consensus.NewestTerm(groupAt(g)) && int(held.Last) < process.committed[g] {
+		stays := m.Owns(ring.NodeID(n), g) && process.m.Owns(ring.NodeID(n), g) && !moves
+		votes := process.voted[g] && consensus.Configuration(groupAt(g)).Votes(raft.ID(n))
+		if (stays || moves && votes) && len(m.Owners[g]) > 1 && s.Raft.Vote.Term == consensus.NewestTerm(groupAt(g)) && int(held.Last) < process.committed[g] {
 			p.fail(check.ReadyMeansSafe, fmt.Sprintf("node %v reported ready while its log of %v ended at %d, but %d entries were committed when it started",
 				n, groupAt(g), held.Last, process.committed[g]))
 		}

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -9,8 +10,10 @@ import (
 	"github.com/understudy-kv/understudy/kv/node"
 	"github.com/understudy-kv/understudy/kv/readiness"
 	"github.com/understudy-kv/understudy/kv/wire"
+	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/ring"
 	"github.com/understudy-kv/understudy/sim/check"
+	"github.com/understudy-kv/understudy/sim/network"
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 
@@ -52,6 +55,48 @@ func TestDecisionsOfProcesses(t *testing.T) {
 				t.Errorf("with the bug: %v", found)
 			}
 		})
+	}
+}
+
+// A new node is cut off when a move promotes it, and restarts with a log in which it is still a learner.
+func TestMissedPromotion(t *testing.T) {
+	const destination = 4
+	r := elasticRun(t, plan.FromMembers, "{at: 1s, kind: join, target: 1}")
+	r.plan.Cluster.Nodes, r.plan.Cluster.Partitions = 3, 8
+	r.build(nil)
+	for _, n := range r.servers { // the others commit the promotion before it arrives
+		r.network.Add("slow", network.Slow{A: n, B: destination, Wait: 30 * time.Millisecond})
+	}
+	r.start()
+	promoted := func() bool {
+		return slices.ContainsFunc(r.newestMap().Moves, func(move ring.Move) bool {
+			g := groupAt(move.Partition)
+			// The check excuses a replica whose group has a newer term.
+			leaderStays := slices.Contains(move.To, ring.NodeID(r.monitor.leaders[g])) && move.To[0] != destination
+			return leaderStays && r.monitor.consensus.Configuration(g).Votes(destination)
+		})
+	}
+	r.world.RunUntil(promoted, r.plan.Duration)
+	r.world.Crash(destination)
+	mend := r.network.Add("cut", network.Partition{{destination}, r.others(destination)})
+	r.world.RunUntil(r.over, time.Second)
+	r.boot(destination)
+	r.world.RunUntil(r.over, 2*time.Second)
+	process := r.fleet.probes.processes[destination]
+	missed := func(s message.Status) bool {
+		return process.voted[wire.Partition(s.Group)] && s.Raft.Configuration.Has(destination) && !s.Raft.Configuration.Votes(destination)
+	}
+	r.world.RunUntil(func() bool { return process.status.Recovered }, time.Second)
+	if !slices.ContainsFunc(process.status.Replicas, missed) {
+		t.Fatal("no replica missed its promotion")
+	}
+	if process.wasReady {
+		t.Error("the node is ready although it is cut off from groups that count on it")
+	}
+	mend()
+	r.recover()
+	if found := r.judge().Violations; len(found) > 0 {
+		t.Error(found)
 	}
 }
 
