@@ -19,12 +19,16 @@ const (
 	LargeLevel = 4
 	// SessionLevel has no new operations. Leaders close stamps, and every replica answers session reads.
 	SessionLevel = 5
+	// ApplicationLevel has scripts, pub/sub, streams, numbered databases, users and the expiry of hash fields.
+	ApplicationLevel = 6
 	// Level is the highest that this program knows.
-	Level = SessionLevel
+	Level = ApplicationLevel
 )
 
 // lastKind is the last kind of operations of each level.
-var lastKind = [Level + 1]Kind{1: Overwrite, 2: Overwrite, TypesLevel: withheld, LargeLevel: Join, SessionLevel: Join}
+var lastKind = [Level + 1]Kind{
+	1: Overwrite, 2: Overwrite, TypesLevel: withheld, LargeLevel: Join, SessionLevel: Join, ApplicationLevel: Join,
+}
 
 // Level returns the level of the store.
 func (s *Store) Level() uint64 { return s.level }
