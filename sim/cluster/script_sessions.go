@@ -42,6 +42,10 @@ func (s *script) readAtLastReplica() {
 	if len(followers) == 0 {
 		return
 	}
+	last := followers[s.plan.Seed.Stream("last replica").IntN(len(followers))]
+	repaired := func() bool { return !s.monitor.consensus.Replica(s.group(), check.Node(last)).Damaged }
+	s.waitFor(repaired, healLimit) // a damaged replica answers no reads, even if it has applied the whole log
+	s.expect(repaired(), check.Progress, "the replica of node %v is still damaged", last)
 	get := kv.Op{Kind: kv.Get, Key: s.key("a")}
 	writer, traveler := router.NewSession(router.SessionConfig{}), router.NewSession(router.SessionConfig{})
 	bounded := router.NewSession(router.SessionConfig{MaxStaleness: scriptStaleness})
@@ -64,7 +68,6 @@ func (s *script) readAtLastReplica() {
 	}
 	s.sleep(promptly) // the followers hear of all that
 
-	last := followers[s.plan.Seed.Stream("last replica").IntN(len(followers))]
 	s.cleanup = append(s.cleanup, s.checkProgress)
 	for _, n := range s.servers {
 		if n != last {
