@@ -101,10 +101,10 @@ var alternatives = []struct{ names, advice string }{
 	{"watch unwatch", "use Client.Watch"},
 	{"scan", "use Client.Scan"},
 	{"auth hello", "the Go client authenticates with Config.TLS and Config.Secret"},
-	{"select", "the Go client always uses database 0"},
+	{"select", "set Config.Database"},
 	{"wait", "every write is already on a majority of replicas when it returns"},
 	{"ping info cluster", "use Client.Status or Client.Map"},
-	{"acl asking client command config echo function latency memory quit readonly readwrite reset slowlog time",
+	{"acl asking client command config echo function latency memory quit readonly readwrite reset slowlog swapdb time",
 		"send it to the Redis port with a Redis client"},
 }
 
@@ -129,7 +129,8 @@ func whyUnknown(args []string) error {
 type clusterCommand func(ctx context.Context, c *Client, args []string, w *reply.Writer) error
 
 var clusterCommands = map[string]clusterCommand{
-	"dbsize": runDBSize, "flushall": runFlush, "flushdb": runFlush, "keys": runKeys, "randomkey": runRandomKey,
+	"dbsize": runDBSize, "keys": runKeys, "randomkey": runRandomKey,
+	"flushall": runFlush((*Client).FlushAll), "flushdb": runFlush((*Client).FlushDB),
 }
 
 var errArguments = &Error{Code: Invalid, Err: redisError(redis.SyntaxError)}
@@ -152,12 +153,14 @@ func runDBSize(ctx context.Context, c *Client, args []string, w *reply.Writer) e
 	return err
 }
 
-func runFlush(ctx context.Context, c *Client, args []string, w *reply.Writer) error {
-	if mode := strings.ToLower(strings.Join(args, " ")); len(args) > 0 && mode != "sync" && mode != "async" {
-		return errArguments
+func runFlush(flush func(*Client, context.Context) error) clusterCommand {
+	return func(ctx context.Context, c *Client, args []string, w *reply.Writer) error {
+		if mode := strings.ToLower(strings.Join(args, " ")); len(args) > 0 && mode != "sync" && mode != "async" {
+			return errArguments
+		}
+		w.OK()
+		return flush(c, ctx)
 	}
-	w.OK()
-	return c.FlushAll(ctx)
 }
 
 func runKeys(ctx context.Context, c *Client, args []string, w *reply.Writer) error {

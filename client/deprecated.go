@@ -54,7 +54,7 @@ var (
 )
 
 func attach(ctx context.Context, h router.Host, self actors.NodeID, c Config) (*Client, error) {
-	return wrap(router.Attach(ctx, h, self, router.Config(c)))
+	return c.connect(func(config router.Config) (*router.Client, error) { return router.Attach(ctx, h, self, config) })
 }
 
 func on(ctx context.Context, h router.Host, c router.ActorConfig, notify func(func())) (*Client, error) {

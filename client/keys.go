@@ -121,7 +121,7 @@ func (b *Batch) TTL(key string) *Optional[time.Duration] {
 	return r
 }
 
-// DBSize returns the number of keys in the cluster. Each partition is counted separately.
+// DBSize returns the number of keys in the database. Each partition is counted separately.
 func (c *Client) DBSize(ctx context.Context) (keys int64, err error) {
 	results, err := c.onEachPartition(ctx, "DBSIZE", kv.Op{Kind: kv.Size})
 	for _, r := range results {
@@ -130,9 +130,15 @@ func (c *Client) DBSize(ctx context.Context) (keys int64, err error) {
 	return keys, err
 }
 
-// FlushAll deletes all keys in the cluster, including locks. Each partition is emptied separately.
+// FlushAll deletes all keys in all databases, including locks. Each partition is emptied separately.
 func (c *Client) FlushAll(ctx context.Context) error {
 	_, err := c.onEachPartition(ctx, "FLUSHALL", kv.Op{Kind: kv.Clear})
+	return err
+}
+
+// FlushDB deletes all keys in the client's database, including locks. Each partition is emptied separately.
+func (c *Client) FlushDB(ctx context.Context) error {
+	_, err := c.onEachPartition(ctx, "FLUSHDB", kv.Op{Kind: kv.Clear, OnlyDB: true})
 	return err
 }
 

@@ -12,7 +12,8 @@ import (
 )
 
 // Do runs low-level operations on keys of one partition together, and returns one result for each. The results' bytes
-// must not be changed. To run a Redis command, use [Client.Command].
+// must not be changed. To run a Redis command, use [Client.Command]. A [Config.Database] other than 0 replaces
+// the DB of each operation.
 //
 // Each operation succeeds or fails by itself: while memory is full, a Put has the code [kv.OutOfMemory], and a Delete
 // beside it takes effect. After a [kv.Begin], neither takes effect.

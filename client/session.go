@@ -85,7 +85,12 @@ func (c *Client) runAll(ctx context.Context, calls []*Call) {
 	c.router.RunAll(ctx, calls)
 }
 
+// inSession directs a call to the session and the database of c.
 func (c *Client) inSession(call *Call) *Call {
+	if c.database != 0 {
+		call.Ops = slices.Clone(call.Ops) // they may be the caller's
+		kv.SetDB(call.Ops, c.database)
+	}
 	if c.session != nil {
 		call.Session, call.Linearizable = c.session, call.Linearizable || c.linearizable
 	}

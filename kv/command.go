@@ -59,6 +59,11 @@ func (c Command) IsWrite() bool {
 type Op struct {
 	Kind Kind
 	If   Condition // of writes
+	// DB is the database of its keys, below [Databases]. Any other than 0 needs [ApplicationLevel].
+	DB      uint8
+	OtherDB uint8 // of Swap
+	// OnlyDB limits a Clear to DB. Earlier releases ignore it, which is right because they have only database 0.
+	OnlyDB bool
 	// ReturnOld asks a write for the value before it, as the result's Value: nil when
 	// the key was absent. It is returned also where the condition fails.
 	ReturnOld bool
@@ -108,7 +113,7 @@ const (
 	Exists
 	// Length returns as Number the bytes of the value of Key, 0 when absent.
 	Length
-	// Size returns as Number how many keys the store holds, and how many are Expiring.
+	// Size returns as Number how many keys the database holds, and how many are Expiring.
 	Size
 	// Scan returns in byte order up to Limit Keys from Key on (inclusive) to End
 	// (exclusive, none when empty) that match Match (as Redis MATCH; all when empty),
@@ -154,7 +159,7 @@ const (
 	// Require is [Mismatch] unless the last write of Key is stamped Version; zero means absent. With
 	// Since, an absent key must have been so from that stamp on; in rare cases of doubt it is Mismatch.
 	Require
-	// Clear removes all keys of the store.
+	// Clear removes all keys of all databases, or with OnlyDB those of one.
 	Clear
 	// RandomKey returns a key as Value, and as Number how many there are; or [Absent]. It is the only
 	// operation of a read.
@@ -166,6 +171,10 @@ const (
 	// pieces.go. Each is the only operation of its command. Clients make them as needed. They are of [LargeLevel].
 	Piece
 	Join
+
+	// Swap exchanges the keys of DB and OtherDB. That counts as a write to every key of both, present or absent.
+	// It and the kinds that follow are of [ApplicationLevel].
+	Swap
 )
 
 // A Condition decides whether a write happens. Where it fails the result is
@@ -212,7 +221,11 @@ func (o *Op) eachKey(yield func([]byte) bool) {
 
 // Keyless reports whether o is about a store as a whole.
 func (o *Op) Keyless() bool {
-	return o.Kind == Size || o.Kind == Scan || o.Kind == Clear || o.Kind == RandomKey || o.Kind == Piece || o.Kind == Join
+	switch o.Kind {
+	case Size, Scan, Clear, RandomKey, Piece, Join, Swap:
+		return true
+	}
+	return false
 }
 
 // IsWrite reports whether o may change the store.
@@ -221,7 +234,7 @@ func (o Op) IsWrite() bool { return isWrite(o.Kind, o.Args) }
 // isWrite stands apart so that no call copies the whole operation.
 func isWrite(kind Kind, args [][]byte) bool {
 	switch kind {
-	case Put, Delete, Add, Append, Overwrite, PutExpiring, Clear, withheld, Piece, Join:
+	case Put, Delete, Add, Append, Overwrite, PutExpiring, Clear, withheld, Piece, Join, Swap:
 		return true
 	case Do:
 		return redis.Lookup(args).Is(redis.Write)

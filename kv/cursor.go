@@ -23,6 +23,7 @@ const maxScanEnds = 256
 type scanEnd struct {
 	hash uint64
 	key  string
+	db   uint8
 }
 
 // rememberScanEnd records the Next of a scan.
@@ -30,7 +31,7 @@ func (s *Store) rememberScanEnd(key []byte) {
 	if len(s.scanEnds) == maxScanEnds {
 		s.scanEnds = slices.Delete(s.scanEnds, 0, maxScanEnds/4)
 	}
-	s.scanEnds = append(s.scanEnds, scanEnd{mixBytes(0, key), s.records.get(key).key})
+	s.scanEnds = append(s.scanEnds, scanEnd{mixBytes(0, key), s.records.get(key).key, s.db})
 }
 
 // resolveCursor returns the key that a cursor stands for, or the empty key, which is the first, if that is not
@@ -38,7 +39,7 @@ func (s *Store) rememberScanEnd(key []byte) {
 func (s *Store) resolveCursor(cursor uint64) (key string) {
 	hashBits := bits.Len64(cursor) - 1
 	for _, end := range slices.Backward(s.scanEnds) {
-		if cursorOf(end.hash, hashBits) == cursor {
+		if end.db == s.db && cursorOf(end.hash, hashBits) == cursor {
 			return end.key
 		}
 	}

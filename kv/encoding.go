@@ -44,6 +44,7 @@ func (c Command) AppendTo(b []byte) []byte {
 
 func (o *Op) appendTo(b []byte) []byte {
 	b = field.AppendNumber(b, 1, uint64(o.Kind))
+	b = field.AppendNumber(b, 24, uint64(o.DB))
 	if o.Kind == Do {
 		for _, arg := range o.Args {
 			b = field.AppendElement(b, 16, arg)
@@ -70,6 +71,8 @@ func (o *Op) appendTo(b []byte) []byte {
 	b = field.AppendBool(b, 20, o.KeepTTL)
 	b = field.AppendBytes(b, 21, []byte(o.Type))
 	b = field.AppendFixed64(b, 22, o.Since)
+	b = field.AppendNumber(b, 25, uint64(o.OtherDB))
+	b = field.AppendBool(b, 39, o.OnlyDB)
 	return field.AppendBool(b, 23, o.Grows)
 }
 
@@ -206,11 +209,18 @@ func (c *entry) decodeOp(o *Op, outer *field.Reader, p pacer) {
 			o.Since = r.Fixed64()
 		case 23:
 			o.Grows = r.Bool()
+		case 24:
+			o.DB = r.Byte()
+		case 25:
+			o.OtherDB = r.Byte()
+		case 39:
+			o.OnlyDB = r.Bool()
 		}
 	}
 	if o.Kind == Do {
+		db := o.DB
 		*o = DoOp(slices.Clip(c.args[first:]))
-		o.RESP3 = resp3
+		o.DB, o.RESP3 = db, resp3
 	}
 	outer.Check(!r.Failed())
 }

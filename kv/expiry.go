@@ -44,7 +44,7 @@ func WithTime(command []byte, stamp, now uint64) []byte {
 // Due returns from which time of day on an entry would remove a key, or zero if no key expires. It is 1 if any
 // entry would.
 func (s *Store) Due() uint64 {
-	switch first, some := s.records.deadlines.Min(); {
+	switch first, _, some := s.firstDeadline(); {
 	case !some:
 		return 0
 	case first.at < s.clock:
@@ -52,6 +52,19 @@ func (s *Store) Due() uint64 {
 	default:
 		return uint64(min(first.at, maxClock-1)+1) * millisecond
 	}
+}
+
+// firstDeadline returns the earliest deadline and its database. The lowest database wins a tie.
+func (d *databases) firstDeadline() (first deadline, db uint8, some bool) {
+	for i, t := range &d.tables {
+		if t == nil {
+			continue
+		}
+		if next, ok := t.deadlines.Min(); ok && (!some || next.at < first.at) {
+			first, db, some = next, uint8(i), true
+		}
+	}
+	return first, db, some
 }
 
 // advanceClock sets the clock by an entry, and removes some of the keys that have expired.
@@ -63,12 +76,14 @@ func (s *Store) advanceClock(e *entry) {
 		limit = expiredPerEmptyEntry
 	}
 	for range limit {
-		first, some := s.records.deadlines.Min()
+		first, db, some := s.firstDeadline()
 		if !some || first.at >= s.clock {
 			s.clock = now
 			return
 		}
+		s.use(db)
 		s.remove(first.record)
+		s.use(0)
 		s.steps += stepsPerOperation
 	}
 }
@@ -91,7 +106,7 @@ func (k *keyspace) expired(r *record) bool {
 	return r.expires < k.clock
 }
 
-// noteDue has a read of all keys meet the one that expires first.
+// noteDue has a read of all keys of the selected database meet the one that expires first.
 func (k *keyspace) noteDue() {
 	if first, some := k.records.deadlines.Min(); some {
 		k.expired(first.record)

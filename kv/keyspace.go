@@ -11,13 +11,15 @@ import (
 // A keyspace is the table as operations see it. It hides what has expired, gives versions, keeps old content
 // for a snapshot, and can undo changes.
 type keyspace struct {
-	records  *table
+	databases
 	stamp    uint64          // of the last command applied
 	clock    int64           // the time of the log, in milliseconds of Unix time: see expiry.go
 	snapshot *recordSnapshot // under way, or nil
 	removals removals        // from TypesLevel on
 	level    uint64
-	observer func(key string)
+
+	observer   func(key string)
+	observeAll func()
 
 	// Of the command at hand.
 	pacer
@@ -33,7 +35,8 @@ type keyspace struct {
 // A change is how to undo one.
 type change struct {
 	was     record // without a version if the key was absent
-	table   *table // instead, if all were removed
+	table   *table // instead, if the database was cleared; or swapped, and then was.version is its previous swap
+	db      uint8
 	removed bool
 }
 
@@ -44,12 +47,12 @@ func (k *keyspace) find(key []byte) *record {
 		r.value.freezeCollection() // the snapshot may not have written all of it yet
 	}
 	if r != nil && !k.expired(r) {
-		k.observed = max(k.observed, r.version)
+		k.observed = max(k.observed, k.versionOf(r))
 		return r
 	}
 	k.observed = k.stamp // any command may have removed the key
 	if r != nil && !k.reading.active {
-		k.removals.note(r) // at once: no undo brings it back to life
+		k.removals.note(k.db, r) // at once: no undo brings it back to life
 		k.remove(r)
 	}
 	return nil
@@ -61,11 +64,11 @@ func (k *keyspace) writable(key []byte, old *record) *record {
 	k.mustWrite()
 	if old == nil {
 		old = k.records.insert(key)
-	} else if k.snapshot != nil {
-		k.snapshot.keep(old)
+	} else if k.records.snapshot != nil {
+		k.records.snapshot.keep(old)
 	}
 	if k.undoable {
-		k.changes = field.Push(k.changes, change{was: *old}, k.pacer)
+		k.changes = field.Push(k.changes, change{was: *old, db: k.db}, k.pacer)
 	}
 	old.version = k.stamp
 	return old
@@ -82,8 +85,8 @@ func (k *keyspace) mustWrite() {
 func (k *keyspace) set(key []byte, old *record, v value, expires int64) {
 	r := k.writable(key, old)
 	k.records.update(r, v, expires)
-	if v.isCollection() && k.observer != nil {
-		k.observer(r.key)
+	if v.isCollection() {
+		k.observe(r.key)
 	}
 }
 
@@ -108,14 +111,8 @@ func (k *keyspace) overwrite(key []byte, old *record, offset int64, b []byte, li
 
 func (k *keyspace) remove(r *record) {
 	k.mustWrite()
-	k.noteRemoval(change{was: *r, removed: true})
+	k.noteRemoval(change{was: *r, db: k.db, removed: true})
 	k.records.delete([]byte(r.key))
-}
-
-// clear takes constant time. A snapshot under way goes on with the old table.
-func (k *keyspace) clear() {
-	k.noteRemoval(change{table: k.records, removed: true})
-	k.records = newTable()
 }
 
 // noteRemoval keeps a removal for undo while that is possible, and then for WATCH.
@@ -124,16 +121,16 @@ func (k *keyspace) noteRemoval(c change) {
 	case k.undoable:
 		k.changes = field.Push(k.changes, c, k.pacer)
 	case c.table != nil:
-		k.removals.noteAll(c.table, k.stamp)
+		k.removals.noteAll(c.db, c.table, k.stamp)
 	case k.level >= TypesLevel:
-		k.removals.note(&c.was)
+		k.removals.note(c.db, &c.was)
 	}
 }
 
 // cameAndWent reports whether a key that is absent may have been written after a stamp.
 func (k *keyspace) cameAndWent(key []byte, since uint64) bool {
 	expired := k.records.get(key) // a read leaves it
-	return max(k.removals.newest(key), expired.lastWrite()) > since
+	return max(k.removals.newest(k.db, key), expired.lastWrite(), k.swapped[k.db]) > since
 }
 
 // A savepoint is a state that undo can return to. The zero value is the state at the last commit.
@@ -143,12 +140,14 @@ func (k *keyspace) savepoint() savepoint { return savepoint{len(k.changes), k.ed
 
 // undo takes back all changes since a savepoint.
 func (k *keyspace) undo(to savepoint) {
+	defer k.use(k.db)
 	k.edits.Rollback(to.edits)
 	for _, c := range slices.Backward(k.changes[to.changes:]) {
 		k.pace(stepsPerOperation)
+		k.use(c.db)
 		switch key := []byte(c.was.key); {
 		case c.table != nil:
-			k.records = c.table
+			k.restoreTable(&c)
 		case c.was.version == 0:
 			k.records.delete(key)
 		default:
@@ -167,13 +166,16 @@ func (k *keyspace) undo(to savepoint) {
 // It is for a transaction that is the whole entry, which is only ever undone to its beginning. Otherwise a long
 // one would keep every version of its collections.
 func (k *keyspace) forgetIntermediate(n int) {
-	kept := slices.DeleteFunc(k.changes[n:], func(c change) bool { return !c.removed && c.was.version == k.stamp })
+	kept := slices.DeleteFunc(k.changes[n:], func(c change) bool {
+		return !c.removed && c.table == nil && c.was.version == k.stamp
+	})
 	k.changes = k.changes[:n+len(kept)]
 }
 
 // commit makes the changes of the command at hand final.
 func (k *keyspace) commit() {
 	k.undoable = false
+	k.use(0)
 	k.edits.Commit()
 	for _, c := range k.changes {
 		k.pace(1)
@@ -184,13 +186,13 @@ func (k *keyspace) commit() {
 	k.changes = recycle(k.changes, keptOps)[:0]
 }
 
-// Observe has f called whenever a collection is stored at a key, even if that is undone later. It is called
-// in the middle of a command, and must not use the store.
+// Observe has f called whenever a collection is stored at a key, even if that is undone later. It gets the
+// [QualifiedKey], is called in the middle of a command, and must not use the store.
 func (s *Store) Observe(f func(key string)) { s.observer = f }
 
-// Peek reports whether a key is present, and returns its collection: nil for a string.
+// Peek reports whether a [QualifiedKey] is present, and returns its collection: nil for a string.
 func (s *Store) Peek(key []byte) (c collection.Collection, present bool) {
-	if r := s.records.get(key); r != nil && !s.expired(r) {
+	if r := s.peek(string(key)); r != nil {
 		return r.value.collection(), true
 	}
 	return nil, false
@@ -241,11 +243,7 @@ func (k redisKeyspace) SetExpiry(key []byte, at int64) {
 	k.set(key, r, r.value, at)
 }
 
-func (k redisKeyspace) Copy(from, to []byte) {
-	source := k.find(from)
-	v, expires := source.value.clone(), source.expires
-	k.set(to, k.find(to), v, expires)
-}
+func (k redisKeyspace) Copy(from, to []byte) { k.CopyTo(from, k.db, to) }
 
 func (k redisKeyspace) Delete(key []byte) {
 	if r := k.find(key); r != nil {

@@ -27,7 +27,7 @@ const (
 
 // lastKind is the last kind of operations of each level.
 var lastKind = [Level + 1]Kind{
-	1: Overwrite, 2: Overwrite, TypesLevel: withheld, LargeLevel: Join, SessionLevel: Join, ApplicationLevel: Join,
+	1: Overwrite, 2: Overwrite, TypesLevel: withheld, LargeLevel: Join, SessionLevel: Join, ApplicationLevel: Swap,
 }
 
 // Level returns the level of the store.
@@ -59,6 +59,9 @@ func (c Command) Level() uint64 {
 	for i := range c.Ops {
 		for level < Level && c.Ops[i].Kind > lastKind[level] {
 			level++
+		}
+		if c.Ops[i].DB != 0 {
+			level = max(level, ApplicationLevel)
 		}
 		if c.Ops[i].Kind != Do {
 			continue

@@ -237,6 +237,8 @@ func (o *Op) validate() error {
 		return fmt.Errorf("kv: unknown operation %d", uint8(o.Kind))
 	case o.If > IfVersion:
 		return fmt.Errorf("kv: unknown condition %d", uint8(o.If))
+	case max(o.DB, o.OtherDB) >= Databases:
+		return fmt.Errorf("kv: database %d does not exist; the highest is %d", max(o.DB, o.OtherDB), Databases-1)
 	case len(o.Key) > MaxKeyBytes || len(o.End) > MaxKeyBytes:
 		size := max(len(o.Key), len(o.End))
 		return fmt.Errorf("kv: key of %d bytes exceeds the limit of %d", size, MaxKeyBytes)

@@ -32,6 +32,9 @@ type Loader struct {
 	missing                    int     // bytes or elements of its value that have not arrived
 	inCollection               bool    // the value is a collection
 	elements                   collection.Loader
+
+	inSections bool   // their end has not arrived
+	section    uint64 // the tag of the last item
 }
 
 // A loadStep says which item comes next.
@@ -44,6 +47,7 @@ const (
 	loadRecord // up to its value
 	loadValue  // as much of it as there is
 	loadElement
+	loadSection // one item; that of a database up to its records
 	loadSum
 	loadNothing
 )
@@ -135,6 +139,8 @@ func (l *Loader) next() loadStep {
 		return loadValue
 	case l.records > 0:
 		return loadRecord
+	case l.inSections:
+		return loadSection
 	}
 	return loadSum
 }
@@ -154,6 +160,8 @@ func (l *Loader) item(b []byte) int {
 		l.takeRecord(&r)
 	case loadElement:
 		l.takeElement(&r)
+	case loadSection:
+		l.takeSection(&r)
 	case loadValue:
 		return l.takeValue(b)
 	}
@@ -189,7 +197,7 @@ func (l *Loader) takeHeader(r *stateReader) {
 	default:
 		l.store.stamp, l.store.hash, l.store.level = stamp, hash, uint64(version)
 		l.store.clock, l.store.removals = int64(clock), removed
-		l.sessions, l.records = sessions, records
+		l.sessions, l.records, l.inSections = sessions, records, version >= ApplicationLevel
 	}
 }
 
@@ -313,6 +321,7 @@ func (l *Loader) takeSum(b []byte) int {
 		return 0
 	}
 	l.fill.flush()
+	l.store.use(0)
 	if sum := binary.LittleEndian.Uint32(b); sum != l.sum {
 		l.fail("its stored checksum is %08x, but the computed checksum is %08x", sum, l.sum)
 	}

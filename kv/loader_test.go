@@ -276,6 +276,9 @@ func FuzzLoader(f *testing.F) {
 	typed.Apply(1, RaiseCommand(TypesLevel))
 	typed.Apply(2, everyType().AppendTo(nil))
 	f.Add(all(typed.Snapshot(), 1<<20), uint64(4), true)
+	typed.Apply(3, RaiseCommand(ApplicationLevel))
+	typed.Apply(4, Command{Session: Session{ID: 9, Serial: 1}, Ops: []Op{swapOp(0, 3), op(Put, "k", "v").in(5)}}.AppendTo(nil))
+	f.Add(all(typed.Snapshot(), 1<<20), uint64(5), true)
 	f.Fuzz(func(t *testing.T, b []byte, seed uint64, repair bool) {
 		if n := len(b) - stateSumBytes; repair && n >= 0 {
 			b = binary.LittleEndian.AppendUint32(b[:n:n], crc32.Checksum(b[:n], castagnoli))

@@ -7,7 +7,10 @@ import (
 )
 
 // MemoryBytes estimates what keys and values take. It is equal in all replicas.
-func (s *Store) MemoryBytes() int { return s.records.bytes }
+func (s *Store) MemoryBytes() int {
+	_, bytes := s.totals()
+	return bytes
+}
 
 // WithoutGrowth returns an encoded command in which each operation that may need more memory is replaced by a
 // few bytes that are answered [OutOfMemory]. A leader proposes that while memory is full. To refuse the whole
@@ -58,5 +61,5 @@ func (o *Op) grows() bool {
 	case Piece, Join: // a Join has been decided by its pieces
 		return o.Grows
 	}
-	return o.IsWrite() && o.Kind != Delete && o.Kind != Clear
+	return o.IsWrite() && o.Kind != Delete && o.Kind != Clear && o.Kind != Swap
 }

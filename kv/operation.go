@@ -22,6 +22,9 @@ func (s *Store) runWithin(c *Command, steps, room int) Reply {
 		steps, room = partsSteps, min(room, partsReplyBytes)
 	}
 	s.env.Keyspace, s.env.Undo, s.env.Steps = redisKeyspace{&s.keyspace}, &s.edits, steps
+	if s.level >= ApplicationLevel {
+		s.env.Databases = redisKeyspace{&s.keyspace}
+	}
 	s.env.ReplyBytes = min(room, l.replyBytes-len(c.Ops)*overhead)
 	s.results, s.padding, s.valueBytes = slices.Grow(s.results[:0], len(c.Ops)), l.paddingBytes, l.valueBytes
 	if len(c.Parts) > 0 {
@@ -103,16 +106,20 @@ func (s *Store) runOne(o *Op) Result {
 	if o.Keyless() {
 		s.observed = s.stamp
 	}
+	if o.Kind == Size {
+		return s.size(o.DB)
+	}
+	s.use(o.DB)
 	switch o.Kind {
-	case Size:
-		s.noteDue()
-		return Result{Code: OK, Number: int64(s.Len()), Expiring: int64(s.records.deadlines.Len())}
 	case Scan:
 		return s.scan(o)
 	case RandomKey:
 		return s.randomKey()
 	case Clear:
-		s.clear()
+		s.clear(o)
+		return Result{Code: OK}
+	case Swap:
+		s.swap(o.OtherDB)
 		return Result{Code: OK}
 	case Do:
 		return s.do(o)
@@ -123,9 +130,9 @@ func (s *Store) runOne(o *Op) Result {
 	}
 	switch old := s.find(o.Key); {
 	case o.Kind == PutExpiring && o.TTL > math.MaxInt64-s.clock:
-		return Result{Code: Overflow, Version: old.lastWrite()}
+		return Result{Code: Overflow, Version: s.versionOf(old)}
 	case old != nil && old.value.isCollection() && o.needsString():
-		return Result{Code: WrongType, Version: old.version}
+		return Result{Code: WrongType, Version: s.versionOf(old)}
 	case o.IsWrite():
 		return s.write(o, old)
 	default:
@@ -166,7 +173,7 @@ func (s *Store) do(o *Op) Result {
 		s.replies.Buf = nil // the results keep it; to grow it would copy them in vain
 	}
 	if !command.Is(redis.Write) {
-		result.Version = s.find(o.Key).lastWrite()
+		result.Version = s.versionOf(s.find(o.Key))
 	}
 	return result
 }
@@ -174,8 +181,8 @@ func (s *Store) do(o *Op) Result {
 // read runs o on the record at its key, which is nil where the key is absent.
 func (s *Store) read(o *Op, r *record) Result {
 	switch {
-	case o.Kind == Require && (r.lastWrite() != o.Version || r == nil && o.Since != 0 && s.cameAndWent(o.Key, o.Since)):
-		return Result{Code: Mismatch, Version: r.lastWrite()}
+	case o.Kind == Require && (s.versionOf(r) != o.Version || r == nil && o.Since != 0 && s.cameAndWent(o.Key, o.Since)):
+		return Result{Code: Mismatch, Version: s.versionOf(r)}
 	case r == nil && (o.Kind == Get || o.Kind == Range):
 		return Result{Code: Absent}
 	case r == nil:
@@ -187,9 +194,9 @@ func (s *Store) read(o *Op, r *record) Result {
 	case Range:
 		return s.readRange(r, o)
 	case Length:
-		return Result{Code: OK, Number: int64(r.value.len()), Version: r.version}
+		return Result{Code: OK, Number: int64(r.value.len()), Version: s.versionOf(r)}
 	case Exists, Require:
-		return Result{Code: OK, Number: 1, Version: r.version, Type: r.value.kind()}
+		return Result{Code: OK, Number: 1, Version: s.versionOf(r), Type: r.value.kind()}
 	}
 	panic("kv: a read of kind " + o.Kind.String()) // Validate knows them all
 }
@@ -199,11 +206,11 @@ func (s *Store) readValue(r *record) Result {
 	size := r.value.len()
 	switch {
 	case size > s.valueBytes:
-		return Result{Code: OnlyRanges, Number: int64(size), Version: r.version}
+		return Result{Code: OnlyRanges, Number: int64(size), Version: s.versionOf(r)}
 	case size > s.env.ReplyBytes:
-		return Result{Code: TooLarge, Version: r.version}
+		return Result{Code: TooLarge, Version: s.versionOf(r)}
 	}
-	return Result{Code: OK, Value: r.value.slice(0, size, s.pacer), Version: r.version}
+	return Result{Code: OK, Value: r.value.slice(0, size, s.pacer), Version: s.versionOf(r)}
 }
 
 func (s *Store) readRange(r *record, o *Op) Result {
@@ -212,7 +219,7 @@ func (s *Store) readRange(r *record, o *Op) Result {
 	if o.Until != 0 {
 		to = max(from, position(o.Until, size))
 	}
-	result := Result{Code: OK, Number: size, Version: r.version}
+	result := Result{Code: OK, Number: size, Version: s.versionOf(r)}
 	if to-from > int64(min(s.valueBytes, s.env.ReplyBytes)) {
 		result.Code = TooLarge
 		return result
@@ -233,14 +240,14 @@ func position(at, size int64) int64 {
 // write runs o if its condition holds and its result fits. The record at its key is
 // old, or nil.
 func (s *Store) write(o *Op, old *record) Result {
-	was := Result{Version: old.lastWrite()} // what there is to say if nothing happens
+	was := Result{Version: s.versionOf(old)} // what there is to say if nothing happens
 	if old != nil && o.ReturnOld {
 		was = s.readValue(old)
 		if was.Code != OK {
 			return was
 		}
 	}
-	if !holds(o, old) {
+	if !s.holds(o, old) {
 		was.Code = Mismatch
 		return was
 	}
@@ -267,7 +274,7 @@ func (s *Store) write(o *Op, old *record) Result {
 }
 
 // holds reports whether the condition of o does.
-func holds(o *Op, old *record) bool {
+func (s *Store) holds(o *Op, old *record) bool {
 	switch o.If {
 	case IfAbsent:
 		return old == nil
@@ -276,7 +283,7 @@ func holds(o *Op, old *record) bool {
 	case IfValue:
 		return old != nil && old.value.equal(o.Expected)
 	case IfVersion:
-		return old.lastWrite() == o.Version
+		return s.versionOf(old) == o.Version
 	}
 	return true
 }

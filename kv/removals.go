@@ -13,13 +13,13 @@ type removals struct {
 const removalBuckets = 1 << 12
 
 // note takes note of a record that is removed for good.
-func (rs *removals) note(r *record) { rs.raise(bucketOf([]byte(r.key)), r.version) }
+func (rs *removals) note(db uint8, r *record) { rs.raise(bucketOf(db, []byte(r.key)), r.version) }
 
 // noteAll does so for a whole table at a stamp, in bounded time.
-func (rs *removals) noteAll(t *table, stamp uint64) {
+func (rs *removals) noteAll(db uint8, t *table, stamp uint64) {
 	if t.len() <= removalBuckets {
 		t.ascend("", func(r *record) bool {
-			rs.note(r)
+			rs.note(db, r)
 			return true
 		})
 		return
@@ -37,14 +37,15 @@ func (rs *removals) raise(bucket int, version uint64) {
 }
 
 // newest returns a stamp after which a key was not written and removed again.
-func (rs *removals) newest(key []byte) uint64 {
+func (rs *removals) newest(db uint8, key []byte) uint64 {
 	if rs.versions == nil {
 		return 0
 	}
-	return rs.versions[bucketOf(key)]
+	return rs.versions[bucketOf(db, key)]
 }
 
-func bucketOf(key []byte) int { return int(hashKey(key) % removalBuckets) }
+// bucketOf gives a name a different bucket in each database.
+func bucketOf(db uint8, key []byte) int { return int((hashKey(key) + uint32(db)) % removalBuckets) }
 
 // appendTo writes the buckets that are in use, each behind its distance from the last, and then a zero.
 func (rs *removals) appendTo(b []byte) []byte {

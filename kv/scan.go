@@ -36,9 +36,9 @@ func (s *Store) scan(o *Op) Result {
 // randomKey runs a RandomKey. Which key that is depends on how the table lies in memory.
 func (s *Store) randomKey() Result {
 	const tries = 100
-	for i := uint64(0); i < tries && s.Len() > 0; i++ {
+	for i := uint64(0); i < tries && s.records.len() > 0; i++ {
 		if r := s.records.pick(mix(s.env.Random, i)); !s.expired(r) {
-			return Result{Code: OK, Value: []byte(r.key), Number: int64(s.Len())}
+			return Result{Code: OK, Value: []byte(r.key), Number: int64(s.records.len())}
 		}
 	}
 	return Result{Code: Absent}

@@ -1,12 +1,26 @@
 package kv
 
-// maxShrunkRecords bounds the work of [table.shrunk], which is done in one turn.
+// maxShrunkRecords bounds the work of [databases.shrink], which is done in one turn.
 const maxShrunkRecords = 128 << 10
+
+// shrink replaces the tables that are mostly unused. None may be frozen.
+func (d *databases) shrink() {
+	budget := maxShrunkRecords
+	for db, t := range d.tables {
+		if t == nil || t.len() > budget {
+			continue
+		}
+		if small := t.shrunk(); small != t {
+			d.setTable(uint8(db), small)
+			budget -= t.len()
+		}
+	}
+}
 
 // shrunk returns a table with the same records that has no room for those that were deleted: pages and maps
 // never give memory back. It returns t itself unless most of that room is unused. The table must not be frozen.
 func (t *table) shrunk() *table {
-	if int(t.last) < 4*max(t.len(), pageRecords) || t.len() > maxShrunkRecords {
+	if int(t.last) < 4*max(t.len(), pageRecords) {
 		return t
 	}
 	small := newTable()

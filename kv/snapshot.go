@@ -33,7 +33,9 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 type Snapshot struct {
 	store    *Store // nil when nothing more is to be read from it
 	sessions sessionSnapshot
-	records  recordSnapshot
+	records  *recordSnapshot   // of database 0
+	sections []section         // that are not complete
+	tables   [Databases]*table // as they were numbered when it began
 
 	buffer  []byte // encoded and not yet returned
 	sum     uint32 // of everything written
@@ -47,21 +49,20 @@ func (s *Store) Snapshot() *Snapshot {
 	if s.mustBeWhole(); s.snapshot != nil {
 		panic("kv: a snapshot is begun and the one before it is not closed")
 	}
-	s.records = s.records.shrunk() // nothing points into the table now, and many deletions lead to a snapshot
-	c := &Snapshot{
-		store:    s,
-		sessions: s.sessions.startSnapshot(s.stamp),
-		records: recordSnapshot{
-			stamp: s.stamp,
-			typed: s.level >= TypesLevel,
-			table: s.records,
-			kept:  make(map[*record]record),
-		},
-	}
-	s.records.freeze()
+	s.shrink() // nothing points into the tables now, and many deletions lead to a snapshot
+	c := &Snapshot{store: s, sessions: s.sessions.startSnapshot(s.stamp), records: s.freezeTable(0), sections: s.sections()}
+	c.tables = s.tables
 	c.header()
-	s.snapshot, s.sessions.snapshot = &c.records, &c.sessions
+	s.snapshot, s.sessions.snapshot = c.records, &c.sessions
 	return c
+}
+
+// freezeTable begins the snapshot of a database's records.
+func (s *Store) freezeTable(db uint8) *recordSnapshot {
+	t := s.tables[db]
+	t.freeze()
+	t.snapshot = &recordSnapshot{stamp: s.stamp, typed: s.level >= TypesLevel, table: t, kept: make(map[*record]record)}
+	return t.snapshot
 }
 
 func (c *Snapshot) header() {
@@ -71,7 +72,7 @@ func (c *Snapshot) header() {
 	b = binary.LittleEndian.AppendUint64(b, c.store.stamp)
 	b = binary.LittleEndian.AppendUint64(b, c.store.hash)
 	b = binary.LittleEndian.AppendUint64(b, uint64(len(c.sessions.left)))
-	b = binary.LittleEndian.AppendUint64(b, uint64(c.store.Len()))
+	b = binary.LittleEndian.AppendUint64(b, uint64(c.records.table.len()))
 	if c.records.typed {
 		b = binary.LittleEndian.AppendUint64(b, uint64(c.store.clock))
 		b = c.store.removals.appendTo(b)
@@ -110,9 +111,14 @@ func (c *Snapshot) release() {
 	if c.store == nil {
 		return
 	}
-	c.records.table.thaw()
+	for _, t := range &c.tables {
+		if t != nil {
+			t.thaw()
+		}
+	}
 	c.store.snapshot, c.store.sessions.snapshot = nil, nil
-	c.store, c.sessions, c.records = nil, sessionSnapshot{}, recordSnapshot{}
+	c.store, c.sessions, c.records = nil, sessionSnapshot{}, nil
+	c.sections, c.tables = nil, [Databases]*table{}
 }
 
 // fill writes until the buffer has limit bytes, and up to a chunk, element or reply more, or
@@ -123,6 +129,7 @@ func (c *Snapshot) fill(limit int) {
 	c.buffer = slices.Grow(c.buffer, min(limit-before, c.store.Len()*usualRecordBytes))
 	b := c.sessions.appendTo(c.buffer, limit)
 	b = c.records.appendTo(b, limit)
+	b = c.appendSections(b, limit)
 	c.sum = crc32.Update(c.sum, castagnoli, b[before:])
 	if len(b) < limit {
 		b = binary.LittleEndian.AppendUint32(b, c.sum)

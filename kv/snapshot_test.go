@@ -48,9 +48,15 @@ func checkEqual(t *testing.T, s, want *Store) {
 	if s.MemoryBytes() != want.MemoryBytes() || s.Due() != want.Due() {
 		t.Fatalf("%d bytes, due at %d, want %d and %d", s.MemoryBytes(), s.Due(), want.MemoryBytes(), want.Due())
 	}
-	if s.Len() != want.Len() || s.records.indexed() != want.Len() || s.sessions.bytes != want.sessions.bytes {
+	indexed := 0
+	for _, table := range s.tables {
+		if table != nil {
+			indexed += table.indexed()
+		}
+	}
+	if s.Len() != want.Len() || indexed != want.Len() || s.sessions.bytes != want.sessions.bytes {
 		t.Fatalf("%d keys, %d in order, %d bytes of replies, want %d keys and %d bytes",
-			s.Len(), s.records.indexed(), s.sessions.bytes, want.Len(), want.sessions.bytes)
+			s.Len(), indexed, s.sessions.bytes, want.Len(), want.sessions.bytes)
 	}
 }
 
@@ -142,7 +148,7 @@ func TestSnapshotCopiesOnlyWhatIsNotEncoded(t *testing.T) {
 		t.Errorf("%d records are kept after most were handed out", kept)
 	}
 	all(snapshot, 100)
-	if snapshot.records.kept != nil || c.store.snapshot != nil || c.store.sessions.snapshot != nil {
+	if snapshot.records != nil || c.store.snapshot != nil || c.store.sessions.snapshot != nil {
 		t.Error("something is kept for a snapshot that is at its end")
 	}
 }

@@ -54,14 +54,16 @@ func New() *Store { return NewWithTTL(SessionTTL) }
 // depends on it, and so must all its clients. It is for simulations, which are too short
 // for sessions to expire in them otherwise.
 func NewWithTTL(ttl uint64) *Store {
-	return &Store{
-		keyspace: keyspace{records: newTable(), level: FirstLevel},
-		sessions: newSessions(ttl),
-	}
+	s := &Store{keyspace: keyspace{level: FirstLevel}, sessions: newSessions(ttl)}
+	s.use(0)
+	return s
 }
 
-// Len returns how many keys the store holds.
-func (s *Store) Len() int { return s.records.len() }
+// Len returns how many keys the store holds in all databases.
+func (s *Store) Len() int {
+	keys, _ := s.totals()
+	return keys
+}
 
 // RoomAfter returns a stamp that the next command is to exceed, because there is no room
 // for new sessions before, or zero if there is. Stamps may stand still, or clients come
@@ -100,11 +102,7 @@ func (s *Store) Digest() uint64 {
 	if s.level >= TypesLevel {
 		h = mixBytes(mix(h, uint64(s.clock)), s.removals.appendTo(nil))
 	}
-	s.records.ascend("", func(r *record) bool {
-		h = r.value.digest(mixBytes(mix(h+uint64(r.expires), r.version), []byte(r.key)))
-		return true
-	})
-	return s.sessions.digest(h)
+	return s.sessions.digest(s.databases.digest(h))
 }
 
 // Apply runs an encoded [Command] under the stamp of its entry, which must be above

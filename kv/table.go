@@ -61,6 +61,7 @@ type table struct {
 	collided map[string]recordID // keys whose hash was taken when they came, by chance or on purpose
 	order    *btree.BTreeG[recordID]
 	frozen   *btree.BTreeG[recordID] // order as it was at the call of freeze, or nil
+	snapshot *recordSnapshot         // for which the table is frozen, or nil
 
 	ascending bool // a filler is at work, so IDs are in the order of their keys
 
@@ -245,5 +246,5 @@ func (t *table) thaw() {
 	for _, id := range t.held {
 		t.release(id)
 	}
-	t.frozen, t.held = nil, nil
+	t.frozen, t.held, t.snapshot = nil, nil, nil
 }

@@ -14,6 +14,7 @@ var kindNames = [...]string{
 	Range: "range", Overwrite: "overwrite",
 	PutExpiring: "put-expiring", Do: "do", Begin: "begin", Require: "require", Clear: "clear", RandomKey: "random-key",
 	withheld: "withheld", Piece: "piece", Join: "join",
+	Swap: "swap",
 }
 
 var conditionNames = [...]string{
@@ -85,6 +86,11 @@ func (o Op) String() string {
 		fmt.Fprintf(&b, " %+d", o.Delta)
 	case Scan:
 		o.stringScan(&b)
+	case Swap:
+		fmt.Fprintf(&b, " with=%d", o.OtherDB)
+	}
+	if o.DB != 0 || o.OnlyDB {
+		fmt.Fprintf(&b, " db=%d", o.DB)
 	}
 	o.stringCondition(&b)
 	return b.String()

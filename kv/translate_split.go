@@ -32,7 +32,7 @@ func (t *Translation) Split(partitionOf func(key []byte) int) (parts [][]Op) {
 	for _, key := range whole.Args[1:] {
 		part := place(key)
 		if parts[part] == nil {
-			parts[part] = []Op{{Kind: Do, Key: key, Args: [][]byte{whole.Args[0]}, RESP3: whole.RESP3}}
+			parts[part] = []Op{{Kind: Do, DB: whole.DB, Key: key, Args: [][]byte{whole.Args[0]}, RESP3: whole.RESP3}}
 		}
 		parts[part][0].Args = field.Push(parts[part][0].Args, key, nil)
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/understudy-kv/understudy/client"
+	"github.com/understudy-kv/understudy/kv"
 )
 
 // clientFlags say how to reach a cluster.
@@ -22,6 +23,7 @@ type clientFlags struct {
 	timeout   time.Duration
 	tls       tlsFlags
 	secret    secretFlags
+	database  int
 }
 
 func (f *clientFlags) add(flags *pflag.FlagSet) {
@@ -32,10 +34,18 @@ func (f *clientFlags) add(flags *pflag.FlagSet) {
 	f.secret.add(flags)
 }
 
+// addForKeys adds the flags of a subcommand that works on keys.
+func (f *clientFlags) addForKeys(flags *pflag.FlagSet) {
+	f.add(flags)
+	flags.IntVar(&f.database, "db", 0, "number of the database, from 0 to 15")
+}
+
 func (f *clientFlags) validate() error {
 	switch {
 	case f.timeout <= 0:
 		return errors.New("--timeout must be greater than 0")
+	case f.database < 0 || f.database >= kv.Databases:
+		return fmt.Errorf("--db is %d; it must be from 0 to %d", f.database, kv.Databases-1)
 	case len(f.addresses) == 0:
 		return errors.New("--addr is empty: specify a node, such as 127.0.0.1:" + examplePort)
 	}
@@ -58,7 +68,7 @@ func (f *clientFlags) with(ctx context.Context, errs io.Writer, do func(context.
 	ctx, cancel := context.WithTimeout(ctx, f.timeout)
 	defer cancel()
 	config := clientConfig(secured, log, f.addresses...)
-	config.Timeout = f.timeout
+	config.Timeout, config.Database = f.timeout, f.database
 	c, err := client.New(ctx, config)
 	if errors.Is(err, client.ErrSecret) {
 		return &exitError{code: exitFailure, cause: err} // final, even for subcommands that wait
@@ -90,7 +100,7 @@ func (v verb) command() *cobra.Command {
 			})
 		},
 	}
-	f.add(cmd.Flags())
+	f.addForKeys(cmd.Flags())
 	return cmd
 }
 
@@ -172,7 +182,7 @@ pipe or file receives the exact bytes.`,
 			})
 		},
 	}
-	f.add(cmd.Flags())
+	f.addForKeys(cmd.Flags())
 	cmd.Flags().StringVar(&file, "file", "", "file to write the value to")
 	return cmd
 }
@@ -237,7 +247,7 @@ longer --timeout.`,
 			})
 		},
 	}
-	f.add(cmd.Flags())
+	f.addForKeys(cmd.Flags())
 	cmd.Flags().StringVar(&file, "file", "", "file to read the value from, or - for standard input")
 	return cmd
 }

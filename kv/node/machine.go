@@ -142,7 +142,13 @@ func (m *machine) Peek(key string) (kind uint8, elements int) {
 }
 
 // Observe implements [peer.Awaitable].
-func (m *machine) Observe(f func(key string)) { m.store.Observe(f) }
+func (m *machine) Observe(f func(key string)) {
+	if m.store.Observe(f); f == nil {
+		m.store.ObserveAll(nil)
+	} else {
+		m.store.ObserveAll(func() { f(message.AllKeys) })
+	}
+}
 
 // Served implements [peer.Awaitable].
 func (m *machine) Served(result []byte) bool {

@@ -44,6 +44,8 @@ type Value struct {
 // An Env is what the commands of one entry of the log, or of one read, run in.
 type Env struct {
 	Keyspace Keyspace
+	// Databases is nil where only database 0 exists.
+	Databases Databases
 	// Undo, unless nil, lets commands change collections in place. The caller rolls it back when it undoes a command.
 	Undo *collection.Undo
 	// Now is the time in milliseconds of Unix time.

@@ -130,6 +130,7 @@ var table = slices.Concat(
 		sortedSetRangeCommands,
 		sortedSetCombineCommands,
 	),
+	fromLevel(6, databaseCommands),
 )
 
 var (

@@ -2,7 +2,6 @@ package redis
 
 import (
 	"bytes"
-	"math"
 
 	"github.com/understudy-kv/understudy/kv/collection"
 )
@@ -48,7 +47,7 @@ func renamenx(c *call) { c.out.Boolean(c.moveValue(false)) }
 // moveValue is copyValue for a key that has to be present, and is deleted.
 func (c *call) moveValue(replace bool) bool {
 	c.require(c.lookup(c.args[1]).Present, NoSuchKey)
-	if bytes.Equal(c.args[1], c.args[2]) || !c.copyValue(replace) {
+	if bytes.Equal(c.args[1], c.args[2]) || !c.copyValue(c.selected(), c.args[2], replace) {
 		return false
 	}
 	c.keys.Delete(c.args[1])
@@ -56,34 +55,38 @@ func (c *call) moveValue(replace bool) bool {
 }
 
 func copyKey(c *call) {
-	replace := false
+	db, replace := c.selected(), false
 	for o := options(c.args[3:]); len(o) > 0; {
 		switch {
 		case o.take("replace", 0):
 			replace = true
 		case o.take("db", 1):
-			c.require(c.between(o.next(), math.MinInt32, math.MaxInt32) == 0, badDatabase)
+			db = c.database(o.next())
 		default:
 			c.fail(SyntaxError)
 		}
 	}
-	c.require(!bytes.Equal(c.args[1], c.args[2]), sameObject)
-	copied := c.copyValue(replace)
+	c.require(db != c.selected() || !bytes.Equal(c.args[1], c.args[2]), sameObject)
+	copied := c.copyValue(db, c.args[2], replace)
 	if copied {
 		// The copy shares its memory here, but a snapshot and a replica that loads one hold it in full.
-		c.charge(c.lookup(c.args[2]).MemoryBytes / bytesPerStep)
+		c.charge(c.lookupIn(db, c.args[2]).MemoryBytes / bytesPerStep)
 	}
 	c.out.Boolean(copied)
 }
 
-// copyValue copies from the command's first key to its second, and reports whether it did.
-func (c *call) copyValue(replace bool) bool {
+// copyValue copies from the command's first key to a key of a database, and reports whether it did.
+func (c *call) copyValue(db uint8, to []byte, replace bool) bool {
 	source := c.lookup(c.args[1])
-	if !source.Present || !replace && c.lookup(c.args[2]).Present {
+	if !source.Present || !replace && c.lookupIn(db, to).Present {
 		return false
 	}
 	c.charge(updateSteps + source.Length/chunkBytes)
-	c.keys.Copy(c.args[1], c.args[2])
+	if db == c.selected() {
+		c.keys.Copy(c.args[1], to)
+	} else {
+		c.env.Databases.CopyTo(c.args[1], db, to)
+	}
 	return true
 }
 

@@ -82,13 +82,13 @@ func (a *Actor) block(c *Call) bool {
 	case split:
 		tickets := make([]ticket, len(wait.Keys))
 		for i, key := range wait.Keys {
-			tickets[i].line = a.partitions[a.partitionOf(key)].sharedLine(key, uint8(wait.Type))
+			tickets[i].line = a.partitions[a.partitionOf(key)].sharedLine(kv.QualifiedKey(c.Ops[0].DB, string(key)), uint8(wait.Type))
 		}
 		a.startWaiter(c, tickets, wait.Timeout)
 	default:
 		l := &line{partition: p, keys: make([]string, len(wait.Keys)), kind: uint8(wait.Type)}
 		for i, key := range wait.Keys {
-			l.keys[i] = string(key)
+			l.keys[i] = kv.QualifiedKey(c.Ops[0].DB, string(key))
 		}
 		a.startWaiter(c, []ticket{{line: l}}, wait.Timeout)
 	}
@@ -136,7 +136,8 @@ func (w *waiter) popOp(l *line) kv.Op {
 		return op
 	}
 	// The command is NAME key... timeout, or NAME timeout numkeys key... and the options.
-	args, key := op.Args, []byte(l.keys[0])
+	_, name := kv.SplitKey(l.keys[0])
+	args, key := op.Args, []byte(name)
 	part := [][]byte{args[0], key, args[len(args)-1]}
 	if len(args) > len(w.tickets)+2 {
 		part = append([][]byte{args[0], args[1], []byte("1"), key}, args[3+len(w.tickets):]...)

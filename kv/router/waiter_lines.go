@@ -30,7 +30,7 @@ const (
 // A line is what tickets wait for: the keys of one waiter, or one key that split waiters share.
 type line struct {
 	partition *partition
-	keys      []string
+	keys      []string // see [kv.QualifiedKey]
 	kind      uint8
 	shared    bool
 
@@ -50,10 +50,10 @@ type lineKey struct {
 }
 
 // sharedLine returns the line of one key.
-func (p *partition) sharedLine(key []byte, kind uint8) *line {
-	l := p.tickets.lines[lineKey{string(key), kind}]
+func (p *partition) sharedLine(key string, kind uint8) *line {
+	l := p.tickets.lines[lineKey{key, kind}]
 	if l == nil {
-		l = &line{partition: p, keys: []string{string(key)}, kind: kind, shared: true}
+		l = &line{partition: p, keys: []string{key}, kind: kind, shared: true}
 		if p.tickets.lines == nil {
 			p.tickets.lines = map[lineKey]*line{}
 		}

@@ -50,6 +50,10 @@ func (s WaitStep) String() string {
 	return [...]string{Join: "Join", Take: "Take", Try: "Try", Leave: "Leave", Renew: "Renew"}[s]
 }
 
+// AllKeys is what a state machine reports in place of a key when any key may have changed. If a real key has this
+// name, that only causes needless work.
+const AllKeys = "\xff\xfeall keys"
+
 // MaxWaitKeys is how many keys one waiter has at most.
 const MaxWaitKeys = 1024
 

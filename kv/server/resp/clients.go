@@ -16,7 +16,7 @@ func reset(r *request) {
 	c := r.conn
 	c.endTransaction()
 	c.options = clientOptions{}
-	c.setInfo(func(a *connInfo) { a.name, a.resp3 = "", false })
+	c.setInfo(func(a *connInfo) { a.name, a.resp3, a.db = "", false, 0 })
 	r.out.RESP3 = false
 	if c.server.needsLogin() {
 		c.requireLogin()
@@ -46,18 +46,6 @@ func ping(r *request) {
 
 // ECHO message
 func echo(r *request) { r.out.Bulk(r.args[1]) }
-
-// SELECT index
-func selectDB(r *request) {
-	switch n, ok := redis.ParseInt(r.args[1]); {
-	case !ok:
-		r.fail(redis.NotAnInteger)
-	case n != 0:
-		r.fail("ERR SELECT is not allowed in cluster mode")
-	default:
-		r.out.OK()
-	}
-}
 
 // READONLY keeps reads from being redirected. It does not weaken them: the port decides their consistency.
 func readOnly(r *request) {
@@ -236,7 +224,7 @@ func (s *Server) findClients(keep func(*conn) bool) (conns []*conn) {
 // infoLine is a line of CLIENT LIST.
 func (c *conn) infoLine(now time.Time) string {
 	c.info.Lock()
-	name, library, version, resp3 := c.info.name, c.info.library, c.info.version, c.info.resp3
+	name, library, version, resp3, db := c.info.name, c.info.library, c.info.version, c.info.resp3, c.info.db
 	c.info.Unlock()
 	protocol := 2
 	if resp3 {
@@ -253,10 +241,10 @@ func (c *conn) infoLine(now time.Time) string {
 		flags = "b"
 	}
 	idle := now.Sub(time.Unix(0, c.lastActive.Load()))
-	return fmt.Sprintf("id=%d addr=%s laddr=%s fd=-1 name=%s age=%d idle=%d flags=%s db=0 sub=0 psub=0 ssub=0 "+
+	return fmt.Sprintf("id=%d addr=%s laddr=%s fd=-1 name=%s age=%d idle=%d flags=%s db=%d sub=0 psub=0 ssub=0 "+
 		"multi=%d cmd=%s user=default redir=-1 resp=%d lib-name=%s lib-ver=%s\n",
 		c.id, c.socket.RemoteAddr(), c.socket.LocalAddr(), name,
-		int64(now.Sub(c.created).Seconds()), max(0, int64(idle.Seconds())), flags, queued, current, protocol, library, version)
+		int64(now.Sub(c.created).Seconds()), max(0, int64(idle.Seconds())), flags, db, queued, current, protocol, library, version)
 }
 
 // CLIENT KILL address, CLIENT KILL filter value [filter value ...]

@@ -150,6 +150,7 @@ func runData(r *request) {
 		r.fail(problem)
 		return
 	}
+	kv.SetDB(t.Ops, r.db)
 	if r.spec.Is(redis.Blocking) && r.conn.tx == nil {
 		r.block(t.Ops[0])
 		return

@@ -231,7 +231,7 @@ func TestConnectionCommands(t *testing.T) {
 		{"PING a b", "-ERR wrong number of arguments for 'ping' command\r\n", ""},
 		{"ECHO hi", "$2\r\nhi\r\n", ""},
 		{"SELECT 0", "+OK\r\n", ""},
-		{"SELECT 1", "-ERR SELECT is not allowed in cluster mode\r\n", ""},
+		{"SELECT 16", "-ERR DB index is out of range\r\n", ""},
 		{"SELECT x", "-ERR value is not an integer or out of range\r\n", ""},
 		{"AUTH pass", "-" + noPassword + "\r\n", ""},
 		{"AUTH user pass", "-" + wrongPassword + "\r\n", ""},

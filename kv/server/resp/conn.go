@@ -57,6 +57,7 @@ type clientOptions struct {
 	asking       bool // nor is the next command
 	noReplies    bool
 	skipReplies  int // no reply to so many commands, this one included
+	db           uint8
 }
 
 // connInfo is what a client says about itself, for CLIENT LIST of others.
@@ -64,6 +65,7 @@ type connInfo struct {
 	sync.Mutex
 	name, library, version string
 	resp3                  bool
+	db                     uint8
 }
 
 func newConn(s *Server, socket net.Conn) *conn {

@@ -96,8 +96,12 @@ func drawSequence(seed uint64, rows []tableRow) sequence {
 	}
 	focus := oneOf(g, rows...).group
 	focused := slices.DeleteFunc(slices.Clone(rows), func(r tableRow) bool { return r.group != focus })
+	between := rowsBetweenDatabases(seed, rows)
 	commands := func(conn, n int) {
 		for range n {
+			if len(between) > 0 && g.oneIn(5) {
+				g.command(conn, oneOf(g, between...))
+			}
 			g.command(conn, oneOf(g, oneOf(g, rows, focused)...))
 		}
 	}
@@ -118,7 +122,7 @@ func drawSequence(seed uint64, rows []tableRow) sequence {
 			commands(conn, g.IntN(16))
 		}
 	}
-	return sequence{protocol: 2 + int(seed%2), steps: g.steps}
+	return sequence{protocol: 2 + int(seed%2), steps: withoutWatchedSwaps(seed, g.steps)}
 }
 
 func oneOf[T any](g *generator, choices ...T) T { return choices[g.IntN(len(choices))] }
@@ -263,6 +267,9 @@ func (g *generator) argument(word string, words []string) string {
 	if isKeyword(word) {
 		return g.mostly(word, strings.ToLower(word))
 	}
+	if g.row.name == "select" {
+		return g.database()
+	}
 	named := func(part string) bool { return strings.Contains(g.row.name, part) }
 	switch word {
 	case "key", "key1", "key2", "newkey", "source", "destination", "src", "dst", "destkey":
@@ -325,8 +332,8 @@ func (g *generator) argument(word string, words []string) string {
 		return g.mostly(oneOf(g, "*", "*1", "?", "m?", "[hm]*", "[^s]*[0-2]", "s*t*"), oddPatterns...)
 	case "type":
 		return oneOf(g, "string", "list", "set", "hash", "zset", "ZSET", "stream", "none")
-	case "destination-db":
-		return g.mostly(0, "1", "-1", "x")
+	case "destination-db", "db", "index1", "index2":
+		return g.database()
 	}
 	panic(fmt.Sprintf("no values are known for %q in the usage of %s", word, g.row.name))
 }

@@ -42,7 +42,7 @@ func play(t *testing.T, server net.Addr, s sequence) (seen []observation) {
 			seen = append(seen, observation{step, observe(e, step)})
 		}
 	}
-	return slices.Concat(seen, e.drain(), conns[2].dump())
+	return slices.Concat(seen, e.drain(), conns[2].dumpDatabases())
 }
 
 // An observer carries out a step that takes further commands or a pause. Transactions go without these.

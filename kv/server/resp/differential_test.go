@@ -24,7 +24,7 @@ var (
 // notDrawn are the commands whose replies describe the server or the connection, and not the data.
 // Every other row of the table is drawn.
 var notDrawn = strings.Fields(`acl asking auth client cluster command config function hello info latency
-	memory|stats object|freq object|idletime quit readonly readwrite reset select slowlog time wait`)
+	memory|stats object|freq object|idletime quit readonly readwrite reset slowlog time wait`)
 
 // notInRedis are the rows that Redis 7.0 does not have.
 var notInRedis = []string{"cas", "client|capa", "client|no-touch", "client|setinfo"}
@@ -110,7 +110,7 @@ func startRedis(t *testing.T) net.Addr {
 	socket := filepath.Join(dir, "s")
 	// The shell ends Redis when its input is closed, which a panic of the test does too.
 	server := exec.Command("sh", "-c", `redis-server "$@" & read _; kill $!; wait`, "sh",
-		"--port", "0", "--unixsocket", socket, "--dir", dir, "--save", "", "--databases", "1",
+		"--port", "0", "--unixsocket", socket, "--dir", dir, "--save", "",
 		"--hz", "500", // blocking commands time out at the next tick
 		// Redis stores a score of -0 as 0, as we do, only in this encoding.
 		"--zset-max-listpack-entries", "10000", "--zset-max-listpack-value", "10000")

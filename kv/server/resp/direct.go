@@ -93,6 +93,7 @@ func (c *conn) readDirectly(spec *command, args [][]byte) bool {
 	if t.Translate(&spec.Command, args, c.options.resp3) != "" {
 		return false
 	}
+	kv.SetDB(t.Ops, c.options.db)
 	if d.read.Ops, d.read.Session = t.Ops, c.session; !config.ReadDirect(partition, &d.read) {
 		return false
 	}

@@ -13,7 +13,6 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/reply"
 )
 
@@ -41,7 +40,7 @@ func info(r *request) {
 		r.out.Verbatim(text.before + text.after)
 		return
 	}
-	r.askAllPartitions(kv.Op{Kind: kv.Size}, renderInfo)
+	r.askAllPartitionsFor(sizeOps(r.conn.server.config.Store.Map().Level), renderInfo)
 	for _, call := range r.calls {
 		call.Timeout = infoTimeout
 	}
@@ -85,9 +84,7 @@ func wanted(asked [][]byte, name string) bool {
 func renderInfo(w *reply.Writer, r *request) {
 	keyspace := ""
 	if r.err() == nil {
-		if keys, expiring := r.countKeys(); keys > 0 {
-			keyspace = fmt.Sprintf("db0:keys=%d,expires=%d,avg_ttl=0\r\n", keys, expiring)
-		}
+		keyspace = r.describeDatabases()
 	}
 	w.Verbatim(r.info.before + keyspace + r.info.after)
 }

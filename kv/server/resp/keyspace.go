@@ -14,34 +14,39 @@ import (
 	"github.com/understudy-kv/understudy/kv/router"
 )
 
-// The commands of this file are about all keys of the cluster. Each partition does its part by itself.
+// The commands of this file are about all keys of a database. Each partition does its part by itself.
 
 // DBSIZE
 func dbsize(r *request) {
 	r.askAllPartitions(kv.Op{Kind: kv.Size}, func(w *reply.Writer, r *request) {
-		keys, _ := r.countKeys()
+		keys, _ := r.countKeys(0)
 		w.Integer(keys)
 	})
 }
 
-// askAllPartitions has the request answered with the results of an operation on each partition.
+// askAllPartitions has the request answered with the results of an operation on its database in each partition.
 func (r *request) askAllPartitions(op kv.Op, render func(*reply.Writer, *request)) {
+	op.DB = r.db
+	r.askAllPartitionsFor([]kv.Op{op}, render)
+}
+
+func (r *request) askAllPartitionsFor(ops []kv.Op, render func(*reply.Writer, *request)) {
 	partitions := r.conn.server.config.Store.Map().Partitions()
 	if partitions == 0 {
 		r.fail(noMap)
 		return
 	}
-	r.replyWith(op, render)
+	r.replyWithAll(ops, render)
 	for p := 1; p < partitions; p++ {
 		r.addCall(&router.Call{Ops: r.call.Ops, Partition: p})
 	}
 }
 
-// countKeys adds up what the partitions have told.
-func (r *request) countKeys() (keys, expiring int64) {
+// countKeys adds up the partitions' results for one of the operations.
+func (r *request) countKeys(op int) (keys, expiring int64) {
 	for _, call := range r.calls {
-		keys += call.Results[0].Number
-		expiring += call.Results[0].Expiring
+		keys += call.Results[op].Number
+		expiring += call.Results[op].Expiring
 	}
 	return keys, expiring
 }
@@ -52,7 +57,7 @@ func flush(r *request) {
 		r.fail(redis.SyntaxError)
 		return
 	}
-	r.askAllPartitions(kv.Op{Kind: kv.Clear}, func(w *reply.Writer, _ *request) { w.OK() })
+	r.askAllPartitions(kv.Op{Kind: kv.Clear, OnlyDB: r.spec.Name == "flushdb"}, renderOK)
 }
 
 func isFlushMode(args [][]byte) bool {
@@ -185,7 +190,7 @@ func listKeys(r *request) {
 		r.fail(noMap)
 		return
 	}
-	op := kv.Op{Kind: kv.Scan}
+	op := kv.Op{Kind: kv.Scan, DB: r.db}
 	setPattern(&op, r.args[1])
 	var list keyList
 	if problem := list.collect(r, op, partitions); problem != "" {

@@ -273,7 +273,7 @@ func (w *replyWriter) encodeLongValue(r *request) (taken int64) {
 	value := reply.Writer{Buf: make([]byte, 0, to-from+maxHeaderBytes)}
 	value.Header('$', to-from)
 	for at := from; at < to; at += partBytes {
-		part, err := w.readPart(r.call.Ops[0].Key, at, min(at+partBytes, to))
+		part, err := w.readPart(&r.call.Ops[0], at, min(at+partBytes, to))
 		if err == nil && (part.Code != kv.OK || part.Version != r.result().Version || w.queue.broken.Load()) {
 			err = errChanged
 		}
@@ -306,11 +306,11 @@ func byteRange(op *kv.Op, size int64) (from, to int64) {
 	return from, to
 }
 
-// readPart reads one part and waits for it.
-func (w *replyWriter) readPart(key []byte, from, to int64) (kv.Result, error) {
+// readPart reads one part of the value that an operation names, and waits for it.
+func (w *replyWriter) readPart(whole *kv.Op, from, to int64) (kv.Result, error) {
 	done := make(chan struct{})
 	call := &router.Call{
-		Ops:     []kv.Op{{Kind: kv.Range, Key: key, Offset: from, Until: to}},
+		Ops:     []kv.Op{{Kind: kv.Range, DB: whole.DB, Key: whole.Key, Offset: from, Until: to}},
 		Session: w.session,
 		Done:    func(*router.Call) { close(done) },
 	}

@@ -19,6 +19,7 @@ type request struct {
 	conn *conn
 	spec *command
 	args [][]byte // of the command, its name included; valid while the handler runs
+	db   uint8    // that is selected for it
 	location
 	split bool // its keys lie in several partitions
 
@@ -68,7 +69,7 @@ var requestPool = sync.Pool{New: func() any {
 // newRequest returns a request without calls.
 func newRequest(c *conn, spec *command, args [][]byte) *request {
 	r := requestPool.Get().(*request)
-	r.conn, r.spec, r.args = c, spec, args
+	r.conn, r.spec, r.args, r.db = c, spec, args, c.options.db
 	r.out.RESP3 = c.options.resp3
 	r.weight = 1
 	return r
@@ -112,14 +113,15 @@ func (r *request) failUnsupported(text string) {
 	r.fail(text)
 }
 
-// replyWith has the request answered with the result of one operation, which runs when the
+// replyWith has the request answered with the result of one operation in its database, which runs when the
 // pipeline is submitted.
 func (r *request) replyWith(op kv.Op, render func(*reply.Writer, *request)) {
 	r.op[0] = op
+	r.op[0].DB = r.db
 	r.replyWithAll(r.op[:], render)
 }
 
-// replyWithAll does the same with operations that happen together.
+// replyWithAll does the same with operations that happen together. They name their databases themselves.
 func (r *request) replyWithAll(ops []kv.Op, render func(*reply.Writer, *request)) {
 	r.call.Ops, r.render = ops, render
 	r.addCall(&r.call)

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/redis"
 )
 
@@ -35,7 +36,7 @@ func defaultSettings(c Config) []setting {
 		{"appendonly", "yes", durable},
 		{"appendfsync", "always", durable},
 		{"cluster-enabled", "yes", immutable},
-		{"databases", "1", immutable},
+		{"databases", strconv.Itoa(kv.Databases), immutable},
 		{"latency-monitor-threshold", "0", untracked},
 		{"latency-tracking", "no", untracked},
 		{"maxclients", strconv.Itoa(c.MaxConnections), immutable},

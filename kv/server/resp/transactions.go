@@ -20,8 +20,9 @@ type transaction struct {
 	commands []*request // with the operations that they consist of
 	ops      int
 	args     int
-	size     int // of those
-	bytes    int // of memory
+	size     int   // of those
+	bytes    int   // of memory
+	db       uint8 // of the next command
 	location
 	// barrier says that a command is not about certain keys, but about all, or about the server.
 	barrier bool
@@ -35,6 +36,7 @@ type transaction struct {
 
 // A watched key has changed if its version has: zero stands for an absent key.
 type watchedKey struct {
+	db      uint8
 	key     []byte
 	version uint64
 	since   uint64 // the stamp at which it had that
@@ -43,7 +45,7 @@ type watchedKey struct {
 // A watch is what WATCH has asked for since the last transaction.
 type watch struct {
 	keys []watchedKey
-	seen map[string]bool // the same keys
+	seen map[string]bool // the same keys, qualified
 	// failure is the error of a WATCH that was refused. The next transaction is not run, for
 	// it would not be guarded.
 	failure string
@@ -67,7 +69,7 @@ func multi(r *request) {
 		r.fail("ERR MULTI calls can not be nested")
 		return
 	}
-	c.tx = &transaction{}
+	c.tx = &transaction{db: c.options.db}
 	if c.watch.failure != "" {
 		c.tx.abort(c.watch.failure)
 	}
@@ -158,7 +160,8 @@ func (c *conn) addToTransaction(r *request) (problem string) {
 		}
 	}
 	part := newRequest(c, r.spec, r.args)
-	part.bytes = r.bytes
+	part.bytes, part.db = r.bytes, t.db
+	t.followSelect(r)
 	if !r.spec.usesStore() {
 		part.args = slices.Clone(r.args) // it runs with EXEC
 	} else if problem = part.prepare(); problem != "" {
@@ -246,7 +249,7 @@ func exec(r *request) {
 func (t *transaction) operations(watched []watchedKey, level uint64) []kv.Op {
 	ops := append(make([]kv.Op, 0, 1+len(watched)+t.ops), kv.Op{Kind: kv.Begin})
 	for _, w := range watched {
-		ops = append(ops, kv.Op{Kind: kv.Require, Key: w.key, Version: w.version, Since: w.since})
+		ops = append(ops, kv.Op{Kind: kv.Require, DB: w.db, Key: w.key, Version: w.version, Since: w.since})
 	}
 	t.guards = ops
 	for _, part := range t.commands {
@@ -356,7 +359,7 @@ func watchKeys(r *request) {
 	}
 	ops := make([]kv.Op, 0, len(keys))
 	for _, key := range keys {
-		ops = append(ops, kv.Op{Kind: kv.Exists, Key: bytes.Clone(key)})
+		ops = append(ops, kv.Op{Kind: kv.Exists, DB: r.db, Key: bytes.Clone(key)})
 	}
 	if !c.await(r, ops) {
 		return
@@ -366,7 +369,7 @@ func watchKeys(r *request) {
 		return
 	}
 	for i, result := range r.results() {
-		c.watch.add(watchedKey{ops[i].Key, result.Version, r.call.Stamp})
+		c.watch.add(watchedKey{r.db, ops[i].Key, result.Version, r.call.Stamp})
 	}
 	r.out.OK()
 }
@@ -382,8 +385,8 @@ func (w *watch) add(key watchedKey) {
 	if w.seen == nil {
 		w.seen = map[string]bool{}
 	}
-	if !w.seen[string(key.key)] {
-		w.keys, w.seen[string(key.key)] = append(w.keys, key), true
+	if name := kv.QualifiedKey(key.db, string(key.key)); !w.seen[name] {
+		w.keys, w.seen[name] = append(w.keys, key), true
 	}
 }
 

@@ -97,6 +97,15 @@ func (ls *lines) peek(key string) (kind uint8, elements int) {
 	return 0, 0
 }
 
+// storeAll notes that every key with a line may have changed.
+func (ls *lines) storeAll() {
+	for k := range ls.byKey { // any order: they are sorted next
+		ls.stored = append(ls.stored, k.key)
+	}
+	slices.Sort(ls.stored)
+	ls.stored = slices.Compact(ls.stored)
+}
+
 // join puts a new waiter into the lines of its keys.
 func (ls *lines) join(w *waiter, keys []string, kind uint8) {
 	const degree = 16

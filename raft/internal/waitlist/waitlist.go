@@ -95,7 +95,9 @@ func New(m Machine, halfApplied func() bool, term raft.Term, leadingSince time.D
 		lastNumber: uint64(term) << termShift, opensAt: leadingSince + rejoinTime,
 	}
 	m.Observe(func(key string) {
-		if len(wl.byKey) > 0 {
+		if key == message.AllKeys {
+			wl.storeAll()
+		} else if len(wl.byKey) > 0 {
 			wl.stored = append(wl.stored, key)
 		}
 	})

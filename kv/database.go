@@ -1,0 +1,201 @@
+package kv
+
+import (
+	"strings"
+
+	"github.com/understudy-kv/understudy/kv/redis"
+)
+
+// Databases is the number of databases. Each has its own keys. All but database 0 need [ApplicationLevel].
+const Databases = redis.DatabaseCount
+
+// SetDB directs operations to a database.
+func SetDB(ops []Op, db uint8) {
+	for i := range ops {
+		ops[i].DB = db
+	}
+}
+
+// databases are the tables of a store. Operations work on the selected table, which is that of database 0 between
+// commands.
+type databases struct {
+	records *table // tables[db]
+	db      uint8
+	tables  [Databases]*table // nil until first used
+	// swapped holds the stamp of each database's last Swap, which counts as a write to all its keys.
+	swapped [Databases]uint64
+}
+
+// use selects a database.
+func (d *databases) use(db uint8) {
+	if d.tables[db] == nil {
+		d.tables[db] = newTable()
+	}
+	d.db, d.records = db, d.tables[db]
+}
+
+// setTable makes t the table of a database.
+func (d *databases) setTable(db uint8, t *table) {
+	if d.tables[db] = t; db == d.db {
+		d.use(db)
+	}
+}
+
+// isUsed reports whether a database has any state. Replicas differ in which empty tables they have created.
+func (d *databases) isUsed(db uint8) bool {
+	return d.swapped[db] != 0 || d.tables[db] != nil && d.tables[db].len() > 0
+}
+
+// totals returns the number of keys in all databases, and the memory that they take.
+func (d *databases) totals() (keys, bytes int) {
+	for _, t := range &d.tables {
+		if t != nil {
+			keys, bytes = keys+t.len(), bytes+t.bytes
+		}
+	}
+	return keys, bytes
+}
+
+// versionOf returns the version that clients see for a record of the selected database, which is nil for an absent
+// key. Two databases may hold different values with one version, so a Swap has to raise it.
+func (d *databases) versionOf(r *record) uint64 {
+	if r == nil {
+		return 0
+	}
+	return max(r.version, d.swapped[d.db])
+}
+
+// digest folds the keys of all databases into h.
+func (d *databases) digest(h uint64) uint64 {
+	for db := range uint8(Databases) {
+		if !d.isUsed(db) {
+			continue
+		}
+		if db != 0 || d.swapped[db] != 0 {
+			h = mix(mix(h, uint64(db)), d.swapped[db])
+		}
+		d.tables[db].ascend("", func(r *record) bool {
+			h = r.value.digest(mixBytes(mix(h+uint64(r.expires), r.version), []byte(r.key)))
+			return true
+		})
+	}
+	return h
+}
+
+// size runs a Size. It creates no table, because INFO asks about every database.
+func (k *keyspace) size(db uint8) Result {
+	if k.tables[db] == nil {
+		return Result{Code: OK}
+	}
+	k.use(db)
+	k.noteDue()
+	return Result{Code: OK, Number: int64(k.records.len()), Expiring: int64(k.records.deadlines.Len())}
+}
+
+// clear runs a Clear in constant time. A snapshot under way continues with the old tables.
+func (k *keyspace) clear(o *Op) {
+	for db := range uint8(Databases) {
+		if old := k.tables[db]; old != nil && (db == o.DB || !o.OnlyDB) {
+			k.noteRemoval(change{db: db, table: old, removed: true})
+			k.replaceTable(db, newTable())
+		}
+	}
+}
+
+// swap exchanges the selected database with another.
+func (k *keyspace) swap(other uint8) {
+	selected, first := k.db, k.records
+	if other == selected {
+		return
+	}
+	k.use(other)
+	second := k.records
+	k.swapIn(selected, second)
+	k.swapIn(other, first)
+	k.use(selected)
+}
+
+func (k *keyspace) swapIn(db uint8, t *table) {
+	if k.undoable {
+		k.changes = append(k.changes, change{db: db, table: k.tables[db], was: record{version: k.swapped[db]}})
+	}
+	k.swapped[db] = k.stamp
+	k.replaceTable(db, t)
+}
+
+// replaceTable changes all keys of a database at once.
+func (k *keyspace) replaceTable(db uint8, t *table) {
+	k.mustWrite()
+	k.setTable(db, t)
+	if k.observeAll != nil {
+		k.observeAll()
+	}
+}
+
+// restoreTable undoes a clear or one half of a swap.
+func (k *keyspace) restoreTable(c *change) {
+	k.setTable(c.db, c.table)
+	if !c.removed {
+		k.swapped[c.db] = c.was.version
+	}
+}
+
+// qualifier begins a qualified key that is not simply the key. The database's number follows as one byte.
+const qualifier = "\xff\xfe\x00db\x00"
+
+// QualifiedKey returns one string for a database and a key, by which blocked clients name the key. In database 0
+// that is the key itself, as earlier releases expect, unless it could be mistaken for a key of another database.
+func QualifiedKey(db uint8, key string) string {
+	if db == 0 && !strings.HasPrefix(key, qualifier) {
+		return key
+	}
+	return qualifier + string(rune(db)) + key
+}
+
+// SplitKey is the inverse of [QualifiedKey].
+func SplitKey(qualified string) (db uint8, key string) {
+	if rest, ok := strings.CutPrefix(qualified, qualifier); ok && rest != "" && rest[0] < Databases {
+		return rest[0], rest[1:]
+	}
+	return 0, qualified
+}
+
+// observe reports a key of the selected database to the observer.
+func (k *keyspace) observe(key string) {
+	if k.observer != nil {
+		k.observer(QualifiedKey(k.db, key))
+	}
+}
+
+// ObserveAll has f called whenever a database is cleared or swapped, under the rules of [Store.Observe].
+func (s *Store) ObserveAll(f func()) { s.observeAll = f }
+
+// peek returns the record at a qualified key, or nil. It changes nothing.
+func (k *keyspace) peek(qualified string) *record {
+	db, key := SplitKey(qualified)
+	if t := k.tables[db]; t != nil {
+		if r := t.get([]byte(key)); r != nil && !k.expired(r) {
+			return r
+		}
+	}
+	return nil
+}
+
+// Selected implements [redis.Databases].
+func (k redisKeyspace) Selected() uint8 { return k.db }
+
+// LookupIn implements [redis.Databases].
+func (k redisKeyspace) LookupIn(db uint8, key []byte) redis.Value {
+	defer k.use(k.db)
+	k.use(db)
+	return k.Lookup(key)
+}
+
+// CopyTo implements [redis.Databases].
+func (k redisKeyspace) CopyTo(from []byte, db uint8, to []byte) {
+	source := k.find(from)
+	v, expires := source.value.clone(), source.expires
+	defer k.use(k.db)
+	k.use(db)
+	k.set(to, k.find(to), v, expires)
+}

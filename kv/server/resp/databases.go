@@ -1,0 +1,81 @@
+package resp
+
+import (
+	"fmt"
+	"math"
+	"strings"
+
+	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/redis"
+	"github.com/understudy-kv/understudy/kv/reply"
+)
+
+// SELECT index
+//
+// It does not check the feature level, which a new cluster reaches only moments after it accepts connections. Commands
+// in the selected database wait for that level, or report that it is missing.
+func selectDB(r *request) {
+	db, problem := redis.ParseDatabase(r.args[1])
+	if problem == "" {
+		r.conn.options.db = db
+		r.conn.setInfo(func(info *connInfo) { info.db = db })
+	}
+	r.okUnless(problem)
+}
+
+// followSelect directs the commands behind a queued SELECT to its database. The connection follows only at EXEC.
+func (t *transaction) followSelect(r *request) {
+	if r.spec.Name != "select" {
+		return
+	}
+	if db, problem := redis.ParseDatabase(r.args[1]); problem == "" {
+		t.db = db
+	}
+}
+
+const swapNeedsOnePartition = "ERR SWAPDB is not allowed in cluster mode: it needs a cluster created with --partitions 1"
+
+// SWAPDB index1 index2
+func swapDB(r *request) {
+	var dbs [2]int64
+	for i, ordinal := range []string{"first", "second"} {
+		n, ok := redis.ParseInt(r.args[1+i])
+		if !ok || n < math.MinInt32 || n > math.MaxInt32 {
+			r.fail("ERR invalid " + ordinal + " DB index")
+			return
+		}
+		dbs[i] = n
+	}
+	switch partitions := r.conn.server.config.Store.Map().Partitions(); {
+	case min(dbs[0], dbs[1]) < 0 || max(dbs[0], dbs[1]) >= kv.Databases:
+		r.fail("ERR DB index is out of range")
+	case partitions == 0:
+		r.fail(noMap)
+	case partitions > 1:
+		r.fail(swapNeedsOnePartition)
+	default:
+		r.replyWithAll([]kv.Op{{Kind: kv.Swap, DB: uint8(dbs[0]), OtherDB: uint8(dbs[1])}}, renderOK)
+	}
+}
+
+func renderOK(w *reply.Writer, _ *request) { w.OK() }
+
+// sizeOps returns a Size for each database that a cluster of the given level has.
+func sizeOps(level uint64) []kv.Op {
+	ops := []kv.Op{{Kind: kv.Size}}
+	for db := uint8(1); db < kv.Databases && level >= kv.ApplicationLevel; db++ {
+		ops = append(ops, kv.Op{Kind: kv.Size, DB: db})
+	}
+	return ops
+}
+
+// describeDatabases returns the keyspace section of INFO from the results of [sizeOps].
+func (r *request) describeDatabases() string {
+	var b strings.Builder
+	for db := range r.call.Ops {
+		if keys, expiring := r.countKeys(db); keys > 0 {
+			fmt.Fprintf(&b, "db%d:keys=%d,expires=%d,avg_ttl=0\r\n", db, keys, expiring)
+		}
+	}
+	return b.String()
+}

@@ -1,0 +1,37 @@
+package resp_test
+
+import (
+	"slices"
+	"strings"
+)
+
+// drawnDatabases are the valid databases that sequences name.
+var drawnDatabases = []string{"0", "1", "15"}
+
+func (g *generator) database() string {
+	return g.mostly(oneOf(g, drawnDatabases...), "16", "-1", "x", "", "01", "2147483648", "9223372036854775808")
+}
+
+// rowsBetweenDatabases returns the commands that every fifth sequence draws often, and nothing for the others.
+func rowsBetweenDatabases(seed uint64, rows []tableRow) []tableRow {
+	names := strings.Fields("select move copy swapdb dbsize")
+	return slices.DeleteFunc(slices.Clone(rows), func(r tableRow) bool { return seed%5 != 0 || !slices.Contains(names, r.name) })
+}
+
+// withoutWatchedSwaps keeps either WATCH or SWAPDB in a sequence. Redis's SWAPDB spares the watch of a key that
+// neither database has, and ours does not.
+func withoutWatchedSwaps(seed uint64, steps []drawnStep) []drawnStep {
+	dropped := "swapdb"
+	if seed%15 == 0 {
+		dropped = "watch"
+	}
+	return slices.DeleteFunc(steps, func(s drawnStep) bool { return s.row == dropped })
+}
+
+func (e *endpoint) dumpDatabases() (seen []observation) {
+	for _, db := range drawnDatabases {
+		e.do("SELECT", db)
+		seen = append(seen, e.dump()...)
+	}
+	return seen
+}
