@@ -67,7 +67,7 @@ type KeySpec struct {
 	First, Last, Step int
 	// CountAt, unless zero, is an argument that says how many keys follow it.
 	CountAt int
-	// Store says that the option STORE of SORT may name one more.
+	// Store says that the option STORE of SORT or GEORADIUS may name one more.
 	Store bool
 }
 
@@ -96,11 +96,19 @@ func (k KeySpec) In(args [][]byte) iter.Seq[[]byte] {
 			}
 		}
 		if k.Store {
-			if key, ok := sortDestination(args); ok {
+			if key, ok := destination(args); ok {
 				yield(key)
 			}
 		}
 	}
+}
+
+// destination returns the key that the option STORE names.
+func destination(args [][]byte) (key []byte, ok bool) {
+	if EqualFold(args[0], "sort") {
+		return sortDestination(args)
+	}
+	return geoDestination(args)
 }
 
 func (k KeySpec) counted(args [][]byte) [][]byte {
@@ -131,6 +139,7 @@ var table = slices.Concat(
 		sortedSetCombineCommands,
 	),
 	fromLevel(6, databaseCommands),
+	fromLevel(6, hyperLogLogCommands, geoCommands, geoSearchCommands),
 )
 
 var (

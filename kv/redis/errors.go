@@ -65,6 +65,26 @@ const (
 	lcsLengthAndIndexes  = "ERR If you want both the length and indexes, please just use IDX."
 )
 
+// Redis's errors for HyperLogLogs and geospatial indexes.
+const (
+	notHyperLogLog         = "WRONGTYPE Key is not a valid HyperLogLog string value."
+	corruptHyperLogLog     = "INVALIDOBJ Corrupted HLL object detected"
+	invalidPoint           = "ERR invalid longitude,latitude pair %s"
+	unsupportedUnit        = "ERR unsupported unit provided. please use M, KM, FT, MI"
+	badRadius              = "ERR need numeric radius"
+	badWidth               = "ERR need numeric width"
+	badHeight              = "ERR need numeric height"
+	negativeRadius         = "ERR radius cannot be negative"
+	negativeBox            = "ERR height or width cannot be negative"
+	unknownCenter          = "ERR could not decode requested zset member"
+	searchCountNotPositive = "ERR COUNT must be > 0"
+	anyWithoutCount        = "ERR the ANY argument requires COUNT argument"
+	noSearchCenter         = "ERR exactly one of FROMMEMBER or FROMLONLAT can be specified for %s"
+	noSearchShape          = "ERR exactly one of BYRADIUS and BYBOX can be specified for %s"
+	radiusStoreWithDetails = "ERR STORE option in GEORADIUS is not compatible with WITHDIST, WITHHASH and WITHCOORD options"
+	searchStoreWithDetails = "ERR GEOSEARCHSTORE is not compatible with WITHDIST, WITHHASH and WITHCOORD options"
+)
+
 // Errors of this store.
 const (
 	largeWorkLimit = "ERR the command or transaction exceeds the work limit of 1,073,741,824 steps, and had no effect; " +

@@ -215,10 +215,12 @@ func (g generator) value(row *redis.Command, part string, parts []string) string
 	case strings.ToUpper(part):
 		return part
 	case "key", "key1", "key2", "newkey", "destkey", "source", "destination", "src", "dst":
-		if key := strings.Replace(row.Group, "bitmap", "string", 1) + g.pick("1", "2"); slices.Contains(fuzzKeys, key) && g.IntN(8) > 0 {
+		if key := strings.NewReplacer("bitmap", "string", "geo", "sorted-set").Replace(row.Group) + g.pick("1", "2"); slices.Contains(fuzzKeys, key) && g.IntN(8) > 0 {
 			return key
 		}
 		return g.pick(fuzzKeys...)
+	case "longitude", "latitude":
+		return strconv.Itoa(g.IntN(3))
 	case "numkeys":
 		return strconv.Itoa(strings.Count(strings.Join(parts, " "), " key"))
 	case "encoding":

@@ -80,6 +80,24 @@ var loggedErrors = []loggedError{
 		"bits at lower offsets first"},
 	{InternalError, "ERR not done: internal error, which the log of the node describes; please report it"},
 
+	// Level 6: HyperLogLogs and geospatial indexes.
+	{notHyperLogLog, "WRONGTYPE Key is not a valid HyperLogLog string value."},
+	{corruptHyperLogLog, "INVALIDOBJ Corrupted HLL object detected"},
+	{invalidPoint, "ERR invalid longitude,latitude pair %s"},
+	{unsupportedUnit, "ERR unsupported unit provided. please use M, KM, FT, MI"},
+	{badRadius, "ERR need numeric radius"},
+	{badWidth, "ERR need numeric width"},
+	{badHeight, "ERR need numeric height"},
+	{negativeRadius, "ERR radius cannot be negative"},
+	{negativeBox, "ERR height or width cannot be negative"},
+	{unknownCenter, "ERR could not decode requested zset member"},
+	{searchCountNotPositive, "ERR COUNT must be > 0"},
+	{anyWithoutCount, "ERR the ANY argument requires COUNT argument"},
+	{noSearchCenter, "ERR exactly one of FROMMEMBER or FROMLONLAT can be specified for %s"},
+	{noSearchShape, "ERR exactly one of BYRADIUS and BYBOX can be specified for %s"},
+	{radiusStoreWithDetails, "ERR STORE option in GEORADIUS is not compatible with WITHDIST, WITHHASH and WITHCOORD options"},
+	{searchStoreWithDetails, "ERR GEOSEARCHSTORE is not compatible with WITHDIST, WITHHASH and WITHCOORD options"},
+
 	// Level 4.
 	{largeWorkLimit, "ERR work limit"},
 	{largeReplyLimit, "ERR reply limit"},

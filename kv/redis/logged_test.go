@@ -29,7 +29,7 @@ func TestLoggedErrorsNeverChange(t *testing.T) {
 // An error without a row would bring its wording into the replicated state.
 func TestEveryErrorHasALoggedText(t *testing.T) {
 	files, _ := filepath.Glob("*.go")
-	isError := regexp.MustCompile(`^"(ERR|WRONGTYPE|OVERLOADED|OOM) `)
+	isError := regexp.MustCompile(`^"(ERR|WRONGTYPE|INVALIDOBJ|OVERLOADED|OOM) `)
 	var defined, listed []string
 	for _, name := range slices.DeleteFunc(files, func(name string) bool { return strings.HasSuffix(name, "_test.go") }) {
 		file, err := parser.ParseFile(token.NewFileSet(), name, nil, 0)

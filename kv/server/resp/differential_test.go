@@ -58,6 +58,9 @@ func TestDifferential(t *testing.T) {
 		for _, r := range drawn {
 			for seed := range uint64(4) {
 				ask := append([]string{"COMMAND", "GETKEYS"}, outline(seed, r)...)
+				if r.name == "pfmerge" {
+					ask = append(ask, "source") // without one, Redis 7.0 finds no key
+				}
 				if got, want := ours.do(ask...), redis.do(ask...); len(ask) > 3 && !got.equal(want, 0) {
 					t.Errorf("%v: %v; in Redis %v", ask, got, want)
 				}
@@ -72,6 +75,7 @@ func TestDifferential(t *testing.T) {
 	})
 
 	t.Run("sequences", func(t *testing.T) {
+		drawn := slices.DeleteFunc(slices.Clone(drawn), func(r tableRow) bool { return slices.Contains(drawnApart, r.group) })
 		n := *sequences
 		if testing.Short() {
 			n /= 20

@@ -199,9 +199,7 @@ var refusals = []struct{ reason, names string }{
 	{noMessages, "publish spublish pubsub subscribe psubscribe ssubscribe unsubscribe punsubscribe sunsubscribe"},
 	{"streams are not supported",
 		"xack xadd xautoclaim xclaim xdel xgroup xinfo xlen xpending xrange xread xreadgroup xrevrange xsetid xtrim"},
-	{"HyperLogLogs are not supported", "pfadd pfcount pfdebug pfmerge pfselftest"},
-	{"geospatial indexes are not supported", "geoadd geodist geohash geopos georadius georadius_ro " +
-		"georadiusbymember georadiusbymember_ro geosearch geosearchstore"},
+	{"the commands for debugging HyperLogLogs are not supported", "pfdebug pfselftest"},
 	{"the Redis serialization format is not supported", "dump restore restore-asking migrate"},
 	{noFiles, "save bgsave bgrewriteaof lastsave"},
 	{"use the understudy binary to manage nodes and replicas", "shutdown failover replicaof slaveof replconf role sync psync " +

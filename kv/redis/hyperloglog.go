@@ -1,0 +1,94 @@
+package redis
+
+import "github.com/understudy-kv/understudy/kv/internal/hyperloglog"
+
+var hyperLogLogCommands = []*Command{
+	{Name: "pfadd", Arity: -2, Flags: Write | DenyOOM | Fast | Short, Keys: oneKey, Group: "hyperloglog", run: pfadd,
+		Usage: "key [element ...]", Summary: "Adds elements to a HyperLogLog. Returns 1 if that changed it."},
+	{Name: "pfcount", Arity: -2, Flags: ReadOnly, Keys: allKeys, Group: "hyperloglog", run: pfcount,
+		Usage: "key [key ...]", Summary: "Estimates the number of distinct elements in the union of HyperLogLogs."},
+	{Name: "pfmerge", Arity: -2, Flags: Write | DenyOOM, Keys: allKeys, Group: "hyperloglog", run: pfmerge,
+		Usage: "destkey [source ...]", Summary: "Adds the elements of HyperLogLogs to another one."},
+}
+
+// What work on a HyperLogLog costs.
+const (
+	sketchSteps        = 256  // to clear a sketch, and to pass over its empty registers
+	estimateSteps      = 1024 // to count all registers
+	sketchBytesPerStep = 8    // to decode or encode
+)
+
+// findSketch returns the encoded HyperLogLog at key, or nil. It must not be changed.
+func (c *call) findSketch(key []byte) []byte {
+	c.chargeLookup(len(key))
+	v := c.findString(key)
+	if !v.Present {
+		return nil
+	}
+	encoded := c.keys.Bytes(key, 0, min(v.Length, hyperloglog.MaxBytes))
+	c.require(hyperloglog.HasHeader(encoded, v.Length), notHyperLogLog)
+	c.require(v.Length <= hyperloglog.MaxBytes, corruptHyperLogLog)
+	return encoded
+}
+
+// mergeSketch adds a result of findSketch to s.
+func (c *call) mergeSketch(s *hyperloglog.Sketch, encoded []byte) {
+	c.charge(len(encoded) / sketchBytesPerStep)
+	c.require(encoded == nil || s.Merge(encoded), corruptHyperLogLog)
+}
+
+func (c *call) storeSketch(encoded []byte) {
+	c.chargeUpdate(len(encoded))
+	c.keys.SetString(c.args[1], encoded)
+}
+
+func pfadd(c *call) {
+	encoded := c.findSketch(c.args[1])
+	changed := encoded == nil
+	addAll := func(add func(element []byte) bool) bool {
+		for _, element := range c.args[2:] {
+			c.charge(filterSteps + len(element)/bytesPerStep)
+			changed = add(element) || changed
+		}
+		return changed
+	}
+	if encoded != nil && hyperloglog.IsDense(encoded) {
+		if d := (hyperloglog.Dense{Encoded: encoded}); addAll(d.Add) {
+			c.storeSketch(d.Encoded)
+		}
+	} else {
+		var s hyperloglog.Sketch
+		c.charge(sketchSteps)
+		if c.mergeSketch(&s, encoded); addAll(s.Add) {
+			c.storeSketch(s.Encode())
+		}
+	}
+	c.out.Boolean(changed)
+}
+
+// pfcount is a read, so unlike Redis it does not cache the estimate in the value.
+func pfcount(c *call) {
+	var union hyperloglog.Sketch
+	for _, key := range c.args[1:] {
+		encoded := c.findSketch(key)
+		if len(c.args) == 2 && encoded != nil {
+			if estimate, valid := hyperloglog.CachedEstimate(encoded); valid {
+				c.out.Integer(estimate)
+				return
+			}
+		}
+		c.mergeSketch(&union, encoded)
+	}
+	c.charge(estimateSteps)
+	c.out.Integer(union.Estimate())
+}
+
+func pfmerge(c *call) {
+	var union hyperloglog.Sketch
+	for _, key := range c.args[1:] {
+		c.mergeSketch(&union, c.findSketch(key))
+	}
+	c.charge(estimateSteps)
+	c.storeSketch(union.Encode())
+	c.out.OK()
+}
