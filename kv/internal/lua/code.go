@@ -1,0 +1,125 @@
+package lua
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+)
+
+// A prototype is the compiled code of a function.
+type prototype struct {
+	chunk     *chunk
+	code      []instruction
+	lines     []int32 // of each instruction
+	constants []value
+	functions []*prototype
+	captures  []capture
+	origins   []origin // in the order of their instructions
+
+	parameters int
+	registers  int
+	variadic   bool
+	// argTable is set if the function expects its extra arguments in the table "arg", as in Lua 5.0.
+	argTable bool
+}
+
+// A chunk is the text that a function came from.
+type chunk struct {
+	name  string
+	label string // for messages
+}
+
+func newChunk(name string) *chunk {
+	name = beforeZero(name)
+	if strings.HasPrefix(name, "@") || strings.HasPrefix(name, "=") {
+		return &chunk{name, name[1:min(len(name), 60)]}
+	}
+	label := name[:min(len(name), 43)]
+	if i := strings.IndexAny(label, "\r\n"); i >= 0 {
+		label = label[:i]
+	}
+	if label != name {
+		label += "..."
+	}
+	return &chunk{name, `[string "` + label + `"]`}
+}
+
+// A capture says where a new closure finds an upvalue: in a register or an upvalue of the enclosing function.
+type capture struct {
+	register bool
+	index    int
+}
+
+// An origin is the variable that an operand of an instruction came from, such as the local "x". Messages name it.
+type origin struct {
+	at, operand int32
+	kind, name  string
+}
+
+// origin returns the origin of an operand of the running instruction, or the zero origin.
+func (f *frame) origin(operand int) origin {
+	if f.closure == nil {
+		return origin{}
+	}
+	i, found := slices.BinarySearchFunc(f.closure.origins, operand, func(o origin, operand int) int {
+		return cmp.Or(int(o.at)-(f.pc-1), int(o.operand)-operand)
+	})
+	if !found {
+		return origin{}
+	}
+	return f.closure.origins[i]
+}
+
+// An instruction has up to three operands. Below, R is a register, K a constant and U an upvalue. X is a register
+// if the operand is not negative, and otherwise the constant at its complement.
+type instruction struct {
+	op      opcode
+	when    bool // the outcome of a test on which it jumps
+	a, b, c int32
+}
+
+type opcode uint8
+
+// multiple, as a count of values, means all that the previous instruction produced or the next one will take.
+const multiple = -1
+
+const (
+	opMove       opcode = iota // R[a] = X[b]
+	opNil                      // b registers from R[a] = nil
+	opGlobal                   // R[a] = the global named X[b], which is not a library
+	opSetGlobal                // fails
+	opUpvalue                  // R[a] = U[b]
+	opSetUpvalue               // U[a] = X[b]
+	opIndex                    // R[a] = X[b][X[c]]
+	opSetIndex                 // X[a][X[b]] = X[c]
+	opMethod                   // R[a], R[a+1] = X[b][X[c]], X[b]
+	opTable                    // R[a] = a table with room for b items and c entries
+	opItems                    // the b registers after R[a] become its items, after the first c
+	opClosure                  // R[a] = a closure of function b
+	opClose                    // the scope of the registers from R[a] ends
+	opVarargs                  // b registers from R[a] = ...
+
+	opAdd // R[a] = X[b] + X[c]
+	opSubtract
+	opMultiply
+	opDivide
+	opModulo
+	opPower
+	opNegate // R[a] = -X[b]
+	opNot
+	opLength
+	opConcat // R[a] = R[b] .. ... .. R[c]
+
+	opJump      // to a
+	opTest      // to a depending on X[b]
+	opEqual     // to a depending on X[b] == X[c]
+	opLess      // to a depending on X[b] < X[c]
+	opLessEqual // to a depending on X[b] <= X[c]
+	opForStart  // checks the counter, limit and step from R[b], and jumps to a
+	opForNext   // advances the counter R[b]; unless it has passed the limit, copies it to R[b+3] and jumps to a
+	opIterate   // calls the iterator R[b] for c values from R[b+3], and jumps to a unless the first is nil
+
+	opCall     // c registers from R[a] = R[a](the b registers after it)
+	opTailCall // the same, in place of the running function if R[a] is a Lua function
+	opReturn   // b registers from R[a]
+)

@@ -1,0 +1,314 @@
+package lua
+
+import (
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/understudy-kv/understudy/kv/reply"
+)
+
+// A Host is what a script runs in. Its methods may panic to end the run: a script cannot catch that, and the panic
+// passes through [Machine.Run].
+type Host interface {
+	// Call runs a command and returns its encoded reply, which may be an error. The arguments are valid only during
+	// the call. The reply must stay valid until the next Call.
+	Call(args [][]byte, resp3 bool) []byte
+	// Permits reports whether the caller of the script may run a command, and whether the command exists.
+	Permits(args [][]byte) (permitted, known bool)
+	// Charge takes steps from the budget, and reports whether it had that many. A step is one instruction or the
+	// equivalent. Charge is called every few hundred steps, before each Call, and at the end of a run.
+	Charge(steps int) bool
+	// Random returns the seed of math.random. It is called at most once in a run.
+	Random() uint64
+	// Log receives a message of redis.log, with a level from 0 (debug) to 3 (warning).
+	Log(level int, message string)
+}
+
+// ErrScript means that the script raised an error. What it wrote before the error stays.
+var ErrScript = errors.New("the script raised an error")
+
+// The errors of an exhausted budget. The host undoes the script's writes. Their texts are replies for clients.
+var (
+	ErrSteps  = errors.New("ERR script exceeded its budget of steps and was undone; split the work into several calls")
+	ErrMemory = fmt.Errorf("ERR script allocated more than %d MiB and was undone; split the work into several calls",
+		MaxMemoryBytes>>20)
+	ErrDepth = errors.New("ERR script caused a stack overflow and was undone; nest fewer calls, tables or pattern items")
+)
+
+// A Machine runs one script at a time. It keeps buffers between runs, but nothing that a script can observe. The zero
+// value is ready to use.
+type Machine struct {
+	run
+
+	// The length of stack is what this run has paid for. Values beyond it are nil.
+	stack  []value
+	frames []*frame // the first depth are in use
+	// open holds the captured variables that are still on the stack, in the order of the stack.
+	open []*upvalue
+
+	commandArgs  [][]byte
+	commandBytes []byte
+}
+
+// run is the state of one run.
+type run struct {
+	host       Host
+	keys, argv *table
+	globals    *table // made on first use
+
+	top       int // the first free slot of the stack
+	depth     int
+	callbacks int
+
+	steps  int // not yet charged to the host
+	memory int
+
+	// While one of these is set, the machine's own panic is unwinding the Go stack. The machine recovers at no other
+	// time, so it never intercepts a panic of the host.
+	raising   bool
+	exhausted error
+	raised    raised
+
+	resp3      bool
+	json       jsonSettings
+	seeded     bool
+	random     uint64
+	identities map[any]int // what tostring shows instead of addresses
+	appended   appendBuffer
+}
+
+// A frame is a function in progress.
+type frame struct {
+	closure *closure // nil for a library function
+	at      int      // the slot of the function, where its results go
+	base    int      // the slot of register 0
+	pc      int      // the next instruction
+	want    int      // the number of results, or multiple
+	tail    bool     // it has replaced its caller's frame
+}
+
+// raised is a Lua error and the place where it was raised.
+type raised struct {
+	value  value
+	source string
+	line   int
+}
+
+const (
+	initialStack = 64
+	// A machine keeps buffers up to this many elements for its next run.
+	keptElements = 1024
+
+	chargeInterval = 256
+	bytesPerStep   = 32
+	raiseSteps     = 200
+)
+
+// Run runs a script and appends exactly one reply to out. It returns nil if the script returned, even with an error
+// reply. Otherwise it returns [ErrScript], [ErrSteps], [ErrMemory] or [ErrDepth].
+func (m *Machine) Run(s *Script, host Host, keys, args [][]byte, out *reply.Writer) (err error) {
+	start := len(out.Buf)
+	defer func() {
+		if m.exhausted != nil {
+			_ = recover()
+			err, out.Buf = m.exhausted, out.Buf[:start]
+			out.Error(err.Error())
+		}
+		m.reset()
+	}()
+	m.host, m.json = host, defaultJSON
+	m.reserve(initialStack)
+	m.keys, m.argv = m.stringList(keys), m.stringList(args)
+	m.push(value{p: &closure{prototype: s.main}})
+	if m.protect(0, 1) {
+		m.writeReply(out, m.stack[0], 1)
+	} else {
+		out.Error(m.errorReply(s))
+		err = ErrScript
+	}
+	m.settle()
+	return err
+}
+
+func (m *Machine) reset() {
+	for _, f := range m.frames {
+		if f.base == 0 {
+			break // this run has not used it, or any after it
+		}
+		*f = frame{}
+	}
+	m.run = run{}
+	m.stack, m.open, m.commandArgs = emptied(m.stack), emptied(m.open), emptied(m.commandArgs)
+	if len(m.frames) > keptElements {
+		m.frames = nil
+	}
+	if cap(m.commandBytes) > 64*keptElements {
+		m.commandBytes, m.commandArgs = nil, nil
+	}
+}
+
+func emptied[T any](s []T) []T {
+	if cap(s) > keptElements {
+		return nil
+	}
+	clear(s)
+	return s[:0]
+}
+
+func (m *Machine) stringList(items [][]byte) *table {
+	t := m.newTable(len(items), 0)
+	for i, item := range items {
+		t.array[i] = m.copyString(item)
+	}
+	return t
+}
+
+// step counts work. A loop whose length depends on the script must call it in each round.
+func (m *Machine) step(n int) {
+	if m.steps += n; m.steps >= chargeInterval {
+		m.settle()
+	}
+}
+
+// scanned counts the work of copying, comparing or hashing bytes.
+func (m *Machine) scanned(bytes int) { m.step(bytes / bytesPerStep) }
+
+func (m *Machine) settle() {
+	steps := m.steps
+	if m.steps = 0; !m.host.Charge(steps) {
+		m.exhaust(ErrSteps)
+	}
+}
+
+// allocate counts memory, and the work of filling it, before it is allocated.
+func (m *Machine) allocate(bytes int) { m.allocateEach(1, bytes) }
+
+func (m *Machine) allocateEach(count, bytes int) {
+	total := int64(count) * int64(bytes)
+	if total > int64(MaxMemoryBytes-m.memory) {
+		m.exhaust(ErrMemory)
+	}
+	m.memory += int(total)
+	m.step(1 + int(total)/(bytesPerStep/4))
+}
+
+// recurse checks the depth of a recursive library function.
+func (m *Machine) recurse(depth int) {
+	if depth > maxRecursion {
+		m.exhaust(ErrDepth)
+	}
+}
+
+// exhaust ends the run.
+func (m *Machine) exhaust(budget error) {
+	m.exhausted = budget
+	panic(budget)
+}
+
+// reserve makes the stack at least so long. It may move the stack.
+func (m *Machine) reserve(slots int) {
+	if slots > len(m.stack) {
+		m.growStack(slots)
+	}
+}
+
+func (m *Machine) growStack(slots int) {
+	slots = max(slots, 2*len(m.stack))
+	m.allocateEach(slots-len(m.stack), valueBytes)
+	if slots > cap(m.stack) {
+		m.stack = append(make([]value, 0, slots), m.stack...)
+	}
+	m.stack = m.stack[:slots]
+}
+
+func (m *Machine) push(v value) {
+	m.reserve(m.top + 1)
+	m.stack[m.top] = v
+	m.top++
+}
+
+// raise raises a Lua error.
+func (m *Machine) raise(v value) {
+	m.step(raiseSteps)
+	m.raised = raised{value: v}
+	for i := m.depth - 1; i >= 0; i-- {
+		if f := m.frames[i]; f.closure != nil {
+			m.raised.source, m.raised.line = f.closure.chunk.name, f.line()
+			break
+		}
+	}
+	m.raising = true
+	panic(ErrScript)
+}
+
+// fail raises a message that begins with the position in the running Lua function, or in the caller of the running
+// library function.
+func (m *Machine) fail(format string, args ...any) {
+	level := 0
+	if m.frames[m.depth-1].closure == nil {
+		level = 1
+	}
+	m.raise(m.newString(m.position(level) + fmt.Sprintf(format, args...)))
+}
+
+// failHere is like fail, but gives no position while a library function is running.
+func (m *Machine) failHere(format string, args ...any) {
+	m.raise(m.newString(m.position(0) + fmt.Sprintf(format, args...)))
+}
+
+// position returns the prefix of a message about the function that is so many calls below the running function.
+func (m *Machine) position(level int) string {
+	i := m.depth - 1
+	for ; level > 0 && i >= 0 && !m.frames[i].tail; level-- {
+		m.step(1)
+		i--
+	}
+	if level > 0 || i < 0 || m.frames[i].closure == nil {
+		return ""
+	}
+	f := m.frames[i]
+	return f.closure.chunk.label + ":" + strconv.Itoa(f.line()) + ": "
+}
+
+func (f *frame) line() int { return int(f.closure.lines[f.pc-1]) }
+
+// protect is like call, but reports whether the function returned. If it did not, m.raised holds the error.
+func (m *Machine) protect(at, want int) (returned bool) {
+	depth, callbacks := m.depth, m.callbacks
+	defer func() {
+		if m.raising {
+			_ = recover()
+			m.raising = false
+			m.closeUpvalues(at)
+			m.depth, m.callbacks, m.top = depth, callbacks, at
+		}
+	}()
+	m.call(at, want)
+	return true
+}
+
+// errorReply describes the error that ended a script.
+func (m *Machine) errorReply(s *Script) string {
+	var text string
+	switch v := m.raised.value; p := v.p.(type) {
+	case *table:
+		var ok bool
+		if text, ok = m.toString(m.field(p, "err")); !ok {
+			text = "ERR unknown error"
+		}
+	default:
+		text = "ERR " + m.plainString(v)
+	}
+	return fmt.Sprintf("%s script: %s, on %s:%d.", clipped(text), s.hash, clipped(m.raised.source), m.raised.line)
+}
+
+// clipped cuts the text of a status or an error where Redis does, or where clients could no longer read the line.
+func clipped(s string) string { return beforeZero(s[:min(len(s), reply.MaxLineBytes/4)]) }
+
+// beforeZero returns what C would see of a string.
+func beforeZero(s string) string {
+	s, _, _ = strings.Cut(s, "\x00")
+	return s
+}

@@ -1,0 +1,204 @@
+package lua
+
+import (
+	"crypto/sha1"
+	"encoding/hex"
+	"slices"
+	"strings"
+)
+
+func redisLibrary() []member {
+	return []member{
+		{"call", func(c call) { redisCall(c, true) }},
+		{"pcall", func(c call) { redisCall(c, false) }},
+		{"error_reply", redisErrorReply},
+		{"status_reply", redisStatusReply},
+		{"sha1hex", redisHash},
+		{"log", redisLog},
+		{"setresp", redisSetProtocol},
+		{"acl_check_cmd", redisCheckCommand},
+		// Every write is replicated, so these two have nothing to change.
+		{"set_repl", redisSetReplication},
+		{"replicate_commands", func(c call) { c.push(boolean(true)) }},
+		// These are what Redis does outside its debugger.
+		{"breakpoint", func(c call) { c.push(boolean(false)) }},
+		{"debug", func(call) {}},
+		{"LOG_DEBUG", 0.0}, {"LOG_VERBOSE", 1.0}, {"LOG_NOTICE", 2.0}, {"LOG_WARNING", 3.0},
+		{"REPL_NONE", 0.0}, {"REPL_AOF", 1.0}, {"REPL_SLAVE", 2.0}, {"REPL_REPLICA", 2.0}, {"REPL_ALL", 3.0},
+		// Scripts can store the version, so it must be the same on all replicas.
+		{"REDIS_VERSION", "7.4.0"}, {"REDIS_VERSION_NUM", float64(0x070400)},
+	}
+}
+
+// wrap returns a table with one field, such as {ok="OK"}.
+func (m *Machine) wrap(name any, v value) value {
+	t := m.newTable(0, 1)
+	t.entries = append(t.entries, entry{value{p: name}, v})
+	return value{p: t}
+}
+
+func (m *Machine) errorTable(text string) value { return m.wrap("err", m.newString(text)) }
+
+// reject raises an error of the redis library, which is a table.
+func (m *Machine) reject(text string) { m.raise(m.errorTable("ERR " + text)) }
+
+// command converts the arguments to those of a command, or describes what is wrong with them.
+func (c call) command() (args [][]byte, problem string) {
+	if c.args == 0 {
+		return nil, "Please specify at least one argument for this redis lib call"
+	}
+	// The buffer is used again, so it is not charged, but it must fit.
+	size := 0
+	for _, v := range c.stack[c.base : c.base+c.args] {
+		s, ok := v.p.(string)
+		if !ok && !v.isNumber() {
+			return nil, "Lua redis lib command arguments must be strings or integers"
+		}
+		if size += max(len(s), numberBytes); size > MaxMemoryBytes {
+			c.exhaust(ErrMemory)
+		}
+		c.step(2)
+	}
+	bytes := slices.Grow(c.commandBytes[:0], size)
+	args = c.commandArgs[:0]
+	for _, v := range c.stack[c.base : c.base+c.args] {
+		start := len(bytes)
+		if s, ok := v.p.(string); ok {
+			c.scanned(len(s))
+			bytes = append(bytes, s...)
+		} else {
+			bytes = c.appendNumber(bytes, v.n, 17)
+		}
+		args = append(args, bytes[start:len(bytes):len(bytes)])
+	}
+	c.commandBytes, c.commandArgs = bytes, args
+	return args, ""
+}
+
+// numberBytes is the length of the longest number.
+const numberBytes = len("-1.2345678901234567e-308")
+
+func redisCall(c call, raises bool) {
+	var result value
+	args, problem := c.command()
+	failed := problem != ""
+	if failed {
+		result = c.errorTable("ERR " + problem)
+	} else {
+		c.settle()
+		encoded := c.host.Call(args, c.resp3)
+		result, _ = c.readReply(encoded)
+		failed = encoded[0] == '-'
+	}
+	if failed && raises {
+		c.raise(result)
+	}
+	c.push(result)
+}
+
+func redisCheckCommand(c call) {
+	args, problem := c.command()
+	if problem != "" {
+		c.reject(problem)
+	}
+	permitted, known := c.host.Permits(args)
+	if !known {
+		c.reject("Invalid command passed to redis.acl_check_cmd()")
+	}
+	c.push(boolean(permitted))
+}
+
+// replyText returns the argument of redis.error_reply or redis.status_reply. If it is wrong, replyText returns the
+// error to the script.
+func (c call) replyText() (string, bool) {
+	text, ok := c.arg(1).p.(string)
+	if ok = ok && c.args == 1; !ok {
+		c.push(c.errorTable("ERR wrong number or type of arguments"))
+	}
+	return text, ok
+}
+
+func redisStatusReply(c call) {
+	if _, ok := c.replyText(); ok {
+		c.push(c.wrap("ok", c.arg(1)))
+	}
+}
+
+func redisErrorReply(c call) {
+	text, ok := c.replyText()
+	if !ok {
+		return
+	}
+	c.step(len(text) / 4)
+	code, message, found := strings.Cut(strings.TrimPrefix(beforeZero(text), "-"), " ")
+	if !found {
+		code, message = "ERR", code
+	}
+	c.push(c.errorTable(code + " " + strings.Trim(message, "\r\n")))
+}
+
+func redisHash(c call) {
+	if c.args != 1 {
+		c.reject("wrong number of arguments")
+	}
+	text, _ := c.toString(c.arg(1))
+	hash := sha1.New()
+	var piece [1 << 10]byte
+	for c.step(40); text != ""; {
+		n := copy(piece[:], text)
+		c.step(n / 4)
+		hash.Write(piece[:n])
+		text = text[n:]
+	}
+	c.push(c.newString(hex.EncodeToString(hash.Sum(nil))))
+}
+
+// logSteps is the cost of a message, whether or not the host writes it.
+const logSteps = 1000
+
+func redisLog(c call) {
+	if c.args < 2 {
+		c.reject("redis.log() requires two arguments or more.")
+	}
+	n, ok := c.toNumber(c.arg(1))
+	if !ok {
+		c.reject("First argument must be a number (log level).")
+	}
+	level := toInt64(n)
+	if level < 0 || level > 3 {
+		c.reject("Invalid debug level.")
+	}
+	message := buffer{m: c.Machine}
+	for i := 2; i <= c.args; i++ {
+		c.step(1)
+		if s, ok := c.toString(c.arg(i)); ok {
+			if i > 2 {
+				message.addByte(' ')
+			}
+			message.add(s)
+		}
+	}
+	c.step(logSteps)
+	c.host.Log(int(level), clipped(message.text.String()))
+}
+
+func redisSetProtocol(c call) {
+	if c.args != 1 {
+		c.reject("redis.setresp() requires one argument.")
+	}
+	n, _ := c.toNumber(c.arg(1))
+	version := toInt64(n)
+	if version != 2 && version != 3 {
+		c.reject("RESP version must be 2 or 3.")
+	}
+	c.resp3 = version == 3
+}
+
+func redisSetReplication(c call) {
+	if c.args != 1 {
+		c.reject("redis.set_repl() requires two arguments.")
+	}
+	if n, _ := c.toNumber(c.arg(1)); toInt64(n)&^3 != 0 {
+		c.reject("Invalid replication flags. Use REPL_AOF, REPL_REPLICA, REPL_ALL or REPL_NONE.")
+	}
+}

@@ -1,0 +1,130 @@
+// Package lua runs the scripts of EVAL: Lua 5.1 with the libraries that Redis provides.
+//
+// Every replica runs a script, so its result, its calls and its cost depend only on the text, the arguments and the
+// answers of the [Host]. They do not depend on the processor, on addresses or on earlier runs. All work is counted
+// in steps and all allocation in bytes, and a script cannot catch the end of either budget.
+//
+// A text passes through scan.go, the parser of gopher-lua and compile.go, and becomes the register code that
+// execute.go runs.
+package lua
+
+import (
+	"bytes"
+	"crypto/sha1"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"strings"
+)
+
+// The limits of a script. All replicas must agree on them, and on the steps and bytes that this package charges, so
+// a change needs a new feature level.
+const (
+	// MaxTextBytes is the length of the longest script.
+	MaxTextBytes = 128 << 10
+	// MaxMemoryBytes is how much one run may allocate in total, including its arguments and all replies.
+	MaxMemoryBytes = 64 << 20
+
+	maxNesting    = 200   // of blocks, brackets and right-associative operators in a text
+	maxChain      = 5000  // of left-associative operators, indexes and calls in one expression
+	maxCalls      = 20000 // functions in progress
+	maxCallbacks  = 200   // calls in progress that a library function or an operator has made
+	maxRecursion  = 2000  // within a codec or a pattern
+	maxLibResults = 8000  // of one library function
+)
+
+// Flags are the properties that a script declares in its first line, such as "#!lua flags=no-writes".
+type Flags uint8
+
+// The flags. The host enforces them.
+const (
+	// Shebang is set if the script has such a line, even without flags.
+	Shebang Flags = 1 << iota
+	NoWrites
+	AllowOOM
+	AllowStale
+	NoCluster
+	AllowCrossSlotKeys
+)
+
+var flagNames = map[string]Flags{
+	"no-writes": NoWrites, "allow-oom": AllowOOM, "allow-stale": AllowStale, "no-cluster": NoCluster,
+	"allow-cross-slot-keys": AllowCrossSlotKeys,
+}
+
+// A Script is a compiled text. It is immutable, so machines may share it.
+type Script struct {
+	Flags Flags
+
+	hash string
+	main *prototype
+}
+
+// Hash returns the name of a script: its SHA-1 in lowercase hexadecimal.
+func Hash(text []byte) string {
+	sum := sha1.Sum(text)
+	return hex.EncodeToString(sum[:])
+}
+
+// CompileSteps is the cost of compiling a typical text of the given length.
+func CompileSteps(textBytes int) int { return 500 + 16*textBytes }
+
+// Compile compiles the text of a script. The text of an error is the reply for the client. Unless pace is nil, it is
+// called with the steps of work as they are done, and its panics pass through.
+func Compile(text []byte, pace func(steps int)) (*Script, error) {
+	flags, err := ParseFlags(text)
+	if err != nil {
+		return nil, err
+	}
+	body := text
+	if flags != 0 {
+		body = text[bytes.IndexByte(text, '\n'):]
+	}
+	if pace == nil {
+		pace = func(int) {}
+	}
+	main, err := compile(string(body), "@user_script", pace)
+	if err != nil {
+		return nil, fmt.Errorf("ERR Error compiling script (new function): %s", oneLine(err.Error()))
+	}
+	return &Script{Flags: flags, hash: Hash(text), main: main}, nil
+}
+
+// ParseFlags checks the length of a script and reads its flags. The text of an error is the reply for the client.
+func ParseFlags(text []byte) (Flags, error) {
+	if len(text) > MaxTextBytes {
+		return 0, fmt.Errorf("ERR script of %d bytes exceeds the limit of %d", len(text), MaxTextBytes)
+	}
+	if !bytes.HasPrefix(text, []byte("#!")) {
+		return 0, nil
+	}
+	line, _, found := bytes.Cut(text, []byte("\n"))
+	if !found {
+		return 0, errors.New("ERR Invalid script shebang")
+	}
+	words := strings.FieldsFunc(string(line), func(r rune) bool { return r < 128 && isSpace(byte(r)) })
+	if words[0] != "#!lua" {
+		return 0, fmt.Errorf("ERR Unexpected engine in script shebang: %s", words[0])
+	}
+	flags := Shebang
+	for _, option := range words[1:] {
+		names, ok := strings.CutPrefix(option, "flags=")
+		if !ok {
+			return 0, fmt.Errorf("ERR Unknown lua shebang option: %s", option)
+		}
+		if names == "" {
+			continue
+		}
+		for name := range strings.SplitSeq(names, ",") {
+			if flagNames[name] == 0 {
+				return 0, fmt.Errorf("ERR Unexpected flag in script shebang: %s", name)
+			}
+			flags |= flagNames[name]
+		}
+	}
+	return flags, nil
+}
+
+var lineBreaks = strings.NewReplacer("\r", " ", "\n", " ")
+
+func oneLine(s string) string { return lineBreaks.Replace(s) }

@@ -1,0 +1,198 @@
+package lua
+
+import (
+	"fmt"
+	"strings"
+)
+
+// A value is a Lua value. The type of p is nil, bool, numeric, string, *table, *closure, *builtin or null. A number
+// is kept in n, so that it needs no allocation. Go's == is Lua's raw equality.
+type value struct {
+	p any
+	n float64
+}
+
+type (
+	numeric struct{}
+	// null is the type of cjson.null, the only userdata.
+	null struct{}
+)
+
+// The sizes that are charged for memory. They are those of a 64-bit processor on every processor.
+const (
+	valueBytes   = 24
+	stringBytes  = 16
+	tableBytes   = 80
+	closureBytes = 48
+	upvalueBytes = 48
+)
+
+// A closure is a function written in Lua.
+type closure struct {
+	*prototype
+	upvalues []*upvalue
+}
+
+// An upvalue is a captured variable. It lives in a slot of the stack until its scope ends.
+type upvalue struct {
+	slot   int // or -1
+	closed value
+}
+
+func number(n float64) value { return value{numeric{}, n} }
+func integer(n int) value    { return number(float64(n)) }
+func boolean(b bool) value   { return value{p: b} }
+
+func (v value) isNil() bool { return v.p == nil }
+
+func (v value) isNumber() bool {
+	_, ok := v.p.(numeric)
+	return ok
+}
+
+func (v value) isTrue() bool {
+	b, ok := v.p.(bool)
+	return b || !ok && v.p != nil
+}
+
+func (v value) typeName() string {
+	switch v.p.(type) {
+	case nil:
+		return "nil"
+	case bool:
+		return "boolean"
+	case numeric:
+		return "number"
+	case string:
+		return "string"
+	case *table:
+		return "table"
+	case null:
+		return "userdata"
+	}
+	return "function"
+}
+
+// newString charges for a short string that has just been made.
+func (m *Machine) newString(s string) value {
+	m.allocate(stringBytes + len(s))
+	return value{p: s}
+}
+
+// substring makes a value of bytes that have already been charged.
+func (m *Machine) substring(s string) value {
+	m.allocate(stringBytes)
+	return value{p: s}
+}
+
+func (m *Machine) copyString(b []byte) value {
+	m.allocate(stringBytes + len(b))
+	return value{p: string(b)}
+}
+
+// toString converts a string or a number.
+func (m *Machine) toString(v value) (string, bool) {
+	switch p := v.p.(type) {
+	case string:
+		return p, true
+	case numeric:
+		var digits [32]byte
+		text := m.appendNumber(digits[:0], v.n, 14)
+		m.allocate(len(text))
+		return string(text), true
+	}
+	return "", false
+}
+
+// toNumber converts a number or a string that spells one.
+func (m *Machine) toNumber(v value) (float64, bool) {
+	switch p := v.p.(type) {
+	case numeric:
+		return v.n, true
+	case string:
+		n, ok := parseNumber(p, m.step)
+		return n, ok
+	}
+	return 0, false
+}
+
+// plainString is tostring without metamethods. Tables and functions are numbered as they are first shown.
+func (m *Machine) plainString(v value) string {
+	switch p := v.p.(type) {
+	case nil:
+		return "nil"
+	case bool:
+		if p {
+			return "true"
+		}
+		return "false"
+	case numeric, string:
+		s, _ := m.toString(v)
+		return s
+	case null:
+		return "userdata: (nil)"
+	}
+	m.allocate(2 * entryBytes)
+	if m.identities == nil {
+		m.identities = map[any]int{}
+	}
+	if m.identities[v.p] == 0 {
+		id := len(m.identities) + 1
+		m.identities[v.p] = id
+	}
+	return fmt.Sprintf("%s: 0x%08x", v.typeName(), m.identities[v.p])
+}
+
+// A buffer builds a string and charges for it as it grows.
+type buffer struct {
+	m    *Machine
+	text strings.Builder
+}
+
+func (b *buffer) add(s string) {
+	b.grow(len(s))
+	b.text.WriteString(s)
+}
+
+func (b *buffer) addBytes(s []byte) {
+	b.grow(len(s))
+	b.text.Write(s)
+}
+
+func (b *buffer) addByte(c byte) {
+	b.grow(1)
+	b.text.WriteByte(c)
+}
+
+func (b *buffer) grow(n int) {
+	b.m.allocate(n)
+	b.text.Grow(n) // doubles, so that the garbage stays proportional to what is charged
+}
+
+func (b *buffer) value() value { return b.m.substring(b.text.String()) }
+
+func isSpace(c byte) bool  { return c == ' ' || '\t' <= c && c <= '\r' }
+func isDigit(c byte) bool  { return '0' <= c && c <= '9' }
+func isLower(c byte) bool  { return 'a' <= c && c <= 'z' }
+func isUpper(c byte) bool  { return 'A' <= c && c <= 'Z' }
+func isLetter(c byte) bool { return isLower(c) || isUpper(c) }
+func isHex(c byte) bool    { return digitValue(c) < 16 }
+
+// digitValue returns the value of a digit in base 36, or 36.
+func digitValue(c byte) int {
+	switch {
+	case isDigit(c):
+		return int(c - '0')
+	case isLetter(c):
+		return int(c|0x20-'a') + 10
+	}
+	return 36
+}
+
+// byteAt returns a byte of s, or zero beyond its end.
+func byteAt(s string, i int) byte {
+	if i < len(s) {
+		return s[i]
+	}
+	return 0
+}
