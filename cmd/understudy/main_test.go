@@ -103,6 +103,7 @@ func TestWrongUse(t *testing.T) {
 		{[]string{"get"}, "wrong number of arguments for get: expected 1, got 0"},
 		{[]string{"incr", "n", "many"}, "many"},
 		{[]string{"get", "k", "--timeout", "0s"}, "--timeout must be greater than 0"},
+		{[]string{"get", "k", "--db", "16"}, "--db is 16; it must be from 0 to 15"},
 		{[]string{"bench", "--mix", "writes"}, `--mix "writes": choose put, get`},
 	}
 	for _, c := range cases {
