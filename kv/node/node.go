@@ -28,6 +28,8 @@ import (
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/controller"
+	"github.com/understudy-kv/understudy/kv/internal/feed"
+	"github.com/understudy-kv/understudy/kv/pubsub"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/journal"
@@ -68,6 +70,9 @@ type Config struct {
 	// PieceBytes is how much of a snapshot, or of a copy of the journal, is written at a
 	// time. Zero selects the default of each.
 	PieceBytes int
+	// FeedBytes limits the memory for recent messages and changed keys, and TrackingBytes the memory for the keys that
+	// clients track. Zero selects the default of each.
+	FeedBytes, TrackingBytes int
 	// Snapshots limits how snapshots are sent and fetched.
 	Snapshots snapshot.Config
 	// StatusTimeout is how long a [wire.StatusRequest] waits for peers that do not answer.
@@ -269,6 +274,8 @@ func (n *Node) start(ctx actors.Context) {
 	if n.mayServe(ctx, n.config.Map) {
 		n.updateMembers()
 		ctx.Spawn(heartbeatsName, newHeartbeats(ctx.Self(), n.config))
+		ctx.Spawn(wire.FeedName, feed.New(cmp.Or(n.config.FeedBytes, feed.DefaultBytes)))
+		ctx.Spawn(pubsub.Name, pubsub.NewActor(pubsub.Config{Maps: ctx.Self(), TrackingBytes: n.config.TrackingBytes}))
 		n.receiveSpace(ctx, spaceTick{})
 	}
 }
@@ -340,6 +347,7 @@ func (n *Node) spawn(ctx actors.Context, group raft.GroupID, s raft.State) {
 		State:         s,
 		Journal:       n.local(journal.Name),
 		Snapshots:     n.local(snapshot.Name),
+		Feed:          n.local(wire.FeedName),
 		Owner:         ctx.Self(),
 		Label:         slog.Int("partition", wire.Partition(group)),
 		Machine:       n.config.Machine(group),
@@ -427,6 +435,9 @@ func (n *Node) leaderChanged(ctx actors.Context, m peer.LeaderInfo) {
 	if p == ring.Directory {
 		n.directoryLeaderChanged(ctx, m.Leader)
 		return
+	}
+	if leads := m.Leader == raft.ID(n.self); leads != (n.leaders[p] == ring.NodeID(n.self)) {
+		ctx.Send(n.local(wire.FeedName), feed.Leads{Partition: p, Leading: leads})
 	}
 	n.leaders = slices.Clone(n.leaders)
 	n.leaders[p] = ring.NodeID(m.Leader)

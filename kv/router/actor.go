@@ -251,6 +251,9 @@ func (a *Actor) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 	case wire.ClusterMap:
 		delete(a.silent, from.Node)
 		a.adoptMap(from.Node, m)
+	case wire.MapRequest: // from the client's subscriptions
+		ctx.Send(from, a.maps.current)
+		a.askForMap(ctx)
 	case Contact:
 		sendMapRequest(ctx, m.Node)
 	case *Inquiry:

@@ -25,6 +25,7 @@ import (
 	"github.com/understudy-kv/understudy/actors/tcp"
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/kv/pubsub"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/ring"
 )
@@ -72,6 +73,9 @@ type Client struct {
 	first   actors.NodeID // through which New found the others
 	timeout time.Duration // of a call without a deadline
 	written []watermark   // of the actor, once mapped is closed
+
+	subscribers     actors.Ref // the actor behind Hub, once that was called
+	subscribersOnce sync.Once
 }
 
 // connectTimeout is how long [New] tries if its context sets no time.
@@ -261,8 +265,24 @@ func (c *Client) Admin(ctx context.Context, command directory.Command) (ring.Map
 	return call.Map, call.Err
 }
 
+// Hub returns the interface to the client's own subscriptions, whose actor starts at the first call.
+func (c *Client) Hub() *pubsub.Hub {
+	c.subscribersOnce.Do(func() {
+		c.subscribers = c.host.Spawn(c.actor.Name+"/"+pubsub.Name, pubsub.NewActor(pubsub.Config{Maps: c.actor}))
+	})
+	return pubsub.NewHub(func(m actors.Message) { c.host.Send(c.subscribers, m) }, c.notify)
+}
+
+// closeHub ends the subscriptions, so that no publisher waits for them, and keeps their actor from starting later.
+func (c *Client) closeHub() {
+	if c.subscribersOnce.Do(func() {}); c.subscribers != (actors.Ref{}) {
+		c.host.Send(c.subscribers, pubsub.Shut{})
+	}
+}
+
 // Close gives up all calls and ends the client. It may be called more than once.
 func (c *Client) Close() error {
+	c.closeHub()
 	ended := make(chan struct{})
 	if !c.queue.close(Shut{Done: func() { c.tell(func() { close(ended) }) }}) || c.close == nil {
 		return nil

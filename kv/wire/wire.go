@@ -28,6 +28,10 @@ const (
 	tagChangeRequest = 13
 	tagTransfer      = 14
 	TagChecksum      = 15
+	tagFollow        = 40
+	tagFeedBatch     = 41
+	tagCensusRequest = 42
+	tagCensus        = 43
 )
 
 // ErrUnknown is wrapped by the error about a message or a tag that is not in the
@@ -56,6 +60,14 @@ func (Codec) Append(b []byte, m actors.Message) ([]byte, error) {
 		return m.AppendTo(append(b, tagNodeStatusReq)), nil
 	case NodeStatus:
 		return m.AppendTo(append(b, tagNodeStatus)), nil
+	case Follow:
+		return m.AppendTo(append(b, tagFollow)), nil
+	case FeedBatch:
+		return m.AppendTo(append(b, tagFeedBatch)), nil
+	case CensusRequest:
+		return m.AppendTo(append(b, tagCensusRequest)), nil
+	case Census:
+		return m.AppendTo(append(b, tagCensus)), nil
 	case message.ChangeRequest:
 		return m.AppendTo(append(b, tagChangeRequest)), nil
 	case message.TransferRequest:
@@ -88,6 +100,14 @@ func (Codec) Decode(b []byte) (actors.Message, error) {
 		return Checked(DecodeStatusRequest(body))
 	case tagNodeStatus:
 		return Checked(DecodeNodeStatus(body))
+	case tagFollow:
+		return Checked(DecodeFollow(body))
+	case tagFeedBatch:
+		return Checked(DecodeFeedBatch(body))
+	case tagCensusRequest:
+		return Checked(DecodeCensusRequest(body))
+	case tagCensus:
+		return Checked(DecodeCensus(body))
 	case tagChangeRequest:
 		return Checked(message.DecodeChangeRequest(body))
 	case tagTransfer:

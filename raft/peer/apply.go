@@ -79,6 +79,7 @@ func (p *Peer) apply(ctx actors.Context, committed []raft.Entry) {
 		if p.takeChecksum(ctx, e.Index); !p.running() {
 			return
 		}
+		p.emit(ctx, e, result)
 		p.completeCommand(ctx, e, result)
 		if p.waitlist != nil {
 			p.waitlist.Applied() // by an entry of an earlier leader

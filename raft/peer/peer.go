@@ -36,6 +36,8 @@ type Config struct {
 	Waited    time.Duration
 	Journal   actors.Ref
 	Snapshots actors.Ref
+	// Feed is sent the events of an [Emitting] state machine.
+	Feed actors.Ref
 	// Owner is sent [LeaderInfo], [ClockOffset], [LogSize], [MemoryUse] and [Removed].
 	Owner actors.Ref
 	// Unmet are the nodes that have not recorded yet that this node runs a new process.
@@ -132,6 +134,7 @@ type Peer struct {
 	expiry    expiry
 	downloads downloads
 	sessions  sessionReads
+	feed      feedState
 
 	waitlist     *waitlist.List // nil unless the replica leads, and was asked to wait
 	leadingSince time.Duration
@@ -194,6 +197,12 @@ func (p *Peer) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 		return
 	case journal.Removed:
 		p.removalDurable(ctx)
+		return
+	case FeedDemand:
+		p.receiveDemand(m)
+		return
+	case Delivered:
+		p.receiveDelivered(ctx, m)
 		return
 	case FullNodes:
 		p.config.Full = m
@@ -320,6 +329,7 @@ func (p *Peer) Flush(ctx actors.Context) {
 	if !p.running() {
 		return // the state machine has diverged
 	}
+	p.startRecording(ctx)
 	if out.Accepted.Count > 0 || len(p.pending.proposers) > 0 {
 		p.trackAccepted(ctx, out.Accepted)
 	}

@@ -109,7 +109,7 @@ func (p *Peer) respond(ctx actors.Context, c client, r message.Response) {
 	r.Stamp, r.Position, r.Client = p.appliedStamp, p.applied, c.forwardedFor
 	p.firstPiece(ctx, c, &r)
 	if p.waitlist == nil || !p.waitlist.Holds(ctx.Now(), c.waiting(), c.turn, r) {
-		ctx.Send(c.ref, r)
+		p.sendResponse(ctx, c.ref, r)
 	}
 }
 

@@ -301,7 +301,7 @@ func (p *Peer) startRestored(ctx actors.Context, r *restore, err error) {
 	}
 	switch {
 	case err == nil:
-		p.useRestored(r)
+		p.useRestored(ctx, r)
 	case errors.Is(err, actors.ErrNoFile) || errors.Is(err, actors.ErrCorrupt):
 		ctx.Mark(markSnapshotLost)
 		ctx.Log().Error("the replica's snapshot is corrupt or missing", p.config.Label, "snapshot", s.Snapshot, "error", err)
@@ -333,14 +333,15 @@ func (p *Peer) install(ctx actors.Context, s *raft.Snapshot) {
 	assert(s.Index == r.index && s.Index > p.applied, "snapshot %d is to be put in place of the state at %d", s.Index, p.applied)
 	assert(len(p.pending.commands) == 0, "entry %d was proposed by a leader that takes a snapshot of another", s.Index)
 	p.abortCapture(ctx)
-	p.useRestored(r)
+	p.useRestored(ctx, r)
 }
 
-func (p *Peer) useRestored(r *restore) {
+func (p *Peer) useRestored(ctx actors.Context, r *restore) {
 	s := &p.snapshots
 	p.setMachine(r.machine)
 	p.applied, p.appliedStamp = r.snapshot.Index, r.snapshot.Stamp
 	s.replaceNewest(r.snapshot.Index, r.bytes, p.estimateSnapshot())
 	s.appliedBytes, s.countedWork, s.capturedWork, s.space.retired = 0, 0, 0, 0
 	p.checksums.own = nil
+	p.skipEvents(ctx)
 }

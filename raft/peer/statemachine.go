@@ -158,6 +158,7 @@ type capabilities struct {
 	awaitable  Awaitable
 	sequential Sequential
 	direct     DirectReader
+	emitting   Emitting
 }
 
 func capabilitiesOf(m StateMachine) (c capabilities) {
@@ -172,5 +173,6 @@ func capabilitiesOf(m StateMachine) (c capabilities) {
 	c.awaitable, _ = m.(Awaitable)
 	c.sequential, _ = m.(Sequential)
 	c.direct, _ = m.(DirectReader)
+	c.emitting, _ = m.(Emitting)
 	return c
 }

@@ -74,7 +74,7 @@ func (p *Peer) serveWaitlist(ctx actors.Context, out waitlist.Output) {
 	}
 	for _, r := range out.Replies {
 		if r.Released {
-			ctx.Send(r.Client.Ref, r.Response)
+			p.sendResponse(ctx, r.Client.Ref, r.Response)
 		} else {
 			p.respond(ctx, clientOf(r.Client, nil), r.Response)
 		}

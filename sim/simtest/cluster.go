@@ -120,7 +120,10 @@ func (c *Cluster) close() {
 // when the test finishes.
 func (c *Cluster) Client() *client.Client {
 	var machine actors.NodeID
-	h := &host{driver: c.driver, spawn: func(a actors.Actor) (ref actors.Ref) {
+	h := &host{driver: c.driver, spawn: func(name string, a actors.Actor) (ref actors.Ref) {
+		if machine != 0 { // the actor of its subscriptions
+			return c.driver.world.Spawn(machine, name, a)
+		}
 		machine = c.live.AddClient(func(spawn func(string, actors.Actor) actors.Ref) { ref = spawn("client/1", a) })
 		return ref
 	}}

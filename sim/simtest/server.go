@@ -75,7 +75,7 @@ const backlog = 1024
 // serve does what 'understudy serve' does with a node.
 func (s *server) serve(ctx context.Context) {
 	c := s.cluster
-	h := &host{driver: c.driver, source: uint64(s.node), spawn: func(a actors.Actor) actors.Ref {
+	h := &host{driver: c.driver, source: uint64(s.node), spawn: func(_ string, a actors.Actor) actors.Ref {
 		if c.servers[s.node] != s { // it has crashed, though ctx may not be cancelled yet
 			return actors.Ref{}
 		}
@@ -251,13 +251,15 @@ func (c *Cluster) resolve(address string) actors.NodeID {
 type host struct {
 	driver *driver
 	source uint64
-	spawn  func(a actors.Actor) actors.Ref // in the world
+	spawn  func(name string, a actors.Actor) actors.Ref // in the world
 }
 
 // Spawn starts the actor and waits for it.
-func (h *host) Spawn(_ string, a actors.Actor) (ref actors.Ref) {
-	h.driver.call(h.source, func() { ref = h.spawn(a) })
-	h.source = uint64(ref.Node)
+func (h *host) Spawn(name string, a actors.Actor) (ref actors.Ref) {
+	h.driver.call(h.source, func() { ref = h.spawn(name, a) })
+	if h.source == 0 {
+		h.source = uint64(ref.Node)
+	}
 	return ref
 }
 

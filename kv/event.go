@@ -1,0 +1,57 @@
+package kv
+
+import (
+	"slices"
+
+	"github.com/understudy-kv/understudy/kv/reply"
+)
+
+// An Event is something that a command has done and that clients can follow: a published message or a changed key.
+// Events are not part of the state, but all replicas derive the same events from a command, in the same order.
+type Event struct {
+	Kind EventKind
+	// Name is the channel or the key. Keys of different databases are not told apart.
+	Name    string
+	Payload []byte
+
+	countFor int // one more than the index of the operation whose reply is the number of receivers, or zero
+}
+
+// An EventKind says what an [Event] reports.
+type EventKind uint8
+
+// The kinds of events.
+const (
+	Published      EventKind = iota + 1 // by PUBLISH
+	ShardPublished                      // by SPUBLISH
+	KeyChanged                          // a key was written, deleted or removed after it expired
+	Flushed                             // any key may have changed
+)
+
+// Events are the events of one command. Operations that were undone have none, and neither has a repeated command.
+type Events struct {
+	Messages []Event
+	// Changes is empty unless [Store.RecordChanges] has asked for it.
+	Changes []Event
+}
+
+// WithReceivers returns the encoded reply to a command, in which each PUBLISH and SPUBLISH reports how many subscribers
+// have received its message. There is one count for each of the command's messages.
+func WithReceivers(encoded []byte, messages []Event, counts []uint64) []byte {
+	if !slices.ContainsFunc(counts, func(n uint64) bool { return n > 0 }) {
+		return encoded
+	}
+	r, err := DecodeReply(encoded)
+	if err != nil {
+		return encoded
+	}
+	var w reply.Writer
+	for i, m := range messages {
+		if counts[i] > 0 && m.countFor > 0 && m.countFor <= len(r.Results) {
+			start := len(w.Buf)
+			w.Integer(int64(counts[i]))
+			r.Results[m.countFor-1].Value = w.Buf[start:]
+		}
+	}
+	return r.AppendTo(make([]byte, 0, len(encoded)+len(w.Buf)))
+}

@@ -1,0 +1,356 @@
+// Package feed is the actor that keeps the recent events of a node's replicas, and sends them to those who follow a
+// partition that the node leads. Package pubsub is the other side.
+//
+// Each partition has two feeds. Every replica keeps the feed of messages, so a follower can continue at a new leader.
+// The feed of changed keys exists only at the leader, and only while somebody follows it.
+//
+// A follower has at most one batch on its way, so batches grow with the load, and a lost or repeated message costs only
+// time.
+package feed
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/wire"
+	"github.com/understudy-kv/understudy/raft"
+	"github.com/understudy-kv/understudy/raft/message"
+	"github.com/understudy-kv/understudy/raft/peer"
+)
+
+// DefaultBytes is how much memory the feeds of a node share.
+const DefaultBytes = 64 << 20
+
+const (
+	// retention is how long an event is kept if memory allows.
+	retention = time.Minute
+	// followerTimeout is how long a follower may be silent before it is forgotten.
+	followerTimeout = 3 * time.Second
+	// holdTime is how long a response waits for the followers.
+	holdTime = 500 * time.Millisecond
+	// How often timeouts are checked while there are followers, and while there are only events.
+	busyTick, idleTick = 100 * time.Millisecond, 10 * time.Second
+)
+
+// Leads tells the actor whether its node leads a partition.
+type Leads struct {
+	Partition int
+	Leading   bool
+}
+
+// An Actor serves the feeds of a node. Spawn it under [wire.FeedName].
+type Actor struct {
+	limit, bytes int
+	partitions   []*partition // sorted by number
+	dirty        []*feed      // to be served in Flush
+	tickAt       time.Duration
+	stopTick     func() // nil unless a tick is due
+}
+
+type partition struct {
+	number            int
+	leading           bool
+	messages, changes feed
+	demand            peer.FeedDemand // as last sent
+	held              []heldResult    // in the order of the log
+}
+
+type feed struct {
+	buffer
+	partition *partition
+	id        wire.FeedID
+	open      bool // the peer emits its events
+	followers []*follower
+	dirty     bool
+}
+
+type follower struct {
+	ref     actors.Ref
+	id      uint64
+	cursor  wire.Cursor
+	heardAt time.Duration
+	sent    bool // a batch from cursor on is on its way
+	renew   bool // it waits for a batch, even an empty one
+	late    bool // it has made a client wait in vain, and has not caught up since
+}
+
+// A heldResult is the result of an entry with events. It waits until all followers have acknowledged them, so that a
+// publisher learns its number of receivers, and a writer does not find its own cache outdated.
+type heldResult struct {
+	stamp     raft.Stamp
+	result    []byte
+	events    *kv.Events
+	receivers []uint64 // of each message
+	deadline  time.Duration
+}
+
+type tick struct{}
+
+// New returns an actor whose feeds share so many bytes.
+func New(limit int) *Actor { return &Actor{limit: limit} }
+
+// Receive handles one message. Batches are sent by Flush.
+func (a *Actor) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
+	switch m := m.(type) {
+	case peer.Emitted:
+		a.add(ctx.Now(), m)
+	case peer.FeedSkips:
+		a.skip(m)
+	case Leads:
+		a.setLeading(ctx, a.partition(m.Partition), m.Leading)
+	case wire.Follow:
+		a.follow(ctx, from, m)
+	case tick:
+		a.stopTick = nil
+		a.expire(ctx.Now())
+	}
+}
+
+// Flush sends batches, releases results, and keeps the feeds within their memory.
+func (a *Actor) Flush(ctx actors.Context) {
+	for _, f := range a.dirty {
+		f.dirty = false
+		a.sendDemand(ctx, f.partition) // first, so that it precedes the commands of a subscriber that is now confirmed
+		f.serve(ctx)
+		f.partition.release(ctx)
+		if len(f.followers) > 0 || len(f.partition.held) > 0 {
+			a.tickWithin(ctx, busyTick)
+		}
+	}
+	a.dirty = a.dirty[:0]
+	for a.bytes > a.limit {
+		a.bytes -= a.largest().dropOldest()
+	}
+	if a.bytes > 0 {
+		a.tickWithin(ctx, idleTick)
+	}
+}
+
+func (a *Actor) find(number int) (int, bool) {
+	return slices.BinarySearchFunc(a.partitions, number, func(p *partition, n int) int { return cmp.Compare(p.number, n) })
+}
+
+func (a *Actor) partition(number int) *partition {
+	i, found := a.find(number)
+	if !found {
+		p := &partition{number: number}
+		p.messages = feed{partition: p, id: wire.FeedID{Partition: number}, open: true}
+		p.changes = feed{partition: p, id: wire.FeedID{Partition: number, Changes: true}}
+		a.partitions = slices.Insert(a.partitions, i, p)
+	}
+	return a.partitions[i]
+}
+
+func (p *partition) feed(changes bool) *feed {
+	if changes {
+		return &p.changes
+	}
+	return &p.messages
+}
+
+func (p *partition) feeds() [2]*feed { return [2]*feed{&p.messages, &p.changes} }
+
+func (p *partition) peer(ctx actors.Context) actors.Ref {
+	return actors.Ref{Node: ctx.Self().Node, Name: message.PeerName(wire.Group(p.number))}
+}
+
+func (a *Actor) touch(f *feed) {
+	if !f.dirty {
+		f.dirty, a.dirty = true, append(a.dirty, f)
+	}
+}
+
+func (a *Actor) add(now time.Duration, m peer.Emitted) {
+	p, events := a.partition(wire.Partition(m.Group)), m.Events.(*kv.Events)
+	a.bytes += p.messages.add(m.Stamp, events.Messages, now)
+	if m.Result != nil {
+		p.held = append(p.held, heldResult{m.Stamp, m.Result, events, make([]uint64, len(events.Messages)), now + holdTime})
+	}
+	a.touch(&p.messages)
+	if p.changes.open {
+		a.bytes += p.changes.add(m.Stamp, events.Changes, now)
+		a.touch(&p.changes)
+	}
+}
+
+// skip raises the floor of a feed past events that the peer will never emit.
+func (a *Actor) skip(m peer.FeedSkips) {
+	p := a.partition(wire.Partition(m.Group))
+	f, floor := p.feed(m.Changes), wire.CursorAfter(m.Through)
+	if m.Changes && !p.demand.Changes {
+		return
+	}
+	if f.end().Before(floor) {
+		a.restart(f, floor)
+	}
+	f.open = true
+	a.touch(f)
+}
+
+func (a *Actor) restart(f *feed, floor wire.Cursor) {
+	a.bytes -= f.bytes
+	f.buffer = buffer{floor: floor}
+}
+
+// setLeading sends the followers away when the node stops leading.
+func (a *Actor) setLeading(ctx actors.Context, p *partition, leading bool) {
+	if p.leading = leading; leading {
+		return
+	}
+	for _, f := range p.feeds() {
+		for _, r := range f.followers {
+			ctx.Send(r.ref, wire.FeedBatch{Feed: f.id, ID: r.id, NotLeader: true})
+		}
+		f.followers = nil
+		a.touch(f)
+	}
+	a.sendDemand(ctx, p) // at once, because the next leader on this node may be a new peer
+}
+
+func (a *Actor) follow(ctx actors.Context, from actors.Ref, q wire.Follow) {
+	at, found := a.find(q.Feed.Partition)
+	if !found || !a.partitions[at].leading {
+		if !q.Leave {
+			ctx.Send(from, wire.FeedBatch{Feed: q.Feed, ID: q.ID, NotLeader: true})
+		}
+		return
+	}
+	f := a.partitions[at].feed(q.Feed.Changes)
+	a.touch(f)
+	i := slices.IndexFunc(f.followers, func(r *follower) bool { return r.ref == from && r.id == q.ID })
+	if q.Leave {
+		if i >= 0 {
+			f.followers = slices.Delete(f.followers, i, i+1)
+		}
+		return
+	}
+	if i < 0 {
+		i, f.followers = len(f.followers), append(f.followers, &follower{ref: from, id: q.ID, cursor: q.Cursor})
+	}
+	r := f.followers[i]
+	if q.Cursor.Before(r.cursor) || q.Cursor == r.cursor && r.sent && !q.Renew {
+		return // overtaken or repeated
+	}
+	if r.cursor == q.Counted && r.cursor != q.Cursor && !f.id.Changes {
+		f.partition.count(q)
+	}
+	r.cursor, r.heardAt, r.sent, r.renew = q.Cursor, ctx.Now(), false, r.renew || q.Renew
+	r.late = r.late && r.cursor.Before(f.end())
+}
+
+// count adds a follower's receivers to the results that wait for them.
+func (p *partition) count(q wire.Follow) {
+	if q.Counted.Before(p.messages.floor) {
+		return // the counts can no longer be matched with their messages
+	}
+	held, counts := p.held, q.Receivers
+	p.messages.each(q.Counted, func(at wire.Cursor, _ *kv.Event) bool {
+		for len(held) > 0 && held[0].stamp < at.Stamp {
+			held = held[1:]
+		}
+		if len(held) == 0 || len(counts) == 0 {
+			return false
+		}
+		if held[0].stamp == at.Stamp {
+			held[0].receivers[at.Ordinal] += counts[0]
+		}
+		counts = counts[1:]
+		return true
+	})
+}
+
+// serve sends a batch to each follower that can take one.
+func (f *feed) serve(ctx actors.Context) {
+	if !f.open {
+		return
+	}
+	for _, r := range f.followers {
+		if !r.sent && (r.renew || r.cursor.Before(f.end())) {
+			m := wire.FeedBatch{Feed: f.id, ID: r.id, From: r.cursor}
+			f.fill(&m)
+			r.sent, r.renew = m.To != m.From, false
+			ctx.Send(r.ref, m)
+		}
+	}
+}
+
+// release returns the results for which no follower is awaited any more.
+func (p *partition) release(ctx actors.Context) {
+	for len(p.held) > 0 {
+		h := &p.held[0]
+		if len(h.events.Messages) > 0 && p.messages.awaits(h, ctx.Now()) || len(h.events.Changes) > 0 && p.changes.awaits(h, ctx.Now()) {
+			return
+		}
+		ctx.Send(p.peer(ctx), peer.Delivered{Stamp: h.stamp, Result: kv.WithReceivers(h.result, h.events.Messages, h.receivers)})
+		*h = heldResult{}
+		p.held = p.held[1:]
+	}
+}
+
+// awaits reports whether a result has to wait for a follower. One that misses the deadline is not awaited again until
+// it has caught up, so a node that has failed delays clients only once.
+func (f *feed) awaits(h *heldResult, now time.Duration) bool {
+	for _, r := range f.followers {
+		if !r.late && r.cursor.Stamp <= h.stamp && h.stamp < f.end().Stamp {
+			if now < h.deadline {
+				return true
+			}
+			r.late = true
+		}
+	}
+	return false
+}
+
+// sendDemand tells the peer when a feed has gained its first follower or lost its last one.
+func (a *Actor) sendDemand(ctx actors.Context, p *partition) {
+	d := peer.FeedDemand{Followed: len(p.messages.followers)+len(p.changes.followers) > 0, Changes: len(p.changes.followers) > 0}
+	if d == p.demand {
+		return
+	}
+	if p.demand = d; !d.Changes {
+		p.changes.open = false
+		a.restart(&p.changes, wire.Cursor{})
+	}
+	ctx.Send(p.peer(ctx), d)
+}
+
+// largest returns the feed that holds most. A busy partition therefore cannot displace the events of a quiet one.
+func (a *Actor) largest() (largest *feed) {
+	for _, p := range a.partitions {
+		for _, f := range p.feeds() {
+			if largest == nil || f.bytes > largest.bytes {
+				largest = f
+			}
+		}
+	}
+	return largest
+}
+
+// expire forgets silent followers and old events.
+func (a *Actor) expire(now time.Duration) {
+	for _, p := range a.partitions {
+		for _, f := range p.feeds() {
+			if len(f.followers) > 0 || len(p.held) > 0 {
+				f.followers = slices.DeleteFunc(f.followers, func(r *follower) bool { return now-r.heardAt > followerTimeout })
+				a.touch(f)
+			}
+			for len(f.entries) > 0 && now-f.entries[0].added > retention {
+				a.bytes -= f.dropOldest()
+			}
+		}
+	}
+}
+
+func (a *Actor) tickWithin(ctx actors.Context, d time.Duration) {
+	at := ctx.Now() + d
+	if a.stopTick != nil {
+		if a.tickAt <= at {
+			return
+		}
+		a.stopTick()
+	}
+	a.tickAt, a.stopTick = at, ctx.After(d, tick{})
+}

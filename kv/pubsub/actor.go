@@ -1,0 +1,292 @@
+package pubsub
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/wire"
+	"github.com/understudy-kv/understudy/raft/message"
+	"github.com/understudy-kv/understudy/ring"
+)
+
+// A Config describes an [Actor].
+type Config struct {
+	// Maps is the actor that answers a [wire.MapRequest].
+	Maps actors.Ref
+	// TrackingBytes limits the memory for tracked keys. The default is 128 MiB.
+	TrackingBytes int
+}
+
+const (
+	tickInterval = 100 * time.Millisecond
+	// requestTimeout is how long a request waits for its cursors.
+	requestTimeout = 5 * time.Second
+	// mapInterval is the shortest time between two requests for the map that a search makes.
+	mapInterval = 500 * time.Millisecond
+)
+
+// An Actor serves the requests of a [Hub]. It sets no timer and sends nothing while it has no subscribers.
+type Actor struct {
+	config     Config
+	now        time.Duration
+	clusterMap wire.ClusterMap
+	nextMap    time.Duration
+	ticking    bool
+
+	messages, changes []cursor // by partition; empty until there is a map
+	waiting           []*Conn  // whose first request is not finished
+	progress          bool     // a waiting request may be able to finish
+
+	subscriptions [Shard + 1]subscriptions
+	shardChannels []int // how many each partition has
+	tracking      tracking
+	censuses      []*census
+}
+
+// A connState is the part of a [Conn] that belongs to the actor.
+type connState struct {
+	requests []*request
+	names    [Shard + 1]map[string]struct{}
+	tracker  *tracker // or nil
+	err      error    // why it has ended
+}
+
+type request struct {
+	conn     *Conn
+	verb     verb
+	kind     Kind
+	names    []string
+	done     func(error)
+	deadline time.Duration
+}
+
+type tick struct{}
+
+// Shut asks an [Actor] to end all its connections with [ErrClosed] and to stop.
+type Shut struct{}
+
+// NewActor returns an actor without subscribers.
+func NewActor(c Config) *Actor {
+	c.TrackingBytes = cmp.Or(c.TrackingBytes, 128<<20)
+	return &Actor{config: c}
+}
+
+// Receive handles one message.
+func (a *Actor) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
+	a.now = ctx.Now()
+	switch m := m.(type) {
+	case *request:
+		a.submit(ctx, m)
+	case wire.FeedBatch:
+		a.receiveBatch(ctx, from.Node, m)
+	case message.Response:
+		a.receiveSearch(ctx, from, m)
+	case wire.ClusterMap:
+		a.adopt(m)
+		a.sendCensuses(ctx)
+	case *census:
+		a.beginCensus(ctx, m)
+	case wire.CensusRequest:
+		ctx.Send(from, a.answer(m))
+	case wire.Census:
+		a.receiveCensus(from.Node, m)
+	case statsRequest:
+		s, t := &a.subscriptions, &a.tracking
+		m.done(Stats{len(s[Channel].list), len(s[Pattern].list), len(s[Shard].list), t.keys, t.items, len(t.prefixes.list)})
+	case trackingLimit:
+		a.tracking.maxKeys = int(m)
+		a.tracking.evict(a.config.TrackingBytes)
+	case tick:
+		a.ticking, a.progress = false, true
+		a.tick(ctx)
+	case Shut:
+		a.shut(ctx)
+		return
+	}
+	if a.progress {
+		a.progress = false
+		a.waiting = slices.DeleteFunc(a.waiting, func(c *Conn) bool { return a.advance(ctx, c) })
+	}
+	if len(a.waiting)+len(a.censuses) > 0 {
+		a.setTimer(ctx)
+	}
+}
+
+func (a *Actor) setTimer(ctx actors.Context) {
+	if !a.ticking {
+		a.ticking = true
+		ctx.After(tickInterval, tick{})
+	}
+}
+
+func (a *Actor) tick(ctx actors.Context) {
+	for p := range a.messages {
+		a.maintain(ctx, &a.messages[p], a.hasSubscribers() || a.shardChannels[p] > 0)
+		a.maintain(ctx, &a.changes[p], a.tracking.follows(p))
+	}
+	a.finishCensuses()
+}
+
+func (a *Actor) askForMap(ctx actors.Context, pause time.Duration) {
+	if a.now >= a.nextMap {
+		a.nextMap = a.now + pause
+		ctx.Send(a.config.Maps, wire.MapRequest{})
+	}
+}
+
+func (a *Actor) adopt(m wire.ClusterMap) {
+	if m.Epoch < a.clusterMap.Epoch {
+		return
+	}
+	a.clusterMap, a.progress = m, true
+	if n := m.Partitions(); a.messages == nil {
+		a.messages, a.changes, a.shardChannels = make([]cursor, n), make([]cursor, n), make([]int, n)
+		a.tracking.partitions = make([]trackedKeys, n)
+		for p := range n {
+			a.messages[p].feed, a.changes[p].feed = wire.FeedID{Partition: p}, wire.FeedID{Partition: p, Changes: true}
+		}
+	}
+}
+
+// enabled reports whether all nodes are known to understand the messages of this package.
+func (a *Actor) enabled() bool { return a.clusterMap.Level >= kv.ApplicationLevel }
+
+func (a *Actor) partitionOf(name string) int {
+	return ring.Partition(ring.Slot([]byte(name)), len(a.messages))
+}
+
+func (a *Actor) submit(ctx actors.Context, r *request) {
+	c := r.conn
+	if r.verb == closeConn {
+		a.end(c, ErrClosed)
+		return
+	}
+	r.deadline = a.now + requestTimeout
+	if c.requests = append(c.requests, r); len(c.requests) == 1 && !a.advance(ctx, c) {
+		a.waiting = append(a.waiting, c)
+	}
+}
+
+// advance finishes the requests of a connection in order, and reports whether none is left.
+func (a *Actor) advance(ctx actors.Context, c *Conn) bool {
+	for ; len(c.requests) > 0; c.requests = c.requests[1:] {
+		r, err := c.requests[0], c.err
+		switch {
+		case err != nil:
+		case a.prepare(ctx, r):
+			a.carryOut(r)
+		case a.now < r.deadline:
+			return false
+		case a.messages != nil && !a.enabled():
+			err = ErrLevel
+		default:
+			err = ErrUnavailable
+		}
+		if r.done != nil {
+			c.hub.tell(func() { r.done(err) })
+		}
+	}
+	c.requests = nil
+	return true
+}
+
+// prepare starts the cursors that a request needs, and reports whether all of them are set.
+func (a *Actor) prepare(ctx actors.Context, r *request) bool {
+	if r.verb == unsubscribe || r.verb == untrack {
+		return true
+	}
+	if !a.enabled() {
+		a.askForMap(ctx, tickInterval)
+		return false
+	}
+	cursors, ready := a.changes, true
+	if r.verb == subscribe {
+		cursors = a.messages
+	}
+	if r.verb == track || r.kind == Shard {
+		for _, name := range r.names {
+			c := &cursors[a.partitionOf(name)]
+			a.use(ctx, c)
+			ready = ready && c.state == following && !a.silent(c)
+		}
+		return ready
+	}
+	// A transaction or a script can publish in any partition. One without a leader must not keep everybody out.
+	for p := range cursors {
+		c := &cursors[p]
+		a.use(ctx, c)
+		ready = ready && (c.state == following || c.state == guessed)
+	}
+	return ready
+}
+
+func (a *Actor) carryOut(r *request) {
+	switch r.verb {
+	case subscribe:
+		for _, name := range r.names {
+			a.subscribe(r.conn, r.kind, name)
+		}
+	case unsubscribe:
+		for _, name := range r.names {
+			a.unsubscribe(r.conn, r.kind, name)
+		}
+	case track:
+		for _, key := range r.names {
+			a.tracking.add(r.conn, a.partitionOf(key), key)
+		}
+		a.tracking.evict(a.config.TrackingBytes)
+	case broadcast:
+		a.tracking.addPrefixes(r.conn, r.names)
+	case untrack:
+		a.tracking.remove(r.conn)
+	}
+}
+
+// end releases what a connection holds. Its remaining requests fail.
+func (a *Actor) end(c *Conn, err error) {
+	if c.err != nil {
+		return
+	}
+	c.err, a.progress = err, a.progress || len(c.requests) > 0
+	for kind := range c.names {
+		for _, name := range sorted(c.names[kind]) {
+			a.unsubscribe(c, Kind(kind), name)
+		}
+	}
+	a.tracking.remove(c)
+}
+
+// lose ends connections and tells their receivers. The list may have repeats.
+func (a *Actor) lose(conns []*Conn, err error) {
+	for _, c := range conns {
+		if c.err == nil {
+			a.end(c, err)
+			c.hub.tell(func() { c.receiver.Lost(err) })
+		}
+	}
+}
+
+func (a *Actor) shut(ctx actors.Context) {
+	s := &a.subscriptions
+	a.lose(slices.Concat(s[Channel].conns(), s[Pattern].conns(), s[Shard].conns(), a.tracking.conns, a.waiting), ErrClosed)
+	for _, c := range a.waiting {
+		a.advance(ctx, c)
+	}
+	for p := range a.messages {
+		a.stop(ctx, &a.messages[p])
+		a.stop(ctx, &a.changes[p])
+	}
+	ctx.Stop(ctx.Self())
+}
+
+func sorted(set map[string]struct{}) []string {
+	names := make([]string, 0, len(set))
+	for name := range set { // any order: sorted below
+		names = append(names, name)
+	}
+	slices.Sort(names)
+	return names
+}

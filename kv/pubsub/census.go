@@ -1,0 +1,116 @@
+package pubsub
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/kv/redis"
+	"github.com/understudy-kv/understudy/kv/wire"
+)
+
+const (
+	// censusTimeout is how long a question waits for the other nodes.
+	censusTimeout = 500 * time.Millisecond
+	// maxCensusBytes limits the names in one node's answer, so that it fits into a message.
+	maxCensusBytes = 16 << 20
+)
+
+// A census collects the answers of all nodes to a question. It first fetches the map, to learn who they are.
+type census struct {
+	Question
+	done func(Answer)
+
+	request  wire.CensusRequest
+	answer   Answer
+	sent     bool
+	awaited  []actors.NodeID
+	deadline time.Duration
+}
+
+func (c *census) String() string { return fmt.Sprintf("Ask %d %q", c.About, c.Names) }
+
+func (a *Actor) beginCensus(ctx actors.Context, c *census) {
+	c.request, c.deadline = wire.CensusRequest{ID: ctx.Rand(), Kind: uint8(c.Kind), Pattern: "*"}, a.now+censusTimeout
+	if c.About == Counts {
+		c.request.Names, c.answer.Counts = c.Names, make([]int, len(c.Names))
+	} else if c.Pattern != nil {
+		c.request.Pattern = *c.Pattern
+	}
+	if c.About == Counts && len(c.Names) == 0 {
+		c.done(c.answer)
+		return
+	}
+	c.add(a.answer(c.request))
+	if a.censuses = append(a.censuses, c); c.Local {
+		c.sent = true
+		a.finishCensuses()
+		return
+	}
+	ctx.Send(a.config.Maps, wire.MapRequest{})
+}
+
+// sendCensuses passes new questions to the other members. Below the feature level, nobody has subscribers.
+func (a *Actor) sendCensuses(ctx actors.Context) {
+	for _, c := range a.censuses {
+		for _, m := range a.clusterMap.Members {
+			if node := actors.NodeID(m.ID); !c.sent && a.enabled() && node != ctx.Self().Node && !m.Down {
+				c.awaited = append(c.awaited, node)
+				ctx.Send(actors.Ref{Node: node, Name: Name}, c.request)
+			}
+		}
+		c.sent = true
+	}
+	a.finishCensuses()
+}
+
+func (a *Actor) answer(q wire.CensusRequest) wire.Census {
+	s, m := &a.subscriptions[q.Kind], wire.Census{ID: q.ID}
+	if len(q.Names) > 0 {
+		m.Counts = make([]uint64, len(q.Names))
+		for i, name := range q.Names {
+			if sub := s.byName[name]; sub != nil {
+				m.Counts[i] = uint64(len(sub.conns))
+			}
+		}
+		return m
+	}
+	pattern, bytes := []byte(q.Pattern), 0
+	for _, sub := range s.list {
+		if bytes+len(sub.name) <= maxCensusBytes && len(m.Names) < wire.MaxCensusNames && redis.Match(pattern, sub.name) {
+			m.Names, bytes = append(m.Names, sub.name), bytes+len(sub.name)
+		}
+	}
+	return m
+}
+
+func (a *Actor) receiveCensus(from actors.NodeID, m wire.Census) {
+	for _, c := range a.censuses {
+		if i := slices.Index(c.awaited, from); i >= 0 && c.request.ID == m.ID {
+			c.awaited = slices.Delete(c.awaited, i, i+1)
+			c.add(m)
+		}
+	}
+	a.finishCensuses()
+}
+
+func (c *census) add(m wire.Census) {
+	c.answer.Names = append(c.answer.Names, m.Names...)
+	for i := range min(len(m.Counts), len(c.answer.Counts)) {
+		c.answer.Counts[i] += int(m.Counts[i])
+	}
+}
+
+// finishCensuses answers the questions that are complete or out of time.
+func (a *Actor) finishCensuses() {
+	a.censuses = slices.DeleteFunc(a.censuses, func(c *census) bool {
+		if (!c.sent || len(c.awaited) > 0) && a.now < c.deadline {
+			return false
+		}
+		slices.Sort(c.answer.Names)
+		c.answer.Names = slices.Compact(c.answer.Names)
+		c.done(c.answer)
+		return true
+	})
+}

@@ -1,0 +1,218 @@
+package pubsub
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/kv/wire"
+	"github.com/understudy-kv/understudy/raft"
+	"github.com/understudy-kv/understudy/raft/message"
+	"github.com/understudy-kv/understudy/ring"
+)
+
+const (
+	// renewAfter is how long a leader may be quiet before it is asked for a batch.
+	renewAfter = 500 * time.Millisecond
+	// searchAfter is how long a leader may leave that unanswered before all replicas are asked who leads.
+	searchAfter = 200 * time.Millisecond
+	// guessAfter is how long the first subscription waits for a partition other than 0. It is longer than a failover.
+	guessAfter = 3500 * time.Millisecond
+	// maxSilence is how long connections are kept without news from a partition that they depend on.
+	maxSilence = 5 * time.Second
+	// linger is how long a feed is followed after its last use, so that short subscriptions are cheap.
+	linger = 10 * time.Second
+)
+
+// A cursor follows one feed. It finds the leader with an empty linearizable read, which also gives the first position.
+// It keeps its position when the leader changes.
+type cursor struct {
+	feed  wire.FeedID
+	state cursorState
+	id    uint64 // of its requests
+	at    wire.Cursor
+
+	leader    actors.NodeID // that last answered a read, or zero
+	searching bool
+	askedAt   time.Duration // when the leader was asked for a batch, if asked is set
+	asked     bool
+	heardAt   time.Duration // of the last batch, or when the cursor started
+	usedAt    time.Duration
+
+	// The last batch, for the publishers that wait for its counts.
+	counted   wire.Cursor
+	receivers []uint64
+
+	// After a guess, a message up to the stamp of the first read may be older or newer than the subscriptions.
+	doubtful raft.Stamp
+}
+
+type cursorState uint8
+
+const (
+	idle       cursorState = iota
+	starting               // it has no position
+	guessed                // it has no leader, and the position of a replica, which may be too early
+	confirming             // it has the leader's position, and the feed has not answered yet
+	following
+)
+
+// use starts a cursor unless it runs, and keeps it running for a while.
+func (a *Actor) use(ctx actors.Context, c *cursor) {
+	if c.state == idle {
+		*c = cursor{feed: c.feed, state: starting, id: ctx.Rand(), heardAt: a.now}
+		a.search(ctx, c)
+		a.setTimer(ctx)
+	}
+	c.usedAt = a.now
+}
+
+func (a *Actor) stop(ctx actors.Context, c *cursor) {
+	if c.leader != 0 {
+		ctx.Send(actors.Ref{Node: c.leader, Name: wire.FeedName}, wire.Follow{Feed: c.feed, ID: c.id, Leave: true})
+	}
+	*c = cursor{feed: c.feed}
+}
+
+func (a *Actor) silent(c *cursor) bool { return a.now-c.heardAt > maxSilence }
+
+// maintain does what time has made due for a cursor.
+func (a *Actor) maintain(ctx actors.Context, c *cursor, needed bool) {
+	if c.state == idle {
+		return
+	}
+	if needed {
+		c.usedAt = a.now
+	}
+	if a.now-c.usedAt > linger || a.silent(c) && !a.outwaits(c) {
+		a.stop(ctx, c)
+		return
+	}
+	a.setTimer(ctx)
+	if c.state == starting && !c.feed.Changes && c.feed.Partition != 0 && a.now-c.heardAt > guessAfter {
+		c.state = guessed
+	}
+	switch {
+	case c.searching || c.asked && a.now-c.askedAt >= searchAfter:
+		a.askForMap(ctx, mapInterval)
+		a.search(ctx, c)
+	case !c.asked && a.now-c.heardAt >= renewAfter:
+		a.follow(ctx, c, true)
+	}
+}
+
+// outwaits gives up what depends on a silent partition, and reports whether the cursor is still needed. Subscribers of
+// channels and patterns wait for all partitions except 0, through which PUBLISH goes.
+func (a *Actor) outwaits(c *cursor) bool {
+	p := c.feed.Partition
+	err := fmt.Errorf("%w: no contact with the leader of partition %d for %v", ErrLost, p, maxSilence)
+	if c.feed.Changes {
+		a.tracking.invalidatePartition(p)
+		a.lose(a.tracking.prefixes.conns(), err)
+		return false
+	}
+	a.loseShardSubscribers(p, err)
+	if p == 0 {
+		a.loseSubscribers(err)
+	}
+	return p != 0
+}
+
+// search asks all replicas for an empty read, which only a leader serves.
+func (a *Actor) search(ctx actors.Context, c *cursor) {
+	c.searching = true
+	for _, node := range a.clusterMap.Holders(c.feed.Partition) {
+		a.read(ctx, c, actors.NodeID(node))
+	}
+}
+
+func (a *Actor) read(ctx actors.Context, c *cursor, node actors.NodeID) {
+	ctx.Send(actors.Ref{Node: node, Name: message.PeerName(wire.Group(c.feed.Partition))}, message.Request{ID: c.id, Read: true})
+}
+
+func (a *Actor) receiveSearch(ctx actors.Context, from actors.Ref, r message.Response) {
+	group, _ := message.GroupOf(from.Name)
+	c := a.find(wire.FeedID{Partition: wire.Partition(group)}, r.ID)
+	if c == nil {
+		c = a.find(wire.FeedID{Partition: wire.Partition(group), Changes: true}, r.ID)
+	}
+	if c == nil || !c.searching {
+		return
+	}
+	if r.Outcome != message.Done {
+		if c.state == starting && c.at.Stamp <= r.Stamp {
+			c.at = wire.CursorAfter(r.Stamp) // for a guess: a replica applies only what is committed
+		}
+		holders := a.clusterMap.Holders(c.feed.Partition)
+		if leader := ring.NodeID(r.Leader); leader != 0 && !slices.Contains(holders, leader) && slices.Contains(holders, ring.NodeID(from.Node)) {
+			a.read(ctx, c, actors.NodeID(leader)) // the partition has moved since the map was made
+		}
+		return
+	}
+	switch c.state {
+	case starting:
+		c.state, c.at = confirming, wire.CursorAfter(r.Stamp)
+	case guessed:
+		c.state, c.doubtful = following, r.Stamp
+	}
+	c.leader, c.searching = from.Node, false
+	a.follow(ctx, c, true)
+}
+
+// find returns the running cursor of a feed if it has that id, or nil.
+func (a *Actor) find(feed wire.FeedID, id uint64) *cursor {
+	cursors := a.messages
+	if feed.Changes {
+		cursors = a.changes
+	}
+	if p := feed.Partition; p >= 0 && p < len(cursors) && cursors[p].state != idle && cursors[p].id == id {
+		return &cursors[p]
+	}
+	return nil
+}
+
+// follow asks the leader for the next batch. With renew, the leader answers at once.
+func (a *Actor) follow(ctx actors.Context, c *cursor, renew bool) {
+	c.asked, c.askedAt = renew, a.now
+	ctx.Send(actors.Ref{Node: c.leader, Name: wire.FeedName},
+		wire.Follow{Feed: c.feed, ID: c.id, Cursor: c.at, Renew: renew, Counted: c.counted, Receivers: c.receivers})
+}
+
+func (a *Actor) receiveBatch(ctx actors.Context, from actors.NodeID, m wire.FeedBatch) {
+	c := a.find(m.Feed, m.ID)
+	switch {
+	case c == nil || from != c.leader:
+		return
+	case m.NotLeader:
+		if c.leader = 0; !c.asked { // otherwise at the next tick, or the two could ask each other without pause
+			a.search(ctx, c)
+		}
+		c.searching = true
+		return
+	case m.From != c.at:
+		return // a repeat
+	}
+	p, confirmed := c.feed.Partition, c.state == following
+	a.progress = a.progress || !confirmed || a.silent(c)
+	c.state, c.at, c.heardAt, c.asked, c.searching = following, m.To, a.now, false, false
+	switch {
+	case m.Gap && !confirmed: // nobody has relied on the cursor yet
+	case m.Gap && c.feed.Changes:
+		a.tracking.invalidatePartition(p)
+		a.tracking.flushPrefixes()
+	case m.Gap || len(m.Events) > 0 && m.First <= c.doubtful:
+		err := fmt.Errorf("%w: partition %d cannot continue where the subscriber left off", ErrLost, p)
+		a.loseSubscribers(err)
+		a.loseShardSubscribers(p, err)
+		a.stop(ctx, c)
+		return
+	case m.To == m.From:
+		return
+	case c.feed.Changes:
+		a.tracking.apply(p, m.Events)
+	default:
+		c.counted, c.receivers = m.From, a.deliver(m.Events)
+	}
+	a.follow(ctx, c, false)
+}

@@ -1,0 +1,140 @@
+package pubsub
+
+import (
+	"slices"
+
+	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/redis"
+)
+
+// subscriptions maps names to connections, and lists both in an order that is the same in every run.
+type subscriptions struct {
+	byName map[string]*subscription
+	list   []*subscription
+}
+
+type subscription struct {
+	name  string
+	bytes []byte // of name
+	conns []*Conn
+	index int // in the list
+}
+
+// add reports whether c is the first subscriber of the name. It must not be one already.
+func (s *subscriptions) add(name string, c *Conn) (first bool) {
+	sub := s.byName[name]
+	if sub == nil {
+		if s.byName == nil {
+			s.byName = map[string]*subscription{}
+		}
+		sub = &subscription{name: name, bytes: []byte(name), index: len(s.list)}
+		s.byName[name], s.list = sub, append(s.list, sub)
+	}
+	sub.conns = append(sub.conns, c)
+	return len(sub.conns) == 1
+}
+
+// remove reports whether c was the last subscriber of the name. It must be one.
+func (s *subscriptions) remove(name string, c *Conn) (last bool) {
+	sub := s.byName[name]
+	i := slices.Index(sub.conns, c)
+	if sub.conns = slices.Delete(sub.conns, i, i+1); len(sub.conns) > 0 {
+		return false
+	}
+	end := len(s.list) - 1
+	s.list[sub.index], s.list[end].index = s.list[end], sub.index
+	s.list = slices.Delete(s.list, end, end+1)
+	delete(s.byName, name)
+	return true
+}
+
+// conns returns each connection once for each of its subscriptions.
+func (s *subscriptions) conns() (conns []*Conn) {
+	for _, sub := range s.list {
+		conns = append(conns, sub.conns...)
+	}
+	return conns
+}
+
+func (a *Actor) subscribe(c *Conn, k Kind, name string) {
+	if _, known := c.names[k][name]; known {
+		return
+	}
+	if c.names[k] == nil {
+		c.names[k] = map[string]struct{}{}
+	}
+	c.names[k][name] = struct{}{}
+	if a.subscriptions[k].add(name, c) && k == Shard {
+		a.shardChannels[a.partitionOf(name)]++
+	}
+}
+
+func (a *Actor) unsubscribe(c *Conn, k Kind, name string) {
+	if _, known := c.names[k][name]; !known {
+		return
+	}
+	delete(c.names[k], name)
+	if a.subscriptions[k].remove(name, c) && k == Shard {
+		a.shardChannels[a.partitionOf(name)]--
+	}
+}
+
+// hasSubscribers reports whether any connection subscribes to a channel or a pattern.
+func (a *Actor) hasSubscribers() bool {
+	return len(a.subscriptions[Channel].list)+len(a.subscriptions[Pattern].list) > 0
+}
+
+// loseSubscribers ends the connections that subscribe to a channel or a pattern.
+func (a *Actor) loseSubscribers(err error) {
+	a.lose(append(a.subscriptions[Channel].conns(), a.subscriptions[Pattern].conns()...), err)
+}
+
+// loseShardSubscribers ends the connections that subscribe to a shard channel of a partition.
+func (a *Actor) loseShardSubscribers(partition int, err error) {
+	if a.shardChannels[partition] == 0 {
+		return
+	}
+	var conns []*Conn
+	for _, sub := range a.subscriptions[Shard].list {
+		if a.partitionOf(sub.name) == partition {
+			conns = append(conns, sub.conns...)
+		}
+	}
+	a.lose(conns, err)
+}
+
+// deliver passes messages to their subscribers, and returns how many each had.
+func (a *Actor) deliver(events []kv.Event) []uint64 {
+	receivers := make([]uint64, len(events))
+	for i, e := range events {
+		kind := Channel
+		if e.Kind == kv.ShardPublished {
+			kind = Shard
+		}
+		if sub := a.subscriptions[kind].byName[e.Name]; sub != nil {
+			receivers[i] += sub.deliver(Message{Kind: kind, Channel: sub.bytes, Payload: e.Payload})
+		}
+		if kind == Shard {
+			continue
+		}
+		for _, sub := range a.subscriptions[Pattern].list {
+			if redis.Match(sub.bytes, e.Name) {
+				receivers[i] += sub.deliver(Message{Kind: Pattern, Pattern: sub.name, Channel: []byte(e.Name), Payload: e.Payload})
+			}
+		}
+	}
+	return receivers
+}
+
+func (s *subscription) deliver(m Message) uint64 {
+	for _, c := range s.conns {
+		if c.hub.notify == nil {
+			c.receiver.Message(m) // without the cost of a closure
+		} else {
+			c.notifyMessage(m)
+		}
+	}
+	return uint64(len(s.conns))
+}
+
+func (c *Conn) notifyMessage(m Message) { c.hub.notify(func() { c.receiver.Message(m) }) }

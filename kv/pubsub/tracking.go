@@ -1,0 +1,187 @@
+package pubsub
+
+import (
+	"container/list"
+	"slices"
+	"strings"
+
+	"github.com/understudy-kv/understudy/kv"
+)
+
+// What a tracked key, and each connection that tracks it, count towards [Config.TrackingBytes].
+const trackedKeyBytes, trackedItemBytes = 160, 16
+
+// tracking maps keys and prefixes to the connections that cache them.
+type tracking struct {
+	partitions         []trackedKeys
+	prefixes           subscriptions
+	conns              []*Conn // that have a tracker
+	keys, items, bytes int
+	maxKeys            int // or zero
+}
+
+// A tracker stands for a connection until that stops tracking. Its keys are not searched for then: they are dropped
+// when they change or are evicted, or when no connection tracks anything.
+type tracker struct {
+	conn     *Conn // nil once it has stopped
+	prefixes map[string]struct{}
+}
+
+type trackedKeys struct {
+	byKey map[string]*list.Element
+	order list.List // of *trackedKey, the least recently read first
+}
+
+type trackedKey struct {
+	key      string
+	trackers []*tracker
+}
+
+// follows reports whether changes in a partition matter to any connection.
+func (t *tracking) follows(partition int) bool {
+	return len(t.prefixes.list) > 0 || t.partitions[partition].order.Len() > 0
+}
+
+func (t *tracking) trackerOf(c *Conn) *tracker {
+	if c.tracker == nil {
+		c.tracker, t.conns = &tracker{conn: c, prefixes: map[string]struct{}{}}, append(t.conns, c)
+	}
+	return c.tracker
+}
+
+func (t *tracking) add(c *Conn, partition int, key string) {
+	p, r := &t.partitions[partition], t.trackerOf(c)
+	e := p.byKey[key]
+	if e == nil {
+		if p.byKey == nil {
+			p.byKey = map[string]*list.Element{}
+		}
+		e = p.order.PushBack(&trackedKey{key: key})
+		p.byKey[key] = e
+		t.keys, t.bytes = t.keys+1, t.bytes+trackedKeyBytes+len(key)
+	}
+	p.order.MoveToBack(e)
+	if k := e.Value.(*trackedKey); !slices.Contains(k.trackers, r) {
+		before := len(k.trackers)
+		k.trackers = append(slices.DeleteFunc(k.trackers, func(r *tracker) bool { return r.conn == nil }), r)
+		t.countItems(len(k.trackers) - before)
+	}
+}
+
+func (t *tracking) countItems(n int) { t.items, t.bytes = t.items+n, t.bytes+n*trackedItemBytes }
+
+func (t *tracking) addPrefixes(c *Conn, prefixes []string) {
+	r := t.trackerOf(c)
+	for _, prefix := range prefixes {
+		if _, known := r.prefixes[prefix]; !known {
+			r.prefixes[prefix] = struct{}{}
+			t.prefixes.add(prefix, c)
+		}
+	}
+}
+
+// remove ends the tracking of a connection.
+func (t *tracking) remove(c *Conn) {
+	if c.tracker == nil {
+		return
+	}
+	for _, prefix := range sorted(c.tracker.prefixes) {
+		t.prefixes.remove(prefix, c)
+	}
+	c.tracker.conn, c.tracker = nil, nil
+	if t.conns = slices.DeleteFunc(t.conns, func(other *Conn) bool { return other == c }); len(t.conns) == 0 {
+		clear(t.partitions)
+		t.keys, t.items, t.bytes = 0, 0, 0
+	}
+}
+
+// evict invalidates the least recently read keys of the fullest partitions, until the rest fits.
+func (t *tracking) evict(limit int) {
+	for t.bytes > limit || t.maxKeys > 0 && t.keys > t.maxKeys {
+		fullest := &t.partitions[0]
+		for i := range t.partitions {
+			if p := &t.partitions[i]; p.order.Len() > fullest.order.Len() {
+				fullest = p
+			}
+		}
+		t.invalidate(fullest, fullest.order.Front())
+	}
+}
+
+func (t *tracking) forget(p *trackedKeys, e *list.Element) *trackedKey {
+	k := p.order.Remove(e).(*trackedKey)
+	delete(p.byKey, k.key)
+	t.keys, t.bytes = t.keys-1, t.bytes-trackedKeyBytes-len(k.key)
+	t.countItems(-len(k.trackers))
+	return k
+}
+
+// invalidate forgets a key and tells its connections.
+func (t *tracking) invalidate(p *trackedKeys, e *list.Element) {
+	k := t.forget(p, e)
+	keys := [][]byte{[]byte(k.key)}
+	for _, r := range k.trackers {
+		if r.conn != nil {
+			r.conn.invalidate(keys)
+		}
+	}
+}
+
+// invalidatePartition invalidates all tracked keys of a partition whose changes are no longer known.
+func (t *tracking) invalidatePartition(partition int) {
+	for p := &t.partitions[partition]; p.order.Len() > 0; {
+		t.invalidate(p, p.order.Front())
+	}
+}
+
+// flushPrefixes tells the connections that track prefixes to drop their whole caches.
+func (t *tracking) flushPrefixes() {
+	for _, c := range t.conns {
+		if len(c.tracker.prefixes) > 0 {
+			c.invalidate(nil)
+		}
+	}
+}
+
+// apply invalidates what a batch of changes in a partition affects.
+func (t *tracking) apply(partition int, events []kv.Event) {
+	p, from := &t.partitions[partition], 0
+	for i, event := range events {
+		if event.Kind == kv.KeyChanged {
+			if e := p.byKey[event.Name]; e != nil {
+				t.invalidate(p, e)
+			}
+			continue
+		}
+		t.broadcast(events[from:i])
+		from = i + 1
+		for p.order.Len() > 0 {
+			t.forget(p, p.order.Front())
+		}
+		for _, c := range t.conns {
+			c.invalidate(nil)
+		}
+	}
+	t.broadcast(events[from:])
+}
+
+// broadcast sends one list of changed keys for each prefix that has any.
+func (t *tracking) broadcast(changes []kv.Event) {
+	for _, prefix := range t.prefixes.list {
+		var keys [][]byte
+		seen := map[string]bool{}
+		for _, e := range changes {
+			if strings.HasPrefix(e.Name, prefix.name) && !seen[e.Name] {
+				keys, seen[e.Name] = append(keys, []byte(e.Name)), true
+			}
+		}
+		if keys == nil {
+			continue
+		}
+		for _, c := range prefix.conns {
+			c.invalidate(keys)
+		}
+	}
+}
+
+func (c *Conn) invalidate(keys [][]byte) { c.hub.tell(func() { c.receiver.Invalidate(keys) }) }

@@ -1,0 +1,263 @@
+package wire
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+
+	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/raft"
+	"github.com/understudy-kv/understudy/raft/field"
+	"github.com/understudy-kv/understudy/ring"
+)
+
+// FeedName is the name of the actor that serves the feeds of a node's replicas.
+const FeedName = "feed"
+
+// A Cursor is a position in a feed: the events before it have been seen. The position after the last event of an entry
+// is always written as [CursorAfter] that entry.
+type Cursor struct {
+	Stamp   raft.Stamp // of an entry
+	Ordinal int        // of an event in the entry
+}
+
+// CursorAfter returns the position after all events of the entry with a stamp.
+func CursorAfter(s raft.Stamp) Cursor { return Cursor{Stamp: s + 1} }
+
+// Before reports whether c is an earlier position than other.
+func (c Cursor) Before(other Cursor) bool {
+	return cmp.Or(cmp.Compare(c.Stamp, other.Stamp), cmp.Compare(c.Ordinal, other.Ordinal)) < 0
+}
+
+func (c Cursor) String() string { return fmt.Sprintf("%d.%d", c.Stamp, c.Ordinal) }
+
+// A FeedID names one of the two feeds of a partition: its messages or its changed keys.
+type FeedID struct {
+	Partition int
+	Changes   bool
+}
+
+func (f FeedID) String() string {
+	if f.Changes {
+		return fmt.Sprintf("changes/%d", f.Partition)
+	}
+	return fmt.Sprintf("messages/%d", f.Partition)
+}
+
+// MaxBatchEvents is how many events a [FeedBatch] holds at most.
+const MaxBatchEvents = 4096
+
+// A Follow asks the leader of a partition for the events from a cursor on. The leader sends one [FeedBatch] as soon as
+// it has any. The next Follow acknowledges that batch.
+type Follow struct {
+	Feed FeedID
+	// ID is drawn by the follower whenever it starts without a cursor, and comes back in each batch.
+	ID     uint64
+	Cursor Cursor
+	// Renew asks for a batch at once, even an empty one.
+	Renew bool
+	// Leave ends the following. It is not answered.
+	Leave bool
+	// Receivers has a number of subscribers for each message of the last batch, which began at Counted.
+	Counted   Cursor
+	Receivers []uint64
+}
+
+// AppendTo appends the encoding of q to b.
+func (q Follow) AppendTo(b []byte) []byte {
+	b = appendFeedHead(b, q.Feed, q.ID, q.Counted, q.Cursor)
+	b = field.AppendBool(b, 8, q.Renew)
+	b = field.AppendBool(b, 9, q.Leave)
+	return field.AppendUints(b, 10, q.Receivers)
+}
+
+// DecodeFollow is the inverse of [Follow.AppendTo].
+func DecodeFollow(b []byte) (q Follow, err error) {
+	d := field.NewReader(b)
+	for d.Next() {
+		switch d.Number {
+		case 8:
+			q.Renew = d.Bool()
+		case 9:
+			q.Leave = d.Bool()
+		case 10:
+			q.Receivers = d.Uints(MaxBatchEvents)
+		default:
+			readFeedHead(&d, &q.Feed, &q.ID, &q.Counted, &q.Cursor)
+		}
+	}
+	return q, d.Err("follow request")
+}
+
+func (q Follow) String() string {
+	return fmt.Sprintf("Follow %v at=%v renew=%t leave=%t", q.Feed, q.Cursor, q.Renew, q.Leave)
+}
+
+// A FeedBatch answers a [Follow] with all events from From up to To.
+type FeedBatch struct {
+	Feed     FeedID
+	ID       uint64
+	From, To Cursor
+	// Gap reports that events after From are no longer known. The feed is complete from To on.
+	Gap bool
+	// NotLeader reports that the follower has to find another node. The batch is then empty.
+	NotLeader bool
+	// First is the stamp of the first event.
+	First  raft.Stamp
+	Events []kv.Event
+}
+
+// AppendTo appends the encoding of m to b.
+func (m FeedBatch) AppendTo(b []byte) []byte {
+	b = appendFeedHead(b, m.Feed, m.ID, m.From, m.To)
+	b = field.AppendBool(b, 8, m.Gap)
+	b = field.AppendBool(b, 9, m.NotLeader)
+	b = field.AppendNumber(b, 10, uint64(m.First))
+	for _, e := range m.Events {
+		b = field.AppendItem(b, 11, uint64(e.Kind))
+		b = field.AppendBytes(b, 12, []byte(e.Name))
+		b = field.AppendBytes(b, 13, e.Payload)
+	}
+	return b
+}
+
+// DecodeFeedBatch is the inverse of [FeedBatch.AppendTo]. Payloads alias b.
+func DecodeFeedBatch(b []byte) (m FeedBatch, err error) {
+	d := field.NewReader(b)
+	for d.Next() {
+		switch d.Number {
+		case 8:
+			m.Gap = d.Bool()
+		case 9:
+			m.NotLeader = d.Bool()
+		case 10:
+			m.First = raft.Stamp(d.Uint())
+		case 11:
+			d.Check(len(m.Events) < MaxBatchEvents)
+			m.Events = append(m.Events, kv.Event{Kind: kv.EventKind(d.Byte())})
+		case 12, 13:
+			if d.Check(len(m.Events) > 0); d.Failed() {
+				break
+			}
+			if e := &m.Events[len(m.Events)-1]; d.Number == 12 {
+				e.Name = d.Text(kv.MaxKeyBytes)
+			} else {
+				e.Payload = d.Bytes()
+			}
+		default:
+			readFeedHead(&d, &m.Feed, &m.ID, &m.From, &m.To)
+		}
+	}
+	return m, d.Err("feed batch")
+}
+
+func (m FeedBatch) String() string {
+	return fmt.Sprintf("FeedBatch %v %v..%v %d events gap=%t leads=%t", m.Feed, m.From, m.To, len(m.Events), m.Gap, !m.NotLeader)
+}
+
+// appendFeedHead appends the fields 1 to 7, which both messages have.
+func appendFeedHead(b []byte, feed FeedID, id uint64, from, to Cursor) []byte {
+	b = field.AppendNumber(b, 1, uint64(feed.Partition))
+	b = field.AppendBool(b, 2, feed.Changes)
+	b = field.AppendFixed64(b, 3, id)
+	b = field.AppendNumber(b, 4, uint64(from.Stamp))
+	b = field.AppendNumber(b, 5, uint64(from.Ordinal))
+	b = field.AppendNumber(b, 6, uint64(to.Stamp))
+	return field.AppendNumber(b, 7, uint64(to.Ordinal))
+}
+
+func readFeedHead(d *field.Reader, feed *FeedID, id *uint64, from, to *Cursor) {
+	switch d.Number {
+	case 1:
+		feed.Partition = d.Int(ring.Slots - 1)
+	case 2:
+		feed.Changes = d.Bool()
+	case 3:
+		*id = d.Fixed64()
+	case 4:
+		from.Stamp = raft.Stamp(d.Uint())
+	case 5:
+		from.Ordinal = d.Int(math.MaxInt32)
+	case 6:
+		to.Stamp = raft.Stamp(d.Uint())
+	case 7:
+		to.Ordinal = d.Int(math.MaxInt32)
+	}
+}
+
+// MaxCensusNames is how many names a [CensusRequest] or a [Census] holds at most.
+const MaxCensusNames = 1 << 20
+
+// A CensusRequest asks a node about its subscriptions of one kind: 0 for channels, 1 for patterns and 2 for shard
+// channels. It asks for the number of subscribers of each of Names, or else for all names that match Pattern.
+type CensusRequest struct {
+	ID      uint64
+	Kind    uint8
+	Names   []string
+	Pattern string
+}
+
+// AppendTo appends the encoding of q to b.
+func (q CensusRequest) AppendTo(b []byte) []byte {
+	b = appendNames(field.AppendNumber(b, 1, q.ID), q.Names)
+	b = field.AppendNumber(b, 3, uint64(q.Kind))
+	return field.AppendBytes(b, 4, []byte(q.Pattern))
+}
+
+// DecodeCensusRequest is the inverse of [CensusRequest.AppendTo].
+func DecodeCensusRequest(b []byte) (q CensusRequest, err error) {
+	d := field.NewReader(b)
+	for d.Next() {
+		switch d.Number {
+		case 1:
+			q.ID = d.Uint()
+		case 2:
+			q.Names = readName(&d, q.Names)
+		case 3:
+			q.Kind = uint8(d.Int(2))
+		case 4:
+			q.Pattern = string(d.Bytes())
+		}
+	}
+	return q, d.Err("census request")
+}
+
+// A Census answers a [CensusRequest] with either Names or Counts.
+type Census struct {
+	ID     uint64
+	Names  []string
+	Counts []uint64
+}
+
+// AppendTo appends the encoding of m to b.
+func (m Census) AppendTo(b []byte) []byte {
+	return field.AppendUints(appendNames(field.AppendNumber(b, 1, m.ID), m.Names), 3, m.Counts)
+}
+
+// DecodeCensus is the inverse of [Census.AppendTo].
+func DecodeCensus(b []byte) (m Census, err error) {
+	d := field.NewReader(b)
+	for d.Next() {
+		switch d.Number {
+		case 1:
+			m.ID = d.Uint()
+		case 2:
+			m.Names = readName(&d, m.Names)
+		case 3:
+			m.Counts = d.Uints(MaxCensusNames)
+		}
+	}
+	return m, d.Err("census")
+}
+
+func appendNames(b []byte, names []string) []byte {
+	for _, name := range names {
+		b = field.AppendElement(b, 2, []byte(name))
+	}
+	return b
+}
+
+func readName(d *field.Reader, names []string) []string {
+	d.Check(len(names) < MaxCensusNames)
+	return append(names, string(d.Bytes()))
+}
