@@ -100,11 +100,12 @@ var alternatives = []struct{ names, advice string }{
 	{"multi exec discard", "use Client.Transaction"},
 	{"watch unwatch", "use Client.Watch"},
 	{"scan", "use Client.Scan"},
+	{"subscribe psubscribe ssubscribe unsubscribe punsubscribe sunsubscribe", "use Client.Subscribe"},
 	{"auth hello", "the Go client authenticates with Config.TLS and Config.Secret"},
 	{"select", "set Config.Database"},
 	{"wait", "every write is already on a majority of replicas when it returns"},
 	{"ping info cluster", "use Client.Status or Client.Map"},
-	{"acl asking client command config echo function latency memory quit readonly readwrite reset slowlog swapdb time",
+	{"acl asking client command config echo function latency memory pubsub quit readonly readwrite reset slowlog swapdb time",
 		"send it to the Redis port with a Redis client"},
 }
 

@@ -38,6 +38,8 @@ var inf = math.Inf(1)
 
 // script uses every method that a Batch has. Its keys share a partition.
 var script = []step{
+	do("Publish", "0", "unheard", "m"),
+	do("SPublish", "0", "{t}unheard", "m"),
 	do("GetString", " false", "{t}s"),
 	do("Set", "false", "{t}s", "a", client.IfPresent()),
 	do("Set", "true", "{t}s", "", client.IfAbsent()),

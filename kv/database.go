@@ -127,6 +127,7 @@ func (k *keyspace) swapIn(db uint8, t *table) {
 func (k *keyspace) replaceTable(db uint8, t *table) {
 	k.mustWrite()
 	k.setTable(db, t)
+	k.noteChange(Flushed, "")
 	if k.observeAll != nil {
 		k.observeAll()
 	}

@@ -17,6 +17,7 @@ type keyspace struct {
 	snapshot *recordSnapshot // under way, or nil
 	removals removals        // from TypesLevel on
 	level    uint64
+	events   eventLog
 
 	observer   func(key string)
 	observeAll func()
@@ -70,6 +71,7 @@ func (k *keyspace) writable(key []byte, old *record) *record {
 	if k.undoable {
 		k.changes = field.Push(k.changes, change{was: *old, db: k.db}, k.pacer)
 	}
+	k.noteChange(KeyChanged, old.key)
 	old.version = k.stamp
 	return old
 }
@@ -112,6 +114,7 @@ func (k *keyspace) overwrite(key []byte, old *record, offset int64, b []byte, li
 func (k *keyspace) remove(r *record) {
 	k.mustWrite()
 	k.noteRemoval(change{was: *r, db: k.db, removed: true})
+	k.noteChange(KeyChanged, r.key)
 	k.records.delete([]byte(r.key))
 }
 
@@ -134,14 +137,17 @@ func (k *keyspace) cameAndWent(key []byte, since uint64) bool {
 }
 
 // A savepoint is a state that undo can return to. The zero value is the state at the last commit.
-type savepoint struct{ changes, edits int }
+type savepoint struct{ changes, edits, messages int }
 
-func (k *keyspace) savepoint() savepoint { return savepoint{len(k.changes), k.edits.Mark()} }
+func (k *keyspace) savepoint() savepoint {
+	return savepoint{len(k.changes), k.edits.Mark(), k.events.uncommitted()}
+}
 
 // undo takes back all changes since a savepoint.
 func (k *keyspace) undo(to savepoint) {
 	defer k.use(k.db)
 	k.edits.Rollback(to.edits)
+	k.events.undo(to.messages)
 	for _, c := range slices.Backward(k.changes[to.changes:]) {
 		k.pace(stepsPerOperation)
 		k.use(c.db)
@@ -177,8 +183,10 @@ func (k *keyspace) commit() {
 	k.undoable = false
 	k.use(0)
 	k.edits.Commit()
+	k.events.commit(k.stamp)
 	for _, c := range k.changes {
 		k.pace(1)
+		k.noteChanged(&c)
 		if c.removed {
 			k.noteRemoval(c)
 		}

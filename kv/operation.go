@@ -25,6 +25,7 @@ func (s *Store) runWithin(c *Command, steps, room int) Reply {
 	if s.level >= ApplicationLevel {
 		s.env.Databases = redisKeyspace{&s.keyspace}
 	}
+	s.env.Publisher = publisher{s}
 	s.env.ReplyBytes = min(room, l.replyBytes-len(c.Ops)*overhead)
 	s.results, s.padding, s.valueBytes = slices.Grow(s.results[:0], len(c.Ops)), l.paddingBytes, l.valueBytes
 	if len(c.Parts) > 0 {

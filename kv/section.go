@@ -5,9 +5,10 @@ import "encoding/binary"
 // From [ApplicationLevel] on, the records of database 0 are followed by the sections of a snapshot. A section is a
 // series of items that each begin with its tag. Tags never descend, and an empty section has no item.
 const (
-	endOfSections   = 0
-	databaseSection = 1
-	lastSection     = databaseSection
+	endOfSections    = 0
+	databaseSection  = 1
+	publishedSection = 4
+	lastSection      = publishedSection
 )
 
 // A section is a part of a [Snapshot]. It holds its state as that was when the snapshot began.
@@ -22,6 +23,7 @@ func (s *Store) sections() (all []section) {
 		return nil
 	}
 	all = append(all, s.databaseSections()...)
+	all = append(all, s.publishedSections()...)
 	return append(all, &encodedSection{endOfSections})
 }
 
@@ -55,6 +57,10 @@ func (l *Loader) takeSection(r *stateReader) {
 		l.fail("section %d comes after section %d", tag, l.section)
 	case tag == databaseSection:
 		l.takeDatabase(r)
+	case tag == publishedSection:
+		l.takePublished(r)
+	default:
+		l.fail("unknown section %d", tag)
 	}
 	if r.whole() {
 		l.section = tag

@@ -102,6 +102,9 @@ func (s *Store) Digest() uint64 {
 	if s.level >= TypesLevel {
 		h = mixBytes(mix(h, uint64(s.clock)), s.removals.appendTo(nil))
 	}
+	if s.events.lastPublished != 0 {
+		h = mix(h, s.events.lastPublished)
+	}
 	return s.sessions.digest(s.databases.digest(h))
 }
 
@@ -116,6 +119,7 @@ func (s *Store) Apply(stamp uint64, command []byte) []byte {
 		panic(fmt.Sprintf("kv: stamp %d after %d", stamp, s.stamp))
 	}
 	s.stamp = stamp
+	s.events.reset()
 	s.sessions.expire(stamp)
 	steps := s.steps
 	s.results, s.env.Sum = s.results[:0], 0

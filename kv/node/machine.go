@@ -156,6 +156,20 @@ func (m *machine) Served(result []byte) bool {
 	return err == nil && len(reply.Results) == 1 && reply.Results[0].Code != kv.Absent
 }
 
+// TakeEvents implements [peer.Emitting] with a [*kv.Events].
+func (m *machine) TakeEvents() any {
+	if events := m.store.TakeEvents(); events != nil {
+		return events
+	}
+	return nil
+}
+
+// LastMessage implements [peer.Emitting].
+func (m *machine) LastMessage() raft.Stamp { return raft.Stamp(m.store.LastPublished()) }
+
+// RecordChanges implements [peer.Emitting].
+func (m *machine) RecordChanges(on bool) { m.store.RecordChanges(on) }
+
 // Capture begins a snapshot of the store.
 func (m *machine) Capture() peer.Capture { return m.store.Snapshot() }
 

@@ -48,6 +48,8 @@ type Env struct {
 	Databases Databases
 	// Undo, unless nil, lets commands change collections in place. The caller rolls it back when it undoes a command.
 	Undo *collection.Undo
+	// Publisher takes the messages of PUBLISH and SPUBLISH.
+	Publisher Publisher
 	// Now is the time in milliseconds of Unix time.
 	Now int64
 	// Random is the state of the random numbers.

@@ -138,6 +138,7 @@ var table = slices.Concat(
 		sortedSetRangeCommands,
 		sortedSetCombineCommands,
 	),
+	fromLevel(6, publishCommands),
 	fromLevel(6, databaseCommands),
 	fromLevel(6, hyperLogLogCommands, geoCommands, geoSearchCommands),
 )

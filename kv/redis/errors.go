@@ -93,9 +93,11 @@ const (
 		"ask for less, for example with ranges, counts, HSCAN, SSCAN or ZSCAN"
 	largeGapLimit = "ERR string exceeds maximum allowed size: the limit is 512 MiB for a string, " +
 		"and for all gaps that one command or transaction fills"
-	matchLimit  = "ERR the pattern is too long for an element: the product of their lengths exceeds the limit of 134,217,728"
-	lcsLimit    = "ERR Insufficient memory, transient memory for LCS exceeds proto-max-bulk-len"
-	TooMuchWork = "ERR not done: this is too much work for one command or transaction; do it in " +
+	matchLimit     = "ERR the pattern is too long for an element: the product of their lengths exceeds the limit of 134,217,728"
+	channelTooLong = "ERR the channel name exceeds the limit of 16 KiB"
+	messageTooLong = "ERR the message exceeds the limit of 16 MiB"
+	lcsLimit       = "ERR Insufficient memory, transient memory for LCS exceeds proto-max-bulk-len"
+	TooMuchWork    = "ERR not done: this is too much work for one command or transaction; do it in " +
 		"parts, as with ranges, counts, HSCAN, SSCAN and ZSCAN"
 	ReplyTooLong = "ERR not done: the reply is too long for one command or transaction; ask for " +
 		"parts, as with ranges, counts, HSCAN, SSCAN and ZSCAN"

@@ -104,6 +104,10 @@ var loggedErrors = []loggedError{
 	{largeGapLimit, "ERR gap limit"},
 	{matchLimit, "ERR match limit"},
 	{lcsLimit, "ERR LCS limit"},
+
+	// Level 6: pub/sub.
+	{channelTooLong, "ERR channel limit"},
+	{messageTooLong, "ERR message limit"},
 }
 
 type loggedError struct{ wording, logged string }

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -39,6 +40,9 @@ const (
 	byStream                   // one for all keys
 )
 
+// messageQueue, plus a partition's number, stands for a key that all messages of that partition share.
+const messageQueue = 1
+
 // orderScope returns that of c. A wide one would cost each call a round trip where stores take no parts.
 func (a *Actor) orderScope(c *Call) orderScope {
 	switch {
@@ -58,6 +62,9 @@ func (o *streamOrder) add(c *Call, scope orderScope) {
 	}
 	o.hashes = o.hashes[:0]
 	for i := range c.Ops {
+		if op := &c.Ops[i]; op.Kind == kv.Do && redis.Lookup(op.Args).Publishes() {
+			o.hashes = append(o.hashes, messageQueue+uint64(c.partition.number))
+		}
 		for key := range c.Ops[i].Keys() {
 			o.hashes = append(o.hashes, hash(key))
 			if tag := ring.Tag(key); scope == byTag && len(tag) < len(key) {

@@ -33,6 +33,7 @@ type store interface {
 	peer.Sliced
 	peer.Sequential
 	peer.DirectReader
+	peer.Emitting
 }
 
 // An observedStore is the observedMachine of a store.

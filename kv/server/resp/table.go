@@ -196,7 +196,7 @@ const (
 // subcommands that are not.
 var refusals = []struct{ reason, names string }{
 	{"scripts, functions and modules are not supported", "eval eval_ro evalsha evalsha_ro script fcall fcall_ro function module"},
-	{noMessages, "publish spublish pubsub subscribe psubscribe ssubscribe unsubscribe punsubscribe sunsubscribe"},
+	{noMessages, "pubsub subscribe psubscribe ssubscribe unsubscribe punsubscribe sunsubscribe"},
 	{"streams are not supported",
 		"xack xadd xautoclaim xclaim xdel xgroup xinfo xlen xpending xrange xread xreadgroup xrevrange xsetid xtrim"},
 	{"the commands for debugging HyperLogLogs are not supported", "pfdebug pfselftest"},

@@ -1,0 +1,105 @@
+package kv
+
+import (
+	"bytes"
+	"encoding/binary"
+	"slices"
+
+	"github.com/understudy-kv/understudy/kv/redis"
+	"github.com/understudy-kv/understudy/raft/field"
+)
+
+// An eventLog collects the events of the command at hand.
+type eventLog struct {
+	Events
+	committed     int    // how many of Messages can no longer be undone
+	recording     bool   // of Changes
+	lastPublished uint64 // the stamp of the newest command with a message; this field is replicated
+}
+
+// RecordChanges turns the recording of [Events.Changes] on or off. It must not be called while a job is suspended.
+func (s *Store) RecordChanges(on bool) { s.events.recording = on }
+
+// TakeEvents returns the events of the last command that was applied and gives them away. It returns nil if there
+// are none.
+func (s *Store) TakeEvents() *Events {
+	if s.events.Messages == nil && s.events.Changes == nil {
+		return nil
+	}
+	taken := s.events.Events
+	s.events.reset()
+	return &taken
+}
+
+// LastPublished returns the stamp of the newest command that has published a message, or zero. A subscriber that has
+// seen this command misses nothing when its replica starts from a snapshot.
+func (s *Store) LastPublished() uint64 { return s.events.lastPublished }
+
+func (l *eventLog) reset() { l.Events, l.committed = Events{}, 0 }
+
+// A publisher implements [redis.Publisher].
+type publisher struct{ *Store }
+
+func (s publisher) Publish(shard bool, channel, payload []byte) {
+	s.mustWrite()
+	e := Event{Kind: Published, Name: string(channel), Payload: bytes.Clone(payload)}
+	if shard {
+		e.Kind = ShardPublished
+	}
+	if op := len(s.results); redis.Lookup(s.command.Ops[op].Args).Publishes() { // and not a script
+		e.countFor = op + 1
+	}
+	s.events.Messages = field.Push(s.events.Messages, e, s.pacer)
+}
+
+// uncommitted returns how many messages can still be undone.
+func (l *eventLog) uncommitted() int { return len(l.Messages) - l.committed }
+
+// undo keeps only the first n of the uncommitted messages.
+func (l *eventLog) undo(n int) {
+	l.Messages = slices.Delete(l.Messages, l.committed+n, len(l.Messages))
+}
+
+func (l *eventLog) commit(stamp uint64) {
+	if l.uncommitted() > 0 {
+		l.committed, l.lastPublished = len(l.Messages), stamp
+	}
+}
+
+// noteChange records a change, unless that can still be undone: then it is recorded when it is committed.
+func (k *keyspace) noteChange(kind EventKind, key string) {
+	l := &k.events
+	if !l.recording || k.undoable {
+		return
+	}
+	if n := len(l.Changes); n == 0 || l.Changes[n-1].Kind != kind || l.Changes[n-1].Name != key {
+		l.Changes = field.Push(l.Changes, Event{Kind: kind, Name: key}, k.pacer)
+	}
+}
+
+// noteChanged records what a change that is being committed has affected.
+func (k *keyspace) noteChanged(c *change) {
+	if c.table != nil {
+		k.noteChange(Flushed, "")
+	} else {
+		k.noteChange(KeyChanged, c.was.key)
+	}
+}
+
+// publishedSections returns the snapshot section with [Store.LastPublished], unless that is zero.
+func (s *Store) publishedSections() []section {
+	if s.events.lastPublished == 0 {
+		return nil
+	}
+	return []section{new(encodedSection(binary.LittleEndian.AppendUint64([]byte{publishedSection}, s.events.lastPublished)))}
+}
+
+func (l *Loader) takePublished(r *stateReader) {
+	switch stamp := r.fixed64(); {
+	case !r.whole():
+	case stamp == 0 || stamp > l.store.stamp || l.section == publishedSection:
+		l.fail("the last message has the timestamp %d, and the state has %d", stamp, l.store.stamp)
+	default:
+		l.store.events.lastPublished = stamp
+	}
+}
