@@ -10,6 +10,7 @@ import (
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/kv/wire"
+	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/sim"
 	"github.com/understudy-kv/understudy/sim/check"
 	"github.com/understudy-kv/understudy/sim/plan"
@@ -40,6 +41,7 @@ type filling struct {
 	blockedBefore int      // by the faults of the plan
 	keysAtWarning int
 	refused       int
+	unlogged      int                              // refusals that leaders sent without a log entry
 	states        map[actors.NodeID]wire.DiskState // as last reported
 }
 
@@ -62,8 +64,13 @@ func (r *run) checkFullDisks() {
 	}
 	f := &filling{run: r, value: make([]byte, r.plan.Volume()/valuesPerVolume), states: map[actors.NodeID]wire.DiskState{}}
 	r.world.Observe(sim.KindsOf(sim.Sent), func(e *sim.Event) {
-		if s, is := e.Message.(wire.NodeStatus); is {
-			f.states[e.Node] = s.Disk.State
+		switch m := e.Message.(type) {
+		case wire.NodeStatus:
+			f.states[e.Node] = m.Disk.State
+		case message.Response:
+			if m.Outcome == message.Overloaded && string(m.Body) == message.DiskFull {
+				f.unlogged++
+			}
 		}
 	})
 	for _, step := range []func(){
@@ -149,13 +156,15 @@ func (f *filling) demandGrowth(after string) {
 
 // put writes a value to some keys at once, counts the refusals, and returns the keys that were acknowledged.
 func (f *filling) put(value []byte, keys ...[]byte) (stored [][]byte) {
-	waiting := len(keys)
+	waiting, unlogged := len(keys), f.unlogged
 	for i, key := range keys {
 		call := &router.Call{Ops: []kv.Op{{Kind: kv.Put, Key: key, Value: value}}, Timeout: refusalTimeout}
 		call.Done = func(c *router.Call) {
 			switch waiting--; {
 			case errors.Is(c.Err, router.ErrDiskFull), c.Err == nil && c.Results[0].Code == kv.DiskFull:
 				f.refused++
+			case errors.Is(c.Err, router.ErrUnknown) && f.unlogged > unlogged && f.plan.Network.Duplicate > 0:
+				f.refused++ // the client cannot rule out that another copy of its request was accepted
 			case c.Err == nil && c.Results[0].Code == kv.OK:
 				stored = append(stored, key)
 			case c.Err == nil:
