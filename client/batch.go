@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/understudy-kv/understudy/kv"
@@ -94,7 +95,7 @@ func (b *Batch) reject(err error) {
 
 // runRound runs commands and reports whether the cluster was reachable for all of them.
 func (c *Client) runRound(ctx context.Context, commands []*command, stream uint64) (reachable bool) {
-	m := c.Map()
+	m, scripted := c.Map(), slices.ContainsFunc(commands, func(cmd *command) bool { return cmd.script })
 	partitionOf := func(key []byte) int { return m.Partition(ring.Slot(key)) }
 	calls, ends := make([]*Call, 0, len(commands)), make([]int, len(commands))
 	for i, cmd := range commands {
@@ -103,7 +104,7 @@ func (c *Client) runRound(ctx context.Context, commands []*command, stream uint6
 			parts = cmd.translation.Split(partitionOf)
 		}
 		for _, ops := range parts {
-			calls = append(calls, &Call{Ops: ops, Stream: stream, Pipelined: stream != 0})
+			calls = append(calls, &Call{Ops: ops, Stream: stream, Pipelined: stream != 0, ByPartition: scripted})
 		}
 		ends[i] = len(calls)
 	}
@@ -144,6 +145,7 @@ func firstError(commands []*command) error {
 	var all outcome
 	for _, cmd := range commands {
 		all.add(cmd.err, cmd.write)
+		all.wrote = all.wrote || cmd.failedAfterRunning()
 	}
 	return all.err()
 }
@@ -155,6 +157,7 @@ type command struct {
 	translation kv.Translation
 	bytes       int
 	write       bool
+	script      bool
 	split       bool              // its keys may be in several partitions
 	decode      func(reply.Value) // stores the result; may be nil
 
@@ -167,10 +170,17 @@ func (b *Batch) queue(args ...string) *command { return b.queueUnless(nil, args.
 
 // queueUnless is like queue, but rejects the command if its caller has found a mistake.
 func (b *Batch) queueUnless(mistake error, args ...string) *command {
+	if isEval(args[0]) {
+		return b.add(newEvalCommand(mistake, args))
+	}
 	cmd, row := newCommand(mistake, args)
 	if !cmd.done && row.Is(redis.Blocking) {
 		cmd.fail(Invalid, errors.New("a blocking command cannot be part of a batch or transaction"))
 	}
+	return b.add(cmd)
+}
+
+func (b *Batch) add(cmd *command) *command {
 	if cmd.done {
 		b.reject(cmd.err)
 	}

@@ -99,6 +99,7 @@ func argumentText(arg any) (string, error) {
 var alternatives = []struct{ names, advice string }{
 	{"multi exec discard", "use Client.Transaction"},
 	{"watch unwatch", "use Client.Watch"},
+	{"evalsha evalsha_ro script", "use Client.Eval, which sends the text of a script when it is needed"},
 	{"scan", "use Client.Scan"},
 	{"subscribe psubscribe ssubscribe unsubscribe punsubscribe sunsubscribe", "use Client.Subscribe"},
 	{"auth hello", "the Go client authenticates with Config.TLS and Config.Secret"},

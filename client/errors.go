@@ -97,7 +97,7 @@ func (e *RedisError) Is(target error) bool {
 	return ok && *other == *e
 }
 
-// code classifies the reply. No error reply has an effect.
+// code classifies the reply. Only a script can have an effect before an error.
 func (e *RedisError) code() Code {
 	if e.Code == "OOM" || e.Code == "MISCONF" || e.Code == "OVERLOADED" {
 		return Overloaded

@@ -19,13 +19,16 @@ func asReply(v reply.Value) Reply { return Reply{v} }
 // IsNull reports whether the reply is null.
 func (r Reply) IsNull() bool { return r.value.Null || r.value.Kind == 0 }
 
-// Value returns the reply as nil, a string, an int64, a float64, a []any or a map[string]any.
+// Value returns the reply as nil, a string, an int64, a float64, a []any or a map[string]any. A script
+// can also return a bool.
 func (r Reply) Value() any {
 	switch v := r.value; {
 	case r.IsNull():
 		return nil
 	case v.Kind == ':':
 		return asInt(v)
+	case v.Kind == '#':
+		return asString(v) == "t"
 	case v.Kind == ',':
 		return asFloat(v)
 	case v.Kind == '%':

@@ -2,6 +2,7 @@ package kv
 
 import (
 	"iter"
+	"slices"
 
 	"github.com/understudy-kv/understudy/kv/collection"
 	"github.com/understudy-kv/understudy/kv/redis"
@@ -22,6 +23,8 @@ type Command struct {
 	// Large raises the limits of the command to [MaxLargeValueBytes] and those listed with it, and lets it run
 	// as a [Job]. Below [LargeLevel] the usual limits hold all the same. It cannot be combined with Parts.
 	Large bool
+	// Scripts holds texts for the operations that run scripts, which name them by their hashes: see [ScriptTexts].
+	Scripts [][]byte
 }
 
 // A Session makes a command run once however often it is in the log. A session is
@@ -72,12 +75,16 @@ type Op struct {
 	Long       bool
 	KeepTTL    bool // of Put
 	WithValues bool // of Scan
-	RESP3      bool // of Do
+	RESP3      bool // of Do and scripts
 	Grows      bool // of Piece: the whole command [Command.Grows]
+	// Refusal, unless zero, is set by the leader in an Eval that is logged while memory or a disk is full.
+	Refusal Code
 
 	Key   []byte
 	Value []byte
-	Args  [][]byte // of Do
+	Args  [][]byte // of Do and scripts
+	// Script is not encoded. It lets the router supply a text that a store lacks.
+	Script *Script
 
 	Delta  int64 // of Add
 	Offset int64 // of Range and Overwrite
@@ -175,6 +182,18 @@ const (
 	// Swap exchanges the keys of DB and OtherDB. That counts as a write to every key of both, present or absent.
 	// It and the kinds that follow are of [ApplicationLevel].
 	Swap
+
+	// Eval runs the script whose hash is Value: see [Script.Op]. The first Limit of its Args are keys. Unless it is in a
+	// transaction, it is the only operation of its caller. The result's Value is the reply, as for a Do, and may be an
+	// error even if the code is OK. It and the kinds that follow are of [ApplicationLevel].
+	Eval
+	// EvalReadOnly is an Eval of a script that must not write.
+	EvalReadOnly
+	// LoadScript keeps the text in Value, and FlushScripts drops all texts. FindScript returns as Value the text whose
+	// hash is Value, or [Absent]. Each is the only operation of its command.
+	LoadScript
+	FlushScripts
+	FindScript
 )
 
 // A Condition decides whether a write happens. Where it fails the result is
@@ -214,6 +233,8 @@ func (o *Op) eachKey(yield func([]byte) bool) {
 		if c := redis.Lookup(o.Args); c != nil {
 			c.Keys.In(o.Args)(yield)
 		}
+	} else if o.IsScript() {
+		slices.Values(o.declaredKeys())(yield)
 	} else if !o.Keyless() {
 		yield(o.Key)
 	}
@@ -222,7 +243,7 @@ func (o *Op) eachKey(yield func([]byte) bool) {
 // Keyless reports whether o is about a store as a whole.
 func (o *Op) Keyless() bool {
 	switch o.Kind {
-	case Size, Scan, Clear, RandomKey, Piece, Join, Swap:
+	case Size, Scan, Clear, RandomKey, Piece, Join, LoadScript, FlushScripts, FindScript, Swap:
 		return true
 	}
 	return false
@@ -234,7 +255,7 @@ func (o Op) IsWrite() bool { return isWrite(o.Kind, o.Args) }
 // isWrite stands apart so that no call copies the whole operation.
 func isWrite(kind Kind, args [][]byte) bool {
 	switch kind {
-	case Put, Delete, Add, Append, Overwrite, PutExpiring, Clear, withheld, Piece, Join, Swap:
+	case Put, Delete, Add, Append, Overwrite, PutExpiring, Clear, withheld, Piece, Join, Swap, Eval, LoadScript, FlushScripts:
 		return true
 	case Do:
 		return redis.Lookup(args).Is(redis.Write)
@@ -260,7 +281,7 @@ func (o *Op) Batchable() bool {
 // Quick reports whether the work of o does not depend on the size of a collection.
 func (o *Op) Quick() bool {
 	if o.Kind != Do {
-		return true
+		return !o.IsScript()
 	}
 	c := redis.Lookup(o.Args)
 	return c.Is(redis.Fast|redis.Short) && !c.Is(redis.Typed) // a typed command is a Do only with very many keys
@@ -271,6 +292,9 @@ func (o *Op) Bytes() int {
 	n := len(o.Key) + len(o.Value) + len(o.Expected) + len(o.End) + len(o.Match) + len(o.Type)
 	for _, arg := range o.Args {
 		n += maxArgBytes + len(arg)
+	}
+	if o.Kind == EvalReadOnly && o.Script != nil {
+		n += len(o.Script.text) // it always travels along
 	}
 	return n
 }
@@ -332,17 +356,19 @@ type Code uint8
 
 // The codes. In all cases but OK the operation changed nothing.
 const (
-	OK          Code = iota + 1
-	Absent           // there is no such key
-	Mismatch         // its condition failed
-	NotANumber       // the value is not a decimal integer of 64 bits
-	Overflow         // the sum does not fit in 64 bits
-	TooLarge         // the new value, or the whole reply, would be too long
-	OnlyRanges       // the value is longer than MaxValueBytes: Range reads it; Number is its length
-	WrongType        // the key holds a collection
-	Failed           // the Redis command has replied with an error
-	Aborted          // another operation has ended the transaction
-	OutOfMemory      // it may need more memory, and a node has reached its limit
-	Internal         // the code of the Redis command has a bug
-	DiskFull         // it may need more disk space, and a node has none
+	OK            Code = iota + 1
+	Absent             // there is no such key
+	Mismatch           // its condition failed
+	NotANumber         // the value is not a decimal integer of 64 bits
+	Overflow           // the sum does not fit in 64 bits
+	TooLarge           // the new value, or the whole reply, would be too long
+	OnlyRanges         // the value is longer than MaxValueBytes: Range reads it; Number is its length
+	WrongType          // the key holds a collection
+	Failed             // the Redis command has replied with an error
+	Aborted            // another operation has ended the transaction
+	OutOfMemory        // it may need more memory, and a node has reached its limit
+	Internal           // the code of the Redis command has a bug
+	DiskFull           // it may need more disk space, and a node has none
+	MissingScript      // the store lacks the text of a script, and has run no operation of that caller
+	Elsewhere          // a script has used a key of another partition
 )

@@ -43,7 +43,12 @@ func (s *Store) resolveCursor(cursor uint64) (key string) {
 			return end.key
 		}
 	}
-	found := false
+	return s.findCursor(cursor)
+}
+
+// findCursor is resolveCursor for keys that are present, so its result is the same in all replicas.
+func (s *Store) findCursor(cursor uint64) (key string) {
+	hashBits, found := bits.Len64(cursor)-1, false
 	consider := func(candidate string) {
 		if Cursor([]byte(candidate), hashBits) == cursor && (!found || candidate < key) {
 			key, found = candidate, true

@@ -25,19 +25,20 @@ func (s *Store) WithoutDiskGrowth(command []byte) (reduced []byte, onlyGrowth bo
 	if err != nil || c.Validate() != nil {
 		return command, false
 	}
-	refusal := markFor(OutOfMemory)
+	refusal := OutOfMemory
 	if s.level >= LargeLevel {
-		refusal = markFor(DiskFull)
+		refusal = DiskFull
 	}
 	others := 0
 	for i := range c.Ops {
 		if c.Ops[i].grows() {
-			c.Ops[i] = refusal
-		} else if c.Ops[i].Kind != Begin {
+			c.Ops[i].refuse(refusal)
+		}
+		if kind := c.Ops[i].Kind; kind != Begin && kind != withheld {
 			others++
 		}
 	}
-	grows := has(c.Ops, withheld)
+	grows := has(c.Ops, withheld) || has(c.Ops, Eval)
 	if grows && s.level >= TypesLevel {
 		command = c.AppendTo(nil)
 	}

@@ -39,6 +39,9 @@ func (c Command) AppendTo(b []byte) []byte {
 		b = o.appendTo(b)
 		b = closeMessage(b, body, size)
 	}
+	for _, text := range c.Scripts {
+		b = field.AppendElement(b, 8, text)
+	}
 	return field.AppendBytes(b, 5, c.Parts)
 }
 
@@ -50,6 +53,12 @@ func (o *Op) appendTo(b []byte) []byte {
 			b = field.AppendElement(b, 16, arg)
 		}
 		return field.AppendBool(b, 17, o.RESP3)
+	}
+	if o.IsScript() {
+		for _, arg := range o.Args {
+			b = field.AppendElement(b, 16, arg)
+		}
+		b = field.AppendNumber(field.AppendBool(b, 17, o.RESP3), 26, uint64(o.Refusal))
 	}
 	b = field.AppendBytes(b, 2, o.Key)
 	b = field.AppendBytes(b, 3, o.Value)
@@ -118,6 +127,9 @@ func (c *entry) decodePaced(b []byte, p pacer) error {
 			c.time = r.Fixed64()
 		case 5:
 			c.Parts = r.Bytes()
+		case 8:
+			r.Check(len(c.Scripts) < l.ops)
+			c.Scripts = append(c.Scripts, r.Bytes())
 		}
 	}
 	return corrupt(&r)
@@ -209,6 +221,8 @@ func (c *entry) decodeOp(o *Op, outer *field.Reader, p pacer) {
 			o.Since = r.Fixed64()
 		case 23:
 			o.Grows = r.Bool()
+		case 26:
+			o.Refusal = Code(r.Byte())
 		case 24:
 			o.DB = r.Byte()
 		case 25:
@@ -221,6 +235,8 @@ func (c *entry) decodeOp(o *Op, outer *field.Reader, p pacer) {
 		db := o.DB
 		*o = DoOp(slices.Clip(c.args[first:]))
 		o.DB, o.RESP3 = db, resp3
+	} else if o.IsScript() {
+		o.Args, o.RESP3 = slices.Clip(c.args[first:]), resp3
 	}
 	outer.Check(!r.Failed())
 }

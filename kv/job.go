@@ -41,7 +41,7 @@ func (s *Store) StartRead(query []byte, now uint64) *Job {
 	}
 	s.reads++
 	s.mustBeWhole()
-	view := &Store{keyspace: s.keyspace, reads: s.reads} // the same keys, with scratch space of its own
+	view := &Store{keyspace: s.keyspace, reads: s.reads, scripts: s.scripts, place: s.place} // the same keys, with scratch space of its own
 	return view.start(query, func() ([]byte, bool) {
 		reply, ok := view.ReadAt(query, now)
 		s.observed = view.observed

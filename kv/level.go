@@ -27,7 +27,7 @@ const (
 
 // lastKind is the last kind of operations of each level.
 var lastKind = [Level + 1]Kind{
-	1: Overwrite, 2: Overwrite, TypesLevel: withheld, LargeLevel: Join, SessionLevel: Join, ApplicationLevel: Swap,
+	1: Overwrite, 2: Overwrite, TypesLevel: withheld, LargeLevel: Join, SessionLevel: Join, ApplicationLevel: FindScript,
 }
 
 // Level returns the level of the store.
@@ -47,6 +47,11 @@ func (s *Store) raise(command []byte) bool {
 	if r.Next() && r.Number == raiseField {
 		s.level = max(s.level, uint64(r.Int(Level)))
 	}
+	if !r.Failed() && s.level >= ApplicationLevel && r.Next() && r.Number == placementField {
+		if place, valid := placementOf(r.Uint()); valid {
+			s.place = place
+		}
+	}
 	return !r.Failed()
 }
 
@@ -55,6 +60,9 @@ func (c Command) Level() uint64 {
 	level := uint64(FirstLevel)
 	if len(c.Parts) > 0 {
 		level = TypesLevel
+	}
+	if len(c.Scripts) > 0 {
+		level = ApplicationLevel
 	}
 	for i := range c.Ops {
 		for level < Level && c.Ops[i].Kind > lastKind[level] {

@@ -140,11 +140,14 @@ func (c *Command) validate(p pacer) error {
 		if err := c.Ops[i].validate(); err != nil {
 			return err
 		}
-		if kind := c.Ops[i].Kind; (kind == Scan || kind == RandomKey || kind == Piece || kind == Join) && len(c.Ops) > 1 {
+		if kind := c.Ops[i].Kind; (kind == Scan || kind == RandomKey || kind == Piece || kind == Join || c.Ops[i].managesScripts()) && len(c.Ops) > 1 {
 			return fmt.Errorf("kv: a %v must be the only operation of its command", kind)
 		}
 	}
 	if err := c.validateParts(); err != nil {
+		return err
+	}
+	if err := c.validateScripts(); err != nil {
 		return err
 	}
 	return c.Session.validate(c.IsWrite())
@@ -254,6 +257,10 @@ func (o *Op) validate() error {
 		return errors.New("kv: exactly one of TTL and ExpiresAt must be positive")
 	case o.Kind == Do:
 		return o.validateArgs()
+	case o.IsScript():
+		return o.validateScript()
+	case o.Kind == LoadScript && len(o.Value) > MaxScriptBytes:
+		return scriptTooLong(o.Value)
 	case (o.If != Always || o.ReturnOld) && !o.IsWrite():
 		return fmt.Errorf("kv: %v is a read; conditions and the old value apply only to writes", o.Kind)
 	}
@@ -271,6 +278,10 @@ func (o *Op) validateArgs() error {
 	case c.DoLevel == 0:
 		return fmt.Errorf("kv: %.64q is a typed operation and cannot be a do; use Client.Command", o.Args[0])
 	}
+	return o.validateKeys()
+}
+
+func (o *Op) validateKeys() error {
 	for key := range o.Keys() {
 		if len(key) > MaxKeyBytes {
 			return fmt.Errorf("kv: key of %d bytes exceeds the limit of %d", len(key), MaxKeyBytes)

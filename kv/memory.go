@@ -6,10 +6,10 @@ import (
 	"github.com/understudy-kv/understudy/kv/redis"
 )
 
-// MemoryBytes estimates what keys and values take. It is equal in all replicas.
+// MemoryBytes estimates what keys, values and scripts take. It is equal in all replicas.
 func (s *Store) MemoryBytes() int {
 	_, bytes := s.totals()
-	return bytes
+	return bytes + s.scripts.bytes()
 }
 
 // WithoutGrowth returns an encoded command in which each operation that may need more memory is replaced by a
@@ -21,15 +21,27 @@ func (s *Store) WithoutGrowth(command []byte) []byte {
 	if s.level < TypesLevel || c.decode(command) != nil || c.Validate() != nil {
 		return command
 	}
+	changed := false
 	for i := range c.Ops {
 		if c.Ops[i].grows() {
-			c.Ops[i] = Op{Kind: withheld}
+			c.Ops[i].refuse(OutOfMemory)
+			changed = true
 		}
 	}
-	if !has(c.Ops, withheld) {
+	if !changed {
 		return command
 	}
 	return c.AppendTo(nil)
+}
+
+// refuse replaces an operation that may need more space by a mark. A script stays, because it may be the one that
+// frees space, and learns of the refusal when it calls a command.
+func (o *Op) refuse(why Code) {
+	if o.Kind == Eval {
+		o.Refusal = why
+	} else {
+		*o = markFor(why)
+	}
 }
 
 // Refusing returns c with a mark in the place of each operation that may need more space. The marks are answered
@@ -60,6 +72,10 @@ func (o *Op) grows() bool {
 		return redis.Lookup(o.Args).Is(redis.DenyOOM)
 	case Piece, Join: // a Join has been decided by its pieces
 		return o.Grows
+	case Eval:
+		return o.Refusal == 0
+	case LoadScript, FlushScripts: // the texts have a limit of their own
+		return false
 	}
 	return o.IsWrite() && o.Kind != Delete && o.Kind != Clear && o.Kind != Swap
 }

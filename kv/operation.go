@@ -14,7 +14,8 @@ func (s *Store) run(c *Command, room int) Reply { return s.runWithin(c, s.limits
 // runWithin is run with a budget of steps.
 func (s *Store) runWithin(c *Command, steps, room int) Reply {
 	l, overhead := s.limitsOf(c), maxResultBytes
-	if has(c.Ops, Do) {
+	scripted := HasScript(c.Ops)
+	if scripted || has(c.Ops, Do) {
 		overhead += maxErrorBytes
 	}
 	s.env.Crowded, s.env.Large, s.env.Pace = room < l.replyBytes, l == &largeLimits, s.pacer
@@ -28,6 +29,10 @@ func (s *Store) runWithin(c *Command, steps, room int) Reply {
 	s.env.Publisher = publisher{s}
 	s.env.ReplyBytes = min(room, l.replyBytes-len(c.Ops)*overhead)
 	s.results, s.padding, s.valueBytes = slices.Grow(s.results[:0], len(c.Ops)), l.paddingBytes, l.valueBytes
+	if scripted {
+		s.beginScripts(c)
+		defer s.endScripts()
+	}
 	if len(c.Parts) > 0 {
 		s.runParts(c)
 	} else {
@@ -49,6 +54,10 @@ func (s *Store) runParts(c *Command) {
 			s.abort(from, len(c.Ops), TooLarge)
 			return
 		}
+		if s.results[from].Code == MissingScript { // the later parts may have to follow this one
+			s.abort(len(s.results), len(c.Ops), TooLarge)
+			return
+		}
 		s.commit()
 	}
 }
@@ -56,6 +65,10 @@ func (s *Store) runParts(c *Command) {
 // runOps runs the operations of one caller in order, and appends their results.
 func (s *Store) runOps(ops []Op, undoable bool) {
 	from, transaction := len(s.results), len(ops) > 0 && ops[0].Kind == Begin
+	if s.running.active && s.lacksScript(ops) {
+		s.abort(from, from+len(ops), MissingScript)
+		return
+	}
 	for i := range ops {
 		s.undoable = undoable || transaction || ops[i].Kind == Do
 		s.pace(stepsPerOperation)
@@ -100,7 +113,7 @@ func aborts(o *Op, code Code) bool {
 	case TooLarge:
 		return o.Kind != Append && o.Kind != Overwrite
 	}
-	return code == OnlyRanges || code == OutOfMemory || code == Internal
+	return code == OnlyRanges || code == OutOfMemory || code == Internal || code == Elsewhere
 }
 
 func (s *Store) runOne(o *Op) Result {
@@ -124,6 +137,10 @@ func (s *Store) runOne(o *Op) Result {
 		return Result{Code: OK}
 	case Do:
 		return s.do(o)
+	case Eval, EvalReadOnly:
+		return s.eval(o)
+	case LoadScript, FlushScripts, FindScript:
+		return s.manageScripts(o)
 	case Begin:
 		return Result{Code: OK}
 	case withheld:

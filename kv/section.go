@@ -7,6 +7,8 @@ import "encoding/binary"
 const (
 	endOfSections    = 0
 	databaseSection  = 1
+	scriptSection    = 2
+	placementSection = 3
 	publishedSection = 4
 	lastSection      = publishedSection
 )
@@ -23,6 +25,7 @@ func (s *Store) sections() (all []section) {
 		return nil
 	}
 	all = append(all, s.databaseSections()...)
+	all = append(all, s.scriptSections()...)
 	all = append(all, s.publishedSections()...)
 	return append(all, &encodedSection{endOfSections})
 }
@@ -57,6 +60,10 @@ func (l *Loader) takeSection(r *stateReader) {
 		l.fail("section %d comes after section %d", tag, l.section)
 	case tag == databaseSection:
 		l.takeDatabase(r)
+	case tag == scriptSection:
+		l.takeScript(r)
+	case tag == placementSection:
+		l.takePlacement(r)
 	case tag == publishedSection:
 		l.takePublished(r)
 	default:

@@ -25,7 +25,7 @@ type ShortRead struct {
 }
 
 // ReadShort is [Store.ReadAt] for a short read. It also reports false if the operations exceed the budget, have no
-// key, are invalid or meet a bug. ReadAt gives the answer in those cases.
+// key, run a script, are invalid or meet a bug. ReadAt gives the answer in those cases.
 func (s *Store) ReadShort(r *ShortRead, now uint64) (ok bool) {
 	s.mustBeWhole()
 	c := Command{Ops: r.Ops}
@@ -33,7 +33,7 @@ func (s *Store) ReadShort(r *ShortRead, now uint64) (ok bool) {
 		return false // a write is invalid, since it has no session
 	}
 	for i := range c.Ops {
-		if c.Ops[i].Keyless() {
+		if c.Ops[i].Keyless() || c.Ops[i].IsScript() {
 			return false
 		}
 	}

@@ -35,13 +35,17 @@ type Store struct {
 	bug         error  // see Bug
 	hash        uint64
 	halfApplied bool // a job is suspended, or was cancelled
+	scripts     *scriptState
+	place       placement
 
 	// Room for the command at hand, to use again.
-	command entry
-	env     redis.Env
-	replies reply.Writer // of its Dos
-	results []Result
-	buffer  []byte
+	command    entry
+	env        redis.Env
+	replies    reply.Writer // of its Dos
+	results    []Result
+	buffer     []byte
+	running    commandScripts
+	scriptRoom *scriptRoom // nil until the first script
 
 	inspected entry // room for a request that is only looked at, perhaps while a job is suspended
 }
@@ -54,7 +58,7 @@ func New() *Store { return NewWithTTL(SessionTTL) }
 // depends on it, and so must all its clients. It is for simulations, which are too short
 // for sessions to expire in them otherwise.
 func NewWithTTL(ttl uint64) *Store {
-	s := &Store{keyspace: keyspace{level: FirstLevel}, sessions: newSessions(ttl)}
+	s := &Store{keyspace: keyspace{level: FirstLevel}, sessions: newSessions(ttl), scripts: new(scriptState)}
 	s.use(0)
 	return s
 }
@@ -104,6 +108,9 @@ func (s *Store) Digest() uint64 {
 	}
 	if s.events.lastPublished != 0 {
 		h = mix(h, s.events.lastPublished)
+	}
+	if s.level >= ApplicationLevel {
+		h = s.scripts.digest(mix(h, s.place.number()))
 	}
 	return s.sessions.digest(s.databases.digest(h))
 }
@@ -191,7 +198,7 @@ func (s *Store) execute(command []byte) []byte {
 		return s.encode(Reply{Verdict: Invalid})
 	}
 	room, longest := MaxLargeReplyBytes, longRoom
-	if len(c.Parts) > 0 || has(c.Ops, Do) { // it may remove what it returns, so its reply has to fit and is never forgotten
+	if len(c.Parts) > 0 || has(c.Ops, Do) || HasScript(c.Ops) { // it may remove what it returns, so its reply has to fit and is never forgotten
 		room, longest = longRoom, s.limitsOf(&c.Command).replyBytes
 	}
 	reply := s.encode(s.run(&c.Command, room))
@@ -293,7 +300,7 @@ func (s *Store) release() {
 }
 
 func (c *entry) release() {
-	c.Ops, c.args, c.Parts = recycle(c.Ops, keptOps), recycle(c.args, keptArgs), nil
+	c.Ops, c.args, c.Parts, c.Scripts = recycle(c.Ops, keptOps), recycle(c.args, keptArgs), nil, nil
 }
 
 // encode returns the encoding of r in memory of its own.

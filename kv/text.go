@@ -15,6 +15,7 @@ var kindNames = [...]string{
 	PutExpiring: "put-expiring", Do: "do", Begin: "begin", Require: "require", Clear: "clear", RandomKey: "random-key",
 	withheld: "withheld", Piece: "piece", Join: "join",
 	Swap: "swap",
+	Eval: "eval", EvalReadOnly: "eval-read-only", LoadScript: "load-script", FlushScripts: "flush-scripts", FindScript: "find-script",
 }
 
 var conditionNames = [...]string{
@@ -26,7 +27,7 @@ var codeNames = [...]string{
 	OK: "ok", Absent: "absent", Mismatch: "mismatch", NotANumber: "not-a-number",
 	Overflow: "overflow", TooLarge: "too-large", OnlyRanges: "only-ranges",
 	WrongType: "wrong-type", Failed: "failed", Aborted: "aborted", OutOfMemory: "out-of-memory", Internal: "internal",
-	DiskFull: "disk-full",
+	DiskFull: "disk-full", MissingScript: "missing-script", Elsewhere: "elsewhere",
 }
 
 var verdictNames = [...]string{
@@ -66,7 +67,7 @@ func name(names []string, i uint8) string {
 func (o Op) String() string {
 	var b strings.Builder
 	b.WriteString(o.Kind.String())
-	if o.Kind == Scan || o.Kind != Do && !o.Keyless() {
+	if o.Kind == Scan || o.Kind != Do && !o.IsScript() && !o.Keyless() {
 		b.WriteString(" " + cut(o.Key))
 	}
 	switch o.Kind {
@@ -74,7 +75,7 @@ func (o Op) String() string {
 		b.WriteString(" " + cut(o.Value))
 	case PutExpiring:
 		fmt.Fprintf(&b, " %s ttl=%d at=%d", cut(o.Value), o.TTL, o.ExpiresAt)
-	case Do:
+	case Do, Eval, EvalReadOnly:
 		o.stringArgs(&b)
 	case Require:
 		fmt.Fprintf(&b, " version=%d", o.Version)

@@ -101,7 +101,7 @@ func (b *batch) unblocks(c *Call) bool {
 // batchable reports whether c may share a command that writes, or one that reads. Calls without a stream stay
 // alone because they are often cancelled, and a write that leaves its batch cannot be known to have had no effect.
 func (c *Call) batchable(write bool) bool {
-	if c.Stream == 0 || c.alone || c.keyless() || len(c.Ops) > maxBatchOps || c.bytes > maxPipelineBytes {
+	if c.Stream == 0 || c.alone || c.withScripts || c.keyless() || len(c.Ops) > maxBatchOps || c.bytes > maxPipelineBytes {
 		return false
 	}
 	return write && c.Pipelined && c.actor.maps.current.Level >= kv.TypesLevel || !c.needsPart(write)
@@ -181,7 +181,8 @@ func (a *Actor) finishBatch(b *batch, err error) {
 			a.finish(c, c.newError(Unavailable, failure.Err))
 		case failure != nil:
 			a.finish(c, c.newError(failure.Code, failure.Err))
-		case c.blockedBy > 0 || (b.parted || !b.write) && slices.ContainsFunc(b.Results[m.from:m.to], a.needsMoreRoom):
+		case c.attachScripts(b.Results[m.from:m.to]) || c.blockedBy > 0 ||
+			(b.parted || !b.write) && slices.ContainsFunc(b.Results[m.from:m.to], a.needsMoreRoom):
 			a.note(markNoRoom)
 			c.shareDeadline(&b.Call)
 			if c.bounced = true; c.blockedBy == 0 {

@@ -27,6 +27,9 @@ type Call struct {
 	//     version, so their versions and Stamp must not be used in a condition.
 	//   - They time out no sooner than the calls that they wait for, and Timeout restarts when those are answered.
 	Pipelined bool
+	// ByPartition also orders a pipelined call with those of its stream and partition that have ByPartition, whatever
+	// their keys. A stream with scripts needs that, because their undeclared keys are not known.
+	ByPartition bool
 	// Timeout is how long the call is retried. Zero means the client's timeout, which restarts whenever a long call,
 	// or one that waits for a long call, makes progress.
 	Timeout time.Duration
@@ -79,12 +82,13 @@ type callState struct {
 	attempt  *readAttempt // of a session read that was sent, or nil
 	observed raft.Stamp   // what the call raises its session's position to
 
-	large    bool      // its command was sent as a [kv.Command.Large]
-	whole    bool      // it is not uploaded in pieces
-	upload   *upload   // or nil
-	owner    *Call     // whose piece this is, or nil
-	download *download // or nil
-	fetches  int       // of its sends, those that ask for a further piece
+	large       bool      // its command was sent as a [kv.Command.Large]
+	withScripts bool      // a store has lacked one of its scripts, so all texts travel along
+	whole       bool      // it is not uploaded in pieces
+	upload      *upload   // or nil
+	owner       *Call     // whose piece this is, or nil
+	download    *download // or nil
+	fetches     int       // of its sends, those that ask for a further piece
 
 	positions    []position // one in each of its queues, if it has a stream
 	fewPositions [2]position

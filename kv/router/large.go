@@ -48,7 +48,7 @@ func (c *Call) prepare(partitions int) {
 		p.partition, p.invalid = c.locate(partitions)
 	}
 	if p.invalid == nil {
-		command := kv.Command{Ops: c.Ops, Large: true}
+		command := kv.Command{Ops: c.Ops, Large: true, Scripts: kv.ScriptTexts(c.Ops, true)}
 		bytes, _ := sizeOf(c.Ops)
 		p.level, p.write, p.grows = command.Level(), command.IsWrite(), command.Grows()
 		p.command = command.AppendTo(field.MakeLong(bytes + len(c.Ops)*opBytes))
@@ -116,7 +116,7 @@ func (u *upload) pieces() int { return (len(u.command) + u.pieceBytes - 1) / u.p
 
 // needsUpload reports whether c is too long for one message. A read stays out of the log if at all possible.
 func (a *Actor) needsUpload(c *Call) bool {
-	switch size := c.bytes + len(c.Ops)*opBytes; {
+	switch size := c.bytes + c.attachedBytes() + len(c.Ops)*opBytes; {
 	case c.ticket != nil || c.whole || a.maps.current.Level < kv.LargeLevel:
 		return false
 	case c.write:
@@ -213,7 +213,7 @@ func (p *partition) pieceEnded(c, piece *Call, err error) {
 	case err != nil:
 		a.fail(c, Unavailable, errors.Unwrap(err))
 	case piece.Results[0].Code != kv.OK: // there is no space: what needs none runs all the same
-		reduced := kv.Command{Ops: c.Ops, Large: true}.Refusing(piece.Results[0].Code)
+		reduced := kv.Command{Ops: c.Ops, Large: true, Scripts: kv.ScriptTexts(c.Ops, true)}.Refusing(piece.Results[0].Code)
 		c.prepared.command, c.prepared.grows = reduced.AppendTo(nil), false
 		p.startOver(c)
 	default:

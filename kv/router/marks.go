@@ -17,6 +17,7 @@ const (
 	markNoRoom           = "client/no-room-in-batch"
 	markMapAgain         = "client/map-asked-again"
 	markUploaded         = "client/command-in-pieces"
+	markScriptAttached   = "client/script-attached"
 )
 
 // Marks returns the marks of a client.
@@ -27,6 +28,7 @@ func Marks() []actors.Mark {
 		{Name: markRedirectLoop, Meaning: "a leader hint was ignored because redirects had formed a loop"},
 		{Name: markSilentLeader, Meaning: "a client stopped using a leader that did not respond"},
 		{Name: markUploaded, Meaning: "a large command was sent in pieces"},
+		{Name: markScriptAttached, Meaning: "a call was resent with the text of a script that its store lacked"},
 		{Name: markResent, Meaning: "a call was resent to a leader that was answering other calls"},
 		{Name: markElsewhere, Meaning: "pending calls were resent to another node that turned out to be the leader"},
 		{Name: markLeaderOutsideMap, Meaning: "a hint named a leader that has no replica according to the cluster map"},

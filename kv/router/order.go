@@ -37,7 +37,7 @@ type orderScope uint8
 const (
 	byKey    orderScope = iota // none
 	byTag                      // one for each hash tag, as if that were a key
-	byStream                   // one for all keys
+	byStream                   // one for all keys of the partition
 )
 
 // messageQueue, plus a partition's number, stands for a key that all messages of that partition share.
@@ -48,7 +48,7 @@ func (a *Actor) orderScope(c *Call) orderScope {
 	switch {
 	case !c.Pipelined || a.maps.current.Level < kv.TypesLevel:
 		return byKey
-	case len(a.partitions) > 1:
+	case len(a.partitions) > 1 && !c.ByPartition:
 		return byTag
 	}
 	return byStream
@@ -73,7 +73,7 @@ func (o *streamOrder) add(c *Call, scope orderScope) {
 		}
 	}
 	if scope == byStream {
-		o.hashes = append(o.hashes, 0)
+		o.hashes = append(o.hashes, uint64(c.partition.number))
 	}
 	c.positions = slices.Grow(c.fewPositions[:0], len(o.hashes)) // never grown later: positions are pointed to
 	for _, h := range o.hashes {

@@ -119,6 +119,10 @@ func (p *partition) handleResponse(ctx actors.Context, from actors.NodeID, c *Ca
 			p.repeatAsLarge(c)
 			return
 		}
+		if c.attachScripts(reply.Results) {
+			p.repeatWithScripts(c)
+			return
+		}
 		remembered := r.Download != 0 && c.session != nil
 		c.Results, c.Stamp, c.observed = reply.Results, uint64(r.Stamp), cmp.Or(r.Observed, r.Stamp)
 		if c.write {

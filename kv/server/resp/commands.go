@@ -35,6 +35,8 @@ const (
 	// barrier keeps a command in order with all others of its connection. Others are
 	// kept in order with those that share a key or hash tag with them.
 	barrier
+	// script commands run a Lua script, which may write although they lack that flag.
+	script
 )
 
 // maxCommandName is longer than every name in the table.
@@ -117,7 +119,7 @@ func appendLower(b, name []byte) ([]byte, bool) {
 func (c *command) displayName() string { return strings.ToUpper(strings.ReplaceAll(c.Name, "|", " ")) }
 
 // usesStore reports whether the command consists of operations. Others are the server's alone.
-func (c *command) usesStore() bool { return c.Is(redis.Write | redis.ReadOnly) }
+func (c *command) usesStore() bool { return c.Is(redis.Write | redis.ReadOnly | script) }
 
 // canSplit reports whether the keys of the command may lie in several partitions. The store's
 // client splits the blocking commands that pop from one of many keys.

@@ -28,14 +28,15 @@ type conn struct {
 	replies  replyWriter
 	session  *router.Session // of all its calls, if it came to a replica port; never changes
 
-	direct        directReader
-	pipeline      pipeline
-	options       clientOptions
-	tx            *transaction // since MULTI, or nil
-	watch         watch
-	incomingBytes int  // of server.incoming that it holds
-	hasDeadline   bool // the socket has a deadline for the next read
-	closing       bool // nothing more is parsed
+	direct         directReader
+	pipeline       pipeline
+	options        clientOptions
+	tx             *transaction // since MULTI, or nil
+	watch          watch
+	incomingBytes  int  // of server.incoming that it holds
+	hasDeadline    bool // the socket has a deadline for the next read
+	closing        bool // nothing more is parsed
+	partitionOrder bool // see orderByPartition
 
 	unauthenticated bool // it has to log in before a command is run for it
 	loginDeadline   time.Time
@@ -133,6 +134,9 @@ func (c *conn) run() {
 				}
 				c.waitIfFull()
 				continue
+			}
+			if !c.partitionOrder && spec != nil && spec.Is(script) {
+				c.orderByPartition()
 			}
 			ordered := c.isBarrier(spec) || c.runsAlone(spec, args)
 			if ordered {

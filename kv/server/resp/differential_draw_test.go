@@ -13,6 +13,7 @@ import (
 type sequence struct {
 	protocol int
 	steps    []drawnStep
+	scripted bool // each data command is called by a script
 }
 
 // A drawnStep is one command.

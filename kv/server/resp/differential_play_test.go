@@ -27,6 +27,9 @@ func play(t *testing.T, server net.Addr, s sequence) (seen []observation) {
 		conns[i] = dialEndpoint(t, server)
 		defer conns[i].Close()
 		conns[i].do("HELLO", fmt.Sprint(s.protocol))
+		if s.scripted {
+			conns[i].script = fmt.Sprintf("redis.setresp(%d) return redis.pcall(unpack(ARGV))", s.protocol)
+		}
 	}
 	e := conns[2]
 	e.do("FLUSHALL")
@@ -201,6 +204,7 @@ type endpoint struct {
 	unsent  []drawnStep
 	inMulti bool
 	queued  []drawnStep // since MULTI
+	script  string      // unless empty, it calls the drawn commands
 }
 
 func dialEndpoint(t *testing.T, server net.Addr) *endpoint {
@@ -216,12 +220,19 @@ func (e *endpoint) do(args ...string) respValue {
 
 func (e *endpoint) send(step drawnStep) { e.unsent = append(e.unsent, step) }
 
+// neverScripted are the rows that are sent directly even in a scripted sequence. Steps without a row are not drawn.
+var neverScripted = []string{"", "multi", "exec", "discard", "watch", "unwatch", "randomkey", "swapdb", "memory|purge"}
+
 // drain writes the pipeline and reads its replies.
 func (e *endpoint) drain() (seen []observation) {
 	var out []byte
 	for _, step := range e.unsent {
-		out = fmt.Appendf(out, "*%d\r\n", len(step.args))
-		for _, arg := range step.args {
+		args := step.args
+		if e.script != "" && !slices.Contains(neverScripted, step.row) {
+			args = append([]string{"EVAL", e.script, "0"}, args...)
+		}
+		out = fmt.Appendf(out, "*%d\r\n", len(args))
+		for _, arg := range args {
 			out = fmt.Appendf(out, "$%d\r\n%s\r\n", len(arg), arg)
 		}
 	}

@@ -23,7 +23,7 @@ var (
 
 // notDrawn are the commands whose replies describe the server or the connection, and not the data.
 // Every other row of the table is drawn.
-var notDrawn = strings.Fields(`acl asking auth client cluster command config function hello info latency
+var notDrawn = strings.Fields(`acl asking auth client cluster command config function hello eval eval_ro evalsha evalsha_ro script info latency
 	memory|stats object|freq object|idletime quit readonly readwrite reset slowlog time wait`)
 
 // notInRedis are the rows that Redis 7.0 does not have.
@@ -83,6 +83,7 @@ func TestDifferential(t *testing.T) {
 		compared, succeeded := 0, map[string]bool{}
 		for seed := *firstSeed; seed < *firstSeed+n; seed++ {
 			s := drawSequence(seed, drawn)
+			s.scripted = seed%5 == 0
 			same, d := servers.compare(t, s)
 			if d != nil {
 				s, d = servers.shrink(t, s, d)
@@ -214,7 +215,7 @@ func (p serverPair) compare(t *testing.T, s sequence) ([]observation, *differenc
 // shrink removes steps, then elements that fill a collection, for as long as the servers differ.
 func (p serverPair) shrink(t *testing.T, s sequence, d *difference) (sequence, *difference) {
 	differs := func(steps []drawnStep) bool {
-		candidate := sequence{s.protocol, steps}
+		candidate := sequence{s.protocol, steps, s.scripted}
 		_, found := p.compare(t, candidate)
 		if found != nil {
 			s, d = candidate, found

@@ -135,7 +135,7 @@ func (f *fake) run(c *router.Call) {
 		p = f.nodes.Locate(c.Ops[0].Key)
 	}
 	f.stamp++
-	command := kv.Command{Ops: c.Ops, Large: true}
+	command := kv.Command{Ops: c.Ops, Large: true, Scripts: kv.ScriptTexts(c.Ops, true)}
 	if command.Level() > f.nodes.Level {
 		c.Err = &router.Error{Code: router.Unavailable, Err: router.ErrNotUpgraded}
 		return

@@ -158,6 +158,7 @@ func infoMemory(b *strings.Builder, c *conn) {
 	used := heapInUse()
 	fmt.Fprintf(b, "used_memory:%d\r\n", used)
 	fmt.Fprintf(b, "used_memory_human:%s\r\n", humanBytes(used))
+	c.server.scripts.describe(b)
 	if data := c.server.config.DataBytes; data != nil {
 		fmt.Fprintf(b, "used_memory_dataset:%d\r\n", data())
 	}

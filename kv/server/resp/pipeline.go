@@ -96,7 +96,7 @@ func (p *pipeline) addCall(r *request, partition int) {
 		return
 	}
 	b := newWriteBatch(partition, r.conn.id)
-	b.call.Session = r.conn.session
+	b.call.Session, b.call.ByPartition = r.conn.session, r.conn.partitionOrder
 	b.add(r)
 	p.open = append(p.open, b)
 	p.calls = append(p.calls, &b.call)

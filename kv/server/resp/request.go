@@ -139,7 +139,7 @@ func (r *request) joinResults() {
 // addCall adds a call, which is submitted with the pipeline.
 func (r *request) addCall(call *router.Call) {
 	call.Stream, call.Pipelined, call.Done = r.conn.id, true, r.onDone
-	call.Session = r.conn.session
+	call.Session, call.ByPartition = r.conn.session, r.conn.partitionOrder
 	if r.unordered && !call.Block {
 		call.Stream = 0
 	}

@@ -204,6 +204,7 @@ type Server struct {
 	config     Config
 	started    time.Time
 	cursors    cursorKeys
+	scripts    knownScripts
 	settings   settings
 	leaders    leaderHistory
 	tlsWarning sync.Once

@@ -164,6 +164,7 @@ func ownCommands() []*command {
 			define("cluster|slots", 2, loading|stale, noKeys, clusterSlots,
 				"Lists slot ranges and the nodes that lead them."),
 		),
+		scriptCommands(),
 		inGroup("scripting",
 			define("function|flush [ASYNC | SYNC]", -2, noscript, noKeys, functionFlush,
 				"Has no effect, because functions are not supported."),
@@ -195,7 +196,8 @@ const (
 // refusals say why commands of Redis are not in the table. A container stands for those of its
 // subcommands that are not.
 var refusals = []struct{ reason, names string }{
-	{"scripts, functions and modules are not supported", "eval eval_ro evalsha evalsha_ro script fcall fcall_ro function module"},
+	{"functions and modules are not supported; use EVAL", "fcall fcall_ro function module"},
+	{"scripts cannot be debugged", "script|debug"},
 	{noMessages, "pubsub subscribe psubscribe ssubscribe unsubscribe punsubscribe sunsubscribe"},
 	{"streams are not supported",
 		"xack xadd xautoclaim xclaim xdel xgroup xinfo xlen xpending xrange xread xreadgroup xrevrange xsetid xtrim"},

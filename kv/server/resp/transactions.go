@@ -164,6 +164,7 @@ func (c *conn) addToTransaction(r *request) (problem string) {
 	t.followSelect(r)
 	if !r.spec.usesStore() {
 		part.args = slices.Clone(r.args) // it runs with EXEC
+		part.foreseeLoad()
 	} else if problem = part.prepare(); problem != "" {
 		part.recycle()
 		return problem

@@ -1,0 +1,37 @@
+package kv
+
+import (
+	"github.com/understudy-kv/understudy/raft/field"
+	"github.com/understudy-kv/understudy/ring"
+)
+
+// A placement says which keys belong to a store. Scripts need it, because only the store sees their undeclared keys.
+// A store that was never told its placement takes every key for its own.
+type placement struct{ partition, partitions int }
+
+// placementField holds a placement in a [RaiseCommand].
+const placementField = 9
+
+// RaisePartition is [RaiseCommand] for one of so many partitions. From [ApplicationLevel] on, the store records which
+// partition it is.
+func RaisePartition(level uint64, partition, partitions int) []byte {
+	if level < ApplicationLevel {
+		return RaiseCommand(level)
+	}
+	return field.AppendNumber(RaiseCommand(level), placementField, placement{partition, partitions}.number())
+}
+
+// maxPlacement is the highest number of a placement.
+const maxPlacement = ring.Slots*ring.Slots + ring.Slots - 1
+
+func (p placement) number() uint64 { return uint64(p.partitions*ring.Slots + p.partition) }
+
+// placementOf is the inverse of [placement.number].
+func placementOf(number uint64) (p placement, valid bool) {
+	p = placement{int(number % ring.Slots), int(number / ring.Slots)}
+	return p, number <= maxPlacement && p.partition < p.partitions
+}
+
+func (p placement) owns(key []byte) bool {
+	return p.partitions <= 1 || ring.Partition(ring.Slot(key), p.partitions) == p.partition
+}

@@ -1,0 +1,153 @@
+package kv
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/understudy-kv/understudy/kv/internal/lua"
+	"github.com/understudy-kv/understudy/kv/redis"
+)
+
+// The limits of scripts. They are part of the format of the log.
+const (
+	// MaxScriptBytes is the longest text of a script.
+	MaxScriptBytes = lua.MaxTextBytes
+	// MaxScriptSteps is the budget of one run, including the commands that it calls.
+	MaxScriptSteps = 1 << 27
+	// maxAttachedBytes limits [Command.Scripts].
+	maxAttachedBytes = 16 << 20
+	// maxScriptReplyBytes limits the reply to a command that a script calls.
+	maxScriptReplyBytes = lua.MaxMemoryBytes
+	// maxScriptWriteBytes limits the data that all scripts of one command write.
+	maxScriptWriteBytes = 256 << 20
+)
+
+// scriptHashBytes is the length of a SHA-1 hash in hexadecimal digits.
+const scriptHashBytes = 40
+
+// A Script is the text of a Lua script and its hash. It is immutable.
+type Script struct {
+	text, hash []byte
+	readOnly   bool // it declares the flag no-writes
+}
+
+// NewScript returns the script with a copy of the text. A syntax error is reported when the script runs.
+func NewScript(text []byte) *Script {
+	flags, _ := lua.ParseFlags(text)
+	return &Script{text: bytes.Clone(text), hash: []byte(lua.Hash(text)), readOnly: flags&lua.NoWrites != 0}
+}
+
+// Hash returns the SHA-1 hash of the text, in lowercase hexadecimal digits.
+func (s *Script) Hash() string { return string(s.hash) }
+
+// Op returns the operation that runs the script. The first keys arguments become KEYS, and the others ARGV. It is a
+// read if readOnly is set, or if the script declares the flag no-writes.
+func (s *Script) Op(args [][]byte, keys int, readOnly bool) Op {
+	o := Op{Kind: Eval, Script: s, Value: s.hash, Args: args, Limit: keys}
+	if readOnly || s.readOnly {
+		o.Kind = EvalReadOnly
+	}
+	o.Key = o.firstKey()
+	return o
+}
+
+// TranslateScript is [Translation.Translate] for EVAL and its variants. The arguments begin with the number of keys.
+func (t *Translation) TranslateScript(s *Script, args [][]byte, readOnly, resp3 bool) (problem string) {
+	*t = Translation{Ops: t.Ops[:0]}
+	switch keys, ok := redis.ParseInt(args[0]); {
+	case !ok:
+		return redis.NotAnInteger
+	case keys < 0:
+		return "ERR Number of keys can't be negative"
+	case keys >= int64(len(args)):
+		return "ERR Number of keys can't be greater than number of args"
+	default:
+		op := s.Op(slices.Clone(args[1:]), int(keys), readOnly)
+		op.RESP3 = resp3
+		t.add(op, renderEncoded)
+		return ""
+	}
+}
+
+// IsScript reports whether o runs a script.
+func (o *Op) IsScript() bool { return o.Kind == Eval || o.Kind == EvalReadOnly }
+
+func (o *Op) managesScripts() bool { return o.Kind >= LoadScript && o.Kind <= FindScript }
+
+// HasScript reports whether one of the operations runs a script.
+func HasScript(ops []Op) bool {
+	for i := range ops {
+		if ops[i].IsScript() {
+			return true
+		}
+	}
+	return false
+}
+
+// declaredKeys returns the KEYS of a script.
+func (o *Op) declaredKeys() [][]byte { return o.Args[:min(max(o.Limit, 0), len(o.Args))] }
+
+// ScriptTexts returns the [Command.Scripts] for some operations. Those of read-only scripts are always included,
+// because a read cannot add a text to a store. The others are included if all is set.
+func ScriptTexts(ops []Op, all bool) (texts [][]byte) {
+	var included map[string]bool
+	for i := range ops {
+		s := ops[i].Script
+		if s == nil || !all && ops[i].Kind != EvalReadOnly || included[string(s.hash)] {
+			continue
+		}
+		if included == nil {
+			included = map[string]bool{}
+		}
+		included[string(s.hash)], texts = true, append(texts, s.text)
+	}
+	return texts
+}
+
+func (o *Op) validateScript() error {
+	switch {
+	case len(o.Value) != scriptHashBytes:
+		return fmt.Errorf("kv: %v needs the hash of a script", o.Kind)
+	case o.Limit > len(o.Args):
+		return fmt.Errorf("kv: %d keys exceed the %d arguments of the script", o.Limit, len(o.Args))
+	case o.Refusal != 0 && o.Refusal != OutOfMemory && o.Refusal != DiskFull:
+		return fmt.Errorf("kv: unknown refusal %d", uint8(o.Refusal))
+	case o.Script != nil && len(o.Script.text) > MaxScriptBytes:
+		return scriptTooLong(o.Script.text)
+	}
+	return o.validateKeys()
+}
+
+func scriptTooLong(text []byte) error {
+	return fmt.Errorf("kv: script of %d bytes exceeds the limit of %d", len(text), MaxScriptBytes)
+}
+
+var errScriptNotAlone = errors.New("kv: a script must be the only operation of its caller, or part of a transaction")
+
+// validateScripts checks the texts of a command whose parts are valid. It also makes sure that undoing a script means
+// undoing everything since the last commit, which is all that [collection.Undo] can do once it has merged marks.
+func (c *Command) validateScripts() error {
+	size := 0
+	for _, text := range c.Scripts {
+		if size += len(text); len(text) > MaxScriptBytes {
+			return scriptTooLong(text)
+		}
+	}
+	if size > maxAttachedBytes {
+		return fmt.Errorf("kv: %d bytes of scripts in one command exceed the limit of %d", size, maxAttachedBytes)
+	}
+	mixed := func(ops []Op) bool { return len(ops) > 1 && ops[0].Kind != Begin && HasScript(ops) }
+	rest := c.Ops
+	for _, n := range c.Parts {
+		if mixed(rest[:n]) {
+			return errScriptNotAlone
+		}
+		rest = rest[n:]
+	}
+	if mixed(rest) {
+		return errScriptNotAlone
+	}
+	return nil
+}

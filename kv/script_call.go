@@ -1,0 +1,190 @@
+package kv
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/understudy-kv/understudy/kv/redis"
+	"github.com/understudy-kv/understudy/kv/reply"
+)
+
+// scriptBytesPerStep converts the bytes that a script's commands copy into steps.
+const scriptBytesPerStep = 64
+
+// Call implements [lua.Host].
+func (r *scriptRun) Call(args [][]byte, resp3 bool) []byte {
+	s, w := r.store, &r.room.rendered
+	w.Buf, w.RESP3, s.replies.Buf = w.Buf[:0], resp3, s.replies.Buf[:0]
+	r.charge(stepsPerOperation)
+	row, own := r.lookup(args)
+	if problem := r.check(row, args); problem != "" {
+		w.Error(problem)
+		return w.Buf
+	}
+	for key := range row.Keys.In(args) {
+		r.mustOwn(key)
+	}
+	if own != nil {
+		own.run(r, args, w)
+		return w.Buf
+	}
+	t := &r.room.translation
+	if problem := t.Translate(row, args, resp3); problem != "" {
+		w.Error(problem)
+		return w.Buf
+	}
+	if problem := r.runOps(t.Ops); problem != "" {
+		w.Error(problem)
+		return w.Buf
+	}
+	if results := r.room.results; len(results) == 1 && t.Ops[0].Kind == Do {
+		return results[0].Value
+	}
+	t.Render(w, r.room.results)
+	return w.Buf
+}
+
+// Permits implements [lua.Host].
+func (r *scriptRun) Permits(args [][]byte) (permitted, known bool) {
+	row, _ := r.lookup(args)
+	if row == nil || !row.Accepts(len(args)) {
+		return false, false
+	}
+	return r.denied(row, args) == "", true
+}
+
+// lookup returns the row of the command that args name, or nil if there is none at the store's level. It also returns
+// the command itself if that is one of [scriptCommands].
+func (r *scriptRun) lookup(args [][]byte) (*redis.Command, *scriptCommand) {
+	if row := redis.Find(args); row != nil && row.Level <= r.store.level {
+		return row, nil
+	}
+	for _, own := range scriptCommands {
+		if redis.EqualFold(args[0], own.Name) {
+			return &own.Command, own
+		}
+	}
+	return nil, nil
+}
+
+// check returns the error for a command that the script may not call.
+func (r *scriptRun) check(row *redis.Command, args [][]byte) (problem string) {
+	const notAllowed = "ERR This Redis command is not allowed from script"
+	switch {
+	case row == nil && slices.ContainsFunc(notInScripts, func(name string) bool { return redis.EqualFold(args[0], name) }):
+		return notAllowed
+	case row == nil:
+		return "ERR Unknown Redis command called from script"
+	case !row.Accepts(len(args)):
+		return "ERR Wrong number of args calling Redis command from script"
+	case row.Is(redis.NoScript):
+		return notAllowed
+	}
+	switch problem := r.denied(row, args); {
+	case problem != "":
+		return problem
+	case row.Is(redis.Write) && r.readOnly:
+		return "ERR Write commands are not allowed from read-only scripts."
+	case row.Is(redis.DenyOOM) && r.refusal != 0 && !r.wrote: // as in Redis, a script is not stopped halfway
+		return refusalTexts[r.refusal]
+	case blocksOnStreams(row, args):
+		return "ERR " + row.Name + " command is not allowed with BLOCK option from scripts"
+	}
+	return ""
+}
+
+// denied returns the error if the script's caller lacks the permission for a command.
+func (r *scriptRun) denied(row *redis.Command, args [][]byte) (problem string) { return "" }
+
+// blocksOnStreams reports whether a command is an XREAD or XREADGROUP with the option BLOCK.
+func blocksOnStreams(row *redis.Command, args [][]byte) bool {
+	if !strings.HasPrefix(row.Name, "xread") {
+		return false
+	}
+	for i := 1; i < len(args) && !redis.EqualFold(args[i], "streams"); i++ {
+		switch {
+		case redis.EqualFold(args[i], "block"):
+			return true
+		case redis.EqualFold(args[i], "group"):
+			i += 2
+		}
+	}
+	return false
+}
+
+// mustOwn ends the script if a key belongs to another partition.
+func (r *scriptRun) mustOwn(key []byte) {
+	r.charge(len(key) / 8)
+	if !r.store.place.owns(key) {
+		panic(scriptAbort{Elsewhere, fmt.Sprintf(scriptElsewhere, fmt.Sprintf("the key %+.16q", key))})
+	}
+}
+
+// runOps runs the operations of one command in the script's database, and leaves their results in the room. It returns
+// the error if they are invalid. A limit ends the script, for the reason that it ends a transaction.
+func (r *scriptRun) runOps(ops []Op) (problem string) {
+	s, room := r.store, r.room
+	SetDB(ops, r.db)
+	for i := range ops {
+		if ops[i].validate() != nil { // everything else was checked with the arguments
+			return fmt.Sprintf("ERR key exceeds the limit of %d bytes", MaxKeyBytes)
+		}
+	}
+	if s.level < Level && (Command{Ops: ops}).Level() > s.level {
+		return redis.SyntaxError
+	}
+	room.results, s.env.ReplyBytes = room.results[:0], maxScriptReplyBytes
+	for i := range ops {
+		o := &ops[i]
+		result := r.runOp(o)
+		switch {
+		case result.Code == Internal:
+			panic(scriptAbort{Internal, redis.InternalError})
+		case aborts(o, result.Code) || s.running.shared && result.Code == TooLarge:
+			panic(scriptAbort{TooLarge, scriptCallTooLarge})
+		}
+		if s.env.ReplyBytes -= len(result.Value); o.Kind != Do {
+			r.charge(stepsPerOperation/2 + (o.Bytes()+len(result.Value))/scriptBytesPerStep)
+		}
+		room.results = append(room.results, result)
+	}
+	return ""
+}
+
+// runOp runs one operation, and accounts for the data that a write creates. Values that it replaces count as
+// still there, because undo refers to them.
+func (r *scriptRun) runOp(o *Op) Result {
+	s := r.store
+	if !o.IsWrite() {
+		return s.runOne(o)
+	}
+	r.wrote = true
+	earlier, before := len(s.changes), s.MemoryBytes()
+	result := s.runOne(o)
+	created := 0
+	if o.grows() {
+		created = s.MemoryBytes() - before
+		for i := earlier; i < len(s.changes); i++ {
+			if c := &s.changes[i]; c.removed && c.table == nil {
+				created += c.was.memoryBytes()
+			}
+		}
+	}
+	if !s.running.shared {
+		s.forgetIntermediate(earlier)
+	}
+	if s.running.written += max(created, o.Bytes()); s.running.written > maxScriptWriteBytes {
+		panic(scriptAbort{TooLarge, scriptWroteTooMuch})
+	}
+	return result
+}
+
+// okUnless writes the error if there is one.
+func okUnless(w *reply.Writer, problem string) {
+	if problem != "" {
+		w.Error(problem)
+	} else {
+		w.OK()
+	}
+}

@@ -1,0 +1,207 @@
+package kv
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/understudy-kv/understudy/kv/redis"
+	"github.com/understudy-kv/understudy/kv/reply"
+	"github.com/understudy-kv/understudy/ring"
+)
+
+// A scriptCommand is a command that the Redis port answers itself, in the form that scripts call. It depends only on
+// replicated state.
+type scriptCommand struct {
+	redis.Command
+	run func(r *scriptRun, args [][]byte, w *reply.Writer)
+}
+
+// scriptCommands is filled when the program starts, because its functions lead back to it.
+var scriptCommands []*scriptCommand
+
+func init() {
+	define := func(name string, arity int, flags redis.Flags, group string, run func(*scriptRun, [][]byte, *reply.Writer)) {
+		row := redis.Command{Name: name, Arity: arity, Flags: flags, Group: group}
+		scriptCommands = append(scriptCommands, &scriptCommand{row, run})
+	}
+	define("time", 1, redis.Fast, "server", (*scriptRun).time)
+	define("ping", -1, redis.Fast, "connection", (*scriptRun).ping)
+	define("echo", 2, redis.Fast, "connection", (*scriptRun).ping)
+	define("select", 2, redis.Fast, "connection", (*scriptRun).selectDB)
+	define("keys", 2, redis.ReadOnly, "generic", (*scriptRun).keys)
+	define("scan", -2, redis.ReadOnly, "generic", (*scriptRun).scan)
+	define("dbsize", 1, redis.ReadOnly|redis.Fast, "server", (*scriptRun).dbsize)
+	define("flushdb", -1, redis.Write, "server", (*scriptRun).flush)
+	define("flushall", -1, redis.Write, "server", (*scriptRun).flush)
+	define("info", -1, 0, "server", (*scriptRun).info)
+}
+
+// notInScripts names the other commands of the Redis port. RANDOMKEY depends on the layout of a replica's memory.
+var notInScripts = strings.Fields(`acl asking auth client cluster command config debug discard eval eval_ro evalsha evalsha_ro
+	exec fcall fcall_ro function hello latency memory monitor multi psubscribe pubsub punsubscribe quit randomkey readonly
+	readwrite reset role save script shutdown slowlog ssubscribe subscribe sunsubscribe swapdb unsubscribe unwatch wait
+	waitaof watch`)
+
+// time answers TIME with the time of the log. Rate limiters use the result as a unique member of a sorted set, but
+// many scripts share one entry. So each result is at least a microsecond after the last one, unless the clock has
+// been set back.
+func (r *scriptRun) time(_ [][]byte, w *reply.Writer) {
+	const second = 1_000_000
+	s := r.store
+	now, last := s.env.Now*1000, s.scripts.lastTime
+	if now <= last && last-now < second {
+		now = last + 1
+	}
+	if !s.reading.active {
+		s.scripts.lastTime = now
+	}
+	w.Array(2)
+	w.Text(strconv.FormatInt(now/second, 10))
+	w.Text(strconv.FormatInt(now%second, 10))
+}
+
+func (r *scriptRun) ping(args [][]byte, w *reply.Writer) {
+	switch len(args) {
+	case 1:
+		w.Status("PONG")
+	case 2:
+		w.Bulk(args[1])
+	default:
+		w.Error("ERR wrong number of arguments for 'ping' command")
+	}
+}
+
+func (r *scriptRun) selectDB(args [][]byte, w *reply.Writer) {
+	db, problem := redis.ParseDatabase(args[1])
+	if okUnless(w, problem); problem == "" {
+		r.db = db
+	}
+}
+
+// info answers INFO with the only field that is equal on all replicas, and that scripts commonly look for.
+func (r *scriptRun) info(_ [][]byte, w *reply.Writer) {
+	w.Verbatim("# Server\r\nredis_version:7.4.0\r\n")
+}
+
+func (r *scriptRun) dbsize(_ [][]byte, w *reply.Writer) {
+	r.mustOwnMatches(nil)
+	r.runOps([]Op{{Kind: Size}})
+	w.Integer(r.room.results[0].Number)
+}
+
+func (r *scriptRun) flush(args [][]byte, w *reply.Writer) {
+	if len(args) > 2 || len(args) == 2 && !isEither(args[1], "sync", "async") {
+		w.Error(redis.SyntaxError)
+		return
+	}
+	r.mustOwnMatches(nil)
+	r.charge(removalBuckets * Databases)
+	okUnless(w, r.runOps([]Op{{Kind: Clear, OnlyDB: redis.EqualFold(args[0], "flushdb")}}))
+}
+
+// mustOwnMatches ends the script unless all keys that match a pattern are in this partition. That takes a single
+// partition, or a hash tag before the first wildcard. An answer for one partition would silently miss keys.
+func (r *scriptRun) mustOwnMatches(pattern []byte) {
+	prefix := []byte(redis.MatchPrefix(pattern))
+	if r.store.place.partitions > 1 && len(ring.Tag(prefix)) == len(prefix) {
+		panic(scriptAbort{Elsewhere, fmt.Sprintf(scriptElsewhere, "keys")})
+	}
+	r.mustOwn(prefix)
+}
+
+func (r *scriptRun) keys(args [][]byte, w *reply.Writer) {
+	r.mustOwnMatches(args[1])
+	keys, _ := r.matchingKeys(keyFilter{pattern: args[1], limit: maxScriptReplyBytes}, "")
+	writeKeys(w, keys)
+}
+
+// scriptCursorBits keeps a cursor below 10^14, so that it survives the conversion to a Lua number and back.
+const scriptCursorBits = 45
+
+// scan answers SCAN. If the key of a cursor has been deleted, the scan starts again, which SCAN allows.
+func (r *scriptRun) scan(args [][]byte, w *reply.Writer) {
+	cursor, err := strconv.ParseUint(string(args[1]), 10, 64)
+	filter, problem := parseKeyFilter(args[2:])
+	if err != nil {
+		problem = "ERR invalid cursor"
+	}
+	if problem != "" {
+		w.Error(problem)
+		return
+	}
+	r.mustOwnMatches(filter.pattern)
+	from := ""
+	if r.store.use(r.db); cursor != 0 {
+		from = r.store.findCursor(cursor)
+	}
+	keys, next := r.matchingKeys(filter, from)
+	if cursor = 0; next != "" {
+		cursor = Cursor([]byte(next), scriptCursorBits)
+	}
+	w.Array(2)
+	w.Text(strconv.FormatUint(cursor, 10))
+	writeKeys(w, keys)
+}
+
+// A keyFilter selects up to limit keys by their names and, unless kind is nil, their type.
+type keyFilter struct {
+	pattern, kind []byte
+	limit         int
+}
+
+func parseKeyFilter(options [][]byte) (f keyFilter, problem string) {
+	f = keyFilter{pattern: []byte("*"), limit: 10}
+	for ; len(options) > 1; options = options[2:] {
+		switch count, isInteger := redis.ParseInt(options[1]); {
+		case redis.EqualFold(options[0], "match"):
+			f.pattern = options[1]
+		case redis.EqualFold(options[0], "type"):
+			f.kind = append([]byte{}, options[1]...)
+		case !redis.EqualFold(options[0], "count") || isInteger && count < 1:
+			return f, redis.SyntaxError
+		case !isInteger:
+			return f, redis.NotAnInteger
+		default:
+			f.limit = int(min(count, maxScriptReplyBytes))
+		}
+	}
+	if len(options) > 0 {
+		return f, redis.SyntaxError
+	}
+	return f, ""
+}
+
+// matchingKeys returns keys of the script's database from one on, and the key at which to continue, if any.
+func (r *scriptRun) matchingKeys(f keyFilter, from string) (keys []string, next string) {
+	s, prefix, bytes := r.store, redis.MatchPrefix(f.pattern), 0
+	s.use(r.db)
+	s.observed = s.stamp
+	s.records.ascend(max(from, prefix), func(record *record) bool {
+		if !strings.HasPrefix(record.key, prefix) {
+			return false
+		}
+		if len(keys) == f.limit {
+			next = record.key
+			return false
+		}
+		r.charge(2 + int(min(int64(len(record.key))*int64(len(f.pattern))/32, MaxScriptSteps)))
+		if !redis.Match(f.pattern, record.key) || s.expired(record) ||
+			f.kind != nil && !redis.EqualFold(f.kind, TypeName(record.value.kind())) {
+			return true
+		}
+		if bytes += len(record.key) + 32; bytes > maxScriptReplyBytes {
+			panic(scriptAbort{TooLarge, scriptCallTooLarge})
+		}
+		keys = append(keys, record.key)
+		return true
+	})
+	return keys, next
+}
+
+func writeKeys(w *reply.Writer, keys []string) {
+	w.Array(len(keys))
+	for _, key := range keys {
+		w.Text(key)
+	}
+}

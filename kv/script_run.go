@@ -1,0 +1,190 @@
+package kv
+
+import (
+	"fmt"
+
+	"github.com/understudy-kv/understudy/kv/internal/lua"
+	"github.com/understudy-kv/understudy/kv/redis"
+	"github.com/understudy-kv/understudy/kv/reply"
+)
+
+// Replicas hash and remember the errors of scripts, and scripts can read most of them. So their wording is part of
+// the format of the log.
+const (
+	scriptReplyTooLong = "ERR the script's reply exceeds the limit of its command or transaction, and the script had no effect"
+	scriptReplyNoRoom  = "OVERLOADED the partition has no room to keep another large reply; nothing happened, so it may be tried again"
+	scriptCallTooLarge = "ERR a command in the script exceeds the work limit or the reply limit of scripts, and the script had no effect"
+	scriptWroteTooMuch = "ERR the scripts of one command or transaction exceed the limit of 256 MiB of written data, and had no effect"
+	scriptElsewhere    = "CROSSSLOT Script attempted to access %s outside of its partition, and had no effect: " +
+		"declare a key and give all keys a common hash tag, or create the cluster with --partitions 1"
+)
+
+// A scriptRun is one run of a script. It is the [lua.Host] that connects the script to the store.
+type scriptRun struct {
+	store    *Store
+	op       *Op
+	room     *scriptRoom
+	db       uint8 // that the script has selected
+	readOnly bool
+	wrote    bool
+	refusal  Code // with which commands that need more space are refused until the first write, or zero
+}
+
+// A scriptRoom is memory that one script after the other uses.
+type scriptRoom struct {
+	machine     lua.Machine
+	translation Translation
+	results     []Result
+	replies     reply.Writer // that the store has written for the script's commands
+	rendered    reply.Writer // the reply to its last command
+}
+
+// A scriptAbort ends a script that is to be undone. It travels as a panic, which the script cannot catch.
+type scriptAbort struct {
+	code Code
+	text string
+}
+
+// eval runs a script, whose text is available. An error of the script keeps its writes. Every other failure undoes
+// all that is not committed: see [Command.validateScripts].
+func (s *Store) eval(o *Op) Result {
+	if s.scriptRoom == nil {
+		s.scriptRoom = new(scriptRoom)
+	}
+	r := scriptRun{store: s, op: o, db: o.DB, refusal: o.Refusal, room: s.scriptRoom}
+	out, start := s.replies, len(s.replies.Buf)
+	out.RESP3 = o.RESP3
+
+	// The script's commands have a budget, and a buffer for replies, of their own.
+	steps, replyBytes, crowded := s.env.Steps, s.env.ReplyBytes, s.env.Crowded
+	budget := min(steps, MaxScriptSteps)
+	s.env.Steps, s.env.Crowded, s.replies = budget, false, r.room.replies
+	s.undoable = true
+	end := r.run(&out)
+	s.pace(0) // run takes the cancellation of a job for a bug, and this resumes it
+	used := budget - s.env.Steps
+	s.env.Steps, s.env.ReplyBytes, s.env.Crowded, r.room.replies = steps-used, replyBytes, crowded, s.replies
+	r.room.release()
+	s.use(o.DB)
+
+	if end.text == "" && len(out.Buf)-start > replyBytes {
+		if end = (scriptAbort{TooLarge, scriptReplyTooLong}); crowded {
+			end.text = scriptReplyNoRoom
+		}
+	}
+	if end.text != "" {
+		s.undo(savepoint{})
+		out.Buf = out.Buf[:start]
+		out.Error(end.text)
+	}
+	result := Result{Code: end.code, Value: out.Buf[start:], Steps: int32(used)}
+	if s.replies = out; len(out.Buf) > chunkBytes {
+		s.replies.Buf = nil // the result keeps it
+	}
+	if o.Kind == EvalReadOnly && o.Limit > 0 {
+		result.Version = s.versionOf(s.find(o.Args[0]))
+	}
+	if end.code == DiskFull {
+		result.Code, result.Number = OutOfMemory, onDisk
+	}
+	return result
+}
+
+// run appends the script's reply and returns [OK] or [Failed], or returns why the script is to be undone.
+func (r *scriptRun) run(out *reply.Writer) (end scriptAbort) {
+	s, o := r.store, r.op
+	defer func() {
+		switch v := recover().(type) {
+		case nil:
+		case scriptAbort:
+			end = v
+		default:
+			end, s.bug = scriptAbort{Internal, redis.InternalError}, fmt.Errorf("script %s: %v", o.Value, v)
+		}
+	}()
+	program, err := s.compile(o.Value)
+	if err != nil {
+		out.Error(err.Error())
+		return scriptAbort{code: Failed}
+	}
+	if problem := r.admit(program.Flags); problem != "" {
+		out.Error(problem)
+		return scriptAbort{code: Failed}
+	}
+	switch err := r.room.machine.Run(program, r, o.Args[:o.Limit], o.Args[o.Limit:], out); err {
+	case nil:
+		return scriptAbort{code: OK}
+	case lua.ErrScript:
+		if r.wrote {
+			return scriptAbort{code: OK} // no other code allows for an effect
+		}
+		return scriptAbort{code: Failed}
+	default:
+		return scriptAbort{TooLarge, err.Error()}
+	}
+}
+
+// admit applies the flags of a script's first line.
+func (r *scriptRun) admit(flags lua.Flags) (problem string) {
+	switch {
+	case flags&lua.NoCluster != 0 && r.store.place.partitions > 1:
+		return "ERR Can not run script on cluster, 'no-cluster' flag is set."
+	case flags&lua.NoWrites != 0:
+		r.readOnly = true
+	case flags&lua.Shebang == 0:
+		r.readOnly = r.op.Kind == EvalReadOnly
+	case r.op.Kind == EvalReadOnly:
+		return "ERR Can not execute a script with write flag using *_ro command."
+	case flags&lua.AllowOOM != 0 && r.refusal == OutOfMemory:
+		r.refusal = 0
+	case r.refusal != 0:
+		panic(scriptAbort{r.refusal, refusalTexts[r.refusal]})
+	}
+	return ""
+}
+
+// refusalTexts are the errors that scripts get for lack of space.
+var refusalTexts = map[Code]string{
+	OutOfMemory: "OOM command not allowed when used memory > 'maxmemory'.",
+	DiskFull:    "MISCONF the disk is full on a node that holds this partition: delete keys, or free space on the node's volume",
+}
+
+// release lets go of what the last script's commands referred to.
+func (room *scriptRoom) release() {
+	room.translation.Ops = recycle(room.translation.Ops[:cap(room.translation.Ops)], keptOps)[:0]
+	room.results = recycle(room.results[:cap(room.results)], keptOps)[:0]
+	for _, w := range []*reply.Writer{&room.replies, &room.rendered} {
+		if w.Buf = w.Buf[:0]; cap(w.Buf) > keptBytes {
+			w.Buf = nil
+		}
+	}
+}
+
+// Charge implements [lua.Host].
+func (r *scriptRun) Charge(steps int) bool {
+	s := r.store
+	if steps > s.env.Steps {
+		s.env.Steps = 0
+		return false
+	}
+	s.env.Steps -= steps
+	s.pace(steps)
+	return true
+}
+
+// charge takes steps for the work of a command, or ends the script.
+func (r *scriptRun) charge(steps int) {
+	if !r.Charge(steps) {
+		panic(scriptAbort{TooLarge, lua.ErrSteps.Error()})
+	}
+}
+
+// Random implements [lua.Host].
+func (r *scriptRun) Random() uint64 {
+	env := &r.store.env
+	env.Random = mix(env.Random, 1)
+	return env.Random
+}
+
+// Log implements [lua.Host]. It drops the message, which every replica would repeat at every replay.
+func (r *scriptRun) Log(int, string) {}
