@@ -218,7 +218,7 @@ func (c *Contract) EntryApplied(g Group, e raft.Entry, reply []byte) {
 		if cmd.index == 0 {
 			c.violate(ExactlyOnce, g, "command %v was answered as a duplicate at index %d, but it had never run", id, e.Index)
 		}
-		if slices.ContainsFunc(run.Ops, func(op kv.Op) bool { return op.Kind == kv.Do }) {
+		if slices.ContainsFunc(run.Ops, func(op kv.Op) bool { return op.Kind == kv.Do || op.IsScript() }) {
 			c.violate(ExactlyOnce, g, "the reply to command %v was discarded at index %d, although it may contain popped elements", id, e.Index)
 		}
 		cmd.forgotten = true
@@ -234,8 +234,8 @@ func (c *Contract) replay(g Group, e raft.Entry, ops []kv.Op, answer kv.Reply) {
 	}
 }
 
-// withheld reports whether a leader has put op in the place of one that needs memory.
-func withheld(op kv.Op) bool { return op.Kind > kv.RandomKey && op.Kind < kv.Piece }
+// withheld reports whether a leader has put op in the place of one that needs memory, or has marked a script so.
+func withheld(op kv.Op) bool { return op.Kind > kv.RandomKey && op.Kind < kv.Piece || op.Refusal != 0 }
 
 // mayRun demands that nothing forbids that a command runs, which has just run for the first time.
 func (c *Contract) mayRun(id commandID, cmd *command) {
@@ -397,9 +397,12 @@ func (c *Contract) command(id commandID) *command {
 	return c.commands[id]
 }
 
-// hadEffect reports whether results say more than that nothing was popped, a Redis command failed, or there was no room.
+// hadEffect reports whether results say more than that nothing was popped, a Redis command failed, there was no room, or a
+// script was missing.
 func hadEffect(results []kv.Result) bool {
-	return slices.ContainsFunc(results, func(r kv.Result) bool { return r.Code != kv.Absent && r.Code != kv.Failed && r.Code != kv.TooLarge })
+	return slices.ContainsFunc(results, func(r kv.Result) bool {
+		return r.Code != kv.Absent && r.Code != kv.Failed && r.Code != kv.TooLarge && r.Code != kv.MissingScript
+	})
 }
 
 // resultsIn is what came of o in a command that ran.

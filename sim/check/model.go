@@ -105,6 +105,10 @@ func (c *call) applyFrom(i int, s cells, after *states) {
 		for _, then := range c.applyCommand(s, op, answer) {
 			c.applyFrom(i+1, then, after)
 		}
+	case kv.Eval, kv.EvalReadOnly:
+		for _, then := range c.applyScript(s, op, answer) {
+			c.applyFrom(i+1, then, after)
+		}
 	default:
 		at := c.cellOf(string(op.Key))
 		if right, then := applyOp(s.at(at), op, answer, c.during); right {
@@ -140,7 +144,7 @@ func (c *call) mayAbort(changed int) bool {
 	case c.results[by].Code == kv.Mismatch:
 		return by == changed || c.ops[by].Version == 0 && c.ops[by].Since != 0
 	}
-	return c.mayBeRefusal(&c.results[by])
+	return c.mayBeRefusal(&c.results[by]) || undoneWith(&c.ops[by], c.results[by].Code)
 }
 
 // mayBeRefusal reports whether an answer, nil if it is unknown, may be that for a limit which the run has.

@@ -15,7 +15,9 @@ import (
 func (l *lane) draw() *operation {
 	if w := &l.plan.Work; w.Typed() > 0 && l.chance.Chance(w.Typed()) {
 		switch {
-		case l.chance.Chance(w.Blocking / w.Typed()):
+		case w.Scripts > 0 && l.chance.Chance(w.Scripts/w.Typed()):
+			return l.drawScripted()
+		case l.chance.Chance(w.Blocking / (w.Typed() - w.Scripts)):
 			return l.drawQueued()
 		case l.chance.Chance(w.Expiring / (w.Types + w.Expiring)):
 			return l.drawTyped(l.keys.expiring, true)
@@ -170,7 +172,7 @@ func (l *lane) drawScan(pack []byte) kv.Op {
 }
 
 // keyPools are the keys of a run: those that are used one at a time, and those that share a tag.
-type keyPools struct{ single, tagged, typed, expiring, queues keyPool }
+type keyPools struct{ single, tagged, typed, expiring, queues, accounts keyPool }
 
 func newKeyPools(w plan.Work) keyPools {
 	// Porcupine tries the orders of all calls on a tag that overlap, so more clients get more tags.
@@ -180,6 +182,7 @@ func newKeyPools(w plan.Work) keyPools {
 		tagged:   newTagPool("pack", max(tags, sets/2)),
 		typed:    newTagPool("typed", sets*len(repertoires)),
 		expiring: newTagPool("expiring", sets*len(repertoires)),
+		accounts: newTagPool("account", 3*sets),
 		queues:   newTagPool("queue", max(sets, 2)*len(queues)),
 	}
 }

@@ -83,6 +83,8 @@ type Work struct {
 	Expiring float64 `yaml:"expiring,omitempty"`
 	// Blocking is the share of commands on queues, whose consumers wait for elements.
 	Blocking float64 `yaml:"blocking,omitempty"`
+	// Scripts is the share of Lua scripts, and of other commands on their keys.
+	Scripts float64 `yaml:"scripts,omitempty"`
 	// Sessions is the share of commands that are made in sessions, whose reads any replica may answer.
 	Sessions float64 `yaml:"sessions,omitempty"`
 	// Only lists the operations that are done, if it is not empty. Each lane counts
@@ -94,11 +96,11 @@ type Work struct {
 func (w *Work) shares(yield func(string, *float64) bool) {
 	_ = yield("together", &w.Together) && yield("cancel", &w.Cancel) && yield("long", &w.Long) &&
 		yield("types", &w.Types) && yield("expiring", &w.Expiring) && yield("blocking", &w.Blocking) &&
-		yield("sessions", &w.Sessions)
+		yield("scripts", &w.Scripts) && yield("sessions", &w.Sessions)
 }
 
 // Typed returns the sum of the shares of commands that need more than strings.
-func (w Work) Typed() float64 { return w.Types + w.Expiring + w.Blocking }
+func (w Work) Typed() float64 { return w.Types + w.Expiring + w.Blocking + w.Scripts }
 
 // A Selection is some operations of one lane.
 type Selection struct {

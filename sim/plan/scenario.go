@@ -74,6 +74,8 @@ type Workload struct {
 	Expiring float64 `yaml:"expiring"`
 	// Blocking is the share of commands on queues, whose consumers wait for elements.
 	Blocking float64 `yaml:"blocking"`
+	// Scripts is the share of Lua scripts, and of other commands on their keys.
+	Scripts float64 `yaml:"scripts"`
 	// Sessions is the share of commands that are made in sessions, whose reads any replica may answer.
 	Sessions float64 `yaml:"sessions"`
 }
@@ -82,7 +84,7 @@ type Workload struct {
 func (w Workload) work() Work {
 	return Work{
 		Pause: w.Pause, Reads: w.Reads, Together: w.Together, Ahead: w.Ahead, Cancel: w.Cancel, Long: w.Long,
-		Types: w.Types, Expiring: w.Expiring, Blocking: w.Blocking, Sessions: w.Sessions,
+		Types: w.Types, Expiring: w.Expiring, Blocking: w.Blocking, Scripts: w.Scripts, Sessions: w.Sessions,
 	}
 }
 

@@ -1,0 +1,95 @@
+package check
+
+import (
+	"slices"
+
+	"github.com/understudy-kv/understudy/kv"
+)
+
+// TransferScript is the Lua script that simulated clients run. It moves an amount from a field of one hash to the same
+// field of another, and first adds 100 to a source that has too little. Its arguments are what it does afterwards,
+// the field, the amount, and a key of another partition. If the first is "read", it only returns both fields.
+const TransferScript = `local ending, field, amount = ARGV[1], ARGV[2], ARGV[3]
+if ending == 'read' then
+  return {redis.call('HGET', KEYS[1], field), redis.call('HGET', KEYS[2], field)}
+end
+local left = redis.call('HINCRBY', KEYS[1], field, -amount)
+if left < 0 then left = redis.call('HINCRBY', KEYS[1], field, 100) end
+local total = redis.call('HINCRBY', KEYS[2], field, amount)
+if ending == 'raise' then error('raised') end
+if ending == 'exhaust' then pcall(string.rep, 'x', 2^30) end
+if ending == 'stray' then pcall(redis.pcall, 'GET', ARGV[4]) end
+return {left, total}
+`
+
+// undoingEndings holds the code of each ending that undoes a transfer.
+var undoingEndings = map[string]kv.Code{"exhaust": kv.TooLarge, "stray": kv.Elsewhere}
+
+// undoneWith reports whether op is a transfer whose ending undoes it with that code.
+func undoneWith(op *kv.Op, code kv.Code) bool {
+	return op.IsScript() && undoingEndings[string(op.Args[2])] == code
+}
+
+// applyScript returns the states in which a [TransferScript] may leave s, given its answer.
+func (c *call) applyScript(s cells, op *kv.Op, answer *kv.Result) (after states) {
+	var told words
+	if answer != nil {
+		told = parseReply(string(answer.Value))
+	}
+	e := evaluation{call: c, state: s, kind: hashKey}
+	keys, ending, field := []string{string(op.Args[0]), string(op.Args[1])}, string(op.Args[2]), string(op.Args[3])
+	if ending == "read" {
+		if answer == nil || slices.Equal(told, e.readFields(keys, field)) {
+			after.add(s)
+		}
+		return after
+	}
+	if c.mayRefuse && (answer == nil || slices.Equal(told, words{"-OOM"})) ||
+		c.mayBeFull && (answer == nil || slices.Equal(told, words{"-MISCONF"})) {
+		after.add(s)
+	}
+	want, complete := e.transfer(keys, element{field, integer(string(op.Args[4]))})
+	if code, undoes := undoingEndings[ending]; complete && undoes {
+		if answer == nil || answer.Code == code && c.ops[0].Kind != kv.Begin { // it must abort a transaction
+			after.add(s)
+		}
+		return after
+	}
+	if complete && ending == "raise" {
+		want = words{"-ERR"}
+	}
+	if answer == nil || slices.Equal(told, want) {
+		after.add(e.state)
+	}
+	return after
+}
+
+func (e *evaluation) readFields(keys []string, field string) (values words) {
+	for _, key := range keys {
+		c := e.get(key)
+		if !c.fits(hashKey) {
+			return wrongType
+		}
+		if i := find(c.elements, field); i >= 0 {
+			values = append(values, decimal(c.elements[i].number)...)
+		} else {
+			values = append(values, null...)
+		}
+	}
+	return values
+}
+
+// transfer runs the writes of a script. It reports false if a key of another type ends them early.
+func (e *evaluation) transfer(keys []string, amount element) (reply words, complete bool) {
+	if e.key = keys[0]; !e.get(e.key).fits(hashKey) {
+		return wrongType, false
+	}
+	left := e.increment(element{amount.name, -amount.number})
+	if integer(left[0]) < 0 {
+		left = e.increment(element{amount.name, 100})
+	}
+	if e.key = keys[1]; !e.get(e.key).fits(hashKey) {
+		return wrongType, false
+	}
+	return append(left, e.increment(amount)...), true
+}

@@ -1,0 +1,66 @@
+package cluster
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/sim/check"
+)
+
+// endings are how the transfers of [check.TransferScript] end.
+var endings = []string{"return", "return", "return", "return", "return", "raise", "exhaust", "stray"}
+
+// besideTransfers are other commands on the hashes of scripts. A string in their place fails a script halfway.
+var besideTransfers = []string{
+	"HGETALL key", "HGETALL key", "HINCRBY key name number", "HINCRBY key name number", "DEL key", "DEL key", "DEL key", "SET key unique",
+}
+
+// drawScripted makes up a script, a transaction with scripts, or another command on their keys.
+func (l *lane) drawScripted() *operation {
+	chance := l.chance
+	if chance.Chance(0.5) { // commands of one pipeline often share their keys
+		chance = l.world.Stream("account", uint64(l.client.Node), uint64(l.number), uint64(l.pipeline))
+	}
+	e, commands := drawTag(l.keys.accounts, chance), 1
+	if l.chance.Chance(0.2) {
+		e.ops, commands = []kv.Op{l.drawCommand(e, "MULTI key")}, 2+l.chance.IntN(2)
+	}
+	for range commands {
+		if l.chance.Chance(0.25) {
+			e.ops = append(e.ops, l.drawCommand(e, pick(l, besideTransfers)))
+		} else {
+			e.ops = append(e.ops, l.drawTransfer(e))
+		}
+	}
+	e.pipelined = true
+	return e
+}
+
+func (l *lane) drawTransfer(e *operation) kv.Op {
+	ending, foreign := pick(l, endings), "none"
+	if l.chance.Chance(l.plan.Work.Reads) {
+		ending = "read"
+	}
+	for i := 0; ending == "stray" && (i == 0 || l.places.Locate([]byte(foreign)) == l.places.Locate(e.name)); i++ {
+		if foreign = fmt.Sprint("foreign-", i); l.places.Partitions() == 1 {
+			ending = "return"
+		}
+	}
+	words := l.expand(e, "key other "+ending+" name number "+foreign+" unique")
+	op := l.drawScriptText().Op(doOp(words...).Args, 2, ending == "read")
+	op.RESP3 = l.clientNumber()%2 == 0
+	return op
+}
+
+// drawScriptText returns one of a few variants of the script. They change over time, so that stores keep meeting texts
+// that they lack, and that others have just sent.
+func (l *lane) drawScriptText() *kv.Script {
+	const variants, lifetime = 4, 300 * time.Millisecond
+	text := fmt.Sprint(check.TransferScript, "-- ", int(l.world.Now()/lifetime)+l.chance.IntN(variants))
+	if l.chance.Chance(l.plan.Work.Long) { // a few dozen of these fill the cache of a store
+		text += fmt.Sprint(" ", l.stem, l.turns, strings.Repeat(" ", kv.MaxScriptBytes-len(text)-100))
+	}
+	return kv.NewScript([]byte(text))
+}
