@@ -162,9 +162,9 @@ func (d directive) float(out *buffer, n float64) {
 	if precision < 0 {
 		precision = 6
 	}
-	// The conversion may use long arithmetic, whose time grows with the square of the exponent.
-	_, exponent := math.Frexp(n)
-	out.m.step(60 + exponent*exponent/100)
+	if n != 0 {
+		out.m.step(longArithmeticSteps(n))
+	}
 	if verb == 'g' {
 		precision = max(precision, 1)
 	}

@@ -191,7 +191,7 @@ func (m *Machine) allocateEach(count, bytes int) {
 		m.exhaust(ErrMemory)
 	}
 	m.memory += int(total)
-	m.step(1 + int(total)/(bytesPerStep/4))
+	m.step(1 + int(total)/(bytesPerStep/2))
 }
 
 // recurse checks the depth of a recursive library function.
@@ -217,8 +217,8 @@ func (m *Machine) reserve(slots int) {
 func (m *Machine) growStack(slots int) {
 	slots = max(slots, 2*len(m.stack))
 	m.allocateEach(slots-len(m.stack), valueBytes)
-	if slots > cap(m.stack) {
-		m.stack = append(make([]value, 0, slots), m.stack...)
+	if slots > cap(m.stack) { // always, if the copy is long enough to cost steps
+		m.stack = enlarged(m, m.stack, slots)
 	}
 	m.stack = m.stack[:slots]
 }

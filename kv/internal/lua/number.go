@@ -89,8 +89,15 @@ func span(s string, in func(byte) bool, step func(int)) int {
 	return i
 }
 
-// slowParseSteps is the cost of a number that strconv may have to convert with long arithmetic.
-const slowParseSteps = 4000
+// longArithmeticSteps is the cost of a conversion between n and decimal digits that strconv may do with long
+// arithmetic. Its time grows with the square of the exponent.
+func longArithmeticSteps(n float64) int {
+	_, exponent := math.Frexp(n)
+	if n == 0 || math.IsInf(n, 0) { // it may have been rounded to that
+		exponent = 1100
+	}
+	return 60 + exponent*exponent/200
+}
 
 // scanNumber converts the longest prefix of s that C's strtod accepts, and returns its length.
 func scanNumber(s string, step func(int)) (n float64, length int) {
@@ -134,18 +141,22 @@ func scanNumber(s string, step func(int)) (n float64, length int) {
 			i = j + count
 		}
 	}
+	if i > maxNumeralBytes {
+		return 0, 0
+	}
 	text := s[:i]
 	if exponent == 'p' && i == mantissa {
 		text += "p0"
 	}
-	if i > maxNumeralBytes {
-		return 0, 0
-	}
 	n, _ = strconv.ParseFloat(text, 64) // out of range is infinite, as in C
-	if size := math.Abs(n); digits > 19 || i > mantissa && (size < 1e-300 || size > 1e300) {
-		step(slowParseSteps + 4*i)
+	switch {
+	case digits > 19:
+		step(longArithmeticSteps(n) + 500 + 4*i)
+	case i > mantissa:
+		step(longArithmeticSteps(n))
+	default:
+		step(6)
 	}
-	step(6)
 	return n, i
 }
 

@@ -236,6 +236,8 @@ func (m *Machine) concat(first, last int) value {
 type appendBuffer struct {
 	text *strings.Builder
 	room int // the capacity that has been charged
+	// mark is in the field n of that result and of no other value. It is negative, so it is no index of an array.
+	mark float64
 }
 
 const longConcatenation = 256
@@ -255,14 +257,9 @@ func (m *Machine) join(parts []value) value {
 		return m.newString(strings.Join(texts, ""))
 	}
 	b := &m.appended
-	continues := b.text != nil && b.text.Len() == len(texts[0])
-	if continues {
-		m.scanned(len(texts[0]))
-		continues = b.text.String() == texts[0]
-	}
+	continues := b.text != nil && !parts[0].isNumber() && parts[0].n == b.mark
 	if continues && length <= b.room {
 		texts = texts[1:]
-		m.scanned(length - b.text.Len())
 	} else {
 		if b.room = length; continues {
 			b.room += min(length/2, (MaxMemoryBytes-m.memory)/8)
@@ -272,7 +269,8 @@ func (m *Machine) join(parts []value) value {
 		b.text.Grow(b.room)
 	}
 	for _, s := range texts {
-		b.text.WriteString(s)
+		m.write(b.text, s)
 	}
-	return m.substring(b.text.String())
+	b.mark--
+	return value{m.substring(b.text.String()).p, b.mark}
 }

@@ -3,7 +3,6 @@ package lua
 import (
 	"crypto/sha1"
 	"encoding/hex"
-	"slices"
 	"strings"
 )
 
@@ -47,36 +46,25 @@ func (c call) command() (args [][]byte, problem string) {
 	if c.args == 0 {
 		return nil, "Please specify at least one argument for this redis lib call"
 	}
-	// The buffer is used again, so it is not charged, but it must fit.
-	size := 0
-	for _, v := range c.stack[c.base : c.base+c.args] {
-		s, ok := v.p.(string)
-		if !ok && !v.isNumber() {
-			return nil, "Lua redis lib command arguments must be strings or integers"
-		}
-		if size += max(len(s), numberBytes); size > MaxMemoryBytes {
-			c.exhaust(ErrMemory)
-		}
-		c.step(2)
-	}
-	bytes := slices.Grow(c.commandBytes[:0], size)
-	args = c.commandArgs[:0]
+	bytes, args := c.commandBytes[:0], c.commandArgs[:0]
 	for _, v := range c.stack[c.base : c.base+c.args] {
 		start := len(bytes)
-		if s, ok := v.p.(string); ok {
-			c.scanned(len(s))
-			bytes = append(bytes, s...)
-		} else {
+		// Although the buffer is used again, the bytes are charged, because the command may store them.
+		switch s, ok := v.p.(string); {
+		case ok:
+			c.allocate(len(s))
+			bytes = c.appendString(bytes, s)
+		case v.isNumber():
 			bytes = c.appendNumber(bytes, v.n, 17)
+			c.allocate(len(bytes) - start)
+		default:
+			return nil, "Lua redis lib command arguments must be strings or integers"
 		}
 		args = append(args, bytes[start:len(bytes):len(bytes)])
 	}
 	c.commandBytes, c.commandArgs = bytes, args
 	return args, ""
 }
-
-// numberBytes is the length of the longest number.
-const numberBytes = len("-1.2345678901234567e-308")
 
 func redisCall(c call, raises bool) {
 	var result value

@@ -72,14 +72,18 @@ func (m *Machine) readReply(encoded []byte) (value, []byte) {
 // maxReplyDepth leaves room for the array of EXEC within what readers of replies accept.
 const maxReplyDepth = reply.MaxDepth - 2
 
+// headerBytes is charged for each element of a reply, in addition to its text.
+const headerBytes = 24
+
 // writeReply converts the result of a script. It calls no metamethods.
 func (m *Machine) writeReply(out *reply.Writer, v value, depth int) {
 	m.step(2)
-	m.allocate(numberBytes)
+	m.allocate(headerBytes)
 	switch p := v.p.(type) {
 	case string:
 		m.allocate(len(p))
-		out.Text(p)
+		out.Header('$', int64(len(p)))
+		out.Buf = append(m.appendString(out.Buf, p), "\r\n"...)
 	case numeric:
 		out.Integer(toInt64(v.n))
 	case bool:

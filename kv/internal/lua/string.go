@@ -70,7 +70,13 @@ func stringChar(c call) {
 func stringRepeat(c call) {
 	s, count := c.stringArg(1), max(c.intArg(2), 0)
 	c.allocateEach(count, len(s))
-	c.push(c.substring(strings.Repeat(s, count)))
+	var text strings.Builder
+	length := count * len(s)
+	text.Grow(length)
+	for c.write(&text, s[:min(len(s), length)]); text.Len() < length; {
+		c.write(&text, text.String()[:min(text.Len(), length-text.Len())])
+	}
+	c.push(c.substring(text.String()))
 }
 
 // pushGenerated pushes the string whose bytes a function returns.

@@ -164,7 +164,7 @@ func (m *Machine) growArray(t *table, size int) {
 	old := len(t.array)
 	m.allocateEach(size-old, valueBytes)
 	if size > cap(t.array) {
-		t.array = append(make([]value, 0, max(size, 4)), t.array...)
+		t.array = enlarged(m, t.array, max(size, 4))
 	}
 	t.array = t.array[:size]
 	if len(t.entries) == 0 || t.index != nil && t.index.numbers == nil {
@@ -204,7 +204,7 @@ func (m *Machine) makeRoom(t *table) {
 	if 2*live >= len(t.entries) {
 		room := max(2*len(t.entries), 2)
 		m.allocateEach(room-int(t.room), entryBytes)
-		t.entries, t.room = append(make([]entry, 0, room), t.entries...), int32(room)
+		t.entries, t.room = enlarged(m, t.entries, room), int32(room)
 		return
 	}
 	kept := t.entries[:0]

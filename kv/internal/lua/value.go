@@ -2,11 +2,12 @@ package lua
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 )
 
 // A value is a Lua value. The type of p is nil, bool, numeric, string, *table, *closure, *builtin or null. A number
-// is kept in n, so that it needs no allocation. Go's == is Lua's raw equality.
+// is kept in n, so that it needs no allocation. In other values n is zero, except as [appendBuffer] describes.
 type value struct {
 	p any
 	n float64
@@ -86,8 +87,16 @@ func (m *Machine) substring(s string) value {
 }
 
 func (m *Machine) copyString(b []byte) value {
-	m.allocate(stringBytes + len(b))
-	return value{p: string(b)}
+	if m.allocate(stringBytes + len(b)); len(b) <= pieceBytes {
+		return value{p: string(b)}
+	}
+	var text strings.Builder
+	text.Grow(len(b))
+	for piece := range slices.Chunk(b, pieceBytes) {
+		m.scanned(len(piece))
+		text.Write(piece)
+	}
+	return value{p: text.String()}
 }
 
 // toString converts a string or a number.
@@ -142,34 +151,6 @@ func (m *Machine) plainString(v value) string {
 	}
 	return fmt.Sprintf("%s: 0x%08x", v.typeName(), m.identities[v.p])
 }
-
-// A buffer builds a string and charges for it as it grows.
-type buffer struct {
-	m    *Machine
-	text strings.Builder
-}
-
-func (b *buffer) add(s string) {
-	b.grow(len(s))
-	b.text.WriteString(s)
-}
-
-func (b *buffer) addBytes(s []byte) {
-	b.grow(len(s))
-	b.text.Write(s)
-}
-
-func (b *buffer) addByte(c byte) {
-	b.grow(1)
-	b.text.WriteByte(c)
-}
-
-func (b *buffer) grow(n int) {
-	b.m.allocate(n)
-	b.text.Grow(n) // doubles, so that the garbage stays proportional to what is charged
-}
-
-func (b *buffer) value() value { return b.m.substring(b.text.String()) }
 
 func isSpace(c byte) bool  { return c == ' ' || '\t' <= c && c <= '\r' }
 func isDigit(c byte) bool  { return '0' <= c && c <= '9' }
