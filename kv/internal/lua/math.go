@@ -36,7 +36,7 @@ func mathLibrary() []member {
 		{"modf", mathModf},
 		{"pi", math.Pi},
 		{"pow", binary(portable.Pow)},
-		{"rad", unary(func(x float64) float64 { return x * radiansPerDegree }, 0)},
+		{"rad", unary(func(x float64) float64 { return float64(x * radiansPerDegree) }, 0)},
 		{"random", mathRandom},
 		{"randomseed", func(c call) { c.seed(uint32(c.intArg(1))) }},
 		{"sin", unary(portable.Sin, functionSteps)},
@@ -129,5 +129,5 @@ func mathRandom(c call) {
 	if low > high {
 		c.failArg(c.args, "interval is empty")
 	}
-	c.push(number(math.Floor(r*(float64(high)-float64(low)+1)) + float64(low)))
+	c.push(number(math.Floor(float64(r*(float64(high)-float64(low)+1))) + float64(low)))
 }

@@ -101,7 +101,7 @@ func calculate(op opcode, x, y float64) float64 {
 	case opSubtract:
 		return x - y
 	case opMultiply:
-		return x * y
+		return float64(x * y)
 	case opDivide:
 		return x / y
 	}
