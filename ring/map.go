@@ -39,6 +39,8 @@ type Map struct {
 	Settings Settings
 	// Level is the level of the state machine that the programs of all members must know.
 	Level uint64
+	// UsersVersion counts the changes of the Redis users, which are kept beside the map.
+	UsersVersion uint64
 }
 
 // Settings are what an operator has chosen for the whole cluster.

@@ -42,3 +42,17 @@ func printOpenPorts(out io.Writer, nodes []nodeStatus) {
 		fmt.Fprintln(out)
 	}
 }
+
+// printBypassedUsers warns about nodes on which users protect nothing. Like other open ports, they pass --check.
+func printBypassedUsers(out io.Writer, nodes []nodeStatus) {
+	var ids []uint64
+	for _, n := range nodes {
+		if n.UsersBypassed {
+			ids = append(ids, n.ID)
+		}
+	}
+	if len(ids) > 0 {
+		printWarnings(out, []string{numbered("node", ids) + ": the cluster has users, but anyone who can reach the peer port bypasses them; " +
+			"give all nodes --secret-file or certificates"})
+	}
+}

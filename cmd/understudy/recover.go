@@ -72,7 +72,7 @@ func (f recoverFlags) emit(cmd *cobra.Command, result any, print func(io.Writer)
 	text, err := json.MarshalIndent(result, "", "  ")
 	text = append(text, '\n')
 	if err == nil && f.out != "" {
-		err = os.WriteFile(f.out, text, 0o644)
+		err = os.WriteFile(f.out, text, fileModeOf(result))
 	}
 	if err != nil {
 		return err
@@ -84,6 +84,16 @@ func (f recoverFlags) emit(cmd *cobra.Command, result any, print func(io.Writer)
 	w := tabwriter.NewWriter(cmd.OutOrStdout(), 0, 0, 2, ' ', 0)
 	print(w)
 	return w.Flush()
+}
+
+// fileModeOf keeps other accounts from reading a report or plan that contains password hashes.
+func fileModeOf(result any) os.FileMode {
+	report, _ := result.(recovery.Report)
+	plan, _ := result.(recovery.Plan)
+	if report.SealedUsers.Version+report.ReplayedUsers.Version+plan.Users.Version > 0 {
+		return 0o600
+	}
+	return 0o644
 }
 
 // readEmitted reads what an earlier step has emitted. The path - stands for the standard input.

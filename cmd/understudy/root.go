@@ -128,7 +128,7 @@ additional exit codes; see 'understudy sim --help'.`,
 	})
 	fitHelp(root)
 	return group(root, newDev(), newInit(), newServe(), newStatus(), newReady(),
-		newNode(), newSettings(), newUpgrade(), newRecover(),
+		newNode(), newSettings(), newUpgrade(), newRecover(), newResetDefaultUser(),
 		newGet(), newPut(), newDel(), newIncr(), newCas(),
 		newSim(), newBench(), newVersion())
 }

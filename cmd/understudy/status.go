@@ -98,6 +98,10 @@ type nodeStatus struct {
 	State          string `json:"state"` // up, leaving, recovering, waiting, or no answer
 	// OpenPorts accept clients without any credentials: peer, redis, or both.
 	OpenPorts []string `json:"openPorts,omitempty"`
+	// UsersBypassed says that the cluster has Redis users while the node's peer port is open.
+	UsersBypassed bool `json:"usersBypassed,omitempty"`
+	// UsersUnconfirmed says that the node refuses Redis clients, because its users may be outdated.
+	UsersUnconfirmed bool `json:"usersUnconfirmed,omitempty"`
 	// Damaged says that the journal had lost something when the node started.
 	Damaged bool `json:"damaged,omitempty"`
 	// Stuck says that the disk of the node does not answer.
@@ -190,7 +194,8 @@ func (v clusterView) nodeStatus(m ring.Member) nodeStatus {
 		n.DeadIn = seconds(math.Ceil((v.Settings.Grace - m.Downtime).Seconds()))
 	}
 	answer, answered := v.answers[m.ID]
-	n.OpenPorts = openPortsOf(answer)
+	n.OpenPorts, n.UsersBypassed = openPortsOf(answer), answer.Users > 0 && answer.PeerPortOpen
+	n.UsersUnconfirmed = answer.UsersUnconfirmed
 	switch {
 	case !answered:
 		n.State = noAnswer
@@ -310,6 +315,9 @@ func (n nodeStatus) warnings() (list []string) {
 	if n.State == "waiting" {
 		say(" is waiting for other nodes to confirm that it has not used a different disk before: check that its data directory is correct")
 	}
+	if n.UsersUnconfirmed {
+		say(" refuses Redis clients, because its users may be outdated: start a majority of the directory group")
+	}
 	if n.Damaged {
 		say(" started with a damaged journal: see its log for details, and check the disk")
 	}
@@ -396,6 +404,7 @@ func (s clusterStatus) print(out io.Writer, replicas bool) error {
 	if len(s.Level.Older) > 0 && len(s.Level.Silent) == 0 {
 		fmt.Fprintf(out, "NOTE  %v\n\n", s.Level)
 	}
+	printBypassedUsers(out, s.Nodes)
 	printOpenPorts(out, s.Nodes)
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	ports := replicaColumn(slices.ContainsFunc(s.Nodes, nodeStatus.hasReplicaPort))

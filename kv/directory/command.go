@@ -18,6 +18,7 @@ type Command struct {
 	Lost     bool
 	Settings ring.Settings
 	Steps    Steps
+	Users    UserChange
 }
 
 // A Kind says what a command does.
@@ -47,11 +48,13 @@ const (
 	// Upgrade is sent to each node, not to the directory: it lets the directory start although
 	// Nodes were not seen with a program that knows of it.
 	Upgrade
+	// ChangeUsers changes the Users. See [ApplyUserChange].
+	ChangeUsers
 )
 
 // String names the kind.
 func (k Kind) String() string {
-	names := [...]string{"read", "bootstrap", "join", "announce", "drain", "remove", "keep", "configure", "reconcile", "upgrade"}
+	names := [...]string{"read", "bootstrap", "join", "announce", "drain", "remove", "keep", "configure", "reconcile", "upgrade", "change users"}
 	if int(k) < len(names) {
 		return names[k]
 	}
@@ -99,6 +102,7 @@ const (
 	Rejected    Code = iota + 1 // ask for something else
 	TryAgain                    // the same command may succeed soon
 	NodeRemoved                 // the node is no member any more, and never will be one
+	Forgotten                   // an earlier copy of the command may have had its effect
 )
 
 func (r *Refusal) Error() string { return r.Reason }
@@ -115,7 +119,8 @@ func (c Command) AppendTo(b []byte) []byte {
 	b = field.AppendUints(b, 4, c.Nodes)
 	b = field.AppendBool(b, 5, c.Lost)
 	b = field.AppendBytes(b, 6, c.Settings.AppendTo(nil))
-	return field.AppendBytes(b, 7, c.Steps.appendTo(nil))
+	b = field.AppendBytes(b, 7, c.Steps.appendTo(nil))
+	return field.AppendBytes(b, 8, c.Users.appendTo(nil))
 }
 
 // DecodeCommand is the inverse of [Command.AppendTo].
@@ -137,6 +142,8 @@ func DecodeCommand(b []byte) (c Command, err error) {
 			c.Settings = ring.ReadSettings(&r)
 		case 7:
 			c.Steps = readSteps(&r)
+		case 8:
+			c.Users = readUserChange(&r)
 		}
 	}
 	return c, r.Err("directory command")

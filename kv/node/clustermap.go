@@ -54,7 +54,7 @@ func (n *Node) adopt(ctx actors.Context, m ring.Map) {
 		n.config.OnMap(m)
 	}
 	logMembers(ctx, old, m)
-	ctx.Send(n.local(mapWriterName), m)
+	ctx.Send(n.local(mapWriterName), directory.State{Map: m, Users: n.config.Users})
 	ctx.Send(n.local(heartbeatsName), m)
 	if n.directory.leads {
 		ctx.Send(n.local(controller.Name), m)
@@ -213,13 +213,15 @@ func (n *Node) directoryLeaderChanged(ctx actors.Context, leader raft.ID) {
 }
 
 // clusterMap returns the newest map that this node knows. Only nodes start replicas, so clients are
-// not told the founders, which would double the size of their maps.
-func (n *Node) clusterMap(ctx actors.Context, to actors.NodeID) wire.ClusterMap {
+// not told the founders, which would double the size of their maps. The users go only to root actors.
+func (n *Node) clusterMap(ctx actors.Context, to actors.Ref) wire.ClusterMap {
 	m := wire.ClusterMap{Map: n.config.Map.WithOwners(n.owners), Leaders: n.leaders, Stamp: n.clusterTime(ctx)}
-	if to.IsClient() {
+	if to.Node.IsClient() {
 		m.Founders = nil
+	} else if to.Name == wire.Name {
+		m.Users = n.config.Users
 	}
-	if n.config.MapForClients != nil && (to.IsClient() || to == ctx.Self().Node) {
+	if n.config.MapForClients != nil && (to.Node.IsClient() || to.Node == ctx.Self().Node) {
 		m.Map = n.config.MapForClients(m.Map)
 	}
 	return m

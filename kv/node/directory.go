@@ -15,15 +15,26 @@ import (
 // short, and each takes as long to apply as the whole map takes to copy.
 const directorySnapshotBytes = 64 << 10
 
-// A directoryMachine is the cluster map as a Raft group sees it.
+// A directoryMachine is the cluster map and the users as a Raft group sees them.
 type directoryMachine struct {
 	m         ring.Map
+	users     directory.Users
 	published uint64 // epoch
 }
 
 // NewDirectory returns the state machine of the directory with the state m. An empty one has the zero
 // map.
 func NewDirectory(m ring.Map) peer.StateMachine { return &directoryMachine{m: m} }
+
+// NewDirectoryOf is [NewDirectory] for a map with its users.
+func NewDirectoryOf(s directory.State) peer.StateMachine {
+	return &directoryMachine{m: s.Map, users: s.Users}
+}
+
+// DirectoryState returns the state of a machine that [NewDirectory] has made. Its reads return only the map.
+func DirectoryState(m peer.StateMachine) directory.State { return m.(*directoryMachine).state() }
+
+func (d *directoryMachine) state() directory.State { return directory.State{Map: d.m, Users: d.users} }
 
 // Apply ignores entries that Raft appends for itself.
 func (d *directoryMachine) Apply(e raft.Entry) []byte {
@@ -42,25 +53,30 @@ func (d *directoryMachine) Read([]byte, raft.Stamp) []byte { return d.run(direct
 
 func (d *directoryMachine) run(c directory.Command) []byte {
 	var reply directory.Reply
-	if d.m, reply.Refusal = directory.Apply(d.m, c); c.Kind != directory.Reconcile {
+	if c.Kind == directory.ChangeUsers {
+		d.m, d.users, reply.Refusal = directory.ApplyUserChange(d.m, d.users, c.Users)
+	} else {
+		d.m, reply.Refusal = directory.Apply(d.m, c)
+	}
+	if c.Kind != directory.Reconcile {
 		reply.Map = d.m
 	}
 	return reply.AppendTo(nil)
 }
 
-// Publish implements [peer.Publisher]: the node is sent each newer map.
+// Publish implements [peer.Publisher]: the node is sent each newer map, with its users.
 func (d *directoryMachine) Publish() actors.Message {
 	if d.published == d.m.Epoch {
 		return nil
 	}
 	d.published = d.m.Epoch
-	return d.m
+	return d.state()
 }
 
-// Digest returns the hash of the map.
+// Digest returns the hash of the map and the users.
 func (d *directoryMachine) Digest() uint64 {
 	h := fnv.New64a()
-	h.Write(d.m.AppendTo(nil))
+	h.Write(d.state().AppendTo(nil))
 	return h.Sum64()
 }
 
@@ -69,8 +85,8 @@ func (d *directoryMachine) Summary() message.Summary {
 	return message.Summary{Items: uint64(len(d.m.Members)), Hash: d.Digest()}
 }
 
-// Capture returns the encoded map.
-func (d *directoryMachine) Capture() peer.Capture { return &encodedMap{d.m.AppendTo(nil)} }
+// Capture returns the encoded map and users.
+func (d *directoryMachine) Capture() peer.Capture { return &encodedMap{d.state().AppendTo(nil)} }
 
 // Restore begins to collect an encoded map.
 func (d *directoryMachine) Restore() peer.Restorer { return &encodedMap{} }
@@ -102,9 +118,9 @@ func (e *encodedMap) Machine() (peer.StateMachine, error) {
 	if len(e.bytes) == 0 {
 		return NewDirectory(ring.Map{}), nil
 	}
-	m, err := ring.DecodeMap(e.bytes)
+	s, err := directory.DecodeState(e.bytes)
 	if err != nil {
 		return nil, err
 	}
-	return NewDirectory(m), nil
+	return NewDirectoryOf(s), nil
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -40,34 +41,51 @@ func LoadMap(files FileReader) (ring.Map, error) {
 	}
 	failure := ErrNoMap
 	for _, epoch := range slices.Backward(mapEpochs(names)) {
-		m, err := readMap(files, mapName(epoch))
+		s, err := readMap(files, mapName(epoch))
 		if err == nil {
-			return m, nil
+			return s.Map, nil
 		}
 		failure = fmt.Errorf("cannot read the cluster map from file %s: %w", mapName(epoch), err)
 	}
 	return ring.Map{}, failure
 }
 
-func readMap(files FileReader, name string) (ring.Map, error) {
+// LoadUsers returns the users that were saved with the newest readable map. It reports damage if there may be a newer
+// map, which could have other users.
+func LoadUsers(files FileReader) (users directory.Users, damaged bool) {
+	names, _ := files.List() // LoadMap reports the error
+	for _, epoch := range slices.Backward(mapEpochs(names)) {
+		s, err := readMap(files, mapName(epoch))
+		if err == nil {
+			return s.Users, damaged
+		}
+		damaged = damaged || epoch > 1 // the first map has no users
+	}
+	return directory.Users{}, damaged
+}
+
+func readMap(files FileReader, name string) (directory.State, error) {
 	var b []byte
 	for piece, pieces := 0, 1; piece < pieces && len(b) <= ring.MaxMapBytes; piece++ {
 		read := files.Read(name, piece)
 		if read.Err != nil {
-			return ring.Map{}, read.Err
+			return directory.State{}, read.Err
 		}
 		b, pieces = append(b, read.Data...), read.Pieces
 	}
-	return ring.DecodeMap(b)
+	return directory.DecodeState(b)
 }
 
 // SaveMap makes m durable, in the place of a file of the same epoch.
-func SaveMap(files FileWriter, m ring.Map) error {
-	name := mapName(m.Epoch)
+func SaveMap(files FileWriter, m ring.Map) error { return SaveState(files, directory.State{Map: m}) }
+
+// SaveState is [SaveMap] for a map with its users.
+func SaveState(files FileWriter, s directory.State) error {
+	name := mapName(s.Map.Epoch)
 	if err := files.Remove(name); err != nil {
 		return err
 	}
-	for piece := range slices.Chunk(m.AppendTo(nil), actors.MaxPieceBytes) {
+	for piece := range slices.Chunk(s.AppendTo(nil), actors.MaxPieceBytes) {
 		if _, err := files.Write(name, piece); err != nil {
 			return err
 		}
@@ -96,21 +114,21 @@ const mapWriterName = "maps"
 // mapRetryPause is how long a mapWriter waits after a failure of the disk.
 const mapRetryPause = time.Second
 
-// mapStored tells the node that a map of this level is durable.
-type mapStored struct{ Level uint64 }
+// mapStored tells the node that a map with these values is durable.
+type mapStored struct{ Level, UsersVersion uint64 }
 
 // retryMap ends the pause after a failure.
 type retryMap struct{}
 
-// A mapWriter is the actor that keeps the newest map on disk. It is sent each [ring.Map], and skips those
+// A mapWriter is the actor that keeps the newest map on disk. It is sent each [directory.State], and skips those
 // that are overtaken while it writes. It removes older files when a newer one is sealed. A failure halts
 // nothing: an old map only makes the next start slower.
 type mapWriter struct {
 	owner   actors.Ref
 	first   uint64 // epoch of the map with which the node started
-	newest  ring.Map
-	writing ring.Map // zero while there is nothing to do
-	onDisk  []uint64 // epochs
+	newest  directory.State
+	writing directory.State // zero while there is nothing to do
+	onDisk  []uint64        // epochs
 	warned  bool
 }
 
@@ -119,13 +137,13 @@ func (w *mapWriter) Receive(ctx actors.Context, _ actors.Ref, m actors.Message) 
 	switch m := m.(type) {
 	case actors.Started, retryMap:
 		w.begin(ctx)
-	case ring.Map:
-		if w.newest = m; w.writing.Epoch == 0 {
+	case directory.State:
+		if w.newest = m; w.writing.Map.Epoch == 0 {
 			w.begin(ctx)
 		}
 	case actors.FilesListed:
 		w.onDisk = mapEpochs(m.Files)
-		if m.Err != nil || w.writing.Epoch == w.first && slices.Contains(w.onDisk, w.first) {
+		if m.Err != nil || w.writing.Map.Epoch == w.first && slices.Contains(w.onDisk, w.first) {
 			w.finish(ctx, m.Err)
 		} else {
 			w.write(ctx)
@@ -144,8 +162,8 @@ func (w *mapWriter) begin(ctx actors.Context) {
 }
 
 func (w *mapWriter) write(ctx actors.Context) {
-	name := mapName(w.writing.Epoch)
-	if slices.Contains(w.onDisk, w.writing.Epoch) {
+	name := mapName(w.writing.Map.Epoch)
+	if slices.Contains(w.onDisk, w.writing.Map.Epoch) {
 		ctx.Disk().RemoveFile(name) // it could not be read at the start
 	}
 	for piece := range slices.Chunk(w.writing.AppendTo(nil), actors.MaxPieceBytes) {
@@ -163,15 +181,15 @@ func (w *mapWriter) finish(ctx actors.Context, err error) {
 		ctx.After(mapRetryPause, retryMap{})
 		return
 	}
-	stored := w.writing
-	w.writing, w.warned = ring.Map{}, false
+	stored := w.writing.Map
+	w.writing, w.warned = directory.State{}, false
 	for _, epoch := range w.onDisk {
 		if epoch < stored.Epoch {
 			ctx.Disk().RemoveFile(mapName(epoch))
 		}
 	}
-	ctx.Send(w.owner, mapStored{stored.Level})
-	if w.newest.Epoch > stored.Epoch {
+	ctx.Send(w.owner, mapStored{stored.Level, stored.UsersVersion})
+	if w.newest.Map.Epoch > stored.Epoch {
 		w.begin(ctx)
 	}
 }

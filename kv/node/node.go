@@ -28,6 +28,7 @@ import (
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/controller"
+	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/internal/feed"
 	"github.com/understudy-kv/understudy/kv/pubsub"
 	"github.com/understudy-kv/understudy/kv/wire"
@@ -46,6 +47,11 @@ type Config struct {
 	Map ring.Map
 	// OnMap, unless nil, is called with each newer map. It must not block.
 	OnMap func(ring.Map)
+	// Users are those that were saved with Map, and UsersDamaged says that newer ones may have been lost. See [LoadUsers].
+	Users        directory.Users
+	UsersDamaged bool
+	// OnUsers, unless nil, is called when the users or the admission change. It must not block.
+	OnUsers func(directory.Users, directory.Admission)
 	// OnShrunk, unless nil, is called when an idle node has let go of much memory, or has left much garbage. It must not block.
 	OnShrunk func()
 	// OnLongJob is [peer.Config.OnLongJob].
@@ -141,6 +147,7 @@ type Node struct {
 	// of this node. Both are replaced, never changed in place.
 	members, unmet  []actors.NodeID
 	directory       directoryState
+	users           usersState
 	full            peer.FullNodes
 	nextFullWarning time.Duration
 	space           spaceKeeper
@@ -195,7 +202,7 @@ func (n *Node) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 			Owner: ctx.Self(), GenerationBytes: n.config.GenerationBytes, CopyBytes: n.config.PieceBytes, ReportSize: true,
 		}))
 		if first := n.config.Map; first.Elastic() {
-			ctx.Spawn(mapWriterName, &mapWriter{owner: ctx.Self(), first: first.Epoch, newest: first})
+			ctx.Spawn(mapWriterName, &mapWriter{owner: ctx.Self(), first: first.Epoch, newest: directory.State{Map: first, Users: n.config.Users}})
 		}
 	case journal.Recovered:
 		n.startPeers(ctx, m)
@@ -229,17 +236,21 @@ func (n *Node) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 	case peer.ReAdded:
 		n.peerReadded(ctx, from, m)
 	case wire.MapRequest:
-		ctx.Send(from, n.clusterMap(ctx, from.Node))
+		ctx.Send(from, n.clusterMap(ctx, from))
 	case newerMap:
 		ctx.Send(actors.Ref{Node: m.At, Name: wire.Name}, wire.MapRequest{})
 	case wire.ClusterMap:
 		if !from.Node.IsClient() {
-			n.adopt(ctx, m.Map)
+			n.adoptState(ctx, directory.State{Map: m.Map, Users: m.Users})
 		}
 	case ring.Map:
-		n.adopt(ctx, m)
+		n.adoptState(ctx, directory.State{Map: m})
+	case directory.State:
+		n.adoptState(ctx, m)
+	case usersTick:
+		n.tickUsers(ctx)
 	case mapStored:
-		n.directory.storedLevel = m.Level
+		n.directory.storedLevel, n.users.stored = m.Level, m.UsersVersion
 	case upgraded:
 		n.directory.upgraded = m
 		n.hostByMap(ctx)
@@ -263,7 +274,9 @@ func (n *Node) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 	case retryHandOver:
 		n.handOver(ctx)
 	case message.Response:
-		n.transferRefused(ctx, from, m)
+		if !n.confirmUsers(ctx, from, m) {
+			n.transferRefused(ctx, from, m)
+		}
 	}
 }
 
@@ -277,6 +290,7 @@ func (n *Node) start(ctx actors.Context) {
 		ctx.Spawn(wire.FeedName, feed.New(cmp.Or(n.config.FeedBytes, feed.DefaultBytes)))
 		ctx.Spawn(pubsub.Name, pubsub.NewActor(pubsub.Config{Maps: ctx.Self(), TrackingBytes: n.config.TrackingBytes}))
 		n.receiveSpace(ctx, spaceTick{})
+		n.startUsers(ctx)
 	}
 }
 

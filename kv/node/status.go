@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
@@ -124,7 +125,9 @@ func (n *Node) status() wire.NodeStatus {
 		CaughtUp:  n.caughtUp,
 		MaxMemory: uint64(n.config.MaxMemory),
 	}
-	s.PeerPortOpen, s.RedisPortOpen = n.config.PeerPortOpen, n.config.RedisPortOpen
+	s.PeerPortOpen, s.RedisPortOpen = n.config.PeerPortOpen, n.config.RedisPortOpen && DefaultUserIsOpen(n.config.Users)
+	s.Users, s.UsersVersion = uint64(len(n.config.Users.List)), n.usersVersion()
+	s.UsersUnconfirmed = n.users.reported.admission == directory.Refused
 	if n.survey.heard != nil {
 		s.Hearings, s.Forgetful = n.survey.heard.list, n.survey.heard.forgetful
 	}

@@ -78,6 +78,9 @@ func (t *Tracker) Problems(m ring.Map, s wire.NodeStatus, leaders []wire.NodeSta
 	case s.Stuck:
 		problems = append(problems, "the disk is not responding")
 	}
+	if s.UsersUnconfirmed {
+		problems = append(problems, "the directory group has not confirmed that the node's users are current")
+	}
 	if !t.wasReady {
 		t.setTargets(s, leaders)
 		if text := t.memberProblem(m, s); text != "" {

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/understudy-kv/understudy/actors/disk"
+	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/node"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
@@ -50,12 +51,13 @@ const planAgain = "inspect the node and create a new plan. Run 'understudy recov
 func (s *source) write(ctx context.Context, to *disk.Directory, plan Plan, report Report) error {
 	m := plan.Map.Map
 	m.Cluster = uint64(plan.NewCluster)
+	initial := directory.State{Map: m, Users: plan.Users.Users}
 	var saves []journal.Append
 	for p := range m.Groups() {
 		if !m.Owns(report.Node, p) {
 			continue
 		}
-		machine := node.NewDirectory(m)
+		machine := node.NewDirectoryOf(initial)
 		if p != ring.Directory {
 			replica, replayed, err := s.replay(ctx, p)
 			if err != nil {
@@ -77,7 +79,7 @@ func (s *source) write(ctx context.Context, to *disk.Directory, plan Plan, repor
 		}
 		saves = append(saves, journal.Append{Group: wire.Group(p), Save: raft.Save{Vote: raft.Vote{Term: first.Term}, Snapshot: first}})
 	}
-	if err := node.SaveMap(to.Files, m); err != nil {
+	if err := node.SaveState(to.Files, initial); err != nil {
 		return err
 	}
 	return to.WriteLog(journal.FirstLog(saves))

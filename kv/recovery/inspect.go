@@ -13,7 +13,6 @@ import (
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/actors/disk"
 	"github.com/understudy-kv/understudy/kv"
-	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/node"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
@@ -23,7 +22,8 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// A Report says what the data directory of one survivor holds. It has no keys or values.
+// A Report says what the data directory of one survivor holds. It has no keys or values, but it has the
+// password hashes of users.
 type Report struct {
 	Format      string      `json:"format"`
 	Time        time.Time   `json:"time"` // of the inspection
@@ -38,6 +38,9 @@ type Report struct {
 	// Sealed is the newest map in the files, Replayed the one in the replica of the directory.
 	Sealed   Map `json:"sealedMap,omitzero"`
 	Replayed Map `json:"replayedMap,omitzero"`
+	// SealedUsers and ReplayedUsers belong to these maps.
+	SealedUsers   Users `json:"sealedUsers,omitzero"`
+	ReplayedUsers Users `json:"replayedUsers,omitzero"`
 }
 
 // A Replica is what a survivor holds of one group.
@@ -129,15 +132,15 @@ func (s *source) report(ctx context.Context) (r Report, err error) {
 	d := s.disk
 	r = Report{Format: reportFormat, Cluster: ID(d.Cluster), Node: ring.NodeID(d.Node), Incarnation: d.Incarnation(), Damaged: s.damaged}
 	r.Sealed.Map, _ = node.LoadMap(d.Files) // another survivor may have one
+	r.SealedUsers.Users, _ = node.LoadUsers(d.Files)
 	if r.Runs, err = node.ReadRuns[ID](d.Node, d); err != nil {
 		return Report{}, err
 	}
 	for _, g := range slices.Sorted(maps.Keys(s.groups)) {
 		replica, machine, err := s.replay(ctx, wire.Partition(g))
 		if err == nil && replica.Partition == ring.Directory {
-			var reply directory.Reply
-			reply, err = directory.DecodeReply(machine.Read(nil, 0))
-			r.Replayed.Map = reply.Map
+			state := node.DirectoryState(machine)
+			r.Replayed.Map, r.ReplayedUsers.Users = state.Map, state.Users
 		}
 		if err != nil {
 			return Report{}, fmt.Errorf("%s: %w", ring.GroupName(wire.Partition(g)), err)

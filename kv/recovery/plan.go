@@ -45,6 +45,8 @@ type Plan struct {
 	Stamp raft.Stamp `json:"stamp,string"`
 	// Map is the first of the new cluster, except for its cluster id.
 	Map Map `json:"map"`
+	// Users are the first users of the new cluster.
+	Users Users `json:"users,omitzero"`
 }
 
 // A Survivor is a node with a report.
@@ -114,6 +116,8 @@ func NewPlan(reports []Report, first ring.Map) (Plan, error) {
 	if err != nil {
 		return Plan{}, err
 	}
+	p.Users = Users{s.newestUsers()}
+	m.UsersVersion = p.Users.Version
 	p.Map = Map{m}
 	p.Growth = float64(m.Replicas*len(s.old.Held())) / float64(s.old.Replicas*len(m.Members))
 	p.NewCluster = p.id()

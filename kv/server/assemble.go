@@ -46,7 +46,8 @@ func (s *Server) open(ctx context.Context) (err error) {
 	if s.ports, err = c.openPorts(); err != nil {
 		return err
 	}
-	if err := s.assemble(*c, s.ports.peers, files.peers); err != nil {
+	users := resp.NewUsers()
+	if err := s.assemble(*c, s.ports.peers, files.peers, users); err != nil {
 		return err
 	}
 	self := actors.NodeID(c.self.ID)
@@ -68,7 +69,7 @@ func (s *Server) open(ctx context.Context) (err error) {
 	s.redis = resp.New(resp.Config{
 		Store: store, Self: c.self.ID, Version: c.version(), Log: c.log, MaxConnections: files.redis,
 		ReadDirect: s.router.DirectReads(s.engine.Asker), OnDirectRead: onDirectRead,
-		Password: password, PasswordOptional: optional, MaxMemory: c.maxMemory,
+		Password: password, PasswordOptional: optional, MaxMemory: c.maxMemory, Users: users, Directory: s.router.Client,
 		DataBytes: func() uint64 { return s.monitor.State().DataBytes() },
 		Loading:   func() bool { return s.monitor.State().Loading() },
 		Hearings:  func() []wire.Hearing { return s.monitor.State().Hearings },
@@ -119,7 +120,7 @@ func (s *Server) close() {
 }
 
 // assemble starts the node's actors on a real disk and a real network.
-func (s *Server) assemble(c nodeConfig, peers net.Listener, limits tcp.Limits) (err error) {
+func (s *Server) assemble(c nodeConfig, peers net.Listener, limits tcp.Limits, users *resp.Users) (err error) {
 	if s.store, err = disk.Open(c.dir, disk.Identity{Cluster: c.stored.Cluster, Node: actors.NodeID(c.self.ID)}); err != nil {
 		return err
 	}
@@ -143,6 +144,7 @@ func (s *Server) assemble(c nodeConfig, peers net.Listener, limits tcp.Limits) (
 	config.MaxMemory = int(c.maxMemory)
 	config.PeerPortOpen, config.RedisPortOpen = c.security.openPorts()
 	config.OnMap = s.discovery.setMap
+	config.Users, config.UsersDamaged, config.OnUsers = c.users, c.usersDamaged, users.Set
 	config.OnLongJob = func() {
 		if !c.embedded() && c.process.OnLongJob != nil {
 			c.process.OnLongJob()

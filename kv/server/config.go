@@ -14,6 +14,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/understudy-kv/understudy/actors/disk"
+	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/node"
 	"github.com/understudy-kv/understudy/kv/server/admin"
 	"github.com/understudy-kv/understudy/kv/server/setup"
@@ -153,7 +154,9 @@ type nodeConfig struct {
 	maxMemory     int64
 	self          ring.Member
 	seeds         []string
-	stored        ring.Map // the newest on its disk, or the first
+	stored        ring.Map        // the newest on its disk, or the first
+	users         directory.Users // saved with that map
+	usersDamaged  bool            // a newer map file is unreadable
 	dir           string
 	listen        string // for nodes and Go clients
 	redis         string

@@ -43,6 +43,7 @@ func (c *nodeConfig) identify(ctx context.Context) (err error) {
 	if err := node.CheckUsable(disk.Sealed(c.dir), c.self.ID); err != nil {
 		return fmt.Errorf("data directory %s: %w", c.dir, err)
 	}
+	c.users, c.usersDamaged = node.LoadUsers(disk.Sealed(c.dir))
 	known, member := c.stored.Member(c.self.ID)
 	if !member {
 		return node.RemovedError(c.self.ID)

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors/tcp"
+	"github.com/understudy-kv/understudy/kv/node"
 	"github.com/understudy-kv/understudy/kv/server/setup"
 )
 
@@ -72,6 +73,7 @@ func (c nodeConfig) warnIfOpen() {
 	s := c.security
 	protected := s.password != nil || s.peers != tcp.Credentials{}
 	peer, redis := s.openPorts()
+	redis = redis && node.DefaultUserIsOpen(c.users)
 	var names, addresses []string
 	if peer && (protected || !setup.IsLoopback(c.listen)) {
 		names, addresses = append(names, "peer"), append(addresses, setup.Shown(c.listen))

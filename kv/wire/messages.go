@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/field"
 	"github.com/understudy-kv/understudy/raft/message"
@@ -27,12 +28,15 @@ type ClusterMap struct {
 	// Stamp is the time of day, or zero if this node does not know it yet. A client that
 	// has seen no later stamp begins its sessions at this one.
 	Stamp raft.Stamp
+	// Users are sent only to the root actors of nodes, never to clients.
+	Users directory.Users
 }
 
 // AppendTo appends the encoding of m to b.
 func (m ClusterMap) AppendTo(b []byte) []byte {
 	b = field.AppendElement(b, 1, m.Map.AppendTo(nil))
 	b = field.AppendUints(b, 2, m.Leaders)
+	b = field.AppendBytes(b, 45, m.Users.AppendTo(nil))
 	return field.AppendNumber(b, 3, uint64(m.Stamp))
 }
 
@@ -51,6 +55,8 @@ func DecodeClusterMap(b []byte) (ClusterMap, error) {
 			m.Leaders = d.Uints(ring.Slots)
 		case 3:
 			m.Stamp = raft.Stamp(d.Uint())
+		case 45:
+			m.Users = directory.ReadUsers(&d)
 		}
 	}
 	d.Check(len(m.Owners) > 0 && len(m.Leaders) == len(m.Owners))
@@ -144,6 +150,11 @@ type NodeStatus struct {
 	Waits []Wait
 	// Disk describes the volume of the data directory.
 	Disk DiskStatus
+	// Users is the number of users that the node knows, not counting an unchanged default user. UsersVersion is
+	// the version that it enforces and has saved.
+	Users, UsersVersion uint64
+	// UsersUnconfirmed says that the node does not serve Redis clients, because its users may be outdated.
+	UsersUnconfirmed bool
 }
 
 // DataBytes estimates the memory of the keys and values of all replicas.
@@ -242,6 +253,9 @@ func (s NodeStatus) AppendTo(b []byte) []byte {
 	}
 	b = field.AppendNumber(b, 24, s.MaxMemory)
 	b = field.AppendBool(b, 25, s.Raising)
+	b = field.AppendNumber(b, 45, s.Users)
+	b = field.AppendNumber(b, 46, s.UsersVersion)
+	b = field.AppendBool(b, 47, s.UsersUnconfirmed)
 	return field.AppendBool(b, 17, s.Full)
 }
 
@@ -300,6 +314,12 @@ func DecodeNodeStatus(b []byte) (NodeStatus, error) {
 			s.Waits = append(s.Waits, readWait(&d))
 		case 17:
 			s.Full = d.Bool()
+		case 45:
+			s.Users = d.Uint()
+		case 46:
+			s.UsersVersion = d.Uint()
+		case 47:
+			s.UsersUnconfirmed = d.Bool()
 		}
 	}
 	return s, d.Err("node status")

@@ -158,6 +158,7 @@ func (r *run) prepare(n actors.NodeID, c node.Config) node.Config {
 	case !errors.Is(err, node.ErrNoMap) || !r.isFounder(n):
 		r.monitor.fail(check.Recovery, check.Node(n), fmt.Sprintf("node %v cannot start: %v", n, err))
 	}
+	c.Users, c.UsersDamaged = node.LoadUsers(files)
 	process, judged := r.fleet.probes.started(n, c.Map), n != r.monitor.onOldCopy && !r.disksHit.wiped[n]
 	if judged {
 		r.monitor.directory.Started(check.Node(n), c.Map)

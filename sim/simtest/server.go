@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/kv/server/resp"
 	"github.com/understudy-kv/understudy/ring"
@@ -25,6 +26,7 @@ type server struct {
 	life           uint64
 	cancel         context.CancelFunc
 	redis, replica *listener
+	users          *resp.Users
 
 	// The rest belongs to the world.
 	listening bool
@@ -38,6 +40,11 @@ func (c *Cluster) superviseServers() {
 			c.startServer(n, 1)
 		}
 	}
+	c.live.WatchUsers(func(n actors.NodeID, users directory.Users, admission directory.Admission) {
+		if s := c.servers[n]; s != nil {
+			c.driver.wake(func() { s.users.Set(users, admission) })
+		}
+	})
 	c.driver.world.Observe(sim.KindsOf(sim.Restarted, sim.Crashed, sim.Resumed), func(e *sim.Event) {
 		if e.Node.IsClient() {
 			return
@@ -62,7 +69,7 @@ func (c *Cluster) superviseServers() {
 func (c *Cluster) startServer(n actors.NodeID, life uint64) {
 	ctx, cancel := context.WithCancel(context.Background())
 	s := &server{
-		cluster: c, node: n, life: life, cancel: cancel,
+		cluster: c, node: n, life: life, cancel: cancel, users: resp.NewUsers(),
 		redis: listen(cluster.RedisAddress(ring.NodeID(n))), replica: listen(cluster.ReplicaAddress(ring.NodeID(n))),
 	}
 	c.servers[n] = s
@@ -87,7 +94,9 @@ func (s *server) serve(ctx context.Context) {
 	if err != nil {
 		return // the node has crashed
 	}
-	redis := resp.New(resp.Config{Store: store, ReadDirect: store.DirectReads(s.asker), Self: uint64(s.node), Version: "simulated"})
+	redis := resp.New(resp.Config{
+		Store: store, ReadDirect: store.DirectReads(s.asker), Self: uint64(s.node), Version: "simulated", Users: s.users, Directory: store,
+	})
 	c.running.Go(func() {
 		<-ctx.Done()
 		redis.Close()

@@ -111,6 +111,7 @@ var (
 	partitionKeys   = newDesc("partition_keys", "Number of keys in a partition. Only the leader reports it.", "partition")
 	partitionLog    = newDesc("partition_log_bytes", "Size of a partition's in-memory log. Only the leader reports it.", "partition")
 	commands        = newDesc("commands_total", "Number of commands received from Redis clients.")
+	denied          = newDesc("redis_denied_total", "Number of Redis commands and logins that users' rules or passwords did not permit.")
 	directReads     = newDesc("direct_reads_total", "Number of commands that a replica on this node answered without a message.")
 	connections     = newDesc("connections", "Number of open Redis client connections.")
 	refused         = newDesc("connections_refused_total", "Number of refused connections.", "kind")
@@ -129,7 +130,7 @@ var (
 		"replication factor.")
 	allMetrics = []*prometheus.Desc{buildInfo, readyNow, warning, replicas, replicaLag, leaderChanges, dataBytes, partitionKeys,
 		partitionLog, commands, connections, refused, dropped, deadLetters, sentBytes, receivedBytes, peerUp, diskFree, diskSize, expiry,
-		sessionReads, directReads, mapEpoch, members, moves, underReplicated}
+		sessionReads, directReads, denied, mapEpoch, members, moves, underReplicated}
 )
 
 // Metrics returns the registry of a node.
@@ -174,6 +175,7 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 	redis, peers := c.Redis(), c.Peers()
 	counter(commands, redis.Commands)
 	counter(directReads, redis.DirectReads)
+	counter(denied, redis.Denied)
 	gauge(connections, float64(redis.Connections))
 	counter(refused, redis.Rejected, "redis")
 	counter(refused, peers.Refused, "node")

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -26,6 +27,8 @@ import (
 // be told to unblock it after it is done.
 type blockedCall struct {
 	router.Call
+	command  *command // with args, to check it again when its user changes
+	args     [][]byte
 	parked   atomic.Bool  // it has found nothing, and waits
 	reason   atomic.Int32 // the first unblockReason
 	mu       sync.Mutex   // makes one step of closing answered and interrupting the reader
@@ -56,7 +59,7 @@ func (r *request) block(op kv.Op) {
 	}
 	// It must not hold memory that other connections wait for. The store limits what all waiters take.
 	r.bytes = min(op.Bytes(), ownBytes)
-	b, s := &blockedCall{answered: make(chan struct{})}, r.conn.server
+	b, s := &blockedCall{command: r.spec, args: slices.Clone(r.args), answered: make(chan struct{})}, r.conn.server
 	b.Ops, b.Block = []kv.Op{op}, true
 	r.addCall(&b.Call)
 	b.Parked = func() {

@@ -18,7 +18,8 @@ func reset(r *request) {
 	c.options = clientOptions{}
 	c.setInfo(func(a *connInfo) { a.name, a.resp3, a.db = "", false, 0 })
 	r.out.RESP3 = false
-	if c.server.needsLogin() {
+	users := c.access.users
+	if c.become(users, users.defaultUser()); c.server.needsLogin(users) {
 		c.requireLogin()
 	}
 	r.out.Status("RESET")
@@ -242,9 +243,9 @@ func (c *conn) infoLine(now time.Time) string {
 	}
 	idle := now.Sub(time.Unix(0, c.lastActive.Load()))
 	return fmt.Sprintf("id=%d addr=%s laddr=%s fd=-1 name=%s age=%d idle=%d flags=%s db=%d sub=0 psub=0 ssub=0 "+
-		"multi=%d cmd=%s user=default redir=-1 resp=%d lib-name=%s lib-ver=%s\n",
+		"multi=%d cmd=%s user=%s redir=-1 resp=%d lib-name=%s lib-ver=%s\n",
 		c.id, c.socket.RemoteAddr(), c.socket.LocalAddr(), name,
-		int64(now.Sub(c.created).Seconds()), max(0, int64(idle.Seconds())), flags, db, queued, current, protocol, library, version)
+		int64(now.Sub(c.created).Seconds()), max(0, int64(idle.Seconds())), flags, db, queued, current, c.userName(), protocol, library, version)
 }
 
 // CLIENT KILL address, CLIENT KILL filter value [filter value ...]
@@ -252,7 +253,7 @@ func clientKill(r *request) {
 	filter, byAddress := clientFilter{skipCaller: true}, len(r.args) == 3
 	if byAddress {
 		filter = clientFilter{remote: r.args[2]}
-	} else if problem := filter.parse(r.args[2:]); problem != "" {
+	} else if problem := filter.parse(r.args[2:], r.conn.access.users); problem != "" {
 		r.fail(problem)
 		return
 	}
@@ -280,11 +281,12 @@ func clientKill(r *request) {
 type clientFilter struct {
 	id            int64
 	remote, local []byte // addresses
-	otherType     bool   // than normal, which all are
+	user          *user
+	otherType     bool // than normal, which all are
 	skipCaller    bool
 }
 
-func (f *clientFilter) parse(args [][]byte) (problem string) {
+func (f *clientFilter) parse(args [][]byte, users *userSet) (problem string) {
 	for ; len(args) > 1; args = args[2:] {
 		switch name, value := args[0], args[1]; {
 		case redis.EqualFold(name, "id"):
@@ -296,7 +298,7 @@ func (f *clientFilter) parse(args [][]byte) (problem string) {
 		case redis.EqualFold(name, "laddr"):
 			f.local = value
 		case redis.EqualFold(name, "user"):
-			if string(value) != defaultUser {
+			if f.user = users.byName[string(value)]; f.user == nil {
 				return "ERR No such user '" + truncate(value) + "'"
 			}
 		case redis.EqualFold(name, "type"):
@@ -316,7 +318,7 @@ func (f *clientFilter) parse(args [][]byte) (problem string) {
 }
 
 func (f *clientFilter) matches(c *conn) bool {
-	return !f.otherType && (f.id == 0 || uint64(f.id) == c.id) &&
+	return !f.otherType && (f.id == 0 || uint64(f.id) == c.id) && (f.user == nil || f.user.stored.Name == c.userName()) &&
 		(f.remote == nil || string(f.remote) == c.socket.RemoteAddr().String()) &&
 		(f.local == nil || string(f.local) == c.socket.LocalAddr().String())
 }

@@ -38,6 +38,7 @@ type conn struct {
 	closing        bool // nothing more is parsed
 	partitionOrder bool // see orderByPartition
 
+	access          access
 	unauthenticated bool // it has to log in before a command is run for it
 	loginDeadline   time.Time
 	loginElement    *list.Element // in server.unauthenticated; guarded by the server's lock
@@ -301,6 +302,9 @@ func (c *conn) execute(spec *command, args [][]byte) {
 	} else {
 		c.lastCommand.Store(spec)
 		spec.run(r)
+		if !c.skipsChecks() {
+			c.refreshUser() // closes the connection if the command has begun to wait under rules that were just revoked
+		}
 	}
 	r.args = nil
 	r.bytes += len(r.out.Buf) + r.paddingBytes()
@@ -317,6 +321,9 @@ func (c *conn) execute(spec *command, args [][]byte) {
 // validate returns the error that keeps a command from running, if there is one, and finds the
 // slot of its keys.
 func (c *conn) validate(r *request) string {
+	if problem := c.refreshUser(); problem != "" {
+		return problem
+	}
 	if c.unauthenticated && (r.spec == nil || !r.spec.Is(noauth)) {
 		r.closeAfter = isBrowser(r.args[0])
 		return noLogin
@@ -334,8 +341,11 @@ func (c *conn) validate(r *request) string {
 	if !r.spec.Accepts(len(r.args)) {
 		return r.spec.arityError()
 	}
-	if r.spec.subs != nil {
-		return r.spec.unknownSubcommandError(r.args)
+	if problem := r.spec.unknownSubcommandError(r.args); problem != "" {
+		return problem
+	}
+	if problem := c.authorize(r.spec, r.args); problem != "" || r.spec.subs != nil {
+		return problem
 	}
 	return c.locate(r)
 }

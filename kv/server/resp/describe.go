@@ -1,8 +1,6 @@
 package resp
 
 import (
-	"cmp"
-	"maps"
 	"slices"
 	"strings"
 
@@ -86,26 +84,6 @@ func commandGetKeys(r *request) {
 	}
 }
 
-// ACL CAT [category]
-func aclCat(r *request) {
-	members := map[string][]string{}
-	for _, name := range slices.Sorted(maps.Keys(byName)) {
-		for _, category := range byName[name].categories() {
-			members[category[1:]] = append(members[category[1:]], name)
-		}
-	}
-	switch last := truncate(r.args[len(r.args)-1]); {
-	case len(r.args) == 2:
-		writeTexts(&r.out, slices.Sorted(maps.Keys(members))...)
-	case len(r.args) > 3:
-		r.fail(r.subcommandSyntaxError())
-	case members[strings.ToLower(last)] == nil:
-		r.fail("ERR Unknown category '" + last + "'")
-	default:
-		writeTexts(&r.out, members[strings.ToLower(last)]...)
-	}
-}
-
 // lookupName returns the command, or container|subcommand, of that name, or nil.
 func lookupName(name []byte) *command {
 	if len(name) > 2*maxCommandName {
@@ -124,7 +102,7 @@ func (r *request) encodeCommand(c *command) {
 	w.Integer(int64(c.Keys.First))
 	w.Integer(int64(c.Keys.Last))
 	w.Integer(int64(c.Keys.Step))
-	r.encodeNames(c.categories())
+	r.encodeNames(c.categoryNames())
 	w.Array(0) // tips
 	r.encodeKeySpecs(c)
 	w.Array(len(c.subs))
@@ -140,21 +118,21 @@ func (r *request) encodeNames(names []string) {
 	}
 }
 
-// redisFlags are the flags that Redis has, in its order, with the ACL categories that they imply.
+// redisFlags are the flags that Redis has, in its order.
 var redisFlags = []struct {
-	flag           redis.Flags
-	name, category string
+	flag redis.Flags
+	name string
 }{
-	{redis.Write, "write", "@write"},
-	{redis.ReadOnly, "readonly", "@read"},
-	{redis.DenyOOM, "denyoom", ""},
-	{redis.NoScript, "noscript", ""},
-	{redis.Blocking, "blocking", "@blocking"},
-	{loading, "loading", ""},
-	{stale, "stale", ""},
-	{redis.Fast, "fast", "@fast"},
-	{noauth, "no_auth", ""},
-	{nomulti, "no_multi", ""},
+	{redis.Write, "write"},
+	{redis.ReadOnly, "readonly"},
+	{redis.DenyOOM, "denyoom"},
+	{redis.NoScript, "noscript"},
+	{redis.Blocking, "blocking"},
+	{loading, "loading"},
+	{stale, "stale"},
+	{redis.Fast, "fast"},
+	{noauth, "no_auth"},
+	{nomulti, "no_multi"},
 }
 
 func (c *command) flagNames() (names []string) {
@@ -169,21 +147,13 @@ func (c *command) flagNames() (names []string) {
 	return names
 }
 
-// groupCategories holds the ACL categories that are not called as their groups are.
-var groupCategories = map[string]string{"generic": "keyspace", "sorted-set": "sortedset", "transactions": "transaction"}
-
-// categories are the ACL categories of a command.
-func (c *command) categories() []string {
-	list := []string{"@" + cmp.Or(groupCategories[c.Group], c.Group)}
-	for _, f := range redisFlags {
-		if c.Is(f.flag) && f.category != "" {
-			list = append(list, f.category)
-		}
+// categoryNames returns the ACL categories of a command, each with "@".
+func (c *command) categoryNames() []string {
+	names := c.categories().Names()
+	for i := range names {
+		names[i] = "@" + names[i]
 	}
-	if !c.Is(redis.Fast) {
-		list = append(list, "@slow")
-	}
-	return list
+	return names
 }
 
 // encodeKeySpecs writes where the keys are, in the notation of Redis 7.

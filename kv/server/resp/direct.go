@@ -75,6 +75,9 @@ func (c *conn) readDirectly(spec *command, args [][]byte) bool {
 	if spec == nil || !spec.shortRead || d.partitions == 0 || len(args) > kv.MaxShortOps || !spec.Accepts(len(args)) || !c.isPlain() {
 		return false
 	}
+	if !c.skipsChecks() && (c.access.users != c.server.users.current.Load() || c.access.user.check(spec, args).Reason != 0) {
+		return false
+	}
 	var at location
 	for key := range spec.Keys.In(args) {
 		if c.include(&at, ring.Slot(key)) != "" {

@@ -3,11 +3,9 @@ package resp
 import (
 	"container/list"
 	"context"
-	"crypto/rand"
-	"encoding/hex"
-	"strings"
 	"time"
 
+	"github.com/understudy-kv/understudy/kv/internal/acl"
 	"github.com/understudy-kv/understudy/kv/redis"
 )
 
@@ -15,9 +13,6 @@ import (
 // its TLS handshake is complete. It costs little: its commands are short, and its time is
 // limited. So is the number of such connections: beyond it the oldest is closed, because a
 // client that knows the password needs no time to send it.
-
-// defaultUser is the only user.
-const defaultUser = "default"
 
 // What an unauthenticated connection may send of one command: enough for HELLO with all
 // options.
@@ -58,13 +53,22 @@ type tlsConn interface {
 	HandshakeContext(context.Context) error
 }
 
-// needsLogin reports whether clients must give the password before they send commands.
-func (s *Server) needsLogin() bool { return s.config.Password != nil && !s.config.PasswordOptional }
+// requiresPassword reports whether the node's own configuration makes the default user give a password.
+func (s *Server) requiresPassword() bool {
+	return s.config.Password != nil && !s.config.PasswordOptional
+}
+
+// needsLogin reports whether clients must log in before they send commands.
+func (s *Server) needsLogin(users *userSet) bool {
+	u := users.defaultUser()
+	return s.requiresPassword() || !u.Enabled || !u.NoPassword
+}
 
 // startLogin is called when a connection begins. It finishes the handshake of one with TLS.
 func (c *conn) startLogin() error {
 	socket, encrypted := c.socket.(tlsConn)
-	if c.server.needsLogin() || encrypted {
+	open := c.refreshUser() == "" && !c.server.needsLogin(c.access.users)
+	if !open || encrypted {
 		c.requireLogin()
 	}
 	if !encrypted {
@@ -75,7 +79,7 @@ func (c *conn) startLogin() error {
 	if err := socket.HandshakeContext(ctx); err != nil {
 		return err
 	}
-	if !c.server.needsLogin() {
+	if open {
 		c.finishLogin()
 	}
 	return nil
@@ -113,13 +117,25 @@ func (c *conn) finishLogin() {
 }
 
 // login logs a user in, or returns the error.
-func (c *conn) login(user, password []byte) (problem string) {
-	right := c.server.config.Password
-	if string(user) != defaultUser || right != nil && !right(password) {
+func (c *conn) login(name, password []byte) (problem string) {
+	users := c.access.users
+	u := users.byName[string(name)]
+	if u == nil || !c.server.accepts(u, password) {
+		c.logFailedLogin(name)
 		return wrongPassword
 	}
+	c.become(users, u)
 	c.finishLogin()
 	return ""
+}
+
+// accepts reports whether a user may log in with a password. If the node has a password of its own, that takes the
+// place of the default user's nopass.
+func (s *Server) accepts(u *user, password []byte) bool {
+	if own := s.config.Password; own != nil && u.stored.Name == acl.DefaultName {
+		return u.Enabled && (own(password) || u.HasPassword(password))
+	}
+	return u.Enabled && (u.NoPassword || u.HasPassword(password))
 }
 
 // AUTH [username] password
@@ -127,10 +143,10 @@ func (c *conn) login(user, password []byte) (problem string) {
 // Where there is no password the default user has any, as in Redis, so that clients that
 // are set up for one work.
 func auth(r *request) {
-	user, password := []byte(defaultUser), r.args[1]
+	user, password := []byte(acl.DefaultName), r.args[1]
 	switch len(r.args) {
 	case 2:
-		if r.conn.server.config.Password == nil {
+		if r.conn.server.config.Password == nil && r.conn.access.users.defaultUser().NoPassword {
 			r.fail(noPassword)
 			return
 		}
@@ -221,73 +237,3 @@ func (r *request) encodeHello(version int64) {
 // redisVersion is the version of Redis whose commands and replies are spoken here,
 // as far as there are such commands.
 const redisVersion = "7.2.0"
-
-// ACL LIST
-//
-// Neither it nor ACL GETUSER tells a hash of the password, which the server does not have.
-func aclList(r *request) {
-	writeTexts(&r.out, "user "+defaultUser+" "+strings.Join(r.conn.server.userFlags(), " ")+" ~* &* +@all")
-}
-
-func (s *Server) userFlags() []string {
-	if !s.needsLogin() {
-		return []string{"on", "nopass"}
-	}
-	return []string{"on"}
-}
-
-// ACL GETUSER username
-func aclGetUser(r *request) {
-	w, flags := &r.out, r.conn.server.userFlags()
-	if string(r.args[2]) != defaultUser {
-		w.Null()
-		return
-	}
-	w.Map(6)
-	w.Text("flags")
-	w.Set(len(flags))
-	for _, flag := range flags {
-		w.Text(flag)
-	}
-	w.Text("passwords")
-	w.Array(0)
-	for _, text := range []string{"commands", "+@all", "keys", "~*", "channels", "&*"} {
-		w.Text(text)
-	}
-	w.Text("selectors")
-	w.Array(0)
-}
-
-// ACL DRYRUN username command [arg ...]
-func aclDryRun(r *request) {
-	switch spec := lookup(r.args[3:]); {
-	case string(r.args[2]) != defaultUser:
-		r.fail("ERR User '" + truncate(r.args[2]) + "' not found")
-	case spec == nil:
-		r.fail("ERR Command '" + truncate(r.args[3]) + "' not found")
-	case !spec.Accepts(len(r.args) - 3):
-		r.fail(spec.arityError())
-	default:
-		r.out.OK()
-	}
-}
-
-// ACL GENPASS [bits]
-func aclGenPass(r *request) {
-	bits, ok := int64(256), true
-	if len(r.args) > 2 {
-		bits, ok = redis.ParseInt(r.args[2])
-	}
-	switch {
-	case len(r.args) > 3:
-		r.fail(r.subcommandSyntaxError())
-	case !ok:
-		r.fail(redis.NotAnInteger)
-	case bits < 1 || bits > 4096:
-		r.fail("ERR ACL GENPASS argument must be the number of bits for the output password, a positive number up to 4096")
-	default:
-		random := make([]byte, (bits+7)/8)
-		rand.Read(random)
-		r.out.Text(hex.EncodeToString(random)[:(bits+3)/4])
-	}
-}

@@ -45,6 +45,7 @@ type request struct {
 	// unsupported says that the reply is an error which Redis would not have returned.
 	unsupported bool
 	tx          *transaction // of EXEC
+	queuedArgs  [][]byte     // of a command in a transaction, to check it again at EXEC
 	blocked     *blockedCall
 
 	call   router.Call // the only call of most commands

@@ -120,7 +120,11 @@ type Config struct {
 	// clients. It may be nil.
 	Hearings func() []wire.Hearing
 
-	// Password reports whether a password is that of the only user, "default". If it is
+	// Users are the cluster's users. If it is nil, there is only the default user.
+	Users *Users
+	// Directory changes the users. If it is nil, they cannot be changed through this server.
+	Directory Directory
+	// Password reports whether a password is the node's password for the user "default". If it is
 	// nil there is none. It is called for each login, by many connections at once, and
 	// compares in constant time.
 	Password func(password []byte) bool
@@ -175,6 +179,9 @@ func (c Config) withDefaults() Config {
 	if c.Loading == nil {
 		c.Loading = func() bool { return false }
 	}
+	if c.Users == nil {
+		c.Users = onlyDefaultUser()
+	}
 	if c.Hearings == nil {
 		c.Hearings = func() []wire.Hearing { return nil }
 	}
@@ -208,6 +215,10 @@ type Server struct {
 	settings   settings
 	leaders    leaderHistory
 	tlsWarning sync.Once
+
+	users       *Users
+	userChanges budget // one at a time
+	denials     denialLog
 
 	// Memory that all connections share.
 	incoming      budget // for commands that are being received, or wait for memory of inFlight
@@ -244,6 +255,8 @@ func New(c Config) *Server {
 	s := &Server{
 		config:          c,
 		started:         time.Now(),
+		users:           c.Users,
+		userChanges:     budget{free: 1},
 		settings:        settings{list: defaultSettings(c)},
 		longValues:      budget{free: maxLongBytes},
 		inFlight:        budget{free: int64(c.MaxTotalInFlightBytes)},
@@ -253,6 +266,7 @@ func New(c Config) *Server {
 		conns:           map[*conn]struct{}{},
 		unauthenticated: loginList{max: max(c.MaxConnections/loginShare, minLogins)},
 	}
+	s.users.server.Store(s)
 	for i := range s.heavyTurns {
 		s.heavyTurns[i].free = maxHeavyWrites
 	}
@@ -403,6 +417,7 @@ type Stats struct {
 	Rejected    uint64 // connections, because there were too many
 	Commands    uint64
 	DirectReads uint64 // commands that a replica of this node answered without a message
+	Denied      uint64 // commands and logins that the users' rules or passwords did not permit
 }
 
 // Stats returns what the server has done so far.
@@ -415,5 +430,6 @@ func (s *Server) Stats() Stats {
 		Rejected:    s.rejected.Load(),
 		Commands:    s.commands.Load(),
 		DirectReads: s.directReads.Load(),
+		Denied:      s.denials.count(),
 	}
 }

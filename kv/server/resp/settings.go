@@ -33,6 +33,8 @@ func defaultSettings(c Config) []setting {
 		untracked = "latencies are reported in the node's metrics"
 	)
 	return []setting{
+		{"acl-pubsub-default", "resetchannels", "give each user its channels with ACL SETUSER"},
+		{"aclfile", "", noACLFile},
 		{"appendonly", "yes", durable},
 		{"appendfsync", "always", durable},
 		{"cluster-enabled", "yes", immutable},
@@ -49,6 +51,7 @@ func defaultSettings(c Config) []setting {
 		{"slowlog-max-len", "0", untracked},
 		{"timeout", strconv.Itoa(int(c.IdleTimeout.Seconds())), immutable},
 
+		{name: "acllog-max-len", value: "128"}, // the only one that has an effect
 		{name: "activedefrag", value: "no"},
 		{name: "activerehashing", value: "yes"},
 		{name: "hash-max-listpack-entries", value: "512"},

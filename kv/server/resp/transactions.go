@@ -160,10 +160,10 @@ func (c *conn) addToTransaction(r *request) (problem string) {
 		}
 	}
 	part := newRequest(c, r.spec, r.args)
-	part.bytes, part.db = r.bytes, t.db
+	part.bytes, part.db, part.queuedArgs = r.bytes, t.db, slices.Clone(r.args)
 	t.followSelect(r)
 	if !r.spec.usesStore() {
-		part.args = slices.Clone(r.args) // it runs with EXEC
+		part.args = part.queuedArgs // it runs with EXEC
 		part.foreseeLoad()
 	} else if problem = part.prepare(); problem != "" {
 		part.recycle()
@@ -216,6 +216,7 @@ func exec(r *request) {
 		return
 	}
 	c.forgetTransaction()
+	c.reauthorize(t)
 	for _, w := range watched {
 		if problem := c.include(&t.location, ring.Slot(w.key)); problem != "" {
 			t.abort(problem)

@@ -1,0 +1,153 @@
+package node
+
+import (
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/kv/internal/acl"
+	"github.com/understudy-kv/understudy/kv/wire"
+	"github.com/understudy-kv/understudy/raft/message"
+	"github.com/understudy-kv/understudy/ring"
+)
+
+// Every node has a copy of the cluster's users. The copy travels and is saved together with the cluster map, but only
+// nodes receive it.
+//
+// Users may have changed while a node was down. So a starting node reads their current version from the directory
+// group, and serves Redis clients only once its copy is that new. The exception is a node that has never seen a user.
+// It gives up after two election timeouts, so that a cluster without users does not depend on the directory group.
+
+// usersState is what a node knows about its copy of the users.
+type usersState struct {
+	readID    uint64 // of the read of the directory group
+	confirmed bool   // the directory group has answered, or the node has given up
+	needed    uint64 // the version in that answer
+	late      bool   // two election timeouts have passed
+	ticking   bool
+	stored    uint64 // the version in the newest map on disk
+	reported  reportedUsers
+	warned    bool // about the open peer port
+}
+
+type reportedUsers struct {
+	version   uint64
+	admission directory.Admission
+}
+
+// usersTick repeats the read of the directory group, and the request for missing users.
+type usersTick struct{}
+
+// startUsers is called when the node starts. A node without Redis clients needs no confirmation.
+func (n *Node) startUsers(ctx actors.Context) {
+	n.users.stored = n.config.Map.UsersVersion
+	if n.users.confirmed = n.config.OnUsers == nil || !n.config.Map.Elastic(); !n.users.confirmed {
+		n.users.readID = randomID(ctx)
+	}
+	n.tickUsers(ctx)
+}
+
+func (n *Node) tickUsers(ctx actors.Context) {
+	u, m := &n.users, n.config.Map
+	if !u.late && ctx.Now()-n.startedAt >= 2*n.config.Raft.ElectionTimeout {
+		u.late = true
+		u.confirmed = u.confirmed || m.UsersVersion == 0 && n.config.Users.Version == 0 && !n.config.UsersDamaged
+		if !u.confirmed {
+			ctx.Log().Warn("refusing Redis clients until the directory group confirms that this node's users are current")
+		}
+	}
+	if !u.confirmed {
+		for _, id := range m.Holders(ring.Directory) {
+			holder := actors.Ref{Node: actors.NodeID(id), Name: message.PeerName(wire.DirectoryGroup)}
+			ctx.Send(holder, message.Request{ID: u.readID, Read: true, Relay: true})
+		}
+	}
+	if n.lacksUsers() {
+		other := m.Members[ctx.Rand()%uint64(len(m.Members))]
+		ctx.Send(actors.Ref{Node: actors.NodeID(other.ID), Name: wire.Name}, wire.MapRequest{})
+	}
+	u.ticking = false
+	n.reportUsers(ctx)
+}
+
+// lacksUsers reports whether the node knows of newer users than it has.
+func (n *Node) lacksUsers() bool {
+	return n.config.Users.Version < max(n.users.needed, n.config.Map.UsersVersion)
+}
+
+// confirmUsers handles an answer to the read of the directory group. It reports false for other responses.
+func (n *Node) confirmUsers(ctx actors.Context, from actors.Ref, r message.Response) bool {
+	u := &n.users
+	if u.readID == 0 || r.ID != u.readID {
+		return false
+	}
+	reply, err := directory.DecodeReply(r.Body)
+	if u.confirmed || r.Outcome != message.Done || err != nil || reply.Refusal != nil {
+		return true
+	}
+	u.confirmed, u.needed = true, reply.Map.UsersVersion
+	if n.lacksUsers() {
+		ctx.Send(actors.Ref{Node: from.Node, Name: wire.Name}, wire.MapRequest{})
+	}
+	n.reportUsers(ctx)
+	return true
+}
+
+// adoptState continues with a map and its users, as far as they are newer. Unlike the map, the users are also adopted
+// by a node that has not joined, because it forwards commands.
+func (n *Node) adoptState(ctx actors.Context, s directory.State) {
+	newer := s.Map.Cluster == n.config.Map.Cluster && s.Users.Version > n.config.Users.Version
+	if newer {
+		n.config.Users = s.Users
+	}
+	n.adopt(ctx, s.Map)
+	n.reportUsers(ctx)
+	if !newer || !n.directory.leads {
+		return
+	}
+	for _, id := range n.members { // sooner than their heartbeats would have them ask
+		if to := (actors.Ref{Node: id, Name: wire.Name}); id != n.self {
+			ctx.Send(to, n.clusterMap(ctx, to))
+		}
+	}
+}
+
+// reportUsers passes on what has changed, and keeps the node asking while it lacks something.
+func (n *Node) reportUsers(ctx actors.Context) {
+	u, users := &n.users, n.config.Users
+	now := reportedUsers{users.Version, directory.Pending}
+	switch waits := !u.confirmed || n.lacksUsers(); {
+	case !waits:
+		now.admission = directory.Admitted
+	case u.late:
+		now.admission = directory.Refused
+	}
+	if now.admission != directory.Admitted && !u.ticking {
+		u.ticking = true
+		ctx.After(n.config.Raft.HeartbeatInterval, usersTick{})
+	}
+	if now != u.reported && n.config.OnUsers != nil {
+		n.config.OnUsers(users, now.admission)
+	}
+	u.reported = now
+	if len(users.List) > 0 && n.config.PeerPortOpen && !u.warned {
+		u.warned = true
+		ctx.Log().Warn("the cluster has users, but anyone who can reach the peer port bypasses them; give all nodes --secret-file or certificates")
+	}
+}
+
+// usersVersion returns the version of the users that the node enforces, and cannot fall behind by restarting.
+func (n *Node) usersVersion() uint64 {
+	if !n.joined { // it saves no maps
+		return n.config.Users.Version
+	}
+	return min(n.config.Users.Version, n.users.stored)
+}
+
+// DefaultUserIsOpen reports whether the users let Redis clients work without logging in.
+func DefaultUserIsOpen(users directory.Users) bool {
+	stored, changed := users.Find(acl.DefaultName)
+	if !changed {
+		return true
+	}
+	u, err := acl.Decode(stored.Rules)
+	return err == nil && u.Enabled && u.NoPassword
+}

@@ -1,0 +1,158 @@
+package resp
+
+import (
+	"sync/atomic"
+
+	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/kv/internal/acl"
+	"github.com/understudy-kv/understudy/kv/redis"
+)
+
+// A command is checked against its user's rules when it is read. Commands that outlast that moment are checked again
+// when the rules change: queued commands at EXEC, and waiting commands at once.
+
+// An access is who a connection is logged in as. Unless noted otherwise, the fields belong to its reader.
+type access struct {
+	// users is the set in which user was looked up. It is nil until the node's users are admitted.
+	users *userSet
+	user  *user
+	// unchecked is users if the user is unrestricted, and nil otherwise.
+	unchecked *userSet
+
+	shared   atomic.Pointer[user] // user, for other goroutines
+	changing atomic.Bool          // the connection is changing users, and closes itself if it deletes its own
+}
+
+const (
+	usersUnconfirmed = "LOADING this node is waiting for the directory group to confirm that its users are current"
+	userRevoked      = "NOPERM closing the connection because its user was deleted or has lost a permission"
+	rulesChanged     = "NOPERM ACLs rules changed between the moment the transaction was accumulated and the EXEC call. " +
+		"This command is no longer allowed for the following reason: "
+)
+
+// skipsChecks reports whether the connection may run anything. It is all that an unrestricted user pays for a command.
+func (c *conn) skipsChecks() bool { return c.access.unchecked == c.server.users.current.Load() }
+
+// become makes u, who is in set, the connection's user.
+func (c *conn) become(set *userSet, u *user) {
+	a := &c.access
+	a.users, a.user, a.unchecked = set, u, nil
+	if u.unrestricted {
+		a.unchecked = set
+	}
+	a.shared.Store(u)
+}
+
+// userName returns the name of the connection's user. Any goroutine may ask.
+func (c *conn) userName() string {
+	if u := c.access.shared.Load(); u != nil {
+		return u.stored.Name
+	}
+	return acl.DefaultName
+}
+
+// refreshUser moves the connection to the current users. It returns an error if no command may run.
+func (c *conn) refreshUser() (problem string) {
+	a := &c.access
+	if a.users == c.server.users.current.Load() {
+		return ""
+	}
+	set := c.server.users.await(c.queue.abandoned, func(s *userSet) bool { return s.admission != directory.Pending })
+	switch {
+	case set.admission != directory.Admitted:
+		return usersUnconfirmed
+	case a.user == nil:
+		if c.become(set, set.defaultUser()); !c.server.needsLogin(set) {
+			c.finishLogin()
+		}
+	case c.isRevoked(set):
+		c.closing = true
+		return userRevoked
+	default:
+		c.become(set, set.successor(a.user))
+	}
+	return ""
+}
+
+// isRevoked reports whether the connection must close, because its user was deleted or may no longer do what the
+// connection is waiting for. Any goroutine may ask.
+func (c *conn) isRevoked(set *userSet) bool {
+	old := c.access.shared.Load()
+	if old == nil {
+		return false
+	}
+	now := set.successor(old)
+	if now == nil || now.unrestricted {
+		return now == nil
+	}
+	b := c.blocked.Load()
+	return b != nil && now.Rules.Check(&b.command.Command, b.args).Reason != 0
+}
+
+// closeRevoked closes the connections that the current users do not permit. A connection that starts to wait at the
+// same moment notices the new users itself, in [conn.execute].
+func (s *Server) closeRevoked() {
+	for _, c := range s.findClients(func(c *conn) bool { return !c.access.changing.Load() }) {
+		if c.isRevoked(s.users.current.Load()) {
+			s.unblock(c.parkedCall(), asClosed)
+			c.abort()
+		}
+	}
+}
+
+// check returns why u may not run a command, if that is so. Anyone may log in and out.
+func (u *user) check(spec *command, args [][]byte) acl.Denial {
+	switch {
+	case u.unrestricted || spec.Is(noauth):
+		return acl.Denial{}
+	case spec.subs != nil && len(args) > 1:
+		return u.Rules.Check(&redis.Command{Name: spec.Name + "|help", Group: spec.Group}, args)
+	}
+	return u.Rules.Check(&spec.Command, args)
+}
+
+// authorize returns the error if the connection's user may not run a command, and logs it.
+func (c *conn) authorize(spec *command, args [][]byte) (problem string) {
+	denial := c.access.user.check(spec, args)
+	if denial.Reason == 0 {
+		return ""
+	}
+	context := atTopLevel
+	if c.tx != nil && spec.Name != "exec" {
+		context = inMulti
+	}
+	c.logDenial(denial, context)
+	return "NOPERM this user has no permissions to " + [...]string{
+		acl.Command: "run the '" + denial.Object + "' command",
+		acl.Key:     "access one of the keys used as arguments",
+		acl.Channel: "access one of the channels used as arguments",
+	}[denial.Reason]
+}
+
+// reauthorize replaces the queued commands that the user may no longer run with errors. The other commands still
+// run, as in Redis.
+func (c *conn) reauthorize(t *transaction) {
+	for i, part := range t.commands {
+		denial := c.access.user.check(part.spec, part.queuedArgs)
+		if denial.Reason == 0 {
+			continue
+		}
+		c.logDenial(denial, inMulti)
+		if part.spec.Name == "select" { // the commands behind it are already bound to that database
+			t.abort(rulesChanged + "no permission to select the database")
+			return
+		}
+		refused := newRequest(c, refusedCommand, nil)
+		refused.fail(rulesChanged + [...]string{
+			acl.Command: "no permission to execute the command or subcommand",
+			acl.Key:     "no permission to touch the specified keys",
+			acl.Channel: "no permission to access one of the channels used as arguments",
+		}[denial.Reason])
+		t.commands[i] = refused
+		part.recycle()
+	}
+}
+
+// refusedCommand stands in a transaction for a command whose reply is already an error. It is a read without
+// operations.
+var refusedCommand = &command{Command: redis.Command{Flags: redis.ReadOnly}}

@@ -1,0 +1,210 @@
+package resp
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/kv/wire"
+	"github.com/understudy-kv/understudy/ring"
+)
+
+// A fakeDirectory is a directory group whose changes reach one node.
+type fakeDirectory struct {
+	mu    sync.Mutex
+	state directory.State
+	node  *Users
+	// beforeChange, unless nil, runs once before the next change is applied.
+	beforeChange func()
+}
+
+// startWithUsers is start for a server that can change users.
+func startWithUsers(t *testing.T, c Config) (*fakeDirectory, string) {
+	d := &fakeDirectory{state: directory.State{Map: testMap().Map}, node: onlyDefaultUser()}
+	d.state.Map.Level = kv.Level
+	c.Users, c.Directory = d.node, d
+	_, address := start(t, c)
+	return d, address
+}
+
+func (d *fakeDirectory) Admin(_ context.Context, c directory.Command) (ring.Map, error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if c.Kind == directory.ChangeUsers {
+		if f := d.beforeChange; f != nil {
+			d.beforeChange = nil
+			f()
+		}
+		if refusal := d.apply(c.Users); refusal != nil {
+			return ring.Map{}, refusal
+		}
+	}
+	d.node.Set(d.state.Users, directory.Admitted)
+	return d.state.Map, nil
+}
+
+func (d *fakeDirectory) apply(c directory.UserChange) (refusal *directory.Refusal) {
+	d.state.Map, d.state.Users, refusal = directory.ApplyUserChange(d.state.Map, d.state.Users, c)
+	return refusal
+}
+
+// commit makes a change that the node does not hear of yet. Empty rules delete the user.
+func (d *fakeDirectory) commit(name, rules string) {
+	c := directory.UserChange{ID: d.state.Users.Version + 1, Base: d.state.Users.Version, Delete: []string{name}}
+	if rules != "" {
+		c.Set, c.Delete = []directory.User{{Name: name, Rules: strings.ReplaceAll(rules, " ", "\n")}}, nil
+	}
+	d.apply(c)
+}
+
+func (d *fakeDirectory) Status(context.Context, actors.NodeID) (wire.NodeStatus, error) {
+	return wire.NodeStatus{UsersVersion: d.node.current.Load().stored.Version}, nil
+}
+
+const (
+	okReply   = "+OK\r\n"
+	deniedKey = "-NOPERM this user has no permissions to access one of the keys used as arguments\r\n"
+)
+
+func deniedCommand(name string) string {
+	return "-NOPERM this user has no permissions to run the '" + name + "' command\r\n"
+}
+
+// loggedIn creates a user, and returns its connection and the default user's connection.
+func loggedIn(t *testing.T, address, name, rules string) (user, admin *talk) {
+	t.Helper()
+	user, admin = &talk{t: t, socket: dial(t, address)}, &talk{t: t, socket: dial(t, address)}
+	admin.expect("ACL SETUSER "+name+" on >pw "+rules, okReply)
+	user.expect("AUTH "+name+" pw", okReply)
+	return user, admin
+}
+
+func (c *talk) expectClosed() {
+	c.t.Helper()
+	if rest, _ := io.ReadAll(c.input); len(rest) > 0 {
+		c.t.Errorf("%q before the connection closed", rest)
+	}
+	_ = c.socket.SetReadDeadline(time.Now().Add(time.Second))
+	if _, err := c.socket.Read(make([]byte, 1)); strings.Contains(fmt.Sprint(err), "timeout") {
+		c.t.Error("the connection is still open")
+	}
+}
+
+func TestExecChecksQueuedCommandsAgain(t *testing.T) {
+	_, address := startWithUsers(t, Config{})
+	user, admin := loggedIn(t, address, "u", "+@all ~* &*")
+	for _, command := range []string{"MULTI", "SET {t}a 1", "SET {t}b 2", "ECHO hello", "GET {t}b"} {
+		user.say(command)
+	}
+	admin.expect("ACL SETUSER u resetkeys ~{t}b -echo", okReply)
+	user.expect("EXEC", "*4\r\n-"+rulesChanged+"no permission to touch the specified keys\r\n+OK\r\n-"+
+		rulesChanged+"no permission to execute the command or subcommand\r\n$1\r\n2\r\n")
+	admin.expect("GET {t}a", "$-1\r\n")
+}
+
+func TestRevocationClosesConnections(t *testing.T) {
+	for name, change := range map[string]string{"deleted": "ACL DELUSER u", "key": "ACL SETUSER u resetkeys", "command": "ACL SETUSER u -blpop"} {
+		t.Run(name, func(t *testing.T) {
+			_, address := startWithUsers(t, Config{})
+			user, admin := loggedIn(t, address, "u", "+@all ~q")
+			io.WriteString(user.socket, "BLPOP q 0\r\n")
+			if !eventually(func() bool { return strings.Contains(admin.say("CLIENT LIST"), "flags=b") }) {
+				t.Fatal("the client does not block")
+			}
+			admin.expect("ACL SETUSER u +ping ~other", okReply)
+			if list := admin.say("CLIENT LIST"); !strings.Contains(list, "user=u ") {
+				t.Errorf("a change that keeps the permission has closed the connection: %q", list)
+			}
+			admin.say(change)
+			admin.expect("RPUSH q x", ":1\r\n")
+			user.expectClosed()
+			admin.expect("LLEN q", ":1\r\n")
+		})
+	}
+}
+
+func TestAUserMayDeleteItself(t *testing.T) {
+	_, address := startWithUsers(t, Config{})
+	user, _ := loggedIn(t, address, "u", "+@all")
+	user.expect("ACL DELUSER u\r\nPING", ":1\r\n")
+	user.expectClosed()
+}
+
+func TestANewUserDoesNotInheritConnections(t *testing.T) {
+	d, address := startWithUsers(t, Config{})
+	user, _ := loggedIn(t, address, "u", "+ping")
+	d.commit("u", "")
+	d.commit("u", "on +@all ~*")
+	d.node.Set(d.state.Users, directory.Admitted)
+	user.expectClosed()
+}
+
+func TestAChangeIsComputedFromTheNewestUsers(t *testing.T) {
+	d, address := startWithUsers(t, Config{})
+	user, admin := loggedIn(t, address, "u", "+@all")
+	d.beforeChange = func() { d.commit("other", "on +get") }
+	admin.expect("ACL SETUSER other +set", okReply)
+	if list := admin.say("ACL LIST"); !strings.Contains(list, "user other on resetchannels -@all +get +set\r\n") {
+		t.Errorf("a concurrent change was lost: %q", list)
+	}
+	d.commit("u", "on -@all")
+	user.expect("ACL SETUSER u +@all", deniedCommand("acl|setuser"))
+}
+
+func TestUsersWaitForTheirFeatureLevel(t *testing.T) {
+	d, address := startWithUsers(t, Config{})
+	d.state.Map.Level = kv.SessionLevel
+	playOn(t, address, false, []row{
+		{"ACL SETUSER u", "-ERR users need feature level 6, but the cluster is at level 5: upgrade all nodes\r\n", ""},
+		{"ACL USERS", "*1\r\n$7\r\ndefault\r\n", ""},
+	})
+}
+
+func TestNothingRunsUntilTheUsersAreAdmitted(t *testing.T) {
+	users := NewUsers()
+	_, address := start(t, Config{Users: users})
+	early := talk{t: t, socket: dial(t, address)}
+	io.WriteString(early.socket, "SET a 1\r\n")
+	users.Set(directory.Users{}, directory.Refused)
+	early.expect("PING", "-"+usersUnconfirmed+"\r\n") // the reply to SET
+	early.hear()
+	users.Set(directory.Users{Version: 1, List: []directory.User{{Name: "default", Rules: "on\n+@all\n~*"}}}, directory.Admitted)
+	early.expect("GET a", "-"+noLogin+"\r\n")
+}
+
+func TestTheNodesPasswordStillProtectsTheDefaultUser(t *testing.T) {
+	const wrong = "-" + wrongPassword + "\r\n"
+	_, address := startWithUsers(t, Config{Password: isSecret})
+	admin := talk{t: t, socket: dial(t, address)}
+	admin.expect("AUTH secret", okReply)
+	if got := admin.say("ACL SETUSER default nopass"); !strings.Contains(got, "--password-file") {
+		t.Errorf("nopass: %q", got)
+	}
+	admin.expect("ACL SETUSER default -flushall", okReply)
+	admin.expect("ACL LIST", "*1\r\n$37\r\nuser default on ~* &* +@all -flushall\r\n")
+	admin.expect("ACL SETUSER u on >pw +@all ~a", okReply)
+	playOn(t, address, false, []row{
+		{"PING", "-" + noLogin + "\r\n", ""}, {"AUTH default any", wrong, ""}, {"AUTH u secret", wrong, ""},
+		{"AUTH u pw", okReply, ""}, {"GET b", deniedKey, ""}, {"RESET", "+RESET\r\n", ""}, {"GET a", "-" + noLogin + "\r\n", ""},
+		{"AUTH secret", okReply, ""}, {"FLUSHALL", deniedCommand("flushall"), ""},
+		{"ACL SETUSER default >second", okReply, ""}, {"AUTH second", okReply, ""}, {"AUTH secret", okReply, ""},
+		{"ACL SETUSER default off", okReply, ""}, {"AUTH second", wrong, ""}, {"AUTH secret", wrong, ""},
+	})
+}
+
+func TestRoleAndWaitAOF(t *testing.T) {
+	play(t, []row{
+		{"ROLE", "*3\r\n$6\r\nmaster\r\n:0\r\n*0\r\n", ""},
+		{"WAITAOF 1 5 0", "*2\r\n:1\r\n:1\r\n", ""},
+		{"WAITAOF 2 0 0", "-ERR value is out of range, value must between 0 and 1\r\n", ""},
+		{"WAITAOF 0 -1 0", "-ERR value is out of range, must be positive\r\n", ""},
+		{"WAITAOF 0 0 -1", "-ERR timeout is negative\r\n", ""},
+	})
+}
