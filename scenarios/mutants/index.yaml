@@ -1054,6 +1054,36 @@
   checks: [TestWriteCostDoesNotGrowWithState]
   package: kv/node
 
+# Numbered databases
+- id: DB01
+  bug: an undo changes the selected database instead of the one that was written
+  scenarios: [databases]
+  checks: [linearizability, no-panic]
+- id: DB02
+  bug: expired keys are removed only in database 0
+  scenarios: [databases]
+  checks: [expired-keys-are-removed]
+- id: DB03
+  bug: WATCH misses a SWAPDB if its key was absent
+  scenarios: [databases]
+  checks: [linearizability]
+- id: DB04
+  bug: an operation in another database than 0 runs below its feature level
+  scenarios: [drills]
+  checks: [levels-are-kept]
+- id: DB05
+  bug: a snapshot keeps the old content of changed keys only in database 0
+  scenarios: [databases]
+  checks: [recovery, no-panic]
+- id: DB06
+  bug: FLUSHDB empties all databases
+  scenarios: [databases]
+  checks: [linearizability]
+- id: DB07
+  bug: SWAPDB does not wake blocked clients
+  scenarios: [databases]
+  checks: [waiters-are-served]
+
 # Direct reads
 - id: R01
   bug: a direct read is answered after the lease has ended

@@ -43,6 +43,7 @@ var commandModels = map[string]struct {
 
 	"rename":  {run: (*evaluation).rename},
 	"copy":    {run: (*evaluation).copy},
+	"move":    {run: (*evaluation).moveToDatabase},
 	"pexpire": {run: func(e *evaluation) words { return e.setExpiry(e.call.during.after(int64(integer(e.args[0])))) }},
 	"persist": {run: func(e *evaluation) words { return e.setExpiry(span{}) }},
 	"pttl":    {run: (*evaluation).timeToLive},
@@ -53,6 +54,7 @@ type evaluation struct {
 	call   *call
 	state  cells
 	kind   keyType // that it works on
+	db     uint8
 	key    string
 	args   []string // behind the key
 	choice int      // the position that a random command picks
@@ -66,7 +68,7 @@ func (c *call) applyCommand(s cells, op *kv.Op, answer *kv.Result) (after states
 	if !known {
 		panic(fmt.Sprintf("the model does not support command %v", op))
 	}
-	e := evaluation{call: c, state: s, kind: m.kind, key: string(op.Key)}
+	e := evaluation{call: c, state: s, kind: m.kind, db: op.DB, key: string(op.Key)}
 	for _, arg := range op.Args[2:] {
 		e.args = append(e.args, string(arg))
 	}
@@ -95,12 +97,12 @@ func (c *call) applyCommand(s cells, op *kv.Op, answer *kv.Result) (after states
 	return after
 }
 
-func (e *evaluation) get(key string) cell { return e.state.at(e.call.cellOf(key)) }
+func (e *evaluation) get(key string) cell { return e.state.at(e.call.cellOf(cellName(e.db, key))) }
 
 // set writes a key, which gives it a version that no answer has told.
 func (e *evaluation) set(key string, c cell) {
 	c.version = 0
-	e.state = e.state.with(e.call.cellOf(key), c)
+	e.state = e.state.with(e.call.cellOf(cellName(e.db, key)), c)
 }
 
 // elements returns a copy of those of a key.
@@ -224,7 +226,12 @@ func (e *evaluation) copy() words {
 	if !e.get(e.key).present() {
 		return decimal(0)
 	}
-	e.set(e.args[0], e.get(e.key))
+	source := e.get(e.key)
+	if len(e.args) > 2 && e.args[1] == "DB" {
+		defer func(db uint8) { e.db = db }(e.db)
+		e.db = uint8(integer(e.args[2]))
+	}
+	e.set(e.args[0], source)
 	return decimal(1)
 }
 

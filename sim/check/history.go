@@ -24,6 +24,8 @@ type History struct {
 	LimitedMemory bool
 	// LimitedDisk is the same for [kv.DiskFull].
 	LimitedDisk bool
+	// Partitions is the number of partitions. It is needed only if clients swap or flush databases.
+	Partitions int
 
 	calls     []*call
 	clock     int64
@@ -203,6 +205,7 @@ func (h *History) operations(clockError time.Duration) []porcupine.Operation {
 		c.during = span{time.Duration(o.Call) - clockError, min(time.Duration(o.Return), never) + clockError}
 		list = append(list, o)
 	}
+	list = h.spreadOverDomains(list)
 	listKeys(list)
 	return list
 }

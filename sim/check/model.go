@@ -97,6 +97,10 @@ func (c *call) applyFrom(i int, s cells, after *states) {
 		} else if answer == nil || c.mayAbort(changed) {
 			after.add(s)
 		}
+	case kv.Swap, kv.Clear:
+		if answer == nil || answer.Code == kv.OK {
+			c.applyFrom(i+1, c.applyToDatabase(s, op), after)
+		}
 	case kv.Scan:
 		if answer == nil || c.scanFits(s, op, answer) {
 			c.applyFrom(i+1, s, after)
@@ -110,7 +114,7 @@ func (c *call) applyFrom(i int, s cells, after *states) {
 			c.applyFrom(i+1, then, after)
 		}
 	default:
-		at := c.cellOf(string(op.Key))
+		at := c.cellOf(cellName(op.DB, string(op.Key)))
 		if right, then := applyOp(s.at(at), op, answer, c.during); right {
 			if c.watchedAt != 0 && !then.present() {
 				then.absentAt = min(cmp.Or(then.absentAt, c.watchedAt), c.watchedAt)
@@ -124,7 +128,7 @@ func (c *call) applyFrom(i int, s cells, after *states) {
 // Such operations stand before the writes of their transaction.
 func (c *call) changedWatch(s cells) int {
 	for i, op := range c.ops {
-		key := s.at(c.cellOf(string(op.Key)))
+		key := s.at(c.cellOf(cellName(op.DB, string(op.Key))))
 		cameAndWent := !key.present() && op.Since != 0 && (key.absentAt == 0 || key.absentAt > op.Since)
 		if op.Kind == kv.Require && (cameAndWent || !holds(key, kv.Op{If: kv.IfVersion, Version: op.Version})) {
 			return i
@@ -409,9 +413,7 @@ func listKeys(history []porcupine.Operation) {
 		var names []string
 		for _, o := range part {
 			for _, op := range o.Input.(*call).ops {
-				for key := range op.Keys() {
-					names = append(names, string(key))
-				}
+				names = append(names, cellNames(&op)...)
 			}
 		}
 		slices.Sort(names)

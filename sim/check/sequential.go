@@ -76,6 +76,10 @@ func (q *Sequential) EntryApplied(g Group, e raft.Entry, ops []kv.Op, results []
 	p.advanceClock(e, len(ops))
 	for i, result := range results[:min(len(results), len(ops))] {
 		op := ops[i]
+		if result.Code == kv.OK && changesDatabase(&op) {
+			p.changeDatabase(e.Stamp, op)
+			continue
+		}
 		if result.Code != kv.OK || !op.IsWrite() || q.domains[Domain(op.Key)] == nil || p.write(e.Stamp, op, result) {
 			continue
 		}

@@ -76,7 +76,10 @@ func (t *timeline) set(key string, stamp raft.Stamp, c cell) {
 
 // write replays an operation that has taken effect, and reports whether the model gives the same result.
 func (t *timeline) write(stamp raft.Stamp, op kv.Op, result kv.Result) bool {
-	c := answeredCall([]kv.Op{op}, []kv.Result{result}, sortedKeys([]kv.Op{op}), span{t.clock, t.clock})
+	return t.replay(stamp, answeredCall([]kv.Op{op}, []kv.Result{result}, sortedKeys([]kv.Op{op}), span{t.clock, t.clock}))
+}
+
+func (t *timeline) replay(stamp raft.Stamp, c *call) bool {
 	before, _ := t.stateAt(c.keys, stamp)
 	var after states
 	if c.applyFrom(0, before, &after); len(after) == 0 {
@@ -132,12 +135,10 @@ func answeredCall(ops []kv.Op, results []kv.Result, keys []string, during span) 
 	return &call{ops: ops, results: results, keys: keys, during: during, returned: 1}
 }
 
-// sortedKeys returns the distinct keys of operations.
+// sortedKeys returns the distinct cells of operations.
 func sortedKeys(ops []kv.Op) (keys []string) {
 	for i := range ops {
-		for key := range ops[i].Keys() {
-			keys = append(keys, string(key))
-		}
+		keys = append(keys, cellNames(&ops[i])...)
 	}
 	slices.Sort(keys)
 	return slices.Compact(keys)

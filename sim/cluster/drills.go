@@ -230,6 +230,7 @@ func (s *script) logEarlyCommands() {
 			{"LLEN", kv.TypesLevel, kv.Command{Ops: []kv.Op{s.op("LLEN $b")}}},
 			{"a write with a TTL", kv.TypesLevel, kv.Command{Ops: []kv.Op{{Kind: kv.PutExpiring, Key: s.key("a"), TTL: 60_000}}}},
 			{"a command in parts", kv.TypesLevel, kv.Command{Ops: []kv.Op{remove, remove}, Parts: []uint8{1, 1}}},
+			{"a deletion in database 1", kv.ApplicationLevel, kv.Command{Ops: []kv.Op{{Kind: kv.Delete, DB: 1, Key: s.key("a")}}}},
 			{"a large command", kv.LargeLevel, kv.Command{Ops: slices.Repeat([]kv.Op{remove}, kv.MaxOps+1), Large: true}},
 		} {
 			want := kv.Applied

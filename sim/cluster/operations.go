@@ -13,6 +13,9 @@ import (
 
 // draw makes up what to do next.
 func (l *lane) draw() *operation {
+	if share := l.plan.Work.Databases; share > 0 && l.chance.Chance(share) {
+		return l.drawInDatabases()
+	}
 	if w := &l.plan.Work; w.Typed() > 0 && l.chance.Chance(w.Typed()) {
 		switch {
 		case w.Scripts > 0 && l.chance.Chance(w.Scripts/w.Typed()):
@@ -172,7 +175,7 @@ func (l *lane) drawScan(pack []byte) kv.Op {
 }
 
 // keyPools are the keys of a run: those that are used one at a time, and those that share a tag.
-type keyPools struct{ single, tagged, typed, expiring, queues, accounts keyPool }
+type keyPools struct{ single, tagged, typed, expiring, queues, accounts, databases keyPool }
 
 func newKeyPools(w plan.Work) keyPools {
 	// Porcupine tries the orders of all calls on a tag that overlap, so more clients get more tags.
@@ -184,6 +187,8 @@ func newKeyPools(w plan.Work) keyPools {
 		expiring: newTagPool("expiring", sets*len(repertoires)),
 		accounts: newTagPool("account", 3*sets),
 		queues:   newTagPool("queue", max(sets, 2)*len(queues)),
+
+		databases: newTagPool("databases", sets*len(databaseRepertoires)),
 	}
 }
 

@@ -134,18 +134,21 @@ func (r *run) clockError() time.Duration {
 // checkExpiredRemoved gives each partition a key that expires after its group has quiesced, and demands
 // that it goes with all others, unasked. Then one that expires much later must not keep the group from resting.
 func (r *run) checkExpiredRemoved() {
-	if r.plan.Work.Expiring == 0 {
+	if r.plan.Work.Expiring == 0 && r.plan.Work.Databases == 0 {
 		return
 	}
 	putInEach := func(ttl time.Duration) {
 		for p := range r.plan.Cluster.Partitions {
-			r.insist(check.ExpiredRemoved, p, kv.Op{Kind: kv.PutExpiring, Key: r.keyIn(p), TTL: ttl.Milliseconds()}, kv.OK)
+			for _, db := range r.databases() {
+				r.insist(check.ExpiredRemoved, p, kv.Op{Kind: kv.PutExpiring, DB: db, Key: r.keyIn(p), TTL: ttl.Milliseconds()}, kv.OK)
+			}
 		}
 	}
 	putInEach(longestTTL)
 	limit := healLimit + 2*r.clockError()
 	for p := range r.plan.Cluster.Partitions {
-		if r.eventually(limit, func() bool { return r.peek(p, kv.Op{Kind: kv.Size}).Expiring == 0 }) {
+		hasExpiring := func(db uint8) bool { return r.peek(p, kv.Op{Kind: kv.Size, DB: db}).Expiring > 0 }
+		if r.eventually(limit, func() bool { return !slices.ContainsFunc(r.databases(), hasExpiring) }) {
 			continue
 		}
 		if r.clockError() > 0 {

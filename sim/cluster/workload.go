@@ -56,7 +56,10 @@ type seenValue struct {
 }
 
 // A watch is the version that a key had at a stamp.
-type watch struct{ version, stamp uint64 }
+type watch struct {
+	version, stamp uint64
+	db             uint8
+}
 
 // An operation is what a lane asks for, or several in one command.
 type operation struct {
@@ -87,6 +90,7 @@ type operation struct {
 // outcomes is what the clients of a run were told.
 type outcomes struct {
 	answered, unavailable, unknown int
+	lostSwaps                      int // swaps and flushes among the unknown
 }
 
 // newLane returns one more lane of a client.
@@ -369,7 +373,7 @@ func (l *lane) done(e *operation, c *router.Call) {
 		e.contract.Answered(c.Results)
 		e.sessionAnswered(c.Results)
 		if e.watches && e.process != nil {
-			l.watched[e.keys[0]] = watch{c.Results[0].Version, c.Stamp}
+			l.watched[e.keys[0]] = watch{c.Results[0].Version, c.Stamp, e.ops[0].DB}
 			e.process.Watched(c.Stamp)
 		}
 		e.recordAnswer(l.world.Now(), c.Results)
@@ -427,7 +431,9 @@ func (l *lane) remember(c *router.Call) {
 
 // lose tells the checks that the client will never know.
 func (l *lane) lose(e *operation) {
-	l.outcomes.unknown++
+	if l.outcomes.unknown++; e.ops[0].Keyless() && e.ops[0].IsWrite() {
+		l.outcomes.lostSwaps++
+	}
 	e.contract.OutcomeUnknown()
 	if e.process != nil {
 		e.process.OutcomeUnknown()

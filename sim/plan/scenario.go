@@ -78,13 +78,15 @@ type Workload struct {
 	Scripts float64 `yaml:"scripts"`
 	// Sessions is the share of commands that are made in sessions, whose reads any replica may answer.
 	Sessions float64 `yaml:"sessions"`
+	// Databases is the share of commands on keys that have one name in several databases.
+	Databases float64 `yaml:"databases"`
 }
 
 // work returns what all plans of w have in common.
 func (w Workload) work() Work {
 	return Work{
 		Pause: w.Pause, Reads: w.Reads, Together: w.Together, Ahead: w.Ahead, Cancel: w.Cancel, Long: w.Long,
-		Types: w.Types, Expiring: w.Expiring, Blocking: w.Blocking, Scripts: w.Scripts, Sessions: w.Sessions,
+		Types: w.Types, Expiring: w.Expiring, Blocking: w.Blocking, Scripts: w.Scripts, Sessions: w.Sessions, Databases: w.Databases,
 	}
 }
 

@@ -1,0 +1,127 @@
+package cluster
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/sim/check"
+)
+
+// Each tag of this workload has one key name, which clients use in several databases. In the templates, "same" is
+// that name and "elsewhere" is another database than that of the command.
+var (
+	databaseRepertoires = []repertoire{
+		{read: "GET same", writes: []string{"SET same unique", "APPEND same unique", "PSETEX same ttl unique"}},
+		{
+			read:   "LRANGE same 0 -1",
+			writes: []string{"RPUSH same unique", "RPUSH same unique unique", "LPOP same 2", "PEXPIRE same ttl"},
+			large:  []string{"RPUSH same names", "LPOP same 150"},
+		},
+	}
+	databaseWrites = []string{"DEL same", "MOVE same elsewhere", "MOVE same elsewhere", "SETRANGE same unique"}
+)
+
+const (
+	// wholeDatabaseShare is the share of this workload's commands that swap or flush databases.
+	wholeDatabaseShare = 0.02
+	// maxLostSwaps ends swaps and flushes, because each one with an unknown outcome doubles the search for an order
+	// in all tags of its partition.
+	maxLostSwaps = 2
+)
+
+// drawInDatabases makes up a command or a transaction on one name in several databases, or a swap or a flush.
+func (l *lane) drawInDatabases() *operation {
+	e := drawTag(l.keys.databases, l.chance)
+	switch r := databaseRepertoires[e.key%len(databaseRepertoires)]; {
+	case l.chance.Chance(wholeDatabaseShare) && l.outcomes.lostSwaps < maxLostSwaps:
+		e.ops = []kv.Op{pick(l, []kv.Op{
+			{Kind: kv.Swap, DB: check.Databases[1], OtherDB: check.Databases[2]},
+			{Kind: kv.Swap, DB: check.Databases[2], OtherDB: check.Databases[1]},
+			{Kind: kv.Clear, OnlyDB: true, DB: pick(l, check.Databases[1:])},
+		})}
+		e.ops[0].Key = e.name
+		return e
+	case r.large != nil && l.number > 0 && l.chance.Chance(0.1):
+		e.blocks, e.wait = true, l.drawTime(longestWait/4)
+		e.ops = []kv.Op{l.drawInDatabase(e, pick(l, check.Databases), "BLPOP same timeout")}
+		return e
+	case l.chance.Chance(0.3):
+		e.ops = []kv.Op{l.drawInDatabase(e, 0, "MULTI same")}
+		if l.chance.Chance(0.5) {
+			e.ops = append(e.ops, l.drawInDatabase(e, l.watched[string(e.ops[0].Key)].db, "REQUIRE same"))
+		}
+		e.ops = append(e.ops, l.drawOnName(e, r), l.drawOnName(e, r))
+	default:
+		e.ops = []kv.Op{l.drawOnName(e, r)}
+	}
+	e.pipelined = !e.watches
+	return e
+}
+
+// drawOnName draws a database and a command in it.
+func (l *lane) drawOnName(e *operation, r repertoire) kv.Op {
+	db, templates := pick(l, check.Databases), r.writes
+	switch {
+	case l.chance.Chance(l.plan.Work.Reads):
+		templates = []string{r.read, r.read, "WATCH same"}
+	case db != 0 && l.chance.Chance(0.1): // from database 0, it is an error until the cluster has the feature level
+		templates = []string{"COPY same same DB elsewhere REPLACE"}
+	case l.chance.Chance(0.3):
+		templates = databaseWrites
+	case r.large != nil && l.chance.Chance(0.1):
+		templates = r.large
+	}
+	return l.drawInDatabase(e, db, pick(l, templates))
+}
+
+func (l *lane) drawInDatabase(e *operation, db uint8, template string) kv.Op {
+	others := slices.DeleteFunc(slices.Clone(check.Databases), func(other uint8) bool { return other == db })
+	words := strings.NewReplacer("same", string(e.name)+"a", "elsewhere", fmt.Sprint(pick(l, others)))
+	op := l.drawCommand(e, words.Replace(template))
+	op.DB = db
+	return op
+}
+
+// databases returns those that the clients of a run use.
+func (r *run) databases() []uint8 {
+	if r.plan.Work.Databases == 0 {
+		return check.Databases[:1]
+	}
+	return check.Databases
+}
+
+// checkDatabaseScripts plays the scripts of numbered databases.
+func (r *run) checkDatabaseScripts() {
+	if r.plan.Work.Databases > 0 && r.runsScripts() {
+		r.play([]step{{"waiters in several databases", (*script).waitInDatabases}})
+	}
+}
+
+// waitInDatabases demands that a waiter gets what any command brings to its own database, and nothing else.
+func (s *script) waitInDatabases() {
+	in := func(db uint8, command string) kv.Op {
+		op := s.op(command)
+		op.DB = db
+		return op
+	}
+	wait := func(db uint8) *request {
+		q := s.newWaiter(s.clients[1], in(db, "BLPOP $a 0"))
+		s.submit(s.clients[1], q)
+		s.waitFor(func() bool { return q.parked || q.done }, healLimit)
+		return q
+	}
+	earlier := wait(0)
+	for i, bring := range [][]kv.Op{
+		{in(1, "RPUSH $a job-1")},
+		{in(2, "RPUSH $a job-2"), in(2, "MOVE $a 1")},
+		{in(2, "RPUSH $a job-3"), {Kind: kv.Swap, DB: 2, OtherDB: 1}},
+	} {
+		waiter := wait(1)
+		for _, op := range bring {
+			s.do(op)
+		}
+		s.expectTaker(fmt.Sprint("job-", i+1), promptly, waiter, earlier)
+	}
+}
