@@ -128,9 +128,12 @@ var (
 	moves           = newDesc("moves", "Number of groups whose replicas are moving to other nodes.")
 	underReplicated = newDesc("partitions_under_replicated", "Number of partitions with fewer live replicas than the configured "+
 		"replication factor.")
-	allMetrics = []*prometheus.Desc{buildInfo, readyNow, warning, replicas, replicaLag, leaderChanges, dataBytes, partitionKeys,
+	pushConnections = newDesc("push_connections", "Number of Redis connections that subscribe, track keys or monitor.", "kind")
+	pushUnsent      = newDesc("push_unsent_bytes", "Bytes of messages, invalidations and monitor lines that wait for Redis clients.")
+	pushClosed      = newDesc("push_disconnects_total", "Number of Redis connections closed because they would have missed a push.", "reason")
+	allMetrics      = []*prometheus.Desc{buildInfo, readyNow, warning, replicas, replicaLag, leaderChanges, dataBytes, partitionKeys,
 		partitionLog, commands, connections, refused, dropped, deadLetters, sentBytes, receivedBytes, peerUp, diskFree, diskSize, expiry,
-		sessionReads, directReads, denied, mapEpoch, members, moves, underReplicated}
+		sessionReads, directReads, denied, mapEpoch, members, moves, underReplicated, pushConnections, pushUnsent, pushClosed}
 )
 
 // Metrics returns the registry of a node.
@@ -177,6 +180,12 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 	counter(directReads, redis.DirectReads)
 	counter(denied, redis.Denied)
 	gauge(connections, float64(redis.Connections))
+	gauge(pushConnections, float64(redis.Pushes.Subscribers), "subscriber")
+	gauge(pushConnections, float64(redis.Pushes.Tracking), "tracking")
+	gauge(pushConnections, float64(redis.Pushes.Monitors), "monitor")
+	gauge(pushUnsent, float64(redis.Pushes.UnsentBytes))
+	counter(pushClosed, redis.Pushes.ClosedSlow, "slow")
+	counter(pushClosed, redis.Pushes.ClosedGap, "gap")
 	counter(refused, redis.Rejected, "redis")
 	counter(refused, peers.Refused, "node")
 	counter(dropped, peers.Dropped, "queue")

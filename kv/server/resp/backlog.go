@@ -56,6 +56,7 @@ func (w *replyWriter) handOver() {
 	b.mu.Unlock()
 	if stuck {
 		w.queue.answered(w.sending.weight, w.sending.bytes)
+		w.releasePushes(w.sending.pushBytes)
 		w.sending = output{}
 		go w.run()
 	}
@@ -91,6 +92,13 @@ func (b *backlog) next() []byte {
 	b.buffers[0] = nil
 	b.buffers = b.buffers[1:]
 	return buf
+}
+
+// size returns how much memory the backlog holds.
+func (b *backlog) size() int {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return int(b.bytes)
 }
 
 // abandon says that nothing more will be sent.

@@ -70,7 +70,7 @@ func (r *request) block(op kv.Op) {
 		if b.parked.Swap(false) {
 			s.blocked.Add(-1)
 		}
-		r.callDone()
+		r.callDone(s.uptime())
 	}
 	r.call.Ops, r.blocked, r.render = b.Ops, b, renderBlocked
 	r.conn.blocked.Store(b)

@@ -1,12 +1,14 @@
 package resp
 
 import (
+	"bytes"
 	"cmp"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/understudy-kv/understudy/kv/pubsub"
 	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/ring"
 )
@@ -15,6 +17,7 @@ import (
 func reset(r *request) {
 	c := r.conn
 	c.endTransaction()
+	c.resetPushes()
 	c.options = clientOptions{}
 	c.setInfo(func(a *connInfo) { a.name, a.resp3, a.db = "", false, 0 })
 	r.out.RESP3 = false
@@ -36,6 +39,8 @@ func ping(r *request) {
 	switch n := len(r.args); {
 	case n <= 2 && r.conn.server.config.Loading():
 		r.fail(stillLoading)
+	case n <= 2 && r.conn.inSubscriberMode():
+		writeTexts(&r.out, "pong", string(bytes.Join(r.args[1:], nil)))
 	case n == 1:
 		r.out.Status("PONG")
 	case n == 2:
@@ -184,8 +189,12 @@ func clientList(r *request) {
 	switch options := r.args[2:]; {
 	case len(options) == 0:
 	case redis.EqualFold(options[0], "type") && len(options) == 2:
-		normal := redis.EqualFold(options[1], "normal")
-		keep = func(*conn) bool { return normal }
+		var filter clientFilter
+		if problem := filter.parse(options); problem != "" {
+			r.fail(problem)
+			return
+		}
+		keep = filter.matches
 	case redis.EqualFold(options[0], "id") && len(options) > 1:
 		ids := map[uint64]bool{}
 		for _, arg := range options[1:] {
@@ -235,17 +244,28 @@ func (c *conn) infoLine(now time.Time) string {
 	if spec := c.lastCommand.Load(); spec != nil {
 		current = spec.Name
 	}
-	flags, queued := "N", c.queued.Load()
-	if queued >= 0 {
-		flags = "x"
-	} else if c.parkedCall() != nil {
-		flags = "b"
-	}
+	flags, queued, counts := c.flags(), c.queued.Load(), c.subscriptions.counts()
 	idle := now.Sub(time.Unix(0, c.lastActive.Load()))
-	return fmt.Sprintf("id=%d addr=%s laddr=%s fd=-1 name=%s age=%d idle=%d flags=%s db=%d sub=0 psub=0 ssub=0 "+
-		"multi=%d cmd=%s user=%s redir=-1 resp=%d lib-name=%s lib-ver=%s\n",
+	return fmt.Sprintf("id=%d addr=%s laddr=%s fd=-1 name=%s age=%d idle=%d flags=%s db=%d sub=%d psub=%d ssub=%d "+
+		"multi=%d cmd=%s user=%s redir=%d resp=%d lib-name=%s lib-ver=%s\n",
 		c.id, c.socket.RemoteAddr(), c.socket.LocalAddr(), name,
-		int64(now.Sub(c.created).Seconds()), max(0, int64(idle.Seconds())), flags, db, queued, current, c.userName(), protocol, library, version)
+		int64(now.Sub(c.created).Seconds()), max(0, int64(idle.Seconds())), flags, db,
+		counts[pubsub.Channel], counts[pubsub.Pattern], counts[pubsub.Shard], queued, current, c.userName(),
+		c.tracking.mode.Load().redirectID(), protocol, library, version)
+}
+
+// flags returns the letters with which CLIENT LIST describes the state of a connection.
+func (c *conn) flags() (letters string) {
+	mode := c.tracking.mode.Load()
+	for i, set := range []bool{
+		c.monitoring.Load(), c.subscriptions.counts() != [3]int{}, c.queued.Load() >= 0, c.parkedCall() != nil,
+		mode != nil, mode != nil && mode.broken.Load(), mode != nil && mode.broadcast,
+	} {
+		if set {
+			letters += "OPxbtRB"[i : i+1]
+		}
+	}
+	return cmp.Or(letters, "N")
 }
 
 // CLIENT KILL address, CLIENT KILL filter value [filter value ...]
@@ -282,7 +302,7 @@ type clientFilter struct {
 	id            int64
 	remote, local []byte // addresses
 	user          *user
-	otherType     bool // than normal, which all are
+	kind          []byte // the TYPE
 	skipCaller    bool
 }
 
@@ -302,7 +322,7 @@ func (f *clientFilter) parse(args [][]byte, users *userSet) (problem string) {
 				return "ERR No such user '" + truncate(value) + "'"
 			}
 		case redis.EqualFold(name, "type"):
-			if f.otherType = !redis.EqualFold(value, "normal"); f.otherType && !isOneOf(value, "master", "replica", "slave", "pubsub") {
+			if f.kind = value; !isOneOf(value, "normal", "master", "replica", "slave", "pubsub") {
 				return "ERR Unknown client type '" + truncate(value) + "'"
 			}
 		case redis.EqualFold(name, "skipme") && isOneOf(value, "yes", "no"):
@@ -318,7 +338,12 @@ func (f *clientFilter) parse(args [][]byte, users *userSet) (problem string) {
 }
 
 func (f *clientFilter) matches(c *conn) bool {
-	return !f.otherType && (f.id == 0 || uint64(f.id) == c.id) && (f.user == nil || f.user.stored.Name == c.userName()) &&
+	kind := "normal"
+	if c.subscriptions.counts() != [3]int{} {
+		kind = "pubsub"
+	}
+	return (f.kind == nil || redis.EqualFold(f.kind, kind)) && (f.id == 0 || uint64(f.id) == c.id) &&
+		(f.user == nil || f.user.stored.Name == c.userName()) &&
 		(f.remote == nil || string(f.remote) == c.socket.RemoteAddr().String()) &&
 		(f.local == nil || string(f.local) == c.socket.LocalAddr().String())
 }
@@ -345,15 +370,6 @@ func clientSwitch(r *request) {
 		return
 	}
 	r.out.OK()
-}
-
-// CLIENT TRACKING ON|OFF [option ...]
-func clientTracking(r *request) {
-	if redis.EqualFold(r.args[2], "off") {
-		r.out.OK()
-		return
-	}
-	r.fail("ERR client-side caching is not supported by this server: turn it off in the options of the client library")
 }
 
 // CLIENT CAPA capability [capability ...]

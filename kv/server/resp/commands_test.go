@@ -258,8 +258,9 @@ func TestConnectionCommands(t *testing.T) {
 		{"CLIENT LIST ID x", "-ERR Invalid client ID\r\n", ""},
 		{"CLIENT LIST WHAT", "-ERR syntax error\r\n", ""},
 		{"CLIENT REPLY maybe", "-ERR syntax error\r\n", ""},
-		{"CLIENT TRACKING ON OPTIN", "-ERR client-side caching is not supported by this server: " +
-			"turn it off in the options of the client library\r\n", ""},
+		{"CLIENT TRACKING ON OPTIN", "-ERR client tracking is not enabled on this server\r\n", ""},
+		{"CLIENT TRACKING ON NOLOOP", "-ERR NOLOOP is not supported: " +
+			"omit it, and the client also receives invalidations for its own writes\r\n", ""},
 		{"CLIENT TRACKING OFF", "+OK\r\n", ""},
 		{"CLIENT", "-ERR wrong number of arguments for 'client' command\r\n", ""},
 		{"CLIENT SETNAME", "-ERR wrong number of arguments for 'client|setname' command\r\n", ""},

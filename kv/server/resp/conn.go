@@ -1,6 +1,7 @@
 package resp
 
 import (
+	"cmp"
 	"container/list"
 	"errors"
 	"net"
@@ -49,6 +50,12 @@ type conn struct {
 	lastCommand atomic.Pointer[command]     // for CLIENT LIST
 	queued      atomic.Int32                // commands since MULTI, or -1
 	info        connInfo
+
+	hub           hubConn // nil until the first subscription or tracked key
+	subscriptions subscriptions
+	tracking      tracking
+	monitoring    atomic.Bool
+	lastWrite     *command // the last command that may have written
 }
 
 // clientOptions are what a client has asked of its connection.
@@ -96,8 +103,10 @@ func (c *conn) serve() {
 		c.run()
 	}
 	c.server.unblock(c.blocked.Load(), asClosed)
+	c.endPushes()
 	c.queue.close()
 	c.replies.running.Wait()
+	c.discardPushes()
 	c.replies.releaseBacklog()
 	c.queue.releaseShared()
 	c.throttle.close()
@@ -140,7 +149,7 @@ func (c *conn) run() {
 				c.orderByPartition()
 			}
 			ordered := c.isBarrier(spec) || c.runsAlone(spec, args)
-			if ordered {
+			if ordered || c.publishesBehindWrite(spec) {
 				c.submit()
 				c.queue.waitUntilEmpty()
 				if !c.isOpen() {
@@ -242,6 +251,9 @@ func (c *conn) setReadDeadline() error {
 		return c.socket.SetReadDeadline(c.loginDeadline)
 	}
 	timeout := c.server.config.IdleTimeout
+	if c.subscriptions.active || c.monitoring.Load() {
+		timeout = 0
+	}
 	if sending := c.server.config.WriteTimeout; c.incomingBytes > 0 && (timeout == 0 || sending < timeout) {
 		timeout = sending
 	}
@@ -298,14 +310,17 @@ func (c *conn) execute(spec *command, args [][]byte) {
 	if problem := c.validate(r); problem != "" {
 		c.reject(r, problem)
 	} else if c.tx != nil && !spec.Is(direct) {
+		c.showToMonitors(spec, args)
 		c.queueCommand(r)
 	} else {
+		c.showToMonitors(spec, args)
 		c.lastCommand.Store(spec)
-		spec.run(r)
+		r.runTimed()
 		if !c.skipsChecks() {
 			c.refreshUser() // closes the connection if the command has begun to wait under rules that were just revoked
 		}
 	}
+	c.orderPushes(r)
 	r.args = nil
 	r.bytes += len(r.out.Buf) + r.paddingBytes()
 	r.weight = c.throttle.weigh(r)
@@ -344,7 +359,7 @@ func (c *conn) validate(r *request) string {
 	if problem := r.spec.unknownSubcommandError(r.args); problem != "" {
 		return problem
 	}
-	if problem := c.authorize(r.spec, r.args); problem != "" || r.spec.subs != nil {
+	if problem := cmp.Or(c.authorize(r.spec, r.args), c.checkMode(r.spec)); problem != "" || r.spec.subs != nil {
 		return problem
 	}
 	return c.locate(r)
@@ -364,6 +379,8 @@ func (c *conn) submit() {
 		if p.callCount > 0 {
 			store := c.server.config.Store
 			m := store.Map()
+			p.stampSubmission(c.server.uptime())
+			c.registerTrackedKeys()
 			c.throttle.awaitTurn(p.requests, m.Partitions(), c.queue.abandoned)
 			store.Submit(p.storeCalls(m.Partitions(), m.Level))
 		}
@@ -376,7 +393,8 @@ func (c *conn) submit() {
 // their results. It reports false if the connection ends first.
 func (c *conn) await(r *request, ops []kv.Op) bool {
 	done := make(chan struct{})
-	call := &router.Call{Ops: ops, Session: c.session, Done: func(*router.Call) { close(done) }}
+	c.registerTrackedKeys()
+	call := &router.Call{Ops: ops, Session: c.session, Linearizable: c.tracksReads(), Done: func(*router.Call) { close(done) }}
 	c.server.config.Store.Submit([]*router.Call{call})
 	select {
 	case <-done:

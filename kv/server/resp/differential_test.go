@@ -24,17 +24,19 @@ var (
 // notDrawn are the commands whose replies describe the server or the connection, and not the data.
 // Every other row of the table is drawn.
 var notDrawn = strings.Fields(`acl asking auth client cluster command config function hello eval eval_ro evalsha evalsha_ro script info latency
-	memory|stats object|freq object|idletime quit readonly readwrite reset slowlog time wait`)
+	memory|stats object|freq object|idletime quit readonly readwrite reset slowlog time wait
+	monitor pubsub subscribe psubscribe ssubscribe unsubscribe punsubscribe sunsubscribe`)
 
 // notInRedis are the rows that Redis 7.0 does not have.
 var notInRedis = []string{"cas", "client|capa", "client|no-touch", "client|setinfo"}
 
 // otherInfo are the rows that are described differently on purpose.
 var otherInfo = []string{
-	"command|getkeys", // takes a command without arguments
-	"command|list",    // has no filters
-	"function|flush",  // writes nothing
-	"sort_ro",         // has no patterns that name further keys
+	"command|getkeys",            // takes a command without arguments
+	"command|list",               // has no filters
+	"function|flush",             // writes nothing
+	"ssubscribe", "sunsubscribe", // have no keys, because every node serves every shard channel
+	"sort_ro", // has no patterns that name further keys
 }
 
 // TestDifferential sends the same commands to a node and to Redis. See docs/internals/testing.md.

@@ -29,6 +29,7 @@ type directReader struct {
 	gaps         []valueGap // in out
 	count        int
 	hits, misses int
+	logged       bool // each read is measured for the slow log
 	timed        bool // one of the commands that arrived together has been measured
 }
 
@@ -49,6 +50,7 @@ func onlyPartition(p int) partitionSet { return 1 << (p % 64) }
 // beginBatch is called before the commands are parsed that have arrived together.
 func (c *conn) beginBatch() {
 	d := &c.direct
+	d.logged = c.server.slowLog.isExhaustive()
 	if d.timed = c.server.config.OnDirectRead == nil; d.partitions == 0 && c.server.config.ReadDirect != nil {
 		d.partitions = c.server.config.Store.Map().Partitions()
 		d.pending = allPartitions
@@ -89,7 +91,7 @@ func (c *conn) readDirectly(spec *command, args [][]byte) bool {
 		return false
 	}
 	var began time.Time
-	if !d.timed {
+	if !d.timed || d.logged {
 		began = time.Now()
 	}
 	t := &d.translation
@@ -104,6 +106,11 @@ func (c *conn) readDirectly(spec *command, args [][]byte) bool {
 		d.timed = true
 		config.OnDirectRead(time.Since(began))
 	}
+	if d.logged {
+		c.logDirectRead(spec, args, time.Since(began))
+	}
+	c.showToMonitors(spec, args)
+	c.tracking.caching = false
 	d.out.RESP3 = c.options.resp3
 	if first := &d.read.Results[0]; spec.Name == "get" && first.Code == kv.OK {
 		d.renderWithGap(first.Value)
@@ -138,7 +145,8 @@ func (d *directReader) fillGaps() {
 func (c *conn) isPlain() bool {
 	o := &c.options
 	return c.tx == nil && !c.unauthenticated && !o.noReplies && o.skipReplies == 0 && !o.asking &&
-		c.parser.tooLarge == "" && !c.parser.noMemory && c.incomingBytes == 0
+		c.parser.tooLarge == "" && !c.parser.noMemory && c.incomingBytes == 0 &&
+		!c.inSubscriberMode() && !c.monitoring.Load() && !c.tracksReads()
 }
 
 // release lets go of the arguments and values of the last reads, and of the room that a long one needed.
@@ -161,8 +169,12 @@ func (c *conn) sendDirectReplies() {
 	if d.release(); d.count == 0 {
 		return
 	}
-	// The queue is checked first, because the backlog becomes active before the queue becomes empty.
-	if len(c.pipeline.requests) > 0 || !c.queue.empty() || w.backlog.active.Load() || w.shuttingDown.Load() {
+	// No push may be added while these replies are half written.
+	pushes := &c.queue.pushes
+	pushes.mu.Lock()
+	defer pushes.mu.Unlock()
+	// The queues are checked first, because the backlog becomes active before they become empty.
+	if len(c.pipeline.requests) > 0 || pushes.unsent > 0 || !c.queue.empty() || w.backlog.active.Load() || w.shuttingDown.Load() {
 		c.queueDirectReplies()
 		return
 	}
@@ -187,6 +199,7 @@ func (c *conn) addAnswered(replies []byte, count int) {
 	r := newRequest(c, nil, nil)
 	r.out.Buf = append(r.out.Buf, replies...)
 	r.weight, r.directReads = count, count
+	c.queue.pushes.numberRequest(r)
 	c.pipeline.add(r)
 }
 

@@ -110,6 +110,8 @@ func infoClients(b *strings.Builder, c *conn) {
 	fmt.Fprintf(b, "connected_clients:%d\r\n", c.server.Stats().Connections)
 	fmt.Fprintf(b, "maxclients:%d\r\n", c.server.config.MaxConnections)
 	fmt.Fprintf(b, "blocked_clients:%d\r\n", c.server.blocked.Load())
+	fmt.Fprintf(b, "pubsub_clients:%d\r\n", c.server.subscribers.Load())
+	fmt.Fprintf(b, "tracking_clients:%d\r\n", c.server.trackers.Load())
 }
 
 // infoPersistence says whether the node is loading, for the end of which libraries wait.
@@ -133,6 +135,8 @@ func infoStats(b *strings.Builder, c *conn) {
 	fmt.Fprintf(b, "total_direct_reads:%d\r\n", s.directReads.sinceReset())
 	fmt.Fprintf(b, "keyspace_hits:%d\r\n", s.hits.sinceReset())
 	fmt.Fprintf(b, "keyspace_misses:%d\r\n", s.misses.sinceReset())
+	fmt.Fprintf(b, "client_output_buffer_limit_disconnections:%d\r\n", s.slowClients.sinceReset())
+	infoHub(b, c)
 }
 
 // infoReplication describes a replica port as a replica that accepts writes, with the master that CLUSTER NODES names.

@@ -153,12 +153,13 @@ func (b *writeBatch) seal() {
 
 // done hands each request its result. It is called by the store.
 func (b *writeBatch) done() {
+	now := b.requests[0].conn.server.uptime()
 	for i, r := range b.requests {
 		r.call.Err = b.call.Err
 		if b.call.Err == nil {
 			r.call.Results = b.call.Results[i : i+1]
 		}
-		r.callDone()
+		r.callDone(now)
 	}
 	clear(b.requests)
 	clear(b.call.Ops)

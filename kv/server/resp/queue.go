@@ -31,6 +31,7 @@ type queue struct {
 
 	awaited atomic.Pointer[request] // the sleeping writer is woken when it is done
 	wake    chan struct{}
+	pushes  pushQueue // the writer is also woken for these
 
 	// onStuck is called again and again while the reader waits, since the writer may wait for the
 	// client, and the client for the reader.
@@ -156,11 +157,12 @@ func (q *queue) close() {
 // The writer calls these.
 
 // take returns all requests that wait, in exchange for an empty slice to collect more in. While
-// there are none it sleeps; it returns none only when there will be no more, or no more replies.
+// there are none it sleeps; it returns none only when a push is due, or when there will be no more
+// requests, or no more replies.
 func (q *queue) take(empty []*request) []*request {
 	for {
 		q.mu.Lock()
-		if len(q.waiting) > 0 || q.closed || q.broken.Load() {
+		if len(q.waiting) > 0 || q.closed || q.broken.Load() || q.pushes.due() {
 			taken := q.waiting
 			q.waiting = empty
 			q.mu.Unlock()
@@ -179,9 +181,9 @@ func (q *queue) noneWaiting() bool {
 	return len(q.waiting) == 0
 }
 
-// waitFor sleeps until r is done. It reports false if its reply will not be written.
+// waitFor sleeps until r is done or a push is due. It reports false if nothing more will be written.
 func (q *queue) waitFor(r *request) bool {
-	for q.wakeWhenDone(r); !r.ready() && !q.broken.Load(); {
+	for q.wakeWhenDone(r); !r.ready() && !q.broken.Load() && !q.pushes.due(); {
 		<-q.wake
 	}
 	return !q.broken.Load()

@@ -28,10 +28,11 @@ type replyWriter struct {
 	running      sync.WaitGroup
 
 	// Of the goroutine that encodes.
-	taken      []*request // from the queue
-	next       int        // of taken, the first that is not answered
-	encoder    reply.Writer
-	closeAfter bool // the connection ends behind what was answered, which the client has to read
+	taken          []*request // from the queue
+	next           int        // of taken, the first that is not answered
+	encoder        reply.Writer
+	closeAfter     bool          // the connection ends behind what was answered, which the client has to read
+	loggedPipeline time.Duration // when the last short command in the slow log was submitted
 
 	// sending is what is being written, and sendingSince when that began, in nanoseconds of Unix
 	// time, or zero. The goroutine that sets it to zero goes on encoding.
@@ -47,6 +48,7 @@ type output struct {
 	weight    int   // of these
 	bytes     int   // of their arguments
 	longBytes int64 // taken from server.longValues
+	pushBytes int   // size of its pushes
 }
 
 // What becomes of an output.
@@ -84,10 +86,14 @@ func (w *replyWriter) run() {
 // encodeReplies answers commands until there is enough to send, or until it would have to wait
 // for the next result. It reports false behind the last reply of the connection.
 func (w *replyWriter) encodeReplies() (out output, more bool) {
-	hits, misses := 0, 0
+	hits, misses, pushes := 0, 0, &w.queue.pushes
 	for more = true; more && len(w.encoder.Buf) < flushBytes; {
+		if pushes.due() {
+			out.pushBytes += pushes.encodeDue(&w.encoder)
+			continue
+		}
 		if w.next == len(w.taken) {
-			if out.commands > 0 {
+			if out.commands > 0 || out.pushBytes > 0 {
 				break
 			}
 			if len(w.taken) > 0 && w.shuttingDown.Load() {
@@ -95,21 +101,23 @@ func (w *replyWriter) encodeReplies() (out output, more bool) {
 			}
 			clear(w.taken)
 			w.taken, w.next = w.queue.take(w.taken[:0]), 0
-			if len(w.taken) == 0 {
+			if len(w.taken) == 0 && (!pushes.due() || w.queue.broken.Load()) {
 				return output{}, false
 			}
+			continue
 		}
 		r := w.taken[w.next]
 		if !r.ready() {
 			runtime.Gosched() // what has finished the requests before this one is finishing this one too
 		}
 		if !r.ready() {
-			if out.commands > 0 {
+			if out.commands > 0 || out.pushBytes > 0 {
 				break
 			}
 			if !w.queue.waitFor(r) {
 				return output{}, false
 			}
+			continue
 		}
 		long := !r.noReply && r.isLong()
 		if long && len(w.encoder.Buf) > 0 {
@@ -127,6 +135,8 @@ func (w *replyWriter) encodeReplies() (out output, more bool) {
 			hits, misses = hits+found, misses+len(r.call.Results)-found
 		}
 		w.throttle.encoded(r)
+		w.logIfSlow(r)
+		pushes.answered, pushes.resp3 = max(pushes.answered, r.number), r.resp3After
 		out.commands += max(r.directReads, 1)
 		out.weight += r.weight
 		out.bytes += r.bytes
@@ -139,7 +149,9 @@ func (w *replyWriter) encodeReplies() (out output, more bool) {
 		r.recycle()
 	}
 	w.server.countLookups(hits, misses)
-	w.throttle.replyBytes.Store(int64(len(w.encoder.Buf) / out.commands))
+	if out.commands > 0 {
+		w.throttle.replyBytes.Store(int64(len(w.encoder.Buf) / out.commands))
+	}
 	out.buf, w.encoder.Buf = w.encoder.Buf, nil
 	return out, more
 }
@@ -197,6 +209,7 @@ func (w *replyWriter) release(out output) {
 	if out.commands > 0 {
 		w.queue.answered(out.weight, out.bytes)
 	}
+	w.releasePushes(out.pushBytes)
 	if out.longBytes > 0 {
 		w.server.longValues.release(out.longBytes)
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/redis"
@@ -47,6 +48,9 @@ type request struct {
 	tx          *transaction // of EXEC
 	queuedArgs  [][]byte     // of a command in a transaction, to check it again at EXEC
 	blocked     *blockedCall
+	number      uint64 // see pushQueue; zero if pushes do not wait for it
+	resp3After  bool   // the connection's protocol once the command has run
+	timing      timing
 
 	call   router.Call // the only call of most commands
 	op     [1]kv.Op
@@ -62,7 +66,7 @@ var requestPool = sync.Pool{New: func() any {
 	r := new(request)
 	r.onDone = func(call *router.Call) {
 		r.limitResults(call)
-		r.callDone()
+		r.callDone(r.conn.server.uptime())
 	}
 	return r
 }}
@@ -71,7 +75,7 @@ var requestPool = sync.Pool{New: func() any {
 func newRequest(c *conn, spec *command, args [][]byte) *request {
 	r := requestPool.Get().(*request)
 	r.conn, r.spec, r.args, r.db = c, spec, args, c.options.db
-	r.out.RESP3 = c.options.resp3
+	r.out.RESP3, r.resp3After = c.options.resp3, c.options.resp3
 	r.weight = 1
 	return r
 }
@@ -90,9 +94,10 @@ func (r *request) recycle() {
 	if r.tx != nil {
 		r.tx.release()
 	}
-	onDone := r.onDone
+	onDone, logged := r.onDone, r.timing.args
+	clear(logged)
 	*r = request{}
-	r.out.Buf, r.calls, r.onDone = buf[:0], calls[:0], onDone
+	r.out.Buf, r.calls, r.onDone, r.timing.args = buf[:0], calls[:0], onDone, logged[:0]
 	requestPool.Put(r)
 }
 
@@ -140,7 +145,7 @@ func (r *request) joinResults() {
 // addCall adds a call, which is submitted with the pipeline.
 func (r *request) addCall(call *router.Call) {
 	call.Stream, call.Pipelined, call.Done = r.conn.id, true, r.onDone
-	call.Session, call.ByPartition = r.conn.session, r.conn.partitionOrder
+	call.Session, call.ByPartition, call.Linearizable = r.conn.session, r.conn.partitionOrder, r.conn.tracksReads()
 	if r.unordered && !call.Block {
 		call.Stream = 0
 	}
@@ -150,8 +155,11 @@ func (r *request) addCall(call *router.Call) {
 
 // callDone counts one call as done. It is called by the store and does not block; the
 // request may be that of another command as soon as its last call is done.
-func (r *request) callDone() {
+func (r *request) callDone(now time.Duration) {
 	c := r.conn
+	if waited := now - r.timing.submitted; c.server.slowLog.isSlow(r.timing.running + waited) {
+		r.timing.waiting.Store(int64(waited))
+	}
 	if r.turn != nil {
 		r.turn.release(1)
 	}

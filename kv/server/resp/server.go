@@ -49,6 +49,9 @@
 // the connection, which sends it only if all parts are of one version. So a connection
 // has one in memory at a time, and the server limits what all of them have.
 //
+// Published messages, invalidations and the lines of MONITOR are pushes. They wait in a queue of their
+// own, which the writer merges with the replies (see pushQueue).
+//
 // # What an error says
 //
 // The code in capitals at its beginning is what libraries act on. go-redis tries
@@ -73,6 +76,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math"
 	"net"
 	"runtime/debug"
 	"sync"
@@ -80,6 +84,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors/socket"
+	"github.com/understudy-kv/understudy/kv/pubsub"
 	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/kv/wire"
 )
@@ -102,6 +107,8 @@ type Config struct {
 	// ReadDirect tries a read at this node's replica of a partition: see [router.Client.DirectReads]. If it is nil, all
 	// reads are submitted to the store.
 	ReadDirect func(partition int, r *router.DirectRead) bool
+	// PubSub serves subscriptions and client tracking. If it is nil, their commands are refused.
+	PubSub *pubsub.Hub
 	// OnDirectRead, unless nil, is told how long the first direct read of each batch of commands took.
 	OnDirectRead func(time.Duration)
 	// Self is the id of the node that serves.
@@ -170,6 +177,8 @@ type Config struct {
 	// WriteTimeout closes a connection that does not take 256 KiB of replies in so
 	// long: 30 seconds by default.
 	WriteTimeout time.Duration
+
+	openHub func(pubsub.Receiver) hubConn // PubSub.Open, except in tests
 }
 
 func (c Config) withDefaults() Config {
@@ -184,6 +193,9 @@ func (c Config) withDefaults() Config {
 	}
 	if c.Hearings == nil {
 		c.Hearings = func() []wire.Hearing { return nil }
+	}
+	if c.openHub == nil {
+		c.openHub = func(r pubsub.Receiver) hubConn { return c.PubSub.Open(r) }
 	}
 	orDefault(&c.MaxConnections, 10_000)
 	orDefault(&c.MaxInFlight, 1024)
@@ -241,6 +253,14 @@ type Server struct {
 
 	directReads counter
 
+	slowLog     slowLog
+	monitors    monitorList
+	pushBytes   atomic.Int64 // of all push queues
+	subscribers atomic.Int64 // connections
+	trackers    atomic.Int64 // connections with tracking on
+	slowClients counter      // closed because they did not read their pushes
+	lostClients counter      // closed because they may have missed a message
+
 	mu              sync.Mutex
 	listeners       map[net.Listener]struct{}
 	conns           map[*conn]struct{}
@@ -257,7 +277,6 @@ func New(c Config) *Server {
 		started:         time.Now(),
 		users:           c.Users,
 		userChanges:     budget{free: 1},
-		settings:        settings{list: defaultSettings(c)},
 		longValues:      budget{free: maxLongBytes},
 		inFlight:        budget{free: int64(c.MaxTotalInFlightBytes)},
 		incoming:        budget{free: int64(c.MaxTotalInFlightBytes)},
@@ -267,6 +286,11 @@ func New(c Config) *Server {
 		unauthenticated: loginList{max: max(c.MaxConnections/loginShare, minLogins)},
 	}
 	s.users.server.Store(s)
+	tunables := s.slowLog.init()
+	if c.PubSub != nil {
+		tunables["tracking-table-max-keys"] = tunable{0, 0, math.MaxInt32, func(n int64) { c.PubSub.LimitTracking(int(n)) }}
+	}
+	s.settings.init(c, tunables)
 	for i := range s.heavyTurns {
 		s.heavyTurns[i].free = maxHeavyWrites
 	}
@@ -418,6 +442,7 @@ type Stats struct {
 	Commands    uint64
 	DirectReads uint64 // commands that a replica of this node answered without a message
 	Denied      uint64 // commands and logins that the users' rules or passwords did not permit
+	Pushes      PushStats
 }
 
 // Stats returns what the server has done so far.
@@ -431,5 +456,6 @@ func (s *Server) Stats() Stats {
 		Commands:    s.commands.Load(),
 		DirectReads: s.directReads.Load(),
 		Denied:      s.denials.count(),
+		Pushes:      s.pushStats(),
 	}
 }

@@ -2,6 +2,9 @@ package resp
 
 import (
 	"bytes"
+	"cmp"
+	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -15,15 +18,38 @@ import (
 // A setting is a parameter of Redis that tools read or set.
 type setting struct {
 	name, value string
-	// fixed says why the value cannot be another. Where it is empty the parameter tunes a part of
-	// Redis that is not there, which no reply depends on: its value is kept and has no effect.
+	// fixed says why the value cannot be another. Where it is empty the parameter is a tunable, or it
+	// tunes a part of Redis that is not there: then its value is kept and has no effect.
 	fixed string
 }
 
 // settings are those of one server, until it ends. They are safe for concurrent use.
 type settings struct {
-	mu   sync.Mutex
-	list []setting // replaced, never changed
+	mu       sync.Mutex
+	list     []setting          // replaced, never changed
+	tunables map[string]tunable // never changed
+}
+
+// A tunable is a numeric setting that takes effect.
+type tunable struct {
+	initial, least, most int64
+	apply                func(int64) // is called when the value changes
+}
+
+func (s *settings) init(c Config, tunables map[string]tunable) {
+	s.list, s.tunables = defaultSettings(c), tunables
+	for _, name := range slices.Sorted(maps.Keys(tunables)) {
+		s.list = append(s.list, setting{name: name, value: strconv.FormatInt(tunables[name].initial, 10)})
+	}
+}
+
+// checkRange returns why a tunable cannot have a value, or nothing if it can.
+func (s *settings) checkRange(name, value string) (reason string) {
+	t, ok := s.tunables[name]
+	if n, _ := redis.ParseInt([]byte(value)); ok && (n < t.least || n > t.most) {
+		return fmt.Sprintf("argument must be between %d and %d inclusive", t.least, t.most)
+	}
+	return ""
 }
 
 func defaultSettings(c Config) []setting {
@@ -44,11 +70,9 @@ func defaultSettings(c Config) []setting {
 		{"maxclients", strconv.Itoa(c.MaxConnections), immutable},
 		{"maxmemory", strconv.FormatInt(c.MaxMemory, 10), "start the node with --max-memory"},
 		{"maxmemory-policy", "noeviction", "keys are never evicted"},
-		{"notify-keyspace-events", "", noMessages},
+		{"notify-keyspace-events", "", "keyspace notifications are not supported"},
 		{"proto-max-bulk-len", strconv.Itoa(MaxBulkBytes), immutable},
 		{"save", "", noFiles},
-		{"slowlog-log-slower-than", "-1", untracked},
-		{"slowlog-max-len", "0", untracked},
 		{"timeout", strconv.Itoa(int(c.IdleTimeout.Seconds())), immutable},
 
 		{name: "acllog-max-len", value: "128"}, // the only one that has an effect
@@ -119,10 +143,16 @@ func (s *settings) change(pairs [][]byte) (problem string) {
 		if i < 0 {
 			return "ERR Unknown option or number of arguments for CONFIG SET - '" + truncate(pair[0]) + "'"
 		}
-		if reason := list[i].check(value); reason != "" {
+		if reason := cmp.Or(list[i].check(value), s.checkRange(name, value)); reason != "" {
 			return "ERR CONFIG SET failed (possibly related to argument '" + name + "') - " + reason
 		}
 		list[i].value = value
+	}
+	for i, changed := range list {
+		if t, ok := s.tunables[changed.name]; ok && changed.value != s.list[i].value {
+			n, _ := redis.ParseInt([]byte(changed.value))
+			t.apply(n)
+		}
 	}
 	s.list = list
 	return ""
@@ -158,7 +188,8 @@ func (c *counter) sinceReset() uint64 {
 // CONFIG RESETSTAT
 func configResetStat(r *request) {
 	s := r.conn.server
-	for _, c := range []*counter{&s.accepted, &s.rejected, &s.commands, &s.received, &s.sent, &s.hits, &s.misses, &s.directReads} {
+	for _, c := range []*counter{&s.accepted, &s.rejected, &s.commands, &s.received, &s.sent, &s.hits, &s.misses, &s.directReads,
+		&s.slowClients} {
 		c.atReset.Store(c.Load())
 	}
 	r.out.OK()

@@ -64,11 +64,11 @@ func ownCommands() []*command {
 				"Sets the name or version of the client library."),
 			define("client|setname name", 3, loading|stale|noscript, noKeys, clientSetName,
 				"Sets the name of the connection."),
-			define("client|tracking ON | OFF [option [option ...]]", -3, loading|stale|noscript, noKeys, clientTracking,
-				"Is not supported, because there is no client-side caching."),
 			define("client|unblock id [TIMEOUT | ERROR]", -3, loading|stale|noscript|barrier, noKeys, clientUnblock,
 				"Unblocks a connection to this node that is waiting in a blocking command."),
 		),
+		trackingCommands(),
+		subscriptionCommands(),
 		inGroup("transactions",
 			define("multi", 1, fast|loading|stale|noscript|direct, noKeys, multi,
 				"Starts a transaction. Commands are queued until EXEC."),
@@ -113,8 +113,8 @@ func ownCommands() []*command {
 			define("config|resetstat", 2, loading|stale|noscript|barrier, noKeys, configResetStat,
 				"Resets the counters in INFO."),
 			define("config|set parameter value [parameter value ...]", -4, loading|stale|noscript, noKeys, configSet,
-				"Accepts a setting's current value, and ignores Redis tuning parameters."),
-			// What LATENCY and SLOWLOG answer is true of a Redis that is configured as CONFIG GET says.
+				"Changes this node's slow log and tracking settings, and ignores Redis tuning parameters."),
+			// What LATENCY answers is true of a Redis that is configured as CONFIG GET says.
 			define("latency|histogram [command [command ...]]", -2, loading|stale|noscript, noKeys, func(r *request) { r.out.Map(0) },
 				"Returns an empty result."),
 			define("latency|history event", 3, loading|stale|noscript, noKeys, emptyList,
@@ -127,12 +127,14 @@ func ownCommands() []*command {
 				"Has no effect, because free memory is returned to the system automatically."),
 			define("memory|stats", 2, 0, noKeys, memoryStats,
 				"Returns how much memory this node has allocated."),
-			define("slowlog|get [count]", -2, loading|stale, noKeys, emptyList,
-				"Returns an empty result."),
-			define("slowlog|len", 2, loading|stale, noKeys, func(r *request) { r.out.Integer(0) },
-				"Returns 0."),
-			define("slowlog|reset", 2, loading|stale, noKeys, func(r *request) { r.out.OK() },
-				"Has no effect."),
+			define("monitor", 1, loading|stale|noscript|nomulti, noKeys, monitor,
+				"Streams the commands that this node receives."),
+			define("slowlog|get [count]", -2, loading|stale|barrier, noKeys, slowLogGet,
+				"Returns the latest slow commands of this node."),
+			define("slowlog|len", 2, loading|stale|barrier, noKeys, slowLogLen,
+				"Returns the number of entries in this node's slow log."),
+			define("slowlog|reset", 2, loading|stale|barrier, noKeys, slowLogReset,
+				"Clears this node's slow log."),
 		),
 		aclCommands(),
 		inGroup("cluster",
@@ -180,8 +182,7 @@ func inGroup(group string, commands ...*command) []*command {
 }
 
 const (
-	noMessages = "publish and subscribe are not supported"
-	noFiles    = "every write is on disk before it is acknowledged, and there are no RDB or AOF files"
+	noFiles = "every write is on disk before it is acknowledged, and there are no RDB or AOF files"
 )
 
 // refusals say why commands of Redis are not in the table. A container stands for those of its
@@ -189,7 +190,6 @@ const (
 var refusals = []struct{ reason, names string }{
 	{"functions and modules are not supported; use EVAL", "fcall fcall_ro function module"},
 	{"scripts cannot be debugged", "script|debug"},
-	{noMessages, "pubsub subscribe psubscribe ssubscribe unsubscribe punsubscribe sunsubscribe"},
 	{"streams are not supported",
 		"xack xadd xautoclaim xclaim xdel xgroup xinfo xlen xpending xrange xread xreadgroup xrevrange xsetid xtrim"},
 	{"the commands for debugging HyperLogLogs are not supported", "pfdebug pfselftest"},
@@ -197,6 +197,6 @@ var refusals = []struct{ reason, names string }{
 	{noFiles, "save bgsave bgrewriteaof lastsave"},
 	{"use the understudy binary to manage nodes and replicas", "shutdown failover replicaof slaveof replconf sync psync " +
 		"config|rewrite cluster|meet cluster|forget cluster|failover cluster|replicate cluster|reset cluster|setslot"},
-	{"this Redis command is not supported", "monitor debug lolwut " +
+	{"this Redis command is not supported", "debug lolwut " +
 		"client|pause client|unpause memory|doctor memory|malloc-stats"},
 }

@@ -32,6 +32,8 @@ type transaction struct {
 
 	// guards are the operations of the call before those of the commands.
 	guards []kv.Op
+	// tracked are the keys of its tracked reads.
+	tracked []string
 }
 
 // A watched key has changed if its version has: zero stands for an absent key.
@@ -108,7 +110,7 @@ func (t *transaction) release() {
 	for _, part := range t.commands {
 		part.recycle()
 	}
-	t.commands, t.ops, t.args, t.size, t.bytes = nil, 0, 0, 0, 0
+	t.commands, t.tracked, t.ops, t.args, t.size, t.bytes = nil, nil, 0, 0, 0, 0
 }
 
 // abort has EXEC answer with an error: nothing of t will run.
@@ -230,6 +232,7 @@ func exec(r *request) {
 		r.fail(execAborted + t.failure)
 		return
 	}
+	c.trackTransaction(r, t)
 	r.tx, r.location, r.bytes = t, t.location, r.bytes+t.bytes
 	r.slow = slices.ContainsFunc(t.commands, func(part *request) bool { return part.slow })
 	if len(ops) > 0 && !t.barrier {

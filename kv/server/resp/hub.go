@@ -1,0 +1,110 @@
+package resp
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"strings"
+	"time"
+
+	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/pubsub"
+)
+
+// A hubConn is a connection's handle at the hub: see [pubsub.Conn].
+type hubConn interface {
+	Subscribe(kind pubsub.Kind, names []string, done func(error))
+	Unsubscribe(kind pubsub.Kind, names []string, done func(error))
+	Track(keys []string, done func(error))
+	Broadcast(prefixes []string, done func(error))
+	Untrack(done func(error))
+	Close()
+}
+
+// A receiver turns what the node's [pubsub.Hub] has for a connection into pushes. Its methods run on the hub's actor.
+type receiver struct{ conn *conn }
+
+// Message implements [pubsub.Receiver].
+func (r receiver) Message(m pubsub.Message) { r.conn.push(push{kind: messagePush, message: m}) }
+
+// Invalidate implements [pubsub.Receiver].
+func (r receiver) Invalidate(keys [][]byte) { r.conn.invalidate(keys) }
+
+// Lost implements [pubsub.Receiver]. The connection ends behind the pushes that it has received so far.
+func (r receiver) Lost(err error) {
+	c := r.conn
+	if mode := c.tracking.mode.Load(); mode != nil && mode.target != c {
+		c.invalidate(nil) // the other connection stays open
+	}
+	if c.queue.pushes.close() {
+		c.server.lostClients.Add(1)
+		go func() {
+			c.server.config.Log.Warn("closing a Redis connection: the client may have missed a message",
+				"client", c.socket.RemoteAddr(), "error", err)
+			c.shutdown()
+		}()
+	}
+}
+
+// openHub connects c to the hub, or returns the error if the feature is not available.
+func (c *conn) openHub(feature string) (problem string) {
+	switch config := &c.server.config; {
+	case c.hub != nil:
+	case config.PubSub == nil:
+		return "ERR " + feature + " is not enabled on this server"
+	case config.Store.Map().Partitions() > 0 && config.Store.Map().Level < kv.ApplicationLevel:
+		return fmt.Sprintf("ERR %s needs feature level %d: upgrade all nodes of the cluster", feature, kv.ApplicationLevel)
+	default:
+		c.hub = config.openHub(receiver{c})
+	}
+	return ""
+}
+
+// awaitHub sends a request to the hub and waits for its outcome, unless the connection ends first.
+func (c *conn) awaitHub(send func(done func(error))) error {
+	outcome := make(chan error, 1)
+	send(func(err error) { outcome <- err })
+	select {
+	case err := <-outcome:
+		return err
+	case <-c.queue.abandoned:
+		return net.ErrClosed
+	}
+}
+
+// hubError returns the error reply for a request that the hub did not carry out.
+func hubError(err error) string {
+	if errors.Is(err, pubsub.ErrUnavailable) {
+		return "CLUSTERDOWN " + err.Error()
+	}
+	return "ERR " + err.Error()
+}
+
+// infoHub writes the hub's lines of INFO, unless it takes too long to count.
+func infoHub(b *strings.Builder, c *conn) {
+	var stats pubsub.Stats
+	if s := c.server; s.subscribers.Load()+s.trackers.Load() > 0 {
+		answer := make(chan pubsub.Stats, 1)
+		s.config.PubSub.Stats(func(stats pubsub.Stats) { answer <- stats })
+		select {
+		case stats = <-answer:
+		case <-time.After(infoTimeout):
+			return
+		}
+	}
+	fmt.Fprintf(b, "pubsub_channels:%d\r\n", stats.Channels)
+	fmt.Fprintf(b, "pubsub_patterns:%d\r\n", stats.Patterns)
+	fmt.Fprintf(b, "pubsubshard_channels:%d\r\n", stats.ShardChannels)
+	fmt.Fprintf(b, "tracking_total_keys:%d\r\n", stats.TrackedKeys)
+	fmt.Fprintf(b, "tracking_total_items:%d\r\n", stats.TrackedItems)
+	fmt.Fprintf(b, "tracking_total_prefixes:%d\r\n", stats.Prefixes)
+}
+
+// copyTexts returns arguments as strings, which do not keep the connection's input buffers in memory.
+func copyTexts(args [][]byte) []string {
+	texts := make([]string, len(args))
+	for i, arg := range args {
+		texts[i] = string(arg)
+	}
+	return texts
+}

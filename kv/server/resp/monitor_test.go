@@ -1,0 +1,58 @@
+package resp
+
+import (
+	"fmt"
+	"io"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+func TestMonitor(t *testing.T) {
+	s, address := startLeased(t, Config{}, nil)
+	monitor, c := resp3(t, address, "MONITOR"), &talk{t: t, socket: dial(t, address)}
+	prefix := regexp.MustCompile(`^\+\d{10}\.\d{6} \[0 127\.0\.0\.1:\d+\] `)
+	long := strings.Repeat("v", maxMonitoredBytes)
+	for _, test := range []struct{ command, shown string }{
+		{"GET b", `"GET" "b"`},
+		{`set b "\"\\\r\n\t\x00\xff "`, `"set" "b" "\"\\\r\n\t\x00\xff "`},
+		{"CONFIG GET hz", ""},
+		{"NOSUCH secret", ""},
+		{"AUTH me secret", `"AUTH" "(redacted)" "(redacted)"`},
+		{"HELLO 2 AUTH me secret SETNAME n", `"HELLO" "2" "AUTH" "(redacted)" "(redacted)" "SETNAME" "n"`},
+		{"MULTI", `"MULTI"`},
+		{"AUTH secret", `"AUTH" "(redacted)"`},
+		{"EXEC", `"EXEC"`},
+		{fmt.Sprintf("*4\r\n$5\r\nRPUSH\r\n$1\r\nl\r\n$%d\r\n%s\r\n$1\r\nx", len(long), long), `more bytes)" "... (1 more arguments)"`},
+	} {
+		if c.say(test.command); test.shown == "" {
+			continue
+		}
+		got, _ := monitor.input.ReadString('\n')
+		if rest := prefix.ReplaceAllString(got, ""); rest == got || rest[max(len(rest)-len(test.shown)-2, 0):] != test.shown+"\r\n" {
+			t.Errorf("%.40q: %.200q", test.command, got)
+		}
+	}
+	if s.Stats().DirectReads != 1 {
+		t.Error("the GET was not a direct read")
+	}
+	monitor.expect("GET b", "-ERR Replica can't interact with the keyspace\r\n")
+	if got := monitor.finish("RESET|PING"); !strings.HasSuffix(got, `"RESET"|+RESET|+PONG`) {
+		t.Error(got)
+	}
+}
+
+func TestASlowMonitorIsClosed(t *testing.T) {
+	s, address := start(t, Config{})
+	monitor, c := resp3(t, address, "MONITOR"), resp3(t, address)
+	command := fmt.Sprintf("*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$65536\r\n%s", make([]byte, 65536)) // shown as 256 KiB
+	for i := 0; s.Stats().Pushes.ClosedSlow == 0; i++ {
+		if c.expect(command, "+OK\r\n"); i > 2*maxPushBytes/maxMonitoredBytes {
+			t.Fatal("the monitor is still connected")
+		}
+	}
+	_, _ = io.Copy(io.Discard, monitor.socket)
+	if !eventually(func() bool { return s.Stats().Pushes == PushStats{ClosedSlow: 1} }) {
+		t.Errorf("%+v", s.Stats())
+	}
+}
