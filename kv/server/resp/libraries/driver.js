@@ -43,6 +43,14 @@ const libraries = {
     };
   },
 
+  async "node-redis-cache"() {
+    const { createClient, createCluster } = await import("redis");
+    const options = { RESP: 3, clientSideCache: {} };
+    const c = cluster === "true" ? createCluster({ rootNodes: [{ url }], ...options }) : createClient({ url, ...options });
+    await c.on("error", ignore).connect();
+    return { read: (key) => c.get(key).then(Number), hits: async () => c.clientSideCache.stats().hitCount };
+  },
+
   async "ioredis-replicas"() {
     const { Cluster } = await import("ioredis");
     const c = new Cluster([url], { retryDelayOnFailover: 0, scaleReads: "slave", slotsRefreshInterval: 1000 });

@@ -92,9 +92,7 @@ func goRedis(t *testing.T, address string, cluster bool) driver {
 }
 
 func rueidisClient(t *testing.T, address string, cluster bool) driver {
-	c, err := rueidis.NewClient(rueidis.ClientOption{
-		InitAddress: []string{address}, ForceSingleClient: !cluster, DisableCache: true,
-	})
+	c, err := rueidis.NewClient(rueidis.ClientOption{InitAddress: []string{address}, ForceSingleClient: !cluster})
 	check(t, err)
 	t.Cleanup(c.Close)
 	ctx, b := t.Context(), c.B()
