@@ -13,6 +13,7 @@ import (
 	"github.com/understudy-kv/understudy/actors/tcp"
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/node"
+	"github.com/understudy-kv/understudy/kv/pubsub"
 	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/kv/server/admin"
 	"github.com/understudy-kv/understudy/kv/server/resp"
@@ -69,6 +70,7 @@ func (s *Server) open(ctx context.Context) (err error) {
 	s.redis = resp.New(resp.Config{
 		Store: store, Self: c.self.ID, Version: c.version(), Log: c.log, MaxConnections: files.redis,
 		ReadDirect: s.router.DirectReads(s.engine.Asker), OnDirectRead: onDirectRead,
+		PubSub:   pubsub.NewHub(func(m actors.Message) { s.engine.Send(actors.Ref{Node: self, Name: pubsub.Name}, m) }, nil),
 		Password: password, PasswordOptional: optional, MaxMemory: c.maxMemory, Users: users, Directory: s.router.Client,
 		DataBytes: func() uint64 { return s.monitor.State().DataBytes() },
 		Loading:   func() bool { return s.monitor.State().Loading() },

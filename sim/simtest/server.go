@@ -11,6 +11,7 @@ import (
 
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/kv/pubsub"
 	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/kv/server/resp"
 	"github.com/understudy-kv/understudy/ring"
@@ -96,6 +97,7 @@ func (s *server) serve(ctx context.Context) {
 	}
 	redis := resp.New(resp.Config{
 		Store: store, ReadDirect: store.DirectReads(s.asker), Self: uint64(s.node), Version: "simulated", Users: s.users, Directory: store,
+		PubSub: pubsub.NewHub(func(m actors.Message) { h.Send(actors.Ref{Node: s.node, Name: pubsub.Name}, m) }, c.driver.wake),
 	})
 	c.running.Go(func() {
 		<-ctx.Done()

@@ -190,7 +190,7 @@ func clientList(r *request) {
 	case len(options) == 0:
 	case redis.EqualFold(options[0], "type") && len(options) == 2:
 		var filter clientFilter
-		if problem := filter.parse(options); problem != "" {
+		if problem := filter.parse(options, r.conn.access.users); problem != "" {
 			r.fail(problem)
 			return
 		}
