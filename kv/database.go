@@ -89,7 +89,7 @@ func (k *keyspace) size(db uint8) Result {
 	}
 	k.use(db)
 	k.noteDue()
-	return Result{Code: OK, Number: int64(k.records.len()), Expiring: int64(k.records.deadlines.Len())}
+	return Result{Code: OK, Number: int64(k.records.len()), Expiring: int64(k.records.expiring)}
 }
 
 // clear runs a Clear in constant time. A snapshot under way continues with the old tables.

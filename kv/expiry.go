@@ -75,16 +75,17 @@ func (s *Store) advanceClock(e *entry) {
 	if len(e.Ops) == 0 {
 		limit = expiredPerEmptyEntry
 	}
-	for range limit {
+	for limit > 0 {
 		first, db, some := s.firstDeadline()
 		if !some || first.at >= s.clock {
 			s.clock = now
 			return
 		}
 		s.use(db)
-		s.remove(first.record)
+		done := s.removeDue(first.record, limit)
 		s.use(0)
-		s.steps += stepsPerOperation
+		limit -= done
+		s.steps += uint64(done) * stepsPerOperation
 	}
 }
 
@@ -97,18 +98,23 @@ type reading struct {
 
 // expired reports whether the log says that the key of r is absent.
 func (k *keyspace) expired(r *record) bool {
-	if r.expires == 0 {
+	return (r.expires != 0 || r.value.body != nil) && k.passed(r.lastPresent())
+}
+
+// passed reports whether the log's time is past a deadline, of which zero means never.
+func (k *keyspace) passed(deadline int64) bool {
+	if deadline == 0 {
 		return false
 	}
-	if k.clock <= r.expires && r.expires < k.reading.now {
+	if k.clock <= deadline && deadline < k.reading.now {
 		k.reading.early = true
 	}
-	return r.expires < k.clock
+	return deadline < k.clock
 }
 
 // noteDue has a read of all keys of the selected database meet the one that expires first.
 func (k *keyspace) noteDue() {
 	if first, some := k.records.deadlines.Min(); some {
-		k.expired(first.record)
+		k.passed(first.at)
 	}
 }

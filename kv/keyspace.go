@@ -31,6 +31,7 @@ type keyspace struct {
 	undoable   bool   // changes are noted
 	changes    []change
 	edits      collection.Undo // of the collections in changes
+	trimmed    map[*body]bool  // the hashes from which its entry has removed expired fields before it ran
 }
 
 // A change is how to undo one.
@@ -49,6 +50,9 @@ func (k *keyspace) find(key []byte) *record {
 	}
 	if r != nil && !k.expired(r) {
 		k.observed = max(k.observed, k.versionOf(r))
+		if r.value.body != nil {
+			k.meetFields(r)
+		}
 		return r
 	}
 	k.observed = k.stamp // any command may have removed the key
@@ -173,14 +177,14 @@ func (k *keyspace) undo(to savepoint) {
 // one would keep every version of its collections.
 func (k *keyspace) forgetIntermediate(n int) {
 	kept := slices.DeleteFunc(k.changes[n:], func(c change) bool {
-		return !c.removed && c.table == nil && c.was.version == k.stamp
+		return !c.removed && c.table == nil && c.was.version == k.stamp && !k.trimmed[c.was.value.body]
 	})
 	k.changes = k.changes[:n+len(kept)]
 }
 
 // commit makes the changes of the command at hand final.
 func (k *keyspace) commit() {
-	k.undoable = false
+	k.undoable, k.trimmed = false, nil
 	k.use(0)
 	k.edits.Commit()
 	k.events.commit(k.stamp)
@@ -215,7 +219,7 @@ func (k redisKeyspace) Lookup(key []byte) redis.Value {
 		return redis.Value{}
 	}
 	return redis.Value{
-		Present: true, Collection: r.value.collection(), Length: r.value.len(),
+		Present: true, Collection: k.visibleCollection(r), Length: r.value.len(),
 		ExpiresAt: r.expires, MemoryBytes: r.memoryBytes(),
 	}
 }

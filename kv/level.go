@@ -1,6 +1,7 @@
 package kv
 
 import (
+	"github.com/understudy-kv/understudy/kv/collection"
 	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/raft/field"
 )
@@ -28,6 +29,14 @@ const (
 // lastKind is the last kind of operations of each level.
 var lastKind = [Level + 1]Kind{
 	1: Overwrite, 2: Overwrite, TypesLevel: withheld, LargeLevel: Join, SessionLevel: Join, ApplicationLevel: FindScript,
+}
+
+// lastType returns the last type of collections that a level has.
+func lastType(level uint64) collection.Type {
+	if level < ApplicationLevel {
+		return collection.SortedSetType
+	}
+	return collection.ExpiringHashType
 }
 
 // Level returns the level of the store.
@@ -75,7 +84,7 @@ func (c Command) Level() uint64 {
 			continue
 		}
 		if row := redis.Lookup(c.Ops[i].Args); row != nil {
-			level = max(level, row.DoLevel)
+			level = max(level, row.DoLevelFor(len(c.Ops[i].Args)))
 		}
 	}
 	if level < LargeLevel && c.checkSize(&usualLimits) != nil {

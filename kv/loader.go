@@ -250,7 +250,7 @@ func (l *Loader) takeRecord(r *stateReader) {
 	version := r.fixed64()
 	expires, kind, longest := int64(0), collection.None, uint64(MaxLongBytes)
 	if l.store.level >= TypesLevel {
-		expires, kind = int64(r.uvarint(math.MaxInt64)), collection.Type(r.uvarint(uint64(collection.SortedSetType)))
+		expires, kind = int64(r.uvarint(math.MaxInt64)), collection.Type(r.uvarint(uint64(lastType(l.store.level))))
 	}
 	if kind != collection.None {
 		longest = math.MaxInt
@@ -288,10 +288,19 @@ func (l *Loader) takeElement(r *stateReader) {
 		l.fail("element %s at key %s is out of order or malformed", cut(name), cut([]byte(l.record.key)))
 	default:
 		if l.missing--; l.missing == 0 {
-			l.store.records.update(l.record, collectionValue(l.elements.End()), l.record.expires)
-			l.inCollection = false
+			l.endCollection()
 		}
 	}
+}
+
+func (l *Loader) endCollection() {
+	c := l.elements.End()
+	if c == nil {
+		l.fail("the collection at key %s is incomplete", cut([]byte(l.record.key)))
+		return
+	}
+	l.store.records.update(l.record, collectionValue(c), l.record.expires)
+	l.inCollection = false
 }
 
 // A count in a header is believed when so many records have come; then room is made for

@@ -27,6 +27,7 @@ func (s *Store) runWithin(c *Command, steps, room int) Reply {
 		s.env.Databases = redisKeyspace{&s.keyspace}
 	}
 	s.env.Publisher = publisher{s}
+	s.env.Level = s.level
 	s.env.ReplyBytes = min(room, l.replyBytes-len(c.Ops)*overhead)
 	s.results, s.padding, s.valueBytes = slices.Grow(s.results[:0], len(c.Ops)), l.paddingBytes, l.valueBytes
 	if scripted {
@@ -200,6 +201,8 @@ func (s *Store) do(o *Op) Result {
 func (s *Store) read(o *Op, r *record) Result {
 	switch {
 	case o.Kind == Require && (s.versionOf(r) != o.Version || r == nil && o.Since != 0 && s.cameAndWent(o.Key, o.Since)):
+		return Result{Code: Mismatch, Version: s.versionOf(r)}
+	case o.Kind == Require && s.hidesFields(r): // they may have expired since the version was read
 		return Result{Code: Mismatch, Version: s.versionOf(r)}
 	case r == nil && (o.Kind == Get || o.Kind == Range):
 		return Result{Code: Absent}

@@ -191,10 +191,14 @@ func (c *recordSnapshot) appendRecord(b []byte, now *record) []byte {
 	b = binary.AppendUvarint(b, uint64(len(r.key)))
 	b = append(b, r.key...)
 	b = binary.LittleEndian.AppendUint64(b, r.version)
-	if c.typed {
-		b = append(binary.AppendUvarint(b, uint64(r.expires)), byte(r.value.kind()))
+	kind := collection.None
+	if c.elements, c.written = collection.Encoded(r.value.collection()), 0; c.elements != nil {
+		kind = c.elements.Type()
 	}
-	if c.elements, c.written = r.value.collection(), 0; c.elements != nil {
+	if c.typed {
+		b = append(binary.AppendUvarint(b, uint64(r.expires)), byte(kind))
+	}
+	if c.elements != nil {
 		return binary.AppendUvarint(b, uint64(c.elements.Len()))
 	}
 	b = binary.AppendUvarint(b, uint64(r.value.len()))

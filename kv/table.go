@@ -23,7 +23,7 @@ func (r *record) frozen() record { return record{r.key, r.version, r.expires, r.
 func (r *record) memoryBytes() int {
 	const recordBytes, deadlineBytes, bodyBytes = 96, 32, 48
 	n := recordBytes + len(r.key) + r.value.len()
-	if r.expires != 0 {
+	if r.due() != 0 {
 		n += deadlineBytes
 	}
 	if r.value.isCollection() {
@@ -65,7 +65,8 @@ type table struct {
 
 	ascending bool // a filler is at work, so IDs are in the order of their keys
 
-	deadlines *btree.BTreeG[deadline] // of the records that expire
+	deadlines *btree.BTreeG[deadline] // of the records that expire, or have fields that do: see [record.due]
+	expiring  int                     // records with an expiry
 	bytes     int                     // memoryBytes of all records
 }
 
@@ -161,12 +162,14 @@ func (f *filler) flush() {
 
 // update gives a record of the table another value and expiry.
 func (t *table) update(r *record, v value, expires int64) {
-	if r.expires != expires && r.expires != 0 {
-		t.deadlines.Delete(deadline{r.expires, r})
+	was, due := r.due(), earlier(expires, v.fieldDeadlines().first)
+	if was != due && was != 0 {
+		t.deadlines.Delete(deadline{was, r})
 	}
-	if r.expires != expires && expires != 0 {
-		t.deadlines.ReplaceOrInsert(deadline{expires, r})
+	if was != due && due != 0 {
+		t.deadlines.ReplaceOrInsert(deadline{due, r})
 	}
+	t.expiring += int(min(expires, 1) - min(r.expires, 1))
 	t.bytes -= r.memoryBytes()
 	r.value, r.expires = v, expires
 	t.bytes += r.memoryBytes()
@@ -210,8 +213,9 @@ func (t *table) delete(key []byte) {
 	}
 	t.order.Delete(id)
 	r := t.at(id)
-	if t.bytes -= r.memoryBytes(); r.expires != 0 {
-		t.deadlines.Delete(deadline{r.expires, r})
+	if t.bytes -= r.memoryBytes(); r.due() != 0 {
+		t.deadlines.Delete(deadline{r.due(), r})
+		t.expiring -= int(min(r.expires, 1))
 	}
 	if t.frozen != nil {
 		if same, _ := t.frozen.Get(id); same == id {

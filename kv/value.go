@@ -33,6 +33,7 @@ type body struct {
 type large struct {
 	full       [][]byte              // all chunks but the last, chunkBytes each
 	collection collection.Collection // sealed; nil for a string
+	fields     fieldDeadlines        // of a hash
 }
 
 func chunksBody(full [][]byte) *body { return &body{large: &large{full: full}} }
@@ -42,6 +43,9 @@ func collectionValue(c collection.Collection) value {
 	collection.Seal(c)
 	if packed, ok := collection.Pack(c); ok {
 		return value{body: &body{packed: packed}}
+	}
+	if hash, ok := c.(*collection.Hash); ok {
+		return hashValue(hash)
 	}
 	return value{body: &body{large: &large{collection: c}}}
 }
@@ -228,7 +232,7 @@ func (v *value) equal(b []byte) bool {
 
 // digest folds v into h.
 func (v *value) digest(h uint64) uint64 {
-	if c := v.collection(); c != nil {
+	if c := collection.Encoded(v.collection()); c != nil {
 		for name, value := range c.Elements(0) {
 			h = mixBytes(mixBytes(h, []byte(name)), []byte(value))
 		}

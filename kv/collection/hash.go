@@ -7,22 +7,82 @@ import (
 )
 
 // A Hash maps fields to values. Its order is that of the hashes of the fields.
-type Hash struct{ table }
+type Hash struct {
+	table
+	deadlines *deadlines // nil unless a field expires
+}
 
 // Type returns [HashType].
 func (*Hash) Type() Type { return HashType }
 
 // Clone returns a copy that may be changed.
-func (h *Hash) Clone() *Hash { return &Hash{table{h.clone()}} }
+func (h *Hash) Clone() *Hash { return &Hash{table{h.clone()}, h.deadlines.derive((*tree).clone)} }
+
+// Len returns the number of fields.
+func (h *Hash) Len() int { return h.table.Len() - h.Expired() }
+
+// Bytes implements [Collection].
+func (h *Hash) Bytes() int {
+	if d := h.deadlines; d != nil {
+		return h.table.Bytes() + d.byName.Bytes() + d.byTime.Bytes()
+	}
+	return h.table.Bytes()
+}
+
+// Freeze implements [Collection].
+func (h *Hash) Freeze() {
+	if h.table.Freeze(); h.deadlines != nil {
+		h.deadlines.byName.Freeze()
+		h.deadlines.byTime.Freeze()
+	}
+}
 
 // Get returns the value of a field.
-func (h *Hash) Get(field []byte) (value string, found bool) { return h.get(field) }
+func (h *Hash) Get(field []byte) (value string, found bool) {
+	if h.deadlines.hides(field) {
+		return "", false
+	}
+	return h.get(field)
+}
 
-// Set gives a field a value and reports whether the field is new.
+// Has reports whether there is such a field.
+func (h *Hash) Has(field []byte) bool { return !h.deadlines.hides(field) && h.table.Has(field) }
+
+// Set gives a field a value without a deadline, and reports whether the field is new.
 func (h *Hash) Set(field, value []byte) (added bool) {
 	_, found := h.put(hashOf(field), field, value)
-	return !found
+	return !found || h.removeDeadline(field)
 }
+
+// Update is Set, but a field that is present keeps its deadline.
+func (h *Hash) Update(field, value []byte) (added bool) {
+	_, found := h.put(hashOf(field), field, value)
+	return !found || h.deadlines.hides(field) && h.removeDeadline(field)
+}
+
+// Delete removes a field and reports whether there was one.
+func (h *Hash) Delete(field []byte) bool {
+	if h.deadlines.hides(field) || !h.table.Delete(field) {
+		return false
+	}
+	h.removeDeadline(field)
+	return true
+}
+
+// Scan is like that of a [Set]. Hidden fields count, but are not visited.
+func (h *Hash) Scan(cursor uint64, count int, visit func(field, value string)) (next uint64) {
+	if h.Expired() == 0 {
+		return h.table.Scan(cursor, count, visit)
+	}
+	return h.table.Scan(cursor, min(count, maxHiddenScan), func(field, value string) {
+		if !h.deadlines.hides([]byte(field)) {
+			visit(field, value)
+		}
+	})
+}
+
+// maxHiddenScan bounds the work of a scan that its caller may not see.
+const maxHiddenScan = 1024
 
 // Load implements [Collection].
 func (h *Hash) Load(field, value []byte) bool { return h.load(field, value) }

@@ -6,6 +6,7 @@ import "math"
 // several times as fast as [Collection.Load]. The zero value is ready for use, and may load many collections in turn.
 type Loader struct {
 	typ     Type
+	hash    *hashLoader // does all the work for [ExpiringHashType]
 	builder builder
 	key     uint64 // of the last element
 	name    []byte // of the last element
@@ -15,11 +16,17 @@ type Loader struct {
 // Begin starts a collection of the given type, which must not be [None].
 func (l *Loader) Begin(t Type) {
 	*l = Loader{typ: t, builder: builder{open: l.builder.open[:0], scored: t == SortedSetType}, name: l.name[:0]}
+	if t == ExpiringHashType {
+		l.hash = new(hashLoader)
+	}
 }
 
 // Add appends an element. It reports false if the element is out of order, repeated or malformed. The collection is
 // then invalid.
 func (l *Loader) Add(name, value []byte) bool {
+	if l.hash != nil {
+		return l.hash.add(name, value)
+	}
 	key, ok := uint64(0), len(value) == 0 || l.typ == HashType
 	switch l.typ {
 	case SetType, HashType:
@@ -40,8 +47,11 @@ func (l *Loader) Add(name, value []byte) bool {
 	return ok
 }
 
-// End returns the collection.
+// End returns the collection, or nil if it is incomplete.
 func (l *Loader) End() Collection {
+	if l.hash != nil {
+		return l.hash.end()
+	}
 	t := l.builder.finish()
 	switch {
 	case l.typ == ListType:
@@ -49,7 +59,7 @@ func (l *Loader) End() Collection {
 	case l.typ == SetType:
 		return &Set{table{t}}
 	case l.typ == HashType:
-		return &Hash{table{t}}
+		return &Hash{table: table{t}}
 	case !t.needsIndex():
 		return &SortedSet{tree: t}
 	}

@@ -19,7 +19,9 @@ func Pack(c Collection) (p Packed, ok bool) {
 	case *Set:
 		root = &c.root
 	case *Hash:
-		root = &c.root
+		if c.deadlines == nil {
+			root = &c.root
+		}
 	case *SortedSet:
 		if c.byName == nil {
 			root = &c.root
@@ -54,7 +56,7 @@ func (p Packed) Unpack() Collection {
 	case SetType:
 		return &Set{table{t}}
 	case HashType:
-		return &Hash{table{t}}
+		return &Hash{table: table{t}}
 	}
 	return &SortedSet{tree: t}
 }

@@ -64,8 +64,11 @@ func (t *tree) successor(u *Undo) tree {
 }
 
 func (l *List) edit(u *Undo) *List { return &List{l.successor(u)} }
-func (h *Hash) edit(u *Undo) *Hash { return &Hash{table{h.successor(u)}} }
 func (s *Set) edit(u *Undo) *Set   { return &Set{table{s.successor(u)}} }
+
+func (h *Hash) edit(u *Undo) *Hash {
+	return &Hash{table{h.successor(u)}, h.deadlines.derive(func(t *tree) tree { return t.successor(u) })}
+}
 
 func (z *SortedSet) edit(u *Undo) *SortedSet {
 	if z.byName == nil {

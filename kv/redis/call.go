@@ -50,6 +50,8 @@ type Env struct {
 	Undo *collection.Undo
 	// Publisher takes the messages of PUBLISH and SPUBLISH.
 	Publisher Publisher
+	// Level is the feature level of the store. An option that a command has gained is unknown below its level.
+	Level uint64
 	// Now is the time in milliseconds of Unix time.
 	Now int64
 	// Random is the state of the random numbers.

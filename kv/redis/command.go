@@ -33,6 +33,9 @@ type Command struct {
 	// never do. It differs from Level only for a [Typed] command.
 	DoLevel uint64
 
+	// optionLevel, unless zero, is the level from which the command accepts more than its least number of arguments.
+	optionLevel uint64
+
 	run func(*call)
 	// wait parses the arguments of a Blocking command. It has no keyspace.
 	wait func(*call) Wait
@@ -140,7 +143,7 @@ var table = slices.Concat(
 	),
 	fromLevel(6, publishCommands),
 	fromLevel(6, databaseCommands),
-	fromLevel(6, hyperLogLogCommands, geoCommands, geoSearchCommands),
+	fromLevel(6, hyperLogLogCommands, geoCommands, geoSearchCommands, hashExpiryCommands),
 )
 
 var (
@@ -216,6 +219,14 @@ func Find(args [][]byte) *Command {
 
 // Accepts reports whether the command can have n arguments.
 func (c *Command) Accepts(n int) bool { return n == c.Arity || c.Arity < 0 && n >= -c.Arity }
+
+// DoLevelFor returns the DoLevel of the command with n arguments.
+func (c *Command) DoLevelFor(n int) uint64 {
+	if n > -c.Arity {
+		return max(c.DoLevel, c.optionLevel)
+	}
+	return c.DoLevel
+}
 
 // Is reports whether the command has any of the flags. A nil command has none.
 func (c *Command) Is(f Flags) bool { return c != nil && c.Flags&f != 0 }

@@ -94,7 +94,7 @@ const (
 func scanElements[T any, P named[T]](writeValue valueWriter) func(*call) {
 	return func(c *call) {
 		cursor, found := c.cursor(c.args[2]), P(find[T](c, c.args[1]))
-		count, pattern := 10, []byte("*")
+		count, pattern, writeValue := 10, []byte("*"), writeValue
 		for o := options(c.args[3:]); len(o) > 0 && found.Len() > 0; {
 			switch {
 			case o.take("count", 1):
@@ -103,12 +103,15 @@ func scanElements[T any, P named[T]](writeValue valueWriter) func(*call) {
 				count = int(min(n, math.MaxInt))
 			case o.take("match", 1):
 				pattern = o.next()
+			case c.env.Level >= 6 && o.take("novalues", 0):
+				c.require(found.Type() == collection.HashType, noValuesWithoutHash)
+				writeValue = nil
 			default:
 				c.fail(SyntaxError)
 			}
 		}
 		if found.Len() <= wholeScanElements && found.Bytes() <= wholeScanBytes {
-			count = wholeScanElements
+			count = math.MaxInt
 		}
 		start, replies := len(c.out.Buf), 0
 		cursor = found.Scan(cursor, count, func(name, value string) {
@@ -182,7 +185,7 @@ func (c *call) matches(pattern []byte, name string) bool {
 func randomElements[T any, P indexed[T]](option string, writeValue valueWriter) func(*call) {
 	return func(c *call) {
 		if len(c.args) == 2 {
-			if found := P(find[T](c, c.args[1])); found.Len() > 0 {
+			if found := P(findWhole[T](c, c.args[1])); found.Len() > 0 {
 				name, _ := found.At(c.random(found.Len()))
 				c.out.Text(name)
 			} else {
@@ -197,7 +200,7 @@ func randomElements[T any, P indexed[T]](option string, writeValue valueWriter) 
 			c.require(len(c.args) == 4 && EqualFold(c.args[3], option), SyntaxError)
 			c.require(max(count, -count) <= math.MaxInt64/2, outOfRange)
 		}
-		found := P(find[T](c, c.args[1]))
+		found := P(findWhole[T](c, c.args[1]))
 		positions := c.sample(found.Len(), count)
 		if withValues {
 			c.out.Pairs(len(positions))

@@ -65,6 +65,16 @@ const (
 	lcsLengthAndIndexes  = "ERR If you want both the length and indexes, please just use IDX."
 )
 
+// Redis's errors for hash fields.
+const (
+	fieldsMissing          = "ERR Mandatory argument FIELDS is missing or not at the right position"
+	fieldCountNotPositive  = "ERR Number of fields must be a positive integer"
+	fieldCountNotAboveZero = "ERR Parameter `numFields` should be greater than 0"
+	wrongFieldCount        = "ERR The `numfields` parameter must match the number of arguments"
+	negativeFieldExpiry    = "ERR invalid expire time, must be >= 0"
+	noValuesWithoutHash    = "ERR NOVALUES option can only be used in HSCAN"
+)
+
 // Redis's errors for HyperLogLogs and geospatial indexes.
 const (
 	notHyperLogLog         = "WRONGTYPE Key is not a valid HyperLogLog string value."

@@ -221,6 +221,8 @@ func (g generator) value(row *redis.Command, part string, parts []string) string
 		return g.pick(fuzzKeys...)
 	case "longitude", "latitude":
 		return strconv.Itoa(g.IntN(3))
+	case "numfields":
+		return strconv.Itoa(strings.Count(strings.Join(parts, " "), " field"))
 	case "numkeys":
 		return strconv.Itoa(strings.Count(strings.Join(parts, " "), " key"))
 	case "encoding":

@@ -43,7 +43,7 @@ var hashCommands = []*Command{
 		Usage: "key [count [WITHVALUES]]", Summary: "Returns random fields of a hash."},
 	{Name: "hscan", Arity: -3, Flags: ReadOnly, Keys: oneKey, Group: "hash",
 		run:   scanElements[collection.Hash]((*call).replyElement),
-		Usage: "key cursor [MATCH pattern] [COUNT count]", Summary: "Iterates over a hash."},
+		Usage: "key cursor [MATCH pattern] [COUNT count] [NOVALUES]", Summary: "Iterates over a hash."},
 }
 
 // field returns the value of the field that the arguments "key field" name, or a default.
@@ -67,6 +67,14 @@ func (c *call) setFields(pairs ...[]byte) (added int) {
 	}
 	c.keys.SetCollection(c.args[1], hash)
 	return added
+}
+
+// updateField stores a value for the arguments "key field", and keeps the TTL of the field.
+func (c *call) updateField(value []byte) {
+	hash := collection.Edit(find[collection.Hash](c, c.args[1]), c.env.Undo)
+	c.chargeUpdate(len(c.args[2]) + len(value))
+	hash.Update(c.args[2], value)
+	c.keys.SetCollection(c.args[1], hash)
 }
 
 func hset(c *call) { c.out.Count(c.setFields(c.args[2:]...)) }
@@ -107,7 +115,7 @@ func hstrlen(c *call) {
 }
 
 func hgetall(c *call) {
-	hash := find[collection.Hash](c, c.args[1])
+	hash := findWhole[collection.Hash](c, c.args[1])
 	c.out.Map(hash.Len())
 	for field, value := range hash.Elements(0) {
 		c.replyElement(field)
@@ -116,7 +124,7 @@ func hgetall(c *call) {
 }
 
 func hkeys(c *call) {
-	hash := find[collection.Hash](c, c.args[1])
+	hash := findWhole[collection.Hash](c, c.args[1])
 	c.out.Array(hash.Len())
 	for field := range hash.Elements(0) {
 		c.replyElement(field)
@@ -124,7 +132,7 @@ func hkeys(c *call) {
 }
 
 func hvals(c *call) {
-	hash := find[collection.Hash](c, c.args[1])
+	hash := findWhole[collection.Hash](c, c.args[1])
 	c.out.Array(hash.Len())
 	for _, value := range hash.Elements(0) {
 		c.replyElement(value)
@@ -138,7 +146,7 @@ func hincrby(c *call) {
 	c.require(ok, fieldNotAnInteger)
 	sum := n + increment
 	c.require((sum < n) == (increment < 0), Overflow)
-	c.setFields(c.args[2], strconv.AppendInt(nil, sum, 10))
+	c.updateField(strconv.AppendInt(nil, sum, 10))
 	c.out.Integer(sum)
 }
 
@@ -147,6 +155,6 @@ func hincrbyfloat(c *call) {
 	c.require(!increment.IsInf(), incrementNotFinite)
 	value, _ := c.field("0")
 	sum := c.addLongDoubles(c.longDouble(value, fieldNotAFloat), increment)
-	c.setFields(c.args[2], sum)
+	c.updateField(sum)
 	c.out.Bulk(sum)
 }

@@ -121,13 +121,17 @@ func objectEncoding(c *call, v Value) {
 		}
 		return compact
 	}
-	switch v.Collection.(type) {
+	switch found := v.Collection.(type) {
 	case *collection.List:
 		c.out.Label("quicklist")
 	case *collection.Set:
 		c.out.Label(choose("intset", "hashtable", 512, integer))
 	case *collection.Hash:
-		c.out.Label(choose("listpack", "hashtable", 512, short))
+		compact := "listpack"
+		if found.FirstDeadline() != 0 {
+			compact, v.Collection = "listpackex", c.unexpired(found)
+		}
+		c.out.Label(choose(compact, "hashtable", 512, short))
 	case *collection.SortedSet:
 		c.out.Label(choose("listpack", "skiplist", 128, short))
 	default:

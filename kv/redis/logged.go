@@ -80,6 +80,14 @@ var loggedErrors = []loggedError{
 		"bits at lower offsets first"},
 	{InternalError, "ERR not done: internal error, which the log of the node describes; please report it"},
 
+	// Level 6: hash fields.
+	{fieldsMissing, "ERR Mandatory argument FIELDS is missing or not at the right position"},
+	{fieldCountNotPositive, "ERR Number of fields must be a positive integer"},
+	{fieldCountNotAboveZero, "ERR Parameter `numFields` should be greater than 0"},
+	{wrongFieldCount, "ERR The `numfields` parameter must match the number of arguments"},
+	{negativeFieldExpiry, "ERR invalid expire time, must be >= 0"},
+	{noValuesWithoutHash, "ERR NOVALUES option can only be used in HSCAN"},
+
 	// Level 6: HyperLogLogs and geospatial indexes.
 	{notHyperLogLog, "WRONGTYPE Key is not a valid HyperLogLog string value."},
 	{corruptHyperLogLog, "INVALIDOBJ Corrupted HLL object detected"},

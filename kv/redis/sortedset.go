@@ -26,10 +26,12 @@ var sortedSetCommands = []*Command{
 		Usage: "key member", Summary: "Returns the score of a member."},
 	{Name: "zmscore", Arity: -3, Flags: ReadOnly | Fast | Short, Keys: oneKey, Group: "sorted-set", run: zmscore,
 		Usage: "key member [member ...]", Summary: "Returns the scores of several members."},
-	{Name: "zrank", Arity: 3, Flags: ReadOnly | Fast | Short, Keys: oneKey, Group: "sorted-set", run: ascending.rank,
-		Usage: "key member", Summary: "Returns a member's rank, counting from the lowest score."},
-	{Name: "zrevrank", Arity: 3, Flags: ReadOnly | Fast | Short, Keys: oneKey, Group: "sorted-set", run: descending.rank,
-		Usage: "key member", Summary: "Returns a member's rank, counting from the highest score."},
+	{Name: "zrank", Arity: -3, Flags: ReadOnly | Fast | Short, Keys: oneKey, Group: "sorted-set", run: ascending.rank,
+		optionLevel: 6,
+		Usage:       "key member [WITHSCORE]", Summary: "Returns a member's rank, counting from the lowest score."},
+	{Name: "zrevrank", Arity: -3, Flags: ReadOnly | Fast | Short, Keys: oneKey, Group: "sorted-set", run: descending.rank,
+		optionLevel: 6,
+		Usage:       "key member [WITHSCORE]", Summary: "Returns a member's rank, counting from the highest score."},
 	{Name: "zpopmin", Arity: -2, Flags: Write | Fast, Keys: oneKey, Group: "sorted-set", run: ascending.pop,
 		Usage: "key [count]", Summary: "Pops the lowest-scoring members of a sorted set."},
 	{Name: "zpopmax", Arity: -2, Flags: Write | Fast, Keys: oneKey, Group: "sorted-set", run: descending.pop,
@@ -193,13 +195,25 @@ const (
 )
 
 func (d direction) rank(c *call) {
+	c.requireArity(len(c.args) <= 4)
+	withScore := len(c.args) == 4
+	c.require(!withScore || EqualFold(c.args[3], "withscore"), SyntaxError)
 	z := find[collection.SortedSet](c, c.args[1])
 	c.chargeLookup(len(c.args[2]))
-	switch rank, found := z.Rank(c.args[2]); {
+	rank, found := z.Rank(c.args[2])
+	if d == descending {
+		rank = z.Len() - 1 - rank
+	}
+	switch {
+	case !found && withScore:
+		c.out.NullArray()
 	case !found:
 		c.out.Null()
-	case d == descending:
-		c.out.Count(z.Len() - 1 - rank)
+	case withScore:
+		score, _ := z.Score(c.args[2])
+		c.out.Array(2)
+		c.out.Count(rank)
+		c.replyScore(score)
 	default:
 		c.out.Count(rank)
 	}

@@ -304,6 +304,7 @@ type clientFilter struct {
 	user          *user
 	kind          []byte // the TYPE
 	skipCaller    bool
+	minAge        int64 // in seconds
 }
 
 func (f *clientFilter) parse(args [][]byte, users *userSet) (problem string) {
@@ -312,6 +313,13 @@ func (f *clientFilter) parse(args [][]byte, users *userSet) (problem string) {
 		case redis.EqualFold(name, "id"):
 			if f.id, _ = redis.ParseInt(value); f.id < 1 {
 				return "ERR client-id should be greater than 0"
+			}
+		case redis.EqualFold(name, "maxage"):
+			var ok bool
+			if f.minAge, ok = redis.ParseInt(value); !ok {
+				return "ERR maxage is not an integer or out of range"
+			} else if f.minAge < 1 {
+				return "ERR maxage should be greater than 0"
 			}
 		case redis.EqualFold(name, "addr"):
 			f.remote = value
@@ -345,7 +353,7 @@ func (f *clientFilter) matches(c *conn) bool {
 	return (f.kind == nil || redis.EqualFold(f.kind, kind)) && (f.id == 0 || uint64(f.id) == c.id) &&
 		(f.user == nil || f.user.stored.Name == c.userName()) &&
 		(f.remote == nil || string(f.remote) == c.socket.RemoteAddr().String()) &&
-		(f.local == nil || string(f.local) == c.socket.LocalAddr().String())
+		(f.local == nil || string(f.local) == c.socket.LocalAddr().String()) && int64(time.Since(c.created)/time.Second) >= f.minAge
 }
 
 // CLIENT REPLY ON|OFF|SKIP

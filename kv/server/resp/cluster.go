@@ -391,3 +391,8 @@ func clusterKeySlot(r *request) { r.out.Integer(int64(ring.Slot(r.args[2]))) }
 
 // CLUSTER MYID
 func clusterMyID(r *request) { r.out.Text(r.conn.serverName()) }
+
+// CLUSTER MYSHARDID
+//
+// A shard is a node with the slots that it leads, so it has the ID of the node.
+func clusterMyShardID(r *request) { r.out.Text(nodeName(r.conn.server.config.Self)) }

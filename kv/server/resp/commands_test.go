@@ -360,7 +360,7 @@ func TestConfigGetAnswersWhatToolsAsk(t *testing.T) {
 
 func TestHelloTellsWhoIsThere(t *testing.T) {
 	_, address := start(t, Config{})
-	body := "$6\r\nserver\r\n$5\r\nredis\r\n$7\r\nversion\r\n$5\r\n7.2.0\r\n$5\r\nproto\r\n:%d\r\n$2\r\nid\r\n:%d\r\n" +
+	body := "$6\r\nserver\r\n$5\r\nredis\r\n$7\r\nversion\r\n$5\r\n7.4.0\r\n$5\r\nproto\r\n:%d\r\n$2\r\nid\r\n:%d\r\n" +
 		"$4\r\nmode\r\n$7\r\ncluster\r\n$4\r\nrole\r\n$6\r\nmaster\r\n$7\r\nmodules\r\n*0\r\n"
 	want := fmt.Sprintf("*14\r\n"+body+"%%7\r\n"+body+"%%7\r\n"+body+"*14\r\n"+body, 2, 1, 3, 1, 3, 1, 2, 1)
 	if got := exchange(t, address, "HELLO\r\nHELLO 3 SETNAME x\r\nHELLO\r\nHELLO 2\r\n"); got != want {
@@ -396,7 +396,7 @@ func TestClientReplySilencesACommandOrAll(t *testing.T) {
 func TestInfoHasTheSectionsAskedFor(t *testing.T) {
 	_, address := start(t, Config{Version: "v9"})
 	all := exchange(t, address, "SET a 1\r\nINFO\r\n")
-	for _, part := range []string{"# Server\r\nredis_version:7.2.0\r\n", "understudy_version:v9\r\n", "\r\n\r\n# Clients\r\nconnected_clients:1\r\n",
+	for _, part := range []string{"# Server\r\nredis_version:7.4.0\r\n", "understudy_version:v9\r\n", "\r\n\r\n# Clients\r\nconnected_clients:1\r\n",
 		"loading:0\r\n", "total_commands_processed:", "# Cluster\r\ncluster_enabled:1\r\n", "# Keyspace\r\ndb0:keys=1,expires=0,avg_ttl=0\r\n"} {
 		if !strings.Contains(all, part) {
 			t.Errorf("no %q in %q", part, all)

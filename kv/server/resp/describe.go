@@ -1,9 +1,12 @@
 package resp
 
 import (
+	"bytes"
+	"maps"
 	"slices"
 	"strings"
 
+	"github.com/understudy-kv/understudy/kv/internal/acl"
 	"github.com/understudy-kv/understudy/kv/redis"
 )
 
@@ -26,12 +29,22 @@ func commandAll(r *request) {
 // COMMAND COUNT
 func commandCount(r *request) { r.out.Integer(int64(len(table))) }
 
-// COMMAND LIST
+// COMMAND LIST [FILTERBY MODULE name | ACLCAT category | PATTERN pattern]
 func commandList(r *request) {
-	r.out.Array(len(table))
-	for _, c := range table {
-		r.out.Text(c.Name)
+	keep := func(*command) bool { return true }
+	switch filter := r.args[2:]; {
+	case len(filter) == 0:
+	case len(filter) != 3 || !redis.EqualFold(filter[0], "filterby") || !isOneOf(filter[1], "module", "aclcat", "pattern"):
+		r.fail(redis.SyntaxError)
+		return
+	default:
+		kind, value := strings.ToLower(string(filter[1])), bytes.ToLower(filter[2])
+		keep = func(c *command) bool {
+			return kind == "pattern" && redis.Match(value, c.Name) || kind == "aclcat" && c.categories()&acl.Category(string(value)) != 0
+		}
 	}
+	names := slices.DeleteFunc(slices.Sorted(maps.Keys(byName)), func(name string) bool { return !keep(byName[name]) })
+	writeTexts(&r.out, names...)
 }
 
 // COMMAND INFO [name ...]
@@ -65,7 +78,20 @@ func commandDocs(r *request) {
 }
 
 // COMMAND GETKEYS command [arg ...]
-func commandGetKeys(r *request) {
+func commandGetKeys(r *request) { r.listKeysOf(func(key []byte, _ acl.Access) { r.out.Bulk(key) }) }
+
+// COMMAND GETKEYSANDFLAGS command [arg ...]
+func commandGetKeysAndFlags(r *request) {
+	flags := [...][]string{0: {"RO"}, acl.Read: {"RO", "access"}, acl.Write: {"RW", "update"}, acl.ReadWrite: {"RW", "access", "update"}}
+	r.listKeysOf(func(key []byte, access acl.Access) {
+		r.out.Array(2)
+		r.out.Bulk(key)
+		r.encodeNames(flags[access])
+	})
+}
+
+// listKeysOf replies with an item for each key of the command that follows the subcommand.
+func (r *request) listKeysOf(item func(key []byte, access acl.Access)) {
 	args := r.args[2:]
 	c := lookup(args)
 	switch {
@@ -77,7 +103,12 @@ func commandGetKeys(r *request) {
 		r.fail("ERR Invalid number of arguments specified for command")
 	default:
 		if keys := slices.Collect(c.Keys.In(args)); len(keys) > 0 {
-			renderList(&r.out, keys)
+			r.out.Array(len(keys))
+			access, others := acl.KeyAccess(&c.Command, args)
+			for _, key := range keys {
+				item(key, access)
+				access = others
+			}
 		} else {
 			r.fail("ERR Invalid arguments specified for command")
 		}

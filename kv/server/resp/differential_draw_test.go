@@ -172,7 +172,7 @@ func (g *generator) command(conn int, row tableRow) {
 		args = append(args, g.argument(word, words))
 	}
 	switch damage := g.IntN(50); {
-	case damage == 0:
+	case damage == 0 && !slices.Contains([]string{"zrank", "zrevrank"}, row.name): // Redis 7.0 has no option there
 		args = append(args, "junk")
 	case damage == 1 && len(args) > 0:
 		args[g.IntN(len(args))] = "junk"

@@ -28,12 +28,17 @@ var notDrawn = strings.Fields(`acl asking auth client cluster command config fun
 	monitor pubsub subscribe psubscribe ssubscribe unsubscribe punsubscribe sunsubscribe`)
 
 // notInRedis are the rows that Redis 7.0 does not have.
-var notInRedis = []string{"cas", "client|capa", "client|no-touch", "client|setinfo"}
+var notInRedis = strings.Fields(`cas client|capa client|no-touch client|setinfo cluster|myshardid
+	hexpire hexpireat hexpiretime hpersist hpexpire hpexpireat hpexpiretime hpttl httl`)
+
+// withoutNewerOptions removes from a usage the options that Redis 7.0 does not have.
+var withoutNewerOptions = strings.NewReplacer(" [WITHSCORE]", "", " [NOVALUES]", "")
 
 // otherInfo are the rows that are described differently on purpose.
 var otherInfo = []string{
-	"command|getkeys",            // takes a command without arguments
-	"command|list",               // has no filters
+	"command|getkeys",         // takes a command without arguments
+	"command|getkeysandflags", // likewise
+	"zrank", "zrevrank",       // have an option
 	"function|flush",             // writes nothing
 	"ssubscribe", "sunsubscribe", // have no keys, because every node serves every shard channel
 	"sort_ro", // has no patterns that name further keys
@@ -161,7 +166,7 @@ func readRows(docs respValue) (rows []tableRow) {
 		} else if !slices.Contains(notInRedis, name) {
 			row := tableRow{name: name, group: doc["group"].text}
 			if arguments, ok := doc["arguments"]; ok {
-				row.usage = arguments.items[0].fields()["name"].text
+				row.usage = withoutNewerOptions.Replace(arguments.items[0].fields()["name"].text)
 			}
 			rows = append(rows, row)
 		}

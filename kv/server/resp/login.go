@@ -236,4 +236,4 @@ func (r *request) encodeHello(version int64) {
 
 // redisVersion is the version of Redis whose commands and replies are spoken here,
 // as far as there are such commands.
-const redisVersion = "7.2.0"
+const redisVersion = "7.4.0"
