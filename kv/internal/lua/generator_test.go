@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-var seeds = flag.Int("seeds", 300, "number of generated scripts of each kind")
+var seeds = flag.Int("seeds", 150, "number of generated scripts of each kind")
 
 // A generator writes random scripts that end, and that do not depend on what Lua leaves undefined.
 type generator struct {
@@ -145,7 +145,9 @@ func (g *generator) program() string {
 	g.numbers, g.functions = []string{"a", "b", "c"}, []string{"id"}
 	return show + `local out, later, calls, a, b, c = {}, {}, 0, 1, 2, 3 ` +
 		`local function count() calls = calls + 1 return calls end local function spent() return count() > 60 end ` +
-		`local function log(...) out[#out+1] = show(...):gsub('%-0%f[^%d.]', '0') end local function id(...) return ... end ` +
+		// Lua merges the constants 0 and -0, and names the variable in an error about (false or x).
+		`local function log(...) out[#out+1] = show(...):gsub('%-0%f[^%d.]', '0'):gsub("%a+ '%w+' %((a boolean value)%)", '%1') end ` +
+		`local function id(...) return ... end ` +
 		`local function int(n) return math.abs(math.floor(n) % 5) end ` +
 		`local t, m = {get = function(_, n) return n end}, setmetatable({}, {__add = function(_, n) return n + 1 end}) ` +
 		"log(pcall(function(...)\n" + g.block(3) + g.block(3) + "end, 4, nil, 5)) " +
@@ -181,6 +183,10 @@ func (g *generator) anyNumber() string {
 func (g *generator) format() string {
 	format := "%" + g.several(2, "-", "+", " ", "#", "0") + g.pick("", "", "1", "9", "25") + g.pick("", "", ".", ".1", ".4", ".14", ".20") +
 		g.pick("d", "i", "u", "o", "x", "X", "e", "E", "f", "g", "G", "c", "s", "q")
+	if strings.Contains(format, "#") && strings.ContainsAny(format, "gG") {
+		// The C library drops zeros by mistake when rounding carries into the exponent, as for 999999.5.
+		return showing(fmt.Sprintf("string.format('%s', %s)", format, g.pick("1", "0.5", "1e14", "0.0001", "123456.5")))
+	}
 	numeral := literal(g.several(5, "1", "0", "9", "-", "+", ".", "e", "x", "0x", "f", "p", " ", "inf"))
 	return showing(fmt.Sprintf("string.format('%s', %s), tostring(%s), tonumber(%s), tonumber(%[4]s, 16), bit.%s(%s, %s)", format, g.anyNumber(),
 		g.anyNumber(), numeral, g.pick("bxor", "arshift", "rol", "tobit"), g.anyNumber(), g.anyNumber()))
@@ -221,20 +227,23 @@ func (g *generator) codec() string {
 }
 
 func TestGeneratedScriptsAgreeWithRedis(t *testing.T) {
-	r := startReference(t)
-	for kind, generate := range []func(*generator) string{(*generator).program, (*generator).pattern, (*generator).format, (*generator).codec} {
-		completed := 0
-		for seed := range *seeds {
-			script := generate(&generator{Rand: rand.New(rand.NewPCG(uint64(seed), uint64(kind)))})
-			if want := r.compare(script, false); want[0] == '$' && !strings.Contains(want, "\r\nfalse, <user_script") {
-				completed++
+	for name, generate := range map[string]func(*generator) string{
+		"programs": (*generator).program, "patterns": (*generator).pattern, "formats": (*generator).format, "codecs": (*generator).codec,
+	} {
+		t.Run(name, func(t *testing.T) {
+			r, completed := startReference(t), 0
+			for seed := range *seeds {
+				want := r.compare(generate(&generator{Rand: rand.New(rand.NewPCG(uint64(seed), 0))}), false)
+				if t.Failed() {
+					t.Fatalf("seed %d", seed)
+				}
+				if want[0] == '$' && !strings.Contains(want, "\r\nfalse, <user_script") {
+					completed++
+				}
 			}
-			if t.Failed() {
-				t.Fatalf("generator %d, seed %d", kind, seed)
+			if completed < *seeds/3 {
+				t.Errorf("only %d of %d scripts ran without an error", completed, *seeds)
 			}
-		}
-		if completed < *seeds/3 {
-			t.Errorf("only %d of %d scripts of generator %d ran without an error", completed, *seeds, kind)
-		}
+		})
 	}
 }

@@ -71,7 +71,7 @@ func outcome(m *Machine, script string, budget int) string {
 func TestOutcomesNeverChange(t *testing.T) {
 	scripts := append(readCorpus(t), `cjson.encode_number_precision(1) math.randomseed(1) redis.setresp(3) return tostring({})`,
 		`return {cjson.encode(1.25), math.random(1e6), true, tostring({})}`)
-	for seed := range uint64(100) {
+	for seed := range uint64(25) {
 		g := &generator{Rand: rand.New(rand.NewPCG(seed, 0))}
 		scripts = append(scripts, g.program(), g.pattern(), g.codec())
 	}

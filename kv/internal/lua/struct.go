@@ -173,7 +173,7 @@ func structUnpack(c call) {
 			if !ok || c.results() == 0 {
 				c.fail("format 'c0' needs a previous size")
 			}
-			c.stack[c.top-1] = c.substring(take(toInt64(length)))
+			c.stack[c.top-1] = c.substring(take(int64(toUint64(length))))
 		case l.kind == 'c':
 			c.push(c.substring(field))
 		default:
