@@ -162,6 +162,12 @@ func infoMemory(b *strings.Builder, c *conn) {
 	used := heapInUse()
 	fmt.Fprintf(b, "used_memory:%d\r\n", used)
 	fmt.Fprintf(b, "used_memory_human:%s\r\n", humanBytes(used))
+	if peak := procKiB("/proc/self/status", "VmHWM:") << 10; peak > 0 { // Go does not record the peak of its heap
+		peak = max(peak, used)
+		fmt.Fprintf(b, "used_memory_peak:%d\r\n", peak)
+		fmt.Fprintf(b, "used_memory_peak_human:%s\r\n", humanBytes(peak))
+		fmt.Fprintf(b, "used_memory_peak_perc:%.2f%%\r\n", 100*float64(used)/float64(peak))
+	}
 	c.server.scripts.describe(b)
 	if data := c.server.config.DataBytes; data != nil {
 		fmt.Fprintf(b, "used_memory_dataset:%d\r\n", data())
