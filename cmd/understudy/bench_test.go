@@ -67,17 +67,18 @@ func TestBenchClusters(t *testing.T) {
 func TestBenchCollectionsAndChart(t *testing.T) {
 	var commands []string
 	address := benchtest.MockRedis(t, func(words []string) string {
-		if slices.Contains([]string{"SET", "HSET", "LPUSH", "DEL"}, words[0]) {
+		if slices.Contains([]string{"SET", "HSET", "LPUSH", "XADD", "PUBLISH", "DEL"}, words[0]) {
 			commands = slices.Compact(append(commands, words[0]+" "+words[1]))
 		}
 		return ":1\r\n"
 	})
 	file := filepath.Join(t.TempDir(), "chart.svg")
-	code, _, errs := understudy(t, "bench", "--mix=hset,lpush", "--connections=1", "--rounds=1", "--duration=1ms", "--chart", file,
+	code, _, errs := understudy(t, "bench", "--mix=hset,lpush,xadd,publish", "--connections=1", "--rounds=1", "--duration=1ms", "--chart", file,
 		"--addr", address, "--against", benchtest.MockRedis(t, func([]string) string { return ":1\r\n" }))
 	benchtest.Lock.Lock()
 	defer benchtest.Lock.Unlock()
-	const want = "HSET {key:0}:bench, DEL {key:0}:bench, LPUSH {key:0}:bench, DEL {key:0}:bench"
+	const want = "HSET {key:0}:bench, DEL {key:0}:bench, LPUSH {key:0}:bench, DEL {key:0}:bench, " +
+		"XADD {key:0}:bench, DEL {key:0}:bench, PUBLISH {key:0}:bench, DEL {key:0}:bench"
 	if got := strings.Join(commands, ", "); code != exitOK || got != want {
 		t.Errorf("exit code %d after %s: %s", code, got, errs)
 	}
@@ -86,8 +87,8 @@ func TestBenchCollectionsAndChart(t *testing.T) {
 		Texts      []string   `xml:"text"`
 	}
 	svg, _ := os.ReadFile(file)
-	if err := xml.Unmarshal(svg, &chart); err != nil || len(chart.Rectangles) != 1+2 || !slices.Contains(chart.Texts, address+", any") {
-		t.Errorf("want a background and two bars (error: %v):\n%s", err, svg)
+	if err := xml.Unmarshal(svg, &chart); err != nil || len(chart.Rectangles) != 1+4 || !slices.Contains(chart.Texts, address+", any") {
+		t.Errorf("want a background and four bars (error: %v):\n%s", err, svg)
 	}
 }
 
@@ -105,7 +106,7 @@ func TestBenchRedis(t *testing.T) {
 	if _, err := exec.LookPath("redis-server"); err != nil {
 		t.Skip("there is no redis-server")
 	}
-	out := benchmark(t, strings.Fields("--redis-server redis-server --mix put --connections 1 --keys 9 --rounds 1 --duration 1ms --addr "+
+	out := benchmark(t, strings.Fields("--redis-server redis-server --mix put,script --connections 1 --keys 9 --rounds 1 --duration 1ms --addr "+
 		benchtest.MockRedis(t, benchtest.Replies(nil)))...)
 	for _, want := range []string{"appendfsync always, copies of a key: 1, partitions: -, processes: 1", "Ratios are relative to redis", "p99.9"} {
 		if !strings.Contains(out, want) {

@@ -2,6 +2,7 @@ package bench
 
 import (
 	"context"
+	"crypto/sha1"
 	"fmt"
 	"math/rand/v2"
 	"net"
@@ -23,28 +24,42 @@ func (w workload) String() string {
 		w.Mix, w.Connections, w.Pipeline, ByteSize(w.ValueBytes), w.Keys)
 }
 
-// The mixes that write to one collection, as redis-benchmark does.
+// The mixes that write to one collection or channel, as redis-benchmark does.
 const (
-	hashMix = "hset"
-	listMix = "lpush"
+	hashMix    = "hset"
+	listMix    = "lpush"
+	streamMix  = "xadd"
+	publishMix = "publish"
 )
 
-// collectionKey is the hash or list of those mixes. It is in the slot of key:0.
+// collectionKey is the collection or channel of those mixes. It is in the slot of key:0.
 const collectionKey = "{key:0}:bench"
 
-func (w workload) writesCollection() bool { return w.Mix == hashMix || w.Mix == listMix }
+func (w workload) writesCollection() bool {
+	return w.Mix == hashMix || w.Mix == listMix || w.Mix == streamMix || w.Mix == publishMix
+}
+
+// scriptMix runs limiterScript, a rate limiter with a fixed window, on the key {key:N}:limit.
+const scriptMix = "script"
+
+const limiterScript = `local used = redis.call('INCR', KEYS[1])
+if used == 1 then redis.call('PEXPIRE', KEYS[1], ARGV[1]) end
+return math.max(tonumber(ARGV[2]) - used, 0)`
+
+var limiterCall = fmt.Sprintf("*6\r\n$7\r\nEVALSHA\r\n$40\r\n%x\r\n$1\r\n1\r\n", sha1.Sum([]byte(limiterScript)))
 
 // ReadShare returns the share of reads, in percent, of a mix.
 func ReadShare(mix string) (int, error) {
 	switch mix {
-	case "put", hashMix, listMix:
+	case "put", hashMix, listMix, streamMix, publishMix, scriptMix:
 		return 0, nil
 	case "get":
 		return 100, nil
 	}
 	var reads, writes int
 	if _, err := fmt.Sscanf(mix, "%d/%d", &reads, &writes); err != nil || reads+writes != 100 || reads < 0 || writes < 0 {
-		return 0, fmt.Errorf("--mix %q: choose put, get, hset, lpush, or two percentages that add up to 100, such as 95/5", mix)
+		return 0, fmt.Errorf("--mix %q: choose put, get, hset, lpush, xadd, publish, script, "+
+			"or two percentages that add up to 100, such as 95/5", mix)
 	}
 	return reads, nil
 }
@@ -68,6 +83,9 @@ func newGenerator(ctx context.Context, t *target, routes []route, w workload) (g
 	value := appendBulk(nil, randomValue(w.ValueBytes))
 	for _, r := range routes {
 		c, err := DialAs(ctx, r.address, t.tls, t.password)
+		if err == nil && w.Mix == scriptMix {
+			err = c.Do(AppendCommand(nil, []byte("SCRIPT"), []byte("LOAD"), []byte(limiterScript)), 1)
+		}
 		if err != nil {
 			return nil, err
 		}
@@ -160,6 +178,16 @@ func (c *loadConn) encode() {
 			text = appendBulk(appendBulk(append(text, "*4\r\n$4\r\nHSET\r\n"...), []byte(collectionKey)), key)
 		case listMix:
 			text = appendBulk(append(text, "*3\r\n$5\r\nLPUSH\r\n"...), []byte(collectionKey))
+		case streamMix:
+			text = appendBulk(append(text, "*5\r\n$4\r\nXADD\r\n"...), []byte(collectionKey))
+			text = append(text, "$1\r\n*\r\n$5\r\nfield\r\n"...)
+		case publishMix:
+			text = appendBulk(append(text, "*3\r\n$7\r\nPUBLISH\r\n"...), []byte(collectionKey))
+		case scriptMix:
+			var counter [48]byte
+			text = appendBulk(append(text, limiterCall...), append(append(append(counter[:0], '{'), key...), "}:limit"...))
+			text = append(text, "$5\r\n60000\r\n$3\r\n100\r\n"...)
+			continue
 		default:
 			text = appendBulk(append(text, "*3\r\n$3\r\nSET\r\n"...), key)
 		}

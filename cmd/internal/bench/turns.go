@@ -90,7 +90,7 @@ func (b *benchRun) run(ctx context.Context, workloads []workload, table *benchTa
 	table.begin(b.conditions())
 	filled := 0 // the size of the values in the servers
 	for i, w := range workloads {
-		if w.ValueBytes != filled && !w.writesCollection() {
+		if w.ValueBytes != filled && !w.writesCollection() && w.Mix != scriptMix {
 			if err := b.fill(ctx, w); err != nil {
 				return err
 			}
