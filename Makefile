@@ -7,7 +7,7 @@ NODES  ?= 3
 PORT   ?= 7000
 DATA   ?= understudy-data
 
-.PHONY: help build dev test fmt vet static unit schemas interop race sim mutants fastmutants zoo fastzoo fuzz suite libraries record bench chart
+.PHONY: help build dev test fmt vet static unit schemas interop race sim mutants fastmutants zoo fastzoo fuzz suite libraries apps record bench chart
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z]+:.*## / {printf "  %-11s %s\n", $$1, $$2}' Makefile
@@ -77,11 +77,19 @@ libraries: build ## client libraries against three processes whose leader is kil
 	cd kv/server/resp/libraries && npm ci --ignore-scripts --no-audit --no-fund && $(GO) vet . && \
 		$(GO) tool -modfile=$(CURDIR)/go.mod staticcheck . && $(GO) test -count=1 -v .
 
+apps: build ## real applications, or only APP, against three processes whose leader is killed; see docs/applications.md
+	kv/server/resp/apps/install.sh
+	cd kv/server/resp/apps && $(GO) vet ./... && $(GO) tool -modfile=$(CURDIR)/go.mod staticcheck ./... && \
+		$(GO) build -o $(CURDIR)/bin/apps/driver ./drivers && $(GO) test -count=1 -timeout 60m -v -run 'TestApps/$(APP)' .
+
 record: ## record golden traces and summaries anew; read the diff before committing
 	$(GO) test ./raft ./sim/campaign -rewrite
 
+BESIDE_REDIS = $(if $(shell command -v redis-server),--redis-server redis-server)
+
 bench: build ## drive clusters of three processes, in turns with redis-server if there is one
-	bin/understudy bench --partitions 16,64 $(if $(shell command -v redis-server),--redis-server redis-server)
+	bin/understudy bench --partitions 16,64 $(BESIDE_REDIS)
+	bin/understudy bench --partitions 1 --mix script,xadd,publish --connections 64 --value-bytes 16 $(BESIDE_REDIS)
 
 chart: build ## measure replication factors 1, 3 and 5 against redis-server, and redraw the chart in docs/benchmarks.md
 	bin/understudy bench --redis-server redis-server --replication-factor 1,3,5 --routing leader,replica --duration 2s \

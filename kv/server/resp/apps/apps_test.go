@@ -1,0 +1,110 @@
+// Package apps_test runs unmodified Redis applications against three server processes, first undisturbed and then
+// while the leader is killed. It is a separate module so that the product does not depend on them. Run it with make apps.
+package apps_test
+
+import (
+	"bufio"
+	"context"
+	"flag"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"syscall"
+	"testing"
+	"time"
+)
+
+var (
+	partitions = flag.Int("partitions", 1, "number of partitions of each cluster")
+	onRedis    = flag.Bool("redis", false, "test the drivers themselves against redis-server")
+)
+
+const (
+	// steps is how many steps an application completes before the leader is killed, and again afterwards.
+	steps = 30
+	// patience limits each run.
+	patience = 3 * time.Minute
+)
+
+// Each application has a driver, a process whose last two arguments are the application's name and a port on
+// 127.0.0.1. A driver repeats one step of the application's main path, such as enqueuing a job, and prints a line after
+// each. When its input is closed, it verifies that every step has had its effect, and exits with status 0. It exits with
+// another status after any error, because a client of a surviving node must not notice a failover.
+var drivers = []struct {
+	command []string
+	apps    []string
+}{
+	{[]string{"ruby", "drivers/sidekiq.rb"}, []string{"sidekiq"}},
+	{[]string{"php", "drivers/sessions.php"}, []string{"phpredis"}},
+	{[]string{"/usr/bin/python3", "drivers/driver.py"}, []string{"channels-redis"}},
+	{
+		[]string{built("apps/python/bin/python"), "drivers/driver.py"},
+		[]string{"celery", "rq", "django-cache", "django-redis", "redis-py", "redis-py-cache", "redis-cli", "redis-benchmark"},
+	},
+	{
+		[]string{"node", "drivers/driver.js"},
+		[]string{"bullmq", "socket.io", "connect-redis", "rate-limiter-flexible", "redlock", "keyv", "node-redis-cache"},
+	},
+	{[]string{built("apps/driver")}, []string{"asynq", "redsync", "rueidis", "go-redis-groups"}},
+}
+
+// built returns the path of something that make apps has put into bin.
+func built(name string) string { return filepath.Join("../../../../bin", name) }
+
+func TestApps(t *testing.T) {
+	for _, d := range drivers {
+		for _, app := range d.apps {
+			command := append(slices.Clone(d.command), app)
+			if *onRedis {
+				t.Run(app+"/redis", func(t *testing.T) { drive(t, command, startRedis(t), func() {}) })
+				continue
+			}
+			t.Run(app+"/calm", func(t *testing.T) { drive(t, command, startCluster(t)[0].port, func() {}) })
+			t.Run(app+"/failover", func(t *testing.T) {
+				nodes := startCluster(t)
+				leader, follower := roles(t, nodes)
+				drive(t, command, follower.port, func() {
+					if now, _ := roles(t, nodes); now != leader {
+						t.Fatal("the leader changed before it was killed")
+					}
+					check(t, leader.process.Kill())
+				})
+			})
+		}
+	}
+}
+
+// drive runs a driver, and calls disturb in the middle of its work.
+func drive(t *testing.T, command []string, port string, disturb func()) {
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	cmd := exec.CommandContext(ctx, command[0], append(command[1:], port)...)
+	cmd.Env, cmd.Stderr = append(os.Environ(), "PYTHONDONTWRITEBYTECODE=1"), t.Output()
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // some drivers start workers
+	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
+	cmd.WaitDelay = time.Second
+	input, err := cmd.StdinPipe()
+	check(t, err)
+	output, err := cmd.StdoutPipe()
+	check(t, err)
+	check(t, cmd.Start())
+	defer cmd.Cancel()
+
+	done := 0
+	for lines := bufio.NewScanner(output); lines.Scan(); {
+		if lines.Text() != "step" {
+			t.Log(lines.Text())
+			continue
+		}
+		switch done++; done {
+		case steps:
+			disturb()
+		case 2 * steps:
+			input.Close()
+		}
+	}
+	if err := cmd.Wait(); err != nil || done < 2*steps {
+		t.Fatalf("the driver exited after %d steps: %v", done, err)
+	}
+}

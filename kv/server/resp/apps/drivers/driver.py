@@ -1,0 +1,165 @@
+"""Runs the main paths of Python applications and of Redis's tools. See ../apps_test.go for the protocol."""
+
+import asyncio
+import os
+import select
+import subprocess
+import sys
+import time
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from typing import Any
+
+HERE = os.path.dirname(os.path.abspath(__file__))
+
+
+def steps() -> Iterator[int]:
+    """Yields 0, 1, 2, ... until the input is closed, and reports each completed step."""
+    i = 0
+    while not select.select([sys.stdin], [], [], 0.01)[0]:
+        yield i
+        print("step", flush=True)
+        i += 1
+
+
+def wait_until(what: str, done: Callable[[], object]) -> None:
+    deadline = time.monotonic() + 90
+    while not done():
+        assert time.monotonic() < deadline, f"timed out waiting until {what}"
+        time.sleep(0.01)
+
+
+@contextmanager
+def worker(*args: str) -> Iterator[None]:
+    process = subprocess.Popen([sys.executable, "-m", *args], cwd=HERE, stdin=subprocess.DEVNULL, stdout=sys.stderr)
+    try:
+        yield
+        assert process.poll() is None, "the worker has exited"
+    finally:
+        process.terminate()
+        process.wait()
+
+
+def celery(url: str) -> None:
+    os.environ["REDIS_URL"] = url
+    from celery import chord
+    from celery_tasks import add, app, total
+
+    with worker("celery", "--quiet", "--app", "celery_tasks", "worker", "--concurrency", "2"):
+        wait_until("the worker answers a broadcast", app.control.ping)
+        results = [add.apply_async((i, 1), countdown=i % 2) for i in steps()]
+        assert [r.get(timeout=90) for r in results] == list(range(1, len(results) + 1))
+        assert chord(add.s(i, i) for i in range(5))(total.s()).get(timeout=90) == 20
+
+
+def rq(url: str) -> None:
+    from datetime import timedelta
+
+    from redis import Redis
+    from rq import Queue, Worker
+
+    queue = Queue(connection=Redis.from_url(url))
+    with worker("rq.cli", "worker", "--quiet", "--with-scheduler", "--url", url):
+        wait_until("the worker has registered", lambda: Worker.all(queue=queue))
+        jobs = [
+            queue.enqueue("operator.add", i, 1) if i % 5 else queue.enqueue_in(timedelta(seconds=1), "operator.add", i, 1)
+            for i in steps()
+        ]
+        for i, job in enumerate(jobs):
+            wait_until(f"job {i} has its result", lambda: job.return_value(refresh=True) == i + 1)
+
+
+def django_backend(backend: str, url: str) -> Any:
+    from django.conf import settings
+
+    settings.configure(CACHES={"default": {"BACKEND": backend, "LOCATION": url}})
+    from django.core.cache import cache
+
+    return cache
+
+
+def django_cache(url: str) -> None:
+    cache = django_backend("django.core.cache.backends.redis.RedisCache", url)
+    cache.set("count", 0)
+    for i in steps():
+        cache.set_many({f"a{i}": i, f"b{i}": [i]})
+        assert cache.incr("count") == i + 1 and not cache.add("count", 0) and cache.touch("count")
+    for i in range(cache.get("count")):
+        assert cache.get_many([f"a{i}", f"b{i}"]) == {f"a{i}": i, f"b{i}": [i]}
+
+
+def django_redis(url: str) -> None:
+    from redis import Redis
+
+    cache = django_backend("django_redis.cache.RedisCache", url + "/1")
+    cache.set("count", 0)
+    for i in steps():
+        with cache.lock("lock", timeout=30):
+            cache.set_many({f"a{i}": i, f"b{i}": i})
+            assert cache.incr("count") == i + 1 and cache.ttl("count") > 0
+    assert Redis.from_url(url).dbsize() == 0, "database 0 has keys"
+    assert cache.delete_pattern("a*") == cache.get("count")
+
+
+def redis_py(url: str) -> None:
+    from redis import Redis
+
+    client = Redis.from_url(url)
+    for i in steps():
+        with client.lock("lock", timeout=30) as lock:
+            assert not client.lock("lock").acquire(blocking=False), "the lock has two holders"
+            assert client.pipeline().incr("count").rpush("list", i).execute() == [i + 1, i + 1]
+            lock.extend(1)
+
+
+def redis_py_cache(url: str) -> None:
+    from redis import Redis
+    from redis.cache import CacheConfig
+
+    reader, writer = Redis.from_url(url, protocol=3, cache_config=CacheConfig()), Redis.from_url(url)
+    for i in steps():
+        writer.set("key", i)
+        wait_until("the cache returns the new value", lambda: int(reader.get("key")) == i)
+    assert reader.get_cache().size <= 1 and reader.get("key") and reader.get_cache().size == 1, "the cache is not used"
+
+
+def channels_redis(url: str) -> None:
+    from channels_redis.core import RedisChannelLayer
+
+    async def run() -> None:
+        layer = RedisChannelLayer(hosts=[url])
+        channels = [await layer.new_channel() for _ in range(2)]
+        for channel in channels:
+            await layer.group_add("room", channel)
+        for i in steps():
+            await layer.group_send("room", {"type": "chat", "number": i})
+            for channel in channels:
+                assert (await asyncio.wait_for(layer.receive(channel), 60))["number"] == i
+        await layer.flush()
+
+    asyncio.run(run())
+
+
+def run_tool(*args: str, text: str = "") -> str:
+    return subprocess.run(args, input=text, text=True, check=True, stdout=subprocess.PIPE).stdout
+
+
+def redis_cli(url: str) -> None:
+    keys = 0
+    for _ in steps():
+        commands = "".join(f"SET key:{keys + n} value\r\n" for n in range(100))
+        assert "errors: 0, replies: 100" in run_tool("redis-cli", "-u", url, "--pipe", text=commands)
+        keys += 100
+    assert len(set(run_tool("redis-cli", "-u", url, "--scan").split())) == keys
+    for option in "--bigkeys", "--memkeys":
+        assert f"Sampled {keys} keys" in run_tool("redis-cli", "-u", url, option)
+
+
+def redis_benchmark(url: str) -> None:
+    for _ in steps():
+        assert "MSET" in run_tool("redis-benchmark", "-u", url, "-n", "20", "-c", "4", "-r", "1000", "--csv")
+
+
+if __name__ == "__main__":
+    APPS = celery, rq, django_cache, django_redis, redis_py, redis_py_cache, channels_redis, redis_cli, redis_benchmark
+    {app.__name__.replace("_", "-"): app for app in APPS}[sys.argv[1]](f"redis://127.0.0.1:{sys.argv[2]}")
