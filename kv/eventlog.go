@@ -5,7 +5,6 @@ import (
 	"encoding/binary"
 	"slices"
 
-	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/raft/field"
 )
 
@@ -46,7 +45,7 @@ func (s publisher) Publish(shard bool, channel, payload []byte) {
 	if shard {
 		e.Kind = ShardPublished
 	}
-	if op := len(s.results); redis.Lookup(s.command.Ops[op].Args).Publishes() { // and not a script
+	if op := len(s.results); s.command.Ops[op].Kind == Do { // and not a script
 		e.countFor = op + 1
 	}
 	s.events.Messages = field.Push(s.events.Messages, e, s.pacer)

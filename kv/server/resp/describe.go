@@ -97,7 +97,7 @@ func (r *request) listKeysOf(item func(key []byte, access acl.Access)) {
 	switch {
 	case c == nil:
 		r.fail("ERR Invalid command specified")
-	case c.Keys == redis.KeySpec{}:
+	case c.Keys == redis.KeySpec{} || c.Publishes():
 		r.fail("ERR The command has no key arguments")
 	case !c.Accepts(len(args)):
 		r.fail("ERR Invalid number of arguments specified for command")
@@ -166,9 +166,12 @@ var redisFlags = []struct {
 	{nomulti, "no_multi"},
 }
 
+// shows reports whether clients are told of a flag. PUBLISH is logged like a write, but changes no data.
+func (c *command) shows(f redis.Flags) bool { return c.Is(f) && (f != redis.Write || !c.Publishes()) }
+
 func (c *command) flagNames() (names []string) {
 	for _, f := range redisFlags {
-		if c.Is(f.flag) {
+		if c.shows(f.flag) {
 			names = append(names, f.name)
 		}
 	}
