@@ -2,6 +2,7 @@ package peer
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 
 	"github.com/understudy-kv/understudy/actors"
@@ -29,6 +30,10 @@ type Emitted struct {
 	Result []byte
 }
 
+func (m Emitted) String() string {
+	return fmt.Sprintf("Emitted group=%d stamp=%d held=%t", m.Group, m.Stamp, m.Result != nil)
+}
+
 // FeedSkips tells the feed that the peer will not emit the messages, or the changes, of the entries up to a stamp. It
 // emits those of all later entries.
 type FeedSkips struct {
@@ -50,6 +55,8 @@ type Delivered struct {
 	Stamp  raft.Stamp
 	Result []byte
 }
+
+func (m Delivered) String() string { return fmt.Sprintf("Delivered stamp=%d", m.Stamp) }
 
 type feedState struct {
 	demand    FeedDemand

@@ -241,6 +241,20 @@ const (
 	PushesWait = "pushes-wait-for-pops"
 	// WaitingIsFree: waiters add nothing to the log, and their client sends one request in 200 ms for all.
 	WaitingIsFree = "waiting-is-free"
+	// MessagesCommitted: a subscriber receives only messages of committed commands that were not undone, on their channels.
+	MessagesCommitted = "messages-were-committed"
+	// MessagesGapless: a subscriber receives each partition's later messages once, in order and without a gap, and none
+	// outside its subscription.
+	MessagesGapless = "messages-have-no-gaps"
+	// SubscribersCatchUp: after healing, every subscriber has received all its messages or was closed.
+	SubscribersCatchUp = "subscribers-catch-up"
+	// SubscribersStay: no subscriber is refused or closed without a fault, nor because of one leader change.
+	SubscribersStay = "subscribers-stay"
+	// ReceiversCounted: PUBLISH never reports more receivers than there were, and without faults it reports all, promptly.
+	ReceiversCounted = "receivers-are-counted"
+	// CachesCoherent: after healing, the cache of every tracking connection matches the store. Without faults, an
+	// invalidation precedes the response to the write.
+	CachesCoherent = "caches-are-coherent"
 	// MemoryLimited: a healed partition that is filled to sizes.memory soon refuses to grow, still
 	// deletes, and then grows again.
 	MemoryLimited = "memory-is-limited"

@@ -17,6 +17,8 @@ import (
 type Contract struct {
 	// Sequential, unless nil, is told the operations of clients and what each entry did.
 	Sequential *Sequential
+	// Messages, unless nil, is told each command when it first runs.
+	Messages *Messages
 
 	now      func() time.Duration
 	report   func(Violation)
@@ -136,8 +138,7 @@ func (c *Contract) ClientRestarted(client Client) {
 // CommandSent is told when an encoded command left a client for a group.
 func (c *Contract) CommandSent(client Client, g Group, body []byte) {
 	sent, err := kv.DecodeCommand(body)
-	a := c.clients[client]
-	if err != nil || a == nil || sent.Session.ID == 0 {
+	if err != nil || sent.Session.ID == 0 {
 		return
 	}
 	id := commandIDOf(g, sent.Session)
@@ -149,6 +150,10 @@ func (c *Contract) CommandSent(client Client, g Group, body []byte) {
 		return
 	}
 	ops := c.joined(id, sent.Ops)
+	a := c.clients[client]
+	if a == nil {
+		return
+	}
 	hashes := c.hashEach(ops)
 	for _, o := range a.open {
 		starts := occurrences(o.hashes, hashes)
@@ -209,6 +214,9 @@ func (c *Contract) EntryApplied(g Group, e raft.Entry, reply []byte) {
 		if results := c.encode(answer.Results); cmd.index == 0 {
 			cmd.index, cmd.stamp, cmd.reply = e.Index, e.Stamp, bytes.Clone(results)
 			c.mayRun(id, cmd)
+			if c.Messages != nil {
+				c.Messages.Ran(g, run.Ops, answer.Results)
+			}
 			c.pieceAnswered(id, answer.Results)
 		} else if !bytes.Equal(results, cmd.reply) {
 			c.violate(ExactlyOnce, g, "command %v ran at index %d and again at %d", id, cmd.index, e.Index)

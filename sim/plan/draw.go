@@ -123,6 +123,8 @@ func (d *drawing) leaveOut(clock *Clock, machines *Hardware) {
 		{"mailbox", func() { l.Mailbox = 0 }},
 		{"session", func() { l.Session = 0 }},
 		{"memory", func() { l.Memory = 0 }},
+		{"feed", func() { l.Feed = 0 }},
+		{"tracked", func() { l.Tracked = 0 }},
 		{"ahead", func() { d.plan.Work.Ahead = 0 }},
 	}
 	leftOut := func(name string) bool { return d.seed.Stream("swarm " + name).Chance(0.5) }

@@ -40,7 +40,7 @@ type Plan struct {
 
 // NeedsTypes reports whether p uses what stores know only from the level on that has types.
 func (p Plan) NeedsTypes() bool {
-	return p.Work.Typed() > 0 || p.Work.Databases > 0 || p.Limits.Memory > 0 || p.Volume() > 0 || p.Drill.needsTypes()
+	return p.Work.Typed() > 0 || p.Work.Databases+p.Work.Publishing+p.Work.Tracking > 0 || p.Limits.Memory > 0 || p.Volume() > 0 || p.Drill.needsTypes()
 }
 
 // Volume returns the size of the volume of each server, or zero if no volume ever fills up.
@@ -89,6 +89,10 @@ type Work struct {
 	Sessions float64 `yaml:"sessions,omitempty"`
 	// Databases is the share of commands on keys that have one name in several databases.
 	Databases float64 `yaml:"databases,omitempty"`
+	// Publishing is how often messages are published, as a share of the other commands. Subscribers then come and go on all servers.
+	Publishing float64 `yaml:"publishing,omitempty"`
+	// Tracking is how often keys are written that connections on all servers cache, as a share of the other commands.
+	Tracking float64 `yaml:"tracking,omitempty"`
 	// Only lists the operations that are done, if it is not empty. Each lane counts
 	// its operations from 1; one that is not done still takes its turn.
 	Only []Selection `yaml:"only,omitempty"`
@@ -98,7 +102,8 @@ type Work struct {
 func (w *Work) shares(yield func(string, *float64) bool) {
 	_ = yield("together", &w.Together) && yield("cancel", &w.Cancel) && yield("long", &w.Long) &&
 		yield("types", &w.Types) && yield("expiring", &w.Expiring) && yield("blocking", &w.Blocking) &&
-		yield("scripts", &w.Scripts) && yield("sessions", &w.Sessions) && yield("databases", &w.Databases)
+		yield("scripts", &w.Scripts) && yield("sessions", &w.Sessions) && yield("databases", &w.Databases) &&
+		yield("publishing", &w.Publishing) && yield("tracking", &w.Tracking)
 }
 
 // Typed returns the sum of the shares of commands that need more than strings.

@@ -80,6 +80,10 @@ type Workload struct {
 	Sessions float64 `yaml:"sessions"`
 	// Databases is the share of commands on keys that have one name in several databases.
 	Databases float64 `yaml:"databases"`
+	// Publishing is how often messages are published, as a share of the other commands. Subscribers then come and go on all servers.
+	Publishing float64 `yaml:"publishing"`
+	// Tracking is how often keys are written that connections on all servers cache, as a share of the other commands.
+	Tracking float64 `yaml:"tracking"`
 }
 
 // work returns what all plans of w have in common.
@@ -87,6 +91,7 @@ func (w Workload) work() Work {
 	return Work{
 		Pause: w.Pause, Reads: w.Reads, Together: w.Together, Ahead: w.Ahead, Cancel: w.Cancel, Long: w.Long,
 		Types: w.Types, Expiring: w.Expiring, Blocking: w.Blocking, Scripts: w.Scripts, Sessions: w.Sessions, Databases: w.Databases,
+		Publishing: w.Publishing, Tracking: w.Tracking,
 	}
 }
 
@@ -174,6 +179,10 @@ type SizesOf[T any] struct {
 	Message T `yaml:"message,omitempty"`
 	// Moves is the number of moves that an elastic cluster has under way at most.
 	Moves T `yaml:"moves,omitempty"`
+	// Feed is what a server keeps of recent messages and changed keys.
+	Feed T `yaml:"feed,omitempty"`
+	// Tracked is what a server keeps of the keys that its connections cache.
+	Tracked T `yaml:"tracked,omitempty"`
 }
 
 // Sizes are what a scenario says of the limits. What is left out is as in production,
@@ -239,6 +248,8 @@ func (z *SizesOf[T]) each(yield func(limit, *T) bool) {
 		{limit{"slice", 1, maxApply}, &z.Slice},
 		{limit{"message", 1, maxSize}, &z.Message},
 		{limit{"moves", 1, maxMoves}, &z.Moves},
+		{limit{"feed", 1, maxSize}, &z.Feed},
+		{limit{"tracked", 1, maxSize}, &z.Tracked},
 	} {
 		if !yield(l.limit, l.value) {
 			return

@@ -235,7 +235,7 @@ var afterwards = []string{
 	check.Linearizability, check.Progress, check.Convergence, check.TermsAtRest, check.NothingPilesUp, check.NothingLeft,
 	check.StatusTrue, check.DeadReplaced, check.MovesEnd, check.LeadersSpread, check.ControllerRests,
 	check.ExpiryOnTime, check.ExpiredRemoved, check.WaitersServed, check.WaitersInOrder, check.WaitingIsFree, check.MemoryLimited,
-	check.DiskLimited, check.SpaceReclaimed,
+	check.DiskLimited, check.SpaceReclaimed, check.SubscribersCatchUp, check.CachesCoherent,
 }
 
 // ofEntries are the checks that look at entries when they are applied.

@@ -186,6 +186,9 @@ var simplifications = []func(*plan.Plan){
 	func(p *plan.Plan) { p.Work.Scripts = 0 },
 	func(p *plan.Plan) { p.Work.Sessions = 0 },
 	func(p *plan.Plan) { p.Work.Databases = 0 },
+	func(p *plan.Plan) { p.Work.Publishing = 0 },
+	func(p *plan.Plan) { p.Work.Tracking = 0 },
+	func(p *plan.Plan) { p.Limits.Feed, p.Limits.Tracked = 0, 0 },
 	func(p *plan.Plan) { p.Cluster.Leases = false },
 	func(p *plan.Plan) {
 		if p.Elastic.Enabled() {
@@ -224,10 +227,10 @@ func unchanged(p plan.Plan, change func(*plan.Plan)) bool {
 }
 
 // traits are what can be made harmless.
-func traits(p plan.Plan) [15]any {
+func traits(p plan.Plan) [17]any {
 	w := p.Work
 	return [...]any{p.Network, p.Disk, p.Limits, p.Cluster, p.Elastic, w.Together, w.Ahead, w.Cancel, w.Long, w.Types, w.Expiring, w.Blocking, w.Scripts, w.Sessions,
-		w.Databases}
+		w.Databases, w.Publishing, w.Tracking}
 }
 
 // An operation is one of a lane.

@@ -1,0 +1,358 @@
+package cluster
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/pubsub"
+	"github.com/understudy-kv/understudy/kv/redis"
+	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/sim"
+	"github.com/understudy-kv/understudy/sim/check"
+)
+
+// The workloads of pub/sub and client tracking run beside the lanes. Their connections use the actor of a server as its
+// Redis front end would, and their commands go through the clients.
+
+// pushes is the state of those workloads.
+type pushes struct {
+	messages    *check.Messages
+	connections []*connection // that are open
+	opened      int
+	published   int
+}
+
+// A connection is a subscriber or a cache on one server. It implements [pubsub.Receiver].
+type connection struct {
+	*run
+	*pubsub.Conn
+	name   string
+	server actors.NodeID
+	ended  bool // it is closed, or its server has stopped
+	lost   bool
+
+	subscriber *check.Subscriber // nil unless it has a subscription
+	received   int
+	cache      *cache // nil unless it tracks keys
+}
+
+const (
+	connectionsPerServer = 2
+	// meanConnectionLife is long enough for most connections to meet a fault.
+	meanConnectionLife = 10 * time.Second
+	anyChannel         = "channel-*"
+	// publisherStream is above the streams of the lanes.
+	publisherStream = 100
+	// settlePushes is longer than servers follow a feed without need.
+	settlePushes = 11 * time.Second
+)
+
+var channels = []string{"channel-0", "channel-1", "channel-2", "channel-3"}
+
+func (r *run) hub(n actors.NodeID) *pubsub.Hub {
+	return pubsub.NewHub(func(m actors.Message) { r.world.Send(actors.Ref{Node: n, Name: pubsub.Name}, m) }, nil)
+}
+
+func (r *run) connect(n actors.NodeID) *connection {
+	r.pushes.opened++
+	c := &connection{run: r, name: fmt.Sprintf("connection %d on node %v", r.pushes.opened, n), server: n}
+	c.Conn = r.hub(n).Open(c)
+	r.pushes.connections = append(r.pushes.connections, c)
+	return c
+}
+
+func (c *connection) close() {
+	if !c.ended {
+		c.end()
+		c.Close()
+	}
+}
+
+func (c *connection) end() {
+	c.ended = true
+	c.pushes.connections = slices.DeleteFunc(c.pushes.connections, func(other *connection) bool { return other == c })
+}
+
+// Message checks a message, also while the connection's Close is on its way.
+func (c *connection) Message(m pubsub.Message) {
+	if c.received++; c.subscriber == nil || c.lost {
+		c.failf(check.MessagesGapless, "%s received %q without a confirmed subscription", c.name, m.Payload)
+		return
+	}
+	c.subscriber.Received(m.Kind == pubsub.Shard, string(m.Channel), string(m.Payload))
+}
+
+// Lost is the way out of every guarantee, so it must have a reason.
+func (c *connection) Lost(err error) {
+	p := &c.plan
+	if len(p.Strikes)+len(p.Absent)+len(p.Machines)+p.Limits.Feed+p.Limits.Mailbox+p.Limits.Bandwidth == 0 && p.Network.Loss == 0 {
+		c.failf(check.SubscribersStay, "%s was closed in a run without faults: %v", c.name, err)
+	}
+	c.lost = true
+	c.end()
+}
+
+// startPushes starts the workloads that the plan has.
+func (r *run) startPushes() {
+	w := &r.plan.Work
+	if w.Publishing+w.Tracking == 0 {
+		return
+	}
+	r.world.Observe(sim.KindsOf(sim.Crashed, sim.Halted, sim.Panicked), func(e *sim.Event) {
+		for _, c := range slices.Clone(r.pushes.connections) {
+			if c.server == e.Node {
+				c.end()
+			}
+		}
+	})
+	if w.Publishing > 0 {
+		r.pushes.messages = check.NewMessages(r.world.Now, r.addViolation)
+		r.monitor.contract.Messages = r.pushes.messages
+		r.keepConnected("subscriber", (*connection).subscribeAtRandom)
+		r.repeat("publisher", w.Publishing, r.publishAtRandom)
+	}
+	if w.Tracking > 0 {
+		r.keepConnected("cache", (*connection).cacheAtRandom)
+		r.repeat("cached write", w.Tracking, r.writeCachedKey)
+		r.repeat("cached read", 2*w.Tracking, r.readCachedKey)
+	}
+}
+
+// repeat calls f until the faults end, as often as the given share of the lanes' operations.
+func (r *run) repeat(purpose string, share float64, f func(*sim.Stream)) {
+	chance, mean := r.world.Stream(purpose), time.Duration(float64(r.plan.Work.Pause)/share)/time.Duration(len(r.lanes))
+	var turn func()
+	turn = func() {
+		if r.world.Now() < r.plan.Duration {
+			f(chance)
+			r.world.After(1+chance.Exp(mean), turn)
+		}
+	}
+	turn()
+}
+
+// keepConnected opens connections to random servers, and replaces each after a while or when it has ended. Some plans
+// have only one connection, so that servers also stop and start following the feeds.
+func (r *run) keepConnected(purpose string, begin func(*connection, *sim.Stream)) {
+	count := connectionsPerServer * len(r.servers)
+	if r.world.Stream(purpose + " count").Chance(0.25) {
+		count = 1
+	}
+	for i := range count {
+		chance := r.world.Stream(purpose, uint64(i))
+		var c *connection
+		var until time.Duration
+		var turn func()
+		turn = func() {
+			if r.world.Now() >= r.plan.Duration {
+				return
+			}
+			if n := r.servers[chance.IntN(len(r.servers))]; (c == nil || c.ended || r.world.Now() > until) && r.world.Up(n) {
+				if c != nil {
+					c.leave(chance)
+				}
+				c, until = r.connect(n), r.world.Now()+chance.Exp(meanConnectionLife)
+				begin(c, chance)
+			}
+			r.world.After(chance.Between(time.Millisecond, time.Second), turn)
+		}
+		r.world.After(chance.Between(time.Millisecond, time.Second), turn)
+	}
+}
+
+// leave closes a connection, or ends its subscription and leaves it open.
+func (c *connection) leave(chance *sim.Stream) {
+	if c.ended || c.subscriber == nil || chance.Chance(0.5) {
+		c.close()
+		return
+	}
+	c.Unsubscribe(pubsub.Pattern, []string{anyChannel}, nil)
+	c.Unsubscribe(pubsub.Shard, channels, nil)
+	c.Unsubscribe(pubsub.Channel, channels, func(error) { c.subscriber = nil })
+}
+
+func (c *connection) subscribeAtRandom(chance *sim.Stream) {
+	names := channels[chance.IntN(len(channels)):]
+	kind, names := pubsub.Kind(chance.IntN(3)), names[:1+chance.IntN(len(names))]
+	if kind == pubsub.Pattern {
+		names = []string{anyChannel}
+	}
+	c.subscribe(kind, names...)
+}
+
+func (c *connection) subscribe(kind pubsub.Kind, names ...string) {
+	matches := func(shard bool, channel string) bool {
+		return shard == (kind == pubsub.Shard) &&
+			(slices.Contains(names, channel) || kind == pubsub.Pattern && slices.Contains(channels, channel))
+	}
+	c.Subscribe(kind, names, func(err error) {
+		if err != nil {
+			c.refused(err)
+		} else {
+			c.subscriber = c.pushes.messages.Subscribed(c.name, matches)
+		}
+	})
+}
+
+// refused closes a connection whose request has failed.
+func (c *connection) refused(err error) {
+	if errors.Is(err, pubsub.ErrLevel) && !c.elastic() {
+		c.failf(check.SubscribersStay, "%s was refused: %v", c.name, err)
+	}
+	c.close()
+}
+
+func (r *run) newMessage(command, channel string) kv.Op {
+	r.pushes.published++
+	return doOp(command, channel, fmt.Sprint("message-", r.pushes.published))
+}
+
+// publishScript runs the command that its arguments spell, which is what [check.Messages] expects of a script.
+var publishScript = kv.NewScript([]byte("return redis.call(unpack(ARGV))"))
+
+// publishAtRandom publishes alone or in a pipeline, or in a script or transaction of any partition. Some transactions are undone.
+func (r *run) publishAtRandom(chance *sim.Stream) {
+	channel := func() string { return channels[chance.IntN(len(channels))] }
+	var calls []*router.Call
+	for range 1 + chance.IntN(2)*chance.IntN(3) {
+		key := []byte(channel())
+		ops := []kv.Op{{Kind: kv.Begin, Key: key}, r.newMessage("PUBLISH", channel()), r.newMessage("SPUBLISH", string(key))}
+		switch chance.IntN(6) {
+		case 0, 1:
+			ops = ops[1:2]
+		case 2:
+			ops = ops[2:]
+		case 3:
+			ops = append(ops, kv.Op{Kind: kv.Require, Key: key, Version: 1})
+		case 4:
+			ops = []kv.Op{publishScript.Op(append([][]byte{key}, ops[1].Args...), 1, false)}
+		}
+		calls = append(calls, &router.Call{Ops: ops, Stream: publisherStream, Pipelined: true, Timeout: usualTimeout, Done: r.checkCounts})
+	}
+	r.submitAnywhere(chance, calls...)
+}
+
+func (r *run) submitAnywhere(chance *sim.Stream, calls ...*router.Call) {
+	r.world.Send(r.clients[chance.IntN(len(r.clients))], router.Submit{Calls: calls})
+}
+
+func (r *run) checkCounts(c *router.Call) {
+	for i, result := range c.Results {
+		if c.Ops[i].Kind == kv.Do && result.Code == kv.OK {
+			r.pushes.messages.Counted(string(c.Ops[i].Args[2]), receivers(result))
+		}
+	}
+}
+
+func receivers(r kv.Result) int {
+	n, _ := redis.ParseInt(strings.Trim(string(r.Value), ":\r\n"))
+	return int(n)
+}
+
+// checkPushes waits until every connection that is still open has caught up, and closes it.
+func (r *run) checkPushes() {
+	var rule string
+	var behind error
+	caughtUp := func() bool {
+		behind = nil
+		for _, c := range r.pushes.connections {
+			if c.subscriber != nil && behind == nil {
+				rule, behind = check.SubscribersCatchUp, c.subscriber.Missing()
+			}
+			if c.cache != nil && behind == nil {
+				rule, behind = check.CachesCoherent, c.findStale()
+			}
+		}
+		return behind == nil
+	}
+	if r.plan.Work.Tracking > 0 {
+		r.world.RunUntil(r.over, longestCachedTTL)
+	}
+	if limit := healLimit + r.extraTime(); !r.eventually(limit, caughtUp) {
+		r.failf(rule, "%v, %v after healing", behind, limit)
+	}
+	for _, c := range slices.Clone(r.pushes.connections) {
+		c.close()
+	}
+}
+
+// checkPushScripts checks what holds only without faults, and that a leader change alone closes no subscriber.
+func (r *run) checkPushScripts() {
+	const enoughBytes = 1000 // for the few messages and keys of a script
+	if l := r.plan.Limits; !r.runsScripts() || min(cmp.Or(l.Feed, enoughBytes), cmp.Or(l.Tracked, enoughBytes)) < enoughBytes {
+		return
+	}
+	var steps []step
+	if r.plan.Work.Publishing > 0 {
+		steps = append(steps, step{"counted receivers", (*script).countedReceivers}, step{"subscribed failover", (*script).subscribedFailover})
+	}
+	if r.plan.Work.Tracking > 0 {
+		steps = append(steps, step{"invalidations", (*script).invalidations})
+	}
+	if steps != nil {
+		r.world.RunUntil(r.over, settlePushes)
+		r.play(steps)
+	}
+}
+
+// open returns a connection that is closed when the script ends.
+func (s *script) open(n actors.NodeID) *connection {
+	c := s.connect(n)
+	s.cleanup = append(s.cleanup, c.close)
+	return c
+}
+
+// subscribeEverywhere gives each server a subscriber of the script's channel.
+func (s *script) subscribeEverywhere() (all []*connection) {
+	for _, n := range s.servers {
+		c := s.open(n)
+		c.subscribe(pubsub.Channel, s.tag)
+		s.waitFor(func() bool { return c.subscriber != nil || c.ended }, healLimit)
+		s.expect(c.subscriber != nil, check.SubscribersStay, "%s could not subscribe", c.name)
+		all = append(all, c)
+	}
+	return all
+}
+
+// publish publishes in the script's partition, and returns the number of receivers.
+func (s *script) publish() int {
+	return receivers(s.do(kv.Op{Kind: kv.Begin, Key: s.key("")}, s.newMessage("PUBLISH", s.tag))[1])
+}
+
+func (s *script) countedReceivers() {
+	s.publish()
+	all := s.subscribeEverywhere()
+	began := s.world.Now()
+	count := s.publish()
+	s.expect(count == len(all), check.ReceiversCounted, "a message had %d receivers instead of %d", count, len(all))
+	s.expect(s.world.Now()-began < promptly, check.ReceiversCounted, "a publisher waited for %v", s.world.Now()-began)
+	for _, c := range all {
+		s.expect(c.received == 1, check.MessagesGapless, "%s received %d messages; one was published after it had subscribed", c.name, c.received)
+	}
+	var answer pubsub.Answer
+	s.hub(s.servers[0]).Ask(pubsub.Question{About: pubsub.Counts, Names: []string{s.tag}}, func(a pubsub.Answer) { answer = a })
+	s.waitFor(func() bool { return answer.Counts != nil }, healLimit)
+	s.expect(slices.Equal(answer.Counts, []int{len(all)}), check.ReceiversCounted, "the nodes reported %v subscribers instead of %d", answer.Counts, len(all))
+}
+
+func (s *script) subscribedFailover() {
+	if len(s.followers()) < 2 {
+		return
+	}
+	all := s.subscribeEverywhere()
+	s.publish()
+	s.changeLeader(s.followers()[0])
+	s.publish()
+	s.changeLeader(0)
+	s.publish()
+	for _, c := range all {
+		s.waitFor(func() bool { return c.received == 3 || c.ended }, healLimit)
+		s.expect(c.received == 3 || c.ended && !c.lost, check.SubscribersStay, "%s received %d of 3 messages around leader changes", c.name, c.received)
+	}
+}

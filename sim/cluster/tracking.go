@@ -1,0 +1,152 @@
+package cluster
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/sim"
+	"github.com/understudy-kv/understudy/sim/check"
+)
+
+// A cache models the client-side cache of a connection. A later write would repair a missed invalidation, so the
+// workload keeps moving on to new keys, and the old ones are compared with the store at the end.
+type cache struct {
+	broadcast bool
+	entries   []*cached
+}
+
+// A cached is a read. An invalidation that arrives before its reply takes effect after it, as the front end arranges.
+type cached struct {
+	read    kv.Op
+	value   []byte
+	replied bool
+}
+
+const (
+	cachedPrefix = "cached-"
+	// The workload has two databases to itself, so that it can flush and swap them.
+	firstCachedDB = 8
+	// keyInterval is how often the workload moves on by one key.
+	keyInterval      = 100 * time.Millisecond
+	longestCachedTTL = 2 * time.Second
+)
+
+// Invalidate drops keys in all databases.
+func (c *connection) Invalidate(keys [][]byte) {
+	c.cache.entries = slices.DeleteFunc(c.cache.entries, func(e *cached) bool {
+		return keys == nil || slices.ContainsFunc(keys, func(key []byte) bool { return bytes.Equal(key, e.read.Key) })
+	})
+}
+
+func (c *connection) cacheAtRandom(chance *sim.Stream) {
+	if chance.Chance(0.7) {
+		c.cache = &cache{}
+		return
+	}
+	c.Broadcast([]string{cachedPrefix}, func(err error) {
+		if err != nil {
+			c.refused(err)
+		} else {
+			c.cache = &cache{broadcast: true}
+		}
+	})
+}
+
+func (r *run) drawCachedKey(chance *sim.Stream, kind kv.Kind) kv.Op {
+	key := fmt.Appendf(nil, "%s%d", cachedPrefix, int(r.world.Now()/keyInterval)+chance.IntN(4))
+	return kv.Op{Kind: kind, Key: key, DB: uint8(firstCachedDB + chance.IntN(2))}
+}
+
+func (r *run) readCachedKey(chance *sim.Stream) {
+	caches := slices.DeleteFunc(slices.Clone(r.pushes.connections), func(c *connection) bool { return c.cache == nil })
+	if len(caches) > 0 {
+		caches[chance.IntN(len(caches))].read(r.drawCachedKey(chance, kv.Get), func(c *router.Call) { r.submitAnywhere(chance, c) })
+	}
+}
+
+// read tracks a key, reads it and caches the result.
+func (c *connection) read(get kv.Op, submit func(*router.Call)) *cached {
+	e := &cached{read: get}
+	tracked := func(err error) {
+		if err != nil {
+			return
+		}
+		c.cache.entries = append(c.cache.entries, e)
+		submit(&router.Call{Ops: []kv.Op{get}, Timeout: usualTimeout, Done: func(call *router.Call) {
+			if e.replied = call.Err == nil; e.replied {
+				e.value = call.Results[0].Value
+			}
+		}})
+	}
+	if c.cache.broadcast {
+		tracked(nil)
+	} else {
+		c.Track([]string{string(get.Key)}, tracked)
+	}
+	return e
+}
+
+func (r *run) writeCachedKey(chance *sim.Stream) {
+	op := r.drawCachedKey(chance, kv.Put)
+	op.Value = fmt.Append(nil, r.world.Now())
+	ops, partition := []kv.Op{op}, r.places.Locate(op.Key)
+	switch n := chance.IntN(400); {
+	case n == 0:
+		ops[0] = kv.Op{Kind: kv.Clear, DB: op.DB, OnlyDB: true}
+	case n == 1:
+		ops[0] = kv.Op{Kind: kv.Swap, DB: firstCachedDB, OtherDB: firstCachedDB + 1}
+	case n < 100:
+		ops[0].Kind, ops[0].TTL = kv.PutExpiring, chance.Between(time.Millisecond, longestCachedTTL).Milliseconds()
+	case n < 150:
+		ops[0] = kv.Op{Kind: kv.Delete, Key: op.Key, DB: op.DB}
+	case n < 200:
+		ops[0].Kind = kv.Append
+	case n < 250:
+		ops[0] = doOp("GETDEL", string(op.Key))
+		ops[0].DB = op.DB
+	case n < 300:
+		ops = []kv.Op{{Kind: kv.Begin, Key: op.Key}, op}
+	}
+	r.submitAnywhere(chance, &router.Call{Ops: ops, Partition: partition, Timeout: usualTimeout, Done: func(*router.Call) {}})
+}
+
+// findStale describes a cached value that differs from the store, or returns nil.
+func (c *connection) findStale() error {
+	for _, e := range c.cache.entries {
+		if stored := c.peek(c.places.Locate(e.read.Key), e.read); e.replied && !bytes.Equal(stored.Value, e.value) {
+			return fmt.Errorf("%s still caches %q for %s in database %d, where the store has %q", c.name, e.value, e.read.Key, e.read.DB, stored.Value)
+		}
+	}
+	return nil
+}
+
+// invalidations checks each cause of an invalidation by itself.
+func (s *script) invalidations() {
+	c := s.open(s.servers[s.plan.Seed.Stream("cache").IntN(len(s.servers))])
+	c.cache = &cache{}
+	op := func(kind kv.Kind) kv.Op { return kv.Op{Kind: kind, Key: s.key("cached"), DB: firstCachedDB} }
+	put, expiring := op(kv.Put), op(kv.PutExpiring)
+	put.Value, expiring.TTL = []byte("value"), 2*promptly.Milliseconds()
+	expect := func(cause string, limit time.Duration, change func()) {
+		e := c.read(op(kv.Get), func(call *router.Call) { s.world.Send(s.clients[1], router.Submit{Calls: []*router.Call{call}}) })
+		s.expect(s.waitFor(func() bool { return e.replied }, healLimit), check.CachesCoherent, "a tracked read before %s failed", cause)
+		change()
+		gone := func() bool { return !slices.Contains(c.cache.entries, e) }
+		s.expect(gone() || limit > 0 && s.waitFor(gone, limit), check.CachesCoherent, "no invalidation came within %v of %s", limit, cause)
+	}
+	expect("a write", 0, func() { s.do(put) })
+	expect("a flush", 0, func() { s.do(kv.Op{Kind: kv.Clear, DB: firstCachedDB, OnlyDB: true}) })
+	expect("a swap", 0, func() { s.do(kv.Op{Kind: kv.Swap, DB: firstCachedDB, OtherDB: firstCachedDB + 1}) })
+	s.do(expiring)
+	expect("an expiry", healLimit, func() {})
+	if followers := s.followers(); len(followers) > 0 {
+		expect("a write to a new leader", healLimit, func() {
+			s.changeLeader(followers[0])
+			s.do(put)
+		})
+	}
+}
