@@ -174,7 +174,7 @@ func (b *Batch) queueUnless(mistake error, args ...string) *command {
 		return b.add(newEvalCommand(mistake, args))
 	}
 	cmd, row := newCommand(mistake, args)
-	if !cmd.done && row.Is(redis.Blocking) {
+	if !cmd.done && row.Blocks(cmd.translation.Ops[0].Args) {
 		cmd.fail(Invalid, errors.New("a blocking command cannot be part of a batch or transaction"))
 	}
 	return b.add(cmd)

@@ -31,7 +31,7 @@ func (c *Client) Command(ctx context.Context, name string, args ...any) (Reply, 
 	if run := clusterCommands[strings.ToLower(name)]; run != nil && mistake == nil {
 		return c.runOnCluster(ctx, words, run)
 	}
-	if redis.Find([][]byte{[]byte(name)}).Is(redis.Blocking) && mistake == nil {
+	if row := redis.Find([][]byte{[]byte(name)}); row.Is(redis.Blocking) && mistake == nil && row.Blocks(asArguments(words)) {
 		v, err := c.block(ctx, words...)
 		return Reply{v}, err
 	}
@@ -62,6 +62,14 @@ func commandWords(name string, args []any) ([]string, error) {
 		words = append(words, word)
 	}
 	return words, nil
+}
+
+func asArguments(words []string) [][]byte {
+	args := make([][]byte, len(words))
+	for i, word := range words {
+		args[i] = []byte(word)
+	}
+	return args
 }
 
 func argumentText(arg any) (string, error) {
@@ -118,8 +126,9 @@ func whyUnknown(args []string) error {
 			return fmt.Errorf("%s only works on a Redis connection; %s", strings.ToUpper(name), a.advice)
 		}
 	}
-	if name == "object" {
-		return redisError(fmt.Sprintf("ERR unknown subcommand %.64q of OBJECT", strings.Join(args[1:min(len(args), 2)], "")))
+	if name == "object" || name == "xgroup" || name == "xinfo" {
+		sub := strings.Join(args[1:min(len(args), 2)], "")
+		return redisError(fmt.Sprintf("ERR unknown subcommand %.64q of %s", sub, strings.ToUpper(name)))
 	}
 	if strings.Contains(name, " ") {
 		return redisError(fmt.Sprintf("ERR unknown command %.64q; pass each argument separately", args[0]))

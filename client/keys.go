@@ -43,7 +43,7 @@ func (b *Batch) Del(keys ...string) *Result[int64] {
 	return result(b.queue(append([]string{"DEL"}, keys...)...), asInt)
 }
 
-// Type returns "string", "list", "set", "zset" or "hash", or "none" for a missing key.
+// Type returns "string", "list", "set", "zset", "hash" or "stream", or "none" for a missing key.
 func (c *Client) Type(ctx context.Context, key string) (string, error) {
 	return c.NewBatch().Type(key).run(ctx)
 }

@@ -65,7 +65,7 @@ func IfGreater() Option { return Option{name: "IfGreater", words: []string{"GT"}
 // IfLess changes a score or an expiry only if the new one is less (LT).
 func IfLess() Option { return Option{name: "IfLess", words: []string{"LT"}} }
 
-// Reverse orders a sorted set from the highest score to the lowest.
+// Reverse orders a sorted set from the highest score to the lowest, or a stream from the newest entry to the oldest.
 func Reverse() Option { return Option{name: "Reverse", words: []string{"REV"}} }
 
 // Limit skips offset members of a range of scores, and returns at most count.

@@ -343,7 +343,7 @@ type Result struct {
 	Version uint64 // the stamp of the key's last write; zero when it is absent
 	// Value is nil where there is none; an empty value is not nil.
 	Value  []byte
-	Keys   [][]byte // of Scan
+	Keys   [][]byte // of Scan; of a Do that is Absent, [redis.Env.Resolved]
 	Values [][]byte // of Scan with WithValues: one for each of Keys
 	Next   []byte   // of Scan: where to go on; nil at the end
 

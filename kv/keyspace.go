@@ -90,8 +90,9 @@ func (k *keyspace) mustWrite() {
 // set gives a key, whose record is old or nil, a value and an expiry.
 func (k *keyspace) set(key []byte, old *record, v value, expires int64) {
 	r := k.writable(key, old)
+	wasStream := r.value.isStream()
 	k.records.update(r, v, expires)
-	if v.isCollection() {
+	if v.isCollection() || wasStream {
 		k.observe(r.key)
 	}
 }
@@ -117,6 +118,9 @@ func (k *keyspace) overwrite(key []byte, old *record, offset int64, b []byte, li
 
 func (k *keyspace) remove(r *record) {
 	k.mustWrite()
+	if r.value.isStream() {
+		k.observe(r.key)
+	}
 	k.noteRemoval(change{was: *r, db: k.db, removed: true})
 	k.noteChange(KeyChanged, r.key)
 	k.records.delete([]byte(r.key))
@@ -198,8 +202,8 @@ func (k *keyspace) commit() {
 	k.changes = recycle(k.changes, keptOps)[:0]
 }
 
-// Observe has f called whenever a collection is stored at a key, even if that is undone later. It gets the
-// [QualifiedKey], is called in the middle of a command, and must not use the store.
+// Observe has f called whenever a collection is stored at a key, or a stream is removed or replaced, even if that is
+// undone later. It gets the [QualifiedKey], is called in the middle of a command, and must not use the store.
 func (s *Store) Observe(f func(key string)) { s.observer = f }
 
 // Peek reports whether a [QualifiedKey] is present, and returns its collection: nil for a string.
@@ -208,6 +212,12 @@ func (s *Store) Peek(key []byte) (c collection.Collection, present bool) {
 		return r.value.collection(), true
 	}
 	return nil, false
+}
+
+// Available is [redis.Available] for the key of [Store.Peek].
+func (s *Store) Available(key []byte, condition string, limit int) int {
+	c, _ := s.Peek(key)
+	return redis.Available(c, condition, limit)
 }
 
 // A redisKeyspace implements [redis.Keyspace].

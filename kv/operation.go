@@ -188,6 +188,9 @@ func (s *Store) do(o *Op) Result {
 		s.bug = bug
 	}
 	result := Result{Code: outcomeCodes[outcome], Value: s.replies.Buf[start:], Steps: int32(steps - s.env.Steps)}
+	if outcome == redis.WouldBlock {
+		result.Keys = s.env.Resolved
+	}
 	if len(s.replies.Buf) > chunkBytes {
 		s.replies.Buf = nil // the results keep it; to grow it would copy them in vain
 	}

@@ -73,6 +73,8 @@ func (v *value) kind() collection.Type {
 
 func (v *value) isCollection() bool { return v.kind() != collection.None }
 
+func (v *value) isStream() bool { return v.kind() == collection.StreamType }
+
 // collectionBytes returns the [collection.Collection.Bytes] of a collection.
 func (v *value) collectionBytes() int {
 	if v.body.large == nil {

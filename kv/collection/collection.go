@@ -1,9 +1,9 @@
-// Package collection holds the lists, sets, hashes and sorted sets of a store.
+// Package collection holds the lists, sets, hashes, sorted sets and streams of a store.
 //
 // A command changes a successor of the stored collection ([Edit]) and stores that. The successor reuses the
 // original's memory, and an [Undo] can restore the original. A clone, or the successor of a frozen collection,
 // copies what it changes instead, so a snapshot or COPY only keeps a pointer. Both cost O(1) to begin.
-// Reading or changing one element costs O(log n). For all four types:
+// Reading or changing one element costs O(log n). For all types:
 //
 //   - The zero value is empty. A collection is copied by Clone, never by assignment.
 //   - Methods copy the bytes they are given. The strings they return stay valid.
@@ -28,9 +28,10 @@ const (
 	SetType
 	HashType
 	SortedSetType
+	StreamType
 )
 
-var typeNames = [...]string{"none", "list", "set", "hash", "zset"}
+var typeNames = [...]string{"none", "list", "set", "hash", "zset", "stream"}
 
 // String returns the name that Redis has for t.
 func (t Type) String() string {
@@ -40,9 +41,9 @@ func (t Type) String() string {
 	return typeNames[t]
 }
 
-// A Collection is a *[List], *[Set], *[Hash] or *[SortedSet]: a sequence of elements, each a
+// A Collection is a *[List], *[Set], *[Hash], *[SortedSet] or *[Stream]: a sequence of elements, each a
 // name and a value. The value is that of a field in a hash, a [Score] in a sorted set, and
-// empty otherwise.
+// empty in a list or set. A stream encodes its parts as elements.
 type Collection interface {
 	Type() Type
 	// Len returns the number of elements.
@@ -70,6 +71,8 @@ func New(t Type) Collection {
 		return new(Hash)
 	case SortedSetType:
 		return new(SortedSet)
+	case StreamType:
+		return new(Stream)
 	}
 	return nil
 }

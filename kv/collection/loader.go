@@ -8,9 +8,10 @@ type Loader struct {
 	typ     Type
 	hash    *hashLoader // does all the work for [ExpiringHashType]
 	builder builder
-	key     uint64 // of the last element
-	name    []byte // of the last element
-	byName  table  // of a sorted set
+	key     uint64  // of the last element
+	name    []byte  // of the last element
+	byName  table   // of a sorted set
+	stream  *Stream // without its tree; nil until its header has come
 }
 
 // Begin starts a collection of the given type, which must not be [None].
@@ -31,6 +32,14 @@ func (l *Loader) Add(name, value []byte) bool {
 	switch l.typ {
 	case SetType, HashType:
 		key = hashOf(name)
+	case StreamType:
+		if l.stream == nil {
+			l.stream = new(Stream)
+			return len(name) == 0 && l.stream.loadHeader(value)
+		}
+		var entries int
+		entries, ok = checkStreamElement(name, value)
+		l.stream.length += entries
 	case SortedSetType:
 		if ok = isStoredScore(value); ok {
 			_, repeated := l.byName.put(hashOf(name), name, value)
@@ -60,6 +69,9 @@ func (l *Loader) End() Collection {
 		return &Set{table{t}}
 	case l.typ == HashType:
 		return &Hash{table: table{t}}
+	case l.typ == StreamType:
+		l.stream.tree = t
+		return l.stream
 	case !t.needsIndex():
 		return &SortedSet{tree: t}
 	}

@@ -70,14 +70,19 @@ func (t *tree) clone() tree {
 
 // At returns the element at position i.
 func (t *tree) At(i int) (name, value string) {
+	e := t.pageFrom(i).first()
+	return e.name, e.value
+}
+
+// pageFrom returns the element at position i and the rest of its page.
+func (t *tree) pageFrom(i int) page {
 	t.checkRange(i, i+1)
 	n := &t.root
 	for n.branch != nil {
 		child, within := locate(n.children, i)
 		n, i = &n.children[child], within
 	}
-	e := n.page.skip(i).first()
-	return e.name, e.value
+	return n.page.skip(i)
 }
 
 // Elements yields the elements from a position on, none if that is Len.

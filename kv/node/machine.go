@@ -150,6 +150,11 @@ func (m *machine) Observe(f func(key string)) {
 	}
 }
 
+// Available implements [peer.Conditional].
+func (m *machine) Available(key, condition string, limit int) int {
+	return m.store.Available([]byte(key), condition, limit)
+}
+
 // Served implements [peer.Awaitable].
 func (m *machine) Served(result []byte) bool {
 	reply, err := kv.DecodeReply(result)

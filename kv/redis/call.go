@@ -68,6 +68,8 @@ type Env struct {
 	// which a reply spells them. It is complete only if Summing is set.
 	Sum     uint64
 	Summing bool
+	// Resolved is set by an XREAD that would block at the ID $. It holds the IDs with which to repeat the command.
+	Resolved [][]byte
 
 	call call // to use again
 }
@@ -112,6 +114,7 @@ const (
 // through [Reword]. The error describes a panic.
 func (c *Command) Run(env *Env, args [][]byte, out *reply.Writer) (Outcome, error) {
 	start := len(out.Buf)
+	env.Resolved = nil
 	env.call = call{command: c, args: args, env: env, keys: env.Keyspace, out: output{out, env}, replyEnd: start + env.ReplyBytes}
 	end := attempt(&env.call, func(call *call) {
 		c.run(call)

@@ -72,6 +72,8 @@ type KeySpec struct {
 	CountAt int
 	// Store says that the option STORE of SORT or GEORADIUS may name one more.
 	Store bool
+	// Streams says that the keys are the first half of what follows the option STREAMS.
+	Streams bool
 }
 
 var (
@@ -115,6 +117,10 @@ func destination(args [][]byte) (key []byte, ok bool) {
 }
 
 func (k KeySpec) counted(args [][]byte) [][]byte {
+	if k.Streams {
+		keys, _ := skimStreamRead(args)
+		return keys
+	}
 	if k.CountAt == 0 {
 		return nil
 	}
@@ -144,6 +150,7 @@ var table = slices.Concat(
 	fromLevel(6, publishCommands),
 	fromLevel(6, databaseCommands),
 	fromLevel(6, hyperLogLogCommands, geoCommands, geoSearchCommands, hashExpiryCommands),
+	fromLevel(6, streamCommands, streamReadCommands, streamGroupCommands, streamInfoCommands),
 )
 
 var (
@@ -236,9 +243,21 @@ type Wait struct {
 	Keys    [][]byte
 	Type    collection.Type
 	Timeout time.Duration // zero: for ever
+	// Conditions, for streams, says for each key which entries count: see [Available].
+	Conditions []string
 }
 
-// Wait returns what a [Blocking] command waits for, or the error that its arguments are answered with.
+// Blocks reports whether a command may wait with these arguments. XREAD does so only with BLOCK.
+func (c *Command) Blocks(args [][]byte) bool {
+	if !c.Is(Blocking) || !c.Keys.Streams {
+		return c.Is(Blocking)
+	}
+	_, block := skimStreamRead(args)
+	return block
+}
+
+// Wait returns what a [Blocking] command waits for, or the error that its arguments are answered with. There are no
+// keys if the arguments say not to wait.
 func (c *Command) Wait(args [][]byte) (w Wait, problem string) {
 	env := &Env{Steps: MaxSteps}
 	parser := call{command: c, args: args, env: env, out: output{new(reply.Writer), env}}

@@ -75,7 +75,7 @@ func applyChecked(r *replica, op kv.Op) (reply []byte, steps uint64) {
 		r.t.Fatalf("%q is not short: %.200s in %d steps", op.Args, text, steps)
 	}
 	null := slices.Contains([]string{"_\r\n", "$-1\r\n", "*-1\r\n"}, string(result.Value))
-	if (result.Code == kv.Absent) != (null && row.Is(redis.Blocking)) {
+	if (result.Code == kv.Absent) != (null && row.Blocks(op.Args)) {
 		r.t.Fatalf("%q ended %v with %s", op.Args, result.Code, text)
 	}
 	if row.Is(redis.Blocking) {
@@ -134,7 +134,7 @@ func newGenerator(seed uint64, words string) generator {
 	return generator{rand.New(rand.NewPCG(seed, 0)), append(odd, "", " 1", "\r\n", "\xff\xff", strings.Repeat("a", 600))}
 }
 
-var fuzzKeys = strings.Fields("string1 string2 list1 list2 hash1 hash2 set1 set2 sorted-set1 sorted-set2 absent")
+var fuzzKeys = strings.Fields("string1 string2 list1 list2 hash1 hash2 set1 set2 sorted-set1 sorted-set2 stream1 stream2 absent")
 
 func (g generator) pick(words ...string) string { return words[g.IntN(len(words))] }
 
@@ -151,7 +151,12 @@ func (g generator) refill() (commands [][][]byte) {
 		}
 		commands = append(commands, split("EXPIRE "+key+" 0"), args)
 	}
-	return commands
+	key := g.pick("stream1", "stream2")
+	commands = append(commands, split("EXPIRE "+key+" 0"), split("XGROUP CREATE "+key+" 0 0 MKSTREAM"))
+	for i := range 2 << g.IntN(8) {
+		commands = append(commands, split(fmt.Sprintf("XADD %s %d-* %d value", key, i/2, i%3/2)))
+	}
+	return append(commands, split("XREADGROUP GROUP 0 0 COUNT 50 STREAMS "+key+" >"))
 }
 
 var usageToken = regexp.MustCompile(`[][<>|]|[^][<>| ]+`)
@@ -223,6 +228,8 @@ func (g generator) value(row *redis.Command, part string, parts []string) string
 		return strconv.Itoa(g.IntN(3))
 	case "numfields":
 		return strconv.Itoa(strings.Count(strings.Join(parts, " "), " field"))
+	case "group", "consumer":
+		return g.pick("0", "0", "0", "1")
 	case "numkeys":
 		return strconv.Itoa(strings.Count(strings.Join(parts, " "), " key"))
 	case "encoding":

@@ -134,6 +134,8 @@ func objectEncoding(c *call, v Value) {
 		c.out.Label(choose(compact, "hashtable", 512, short))
 	case *collection.SortedSet:
 		c.out.Label(choose("listpack", "skiplist", 128, short))
+	case *collection.Stream:
+		c.out.Label("stream")
 	default:
 		c.out.Label(c.stringEncoding(c.args[2], v.Length))
 	}

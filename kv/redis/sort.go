@@ -65,7 +65,9 @@ func sortKey(c *call) {
 	s := parseSort(c)
 	var items []sortItem
 	if v := c.lookup(c.args[1]); v.Present {
-		c.require(v.Collection != nil && v.Collection.Type() != collection.HashType, WrongType)
+		c.require(v.Collection != nil, WrongType)
+		t := v.Collection.Type()
+		c.require(t == collection.ListType || t == collection.SetType || t == collection.SortedSetType, WrongType)
 		items = s.order(c, v.Collection)
 	}
 	items = items[min(max(s.offset, 0), int64(len(items))):]

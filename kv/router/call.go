@@ -45,8 +45,8 @@ type Call struct {
 	// Block lets a call whose only operation is a blocking Redis command, such as BLPOP, wait until the command's own
 	// timeout or until [Client.Unblock]. Its result then has the code [kv.Absent], and nothing was taken. Timeout
 	// limits each attempt to reach a leader. Stream does not order such a call, but among waiters that arrive within
-	// a millisecond the lowest stream is served first. The keys may be in several partitions, except for BLMOVE and
-	// BRPOPLPUSH.
+	// a millisecond the lowest stream is served first. The keys may be in several partitions, except for BLMOVE,
+	// BRPOPLPUSH, XREAD and XREADGROUP.
 	Block bool
 	// Parked, if not nil, is called at most once, before Done, when a blocking call starts to wait. It must not block.
 	Parked func()

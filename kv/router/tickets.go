@@ -123,7 +123,8 @@ func (t *ticket) leave() {
 
 // request returns what t asks for. The receiver must not change its keys.
 func (t *ticket) request(step message.WaitStep) *message.Wait {
-	return &message.Wait{Step: step, Waiter: t.id, Keys: t.line.keys, Type: t.line.kind, Place: t.place, Rank: t.rank}
+	l := t.line
+	return &message.Wait{Step: step, Waiter: t.id, Keys: l.keys, Type: l.kind, Conditions: l.conditions, Place: t.place, Rank: t.rank}
 }
 
 // sendTickets tells the leader which waiters have come and gone, or looks for the leader.

@@ -26,6 +26,8 @@ type waiter struct {
 	tickets []ticket         // one, or one for each key if the command is split
 	pop     *Call            // or nil
 	step    message.WaitStep // of the pop
+	// resolved is nil, or the command of a waiter for streams after its first read: see waiter_streams.go.
+	resolved [][]byte
 
 	placeless int // tickets that have never had a place
 	ready     int // tickets whose turn has come
@@ -68,13 +70,15 @@ func (a *Actor) block(c *Call) bool {
 		return false
 	}
 	wait, problem := command.Wait(c.Ops[0].Args)
-	if problem != "" {
+	if problem != "" || len(wait.Keys) == 0 {
 		return false
 	}
 	p, err := a.locate(c)
 	switch split := err != nil || len(wait.Keys) > message.MaxWaitKeys; {
 	case len(wait.Keys) > maxWaiterKeys:
 		a.finish(c, c.newError(Invalid, errTooManyKeys))
+	case checkStreams(wait, err) != nil:
+		a.finish(c, c.newError(Invalid, checkStreams(wait, err)))
 	case split && len(wait.Keys) == 1: // it moves an element to another partition
 		a.finish(c, c.newError(Invalid, err))
 	case a.isPremature(c):
@@ -115,6 +119,8 @@ func (a *Actor) startWaiter(c *Call, tickets []ticket, timeout time.Duration) {
 	switch p := tickets[0].line.partition; {
 	case a.waiting.bytes/waiterBytesShare > a.config.LimitBytes || a.waiting.tickets > maxTickets:
 		w.fail(Overloaded, errTooManyWaiters)
+	case tickets[0].line.isForStreams():
+		w.startFirstRead()
 	// Where messages may be repeated, a pop that was turned away could still run.
 	case a.config.Once && len(tickets) == 1 && p.leader != 0 && p.tickets.unsent.count == 0 && p.tickets.pops < maxTries:
 		w.startPop(&tickets[0], message.Try)
@@ -132,6 +138,9 @@ func (w *waiter) bytes() int { return w.call.bytes + len(w.tickets)*ticketBytes 
 // popOp returns the waiter's command, for the keys of a line alone.
 func (w *waiter) popOp(l *line) kv.Op {
 	op := w.call.Ops[0]
+	if w.resolved != nil {
+		op.Args = w.resolved
+	}
 	if !l.shared {
 		return op
 	}
@@ -251,7 +260,7 @@ func (w *waiter) startPop(t *ticket, step message.WaitStep) {
 // left, or if it has had no turn and only the log can tell what became of it. Then the session answers
 // with what an earlier copy took, or else never runs that.
 func (t *ticket) preparePop(pop *Call) *message.Wait {
-	if t.waiter.over() || t.waiter.step == message.Try && pop.failureCode() == Unknown {
+	if pop.write && t.waiter.over() || t.waiter.step == message.Try && pop.failureCode() == Unknown {
 		pop.body = kv.Command{Session: pop.session.header(pop.serial)}.AppendTo(nil)
 		return nil
 	}
@@ -267,7 +276,7 @@ func (t *ticket) popDone(pop *Call) {
 	switch {
 	case len(pop.Results) == 1 && pop.Results[0].Code != kv.Absent:
 		t.joined = false // the leader has seen the result
-		w.finish(pop.Results, nil)
+		w.finish(w.afterWaiting(pop.Results), nil)
 		return
 	case pop.Err == errParked && w.step == message.Try: // it has served as a Join
 		if t.sentAt = p.actor.now; !t.ready && t.link.list == nil {
@@ -303,8 +312,9 @@ func (a *Actor) unblock(c *Call) {
 func (w *waiter) cancel(cause error) {
 	code := Unavailable
 	if pop := w.pop; pop != nil {
-		code, pop.Done = pop.failureCode(), nil
-		pop.ticket.line.partition.tickets.pops--
+		if code, pop.Done = pop.failureCode(), nil; pop.ticket != nil {
+			pop.ticket.line.partition.tickets.pops--
+		}
 		w.call.actor.finish(pop, nil)
 	}
 	w.fail(code, cause)

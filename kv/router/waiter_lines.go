@@ -34,6 +34,8 @@ type line struct {
 	kind      uint8
 	shared    bool
 
+	conditions []string // of a line for streams, after its waiter's first read
+
 	tickets int // of waiters
 	sent    int // tickets that are not held, with the stand-ins
 	// held are the tickets that the leader does not know of. Those without a place are at the end.
@@ -77,7 +79,7 @@ func (l *line) release() {
 	if l.tickets--; l.tickets > 0 {
 		return
 	}
-	load.tickets, load.bytes = load.tickets-standIns, load.bytes-message.WaiterBytes(l.keys)
+	load.tickets, load.bytes = load.tickets-standIns, load.bytes-message.WaiterBytes(l.keys)-l.conditionBytes()
 	if l.shared {
 		delete(l.partition.tickets.lines, lineKey{l.keys[0], l.kind})
 	}

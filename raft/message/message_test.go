@@ -42,7 +42,8 @@ func FuzzDecodeRequest(f *testing.F) {
 	fuzz(f, message.DecodeRequest, message.Request{ID: 1, Read: true, Seen: 300, Body: []byte("ab")},
 		message.Request{ID: 1, PieceBytes: 300, Download: 2, Offset: 600},
 		message.Request{ID: 1, Relay: true, Client: &actors.Ref{Node: 300, Name: "client/1"}},
-		message.Request{Wait: &message.Wait{Step: message.Try, Waiter: 2, Keys: []string{"a", ""}, Type: 1, Place: 300, Waiters: 4, Rank: 5}})
+		message.Request{Wait: &message.Wait{Step: message.Try, Waiter: 2, Keys: []string{"a", ""}, Type: 1, Place: 300, Waiters: 4, Rank: 5}},
+		message.Request{Wait: &message.Wait{Step: message.Join, Keys: []string{"a", "b"}, Type: 5, Conditions: []string{"i1-1", "g"}}})
 }
 
 func FuzzDecodeResponse(f *testing.F) {

@@ -78,7 +78,7 @@ func DecodeRequest(b []byte) (Request, error) {
 			q.Relay = d.Bool()
 		case 6, 7:
 			readRef(&q.Client, &d, 6)
-		case 8, 9, 10, 11, 12, 13, 14:
+		case 8, 9, 10, 11, 12, 13, 14, 40:
 			if q.Wait == nil {
 				q.Wait = new(Wait)
 			}

@@ -18,6 +18,8 @@ type Wait struct {
 	// Keys are waited for until they hold elements of Type, which is up to the state machine.
 	Keys []string
 	Type uint8
+	// Conditions, unless empty, has a text for each key by which the state machine knows which elements count.
+	Conditions []string
 	// Place is what this leader or an earlier one has told the waiter, or zero.
 	Place uint64
 	// Rank orders waiters that came at one moment, and so share a place: the lowest first.
@@ -80,7 +82,11 @@ func (w *Wait) appendTo(b []byte) []byte {
 	b = field.AppendNumber(b, 11, uint64(w.Type))
 	b = field.AppendNumber(b, 12, w.Place)
 	b = field.AppendNumber(b, 13, uint64(w.Waiters))
-	return field.AppendNumber(b, 14, w.Rank)
+	b = field.AppendNumber(b, 14, w.Rank)
+	for _, condition := range w.Conditions {
+		b = field.AppendElement(b, 40, []byte(condition))
+	}
+	return b
 }
 
 // read takes the current field of a request.
@@ -101,5 +107,8 @@ func (w *Wait) read(d *field.Reader) {
 		w.Waiters = d.Int(math.MaxInt32)
 	case 14:
 		w.Rank = d.Uint()
+	case 40:
+		d.Check(len(w.Conditions) < MaxWaitKeys)
+		w.Conditions = append(w.Conditions, string(d.Bytes()))
 	}
 }

@@ -126,6 +126,13 @@ type Awaitable interface {
 	Served(result []byte) bool
 }
 
+// A Conditional [Awaitable] also serves waiters with [message.Wait.Conditions].
+type Conditional interface {
+	// Available returns how many of the waiters with a condition should send their commands, up to limit. A greater
+	// number means all of them, in any order. Observe must report each key for which that number may have grown.
+	Available(key, condition string, limit int) int
+}
+
 // A Capture is the state of a machine at one moment, as bytes in pieces. Each call
 // does little work, so that nothing else waits long.
 type Capture interface {

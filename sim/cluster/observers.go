@@ -30,6 +30,7 @@ type store interface {
 	peer.Metered
 	peer.Stored
 	peer.Awaitable
+	peer.Conditional
 	peer.Sliced
 	peer.Sequential
 	peer.DirectReader

@@ -55,7 +55,7 @@ func init() {
 		register(c)
 	}
 	for _, row := range redis.Table() {
-		register(&command{Command: *row, run: runData, shortRead: row.Is(redis.ReadOnly)})
+		register(&command{Command: *row, run: runData, shortRead: row.Is(redis.ReadOnly) && !row.Is(redis.Blocking)})
 	}
 	for _, refusal := range refusals {
 		for name := range strings.FieldsSeq(refusal.names) {
@@ -153,7 +153,7 @@ func runData(r *request) {
 		return
 	}
 	kv.SetDB(t.Ops, r.db)
-	if r.spec.Is(redis.Blocking) && r.conn.tx == nil {
+	if r.conn.tx == nil && r.spec.Blocks(r.args) {
 		r.block(t.Ops[0])
 		return
 	}

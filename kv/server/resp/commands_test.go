@@ -286,7 +286,7 @@ func TestUnknownCommandsAndWrongAritiesAreToldInTheWordsOfRedis(t *testing.T) {
 		{"get a b", "-ERR wrong number of arguments for 'get' command\r\n", ""},
 		{"SET a", "-ERR wrong number of arguments for 'set' command\r\n", ""},
 		{"CLIENT|ID x", "-ERR unknown command 'CLIENT|ID', with args beginning with: 'x' \r\n", ""},
-		{"XADD s * a 1", "-ERR unknown command 'XADD': streams are not supported\r\n", ""},
+		{"DUMP k", "-ERR unknown command 'DUMP': the Redis serialization format is not supported\r\n", ""},
 		{"FUNCTION LOAD x", "-ERR unknown subcommand 'LOAD': functions and modules are not supported; use EVAL\r\n", ""},
 		{"CLUSTER what", "-ERR unknown subcommand 'what'. Try CLUSTER HELP.\r\n", ""},
 	})

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/kv"
-	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/kv/router"
 )
 
@@ -148,7 +147,7 @@ func (c *conn) run() {
 			if !c.partitionOrder && spec != nil && spec.Is(script) {
 				c.orderByPartition()
 			}
-			ordered := c.isBarrier(spec) || c.runsAlone(spec, args)
+			ordered := c.isBarrier(spec, args) || c.runsAlone(spec, args)
 			if ordered || c.publishesBehindWrite(spec) {
 				c.submit()
 				c.queue.waitUntilEmpty()
@@ -185,14 +184,14 @@ func (c *conn) waitIfFull() {
 func (c *conn) isOpen() bool { return !c.closing && !c.queue.broken.Load() }
 
 // isBarrier reports whether a command runs when all before it are answered, and before all behind it.
-func (c *conn) isBarrier(spec *command) bool {
+func (c *conn) isBarrier(spec *command, args [][]byte) bool {
 	switch {
 	case spec == nil:
 		return false
 	case c.tx != nil:
 		return c.tx.barrier && spec.Name == "exec"
 	}
-	return spec.Is(barrier | redis.Blocking)
+	return spec.Is(barrier) || spec.Blocks(args)
 }
 
 // runsAlone reports whether a command submits more than manyArguments.

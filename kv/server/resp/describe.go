@@ -175,7 +175,7 @@ func (c *command) flagNames() (names []string) {
 			names = append(names, f.name)
 		}
 	}
-	if c.Keys.CountAt > 0 || c.Keys.Store {
+	if c.Keys.CountAt > 0 || c.Keys.Store || c.Keys.Streams {
 		names = append(names, "movablekeys")
 	}
 	return names
@@ -205,7 +205,7 @@ func (r *request) encodeKeySpecs(c *command) {
 		w.Text("find_keys")
 	}
 	specs := min(keys.First, 1) + min(keys.CountAt, 1)
-	if keys.Store {
+	if keys.Store || keys.Streams {
 		specs++
 	}
 	w.Array(specs)
@@ -220,10 +220,34 @@ func (r *request) encodeKeySpecs(c *command) {
 		begin("index", []string{"index"}, keys.CountAt)
 		r.encodeKeySpec("keynum", []string{"keynumidx", "firstkey", "keystep"}, []int{0, 1, 1})
 	}
+	if keys.Streams {
+		w.Map(3)
+		w.Text("flags")
+		r.encodeNames([]string{access})
+		w.Text("begin_search")
+		r.encodeStreamsKeyword(c)
+		w.Text("find_keys")
+		r.encodeKeySpec("range", []string{"lastkey", "keystep", "limit"}, []int{-1, 1, 2})
+	}
 	if keys.Store { // clients have to ask COMMAND GETKEYS
 		begin("unknown", nil)
 		r.encodeKeySpec("unknown", nil, nil)
 	}
+}
+
+// encodeStreamsKeyword writes where the search for the keys of XREAD or XREADGROUP begins.
+func (r *request) encodeStreamsKeyword(c *command) {
+	w := &r.out
+	w.Map(2)
+	writeEach := func(texts ...string) {
+		for _, text := range texts {
+			w.Text(text)
+		}
+	}
+	writeEach("type", "keyword", "spec")
+	w.Map(2)
+	writeEach("keyword", "STREAMS", "startfrom")
+	w.Count(-c.Arity - 3) // the shortest form ends with STREAMS, a key and an ID
 }
 
 func (r *request) encodeKeySpec(kind string, names []string, values []int) {

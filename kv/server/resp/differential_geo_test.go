@@ -8,9 +8,9 @@ import (
 	"testing"
 )
 
-// drawnApart are the groups whose commands TestDifferential leaves to the test below, because they need
+// drawnApart are the groups whose commands TestDifferential leaves to other tests, because they need
 // particular values at their keys.
-var drawnApart = []string{"hyperloglog", "geo"}
+var drawnApart = []string{"hyperloglog", "geo", "stream"}
 
 func TestDifferentialHyperLogLogsAndGeo(t *testing.T) {
 	servers := serverPair{redis: startRedis(t), ours: startOnePartition(t)}

@@ -171,6 +171,9 @@ func observeExpiry(e *endpoint, step drawnStep) respValue {
 
 // normalize removes from a reply what Redis leaves open.
 func normalize(step drawnStep, v respValue) respValue {
+	if strings.HasPrefix(step.row, "x") {
+		return normalizeStream(step, v)
+	}
 	switch step.row {
 	case "keys", "smembers", "sinter", "sunion", "sdiff", "hkeys", "hvals":
 		v.items = sortGroups(v.items, 1)

@@ -110,12 +110,12 @@ func TestDifferential(t *testing.T) {
 	})
 }
 
-// startRedis runs Redis until the test ends, or skips the test.
-func startRedis(t *testing.T) net.Addr {
+// startRedis runs Redis until the test ends, or skips the test. It accepts version 7.0, and others such as "7.4".
+func startRedis(t *testing.T, others ...string) net.Addr {
 	version, err := exec.Command("redis-server", "--version").Output()
 	if err != nil {
 		t.Skipf("needs redis-server 7.0: %v", err)
-	} else if !strings.Contains(string(version), " v=7.0.") {
+	} else if !slices.ContainsFunc(append(others, "7.0"), func(v string) bool { return strings.Contains(string(version), " v="+v+".") }) {
 		t.Skipf("needs redis-server 7.0, and this is %s", version)
 	}
 	dir := t.TempDir()

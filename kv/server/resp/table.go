@@ -195,8 +195,6 @@ const (
 var refusals = []struct{ reason, names string }{
 	{"functions and modules are not supported; use EVAL", "fcall fcall_ro function module"},
 	{"scripts cannot be debugged", "script|debug"},
-	{"streams are not supported",
-		"xack xadd xautoclaim xclaim xdel xgroup xinfo xlen xpending xrange xread xreadgroup xrevrange xsetid xtrim"},
 	{"the commands for debugging HyperLogLogs are not supported", "pfdebug pfselftest"},
 	{"the Redis serialization format is not supported", "dump restore restore-asking migrate"},
 	{noFiles, "save bgsave bgrewriteaof lastsave"},

@@ -17,6 +17,7 @@ type lines struct {
 	machine     Machine
 	halfApplied func() bool
 	byKey       map[lineKey]*line
+	conditional map[string][]*line // those of byKey that have a condition
 	nodes       *btree.FreeListG[*waiter]
 	stored      []string // keys that may have got elements since their lines were last served
 	open        bool     // turns are given
@@ -24,8 +25,9 @@ type lines struct {
 }
 
 type lineKey struct {
-	key  string
-	kind uint8
+	key       string
+	kind      uint8
+	condition string // or empty
 }
 
 type line struct {
@@ -33,6 +35,10 @@ type line struct {
 	standing *btree.BTreeG[*waiter]
 	members  int // waiters with this key, also during their turn
 	promised int // elements
+
+	// Of a line with a condition.
+	position  int  // in lines.conditional
+	unordered bool // its waiters were last found to take nothing from each other
 }
 
 type waiter struct {
@@ -82,7 +88,7 @@ func comparePlaces(a, b *waiter) int {
 
 func newLines(m Machine, halfApplied func() bool) lines {
 	return lines{
-		machine: m, halfApplied: halfApplied,
+		machine: m, halfApplied: halfApplied, conditional: map[string][]*line{},
 		byKey: map[lineKey]*line{}, nodes: btree.NewFreeListG[*waiter](btree.DefaultFreeListSize),
 	}
 }
@@ -107,15 +113,20 @@ func (ls *lines) storeAll() {
 }
 
 // join puts a new waiter into the lines of its keys.
-func (ls *lines) join(w *waiter, keys []string, kind uint8) {
+func (ls *lines) join(w *waiter, q *message.Wait) {
 	const degree = 16
 	before := func(a, b *waiter) bool { return comparePlaces(a, b) < 0 }
-	for _, key := range keys {
-		k := lineKey{key, kind}
+	for i, key := range q.Keys {
+		k := lineKey{key: key, kind: q.Type}
+		if i < len(q.Conditions) {
+			k.condition = q.Conditions[i]
+		}
 		l := ls.byKey[k]
 		if l == nil {
 			l = &line{lineKey: k, standing: btree.NewWithFreeListG(degree, before, ls.nodes)}
-			ls.byKey[k] = l
+			if ls.byKey[k] = l; k.condition != "" {
+				ls.addConditional(l)
+			}
 		}
 		if _, repeated := l.standing.ReplaceOrInsert(w); !repeated {
 			l.members++
@@ -132,7 +143,9 @@ func (ls *lines) leave(w *waiter) {
 	for _, l := range left {
 		l.standing.Delete(w)
 		if l.members--; l.members == 0 {
-			delete(ls.byKey, l.lineKey)
+			if delete(ls.byKey, l.lineKey); l.condition != "" {
+				ls.removeConditional(l)
+			}
 		}
 	}
 	ls.serve(push, left...)
@@ -147,12 +160,13 @@ func (ls *lines) putBack(w *waiter) {
 	ls.serve(push, w.lines...)
 }
 
-// serveKey serves the line, if any, that waits for what a key holds now.
+// serveKey serves the lines that may wait for what a key holds now.
 func (ls *lines) serveKey(push *heldResponse, key string) {
 	kind, _ := ls.peek(key)
-	if l := ls.byKey[lineKey{key, kind}]; l != nil {
+	if l := ls.byKey[lineKey{key: key, kind: kind}]; l != nil {
 		ls.serve(push, l)
 	}
+	ls.serve(push, ls.conditional[key]...)
 }
 
 // serve promises the spare elements of some lines. Push, unless nil, waits for these turns.
@@ -167,6 +181,9 @@ func (ls *lines) serve(push *heldResponse, some ...*line) {
 
 // hasSpare reports whether the key of a line has elements that are not promised.
 func (ls *lines) hasSpare(l *line) bool {
+	if l.condition != "" {
+		return ls.available(l) > l.promised
+	}
 	kind, elements := ls.peek(l.key)
 	return kind == l.kind && elements > l.promised
 }
@@ -174,7 +191,7 @@ func (ls *lines) hasSpare(l *line) bool {
 // hasOtherType reports whether the key of a line holds something else than the line waits for.
 func (ls *lines) hasOtherType(l *line) bool {
 	kind, _ := ls.peek(l.key)
-	return kind != 0 && kind != l.kind
+	return kind != 0 && kind != l.kind && l.condition == ""
 }
 
 func (ls *lines) beginTurn(w *waiter, at *line, push *heldResponse) {
@@ -217,7 +234,7 @@ func (ls *lines) takeDue() (due []*Turn) {
 			return true
 		}
 		for _, l := range t.waiter.lines {
-			stalled[l] = true
+			stalled[l] = !l.unordered
 		}
 		return false
 	})

@@ -2,7 +2,7 @@
 // [message.Wait]. A [List] is a deterministic state machine. It reads the keys of the replicated state,
 // and returns what to propose and what to send as an [Output], which its owner carries out.
 //
-// It assumes that a waiter consumes the element that it is promised.
+// A waiter consumes the element that it is promised, unless a [Conditional] machine says otherwise.
 package waitlist
 
 import (
@@ -178,6 +178,9 @@ func (wl *List) joinLines(now time.Duration, q message.Request, c Client, w *wai
 // add returns a new waiter that has joined its lines, or nil if there is no room.
 func (wl *List) add(c Client, q *message.Wait, now time.Duration) *waiter {
 	bytes := message.WaiterBytes(q.Keys)
+	if q.Conditions != nil {
+		bytes += message.WaiterBytes(q.Conditions)
+	}
 	if int64(wl.bytes)+int64(bytes+len(wl.byKey)*lineBytes) >= maxWaiterBytes {
 		return nil
 	}
@@ -192,7 +195,7 @@ func (wl *List) add(c Client, q *message.Wait, now time.Duration) *waiter {
 	}
 	w := &waiter{owner: r, id: q.Waiter, place: cmp.Or(q.Place, wl.place), rank: q.Rank, arrival: wl.lastNumber, bytes: bytes}
 	r.waiters[w.id] = w
-	wl.join(w, q.Keys, q.Type)
+	wl.join(w, q)
 	return w
 }
 

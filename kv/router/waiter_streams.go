@@ -1,0 +1,77 @@
+package router
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/collection"
+	"github.com/understudy-kv/understudy/kv/redis"
+	"github.com/understudy-kv/understudy/raft/message"
+)
+
+// A waiter for streams first runs its command as an ordinary call. That reports errors, creates the consumer of a group,
+// and resolves the ID $. Only if it finds nothing does the waiter stand in line, with conditions that say which entries
+// it waits for. It keeps the resolved IDs, so it misses no entry that is added during a failover.
+
+// maxConditionBytes limits the conditions of one waiter, which repeat the name of its group for each key.
+const maxConditionBytes = 1 << 20
+
+var errTooManyStreams = fmt.Errorf("a blocking command can wait for at most %d streams, or fewer if its group has a very long name",
+	redis.MaxBlockingStreams)
+
+// The compiler checks that the streams of a command fit into one ticket.
+const _ uint = message.MaxWaitKeys - redis.MaxBlockingStreams
+
+// checkStreams returns why a waiter for streams cannot be split or sent, or nil. The error of locate is passed on.
+func checkStreams(wait redis.Wait, located error) error {
+	switch {
+	case wait.Type != collection.StreamType:
+		return nil
+	case len(wait.Keys) > redis.MaxBlockingStreams || message.WaiterBytes(wait.Conditions) > maxConditionBytes:
+		return errTooManyStreams
+	}
+	return located
+}
+
+func (l *line) isForStreams() bool { return l.kind == uint8(collection.StreamType) }
+
+// startFirstRead sends the command of a waiter that has no place yet. It counts as the waiter's pop.
+func (w *waiter) startFirstRead() {
+	w.pop = &Call{Ops: w.call.Ops, Timeout: w.call.Timeout, Done: w.firstReadDone}
+	w.call.actor.submit(w.pop)
+}
+
+func (w *waiter) firstReadDone(read *Call) {
+	a, t := w.call.actor, &w.tickets[0]
+	w.pop = nil
+	if read.Err != nil || len(read.Results) == 1 && read.Results[0].Code != kv.Absent {
+		w.finish(read.Results, read.Err)
+		return
+	}
+	if !w.unblocked {
+		args, resolved := w.call.Ops[0].Args, read.Results[0].Keys
+		w.resolved = slices.Concat(args[:len(args)-len(resolved)], resolved)
+		wait, _ := redis.Lookup(args).Wait(w.resolved)
+		t.line.conditions = wait.Conditions
+		a.waiting.bytes += t.line.conditionBytes()
+		w.joinedAt, w.failAt = a.now, a.deadlineAfter(w.call.Timeout)
+		t.send()
+	}
+	w.advance()
+}
+
+func (l *line) conditionBytes() int {
+	if l.conditions == nil {
+		return 0
+	}
+	return message.WaiterBytes(l.conditions)
+}
+
+// afterWaiting returns the results for the caller of a waiter whose pop has ended it.
+func (w *waiter) afterWaiting(results []kv.Result) []kv.Result {
+	if w.resolved != nil && results[0].Code == kv.Failed {
+		results[0].Value = redis.Lookup(w.resolved).AfterWaiting(results[0].Value)
+	}
+	return results
+}
