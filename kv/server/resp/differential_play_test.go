@@ -179,6 +179,10 @@ func normalize(step drawnStep, v respValue) respValue {
 		v.items = sortGroups(v.items, 1)
 	case "hgetall":
 		v.items = sortGroups(v.items, 2)
+	case "lcs":
+		if v.kind == '%' { // a script returns a map in any order
+			v.items = sortGroups(v.items, 2)
+		}
 	case "exec": // we go on to say which error it was
 		v.text, _, _ = strings.Cut(v.text, " The first: ")
 	case "ttl", "expiretime":

@@ -24,11 +24,11 @@ var (
 // notDrawn are the commands whose replies describe the server or the connection, and not the data.
 // Every other row of the table is drawn.
 var notDrawn = strings.Fields(`acl asking auth client cluster command config function hello eval eval_ro evalsha evalsha_ro script info latency
-	memory|stats object|freq object|idletime quit readonly readwrite reset slowlog time wait
-	monitor pubsub subscribe psubscribe ssubscribe unsubscribe punsubscribe sunsubscribe`)
+	memory|stats object|freq object|idletime quit readonly readwrite reset role slowlog time wait
+	monitor publish spublish pubsub subscribe psubscribe ssubscribe unsubscribe punsubscribe sunsubscribe`)
 
 // notInRedis are the rows that Redis 7.0 does not have.
-var notInRedis = strings.Fields(`cas client|capa client|no-touch client|setinfo cluster|myshardid
+var notInRedis = strings.Fields(`cas client|capa client|no-touch client|setinfo cluster|myshardid waitaof
 	hexpire hexpireat hexpiretime hpersist hpexpire hpexpireat hpexpiretime hpttl httl`)
 
 // withoutNewerOptions removes from a usage the options that Redis 7.0 does not have.
@@ -41,6 +41,7 @@ var otherInfo = []string{
 	"zrank", "zrevrank",       // have an option
 	"function|flush",             // writes nothing
 	"ssubscribe", "sunsubscribe", // have no keys, because every node serves every shard channel
+	"publish", "spublish", // are writes, because messages go through the log
 	"sort_ro", // has no patterns that name further keys
 }
 
