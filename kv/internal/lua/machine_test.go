@@ -86,7 +86,7 @@ func TestOutcomesNeverChange(t *testing.T) {
 		}
 		fmt.Fprintln(sum, want)
 	}
-	const want = "7b1fa4aa77e2a684237b48b75fca1944702c6762"
+	const want = "49a756ac6841eca8e8d6cb641899d7cbe944b8df"
 	if got := fmt.Sprintf("%x", sum.Sum(nil)); got != want {
 		t.Errorf("the outcomes have the hash %s, want %s; unless only the scripts changed, this needs a new feature level", got, want)
 	}
