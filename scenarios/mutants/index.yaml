@@ -1103,3 +1103,57 @@
   bug: a direct read is answered by a replica that is behind the session
   scenarios: [sessions]
   checks: [sequential-consistency, closed-stays-closed]
+
+# Pub/sub and client tracking
+- id: PS01
+  bug: a repeated batch of messages is delivered again
+  scenarios: [subscribers]
+  checks: [messages-have-no-gaps]
+- id: PS02
+  bug: an undone transaction keeps its messages
+  scenarios: [subscribers]
+  checks: [messages-were-committed]
+- id: PS03
+  bug: a cursor starts again at the position of a new leader
+  scenarios: [subscribers]
+  checks: [messages-have-no-gaps, subscribers-catch-up]
+- id: PS04
+  bug: a subscription is confirmed before all cursors are set
+  scenarios: [subscribers]
+  checks: [messages-have-no-gaps, subscribers-catch-up]
+- id: PS05
+  bug: the feed ignores the messages that a snapshot has skipped
+  scenarios: [subscribers]
+  checks: [messages-have-no-gaps, subscribers-catch-up]
+- id: PS06
+  bug: a publisher does not wait for the receivers to be counted
+  scenarios: [subscribers]
+  checks: [receivers-are-counted, caches-are-coherent]
+- id: PS07
+  bug: every leader change closes the subscribers
+  scenarios: [subscribers]
+  checks: [subscribers-stay]
+- id: PS08
+  bug: a feed continues behind events that it has dropped
+  scenarios: [subscribers]
+  checks: [messages-have-no-gaps, subscribers-catch-up]
+- id: TR01
+  bug: a key is read before the cursor of its changes is set
+  scenarios: [subscribers]
+  checks: [caches-are-coherent]
+- id: TR02
+  bug: an expiry invalidates nothing
+  scenarios: [subscribers]
+  checks: [caches-are-coherent]
+- id: TR03
+  bug: tracked keys survive a leader change
+  scenarios: [subscribers]
+  checks: [caches-are-coherent]
+- id: TR04
+  bug: a key is evicted from the tracking table without an invalidation
+  scenarios: [subscribers]
+  checks: [caches-are-coherent]
+- id: TR05
+  bug: a flush or swap invalidates nothing
+  scenarios: [subscribers]
+  checks: [caches-are-coherent]
