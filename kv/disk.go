@@ -9,7 +9,7 @@ const onDisk = 1
 // SnapshotBytes estimates the length of a snapshot of the store. It errs on the high side for collections.
 func (s *Store) SnapshotBytes() int {
 	const indexBytes = 80 // what a record takes in memory only
-	return s.MemoryBytes() - indexBytes*s.Len() + s.sessions.bytes
+	return s.MemoryBytes() - indexBytes*s.Len() + s.sessions.bytes + s.scripts.attached.Bytes()
 }
 
 // MayGrow reports whether an encoded command has an operation that a full disk refuses.

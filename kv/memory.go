@@ -6,10 +6,11 @@ import (
 	"github.com/understudy-kv/understudy/kv/redis"
 )
 
-// MemoryBytes estimates what keys, values and scripts take. It is equal in all replicas.
+// MemoryBytes estimates what keys, values and loaded scripts take. It is equal in all replicas. Other cached scripts
+// do not count, or they could keep a node full after all its keys have been deleted.
 func (s *Store) MemoryBytes() int {
 	_, bytes := s.totals()
-	return bytes + s.scripts.bytes()
+	return bytes + s.scripts.loaded.Bytes()
 }
 
 // WithoutGrowth returns an encoded command in which each operation that may need more memory is replaced by a

@@ -35,8 +35,6 @@ type compiledScript struct {
 	err     error
 }
 
-func (st *scriptState) bytes() int { return st.loaded.Bytes() + st.attached.Bytes() }
-
 func (st *scriptState) digest(h uint64) uint64 {
 	for _, texts := range []*scriptcache.Cache[[]byte]{&st.loaded, &st.attached} {
 		for _, text := range texts.All() {

@@ -87,6 +87,7 @@ func defaultSettings(c Config) []setting {
 		{name: "lazyfree-lazy-user-flush", value: "no"},
 		{name: "list-compress-depth", value: "0"},
 		{name: "list-max-listpack-size", value: "-2"},
+		{name: "lua-time-limit", value: "5000"}, // it only decides when Redis begins to reply BUSY
 		{name: "set-max-intset-entries", value: "512"},
 		{name: "zset-max-listpack-entries", value: "128"},
 		{name: "zset-max-listpack-value", value: "64"},
