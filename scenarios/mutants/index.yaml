@@ -1084,6 +1084,49 @@
   scenarios: [databases]
   checks: [waiters-are-served]
 
+# Scripts
+- id: SC1
+  bug: a snapshot omits the texts of scripts
+  scenarios: [lua-scripts]
+  checks: [replicas-agree]
+- id: SC2
+  bug: a read postpones the eviction of its script
+  scenarios: [lua-scripts]
+  checks: [replicas-agree]
+- id: SC3
+  bug: pcall catches an exhausted budget
+  scenarios: [lua-scripts]
+  checks: [linearizability]
+- id: SC4
+  bug: an error in a script undoes its writes
+  scenarios: [lua-scripts]
+  checks: [linearizability]
+- id: SC5
+  bug: a session forgets that a script was missing
+  scenarios: [lua-scripts]
+  checks: [exactly-once]
+- id: SC6
+  bug: a script that exceeds a budget keeps its writes
+  scenarios: [lua-scripts]
+  checks: [linearizability]
+- id: SC7
+  bug: a snapshot omits the partition number
+  scenarios: [lua-scripts]
+  checks: [replicas-agree]
+- id: SC8
+  bug: later commands of a pipeline overtake a script whose text is missing
+  scenarios: [lua-scripts]
+  checks: [streams-keep-order, linearizability]
+- id: SC9
+  bug: the entry that raises the level does not name the partition
+  scenarios: [rising-levels]
+  checks: [linearizability]
+- id: SC10
+  bug: a script's undeclared keys lose their order in a pipeline
+  scenarios: [leader-crash]
+  checks: [TestSimulatedScriptsKeepTheirPlace]
+  package: kv/server/resp
+
 # Direct reads
 - id: R01
   bug: a direct read is answered after the lease has ended
