@@ -141,6 +141,8 @@ func BenchmarkBudget(b *testing.B) {
 		"INCRBYFLOAT % 1e4900", "INCRBYFLOAT % 0." + strings.Repeat("1428", 1000), "INCRBYFLOAT % 1e-35000",
 		"SETBIT short % 1", "SETBIT long % 1", "BITFIELD out" + many("INCRBY i64 1 1"),
 		"BITCOUNT long", "BITOP NOT out short",
+		"HEXPIRE hash 1000 FIELDS 25" + many("%"), "PFADD sketch" + many("%"), "PFCOUNT a b",
+		"GEOSEARCH zset FROMMEMBER 0 BYRADIUS 1000 m ASC", "GEOPOS zset" + many("%"),
 	} {
 		b.Run(fmt.Sprintf("%.24s", command), func(b *testing.B) {
 			ops, template := []kv.Op{{Kind: kv.Begin}}, split(command)

@@ -725,6 +725,40 @@
   scenarios: [expiring-keys]
   checks: [the-majority-keeps-time]
 
+# Expiry of hash fields
+- id: HX01
+  bug: a read shows a hash field that has expired by the leader's clock
+  scenarios: [expiring-fields]
+  checks: [keys-expire-on-time]
+- id: HX02
+  bug: HPERSIST revives an expired field that has not been removed yet
+  scenarios: [expiring-fields]
+  checks: [expired-fields-stay-absent]
+- id: HX03
+  bug: a snapshot lacks the deadlines of hash fields
+  scenarios: [expiring-fields]
+  checks: [replicas-agree, recovery]
+- id: HX04
+  bug: removing expired fields does not update the key's version, so WATCH and snapshots miss the change
+  scenarios: [expiring-fields]
+  checks: [expired-fields-stay-absent]
+- id: HX05
+  bug: a transaction is not undone in a hash from which its entry removed expired fields
+  scenarios: [expiring-fields]
+  checks: [linearizability]
+- id: HX06
+  bug: WATCH misses expired fields that have not been removed yet
+  scenarios: [expiring-fields]
+  checks: [expired-fields-stay-absent]
+- id: HX07
+  bug: a store's clock goes back before expired fields are removed
+  scenarios: [expiring-fields]
+  checks: [expired-fields-stay-absent]
+- id: HX08
+  bug: a leader sets no timer for the next field to expire
+  scenarios: [expiring-fields]
+  checks: [expired-keys-are-removed]
+
 # Blocking commands
 - id: G29
   bug: a waiter is queued without a linearizable read

@@ -35,6 +35,7 @@ type cell struct {
 type element struct {
 	name   string
 	number int
+	expiry span // of a hash field; zero if it does not expire
 }
 
 // A span is a stretch of simulated time.

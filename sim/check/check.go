@@ -217,6 +217,8 @@ const (
 	PoolsReadTheirWrites = "pools-read-their-writes"
 	// ReadsOutliveLeaders: the last running replica of a partition answers the sessions that it has caught up with.
 	ReadsOutliveLeaders = "reads-outlive-leaders"
+	// ExpiredFieldsStayAbsent: no command finds a hash field that has expired, even if it is still stored.
+	ExpiredFieldsStayAbsent = "expired-fields-stay-absent"
 	// ExpiryOnTime: unless a clock is off by 20 s, there is such an order in which no key expires earlier or
 	// later than the clocks of the servers explain, and in which PTTL tells when it will.
 	ExpiryOnTime = "keys-expire-on-time"

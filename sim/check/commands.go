@@ -21,6 +21,19 @@ var commandModels = map[string]struct {
 	"hdel":    {hashKey, (*evaluation).remove},
 	"hgetall": {hashKey, (*evaluation).all},
 
+	"hlen":     {hashKey, (*evaluation).count},
+	"hpexpire": {hashKey, (*evaluation).expireField},
+	"hpersist": {hashKey, func(e *evaluation) words { return e.setFieldExpiry(span{}) }},
+	"hpttl":    {hashKey, (*evaluation).fieldTimeToLive},
+
+	"pfadd":   {sketchKey, (*evaluation).addToSketch},
+	"pfcount": {sketchKey, (*evaluation).count},
+	"pfmerge": {sketchKey, (*evaluation).mergeSketch},
+
+	"geoadd":         {sortedSetKey, (*evaluation).addPlace},
+	"geosearch":      {sortedSetKey, (*evaluation).searchPlaces},
+	"geosearchstore": {sortedSetKey, (*evaluation).storePlaces},
+
 	"sadd":     {setKey, func(e *evaluation) words { return e.put(named(e.args...)) }},
 	"srem":     {setKey, (*evaluation).remove},
 	"spop":     {setKey, func(e *evaluation) words { return e.take(e.choice, 1).orNull() }},
@@ -149,7 +162,7 @@ func (e *evaluation) put(given []element) words {
 func (e *evaluation) increment(by element) words {
 	all := e.get(e.key).elements
 	if i := find(all, by.name); i >= 0 {
-		by.number += all[i].number
+		by.number, by.expiry = by.number+all[i].number, all[i].expiry
 	}
 	e.put([]element{by})
 	return decimal(by.number)
@@ -278,7 +291,7 @@ func named(names ...string) (all []element) {
 // pairs returns the elements of arguments that come in pairs, with name and number at these positions.
 func pairs(args []string, name, number int) (all []element) {
 	for pair := range slices.Chunk(args, 2) {
-		all = append(all, element{pair[name], integer(pair[number])})
+		all = append(all, element{name: pair[name], number: integer(pair[number])})
 	}
 	return all
 }

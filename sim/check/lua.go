@@ -48,7 +48,7 @@ func (c *call) applyScript(s cells, op *kv.Op, answer *kv.Result) (after states)
 		c.mayBeFull && (answer == nil || slices.Equal(told, words{"-MISCONF"})) {
 		after.add(s)
 	}
-	want, complete := e.transfer(keys, element{field, integer(string(op.Args[4]))})
+	want, complete := e.transfer(keys, element{name: field, number: integer(string(op.Args[4]))})
 	if code, undoes := undoingEndings[ending]; complete && undoes {
 		if answer == nil || answer.Code == code && c.ops[0].Kind != kv.Begin { // it must abort a transaction
 			after.add(s)
@@ -84,9 +84,9 @@ func (e *evaluation) transfer(keys []string, amount element) (reply words, compl
 	if e.key = keys[0]; !e.get(e.key).fits(hashKey) {
 		return wrongType, false
 	}
-	left := e.increment(element{amount.name, -amount.number})
+	left := e.increment(element{name: amount.name, number: -amount.number})
 	if integer(left[0]) < 0 {
-		left = e.increment(element{amount.name, 100})
+		left = e.increment(element{name: amount.name, number: 100})
 	}
 	if e.key = keys[1]; !e.get(e.key).fits(hashKey) {
 		return wrongType, false

@@ -72,7 +72,7 @@ func (c *call) expireFrom(i int, s cells, after *states) {
 		return
 	}
 	if !s[i].expires() || c.during.from <= s[i].expiry.to {
-		c.expireFrom(i+1, s, after)
+		c.expireFieldsFrom(i, 0, s, after)
 	}
 	if s[i].expires() && s[i].expiry.from <= c.during.to {
 		c.expireFrom(i+1, s.with(i, cell{}), after)

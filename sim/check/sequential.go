@@ -269,6 +269,8 @@ func (c *SessionCall) explainedOnTime(state cells) bool {
 	for i, key := range state {
 		if key.expires() && key.expiry.to < during.from {
 			living = living.with(i, cell{})
+		} else {
+			living = living.with(i, key.withoutFieldsBefore(during))
 		}
 	}
 	return c.explainedDuring(state, during) && (living.equal(state) || c.explainedDuring(living, during))

@@ -14,7 +14,7 @@ import (
 // log on the model, so it shares no code with the store.
 type timeline struct {
 	keys     map[string][]keyState // in the order of their stamps; a key is absent before the first
-	expiring []string              // the keys that have a TTL now
+	expiring []string              // the keys that have a TTL now, or fields with one
 	entries  []appliedEntry
 
 	clock     time.Duration // the time of the log, since the Unix epoch
@@ -69,7 +69,7 @@ func (t *timeline) set(key string, stamp raft.Stamp, c cell) {
 		c.version = uint64(stamp)
 	}
 	t.keys[key] = append(t.keys[key], keyState{stamp, c})
-	if t.expiring = slices.DeleteFunc(t.expiring, func(other string) bool { return other == key }); c.expires() {
+	if t.expiring = slices.DeleteFunc(t.expiring, func(other string) bool { return other == key }); c.expires() || slices.ContainsFunc(c.elements, element.expires) {
 		t.expiring = append(t.expiring, key)
 	}
 }
@@ -96,15 +96,22 @@ func (t *timeline) replay(stamp raft.Stamp, c *call) bool {
 // How many expired keys a store removes with an entry, beside one for each operation, and with an empty entry.
 const removedPerEntry, removedPerEmptyEntry = 64, 4096
 
+// keysPerField is as how many keys an expired hash field counts.
+const keysPerField = 4
+
 // advanceClock expires keys by the time of an entry with so many operations. The time of the log goes back only
 // when the store has removed all expired keys.
 func (t *timeline) advanceClock(e raft.Entry, operations int) {
 	now := timeOfEntry(e)
 	t.clock = max(t.clock, now)
 	for _, key := range slices.Clone(t.expiring) {
-		if all := t.keys[key]; all[len(all)-1].cell.expiry.to < t.clock {
+		old := t.keys[key][len(t.keys[key])-1].cell
+		if rest := old.withoutFieldsBefore(span{t.clock, t.clock}); !rest.present() || old.expires() && old.expiry.to < t.clock {
 			t.set(key, e.Stamp, cell{})
 			t.lingering++
+		} else if fields := len(old.elements) - len(rest.elements); fields > 0 {
+			t.set(key, e.Stamp, rest)
+			t.lingering += keysPerField * fields
 		}
 	}
 	removed := removedPerEntry + operations

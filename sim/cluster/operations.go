@@ -16,6 +16,9 @@ func (l *lane) draw() *operation {
 	if share := l.plan.Work.Databases; share > 0 && l.chance.Chance(share) {
 		return l.drawInDatabases()
 	}
+	if share := l.plan.Work.Extended; share > 0 && l.chance.Chance(share) {
+		return l.drawExtended()
+	}
 	if w := &l.plan.Work; w.Typed() > 0 && l.chance.Chance(w.Typed()) {
 		switch {
 		case w.Scripts > 0 && l.chance.Chance(w.Scripts/w.Typed()):
@@ -175,7 +178,7 @@ func (l *lane) drawScan(pack []byte) kv.Op {
 }
 
 // keyPools are the keys of a run: those that are used one at a time, and those that share a tag.
-type keyPools struct{ single, tagged, typed, expiring, queues, accounts, databases keyPool }
+type keyPools struct{ single, tagged, typed, expiring, queues, accounts, extended, databases keyPool }
 
 func newKeyPools(w plan.Work) keyPools {
 	// Porcupine tries the orders of all calls on a tag that overlap, so more clients get more tags.
@@ -188,6 +191,7 @@ func newKeyPools(w plan.Work) keyPools {
 		accounts: newTagPool("account", 3*sets),
 		queues:   newTagPool("queue", max(sets, 2)*len(queues)),
 
+		extended:  newTagPool("extended", sets*len(extendedTemplates)),
 		databases: newTagPool("databases", sets*len(databaseRepertoires)),
 	}
 }

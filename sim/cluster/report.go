@@ -96,7 +96,7 @@ func (r *run) judgement() check.HistoryResult {
 	if r.over() || r.goal.check != "" && r.goal.check != check.Linearizability && r.goal.check != check.ExpiryOnTime {
 		return check.HistoryResult{}
 	}
-	if r.plan.Work.Expiring > 0 {
+	if r.plan.Work.Expiring+r.plan.Work.Extended > 0 {
 		r.history.ClockError = r.clockError()
 	}
 	return r.history.Check(judgeLimit)

@@ -465,6 +465,7 @@ func (s *Scenario) add(o Scenario) {
 	w.Together, w.Ahead = max(w.Together, o.Workload.Together), max(w.Ahead, o.Workload.Ahead)
 	w.Cancel, w.Long, w.Sessions = max(w.Cancel, o.Workload.Cancel), max(w.Long, o.Workload.Long), max(w.Sessions, o.Workload.Sessions)
 	w.Types, w.Expiring, w.Blocking = max(w.Types, o.Workload.Types), max(w.Expiring, o.Workload.Expiring), max(w.Blocking, o.Workload.Blocking)
+	w.Extended = max(w.Extended, o.Workload.Extended)
 	w.Scripts, w.Databases = max(w.Scripts, o.Workload.Scripts), max(w.Databases, o.Workload.Databases)
 	n.Loss, n.Duplicate, n.Late = max(n.Loss, o.Network.Loss), max(n.Duplicate, o.Network.Duplicate), max(n.Late, o.Network.Late)
 	n.Reorder, n.Tail = max(n.Reorder, o.Network.Reorder), max(n.Tail, o.Network.Tail)

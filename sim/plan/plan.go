@@ -87,6 +87,8 @@ type Work struct {
 	Scripts float64 `yaml:"scripts,omitempty"`
 	// Sessions is the share of commands that are made in sessions, whose reads any replica may answer.
 	Sessions float64 `yaml:"sessions,omitempty"`
+	// Extended is the share of commands on hashes whose fields expire, HyperLogLogs and geospatial indexes.
+	Extended float64 `yaml:"extended,omitempty"`
 	// Databases is the share of commands on keys that have one name in several databases.
 	Databases float64 `yaml:"databases,omitempty"`
 	// Publishing is how often messages are published, as a share of the other commands. Subscribers then come and go on all servers.
@@ -100,7 +102,7 @@ type Work struct {
 
 // shares hands out the share of each optional kind of work, which may be changed, with its name in files.
 func (w *Work) shares(yield func(string, *float64) bool) {
-	_ = yield("together", &w.Together) && yield("cancel", &w.Cancel) && yield("long", &w.Long) &&
+	_ = yield("together", &w.Together) && yield("cancel", &w.Cancel) && yield("long", &w.Long) && yield("extended", &w.Extended) &&
 		yield("types", &w.Types) && yield("expiring", &w.Expiring) && yield("blocking", &w.Blocking) &&
 		yield("scripts", &w.Scripts) && yield("sessions", &w.Sessions) && yield("databases", &w.Databases) &&
 		yield("publishing", &w.Publishing) && yield("tracking", &w.Tracking)

@@ -78,6 +78,8 @@ type Workload struct {
 	Scripts float64 `yaml:"scripts"`
 	// Sessions is the share of commands that are made in sessions, whose reads any replica may answer.
 	Sessions float64 `yaml:"sessions"`
+	// Extended is the share of commands on hashes whose fields expire, HyperLogLogs and geospatial indexes.
+	Extended float64 `yaml:"extended"`
 	// Databases is the share of commands on keys that have one name in several databases.
 	Databases float64 `yaml:"databases"`
 	// Publishing is how often messages are published, as a share of the other commands. Subscribers then come and go on all servers.
@@ -89,7 +91,7 @@ type Workload struct {
 // work returns what all plans of w have in common.
 func (w Workload) work() Work {
 	return Work{
-		Pause: w.Pause, Reads: w.Reads, Together: w.Together, Ahead: w.Ahead, Cancel: w.Cancel, Long: w.Long,
+		Pause: w.Pause, Reads: w.Reads, Together: w.Together, Ahead: w.Ahead, Cancel: w.Cancel, Long: w.Long, Extended: w.Extended,
 		Types: w.Types, Expiring: w.Expiring, Blocking: w.Blocking, Scripts: w.Scripts, Sessions: w.Sessions, Databases: w.Databases,
 		Publishing: w.Publishing, Tracking: w.Tracking,
 	}

@@ -182,6 +182,7 @@ var simplifications = []func(*plan.Plan){
 	func(p *plan.Plan) { p.Work.Long = 0 },
 	func(p *plan.Plan) { p.Work.Types = 0 },
 	func(p *plan.Plan) { p.Work.Expiring = 0 },
+	func(p *plan.Plan) { p.Work.Extended = 0 },
 	func(p *plan.Plan) { p.Work.Blocking = 0 },
 	func(p *plan.Plan) { p.Work.Scripts = 0 },
 	func(p *plan.Plan) { p.Work.Sessions = 0 },
@@ -227,10 +228,10 @@ func unchanged(p plan.Plan, change func(*plan.Plan)) bool {
 }
 
 // traits are what can be made harmless.
-func traits(p plan.Plan) [17]any {
+func traits(p plan.Plan) [18]any {
 	w := p.Work
 	return [...]any{p.Network, p.Disk, p.Limits, p.Cluster, p.Elastic, w.Together, w.Ahead, w.Cancel, w.Long, w.Types, w.Expiring, w.Blocking, w.Scripts, w.Sessions,
-		w.Databases, w.Publishing, w.Tracking}
+		w.Databases, w.Publishing, w.Tracking, w.Extended}
 }
 
 // An operation is one of a lane.

@@ -143,6 +143,7 @@ func TestClusterCommands(t *testing.T) {
 	}
 	play(t, []row{
 		{"CLUSTER KEYSLOT foo{bar}baz", ":5061\r\n", ""},
+		{"CLUSTER MYSHARDID", fmt.Sprintf("$40\r\n%040x\r\n", 1), ""},
 		{"CLUSTER MYID", fmt.Sprintf("$40\r\n%040x\r\n", 1), ""},
 	})
 }

@@ -183,6 +183,8 @@ func TestServerCommands(t *testing.T) {
 		{"CLIENT KILL TYPE normal", ":0\r\n", ""},
 		{"CLIENT KILL TYPE pubsub SKIPME no", ":0\r\n", ""},
 		{"CLIENT KILL ADDR '' SKIPME no", ":0\r\n", ""},
+		{"CLIENT KILL MAXAGE 3600 SKIPME no", ":0\r\n", ""},
+		{"CLIENT KILL MAXAGE 0", "-ERR maxage should be greater than 0\r\n", ""},
 		{"CLIENT KILL ID 0", "-ERR client-id should be greater than 0\r\n", ""},
 		{"CLIENT KILL USER default SKIPME no", ":1\r\n", ""},
 	})
@@ -319,6 +321,12 @@ func TestCommandDescribesTheTable(t *testing.T) {
 		{"COMMAND GETKEYS ZUNION 3 a", "-ERR Invalid arguments specified for command\r\n", ""},
 		{"COMMAND GETKEYS GET", "-ERR Invalid number of arguments specified for command\r\n", ""},
 		{"COMMAND GETKEYS PING", "-ERR The command has no key arguments\r\n", ""},
+		{"COMMAND GETKEYSANDFLAGS GEORADIUS a 0 0 1 m STORE b",
+			"*2\r\n*2\r\n$1\r\na\r\n*2\r\n+RO\r\n+access\r\n*2\r\n$1\r\nb\r\n*2\r\n+RW\r\n+update\r\n", ""},
+		{"COMMAND LIST FILTERBY PATTERN OBJECT|E*", "*1\r\n$15\r\nobject|encoding\r\n", ""},
+		{"COMMAND LIST FILTERBY ACLCAT hyperloglog", "*3\r\n$5\r\npfadd\r\n$7\r\npfcount\r\n$7\r\npfmerge\r\n", ""},
+		{"COMMAND LIST FILTERBY MODULE json", "*0\r\n", ""},
+		{"COMMAND LIST FILTERBY NAME get", "-ERR syntax error\r\n", ""},
 		{"COMMAND GETKEYS FOO", "-ERR Invalid command specified\r\n", ""},
 		{"COMMAND WHAT", "-ERR unknown subcommand 'WHAT'. Try COMMAND HELP.\r\n", ""},
 	})
