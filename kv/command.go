@@ -85,6 +85,8 @@ type Op struct {
 	Args  [][]byte // of Do and scripts
 	// Script is not encoded. It lets the router supply a text that a store lacks.
 	Script *Script
+	// Rules are the ACL rules of a script's user, one per line. Without them the script may call anything.
+	Rules string
 
 	Delta  int64 // of Add
 	Offset int64 // of Range and Overwrite
@@ -293,6 +295,7 @@ func (o *Op) Bytes() int {
 	for _, arg := range o.Args {
 		n += maxArgBytes + len(arg)
 	}
+	n += len(o.Rules)
 	if o.Kind == EvalReadOnly && o.Script != nil {
 		n += len(o.Script.text) // it always travels along
 	}
@@ -345,7 +348,9 @@ type Result struct {
 	Value  []byte
 	Keys   [][]byte // of Scan; of a Do that is Absent, [redis.Env.Resolved]
 	Values [][]byte // of Scan with WithValues: one for each of Keys
-	Next   []byte   // of Scan: where to go on; nil at the end
+	// Next is where a Scan goes on; nil at the end. For a script it reports the first call that its Rules denied: one
+	// byte for the reason, and then the name of the command, key or channel.
+	Next []byte
 
 	Expiring int64 // of Size
 }

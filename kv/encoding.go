@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/understudy-kv/understudy/kv/collection"
+	"github.com/understudy-kv/understudy/kv/internal/acl"
 	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/raft/field"
 )
@@ -59,6 +60,7 @@ func (o *Op) appendTo(b []byte) []byte {
 			b = field.AppendElement(b, 16, arg)
 		}
 		b = field.AppendNumber(field.AppendBool(b, 17, o.RESP3), 26, uint64(o.Refusal))
+		b = field.AppendBytes(b, 36, []byte(o.Rules))
 	}
 	b = field.AppendBytes(b, 2, o.Key)
 	b = field.AppendBytes(b, 3, o.Value)
@@ -221,6 +223,8 @@ func (c *entry) decodeOp(o *Op, outer *field.Reader, p pacer) {
 			o.Since = r.Fixed64()
 		case 23:
 			o.Grows = r.Bool()
+		case 36:
+			o.Rules = r.Text(acl.MaxBytes)
 		case 26:
 			o.Refusal = Code(r.Byte())
 		case 24:

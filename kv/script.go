@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/understudy-kv/understudy/kv/internal/acl"
 	"github.com/understudy-kv/understudy/kv/internal/lua"
 	"github.com/understudy-kv/understudy/kv/redis"
 )
@@ -114,6 +115,8 @@ func (o *Op) validateScript() error {
 		return fmt.Errorf("kv: %d keys exceed the %d arguments of the script", o.Limit, len(o.Args))
 	case o.Refusal != 0 && o.Refusal != OutOfMemory && o.Refusal != DiskFull:
 		return fmt.Errorf("kv: unknown refusal %d", uint8(o.Refusal))
+	case len(o.Rules) > acl.MaxBytes:
+		return fmt.Errorf("kv: rules of %d bytes exceed the limit of %d", len(o.Rules), acl.MaxBytes)
 	case o.Script != nil && len(o.Script.text) > MaxScriptBytes:
 		return scriptTooLong(o.Script.text)
 	}

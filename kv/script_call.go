@@ -51,7 +51,7 @@ func (r *scriptRun) Permits(args [][]byte) (permitted, known bool) {
 	if row == nil || !row.Accepts(len(args)) {
 		return false, false
 	}
-	return r.denied(row, args) == "", true
+	return r.denial(row, args).Reason == 0, true
 }
 
 // lookup returns the row of the command that args name, or nil if there is none at the store's level. It also returns
@@ -93,9 +93,6 @@ func (r *scriptRun) check(row *redis.Command, args [][]byte) (problem string) {
 	}
 	return ""
 }
-
-// denied returns the error if the script's caller lacks the permission for a command.
-func (r *scriptRun) denied(row *redis.Command, args [][]byte) (problem string) { return "" }
 
 // blocksOnStreams reports whether a command is an XREAD or XREADGROUP with the option BLOCK.
 func blocksOnStreams(row *redis.Command, args [][]byte) bool {

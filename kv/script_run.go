@@ -28,11 +28,14 @@ type scriptRun struct {
 	readOnly bool
 	wrote    bool
 	refusal  Code // with which commands that need more space are refused until the first write, or zero
+
+	firstDenial []byte // see [Result.Next]
 }
 
 // A scriptRoom is memory that one script after the other uses.
 type scriptRoom struct {
 	machine     lua.Machine
+	rules       decodedRules
 	translation Translation
 	results     []Result
 	replies     reply.Writer // that the store has written for the script's commands
@@ -77,7 +80,7 @@ func (s *Store) eval(o *Op) Result {
 		out.Buf = out.Buf[:start]
 		out.Error(end.text)
 	}
-	result := Result{Code: end.code, Value: out.Buf[start:], Steps: int32(used)}
+	result := Result{Code: end.code, Value: out.Buf[start:], Next: r.firstDenial, Steps: int32(used)}
 	if s.replies = out; len(out.Buf) > chunkBytes {
 		s.replies.Buf = nil // the result keeps it
 	}

@@ -2,9 +2,13 @@ package main
 
 import (
 	"bufio"
+	"bytes"
 	"crypto/sha256"
+	"errors"
 	"fmt"
+	"io"
 	"net"
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -66,6 +70,31 @@ func TestUsersOutliveNodes(t *testing.T) {
 	}
 	if _, out, _ := understudy(t, "status", "--addr", first.address); !strings.Contains(out, "bypasses them") {
 		t.Errorf("status does not warn:\n%s", out)
+	}
+
+	for _, c := range [][2]string{{"SUBSCRIBE news", "resetchannels &other"}, {"PSUBSCRIBE n*", "resetchannels &*s"}, {"MONITOR", "-monitor"}} {
+		first.answers("+OK +OK", "AUTH admin top", "ACL SETUSER listener on nopass resetchannels &n* +@all")
+		listener, err := net.Dial("tcp", second.redis)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer listener.Close()
+		_ = listener.SetDeadline(time.Now().Add(time.Minute))
+		fmt.Fprintf(listener, "AUTH listener x\r\n%s\r\n", c[0])
+		in := bufio.NewReader(listener)
+		for range 2 {
+			if encoded, err := reply.ReadEncoded(in); err != nil || encoded[0] == '-' {
+				t.Fatalf("%s: %q, %v", c[0], encoded, err)
+			}
+		}
+		first.answers("+OK +OK", "AUTH admin top", "ACL SETUSER listener -get")
+		if list := second.converse("AUTH admin top", "CLIENT LIST"); !strings.Contains(list, "user=listener") {
+			t.Errorf("%s was closed without a reason", c[0])
+		}
+		first.answers("+OK +OK", "AUTH admin top", "ACL SETUSER listener "+c[1])
+		if rest, err := io.ReadAll(in); errors.Is(err, os.ErrDeadlineExceeded) || bytes.Contains(rest, []byte("top")) {
+			t.Errorf("%s after %s: %q, %v", c[0], c[1], rest, err)
+		}
 	}
 
 	third.stop()

@@ -260,10 +260,18 @@ func (c *Client) Admin(ctx context.Context, command directory.Command) (ring.Map
 			cancel.cause = context.Cause(ctx)
 		}
 		c.host.Send(c.actor, cancel)
-		<-done
+		select {
+		case <-done:
+		case <-time.After(cancelTimeout):
+			return ring.Map{}, call.newError(Unknown, context.Cause(ctx))
+		}
 	}
 	return call.Map, call.Err
 }
+
+// cancelTimeout is how long [Client.Admin] waits for its actor to confirm a cancellation. The actor of a node that has
+// failed never does.
+const cancelTimeout = time.Second
 
 // Hub returns the interface to the client's own subscriptions, whose actor starts at the first call.
 func (c *Client) Hub() *pubsub.Hub {

@@ -1159,6 +1159,43 @@
   bug: a script's undeclared keys lose their order in a pipeline
   scenarios: [leader-crash]
   checks: [TestSimulatedScriptsKeepTheirPlace]
+
+# Users
+- id: AC01
+  bug: EXEC does not check its commands again
+  source: 'redis#15673'
+  scenarios: [changing-users]
+  checks: [TestSimulatedDeniedWritesNeverApply]
+  package: kv/server/resp
+- id: AC02
+  bug: a replica checks scripts against rules that it has remembered, not those in the operation
+  scenarios: [changing-users]
+  checks: [TestSimulatedDeniedWritesNeverApply]
+  package: kv/server/resp
+- id: AC03
+  bug: snapshots of the directory group omit the users, which are lost at a restart
+  scenarios: [changing-users]
+  checks: [users-are-current, replicas-agree]
+- id: AC04
+  bug: a restarted node trusts the users on its disk
+  scenarios: [changing-users]
+  checks: [users-are-current]
+- id: AC05
+  bug: a node with users serves after it has waited in vain for the directory group
+  scenarios: [changing-users]
+  checks: [users-are-current]
+- id: AC06
+  bug: the routers of nodes are sent the users with the map
+  scenarios: [changing-users]
+  checks: [users-stay-private]
+- id: AC07
+  bug: a node adopts older users from a delayed message
+  scenarios: [changing-users]
+  checks: [users-are-current]
+- id: AC08
+  bug: a queued script keeps the rules that its user had before EXEC
+  scenarios: [changing-users]
+  checks: [TestSimulatedDeniedWritesNeverApply]
   package: kv/server/resp
 
 # Direct reads

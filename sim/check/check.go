@@ -474,4 +474,9 @@ const (
 	OutdatedSilent = "old-copies-fall-silent"
 	// ControllerRests: after that the map stays, and the controller seldom asks for a status.
 	ControllerRests = "controller-rests"
+	// UsersCurrent: a node starts to serve only with the users that were committed before it started, unless it has never
+	// seen a user and has asked in vain. It never goes back to older users, and in a healed cluster it has the newest.
+	UsersCurrent = "users-are-current"
+	// UsersPrivate: only the root actors of nodes are sent the users.
+	UsersPrivate = "users-stay-private"
 )

@@ -97,6 +97,7 @@ var injectors = map[plan.FaultKind]func(r *run, s *plan.Strike, n actors.NodeID)
 	plan.LoseNode:        (*run).loseNode,
 	plan.LoseVolume:      (*run).loseVolume,
 	plan.ChangeFactor:    (*run).changeFactor,
+	plan.ChangeUsers:     (*run).changeUsers,
 	plan.RollBack:        (*run).rollBack,
 	plan.Upgrade:         (*run).upgrade,
 }
@@ -180,6 +181,8 @@ func (r *run) annotate(s *plan.Strike, n actors.NodeID) {
 	switch s.Kind {
 	case plan.Join:
 		text = "join a new server"
+	case plan.ChangeUsers:
+		text = "add a user"
 	case plan.ChangeFactor:
 		text = fmt.Sprintf("%s to %d", s.Kind, s.Factor)
 	case plan.Drain, plan.Remove, plan.Keep, plan.Replace, plan.LoseNode, plan.Upgrade:

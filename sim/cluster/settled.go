@@ -142,6 +142,9 @@ func (r *run) findWork() (rule string, err error) {
 		if !slices.ContainsFunc(r.disks[n].Files(), func(file string) bool { return epochOfFile(file) == m.Epoch }) {
 			return check.Convergence, fmt.Errorf("node %v has not stored the cluster map of epoch %d", n, m.Epoch)
 		}
+		if err := r.findOldUsers(n); err != nil {
+			return check.UsersCurrent, err
+		}
 	}
 	for p, owners := range goal.Owners {
 		if leader := r.leaderOf(p); ring.NodeID(leader) != owners[0] {

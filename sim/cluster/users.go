@@ -1,34 +1,136 @@
 package cluster
 
 import (
+	"fmt"
+	"slices"
+	"time"
+
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/node"
+	"github.com/understudy-kv/understudy/kv/wire"
+	"github.com/understudy-kv/understudy/ring"
+	"github.com/understudy-kv/understudy/sim"
+	"github.com/understudy-kv/understudy/sim/check"
+	"github.com/understudy-kv/understudy/sim/plan"
 )
 
-// A usersFeed passes the users of the servers of a [Live] cluster to the program that runs their Redis front ends.
-type usersFeed struct {
-	watch func(actors.NodeID, directory.Users, directory.Admission)
-	early []func() // reports from before there was a watcher
+// A usersWatch stands in for the Redis front ends, to which servers report their users. A run has one if its plan
+// changes users, or if it is [Live].
+type usersWatch struct {
+	processes map[actors.NodeID]*usersProcess
+	encoded   map[uint64]string // by version, as first reported
+
+	// The others pass the reports of a live cluster on.
+	live    bool
+	forward func(actors.NodeID, directory.Users, directory.Admission)
+	early   []func() // reports from before forward was set
 }
 
-// connect makes a starting server report its users.
-func (f *usersFeed) connect(id actors.NodeID, c *node.Config) {
+// A usersProcess is what one process of a server has reported.
+type usersProcess struct {
+	node      actors.NodeID
+	started   time.Duration
+	committed uint64 // the version of the users when it started
+	knewUsers bool   // by the map with which it started
+
+	version   uint64
+	admission directory.Admission
+	served    bool // it has been admitted at some time
+}
+
+// minBlindWait is how long a node must have asked for the users before it may assume that there are none. That is two
+// election timeouts by its own clock, which may be fast.
+var minBlindWait = electionTimeout
+
+// watchUsers checks that clients are never sent the users.
+func (r *run) watchUsers() {
+	live := r.redisAddress != nil
+	if !live && !slices.ContainsFunc(r.plan.Strikes, func(s plan.Strike) bool { return s.Kind == plan.ChangeUsers }) {
+		return
+	}
+	r.users = &usersWatch{processes: map[actors.NodeID]*usersProcess{}, encoded: map[uint64]string{}, live: live}
+	r.world.Observe(sim.KindsOf(sim.Sent), func(e *sim.Event) {
+		if m, is := e.Message.(wire.ClusterMap); is && e.To.Name != wire.Name && len(m.Users.List) > 0 {
+			r.fail(check.UsersPrivate, fmt.Sprintf("node %v sent the users, with their password hashes, to %v", e.Node, e.To))
+		}
+	})
+}
+
+// changeUsers tries once to add a user. So version n of the users has n users, unless the cluster is live.
+func (r *run) changeUsers(*plan.Strike, actors.NodeID) func() {
+	r.fleet.nonces++
+	user := directory.User{Name: fmt.Sprint("user-", r.fleet.nonces), Rules: "on\nnopass\n+@read"}
+	change := directory.UserChange{ID: r.fleet.nonces, Base: r.newestMap().UsersVersion, Set: []directory.User{user}}
+	once := func() bool { return false }
+	r.command(directory.Command{Kind: directory.ChangeUsers, Users: change}, once, func(ring.Map, *directory.Refusal) {})
+	return func() {}
+}
+
+// connectUsers makes a starting server report its users.
+func (r *run) connectUsers(n actors.NodeID, c *node.Config) {
+	w := r.users
+	if w == nil {
+		return
+	}
+	p := &usersProcess{node: n, started: r.world.Now(), knewUsers: c.Map.UsersVersion > 0}
+	judged := c.Map.Elastic() && n != r.monitor.onOldCopy && !r.disksHit.wiped[n]
+	if judged {
+		p.committed = r.newestMap().UsersVersion
+	}
+	w.processes[n] = p
 	c.OnUsers = func(users directory.Users, admission directory.Admission) {
-		if report := func() { f.watch(id, users, admission) }; f.watch != nil {
+		if judged {
+			r.checkUsers(p, users, admission)
+		}
+		p.version, p.admission, p.served = users.Version, admission, p.served || admission == directory.Admitted
+		if report := func() { w.forward(n, users, admission) }; w.forward != nil {
 			report()
-		} else {
-			f.early = append(f.early, report)
+		} else if w.live {
+			w.early = append(w.early, report)
 		}
 	}
 }
 
-// WatchUsers calls watch in the world whenever a server's [node.Config.OnUsers] is called, starting with the calls so far.
-func (l *Live) WatchUsers(watch func(actors.NodeID, directory.Users, directory.Admission)) {
-	f := l.run.users
-	f.watch = watch
-	for _, report := range f.early {
+// checkUsers checks a report of a process.
+func (r *run) checkUsers(p *usersProcess, users directory.Users, admission directory.Admission) {
+	w, encoded := r.users, string(users.AppendTo(nil))
+	if _, known := w.encoded[users.Version]; !known {
+		w.encoded[users.Version] = encoded
+	}
+	blind := !p.knewUsers && users.Version == 0 && r.world.Now()-p.started >= minBlindWait
+	var problem string
+	switch {
+	case encoded != w.encoded[users.Version] || !w.live && uint64(len(users.List)) != users.Version:
+		problem = fmt.Sprintf("has %d users that are not version %d", len(users.List), users.Version)
+	case users.Version < p.version:
+		problem = fmt.Sprintf("went back from version %d of the users to version %d", p.version, users.Version)
+	case admission == directory.Admitted && !p.served && users.Version < p.committed && !blind:
+		problem = fmt.Sprintf("began to serve with version %d of the users, but version %d was committed before it started", users.Version, p.committed)
+	default:
+		return
+	}
+	r.fail(check.UsersCurrent, fmt.Sprintf("node %v %s", p.node, problem))
+}
+
+// findOldUsers returns an error if a server of a healed cluster does not serve with the newest users.
+func (r *run) findOldUsers(n actors.NodeID) error {
+	if r.users == nil {
+		return nil
+	}
+	if p, newest := r.users.processes[n], r.newestMap().UsersVersion; p == nil || p.admission != directory.Admitted || p.version != newest {
+		return fmt.Errorf("node %v does not serve with version %d of the users", n, newest)
+	}
+	return nil
+}
+
+// WatchUsers calls forward in the world whenever a server reports its users, starting with the reports so far. See
+// [node.Config.OnUsers].
+func (l *Live) WatchUsers(forward func(actors.NodeID, directory.Users, directory.Admission)) {
+	w := l.run.users
+	w.forward = forward
+	for _, report := range w.early {
 		report()
 	}
-	f.early = nil
+	w.early = nil
 }

@@ -158,6 +158,8 @@ const (
 	// RollBack restarts a server with a release of a lower feature level [Pick], if its map allows that. The
 	// first strike of a scenario comes at the start, before the level has risen.
 	RollBack FaultKind = "roll-back"
+	// ChangeUsers asks the directory to add a Redis user.
+	ChangeUsers FaultKind = "change-users"
 )
 
 // kinds lists the kinds in the order in which they are explained.
@@ -165,7 +167,7 @@ var kinds = []FaultKind{
 	Crash, Stop, Pause, Stall, SlowNode, CrashClient, Isolate, Split, CutLink, CutPair, CutClient, Swizzle, Clog, ClogLink,
 	SlowDisk, StickDisk, ExhaustFiles, FailSync, FailAppend, FailFile, FailRead, FillDisk, CrowdDisk, Corrupt, CorruptSnapshot, RotSnapshot,
 	Misdirect, LoseLog, LoseSnapshot, Wipe, StaleDisk, JumpClock, DriftClock, Transfer, ChangeMembers,
-	Join, Drain, Remove, Keep, Replace, LoseNode, LoseVolume, ChangeFactor, Upgrade, RollBack,
+	Join, Drain, Remove, Keep, Replace, LoseNode, LoseVolume, ChangeFactor, Upgrade, RollBack, ChangeUsers,
 }
 
 // Kinds returns the kinds of fault in the order in which they are explained.
@@ -368,7 +370,7 @@ var families = []struct {
 		off: func(p *Plan) { p.Clocks = nil }},
 	{name: Transfers, kinds: []FaultKind{Transfer}},
 	{name: Members, kinds: []FaultKind{ChangeMembers}},
-	{name: Growth, kinds: []FaultKind{Join, Drain, Remove, Keep, Replace, LoseNode, LoseVolume, ChangeFactor, Upgrade, RollBack}},
+	{name: Growth, kinds: []FaultKind{Join, Drain, Remove, Keep, Replace, LoseNode, LoseVolume, ChangeFactor, Upgrade, RollBack, ChangeUsers}},
 	{name: SmallSizes, conditions: "limits smaller than the production defaults",
 		off: func(p *Plan) { p.Limits = Limits{Bandwidth: p.Limits.Bandwidth, Queue: p.Limits.Queue} }},
 	{name: LostClients, kinds: []FaultKind{CrashClient}},

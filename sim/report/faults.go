@@ -79,8 +79,9 @@ var faultTexts = map[plan.FaultKind]func(plan.Strike) string{
 	plan.ChangeFactor: func(s plan.Strike) string {
 		return fmt.Sprintf("an operator asked for a replication factor of %d", s.Factor)
 	},
-	plan.Upgrade:  tellUpgrade,
-	plan.RollBack: func(s plan.Strike) string { return nodeName(s) + " ran an older release" + during(s) },
+	plan.ChangeUsers: func(plan.Strike) string { return "an operator asked to add a user" },
+	plan.Upgrade:     tellUpgrade,
+	plan.RollBack:    func(s plan.Strike) string { return nodeName(s) + " ran an older release" + during(s) },
 }
 
 // faultLines tells the faults of a plan that struck.

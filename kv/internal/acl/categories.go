@@ -60,7 +60,7 @@ var extraCategories = byCommand(map[Categories]string{
 	Category("keyspace"):                         "dbsize",
 	Category("keyspace") | Category("dangerous"): "flushall flushdb swapdb",
 	Category("connection"): "asking readonly readwrite command command|count command|docs command|getkeys command|info " +
-		"command|list",
+		"command|getkeysandflags command|help command|list",
 	write: "function|flush",
 })
 

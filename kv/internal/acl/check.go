@@ -149,3 +149,39 @@ func (s *Selector) allowsChannel(channel []byte, isPattern bool) bool {
 func (r Rules) AllowsSubscription(channel string, isPattern bool) bool {
 	return slices.ContainsFunc(r, func(s Selector) bool { return s.allowsChannel([]byte(channel), isPattern) })
 }
+
+// MatchWork returns an upper bound for the bytes that [Rules.Check] compares while it matches patterns.
+func (r Rules) MatchWork(c *redis.Command, args [][]byte) (work int) {
+	count := func(name []byte) {
+		for i := range r {
+			for _, p := range r[i].keys {
+				work += matchWork(p.pattern, name)
+			}
+			for _, pattern := range r[i].channels {
+				work += matchWork(pattern, name)
+			}
+		}
+	}
+	for key := range c.Keys.In(args) {
+		if count(key); work > maxMatchWork {
+			break
+		}
+	}
+	channels, _ := channelsOf(c, args)
+	for _, channel := range channels {
+		count(channel)
+	}
+	return work
+}
+
+// maxMatchWork is beyond every budget, so counting can stop there.
+const maxMatchWork = 1 << 32
+
+// matchWork bounds one match. What follows a star may be tried at every byte of the name.
+func matchWork(pattern, name []byte) int {
+	star := bytes.IndexByte(pattern, '*')
+	if star < 0 {
+		return 1 + len(pattern)
+	}
+	return 1 + star + (len(pattern)-star)*(len(name)+1)
+}

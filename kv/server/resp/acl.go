@@ -174,8 +174,8 @@ func aclGenPass(r *request) {
 // otherSubcommands are subcommands of Redis that neither the table nor the refusals name.
 var otherSubcommands = strings.Fields(`cluster|addslots cluster|addslotsrange cluster|bumpepoch cluster|count-failure-reports
 	cluster|countkeysinslot cluster|delslots cluster|delslotsrange cluster|flushslots cluster|getkeysinslot cluster|links
-	cluster|myshardid cluster|replicas cluster|saveconfig cluster|set-config-epoch cluster|slaves command|getkeysandflags
-	latency|doctor latency|graph client|caching client|getredir client|trackinginfo script|debug`)
+	cluster|myshardid cluster|replicas cluster|saveconfig cluster|set-config-epoch cluster|slaves
+	latency|doctor latency|graph script|debug`)
 
 // inCatalog implements [acl.Catalog]. It includes the commands of Redis that are refused here, so that rules written
 // for Redis are accepted.

@@ -209,6 +209,10 @@ func (r *request) subcommandSyntaxError() string {
 
 // help lists the subcommands of a container.
 func help(r *request) {
+	if len(r.args) > 2 {
+		r.fail("ERR wrong number of arguments for '" + r.spec.Name + "|help' command")
+		return
+	}
 	r.out.Array(2*len(r.spec.subs) + 1)
 	r.out.Status(r.spec.displayName() + " <subcommand> [<arg> [value] [opt] ...]. Subcommands are:")
 	for _, sub := range r.spec.subs {

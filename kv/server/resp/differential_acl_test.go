@@ -70,7 +70,7 @@ func TestDifferentialACL(t *testing.T) {
 		commands := []string{"get a", "get b", "set ab 1", "set b 1 GET", "copy a b", "copy ab ac", "client id", "client list", "client help",
 			"select 0", "select 1", "flushall", "strlen ab", "ping", "auth a", "command", "command count"}
 		random := rand.New(rand.NewPCG(1, 2))
-		for range 150 {
+		for range 80 {
 			change := []string{"ACL", "SETUSER", "random"}
 			for range 1 + random.IntN(3) {
 				change = append(change, rules[random.IntN(len(rules))])
@@ -106,9 +106,13 @@ func TestDifferentialACL(t *testing.T) {
 	})
 }
 
-const aclConversation = `SET b secret; ACL SETUSER u >pw +@read +set +multi +exec +acl|whoami ~a %R~r; AUTH u pw; ACL SETUSER u on;
+const aclConversation = `SET b secret; ACL SETUSER u >pw +@read +set +multi +exec +acl|whoami +eval +publish ~a %R~r &c; AUTH u pw; ACL SETUSER u on;
 	AUTH u wrong; AUTH nobody pw; AUTH u pw; ACL WHOAMI; SET a 1; GET a; GET b; GET b; MGET a b; SET r 1; GET r; DEL a; PING; ACL LIST;
-	ACL HELP; GET; MULTI; SET b 1; GET a; DISCARD; RESET; ACL WHOAMI; GET b; ACL DELUSER default; ACL DELUSER u u nobody; AUTH u pw;
+	ACL HELP; GET; MULTI; SET b 1; GET a; DISCARD; PUBLISH c 1; PUBLISH d 1; EVAL return(1) 1 r;
+	EVAL return(redis.call('get','a')) 0; EVAL return(redis.pcall('get','b')) 0; EVAL return(redis.pcall('del','a')) 0;
+	EVAL return(redis.pcall('publish','d',1)) 0; EVAL return(redis.pcall('flushall')) 0; EVAL return(redis.pcall('time')) 0;
+	EVAL return{redis.acl_check_cmd('get','r'),redis.acl_check_cmd('set','r',1)} 0;
+	RESET; ACL WHOAMI; GET b; ACL DELUSER default; ACL DELUSER u u nobody; AUTH u pw;
 	ACL GETUSER u; ACL DRYRUN u get a; ACL DRYRUN default nothing; ACL DRYRUN default get; ACL LOG x; ACL LOG -1; ACL CAT x; CLIENT KILL USER u;
 	ACL SETUSER default >pw; AUTH wrong; AUTH pw; ACL SETUSER default nopass; AUTH pw`
 

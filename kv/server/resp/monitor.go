@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/understudy-kv/understudy/kv/internal/acl"
 	"github.com/understudy-kv/understudy/kv/redis"
 )
 
@@ -65,7 +66,7 @@ const maxMonitoredBytes = 256 << 10
 // showToMonitors reports a command that the connection has accepted. Like Redis, it omits administrative commands.
 func (c *conn) showToMonitors(spec *command, args [][]byte) {
 	monitors := c.server.monitors.all()
-	if len(monitors) == 0 || isAdministrative(spec) {
+	if len(monitors) == 0 || spec.categories()&acl.Category("admin") != 0 {
 		return
 	}
 	now := time.Now()
@@ -85,13 +86,6 @@ func (c *conn) showToMonitors(spec *command, args [][]byte) {
 	for _, m := range monitors {
 		m.push(p)
 	}
-}
-
-func isAdministrative(spec *command) bool {
-	container, _, _ := strings.Cut(spec.Name, "|")
-	return slices.Contains([]string{"monitor", "config", "slowlog", "latency"}, container) ||
-		slices.Contains([]string{"client|kill", "client|list", "client|unblock", "client|no-evict"}, spec.Name) ||
-		container == "acl" && !slices.Contains([]string{"acl|cat", "acl|genpass", "acl|whoami"}, spec.Name)
 }
 
 // appendEscaped appends an argument in the notation of redis-cli.

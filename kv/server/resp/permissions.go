@@ -5,11 +5,13 @@ import (
 
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/internal/acl"
+	"github.com/understudy-kv/understudy/kv/pubsub"
 	"github.com/understudy-kv/understudy/kv/redis"
+	"github.com/understudy-kv/understudy/kv/reply"
 )
 
 // A command is checked against its user's rules when it is read. Commands that outlast that moment are checked again
-// when the rules change: queued commands at EXEC, and waiting commands at once.
+// when the rules change: queued commands at EXEC, and blocked commands, subscriptions and monitors at once.
 
 // An access is who a connection is logged in as. Unless noted otherwise, the fields belong to its reader.
 type access struct {
@@ -82,11 +84,27 @@ func (c *conn) isRevoked(set *userSet) bool {
 		return false
 	}
 	now := set.successor(old)
-	if now == nil || now.unrestricted {
+	if now == nil || now == old || now.unrestricted {
 		return now == nil
 	}
 	b := c.blocked.Load()
-	return b != nil && now.Rules.Check(&b.command.Command, b.args).Reason != 0
+	return b != nil && now.check(b.command, b.args).Reason != 0 ||
+		c.monitoring.Load() && now.check(byName["monitor"], [][]byte{[]byte("monitor")}).Reason != 0 ||
+		!c.subscriptions.permittedBy(now.Rules)
+}
+
+// permittedBy reports whether rules permit all subscriptions. Any goroutine may ask.
+func (s *subscriptions) permittedBy(rules acl.Rules) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for kind, names := range s.names {
+		for name := range names {
+			if !rules.AllowsSubscription(name, pubsub.Kind(kind) == pubsub.Pattern) {
+				return false
+			}
+		}
+	}
+	return true
 }
 
 // closeRevoked closes the connections that the current users do not permit. A connection that starts to wait at the
@@ -130,9 +148,10 @@ func (c *conn) authorize(spec *command, args [][]byte) (problem string) {
 }
 
 // reauthorize replaces the queued commands that the user may no longer run with errors. The other commands still
-// run, as in Redis.
+// run, as in Redis, and scripts get the current rules.
 func (c *conn) reauthorize(t *transaction) {
 	for i, part := range t.commands {
+		c.attachRules(part)
 		denial := c.access.user.check(part.spec, part.queuedArgs)
 		if denial.Reason == 0 {
 			continue
@@ -156,3 +175,18 @@ func (c *conn) reauthorize(t *transaction) {
 // refusedCommand stands in a transaction for a command whose reply is already an error. It is a read without
 // operations.
 var refusedCommand = &command{Command: redis.Command{Flags: redis.ReadOnly}}
+
+// attachRules makes a script carry the current rules of the connection's user. It ignores other requests.
+func (c *conn) attachRules(r *request) {
+	if ops := r.call.Ops; len(ops) == 1 && ops[0].IsScript() {
+		r.caller, ops[0].Rules = c.access.user, c.access.user.scriptRules
+	}
+}
+
+// renderScript writes the reply of a script, and logs the first call that was denied.
+func renderScript(w *reply.Writer, r *request) {
+	if denied := r.result().Next; len(denied) > 0 {
+		r.conn.logEvent(denialEvent{acl.Reason(denied[0]).String(), inScript, string(denied[1:]), r.caller.stored.Name})
+	}
+	renderData(w, r)
+}

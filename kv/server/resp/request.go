@@ -46,6 +46,7 @@ type request struct {
 	// unsupported says that the reply is an error which Redis would not have returned.
 	unsupported bool
 	tx          *transaction // of EXEC
+	caller      *user        // of a script
 	queuedArgs  [][]byte     // of a command in a transaction, to check it again at EXEC
 	blocked     *blockedCall
 	number      uint64 // see pushQueue; zero if pushes do not wait for it

@@ -108,7 +108,8 @@ func runScript(r *request) {
 	}
 	kv.SetDB(t.Ops, r.db)
 	r.slow = true
-	r.replyWithAll(t.Ops, renderData)
+	r.replyWithAll(t.Ops, renderScript)
+	r.conn.attachRules(r)
 }
 
 // findScript returns the script that has a hash, or the error. If this node does not know it, the connection waits for

@@ -38,6 +38,15 @@ type user struct {
 	*acl.User
 	stored       directory.User
 	unrestricted bool
+	scriptRules  string // for [kv.Op.Rules]
+}
+
+func newUser(parsed *acl.User, stored directory.User) *user {
+	u := &user{User: parsed, stored: stored, unrestricted: parsed.Rules.Unrestricted()}
+	if !u.unrestricted {
+		u.scriptRules = parsed.Rules.Encode()
+	}
+	return u
 }
 
 // NewUsers returns users that make connections wait until [Users.Set] is called.
@@ -59,7 +68,7 @@ func onlyDefaultUser() *Users {
 func (u *Users) Set(users directory.Users, admission directory.Admission) {
 	old := u.current.Load()
 	set := &userSet{stored: users, admission: admission, replaced: make(chan struct{})}
-	set.byName = map[string]*user{acl.DefaultName: {acl.Default(), directory.User{Name: acl.DefaultName}, true}}
+	set.byName = map[string]*user{acl.DefaultName: newUser(acl.Default(), directory.User{Name: acl.DefaultName})}
 	for _, stored := range users.List {
 		if old != nil && old.byName[stored.Name] != nil && old.byName[stored.Name].stored == stored {
 			set.byName[stored.Name] = old.byName[stored.Name]
@@ -69,7 +78,7 @@ func (u *Users) Set(users directory.Users, admission directory.Admission) {
 		if err != nil { // no node writes such a user
 			parsed = acl.New()
 		}
-		set.byName[stored.Name] = &user{parsed, stored, parsed.Rules.Unrestricted()}
+		set.byName[stored.Name] = newUser(parsed, stored)
 	}
 	u.current.Store(set)
 	if old != nil {

@@ -30,7 +30,7 @@ const faultGroups = {
   ],
   clock: ['jump-clock', 'drift-clock'],
   members: [
-    'transfer', 'change-members', 'join', 'drain', 'remove', 'keep', 'replace', 'lose-node', 'lose-volume', 'change-factor', 'upgrade', 'roll-back',
+    'transfer', 'change-members', 'join', 'drain', 'remove', 'keep', 'replace', 'lose-node', 'lose-volume', 'change-factor', 'upgrade', 'roll-back', 'change-users',
   ],
 }
 
