@@ -52,7 +52,7 @@ func (s *scriptedCluster) Send(to actors.Ref, m actors.Message) {
 	s.sent++
 	switch m := m.(type) {
 	case wire.MapRequest:
-		s.deliver(to, wire.ClusterMap{Map: ring.Map{Level: s.level, Owners: [][]ring.NodeID{{1}, {1}}}})
+		s.deliver(to, wire.ClusterMap{Map: ring.Map{Level: s.level, Members: []ring.Member{{ID: 1}}, Owners: [][]ring.NodeID{{1}, {1}}}})
 	case message.Request:
 		group, _ := message.GroupOf(to.Name)
 		r := message.Response{ID: m.ID, Outcome: message.Done, Stamp: s.applied[wire.Partition(group)]}

@@ -119,8 +119,15 @@ func (a *Actor) outwaits(c *cursor) bool {
 	return p != 0
 }
 
-// search asks all replicas for an empty read, which only a leader serves.
+// search asks all replicas for an empty read, which only a leader serves. Without a directory group, the map may never
+// learn that a partition has moved, so a search that has failed once asks all members.
 func (a *Actor) search(ctx actors.Context, c *cursor) {
+	if c.searching && !a.clusterMap.Elastic() {
+		for _, m := range a.clusterMap.Members {
+			a.read(ctx, c, actors.NodeID(m.ID))
+		}
+		return
+	}
 	c.searching = true
 	for _, node := range a.clusterMap.Holders(c.feed.Partition) {
 		a.read(ctx, c, actors.NodeID(node))

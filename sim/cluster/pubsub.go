@@ -112,8 +112,7 @@ func (r *run) startPushes() {
 		}
 	})
 	if w.Publishing > 0 {
-		r.pushes.messages = check.NewMessages(r.world.Now, r.addViolation)
-		r.monitor.contract.Messages = r.pushes.messages
+		r.watchMessages()
 		r.keepConnected("subscriber", (*connection).subscribeAtRandom)
 		r.repeat("publisher", w.Publishing, r.publishAtRandom)
 	}
@@ -122,6 +121,11 @@ func (r *run) startPushes() {
 		r.repeat("cached write", w.Tracking, r.writeCachedKey)
 		r.repeat("cached read", 2*w.Tracking, r.readCachedKey)
 	}
+}
+
+func (r *run) watchMessages() {
+	r.pushes.messages = check.NewMessages(r.world.Now, r.addViolation)
+	r.monitor.contract.Messages = r.pushes.messages
 }
 
 // repeat calls f until the faults end, as often as the given share of the lanes' operations.

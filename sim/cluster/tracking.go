@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/sim"
@@ -124,9 +125,13 @@ func (c *connection) findStale() error {
 	return nil
 }
 
-// invalidations checks each cause of an invalidation by itself.
 func (s *script) invalidations() {
-	c := s.open(s.servers[s.plan.Seed.Stream("cache").IntN(len(s.servers))])
+	s.invalidationsAt(s.servers[s.plan.Seed.Stream("cache").IntN(len(s.servers))])
+}
+
+// invalidationsAt checks each cause of an invalidation by itself, for a cache on one server.
+func (s *script) invalidationsAt(n actors.NodeID) {
+	c := s.open(n)
 	c.cache = &cache{}
 	op := func(kind kv.Kind) kv.Op { return kv.Op{Kind: kind, Key: s.key("cached"), DB: firstCachedDB} }
 	put, expiring := op(kv.Put), op(kv.PutExpiring)

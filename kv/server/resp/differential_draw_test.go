@@ -327,8 +327,6 @@ func (g *generator) argument(word string, words []string) string {
 		return g.mostly(1000*firstDeadline+250*g.Int64N(4*deadlineSpan), oneOf(g, oddTimes...), "1000")
 	case "timeout":
 		return g.mostly("0.002", oneOf(g, notNumbers...), "-1", "2e-3", "1e100", "inf")
-	case "channel", "shardchannel", "message":
-		return g.element()
 	case "cursor":
 		return g.mostly(0, "x", "1.5", " 0", "18446744073709551616")
 	case "pattern":
