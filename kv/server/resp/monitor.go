@@ -69,8 +69,11 @@ func (c *conn) showToMonitors(spec *command, args [][]byte) {
 	if len(monitors) == 0 || spec.categories()&acl.Category("admin") != 0 {
 		return
 	}
-	now := time.Now()
-	line := fmt.Appendf(nil, "+%d.%06d [%d %s]", now.Unix(), now.Nanosecond()/1000, c.options.db, c.socket.RemoteAddr())
+	now, db := time.Now(), c.options.db
+	if c.tx != nil {
+		db = c.tx.db
+	}
+	line := fmt.Appendf(nil, "+%d.%06d [%d %s]", now.Unix(), now.Nanosecond()/1000, db, c.socket.RemoteAddr())
 	for i, arg := range redact(spec, args) {
 		room := maxMonitoredBytes - len(line)
 		if room <= 0 {
@@ -84,7 +87,9 @@ func (c *conn) showToMonitors(spec *command, args [][]byte) {
 	}
 	p := push{kind: monitorPush, encoded: append(line, '\r', '\n')}
 	for _, m := range monitors {
-		m.push(p)
+		if m != c || spec.Name != "reset" { // which ends monitoring
+			m.push(p)
+		}
 	}
 }
 

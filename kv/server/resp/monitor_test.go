@@ -37,7 +37,7 @@ func TestMonitor(t *testing.T) {
 		t.Error("the GET was not a direct read")
 	}
 	monitor.expect("GET b", "-ERR Replica can't interact with the keyspace\r\n")
-	if got := monitor.finish("RESET|PING"); !strings.HasSuffix(got, `"RESET"|+RESET|+PONG`) {
+	if got := monitor.finish("RESET|PING"); !strings.HasSuffix(got, "+RESET|+PONG") || strings.Contains(got, `"RESET"`) {
 		t.Error(got)
 	}
 }
