@@ -1198,6 +1198,28 @@
   checks: [TestSimulatedDeniedWritesNeverApply]
   package: kv/server/resp
 
+# Streams
+- id: ST01
+  bug: stream IDs follow a clock that goes back
+  scenarios: [streams]
+  checks: [linearizability]
+- id: ST02
+  bug: a blocked XREAD resolves $ again each time it reads
+  scenarios: [streams]
+  checks: [waiters-are-served]
+- id: ST03
+  bug: an entry wakes only one XREAD
+  scenarios: [streams]
+  checks: [waiters-are-served]
+- id: ST04
+  bug: pending entries are lost when a snapshot is loaded
+  scenarios: [streams]
+  checks: [replicas-agree, linearizability]
+- id: ST05
+  bug: deleting a stream does not wake the readers of its groups
+  scenarios: [streams]
+  checks: [waiters-are-served]
+
 # Direct reads
 - id: R01
   bug: a direct read is answered after the lease has ended

@@ -29,6 +29,9 @@ type cell struct {
 	version  uint64    // the stamp of the last write; zero if there is none, or no answer that told it
 	expiry   span      // within which it expires; zero if it does not
 	absentAt uint64    // the first stamp at which it was watched since it is absent, or zero
+
+	stream  streamState
+	pending []element // of a stream's group: consumers and sequence numbers; never changed in place
 }
 
 // An element of a hash or a sorted set has a number: its value, or its score.
@@ -61,7 +64,7 @@ func (c cell) fits(kind keyType) bool { return !c.present() || c.kind == kind }
 
 func (c cell) equal(o cell) bool {
 	return c.kind == o.kind && c.version == o.version && c.expiry == o.expiry && c.absentAt == o.absentAt &&
-		c.value == o.value && slices.Equal(c.elements, o.elements)
+		c.value == o.value && slices.Equal(c.elements, o.elements) && c.stream == o.stream && slices.Equal(c.pending, o.pending)
 }
 
 // String prints the value of c, or its first elements, and when it expires.

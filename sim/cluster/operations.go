@@ -19,6 +19,9 @@ func (l *lane) draw() *operation {
 	if share := l.plan.Work.Extended; share > 0 && l.chance.Chance(share) {
 		return l.drawExtended()
 	}
+	if share := l.plan.Work.Streams; share > 0 && l.chance.Chance(share) {
+		return l.drawStreamed()
+	}
 	if w := &l.plan.Work; w.Typed() > 0 && l.chance.Chance(w.Typed()) {
 		switch {
 		case w.Scripts > 0 && l.chance.Chance(w.Scripts/w.Typed()):
@@ -178,7 +181,7 @@ func (l *lane) drawScan(pack []byte) kv.Op {
 }
 
 // keyPools are the keys of a run: those that are used one at a time, and those that share a tag.
-type keyPools struct{ single, tagged, typed, expiring, queues, accounts, extended, databases keyPool }
+type keyPools struct{ single, tagged, typed, expiring, queues, streams, accounts, extended, databases keyPool }
 
 func newKeyPools(w plan.Work) keyPools {
 	// Porcupine tries the orders of all calls on a tag that overlap, so more clients get more tags.
@@ -189,6 +192,7 @@ func newKeyPools(w plan.Work) keyPools {
 		typed:    newTagPool("typed", sets*len(repertoires)),
 		expiring: newTagPool("expiring", sets*len(repertoires)),
 		accounts: newTagPool("account", 3*sets),
+		streams:  newTagPool("stream", 2*sets),
 		queues:   newTagPool("queue", max(sets, 2)*len(queues)),
 
 		extended:  newTagPool("extended", sets*len(extendedTemplates)),

@@ -68,11 +68,17 @@ func (r *run) checkWaitersServed() {
 	hasElements := func(key string) bool {
 		return r.peek(r.places.Locate([]byte(key)), kv.Op{Kind: kv.Exists, Key: []byte(key)}).Type != 0
 	}
+	canGoOn := func(e *operation) bool {
+		if e.streams {
+			return r.readerHasEntry(e)
+		}
+		return slices.ContainsFunc(e.sources(), hasElements)
+	}
 	for _, l := range r.lanes {
 		for !l.idle() && !r.over() {
 			e := l.running[0]
 			done := func() bool { return !slices.Contains(l.running, e) }
-			if !r.eventually(healLimit, func() bool { return done() || !slices.ContainsFunc(e.sources(), hasElements) }) {
+			if !r.eventually(healLimit, func() bool { return done() || !canGoOn(e) }) {
 				r.failf(check.WaitersServed, "client %d is still blocked %v after healing, although an element is available\nrequest: %v", l.clientNumber(), healLimit, e.call)
 			}
 			if e.wait == 0 {

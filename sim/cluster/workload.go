@@ -46,6 +46,7 @@ type lane struct {
 	running  []*operation         // in the order in which they were handed over
 	until    time.Duration
 	outcomes *outcomes
+	peek     func(partition int, op kv.Op) kv.Result
 	fail     func(rule, text string)
 }
 
@@ -73,6 +74,8 @@ type operation struct {
 	pipelined bool          // see [router.Call.Pipelined]
 	byTag     bool          // its hash tag counts as a key
 	watches   bool          // it is a WATCH
+	streams   bool          // it is about Redis streams
+	unseen    int           // the sequence number of an entry that a reader at $ must get, or -1
 	blocks    bool          // it is a blocking pop
 	wait      time.Duration // its timeout; zero: none
 	cancelled bool
@@ -115,6 +118,7 @@ func (r *run) newLane(c actors.Ref, number int) *lane {
 		scans:    map[string]kv.Op{},
 		until:    r.plan.Duration,
 		outcomes: &r.outcomes,
+		peek:     r.peek,
 		fail:     r.fail,
 	}
 }
@@ -201,6 +205,9 @@ func (l *lane) submit() {
 		}
 		if e.blocks {
 			l.watchTimeout(e)
+		}
+		if e.streams {
+			l.watchStreams(e)
 		}
 		calls = append(calls, e.call)
 		l.scheduleCancel(e)

@@ -40,7 +40,7 @@ type Plan struct {
 
 // NeedsTypes reports whether p uses what stores know only from the level on that has types.
 func (p Plan) NeedsTypes() bool {
-	return p.Work.Typed() > 0 || p.Work.Databases+p.Work.Publishing+p.Work.Tracking > 0 || p.Limits.Memory > 0 || p.Volume() > 0 || p.Drill.needsTypes()
+	return p.Work.Typed() > 0 || p.Work.Streams > 0 || p.Work.Databases+p.Work.Publishing+p.Work.Tracking > 0 || p.Limits.Memory > 0 || p.Volume() > 0 || p.Drill.needsTypes()
 }
 
 // Volume returns the size of the volume of each server, or zero if no volume ever fills up.
@@ -85,6 +85,8 @@ type Work struct {
 	Blocking float64 `yaml:"blocking,omitempty"`
 	// Scripts is the share of Lua scripts, and of other commands on their keys.
 	Scripts float64 `yaml:"scripts,omitempty"`
+	// Streams is the share of commands on streams, with consumer groups and blocking reads.
+	Streams float64 `yaml:"streams,omitempty"`
 	// Sessions is the share of commands that are made in sessions, whose reads any replica may answer.
 	Sessions float64 `yaml:"sessions,omitempty"`
 	// Extended is the share of commands on hashes whose fields expire, HyperLogLogs and geospatial indexes.
@@ -104,6 +106,7 @@ type Work struct {
 func (w *Work) shares(yield func(string, *float64) bool) {
 	_ = yield("together", &w.Together) && yield("cancel", &w.Cancel) && yield("long", &w.Long) && yield("extended", &w.Extended) &&
 		yield("types", &w.Types) && yield("expiring", &w.Expiring) && yield("blocking", &w.Blocking) &&
+		yield("streams", &w.Streams) &&
 		yield("scripts", &w.Scripts) && yield("sessions", &w.Sessions) && yield("databases", &w.Databases) &&
 		yield("publishing", &w.Publishing) && yield("tracking", &w.Tracking)
 }

@@ -76,6 +76,8 @@ type Workload struct {
 	Blocking float64 `yaml:"blocking"`
 	// Scripts is the share of Lua scripts, and of other commands on their keys.
 	Scripts float64 `yaml:"scripts"`
+	// Streams is the share of commands on streams, with consumer groups and blocking reads.
+	Streams float64 `yaml:"streams"`
 	// Sessions is the share of commands that are made in sessions, whose reads any replica may answer.
 	Sessions float64 `yaml:"sessions"`
 	// Extended is the share of commands on hashes whose fields expire, HyperLogLogs and geospatial indexes.
@@ -92,7 +94,8 @@ type Workload struct {
 func (w Workload) work() Work {
 	return Work{
 		Pause: w.Pause, Reads: w.Reads, Together: w.Together, Ahead: w.Ahead, Cancel: w.Cancel, Long: w.Long, Extended: w.Extended,
-		Types: w.Types, Expiring: w.Expiring, Blocking: w.Blocking, Scripts: w.Scripts, Sessions: w.Sessions, Databases: w.Databases,
+		Streams: w.Streams,
+		Types:   w.Types, Expiring: w.Expiring, Blocking: w.Blocking, Scripts: w.Scripts, Sessions: w.Sessions, Databases: w.Databases,
 		Publishing: w.Publishing, Tracking: w.Tracking,
 	}
 }

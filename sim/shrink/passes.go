@@ -185,6 +185,7 @@ var simplifications = []func(*plan.Plan){
 	func(p *plan.Plan) { p.Work.Extended = 0 },
 	func(p *plan.Plan) { p.Work.Blocking = 0 },
 	func(p *plan.Plan) { p.Work.Scripts = 0 },
+	func(p *plan.Plan) { p.Work.Streams = 0 },
 	func(p *plan.Plan) { p.Work.Sessions = 0 },
 	func(p *plan.Plan) { p.Work.Databases = 0 },
 	func(p *plan.Plan) { p.Work.Publishing = 0 },
@@ -228,9 +229,9 @@ func unchanged(p plan.Plan, change func(*plan.Plan)) bool {
 }
 
 // traits are what can be made harmless.
-func traits(p plan.Plan) [18]any {
+func traits(p plan.Plan) [19]any {
 	w := p.Work
-	return [...]any{p.Network, p.Disk, p.Limits, p.Cluster, p.Elastic, w.Together, w.Ahead, w.Cancel, w.Long, w.Types, w.Expiring, w.Blocking, w.Scripts, w.Sessions,
+	return [...]any{p.Network, p.Disk, p.Limits, p.Cluster, p.Elastic, w.Together, w.Ahead, w.Cancel, w.Long, w.Types, w.Expiring, w.Blocking, w.Scripts, w.Streams, w.Sessions,
 		w.Databases, w.Publishing, w.Tracking, w.Extended}
 }
 
