@@ -18,6 +18,10 @@ var collectionWrites = map[string][]string{
 	},
 	"hash": {"hset K MANY M N", "hset K M M", "hsetnx K M N", "hdel K M M", "hincrby K M N", "hincrbyfloat K M N"},
 	"set":  {"sadd K MANY M", "sadd K M", "srem K M M", "spop K", "spop K N", "smove K O M", "smove K K M", "sunionstore K K O"},
+	"stream": {
+		"xadd K * MANY M M", "xadd K maxlen 2N * M M", "xtrim K maxlen N", "xgroup create K g 0 mkstream", "xgroup setid K g 0",
+		"xreadgroup group g N count N streams K O > >", "xautoclaim K g N 0 0", "xgroup delconsumer K g N", "xgroup destroy K N",
+	},
 	"zset": {
 		"zadd K MANY N M", "zadd K gt ch N M", "zincrby K N M", "zrem K M M", "zpopmin K", "zpopmax K N", "zpopmin K 70",
 		"bzpopmin K O 0", "zmpop 2 K O max count N", "zremrangebyrank K N N", "zremrangebyscore K N N", "zrangestore K O 0 -N",
@@ -45,10 +49,14 @@ func drawCollectionWrite(r *rand.Rand, typ string) Op {
 // A store that changes collections in place answers like one whose collections are frozen before each command, also
 // when commands fail halfway, transactions abort, and snapshots are under way.
 func TestEditsInPlace(t *testing.T) {
-	for _, typ := range []string{"list", "hash", "set", "zset"} {
+	for _, typ := range []string{"list", "hash", "set", "zset", "stream"} {
 		t.Run(typ, func(t *testing.T) {
 			r := rand.New(rand.NewPCG(1, uint64(len(typ))))
 			c, twin := newTypedClient(t), newTypedClient(t)
+			if typ == "stream" {
+				c.raise(ApplicationLevel)
+				twin.raise(ApplicationLevel)
+			}
 			var snapshot *Snapshot
 			var want, got []byte
 			for step := range 500 {

@@ -94,6 +94,26 @@ func TestCopiesCostTheirSize(t *testing.T) {
 	}
 }
 
+func TestStreamWorkIsCharged(t *testing.T) {
+	const blocks = 200
+	r := newReplica(t)
+	r.do("XGROUP CREATE s g 0 MKSTREAM")
+	for range blocks / 20 {
+		r.apply(slices.Repeat([]kv.Op{kv.DoOp(split("XADD s * f v"))}, 20*100)...)
+	}
+	for _, c := range []struct {
+		command string
+		least   int32
+	}{
+		{"XREVRANGE s + -", 100 * blocks}, {"XREADGROUP GROUP g c STREAMS s >", 100 * blocks}, {"XPENDING s g IDLE 999 - + 1", 100 * blocks},
+		{"XGROUP DELCONSUMER s g c", 100 * blocks}, {"XTRIM s MAXLEN 0", 2 * blocks},
+	} {
+		if result := r.run(kv.DoOp(split(c.command))); result.Code != kv.OK || result.Steps < c.least {
+			t.Errorf("%s ended %v after %d steps", c.command, result.Code, result.Steps)
+		}
+	}
+}
+
 // A new collection can be filled with about as many arguments as the server takes.
 func TestBulkCommandsFitTheBudget(t *testing.T) {
 	r := newReplica(t)
