@@ -89,6 +89,8 @@ func defaultSettings(c Config) []setting {
 		{name: "list-max-listpack-size", value: "-2"},
 		{name: "lua-time-limit", value: "5000"}, // it only decides when Redis begins to reply BUSY
 		{name: "set-max-intset-entries", value: "512"},
+		{name: "stream-node-max-bytes", value: "4096"},
+		{name: "stream-node-max-entries", value: "100"},
 		{name: "zset-max-listpack-entries", value: "128"},
 		{name: "zset-max-listpack-value", value: "64"},
 	}
