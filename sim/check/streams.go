@@ -21,12 +21,7 @@ type streamState struct {
 }
 
 func init() {
-	for name, run := range map[string]func(*evaluation, *cell) words{ // any order
-		"xadd": (*evaluation).addEntry, "xtrim": (*evaluation).trimEntries, "xdel": (*evaluation).deleteEntries,
-		"xrange": func(_ *evaluation, c *cell) words { return entryWords(c.elements) }, "xread": (*evaluation).readEntries,
-		"xgroup": (*evaluation).changeGroup, "xreadgroup": (*evaluation).readGroup, "xack": (*evaluation).acknowledge,
-		"xautoclaim": (*evaluation).claimEntries, "xpending": (*evaluation).summarizePending,
-	} {
+	add := func(name string, run func(*evaluation, *cell) words) {
 		m := commandModels[name]
 		m.kind, m.run = streamKey, func(e *evaluation) words {
 			c := e.get(e.key)
@@ -39,6 +34,16 @@ func init() {
 		}
 		commandModels[name] = m
 	}
+	add("xadd", (*evaluation).addEntry)
+	add("xtrim", (*evaluation).trimEntries)
+	add("xdel", (*evaluation).deleteEntries)
+	add("xrange", (*evaluation).allEntries)
+	add("xread", (*evaluation).readEntries)
+	add("xgroup", (*evaluation).changeGroup)
+	add("xreadgroup", (*evaluation).readGroup)
+	add("xack", (*evaluation).acknowledge)
+	add("xautoclaim", (*evaluation).claimEntries)
+	add("xpending", (*evaluation).summarizePending)
 }
 
 var noGroup = words{"-NOGROUP"}
@@ -65,6 +70,8 @@ func (c *cell) entry(sequence int) []element {
 	}
 	return nil
 }
+
+func (e *evaluation) allEntries(c *cell) words { return entryWords(c.elements) }
 
 // addEntry is XADD key [MAXLEN n] id f value.
 func (e *evaluation) addEntry(c *cell) words {
