@@ -1159,6 +1159,7 @@
   bug: a script's undeclared keys lose their order in a pipeline
   scenarios: [leader-crash]
   checks: [TestSimulatedScriptsKeepTheirPlace]
+  package: kv/server/resp
 
 # Users
 - id: AC01

@@ -80,7 +80,7 @@ func (h *History) spreadOverDomains(history []porcupine.Operation) (spread []por
 			}
 		}
 	}
-	domains := slices.Sorted(maps.Keys(affected))
+	domains := slices.Sorted(maps.Keys(affected)) // any order: they are sorted
 	partitionOf := func(domain string) int { return ring.Partition(ring.Slot([]byte(domain)), h.Partitions) }
 	for _, o := range history {
 		whole := o.Input.(*call)
@@ -104,7 +104,7 @@ func (h *History) spreadOverDomains(history []porcupine.Operation) (spread []por
 // changeDatabase replays a swap or a flush on all keys that the partition has had.
 func (t *timeline) changeDatabase(stamp raft.Stamp, op kv.Op) {
 	var names []string
-	for _, name := range slices.Sorted(maps.Keys(t.keys)) {
+	for _, name := range slices.Sorted(maps.Keys(t.keys)) { // any order: they are sorted
 		for _, db := range Databases[1:] {
 			if key, inside := strings.CutPrefix(name, cellName(db, "")); inside {
 				names = append(names, cellNames(&kv.Op{Kind: kv.Get, DB: db, Key: []byte(key)})...)
