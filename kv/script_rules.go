@@ -41,7 +41,7 @@ func (r *scriptRun) denial(row *redis.Command, args [][]byte) acl.Denial {
 		return acl.Denial{}
 	}
 	rules := r.room.rules.decode(r.op.Rules)
-	r.charge(len(r.op.Rules)/8 + rules.MatchWork(row, args)/16)
+	r.charge(len(r.op.Rules)/8 + int(rules.MatchWork(row, args)/16))
 	return rules.Check(row, args)
 }
 

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"bytes"
 	"testing"
 	"time"
 
@@ -15,9 +16,15 @@ import (
 type (
 	seemsEmpty  struct{ storeMachine }
 	hidesByTime struct{ storeMachine }
+	findsFields struct{ storeMachine }
 )
 
 func (seemsEmpty) Peek(string) (uint8, int) { return 0, 0 }
+
+// Apply reports success for a field that does not exist.
+func (s findsFields) Apply(e raft.Entry) []byte {
+	return bytes.ReplaceAll(s.storeMachine.Apply(e), []byte(":-2\r\n"), []byte(":+1\r\n"))
+}
 
 func (s hidesByTime) ReadAt(query []byte, now raft.Stamp) ([]byte, bool) {
 	if reply, ok := s.storeMachine.ReadAt(query, now); ok {
@@ -42,7 +49,7 @@ func TestScriptsReachTheirEnd(t *testing.T) {
 	if !r.runsScripts() {
 		t.Fatal("the cluster runs no scripts")
 	}
-	for _, steps := range [][]step{expiryScripts, waiterScripts, sessionScripts} {
+	for _, steps := range [][]step{expiryScripts, waiterScripts, sessionScripts, fieldScripts} {
 		for _, next := range steps {
 			r.play([]step{{next.name, func(s *script) {
 				if next.play(s); s.ended || r.monitor.consensus.NewestTerm(s.group()) != s.term {
@@ -71,6 +78,7 @@ func TestScriptsNoticePlantedBugs(t *testing.T) {
 		{check.PushesWait, plantStore(func(s storeMachine) storeMachine { return unwatched{s} }), (*script).pushSeveral},
 		{check.WaitersTimeOut, plantStore(func(s storeMachine) storeMachine { return seemsEmpty{s} }), (*script).timeOut},
 		{check.ExpiredStayAbsent, plantStore(func(s storeMachine) storeMachine { return hidesByTime{s} }), (*script).leadAhead},
+		{check.ExpiredFieldsStayAbsent, plantStore(func(s storeMachine) storeMachine { return findsFields{s} }), (*script).meetExpiredFields},
 		{check.MajorityTime, hideClocks, (*script).followWrongly},
 	} {
 		r := scriptRun(c.plant)

@@ -151,7 +151,7 @@ func (r Rules) AllowsSubscription(channel string, isPattern bool) bool {
 }
 
 // MatchWork returns an upper bound for the bytes that [Rules.Check] compares while it matches patterns.
-func (r Rules) MatchWork(c *redis.Command, args [][]byte) (work int) {
+func (r Rules) MatchWork(c *redis.Command, args [][]byte) (work int64) {
 	count := func(name []byte) {
 		for i := range r {
 			for _, p := range r[i].keys {
@@ -171,17 +171,17 @@ func (r Rules) MatchWork(c *redis.Command, args [][]byte) (work int) {
 	for _, channel := range channels {
 		count(channel)
 	}
-	return work
+	return min(work, maxMatchWork)
 }
 
 // maxMatchWork is beyond every budget, so counting can stop there.
 const maxMatchWork = 1 << 32
 
 // matchWork bounds one match. What follows a star may be tried at every byte of the name.
-func matchWork(pattern, name []byte) int {
+func matchWork(pattern, name []byte) int64 {
 	star := bytes.IndexByte(pattern, '*')
 	if star < 0 {
-		return 1 + len(pattern)
+		return int64(1 + len(pattern))
 	}
-	return 1 + star + (len(pattern)-star)*(len(name)+1)
+	return int64(1+star) + int64(len(pattern)-star)*int64(len(name)+1)
 }
