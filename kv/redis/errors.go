@@ -79,6 +79,8 @@ const (
 const (
 	notHyperLogLog         = "WRONGTYPE Key is not a valid HyperLogLog string value."
 	corruptHyperLogLog     = "INVALIDOBJ Corrupted HLL object detected"
+	noSuchSketch           = "ERR The specified key does not exist"
+	unknownSketchCommand   = "ERR Unknown PFDEBUG subcommand '%s'"
 	invalidPoint           = "ERR invalid longitude,latitude pair %s"
 	unsupportedUnit        = "ERR unsupported unit provided. please use M, KM, FT, MI"
 	badRadius              = "ERR need numeric radius"

@@ -134,7 +134,7 @@ func newGenerator(seed uint64, words string) generator {
 	return generator{rand.New(rand.NewPCG(seed, 0)), append(odd, "", " 1", "\r\n", "\xff\xff", strings.Repeat("a", 600))}
 }
 
-var fuzzKeys = strings.Fields("string1 string2 list1 list2 hash1 hash2 set1 set2 sorted-set1 sorted-set2 stream1 stream2 absent")
+var fuzzKeys = strings.Fields("string1 string2 list1 list2 hash1 hash2 set1 set2 sorted-set1 sorted-set2 stream1 stream2 hyperloglog1 absent")
 
 func (g generator) pick(words ...string) string { return words[g.IntN(len(words))] }
 
@@ -151,6 +151,7 @@ func (g generator) refill() (commands [][][]byte) {
 		}
 		commands = append(commands, split("EXPIRE "+key+" 0"), args)
 	}
+	commands = append(commands, split("EXPIRE hyperloglog1 0"), split("PFADD hyperloglog1 a b"))
 	key := g.pick("stream1", "stream2")
 	commands = append(commands, split("EXPIRE "+key+" 0"), split("XGROUP CREATE "+key+" 0 0 MKSTREAM"))
 	for i := range 2 << g.IntN(8) {

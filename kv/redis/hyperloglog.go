@@ -9,6 +9,8 @@ var hyperLogLogCommands = []*Command{
 		Usage: "key [key ...]", Summary: "Estimates the number of distinct elements in the union of HyperLogLogs."},
 	{Name: "pfmerge", Arity: -2, Flags: Write | DenyOOM, Keys: allKeys, Group: "hyperloglog", run: pfmerge,
 		Usage: "destkey [source ...]", Summary: "Adds the elements of HyperLogLogs to another one."},
+	{Name: "pfdebug", Arity: 3, Flags: Write | DenyOOM, Keys: subcommandKey, Group: "hyperloglog", run: pfdebug,
+		Usage: "<ENCODING | GETREG | TODENSE> key", Summary: "Returns the encoding or the registers of a HyperLogLog, or makes it dense."},
 }
 
 // What work on a HyperLogLog costs.
@@ -37,9 +39,9 @@ func (c *call) mergeSketch(s *hyperloglog.Sketch, encoded []byte) {
 	c.require(encoded == nil || s.Merge(encoded), corruptHyperLogLog)
 }
 
-func (c *call) storeSketch(encoded []byte) {
+func (c *call) storeSketch(key, encoded []byte) {
 	c.chargeUpdate(len(encoded))
-	c.keys.SetString(c.args[1], encoded)
+	c.keys.SetString(key, encoded)
 }
 
 func pfadd(c *call) {
@@ -54,13 +56,13 @@ func pfadd(c *call) {
 	}
 	if encoded != nil && hyperloglog.IsDense(encoded) {
 		if d := (hyperloglog.Dense{Encoded: encoded}); addAll(d.Add) {
-			c.storeSketch(d.Encoded)
+			c.storeSketch(c.args[1], d.Encoded)
 		}
 	} else {
 		var s hyperloglog.Sketch
 		c.charge(sketchSteps)
 		if c.mergeSketch(&s, encoded); addAll(s.Add) {
-			c.storeSketch(s.Encode())
+			c.storeSketch(c.args[1], s.Encode())
 		}
 	}
 	c.out.Boolean(changed)
@@ -89,6 +91,33 @@ func pfmerge(c *call) {
 		c.mergeSketch(&union, c.findSketch(key))
 	}
 	c.charge(estimateSteps)
-	c.storeSketch(union.Encode())
+	c.storeSketch(c.args[1], union.Encode())
 	c.out.OK()
+}
+
+func pfdebug(c *call) {
+	var s hyperloglog.Sketch
+	encoded := c.findSketch(c.args[2])
+	c.require(encoded != nil, noSuchSketch)
+	c.charge(estimateSteps)
+	c.mergeSketch(&s, encoded)
+	switch subcommand, dense := c.args[1], hyperloglog.IsDense(encoded); {
+	case EqualFold(subcommand, "encoding") && dense:
+		c.out.Status("dense")
+	case EqualFold(subcommand, "encoding"):
+		c.out.Status("sparse")
+	case EqualFold(subcommand, "getreg"):
+		c.out.Array(len(s.Ranks()))
+		for _, rank := range s.Ranks() {
+			c.charge(1)
+			c.out.Count(int(rank))
+		}
+	case EqualFold(subcommand, "todense"):
+		if s.MakeDense(); !dense {
+			c.storeSketch(c.args[2], s.Encode())
+		}
+		c.out.Boolean(!dense)
+	default:
+		c.failWith(unknownSketchCommand, cString(subcommand[:min(len(subcommand), maxQuotedBytes)]))
+	}
 }

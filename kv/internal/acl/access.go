@@ -31,7 +31,7 @@ var keyUses = byCommand(map[keyUse]string{
 		"xadd xdel xtrim xack xclaim xautoclaim xsetid xgroup|create xgroup|createconsumer xgroup|delconsumer xgroup|destroy xgroup|setid",
 	{Write, Read}:      "bitop sdiffstore sinterstore sunionstore zdiffstore zinterstore zunionstore zrangestore geosearchstore",
 	{Read, Write}:      "copy sort georadius georadiusbymember",
-	{Read, Read}:       "xreadgroup",
+	{Read, Read}:       "xreadgroup pfdebug",
 	{ReadWrite, Read}:  "pfmerge",
 	{ReadWrite, Write}: "rename renamenx smove lmove blmove rpoplpush brpoplpush",
 })

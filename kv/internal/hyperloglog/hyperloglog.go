@@ -113,6 +113,12 @@ func (s *Sketch) mergeDense(packed []byte) {
 	}
 }
 
+// Ranks returns the values of the registers. They must not be changed.
+func (s *Sketch) Ranks() []uint8 { return s.ranks[:] }
+
+// MakeDense makes Encode use the dense encoding.
+func (s *Sketch) MakeDense() { s.dense = true }
+
 // Encode returns the sketch as a string. It is sparse if it fits that encoding and no dense string was merged.
 func (s *Sketch) Encode() []byte {
 	if !s.dense {

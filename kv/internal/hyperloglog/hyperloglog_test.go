@@ -35,6 +35,12 @@ func TestEstimatesAndLengthsAreThoseOfRedis(t *testing.T) {
 	}
 }
 
+func TestSelfTestPasses(t *testing.T) {
+	if err := SelfTest(); err != nil {
+		t.Error(err)
+	}
+}
+
 func TestExtremeRanks(t *testing.T) {
 	var s Sketch
 	if s.ranks[0] = maxSparseRank; IsDense(s.Encode()) {

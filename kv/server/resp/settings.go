@@ -66,6 +66,7 @@ func defaultSettings(c Config) []setting {
 		{"cluster-enabled", "yes", immutable},
 		{"databases", strconv.Itoa(kv.Databases), immutable},
 		{"latency-monitor-threshold", "0", untracked},
+		{"hll-sparse-max-bytes", "3000", "all replicas must choose the same encoding"},
 		{"latency-tracking", "no", untracked},
 		{"maxclients", strconv.Itoa(c.MaxConnections), immutable},
 		{"maxmemory", strconv.FormatInt(c.MaxMemory, 10), "start the node with --max-memory"},

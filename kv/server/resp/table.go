@@ -140,6 +140,10 @@ func ownCommands() []*command {
 				"Clears this node's slow log."),
 		),
 		aclCommands(),
+		inGroup("hyperloglog",
+			define("pfselftest", 1, noscript, noKeys, testHyperLogLogs,
+				"Checks this node's implementation of HyperLogLogs."),
+		),
 		inGroup("cluster",
 			define("readonly", 1, fast|loading|stale, noKeys, readOnly,
 				"Serves reads for slots that another node leads, instead of replying MOVED."),
@@ -195,7 +199,6 @@ const (
 var refusals = []struct{ reason, names string }{
 	{"functions and modules are not supported; use EVAL", "fcall fcall_ro function module"},
 	{"scripts cannot be debugged", "script|debug"},
-	{"the commands for debugging HyperLogLogs are not supported", "pfdebug pfselftest"},
 	{"the Redis serialization format is not supported", "dump restore restore-asking migrate"},
 	{noFiles, "save bgsave bgrewriteaof lastsave"},
 	{"use the understudy binary to manage nodes and replicas", "shutdown failover replicaof slaveof replconf sync psync " +
