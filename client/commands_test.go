@@ -162,6 +162,8 @@ var script = []step{
 
 	do("Command", "OK", "set", "{t}s", 1.5),
 	do("Command", "1.5", "GET", "{t}s"),
+	do("Eval", "4", client.NewScript("return redis.call('APPEND', KEYS[1], ARGV[1])"), []string{"{t}s"}, 7),
+	do("EvalReadOnly", "1.57", client.NewScript("return redis.call('GET', KEYS[1])"), []string{"{t}s"}),
 }
 
 // call calls a method and returns its results.
