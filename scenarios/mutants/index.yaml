@@ -1221,6 +1221,56 @@
   scenarios: [streams]
   checks: [waiters-are-served]
 
+# Pushes of the Redis front end
+- id: TR10
+  bug: a tracked key is registered after its read is submitted
+  checks: [TestWhichReadsAreTracked]
+  package: kv/server/resp
+- id: TR11
+  bug: an invalidation overtakes the reply to its read
+  checks: [TestAnInvalidationFollowsItsRead]
+  package: kv/server/resp
+- id: TR12
+  bug: an invalidation overtakes the reply to an EXEC that also has a server command
+  checks: [TestAnInvalidationFollowsItsRead]
+  package: kv/server/resp
+- id: TR13
+  bug: a tracked read is answered directly
+  checks: [TestWhichReadsAreTracked]
+  package: kv/server/resp
+- id: TR14
+  bug: a tracked read at a replica port may go to a follower
+  checks: [TestWhichReadsAreTracked]
+  package: kv/server/resp
+- id: TR15
+  bug: a read whose keys could not be registered stays cached
+  checks: [TestAnInvalidationFollowsItsRead]
+  package: kv/server/resp
+- id: TR16
+  bug: a broadcast names keys that the user's rules hide
+  checks: [TestBroadcastsNameOnlyPermittedKeys]
+  package: kv/server/resp
+- id: PS10
+  bug: a message follows the last unsubscribe confirmation
+  checks: [TestMessagesComeBetweenTheirConfirmations]
+  package: kv/server/resp
+- id: PS11
+  bug: a message overtakes an earlier write of its connection
+  checks: [TestAMessageWaitsForEarlierWrites]
+  package: kv/server/resp
+- id: PS12
+  bug: messages in a subscriber's backlog do not count towards its limit
+  checks: [TestASlowSubscriberIsClosed]
+  package: kv/server/resp
+- id: PS13
+  bug: a subscriber stays connected after a gap
+  checks: [TestAGapClosesASubscriberBehindItsMessages]
+  package: kv/server/resp
+- id: PS14
+  bug: a blocking command holds back messages
+  checks: [TestPushesPassABlockedCommand]
+  package: kv/server/resp
+
 # Direct reads
 - id: R01
   bug: a direct read is answered after the lease has ended

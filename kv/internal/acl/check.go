@@ -145,6 +145,11 @@ func (s *Selector) allowsChannel(channel []byte, isPattern bool) bool {
 	})
 }
 
+// AllowsKey reports whether the user may learn that a key exists.
+func (r Rules) AllowsKey(key []byte) bool {
+	return slices.ContainsFunc(r, func(s Selector) bool { return s.allowsKey(key, 0) })
+}
+
 // AllowsSubscription reports whether an existing subscription to a channel or pattern may continue.
 func (r Rules) AllowsSubscription(channel string, isPattern bool) bool {
 	return slices.ContainsFunc(r, func(s Selector) bool { return s.allowsChannel([]byte(channel), isPattern) })

@@ -98,7 +98,7 @@ func resp3(t *testing.T, address string, commands ...string) *talk {
 	return c
 }
 
-// finish sends commands in one write, closes the sending half and returns all output. Both use | for line ends.
+// finish sends commands in one write, then QUIT, and returns the output before the reply to QUIT. Both use | for line ends.
 func (c *talk) finish(commands string) string {
 	c.t.Helper()
 	if _, err := io.WriteString(c.socket, strings.ReplaceAll(commands+"|QUIT|", "|", "\r\n")); err != nil {
@@ -306,5 +306,17 @@ func TestAMessageWaitsForEarlierWrites(t *testing.T) {
 		if got := f.batchesSoFar(); (len(got) == 2) != waits {
 			t.Errorf("%s: submitted as %v", commands, got)
 		}
+	}
+}
+
+func TestBroadcastsNameOnlyPermittedKeys(t *testing.T) {
+	hub := &scriptedHub{}
+	_, address := startWithUsers(t, hub.serve(Config{}))
+	resp3(t, address, "ACL SETUSER ann on >secret +@all ~mine*")
+	c := resp3(t, address, "AUTH ann secret", "CLIENT TRACKING ON BCAST")
+	hub.receiver(0).Invalidate([][]byte{[]byte("theirs")})
+	hub.receiver(0).Invalidate([][]byte{[]byte("theirs"), []byte("mine")})
+	if got := c.finish("PING"); got != ">2|$10|invalidate|*1|$4|mine|+PONG" {
+		t.Error(got)
 	}
 }

@@ -116,7 +116,15 @@ func (c *conn) registerTrackedKeys() {
 // invalidate reports changed keys, or all keys if there is no list. Any goroutine may call it.
 func (c *conn) invalidate(keys [][]byte) {
 	mode := c.tracking.mode.Load()
-	if mode == nil || mode.target.push(push{kind: invalidationPush, keys: keys}) || mode.target == c {
+	if mode == nil {
+		return
+	}
+	if mode.broadcast && keys != nil {
+		if keys = c.visibleKeys(keys); len(keys) == 0 {
+			return
+		}
+	}
+	if mode.target.push(push{kind: invalidationPush, keys: keys}) || mode.target == c {
 		return
 	}
 	mode.broken.Store(true)
@@ -124,6 +132,15 @@ func (c *conn) invalidate(keys [][]byte) {
 	beginPush(&w, "tracking-redir-broken", 1)
 	w.Integer(mode.redirect)
 	c.push(push{kind: brokenRedirectPush, encoded: w.Buf})
+}
+
+// visibleKeys returns the keys whose names the connection's user may learn.
+func (c *conn) visibleKeys(keys [][]byte) [][]byte {
+	u := c.server.users.current.Load().successor(c.access.shared.Load())
+	if u != nil && u.unrestricted {
+		return keys
+	}
+	return slices.DeleteFunc(slices.Clone(keys), func(key []byte) bool { return u == nil || !u.Rules.AllowsKey(key) })
 }
 
 // encodeInvalidation writes a push in RESP3, and a published message in RESP2.
