@@ -52,12 +52,25 @@ func (c *conn) openHub(feature string) (problem string) {
 	case c.hub != nil:
 	case config.PubSub == nil:
 		return "ERR " + feature + " is not enabled on this server"
-	case config.Store.Map().Partitions() > 0 && config.Store.Map().Level < kv.ApplicationLevel:
+	case !c.awaitApplicationLevel() && config.Store.Map().Partitions() > 0:
 		return fmt.Sprintf("ERR %s needs feature level %d: upgrade all nodes of the cluster", feature, kv.ApplicationLevel)
 	default:
 		c.hub = config.openHub(receiver{c})
 	}
 	return ""
+}
+
+// awaitApplicationLevel reports whether the cluster has the feature level of the hub, or reaches it soon. A new cluster
+// does so just after it starts, and libraries that turn tracking on would otherwise fail to connect until then.
+func (c *conn) awaitApplicationLevel() bool {
+	config := &c.server.config
+	for began := time.Now(); config.Store.Map().Level < kv.ApplicationLevel; {
+		if time.Since(began) > config.levelTimeout || c.replies.shuttingDown.Load() || c.queue.broken.Load() {
+			return false
+		}
+		time.Sleep(20 * time.Millisecond)
+	}
+	return true
 }
 
 // awaitHub sends a request to the hub and waits for its outcome, unless the connection ends first.

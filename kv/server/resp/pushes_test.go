@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/pubsub"
 	"github.com/understudy-kv/understudy/kv/router"
 )
@@ -213,10 +214,21 @@ func TestARefusedSubscriptionChangesNothing(t *testing.T) {
 	if info := c.say("CLIENT INFO"); !strings.Contains(info, "flags=N db=0 sub=0 ") {
 		t.Error(info)
 	}
-	_, address = start(t, (&scriptedHub{}).serve(Config{Store: newFakeAt(5)}))
+	_, address = start(t, (&scriptedHub{}).serve(Config{Store: newFakeAt(5), levelTimeout: time.Millisecond}))
 	if got := exchange(t, address, "SUBSCRIBE c\r\n"); !strings.Contains(got, "needs feature level 6") {
 		t.Error(got)
 	}
+}
+
+func TestTrackingWaitsForTheLevelOfANewCluster(t *testing.T) {
+	f := newFakeAt(kv.ApplicationLevel - 1)
+	_, address := start(t, (&scriptedHub{}).serve(Config{Store: f, levelTimeout: time.Minute}))
+	time.AfterFunc(50*time.Millisecond, func() {
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		f.nodes.Level++
+	})
+	resp3(t, address).expect("CLIENT TRACKING ON", "+OK\r\n")
 }
 
 // A subscriber that reads nothing is closed at the limit, also if its own commands move its output to the backlog.

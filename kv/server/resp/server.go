@@ -178,7 +178,8 @@ type Config struct {
 	// long: 30 seconds by default.
 	WriteTimeout time.Duration
 
-	openHub func(pubsub.Receiver) hubConn // PubSub.Open, except in tests
+	openHub      func(pubsub.Receiver) hubConn // PubSub.Open, except in tests
+	levelTimeout time.Duration                 // how long a connection waits for the feature level of the hub
 }
 
 func (c Config) withDefaults() Config {
@@ -197,6 +198,7 @@ func (c Config) withDefaults() Config {
 	if c.openHub == nil {
 		c.openHub = func(r pubsub.Receiver) hubConn { return c.PubSub.Open(r) }
 	}
+	orDefault(&c.levelTimeout, 5*time.Second)
 	orDefault(&c.MaxConnections, 10_000)
 	orDefault(&c.MaxInFlight, 1024)
 	orDefault(&c.MaxInFlightBytes, 32<<20)
