@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 )
 
 func TestMonitor(t *testing.T) {
@@ -43,11 +44,11 @@ func TestMonitor(t *testing.T) {
 }
 
 func TestASlowMonitorIsClosed(t *testing.T) {
-	s, address := start(t, Config{})
+	s, address := start(t, Config{MaxTotalUnreadBytes: 1 << 20, MemoryTimeout: time.Millisecond, WriteTimeout: time.Hour})
 	monitor, c := resp3(t, address, "MONITOR"), resp3(t, address)
 	command := fmt.Sprintf("*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$65536\r\n%s", make([]byte, 65536)) // shown as 256 KiB
 	for i := 0; s.Stats().Pushes.ClosedSlow == 0; i++ {
-		if c.expect(command, "+OK\r\n"); i > 2*maxPushBytes/maxMonitoredBytes {
+		if c.expect(command, "+OK\r\n"); i > maxPushBytes/maxMonitoredBytes {
 			t.Fatal("the monitor is still connected")
 		}
 	}
