@@ -15,6 +15,7 @@ require (
 	github.com/gogo/protobuf v1.3.2 // indirect
 	github.com/golang/protobuf v1.5.2 // indirect
 	github.com/google/btree v1.1.3 // indirect
+	github.com/yuin/gopher-lua v1.1.2 // indirect
 )
 
 replace github.com/understudy-kv/understudy => ../..

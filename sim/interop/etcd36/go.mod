@@ -14,6 +14,7 @@ require (
 	github.com/gogo/protobuf v1.3.2 // indirect
 	github.com/golang/protobuf v1.5.4 // indirect
 	github.com/google/btree v1.1.3 // indirect
+	github.com/yuin/gopher-lua v1.1.2 // indirect
 	google.golang.org/protobuf v1.36.12 // indirect
 )
 
