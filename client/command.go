@@ -112,10 +112,10 @@ var alternatives = []struct{ names, advice string }{
 	{"subscribe psubscribe ssubscribe unsubscribe punsubscribe sunsubscribe", "use Client.Subscribe"},
 	{"auth hello", "the Go client authenticates with Config.TLS and Config.Secret"},
 	{"select", "set Config.Database"},
-	{"wait", "every write is already on a majority of replicas when it returns"},
+	{"wait waitaof", "every write is already on a majority of replicas when it returns"},
 	{"ping info cluster", "use Client.Status or Client.Map"},
-	{"acl asking client command config echo function latency memory pubsub quit readonly readwrite reset slowlog swapdb time",
-		"send it to the Redis port with a Redis client"},
+	{"acl asking client command config echo function latency memory monitor pfselftest pubsub quit readonly readwrite " +
+		"reset role slowlog swapdb time", "send it to the Redis port with a Redis client"},
 }
 
 // whyUnknown returns the error for arguments that name no data command.

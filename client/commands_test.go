@@ -374,7 +374,8 @@ func TestEveryRedisCommandIsKnown(t *testing.T) {
 		t.Fatalf("the Redis port lists only %d commands", len(names))
 	}
 	for _, name := range names {
-		if _, err := c.Command(ctx, name); err != nil && strings.Contains(err.Error(), "unknown command") {
+		words := strings.Split(name, "|")
+		if _, err := c.Command(ctx, words[0], words[1:]); err != nil && strings.Contains(err.Error(), "unknown command") {
 			t.Error(err)
 		}
 	}

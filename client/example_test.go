@@ -344,3 +344,26 @@ func ExampleClient_Session() {
 	fmt.Println(cart, err)
 	// Output: 3 books <nil>
 }
+
+func ExampleNewScript() {
+	c, ctx := connect(), context.Background()
+
+	take := client.NewScript(`return redis.call('DECRBY', KEYS[1], ARGV[1])`)
+	left, err := c.Eval(ctx, take, []string{"stock:42"}, 3)
+	fmt.Println(left, err)
+	// Output: -3 <nil>
+}
+
+func ExampleClient_Subscribe() {
+	c, ctx := connect(), context.Background()
+
+	sub, err := c.Subscribe(ctx, "orders")
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer sub.Close()
+	c.Publish(ctx, "orders", "order 17 was paid")
+	message, err := sub.Receive(ctx)
+	fmt.Println(message.Channel, message.Payload, err)
+	// Output: orders order 17 was paid <nil>
+}

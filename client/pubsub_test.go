@@ -3,29 +3,12 @@ package client_test
 import (
 	"context"
 	"errors"
-	"fmt"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/understudy-kv/understudy/client"
 )
-
-func ExampleClient_Subscribe() {
-	ctx, db := context.Background(), connect()
-	sub, err := db.Subscribe(ctx, "orders")
-	if err != nil {
-		panic(err)
-	}
-	defer sub.Close()
-
-	if _, err := db.Publish(ctx, "orders", "order 17 was paid"); err != nil {
-		panic(err)
-	}
-	m, err := sub.Receive(ctx)
-	fmt.Println(m.Channel, m.Payload, err)
-	// Output: orders order 17 was paid <nil>
-}
 
 func TestSubscriptionKinds(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
