@@ -60,6 +60,7 @@ func TestGrowthEffects(t *testing.T) {
 		{"volume returns elsewhere", plan.FromMembers, "{at: 1s, kind: lose-volume, target: 2, brief: true, pick: 600000001}", "3 on 1, 2, 3, 4, 5 for 2"},
 		{"wiped founder", plan.FromMembers, "{at: 1s, kind: wipe, target: 2}", "3 on 1, 2 active and dead, 3, 4"},
 		{"an older release", plan.FromMembers, "{at: 1ms, for: 5s, kind: roll-back, target: 2}", "3 on 1, 2, 3, 4"},
+		{"a user", plan.FromMembers, "{at: 1s, kind: change-users, target: 1}", "3 on 1, 2, 3, 4"},
 		{"factor", plan.FromMembers, "{at: 1s, kind: change-factor, target: 1, factor: 1}", "1 on 1, 2, 3, 4"},
 	} {
 		r := elasticRun(t, c.start, c.faults)

@@ -114,7 +114,7 @@ func TestFaultEffects(t *testing.T) {
 // runWith runs a calm plan with these strikes, and reports whether it was seen what
 // they do after they began.
 func runWith(seen func(*sim.Event) bool, strikes ...plan.Strike) (cluster.Report, bool) {
-	p := plan.Draw(calm, 1)
+	p := plan.Draw(calm, 2) // the victim must not be in the middle of a snapshot when a fault begins
 	p.Duration = 7 * time.Second
 	p.Limits.Snapshot = 2000
 	p.Strikes = strikes
