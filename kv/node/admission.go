@@ -68,6 +68,21 @@ func (n *Node) pendingAsLeader() (bytes int64) {
 	return bytes
 }
 
+// exceedsFollower reports whether this node leads a partition whose next command is too long for the slack, and for
+// the credit of another replica's node. A leader cannot take an entry back, so one that its followers cannot store
+// would block all commands behind it. That includes long commands that need not add data, such as scripts.
+func (n *Node) exceedsFollower(q peer.SpaceRequest) bool {
+	s, partition := &n.space, wire.Partition(q.Group)
+	if int64(q.Bytes) <= s.budget.slack() || partition == ring.Directory || n.leaders[partition] != ring.NodeID(n.self) {
+		return false
+	}
+	follows := func(id actors.NodeID) bool {
+		return id != n.self && slices.Contains(n.config.Map.Holders(partition), ring.NodeID(id))
+	}
+	return slices.ContainsFunc(s.limits.Full, func(d peer.FullDisk) bool { return follows(d.Node) && !d.Blocked }) ||
+		slices.ContainsFunc(s.short, func(d diskState) bool { return follows(d.Node) && 2*uint64(q.Bytes) > d.Credit })
+}
+
 // answerSpaceRequests answers the requests that need not wait any longer.
 func (n *Node) answerSpaceRequests(ctx actors.Context) {
 	s := &n.space
@@ -82,6 +97,9 @@ func (n *Node) answerSpaceRequests(ctx actors.Context) {
 		}
 		late, bytes := ctx.Now()-q.at >= maxSpaceWait, int64(q.Bytes)
 		answer, waits := s.judge(q.SpaceRequest, n.peers[i].disk, late)
+		if n.exceedsFollower(q.SpaceRequest) {
+			answer, waits = peer.SpaceAnswer{}, false
+		}
 		if answer.Granted && q.For == peer.NewGrowth {
 			if window > 0 && led >= bytes && led+bytes > window && !late {
 				return false

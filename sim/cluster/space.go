@@ -32,6 +32,11 @@ func (r *run) volumeOf(n actors.NodeID) int64 {
 	return int64(r.plan.Volume())
 }
 
+// isHalfFull reports whether a server's own files take more than half of its volume.
+func (r *run) isHalfFull(n actors.NodeID) bool {
+	return r.plan.Volume() > 0 && r.disks[n] != nil && r.disks[n].Used() > r.volumeOf(n)/2
+}
+
 // A filling is the trial of full disks on a healed cluster.
 type filling struct {
 	*run

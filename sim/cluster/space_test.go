@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"os"
 	"testing"
 	"time"
 
@@ -52,5 +53,21 @@ func TestPlantedBugsOfSpace(t *testing.T) {
 				t.Errorf("%v, want %q", first, c.rule)
 			}
 		})
+	}
+}
+
+// In this plan, a leader with a large volume gets a script of 132 KB while the volumes of both followers are full.
+func TestLongCommandForFullFollowers(t *testing.T) {
+	const file = "testdata/full-followers.yaml"
+	text, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	p, err := plan.Parse(file, text)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if report := Run(p); report.Verdict != check.Pass {
+		t.Error(report)
 	}
 }
