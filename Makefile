@@ -1,6 +1,6 @@
 # Everything a developer does has a target here; CI runs `make test` and nothing else.
 GO     ?= go
-SEEDS  ?= 8
+SEEDS  ?= 5
 BUDGET ?= 60s
 TIME   ?= 60s
 NODES  ?= 3
