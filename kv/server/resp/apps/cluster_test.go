@@ -5,6 +5,7 @@ import (
 	"net"
 	"os"
 	"os/exec"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -47,9 +48,12 @@ func startRedis(t *testing.T) (port string) {
 func roles(t *testing.T, nodes []node) (leader, follower node) {
 	c := redis.NewClient(&redis.Options{Addr: "127.0.0.1:" + nodes[0].port})
 	defer c.Close()
-	slots, err := c.ClusterSlots(t.Context()).Result()
+	table, err := c.ClusterNodes(t.Context()).Result()
 	check(t, err)
-	i := slices.IndexFunc(nodes, func(n node) bool { return slots[0].Nodes[0].Addr == "127.0.0.1:"+n.port })
+	i := slices.IndexFunc(nodes, func(n node) bool { return regexp.MustCompile(":" + n.port + "@.* connected 0-").MatchString(table) })
+	if i < 0 {
+		t.Fatalf("no node leads slot 0:\n%s", table)
+	}
 	return nodes[i], nodes[(i+1)%len(nodes)]
 }
 
