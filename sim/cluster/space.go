@@ -138,6 +138,9 @@ func (f *filling) worstState() (worst wire.DiskState) {
 // empty deletes everything, and demands that the space comes back without further writes.
 func (f *filling) empty() {
 	f.clearStores(check.DiskLimited)
+	for p := 0; p < f.plan.Cluster.Partitions && f.plan.Work.Scripts > 0; p++ { // snapshots hold the cached texts
+		f.insist(check.DiskLimited, p, kv.Op{Kind: kv.FlushScripts}, kv.OK)
+	}
 	f.stored = nil
 	for _, n := range f.running() {
 		limit := f.volumeOf(n) / 3
