@@ -75,7 +75,7 @@ func (s *script) shiftClocks(by time.Duration, nodes ...actors.NodeID) (undo fun
 
 // readWhenDue demands that each kind of read misses a key that has expired, though no entry says so yet.
 func (s *script) readWhenDue() {
-	key, before := s.key("0"), s.stored()
+	key, before := s.key("0"), s.peek(s.partition, kv.Op{Kind: kv.Size}).Number // of database 0
 	for _, c := range []struct {
 		read   kv.Op
 		misses func(kv.Result) bool
