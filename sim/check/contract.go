@@ -295,8 +295,14 @@ func (o *Operation) Answered(results []kv.Result) {
 func (o *Operation) RanAt(results []kv.Result) (stamp raft.Stamp, certain bool) {
 	c := o.contract
 	reply := bytes.Clone(c.encode(results))
+	// A batch without room also answers TooLarge. The router then retries alone, so only the last such answer counts.
+	retried := !slices.ContainsFunc(results, func(r kv.Result) bool { return r.Code != kv.TooLarge })
 	for _, p := range slices.Concat(o.sent, o.reduced) {
-		if cmd := c.commands[p.commandID]; cmd.index != 0 && bytes.Equal(c.encode(o.resultsIn(p)), reply) {
+		switch cmd := c.commands[p.commandID]; {
+		case cmd.index == 0 || !bytes.Equal(c.encode(o.resultsIn(p)), reply):
+		case retried:
+			stamp = max(stamp, cmd.stamp)
+		default:
 			stamp = min(cmp.Or(stamp, cmd.stamp), cmd.stamp)
 		}
 	}
