@@ -290,8 +290,9 @@ func (o *Operation) Answered(results []kv.Result) {
 	}
 }
 
-// RanAt returns the stamp of the first entry in which the operation ran with these results, or zero. If an
-// identical operation of its client was open at the same time, the entry may be the other one's: then certain is false.
+// RanAt returns the stamp of the first entry in which the operation ran with these results, or zero. If all results are
+// TooLarge, it is the last such entry. If an identical operation of its client was open at the same time, the entry may
+// be the other one's: then certain is false.
 func (o *Operation) RanAt(results []kv.Result) (stamp raft.Stamp, certain bool) {
 	c := o.contract
 	reply := bytes.Clone(c.encode(results))
