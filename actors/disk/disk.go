@@ -23,8 +23,8 @@ import (
 // the log.
 const MaxRecordBytes = 64 << 20
 
-// segmentBytes is the size at which a segment is full. Each new segment costs three extra syncs, but the
-// library keeps the last segment in memory, and recovery rewrites it.
+// segmentBytes is the size at which a segment is full. Each new segment costs three extra syncs, but
+// recovery rewrites the last segment.
 const segmentBytes = 8 << 20
 
 // formerSegmentBytes is the segment size of earlier releases, whose logs must still open.

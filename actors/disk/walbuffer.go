@@ -6,41 +6,36 @@ import (
 	"github.com/tidwall/wal"
 )
 
-// A recyclingWAL gives the library one buffer for all segments of a log.
+// A recyclingWAL makes the library use one small buffer for all batches of a log.
 //
-// The library keeps a copy of the last segment in a slice that starts empty and grows by append, which
-// allocates and copies each byte several times. It has no option to size that slice, so this type
-// replaces the unexported slice by an equal one with more capacity. What the library writes does not
-// change. If another version of the library has no such slice, nothing is replaced, and
-// TestSegmentBufferIsRecycled fails.
+// The library keeps a copy of the last segment for reads, which a writer never makes. That copy would take the memory of
+// a whole segment, and no option turns it off. So this type empties the unexported slice after each batch. The library
+// ends a segment when that slice reaches the segment size, so its limit is lowered by as much. What the library writes
+// does not change, but it cannot read the last segment any more.
+//
+// If another version of the library lacks these fields, nothing is changed, and TestSegmentBufferIsRecycled fails.
 type recyclingWAL struct {
 	*wal.Log
 	segmentBytes int
 }
 
-// smallSegmentBytes is the size up to which the library grows its buffer, so that an idle log stays small.
-const smallSegmentBytes = 256 << 10
-
-// WriteBatch writes a batch, and then makes room for the rest of the segment.
+// WriteBatch writes a batch, in which only the last entry may fill the segment. After an error the log must be closed.
 func (w recyclingWAL) WriteBatch(b *wal.Batch) error {
-	buffer := lastSegmentBuffer(w.Log)
-	if err := w.Log.WriteBatch(b); err != nil || buffer == nil {
+	buffer, limit := lastSegmentBuffer(w.Log), segmentLimit(w.Log)
+	if err := w.Log.WriteBatch(b); err != nil || buffer == nil || limit == nil {
 		return err
 	}
-	next := lastSegmentBuffer(w.Log)
+	written, next := *buffer, lastSegmentBuffer(w.Log)
 	if next == buffer {
-		if len(*buffer) > smallSegmentBytes && cap(*buffer) < w.segmentBytes {
-			room := w.segmentBytes + w.segmentBytes/4 // the last frame extends beyond the segment size
-			*buffer = append(make([]byte, 0, room), *buffer...)
+		*limit -= len(written)
+	} else {
+		*limit = w.segmentBytes
+		if err := w.Log.ClearCache(); err != nil { // it lets go of the full segment
+			return err
 		}
-		return nil
 	}
-	full := *buffer
-	if err := w.Log.ClearCache(); err != nil { // or the library would keep using the buffer for reads
-		return err
-	}
-	if cap(full) <= 2*w.segmentBytes {
-		*next = append(full[:0], *next...)
+	if *next = written[:0]; cap(written) > max(keptBytes, 4*len(written)) {
+		*next = nil
 	}
 	return nil
 }
@@ -51,9 +46,22 @@ func lastSegmentBuffer(l *wal.Log) *[]byte {
 	if segments.Kind() != reflect.Slice || segments.Len() == 0 {
 		return nil
 	}
-	buffer := reflect.Indirect(segments.Index(segments.Len() - 1)).FieldByName("ebuf")
-	if !buffer.IsValid() || buffer.Type() != reflect.TypeFor[[]byte]() {
+	return fieldOf[[]byte](reflect.Indirect(segments.Index(segments.Len()-1)), "ebuf")
+}
+
+// segmentLimit returns the address of the buffer length at which the library begins a new segment, or nil.
+func segmentLimit(l *wal.Log) *int {
+	if options := fieldOf[wal.Options](reflect.ValueOf(l).Elem(), "opts"); options != nil {
+		return &options.SegmentSize
+	}
+	return nil
+}
+
+// fieldOf returns the address of a struct's field, or nil if it has no field of that name and type.
+func fieldOf[T any](v reflect.Value, name string) *T {
+	field := v.FieldByName(name)
+	if !field.IsValid() || field.Type() != reflect.TypeFor[T]() {
 		return nil
 	}
-	return (*[]byte)(buffer.Addr().UnsafePointer())
+	return (*T)(field.Addr().UnsafePointer())
 }
