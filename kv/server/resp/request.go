@@ -65,6 +65,7 @@ const maxPooled = 1 << 10
 
 var requestPool = sync.Pool{New: func() any {
 	r := new(request)
+	r.timing.args = r.timing.fewArgs[:0]
 	r.onDone = func(call *router.Call) {
 		r.limitResults(call)
 		r.callDone(r.conn.server.uptime())

@@ -101,6 +101,7 @@ func (l *slowLog) add(c *conn, spec *command, args [][]byte, count int, took tim
 // A timing is what a request keeps for the slow log.
 type timing struct {
 	args      [][]byte      // the first arguments; empty if the command did not run
+	fewArgs   [3][]byte     // backs args for a short command, which saves a cache miss
 	argCount  int           // of the whole command
 	running   time.Duration // in the connection's reader
 	submitted time.Duration // since the server started
