@@ -100,13 +100,15 @@ type entry struct {
 	Command
 	time uint64   // see WithTime; zero: that of its stamp
 	args [][]byte // of all its operations
+
+	busyFor int // how many more short commands may follow before the room for a long batch is dropped
 }
 
 // decode makes c the command that b encodes. It uses the memory of c.Ops again.
 func (c *entry) decode(b []byte) error { return c.decodePaced(b, nil) }
 
 func (c *entry) decodePaced(b []byte, p pacer) error {
-	*c = entry{Command: Command{Ops: c.Ops[:0], Large: isLarge(b)}, args: c.args[:0]}
+	*c = entry{Command: Command{Ops: c.Ops[:0], Large: isLarge(b)}, args: c.args[:0], busyFor: c.busyFor}
 	l := c.limits()
 	if len(b) > l.commandBytes {
 		return fmt.Errorf("%w: command of %d bytes", ErrCorrupt, len(b))

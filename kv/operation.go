@@ -71,6 +71,9 @@ func (s *Store) runOps(ops []Op, undoable bool) {
 		return
 	}
 	for i := range ops {
+		if i%prefetchKeys == 0 && i+1 < len(ops) {
+			s.records.prefetch(ops[i:])
+		}
 		s.undoable = undoable || transaction || ops[i].Kind == Do
 		s.pace(stepsPerOperation)
 		earlier := len(s.changes)

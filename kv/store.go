@@ -278,12 +278,17 @@ const (
 	keptOps   = 64
 	keptArgs  = 256
 	keptBytes = 4 << 10
+	// Room for a long batch outlasts so many short commands, because the batches of a busy store vary in length.
+	keptCommands = 64
 )
 
 // recycle clears a slice for the next command, or drops it if it has room for more than kept elements. A longer one is
 // kept, up to a bound, while commands fill a good part of it, because a busy store gets one long batch after another.
-func recycle[T any](s []T, kept int) []T {
-	if cap(s) > max(kept, min(4*len(s), 8*kept)) {
+func recycle[T any](s []T, kept int) []T { return recycleBusy(s, kept, false) }
+
+// recycleBusy is recycle, but keeps a slice within the bound in any case if the store is busy.
+func recycleBusy[T any](s []T, kept int, busy bool) []T {
+	if cap(s) > 8*kept || !busy && cap(s) > max(kept, 4*len(s)) {
 		return nil
 	}
 	clear(s)
@@ -293,14 +298,20 @@ func recycle[T any](s []T, kept int) []T {
 // release lets go of what the command at hand, and its results, point to.
 func (s *Store) release() {
 	s.command.release()
-	s.results = recycle(s.results, 2*keptOps)
+	s.results = recycleBusy(s.results, 2*keptOps, s.command.busyFor > 0)
 	if s.replies.Buf = s.replies.Buf[:0]; cap(s.replies.Buf) > keptBytes {
 		s.replies.Buf = nil
 	}
 }
 
 func (c *entry) release() {
-	c.Ops, c.args, c.Parts, c.Scripts = recycle(c.Ops, keptOps), recycle(c.args, keptArgs), nil, nil
+	if len(c.Ops) > keptOps/2 {
+		c.busyFor = keptCommands
+	} else if c.busyFor > 0 {
+		c.busyFor--
+	}
+	busy := c.busyFor > 0
+	c.Ops, c.args, c.Parts, c.Scripts = recycleBusy(c.Ops, keptOps, busy), recycleBusy(c.args, keptArgs, busy), nil, nil
 }
 
 // encode returns the encoding of r in memory of its own.

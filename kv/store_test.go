@@ -366,7 +366,12 @@ func TestLongCommandIsReleased(t *testing.T) {
 	}
 	c.do(slices.Repeat([]Op{op(Get, "k", "")}, keptOps+1)...)
 	c.do(op(Put, "k", strings.Repeat("x", 2*keptBytes)))
-	c.do(op(Get, "k", ""))
+	if ops := cap(c.store.command.Ops); ops <= keptOps {
+		t.Errorf("one short command has left room for only %d operations", ops)
+	}
+	for range keptCommands {
+		c.do(op(Get, "k", ""))
+	}
 	if ops := cap(c.store.command.Ops); ops > keptOps {
 		t.Errorf("keeps room for %d operations", ops)
 	}

@@ -102,6 +102,33 @@ func (t *table) get(key []byte) *record {
 	return nil
 }
 
+// prefetchKeys is how many keys are prefetched at a time.
+const prefetchKeys = 16
+
+// prefetch loads what get will read for some operations into the CPU's cache. A lookup misses the cache three times in a
+// row: in the index, the record and the key. When each of these steps is taken for all keys in one loop, the CPU waits
+// for several of them at a time. The result only keeps the compiler from removing the loads.
+//
+//go:noinline
+func (t *table) prefetch(ops []Op) (sum byte) {
+	var room [prefetchKeys]uint32
+	found := room[:0]
+	for i := range ops[:min(len(ops), prefetchKeys)] {
+		if key := ops[i].Key; len(key) > 0 {
+			found = append(found, hashKey(key))
+		}
+	}
+	for i, hash := range found {
+		found[i] = uint32(t.byHash[hash])
+	}
+	for _, id := range found {
+		if key := t.at(recordID(id)).key; len(key) > 0 {
+			sum += key[0]
+		}
+	}
+	return sum
+}
+
 // insert returns an empty record for a key that is absent.
 func (t *table) insert(key []byte) *record {
 	id, r := t.create(key)
