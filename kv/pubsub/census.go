@@ -13,8 +13,8 @@ import (
 const (
 	// censusTimeout is how long a question waits for the other nodes.
 	censusTimeout = 500 * time.Millisecond
-	// maxCensusBytes limits the names in one node's answer, so that it fits into a message.
-	maxCensusBytes = 16 << 20
+	// MaxCensusBytes limits the names in a question and in one node's answer, so that each fits into a message.
+	MaxCensusBytes = 16 << 20
 )
 
 // A census collects the answers of all nodes to a question. It first fetches the map, to learn who they are.
@@ -78,7 +78,7 @@ func (a *Actor) answer(q wire.CensusRequest) wire.Census {
 	}
 	pattern, bytes := []byte(q.Pattern), 0
 	for _, sub := range s.list {
-		if bytes+len(sub.name) <= maxCensusBytes && len(m.Names) < wire.MaxCensusNames && redis.Match(pattern, sub.name) {
+		if bytes+len(sub.name) <= MaxCensusBytes && len(m.Names) < wire.MaxCensusNames && redis.Match(pattern, sub.name) {
 			m.Names, bytes = append(m.Names, sub.name), bytes+len(sub.name)
 		}
 	}

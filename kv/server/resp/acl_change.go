@@ -32,7 +32,7 @@ const (
 
 // ACL SETUSER username [rule ...]
 func aclSetUser(r *request) {
-	name, rules := string(r.args[2]), argumentTexts(r.args[3:])
+	name, rules := string(r.args[2]), copyTexts(r.args[3:])
 	if err := acl.CheckName(name); err != nil {
 		r.fail("ERR " + err.Error())
 		return
@@ -60,7 +60,7 @@ func isNoPass(rule string) bool { return strings.EqualFold(rule, "nopass") }
 
 // ACL DELUSER username [username ...]
 func aclDelUser(r *request) {
-	names, deleted := slices.Compact(slices.Sorted(slices.Values(argumentTexts(r.args[2:])))), 0
+	names, deleted := slices.Compact(slices.Sorted(slices.Values(copyTexts(r.args[2:])))), 0
 	if slices.Contains(names, acl.DefaultName) {
 		r.fail("ERR The 'default' user cannot be removed")
 		return
@@ -75,14 +75,6 @@ func aclDelUser(r *request) {
 		return
 	}
 	r.out.Count(deleted)
-}
-
-func argumentTexts(args [][]byte) []string {
-	texts := make([]string, len(args))
-	for i, arg := range args {
-		texts[i] = string(arg)
-	}
-	return texts
 }
 
 // A userEdit computes a change from the current users, or returns the error. It may be called several times.

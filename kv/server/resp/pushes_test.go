@@ -1,6 +1,7 @@
 package resp
 
 import (
+	"bufio"
 	"errors"
 	"io"
 	"slices"
@@ -13,6 +14,7 @@ import (
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/pubsub"
+	"github.com/understudy-kv/understudy/kv/reply"
 	"github.com/understudy-kv/understudy/kv/router"
 )
 
@@ -217,6 +219,33 @@ func TestARefusedSubscriptionChangesNothing(t *testing.T) {
 	_, address = start(t, (&scriptedHub{}).serve(Config{Store: newFakeAt(5), levelTimeout: time.Millisecond}))
 	if got := exchange(t, address, "SUBSCRIBE c\r\n"); !strings.Contains(got, "needs feature level 6") {
 		t.Error(got)
+	}
+}
+
+// Long names would keep the hub busy, or make a question too large for the other nodes.
+func TestNamesForTheHubAreLimited(t *testing.T) {
+	_, address := start(t, (&scriptedHub{}).serve(Config{}))
+	socket := dial(t, address)
+	for _, test := range []struct {
+		command string
+		limit   int
+		want    string
+	}{
+		{"PSUBSCRIBE a", 1 << 10, "-ERR pattern of 1025 bytes exceeds the limit of 1024"},
+		{"SUBSCRIBE a", 16 << 10, "-ERR channel name of 16385 bytes"},
+		{"SSUBSCRIBE", 16 << 10, "-ERR channel name of 16385 bytes"},
+		{"CLIENT TRACKING ON BCAST PREFIX", 16 << 10, "-ERR prefix of 16385 bytes"},
+		{"PUBSUB CHANNELS", 1 << 10, "-ERR pattern of 1025 bytes"},
+		{"PUBSUB NUMSUB a", 16<<20 - 1, "-ERR the channel names exceed a limit"},
+	} {
+		var command reply.Writer
+		writeTexts(&command, append(strings.Fields(test.command), strings.Repeat("x", test.limit+1))...)
+		if _, err := socket.Write(command.Buf); err != nil {
+			t.Fatal(err)
+		}
+		if got, err := bufio.NewReader(socket).ReadString('\n'); !strings.HasPrefix(got, test.want) {
+			t.Fatalf("%s: got %q, %v; want %q", test.command, got, err, test.want)
+		}
 	}
 }
 

@@ -1,14 +1,17 @@
 package resp
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
 	"sync"
 
+	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/pubsub"
 	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/kv/reply"
+	"github.com/understudy-kv/understudy/kv/wire"
 )
 
 // subscriptionCommands lists the commands of subscribers. Every node serves every shard channel, so none has keys.
@@ -128,7 +131,7 @@ func (c *conn) setSubscribed(active bool) {
 // The confirmations are a push, which the hub's actor adds before the first message.
 func subscribe(r *request, kind pubsub.Kind) {
 	c, s := r.conn, &r.conn.subscriptions
-	if problem := c.openHub("pub/sub"); problem != "" {
+	if problem := cmp.Or(checkNames(kind, r.args[1:]), c.openHub("pub/sub")); problem != "" {
 		r.fail(problem)
 		return
 	}
@@ -158,6 +161,24 @@ func subscribe(r *request, kind pubsub.Kind) {
 		r.fail(hubError(err))
 	}
 	c.setSubscribed(s.total() > 0)
+}
+
+// checkNames returns the error if a channel name or a pattern is too long. Matching takes time in proportion to the
+// product of their lengths, and all subscribers of the node wait for it.
+func checkNames(kind pubsub.Kind, names [][]byte) (problem string) {
+	if kind == pubsub.Pattern {
+		return checkLengths("pattern", names, kv.MaxPatternBytes)
+	}
+	return checkLengths("channel name", names, redis.MaxChannelBytes)
+}
+
+func checkLengths(what string, args [][]byte, limit int) (problem string) {
+	for _, arg := range args {
+		if len(arg) > limit {
+			return fmt.Sprintf("ERR %s of %d bytes exceeds the limit of %d", what, len(arg), limit)
+		}
+	}
+	return ""
 }
 
 var errTooManySubscriptions = fmt.Errorf("the connection's subscriptions exceed a limit: %d names or %d MiB; use more connections",
@@ -254,6 +275,10 @@ func listChannels(r *request, kind pubsub.Kind) {
 		r.fail(r.subcommandSyntaxError())
 		return
 	}
+	if problem := checkNames(pubsub.Pattern, r.args[2:]); problem != "" {
+		r.fail(problem)
+		return
+	}
 	if len(r.args) == 3 {
 		question.Pattern = new(string(r.args[2]))
 	}
@@ -271,6 +296,15 @@ func countPatterns(r *request) {
 
 // PUBSUB NUMSUB [channel ...], PUBSUB SHARDNUMSUB [shardchannel ...]
 func countSubscribers(r *request, kind pubsub.Kind) {
+	bytes := 0
+	for _, name := range r.args[2:] {
+		bytes += len(name)
+	}
+	if len(r.args[2:]) > wire.MaxCensusNames || bytes > pubsub.MaxCensusBytes { // the other nodes would not get the question
+		r.fail(fmt.Sprintf("ERR the channel names exceed a limit: %d names or %d MiB; ask for fewer at a time",
+			wire.MaxCensusNames, pubsub.MaxCensusBytes>>20))
+		return
+	}
 	names := copyTexts(r.args[2:])
 	if answer, ok := r.askHub(pubsub.Question{About: pubsub.Counts, Kind: kind, Names: names}); ok {
 		r.out.Array(2 * len(names))

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"sync/atomic"
 
+	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/kv/reply"
 )
@@ -188,6 +189,9 @@ func (m *trackingMode) parse(s *Server, options [][]byte) (problem string) {
 			return "ERR NOLOOP is not supported: omit it, and the client also receives invalidations for its own writes"
 		case redis.EqualFold(option, "prefix") && len(options) > 1:
 			options = options[1:]
+			if problem = checkLengths("prefix", options[:1], kv.MaxKeyBytes); problem != "" {
+				return problem
+			}
 			m.prefixes = append(m.prefixes, string(options[0]))
 		case redis.EqualFold(option, "redirect") && len(options) > 1:
 			options = options[1:]
