@@ -1,13 +1,17 @@
 package acl
 
 import (
+	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/understudy-kv/understudy/kv/redis"
 )
 
 // The meaning of rules is compared with Redis in package resp.
+
+func anyCommand(string) (exists, container bool) { return true, false }
 
 func TestDescriptions(t *testing.T) {
 	for rules, want := range map[string]string{
@@ -20,7 +24,7 @@ func TestDescriptions(t *testing.T) {
 		"~a) (+get ~b) &c":                  "off ~a) resetchannels &c -@all (~b resetchannels -@all +get)",
 		">a (~b)) clearselectors ( ~c)) <a": "off resetchannels -@all (~c) resetchannels -@all)",
 	} {
-		u, err := New().With(strings.Fields(rules), nil)
+		u, err := New().With(strings.Fields(rules), anyCommand)
 		if err != nil || u.Describe() != want {
 			t.Errorf("%q: %v, %v; want %q", rules, u, err, want)
 		}
@@ -28,21 +32,49 @@ func TestDescriptions(t *testing.T) {
 }
 
 func TestAFailedChangeLeavesTheUserAlone(t *testing.T) {
-	u, _ := New().With(strings.Fields("on >a %R~a +get +set (+ping)"), nil)
+	u, _ := New().With(strings.Fields("on >a %R~a +get +set (+ping)"), anyCommand)
 	before := u.Encode()
-	if _, err := u.With(strings.Fields("<a %W~a -get clearselectors (+echo) nonsense"), nil); err == nil || u.Encode() != before {
+	if _, err := u.With(strings.Fields("<a %W~a -get clearselectors (+echo) nonsense"), anyCommand); err == nil || u.Encode() != before {
 		t.Errorf("%v, and the user is %q", err, u.Encode())
 	}
 }
 
 func TestUsersAreLimitedInSize(t *testing.T) {
 	half := strings.Repeat("x", MaxBytes/2)
-	u, err := New().With([]string{"~a" + half}, nil)
+	u, err := New().With([]string{"~a" + half}, anyCommand)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := u.With([]string{"~b" + half}, nil); err == nil {
+	if _, err := u.With([]string{"~b" + half}, anyCommand); err == nil {
 		t.Error("a user that Decode would refuse is accepted")
+	}
+}
+
+// Every replica decodes the rules of a script's user and bounds the work of its calls, and cannot be suspended meanwhile.
+func TestWorkOnRulesIsLinear(t *testing.T) {
+	measure := func(rule string, count, rounds int) time.Duration {
+		var text strings.Builder
+		args := [][]byte{[]byte("mget")}
+		for i := range count {
+			fmt.Fprintf(&text, "%s%03x\n", rule, i)
+			args = append(args, []byte("k"))
+		}
+		began := time.Now()
+		for range rounds {
+			u, err := Decode(text.String())
+			if err != nil {
+				t.Fatal(err)
+			}
+			u.Rules.MatchWork(redis.Find(args), args)
+		}
+		return time.Since(began)
+	}
+	for _, rule := range []string{"~", "&", "+get|"} {
+		for attempts := 10; measure(rule, 4096, 1) > 5*measure(rule, 64, 64); attempts-- {
+			if attempts == 0 {
+				t.Fatalf("one user with 4096 rules like %sa takes much longer than 64 users with 64", rule)
+			}
+		}
 	}
 }
 
@@ -52,7 +84,7 @@ func FuzzUser(f *testing.F) {
 	f.Add("(~*),~),(&(,),%W~*,%R~*,+@write", "copy,a,b")
 	f.Fuzz(func(t *testing.T, rules, command string) {
 		_, _ = Decode(rules) // must not panic
-		u, err := New().With(strings.Split(rules, ","), nil)
+		u, err := New().With(strings.Split(rules, ","), anyCommand)
 		if err != nil {
 			return
 		}

@@ -157,36 +157,30 @@ func (r Rules) AllowsSubscription(channel string, isPattern bool) bool {
 
 // MatchWork returns an upper bound for the bytes that [Rules.Check] compares while it matches patterns.
 func (r Rules) MatchWork(c *redis.Command, args [][]byte) (work int64) {
-	count := func(name []byte) {
-		for i := range r {
-			for _, p := range r[i].keys {
-				work += matchWork(p.pattern, name)
-			}
-			for _, pattern := range r[i].channels {
-				work += matchWork(pattern, name)
-			}
+	var perName, perByte int64
+	count := func(pattern []byte) {
+		star := bytes.IndexByte(pattern, '*')
+		if perName += int64(1 + len(pattern)); star >= 0 { // the rest may be tried at every byte of the name
+			perByte += int64(len(pattern) - star)
+		}
+	}
+	for i := range r {
+		for _, p := range r[i].keys {
+			count(p.pattern)
+		}
+		for _, pattern := range r[i].channels {
+			count(pattern)
 		}
 	}
 	for key := range c.Keys.In(args) {
-		if count(key); work > maxMatchWork {
-			break
-		}
+		work += perName + perByte*int64(len(key))
 	}
 	channels, _ := channelsOf(c, args)
 	for _, channel := range channels {
-		count(channel)
+		work += perName + perByte*int64(len(channel))
 	}
 	return min(work, maxMatchWork)
 }
 
-// maxMatchWork is beyond every budget, so counting can stop there.
+// maxMatchWork is beyond every budget.
 const maxMatchWork = 1 << 32
-
-// matchWork bounds one match. What follows a star may be tried at every byte of the name.
-func matchWork(pattern, name []byte) int64 {
-	star := bytes.IndexByte(pattern, '*')
-	if star < 0 {
-		return int64(1 + len(pattern))
-	}
-	return int64(1+star) + int64(len(pattern)-star)*int64(len(name)+1)
-}

@@ -19,7 +19,8 @@ const (
 // in lowercase.
 type Catalog func(name string) (exists, container bool)
 
-// apply changes s by one rule, or returns why that is impossible. Without a catalog, all command names are accepted.
+// apply changes s by one rule, or returns why that is impossible. Without a catalog, the rule comes from
+// [Selector.describe], so it is neither looked up nor compared with the earlier rules. That keeps [Decode] linear.
 func (s *Selector) apply(rule string, catalog Catalog) (problem string) {
 	switch lower := toLower(rule); {
 	case rule == "" || hasSpace(rule):
@@ -37,9 +38,9 @@ func (s *Selector) apply(rule string, catalog Catalog) (problem string) {
 	case lower == "nocommands" || lower == "-@all":
 		s.allCommands, s.commands = false, nil
 	case rule[0] == '~' || rule[0] == '%':
-		return s.addKeys(rule)
+		return s.addKeys(rule, catalog != nil)
 	case rule[0] == '&':
-		return s.addChannels([]byte(rule[1:]))
+		return s.addChannels([]byte(rule[1:]), catalog != nil)
 	case rule[0] == '+' || rule[0] == '-':
 		return s.addCommands(commandRule{allow: rule[0] == '+', name: lower[1:]}, catalog)
 	default:
@@ -48,7 +49,7 @@ func (s *Selector) apply(rule string, catalog Catalog) (problem string) {
 	return ""
 }
 
-func (s *Selector) addKeys(rule string) (problem string) {
+func (s *Selector) addKeys(rule string, merge bool) (problem string) {
 	if s.allKeys {
 		return afterAllKeys
 	}
@@ -63,7 +64,10 @@ func (s *Selector) addKeys(rule string) (problem string) {
 	if !found || access == 0 || strings.Trim(strings.TrimPrefix(prefix, "%"), "rw") != "" {
 		return syntaxError
 	}
-	i := slices.IndexFunc(s.keys, func(p keyPattern) bool { return string(p.pattern) == pattern })
+	i := -1
+	if merge {
+		i = slices.IndexFunc(s.keys, func(p keyPattern) bool { return string(p.pattern) == pattern })
+	}
 	if i < 0 {
 		i, s.keys = len(s.keys), append(s.keys, keyPattern{pattern: []byte(pattern)})
 	}
@@ -74,11 +78,11 @@ func (s *Selector) addKeys(rule string) (problem string) {
 	return ""
 }
 
-func (s *Selector) addChannels(pattern []byte) (problem string) {
+func (s *Selector) addChannels(pattern []byte, merge bool) (problem string) {
 	if s.allChannels {
 		return afterAllChannels
 	}
-	if !slices.ContainsFunc(s.channels, func(p []byte) bool { return bytes.Equal(p, pattern) }) {
+	if !merge || !slices.ContainsFunc(s.channels, func(p []byte) bool { return bytes.Equal(p, pattern) }) {
 		s.channels = append(s.channels, pattern)
 	}
 	return ""
@@ -96,7 +100,10 @@ func (s *Selector) addCommands(rule commandRule, catalog Catalog) (problem strin
 	if problem != "" {
 		return problem
 	}
-	s.commands = append(slices.DeleteFunc(s.commands, func(old commandRule) bool { return within(old.name, rule.name) }), rule)
+	if catalog != nil {
+		s.commands = slices.DeleteFunc(s.commands, func(old commandRule) bool { return within(old.name, rule.name) })
+	}
+	s.commands = append(s.commands, rule)
 	for len(s.commands) > 0 && s.commands[0].allow == s.allCommands {
 		s.commands = s.commands[1:]
 	}

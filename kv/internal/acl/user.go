@@ -75,7 +75,8 @@ type RuleError string
 
 func (e RuleError) Error() string { return string(e) }
 
-// With returns the user that results from applying the arguments of ACL SETUSER to u, from left to right.
+// With returns the user that results from applying the arguments of ACL SETUSER to u, from left to right. The catalog
+// must not be nil.
 func (u *User) With(args []string, catalog Catalog) (*User, error) {
 	size := 0
 	for _, arg := range args {
@@ -119,6 +120,7 @@ func joinSelectors(args []string) (rules []string, err error) {
 	return rules, nil
 }
 
+// build is the inverse of [User.describe].
 func build(rules []string) (*User, error) {
 	u := New()
 	return u, u.applyAll(rules, nil)
