@@ -81,7 +81,7 @@ func (c *Client) subscribe(ctx context.Context, kind pubsub.Kind, names []string
 	s.conn = c.router.Hub().Open(&s.inbox)
 	s.inbox.release = s.conn.Close
 	s.stop = context.AfterFunc(c.open, func() { s.inbox.Lost(ErrClosed) })
-	if err := s.request(ctx, s.conn.Subscribe, kind, names); err != nil {
+	if err := s.request(ctx, "SUBSCRIBE", s.conn.Subscribe, kind, names); err != nil {
 		s.Close()
 		return nil, err
 	}
@@ -90,35 +90,37 @@ func (c *Client) subscribe(ctx context.Context, kind pubsub.Kind, names []string
 
 // Subscribe adds channels. If ctx ends first, they may still be added.
 func (s *Subscription) Subscribe(ctx context.Context, channels ...string) error {
-	return s.request(ctx, s.conn.Subscribe, pubsub.Channel, channels)
+	return s.request(ctx, "SUBSCRIBE", s.conn.Subscribe, pubsub.Channel, channels)
 }
 
 // PSubscribe adds patterns. If ctx ends first, they may still be added.
 func (s *Subscription) PSubscribe(ctx context.Context, patterns ...string) error {
-	return s.request(ctx, s.conn.Subscribe, pubsub.Pattern, patterns)
+	return s.request(ctx, "SUBSCRIBE", s.conn.Subscribe, pubsub.Pattern, patterns)
 }
 
 // SSubscribe adds shard channels. If ctx ends first, they may still be added.
 func (s *Subscription) SSubscribe(ctx context.Context, channels ...string) error {
-	return s.request(ctx, s.conn.Subscribe, pubsub.Shard, channels)
+	return s.request(ctx, "SUBSCRIBE", s.conn.Subscribe, pubsub.Shard, channels)
 }
 
 // Unsubscribe removes the given channels. Messages that have already arrived can still be received.
 func (s *Subscription) Unsubscribe(ctx context.Context, channels ...string) error {
-	return s.request(ctx, s.conn.Unsubscribe, pubsub.Channel, channels)
+	return s.request(ctx, "UNSUBSCRIBE", s.conn.Unsubscribe, pubsub.Channel, channels)
 }
 
 // PUnsubscribe is like [Subscription.Unsubscribe] for patterns.
 func (s *Subscription) PUnsubscribe(ctx context.Context, patterns ...string) error {
-	return s.request(ctx, s.conn.Unsubscribe, pubsub.Pattern, patterns)
+	return s.request(ctx, "UNSUBSCRIBE", s.conn.Unsubscribe, pubsub.Pattern, patterns)
 }
 
 // SUnsubscribe is like [Subscription.Unsubscribe] for shard channels.
 func (s *Subscription) SUnsubscribe(ctx context.Context, channels ...string) error {
-	return s.request(ctx, s.conn.Unsubscribe, pubsub.Shard, channels)
+	return s.request(ctx, "UNSUBSCRIBE", s.conn.Unsubscribe, pubsub.Shard, channels)
 }
 
-func (s *Subscription) request(ctx context.Context, send func(pubsub.Kind, []string, func(error)), k pubsub.Kind, names []string) error {
+func (s *Subscription) request(
+	ctx context.Context, op string, send func(pubsub.Kind, []string, func(error)), k pubsub.Kind, names []string,
+) error {
 	if len(names) == 0 {
 		return nil
 	}
@@ -135,7 +137,7 @@ func (s *Subscription) request(ctx context.Context, send func(pubsub.Kind, []str
 	if err == nil {
 		return nil
 	}
-	return &Error{Code: Unavailable, Op: "SUBSCRIBE", Key: names[0], Err: clientCause(err)}
+	return &Error{Code: Unavailable, Op: op, Key: names[0], Err: clientCause(err)}
 }
 
 // clientCause translates the errors of package pubsub that this package has its own names for.
