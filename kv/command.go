@@ -178,6 +178,7 @@ const (
 
 	// Piece holds as Value a part of an encoded command, and Join runs that command and has its results: see
 	// pieces.go. Each is the only operation of its command. Clients make them as needed. They are of [LargeLevel].
+	// The Limit of a Piece is the level that its command needs, if that is higher.
 	Piece
 	Join
 

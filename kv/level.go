@@ -80,6 +80,9 @@ func (c Command) Level() uint64 {
 		if c.Ops[i].DB != 0 {
 			level = max(level, ApplicationLevel)
 		}
+		if c.Ops[i].Kind == Piece && c.Ops[i].Limit > 0 {
+			level = max(level, uint64(min(c.Ops[i].Limit, Level)))
+		}
 		if c.Ops[i].Kind != Do {
 			continue
 		}

@@ -9,6 +9,9 @@ import "github.com/understudy-kv/understudy/raft/field"
 //
 // The session holds each piece in the place of its reply. So pieces are in snapshots, survive a change of leader,
 // and are freed when the client acknowledges them or the session expires.
+//
+// A piece needs the level of the whole command. Otherwise a store below that level would accept the pieces and
+// reject the Join as invalid, where the client should wait.
 
 // pieceMark is the first byte of a piece that a session holds. No encoded reply begins with it.
 const pieceMark = 0

@@ -151,10 +151,11 @@ func (p *partition) continueUpload(c *Call) {
 	for len(u.open) < uploadWindow && u.sent < u.pieces() {
 		rest := u.command[u.sent*u.pieceBytes:]
 		u.sent++
-		piece := p.ownCall(kv.Command{
-			Session: u.header(u.sent, 0),
-			Ops:     []kv.Op{{Kind: kv.Piece, Value: rest[:min(len(rest), u.pieceBytes)], Grows: c.prepared.grows}},
-		})
+		op := kv.Op{Kind: kv.Piece, Value: rest[:min(len(rest), u.pieceBytes)], Grows: c.prepared.grows}
+		if c.prepared.level > kv.LargeLevel {
+			op.Limit = int(c.prepared.level)
+		}
+		piece := p.ownCall(kv.Command{Session: u.header(u.sent, 0), Ops: []kv.Op{op}})
 		piece.owner = c
 		u.open = append(u.open, piece)
 	}

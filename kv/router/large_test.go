@@ -82,6 +82,33 @@ func TestUploadIsSentWholeToAStoreThatIsNotUpgraded(t *testing.T) {
 	s.holdsNothing()
 }
 
+// The map may announce a level before a partition has reached it.
+func TestUploadWaitsForTheLevelOfItsCommand(t *testing.T) {
+	s, m := newHarnessWithoutMap(t, ActorConfig{Once: true, PieceBytes: testPieceBytes}), testMap()
+	m.Level = kv.ApplicationLevel
+	s.deliver(1, m)
+	s.Sent = nil
+	store, c := kv.New(), longPut(10*testPieceBytes)
+	store.Apply(1, kv.RaiseCommand(kv.ApplicationLevel-1))
+	c.Ops[0].DB = 1
+	s.submit(c)
+	for _, q := range s.requests() {
+		if !store.Premature(q.Body) {
+			t.Fatalf("a store without databases accepts %v", q.Command)
+		}
+		s.deliver(1, message.Response{ID: q.ID, Outcome: message.Overloaded, Body: []byte(message.Premature)})
+	}
+	for i := 0; i < 100 && !done(c); i++ {
+		s.pass(10 * time.Millisecond)
+		for _, q := range s.requests() {
+			s.apply(q)
+		}
+	}
+	if !done(c) || c.Err != nil {
+		t.Errorf("done %v, error %v", done(c), c.Err)
+	}
+}
+
 func TestNoticesRestartOnlyTheDefaultTimeout(t *testing.T) {
 	for timeout, waits := range map[time.Duration]bool{0: true, 5 * time.Second: false} {
 		s, c := newLargeHarness(t), put("k")
