@@ -157,9 +157,27 @@ func (p *Peer) pieceWritten(ctx actors.Context, m snapshot.Written) {
 		p.endCapture()
 		p.snapshots.replaceNewest(c.snapshot.Index, c.bytes, c.estimate)
 		p.input.Captured = c.snapshot
+	case p.isObsolete(c):
+		ctx.Mark(markCaptureObsolete)
+		ctx.Send(p.config.Snapshots, snapshot.Abandon{Group: p.config.Group, Snapshot: c.snapshot})
+		p.release(ctx, c.bytes)
+		p.endCapture()
+		p.snapshots.requested = true
 	default:
 		p.writePiece(ctx)
 	}
+}
+
+// A capture starts over if it has at least obsoletePieces left to write, and that is obsoleteFactor times the
+// present state.
+const obsoletePieces, obsoleteFactor = 64, 2
+
+// isObsolete reports whether so much was deleted since c began that a new snapshot would be complete much sooner.
+// Finishing c would keep the deleted data in memory and on disk, and followers without space would wait for the
+// snapshot after it. Each new start has a smaller state, so some capture completes.
+func (p *Peer) isObsolete(c *capture) bool {
+	left := c.estimate - c.bytes
+	return left/obsoletePieces >= p.config.PieceBytes && left/obsoleteFactor > p.estimateSnapshot()
 }
 
 // replaceNewest notes a snapshot that is complete: its index, its length and the estimate of that.

@@ -569,6 +569,36 @@ func TestInstallAbortsCapture(t *testing.T) {
 	expect(t, "in the end", asked(s.take()), "keep 5@1")
 }
 
+// A sizedTape has the snapshot size that its test sets.
+type sizedTape struct {
+	storedTape
+	bytes int
+}
+
+func (m *sizedTape) SnapshotBytes() int { return m.bytes }
+
+func TestCaptureStartsOverAfterDeletions(t *testing.T) {
+	const piece = 1000
+	for _, test := range []struct {
+		before, after int
+		want          []string
+	}{
+		{1000 * piece, 100 * piece, []string{"abandon 2@1", "write 3@1 #0 last=false"}},
+		{1000 * piece, 600 * piece, []string{"write 2@1 #1 last=true"}},
+		{10 * piece, 0, []string{"write 2@1 #1 last=true"}},
+	} {
+		m := &sizedTape{bytes: test.before}
+		s := startWith(t, raft.State{}, func(c *peer.Config) { c.Machine, c.PieceBytes, c.SnapshotBytes = m, piece, 2*64 }, 1, 2, 3)
+		s.blank = true
+		s.follow(2)
+		w := writes(s.take())[0]
+		m.bytes = test.after
+		s.follow(3)
+		s.turn(wrote(w))
+		expect(t, fmt.Sprintf("from %d to %d bytes", test.before, test.after), asked(s.take()), test.want...)
+	}
+}
+
 // Both are done in one turn, of which the newer one decides.
 func TestCaptureCompletedDuringInstall(t *testing.T) {
 	s := startWith(t, raft.State{}, small(2), 1, 2, 3)
