@@ -37,6 +37,7 @@ func aclSetUser(r *request) {
 		r.fail("ERR " + err.Error())
 		return
 	}
+	r.conn.awaitApplicationLevel() // if it does not come, the directory group refuses the change and names the level
 	r.okUnless(r.changeUsers(func(users *userSet) (change directory.UserChange, problem string) {
 		old, base := users.byName[name], acl.New()
 		if old != nil {

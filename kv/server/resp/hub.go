@@ -60,8 +60,8 @@ func (c *conn) openHub(feature string) (problem string) {
 	return ""
 }
 
-// awaitApplicationLevel reports whether the cluster has the feature level of the hub, or reaches it soon. A new cluster
-// does so just after it starts, and libraries that turn tracking on would otherwise fail to connect until then.
+// awaitApplicationLevel reports whether the cluster has the feature level of the hub and of users, or reaches it soon. A
+// new cluster does so just after it starts. Until then, turning tracking on or creating a user would otherwise fail.
 func (c *conn) awaitApplicationLevel() bool {
 	config := &c.server.config
 	for began := time.Now(); config.Store.Map().Level < kv.ApplicationLevel; {

@@ -179,7 +179,7 @@ type Config struct {
 	WriteTimeout time.Duration
 
 	openHub      func(pubsub.Receiver) hubConn // PubSub.Open, except in tests
-	levelTimeout time.Duration                 // how long a connection waits for the feature level of the hub
+	levelTimeout time.Duration                 // how long a connection waits for the feature level of the hub and of users
 }
 
 func (c Config) withDefaults() Config {

@@ -97,6 +97,32 @@ func (c *talk) expectClosed() {
 	}
 }
 
+func TestSetUserWaitsForTheLevelOfANewCluster(t *testing.T) {
+	startBelowLevel := func(timeout time.Duration) (*talk, *fake, *fakeDirectory) {
+		f := newFakeAt(directory.UsersLevel - 1)
+		d, address := startWithUsers(t, Config{Store: f, levelTimeout: timeout})
+		d.mu.Lock()
+		defer d.mu.Unlock()
+		d.state.Map.Level = directory.UsersLevel - 1
+		return &talk{t: t, socket: dial(t, address)}, f, d
+	}
+	c, f, d := startBelowLevel(time.Minute)
+	time.AfterFunc(50*time.Millisecond, func() {
+		d.mu.Lock()
+		d.state.Map.Level++
+		d.mu.Unlock()
+		f.mu.Lock()
+		f.nodes.Level++
+		f.mu.Unlock()
+	})
+	c.expect("ACL SETUSER u on", okReply)
+
+	c, _, _ = startBelowLevel(time.Millisecond)
+	if got := c.say("ACL SETUSER u on"); !strings.Contains(got, "users need feature level 6") {
+		t.Errorf("a cluster that stays below the level answers %q", got)
+	}
+}
+
 func TestExecChecksQueuedCommandsAgain(t *testing.T) {
 	_, address := startWithUsers(t, Config{})
 	user, admin := loggedIn(t, address, "u", "+@all ~* &*")
