@@ -54,7 +54,8 @@ type conn struct {
 	subscriptions subscriptions
 	tracking      tracking
 	monitoring    atomic.Bool
-	lastWrite     *command // the last command that may have written
+	remoteAddr    func() string // formats the address once
+	lastWrite     *command      // the last command that may have written
 }
 
 // clientOptions are what a client has asked of its connection.
@@ -86,6 +87,7 @@ func newConn(s *Server, socket net.Conn) *conn {
 	}
 	c.lastActive.Store(c.created.UnixNano())
 	c.queued.Store(-1)
+	c.remoteAddr = sync.OnceValue(func() string { return socket.RemoteAddr().String() })
 	c.queue.init(s.config, &s.inFlight)
 	c.throttle.init(s)
 	c.queue.onStuck = c.replies.handOver

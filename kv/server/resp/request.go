@@ -17,7 +17,12 @@ import (
 // A request is one command of a connection on its way to its reply. It is answered
 // at once, or by one call, or by several calls of which all must be done.
 type request struct {
-	conn *conn
+	// callDone runs on another processor, so what it uses shares a cache line.
+	conn    *conn
+	pending atomic.Int32 // calls that are not done
+	turn    *budget      // that it holds as a heavy write, or nil
+	timing  timing
+
 	spec *command
 	args [][]byte // of the command, its name included; valid while the handler runs
 	db   uint8    // that is selected for it
@@ -32,17 +37,15 @@ type request struct {
 	translation kv.Translation // of a data command
 	info        *infoReply     // for renderInfo
 
-	pending     atomic.Int32 // calls that are not done
-	bytes       int          // of the arguments, and of out
-	weight      int          // for how many commands in flight it counts
-	directReads int          // whose replies out holds; they have been counted
-	resultBytes int          // that the throttle holds for it
-	slow        bool         // its work grows with a collection
-	turn        *budget      // that it holds as a heavy write, or nil
-	unordered   bool         // its connection runs nothing beside it
-	alone       bool         // no other command waits behind it
-	closeAfter  bool         // the connection closes behind the reply
-	noReply     bool         // the client does not want the reply
+	bytes       int  // of the arguments, and of out
+	weight      int  // for how many commands in flight it counts
+	directReads int  // whose replies out holds; they have been counted
+	resultBytes int  // that the throttle holds for it
+	slow        bool // its work grows with a collection
+	unordered   bool // its connection runs nothing beside it
+	alone       bool // no other command waits behind it
+	closeAfter  bool // the connection closes behind the reply
+	noReply     bool // the client does not want the reply
 	// unsupported says that the reply is an error which Redis would not have returned.
 	unsupported bool
 	tx          *transaction // of EXEC
@@ -51,7 +54,6 @@ type request struct {
 	blocked     *blockedCall
 	number      uint64 // see pushQueue; zero if pushes do not wait for it
 	resp3After  bool   // the connection's protocol once the command has run
-	timing      timing
 
 	call   router.Call // the only call of most commands
 	op     [1]kv.Op

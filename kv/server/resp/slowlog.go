@@ -78,7 +78,8 @@ func (l *slowLog) isExhaustive() bool { return l.threshold.Load() < int64(fineTh
 
 // add records a command of count arguments, of which args has at least the first maxSlowLogArgs.
 func (l *slowLog) add(c *conn, spec *command, args [][]byte, count int, took time.Duration) {
-	e := slowEntry{at: time.Now(), took: took, client: c.socket.RemoteAddr().String()}
+	e := slowEntry{at: time.Now(), took: took, client: c.remoteAddr()}
+	e.args = make([][]byte, 0, min(count, maxSlowLogArgs))
 	for i, arg := range redact(spec, args[:min(count, maxSlowLogArgs)]) {
 		if i == maxSlowLogArgs-1 && count > maxSlowLogArgs {
 			e.args = append(e.args, appendOmittedArguments(nil, count-i))
@@ -100,12 +101,12 @@ func (l *slowLog) add(c *conn, spec *command, args [][]byte, count int, took tim
 
 // A timing is what a request keeps for the slow log.
 type timing struct {
-	args      [][]byte      // the first arguments; empty if the command did not run
-	fewArgs   [3][]byte     // backs args for a short command, which saves a cache miss
-	argCount  int           // of the whole command
 	running   time.Duration // in the connection's reader
 	submitted time.Duration // since the server started
 	waiting   atomic.Int64  // for its calls, as a time.Duration
+	args      [][]byte      // the first arguments; empty if the command did not run
+	fewArgs   [3][]byte     // backs args for a short command, which saves a cache miss
+	argCount  int           // of the whole command
 }
 
 // runTimed runs a command and prepares its entry in the slow log.
