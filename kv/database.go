@@ -21,6 +21,7 @@ func SetDB(ops []Op, db uint8) {
 type databases struct {
 	records *table // tables[db]
 	db      uint8
+	highest uint8             // no later database has a table
 	tables  [Databases]*table // nil until first used
 	// swapped holds the stamp of each database's last Swap, which counts as a write to all its keys.
 	swapped [Databases]uint64
@@ -29,14 +30,14 @@ type databases struct {
 // use selects a database.
 func (d *databases) use(db uint8) {
 	if d.tables[db] == nil {
-		d.tables[db] = newTable()
+		d.tables[db], d.highest = newTable(), max(d.highest, db)
 	}
 	d.db, d.records = db, d.tables[db]
 }
 
 // setTable makes t the table of a database.
 func (d *databases) setTable(db uint8, t *table) {
-	if d.tables[db] = t; db == d.db {
+	if d.tables[db], d.highest = t, max(d.highest, db); db == d.db {
 		d.use(db)
 	}
 }
@@ -48,7 +49,7 @@ func (d *databases) isUsed(db uint8) bool {
 
 // totals returns the number of keys in all databases, and the memory that they take.
 func (d *databases) totals() (keys, bytes int) {
-	for _, t := range &d.tables {
+	for _, t := range d.tables[:d.highest+1] {
 		if t != nil {
 			keys, bytes = keys+t.len(), bytes+t.bytes
 		}

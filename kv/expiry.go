@@ -56,7 +56,7 @@ func (s *Store) Due() uint64 {
 
 // firstDeadline returns the earliest deadline and its database. The lowest database wins a tie.
 func (d *databases) firstDeadline() (first deadline, db uint8, some bool) {
-	for i, t := range &d.tables {
+	for i, t := range d.tables[:d.highest+1] {
 		if t == nil {
 			continue
 		}
