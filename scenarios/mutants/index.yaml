@@ -1324,6 +1324,10 @@
   bug: a feed continues behind events that it has dropped
   scenarios: [subscribers]
   checks: [messages-have-no-gaps, subscribers-catch-up]
+- id: PS09
+  bug: a leader sends a message before its entry is committed
+  scenarios: [subscribers]
+  checks: [messages-were-committed]
 - id: TR01
   bug: a key is read before the cursor of its changes is set
   scenarios: [subscribers]
