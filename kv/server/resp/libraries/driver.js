@@ -1,5 +1,5 @@
-// Does the tasks of libraries_test.go with a library of Node.js: reads lines "task key id", and answers
-// each with a number or "failed: reason".
+// Does the tasks of libraries_test.go with a library of Node.js: prints "connected", then reads lines
+// "task key id", and answers each with a number or "failed: reason".
 import { createInterface } from "node:readline";
 
 const [library, url, cluster, lifetime] = process.argv.slice(2);
@@ -67,6 +67,7 @@ const libraries = {
 };
 
 const tasks = await libraries[library]();
+console.log("connected");
 for await (const line of createInterface({ input: process.stdin })) {
   const [task, key, id] = line.split(" ");
   console.log(await tasks[task](key, id).then(String, (error) => `failed: ${JSON.stringify(String(error))}`));

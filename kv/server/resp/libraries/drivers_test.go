@@ -149,6 +149,10 @@ func nodeLibrary(name string) library {
 		check(t, err)
 		start(t, cmd)
 		results := bufio.NewReader(out)
+		// Loading a library takes many seconds on a busy machine, which must not count as the time of a task.
+		if line, err := results.ReadString('\n'); line != "connected\n" {
+			t.Fatalf("%s did not connect: %q, %v", name, line, err)
+		}
 		return func(task, key, id string) (int, error) {
 			fmt.Fprintln(in, task, key, id)
 			line, err := results.ReadString('\n')
