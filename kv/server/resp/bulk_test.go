@@ -13,6 +13,9 @@ import (
 )
 
 func TestCommandsWithVeryManyKeys(t *testing.T) {
+	if testing.Short() {
+		t.Skip("short: sends very long pipelines")
+	}
 	const n = manyArguments + 1000
 	for _, c := range []struct {
 		protocol int
@@ -54,6 +57,9 @@ func TestVeryManyKeysBeforeAnUpgrade(t *testing.T) {
 }
 
 func TestLongTransactionWithManyWatchedKeys(t *testing.T) {
+	if testing.Short() {
+		t.Skip("short: watches 20,000 keys")
+	}
 	const n = 20_000
 	_, address := start(t, Config{})
 	db, ctx := goRedis(t, address, 2).WithTimeout(time.Minute), t.Context()

@@ -62,6 +62,9 @@ func TestDirectReadsUseSelectedDatabase(t *testing.T) {
 }
 
 func TestLongValueInSelectedDatabase(t *testing.T) {
+	if testing.Short() {
+		t.Skip("short: reads 70 MB")
+	}
 	_, address := start(t, Config{})
 	got := exchange(t, address, "SELECT 1\r\nSETRANGE a 70000000 x\r\nGETRANGE a 1 -1\r\n")
 	if !strings.HasSuffix(got, "\x00x\r\n") || len(got) < 70000000 {

@@ -14,7 +14,7 @@ var drawnApart = []string{"hyperloglog", "geo", "stream"}
 
 func TestDifferentialHyperLogLogsAndGeo(t *testing.T) {
 	servers := serverPair{redis: startRedis(t), ours: startOnePartition(t)}
-	for seed := *firstSeed; seed < *firstSeed+max(*sequences/10, 1); seed++ {
+	for seed := *firstSeed; seed < *firstSeed+max(sequenceCount()/10, 1); seed++ {
 		g := newGenerator(seed)
 		g.drawHyperLogLogs()
 		g.drawGeo()

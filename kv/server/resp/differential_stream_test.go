@@ -17,7 +17,7 @@ func TestDifferentialStreams(t *testing.T) {
 	defer redis.Close()
 	ours.do("FLUSHALL") // waits for a leader
 	old := strings.HasPrefix(redis.do("HELLO", "2").fields()["version"].text, "7.0.")
-	n, compared, succeeded := *sequences/5, 0, map[string]bool{}
+	n, compared, succeeded := sequenceCount()/5, 0, map[string]bool{}
 	for seed := *firstSeed; seed <= *firstSeed+n; seed++ {
 		s := drawStreamSequence(seed, old)
 		same, d := servers.compare(t, s)
@@ -32,7 +32,7 @@ func TestDifferentialStreams(t *testing.T) {
 	}
 	t.Logf("%d replies were the same", compared)
 	for _, r := range readRows(ours.do("COMMAND", "DOCS")) {
-		if r.group == "stream" && *sequences >= defaultSequences && !succeeded[r.name] {
+		if r.group == "stream" && sequenceCount() >= defaultSequences && !succeeded[r.name] {
 			t.Errorf("%s never had a reply but an error, a null or an empty one", r.name)
 		}
 	}

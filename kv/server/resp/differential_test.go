@@ -21,6 +21,14 @@ var (
 	sequences = flag.Uint64("sequences", defaultSequences, "how many sequences TestDifferential draws")
 )
 
+// sequenceCount returns the value of -sequences, or a twentieth of it in a short run.
+func sequenceCount() uint64 {
+	if testing.Short() {
+		return *sequences / 20
+	}
+	return *sequences
+}
+
 // notDrawn are the commands whose replies describe the server or the connection, and not the data.
 // Every other row of the table is drawn.
 var notDrawn = strings.Fields(`acl asking auth client cluster command config function hello eval eval_ro evalsha evalsha_ro script info latency
@@ -84,10 +92,7 @@ func TestDifferential(t *testing.T) {
 
 	t.Run("sequences", func(t *testing.T) {
 		drawn := slices.DeleteFunc(slices.Clone(drawn), func(r tableRow) bool { return slices.Contains(drawnApart, r.group) })
-		n := *sequences
-		if testing.Short() {
-			n /= 20
-		}
+		n := sequenceCount()
 		compared, succeeded := 0, map[string]bool{}
 		for seed := *firstSeed; seed < *firstSeed+n; seed++ {
 			s := drawSequence(seed, drawn)

@@ -42,6 +42,9 @@ func feedWith(p *parser, input []byte, piece int, grant func(bytes int) bool) (c
 }
 
 func TestCommandsAreCutTheSameHoweverTheyArrive(t *testing.T) {
+	if testing.Short() {
+		t.Skip("short: parses long input byte by byte")
+	}
 	long := strings.Repeat("x", 3*maxChunkBytes)
 	input := "*1\r\n$4\r\nPING\r\n" +
 		"PING inline\r\n" +

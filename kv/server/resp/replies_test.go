@@ -202,6 +202,9 @@ func useLong(ctx context.Context, t *testing.T, c redis.Cmdable) {
 }
 
 func TestLongValuesAreReadWhole(t *testing.T) {
+	if testing.Short() {
+		t.Skip("short: reads very long values")
+	}
 	for protocol, level := range map[int]uint64{2: kv.Level, 3: kv.FirstLevel} {
 		store := newFakeAt(level)
 		_, address := start(t, Config{Store: store})
