@@ -7,30 +7,44 @@ NODES  ?= 3
 PORT   ?= 7000
 DATA   ?= understudy-data
 
-.PHONY: help build dev test fmt vet static unit schemas interop race sim mutants fastmutants zoo fastzoo fuzz suite libraries apps record bench chart
+# The compiler and the analyzers run faster when they collect garbage less often.
+TOOL_GC = GOGC=400
+
+.PHONY: help build dev test foreground background fmt vet static unit schemas interop race sim mutants fastmutants zoo fastzoo fuzz suite libraries apps record bench chart
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z]+:.*## / {printf "  %-11s %s\n", $$1, $$2}' Makefile
 
+# The tests and the mutants use the same build flags, so that each package is compiled only once.
 build: ## build bin/understudy
-	$(GO) build -trimpath -o bin/understudy ./cmd/understudy
+	$(TOOL_GC) $(GO) build -o bin/understudy ./cmd/understudy
 
 dev: build ## start NODES nodes in one process; Redis clients connect to PORT
 	bin/understudy dev --nodes $(NODES) --port $(PORT) --data-dir $(DATA)
 
-test: fmt vet static unit schemas interop race sim fastmutants ## everything CI checks
+test: fmt build ## everything CI checks
+	@$(MAKE) --no-print-directory -j2 foreground background
+
+# Many tests wait for timers. The stages without deadlines use that idle time, at a low priority, and
+# print their output when they end. Emptying MAKEFLAGS keeps the stages of each group in sequence.
+foreground:
+	@MAKEFLAGS= $(MAKE) --no-print-directory -o build unit interop race sim
+
+background:
+	@output=$$(MAKEFLAGS= nice -n 15 $(MAKE) --no-print-directory -o build vet static schemas fastmutants 2>&1); \
+		status=$$?; printf '%s\n' "$$output"; exit $$status
 
 fmt: ## fail if a file is not formatted
 	@files=$$(gofmt -l .); test -z "$$files" || { echo "not formatted: $$files"; exit 1; }
 
 vet:
-	$(GO) vet ./...
+	$(TOOL_GC) $(GO) vet ./...
 
 static: ## run staticcheck
-	$(GO) tool staticcheck ./...
+	$(TOOL_GC) $(GO) tool staticcheck ./...
 
-# Unlike go test, gotestsum says which tests were skipped, and why.
-TESTSUM = $(GO) tool gotestsum --format pkgname --format-hide-empty-pkg --
+# Unlike go test, gotestsum says which tests were skipped, and why. The vet target has its own run.
+TESTSUM = $(GO) tool gotestsum --format pkgname --format-hide-empty-pkg -- -vet=off
 
 unit: ## all tests
 	$(TESTSUM) ./...
@@ -42,7 +56,7 @@ schemas: ## check the manifests in docs/examples against the API of Kubernetes
 interop: ## simulate other Raft libraries, and groups that mix them with ours
 	@for module in sim/interop sim/interop/etcd36; do \
 		echo "$$module"; (cd $$module && $(GO) vet ./... && \
-			$(GO) tool -modfile=$(CURDIR)/go.mod staticcheck ./... && $(GO) test ./...) || exit 1; done
+			$(GO) tool -modfile=$(CURDIR)/go.mod staticcheck ./... && $(GO) test -vet=off ./...) || exit 1; done
 
 # The deterministic packages hold no goroutine, as a test in docs sees to, so there is nothing
 # in them for the race detector to find.

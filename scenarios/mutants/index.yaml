@@ -10,7 +10,6 @@
   bug: a delete is acknowledged but has no effect
   scenarios: [calm]
   checks: [linearizability]
-  fast: true
 
 # Elections
 - id: M02.a
@@ -91,7 +90,6 @@
   source: 'NuRaft#57'
   scenarios: [small-windows]
   checks: [state-machine-safety]
-  fast: true
 - id: M21
   bug: the commit index decreases
   source: 'PySyncObj#166, nats-server@c6f6c25ac'
@@ -242,7 +240,6 @@
   bug: a hint that the leader has exited releases a follower from its vote lease
   scenarios: [slewed-clocks, deposed-leaders]
   checks: [followers-are-loyal, leases-are-disjoint]
-  fast: true
 - id: N30.b
   bug: a leader relies on vote leases for longer than it announced
   scenarios: [slewed-clocks]
@@ -332,7 +329,6 @@
   bug: a node on an older copy of its disk participates after the other nodes restart
   scenarios: [stale-disks]
   checks: [recovery]
-  fast: true
 - id: N09
   bug: a node that runs out of file descriptors stops writing
   scenarios: [exhausted-files]

@@ -20,7 +20,7 @@ func (m Mutant) test(ctx context.Context, dir string) (f Find, err error) {
 		return f, err
 	}
 	program := filepath.Join(dir, "tests")
-	build := exec.CommandContext(ctx, "go", "test", "-c", "-vet=off", "-trimpath", "-ldflags=-s -w", "-overlay", overlay, "-o", program, "./"+m.Package)
+	build := exec.CommandContext(ctx, "go", "test", "-c", "-vet=off", "-ldflags=-s -w", "-overlay", overlay, "-o", program, "./"+m.Package)
 	build.Dir = m.root
 	if out, err := build.CombinedOutput(); err != nil {
 		return f, fmt.Errorf("go test of mutant %s: %w\n%s", m.ID, err, out)

@@ -132,7 +132,7 @@ func (m Mutant) build(ctx context.Context, dir string) (program string, err erro
 		return "", err
 	}
 	program = filepath.Join(dir, "understudy")
-	cmd := exec.CommandContext(ctx, "go", "build", "-trimpath", "-ldflags=-s -w", "-overlay", overlay, "-o", program, "./cmd/understudy")
+	cmd := exec.CommandContext(ctx, "go", "build", "-ldflags=-s -w", "-overlay", overlay, "-o", program, "./cmd/understudy")
 	cmd.Dir = m.root
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("go build of mutant %s: %w\n%s", m.ID, err, out)
