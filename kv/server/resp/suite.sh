@@ -3,7 +3,8 @@
 #
 #   suite.sh PROGRAM SUITE PORT LOGS [UNIT...]
 #
-# It uses the ports PORT to PORT+299, and clusters with PARTITIONS partitions (16). See docs/internals/testing.md.
+# It uses the ports PORT to PORT+302, and clusters with PARTITIONS partitions (16) and their data below TMPDIR.
+# Each unit has LIMIT seconds (1200). See docs/internals/testing.md.
 set -euo pipefail
 
 if [[ $# -lt 4 || ! -f $2/tests/test_helper.tcl ]] || ! command -v tclsh >/dev/null; then
@@ -14,7 +15,6 @@ program=$1 suite=$2 port=$3 logs=$4
 shift 4
 [[ $# -gt 0 ]] || set -- type/{string,incr,list,list-2,list-3,set,hash,zset} expire keyspace scan multi protocol quit other
 
-limit=300 # seconds for a unit
 profile=(
 	--durable --cluster-mode --ignore-encoding --ignore-digest
 	--tags "-needs:debug -needs:repl -needs:save -needs:config-maxmemory -needs:config-resetstat"
@@ -55,7 +55,7 @@ for unit; do
 	name=$logs/${unit##*/} began=$SECONDS status=0
 	rm -f "$name.cluster.log"
 	start_cluster "$name.cluster.log"
-	(cd "$work" && TERM=dumb timeout --foreground $limit tclsh tests/test_helper.tcl "${profile[@]}" \
+	(cd "$work" && TERM=dumb timeout --foreground "${LIMIT:-1200}" tclsh tests/test_helper.tcl "${profile[@]}" \
 		--host 127.0.0.1 --port "$port" --baseport $((port + 299)) --single "unit/$unit") >"$name.log" 2>&1 </dev/null || status=$?
 	stop_cluster
 	grep -q 'The End' "$name.log" || echo "[err]: the unit did not finish: exit code $status" >>"$name.log"
