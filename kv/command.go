@@ -1,6 +1,7 @@
 package kv
 
 import (
+	"bytes"
 	"iter"
 	"slices"
 
@@ -49,6 +50,9 @@ type Session struct {
 
 // IsWrite reports whether c may change a store.
 func (c Command) IsWrite() bool {
+	if len(c.Ops) > 0 && c.Ops[0].Kind == Try {
+		return false
+	}
 	for i := range c.Ops {
 		if isWrite(c.Ops[i].Kind, c.Ops[i].Args) {
 			return true
@@ -77,6 +81,8 @@ type Op struct {
 	WithValues bool // of Scan
 	RESP3      bool // of Do and scripts
 	Grows      bool // of Piece: the whole command [Command.Grows]
+	// Forced lets an operation of a [Step] run while memory or a disk is full, because its script or command has begun.
+	Forced bool
 	// Refusal, unless zero, is set by the leader in an Eval that is logged while memory or a disk is full.
 	Refusal Code
 
@@ -197,6 +203,27 @@ const (
 	LoadScript
 	FlushScripts
 	FindScript
+
+	// OpenEpoch begins the epoch of a new coordinator, at partition 0. Version is the term in which the coordinator's
+	// node leads that partition. It returns the epoch as Version, and the [Result.CommittedSteps]; or [Mismatch] if a
+	// later term has opened one. It and the kinds that follow are of [KeyspaceLevel], and only the coordinator uses them.
+	OpenEpoch
+	// Decide commits a round, at partition 0: see [Decision]. It is [Mismatch] if a later epoch is open. It is
+	// [Aborted] if some calls of the round must not run, and Values then holds the replies that they get instead.
+	Decide
+	// Step, as the first operation, locks the keys of the other operations and returns their results without changing
+	// anything: see [StepHeader]. The first step of a later round makes the changes if they are committed, and unlocks
+	// the keys. A step without other operations is a release, and does only that. A Step is [Mismatch] if the store has
+	// seen a later one, and [Aborted] if it has only acted as a release and has to be sent again as a later attempt.
+	Step
+	// Try, as the first operation of a read, guesses the results that the other operations would have in a Step, after
+	// the Offset operations that were tried before. It is [Mismatch] if the replica has not tried exactly those. It
+	// returns the time in milliseconds of Unix time as Number.
+	Try
+	// Export returns as Value the whole content of Key, or [Absent]. Import stores such a content, which is divided
+	// among its Args.
+	Export
+	Import
 )
 
 // A Condition decides whether a write happens. Where it fails the result is
@@ -246,7 +273,7 @@ func (o *Op) eachKey(yield func([]byte) bool) {
 // Keyless reports whether o is about a store as a whole.
 func (o *Op) Keyless() bool {
 	switch o.Kind {
-	case Size, Scan, Clear, RandomKey, Piece, Join, LoadScript, FlushScripts, FindScript, Swap:
+	case Size, Scan, Clear, RandomKey, Piece, Join, LoadScript, FlushScripts, FindScript, Swap, OpenEpoch, Decide, Step, Try:
 		return true
 	}
 	return false
@@ -258,7 +285,8 @@ func (o Op) IsWrite() bool { return isWrite(o.Kind, o.Args) }
 // isWrite stands apart so that no call copies the whole operation.
 func isWrite(kind Kind, args [][]byte) bool {
 	switch kind {
-	case Put, Delete, Add, Append, Overwrite, PutExpiring, Clear, withheld, Piece, Join, Swap, Eval, LoadScript, FlushScripts:
+	case Put, Delete, Add, Append, Overwrite, PutExpiring, Clear, withheld, Piece, Join, Swap, Eval, LoadScript, FlushScripts,
+		OpenEpoch, Decide, Step, Import:
 		return true
 	case Do:
 		return redis.Lookup(args).Is(redis.Write)
@@ -272,7 +300,7 @@ func isWrite(kind Kind, args [][]byte) bool {
 // amount of. A read that is [TooLarge] in a batch has to be repeated alone.
 func (o *Op) Batchable() bool {
 	switch o.Kind {
-	case Get, Exists, Length, Range, Put, PutExpiring, Delete, Add, Append:
+	case Get, Exists, Length, Range, Put, PutExpiring, Delete, Add, Append, Require:
 		return !o.ReturnOld
 	case Do:
 		return redis.Lookup(o.Args).Is(redis.Short | redis.ReadOnly)
@@ -301,6 +329,18 @@ func (o *Op) Bytes() int {
 		n += len(o.Script.text) // it always travels along
 	}
 	return n
+}
+
+// Equal reports whether a store would run o and other in the same way.
+func (o *Op) Equal(other *Op) bool {
+	return o.Kind == other.Kind && o.If == other.If && o.DB == other.DB && o.OtherDB == other.OtherDB && o.OnlyDB == other.OnlyDB &&
+		o.ReturnOld == other.ReturnOld && o.Long == other.Long && o.KeepTTL == other.KeepTTL && o.WithValues == other.WithValues &&
+		o.RESP3 == other.RESP3 && o.Grows == other.Grows && o.Forced == other.Forced && o.Refusal == other.Refusal &&
+		o.Delta == other.Delta && o.Offset == other.Offset && o.Until == other.Until && o.TTL == other.TTL &&
+		o.ExpiresAt == other.ExpiresAt && o.Version == other.Version && o.Since == other.Since && o.Limit == other.Limit &&
+		o.Cursor == other.Cursor && o.Rules == other.Rules && o.Type == other.Type &&
+		bytes.Equal(o.Key, other.Key) && bytes.Equal(o.Value, other.Value) && bytes.Equal(o.Expected, other.Expected) &&
+		bytes.Equal(o.End, other.End) && bytes.Equal(o.Match, other.Match) && slices.EqualFunc(o.Args, other.Args, bytes.Equal)
 }
 
 // A Reply answers a command.
@@ -336,6 +376,10 @@ const (
 	// Early: the session claims to be born after the entry that holds the command; its
 	// client did not pass on the stamp it had seen. Not final, as WindowFull.
 	Early
+	// Locked: a round holds the lock of one of its keys. Not final. A leader never returns it, but proposes the command again.
+	Locked
+	// PiecesLost: the coordinator no longer has the pieces that a [Join] names. Final.
+	PiecesLost
 )
 
 // A Result answers one operation.

@@ -129,7 +129,7 @@ func (k *keyspace) replaceTable(db uint8, t *table) {
 	k.mustWrite()
 	k.setTable(db, t)
 	k.noteChange(Flushed, "")
-	if k.observeAll != nil {
+	if k.observeAll != nil && !k.dry {
 		k.observeAll()
 	}
 }
@@ -164,7 +164,7 @@ func SplitKey(qualified string) (db uint8, key string) {
 
 // observe reports a key of the selected database to the observer.
 func (k *keyspace) observe(key string) {
-	if k.observer != nil {
+	if k.observer != nil && !k.dry {
 		k.observer(QualifiedKey(k.db, key))
 	}
 }

@@ -33,12 +33,7 @@ func (c Command) AppendTo(b []byte) []byte {
 		b = closeMessage(b, body, maxSessionBytes)
 	}
 	for i := range c.Ops {
-		o := &c.Ops[i]
-		size := o.Bytes() + 8
-		var body int
-		b, body = openMessage(b, 2, size)
-		b = o.appendTo(b)
-		b = closeMessage(b, body, size)
+		b = c.Ops[i].appendField(b)
 	}
 	for _, text := range c.Scripts {
 		b = field.AppendElement(b, 8, text)
@@ -46,16 +41,24 @@ func (c Command) AppendTo(b []byte) []byte {
 	return field.AppendBytes(b, 5, c.Parts)
 }
 
+// appendField appends o as a field of a command.
+func (o *Op) appendField(b []byte) []byte {
+	size := o.Bytes() + 8
+	b, body := openMessage(b, 2, size)
+	return closeMessage(o.appendTo(b), body, size)
+}
+
 func (o *Op) appendTo(b []byte) []byte {
 	b = field.AppendNumber(b, 1, uint64(o.Kind))
 	b = field.AppendNumber(b, 24, uint64(o.DB))
+	b = field.AppendBool(b, 40, o.Forced)
 	if o.Kind == Do {
 		for _, arg := range o.Args {
 			b = field.AppendElement(b, 16, arg)
 		}
 		return field.AppendBool(b, 17, o.RESP3)
 	}
-	if o.IsScript() {
+	if o.hasArgs() {
 		for _, arg := range o.Args {
 			b = field.AppendElement(b, 16, arg)
 		}
@@ -86,6 +89,9 @@ func (o *Op) appendTo(b []byte) []byte {
 	b = field.AppendBool(b, 39, o.OnlyDB)
 	return field.AppendBool(b, 23, o.Grows)
 }
+
+// hasArgs reports whether an operation other than a Do has arguments.
+func (o *Op) hasArgs() bool { return o.IsScript() || o.Kind == Decide || o.Kind == Import }
 
 // DecodeCommand decodes a command. What it returns aliases b. It does not judge what
 // the command means; [Command.Validate] does.
@@ -233,15 +239,17 @@ func (c *entry) decodeOp(o *Op, outer *field.Reader, p pacer) {
 			o.DB = r.Byte()
 		case 25:
 			o.OtherDB = r.Byte()
+		case 40:
+			o.Forced = r.Bool()
 		case 39:
 			o.OnlyDB = r.Bool()
 		}
 	}
 	if o.Kind == Do {
-		db := o.DB
+		db, forced := o.DB, o.Forced
 		*o = DoOp(slices.Clip(c.args[first:]))
-		o.DB, o.RESP3 = db, resp3
-	} else if o.IsScript() {
+		o.DB, o.RESP3, o.Forced = db, resp3, forced
+	} else if o.hasArgs() {
 		o.Args, o.RESP3 = slices.Clip(c.args[first:]), resp3
 	}
 	outer.Check(!r.Failed())

@@ -45,7 +45,7 @@ func (s publisher) Publish(shard bool, channel, payload []byte) {
 	if shard {
 		e.Kind = ShardPublished
 	}
-	if op := len(s.results); s.command.Ops[op].Kind == Do { // and not a script
+	if op := len(s.results); op < len(s.command.Ops) && s.command.Ops[op].Kind == Do { // and not a script or a round
 		e.countFor = op + 1
 	}
 	s.events.Messages = field.Push(s.events.Messages, e, s.pacer)

@@ -47,6 +47,8 @@ func (s *Store) Due() uint64 {
 	switch first, _, some := s.firstDeadline(); {
 	case !some:
 		return 0
+	case first.at < s.clock && s.locks.holds([]byte(first.record.key)): // no entry can remove it yet
+		return uint64(min(s.clock, maxClock-1)+1) * millisecond
 	case first.at < s.clock:
 		return 1
 	default:
@@ -79,6 +81,9 @@ func (s *Store) advanceClock(e *entry) {
 		first, db, some := s.firstDeadline()
 		if !some || first.at >= s.clock {
 			s.clock = now
+			return
+		}
+		if s.locks.any() && s.locks.holds([]byte(first.record.key)) { // the others are hidden, and can wait for its release
 			return
 		}
 		s.use(db)

@@ -18,6 +18,7 @@ type keyspace struct {
 	removals removals        // from TypesLevel on
 	level    uint64
 	events   eventLog
+	locks    locks
 
 	observer   func(key string)
 	observeAll func()
@@ -28,6 +29,7 @@ type keyspace struct {
 	observed   uint64 // see [Store.Observed]
 	valueBytes int    // the longest value that it may return
 	padding    int    // bytes of zeros that it may still write
+	dry        bool   // all its changes will be undone, so they are not observed
 	undoable   bool   // changes are noted
 	changes    []change
 	edits      collection.Undo // of the collections in changes

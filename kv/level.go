@@ -22,13 +22,16 @@ const (
 	SessionLevel = 5
 	// ApplicationLevel has scripts, pub/sub, streams, numbered databases, users and the expiry of hash fields.
 	ApplicationLevel = 6
+	// KeyspaceLevel has rounds, which run commands, transactions and scripts across partitions.
+	KeyspaceLevel = 7
 	// Level is the highest that this program knows.
-	Level = ApplicationLevel
+	Level = KeyspaceLevel
 )
 
 // lastKind is the last kind of operations of each level.
 var lastKind = [Level + 1]Kind{
 	1: Overwrite, 2: Overwrite, TypesLevel: withheld, LargeLevel: Join, SessionLevel: Join, ApplicationLevel: FindScript,
+	KeyspaceLevel: Import,
 }
 
 // lastType returns the last type of collections that a level has.

@@ -135,12 +135,21 @@ func (c *Command) validate(p pacer) error {
 	if err := c.checkSize(c.limits()); err != nil {
 		return err
 	}
+	ofRound := c.isOfRound()
+	if ofRound && c.validateRound() != nil {
+		return errRound
+	}
 	for i := range c.Ops {
 		p.pace(stepsPerOperation)
 		if err := c.Ops[i].validate(); err != nil {
 			return err
 		}
-		if kind := c.Ops[i].Kind; (kind == Scan || kind == RandomKey || kind == Piece || kind == Join || c.Ops[i].managesScripts()) && len(c.Ops) > 1 {
+		if ofRound {
+			continue
+		}
+		if kind := c.Ops[i].Kind; kind >= OpenEpoch || c.Ops[i].Forced {
+			return errRound
+		} else if (kind == Scan || kind == RandomKey || kind == Piece || kind == Join || c.Ops[i].managesScripts()) && len(c.Ops) > 1 {
 			return fmt.Errorf("kv: a %v must be the only operation of its command", kind)
 		}
 	}

@@ -68,7 +68,12 @@ func (c Command) Grows() bool {
 }
 
 func (o *Op) grows() bool {
+	if o.Forced {
+		return false
+	}
 	switch o.Kind {
+	case OpenEpoch, Decide, Step:
+		return false
 	case Do:
 		return redis.Lookup(o.Args).Is(redis.DenyOOM)
 	case Piece, Join: // a Join has been decided by its pieces

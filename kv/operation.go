@@ -9,18 +9,51 @@ import (
 )
 
 // run runs a command whose results may hold so many bytes. It uses the memory of its results again.
-func (s *Store) run(c *Command, room int) Reply { return s.runWithin(c, s.limitsOf(c).steps, room) }
+func (s *Store) run(c *Command, room int) Reply {
+	if s.results = s.results[:0]; s.meetsLock(c) {
+		return Reply{Verdict: Locked}
+	}
+	reply := s.runWithin(c, s.limitsOf(c).steps, room)
+	if s.metLock {
+		s.metLock = false
+		return Reply{Verdict: Locked}
+	}
+	return reply
+}
 
-// runWithin is run with a budget of steps.
+// runWithin is run with a budget of steps, for a command whose declared keys are not locked.
 func (s *Store) runWithin(c *Command, steps, room int) Reply {
+	if len(c.Parts) > 0 {
+		steps = partsSteps
+	}
+	scripted := s.setBudget(c, steps, room)
+	s.results = slices.Grow(s.results[:0], len(c.Ops))
+	if scripted {
+		s.beginScripts(c)
+		defer s.endScripts()
+	}
+	switch {
+	case len(c.Parts) > 0:
+		s.runParts(c)
+	case c.isOfRound():
+		s.runRound(c)
+	default:
+		s.runOps(c.Ops, false)
+	}
+	s.commit()
+	s.steps += uint64(steps - s.env.Steps)
+	return Reply{Verdict: Applied, Results: s.results}
+}
+
+// setBudget prepares for the operations of a command, and reports whether they include a script.
+func (s *Store) setBudget(c *Command, steps, room int) (scripted bool) {
 	l, overhead := s.limitsOf(c), maxResultBytes
-	scripted := HasScript(c.Ops)
-	if scripted || has(c.Ops, Do) {
+	if scripted = HasScript(c.Ops); scripted || has(c.Ops, Do) {
 		overhead += maxErrorBytes
 	}
 	s.env.Crowded, s.env.Large, s.env.Pace = room < l.replyBytes, l == &largeLimits, s.pacer
 	if len(c.Parts) > 0 {
-		steps, room = partsSteps, min(room, partsReplyBytes)
+		room = min(room, partsReplyBytes)
 	}
 	s.env.Keyspace, s.env.Undo, s.env.Steps = redisKeyspace{&s.keyspace}, &s.edits, steps
 	if s.level >= ApplicationLevel {
@@ -29,19 +62,8 @@ func (s *Store) runWithin(c *Command, steps, room int) Reply {
 	s.env.Publisher = publisher{s}
 	s.env.Level = s.level
 	s.env.ReplyBytes = min(room, l.replyBytes-len(c.Ops)*overhead)
-	s.results, s.padding, s.valueBytes = slices.Grow(s.results[:0], len(c.Ops)), l.paddingBytes, l.valueBytes
-	if scripted {
-		s.beginScripts(c)
-		defer s.endScripts()
-	}
-	if len(c.Parts) > 0 {
-		s.runParts(c)
-	} else {
-		s.runOps(c.Ops, false)
-	}
-	s.commit()
-	s.steps += uint64(steps - s.env.Steps)
-	return Reply{Verdict: Applied, Results: s.results}
+	s.padding, s.valueBytes = l.paddingBytes, l.valueBytes
+	return scripted
 }
 
 // runParts runs the parts of a command until one meets a limit. OnlyRanges counts as that, because its caller
@@ -55,7 +77,8 @@ func (s *Store) runParts(c *Command) {
 			s.abort(from, len(c.Ops), TooLarge)
 			return
 		}
-		if s.results[from].Code == MissingScript { // the later parts may have to follow this one
+		// Such a part is sent again, and the later parts may have to follow it.
+		if s.results[from].Code == MissingScript || s.level >= KeyspaceLevel && s.running.active && UsesOtherPartition(s.results[from:]) {
 			s.abort(len(s.results), len(c.Ops), TooLarge)
 			return
 		}
@@ -93,9 +116,16 @@ func (s *Store) runOps(ops []Op, undoable bool) {
 
 // abort undoes what is not committed, and answers the operations at [from, to) with a code.
 func (s *Store) abort(from, to int, code Code) {
-	s.undo(savepoint{})
+	s.undoPart()
 	for s.results = s.results[:from]; len(s.results) < to; {
 		s.results = append(s.results, Result{Code: code})
+	}
+}
+
+// undoPart undoes what is not committed.
+func (s *Store) undoPart() {
+	if s.undo(savepoint{}); s.program != nil {
+		s.program.undone = true
 	}
 }
 
@@ -121,6 +151,9 @@ func aborts(o *Op, code Code) bool {
 }
 
 func (s *Store) runOne(o *Op) Result {
+	if s.program != nil && !o.IsScript() {
+		return s.program.run(o)
+	}
 	if o.Keyless() {
 		s.observed = s.stamp
 	}
@@ -149,6 +182,10 @@ func (s *Store) runOne(o *Op) Result {
 		return Result{Code: OK}
 	case withheld:
 		return s.refusalOf(o)
+	case Export:
+		return s.export(s.find(o.Key))
+	case Import:
+		return s.importValue(o, s.find(o.Key))
 	}
 	switch old := s.find(o.Key); {
 	case o.Kind == PutExpiring && o.TTL > math.MaxInt64-s.clock:
@@ -175,9 +212,19 @@ var outcomeCodes = [...]Code{
 	redis.Done: OK, redis.WouldBlock: Absent, redis.Failed: Failed, redis.OverBudget: TooLarge, redis.Panicked: Internal,
 }
 
-// do runs a Redis command, and undoes it if it fails.
+// do runs a Do.
 func (s *Store) do(o *Op) Result {
-	command, before, start := redis.Lookup(o.Args), s.savepoint(), len(s.replies.Buf)
+	command := redis.Lookup(o.Args)
+	result := s.evaluate(command, o)
+	if !command.Is(redis.Write) {
+		result.Version = s.versionOf(s.find(o.Key))
+	}
+	return result
+}
+
+// evaluate runs a Redis command, and undoes it if it fails.
+func (s *Store) evaluate(command *redis.Command, o *Op) Result {
+	before, start := s.savepoint(), len(s.replies.Buf)
 	s.replies.RESP3 = o.RESP3
 	steps := s.env.Steps
 	outcome, bug := command.Run(&s.env, o.Args, &s.replies)
@@ -196,9 +243,6 @@ func (s *Store) do(o *Op) Result {
 	}
 	if len(s.replies.Buf) > chunkBytes {
 		s.replies.Buf = nil // the results keep it; to grow it would copy them in vain
-	}
-	if !command.Is(redis.Write) {
-		result.Version = s.versionOf(s.find(o.Key))
 	}
 	return result
 }

@@ -1,7 +1,5 @@
 package kv
 
-import "github.com/understudy-kv/understudy/raft/field"
-
 // A command that is too long for one log entry is sent in pieces, under a session of its own:
 //
 //  1. Serials 1 to n each carry a [Piece] of the encoded command. They may arrive in any order.
@@ -54,12 +52,8 @@ func (s *Store) join(pieces [][]byte) bool {
 	if size > MaxLargeCommandBytes {
 		return false
 	}
-	whole := field.MakeLong(size)
-	for _, piece := range pieces {
-		whole = field.AppendLong(whole, piece, s.copied)
-	}
 	c, session := &s.command, s.command.Session
-	err := c.decodePaced(whole, s.pacer)
+	err := c.decodePaced(joinChunks(pieces, s.pacer), s.pacer)
 	c.Session = session
 	return err == nil && len(c.Ops) > 0 && s.mayLog(&c.Command) && !c.only(Piece) && !c.only(Join)
 }

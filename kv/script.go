@@ -87,6 +87,12 @@ func HasScript(ops []Op) bool {
 	return false
 }
 
+// UsesOtherPartition reports whether the results of one caller say that a script was undone, because it needs keys of
+// another partition.
+func UsesOtherPartition(results []Result) bool {
+	return slices.ContainsFunc(results, func(r Result) bool { return r.Code == Elsewhere })
+}
+
 // declaredKeys returns the KEYS of a script.
 func (o *Op) declaredKeys() [][]byte { return o.Args[:min(max(o.Limit, 0), len(o.Args))] }
 

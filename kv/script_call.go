@@ -17,6 +17,9 @@ func (r *scriptRun) Call(args [][]byte, resp3 bool) []byte {
 	s, w := r.store, &r.room.rendered
 	w.Buf, w.RESP3, s.replies.Buf = w.Buf[:0], resp3, s.replies.Buf[:0]
 	r.charge(stepsPerOperation)
+	if s.program != nil {
+		args = r.prepareRemote(args)
+	}
 	row, own := r.lookup(args)
 	if problem := r.check(row, args); problem != "" {
 		w.Error(problem)
@@ -43,6 +46,20 @@ func (r *scriptRun) Call(args [][]byte, resp3 bool) []byte {
 	}
 	t.Render(w, r.room.results)
 	return w.Buf
+}
+
+// prepareRemote tells the [Program] about the command that its script calls. It returns a copy of the arguments,
+// because the round keeps them.
+func (r *scriptRun) prepareRemote(args [][]byte) [][]byte {
+	p := r.store.program
+	if p.need, p.forced = Needed, r.wrote || r.allowsOOM; r.room.machine.ResultUnused() {
+		p.need = Unneeded
+	}
+	all, copied := joinChunks(args, r.store.pacer), make([][]byte, len(args))
+	for i, arg := range args {
+		copied[i], all = all[:len(arg):len(arg)], all[len(arg):]
+	}
+	return copied
 }
 
 // Permits implements [lua.Host].
@@ -110,12 +127,22 @@ func blocksOnStreams(row *redis.Command, args [][]byte) bool {
 	return false
 }
 
-// mustOwn ends the script if a key belongs to another partition.
+// mustOwn ends the script if a key belongs to another partition, or is locked.
 func (r *scriptRun) mustOwn(key []byte) {
 	r.charge(len(key) / 8)
 	if !r.store.place.owns(key) {
 		panic(scriptAbort{Elsewhere, fmt.Sprintf(scriptElsewhere, fmt.Sprintf("the key %+.16q", key))})
 	}
+	if r.store.locks.holds(key) {
+		r.awaitRelease()
+	}
+}
+
+// awaitRelease ends a script that has met a lock. One of several [Command.Parts] is sent again by its router, and any
+// other command is [Locked].
+func (r *scriptRun) awaitRelease() {
+	r.store.metLock = !r.store.running.shared
+	panic(scriptAbort{TooLarge, scriptCallTooLarge})
 }
 
 // runOps runs the operations of one command in the script's database, and leaves their results in the room. It returns
@@ -138,6 +165,9 @@ func (r *scriptRun) runOps(ops []Op) (problem string) {
 		switch {
 		case result.Code == Internal:
 			panic(scriptAbort{Internal, redis.InternalError})
+		case result.Code == OutOfMemory: // only in a round, where the leaders of its keys decide
+			result.nameRefusal()
+			panic(scriptAbort{result.Code, refusalTexts[result.Code]})
 		case aborts(o, result.Code) || s.running.shared && result.Code == TooLarge:
 			panic(scriptAbort{TooLarge, scriptCallTooLarge})
 		}

@@ -107,7 +107,9 @@ func (r *scriptRun) mustOwnMatches(pattern []byte) {
 	if r.store.place.partitions > 1 && len(ring.Tag(prefix)) == len(prefix) {
 		panic(scriptAbort{Elsewhere, fmt.Sprintf(scriptElsewhere, "keys")})
 	}
-	r.mustOwn(prefix)
+	if r.mustOwn(prefix); r.store.locks.any() {
+		r.awaitRelease()
+	}
 }
 
 func (r *scriptRun) keys(args [][]byte, w *reply.Writer) {
@@ -132,12 +134,17 @@ func (r *scriptRun) scan(args [][]byte, w *reply.Writer) {
 	}
 	r.mustOwnMatches(filter.pattern)
 	from := ""
-	if r.store.use(r.db); cursor != 0 {
+	p := r.store.program
+	if r.store.use(r.db); cursor != 0 && p != nil {
+		from = p.cursors[cursor]
+	} else if cursor != 0 {
 		from = r.store.findCursor(cursor)
 	}
 	keys, next := r.matchingKeys(filter, from)
 	if cursor = 0; next != "" {
-		cursor = Cursor([]byte(next), scriptCursorBits)
+		if cursor = Cursor([]byte(next), scriptCursorBits); p != nil {
+			p.rememberCursor(cursor, next)
+		}
 	}
 	w.Array(2)
 	w.Text(strconv.FormatUint(cursor, 10))
@@ -175,6 +182,9 @@ func parseKeyFilter(options [][]byte) (f keyFilter, problem string) {
 // matchingKeys returns keys of the script's database from one on, and the key at which to continue, if any.
 func (r *scriptRun) matchingKeys(f keyFilter, from string) (keys []string, next string) {
 	s, prefix, bytes := r.store, redis.MatchPrefix(f.pattern), 0
+	if s.program != nil {
+		return s.program.matchingKeys(r, f, from)
+	}
 	s.use(r.db)
 	s.observed = s.stamp
 	s.records.ascend(max(from, prefix), func(record *record) bool {
@@ -185,7 +195,7 @@ func (r *scriptRun) matchingKeys(f keyFilter, from string) (keys []string, next 
 			next = record.key
 			return false
 		}
-		r.charge(2 + int(min(int64(len(record.key))*int64(len(f.pattern))/32, MaxScriptSteps)))
+		r.chargeMatch(f.pattern, len(record.key))
 		if !redis.Match(f.pattern, record.key) || s.expired(record) ||
 			f.kind != nil && !redis.EqualFold(f.kind, TypeName(record.value.kind())) {
 			return true
@@ -197,6 +207,10 @@ func (r *scriptRun) matchingKeys(f keyFilter, from string) (keys []string, next 
 		return true
 	})
 	return keys, next
+}
+
+func (r *scriptRun) chargeMatch(pattern []byte, keyBytes int) {
+	r.charge(2 + int(min(int64(keyBytes)*int64(len(pattern))/32, MaxScriptSteps)))
 }
 
 func writeKeys(w *reply.Writer, keys []string) {

@@ -21,13 +21,14 @@ const (
 
 // A scriptRun is one run of a script. It is the [lua.Host] that connects the script to the store.
 type scriptRun struct {
-	store    *Store
-	op       *Op
-	room     *scriptRoom
-	db       uint8 // that the script has selected
-	readOnly bool
-	wrote    bool
-	refusal  Code // with which commands that need more space are refused until the first write, or zero
+	store     *Store
+	op        *Op
+	room      *scriptRoom
+	db        uint8 // that the script has selected
+	readOnly  bool
+	wrote     bool
+	allowsOOM bool
+	refusal   Code // with which commands that need more space are refused until the first write, or zero
 
 	firstDenial []byte // see [Result.Next]
 }
@@ -68,7 +69,9 @@ func (s *Store) eval(o *Op) Result {
 	used := budget - s.env.Steps
 	s.env.Steps, s.env.ReplyBytes, s.env.Crowded, r.room.replies = steps-used, replyBytes, crowded, s.replies
 	r.room.release()
-	s.use(o.DB)
+	if s.use(o.DB); s.program != nil {
+		s.program.need, s.program.forced = Unneeded, false
+	}
 
 	if end.text == "" && len(out.Buf)-start > replyBytes {
 		if end = (scriptAbort{TooLarge, scriptReplyTooLong}); crowded {
@@ -76,7 +79,7 @@ func (s *Store) eval(o *Op) Result {
 		}
 	}
 	if end.text != "" {
-		s.undo(savepoint{})
+		s.undoPart()
 		out.Buf = out.Buf[:start]
 		out.Error(end.text)
 	}
@@ -129,8 +132,9 @@ func (r *scriptRun) run(out *reply.Writer) (end scriptAbort) {
 
 // admit applies the flags of a script's first line.
 func (r *scriptRun) admit(flags lua.Flags) (problem string) {
+	r.allowsOOM = flags&lua.AllowOOM != 0
 	switch {
-	case flags&lua.NoCluster != 0 && r.store.place.partitions > 1:
+	case flags&lua.NoCluster != 0 && r.store.place.partitions > 1 && r.store.level < KeyspaceLevel:
 		return "ERR Can not run script on cluster, 'no-cluster' flag is set."
 	case flags&lua.NoWrites != 0:
 		r.readOnly = true

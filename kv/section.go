@@ -10,7 +10,8 @@ const (
 	scriptSection    = 2
 	placementSection = 3
 	publishedSection = 4
-	lastSection      = publishedSection
+	roundSection     = 5
+	lastSection      = roundSection
 )
 
 // A section is a part of a [Snapshot]. It holds its state as that was when the snapshot began.
@@ -27,6 +28,7 @@ func (s *Store) sections() (all []section) {
 	all = append(all, s.databaseSections()...)
 	all = append(all, s.scriptSections()...)
 	all = append(all, s.publishedSections()...)
+	all = append(all, new(partsSection(s.roundState())))
 	return append(all, &encodedSection{endOfSections})
 }
 
@@ -66,6 +68,8 @@ func (l *Loader) takeSection(r *stateReader) {
 		l.takePlacement(r)
 	case tag == publishedSection:
 		l.takePublished(r)
+	case tag == roundSection:
+		l.takeRound(r)
 	default:
 		l.fail("unknown section %d", tag)
 	}

@@ -37,6 +37,10 @@ type Store struct {
 	halfApplied bool // a job is suspended, or was cancelled
 	scripts     *scriptState
 	place       placement
+	participant participant
+	decisions   decisions
+	trial       *trial   // or nil
+	program     *Program // nil unless this is the store of a program
 
 	// Room for the command at hand, to use again.
 	command    entry
@@ -45,6 +49,7 @@ type Store struct {
 	results    []Result
 	buffer     []byte
 	running    commandScripts
+	metLock    bool        // one of its scripts has met a lock, and was undone
 	scriptRoom *scriptRoom // nil until the first script
 
 	inspected entry // room for a request that is only looked at, perhaps while a job is suspended
@@ -112,6 +117,9 @@ func (s *Store) Digest() uint64 {
 	if s.level >= ApplicationLevel {
 		h = s.scripts.digest(mix(h, s.place.number()))
 	}
+	for _, part := range s.roundState() {
+		h = mixBytes(h, part)
+	}
 	return s.sessions.digest(s.databases.digest(h))
 }
 
@@ -174,8 +182,15 @@ func (s *Store) execute(command []byte) []byte {
 		return s.encode(s.run(&c.Command, MaxLargeReplyBytes))
 	}
 	var pieces [][]byte
-	if c.only(Join) {
+	isPieceOnly, isJoin := c.only(Piece), c.only(Join)
+	if isJoin {
 		pieces = s.sessions.piecesOf(c.Session) // before admit forgets them
+	}
+	// For the same reason a joined command cannot wait once it is admitted, and a script may need any key.
+	if pieces != nil && s.locks.any() && s.join(pieces) {
+		if isJoin = false; s.meetsLock(&c.Command) || HasScript(c.Ops) {
+			return lockedReply
+		}
 	}
 	longRoom := s.sessions.longRoom(s.level)
 	session, verdict := s.sessions.admit(c.Session, s.stamp)
@@ -191,18 +206,21 @@ func (s *Store) execute(command []byte) []byte {
 		}
 		return reply
 	}
-	if c.only(Piece) {
+	if isPieceOnly {
 		return s.keepPiece(session, &c.Command)
 	}
-	if c.only(Join) && !s.join(pieces) {
+	if isJoin && !s.join(pieces) {
 		return s.encode(Reply{Verdict: Invalid})
 	}
 	room, longest := MaxLargeReplyBytes, longRoom
-	if len(c.Parts) > 0 || has(c.Ops, Do) || HasScript(c.Ops) { // it may remove what it returns, so its reply has to fit and is never forgotten
+	// Such a command may remove what it returns, so its reply has to fit and is never forgotten.
+	if len(c.Parts) > 0 || has(c.Ops, Do) || HasScript(c.Ops) || c.isOfRound() {
 		room, longest = longRoom, s.limitsOf(&c.Command).replyBytes
 	}
 	reply := s.encode(s.run(&c.Command, room))
-	s.sessions.remember(session, c.Session.Serial, reply, longest, s.level)
+	if !IsLockedReply(reply) {
+		s.sessions.remember(session, c.Session.Serial, reply, longest, s.level)
+	}
 	return reply
 }
 
@@ -212,7 +230,9 @@ func (s *Store) valid(c *Command) bool {
 }
 
 // mayLog reports whether c is valid as an entry of the log.
-func (s *Store) mayLog(c *Command) bool { return s.valid(c) && !has(c.Ops, RandomKey) }
+func (s *Store) mayLog(c *Command) bool {
+	return s.valid(c) && !has(c.Ops, RandomKey) && !has(c.Ops, Try)
+}
 
 func (s *Store) limitsOf(c *Command) *limits {
 	if s.level < LargeLevel {

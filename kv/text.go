@@ -16,6 +16,7 @@ var kindNames = [...]string{
 	withheld: "withheld", Piece: "piece", Join: "join",
 	Swap: "swap",
 	Eval: "eval", EvalReadOnly: "eval-read-only", LoadScript: "load-script", FlushScripts: "flush-scripts", FindScript: "find-script",
+	OpenEpoch: "open-epoch", Decide: "decide", Step: "step", Try: "try", Export: "export", Import: "import",
 }
 
 var conditionNames = [...]string{
@@ -33,7 +34,7 @@ var codeNames = [...]string{
 var verdictNames = [...]string{
 	Applied: "applied", Invalid: "invalid", SessionExpired: "session-expired",
 	StaleSerial: "stale-serial", Forgotten: "forgotten", WindowFull: "window-full",
-	Crowded: "crowded", Early: "early",
+	Crowded: "crowded", Early: "early", Locked: "locked", PiecesLost: "pieces-lost",
 }
 
 // String names k in lower case.
@@ -89,6 +90,14 @@ func (o Op) String() string {
 		o.stringScan(&b)
 	case Swap:
 		fmt.Fprintf(&b, " with=%d", o.OtherDB)
+	case OpenEpoch:
+		fmt.Fprintf(&b, " term=%d", o.Version)
+	case Decide:
+		d, _ := o.Decision()
+		fmt.Fprintf(&b, " epoch=%d steps=%v answers=%d", d.Epoch, d.Steps, len(d.Answers))
+	case Step, Try:
+		h, _ := o.StepHeader()
+		fmt.Fprintf(&b, " %v committed=%v", h.ID, h.Committed)
 	}
 	if o.DB != 0 || o.OnlyDB {
 		fmt.Fprintf(&b, " db=%d", o.DB)

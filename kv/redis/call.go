@@ -50,6 +50,8 @@ type Env struct {
 	Undo *collection.Undo
 	// Publisher takes the messages of PUBLISH and SPUBLISH.
 	Publisher Publisher
+	// Remote is nil unless the command's keys lie in several partitions.
+	Remote Remote
 	// Level is the feature level of the store. An option that a command has gained is unknown below its level.
 	Level uint64
 	// Now is the time in milliseconds of Unix time.
@@ -117,7 +119,11 @@ func (c *Command) Run(env *Env, args [][]byte, out *reply.Writer) (Outcome, erro
 	env.Resolved = nil
 	env.call = call{command: c, args: args, env: env, keys: env.Keyspace, out: output{out, env}, replyEnd: start + env.ReplyBytes}
 	end := attempt(&env.call, func(call *call) {
-		c.run(call)
+		if env.Remote != nil && remoteCommands[c.Name] != nil {
+			remoteCommands[c.Name](call)
+		} else {
+			c.run(call)
+		}
 		call.charge(len(args) + (len(out.Buf)-start)/bytesPerStep)
 	})
 	switch {

@@ -137,17 +137,24 @@ func xread(c *call) {
 			served++
 		}
 	}
+	if c.endStreamRead(&r, start, served) && !r.grouped {
+		c.reportLastIDs(r.ids, after)
+	}
+}
+
+// endStreamRead completes a reply that begins at start and is about so many streams. It reports whether the command
+// would block.
+func (c *call) endStreamRead(r *streamRead, start, served int) bool {
 	switch {
 	case served == 0:
-		if c.wouldBlock = r.block; r.block && !r.grouped {
-			c.reportLastIDs(r.ids, after)
-		}
+		c.wouldBlock = r.block
 		c.out.NullArray()
 	case c.out.RESP3:
 		c.replyBefore(start, func() { c.out.Map(served) })
 	default:
 		c.replyBefore(start, func() { c.out.Array(served) })
 	}
+	return c.wouldBlock
 }
 
 // replyStreamKey begins the part of a reply that is about one stream.

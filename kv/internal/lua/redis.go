@@ -84,6 +84,9 @@ func redisCall(c call, raises bool) {
 	c.push(result)
 }
 
+// ResultUnused reports, during [Host.Call], whether the script discards the reply unless that is an error.
+func (m *Machine) ResultUnused() bool { return m.frames[m.depth-1].want == 0 }
+
 func redisCheckCommand(c call) {
 	args, problem := c.command()
 	if problem != "" {

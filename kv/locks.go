@@ -1,0 +1,125 @@
+package kv
+
+import "encoding/binary"
+
+// locks are the keys that a round has read or written. Until the round is released, nothing else reads them, changes
+// them or lets them expire. A lock covers its key in all databases. Keys are told apart by a hash, so a collision only
+// makes a command wait without need.
+type locks struct {
+	all    bool
+	hashes map[uint64]struct{}
+	list   []byte // the same hashes, in the order of locking; only appended to, so that a snapshot can share it
+}
+
+func (l *locks) any() bool { return l.all || len(l.list) > 0 }
+
+func (l *locks) holds(key []byte) bool {
+	if len(l.list) == 0 {
+		return l.all
+	}
+	_, held := l.hashes[mixBytes(0, key)]
+	return held || l.all
+}
+
+// add reports whether the lock is new.
+func (l *locks) add(hash uint64) bool {
+	if l.hashes == nil {
+		l.hashes = map[uint64]struct{}{}
+	}
+	before := len(l.hashes)
+	if l.hashes[hash] = struct{}{}; len(l.hashes) == before {
+		return false
+	}
+	l.list = binary.LittleEndian.AppendUint64(l.list, hash)
+	return true
+}
+
+func (l *locks) clear() {
+	const keptLocks = 256
+	if l.all, l.list = false, nil; len(l.hashes) > keptLocks {
+		l.hashes = nil
+	}
+	clear(l.hashes)
+}
+
+// isAboutAllKeys reports whether o reads or changes keys that it does not name.
+func (o *Op) isAboutAllKeys() bool {
+	return o.Kind == Size || o.Kind == Scan || o.Kind == RandomKey || o.Kind == Clear || o.Kind == Swap
+}
+
+// meetsLock reports whether a command has to wait for the release of a round. The undeclared keys of scripts are
+// checked when they are used.
+func (s *Store) meetsLock(c *Command) bool {
+	if !s.locks.any() || c.isOfRound() {
+		return false
+	}
+	for i := range c.Ops {
+		if c.Ops[i].isAboutAllKeys() {
+			return true
+		}
+		for key := range c.Ops[i].Keys() {
+			if s.pace(1); s.locks.holds(key) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+var lockedReply = Reply{Verdict: Locked}.AppendTo(nil)
+
+// IsLockedReply reports whether an encoded reply has the verdict [Locked].
+func IsLockedReply(reply []byte) bool { return string(reply) == string(lockedReply) }
+
+// LockedBy returns the round that holds locks in the store. It reports false if there are none.
+func (s *Store) LockedBy() (step StepID, locked bool) { return s.participant.fence, s.locks.any() }
+
+// IsLocked reports whether a round holds the lock of a [QualifiedKey].
+func (s *Store) IsLocked(qualified string) bool {
+	if !s.locks.any() {
+		return false
+	}
+	_, key := SplitKey(qualified)
+	return s.locks.holds([]byte(key))
+}
+
+// lock locks the keys of a step. What has expired by the store's clock or by the step's time is removed first. So the
+// step, which runs at its own time, cannot bring back what another command has seen expire.
+func (s *Store) lock(ops []Op, time int64) {
+	defer s.setTime(max(s.clock, time))()
+	for i := 0; i < len(ops) && !s.locks.all; i++ {
+		if ops[i].isAboutAllKeys() {
+			s.locks.all = true
+			s.removeAllExpired()
+		}
+		for key := range ops[i].Keys() {
+			if s.pace(stepsPerOperation / 4); s.locks.add(mixBytes(0, key)) {
+				s.removeIfExpired(key)
+			}
+		}
+	}
+}
+
+func (s *Store) removeAllExpired() {
+	for first, db, some := s.firstDeadline(); some && first.at < s.clock; first, db, some = s.firstDeadline() {
+		s.removeDueIn(db, first.record)
+	}
+}
+
+func (s *Store) removeIfExpired(key []byte) {
+	for db, t := range &s.tables {
+		if t == nil || t.deadlines.Len() == 0 {
+			continue
+		}
+		for r := t.get(key); r != nil && r.due() != 0 && r.due() < s.clock; r = t.get(key) {
+			s.removeDueIn(uint8(db), r)
+		}
+	}
+}
+
+func (s *Store) removeDueIn(db uint8, r *record) {
+	s.use(db)
+	done := s.removeDue(r, expiredPerEntry)
+	s.use(0)
+	s.pace(done * stepsPerOperation)
+}

@@ -1,0 +1,264 @@
+package kv
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/understudy-kv/understudy/kv/redis"
+	"github.com/understudy-kv/understudy/ring"
+)
+
+// A Program runs calls whose keys lie in several partitions. It holds no data. It turns commands, transactions and
+// scripts into operations of single partitions, and builds their replies from the results. Given the same results, it
+// produces the same operations, so the coordinator can run a call again until all its results are confirmed.
+type Program struct {
+	store        *Store // without keys; it runs transactions and scripts as a replica would
+	participants Participants
+	partitions   int
+	lastTime     int64             // scriptState.lastTime when the round began
+	cursors      map[uint64]string // the keys that the latest cursors of scripts stand for
+
+	ops int // of the call at hand
+
+	// Of the part at hand.
+	partition int    // of its first operation, or -1
+	spans     bool   // it has used several partitions
+	writes    int    // that have succeeded
+	undone    bool   // its changes must not take effect
+	torn      Result // has a code if one command has failed after it had written something
+
+	// Of the command at hand.
+	need   Need
+	forced bool
+}
+
+// Participants are the partitions as a [Program] sees them.
+type Participants interface {
+	// Run adds an operation to the step of a partition, and returns its result. That may be a guess. The bytes of the
+	// operation and of the result do not change afterwards.
+	Run(partition int, o *Op, need Need) Result
+}
+
+// A Need says how much depends on the result of an operation.
+type Need uint8
+
+// The needs.
+const (
+	// Unneeded means that the program continues in the same way unless the operation fails.
+	Unneeded Need = iota
+	// Doubtful means the same, but the operation fails whenever clients compete for its key.
+	Doubtful
+	// Needed means that the result decides what the program does next.
+	Needed
+)
+
+// Guess returns the result that lets a program continue as if an operation had succeeded.
+func Guess(o *Op) Result {
+	if o.Kind == Do {
+		return Result{Code: OK, Value: guessedReply}
+	}
+	return Result{Code: OK}
+}
+
+var guessedReply = []byte(":0\r\n")
+
+// NewProgram returns a program for a cluster with so many partitions. It reports its work to pace, which may suspend it
+// or panic. After a panic the program must not be used again.
+func NewProgram(partitions int, participants Participants, pace func(steps int)) *Program {
+	p := &Program{store: newScratch(0), participants: participants, partitions: partitions}
+	p.store.program, p.store.pacer = p, pace
+	return p
+}
+
+// MaySpan reports whether a [Program] can run the operations of a valid command.
+func MaySpan(ops []Op) bool {
+	for i := range ops {
+		if o := &ops[i]; o.Keyless() && o.Kind != Size && o.Kind != Clear && o.Kind != Swap {
+			return false
+		}
+	}
+	return true
+}
+
+// BeginAttempt prepares for a run of all calls of a round, at a time in milliseconds of Unix time.
+func (p *Program) BeginAttempt(time int64, first bool) {
+	s := p.store
+	if first {
+		p.lastTime = s.scripts.lastTime
+	}
+	s.clock, s.env.Now, s.scripts.lastTime = time, time, p.lastTime
+}
+
+// BeginCall prepares for the parts of a command that [MaySpan].
+func (p *Program) BeginCall(c *Command, seed uint64) {
+	s := p.store
+	s.env.Random, s.results, p.ops = seed, s.results[:0], len(c.Ops)
+	if s.setBudget(c, s.limitsOf(c).steps, MaxLargeReplyBytes) {
+		s.beginScripts(c)
+	}
+}
+
+// A PartOutcome says whether the operations that a part has produced may be committed.
+type PartOutcome struct {
+	// Limited means that the part has met a limit. It may get further if it has a round to itself.
+	Limited bool
+	// Undone means that the part has failed as a whole after some of its writes. These must not be committed.
+	Undone bool
+	// LacksScript means that the part has not run, and will be sent again with the texts of its scripts.
+	LacksScript bool
+}
+
+// RunPart runs the operations of one caller: the next of the command's [Command.Parts], or all of them.
+func (p *Program) RunPart(ops []Op) PartOutcome {
+	s, from := p.store, len(p.store.results)
+	p.partition, p.spans, p.writes, p.undone, p.torn = -1, false, 0, false, Result{}
+	s.runOps(ops, true)
+	results := s.results[from:]
+	refused := slices.IndexFunc(results, func(r Result) bool { return r.Code == OutOfMemory })
+	switch {
+	case p.undone:
+	case p.torn.Code != 0:
+		p.fail(ops, results, p.torn)
+	case s.env.ReplyBytes < 0:
+		p.fail(ops, results, Result{Code: TooLarge})
+	case refused >= 0 && p.spans && p.writes > 0: // only some of its partitions are full
+		p.fail(ops, results, results[refused])
+	}
+	limited := func(r Result) bool { return r.Code == TooLarge || r.Code == OnlyRanges }
+	return PartOutcome{
+		Limited:     slices.ContainsFunc(results, limited),
+		Undone:      p.undone && p.writes > 0,
+		LacksScript: len(results) > 0 && results[0].Code == MissingScript,
+	}
+}
+
+// fail undoes the part at hand, and gives its operations the code of the cause.
+func (p *Program) fail(ops []Op, results []Result, cause Result) {
+	for i := range results {
+		results[i] = Result{Code: cause.Code, Number: cause.Number}
+	}
+	if p.undone = true; len(ops) > 1 && ops[0].Kind == Begin {
+		results[0].Code = Aborted
+	}
+}
+
+// EndCall returns the encoded reply to the call at hand, if that is wanted. Only the results of the first ops
+// operations count. The others are [TooLarge], so that their callers send them again.
+func (p *Program) EndCall(ops int, wanted bool) (reply []byte) {
+	s := p.store
+	if s.running.active {
+		s.endScripts()
+	}
+	if wanted {
+		s.abort(ops, p.ops, TooLarge)
+		reply = s.encode(Reply{Verdict: Applied, Results: s.results})
+	}
+	s.release()
+	return reply
+}
+
+// Bug is [Store.Bug] for the calls of the program.
+func (p *Program) Bug() error { return p.store.Bug() }
+
+func (p *Program) partitionOf(key []byte) int { return ring.Partition(ring.Slot(key), p.partitions) }
+
+// run takes the place of [Store.runOne] for everything but scripts.
+func (p *Program) run(o *Op) Result {
+	switch o.Kind {
+	case Begin:
+		return Result{Code: OK}
+	case withheld:
+		return p.store.refusalOf(o)
+	case Require:
+		return p.send(p.partitionOf(o.Key), o, Doubtful)
+	case Size, Clear, Swap:
+		return p.sendEverywhere(o)
+	}
+	partition := -1
+	for key := range o.Keys() {
+		if of := p.partitionOf(key); partition < 0 {
+			partition = of
+		} else if of != partition {
+			return p.spread(o)
+		}
+	}
+	return p.send(max(partition, 0), o, p.need) // PUBLISH has no key
+}
+
+// send runs an operation of one partition.
+func (p *Program) send(partition int, o *Op, need Need) Result {
+	s := p.store
+	if o.checkSize(&largeLimits) != nil {
+		return Result{Code: TooLarge}
+	}
+	if p.spans = p.spans || p.partition >= 0 && p.partition != partition; p.partition < 0 {
+		p.partition = partition
+	}
+	o.Forced = p.forced
+	result := p.participants.Run(partition, o, need)
+	if result.Code == DiskFull { // as a store has it before the reply is decoded
+		result.Code, result.Number = OutOfMemory, onDisk
+	}
+	if (result.Code == OK || result.Code == Absent) && isWrite(o.Kind, o.Args) {
+		p.writes++
+	}
+	s.env.Steps = max(s.env.Steps-int(result.Steps), 0)
+	return result
+}
+
+// sendEverywhere runs a keyless operation in all partitions, and adds up their numbers.
+func (p *Program) sendEverywhere(o *Op) Result {
+	sum := Result{Code: OK}
+	for partition := range p.partitions {
+		result := p.send(partition, o, p.need)
+		if result.Code != OK {
+			p.torn = result
+			return result
+		}
+		sum.Number, sum.Expiring = sum.Number+result.Number, sum.Expiring+result.Expiring
+	}
+	return sum
+}
+
+// maxCursors is how many scans of scripts can continue. Others start again, which SCAN allows.
+const maxCursors = 256
+
+// rememberCursor lets a script continue a scan at a key. No replica could find that key, because it may be anywhere.
+func (p *Program) rememberCursor(cursor uint64, key string) {
+	if len(p.cursors) >= maxCursors || p.cursors == nil {
+		p.cursors = map[uint64]string{}
+	}
+	p.cursors[cursor] = key
+}
+
+// matchingKeys is [scriptRun.matchingKeys] for all partitions.
+func (p *Program) matchingKeys(r *scriptRun, f keyFilter, from string) (keys []string, next string) {
+	scan, bytes := Op{Kind: Scan, DB: r.db, Limit: min(f.limit+1, MaxScanKeys)}, 0
+	if f.kind != nil {
+		scan.Type = cmp.Or(strings.ToLower(string(f.kind[:min(len(f.kind), 16)])), "none")
+	}
+	if len(f.pattern) <= MaxPatternBytes {
+		scan.Match = f.pattern
+	}
+	for partition := range p.partitions {
+		before := len(keys)
+		for scan.Key = []byte(from); scan.Key != nil && len(keys)-before <= f.limit; {
+			page := p.send(partition, &scan, Needed)
+			if bytes += page.bytes(); page.Code != OK || bytes > maxScriptReplyBytes {
+				panic(scriptAbort{TooLarge, scriptCallTooLarge})
+			}
+			for _, key := range page.Keys {
+				r.chargeMatch(f.pattern, len(key))
+				if redis.Match(f.pattern, string(key)) {
+					keys = append(keys, string(key))
+				}
+			}
+			scan.Key = page.Next
+		}
+	}
+	if slices.Sort(keys); len(keys) > f.limit {
+		return keys[:f.limit], keys[f.limit]
+	}
+	return keys, ""
+}

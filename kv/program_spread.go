@@ -1,0 +1,213 @@
+package kv
+
+import (
+	"errors"
+	"slices"
+
+	"github.com/understudy-kv/understudy/kv/collection"
+	"github.com/understudy-kv/understudy/kv/redis"
+	"github.com/understudy-kv/understudy/kv/reply"
+)
+
+// A spreadCommand runs one Redis command whose keys lie in several partitions. Commands that touch only a few
+// elements become smaller commands, through [redis.Remote]. The others run unchanged in a scratch store, which fetches
+// whole values when they are first used and writes back those that have changed.
+type spreadCommand struct {
+	redisKeyspace // of the scratch store
+	program       *Program
+	op            *Op
+	scratch       *Store
+	known         map[string]bool // qualified keys that need not be fetched; true if they have changed
+	changed       []string
+	stop          Result // has a code if an operation has met a limit, or was refused
+}
+
+// errStopped unwinds a command, which takes it for a bug.
+var errStopped = errors.New("an operation of another partition was not run")
+
+// spread runs a Do whose keys lie in several partitions.
+func (p *Program) spread(o *Op) (result Result) {
+	writes, forced := p.writes, p.forced
+	if row := redis.Lookup(o.Args); row.Is(redis.Splittable) {
+		result = p.split(row, o)
+	} else {
+		c := spreadCommand{program: p, op: o, scratch: newScratch(p.store.clock), known: map[string]bool{}}
+		result = c.run()
+	}
+	if p.forced = forced; result.Code != OK && result.Code != Absent && p.writes > writes {
+		p.torn = result
+	}
+	return result
+}
+
+// split runs a command such as MGET or DEL, of which each partition does its part.
+func (p *Program) split(row *redis.Command, o *Op) Result {
+	t := Translation{Ops: []Op{*o}, command: row}
+	var results []Result
+	for _, part := range t.Split(p.partitionOf) {
+		result := p.send(p.partitionOf(part[0].Key), &part[0], p.need)
+		if result.Code != OK {
+			return result
+		}
+		results = append(results, result)
+	}
+	w := reply.Writer{RESP3: o.RESP3}
+	t.Render(&w, results)
+	return Result{Code: OK, Value: w.Buf}
+}
+
+func (c *spreadCommand) run() Result {
+	s, outer := c.scratch, c.program.store
+	s.pacer, c.redisKeyspace = outer.pacer, redisKeyspace{&s.keyspace}
+	s.setBudget(&Command{Large: true}, outer.env.Steps, MaxLargeReplyBytes)
+	s.env.Keyspace, s.env.Databases, s.env.Remote, s.env.Random = c, c, c, outer.env.Random
+	s.undoable = true
+	s.use(c.op.DB)
+	result := s.evaluate(redis.Lookup(c.op.Args), c.op)
+	outer.env.Steps = max(outer.env.Steps-int(result.Steps), 0)
+	switch {
+	case c.stop.Code != 0:
+		return c.stop
+	case result.Code == Internal:
+		outer.bug = s.bug
+	case result.Code == OK:
+		if failure := c.writeBack(); failure.Code != OK {
+			return failure
+		}
+	}
+	return result
+}
+
+// writeBack stores the changed values, and then deletes keys. So a full partition refuses before anything is deleted.
+func (c *spreadCommand) writeBack() Result {
+	var ops, deletions []Op
+	for _, qualified := range c.changed {
+		db, key := SplitKey(qualified)
+		r := c.peek(qualified)
+		if r == nil {
+			deletions = append(deletions, Op{Kind: Delete, DB: db, Key: []byte(key)})
+			continue
+		}
+		encoded, fits := encodeValue(r, MaxLargeCommandBytes, c.pacer)
+		if !fits {
+			return Result{Code: TooLarge}
+		}
+		ops = append(ops, importOp(db, []byte(key), encoded))
+	}
+	for _, o := range append(ops, deletions...) {
+		if result := c.program.send(c.program.partitionOf(o.Key), &o, Unneeded); result.Code != OK {
+			return result
+		}
+	}
+	return Result{Code: OK}
+}
+
+// send runs an operation, and ends the command if a limit or a full partition has kept that from running.
+func (c *spreadCommand) send(o *Op, need Need) Result {
+	result := c.program.send(c.program.partitionOf(o.Key), o, need)
+	if code := result.Code; code == TooLarge || code == OutOfMemory || code == Internal {
+		c.stop = Result{Code: code, Number: result.Number}
+		panic(errStopped)
+	}
+	return result
+}
+
+// fetch copies a value into the scratch store, unless that already has the key's present state.
+func (c *spreadCommand) fetch(db uint8, key []byte) {
+	qualified := QualifiedKey(db, string(key))
+	if _, known := c.known[qualified]; known {
+		return
+	}
+	c.known[qualified] = false
+	result := c.send(&Op{Kind: Export, DB: db, Key: key}, Needed)
+	if v, expires, ok := decodeValue(result.Value, c.pacer); ok {
+		defer c.use(c.db)
+		c.use(db)
+		r := c.records.insert(key)
+		r.version = c.stamp
+		c.records.update(r, v, expires)
+	}
+}
+
+// replace notes that a key gets a new value, whatever it held.
+func (c *spreadCommand) replace(db uint8, key []byte) {
+	if qualified := QualifiedKey(db, string(key)); !c.known[qualified] {
+		c.known[qualified], c.changed = true, append(c.changed, qualified)
+	}
+}
+
+// modify notes a change that depends on what a key held.
+func (c *spreadCommand) modify(key []byte) {
+	c.fetch(c.db, key)
+	c.replace(c.db, key)
+}
+
+func (c *spreadCommand) Lookup(key []byte) redis.Value { return c.LookupIn(c.db, key) }
+
+func (c *spreadCommand) LookupIn(db uint8, key []byte) redis.Value {
+	c.fetch(db, key)
+	return c.redisKeyspace.LookupIn(db, key)
+}
+
+func (c *spreadCommand) SetString(key, b []byte) {
+	c.modify(key)
+	c.redisKeyspace.SetString(key, b)
+}
+
+func (c *spreadCommand) SetCollection(key []byte, value collection.Collection) {
+	c.modify(key)
+	c.redisKeyspace.SetCollection(key, value)
+}
+
+func (c *spreadCommand) Overwrite(key []byte, offset int, b []byte) bool {
+	c.modify(key)
+	return c.redisKeyspace.Overwrite(key, offset, b)
+}
+
+func (c *spreadCommand) SetExpiry(key []byte, at int64) {
+	c.modify(key)
+	c.redisKeyspace.SetExpiry(key, at)
+}
+
+func (c *spreadCommand) Copy(from, to []byte) { c.CopyTo(from, c.db, to) }
+
+func (c *spreadCommand) CopyTo(from []byte, db uint8, to []byte) {
+	c.fetch(c.db, from)
+	c.replace(db, to)
+	c.redisKeyspace.CopyTo(from, db, to)
+}
+
+func (c *spreadCommand) Delete(key []byte) {
+	c.replace(c.db, key)
+	c.redisKeyspace.Delete(key)
+}
+
+// Partition implements [redis.Remote].
+func (c *spreadCommand) Partition(key []byte) int { return c.program.partitionOf(key) }
+
+// Run implements [redis.Remote].
+func (c *spreadCommand) Run(args [][]byte, needed bool) redis.RemoteReply {
+	p, need := c.program, Unneeded
+	if needed {
+		need = Needed
+	}
+	p.forced = p.forced || !redis.Lookup(c.op.Args).Is(redis.DenyOOM)
+	var t Translation
+	if problem := t.Translate(redis.Find(args), args, c.op.RESP3); problem != "" {
+		panic(problem) // the arguments have been checked
+	}
+	SetDB(t.Ops, c.op.DB)
+	results, writes := make([]Result, len(t.Ops)), p.writes
+	for i := range t.Ops {
+		results[i] = c.send(&t.Ops[i], need)
+	}
+	w := reply.Writer{RESP3: c.op.RESP3}
+	t.Render(&w, results)
+	if v, _, _ := reply.First(w.Buf); v.Null && !redis.EqualFold(args[0], "xreadgroup") {
+		p.writes = writes // a pop has found nothing
+	}
+	return redis.RemoteReply{Encoded: w.Buf, Resolved: slices.Clone(results[0].Keys)}
+}
+
+// ReplyNeeded implements [redis.Remote].
+func (c *spreadCommand) ReplyNeeded() bool { return c.program.need == Needed }

@@ -1,0 +1,193 @@
+package redis
+
+import (
+	"slices"
+
+	"github.com/understudy-kv/understudy/kv/reply"
+)
+
+// A Remote lets a command whose keys lie in several partitions run as smaller commands, so that it moves a few
+// elements instead of whole collections. Such a command finds all its errors before its first write.
+type Remote interface {
+	// Partition returns the partition of a key.
+	Partition(key []byte) int
+	// Run runs a valid command on keys of one partition. Unless the reply is needed, it may be a placeholder that is
+	// not an error. The command is run again when the true reply is known.
+	Run(args [][]byte, needed bool) RemoteReply
+	// ReplyNeeded reports whether a script will look at the reply of the whole command.
+	ReplyNeeded() bool
+}
+
+// A RemoteReply is the outcome of [Remote.Run].
+type RemoteReply struct {
+	Encoded  []byte
+	Resolved [][]byte // see [Env.Resolved]
+}
+
+// remoteCommands are used instead of the usual code when there is a [Remote].
+var remoteCommands = map[string]func(*call){
+	"mset": remoteMset, "msetnx": remoteMsetnx, "smove": remoteSmove,
+	"lmove": remoteLmove, "blmove": remoteLmove, "rpoplpush": remoteLmove, "brpoplpush": remoteLmove,
+	"blpop": remotePop, "brpop": remotePop, "bzpopmin": remotePop, "bzpopmax": remotePop,
+	"lmpop": remoteMultiPop(parseLmpop), "blmpop": remoteMultiPop(parseLmpop),
+	"zmpop": remoteMultiPop(parseZmpop), "bzmpop": remoteMultiPop(parseZmpop),
+	"xread": remoteXread, "xreadgroup": remoteXread,
+}
+
+// remote runs a smaller command, and fails with its error. It returns the reply and the reply's first value.
+func (c *call) remote(needed bool, args ...[]byte) (reply.Value, RemoteReply) {
+	c.charge(lookupSteps)
+	r := c.env.Remote.Run(args, needed)
+	v, _, _ := reply.First(r.Encoded) // a store writes only valid replies
+	if v.IsError() {
+		c.failWith("%s", string(v.Text))
+	}
+	return v, r
+}
+
+// ask runs a smaller command whose reply decides what follows.
+func (c *call) ask(name string, args ...[]byte) reply.Value {
+	v, _ := c.remote(true, append([][]byte{[]byte(name)}, args...)...)
+	return v
+}
+
+// tell runs a smaller command of which only an error matters.
+func (c *call) tell(name string, args ...[]byte) {
+	c.remote(false, append([][]byte{[]byte(name)}, args...)...)
+}
+
+func isZero(v reply.Value) bool { return string(v.Text) == "0" }
+
+// pairsByPartition groups the keys and values of MSET by their partitions.
+func (c *call) pairsByPartition() (groups [][][]byte) {
+	groupOf := map[int]int{}
+	for pair := range c.pairs() {
+		c.charge(filterSteps)
+		partition := c.env.Remote.Partition(pair[0])
+		if _, known := groupOf[partition]; !known {
+			groupOf[partition], groups = len(groups), append(groups, nil)
+		}
+		groups[groupOf[partition]] = append(groups[groupOf[partition]], pair...)
+	}
+	return groups
+}
+
+func remoteMset(c *call) {
+	for _, pairs := range c.pairsByPartition() {
+		c.tell("mset", pairs...)
+	}
+	c.out.OK()
+}
+
+func remoteMsetnx(c *call) {
+	groups := c.pairsByPartition()
+	for _, pairs := range groups {
+		var keys [][]byte
+		for pair := range slices.Chunk(pairs, 2) {
+			keys = append(keys, pair[0])
+		}
+		if !isZero(c.ask("exists", keys...)) {
+			c.out.Boolean(false)
+			return
+		}
+	}
+	for _, pairs := range groups {
+		c.tell("mset", pairs...)
+	}
+	c.out.Boolean(true)
+}
+
+func remoteSmove(c *call) {
+	source, destination, member := c.args[1], c.args[2], c.args[3]
+	found := !isZero(c.ask("sismember", source, member))
+	if found {
+		c.tell("sadd", destination, member)
+		c.tell("srem", source, member)
+	} else if !isZero(c.ask("scard", source)) {
+		c.tell("scard", destination) // its type counts even if nothing moves
+	}
+	c.out.Boolean(found)
+}
+
+func remoteLmove(c *call) {
+	from, to, _ := parseMove(c)
+	source, destination := c.args[1], c.args[2]
+	index, pop, push := "0", "lpop", "lpush"
+	if from == right {
+		index, pop = "-1", "rpop"
+	}
+	if to == right {
+		push = "rpush"
+	}
+	element := c.ask("lindex", source, []byte(index))
+	if element.Null {
+		c.wouldBlock = c.command.Is(Blocking)
+		c.out.Null()
+		return
+	}
+	c.tell(push, destination, element.Text)
+	c.tell(pop, source)
+	c.out.Bulk(element.Text)
+}
+
+// remotePop is BLPOP and its like.
+func remotePop(c *call) {
+	c.popFirstRemote(c.command.wait(c).Keys, c.args[:1], c.args[len(c.args)-1:])
+}
+
+func remoteMultiPop(parse func(*call) multiPop) func(*call) {
+	return func(c *call) {
+		keys, at := parse(c).Keys, c.command.Keys.CountAt
+		c.popFirstRemote(keys, append(slices.Clone(c.args[:at]), []byte("1")), c.args[at+1+len(keys):])
+	}
+}
+
+// popFirstRemote runs the command for one key after the other, until it has taken something.
+func (c *call) popFirstRemote(keys, before, after [][]byte) {
+	for _, key := range keys {
+		if v, r := c.remote(true, slices.Concat(before, [][]byte{key}, after)...); !v.Null {
+			c.out.Buf = append(c.out.Buf, r.Encoded...)
+			return
+		}
+	}
+	c.wouldBlock = c.command.Is(Blocking)
+	c.out.NullArray()
+}
+
+// remoteXread reads one stream after the other, and joins their replies.
+func remoteXread(c *call) {
+	r := c.streamRead()
+	read := func(i int) (reply.Value, RemoteReply) {
+		return c.remote(c.env.Remote.ReplyNeeded(), slices.Concat(c.args[:len(c.args)-2*len(r.keys)], r.keys[i:i+1], r.ids[i:i+1])...)
+	}
+	for i := 0; i < len(r.keys) && r.grouped; i++ {
+		none := []byte("0-1")
+		if probe := c.env.Remote.Run([][]byte{[]byte("xpending"), r.keys[i], r.group, none, none, []byte("1")}, false); probe.Encoded[0] == '-' {
+			read(i) // it fails with the right error
+		}
+		c.checkGroupID(r.ids[i])
+	}
+	start, served, resolved := len(c.out.Buf), 0, slices.Clone(r.ids)
+	for i := range r.keys {
+		v, one := read(i)
+		if len(one.Resolved) == 1 {
+			resolved[i] = one.Resolved[0]
+		}
+		if _, entries, _ := reply.First(one.Encoded); !v.Null {
+			c.out.Buf = append(c.out.Buf, entries...)
+			served++
+		}
+	}
+	if c.endStreamRead(&r, start, served) && !r.grouped && len(resolved) <= MaxBlockingStreams {
+		c.env.Resolved = resolved
+	}
+}
+
+// checkGroupID fails unless XREADGROUP accepts an ID.
+func (c *call) checkGroupID(id []byte) {
+	c.require(string(id) != "$", lastIDWithGroup)
+	c.require(string(id) != "+", lastEntryWithGroup)
+	if string(id) != ">" {
+		c.streamID(id)
+	}
+}

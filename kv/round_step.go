@@ -1,0 +1,156 @@
+package kv
+
+import "github.com/understudy-kv/understudy/raft/field"
+
+// A participant is what a store knows about the round that it takes part in.
+type participant struct {
+	fence StepID // the newest step; older ones are refused
+	// pending is nil, or the encoded command that makes the changes of that step: its header and its writes.
+	pending []byte
+}
+
+// step runs a [Step].
+func (s *Store) step(c *Command) {
+	h, _ := c.Ops[0].StepHeader()
+	p := &s.participant
+	if h.ID.Compare(p.fence) <= 0 {
+		s.refuseAll(c, Mismatch)
+		return
+	}
+	settled := p.pending != nil && h.Committed == p.fence
+	if settled {
+		s.steps += s.runForReal(p.pending)
+	}
+	if !h.ID.SameRound(p.fence) {
+		s.locks.clear()
+	}
+	if s.trial != nil && s.trial.id.Compare(h.ID) <= 0 {
+		s.trial = nil
+	}
+	p.fence, p.pending = h.ID, nil
+	if settled && len(c.Ops) > 1 {
+		// The dry run could not tell its own changes from the real ones, since both would have this entry's stamp.
+		s.refuseAll(c, Aborted)
+		return
+	}
+	s.results = append(s.results, Result{Code: OK})
+	s.lock(c.Ops[1:], h.Time)
+	s.runDry(c.Ops[1:], h)
+	p.pending = s.encodeWrites(c)
+}
+
+// A seeder gives each operation of a step its random numbers. Reads and writes are counted apart, because the real
+// run leaves the reads out.
+type seeder struct{ seed, reads, writes uint64 }
+
+func (n *seeder) next(o *Op) uint64 {
+	if isWrite(o.Kind, o.Args) {
+		n.writes++
+		return mix(n.seed, n.writes)
+	}
+	n.reads++
+	return mix(^n.seed, n.reads)
+}
+
+// setTime makes operations run at the time of a step. The result restores the store's own time.
+func (s *Store) setTime(time int64) (restore func()) {
+	clock, now := s.clock, s.env.Now
+	s.clock, s.env.Now = time, time
+	return func() { s.clock, s.env.Now = clock, now }
+}
+
+// runDry appends the results of some operations, and undoes their changes.
+func (s *Store) runDry(ops []Op, h StepHeader) {
+	if areBlind(ops) {
+		for range ops {
+			s.results = append(s.results, Result{Code: OK})
+		}
+		return
+	}
+	defer s.setTime(h.Time)()
+	s.dry, s.undoable = true, true
+	seeds := seeder{seed: h.Seed}
+	for i := range ops {
+		earlier := len(s.changes)
+		s.results = append(s.results, s.runTentatively(&ops[i], &seeds))
+		s.forgetIntermediate(earlier)
+	}
+	s.undo(savepoint{})
+	s.dry = false
+}
+
+// areBlind reports whether the operations succeed whatever the store holds.
+func areBlind(ops []Op) bool {
+	for i := range ops {
+		if o := &ops[i]; o.Kind != Put || o.If != Always || o.ReturnOld {
+			return false
+		}
+	}
+	return true
+}
+
+// runTentatively runs an operation whose changes will be undone. The version of a key that it or an earlier operation
+// has written is not known yet, and is reported as zero.
+func (s *Store) runTentatively(o *Op, seeds *seeder) Result {
+	s.pace(stepsPerOperation)
+	s.env.Random = seeds.next(o)
+	result := s.runOne(o)
+	if o.Kind == Scan && result.bytes() > s.env.ReplyBytes {
+		result = Result{Code: TooLarge}
+	}
+	if s.env.ReplyBytes -= result.bytes(); result.Version == s.stamp {
+		result.Version = 0
+	}
+	return result
+}
+
+// encodeWrites returns the [participant.pending] of a step that has just run dry. A write that met a limit is replaced
+// by a mark, so that it fails again whatever room the real run has.
+func (s *Store) encodeWrites(c *Command) (encoded []byte) {
+	size := 0
+	for i := 1; i < len(c.Ops); i++ {
+		if o := &c.Ops[i]; isWrite(o.Kind, o.Args) {
+			size += o.Bytes() + 16
+		}
+	}
+	if size == 0 {
+		return nil
+	}
+	encoded = field.AppendBool(field.MakeLong(size+2*stepHeaderBytes), largeField, true)
+	for i := range c.Ops {
+		o := &c.Ops[i]
+		if !isWrite(o.Kind, o.Args) {
+			continue
+		}
+		if code := s.results[i].Code; code == TooLarge || code == OnlyRanges || code == Internal {
+			o = &Op{Kind: withheld}
+		}
+		s.copied(o.Bytes() + bytesPerStep)
+		encoded = o.appendField(encoded)
+	}
+	return encoded
+}
+
+// runForReal makes the changes of a committed step, and returns the work that its commands took. The locks have kept
+// their keys as they were in the dry run, and the budget is at least as large, so they have the same effects.
+func (s *Store) runForReal(pending []byte) (steps uint64) {
+	var e entry
+	if err := e.decodePaced(pending, s.pacer); err != nil {
+		panic("kv: a pending step cannot be decoded: " + err.Error())
+	}
+	h, _ := e.Ops[0].StepHeader()
+	defer s.setTime(h.Time)()
+	left := s.env.Steps
+	s.setBudget(&e.Command, largeLimits.steps, MaxLargeReplyBytes)
+	seeds := seeder{seed: h.Seed}
+	for i := 1; i < len(e.Ops); i++ {
+		o := &e.Ops[i]
+		s.pace(stepsPerOperation)
+		s.undoable, s.env.Random, s.replies.Buf = o.Kind == Do, seeds.next(o), s.replies.Buf[:0]
+		s.runOne(o)
+		s.commit()
+	}
+	s.work += uint64(len(e.Ops))
+	steps, s.env.Steps = uint64(largeLimits.steps-s.env.Steps), left
+	return steps
+}

@@ -1,0 +1,99 @@
+package kv
+
+import (
+	"encoding/binary"
+	"math"
+	"slices"
+
+	"github.com/understudy-kv/understudy/kv/collection"
+	"github.com/understudy-kv/understudy/raft/field"
+)
+
+// A value travels between partitions as its expiry and its type, followed by the bytes of a string or by the elements
+// of a collection. Numbers, types and elements are encoded as in a snapshot.
+
+// export runs an [Export] on the record at its key, which may be nil.
+func (s *Store) export(r *record) Result {
+	if r == nil {
+		return Result{Code: Absent}
+	}
+	encoded, fits := encodeValue(r, s.env.ReplyBytes, s.pacer)
+	if !fits {
+		return Result{Code: TooLarge}
+	}
+	return Result{Code: OK, Value: encoded, Version: s.versionOf(r)}
+}
+
+// encodeValue returns the value of r with its expiry, unless that takes more than limit bytes.
+func encodeValue(r *record, limit int, p pacer) (b []byte, fits bool) {
+	b = binary.AppendUvarint(nil, uint64(r.expires))
+	c := collection.Encoded(r.value.collection())
+	if c == nil {
+		if len(b)+1+r.value.len() > limit {
+			return nil, false
+		}
+		b = field.GrowLong(append(b, byte(collection.None)), r.value.len(), nil)
+		for i := range r.value.chunkCount() + 1 {
+			b = field.AppendLong(b, r.value.chunk(i), p.copied)
+		}
+		return b, true
+	}
+	b = append(b, byte(c.Type()))
+	for name, value := range c.Elements(0) {
+		size := 2*binary.MaxVarintLen32 + len(name) + len(value)
+		if p.pace(2); len(b)+size > limit {
+			return nil, false
+		}
+		if cap(b)-len(b) < size {
+			b = field.GrowLong(b, max(size, len(b)/2), p.copied)
+		}
+		b = field.AppendLong(binary.AppendUvarint(b, uint64(len(name))), name, p.copied)
+		b = field.AppendLong(binary.AppendUvarint(b, uint64(len(value))), value, p.copied)
+	}
+	return b, true
+}
+
+// importOp returns the [Import] of an encoded value.
+func importOp(db uint8, key, encoded []byte) Op {
+	return Op{Kind: Import, DB: db, Key: key, Args: slices.Collect(slices.Chunk(encoded, MaxValueBytes))}
+}
+
+// importValue runs an [Import] on the record at its key, which may be nil.
+func (s *Store) importValue(o *Op, old *record) Result {
+	var encoded []byte
+	if len(o.Args) == 1 {
+		encoded = o.Args[0]
+	} else {
+		encoded = joinChunks(o.Args, s.pacer)
+	}
+	v, expires, ok := decodeValue(encoded, s.pacer)
+	if !ok {
+		return Result{Code: Internal}
+	}
+	s.set(o.Key, old, v, expires)
+	return Result{Code: OK, Version: s.stamp}
+}
+
+// decodeValue is the inverse of encodeValue. It keeps nothing of b.
+func decodeValue(b []byte, p pacer) (v value, expires int64, ok bool) {
+	r := stateReader{rest: b}
+	expires, kind := int64(r.uvarint(math.MaxInt64)), collection.Type(r.uvarint(uint64(lastType(Level))))
+	if !r.whole() {
+		return v, 0, false
+	}
+	if kind == collection.None {
+		return newValue(r.rest, p), expires, true
+	}
+	var elements collection.Loader
+	for elements.Begin(kind); len(r.rest) > 0; {
+		name, content := r.sized(MaxLargeValueBytes), r.sized(MaxLargeValueBytes)
+		if p.copied(4*bytesPerStep + len(name) + len(content)); !r.whole() || !elements.Add(name, content) {
+			return v, 0, false
+		}
+	}
+	c := elements.End()
+	if c == nil || c.Len() == 0 {
+		return v, 0, false
+	}
+	return collectionValue(c), expires, true
+}
