@@ -175,6 +175,21 @@ func (m *machine) LastMessage() raft.Stamp { return raft.Stamp(m.store.LastPubli
 // RecordChanges implements [peer.Emitting].
 func (m *machine) RecordChanges(on bool) { m.store.RecordChanges(on) }
 
+// IsStep implements [peer.Locking].
+func (m *machine) IsStep(command []byte) (step, release bool) { return kv.IsStep(command) }
+
+// MetLock implements [peer.Locking].
+func (m *machine) MetLock(result []byte) bool { return kv.IsLockedReply(result) }
+
+// Locked implements [peer.Locking].
+func (m *machine) Locked() bool {
+	_, locked := m.store.LockedBy()
+	return locked
+}
+
+// IsLocked keeps waiters from taking a locked key for empty.
+func (m *machine) IsLocked(key string) bool { return m.store.IsLocked(key) }
+
 // Capture begins a snapshot of the store.
 func (m *machine) Capture() peer.Capture { return m.store.Snapshot() }
 

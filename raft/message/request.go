@@ -138,6 +138,8 @@ type Response struct {
 	// Observed is not zero if a query was answered as a session read. The result is the same in every state from this
 	// stamp to Stamp, so the session's position need not rise higher.
 	Observed raft.Stamp
+	// Followed, in the answer to a step of a round, says that clients track keys of the group.
+	Followed bool
 }
 
 // AppendTo appends the encoding of p to b.
@@ -154,6 +156,7 @@ func (p Response) AppendTo(b []byte) []byte {
 	b = field.AppendFixed64(b, 20, p.Download)
 	b = field.AppendNumber(b, 21, uint64(p.Offset))
 	b = field.AppendNumber(b, 22, uint64(p.Length))
+	b = field.AppendBool(b, 24, p.Followed)
 	return field.AppendNumber(b, 23, uint64(p.Observed))
 }
 
@@ -189,6 +192,8 @@ func DecodeResponse(b []byte) (Response, error) {
 			p.Length = d.Int(math.MaxInt32)
 		case 23:
 			p.Observed = raft.Stamp(d.Uint())
+		case 24:
+			p.Followed = d.Bool()
 		}
 	}
 	return p, d.Err("response")
@@ -260,6 +265,10 @@ const HandingOver = "handing over"
 
 // DiskFull is the Body of an Overloaded response to a command that may need more disk space than a member has.
 const DiskFull = "a disk is full"
+
+// Blocked is the Body of an Overloaded response to a request that waits for a lock, or for another group. Other requests
+// need not slow down.
+const Blocked = "a key is locked, or another partition is unreachable"
 
 // Premature is the Body of an Overloaded response to a request that the state machine is not upgraded for yet.
 const Premature = "the state machine is not upgraded yet"

@@ -61,7 +61,7 @@ func (p *Peer) apply(ctx actors.Context, committed []raft.Entry) {
 	}
 	enough := p.effort() + turnEffort
 	for i, e := range committed {
-		if p.effort() >= enough {
+		if p.effort() >= enough || p.backlog.job.query != 0 {
 			p.backlog.entries = slices.Clone(committed[i:])
 			break
 		}
@@ -82,8 +82,9 @@ func (p *Peer) apply(ctx actors.Context, committed []raft.Entry) {
 		p.emit(ctx, e, result)
 		p.completeCommand(ctx, e, result)
 		if p.waitlist != nil {
-			p.waitlist.Applied() // by an entry of an earlier leader
+			p.waitlist.Applied() // by a step, or by an entry of an earlier leader
 		}
+		p.serveUnlocked(ctx)
 	}
 	if m := p.counter; m != nil {
 		work := m.Work()
@@ -177,7 +178,12 @@ func (p *Peer) serveRead(ctx actors.Context, number uint64) {
 
 // answerQuery takes the results of [Expiring.ReadAt].
 func (p *Peer) answerQuery(ctx actors.Context, number uint64, result []byte, ok bool) {
-	switch {
+	switch metLock := ok && p.metLock(result); {
+	case metLock && p.leadingTerm() == 0 && p.pending.queries[number].reached != 0: // the leader learns of the release sooner
+		p.redirectSessionRead(ctx, number)
+	case metLock:
+		ctx.Mark(markMetLock)
+		p.lockWaits.queries = append(p.lockWaits.queries, lockedQuery{number, p.input.Now})
 	case ok:
 		q, r := p.takeQuery(number), message.Response{Outcome: message.Done, Body: result}
 		if q.reached != 0 {

@@ -17,7 +17,8 @@ type download struct {
 	expires time.Duration
 }
 
-type downloads []download
+// Downloads are the long responses of one actor.
+type Downloads []download
 
 const (
 	// downloadTimeout is how long a download waits for the next fetch.
@@ -28,42 +29,50 @@ const (
 	minPieceBytes = 64
 )
 
-// firstPiece cuts a body that is too long for one message, and keeps it for the client to fetch.
-func (p *Peer) firstPiece(ctx actors.Context, c client, r *message.Response) {
-	n := max(c.pieceBytes, minPieceBytes)
-	if c.pieceBytes == 0 || r.Outcome != message.Done || len(r.Body) <= n {
+// Cut shortens a body that is longer than the client's [message.Request.PieceBytes], and keeps it for the client to fetch.
+func (ds *Downloads) Cut(ctx actors.Context, r *message.Response, pieceBytes int) {
+	n := max(pieceBytes, minPieceBytes)
+	if pieceBytes == 0 || r.Outcome != message.Done || len(r.Body) <= n {
 		return
 	}
 	d := download{max(ctx.Rand(), 1), r.Body, ctx.Now() + downloadTimeout}
-	p.downloads = append(p.downloads, d)
+	*ds = append(*ds, d)
 	r.Body, r.Download, r.Length = d.body[:n], d.handle, len(d.body)
 }
 
-// nextPiece answers a fetch. The last piece ends the download.
-func (p *Peer) nextPiece(ctx actors.Context, q message.Request, c client) {
+// Fetch returns the answer to a request for a piece. The last piece ends the download.
+func (ds *Downloads) Fetch(q message.Request, now time.Duration) message.Response {
 	r := message.Response{Outcome: message.Piece, Download: q.Download, Offset: q.Offset}
-	i := slices.IndexFunc(p.downloads, func(d download) bool { return d.handle == q.Download })
-	if i < 0 || q.Offset >= len(p.downloads[i].body) {
+	i := slices.IndexFunc(*ds, func(d download) bool { return d.handle == q.Download })
+	if i < 0 || q.Offset >= len((*ds)[i].body) {
+		return r
+	}
+	d := &(*ds)[i]
+	rest := d.body[q.Offset:]
+	r.Body, d.expires = rest[:min(len(rest), max(q.PieceBytes, minPieceBytes))], now+downloadTimeout
+	if len(r.Body) == len(rest) {
+		*ds = slices.Delete(*ds, i, i+1)
+	}
+	return r
+}
+
+// nextPiece answers a fetch.
+func (p *Peer) nextPiece(ctx actors.Context, q message.Request, c client) {
+	r := p.downloads.Fetch(q, ctx.Now())
+	if len(r.Body) == 0 {
 		ctx.Mark(markDownloadGone)
-	} else {
-		d := &p.downloads[i]
-		rest := d.body[q.Offset:]
-		r.Body, d.expires = rest[:min(len(rest), max(c.pieceBytes, minPieceBytes))], ctx.Now()+downloadTimeout
-		if len(r.Body) == len(rest) {
-			p.downloads = slices.Delete(p.downloads, i, i+1)
-		}
 	}
 	r.ID, r.Leader, r.Client = c.id, p.status.Leader, c.forwardedFor
 	ctx.Send(c.ref, r)
 }
 
-// expire drops the downloads that nobody fetches.
-func (ds *downloads) expire(now time.Duration) {
+// Expire drops the downloads that nobody fetches.
+func (ds *Downloads) Expire(now time.Duration) {
 	*ds = slices.DeleteFunc(*ds, func(d download) bool { return d.expires <= now })
 }
 
 // deadline returns when the next download expires.
-func (ds downloads) deadline() time.Duration {
+func (ds Downloads) deadline() time.Duration {
 	next := raft.Never
 	for _, d := range ds {
 		next = min(next, d.expires)
@@ -71,7 +80,7 @@ func (ds downloads) deadline() time.Duration {
 	return next
 }
 
-func (ds downloads) full() bool {
+func (ds Downloads) full() bool {
 	bytes := 0
 	for _, d := range ds {
 		bytes += len(d.body)

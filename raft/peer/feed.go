@@ -107,7 +107,7 @@ func (p *Peer) emit(ctx actors.Context, e raft.Entry, result []byte) {
 		return
 	}
 	m := Emitted{Group: p.config.Group, Stamp: e.Stamp, Events: events}
-	if waiting := p.pending.commands; p.feed.demand.Followed && len(waiting) > 0 && waiting[0].index == e.Index {
+	if waiting := p.pending.commands; p.feed.demand.Followed && len(waiting) > 0 && waiting[0].index == e.Index && !p.metLock(result) {
 		if c := waiting[0].client; c.pieceBytes == 0 || len(result) <= c.pieceBytes { // a download cannot be changed
 			m.Result = result
 			p.feed.held = append(p.feed.held, heldResponse{stamp: e.Stamp, to: c.ref, request: c.id})

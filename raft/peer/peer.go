@@ -132,7 +132,8 @@ type Peer struct {
 	outbox    outbox
 	backlog   backlog
 	expiry    expiry
-	downloads downloads
+	downloads Downloads
+	lockWaits lockWaits
 	sessions  sessionReads
 	feed      feedState
 
@@ -306,6 +307,9 @@ func (p *Peer) Flush(ctx actors.Context) {
 	if !p.running() {
 		return
 	}
+	if p.mayProposeAgain() {
+		p.proposeAgain(ctx)
+	}
 	p.proposeTurns(ctx)
 	p.askToClose()
 	out := p.step(ctx)
@@ -338,20 +342,22 @@ func (p *Peer) Flush(ctx actors.Context) {
 	}
 	p.abandonCommands(ctx)
 	if len(p.downloads) > 0 {
-		p.downloads.expire(p.input.Now)
+		p.downloads.Expire(p.input.Now)
 	}
 	p.releaseSessionReads(ctx, out)
 	p.serveReads(ctx, out.Reads)
+	p.serveUnlocked(ctx)
 	p.refuseReads(ctx, out.Refused)
+	lockWaitEnds := p.endLockWaits(ctx)
 	p.sendNotices(ctx)
 	p.fetch(ctx, out.Fetch)
 	p.maybeCapture(ctx)
 	p.reportLogSize(ctx)
 	p.notifyOwner(ctx)
-	if out.More || p.input.Busy || p.hasWork() || len(p.input.Reads) > 0 {
+	if out.More || p.input.Busy || p.hasWork() || len(p.input.Reads) > 0 || p.mayProposeAgain() {
 		ctx.After(0, nextTurn{})
 	}
-	p.timer.set(ctx, min(p.replica.Deadline(), p.maybeTick(ctx), p.callWaiters(ctx), p.downloads.deadline()))
+	p.timer.set(ctx, min(p.replica.Deadline(), p.maybeTick(ctx), p.callWaiters(ctx), p.downloads.deadline(), lockWaitEnds))
 }
 
 // step hands the collected input to the replica.
@@ -481,6 +487,7 @@ func (p *Peer) shutDown(ctx actors.Context, why string) {
 	p.snapshots.restoring, p.downloads = nil, nil
 	p.input = raft.Input{}
 	p.closeWaitlist(ctx)
+	p.endLockWaits(ctx)
 	p.failPending(ctx)
 	p.wakeOthers(ctx)
 	if p.leaderInfo.Leader != raft.None {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/raft"
@@ -27,6 +28,12 @@ type client struct {
 	forwardedFor *actors.Ref    // the client for which the follower ref forwards, or nil
 	turn         *waitlist.Turn // that the answer ends, or nil
 	pieceBytes   int            // see [message.Request.PieceBytes]
+
+	// Of a command for a [Locking] machine.
+	command   []byte // to propose it again
+	step      bool
+	metLock   bool
+	metLockAt time.Duration // for the first time
 }
 
 // A command is in the log. The commands of a peer are in the order of their indexes, and of
@@ -55,6 +62,10 @@ type adminRequests struct {
 // receiveRequest takes a command or a query.
 func (p *Peer) receiveRequest(ctx actors.Context, q message.Request, c client) {
 	premature := p.metered != nil && p.metered.Premature(q.Body)
+	var step, release bool
+	if p.locking != nil && !q.Read {
+		step, release = p.locking.IsStep(q.Body)
+	}
 	switch {
 	case len(q.Body) > MaxBodyBytes:
 		p.respond(ctx, c, refusal("a request of %d bytes exceeds the limit of %d bytes", len(q.Body), MaxBodyBytes))
@@ -62,7 +73,7 @@ func (p *Peer) receiveRequest(ctx actors.Context, q message.Request, c client) {
 		p.respond(ctx, c, refusal("the request's timestamp %d exceeds the limit of %d", q.Seen, raft.MaxStamp))
 	case q.Reached > raft.MaxStamp:
 		p.respond(ctx, c, refusal("the session's position %d exceeds the limit of %d", q.Reached, raft.MaxStamp))
-	case len(p.pending.proposers)+len(p.pending.commands)+len(p.pending.queries) >= p.config.MaxPending:
+	case len(p.pending.proposers)+len(p.pending.commands)+len(p.pending.queries) >= p.config.MaxPending && !release: // others may wait for it
 		p.respond(ctx, c, message.Response{Outcome: message.Overloaded})
 	case premature && p.leadingTerm() == 0:
 		p.respond(ctx, c, message.Response{Outcome: message.NotLeader})
@@ -80,8 +91,14 @@ func (p *Peer) receiveRequest(ctx actors.Context, q message.Request, c client) {
 		if p.metered != nil && p.memoryFull() {
 			q.Body = p.metered.WithoutGrowth(q.Body)
 		}
+		if c.command, c.step = q.Body, step; step {
+			p.lockWaits.steps++
+		}
 		p.pending.proposers = append(p.pending.proposers, c)
 		p.input.Proposals = append(p.input.Proposals, raft.Proposal{After: q.Seen, Data: q.Body})
+		if release {
+			p.proposeAgain(ctx)
+		}
 	}
 }
 
@@ -107,7 +124,13 @@ func (p *Peer) respond(ctx actors.Context, c client, r message.Response) {
 		r.Leader = p.status.Leader
 	}
 	r.Stamp, r.Position, r.Client = p.appliedStamp, p.applied, c.forwardedFor
-	p.firstPiece(ctx, c, &r)
+	if p.downloads.Cut(ctx, &r, c.pieceBytes); c.step {
+		// The waitlist must not hold it, since a waiter may need the coordinator's next round.
+		p.lockWaits.steps--
+		r.Followed = p.feed.recording
+		p.sendResponse(ctx, c.ref, r)
+		return
+	}
 	if p.waitlist == nil || !p.waitlist.Holds(ctx.Now(), c.waiting(), c.turn, r) {
 		p.sendResponse(ctx, c.ref, r)
 	}
@@ -151,6 +174,10 @@ func (p *Peer) completeCommand(ctx actors.Context, e raft.Entry, result []byte) 
 		"entry %d of term %d was applied while the fate of entry %d of term %d was awaited",
 		e.Index, e.Term, c.index, c.term)
 	p.pending.commands = p.pending.commands[1:]
+	if p.metLock(result) {
+		p.awaitRelease(ctx, c.client)
+		return
+	}
 	p.respond(ctx, c.client, message.Response{Outcome: message.Done, Body: result})
 }
 

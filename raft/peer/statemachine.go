@@ -166,6 +166,7 @@ type capabilities struct {
 	sequential Sequential
 	direct     DirectReader
 	emitting   Emitting
+	locking    Locking
 }
 
 func capabilitiesOf(m StateMachine) (c capabilities) {
@@ -181,5 +182,6 @@ func capabilitiesOf(m StateMachine) (c capabilities) {
 	c.sequential, _ = m.(Sequential)
 	c.direct, _ = m.(DirectReader)
 	c.emitting, _ = m.(Emitting)
+	c.locking, _ = m.(Locking)
 	return c
 }

@@ -20,6 +20,7 @@ type lines struct {
 	conditional map[string][]*line // those of byKey that have a condition
 	nodes       *btree.FreeListG[*waiter]
 	stored      []string // keys that may have got elements since their lines were last served
+	locked      []*line  // that were not served because their keys are locked
 	open        bool     // turns are given
 	turns       []*Turn  // whose commands are not proposed yet; some may have ended
 }
@@ -33,8 +34,9 @@ type lineKey struct {
 type line struct {
 	lineKey
 	standing *btree.BTreeG[*waiter]
-	members  int // waiters with this key, also during their turn
-	promised int // elements
+	members  int  // waiters with this key, also during their turn
+	promised int  // elements
+	locked   bool // it is in lines.locked
 
 	// Of a line with a condition.
 	position  int  // in lines.conditional
@@ -42,14 +44,15 @@ type line struct {
 }
 
 type waiter struct {
-	owner   *registration
-	id      uint64 // as its client calls it
-	place   uint64
-	rank    uint64
-	arrival uint64 // no two have the same
-	bytes   int
-	lines   []*line // nil when it has left
-	turn    *Turn   // or nil
+	owner      *registration
+	id         uint64 // as its client calls it
+	place      uint64
+	rank       uint64
+	arrival    uint64 // no two have the same
+	bytes      int
+	lines      []*line // nil when it has left
+	turn       *Turn   // or nil
+	behindLock bool    // it is in List.behindLocks
 }
 
 // A Turn lasts from the promise of an element until the command that takes it is answered.
@@ -181,6 +184,9 @@ func (ls *lines) serve(push *heldResponse, some ...*line) {
 
 // hasSpare reports whether the key of a line has elements that are not promised.
 func (ls *lines) hasSpare(l *line) bool {
+	if ls.isLocked(l) {
+		return false
+	}
 	if l.condition != "" {
 		return ls.available(l) > l.promised
 	}

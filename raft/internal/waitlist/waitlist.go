@@ -62,6 +62,7 @@ type List struct {
 	// afterwards, and after a linearizable read, since a deposed leader may lack elements.
 	// One read is under way for all.
 	unconfirmed, confirming []*waiter
+	behindLocks             []*waiter // are told when their keys are unlocked
 
 	held []*heldResponse
 	out  Output // collected during a call
@@ -297,8 +298,14 @@ func (wl *List) BeforeStep(now time.Duration, ended []raft.ID) Output {
 // Confirm answers new waiters from a state that is known to be current. One that may yet be
 // promised a present element is not answered: it must not time out.
 func (wl *List) Confirm() Output {
-	for _, w := range wl.confirming {
-		if w.lines == nil || w.turn != nil || slices.ContainsFunc(w.lines, wl.hasSpare) {
+	wl.confirm(wl.confirming)
+	wl.confirming = nil
+	return wl.takeOutput()
+}
+
+func (wl *List) confirm(waiters []*waiter) {
+	for _, w := range waiters {
+		if w.lines == nil || w.turn != nil || wl.awaitUnlock(w) || slices.ContainsFunc(w.lines, wl.hasSpare) {
 			continue
 		}
 		if i := slices.IndexFunc(w.lines, wl.hasOtherType); i >= 0 {
@@ -307,8 +314,6 @@ func (wl *List) Confirm() Output {
 			wl.tell(w, message.Parked)
 		}
 	}
-	wl.confirming = nil
-	return wl.takeOutput()
 }
 
 // Holds is shown each response before it is sent. It ends the turn t whose command is answered, serves

@@ -1,0 +1,129 @@
+package peer
+
+import (
+	"slices"
+	"time"
+
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/raft"
+	"github.com/understudy-kv/understudy/raft/message"
+)
+
+// A Locking [StateMachine] has steps, which are commands that lock parts of its state, and releases, which are steps
+// that unlock everything. Any other request that meets a lock has no effect. The leader keeps it and tries it again.
+type Locking interface {
+	// IsStep reports whether a command is a step, and whether that is a release.
+	IsStep(command []byte) (step, release bool)
+	// MetLock reports whether a result says that its request has met a lock.
+	MetLock(result []byte) bool
+	// Locked reports whether anything is locked.
+	Locked() bool
+}
+
+// lockWaits are the requests that have met a lock, the oldest first.
+type lockWaits struct {
+	commands []client
+	queries  []lockedQuery
+	bytes    int // of the commands
+	steps    int // that are proposed and not answered
+}
+
+type lockedQuery struct {
+	number uint64
+	since  time.Duration
+}
+
+const (
+	// maxLockWait is how long a request waits for locks before its client is told to send it again. It is shorter than
+	// the time after which the client would do that anyway.
+	maxLockWait = 500 * time.Millisecond
+	// maxLockWaitBytes limits the memory of the commands that wait.
+	maxLockWaitBytes = 64 << 20
+)
+
+var blocked = message.Response{Outcome: message.Overloaded, Body: []byte(message.Blocked)}
+
+func (p *Peer) metLock(result []byte) bool { return p.locking != nil && p.locking.MetLock(result) }
+
+// awaitRelease keeps a command that has met a lock.
+func (p *Peer) awaitRelease(ctx actors.Context, c client) {
+	w := &p.lockWaits
+	if ctx.Mark(markMetLock); len(w.commands) >= p.config.MaxPending || w.bytes >= maxLockWaitBytes {
+		p.respond(ctx, c, blocked)
+		return
+	}
+	if !c.metLock {
+		c.metLock, c.metLockAt = true, p.input.Now
+	}
+	w.commands, w.bytes = append(w.commands, c), w.bytes+len(c.command)
+}
+
+// proposeAgain proposes the commands that wait. Right behind a release they are applied before the next step, so a busy
+// coordinator cannot starve them.
+func (p *Peer) proposeAgain(ctx actors.Context) {
+	waiting := p.lockWaits.commands
+	p.lockWaits.commands, p.lockWaits.bytes = nil, 0
+	for _, c := range waiting {
+		p.receiveRequest(ctx, message.Request{Body: c.command}, c)
+	}
+}
+
+// isUnlocked reports whether the applied state has no locks.
+func (p *Peer) isUnlocked() bool { return p.locking != nil && !p.halfApplied() && !p.locking.Locked() }
+
+// mayProposeAgain reports whether commands wait although no lock is left, and no release is to come.
+func (p *Peer) mayProposeAgain() bool {
+	return len(p.lockWaits.commands) > 0 && p.lockWaits.steps == 0 && p.isUnlocked()
+}
+
+// serveUnlocked answers the queries and the waiters that have met a lock, if none is left. It is called between two
+// entries, since the next one may lock again.
+func (p *Peer) serveUnlocked(ctx actors.Context) {
+	w := &p.lockWaits
+	if len(w.queries) == 0 && p.waitlist == nil || !p.isUnlocked() {
+		return
+	}
+	for len(w.queries) > 0 && p.backlog.job.Job == nil {
+		number := w.queries[0].number
+		w.queries = w.queries[1:]
+		p.serveRead(ctx, number)
+	}
+	if p.waitlist != nil {
+		p.serveWaitlist(ctx, p.waitlist.Unlocked())
+	}
+}
+
+// endLockWaits answers the requests that cannot wait any longer. It returns when the next one is due.
+func (p *Peer) endLockWaits(ctx actors.Context) (next time.Duration) {
+	w, next := &p.lockWaits, raft.Never
+	if len(w.commands)+len(w.queries) == 0 {
+		return next
+	}
+	answer, leads := blocked, p.running() && p.leadingTerm() != 0
+	if !leads {
+		answer = message.Response{Outcome: message.NotLeader}
+	}
+	waits := func(since time.Duration) bool {
+		if !leads || p.input.Now >= since+maxLockWait {
+			return false
+		}
+		next = min(next, since+maxLockWait)
+		return true
+	}
+	w.commands = slices.DeleteFunc(w.commands, func(c client) bool {
+		if waits(c.metLockAt) {
+			return false
+		}
+		w.bytes -= len(c.command)
+		p.respond(ctx, c, answer)
+		return true
+	})
+	w.queries = slices.DeleteFunc(w.queries, func(q lockedQuery) bool {
+		if waits(q.since) {
+			return false
+		}
+		p.respond(ctx, p.takeQuery(q.number).client, answer)
+		return true
+	})
+	return next
+}
