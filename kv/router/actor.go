@@ -2,6 +2,7 @@ package router
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -176,19 +177,22 @@ type Actor struct {
 	lastAnswer raft.Stamp    // the newest stamp that an answer to a call or to a waiter carried
 	closed     bool
 
-	pending      int // calls not done
-	maps         mapCache
-	partitions   []*partition                    // empty until there is a map
-	unrouted     list[*Call]                     // calls that came before the map
-	unroutedLoad load                            // of unrouted
-	premature    list[*Call]                     // calls that need a higher level than the map has
-	unverified   list[*Call]                     // calls whose session has a token that is not verified yet
-	written      []watermark                     // of each partition: the stamp of the newest write that was acknowledged
-	silent       map[actors.NodeID]time.Duration // nodes that did not answer a session read, and when they were last probed
-	inquiries    list[*Inquiry]
-	adminCalls   list[*AdminCall]
-	waiters      list[*waiter]
-	waiting      waitingLoad
+	pending         int // calls not done
+	maps            mapCache
+	partitions      []*partition                    // empty until there is a map
+	coordinator     *partition                      // nil until there is a map
+	heads           list[*Call]                     // ordered calls that begin a run at the next Flush
+	spanningScripts map[uint64]bool                 // see hasSpannedBefore
+	unrouted        list[*Call]                     // calls that came before the map
+	unroutedLoad    load                            // of unrouted
+	premature       list[*Call]                     // calls that need a higher level than the map has
+	unverified      list[*Call]                     // calls whose session has a token that is not verified yet
+	written         []watermark                     // of each partition: the stamp of the newest write that was acknowledged
+	silent          map[actors.NodeID]time.Duration // nodes that did not answer a session read, and when they were last probed
+	inquiries       list[*Inquiry]
+	adminCalls      list[*AdminCall]
+	waiters         list[*waiter]
+	waiting         waitingLoad
 
 	requests  requestTable
 	streams   streamOrder
@@ -198,6 +202,7 @@ type Actor struct {
 
 	dirty        []*partition // to be looked at in Flush
 	unblocked    []*Call      // used by finish
+	run          []*Call      // used by runFrom
 	spareBatches []*batch
 	scratch      []byte   // used by encode
 	marks        []string // reached since the last Flush
@@ -240,14 +245,7 @@ func (a *Actor) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 		if m.Err == nil {
 			m.Err = errCanceled
 		}
-		switch {
-		case m.Call.waiter != nil:
-			m.Call.waiter.cancel(m.Err)
-		case m.Call.batch != nil:
-			a.cancelMember(m.Call, m.Err)
-		default:
-			a.giveUp(m.Call, m.Err)
-		}
+		a.cancel(m.Call, m.Err)
 	case wire.ClusterMap:
 		delete(a.silent, from.Node)
 		a.adoptMap(from.Node, m)
@@ -282,15 +280,37 @@ func (a *Actor) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 	}
 }
 
+// cancel gives up a call that is not done.
+func (a *Actor) cancel(c *Call, cause error) {
+	switch {
+	case c.waiter != nil:
+		c.waiter.cancel(cause)
+	case c.batch != nil:
+		a.cancelMember(c, cause)
+	default:
+		a.giveUp(c, cause)
+	}
+}
+
+// destinations returns the partitions and the coordinator.
+func (a *Actor) destinations() []*partition {
+	if a.coordinator == nil {
+		return nil
+	}
+	return append(slices.Clip(a.partitions), a.coordinator)
+}
+
 // Flush does what time and the messages since the last Flush have made due.
 func (a *Actor) Flush(ctx actors.Context) {
 	a.now = ctx.Now()
 	a.timers.advance(ctx, a.now)
 	a.refreshMap(ctx)
 	a.verifyTokens()
+	a.startRuns()
 	for i := 0; i < len(a.dirty); i++ { // it may grow meanwhile
 		a.dirty[i].dirty = false
 		a.dirty[i].sendQueued(ctx)
+		a.startRuns()
 	}
 	clear(a.dirty)
 	a.dirty = a.dirty[:0]
@@ -346,9 +366,13 @@ func (a *Actor) shut(ctx actors.Context, m Shut) {
 	for a.waiters.first != nil {
 		a.waiters.first.value.cancel(ErrClosed)
 	}
-	for _, p := range a.partitions {
-		for p.pending.calls > 0 { // calls of a stream are queued when those before them end
+	destinations := a.destinations()
+	// Calls of a stream are queued when those before them end.
+	for slices.ContainsFunc(destinations, func(p *partition) bool { return p.pending.calls > 0 }) {
+		for _, p := range destinations {
+			failAll(&a.heads)
 			failAll(&a.premature)
+			failAll(&p.blocked)
 			failAll(&p.fresh.waiting)
 			failAll(&p.replicaReads.queued)
 			failAll(&p.replicaReads.retries)
@@ -385,7 +409,7 @@ func (a *Actor) holdings() Holdings {
 		Waiters:  a.waiters.count,
 		Room:     a.config.Limit,
 	}
-	for _, p := range a.partitions {
+	for _, p := range a.destinations() {
 		queued.calls, queued.bytes = queued.calls+p.pending.calls, queued.bytes+p.pending.bytes
 		sent.calls, sent.bytes = sent.calls+p.inFlightLoad.calls, sent.bytes+p.inFlightLoad.bytes
 		h.Room = min(h.Room, p.maxInFlight)

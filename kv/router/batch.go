@@ -38,22 +38,30 @@ const (
 // batchFirst replaces the first calls of a queue by a batch, if there are several that fit together. They have
 // not been sent.
 func (p *partition) batchFirst(queue *list[*Call]) {
-	a, first := p.actor, queue.first.value
+	first := queue.first.value
 	followed := func(at position) bool { return at.next != nil && first.fitsBehind(at.next.call) }
 	several := queue.count > 1 && first.fits(queue.first.next.value) || slices.ContainsFunc(first.positions, followed)
 	if !several || !first.batchable(first.write) {
 		return
 	}
-	b := a.newBatch()
-	b.callState = callState{actor: a, partition: p, write: first.write, readyAt: first.readyAt, batch: b}
-	b.queue.value, b.Pipelined, b.Timeout = &b.Call, first.Pipelined, first.Timeout
-	b.Session, b.Linearizable = first.Session, first.Linearizable
-	b.shareDeadline(first)
+	b := p.newBatchFor(first)
 	b.add(first)
 	for queue.first != nil && b.fits(queue.first.value) {
 		b.add(queue.first.value)
 	}
 	queue.pushFront(&b.queue)
+}
+
+// newBatchFor returns a batch without members that has the settings of a call.
+func (p *partition) newBatchFor(first *Call) *batch {
+	a := p.actor
+	b := a.newBatch()
+	b.callState = callState{actor: a, partition: p, write: first.write, readyAt: first.readyAt, batch: b}
+	b.queue.value, b.Pipelined, b.Timeout = &b.Call, first.Pipelined, first.Timeout
+	b.Session, b.Linearizable = first.Session, first.Linearizable
+	b.shareDeadline(first)
+	b.parted = p == a.coordinator // which would otherwise take it for one caller
+	return b
 }
 
 func (a *Actor) newBatch() *batch {
@@ -68,6 +76,16 @@ func (a *Actor) newBatch() *batch {
 
 // add makes c a member, and the pipelined calls behind it that then wait for members only.
 func (b *batch) add(c *Call) {
+	b.take(c)
+	for _, at := range c.positions {
+		if at.next != nil && b.unblocks(at.next.call) && b.fitsBehind(at.next.call) {
+			b.add(at.next.call)
+		}
+	}
+}
+
+// take makes c a member.
+func (b *batch) take(c *Call) {
 	c.queue.remove()
 	c.deadline.remove()
 	c.batch = b
@@ -75,11 +93,6 @@ func (b *batch) add(c *Call) {
 	b.Ops, b.bytes, b.args = append(b.Ops, c.Ops...), b.bytes+c.bytes, b.args+c.args
 	manyReplies := b.write && b.args > 0 && len(b.Ops) > maxBatchOps // as errors they may be too long to remember
 	b.parted = b.parted || manyReplies || c.needsPart(b.write)
-	for _, at := range c.positions {
-		if at.next != nil && b.unblocks(at.next.call) && b.fitsBehind(at.next.call) {
-			b.add(at.next.call)
-		}
-	}
 }
 
 // parts returns the [kv.Command.Parts] of b.
@@ -174,13 +187,18 @@ func (a *Actor) finishBatch(b *batch, err error) {
 	failure, _ := err.(*Error)
 	for _, m := range b.members {
 		c := m.call
-		switch c.batch = nil; {
+		switch c.batch, c.partition = nil, c.home; {
 		case m.cancelled:
 			a.finish(c, err)
 		case failure != nil && failure.Code == Unknown && !c.write:
 			a.finish(c, c.newError(Unavailable, failure.Err))
 		case failure != nil:
 			a.finish(c, c.newError(failure.Code, failure.Err))
+		case c.needsCoordinator(b.Results[m.from:m.to]) && (m.to == len(b.Results) || b.Results[m.to].Code == kv.TooLarge):
+			a.moveToCoordinator(c) // the store has not run the calls behind it, unless its level is still too low
+			if c.shareDeadline(&b.Call); c.blockedBy == 0 {
+				a.release(c)
+			}
 		case c.attachScripts(b.Results[m.from:m.to]) || c.blockedBy > 0 ||
 			(b.parted || !b.write) && slices.ContainsFunc(b.Results[m.from:m.to], a.needsMoreRoom):
 			a.note(markNoRoom)
@@ -219,9 +237,9 @@ func (a *Actor) cancelMember(c *Call, cause error) {
 			o.Args[j] = bytes.Clone(arg)
 		}
 	}
-	m.call, m.cancelled = &Call{Ops: b.Ops[m.from:m.to], callState: callState{actor: a, partition: c.partition, batch: b}}, true
+	m.call, m.cancelled = &Call{Ops: b.Ops[m.from:m.to], callState: callState{actor: a, home: c.home, batch: b}}, true
 	a.pending++
-	c.partition.pending.add(m.call)
+	c.home.pending.add(m.call)
 	a.streams.replace(c, m.call)
 	c.batch = nil
 	if c.write {

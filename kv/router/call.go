@@ -9,12 +9,14 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// A Call is one request and its outcome. Its operations take effect together, so all their keys must be in one
-// partition. From [Submit] until Done, the call and everything it points to belong to the client. After Done it may be
+// A Call is one request and its outcome. Its operations take effect together. Below [kv.KeyspaceLevel] all their keys
+// must be in one partition. If they are in several, the versions of the keys that the call writes are returned as zero.
+//
+// From [Submit] until Done, the call and everything it points to belong to the client. After Done it may be
 // submitted again, unless it was canceled.
 type Call struct {
 	Ops []kv.Op
-	// Partition is where the call goes if its first operation is [kv.Op.Keyless], such as a scan.
+	// Partition is where the call goes if its first operation is [kv.Op.Keyless], such as a scan; or [Everywhere].
 	Partition int
 	// Stream, if not zero, orders the call: calls of one stream that share a key take effect in the order in which
 	// they were submitted. If a call ends as [Unknown], the next one is still sent. Keyless calls are not ordered.
@@ -27,6 +29,9 @@ type Call struct {
 	//     version, so their versions and Stamp must not be used in a condition.
 	//   - They time out no sooner than the calls that they wait for, and Timeout restarts when those are answered.
 	Pipelined bool
+	// Ordered orders a pipelined call with all others of its stream that have Ordered, whatever their keys and
+	// partitions. Below [kv.KeyspaceLevel] it is ignored.
+	Ordered bool
 	// ByPartition also orders a pipelined call with those of its stream and partition that have ByPartition, whatever
 	// their keys. A stream with scripts needs that, because their undeclared keys are not known.
 	ByPartition bool
@@ -45,16 +50,18 @@ type Call struct {
 	// Block lets a call whose only operation is a blocking Redis command, such as BLPOP, wait until the command's own
 	// timeout or until [Client.Unblock]. Its result then has the code [kv.Absent], and nothing was taken. Timeout
 	// limits each attempt to reach a leader. Stream does not order such a call, but among waiters that arrive within
-	// a millisecond the lowest stream is served first. The keys may be in several partitions, except for BLMOVE,
-	// BRPOPLPUSH, XREAD and XREADGROUP.
+	// a millisecond the lowest stream is served first. Below [kv.KeyspaceLevel] the keys may be in several
+	// partitions, except for BLMOVE, BRPOPLPUSH, XREAD and XREADGROUP.
 	Block bool
 	// Parked, if not nil, is called at most once, before Done, when a blocking call starts to wait. It must not block.
 	Parked func()
 
 	// Results holds a result for each operation if Err is nil. Its bytes must not be changed.
 	Results []kv.Result
-	// Stamp is the timestamp of the state that a read observed.
+	// Stamp is the timestamp of the state that a read observed. For several partitions it is not above any of theirs.
 	Stamp uint64
+	// Followed is [message.Response.Followed].
+	Followed bool
 	// Err is nil or an [*Error].
 	Err error
 
@@ -67,17 +74,22 @@ type Call struct {
 // most one queue: that of calls without a map, or one of its partition.
 type callState struct {
 	actor     *Actor
-	partition *partition // nil until there is a map
+	home      *partition // of its keys, or the coordinator; nil until there is a map
+	partition *partition // where it is sent: its home, or the coordinator for an ordered run
 	queue     link[*Call]
 	deadline  timer
 	bytes     int // of its keys and values
 	args      int // of its Redis commands
 	write     bool
-	batch     *batch  // that it is a member of, or that it is
-	alone     bool    // it joins no batch
-	bounced   bool    // a batch has had no room for it
-	premature bool    // it waits for the level that it needs
-	waiter    *waiter // that carries it out, or nil
+	batch     *batch      // that it is a member of, or that it is
+	alone     bool        // it joins no batch
+	bounced   bool        // a batch has had no room for it
+	premature bool        // it waits for the level that it needs
+	blocked   bool        // it has waited for a lock, or for another partition
+	inRound   bool        // it could not be read twice
+	unordered bool        // it has Ordered, but is only in the queues of its keys
+	twice     *doubleRead // or nil
+	waiter    *waiter     // that carries it out, or nil
 
 	attempt  *readAttempt // of a session read that was sent, or nil
 	observed raft.Stamp   // what the call raises its session's position to
@@ -182,48 +194,49 @@ func (a *Actor) route(c *Call) {
 		a.fail(c, Overloaded, errTooMany)
 		return
 	}
-	c.partition, c.readyAt = p, a.now
+	c.home, c.partition, c.readyAt = p, p, a.now
 	c.write = c.prepared != nil && c.prepared.write || c.prepared == nil && kv.Command{Ops: c.Ops}.IsWrite()
 	p.pending.add(c)
 	if c.Stream != 0 && !c.keyless() {
 		a.streams.add(c, a.orderScope(c))
 	}
 	if c.blockedBy == 0 {
-		p.enqueue(c)
+		a.release(c)
 	}
 }
 
 // locate returns the partition of a call, or why there is none.
 func (a *Actor) locate(c *Call) (*partition, error) {
 	number, err := c.locate(len(a.partitions))
-	if err != nil {
+	switch {
+	case err != nil:
 		return nil, err
+	case number != Everywhere && !a.hasSpannedBefore(c):
+		return a.partitions[number], nil
+	case !a.maySpan():
+		return nil, errManyPartitions
 	}
-	return a.partitions[number], nil
+	return a.coordinator, nil
 }
 
+// locate returns the number of a call's partition, or [Everywhere].
 func (c *Call) locate(partitions int) (int, error) {
-	if c.prepared != nil {
+	switch {
+	case c.prepared != nil:
 		return c.prepared.partition, nil
-	}
-	number := c.Partition
-	if !c.keyless() {
-		number = -1
-		for i := range c.Ops {
-			for key := range c.Ops[i].Keys() {
-				of := ring.Partition(ring.Slot(key), partitions)
-				if number >= 0 && of != number {
-					return 0, errManyPartitions
-				}
-				number = of
-			}
-		}
-		number = max(number, 0) // any partition can tell a command that its count of keys is wrong
-	}
-	if number < 0 || number >= partitions {
+	case c.Partition == Everywhere && partitions == 1:
+		return 0, nil
+	case c.Partition == Everywhere:
+		return Everywhere, nil
+	case c.keyless() && (c.Partition < 0 || c.Partition >= partitions):
 		return 0, errNoPartition
+	case c.keyless():
+		return c.Partition, nil
 	}
-	return number, nil
+	if number := partitionOfAll(c.Ops, partitions); number != -1 {
+		return number, nil
+	}
+	return 0, nil // any partition can tell a command that its count of keys is wrong
 }
 
 func (a *Actor) partitionOf(key []byte) int { return ring.Partition(ring.Slot(key), len(a.partitions)) }

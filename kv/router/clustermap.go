@@ -126,7 +126,7 @@ func (s surveyTimer) expire(ctx actors.Context) {
 // release would log it and answer that it is invalid, and another copy of it could still run later.
 func (a *Actor) isPremature(c *Call) bool {
 	level := a.maps.current.Level
-	return level < kv.Level && c.neededLevel() > max(level, kv.FirstLevel)
+	return level < kv.Level && (c.neededLevel() > max(level, kv.FirstLevel) || c.partition == a.coordinator && level < kv.KeyspaceLevel)
 }
 
 // holdBack keeps a premature call until the next map, which is asked for soon.
@@ -167,7 +167,11 @@ func (a *Actor) adoptMap(from actors.NodeID, m wire.ClusterMap) {
 			actor: a, number: i, peer: message.PeerName(wire.Group(i)), maxInFlight: a.config.Limit, written: &a.written[i],
 		})
 	}
-	for i, p := range a.partitions {
+	if a.coordinator == nil {
+		a.coordinator = &partition{actor: a, number: Everywhere, peer: wire.CoordinatorName, maxInFlight: a.config.Limit}
+	}
+	for _, p := range a.destinations() {
+		i := max(p.number, 0)
 		p.owners = m.Holders(i)
 		if changed && p.idle() && !slices.Contains(p.owners, ring.NodeID(p.leader)) {
 			p.dropLeader() // it may be gone, and the next call would wait for its silence

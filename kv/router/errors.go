@@ -59,6 +59,8 @@ var (
 	errTimeout           = errors.New("timed out waiting for a reply")
 	errNoMap             = errors.New("no node of the cluster responded")
 	errNoLeader          = errors.New("the partition has no leader")
+	errNoCoordinator     = errors.New("partition 0, which coordinates work across partitions, has no leader")
+	errBlocked           = errors.New("a key is locked by work across partitions, or one of the command's partitions has no leader")
 	errNoReplica         = errors.New("no reachable replica is up to date for this session, and the partition's leader did not respond")
 	errStale             = errors.New("the partition's leader did not confirm the data within MaxStaleness")
 	errUnverified        = errors.New("the session token could not be verified, because a partition has no leader")
@@ -74,7 +76,7 @@ var (
 	errInvalid           = errors.New("the partition rejected the command as invalid")
 	errResults           = errors.New("the reply does not match the request")
 	errCanceled          = errors.New("canceled by the caller")
-	errManyPartitions    = errors.New("the keys must share a partition; give them a common hash tag, as in {user1}name")
+	errManyPartitions    = errors.New("the keys must share a partition until all nodes are upgraded; give them a common hash tag, as in {user1}name")
 	errNoPartition       = errors.New("there is no such partition")
 )
 

@@ -30,7 +30,9 @@ func (a *Actor) finish(c *Call, err error) {
 		c.session.end(c.serial)
 		c.partition.markDirty() // the session may have room for others now
 	}
-	a.endUpload(c)
+	if a.endUpload(c); c.twice != nil {
+		c.twice.abandon()
+	}
 	if c.batch != nil {
 		a.finishBatch(c.batch, err)
 		return
@@ -39,8 +41,8 @@ func (a *Actor) finish(c *Call, err error) {
 		c.Session.Observe(c.observed)
 	}
 	a.pending--
-	if c.partition != nil {
-		c.partition.pending.remove(c)
+	if c.home != nil {
+		c.home.pending.remove(c)
 	}
 	a.unblocked = a.streams.remove(c, a.unblocked[:0])
 	for _, next := range a.unblocked {
@@ -50,7 +52,7 @@ func (a *Actor) finish(c *Call, err error) {
 		if next.Pipelined && err == nil {
 			a.timers.set(&next.deadline, next, a.deadlineAfter(next.Timeout))
 		}
-		next.partition.enqueue(next)
+		a.release(next)
 	}
 	p, owner := c.partition, c.owner
 	c.callState, c.prepared = callState{}, nil
@@ -95,6 +97,10 @@ func (c *Call) expire(actors.Context) {
 		cause = errStale
 	case c.attempt != nil && c.overloads == 0:
 		cause = errNoReplica
+	case c.blocked:
+		cause = errBlocked
+	case c.partition.leader == 0 && c.sends == 0 && c.partition == c.actor.coordinator:
+		cause = errNoCoordinator
 	case c.partition.leader == 0 && c.sends == 0:
 		cause = errNoLeader
 	case c.heldUp():

@@ -66,6 +66,9 @@ func (c *Call) neededLevel() uint64 {
 // isLarge reports whether c is sent as a [kv.Command.Large]. Quick calls and batches are not, which saves the
 // store a job. A read among them that turns out to need more is sent again.
 func (c *Call) isLarge() bool {
+	if len(c.Ops) > 0 && c.Ops[0].Kind >= kv.OpenEpoch {
+		return c.write // a release may have to run a long step
+	}
 	if c.batch != nil || c.actor.maps.current.Level < kv.LargeLevel || len(c.Ops) == 1 && c.keyless() {
 		return false
 	}
@@ -185,7 +188,7 @@ func (p *partition) ownCall(command kv.Command) *Call {
 
 // adopt begins a call of the router's own, without queueing it.
 func (p *partition) adopt(c *Call) {
-	c.callState = callState{actor: p.actor, partition: p, readyAt: p.actor.now}
+	c.callState = callState{actor: p.actor, home: p, partition: p, readyAt: p.actor.now}
 	c.queue.value = c
 	c.measure()
 	p.actor.pending++
@@ -222,6 +225,13 @@ func (p *partition) pieceEnded(c, piece *Call, err error) {
 		c.advanced()
 		p.continueUpload(c)
 	}
+}
+
+// uploadAgain starts over after the coordinator has refused a Join for good.
+func (p *partition) uploadAgain(c *Call) {
+	p.actor.requests.remove(c.requestID)
+	c.requestID, c.sends, c.refusals, c.body = 0, 0, 0, nil
+	p.startOver(c)
 }
 
 func (p *partition) startOver(c *Call) {

@@ -17,6 +17,9 @@ const (
 	markNoRoom           = "client/no-room-in-batch"
 	markMapAgain         = "client/map-asked-again"
 	markUploaded         = "client/command-in-pieces"
+	markScriptSpans      = "client/script-spans-partitions"
+	markReadChanged      = "client/changed-between-reads"
+	markBlocked          = "client/blocked"
 	markScriptAttached   = "client/script-attached"
 )
 
@@ -29,6 +32,9 @@ func Marks() []actors.Mark {
 		{Name: markSilentLeader, Meaning: "a client stopped using a leader that did not respond"},
 		{Name: markUploaded, Meaning: "a large command was sent in pieces"},
 		{Name: markScriptAttached, Meaning: "a call was resent with the text of a script that its store lacked"},
+		{Name: markScriptSpans, Meaning: "a script was resent to the coordinator because it used a key of another partition"},
+		{Name: markReadChanged, Meaning: "a key changed between the two passes of a read across partitions"},
+		{Name: markBlocked, Meaning: "a call was returned because it waited for a lock or for another partition"},
 		{Name: markResent, Meaning: "a call was resent to a leader that was answering other calls"},
 		{Name: markElsewhere, Meaning: "pending calls were resent to another node that turned out to be the leader"},
 		{Name: markLeaderOutsideMap, Meaning: "a hint named a leader that has no replica according to the cluster map"},

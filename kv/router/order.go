@@ -14,8 +14,11 @@ import (
 // are told apart by a hash; calls on two keys that share it wait for each other without need, but
 // without harm.
 type streamOrder struct {
-	ends   map[streamKey]*position // the last of each queue
-	hashes []uint64                // of the call at hand
+	ends map[streamKey]*position // the last of each queue
+	// unordered counts the calls that have Ordered but came before the cluster had that. While there are any, ordered
+	// calls also stand in the queues of their keys.
+	unordered int
+	hashes    []uint64 // of the call at hand
 }
 
 // A streamKey names the queue of the calls of one stream on one key.
@@ -61,7 +64,14 @@ func (o *streamOrder) add(c *Call, scope orderScope) {
 		o.ends = map[streamKey]*position{}
 	}
 	o.hashes = o.hashes[:0]
-	for i := range c.Ops {
+	ordered := c.actor.keepsOrder(c)
+	if ordered {
+		o.hashes = append(o.hashes, wholeStream)
+	} else if c.unordered = c.Ordered; c.unordered {
+		o.unordered++
+	}
+	byKeys := !ordered || o.unordered > 0
+	for i := 0; i < len(c.Ops) && byKeys; i++ {
 		if op := &c.Ops[i]; op.Kind == kv.Do && redis.Lookup(op.Args).Publishes() {
 			o.hashes = append(o.hashes, messageQueue+uint64(c.partition.number))
 		}
@@ -72,7 +82,7 @@ func (o *streamOrder) add(c *Call, scope orderScope) {
 			}
 		}
 	}
-	if scope == byStream {
+	if scope == byStream && byKeys {
 		o.hashes = append(o.hashes, uint64(c.partition.number))
 	}
 	c.positions = slices.Grow(c.fewPositions[:0], len(o.hashes)) // never grown later: positions are pointed to
@@ -109,14 +119,16 @@ func (o *streamOrder) remove(c *Call, free []*Call) []*Call {
 			free = append(free, behind)
 		}
 	}
-	c.positions = nil
+	if c.positions = nil; c.unordered {
+		o.unordered--
+	}
 	return free
 }
 
 // replace gives the positions of c to another call.
 func (o *streamOrder) replace(c, other *Call) {
 	other.positions, c.positions = slices.Clone(c.positions), nil
-	other.blockedBy = c.blockedBy
+	other.blockedBy, other.unordered, c.unordered = c.blockedBy, c.unordered, false
 	for i := range other.positions {
 		p := &other.positions[i]
 		if p.prev != nil {

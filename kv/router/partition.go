@@ -21,24 +21,29 @@ type partition struct {
 	leader actors.NodeID
 	// relayed says that leader only hands calls on to the one that leads, which this
 	// client does not reach. The search goes on meanwhile, for the straight way.
-	relayed   bool
-	lastHeard time.Duration // when the leader last said something, or became it
-	redirects int           // how often the leader changed since it last answered
-	search    leaderSearch
+	relayed      bool
+	lastHeard    time.Duration // when the leader last said something, or became it
+	redirects    int           // how often the leader changed since it last answered
+	search       leaderSearch
+	searchedLong bool          // the last search found no leader within ActorConfig.Silence
+	wantedUntil  time.Duration // until when a leader is searched although there are no calls
 
 	retries      list[*Call] // sent before, to be sent again
 	reads        list[*Call] // never sent
 	writes       list[*Call] // never sent; their serials are given out when they are
 	uploading    list[*Call] // their pieces are sent first
 	inFlight     list[*Call] // sent, the longest ago first
-	pending      load        // calls not done; some wait for others of their stream
-	inFlightLoad load        // of inFlight
+	blocked      list[*Call] // wait for blockedPause, and are then sent again
+	blockedPause timer
+	pending      load // calls not done; some wait for others of their stream
+	inFlightLoad load // of inFlight
 
 	replicaReads replicaReads
 	fresh        freshness
 	written      *watermark // in Actor.written
 
 	tickets tickets
+	part    *readPart // used by readTwice
 	session *session
 	// maxInFlight is how many calls may be in flight. A leader that is overloaded halves
 	// it, each answer adds one.
@@ -69,7 +74,9 @@ type leaderSearch struct {
 const searchPauseShare = 16
 
 // idle reports whether nothing needs the leader.
-func (p *partition) idle() bool { return p.pending.calls+p.tickets.count == 0 }
+func (p *partition) idle() bool {
+	return p.pending.calls+p.tickets.count+p.queued()+p.inFlight.count == 0 && p.actor.now >= p.wantedUntil
+}
 
 // markDirty has the next Flush call p.sendQueued.
 func (p *partition) markDirty() {
@@ -104,6 +111,11 @@ func (p *partition) askOwners(ctx actors.Context) {
 	if p.idle() {
 		p.endSearch()
 		return
+	}
+	if p.leader == 0 && a.now-p.search.startedAt >= a.config.Silence {
+		if p.searchedLong = true; p == a.coordinator {
+			a.abandonRuns()
+		}
 	}
 	pause := a.backoff(ctx, p.search.rounds)
 	if p.search.rounds > 0 && a.now >= p.search.nextMap {
@@ -156,7 +168,7 @@ func (p *partition) handleSearchResponse(ctx actors.Context, from actors.NodeID,
 // have been restarted.
 func (p *partition) setLeader(leader actors.NodeID, relayed bool) {
 	p.endSearch()
-	p.leader, p.relayed, p.lastHeard = leader, relayed, p.actor.now
+	p.leader, p.relayed, p.lastHeard, p.searchedLong = leader, relayed, p.actor.now, false
 	for k := p.inFlight.first; k != nil; {
 		c := k.value
 		k = k.next

@@ -42,7 +42,7 @@ type readAttempt struct {
 
 // isSessionRead reports whether any replica may answer c.
 func (a *Actor) isSessionRead(c *Call) bool {
-	return c.Session != nil && !c.write && !c.Linearizable && !a.needsUpload(c)
+	return c.Session != nil && !c.write && !c.Linearizable && c.partition != a.coordinator && !a.needsUpload(c)
 }
 
 func (p *partition) enqueueSessionRead(c *Call) {

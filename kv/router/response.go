@@ -7,6 +7,7 @@ import (
 
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/ring"
 )
@@ -72,6 +73,10 @@ func (p *partition) handleResponse(ctx actors.Context, from actors.NodeID, c *Ca
 		a.finish(c, c.newError(Invalid, errors.New(string(r.Body))))
 		return
 	case message.Overloaded: // there may be room soon, so the call goes on until its deadline
+		if string(r.Body) == message.Blocked {
+			p.retryBlocked(from, c)
+			return
+		}
 		if string(r.Body) == message.DiskFull && a.config.Once && c.refusals+1 == c.sends { // no copy can take effect
 			a.fail(c, Overloaded, ErrDiskFull)
 			return
@@ -108,7 +113,11 @@ func (p *partition) handleResponse(ctx actors.Context, from actors.NodeID, c *Ca
 		// This counts also if the leader was given up because it took so long.
 		p.maxInFlight = min(p.maxInFlight+1, a.config.Limit)
 		if fromLeader {
-			p.redirects, p.overloads = 0, 0
+			p.redirects, p.overloads, p.searchedLong = 0, 0, false
+		}
+		if c.batch != nil && c.blocked && len(reply.Results) == 0 {
+			a.disband(c.batch)
+			return
 		}
 		if voided := c.ticket != nil && len(reply.Results) == 0; !voided && len(reply.Results) != len(c.Ops) {
 			a.fail(c, c.failureCode(), errResults)
@@ -123,10 +132,14 @@ func (p *partition) handleResponse(ctx actors.Context, from actors.NodeID, c *Ca
 			p.repeatWithScripts(c)
 			return
 		}
+		if c.needsCoordinator(reply.Results) {
+			p.repeatAtCoordinator(c)
+			return
+		}
 		remembered := r.Download != 0 && c.session != nil
 		c.Results, c.Stamp, c.observed = reply.Results, uint64(r.Stamp), cmp.Or(r.Observed, r.Stamp)
-		if c.write {
-			p.written.raise(r.Stamp)
+		if c.Followed = r.Followed; c.write {
+			p.noteWritten(r.Stamp)
 		}
 		if a.finish(c, nil); remembered {
 			p.acknowledge(kv.Session{})
@@ -137,10 +150,23 @@ func (p *partition) handleResponse(ctx actors.Context, from actors.NodeID, c *Ca
 		p.retryLater(ctx, from, c)
 	case kv.SessionExpired:
 		p.retryInNewSession(c, r.Stamp)
+	case kv.PiecesLost:
+		p.uploadAgain(c)
 	case kv.Forgotten:
 		a.finish(c, c.newError(Unknown, errForgotten))
 	default:
 		a.fail(c, c.failureCode(), errors.New(reply.Verdict.String()))
+	}
+}
+
+// noteWritten records an acknowledged write, which pooled sessions have to see. A round may have written anywhere.
+func (p *partition) noteWritten(stamp raft.Stamp) {
+	if p != p.actor.coordinator {
+		p.written.raise(stamp)
+		return
+	}
+	for i := range p.actor.written {
+		p.actor.written[i].raise(stamp)
 	}
 }
 

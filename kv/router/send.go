@@ -14,6 +14,8 @@ func (p *partition) enqueue(c *Call) {
 	switch {
 	case p.actor.isPremature(c):
 		p.actor.holdBack(c)
+	case p == p.actor.coordinator && !c.inRound && c.mayReadTwice():
+		p.actor.readTwice(c)
 	case p.actor.isSessionRead(c):
 		p.enqueueSessionRead(c)
 	case c.write:
@@ -32,7 +34,7 @@ func (p *partition) sendQueued(ctx actors.Context) {
 		p.startSearch(ctx)
 	}
 	switch {
-	case p.queued() == 0:
+	case p.queued() == 0 && a.now >= p.wantedUntil:
 	case p.leader == 0:
 		p.startSearch(ctx)
 	case a.now >= p.pausedUntil:

@@ -178,7 +178,7 @@ func (t *ticket) handleResponse(from actors.NodeID, r message.Response) {
 	w, p := t.waiter, t.line.partition
 	// Tickets are sent again after a pop, except after a Try that is parked, whose answer this may overtake.
 	if w != nil && w.pop != nil && (w.step != message.Try || r.Place == 0) {
-		if pop := w.pop; r.Outcome == message.Ready && pop.isWith(from) && pop.sentAt+p.actor.config.Silence <= p.actor.now {
+		if pop := w.pop; r.Outcome == message.Ready && pop.ticket != nil && pop.isWith(from) && pop.sentAt+p.actor.config.Silence <= p.actor.now {
 			p.retry(pop) // the leader lacks it, and later waiters are held up
 		}
 		return

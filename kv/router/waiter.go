@@ -6,6 +6,7 @@ import (
 
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/collection"
 	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/raft/message"
 )
@@ -37,6 +38,7 @@ type waiter struct {
 	failAt    time.Duration // unless it is parked by then, or its leaders are still placing others
 	parked    bool          // each ticket has had a place
 	unblocked bool
+	spans     bool // its command has keys in several partitions, and the cluster has a coordinator
 }
 
 // A waitingLoad is what the waiters of an actor hold.
@@ -74,34 +76,40 @@ func (a *Actor) block(c *Call) bool {
 		return false
 	}
 	p, err := a.locate(c)
-	switch split := err != nil || len(wait.Keys) > message.MaxWaitKeys; {
+	spans := p == a.coordinator
+	switch split := err != nil || spans || len(wait.Keys) > message.MaxWaitKeys; {
 	case len(wait.Keys) > maxWaiterKeys:
 		a.finish(c, c.newError(Invalid, errTooManyKeys))
 	case checkStreams(wait, err) != nil:
 		a.finish(c, c.newError(Invalid, checkStreams(wait, err)))
-	case split && len(wait.Keys) == 1: // it moves an element to another partition
+	case err != nil && len(wait.Keys) == 1: // it moves an element to another partition
 		a.finish(c, c.newError(Invalid, err))
 	case a.isPremature(c):
 		a.holdBack(c)
 	case split:
 		tickets := make([]ticket, len(wait.Keys))
 		for i, key := range wait.Keys {
-			tickets[i].line = a.partitions[a.partitionOf(key)].sharedLine(kv.QualifiedKey(c.Ops[0].DB, string(key)), uint8(wait.Type))
+			p, name := a.partitions[a.partitionOf(key)], kv.QualifiedKey(c.Ops[0].DB, string(key))
+			if wait.Type == collection.StreamType || len(wait.Keys) == 1 {
+				tickets[i].line = &line{partition: p, keys: []string{name}, kind: uint8(wait.Type)}
+			} else {
+				tickets[i].line = p.sharedLine(name, uint8(wait.Type))
+			}
 		}
-		a.startWaiter(c, tickets, wait.Timeout)
+		a.startWaiter(c, tickets, wait.Timeout, spans)
 	default:
 		l := &line{partition: p, keys: make([]string, len(wait.Keys)), kind: uint8(wait.Type)}
 		for i, key := range wait.Keys {
 			l.keys[i] = kv.QualifiedKey(c.Ops[0].DB, string(key))
 		}
-		a.startWaiter(c, []ticket{{line: l}}, wait.Timeout)
+		a.startWaiter(c, []ticket{{line: l}}, wait.Timeout, false)
 	}
 	return true
 }
 
-func (a *Actor) startWaiter(c *Call, tickets []ticket, timeout time.Duration) {
+func (a *Actor) startWaiter(c *Call, tickets []ticket, timeout time.Duration, spans bool) {
 	w := &waiter{
-		call: c, tickets: tickets, placeless: len(tickets),
+		call: c, tickets: tickets, placeless: len(tickets), spans: spans,
 		joinedAt: a.now, timeoutAt: never, failAt: a.deadlineAfter(c.Timeout),
 	}
 	if timeout > 0 {
@@ -122,7 +130,7 @@ func (a *Actor) startWaiter(c *Call, tickets []ticket, timeout time.Duration) {
 	case tickets[0].line.isForStreams():
 		w.startFirstRead()
 	// Where messages may be repeated, a pop that was turned away could still run.
-	case a.config.Once && len(tickets) == 1 && p.leader != 0 && p.tickets.unsent.count == 0 && p.tickets.pops < maxTries:
+	case a.config.Once && !spans && len(tickets) == 1 && p.leader != 0 && p.tickets.unsent.count == 0 && p.tickets.pops < maxTries:
 		w.startPop(&tickets[0], message.Try)
 	default:
 		for i := range tickets {
@@ -135,12 +143,18 @@ func (a *Actor) startWaiter(c *Call, tickets []ticket, timeout time.Duration) {
 // bytes is what w takes beside its lines.
 func (w *waiter) bytes() int { return w.call.bytes + len(w.tickets)*ticketBytes }
 
-// popOp returns the waiter's command, for the keys of a line alone.
-func (w *waiter) popOp(l *line) kv.Op {
+// wholeOp returns the waiter's command.
+func (w *waiter) wholeOp() kv.Op {
 	op := w.call.Ops[0]
 	if w.resolved != nil {
 		op.Args = w.resolved
 	}
+	return op
+}
+
+// popOp returns the waiter's command, for the keys of a line alone.
+func (w *waiter) popOp(l *line) kv.Op {
+	op := w.wholeOp()
 	if !l.shared {
 		return op
 	}
@@ -251,8 +265,13 @@ func (w *waiter) startPop(t *ticket, step message.WaitStep) {
 	t.link.remove()
 	t.setReady(false)
 	t.joined, w.step = true, step
-	t.line.partition.tickets.pops++
-	w.pop = &Call{Ops: []kv.Op{w.popOp(t.line)}, Timeout: w.call.Timeout, Done: t.popDone, ticket: t}
+	// Only the first key of a command such as BLPOP can be popped without looking at any other key.
+	if w.spans && (!t.line.shared || t != &w.tickets[0]) {
+		w.pop = &Call{Ops: []kv.Op{w.wholeOp()}, Timeout: w.call.Timeout, Done: t.popDone}
+	} else {
+		t.line.partition.tickets.pops++
+		w.pop = &Call{Ops: []kv.Op{w.popOp(t.line)}, Timeout: w.call.Timeout, Done: t.popDone, ticket: t}
+	}
 	w.call.actor.submit(w.pop)
 }
 
@@ -270,8 +289,11 @@ func (t *ticket) preparePop(pop *Call) *message.Wait {
 // popDone ends the waiter, or lets it wait on if the pop is known to have taken nothing.
 func (t *ticket) popDone(pop *Call) {
 	w, p := t.waiter, t.line.partition
-	w.pop = nil
-	p.tickets.pops--
+	if w.pop = nil; pop.ticket != nil {
+		p.tickets.pops--
+	} else {
+		t.leave() // the leader has not seen the pop, so only this ends the turn
+	}
 	failure, _ := pop.Err.(*Error)
 	switch {
 	case len(pop.Results) == 1 && pop.Results[0].Code != kv.Absent:

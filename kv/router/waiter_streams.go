@@ -43,7 +43,7 @@ func (w *waiter) startFirstRead() {
 }
 
 func (w *waiter) firstReadDone(read *Call) {
-	a, t := w.call.actor, &w.tickets[0]
+	a := w.call.actor
 	w.pop = nil
 	if read.Err != nil || len(read.Results) == 1 && read.Results[0].Code != kv.Absent {
 		w.finish(read.Results, read.Err)
@@ -53,10 +53,13 @@ func (w *waiter) firstReadDone(read *Call) {
 		args, resolved := w.call.Ops[0].Args, read.Results[0].Keys
 		w.resolved = slices.Concat(args[:len(args)-len(resolved)], resolved)
 		wait, _ := redis.Lookup(args).Wait(w.resolved)
-		t.line.conditions = wait.Conditions
-		a.waiting.bytes += t.line.conditionBytes()
 		w.joinedAt, w.failAt = a.now, a.deadlineAfter(w.call.Timeout)
-		t.send()
+		for i := range w.tickets { // one for all keys, or one for each
+			t := &w.tickets[i]
+			t.line.conditions = wait.Conditions[i : i+len(t.line.keys)]
+			a.waiting.bytes += t.line.conditionBytes()
+			t.send()
+		}
 	}
 	w.advance()
 }

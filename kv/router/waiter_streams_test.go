@@ -3,8 +3,6 @@ package router_test
 import (
 	"testing"
 	"time"
-
-	"github.com/understudy-kv/understudy/kv/router"
 )
 
 func TestEveryStreamReaderIsWoken(t *testing.T) {
@@ -30,7 +28,7 @@ func TestEveryStreamReaderIsWoken(t *testing.T) {
 	w.do(eve, "RENAME f b", "+OK")
 	w.expect(0, ahead, "b 3-0 f v")
 	w.expect(time.Second, w.do(ann, "XREAD BLOCK 500 STREAMS b $", "parked"), "nil")
-	w.do(ann, "XREAD BLOCK 0 STREAMS a b $ $", router.Invalid.String())
+	w.do(ann, "XREAD BLOCK 0 STREAMS a b $ $", "parked")
 }
 
 func TestAStreamReaderKeepsItsIDAcrossAFailover(t *testing.T) {

@@ -188,7 +188,6 @@ var waitingScripts = map[string]func(w *queueWorld){
 	},
 	"bad arguments": func(w *queueWorld) {
 		w.do(ann, "blpop b -1", "-ERR timeout is negative")
-		w.do(ann, "brpoplpush a b 0", "Invalid")
 		w.do(ann, "blpop "+strings.Repeat("b ", 1<<16+1)+"0", "Invalid")
 	},
 	"several partitions": func(w *queueWorld) {
@@ -244,7 +243,7 @@ var waitingScripts = map[string]func(w *queueWorld){
 		w.expect(3*time.Second, c, "b x")
 	},
 	"a paused client keeps its turn": func(w *queueWorld) {
-		first, second := w.do(ann, "blpop b 0", "parked"), w.do(bob, "blpop a b 0", "parked")
+		first, second := w.do(ann, "blpop b 0", "parked"), w.do(bob, "blpop b a 0", "parked")
 		third := w.do(bob, "blpop b 4", "parked")
 		w.Pause(ann)
 		w.do(eve, "rpush b x y", ":2")

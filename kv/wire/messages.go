@@ -16,6 +16,9 @@ import (
 // Name is what the root actor of a node is called.
 const Name = "node"
 
+// CoordinatorName is the name of the actor that runs calls across partitions.
+const CoordinatorName = "coordinator"
+
 // A MapRequest asks a node for its [ClusterMap].
 type MapRequest struct{}
 

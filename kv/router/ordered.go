@@ -1,0 +1,124 @@
+package router
+
+import (
+	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/redis"
+)
+
+// The calls of a stream with [Call.Ordered] stand in one queue, and one run of them is under way at a time. A run is
+// what has been waiting, within the limits of a batch:
+//
+//   - Calls of one partition are an ordinary batch. If the partition changes once, there are two such runs.
+//   - Reads of more partitions are read twice: see twice.go.
+//   - Anything else is one command for the coordinator. While that is unreachable, runs go partition by partition.
+
+// wholeStream stands for a key that all ordered calls of a stream share.
+const wholeStream = 1<<64 - 2
+
+// keepsOrder reports whether c is ordered with all others of its stream.
+func (a *Actor) keepsOrder(c *Call) bool {
+	return c.Ordered && c.Pipelined && len(a.partitions) > 1 && a.maps.current.Level >= kv.KeyspaceLevel
+}
+
+// release has a call sent that waits for no other call of its stream any more. An ordered call waits for the next
+// Flush, when the calls that were submitted with it are known.
+func (a *Actor) release(c *Call) {
+	if len(c.positions) == 1 && c.positions[0].key.key == wholeStream {
+		a.heads.pushBack(&c.queue)
+	} else {
+		c.partition.enqueue(c)
+	}
+}
+
+// next returns the call behind an ordered one, or nil.
+func (c *Call) next() *Call {
+	if next := c.positions[0].next; next != nil && len(next.call.positions) == 1 {
+		return next.call
+	}
+	return nil
+}
+
+// startRuns begins a run for each call that has become the first of its stream.
+func (a *Actor) startRuns() {
+	for a.heads.first != nil {
+		first := a.heads.first.value
+		first.queue.remove()
+		first.partition = first.home
+		run := a.runFrom(first)
+		switch {
+		case len(run) == 0:
+			first.partition.enqueue(first)
+		case first.write:
+			for _, c := range run {
+				c.partition = a.coordinator
+			}
+			a.coordinator.enqueue(first)
+		default:
+			b := a.coordinator.newBatchFor(first)
+			b.Stream = first.Stream // so that its parts share commands with other streams
+			for _, c := range run {
+				b.take(c)
+			}
+			a.readTwice(&b.Call)
+		}
+		clear(run)
+	}
+}
+
+// runFrom returns the calls from first on that go across partitions together, or none.
+func (a *Actor) runFrom(first *Call) []*Call {
+	if first.next() == nil {
+		return nil
+	}
+	run, changes := a.run[:0], 0
+	var ops, args, bytes int
+	for c := first; c != nil && a.mayJoinRun(first, c); c = c.next() {
+		ops, args, bytes = ops+len(c.Ops), args+c.args, bytes+c.bytes
+		if ops > maxPipelineOps || args > maxPipelineArgs || bytes > maxPipelineBytes {
+			break
+		}
+		if len(run) > 0 && c.home != run[len(run)-1].home {
+			if changes++; first.write && a.coordinator.isUnreachable() {
+				break
+			}
+		}
+		c.partition, run = c.home, append(run, c)
+	}
+	if a.run = run; len(run) < 2 || changes < 2 && first.home != a.coordinator {
+		clear(run)
+		return nil
+	}
+	return run
+}
+
+// mayJoinRun reports whether c may be part of a run across partitions.
+func (a *Actor) mayJoinRun(first, c *Call) bool {
+	switch {
+	case c.alone || c.deadline.tick > first.deadline.tick || c.home.isUnreachable():
+		return false
+	case first.write:
+		return c.batchable(true) && !c.publishes() // only its own partition can count the receivers
+	default:
+		return c.mayReadTwice() && c.Ops[0].Kind != kv.Begin && first.readsLike(c)
+	}
+}
+
+func (c *Call) publishes() bool {
+	for i := range c.Ops {
+		if o := &c.Ops[i]; o.Kind == kv.Do && redis.Lookup(o.Args).Publishes() {
+			return true
+		}
+	}
+	return false
+}
+
+// abandonRuns takes back the runs that have not been sent to an unreachable coordinator.
+func (a *Actor) abandonRuns() {
+	for k := a.coordinator.writes.first; k != nil; {
+		c := k.value
+		if k = k.next; c.batch == nil && c.home != a.coordinator {
+			c.queue.remove()
+			a.heads.pushBack(&c.queue)
+		}
+	}
+}

@@ -1,0 +1,138 @@
+package router
+
+import (
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/ring"
+)
+
+// To a router the coordinator is one more partition, which the nodes of partition 0 hold. It gets the calls whose keys
+// lie in several partitions.
+
+// Everywhere, as [Call.Partition], runs the keyless operations of a call on all partitions together. That works for
+// [kv.Size], [kv.Clear] and [kv.Swap].
+const Everywhere = -2
+
+// partitionOfAll returns the partition of all keys of some operations: [Everywhere] if there are several, and -1 if
+// there are no keys.
+func partitionOfAll(ops []kv.Op, partitions int) int {
+	number := -1
+	for i := range ops {
+		for key := range ops[i].Keys() {
+			of := ring.Partition(ring.Slot(key), partitions)
+			if number >= 0 && of != number {
+				return Everywhere
+			}
+			number = of
+		}
+	}
+	return number
+}
+
+// maySpan reports whether the cluster runs calls across partitions, or is new and about to.
+func (a *Actor) maySpan() bool {
+	m := &a.maps.current
+	return m.Level >= kv.KeyspaceLevel || m.Level == kv.FirstLevel && m.Elastic()
+}
+
+// maxSpanningScripts limits what an actor remembers of the scripts that have used undeclared keys elsewhere.
+const maxSpanningScripts = 4096
+
+// scriptsOf identifies the scripts of a call, together with the slot of its first key.
+func scriptsOf(c *Call) (id uint64) {
+	for i := range c.Ops {
+		if c.Ops[i].IsScript() {
+			id += hash(c.Ops[i].Value)
+		}
+	}
+	return id + uint64(ring.Slot(c.Ops[0].Key))
+}
+
+// hasSpannedBefore reports whether the scripts of a call have needed the coordinator the last time. It is false for
+// calls whose order depends on their partition.
+func (a *Actor) hasSpannedBefore(c *Call) bool {
+	return len(a.spanningScripts) > 0 && (c.Ordered || !c.ByPartition) && kv.HasScript(c.Ops) && a.spanningScripts[scriptsOf(c)]
+}
+
+// needsCoordinator reports whether the results of a call say that its script was undone, because it used a key of
+// another partition. That is the final outcome of its serial.
+func (c *Call) needsCoordinator(results []kv.Result) bool {
+	a := c.actor
+	return c.batch == nil && c.home != a.coordinator && a.maps.current.Level >= kv.KeyspaceLevel && kv.HasScript(c.Ops) &&
+		kv.UsesOtherPartition(results)
+}
+
+// moveToCoordinator makes the coordinator the home of a call that is in no queue.
+func (a *Actor) moveToCoordinator(c *Call) {
+	a.note(markScriptSpans)
+	if a.spanningScripts == nil || len(a.spanningScripts) >= maxSpanningScripts {
+		a.spanningScripts = map[uint64]bool{}
+	}
+	a.spanningScripts[scriptsOf(c)] = true
+	c.home.pending.remove(c)
+	c.home, c.partition = a.coordinator, a.coordinator
+	c.home.pending.add(c)
+}
+
+// repeatAtCoordinator sends a call to the coordinator, under a new serial. It keeps its place in its stream.
+func (p *partition) repeatAtCoordinator(c *Call) {
+	a := p.actor
+	c.dequeue()
+	a.endUpload(c)
+	p.markDirty()
+	a.moveToCoordinator(c)
+	a.coordinator.repeatWithScripts(c)
+}
+
+// Unreachable reports whether no leader of a partition has answered for a while. It keeps the search for one going.
+func (a *Actor) Unreachable(partition int) bool {
+	return partition < len(a.partitions) && a.partitions[partition].isUnreachable()
+}
+
+func (p *partition) isUnreachable() bool {
+	if p.leader != 0 || !p.searchedLong {
+		return false
+	}
+	p.wantedUntil = p.actor.now + p.actor.config.Resend
+	p.markDirty()
+	return true
+}
+
+// retryBlocked takes the answer that a call waits for a lock, or for a partition that the coordinator cannot reach. The
+// call is sent again after a pause, which holds up no other call. A batch is taken apart for that.
+func (p *partition) retryBlocked(from actors.NodeID, c *Call) {
+	a := p.actor
+	a.note(markBlocked)
+	c.refusals, c.blocked = c.refusals+1, true
+	switch {
+	case !c.isWith(from):
+	case c.batch == nil:
+		c.dequeue()
+		if p.blocked.pushBack(&c.queue); p.blockedPause.list == nil {
+			a.timers.set(&p.blockedPause, blockedTimer{p}, a.now+a.config.Silence/4)
+		}
+	case !c.write:
+		a.disband(c.batch)
+	default:
+		// Without operations, the serial is answered with the reply to an earlier copy, or else never runs.
+		c.body = kv.Command{Session: c.session.header(c.serial)}.AppendTo(nil)
+		p.retry(c)
+	}
+}
+
+// disband sends the members of a batch by themselves. The batch has had no effect, and never will.
+func (a *Actor) disband(b *batch) {
+	b.parted, b.Results = true, make([]kv.Result, len(b.Ops))
+	for i := range b.Results {
+		b.Results[i].Code = kv.TooLarge
+	}
+	a.finish(&b.Call, nil)
+}
+
+type blockedTimer struct{ partition *partition }
+
+func (t blockedTimer) expire(actors.Context) {
+	for p := t.partition; p.blocked.first != nil; {
+		p.retry(p.blocked.first.value)
+	}
+}

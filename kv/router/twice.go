@@ -1,0 +1,157 @@
+package router
+
+import (
+	"slices"
+
+	"github.com/understudy-kv/understudy/kv"
+)
+
+// A doubleRead reads keys of several partitions at one moment, without locks and without a log entry. It reads all
+// keys with their versions. When every partition has answered, it checks every version again. If none has changed, all
+// values were current between the two passes.
+type doubleRead struct {
+	call     *Call // a single call, or the batch of an ordered run
+	parts    []*readPart
+	open     int  // parts that are not done
+	checking bool // the second pass has begun
+}
+
+// A readPart is the share of one partition.
+type readPart struct {
+	Call
+	to *partition
+	// origins holds for each operation the index of the operation that it belongs to. An operation with several keys is
+	// followed by one for each further key, which has the complement of that index.
+	origins []int
+}
+
+// mayReadTwice reports whether c only reads, and each of its operations has its keys in one partition.
+func (c *Call) mayReadTwice() bool {
+	if c.write || c.keyless() || c.Partition == Everywhere || c.prepared != nil || kv.HasScript(c.Ops) {
+		return false
+	}
+	for i := 0; i < len(c.Ops) && c.home == c.actor.coordinator; i++ {
+		if o := &c.Ops[i]; o.Keyless() || o.Kind == kv.Do && partitionOfAll(c.Ops[i:i+1], len(c.actor.partitions)) == Everywhere {
+			return false
+		}
+	}
+	return true
+}
+
+// readTwice begins the first pass.
+func (a *Actor) readTwice(c *Call) {
+	d := &doubleRead{call: c}
+	c.twice, c.Results = d, make([]kv.Result, len(c.Ops))
+	c.deadline.remove() // the parts have it
+	done := d.partDone
+	for i := range c.Ops {
+		o := &c.Ops[i]
+		if o.Kind == kv.Begin {
+			c.Results[i].Code = kv.OK
+			continue
+		}
+		p := a.partitions[max(partitionOfAll(c.Ops[i:i+1], len(a.partitions)), 0)]
+		if p.part == nil {
+			p.part = &readPart{to: p, Call: Call{
+				Stream: c.Stream, Pipelined: c.Pipelined, Timeout: c.Timeout, Session: c.Session, Linearizable: c.Linearizable, Done: done,
+			}}
+			d.parts = append(d.parts, p.part)
+		}
+		p.part.add(o, i)
+	}
+	for _, part := range d.parts {
+		part.to.part = nil
+	}
+	d.send()
+}
+
+func (part *readPart) add(o *kv.Op, origin int) {
+	part.Ops, part.origins = append(part.Ops, *o), append(part.origins, origin)
+	if o.Kind != kv.Do {
+		return
+	}
+	for key := range o.Keys() {
+		if string(key) != string(o.Key) {
+			part.Ops, part.origins = append(part.Ops, kv.Op{Kind: kv.Exists, DB: o.DB, Key: key}), append(part.origins, ^origin)
+		}
+	}
+}
+
+func (d *doubleRead) send() {
+	d.open = len(d.parts)
+	for _, part := range d.parts {
+		part.to.adopt(&part.Call)
+		part.shareDeadline(d.call)
+		part.to.enqueue(&part.Call)
+	}
+}
+
+func (d *doubleRead) partDone(part *Call) {
+	c := d.call
+	if failure, failed := part.Err.(*Error); failed {
+		c.actor.finish(c, c.newError(failure.Code, failure.Err))
+		return
+	}
+	switch d.open--; {
+	case d.open > 0:
+	case d.checking:
+		d.end()
+	default:
+		d.check()
+	}
+}
+
+// check keeps the results of the first pass, and begins the second.
+func (d *doubleRead) check() {
+	c := d.call
+	c.Stamp, d.checking = d.parts[0].Stamp, true
+	for _, part := range d.parts {
+		c.Stamp = min(c.Stamp, part.Stamp)
+		for i, origin := range part.origins {
+			o, result := &part.Ops[i], &part.Results[i]
+			if origin >= 0 {
+				c.Results[origin] = *result
+			}
+			*o = kv.Op{Kind: kv.Require, DB: o.DB, Key: o.Key, Version: result.Version, Since: part.Stamp}
+		}
+	}
+	c.advanced()
+	c.deadline.remove()
+	d.send()
+}
+
+// end takes the results of the second pass. If a key has changed, an ordered run keeps the results before that key and
+// sends the other calls again. A single call goes to the coordinator.
+func (d *doubleRead) end() {
+	c, a, changed := d.call, d.call.actor, false
+	for _, part := range d.parts {
+		for i, origin := range part.origins {
+			if part.Results[i].Code != kv.OK {
+				c.Results[max(origin, ^origin)], changed = kv.Result{Code: kv.TooLarge}, true
+			}
+		}
+	}
+	if c.twice = nil; changed {
+		a.note(markReadChanged)
+	}
+	aborts := func(r kv.Result) bool {
+		return r.Code == kv.Mismatch || r.Code == kv.TooLarge || r.Code == kv.OnlyRanges || r.Code == kv.Internal
+	}
+	if c.batch != nil || !changed && (c.Ops[0].Kind != kv.Begin || !slices.ContainsFunc(c.Results, aborts)) {
+		a.finish(c, nil)
+		return
+	}
+	c.Results, c.Stamp, c.inRound = nil, 0, true
+	c.shareDeadline(c)
+	c.partition.enqueue(c)
+}
+
+// abandon gives up the parts of a read that has ended.
+func (d *doubleRead) abandon() {
+	d.call.twice, d.call.Results = nil, nil
+	for _, part := range d.parts {
+		if part.Done = nil; part.actor != nil {
+			part.actor.cancel(&part.Call, errCanceled)
+		}
+	}
+}
