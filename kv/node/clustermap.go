@@ -50,6 +50,7 @@ func (n *Node) adopt(ctx actors.Context, m ring.Map) {
 		return
 	}
 	n.config.Map, n.owners = m, m.Owners
+	n.informCoordinator(ctx)
 	if n.config.OnMap != nil {
 		n.config.OnMap(m)
 	}

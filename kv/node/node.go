@@ -29,8 +29,10 @@ import (
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/controller"
 	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/kv/internal/coordinator"
 	"github.com/understudy-kv/understudy/kv/internal/feed"
 	"github.com/understudy-kv/understudy/kv/pubsub"
+	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/journal"
@@ -61,6 +63,8 @@ type Config struct {
 	MapForClients func(ring.Map) ring.Map
 	// Controller holds the times of the controller, which runs while this node leads the directory.
 	Controller controller.Config
+	// Router holds the settings of the router through which the coordinator reaches the partitions.
+	Router router.ActorConfig
 	// Raft holds the settings that all groups have in common: ID, Voters, Founders and
 	// Preferred are filled in for each.
 	Raft raft.Config
@@ -148,6 +152,7 @@ type Node struct {
 	members, unmet  []actors.NodeID
 	directory       directoryState
 	users           usersState
+	coordination    coordination
 	full            peer.FullNodes
 	nextFullWarning time.Duration
 	space           spaceKeeper
@@ -289,6 +294,9 @@ func (n *Node) start(ctx actors.Context) {
 		ctx.Spawn(heartbeatsName, newHeartbeats(ctx.Self(), n.config))
 		ctx.Spawn(wire.FeedName, feed.New(cmp.Or(n.config.FeedBytes, feed.DefaultBytes)))
 		ctx.Spawn(pubsub.Name, pubsub.NewActor(pubsub.Config{Maps: ctx.Self(), TrackingBytes: n.config.TrackingBytes}))
+		if partitions := n.config.Map.Partitions(); partitions > 1 {
+			ctx.Spawn(wire.CoordinatorName, coordinator.New(partitions, n.config.Router))
+		}
 		n.receiveSpace(ctx, spaceTick{})
 		n.startUsers(ctx)
 	}
@@ -452,6 +460,10 @@ func (n *Node) leaderChanged(ctx actors.Context, m peer.LeaderInfo) {
 	}
 	if leads := m.Leader == raft.ID(n.self); leads != (n.leaders[p] == ring.NodeID(n.self)) {
 		ctx.Send(n.local(wire.FeedName), feed.Leads{Partition: p, Leading: leads})
+	}
+	if p == 0 {
+		n.coordination.known = coordinator.Leadership{Leader: actors.NodeID(m.Leader), Term: m.Term}
+		n.informCoordinator(ctx)
 	}
 	n.leaders = slices.Clone(n.leaders)
 	n.leaders[p] = ring.NodeID(m.Leader)

@@ -1,0 +1,227 @@
+// Package coordinator runs the calls whose keys lie in several partitions.
+//
+// Every node has the actor, and the one on the leader of partition 0 does the work. It takes the waiting calls as a
+// round, runs them as a [kv.Program], and commits their operations by two-phase commit. There is one round at a time,
+// so there are no deadlocks. The actor keeps nothing that must survive: partition 0 holds the decisions and the
+// sessions, and each partition holds its locks. docs/internals/transactions.md describes the protocol.
+package coordinator
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/wire"
+	"github.com/understudy-kv/understudy/raft"
+	"github.com/understudy-kv/understudy/raft/message"
+	"github.com/understudy-kv/understudy/raft/peer"
+)
+
+// Leadership tells the actor who leads partition 0. Leader is zero if that is not known, or if the cluster is below
+// [kv.KeyspaceLevel].
+type Leadership struct {
+	Leader actors.NodeID
+	Term   raft.Term
+}
+
+func (l Leadership) String() string {
+	return fmt.Sprintf("Leadership leader=%v term=%d", l.Leader, l.Term)
+}
+
+// An Actor is the coordinator of one node. Create one with [New] and spawn it under [wire.CoordinatorName].
+type Actor struct {
+	routerConfig router.ActorConfig
+	ctx          actors.Context // of the message or flush at hand
+	leadership   Leadership
+
+	router     *router.Actor // nil until this node first leads
+	program    *kv.Program
+	partitions []partition
+	epoch      uint64 // zero until it has been opened
+	rounds     uint64 // of the epoch
+	openAfter  time.Duration
+
+	task        *task  // opens an epoch or runs a round; or nil
+	round       *round // or nil
+	calls       callQueue
+	uploads     uploads
+	downloads   peer.Downloads
+	ticking     bool
+	releasesDue bool // some have failed, and are sent again at the next tick
+}
+
+// tick is what the actor sends itself while it has calls, and nextTurn while its task is suspended for other actors.
+type (
+	tick     struct{}
+	nextTurn struct{}
+)
+
+// tickInterval is half of the time after which a client looks for another coordinator.
+const tickInterval = 100 * time.Millisecond
+
+// New returns the coordinator of a cluster with so many partitions. Its own calls go through a router with the given
+// settings, of which it fills in the nodes.
+func New(partitions int, c router.ActorConfig) *Actor {
+	return &Actor{routerConfig: c, partitions: make([]partition, partitions)}
+}
+
+// Receive handles one message.
+func (a *Actor) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
+	a.ctx = ctx
+	switch m := m.(type) {
+	case actors.Started:
+	case Leadership:
+		a.setLeadership(m)
+	case message.Request:
+		a.receiveRequest(from, m)
+	case message.Response:
+		a.receiveResponse(from, m)
+	case tick:
+		a.ticking = false
+		a.sendNotices()
+		a.repeatReleases()
+		a.expire()
+	case nextTurn:
+		if a.task != nil {
+			a.task.rested = true
+		}
+	case wire.ClusterMap:
+		a.toRouter(from, m)
+	default:
+		if from == ctx.Self() { // a timer of the router
+			a.toRouter(from, m)
+		}
+	}
+}
+
+func (a *Actor) toRouter(from actors.Ref, m actors.Message) {
+	if a.router != nil {
+		a.router.Receive(a.ctx, from, m)
+	}
+}
+
+func (a *Actor) receiveResponse(from actors.Ref, r message.Response) {
+	switch {
+	case from.Name != wire.CoordinatorName:
+		if r.Outcome == message.Working && a.round != nil {
+			a.round.long = true
+		}
+		a.toRouter(from, r)
+	case r.Client != nil && !from.Node.IsClient(): // to a request that this actor has relayed
+		to := *r.Client
+		r.Client = nil
+		a.ctx.Send(to, r)
+	}
+}
+
+func (a *Actor) leads() bool { return a.leadership.Leader == a.ctx.Self().Node }
+
+func (a *Actor) setLeadership(l Leadership) {
+	if l == a.leadership {
+		return
+	}
+	a.leadership = l
+	a.cancelTask()
+	if a.epoch, a.openAfter = 0, 0; !a.leads() {
+		a.refuseQueue(message.Response{Outcome: message.NotLeader}, a.ctx.Now())
+		a.uploads = uploads{}
+	} else if a.router == nil {
+		c, self := a.routerConfig, a.ctx.Self()
+		c.Contacts, c.Home, c.Survey = []actors.NodeID{self.Node}, self.Node, time.Hour
+		a.router = router.NewActor(c)
+		a.toRouter(self, actors.Started{})
+	}
+}
+
+// Flush continues the work as far as it can go without another message.
+func (a *Actor) Flush(ctx actors.Context) {
+	if a.ctx = ctx; a.router == nil {
+		return
+	}
+	for a.router.Flush(ctx); a.advance(); {
+		a.router.Flush(ctx)
+	}
+	waits := a.task != nil || a.releasesDue || a.leads() && a.epoch == 0 || len(a.uploads.bySession)+len(a.downloads) > 0
+	if waits && !a.ticking {
+		a.ticking = true
+		ctx.After(tickInterval, tick{})
+	}
+}
+
+// advance begins or continues a task. It reports whether it has done anything.
+func (a *Actor) advance() bool {
+	switch {
+	case a.task != nil:
+		return a.resumeTask()
+	case !a.leads():
+		return false
+	case a.epoch == 0 && a.ctx.Now() >= a.openAfter:
+		a.startTask(a.openEpoch)
+	case a.epoch != 0 && len(a.calls.waiting) > 0:
+		a.startTask(a.runRound)
+	default:
+		return false
+	}
+	return true
+}
+
+// openEpoch fences off all earlier coordinators, learns what they have committed, and releases every partition.
+func (a *Actor) openEpoch() {
+	open := a.submit(0, kv.Op{Kind: kv.OpenEpoch, Version: uint64(a.leadership.Term)})
+	if a.await(open.isDone); open.Err != nil || open.Results[0].Code != kv.OK {
+		a.openAfter = a.ctx.Now() + tickInterval
+		return
+	}
+	a.ctx.Mark(markOpened)
+	a.epoch, a.rounds = open.Results[0].Version, 0
+	committed := open.Results[0].CommittedSteps()
+	for i := range a.partitions {
+		if a.partitions[i].committed = (kv.StepID{}); i < len(committed) {
+			a.partitions[i].committed = committed[i]
+		}
+		a.release(i, nil)
+	}
+}
+
+// expire drops what has waited for too long.
+func (a *Actor) expire() {
+	now := a.ctx.Now()
+	a.uploads.expire(now)
+	a.downloads.Expire(now)
+	if a.round == nil || !a.round.long {
+		a.refuseQueue(blocked, now-maxQueueTime)
+	}
+}
+
+// Release implements [actors.Releaser]. It ends the coroutine of the task.
+func (a *Actor) Release() {
+	if a.task != nil {
+		a.task.stop()
+	}
+}
+
+// The marks of this package.
+const (
+	markOpened      = "coordinator/epoch-opened"
+	markWrongGuess  = "coordinator/wrong-guess"
+	markPostponed   = "coordinator/call-postponed"
+	markUnreachable = "coordinator/partition-unreachable"
+	markRepeated    = "coordinator/call-repeated"
+	markInDoubt     = "coordinator/decision-unknown"
+	markAborted     = "coordinator/call-undone"
+)
+
+// Marks returns the marks of the coordinator.
+func Marks() []actors.Mark {
+	return []actors.Mark{
+		{Name: markOpened, Meaning: "a coordinator took over and released all partitions"},
+		{Name: markWrongGuess, Meaning: "a round needed another attempt because a result was not the one guessed"},
+		{Name: markPostponed, Meaning: "a call was taken out of its round, to run in a later one"},
+		{Name: markUnreachable, Meaning: "a call was refused because the coordinator could not reach one of its partitions"},
+		{Name: markRepeated, Meaning: "a decision was refused because one of its calls had run before or was not admitted"},
+		{Name: markInDoubt, Meaning: "a coordinator did not learn whether its round was committed"},
+		{Name: markAborted, Meaning: "a round committed nothing because its only call failed after a write"},
+	}
+}

@@ -1,0 +1,166 @@
+package coordinator
+
+import (
+	"slices"
+	"time"
+
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/wire"
+	"github.com/understudy-kv/understudy/raft"
+	"github.com/understudy-kv/understudy/raft/message"
+)
+
+// A call is a client's command that has not been answered.
+type call struct {
+	key     callKey
+	client  client
+	command kv.Command
+	bytes   int
+	arrived time.Duration
+	preset  []byte // its reply, if that does not depend on any data
+
+	// Of its round.
+	seed  uint64
+	parts int    // of its command that still run in this round
+	reply []byte // of the last attempt
+}
+
+// A client is where the answer to a request goes.
+type client struct {
+	ref          actors.Ref
+	id           uint64
+	forwardedFor *actors.Ref
+	pieceBytes   int
+}
+
+// A callKey recognizes the copies of a call: by its session and serial, or by its sender if it only reads.
+type callKey struct {
+	session kv.Session
+	ref     actors.Ref
+	id      uint64
+}
+
+// A callQueue holds all calls that are not answered.
+type callQueue struct {
+	waiting []*call // for a round, the oldest first
+	byKey   map[callKey]*call
+	bytes   int
+}
+
+const (
+	maxCalls      = 1 << 14
+	maxQueueBytes = 1 << 30
+	// maxQueueTime is how long a call waits for a round, unless a long round is getting on. Its client then sends it
+	// again, if it still wants it.
+	maxQueueTime = 700 * time.Millisecond
+)
+
+var (
+	blocked      = message.Response{Outcome: message.Overloaded, Body: []byte(message.Blocked)}
+	invalidReply = kv.Reply{Verdict: kv.Invalid}.AppendTo(nil)
+)
+
+func (a *Actor) receiveRequest(from actors.Ref, q message.Request) {
+	c := client{from, q.ID, q.Client, q.PieceBytes}
+	switch leader := a.leadership.Leader; {
+	case !a.leads() && q.Relay && q.Client == nil && leader != 0:
+		q.Relay, q.Client = false, new(from)
+		a.ctx.Send(actors.Ref{Node: leader, Name: wire.CoordinatorName}, q)
+	case q.Download != 0:
+		a.respond(c, a.downloads.Fetch(q, a.ctx.Now()))
+	case !a.leads():
+		a.respond(c, message.Response{Outcome: message.NotLeader})
+	case len(q.Body) == 0: // a client looks for the coordinator
+		a.respond(c, message.Response{Outcome: message.Done})
+	case q.Seen > raft.MaxStamp || q.Wait != nil:
+		a.respond(c, message.Response{Outcome: message.Done, Body: invalidReply})
+	default:
+		a.toRouter(from, router.Observed{Stamp: uint64(q.Seen)}) // so that the decision is stamped above it
+		a.receiveCommand(c, q.Body)
+	}
+}
+
+func (a *Actor) receiveCommand(from client, body []byte) {
+	command, err := kv.DecodeCommand(body)
+	if err != nil || command.Validate() != nil {
+		a.respond(from, message.Response{Outcome: message.Done, Body: invalidReply})
+		return
+	}
+	if len(command.Ops) == 1 && command.Ops[0].Kind == kv.Piece {
+		a.respond(from, message.Response{Outcome: message.Done, Body: a.uploads.keep(&command, a.ctx.Now())})
+		return
+	}
+	c := &call{key: keyOf(from, command.Session), client: from, command: command, bytes: len(body), arrived: a.ctx.Now()}
+	q := &a.calls
+	if earlier := q.byKey[c.key]; earlier != nil {
+		earlier.client = from
+		return
+	}
+	if len(q.byKey) >= maxCalls || q.bytes >= maxQueueBytes {
+		a.respond(from, message.Response{Outcome: message.Overloaded})
+		return
+	}
+	if len(command.Ops) == 0 {
+		a.uploads.drop(command.Session)
+	} else if command.Ops[0].Kind == kv.Join {
+		a.uploads.join(c, a.ctx.Now())
+	}
+	if c.preset == nil && !kv.MaySpan(c.command.Ops) {
+		c.preset = invalidReply
+	}
+	if q.byKey == nil {
+		q.byKey = map[callKey]*call{}
+	}
+	q.waiting, q.byKey[c.key], q.bytes = append(q.waiting, c), c, q.bytes+c.bytes
+}
+
+func keyOf(c client, s kv.Session) callKey {
+	if s.Acked = 0; s.ID != 0 {
+		return callKey{session: s}
+	}
+	if c.forwardedFor != nil {
+		c.ref = *c.forwardedFor
+	}
+	return callKey{ref: c.ref, id: c.id}
+}
+
+// forget makes the next copy of a call a new call.
+func (q *callQueue) forget(c *call) {
+	delete(q.byKey, c.key)
+	q.bytes -= c.bytes
+}
+
+// answer ends a call that is not waiting for a round.
+func (a *Actor) answer(c *call, r message.Response) {
+	a.calls.forget(c)
+	a.respond(c.client, r)
+}
+
+func (a *Actor) respond(c client, r message.Response) {
+	r.ID, r.Leader, r.Client = c.id, raft.ID(a.leadership.Leader), c.forwardedFor
+	a.downloads.Cut(a.ctx, &r, c.pieceBytes)
+	a.ctx.Send(c.ref, r)
+}
+
+// refuseQueue answers the waiting calls that had arrived by a time.
+func (a *Actor) refuseQueue(r message.Response, by time.Duration) {
+	a.calls.waiting = slices.DeleteFunc(a.calls.waiting, func(c *call) bool {
+		if c.arrived <= by {
+			a.answer(c, r)
+		}
+		return c.arrived <= by
+	})
+}
+
+// sendNotices keeps clients from giving up the calls that are in a long round, or wait for its end.
+func (a *Actor) sendNotices() {
+	if a.round == nil || !a.round.long {
+		return
+	}
+	for _, c := range slices.Concat(a.round.calls, a.round.postponed, a.calls.waiting) {
+		c.arrived = a.ctx.Now()
+		a.respond(c.client, message.Response{Outcome: message.Working})
+	}
+}

@@ -1,0 +1,235 @@
+package coordinator
+
+import (
+	"slices"
+	"time"
+
+	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/raft"
+	"github.com/understudy-kv/understudy/raft/message"
+)
+
+// A round is a batch of calls that commit together. Each attempt runs all of them, with guesses for the results that
+// are not known, and sends the partitions their steps. The round is decided when an attempt has needed no guess.
+type round struct {
+	*Actor
+	id        kv.StepID // of the attempt at hand
+	time      int64
+	seed      uint64
+	calls     []*call
+	postponed []*call // to the next round
+	steps     []*step // by partition; nil if the round has not used it
+	used      []*step // the same, in the order of their first use
+	long      bool    // its clients are told that it is getting on
+	deciding  bool    // a decision has been sent, and its outcome is not known
+	attempt
+}
+
+// The budget of a round, unless it has only one call.
+const (
+	maxRoundCalls = 1024
+	maxRoundOps   = 8192
+	maxRoundBytes = 2 << 20
+	// longBytes is the size of a round from which its steps may travel in pieces.
+	longBytes = 256 << 10
+)
+
+// failurePause is how long rounds avoid a partition after its leader has failed to run a step.
+const failurePause = 200 * time.Millisecond
+
+// runRound is the task of one round.
+func (a *Actor) runRound() {
+	if a.program == nil {
+		a.program = kv.NewProgram(len(a.partitions), participants{a}, a.pace)
+	}
+	a.rounds++
+	r := &round{Actor: a, id: kv.StepID{Epoch: a.epoch, Round: a.rounds}, seed: a.ctx.Rand(), steps: make([]*step, len(a.partitions))}
+	a.round = r
+	r.takeCalls()
+	if !r.readTime() {
+		r.answerAll(blocked)
+	}
+	for len(r.calls) > 0 && a.epoch != 0 {
+		r.id.Attempt++
+		if r.runCalls(); r.isConfirmed() {
+			r.decide()
+		} else {
+			r.sendSteps()
+		}
+	}
+	r.end(nil)
+}
+
+func (r *round) takeCalls() {
+	q, n, ops, bytes := &r.Actor.calls, 0, 0, 0
+	for _, c := range q.waiting {
+		if n > 0 && (n == maxRoundCalls || ops+len(c.command.Ops) > maxRoundOps || bytes+c.bytes > maxRoundBytes) {
+			break
+		}
+		n, ops, bytes = n+1, ops+len(c.command.Ops), bytes+c.bytes
+		c.seed, c.parts = r.seed+uint64(n)*0x9e3779b97f4a7c15, max(len(c.command.Parts), 1)
+	}
+	r.calls, r.long = slices.Clone(q.waiting[:n]), bytes > longBytes
+	q.waiting = slices.Delete(q.waiting, 0, n)
+}
+
+// readTime asks the leader of partition 0 for the time of day, which is more reliable than this node's wall clock.
+func (r *round) readTime() bool {
+	q := r.submit(0, kv.StepHeader{}.Op(kv.Try))
+	if r.awaitOrGiveUp(q); q.Err != nil {
+		return false
+	}
+	r.time = q.Results[0].Number
+	return true
+}
+
+func (r *round) header(partition int) kv.StepHeader {
+	return kv.StepHeader{ID: r.id, Committed: r.partitions[partition].committed, Time: r.time, Seed: r.seed + uint64(partition)}
+}
+
+// isConfirmed reports whether all results of the attempt were true, and the partitions hold exactly its operations.
+func (r *round) isConfirmed() bool {
+	return !r.guessed && (r.void || !slices.ContainsFunc(r.used, (*step).needsSending))
+}
+
+// sendSteps has the partitions lock the keys of the attempt and return the true results.
+func (r *round) sendSteps() {
+	if r.id.Attempt > 1 {
+		r.ctx.Mark(markWrongGuess)
+	}
+	var requests []*request
+	for _, s := range r.used {
+		if s.needsSending() {
+			s.ops[0], s.id, s.results = r.header(s.partition).Op(kv.Step), r.id, nil
+			r.long = r.long || s.bytes > longBytes
+			requests = append(requests, r.submit(s.partition, s.ops...))
+		}
+	}
+	r.awaitOrGiveUp(requests...)
+	for _, q := range requests {
+		s, p := r.steps[q.Partition], &r.partitions[q.Partition]
+		switch {
+		case q.Err != nil:
+			p.failedUntil = r.ctx.Now() + failurePause
+		case q.Results[0].Code == kv.Mismatch: // another coordinator has been there
+			r.epoch = 0
+		case q.Results[0].Code == kv.OK:
+			s.results, s.held, s.followed = q.Results, true, q.Followed
+			p.readSession().Observe(raft.Stamp(q.Stamp))
+		}
+	}
+}
+
+func (p *partition) readSession() *router.Session {
+	if p.session == nil {
+		p.session = router.NewSession(router.SessionConfig{})
+	}
+	return p.session
+}
+
+// decide commits a confirmed attempt and answers its calls. If some calls must not run, it answers only those. No result
+// leaves the coordinator earlier, not even that of a read: only the decision proves that the locks were still held.
+func (r *round) decide() {
+	if r.void {
+		r.ctx.Mark(markAborted)
+		r.postponed, r.calls = append(r.postponed, r.calls[1:]...), r.calls[:1]
+	}
+	if len(r.calls) == 0 {
+		return
+	}
+	d, remembered := r.decision()
+	q := r.submit(0, d.Op())
+	r.deciding = true
+	if r.await(q.isDone); q.Err != nil {
+		r.doubt()
+		return
+	}
+	r.deciding = false
+	switch result := &q.Results[0]; result.Code {
+	case kv.OK:
+		for _, step := range d.Steps {
+			r.partitions[step.Partition].committed = step.ID
+		}
+		answers := &heldAnswers{calls: r.calls, stamp: raft.Stamp(q.Stamp)}
+		for _, c := range r.calls {
+			r.Actor.calls.forget(c)
+		}
+		r.calls = nil
+		r.end(answers)
+	case kv.Aborted:
+		r.ctx.Mark(markRepeated)
+		for i, instead := range result.Values {
+			if len(instead) > 0 {
+				r.remove(remembered[i])
+				r.answer(remembered[i], message.Response{Outcome: message.Done, Body: instead, Stamp: raft.Stamp(q.Stamp)})
+			}
+		}
+	default:
+		r.epoch = 0
+	}
+}
+
+// decision returns the decision of the attempt, and the call of each of its answers.
+func (r *round) decision() (d kv.Decision, remembered []*call) {
+	d.Epoch = r.epoch
+	for _, s := range r.used {
+		if !r.void && s.count > 1 {
+			d.Steps = append(d.Steps, kv.CommittedStep{Partition: s.partition, ID: s.id})
+		}
+	}
+	for _, c := range r.calls {
+		if r.long = r.long || len(c.reply) > longBytes; c.command.Session.ID != 0 {
+			d.Answers, remembered = append(d.Answers, kv.Answer{Session: c.command.Session, Reply: c.reply}), append(remembered, c)
+		}
+	}
+	return d, remembered
+}
+
+// doubt gives up a round that may have been committed. Only a new epoch can find that out, and release the partitions.
+func (r *round) doubt() {
+	r.ctx.Mark(markInDoubt)
+	r.answerAll(message.Response{Outcome: message.Unknown})
+	r.epoch = 0
+}
+
+// abandon ends a round whose task has been cancelled.
+func (r *round) abandon() {
+	if r.deciding {
+		r.doubt()
+	}
+	r.end(nil)
+}
+
+// end releases the partitions, and returns the calls that were not answered to the queue.
+func (r *round) end(answers *heldAnswers) {
+	if r.round != r {
+		return
+	}
+	for _, s := range r.used {
+		switch {
+		case s.id.Attempt == 0 || r.epoch == 0:
+		case s.followed:
+			r.release(s.partition, answers)
+		default:
+			r.release(s.partition, nil)
+		}
+	}
+	if answers != nil && answers.releases == 0 {
+		r.deliver(answers)
+	}
+	q := &r.Actor.calls
+	q.waiting = slices.Insert(q.waiting, 0, append(r.calls, r.postponed...)...)
+	r.round, r.calls = nil, nil
+}
+
+func (r *round) remove(c *call) {
+	r.calls = slices.DeleteFunc(r.calls, func(other *call) bool { return other == c })
+}
+
+func (r *round) answerAll(response message.Response) {
+	for _, c := range r.calls {
+		r.answer(c, response)
+	}
+	r.calls = nil
+}

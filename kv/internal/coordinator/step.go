@@ -1,0 +1,154 @@
+package coordinator
+
+import (
+	"slices"
+
+	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/router"
+)
+
+// A step is the share of one partition in a round.
+type step struct {
+	partition int
+	ops       []kv.Op // behind a place for the header
+	// results are the true results of the first of ops. The locks keep them true as long as the operations before them
+	// stay the same.
+	results  []kv.Result
+	id       kv.StepID // under which it was last sent, or zero
+	held     bool      // the partition holds exactly ops, under that ID
+	followed bool      // clients track keys of the partition
+
+	// Of the attempt at hand.
+	count       int // of ops, which the attempt has produced
+	bytes, args int // of those
+	tried       int // of those, which a replica has tried
+	misses      int // how often that replica has turned out to be another one
+}
+
+// opBytes is what a store adds to the size of each operation when it checks its limits.
+const opBytes = 128
+
+// maxOps limits the operations of all steps together.
+const maxOps = kv.MaxLargeOps - 1
+
+func (s *step) rewind() { s.count, s.bytes, s.args, s.tried, s.misses = 1, 4*opBytes, 0, 1, 0 }
+
+func (s *step) needsSending() bool { return s.count > 1 && !s.held }
+
+// add appends an operation to the attempt. It returns the true result if the partition has run the same operations up
+// to this one, and otherwise nil.
+func (s *step) add(o *kv.Op) *kv.Result {
+	s.bytes, s.args = s.bytes+opBytes+o.Bytes(), s.args+len(o.Args)
+	if at := s.count; at < len(s.results) && s.ops[at].Equal(o) {
+		s.count++
+		return &s.results[at]
+	}
+	s.dropRest()
+	s.ops, s.count, s.held = append(s.ops, *o), s.count+1, false
+	return nil
+}
+
+// dropRest forgets the operations of the last attempt that this one has not produced.
+func (s *step) dropRest() {
+	if s.count < len(s.ops) {
+		s.ops, s.results, s.held = s.ops[:s.count], s.results[:min(s.count, len(s.results))], false
+	}
+}
+
+// takeBack is the inverse of add.
+func (s *step) takeBack() {
+	s.count--
+	s.bytes, s.args = s.bytes-opBytes-s.ops[s.count].Bytes(), s.args-len(s.ops[s.count].Args)
+	if s.tried > s.count {
+		s.tried = 1
+	}
+}
+
+// participants implements [kv.Participants] for the round at hand.
+type participants struct{ *Actor }
+
+var overLimit = kv.Result{Code: kv.TooLarge}
+
+func (p participants) Run(partition int, o *kv.Op, need kv.Need) kv.Result {
+	r := p.round
+	p.pace(16)
+	s := r.steps[partition]
+	if s == nil {
+		s = &step{partition: partition, ops: make([]kv.Op, 1, 4)}
+		r.steps[partition], r.used = s, append(r.used, s)
+		s.rewind()
+	}
+	if r.unreachable = r.unreachable || r.isUnreachable(partition); r.unreachable {
+		return overLimit
+	}
+	if len(r.emitted) >= maxOps || s.bytes+opBytes+o.Bytes() > kv.MaxLargeCommandBytes || s.args+len(o.Args) > kv.MaxLargeArgs {
+		return overLimit
+	}
+	r.emitted = append(r.emitted, s)
+	if result := s.add(o); result != nil {
+		return *result
+	}
+	if r.guessed = true; need == kv.Unneeded || need == kv.Doubtful && r.id.Attempt == 1 {
+		return kv.Guess(o)
+	}
+	result := r.try(s)
+	if o.Kind == kv.Export && result.Code == kv.TooLarge { // the command may go on to name its other keys
+		return kv.Result{Code: kv.Absent}
+	}
+	return result
+}
+
+// maxTryOps limits the operations of one try.
+const maxTryOps = 1024
+
+// try asks a replica for the result of the last operation of a step. In the first attempt that is the replica on this
+// node, if there is one. It may lack recent writes, so later attempts ask the leader.
+func (r *round) try(s *step) kv.Result {
+	for s.misses <= 3 {
+		if r.tries++; r.tries > maxTries || !r.first && r.tries > 2*partTries {
+			r.overworked = true
+			break
+		}
+		r.long = r.long || r.tries > partTries
+		c := router.Call{Ops: r.untried(s), Partition: s.partition}
+		if r.id.Attempt == 1 && s.misses < 2 {
+			c.Session = r.partitions[s.partition].readSession()
+		}
+		q := r.submitCall(c)
+		r.awaitOrGiveUp(q)
+		switch {
+		case q.Err != nil:
+			r.partitions[s.partition].failedUntil, r.unreachable = r.ctx.Now()+failurePause, true
+			return overLimit
+		case q.Results[0].Code != kv.OK:
+			s.tried, s.misses = 1, s.misses+1
+		default:
+			if s.tried += len(c.Ops) - 1; s.tried < s.count {
+				continue
+			}
+			if isTooLongToTry(&s.ops[s.count-1]) {
+				return overLimit
+			}
+			return q.Results[len(c.Ops)-1]
+		}
+	}
+	return overLimit
+}
+
+func isTooLongToTry(o *kv.Op) bool { return o.Bytes() > kv.MaxTryBytes }
+
+// untried returns the next [kv.Try] of a step.
+func (r *round) untried(s *step) []kv.Op {
+	header := r.header(s.partition).Op(kv.Try)
+	header.Offset = int64(s.tried - 1)
+	rest := s.ops[s.tried:min(s.count, s.tried+maxTryOps)]
+	ops, bytes := append(slices.Grow([]kv.Op(nil), 1+len(rest)), header), 0
+	for i := 0; i < len(rest) && bytes < kv.MaxTryBytes; i++ {
+		if isTooLongToTry(&rest[i]) {
+			ops = append(ops, kv.Op{Kind: kv.Exists})
+		} else {
+			ops, bytes = append(ops, rest[i]), bytes+rest[i].Bytes()
+		}
+	}
+	return ops
+}

@@ -1,0 +1,93 @@
+package coordinator
+
+import (
+	"maps"
+	"time"
+
+	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/raft/field"
+)
+
+// uploads are the pieces of long commands. Unlike a store, the coordinator keeps them in memory only. A client whose
+// pieces are gone sends them again, once a decision has shown that the command has not run.
+type uploads struct {
+	bySession map[kv.Session]*upload // without serials
+	bytes     int
+}
+
+type upload struct {
+	pieces map[uint64][]byte // by serial
+	bytes  int
+	usedAt time.Duration
+}
+
+const (
+	maxUploadBytes = 1 << 30
+	uploadTimeout  = 30 * time.Second
+)
+
+var (
+	pieceKept    = kv.Reply{Verdict: kv.Applied, Results: []kv.Result{{Code: kv.OK}}}.AppendTo(nil)
+	crowdedReply = kv.Reply{Verdict: kv.Crowded}.AppendTo(nil)
+	piecesLost   = kv.Reply{Verdict: kv.PiecesLost}.AppendTo(nil)
+)
+
+func sessionOf(s kv.Session) kv.Session { return kv.Session{ID: s.ID, Born: s.Born} }
+
+// keep takes a command that is a [kv.Piece], and returns its reply.
+func (us *uploads) keep(c *kv.Command, now time.Duration) []byte {
+	piece, u := c.Ops[0].Value, us.bySession[sessionOf(c.Session)]
+	if us.bytes+len(piece) > maxUploadBytes || u == nil && len(us.bySession) >= maxCalls {
+		return crowdedReply
+	}
+	if us.bySession == nil {
+		us.bySession = map[kv.Session]*upload{}
+	}
+	if u == nil {
+		u = &upload{pieces: map[uint64][]byte{}}
+		us.bySession[sessionOf(c.Session)] = u
+	}
+	if u.usedAt = now; u.pieces[c.Session.Serial] == nil {
+		u.pieces[c.Session.Serial], u.bytes, us.bytes = piece, u.bytes+len(piece), us.bytes+len(piece)
+	}
+	return pieceKept
+}
+
+// join replaces the [kv.Join] of a call by the command that its pieces hold.
+func (us *uploads) join(c *call, now time.Duration) {
+	session := c.command.Session
+	u := us.bySession[sessionOf(session)]
+	if u == nil || uint64(len(u.pieces)) != session.Acked {
+		c.preset = piecesLost
+		return
+	}
+	u.usedAt = now
+	whole := field.MakeLong(u.bytes)
+	for serial := range session.Acked {
+		whole = field.AppendLong(whole, u.pieces[serial+1], nil)
+	}
+	command, err := kv.DecodeCommand(whole)
+	if command.Session = session; err != nil || len(whole) != u.bytes || command.Validate() != nil {
+		c.preset = invalidReply
+		return
+	}
+	c.command, c.bytes = command, len(whole)
+}
+
+// drop frees the pieces of a session, which its client has acknowledged.
+func (us *uploads) drop(s kv.Session) {
+	if u := us.bySession[sessionOf(s)]; u != nil {
+		us.bytes -= u.bytes
+		delete(us.bySession, sessionOf(s))
+	}
+}
+
+func (us *uploads) expire(now time.Duration) {
+	maps.DeleteFunc(us.bySession, func(_ kv.Session, u *upload) bool { // any order: it is a sum
+		expired := now >= u.usedAt+uploadTimeout
+		if expired {
+			us.bytes -= u.bytes
+		}
+		return expired
+	})
+}

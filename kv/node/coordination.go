@@ -1,0 +1,20 @@
+package node
+
+import (
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/internal/coordinator"
+	"github.com/understudy-kv/understudy/kv/wire"
+)
+
+// coordination is who leads partition 0, as this node knows it and as its coordinator was last told.
+type coordination struct{ known, told coordinator.Leadership }
+
+// informCoordinator passes on a change of that leadership, once the cluster has rounds.
+func (n *Node) informCoordinator(ctx actors.Context) {
+	c, m := &n.coordination, &n.config.Map
+	if c.known != c.told && m.Level >= kv.KeyspaceLevel && m.Partitions() > 1 {
+		c.told = c.known
+		ctx.Send(n.local(wire.CoordinatorName), c.told)
+	}
+}
