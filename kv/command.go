@@ -279,6 +279,9 @@ func (o *Op) Keyless() bool {
 	return false
 }
 
+// Publishes reports whether o is a PUBLISH or an SPUBLISH.
+func (o *Op) Publishes() bool { return o.Kind == Do && redis.Lookup(o.Args).Publishes() }
+
 // IsWrite reports whether o may change the store.
 func (o Op) IsWrite() bool { return isWrite(o.Kind, o.Args) }
 

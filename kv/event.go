@@ -14,8 +14,11 @@ type Event struct {
 	Name    string
 	Payload []byte
 
-	countFor int // one more than the index of the operation whose reply is the number of receivers, or zero
+	countFor int // one more than the index of the operation whose reply is the number of receivers; zero; or inRound
 }
+
+// inRound marks a message of a committed step. The reply to the release lists the receivers of such messages.
+const inRound = -1
 
 // An EventKind says what an [Event] reports.
 type EventKind uint8
@@ -36,7 +39,8 @@ type Events struct {
 }
 
 // WithReceivers returns the encoded reply to a command, in which each PUBLISH and SPUBLISH reports how many subscribers
-// have received its message. There is one count for each of the command's messages.
+// have received its message. There is one count for each of the command's messages. A release returns those replies as
+// the Values of its result.
 func WithReceivers(encoded []byte, messages []Event, counts []uint64) []byte {
 	if !slices.ContainsFunc(counts, func(n uint64) bool { return n > 0 }) {
 		return encoded
@@ -47,8 +51,12 @@ func WithReceivers(encoded []byte, messages []Event, counts []uint64) []byte {
 	}
 	var w reply.Writer
 	for i, m := range messages {
-		if counts[i] > 0 && m.countFor > 0 && m.countFor <= len(r.Results) {
-			start := len(w.Buf)
+		start := len(w.Buf)
+		switch {
+		case m.countFor == inRound && len(r.Results) > 0 && i < MaxScanKeys:
+			w.Integer(int64(counts[i]))
+			r.Results[0].Values = append(r.Results[0].Values, w.Buf[start:])
+		case counts[i] > 0 && m.countFor > 0 && m.countFor <= len(r.Results):
 			w.Integer(int64(counts[i]))
 			r.Results[m.countFor-1].Value = w.Buf[start:]
 		}

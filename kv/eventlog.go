@@ -45,7 +45,9 @@ func (s publisher) Publish(shard bool, channel, payload []byte) {
 	if shard {
 		e.Kind = ShardPublished
 	}
-	if op := len(s.results); op < len(s.command.Ops) && s.command.Ops[op].Kind == Do { // and not a script or a round
+	if op := len(s.results); s.command.isOfRound() {
+		e.countFor = inRound
+	} else if op < len(s.command.Ops) && s.command.Ops[op].Kind == Do { // and not a script
 		e.countFor = op + 1
 	}
 	s.events.Messages = field.Push(s.events.Messages, e, s.pacer)

@@ -158,6 +158,9 @@ func (p *Program) EndCall(ops int, wanted bool) (reply []byte) {
 	return reply
 }
 
+// Position returns the index of the call's operation that is running. For a script's command, that is the script.
+func (p *Program) Position() int { return len(p.store.results) }
+
 // Bug is [Store.Bug] for the calls of the program.
 func (p *Program) Bug() error { return p.store.Bug() }
 

@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/understudy-kv/understudy/kv"
-	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -72,7 +71,7 @@ func (o *streamOrder) add(c *Call, scope orderScope) {
 	}
 	byKeys := !ordered || o.unordered > 0
 	for i := 0; i < len(c.Ops) && byKeys; i++ {
-		if op := &c.Ops[i]; op.Kind == kv.Do && redis.Lookup(op.Args).Publishes() {
+		if c.Ops[i].Publishes() {
 			o.hashes = append(o.hashes, messageQueue+uint64(c.partition.number))
 		}
 		for key := range c.Ops[i].Keys() {

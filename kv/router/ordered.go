@@ -1,9 +1,6 @@
 package router
 
-import (
-	"github.com/understudy-kv/understudy/kv"
-	"github.com/understudy-kv/understudy/kv/redis"
-)
+import "github.com/understudy-kv/understudy/kv"
 
 // The calls of a stream with [Call.Ordered] stand in one queue, and one run of them is under way at a time. A run is
 // what has been waiting, within the limits of a batch:
@@ -97,7 +94,7 @@ func (a *Actor) mayJoinRun(first, c *Call) bool {
 	case c.alone || c.deadline.tick > first.deadline.tick || c.home.isUnreachable():
 		return false
 	case first.write:
-		return c.batchable(true) && !c.publishes() // only its own partition can count the receivers
+		return c.batchable(true) && (c.home == a.coordinator || !c.publishes()) // a round would move its message to partition 0
 	default:
 		return c.mayReadTwice() && c.Ops[0].Kind != kv.Begin && first.readsLike(c)
 	}
@@ -105,7 +102,7 @@ func (a *Actor) mayJoinRun(first, c *Call) bool {
 
 func (c *Call) publishes() bool {
 	for i := range c.Ops {
-		if o := &c.Ops[i]; o.Kind == kv.Do && redis.Lookup(o.Args).Publishes() {
+		if c.Ops[i].Publishes() {
 			return true
 		}
 	}

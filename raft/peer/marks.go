@@ -45,7 +45,7 @@ func Marks() []actors.Mark {
 		{Name: markSnapshotDamaged, Meaning: "a running replica found that its latest snapshot was damaged"},
 		{Name: markCaptureGivenUp, Meaning: "a snapshot was abandoned because the state was about to be replaced"},
 		{Name: markCaptureObsolete, Meaning: "a snapshot started over because most of its data had been deleted"},
-		{Name: markMetLock, Meaning: "a request waited for a key that a round had locked"},
+		{Name: markMetLock, Meaning: "a command waited for a key that a round had locked"},
 		{Name: markAbandoned, Meaning: "clients received an unknown outcome because the leader stepped down"},
 		{Name: markRefusedRestoring, Meaning: "a replica received a request while it was still being restored"},
 		{Name: markRemoved, Meaning: "a replica stopped because it was removed from its group"},

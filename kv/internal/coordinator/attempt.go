@@ -14,6 +14,8 @@ type attempt struct {
 	void       bool    // the first call has failed after a write, so the round commits nothing and ends with that call
 	tries      int
 	replyBytes int
+	current    *call
+	messages   []published // in order
 
 	// Of the part at hand.
 	first       bool // it has the round's whole budget
@@ -88,6 +90,7 @@ func (r *round) runCall(c *call) fate {
 		return stays
 	}
 	before := r.mark()
+	r.current = c
 	r.program.BeginCall(&c.command, c.seed)
 	if len(c.command.Parts) > 0 {
 		ran := r.runParts(c)
@@ -163,18 +166,18 @@ func (r *round) runPart(ops []kv.Op) kv.PartOutcome {
 
 // A mark is a state of an attempt to which it can return.
 type mark struct {
-	emitted int
-	guessed bool
+	emitted, messages int
+	guessed           bool
 }
 
-func (r *round) mark() mark { return mark{len(r.emitted), r.guessed} }
+func (r *round) mark() mark { return mark{len(r.emitted), len(r.messages), r.guessed} }
 
 // rollBack takes the operations since a mark out of the attempt. Their keys may stay locked until the round ends.
 func (r *round) rollBack(to mark) {
 	for _, s := range r.emitted[to.emitted:] {
 		s.takeBack()
 	}
-	r.emitted, r.guessed, r.void = r.emitted[:to.emitted], to.guessed, false
+	r.emitted, r.messages, r.guessed, r.void = r.emitted[:to.emitted], r.messages[:to.messages], to.guessed, false
 }
 
 // tooLarge returns the reply to a command that exceeds a limit.

@@ -22,9 +22,10 @@ type call struct {
 	preset  []byte // its reply, if that does not depend on any data
 
 	// Of its round.
-	seed  uint64
-	parts int    // of its command that still run in this round
-	reply []byte // of the last attempt
+	seed    uint64
+	parts   int       // of its command that still run in this round
+	reply   []byte    // of the last attempt
+	counted *kv.Reply // nil, or that reply with the numbers of receivers of its messages
 }
 
 // A client is where the answer to a request goes.

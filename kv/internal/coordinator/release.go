@@ -5,8 +5,6 @@ import (
 
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/router"
-	"github.com/understudy-kv/understudy/raft"
-	"github.com/understudy-kv/understudy/raft/message"
 )
 
 // A partition is what the coordinator knows about one partition beyond a round.
@@ -27,14 +25,6 @@ type release struct {
 	held   *heldAnswers // that wait for it, or nil
 }
 
-// heldAnswers are the answers of a round that wait for some of its releases. A leader answers a release when the clients
-// that track the changed keys have been told. So invalidations precede replies, as they do within a partition.
-type heldAnswers struct {
-	calls    []*call
-	stamp    raft.Stamp
-	releases int
-}
-
 // release has a partition settle its step of the last round, and unlock its keys.
 func (a *Actor) release(number int, held *heldAnswers) {
 	p := &a.partitions[number]
@@ -49,6 +39,9 @@ func (a *Actor) sendRelease(number int, r *release) {
 	p := &a.partitions[number]
 	done := func(c *router.Call) {
 		if h := r.held; h != nil {
+			if c.Err == nil {
+				h.countReceivers(number, c.Results[0].Values)
+			}
 			if r.held, h.releases = nil, h.releases-1; h.releases == 0 {
 				a.deliver(h)
 			}
@@ -71,12 +64,6 @@ func (a *Actor) repeatReleases() {
 			r.due = false
 			a.sendRelease(number, r)
 		}
-	}
-}
-
-func (a *Actor) deliver(h *heldAnswers) {
-	for _, c := range h.calls {
-		a.respond(c.client, message.Response{Outcome: message.Done, Body: c.reply, Stamp: h.stamp})
 	}
 }
 

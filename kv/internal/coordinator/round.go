@@ -151,7 +151,10 @@ func (r *round) decide() {
 		for _, step := range d.Steps {
 			r.partitions[step.Partition].committed = step.ID
 		}
-		answers := &heldAnswers{calls: r.calls, stamp: raft.Stamp(q.Stamp)}
+		answers := &heldAnswers{calls: r.calls, stamp: raft.Stamp(q.Stamp), messages: r.messages}
+		for _, m := range r.messages {
+			r.steps[m.partition].followed = true
+		}
 		for _, c := range r.calls {
 			r.Actor.calls.forget(c)
 		}

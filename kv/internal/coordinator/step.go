@@ -16,7 +16,7 @@ type step struct {
 	results  []kv.Result
 	id       kv.StepID // under which it was last sent, or zero
 	held     bool      // the partition holds exactly ops, under that ID
-	followed bool      // clients track keys of the partition
+	followed bool      // the answers of the round wait for its release
 
 	// Of the attempt at hand.
 	count       int // of ops, which the attempt has produced
@@ -86,6 +86,9 @@ func (p participants) Run(partition int, o *kv.Op, need kv.Need) kv.Result {
 	}
 	r.emitted = append(r.emitted, s)
 	if result := s.add(o); result != nil {
+		if result.Code == kv.OK && o.Publishes() {
+			r.messages = append(r.messages, published{r.current, r.program.Position(), partition})
+		}
 		return *result
 	}
 	if r.guessed = true; need == kv.Unneeded || need == kv.Doubtful && r.id.Attempt == 1 {

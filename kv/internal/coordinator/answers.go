@@ -1,0 +1,50 @@
+package coordinator
+
+import (
+	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/raft"
+	"github.com/understudy-kv/understudy/raft/message"
+)
+
+// heldAnswers are the answers of a committed round. They wait for the releases of the partitions that publish its
+// messages or have tracked keys, because a leader answers a release only when subscribers and tracking clients have been
+// told. So messages and invalidations precede replies, as they do within a partition.
+type heldAnswers struct {
+	calls    []*call
+	stamp    raft.Stamp
+	messages []published
+	releases int
+}
+
+// published is a message of a call.
+type published struct {
+	call      *call
+	op        int // of the call's command: the PUBLISH, or a script that has called it
+	partition int
+}
+
+// countReceivers puts the numbers of receivers of a partition's messages into the replies.
+func (h *heldAnswers) countReceivers(partition int, counts [][]byte) {
+	for _, m := range h.messages {
+		if m.partition != partition || len(counts) == 0 {
+			continue
+		}
+		if c := m.call; c.command.Ops[m.op].Publishes() {
+			if c.counted == nil {
+				reply, _ := kv.DecodeReply(c.reply)
+				c.counted = &reply
+			}
+			c.counted.Results[m.op].Value = counts[0]
+		}
+		counts = counts[1:]
+	}
+}
+
+func (a *Actor) deliver(h *heldAnswers) {
+	for _, c := range h.calls {
+		if c.counted != nil {
+			c.reply = c.counted.AppendTo(nil)
+		}
+		a.respond(c.client, message.Response{Outcome: message.Done, Body: c.reply, Stamp: h.stamp})
+	}
+}
