@@ -194,8 +194,9 @@ const (
 	TriedToTheEnd = "calls-are-tried-to-the-end"
 	// Linearizability: the operations on each key have an order that explains every answer,
 	// versions included. Commands and scans on keys that share a tag have one that all these
-	// keys have in common, with nothing between the operations of a command. Porcupine searches
-	// it: a write without an answer may take effect at any later time or never, and reads
+	// keys have in common, with nothing between the operations of a command. So have the keys of
+	// a family, which lie in several partitions, and that order keeps the order of each ordered
+	// pipeline: it is strict serializability. Porcupine searches the order: a write without an answer may take effect at any later time or never, and reads
 	// without an answer and writes that failed for certain are left out. A key with a time to
 	// live may be deleted at any moment, and then stays absent until it is written. A blocking pop
 	// is a pop, or has no effect if it times out.

@@ -40,6 +40,17 @@ var commandModels = map[string]struct {
 	"smove":    {setKey, (*evaluation).moveMember},
 	"smembers": {setKey, (*evaluation).all},
 
+	"sunion":      {run: setOperator(union).reply},
+	"sinter":      {run: setOperator(intersection).reply},
+	"sdiff":       {run: setOperator(difference).reply},
+	"sunionstore": {run: setOperator(union).store},
+	"sinterstore": {run: setOperator(intersection).store},
+	"sdiffstore":  {run: setOperator(difference).store},
+
+	"mset":   {run: (*evaluation).putAll},
+	"msetnx": {run: (*evaluation).putAllIfAbsent},
+
+	"lmpop":  {listKey, (*evaluation).popFirstOf},
 	"rpush":  {listKey, func(e *evaluation) words { return e.push(e.key, e.args) }},
 	"lpop":   {listKey, func(e *evaluation) words { return e.take(0, integer(e.args[0])).orNull() }},
 	"lmove":  {listKey, (*evaluation).moveFirst},
@@ -54,12 +65,13 @@ var commandModels = map[string]struct {
 	"bzpopmin": {sortedSetKey, (*evaluation).popAny},
 	"zrange":   {sortedSetKey, (*evaluation).all},
 
-	"rename":  {run: (*evaluation).rename},
-	"copy":    {run: (*evaluation).copy},
-	"move":    {run: (*evaluation).moveToDatabase},
-	"pexpire": {run: func(e *evaluation) words { return e.setExpiry(e.call.during.after(int64(integer(e.args[0])))) }},
-	"persist": {run: func(e *evaluation) words { return e.setExpiry(span{}) }},
-	"pttl":    {run: (*evaluation).timeToLive},
+	"rename":   {run: (*evaluation).rename},
+	"renamenx": {run: (*evaluation).renameIfAbsent},
+	"copy":     {run: (*evaluation).copy},
+	"move":     {run: (*evaluation).moveToDatabase},
+	"pexpire":  {run: func(e *evaluation) words { return e.setExpiry(e.call.during.after(int64(integer(e.args[0])))) }},
+	"persist":  {run: func(e *evaluation) words { return e.setExpiry(span{}) }},
+	"pttl":     {run: (*evaluation).timeToLive},
 }
 
 // An evaluation is a command that is run in the model.
@@ -92,7 +104,7 @@ func (c *call) applyCommand(s cells, op *kv.Op, answer *kv.Result) (after states
 	switch name {
 	case "spop":
 		choices = max(len(e.get(e.key).elements), 1)
-	case "smembers":
+	case "smembers", "sunion", "sinter", "sdiff":
 		e.told = e.told.sorted(1)
 	case "hgetall":
 		e.told = e.told.sorted(2)

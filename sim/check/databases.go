@@ -19,6 +19,9 @@ import (
 // Databases are those that the model knows. Clients may swap and flush all but database 0.
 var Databases = []uint8{0, 1, kv.Databases - 1}
 
+// PrivateDatabases are pairs of other databases. Only one family may use each pair, so the model knows their sizes.
+var PrivateDatabases = [][2]uint8{{2, 3}, {4, 5}, {6, 7}, {8, 9}, {10, 11}, {12, 13}}
+
 // cellName names a key of a database. It has the hash tag of the key.
 func cellName(db uint8, key string) string {
 	if db == 0 {
@@ -31,12 +34,14 @@ func cellName(db uint8, key string) string {
 // any other.
 func cellNames(op *kv.Op) (names []string) {
 	databases := Databases[:1]
-	if op.DB != 0 || op.Kind == kv.Do && string(op.Args[0]) == "MOVE" {
+	if !slices.Contains(Databases, op.DB) {
+		databases = []uint8{op.DB, op.DB ^ 1}
+	} else if op.DB != 0 || op.Kind == kv.Do && string(op.Args[0]) == "MOVE" {
 		databases = Databases
 	}
-	for key := range op.Keys() {
+	for _, key := range usedKeys(*op) {
 		for _, db := range databases {
-			names = append(names, cellName(db, string(key)))
+			names = append(names, cellName(db, key))
 		}
 	}
 	return names
@@ -44,11 +49,30 @@ func cellNames(op *kv.Op) (names []string) {
 
 // changesDatabase reports whether an operation changes all keys of a database other than 0, in every domain of its
 // partition. Its Key must be any key of that partition.
-func changesDatabase(op *kv.Op) bool { return op.Kind == kv.Swap || op.Kind == kv.Clear && op.OnlyDB }
+func changesDatabase(op *kv.Op) bool {
+	return (op.Kind == kv.Swap || op.Kind == kv.Clear && op.OnlyDB) && !usesAllPartitions(*op)
+}
+
+// flushesAll reports whether an operation removes the keys of every domain.
+func flushesAll(op *kv.Op) bool { return op.Kind == kv.Clear && !op.OnlyDB }
+
+// size counts the keys in one of the [PrivateDatabases].
+func (c *call) size(s cells, db uint8) (n int64) {
+	for i, name := range c.keys {
+		n += number(strings.HasPrefix(name, cellName(db, "")) && s.at(i).present())
+	}
+	return n
+}
 
 // applyToDatabase returns the state after a swap or a flush.
 func (c *call) applyToDatabase(before cells, op *kv.Op) cells {
 	after := before
+	if flushesAll(op) {
+		for i := range before {
+			after = after.with(i, cell{absentAt: before[i].absentAt})
+		}
+		return after
+	}
 	for i, name := range c.keys {
 		key, inside := strings.CutPrefix(name, cellName(op.DB, ""))
 		switch {
@@ -72,24 +96,25 @@ func (c cell) rewritten() cell {
 // spreadOverDomains replaces each swap and flush by a copy for every domain that it may affect. If the whole history
 // has an order, so has each domain with its copies.
 func (h *History) spreadOverDomains(history []porcupine.Operation) (spread []porcupine.Operation) {
-	affected := map[string]bool{}
+	affected := map[string]bool{} // every domain, and whether it uses the databases that are swapped
 	for _, o := range history {
+		domain := domainOf(o)
 		for _, op := range o.Input.(*call).ops {
-			if slices.ContainsFunc(cellNames(&op), func(name string) bool { return strings.HasPrefix(name, cellName(Databases[1], "")) }) {
-				affected[domainOf(o)] = true
-			}
+			swapped := func(name string) bool { return strings.HasPrefix(name, cellName(Databases[1], "")) }
+			affected[domain] = affected[domain] || slices.ContainsFunc(cellNames(&op), swapped)
 		}
 	}
 	domains := slices.Sorted(maps.Keys(affected)) // any order: they are sorted
 	partitionOf := func(domain string) int { return ring.Partition(ring.Slot([]byte(domain)), h.Partitions) }
 	for _, o := range history {
 		whole := o.Input.(*call)
-		if !changesDatabase(&whole.ops[0]) {
+		all := flushesAll(&whole.ops[0])
+		if !all && !changesDatabase(&whole.ops[0]) {
 			spread = append(spread, o)
 			continue
 		}
 		for _, domain := range domains {
-			if partitionOf(domain) == partitionOf(string(whole.ops[0].Key)) {
+			if all || affected[domain] && partitionOf(domain) == partitionOf(string(whole.ops[0].Key)) {
 				part := *whole
 				part.ops = slices.Clone(whole.ops)
 				part.ops[0].Key = []byte(domain)

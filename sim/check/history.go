@@ -15,7 +15,7 @@ import (
 )
 
 // A History is what the clients of a run asked and were told. Each call concerns one
-// key, or several that share a hash tag; see [Domain].
+// key, or several that share a hash tag or a family; see [Domain].
 type History struct {
 	// ClockError, unless zero, is how far the time by which keys expire may be from simulated time.
 	// Without it a key that has a time to live may expire at any moment.
@@ -24,7 +24,7 @@ type History struct {
 	LimitedMemory bool
 	// LimitedDisk is the same for [kv.DiskFull].
 	LimitedDisk bool
-	// Partitions is the number of partitions. It is needed only if clients swap or flush databases.
+	// Partitions is the number of partitions. It is needed only if clients swap or flush databases, or use families.
 	Partitions int
 
 	calls     []*call
@@ -46,7 +46,8 @@ type call struct {
 	watchedAt uint64   // see Process.Watched
 	mayRefuse bool     // see History.LimitedMemory
 	mayBeFull bool     // see History.LimitedDisk
-	keys      []string // all of the domain, sorted, if it has a hash tag
+	spans     bool     // it uses several partitions, so a limit refuses all of it or nothing
+	keys      []string // all of the domain, sorted, if that may have several
 	during    span     // holds the time that the store had for it
 }
 
@@ -69,7 +70,7 @@ func (h *History) NewProcess() *Process {
 // domain.
 func (p *Process) Invoke(now time.Duration, ops ...kv.Op) {
 	p.open = &call{process: p.number, ops: ops, called: p.history.tick(now), mayRefuse: p.history.LimitedMemory,
-		mayBeFull: p.history.LimitedDisk}
+		mayBeFull: p.history.LimitedDisk, spans: spans(ops, p.history.Partitions)}
 	p.history.calls = append(p.history.calls, p.open)
 }
 
@@ -138,7 +139,7 @@ type HistoryResult struct {
 	limit      time.Duration
 }
 
-// Check searches an order of the operations on each key, or on keys that share a tag, that explains
+// Check searches an order of the operations on each key, or on keys that share a tag or a family, that explains
 // every answer. Then it searches one in which keys also expire on time. Each takes at most limit of real time.
 func (h *History) Check(limit time.Duration) HistoryResult {
 	j := h.search(Linearizability, never, limit)

@@ -2,6 +2,7 @@ package check
 
 import (
 	"slices"
+	"strconv"
 
 	"github.com/understudy-kv/understudy/kv"
 )
@@ -22,13 +23,43 @@ if ending == 'stray' then pcall(redis.pcall, 'GET', ARGV[4]) end
 return {left, total}
 `
 
+// UndeclaredTransferScript is [TransferScript] with both hashes as its last arguments, so that it need not declare them.
+const UndeclaredTransferScript = "local KEYS = {ARGV[#ARGV-1], ARGV[#ARGV]}\n" + TransferScript
+
+// A transferCall is the arguments of either script.
+type transferCall struct {
+	keys          []string
+	ending, field string
+	amount        int
+}
+
+// parseTransfer returns the arguments of a script. Any other script than a transfer has only its declared keys.
+func parseTransfer(op *kv.Op) (t transferCall) {
+	const undeclaredArgs = 7
+	keys, args := op.Args[:op.Limit], op.Args[op.Limit:]
+	if len(args) == undeclaredArgs {
+		keys = args[undeclaredArgs-2:]
+	}
+	for _, key := range keys {
+		t.keys = append(t.keys, string(key))
+	}
+	if len(args) >= 3 {
+		t.ending, t.field = string(args[0]), string(args[1])
+		t.amount, _ = strconv.Atoi(string(args[2]))
+	}
+	return t
+}
+
 // undoingEndings holds the code of each ending that undoes a transfer.
 var undoingEndings = map[string]kv.Code{"exhaust": kv.TooLarge, "stray": kv.Elsewhere}
 
 // undoneWith reports whether op is a transfer whose ending undoes it with that code.
 func undoneWith(op *kv.Op, code kv.Code) bool {
-	return op.IsScript() && undoingEndings[string(op.Args[2])] == code
+	return op.IsScript() && undoingEndings[parseTransfer(op).ending] == code
 }
+
+// strays reports whether op is a script that does not declare one of its hashes, in a call that spans partitions.
+func (c *call) strays(op *kv.Op) bool { return c.spans && op.IsScript() && op.Limit < 2 }
 
 // applyScript returns the states in which a [TransferScript] may leave s, given its answer.
 func (c *call) applyScript(s cells, op *kv.Op, answer *kv.Result) (after states) {
@@ -37,7 +68,11 @@ func (c *call) applyScript(s cells, op *kv.Op, answer *kv.Result) (after states)
 		told = parseReply(string(answer.Value))
 	}
 	e := evaluation{call: c, state: s, kind: hashKey}
-	keys, ending, field := []string{string(op.Args[0]), string(op.Args[1])}, string(op.Args[2]), string(op.Args[3])
+	t := parseTransfer(op)
+	keys, ending, field := t.keys, t.ending, t.field
+	if c.strays(op) && (answer == nil || answer.Code == kv.Elsewhere && c.ops[0].Kind != kv.Begin) {
+		after.add(s)
+	}
 	if ending == "read" {
 		if answer == nil || slices.Equal(told, e.readFields(keys, field)) {
 			after.add(s)
@@ -48,7 +83,7 @@ func (c *call) applyScript(s cells, op *kv.Op, answer *kv.Result) (after states)
 		c.mayBeFull && (answer == nil || slices.Equal(told, words{"-MISCONF"})) {
 		after.add(s)
 	}
-	want, complete := e.transfer(keys, element{name: field, number: integer(string(op.Args[4]))})
+	want, complete := e.transfer(keys, element{name: field, number: t.amount})
 	if code, undoes := undoingEndings[ending]; complete && undoes {
 		if answer == nil || answer.Code == code && c.ops[0].Kind != kv.Begin { // it must abort a transaction
 			after.add(s)

@@ -87,7 +87,10 @@ func (c *call) applyFrom(i int, s cells, after *states) {
 		return
 	}
 	op, answer := &c.ops[i], c.result(i)
-	if c.ops[0].Kind != kv.Begin && c.mayBeRefusal(answer) {
+	if c.spans && i == 0 && c.refusedWhole() {
+		after.add(s)
+	}
+	if !c.spans && c.ops[0].Kind != kv.Begin && c.mayBeRefusal(answer) {
 		c.applyFrom(i+1, s, after)
 	}
 	switch op.Kind {
@@ -100,6 +103,10 @@ func (c *call) applyFrom(i int, s cells, after *states) {
 	case kv.Swap, kv.Clear:
 		if answer == nil || answer.Code == kv.OK {
 			c.applyFrom(i+1, c.applyToDatabase(s, op), after)
+		}
+	case kv.Size:
+		if answer == nil || answer.Code == kv.OK && answer.Number == c.size(s, op.DB) {
+			c.applyFrom(i+1, s, after)
 		}
 	case kv.Scan:
 		if answer == nil || c.scanFits(s, op, answer) {
@@ -148,7 +155,8 @@ func (c *call) mayAbort(changed int) bool {
 	case c.results[by].Code == kv.Mismatch:
 		return by == changed || c.ops[by].Version == 0 && c.ops[by].Since != 0
 	}
-	return c.mayBeRefusal(&c.results[by]) || undoneWith(&c.ops[by], c.results[by].Code)
+	return c.mayBeRefusal(&c.results[by]) || undoneWith(&c.ops[by], c.results[by].Code) ||
+		c.strays(&c.ops[by]) && c.results[by].Code == kv.Elsewhere
 }
 
 // mayBeRefusal reports whether an answer, nil if it is unknown, may be that for a limit which the run has.
@@ -373,18 +381,30 @@ func matches(pattern []byte, name string) bool {
 
 // Domain names what a key is judged with. Keys that share a hash tag, such as {a}x and
 // {a}y, lie in one partition, so one command may concern several of them: they are judged
-// together, under their tag in braces. Any other key is judged by itself.
+// together, under their tag in braces. So are the keys of a family, such as <a>x and <a>y,
+// which lie in several partitions. Any other key is judged by itself.
 func Domain(key []byte) string {
-	if _, rest, open := bytes.Cut(key, []byte("{")); open {
-		if tag, _, closed := bytes.Cut(rest, []byte("}")); closed && len(tag) > 0 {
-			return "{" + string(tag) + "}"
+	for _, brackets := range []string{"{}", "<>"} {
+		if _, rest, open := bytes.Cut(key, []byte(brackets[:1])); open {
+			if name, _, closed := bytes.Cut(rest, []byte(brackets[1:])); closed && len(name) > 0 {
+				return brackets[:1] + string(name) + brackets[1:]
+			}
 		}
 	}
 	return string(key)
 }
 
 // domainOf is the domain of an operation in Porcupine's form.
-func domainOf(o porcupine.Operation) string { return Domain(o.Input.(*call).ops[0].Key) }
+func domainOf(o porcupine.Operation) string { return domainOfOp(&o.Input.(*call).ops[0]) }
+
+func domainOfOp(op *kv.Op) string {
+	if op.IsScript() && op.Limit == 0 {
+		if keys := usedKeys(*op); len(keys) > 0 {
+			return Domain([]byte(keys[0]))
+		}
+	}
+	return Domain(op.Key)
+}
 
 // byDomain separates the operations on keys that are not judged together, in order of
 // first use.
@@ -404,11 +424,11 @@ func byDomain(history []porcupine.Operation) [][]porcupine.Operation {
 	return parts
 }
 
-// listKeys gives each call on keys with a hash tag the names of all keys in its domain.
+// listKeys gives each call on keys with a hash tag or in a family the names of all keys in its domain.
 func listKeys(history []porcupine.Operation) {
 	for _, part := range byDomain(history) {
-		if !bytes.Contains(part[0].Input.(*call).ops[0].Key, []byte("{")) {
-			continue // no tag, and so no other key
+		if !strings.ContainsAny(domainOf(part[0]), "{<") {
+			continue // it has no other key
 		}
 		var names []string
 		for _, o := range part {

@@ -15,14 +15,14 @@ const directShare = 0.25
 // tryDirectly reports whether a replica has answered the only operation of a lane at once. The replicas are asked in
 // turn from a random one on, so a leader that was replaced has the same chance as its successor.
 func (l *lane) tryDirectly(e *operation) bool {
-	if !l.direct || len(l.running) > 1 || e.blocks || e.syncs || !e.onlyReads() {
+	if !l.direct || len(l.running) > 1 || e.blocks || e.spans() || e.syncs || !e.onlyReads() {
 		return false
 	}
 	chance := l.world.Stream("direct", uint64(l.client.Node), uint64(l.number), uint64(l.turns))
 	if !chance.Chance(directShare) {
 		return false
 	}
-	partition := l.places.Locate(e.name)
+	partition := e.partitions[0]
 	read := &router.DirectRead{ShortRead: kv.ShortRead{Ops: e.ops}, Session: e.call.Session}
 	servers := l.servers()
 	first := chance.IntN(len(servers))

@@ -49,16 +49,16 @@ func (l *lane) drawTransfer(e *operation) kv.Op {
 		}
 	}
 	words := l.expand(e, "key other "+ending+" name number "+foreign+" unique")
-	op := l.drawScriptText().Op(doOp(words...).Args, 2, ending == "read")
+	op := l.drawScriptText(check.TransferScript).Op(doOp(words...).Args, 2, ending == "read")
 	op.RESP3 = l.clientNumber()%2 == 0
 	return op
 }
 
-// drawScriptText returns one of a few variants of the script. They change over time, so that stores keep meeting texts
+// drawScriptText returns one of a few variants of a script. They change over time, so that stores keep meeting texts
 // that they lack, and that others have just sent.
-func (l *lane) drawScriptText() *kv.Script {
+func (l *lane) drawScriptText(script string) *kv.Script {
 	const variants, lifetime = 4, 300 * time.Millisecond
-	text := fmt.Sprint(check.TransferScript, "-- ", int(l.world.Now()/lifetime)+l.chance.IntN(variants))
+	text := fmt.Sprint(script, "-- ", int(l.world.Now()/lifetime)+l.chance.IntN(variants))
 	if l.chance.Chance(l.plan.Work.Long) { // a few dozen of these fill the cache of a store
 		text += fmt.Sprint(" ", l.stem, l.turns, strings.Repeat(" ", kv.MaxScriptBytes-len(text)-100))
 	}

@@ -13,6 +13,9 @@ import (
 
 // draw makes up what to do next.
 func (l *lane) draw() *operation {
+	if l.family.draw != nil && l.chance.Chance(0.9) {
+		return l.drawOnFamily()
+	}
 	if share := l.plan.Work.Databases; share > 0 && l.chance.Chance(share) {
 		return l.drawInDatabases()
 	}
@@ -180,8 +183,12 @@ func (l *lane) drawScan(pack []byte) kv.Op {
 	return op
 }
 
-// keyPools are the keys of a run: those that are used one at a time, and those that share a tag.
-type keyPools struct{ single, tagged, typed, expiring, queues, streams, accounts, extended, databases keyPool }
+// keyPools are the keys of a run: those that are used one at a time, those that share a tag, and families.
+type keyPools struct {
+	single, tagged, typed, expiring, queues, streams, accounts, extended, databases keyPool
+
+	families familyPools
+}
 
 func newKeyPools(w plan.Work) keyPools {
 	// Porcupine tries the orders of all calls on a tag that overlap, so more clients get more tags.
@@ -197,6 +204,7 @@ func newKeyPools(w plan.Work) keyPools {
 
 		extended:  newTagPool("extended", sets*len(extendedTemplates)),
 		databases: newTagPool("databases", sets*len(databaseRepertoires)),
+		families:  newFamilyPools(w),
 	}
 }
 

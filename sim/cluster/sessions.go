@@ -123,12 +123,12 @@ func (l *lane) joinSessions() {
 			continue
 		}
 		e.call.Session, e.call.Linearizable = e.session.routed, e.syncs
-		g := groupAt(l.places.Locate(e.name))
+		g := groupAt(e.partitions[0])
 		if e.inSession = e.session.checked.Begin(g, e.ops); e.readsAnywhere() && l.sessions.monitor.readsAtFollowers(g) {
 			l.sessions.replicatedReads++
 		}
 		for _, before := range l.running[:i] {
-			if l.orders(before, e) {
+			if l.orders(before, e) || l.follows(before, e) {
 				e.inSession.Follow(before.inSession)
 			}
 		}

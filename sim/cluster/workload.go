@@ -39,15 +39,21 @@ type lane struct {
 	turns    int      // operations so far, also those that the plan leaves out
 	pipeline int      // the turn before those that are handed over together
 	hasTypes bool     // its client knows that the cluster is at kv.TypesLevel
-	keys     keyPools
-	seen     map[string]seenValue // by key: what was read last, for compare-and-set
-	watched  map[string]watch     // by key: what any lane has watched last
-	scans    map[string]kv.Op     // by their end: scans that are to be gone on with
-	running  []*operation         // in the order in which they were handed over
-	until    time.Duration
-	outcomes *outcomes
-	peek     func(partition int, op kv.Op) kv.Result
-	fail     func(rule, text string)
+	// hasKeyspace is set if its client knows that the cluster runs calls across partitions.
+	hasKeyspace bool
+	lanes       func() []*lane // all of the run
+	family      familyChoice   // of the pipeline
+	ordered     bool           // the pipeline keeps its order across keys
+	watching    string         // the account that its next transfer requires to be unchanged
+	keys        keyPools
+	seen        map[string]seenValue // by key: what was read last, for compare-and-set
+	watched     map[string]watch     // by key: what any lane has watched last
+	scans       map[string]kv.Op     // by their end: scans that are to be gone on with
+	running     []*operation         // in the order in which they were handed over
+	until       time.Duration
+	outcomes    *outcomes
+	peek        func(partition int, op kv.Op) kv.Result
+	fail        func(rule, text string)
 }
 
 // A seenValue is what a lane saw of a key.
@@ -64,14 +70,17 @@ type watch struct {
 
 // An operation is what a lane asks for, or several in one command.
 type operation struct {
-	ops      []kv.Op
-	keys     []string // of ops
-	pool     keyPool
-	key      int    // of the ring
-	name     []byte // of the key
-	contract *check.Operation
+	ops        []kv.Op
+	keys       []string // of ops
+	partitions []int    // see [lane.partitionsOf]
+	pool       keyPool
+	key        int    // of the ring
+	name       []byte // of the key
+	contract   *check.Operation
 	limits
 	pipelined bool          // see [router.Call.Pipelined]
+	ordered   bool          // it keeps its order with the other ordered calls of its pipeline
+	onFamily  bool          // its name is that of a family
 	byTag     bool          // its hash tag counts as a key
 	watches   bool          // it is a WATCH
 	streams   bool          // it is about Redis streams
@@ -113,6 +122,7 @@ func (r *run) newLane(c actors.Ref, number int) *lane {
 		direct:   !r.parts.noDirectReads,
 		servers:  func() []actors.NodeID { return r.servers },
 		keys:     r.keys,
+		lanes:    func() []*lane { return r.lanes },
 		seen:     map[string]seenValue{},
 		watched:  r.watched,
 		scans:    map[string]kv.Op{},
@@ -141,14 +151,16 @@ func (l *lane) idle() bool { return len(l.running) == 0 }
 // that one that is left out changes no other.
 func (l *lane) begin() {
 	l.pipeline = l.turns
+	l.chooseFamily()
 	for range l.drawBatchSize() {
 		l.turns++
 		l.chance = l.world.Stream("operation", uint64(l.client.Node), uint64(l.number), uint64(l.turns))
 		if l.plan.Work.Selects(l.clientNumber(), l.number, l.turns) {
 			e := l.draw()
-			e.limits, e.keys, e.byTag = l.drawLimits(), keysOf(e.ops), e.pipelined && l.hasTypes
+			e.limits, e.keys, e.byTag = l.drawLimits(), keysOf(e.ops), e.pipelined && l.hasTypes && !e.onFamily
+			e.partitions, e.ordered = l.partitionsOf(e), l.ordered && e.pipelined && !e.everywhere()
 			if l.running = append(l.running, e); e.twin != nil {
-				e.twin.keys = keysOf(e.twin.ops)
+				e.twin.keys, e.twin.partitions = keysOf(e.twin.ops), l.partitionsOf(e.twin)
 				l.running = append(l.running, e.twin)
 			}
 		}
@@ -193,7 +205,7 @@ func (l *lane) submit() {
 		}
 		e.call = &router.Call{
 			Ops:       e.ops,
-			Partition: l.places.Locate(e.name),
+			Partition: e.partitions[0],
 			Stream:    l.stream(),
 			Pipelined: e.pipelined,
 			Timeout:   e.timeout,
@@ -219,8 +231,12 @@ func (l *lane) submit() {
 	}
 }
 
-// orders reports whether the stream of the lane keeps two operations in their order.
+// orders reports whether the stream of the lane keeps two operations in their order by their keys. For ordered calls,
+// see [lane.follows].
 func (l *lane) orders(first, second *operation) bool {
+	if first.ordered || second.ordered {
+		return false
+	}
 	return second.sharesKey(first) || second.byTag && first.byTag && l.places.Partitions() == 1
 }
 
@@ -267,7 +283,8 @@ func (e *operation) sharesKey(other *operation) bool {
 	if e.byTag && other.byTag {
 		return bytes.Equal(e.name, other.name)
 	}
-	return !e.blocks && !other.blocks && slices.ContainsFunc(e.keys, func(key string) bool { return slices.Contains(other.keys, key) })
+	return !e.blocks && !other.blocks && !e.everywhere() && !other.everywhere() &&
+		slices.ContainsFunc(e.keys, func(key string) bool { return slices.Contains(other.keys, key) })
 }
 
 func keysOf(ops []kv.Op) (keys []string) {
@@ -341,7 +358,9 @@ func (l *lane) recordInvocations() {
 	}
 	free := 0 // before it all are busy
 	for i, e := range l.running {
-		holdsBack := func(before *operation) bool { return before.process == nil && e.sharesKey(before) }
+		holdsBack := func(before *operation) bool {
+			return before.process == nil && l.orders(before, e) && e.sharesKey(before)
+		}
 		if e.process != nil || !e.contract.Ready() && (!e.pipelined || slices.ContainsFunc(l.running[:i], holdsBack)) {
 			continue
 		}
@@ -355,7 +374,7 @@ func (l *lane) recordInvocations() {
 		free++
 		e.process.Invoke(l.world.Now(), e.ops...)
 		for _, before := range l.running[:i] {
-			if e.pipelined && e.sharesKey(before) {
+			if e.pipelined && l.orders(before, e) && e.sharesKey(before) || l.follows(before, e) && bytes.Equal(before.name, e.name) {
 				e.process.Follow(before.process)
 			}
 		}
@@ -393,7 +412,7 @@ func (l *lane) done(e *operation, c *router.Call) {
 		l.lose(e)
 	default:
 		l.outcomes.unavailable++
-		if errors.Is(c.Err, router.ErrDiskFull) && l.plan.Volume() > 0 {
+		if errors.Is(c.Err, router.ErrDiskFull) && l.plan.Volume() > 0 || e.spans() && failedWith(c, router.Invalid) {
 			e.contract.Refused()
 		} else {
 			e.contract.Failed()
@@ -403,9 +422,11 @@ func (l *lane) done(e *operation, c *router.Call) {
 	l.recordInvocations()
 }
 
-func outcomeUnknown(c *router.Call) bool {
+func outcomeUnknown(c *router.Call) bool { return failedWith(c, router.Unknown) }
+
+func failedWith(c *router.Call, code router.Code) bool {
 	var failure *router.Error
-	return errors.As(c.Err, &failure) && failure.Code == router.Unknown
+	return errors.As(c.Err, &failure) && failure.Code == code
 }
 
 // recordAnswer notes an answer in the history. One that came before its time is not in it: an
@@ -438,7 +459,7 @@ func (l *lane) remember(c *router.Call) {
 
 // lose tells the checks that the client will never know.
 func (l *lane) lose(e *operation) {
-	if l.outcomes.unknown++; e.ops[0].Keyless() && e.ops[0].IsWrite() {
+	if l.outcomes.unknown++; e.ops[0].Keyless() && e.ops[0].IsWrite() && (!e.onFamily || e.ops[0].DB == 0) {
 		l.outcomes.lostSwaps++
 	}
 	e.contract.OutcomeUnknown()

@@ -468,6 +468,8 @@ func (s *Scenario) add(o Scenario) {
 	w.Extended = max(w.Extended, o.Workload.Extended)
 	w.Scripts, w.Databases = max(w.Scripts, o.Workload.Scripts), max(w.Databases, o.Workload.Databases)
 	w.Streams = max(w.Streams, o.Workload.Streams)
+	w.Spanning, w.Transfers = max(w.Spanning, o.Workload.Spanning), max(w.Transfers, o.Workload.Transfers)
+	w.Queues, w.Ordered = max(w.Queues, o.Workload.Queues), max(w.Ordered, o.Workload.Ordered)
 	n.Loss, n.Duplicate, n.Late = max(n.Loss, o.Network.Loss), max(n.Duplicate, o.Network.Duplicate), max(n.Late, o.Network.Late)
 	n.Reorder, n.Tail = max(n.Reorder, o.Network.Reorder), max(n.Tail, o.Network.Tail)
 	d.Open, d.Torn, d.Real = max(d.Open, o.Disk.Open), max(d.Torn, o.Disk.Torn), max(d.Real, o.Disk.Real)

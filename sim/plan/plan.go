@@ -40,7 +40,9 @@ type Plan struct {
 
 // NeedsTypes reports whether p uses what stores know only from the level on that has types.
 func (p Plan) NeedsTypes() bool {
-	return p.Work.Typed() > 0 || p.Work.Streams > 0 || p.Work.Databases+p.Work.Publishing+p.Work.Tracking > 0 || p.Limits.Memory > 0 || p.Volume() > 0 || p.Drill.needsTypes()
+	w := &p.Work
+	return w.Typed()+w.Streams+w.Databases+w.Publishing+w.Tracking+w.Families()+w.Ordered > 0 ||
+		p.Limits.Memory > 0 || p.Volume() > 0 || p.Drill.needsTypes()
 }
 
 // Volume returns the size of the volume of each server, or zero if no volume ever fills up.
@@ -97,6 +99,14 @@ type Work struct {
 	Publishing float64 `yaml:"publishing,omitempty"`
 	// Tracking is how often keys are written that connections on all servers cache, as a share of the other commands.
 	Tracking float64 `yaml:"tracking,omitempty"`
+	// Spanning is the share of pipelines on families of keys in several partitions, with commands on several keys.
+	Spanning float64 `yaml:"spanning,omitempty"`
+	// Transfers is the share of pipelines on accounts in several partitions, with transactions and scripts.
+	Transfers float64 `yaml:"transfers,omitempty"`
+	// Queues is the share of pipelines on lists in several partitions, with moves and blocking pops.
+	Queues float64 `yaml:"queues,omitempty"`
+	// Ordered is the share of all pipelines that keep their order across keys and partitions.
+	Ordered float64 `yaml:"ordered,omitempty"`
 	// Only lists the operations that are done, if it is not empty. Each lane counts
 	// its operations from 1; one that is not done still takes its turn.
 	Only []Selection `yaml:"only,omitempty"`
@@ -108,11 +118,15 @@ func (w *Work) shares(yield func(string, *float64) bool) {
 		yield("types", &w.Types) && yield("expiring", &w.Expiring) && yield("blocking", &w.Blocking) &&
 		yield("streams", &w.Streams) &&
 		yield("scripts", &w.Scripts) && yield("sessions", &w.Sessions) && yield("databases", &w.Databases) &&
-		yield("publishing", &w.Publishing) && yield("tracking", &w.Tracking)
+		yield("publishing", &w.Publishing) && yield("tracking", &w.Tracking) &&
+		yield("spanning", &w.Spanning) && yield("transfers", &w.Transfers) && yield("queues", &w.Queues) && yield("ordered", &w.Ordered)
 }
 
 // Typed returns the sum of the shares of commands that need more than strings.
 func (w Work) Typed() float64 { return w.Types + w.Expiring + w.Blocking + w.Scripts }
+
+// Families returns the sum of the shares of pipelines on families of keys.
+func (w Work) Families() float64 { return w.Spanning + w.Transfers + w.Queues }
 
 // A Selection is some operations of one lane.
 type Selection struct {

@@ -88,6 +88,14 @@ type Workload struct {
 	Publishing float64 `yaml:"publishing"`
 	// Tracking is how often keys are written that connections on all servers cache, as a share of the other commands.
 	Tracking float64 `yaml:"tracking"`
+	// Spanning is the share of pipelines on families of keys in several partitions, with commands on several keys.
+	Spanning float64 `yaml:"spanning"`
+	// Transfers is the share of pipelines on accounts in several partitions, with transactions and scripts.
+	Transfers float64 `yaml:"transfers"`
+	// Queues is the share of pipelines on lists in several partitions, with moves and blocking pops.
+	Queues float64 `yaml:"queues"`
+	// Ordered is the share of all pipelines that keep their order across keys and partitions.
+	Ordered float64 `yaml:"ordered"`
 }
 
 // work returns what all plans of w have in common.
@@ -97,6 +105,7 @@ func (w Workload) work() Work {
 		Streams: w.Streams,
 		Types:   w.Types, Expiring: w.Expiring, Blocking: w.Blocking, Scripts: w.Scripts, Sessions: w.Sessions, Databases: w.Databases,
 		Publishing: w.Publishing, Tracking: w.Tracking,
+		Spanning: w.Spanning, Transfers: w.Transfers, Queues: w.Queues, Ordered: w.Ordered,
 	}
 }
 

@@ -190,6 +190,10 @@ var simplifications = []func(*plan.Plan){
 	func(p *plan.Plan) { p.Work.Databases = 0 },
 	func(p *plan.Plan) { p.Work.Publishing = 0 },
 	func(p *plan.Plan) { p.Work.Tracking = 0 },
+	func(p *plan.Plan) { p.Work.Spanning = 0 },
+	func(p *plan.Plan) { p.Work.Transfers = 0 },
+	func(p *plan.Plan) { p.Work.Queues = 0 },
+	func(p *plan.Plan) { p.Work.Ordered = 0 },
 	func(p *plan.Plan) { p.Limits.Feed, p.Limits.Tracked = 0, 0 },
 	func(p *plan.Plan) { p.Cluster.Leases = false },
 	func(p *plan.Plan) {

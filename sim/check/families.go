@@ -1,0 +1,136 @@
+package check
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/ring"
+)
+
+// A family is a few keys without a hash tag, such as <f>a and <f>b, that lie in several partitions and are judged
+// together. One order of its calls that keeps real time and the order of each pipeline is strict serializability.
+// This file has the model of what spans partitions.
+
+// partitionsOf returns the sorted partitions of some keys.
+func partitionsOf(keys []string, partitions int) (list []int) {
+	for _, key := range keys {
+		list = append(list, ring.Partition(ring.Slot([]byte(key)), partitions))
+	}
+	slices.Sort(list)
+	return slices.Compact(list)
+}
+
+// usedKeys returns the keys that operations use, including those that a script does not declare.
+func usedKeys(ops ...kv.Op) (keys []string) {
+	for i := range ops {
+		if ops[i].IsScript() {
+			keys = append(keys, parseTransfer(&ops[i]).keys...)
+			continue
+		}
+		for key := range ops[i].Keys() {
+			keys = append(keys, string(key))
+		}
+	}
+	return keys
+}
+
+// spans reports whether operations use several of so many partitions.
+func spans(ops []kv.Op, partitions int) bool {
+	return partitions > 1 && (slices.ContainsFunc(ops, usesAllPartitions) || len(partitionsOf(usedKeys(ops...), partitions)) > 1)
+}
+
+// usesAllPartitions reports whether op is about whole databases in all partitions. Its Key is then a family.
+func usesAllPartitions(op kv.Op) bool { return op.Keyless() && bytes.HasPrefix(op.Key, []byte("<")) }
+
+// refusedWhole reports whether the answers may be those of a call that a limit has kept from having any effect.
+func (c *call) refusedWhole() bool {
+	if !c.answered() {
+		return c.mayBeRefusal(nil)
+	}
+	refusal := func(r kv.Result) bool { return c.mayBeRefusal(&r) }
+	other := func(r kv.Result) bool { return !refusal(r) && r.Code != kv.Aborted }
+	return slices.ContainsFunc(c.results, refusal) && !slices.ContainsFunc(c.results, other)
+}
+
+// putAll is MSET.
+func (e *evaluation) putAll() words {
+	for pair := range slices.Chunk(append([]string{e.key}, e.args...), 2) {
+		e.set(pair[0], cell{kind: stringKey, value: pair[1]})
+	}
+	return words{"OK"}
+}
+
+func (e *evaluation) putAllIfAbsent() words {
+	for pair := range slices.Chunk(append([]string{e.key}, e.args...), 2) {
+		if e.get(pair[0]).present() {
+			return decimal(0)
+		}
+	}
+	e.putAll()
+	return decimal(1)
+}
+
+func (e *evaluation) renameIfAbsent() words {
+	switch {
+	case !e.get(e.key).present():
+		return words{"-ERR"}
+	case e.get(e.args[0]).present():
+		return decimal(0)
+	}
+	e.rename()
+	return decimal(1)
+}
+
+// popFirstOf is LMPOP of one element from the left. Its arguments are all keys and the word LEFT.
+func (e *evaluation) popFirstOf() words {
+	e.args = e.args[1:]
+	return e.popAny()
+}
+
+// A setOperator reports whether a member is in the result, given which of the operands have it.
+type setOperator func(in []bool) bool
+
+func union([]bool) bool           { return true }
+func intersection(in []bool) bool { return !slices.Contains(in, false) }
+func difference(in []bool) bool   { return in[0] && !slices.Contains(in[1:], true) }
+
+// combine returns the sorted members of the result. It reports false if an operand is not a set.
+func (e *evaluation) combine(keeps setOperator, operands []string) (members []string, valid bool) {
+	for _, key := range operands {
+		if !e.get(key).fits(setKey) {
+			return nil, false
+		}
+		members = append(members, wordsOf(setKey, e.get(key).elements)...)
+	}
+	slices.Sort(members)
+	return slices.DeleteFunc(slices.Compact(members), func(member string) bool {
+		in := make([]bool, len(operands))
+		for i, key := range operands {
+			in[i] = find(e.get(key).elements, member) >= 0
+		}
+		return !keeps(in)
+	}), true
+}
+
+func (keeps setOperator) reply(e *evaluation) words {
+	members, valid := e.combine(keeps, append([]string{e.key}, e.args...))
+	if !valid {
+		return wrongType
+	}
+	return members
+}
+
+// store replaces the first key, whatever its type and its TTL are.
+func (keeps setOperator) store(e *evaluation) words {
+	members, valid := e.combine(keeps, e.args)
+	switch {
+	case !valid:
+		return wrongType
+	case len(members) == 0:
+		e.set(e.key, cell{absentAt: e.get(e.key).absentAt})
+	default:
+		e.set(e.key, cell{kind: setKey, elements: named(members...)})
+	}
+	return decimal(len(members))
+}

@@ -1,0 +1,44 @@
+package cluster
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/understudy-kv/understudy/sim"
+	"github.com/understudy-kv/understudy/sim/check"
+	"github.com/understudy-kv/understudy/sim/plan"
+)
+
+// Pipelines that keep their order only by key reorder their commands, even without faults. A client then sees a later
+// write without an earlier one, which only a check of several keys together can notice.
+func TestReorderedPipelinesAreFound(t *testing.T) {
+	s := leaderCrashes
+	s.Duration, s.Faults, s.Cluster.Partitions = time.Second, nil, plan.Range{Min: 4, Max: 4}
+	s.Workload.Ahead, s.Workload.Spanning, s.Workload.Ordered = 6, 1, 1
+	s.Network.Reorder = 0.2
+	for seed := range sim.Seed(10) {
+		r := newRun(plan.Draw(s, seed))
+		r.build(nil)
+		for _, l := range r.lanes {
+			l.hasKeyspace = true
+		}
+		r.start()
+		r.world.RunUntil(r.over, r.plan.Duration)
+		r.recover()
+		report := r.judge()
+		if report.Verdict == check.Pass {
+			continue
+		}
+		if v := report.Violations[0]; v.Check != check.Linearizability || !strings.HasPrefix(report.Judgement.Key, "<") {
+			t.Fatalf("seed %d: want a family without an order, got %v", seed, v)
+		}
+		if unjudged := Run(r.plan); unjudged.Verdict != check.Pass {
+			t.Errorf("without a demand for order: %v", unjudged)
+		}
+		unexplained, _ := report.Judgement.Unexplained()
+		t.Logf("seed %d: %v", seed, unexplained)
+		return
+	}
+	t.Error("no reordering was found in 10 seeds")
+}
