@@ -47,15 +47,17 @@ type Operation struct {
 	write       bool
 	ops         []kv.Op
 	hashes      []uint64      // of each of ops
+	otherForm   []uint64      // see MayBeSentAs
+	readInRound bool          // see ReadInRound
 	sent        []part        // the commands that left the client for it
-	reduced     []part        // those that may stand for it without its growth
+	reduced     []part        // those that may stand for it without its growth, or in its other form
 	ambiguous   bool          // another one contains the same ops, so that commands prove nothing
 	newestStamp raft.Stamp    // that the client knew when it was asked
 	waitsFor    []*Operation  // that must be over before it begins
 	deadline    time.Duration // when the client may give up
 	pipelined   bool          // it may be sent with those that it waits for
 	done        bool
-	ranAt       raft.Index // of the entry that ran it, once it is answered; zero if that is not known
+	ranAt       raft.Stamp // of the entry that ran it, once it is answered; zero if that is not known
 	ranFrom     int        // where it stands in that entry
 }
 
@@ -87,6 +89,7 @@ func (id commandID) String() string { return fmt.Sprintf("#%d of session %d", id
 // A command is what was seen of all that was sent under one ID.
 type command struct {
 	sent      bool       // it has left its client
+	ops       []kv.Op    // if it was sent to the coordinator
 	hash      uint64     // of its operations
 	index     raft.Index // at which it ran, or zero
 	stamp     raft.Stamp // of that entry
@@ -115,11 +118,7 @@ func (c *Contract) Begin(client Client, ops []kv.Op) *Operation {
 	o := &Operation{
 		contract: c, client: a, write: kv.Command{Ops: ops}.IsWrite(), ops: ops, hashes: c.hashEach(ops), newestStamp: a.newestStamp,
 	}
-	for _, other := range a.open {
-		if occurrences(o.hashes, other.hashes) != nil || occurrences(other.hashes, o.hashes) != nil {
-			o.ambiguous, other.ambiguous = true, true
-		}
-	}
+	o.noteAmbiguities()
 	a.open = append(a.open, o)
 	if c.Sequential != nil {
 		c.Sequential.Track(ops)
@@ -150,20 +149,27 @@ func (c *Contract) CommandSent(client Client, g Group, body []byte) {
 		return
 	}
 	ops := c.joined(id, sent.Ops)
-	a := c.clients[client]
-	if a == nil {
+	open := c.openOperations(client)
+	if len(open) == 0 {
 		return
 	}
 	hashes := c.hashEach(ops)
-	for _, o := range a.open {
+	for _, o := range open {
 		starts := occurrences(o.hashes, hashes)
 		for _, from := range starts {
 			o.sent = append(o.sent, part{id, from})
 		}
-		if starts == nil && o.reducedTo(ops, hashes) {
+		if starts == nil && o.reducedTo(ops, hashes) || o.otherForm != nil && slices.Equal(hashes, o.otherForm) {
 			o.reduced = append(o.reduced, part{id, 0})
 		}
 	}
+}
+
+func (c *Contract) openOperations(client Client) []*Operation {
+	if a := c.clients[client]; a != nil {
+		return a.open
+	}
+	return nil
 }
 
 // occurrences returns each index at which run begins in all. A batch may contain the same operations for several calls.
@@ -218,6 +224,11 @@ func (c *Contract) EntryApplied(g Group, e raft.Entry, reply []byte) {
 				c.Messages.Ran(g, run.Ops, answer.Results)
 			}
 			c.pieceAnswered(id, answer.Results)
+			if len(run.Ops) == 1 {
+				if d, decides := run.Ops[0].Decision(); decides {
+					c.decided(g, e, d, answer.Results[0])
+				}
+			}
 		} else if !bytes.Equal(results, cmd.reply) {
 			c.violate(ExactlyOnce, g, "command %v ran at index %d and again at %d", id, cmd.index, e.Index)
 		}
@@ -376,7 +387,7 @@ func (o *Operation) mustHaveRun(results []kv.Result) {
 	for _, p := range slices.Concat(o.sent, o.reduced) {
 		if cmd := c.commands[p.commandID]; cmd.index != 0 && !same {
 			ran, same = cmd, bytes.Equal(c.encode(o.resultsIn(p)), reply)
-			o.ranAt, o.ranFrom, group = cmd.index, p.from, p.group
+			o.ranAt, o.ranFrom, group = cmd.stamp, p.from, p.group
 		}
 	}
 	story := func() string { return fmt.Sprintf("request: %v; result: %v", o.ops, results) }
@@ -392,7 +403,9 @@ func (o *Operation) mustHaveRun(results []kv.Result) {
 	}
 	o.client.newestStamp = max(o.client.newestStamp, ran.stamp)
 	if c.Sequential != nil {
-		c.Sequential.Acknowledged(o.client.client, group, ran.stamp)
+		for _, g := range append(c.Sequential.groupsOf(o.ops), group) {
+			c.Sequential.Acknowledged(o.client.client, g, ran.stamp)
+		}
 	}
 	if !hadEffect(results) {
 		o.ranAt = 0 // a batch without room gives the same answer
@@ -400,7 +413,7 @@ func (o *Operation) mustHaveRun(results []kv.Result) {
 	}
 	for _, before := range o.waitsFor {
 		if before.ranAt > o.ranAt || before.ranAt == o.ranAt && before.ranFrom > o.ranFrom {
-			o.violate(StreamOrder, o.ranAt, "has writes in the log in a different order than it sent them\n%v is before %v", o.ops, before.ops)
+			o.violate(StreamOrder, ran.index, "has writes in the log in a different order than it sent them\n%v is before %v", o.ops, before.ops)
 		}
 	}
 }

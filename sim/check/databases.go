@@ -3,6 +3,7 @@ package check
 import (
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -29,6 +30,11 @@ func cellName(db uint8, key string) string {
 	}
 	return fmt.Sprintf("db%d/%s", db, key)
 }
+
+// keyOfCell is the key that a cell stands for in one of the databases.
+func keyOfCell(name string) string { return databasePrefix.ReplaceAllString(name, "") }
+
+var databasePrefix = regexp.MustCompile(`^db\d+/`)
 
 // cellNames returns the cells that an operation may use. Once a key is outside database 0, a swap may carry it to
 // any other.
@@ -129,7 +135,7 @@ func (h *History) spreadOverDomains(history []porcupine.Operation) (spread []por
 // changeDatabase replays a swap or a flush on all keys that the partition has had.
 func (t *timeline) changeDatabase(stamp raft.Stamp, op kv.Op) {
 	var names []string
-	for _, name := range slices.Sorted(maps.Keys(t.keys)) { // any order: they are sorted
+	for _, name := range t.names {
 		for _, db := range Databases[1:] {
 			if key, inside := strings.CutPrefix(name, cellName(db, "")); inside {
 				names = append(names, cellNames(&kv.Op{Kind: kv.Get, DB: db, Key: []byte(key)})...)
@@ -137,7 +143,7 @@ func (t *timeline) changeDatabase(stamp raft.Stamp, op kv.Op) {
 		}
 	}
 	slices.Sort(names)
-	t.replay(stamp, answeredCall([]kv.Op{op}, []kv.Result{{Code: kv.OK}}, slices.Compact(names), span{t.clock, t.clock}))
+	t.write(stamp, op, kv.Result{Code: kv.OK}, slices.Compact(names))
 }
 
 // moveToDatabase models MOVE.

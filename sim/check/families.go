@@ -53,6 +53,16 @@ func (c *call) refusedWhole() bool {
 	return slices.ContainsFunc(c.results, refusal) && !slices.ContainsFunc(c.results, other)
 }
 
+// wroteNothing reports whether the answers say that no write has succeeded.
+func (c *call) wroteNothing() bool {
+	for i, r := range c.results {
+		if r.Code == kv.OK && c.ops[i].IsWrite() {
+			return false
+		}
+	}
+	return c.answered()
+}
+
 // putAll is MSET.
 func (e *evaluation) putAll() words {
 	for pair := range slices.Chunk(append([]string{e.key}, e.args...), 2) {

@@ -46,6 +46,7 @@ type call struct {
 	watchedAt uint64   // see Process.Watched
 	mayRefuse bool     // see History.LimitedMemory
 	mayBeFull bool     // see History.LimitedDisk
+	inRound   bool     // see Process.MayRunInRound
 	spans     bool     // it uses several partitions, so a limit refuses all of it or nothing
 	keys      []string // all of the domain, sorted, if that may have several
 	during    span     // holds the time that the store had for it
@@ -79,6 +80,10 @@ func (p *Process) Invoke(now time.Duration, ops ...kv.Op) {
 func (p *Process) Follow(other *Process) {
 	p.open.follows, other.open.followed = append(p.open.follows, other.open), true
 }
+
+// MayRunInRound notes that the coordinator may run the call. Its results may then lack versions, and its scripts may
+// use keys of any partition.
+func (p *Process) MayRunInRound() { p.open.inRound = true }
 
 // Answer notes that the running call was answered, with a result for each operation.
 func (p *Process) Answer(now time.Duration, results ...kv.Result) {

@@ -50,16 +50,13 @@ func parseTransfer(op *kv.Op) (t transferCall) {
 	return t
 }
 
-// undoingEndings holds the code of each ending that undoes a transfer.
+// undoingEndings holds the code of each ending that undoes a transfer. In a round a script may use any partition.
 var undoingEndings = map[string]kv.Code{"exhaust": kv.TooLarge, "stray": kv.Elsewhere}
 
 // undoneWith reports whether op is a transfer whose ending undoes it with that code.
 func undoneWith(op *kv.Op, code kv.Code) bool {
 	return op.IsScript() && undoingEndings[parseTransfer(op).ending] == code
 }
-
-// strays reports whether op is a script that does not declare one of its hashes, in a call that spans partitions.
-func (c *call) strays(op *kv.Op) bool { return c.spans && op.IsScript() && op.Limit < 2 }
 
 // applyScript returns the states in which a [TransferScript] may leave s, given its answer.
 func (c *call) applyScript(s cells, op *kv.Op, answer *kv.Result) (after states) {
@@ -70,9 +67,6 @@ func (c *call) applyScript(s cells, op *kv.Op, answer *kv.Result) (after states)
 	e := evaluation{call: c, state: s, kind: hashKey}
 	t := parseTransfer(op)
 	keys, ending, field := t.keys, t.ending, t.field
-	if c.strays(op) && (answer == nil || answer.Code == kv.Elsewhere && c.ops[0].Kind != kv.Begin) {
-		after.add(s)
-	}
 	if ending == "read" {
 		if answer == nil || slices.Equal(told, e.readFields(keys, field)) {
 			after.add(s)
@@ -88,7 +82,9 @@ func (c *call) applyScript(s cells, op *kv.Op, answer *kv.Result) (after states)
 		if answer == nil || answer.Code == code && c.ops[0].Kind != kv.Begin { // it must abort a transaction
 			after.add(s)
 		}
-		return after
+		if code != kv.Elsewhere || !c.inRound {
+			return after
+		}
 	}
 	if complete && ending == "raise" {
 		want = words{"-ERR"}

@@ -87,10 +87,10 @@ func (c *call) applyFrom(i int, s cells, after *states) {
 		return
 	}
 	op, answer := &c.ops[i], c.result(i)
-	if c.spans && i == 0 && c.refusedWhole() {
+	if i == 0 && c.spans && c.refusedWhole() {
 		after.add(s)
 	}
-	if !c.spans && c.ops[0].Kind != kv.Begin && c.mayBeRefusal(answer) {
+	if c.ops[0].Kind != kv.Begin && c.mayBeRefusal(answer) && (!c.spans || c.wroteNothing()) {
 		c.applyFrom(i+1, s, after)
 	}
 	switch op.Kind {
@@ -122,6 +122,10 @@ func (c *call) applyFrom(i int, s cells, after *states) {
 		}
 	default:
 		at := c.cellOf(cellName(op.DB, string(op.Key)))
+		if c.inRound && answer != nil && answer.Version == 0 { // a round cannot tell the versions that it writes
+			told := *answer
+			told.Version, answer = expectedVersion(s.at(at), op, c.during), &told
+		}
 		if right, then := applyOp(s.at(at), op, answer, c.during); right {
 			if c.watchedAt != 0 && !then.present() {
 				then.absentAt = min(cmp.Or(then.absentAt, c.watchedAt), c.watchedAt)
@@ -155,8 +159,7 @@ func (c *call) mayAbort(changed int) bool {
 	case c.results[by].Code == kv.Mismatch:
 		return by == changed || c.ops[by].Version == 0 && c.ops[by].Since != 0
 	}
-	return c.mayBeRefusal(&c.results[by]) || undoneWith(&c.ops[by], c.results[by].Code) ||
-		c.strays(&c.ops[by]) && c.results[by].Code == kv.Elsewhere
+	return c.mayBeRefusal(&c.results[by]) || undoneWith(&c.ops[by], c.results[by].Code)
 }
 
 // mayBeRefusal reports whether an answer, nil if it is unknown, may be that for a limit which the run has.
@@ -195,6 +198,12 @@ func applyOp(before cell, op *kv.Op, answer *kv.Result, during span) (bool, cell
 		after.version = answer.Version
 	}
 	return want.Version == 0 || answer.Version == want.Version, after
+}
+
+// expectedVersion returns the version in the answer to op, or zero if any is right.
+func expectedVersion(before cell, op *kv.Op, during span) uint64 {
+	_, want := expect(before, *op, during)
+	return want.Version
 }
 
 // sameAnswer compares what the operation promises to tell, except for versions.

@@ -22,7 +22,13 @@ type Sequential struct {
 	// ClockError, unless zero, is how far the wall clock of a server may be from the true time. Without it
 	// [ExpiryOnTime] is not demanded.
 	ClockError time.Duration
+	// Partitions is the number of partitions. It is needed only if calls span them.
+	Partitions int
 
+	keys          keyHistories
+	aheadOfRounds []*SessionCall // reads at positions beyond the newest Decide
+	// diverged is set once a write had another result than in the model. Reads cannot be checked after that.
+	diverged     bool
 	now          func() time.Duration
 	report       func(Violation)
 	partitions   map[Group]*partitionHistory
@@ -35,21 +41,19 @@ type Sequential struct {
 type partitionHistory struct {
 	timeline
 	ahead []*SessionCall // reads at positions beyond the newest entry
-	// diverged is set once a write had another result than in the model. Reads cannot be checked after that.
-	diverged bool
 }
 
 // NewSequential returns a check that knows nothing yet. Now is simulated time; report receives every violation.
 func NewSequential(now func() time.Duration, report func(Violation)) *Sequential {
 	return &Sequential{
-		now: now, report: report, partitions: map[Group]*partitionHistory{}, domains: map[string][]string{},
+		now: now, report: report, keys: keyHistories{}, partitions: map[Group]*partitionHistory{}, domains: map[string][]string{},
 		acknowledged: map[Client]map[Group]raft.Stamp{},
 	}
 }
 
 func (q *Sequential) partition(g Group) *partitionHistory {
 	if q.partitions[g] == nil {
-		q.partitions[g] = &partitionHistory{timeline: timeline{keys: map[string][]keyState{}}}
+		q.partitions[g] = &partitionHistory{timeline: timeline{keys: q.keys}}
 	}
 	return q.partitions[g]
 }
@@ -69,30 +73,52 @@ func (q *Sequential) Track(ops []kv.Op) {
 // Results are nil if they did not run with this entry, as when a command is repeated.
 func (q *Sequential) EntryApplied(g Group, e raft.Entry, ops []kv.Op, results []kv.Result) {
 	p := q.partition(g)
-	if p.diverged {
+	if q.diverged {
 		return
 	}
 	p.entries = append(p.entries, appliedEntry{e.Stamp, q.now()})
 	p.advanceClock(e, len(ops))
+	if len(results) > 0 && ops[0].Kind == kv.Step {
+		h, _ := ops[0].StepHeader()
+		switch results[0].Code {
+		case kv.OK:
+			p.stepApplied(e.Stamp, h, ops[1:])
+		case kv.Aborted:
+			p.stepApplied(e.Stamp, h, nil)
+		}
+		results = nil
+	}
 	for i, result := range results[:min(len(results), len(ops))] {
 		op := ops[i]
 		if result.Code == kv.OK && changesDatabase(&op) {
 			p.changeDatabase(e.Stamp, op)
 			continue
 		}
-		if result.Code != kv.OK || !op.IsWrite() || q.domains[Domain(op.Key)] == nil || p.write(e.Stamp, op, result) {
+		if result.Code != kv.OK || !op.IsWrite() || q.domains[domainOfOp(&op)] == nil {
 			continue
 		}
-		state, _ := p.stateAt(sortedKeys(ops[i:i+1]), e.Stamp)
-		p.diverged = true
-		q.deferred = append(q.deferred, Violation{
-			Check: SequentialConsistency, At: q.now(), About: About{Group: g, Index: e.Index},
-			Text: fmt.Sprintf("%v: the write at index %d has a result that the log before it does not explain\nrequest: %v; result: %v; state: %v",
-				g, e.Index, op, result, state),
-		})
-		return
+		if !p.write(e.Stamp, op, result, sortedKeys(ops[i:i+1])) {
+			q.diverge(g, e, op, result)
+			return
+		}
 	}
-	p.ahead = slices.DeleteFunc(p.ahead, func(c *SessionCall) bool { return c.position < e.Stamp || !c.survives(e) })
+	p.ahead = stillAhead(p.ahead, e)
+}
+
+// diverge notes a write whose result differs from the model.
+func (q *Sequential) diverge(g Group, e raft.Entry, op kv.Op, result kv.Result) {
+	state, _ := q.keys.stateAt(sortedKeys([]kv.Op{op}), e.Stamp)
+	q.diverged = true
+	q.deferred = append(q.deferred, Violation{
+		Check: SequentialConsistency, At: q.now(), About: About{Group: g, Index: e.Index},
+		Text: fmt.Sprintf("%v: the write at index %d has a result that the log before it does not explain\nrequest: %v; result: %v; state: %v",
+			g, e.Index, op, result, state),
+	})
+}
+
+// stillAhead checks the reads that are ordered after an entry, and returns them.
+func stillAhead(reads []*SessionCall, e raft.Entry) []*SessionCall {
+	return slices.DeleteFunc(reads, func(c *SessionCall) bool { return c.position < e.Stamp || !c.survives(e) })
 }
 
 // Acknowledged is told when a client answered a write that ran with that stamp, in a session or not.
@@ -150,13 +176,13 @@ type demand struct {
 // A SessionCall is a call of a session. If it fails, or its outcome stays unknown, nothing more is told.
 type SessionCall struct {
 	session   *Session
-	group     Group
+	groups    []Group // that it uses
 	ops       []kv.Op
 	asked     time.Duration
 	floor     raft.Stamp   // the lowest position that it may have
 	after     *SessionCall // the call at that position, or nil
 	demands   []demand
-	committed raft.Stamp // the newest entry of its partition when it began
+	committed []raft.Stamp // the newest entry of each group when it began
 	follows   []*SessionCall
 
 	// Set by the answer.
@@ -166,19 +192,37 @@ type SessionCall struct {
 	logged   bool // it may have shared a log entry with other calls
 }
 
-// Begin is told when a call on a partition is made in the session.
+// Begin is told when a call on a partition is made in the session. The call may also use other partitions. It is then
+// asked for no more freshness than holds for all of them.
 func (s *Session) Begin(g Group, ops []kv.Op) *SessionCall {
 	s.check.Track(ops)
-	q, p := s.check, s.check.partition(g)
-	c := &SessionCall{session: s, group: g, ops: ops, asked: q.now(), floor: s.position, after: s.reachedBy, committed: p.newest()}
-	c.demands = []demand{
+	q := s.check
+	c := &SessionCall{session: s, groups: []Group{g}, ops: ops, asked: q.now(), floor: s.position, after: s.reachedBy}
+	if groups := q.groupsOf(ops); len(groups) > 0 {
+		c.groups = groups
+	}
+	c.demands = s.demandsIn(c.groups[0])
+	for _, g := range c.groups {
+		c.committed = append(c.committed, q.partition(g).newest())
+		for i, d := range s.demandsIn(g) {
+			c.demands[i].stamp = min(c.demands[i].stamp, d.stamp)
+		}
+	}
+	return c
+}
+
+// demandsIn returns what a read that begins now must not miss in a partition.
+func (s *Session) demandsIn(g Group) []demand {
+	q := s.check
+	demands := []demand{
 		{s.synced[g], SyncCatchesUp, "its last Sync"},
 		{q.acknowledged[s.options.Pool][g], PoolsReadTheirWrites, "a write that its client had acknowledged"},
 	}
 	if d := s.options.MaxStaleness; d > 0 {
-		c.demands = append(c.demands, demand{p.stampBefore(c.asked - d), StalenessBounded, fmt.Sprintf("its MaxStaleness of %v allows", d)})
+		stamp := q.partition(g).stampBefore(q.now() - d)
+		demands = append(demands, demand{stamp, StalenessBounded, fmt.Sprintf("its MaxStaleness of %v allows", d)})
 	}
-	return c
+	return demands
 }
 
 // Follow notes that c comes after an earlier call of its pipeline, although they overlap.
@@ -186,7 +230,9 @@ func (c *SessionCall) Follow(earlier *SessionCall) { c.follows = append(c.follow
 
 // Synced is told when the call was a Sync, and has succeeded.
 func (c *SessionCall) Synced() {
-	c.session.synced[c.group] = max(c.session.synced[c.group], c.committed)
+	for i, g := range c.groups {
+		c.session.synced[g] = max(c.session.synced[g], c.committed[i])
+	}
 }
 
 // Wrote is told when a write was answered that ran in the entry with that stamp.
@@ -207,12 +253,11 @@ func (c *SessionCall) Wrote(stamp raft.Stamp, results []kv.Result) {
 // between them. Then ranAt is the stamp of an entry in which it has these results. Otherwise it is zero.
 func (c *SessionCall) Read(results []kv.Result, ranAt raft.Stamp) {
 	q := c.session.check
-	p := q.partition(c.group)
-	if p.diverged {
+	if q.diverged {
 		return
 	}
 	c.results, c.logged, c.keys = results, ranAt != 0, sortedKeys(c.ops)
-	if c.ops[0].Kind == kv.Scan {
+	if c.ops[0].Kind == kv.Scan || slices.ContainsFunc(c.ops, usesAllPartitions) {
 		c.keys = q.domains[Domain(c.ops[0].Key)]
 	}
 	for _, before := range c.follows {
@@ -232,17 +277,23 @@ func (c *SessionCall) Read(results []kv.Result, ranAt raft.Stamp) {
 		c.refuse()
 		return
 	}
-	if c.place(position); position > p.newest() {
-		p.ahead = append(p.ahead, c)
+	c.place(position)
+	for _, g := range c.groups {
+		if p := q.partition(g); position > p.newest() {
+			p.ahead = append(p.ahead, c)
+		}
+	}
+	if position > q.partition(groupOfPartition(0)).newest() {
+		q.aheadOfRounds = append(q.aheadOfRounds, c)
 	}
 }
 
 // search returns the earliest position of a read from which its answer stays right until a stamp of at least
 // fresh, or noChange. The read need not stand that late: freshness holds for one partition only.
 func (c *SessionCall) search(fresh raft.Stamp, explained func(cells) bool) raft.Stamp {
-	p, since := c.session.check.partition(c.group), noChange
+	since := noChange
 	for at := c.floor; at != noChange; {
-		state, next := p.stateAt(c.keys, at)
+		state, next := c.session.check.keys.stateAt(c.keys, at)
 		if !explained(state) {
 			since = noChange
 		} else if since = min(since, at); next > fresh {
@@ -285,7 +336,9 @@ func (c *SessionCall) explainedDuring(state cells, during span) bool {
 	}
 	var after states
 	if len(c.results) == len(c.ops) {
-		answeredCall(c.ops, c.results, c.keys, during).applyFrom(0, state, &after)
+		read := answeredCall(c.ops, c.results, c.keys, during)
+		read.inRound = c.logged
+		read.applyFrom(0, state, &after)
 	}
 	return len(after) > 0
 }
@@ -293,7 +346,7 @@ func (c *SessionCall) explainedDuring(state cells, during span) bool {
 // refuse reports the weakest guarantee that a read breaks.
 func (c *SessionCall) refuse() {
 	stateAt := func(at raft.Stamp) cells {
-		state, _ := c.session.check.partition(c.group).stateAt(c.keys, at)
+		state, _ := c.session.check.keys.stateAt(c.keys, at)
 		return state
 	}
 	if c.search(0, c.explainedBy) == noChange {
@@ -313,7 +366,7 @@ func (c *SessionCall) refuse() {
 
 // survives demands that a read still has its answer after an entry that is ordered before it.
 func (c *SessionCall) survives(e raft.Entry) bool {
-	state, _ := c.session.check.partition(c.group).stateAt(c.keys, c.position)
+	state, _ := c.session.check.keys.stateAt(c.keys, c.position)
 	if c.explainedBy(state) {
 		return true
 	}
@@ -333,7 +386,7 @@ func (c *SessionCall) String() string {
 	if c == nil {
 		return "no call"
 	}
-	text := fmt.Sprintf("%v in %v, called at %.3f s, returned %v", join(c.ops), c.group, c.asked.Seconds(), join(c.results))
+	text := fmt.Sprintf("%v in %v, called at %.3f s, returned %v", join(c.ops), join(c.groups), c.asked.Seconds(), join(c.results))
 	if c.position != 0 {
 		text += fmt.Sprintf(" at timestamp %d", c.position)
 	}
@@ -343,7 +396,7 @@ func (c *SessionCall) String() string {
 func (c *SessionCall) violate(check, what, format string, args ...any) {
 	q := c.session.check
 	q.report(Violation{
-		Check: check, At: q.now(), About: About{Group: c.group, Key: Domain(c.ops[0].Key)},
-		Text: fmt.Sprintf("%v: %s %s\n%s", c.group, c.session.name, what, fmt.Sprintf(format, args...)),
+		Check: check, At: q.now(), About: About{Group: c.groups[0], Key: domainOfOp(&c.ops[0])},
+		Text: fmt.Sprintf("%v: %s %s\n%s", c.groups[0], c.session.name, what, fmt.Sprintf(format, args...)),
 	})
 }

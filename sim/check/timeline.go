@@ -13,13 +13,18 @@ import (
 // A timeline has every state that the keys of one partition have had. It is built by replaying the committed
 // log on the model, so it shares no code with the store.
 type timeline struct {
-	keys     map[string][]keyState // in the order of their stamps; a key is absent before the first
-	expiring []string              // the keys that have a TTL now, or fields with one
+	keys     keyHistories // shared by all partitions
+	names    []string     // of this partition's keys among them
+	expiring []string     // the keys that have a TTL now, or fields with one
 	entries  []appliedEntry
+	round    roundState
 
 	clock     time.Duration // the time of the log, since the Unix epoch
 	lingering int           // expired keys that the store has yet to remove
 }
+
+// keyHistories has the states of each key in the order of their stamps. A key is absent before the first.
+type keyHistories map[string][]keyState
 
 // A keyState is the state of a key from a stamp until its next change.
 type keyState struct {
@@ -48,10 +53,10 @@ func (t *timeline) stampBefore(at time.Duration) raft.Stamp {
 func (t *timeline) newest() raft.Stamp { return t.stampBefore(never) }
 
 // stateAt returns the states of keys after all entries up to a stamp, and the stamp of their next change.
-func (t *timeline) stateAt(keys []string, at raft.Stamp) (state cells, next raft.Stamp) {
+func (h keyHistories) stateAt(keys []string, at raft.Stamp) (state cells, next raft.Stamp) {
 	state, next = make(cells, len(keys)), noChange
 	for i, key := range keys {
-		all := t.keys[key]
+		all := h[key]
 		n := sort.Search(len(all), func(i int) bool { return all[i].stamp > at })
 		if n > 0 {
 			state[i] = all[n-1].cell
@@ -68,6 +73,9 @@ func (t *timeline) set(key string, stamp raft.Stamp, c cell) {
 	if c.present() && c.version == 0 {
 		c.version = uint64(stamp)
 	}
+	if t.keys[key] == nil {
+		t.names = append(t.names, key)
+	}
 	t.keys[key] = append(t.keys[key], keyState{stamp, c})
 	if t.expiring = slices.DeleteFunc(t.expiring, func(other string) bool { return other == key }); c.expires() || slices.ContainsFunc(c.elements, element.expires) {
 		t.expiring = append(t.expiring, key)
@@ -75,19 +83,21 @@ func (t *timeline) set(key string, stamp raft.Stamp, c cell) {
 }
 
 // write replays an operation that has taken effect, and reports whether the model gives the same result.
-func (t *timeline) write(stamp raft.Stamp, op kv.Op, result kv.Result) bool {
-	return t.replay(stamp, answeredCall([]kv.Op{op}, []kv.Result{result}, sortedKeys([]kv.Op{op}), span{t.clock, t.clock}))
+func (t *timeline) write(stamp raft.Stamp, op kv.Op, result kv.Result, keys []string) bool {
+	c := answeredCall([]kv.Op{op}, []kv.Result{result}, keys, span{t.clock, t.clock})
+	return t.keys.replay(stamp, c, func(key string, state cell) { t.set(key, stamp, state) })
 }
 
-func (t *timeline) replay(stamp raft.Stamp, c *call) bool {
-	before, _ := t.stateAt(c.keys, stamp)
+// replay runs a call in the model, and reports each key that it changes. It returns whether the results agree.
+func (h keyHistories) replay(stamp raft.Stamp, c *call, changed func(key string, state cell)) bool {
+	before, _ := h.stateAt(c.keys, stamp)
 	var after states
 	if c.applyFrom(0, before, &after); len(after) == 0 {
 		return false
 	}
 	for i, key := range c.keys {
 		if now := after[0].at(i); !now.equal(before[i]) {
-			t.set(key, stamp, now)
+			changed(key, now)
 		}
 	}
 	return true
@@ -104,24 +114,36 @@ const keysPerField = 4
 func (t *timeline) advanceClock(e raft.Entry, operations int) {
 	now := timeOfEntry(e)
 	t.clock = max(t.clock, now)
-	for _, key := range slices.Clone(t.expiring) {
-		old := t.keys[key][len(t.keys[key])-1].cell
-		if rest := old.withoutFieldsBefore(span{t.clock, t.clock}); !rest.present() || old.expires() && old.expiry.to < t.clock {
-			t.set(key, e.Stamp, cell{})
-			t.lingering++
-		} else if fields := len(old.elements) - len(rest.elements); fields > 0 {
-			t.set(key, e.Stamp, rest)
-			t.lingering += keysPerField * fields
-		}
-	}
+	heldUp := t.expire(e.Stamp, t.clock, func(string) bool { return true })
 	removed := removedPerEntry + operations
 	if operations == 0 {
 		removed = removedPerEmptyEntry
 	}
-	if t.lingering < removed {
+	if t.lingering < removed && !heldUp {
 		t.clock = now
 	}
 	t.lingering = max(t.lingering-removed, 0)
+}
+
+// expire removes what has expired by a time of day, of the keys that are chosen. It reports whether a lock has kept any.
+func (t *timeline) expire(stamp raft.Stamp, now time.Duration, chosen func(key string) bool) (heldUp bool) {
+	for _, key := range slices.Clone(t.expiring) {
+		old := t.keys[key][len(t.keys[key])-1].cell
+		rest := old.withoutFieldsBefore(span{now, now})
+		gone, fields := !rest.present() || old.expires() && old.expiry.to < now, len(old.elements)-len(rest.elements)
+		switch {
+		case !gone && fields == 0 || !chosen(key):
+		case t.round.isLocked(key):
+			heldUp = true
+		case gone:
+			t.set(key, stamp, cell{})
+			t.lingering++
+		default:
+			t.set(key, stamp, rest)
+			t.lingering += keysPerField * fields
+		}
+	}
+	return heldUp
 }
 
 // timeOfEntry returns the leader's wall clock in whole milliseconds. It is the stamp, unless the command has

@@ -370,7 +370,12 @@ func (e *operation) everywhere() bool {
 // spans reports whether the declared keys of e lie in several partitions.
 func (e *operation) spans() bool { return len(e.partitions) > 1 }
 
+// mayRunInRound reports whether the coordinator may run e.
+func (l *lane) mayRunInRound(e *operation) bool {
+	return l.places.Partitions() > 1 && (e.ordered || e.spans() || e.twin != nil || kv.HasScript(e.ops))
+}
+
 // follows reports whether two ordered calls of one pipeline must take effect in their order.
 func (l *lane) follows(first, second *operation) bool {
-	return first.ordered && second.ordered && (l.hasKeyspace || second.sharesKey(first))
+	return first.ordered && second.ordered && (!second.confined || second.sharesKey(first))
 }

@@ -19,22 +19,16 @@ func TestReorderedPipelinesAreFound(t *testing.T) {
 	s.Network.Reorder = 0.2
 	for seed := range sim.Seed(10) {
 		r := newRun(plan.Draw(s, seed))
-		r.build(nil)
-		for _, l := range r.lanes {
-			l.hasKeyspace = true
-		}
-		r.start()
-		r.world.RunUntil(r.over, r.plan.Duration)
-		r.recover()
-		report := r.judge()
+		r.parts.unorderedPipelines = true
+		report := r.execute(nil)
 		if report.Verdict == check.Pass {
 			continue
 		}
 		if v := report.Violations[0]; v.Check != check.Linearizability || !strings.HasPrefix(report.Judgement.Key, "<") {
 			t.Fatalf("seed %d: want a family without an order, got %v", seed, v)
 		}
-		if unjudged := Run(r.plan); unjudged.Verdict != check.Pass {
-			t.Errorf("without a demand for order: %v", unjudged)
+		if ordered := Run(r.plan); ordered.Verdict != check.Pass {
+			t.Errorf("with ordered pipelines: %v", ordered)
 		}
 		unexplained, _ := report.Judgement.Unexplained()
 		t.Logf("seed %d: %v", seed, unexplained)

@@ -192,13 +192,17 @@ func (o *monitor) sent(e *sim.Event) {
 		o.sentRaft(g, &m)
 		o.protocol.MessageSent(g, m)
 	case message.Request:
-		if e.To.Name != wire.Name {
+		if e.To.Name == wire.CoordinatorName {
+			if m.Client == nil {
+				o.contract.SentToCoordinator(clientOf(e.Node), m.Body)
+			}
+		} else if e.To.Name != wire.Name {
 			o.asked(e, m)
 		}
 	case message.Response:
 		if e.To == (actors.Ref{}) {
 			o.protocol.AdminAnswered(m.ID)
-		} else if e.From.Name != wire.Name {
+		} else if e.From.Name != wire.Name && e.From.Name != wire.CoordinatorName {
 			o.answered(e, m)
 		}
 	case journal.Append:
@@ -253,7 +257,11 @@ func (o *monitor) asked(e *sim.Event, q message.Request) {
 			o.consensus.SessionReadRequested(g, read, q.Reached)
 		}
 	} else if q.Client == nil && g != check.DirectoryGroup {
-		o.contract.CommandSent(clientOf(e.Node), g, q.Body)
+		sender := check.Client(0) // a coordinator
+		if e.Node.IsClient() {
+			sender = clientOf(e.Node)
+		}
+		o.contract.CommandSent(sender, g, q.Body)
 	}
 }
 

@@ -35,6 +35,8 @@ type store interface {
 	peer.Sequential
 	peer.DirectReader
 	peer.Emitting
+	peer.Locking
+	IsLocked(key string) bool
 }
 
 // An observedStore is the observedMachine of a store.

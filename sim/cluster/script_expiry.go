@@ -121,7 +121,9 @@ func (s *script) expireIdly() {
 	s.putExpiring(keys, ttl)
 	due, entries := s.world.Now()+ttl, s.monitor.consensus.Committed(s.group())
 	if followers := s.followers(); len(followers) > 0 && s.plan.Seed.Stream("idle leader").Chance(0.5) {
-		s.changeLeader(followers[0])
+		if s.changeLeader(followers[0]); s.group() == groupAt(0) && s.places.Partitions() > 1 {
+			entries += 2 // the new coordinator opens an epoch and releases the partition
+		}
 	}
 	s.sleep(began + ttl - time.Millisecond - s.world.Now())
 	s.expect(s.stored() == before+int64(keys), check.ExpiryOnTime, "keys were removed before they expired: %d of %d remain after %v",

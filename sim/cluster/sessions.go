@@ -45,7 +45,7 @@ func (r *run) watchSessions() {
 		return
 	}
 	q := check.NewSequential(r.world.Now, r.addViolation)
-	q.Epoch, q.ClockError = raft.StampOf(r.world.Epoch()), r.clockError()
+	q.Epoch, q.ClockError, q.Partitions = raft.StampOf(r.world.Epoch()), r.clockError(), r.plan.Cluster.Partitions
 	r.sessions, r.monitor.contract.Sequential = sessions{check: q, monitor: r.monitor, lanes: r.lanes}, q
 }
 
@@ -136,13 +136,16 @@ func (l *lane) joinSessions() {
 }
 
 // sessionAnswered tells the check of sessions the results of an operation.
-func (e *operation) sessionAnswered(results []kv.Result) {
+func (e *operation) sessionAnswered(c *router.Call) {
 	if e.session == nil {
 		return
 	}
+	results := c.Results
 	switch stamp, certain := e.contract.RanAt(results); {
 	case e.syncs:
 		e.inSession.Synced()
+	case e.onlyReads() && stamp == 0 && e.contract.ReadInRound():
+		e.inSession.Read(results, raft.Stamp(c.Stamp))
 	case e.onlyReads():
 		e.inSession.Read(results, stamp)
 	case certain && stamp != 0:

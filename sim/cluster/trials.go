@@ -56,8 +56,9 @@ func (r *run) clearStores(rule string) {
 // that replica is in the middle of an entry.
 func (r *run) peek(partition int, op kv.Op) kv.Result {
 	if store := r.monitor.newest[groupAt(partition)]; store != nil && r.monitor.midEntry[groupAt(partition)] != store {
-		reply, _ := kv.DecodeReply(store.Read(kv.Command{Ops: []kv.Op{op}}.AppendTo(nil), 0))
-		return reply.Results[0]
+		if reply, _ := kv.DecodeReply(store.Read(kv.Command{Ops: []kv.Op{op}}.AppendTo(nil), 0)); reply.Verdict != kv.Locked {
+			return reply.Results[0]
+		}
 	}
 	return kv.Result{}
 }
@@ -66,7 +67,8 @@ func (r *run) peek(partition int, op kv.Op) kv.Result {
 // that they time out. It ends the others.
 func (r *run) checkWaitersServed() {
 	hasElements := func(key string) bool {
-		return r.peek(r.places.Locate([]byte(key)), kv.Op{Kind: kv.Exists, Key: []byte(key)}).Type != 0
+		exists := r.peek(r.places.Locate([]byte(key)), kv.Op{Kind: kv.Exists, Key: []byte(key)})
+		return exists.Type != 0 || exists.Code == 0 // it may have some while it is locked
 	}
 	canGoOn := func(e *operation) bool {
 		if e.streams {

@@ -41,6 +41,8 @@ type lane struct {
 	hasTypes bool     // its client knows that the cluster is at kv.TypesLevel
 	// hasKeyspace is set if its client knows that the cluster runs calls across partitions.
 	hasKeyspace bool
+	firstLevel  uint64         // see run.level
+	unordered   bool           // see parts
 	lanes       func() []*lane // all of the run
 	family      familyChoice   // of the pipeline
 	ordered     bool           // the pipeline keeps its order across keys
@@ -80,6 +82,7 @@ type operation struct {
 	limits
 	pipelined bool          // see [router.Call.Pipelined]
 	ordered   bool          // it keeps its order with the other ordered calls of its pipeline
+	confined  bool          // the cluster may be below kv.KeyspaceLevel for it
 	onFamily  bool          // its name is that of a family
 	byTag     bool          // its hash tag counts as a key
 	watches   bool          // it is a WATCH
@@ -108,28 +111,31 @@ type outcomes struct {
 // newLane returns one more lane of a client.
 func (r *run) newLane(c actors.Ref, number int) *lane {
 	return &lane{
-		world:    r.world,
-		places:   r.places,
-		client:   c,
-		number:   number,
-		stem:     fmt.Sprintf("%v.%d:", c.Node, number),
-		plan:     &r.plan,
-		pace:     r.world.Stream("pace", uint64(c.Node), uint64(number)),
-		history:  r.history,
-		contract: r.monitor.contract,
-		sessions: &r.sessions,
-		monitor:  r.monitor,
-		direct:   !r.parts.noDirectReads,
-		servers:  func() []actors.NodeID { return r.servers },
-		keys:     r.keys,
-		lanes:    func() []*lane { return r.lanes },
-		seen:     map[string]seenValue{},
-		watched:  r.watched,
-		scans:    map[string]kv.Op{},
-		until:    r.plan.Duration,
-		outcomes: &r.outcomes,
-		peek:     r.peek,
-		fail:     r.fail,
+		world:       r.world,
+		places:      r.places,
+		client:      c,
+		number:      number,
+		stem:        fmt.Sprintf("%v.%d:", c.Node, number),
+		plan:        &r.plan,
+		pace:        r.world.Stream("pace", uint64(c.Node), uint64(number)),
+		history:     r.history,
+		contract:    r.monitor.contract,
+		sessions:    &r.sessions,
+		monitor:     r.monitor,
+		direct:      !r.parts.noDirectReads,
+		servers:     func() []actors.NodeID { return r.servers },
+		keys:        r.keys,
+		hasKeyspace: r.level >= kv.KeyspaceLevel,
+		firstLevel:  r.level,
+		unordered:   r.parts.unorderedPipelines,
+		lanes:       func() []*lane { return r.lanes },
+		seen:        map[string]seenValue{},
+		watched:     r.watched,
+		scans:       map[string]kv.Op{},
+		until:       r.plan.Duration,
+		outcomes:    &r.outcomes,
+		peek:        r.peek,
+		fail:        r.fail,
 	}
 }
 
@@ -159,6 +165,7 @@ func (l *lane) begin() {
 			e := l.draw()
 			e.limits, e.keys, e.byTag = l.drawLimits(), keysOf(e.ops), e.pipelined && l.hasTypes && !e.onFamily
 			e.partitions, e.ordered = l.partitionsOf(e), l.ordered && e.pipelined && !e.everywhere()
+			e.confined = !l.hasKeyspace
 			if l.running = append(l.running, e); e.twin != nil {
 				e.twin.keys, e.twin.partitions = keysOf(e.twin.ops), l.partitionsOf(e.twin)
 				l.running = append(l.running, e.twin)
@@ -191,7 +198,13 @@ func (l *lane) submit() {
 	var calls []*router.Call
 	for i, e := range l.running {
 		e.contract = l.contract.Begin(clientOf(l.client.Node), e.ops)
+		if e.onFamily && e.blocks && e.spans() && len(e.sources()) > 1 { // the first key is popped by itself
+			op := e.ops[0]
+			op.Args = slices.Delete(slices.Clone(op.Args), 2, len(op.Args)-1)
+			e.contract.MayBeSentAs(op)
+		}
 		if e.call != nil {
+			e.contract.MayBeSentAs(e.call.Ops[0])
 			continue // it is a twin
 		}
 		e.contract.SetDeadline(l.world.Now() + min(e.timeout, cmp.Or(e.wait, e.timeout)))
@@ -208,9 +221,13 @@ func (l *lane) submit() {
 			Partition: e.partitions[0],
 			Stream:    l.stream(),
 			Pipelined: e.pipelined,
+			Ordered:   e.ordered && !l.unordered,
 			Timeout:   e.timeout,
 			Block:     e.blocks,
 			Done:      func(c *router.Call) { l.done(e, c) },
+		}
+		if e.everywhere() {
+			e.call.Partition = router.Everywhere
 		}
 		if e.twin != nil {
 			l.joinTwin(e)
@@ -245,6 +262,7 @@ func (l *lane) joinTwin(e *operation) {
 	op := e.ops[0]
 	op.Args = slices.Insert(slices.Clone(op.Args), 2, e.twin.ops[0].Key)
 	e.call.Ops, e.twin.call = []kv.Op{op}, e.call
+	e.contract.MayBeSentAs(op)
 	e.contract.Cancelled() // either may end it
 	e.call.Done = func(c *router.Call) {
 		for _, part := range []*operation{e, e.twin} {
@@ -372,7 +390,9 @@ func (l *lane) recordInvocations() {
 		}
 		e.process = l.process[free]
 		free++
-		e.process.Invoke(l.world.Now(), e.ops...)
+		if e.process.Invoke(l.world.Now(), e.ops...); l.mayRunInRound(e) {
+			e.process.MayRunInRound()
+		}
 		for _, before := range l.running[:i] {
 			if e.pipelined && l.orders(before, e) && e.sharesKey(before) || l.follows(before, e) && bytes.Equal(before.name, e.name) {
 				e.process.Follow(before.process)
@@ -384,7 +404,15 @@ func (l *lane) recordInvocations() {
 // done tells the checks what the client was told.
 func (l *lane) done(e *operation, c *router.Call) {
 	l.running = slices.DeleteFunc(l.running, func(o *operation) bool { return o == e })
+	strayed := c.Err == nil && slices.ContainsFunc(c.Results, func(r kv.Result) bool { return r.Code == kv.Elsewhere })
+	if strayed && !e.confined {
+		l.fail(check.Linearizability, fmt.Sprintf("client %d was refused a key of another partition\nrequest: %v", l.clientNumber(), c))
+	}
 	switch {
+	case strayed && e.onFamily:
+		l.outcomes.answered++
+		e.contract.Answered(c.Results)
+		e.recordFailure()
 	case c.Err == nil && e.blocks && c.Results[0].Code == kv.Absent: // it has timed out
 		l.outcomes.answered++
 		e.contract.Failed()
@@ -392,12 +420,12 @@ func (l *lane) done(e *operation, c *router.Call) {
 	case c.Err == nil && e.readsAnywhere():
 		l.outcomes.answered++
 		e.contract.Answered(c.Results)
-		e.sessionAnswered(c.Results)
+		e.sessionAnswered(c)
 		e.recordFailure() // which leaves it out of the linearizable history, so no write may rely on its versions
 	case c.Err == nil:
 		l.outcomes.answered++
 		e.contract.Answered(c.Results)
-		e.sessionAnswered(c.Results)
+		e.sessionAnswered(c)
 		if e.watches && e.process != nil {
 			l.watched[e.keys[0]] = watch{c.Results[0].Version, c.Stamp, e.ops[0].DB}
 			e.process.Watched(c.Stamp)
@@ -405,6 +433,7 @@ func (l *lane) done(e *operation, c *router.Call) {
 		e.recordAnswer(l.world.Now(), c.Results)
 		l.remember(c)
 		l.hasTypes = l.hasTypes || c.Ops[0].Kind == kv.Do || c.Ops[0].IsScript()
+		l.hasKeyspace = l.hasKeyspace || e.spans() && !e.blocks
 	case outcomeUnknown(c):
 		if !slices.ContainsFunc(e.ops, kv.Op.IsWrite) {
 			l.fail(check.DefiniteFailure, fmt.Sprintf("client %d received an unknown outcome for a read\nrequest: %v", l.clientNumber(), c))
@@ -412,7 +441,7 @@ func (l *lane) done(e *operation, c *router.Call) {
 		l.lose(e)
 	default:
 		l.outcomes.unavailable++
-		if errors.Is(c.Err, router.ErrDiskFull) && l.plan.Volume() > 0 || e.spans() && failedWith(c, router.Invalid) {
+		if errors.Is(c.Err, router.ErrDiskFull) && l.plan.Volume() > 0 || e.confined && e.spans() && failedWith(c, router.Invalid) {
 			e.contract.Refused()
 		} else {
 			e.contract.Failed()
@@ -475,6 +504,6 @@ func (l *lane) abandon() {
 		e.contract.Cancelled()
 		l.lose(e)
 	}
-	l.running, l.hasTypes = nil, false
+	l.running, l.hasTypes, l.hasKeyspace = nil, false, l.firstLevel >= kv.KeyspaceLevel
 	l.resumeSession()
 }
