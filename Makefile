@@ -104,6 +104,7 @@ BESIDE_REDIS = $(if $(shell command -v redis-server),--redis-server redis-server
 bench: build ## drive clusters of three processes, in turns with redis-server if there is one
 	bin/understudy bench --partitions 16,64 $(BESIDE_REDIS)
 	bin/understudy bench --partitions 1 --mix script,xadd,publish --connections 64 --value-bytes 16 $(BESIDE_REDIS)
+	bin/understudy bench keyspace
 
 chart: build ## measure replication factors 1, 3 and 5 against redis-server, and redraw the chart in docs/benchmarks.md
 	bin/understudy bench --redis-server redis-server --replication-factor 1,3,5 --routing leader,replica --duration 2s \

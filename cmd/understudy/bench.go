@@ -37,7 +37,9 @@ to measure running servers instead.
 The benchmark overwrites key:0, key:1, ... on the servers at --addr and --against, and
 does not delete those keys afterwards. The mixes hset, lpush and xadd write and delete
 {key:0}:bench, and publish sends to a channel of that name. The mix script runs a rate
-limiter on {key:N}:limit, which expires after a minute.
+limiter on {key:N}:limit, which expires after a minute. Three mixes span partitions: mset
+sets two keys, lmove moves from {key:0}:bench to key:N:moved, and job runs a job queue's
+script of 25 calls on key:job and key:job:*. The last two delete their keys.
 
 Absolute figures depend on the machine, so the command can also compare servers. Use
 --against for a running server, --redis-server to start Redis, or give several values of
@@ -69,7 +71,7 @@ workloads.`,
 	flags.StringSliceVar(&f.Routings, "routing", nil, "node that clients send commands to: any, the key's leader, or the replica port of "+
 		"any node (default: any; in a comparison any,leader,replica)")
 	flags.IntSliceVar(&f.Connections, "connections", []int{1, 16, 64, 256}, "connection counts; one workload is run for each")
-	flags.StringSliceVar(&f.Mixes, "mix", []string{"put", "get", "95/5"}, "operation mixes: put, get, hset, lpush, xadd, publish, script, "+
+	flags.StringSliceVar(&f.Mixes, "mix", []string{"put", "get", "95/5"}, "operation mixes: put, get, hset, lpush, xadd, publish, script, mset, lmove, job, "+
 		"or percentages of gets and puts such as 95/5")
 	flags.IntVar(&f.Pipeline, "pipeline", 1, "number of commands that a connection sends before it waits for replies")
 	flags.IntVar(&f.Keys, "keys", 100_000, "number of keys; the default is reduced if the data would exceed 64 MiB")
@@ -81,7 +83,7 @@ workloads.`,
 	f.common.addProgram(cmd)
 	f.common.addCommon(cmd)
 	f.given = flags.Changed
-	cmd.AddCommand(newCatchUp(), newRestart(), newRolling(), newFailover(), newReclaim(), newWriteCost(), newMemory(), newLarge())
+	cmd.AddCommand(newCatchUp(), newRestart(), newRolling(), newFailover(), newReclaim(), newWriteCost(), newMemory(), newLarge(), newKeyspace())
 	return cmd
 }
 

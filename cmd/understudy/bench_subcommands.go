@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -367,4 +368,56 @@ func validateLarge(f *bench.Large) error {
 		return errors.New("--percent must be 1 to 100, and --partitions 2 or more")
 	}
 	return nil
+}
+
+func newKeyspace() *cobra.Command {
+	var f bench.Keyspace
+	common := clusterFlags{Options: &f.Options}
+	cmd := &cobra.Command{
+		Use:   "keyspace",
+		Short: "Measure ordered pipelines and commands that span partitions",
+		Long: `Measure what order and atomicity across partitions cost in a cluster of three processes.
+Clients send to any node. Each load takes turns with its baseline:
+
+  pipeline  pipelines of SET and of GET, against a cluster with --pipeline-order key
+  mset      MSET of two random keys, against single SET commands
+  lmove     LMOVE from one list to a list of each connection, against SET
+  job       a job queue's script of 25 calls that uses the results of 12, against SET
+  single    single SET and GET commands, against the release in --from, if it is given`,
+		Example: `  understudy bench keyspace
+  understudy bench keyspace --loads single,job --from ./understudy-old`,
+		Args: exactly(0),
+		RunE: common.run(func() error { return validateKeyspace(&f) }, f.Measure),
+	}
+	flags := cmd.Flags()
+	flags.StringSliceVar(&f.Loads, "loads", bench.KeyspaceLoads, "loads to measure")
+	flags.StringVar(&f.From, "from", "", "path of another release's binary to compare single commands with")
+	flags.IntVar(&f.Connections, "connections", 64, "number of connections")
+	flags.IntVar(&f.Pipeline, "pipeline", 16, "number of commands in a pipeline")
+	flags.IntVar(&f.Keys, "keys", 100_000, "number of keys, each with a value of 256 bytes")
+	flags.DurationVar(&f.Duration, "duration", 4*time.Second, "measurement time for each load and each baseline")
+	flags.IntVar(&f.Rounds, "rounds", 4, "number of turns that --duration is divided into")
+	common.add(cmd)
+	return cmd
+}
+
+func validateKeyspace(f *bench.Keyspace) error {
+	for _, load := range f.Loads {
+		if !slices.Contains(bench.KeyspaceLoads, load) {
+			return fmt.Errorf("--loads %q: choose from %s", load, strings.Join(bench.KeyspaceLoads, ", "))
+		}
+	}
+	switch {
+	case f.From == "" && !slices.ContainsFunc(f.Loads, func(load string) bool { return load != "single" }):
+		return errors.New("nothing to measure: give --from, or other --loads than single")
+	case f.Duration <= 0:
+		return errors.New("--duration must be greater than 0")
+	}
+	return cmp.Or(
+		checkNumbers("connections", 1, 10_000, f.Connections),
+		checkNumbers("keys", 1, 10_000_000, f.Keys),
+		checkNumbers("pipeline", 1, 10_000, f.Pipeline),
+		checkNumbers("rounds", 1, 1000, f.Rounds),
+		checkNumbers("partitions", 1, ring.Slots, f.Partitions),
+	)
 }

@@ -51,14 +51,14 @@ var limiterCall = fmt.Sprintf("*6\r\n$7\r\nEVALSHA\r\n$40\r\n%x\r\n$1\r\n1\r\n",
 // ReadShare returns the share of reads, in percent, of a mix.
 func ReadShare(mix string) (int, error) {
 	switch mix {
-	case "put", hashMix, listMix, streamMix, publishMix, scriptMix:
+	case "put", hashMix, listMix, streamMix, publishMix, scriptMix, msetMix, moveMix, jobMix:
 		return 0, nil
 	case "get":
 		return 100, nil
 	}
 	var reads, writes int
 	if _, err := fmt.Sscanf(mix, "%d/%d", &reads, &writes); err != nil || reads+writes != 100 || reads < 0 || writes < 0 {
-		return 0, fmt.Errorf("--mix %q: choose put, get, hset, lpush, xadd, publish, script, "+
+		return 0, fmt.Errorf("--mix %q: choose put, get, hset, lpush, xadd, publish, script, mset, lmove, job, "+
 			"or two percentages that add up to 100, such as 95/5", mix)
 	}
 	return reads, nil
@@ -81,15 +81,19 @@ func newGenerator(ctx context.Context, t *target, routes []route, w workload) (g
 		return nil, err
 	}
 	value := appendBulk(nil, randomValue(w.ValueBytes))
-	for _, r := range routes {
+	script := map[string]string{scriptMix: limiterScript, jobMix: jobScript}[w.Mix]
+	for i, r := range routes {
 		c, err := DialAs(ctx, r.address, t.tls, t.password)
-		if err == nil && w.Mix == scriptMix {
-			err = c.Do(AppendCommand(nil, []byte("SCRIPT"), []byte("LOAD"), []byte(limiterScript)), 1)
+		if err == nil && script != "" {
+			err = c.Do(commandOf("SCRIPT", "LOAD", script), 1)
 		}
 		if err != nil {
 			return nil, err
 		}
 		g = append(g, &loadConn{conn: c, workload: w, route: r, reads: reads, value: value})
+		if w.Mix == moveMix {
+			g[i].mover = newMover(i, w.Pipeline)
+		}
 	}
 	return g, nil
 }
@@ -138,6 +142,7 @@ type loadConn struct {
 	route route
 	reads int    // percent
 	value []byte // encoded, and shared by all connections
+	mover *mover // only in the mix lmove
 
 	text          []byte      // the commands of a pipeline, without large values
 	parts, unsent net.Buffers // pieces of text, and large values between them
@@ -151,6 +156,11 @@ func (c *loadConn) run(began time.Time, d time.Duration) error {
 	c.latencies = c.latencies[:0]
 	_ = c.conn.SetDeadline(began.Add(d + replyTimeout)) // if it fails, so does the write
 	for {
+		if c.mover != nil {
+			if err := c.mover.reserve(c.conn, c.Pipeline); err != nil {
+				return err
+			}
+		}
 		c.encode()
 		sent := time.Since(began)
 		if err := c.exchange(); err != nil {
@@ -166,6 +176,13 @@ func (c *loadConn) run(began time.Time, d time.Duration) error {
 // encode puts the next pipeline into parts.
 func (c *loadConn) encode() {
 	text, parts, cut := c.text[:0], c.parts[:0], 0
+	addValue := func() {
+		if len(c.value) <= maxCopiedBytes {
+			text = append(text, c.value...)
+		} else {
+			parts, cut = append(parts, text[cut:], c.value), len(text)
+		}
+	}
 	var room [32]byte
 	for range c.Pipeline {
 		key := appendKey(room[:0], c.nextKey())
@@ -188,14 +205,19 @@ func (c *loadConn) encode() {
 			text = appendBulk(append(text, limiterCall...), append(append(append(counter[:0], '{'), key...), "}:limit"...))
 			text = append(text, "$5\r\n60000\r\n$3\r\n100\r\n"...)
 			continue
+		case msetMix:
+			text = appendBulk(append(text, "*5\r\n$4\r\nMSET\r\n"...), key)
+			addValue()
+			text = appendBulk(text, appendKey(room[:0], c.nextKey()))
+		case moveMix:
+			text = append(text, c.mover.move...)
+			continue
+		case jobMix:
+			text = append(text, jobCall...)
 		default:
 			text = appendBulk(append(text, "*3\r\n$3\r\nSET\r\n"...), key)
 		}
-		if len(c.value) <= maxCopiedBytes {
-			text = append(text, c.value...)
-		} else {
-			parts, cut = append(parts, text[cut:], c.value), len(text)
-		}
+		addValue()
 	}
 	if cut < len(text) {
 		parts = append(parts, text[cut:])

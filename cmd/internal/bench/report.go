@@ -65,27 +65,33 @@ func (r ratio) String() string {
 // cells sums up the turns of each side.
 func (b *benchRun) cells(w workload, turns [][]turn) (cells []Cell) {
 	for i, s := range b.sides {
-		c := Cell{workload: w, Server: s.Name, Routing: s.routing}
-		all := sumTurns(turns[i])
-		for _, t := range turns[i] {
-			all.latencies = append(all.latencies, t.latencies...)
-			if !t.idle {
-				c.BusyTurns++
-			}
-		}
-		slices.Sort(all.latencies)
-		c.Operations, c.PerSecond = all.operations, all.perSecond()
-		c.CPU, c.GeneratorCPU = all.per100k(all.cpu), all.per100k(all.generatorCPU)
-		c.P50, c.P99 = quantile(all.latencies, 0.50), quantile(all.latencies, 0.99)
-		if len(all.latencies) >= 1000 {
-			c.P999 = quantile(all.latencies, 0.999)
-		}
+		c := contender{s, w}.cell(turns[i])
 		if base := b.baseline(s); base != i {
 			c.Ratio, c.CPURatio = ratios(turns[i], turns[base])
 		}
 		cells = append(cells, c)
 	}
 	return cells
+}
+
+// cell sums up the turns of a contender, without ratios.
+func (s contender) cell(turns []turn) Cell {
+	c := Cell{workload: s.load, Server: s.Name, Routing: s.routing}
+	all := sumTurns(turns)
+	for _, t := range turns {
+		all.latencies = append(all.latencies, t.latencies...)
+		if !t.idle {
+			c.BusyTurns++
+		}
+	}
+	slices.Sort(all.latencies)
+	c.Operations, c.PerSecond = all.operations, all.perSecond()
+	c.CPU, c.GeneratorCPU = all.per100k(all.cpu), all.per100k(all.generatorCPU)
+	c.P50, c.P99 = quantile(all.latencies, 0.50), quantile(all.latencies, 0.99)
+	if len(all.latencies) >= 1000 {
+		c.P999 = quantile(all.latencies, 0.999)
+	}
+	return c
 }
 
 // sumTurns adds up operations and times.

@@ -284,8 +284,8 @@ func (t *target) leaderRoutes(ctx context.Context, keys int) (routes []route, er
 	return routes, nil
 }
 
-// deleteCollection deletes the key of the mixes that write to one collection.
-func (t *target) deleteCollection(ctx context.Context) error {
+// delete deletes keys. If the target does not forward commands, they must be in the slot of key:0.
+func (t *target) delete(ctx context.Context, keys []string) error {
 	address := t.addresses[0]
 	if !t.forwards {
 		routes, err := t.leaderRoutes(ctx, 1)
@@ -299,7 +299,7 @@ func (t *target) deleteCollection(ctx context.Context) error {
 		return err
 	}
 	defer c.Close()
-	_, err = c.Ask("DEL " + collectionKey)
+	_, err = c.Ask("DEL " + strings.Join(keys, " "))
 	return err
 }
 

@@ -35,6 +35,8 @@ type Throughput struct {
 
 	LoadGiven bool // the load replaces the standard loads of a comparison
 	KeysGiven bool // Keys may exceed maxDataBytes
+
+	serve []string // more flags for the nodes
 }
 
 func (f *Throughput) Clusters() int { return len(f.PartitionCounts) * len(f.Factors) }
@@ -133,7 +135,9 @@ func (f *Throughput) targets() (all []opener) {
 	}
 	for _, factor := range f.Factors {
 		for _, partitions := range f.PartitionCounts {
-			all = append(all, func(ctx context.Context) (*target, error) { return f.startCluster(ctx, factor, partitions) })
+			all = append(all, func(ctx context.Context) (*target, error) {
+				return f.startCluster(ctx, factor, partitions, f.Compares())
+			})
 		}
 	}
 	return all
@@ -145,16 +149,17 @@ func (f *Throughput) running(password []byte, addresses ...string) opener {
 	}
 }
 
-func (f *Throughput) startCluster(ctx context.Context, factor, partitions int) (_ *target, err error) {
+// startCluster starts a target. A fresh one gets a new directory, so that no side begins with data of an earlier run.
+func (f *Throughput) startCluster(ctx context.Context, factor, partitions int, fresh bool) (_ *target, err error) {
 	own := f.Options
 	own.Partitions, own.replicaPorts = partitions, slices.Contains(f.routings(), ReplicaPort)
-	if f.Compares() { // no side begins with data of an earlier run
+	if fresh {
 		if own.Data, err = tempDirIn(f.Data); err != nil {
 			return nil, err
 		}
 	}
-	cluster, err := own.start(ctx, cmp.Or(f.Nodes, factor), "--replication-factor", strconv.Itoa(factor))
-	cluster.own = cluster.own || f.Compares()
+	cluster, err := own.start(ctx, cmp.Or(f.Nodes, factor), append([]string{"--replication-factor", strconv.Itoa(factor)}, f.serve...)...)
+	cluster.own = cluster.own || fresh
 	if err == nil {
 		err = cluster.awaitLeaders(ctx)
 	}

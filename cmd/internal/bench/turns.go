@@ -90,14 +90,18 @@ func (b *benchRun) run(ctx context.Context, workloads []workload, table *benchTa
 	table.begin(b.conditions())
 	filled := 0 // the size of the values in the servers
 	for i, w := range workloads {
-		if w.ValueBytes != filled && !w.writesCollection() && w.Mix != scriptMix {
+		if w.ValueBytes != filled && w.temporaryKeys() == nil && w.Mix != scriptMix {
 			if err := b.fill(ctx, w); err != nil {
 				return err
 			}
 			filled = w.ValueBytes
 		}
 		load := b.sidesFor(w)
-		turns, err := load.alternate(ctx, w, fmt.Sprintf("load %d of %d", i+1, len(workloads)))
+		var contenders []contender
+		for _, s := range load.sides {
+			contenders = append(contenders, contender{s, w})
+		}
+		turns, err := b.alternate(ctx, contenders, fmt.Sprintf("load %d of %d", i+1, len(workloads)))
 		if err != nil {
 			return err
 		}
@@ -121,20 +125,26 @@ func (b *benchRun) fill(ctx context.Context, w workload) error {
 	return nil
 }
 
-// alternate returns the turns of a workload, by side and round.
-func (b *benchRun) alternate(ctx context.Context, w workload, name string) ([][]turn, error) {
-	bar := terminal.NewStepBar(b.progress, b.rounds*len(b.sides), name)
+// A contender is a side with the workload that it runs in its turns.
+type contender struct {
+	side
+	load workload
+}
+
+// alternate returns the turns, by contender and round.
+func (b *benchRun) alternate(ctx context.Context, contenders []contender, name string) ([][]turn, error) {
+	bar := terminal.NewStepBar(b.progress, b.rounds*len(contenders), name)
 	defer bar.Finish()
-	turns := make([][]turn, len(b.sides))
+	turns := make([][]turn, len(contenders))
 	for round := range b.rounds {
-		order := slices.All(b.sides)
+		order := slices.All(contenders)
 		if round%2 == 1 {
-			order = slices.Backward(b.sides)
+			order = slices.Backward(contenders)
 		}
 		for i, s := range order {
-			t, err := s.turn(ctx, w, b.duration/time.Duration(b.rounds))
+			t, err := s.turn(ctx, s.load, b.duration/time.Duration(b.rounds))
 			if err != nil {
-				return nil, fmt.Errorf("%s (%v): %w", s.Name, w, err)
+				return nil, fmt.Errorf("%s (%v): %w", s.Name, s.load, err)
 			}
 			turns[i] = append(turns[i], t)
 			_ = bar.Add(1)
@@ -187,8 +197,8 @@ func (s side) turn(ctx context.Context, w workload, d time.Duration) (t turn, er
 	t.operations, t.generatorCPU = len(t.latencies)*w.Pipeline, ownCPU()-own
 	after, idle, err := s.awaitIdle(ctx, idleTimeout)
 	t.cpu, t.idle = after-before, idle
-	if err == nil && w.writesCollection() { // every turn starts with an empty one
-		if err = s.deleteCollection(ctx); err == nil {
+	if keys := w.temporaryKeys(); err == nil && len(keys) > 0 {
+		if err = s.delete(ctx, keys); err == nil {
 			_, _, err = s.awaitIdle(ctx, idleTimeout)
 		}
 	}
