@@ -426,10 +426,10 @@ func (c *Contract) command(id commandID) *command {
 }
 
 // hadEffect reports whether results say more than that nothing was popped, a Redis command failed, there was no room, or a
-// script was missing.
+// script was missing or needed another partition.
 func hadEffect(results []kv.Result) bool {
 	return slices.ContainsFunc(results, func(r kv.Result) bool {
-		return r.Code != kv.Absent && r.Code != kv.Failed && r.Code != kv.TooLarge && r.Code != kv.MissingScript
+		return !slices.Contains([]kv.Code{kv.Absent, kv.Failed, kv.TooLarge, kv.MissingScript, kv.Elsewhere, kv.Aborted}, r.Code)
 	})
 }
 

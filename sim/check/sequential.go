@@ -277,7 +277,9 @@ func (c *SessionCall) Read(results []kv.Result, ranAt raft.Stamp) {
 		c.refuse()
 		return
 	}
-	c.place(position)
+	if c.place(position); position == ranAt { // it may have seen a state within that entry
+		return
+	}
 	for _, g := range c.groups {
 		if p := q.partition(g); position > p.newest() {
 			p.ahead = append(p.ahead, c)

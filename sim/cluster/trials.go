@@ -53,7 +53,7 @@ func (r *run) clearStores(rule string) {
 }
 
 // peek reads from the replica that is furthest ahead. The cluster does not notice that. It finds nothing while
-// that replica is in the middle of an entry.
+// that replica is in the middle of an entry, or while a round has locked the key.
 func (r *run) peek(partition int, op kv.Op) kv.Result {
 	if store := r.monitor.newest[groupAt(partition)]; store != nil && r.monitor.midEntry[groupAt(partition)] != store {
 		if reply, _ := kv.DecodeReply(store.Read(kv.Command{Ops: []kv.Op{op}}.AppendTo(nil), 0)); reply.Verdict != kv.Locked {
