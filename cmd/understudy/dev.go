@@ -102,7 +102,8 @@ func dev(ctx context.Context, f devFlags, out, errs io.Writer) error {
 	cluster, err := server.StartLocal(ctx, server.LocalConfig{
 		Nodes: f.nodes, Partitions: f.partitions, ReplicationFactor: f.replication, DataDir: cmp.Or(f.data, "."),
 		Port: f.port, HTTPAddr: f.http.value(), Metrics: metrics.New, MaxMemory: int64(f.settings.maxMemory),
-		Security: securityOf(f.secret, f.settings.password, f.tls), Tuning: f.settings.tuning(), Logger: log, Process: process,
+		PipelineOrder: f.settings.order,
+		Security:      securityOf(f.secret, f.settings.password, f.tls), Tuning: f.settings.tuning(), Logger: log, Process: process,
 	})
 	if err != nil {
 		return serverExit(err, errs)

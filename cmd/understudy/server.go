@@ -48,7 +48,8 @@ func (f serveFlags) config() (server.Config, error) {
 		ReplicaAddr: f.self.Replica, ReplicaListenAddr: f.replica,
 		HTTPAddr: f.http.value(), Metrics: metrics.New, Zone: f.self.Zone, Join: f.seeds, Replace: f.self.Replaces,
 		ID: f.self.ID, ReplicationFactor: f.replication, MaxMemory: int64(f.settings.maxMemory),
-		Security: securityOf(f.secret, f.settings.password, f.tls), Tuning: f.settings.tuning(),
+		PipelineOrder: f.settings.order,
+		Security:      securityOf(f.secret, f.settings.password, f.tls), Tuning: f.settings.tuning(),
 	}
 	if f.given("cluster") {
 		c.ClusterName = f.cluster

@@ -24,6 +24,7 @@ type settings struct {
 	generation int
 	maxMemory  memorySize
 	password   passwordPath
+	order      string
 
 	electionFlag, snapshotsFlag *pflag.Flag
 }
@@ -67,6 +68,8 @@ func (s *settings) add(flags *pflag.FlagSet) {
 		"journal growth, in MiB, that triggers compaction; a larger journal waits until it has tripled. Lower values shorten startup")
 	flags.Var(&s.maxMemory, "max-memory", "memory limit for this node's keys and values, such as 4GiB; writes that need more are rejected. "+
 		"Use at most half of the available RAM; 0 means no limit")
+	flags.StringVar(&s.order, "pipeline-order", "connection", "which commands of a Redis pipeline keep their order: connection (all) or "+
+		"key (only those that share a key or hash tag, which is faster)")
 	flags.Var(&s.password, "password-file", "file containing the password that Redis clients use instead of the secret; protects only the "+
 		"Redis port")
 }

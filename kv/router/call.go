@@ -213,7 +213,7 @@ func (a *Actor) locate(c *Call) (*partition, error) {
 		return nil, err
 	case number != Everywhere && !a.hasSpannedBefore(c):
 		return a.partitions[number], nil
-	case !a.maySpan():
+	case !MaySpan(a.maps.current):
 		return nil, errManyPartitions
 	}
 	return a.coordinator, nil

@@ -78,6 +78,8 @@ func (o *streamOrder) add(c *Call, scope orderScope) {
 			o.hashes = append(o.hashes, hash(key))
 			if tag := ring.Tag(key); scope == byTag && len(tag) < len(key) {
 				o.hashes = append(o.hashes, hash(tag))
+			} else if scope == byStream && c.home == c.actor.coordinator {
+				o.hashes = append(o.hashes, uint64(c.actor.partitionOf(key)))
 			}
 		}
 	}

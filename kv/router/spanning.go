@@ -3,6 +3,7 @@ package router
 import (
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -29,9 +30,8 @@ func partitionOfAll(ops []kv.Op, partitions int) int {
 	return number
 }
 
-// maySpan reports whether the cluster runs calls across partitions, or is new and about to.
-func (a *Actor) maySpan() bool {
-	m := &a.maps.current
+// MaySpan reports whether a cluster runs calls across partitions, or is new and about to. Until then they wait.
+func MaySpan(m wire.ClusterMap) bool {
 	return m.Level >= kv.KeyspaceLevel || m.Level == kv.FirstLevel && m.Elastic()
 }
 

@@ -77,8 +77,11 @@ type Config struct {
 	// MaxMemory limits the node's keys and values, in bytes. Beyond it, writes that need more memory are refused.
 	// Choose at most half of the memory that the node may use. The default is no limit.
 	MaxMemory int64
-	Security  Security
-	Tuning    Tuning
+	// PipelineOrder says which commands of a Redis connection take effect in the order in which they were sent: all of
+	// them with "connection" (the default), or only those that share a key or hash tag with "key".
+	PipelineOrder string
+	Security      Security
+	Tuning        Tuning
 	// Logger receives the node's log. The default is [slog.Default].
 	Logger *slog.Logger
 
@@ -144,6 +147,8 @@ const (
 	mib               = 1 << 20
 	// noReplicaPort is the value of [Config.ReplicaAddr] that closes the port.
 	noReplicaPort = "off"
+	// keyOrder is the value of [Config.PipelineOrder] that is not the default.
+	keyOrder = "key"
 )
 
 // A nodeConfig is a valid configuration. What it leaves open, [nodeConfig.identify] fills in.
@@ -152,6 +157,7 @@ type nodeConfig struct {
 	tuning        Tuning // with the defaults of its times
 	electionGiven bool   // the election timeout counts even if the cluster map has another
 	maxMemory     int64
+	keyOrder      bool
 	self          ring.Member
 	seeds         []string
 	stored        ring.Map        // the newest on its disk, or the first
@@ -214,8 +220,9 @@ func (c Config) resolve(reserved *reservedPorts) (n nodeConfig, err error) {
 	}
 	n = nodeConfig{
 		tuning: c.Tuning.withDefaults(), electionGiven: c.Tuning.ElectionTimeout != 0, maxMemory: c.MaxMemory,
-		self:  ring.Member{ID: c.ID, Replaces: c.Replace, Address: c.Addr, Redis: c.RedisAddr, Replica: c.ReplicaAddr, Zone: c.Zone},
-		seeds: slices.Clone(c.Join), dir: c.DataDir, listen: c.ListenAddr, redis: c.RedisListenAddr,
+		keyOrder: c.PipelineOrder == keyOrder,
+		self:     ring.Member{ID: c.ID, Replaces: c.Replace, Address: c.Addr, Redis: c.RedisAddr, Replica: c.ReplicaAddr, Zone: c.Zone},
+		seeds:    slices.Clone(c.Join), dir: c.DataDir, listen: c.ListenAddr, redis: c.RedisListenAddr,
 		replica: c.ReplicaListenAddr, replicaOff: replicaOff,
 		http: httpAddress{c.HTTPAddr, c.Process != nil && c.Process.DefaultHTTP}, metrics: c.Metrics,
 		log: configFields.logger(c.Process, c.Logger), process: c.Process,
@@ -225,7 +232,7 @@ func (c Config) resolve(reserved *reservedPorts) (n nodeConfig, err error) {
 	if len(c.Members) == 0 && !n.electionGiven {
 		checked.ElectionTimeout = 2 * checked.Heartbeat // the cluster's timeout is not known yet
 	}
-	err = cmp.Or(err, c.checkNode(), checked.validate(c.MaxMemory), n.http.validate(1))
+	err = cmp.Or(err, c.checkNode(), checkPipelineOrder(c.PipelineOrder), checked.validate(c.MaxMemory), n.http.validate(1))
 	if err = cmp.Or(err, n.http.checkUnused(n.shape.Members, 1)); err != nil {
 		return n, invalid(err)
 	}
@@ -301,6 +308,14 @@ func (c Config) shape() (setup.Shape, error) {
 func checkPartitions(n int) error {
 	if n < 0 || n > ring.Slots {
 		return fmt.Errorf("--partitions %d: choose 1 to %d", n, ring.Slots)
+	}
+	return nil
+}
+
+// checkPipelineOrder accepts the empty string, which selects the default.
+func checkPipelineOrder(order string) error {
+	if order != "" && order != "connection" && order != keyOrder {
+		return fmt.Errorf("--pipeline-order %q: choose connection or key", order)
 	}
 	return nil
 }

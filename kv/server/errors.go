@@ -52,7 +52,7 @@ var (
 		"--listen-redis": "RedisListenAddr", "--http": "HTTPAddr", "--zone": "Zone", "--join": "Join", "--replace": "Replace",
 		"--advertise-replica": "ReplicaAddr", "--listen-replica": "ReplicaListenAddr",
 		"--cluster": "ClusterName", "--members": "Members", "--node": "ID", "--partitions": "Partitions",
-		"--replication-factor": "ReplicationFactor", "--max-memory": "MaxMemory",
+		"--replication-factor": "ReplicationFactor", "--max-memory": "MaxMemory", "--pipeline-order": "PipelineOrder",
 		"--expect": "Expect", "--timeout": "Timeout", "--grace": "GracePeriod", "--nodes": "Nodes", "--port": "Port",
 
 		"--secret-file": "Security.SecretFile", "--secret-optional": "Security.SecretOptional",

@@ -30,8 +30,7 @@ import (
 type LocalConfig struct {
 	// Nodes is the number of nodes, 3 by default.
 	Nodes int
-	// Partitions is the number of partitions, 16 by default. With one partition, the keys of a command or
-	// transaction need no common hash tag.
+	// Partitions is the number of partitions, 16 by default.
 	Partitions int
 	// ReplicationFactor is the number of replicas of each partition. The default is 3, or Nodes if that is lower.
 	ReplicationFactor int
@@ -47,10 +46,11 @@ type LocalConfig struct {
 	// Metrics is the [Config.Metrics] of each node.
 	Metrics func() admin.Exporter
 
-	// MaxMemory, Security and Tuning apply to each node, as in [Config]. A certificate must name 127.0.0.1.
-	MaxMemory int64
-	Security  Security
-	Tuning    Tuning
+	// MaxMemory, PipelineOrder, Security and Tuning apply to each node, as in [Config]. A certificate must name 127.0.0.1.
+	MaxMemory     int64
+	PipelineOrder string
+	Security      Security
+	Tuning        Tuning
 	// Logger receives the logs of all nodes. By default, they are discarded.
 	Logger *slog.Logger
 
@@ -122,7 +122,8 @@ func (l LocalConfig) validate() error {
 	if _, err := disk.Peek(l.DataDir); l.DataDir != "" && err == nil {
 		return fmt.Errorf("%s is the data directory of a node: run it with 'understudy serve', or choose another --data-dir", l.DataDir)
 	}
-	return errors.Join(checkPartitions(l.Partitions), setup.CheckReplication(l.ReplicationFactor, l.Nodes), l.Tuning.withDefaults().validate(l.MaxMemory))
+	return errors.Join(checkPartitions(l.Partitions), setup.CheckReplication(l.ReplicationFactor, l.Nodes), checkPipelineOrder(l.PipelineOrder),
+		l.Tuning.withDefaults().validate(l.MaxMemory))
 }
 
 // configure chooses the addresses and directories of all nodes.
@@ -156,7 +157,8 @@ func (c *Cluster) configure(l LocalConfig) (err error) {
 	log := localFields.logger(l.Process, cmp.Or(l.Logger, slog.New(slog.DiscardHandler)))
 	common := nodeConfig{
 		tuning: l.Tuning.withDefaults(), electionGiven: l.Tuning.ElectionTimeout != 0, maxMemory: l.MaxMemory,
-		listen: shape.Members[0].Address, redis: shape.Members[0].Redis, metrics: l.Metrics, log: log, process: l.Process, local: true,
+		keyOrder: l.PipelineOrder == keyOrder,
+		listen:   shape.Members[0].Address, redis: shape.Members[0].Redis, metrics: l.Metrics, log: log, process: l.Process, local: true,
 	}
 	if l.Process != nil {
 		common.log = cmp.Or(l.Process.Warnings, log)

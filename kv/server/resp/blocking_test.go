@@ -106,7 +106,6 @@ func TestBlockedIsNotIdle(t *testing.T) {
 func TestWhatDoesNotBlock(t *testing.T) {
 	play(t, []row{
 		{"BLPOP a b -1", "-ERR timeout is negative\r\n", ""},
-		{"BLMOVE a b LEFT LEFT 0", "-" + crossPartition + "\r\n", ""},
 		{"*102\r\n$5\r\nBLPOP\r\n" + strings.Repeat("$11000\r\n"+strings.Repeat("q", 11000)+"\r\n", 100) + "$1\r\n0",
 			"-ERR a blocking command of 1111618 bytes exceeds the limit of 1048576\r\n", ""},
 		{"MULTI", "+OK\r\n", ""},

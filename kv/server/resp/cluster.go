@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/kv/redis"
+	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/ring"
 )
@@ -19,6 +20,7 @@ import (
 // A location is where the keys of a command or a transaction are.
 type location struct {
 	keyed bool   // there is a key
+	spans bool   // they lie in several partitions
 	slot  uint16 // of the first
 }
 
@@ -31,7 +33,7 @@ func (c *conn) locate(r *request) (problem string) {
 	}
 	switch {
 	case problem == crossPartition && r.spec.canSplit() && c.tx == nil:
-		r.split = true
+		r.split, r.spans = true, true
 		return ""
 	case problem != "" || !r.keyed:
 		return problem
@@ -39,17 +41,20 @@ func (c *conn) locate(r *request) (problem string) {
 	return c.redirect(r.slot, r.spec)
 }
 
-// include adds the slot of a key to l, or returns the error if the keys cannot be used together. That
-// takes one partition. A client that follows MOVED is held to one slot, as Redis holds it.
+// include adds the slot of a key to l, or returns the error if the keys cannot be used together. Below
+// [kv.KeyspaceLevel] that takes one partition. A client that follows MOVED is held to one slot, as Redis holds it.
 func (c *conn) include(l *location, slot uint16) (problem string) {
 	if !l.keyed || l.slot == slot {
-		*l = location{true, slot}
+		l.keyed, l.slot = true, slot
 		return ""
 	}
 	switch m := c.server.config.Store.Map(); {
 	case c.options.clusterAware || m.Partitions() == 0:
 		return crossSlot
-	case m.Partition(slot) != m.Partition(l.slot):
+	case m.Partition(slot) == m.Partition(l.slot):
+	case router.MaySpan(m):
+		l.spans = true
+	default:
 		return crossPartition
 	}
 	return ""

@@ -32,8 +32,8 @@ const (
 	nomulti
 	// direct commands are run between MULTI and EXEC, and not kept for EXEC.
 	direct
-	// barrier keeps a command in order with all others of its connection. Others are
-	// kept in order with those that share a key or hash tag with them.
+	// barrier makes a command wait until all before it are answered, and those behind it
+	// wait for its answer. The store keeps the other commands in order: see order.go.
 	barrier
 	// script commands run a Lua script, which may write although they lack that flag.
 	script
@@ -121,8 +121,8 @@ func (c *command) displayName() string { return strings.ToUpper(strings.ReplaceA
 // usesStore reports whether the command consists of operations. Others are the server's alone.
 func (c *command) usesStore() bool { return c.Is(redis.Write | redis.ReadOnly | script) }
 
-// canSplit reports whether the keys of the command may lie in several partitions. The store's
-// client splits the blocking commands that pop from one of many keys.
+// canSplit reports whether the keys of the command may lie in several partitions below
+// [kv.KeyspaceLevel]. The store's client splits the blocking commands that pop from one of many keys.
 func (c *command) canSplit() bool {
 	return c.Is(redis.Splittable) || c.Is(redis.Blocking) && (c.Keys.Last == -2 || strings.HasSuffix(c.Name, "mpop"))
 }

@@ -152,13 +152,26 @@ func TestKeysOfSeveralSlots(t *testing.T) {
 		{"SET b 3", "+OK\r\n", ""},
 		{"MGET a b c x", "*4\r\n$1\r\n1\r\n$1\r\n3\r\n$-1\r\n$1\r\n2\r\n", "*4\r\n$1\r\n1\r\n$1\r\n3\r\n_\r\n$1\r\n2\r\n"},
 		{"TOUCH a b c a", ":3\r\n", ""},
-		{"MSET a 1 b 2", "-" + crossPartition + "\r\n", ""},
-		{"RENAME a b", "-" + crossPartition + "\r\n", ""},
+		{"MSET a 1 b 2", "+OK\r\n", ""},
 		{"RENAME a x", "+OK\r\n", ""},
 		{"DEL a b c x", ":2\r\n", ""},
 		{"CLIENT CAPA redirect", "+OK\r\n", ""},
 		{"MGET a x", "-" + crossSlot + "\r\n", ""},
 	})
+}
+
+func TestSeveralPartitionsBeforeAnUpgrade(t *testing.T) {
+	_, address := start(t, Config{Store: newFakeAt(kv.KeyspaceLevel - 1)})
+	c := &talk{t: t, socket: dial(t, address)}
+	c.expect("MSET a 1 x 2", "+OK\r\n")
+	c.expect("SET b 3", "+OK\r\n")
+	for _, command := range []string{"MSET a 1 b 2", "RENAME a b", "BLMOVE a b LEFT LEFT 0", "WATCH a b", "EVAL return 2 a b"} {
+		c.expect(command, "-"+crossPartition+"\r\n")
+	}
+	c.expect("SWAPDB 0 1", "-"+swapNeedsUpgrade+"\r\n")
+	c.expect("MGET a b c", "*3\r\n$1\r\n1\r\n$1\r\n3\r\n$-1\r\n")
+	c.expect("DBSIZE", ":3\r\n")
+	c.expect("DEL a b c x", ":3\r\n")
 }
 
 func TestServerCommands(t *testing.T) {

@@ -36,6 +36,7 @@ type conn struct {
 	incomingBytes  int  // of server.incoming that it holds
 	hasDeadline    bool // the socket has a deadline for the next read
 	closing        bool // nothing more is parsed
+	ordered        bool // all its commands keep their order: see order.go
 	partitionOrder bool // see orderByPartition
 
 	access          access
@@ -137,6 +138,11 @@ func (c *conn) run() {
 			if args == nil { // the next command has not arrived in full
 				break
 			}
+			if c.ordered != c.wantsOrder() {
+				if c.switchOrder(); !c.isOpen() {
+					break
+				}
+			}
 			spec := lookup(args)
 			if c.readDirectly(spec, args) {
 				c.parser.giveBack()
@@ -146,23 +152,20 @@ func (c *conn) run() {
 				c.waitIfFull()
 				continue
 			}
-			if !c.partitionOrder && spec != nil && spec.Is(script) {
+			if !c.ordered && !c.partitionOrder && spec != nil && spec.Is(script) {
 				c.orderByPartition()
 			}
-			ordered := c.isBarrier(spec, args) || c.runsAlone(spec, args)
-			if ordered || c.publishesBehindWrite(spec) {
-				c.submit()
-				c.queue.waitUntilEmpty()
-				if !c.isOpen() {
+			alone := c.isBarrier(spec, args) || c.runsAlone(spec, args)
+			if alone || c.publishesBehindWrite(spec) {
+				if c.drain(); !c.isOpen() {
 					break
 				}
 			}
 			c.execute(spec, args)
 			switch {
 			case c.blocked.Load() != nil: // receive waits for it
-			case ordered:
-				c.submit()
-				c.queue.waitUntilEmpty()
+			case alone:
+				c.drain()
 			default:
 				c.waitIfFull()
 			}
@@ -393,17 +396,13 @@ func (c *conn) submit() {
 // await runs the operations of a barrier at once, for a command that changes the connection by
 // their results. It reports false if the connection ends first.
 func (c *conn) await(r *request, ops []kv.Op) bool {
-	done := make(chan struct{})
 	c.registerTrackedKeys()
-	call := &router.Call{Ops: ops, Session: c.session, Linearizable: c.tracksReads(), Done: func(*router.Call) { close(done) }}
-	c.server.config.Store.Submit([]*router.Call{call})
-	select {
-	case <-done:
-		r.call.Ops, r.call.Results, r.call.Stamp, r.call.Err = ops, call.Results, call.Stamp, call.Err
-		return true
-	case <-c.queue.abandoned:
+	call := &router.Call{Ops: ops, Partition: r.call.Partition, Linearizable: c.tracksReads()}
+	if !c.awaitAll([]*router.Call{call}) {
 		return false
 	}
+	r.call.Ops, r.call.Results, r.call.Err = ops, call.Results, call.Err
+	return true
 }
 
 // reserveIncoming gets memory until the connection holds so many bytes for commands that are not

@@ -89,8 +89,8 @@ func TestACommandOnAllKeysWaitsForThoseBeforeIt(t *testing.T) {
 	}
 	close(release)
 	f.waitForBatches(t, 3)
-	if got := fmt.Sprint(f.batchesSoFar()); got != "[3 4 1]" {
-		t.Errorf("batches of %v calls, want [3 4 1]", got)
+	if got := fmt.Sprint(f.batchesSoFar()); got != "[3 1 1]" {
+		t.Errorf("batches of %v calls, want [3 1 1]", got)
 	}
 }
 

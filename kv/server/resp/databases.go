@@ -8,6 +8,7 @@ import (
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/kv/reply"
+	"github.com/understudy-kv/understudy/kv/router"
 )
 
 // SELECT index
@@ -33,7 +34,7 @@ func (t *transaction) followSelect(r *request) {
 	}
 }
 
-const swapNeedsOnePartition = "ERR SWAPDB is not allowed in cluster mode: it needs a cluster created with --partitions 1"
+const swapNeedsUpgrade = "ERR SWAPDB is not allowed in cluster mode: upgrade all nodes of the cluster"
 
 // SWAPDB index1 index2
 func swapDB(r *request) {
@@ -46,15 +47,15 @@ func swapDB(r *request) {
 		}
 		dbs[i] = n
 	}
-	switch partitions := r.conn.server.config.Store.Map().Partitions(); {
+	switch m := r.conn.server.config.Store.Map(); {
 	case min(dbs[0], dbs[1]) < 0 || max(dbs[0], dbs[1]) >= kv.Databases:
 		r.fail("ERR DB index is out of range")
-	case partitions == 0:
+	case m.Partitions() == 0:
 		r.fail(noMap)
-	case partitions > 1:
-		r.fail(swapNeedsOnePartition)
+	case m.Partitions() > 1 && !router.MaySpan(m):
+		r.fail(swapNeedsUpgrade)
 	default:
-		r.replyWithAll([]kv.Op{{Kind: kv.Swap, DB: uint8(dbs[0]), OtherDB: uint8(dbs[1])}}, renderOK)
+		r.runEverywhere(kv.Op{Kind: kv.Swap, DB: uint8(dbs[0]), OtherDB: uint8(dbs[1])}, renderOK)
 	}
 }
 

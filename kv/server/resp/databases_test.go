@@ -21,7 +21,9 @@ func TestDatabasesOfSeveralPartitions(t *testing.T) {
 		{"DBSIZE", ":2\r\n", ""},
 		{"KEYS b", "*1\r\n$1\r\nb\r\n", ""},
 		{"MOVE b 15", ":1\r\n", ""},
-		{"SWAPDB 0 1", "-" + swapNeedsOnePartition + "\r\n", ""},
+		{"SWAPDB 15 1", ok, ""},
+		{"MGET a b", "*2\r\n$-1\r\n$3\r\ntwo\r\n", "*2\r\n_\r\n$3\r\ntwo\r\n"},
+		{"SWAPDB 1 15", ok, ""},
 		{"FLUSHDB", ok, ""},
 		{"DBSIZE", ":0\r\n", ""},
 

@@ -21,7 +21,7 @@ type directReader struct {
 	translation kv.Translation
 
 	// pending has the partitions in which an earlier command of the connection may not have run yet. A read must not
-	// overtake that command.
+	// overtake that command. On an ordered connection it must not overtake any.
 	pending partitionSet
 
 	// The reads that were answered since the last command that took the ordinary way.
@@ -64,7 +64,7 @@ func (c *conn) beginBatch() {
 func (d *directReader) notePending(r *request) {
 	switch {
 	case len(r.calls) == 0:
-	case r.keyed && !r.split:
+	case r.keyed && !r.spans && !r.conn.ordered:
 		d.pending |= onlyPartition(ring.Partition(r.slot, d.partitions))
 	default:
 		d.pending = allPartitions
@@ -82,7 +82,7 @@ func (c *conn) readDirectly(spec *command, args [][]byte) bool {
 	}
 	var at location
 	for key := range spec.Keys.In(args) {
-		if c.include(&at, ring.Slot(key)) != "" {
+		if c.include(&at, ring.Slot(key)) != "" || at.spans {
 			return false
 		}
 	}

@@ -130,22 +130,19 @@ func (f *fake) run(c *router.Call) {
 			return
 		}
 	}
-	p := c.Partition
-	if !c.Ops[0].Keyless() {
-		p = f.nodes.Locate(c.Ops[0].Key)
-	}
-	f.stamp++
 	command := kv.Command{Ops: c.Ops, Large: true, Scripts: kv.ScriptTexts(c.Ops, true)}
 	if command.Level() > f.nodes.Level {
 		c.Err = &router.Error{Code: router.Unavailable, Err: router.ErrNotUpgraded}
 		return
 	}
 	var reply []byte
-	if command.IsWrite() {
-		command.Session = kv.Session{ID: 1, Serial: f.stamp, Acked: f.stamp - 1}
-		reply = f.stores[p].Apply(f.stamp, command.AppendTo(nil))
-	} else {
-		reply = f.stores[p].Read(command.AppendTo(nil))
+	if p := f.partitionOf(c); p != router.Everywhere {
+		reply = f.apply(p, command)
+	} else if kvRefusal(command) == nil {
+		program := kv.NewProgram(len(f.stores), f, func(int) {})
+		program.BeginCall(&command, f.stamp)
+		program.RunPart(c.Ops)
+		reply = program.EndCall(len(c.Ops), true)
 	}
 	decoded, err := kv.DecodeReply(reply)
 	if err != nil || decoded.Verdict != kv.Applied {
@@ -155,7 +152,42 @@ func (f *fake) run(c *router.Call) {
 	c.Results = decoded.Results
 }
 
-func kvRefusal(c kv.Command) error { return c.Validate() }
+func kvRefusal(c kv.Command) error {
+	c.Session = kv.Session{ID: 1, Serial: 1}
+	return c.Validate()
+}
+
+func (f *fake) partitionOf(c *router.Call) int {
+	if c.Ops[0].Keyless() || c.Partition == router.Everywhere {
+		return c.Partition
+	}
+	p := f.nodes.Locate(c.Ops[0].Key)
+	for i := range c.Ops {
+		for key := range c.Ops[i].Keys() {
+			if f.nodes.Locate(key) != p {
+				return router.Everywhere
+			}
+		}
+	}
+	return p
+}
+
+func (f *fake) apply(partition int, command kv.Command) (reply []byte) {
+	if f.stamp++; !command.IsWrite() {
+		return f.stores[partition].Read(command.AppendTo(nil))
+	}
+	command.Session = kv.Session{ID: 1, Serial: f.stamp, Acked: f.stamp - 1}
+	return f.stores[partition].Apply(f.stamp, command.AppendTo(nil))
+}
+
+// Run implements [kv.Participants]. Without rounds, nothing is undone and no value moves between partitions.
+func (f *fake) Run(partition int, o *kv.Op, _ kv.Need) kv.Result {
+	reply, err := kv.DecodeReply(f.apply(partition, kv.Command{Ops: []kv.Op{*o}, Large: true}))
+	if err != nil || reply.Verdict != kv.Applied {
+		return kv.Result{Code: kv.Internal}
+	}
+	return reply.Results[0]
+}
 
 // shuffled finishes calls in any order, some of them later than others.
 func shuffled(calls []*router.Call) {

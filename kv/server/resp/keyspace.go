@@ -14,14 +14,26 @@ import (
 	"github.com/understudy-kv/understudy/kv/router"
 )
 
-// The commands of this file are about all keys of a database. Each partition does its part by itself.
+// The commands of this file are about all keys of a database. DBSIZE and FLUSHALL happen at one moment in all
+// partitions. For the others, each partition does its part by itself.
 
 // DBSIZE
 func dbsize(r *request) {
-	r.askAllPartitions(kv.Op{Kind: kv.Size}, func(w *reply.Writer, r *request) {
+	r.runEverywhere(kv.Op{Kind: kv.Size, DB: r.db}, func(w *reply.Writer, r *request) {
 		keys, _ := r.countKeys(0)
 		w.Integer(keys)
 	})
+}
+
+// runEverywhere has the request answered with the result of an operation on all partitions together. Below
+// [kv.KeyspaceLevel] there is a call for each partition.
+func (r *request) runEverywhere(op kv.Op, render func(*reply.Writer, *request)) {
+	if r.op[0] = op; router.MaySpan(r.conn.server.config.Store.Map()) {
+		r.call.Partition = router.Everywhere
+		r.replyWithAll(r.op[:], render)
+	} else {
+		r.askAllPartitionsFor(r.op[:], render)
+	}
 }
 
 // askAllPartitions has the request answered with the results of an operation on its database in each partition.
@@ -57,7 +69,7 @@ func flush(r *request) {
 		r.fail(redis.SyntaxError)
 		return
 	}
-	r.askAllPartitions(kv.Op{Kind: kv.Clear, OnlyDB: r.spec.Name == "flushdb"}, renderOK)
+	r.runEverywhere(kv.Op{Kind: kv.Clear, DB: r.db, OnlyDB: r.spec.Name == "flushdb"}, renderOK)
 }
 
 func isFlushMode(args [][]byte) bool {

@@ -36,22 +36,22 @@ func (p *pipeline) clear() {
 }
 
 // storeCalls returns the calls of all requests. Writes to one partition become one call, and
-// what shares a partition stays in the order of the commands. If it is not known how many partitions
-// there are, only neighbours of one slot become one call. The slice is valid until the next time.
+// what shares a partition stays in the order of the commands. On an ordered connection only neighbours
+// become one call. If it is not known how many partitions there are, they must also share a slot. The
+// slice is valid until the next time.
 func (p *pipeline) storeCalls(partitions int, level uint64) []*router.Call {
 	clear(p.calls)
 	p.calls = p.calls[:0]
 	for _, r := range p.requests {
 		switch {
 		case len(r.calls) == 0:
-		case !r.keyed || r.split || r.blocked != nil || level < kv.Level && r.needsMoreThan(level):
+		case !r.keyed || r.spans || r.blocked != nil || level < kv.Level && r.needsMoreThan(level):
 			p.sealBatches()
 			p.calls = append(p.calls, r.calls...)
 		case partitions == 0:
-			if len(p.open) > 0 && p.open[0].partition != int(r.slot) {
-				p.sealBatches()
-			}
-			p.addCall(r, int(r.slot))
+			p.addInOrder(r, int(r.slot))
+		case r.conn.ordered:
+			p.addInOrder(r, ring.Partition(r.slot, partitions))
 		default:
 			p.addCall(r, ring.Partition(r.slot, partitions))
 		}
@@ -71,6 +71,14 @@ func (p *pipeline) sealBatches() {
 	}
 	clear(p.open)
 	p.open = p.open[:0]
+}
+
+// addInOrder is addCall for a request that must not overtake any other.
+func (p *pipeline) addInOrder(r *request, partition int) {
+	if len(p.open) > 0 && p.open[0].partition != partition {
+		p.sealBatches()
+	}
+	p.addCall(r, partition)
 }
 
 // addCall puts the call of a request into the write batch of its partition, or beside it. What
@@ -96,7 +104,7 @@ func (p *pipeline) addCall(r *request, partition int) {
 		return
 	}
 	b := newWriteBatch(partition, r.conn.id)
-	b.call.Session, b.call.ByPartition = r.conn.session, r.conn.partitionOrder
+	b.call.Session, b.call.Ordered, b.call.ByPartition = r.conn.session, r.conn.ordered, r.conn.partitionOrder
 	b.add(r)
 	p.open = append(p.open, b)
 	p.calls = append(p.calls, &b.call)

@@ -1,6 +1,7 @@
 package resp
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"testing"
@@ -12,8 +13,9 @@ import (
 
 // callsOf runs commands that arrive together and returns the calls that came of
 // them, as the kinds of their operations.
-func callsOf(t *testing.T, f *fake, request string) (calls []string) {
+func callsOf(t *testing.T, config Config, request string) (calls []string) {
 	t.Helper()
+	f := newFake()
 	f.verdict = func(c *router.Call) error {
 		var kinds []string
 		for _, op := range c.Ops {
@@ -22,38 +24,75 @@ func callsOf(t *testing.T, f *fake, request string) (calls []string) {
 		calls = append(calls, strings.Join(kinds, "+"))
 		return nil
 	}
-	_, address := start(t, Config{Store: f})
+	config.Store = f
+	_, address := start(t, config)
 	exchange(t, address, request)
 	return calls
 }
 
 func TestWritesToOnePartitionTravelTogether(t *testing.T) {
 	here, there := keyOf(1), keyOf(2)
+	inKeyOrder := map[string]string{"partitions apart": "[put+add put+add]", "a read elsewhere": "[add+add get]"}
 	for name, row := range map[string]struct{ request, want string }{
 		"one key":          {"INCR a\nINCR a\nSET a 1\nAPPEND a x\nDEL a\nCAS a 1 2\nSETNX a 1\n", "[add+add+put+append+delete+put+put]"},
-		"partitions apart": {"SET " + here + " 1\nSET " + there + " 1\nINCR " + here + "\nINCR " + there + "\n", "[put+add put+add]"},
+		"partitions apart": {"SET " + here + " 1\nSET " + there + " 1\nINCR " + here + "\nINCR " + there + "\n", "[put put add add]"},
 		"a read between":   {"INCR a\nGET a\nINCR a\nINCR a\n", "[add get add+add]"},
-		"a read elsewhere": {"INCR " + here + "\nGET " + there + "\nINCR " + here + "\n", "[add+add get]"},
+		"a read elsewhere": {"INCR " + here + "\nGET " + there + "\nINCR " + here + "\n", "[add get add]"},
 		"long answers":     {"SET a 1\nGETSET a 2\nSET a 3 GET\nGETDEL a\nSET a 4\n", "[put put put delete put]"},
 		"several keys":     {"SET {t}a 1\nMSET {t}a 1 {t}b 2\nDEL {t}a {t}b\nDEL {t}c\n", "[put put+put delete+delete delete]"},
 		"gaps":             {"SET a 1\nSETRANGE a 5000000 x\nSETRANGE a 5000000 y\nSET a 2\n", "[put overwrite overwrite put]"},
 		"collections":      {"RPUSH a x\nEXPIRE a 9\nSETEX {a}b 9 v\nLPOP a 5\n", "[do+do+put-expiring do]"},
-		"a split between":  {"INCR a\nDEL b a\nINCR a\n", "[add delete delete add]"},
+		"spanning between": {"INCR a\nDEL b a\nINCR a\n", "[add delete+delete add]"},
 		"local commands":   {"INCR a\nPING\nFOO\nINCR a\n", "[add+add]"},
 	} {
-		if got := fmt.Sprint(callsOf(t, newFake(), row.request)); got != row.want {
+		if got := fmt.Sprint(callsOf(t, Config{}, row.request)); got != row.want {
+			t.Errorf("%s: %s, want %s", name, got, row.want)
+		}
+		if got, want := fmt.Sprint(callsOf(t, Config{KeyOrder: true}, row.request)), cmp.Or(inKeyOrder[name], row.want); got != want {
+			t.Errorf("%s, in key order: %s, want %s", name, got, want)
+		}
+	}
+}
+
+// Each row lists the groups of calls that are submitted together. The key of an ordered call is followed by a "!".
+func TestWhichCallsAreOrdered(t *testing.T) {
+	newCluster := newFakeAt(kv.FirstLevel)
+	newCluster.nodes.DirectoryOwners = newCluster.nodes.Owners[0]
+	for name, row := range map[string]struct {
+		store          *fake
+		keyOrder       bool
+		commands, want string
+	}{
+		"by default":        {newFake(), false, "SET b 1|GET a|EVAL return 1 c|SET d 1", "[[b! a! c! d!]]"},
+		"in key order":      {newFake(), true, "SET b 1|GET a|EVAL return 1 c|SET d 1", "[[b a] [c d]]"},
+		"before an upgrade": {newFakeAt(kv.KeyspaceLevel - 1), false, "SET b 1|GET a", "[[b a]]"},
+		"in a new cluster":  {newCluster, false, "SET b 1|GET a", "[[b] [a]]"},
+		"following MOVED":   {newFake(), false, "SET b 1|CLIENT CAPA redirect|GET b|RESET|GET a", "[[b!] [b] [a!]]"},
+	} {
+		var groups [][]string
+		row.store.late = func(calls []*router.Call) {
+			var keys []string
+			for _, c := range calls {
+				keys = append(keys, string(c.Ops[0].Key)+map[bool]string{true: "!"}[c.Ordered])
+			}
+			groups = append(groups, keys)
+			finish(calls)
+		}
+		_, address := start(t, Config{Store: row.store, KeyOrder: row.keyOrder})
+		exchange(t, address, strings.ReplaceAll(row.commands, "|", "\n")+"\n")
+		if got := fmt.Sprint(groups); got != row.want {
 			t.Errorf("%s: %s, want %s", name, got, row.want)
 		}
 	}
 }
 
 func TestBundlesAreNotTooLong(t *testing.T) {
-	many := callsOf(t, newFake(), strings.Repeat("INCR a\n", maxBatchOps+1))
+	many := callsOf(t, Config{}, strings.Repeat("INCR a\n", maxBatchOps+1))
 	if len(many) != 2 || strings.Count(many[0], "add") != maxBatchOps {
 		t.Errorf("%d calls, the first of %d operations", len(many), strings.Count(many[0], "add"))
 	}
 	long := fmt.Sprintf("*3\r\n$3\r\nSET\r\n$1\r\na\r\n$%d\r\n%s\r\n", maxBatchBytes*2/3, strings.Repeat("v", maxBatchBytes*2/3))
-	if got := fmt.Sprint(callsOf(t, newFake(), long+long)); got != "[put put]" {
+	if got := fmt.Sprint(callsOf(t, Config{}, long+long)); got != "[put put]" {
 		t.Errorf("two long values: %s", got)
 	}
 }

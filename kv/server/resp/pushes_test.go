@@ -153,7 +153,7 @@ func TestAnInvalidationFollowsItsRead(t *testing.T) {
 func TestWhichReadsAreTracked(t *testing.T) {
 	for _, test := range []struct{ mode, commands, registered, linearizable string }{
 		{"", "GET a|SET w 1|MGET {b}1 {b}2", "a {b}1 {b}2", "a {b}1"},
-		{"", "MGET a b", "a b", "a b"},
+		{"", "MGET a b", "a b", "a"},
 		{"", "MULTI|GET a|DISCARD|MULTI|GET b|PING|EXEC", "b", "b"},
 		{"OPTIN", "GET a|CLIENT CACHING YES|GET b|GET c", "b", "b"},
 		{"OPTIN", "CLIENT CACHING YES|MULTI|PTTL b|GET b|EXEC|GET c", "b b", "b"},

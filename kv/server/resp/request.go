@@ -27,7 +27,7 @@ type request struct {
 	args [][]byte // of the command, its name included; valid while the handler runs
 	db   uint8    // that is selected for it
 	location
-	split bool // its keys lie in several partitions
+	split bool // it is one call for each partition of its keys, as below [kv.KeyspaceLevel]
 
 	// out is the reply, where it is known at once. The version of the protocol in it
 	// is that of the moment in which the command was read.
@@ -148,7 +148,7 @@ func (r *request) joinResults() {
 
 // addCall adds a call, which is submitted with the pipeline.
 func (r *request) addCall(call *router.Call) {
-	call.Stream, call.Pipelined, call.Done = r.conn.id, true, r.onDone
+	call.Stream, call.Pipelined, call.Ordered, call.Done = r.conn.id, true, r.conn.ordered, r.onDone
 	call.Session, call.ByPartition, call.Linearizable = r.conn.session, r.conn.partitionOrder, r.conn.tracksReads()
 	if r.unordered && !call.Block {
 		call.Stream = 0
@@ -220,7 +220,7 @@ func (r *request) result() *kv.Result { return &r.call.Results[0] }
 // Error texts that clients know from Redis.
 const (
 	crossSlot      = "CROSSSLOT Keys in request don't hash to the same slot"
-	crossPartition = crossSlot + ": give them a common hash tag, as in {user1}name, or create the cluster with --partitions 1"
+	crossPartition = crossSlot + ": give them a common hash tag, as in {user1}name, or upgrade all nodes of the cluster"
 	stillLoading   = "LOADING Understudy is loading the dataset of this node"
 	noMap          = "CLUSTERDOWN The cluster map is not known yet; nothing happened"
 	noMemory       = "OVERLOADED this node has no memory left for incoming commands; nothing happened, so it may be tried again later, " +

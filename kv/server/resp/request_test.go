@@ -95,7 +95,7 @@ func TestValuesThatDoNotFitOneReplyAreRefusedTogether(t *testing.T) {
 }
 
 func TestWithoutAMapNothingPretendsToKnowTheCluster(t *testing.T) {
-	f := newFake()
+	f := newFakeAt(0)
 	f.nodes.Owners, f.nodes.Leaders, f.nodes.Members = nil, nil, nil
 	_, address := start(t, Config{Store: f})
 	for _, command := range []string{"DBSIZE", "SCAN 0", "KEYS *", "CLUSTER SLOTS", "CLUSTER SHARDS", "CLUSTER NODES"} {
@@ -112,7 +112,7 @@ func TestWithoutAMapNothingPretendsToKnowTheCluster(t *testing.T) {
 }
 
 func TestAWriteThatIsDoneInPartIsUnknown(t *testing.T) {
-	f := newFake()
+	f := newFakeAt(kv.KeyspaceLevel - 1)
 	f.verdict = func(c *router.Call) error {
 		if c.Partition == 3 { // that of the key a
 			return nil

@@ -206,11 +206,3 @@ func scriptFlush(r *request) {
 	r.conn.server.scripts.flush()
 	r.okUnless(problem)
 }
-
-// orderByPartition keeps all further commands of the connection in order within each partition, because a script may
-// use keys that it does not declare. It waits for the earlier commands, which are ordered only by their keys.
-func (c *conn) orderByPartition() {
-	c.submit()
-	c.queue.waitUntilEmpty()
-	c.partitionOrder = true
-}

@@ -32,8 +32,8 @@ func TestScriptsAreKnownToAllNodes(t *testing.T) {
 	if n, err := loaded.EvalSha(ctx, second, []string{"{a}1"}).Int(); n != 2 || err != nil {
 		t.Errorf("got %d, %v", n, err)
 	}
-	err := first.Eval(ctx, "redis.call('del', KEYS[1]) redis.call('del', '{b}1')", []string{"{a}1"}).Err()
-	if !redis.HasErrorPrefix(err, "CROSSSLOT") || first.Get(ctx, "{a}1").Val() != "2" {
+	err := first.Eval(ctx, "redis.call('del', KEYS[1]) return redis.call('set', '{b}1', 'x')", []string{"{a}1"}).Err()
+	if err != nil || first.Exists(ctx, "{a}1").Val() != 0 || first.Get(ctx, "{b}1").Val() != "x" {
 		t.Errorf("a script with a key of another partition: %v", err)
 	}
 }

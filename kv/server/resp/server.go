@@ -25,13 +25,13 @@
 // A connection has two goroutines. The reader parses everything that has arrived,
 // turns it into calls and submits them together; the writer sends the replies in
 // the order of the commands, with one write for all that are ready. All calls of a
-// connection are one stream of the client: those that share a key or hash tag take effect in
-// the order they were sent. Writes that arrive together for one partition travel as
+// connection are one stream of the client, and take effect in the order they were sent
+// (order.go has the exceptions). Neighbouring writes for one partition travel as
 // one call. Commands that look at more than some keys (DBSIZE, SCAN,
 // FLUSHALL, INFO) wait for those before them, and those behind them wait.
 //
 // A short read skips all this if a replica of this node can answer it at once, and if no
-// earlier command of the connection is in flight for its partition (see directReader).
+// earlier command of the connection that it must follow is in flight (see directReader).
 //
 // What a connection may have in flight is limited in number and bytes. Beyond the
 // limit it is not read from, so TCP slows the client down. For a client that writes
@@ -111,6 +111,8 @@ type Config struct {
 	PubSub *pubsub.Hub
 	// OnDirectRead, unless nil, is told how long the first direct read of each batch of commands took.
 	OnDirectRead func(time.Duration)
+	// KeyOrder keeps only those commands of a pipeline in order that share a key or hash tag.
+	KeyOrder bool
 	// Self is the id of the node that serves.
 	Self uint64
 	// Version is of this program, for INFO.

@@ -94,7 +94,7 @@ func ownCommands() []*command {
 			define("flushdb [ASYNC | SYNC]", -1, write|barrier, noKeys, flush,
 				"Deletes all keys in the database."),
 			define("swapdb index1 index2", 3, write|fast|barrier, noKeys, swapDB,
-				"Exchanges the keys of two databases. The cluster must have one partition."),
+				"Exchanges the keys of two databases."),
 			define("role", 1, fast|loading|stale|noscript, noKeys, role,
 				"Returns master on the Redis port, and slave on the replica port."),
 			define("time", 1, fast|loading|stale, noKeys, timeOfDay,

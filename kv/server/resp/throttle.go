@@ -100,6 +100,9 @@ func (t *throttle) awaitTurn(requests []*request, partitions int, abandoned <-ch
 			continue
 		}
 		turns := &t.server.heavyTurns[ring.Partition(r.slot, partitions)%heavyQueues]
+		if r.spans {
+			turns = &t.server.heavyTurns[0] // there is one coordinator, at that partition
+		}
 		if turns.acquire(abandoned, 1, t.server.config.TurnTimeout) {
 			r.turn = turns
 		} else {

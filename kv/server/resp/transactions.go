@@ -15,7 +15,7 @@ import (
 
 // A transaction is what a connection has sent since MULTI. Nothing of it is sent to the
 // store before EXEC, and then all of it as one call: it takes effect at one moment or not
-// at all. So its keys lie in one partition.
+// at all.
 type transaction struct {
 	commands []*request // with the operations that they consist of
 	ops      int
@@ -26,6 +26,8 @@ type transaction struct {
 	location
 	// barrier says that a command is not about certain keys, but about all, or about the server.
 	barrier bool
+	// everywhere says that a command is about all keys.
+	everywhere bool
 	// failure is the first error that a command was answered with; then EXEC runs nothing,
 	// and no command is kept.
 	failure string
@@ -148,11 +150,11 @@ func (c *conn) queueCommand(r *request) {
 
 // addToTransaction returns the error if a command cannot be part of the transaction.
 func (c *conn) addToTransaction(r *request) (problem string) {
-	t := c.tx
-	switch {
+	t, everywhere := c.tx, r.spec.Is(barrier) && r.spec.usesStore()
+	switch m := c.server.config.Store.Map(); {
 	case r.spec.Is(nomulti):
 		return notInMulti
-	case r.spec.Is(barrier) && r.spec.usesStore() && c.server.config.Store.Map().Partitions() != 1:
+	case everywhere && m.Partitions() != 1 && !router.MaySpan(m):
 		return notInMulti
 	case t.failure != "":
 		return ""
@@ -174,7 +176,7 @@ func (c *conn) addToTransaction(r *request) (problem string) {
 	t.commands = append(t.commands, part)
 	t.ops += max(len(part.call.Ops), 1)
 	t.args, t.size, t.bytes = t.args+len(r.args), t.size+c.parser.commandBytes, t.bytes+part.bytes
-	t.barrier = t.barrier || !r.keyed
+	t.barrier, t.everywhere, t.spans = t.barrier || !r.keyed, t.everywhere || everywhere, t.spans || r.spans
 	switch {
 	case t.ops > maxTransactionOps || t.args > MaxArguments || t.size > MaxRequestBytes:
 		return transactionTooLarge
@@ -234,6 +236,9 @@ func exec(r *request) {
 	}
 	c.trackTransaction(r, t)
 	r.tx, r.location, r.bytes = t, t.location, r.bytes+t.bytes
+	if t.everywhere {
+		r.call.Partition = router.Everywhere
+	}
 	r.slow = slices.ContainsFunc(t.commands, func(part *request) bool { return part.slow })
 	if len(ops) > 0 && !t.barrier {
 		r.replyWithAll(ops, renderExec)
@@ -264,7 +269,7 @@ func (t *transaction) operations(watched []watchedKey, level uint64) []kv.Op {
 		t.guards = nil
 		return nil
 	}
-	if level < kv.TypesLevel {
+	if level < kv.TypesLevel && !t.spans && !t.everywhere {
 		commands := ops[len(t.guards):]
 		if guards, ok := firstLevelGuards(watched, commands); ok {
 			t.guards = guards
@@ -335,12 +340,13 @@ func renderExec(w *reply.Writer, r *request) {
 	}
 }
 
-// watchFailed reports whether a watched key had changed before EXEC.
+// watchFailed reports whether a watched key had changed before EXEC. The result of a [kv.Require] that holds may lack
+// its version, if the transaction writes that key.
 func (r *request) watchFailed() bool {
 	for i := range r.call.Ops {
 		op, result := &r.call.Ops[i], &r.call.Results[i]
 		guards := i < len(r.tx.guards) && result.Code != kv.Aborted
-		if guards && result.Version != op.Version || (guards || op.If == kv.IfVersion) && result.Code == kv.Mismatch {
+		if guards && op.Kind == kv.Exists && result.Version != op.Version || (guards || op.If == kv.IfVersion) && result.Code == kv.Mismatch {
 			return true
 		}
 	}
@@ -350,7 +356,8 @@ func (r *request) watchFailed() bool {
 // WATCH key [key ...]
 //
 // Everything sent before has been answered. The connection waits for the versions here:
-// whatever comes behind may change them.
+// whatever comes behind may change them. Each partition is asked by itself, because a version
+// is checked together with its partition's stamp.
 func watchKeys(r *request) {
 	c := r.conn
 	if c.tx != nil {
@@ -362,21 +369,37 @@ func watchKeys(r *request) {
 		c.failWatch(r, transactionTooLarge)
 		return
 	}
-	ops := make([]kv.Op, 0, len(keys))
-	for _, key := range keys {
-		ops = append(ops, kv.Op{Kind: kv.Exists, DB: r.db, Key: bytes.Clone(key)})
-	}
-	if !c.await(r, ops) {
+	calls := c.versionReads(r.db, keys)
+	if !c.awaitAll(calls) {
 		return
 	}
-	if r.call.Err != nil {
-		c.failWatch(r, r.explain(r.call.Err))
-		return
+	for _, call := range calls {
+		if call.Err != nil {
+			r.call.Ops = call.Ops
+			c.failWatch(r, r.explain(call.Err))
+			return
+		}
 	}
-	for i, result := range r.results() {
-		c.watch.add(watchedKey{r.db, ops[i].Key, result.Version, r.call.Stamp})
+	for _, call := range calls {
+		for i, result := range call.Results {
+			c.watch.add(watchedKey{r.db, call.Ops[i].Key, result.Version, call.Stamp})
+		}
 	}
 	r.out.OK()
+}
+
+// versionReads returns a call for each partition of some keys, which reads their versions.
+func (c *conn) versionReads(db uint8, keys [][]byte) (calls []*router.Call) {
+	partitions, callOf := c.server.config.Store.Map().Partitions(), map[int]*router.Call{}
+	for _, key := range keys {
+		p := ring.Partition(ring.Slot(key), partitions)
+		if callOf[p] == nil {
+			callOf[p] = &router.Call{Linearizable: c.tracksReads()}
+			calls = append(calls, callOf[p])
+		}
+		callOf[p].Ops = append(callOf[p].Ops, kv.Op{Kind: kv.Exists, DB: db, Key: bytes.Clone(key)})
+	}
+	return calls
 }
 
 // failWatch refuses a WATCH, and with it the next transaction.

@@ -58,7 +58,7 @@ func TestTransactions(t *testing.T) {
 	})
 }
 
-// Each of these commands makes the whole transaction around it come to nothing.
+// Each of these commands makes the whole transaction around it come to nothing, in a cluster without rounds.
 func TestErrorsThatAbortATransaction(t *testing.T) {
 	for command, reason := range map[string]string{
 		"FOO x":                 "ERR unknown command 'FOO', with args beginning with: 'x' ",
@@ -74,7 +74,7 @@ func TestErrorsThatAbortATransaction(t *testing.T) {
 		"CLIENT REPLY OFF":      notInMulti,
 		"GET {t}" + long(16384): fmt.Sprintf("ERR GET %q… (16387 bytes): kv: key of 16387 bytes exceeds the limit of 16384", "{t}"+long(61)),
 	} {
-		_, address := start(t, Config{})
+		_, address := start(t, Config{Store: newFakeAt(kv.KeyspaceLevel - 1)})
 		request := "MULTI\r\nINCR {t}n\r\n" + command + "\r\nINCR {t}n\r\nEXEC\r\nEXISTS {t}n\r\n"
 		want := "+OK\r\n+QUEUED\r\n-" + reason + "\r\n+QUEUED\r\n-" + execAborted + reason + "\r\n:0\r\n"
 		if got := exchange(t, address, request); got != want {

@@ -1,0 +1,38 @@
+package resp
+
+import (
+	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/router"
+)
+
+// From [kv.KeyspaceLevel] on, the commands of a connection take effect in the order in which they were sent. Below that
+// level, with [Config.KeyOrder], and for a client that follows MOVED, only commands that share a key or hash tag do.
+
+// wantsOrder reports whether the connection should keep all its commands in order.
+func (c *conn) wantsOrder() bool { return !c.options.clusterAware && !c.server.config.KeyOrder }
+
+// switchOrder is called before a command if the connection is not ordered as it should be. The store does not order calls
+// of the two kinds with each other, so the switch waits for all earlier commands. A new cluster cannot order calls yet,
+// so there every command waits.
+func (c *conn) switchOrder() {
+	switch m := c.server.config.Store.Map(); {
+	case c.ordered || m.Level >= kv.KeyspaceLevel:
+		c.drain()
+		c.ordered = !c.ordered
+	case router.MaySpan(m) && m.Partitions() > 1:
+		c.drain()
+	}
+}
+
+// orderByPartition keeps all further commands of the connection in order within each partition, because a script may
+// use keys that it does not declare. It waits for the earlier commands, which are ordered only by their keys.
+func (c *conn) orderByPartition() {
+	c.drain()
+	c.partitionOrder = true
+}
+
+// drain submits the pipeline, and waits until all commands are answered or the connection is broken.
+func (c *conn) drain() {
+	c.submit()
+	c.queue.waitUntilEmpty()
+}
