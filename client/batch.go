@@ -10,6 +10,8 @@ import (
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/kv/reply"
+	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -31,10 +33,10 @@ func (c *Client) NewBatch() *Batch { return &Batch{client: c} }
 // Len returns the number of queued commands.
 func (b *Batch) Len() int { return len(b.commands) }
 
-// A large batch is sent in rounds of this size, which stay within the router's limits on pending calls.
+// A large batch is sent in chunks of this size, which stay within the router's limits on pending calls.
 const (
-	roundCommands = 4096
-	roundBytes    = 16 << 20
+	chunkCommands = 4096
+	chunkBytes    = 16 << 20
 )
 
 var (
@@ -42,10 +44,9 @@ var (
 	errNotSent           = errors.New("not sent, because its batch or transaction failed")
 )
 
-// Exec sends the queued commands, waits for all of them, and empties the batch. The keys may be in any partitions.
-// Commands that share a key or a hash tag take effect in order, except that a write which fails with [ErrUnknown] may
-// take effect later. The batch is not atomic, and each command succeeds or fails by itself. If a command has an
-// invalid option or the wrong number of arguments, nothing is sent.
+// Exec sends the queued commands, waits for all of them, and empties the batch. The commands take effect in order,
+// except that a write which fails with [ErrUnknown] may take effect later. The batch is not atomic, and each command
+// succeeds or fails by itself. If a command has an invalid option or the wrong number of arguments, nothing is sent.
 //
 // Exec returns the first error, and each result holds its own. The error matches [ErrUnavailable] only if no write in
 // the batch took effect.
@@ -63,12 +64,16 @@ func (b *Batch) Exec(ctx context.Context) error {
 		stream = 1<<63 | b.client.streams.Add(1) // far from the streams that users of Submit choose
 	}
 	for rest, reachable := commands, true; len(rest) > 0; {
+		m, limit := b.client.Map(), chunkCommands
+		if m.Level < kv.KeyspaceLevel && router.MaySpan(m) {
+			limit = 1 // a new cluster cannot order calls yet
+		}
 		n, bytes := 0, 0
-		for ; n < min(len(rest), roundCommands) && bytes < roundBytes; n++ {
+		for ; n < min(len(rest), limit) && bytes < chunkBytes; n++ {
 			bytes += rest[n].bytes
 		}
 		if reachable {
-			reachable = b.client.runRound(ctx, rest[:n], stream)
+			reachable = b.client.runChunk(ctx, m, rest[:n], stream)
 		} else {
 			failAll(rest[:n], Unavailable, errNotSent)
 		}
@@ -93,18 +98,19 @@ func (b *Batch) reject(err error) {
 	}
 }
 
-// runRound runs commands and reports whether the cluster was reachable for all of them.
-func (c *Client) runRound(ctx context.Context, commands []*command, stream uint64) (reachable bool) {
-	m, scripted := c.Map(), slices.ContainsFunc(commands, func(cmd *command) bool { return cmd.script })
+// runChunk runs commands and reports whether the cluster was reachable for all of them.
+func (c *Client) runChunk(ctx context.Context, m wire.ClusterMap, commands []*command, stream uint64) (reachable bool) {
+	spans, ordered := router.MaySpan(m), stream != 0 && m.Level >= kv.KeyspaceLevel
+	scripted := slices.ContainsFunc(commands, func(cmd *command) bool { return cmd.script })
 	partitionOf := func(key []byte) int { return m.Partition(ring.Slot(key)) }
 	calls, ends := make([]*Call, 0, len(commands)), make([]int, len(commands))
 	for i, cmd := range commands {
 		parts := [][]kv.Op{cmd.translation.Ops}
-		if cmd.split {
+		if cmd.split && !spans {
 			parts = cmd.translation.Split(partitionOf)
 		}
 		for _, ops := range parts {
-			calls = append(calls, &Call{Ops: ops, Stream: stream, Pipelined: stream != 0, ByPartition: scripted})
+			calls = append(calls, &Call{Ops: ops, Stream: stream, Pipelined: stream != 0, Ordered: ordered, ByPartition: scripted})
 		}
 		ends[i] = len(calls)
 	}
@@ -123,7 +129,7 @@ func (c *Client) runRound(ctx context.Context, commands []*command, stream uint6
 		case err != nil:
 			cmd.failAs(err)
 			reachable = reachable && errors.Is(err, ErrInvalid)
-		case cmd.split:
+		case cmd.split && !spans:
 			cmd.finish(cmd.translation.Join(parts))
 		default:
 			cmd.finish(parts[0])
@@ -158,7 +164,7 @@ type command struct {
 	bytes       int
 	write       bool
 	script      bool
-	split       bool              // its keys may be in several partitions
+	split       bool              // below [kv.KeyspaceLevel], each partition runs its part
 	decode      func(reply.Value) // stores the result; may be nil
 
 	done bool

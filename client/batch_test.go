@@ -3,6 +3,7 @@ package client_test
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"sync"
 	"testing"
@@ -12,7 +13,7 @@ import (
 	"github.com/understudy-kv/understudy/kv/server"
 )
 
-func TestBatchKeepsOrderAcrossRounds(t *testing.T) {
+func TestBatchKeepsOrderAcrossChunks(t *testing.T) {
 	b := connect().NewBatch()
 	var sums []*client.Result[int64]
 	for i := range 20_000 { // more than the router accepts for one partition at a time
@@ -23,6 +24,66 @@ func TestBatchKeepsOrderAcrossRounds(t *testing.T) {
 		if n, err := sum.Value(); n != int64(i/2+1) || err != nil {
 			t.Fatalf("command %d returned %d, %v", i, n, err)
 		}
+	}
+}
+
+// The keys a, b, c and d lie in four partitions.
+func TestBatchKeepsOrderAcrossPartitions(t *testing.T) {
+	c, ctx, keys := connect(), soon(t), []string{"a", "b", "c", "d"}
+	b := c.NewBatch()
+	for i := range 8000 {
+		b.Increment(keys[i%4], 1)
+	}
+	done := make(chan error, 1)
+	go func() { done <- b.Exec(ctx) }()
+	for last := false; !last; {
+		last = len(done) > 0
+		values := must(c.MGet(ctx, keys...))
+		var counts []int
+		for _, key := range slices.Backward(keys) {
+			n, _ := strconv.Atoi(values[key])
+			counts = append(counts, n)
+		}
+		if !slices.IsSorted(counts) || counts[3] > counts[0]+1 || last && counts[0] != 2000 {
+			t.Fatalf("a reader saw %v", values)
+		}
+	}
+	must(0, <-done)
+}
+
+func TestTransfersAcrossPartitions(t *testing.T) {
+	c, ctx, keys := connect(), soon(t), []string{"a", "b", "c", "d"}
+	must(0, c.MSet(ctx, map[string]string{"a": "10", "b": "10", "c": "10", "d": "10"}))
+	balances := func(keys ...string) (each []int, sum int) {
+		values := must(c.MGet(ctx, keys...))
+		for _, key := range keys {
+			n := must(strconv.Atoi(values[key]))
+			each, sum = append(each, n), sum+n
+		}
+		return each, sum
+	}
+	var workers sync.WaitGroup
+	for i, from := range keys {
+		workers.Go(func() {
+			for to := keys[(i+1)%4]; must(c.Increment(ctx, "attempts", 1)) <= 20; {
+				must(0, c.Watch(ctx, func(tx *client.Batch) error {
+					each, _ := balances(from, to)
+					tx.Set(from, strconv.Itoa(each[0]-1))
+					tx.Set(to, strconv.Itoa(each[1]+1))
+					return nil
+				}, from, to))
+				if each, sum := balances(keys...); sum != 40 {
+					t.Errorf("the balances are %v", each)
+				}
+			}
+		})
+	}
+	workers.Wait()
+	lock := must(c.Lock(ctx, "{b}lock"))
+	must(0, lock.Transaction(ctx, func(tx *client.Batch) error { tx.Rename("a", "c"); return nil }))
+	must(0, lock.Unlock(ctx))
+	if deleted, left := must(c.Del(ctx, keys...)), must(c.DBSize(ctx)); deleted != 3 || left != 1 {
+		t.Errorf("%d keys were deleted, and %d are left", deleted, left)
 	}
 }
 
@@ -57,7 +118,6 @@ func TestMistakesSendNothing(t *testing.T) {
 		"option":       {func(b *client.Batch) error { b.Set("{t}k", "v", client.TTL(0)); return nil }, client.ErrInvalid},
 		"blocking":     {func(b *client.Batch) error { b.Command("BLPOP", "{t}l", 0); return nil }, client.ErrInvalid},
 		"all keys":     {func(b *client.Batch) error { b.Command("FLUSHALL"); return nil }, client.ErrInvalid},
-		"partitions":   {func(b *client.Batch) error { b.Del("a", "b", "c"); return nil }, client.ErrInvalid},
 		"early result": {func(b *client.Batch) error { b.Get("{t}k").Value(); return nil }, client.ErrNotRun},
 		"exec":         {func(b *client.Batch) error { b.Exec(ctx); return nil }, client.ErrInvalid},
 		"own error":    {func(*client.Batch) error { return mine }, mine},
@@ -82,8 +142,9 @@ func TestMistakesSendNothing(t *testing.T) {
 func TestWatchRetries(t *testing.T) {
 	c, ctx := connect(), soon(t)
 	for name, interfere := range map[string]func(){
-		"write":          func() { must(c.Set(ctx, "{t}watched", "x")) },
-		"write and undo": func() { must(c.SAdd(ctx, "{t}watched", "x")); must(c.Delete(ctx, "{t}watched")) },
+		"write":                func() { must(c.Set(ctx, "{t}watched", "x")) },
+		"write and undo":       func() { must(c.SAdd(ctx, "{t}watched", "x")); must(c.Delete(ctx, "{t}watched")) },
+		"in another partition": func() { must(c.SAdd(ctx, "b", "x")); must(c.Delete(ctx, "b")) },
 	} {
 		must(c.Del(ctx, "{t}watched", "{t}n"))
 		attempts := 0
@@ -94,7 +155,7 @@ func TestWatchRetries(t *testing.T) {
 			}
 			sum = tx.Increment("{t}n", 1)
 			return nil
-		}, "{t}other", "{t}watched")
+		}, "{t}other", "b", "{t}watched", "c")
 		if err != nil || attempts != 2 || must(sum.Value()) != 1 {
 			t.Errorf("%s: %v after %d attempts", name, err, attempts)
 		}

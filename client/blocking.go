@@ -9,7 +9,7 @@ import (
 )
 
 // BLPop removes and returns the first element of the first list that has one. If all lists are empty, it waits until
-// an element arrives or ctx ends. The keys may be in any partitions.
+// an element arrives or ctx ends.
 //
 // Canceling ctx does not lose an element. If a pop is under way at that moment, BLPop waits for it and returns the
 // element without an error. Otherwise the error matches both [ErrUnavailable] and the context's error, and nothing was

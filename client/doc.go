@@ -13,8 +13,8 @@
 //
 //	var visits *client.Result[int64]
 //	err = c.Transaction(ctx, func(tx *client.Batch) error {
-//		tx.HSet("{ada}:profile", map[string]string{"city": "London"})
-//		visits = tx.Increment("{ada}:visits", 1)
+//		tx.HSet("ada:profile", map[string]string{"city": "London"})
+//		visits = tx.Increment("ada:visits", 1)
 //		return nil
 //	})
 //	n, err := visits.Value()
@@ -30,8 +30,13 @@
 // Use [Client.NewBatch] to send many commands at once, [Client.Transaction] to run them atomically, [Client.Watch] to
 // read before you write, and [Client.Lock] for mutual exclusion.
 //
-// The keys of one command or transaction must be in one partition, unless its method says otherwise. Keys with the
-// same hash tag, such as "{ada}:profile" and "{ada}:visits", always are.
+// Commands, transactions and scripts are atomic, and batches keep their order, whichever partitions their keys are in.
+// Work across partitions goes through one coordinator, so it does not scale with the number of nodes. Keys with the
+// same hash tag, such as "{ada}:profile" and "{ada}:visits", are always in one partition and avoid the coordinator.
+//
+// An upgraded cluster has no coordinator until it reaches feature level 7. Until then, keys in several partitions fail
+// with [ErrInvalid], except that MGet, Del, DBSize, the flushes and blocking pops visit each partition separately. A
+// batch then keeps its order only among commands that share a key or a hash tag.
 //
 // # Guarantees
 //

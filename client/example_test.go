@@ -255,7 +255,7 @@ func ExampleClient_CompareAndSet() {
 	// about 10 <nil>
 }
 
-// Low-level operations take effect together. Their keys must share a partition.
+// Low-level operations take effect together.
 func ExampleClient_Do() {
 	c := connect()
 

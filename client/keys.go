@@ -8,6 +8,7 @@ import (
 
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/reply"
+	"github.com/understudy-kv/understudy/kv/router"
 )
 
 // Exists reports whether a key exists.
@@ -32,8 +33,7 @@ func (b *Batch) Delete(key string) *Result[bool] {
 	return result(b.queue("DEL", key), asBool)
 }
 
-// Del deletes several keys and returns how many existed. The keys may be in several partitions, which then delete their
-// keys separately.
+// Del deletes several keys atomically and returns how many existed.
 func (c *Client) Del(ctx context.Context, keys ...string) (deleted int64, err error) {
 	return c.NewBatch().Del(keys...).run(ctx)
 }
@@ -121,25 +121,37 @@ func (b *Batch) TTL(key string) *Optional[time.Duration] {
 	return r
 }
 
-// DBSize returns the number of keys in the database. Each partition is counted separately.
+// DBSize returns the number of keys in the database. It briefly locks all partitions.
 func (c *Client) DBSize(ctx context.Context) (keys int64, err error) {
-	results, err := c.onEachPartition(ctx, "DBSIZE", kv.Op{Kind: kv.Size})
+	results, err := c.everywhere(ctx, "DBSIZE", kv.Op{Kind: kv.Size})
 	for _, r := range results {
 		keys += r.Number
 	}
 	return keys, err
 }
 
-// FlushAll deletes all keys in all databases, including locks. Each partition is emptied separately.
+// FlushAll atomically deletes all keys in all databases, including locks.
 func (c *Client) FlushAll(ctx context.Context) error {
-	_, err := c.onEachPartition(ctx, "FLUSHALL", kv.Op{Kind: kv.Clear})
+	_, err := c.everywhere(ctx, "FLUSHALL", kv.Op{Kind: kv.Clear})
 	return err
 }
 
-// FlushDB deletes all keys in the client's database, including locks. Each partition is emptied separately.
+// FlushDB atomically deletes all keys in the client's database, including locks.
 func (c *Client) FlushDB(ctx context.Context) error {
-	_, err := c.onEachPartition(ctx, "FLUSHDB", kv.Op{Kind: kv.Clear, OnlyDB: true})
+	_, err := c.everywhere(ctx, "FLUSHDB", kv.Op{Kind: kv.Clear, OnlyDB: true})
 	return err
+}
+
+// everywhere runs an operation on all partitions together, or below [kv.KeyspaceLevel] on each by itself.
+func (c *Client) everywhere(ctx context.Context, name string, op kv.Op) ([]kv.Result, error) {
+	if !router.MaySpan(c.Map()) {
+		return c.onEachPartition(ctx, name, op)
+	}
+	results, err := c.run(ctx, &Call{Ops: []kv.Op{op}, Partition: router.Everywhere})
+	if err != nil {
+		return nil, renamed(err, name, "")
+	}
+	return results, nil
 }
 
 func (c *Client) onEachPartition(ctx context.Context, name string, op kv.Op) (results []kv.Result, err error) {

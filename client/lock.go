@@ -247,8 +247,7 @@ func (l *Lock) Unlock(ctx context.Context) error {
 }
 
 // Transaction is like [Client.Transaction], but the cluster runs the commands only if this lock is still held at that
-// moment. Otherwise nothing runs, and the error wraps [ErrLockLost] or [ErrUnlocked]. The keys must be in the partition
-// of the lock's key, so give them the same hash tag.
+// moment. Otherwise nothing runs, and the error wraps [ErrLockLost] or [ErrUnlocked].
 func (l *Lock) Transaction(ctx context.Context, queue func(tx *Batch) error) error {
 	commands, err := l.client.collect(queue)
 	if err != nil {

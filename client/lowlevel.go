@@ -11,12 +11,15 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// Do runs low-level operations on keys of one partition together, and returns one result for each. The results' bytes
-// must not be changed. To run a Redis command, use [Client.Command]. A [Config.Database] other than 0 replaces
+// Do runs low-level operations together, and returns one result for each. The results' bytes must not be
+// changed. To run a Redis command, use [Client.Command]. A [Config.Database] other than 0 replaces
 // the DB of each operation.
 //
 // Each operation succeeds or fails by itself: while memory is full, a Put has the code [kv.OutOfMemory], and a Delete
 // beside it takes effect. After a [kv.Begin], neither takes effect.
+//
+// If the keys are in several partitions, a full partition refuses all operations. The results for keys that such a
+// call writes have the Version zero, because the version is assigned later. Read the key to get it.
 func (c *Client) Do(ctx context.Context, ops ...kv.Op) ([]kv.Result, error) {
 	return c.run(ctx, &Call{Ops: ops})
 }

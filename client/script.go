@@ -23,10 +23,10 @@ func (s *Script) Hash() string { return s.script.Hash() }
 // Eval runs a script atomically and at most once, and returns its reply. The script gets the keys as KEYS and the
 // arguments as ARGV. Arguments are converted as for [Client.Command].
 //
-// The keys must be in one partition, and the script may use any other key there. Without keys it runs in partition 0.
+// The script may use any keys, also ones that it does not declare. It is fastest if they are all in one partition.
 //
 // If the script raises or returns an error, the error wraps a [*RedisError], and the script's earlier writes remain, as
-// in Redis. A script that exceeds a budget, or uses a key of another partition, has no effect.
+// in Redis. A script that exceeds a budget has no effect.
 func (c *Client) Eval(ctx context.Context, s *Script, keys []string, args ...any) (Reply, error) {
 	return c.NewBatch().Eval(s, keys, args...).run(ctx)
 }
@@ -37,7 +37,7 @@ func (c *Client) EvalReadOnly(ctx context.Context, s *Script, keys []string, arg
 	return c.NewBatch().EvalReadOnly(s, keys, args...).run(ctx)
 }
 
-// Eval queues [Client.Eval]. In a batch with a script, all commands of one partition take effect in order.
+// Eval queues [Client.Eval].
 func (b *Batch) Eval(s *Script, keys []string, args ...any) *Result[Reply] {
 	return b.eval("EVAL", s, keys, args)
 }

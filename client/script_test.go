@@ -44,8 +44,14 @@ func TestScripts(t *testing.T) {
 		t.Errorf("got %s", got)
 	}
 
+	move := client.NewScript("return redis.call('incrby', '{b}n', redis.call('getdel', KEYS[1]))")
+	if n := must(must(c.Eval(ctx, move, keys)).Int()); n != -7 || must(c.Exists(ctx, "{a}n")) {
+		t.Errorf("a script with a key of another partition returned %d", n)
+	}
+	must(c.Set(ctx, "{a}n", "1"))
+
 	for text, code := range map[string]string{
-		"return (": "ERR", "redis.call('lpush', KEYS[1], 1)": "WRONGTYPE", "redis.call('get', '{b}n')": "CROSSSLOT",
+		"return (": "ERR", "redis.call('lpush', KEYS[1], 1)": "WRONGTYPE",
 	} {
 		var failure *client.RedisError
 		if _, err := c.Eval(ctx, client.NewScript(text), keys); !errors.Is(err, client.ErrInvalid) || !errors.As(err, &failure) || failure.Code != code {

@@ -150,7 +150,7 @@ func (b *Batch) XRange(key, start, end string, opts ...Option) *Result[[]StreamE
 }
 
 // XRead returns the entries after an ID for each stream in after, leaving out the streams that have none. The ID "$"
-// stands for the last one so far. The keys must be in one partition. It accepts [Count] and [Block].
+// stands for the last one so far. It accepts [Count] and [Block].
 func (c *Client) XRead(ctx context.Context, after map[string]string, opts ...Option) (map[string][]StreamEntry, error) {
 	args, mistake := xreadArgs(after, opts)
 	return c.readStreams(ctx, args, mistake, opts)

@@ -79,8 +79,7 @@ func (b *Batch) GetDel(key string) *Optional[string] {
 	return optional(b.queue("GETDEL", key), asString)
 }
 
-// MGet returns the values of those keys that hold a string. The keys may be in several partitions, which are then read
-// separately.
+// MGet returns the values of those keys that hold a string, as they were at one moment.
 func (c *Client) MGet(ctx context.Context, keys ...string) (map[string]string, error) {
 	return c.NewBatch().MGet(keys...).run(ctx)
 }
@@ -90,7 +89,7 @@ func (b *Batch) MGet(keys ...string) *Result[map[string]string] {
 	return result(b.queue(append([]string{"MGET"}, keys...)...), byName(slices.Clone(keys)))
 }
 
-// MSet sets several keys atomically. They must be in one partition; otherwise use a [Batch].
+// MSet sets several keys atomically.
 func (c *Client) MSet(ctx context.Context, values map[string]string) error {
 	return c.NewBatch().MSet(values).run(ctx)
 }

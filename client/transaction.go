@@ -19,8 +19,8 @@ var ErrConflict = errors.New("another client changed a watched key")
 // maxAttempts is how often a transaction is tried while it conflicts with other writes.
 const maxAttempts = 100
 
-// Transaction calls queue and then runs the commands that it has queued atomically, like MULTI and EXEC. All keys must
-// be in one partition. If queue returns an error, nothing runs, and Transaction returns that error.
+// Transaction calls queue and then runs the commands that it has queued atomically, like MULTI and EXEC.
+// If queue returns an error, nothing runs, and Transaction returns that error.
 //
 // No other command runs in between, and a crash never leaves a transaction half done. As in Redis, a command that
 // fails with an error reply, such as [ErrWrongType], does not undo the others. Transaction then returns that error.
@@ -36,8 +36,7 @@ func (c *Client) Transaction(ctx context.Context, queue func(tx *Batch) error) e
 // of c and queues writes in tx. The writes run as in [Client.Transaction], but only if none of the keys has changed.
 // Otherwise Watch waits briefly and calls update again, so update should have no other side effects.
 //
-// After 100 conflicts, or when ctx ends between attempts, the error wraps [ErrConflict]. The watched keys and the keys
-// in tx must be in one partition.
+// After 100 conflicts, or when ctx ends between attempts, the error wraps [ErrConflict].
 func (c *Client) Watch(ctx context.Context, update func(tx *Batch) error, keys ...string) error {
 	if len(keys) == 0 {
 		return &Error{Code: Invalid, Op: "watch", Err: errors.New("no keys to watch; use Transaction")}
@@ -55,19 +54,28 @@ func (c *Client) Watch(ctx context.Context, update func(tx *Batch) error, keys .
 	})
 }
 
-// guards returns operations that abort a transaction if one of the keys changes from now on.
+// guards returns operations that abort a transaction if one of the keys changes from now on. Each partition is read by
+// itself, because a guard needs the stamp of its own partition.
 func (c *Client) guards(ctx context.Context, keys []string) ([]kv.Op, error) {
-	read := &Call{}
+	var reads []*Call
+	m, readOf := c.Map(), map[int]*Call{}
 	for _, key := range keys {
-		read.Ops = append(read.Ops, kv.Op{Kind: kv.Exists, Key: []byte(key)})
+		p := m.Locate([]byte(key))
+		if readOf[p] == nil {
+			readOf[p] = &Call{}
+			reads = append(reads, readOf[p])
+		}
+		readOf[p].Ops = append(readOf[p].Ops, kv.Op{Kind: kv.Exists, Key: []byte(key)})
 	}
-	results, err := c.run(ctx, read)
-	if err != nil {
-		return nil, renamed(err, "watch", keys[0])
-	}
-	guards := make([]kv.Op, len(keys))
-	for i, op := range read.Ops {
-		guards[i] = kv.Op{Kind: kv.Require, Key: op.Key, Version: results[i].Version, Since: read.Stamp}
+	c.runAll(ctx, reads)
+	guards := make([]kv.Op, 0, len(keys))
+	for _, read := range reads {
+		if read.Err != nil {
+			return nil, renamed(read.Err, "watch", string(read.Ops[0].Key))
+		}
+		for i, op := range read.Ops {
+			guards = append(guards, kv.Op{Kind: kv.Require, Key: op.Key, Version: read.Results[i].Version, Since: read.Stamp})
+		}
 	}
 	return guards, nil
 }

@@ -35,9 +35,14 @@ func (a *Actor) isMember(id actors.NodeID) bool {
 }
 
 // refreshMap asks for the map when it has become old, while there are calls. It also
-// brings a stamp that is not far behind, for the sessions that begin.
+// brings a stamp that is not far behind, for the sessions that begin. The map of a new cluster is soon old,
+// because its level is about to rise.
 func (a *Actor) refreshMap(ctx actors.Context) {
-	if a.pending > 0 && len(a.partitions) > 0 && a.now-a.maps.confirmedAt > a.config.Refresh {
+	age := a.config.Refresh
+	if m := &a.maps.current; m.Level < kv.KeyspaceLevel && MaySpan(*m) {
+		age = min(age, a.config.Survey)
+	}
+	if a.pending > 0 && len(a.partitions) > 0 && a.now-a.maps.confirmedAt > age {
 		a.askForMap(ctx)
 	}
 }
