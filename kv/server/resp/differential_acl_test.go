@@ -12,7 +12,7 @@ import (
 var aclProbes = []string{"%R~*", "%W~*", "%R~a ~[^a]*", "%W~a ~[^a]*", "~a %R~*", "~a %W~*", "~a", "~b", "&a", "resetkeys"}
 
 func TestDifferentialACL(t *testing.T) {
-	ours, redis := dialEndpoint(t, startOnePartition(t)), dialEndpoint(t, startRedis(t))
+	ours, redis := dialEndpoint(t, startNode(t, 16)), dialEndpoint(t, startRedis(t))
 	same := func(t *testing.T, args ...string) respValue {
 		t.Helper()
 		got, want := ours.do(args...), redis.do(args...)

@@ -13,15 +13,15 @@ import (
 var drawnApart = []string{"hyperloglog", "geo", "stream"}
 
 func TestDifferentialHyperLogLogsAndGeo(t *testing.T) {
-	servers := serverPair{redis: startRedis(t), ours: startOnePartition(t)}
+	pairs := startPairs(t)
 	for seed := *firstSeed; seed < *firstSeed+max(sequenceCount()/10, 1); seed++ {
-		g := newGenerator(seed)
+		g, servers := newGenerator(seed), pairs.of(seed)
 		g.drawHyperLogLogs()
 		g.drawGeo()
 		s := sequence{protocol: 2 + int(seed%2), steps: g.steps}
 		if _, d := servers.compare(t, s); d != nil {
 			s, d = servers.shrink(t, s, d)
-			t.Fatalf("-seed %d -sequences 1 differs. Shrunk:\n%.5000v%v", seed, s, d)
+			t.Fatalf("-seed %d -sequences 1 -partitions %d differs. Shrunk:\n%.5000v%v", seed, servers.partitions, s, d)
 		}
 	}
 }

@@ -11,19 +11,19 @@ import (
 // TestDifferentialStreams is like TestDifferential for streams, whose commands rarely succeed unless their IDs, groups
 // and consumers fit together. Against Redis 7.0 it leaves out what Redis 7.4 does differently.
 func TestDifferentialStreams(t *testing.T) {
-	servers := serverPair{redis: startRedis(t, "7.4"), ours: startOnePartition(t)}
-	ours, redis := dialEndpoint(t, servers.ours), dialEndpoint(t, servers.redis)
+	pairs := startPairs(t, "7.4")
+	ours, redis := dialEndpoint(t, pairs[0].ours), dialEndpoint(t, pairs[0].redis)
 	defer ours.Close()
 	defer redis.Close()
 	ours.do("FLUSHALL") // waits for a leader
 	old := strings.HasPrefix(redis.do("HELLO", "2").fields()["version"].text, "7.0.")
 	n, compared, succeeded := sequenceCount()/5, 0, map[string]bool{}
 	for seed := *firstSeed; seed <= *firstSeed+n; seed++ {
-		s := drawStreamSequence(seed, old)
+		s, servers := drawStreamSequence(seed, old), pairs.of(seed)
 		same, d := servers.compare(t, s)
 		if d != nil {
 			s, d = servers.shrink(t, s, d)
-			t.Fatalf("-seed %d -sequences 1 differs. Shrunk:\n%v%v", seed, s, d)
+			t.Fatalf("-seed %d -sequences 1 -partitions %d differs. Shrunk:\n%v%v", seed, servers.partitions, s, d)
 		}
 		for _, o := range same {
 			row := strings.TrimSuffix(o.step.row, inRedis70)

@@ -17,8 +17,9 @@ import (
 const defaultSequences = 200
 
 var (
-	firstSeed = flag.Uint64("seed", 1, "seed of the first sequence of TestDifferential")
-	sequences = flag.Uint64("sequences", defaultSequences, "how many sequences TestDifferential draws")
+	firstSeed  = flag.Uint64("seed", 1, "seed of the first sequence of TestDifferential")
+	sequences  = flag.Uint64("sequences", defaultSequences, "how many sequences TestDifferential draws")
+	partitions = flag.Int("partitions", 0, "partitions of the node in the differential tests; by default 16 for some seeds, and 1 for the others")
 )
 
 // sequenceCount returns the value of -sequences, or a twentieth of it in a short run.
@@ -55,8 +56,8 @@ var otherInfo = []string{
 
 // TestDifferential sends the same commands to a node and to Redis. See docs/internals/testing.md.
 func TestDifferential(t *testing.T) {
-	servers := serverPair{redis: startRedis(t), ours: startOnePartition(t)}
-	ours, redis := dialEndpoint(t, servers.ours), dialEndpoint(t, servers.redis)
+	pairs := startPairs(t)
+	ours, redis := dialEndpoint(t, pairs[0].ours), dialEndpoint(t, pairs[0].redis)
 	defer ours.Close()
 	defer redis.Close()
 	ours.do("FLUSHALL") // waits for a leader
@@ -95,12 +96,12 @@ func TestDifferential(t *testing.T) {
 		n := sequenceCount()
 		compared, succeeded := 0, map[string]bool{}
 		for seed := *firstSeed; seed < *firstSeed+n; seed++ {
-			s := drawSequence(seed, drawn)
+			s, servers := drawSequence(seed, drawn), pairs.of(seed)
 			s.scripted = seed%5 == 0
 			same, d := servers.compare(t, s)
 			if d != nil {
 				s, d = servers.shrink(t, s, d)
-				t.Fatalf("-seed %d -sequences 1 differs. Shrunk:\n%v%v", seed, s, d)
+				t.Fatalf("-seed %d -sequences 1 -partitions %d differs. Shrunk:\n%v%v", seed, servers.partitions, s, d)
 			}
 			for _, o := range same {
 				compared++
@@ -152,9 +153,9 @@ func startRedis(t *testing.T, others ...string) net.Addr {
 	}
 }
 
-// startOnePartition runs a node on which, as on a single Redis, a command may have any keys.
-func startOnePartition(t *testing.T) net.Addr {
-	return must(net.ResolveTCPAddr("tcp", startLocal(t, 1, 1).RedisAddrs()[0]))(t)
+// startNode runs a cluster of one node.
+func startNode(t *testing.T, partitions int) net.Addr {
+	return must(net.ResolveTCPAddr("tcp", startLocal(t, 1, partitions).RedisAddrs()[0]))(t)
 }
 
 // A tableRow is a command, or a subcommand such as "object|encoding".
@@ -203,7 +204,34 @@ func options(docs respValue) (words []string) {
 	return words
 }
 
-type serverPair struct{ ours, redis net.Addr }
+type serverPair struct {
+	ours, redis net.Addr
+	partitions  int
+}
+
+// serverPairs are a node with 1 partition and a node with 16, each paired with the same Redis. No drawn key has a hash
+// tag, so nearly all pipelines, transactions and commands with several keys span the partitions of the second node.
+type serverPairs []serverPair
+
+// startPairs accepts the versions that [startRedis] does.
+func startPairs(t *testing.T, versions ...string) (pairs serverPairs) {
+	redis, counts := startRedis(t, versions...), []int{1, 16}
+	if *partitions != 0 {
+		counts = []int{*partitions}
+	}
+	for _, n := range counts {
+		pairs = append(pairs, serverPair{startNode(t, n), redis, n})
+	}
+	return pairs
+}
+
+// of returns the last pair for two seeds in seven. That period is independent of the other choices that a seed makes.
+func (p serverPairs) of(seed uint64) serverPair {
+	if seed%7 == 1 || seed%7 == 5 {
+		return p[len(p)-1]
+	}
+	return p[0]
+}
 
 // A difference is the first step to which the servers reply differently.
 type difference struct{ ours, redis observation }

@@ -78,7 +78,7 @@ var aboutTheServer = regexp.MustCompile(`(?s)^.\d+\r\n\$6\r\nserver\r\n.*|redir-
 
 func TestPushesAreThoseOfRedis(t *testing.T) {
 	redis := startRedis(t)
-	ours := startOnePartition(t)
+	ours := startNode(t, 1)
 	for name, script := range pushScripts {
 		play := func(server net.Addr) (outputs []string) {
 			conns, id := []*endpoint{dialEndpoint(t, server), dialEndpoint(t, server)}, ""
@@ -113,6 +113,33 @@ func TestPushesAreThoseOfRedis(t *testing.T) {
 			if got[i] != want[i] {
 				t.Errorf("%s:\n got %s\nwant %s", name, got[i], want[i])
 			}
+		}
+	}
+}
+
+// The keys a and b lie in two partitions. Once a write is acknowledged, every node has queued its invalidations, so
+// they arrive before the reply to any later command.
+func TestInvalidationsPrecedeTheReplyAcrossPartitions(t *testing.T) {
+	addresses := startLocal(t, 3, 4).RedisAddrs()
+	connect := func(node int) *endpoint {
+		e := dialEndpoint(t, must(net.ResolveTCPAddr("tcp", addresses[node]))(t))
+		t.Cleanup(func() { e.Close() })
+		return e
+	}
+	writer := connect(0)
+	for node := range addresses {
+		cache := connect(node)
+		cache.do("HELLO", "3")
+		cache.do("CLIENT", "TRACKING", "ON")
+		for _, write := range []string{"MSET a 1 b 2", "RENAME b a", "EVAL redis.call('del',unpack(ARGV)) 0 a b"} {
+			cache.do("GET", "a")
+			if reply := writer.do(strings.Fields(write)...); reply.kind == '-' {
+				t.Fatalf("%s: %v", write, reply)
+			}
+			if first := cache.do("PING"); first.kind != '>' {
+				t.Fatalf("after %s, node %d sent %v before the invalidation", write, node+1, first)
+			}
+			must(readValue(cache.in))(t)
 		}
 	}
 }

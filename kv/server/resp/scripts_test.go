@@ -77,7 +77,7 @@ func TestSimulatedScriptsKeepTheirPlace(t *testing.T) {
 // TestScriptCommandsAsInRedis compares the commands around scripts. TestDifferential runs the data commands inside
 // scripts, and package lua compares the language.
 func TestScriptCommandsAsInRedis(t *testing.T) {
-	servers := serverPair{redis: startRedis(t), ours: startOnePartition(t)}
+	pairs := startPairs(t)
 	hash := func(text string) string { return redis.NewScript(text).Hash() }
 	const get, other = "return redis.call('get', KEYS[1])", "return ARGV"
 	lines := []string{
@@ -102,8 +102,10 @@ func TestScriptCommandsAsInRedis(t *testing.T) {
 		for _, line := range lines {
 			s.steps = append(s.steps, drawnStep{args: strings.Split(line, "|")})
 		}
-		if _, d := servers.compare(t, s); d != nil {
-			t.Errorf("protocol %d:\n%v", protocol, d)
+		for _, servers := range pairs {
+			if _, d := servers.compare(t, s); d != nil {
+				t.Errorf("protocol %d, %d partitions:\n%v", protocol, servers.partitions, d)
+			}
 		}
 	}
 }
