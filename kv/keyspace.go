@@ -143,7 +143,20 @@ func (k *keyspace) noteRemoval(c change) {
 // cameAndWent reports whether a key that is absent may have been written after a stamp.
 func (k *keyspace) cameAndWent(key []byte, since uint64) bool {
 	expired := k.records.get(key) // a read leaves it
-	return max(k.removals.newest(k.db, key), expired.lastWrite(), k.swapped[k.db]) > since
+	return max(k.removals.newest(k.db, key), expired.lastWrite(), k.swapped[k.db]) > since || k.dry && k.removedInDryRun(key, since)
+}
+
+// removedInDryRun is cameAndWent for the earlier calls of a round, whose removals are not committed.
+func (k *keyspace) removedInDryRun(key []byte, since uint64) bool {
+	for i := range k.changes {
+		k.pace(1)
+		switch c := &k.changes[i]; {
+		case !c.removed || c.db != k.db:
+		case c.table != nil && c.table.get(key).lastWrite() > since, c.was.key == string(key) && c.was.version > since:
+			return true
+		}
+	}
+	return false
 }
 
 // A savepoint is a state that undo can return to. The zero value is the state at the last commit.
