@@ -134,7 +134,8 @@ func (s *Store) encodeWrites(c *Command) (encoded []byte) {
 // runForReal makes the changes of a committed step, and returns the work that its commands took. The locks have kept
 // their keys as they were in the dry run, and the budget is at least as large, so they have the same effects.
 func (s *Store) runForReal(pending []byte) (steps uint64) {
-	var e entry
+	e := &s.settling
+	defer e.release()
 	if err := e.decodePaced(pending, s.pacer); err != nil {
 		panic("kv: a pending step cannot be decoded: " + err.Error())
 	}

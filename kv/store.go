@@ -44,6 +44,7 @@ type Store struct {
 
 	// Room for the command at hand, to use again.
 	command    entry
+	settling   entry // the pending step that it runs
 	env        redis.Env
 	replies    reply.Writer // of its Dos
 	results    []Result

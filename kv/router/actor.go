@@ -204,6 +204,7 @@ type Actor struct {
 	unblocked    []*Call      // used by finish
 	run          []*Call      // used by runFrom
 	spareBatches []*batch
+	spareParts   []*readPart
 	scratch      []byte   // used by encode
 	marks        []string // reached since the last Flush
 }

@@ -40,7 +40,7 @@ func (c *Call) mayReadTwice() bool {
 
 // readTwice begins the first pass.
 func (a *Actor) readTwice(c *Call) {
-	d := &doubleRead{call: c}
+	d := &doubleRead{call: c, parts: make([]*readPart, 0, min(len(c.Ops), len(a.partitions)))}
 	c.twice, c.Results = d, make([]kv.Result, len(c.Ops))
 	c.deadline.remove() // the parts have it
 	done := d.partDone
@@ -52,9 +52,8 @@ func (a *Actor) readTwice(c *Call) {
 		}
 		p := a.partitions[max(partitionOfAll(c.Ops[i:i+1], len(a.partitions)), 0)]
 		if p.part == nil {
-			p.part = &readPart{to: p, Call: Call{
-				Stream: c.Stream, Pipelined: c.Pipelined, Timeout: c.Timeout, Session: c.Session, Linearizable: c.Linearizable, Done: done,
-			}}
+			p.part = p.newReadPart(c)
+			p.part.Done = done
 			d.parts = append(d.parts, p.part)
 		}
 		p.part.add(o, i)
@@ -63,6 +62,29 @@ func (a *Actor) readTwice(c *Call) {
 		part.to.part = nil
 	}
 	d.send()
+}
+
+// maxSpareParts is how many parts are kept to be used again, and maxSparePartOps how long they may have been.
+const maxSpareParts, maxSparePartOps = 1024, 8
+
+func (p *partition) newReadPart(c *Call) (part *readPart) {
+	if a, last := p.actor, len(p.actor.spareParts)-1; last >= 0 {
+		part, a.spareParts = a.spareParts[last], a.spareParts[:last]
+	} else {
+		part = new(readPart)
+	}
+	part.to, part.Stream, part.Pipelined, part.Timeout = p, c.Stream, c.Pipelined, c.Timeout
+	part.Session, part.Linearizable = c.Session, c.Linearizable
+	return part
+}
+
+// recycle keeps a part that is done.
+func (part *readPart) recycle() {
+	if a := part.to.actor; len(a.spareParts) < maxSpareParts && cap(part.Ops) <= maxSparePartOps {
+		clear(part.Ops)
+		part.Ops, part.origins, part.Results, part.Session, part.Done = part.Ops[:0], part.origins[:0], nil, nil, nil
+		a.spareParts = append(a.spareParts, part)
+	}
 }
 
 func (part *readPart) add(o *kv.Op, origin int) {
@@ -130,6 +152,7 @@ func (d *doubleRead) end() {
 				c.Results[max(origin, ^origin)], changed = kv.Result{Code: kv.TooLarge}, true
 			}
 		}
+		part.recycle()
 	}
 	if c.twice = nil; changed {
 		a.note(markReadChanged)

@@ -14,15 +14,16 @@ import (
 // are not known, and sends the partitions their steps. The round is decided when an attempt has needed no guess.
 type round struct {
 	*Actor
-	id        kv.StepID // of the attempt at hand
-	time      int64
-	seed      uint64
-	calls     []*call
-	postponed []*call // to the next round
-	steps     []*step // by partition; nil if the round has not used it
-	used      []*step // the same, in the order of their first use
-	long      bool    // its clients are told that it is getting on
-	deciding  bool    // a decision has been sent, and its outcome is not known
+	id         kv.StepID // of the attempt at hand
+	time       int64
+	seed       uint64
+	calls      []*call
+	postponed  []*call // to the next round
+	steps      []*step // by partition; nil if the round has not used it
+	used       []*step // the same, in the order of their first use
+	long       bool    // its clients are told that it is getting on
+	deciding   bool    // a decision has been sent, and its outcome is not known
+	tryRequest request // used again for each try
 	attempt
 }
 
@@ -34,6 +35,9 @@ const (
 	// longBytes is the size of a round from which its steps may travel in pieces.
 	longBytes = 256 << 10
 )
+
+// keptOps is the room for operations that is kept for the next step of a partition.
+const keptOps = 128
 
 // failurePause is how long rounds avoid a partition after its leader has failed to run a step.
 const failurePause = 200 * time.Millisecond
@@ -210,6 +214,10 @@ func (r *round) end(answers *heldAnswers) {
 		return
 	}
 	for _, s := range r.used {
+		if cap(s.ops) <= keptOps {
+			clear(s.ops[:cap(s.ops)])
+			r.partitions[s.partition].spareOps = s.ops[:0]
+		}
 		switch {
 		case s.id.Attempt == 0 || r.epoch == 0:
 		case s.followed:

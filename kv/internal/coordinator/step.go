@@ -1,11 +1,6 @@
 package coordinator
 
-import (
-	"slices"
-
-	"github.com/understudy-kv/understudy/kv"
-	"github.com/understudy-kv/understudy/kv/router"
-)
+import "github.com/understudy-kv/understudy/kv"
 
 // A step is the share of one partition in a round.
 type step struct {
@@ -74,7 +69,8 @@ func (p participants) Run(partition int, o *kv.Op, need kv.Need) kv.Result {
 	p.pace(16)
 	s := r.steps[partition]
 	if s == nil {
-		s = &step{partition: partition, ops: make([]kv.Op, 1, 4)}
+		s = &step{partition: partition, ops: append(r.partitions[partition].spareOps, kv.Op{})}
+		r.partitions[partition].spareOps = nil
 		r.steps[partition], r.used = s, append(r.used, s)
 		s.rewind()
 	}
@@ -113,11 +109,11 @@ func (r *round) try(s *step) kv.Result {
 			break
 		}
 		r.long = r.long || r.tries > partTries
-		c := router.Call{Ops: r.untried(s), Partition: s.partition}
-		if r.id.Attempt == 1 && s.misses < 2 {
-			c.Session = r.partitions[s.partition].readSession()
+		q := &r.tryRequest
+		if q.Ops, q.Partition, q.Session = r.untried(s), s.partition, nil; r.id.Attempt == 1 && s.misses < 2 {
+			q.Session = r.partitions[s.partition].readSession()
 		}
-		q := r.submitCall(c)
+		r.send(q)
 		r.awaitOrGiveUp(q)
 		switch {
 		case q.Err != nil:
@@ -126,13 +122,13 @@ func (r *round) try(s *step) kv.Result {
 		case q.Results[0].Code != kv.OK:
 			s.tried, s.misses = 1, s.misses+1
 		default:
-			if s.tried += len(c.Ops) - 1; s.tried < s.count {
+			if s.tried += len(q.Ops) - 1; s.tried < s.count {
 				continue
 			}
 			if isTooLongToTry(&s.ops[s.count-1]) {
 				return overLimit
 			}
-			return q.Results[len(c.Ops)-1]
+			return q.Results[len(q.Ops)-1]
 		}
 	}
 	return overLimit
@@ -145,7 +141,7 @@ func (r *round) untried(s *step) []kv.Op {
 	header := r.header(s.partition).Op(kv.Try)
 	header.Offset = int64(s.tried - 1)
 	rest := s.ops[s.tried:min(s.count, s.tried+maxTryOps)]
-	ops, bytes := append(slices.Grow([]kv.Op(nil), 1+len(rest)), header), 0
+	ops, bytes := append(r.tryRequest.Ops[:0], header), 0
 	for i := 0; i < len(rest) && bytes < kv.MaxTryBytes; i++ {
 		if isTooLongToTry(&rest[i]) {
 			ops = append(ops, kv.Op{Kind: kv.Exists})

@@ -102,15 +102,20 @@ func (q *request) isDone() bool { return q.done }
 
 // submit sends operations to the leader of a partition, for the task.
 func (a *Actor) submit(partition int, ops ...kv.Op) *request {
-	return a.submitCall(router.Call{Ops: ops, Partition: partition})
+	q := &request{Call: router.Call{Ops: ops, Partition: partition}}
+	a.send(q)
+	return q
 }
 
-func (a *Actor) submitCall(c router.Call) *request {
-	q, t := &request{Call: c}, a.task
-	q.Done = func(*router.Call) { q.done = true }
+// send submits a request that is new or done.
+func (a *Actor) send(q *request) {
+	if q.Done == nil {
+		q.Done = func(*router.Call) { q.done = true }
+	}
+	t := a.task
 	t.requests = append(slices.DeleteFunc(t.requests, (*request).isDone), q)
+	q.done = false
 	a.toRouter(a.ctx.Self(), router.Submit{Calls: []*router.Call{&q.Call}})
-	return q
 }
 
 // cancel gives up a request. It is done afterwards.
