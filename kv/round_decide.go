@@ -18,6 +18,10 @@ func (s *Store) openEpoch(term uint64) Result {
 	return Result{Code: OK, Version: d.epoch, Value: d.appendCommitted(nil)}
 }
 
+// ResetTerm is for a store whose state starts a new Raft group, as in a recovery. The terms of that group start at one,
+// so the store must forget in which term the last epoch was opened.
+func (s *Store) ResetTerm() { s.decisions.term = 0 }
+
 func (d *decisions) appendCommitted(b []byte) []byte {
 	for _, id := range d.committed {
 		b = id.appendTo(b)

@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/understudy-kv/understudy/actors/disk"
+	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/recovery"
 	"github.com/understudy-kv/understudy/kv/server/setup"
@@ -184,6 +185,9 @@ partition one of three outcomes:
   may-lose   The best replica is kept. Any later writes are lost.
   empty      No replica survives, so the partition starts with no keys.
 
+Unless all partitions are complete, a transaction across partitions may be kept in one
+partition and lost in another.
+
 This command changes nothing and can run on any machine. Early releases did not store the
 cluster map on disk. For their data, add the --members, --cluster, --partitions,
 --replication-factor and --election-timeout that the nodes were started with.`,
@@ -283,6 +287,12 @@ func describeLoss(p recovery.Plan) (text string) {
 	line(recovery.Complete, "every acknowledged write is kept")
 	line(recovery.MayLose, "acknowledged writes MAY BE LOST")
 	line(recovery.Empty, "no replica survives, ALL KEYS ARE LOST")
+	if p.Map.Level >= kv.KeyspaceLevel && len(p.Partitions) > 1 && len(p.With(recovery.Complete)) < len(p.Partitions) {
+		text += "commands, transactions and scripts across partitions MAY BE TORN: kept in one partition and lost in another\n"
+		if p.Partitions[0].Outcome != recovery.Complete {
+			text += "partition 0 records their outcomes, so even a complete partition may lose its share of the last ones\n"
+		}
+	}
 	if p.Directory != recovery.Complete {
 		text += "the directory group: recent changes to membership and settings may be lost\n"
 	}
@@ -333,7 +343,7 @@ Apply the same plan on every surviving node before you start any of them.`,
 		},
 	}
 	f.addDirectory(cmd.Flags())
-	cmd.Flags().BoolVar(&accepted, "accept-loss", false, "apply the plan even though it may lose acknowledged writes")
+	cmd.Flags().BoolVar(&accepted, "accept-loss", false, "apply the plan even though it may lose acknowledged writes and tear transactions across partitions")
 	return cmd
 }
 

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/understudy-kv/understudy/client"
+	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/recovery"
 )
 
@@ -63,6 +64,20 @@ func (p *pod) holds(values map[string][]byte) {
 	}
 }
 
+// setsAcrossPartitions demands that a round with all partitions succeeds.
+func (p *pod) setsAcrossPartitions() {
+	p.t.Helper()
+	c := p.dial()
+	defer c.Close()
+	var ops []kv.Op
+	for i := range 64 {
+		ops = append(ops, kv.Op{Kind: kv.Put, Key: fmt.Append(nil, "spread", i), Value: []byte("value")})
+	}
+	if _, err := c.Do(p.t.Context(), ops...); err != nil {
+		p.t.Fatal(err)
+	}
+}
+
 // Three of five nodes are lost, and with them the majority of the directory.
 func TestKubernetesRecovery(t *testing.T) {
 	pods := newPods(t, 5)
@@ -75,6 +90,7 @@ func TestKubernetesRecovery(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+	pods[0].setsAcrossPartitions()
 	pods[0].await("equal replicas", func() bool { return whole(newClusterStatus(observe(t.Context(), c))) })
 	c.Close()
 	pods[0].exec(exitFailure, "in use by another process", "recover", "inspect")
@@ -88,6 +104,9 @@ func TestKubernetesRecovery(t *testing.T) {
 	got := fmt.Sprint(plan.With(recovery.Complete), plan.With(recovery.MayLose), plan.With(recovery.Empty))
 	if want := "[0 5 6 7] [4] [1 2 3]"; got != want || plan.Directory != recovery.MayLose {
 		t.Fatalf("complete, may lose and empty are %s, want %s; the directory: %s", got, want, plan.Directory)
+	}
+	if loss := describeLoss(plan); !strings.Contains(loss, "MAY BE TORN") || strings.Contains(loss, "even a complete partition") {
+		t.Errorf("the loss is described as:\n%s", loss)
 	}
 	for key := range values {
 		if plan.Partitions[plan.Map.Locate([]byte(key))].Outcome == recovery.Empty {
@@ -103,6 +122,7 @@ func TestKubernetesRecovery(t *testing.T) {
 
 	pods[0].end(os.Kill) // the copies that were made since are real
 	pods[2].holds(values)
+	pods[2].setsAcrossPartitions()
 	pods[2].exec(exitOK, "", "put", "a", "new")
 	pods[0].exec(exitFailure, "has run since the recovery", "recover", "undo")
 }

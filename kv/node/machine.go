@@ -23,6 +23,9 @@ func NewMachine(ttl time.Duration) peer.StateMachine {
 	return &machine{store: kv.NewWithTTL(uint64(ttl))}
 }
 
+// ResetTerm calls [kv.Store.ResetTerm] for a machine from [NewMachine].
+func ResetTerm(m peer.StateMachine) { m.(*machine).store.ResetTerm() }
+
 // Apply ignores entries that Raft appends for itself.
 func (m *machine) Apply(e raft.Entry) []byte {
 	if e.Kind != raft.Command {

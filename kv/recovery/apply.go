@@ -67,6 +67,7 @@ func (s *source) write(ctx context.Context, to *disk.Directory, plan Plan, repor
 				return fmt.Errorf("partition %d was readable at first, but a second read failed: copy the data directory to a healthy disk", p)
 			}
 			machine = replayed
+			node.ResetTerm(machine)
 		}
 		members := raft.Configuration{Voters: convert[raft.ID](m.OwnersOf(p)), Epoch: m.Epoch}
 		slices.Sort(members.Voters)

@@ -134,6 +134,31 @@ func checkApplied(t *testing.T, dir string, p Plan, old Replica, before map[stri
 	}
 }
 
+// The new cluster's first coordinator has a lower term than the last one of the old cluster.
+func TestCoordinatorTakesOverAfterRecovery(t *testing.T) {
+	open := func(born raft.Stamp, term raft.Term) []byte {
+		return kv.Command{Session: kv.Session{ID: uint64(born), Born: uint64(born), Serial: 1}, Ops: []kv.Op{{Kind: kv.OpenEpoch, Version: uint64(term)}}}.AppendTo(nil)
+	}
+	dir := t.TempDir()
+	d := must(disk.OpenDirectory(disk.OS{}, dir, oldIdentity, 1<<20))
+	save := raft.Save{Vote: raft.Vote{Term: 9}, Entries: []raft.Entry{
+		{Index: 1, Term: 9, Stamp: 1, Kind: raft.Command, Data: kv.RaiseCommand(kv.KeyspaceLevel)},
+		{Index: 2, Term: 9, Stamp: 2, Kind: raft.Command, Data: open(1, 9)},
+	}}
+	check(errors.Join(d.WriteLog(journal.FirstLog([]journal.Append{{Group: 1, Save: save}})), node.SaveMap(d.Files, mapOf(1, 2, 3)), d.Close()))
+	p := planFor(dir)
+	check(run(unsynced{}, dir, applying(p)))
+
+	recovered := must(disk.OpenOffline(disk.OS{}, dir))
+	defer recovered.Close()
+	replica, machine, err := must(openSource(recovered)).replay(t.Context(), 0)
+	check(err)
+	reply := must(kv.DecodeReply(machine.Apply(raft.Entry{Stamp: p.Stamp + 1, Kind: raft.Command, Data: open(p.Stamp, replica.Logged.Term+1)})))
+	if len(reply.Results) != 1 || reply.Results[0].Code != kv.OK {
+		t.Errorf("the first epoch after the recovery is answered %v", reply)
+	}
+}
+
 // An unsynced volume saves the time of syncs, which change nothing when only a process crashes.
 type unsynced struct{ disk.OS }
 type unsyncedFile struct{ disk.File }
