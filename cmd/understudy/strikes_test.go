@@ -40,7 +40,8 @@ const (
 // TestProcessesUnderStrikes kills, stops and halts serve processes while clients of both
 // kinds work on the same keys, and then looks for an order of all that they were told.
 // Meanwhile sessions read counters at any replica, and must be sequentially consistent. They are Go
-// sessions and connections to replica ports.
+// sessions and connections to replica ports. A [bank] works across partitions, and each round
+// begins by killing its coordinator.
 func TestProcessesUnderStrikes(t *testing.T) {
 	if testing.Short() {
 		t.Skip("short: starts processes and strikes them for some seconds")
@@ -97,10 +98,15 @@ func strikeCluster(ctx context.Context, t *testing.T, seed uint64, goOn func() b
 	}
 	defer c.Close()
 	answered, sessionReads, portReads := 0, 0, 0
+	var transfers, moves, audits int
 	for last := seed + 10; seed < last && goOn() && !t.Failed(); seed++ {
 		r := &round{t: t, localCluster: p, client: c, seed: seed, began: time.Now(), chance: rand.New(rand.NewPCG(seed, 0))}
 		r.run(ctx)
 		answered, sessionReads, portReads = answered+r.history.Answered(), sessionReads+r.sessionReads, portReads+r.portReads
+		transfers, moves, audits = transfers+r.transfers, moves+r.moves, audits+r.audits
+	}
+	if min(transfers, moves, audits) < 5 {
+		t.Errorf("before seed %d only %d transfers, %d moves and %d audits were answered: this shows nothing", seed, transfers, moves, audits)
 	}
 	if answered < 100 || sessionReads < 20 || portReads < 20 {
 		t.Errorf("before seed %d only %d calls, %d reads in Go sessions and %d reads at replica ports were answered: this shows nothing",
@@ -127,11 +133,14 @@ type round struct {
 	sessionReads int // that were answered in Go sessions
 	portReads    int // that were answered at replica ports
 
+	transfers, moves, audits int // that were answered in the bank
+
 	mu      sync.Mutex // over history
 	history check.History
 }
 
 func (r *round) run(ctx context.Context) {
+	b := openBank(ctx, r.t, fmt.Sprint("bank-", r.seed), r.client.Map().Map, r.Redis)
 	working, rest := context.WithTimeout(ctx, strikeTime)
 	defer rest()
 	var wait sync.WaitGroup
@@ -140,6 +149,8 @@ func (r *round) run(ctx context.Context) {
 		wait.Go(func() { r.work(working, 3+i, r.redisUser(i)) })
 	}
 	wait.Go(func() { r.workInSessions(working) })
+	wait.Go(func() { b.work(working, r.seed, r.Redis, r.Replica) })
+	r.killCoordinator(working)
 	for working.Err() == nil && !r.t.Failed() {
 		r.strike()
 	}
@@ -147,12 +158,26 @@ func (r *round) run(ctx context.Context) {
 	wait.Wait()
 	r.demandAgreement(ctx)
 	r.readAll(ctx)
+	r.transfers, r.moves = b.close(ctx, r.Redis)
+	r.audits = int(b.audits.Load())
+	r.t.Logf("seed %d: %d transfers, %d moves and %d audits across partitions", r.seed, r.transfers, r.moves, r.audits)
 	judgement := r.history.Check(30 * time.Second)
 	r.t.Logf("seed %d, %d nodes: %d calls answered, %d open, %d session reads, %d reads at replica ports; %v after %v", r.seed, len(r.Commands),
 		r.history.Answered(), r.history.Unanswered(), r.sessionReads, r.portReads, judgement.Verdict, r.struck)
 	if judgement.Verdict == check.Violated {
 		misfit, _ := judgement.Unexplained()
 		r.t.Errorf("seed %d: the answers about %q have no order: %v", r.seed, judgement.Key, misfit)
+	}
+}
+
+// killCoordinator kills the leader of partition 0 while it is busy, and starts it again.
+func (r *round) killCoordinator(ctx context.Context) {
+	sleep(ctx, 500*time.Millisecond)
+	if leader := int(observe(ctx, r.client).leader(0)); leader != 0 {
+		r.struck = append(r.struck, fmt.Sprintf("%v kill the coordinator [%d]", time.Since(r.began).Round(time.Millisecond), leader-1))
+		r.End(leader-1, syscall.SIGKILL)
+		sleep(ctx, 500*time.Millisecond)
+		r.startAll()
 	}
 }
 
@@ -434,6 +459,10 @@ func readResult(b *bufio.Reader) (kv.Result, error) {
 	if err != nil {
 		return kv.Result{}, err
 	}
+	return resultOf(v)
+}
+
+func resultOf(v reply.Value) (kv.Result, error) {
 	text := string(v.Text)
 	switch v.Kind {
 	case '+':
