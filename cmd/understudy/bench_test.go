@@ -92,6 +92,20 @@ func TestBenchCollectionsAndChart(t *testing.T) {
 	}
 }
 
+func TestBenchKeyspace(t *testing.T) {
+	t.Setenv("UNDERSTUDY_ELECTION_TIMEOUT", "300ms")
+	out := benchmark(t, strings.Fields("keyspace --partitions 4 --connections 3 --keys 50 --rounds 1 --duration 20ms --json")...)
+	var measured []string
+	for _, r := range jsonLines[bench.KeyspaceRow](t, out) {
+		if measured = append(measured, r.Measured.Mix+"/"+r.Baseline.Mix); r.Measured.Ratio.Overall <= 0 {
+			t.Errorf("measured %+v", r)
+		}
+	}
+	if want := []string{"put/put", "get/get", "mset/put", "lmove/put", "job/put"}; !slices.Equal(measured, want) {
+		t.Errorf("the loads were %v, not %v", measured, want)
+	}
+}
+
 func TestBenchWriteCost(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("only Linux counts the bytes that a process writes")
