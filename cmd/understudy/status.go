@@ -29,8 +29,9 @@ func newStatus() *cobra.Command {
 		Use:   "status",
 		Short: "Show the state of the cluster's nodes, partitions and replicas",
 		Long: `Query every node and print the state of the cluster. Warnings come first, followed by the
-nodes, the partitions and any replica moves in progress. The REPLICAS column shows each
-replica as NODE:ROLE@INDEX, where INDEX is the last log entry that it has applied.
+nodes, the partitions, the work across partitions and any replica moves in progress. The
+REPLICAS column shows each replica as NODE:ROLE@INDEX, where INDEX is the last log entry
+that it has applied.
 
 With --check, the exit code is 1 if there is a warning or a node is not up. To check a
 single node, use 'understudy ready'.`,
@@ -66,6 +67,7 @@ type clusterStatus struct {
 	Directory  *directoryStatus  `json:"directory,omitempty"` // once it has started
 	Moves      []moveStatus      `json:"moves"`
 	Level      levelStatus       `json:"featureLevel"`
+	Rounds     *roundsStatus     `json:"rounds,omitempty"`
 }
 
 type directoryStatus struct {
@@ -156,10 +158,12 @@ type replicaStatus struct {
 	Alone bool `json:"alone,omitempty"`
 	// HandingOver is the node that shall lead in place of this leader.
 	HandingOver uint64 `json:"handingOver,omitempty"`
+	// LockAge is for how long it has held locks.
+	LockAge seconds `json:"lockAgeSeconds,omitempty"`
 }
 
 func newClusterStatus(v clusterView) clusterStatus {
-	s := clusterStatus{Cluster: v.Cluster, Epoch: v.Epoch, Moves: v.moves(), Level: v.levelStatus()}
+	s := clusterStatus{Cluster: v.Cluster, Epoch: v.Epoch, Moves: v.moves(), Level: v.levelStatus(), Rounds: v.roundsStatus()}
 	replicas := map[int][]replicaStatus{}
 	for _, m := range v.Members {
 		s.Nodes = append(s.Nodes, v.nodeStatus(m))
@@ -178,7 +182,7 @@ func newClusterStatus(v clusterView) clusterStatus {
 		d := newPartitionStatus(ring.Directory, 0, 0, replicas[ring.Directory])
 		s.Directory = &directoryStatus{d.Leader, d.Term, d.Replicas}
 	}
-	s.Warnings = append(append(v.warnings(), v.levelWarnings()...), s.warnings()...)
+	s.Warnings = append(append(v.warnings(), slices.Concat(v.levelWarnings(), v.lockWarnings())...), s.warnings()...)
 	return s
 }
 
@@ -240,6 +244,7 @@ func newReplicaStatus(id uint64, s message.Status, owners []ring.NodeID) replica
 		Applied: uint64(s.Raft.Delivered), Keys: s.Summary.Items, Hash: fmt.Sprintf("%016x", s.Summary.Hash),
 		Snapshot: uint64(s.Raft.Snapshot), LogBytes: s.Raft.LogBytes, Members: strangers(s.Raft.Configuration, owners),
 		Alone: len(owners) == 1, Damaged: s.Raft.Damaged, Stopped: s.Stopped, HandingOver: uint64(s.Raft.TransferTarget),
+		LockAge: seconds(s.Locks.Age.Seconds()),
 	}
 }
 
@@ -420,6 +425,7 @@ func (s clusterStatus) print(out io.Writer, replicas bool) error {
 		}
 		fmt.Fprintf(w, "%s\t%s\t%s\n", groupCell(p.Partition), slots, p.columns())
 	}
+	s.Rounds.print(w)
 	printMoves(w, s.Moves)
 	if replicas {
 		fmt.Fprintf(w, "\nPARTITION\tNODE\tROLE\tTERM\tAPPLIED\tSNAPSHOT\tLOG BYTES\tKEYS\tHASH\tREMARKS\n")
@@ -499,6 +505,9 @@ func (r replicaStatus) remarks() string {
 	}
 	if r.HandingOver != 0 {
 		list = append(list, fmt.Sprintf("transferring leadership to node %d", r.HandingOver))
+	}
+	if r.LockAge > 0 {
+		list = append(list, fmt.Sprint("keys locked for ", r.LockAge))
 	}
 	if r.Members != "" {
 		list = append(list, "members "+r.Members)

@@ -54,7 +54,13 @@ var pinned = []struct {
 		"02" + "4003" + "4802" + "520161" + "5200" + "5801" + "60ac02" + "6804" + "7005",
 	},
 	{message.Response{Outcome: message.Ready, Place: 300, Registration: 2}, "03" + "1007" + "48ac02" + "5002"},
+	{message.Response{Outcome: message.Done, Followed: true}, "03" + "1001" + "c00101"},
 	{message.StatusRequest{}, "04"},
+	{message.Status{Locks: message.Locks{Age: 300, Waits: 2, Timeouts: 1}}, "05" + "e001ac02" + "e80102" + "f00101"},
+	{
+		wire.NodeStatus{Coordinator: wire.CoordinatorStatus{Rounds: 1, Calls: 2, Attempts: 3, Blocked: 4, Waiting: 5, RoundAge: 300}},
+		"09" + "82030d" + "0801" + "1002" + "1803" + "2004" + "2805" + "30ac02",
+	},
 	{
 		message.Status{
 			Group: 1,

@@ -267,6 +267,8 @@ func (n *Node) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 		n.receiveStatusRequest(ctx, asker{from, m.ID})
 	case message.Status:
 		n.receiveStatus(ctx, from, m)
+	case wire.CoordinatorStatus:
+		n.coordination.status = m
 	case hearings:
 		n.receiveHearings(ctx, m)
 	case surveyTimeout:

@@ -54,6 +54,7 @@ func (n *Node) receiveStatusRequest(ctx actors.Context, a asker) {
 
 func (n *Node) beginSurvey(ctx actors.Context) {
 	n.survey = survey{askers: n.survey.next, cancel: ctx.After(n.config.StatusTimeout, surveyTimeout{})}
+	n.surveyCoordinator(ctx)
 	ctx.Send(n.local(heartbeatsName), hearingsRequest{})
 	for _, p := range n.peers {
 		ctx.Send(p.ref, message.StatusRequest{})
@@ -127,6 +128,7 @@ func (n *Node) status() wire.NodeStatus {
 	}
 	s.PeerPortOpen, s.RedisPortOpen = n.config.PeerPortOpen, n.config.RedisPortOpen && DefaultUserIsOpen(n.config.Users)
 	s.Users, s.UsersVersion = uint64(len(n.config.Users.List)), n.usersVersion()
+	s.Coordinator = n.coordination.status
 	s.UsersUnconfirmed = n.users.reported.admission == directory.Refused
 	if n.survey.heard != nil {
 		s.Hearings, s.Forgetful = n.survey.heard.list, n.survey.heard.forgetful

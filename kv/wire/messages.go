@@ -158,6 +158,8 @@ type NodeStatus struct {
 	Users, UsersVersion uint64
 	// UsersUnconfirmed says that the node does not serve Redis clients, because its users may be outdated.
 	UsersUnconfirmed bool
+	// Coordinator is zero if the node has never led partition 0.
+	Coordinator CoordinatorStatus
 }
 
 // DataBytes estimates the memory of the keys and values of all replicas.
@@ -259,6 +261,7 @@ func (s NodeStatus) AppendTo(b []byte) []byte {
 	b = field.AppendNumber(b, 45, s.Users)
 	b = field.AppendNumber(b, 46, s.UsersVersion)
 	b = field.AppendBool(b, 47, s.UsersUnconfirmed)
+	b = field.AppendBytes(b, 48, s.Coordinator.AppendTo(nil))
 	return field.AppendBool(b, 17, s.Full)
 }
 
@@ -323,6 +326,8 @@ func DecodeNodeStatus(b []byte) (NodeStatus, error) {
 			s.UsersVersion = d.Uint()
 		case 47:
 			s.UsersUnconfirmed = d.Bool()
+		case 48:
+			s.Coordinator = readCoordinator(&d)
 		}
 	}
 	return s, d.Err("node status")

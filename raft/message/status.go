@@ -1,6 +1,9 @@
 package message
 
 import (
+	"math"
+	"time"
+
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/field"
 )
@@ -17,6 +20,16 @@ type Status struct {
 	// Stopped says why the replica takes no part in its group, if so.
 	Stopped      string
 	SessionReads SessionReads
+	Locks        Locks
+}
+
+// Locks describes the locks that work across groups takes in a replica.
+type Locks struct {
+	// Age is for how long the replica has held locks without a break, or zero if it holds none.
+	Age time.Duration
+	// Waits counts the requests that have waited for a lock since the replica started. Timeouts counts those that were
+	// answered [Blocked].
+	Waits, Timeouts uint64
 }
 
 // Restoring is the [Status.Stopped] of a replica that is loading its snapshot and will start afterwards.
@@ -69,6 +82,9 @@ func (s Status) AppendTo(b []byte) []byte {
 	b = field.AppendNumber(b, 24, s.Summary.MemoryBytes)
 	b = field.AppendNumber(b, 25, s.SessionReads.AsFollower)
 	b = field.AppendNumber(b, 26, s.SessionReads.AsLeader)
+	b = field.AppendNumber(b, 28, uint64(s.Locks.Age))
+	b = field.AppendNumber(b, 29, s.Locks.Waits)
+	b = field.AppendNumber(b, 30, s.Locks.Timeouts)
 	return field.AppendNumber(b, 27, s.SessionReads.Redirected)
 }
 
@@ -134,6 +150,12 @@ func DecodeStatus(b []byte) (Status, error) {
 			s.SessionReads.AsLeader = d.Uint()
 		case 27:
 			s.SessionReads.Redirected = d.Uint()
+		case 28:
+			s.Locks.Age = time.Duration(min(d.Uint(), math.MaxInt64))
+		case 29:
+			s.Locks.Waits = d.Uint()
+		case 30:
+			s.Locks.Timeouts = d.Uint()
 		}
 	}
 	return s, d.Err("status")

@@ -182,6 +182,7 @@ func (p *Peer) answerQuery(ctx actors.Context, number uint64, result []byte, ok 
 	case metLock && p.leadingTerm() == 0 && p.pending.queries[number].reached != 0: // the leader learns of the release sooner
 		p.redirectSessionRead(ctx, number)
 	case metLock:
+		p.lockWaits.counts.Waits++
 		p.lockWaits.queries = append(p.lockWaits.queries, lockedQuery{number, p.input.Now})
 	case ok:
 		q, r := p.takeQuery(number), message.Response{Outcome: message.Done, Body: result}

@@ -26,6 +26,27 @@ type lockWaits struct {
 	queries  []lockedQuery
 	bytes    int // of the commands
 	steps    int // that are proposed and not answered
+
+	// For the status.
+	counts   message.Locks
+	locked   bool
+	lockedAt time.Duration
+}
+
+// status returns the counts and the age of the locks.
+func (w *lockWaits) status(now time.Duration) message.Locks {
+	s := w.counts
+	if w.locked {
+		s.Age = max(now-w.lockedAt, 1)
+	}
+	return s
+}
+
+// noteLocks records when the state machine has become locked.
+func (p *Peer) noteLocks() {
+	if w := &p.lockWaits; p.locking != nil && !p.halfApplied() && p.locking.Locked() != w.locked {
+		w.locked, w.lockedAt = !w.locked, p.input.Now
+	}
 }
 
 type lockedQuery struct {
@@ -48,12 +69,14 @@ func (p *Peer) metLock(result []byte) bool { return p.locking != nil && p.lockin
 // awaitRelease keeps a command that has met a lock.
 func (p *Peer) awaitRelease(ctx actors.Context, c client) {
 	w := &p.lockWaits
-	if ctx.Mark(markMetLock); len(w.commands) >= p.config.MaxPending || w.bytes >= maxLockWaitBytes {
-		p.respond(ctx, c, blocked)
-		return
-	}
 	if !c.metLock {
 		c.metLock, c.metLockAt = true, p.input.Now
+		w.counts.Waits++
+	}
+	if ctx.Mark(markMetLock); len(w.commands) >= p.config.MaxPending || w.bytes >= maxLockWaitBytes {
+		w.counts.Timeouts++
+		p.respond(ctx, c, blocked)
+		return
 	}
 	w.commands, w.bytes = append(w.commands, c), w.bytes+len(c.command)
 }
@@ -80,7 +103,7 @@ func (p *Peer) mayProposeAgain() bool {
 // entries, since the next one may lock again.
 func (p *Peer) serveUnlocked(ctx actors.Context) {
 	w := &p.lockWaits
-	if len(w.queries) == 0 && p.waitlist == nil || !p.isUnlocked() {
+	if p.noteLocks(); len(w.queries) == 0 && p.waitlist == nil || !p.isUnlocked() {
 		return
 	}
 	for len(w.queries) > 0 && p.backlog.job.Job == nil {
@@ -104,7 +127,11 @@ func (p *Peer) endLockWaits(ctx actors.Context) (next time.Duration) {
 		answer = message.Response{Outcome: message.NotLeader}
 	}
 	waits := func(since time.Duration) bool {
-		if !leads || p.input.Now >= since+maxLockWait {
+		if !leads {
+			return false
+		}
+		if p.input.Now >= since+maxLockWait {
+			w.counts.Timeouts++
 			return false
 		}
 		next = min(next, since+maxLockWait)

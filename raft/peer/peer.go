@@ -185,7 +185,7 @@ func (p *Peer) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 		p.start(ctx)
 		return
 	case message.StatusRequest:
-		ctx.Send(from, p.statusResponse())
+		ctx.Send(from, p.statusResponse(ctx.Now()))
 		return
 	case message.Response:
 		p.forwardResponse(ctx, from, m)
@@ -512,12 +512,12 @@ func (p *Peer) wakeOthers(ctx actors.Context) {
 
 // statusResponse describes the replica. One that takes no part in its group has no role and
 // no leader, whatever it had last.
-func (p *Peer) statusResponse() message.Status {
+func (p *Peer) statusResponse(now time.Duration) message.Status {
 	s := message.Status{Group: p.config.Group, Raft: raft.Status{ID: p.config.Raft.ID}, Stopped: p.stopReason}
 	if p.replica != nil {
 		s.Raft, s.Summary = p.status, p.machine.Summary()
 		s.Raft.Refused += p.ignored
-		s.SessionReads = p.sessions.counts
+		s.SessionReads, s.Locks = p.sessions.counts, p.lockWaits.status(now)
 		s.Raft.Delivered -= raft.Index(len(p.backlog.entries))
 	}
 	switch {

@@ -50,6 +50,7 @@ type Actor struct {
 	downloads   peer.Downloads
 	ticking     bool
 	releasesDue bool // some have failed, and are sent again at the next tick
+	counts      wire.CoordinatorStatus
 }
 
 // tick is what the actor sends itself while it has calls, and nextTurn while its task is suspended for other actors.
@@ -78,6 +79,8 @@ func (a *Actor) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 		a.receiveRequest(from, m)
 	case message.Response:
 		a.receiveResponse(from, m)
+	case StatusRequest:
+		ctx.Send(from, a.status())
 	case tick:
 		a.ticking = false
 		a.sendNotices()

@@ -135,7 +135,9 @@ func (q *callQueue) forget(c *call) {
 
 // answer ends a call that is not waiting for a round.
 func (a *Actor) answer(c *call, r message.Response) {
-	a.calls.forget(c)
+	if a.calls.forget(c); r.Outcome == message.Overloaded {
+		a.counts.Blocked++
+	}
 	a.respond(c.client, r)
 }
 

@@ -16,6 +16,7 @@ type round struct {
 	*Actor
 	id         kv.StepID // of the attempt at hand
 	time       int64
+	began      time.Duration
 	seed       uint64
 	calls      []*call
 	postponed  []*call // to the next round
@@ -49,7 +50,7 @@ func (a *Actor) runRound() {
 	}
 	a.rounds++
 	r := &round{Actor: a, id: kv.StepID{Epoch: a.epoch, Round: a.rounds}, seed: a.ctx.Rand(), steps: make([]*step, len(a.partitions))}
-	a.round = r
+	a.round, r.began = r, a.ctx.Now()
 	r.takeCalls()
 	if !r.readTime() {
 		r.answerAll(blocked)
@@ -99,7 +100,7 @@ func (r *round) isConfirmed() bool {
 
 // sendSteps has the partitions lock the keys of the attempt and return the true results.
 func (r *round) sendSteps() {
-	if r.id.Attempt > 1 {
+	if r.counts.Attempts++; r.id.Attempt > 1 {
 		r.ctx.Mark(markWrongGuess)
 	}
 	var requests []*request
@@ -155,6 +156,7 @@ func (r *round) decide() {
 		for _, step := range d.Steps {
 			r.partitions[step.Partition].committed = step.ID
 		}
+		r.counts.Rounds, r.counts.Calls = r.counts.Rounds+1, r.counts.Calls+uint64(len(r.calls))
 		answers := &heldAnswers{calls: r.calls, stamp: raft.Stamp(q.Stamp), messages: r.messages}
 		for _, m := range r.messages {
 			r.steps[m.partition].followed = true

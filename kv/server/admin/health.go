@@ -29,7 +29,12 @@ type State struct {
 	LeaderChanges uint64
 	// SessionReads is the sum over all replicas that the node has held since it started.
 	SessionReads message.SessionReads
+	// LockWaits and LockTimeouts are the sums of the counts in [message.Locks] over the same replicas.
+	LockWaits, LockTimeouts uint64
 }
+
+// OldLockAge is the age from which a lock needs attention. Failovers and ordinary rounds take much less time.
+const OldLockAge = 5 * time.Second
 
 // Ready reports whether the node can serve its partitions.
 func (s *State) Ready() bool { return len(s.Problems) == 0 }
@@ -73,20 +78,22 @@ func StartMonitor(nodes Nodes, self actors.NodeID, caughtUp func()) *Monitor {
 func (m *Monitor) run(ctx context.Context, r *Readiness, caughtUp func()) {
 	leaders, started := map[raft.GroupID]raft.ID{}, time.Now()
 	counted := map[raft.GroupID]message.SessionReads{}
+	locks := map[raft.GroupID]message.Locks{}
 	for ctx.Err() == nil {
 		began := time.Now()
 		status, problems, err := r.Check(ctx)
 		last := m.State()
 		next := &State{
 			NodeStatus: status, Map: r.nodes.Map().Map, LastAnswer: time.Now(), Problems: problems, LeaderChanges: last.LeaderChanges,
-			SessionReads: last.SessionReads,
+			SessionReads: last.SessionReads, LockWaits: last.LockWaits, LockTimeouts: last.LockTimeouts,
 		}
 		if err != nil { // its last status is the best that is known
 			next.NodeStatus, next.LastAnswer = last.NodeStatus, last.LastAnswer
 		}
 		for _, s := range status.Replicas {
 			addSessionReads(&next.SessionReads, counted[s.Group], s.SessionReads)
-			counted[s.Group] = s.SessionReads
+			next.addLocks(locks[s.Group], s.Locks)
+			counted[s.Group], locks[s.Group] = s.SessionReads, s.Locks
 			if now := s.Raft.Leader; now != raft.None && now != leaders[s.Group] {
 				if leaders[s.Group] != raft.None {
 					next.LeaderChanges++
@@ -117,6 +124,15 @@ func addSessionReads(sum *message.SessionReads, last, now message.SessionReads) 
 	sum.AsFollower += now.AsFollower - last.AsFollower
 	sum.AsLeader += now.AsLeader - last.AsLeader
 	sum.Redirected += now.Redirected - last.Redirected
+}
+
+// addLocks does the same for the waits for locks.
+func (s *State) addLocks(last, now message.Locks) {
+	if now.Waits < last.Waits || now.Timeouts < last.Timeouts {
+		last = message.Locks{}
+	}
+	s.LockWaits += now.Waits - last.Waits
+	s.LockTimeouts += now.Timeouts - last.Timeouts
 }
 
 // State returns the newest state. It must not be changed.

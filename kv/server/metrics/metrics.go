@@ -131,9 +131,17 @@ var (
 	pushConnections = newDesc("push_connections", "Number of Redis connections that subscribe, track keys or monitor.", "kind")
 	pushUnsent      = newDesc("push_unsent_bytes", "Bytes of messages, invalidations and monitor lines that wait for Redis clients.")
 	pushClosed      = newDesc("push_disconnects_total", "Number of Redis connections closed because they would have missed a push.", "reason")
+	rounds          = newDesc("rounds_total", "Number of rounds of work across partitions that this node has committed as the coordinator.")
+	roundAttempts   = newDesc("round_attempts_total", "Number of times that the coordinator has sent the steps of a round.")
+	roundCalls      = newDesc("round_calls_total", "Number of calls that the coordinator has committed, or returned for a retry.", "outcome")
+	roundWaiting    = newDesc("round_waiting_calls", "Number of calls that wait for a round at the coordinator.")
+	lockWaits       = newDesc("lock_waits_total", "Number of requests that have waited for a locked key on this node.")
+	lockTimeouts    = newDesc("lock_timeouts_total", "Number of requests that were returned for a retry because a key stayed locked.")
+	lockAge         = newDesc("lock_age_seconds", "Age of the oldest lock in the partitions that this node leads.")
 	allMetrics      = []*prometheus.Desc{buildInfo, readyNow, warning, replicas, replicaLag, leaderChanges, dataBytes, partitionKeys,
 		partitionLog, commands, connections, refused, dropped, deadLetters, sentBytes, receivedBytes, peerUp, diskFree, diskSize, expiry,
-		sessionReads, directReads, denied, mapEpoch, members, moves, underReplicated, pushConnections, pushUnsent, pushClosed}
+		sessionReads, directReads, denied, mapEpoch, members, moves, underReplicated, pushConnections, pushUnsent, pushClosed,
+		rounds, roundAttempts, roundCalls, roundWaiting, lockWaits, lockTimeouts, lockAge}
 )
 
 // Metrics returns the registry of a node.
@@ -165,6 +173,13 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 	counter(sessionReads, s.SessionReads.AsFollower, "follower")
 	counter(sessionReads, s.SessionReads.AsLeader, "leader")
 	counter(sessionReads, s.SessionReads.Redirected, "redirected")
+	counter(rounds, s.Coordinator.Rounds)
+	counter(roundAttempts, s.Coordinator.Attempts)
+	counter(roundCalls, s.Coordinator.Calls, "committed")
+	counter(roundCalls, s.Coordinator.Blocked, "blocked")
+	gauge(roundWaiting, float64(s.Coordinator.Waiting))
+	counter(lockWaits, s.LockWaits)
+	counter(lockTimeouts, s.LockTimeouts)
 	c.collectReplicas(s, gauge)
 	c.collectCluster(s, gauge)
 	for _, h := range s.Hearings {
@@ -206,12 +221,15 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 // collectReplicas tells of the replicas, and what needs attention.
 func (c collector) collectReplicas(s *admin.State, gauge func(*prometheus.Desc, float64, ...string)) {
 	states := map[string]int{"leader": 0, "follower": 0, "candidate": 0, "damaged": 0, "stopped": 0}
-	leaderless, lag := 0, raft.Index(0)
+	leaderless, lag, locked := 0, raft.Index(0), time.Duration(0)
 	for _, r := range s.Replicas {
 		states[stateOf(r.Stopped != "", r.Raft)]++
 		lag = max(lag, r.Raft.Commit-min(r.Raft.Delivered, r.Raft.Commit))
 		if r.Raft.Leader == raft.None && readiness.CountsOn(s.Map, wire.Partition(r.Group), s.NodeStatus) {
 			leaderless++
+		}
+		if r.Raft.Role == raft.Leader {
+			locked = max(locked, r.Locks.Age)
 		}
 		if r.Raft.Role == raft.Leader && len(s.Replicas) <= maxPartitions {
 			partition := strconv.Itoa(wire.Partition(r.Group))
@@ -224,6 +242,7 @@ func (c collector) collectReplicas(s *admin.State, gauge func(*prometheus.Desc, 
 	}
 	gauge(dataBytes, float64(s.DataBytes()))
 	gauge(replicaLag, float64(lag))
+	gauge(lockAge, locked.Seconds())
 	for _, w := range []struct {
 		code string
 		is   bool
@@ -231,7 +250,7 @@ func (c collector) collectReplicas(s *admin.State, gauge func(*prometheus.Desc, 
 		{"damaged", s.Damaged || states["damaged"] > 0 || s.Directory.Raft.Damaged},
 		{"stopped", states["stopped"] > 0 || s.Directory.Stopped != ""}, {"no_leader", leaderless > 0},
 		{"disk_stuck", s.Stuck}, {"disk_unknown", s.Waiting}, {"notes_lost", s.Forgetful}, {"memory_full", s.Full},
-		{"disk_low", s.Disk.State >= wire.DiskLow}, {"disk_full", s.Disk.State >= wire.DiskFull},
+		{"disk_low", s.Disk.State >= wire.DiskLow}, {"disk_full", s.Disk.State >= wire.DiskFull}, {"old_locks", locked >= admin.OldLockAge},
 	} {
 		gauge(warning, boolValue(w.is), w.code)
 	}

@@ -1,0 +1,127 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/wire"
+	"github.com/understudy-kv/understudy/raft"
+	"github.com/understudy-kv/understudy/raft/message"
+	"github.com/understudy-kv/understudy/ring"
+)
+
+func TestStatusOldLocks(t *testing.T) {
+	for _, c := range []struct {
+		leader, follower, round time.Duration // the ages of the locks of partition 1, and of the round
+		down                    bool          // the only node of partition 0
+		want                    string
+	}{
+		{leader: time.Second, follower: time.Minute},
+		{leader: 7 * time.Second, down: true, want: "partition 1: keys have been locked for 7s, because partition 0 cannot decide"},
+		{leader: 7 * time.Second, round: 8 * time.Second, want: "because a large command or script is running"},
+		{leader: 7 * time.Second, round: time.Millisecond, want: "because the coordinator on node 1 has not released them"},
+	} {
+		node := func(partition int, role raft.Role, age time.Duration) wire.NodeStatus {
+			r := message.Status{Group: wire.Group(partition), Raft: raft.Status{Role: role}, Locks: message.Locks{Age: age}}
+			return wire.NodeStatus{Recovered: true, Replicas: []message.Status{r}, Coordinator: wire.CoordinatorStatus{RoundAge: c.round}}
+		}
+		v := clusterView{
+			Map:     ring.Map{Level: kv.KeyspaceLevel, Owners: [][]ring.NodeID{{1}, {2, 3}}},
+			answers: map[ring.NodeID]wire.NodeStatus{1: node(0, raft.Leader, 0), 2: node(1, raft.Leader, c.leader), 3: node(1, raft.Follower, c.follower)},
+		}
+		if c.down {
+			delete(v.answers, 1)
+		}
+		s := newClusterStatus(v)
+		var out strings.Builder
+		if err := s.print(&out, false); err != nil {
+			t.Fatal(err)
+		}
+		text := out.String()
+		if !strings.Contains(text, c.want) || strings.Contains(text, "locked for") != (c.want != "") || !strings.HasSuffix(text, fmt.Sprintln(c.leader)) {
+			t.Errorf("%+v:\n%s", c, text)
+		}
+	}
+}
+
+// The coordinator is frozen at a moment when it holds locks, and then killed.
+func TestLocksOfKilledCoordinator(t *testing.T) {
+	p := startLoggedCluster(t, "--partitions", "4")
+	c, err := p.Dial(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	var load sync.WaitGroup
+	defer load.Wait()
+	defer cancel()
+	keys := []string{"a", "b", "c", "d"} // one key in each partition
+	ask := func(nodes []ring.NodeID) clusterView {
+		if ctx.Err() != nil {
+			t.Fatal("the test has not finished within a minute")
+		}
+		answers := map[ring.NodeID]wire.NodeStatus{}
+		askAll(ctx, c, nodes, answers)
+		return clusterView{answers: answers}.withMap(c.Map().Map)
+	}
+	all := []ring.NodeID{1, 2, 3}
+	var coordinator ring.NodeID
+	var survivors []ring.NodeID
+	loading, stopLoad := context.WithCancel(ctx)
+	defer stopLoad()
+	for _, command := range []string{"MSET a 1 b 1 c 1 d 1", "GET a"} {
+		load.Go(func() {
+			conn := &roamingConn{addresses: p.Redis}
+			defer conn.hangUp()
+			for ; loading.Err() == nil; sleep(loading, time.Millisecond) {
+				_, _ = conn.send(loading, strings.Fields(command)) // the status shows whether any succeeds
+			}
+		})
+	}
+	for locked := false; !locked; time.Sleep(5 * time.Millisecond) {
+		s := ask(all).roundsStatus()
+		if s == nil || s.Coordinator == 0 || min(s.Rounds, s.Calls, s.Attempts, s.LockWaits) == 0 {
+			continue
+		}
+		coordinator, survivors = s.Coordinator, ring.Without(all, []ring.NodeID{s.Coordinator})
+		process := p.Commands[coordinator-1].Process
+		_ = process.Signal(syscall.SIGSTOP) // the status shows whether it runs
+		time.Sleep(50 * time.Millisecond)
+		if s = ask(survivors).roundsStatus(); s == nil || s.LockAge < 0.025 {
+			_ = process.Signal(syscall.SIGCONT)
+			continue
+		}
+		locked = true
+	}
+	stopLoad()
+	killed := time.Now()
+	p.End(int(coordinator-1), syscall.SIGKILL)
+	var reads sync.WaitGroup
+	answered := make([]time.Duration, len(keys))
+	for i, key := range keys {
+		reads.Go(func() {
+			if _, _, err := c.Get(ctx, key); err != nil {
+				t.Errorf("GET %s: %v", key, err)
+			}
+			answered[i] = time.Since(killed)
+		})
+	}
+	var elected time.Duration // a time at which there was no successor yet
+	for at := time.Since(killed); ask(survivors).leader(0) == 0; at = time.Since(killed) {
+		elected = at
+		time.Sleep(2 * time.Millisecond)
+	}
+	reads.Wait()
+	t.Logf("after the kill, the election took %v, and the reads of all keys %v", elected, slices.Max(answered))
+	if wait := slices.Max(answered) - elected; wait > 2*time.Second {
+		t.Errorf("the keys stayed locked for %v after the election", wait)
+	}
+}

@@ -1,0 +1,14 @@
+package coordinator
+
+import "github.com/understudy-kv/understudy/kv/wire"
+
+// A StatusRequest asks the actor for its [wire.CoordinatorStatus]. It does not leave the node.
+type StatusRequest struct{}
+
+func (a *Actor) status() wire.CoordinatorStatus {
+	s := a.counts
+	if s.Waiting = uint64(len(a.calls.waiting)); a.round != nil {
+		s.RoundAge = a.ctx.Now() - a.round.began
+	}
+	return s
+}

@@ -1,0 +1,54 @@
+package wire
+
+import (
+	"math"
+	"time"
+
+	"github.com/understudy-kv/understudy/raft/field"
+)
+
+// A CoordinatorStatus describes the work across partitions that a node has coordinated since its process started.
+type CoordinatorStatus struct {
+	// Rounds counts the committed rounds, and Calls the calls in them. Attempts counts how often any round has sent its
+	// steps, which is once per round if all guesses are right.
+	Rounds, Calls, Attempts uint64
+	// Blocked counts the calls that were returned to their clients, because a partition was unreachable or no round had
+	// taken them in time.
+	Blocked uint64
+	// Waiting is the number of calls that wait for a round.
+	Waiting uint64
+	// RoundAge is for how long the current round has been running, or zero.
+	RoundAge time.Duration
+}
+
+// AppendTo appends the encoding of s to b.
+func (s CoordinatorStatus) AppendTo(b []byte) []byte {
+	b = field.AppendNumber(b, 1, s.Rounds)
+	b = field.AppendNumber(b, 2, s.Calls)
+	b = field.AppendNumber(b, 3, s.Attempts)
+	b = field.AppendNumber(b, 4, s.Blocked)
+	b = field.AppendNumber(b, 5, s.Waiting)
+	return field.AppendNumber(b, 6, uint64(s.RoundAge))
+}
+
+func readCoordinator(outer *field.Reader) (s CoordinatorStatus) {
+	d := field.NewReader(outer.Bytes())
+	for d.Next() {
+		switch d.Number {
+		case 1:
+			s.Rounds = d.Uint()
+		case 2:
+			s.Calls = d.Uint()
+		case 3:
+			s.Attempts = d.Uint()
+		case 4:
+			s.Blocked = d.Uint()
+		case 5:
+			s.Waiting = d.Uint()
+		case 6:
+			s.RoundAge = time.Duration(min(d.Uint(), math.MaxInt64))
+		}
+	}
+	outer.Check(!d.Failed())
+	return s
+}
