@@ -138,12 +138,12 @@ func (c *conn) run() {
 			if args == nil { // the next command has not arrived in full
 				break
 			}
-			if c.ordered != c.wantsOrder() {
+			spec := lookup(args)
+			if c.ordered != c.wantsOrder() && spec != nil && (spec.usesStore() || c.tx != nil) {
 				if c.switchOrder(); !c.isOpen() {
 					break
 				}
 			}
-			spec := lookup(args)
 			if c.readDirectly(spec, args) {
 				c.parser.giveBack()
 				if len(c.direct.out.Buf) >= flushBytes {

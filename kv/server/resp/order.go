@@ -11,7 +11,7 @@ import (
 // wantsOrder reports whether the connection should keep all its commands in order.
 func (c *conn) wantsOrder() bool { return !c.options.clusterAware && !c.server.config.KeyOrder }
 
-// switchOrder is called before a command if the connection is not ordered as it should be. The store does not order calls
+// switchOrder is called before a data command if the connection is not ordered as it should be. The store does not order calls
 // of the two kinds with each other, so the switch waits for all earlier commands. A new cluster cannot order calls yet,
 // so there every command waits.
 func (c *conn) switchOrder() {
