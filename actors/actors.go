@@ -73,7 +73,7 @@ type Answerer interface {
 }
 
 // A Releaser is an [Actor] that holds something that the garbage collector cannot free, such as a
-// coroutine. The real runtime calls Release once, after the actor has ended for any reason and its last
+// coroutine. A runtime calls Release once, after the actor has ended for any reason and its last
 // Receive or Flush has returned. Release must not block, and nothing may depend on when it is called.
 type Releaser interface {
 	Release()

@@ -18,7 +18,7 @@ import (
 // is a constant.
 var marking = map[string]string{
 	"raft": "mark.go", "raft/journal": "marks.go", "raft/snapshot": "marks.go", "raft/peer": "marks.go",
-	"kv/node": "marks.go", "kv/router": "marks.go",
+	"kv/node": "marks.go", "kv/router": "marks.go", "kv/internal/coordinator": "marks.go",
 }
 
 // TestEachMarkIsLeftInOnePlace finds every constant that is a mark once outside of
@@ -119,7 +119,7 @@ func constantsIn(file *ast.File) (names []string) {
 }
 
 func TestNamesOfMarksAreOfOneForm(t *testing.T) {
-	form := regexp.MustCompile(`^(raft|journal|snapshot|peer|node|client)/[a-z]+(-[a-z]+)*$`)
+	form := regexp.MustCompile(`^(raft|journal|snapshot|peer|node|coordinator|client)/[a-z]+(-[a-z]+)*$`)
 	seen := map[string]bool{}
 	for _, m := range cluster.Marks() {
 		if !form.MatchString(m.Name) || seen[m.Name] {

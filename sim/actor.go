@@ -50,6 +50,9 @@ func (n *node) spawn(from *address, name string, code actors.Actor) actors.Ref {
 	}
 	a := &actor{node: n, code: code, address: addressOf(self)}
 	a.flusher, _ = code.(actors.Flusher)
+	if r, holds := code.(actors.Releaser); holds {
+		n.releasers = append(n.releasers, r)
+	}
 	a.context = context{actor: a, self: self,
 		rand: n.world.Stream("rand", uint64(n.id), n.incarnation, mixString(0, name))}
 	n.actors[name] = a

@@ -40,6 +40,8 @@ type node struct {
 	free     time.Duration
 	dying    bool // the code that runs is not to have effects any more
 	crash    plannedCrash
+	// releasers include actors that have stopped, since an actor that stops itself is still running.
+	releasers []actors.Releaser
 }
 
 // AddNode adds a node that boots at once.
@@ -227,6 +229,7 @@ func (n *node) end(end time.Duration) {
 	for _, a := range n.order {
 		a.stop()
 	}
+	n.release()
 	n.up, n.paused, n.dying = false, false, false
 	n.ends = append(n.ends, end)
 	n.actors, n.order, n.ready, n.current = nil, nil, nil, nil
@@ -237,6 +240,21 @@ func (n *node) end(end time.Duration) {
 	}
 	w.stats.Crashes++
 	w.recordNode(Crashed, n, 0)
+}
+
+// release frees what the actors of the present incarnation hold.
+func (n *node) release() {
+	for _, r := range n.releasers {
+		r.Release()
+	}
+	n.releasers = nil
+}
+
+// Close calls Release on each [actors.Releaser] whose node is still up. The world must not run afterwards.
+func (w *World) Close() {
+	for _, n := range w.nodes {
+		n.release()
+	}
 }
 
 // recentMax is more than most nodes have actors.

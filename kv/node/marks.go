@@ -1,6 +1,9 @@
 package node
 
-import "github.com/understudy-kv/understudy/actors"
+import (
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/kv/internal/coordinator"
+)
 
 // The marks of this package; [Marks] explains them.
 const (
@@ -22,9 +25,9 @@ const (
 	markLedMeanwhile    = "node/led-while-leaving"
 )
 
-// Marks returns the marks of a node and of the stores on it.
+// Marks returns the marks of a node, of the stores on it and of its coordinator.
 func Marks() []actors.Mark {
-	return []actors.Mark{
+	return append([]actors.Mark{
 		{Name: markRepeated, Meaning: "a duplicate command in the log was answered from its session's saved reply"},
 		{Name: markMemberSilent, Meaning: "another node was silent for an election timeout"},
 		{Name: markMemberBack, Meaning: "a node that was silent responded again"},
@@ -41,5 +44,5 @@ func Marks() []actors.Mark {
 		{Name: markHandedOver, Meaning: "a node that was shutting down transferred all its leaderships"},
 		{Name: markKept, Meaning: "a node that was shutting down could not transfer all its leaderships"},
 		{Name: markLedMeanwhile, Meaning: "a node that was shutting down was elected leader"},
-	}
+	}, coordinator.Marks()...)
 }

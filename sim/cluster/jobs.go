@@ -82,15 +82,6 @@ func (j *observedJob) forget() {
 	o.jobs = slices.DeleteFunc(o.jobs, func(other *observedJob) bool { return other == j })
 }
 
-// cancelJobs ends the coroutines that the process of a node has left behind, or with zero those of all nodes.
-func (o *monitor) cancelJobs(n check.Node) {
-	for _, j := range slices.Clone(o.jobs) {
-		if n == 0 || j.store.node == n {
-			j.Cancel()
-		}
-	}
-}
-
 // pushInSlices has the leader answer other requests between the slices of a transaction that pushes. The push must
 // still wait for its pop.
 func (s *script) pushInSlices() {
@@ -117,4 +108,4 @@ func (s *script) pushInSlices() {
 }
 
 // Close frees what a cluster holds that is not run any further.
-func (l *Live) Close() { l.run.monitor.cancelJobs(0) }
+func (l *Live) Close() { l.run.world.Close() }

@@ -114,7 +114,6 @@ func (o *monitor) nodeChanged(e *sim.Event) {
 		o.protocol.NodeDown(n)
 		if e.Kind != sim.Paused {
 			o.transfers.ProcessEnded(n)
-			o.cancelJobs(n)
 		}
 	}
 }

@@ -1,0 +1,27 @@
+package coordinator
+
+import "github.com/understudy-kv/understudy/actors"
+
+// The marks of this package.
+const (
+	markOpened      = "coordinator/epoch-opened"
+	markWrongGuess  = "coordinator/wrong-guess"
+	markPostponed   = "coordinator/call-postponed"
+	markUnreachable = "coordinator/partition-unreachable"
+	markRepeated    = "coordinator/call-repeated"
+	markInDoubt     = "coordinator/decision-unknown"
+	markAborted     = "coordinator/call-undone"
+)
+
+// Marks returns the marks of the coordinator.
+func Marks() []actors.Mark {
+	return []actors.Mark{
+		{Name: markOpened, Meaning: "a coordinator took over and released all partitions"},
+		{Name: markWrongGuess, Meaning: "a round needed another attempt because a result was not the one guessed"},
+		{Name: markPostponed, Meaning: "a call was taken out of its round, to run in a later one"},
+		{Name: markUnreachable, Meaning: "a call was refused because the coordinator could not reach one of its partitions"},
+		{Name: markRepeated, Meaning: "a decision was refused because one of its calls had run before or was not admitted"},
+		{Name: markInDoubt, Meaning: "a coordinator did not learn whether its round was committed"},
+		{Name: markAborted, Meaning: "a round committed nothing because its only call failed after a write"},
+	}
+}
