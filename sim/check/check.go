@@ -5,7 +5,8 @@
 // nothing: it is compared with that.
 //
 // [Consensus] judges what Raft and the disks promise, [Protocol] what replicas owe one another,
-// [Contract], [History] and [Sequential] what clients are promised, [Transfers] how snapshots travel, and
+// [Contract], [History] and [Sequential] what clients are promised, [Rounds] work across partitions,
+// [Transfers] how snapshots travel, and
 // [Directory] how the map of an elastic cluster changes. Their methods are named after the event that
 // they are told, such as Consensus.Voted.
 package check
@@ -258,6 +259,27 @@ const (
 	// CachesCoherent: after healing, the cache of every tracking connection matches the store. Without faults, an
 	// invalidation precedes the response to the write.
 	CachesCoherent = "caches-are-coherent"
+	// StepsAtomic: a Decide names only steps that their partitions hold. Such a step runs for real once, with the
+	// effect of its dry run. No other step changes a key, except that locking may remove what has expired.
+	StepsAtomic = "steps-run-if-decided"
+	// LocksKept: from a step to its release, no read is answered from its keys, no command runs on them, and they do
+	// not change or expire.
+	LocksKept = "locks-are-kept"
+	// CoordinatorsFenced: a partition accepts steps only in the order of their IDs. Partition 0 accepts no epoch of an
+	// earlier term, and no decision of an earlier epoch.
+	CoordinatorsFenced = "coordinators-are-fenced"
+	// ResultsDecided: the coordinator returns results, even those of reads, only with the stamp of a committed Decide.
+	ResultsDecided = "results-follow-decisions"
+	// RoundStampsAscend: a Decide is stamped above its steps, and below their real runs.
+	RoundStampsAscend = "round-stamps-ascend"
+	// LocksReleased: a healed cluster keeps no lock. The locks of a crashed coordinator are released within two seconds
+	// after the partitions have leaders again.
+	LocksReleased = "locks-are-released"
+	// LockWaitsShort: without faults, a command waits for the locks of at most two rounds.
+	LockWaitsShort = "lock-waits-are-short"
+	// FailuresContained: while a partition other than 0 has no majority, calls that avoid it take at most two seconds,
+	// even if they share keys with a call that needs it.
+	FailuresContained = "failures-are-contained"
 	// MemoryLimited: a healed partition that is filled to sizes.memory soon refuses to grow, still
 	// deletes, and then grows again.
 	MemoryLimited = "memory-is-limited"

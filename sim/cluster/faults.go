@@ -24,6 +24,7 @@ type injected struct {
 	hostRequests  []hostRequest
 	adminRequests uint64 // how often a replica was asked about its group
 	lifts         []func()
+	aimed         []*plan.Strike // that wait for a phase of the coordinator
 	// absent are the servers that stay away, with what brings them back.
 	absent   map[actors.NodeID]func()
 	returned int // servers that stayed away
@@ -189,8 +190,9 @@ func (r *run) annotate(s *plan.Strike, n actors.NodeID) {
 		text = fmt.Sprintf("%s node %v", s.Kind, n)
 	}
 	r.world.Note(text)
-	end := min(s.At+s.For, r.plan.Duration)
-	r.bands = append(r.bands, check.Annotation{Tag: fmt.Sprintf("node %v", n), From: s.At, To: end, Text: string(s.Kind)})
+	now := r.world.Now()
+	end := min(now+s.For, r.plan.Duration)
+	r.bands = append(r.bands, check.Annotation{Tag: fmt.Sprintf("node %v", n), From: now, To: end, Text: string(s.Kind)})
 }
 
 // liftAfter lifts a fault in time, or earlier when everything is healed.

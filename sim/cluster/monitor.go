@@ -33,6 +33,7 @@ type monitor struct {
 	contract  *check.Contract
 	protocol  *check.Protocol
 	transfers *check.Transfers
+	rounds    *check.Rounds // nil if there is one partition
 	report    func(check.Violation)
 	excused   map[actors.NodeID]bool // nodes that were given a reason to halt
 	onOldCopy actors.NodeID          // has one as long as it runs on an older copy of its disk
@@ -203,6 +204,8 @@ func (o *monitor) sent(e *sim.Event) {
 			o.protocol.AdminAnswered(m.ID)
 		} else if e.From.Name != wire.Name && e.From.Name != wire.CoordinatorName {
 			o.answered(e, m)
+		} else if e.From.Name == wire.CoordinatorName && m.Outcome == message.Done && m.Download == 0 {
+			o.rounds.CoordinatorAnswered(check.Node(e.Node), m.Body, m.Stamp)
 		}
 	case journal.Append:
 		o.protocol.SaveRequested(check.Group(m.Group), check.Node(e.Node))

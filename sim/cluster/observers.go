@@ -103,7 +103,9 @@ func (m *observedMachine) endEntry(e raft.Entry, result []byte) {
 	m.compareDigest(e.Index)
 	switch {
 	case m.group != check.DirectoryGroup:
-		m.monitor.contract.EntryApplied(m.group, e, result)
+		if m.monitor.contract.EntryApplied(m.group, e, result); first && m.monitor.rounds != nil {
+			m.monitor.rounds.EntryCommitted(m.group, e, result)
+		}
 	case first:
 		m.monitor.mapCommitted(m.node, m.Read(nil, e.Stamp))
 	}

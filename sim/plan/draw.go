@@ -293,6 +293,8 @@ func (d *drawing) targets(f Fault, number uint64, s *sim.Stream) []Target {
 		return []Target{OnClient(1 + s.IntN(d.plan.Work.Clients))}
 	case f.Target == Controller:
 		return []Target{OnController()}
+	case f.Target == Coordinator:
+		return []Target{{Phase: phases[s.IntN(len(phases))]}}
 	case f.Target == Leader || f.Kind.OfPartition():
 		return []Target{LeaderOf(partition)}
 	case f.Target == Next:

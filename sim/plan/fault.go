@@ -28,9 +28,26 @@ const (
 	Next       TargetRule = "next"       // the servers in turn
 	All        TargetRule = "all"        // every server at once
 	Controller TargetRule = "controller" // the leader of the directory of an elastic cluster
+	// Coordinator is the leader of partition 0, when it next reaches a [Phase] that is drawn anew each time.
+	Coordinator TargetRule = "coordinator"
 )
 
-var targetRules = []TargetRule{Any, Leader, Next, All, Controller}
+var targetRules = []TargetRule{Any, Leader, Next, All, Controller, Coordinator}
+
+// A Phase is a moment in the work of the coordinator.
+type Phase string
+
+// The phases.
+const (
+	Opening   Phase = "opening"   // it has asked for a new epoch
+	Locking   Phase = "locking"   // it has sent a step
+	Locked    Phase = "locked"    // a step is committed
+	Deciding  Phase = "deciding"  // it has sent a decision
+	Decided   Phase = "decided"   // a decision is committed
+	Releasing Phase = "releasing" // it has sent a release
+)
+
+var phases = []Phase{Opening, Locking, Locked, Deciding, Decided, Releasing}
 
 // A FaultKind is what a fault does. In brackets: the fields of a [Strike] that it
 // needs besides its time and target.
@@ -257,6 +274,8 @@ type Target struct {
 	Client     int  // unless zero
 	LeaderOf   int  // a partition, from 0
 	Controller bool // the leader of the directory instead
+	// Phase, unless empty, delays a strike on the leader of partition 0 until its coordinator reaches that phase.
+	Phase Phase
 }
 
 // On is the server of that number.
@@ -285,6 +304,7 @@ func (t Target) Dynamic() bool { return t.Node == 0 && t.Client == 0 }
 const (
 	leaderOf = "leader of "
 	clientAt = "client "
+	inPhase  = "coordinator when "
 )
 
 // String prints a target as it stands in a file.
@@ -296,6 +316,8 @@ func (t Target) String() string {
 		return clientAt + strconv.Itoa(t.Client)
 	case t.Controller:
 		return string(Controller)
+	case t.Phase != "":
+		return inPhase + string(t.Phase)
 	}
 	return leaderOf + strconv.Itoa(t.LeaderOf)
 }
@@ -304,6 +326,12 @@ func (t Target) String() string {
 func ParseTarget(text string) (Target, error) {
 	if text == string(Controller) {
 		return OnController(), nil
+	}
+	if rest, aims := strings.CutPrefix(text, inPhase); aims {
+		if !slices.Contains(phases, Phase(rest)) {
+			return Target{}, fmt.Errorf("%q is not a phase of the coordinator; use one of %v", rest, phases)
+		}
+		return Target{Phase: Phase(rest)}, nil
 	}
 	if rest, leads := strings.CutPrefix(text, leaderOf); leads {
 		if p, err := parseInt(rest); err == nil && p >= 0 {

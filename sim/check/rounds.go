@@ -1,0 +1,279 @@
+package check
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/raft"
+)
+
+// Rounds holds the checks of two-phase commit across partitions. It follows the committed logs, so it finds a broken
+// rule even if no client happens to read the keys.
+type Rounds struct {
+	contract     *Contract
+	participants []*participant // by partition
+	term, epoch  uint64         // of the last OpenEpoch that was accepted
+	decisions    []raft.Stamp   // of all Decides that have run, ascending
+	longestWait  int
+}
+
+// A participant is what the log of a partition says about its locks.
+type participant struct {
+	group Group
+	replay
+	fence    kv.StepID
+	locks    map[string]bool
+	locksAll bool
+	pending  *pendingStep // or nil
+	settled  []location   // the keys of the last step that ran for real
+
+	rounds  int               // that have locked something
+	waiting map[commandID]int // the first of those rounds whose lock a command has met
+}
+
+// A pendingStep has run dry, and no later step has followed it yet.
+type pendingStep struct {
+	id        kv.StepID
+	stamp     raft.Stamp
+	decidedAt raft.Stamp // or zero
+	keys      []location
+	// before has the contents of the keys when they were locked, and after the contents that the step gives them.
+	before, after contents
+	writesAll     bool // it changes keys that it does not name
+}
+
+// NewRounds returns checks that learn from c which commands have run. They replay logs on stores from newStore.
+func NewRounds(c *Contract, partitions int, newStore func(partition int) Store) *Rounds {
+	r := &Rounds{contract: c}
+	for i := range partitions {
+		r.participants = append(r.participants, &participant{
+			group: groupOfPartition(i), replay: replay{store: newStore(i)}, locks: map[string]bool{}, waiting: map[commandID]int{},
+		})
+	}
+	return r
+}
+
+// Locked reports whether the log of a partition has left a key locked.
+func (r *Rounds) Locked(partition int) bool { return r.participants[partition].isLocked() }
+
+// Decided reports whether a partition holds a step that is committed and has not run for real yet.
+func (r *Rounds) Decided(partition int) bool {
+	s := r.participants[partition].pending
+	return s != nil && s.decidedAt != 0
+}
+
+// TakeLongestWait returns for how many rounds a command has waited at most, since the last call.
+func (r *Rounds) TakeLongestWait() (rounds int) {
+	rounds, r.longestWait = r.longestWait, 0
+	return rounds
+}
+
+func (p *participant) isLocked() bool { return p.locksAll || len(p.locks) > 0 }
+
+// EntryCommitted is told each entry of a partition when it is first applied, after the [Contract].
+func (r *Rounds) EntryCommitted(g Group, e raft.Entry, reply []byte) {
+	if e.Kind != raft.Command {
+		return
+	}
+	p := r.participants[g-1]
+	ops, results := r.firstRun(p, e, reply)
+	if len(ops) > 0 && ops[0].Kind == kv.Step {
+		r.stepped(p, e, ops, results)
+		return
+	}
+	switch p.behind = append(p.behind, e); {
+	case len(ops) == 0:
+	case ops[0].Kind == kv.OpenEpoch:
+		r.opened(p, e, ops[0].Version, results[0])
+	case ops[0].Kind == kv.Decide:
+		r.decisions = append(r.decisions, e.Stamp)
+		if d, _ := ops[0].Decision(); results[0].Code == kv.OK {
+			r.decided(p, e, d)
+		}
+	case p.isLocked():
+		if i := slices.IndexFunc(ops, p.meetsLock); i >= 0 {
+			r.violate(LocksKept, p, e, "ran although round %v held a lock on its key\n%v", p.fence, ops[i])
+		}
+	}
+}
+
+// CoordinatorAnswered is told when a coordinator sends an encoded reply with a stamp.
+func (r *Rounds) CoordinatorAnswered(n Node, body []byte, stamp raft.Stamp) {
+	if _, decided := slices.BinarySearch(r.decisions, stamp); decided {
+		return
+	}
+	// The reply to a piece has one result and no stamp.
+	if reply, err := kv.DecodeReply(body); err == nil && (stamp != 0 || len(reply.Results) > 1) {
+		r.contract.report(Violation{
+			Check: ResultsDecided, At: r.contract.now(), About: About{Node: n},
+			Text: fmt.Sprintf("the coordinator on node %d returned results at timestamp %d, which is not the timestamp of a decision\n%v", n, stamp, reply),
+		})
+	}
+}
+
+// firstRun returns the operations that an entry has run, and their results. It returns none for a command that was
+// refused, has met a lock, or had run before.
+func (r *Rounds) firstRun(p *participant, e raft.Entry, reply []byte) ([]kv.Op, []kv.Result) {
+	c, err := kv.DecodeCommand(e.Data)
+	answer, unreadable := kv.DecodeReply(reply)
+	if err != nil || unreadable != nil || c.Session.ID == 0 {
+		return nil, nil
+	}
+	id := commandIDOf(p.group, c.Session)
+	since, waits := p.waiting[id]
+	if answer.Verdict == kv.Locked && !waits {
+		p.waiting[id] = p.rounds
+	}
+	if answer.Verdict != kv.Applied || r.contract.command(id).index != e.Index || len(answer.Results) == 0 {
+		return nil, nil
+	}
+	if waits {
+		r.longestWait = max(r.longestWait, p.rounds-since+1)
+		delete(p.waiting, id)
+	}
+	return r.contract.joined(id, c.Ops), answer.Results
+}
+
+func isAboutAllKeys(op kv.Op) bool {
+	return op.Kind == kv.Size || op.Kind == kv.Scan || op.Kind == kv.Clear || op.Kind == kv.Swap
+}
+
+func (p *participant) meetsLock(op kv.Op) bool {
+	for key := range op.Keys() {
+		if p.locksAll || p.locks[string(key)] {
+			return true
+		}
+	}
+	return isAboutAllKeys(op)
+}
+
+func (r *Rounds) opened(p *participant, e raft.Entry, term uint64, result kv.Result) {
+	if result.Code != kv.OK {
+		return
+	}
+	if term < r.term {
+		r.violate(CoordinatorsFenced, p, e, "lets the coordinator of term %d replace the coordinator of term %d", term, r.term)
+	}
+	r.term, r.epoch = term, result.Version
+}
+
+func (r *Rounds) decided(first *participant, e raft.Entry, d kv.Decision) {
+	if d.Epoch != r.epoch {
+		r.violate(CoordinatorsFenced, first, e, "commits a round of epoch %d, but epoch %d is open", d.Epoch, r.epoch)
+	}
+	for _, named := range d.Steps {
+		p := r.participants[named.Partition]
+		s := p.pending
+		if s == nil || s.id != named.ID {
+			r.violate(StepsAtomic, first, e, "commits step %v, which %v does not hold; its last step is %v", named.ID, p.group, p.fence)
+			continue
+		}
+		if e.Stamp <= s.stamp {
+			r.violate(RoundStampsAscend, first, e, "commits step %v of %v at timestamp %d, but the step has timestamp %d", s.id, p.group, e.Stamp, s.stamp)
+		}
+		s.decidedAt = e.Stamp
+	}
+}
+
+// stepped judges a step or a release. It settles the step before it, if the store accepts it.
+func (r *Rounds) stepped(p *participant, e raft.Entry, ops []kv.Op, results []kv.Result) {
+	h, _ := ops[0].StepHeader()
+	code := results[0].Code
+	if code != kv.OK && code != kv.Aborted {
+		p.behind = append(p.behind, e)
+		return
+	}
+	if h.ID.Compare(p.fence) <= 0 {
+		r.violate(CoordinatorsFenced, p, e, "accepts step %v after step %v", h.ID, p.fence)
+	}
+	if ops = ops[1:]; code == kv.Aborted {
+		ops = nil
+	}
+	next := &pendingStep{id: h.ID, stamp: e.Stamp, keys: locationsOf(ops)}
+	watched := slices.Concat(next.keys, p.settled)
+	if p.pending != nil {
+		watched = append(watched, p.pending.keys...)
+	}
+
+	p.catchUp()
+	want, now := p.contentsOf(watched), max(p.clock(), h.Time)
+	why := r.settle(p, e, h, want)
+	p.store.Apply(e)
+	next.before = p.contentsOf(watched)
+	if key, differs := want.differFrom(next.before, watched, max(now, p.clock())); differs {
+		r.violate(StepsAtomic, p, e, "%s\nkey %v holds %q, want %q", why, key, next.before[key], want[key])
+	}
+
+	if p.lock(h.ID, ops); len(ops) == 0 {
+		return
+	}
+	next.writesAll = slices.ContainsFunc(ops, func(op kv.Op) bool { return isAboutAllKeys(op) && op.IsWrite() })
+	next.after, p.pending = p.effectOf(h, ops, results[1:], next.keys), next
+	for _, key := range next.keys {
+		if p.answersReadOf(key) {
+			r.violate(LocksKept, p, e, "leaves a key readable that step %v has used\n%v", h.ID, key)
+			return
+		}
+	}
+}
+
+// settle judges the end of the pending step, before the entry that ends it is applied. It changes the present contents
+// into the contents that the entry must leave, and returns the complaint in case it does not.
+func (r *Rounds) settle(p *participant, e raft.Entry, h kv.StepHeader, c contents) (complaint string) {
+	const uncommitted = "changes a key without a committed step"
+	s := p.pending
+	if p.pending = nil; s == nil {
+		return uncommitted
+	}
+	if key, differs := s.before.differFrom(c, s.keys, 0); differs {
+		r.violate(LocksKept, p, e, "finds a key changed that step %v had locked\nkey %v holds %q, and held %q", s.id, key, c[key], s.before[key])
+	}
+	switch {
+	case s.decidedAt == 0 && h.Committed == s.id:
+		r.violate(StepsAtomic, p, e, "runs step %v, which was not committed", s.id)
+	case s.decidedAt == 0:
+	case h.Committed != s.id:
+		r.violate(StepsAtomic, p, e, "drops step %v, which was committed", s.id)
+	case e.Stamp <= s.decidedAt:
+		r.violate(RoundStampsAscend, p, e, "runs step %v at timestamp %d, but its decision has timestamp %d", s.id, e.Stamp, s.decidedAt)
+	}
+	if s.decidedAt == 0 {
+		return uncommitted
+	}
+	if p.settled = s.keys; s.writesAll {
+		clear(c)
+		return ""
+	}
+	for _, key := range s.keys {
+		delete(c, key)
+		if content, known := s.after[key]; known {
+			c[key] = content
+		}
+	}
+	return fmt.Sprintf("runs step %v with another effect than its dry run had", s.id)
+}
+
+// lock notes the locks after a step that was accepted.
+func (p *participant) lock(id kv.StepID, ops []kv.Op) {
+	if !id.SameRound(p.fence) {
+		clear(p.locks)
+		p.locksAll = false
+	}
+	if p.fence = id; len(ops) > 0 && !p.isLocked() {
+		p.rounds++
+	}
+	for _, op := range ops {
+		p.locksAll = p.locksAll || isAboutAllKeys(op)
+		for key := range op.Keys() {
+			p.locks[string(key)] = true
+		}
+	}
+}
+
+func (r *Rounds) violate(check string, p *participant, e raft.Entry, format string, args ...any) {
+	r.contract.report(Violation{
+		Check: check, At: r.contract.now(), About: About{Group: p.group, Index: e.Index},
+		Text: fmt.Sprintf("%v: index %d %s", p.group, e.Index, fmt.Sprintf(format, args...)),
+	})
+}

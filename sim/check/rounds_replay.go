@@ -1,0 +1,145 @@
+package check
+
+import (
+	"encoding/binary"
+	"fmt"
+	"slices"
+
+	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/collection"
+	"github.com/understudy-kv/understudy/raft"
+)
+
+// A Store is the state machine of a partition.
+type Store interface {
+	Apply(raft.Entry) []byte
+	Read(query []byte, now raft.Stamp) []byte
+	ReadDirect(query any, now raft.Stamp) bool
+}
+
+// A replay is a private replica of a partition, which the checks can examine without disturbing the run. It applies
+// the log only when a step is judged, so it costs little in a run without rounds.
+type replay struct {
+	store  Store
+	behind []raft.Entry
+}
+
+func (r *replay) catchUp() {
+	for _, e := range r.behind {
+		r.store.Apply(e)
+	}
+	r.behind = r.behind[:0]
+}
+
+func (r *replay) read(ops ...kv.Op) kv.Reply {
+	reply, _ := kv.DecodeReply(r.store.Read(kv.Command{Ops: ops}.AppendTo(nil), 0))
+	return reply
+}
+
+// try runs operations in a scratch store, which ignores locks.
+func (r *replay) try(h kv.StepHeader, ops []kv.Op) []kv.Result {
+	h.Committed = kv.StepID{Attempt: 1} // no step has this ID
+	reply := r.read(append([]kv.Op{h.Op(kv.Try)}, ops...)...)
+	if len(reply.Results) != 1+len(ops) {
+		panic(fmt.Sprintf("a store answered %v to a try of %v", reply, ops))
+	}
+	return reply.Results
+}
+
+// clock returns the time by which the store expires keys, in milliseconds.
+func (r *replay) clock() int64 { return r.try(kv.StepHeader{}, nil)[0].Number }
+
+// A location is a key in a database.
+type location struct {
+	db  uint8
+	key string
+}
+
+func (l location) String() string { return fmt.Sprintf("%q of database %d", l.key, l.db) }
+
+// maxLocations limits how many keys of one step are examined.
+const maxLocations = 64
+
+func locationsOf(ops []kv.Op) (keys []location) {
+	for _, op := range ops {
+		for key := range op.Keys() {
+			if l := (location{op.DB, string(key)}); len(keys) < maxLocations && !slices.Contains(keys, l) {
+				keys = append(keys, l)
+			}
+		}
+	}
+	return keys
+}
+
+// contents are the values of some keys with their expiry, as [kv.Export] returns them. An absent key has an empty
+// content. A key whose content is not known, for example because it is too long, has no element.
+type contents map[location]string
+
+// contentsOf returns what some keys hold now. A locked key is returned even if its time has passed.
+func (r *replay) contentsOf(keys []location) contents {
+	return r.effectOf(kv.StepHeader{}, nil, nil, keys)
+}
+
+// effectOf returns what some keys would hold after the writes of a step. It returns nothing if the scratch store does
+// not reproduce the results of the dry run, since it has a smaller budget and only copies of the keys.
+func (r *replay) effectOf(h kv.StepHeader, step []kv.Op, dry []kv.Result, keys []location) contents {
+	var ops []kv.Op
+	var want []kv.Result
+	for i, op := range step {
+		if op.IsWrite() {
+			ops, want = append(ops, op), append(want, dry[i])
+		}
+	}
+	for _, l := range keys {
+		ops = append(ops, kv.Op{Kind: kv.Export, DB: l.db, Key: []byte(l.key)})
+	}
+	c, results := contents{}, r.try(h, ops)[1:]
+	for i := range want {
+		if got := results[i]; got.Code != want[i].Code || string(got.Value) != string(want[i].Value) {
+			return c
+		}
+	}
+	for i, result := range results[len(want):] {
+		if result.Code == kv.OK || result.Code == kv.Absent {
+			c[keys[i]] = string(result.Value)
+		}
+	}
+	return c
+}
+
+// differFrom returns the first of some keys that is known to have another content in other. Unless now is zero, what
+// has expired by that time may be gone.
+func (c contents) differFrom(other contents, keys []location, now int64) (key location, differs bool) {
+	for _, key := range keys {
+		a, knowsA := c[key]
+		b, knowsB := other[key]
+		if !knowsA || !knowsB || a == b {
+			continue
+		}
+		if now == 0 || !(isGone(a, now) && isGone(b, now) || hasExpiringFields(a) || hasExpiringFields(b)) {
+			return key, true
+		}
+	}
+	return location{}, false
+}
+
+func isGone(content string, now int64) bool {
+	expires, _ := binary.Uvarint([]byte(content))
+	return content == "" || expires != 0 && int64(expires) < now
+}
+
+func hasExpiringFields(content string) bool {
+	_, n := binary.Uvarint([]byte(content))
+	return content != "" && collection.Type(content[n]) == collection.ExpiringHashType
+}
+
+// answersReadOf reports whether any way to read a key gets past its lock.
+func (r *replay) answersReadOf(l location) bool {
+	for _, kind := range []kv.Kind{kv.Exists, kv.Require} {
+		op := kv.Op{Kind: kind, DB: l.db, Key: []byte(l.key)}
+		if r.read(op).Verdict != kv.Locked || r.store.ReadDirect(&kv.ShortRead{Ops: []kv.Op{op}}, 0) {
+			return true
+		}
+	}
+	return false
+}
