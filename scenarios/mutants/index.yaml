@@ -1344,3 +1344,91 @@
   bug: a flush or swap invalidates nothing
   scenarios: [subscribers]
   checks: [caches-are-coherent]
+- id: KS01
+  bug: reads ignore locks
+  scenarios: [transfers]
+  checks: [locks-are-kept]
+- id: KS02
+  bug: the second pass of a read ignores locks
+  scenarios: [transfers]
+  checks: [locks-are-kept]
+- id: KS03
+  bug: a write is not checked for locks when it is applied
+  scenarios: [transfers]
+  checks: [locks-are-kept]
+- id: KS04
+  bug: a step locks only the keys that it writes
+  scenarios: [transfers]
+  checks: [locks-are-kept]
+- id: KS05
+  bug: a snapshot lacks the locks
+  scenarios: [transfers, fallen-coordinators]
+  checks: [replicas-agree]
+- id: KS06
+  bug: locked keys expire
+  scenarios: [fallen-coordinators]
+  checks: [locks-are-kept, steps-run-if-decided]
+- id: KS07
+  bug: a read across partitions ignores its second pass
+  scenarios: [transfers]
+  checks: [linearizability, sequential-consistency]
+- id: KS08
+  bug: the second pass of a read leaves out one partition
+  scenarios: [transfers]
+  checks: [linearizability, sequential-consistency]
+- id: KS09
+  bug: a round that only reads is answered without a decision
+  scenarios: [transfers]
+  checks: [results-follow-decisions]
+- id: KS10
+  bug: a partition accepts a step that is older than its fence
+  scenarios: [fallen-coordinators]
+  checks: [coordinators-are-fenced]
+- id: KS11
+  bug: a decision of an earlier epoch is accepted
+  scenarios: [fallen-coordinators]
+  checks: [coordinators-are-fenced]
+- id: KS12
+  bug: a decision ignores that one of its calls has run before
+  scenarios: [fallen-coordinators]
+  checks: [exactly-once]
+- id: KS13
+  bug: a decision with an unknown outcome is taken for an abort
+  scenarios: [fallen-coordinators]
+  checks: [steps-run-if-decided]
+- id: KS14
+  bug: a coordinator of an earlier term can open an epoch
+  scenarios: [fallen-coordinators]
+  checks: [coordinators-are-fenced]
+- id: KS15
+  bug: a result is reused although a wrong guess has changed its operation
+  scenarios: [transfers, hot-queues]
+  checks: [linearizability, sequential-consistency]
+- id: KS16
+  bug: the real run of a step draws other random numbers
+  scenarios: [transfers]
+  checks: [steps-run-if-decided]
+- id: KS17
+  bug: the coordinator drops the timestamp that a client has seen
+  scenarios: [transfers, fallen-coordinators]
+  checks: [session-order, sequential-consistency]
+- id: KS18
+  bug: the real run of a step uses the store's clock
+  scenarios: [fallen-coordinators]
+  checks: [steps-run-if-decided]
+- id: KS19
+  bug: a new coordinator releases no partition
+  scenarios: [transfers]
+  checks: [locks-are-released]
+- id: KS20
+  bug: waiting commands are not proposed behind a release
+  scenarios: [transfers]
+  checks: [lock-waits-are-short]
+- id: KS21
+  bug: a round waits for a partition that has no majority
+  scenarios: [transfers]
+  checks: [failures-are-contained]
+- id: KS22
+  bug: a release may be stamped below its decision
+  scenarios: [transfers]
+  checks: [round-stamps-ascend]
