@@ -66,26 +66,26 @@ func (s *script) follow(partition int) {
 
 // writeBetweenRounds writes a key that one round after the other locks.
 func (s *script) writeBetweenRounds() {
+	const loadCalls, loadDepth = 48, 8
 	hot := 1 + s.plan.Seed.Stream("hot partition").IntN(s.places.Partitions()-1)
 	s.follow(hot)
 	s.await(s.increment(s.clients[0], 0, hot))
 	s.await(s.increment(s.clients[1], hot))
 	s.monitor.rounds.TakeLongestWait()
-	load := make([]*request, 4)
-	for range 6 {
-		single := s.increment(s.clients[1], hot)
+	// The load ends by itself, so that a command that starves is counted and does not time out.
+	var load []*request
+	single := s.increment(s.clients[1], hot)
+	for range loadCalls {
 		s.waitFor(func() bool {
-			for i, q := range load {
-				if q == nil || q.done {
-					load[i] = s.increment(s.clients[0], 0, hot)
-					break
-				}
+			if single.done {
+				single = s.increment(s.clients[1], hot)
 			}
-			return single.done
-		}, 2*healLimit)
-		s.await(single)
+			return len(load) < loadDepth || load[len(load)-loadDepth].done
+		}, healLimit)
+		load = append(load, s.increment(s.clients[0], 0, hot))
+		s.sleep(s.plan.Network.Latency) // so that calls arrive during a round, and the next one follows at once
 	}
-	for _, q := range slices.DeleteFunc(load, func(q *request) bool { return q == nil }) {
+	for _, q := range append(load, single) {
 		s.await(q)
 	}
 	waited := s.monitor.rounds.TakeLongestWait()

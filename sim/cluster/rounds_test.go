@@ -1,0 +1,102 @@
+package cluster
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/raft"
+	"github.com/understudy-kv/understudy/raft/peer"
+	"github.com/understudy-kv/understudy/sim"
+	"github.com/understudy-kv/understudy/sim/check"
+	"github.com/understudy-kv/understudy/sim/plan"
+)
+
+// Stores with one bug each.
+type (
+	hidesReleases   struct{ storeMachine }
+	refusesReleases struct{ storeMachine }
+)
+
+func (s hidesReleases) IsStep(command []byte) (step, release bool) {
+	step, _ = kv.IsStep(command)
+	return step, false
+}
+
+func (refusesReleases) StartApply(raft.Entry) peer.Job { return nil }
+
+func (s refusesReleases) Apply(e raft.Entry) []byte {
+	if _, release := kv.IsStep(e.Data); release {
+		return kv.Reply{Verdict: kv.Applied, Results: []kv.Result{{Code: kv.Mismatch}}}.AppendTo(nil)
+	}
+	return s.storeMachine.Apply(e)
+}
+
+// roundsPlan has enough servers for one partition to lose its majority alone.
+func roundsPlan() plan.Plan {
+	s := leaderCrashes
+	s.Duration, s.Faults, s.Workload.Transfers = time.Second, nil, 1
+	s.Cluster.Nodes, s.Cluster.Partitions = plan.Range{Min: 5, Max: 5}, plan.Range{Min: 4, Max: 4}
+	return plan.Draw(s, 1)
+}
+
+func roundsRun(t *testing.T, plant func(*parts)) *run {
+	r := newRun(roundsPlan())
+	plant(&r.parts)
+	r.build(nil)
+	t.Cleanup(r.world.Close)
+	r.heal()
+	return r
+}
+
+func TestRoundScriptsReachTheirEnd(t *testing.T) {
+	r := roundsRun(t, func(*parts) {})
+	for _, next := range roundScripts {
+		r.play([]step{{next.name, func(s *script) {
+			if next.play(s); s.ended {
+				t.Errorf("%s: ended early: %v", s.name, r.violations)
+			}
+		}}})
+	}
+	if crashes := r.world.Stats().Crashes; crashes != 4 || len(r.violations) > 0 {
+		t.Errorf("%d servers crashed, want two coordinators and one majority; violations: %v", crashes, r.violations)
+	}
+}
+
+func TestRoundScriptsNoticePlantedBugs(t *testing.T) {
+	refuse := plantStore(func(s storeMachine) storeMachine { return refusesReleases{s} })
+	for _, c := range []struct {
+		rule  string
+		plant func(*parts)
+		play  func(*script)
+	}{
+		{check.LockWaitsShort, plantStore(func(s storeMachine) storeMachine { return hidesReleases{s} }), (*script).writeBetweenRounds},
+		{check.LocksReleased, refuse, func(s *script) { s.crashCoordinator(true) }},
+		{check.FailuresContained, refuse, (*script).avoidLostPartition},
+	} {
+		r := roundsRun(t, c.plant)
+		r.play([]step{{"planted", c.play}})
+		if !slices.ContainsFunc(r.violations, func(v check.Violation) bool { return v.Check == c.rule }) {
+			t.Errorf("found %v, want %s", r.violations, c.rule)
+		}
+	}
+}
+
+func TestStrikeWaitsForItsPhase(t *testing.T) {
+	p := roundsPlan()
+	p.Strikes = []plan.Strike{{At: time.Millisecond, For: time.Second, Kind: plan.Crash, Target: plan.Target{Phase: plan.Decided}}}
+	p.Duration = phaseWait
+	r := newRun(p)
+	decided := false
+	r.build([]func(*sim.Event){func(e *sim.Event) {
+		for partition := 0; e.Kind == sim.Crashed && partition < p.Cluster.Partitions; partition++ {
+			decided = decided || r.monitor.rounds.Decided(partition)
+		}
+	}})
+	defer r.world.Close()
+	r.start()
+	if r.world.RunUntil(func() bool { return r.world.Stats().Crashes > 0 }, p.Duration); !decided {
+		t.Errorf("no step was between its decision and its release when the coordinator crashed at %v", r.world.Now())
+	}
+}
