@@ -21,6 +21,7 @@ import (
 
 // TestElasticProcesses moves the data of the released program to wholly other processes while
 // clients of both kinds work. No call of the Go client may fail, and all answers must have an order.
+// A [bank] works across partitions meanwhile.
 func TestElasticProcesses(t *testing.T) {
 	if testing.Short() {
 		t.Skip("short: starts processes and moves replicas for half a minute")
@@ -42,6 +43,8 @@ func TestElasticProcesses(t *testing.T) {
 		clients.Go(func() { r.work(working, i, mustAnswer) })
 		clients.Go(func() { r.work(working, 2+i, r.redisUser(i)) })
 	}
+	b := openBank(working, t, "bank", r.client.Map().Map, r.Redis)
+	clients.Go(func() { b.work(working, 0, r.Redis, r.Redis) })
 
 	r.join(4)
 	r.join(5)
@@ -72,6 +75,9 @@ func TestElasticProcesses(t *testing.T) {
 		if got, _, err := r.client.Get(t.Context(), key); err != nil || !bytes.Equal(got, want) {
 			t.Fatalf("%q has %d bytes, want %d: %v", key, len(got), len(want), err)
 		}
+	}
+	if transfers, moves := b.close(t.Context(), r.Redis); min(transfers, moves, int(b.audits.Load())) < 5 {
+		t.Errorf("only %d transfers, %d moves and %d audits were answered: this shows nothing", transfers, moves, b.audits.Load())
 	}
 	r.readAll(t.Context())
 	if judgement := r.history.Check(time.Minute); judgement.Verdict != check.Pass {

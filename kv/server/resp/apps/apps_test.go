@@ -1,5 +1,6 @@
 // Package apps_test runs unmodified Redis applications against three server processes, first undisturbed and then
-// while the leader is killed. It is a separate module so that the product does not depend on them. Run it with make apps.
+// while the leader of partition 0, which is also the coordinator, is killed. It is a separate module so that the product
+// does not depend on them. Run it with make apps.
 package apps_test
 
 import (
@@ -16,7 +17,7 @@ import (
 )
 
 var (
-	partitions = flag.Int("partitions", 1, "number of partitions of each cluster")
+	partitions = flag.Int("partitions", 16, "number of partitions of each cluster; the default is that of make dev")
 	onRedis    = flag.Bool("redis", false, "test the drivers themselves against redis-server")
 )
 
