@@ -129,10 +129,6 @@ func printDev(out io.Writer, f devFlags, cluster *server.Cluster) {
 	if len(health) > 0 {
 		fmt.Fprintf(out, "health and metrics: %s\n", strings.Join(health, " "))
 	}
-	if f.partitions > 1 {
-		fmt.Fprint(out, "\nAs in Redis Cluster, the keys of one command need a common hash tag: MSET {u}a 1 {u}b 2.\n"+
-			"A cluster created with --partitions 1 has no such rule.\n")
-	}
 	f.tls.explain(out)
 	f.secret.explain(out)
 	fmt.Fprintf(out, "\nPress Ctrl-C to stop. The data is kept for the next start.\n")

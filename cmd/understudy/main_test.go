@@ -93,6 +93,7 @@ func TestWrongUse(t *testing.T) {
 		{[]string{"serve", "--members", members, "--node", "2"}, "--node 2 is not listed in --members"},
 		{[]string{"serve", "--members", members, "--node", "1"}, "--data-dir is missing"},
 		{[]string{"dev", "--clock-drift", "1"}, "--clock-drift 1: choose a fraction that is at least 0 and less than 1"},
+		{[]string{"dev", "--pipeline-order", "tag"}, `--pipeline-order "tag": choose connection or key`},
 		{[]string{"dev", "--clock-drift", "NaN"}, "--clock-drift NaN: choose a fraction"},
 		{[]string{"dev", "--heartbeat", "0s"}, "--heartbeat 0s: choose 1ms or more"},
 		{[]string{"dev", "--election-timeout", "150ms"}, "--election-timeout 150ms: choose at least twice the --heartbeat of 100ms"},
