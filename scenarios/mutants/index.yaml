@@ -979,6 +979,11 @@
   scenarios: [leader-crash]
   checks: [TestSimulatedCommandsOfAKeyKeepTheirOrder]
   package: kv/server/resp
+- id: H27
+  bug: a write joins an earlier one although a write to another partition lies between them
+  scenarios: [leader-crash]
+  checks: [TestSimulatedPipelinesKeepTheirOrderAcrossPartitions]
+  package: kv/server/resp
 
 # Session reads
 - id: S01
@@ -1152,9 +1157,8 @@
   scenarios: [rising-levels]
   checks: [linearizability]
 - id: SC10
-  bug: a script's undeclared keys lose their order in a pipeline
-  scenarios: [leader-crash]
-  checks: [TestSimulatedScriptsKeepTheirPlace]
+  bug: a script's undeclared keys lose their order in a pipeline that is ordered by key
+  checks: [TestWhichCallsAreOrdered]
   package: kv/server/resp
 
 # Users

@@ -54,7 +54,8 @@ func TestWritesToOnePartitionTravelTogether(t *testing.T) {
 	}
 }
 
-// Each row lists the groups of calls that are submitted together. The key of an ordered call is followed by a "!".
+// Each row lists the groups of calls that are submitted together. The key of an ordered call is followed by a "!",
+// and by a "+" if the call is ordered within its partition.
 func TestWhichCallsAreOrdered(t *testing.T) {
 	newCluster := newFakeAt(kv.FirstLevel)
 	newCluster.nodes.DirectoryOwners = newCluster.nodes.Owners[0]
@@ -64,7 +65,7 @@ func TestWhichCallsAreOrdered(t *testing.T) {
 		commands, want string
 	}{
 		"by default":        {newFake(), false, "SET b 1|GET a|EVAL return 1 c|SET d 1", "[[b! a! c! d!]]"},
-		"in key order":      {newFake(), true, "SET b 1|GET a|EVAL return 1 c|SET d 1", "[[b a] [c d]]"},
+		"in key order":      {newFake(), true, "SET b 1|GET a|EVAL return 1 c|SET d 1", "[[b a] [c+ d+]]"},
 		"before an upgrade": {newFakeAt(kv.KeyspaceLevel - 1), false, "SET b 1|GET a", "[[b a]]"},
 		"in a new cluster":  {newCluster, false, "SET b 1|GET a", "[[b] [a]]"},
 		"following MOVED":   {newFake(), false, "SET b 1|CLIENT CAPA redirect|GET b|RESET|GET a", "[[b!] [b] [a!]]"},
@@ -73,7 +74,7 @@ func TestWhichCallsAreOrdered(t *testing.T) {
 		row.store.late = func(calls []*router.Call) {
 			var keys []string
 			for _, c := range calls {
-				keys = append(keys, string(c.Ops[0].Key)+map[bool]string{true: "!"}[c.Ordered])
+				keys = append(keys, string(c.Ops[0].Key)+map[bool]string{true: "!"}[c.Ordered]+map[bool]string{true: "+"}[c.ByPartition])
 			}
 			groups = append(groups, keys)
 			finish(calls)

@@ -117,6 +117,34 @@ func TestSimulatedCommandsOfAKeyKeepTheirOrder(t *testing.T) {
 	})
 }
 
+// The pipeline counts up a and b in turns, which lie in two partitions. A reader never sees a more than 1 ahead.
+func TestSimulatedPipelinesKeepTheirOrderAcrossPartitions(t *testing.T) {
+	underFaults(t, func(t *testing.T, c *simtest.Cluster, prefix string) bool {
+		a, b := "{a}"+prefix, "{b}"+prefix
+		var e exchange
+		for i := range 200 {
+			e.add(i+1, "INCR", a)
+			e.add(i+1, "INCR", b)
+		}
+		judged, reader := make(chan bool, 1), dialSimulated(c)
+		defer reader.Close()
+		go func() { judged <- e.play(t, c) }()
+		var gaps []string
+		for len(judged) == 0 {
+			gaps = append(gaps, sendPipeline(t, reader,
+				[]any{"EVAL_RO", "return (redis.call('get', KEYS[1]) or 0) - (redis.call('get', KEYS[2]) or 0)", 2, a, b})...)
+			time.Sleep(time.Millisecond)
+		}
+		if !<-judged {
+			return false
+		}
+		if slices.ContainsFunc(gaps, func(gap string) bool { return gap != "0" && gap != "1" }) {
+			t.Errorf("a was ahead of b by %v", gaps)
+		}
+		return true
+	})
+}
+
 func TestSimulatedCommandsOnAllKeysKeepTheirPlace(t *testing.T) {
 	underFaults(t, func(t *testing.T, c *simtest.Cluster, prefix string) bool {
 		var e exchange
