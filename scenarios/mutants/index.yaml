@@ -1390,8 +1390,8 @@
   checks: [coordinators-are-fenced]
 - id: KS11
   bug: a decision of an earlier epoch is accepted
-  scenarios: [fallen-coordinators]
-  checks: [coordinators-are-fenced]
+  package: kv
+  checks: [TestDecide]
 - id: KS12
   bug: a decision ignores that one of its calls has run before
   scenarios: [fallen-coordinators]

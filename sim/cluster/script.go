@@ -77,6 +77,11 @@ func (r *run) play(steps []step) {
 			return
 		}
 		s.write()
+		// A leader whose clock an earlier script has moved refuses its first write, and the client then sends only one
+		// call at a time. Each answer lets it send one more.
+		for range idleWindow {
+			s.do(kv.Op{Kind: kv.Exists, Key: s.key("other")})
+		}
 		s.term = r.monitor.consensus.NewestTerm(s.group())
 		next.play(s)
 		for _, undo := range slices.Backward(s.cleanup) {
