@@ -1291,6 +1291,28 @@
   scenarios: [sessions]
   checks: [sequential-consistency, closed-stays-closed]
 
+# What clients see across partitions
+- id: XP01
+  bug: pipelines keep their order only by key
+  scenarios: [ordered-pipelines]
+  checks: [linearizability, sequential-consistency]
+- id: XP02
+  bug: a script that moves to the coordinator loses its place in its pipeline
+  scenarios: [ordered-pipelines]
+  checks: [linearizability, sequential-consistency]
+- id: XP03
+  bug: a session read across partitions ignores its second pass
+  scenarios: [transfers]
+  checks: [sequential-consistency]
+- id: XP04
+  bug: a call keeps its writes in other partitions when one partition is full
+  scenarios: [uneven-memory]
+  checks: [linearizability]
+- id: XP05
+  bug: a swap or flush leaves out one partition
+  scenarios: [ordered-pipelines]
+  checks: [linearizability, sequential-consistency]
+
 # Pub/sub and client tracking
 - id: PS01
   bug: a repeated batch of messages is delivered again

@@ -41,7 +41,7 @@ type Plan struct {
 // NeedsTypes reports whether p uses what stores know only from the level on that has types.
 func (p Plan) NeedsTypes() bool {
 	w := &p.Work
-	return w.Typed()+w.Streams+w.Databases+w.Publishing+w.Tracking+w.Families()+w.Ordered > 0 ||
+	return w.Typed()+w.Extended+w.Streams+w.Databases+w.Publishing+w.Tracking+w.Families()+w.Ordered > 0 ||
 		p.Limits.Memory > 0 || p.Volume() > 0 || p.Drill.needsTypes()
 }
 
