@@ -1392,7 +1392,7 @@
   checks: [replicas-agree]
 - id: KS06
   bug: locked keys expire
-  scenarios: [fallen-coordinators]
+  scenarios: [transfers]
   checks: [locks-are-kept, steps-run-if-decided]
 - id: KS07
   bug: a read across partitions ignores its second pass

@@ -16,6 +16,7 @@ import (
 var roundScripts = []step{
 	{"a hot key", (*script).writeBetweenRounds},
 	{"a random member", (*script).popRandomMember},
+	{"a key that expires under its lock", (*script).persistUnderLock},
 	{"a crash before the decision", func(s *script) { s.crashCoordinator(false) }},
 	{"a crash after the decision", func(s *script) { s.crashCoordinator(true) }},
 	{"a partition without a majority", (*script).avoidLostPartition},
@@ -99,6 +100,24 @@ func (s *script) popRandomMember() {
 	popped := strings.TrimSpace(strings.TrimPrefix(string(results[1].Value), "$1"))
 	left := s.do(s.op("SISMEMBER $set " + cmp.Or(popped, "none")))
 	s.expect(string(left[0].Value) == ":0\r\n", check.StepsAtomic, "SPOP returned %q, which is still a member", popped)
+}
+
+// persistUnderLock removes the TTL of a key in a round, and delays the release until that TTL has passed.
+func (s *script) persistUnderLock() {
+	const ttl = 150 * time.Millisecond
+	s.follow(0)
+	key := s.counter(kv.Get, 1).Key
+	s.do(kv.Op{Kind: kv.PutExpiring, Key: key, Value: []byte("1"), TTL: ttl.Milliseconds()})
+	q := s.newRequest(kv.DoOp([][]byte{[]byte("PERSIST"), key}), s.counter(kv.Add, 0))
+	s.submit(s.clients[0], q)
+	s.waitFor(func() bool { return q.done || s.monitor.rounds.Decided(1) }, healLimit)
+	coordinator := s.leader()
+	s.world.Pause(coordinator)
+	s.sleep(2 * ttl)
+	s.world.Resume(coordinator)
+	persisted := string(s.await(q)[0].Value) == ":1\r\n" // unless the key had expired by the coordinator's clock
+	present := s.do(s.counter(kv.Get, 1))[0].Code == kv.OK
+	s.expect(present || !persisted, check.LocksKept, "the key has expired although PERSIST had removed its TTL")
 }
 
 // crashCoordinator crashes the coordinator's node in the middle of a round. The client gives up, so only the next
