@@ -3,7 +3,6 @@ package client_test
 import (
 	"errors"
 	"fmt"
-	"slices"
 	"strconv"
 	"sync"
 	"testing"
@@ -27,30 +26,24 @@ func TestBatchKeepsOrderAcrossChunks(t *testing.T) {
 	}
 }
 
-// The keys a, b, c and d lie in four partitions.
+// The script does not declare its keys, so only the order of the whole batch can keep it in its place.
 func TestBatchKeepsOrderAcrossPartitions(t *testing.T) {
-	c, ctx, keys := connect(), soon(t), []string{"a", "b", "c", "d"}
-	b := c.NewBatch()
-	for i := range 8000 {
-		b.Increment(keys[i%4], 1)
+	b, sum := connect().NewBatch(), client.NewScript("return redis.call('get', 'a') + redis.call('get', 'c')")
+	var sums []*client.Result[client.Reply]
+	for range 10 {
+		b.Increment("a", 1)
+		b.Increment("c", 1)
+		sums = append(sums, b.Eval(sum, nil))
 	}
-	done := make(chan error, 1)
-	go func() { done <- b.Exec(ctx) }()
-	for last := false; !last; {
-		last = len(done) > 0
-		values := must(c.MGet(ctx, keys...))
-		var counts []int
-		for _, key := range slices.Backward(keys) {
-			n, _ := strconv.Atoi(values[key])
-			counts = append(counts, n)
-		}
-		if !slices.IsSorted(counts) || counts[3] > counts[0]+1 || last && counts[0] != 2000 {
-			t.Fatalf("a reader saw %v", values)
+	must(0, b.Exec(soon(t)))
+	for i, sum := range sums {
+		if n := must(must(sum.Value()).Int()); n != int64(2*i+2) {
+			t.Errorf("after %d increments, the script saw %d", 2*i+2, n)
 		}
 	}
-	must(0, <-done)
 }
 
+// The keys a, b, c and d lie in four partitions.
 func TestTransfersAcrossPartitions(t *testing.T) {
 	c, ctx, keys := connect(), soon(t), []string{"a", "b", "c", "d"}
 	must(0, c.MSet(ctx, map[string]string{"a": "10", "b": "10", "c": "10", "d": "10"}))
