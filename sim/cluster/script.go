@@ -76,16 +76,23 @@ func (r *run) play(steps []step) {
 		if r.checkConvergence(); r.over() || len(r.violations) > 0 {
 			return
 		}
-		s.write()
-		// A leader whose clock an earlier script has moved refuses its first write, and the client then sends only one
-		// call at a time. Each answer lets it send one more.
-		for range idleWindow {
-			s.do(kv.Op{Kind: kv.Exists, Key: s.key("other")})
-		}
+		s.warmUp()
 		s.term = r.monitor.consensus.NewestTerm(s.group())
 		next.play(s)
 		for _, undo := range slices.Backward(s.cleanup) {
 			undo()
+		}
+	}
+}
+
+// warmUp has the first client write to the partition. A leader whose clock an earlier script has moved refuses that
+// write once, and the client then sends only one call at a time. Each further answer lets it send one more.
+func (s *script) warmUp() {
+	const refused = "client/leader-overloaded"
+	before := s.world.Marks()[refused]
+	if s.write(); s.world.Marks()[refused] > before {
+		for range idleWindow {
+			s.write()
 		}
 	}
 }
