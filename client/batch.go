@@ -10,8 +10,6 @@ import (
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/kv/reply"
-	"github.com/understudy-kv/understudy/kv/router"
-	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -64,16 +62,12 @@ func (b *Batch) Exec(ctx context.Context) error {
 		stream = 1<<63 | b.client.streams.Add(1) // far from the streams that users of Submit choose
 	}
 	for rest, reachable := commands, true; len(rest) > 0; {
-		m, limit := b.client.Map(), chunkCommands
-		if m.Level < kv.KeyspaceLevel && router.MaySpan(m) {
-			limit = 1 // a new cluster cannot order calls yet
-		}
 		n, bytes := 0, 0
-		for ; n < min(len(rest), limit) && bytes < chunkBytes; n++ {
+		for ; n < min(len(rest), chunkCommands) && bytes < chunkBytes; n++ {
 			bytes += rest[n].bytes
 		}
 		if reachable {
-			reachable = b.client.runChunk(ctx, m, rest[:n], stream)
+			reachable = b.client.runChunk(ctx, rest[:n], stream)
 		} else {
 			failAll(rest[:n], Unavailable, errNotSent)
 		}
@@ -99,8 +93,9 @@ func (b *Batch) reject(err error) {
 }
 
 // runChunk runs commands and reports whether the cluster was reachable for all of them.
-func (c *Client) runChunk(ctx context.Context, m wire.ClusterMap, commands []*command, stream uint64) (reachable bool) {
-	spans, ordered := router.MaySpan(m), stream != 0 && m.Level >= kv.KeyspaceLevel
+func (c *Client) runChunk(ctx context.Context, commands []*command, stream uint64) (reachable bool) {
+	m := c.Map()
+	spans := m.Level >= kv.KeyspaceLevel
 	scripted := slices.ContainsFunc(commands, func(cmd *command) bool { return cmd.script })
 	partitionOf := func(key []byte) int { return m.Partition(ring.Slot(key)) }
 	calls, ends := make([]*Call, 0, len(commands)), make([]int, len(commands))
@@ -110,7 +105,7 @@ func (c *Client) runChunk(ctx context.Context, m wire.ClusterMap, commands []*co
 			parts = cmd.translation.Split(partitionOf)
 		}
 		for _, ops := range parts {
-			calls = append(calls, &Call{Ops: ops, Stream: stream, Pipelined: stream != 0, Ordered: ordered, ByPartition: scripted})
+			calls = append(calls, &Call{Ops: ops, Stream: stream, Pipelined: stream != 0, Ordered: spans, ByPartition: scripted})
 		}
 		ends[i] = len(calls)
 	}

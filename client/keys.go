@@ -144,7 +144,7 @@ func (c *Client) FlushDB(ctx context.Context) error {
 
 // everywhere runs an operation on all partitions together, or below [kv.KeyspaceLevel] on each by itself.
 func (c *Client) everywhere(ctx context.Context, name string, op kv.Op) ([]kv.Result, error) {
-	if !router.MaySpan(c.Map()) {
+	if c.Map().Level < kv.KeyspaceLevel {
 		return c.onEachPartition(ctx, name, op)
 	}
 	results, err := c.run(ctx, &Call{Ops: []kv.Op{op}, Partition: router.Everywhere})

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/kv/wire"
@@ -31,8 +32,9 @@ func (c *conn) locate(r *request) (problem string) {
 			break
 		}
 	}
-	switch {
-	case problem == crossPartition && r.spec.canSplit() && c.tx == nil:
+	// What works below [kv.KeyspaceLevel] must not wait for it, because an upgrade from the first level may take long.
+	switch tooEarly := problem == crossPartition || r.spans && c.server.config.Store.Map().Level < kv.KeyspaceLevel; {
+	case tooEarly && r.spec.canSplit() && c.tx == nil:
 		r.split, r.spans = true, true
 		return ""
 	case problem != "" || !r.keyed:

@@ -28,7 +28,8 @@ func dbsize(r *request) {
 // runEverywhere has the request answered with the result of an operation on all partitions together. Below
 // [kv.KeyspaceLevel] there is a call for each partition.
 func (r *request) runEverywhere(op kv.Op, render func(*reply.Writer, *request)) {
-	if r.op[0] = op; router.MaySpan(r.conn.server.config.Store.Map()) {
+	m, mustBeAtomic := r.conn.server.config.Store.Map(), r.conn.tx != nil || op.Kind == kv.Swap
+	if r.op[0] = op; m.Level >= kv.KeyspaceLevel || mustBeAtomic && router.MaySpan(m) {
 		r.call.Partition = router.Everywhere
 		r.replyWithAll(r.op[:], render)
 	} else {

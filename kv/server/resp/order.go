@@ -1,6 +1,8 @@
 package resp
 
 import (
+	"time"
+
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/router"
 )
@@ -11,6 +13,10 @@ import (
 // wantsOrder reports whether the connection should keep all its commands in order.
 func (c *conn) wantsOrder() bool { return !c.options.clusterAware && !c.server.config.KeyOrder }
 
+// newClusterTime is for how long a node takes the first feature level for that of a new cluster. After that, the cluster
+// is probably being upgraded, and its pipelines must stay as fast as they were.
+const newClusterTime = 10 * time.Second
+
 // switchOrder is called before a data command if the connection is not ordered as it should be. The store does not order calls
 // of the two kinds with each other, so the switch waits for all earlier commands. A new cluster cannot order calls yet,
 // so there every command waits.
@@ -19,7 +25,7 @@ func (c *conn) switchOrder() {
 	case c.ordered || m.Level >= kv.KeyspaceLevel:
 		c.drain()
 		c.ordered = !c.ordered
-	case router.MaySpan(m) && m.Partitions() > 1:
+	case router.MaySpan(m) && m.Partitions() > 1 && c.server.uptime() < newClusterTime:
 		c.drain()
 	}
 }

@@ -68,6 +68,7 @@ func TestWhichCallsAreOrdered(t *testing.T) {
 		"in key order":      {newFake(), true, "SET b 1|GET a|EVAL return 1 c|SET d 1", "[[b a] [c+ d+]]"},
 		"before an upgrade": {newFakeAt(kv.KeyspaceLevel - 1), false, "SET b 1|GET a", "[[b a]]"},
 		"in a new cluster":  {newCluster, false, "SET b 1|GET a", "[[b] [a]]"},
+		"split at level 1":  {newCluster, false, "MGET a b", "[[a b]]"},
 		"following MOVED":   {newFake(), false, "SET b 1|CLIENT CAPA redirect|GET b|RESET|GET a", "[[b!] [b] [a!]]"},
 	} {
 		var groups [][]string
