@@ -36,12 +36,12 @@ func caught(t *testing.T, message string) bool {
 	return true
 }
 
-// seeds is how many runs an example has. A program that is wrong needs some forty at most, and more
+// seeds is how many runs an example has. A program that is wrong needs up to about 120, and more
 // where other versions of Go or of a library give seeds another meaning.
 func seeds() int {
 	switch {
 	case os.Getenv(wrongVariable) != "":
-		return 100
+		return 400
 	case testing.Short():
 		return 3
 	}
