@@ -49,7 +49,11 @@ func (p *partition) sendQueued(ctx actors.Context) {
 					p.markDirty()
 					continue
 				}
-				if !p.inFlightLoad.hasRoom(c, p.maxInFlight, a.config.FlightBytes) ||
+				window := p.maxInFlight
+				if c.ticket != nil { // the leader may be holding the answers to the calls in flight until this pop has run
+					window = a.config.Limit
+				}
+				if !p.inFlightLoad.hasRoom(c, window, a.config.FlightBytes) ||
 					queue == &p.writes && !p.numberWrite(ctx, c) {
 					break
 				}

@@ -76,23 +76,11 @@ func (r *run) play(steps []step) {
 		if r.checkConvergence(); r.over() || len(r.violations) > 0 {
 			return
 		}
-		s.warmUp()
+		s.write()
 		s.term = r.monitor.consensus.NewestTerm(s.group())
 		next.play(s)
 		for _, undo := range slices.Backward(s.cleanup) {
 			undo()
-		}
-	}
-}
-
-// warmUp has the first client write to the partition. A leader whose clock an earlier script has moved refuses that
-// write once, and the client then sends only one call at a time. Each further answer lets it send one more.
-func (s *script) warmUp() {
-	const refused = "client/leader-overloaded"
-	before := s.world.Marks()[refused]
-	if s.write(); s.world.Marks()[refused] > before {
-		for range idleWindow {
-			s.write()
 		}
 	}
 }
