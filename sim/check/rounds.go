@@ -87,7 +87,6 @@ func (r *Rounds) EntryCommitted(g Group, e raft.Entry, reply []byte) {
 	case ops[0].Kind == kv.OpenEpoch:
 		r.opened(p, e, ops[0].Version, results[0])
 	case ops[0].Kind == kv.Decide:
-		r.decisions = append(r.decisions, e.Stamp)
 		if d, _ := ops[0].Decision(); results[0].Code == kv.OK {
 			r.decided(p, e, d)
 		}
@@ -125,14 +124,21 @@ func (r *Rounds) firstRun(p *participant, e raft.Entry, reply []byte) ([]kv.Op, 
 	if answer.Verdict == kv.Locked && !waits {
 		p.waiting[id] = p.rounds
 	}
-	if answer.Verdict != kv.Applied || r.contract.command(id).index != e.Index || len(answer.Results) == 0 {
+	if answer.Verdict != kv.Applied || len(answer.Results) == 0 {
+		return nil, nil
+	}
+	ops := r.contract.joined(id, c.Ops)
+	if len(ops) > 0 && ops[0].Kind == kv.Decide { // a copy that was sent again is answered with its own stamp
+		r.decisions = append(r.decisions, e.Stamp)
+	}
+	if r.contract.command(id).index != e.Index {
 		return nil, nil
 	}
 	if waits {
 		r.longestWait = max(r.longestWait, p.rounds-since+1)
 		delete(p.waiting, id)
 	}
-	return r.contract.joined(id, c.Ops), answer.Results
+	return ops, answer.Results
 }
 
 func isAboutAllKeys(op kv.Op) bool {
