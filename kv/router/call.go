@@ -242,4 +242,4 @@ func (c *Call) locate(partitions int) (int, error) {
 func (a *Actor) partitionOf(key []byte) int { return ring.Partition(ring.Slot(key), len(a.partitions)) }
 
 // keyless reports whether c says by Partition where it goes.
-func (c *Call) keyless() bool { return c.Ops[0].Keyless() }
+func (c *Call) keyless() bool { return len(c.Ops) == 0 || c.Ops[0].Keyless() }

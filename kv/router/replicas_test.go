@@ -73,7 +73,7 @@ func TestTokenAheadOfTheClockIsVerified(t *testing.T) {
 		if check.Seen >= position {
 			t.Fatalf("the unverified position reached a replica: %v", check.Request)
 		}
-		s.verdict(check, applied, kv.Reply{Verdict: kv.Applied, Results: []kv.Result{{Code: kv.OK}}})
+		s.verdict(check, applied, kv.Reply{Verdict: kv.Applied})
 		if applied == position {
 			s.sessionRead(3, position)
 		} else if s.quiet(); !errors.Is(c.Err, ErrToken) {

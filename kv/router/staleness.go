@@ -3,7 +3,6 @@ package router
 import (
 	"time"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/raft"
 )
 
@@ -40,7 +39,8 @@ func (p *partition) refresh() {
 	}
 	f.asking = true
 	asked := a.now
-	c := &Call{Ops: []kv.Op{{Kind: kv.Size}}, Done: func(c *Call) {
+	// It has no operations, so that no lock holds it up.
+	c := &Call{Done: func(c *Call) {
 		if f.asking = false; c.Err == nil {
 			f.stamp, f.before = max(f.stamp, raft.Stamp(c.Stamp)), asked+1
 		}
