@@ -159,7 +159,7 @@ func (c *Contract) CommandSent(client Client, g Group, body []byte) {
 		for _, from := range starts {
 			o.sent = append(o.sent, part{id, from})
 		}
-		if starts == nil && o.reducedTo(ops, hashes) || o.otherForm != nil && slices.Equal(hashes, o.otherForm) {
+		if starts == nil && o.Ready() && o.reducedTo(ops, hashes) || o.otherForm != nil && slices.Equal(hashes, o.otherForm) {
 			o.reduced = append(o.reduced, part{id, 0})
 		}
 	}

@@ -123,7 +123,7 @@ func (c *Controller) Answered(n Node, s wire.NodeStatus) {
 	if old, known := v.latest[from]; known && int64(s.Request-old.Request) < 0 {
 		return
 	}
-	if v.suspicion(from).silent {
+	if v.suspicion(from).silent || s.Request != 0 && int64(s.Request-v.request) > 0 { // it answers an earlier controller
 		return
 	}
 	v.countMisses(v.latest[from], -1)

@@ -90,8 +90,9 @@ func (s *script) leader() actors.NodeID { return actors.NodeID(s.monitor.leaders
 
 // followers returns the voters beside the leader.
 func (s *script) followers() (nodes []actors.NodeID) {
-	for _, n := range s.monitor.consensus.Configuration(s.group()).Voters {
-		if actors.NodeID(n) != s.leader() {
+	voters := s.monitor.consensus.Configuration(s.group()).Voters
+	for _, n := range voters {
+		if actors.NodeID(n) != s.leader() && len(voters) > 1 { // a sole voter leads, whatever a removed replica has reported
 			nodes = append(nodes, actors.NodeID(n))
 		}
 	}
