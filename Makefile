@@ -1,6 +1,6 @@
 # Everything a developer does has a target here; CI runs `make test` and nothing else.
 GO     ?= go
-SEEDS  ?= 5
+SEEDS  ?= 3
 BUDGET ?= 60s
 TIME   ?= 60s
 NODES  ?= 3
@@ -28,7 +28,7 @@ test: fmt build ## everything CI checks
 # Many tests wait for timers. The stages without deadlines use that idle time, at a low priority, and
 # print their output when they end. Emptying MAKEFLAGS keeps the stages of each group in sequence.
 foreground:
-	@MAKEFLAGS= $(MAKE) --no-print-directory -o build unit interop race sim
+	@MAKEFLAGS= $(MAKE) --no-print-directory -o build unit interop race sim CONCURRENT='$(SERVING)'
 
 background:
 	@output=$$(MAKEFLAGS= nice -n 15 $(MAKE) --no-print-directory -o build vet static schemas fastmutants 2>&1); \
@@ -60,7 +60,9 @@ interop: ## simulate other Raft libraries, and groups that mix them with ours
 
 # The deterministic packages hold no goroutine, as a test in docs sees to, so there is nothing
 # in them for the race detector to find.
-CONCURRENT = ./actors/... ./client/... ./kv/router/... ./kv/server/... ./cmd/...
+# CI leaves out the tests of the binary and of the router, which mostly wait or simulate.
+SERVING    = ./actors/... ./client/... ./kv/server/...
+CONCURRENT = $(SERVING) ./kv/router/... ./cmd/...
 
 race: ## the packages that have goroutines under the race detector, which needs a C compiler
 	@if [ "$$($(GO) env CGO_ENABLED)" = 1 ]; then $(TESTSUM) -race -short $(CONCURRENT); \

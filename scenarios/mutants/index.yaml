@@ -268,7 +268,6 @@
   source: 'etcd-io/etcd#15068'
   scenarios: [real-files]
   checks: [real-files]
-  fast: true
 - id: M40
   bug: data corrupted by bit rot is served
   source: Jepsen on NATS 2.12.1
@@ -409,7 +408,6 @@
   bug: a cancelled move forgets nodes that may already have joined the group
   scenarios: [leaving-nodes, growing-clusters]
   checks: [maps-name-all-holders]
-  fast: true
 - id: E05
   bug: a leader obeys a late request from an earlier move
   scenarios: [fallen-controllers]

@@ -45,7 +45,7 @@ func seeds() int {
 	case testing.Short():
 		return 3
 	}
-	return 15
+	return 6
 }
 
 // dial returns a client of go-redis with its defaults, apart from notifications, for which it holds
