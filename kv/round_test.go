@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/understudy-kv/understudy/kv/redis"
+
+	"github.com/understudy-kv/understudy/kv/collection"
 )
 
 // roundTime is the time of the entries and steps of these tests, unless they name another.
@@ -361,6 +363,7 @@ func FuzzRound(f *testing.F) {
 		}
 		f.Add(d.Value, d.Args[0], d.Args[1], s.export(s.find([]byte("k"))).Value)
 	}
+	f.Add(d.Value, d.Args[0], d.Args[1], []byte{0, byte(collection.StreamType)}) // without elements
 	f.Fuzz(func(t *testing.T, steps, header, reply, value []byte) {
 		c := newParticipant(t)
 		epoch := c.logAt(roundTime, Op{Kind: OpenEpoch, Version: 1}).Results[0].Version

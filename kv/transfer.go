@@ -78,7 +78,7 @@ func (s *Store) importValue(o *Op, old *record) Result {
 func decodeValue(b []byte, p pacer) (v value, expires int64, ok bool) {
 	r := stateReader{rest: b}
 	expires, kind := int64(r.uvarint(math.MaxInt64)), collection.Type(r.uvarint(uint64(lastType(Level))))
-	if !r.whole() {
+	if !r.whole() || kind != collection.None && len(r.rest) == 0 {
 		return v, 0, false
 	}
 	if kind == collection.None {
@@ -92,7 +92,7 @@ func decodeValue(b []byte, p pacer) (v value, expires int64, ok bool) {
 		}
 	}
 	c := elements.End()
-	if c == nil || c.Len() == 0 {
+	if c == nil {
 		return v, 0, false
 	}
 	return collectionValue(c), expires, true
