@@ -187,10 +187,11 @@ type request struct {
 }
 
 // noteVoteRequest notes each copy of a request: a replica that follows a leader does not answer
-// one for a vote, and may answer a later copy.
+// one for a vote, and may answer a later copy. A request for a pre-vote is kept until it is answered,
+// because a slow disk can hold its refusal back until the candidate has reached a later term.
 func (r *replica) noteVoteRequest(m raft.Message, now time.Duration) {
 	r.voteRequests = slices.DeleteFunc(r.voteRequests, func(q request) bool {
-		return q.Kind == m.Kind && q.From == m.From && q.Term < m.Term && q.at < now-slack
+		return m.Kind == raft.RequestVote && q.Kind == m.Kind && q.From == m.From && q.Term < m.Term && q.at < now-slack
 	})
 	r.voteRequests = append(r.voteRequests, request{m, now})
 }
