@@ -71,12 +71,22 @@ func (c *call) expireFrom(i int, s cells, after *states) {
 		c.applyFrom(0, s, after)
 		return
 	}
-	if !s[i].expires() || c.during.from <= s[i].expiry.to {
+	if !s[i].expires() || c.during.from <= s[i].expiry.to || !c.names(i) {
 		c.expireFieldsFrom(i, 0, s, after)
 	}
 	if s[i].expires() && s[i].expiry.from <= c.during.to {
 		c.expireFrom(i+1, s.with(i, cell{}), after)
 	}
+}
+
+// names reports whether a call can observe the ith key. Only then must that key have expired by the time of the call. A
+// round that has locked it earlier still sees it, although the round may take effect later.
+func (c *call) names(i int) bool {
+	if len(c.keys) < 2 {
+		return true
+	}
+	isKey := func(b []byte) bool { return string(b) == keyOfCell(c.keys[i]) }
+	return slices.ContainsFunc(c.ops, func(op kv.Op) bool { return op.Keyless() || isKey(op.Key) || slices.ContainsFunc(op.Args, isKey) })
 }
 
 // applyFrom runs the operations from the ith on, with nothing between them, and adds to after the states
