@@ -297,7 +297,8 @@ func (r *replica) forgetStaleSenders(m *raft.Message) {
 // mustTellTerm demands that a sender learns within an election timeout that its term is over.
 func (p *Protocol) mustTellTerm(r *replica) {
 	for _, s := range r.staleSenders {
-		if p.now()-s.at > atMost(p.election) {
+		learned := r.group.image(s.node).vote.Term > s.term // from another replica
+		if !learned && p.now()-s.at > atMost(p.election) {
 			p.violate(OldTermsTold, r, "received %v with the old term %d from node %d at %v, but did not reply with its newer term",
 				s.kind, s.term, s.node, s.at)
 			r.staleSenders = nil
