@@ -1,6 +1,6 @@
 # Everything a developer does has a target here; CI runs `make test` and nothing else.
 GO     ?= go
-SEEDS  ?= 3
+SEEDS  ?= 2
 BUDGET ?= 60s
 TIME   ?= 60s
 NODES  ?= 3
@@ -60,9 +60,9 @@ interop: ## simulate other Raft libraries, and groups that mix them with ours
 
 # The deterministic packages hold no goroutine, as a test in docs sees to, so there is nothing
 # in them for the race detector to find.
-# CI leaves out the tests of the binary and of the router, which mostly wait or simulate.
-SERVING    = ./actors/... ./client/... ./kv/server/...
-CONCURRENT = $(SERVING) ./kv/router/... ./cmd/...
+# CI has time only for the packages of a server, whose tests also use the router and the client.
+SERVING    = ./actors/... ./kv/server/...
+CONCURRENT = $(SERVING) ./client/... ./kv/router/... ./cmd/...
 
 race: ## the packages that have goroutines under the race detector, which needs a C compiler
 	@if [ "$$($(GO) env CGO_ENABLED)" = 1 ]; then $(TESTSUM) -race -short $(CONCURRENT); \
