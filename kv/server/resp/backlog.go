@@ -32,6 +32,9 @@ type backlog struct {
 	closed  bool  // nothing will be added, and the goroutine that sends it ends the connection
 	linger  bool  // and lets the client read the last reply
 	broken  bool  // nothing more will be sent
+
+	// overflowed says that the connection ends in the middle of a pipeline, which the client may still be sending.
+	overflowed atomic.Bool
 }
 
 // stuckTime is how long a write may take before what is behind it is kept.
@@ -224,6 +227,7 @@ func (w *replyWriter) overflow() {
 	e.Error("ERR closing the connection because too many replies are unread: this command and later ones may or may not have taken effect. " +
 		"Read replies while sending a long pipeline")
 	b := &w.backlog
+	b.overflowed.Store(true)
 	w.server.unreadReplies.release(-int64(cap(e.Buf))) // a few bytes more than there are
 	b.mu.Lock()
 	b.buffers = append(b.buffers, e.Buf)

@@ -245,16 +245,30 @@ const (
 func (w *replyWriter) closeSocket(linger bool) {
 	half, ok := w.socket.(interface{ CloseWrite() error })
 	if linger && ok && half.CloseWrite() == nil {
-		_ = w.socket.SetReadDeadline(time.Now().Add(lingerTime))
-		var dropped [1 << 10]byte
-		for range lingerReads {
-			if _, err := w.socket.Read(dropped[:]); err != nil {
-				break
-			}
-		}
+		w.discardInput()
 	}
 	w.queue.abandon()
 	_ = w.socket.Close()
+}
+
+// discardInput reads what the client still sends to a connection that is ending. After an overflow that is the rest
+// of a long pipeline, and the client reads no reply before it has sent all of it.
+func (w *replyWriter) discardInput() {
+	began := time.Now()
+	dropped := make([]byte, 1<<10)
+	overflowed := w.backlog.overflowed.Load()
+	if overflowed {
+		dropped = make([]byte, maxChunkBytes)
+	}
+	_ = w.socket.SetReadDeadline(began.Add(lingerTime))
+	for reads := 0; reads < lingerReads || overflowed && time.Since(began) < w.server.config.WriteTimeout; reads++ {
+		if _, err := w.socket.Read(dropped); err != nil {
+			return
+		}
+		if overflowed {
+			_ = w.socket.SetReadDeadline(time.Now().Add(lingerTime))
+		}
+	}
 }
 
 // A long value is one that a store returns only in parts. The replyWriter puts it together, so a
