@@ -2,7 +2,6 @@ package check
 
 import (
 	"bytes"
-	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -305,20 +304,29 @@ func (o *Operation) Answered(results []kv.Result) {
 // TooLarge, it is the last such entry. If an identical operation of its client was open at the same time, the entry may
 // be the other one's: then certain is false.
 func (o *Operation) RanAt(results []kv.Result) (stamp raft.Stamp, certain bool) {
-	c := o.contract
-	reply := bytes.Clone(c.encode(results))
 	// A batch without room also answers TooLarge. The router then retries alone, so only the last such answer counts.
 	retried := !slices.ContainsFunc(results, func(r kv.Result) bool { return r.Code != kv.TooLarge })
-	for _, p := range slices.Concat(o.sent, o.reduced) {
-		switch cmd := c.commands[p.commandID]; {
-		case cmd.index == 0 || !bytes.Equal(c.encode(o.resultsIn(p)), reply):
-		case retried:
-			stamp = max(stamp, cmd.stamp)
-		default:
-			stamp = min(cmp.Or(stamp, cmd.stamp), cmd.stamp)
-		}
+	switch stamps := o.Candidates(results); {
+	case len(stamps) == 0:
+	case retried:
+		stamp = stamps[len(stamps)-1]
+	default:
+		stamp = stamps[0]
 	}
 	return stamp, !o.ambiguous
+}
+
+// Candidates returns the sorted stamps of all entries in which the operation may have run with these results.
+func (o *Operation) Candidates(results []kv.Result) (stamps []raft.Stamp) {
+	c := o.contract
+	reply := bytes.Clone(c.encode(results))
+	for _, p := range slices.Concat(o.sent, o.reduced) {
+		if cmd := c.commands[p.commandID]; cmd.index != 0 && bytes.Equal(c.encode(o.resultsIn(p)), reply) {
+			stamps = append(stamps, cmd.stamp)
+		}
+	}
+	slices.Sort(stamps)
+	return stamps
 }
 
 // Failed is told when the client returned that the operation had no effect and never will, which is

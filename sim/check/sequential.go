@@ -250,13 +250,14 @@ func (c *SessionCall) Wrote(stamp raft.Stamp, results []kv.Result) {
 }
 
 // Read is told when a read was answered. A pipelined read may travel in one command with writes, and see a state
-// between them. Then ranAt is the stamp of an entry in which it has these results. Otherwise it is zero.
-func (c *SessionCall) Read(results []kv.Result, ranAt raft.Stamp) {
+// between them. Entries are the sorted stamps of the entries in which it has these results; zero means none. There
+// are several if another call of the pipeline makes the same read.
+func (c *SessionCall) Read(results []kv.Result, entries ...raft.Stamp) {
 	q := c.session.check
 	if q.diverged {
 		return
 	}
-	c.results, c.logged, c.keys = results, ranAt != 0, sortedKeys(c.ops)
+	c.results, c.keys = results, sortedKeys(c.ops)
 	if c.ops[0].Kind == kv.Scan || slices.ContainsFunc(c.ops, usesAllPartitions) {
 		c.keys = q.domains[Domain(c.ops[0].Key)]
 	}
@@ -265,6 +266,13 @@ func (c *SessionCall) Read(results []kv.Result, ranAt raft.Stamp) {
 			c.floor, c.after = before.position, before
 		}
 	}
+	var ranAt raft.Stamp
+	for _, ranAt = range entries {
+		if ranAt >= c.floor {
+			break
+		}
+	}
+	c.logged = ranAt != 0
 	var fresh raft.Stamp
 	for _, d := range c.demands {
 		fresh = max(fresh, d.stamp)

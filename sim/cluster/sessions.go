@@ -147,7 +147,7 @@ func (e *operation) sessionAnswered(c *router.Call) {
 	case e.onlyReads() && stamp == 0 && e.contract.ReadInRound():
 		e.inSession.Read(results, raft.Stamp(c.Stamp))
 	case e.onlyReads():
-		e.inSession.Read(results, stamp)
+		e.inSession.Read(results, e.contract.Candidates(results)...)
 	case certain && stamp != 0:
 		e.inSession.Wrote(stamp, results)
 	}
