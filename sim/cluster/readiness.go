@@ -27,6 +27,8 @@ type probes struct {
 	stopped   bool
 	// tolerant holds the groups that have or had three voters since the operator last asked for fewer.
 	tolerant map[int]bool
+	// relieved holds the successors whose predecessor became active again. They take nobody's place any more.
+	relieved map[ring.NodeID]bool
 	// unsafe says what was wrong in the round before. A verdict may be one round out of date.
 	unsafe string
 }
@@ -49,7 +51,9 @@ const (
 )
 
 func newProbes(r *run) *probes {
-	return &probes{run: r, processes: map[actors.NodeID]*probed{}, round: firstProbeID, tolerant: map[int]bool{}}
+	return &probes{
+		run: r, processes: map[actors.NodeID]*probed{}, round: firstProbeID, tolerant: map[int]bool{}, relieved: map[ring.NodeID]bool{},
+	}
 }
 
 // started is told with which map a process of n starts.
@@ -74,6 +78,7 @@ func (r *run) watchReadiness() {
 			}
 		case MapChange:
 			p.noteTolerance(m.After)
+			p.noteRelieved(m.After)
 		}
 	})
 	r.world.After(probeRound, p.poll)
@@ -93,6 +98,16 @@ func (p *probes) noteTolerance(m ring.Map) {
 			wanted = min(wanted, len(move.To))
 		}
 		p.tolerant[g] = wanted >= safeFactor && (p.tolerant[g] || !moves && len(m.OwnersOf(g)) >= safeFactor)
+	}
+}
+
+// noteRelieved notes the active successors of active members. A member returns to that state if it has two
+// successors and one of them fails.
+func (p *probes) noteRelieved(m ring.Map) {
+	for _, successor := range m.Members {
+		if old, is := m.Member(successor.Replaces); is && old.State == ring.Active && successor.State == ring.Active {
+			p.relieved[successor.ID] = true
+		}
 	}
 }
 
@@ -152,6 +167,9 @@ func (p *probes) checkCaughtUp(n actors.NodeID, process *probed) {
 		held := consensus.Replica(groupAt(g), check.Node(n))
 		_, moves := process.m.Move(g)
 		stays := m.Owns(ring.NodeID(n), g) && process.m.Owns(ring.NodeID(n), g) && !moves
+		if move, leaves := m.Move(g); leaves && !slices.Contains(move.To, ring.NodeID(n)) && !consensus.Configuration(groupAt(g)).Has(raft.ID(n)) {
+			continue // the group has dropped the replica, which may have been deleted since it gave its status
+		}
 		votes := process.voted[g] && consensus.Configuration(groupAt(g)).Votes(raft.ID(n))
 		if (stays || moves && votes) && len(m.Owners[g]) > 1 && s.Raft.Vote.Term == consensus.NewestTerm(groupAt(g)) && int(held.Last) < process.committed[g] {
 			p.fail(check.ReadyMeansSafe, fmt.Sprintf("node %v reported ready while its log of %v ended at %d, but %d entries were committed when it started",
@@ -172,7 +190,9 @@ func (p *probes) findUnsafe() string {
 	m := p.newestMap()
 	var present []ring.NodeID
 	for _, member := range m.Members {
-		succeeds := func(o ring.Member) bool { return o.Replaces == member.ID && o.State == ring.Active && p.ready(o.ID) }
+		succeeds := func(o ring.Member) bool {
+			return o.Replaces == member.ID && o.State == ring.Active && !p.relieved[o.ID] && p.ready(o.ID)
+		}
 		switch {
 		case member.State == ring.Removing && slices.ContainsFunc(m.Members, succeeds):
 		case p.ready(member.ID):
