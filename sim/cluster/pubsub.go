@@ -284,6 +284,9 @@ func (r *run) checkPushes() {
 	for _, c := range slices.Clone(r.pushes.connections) {
 		c.close()
 	}
+	if r.plan.Work.Tracking > 0 { // a leader removes an expired key that nobody reads up to a second late
+		r.world.RunUntil(r.over, time.Second)
+	}
 }
 
 // checkPushScripts checks what holds only without faults, and that a leader change alone closes no subscriber.
