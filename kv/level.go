@@ -24,14 +24,16 @@ const (
 	ApplicationLevel = 6
 	// KeyspaceLevel has rounds, which run commands, transactions and scripts across partitions.
 	KeyspaceLevel = 7
+	// MigrationLevel has DUMP and RESTORE. The directory group records the time of the last backup.
+	MigrationLevel = 8
 	// Level is the highest that this program knows.
-	Level = KeyspaceLevel
+	Level = MigrationLevel
 )
 
 // lastKind is the last kind of operations of each level.
 var lastKind = [Level + 1]Kind{
 	1: Overwrite, 2: Overwrite, TypesLevel: withheld, LargeLevel: Join, SessionLevel: Join, ApplicationLevel: FindScript,
-	KeyspaceLevel: Import,
+	KeyspaceLevel: Import, MigrationLevel: Import,
 }
 
 // lastType returns the last type of collections that a level has.

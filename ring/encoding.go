@@ -31,7 +31,7 @@ const (
 // The longest encodings of what stands around texts and ids.
 const (
 	maxVarintBytes = 10
-	maxHeadBytes   = 11*(2+maxVarintBytes) + MaxTextBytes
+	maxHeadBytes   = 12*(2+maxVarintBytes) + MaxTextBytes
 	maxMemberBytes = 3 + 9*(1+maxVarintBytes) + 4*(3+MaxTextBytes)
 	maxOwnersBytes = 2 * (1 + 4)
 	maxMoveBytes   = 3*(1+maxVarintBytes) + 2*(3+MaxVoters*maxVarintBytes)
@@ -65,7 +65,8 @@ func (m Map) AppendTo(b []byte) []byte {
 	b = field.AppendNumber(b, 11, uint64(m.Replicas))
 	b = field.AppendBytes(b, 12, m.Settings.AppendTo(nil))
 	b = field.AppendNumber(b, 13, m.Level)
-	return field.AppendNumber(b, 45, m.UsersVersion)
+	b = field.AppendNumber(b, 45, m.UsersVersion)
+	return field.AppendNumber(b, 47, m.LastBackup)
 }
 
 func appendOwners(b []byte, number protowire.Number, partitions [][]NodeID) []byte {
@@ -121,6 +122,8 @@ func DecodeMap(b []byte) (Map, error) {
 			m.Level = r.Uint()
 		case 45:
 			m.UsersVersion = r.Uint()
+		case 47:
+			m.LastBackup = r.Uint()
 		}
 	}
 	if r.Failed() {

@@ -41,6 +41,8 @@ type Map struct {
 	Level uint64
 	// UsersVersion counts the changes of the Redis users, which are kept beside the map.
 	UsersVersion uint64
+	// LastBackup is when the last successful backup was taken, in seconds of Unix time, or zero.
+	LastBackup uint64
 }
 
 // Settings are what an operator has chosen for the whole cluster.

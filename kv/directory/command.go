@@ -19,6 +19,7 @@ type Command struct {
 	Settings ring.Settings
 	Steps    Steps
 	Users    UserChange
+	Time     uint64
 }
 
 // A Kind says what a command does.
@@ -50,11 +51,15 @@ const (
 	Upgrade
 	// ChangeUsers changes the Users. See [ApplyUserChange].
 	ChangeUsers
+	// RecordBackup sets [ring.Map.LastBackup] to Time.
+	RecordBackup
 )
 
 // String names the kind.
 func (k Kind) String() string {
-	names := [...]string{"read", "bootstrap", "join", "announce", "drain", "remove", "keep", "configure", "reconcile", "upgrade", "change users"}
+	names := [...]string{
+		"read", "bootstrap", "join", "announce", "drain", "remove", "keep", "configure", "reconcile", "upgrade", "change users", "record backup",
+	}
 	if int(k) < len(names) {
 		return names[k]
 	}
@@ -120,7 +125,8 @@ func (c Command) AppendTo(b []byte) []byte {
 	b = field.AppendBool(b, 5, c.Lost)
 	b = field.AppendBytes(b, 6, c.Settings.AppendTo(nil))
 	b = field.AppendBytes(b, 7, c.Steps.appendTo(nil))
-	return field.AppendBytes(b, 8, c.Users.appendTo(nil))
+	b = field.AppendBytes(b, 8, c.Users.appendTo(nil))
+	return field.AppendNumber(b, 9, c.Time)
 }
 
 // DecodeCommand is the inverse of [Command.AppendTo].
@@ -144,6 +150,8 @@ func DecodeCommand(b []byte) (c Command, err error) {
 			c.Steps = readSteps(&r)
 		case 8:
 			c.Users = readUserChange(&r)
+		case 9:
+			c.Time = r.Uint()
 		}
 	}
 	return c, r.Err("directory command")

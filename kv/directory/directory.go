@@ -39,6 +39,9 @@ const displacedLevel = 4
 // ReplicaPortLevel is the feature level from which the map records [ring.Member.Replica].
 const ReplicaPortLevel = 5
 
+// BackupLevel is the feature level from which the map records [ring.Map.LastBackup].
+const BackupLevel = 8
+
 // FirstMap returns the map with which the members found a cluster. Settings that are zero stand for
 // their defaults.
 func FirstMap(cluster uint64, name string, members []ring.Member, partitions int, s ring.Settings) (ring.Map, error) {
@@ -94,6 +97,10 @@ func Apply(m ring.Map, c Command) (ring.Map, *Refusal) {
 		refusal = d.configure(c.Settings)
 	case Reconcile:
 		refusal = d.reconcile(c.Steps)
+	case RecordBackup:
+		if d.LastBackup = c.Time; d.Level < BackupLevel {
+			refusal = refuse(Rejected, "recording a backup needs feature level %d, but the cluster is at level %d", BackupLevel, d.Level)
+		}
 	default:
 		refusal = refuse(Rejected, "the directory group does not support command %v", c.Kind)
 	}
