@@ -1,0 +1,194 @@
+# Prometheus alert rules for Understudy. Add this file to rule_files, and give each cluster a scrape job of its own.
+# In the manual, docs/alerts.md has a section for each alert that says what to do.
+groups:
+  - name: understudy
+    rules:
+      - alert: UnderstudyPartitionUnavailable
+        expr: |
+          max by (job) (understudy_partitions_unavailable) > 0
+          or
+          max by (job) (understudy_warning{code="no_leader"}) > 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: Partitions have no leader or no majority.
+          description: "Reads and writes fail in some partitions of {{ $labels.job }}. Run `understudy status` to see which nodes are missing."
+
+      - alert: UnderstudyNodeDown
+        # The second condition finds nodes in a job with another name.
+        expr: |
+          up{job=~".*understudy.*"} == 0
+          or
+          up == 0 and on (job, instance) last_over_time(understudy_build_info[1d])
+        for: 3m
+        labels:
+          severity: warning
+        annotations:
+          summary: A node is down.
+          description: "Prometheus cannot scrape {{ $labels.instance }}. Start the node, and restart no other node until it is back."
+
+      - alert: UnderstudyNodeUnreachable
+        expr: count by (job, node) (understudy_peer_up == 0)
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: Other nodes cannot reach a member.
+          description: "Node {{ $labels.node }} of {{ $labels.job }} is silent for {{ $value }} of its peers. Start it, or repair the network."
+
+      - alert: UnderstudyNodeNotReady
+        expr: understudy_ready == 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: A node is running but not ready.
+          description: "The cluster cannot rely on {{ $labels.instance }}. Its path /readyz?verbose gives the reason."
+
+      - alert: UnderstudyMetricsMissing
+        expr: absent(understudy_build_info)
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: No node reports metrics.
+          description: "Either all nodes are down or Prometheus no longer scrapes them."
+
+      - alert: UnderstudyStatusWarning
+        expr: max by (job) (understudy_status_warnings) > 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: The cluster needs attention.
+          description: "`understudy status` reports warnings for {{ $labels.job }} ({{ $value }} now). The status page shows them too."
+
+      - alert: UnderstudyStorageFault
+        expr: understudy_warning{code=~"disk_stuck|stopped"} == 1
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: A disk is stuck or a replica has stopped.
+          description: "{{ $labels.instance }} reports {{ $labels.code }}. Read its log and check its disk."
+
+      - alert: UnderstudyWritesRejected
+        expr: understudy_warning{code=~"disk_full|memory_full"} == 1
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: A full node rejects writes.
+          description: "{{ $labels.instance }} reports {{ $labels.code }}, so its partitions cannot grow. Delete keys, or add capacity."
+
+      - alert: UnderstudyDiskNearlyFull
+        expr: |
+          understudy_disk_free_bytes / understudy_disk_size_bytes < 0.2
+          or
+          understudy_disk_free_bytes / understudy_disk_size_bytes and on (job, instance) understudy_warning{code="disk_low"} == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: A data volume is nearly full.
+          description: "The volume of {{ $labels.instance }} has {{ $value | humanizePercentage }} free. Enlarge it, add nodes, or delete keys."
+
+      - alert: UnderstudyMemoryNearlyFull
+        expr: understudy_data_bytes / (understudy_max_memory_bytes > 0) > 0.85
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: A node is close to its memory limit.
+          description: "The data on {{ $labels.instance }} takes {{ $value | humanizePercentage }} of --max-memory. Raise the limit, add nodes, or delete keys."
+
+      - alert: UnderstudyProcessMemoryHigh
+        expr: process_resident_memory_bytes / understudy_memory_capacity_bytes > 0.8
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: A node is close to running out of memory.
+          description: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of the memory of its machine or container. Add memory or nodes."
+
+      - alert: UnderstudySlowSyncs
+        expr: histogram_quantile(0.99, rate(understudy_disk_sync_duration_seconds_bucket[5m])) > 0.2
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: A disk syncs slowly.
+          description: "The 99th percentile of journal syncs on {{ $labels.instance }} is {{ $value | humanizeDuration }}. Check the disk and its other users."
+
+      - alert: UnderstudyOverloaded
+        expr: rate(understudy_redis_errors_total{code="OVERLOADED"}[2m]) > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: A node refuses commands because of load.
+          description: "{{ $labels.instance }} answers OVERLOADED {{ $value | humanize }} times a second. Reduce the load, or add nodes."
+
+      - alert: UnderstudyUnknownOutcomes
+        expr: increase(understudy_redis_errors_total{code="UNKNOWN"}[10m]) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: Clients were told that a write may or may not have happened.
+          description: "{{ $labels.instance }} has answered UNKNOWN in the last 10 minutes. Find the cause, and check the affected writes."
+
+      - alert: UnderstudyOldLocks
+        expr: understudy_lock_age_seconds >= 5
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: Keys stay locked.
+          description: "Keys on {{ $labels.instance }} have been locked for {{ $value | humanizeDuration }}. `understudy status` gives the cause."
+
+      - alert: UnderstudyBackupTooOld
+        expr: time() - (max by (job) (understudy_backup_last_success_timestamp_seconds) > 0) > 26 * 3600
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: The last backup is more than 26 hours old.
+          description: "The last successful backup of {{ $labels.job }} was {{ $value | humanizeDuration }} ago. Check the job that runs `understudy backup`."
+
+      - alert: UnderstudyBackupNeverTaken
+        expr: max by (job) (understudy_backup_last_success_timestamp_seconds) == 0
+        for: 26h
+        labels:
+          severity: warning
+        annotations:
+          summary: The cluster has never been backed up.
+          description: "{{ $labels.job }} has run for 26 hours without a backup. Schedule `understudy backup`."
+
+      - alert: UnderstudyMixedVersions
+        # last_over_time keeps a restart from resetting the day.
+        expr: count by (job) (count by (job, version) (last_over_time(understudy_build_info[15m]))) > 1
+        for: 1d
+        labels:
+          severity: warning
+        annotations:
+          summary: An upgrade has not been finished.
+          description: "{{ $labels.job }} has run {{ $value }} different versions for a day. Upgrade the remaining nodes."
+
+      - alert: UnderstudyCertificateExpiresSoon
+        expr: understudy_certificate_expiry_timestamp_seconds - time() < 14 * 86400
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: A certificate expires within 14 days.
+          description: "Renew {{ $labels.file }} on {{ $labels.instance }}. The node reloads it without a restart."
+
+      - alert: UnderstudyCertificateExpiresNow
+        expr: understudy_certificate_expiry_timestamp_seconds - time() < 2 * 86400
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: A certificate expires within two days, or has expired.
+          description: "Renew {{ $labels.file }} on {{ $labels.instance }} now. Nodes and clients refuse an expired certificate."
