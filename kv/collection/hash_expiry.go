@@ -81,6 +81,17 @@ func (h *Hash) FirstDeadline() int64 {
 	return int64(h.deadlines.byTime.root.key)
 }
 
+// FirstVisibleDeadline returns the earliest deadline among the fields that a view shows, or zero if none expires.
+func (h *Hash) FirstVisibleDeadline() (at int64) {
+	if d := h.deadlines; d != nil {
+		d.byTime.root.ascend(d.expired, func(e element) bool {
+			at = int64(e.key)
+			return false
+		})
+	}
+	return at
+}
+
 // FinalDeadline returns the deadline after which the hash is empty, or zero if a field never expires.
 func (h *Hash) FinalDeadline() int64 {
 	if h.deadlines == nil || h.deadlines.byTime.Len() < h.table.Len() {

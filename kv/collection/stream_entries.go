@@ -36,6 +36,9 @@ func (e StreamEntry) Fields() iter.Seq2[string, string] {
 	}
 }
 
+// HasNamesOf reports whether e has the same field names as other, in the same order.
+func (e StreamEntry) HasNamesOf(other StreamEntry) bool { return e.names == other.names }
+
 // countSized returns how many strings with lengths s consists of, or -1 if it is malformed.
 func countSized(s string) (n int) {
 	d := decoder{rest: s}
@@ -251,6 +254,22 @@ func (s *Stream) Entries(from StreamID) iter.Seq[StreamEntry] {
 				if e := b.next(&d); !e.ID.Less(from) && !yield(e) {
 					return
 				}
+			}
+		}
+	}
+}
+
+// EntriesByBlock yields the entries of each block, in a slice that it reuses.
+func (s *Stream) EntriesByBlock() iter.Seq[[]StreamEntry] {
+	return func(yield func([]StreamEntry) bool) {
+		entries := make([]StreamEntry, 0, min(s.length, MaxBlockEntries))
+		for b := range s.blocks(StreamID{}) {
+			entries = entries[:0]
+			for d := (decoder{rest: b.entries}); d.rest != ""; {
+				entries = append(entries, b.next(&d))
+			}
+			if !yield(entries) {
+				return
 			}
 		}
 	}

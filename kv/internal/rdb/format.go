@@ -1,0 +1,109 @@
+// Package rdb reads and writes the snapshot files of Redis and Valkey, and the payloads of DUMP and RESTORE.
+//
+// It writes the lowest version that holds the data, in the plain encodings. It reads every encoding of versions 1
+// to 14 (Redis 8.8) and of version 80 (Valkey 9).
+//
+// Replicas call [AppendPayload] and [ReadPayload] while they apply the log. The bytes that the first writes, the
+// payloads that the second accepts, and what both charge to a [Meter] are therefore part of the format of the log.
+// Changing any of them takes a new feature level.
+package rdb
+
+import "github.com/understudy-kv/understudy/kv/collection"
+
+// A Value is what a key holds.
+type Value struct {
+	// Chunks are the parts of a string, if Collection is nil.
+	Chunks     [][]byte
+	Collection collection.Collection
+}
+
+// Databases is the number of databases that a store has. A [Reader] skips the keys of higher databases.
+const Databases = 16
+
+// The versions of the format.
+const (
+	checksumVersion    = 5
+	plainVersion       = 9  // Redis 5
+	streamVersion      = 10 // Redis 7.0
+	fieldExpiryVersion = 12 // Redis 7.4
+	newestVersion      = 14 // Redis 8.8
+	valkeyVersion      = 80 // Valkey 9
+)
+
+const (
+	headerBytes   = 9
+	checksumBytes = 8
+	idBytes       = 16
+)
+
+// The types of values.
+const (
+	typeString             = 0
+	typeList               = 1
+	typeSet                = 2
+	typeSortedSetText      = 3
+	typeHash               = 4
+	typeSortedSet          = 5
+	typeModulePreGA        = 6
+	typeModule             = 7
+	typeHashZipmap         = 9
+	typeListZiplist        = 10
+	typeSetIntset          = 11
+	typeSortedSetZiplist   = 12
+	typeHashZiplist        = 13
+	typeListQuicklist      = 14
+	typeStream             = 15
+	typeHashListpack       = 16
+	typeSortedSetListpack  = 17
+	typeListQuicklist2     = 18
+	typeStream2            = 19 // adds the counters of entries
+	typeSetListpack        = 20
+	typeStream3            = 21 // adds the active time of consumers
+	typeHashExpiryPreGA    = 22
+	typeHashListpackExpPre = 23
+	typeHashExpiry         = 24
+	typeHashListpackExpiry = 25
+	typeStream4            = 26 // adds the state of idempotent producers
+	typeStream5            = 27 // adds the entries that XNACK has released
+	typeArray              = 28
+
+	// Valkey numbers its types independently from here on.
+	typeValkeyHashExpiry = 22
+)
+
+// The opcodes, which stand where a type may stand.
+const (
+	opKeyMetadata      = 243
+	opValkeySlotImport = 243
+	opSlotInfo         = 244
+	opFunction         = 245
+	opFunctionPreGA    = 246
+	opModuleAux        = 247
+	opIdle             = 248
+	opFrequency        = 249
+	opAux              = 250
+	opResize           = 251
+	opExpiry           = 252
+	opExpirySeconds    = 253
+	opSelect           = 254
+	opEnd              = 255
+)
+
+// The first byte of a length, unless it is below 0x80, and of the special encodings of a string.
+const (
+	length32    = 0x80
+	length64    = 0x81
+	stringInt8  = 0xc0
+	stringInt16 = 0xc1
+	stringInt32 = 0xc2
+	stringLZF   = 0xc3
+)
+
+// The flags of an entry of a stream.
+const (
+	entryDeleted    = 1
+	entrySameFields = 2
+)
+
+// maxFieldDeadline is the latest deadline of a hash field that Redis loads.
+const maxFieldDeadline = 1<<48 - 1
