@@ -79,7 +79,7 @@ func size(t *testing.T, path string) int64 {
 
 // whole reports whether all replicas, those of the directory too, take part and hold the same.
 func whole(s clusterStatus) bool {
-	for _, p := range s.groups() {
+	for _, p := range s.Groups() {
 		for _, r := range p.Replicas {
 			if r.Damaged || r.Stopped != "" || r.Applied != p.Replicas[0].Applied || r.Hash != p.Replicas[0].Hash {
 				return false

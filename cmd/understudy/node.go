@@ -14,6 +14,7 @@ import (
 
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/server/setup"
+	"github.com/understudy-kv/understudy/kv/server/status"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -166,7 +167,7 @@ func (r adminRun) change(ctx context.Context, c directory.Command, nodes []strin
 		}
 		v := observe(ctx, r.cluster).withMap(next)
 		result := newMembership(v, remains(v))
-		result.DryRun, result.Epoch, result.Warnings = true, m.Epoch, v.withMap(m).warnings()
+		result.DryRun, result.Epoch, result.Warnings = true, m.Epoch, v.withMap(m).PlacementWarnings()
 		return r.report(ctx, nil, result, func(out io.Writer) error {
 			fmt.Fprintf(out, "dry run: nothing was changed\n%s\n", describePlan(next, c))
 			return result.print(out)
@@ -234,8 +235,8 @@ func describePlan(m ring.Map, c directory.Command) string {
 	if dropped > 0 {
 		fmt.Fprintf(&text, "replicas to drop: %d, from %s\n", dropped, directory.NodeNames(from))
 	}
-	if v.noGoal != nil {
-		fmt.Fprintf(&text, "no replicas can move yet: %v\n", v.noGoal)
+	if v.NoGoal != nil {
+		fmt.Fprintf(&text, "no replicas can move yet: %v\n", v.NoGoal)
 	}
 	return text.String()
 }
@@ -250,12 +251,12 @@ type membership struct {
 	Warnings []string       `json:"warnings"`
 	Settings settingsStatus `json:"settings,omitzero"`
 	Nodes    []memberStatus `json:"nodes"`
-	Moves    []moveStatus   `json:"moves"`
+	Moves    []status.Move  `json:"moves"`
 }
 
 // A memberStatus is a node with the number of its replicas of partitions.
 type memberStatus struct {
-	nodeStatus
+	status.Node
 	Replicas  int    `json:"replicas"`
 	Leads     int    `json:"leads"`
 	Incoming  int    `json:"incoming"`
@@ -265,34 +266,34 @@ type memberStatus struct {
 
 func newMembership(v clusterView, b backlog) membership {
 	return membership{
-		Epoch: v.Epoch, Done: b == backlog{}, Pending: b.activity, Warnings: v.warnings(),
-		Settings: newSettingsStatus(v.Map), Nodes: v.members(), Moves: v.moves(),
+		Epoch: v.Epoch, Done: b == backlog{}, Pending: b.activity, Warnings: v.PlacementWarnings(),
+		Settings: newSettingsStatus(v.Map), Nodes: v.members(), Moves: v.ActiveMoves(),
 	}
 }
 
 func (v clusterView) members() []memberStatus {
 	list, byID := make([]memberStatus, len(v.Members)), map[ring.NodeID]*memberStatus{}
 	for i, m := range v.Members {
-		list[i].nodeStatus, byID[m.ID] = v.nodeStatus(m), &list[i]
+		list[i].Node, byID[m.ID] = v.Node(m), &list[i]
 	}
 	for p, owners := range v.Owners {
 		for _, id := range owners {
 			byID[id].Replicas++
 		}
-		for _, id := range ring.Without(v.goal.Owners[p], owners) {
+		for _, id := range ring.Without(v.Goal.Owners[p], owners) {
 			byID[id].Incoming++
 		}
-		for _, id := range ring.Without(owners, v.goal.Owners[p]) {
+		for _, id := range ring.Without(owners, v.Goal.Owners[p]) {
 			byID[id].Outgoing++
 		}
-		if id := v.leader(p); id != 0 {
+		if id := v.Leader(p); id != 0 {
 			byID[id].Leads++
 		}
 	}
 	for _, id := range v.DirectoryOwners {
 		byID[id].Directory = "replica"
 	}
-	if id := v.leader(ring.Directory); id != 0 {
+	if id := v.Leader(ring.Directory); id != 0 {
 		byID[id].Directory = "leader"
 	}
 	return list
@@ -301,11 +302,11 @@ func (v clusterView) members() []memberStatus {
 func (s membership) print(out io.Writer) error {
 	printWarnings(out, s.Warnings)
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	ports := replicaColumn(slices.ContainsFunc(s.Nodes, memberStatus.hasReplicaPort))
+	ports := replicaColumn(slices.ContainsFunc(s.Nodes, memberStatus.HasReplicaPort))
 	fmt.Fprintln(w, "NODE\tADDRESS\tZONE\tREPLICAS\tLEADS\tIN\tOUT\tDIRECTORY\tSTATE"+ports.cell(replicaHeading))
 	for _, n := range s.Nodes {
 		fmt.Fprintf(w, "%d\t%s\t%s\t%d\t%d\t%d\t%d\t%s\t%s%s\n", n.ID, textCell(n.Address), textCell(n.Zone),
-			n.Replicas, n.Leads, n.Incoming, n.Outgoing, textCell(n.Directory), n.describe(), ports.cell(n.ReplicaAddress))
+			n.Replicas, n.Leads, n.Incoming, n.Outgoing, textCell(n.Directory), n.Describe(), ports.cell(n.ReplicaAddress))
 	}
 	printMoves(w, s.Moves)
 	return w.Flush()

@@ -29,7 +29,7 @@ func (r adminRun) checkRoom(ctx context.Context, m ring.Map, c directory.Command
 	leaves := func(p int) bool { return len(ring.Without(m.Owners[p], leaving)) < len(m.Owners[p]) }
 	var sizes []string
 	blocked := false
-	for _, s := range controller.Shortages(next, v.goal, v.answers) {
+	for _, s := range controller.Shortages(next, v.Goal, v.Answers) {
 		sizes, blocked = append(sizes, s.Sizes), blocked || slices.ContainsFunc(s.Incoming, leaves)
 	}
 	if blocked {

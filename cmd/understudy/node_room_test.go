@@ -9,6 +9,7 @@ import (
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/kv/server/status"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/ring"
 )
@@ -71,7 +72,7 @@ func TestStatusNamesWhatBlocksTheLevel(t *testing.T) {
 		cluster := limitedCluster{newScriptedCluster(t), 1 << 20}
 		cluster.m.Level, cluster.silent, cluster.old = c.level, c.silent, c.old
 		var out strings.Builder
-		err := newClusterStatus(observe(t.Context(), cluster)).print(&out, false)
+		err := printStatus(&out, status.Summarize(status.Observe(t.Context(), cluster)), false)
 		if err != nil || !strings.Contains(out.String(), c.says) || strings.Contains(out.String(), c.lacks) {
 			t.Errorf("want %q and no %q (%v):\n%s", c.says, c.lacks, err, &out)
 		}

@@ -4,12 +4,12 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/understudy-kv/understudy/client"
 	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/kv/server/status"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -68,15 +68,15 @@ type settingsStatus struct {
 	Partitions        int    `json:"partitions"`
 	ReplicationFactor int    `json:"replicationFactor"`
 	// InForce is less than the ReplicationFactor until the cluster has had as many nodes.
-	InForce int     `json:"replicationFactorInForce"`
-	Grace   seconds `json:"graceSeconds"`
+	InForce int            `json:"replicationFactorInForce"`
+	Grace   status.Seconds `json:"graceSeconds"`
 }
 
 func newSettingsStatus(m ring.Map) settingsStatus {
 	if !m.Elastic() {
 		return settingsStatus{}
 	}
-	return settingsStatus{m.Name, m.Partitions(), m.Settings.Replicas, m.Replicas, seconds(m.Settings.Grace.Seconds())}
+	return settingsStatus{m.Name, m.Partitions(), m.Settings.Replicas, m.Replicas, status.Seconds(m.Settings.Grace.Seconds())}
 }
 
 // String has a line for each setting.
@@ -94,8 +94,3 @@ func (s settingsStatus) String() string {
 	return fmt.Sprintf("cluster             %s\npartitions          %d\nreplication factor  %s\ngrace period        %v\n",
 		textCell(s.Name), s.Partitions, factor, s.Grace)
 }
-
-// seconds are a length of time that is a number in JSON.
-type seconds float64
-
-func (s seconds) String() string { return (time.Duration(s*1000) * time.Millisecond).String() }

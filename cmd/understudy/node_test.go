@@ -15,6 +15,7 @@ import (
 	"github.com/understudy-kv/understudy/client"
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/kv/server/status"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
@@ -283,16 +284,16 @@ func TestStatusOfDirectory(t *testing.T) {
 	c := newScriptedCluster(t)
 	c.m.Moves = []ring.Move{{Partition: ring.Directory, To: []ring.NodeID{1, 2, 3, 4}}}
 	c.waits = []wire.Wait{{Partition: ring.Directory, Reason: "it is copied"}}
-	s := newClusterStatus(observe(t.Context(), c))
+	s := status.Summarize(status.Observe(t.Context(), c))
 	var out strings.Builder
-	if err := s.print(&out, false); err != nil || !strings.Contains(out.String(), "1-4  it is copied") {
+	if err := printStatus(&out, s, false); err != nil || !strings.Contains(out.String(), "1-4  it is copied") {
 		t.Errorf("%v\n%s", err, &out)
 	}
-	if !s.sound() || len(s.Partitions) != 4 || s.Directory.Leader != c.m.DirectoryOwners[0] {
+	if !s.Sound() || len(s.Partitions) != 4 || s.Directory.Leader != c.m.DirectoryOwners[0] {
 		t.Errorf("while the directory moves: %+v", s)
 	}
 	c.m.Epoch, c.m.Moves, c.waits = 1, nil, nil
-	if s := newClusterStatus(observe(t.Context(), c)); !s.sound() || s.Directory != nil {
+	if s := status.Summarize(status.Observe(t.Context(), c)); !s.Sound() || s.Directory != nil {
 		t.Errorf("during an upgrade: %+v", s)
 	}
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/kv/server/status"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -78,8 +79,8 @@ func (r adminRun) upgrade(ctx context.Context, without []string) error {
 
 // checkStartWithout says why the directory would not start without some nodes, or should not.
 func (v clusterView) checkStartWithout(excepted []ring.NodeID) error {
-	old, silent := v.below(kv.FirstLevel + 1)
-	if strangers := ring.Without(excepted, memberIDs(v.Map)); len(strangers) > 0 {
+	old, silent := v.Below(kv.FirstLevel + 1)
+	if strangers := ring.Without(excepted, status.MemberIDs(v.Map)); len(strangers) > 0 {
 		return fmt.Errorf("the cluster has no %s", directory.NodeNames(strangers))
 	}
 	if len(old) > 0 {
@@ -88,7 +89,7 @@ func (v clusterView) checkStartWithout(excepted []ring.NodeID) error {
 	if others := ring.Without(silent, excepted); len(others) > 0 {
 		return fmt.Errorf("no answer from %s: start the missing nodes, or list them in --without", directory.NodeNames(others))
 	}
-	if v.lacksMajority(ring.Directory) {
+	if v.LacksMajority(ring.Directory) {
 		return fmt.Errorf("the directory group needs a majority of %s: start the missing nodes; if they are permanently lost, see "+
 			"'understudy recover --help'",
 			directory.NodeNames(v.DirectoryOwners))
@@ -96,22 +97,10 @@ func (v clusterView) checkStartWithout(excepted []ring.NodeID) error {
 	return nil
 }
 
-// below returns the members whose programs do not know a level, and those that do not answer.
-func (v clusterView) below(level uint64) (old, silent []ring.NodeID) {
-	for _, m := range v.Members {
-		if s, answered := v.answers[m.ID]; !answered {
-			silent = append(silent, m.ID)
-		} else if max(s.Level, kv.FirstLevel) < level {
-			old = append(old, m.ID)
-		}
-	}
-	return old, silent
-}
-
 // newestLevel returns the highest level that this program or that of any node knows.
 func (v clusterView) newestLevel() uint64 {
 	level := uint64(kv.Level)
-	for _, s := range v.answers {
+	for _, s := range v.Answers {
 		level = max(level, s.Level)
 	}
 	return level
@@ -120,10 +109,10 @@ func (v clusterView) newestLevel() uint64 {
 // untilUpgraded returns what remains until all partitions are at the newest level.
 func (v clusterView) untilUpgraded() backlog {
 	level := v.newestLevel()
-	old, silent := v.below(level)
-	behind := v.groupsWhere(func(p int) bool {
+	old, silent := v.Below(level)
+	behind := v.GroupsWhere(func(p int) bool {
 		return p != ring.Directory && !slices.ContainsFunc(v.Holders(p), func(id ring.NodeID) bool {
-			s, _ := v.answers[id].Replica(p)
+			s, _ := v.Answers[id].Replica(p)
 			return s.Summary.Level >= level
 		})
 	})
@@ -140,7 +129,7 @@ func (v clusterView) untilUpgraded() backlog {
 	case !v.Bootstrapped():
 		return backlog{activity: "the directory group is starting"}
 	}
-	return backlog{activity: fmt.Sprintf("raising %s to feature level %d", groupNames(behind), level)}
+	return backlog{activity: fmt.Sprintf("raising %s to feature level %d", status.GroupNames(behind), level)}
 }
 
 // An upgradeStatus is what upgrade prints as JSON.
@@ -168,7 +157,7 @@ func newUpgradeStatus(v clusterView) upgradeStatus {
 	}
 	for _, m := range v.Members {
 		n := nodeLevel{ID: m.ID, Address: m.Address}
-		if answer, answered := v.answers[m.ID]; answered {
+		if answer, answered := v.Answers[m.ID]; answered {
 			n.Level = max(answer.Level, kv.FirstLevel)
 		}
 		s.Nodes = append(s.Nodes, n)
@@ -183,7 +172,7 @@ func (s upgradeStatus) print(out io.Writer) error {
 		level, release := fmt.Sprint(n.Level), "older"
 		switch n.Level {
 		case 0:
-			level, release = "-", noAnswer
+			level, release = "-", status.NoAnswer
 		case s.NewestLevel:
 			release = "current"
 		}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/understudy-kv/understudy/cmd/internal/terminal"
 	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/kv/server/status"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -58,6 +59,15 @@ func (w *waitLimit) takeFrom(args []string) []string {
 	return args
 }
 
+// A clusterView adds to a view what remains until a change is complete.
+type clusterView struct{ status.View }
+
+func observe(ctx context.Context, nodes status.Nodes) clusterView {
+	return clusterView{status.Observe(ctx, nodes)}
+}
+
+func (v clusterView) withMap(m ring.Map) clusterView { return clusterView{v.WithMap(m)} }
+
 // A backlog is what remains until the end that a verb waits for. The zero value is that end.
 type backlog struct {
 	replicas int    // that have to move
@@ -92,10 +102,10 @@ func (r adminRun) await(ctx context.Context, remains func(clusterView) backlog) 
 		case time.Since(began) >= time.Duration(r.wait):
 			return v, fmt.Errorf("not done after %v: %s. The cluster continues in the background; "+
 				"repeat the command to keep waiting", r.wait, terminal.Printable(b.activity))
-		case len(v.answers) == 0:
+		case len(v.Answers) == 0:
 			_, _ = r.cluster.Admin(ctx, directory.Command{}) // so that the client looks for other nodes
 		}
-		p.show(b, v.obstacles())
+		p.show(b, v.Obstacles())
 		sleep(ctx, max(observeEvery, time.Since(asked)/2))
 	}
 }
@@ -110,10 +120,10 @@ type waitProgress struct {
 }
 
 // show tells of each obstacle once, in a line that stays.
-func (p *waitProgress) show(b backlog, obstacles []obstacle) {
+func (p *waitProgress) show(b backlog, obstacles []status.Obstacle) {
 	for _, o := range obstacles {
-		if !slices.Contains(p.told, o.reason) {
-			p.told = append(p.told, o.reason)
+		if !slices.Contains(p.told, o.Reason) {
+			p.told = append(p.told, o.Reason)
 			p.line.clear()
 			fmt.Fprintf(p.line.out, "understudy: waiting: %s\n", terminal.Printable(o.String()))
 			p.shownAt = time.Now()
@@ -132,18 +142,18 @@ func (p *waitProgress) show(b backlog, obstacles []obstacle) {
 // untilPlaced returns what remains until each group is where it belongs.
 func (v clusterView) untilPlaced() (b backlog) {
 	for p, owners := range v.Owners {
-		b.replicas += max(len(ring.Without(v.goal.Owners[p], owners)), len(ring.Without(owners, v.goal.Owners[p])))
+		b.replicas += max(len(ring.Without(v.Goal.Owners[p], owners)), len(ring.Without(owners, v.Goal.Owners[p])))
 	}
-	misplaced := b.replicas > 0 || v.noGoal != nil || !ring.SameNodes(v.DirectoryOwners, v.goal.DirectoryOwners)
+	misplaced := b.replicas > 0 || v.NoGoal != nil || !ring.SameNodes(v.DirectoryOwners, v.Goal.DirectoryOwners)
 	switch {
 	case !v.Bootstrapped():
 		b.activity = "the directory group has not started: see 'understudy upgrade'"
-	case v.leader(ring.Directory) == 0:
+	case v.Leader(ring.Directory) == 0:
 		b.activity = "the directory group has no leader"
 	case len(v.Moves) > 0:
-		b.activity = v.moves()[0].String()
-	case misplaced && len(v.obstacles()) > 0:
-		b.activity = v.obstacles()[0].String()
+		b.activity = v.ActiveMoves()[0].String()
+	case misplaced && len(v.Obstacles()) > 0:
+		b.activity = v.Obstacles()[0].String()
 	case misplaced:
 		b.activity = "the next moves are about to begin"
 	}
@@ -171,8 +181,8 @@ func (v clusterView) untilVacated(nodes []ring.NodeID, state ring.State) (b back
 // working replica on each owner. Shortness is checked for all groups, because a repeated command cannot
 // know any more which groups a removed node held.
 func (v clusterView) untilReplicated(affected func(p int) bool) (b backlog) {
-	short := v.groupsWhere(func(p int) bool {
-		missing := len(v.goal.OwnersOf(p)) - len(v.OwnersOf(p))
+	short := v.GroupsWhere(func(p int) bool {
+		missing := len(v.Goal.OwnersOf(p)) - len(v.OwnersOf(p))
 		if p != ring.Directory {
 			missing = v.Replicas - len(v.Owners[p])
 			b.replicas += max(missing, 0)
@@ -180,29 +190,17 @@ func (v clusterView) untilReplicated(affected func(p int) bool) (b backlog) {
 		return missing > 0
 	})
 	if len(short) > 0 {
-		b.activity = cmp.Or(v.untilPlaced().activity, groupNames(short)+": replicas are missing")
+		b.activity = cmp.Or(v.untilPlaced().activity, status.GroupNames(short)+": replicas are missing")
 		return b
 	}
 	for _, m := range v.Members {
-		broken := v.groupsWhere(func(p int) bool { return v.Owns(m.ID, p) && affected(p) && !v.works(m.ID, p) })
+		broken := v.GroupsWhere(func(p int) bool { return v.Owns(m.ID, p) && affected(p) && !v.Works(m.ID, p) })
 		if len(broken) > 0 {
-			b.activity = fmt.Sprintf("%s: the replica on node %d is down, damaged or behind", groupNames(broken), m.ID)
+			b.activity = fmt.Sprintf("%s: the replica on node %d is down, damaged or behind", status.GroupNames(broken), m.ID)
 			break
 		}
 	}
 	return b
-}
-
-// maxLag is how many entries a working replica may seem to be behind its leader, whose status is of
-// another moment.
-const maxLag = 1024
-
-// works reports whether the replica of the group p on a node is intact and close behind its leader.
-func (v clusterView) works(id ring.NodeID, p int) bool {
-	s, running := v.answers[id].Replica(p)
-	leader, led := v.answers[v.leader(p)].Replica(p)
-	near := s.Raft.Last+1 >= leader.Raft.First && s.Raft.Delivered+maxLag >= leader.Raft.Commit
-	return running && led && near && !s.Raft.Damaged && s.Stopped == "" && !v.answers[id].Stuck
 }
 
 func anyGroup(int) bool { return true }
@@ -219,13 +217,13 @@ func (v clusterView) untilSettled(expected int) backlog {
 	}
 	held, up := v.Held(), 0
 	for _, m := range v.Members {
-		switch n := v.nodeStatus(m); {
+		switch n := v.Node(m); {
 		case m.State == ring.Joining, m.State == ring.Removing:
-			return backlog{activity: fmt.Sprintf("node %d: %s", m.ID, n.describe())}
+			return backlog{activity: fmt.Sprintf("node %d: %s", m.ID, n.Describe())}
 		case n.State == "up" && !m.Down:
 			up++
-		case held[m.ID] > 0 || n.State != noAnswer:
-			return backlog{activity: fmt.Sprintf("node %d: %s", m.ID, n.describe())}
+		case held[m.ID] > 0 || n.State != status.NoAnswer:
+			return backlog{activity: fmt.Sprintf("node %d: %s", m.ID, n.Describe())}
 		}
 	}
 	if b := v.untilReplicated(anyGroup); b != (backlog{}) {
@@ -234,8 +232,8 @@ func (v clusterView) untilSettled(expected int) backlog {
 	if up < expected {
 		return backlog{activity: fmt.Sprintf("%d of %d nodes are up", up, expected)}
 	}
-	if led := v.groupsWhere(func(p int) bool { return p != ring.Directory && v.leader(p) != v.goal.Owners[p][0] }); len(led) > 0 {
-		return backlog{activity: "rebalancing leaders: " + groupNames(led)}
+	if led := v.GroupsWhere(func(p int) bool { return p != ring.Directory && v.Leader(p) != v.Goal.Owners[p][0] }); len(led) > 0 {
+		return backlog{activity: "rebalancing leaders: " + status.GroupNames(led)}
 	}
 	return backlog{}
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/recovery"
 	"github.com/understudy-kv/understudy/kv/server/setup"
+	"github.com/understudy-kv/understudy/kv/server/status"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -260,7 +261,7 @@ func printRecoveryPlan(out io.Writer, p recovery.Plan, file string) {
 	for i, partition := range p.Partitions {
 		first, last := p.Map.SlotsOf(i)
 		fmt.Fprintf(out, "%d\t%d-%d\t%s\t%s\t%s\t%d\t%s\n", i, first, last, partition.Outcome,
-			cmp.Or(ranges(partition.Copies), "-"), cmp.Or(ranges(partition.Missing), "-"), partition.Keys, timeOfEntry(partition.Last))
+			cmp.Or(status.Ranges(partition.Copies), "-"), cmp.Or(status.Ranges(partition.Missing), "-"), partition.Keys, timeOfEntry(partition.Last))
 	}
 	fmt.Fprintf(out, "\n%s\n", describeLoss(p))
 	if p.Growth > 1.5 { // where a cluster would not heal by itself
@@ -281,7 +282,7 @@ func printRecoveryPlan(out io.Writer, p recovery.Plan, file string) {
 func describeLoss(p recovery.Plan) (text string) {
 	line := func(o recovery.Outcome, meaning string) {
 		if partitions := p.With(o); len(partitions) > 0 {
-			text += fmt.Sprintf("%s: %s\n", numbered("partition", partitions), meaning)
+			text += fmt.Sprintf("%s: %s\n", status.Numbered("partition", partitions), meaning)
 		}
 	}
 	line(recovery.Complete, "every acknowledged write is kept")

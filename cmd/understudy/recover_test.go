@@ -12,6 +12,7 @@ import (
 	"github.com/understudy-kv/understudy/client"
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/recovery"
+	"github.com/understudy-kv/understudy/kv/server/status"
 )
 
 // recoverPods takes stopped pods through all steps of a recovery that may lose data.
@@ -91,7 +92,7 @@ func TestKubernetesRecovery(t *testing.T) {
 		}
 	}
 	pods[0].setsAcrossPartitions()
-	pods[0].await("equal replicas", func() bool { return whole(newClusterStatus(observe(t.Context(), c))) })
+	pods[0].await("equal replicas", func() bool { return whole(status.Summarize(status.Observe(t.Context(), c))) })
 	c.Close()
 	pods[0].exec(exitFailure, "in use by another process", "recover", "inspect")
 	for _, p := range pods {

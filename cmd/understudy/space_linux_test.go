@@ -127,7 +127,7 @@ func awaitDiskWarning(t *testing.T, p *localCluster, text string) {
 }
 
 func warns(s clusterStatus, text string) bool {
-	return !s.sound() && slices.ContainsFunc(s.Warnings, func(w string) bool { return strings.Contains(w, text) })
+	return !s.Sound() && slices.ContainsFunc(s.Warnings, func(w string) bool { return strings.Contains(w, text) })
 }
 
 func TestFullVolume(t *testing.T) {
@@ -192,7 +192,7 @@ func TestOneFullVolumeOfThree(t *testing.T) {
 	awaitDiskWarning(t, p, "node 3: its disk is ")
 	eventually(t, "a read is answered", func() bool { return sendCommand(t, p, "GET", keys[0]) == nil })
 	eventually(t, "all keys are deleted", func() bool { return sendCommand(t, p, "FLUSHALL") == nil })
-	waitUntil(t, p, "all is well", clusterStatus.sound)
+	waitUntil(t, p, "all is well", clusterStatus.Sound)
 	eventually(t, "writes are accepted", func() bool { return sendCommand(t, p, "SET", "new", value) == nil })
 }
 

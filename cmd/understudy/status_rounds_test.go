@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/server/status"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
@@ -32,16 +33,16 @@ func TestStatusOldLocks(t *testing.T) {
 			r := message.Status{Group: wire.Group(partition), Raft: raft.Status{Role: role}, Locks: message.Locks{Age: age}}
 			return wire.NodeStatus{Recovered: true, Replicas: []message.Status{r}, Coordinator: wire.CoordinatorStatus{RoundAge: c.round}}
 		}
-		v := clusterView{
+		v := status.View{
 			Map:     ring.Map{Level: kv.KeyspaceLevel, Owners: [][]ring.NodeID{{1}, {2, 3}}},
-			answers: map[ring.NodeID]wire.NodeStatus{1: node(0, raft.Leader, 0), 2: node(1, raft.Leader, c.leader), 3: node(1, raft.Follower, c.follower)},
+			Answers: map[ring.NodeID]wire.NodeStatus{1: node(0, raft.Leader, 0), 2: node(1, raft.Leader, c.leader), 3: node(1, raft.Follower, c.follower)},
 		}
 		if c.down {
-			delete(v.answers, 1)
+			delete(v.Answers, 1)
 		}
-		s := newClusterStatus(v)
+		s := status.Summarize(v)
 		var out strings.Builder
-		if err := s.print(&out, false); err != nil {
+		if err := printStatus(&out, s, false); err != nil {
 			t.Fatal(err)
 		}
 		text := out.String()
@@ -64,13 +65,13 @@ func TestLocksOfKilledCoordinator(t *testing.T) {
 	defer load.Wait()
 	defer cancel()
 	keys := []string{"a", "b", "c", "d"} // one key in each partition
-	ask := func(nodes []ring.NodeID) clusterView {
+	ask := func(nodes []ring.NodeID) status.View {
 		if ctx.Err() != nil {
 			t.Fatal("the test has not finished within a minute")
 		}
 		answers := map[ring.NodeID]wire.NodeStatus{}
-		askAll(ctx, c, nodes, answers)
-		return clusterView{answers: answers}.withMap(c.Map().Map)
+		status.Ask(ctx, c, nodes, answers)
+		return status.View{Answers: answers}.WithMap(c.Map().Map)
 	}
 	all := []ring.NodeID{1, 2, 3}
 	var coordinator ring.NodeID
@@ -87,7 +88,7 @@ func TestLocksOfKilledCoordinator(t *testing.T) {
 		})
 	}
 	for locked := false; !locked; time.Sleep(5 * time.Millisecond) {
-		s := ask(all).roundsStatus()
+		s := status.Summarize(ask(all)).Rounds
 		if s == nil || s.Coordinator == 0 || min(s.Rounds, s.Calls, s.Attempts, s.LockWaits) == 0 {
 			continue
 		}
@@ -95,7 +96,7 @@ func TestLocksOfKilledCoordinator(t *testing.T) {
 		process := p.Commands[coordinator-1].Process
 		_ = process.Signal(syscall.SIGSTOP) // the status shows whether it runs
 		time.Sleep(50 * time.Millisecond)
-		if s = ask(survivors).roundsStatus(); s == nil || s.LockAge < 0.025 {
+		if s = status.Summarize(ask(survivors)).Rounds; s == nil || s.LockAge < 0.025 {
 			_ = process.Signal(syscall.SIGCONT)
 			continue
 		}
@@ -115,7 +116,7 @@ func TestLocksOfKilledCoordinator(t *testing.T) {
 		})
 	}
 	var elected time.Duration // a time at which there was no successor yet
-	for at := time.Since(killed); ask(survivors).leader(0) == 0; at = time.Since(killed) {
+	for at := time.Since(killed); ask(survivors).Leader(0) == 0; at = time.Since(killed) {
 		elected = at
 		time.Sleep(2 * time.Millisecond)
 	}

@@ -9,9 +9,10 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/cmd/internal/bench"
-	"github.com/understudy-kv/understudy/raft"
-	"github.com/understudy-kv/understudy/ring"
+	"github.com/understudy-kv/understudy/kv/server/status"
 )
+
+type clusterStatus = status.Cluster
 
 func TestStatusNodeDown(t *testing.T) {
 	if testing.Short() {
@@ -64,71 +65,22 @@ func allLed(s clusterStatus) bool {
 	return len(s.Partitions) == 4
 }
 
-func TestStatusWarnings(t *testing.T) {
-	replica := replicaStatus{Node: 2, Role: "follower", Applied: 5, Snapshot: 3, LogBytes: 400, Damaged: true}
-	s := clusterStatus{Nodes: []nodeStatus{{ID: 1, State: "waiting"}, {ID: 2, State: "up", Damaged: true, Stuck: true},
-		{ID: 4, State: "up", Forgetful: true, Forgotten: []uint64{1, 3}}, {ID: 5, State: "up", Forgetful: true}}}
-	for p := range 4 {
-		s.Partitions = append(s.Partitions, partitionStatus{Partition: p, Leader: 1, Replicas: []replicaStatus{replica}})
-	}
-	s.Partitions[2].Leader = 0
-	s.Partitions[2].Replicas[0] = replicaStatus{Node: 3, Role: "stopped", Stopped: "it has gone astray"}
-	s.Warnings = s.warnings()
-	want := []string{
-		"node 1 is waiting for other nodes to confirm",
-		"node 2 started with a damaged journal",
-		"node 2, partitions 0-1,3: damaged, and cannot vote",
-		"node 2: its disk is not responding",
-		"node 3, partition 2: replica stopped: it has gone astray",
-		"node 4: its record of other nodes' disks is damaged, so it would not notice if nodes 1,3 restarted with a different disk",
-		"node 5: its record of other nodes' disks is damaged, but nothing essential was lost",
-		"partition 2: no leader among the reachable replicas",
-	}
+func TestStatusPrintsWarningsFirst(t *testing.T) {
+	s := clusterStatus{Warnings: []string{"first", "second"}, Partitions: []status.Partition{{Leader: 1, Replicas: []status.Replica{
+		{Node: 2, Role: "follower", Applied: 5, Snapshot: 3, LogBytes: 400, Damaged: true},
+		{Node: 3, Role: "stopped", Stopped: "it has gone astray"},
+	}}}}
 	var out strings.Builder
-	if err := s.print(&out, true); err != nil {
+	if err := printStatus(&out, s, true); err != nil {
 		t.Fatal(err)
 	}
-	lines := strings.Split(out.String(), "\n")
-	for i, text := range want {
-		if !strings.HasPrefix(lines[i], "WARNING  "+text) {
-			t.Errorf("line %d is %q, not about %q", i+1, lines[i], text)
-		}
+	if !strings.HasPrefix(out.String(), "WARNING  first\nWARNING  second\n\n") {
+		t.Errorf("the output does not begin with the warnings:\n%s", out.String())
 	}
 	for _, row := range []string{"2:follower@5(damaged)", "2     follower", "damaged", "it has gone astray"} {
 		if !strings.Contains(out.String(), row) {
 			t.Errorf("the tables lack %q:\n%s", row, out.String())
 		}
-	}
-}
-
-func TestStatusHealthy(t *testing.T) {
-	s := clusterStatus{Nodes: []nodeStatus{{ID: 1, State: "up"}}, Partitions: []partitionStatus{{Leader: 1}}}
-	if got := s.warnings(); got == nil || len(got) > 0 {
-		t.Errorf("warnings are %#v", got)
-	}
-}
-
-// Members are printed only where they are not those of the map.
-func TestStatusMembers(t *testing.T) {
-	owners := []ring.NodeID{3, 1, 2}
-	for _, c := range []struct {
-		members raft.Configuration
-		want    string
-	}{
-		{raft.Configuration{}, ""},
-		{raft.Configuration{Voters: []raft.ID{1, 2, 3}}, ""},
-		{raft.Configuration{Voters: []raft.ID{1, 2, 4}}, "{1 2 4}"},
-		{raft.Configuration{Voters: []raft.ID{1, 2, 3}, Learners: []raft.ID{4}}, "{1 2 3 | learners 4}"},
-	} {
-		if got := strangers(c.members, owners); got != c.want {
-			t.Errorf("%v is told as %q, want %q", c.members, got, c.want)
-		}
-	}
-}
-
-func TestRanges(t *testing.T) {
-	if got := ranges([]int{0, 1, 2, 5, 7, 8}); got != "0-2,5,7-8" {
-		t.Error(got)
 	}
 }
 

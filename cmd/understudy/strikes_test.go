@@ -173,7 +173,7 @@ func (r *round) run(ctx context.Context) {
 // killCoordinator kills the leader of partition 0 while it is busy, and starts it again.
 func (r *round) killCoordinator(ctx context.Context) {
 	sleep(ctx, 500*time.Millisecond)
-	if leader := int(observe(ctx, r.client).leader(0)); leader != 0 {
+	if leader := int(observe(ctx, r.client).Leader(0)); leader != 0 {
 		r.struck = append(r.struck, fmt.Sprintf("%v kill the coordinator [%d]", time.Since(r.began).Round(time.Millisecond), leader-1))
 		r.End(leader-1, syscall.SIGKILL)
 		sleep(ctx, 500*time.Millisecond)

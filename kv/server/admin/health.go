@@ -10,6 +10,7 @@ import (
 
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/kv/readiness"
+	"github.com/understudy-kv/understudy/kv/server/status"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
@@ -33,8 +34,8 @@ type State struct {
 	LockWaits, LockTimeouts uint64
 }
 
-// OldLockAge is the age from which a lock needs attention. Failovers and ordinary rounds take much less time.
-const OldLockAge = 5 * time.Second
+// OldLockAge is the age from which a lock needs attention.
+const OldLockAge = status.OldLockAge
 
 // Ready reports whether the node can serve its partitions.
 func (s *State) Ready() bool { return len(s.Problems) == 0 }
@@ -145,11 +146,7 @@ func (m *Monitor) Close() {
 }
 
 // Nodes report their status; a *router.Client is one.
-type Nodes interface {
-	// Map returns the newest map of the cluster that is known.
-	Map() wire.ClusterMap
-	Status(ctx context.Context, id actors.NodeID) (wire.NodeStatus, error)
-}
+type Nodes = status.Nodes
 
 // A Readiness asks a node and the leaders of its replicas for their status, and applies the rules of
 // package [readiness]. It is for one goroutine.

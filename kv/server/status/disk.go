@@ -1,4 +1,4 @@
-package main
+package status
 
 import (
 	"fmt"
@@ -6,8 +6,10 @@ import (
 	"github.com/understudy-kv/understudy/kv/wire"
 )
 
-// diskStatus describes the volume of a node.
-type diskStatus struct {
+const mib = 1 << 20
+
+// Disk describes the volume of a node.
+type Disk struct {
 	State string `json:"state"` // ok, low, full, starved, exhausted or blocked
 	Size  uint64 `json:"size_bytes"`
 	Free  uint64 `json:"free_bytes"`
@@ -18,15 +20,15 @@ type diskStatus struct {
 }
 
 // newDiskStatus returns nil for a node that does not report its volume.
-func newDiskStatus(s wire.DiskStatus) *diskStatus {
+func newDiskStatus(s wire.DiskStatus) *Disk {
 	if s == (wire.DiskStatus{}) {
 		return nil
 	}
-	return &diskStatus{State: s.State.String(), Size: s.Capacity, Free: s.Free, Room: s.Room, state: s.State}
+	return &Disk{State: s.State.String(), Size: s.Capacity, Free: s.Free, Room: s.Room, state: s.State}
 }
 
 // warning returns what needs attention, or nothing.
-func (d *diskStatus) warning() string {
+func (d *Disk) warning() string {
 	if d == nil || d.state == wire.DiskOK {
 		return ""
 	}

@@ -1,17 +1,18 @@
-package main
+package status
 
 import (
 	"fmt"
-	"text/tabwriter"
 	"time"
 
 	"github.com/understudy-kv/understudy/kv"
-	"github.com/understudy-kv/understudy/kv/server/admin"
 )
 
-// A roundsStatus describes the work across partitions. The counts are sums over the nodes that answered, each since it
+// OldLockAge is the age from which a lock needs attention. Failovers and ordinary rounds take much less time.
+const OldLockAge = 5 * time.Second
+
+// Rounds describes the work across partitions. The counts are sums over the nodes that answered, each since it
 // started.
-type roundsStatus struct {
+type Rounds struct {
 	// Coordinator is the leader of partition 0, or zero.
 	Coordinator uint64 `json:"coordinator"`
 	Rounds      uint64 `json:"rounds"`
@@ -24,17 +25,17 @@ type roundsStatus struct {
 	LockWaits    uint64 `json:"lockWaits"`
 	LockTimeouts uint64 `json:"lockTimeouts"`
 	// RoundAge is the age of the running round, and LockAge the age of the oldest lock at any leader.
-	RoundAge seconds `json:"roundAgeSeconds"`
-	LockAge  seconds `json:"lockAgeSeconds"`
+	RoundAge Seconds `json:"roundAgeSeconds"`
+	LockAge  Seconds `json:"lockAgeSeconds"`
 }
 
 // roundsStatus returns nil for a cluster that has no rounds.
-func (v clusterView) roundsStatus() *roundsStatus {
+func (v View) roundsStatus() *Rounds {
 	if v.Level < kv.KeyspaceLevel || v.Partitions() == 1 {
 		return nil
 	}
-	s := &roundsStatus{Coordinator: v.leader(0)}
-	for _, answer := range v.answers {
+	s := &Rounds{Coordinator: v.Leader(0)}
+	for _, answer := range v.Answers {
 		c := answer.Coordinator
 		s.Rounds, s.Calls, s.Attempts = s.Rounds+c.Rounds, s.Calls+c.Calls, s.Attempts+c.Attempts
 		s.Waiting, s.Blocked = s.Waiting+c.Waiting, s.Blocked+c.Blocked
@@ -42,23 +43,23 @@ func (v clusterView) roundsStatus() *roundsStatus {
 			s.LockWaits, s.LockTimeouts = s.LockWaits+r.Locks.Waits, s.LockTimeouts+r.Locks.Timeouts
 		}
 	}
-	s.RoundAge = seconds(v.answers[s.Coordinator].Coordinator.RoundAge.Seconds())
+	s.RoundAge = Seconds(v.Answers[s.Coordinator].Coordinator.RoundAge.Seconds())
 	for p := range v.Partitions() {
-		s.LockAge = max(s.LockAge, seconds(v.lockAge(p).Seconds()))
+		s.LockAge = max(s.LockAge, Seconds(v.lockAge(p).Seconds()))
 	}
 	return s
 }
 
 // lockAge returns the age of the locks at a partition's leader. A follower may just not have learned of the release.
-func (v clusterView) lockAge(p int) time.Duration {
-	r, _ := v.answers[v.leader(p)].Replica(p)
+func (v View) lockAge(p int) time.Duration {
+	r, _ := v.Answers[v.Leader(p)].Replica(p)
 	return r.Locks.Age
 }
 
 // lockWarnings names the partitions with old locks, and the cause.
-func (v clusterView) lockWarnings() []string {
+func (v View) lockWarnings() []string {
 	var oldest time.Duration
-	locked := v.groupsWhere(func(p int) bool { return v.lockAge(p) >= admin.OldLockAge && !v.lacksMajority(p) })
+	locked := v.GroupsWhere(func(p int) bool { return v.lockAge(p) >= OldLockAge && !v.LacksMajority(p) })
 	for _, p := range locked {
 		oldest = max(oldest, v.lockAge(p))
 	}
@@ -66,28 +67,13 @@ func (v clusterView) lockWarnings() []string {
 		return nil
 	}
 	var cause string
-	switch coordinator := v.leader(0); {
-	case coordinator == 0 || v.lacksMajority(0):
+	switch coordinator := v.Leader(0); {
+	case coordinator == 0 || v.LacksMajority(0):
 		cause = "partition 0 cannot decide their transaction: start a majority of its nodes"
-	case v.answers[coordinator].Coordinator.RoundAge >= oldest/2:
+	case v.Answers[coordinator].Coordinator.RoundAge >= oldest/2:
 		cause = "a large command or script is running across partitions: wait for it, and give its keys one hash tag in future"
 	default:
 		cause = fmt.Sprintf("the coordinator on node %d has not released them: check that it can reach the other nodes, or restart it", coordinator)
 	}
-	return []string{fmt.Sprintf("%s: keys have been locked for %v, because %s", groupNames(locked), oldest.Truncate(time.Second), cause)}
-}
-
-func (s *roundsStatus) print(w *tabwriter.Writer) {
-	if s == nil {
-		return
-	}
-	coordinator, age := "none", "-"
-	if s.Coordinator != 0 {
-		coordinator = fmt.Sprint(s.Coordinator)
-	}
-	if s.LockAge > 0 {
-		age = max(s.LockAge, 0.001).String()
-	}
-	fmt.Fprintf(w, "\nCOORDINATOR\tROUNDS\tCALLS\tWAITING\tLOCK WAITS\tOLDEST LOCK\n%s\t%d\t%d\t%d\t%d\t%s\n",
-		coordinator, s.Rounds, s.Calls, s.Waiting, s.LockWaits, age)
+	return []string{fmt.Sprintf("%s: keys have been locked for %v, because %s", GroupNames(locked), oldest.Truncate(time.Second), cause)}
 }

@@ -1,4 +1,4 @@
-package main
+package status
 
 import (
 	"fmt"
@@ -9,8 +9,8 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// A levelStatus is the feature level of a cluster, and the members that keep it from rising.
-type levelStatus struct {
+// A Level is the feature level of a cluster, and the members that keep it from rising.
+type Level struct {
 	// Level is the lowest feature level of any partition, and Newest the highest that any node supports.
 	Level  uint64 `json:"level"`
 	Newest uint64 `json:"newest"`
@@ -19,33 +19,33 @@ type levelStatus struct {
 	Older  []ring.NodeID `json:"blockedByOlder,omitempty"`
 }
 
-func (v clusterView) levelStatus() levelStatus {
-	s := levelStatus{Level: max(v.Level, kv.FirstLevel)}
+func (v View) levelStatus() Level {
+	s := Level{Level: max(v.Level, kv.FirstLevel)}
 	for p := range v.Owners {
 		if level := v.partitionLevel(p); level > 0 {
 			s.Level = min(s.Level, level)
 		}
 	}
 	s.Newest = s.Level
-	for _, answer := range v.answers {
+	for _, answer := range v.Answers {
 		s.Newest = max(s.Newest, answer.Level)
 	}
 	if s.Level < s.Newest {
-		s.Older, s.Silent = v.below(s.Newest)
+		s.Older, s.Silent = v.Below(s.Newest)
 	}
 	return s
 }
 
 // partitionLevel returns the feature level of the partition's leader, or zero if it has none.
-func (v clusterView) partitionLevel(p int) uint64 {
-	if replica, has := v.answers[v.leader(p)].Replica(p); has {
+func (v View) partitionLevel(p int) uint64 {
+	if replica, has := v.Answers[v.Leader(p)].Replica(p); has {
 		return max(replica.Summary.Level, kv.FirstLevel)
 	}
 	return 0
 }
 
 // String names the members that block the feature level. It is empty if there are none.
-func (s levelStatus) String() string {
+func (s Level) String() string {
 	var blockers []string
 	if len(s.Older) > 0 {
 		blockers = append(blockers, directory.NodeNames(s.Older)+" (older release: upgrade it)")
@@ -63,16 +63,24 @@ func (s levelStatus) String() string {
 	return text
 }
 
+// UpgradeNotes describes a rolling upgrade that is in progress.
+func (s Cluster) UpgradeNotes() []string {
+	if len(s.Level.Older) > 0 && len(s.Level.Silent) == 0 {
+		return []string{s.Level.String()}
+	}
+	return nil
+}
+
 // levelWarnings lists absent members that block the feature level, and memory limits that are not enforced. A
 // member that is up and runs an older release needs no attention: that is a rolling upgrade.
-func (v clusterView) levelWarnings() (list []string) {
+func (v View) levelWarnings() (list []string) {
 	s := v.levelStatus()
 	if len(s.Silent) > 0 {
 		list = append(list, s.String())
 	}
 	var limited []ring.NodeID
 	for _, m := range v.Members {
-		if answer := v.answers[m.ID]; answer.MaxMemory > 0 || answer.Full {
+		if answer := v.Answers[m.ID]; answer.MaxMemory > 0 || answer.Full {
 			limited = append(limited, m.ID)
 		}
 	}
@@ -81,4 +89,16 @@ func (v clusterView) levelWarnings() (list []string) {
 			directory.NodeNames(limited), kv.TypesLevel, s.Level))
 	}
 	return list
+}
+
+// Below returns the members whose programs do not know a level, and those that do not answer.
+func (v View) Below(level uint64) (old, silent []ring.NodeID) {
+	for _, m := range v.Members {
+		if s, answered := v.Answers[m.ID]; !answered {
+			silent = append(silent, m.ID)
+		} else if max(s.Level, kv.FirstLevel) < level {
+			old = append(old, m.ID)
+		}
+	}
+	return old, silent
 }

@@ -1,0 +1,250 @@
+package status
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/understudy-kv/understudy/kv/wire"
+	"github.com/understudy-kv/understudy/raft"
+	"github.com/understudy-kv/understudy/raft/message"
+	"github.com/understudy-kv/understudy/ring"
+)
+
+// A Cluster is what all nodes said of themselves.
+type Cluster struct {
+	Cluster    uint64      `json:"cluster"`
+	Epoch      uint64      `json:"epoch"`
+	Warnings   []string    `json:"warnings"`
+	Nodes      []Node      `json:"nodes"`
+	Partitions []Partition `json:"partitions"`
+	Directory  *Directory  `json:"directory,omitempty"` // once it has started
+	Moves      []Move      `json:"moves"`
+	Level      Level       `json:"featureLevel"`
+	Rounds     *Rounds     `json:"rounds,omitempty"`
+}
+
+// A Directory describes the directory group.
+type Directory struct {
+	Leader   uint64    `json:"leader"`
+	Term     uint64    `json:"term"`
+	Replicas []Replica `json:"replicas"`
+}
+
+// Groups returns the partitions, and the directory as if it were one more.
+func (s Cluster) Groups() []Partition {
+	d := s.Directory
+	if d == nil {
+		return s.Partitions
+	}
+	return append(slices.Clip(s.Partitions), Partition{Partition: ring.Directory, Leader: d.Leader, Term: d.Term, Replicas: d.Replicas})
+}
+
+// Sound reports whether nothing needs attention.
+func (s Cluster) Sound() bool {
+	down := func(n Node) bool { return n.State != "up" }
+	return len(s.Warnings) == 0 && !slices.ContainsFunc(s.Nodes, down)
+}
+
+// A Node describes a member.
+type Node struct {
+	ID      uint64 `json:"id"`
+	Address string `json:"address"`
+	Redis   string `json:"redis"`
+	// ReplicaAddress is the address of its replica port, if it has one.
+	ReplicaAddress string `json:"replicaAddress,omitempty"`
+	State          string `json:"state"` // up, leaving, recovering, waiting, or no answer
+	// OpenPorts accept clients without any credentials: peer, redis, or both.
+	OpenPorts []string `json:"openPorts,omitempty"`
+	// UsersBypassed says that the cluster has Redis users while the node's peer port is open.
+	UsersBypassed bool `json:"usersBypassed,omitempty"`
+	// UsersUnconfirmed says that the node refuses Redis clients, because its users may be outdated.
+	UsersUnconfirmed bool `json:"usersUnconfirmed,omitempty"`
+	// Damaged says that the journal had lost something when the node started.
+	Damaged bool `json:"damaged,omitempty"`
+	// Stuck says that the disk of the node does not answer.
+	Stuck bool `json:"stuck,omitempty"`
+	// Full says that it has reached --max-memory.
+	Full bool `json:"full,omitempty"`
+	// Disk describes its volume.
+	Disk *Disk `json:"disk,omitempty"`
+	// Forgetful says that its notes of the disks of the others are damaged, Forgotten
+	// whose it has lost.
+	Forgetful bool     `json:"forgetful,omitempty"`
+	Forgotten []uint64 `json:"forgotten,omitempty"`
+
+	// The other fields are what the map says of the node.
+
+	Zone       string  `json:"zone,omitempty"`
+	Membership string  `json:"membership"` // active, joining, draining or removing
+	Replaces   uint64  `json:"replaces,omitempty"`
+	Down       bool    `json:"down,omitempty"`
+	Dead       bool    `json:"dead,omitempty"`
+	DeadIn     Seconds `json:"deadInSeconds,omitempty"`
+}
+
+// A Partition describes a partition and those of its replicas that answered.
+type Partition struct {
+	Partition int       `json:"partition"`
+	FirstSlot uint16    `json:"firstSlot"`
+	LastSlot  uint16    `json:"lastSlot"`
+	Leader    uint64    `json:"leader"` // zero if no replica that answered leads
+	Term      uint64    `json:"term"`
+	Replicas  []Replica `json:"replicas"`
+}
+
+// A Replica is what one replica said of itself.
+type Replica struct {
+	Node    uint64 `json:"node"`
+	Role    string `json:"role"`
+	Term    uint64 `json:"term"`
+	Commit  uint64 `json:"commit"`
+	Applied uint64 `json:"applied"`
+	Keys    uint64 `json:"keys"`
+	Hash    string `json:"hash"`
+	// Snapshot is the index of the newest, zero if there is none; LogBytes is what the
+	// log weighs that is kept in memory.
+	Snapshot uint64 `json:"snapshot"`
+	LogBytes int    `json:"logBytes"`
+	// Members are those that the replica has, if they are not those of the map.
+	Members string `json:"members,omitempty"`
+	// Damaged says that it has lost something, and does not vote until the others have
+	// repaired it; Stopped, why it takes no part in its group.
+	Damaged bool   `json:"damaged,omitempty"`
+	Stopped string `json:"stopped,omitempty"`
+	// Alone says that the map names no other replica.
+	Alone bool `json:"alone,omitempty"`
+	// HandingOver is the node that shall lead in place of this leader.
+	HandingOver uint64 `json:"handingOver,omitempty"`
+	// LockAge is for how long it has held locks.
+	LockAge Seconds `json:"lockAgeSeconds,omitempty"`
+}
+
+// Summarize arranges a view by node and partition, and finds what needs attention.
+func Summarize(v View) Cluster {
+	s := Cluster{Cluster: v.Cluster, Epoch: v.Epoch, Moves: v.ActiveMoves(), Level: v.levelStatus(), Rounds: v.roundsStatus()}
+	replicas := map[int][]Replica{}
+	for _, m := range v.Members {
+		s.Nodes = append(s.Nodes, v.Node(m))
+		answer := v.Answers[m.ID]
+		for _, r := range append(slices.Clip(answer.Replicas), answer.Directory) {
+			if p := wire.Partition(r.Group); v.HasGroup(p) {
+				replicas[p] = append(replicas[p], newReplicaStatus(m.ID, r, v.OwnersOf(p)))
+			}
+		}
+	}
+	for p := range v.Partitions() {
+		first, last := v.SlotsOf(p)
+		s.Partitions = append(s.Partitions, newPartitionStatus(p, first, last, replicas[p]))
+	}
+	if v.Bootstrapped() {
+		d := newPartitionStatus(ring.Directory, 0, 0, replicas[ring.Directory])
+		s.Directory = &Directory{d.Leader, d.Term, d.Replicas}
+	}
+	s.Warnings = append(append(v.PlacementWarnings(), slices.Concat(v.levelWarnings(), v.lockWarnings())...), s.warnings()...)
+	return s
+}
+
+// NoAnswer is the state of a node that gave none.
+const NoAnswer = "no answer"
+
+// Node describes one member.
+func (v View) Node(m ring.Member) Node {
+	n := Node{
+		ID: m.ID, Address: m.Address, Redis: m.Redis, ReplicaAddress: m.Replica, State: "up",
+		Zone: m.Zone, Membership: m.State.String(), Replaces: m.Replaces, Down: m.Down, Dead: v.Dead(m),
+	}
+	if n.Down && !n.Dead {
+		n.DeadIn = Seconds(math.Ceil((v.Settings.Grace - m.Downtime).Seconds()))
+	}
+	answer, answered := v.Answers[m.ID]
+	n.OpenPorts, n.UsersBypassed = openPortsOf(answer), answer.Users > 0 && answer.PeerPortOpen
+	n.UsersUnconfirmed = answer.UsersUnconfirmed
+	switch {
+	case !answered:
+		n.State = NoAnswer
+	case answer.Waiting:
+		n.State = "waiting"
+	case !answer.Recovered:
+		n.State = "recovering"
+	case answer.Leaving:
+		n.State = "leaving"
+	}
+	n.Damaged, n.Stuck, n.Full, n.Forgetful = answer.Damaged, answer.Stuck, answer.Full, answer.Forgetful
+	n.Disk = newDiskStatus(answer.Disk)
+	for _, h := range answer.Hearings {
+		if h.Forgotten {
+			n.Forgotten = append(n.Forgotten, uint64(h.Node))
+		}
+	}
+	return n
+}
+
+// Describe says how a node is, and what is to become of it.
+func (n Node) Describe() string {
+	parts := []string{n.State}
+	switch {
+	case n.Dead:
+		parts = append(parts, "dead")
+	case n.Down:
+		parts = append(parts, fmt.Sprint("dead in ", n.DeadIn))
+	}
+	if n.Membership != ring.Active.String() {
+		parts = append(parts, n.Membership)
+	}
+	if n.Replaces != 0 {
+		parts = append(parts, fmt.Sprint("replaces ", n.Replaces))
+	}
+	return strings.Join(parts, ", ")
+}
+
+func newReplicaStatus(id uint64, s message.Status, owners []ring.NodeID) Replica {
+	return Replica{
+		Node: id, Role: roleOf(s), Term: uint64(s.Raft.Vote.Term), Commit: uint64(s.Raft.Commit),
+		Applied: uint64(s.Raft.Delivered), Keys: s.Summary.Items, Hash: fmt.Sprintf("%016x", s.Summary.Hash),
+		Snapshot: uint64(s.Raft.Snapshot), LogBytes: s.Raft.LogBytes, Members: strangers(s.Raft.Configuration, owners),
+		Alone: len(owners) == 1, Damaged: s.Raft.Damaged, Stopped: s.Stopped, HandingOver: uint64(s.Raft.TransferTarget),
+		LockAge: Seconds(s.Locks.Age.Seconds()),
+	}
+}
+
+// roleOf is the role of a replica that takes part in its group.
+func roleOf(s message.Status) string {
+	if s.Stopped != "" {
+		return "stopped"
+	}
+	return s.Raft.Role.String()
+}
+
+// strangers describes a configuration, unless it is simply that the owners vote.
+func strangers(c raft.Configuration, owners []ring.NodeID) string {
+	settled := len(c.Outgoing)+len(c.Learners)+len(c.Target) == 0
+	same := func(a raft.ID, b ring.NodeID) bool { return uint64(a) == b }
+	if len(c.Voters) == 0 || settled && slices.EqualFunc(c.Voters, slices.Sorted(slices.Values(owners)), same) {
+		return ""
+	}
+	return c.String()
+}
+
+// newPartitionStatus finds the leader: of those that say so, the one of the newest
+// term.
+func newPartitionStatus(p int, first, last uint16, replicas []Replica) Partition {
+	s := Partition{Partition: p, FirstSlot: first, LastSlot: last, Replicas: replicas}
+	for _, r := range replicas {
+		if r.Role == raft.Leader.String() && r.Term >= s.Term {
+			s.Leader, s.Term = r.Node, r.Term
+		}
+	}
+	return s
+}
+
+// Seconds are a length of time that is a number in JSON.
+type Seconds float64
+
+// String formats s like a [time.Duration].
+func (s Seconds) String() string { return (time.Duration(s*1000) * time.Millisecond).String() }
+
+// HasReplicaPort reports whether the node serves replica reads.
+func (n Node) HasReplicaPort() bool { return n.ReplicaAddress != "" }

@@ -1,0 +1,273 @@
+// Package status asks all nodes of a cluster for their state, and finds what needs attention. The status subcommand,
+// the status page and the metrics all use it, so they report the same warnings. The JSON form of [Cluster] is the
+// output of "understudy status --json".
+package status
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/kv/wire"
+	"github.com/understudy-kv/understudy/raft"
+	"github.com/understudy-kv/understudy/ring"
+)
+
+// statusTimeout is how long one node may take to answer.
+const statusTimeout = time.Second
+
+// Nodes report their status. A Go client and a node's router both implement it.
+type Nodes interface {
+	// Map returns the newest map of the cluster that is known.
+	Map() wire.ClusterMap
+	Status(ctx context.Context, id actors.NodeID) (wire.NodeStatus, error)
+}
+
+// A View is the newest map that any node has, and what the members say of themselves. It
+// needs no majority of any group.
+type View struct {
+	ring.Map
+	Answers map[ring.NodeID]wire.NodeStatus // of the members that gave one
+	// Goal is where the groups belong. It is where they are if NoGoal says why there is none.
+	Goal   ring.Map
+	NoGoal error
+}
+
+// Observe asks the members, and then those that it has learnt of by their answers.
+func Observe(ctx context.Context, nodes Nodes) View {
+	first, answers := nodes.Map().Map, map[ring.NodeID]wire.NodeStatus{}
+	Ask(ctx, nodes, MemberIDs(first), answers)
+	for _, id := range MemberIDs(first) {
+		if answers[id].Epoch > nodes.Map().Epoch { // the client has asked for that map: it comes before the next answer
+			Ask(ctx, nodes, []ring.NodeID{id}, answers)
+		}
+	}
+	m := nodes.Map().Map
+	Ask(ctx, nodes, ring.Without(MemberIDs(m), MemberIDs(first)), answers)
+	return View{Answers: answers}.WithMap(m)
+}
+
+// Ask asks all at once: a node that is down must not use up the time of the others.
+func Ask(ctx context.Context, nodes Nodes, ids []ring.NodeID, answers map[ring.NodeID]wire.NodeStatus) {
+	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
+	defer cancel()
+	var mu sync.Mutex
+	var wait sync.WaitGroup
+	for _, id := range ids {
+		wait.Go(func() {
+			if s, err := nodes.Status(ctx, actors.NodeID(id)); err == nil {
+				mu.Lock()
+				defer mu.Unlock()
+				answers[id] = s
+			}
+		})
+	}
+	wait.Wait()
+}
+
+// MemberIDs lists the members of a map.
+func MemberIDs(m ring.Map) (ids []ring.NodeID) {
+	for _, member := range m.Members {
+		ids = append(ids, member.ID)
+	}
+	return ids
+}
+
+// WithMap returns the same answers under another map.
+func (v View) WithMap(m ring.Map) View {
+	v.Map, v.Goal, v.NoGoal = m, m, nil
+	if m.Bootstrapped() {
+		v.Goal, v.NoGoal = directory.Goal(m)
+	}
+	return v
+}
+
+// absent returns those of the nodes that do not answer, or have no replicas running yet.
+func (v View) absent(nodes []ring.NodeID) []ring.NodeID {
+	return slices.DeleteFunc(slices.Clone(nodes), func(id ring.NodeID) bool { return v.Answers[id].Recovered })
+}
+
+// Leader returns the holder that leads the group p in the newest term, or zero.
+func (v View) Leader(p int) (leader ring.NodeID) {
+	var term raft.Term
+	for _, id := range v.Holders(p) {
+		if s, _ := v.Answers[id].Replica(p); s.Raft.Role == raft.Leader && s.Stopped == "" && s.Raft.Vote.Term >= term {
+			leader, term = id, s.Raft.Vote.Term
+		}
+	}
+	return leader
+}
+
+// LacksMajority reports whether the group p cannot work without nodes that are absent. A leader of a
+// group that has quiesced may not have noticed; that of one that moves knows more than the map.
+func (v View) LacksMajority(p int) bool {
+	lacks := func(voters []ring.NodeID) bool { return 2*len(v.absent(voters)) >= len(voters) }
+	if move, moves := v.Move(p); moves {
+		return v.Leader(p) == 0 && (lacks(v.OwnersOf(p)) || lacks(move.To))
+	}
+	return lacks(v.OwnersOf(p))
+}
+
+// maxLag is how many entries a working replica may seem to be behind its leader, whose status is of
+// another moment.
+const maxLag = 1024
+
+// Works reports whether the replica of the group p on a node is intact and close behind its leader.
+func (v View) Works(id ring.NodeID, p int) bool {
+	s, running := v.Answers[id].Replica(p)
+	leader, led := v.Answers[v.Leader(p)].Replica(p)
+	near := s.Raft.Last+1 >= leader.Raft.First && s.Raft.Delivered+maxLag >= leader.Raft.Commit
+	return running && led && near && !s.Raft.Damaged && s.Stopped == "" && !v.Answers[id].Stuck
+}
+
+// GroupsWhere returns the running groups of which something is true.
+func (v View) GroupsWhere(is func(p int) bool) (groups []int) {
+	for p := range v.Groups() {
+		if (p != ring.Directory || v.Bootstrapped()) && is(p) {
+			groups = append(groups, p)
+		}
+	}
+	return groups
+}
+
+// waits returns what the controller says.
+func (v View) waits() []wire.Wait { return v.Answers[v.Leader(ring.Directory)].Waits }
+
+// An Obstacle keeps groups from working, or from moving to where they belong.
+type Obstacle struct {
+	groups []int // none: it concerns the whole cluster
+	Reason string
+}
+
+// String names the groups and the reason.
+func (o Obstacle) String() string {
+	if len(o.groups) == 0 {
+		return o.Reason
+	}
+	return GroupNames(o.groups) + ": " + o.Reason
+}
+
+// Obstacles lists the groups without a majority, and why moves cannot begin.
+func (v View) Obstacles() (list []Obstacle) {
+	stopped := v.GroupsWhere(v.LacksMajority)
+	var needed []ring.NodeID
+	for _, p := range stopped {
+		needed = append(needed, ring.Without(v.absent(v.Holders(p)), needed)...)
+	}
+	if len(stopped) > 0 {
+		list = append(list, Obstacle{stopped, "no majority without " + directory.NodeNames(needed) +
+			": start the missing nodes; if they are permanently lost, see 'understudy recover --help'"})
+	}
+	for _, w := range v.waits() {
+		if w.Partition == wire.WholeCluster {
+			list = append(list, Obstacle{Reason: w.Reason})
+			continue
+		}
+		if _, moves := v.Move(w.Partition); moves || slices.Contains(stopped, w.Partition) {
+			continue
+		}
+		i := slices.IndexFunc(list, func(o Obstacle) bool { return o.Reason == w.Reason })
+		if i < 0 {
+			i, list = len(list), append(list, Obstacle{Reason: w.Reason})
+		}
+		list[i].groups = append(list[i].groups, w.Partition)
+	}
+	return list
+}
+
+// PlacementWarnings lists what needs attention about members and the placement of replicas.
+func (v View) PlacementWarnings() []string {
+	list := []string{}
+	for _, o := range v.Obstacles() {
+		list = append(list, o.String())
+	}
+	list = append(list, v.copyWarnings()...)
+	if !v.Bootstrapped() {
+		return list
+	}
+	if v.Leader(ring.Directory) == 0 {
+		list = append(list, "the directory group has no leader: membership and settings cannot change, and lost replicas are not rebuilt")
+	}
+	held := v.Held()
+	for _, m := range v.Members {
+		if v.Dead(m) && m.State != ring.Removing && held[m.ID] == 0 && !v.Answers[m.ID].Recovered {
+			list = append(list, fmt.Sprintf("node %d is dead and no longer holds any replicas: start it, or run 'understudy node remove %[1]d'", m.ID))
+		}
+	}
+	return list
+}
+
+// copyWarnings lists the partitions that work with fewer copies than the configured replication factor.
+func (v View) copyWarnings() (list []string) {
+	factor, advice := v.Settings.Replicas, ""
+	if v.Replicas < factor {
+		advice = fmt.Sprintf(": add nodes, or accept fewer replicas with 'understudy settings --replication-factor %d'", v.Replicas)
+	}
+	for up := factor - 1; up > 0; up-- {
+		short := v.GroupsWhere(func(p int) bool {
+			return p != ring.Directory && !v.LacksMajority(p) && len(v.Owners[p])-len(v.absent(v.Owners[p])) == up
+		})
+		if len(short) > 0 {
+			list = append(list, fmt.Sprintf("%s: only %d of %d replicas up%s", GroupNames(short), up, factor, advice))
+		}
+	}
+	return list
+}
+
+// A Move is a move that is under way.
+type Move struct {
+	Partition int      `json:"partition"` // 16384: the directory
+	From      []uint64 `json:"from"`
+	To        []uint64 `json:"to"`
+	// Waits is what the controller waits for, if it has said so.
+	Waits string `json:"waits,omitempty"`
+}
+
+// ActiveMoves lists the moves that are under way.
+func (v View) ActiveMoves() []Move {
+	list, waits := []Move{}, v.waits()
+	for _, move := range v.Moves {
+		s := Move{Partition: move.Partition, From: v.OwnersOf(move.Partition), To: move.To}
+		if i := slices.IndexFunc(waits, func(w wire.Wait) bool { return w.Partition == move.Partition }); i >= 0 {
+			s.Waits = waits[i].Reason
+		}
+		list = append(list, s)
+	}
+	return list
+}
+
+// String says in one line which replicas come and go.
+func (m Move) String() string {
+	from, to := ring.Without(m.From, m.To), ring.Without(m.To, m.From)
+	text := ring.GroupName(m.Partition)
+	switch {
+	case len(from) > 0 && len(to) > 0:
+		text += " is moving from " + directory.NodeNames(from) + " to " + directory.NodeNames(to)
+	case len(to) > 0:
+		text += " is adding a replica on " + directory.NodeNames(to)
+	case len(from) > 0:
+		text += " is removing a replica from " + directory.NodeNames(from)
+	default:
+		text += " is canceling its move"
+	}
+	if m.Waits != "" {
+		text += ": " + m.Waits
+	}
+	return text
+}
+
+// GroupNames names groups for people: "the directory and partitions 0-3,5".
+func GroupNames(groups []int) string {
+	groups = slices.Sorted(slices.Values(groups))
+	switch last := len(groups) - 1; {
+	case groups[last] != ring.Directory:
+		return Numbered("partition", groups)
+	case last > 0:
+		return ring.GroupName(ring.Directory) + " and " + Numbered("partition", groups[:last])
+	}
+	return ring.GroupName(ring.Directory)
+}

@@ -1,0 +1,120 @@
+package status
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/ring"
+)
+
+// A warning is something about replicas of one node that needs attention. It is told
+// once for all of them.
+type warning struct {
+	node uint64
+	text string
+}
+
+// warnings lists what needs attention in the answers of the nodes.
+func (s Cluster) warnings() []string {
+	list := []string{}
+	for _, n := range s.Nodes {
+		n.Full = n.Full && s.Level.Level >= kv.TypesLevel // below that, levelWarnings says that it refuses nothing
+		list = append(list, n.warnings()...)
+	}
+	concerns := map[warning][]int{}
+	for _, p := range s.Groups() {
+		if p.Leader == 0 && p.Partition != ring.Directory {
+			c := warning{0, "no leader among the reachable replicas"}
+			concerns[c] = append(concerns[c], p.Partition)
+		}
+		for _, r := range p.Replicas {
+			if text := r.concern(); text != "" {
+				c := warning{r.Node, text}
+				concerns[c] = append(concerns[c], p.Partition)
+			}
+		}
+	}
+	for c, partitions := range concerns {
+		list = append(list, c.describe(partitions))
+	}
+	slices.Sort(list)
+	return list
+}
+
+// warnings lists what of a node itself needs attention.
+func (n Node) warnings() (list []string) {
+	say := func(format string, args ...any) {
+		list = append(list, fmt.Sprintf("node %d"+format, append([]any{n.ID}, args...)...))
+	}
+	if n.State == "waiting" {
+		say(" is waiting for other nodes to confirm that it has not used a different disk before: check that its data directory is correct")
+	}
+	if n.UsersUnconfirmed {
+		say(" refuses Redis clients, because its users may be outdated: start a majority of the directory group")
+	}
+	if n.Damaged {
+		say(" started with a damaged journal: see its log for details, and check the disk")
+	}
+	if text := n.Disk.warning(); text != "" {
+		say(": %s", text)
+	}
+	if n.Stuck {
+		say(": its disk is not responding, so it cannot acknowledge writes: check the disk, or stop the node")
+	}
+	if n.Full {
+		say(" has reached --max-memory, so its partitions reject writes that need more memory: delete keys, add nodes, or raise the limit")
+	}
+	switch {
+	case len(n.Forgotten) > 0:
+		say(": its record of other nodes' disks is damaged, so it would not notice if %s restarted with a different disk: check the disk", Numbered("node", n.Forgotten))
+	case n.Forgetful:
+		say(": its record of other nodes' disks is damaged, but nothing essential was lost: check the disk")
+	}
+	return list
+}
+
+func (r Replica) concern() string {
+	switch {
+	case r.Stopped != "":
+		return "replica stopped: " + r.Stopped
+	case r.Damaged && r.Alone:
+		return "damaged, and there is no other replica to repair it from"
+	case r.Damaged:
+		return "damaged, and cannot vote until the other replicas have repaired it"
+	}
+	return ""
+}
+
+func (c warning) describe(partitions []int) string {
+	where := GroupNames(partitions)
+	if c.node == 0 {
+		return where + ": " + c.text
+	}
+	return fmt.Sprintf("node %d, %s: %s", c.node, where, c.text)
+}
+
+// Numbered names things of one kind by their numbers, which grow.
+func Numbered[N int | uint64](kind string, numbers []N) string {
+	if len(numbers) > 1 {
+		kind += "s"
+	}
+	return kind + " " + Ranges(numbers)
+}
+
+// Ranges prints numbers that grow as 0-3,5.
+func Ranges[N int | uint64](numbers []N) string {
+	var parts []string
+	for i := 0; i < len(numbers); {
+		first := i
+		for i++; i < len(numbers) && numbers[i] == numbers[i-1]+1; i++ {
+		}
+		part := fmt.Sprint(numbers[first])
+		if i-first > 1 {
+			part += fmt.Sprintf("-%d", numbers[i-1])
+		}
+		parts = append(parts, part)
+	}
+	return strings.Join(parts, ",")
+}
