@@ -107,7 +107,7 @@ func checkContent(dir string) error {
 		ours = append(ours, newIdentityFile, filesDirectory)
 	}
 	for _, f := range files {
-		if name := f.Name(); !slices.Contains(ours, name) && !ofVolume(name) {
+		if name := f.Name(); !slices.Contains(ours, name) && !OfVolume(name) {
 			return fmt.Errorf("data directory %s is not empty but has no file %q, so it is not a node's directory or has lost that file "+
 				"(it contains %q). Choose an empty directory", dir, identityFile, name)
 		}
@@ -115,9 +115,9 @@ func checkContent(dir string) error {
 	return nil
 }
 
-// ofVolume reports whether a file at the top of an empty volume is of those that systems
+// OfVolume reports whether a file at the top of an empty volume is of those that systems
 // and tools leave there. No file of ours begins with a dot.
-func ofVolume(name string) bool {
+func OfVolume(name string) bool {
 	switch name {
 	case "lost+found", "aquota.user", "aquota.group", "quota.user", "quota.group",
 		"@eaDir", "#recycle", "#snapshot", "~snapshot", "$RECYCLE.BIN", "System Volume Information":

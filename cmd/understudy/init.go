@@ -6,10 +6,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
+	"os"
+	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/understudy-kv/understudy/actors/disk"
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/server"
 	"github.com/understudy-kv/understudy/kv/server/setup"
@@ -38,7 +42,8 @@ func newInit() *cobra.Command {
 		Long: `Create a new cluster by initializing an empty data directory as node 1. Run this command
 once, on one machine, either before 'understudy serve' or while serve is waiting on the
 same directory. All other nodes join with 'understudy serve --join'. The command reads the
-same environment variables as serve.
+same environment variables as serve. If root runs it, the new files belong to the owner of
+the data directory.
 
 With --join, init first checks that no cluster exists: --expect processes must respond at
 those addresses, and all of them must be waiting for a cluster. Set --expect to the total
@@ -97,6 +102,9 @@ func (f initFlags) run(ctx context.Context, out io.Writer) error {
 	} else if err != nil {
 		return err
 	}
+	if err := giveToOwner(f.data); err != nil {
+		fmt.Fprintf(out, "warning: the new files belong to root, and not to the owner of %s: %v\n", f.data, err)
+	}
 	if replicas := cmp.Or(f.settings.Replicas, directory.DefaultReplicas); replicas > 1 {
 		fmt.Fprintf(out, "each partition has one replica now, and up to %d as nodes join\n", replicas)
 	}
@@ -104,4 +112,36 @@ func (f initFlags) run(ctx context.Context, out io.Writer) error {
 		fmt.Fprintf(out, "run 'understudy serve' on this directory, and 'understudy serve --join %s' on other machines\n", cmp.Or(f.self.Address, "ADDRESS"))
 	}
 	return nil
+}
+
+// giveToOwner hands the files that root has created in dir to the owner of dir. Otherwise "sudo understudy init" would
+// leave a service that runs as that owner unable to read its data.
+func giveToOwner(dir string) error {
+	if os.Geteuid() != 0 {
+		return nil
+	}
+	root, err := os.OpenRoot(dir) // the owner must not be able to redirect root with a symbolic link
+	if err != nil {
+		return err
+	}
+	defer root.Close()
+	info, err := root.Stat(".")
+	if err != nil {
+		return err
+	}
+	owner := info.Sys().(*syscall.Stat_t)
+	if owner.Uid == 0 {
+		return nil
+	}
+	return fs.WalkDir(root.FS(), ".", func(path string, entry fs.DirEntry, err error) error {
+		switch {
+		case err != nil || path == ".":
+			return err
+		case !disk.OfVolume(path):
+			return root.Lchown(path, int(owner.Uid), int(owner.Gid))
+		case entry.IsDir():
+			return fs.SkipDir
+		}
+		return nil
+	})
 }
