@@ -10,7 +10,7 @@ DATA   ?= understudy-data
 # The compiler and the analyzers run faster when they collect garbage less often.
 TOOL_GC = GOGC=400
 
-.PHONY: help build dev test foreground background fmt vet static unit schemas interop race sim mutants fastmutants zoo fastzoo fuzz suite libraries apps record bench chart
+.PHONY: help build release dev test foreground background fmt vet static unit schemas interop race sim mutants fastmutants zoo fastzoo fuzz suite libraries apps record bench chart
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z]+:.*## / {printf "  %-11s %s\n", $$1, $$2}' Makefile
@@ -18,6 +18,9 @@ help: ## list the targets
 # The tests and the mutants use the same build flags, so that each package is compiled only once.
 build: ## build bin/understudy
 	$(TOOL_GC) $(GO) build -o bin/understudy ./cmd/understudy
+
+release: ## build archives, deb and rpm packages and checksums in bin/release; TARGETS=linux/amd64 builds only that one
+	GO='$(GO)' $(TOOL_GC) cmd/release/release.sh bin/release $(TARGETS)
 
 dev: build ## start NODES nodes in one process; Redis clients connect to PORT
 	bin/understudy dev --nodes $(NODES) --port $(PORT) --data-dir $(DATA)
@@ -50,7 +53,7 @@ unit: ## all tests
 	$(TESTSUM) ./...
 
 # Without optimisation the types of Kubernetes compile faster.
-schemas: ## check the manifests in docs/examples against the API of Kubernetes
+schemas: ## check the Kubernetes manifests against the API types
 	cd docs/schemas && $(GO) test -count=1 -vet=off -gcflags='k8s.io/...=-N -l' .
 
 interop: ## simulate other Raft libraries, and groups that mix them with ours

@@ -19,8 +19,8 @@ const examples = "../../docs/examples"
 
 func TestExamplesAreTested(t *testing.T) {
 	files, err := filepath.Glob(filepath.Join(examples, "*"))
-	if err != nil || len(files) != 3 {
-		t.Errorf("%v (%v): each has a test below or in kubernetes_test.go", files, err)
+	if err != nil || len(files) != 2 {
+		t.Errorf("%v (%v): each has a test below", files, err)
 	}
 }
 

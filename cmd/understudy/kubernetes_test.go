@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bytes"
 	"cmp"
 	"fmt"
 	"math/rand/v2"
@@ -22,7 +21,7 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// A container is that of the StatefulSet in the examples.
+// A container is part of a Kubernetes manifest.
 type container struct {
 	Command []string
 	Env     []struct{ Name, Value string }
@@ -32,6 +31,14 @@ type container struct {
 	Resources struct{ Limits struct{ Memory string } }
 	Readiness httpProbe `yaml:"readinessProbe"`
 	Liveness  httpProbe `yaml:"livenessProbe"`
+}
+
+func (c container) variables() map[string]string {
+	env := map[string]string{}
+	for _, v := range c.Env {
+		env[v.Name] = v.Value
+	}
+	return env
 }
 
 type httpProbe struct {
@@ -48,34 +55,21 @@ func readStatefulSet(t *testing.T) (container, string) {
 			}
 		}
 	}
-	text, err := os.ReadFile(filepath.Join(examples, "kubernetes.yaml"))
-	documents := bytes.Split(text, []byte("\n---\n"))
-	if err := cmp.Or(err, yaml.Unmarshal(documents[len(documents)-1], &set)); err != nil {
+	documents := strings.Split(gen(t, "kubernetes"), "\n---\n")
+	if err := yaml.Unmarshal([]byte(documents[len(documents)-1]), &set); err != nil {
 		t.Fatal(err)
 	}
 	return set.Spec.Template.Spec.Containers[0], set.Spec.Service
 }
 
-// The program only warns of variables that it does not know, so they are tried as flags.
 func TestKubernetesArguments(t *testing.T) {
 	c, _ := readStatefulSet(t)
-	line := c.Command
-	for _, v := range c.Env {
-		if name, ours := strings.CutPrefix(v.Name, "UNDERSTUDY_"); ours {
-			line = append(line, "--"+strings.ReplaceAll(strings.ToLower(name), "_", "-")+"="+v.Value)
-		}
-	}
-	if err := parsed(line); err != nil {
-		t.Errorf("%q: %v", line, err)
-	}
+	checkCommand(t, c.Command, c.variables())
 }
 
 func TestKubernetesManifestIsSafe(t *testing.T) {
 	c, _ := readStatefulSet(t)
-	env := map[string]string{}
-	for _, v := range c.Env {
-		env[v.Name] = v.Value
-	}
+	env := c.variables()
 	var data, limit memorySize
 	if err := cmp.Or(data.Set(env["UNDERSTUDY_MAX_MEMORY"]), limit.Set(c.Resources.Limits.Memory)); err != nil || data == 0 || data > limit/2 {
 		t.Errorf("--max-memory is %v MiB of %v: %v", data, limit, err)
@@ -83,8 +77,8 @@ func TestKubernetesManifestIsSafe(t *testing.T) {
 	if env["UNDERSTUDY_SECRET_FILE"] == "" || env["UNDERSTUDY_SECRET_OPTIONAL"] != "" {
 		t.Error("the manifest does not require a secret")
 	}
-	text, _ := os.ReadFile(filepath.Join(examples, "kubernetes.yaml"))
-	if bytes.Contains(text, []byte("Policy: Parallel")) && !bytes.Contains(text, []byte("\n  updateStrategy: {type: OnDelete}")) {
+	text := gen(t, "kubernetes")
+	if strings.Contains(text, "Policy: Parallel") && !strings.Contains(text, "\n  updateStrategy: {type: OnDelete}") {
 		t.Error("an update can stop a pod while another is down")
 	}
 }

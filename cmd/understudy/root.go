@@ -130,7 +130,7 @@ additional exit codes; see 'understudy sim --help'.`,
 	return group(root, newDev(), newInit(), newServe(), newStatus(), newReady(),
 		newNode(), newSettings(), newUpgrade(), newRecover(), newResetDefaultUser(),
 		newGet(), newPut(), newDel(), newIncr(), newCas(),
-		newSim(), newBench(), newVersion())
+		newSim(), newBench(), newGen(), newVersion())
 }
 
 // flagError says what is wrong with a flag: which was probably meant where one is unknown,
@@ -222,8 +222,14 @@ func versionLine() string {
 	return fmt.Sprintf("understudy %s %s %s/%s\n", version(), runtime.Version(), runtime.GOOS, runtime.GOARCH)
 }
 
-// version is the module version, or the commit it was built from.
+// releaseVersion is set through the linker by "make release".
+var releaseVersion string
+
+// version is the version of the release, or else the commit or module version that the binary was built from.
 func version() string {
+	if releaseVersion != "" {
+		return releaseVersion
+	}
 	info, ok := debug.ReadBuildInfo()
 	if !ok {
 		return "unknown"

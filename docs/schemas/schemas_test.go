@@ -1,4 +1,4 @@
-// Package schemas_test checks the manifests in docs/examples against the API types of Kubernetes.
+// Package schemas_test checks the manifests in this repository against the API types of Kubernetes.
 // It is a module of its own, so that users of Understudy do not depend on those.
 package schemas_test
 
@@ -21,12 +21,36 @@ import (
 	"k8s.io/apimachinery/pkg/util/intstr"
 )
 
+const (
+	jobFile     = "../examples/kubernetes-job.yaml"
+	clusterFile = "../../cmd/understudy/deploy/kubernetes.yaml"
+	backupFile  = "../../cmd/understudy/deploy/cronjob.yaml"
+)
+
 func TestManifests(t *testing.T) {
-	if _, err := decode(read(t, "kubernetes-job.yaml")); err != nil {
+	if _, err := decode(read(t, jobFile)); err != nil {
 		t.Error(err)
 	}
-	if err := checkCluster(read(t, "kubernetes.yaml")); err != nil {
+	if err := checkCluster(read(t, clusterFile)); err != nil {
 		t.Error(err)
+	}
+	if err := checkBackup(read(t, backupFile), read(t, clusterFile)); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestBackupMistakes(t *testing.T) {
+	for _, c := range []struct{ right, wrong, want string }{
+		{"timeZone", "timezone", "unknown field"},
+		{`"7"`, "7", "cannot unmarshal number"},
+		{"name: understudy-backup}", "name: understudy}", "selected as a node"},
+		{"claimName: understudy-backups", "claimName: backups", "no claim backups"},
+		{"{name: backups, mountPath", "{name: data, mountPath", "no volume data"},
+	} {
+		err := checkBackup(strings.Replace(read(t, backupFile), c.right, c.wrong, 1), read(t, clusterFile))
+		if err == nil || !strings.Contains(err.Error(), c.want) {
+			t.Errorf("%s: got %v, want %q", c.wrong, err, c.want)
+		}
 	}
 }
 
@@ -43,7 +67,7 @@ func TestMistakes(t *testing.T) {
 		{"Addresses: true", "Addresses: false", "no headless service"},
 		{"serviceName: understudy-nodes", "serviceName: understudy", "no headless service"},
 	} {
-		err := checkCluster(strings.Replace(read(t, "kubernetes.yaml"), c.right, c.wrong, 1))
+		err := checkCluster(strings.Replace(read(t, clusterFile), c.right, c.wrong, 1))
 		if err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: got %v, want %q", c.wrong, err, c.want)
 		}
@@ -52,7 +76,7 @@ func TestMistakes(t *testing.T) {
 
 func read(t *testing.T, name string) string {
 	t.Helper()
-	text, err := os.ReadFile("../examples/" + name)
+	text, err := os.ReadFile(name)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -115,6 +139,29 @@ func checkCluster(text string) error {
 	}
 	if !headless {
 		return errors.New("no headless service names the pods before they are ready")
+	}
+	return nil
+}
+
+// checkBackup also checks that the CronJob finds its volumes, and that the cluster does not take its pod for a node.
+func checkBackup(text, clusterText string) error {
+	objects, err := decode(text + "\n---\n" + clusterText)
+	if err != nil {
+		return err
+	}
+	claim, pod := objects[0].(*core.PersistentVolumeClaim), objects[1].(*batch.CronJob).Spec.JobTemplate.Spec.Template
+	if nodes := objects[len(objects)-1].(*apps.StatefulSet).Spec.Selector; labels.SelectorFromSet(nodes.MatchLabels).Matches(labels.Set(pod.Labels)) {
+		return errors.New("the backup pod is selected as a node")
+	}
+	for _, v := range pod.Spec.Volumes {
+		if c := v.PersistentVolumeClaim; c != nil && c.ClaimName != claim.Name {
+			return fmt.Errorf("there is no claim %s", c.ClaimName)
+		}
+	}
+	for _, m := range pod.Spec.Containers[0].VolumeMounts {
+		if !slices.ContainsFunc(pod.Spec.Volumes, func(v core.Volume) bool { return v.Name == m.Name }) {
+			return fmt.Errorf("there is no volume %s", m.Name)
+		}
 	}
 	return nil
 }

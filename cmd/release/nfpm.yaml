@@ -1,0 +1,50 @@
+# The deb and rpm packages. release.sh sets the variables, and runs nfpm in an unpacked archive to which it has added
+# the scripts from this directory.
+name: understudy
+version: ${VERSION}
+arch: ${GOARCH}
+section: database
+priority: optional
+maintainer: ${MAINTAINER}
+license: Apache-2.0
+description: |-
+  Replicated key-value store that speaks the Redis protocol
+  Understudy is a sharded, linearizable key-value store. Every write reaches a
+  majority of disks through Raft before it is acknowledged. This package holds
+  the server, its command-line tools and the manual.
+
+contents:
+  - {src: understudy, dst: /usr/bin/understudy}
+  - {dst: /etc/understudy, type: dir}
+  - {src: deploy/understudy.env, dst: /etc/understudy/understudy.env, type: config|noreplace}
+  - {src: deploy/understudy.service, dst: /usr/lib/systemd/system/understudy.service}
+  - {src: deploy/understudy-backup.service, dst: /usr/lib/systemd/system/understudy-backup.service}
+  - {src: deploy/understudy-backup.timer, dst: /usr/lib/systemd/system/understudy-backup.timer}
+  - {src: completions/understudy.bash, dst: /usr/share/bash-completion/completions/understudy}
+  - {src: completions/understudy.fish, dst: /usr/share/fish/vendor_completions.d/understudy.fish}
+  - {src: completions/understudy.zsh, dst: /usr/share/zsh/vendor-completions/_understudy, packager: deb}
+  - {src: completions/understudy.zsh, dst: /usr/share/zsh/site-functions/_understudy, packager: rpm}
+  - {src: understudy.1.gz, dst: /usr/share/man/man1/understudy.1.gz}
+  - {dst: /usr/share/doc/understudy, type: dir}
+  - {src: docs, dst: /usr/share/doc/understudy/docs, type: tree}
+  - {src: README.md, dst: /usr/share/doc/understudy/README.md}
+  - {src: THIRD-PARTY-NOTICES, dst: /usr/share/doc/understudy/THIRD-PARTY-NOTICES}
+  - {src: LICENSE, dst: /usr/share/doc/understudy/LICENSE}
+  - {src: copyright, dst: /usr/share/doc/understudy/copyright, packager: deb}
+  - {src: lintian-overrides, dst: /usr/share/lintian/overrides/understudy, packager: deb}
+
+# The data directory is not listed above, so that removing the package never touches it.
+scripts:
+  postinstall: postinstall.sh
+  preremove: preremove.sh
+  postremove: postremove.sh
+
+overrides:
+  deb:
+    depends: [passwd]
+    suggests: [redis-tools]
+  rpm:
+    depends: [/usr/sbin/useradd]
+
+rpm:
+  buildhost: localhost # not the name of this machine, which would make builds differ

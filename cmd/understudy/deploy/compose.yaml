@@ -1,0 +1,58 @@
+# Three nodes on one machine, without a password. Their ports are published only on 127.0.0.1.
+#
+#   docker compose up -d
+#   docker compose exec node1 understudy init --expect 3    # only the first time
+#   redis-cli -p 7000 set greeting hello
+#
+# The nodes wait for init and never create a cluster themselves. A node that has lost its volume therefore rejoins
+# the others instead of starting a second, empty cluster.
+name: understudy
+
+x-node: &node
+  image: understudy:latest # built from the Dockerfile: docker build -t understudy .
+  command: [serve]
+  restart: unless-stopped
+  stop_grace_period: 30s
+  mem_limit: 3g
+  cap_drop: [ALL]
+  security_opt: ["no-new-privileges:true"]
+  healthcheck:
+    test: [CMD, understudy, ready]
+    interval: 5s
+    timeout: 10s
+    start_period: 10m
+
+# Variables rather than flags, so that subcommands under "docker compose exec" inherit them.
+x-environment: &environment
+  UNDERSTUDY_DATA_DIR: /var/lib/understudy
+  UNDERSTUDY_JOIN: node1:7100,node2:7100,node3:7100
+  UNDERSTUDY_HTTP: 0.0.0.0:7200
+  UNDERSTUDY_MAX_MEMORY: 1GiB # keys and values only; keep below half of mem_limit
+
+services:
+  node1:
+    <<: *node
+    environment:
+      <<: *environment
+      UNDERSTUDY_ADVERTISE: node1:7100
+    ports: ["127.0.0.1:7000:7000", "127.0.0.1:7200:7200"]
+    volumes: ["node1:/var/lib/understudy"]
+  node2:
+    <<: *node
+    environment:
+      <<: *environment
+      UNDERSTUDY_ADVERTISE: node2:7100
+    ports: ["127.0.0.1:7001:7000", "127.0.0.1:7201:7200"]
+    volumes: ["node2:/var/lib/understudy"]
+  node3:
+    <<: *node
+    environment:
+      <<: *environment
+      UNDERSTUDY_ADVERTISE: node3:7100
+    ports: ["127.0.0.1:7002:7000", "127.0.0.1:7202:7200"]
+    volumes: ["node3:/var/lib/understudy"]
+
+volumes:
+  node1: {}
+  node2: {}
+  node3: {}

@@ -1,0 +1,195 @@
+package main
+
+import (
+	"cmp"
+	"io/fs"
+	"maps"
+	"os"
+	"path"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/goccy/go-yaml"
+
+	"github.com/understudy-kv/understudy/kv/server/setup"
+)
+
+// gen returns the output of "understudy gen NAME".
+func gen(t *testing.T, name string) string {
+	t.Helper()
+	code, out, errs := understudy(t, "gen", name)
+	if code != exitOK {
+		t.Fatalf("gen %s: exit code %d: %s", name, code, errs)
+	}
+	return out
+}
+
+func TestGenPrintsEveryDeploymentFile(t *testing.T) {
+	var printed []string
+	for _, g := range generated {
+		if want, err := os.ReadFile("deploy/" + g.file); err != nil || gen(t, g.name) != string(want) {
+			t.Errorf("gen %s does not print %s: %v", g.name, g.file, err)
+		}
+		printed = append(printed, "deploy/"+g.file)
+	}
+	files, _ := filepath.Glob("deploy/*")
+	if slices.Sort(printed); !slices.Equal(files, printed) {
+		t.Errorf("gen prints %v, but the files are %v", printed, files)
+	}
+}
+
+// checkCommand fails unless the binary accepts a command line and has a flag for each of its variables. The binary
+// itself only warns about unknown variables, so they are tried as flags.
+func checkCommand(t *testing.T, line []string, env map[string]string) {
+	t.Helper()
+	line = slices.Clone(line)
+	for variable, value := range env {
+		if name, ours := strings.CutPrefix(variable, variablePrefix); ours {
+			line = append(line, "--"+strings.ReplaceAll(strings.ToLower(name), "_", "-")+"="+value)
+		}
+	}
+	if cmd, _, _ := newRoot().Find(line[1:]); path.Base(line[0]) != "understudy" || cmd.HasSubCommands() {
+		t.Errorf("%q runs no subcommand", line)
+	} else if err := parsed(line); err != nil {
+		t.Errorf("%q: %v", line, err)
+	}
+}
+
+var assignment = regexp.MustCompile(`(?m)^(\w+)=(.*)$`)
+
+// assignments reads a unit or an environment file. It joins the values of a repeated name with spaces.
+func assignments(text string) map[string]string {
+	values := map[string]string{}
+	for _, match := range assignment.FindAllStringSubmatch(text, -1) {
+		values[match[1]] = strings.TrimSpace(values[match[1]] + " " + match[2])
+	}
+	return values
+}
+
+func TestNodeUnit(t *testing.T) {
+	unit, env := assignments(gen(t, "unit")), assignments(gen(t, "env"))
+	checkCommand(t, strings.Fields(unit["ExecStart"]), assignments(strings.ReplaceAll(gen(t, "env"), "\n#UNDERSTUDY", "\nUNDERSTUDY")))
+	if unit["ExecStart"] != "/usr/bin/understudy serve" || unit["ExecStartPre"]+unit["ExecStartPost"] != "" {
+		t.Errorf("the unit does more than serve: %v", unit)
+	}
+	if dir := env["UNDERSTUDY_DATA_DIR"]; dir != "/var/lib/"+unit["StateDirectory"] {
+		t.Errorf("the unit cannot write to %q", dir)
+	}
+	if len(env) != 2 || !setup.IsLoopback(env["UNDERSTUDY_ADVERTISE"]) {
+		t.Errorf("the defaults are more than a data directory and a loopback address: %v", env)
+	}
+}
+
+func TestComposeFile(t *testing.T) {
+	var file struct {
+		Services map[string]struct {
+			Command, Ports, Volumes []string
+			Environment             map[string]string
+			Healthcheck             struct{ Test []string }
+			Memory                  string `yaml:"mem_limit"`
+		}
+		Volumes map[string]any
+	}
+	if err := yaml.Unmarshal([]byte(gen(t, "compose")), &file); err != nil || len(file.Services) != 3 {
+		t.Fatalf("%d services: %v", len(file.Services), err)
+	}
+	var addresses []string
+	for _, name := range slices.Sorted(maps.Keys(file.Services)) {
+		addresses = append(addresses, name+":"+setup.PeerPort)
+	}
+	for name, s := range file.Services {
+		env := s.Environment
+		checkCommand(t, append([]string{"understudy"}, s.Command...), env)
+		checkCommand(t, s.Healthcheck.Test[1:], nil)
+		if !slices.Equal(s.Command, []string{"serve"}) || env["UNDERSTUDY_MEMBERS"] != "" {
+			t.Errorf("%s could create a second cluster after losing its volume", name)
+		}
+		if env["UNDERSTUDY_ADVERTISE"] != name+":"+setup.PeerPort || env["UNDERSTUDY_JOIN"] != strings.Join(addresses, ",") {
+			t.Errorf("%s has the wrong addresses: %v", name, env)
+		}
+		if _, declared := file.Volumes[name]; !declared || !slices.Contains(s.Volumes, name+":"+env["UNDERSTUDY_DATA_DIR"]) {
+			t.Errorf("the data of %s is not on its own volume: %v", name, s.Volumes)
+		}
+		if slices.ContainsFunc(s.Ports, func(port string) bool { return !strings.HasPrefix(port, "127.0.0.1:") }) {
+			t.Errorf("%s has no password, but publishes %v", name, s.Ports)
+		}
+		var data, limit memorySize
+		if err := cmp.Or(data.Set(env["UNDERSTUDY_MAX_MEMORY"]), limit.Set(s.Memory)); err != nil || data == 0 || data > limit/2 {
+			t.Errorf("%s: --max-memory is %v of %v: %v", name, data, limit, err)
+		}
+	}
+}
+
+// Building the packages takes too long for a test, so this one reads their description.
+func TestPackageContents(t *testing.T) {
+	var description struct {
+		Contents []struct{ Src, Dst, Type, Packager string }
+		Scripts  map[string]string
+	}
+	text, err := os.ReadFile("../release/nfpm.yaml")
+	if err := cmp.Or(err, yaml.Unmarshal(text, &description)); err != nil {
+		t.Fatal(err)
+	}
+	installed := map[string]string{} // the type of each file that is in both packages
+	for _, c := range description.Contents {
+		if c.Packager == "" {
+			installed[c.Dst] = c.Type
+		}
+		if strings.HasPrefix(c.Src, "deploy/") {
+			if _, err := fs.Stat(deployFiles, c.Src); err != nil {
+				t.Error(err)
+			}
+		}
+		if strings.HasPrefix(c.Dst, "/var/") {
+			t.Errorf("removing the package would touch %s", c.Dst)
+		}
+	}
+	unit := assignments(gen(t, "unit"))
+	for file, want := range map[string]string{
+		strings.Fields(unit["ExecStart"])[0]:                "",
+		unit["EnvironmentFile"]:                             "config|noreplace", // an upgrade keeps the operator's settings
+		"/usr/lib/systemd/system/understudy.service":        "",
+		"/usr/lib/systemd/system/understudy-backup.service": "",
+		"/usr/lib/systemd/system/understudy-backup.timer":   "",
+		"/usr/share/bash-completion/completions/understudy": "",
+		"/usr/share/doc/understudy/LICENSE":                 "",
+		"/usr/share/doc/understudy/docs":                    "tree",
+	} {
+		if got, found := installed[file]; !found || got != want {
+			t.Errorf("the packages lack %s with the type %q", file, want)
+		}
+	}
+	intrusive := regexp.MustCompile(`(?m)^\s*(rm|userdel|understudy|systemctl .*\b(enable|start|restart|preset))\b`)
+	for _, name := range description.Scripts {
+		if script, err := os.ReadFile("../release/" + name); err != nil || intrusive.Match(script) {
+			t.Errorf("%s must not start a node or delete anything: %q, %v", name, intrusive.Find(script), err)
+		}
+	}
+}
+
+func TestInitAsRootLeavesFilesToOwner(t *testing.T) {
+	const owner = 65532
+	dir := t.TempDir()
+	foreign := filepath.Join(dir, "lost+found")
+	if err := cmp.Or(os.Mkdir(foreign, 0o700), os.Chown(dir, owner, owner)); err != nil {
+		t.Skip("only root can give a directory to another user:", err)
+	}
+	if code, out, errs := understudy(t, "init", "--data-dir", dir); code != exitOK {
+		t.Fatal(out, errs)
+	}
+	err := filepath.Walk(dir, func(file string, info fs.FileInfo, err error) error {
+		if err == nil {
+			if s := info.Sys().(*syscall.Stat_t); (s.Uid == owner && s.Gid == owner) == (file == foreign) {
+				t.Errorf("%s belongs to %d:%d", file, s.Uid, s.Gid)
+			}
+		}
+		return err
+	})
+	if err != nil {
+		t.Error(err)
+	}
+}

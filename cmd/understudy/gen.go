@@ -1,0 +1,48 @@
+package main
+
+import (
+	"embed"
+
+	"github.com/spf13/cobra"
+)
+
+//go:embed deploy
+var deployFiles embed.FS
+
+// generated lists the subcommands of gen, and the file in deploy that each prints.
+var generated = []struct{ name, file, what string }{
+	{"unit", "understudy.service", "the systemd unit of a node"},
+	{"env", "understudy.env", "the environment file of the systemd units"},
+	{"backup-unit", "understudy-backup.service", "the systemd unit that takes a backup"},
+	{"backup-timer", "understudy-backup.timer", "the systemd timer for daily backups"},
+	{"compose", "compose.yaml", "a Docker Compose file for three nodes"},
+	{"kubernetes", "kubernetes.yaml", "Kubernetes manifests for three nodes"},
+	{"cronjob", "cronjob.yaml", "a Kubernetes CronJob for daily backups"},
+}
+
+func newGen() *cobra.Command {
+	var files []*cobra.Command
+	for _, g := range generated {
+		files = append(files, &cobra.Command{
+			Use:   g.name,
+			Short: "Print " + g.what,
+			Args:  exactly(0),
+			RunE: func(cmd *cobra.Command, _ []string) error {
+				text, err := deployFiles.ReadFile("deploy/" + g.file)
+				if err == nil {
+					_, err = cmd.OutOrStdout().Write(text)
+				}
+				return err
+			},
+		})
+	}
+	return group(&cobra.Command{
+		Use:   "gen",
+		Short: "Print a file for deploying or monitoring a cluster",
+		Long: `Print a file for deploying or monitoring a cluster. The files are built into this binary,
+so they match its flags and metrics. Save one, and adapt it as its comments describe.`,
+		Example: `  understudy gen compose       # save as compose.yaml
+  understudy gen kubernetes    # set the image, then use kubectl apply
+  understudy gen unit          # save as /etc/systemd/system/understudy.service`,
+	}, files...)
+}
