@@ -20,6 +20,9 @@ contents:
   - {src: deploy/understudy.service, dst: /usr/lib/systemd/system/understudy.service}
   - {src: deploy/understudy-backup.service, dst: /usr/lib/systemd/system/understudy-backup.service}
   - {src: deploy/understudy-backup.timer, dst: /usr/lib/systemd/system/understudy-backup.timer}
+  - {dst: /usr/share/understudy, type: dir}
+  - {src: deploy/alerts.yml, dst: /usr/share/understudy/alerts.yml}
+  - {src: deploy/dashboard.json, dst: /usr/share/understudy/dashboard.json}
   - {src: completions/understudy.bash, dst: /usr/share/bash-completion/completions/understudy}
   - {src: completions/understudy.fish, dst: /usr/share/fish/vendor_completions.d/understudy.fish}
   - {src: completions/understudy.zsh, dst: /usr/share/zsh/vendor-completions/_understudy, packager: deb}

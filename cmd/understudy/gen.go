@@ -18,6 +18,8 @@ var generated = []struct{ name, file, what string }{
 	{"compose", "compose.yaml", "a Docker Compose file for three nodes"},
 	{"kubernetes", "kubernetes.yaml", "Kubernetes manifests for three nodes"},
 	{"cronjob", "cronjob.yaml", "a Kubernetes CronJob for daily backups"},
+	{"alerts", "alerts.yml", "Prometheus alert rules"},
+	{"dashboard", "dashboard.json", "a Grafana dashboard"},
 }
 
 func newGen() *cobra.Command {
