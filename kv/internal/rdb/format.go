@@ -105,5 +105,18 @@ const (
 	entrySameFields = 2
 )
 
-// maxFieldDeadline is the latest deadline of a hash field that Redis loads.
-const maxFieldDeadline = 1<<48 - 1
+// The limits of a store. A key that exceeds one is skipped.
+const (
+	maxValueBytes     = 512 << 20 // of a string
+	maxElementBytes   = 64 << 20  // of a name, a value or a stream entry; a snapshot could not hold more
+	maxEntryFields    = 1 << 21
+	maxGroupNameBytes = 16 << 10
+)
+
+const (
+	// maxStoredDeadline is the latest deadline of a hash field that Redis loads.
+	maxStoredDeadline = 1<<48 - 1
+	// maxFieldDeadline, in the year 4199, is the latest that Redis or a store lets a client set. Valkey allows later
+	// deadlines, which become this one.
+	maxFieldDeadline = 1<<46 - 1
+)

@@ -16,8 +16,10 @@ const (
 	unknownCount        = math.MaxUint16
 )
 
-// appendBackLength appends the size of an item. Redis uses one byte more than it needs for the highest size of each
-// width but the first, and it derives the width from the size, so a listpack has to do the same.
+// appendBackLength appends the size of an item, as the servers do that write the versions that we write.
+//
+// For the sizes 2¹⁴-1, 2²¹-1 and 2²⁸-1, those servers put a needless zero first. Redis 8.8 and Valkey 9.1 leave it out,
+// and each generation refuses the form of the other. No encoding of such an item suits both.
 func appendBackLength(b []byte, size int) []byte {
 	width := 1
 	if size > 127 {
@@ -115,6 +117,10 @@ func (p *listpack) next() (it item, ok bool) {
 	}
 	var buffer [5]byte
 	want := appendBackLength(buffer[:0], before-len(p.rest))
+	if want[0] == 0 && len(p.rest) > 0 && p.rest[0] != 0 {
+		want = buffer[1:len(want)] // the newer form
+		want[0] &^= 0x80
+	}
 	p.check(bytes.Equal(p.take(uint64(len(want))), want), "the size after an item is wrong")
 	p.items++
 	return it, true

@@ -20,6 +20,8 @@ type Meter struct {
 	// Element is called before an element of a payload is added to a collection of the given type, or skipped if the
 	// type is None. A field's deadline and the parts of a consumer group are elements too.
 	Element func(t collection.Type, bytes int)
+	// Grow is called while a payload is written, with a size that the payload is about to reach at least.
+	Grow func(bytes int)
 	// Passed and Copied report progress, in elements and in bytes. How often they are called is not specified.
 	Passed collection.Pacer
 	Copied func(bytes int)

@@ -41,7 +41,7 @@ type Item struct {
 	Type collection.Type
 	// Value has exactly one chunk if it is a string.
 	Value Value
-	// Longest is the length of the string, or of the longest name or value in the collection.
+	// Longest is the length of the string, or of the longest name, value or stream entry in the collection.
 	Longest int
 	// What names the category of a skipped item, such as "function library" or "module type ReJSON-RL".
 	What string

@@ -43,16 +43,17 @@ func (d *decoder) stream(typ byte) {
 	if typ >= typeStream4 {
 		d.skipProducers()
 	}
-	if !d.checkOnly {
+	if !d.checkOnly && d.item.Kind != Skipped {
 		d.item.Value.Collection = r.s
 	}
 }
 
 // node reads the entries of a listpack, which [encoder.streamNode] describes.
 func (r *streamDecoder) node(base collection.StreamID, p *listpack) {
+	r.meter.element(collection.None, 0) // the node may be empty
 	live, deleted := nextInteger(p), nextInteger(p)
 	r.names = r.names[:0]
-	for n := nextInteger(p); n > 0; n-- {
+	for n := fieldCount(p); n > 0; n-- {
 		r.meter.element(collection.ListType, 0)
 		r.names = field.Push(r.names, mustNext(p), r.meter.Passed)
 	}
@@ -74,12 +75,19 @@ func (r *streamDecoder) node(base collection.StreamID, p *listpack) {
 	p.check(live == 0 && deleted == 0, "the number of its stream entries is wrong")
 }
 
+func fieldCount(p *listpack) int64 {
+	n := nextInteger(p)
+	if n < 0 || n > maxEntryFields {
+		fail("a stream entry has %d fields; the limit is %d", n, maxEntryFields)
+	}
+	return n
+}
+
 func (r *streamDecoder) readFields(p *listpack, sameNames bool) {
 	r.fields, r.text = r.fields[:0], r.text[:0]
 	push := func(it item) {
 		b := it.bytes(&r.numbers[0])
 		r.meter.element(collection.ListType, len(b))
-		r.item.Longest = max(r.item.Longest, len(b))
 		if it.isInteger {
 			r.text = append(r.text, b...) // earlier fields keep the old array if this one grows
 			b = r.text[len(r.text)-len(b):]
@@ -92,7 +100,7 @@ func (r *streamDecoder) readFields(p *listpack, sameNames bool) {
 			push(mustNext(p))
 		}
 	} else {
-		for n := nextInteger(p); n > 0; n-- {
+		for n := fieldCount(p); n > 0; n-- {
 			push(mustNext(p))
 			push(mustNext(p))
 		}
@@ -108,7 +116,8 @@ func (r *streamDecoder) add(id collection.StreamID) {
 		r.first = id
 	}
 	r.last = id
-	if r.meter.element(collection.StreamType, 0); !r.checkOnly {
+	r.item.Longest = max(r.item.Longest, collection.StreamEntryBytes(r.fields))
+	if r.meter.element(collection.StreamType, 0); !r.checkOnly && r.item.Longest <= maxElementBytes {
 		r.s.Add(id, r.fields)
 	}
 }
@@ -135,7 +144,9 @@ func (r *streamDecoder) header() {
 func (r *streamDecoder) partName() string {
 	name := r.string()
 	r.meter.element(collection.StreamType, 2*len(name))
-	r.item.Longest = max(r.item.Longest, len(name))
+	if len(name) > maxGroupNameBytes {
+		r.skip("stream with a group or consumer name above 16 KiB")
+	}
 	return string(name)
 }
 

@@ -74,6 +74,12 @@ func (d *decoder) value(typ byte) {
 	default:
 		d.collect(collection.HashType, typ, (*decoder).hashFields)
 	}
+	switch it := &d.item; {
+	case it.Type == collection.None && it.Longest > maxValueBytes:
+		d.skip("string above 512 MiB")
+	case it.Type != collection.None && it.Longest > maxElementBytes:
+		d.skip("collection with an element above 64 MiB")
+	}
 }
 
 // collect builds a collection from the elements that read adds.
@@ -240,7 +246,6 @@ func (d *decoder) hashFields(typ byte) {
 		if typ == typeValkeyHashExpiry && d.version == valkeyVersion {
 			name := d.readName()
 			d.addField(name, d.string())
-			// Valkey allows later deadlines than Redis does. The limit is in the year 10889.
 			d.expireField(uint64(min(deadline(d.fixed()), maxFieldDeadline)))
 			continue
 		}
@@ -271,11 +276,11 @@ func (d *decoder) addField(name, value []byte) {
 
 // expireField gives the field that was added last a deadline, unless that is zero.
 func (d *decoder) expireField(at uint64) {
-	if at > maxFieldDeadline {
+	if at > maxStoredDeadline {
 		fail("the deadline of a hash field is out of range")
 	}
 	if at != 0 {
-		nameBytes := d.unordered.ExpireLast(int64(at))
+		nameBytes := d.unordered.ExpireLast(int64(min(at, maxFieldDeadline)))
 		// The hash will hold the name twice more: to find the deadline, and in the order of deadlines.
 		d.meter.element(collection.HashType, nameBytes)
 		d.meter.element(collection.HashType, nameBytes)

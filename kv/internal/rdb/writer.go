@@ -109,6 +109,9 @@ func (e *encoder) reserve(n int) {
 
 func write[S string | []byte](e *encoder, s S) {
 	if e.to == nil {
+		if e.meter.Grow != nil {
+			e.meter.Grow(len(e.buf) + len(s))
+		}
 		e.buf = field.AppendLong(e.buf, s, e.meter.Copied)
 		return
 	}
