@@ -61,6 +61,8 @@ const (
 	Typed
 	// Splittable commands may have keys in several partitions, each of which does its part.
 	Splittable
+	// Asking, a flag of Redis, says that a command is never redirected to another node.
+	Asking
 )
 
 // A KeySpec says which arguments are keys.
@@ -151,6 +153,7 @@ var table = slices.Concat(
 	fromLevel(6, databaseCommands),
 	fromLevel(6, hyperLogLogCommands, geoCommands, geoSearchCommands, hashExpiryCommands),
 	fromLevel(6, streamCommands, streamReadCommands, streamGroupCommands, streamInfoCommands),
+	fromLevel(8, dumpCommands),
 )
 
 var (

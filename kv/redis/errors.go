@@ -97,8 +97,20 @@ const (
 	searchStoreWithDetails = "ERR GEOSEARCHSTORE is not compatible with WITHDIST, WITHHASH and WITHCOORD options"
 )
 
+// Redis's errors for RESTORE.
+const (
+	busyKey      = "BUSYKEY Target key name already exists."
+	negativeTTL  = "ERR Invalid TTL value, must be >= 0"
+	badIdleTime  = "ERR Invalid IDLETIME value, must be >= 0"
+	badFrequency = "ERR Invalid FREQ value, must be >= 0 and <= 255"
+	badFooter    = "ERR DUMP payload version or checksum are wrong"
+	badPayload   = "ERR Bad data format"
+)
+
 // Errors of this store.
 const (
+	unsupportedPayload = "ERR Bad data format: the payload holds an unsupported value: %s"
+
 	largeWorkLimit = "ERR the command or transaction exceeds the work limit of 1,073,741,824 steps, and had no effect; " +
 		"split it, for example with ranges, counts, HSCAN, SSCAN or ZSCAN"
 	largeReplyLimit = "ERR the reply exceeds the limit of 512 MiB, and the command had no effect; " +

@@ -215,6 +215,16 @@ func (g generator) expand(tokens *[]string) (parts []string) {
 	return parts
 }
 
+// payload returns what a real server has returned for DUMP, often with a changed byte and a checksum that fits it.
+func (g generator) payload() string {
+	all := realPayloads()
+	p := slices.Clone(all[g.IntN(len(all))].payload)
+	if g.IntN(2) == 0 {
+		p[g.IntN(len(p)-footerBytes)] = byte(g.IntN(256))
+	}
+	return string(withChecksum(p[:len(p)-8]))
+}
+
 // value returns an argument for one of the parts of a usage.
 func (g generator) value(row *redis.Command, part string, parts []string) string {
 	switch part {
@@ -225,6 +235,8 @@ func (g generator) value(row *redis.Command, part string, parts []string) string
 			return key
 		}
 		return g.pick(fuzzKeys...)
+	case "serialized-value":
+		return g.payload()
 	case "longitude", "latitude":
 		return strconv.Itoa(g.IntN(3))
 	case "numfields":

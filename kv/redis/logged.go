@@ -118,6 +118,15 @@ var loggedErrors = []loggedError{
 	// Level 6: pub/sub.
 	{channelTooLong, "ERR channel limit"},
 	{messageTooLong, "ERR message limit"},
+
+	// Level 8: RESTORE.
+	{busyKey, "BUSYKEY Target key name already exists."},
+	{negativeTTL, "ERR Invalid TTL value, must be >= 0"},
+	{badIdleTime, "ERR Invalid IDLETIME value, must be >= 0"},
+	{badFrequency, "ERR Invalid FREQ value, must be >= 0 and <= 255"},
+	{badFooter, "ERR DUMP payload version or checksum are wrong"},
+	{badPayload, "ERR Bad data format"},
+	{unsupportedPayload, "ERR Bad data format: the payload holds an unsupported value: %s"},
 }
 
 type loggedError struct{ wording, logged string }

@@ -56,9 +56,9 @@ var extraCategories = byCommand(map[Categories]string{
 		"acl|users client|kill client|list client|no-evict client|unblock config|get config|resetstat config|set " +
 		"latency|histogram latency|history latency|latest latency|reset monitor role slowlog|get slowlog|len slowlog|reset " +
 		"pfdebug pfselftest",
-	Category("dangerous"):                        "info keys",
+	Category("dangerous"):                        "info keys restore",
 	Category("keyspace"):                         "dbsize",
-	Category("keyspace") | Category("dangerous"): "flushall flushdb swapdb",
+	Category("keyspace") | Category("dangerous"): "flushall flushdb swapdb restore-asking",
 	Category("connection"): "asking readonly readwrite command command|count command|docs command|getkeys command|info " +
 		"command|getkeysandflags command|help command|list",
 	write: "function|flush",

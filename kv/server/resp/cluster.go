@@ -64,7 +64,8 @@ func (c *conn) include(l *location, slot uint16) (problem string) {
 
 // redirect returns the error MOVED if another node leads the slot and the client follows it.
 func (c *conn) redirect(slot uint16, spec *command) string {
-	if !c.options.clusterAware || c.atReplicaPort() || c.options.asking || c.options.readonly && spec.Is(redis.ReadOnly) {
+	if !c.options.clusterAware || c.atReplicaPort() || c.options.asking || spec.Is(redis.Asking) ||
+		c.options.readonly && spec.Is(redis.ReadOnly) {
 		return ""
 	}
 	m := c.server.config.Store.Map()

@@ -161,6 +161,7 @@ var redisFlags = []struct {
 	{redis.Blocking, "blocking"},
 	{loading, "loading"},
 	{stale, "stale"},
+	{redis.Asking, "asking"},
 	{redis.Fast, "fast"},
 	{noauth, "no_auth"},
 	{nomulti, "no_multi"},

@@ -325,6 +325,15 @@ func (g *generator) argument(word string, words []string) string {
 		return g.mostly(firstDeadline+g.Int64N(deadlineSpan), oneOf(g, oddTimes...), "1000")
 	case "unix-time-milliseconds":
 		return g.mostly(1000*firstDeadline+250*g.Int64N(4*deadlineSpan), oneOf(g, oddTimes...), "1000")
+	case "ttl":
+		if slices.Contains(words, "ABSTTL") {
+			return g.mostly(1000*firstDeadline+250*g.Int64N(4*deadlineSpan), "0", "-1", "1.5")
+		}
+		return g.mostly(oneOf(g, 0, 1000*g.lifetime()), "-1", "1.5")
+	case "frequency":
+		return g.mostly(g.IntN(256), "-1", "256", "x")
+	case "serialized-value":
+		return g.payload()
 	case "timeout":
 		return g.mostly("0.002", oneOf(g, notNumbers...), "-1", "2e-3", "1e100", "inf")
 	case "cursor":

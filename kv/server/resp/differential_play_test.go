@@ -179,6 +179,8 @@ func normalize(step drawnStep, v respValue) respValue {
 		v.items = sortGroups(v.items, 1)
 	case "hgetall":
 		v.items = sortGroups(v.items, 2)
+	case "dump":
+		v.text = canonicalPayload(v.text)
 	case "lcs":
 		if v.kind == '%' { // a script returns a map in any order
 			v.items = sortGroups(v.items, 2)

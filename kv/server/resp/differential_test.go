@@ -118,7 +118,10 @@ func TestDifferential(t *testing.T) {
 }
 
 // startRedis runs Redis until the test ends, or skips the test. It accepts version 7.0, and others such as "7.4".
-func startRedis(t *testing.T, others ...string) net.Addr {
+func startRedis(t *testing.T, others ...string) net.Addr { return startRedisWith(t, nil, others...) }
+
+// startRedisWith is startRedis with further settings.
+func startRedisWith(t *testing.T, settings []string, others ...string) net.Addr {
 	version, err := exec.Command("redis-server", "--version").Output()
 	if err != nil {
 		t.Skipf("needs redis-server 7.0: %v", err)
@@ -133,6 +136,7 @@ func startRedis(t *testing.T, others ...string) net.Addr {
 		"--hz", "500", // blocking commands time out at the next tick
 		// Redis stores a score of -0 as 0, as we do, only in this encoding.
 		"--zset-max-listpack-entries", "10000", "--zset-max-listpack-value", "10000")
+	server.Args = append(server.Args, settings...)
 	server.Env = append(os.Environ(), "LC_ALL=C") // for SORT ALPHA
 	input := must(server.StdinPipe())(t)
 	if err := server.Start(); err != nil {

@@ -199,7 +199,7 @@ const (
 var refusals = []struct{ reason, names string }{
 	{"functions and modules are not supported; use EVAL", "fcall fcall_ro function module"},
 	{"scripts cannot be debugged", "script|debug"},
-	{"the Redis serialization format is not supported", "dump restore restore-asking migrate"},
+	{"a node does not connect to other servers; use DUMP and RESTORE, or understudy backup", "migrate"},
 	{noFiles, "save bgsave bgrewriteaof lastsave"},
 	{"use the understudy binary to manage nodes and replicas", "shutdown failover replicaof slaveof replconf sync psync " +
 		"config|rewrite cluster|meet cluster|forget cluster|failover cluster|replicate cluster|reset cluster|setslot"},

@@ -1,0 +1,155 @@
+package redis
+
+import (
+	"errors"
+
+	"github.com/understudy-kv/understudy/kv/collection"
+	"github.com/understudy-kv/understudy/kv/internal/rdb"
+)
+
+const restoreUsage = "key ttl serialized-value [REPLACE] [ABSTTL] [IDLETIME seconds] [FREQ frequency]"
+
+var dumpCommands = []*Command{
+	{Name: "dump", Arity: 2, Flags: ReadOnly, Keys: oneKey, Group: "generic", run: dump,
+		Usage: "key", Summary: "Returns a value in the serialization format of Redis."},
+	{Name: "restore", Arity: -4, Flags: Write | DenyOOM, Keys: oneKey, Group: "generic", run: restore,
+		Usage: restoreUsage, Summary: "Creates a key from a value that DUMP has returned."},
+	{Name: "restore-asking", Arity: -4, Flags: Write | DenyOOM | Asking, Keys: oneKey, Group: "server", run: restore,
+		Usage: restoreUsage, Summary: "Is RESTORE as MIGRATE sends it from a node of Redis Cluster."},
+}
+
+func dump(c *call) {
+	key := c.args[1]
+	v := c.lookup(key)
+	if !v.Present {
+		c.out.Null()
+		return
+	}
+	if v.Length > c.env.ReplyBytes {
+		c.refuseReply() // before the work
+	}
+	value := rdb.Value{Collection: v.Collection}
+	if v.Collection != nil {
+		c.chargeDump(v.Collection)
+	}
+	for from := 0; from < v.Length; from += chunkBytes {
+		value.Chunks = append(value.Chunks, c.substring(key, from, min(from+chunkBytes, v.Length)))
+	}
+	c.out.Bulk(rdb.AppendPayload(nil, value, rdb.Meter{Passed: c.pacer(), Copied: c.env.copied, Grow: func(bytes int) {
+		if bytes > c.env.ReplyBytes {
+			c.refuseReply()
+		}
+	}}))
+}
+
+// chargeDump charges for serializing a collection.
+func (c *call) chargeDump(found collection.Collection) {
+	c.charge(2 * found.Bytes() / bytesPerStep)
+	switch found := found.(type) {
+	case *collection.Stream:
+		const bytesPerField = 8
+		c.chargeEach(found.Len(), lookupSteps)
+		c.charge(found.Bytes() / bytesPerField)
+	case *collection.Hash:
+		if found.FirstDeadline() != 0 {
+			c.chargeEach(found.Len()+found.Expired(), lookupSteps)
+		}
+	}
+	c.chargeEach(found.Len(), filterSteps)
+}
+
+func restore(c *call) {
+	key := c.args[1]
+	replace, format := c.restoreOptions()
+	c.require(replace || !c.lookup(key).Present, busyKey)
+	ttl := c.integer(c.args[2])
+	c.require(ttl >= 0, negativeTTL)
+	value := c.readPayload(c.args[3])
+	var at int64
+	if ttl > 0 {
+		at = format.parse(c, c.args[2], 1)
+	}
+	if hash, ok := value.Collection.(*collection.Hash); ok {
+		value.Collection = c.withoutExpired(hash)
+	}
+	switch c.chargeUpdate(len(key)); {
+	case at != 0 && at <= c.env.Now:
+		c.keys.Delete(key)
+	case value.Collection != nil:
+		c.replace(key, value.Collection)
+	default:
+		c.replaceString(key, value.Chunks[0])
+	}
+	if at != 0 && c.lookup(key).Present {
+		c.expireAt(key, at)
+	}
+	c.out.OK()
+}
+
+// restoreOptions reads the options of RESTORE. It checks IDLETIME and FREQ but drops them, because they only guide
+// eviction.
+func (c *call) restoreOptions() (replace bool, format timeFormat) {
+	format = inMilliseconds
+	var idle, frequency bool
+	for o := options(c.args[4:]); len(o) > 0; {
+		switch {
+		case o.take("replace", 0):
+			replace = true
+		case o.take("absttl", 0):
+			format = unixMilliseconds
+		case !frequency && o.take("idletime", 1):
+			idle = true
+			c.require(c.integer(o.next()) >= 0, badIdleTime)
+		case !idle && o.take("freq", 1):
+			frequency = true
+			n := c.integer(o.next())
+			c.require(n >= 0 && n <= 255, badFrequency)
+		default:
+			c.fail(SyntaxError)
+		}
+	}
+	return replace, format
+}
+
+// restoreSteps is the cost of an element of a payload, by the type of its collection. Besides time, it bounds the
+// memory that the elements take until they are sorted.
+var restoreSteps = [...]int{
+	collection.None: filterSteps, collection.ListType: filterSteps, collection.SetType: updateSteps,
+	collection.HashType: updateSteps, collection.SortedSetType: 2 * updateSteps, collection.StreamType: rewriteSteps,
+}
+
+// readPayload decodes a payload within the budget.
+//
+// Compression, and field names that the entries of a stream share, let a short payload stand for a huge value. So
+// beyond a few times its own size, every byte that it yields costs a whole step. No entry can then make a replica
+// allocate much more than its arguments take plus one byte for each step.
+func (c *call) readPayload(payload []byte) rdb.Value {
+	const usualGrowth = 4
+	allowance := usualGrowth * len(payload)
+	yield := func(steps, bytes int) {
+		excess := max(bytes-allowance, 0)
+		allowance -= bytes - excess
+		c.charge(steps + 2*bytes/bytesPerStep + excess)
+	}
+	c.charge(2 * len(payload) / bytesPerStep)
+	item, err := rdb.ReadPayload(payload, rdb.Meter{
+		Expand:  func(bytes int) { yield(0, bytes) },
+		Element: func(t collection.Type, bytes int) { yield(restoreSteps[t], bytes) },
+		Passed:  c.pacer(), Copied: c.env.copied,
+	})
+	if unsupported, ok := errors.AsType[*rdb.UnsupportedError](err); ok {
+		c.failWith(unsupportedPayload, unsupported.What)
+	}
+	c.require(err != rdb.ErrFooter, badFooter)
+	c.require(err == nil, badPayload)
+	return item.Value
+}
+
+// withoutExpired returns a new hash without the fields whose deadlines have passed.
+func (c *call) withoutExpired(hash *collection.Hash) *collection.Hash {
+	const fieldsAtOnce = 64
+	for hash = hash.AsOf(c.env.Now); hash.Expired() > 0; hash = hash.WithoutExpired(fieldsAtOnce) {
+		c.chargeEach(min(hash.Expired(), fieldsAtOnce), 2*updateSteps)
+	}
+	return hash
+}

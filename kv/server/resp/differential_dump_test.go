@@ -1,0 +1,115 @@
+package resp_test
+
+import (
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/understudy-kv/understudy/kv/collection"
+	"github.com/understudy-kv/understudy/kv/internal/rdb"
+)
+
+// payload draws an argument for RESTORE, which is sometimes damaged.
+func (g *generator) payload() string {
+	list, set, hash, sorted := new(collection.List), new(collection.Set), new(collection.Hash), new(collection.SortedSet)
+	for range 1 + g.IntN(g.size+1) {
+		element := []byte(g.element())
+		list.Insert(0, element)
+		set.Add(element)
+		hash.Set(element, []byte(g.value()))
+		sorted.Set(element, float64(g.IntN(9))/4)
+	}
+	found := oneOf[collection.Collection](g, nil, list, set, hash, sorted)
+	p := string(rdb.Payload(rdb.Value{Chunks: [][]byte{[]byte(g.value())}, Collection: found}))
+	return g.mostly(p, "", p[1:], p[:len(p)-1], string(rdb.Payload(rdb.Value{Collection: new(collection.Set)})))
+}
+
+// canonicalPayload returns a payload in our encoding, which depends only on the value. Other text stays as it is.
+func canonicalPayload(text string) string {
+	if item, err := rdb.ReadPayload([]byte(text), rdb.Meter{}); err == nil {
+		return string(rdb.Payload(item.Value))
+	}
+	return text
+}
+
+// Redis moves its keys to a cluster with every form of MIGRATE, and takes them back with RESTORE.
+func TestMigrateFromRedis(t *testing.T) {
+	node := startNode(t, 4)
+	ours := dialEndpoint(t, node)
+	defer ours.Close()
+	host, port, _ := net.SplitHostPort(node.String())
+	redis := dialEndpoint(t, startRedis(t))
+	defer redis.Close()
+	expect := func(e *endpoint, want, command string) {
+		t.Helper()
+		args := strings.Fields(strings.Replace(command, "MIGRATE", "MIGRATE "+host+" "+port, 1))
+		if i := slices.Index(args, `""`); i >= 0 {
+			args[i] = ""
+		}
+		if got := e.do(args...).String(); !strings.Contains(got, want) {
+			t.Fatalf("%s: %s, want %s", command, got, want)
+		}
+	}
+	const keys = "string list set hash zset stream"
+	for command := range strings.SplitSeq("SET string "+strings.Repeat("compressible", 100)+";RPUSH list a 1 b;SADD set 1 2 3;HSET hash f v;"+
+		"ZADD zset 1.5 a inf b;XADD stream 1-1 f v;XADD stream 2-1 g w;XGROUP CREATE stream g 0;"+
+		"XREADGROUP GROUP g c COUNT 1 STREAMS stream >;EXPIRE list 1000", ";") {
+		if v := redis.do(strings.Fields(command)...); !v.succeeded() {
+			t.Fatalf("%s: %v", command, v)
+		}
+	}
+	contents := func(e *endpoint) (all string) {
+		for read := range strings.SplitSeq("GET string;LRANGE list 0 -1;SORT set;HGETALL hash;ZRANGE zset 0 -1 WITHSCORES;"+
+			"XRANGE stream - +;XPENDING stream g;XINFO GROUPS stream", ";") {
+			all += fmt.Sprintln(e.do(strings.Fields(read)...))
+		}
+		return all
+	}
+	want := contents(redis)
+	same := func(e *endpoint, when string) {
+		t.Helper()
+		if got := contents(e); got != want {
+			t.Fatalf("%s:\n%s\nwant\n%s", when, got, want)
+		}
+	}
+	expect(ours, "OK", "FLUSHALL") // waits for a leader
+	expect(redis, `+"OK"`, "MIGRATE string 0 30000 COPY")
+	expect(redis, "BUSYKEY", "MIGRATE string 0 30000 COPY")
+	expect(redis, `+"OK"`, `MIGRATE "" 0 30000 COPY REPLACE KEYS `+keys)
+	same(ours, "after MIGRATE COPY")
+	expect(ours, `:"1"`, "PERSIST list")
+
+	expect(ours, "OK", "ACL SETUSER mover on >secret %W~* +select +restore +restore-asking")
+	expect(redis, "WRONGPASS", "MIGRATE string 3 30000 AUTH2 mover wrong COPY")
+	expect(redis, `+"OK"`, `MIGRATE "" 3 30000 REPLACE AUTH2 mover secret KEYS `+keys)
+	expect(redis, `:"0"`, "DBSIZE")
+	expect(ours, "OK", "SELECT 3")
+	same(ours, "after MIGRATE to another database")
+
+	// A node of Redis Cluster sends RESTORE-ASKING.
+	listener := must(net.Listen("tcp", "127.0.0.1:0"))(t)
+	_, busPort, _ := net.SplitHostPort(listener.Addr().String())
+	listener.Close()
+	member := dialEndpoint(t, startRedisWith(t, []string{"--cluster-enabled", "yes", "--bind", "127.0.0.1", "--cluster-port", busPort}))
+	defer member.Close()
+	expect(member, "OK", "CLUSTER ADDSLOTSRANGE 0 16383")
+	for began := time.Now(); !strings.Contains(member.do("CLUSTER", "INFO").text, "state:ok") && time.Since(began) < patience; {
+		time.Sleep(50 * time.Millisecond)
+	}
+	expect(ours, "OK", "ACL SETUSER default >password")
+	for key := range strings.FieldsSeq(keys) {
+		if v := member.do("RESTORE", key, "0", ours.do("DUMP", key).text); v.text != "OK" {
+			t.Fatalf("Redis answers our payload of %s with %v", key, v)
+		}
+	}
+	same(member, "after RESTORE in Redis")
+	expect(ours, "OK", "SELECT 5")
+	for key := range strings.FieldsSeq(keys) {
+		expect(member, `+"OK"`, "MIGRATE "+key+" 5 30000 AUTH password")
+	}
+	same(ours, "after MIGRATE from Redis Cluster")
+	expect(member, "cmdstat_migrate:calls=6", "INFO commandstats")
+}
