@@ -89,6 +89,15 @@ func (r *Replica) snapshotAt(i Index) Snapshot {
 	return Snapshot{Index: p.Index, Term: p.Term, Stamp: p.Stamp, Configuration: r.members.at(i)}
 }
 
+// NewestSnapshot returns the last snapshot that was captured or installed, or the zero snapshot.
+func (r *Replica) NewestSnapshot() Snapshot { return r.snapshot }
+
+// Committed returns the entries from first to last, which the log must hold. They never change.
+func (r *Replica) Committed(first, last Index) []Entry {
+	assert(last <= r.commit, "committed up to %d; wanted up to %d", r.commit, last)
+	return r.log.slice(first, last)
+}
+
 // snapshotCaptured handles that the state s is in durable storage. It compacts the log up to there, but
 // keeps some of the last entries, so that slow followers need no snapshot. It ignores s if there is a
 // newer snapshot.

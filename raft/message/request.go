@@ -44,6 +44,9 @@ type Request struct {
 	// Reached, unless zero, makes a query a session read. Any replica may answer it whose state is closed up to this
 	// stamp: see [raft.Output.Closed]. Until the group's log enables that, only the leader answers.
 	Reached raft.Stamp
+	// LogFrom, unless zero, asks any replica for the entries that it has applied from this index on. The answer is a [Log].
+	// Read must be set, so that an earlier release takes the request for an empty query.
+	LogFrom raft.Index
 }
 
 // AppendTo appends the encoding of q to b.
@@ -57,6 +60,7 @@ func (q Request) AppendTo(b []byte) []byte {
 	b = field.AppendFixed64(b, 21, q.Download)
 	b = field.AppendNumber(b, 22, uint64(q.Offset))
 	b = field.AppendNumber(b, 23, uint64(q.Reached))
+	b = field.AppendNumber(b, 24, uint64(q.LogFrom))
 	return q.Wait.appendTo(appendRef(b, 6, q.Client))
 }
 
@@ -91,6 +95,8 @@ func DecodeRequest(b []byte) (Request, error) {
 			q.Offset = d.Int(math.MaxInt32)
 		case 23:
 			q.Reached = raft.Stamp(d.Uint())
+		case 24:
+			q.LogFrom = raft.Index(d.Uint())
 		}
 	}
 	return q, d.Err("request")
@@ -101,6 +107,8 @@ func (q Request) String() string {
 	kind := "command"
 	if q.Download != 0 {
 		kind = "fetch"
+	} else if q.LogFrom != 0 {
+		kind = fmt.Sprintf("log from=%d", q.LogFrom)
 	} else if q.Read && q.Reached != 0 {
 		kind = fmt.Sprintf("query reached=%d", q.Reached)
 	} else if q.Read {
@@ -232,6 +240,8 @@ const (
 	// Piece: Body continues a [Response.Download]. If it is empty the download is gone, and the client repeats
 	// its request.
 	Piece
+	// Log: Body is a [LogPage].
+	Log
 )
 
 // String names the outcome.
@@ -255,6 +265,8 @@ func (o Outcome) String() string {
 		return "Working"
 	case Piece:
 		return "Piece"
+	case Log:
+		return "Log"
 	}
 	return fmt.Sprintf("Outcome(%d)", uint8(o))
 }

@@ -136,6 +136,7 @@ type Peer struct {
 	lockWaits lockWaits
 	sessions  sessionReads
 	feed      feedState
+	readers   logReaders
 
 	waitlist     *waitlist.List // nil unless the replica leads, and was asked to wait
 	leadingSince time.Duration
@@ -235,6 +236,8 @@ func (p *Peer) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 		case p.forward(ctx, from, m):
 		case m.Download != 0:
 			p.nextPiece(ctx, m, c)
+		case m.LogFrom != 0:
+			p.sendLog(ctx, m.LogFrom, c)
 		case m.Wait != nil:
 			p.receiveWait(ctx, m, c)
 		default:
@@ -357,7 +360,7 @@ func (p *Peer) Flush(ctx actors.Context) {
 	if out.More || p.input.Busy || p.hasWork() || len(p.input.Reads) > 0 || p.mayProposeAgain() {
 		ctx.After(0, nextTurn{})
 	}
-	p.timer.set(ctx, min(p.replica.Deadline(), p.maybeTick(ctx), p.callWaiters(ctx), p.downloads.deadline(), lockWaitEnds))
+	p.timer.set(ctx, min(p.replica.Deadline(), p.maybeTick(ctx), p.callWaiters(ctx), p.downloads.deadline(), lockWaitEnds, p.readers.expire(p.input.Now)))
 }
 
 // step hands the collected input to the replica.
@@ -484,7 +487,7 @@ func (p *Peer) shutDown(ctx actors.Context, why string) {
 	p.stopReason = why
 	p.abortCapture(ctx)
 	p.cancelJob()
-	p.snapshots.restoring, p.downloads = nil, nil
+	p.snapshots.restoring, p.downloads, p.readers.dropped = nil, nil, nil
 	p.input = raft.Input{}
 	p.closeWaitlist(ctx)
 	p.endLockWaits(ctx)

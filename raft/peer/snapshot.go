@@ -156,6 +156,7 @@ func (p *Peer) pieceWritten(ctx actors.Context, m snapshot.Written) {
 	case m.Done:
 		p.endCapture()
 		p.snapshots.replaceNewest(c.snapshot.Index, c.bytes, c.estimate)
+		p.keepForReaders(ctx.Now(), c.snapshot.Index)
 		p.input.Captured = c.snapshot
 	case p.isObsolete(c):
 		ctx.Mark(markCaptureObsolete)

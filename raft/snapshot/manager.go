@@ -94,8 +94,8 @@ func (mgr *Manager) Receive(ctx actors.Context, from actors.Ref, m actors.Messag
 	case timerFired:
 		mgr.timer.cancel = nil
 	case PieceRequest, Piece:
-		switch {
-		case from.Name != Name || from.Node.IsClient():
+		switch _, asks := m.(PieceRequest); {
+		case from.Name != Name || from.Node.IsClient() && !asks: // a client fetches snapshots for a backup
 			mgr.ignore(ctx, from, m)
 		case mgr.listed:
 			mgr.handle(ctx, from, m)

@@ -1,0 +1,55 @@
+package message
+
+import (
+	"github.com/understudy-kv/understudy/raft"
+	"github.com/understudy-kv/understudy/raft/field"
+)
+
+// A LogPage is the body of the answer to a request with [Request.LogFrom].
+type LogPage struct {
+	// SnapshotIndex and SnapshotTerm name the replica's newest snapshot. They are zero if it has none.
+	SnapshotIndex raft.Index
+	SnapshotTerm  raft.Term
+	// Entries are applied, and begin at the requested index. There are none if the replica has not applied that entry.
+	Entries []raft.Entry
+	// Compacted is the requested index if the replica no longer has that entry, and otherwise zero.
+	Compacted raft.Index
+	// Hash, unless zero, is the [Summary.Hash] of the state after the last of the entries.
+	Hash uint64
+}
+
+// AppendTo appends the encoding of p to b.
+func (p LogPage) AppendTo(b []byte) []byte {
+	b = field.AppendNumber(b, 1, uint64(p.SnapshotIndex))
+	b = field.AppendNumber(b, 2, uint64(p.SnapshotTerm))
+	var encoded []byte
+	for _, e := range p.Entries {
+		encoded = e.AppendTo(encoded[:0])
+		b = field.AppendElement(b, 3, encoded)
+	}
+	b = field.AppendNumber(b, 4, uint64(p.Compacted))
+	return field.AppendFixed64(b, 5, p.Hash)
+}
+
+// DecodeLogPage is the inverse of [LogPage.AppendTo]. The entries alias b.
+func DecodeLogPage(b []byte) (LogPage, error) {
+	var p LogPage
+	d := field.NewReader(b)
+	for d.Next() {
+		switch d.Number {
+		case 1:
+			p.SnapshotIndex = raft.Index(d.Uint())
+		case 2:
+			p.SnapshotTerm = raft.Term(d.Uint())
+		case 3:
+			e, err := raft.DecodeEntry(d.Bytes())
+			d.Check(err == nil && (len(p.Entries) == 0 || e.Index == p.Entries[len(p.Entries)-1].Index+1))
+			p.Entries = append(p.Entries, e)
+		case 4:
+			p.Compacted = raft.Index(d.Uint())
+		case 5:
+			p.Hash = d.Fixed64()
+		}
+	}
+	return p, d.Err("log page")
+}

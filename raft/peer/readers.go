@@ -1,0 +1,78 @@
+package peer
+
+import (
+	"time"
+
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/raft"
+	"github.com/understudy-kv/understudy/raft/message"
+)
+
+// logReaders is what a peer keeps for clients that follow its log, as a backup does. They never hold up compaction.
+// Instead, the entries that the last compaction dropped stay in memory for a moment.
+type logReaders struct {
+	activeUntil time.Duration
+	dropped     []raft.Entry
+	keptUntil   time.Duration
+}
+
+const (
+	// readerTimeout is how long a reader of the log may be silent before its entries are dropped.
+	readerTimeout = 5 * time.Second
+	// logPageBytes is the size from which a page takes no further entry.
+	logPageBytes = 1 << 20
+)
+
+// sendLog answers a request with [message.Request.LogFrom]. Applied entries are committed, so any replica can.
+func (p *Peer) sendLog(ctx actors.Context, from raft.Index, c client) {
+	if p.status.Damaged {
+		p.respond(ctx, c, message.Response{Outcome: message.NotLeader})
+		return
+	}
+	r, snapshot := &p.readers, p.replica.NewestSnapshot()
+	r.activeUntil = ctx.Now() + readerTimeout
+	page := message.LogPage{SnapshotIndex: snapshot.Index, SnapshotTerm: snapshot.Term}
+	switch {
+	case from > p.applied:
+	case from >= p.status.First:
+		page.Entries = firstPage(p.replica.Committed(from, p.applied))
+	case len(r.dropped) > 0 && from >= r.dropped[0].Index && from <= r.dropped[len(r.dropped)-1].Index:
+		page.Entries, r.keptUntil = firstPage(r.dropped[from-r.dropped[0].Index:]), r.activeUntil
+	default:
+		page.Compacted = from
+	}
+	if n := len(page.Entries); n > 0 && page.Entries[n-1].Index == p.applied {
+		page.Hash = p.machine.Summary().Hash
+	}
+	ctx.Send(c.ref, message.Response{
+		ID: c.id, Outcome: message.Log, Leader: p.status.Leader, Body: page.AppendTo(nil),
+		Stamp: p.appliedStamp, Position: p.applied, Client: c.forwardedFor,
+	})
+}
+
+// firstPage returns the entries that fit into a page, and at least one.
+func firstPage(entries []raft.Entry) []raft.Entry {
+	bytes := 0
+	for i, e := range entries {
+		if bytes += len(e.Data) + raft.EntryOverhead; bytes > logPageBytes && i > 0 {
+			return entries[:i]
+		}
+	}
+	return entries
+}
+
+// keepForReaders is called before the log is compacted up to an index.
+func (p *Peer) keepForReaders(now time.Duration, upTo raft.Index) {
+	if r := &p.readers; now < r.activeUntil && upTo >= p.status.First {
+		r.dropped, r.keptUntil = p.replica.Committed(p.status.First, upTo), now+readerTimeout
+	}
+}
+
+// expire drops the entries that no reader has asked for, and returns when it must be called again.
+func (r *logReaders) expire(now time.Duration) time.Duration {
+	if r.dropped != nil && now < r.keptUntil {
+		return r.keptUntil
+	}
+	r.dropped = nil
+	return raft.Never
+}
