@@ -53,12 +53,15 @@ const (
 	ChangeUsers
 	// RecordBackup sets [ring.Map.LastBackup] to Time.
 	RecordBackup
+	// ExportUsers is a query, not a log entry. Its reply has the users with their password hashes, for a backup.
+	ExportUsers
 )
 
 // String names the kind.
 func (k Kind) String() string {
 	names := [...]string{
-		"read", "bootstrap", "join", "announce", "drain", "remove", "keep", "configure", "reconcile", "upgrade", "change users", "record backup",
+		"read", "bootstrap", "join", "announce", "drain", "remove", "keep", "configure", "reconcile", "upgrade", "change users",
+		"record backup", "export users",
 	}
 	if int(k) < len(names) {
 		return names[k]
@@ -91,6 +94,7 @@ func (s Steps) Empty() bool {
 type Reply struct {
 	Map     ring.Map
 	Refusal *Refusal
+	Users   Users // only for [ExportUsers]
 }
 
 // A Refusal says why a command had no effect, and what to do instead.
@@ -201,7 +205,7 @@ func readSteps(outer *field.Reader) (s Steps) {
 // AppendTo appends the encoding of p to b.
 func (p Reply) AppendTo(b []byte) []byte {
 	if p.Refusal == nil {
-		return field.AppendBytes(b, 1, p.Map.AppendTo(nil))
+		return field.AppendBytes(field.AppendBytes(b, 1, p.Map.AppendTo(nil)), 4, p.Users.AppendTo(nil))
 	}
 	b = field.AppendNumber(b, 2, uint64(p.Refusal.Code))
 	return field.AppendBytes(b, 3, []byte(p.Refusal.Reason))
@@ -219,6 +223,8 @@ func DecodeReply(b []byte) (p Reply, err error) {
 			refusal.Code = Code(r.Byte())
 		case 3:
 			refusal.Reason = string(r.Bytes())
+		case 4:
+			p.Users = ReadUsers(&r)
 		}
 	}
 	if refusal.Code != 0 {

@@ -31,7 +31,7 @@ func NewDirectoryOf(s directory.State) peer.StateMachine {
 	return &directoryMachine{m: s.Map, users: s.Users}
 }
 
-// DirectoryState returns the state of a machine that [NewDirectory] has made. Its reads return only the map.
+// DirectoryState returns the state of a machine that [NewDirectory] has made.
 func DirectoryState(m peer.StateMachine) directory.State { return m.(*directoryMachine).state() }
 
 func (d *directoryMachine) state() directory.State { return directory.State{Map: d.m, Users: d.users} }
@@ -48,8 +48,13 @@ func (d *directoryMachine) Apply(e raft.Entry) []byte {
 	return d.run(c)
 }
 
-// Read answers any query with the map.
-func (d *directoryMachine) Read([]byte, raft.Stamp) []byte { return d.run(directory.Command{}) }
+// Read answers any query with the map, and [directory.ExportUsers] also with the users.
+func (d *directoryMachine) Read(query []byte, _ raft.Stamp) []byte {
+	if c, err := directory.DecodeCommand(query); err == nil && c.Kind == directory.ExportUsers && d.m.Epoch > 0 {
+		return directory.Reply{Map: d.m, Users: d.users}.AppendTo(nil)
+	}
+	return d.run(directory.Command{})
+}
 
 func (d *directoryMachine) run(c directory.Command) []byte {
 	var reply directory.Reply

@@ -28,6 +28,8 @@ type AdminCall struct {
 
 	// Map is the map after the command, with its founders, if Err is nil.
 	Map ring.Map
+	// Users answer [directory.ExportUsers].
+	Users directory.Users
 	// Err is nil, a [*directory.Refusal] or an [*Error].
 	Err error
 
@@ -91,9 +93,12 @@ func (c *AdminCall) beginRound(ctx actors.Context) {
 			}
 		}
 	}
-	late := a.now-c.startedAt >= a.config.Silence // as in a leaderSearch
+	read := message.Request{ID: c.readID, Read: true, Relay: a.now-c.startedAt >= a.config.Silence} // as in a leaderSearch
+	if c.Command.Kind == directory.ExportUsers {
+		read.Body = c.Command.AppendTo(nil)
+	}
 	for _, id := range m.Holders(ring.Directory) {
-		ctx.Send(directoryAt(actors.NodeID(id)), message.Request{ID: c.readID, Read: true, Relay: late})
+		ctx.Send(directoryAt(actors.NodeID(id)), read)
 	}
 	c.backOff(ctx)
 }
@@ -130,7 +135,7 @@ func (c *AdminCall) handleResponse(ctx actors.Context, from actors.NodeID, r mes
 	case isRead && reply.Refusal != nil: // it has no map yet
 	case reply.Refusal != nil:
 		c.finish(ring.Map{}, reply.Refusal)
-	case isRead && c.Command.Kind != 0 && c.Command.Kind != directory.Upgrade:
+	case isRead && c.Command.Kind != 0 && c.Command.Kind != directory.Upgrade && c.Command.Kind != directory.ExportUsers:
 		if c.commandID == 0 {
 			c.commandID = a.requests.add(requestEntry{admin: c})
 		}
@@ -141,6 +146,7 @@ func (c *AdminCall) handleResponse(ctx actors.Context, from actors.NodeID, r mes
 		if reply.Map.Epoch > a.maps.current.Epoch {
 			a.adoptMap(from, wire.ClusterMap{Map: reply.Map, Leaders: a.maps.current.Leaders})
 		}
+		c.Users = reply.Users
 		c.finish(reply.Map, nil)
 	}
 }

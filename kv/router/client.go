@@ -241,16 +241,26 @@ func (c *Client) Status(ctx context.Context, id actors.NodeID) (wire.NodeStatus,
 // command reads the newest map. The error is a [*directory.Refusal] if the directory has refused,
 // and otherwise an [*Error]. Every command may be repeated.
 func (c *Client) Admin(ctx context.Context, command directory.Command) (ring.Map, error) {
+	state, err := c.admin(ctx, command)
+	return state.Map, err
+}
+
+// ExportUsers returns the newest map, and the Redis users with their password hashes.
+func (c *Client) ExportUsers(ctx context.Context) (directory.State, error) {
+	return c.admin(ctx, directory.Command{Kind: directory.ExportUsers})
+}
+
+func (c *Client) admin(ctx context.Context, command directory.Command) (directory.State, error) {
 	done := make(chan struct{})
 	call := &AdminCall{Command: command, Done: func(*AdminCall) { c.tell(func() { close(done) }) }}
 	if err := context.Cause(ctx); err != nil {
-		return ring.Map{}, call.newError(Unavailable, err)
+		return directory.State{}, call.newError(Unavailable, err)
 	}
 	if deadline, ok := ctx.Deadline(); ok {
 		call.Timeout = time.Until(deadline)
 	}
 	if !c.queue.sendNow(call) {
-		return ring.Map{}, call.newError(Unavailable, ErrClosed)
+		return directory.State{}, call.newError(Unavailable, ErrClosed)
 	}
 	select {
 	case <-done:
@@ -263,10 +273,10 @@ func (c *Client) Admin(ctx context.Context, command directory.Command) (ring.Map
 		select {
 		case <-done:
 		case <-time.After(cancelTimeout):
-			return ring.Map{}, call.newError(Unknown, context.Cause(ctx))
+			return directory.State{}, call.newError(Unknown, context.Cause(ctx))
 		}
 	}
-	return call.Map, call.Err
+	return directory.State{Map: call.Map, Users: call.Users}, call.Err
 }
 
 // cancelTimeout is how long [Client.Admin] waits for its actor to confirm a cancellation. The actor of a node that has
@@ -279,6 +289,13 @@ func (c *Client) Hub() *pubsub.Hub {
 		c.subscribers = c.host.Spawn(c.actor.Name+"/"+pubsub.Name, pubsub.NewActor(pubsub.Config{Maps: c.actor}))
 	})
 	return pubsub.NewHub(func(m actors.Message) { c.host.Send(c.subscribers, m) }, c.notify)
+}
+
+// Spawn starts another actor on the client's host, and returns a function that sends it messages. The actor is made with
+// the address that answers a [wire.MapRequest].
+func (c *Client) Spawn(name string, create func(maps actors.Ref) actors.Actor) (send func(actors.Message)) {
+	ref := c.host.Spawn(name, create(c.actor))
+	return func(m actors.Message) { c.host.Send(ref, m) }
 }
 
 // closeHub ends the subscriptions, so that no publisher waits for them, and keeps their actor from starting later.
