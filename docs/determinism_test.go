@@ -22,14 +22,14 @@ var deterministic = []string{
 	"actors", "raft/field", "raft", "raft/journal", "raft/snapshot", "raft/peer", "kv", "ring", "kv/node", "kv/wire", "kv/router",
 	"raft/internal/waitlist", "kv/directory", "kv/controller", "kv/readiness", "kv/redis", "kv/reply", "kv/internal/acl",
 	"kv/internal/portable", "kv/internal/geo", "kv/internal/hyperloglog", "kv/internal/rdb",
-	"kv/internal/lua", "kv/pubsub", "kv/internal/feed", "kv/internal/coordinator",
+	"kv/internal/lua", "kv/pubsub", "kv/internal/feed", "kv/internal/coordinator", "kv/backup",
 	"sim", "sim/network", "sim/disk", "sim/check", "sim/plan", "sim/shrink", "sim/cluster", "sim/campaign", "sim/report",
 }
 
 // shells are the files of those packages that may use goroutines, locks and
 // clocks, because they wrap a deterministic actor for callers who do.
 var shells = []string{"kv/router/client.go", "kv/router/network.go", "kv/router/run.go", "kv/router/watermark.go",
-	"sim/campaign/runner.go", "sim/shrink/runner.go"}
+	"kv/backup/write.go", "sim/campaign/runner.go", "sim/shrink/runner.go"}
 
 // forbiddenImports lead to clocks, chance, scheduling or the outside.
 var forbiddenImports = []string{

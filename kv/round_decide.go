@@ -1,5 +1,7 @@
 package kv
 
+import "slices"
+
 // decisions are what partition 0 knows about rounds.
 type decisions struct {
 	term      uint64   // in which the coordinator's node leads this partition
@@ -88,3 +90,6 @@ func (s *Store) admitAnswers(answers []Answer) (sessions []*session, objections 
 	}
 	return sessions, objections
 }
+
+// CommittedSteps returns the last committed step of each partition, up to the last that has one. Only partition 0 knows them.
+func (s *Store) CommittedSteps() []StepID { return slices.Clone(s.decisions.committed) }

@@ -39,6 +39,16 @@ func (s *Store) step(c *Command) {
 	p.pending = s.encodeWrites(c)
 }
 
+// Settle runs the pending step if it is the committed one, as its release would. It is for a copy of a store that will
+// get no further entry.
+func (s *Store) Settle(committed StepID) {
+	if p := &s.participant; p.pending != nil && committed == p.fence {
+		s.stamp++
+		s.runForReal(p.pending)
+		p.pending = nil
+	}
+}
+
 // A seeder gives each operation of a step its random numbers. Reads and writes are counted apart, because the real
 // run leaves the reads out.
 type seeder struct{ seed, reads, writes uint64 }

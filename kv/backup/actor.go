@@ -1,0 +1,376 @@
+// Package backup takes one consistent cut of a running cluster, and writes it as a Redis RDB file.
+//
+// An [Actor] copies the newest snapshot of each partition, and the log that follows it, into a spool. When it has all of
+// them, it chooses a stamp and has every partition close it. [Cut.Replay] then replays one partition at a time up to that
+// stamp. Both are deterministic, and also run in the simulator. [Write] wraps them for a real cluster.
+// docs/internals/backup.md explains why the cut is consistent.
+package backup
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/kv/wire"
+	"github.com/understudy-kv/understudy/raft"
+	"github.com/understudy-kv/understudy/raft/message"
+	"github.com/understudy-kv/understudy/raft/snapshot"
+	"github.com/understudy-kv/understudy/ring"
+)
+
+// ActorName is the name under which an [Actor] must run, because nodes send the pieces of snapshots there.
+const ActorName = snapshot.Name
+
+// An ActorConfig says how an [Actor] works.
+type ActorConfig struct {
+	// Maps is the actor that answers a [wire.MapRequest], such as a router.
+	Maps actors.Ref
+	// Spool receives everything that is copied. The [Cut] refers to it by offsets.
+	Spool io.Writer
+	// StallTimeout is how long the backup may make no progress before it fails. Zero means no limit.
+	StallTimeout time.Duration
+	// Progress, unless nil, is called about ten times a second.
+	Progress func(copied, partitions int, bytes int64)
+	// Done is called once. The actor then stops.
+	Done func(Cut, error)
+}
+
+// The reasons why a backup fails.
+var (
+	// ErrStalled means that some partitions have not answered for [ActorConfig.StallTimeout].
+	ErrStalled = errors.New("the backup has made no progress")
+	// ErrOldRelease means that a node cannot send its log.
+	ErrOldRelease = errors.New("it runs a release without online backup; upgrade all nodes first")
+	// ErrOutrun means that a partition's log is compacted again and again before it can be copied.
+	ErrOutrun = errors.New("clients write faster than the backup can copy; run it closer to the cluster, or raise --snapshot-rate")
+)
+
+const (
+	tickInterval = 25 * time.Millisecond
+	// pollInterval is how often the log of a copied partition is read, if there are at most pollGroup partitions.
+	pollInterval    = 100 * time.Millisecond
+	maxPollInterval = time.Second
+	pollGroup       = 64
+	// answerTimeout is how long the first request waits for its answer. It doubles after each silence.
+	answerTimeout = 300 * time.Millisecond
+	maxDoublings  = 4
+	// maxCopying is how many partitions are copied at once. Each node sends only one, which leaves it room for repairs.
+	maxCopying = 4
+	// maxRestarts is how often one partition may be outrun.
+	maxRestarts = 20
+)
+
+// An Actor takes one backup. It must run on a client's node.
+type Actor struct {
+	config  ActorConfig
+	ctx     actors.Context // during Receive
+	now     time.Duration
+	m       ring.Map
+	parts   []*part
+	firstID uint64
+	silent  map[actors.NodeID]time.Duration // when a node last failed to answer, unless it has sent something since
+
+	copying []*part    // those that have begun and are not copied yet
+	newest  raft.Stamp // the highest that any replica has reported
+	cut     raft.Stamp // zero until all partitions are copied
+	cuts    uint64     // how many were chosen
+	open    int        // partitions whose log is not known to be complete up to the cut
+
+	spooled      int64
+	progressedAt time.Duration
+	askedForMap  time.Duration
+	ticks        int
+	cancelTick   func()
+	ended        bool
+}
+
+// Cancel, sent to an [Actor], makes it fail with this cause.
+type Cancel struct{ Cause error }
+
+type tick struct{}
+
+// NewActor returns an actor that begins when it is started.
+func NewActor(c ActorConfig) *Actor {
+	return &Actor{config: c, silent: map[actors.NodeID]time.Duration{}}
+}
+
+// Receive implements [actors.Actor].
+func (a *Actor) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
+	if a.ended {
+		return
+	}
+	a.ctx, a.now = ctx, ctx.Now()
+	switch m := m.(type) {
+	case actors.Started:
+		a.firstID, a.progressedAt, a.askedForMap = ctx.Rand(), a.now, a.now-time.Second
+		a.tick()
+	case tick:
+		a.tick()
+	case Cancel:
+		a.end(Cut{}, m.Cause)
+	case wire.ClusterMap:
+		a.adopt(m.Map)
+	case message.Response:
+		delete(a.silent, from.Node)
+		a.receiveResponse(from.Node, m)
+	case snapshot.Piece:
+		delete(a.silent, from.Node)
+		if p := wire.Partition(m.Group); p >= 0 && p < len(a.parts) {
+			a.receivePiece(a.parts[p], from.Node, m)
+		}
+	}
+	a.ctx = nil
+}
+
+// adopt takes a map, unless it is outdated.
+func (a *Actor) adopt(m ring.Map) {
+	if m.Partitions() == 0 || m.Epoch < a.m.Epoch {
+		return
+	}
+	a.m = m
+	for n := len(a.parts); n < m.Partitions(); n++ {
+		a.parts = append(a.parts, &part{number: n, target: actors.NodeID(m.Holders(n)[0]), dueAt: a.now})
+		a.ask(a.parts[n])
+	}
+}
+
+func (a *Actor) askForMap() {
+	if a.now >= a.askedForMap+answerTimeout {
+		a.askedForMap = a.now
+		a.ctx.Send(a.config.Maps, wire.MapRequest{})
+	}
+}
+
+// tick repeats the requests that are overdue, and polls the logs.
+func (a *Actor) tick() {
+	if a.cancelTick = a.ctx.After(tickInterval, tick{}); len(a.parts) == 0 {
+		a.askForMap()
+	}
+	copied := 0
+	for _, p := range a.parts {
+		if p.fetch != nil {
+			a.checkFetch(p)
+		}
+		if a.now >= p.dueAt && !a.ended {
+			if p.waiting {
+				a.silent[p.target] = a.now
+				p.silences++
+				a.tryNext(p)
+			}
+			a.ask(p)
+		}
+		if p.stage >= copiedStage {
+			copied++
+		}
+	}
+	if a.ticks++; a.ticks%4 == 0 && a.config.Progress != nil {
+		a.config.Progress(copied, len(a.parts), a.spooled)
+	}
+	if limit := a.config.StallTimeout; limit > 0 && a.now-a.progressedAt > limit {
+		a.end(Cut{}, fmt.Errorf("%w for %v: %s", ErrStalled, limit, a.describeStall()))
+	}
+}
+
+// describeStall names the partitions that the backup waits for.
+func (a *Actor) describeStall() string {
+	const shown = 8
+	var late []int
+	for _, p := range a.parts {
+		if p.stage == unconfirmedStage || p.stage == copyingStage || a.cut != 0 && p.stage != completeStage {
+			late = append(late, p.number)
+		}
+	}
+	if len(late) == 0 {
+		return "no node answers"
+	}
+	text := fmt.Sprint(late[:min(len(late), shown)])
+	if len(late) > shown {
+		text += fmt.Sprintf(" and %d more", len(late)-shown)
+	}
+	return "no leader answers for partitions " + text + "; see 'understudy status'"
+}
+
+// tryNext directs the requests of a partition to its next replica.
+func (a *Actor) tryNext(p *part) {
+	holders := a.m.Holders(p.number)
+	p.target = actors.NodeID(holders[(slices.Index(holders, ring.NodeID(p.target))+1)%len(holders)])
+	a.askForMap()
+}
+
+// follow directs the requests of a partition to the leader that a replica has named. It reports false if there is none,
+// or if that node has recently failed to answer.
+func (a *Actor) follow(p *part, leader raft.ID) bool {
+	const distrust = 2 * time.Second
+	since, silent := a.silent[actors.NodeID(leader)]
+	if leader == raft.None || silent && a.now < since+distrust {
+		return false
+	}
+	p.target = actors.NodeID(leader)
+	return true
+}
+
+// ask sends the request that a partition needs next.
+func (a *Actor) ask(p *part) {
+	if p.stage == confirmedStage && a.mayBegin(p) {
+		p.stage, a.copying = copyingStage, append(a.copying, p)
+	}
+	q := message.Request{Read: true}
+	switch {
+	case p.stage == unconfirmedStage:
+		q.ID, q.Relay = a.requestID(p, confirmRequest), true
+	case p.stage == confirmedStage:
+		p.waiting, p.dueAt = false, a.now+tickInterval
+		return
+	case p.stage == copiedStage && a.cut != 0:
+		q.ID, q.Relay, q.Reached = a.requestID(p, closeRequest), true, a.cut
+	case p.next == 0: // a page without entries, which names the snapshot
+		q.ID, q.LogFrom = a.requestID(p, logRequest), math.MaxInt64
+	default:
+		q.ID, q.LogFrom = a.requestID(p, logRequest), p.next
+	}
+	p.waiting, p.dueAt = true, a.now+answerTimeout<<min(p.silences, maxDoublings)
+	a.ctx.Send(actors.Ref{Node: p.target, Name: message.PeerName(wire.Group(p.number))}, q)
+}
+
+// mayBegin reports whether there is room to copy another partition from its target.
+func (a *Actor) mayBegin(p *part) bool {
+	return len(a.copying) < maxCopying && !slices.ContainsFunc(a.copying, func(other *part) bool { return other.target == p.target })
+}
+
+// The ID of a request says what was asked of which partition, and for which cut. Answers state facts, so late and
+// repeated ones are as good as any.
+type requestKind uint64
+
+const (
+	confirmRequest requestKind = iota // a linearizable read
+	logRequest
+	closeRequest // a session read at the cut
+	requestKinds
+)
+
+func (a *Actor) requestID(p *part, kind requestKind) uint64 {
+	return a.firstID + (a.cuts*uint64(requestKinds)+uint64(kind))*ring.Slots + uint64(p.number)
+}
+
+func (a *Actor) receiveResponse(from actors.NodeID, r message.Response) {
+	id := r.ID - a.firstID
+	number, kind, cuts := int(id%ring.Slots), requestKind(id/ring.Slots)%requestKinds, id/ring.Slots/uint64(requestKinds)
+	if number >= len(a.parts) || cuts > a.cuts {
+		return // it is for an earlier backup
+	}
+	p := a.parts[number]
+	followed := a.follow(p, r.Leader)
+	switch {
+	case r.Outcome == message.Log:
+		a.receivePage(p, from, r)
+	case r.Outcome != message.Done:
+		if !followed && from == p.target {
+			a.tryNext(p)
+		}
+		p.waiting, p.dueAt = false, a.now+tickInterval
+	case kind == logRequest, kind == closeRequest && r.Observed == 0: // it has skipped the fields that it does not know
+		a.end(Cut{}, fmt.Errorf("node %v: %w", from, ErrOldRelease))
+	case kind == confirmRequest && p.stage == unconfirmedStage:
+		a.newest = max(a.newest, r.Stamp)
+		a.advance(p, confirmedStage)
+		a.ask(p)
+	case kind == closeRequest && p.stage == copiedStage && a.cut != 0 && cuts == a.cuts:
+		p.goal = r.Position
+		a.advance(p, closedStage)
+		a.review(p)
+		a.ask(p)
+	}
+}
+
+func (a *Actor) advance(p *part, to stage) {
+	p.stage, p.silences, a.progressedAt = to, 0, a.now
+}
+
+// review moves a partition to its next stage once its copy has reached the goal, and the backup after the last partition.
+func (a *Actor) review(p *part) {
+	if p.next <= p.goal || p.fetch != nil {
+		return
+	}
+	switch p.stage {
+	case copyingStage:
+		a.advance(p, copiedStage)
+		a.copying = slices.DeleteFunc(a.copying, func(other *part) bool { return other == p })
+		a.beginOthers()
+	case closedStage:
+		a.advance(p, completeStage)
+		if a.open--; a.open == 0 {
+			a.succeed()
+		}
+	}
+}
+
+// beginOthers starts copying the partitions that have waited for their turn. If none is left, it chooses the cut.
+func (a *Actor) beginOthers() {
+	all := true
+	for _, p := range a.parts {
+		if p.stage == confirmedStage && a.mayBegin(p) {
+			a.ask(p)
+		}
+		if all = all && p.stage == copiedStage; len(a.copying) == maxCopying {
+			return
+		}
+	}
+	if !all {
+		return
+	}
+	// The cut is not below any linearizable read, so it holds all acknowledged writes, nor below any snapshot.
+	a.cut, a.cuts, a.open = a.newest, a.cuts+1, len(a.parts)
+	for _, p := range a.parts {
+		a.ask(p)
+	}
+}
+
+// restart discards the copy of a partition. Its next snapshot may be newer than the cut, so that is chosen again.
+func (a *Actor) restart(p *part) {
+	a.ctx.Mark(markRestarted)
+	a.endFetch(p)
+	a.copying = slices.DeleteFunc(a.copying, func(other *part) bool { return other == p })
+	p.stage, p.next, p.copy = confirmedStage, 0, Copy{}
+	p.waiting, p.dueAt = false, a.now+tickInterval
+	if a.cut != 0 {
+		a.ctx.Mark(markCutAbandoned)
+		a.cut = 0
+		for _, other := range a.parts {
+			other.stage = min(other.stage, copiedStage)
+		}
+	}
+}
+
+// spool appends data, and returns where it is.
+func (a *Actor) spool(data []byte) Extent {
+	if _, err := a.config.Spool.Write(data); err != nil {
+		a.end(Cut{}, err)
+	}
+	a.spooled += int64(len(data))
+	return Extent{a.spooled - int64(len(data)), len(data)}
+}
+
+func (a *Actor) succeed() {
+	cut := Cut{Stamp: a.cut}
+	for _, p := range a.parts {
+		cut.Partitions = append(cut.Partitions, p.copy)
+	}
+	a.end(cut, nil)
+}
+
+func (a *Actor) end(cut Cut, err error) {
+	if a.ended {
+		return
+	}
+	a.ended = true
+	for _, p := range a.parts {
+		a.endFetch(p)
+	}
+	a.cancelTick()
+	a.ctx.Stop(a.ctx.Self())
+	a.config.Done(cut, err)
+}

@@ -1,0 +1,116 @@
+package backup
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+
+	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/raft"
+	"github.com/understudy-kv/understudy/raft/message"
+)
+
+// A Cut is the state of a cluster after all entries up to a stamp. Its data is in a spool.
+type Cut struct {
+	Stamp      raft.Stamp
+	Partitions []Copy
+}
+
+// A Copy locates one partition in a spool: the pieces of a snapshot, and the pages of the log that follows it. The
+// snapshot is not newer than the cut, and the log may go beyond it.
+type Copy struct{ Snapshot, Log []Extent }
+
+// An Extent is a part of a spool.
+type Extent struct {
+	Offset int64
+	Length int
+}
+
+// ErrDiverged means that a replayed partition differs from its replica.
+var ErrDiverged = errors.New("the replayed state differs from the cluster's; use the same release as the nodes")
+
+// Replay rebuilds the partitions one after the other, and passes each to use, which must not keep it. Empty returns the
+// store of a partition before its first entry.
+func (c Cut) Replay(spool io.ReaderAt, empty func(partition int) *kv.Store, use func(partition int, s *kv.Store) error) error {
+	var committed []kv.StepID
+	r := spoolReader{spool: spool}
+	for p, part := range c.Partitions {
+		s, err := r.load(empty(p), part.Snapshot)
+		if err == nil {
+			err = r.apply(s, part.Log, c.Stamp)
+		}
+		if err != nil {
+			return fmt.Errorf("partition %d: %w", p, err)
+		}
+		// A round takes effect with its decision in partition 0, although its steps may not have run for real yet.
+		if p == 0 {
+			committed = s.CommittedSteps()
+		}
+		if p < len(committed) {
+			s.Settle(committed[p])
+		}
+		if err := use(p, s); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// A spoolReader reads extents into one buffer. Stores keep nothing of their input.
+type spoolReader struct {
+	spool  io.ReaderAt
+	buffer []byte
+}
+
+func (r *spoolReader) read(e Extent) ([]byte, error) {
+	r.buffer = slices.Grow(r.buffer[:0], e.Length)[:e.Length]
+	if n, err := r.spool.ReadAt(r.buffer, e.Offset); n < e.Length {
+		return nil, err
+	}
+	return r.buffer, nil
+}
+
+// load returns the store of a snapshot, or the empty one if there is no snapshot.
+func (r *spoolReader) load(empty *kv.Store, pieces []Extent) (*kv.Store, error) {
+	if len(pieces) == 0 {
+		return empty, nil
+	}
+	loader := empty.Loader()
+	for _, e := range pieces {
+		piece, err := r.read(e)
+		if err == nil {
+			err = loader.Add(piece)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	return loader.Store()
+}
+
+// apply applies the entries up to the cut, and compares the store's hash with the replica's wherever a page has one.
+func (r *spoolReader) apply(s *kv.Store, pages []Extent, cut raft.Stamp) error {
+	for _, extent := range pages {
+		encoded, err := r.read(extent)
+		if err != nil {
+			return err
+		}
+		page, err := message.DecodeLogPage(encoded)
+		if err != nil {
+			return err
+		}
+		for _, e := range page.Entries {
+			if e.Stamp > cut {
+				return nil
+			}
+			if e.Kind == raft.Command {
+				s.Apply(uint64(e.Stamp), e.Data)
+			}
+		}
+		if page.Hash != 0 && page.Hash != s.Hash() {
+			return ErrDiverged
+		}
+	}
+	return nil
+}

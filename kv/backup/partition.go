@@ -1,0 +1,181 @@
+package backup
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/kv/wire"
+	"github.com/understudy-kv/understudy/raft"
+	"github.com/understudy-kv/understudy/raft/message"
+	"github.com/understudy-kv/understudy/raft/snapshot"
+)
+
+// A stage says how far the backup of one partition is. From copyingStage on, its log is followed until the backup ends,
+// because the cut may have to be chosen again.
+type stage uint8
+
+const (
+	unconfirmedStage stage = iota // it waits for a linearizable read
+	confirmedStage                // it waits for its turn
+	copyingStage                  // its snapshot is being fetched, and its log up to the goal
+	copiedStage                   // it waits for a cut, and then for its leader to close that stamp
+	closedStage                   // every entry up to the cut lies at or before the goal
+	completeStage
+)
+
+// A part is the backup of one partition.
+type part struct {
+	number int
+	stage  stage
+	copy   Copy
+	next   raft.Index // the first entry that the copy lacks; zero until a replica has named its snapshot
+	goal   raft.Index
+	fetch  *fetch // nil unless the snapshot is under way
+
+	target   actors.NodeID // that is asked
+	waiting  bool          // for an answer
+	dueAt    time.Duration // when to ask again
+	silences int           // in a row
+	outrun   int           // how often the entries or the snapshot were gone
+}
+
+// receivePage takes a part of a replica's log.
+func (a *Actor) receivePage(p *part, from actors.NodeID, r message.Response) {
+	page, err := message.DecodeLogPage(r.Body)
+	if err != nil {
+		a.end(Cut{}, fmt.Errorf("node %v: %w", from, err))
+		return
+	}
+	a.newest, p.silences = max(a.newest, r.Stamp), 0
+	switch n := len(page.Entries); {
+	case p.stage < copyingStage:
+		return
+	case p.next == 0:
+		p.next, p.goal = page.SnapshotIndex+1, r.Position
+		if page.SnapshotIndex > 0 {
+			a.beginFetch(p, from, page)
+		}
+	case page.Compacted == p.next:
+		a.outrun(p)
+		return
+	case n > 0 && page.Entries[0].Index == p.next:
+		if p.next <= p.goal {
+			a.progressedAt = a.now
+		}
+		p.next, p.copy.Log = page.Entries[n-1].Index+1, append(p.copy.Log, a.spool(r.Body))
+	case n > 0: // a repeated answer
+		return
+	case r.Position < p.goal && from == p.target: // the replica is behind, and knows no leader that answers
+		a.tryNext(p)
+		p.waiting, p.dueAt = false, a.now+tickInterval
+		return
+	}
+	a.review(p)
+	switch {
+	case a.ended, p.stage == copiedStage && a.cut != 0: // it has been asked to close the cut
+	case p.next <= r.Position:
+		a.ask(p)
+	default:
+		p.waiting, p.dueAt = false, a.now+min(pollInterval*time.Duration(1+(len(a.parts)-1)/pollGroup), maxPollInterval)
+	}
+}
+
+// outrun starts a partition again, because a replica no longer has what its copy needs.
+func (a *Actor) outrun(p *part) {
+	if p.outrun++; p.outrun > maxRestarts && a.config.StallTimeout > 0 {
+		a.end(Cut{}, fmt.Errorf("partition %d: %w", p.number, ErrOutrun))
+		return
+	}
+	a.restart(p)
+}
+
+// A fetch copies a snapshot file from one node. Piece 0 is the file's header, and the others hold the state.
+type fetch struct {
+	node    actors.NodeID
+	request snapshot.PieceRequest // with the file's Copy once that is known
+	pieces  int                   // zero until the header has come
+	next    int                   // the first piece that is not spooled
+	asked   int                   // the first piece that was never requested
+	early   map[int][]byte        // pieces that have overtaken next
+	heardAt time.Duration
+	retryAt time.Duration
+}
+
+const (
+	fetchWindow = 8 // pieces
+	// A fetch from a node that answers nothing else either is given up early. Otherwise it may just be rate-limited.
+	silentFetchTimeout = 2 * time.Second
+	fetchTimeout       = snapshot.DefaultFetchTimeout
+)
+
+func (a *Actor) beginFetch(p *part, from actors.NodeID, page message.LogPage) {
+	p.fetch = &fetch{
+		node: from, early: map[int][]byte{}, heardAt: a.now,
+		request: snapshot.PieceRequest{Group: wire.Group(p.number), Index: page.SnapshotIndex, Term: page.SnapshotTerm},
+	}
+	a.requestPieces(p.fetch, 0)
+}
+
+// requestPieces asks for the missing pieces of the window, from one piece on.
+func (a *Actor) requestPieces(f *fetch, from int) {
+	f.asked, f.retryAt = min(f.next+fetchWindow, max(f.pieces, 1)), a.now+answerTimeout
+	for q := f.request; from < f.asked; from++ {
+		if q.Number = from; f.early[from] == nil {
+			a.ctx.Send(actors.Ref{Node: f.node, Name: snapshot.Name}, q)
+		}
+	}
+}
+
+// checkFetch repeats the requests that are overdue, or gives the fetch up.
+func (a *Actor) checkFetch(p *part) {
+	f := p.fetch
+	_, silent := a.silent[f.node]
+	switch quiet := a.now - f.heardAt; {
+	case quiet > fetchTimeout, quiet > silentFetchTimeout && silent:
+		a.restart(p)
+	case a.now >= f.retryAt:
+		a.requestPieces(f, f.next)
+	}
+}
+
+func (a *Actor) receivePiece(p *part, from actors.NodeID, m snapshot.Piece) {
+	f := p.fetch
+	if f == nil || from != f.node || m.Index != f.request.Index || m.Term != f.request.Term {
+		return
+	}
+	switch f.heardAt = a.now; {
+	case m.Answer == snapshot.Gone:
+		a.outrun(p)
+		return
+	case m.Answer != snapshot.Sent || len(m.Data) == 0 || m.Number < f.next || m.Number >= f.asked:
+		return
+	case f.pieces == 0:
+		f.pieces, f.request.Copy = m.Pieces, m.Copy
+	case m.Copy != f.request.Copy:
+		return
+	}
+	for f.early[m.Number] = m.Data; f.early[f.next] != nil; f.next++ {
+		if f.next > 0 {
+			p.copy.Snapshot = append(p.copy.Snapshot, a.spool(f.early[f.next]))
+		}
+		delete(f.early, f.next)
+		a.progressedAt = a.now
+	}
+	switch {
+	case a.ended:
+	case f.next < f.pieces:
+		a.requestPieces(f, f.asked)
+	default:
+		a.endFetch(p)
+		a.review(p)
+	}
+}
+
+// endFetch lets the node remove the snapshot, and send another one.
+func (a *Actor) endFetch(p *part) {
+	if f := p.fetch; f != nil {
+		f.request.Done, p.fetch = true, nil
+		a.ctx.Send(actors.Ref{Node: f.node, Name: snapshot.Name}, f.request)
+	}
+}

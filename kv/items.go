@@ -1,0 +1,42 @@
+package kv
+
+import (
+	"iter"
+
+	"github.com/understudy-kv/understudy/kv/collection"
+)
+
+// An Item is a key with its value. It refers to the store's memory, and must not be changed.
+type Item struct {
+	DB  uint8
+	Key string
+	// ExpiresAt is the key's deadline in milliseconds of Unix time, or zero.
+	ExpiresAt int64
+	// Collection is nil for a string, whose bytes are the Chunks.
+	Collection collection.Collection
+	Chunks     [][]byte
+}
+
+// Items yields all keys that have not expired by the log's time, ordered by database and key. An item is valid until
+// the next one is yielded. The store must not change meanwhile.
+func (s *Store) Items() iter.Seq[*Item] {
+	return func(yield func(*Item) bool) {
+		item, more := new(Item), true
+		for db := 0; db < Databases && more; db++ {
+			if s.tables[db] == nil {
+				continue
+			}
+			s.tables[db].ascend("", func(r *record) bool {
+				if s.expired(r) {
+					return true
+				}
+				*item = Item{DB: uint8(db), Key: r.key, ExpiresAt: r.expires, Collection: s.visibleCollection(r), Chunks: item.Chunks[:0]}
+				for i := 0; item.Collection == nil && i <= r.value.chunkCount(); i++ {
+					item.Chunks = append(item.Chunks, r.value.chunk(i))
+				}
+				more = yield(item)
+				return more
+			})
+		}
+	}
+}
