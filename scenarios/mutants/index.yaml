@@ -1456,3 +1456,29 @@
   bug: a release may be stamped below its decision
   scenarios: [transfers]
   checks: [round-stamps-ascend]
+
+# Backups
+- id: BK01
+  bug: a backup lacks the decided steps that have not run for real
+  scenarios: [backups]
+  checks: [backups-are-consistent]
+- id: BK02
+  bug: a backup holds steps that were not decided at its cut
+  scenarios: [backups]
+  checks: [backups-are-consistent]
+- id: BK03
+  bug: a backup ends before it has copied the log up to its cut
+  scenarios: [backups]
+  checks: [backups-are-consistent]
+- id: BK04
+  bug: a backup does not close its cut, so a slow clock can still write below it
+  scenarios: [backups]
+  checks: [backups-are-consistent]
+- id: BK05
+  bug: a backup is cut a second before the newest timestamp
+  scenarios: [backups]
+  checks: [backups-are-complete]
+- id: BK06
+  bug: a backup replays the last page of the log beyond its cut
+  scenarios: [backups]
+  checks: [backups-are-consistent]

@@ -502,4 +502,10 @@ const (
 	UsersCurrent = "users-are-current"
 	// UsersPrivate: only the root actors of nodes are sent the users.
 	UsersPrivate = "users-stay-private"
+	// BackupsComplete: a backup holds every write that was committed before it began.
+	BackupsComplete = "backups-are-complete"
+	// BackupsConsistent: a backup equals the state of all partitions at one timestamp.
+	BackupsConsistent = "backups-are-consistent"
+	// BackupsFinish: a backup survives all faults, and ends once they have healed.
+	BackupsFinish = "backups-finish"
 )

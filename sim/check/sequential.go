@@ -35,6 +35,8 @@ type Sequential struct {
 	domains      map[string][]string             // the sorted keys of each domain that clients use
 	acknowledged map[Client]map[Group]raft.Stamp // the newest write that each client process has answered
 	deferred     []Violation                     // see Finish
+	backups      []*Backup
+	latestClock  time.Duration // the highest that any log has had
 }
 
 // A partitionHistory is the timeline of a partition, with the reads that its next entry could still contradict.
@@ -78,6 +80,7 @@ func (q *Sequential) EntryApplied(g Group, e raft.Entry, ops []kv.Op, results []
 	}
 	p.entries = append(p.entries, appliedEntry{e.Stamp, q.now()})
 	p.advanceClock(e, len(ops))
+	q.latestClock = max(q.latestClock, p.clock)
 	if len(results) > 0 && ops[0].Kind == kv.Step {
 		h, _ := ops[0].StepHeader()
 		switch results[0].Code {
@@ -132,13 +135,18 @@ func (q *Sequential) Acknowledged(client Client, g Group, stamp raft.Stamp) {
 // ClientRestarted is told when the process of a client starts.
 func (q *Sequential) ClientRestarted(client Client) { delete(q.acknowledged, client) }
 
-// Finish reports the writes whose results differed from the model. They wait until the end of a run because other
-// checks name the cause better.
+// Finish reports the writes whose results differed from the model, and then the backups that differ from it. They wait
+// until the end of a run because other checks name the cause better.
 func (q *Sequential) Finish() {
 	for _, v := range q.deferred {
 		q.report(v)
 	}
-	q.deferred = nil
+	for _, b := range q.backups {
+		if !q.diverged {
+			b.compare()
+		}
+	}
+	q.deferred, q.backups = nil, nil
 }
 
 // A Session is a sequence of calls with sequentially consistent reads. Only calls that do not overlap are ordered.

@@ -196,7 +196,7 @@ func (o *monitor) sent(e *sim.Event) {
 			if m.Client == nil {
 				o.contract.SentToCoordinator(clientOf(e.Node), m.Body)
 			}
-		} else if e.To.Name != wire.Name {
+		} else if e.To.Name != wire.Name && m.LogFrom == 0 {
 			o.asked(e, m)
 		}
 	case message.Response:
@@ -287,8 +287,12 @@ func (o *monitor) answered(e *sim.Event, r message.Response) {
 
 // delivered tells the checks that a packet came.
 func (o *monitor) delivered(e *sim.Event) {
-	if q, ok := e.Message.(message.Request); ok && q.Read {
+	if q, ok := e.Message.(message.Request); ok && q.Read && q.LogFrom == 0 {
 		o.protocol.ReadReceived(question(e.From, e.Node, q.ID, q.Client))
+	}
+	switch e.Message.(type) {
+	case snapshot.PieceRequest, snapshot.Piece: // also of a client's backup
+		o.snapshotMessage(e)
 	}
 	if e.Node.IsClient() || e.From.Node.IsClient() {
 		return
@@ -302,8 +306,6 @@ func (o *monitor) delivered(e *sim.Event) {
 		if (m.Kind == raft.TellTerm || m.Kind == raft.TellDamage) && m.Round > 0 {
 			o.consensus.TermReceived(groupOf(e.To.Name), m.To, m.From)
 		}
-	case snapshot.PieceRequest, snapshot.Piece:
-		o.snapshotMessage(e)
 	}
 }
 

@@ -39,9 +39,9 @@ const (
 // longestStaleness is longer than an election, so that some bounded reads outlast the loss of a leader.
 const longestStaleness = 4 * time.Second
 
-// watchSessions adds the check of sequential consistency, if the workload has sessions.
+// watchSessions adds the check of sequential consistency, if the workload has sessions or backups.
 func (r *run) watchSessions() {
-	if r.plan.Work.Sessions == 0 {
+	if r.plan.Work.Sessions+r.plan.Work.Backups == 0 {
 		return
 	}
 	q := check.NewSequential(r.world.Now, r.addViolation)

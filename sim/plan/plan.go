@@ -107,6 +107,8 @@ type Work struct {
 	Queues float64 `yaml:"queues,omitempty"`
 	// Ordered is the share of all pipelines that keep their order across keys and partitions.
 	Ordered float64 `yaml:"ordered,omitempty"`
+	// Backups is how many backups begin per second. Only one runs at a time.
+	Backups float64 `yaml:"backups,omitempty"`
 	// Only lists the operations that are done, if it is not empty. Each lane counts
 	// its operations from 1; one that is not done still takes its turn.
 	Only []Selection `yaml:"only,omitempty"`
@@ -119,7 +121,8 @@ func (w *Work) shares(yield func(string, *float64) bool) {
 		yield("streams", &w.Streams) &&
 		yield("scripts", &w.Scripts) && yield("sessions", &w.Sessions) && yield("databases", &w.Databases) &&
 		yield("publishing", &w.Publishing) && yield("tracking", &w.Tracking) &&
-		yield("spanning", &w.Spanning) && yield("transfers", &w.Transfers) && yield("queues", &w.Queues) && yield("ordered", &w.Ordered)
+		yield("spanning", &w.Spanning) && yield("transfers", &w.Transfers) && yield("queues", &w.Queues) && yield("ordered", &w.Ordered) &&
+		yield("backups", &w.Backups)
 }
 
 // Typed returns the sum of the shares of commands that need more than strings.

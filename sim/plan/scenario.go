@@ -96,6 +96,8 @@ type Workload struct {
 	Queues float64 `yaml:"queues"`
 	// Ordered is the share of all pipelines that keep their order across keys and partitions.
 	Ordered float64 `yaml:"ordered"`
+	// Backups is how many backups begin per second. Only one runs at a time.
+	Backups float64 `yaml:"backups"`
 }
 
 // work returns what all plans of w have in common.
@@ -105,7 +107,7 @@ func (w Workload) work() Work {
 		Streams: w.Streams,
 		Types:   w.Types, Expiring: w.Expiring, Blocking: w.Blocking, Scripts: w.Scripts, Sessions: w.Sessions, Databases: w.Databases,
 		Publishing: w.Publishing, Tracking: w.Tracking,
-		Spanning: w.Spanning, Transfers: w.Transfers, Queues: w.Queues, Ordered: w.Ordered,
+		Spanning: w.Spanning, Transfers: w.Transfers, Queues: w.Queues, Ordered: w.Ordered, Backups: w.Backups,
 	}
 }
 

@@ -194,6 +194,7 @@ var simplifications = []func(*plan.Plan){
 	func(p *plan.Plan) { p.Work.Transfers = 0 },
 	func(p *plan.Plan) { p.Work.Queues = 0 },
 	func(p *plan.Plan) { p.Work.Ordered = 0 },
+	func(p *plan.Plan) { p.Work.Backups = 0 },
 	func(p *plan.Plan) { p.Limits.Feed, p.Limits.Tracked = 0, 0 },
 	func(p *plan.Plan) { p.Cluster.Leases = false },
 	func(p *plan.Plan) {
@@ -233,10 +234,10 @@ func unchanged(p plan.Plan, change func(*plan.Plan)) bool {
 }
 
 // traits are what can be made harmless.
-func traits(p plan.Plan) [23]any {
+func traits(p plan.Plan) [24]any {
 	w := p.Work
 	return [...]any{p.Network, p.Disk, p.Limits, p.Cluster, p.Elastic, w.Together, w.Ahead, w.Cancel, w.Long, w.Types, w.Expiring, w.Blocking, w.Scripts, w.Streams, w.Sessions,
-		w.Databases, w.Publishing, w.Tracking, w.Extended, w.Spanning, w.Transfers, w.Queues, w.Ordered}
+		w.Databases, w.Publishing, w.Tracking, w.Extended, w.Spanning, w.Transfers, w.Queues, w.Ordered, w.Backups}
 }
 
 // An operation is one of a lane.

@@ -1,0 +1,137 @@
+package check
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/collection"
+	"github.com/understudy-kv/understudy/raft"
+)
+
+// A Backup is checked against the model's history at the stamp of its cut. In that history a round takes effect at its
+// Decide, and [Sequential] demands that stamps keep each session's order. So a backup that equals it holds no half of a
+// transaction, and no write without those that its client had seen.
+type Backup struct {
+	check     *Sequential
+	began     time.Duration
+	committed []raft.Stamp // the newest entry of each partition when it began
+	cut       raft.Stamp
+	expired   time.Duration // deadlines before this had passed in some log when it ended
+	keys      map[string]cell
+}
+
+// BeginBackup is told when a backup begins.
+func (q *Sequential) BeginBackup() *Backup {
+	b := &Backup{check: q, began: q.now(), keys: map[string]cell{}}
+	for p := range q.Partitions {
+		b.committed = append(b.committed, q.partition(groupOfPartition(p)).newest())
+	}
+	return b
+}
+
+// Add is told each key of the backup.
+func (b *Backup) Add(item *kv.Item) {
+	if b.check.domains[Domain([]byte(item.Key))] != nil {
+		b.keys[cellName(item.DB, item.Key)] = cellOf(item)
+	}
+}
+
+// Taken is told when the backup is complete. Its keys are compared at the end of the run, because a wrong cut may
+// only show in a later entry.
+func (b *Backup) Taken(cut raft.Stamp) {
+	q := b.check
+	b.cut, b.expired, q.backups = cut, q.latestClock, append(q.backups, b)
+	for p, committed := range b.committed {
+		if committed > cut {
+			b.violate(BackupsComplete, groupOfPartition(p), "", "lacks the entry with timestamp %d, which was committed before it began", committed)
+		}
+	}
+}
+
+// compare demands that each key of the workload is as the model had it at the cut.
+func (b *Backup) compare() {
+	q := b.check
+	names := slices.Concat(slices.Collect(maps.Keys(q.keys)), slices.Collect(maps.Keys(b.keys))) // any order: they are sorted
+	slices.Sort(names)
+	names = slices.Compact(names)
+	state, _ := q.keys.stateAt(names, b.cut)
+	for i, name := range names {
+		_, known := slices.BinarySearch(q.domains[Domain([]byte(keyOfCell(name)))], name)
+		if want, got := b.comparable(state[i]), b.comparable(b.keys[name]); known && !want.equal(got) {
+			b.violate(BackupsConsistent, q.groupOfCell(name), Domain([]byte(keyOfCell(name))), "has %q as %v, but at its cut that key was %v", name, got, want)
+			return
+		}
+	}
+}
+
+// comparable reduces a cell to what a backup must preserve. What has expired may or may not be in it, because a lock
+// keeps a key in the model, and Redis drops such keys on loading.
+func (b *Backup) comparable(c cell) cell {
+	c = c.withoutFieldsBefore(span{b.expired, b.expired})
+	if !c.present() || c.expires() && c.expiry.to < b.expired {
+		return cell{}
+	}
+	elements := slices.Clone(c.elements)
+	if c.kind != listKey && c.kind != streamKey {
+		slices.SortFunc(elements, func(x, y element) int { return strings.Compare(x.name, y.name) })
+	}
+	stream := streamState{clockID: c.stream.clockID, hasGroup: c.stream.hasGroup}
+	return cell{kind: c.kind, value: c.value, elements: elements, expiry: c.expiry, stream: stream, pending: c.pending}
+}
+
+// cellOf translates a key into the model's terms.
+func cellOf(item *kv.Item) cell {
+	deadline := func(ms int64) span { return span{}.after(ms) }
+	c := cell{kind: stringKey, value: string(slices.Concat(item.Chunks...)), expiry: deadline(item.ExpiresAt)}
+	if item.Collection == nil {
+		return c
+	}
+	c.kind = keyType(item.Collection.Type().String())
+	if stream, is := item.Collection.(*collection.Stream); is {
+		c.addStream(stream)
+		return c
+	}
+	for name, value := range item.Collection.Elements(0) {
+		one := element{name: name}
+		switch content := item.Collection.(type) {
+		case *collection.Hash:
+			one.number, _ = strconv.Atoi(value)
+			one.expiry = deadline(content.Deadline([]byte(name)))
+		case *collection.SortedSet:
+			one.number = int(collection.Score(value))
+		}
+		c.elements = append(c.elements, one)
+	}
+	return c
+}
+
+// addStream translates a stream. Of the entries with IDs from the clock, the model knows only the last ID.
+func (c *cell) addStream(s *collection.Stream) {
+	for entry := range s.Entries(collection.StreamID{}) {
+		for _, value := range entry.Fields() {
+			if entry.ID.Time == 1 {
+				c.elements = append(c.elements, element{name: value, number: int(entry.ID.Sequence)})
+			} else {
+				c.stream.clockID = [2]uint64{entry.ID.Time, entry.ID.Sequence}
+			}
+		}
+	}
+	for group := range s.Groups() {
+		c.stream.hasGroup = true
+		for p := range s.PendingEntries(group, collection.StreamID{}) {
+			c.pending = append(c.pending, element{name: s.Owner(group, p), number: int(p.ID.Sequence)})
+		}
+	}
+}
+
+func (b *Backup) violate(check string, g Group, key, format string, args ...any) {
+	b.check.report(Violation{
+		Check: check, At: b.check.now(), About: About{Group: g, Key: key},
+		Text: fmt.Sprintf("%v: the backup that began at %.3f s, with its cut at timestamp %d, %s", g, b.began.Seconds(), b.cut, fmt.Sprintf(format, args...)),
+	})
+}

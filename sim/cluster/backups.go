@@ -1,0 +1,93 @@
+package cluster
+
+import (
+	"bytes"
+	"errors"
+	"time"
+
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/backup"
+	"github.com/understudy-kv/understudy/sim"
+	"github.com/understudy-kv/understudy/sim/check"
+)
+
+// backups is the state of the backups that clients take during the faults, one at a time.
+type backups struct {
+	running actors.NodeID // the client that takes one, or zero
+	began   time.Duration
+}
+
+func (r *run) startBackups() {
+	if r.plan.Work.Backups == 0 {
+		return
+	}
+	r.world.Observe(sim.KindsOf(sim.Crashed), func(e *sim.Event) {
+		if e.Node == r.backups.running {
+			r.backups.running = 0
+			r.monitor.transfers.ProcessEnded(check.Node(e.Node))
+		}
+	})
+	chance, mean := r.world.Stream("backups"), time.Duration(float64(time.Second)/r.plan.Work.Backups)
+	var turn func()
+	turn = func() {
+		if r.world.Now() >= r.plan.Duration {
+			return
+		}
+		if client := r.clients[chance.IntN(len(r.clients))]; r.backups.running == 0 && r.world.Up(client.Node) {
+			r.takeBackup(client)
+		}
+		r.world.After(1+chance.Exp(mean), turn)
+	}
+	r.world.After(chance.Exp(mean), turn)
+}
+
+// takeBackup starts a backup that never gives up.
+func (r *run) takeBackup(client actors.Ref) {
+	r.backups = backups{client.Node, r.world.Now()}
+	checked, spool := r.sessions.check.BeginBackup(), new(bytes.Buffer)
+	done := func(cut backup.Cut, err error) {
+		r.backups.running = 0
+		if err == nil {
+			err = cut.Replay(bytes.NewReader(spool.Bytes()), r.emptyStore, func(_ int, s *kv.Store) error {
+				for item := range s.Items() {
+					checked.Add(item)
+				}
+				return nil
+			})
+		}
+		switch {
+		case errors.Is(err, backup.ErrDiverged):
+			r.failf(check.BackupsConsistent, "the backup that began at %v failed: %v", r.backups.began, err)
+		case err != nil:
+			r.failf(check.BackupsFinish, "the backup that began at %v failed: %v", r.backups.began, err)
+		case r.monitor.contract.Sequential != nil: // the model still follows the logs
+			checked.Taken(cut.Stamp)
+		}
+	}
+	r.world.Spawn(client.Node, backup.ActorName, backup.NewActor(backup.ActorConfig{Maps: client, Spool: spool, Done: done}))
+}
+
+// emptyStore returns the store of a partition before its first entry.
+func (r *run) emptyStore(partition int) *kv.Store {
+	s := kv.NewWithTTL(uint64(sessionTTL(r.plan)))
+	if r.level > 0 {
+		s.Apply(1, kv.RaisePartition(r.level, partition, r.places.Partitions()))
+	}
+	return s
+}
+
+// awaitBackup gives the last backup time to end while the model still follows the logs. It may need absent nodes.
+func (r *run) awaitBackup() {
+	if r.backups.running != 0 {
+		r.waitFor(func() bool { return r.backups.running == 0 }, healLimit)
+	}
+}
+
+// checkBackupEnds demands that the last backup ends once all partitions work.
+func (r *run) checkBackupEnds() {
+	ended := func() bool { return r.backups.running == 0 }
+	if limit := healLimit + r.extraTime(); !ended() && !r.whileCopying(func() bool { return r.waitFor(ended, limit) }) {
+		r.failf(check.BackupsFinish, "the backup that began at %v has not ended %v after healing", r.backups.began, limit)
+	}
+}
