@@ -15,6 +15,7 @@ import (
 
 	"github.com/understudy-kv/understudy/client"
 	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/router"
 )
 
 // clientFlags say how to reach a cluster.
@@ -52,32 +53,57 @@ func (f *clientFlags) validate() error {
 	return checkAddresses("addr", examplePort, f.addresses...)
 }
 
-// with connects, does something, and disconnects.
-func (f *clientFlags) with(ctx context.Context, errs io.Writer, do func(context.Context, *client.Client) error) error {
+// config validates the flags, and loads the credentials that they name.
+func (f *clientFlags) config(errs io.Writer) (client.Config, error) {
 	if err := f.validate(); err != nil {
-		return usage(err)
+		return client.Config{}, usage(err)
 	}
 	log, err := logFlags{level: "error", format: "text"}.logger(errs)
 	if err != nil {
-		return err
+		return client.Config{}, err
 	}
 	secured, err := clientCredentials(f.secret, f.tls, log)
+	config := clientConfig(secured, log, f.addresses...)
+	config.Timeout, config.Database = f.timeout, f.database
+	return config, usage(err)
+}
+
+// explainConnect adds advice to the error of a connection attempt.
+func explainConnect(err error) error {
+	switch {
+	case errors.Is(err, client.ErrSecret):
+		return &exitError{code: exitFailure, cause: err} // final, even for subcommands that wait
+	case errors.Is(err, syscall.ECONNREFUSED):
+		return fmt.Errorf("%w\nCheck that the cluster is running, and that --addr is the peer address of a node", err)
+	}
+	return err
+}
+
+// connectRouter connects a router, which the caller must close.
+func (f *clientFlags) connectRouter(ctx context.Context, errs io.Writer) (*router.Client, error) {
+	c, err := f.config(errs)
 	if err != nil {
-		return usage(err)
+		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, f.timeout)
 	defer cancel()
-	config := clientConfig(secured, log, f.addresses...)
-	config.Timeout, config.Database = f.timeout, f.database
-	c, err := client.New(ctx, config)
-	if errors.Is(err, client.ErrSecret) {
-		return &exitError{code: exitFailure, cause: err} // final, even for subcommands that wait
-	}
-	if errors.Is(err, syscall.ECONNREFUSED) {
-		return fmt.Errorf("%w\nCheck that the cluster is running, and that --addr is the peer address of a node", err)
-	}
+	r, err := router.New(ctx, router.Config{
+		Addresses: c.Addresses, TLS: c.TLS, Secret: c.Secret, SecretOptional: c.SecretOptional, Timeout: c.Timeout, Log: c.Log,
+	})
+	return r, explainConnect(err)
+}
+
+// with connects, does something, and disconnects.
+func (f *clientFlags) with(ctx context.Context, errs io.Writer, do func(context.Context, *client.Client) error) error {
+	config, err := f.config(errs)
 	if err != nil {
 		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, f.timeout)
+	defer cancel()
+	c, err := client.New(ctx, config)
+	if err != nil {
+		return explainConnect(err)
 	}
 	defer c.Close()
 	return do(ctx, c)

@@ -1,0 +1,249 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/understudy-kv/understudy/cmd/internal/terminal"
+	"github.com/understudy-kv/understudy/kv/backup"
+	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/kv/router"
+)
+
+type backupFlags struct {
+	client       clientFlags
+	spool        string
+	metadata     string
+	keep         int
+	stallTimeout time.Duration
+	asJSON       bool
+}
+
+func newBackup() *cobra.Command {
+	var f backupFlags
+	cmd := &cobra.Command{
+		Use:   "backup FILE",
+		Short: "Save a consistent copy of a running cluster as a Redis RDB file",
+		Long: `Save all keys of the cluster as they were at one moment, while it continues to serve clients.
+The backup holds every write that was acknowledged before the command began, and no half of
+a transaction. Redis loads the file, and 'understudy import' restores it into a cluster of
+any size.
+
+FILE is replaced only when the new backup is complete. If FILE is a directory, the backup
+gets a name with its time. If FILE is -, the backup goes to standard output. The users are
+saved as FILE.acl, and the cluster's settings as FILE.json.
+
+The command needs memory for the largest partition. Besides the file, it needs temporary
+disk space for up to twice the data.`,
+		Example: `  understudy backup understudy.rdb
+  understudy backup /var/backups/understudy --keep 14 --addr 10.0.0.1:7100
+  understudy backup - | gzip > understudy.rdb.gz`,
+		Args: exactly(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			err := f.run(cmd.Context(), args[0], cmd.OutOrStdout(), cmd.ErrOrStderr())
+			if err != nil && cmd.Context().Err() != nil {
+				return &exitError{exitInterrupted, errors.New("interrupted; no file was replaced")}
+			}
+			return err
+		},
+	}
+	flags := cmd.Flags()
+	f.client.add(flags)
+	flags.Lookup("timeout").Usage = "time limit for connecting, and for reading the users"
+	flags.StringVar(&f.spool, "spool", "", "`directory` for temporary data (default: FILE's directory, or the temporary directory for -)")
+	flags.StringVar(&f.metadata, "metadata", "", "`path` to which .acl and .json are appended, to save the users and settings (default: FILE)")
+	flags.IntVar(&f.keep, "keep", 0, "`number` of backups to keep if FILE is a directory; 0 keeps all")
+	flags.DurationVar(&f.stallTimeout, "stall-timeout", backup.DefaultStallTimeout, "time without progress after which the backup fails")
+	flags.BoolVar(&f.asJSON, "json", false, "print the result as JSON")
+	return cmd
+}
+
+// A backupReport is the JSON output, and the content of FILE.json.
+type backupReport struct {
+	File       string         `json:"file"`
+	Time       time.Time      `json:"time"`
+	Keys       int64          `json:"keys"`
+	Expiring   int64          `json:"expiringKeys"`
+	Bytes      int64          `json:"bytes"`
+	RDBVersion int            `json:"rdbVersion"`
+	Seconds    float64        `json:"seconds"`
+	Users      int            `json:"users"`
+	Version    string         `json:"version"`
+	Level      uint64         `json:"featureLevel"`
+	Nodes      int            `json:"nodes"`
+	Settings   settingsStatus `json:"settings"`
+	Warnings   []string       `json:"warnings"`
+	Removed    []string       `json:"removed,omitempty"`
+}
+
+func (r *backupReport) warn(format string, args ...any) {
+	r.Warnings = append(r.Warnings, fmt.Sprintf(format, args...))
+}
+
+func (f *backupFlags) run(ctx context.Context, name string, out, errs io.Writer) error {
+	began := time.Now()
+	switch {
+	case f.keep < 0:
+		return usage(fmt.Errorf("--keep %d: choose 0 or more", f.keep))
+	case f.stallTimeout <= 0:
+		return usage(errors.New("--stall-timeout must be greater than 0"))
+	}
+	target, err := newBackupTarget(name, out, f)
+	if err != nil {
+		return usage(err)
+	}
+	defer target.discard()
+	cluster, err := f.client.connectRouter(ctx, errs)
+	if err != nil {
+		return err
+	}
+	defer cluster.Close()
+
+	progress := newBackupProgress(errs)
+	result, err := backup.Write(ctx, cluster, target.file, backup.Options{
+		SpoolDir: cmp.Or(f.spool, target.dir), StallTimeout: f.stallTimeout, Progress: progress.show,
+	})
+	if progress.end(); err != nil {
+		return fmt.Errorf("the backup failed, and no file was replaced: %w", err)
+	}
+	m := cluster.Map().Map
+	report := &backupReport{
+		File: target.name(result.Time), Time: result.Time, Keys: result.Keys, Expiring: result.Expiring, Bytes: result.Bytes,
+		RDBVersion: result.Version, Version: version(), Level: m.Level, Nodes: len(m.Members), Settings: newSettingsStatus(m), Warnings: []string{},
+	}
+	report.Settings.Partitions = result.Partitions
+	users, known := f.readUsers(ctx, cluster, report)
+	if err := cmp.Or(ctx.Err(), target.commit(ctx, report.File)); err != nil {
+		return fmt.Errorf("cannot save the backup: %w", err)
+	}
+	report.Seconds = time.Since(began).Round(time.Millisecond).Seconds()
+	if prefix := cmp.Or(f.metadata, target.metadata(report.File)); prefix != "" {
+		if err := saveMetadata(prefix, report, users, known); err != nil {
+			return &exitError{exitFailure, fmt.Errorf("the data is saved in %s, but not the users and settings: %w", report.File, err)}
+		}
+	} else if report.Users > 0 {
+		report.warn("the users are not saved, because the backup is not a file; use --metadata")
+	}
+	f.record(ctx, cluster, report)
+	if f.keep > 0 {
+		if report.Removed, err = removeOldBackups(target.dir, report.File, f.keep); err != nil {
+			report.warn("cannot remove old backups: %v", err)
+		}
+	}
+	if name == "-" {
+		out = errs
+	}
+	return report.print(out, errs, f.asJSON)
+}
+
+// readUsers returns the cluster's users as an ACL file. The data is worth saving even if they cannot be read.
+func (f *backupFlags) readUsers(ctx context.Context, cluster *router.Client, report *backupReport) (text []byte, known bool) {
+	if cluster.Map().Level < directory.UsersLevel {
+		return nil, true
+	}
+	state, err := cluster.ExportUsers(ctx)
+	if err == nil {
+		text, err = backup.ACLFile(state.Users)
+	}
+	if err == nil && state.Users.Version != state.Map.UsersVersion {
+		err = backup.ErrOldRelease
+	}
+	if err != nil {
+		report.warn("the users are not saved: %v", err)
+		return nil, false
+	}
+	report.Users = len(state.Users.List)
+	return text, true
+}
+
+// record tells the cluster of the backup, for its metric and its status page.
+func (f *backupFlags) record(ctx context.Context, cluster *router.Client, report *backupReport) {
+	if report.Level < directory.BackupLevel {
+		return
+	}
+	if _, err := cluster.Admin(ctx, directory.Command{Kind: directory.RecordBackup, Time: uint64(time.Now().Unix())}); err != nil {
+		report.warn("the cluster has not recorded the time of this backup: %v", err)
+	}
+}
+
+func (r *backupReport) print(out, errs io.Writer, asJSON bool) error {
+	if asJSON {
+		return json.NewEncoder(out).Encode(r)
+	}
+	for _, warning := range r.Warnings {
+		fmt.Fprintln(errs, "warning:", warning)
+	}
+	where := r.File
+	if where == "-" {
+		where = "standard output"
+	}
+	readers := map[int]string{9: "5", 10: "7.0", 12: "7.4"}[r.RDBVersion]
+	_, err := fmt.Fprintf(out, "saved %s to %s in %.1f s\ntime of the cut  %s\nformat           RDB %d, for Redis %s and later\nsize             %s\n",
+		fmt.Sprint(r.Keys, " keys"), where, r.Seconds, r.Time.Format("2006-01-02 15:04:05.000 MST"), r.RDBVersion, readers, fileSize(r.Bytes))
+	for _, old := range r.Removed {
+		fmt.Fprintln(out, "removed         ", old)
+	}
+	return err
+}
+
+func fileSize(bytes int64) string {
+	if bytes < mib {
+		return fmt.Sprint(bytes, " bytes")
+	}
+	return fmt.Sprintf("%.1f MiB", float64(bytes)/mib)
+}
+
+// A backupProgress shows one line on a terminal, and elsewhere logs a line now and then.
+type backupProgress struct {
+	errs     io.Writer
+	terminal *os.File // or nil
+	nextAt   time.Time
+	shown    bool
+}
+
+const (
+	terminalProgressInterval = 100 * time.Millisecond
+	loggedProgressInterval   = 10 * time.Second
+	clearLine                = "\r\x1b[K"
+)
+
+func newBackupProgress(errs io.Writer) *backupProgress {
+	p := &backupProgress{errs: errs, terminal: terminal.File(errs)}
+	if p.terminal == nil {
+		p.nextAt = time.Now().Add(loggedProgressInterval)
+	}
+	return p
+}
+
+func (p *backupProgress) show(state backup.Progress) {
+	now := time.Now()
+	if now.Before(p.nextAt) {
+		return
+	}
+	step := "step 1 of 2: copied"
+	if state.Writing {
+		step = "step 2 of 2: wrote"
+	}
+	line := fmt.Sprintf("%s %d of %d partitions, %s", step, state.Done, state.Partitions, fileSize(state.Bytes))
+	if p.terminal != nil {
+		p.nextAt, p.shown = now.Add(terminalProgressInterval), true
+		fmt.Fprint(p.terminal, clearLine, line)
+		return
+	}
+	p.nextAt = now.Add(loggedProgressInterval)
+	fmt.Fprintln(p.errs, line)
+}
+
+func (p *backupProgress) end() {
+	if p.shown {
+		fmt.Fprint(p.terminal, clearLine)
+	}
+}
