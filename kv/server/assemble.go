@@ -72,6 +72,7 @@ func (s *Server) open(ctx context.Context) (err error) {
 		ReadDirect: s.router.DirectReads(s.engine.Asker), OnDirectRead: onDirectRead,
 		PubSub:   pubsub.NewHub(func(m actors.Message) { s.engine.Send(actors.Ref{Node: self, Name: pubsub.Name}, m) }, nil),
 		Password: password, PasswordOptional: optional, MaxMemory: c.maxMemory, Users: users, Directory: s.router.Client,
+		Backup:    s.takeBackup,
 		DataBytes: func() uint64 { return s.monitor.State().DataBytes() },
 		Loading:   func() bool { return s.monitor.State().Loading() },
 		Hearings:  func() []wire.Hearing { return s.monitor.State().Hearings },

@@ -124,6 +124,7 @@ var (
 	diskSize        = newDesc("disk_size_bytes", "Size of the volume of the data directory.")
 	expiry          = newDesc("certificate_expiry_timestamp_seconds", "Expiry time of the certificate in use, as a Unix timestamp.", "file")
 	mapEpoch        = newDesc("map_epoch", "Epoch of this node's cluster map.")
+	lastBackup      = newDesc("backup_last_success_timestamp_seconds", "Time of the cluster's last successful backup as a Unix timestamp, or 0.")
 	members         = newDesc("members", "Number of cluster members, by state.", "state")
 	moves           = newDesc("moves", "Number of groups whose replicas are moving to other nodes.")
 	underReplicated = newDesc("partitions_under_replicated", "Number of partitions with fewer live replicas than the configured "+
@@ -140,7 +141,7 @@ var (
 	lockAge         = newDesc("lock_age_seconds", "Age of the oldest lock in the partitions that this node leads.")
 	allMetrics      = []*prometheus.Desc{buildInfo, readyNow, warning, replicas, replicaLag, leaderChanges, dataBytes, partitionKeys,
 		partitionLog, commands, connections, refused, dropped, deadLetters, sentBytes, receivedBytes, peerUp, diskFree, diskSize, expiry,
-		sessionReads, directReads, denied, mapEpoch, members, moves, underReplicated, pushConnections, pushUnsent, pushClosed,
+		sessionReads, directReads, denied, mapEpoch, lastBackup, members, moves, underReplicated, pushConnections, pushUnsent, pushClosed,
 		rounds, roundAttempts, roundCalls, roundWaiting, lockWaits, lockTimeouts, lockAge}
 )
 
@@ -296,6 +297,7 @@ func (c collector) collectCluster(s *admin.State, gauge func(*prometheus.Desc, f
 		return !begun
 	}
 	gauge(mapEpoch, float64(m.Epoch))
+	gauge(lastBackup, float64(m.LastBackup))
 	gauge(moves, float64(len(m.Moves)))
 	gauge(underReplicated, float64(short))
 	gauge(warning, boolValue(states["down"] > 0), "node_down")

@@ -66,7 +66,8 @@ type clientOptions struct {
 	readonly     bool // reads need not go to the leader, so they are never answered MOVED
 	asking       bool // nor is the next command
 	noReplies    bool
-	skipReplies  int // no reply to so many commands, this one included
+	wantsFile    bool // SYNC is for redis-cli --rdb, not for a replica
+	skipReplies  int  // no reply to so many commands, this one included
 	db           uint8
 }
 

@@ -133,6 +133,8 @@ type Config struct {
 	Users *Users
 	// Directory changes the users. If it is nil, they cannot be changed through this server.
 	Directory Directory
+	// Backup answers redis-cli --rdb. If it is nil, that is refused.
+	Backup Backup
 	// Password reports whether a password is the node's password for the user "default". If it is
 	// nil there is none. It is called for each login, by many connections at once, and
 	// compares in constant time.
@@ -245,15 +247,17 @@ type Server struct {
 
 	heavyTurns [heavyQueues]budget // by partition
 
-	lastID   atomic.Uint64 // of connections
-	blocked  atomic.Int64  // connections that wait for an element
-	accepted counter
-	rejected counter
-	commands counter
-	received counter // bytes
-	sent     counter // bytes
-	hits     counter // reads of keys that were there
-	misses   counter // reads of absent keys
+	lastID atomic.Uint64 // of connections
+
+	sendingBackup atomic.Bool
+	blocked       atomic.Int64 // connections that wait for an element
+	accepted      counter
+	rejected      counter
+	commands      counter
+	received      counter // bytes
+	sent          counter // bytes
+	hits          counter // reads of keys that were there
+	misses        counter // reads of absent keys
 
 	directReads counter
 

@@ -132,6 +132,10 @@ func ownCommands() []*command {
 				"Returns how much memory this node has allocated."),
 			define("monitor", 1, loading|stale|noscript|nomulti, noKeys, monitor,
 				"Streams the commands that this node receives."),
+			define("replconf [option value ...]", -1, stale|noscript|nomulti, noKeys, replconf,
+				"Accepts the options with which redis-cli --rdb asks for a backup."),
+			define("sync", 1, noscript|nomulti|barrier, noKeys, sendBackup,
+				"Sends a backup of the whole cluster to redis-cli --rdb."),
 			define("slowlog|get [count]", -2, loading|stale|barrier, noKeys, slowLogGet,
 				"Returns the latest slow commands of this node."),
 			define("slowlog|len", 2, loading|stale|barrier, noKeys, slowLogLen,
@@ -191,7 +195,7 @@ func inGroup(group string, commands ...*command) []*command {
 }
 
 const (
-	noFiles = "every write is on disk before it is acknowledged, and there are no RDB or AOF files"
+	noFiles = "every write is on disk before it is acknowledged, and 'understudy backup' saves an RDB file"
 )
 
 // refusals say why commands of Redis are not in the table. A container stands for those of its
@@ -201,7 +205,7 @@ var refusals = []struct{ reason, names string }{
 	{"scripts cannot be debugged", "script|debug"},
 	{"a node does not connect to other servers; use DUMP and RESTORE, or understudy backup", "migrate"},
 	{noFiles, "save bgsave bgrewriteaof lastsave"},
-	{"use the understudy binary to manage nodes and replicas", "shutdown failover replicaof slaveof replconf sync psync " +
+	{"use the understudy binary to manage nodes and replicas", "shutdown failover replicaof slaveof psync " +
 		"config|rewrite cluster|meet cluster|forget cluster|failover cluster|replicate cluster|reset cluster|setslot"},
 	{"this Redis command is not supported", "debug lolwut " +
 		"client|pause client|unpause memory|doctor memory|malloc-stats"},

@@ -1,0 +1,111 @@
+package server
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"math"
+	"os"
+	"regexp"
+	"runtime/debug"
+	"runtime/metrics"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/kv/backup"
+	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/wire"
+)
+
+// takeBackup is the [resp.Backup] of a node. It uses a client of its own, so that the node's actors never wait for its
+// files. These are in the data directory, and have no names.
+func (s *Server) takeBackup(ctx context.Context) (io.ReadCloser, int64, error) {
+	c := &s.config
+	if err := checkRoomForBackup(s.partitionSizes(ctx), s.monitor.State().Disk, spareMemory()); err != nil {
+		return nil, 0, err
+	}
+	config := router.Config{TLS: c.security.peers.TLS, Secret: c.security.peers.Secret, SecretOptional: c.security.peers.SecretOptional, Log: c.log}
+	config.Addresses = []string{c.self.Address}
+	cluster, err := router.New(ctx, config)
+	if err != nil {
+		return nil, 0, err
+	}
+	defer cluster.Close()
+	file, err := backup.Scratch(c.dir)
+	if err != nil {
+		return nil, 0, err
+	}
+	result, err := backup.Write(ctx, cluster, file, backup.Options{SpoolDir: c.dir})
+	if err == nil {
+		_, err = file.Seek(0, io.SeekStart)
+	}
+	if err != nil {
+		file.Close()
+		return nil, 0, err
+	}
+	return file, result.Bytes, nil
+}
+
+// partitionSizes returns the memory that each partition takes on the nodes that answer.
+func (s *Server) partitionSizes(ctx context.Context) []uint64 {
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+	defer cancel()
+	m := s.router.Map()
+	statuses := make([]wire.NodeStatus, len(m.Members))
+	var asking sync.WaitGroup
+	for i, member := range m.Members {
+		asking.Go(func() { statuses[i], _ = s.router.Status(ctx, actors.NodeID(member.ID)) })
+	}
+	asking.Wait()
+	sizes := make([]uint64, m.Partitions())
+	for _, status := range statuses {
+		for _, replica := range status.Replicas {
+			p := wire.Partition(replica.Group)
+			sizes[p] = max(sizes[p], replica.Summary.MemoryBytes)
+		}
+	}
+	return sizes
+}
+
+// checkRoomForBackup keeps a backup from endangering the node. A backup takes memory for one partition and its garbage,
+// and disk space for the snapshots, the logs and the result. It gets at most half of what is free.
+func checkRoomForBackup(sizes []uint64, disk wire.DiskStatus, spareMemory uint64) error {
+	var largest, total uint64
+	for _, size := range sizes {
+		largest, total = max(largest, size), total+size
+	}
+	const advice = "run 'understudy backup' on another machine"
+	switch memory, space := 2*largest, 3*total; {
+	case memory > spareMemory/2:
+		return fmt.Errorf("a backup needs about %d MiB of memory, but this node can spare only %d MiB; %s", memory>>20+1, spareMemory/2>>20, advice)
+	case disk.Capacity > 0 && space > disk.Free/2:
+		return fmt.Errorf("a backup needs about %d MiB of disk space, but this node can spare only %d MiB; %s", space>>20+1, disk.Free/2>>20, advice)
+	}
+	return nil
+}
+
+var availableMemory = regexp.MustCompile(`(?m)^MemAvailable: +(\d+) kB$`)
+
+// assumedSpareMemory applies where the system does not report its available memory, and the process has no limit.
+const assumedSpareMemory = 1 << 30
+
+// spareMemory returns how much more memory the process can use, by the system and by the garbage collector's limit.
+func spareMemory() uint64 {
+	spare := uint64(math.MaxUint64)
+	info, _ := os.ReadFile("/proc/meminfo")
+	if match := availableMemory.FindSubmatch(info); match != nil {
+		kib, _ := strconv.ParseUint(string(match[1]), 10, 54)
+		spare = kib << 10
+	}
+	if limit := uint64(debug.SetMemoryLimit(-1)); limit < math.MaxInt64 {
+		live := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
+		metrics.Read(live)
+		spare = min(spare, limit-min(limit, live[0].Value.Uint64()))
+	}
+	if spare == math.MaxUint64 {
+		return assumedSpareMemory
+	}
+	return spare
+}
