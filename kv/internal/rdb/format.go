@@ -73,6 +73,8 @@ const (
 
 // The opcodes, which stand where a type may stand.
 const (
+	opEnterpriseIdle   = 107 // of Redis Enterprise, like the next
+	opEnterpriseSlot   = 121
 	opKeyMetadata      = 243
 	opValkeySlotImport = 243
 	opSlotInfo         = 244

@@ -132,7 +132,7 @@ func (r *Reader) next() (err error) {
 			it.ExpiresAt = deadline(d.fixed())
 		case opExpirySeconds:
 			it.ExpiresAt = deadline(1000 * signExtend(d.take(4)))
-		case opIdle:
+		case opIdle, opEnterpriseIdle, opEnterpriseSlot:
 			d.length()
 		case opFrequency:
 			d.byte()

@@ -98,6 +98,9 @@ func TestRareEncodings(t *testing.T) {
 		"early listpack":  {"REDIS0012", "\x17" + key + listpackOf("a", "x", 9, "b", 5, 0), `hash until 0: "a" "x" 9, "b" "5" 0`},
 		"Valkey's latest deadline": {"VALKEY080", "\x16" + key + "\x01\x01a\x01x\xff\xff\xff\xff\xff\xff\xff\x7f",
 			fmt.Sprintf(`hash until 0: "a" "x" %d`, maxFieldDeadline)},
+		"Redis Enterprise": {"REDIS0012", "\x79\x05\x6b\x07\x00" + key + "\x01v", `string until 0: "v"`},
+		"a wrong length": {"REDIS0009", "\x0f" + key + "\x01" + sized(rawID(1)) + listpackOf(1, 0, 1, "f", 0, 2, 0, 0, "x", 4) + "\x03\x01\x00\x00",
+			`stream until 0: 1-0 ["f" "x"], last 1-0, deleted 0-0 added 1`},
 		"groups without counters": {"REDIS0009", "\x0f" + key + "\x01" + sized(rawID(1)) +
 			listpackOf(3, 0, 1, "f", 0, 2, 0, 0, "x", 4, 2, 1, 0, "y", 4, 2, 2, 0, "z", 4) + "\x03\x03\x00" +
 			"\x04\x01a\x00\x00\x00\x00\x01b\x01\x00\x00\x00\x01c\x02\x00\x00\x00\x01d\x03\x00\x00\x00",
@@ -170,7 +173,8 @@ func TestMalformedFiles(t *testing.T) {
 		{"", node(1, 0, 1, "f", 0, 2, 0, 0, "x", 5), "size of a stream entry is wrong"},
 		{"", node(1, 0, 0, 0, 2, 0, 0, 3), "has no fields"},
 		{"", node(2, 0, 1, "f", 0, 2, 0, 0, "x", 4, 2, 0, 0, "y", 4), "1-0 is not after 1-0"},
-		{"", oneEntry + "\x02", "claims 2 entries but has 1"},
+		{"", "\x0f" + key + "\x00\x02", "claims 2 entries but has none"},
+		{"", "\x12" + key + "\x01\x01\x00", "node of a list is empty"},
 		{"", oneEntry + "\x01\x00\x05", "is before its entry"},
 		{"", oneEntry + "\x01\x01\x00\x02\x01g\x00\x00\x00\x00\x01g\x00\x00", `group "g" occurs twice`},
 		{"", group + "\x02" + pending + pending, "pending entry 1-0 occurs twice"},

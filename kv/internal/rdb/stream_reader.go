@@ -123,8 +123,9 @@ func (r *streamDecoder) add(id collection.StreamID) {
 }
 
 func (r *streamDecoder) header() {
-	if length := r.input.length(); length != r.length {
-		fail("a stream claims %d entries but has %d", length, r.length)
+	// Real files exist whose length is slightly off, and Redis loads them. The entries decide.
+	if length := r.input.length(); length > 0 && r.length == 0 {
+		fail("a stream claims %d entries but has none", length)
 	}
 	h := collection.StreamHeader{LastID: r.id(), Added: int64(r.length)}
 	if r.typ >= typeStream2 {

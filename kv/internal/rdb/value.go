@@ -155,7 +155,11 @@ func (d *decoder) listElements(typ byte) {
 		}
 		switch container {
 		case plainNode:
-			add(d.string())
+			element := d.string()
+			if len(element) == 0 && typ != typeList {
+				fail("a node of a list is empty")
+			}
+			add(element)
 		case packedNode:
 			d.meter.element(collection.None, 0) // the node may be empty
 			d.each(d.packed(typ), add)
