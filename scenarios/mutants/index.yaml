@@ -1482,3 +1482,13 @@
   bug: a backup replays the last page of the log beyond its cut
   scenarios: [backups]
   checks: [backups-are-consistent]
+
+# DUMP and RESTORE
+- id: DR01
+  bug: RESTORE keeps the TTL of the key that it replaces with a collection
+  scenarios: [restored-keys]
+  checks: [linearizability]
+- id: DR02
+  bug: RESTORE orders a sorted set by its members instead of its scores
+  scenarios: [restored-keys]
+  checks: [linearizability, replicas-agree, recovery, no-panic]

@@ -68,6 +68,8 @@ var commandModels = map[string]struct {
 	"rename":   {run: (*evaluation).rename},
 	"renamenx": {run: (*evaluation).renameIfAbsent},
 	"copy":     {run: (*evaluation).copy},
+	"dump":     {run: (*evaluation).dump},
+	"restore":  {run: (*evaluation).restore},
 	"move":     {run: (*evaluation).moveToDatabase},
 	"pexpire":  {run: func(e *evaluation) words { return e.setExpiry(e.call.during.after(int64(integer(e.args[0])))) }},
 	"persist":  {run: func(e *evaluation) words { return e.setExpiry(span{}) }},
@@ -97,7 +99,9 @@ func (c *call) applyCommand(s cells, op *kv.Op, answer *kv.Result) (after states
 	for _, arg := range op.Args[2:] {
 		e.args = append(e.args, string(arg))
 	}
-	if answer != nil {
+	if answer != nil && name == "dump" {
+		e.told = parseDump(string(answer.Value))
+	} else if answer != nil {
 		e.told = parseReply(string(answer.Value))
 	}
 	choices := 1
@@ -136,17 +140,22 @@ func (e *evaluation) elements(key string) []element { return slices.Clone(e.get(
 // store gives a key other elements, or removes it if there are none. Only a hash counts as written if
 // they are the same.
 func (e *evaluation) store(key string, all []element) {
-	if e.kind != listKey {
-		slices.SortFunc(all, func(a, b element) int { return cmp.Compare(a.name, b.name) })
-	}
-	if e.kind == sortedSetKey {
-		slices.SortStableFunc(all, func(a, b element) int { return cmp.Compare(a.number, b.number) })
-	}
+	sortElements(e.kind, all)
 	switch old := e.get(key); {
 	case len(all) == 0:
 		e.set(key, cell{absentAt: old.absentAt})
 	case e.kind == hashKey || !slices.Equal(all, old.elements):
 		e.set(key, cell{kind: e.kind, elements: all, expiry: old.expiry})
+	}
+}
+
+// sortElements puts elements into the order in which the model keeps them.
+func sortElements(kind keyType, all []element) {
+	if kind != listKey {
+		slices.SortFunc(all, func(a, b element) int { return cmp.Compare(a.name, b.name) })
+	}
+	if kind == sortedSetKey {
+		slices.SortStableFunc(all, func(a, b element) int { return cmp.Compare(a.number, b.number) })
 	}
 }
 

@@ -14,34 +14,39 @@ import (
 // A repertoire is what clients do with keys of one type. [lane.expand] fills in the words in lower case.
 // No command that increments, pushes or pops may run twice unnoticed.
 type repertoire struct {
-	read   string
-	writes []string
-	small  []string // more writes, for keys that stay small
-	large  []string // and for the others
+	payload string // see payloadTemplates
+	read    string
+	writes  []string
+	small   []string // more writes, for keys that stay small
+	large   []string // and for the others
 }
 
 var repertoires = []repertoire{
-	{read: "GET key", writes: []string{"SET key unique", "SET key number", "INCR key", "APPEND key unique"}},
+	{payload: "string", read: "GET key", writes: []string{"SET key unique", "SET key number", "INCR key", "APPEND key unique"}},
 	{
-		read:   "HGETALL key",
-		writes: []string{"HSET key name number", "HINCRBY key name number", "HDEL key name name"},
-		large:  []string{"HSET key fields", "HDEL key names"},
+		payload: "hash",
+		read:    "HGETALL key",
+		writes:  []string{"HSET key name number", "HINCRBY key name number", "HDEL key name name"},
+		large:   []string{"HSET key fields", "HDEL key names"},
 	},
 	{
-		read:   "SMEMBERS key",
-		writes: []string{"SADD key name name", "SREM key name", "SMOVE key other name"},
-		small:  []string{"SPOP key"}, // if its answer is lost, the model tries each member
-		large:  []string{"SADD key names", "SREM key names"},
+		payload: "set",
+		read:    "SMEMBERS key",
+		writes:  []string{"SADD key name name", "SREM key name", "SMOVE key other name"},
+		small:   []string{"SPOP key"}, // if its answer is lost, the model tries each member
+		large:   []string{"SADD key names", "SREM key names"},
 	},
 	{
-		read:   "LRANGE key 0 -1",
-		writes: []string{"RPUSH key unique", "RPUSH key unique unique", "LPOP key 2", "LMOVE key other LEFT RIGHT", "BLPOP key other 0"},
-		large:  []string{"RPUSH key names", "LPOP key 150"},
+		payload: "list",
+		read:    "LRANGE key 0 -1",
+		writes:  []string{"RPUSH key unique", "RPUSH key unique unique", "LPOP key 2", "LMOVE key other LEFT RIGHT", "BLPOP key other 0"},
+		large:   []string{"RPUSH key names", "LPOP key 150"},
 	},
 	{
-		read:   "ZRANGE key 0 -1 WITHSCORES",
-		writes: []string{"ZADD key number name", "ZINCRBY key number name", "ZREM key name", "ZPOPMIN key 1"},
-		large:  []string{"ZADD key scores", "ZPOPMIN key 100"},
+		payload: "zset",
+		read:    "ZRANGE key 0 -1 WITHSCORES",
+		writes:  []string{"ZADD key number name", "ZINCRBY key number name", "ZREM key name", "ZPOPMIN key 1"},
+		large:   []string{"ZADD key scores", "ZPOPMIN key 100"},
 	},
 }
 
@@ -54,14 +59,19 @@ var (
 
 // queues are what the producers and the consumers of each kind of queue do. Producers also take elements
 // away for which a consumer has been woken.
-var queues = []struct{ produce, consume []string }{
+var queues = []struct {
+	produce, consume []string
+	payload          string
+}{
 	{
 		[]string{"RPUSH key job", "RPUSH key job", "RPUSH key job job", "LMOVE key other LEFT RIGHT", "LPOP key 100"},
 		[]string{"BLPOP key timeout", "BLPOP key other timeout", "BLMOVE key other LEFT RIGHT timeout"},
+		"jobs",
 	},
 	{
 		[]string{"ZADD key number job", "ZADD key number job", "ZADD key number job number job", "ZPOPMIN key 100"},
 		[]string{"BZPOPMIN key timeout", "BZPOPMIN key other timeout"},
+		"scored-jobs",
 	},
 }
 
@@ -117,6 +127,8 @@ func (l *lane) drawTemplates(tag int, expiring bool) []string {
 	}
 	r, reads, ofExpiry := repertoires[kind], l.chance.Chance(l.plan.Work.Reads), expiring && l.chance.Chance(0.35)
 	switch {
+	case l.dumps():
+		return dumpTemplates(r.payload, reads, expiring)
 	case reads && ofExpiry:
 		return []string{"PTTL key"}
 	case reads:
@@ -148,6 +160,8 @@ func (l *lane) drawQueued() *operation {
 		if !l.chance.Chance(0.1) {
 			e.wait = l.drawTime(longestWait)
 		}
+	case l.dumps():
+		templates = dumpTemplates(q.payload, false, false)
 	case l.chance.Chance(0.1):
 		templates = keyWrites
 	case l.chance.Chance(l.plan.Work.Expiring / 2):
@@ -237,10 +251,15 @@ func doOp(words ...string) kv.Op {
 	return kv.DoOp(args)
 }
 
-// expand returns the words of a template, with those in lower case filled in. A tag has two keys.
+// expand returns the words of a template, with those in lower case filled in. A tag has two keys. A word
+// that begins with @ stands for a payload.
 func (l *lane) expand(e *operation, template string) (args []string) {
 	key := l.chance.IntN(2)
 	for i, word := range strings.Fields(template) {
+		if name, ok := strings.CutPrefix(word, "@"); ok {
+			args = append(args, l.drawPayload(e, name))
+			continue
+		}
 		switch word {
 		case "key":
 			word = fmt.Sprintf("%s%c", e.name, 'a'+key)

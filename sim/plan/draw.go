@@ -467,7 +467,7 @@ func (s *Scenario) add(o Scenario) {
 	w.Together, w.Ahead = max(w.Together, o.Workload.Together), max(w.Ahead, o.Workload.Ahead)
 	w.Cancel, w.Long, w.Sessions = max(w.Cancel, o.Workload.Cancel), max(w.Long, o.Workload.Long), max(w.Sessions, o.Workload.Sessions)
 	w.Types, w.Expiring, w.Blocking = max(w.Types, o.Workload.Types), max(w.Expiring, o.Workload.Expiring), max(w.Blocking, o.Workload.Blocking)
-	w.Extended = max(w.Extended, o.Workload.Extended)
+	w.Extended, w.Dumps = max(w.Extended, o.Workload.Extended), max(w.Dumps, o.Workload.Dumps)
 	w.Scripts, w.Databases = max(w.Scripts, o.Workload.Scripts), max(w.Databases, o.Workload.Databases)
 	w.Streams = max(w.Streams, o.Workload.Streams)
 	w.Spanning, w.Transfers = max(w.Spanning, o.Workload.Spanning), max(w.Transfers, o.Workload.Transfers)

@@ -93,6 +93,8 @@ type Work struct {
 	Sessions float64 `yaml:"sessions,omitempty"`
 	// Extended is the share of commands on hashes whose fields expire, HyperLogLogs and geospatial indexes.
 	Extended float64 `yaml:"extended,omitempty"`
+	// Dumps is the share of DUMP and RESTORE among the commands of Types, Expiring and Blocking.
+	Dumps float64 `yaml:"dumps,omitempty"`
 	// Databases is the share of commands on keys that have one name in several databases.
 	Databases float64 `yaml:"databases,omitempty"`
 	// Publishing is how often messages are published, as a share of the other commands. Subscribers then come and go on all servers.
@@ -118,7 +120,7 @@ type Work struct {
 func (w *Work) shares(yield func(string, *float64) bool) {
 	_ = yield("together", &w.Together) && yield("cancel", &w.Cancel) && yield("long", &w.Long) && yield("extended", &w.Extended) &&
 		yield("types", &w.Types) && yield("expiring", &w.Expiring) && yield("blocking", &w.Blocking) &&
-		yield("streams", &w.Streams) &&
+		yield("streams", &w.Streams) && yield("dumps", &w.Dumps) &&
 		yield("scripts", &w.Scripts) && yield("sessions", &w.Sessions) && yield("databases", &w.Databases) &&
 		yield("publishing", &w.Publishing) && yield("tracking", &w.Tracking) &&
 		yield("spanning", &w.Spanning) && yield("transfers", &w.Transfers) && yield("queues", &w.Queues) && yield("ordered", &w.Ordered) &&

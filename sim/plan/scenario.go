@@ -82,6 +82,8 @@ type Workload struct {
 	Sessions float64 `yaml:"sessions"`
 	// Extended is the share of commands on hashes whose fields expire, HyperLogLogs and geospatial indexes.
 	Extended float64 `yaml:"extended"`
+	// Dumps is the share of DUMP and RESTORE among the commands of Types, Expiring and Blocking.
+	Dumps float64 `yaml:"dumps"`
 	// Databases is the share of commands on keys that have one name in several databases.
 	Databases float64 `yaml:"databases"`
 	// Publishing is how often messages are published, as a share of the other commands. Subscribers then come and go on all servers.
@@ -104,8 +106,8 @@ type Workload struct {
 func (w Workload) work() Work {
 	return Work{
 		Pause: w.Pause, Reads: w.Reads, Together: w.Together, Ahead: w.Ahead, Cancel: w.Cancel, Long: w.Long, Extended: w.Extended,
-		Streams: w.Streams,
-		Types:   w.Types, Expiring: w.Expiring, Blocking: w.Blocking, Scripts: w.Scripts, Sessions: w.Sessions, Databases: w.Databases,
+		Streams: w.Streams, Dumps: w.Dumps,
+		Types: w.Types, Expiring: w.Expiring, Blocking: w.Blocking, Scripts: w.Scripts, Sessions: w.Sessions, Databases: w.Databases,
 		Publishing: w.Publishing, Tracking: w.Tracking,
 		Spanning: w.Spanning, Transfers: w.Transfers, Queues: w.Queues, Ordered: w.Ordered, Backups: w.Backups,
 	}

@@ -183,6 +183,7 @@ var simplifications = []func(*plan.Plan){
 	func(p *plan.Plan) { p.Work.Types = 0 },
 	func(p *plan.Plan) { p.Work.Expiring = 0 },
 	func(p *plan.Plan) { p.Work.Extended = 0 },
+	func(p *plan.Plan) { p.Work.Dumps = 0 },
 	func(p *plan.Plan) { p.Work.Blocking = 0 },
 	func(p *plan.Plan) { p.Work.Scripts = 0 },
 	func(p *plan.Plan) { p.Work.Streams = 0 },
@@ -234,10 +235,10 @@ func unchanged(p plan.Plan, change func(*plan.Plan)) bool {
 }
 
 // traits are what can be made harmless.
-func traits(p plan.Plan) [24]any {
+func traits(p plan.Plan) [25]any {
 	w := p.Work
 	return [...]any{p.Network, p.Disk, p.Limits, p.Cluster, p.Elastic, w.Together, w.Ahead, w.Cancel, w.Long, w.Types, w.Expiring, w.Blocking, w.Scripts, w.Streams, w.Sessions,
-		w.Databases, w.Publishing, w.Tracking, w.Extended, w.Spanning, w.Transfers, w.Queues, w.Ordered, w.Backups}
+		w.Databases, w.Publishing, w.Tracking, w.Extended, w.Spanning, w.Transfers, w.Queues, w.Ordered, w.Backups, w.Dumps}
 }
 
 // An operation is one of a lane.
