@@ -113,3 +113,39 @@ func TestMigrateFromRedis(t *testing.T) {
 	same(ours, "after MIGRATE from Redis Cluster")
 	expect(member, "cmdstat_migrate:calls=6", "INFO commandstats")
 }
+
+// RESTORE is a write like any other, also across partitions.
+func TestRestoreWakesAndInvalidates(t *testing.T) {
+	node := startNode(t, 4)
+	var conns [4]*endpoint
+	for i := range conns {
+		conns[i] = dialEndpoint(t, node)
+		defer conns[i].Close()
+	}
+	e, popper, reader, cache := conns[0], conns[1], conns[2], conns[3]
+	e.do("RPUSH", "a", "job")
+	e.do("XADD", "b", "1-1", "f", "entry")
+	list := e.do("DUMP", "a").text
+	cache.do("HELLO", "3")
+	cache.do("CLIENT", "TRACKING", "ON")
+	cache.do("DUMP", "c")
+	must(fmt.Fprint(popper, "BLPOP c 0\r\n"))(t)
+	must(fmt.Fprint(reader, "XREAD BLOCK 0 STREAMS d 0\r\n"))(t)
+	for began := time.Now(); !strings.Contains(e.do("INFO", "clients").text, "blocked_clients:2"); time.Sleep(time.Millisecond) {
+		if time.Since(began) > patience {
+			t.Fatal("the clients do not block")
+		}
+	}
+	e.do("MULTI")
+	e.do("RESTORE", "c", "0", list)
+	e.do("RESTORE", "a", "0", list)
+	e.do("EVAL", "return redis.call('restore', KEYS[2], 0, redis.call('dump', KEYS[1]))", "2", "b", "d")
+	if got := e.do("EXEC").String(); got != `*[+"OK" -"BUSYKEY Target key name already exists." +"OK"]` {
+		t.Fatal(got)
+	}
+	for i, want := range []string{"job", "entry", "invalidate"} {
+		if got := must(readValue(conns[1+i].in))(t).String(); !strings.Contains(got, want) {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	}
+}
