@@ -169,7 +169,7 @@ func (f *backupFlags) record(ctx context.Context, cluster *router.Client, report
 	if report.Level < directory.BackupLevel {
 		return
 	}
-	if _, err := cluster.Admin(ctx, directory.Command{Kind: directory.RecordBackup, Time: uint64(time.Now().Unix())}); err != nil {
+	if _, err := cluster.Admin(ctx, directory.Command{Kind: directory.RecordBackup, Time: uint64(report.Time.Unix())}); err != nil {
 		report.warn("the cluster has not recorded the time of this backup: %v", err)
 	}
 }
@@ -186,7 +186,7 @@ func (r *backupReport) print(out, errs io.Writer, asJSON bool) error {
 		where = "standard output"
 	}
 	readers := map[int]string{9: "5", 10: "7.0", 12: "7.4"}[r.RDBVersion]
-	_, err := fmt.Fprintf(out, "saved %s to %s in %.1f s\ntime of the cut  %s\nformat           RDB %d, for Redis %s and later\nsize             %s\n",
+	_, err := fmt.Fprintf(out, "saved %s to %s in %.1f s\ncomplete up to   %s\nformat           RDB %d, for Redis %s and later\nsize             %s\n",
 		fmt.Sprint(r.Keys, " keys"), where, r.Seconds, r.Time.Format("2006-01-02 15:04:05.000 MST"), r.RDBVersion, readers, fileSize(r.Bytes))
 	for _, old := range r.Removed {
 		fmt.Fprintln(out, "removed         ", old)

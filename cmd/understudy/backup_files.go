@@ -71,10 +71,10 @@ func resolved(path string) string {
 	return path
 }
 
-// name returns the name of a backup that was cut at some time.
-func (t *backupTarget) name(cut time.Time) string {
+// name returns the name of a backup that began at some time.
+func (t *backupTarget) name(began time.Time) string {
 	if t.path == "" {
-		return filepath.Join(t.dir, cut.UTC().Format(datedBackup))
+		return filepath.Join(t.dir, began.UTC().Format(datedBackup))
 	}
 	return t.path
 }

@@ -38,7 +38,8 @@ type Progress struct {
 
 // A Result describes a backup.
 type Result struct {
-	// Time is that of the cut, by the cluster's clocks.
+	// Time is when the backup began. It holds all writes that were acknowledged before. The stamp of its cut would
+	// not do, because that is old if the cluster is idle.
 	Time           time.Time
 	Partitions     int
 	Keys, Expiring int64
@@ -61,6 +62,7 @@ func Write(ctx context.Context, cluster *router.Client, out File, o Options) (Re
 	if o.StallTimeout == 0 {
 		o.StallTimeout = DefaultStallTimeout
 	}
+	began := time.Now().UTC()
 	spool, err := Scratch(o.SpoolDir)
 	if err != nil {
 		return Result{}, err
@@ -70,7 +72,7 @@ func Write(ctx context.Context, cluster *router.Client, out File, o Options) (Re
 	if err != nil {
 		return Result{}, err
 	}
-	return writeCut(ctx, cut, spool, out, o.Progress)
+	return writeCut(ctx, cut, began, spool, out, o.Progress)
 }
 
 // Scratch creates a file in a directory and removes its name, so that not even a killed process leaves it behind.
@@ -113,8 +115,8 @@ const (
 )
 
 // writeCut converts a cut to the RDB format.
-func writeCut(ctx context.Context, cut Cut, spool io.ReaderAt, out File, progress func(Progress)) (Result, error) {
-	result := Result{Time: time.Unix(0, int64(cut.Stamp)).UTC(), Partitions: len(cut.Partitions)}
+func writeCut(ctx context.Context, cut Cut, began time.Time, spool io.ReaderAt, out File, progress func(Progress)) (Result, error) {
+	result := Result{Time: began, Partitions: len(cut.Partitions)}
 	counted := &countingWriter{Writer: out}
 	w := rdb.NewWriter(counted)
 	w.Aux("ctime", strconv.FormatInt(result.Time.Unix(), 10))
