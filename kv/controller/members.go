@@ -77,8 +77,8 @@ func (r *round) observeNodes() {
 	}
 }
 
-// missed reports whether most of the nodes that answer do not reach a node. One witness is enough only
-// if there can be no second one.
+// missed reports whether most of the nodes that answer do not reach a node. One witness is enough only if there can be
+// no second one, or if the directory group has only one member: a cluster that has just begun to grow may lose all others.
 func (r *round) missed(id ring.NodeID) bool {
 	possible, witnesses, missing := 0, 0, 0
 	for _, member := range r.m.Members {
@@ -92,7 +92,7 @@ func (r *round) missed(id ring.NodeID) bool {
 			}
 		}
 	}
-	return 2*missing > witnesses && missing >= min(2, possible)
+	return 2*missing > witnesses && missing >= min(2, possible, len(r.m.DirectoryOwners))
 }
 
 func (n *node) noteStopped(now time.Duration) {

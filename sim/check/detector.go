@@ -101,7 +101,7 @@ func (d *Detector) suspect(n Node) bool {
 			witnesses++
 		}
 	}
-	return witnesses >= min(2, possible)
+	return witnesses >= min(2, possible, len(d.directory.newest.DirectoryOwners))
 }
 
 // steady reports whether n has run, at its usual pace, for as long as a controller remembers.
