@@ -122,6 +122,8 @@ func (a *Actor) needsUpload(c *Call) bool {
 	switch size := c.bytes + c.attachedBytes() + len(c.Ops)*opBytes; {
 	case c.ticket != nil || c.whole || a.maps.current.Level < kv.LargeLevel:
 		return false
+	case len(c.Ops) == 1 && c.Ops[0].Kind == kv.Step: // a leader must recognize a release, however short the pieces are
+		return false
 	case c.write:
 		return size > 2*a.config.PieceBytes
 	default:

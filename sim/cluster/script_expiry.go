@@ -123,9 +123,6 @@ func (s *script) expireIdly() {
 	if followers := s.followers(); len(followers) > 0 && s.plan.Seed.Stream("idle leader").Chance(0.5) {
 		if s.changeLeader(followers[0]); s.group() == groupAt(0) && s.places.Partitions() > 1 {
 			entries += 2 // the new coordinator opens an epoch and releases the partition
-			if tinyPieces {
-				entries += 3 // the release travels as two pieces, which are joined and acknowledged
-			}
 		}
 	}
 	s.sleep(began + ttl - time.Millisecond - s.world.Now())
