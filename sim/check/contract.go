@@ -380,7 +380,7 @@ func (o *Operation) mustUseItsTime() {
 		cmd := o.contract.commands[p.commandID]
 		return cmd != nil && (cmd.forgotten || cmd.refused == kv.SessionExpired)
 	}
-	if left := o.deadline - o.contract.now(); left > 0 && !slices.ContainsFunc(o.sent, forgotten) {
+	if left := o.deadline - o.contract.now(); left > 0 && !slices.ContainsFunc(slices.Concat(o.sent, o.reduced), forgotten) {
 		o.violate(TriedToTheEnd, 0, "gave up %v before its deadline\nrequest: %v", left, o.ops)
 	}
 }

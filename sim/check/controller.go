@@ -142,8 +142,8 @@ func (c *Controller) Answered(n Node, s wire.NodeStatus) {
 	for _, member := range c.directory.newest.Members {
 		k := v.suspicion(Node(member.ID))
 		accused := v.accuses(Node(member.ID))
-		if accused && !k.accused && k.served {
-			k.since, k.served, k.outvoted = c.now(), false, false
+		if accused && k.served {
+			k.since, k.served, k.outvoted = c.now(), false, k.outvoted && k.accused
 		}
 		k.accused = accused
 	}

@@ -43,6 +43,8 @@ type monitor struct {
 	copies    *diskCopies                       // is told of each heartbeat
 	copied    []byte                            // the command at hand, as the state machine gets it
 	jobs      []*observedJob                    // that have not ended
+	// relayed counts the answers without a leader that a follower has received and has yet to pass on.
+	relayed map[check.ReadID]int
 	// midEntry has the machine in newest that last began a job for an entry, until that job ends.
 	midEntry      map[check.Group]peer.StateMachine
 	answersBehind int    // to session reads, from a state that lacked a committed entry
@@ -78,6 +80,7 @@ func newMonitor(w *sim.World, snapshots snapshot.Config, report func(check.Viola
 		refusedLevel: map[actors.NodeID]bool{},
 		newest:       map[check.Group]peer.StateMachine{},
 		midEntry:     map[check.Group]peer.StateMachine{},
+		relayed:      map[check.ReadID]int{},
 		leaders:      map[check.Group]check.Node{},
 	}
 	o.consensus.Epoch = raft.StampOf(w.Epoch())
@@ -270,13 +273,15 @@ func (o *monitor) asked(e *sim.Event, q message.Request) {
 // answered tells the checks what a node answers, if it may have been a read, or is no.
 func (o *monitor) answered(e *sim.Event, r message.Response) {
 	g, n := groupOf(e.From.Name), check.Node(e.Node)
+	q := question(e.To, e.Node, r.ID, r.Client)
 	switch {
-	case r.Observed != 0 && o.consensus.SessionReadAnswered(g, question(e.To, e.Node, r.ID, r.Client), r.Position):
+	case r.Observed != 0 && o.consensus.SessionReadAnswered(g, q, r.Position):
 		o.countSessionAnswer(g, r.Position)
 	case r.Client == nil && r.Leader != raft.None && r.Leader != n && r.Outcome != message.NotLeader:
 		// A follower hands back what its leader has answered.
+	case r.Client == nil && r.Leader == raft.None && o.relayed[q] > 0:
+		o.relayed[q]-- // likewise, from a leader that has stepped down during a long read
 	case r.Outcome == message.Done:
-		q := question(e.To, e.Node, r.ID, r.Client)
 		o.consensus.ReadAnswered(g, q)
 		o.protocol.ReadAnswered(g, q)
 	case r.Outcome == message.Overloaded && string(r.Body) == message.DiskFull && o.limitedDisks: // see checkFullDisks
@@ -290,9 +295,13 @@ func (o *monitor) delivered(e *sim.Event) {
 	if q, ok := e.Message.(message.Request); ok && q.Read && q.LogFrom == 0 {
 		o.protocol.ReadReceived(question(e.From, e.Node, q.ID, q.Client))
 	}
-	switch e.Message.(type) {
+	switch m := e.Message.(type) {
 	case snapshot.PieceRequest, snapshot.Piece: // also of a client's backup
 		o.snapshotMessage(e)
+	case message.Response:
+		if m.Client != nil && m.Leader == raft.None && m.Outcome == message.Done {
+			o.relayed[question(e.From, e.Node, m.ID, m.Client)]++
+		}
 	}
 	if e.Node.IsClient() || e.From.Node.IsClient() {
 		return

@@ -205,7 +205,12 @@ func (p *probes) findUnsafe() string {
 		c := p.monitor.consensus.Configuration(groupAt(g))
 		for _, voters := range [][]raft.ID{c.Voters, c.Outgoing} {
 			healthy := slices.DeleteFunc(slices.Clone(voters), func(id raft.ID) bool {
-				return !slices.Contains(present, ring.NodeID(id)) || p.monitor.consensus.Replica(groupAt(g), id).Damaged
+				if !slices.Contains(present, ring.NodeID(id)) {
+					return true
+				}
+				// A node cannot wait for the repair of a directory group that, for all it knows, may never start.
+				unaware := g == ring.Directory && !p.processes[actors.NodeID(id)].m.Bootstrapped()
+				return p.monitor.consensus.Replica(groupAt(g), id).Damaged && !unaware
 			})
 			if p.tolerant[g] && len(voters) > 0 && 2*(len(healthy)-1) <= len(voters) {
 				return fmt.Sprintf("all nodes report ready, but %v cannot tolerate a node failure: of voters %d, only %d are healthy", groupAt(g), voters, healthy)

@@ -86,13 +86,13 @@ func (r *run) play(steps []step) {
 }
 
 func (s *script) group() check.Group    { return groupAt(s.partition) }
-func (s *script) leader() actors.NodeID { return actors.NodeID(s.monitor.leaders[s.group()]) }
+func (s *script) leader() actors.NodeID { return actors.NodeID(s.leaderOf(s.partition)) }
 
 // followers returns the voters beside the leader.
 func (s *script) followers() (nodes []actors.NodeID) {
 	voters := s.monitor.consensus.Configuration(s.group()).Voters
 	for _, n := range voters {
-		if actors.NodeID(n) != s.leader() && len(voters) > 1 { // a sole voter leads, whatever a removed replica has reported
+		if actors.NodeID(n) != s.leader() && len(voters) > 1 {
 			nodes = append(nodes, actors.NodeID(n))
 		}
 	}
