@@ -54,13 +54,13 @@ func (p *partition) handleResponse(ctx actors.Context, from actors.NodeID, c *Ca
 		return
 	}
 	switch r.Outcome {
-	case message.Done, message.Piece: // the store has answered: see below
-		if r.Download == 0 {
-			break
+	case message.Done, message.Piece: // the store has answered
+		complete := r.Download == 0
+		if !complete {
+			r, complete = p.receivePiece(c, r)
 		}
-		var complete bool
-		if r, complete = p.receivePiece(c, r); !complete {
-			return
+		if complete {
+			p.handleReply(ctx, from, c, r, fromLeader)
 		}
 	case message.Working:
 		if c.advanced(); c.isWith(from) {
@@ -68,41 +68,45 @@ func (p *partition) handleResponse(ctx actors.Context, from actors.NodeID, c *Ca
 			c.sentAt = a.now
 			p.inFlight.pushBack(&c.queue)
 		}
-		return
 	case message.Refused:
 		a.finish(c, c.newError(Invalid, errors.New(string(r.Body))))
-		return
 	case message.Overloaded: // there may be room soon, so the call goes on until its deadline
-		if string(r.Body) == message.Blocked {
-			p.retryBlocked(from, c)
-			return
-		}
-		if string(r.Body) == message.DiskFull && a.config.Once && c.refusals+1 == c.sends { // no copy can take effect
-			a.fail(c, Overloaded, ErrDiskFull)
-			return
-		}
-		if c.premature = string(r.Body) == message.Premature; !c.premature && string(r.Body) != message.HandingOver {
-			c.overloads++
-		}
-		if c.premature && c.owner != nil && p.sendWhole(c.owner) {
-			return
-		}
-		p.retryLater(ctx, from, c)
-		return
+		p.handleOverload(ctx, from, c, r.Body)
 	case message.Parked:
 		if c.refusals++; c.ticket != nil && c.failureCode() == Unavailable {
 			a.finish(c, errParked)
 		}
-		return
 	case message.NotLeader:
 		c.refusals++
 		p.retryElsewhere(from, c, actors.NodeID(r.Leader))
-		return
 	default: // the leader cannot tell, or it is newer than this client: it may have an effect
 		p.retryElsewhere(from, c, actors.NodeID(r.Leader))
+	}
+}
+
+// handleOverload retries a call that a node has no room for, or fails it if the refusal is final.
+func (p *partition) handleOverload(ctx actors.Context, from actors.NodeID, c *Call, reason []byte) {
+	a := p.actor
+	if string(reason) == message.Blocked {
+		p.retryBlocked(from, c)
 		return
 	}
+	if string(reason) == message.DiskFull && a.config.Once && c.refusals+1 == c.sends { // no copy can take effect
+		a.fail(c, Overloaded, ErrDiskFull)
+		return
+	}
+	if c.premature = string(reason) == message.Premature; !c.premature && string(reason) != message.HandingOver {
+		c.overloads++
+	}
+	if c.premature && c.owner != nil && p.sendWhole(c.owner) {
+		return
+	}
+	p.retryLater(ctx, from, c)
+}
 
+// handleReply acts on the verdict in a complete reply of the store.
+func (p *partition) handleReply(ctx actors.Context, from actors.NodeID, c *Call, r message.Response, fromLeader bool) {
+	a := p.actor
 	reply, err := kv.DecodeReply(r.Body)
 	if err != nil {
 		a.fail(c, c.failureCode(), err)
@@ -115,35 +119,7 @@ func (p *partition) handleResponse(ctx actors.Context, from actors.NodeID, c *Ca
 		if fromLeader {
 			p.redirects, p.overloads, p.searchedLong = 0, 0, false
 		}
-		if c.batch != nil && c.blocked && len(reply.Results) == 0 {
-			a.disband(c.batch)
-			return
-		}
-		if voided := c.ticket != nil && len(reply.Results) == 0; !voided && len(reply.Results) != len(c.Ops) {
-			a.fail(c, c.failureCode(), errResults)
-			return
-		}
-		if !c.write && !c.large && c.batch == nil && !c.bounced && !c.keyless() && a.maps.current.Level >= kv.LargeLevel &&
-			slices.ContainsFunc(reply.Results, a.needsMoreRoom) {
-			p.repeatAsLarge(c)
-			return
-		}
-		if c.attachScripts(reply.Results) {
-			p.repeatWithScripts(c)
-			return
-		}
-		if c.needsCoordinator(reply.Results) {
-			p.repeatAtCoordinator(c)
-			return
-		}
-		remembered := r.Download != 0 && c.session != nil
-		c.Results, c.Stamp, c.observed = reply.Results, uint64(r.Stamp), cmp.Or(r.Observed, r.Stamp)
-		if c.Followed = r.Followed; c.write {
-			p.noteWritten(r.Stamp)
-		}
-		if a.finish(c, nil); remembered {
-			p.acknowledge(kv.Session{})
-		}
+		p.handleResults(c, r, reply.Results)
 	case kv.Invalid:
 		a.finish(c, c.newError(Invalid, errInvalid))
 	case kv.WindowFull, kv.Crowded, kv.Early:
@@ -156,6 +132,40 @@ func (p *partition) handleResponse(ctx actors.Context, from actors.NodeID, c *Ca
 		a.finish(c, c.newError(Unknown, errForgotten))
 	default:
 		a.fail(c, c.failureCode(), errors.New(reply.Verdict.String()))
+	}
+}
+
+// handleResults finishes a call that the store has applied, unless its results say that it must run again in another form.
+func (p *partition) handleResults(c *Call, r message.Response, results []kv.Result) {
+	a := p.actor
+	if c.batch != nil && c.blocked && len(results) == 0 {
+		a.disband(c.batch)
+		return
+	}
+	if voided := c.ticket != nil && len(results) == 0; !voided && len(results) != len(c.Ops) {
+		a.fail(c, c.failureCode(), errResults)
+		return
+	}
+	if !c.write && !c.large && c.batch == nil && !c.bounced && !c.keyless() && a.maps.current.Level >= kv.LargeLevel &&
+		slices.ContainsFunc(results, a.needsMoreRoom) {
+		p.repeatAsLarge(c)
+		return
+	}
+	if c.attachScripts(results) {
+		p.repeatWithScripts(c)
+		return
+	}
+	if c.needsCoordinator(results) {
+		p.repeatAtCoordinator(c)
+		return
+	}
+	remembered := r.Download != 0 && c.session != nil
+	c.Results, c.Stamp, c.observed = results, uint64(r.Stamp), cmp.Or(r.Observed, r.Stamp)
+	if c.Followed = r.Followed; c.write {
+		p.noteWritten(r.Stamp)
+	}
+	if a.finish(c, nil); remembered {
+		p.acknowledge(kv.Session{})
 	}
 }
 
