@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/client"
+	"github.com/understudy-kv/understudy/sim/plan"
 	"github.com/understudy-kv/understudy/sim/simtest"
 )
 
@@ -113,4 +114,46 @@ func TestWatchGivesUp(t *testing.T) {
 			t.Errorf("after %d attempts: %v; the result: %v", attempts, err, sum.Err())
 		}
 	})
+}
+
+// The stamps of two partitions can be far apart. Checked against an older stamp than its partition's, an absent key
+// would conflict with its own past. Checked against a newer one, it could come and go unnoticed.
+func TestWatchUsesTheStampOfEachPartition(t *testing.T) {
+	for conflicts, name := range []string{"undisturbed", "disturbed"} {
+		t.Run(name, func(t *testing.T) {
+			simtest.Run(t, simtest.Config{}, func(t *testing.T, c *simtest.Cluster) { watchDistantStamps(t, c, conflicts) })
+		})
+	}
+}
+
+func watchDistantStamps(t *testing.T, c *simtest.Cluster, conflicts int) {
+	ctx, watcher, other := t.Context(), c.Client(), c.Client()
+	const behind, ahead = "b", "a"
+	// A new leader of partition 0 would carry its stamps to the other partitions, because it runs the coordinator.
+	if m := watcher.Map(); m.Locate([]byte(behind)) != 0 || m.Locate([]byte(ahead)) == 0 {
+		t.Fatal("the keys are in the wrong partitions")
+	}
+	comeAndGo := func(db *client.Client, key string) {
+		errPut := db.Put(ctx, key, nil)
+		if _, err := db.Delete(ctx, key); err != nil || errPut != nil {
+			t.Fatal(errPut, err)
+		}
+	}
+	comeAndGo(other, behind)
+	for range 5 { // each new leader moves the stamps a second ahead
+		c.Strike(plan.Strike{Kind: plan.Transfer, Target: c.Leader(ahead), For: 50 * time.Millisecond})
+		time.Sleep(100 * time.Millisecond)
+	}
+	comeAndGo(watcher, ahead) // not the other client, whose writes are stamped above all that it has seen
+	attempts := 0
+	err := watcher.Watch(ctx, func(tx *client.Batch) error {
+		if attempts++; attempts <= conflicts {
+			comeAndGo(other, behind)
+		}
+		tx.Set(ahead, "x")
+		return nil
+	}, behind, ahead)
+	if err != nil || attempts != conflicts+1 {
+		t.Errorf("%v after %d attempts, want success after %d", err, attempts, conflicts+1)
+	}
 }
