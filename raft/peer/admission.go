@@ -90,7 +90,7 @@ func (p *Peer) park(ctx actors.Context, w parked) bool {
 	}
 	ctx.Mark(markParked)
 	w.space.Group, w.since = p.config.Group, ctx.Now()
-	if s.parked = append(s.parked, w); len(s.parked) == 1 {
+	if s.parked = append(s.parked, w); len(s.parked) == 1 && s.answer == nil { // otherwise resumeParked asks
 		ctx.Send(p.config.Owner, w.space)
 	}
 	return true
@@ -191,7 +191,8 @@ func (p *Peer) admitToDisk(ctx actors.Context, q *message.Request, c client) boo
 	s := &p.snapshots.space
 	full, exhausted := p.fullDisk()
 	denied := s.answer != nil && !s.answer.Granted
-	mayPark := s.answer == nil && q.Wait == nil && c.turn == nil
+	// What remains of a denied command may still be too long, so it asks again.
+	mayPark := (s.answer == nil || denied) && q.Wait == nil && c.turn == nil
 	if !full && !denied && (!mayPark || s.withinShare(len(q.Body))) {
 		s.pending += len(q.Body)
 		return true

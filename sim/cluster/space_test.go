@@ -1,11 +1,16 @@
 package cluster
 
 import (
+	"errors"
+	"fmt"
 	"os"
+	"slices"
 	"testing"
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/sim"
 	"github.com/understudy-kv/understudy/sim/check"
 	"github.com/understudy-kv/understudy/sim/disk"
@@ -69,5 +74,42 @@ func TestLongCommandForFullFollowers(t *testing.T) {
 	}
 	if report := Run(p); report.Verdict != check.Pass {
 		t.Error(report)
+	}
+}
+
+// A leader that has no space for a command takes out what would add data. What remains may be as long as before.
+func TestLongRemainderOfRefusedCommand(t *testing.T) {
+	long := make([]byte, 131_000)
+	for name, ops := range map[string]func(key []byte) []kv.Op{
+		"script": func(key []byte) []kv.Op {
+			return []kv.Op{kv.NewScript([]byte("return 1")).Op([][]byte{key, long}, 1, false)}
+		},
+		"deletions and a write": func(key []byte) []kv.Op {
+			ops := []kv.Op{{Kind: kv.Put, Key: key}}
+			for name := range slices.Chunk(long, 1000) {
+				ops = append(ops, kv.Op{Kind: kv.Delete, Key: fmt.Appendf(nil, "{%s}%s", key, name)})
+			}
+			return ops
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			p := plan.Draw(leaderCrashes, 3)
+			p.Strikes, p.Limits = nil, plan.Limits{Volume: 100_000}
+			f := &filling{run: newRun(p)}
+			f.build(nil)
+			defer f.world.Close()
+			f.world.RunUntil(f.over, 5*time.Second)
+			done := false
+			call := &router.Call{Ops: ops(f.keyIn(0)), Done: func(*router.Call) { done = true }}
+			f.world.Send(f.clients[0], router.Submit{Calls: []*router.Call{call}})
+			if f.waitFor(func() bool { return done }, healLimit); !errors.Is(call.Err, router.ErrDiskFull) {
+				t.Errorf("the command returned %.200v, want a full disk", call.Err)
+			}
+			f.checkNoLogWaited()
+			f.demandGrowth("a long command was refused")
+			for _, v := range f.violations {
+				t.Errorf("%.200v", v)
+			}
+		})
 	}
 }
