@@ -84,6 +84,22 @@ func TestNodeUnit(t *testing.T) {
 	}
 }
 
+func TestBackupUnit(t *testing.T) {
+	unit, node, env := assignments(gen(t, "backup-unit")), assignments(gen(t, "unit")), assignments(gen(t, "env"))
+	for _, command := range []string{unit["ExecStartPre"], unit["ExecStart"]} {
+		checkCommand(t, strings.Fields(os.Expand(command, func(name string) string { return env[name] })), nil)
+	}
+	if !slices.Contains(strings.Fields(unit["ExecStart"]), "/var/lib/"+unit["StateDirectory"]) {
+		t.Errorf("%q does not write to the unit's only writable directory", unit["ExecStart"])
+	}
+	shared := regexp.MustCompile(`^(User|Group|Environment|UMask|Capability|Lock|Memory|NoNew|Private|Protect|Restrict|SystemCall)`)
+	for name, want := range node {
+		if got, set := unit[name]; shared.MatchString(name) && (!set || got != want) {
+			t.Errorf("%s is %q for the node, but %q for the backup", name, want, got)
+		}
+	}
+}
+
 func TestComposeFile(t *testing.T) {
 	var file struct {
 		Services map[string]struct {
@@ -121,6 +137,26 @@ func TestComposeFile(t *testing.T) {
 		if err := cmp.Or(data.Set(env["UNDERSTUDY_MAX_MEMORY"]), limit.Set(s.Memory)); err != nil || data == 0 || data > limit/2 {
 			t.Errorf("%s: --max-memory is %v of %v: %v", name, data, limit, err)
 		}
+	}
+}
+
+func TestCronJobArguments(t *testing.T) {
+	var job struct {
+		Spec struct{ Containers []container }
+	}
+	documents := strings.Split(gen(t, "cronjob"), "\n---\n")
+	template, err := yaml.PathString("$.spec.jobTemplate.spec.template")
+	if err := cmp.Or(err, template.Read(strings.NewReader(documents[len(documents)-1]), &job)); err != nil {
+		t.Fatal(err)
+	}
+	backup := job.Spec.Containers[0]
+	checkCommand(t, backup.Command, backup.variables())
+	node, _ := readStatefulSet(t)
+	if got, want := backup.variables()["UNDERSTUDY_ADDR"], node.variables()["UNDERSTUDY_JOIN"]; got != want {
+		t.Errorf("the backup connects to %s, but the nodes are at %s", got, want)
+	}
+	if !slices.Contains(backup.Command, backup.Mounts[0].Path) || path.Dir(backup.variables()["UNDERSTUDY_SECRET_FILE"]) != backup.Mounts[1].Path {
+		t.Errorf("the backups or the secret are not on the volumes %v", backup.Mounts)
 	}
 }
 
