@@ -1,0 +1,383 @@
+package importer
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"iter"
+	"slices"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/internal/rdb"
+	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/ring"
+)
+
+// A follower copies one shard: its snapshot first, and then its stream of commands.
+type follower struct {
+	*Importer
+	shard     *shard
+	link      *link
+	control   control
+	writer    *writer
+	deadlines *deadlineTable
+	repairs   repairs
+
+	position           int64 // the offset up to which the stream has been applied
+	commands, recopied int64
+	lastWrite          time.Time
+	lastWriteEnd       int64 // the offset after the last write that cannot be an expiry
+	stillWritten       bool
+
+	// The monitor and Progress share these. See live.go.
+	mu                   sync.Mutex
+	ahead                []sample // that position has not reached
+	sampledAt, settledAt time.Time
+	monitorErr           error
+	shown                Lag
+	shownWrite           time.Time
+	following            bool
+}
+
+func (im *Importer) newFollower(s *shard, shards int) *follower {
+	return &follower{
+		Importer: im, shard: s, control: control{shard: s}, writer: im.newWriter(shards), deadlines: newDeadlineTable(),
+		repairs: repairs{waiting: map[dbKey]struct{}{}, fetched: map[dbKey]struct{}{}},
+	}
+}
+
+// connect checks that the shard's offset can be measured, and asks for a snapshot.
+func (f *follower) connect(ctx context.Context) error {
+	f.settledAt = time.Now()
+	return persist(ctx, min(f.options.Timeout, dialTimeout), func() error {
+		err := f.control.use(ctx, func(c *conn) error {
+			info, err := c.do("INFO", "replication")
+			if err == nil && infoField(info.Text, "master_repl_offset") == "" {
+				return &refusal{"INFO", "no replication offset"}
+			}
+			if infoField(info.Text, "role") == "slave" {
+				f.tally.warn("The source is a replica. The import cannot tell whether it has all writes of its master.")
+			}
+			return err
+		})
+		if err == nil {
+			f.link, err = openLink(ctx, f.shard)
+		}
+		return err
+	})
+}
+
+// errOtherHistory means that an offset does not refer to the stream that is being followed.
+var errOtherHistory = errors.New("the replication ID of the source has changed")
+
+// offsetIn returns the replication offset in a reply to INFO.
+func (f *follower) offsetIn(info []byte) (int64, error) {
+	if _, history := f.link.current(); infoField(info, "master_replid") != history {
+		return 0, errOtherHistory
+	}
+	return strconv.ParseInt(infoField(info, "master_repl_offset"), 10, 64)
+}
+
+func (f *follower) loadSnapshot(ctx context.Context, alone bool) error {
+	r, size, err := f.link.snapshot()
+	if err != nil {
+		return err
+	}
+	if !alone {
+		size = -1
+	}
+	f.enter(Loading, size)
+	in := bufio.NewReaderSize(countingReader{r, &f.read}, readBufferBytes)
+	l := loader{tally: &f.tally, writer: f.writer, visit: func(it *rdb.Item) bool {
+		if !f.shard.owns(it.Key) {
+			f.tally.omit("key in a slot that its master does not serve", it.DB, it.Key)
+			return false
+		}
+		if fields := fieldDeadlines(it.Value.Collection); f.writer != nil && (it.ExpiresAt != 0 || fields != span{}) {
+			f.deadlines.set(dbKey{it.DB, string(it.Key)}, it.ExpiresAt, fields)
+		}
+		return true
+	}}
+	if _, err = l.readRDB(ctx, in); err == nil {
+		_, err = io.Copy(io.Discard, in) // up to the end of the transfer
+	}
+	if _, broken := errors.AsType[*rdb.Error](err); broken {
+		return fmt.Errorf("cannot read the snapshot of %v %w; if Redis has closed the connection, its log names the cause, "+
+			"which is often its client-output-buffer-limit for replicas", f.shard.source, err)
+	}
+	f.link.db, _ = strconv.Atoi(l.aux["repl-stream-db"]) // a replica does not begin its stream with SELECT
+	f.link.db = max(f.link.db, 0)
+	return err
+}
+
+const (
+	pollInterval = 20 * time.Millisecond
+	// quietTime is how long a draining follower watches for further writes. It waits for stale keys up to drainTime
+	// if the writes go on.
+	quietTime, drainTime = time.Second, 5 * time.Second
+)
+
+// follow applies the stream. Once drain is closed, it continues up to the source's offset at that time.
+func (f *follower) follow(ctx, interrupt context.Context, drain <-chan struct{}) error {
+	f.tally.update(func(r *Report) { r.Started = true })
+	f.writer.written = new(atomic.Int64) // keys that are copied again do not count as written
+	f.position, f.lastWrite = f.link.received, time.Now()
+	f.link.applied.Store(f.position)
+	signal(f.link.ackNow) // after a diskless transfer, the stream begins with the first acknowledgement
+	go f.link.receive(ctx, f.options.Timeout, f.notify)
+	go f.monitor(ctx)
+	_, _ = f.sample(ctx) // so that the first lag is known; the monitor reports a failure
+	tick := time.NewTicker(pollInterval)
+	defer tick.Stop()
+	var target sample
+	var reachedAt time.Time
+	for {
+		if err := f.step(ctx); err != nil {
+			return err
+		}
+		if reachedAt.IsZero() && !target.at.IsZero() && f.position >= target.offset {
+			reachedAt = time.Now()
+		}
+		f.stillWritten = !target.at.IsZero() && f.lastWriteEnd > target.offset
+		if waited := time.Since(reachedAt); !reachedAt.IsZero() && waited > quietTime &&
+			(f.repairs.count() == 0 || f.stillWritten && waited > drainTime) {
+			return nil
+		}
+		select {
+		case <-f.link.ready:
+		case <-tick.C:
+		case <-ctx.Done():
+			return ErrInterrupted
+		case <-drain:
+			timeout := f.options.Timeout
+			if drain = nil; interrupt.Err() != nil {
+				timeout = min(timeout, drainTime)
+			}
+			if err := persist(ctx, timeout, func() (err error) { target, err = f.sample(ctx); return err }); err != nil {
+				return cmp.Or(f.step(ctx), fmt.Errorf("cannot confirm that everything from %v was copied: %w", f.shard.source, err))
+			}
+		}
+	}
+}
+
+// step applies what has arrived, and looks after the stale keys.
+func (f *follower) step(ctx context.Context) error {
+	units, last := f.link.take()
+	for len(units) > 0 {
+		// A fetched key must be written exactly where the stream reaches the offset of its copy.
+		n := len(units)
+		if len(f.repairs.copies) > 0 {
+			if i := slices.IndexFunc(units, func(u unit) bool { return u.end >= f.repairs.copies[0].offset }); i >= 0 {
+				n = i + 1
+			}
+		}
+		if err := f.applyAndRecord(ctx, units[:n]); err != nil {
+			return err
+		}
+		units = units[n:]
+	}
+	if last != nil {
+		return fmt.Errorf("cannot follow %v any further: %w", f.shard.source, last)
+	}
+	if err := f.fetchStale(ctx); err != nil {
+		return err
+	}
+	if err := f.writeCopies(); err != nil {
+		return err
+	}
+	f.deadlines.settle(f.publish().UnixMilli())
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.monitorErr
+}
+
+func (f *follower) applyAndRecord(ctx context.Context, units []unit) error {
+	if err := f.findKeys(ctx, units); err != nil {
+		return err
+	}
+	if err := f.apply(units); err != nil {
+		return err
+	}
+	now, wantsAck := time.Now(), false
+	for _, u := range units {
+		for i := range u.commands {
+			c := &u.commands[i]
+			if c.failed && c.isKeyless() {
+				return errors.New("the source has swapped one of its databases with a database above 15, which the cluster does not have")
+			}
+			if f.record(c, now.UnixMilli()); !c.is("del", "unlink", "hdel") {
+				f.lastWrite, f.lastWriteEnd = now, u.end
+			}
+		}
+		f.position, f.commands, wantsAck = u.end, f.commands+int64(len(u.commands)), wantsAck || u.wantsAck
+	}
+	if err := f.writeCopies(); err != nil {
+		return err
+	}
+	if f.link.applied.Store(f.position); wantsAck {
+		signal(f.link.ackNow)
+	}
+	return nil
+}
+
+// apply runs units in the cluster, each of them atomically, and marks the commands that fail. If every unit stays
+// within a partition, the partitions work in parallel. Otherwise all units form one transaction across partitions.
+func (f *follower) apply(units []unit) error {
+	partitions := f.options.Cluster.Map().Partitions()
+	groups := map[int][]unit{}
+	for i, u := range units {
+		if f.shard.slots != nil && slices.ContainsFunc(u.commands, func(c command) bool { return c.isKeyless() }) {
+			return f.applyAroundFlush(units[:i], u, units[i+1:])
+		}
+		if p, some := u.partition(partitions); some {
+			groups[p] = append(groups[p], u)
+		}
+	}
+	if groups[router.Everywhere] != nil {
+		groups = map[int][]unit{router.Everywhere: units}
+	}
+	return f.transact(groups)
+}
+
+// partition returns the partition of all operations of u, or [router.Everywhere]. It reports false if there are none.
+func (u unit) partition(partitions int) (p int, some bool) {
+	for i := range u.commands {
+		c := &u.commands[i]
+		if c.ops == nil {
+			continue
+		}
+		if c.isKeyless() {
+			return router.Everywhere, true
+		}
+		for _, k := range c.keys {
+			of := ring.Partition(ring.Slot([]byte(k.name)), partitions)
+			if some && of != p {
+				return router.Everywhere, true
+			}
+			p, some = of, true
+		}
+	}
+	return p, some
+}
+
+// transact runs each group of units as a transaction in its partition. A group that exceeds a limit is halved.
+func (f *follower) transact(groups map[int][]unit) error {
+	var calls []*router.Call
+	for p, units := range groups {
+		ops := []kv.Op{{Kind: kv.Begin}}
+		for c := range commandsOf(units) {
+			ops = append(ops, c.ops...)
+		}
+		if len(ops) == 1 {
+			continue
+		}
+		ops[0].Key = ops[1].Key
+		call := &router.Call{Ops: ops, Partition: p}
+		if command := (kv.Command{Ops: ops, Large: true, Session: kv.Session{ID: 1, Serial: 1}}); command.Validate() == nil {
+			calls = append(calls, call)
+		} else if err := f.halve(p, units); err != nil {
+			return err
+		}
+	}
+	if err := f.run(calls...); err != nil {
+		return err
+	}
+	for _, call := range calls {
+		for _, r := range call.Results {
+			if err := lackOfSpace(r); err != nil {
+				return err
+			}
+		}
+		if call.Results[0].Code != kv.OK {
+			if err := f.halve(call.Partition, groups[call.Partition]); err != nil {
+				return err
+			}
+			continue
+		}
+		results := call.Results[1:]
+		for c := range commandsOf(groups[call.Partition]) {
+			c.failed = c.failed || slices.ContainsFunc(results[:len(c.ops)], func(r kv.Result) bool { return r.Code != kv.OK })
+			results = results[len(c.ops):]
+		}
+	}
+	return nil
+}
+
+// halve runs units that were too much for one transaction in two. The keys of a single such unit are copied again.
+func (f *follower) halve(partition int, units []unit) error {
+	if half := len(units) / 2; half > 0 {
+		if err := f.transact(map[int][]unit{partition: units[:half]}); err != nil {
+			return err
+		}
+		return f.transact(map[int][]unit{partition: units[half:]})
+	}
+	for c := range commandsOf(units) {
+		if c.isKeyless() {
+			return errors.New("the source has flushed or swapped databases in a transaction that exceeds the cluster's limits")
+		}
+		c.failed = true
+	}
+	return nil
+}
+
+func commandsOf(units []unit) iter.Seq[*command] {
+	return func(yield func(*command) bool) {
+		for _, u := range units {
+			for i := range u.commands {
+				if !yield(&u.commands[i]) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// applyAroundFlush handles a flush by one master of a Redis Cluster, which must spare the keys of the other masters.
+func (f *follower) applyAroundFlush(before []unit, u unit, after []unit) error {
+	i := slices.IndexFunc(u.commands, func(c command) bool { return c.isKeyless() })
+	if err := f.apply(append(slices.Clip(before), unit{commands: u.commands[:i]})); err != nil {
+		return err
+	}
+	for _, op := range u.commands[i].ops {
+		if op.Kind != kv.Clear {
+			return errors.New("one master of the cluster has swapped two databases, which cannot be repeated for its keys alone")
+		}
+		for db := range uint8(kv.Databases) {
+			if op.OnlyDB && db != op.DB {
+				continue
+			}
+			if err := f.deleteOwnKeys(db); err != nil {
+				return err
+			}
+		}
+	}
+	return f.apply(append([]unit{{commands: u.commands[i+1:]}}, after...))
+}
+
+func (f *follower) deleteOwnKeys(db uint8) error {
+	for pages := f.onEachPartition(kv.Op{Kind: kv.Scan, DB: db}); len(pages) > 0; {
+		if err := f.run(pages...); err != nil {
+			return err
+		}
+		var next []*router.Call
+		for _, page := range pages {
+			for _, key := range page.Results[0].Keys {
+				if f.shard.owns(key) {
+					keyWriter{f.writer, db, key}.next(kv.Op{Kind: kv.Delete})
+				}
+			}
+			if from := page.Results[0].Next; from != nil {
+				next = append(next, &router.Call{Ops: []kv.Op{{Kind: kv.Scan, DB: db, Key: from}}, Partition: page.Partition})
+			}
+		}
+		pages = next
+	}
+	return f.writer.flush()
+}

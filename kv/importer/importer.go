@@ -1,0 +1,216 @@
+// Package importer loads the data of Redis or Valkey into a cluster: from an RDB file, or from a running server or
+// Redis Cluster, whose writes it then follows. It is the logic of "understudy import"; see docs/import.md.
+package importer
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/wire"
+	"github.com/understudy-kv/understudy/ring"
+)
+
+// A Cluster is the destination of an import. The Client of package client is one.
+type Cluster interface {
+	Submit([]*router.Call)
+	Map() wire.ClusterMap
+	Admin(context.Context, directory.Command) (ring.Map, error)
+}
+
+// Options configure an [Importer].
+type Options struct {
+	// Cluster receives the data. If it is nil, the source is only checked and counted.
+	Cluster Cluster
+	// Replace allows a cluster that holds keys. Each imported key replaces the key of that name, and other keys stay.
+	Replace bool
+	// Timeout is how long the cluster or a source may be unavailable. The default is one minute.
+	Timeout time.Duration
+	// Notify, unless nil, receives events that an operator should see. It may be called from several goroutines.
+	Notify func(message string)
+}
+
+// An Importer runs one import.
+type Importer struct {
+	options Options
+	tally   tally
+	written atomic.Int64
+	read    atomic.Int64 // bytes of the file or snapshots
+	// wasEmpty says that all keys of the cluster come from this import.
+	wasEmpty bool
+
+	mu        sync.Mutex
+	phase     Phase
+	size      int64 // of the file or snapshots, or -1
+	followers []*follower
+}
+
+// New returns an importer.
+func New(o Options) *Importer {
+	o.Timeout = cmp.Or(o.Timeout, time.Minute)
+	return &Importer{options: o, size: -1}
+}
+
+// ErrInterrupted means that the context ended before all keys were written.
+var ErrInterrupted = errors.New("the import was interrupted")
+
+// A NotEmptyError refuses a cluster that holds keys, unless [Options.Replace] is set.
+type NotEmptyError struct{ Keys int64 }
+
+func (e *NotEmptyError) Error() string {
+	return fmt.Sprintf("the cluster already holds %s; add --replace to overwrite the keys that are imported and keep the others, "+
+		"or run FLUSHALL first", Count(e.Keys, "key"))
+}
+
+// A Phase is what an import is doing.
+type Phase string
+
+// The phases.
+const (
+	Checking  Phase = "checking"  // it reads a file or snapshot without writing
+	Waiting   Phase = "waiting"   // the source prepares its snapshot
+	Loading   Phase = "loading"   // it writes the keys of a file or snapshot
+	Scanning  Phase = "scanning"  // it copies keys with SCAN and DUMP
+	Following Phase = "following" // it applies the source's writes
+)
+
+// Progress is the state of a running import.
+type Progress struct {
+	Phase Phase `json:"phase"`
+	Keys  int64 `json:"keys"`
+	// Bytes have been read of Size, which is -1 if it is unknown.
+	Bytes int64 `json:"bytes"`
+	Size  int64 `json:"size"`
+	// Lag is set while the import is following.
+	Lag *Lag `json:"lag,omitempty"`
+}
+
+// Progress may be called at any time, from any goroutine. Its phase is empty until the work begins.
+func (im *Importer) Progress() Progress {
+	im.mu.Lock()
+	defer im.mu.Unlock()
+	p := Progress{Phase: im.phase, Keys: im.tally.keys(), Bytes: im.read.Load(), Size: im.size}
+	if lag, following := totalLag(im.followers); following {
+		p.Phase, p.Lag = Following, &lag
+	}
+	return p
+}
+
+// begin starts a pass over the data.
+func (im *Importer) begin(phase Phase, size int64) {
+	im.tally.reset()
+	im.read.Store(0)
+	im.written.Store(0)
+	im.enter(phase, size)
+}
+
+func (im *Importer) enter(phase Phase, size int64) {
+	im.mu.Lock()
+	defer im.mu.Unlock()
+	if im.phase, im.size = phase, size; phase == Loading && im.options.Cluster == nil {
+		im.phase = Checking
+	}
+}
+
+func (im *Importer) notify(format string, args ...any) {
+	if im.options.Notify != nil {
+		im.options.Notify(fmt.Sprintf(format, args...))
+	}
+}
+
+func (im *Importer) report() Report {
+	r := im.tally.report()
+	r.Written = im.written.Load()
+	return r
+}
+
+// newWriter returns one of several writers that share the memory budget, or nil if there is no cluster.
+func (im *Importer) newWriter(writers int) *writer {
+	if im.options.Cluster == nil {
+		return nil
+	}
+	return newWriter(im.options.Cluster, im.options.Timeout, max(writerBudget/writers, 2*maxBatch), &im.written)
+}
+
+// levelTimeout is how long a new cluster may take to reach its feature level.
+const levelTimeout = 10 * time.Second
+
+// prepare checks that the cluster can take an import.
+func (im *Importer) prepare(ctx context.Context) error {
+	cluster := im.options.Cluster
+	if cluster == nil {
+		return nil
+	}
+	level := cluster.Map().Level
+	for end := time.Now().Add(min(levelTimeout, im.options.Timeout)); level < kv.MigrationLevel; {
+		if time.Now().After(end) {
+			return fmt.Errorf("an import needs feature level %d, but the cluster is at level %d; upgrade and start all nodes, "+
+				"and see 'understudy upgrade'", kv.MigrationLevel, level)
+		}
+		if !sleep(ctx, 50*time.Millisecond) {
+			return ErrInterrupted
+		}
+		asking, cancel := context.WithDeadline(ctx, end)
+		if m, err := cluster.Admin(asking, directory.Command{}); err == nil {
+			level = m.Level
+		}
+		cancel()
+	}
+	sizes := make([]kv.Op, kv.Databases)
+	for db := range sizes {
+		sizes[db] = kv.Op{Kind: kv.Size, DB: uint8(db)}
+	}
+	calls := im.onEachPartition(sizes...)
+	counted := make(chan error, 1)
+	go func() { counted <- im.run(calls...) }()
+	select {
+	case <-ctx.Done():
+		return ErrInterrupted
+	case err := <-counted:
+		if err != nil {
+			return err
+		}
+	}
+	var keys int64
+	for _, call := range calls {
+		for _, r := range call.Results {
+			keys += r.Number
+		}
+	}
+	if im.wasEmpty = keys == 0; !im.wasEmpty && !im.options.Replace {
+		return &NotEmptyError{keys}
+	}
+	return nil
+}
+
+func (im *Importer) onEachPartition(ops ...kv.Op) []*router.Call {
+	calls := make([]*router.Call, im.options.Cluster.Map().Partitions())
+	for p := range calls {
+		calls[p] = &router.Call{Ops: ops, Partition: p}
+	}
+	return calls
+}
+
+// run submits calls together and waits for all of them, so that no write is left in flight.
+func (im *Importer) run(calls ...*router.Call) error {
+	done := make(chan struct{}, len(calls))
+	for _, call := range calls {
+		call.Timeout, call.Done = im.options.Timeout, func(*router.Call) { done <- struct{}{} }
+	}
+	im.options.Cluster.Submit(calls)
+	for range calls {
+		<-done
+	}
+	if i := slices.IndexFunc(calls, func(c *router.Call) bool { return c.Err != nil }); i >= 0 {
+		return explainCall(calls[i].Err)
+	}
+	return nil
+}

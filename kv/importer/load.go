@@ -1,0 +1,169 @@
+package importer
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"sync/atomic"
+	"time"
+
+	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/collection"
+	"github.com/understudy-kv/understudy/kv/internal/rdb"
+)
+
+// A loader counts the items of a file, snapshot or scan, and writes their keys.
+type loader struct {
+	tally  *tally
+	writer *writer // nil to write nothing
+	// visit, unless nil, sees each key first, and reports whether it belongs to the import.
+	visit func(*rdb.Item) bool
+
+	aux     map[string]string // the auxiliary fields that matter here
+	started bool
+}
+
+const readBufferBytes = 256 << 10
+
+// readRDB loads an RDB file and leaves the bytes after it in the reader. It never stops within a key, and it returns
+// once the cluster has answered every write.
+func (l *loader) readRDB(ctx context.Context, in *bufio.Reader) (end int64, err error) {
+	r := rdb.NewReader(in)
+	r.CheckOnly, l.aux = l.writer == nil, map[string]string{}
+	for err == nil && ctx.Err() == nil {
+		var it *rdb.Item
+		if it, err = r.Next(); err == nil {
+			err = l.load(it)
+		}
+	}
+	switch {
+	case err == io.EOF && !r.Checksummed():
+		l.tally.warn("The data has no checksum, so damage within a value cannot be detected.")
+		fallthrough
+	case err == io.EOF:
+		err = nil
+	case ctx.Err() != nil:
+		err = ErrInterrupted
+	}
+	l.tally.update(func(report *Report) {
+		report.RDBVersion = r.Version()
+		report.Server = cmp.Or(report.Server, serverName(l.aux["redis-ver"], l.aux["valkey-ver"]))
+	})
+	return r.Offset(), cmp.Or(l.flush(), err)
+}
+
+func (l *loader) flush() error {
+	if l.writer == nil {
+		return nil
+	}
+	return l.writer.flush()
+}
+
+// load takes one item.
+func (l *loader) load(it *rdb.Item) error {
+	if it.Kind == rdb.Aux {
+		switch name, value := string(it.Key), it.Value.Chunks[0]; name {
+		case "redis-ver", "valkey-ver", "repl-stream-db", "aof-base", "aof-preamble":
+			l.aux[name] = string(value)
+		}
+		return nil
+	}
+	if it.IsKey && l.visit != nil && !l.visit(it) {
+		return nil
+	}
+	if it.ExpiresAt != 0 && it.ExpiresAt < time.Now().UnixMilli() {
+		l.tally.update(func(r *Report) { r.Expired++ })
+		return nil
+	}
+	if !l.tally.admit(it) {
+		return nil
+	}
+	if l.tally.addKey(it.DB, it.Type, it.ExpiresAt != 0); l.writer == nil {
+		return nil
+	}
+	if !l.started {
+		l.started = true
+		l.tally.update(func(r *Report) { r.Started = true })
+	}
+	return l.writer.writeKey(it)
+}
+
+// admit reports whether an item is a key that the cluster can hold, and notes whatever is left out.
+func (t *tally) admit(it *rdb.Item) bool {
+	what := it.What
+	switch {
+	case what == emptyCollection:
+		t.warn("Collections without elements were dropped, as Redis drops them.")
+		return false
+	case it.Kind == rdb.Skipped:
+	case it.DB >= kv.Databases:
+		what = highDatabase
+	case len(it.Key) > kv.MaxKeyBytes:
+		what = "key whose name exceeds 16 KiB"
+	case it.Type == collection.None && it.Longest > kv.MaxLongBytes:
+		what = "string that exceeds 512 MiB"
+	case it.Type != collection.None && it.Longest > kv.MaxLargeValueBytes:
+		what = "collection with an element that exceeds 64 MiB"
+	default:
+		if s, is := it.Value.Collection.(*collection.Stream); is {
+			what = streamLimit(s)
+		}
+	}
+	if what != "" {
+		t.omit(what, it.DB, it.Key)
+		return false
+	}
+	for _, part := range it.Lost {
+		t.omit(partOfKey+part, it.DB, it.Key)
+	}
+	return true
+}
+
+// What is left out, in the words that package rdb uses.
+const (
+	highDatabase    = "key in a database above 15"
+	emptyCollection = "empty collection"
+	partOfKey       = "part of a key: "
+)
+
+// decodeDump turns the reply to DUMP into an item.
+func decodeDump(k dbKey, payload []byte, deadline int64) *rdb.Item {
+	it, err := rdb.ReadPayload(payload, rdb.Meter{})
+	if unsupported, is := errors.AsType[*rdb.UnsupportedError](err); is {
+		it.Kind, it.What = rdb.Skipped, unsupported.What
+	} else if err != nil {
+		it.Kind, it.What = rdb.Skipped, "key whose DUMP cannot be decoded: "+err.Error()
+	}
+	it.DB, it.Key, it.IsKey, it.ExpiresAt = k.db, []byte(k.name), true, deadline
+	return &it
+}
+
+// fieldDeadlines returns the span of a hash's deadlines, and zero for any other value.
+func fieldDeadlines(c collection.Collection) (s span) {
+	if hash, is := c.(*collection.Hash); is && hash.FirstDeadline() != 0 {
+		for field := range hash.Elements(0) {
+			if at := hash.Deadline([]byte(field)); at != 0 {
+				s = s.with(at)
+			}
+		}
+	}
+	return s
+}
+
+func fieldDeadlinesInPayload(payload []byte) span {
+	return fieldDeadlines(decodeDump(dbKey{}, payload, 0).Value.Collection)
+}
+
+// A countingReader adds the bytes that it reads to a counter.
+type countingReader struct {
+	io.Reader
+	bytes *atomic.Int64
+}
+
+func (r countingReader) Read(b []byte) (int, error) {
+	n, err := r.Reader.Read(b)
+	r.bytes.Add(int64(n))
+	return n, err
+}

@@ -1,0 +1,318 @@
+package importer
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/redis"
+	"github.com/understudy-kv/understudy/kv/reply"
+	"github.com/understudy-kv/understudy/ring"
+)
+
+// A key is stale if its value in the cluster may differ from the source's, because a command failed or the key expired
+// too early. The follower then fetches the key in a transaction that also returns the source's replication offset. It
+// goes on applying the stream, and overwrites the key when it reaches that offset. So every command takes effect once:
+// the earlier ones through the copy, and the later ones through the stream.
+
+// repairs are the stale keys of a follower.
+type repairs struct {
+	waiting map[dbKey]struct{} // to be fetched
+	fetched map[dbKey]struct{} // the keys of copies
+	copies  []keyCopy          // in the order of their offsets
+	next    time.Time          // of the next fetch
+}
+
+// A keyCopy is the value of a key at an offset of the stream.
+type keyCopy struct {
+	dbKey
+	offset   int64
+	payload  []byte // nil if the key does not exist
+	deadline int64
+}
+
+// maxFetchedKeys limits one fetch. After a fetch, the source gets restFactor times its duration for other work.
+const maxFetchedKeys, restFactor = 256, 4
+
+func (r *repairs) count() int { return len(r.waiting) + len(r.fetched) }
+
+func (r *repairs) isFetched(k dbKey) bool {
+	_, fetched := r.fetched[k]
+	return fetched
+}
+
+func (r *repairs) isStale(k dbKey) bool {
+	_, waiting := r.waiting[k]
+	return waiting || r.isFetched(k)
+}
+
+// record follows up on a command that has been applied.
+func (f *follower) record(c *command, now int64) {
+	r := &f.repairs
+	suspect := c.failed || f.deadlines.expiredEarly(c, now)
+	if c.keepsFieldTTLs && !suspect {
+		_, fields := f.deadlines.get(c.keys[0])
+		suspect = fields != span{}
+	}
+	if c.idempotent && !suspect {
+		f.tally.omit(partOfKey+"idempotency records of a stream (XADD IDMP)", c.db, c.args[1])
+	}
+	switch f.deadlines.update(c, now); {
+	case c.is("swapdb") && c.ops != nil:
+		r.swap(int(c.ops[0].DB), int(c.ops[0].OtherDB))
+	case !suspect && c.overwrites():
+		for _, k := range c.keys {
+			delete(r.waiting, k)
+		}
+	case suspect || slices.ContainsFunc(c.keys, r.isStale):
+		// A stale key taints the other keys of its command. All are fetched together, including those that have a copy
+		// already, or two keys could taint each other in turn for ever.
+		if !slices.ContainsFunc(c.keys, func(k dbKey) bool { return !r.isFetched(k) }) {
+			return
+		}
+		for _, k := range c.keys {
+			if k.db < kv.Databases {
+				r.waiting[k] = struct{}{}
+			} else if !c.is("del", "unlink") {
+				f.tally.omit(highDatabase, k.db, []byte(k.name))
+			}
+		}
+	}
+}
+
+// swap follows a SWAPDB, which has moved the stale values to the other database.
+func (r *repairs) swap(a, b int) {
+	var moved []dbKey
+	for _, keys := range []map[dbKey]struct{}{r.waiting, r.fetched} {
+		for k := range keys {
+			if k.db == a || k.db == b {
+				moved = append(moved, dbKey{a + b - k.db, k.name})
+			}
+		}
+	}
+	for _, k := range moved {
+		r.waiting[k] = struct{}{}
+	}
+}
+
+// findKeys asks the source for the keys of the commands that only it knows. A command without keys, such as FUNCTION
+// LOAD, is left out. It also checks that the keys belong to the shard.
+func (f *follower) findKeys(ctx context.Context, units []unit) error {
+	var unknown []*command
+	var request []byte
+	for c := range commandsOf(units) {
+		if c.failed && c.keys == nil && !c.isKeyless() {
+			unknown = append(unknown, c)
+			request = appendCommand(request, slices.Concat(words("COMMAND", "GETKEYS"), c.args)...)
+		}
+	}
+	if len(unknown) > 0 {
+		err := f.ask(ctx, func(conn *conn) error {
+			err := conn.send(request)
+			for i := 0; err == nil && i < len(unknown); i++ {
+				err = f.receiveKeys(conn, unknown[i])
+			}
+			return err
+		})
+		if err != nil {
+			return fmt.Errorf("cannot ask %v for the keys of the command %s: %w", f.shard.source, quote(unknown[0].args[0]), err)
+		}
+	}
+	for c := range commandsOf(units) {
+		if slices.ContainsFunc(c.keys, func(k dbKey) bool { return !f.shard.owns([]byte(k.name)) }) {
+			return errResharded
+		}
+	}
+	return nil
+}
+
+func (f *follower) receiveKeys(conn *conn, c *command) error {
+	v, err := conn.receive("COMMAND GETKEYS")
+	if r, refused := errors.AsType[*refusal](err); refused && strings.HasPrefix(r.text, "ERR") && !strings.Contains(r.text, "unknown command") {
+		err = nil // the command has no keys
+	}
+	c.keys = nil
+	for _, key := range v.Items {
+		c.keys = append(c.keys, dbKey{c.db, string(key.Text)})
+	}
+	switch {
+	case err != nil:
+	case c.is("eval", "evalsha"):
+		f.tally.omit("writes to undeclared keys by a script that was replicated as text", 0, c.args[1])
+	case c.is("function") && len(c.args) > 1 && !redis.EqualFold(c.args[1], "load") && !redis.EqualFold(c.args[1], "restore"):
+	case c.keys == nil:
+		f.tally.omit("replicated command without keys", 0, c.args[0])
+	}
+	return err
+}
+
+// ask uses the control connection, and retries while the source is unavailable.
+func (f *follower) ask(ctx context.Context, do func(*conn) error) error {
+	return persist(ctx, f.options.Timeout, func() error { return f.control.use(ctx, do) })
+}
+
+// fetchStale fetches some of the waiting keys, once the previous copies have been written.
+func (f *follower) fetchStale(ctx context.Context) error {
+	r, began := &f.repairs, time.Now()
+	if len(r.waiting) == 0 || len(r.copies) > 0 || began.Before(r.next) {
+		return nil
+	}
+	// In a Redis Cluster, the keys of a transaction must share a slot.
+	bySlot, n := map[uint16][]dbKey{}, 0
+	for k := range r.waiting {
+		slot := uint16(0)
+		if f.shard.slots != nil {
+			slot = ring.Slot([]byte(k.name))
+		}
+		if bySlot[slot], n = append(bySlot[slot], k), n+1; n == maxFetchedKeys {
+			break
+		}
+	}
+	var copies []keyCopy
+	err := f.control.use(ctx, func(c *conn) (err error) {
+		copies, err = f.fetch(c, bySlot)
+		return err
+	})
+	if isFinal(err) {
+		return fmt.Errorf("cannot copy %s again from %v: %w", Count(int64(len(r.waiting)), "key"), f.shard.source, err)
+	} else if err != nil { // the link ends the import if the source stays away
+		r.next = time.Now().Add(sampleInterval)
+		return nil
+	}
+	r.copies, r.next = copies, time.Now().Add(restFactor*time.Since(began))
+	for _, c := range copies {
+		delete(r.waiting, c.dbKey)
+		r.fetched[c.dbKey] = struct{}{}
+	}
+	return nil
+}
+
+// fetch runs a transaction for each group of keys.
+func (f *follower) fetch(c *conn, groups map[uint16][]dbKey) (copies []keyCopy, err error) {
+	var request []byte
+	var sent [][]dbKey
+	for _, keys := range groups {
+		request = appendCommand(request, "MULTI")
+		for _, k := range keys {
+			if k.db != 0 {
+				request = appendCommand(request, "SELECT", strconv.Itoa(k.db))
+			}
+			request = f.control.appendDump(request, k.name)
+			if k.db != 0 {
+				request = appendCommand(request, "SELECT", "0")
+			}
+		}
+		request, sent = appendCommand(appendCommand(request, "INFO", "replication"), "EXEC"), append(sent, keys)
+	}
+	if err := c.send(request); err != nil {
+		return nil, err
+	}
+	for _, keys := range sent {
+		var v reply.Value
+		for err == nil && v.Kind != '*' { // past the replies that the commands are queued
+			v, err = c.receive("a transaction with DUMP")
+		}
+		if err != nil {
+			return nil, err
+		}
+		for _, item := range v.Items {
+			err = cmp.Or(err, refusalIn("DUMP", item))
+		}
+		items := slices.DeleteFunc(v.Items, func(item reply.Value) bool { return item.Kind == '+' }) // of SELECT
+		if err != nil || len(items) != 2*len(keys)+1 {
+			return nil, cmp.Or(err, error(&refusal{"EXEC", "the wrong number of replies"}))
+		}
+		offset, err := f.offsetIn(items[len(items)-1].Text)
+		if err != nil {
+			return nil, err
+		}
+		for i, k := range keys {
+			payload, deadline := f.control.parseDump(items[2*i], items[2*i+1])
+			copies = append(copies, keyCopy{k, offset, payload, deadline})
+		}
+	}
+	return copies, nil
+}
+
+// writeCopies overwrites the keys whose offset the stream has reached.
+func (f *follower) writeCopies() error {
+	r := &f.repairs
+	if len(r.copies) == 0 || r.copies[0].offset > f.position {
+		return nil
+	}
+	for ; len(r.copies) > 0 && r.copies[0].offset <= f.position; r.copies = r.copies[1:] {
+		c := r.copies[0]
+		r.copies[0] = keyCopy{}
+		delete(r.fetched, c.dbKey)
+		f.recopied++
+		f.deadlines.set(c.dbKey, 0, span{})
+		if c.payload != nil {
+			it := decodeDump(c.dbKey, c.payload, c.deadline)
+			if f.deadlines.set(c.dbKey, c.deadline, fieldDeadlines(it.Value.Collection)); f.tally.admit(it) {
+				_ = f.writer.writeKey(it) // flush returns the failure
+				continue
+			}
+		}
+		if len(c.name) <= kv.MaxKeyBytes {
+			keyWriter{f.writer, uint8(c.db), []byte(c.name)}.next(kv.Op{Kind: kv.Delete})
+		}
+	}
+	return f.writer.flush()
+}
+
+// A control is an ordinary connection to a shard, for everything but the replication stream.
+type control struct {
+	shard *shard
+
+	mu       sync.Mutex
+	conn     *conn
+	absolute bool // the source has PEXPIRETIME
+}
+
+// use calls do with the connection. After a failure, the next call gets a new connection.
+func (c *control) use(ctx context.Context, do func(*conn) error) (err error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.conn == nil {
+		if c.conn, err = c.shard.dial(ctx); err != nil {
+			return err
+		}
+		_, err := c.conn.do("PEXPIRETIME", "")
+		c.absolute = !isRefused(err) // a redirection also proves that the command exists
+	}
+	if err = do(c.conn); err != nil {
+		c.conn.close()
+		c.conn = nil
+	}
+	return err
+}
+
+// appendDump appends the two commands that read a key.
+func (c *control) appendDump(request []byte, key string) []byte {
+	if request = appendCommand(request, "DUMP", key); c.absolute {
+		return appendCommand(request, "PEXPIRETIME", key)
+	}
+	return appendCommand(request, "PTTL", key)
+}
+
+// parseDump takes the replies to those commands. The payload is nil if the key does not exist.
+func (c *control) parseDump(dump, ttl reply.Value) (payload []byte, deadline int64) {
+	const noKey, noDeadline = -2, -1
+	switch n, _ := redis.ParseInt(ttl.Text); {
+	case dump.Null || n == noKey:
+		return nil, 0
+	case n == noDeadline:
+		return dump.Text, 0
+	case c.absolute:
+		return dump.Text, n
+	default:
+		return dump.Text, time.Now().UnixMilli() + n
+	}
+}

@@ -1,0 +1,209 @@
+package importer
+
+import (
+	"cmp"
+	"fmt"
+	"hash/maphash"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+
+	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/collection"
+)
+
+// A Report says what an import has found and done. It is also valid after a failure.
+type Report struct {
+	// Server is the program that the data comes from, such as "Redis 7.0.15", if that is known.
+	Server     string `json:"server,omitempty"`
+	RDBVersion int    `json:"rdbVersion,omitempty"`
+	// Keys counts the keys of the file, snapshot or scan that the cluster can hold and that have not expired.
+	Keys      int64      `json:"keys"`
+	Databases []Database `json:"databases"`
+	// Expired counts the keys that were dropped because their deadline had passed.
+	Expired int64 `json:"expired"`
+	// Written counts the keys that the cluster has confirmed.
+	Written int64 `json:"written"`
+	// Started says that the cluster may have been changed.
+	Started  bool       `json:"started"`
+	LeftOut  []Omission `json:"leftOut"`
+	Warnings []string   `json:"warnings"`
+	// Scanned says that the keys were copied one by one, and not from a snapshot.
+	Scanned bool `json:"scanned,omitempty"`
+	// Followed is set if the import has followed a server's writes.
+	Followed *Followed `json:"followed,omitempty"`
+}
+
+// A Database counts the keys of one database.
+type Database struct {
+	Number int   `json:"number"`
+	Keys   int64 `json:"keys"`
+	// Types counts the keys by the names that TYPE returns.
+	Types     map[string]int64 `json:"types"`
+	Deadlines int64            `json:"deadlines"`
+}
+
+// An Omission is a kind of data that the cluster cannot hold.
+type Omission struct {
+	What  string `json:"what"`
+	Count int64  `json:"count"`
+	// Names has the first 1,000 items, quoted as in Go and followed by their database unless that is 0.
+	Names []string `json:"names"`
+}
+
+// Followed describes the end of an import that has followed a server.
+type Followed struct {
+	Commands int64 `json:"commands"`
+	// Recopied counts how often a key was copied again because a command could not be applied.
+	Recopied int64 `json:"recopied"`
+	// CaughtUp says that the cluster has every write that the source had made when the import was told to stop.
+	CaughtUp bool `json:"caughtUp"`
+	// StillWritten says that the source went on receiving writes after that.
+	StillWritten bool `json:"stillWritten"`
+}
+
+// TypeNames are the keys of [Database.Types], in the order in which to show them.
+var TypeNames = [...]string{
+	collection.None: "string", collection.ListType: "list", collection.SetType: "set", collection.HashType: "hash",
+	collection.SortedSetType: "zset", collection.StreamType: "stream",
+}
+
+const maxNames, maxOmissions = 1000, 100
+
+// A tally collects a report. It is safe for concurrent use.
+type tally struct {
+	mu sync.Mutex
+	counts
+	// named holds hashes of the omitted items if a source can present them more than once, and is nil otherwise.
+	named map[uint64]struct{}
+	seed  maphash.Seed
+}
+
+type counts struct {
+	Report
+	types     [kv.Databases][len(TypeNames)]int64
+	deadlines [kv.Databases]int64
+	omissions map[string]*Omission
+}
+
+// reset forgets what an earlier pass has counted.
+func (t *tally) reset() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.counts = counts{Report: Report{Server: t.Server, Started: t.Started}, omissions: map[string]*Omission{}}
+	clear(t.named)
+}
+
+// countOnce makes the tally count an omitted item once, however often it occurs.
+func (t *tally) countOnce() { t.named, t.seed = map[uint64]struct{}{}, maphash.MakeSeed() }
+
+func (t *tally) update(change func(*Report)) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	change(&t.Report)
+}
+
+func (t *tally) keys() (n int64) {
+	t.update(func(r *Report) { n = r.Keys })
+	return n
+}
+
+func (t *tally) addKey(db int, kind collection.Type, hasDeadline bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.Keys++
+	if t.types[db][kind]++; hasDeadline {
+		t.deadlines[db]++
+	}
+}
+
+func (t *tally) warn(warning string) {
+	t.update(func(r *Report) {
+		if !slices.Contains(r.Warnings, warning) {
+			r.Warnings = append(r.Warnings, warning)
+		}
+	})
+}
+
+// omit counts a key of a database, or with database 0 any other named item.
+func (t *tally) omit(what string, db int, name []byte) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.named != nil {
+		h := maphash.Comparable(t.seed, [2]dbKey{{db, string(name)}, {name: what}})
+		if _, again := t.named[h]; again {
+			return
+		}
+		t.named[h] = struct{}{}
+	}
+	if what = printable(what); t.omissions[what] == nil && len(t.omissions) >= maxOmissions {
+		what = "other data"
+	}
+	o := t.omissions[what]
+	if o == nil {
+		o = &Omission{What: what}
+		t.omissions[what] = o
+	}
+	switch o.Count++; {
+	case len(o.Names) == maxNames:
+	case db == 0:
+		o.Names = append(o.Names, quote(name))
+	default:
+		o.Names = append(o.Names, fmt.Sprintf("%s in database %d", quote(name), db))
+	}
+}
+
+func (t *tally) report() Report {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	r := t.Report
+	r.Databases, r.LeftOut, r.Warnings = []Database{}, []Omission{}, append([]string{}, r.Warnings...)
+	for db := range t.types {
+		d := Database{Number: db, Types: map[string]int64{}, Deadlines: t.deadlines[db]}
+		for kind, n := range t.types[db] {
+			d.Keys, d.Types[TypeNames[kind]] = d.Keys+n, n
+		}
+		if d.Keys > 0 {
+			r.Databases = append(r.Databases, d)
+		}
+	}
+	for _, what := range slices.Sorted(maps.Keys(t.omissions)) {
+		r.LeftOut = append(r.LeftOut, *t.omissions[what])
+	}
+	slices.SortStableFunc(r.LeftOut, func(a, b Omission) int { return cmp.Compare(b.Count, a.Count) })
+	return r
+}
+
+// quote makes a name safe to print, and shortens a long one.
+func quote(name []byte) string {
+	const longest = 128
+	if len(name) > longest {
+		return fmt.Sprintf("%q... (%d bytes)", name[:longest], len(name))
+	}
+	return strconv.Quote(string(name))
+}
+
+// printable escapes text from a file or server that is shown without quotes.
+func printable(text string) string {
+	quoted := fmt.Sprintf("%.200q", text)
+	return strings.ReplaceAll(quoted[1:len(quoted)-1], `\"`, `"`)
+}
+
+// Digits formats a number with commas between the thousands.
+func Digits(n int64) string {
+	text := strconv.FormatInt(n, 10)
+	for at := len(text) - 3; at > 0 && n > 0; at -= 3 {
+		text = text[:at] + "," + text[at:]
+	}
+	return text
+}
+
+// Count returns a number with a noun in the singular or plural.
+func Count(n int64, noun string) string {
+	if n != 1 {
+		noun += "s"
+	}
+	return Digits(n) + " " + noun
+}

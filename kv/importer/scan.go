@@ -1,0 +1,155 @@
+package importer
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/understudy-kv/understudy/kv/reply"
+)
+
+// scanCount is how many keys are listed, and then dumped, in one round trip.
+const scanCount = 500
+
+// scan copies the shards key by key.
+func (im *Importer) scan(ctx context.Context, shards []*shard) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	im.begin(Scanning, -1)
+	im.tally.update(func(r *Report) { r.Scanned = true })
+	im.tally.warn("A scan is not a snapshot, and follows no writes. Keys that were created, changed or deleted while it ran " +
+		"may be missing, outdated or still present, and transactions may be split. The copy is exact only if nothing wrote to the source.")
+	return together(shards, cancel, func(s *shard) error {
+		sc := scanner{im: im, control: control{shard: s}, loader: loader{tally: &im.tally, writer: im.newWriter(len(shards))}}
+		err := sc.run(ctx)
+		if err != nil && err != sc.failure {
+			err = fmt.Errorf("cannot scan %v: %w", s.source, err)
+		}
+		return cmp.Or(sc.loader.flush(), err)
+	})
+}
+
+// A scanner copies one shard.
+type scanner struct {
+	im      *Importer
+	control control
+	loader  loader
+	failure error // of the cluster
+}
+
+// ask retries while the source is unavailable. Copying a key twice does no harm.
+func (s *scanner) ask(ctx context.Context, do func(*conn) error) error {
+	err := persist(ctx, s.im.options.Timeout, func() error { return s.control.use(ctx, do) })
+	return cmp.Or(s.failure, err)
+}
+
+func (s *scanner) run(ctx context.Context) error {
+	var databases []int
+	err := s.ask(ctx, func(c *conn) (err error) {
+		if databases, err = s.listDatabases(c); err == nil {
+			err = s.nameFunctions(c)
+		}
+		return err
+	})
+	for _, db := range databases {
+		var scanned *conn // a cursor is valid only on the server that has returned it
+		for cursor := ""; err == nil && cursor != "0"; {
+			err = s.ask(ctx, func(c *conn) (err error) {
+				if c != scanned && (db != 0 || len(databases) > 1) {
+					_, err = c.do("SELECT", strconv.Itoa(db))
+				}
+				if c != scanned {
+					scanned, cursor = c, "0"
+				}
+				if err == nil {
+					cursor, err = s.copyPage(c, db, cursor)
+				}
+				return err
+			})
+		}
+	}
+	return cmp.Or(err, s.ask(ctx, s.control.shard.checkSlots))
+}
+
+// maxProbedDatabases ends the search at a proxy that accepts every SELECT.
+const maxProbedDatabases = 1024
+
+// listDatabases lists the databases that hold keys. If the server does not say, it lists those that can be selected.
+func (s *scanner) listDatabases(c *conn) (databases []int, err error) {
+	info, err := c.do("INFO", "keyspace")
+	if err != nil && !isRefused(err) {
+		return nil, err
+	}
+	for line := range strings.Lines(string(info.Text)) {
+		var db int
+		if _, err := fmt.Sscanf(line, "db%d:", &db); err == nil {
+			databases = append(databases, db)
+		}
+	}
+	if len(databases) > 0 {
+		return databases, nil
+	}
+	for databases = []int{0}; len(databases) < maxProbedDatabases; databases = append(databases, len(databases)) {
+		if _, err := c.do("SELECT", strconv.Itoa(len(databases))); isRefused(err) {
+			if strings.Contains(err.Error(), "NOPERM") {
+				s.im.tally.warn("The user may not run SELECT, so only database 0 was scanned.")
+			}
+			break
+		} else if err != nil {
+			return nil, err
+		}
+	}
+	return databases, nil
+}
+
+// nameFunctions counts the function libraries, which a scan would not meet.
+func (s *scanner) nameFunctions(c *conn) error {
+	libraries, err := c.do("FUNCTION", "LIST")
+	if isRefused(err) {
+		return nil
+	}
+	for _, library := range libraries.Items {
+		if len(library.Items) > 1 {
+			s.im.tally.omit("function library", 0, library.Items[1].Text)
+		}
+	}
+	return err
+}
+
+// copyPage copies the keys at a cursor, and returns the next cursor.
+func (s *scanner) copyPage(c *conn, db int, cursor string) (next string, err error) {
+	page, err := c.do("SCAN", cursor, "COUNT", strconv.Itoa(scanCount))
+	if err != nil {
+		return "", err
+	}
+	if len(page.Items) != 2 {
+		return "", &refusal{"SCAN", "a malformed reply"}
+	}
+	var request []byte
+	for _, key := range page.Items[1].Items {
+		request = s.control.appendDump(request, string(key.Text))
+	}
+	if err := c.send(request); err != nil {
+		return "", err
+	}
+	for _, key := range page.Items[1].Items {
+		var ttl reply.Value
+		dump, err := c.receive("DUMP")
+		if err == nil {
+			ttl, err = c.receive("PTTL")
+		}
+		if r, refused := errors.AsType[*refusal](err); refused && strings.HasPrefix(r.text, "ASK ") {
+			return "", errResharded
+		} else if err != nil {
+			return "", err
+		}
+		s.im.read.Add(int64(len(dump.Text)))
+		if payload, deadline := s.control.parseDump(dump, ttl); payload != nil && s.failure == nil {
+			s.failure = s.loader.load(decodeDump(dbKey{db, string(key.Text)}, payload, deadline))
+		}
+	}
+	return string(page.Items[0].Text), nil
+}

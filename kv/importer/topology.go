@@ -1,0 +1,233 @@
+package importer
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/understudy-kv/understudy/kv/reply"
+	"github.com/understudy-kv/understudy/ring"
+)
+
+// errResharded ends an import from a Redis Cluster. The masters' streams have no order relative to each other, so
+// the deletion of a migrated key at its old master could be applied after its arrival at the new one.
+var errResharded = errors.New("slots are migrating, or have migrated, between the masters of the Redis Cluster; " +
+	"finish the resharding before you import")
+
+// A slotSet holds the slots of a master.
+type slotSet [ring.Slots]bool
+
+// A shard is a part of the source with its own replication stream: a single server, or a master of a Redis Cluster.
+type shard struct {
+	source Source   // at the time of discovery
+	slots  *slotSet // nil outside of a cluster
+	nodes  []string // the addresses of all nodes of the cluster
+}
+
+// owns reports whether a key belongs to the shard.
+func (s *shard) owns(key []byte) bool { return s.slots == nil || s.slots[ring.Slot(key)] }
+
+// discover returns the shards of a source, and its name and version if it reveals them.
+func discover(ctx context.Context, source Source) (shards []*shard, server string, err error) {
+	c, err := source.dial(ctx)
+	if err != nil {
+		return nil, "", err
+	}
+	defer c.close()
+	info, err := c.do("INFO")
+	if err != nil && !isRefused(err) {
+		return nil, "", fmt.Errorf("cannot query Redis at %v: %w", source, err)
+	}
+	switch {
+	case infoField(info.Text, "server_name") == "understudy":
+		return nil, "", fmt.Errorf("%v is an Understudy node; to copy a cluster, pipe 'understudy backup -' into 'understudy import -'", source)
+	case cmp.Or(infoField(info.Text, "redis_mode"), infoField(info.Text, "server_mode")) == "sentinel":
+		return nil, "", fmt.Errorf("%v is a Sentinel; use the address that SENTINEL GET-MASTER-ADDR-BY-NAME returns", source)
+	}
+	server = serverName(infoField(info.Text, "redis_version"), infoField(info.Text, "valkey_version"))
+	enabled := infoField(info.Text, "cluster_enabled")
+	if enabled == "0" {
+		return []*shard{{source: source}}, server, nil
+	}
+	nodes, err := clusterNodes(c, source.Address)
+	if isRefused(err) && enabled == "" && !saysCluster(c) {
+		return []*shard{{source: source}}, server, nil
+	} else if err != nil {
+		return nil, "", fmt.Errorf("cannot list the masters of the Redis Cluster at %v: %w", source, err)
+	}
+	var addresses []string
+	for _, n := range nodes {
+		addresses = append(addresses, n.address)
+	}
+	for _, n := range nodes {
+		if n.slots != nil {
+			shards = append(shards, &shard{source: source.at(n.address), slots: n.slots, nodes: addresses})
+		}
+	}
+	if len(shards) == 0 {
+		return nil, "", fmt.Errorf("the Redis Cluster at %v has no master with slots", source)
+	}
+	return shards, server, nil
+}
+
+// saysCluster asks for the server's mode with the one command that permissions cannot forbid.
+func saysCluster(c *conn) bool {
+	hello, _ := c.do("HELLO", "2") // a server without HELLO has no permissions either
+	return slices.ContainsFunc(hello.Items, func(v reply.Value) bool { return string(v.Text) == "cluster" })
+}
+
+// serverName combines the versions that a server reports. Valkey also reports the Redis version that it came from.
+func serverName(redis, valkey string) string {
+	switch {
+	case valkey != "":
+		return "Valkey " + printable(valkey)
+	case redis != "":
+		return "Redis " + printable(redis)
+	}
+	return ""
+}
+
+// A clusterNode is one line of CLUSTER NODES.
+type clusterNode struct {
+	address   string
+	myself    bool
+	migrating bool     // known only for the node that was asked
+	slots     *slotSet // nil if it has none
+}
+
+func clusterNodes(c *conn, asked string) ([]clusterNode, error) {
+	v, err := c.do("CLUSTER", "NODES")
+	if err != nil {
+		return nil, err
+	}
+	return parseClusterNodes(string(v.Text), asked)
+}
+
+func parseClusterNodes(text, asked string) (nodes []clusterNode, err error) {
+	const firstSlotField = 8
+	for line := range strings.Lines(text) {
+		fields := strings.Fields(line)
+		if len(fields) < firstSlotField {
+			return nil, fmt.Errorf("malformed line in CLUSTER NODES: %.200q", line)
+		}
+		n := clusterNode{address: asked, myself: slices.Contains(strings.Split(fields[2], ","), "myself")}
+		if !n.myself { // the address of that node is known to work, unlike the one that it announces
+			n.address = announcedAddress(fields[1])
+		}
+		for _, slots := range fields[firstSlotField:] {
+			if strings.HasPrefix(slots, "[") {
+				n.migrating = true
+				continue
+			}
+			from, to, _ := strings.Cut(slots, "-")
+			first, err1 := strconv.Atoi(from)
+			last, err2 := strconv.Atoi(cmp.Or(to, from))
+			if err1 != nil || err2 != nil || last >= ring.Slots {
+				return nil, fmt.Errorf("malformed slots in CLUSTER NODES: %.200q", slots)
+			}
+			if n.slots == nil {
+				n.slots = new(slotSet)
+			}
+			for slot := first; slot <= last; slot++ {
+				n.slots[slot] = true
+			}
+		}
+		nodes = append(nodes, n)
+	}
+	return nodes, nil
+}
+
+// announcedAddress converts ip:port@bus[,hostname[,name=value...]] to host:port.
+func announcedAddress(field string) string {
+	parts := strings.Split(field, ",")
+	address, _, _ := strings.Cut(parts[0], "@")
+	colon := strings.LastIndexByte(address, ':')
+	host, port := address[:max(colon, 0)], address[colon+1:]
+	if len(parts) > 1 && parts[1] != "" {
+		host = parts[1]
+	}
+	return net.JoinHostPort(host, port)
+}
+
+// errDemoted means that the node that was a shard's master has no slots any more.
+var errDemoted = errors.New("the node is no longer a master")
+
+// checkSlots verifies that the node at the other end of c serves exactly the shard's slots.
+func (s *shard) checkSlots(c *conn) error {
+	if s.slots == nil {
+		return nil
+	}
+	nodes, err := clusterNodes(c, "")
+	if err != nil {
+		return err
+	}
+	master, err := s.masterAmong(nodes)
+	switch {
+	case err != nil:
+		return err
+	case master.migrating:
+		return errResharded
+	case !master.myself:
+		return errDemoted
+	}
+	return nil
+}
+
+// masterAmong returns the node that has the shard's slots.
+func (s *shard) masterAmong(nodes []clusterNode) (clusterNode, error) {
+	for _, n := range nodes {
+		if n.slots != nil && *n.slots == *s.slots {
+			return n, nil
+		}
+	}
+	return clusterNode{}, errResharded
+}
+
+// dial connects to the shard's master, which a failover may have replaced.
+func (s *shard) dial(ctx context.Context) (*conn, error) {
+	c, failure := s.dialMaster(ctx, s.source)
+	for _, address := range s.nodes {
+		if failure == nil || isFinal(failure) {
+			break
+		}
+		other, err := s.source.at(address).dial(ctx)
+		if err != nil {
+			continue
+		}
+		nodes, err := clusterNodes(other, address)
+		if other.close(); err != nil {
+			continue
+		}
+		master, err := s.masterAmong(nodes)
+		if err != nil {
+			return nil, err
+		}
+		if master.address != s.source.Address {
+			return s.dialMaster(ctx, s.source.at(master.address))
+		}
+	}
+	return c, failure
+}
+
+func (s *shard) dialMaster(ctx context.Context, source Source) (*conn, error) {
+	c, err := source.dial(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if err := s.checkSlots(c); err != nil {
+		c.close()
+		return nil, err
+	}
+	return c, nil
+}
+
+// isFinal reports whether another connection would meet the same error.
+func isFinal(err error) bool {
+	_, lost := errors.AsType[*lostPosition](err)
+	return lost || isRefused(err) || errors.Is(err, errResharded)
+}

@@ -1,0 +1,193 @@
+package importer
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"sync/atomic"
+	"time"
+	"unsafe"
+
+	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/ring"
+)
+
+// A writer sends operations to their partitions in batches. Each partition has at most one batch in flight, so the
+// pieces of a key arrive in order and none follows a failed one. The router retries a batch in its session, so a
+// leader failure does not repeat it. A writer belongs to one goroutine.
+type writer struct {
+	cluster Cluster
+	timeout time.Duration
+	budget  int           // the weight that may be queued or in flight
+	written *atomic.Int64 // counts the keys whose last operation has succeeded
+
+	lanes    []lane
+	done     chan *batch
+	held     int
+	inFlight int
+	flushing bool
+	err      error
+}
+
+// A lane holds the batches of one partition.
+type lane struct {
+	queue []*batch // the last one is still being filled
+	busy  bool
+}
+
+type batch struct {
+	router.Call
+	lane   *lane
+	weight int
+	ends   []int // the positions of the operations that complete a key
+}
+
+// An operation weighs its bytes and its struct. A batch is sent from minBatch on, and grows to maxBatch while its
+// partition is busy.
+const (
+	opWeight     = int(unsafe.Sizeof(kv.Op{}))
+	minBatch     = 256 << 10
+	maxBatch     = 1 << 20
+	writerBudget = 48 << 20
+)
+
+func newWriter(cluster Cluster, timeout time.Duration, budget int, written *atomic.Int64) *writer {
+	partitions := cluster.Map().Partitions()
+	return &writer{
+		cluster: cluster, timeout: timeout, budget: budget, written: written,
+		lanes: make([]lane, partitions), done: make(chan *batch, partitions),
+	}
+}
+
+// add queues an operation, whose memory must stay unchanged. The caller follows it with pace or endKey.
+func (w *writer) add(op kv.Op) {
+	if w.err != nil {
+		return
+	}
+	l := w.laneOf(op.Key)
+	weight := opWeight + op.Bytes()
+	if len(l.queue) == 0 || l.queue[len(l.queue)-1].weight+weight > maxBatch {
+		b := &batch{lane: l}
+		b.Ops = make([]kv.Op, 0, min(minBatch, w.budget/len(w.lanes))/weight+1)
+		l.queue = append(l.queue, b)
+	}
+	b := l.queue[len(l.queue)-1]
+	b.Ops, b.weight, w.held = append(b.Ops, op), b.weight+weight, w.held+weight
+}
+
+// endKey counts a key as written when its last operation has succeeded, and sends what is due.
+func (w *writer) endKey(key []byte) error {
+	if w.err == nil {
+		l := w.laneOf(key)
+		b := l.queue[len(l.queue)-1]
+		b.ends = append(b.ends, len(b.Ops)-1)
+	}
+	return w.pace(key)
+}
+
+// pace sends what is due after an operation on a key, and waits while the budget is used up.
+func (w *writer) pace(key []byte) error {
+	w.send(w.laneOf(key))
+	for len(w.done) > 0 || w.held > w.budget && w.err == nil {
+		if w.inFlight == 0 {
+			w.sendAll()
+		}
+		w.finish(<-w.done)
+	}
+	return w.err
+}
+
+func (w *writer) laneOf(key []byte) *lane {
+	return &w.lanes[ring.Partition(ring.Slot(key), len(w.lanes))]
+}
+
+// send submits the next batch of an idle lane, unless the batch should grow first.
+func (w *writer) send(l *lane) {
+	if w.err != nil || l.busy || len(l.queue) == 0 || len(l.queue) == 1 && l.queue[0].weight < minBatch && !w.flushing {
+		return
+	}
+	b := l.queue[0]
+	l.queue[0], l.queue, l.busy = nil, l.queue[1:], true
+	b.Timeout, b.Done = w.timeout, func(*router.Call) { w.done <- b }
+	w.inFlight++
+	w.cluster.Submit([]*router.Call{&b.Call})
+}
+
+func (w *writer) sendAll() {
+	w.flushing = true
+	for i := range w.lanes {
+		w.send(&w.lanes[i])
+	}
+	w.flushing = false
+}
+
+func (w *writer) finish(b *batch) {
+	w.held, w.inFlight, b.lane.busy = w.held-b.weight, w.inFlight-1, false
+	succeeded, err := 0, explainCall(b.Err)
+	for ; err == nil && succeeded < len(b.Ops); succeeded++ {
+		if r := b.Results[succeeded]; r.Code != kv.OK {
+			err = explainResult(&b.Ops[succeeded], r)
+			break
+		}
+	}
+	keys := 0
+	for keys < len(b.ends) && b.ends[keys] < succeeded {
+		keys++
+	}
+	if w.written.Add(int64(keys)); w.err == nil {
+		w.err = err
+	}
+	w.send(b.lane)
+}
+
+// flush sends everything and waits for it. After a failure, it only waits for what is in flight.
+func (w *writer) flush() error {
+	for w.sendAll(); w.inFlight > 0; w.sendAll() {
+		for w.inFlight > 0 {
+			w.finish(<-w.done)
+		}
+	}
+	return w.err
+}
+
+var (
+	errMemoryFull = errors.New("a node has reached its memory limit; raise --max-memory or add nodes")
+	errDiskFull   = errors.New("the disk of a node is full; free some space or add nodes")
+)
+
+// explainCall turns the failure of a call into advice for an operator.
+func explainCall(err error) error {
+	failure, is := errors.AsType[*router.Error](err)
+	switch {
+	case !is:
+		return err
+	case errors.Is(err, router.ErrDiskFull):
+		return errDiskFull
+	case failure.Code == router.Invalid, errors.Is(err, router.ErrNotUpgraded):
+		return fmt.Errorf("the cluster refused a write: %w", failure.Err)
+	}
+	return fmt.Errorf("the cluster did not answer in time: %w; see 'understudy status'", failure.Err)
+}
+
+// lackOfSpace returns the error for a result that was refused because a node is full, or nil.
+func lackOfSpace(r kv.Result) error {
+	switch r.Code {
+	case kv.OutOfMemory:
+		return errMemoryFull
+	case kv.DiskFull:
+		return errDiskFull
+	}
+	return nil
+}
+
+func explainResult(op *kv.Op, r kv.Result) error {
+	if err := lackOfSpace(r); err != nil {
+		return err
+	}
+	text := strings.TrimSpace(strings.TrimPrefix(string(r.Value), "-"))
+	if text == "" {
+		text = kv.ErrorText(r.Code)
+	}
+	return fmt.Errorf("the cluster refused the key %s of database %d: %s", quote(op.Key), op.DB, printable(text))
+}
