@@ -110,6 +110,7 @@ bench: build ## drive clusters of three processes, in turns with redis-server if
 	bin/understudy bench --partitions 16,64 $(BESIDE_REDIS)
 	bin/understudy bench --partitions 1 --mix script,xadd,publish --connections 64 --value-bytes 16 $(BESIDE_REDIS)
 	bin/understudy bench keyspace
+	$(if $(BESIDE_REDIS),bin/understudy bench migration)
 
 chart: build ## measure replication factors 1, 3 and 5 against redis-server, and redraw the chart in docs/benchmarks.md
 	bin/understudy bench --redis-server redis-server --replication-factor 1,3,5 --routing leader,replica --duration 2s \

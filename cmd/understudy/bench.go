@@ -83,7 +83,8 @@ workloads.`,
 	f.common.addProgram(cmd)
 	f.common.addCommon(cmd)
 	f.given = flags.Changed
-	cmd.AddCommand(newCatchUp(), newRestart(), newRolling(), newFailover(), newReclaim(), newWriteCost(), newMemory(), newLarge(), newKeyspace())
+	cmd.AddCommand(newCatchUp(), newRestart(), newRolling(), newFailover(), newReclaim(), newWriteCost(), newMemory(), newLarge(), newKeyspace(),
+		newMigration())
 	return cmd
 }
 

@@ -122,15 +122,19 @@ func (p *Cluster) StartWith(i int, member ...string) error {
 		cmd.Stdout = p.Output
 	}
 	cmd.Stderr = p.Errors
-	cmd.Env = slices.DeleteFunc(os.Environ(), func(v string) bool {
-		return strings.HasPrefix(v, "UNDERSTUDY_PASSWORD") || strings.HasPrefix(v, "UNDERSTUDY_SECRET")
-	})
-	cmd.Env = append(cmd.Env, "UNDERSTUDY_HTTP=off") // no flag, which the first release would refuse
+	cmd.Env = append(withoutCredentials(os.Environ()), "UNDERSTUDY_HTTP=off") // no flag, which the first release would refuse
 	if err := cmd.Start(); err != nil {
 		return err
 	}
 	p.Commands[i] = cmd
 	return nil
+}
+
+// withoutCredentials drops the variables that are meant for a real cluster.
+func withoutCredentials(environment []string) []string {
+	return slices.DeleteFunc(environment, func(v string) bool {
+		return strings.HasPrefix(v, "UNDERSTUDY_PASSWORD") || strings.HasPrefix(v, "UNDERSTUDY_SECRET")
+	})
 }
 
 // Ready waits until every node answers a write.
