@@ -1,6 +1,7 @@
 package rdb
 
 import (
+	"bufio"
 	"bytes"
 	"encoding/binary"
 	"errors"
@@ -20,7 +21,7 @@ const unsupportedFixture = "testdata/unsupported/redis-8.8.rdb"
 
 // summarize returns a sorted line for each item of a file but the auxiliary fields.
 func summarize(file []byte, checkOnly bool) (lines []string, err error) {
-	r := NewReader(bytes.NewReader(file))
+	r := NewReader(bufio.NewReaderSize(bytes.NewReader(file), 64))
 	r.CheckOnly = checkOnly
 	items, err := readAll(r)
 	for _, it := range items {
@@ -236,7 +237,7 @@ func FuzzReader(f *testing.F) {
 		if built, err := summarize(file, false); !slices.Equal(checked, built) || fmt.Sprint(err) != fmt.Sprint(checkErr) {
 			t.Fatalf("checking finds %q, %v; reading finds %q, %v", checked, checkErr, built, err)
 		}
-		items, _ := readAll(NewReader(bytes.NewReader(file)))
+		items, _ := readAll(NewReader(bufio.NewReader(bytes.NewReader(file))))
 		for _, it := range onlyKeys(items) {
 			checkValue(t, it.Value)
 		}
@@ -262,7 +263,7 @@ func forEachSeed(visit func(payload []byte)) {
 	slices.SortStableFunc(keys, func(a, b fixtureKey) int { return len(a.payload) - len(b.payload) })
 	seen := map[string]bool{}
 	for _, k := range keys {
-		if id := fmt.Sprint(k.payload[0], k.name); !seen[id] && len(k.payload) < 2000 && k.payload[0] != typeString || k.name == "" {
+		if id := fmt.Sprint(k.payload[0], k.name); !seen[id] && len(k.payload) < 2000 {
 			seen[id] = true
 			visit(k.payload)
 		}

@@ -41,7 +41,8 @@ func TestServer(t *testing.T) {
 	}
 	keys := checkFixture(t, file, want)
 
-	// Valkey loads no version that Redis has introduced after 7.2, and Redis 6 none of our streams.
+	// Valkey loads no version that Redis has introduced after 7.2, and Redis 6 none of our streams. For the
+	// boundary, see appendBackLength.
 	keys = slices.DeleteFunc(keys, func(it Item) bool {
 		payload := Payload(it.Value)
 		return int(payload[len(payload)-footerBytes]) > s.loads() || s.version >= 8.8 && string(it.Key) == "boundary"

@@ -21,7 +21,7 @@ type streamDecoder struct {
 	*decoder
 	typ         byte
 	s           *collection.Stream
-	length      uint64
+	entries     uint64
 	first, last collection.StreamID // among the entries
 
 	names  []item   // of the node
@@ -112,7 +112,7 @@ func (r *streamDecoder) add(id collection.StreamID) {
 	if !r.last.Less(id) {
 		fail("the stream entry %v is not after %v", id, r.last)
 	}
-	if r.length++; r.length == 1 {
+	if r.entries++; r.entries == 1 {
 		r.first = id
 	}
 	r.last = id
@@ -124,13 +124,13 @@ func (r *streamDecoder) add(id collection.StreamID) {
 
 func (r *streamDecoder) header() {
 	// Real files exist whose length is slightly off, and Redis loads them. The entries decide.
-	if length := r.input.length(); length > 0 && r.length == 0 {
+	if length := r.length(); length > 0 && r.entries == 0 {
 		fail("a stream claims %d entries but has none", length)
 	}
-	h := collection.StreamHeader{LastID: r.id(), Added: int64(r.length)}
+	h := collection.StreamHeader{LastID: r.id(), Added: int64(r.entries)}
 	if r.typ >= typeStream2 {
 		r.id() // of the first entry
-		h.MaxDeletedID, h.Added = r.id(), int64(r.input.length())
+		h.MaxDeletedID, h.Added = r.id(), int64(r.length())
 	}
 	if h.LastID.Less(r.last) {
 		fail("the last ID of a stream, %v, is before its entry %v", h.LastID, r.last)
@@ -154,7 +154,7 @@ func (r *streamDecoder) partName() string {
 func (r *streamDecoder) group() {
 	g := collection.Group{Name: r.partName(), LastID: r.id()}
 	if r.typ >= typeStream2 {
-		g.Read = max(int64(r.input.length()), -1)
+		g.Read = max(int64(r.length()), -1)
 	} else {
 		g.Read = r.estimateRead(g.LastID)
 	}
@@ -166,17 +166,17 @@ func (r *streamDecoder) group() {
 
 	// The group lists its pending entries, and then each consumer lists the IDs that it owns.
 	unowned := map[collection.StreamID]collection.PendingEntry{}
-	for n := r.input.length(); n > 0; n-- {
+	for n := r.length(); n > 0; n-- {
 		r.meter.element(collection.StreamType, idBytes)
-		p := collection.PendingEntry{ID: parseID(r.take(idBytes)), DeliveredAt: r.fixed(), Deliveries: int64(r.input.length())}
+		p := collection.PendingEntry{ID: parseID(r.take(idBytes)), DeliveredAt: r.fixed(), Deliveries: int64(r.length())}
 		if _, found := unowned[p.ID]; found {
 			fail("the pending entry %v occurs twice in the consumer group %.100q", p.ID, g.Name)
 		}
 		unowned[p.ID] = p
 	}
-	for n := r.input.length(); n > 0; n-- {
+	for n := r.length(); n > 0; n-- {
 		c := r.consumer(g)
-		r.assign(g, c, r.input.length(), unowned)
+		r.assign(g, c, r.length(), unowned)
 	}
 	if r.typ >= typeStream5 {
 		r.released(g, unowned)
@@ -189,10 +189,10 @@ func (r *streamDecoder) group() {
 // estimateRead returns what Redis assumes for [collection.Group.Read] in a stream that has no counters.
 func (r *streamDecoder) estimateRead(id collection.StreamID) int64 {
 	switch {
-	case r.length == 0 || id.Less(r.first):
+	case r.entries == 0 || id.Less(r.first):
 		return 0
 	case id == r.s.Header().LastID:
-		return int64(r.length)
+		return int64(r.entries)
 	case id == r.first:
 		return 1
 	}
@@ -230,7 +230,7 @@ func (r *streamDecoder) assign(g collection.Group, c collection.Consumer, n uint
 // so they go to the consumer with the empty name, which is also how XPENDING shows them in Redis. Their delivery time
 // is zero, so any consumer can claim them at once.
 func (r *streamDecoder) released(g collection.Group, unowned map[collection.StreamID]collection.PendingEntry) {
-	n := r.input.length()
+	n := r.length()
 	if n == 0 {
 		return
 	}
