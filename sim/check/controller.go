@@ -130,9 +130,7 @@ func (c *Controller) Answered(n Node, s wire.NodeStatus) {
 	v.countMisses(s, 1)
 	if v.latest[from] = s; s.Request == v.request {
 		v.answers[from] = s
-	}
-	if serves(s) {
-		v.suspicion(from).served = true
+		v.suspicion(from).served = v.suspicion(from).served || serves(s)
 	}
 	for _, replica := range s.Replicas {
 		if p := wire.Partition(replica.Group); replica.Raft.Role == raft.Leader && v.handOvers[p].to == from {
