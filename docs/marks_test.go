@@ -119,7 +119,7 @@ func constantsIn(file *ast.File) (names []string) {
 }
 
 func TestNamesOfMarksAreOfOneForm(t *testing.T) {
-	form := regexp.MustCompile(`^(raft|journal|snapshot|peer|node|coordinator|client)/[a-z]+(-[a-z]+)*$`)
+	form := regexp.MustCompile(`^(raft|journal|snapshot|peer|node|coordinator|client|backup)/[a-z]+(-[a-z]+)*$`)
 	seen := map[string]bool{}
 	for _, m := range cluster.Marks() {
 		if !form.MatchString(m.Name) || seen[m.Name] {

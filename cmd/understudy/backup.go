@@ -101,7 +101,7 @@ func (f *backupFlags) run(ctx context.Context, name string, out, errs io.Writer)
 		return usage(err)
 	}
 	defer target.discard()
-	cluster, err := f.client.connectRouter(ctx, errs)
+	cluster, err := f.connect(ctx, errs)
 	if err != nil {
 		return err
 	}
@@ -142,6 +142,20 @@ func (f *backupFlags) run(ctx context.Context, name string, out, errs io.Writer)
 		out = errs
 	}
 	return report.print(out, errs, f.asJSON)
+}
+
+// connect returns a client for the backup, which the caller must close.
+func (f *backupFlags) connect(ctx context.Context, errs io.Writer) (*router.Client, error) {
+	c, err := f.client.config(errs)
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
+	defer cancel()
+	r, err := backup.Connect(ctx, router.Config{
+		Addresses: c.Addresses, TLS: c.TLS, Secret: c.Secret, SecretOptional: c.SecretOptional, Timeout: c.Timeout, Log: c.Log,
+	})
+	return r, explainConnect(err)
 }
 
 // readUsers returns the cluster's users as an ACL file. The data is worth saving even if they cannot be read.

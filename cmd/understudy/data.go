@@ -15,7 +15,6 @@ import (
 
 	"github.com/understudy-kv/understudy/client"
 	"github.com/understudy-kv/understudy/kv"
-	"github.com/understudy-kv/understudy/kv/router"
 )
 
 // clientFlags say how to reach a cluster.
@@ -77,20 +76,6 @@ func explainConnect(err error) error {
 		return fmt.Errorf("%w\nCheck that the cluster is running, and that --addr is the peer address of a node", err)
 	}
 	return err
-}
-
-// connectRouter connects a router, which the caller must close.
-func (f *clientFlags) connectRouter(ctx context.Context, errs io.Writer) (*router.Client, error) {
-	c, err := f.config(errs)
-	if err != nil {
-		return nil, err
-	}
-	ctx, cancel := context.WithTimeout(ctx, f.timeout)
-	defer cancel()
-	r, err := router.New(ctx, router.Config{
-		Addresses: c.Addresses, TLS: c.TLS, Secret: c.Secret, SecretOptional: c.SecretOptional, Timeout: c.Timeout, Log: c.Log,
-	})
-	return r, explainConnect(err)
 }
 
 // with connects, does something, and disconnects.

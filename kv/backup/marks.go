@@ -10,7 +10,7 @@ const (
 // Marks lists the rare branches of this package.
 func Marks() []actors.Mark {
 	return []actors.Mark{
-		{Name: markRestarted, Meaning: "A backup copied a partition again, because its snapshot or its log was gone."},
-		{Name: markCutAbandoned, Meaning: "A backup had to choose its cut again."},
+		{Name: markRestarted, Meaning: "A backup copied a partition again, because its snapshot or its log was gone"},
+		{Name: markCutAbandoned, Meaning: "A backup had to choose its cut again"},
 	}
 }

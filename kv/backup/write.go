@@ -12,6 +12,7 @@ import (
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/internal/rdb"
+	"github.com/understudy-kv/understudy/kv/node"
 	"github.com/understudy-kv/understudy/kv/router"
 )
 
@@ -54,7 +55,13 @@ type File interface {
 	io.WriterAt
 }
 
-// Write takes a backup, and writes it to an empty file. A client takes one backup at a time, and must not be that of a node.
+// Connect returns a client that can also receive snapshots.
+func Connect(ctx context.Context, c router.Config) (*router.Client, error) {
+	c.Codec = node.Codec{}
+	return router.New(ctx, c)
+}
+
+// Write takes a backup, and writes it to an empty file. The client must come from [Connect], and takes one backup at a time.
 func Write(ctx context.Context, cluster *router.Client, out File, o Options) (Result, error) {
 	if o.Progress == nil {
 		o.Progress = func(Progress) {}

@@ -6,6 +6,7 @@ import (
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/field"
 	"github.com/understudy-kv/understudy/raft/peer"
+	"github.com/understudy-kv/understudy/raft/snapshot"
 )
 
 // Codec encodes and decodes every message that leaves a node: those between nodes, and those of
@@ -21,6 +22,10 @@ func (c Codec) Append(b []byte, m actors.Message) ([]byte, error) {
 		return m.AppendTo(append(b, wire.TagHeartbeat)), nil
 	case peer.Checksum:
 		return m.AppendTo(append(b, wire.TagChecksum)), nil
+	case snapshot.PieceRequest:
+		return m.AppendTo(append(b, wire.TagAskPiece)), nil
+	case snapshot.Piece:
+		return m.AppendTo(append(b, wire.TagPiece)), nil
 	}
 	return c.clients.Append(b, m)
 }
@@ -37,6 +42,10 @@ func (c Codec) Decode(b []byte) (actors.Message, error) {
 		return wire.Checked(DecodeHeartbeat(body))
 	case wire.TagChecksum:
 		return wire.Checked(peer.DecodeChecksum(body))
+	case wire.TagAskPiece:
+		return wire.Checked(snapshot.DecodePieceRequest(body))
+	case wire.TagPiece:
+		return wire.Checked(snapshot.DecodePiece(body))
 	}
 	return c.clients.Decode(b)
 }

@@ -50,6 +50,8 @@ type Config struct {
 	Log *slog.Logger
 	// Zone makes session reads prefer the replicas in this zone.
 	Zone string
+	// Codec is for actors from [Client.Spawn] that need more messages than [wire.Codec] has. It may be nil.
+	Codec tcp.Codec
 }
 
 // A Host runs the actor of a client and takes what goroutines send to it. An engine of

@@ -39,7 +39,9 @@ func connect(ctx context.Context, c Config) (*network, error) {
 	if err != nil {
 		return nil, err
 	}
-	c.Addresses = slices.Clone(c.Addresses)
+	if c.Addresses = slices.Clone(c.Addresses); c.Codec == nil {
+		c.Codec = wire.Codec{}
+	}
 	n := &network{config: c, first: first, addresses: map[actors.NodeID]string{}}
 	self := actors.ClientBit | actors.NodeID(random())
 	if n.engine, err = hollywood.New(hollywood.Config{Node: self, Log: c.Log}); err != nil {
@@ -49,7 +51,7 @@ func connect(ctx context.Context, c Config) (*network, error) {
 		Node:    self,
 		Cluster: first.Cluster,
 		Peers:   map[actors.NodeID]string{first.Node: first.Address},
-		Codec:   wire.Codec{},
+		Codec:   c.Codec,
 		Deliver: n.engine.Deliver,
 		TLS:     c.TLS,
 		Log:     c.Log,

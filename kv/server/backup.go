@@ -28,7 +28,7 @@ func (s *Server) takeBackup(ctx context.Context) (io.ReadCloser, int64, error) {
 	}
 	config := router.Config{TLS: c.security.peers.TLS, Secret: c.security.peers.Secret, SecretOptional: c.security.peers.SecretOptional, Log: c.log}
 	config.Addresses = []string{c.self.Address}
-	cluster, err := router.New(ctx, config)
+	cluster, err := backup.Connect(ctx, config)
 	if err != nil {
 		return nil, 0, err
 	}

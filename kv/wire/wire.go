@@ -8,11 +8,10 @@ import (
 
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/raft/message"
-	"github.com/understudy-kv/understudy/raft/snapshot"
 )
 
-// The tags. One that has been in use is never given to another message. Package node encodes the messages that only
-// nodes exchange: TagRaft, TagHeartbeat and TagChecksum.
+// The tags. One that has been in use is never given to another message. Those that are exported
+// are of messages between nodes only, which package node encodes.
 const (
 	TagRaft          = 1
 	tagRequest       = 2
@@ -73,10 +72,6 @@ func (Codec) Append(b []byte, m actors.Message) ([]byte, error) {
 		return m.AppendTo(append(b, tagChangeRequest)), nil
 	case message.TransferRequest:
 		return m.AppendTo(append(b, tagTransfer)), nil
-	case snapshot.PieceRequest:
-		return m.AppendTo(append(b, TagAskPiece)), nil
-	case snapshot.Piece:
-		return m.AppendTo(append(b, TagPiece)), nil
 	}
 	return b, fmt.Errorf("wire: %w: type %T", ErrUnknown, m)
 }
@@ -117,10 +112,6 @@ func (Codec) Decode(b []byte) (actors.Message, error) {
 		return Checked(message.DecodeChangeRequest(body))
 	case tagTransfer:
 		return Checked(message.DecodeTransferRequest(body))
-	case TagAskPiece:
-		return Checked(snapshot.DecodePieceRequest(body))
-	case TagPiece:
-		return Checked(snapshot.DecodePiece(body))
 	}
 	return nil, fmt.Errorf("wire: %w: tag %d", ErrUnknown, tag)
 }
