@@ -41,7 +41,7 @@ const (
 // kinds work on the same keys, and then looks for an order of all that they were told.
 // Meanwhile sessions read counters at any replica, and must be sequentially consistent. They are Go
 // sessions and connections to replica ports. A [bank] works across partitions, and each round
-// begins by killing its coordinator.
+// begins by killing its coordinator. Backups are taken all the while, and must hold a consistent bank.
 func TestProcessesUnderStrikes(t *testing.T) {
 	if testing.Short() {
 		t.Skip("short: starts processes and strikes them for some seconds")
@@ -150,6 +150,16 @@ func (r *round) run(ctx context.Context) {
 	}
 	wait.Go(func() { r.workInSessions(working) })
 	wait.Go(func() { b.work(working, r.seed, r.Redis, r.Replica) })
+	var backups []bankBackup
+	if _, err := exec.LookPath("redis-server"); err != nil {
+		r.t.Log("no backups are taken, because there is no redis-server to load them")
+	} else {
+		wait.Go(func() {
+			if backups = r.takeBackups(working, b); len(backups) == 0 {
+				r.t.Errorf("seed %d: no backup was taken", r.seed)
+			}
+		})
+	}
 	r.killCoordinator(working)
 	for working.Err() == nil && !r.t.Failed() {
 		r.strike()
@@ -160,7 +170,10 @@ func (r *round) run(ctx context.Context) {
 	r.readAll(ctx)
 	r.transfers, r.moves = b.close(ctx, r.Redis)
 	r.audits = int(b.audits.Load())
-	r.t.Logf("seed %d: %d transfers, %d moves and %d audits across partitions", r.seed, r.transfers, r.moves, r.audits)
+	for _, backup := range backups {
+		b.checkBackup(ctx, backup)
+	}
+	r.t.Logf("seed %d: %d transfers, %d moves, %d audits and %d backups", r.seed, r.transfers, r.moves, r.audits, len(backups))
 	judgement := r.history.Check(30 * time.Second)
 	r.t.Logf("seed %d, %d nodes: %d calls answered, %d open, %d session reads, %d reads at replica ports; %v after %v", r.seed, len(r.Commands),
 		r.history.Answered(), r.history.Unanswered(), r.sessionReads, r.portReads, judgement.Verdict, r.struck)

@@ -52,6 +52,11 @@ func FuzzDecodeResponse(f *testing.F) {
 		message.Response{ID: 1, Outcome: message.Parked, Place: 300, Registration: 2})
 }
 
+func FuzzDecodeLogPage(f *testing.F) {
+	entries := []raft.Entry{{Index: 4, Term: 2, Stamp: 300, Kind: raft.Command, Data: []byte("ab")}, {Index: 5, Term: 2, Stamp: 301, Kind: raft.Command}}
+	fuzz(f, message.DecodeLogPage, message.LogPage{SnapshotIndex: 3, SnapshotTerm: 2, Entries: entries, Hash: 7}, message.LogPage{Compacted: 300})
+}
+
 func FuzzDecodeStatus(f *testing.F) { fuzz(f, message.DecodeStatus, fullStatus()) }
 
 func FuzzDecodeChangeRequest(f *testing.F) {

@@ -265,7 +265,8 @@ func TestNothingIsSentAfterDone(t *testing.T) {
 	}
 }
 
-func TestClientsGetNoSnapshots(t *testing.T) {
+// A client fetches snapshots for a backup.
+func TestOnlyManagersAndBackupsGetSnapshots(t *testing.T) {
 	l := newLab(t, 1, 1, snapshot.Config{})
 	l.capture(1, newState(1, 7, 10))
 	for _, at := range []actors.Ref{{Node: 3 | actors.ClientBit, Name: snapshot.Name}, {Node: 3, Name: "other"}} {
@@ -273,7 +274,7 @@ func TestClientsGetNoSnapshots(t *testing.T) {
 		l.add(at.Node, at.Name, s)
 		l.Send(at, order{snapshot.PieceRequest{Group: 1, Index: 7, Term: 3}})
 		l.Run(time.Second)
-		if len(s.got) > 0 {
+		if (len(s.got) > 0) != (at.Name == snapshot.Name) {
 			t.Errorf("%v was sent %v", at, s.got)
 		}
 	}

@@ -500,7 +500,7 @@ const (
 	// UsersCurrent: a node starts to serve only with the users that were committed before it started, unless it has never
 	// seen a user and has asked in vain. It never goes back to older users, and in a healed cluster it has the newest.
 	UsersCurrent = "users-are-current"
-	// UsersPrivate: only the root actors of nodes are sent the users.
+	// UsersPrivate: only the maps for the root actors of nodes carry the users.
 	UsersPrivate = "users-stay-private"
 	// BackupsComplete: a backup holds every write that was committed before it began.
 	BackupsComplete = "backups-are-complete"

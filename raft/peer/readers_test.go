@@ -1,0 +1,55 @@
+package peer_test
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/understudy-kv/understudy/raft"
+	"github.com/understudy-kv/understudy/raft/message"
+)
+
+// readLog asks for the log from an index on, and describes the answer.
+func (s *stage) readLog(from raft.Index) []string {
+	s.t.Helper()
+	s.take()
+	s.turn(message.Request{ID: 1, Read: true, LogFrom: from})
+	for _, e := range s.take() {
+		if r, is := e.Message.(message.Response); is && r.Outcome == message.Log {
+			page, err := message.DecodeLogPage(r.Body)
+			if err != nil {
+				s.t.Fatal(err)
+			}
+			return []string{fmt.Sprintf("snapshot %d, %d entries, compacted %d, applied %d", page.SnapshotIndex, len(page.Entries), page.Compacted, r.Position)}
+		}
+	}
+	return nil
+}
+
+// compact lets a follower apply entries up to an index, and take a snapshot there.
+func (s *stage) compact(to raft.Index) {
+	s.follow(to)
+	s.keep()
+	s.saved()
+}
+
+func TestFollowerSendsItsLog(t *testing.T) {
+	s := few(t, 4)
+	s.follow(3)
+	expect(t, "from the middle", s.readLog(2), "snapshot 0, 2 entries, compacted 0, applied 3")
+	expect(t, "beyond the end", s.readLog(4), "snapshot 0, 0 entries, compacted 0, applied 3")
+}
+
+func TestCompactedEntriesStayForAReader(t *testing.T) {
+	alone := few(t, 4)
+	alone.compact(4)
+	expect(t, "without a reader", alone.readLog(2), "snapshot 4, 0 entries, compacted 2, applied 4")
+
+	s := few(t, 4)
+	s.follow(1)
+	s.readLog(1)
+	s.compact(4)
+	expect(t, "with a reader", s.readLog(2), "snapshot 4, 3 entries, compacted 0, applied 4")
+	s.pass(6 * time.Second)
+	expect(t, "when the reader has been silent", s.readLog(2), "snapshot 4, 0 entries, compacted 2, applied 4")
+}
