@@ -125,11 +125,13 @@ func (w *replyWriter) encodeReplies() (out output, more bool) {
 		}
 		w.next++
 		r.alone = r.alone && w.next == len(w.taken) && w.queue.noneWaiting()
+		begin := len(w.encoder.Buf)
 		if long {
 			out.longBytes = w.encodeLongValue(r)
 		} else if !r.noReply {
 			r.encodeReply(&w.encoder)
 		}
+		w.server.failures.count(w.encoder.Buf[begin:])
 		if r.keyed && r.spec.Is(redis.ReadOnly) {
 			found := countHits(r.call.Results)
 			hits, misses = hits+found, misses+len(r.call.Results)-found

@@ -31,9 +31,14 @@ func TestErrorsSayWhatTheCallerMayDo(t *testing.T) {
 	} {
 		f := newFake()
 		f.verdict = failing(kv.Put, row.code)
-		_, address := start(t, Config{Store: f})
+		s, address := start(t, Config{Store: f})
 		if got := exchange(t, address, "SET k v\r\n"); got != row.want {
 			t.Errorf("%v: %q, want %q", row.code, got, row.want)
+		}
+		for code, n := range s.Stats().Failures.All() {
+			if (n == 1) != strings.HasPrefix(row.want, "-"+code) || n > 1 {
+				t.Errorf("%v: %s was counted %d times", row.code, code, n)
+			}
 		}
 	}
 }

@@ -260,6 +260,7 @@ type Server struct {
 	misses        counter // reads of absent keys
 
 	directReads counter
+	failures    failureCounters
 
 	slowLog     slowLog
 	monitors    monitorList
@@ -450,6 +451,7 @@ type Stats struct {
 	Commands    uint64
 	DirectReads uint64 // commands that a replica of this node answered without a message
 	Denied      uint64 // commands and logins that the users' rules or passwords did not permit
+	Failures    Failures
 	Pushes      PushStats
 }
 
@@ -464,6 +466,7 @@ func (s *Server) Stats() Stats {
 		Commands:    s.commands.Load(),
 		DirectReads: s.directReads.Load(),
 		Denied:      s.denials.count(),
+		Failures:    s.failures.load(),
 		Pushes:      s.pushStats(),
 	}
 }
