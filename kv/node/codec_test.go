@@ -62,6 +62,10 @@ var pinned = []struct {
 		"09" + "82030d" + "0801" + "1002" + "1803" + "2004" + "2805" + "30ac02",
 	},
 	{
+		wire.NodeStatus{Process: wire.ProcessStatus{Version: "v1", Uptime: 300, Commands: 2, Failures: 1}},
+		"09" + "8a030b" + "0a027631" + "10ac02" + "1802" + "2001",
+	},
+	{
 		message.Status{
 			Group: 1,
 			Raft: raft.Status{

@@ -89,6 +89,8 @@ type Config struct {
 	StatusTimeout time.Duration
 	// PeerPortOpen and RedisPortOpen are reported in [wire.NodeStatus].
 	PeerPortOpen, RedisPortOpen bool
+	// Process, unless nil, returns the [wire.NodeStatus.Process]. It must not block.
+	Process func() wire.ProcessStatus
 	// MaxLevel is the highest feature level that the node supports. Zero selects [kv.Level]. The simulator sets a
 	// lower one to run a node as an older release.
 	MaxLevel uint64

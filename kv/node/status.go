@@ -129,6 +129,9 @@ func (n *Node) status() wire.NodeStatus {
 	s.PeerPortOpen, s.RedisPortOpen = n.config.PeerPortOpen, n.config.RedisPortOpen && DefaultUserIsOpen(n.config.Users)
 	s.Users, s.UsersVersion = uint64(len(n.config.Users.List)), n.usersVersion()
 	s.Coordinator = n.coordination.status
+	if n.config.Process != nil {
+		s.Process = n.config.Process()
+	}
 	s.UsersUnconfirmed = n.users.reported.admission == directory.Refused
 	if n.survey.heard != nil {
 		s.Hearings, s.Forgetful = n.survey.heard.list, n.survey.heard.forgetful

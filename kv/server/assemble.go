@@ -77,6 +77,7 @@ func (s *Server) open(ctx context.Context) (err error) {
 		Loading:   func() bool { return s.monitor.State().Loading() },
 		Hearings:  func() []wire.Hearing { return s.monitor.State().Hearings },
 	})
+	s.counted.Store(s.redis)
 	s.serveHTTP(*c, s.ports.health, files.http)
 	s.serveRedis(s.ports.redis, s.redis.Serve)
 	if s.ports.replica != nil {
@@ -147,6 +148,14 @@ func (s *Server) assemble(c nodeConfig, peers net.Listener, limits tcp.Limits, u
 	config.MaxMemory = int(c.maxMemory)
 	config.PeerPortOpen, config.RedisPortOpen = c.security.openPorts()
 	config.OnMap = s.discovery.setMap
+	version, started := c.version(), time.Now()
+	config.Process = func() wire.ProcessStatus {
+		p := wire.ProcessStatus{Version: version, Uptime: time.Since(started)}
+		if redis := s.counted.Load(); redis != nil {
+			p.Commands, p.Failures = redis.Totals()
+		}
+		return p
+	}
 	config.Users, config.UsersDamaged, config.OnUsers = c.users, c.usersDamaged, users.Set
 	config.OnLongJob = func() {
 		if !c.embedded() && c.process.OnLongJob != nil {
@@ -205,7 +214,7 @@ func (s *Server) connect(c nodeConfig, peers net.Listener, limits tcp.Limits) (e
 	return err
 }
 
-// serveHTTP serves the node's health checks, unless l is nil.
+// serveHTTP serves the node's status page and health checks, unless l is nil.
 func (s *Server) serveHTTP(c nodeConfig, l net.Listener, connections int) {
 	if l == nil {
 		return

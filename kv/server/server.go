@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
@@ -38,7 +39,8 @@ type Server struct {
 	discovery *discovery
 	router    *nodeRouter
 	redis     *resp.Server
-	exporter  admin.Exporter // may be nil
+	counted   atomic.Pointer[resp.Server] // redis, for the node's actor, which starts earlier
+	exporter  admin.Exporter              // may be nil
 	monitor   *admin.Monitor
 	http      *admin.Server
 	httpAddr  string

@@ -160,6 +160,7 @@ type NodeStatus struct {
 	UsersUnconfirmed bool
 	// Coordinator is zero if the node has never led partition 0.
 	Coordinator CoordinatorStatus
+	Process     ProcessStatus
 }
 
 // DataBytes estimates the memory of the keys and values of all replicas.
@@ -262,6 +263,7 @@ func (s NodeStatus) AppendTo(b []byte) []byte {
 	b = field.AppendNumber(b, 46, s.UsersVersion)
 	b = field.AppendBool(b, 47, s.UsersUnconfirmed)
 	b = field.AppendBytes(b, 48, s.Coordinator.AppendTo(nil))
+	b = field.AppendBytes(b, 49, s.Process.AppendTo(nil))
 	return field.AppendBool(b, 17, s.Full)
 }
 
@@ -328,6 +330,8 @@ func DecodeNodeStatus(b []byte) (NodeStatus, error) {
 			s.UsersUnconfirmed = d.Bool()
 		case 48:
 			s.Coordinator = readCoordinator(&d)
+		case 49:
+			s.Process = readProcess(&d)
 		}
 	}
 	return s, d.Err("node status")
