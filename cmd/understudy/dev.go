@@ -68,7 +68,7 @@ which must be valid for 127.0.0.1.`,
 	flags.IntVar(&f.port, "port", 7000, "Redis port of the first node")
 	flags.StringVar(&f.data, "data-dir", "understudy-data", "directory that holds the data of all nodes")
 	setVariables(flags, "data-dir", "UNDERSTUDY_DATA", "UNDERSTUDY_DATA_DIR")
-	f.http.add(flags, `listen address for the first node's HTTP health checks and metrics, or "off"`)
+	f.http.add(flags, `listen address for the first node's status page, health checks and metrics, or "off"`)
 	addShapeFlags(flags, &f.partitions, &f.replication)
 	f.settings.add(flags)
 	f.tls.add(flags)
@@ -128,6 +128,7 @@ func printDev(out io.Writer, f devFlags, cluster *server.Cluster) {
 	fmt.Fprintf(out, "\nreplica reads: %s\n", strings.Join(cluster.ReplicaAddrs(), " "))
 	if len(health) > 0 {
 		fmt.Fprintf(out, "health and metrics: %s\n", strings.Join(health, " "))
+		fmt.Fprintf(out, "status page: %s/\n", health[0])
 	}
 	f.tls.explain(out)
 	f.secret.explain(out)

@@ -93,7 +93,7 @@ either way, but failover is slower. The node ignores SIGHUP and a closed standar
 		"(default: the previous value, or off)")
 	flags.StringVar(&f.replica, "listen-replica", "", "listen address for replica reads (default: the advertised replica address, or "+
 		"all interfaces if it is a host name)")
-	f.http.add(flags, `listen address for HTTP health checks and metrics, or "off"`)
+	f.http.add(flags, `listen address for the status page, health checks and metrics, or "off"`)
 	addShapeFlags(flags, &f.partitions, &f.replication)
 	f.settings.add(flags)
 	f.tls.add(flags)

@@ -1,4 +1,4 @@
-// Package admin serves the health, the metrics and the profiles of a node by HTTP. It shows no
+// Package admin serves a node's status page, health checks, metrics and profiles by HTTP. It shows no
 // keys and changes nothing.
 package admin
 
@@ -46,9 +46,11 @@ func (s *State) Loading() bool { return !s.Recovered }
 // A Monitor polls the status of a node, so that a request by HTTP does not wait for it, and many
 // requests do not keep it busy.
 type Monitor struct {
-	newest atomic.Pointer[State]
-	cancel context.CancelFunc
-	ended  sync.WaitGroup
+	newest      atomic.Pointer[State]
+	observation atomic.Pointer[Observation]
+	wanted      chan struct{} // asks for a new observation
+	cancel      context.CancelFunc
+	ended       sync.WaitGroup
 }
 
 const (
@@ -68,11 +70,13 @@ const (
 // StartMonitor begins to poll the node self. It calls caughtUp when that is ready for the first
 // time.
 func StartMonitor(nodes Nodes, self actors.NodeID, caughtUp func()) *Monitor {
-	m := &Monitor{}
+	m := &Monitor{wanted: make(chan struct{}, 1)}
+	m.observation.Store(&Observation{replaced: make(chan struct{})})
 	m.newest.Store(&State{Problems: []string{"the node is starting"}, LastAnswer: time.Now()})
 	ctx, cancel := context.WithCancel(context.Background())
 	m.cancel = cancel
 	m.ended.Go(func() { m.run(ctx, NewReadiness(nodes, self), sync.OnceFunc(caughtUp)) })
+	m.ended.Go(func() { m.observeOnDemand(ctx, nodes, self) })
 	return m
 }
 

@@ -101,7 +101,7 @@ func (c Config) handler() http.Handler {
 		})
 		return mux
 	}
-	mux.HandleFunc("GET /{$}", c.writeIndex)
+	handlePage(mux, m)
 	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, r *http.Request) { writeReadiness(w, r, m.State()) })
 	mux.HandleFunc("GET /livez", func(w http.ResponseWriter, _ *http.Request) {
 		if silence := time.Since(m.State().LastAnswer); silence > livenessTimeout {
@@ -117,20 +117,6 @@ func (c Config) handler() http.Handler {
 		mux.HandleFunc("GET /debug/pprof/", loopbackOnly(c.withPassword(c.Profiles.ServeHTTP)))
 	}
 	return mux
-}
-
-func (c Config) writeIndex(w http.ResponseWriter, _ *http.Request) {
-	fmt.Fprint(w, `understudy
-
-/readyz         200 if this node is ready, otherwise 503; add ?verbose for details
-/livez          200 if this node is responding
-`)
-	if c.Metrics != nil {
-		fmt.Fprintln(w, "/metrics        Prometheus metrics")
-	}
-	if c.Profiles != nil {
-		fmt.Fprintln(w, "/debug/pprof/   Go profiles (loopback connections only)")
-	}
 }
 
 // writeReadiness answers like the components of Kubernetes: ok, or the problems.

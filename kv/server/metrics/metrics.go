@@ -24,6 +24,7 @@ import (
 	"github.com/understudy-kv/understudy/kv/server/resp"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
+	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -139,10 +140,17 @@ var (
 	lockWaits       = newDesc("lock_waits_total", "Number of requests that have waited for a locked key on this node.")
 	lockTimeouts    = newDesc("lock_timeouts_total", "Number of requests that were returned for a retry because a key stayed locked.")
 	lockAge         = newDesc("lock_age_seconds", "Age of the oldest lock in the partitions that this node leads.")
-	allMetrics      = []*prometheus.Desc{buildInfo, readyNow, warning, replicas, replicaLag, leaderChanges, dataBytes, partitionKeys,
+	failures        = newDesc("redis_errors_total", "Number of error replies to Redis clients that the cluster caused, by error code.", "code")
+	maxMemory       = newDesc("max_memory_bytes", "Limit of the memory for keys and values, or zero if there is none.")
+	capacity        = newDesc("memory_capacity_bytes", "Memory of the machine, or the limit of the container if that is lower.")
+	statusWarnings  = newDesc("status_warnings", "Number of warnings of understudy status. Only the directory group's members report it.")
+	unavailable     = newDesc("partitions_unavailable", "Number of partitions without a leader or a majority. Only the directory group's "+
+		"members report it.")
+	allMetrics = []*prometheus.Desc{buildInfo, readyNow, warning, replicas, replicaLag, leaderChanges, dataBytes, partitionKeys,
 		partitionLog, commands, connections, refused, dropped, deadLetters, sentBytes, receivedBytes, peerUp, diskFree, diskSize, expiry,
 		sessionReads, directReads, denied, mapEpoch, lastBackup, members, moves, underReplicated, pushConnections, pushUnsent, pushClosed,
-		rounds, roundAttempts, roundCalls, roundWaiting, lockWaits, lockTimeouts, lockAge}
+		rounds, roundAttempts, roundCalls, roundWaiting, lockWaits, lockTimeouts, lockAge,
+		failures, maxMemory, capacity, statusWarnings, unavailable}
 )
 
 // Metrics returns the registry of a node.
@@ -183,6 +191,11 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 	counter(lockTimeouts, s.LockTimeouts)
 	c.collectReplicas(s, gauge)
 	c.collectCluster(s, gauge)
+	c.collectStatus(s, gauge)
+	gauge(maxMemory, float64(s.MaxMemory))
+	if bytes, known := memoryCapacity(); known {
+		gauge(capacity, float64(bytes))
+	}
 	for _, h := range s.Hearings {
 		gauge(peerUp, boolValue(!h.Silent), strconv.FormatUint(uint64(h.Node), 10))
 	}
@@ -195,6 +208,9 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 	counter(commands, redis.Commands)
 	counter(directReads, redis.DirectReads)
 	counter(denied, redis.Denied)
+	for code, n := range redis.Failures.All() {
+		counter(failures, n, code)
+	}
 	gauge(connections, float64(redis.Connections))
 	gauge(pushConnections, float64(redis.Pushes.Subscribers), "subscriber")
 	gauge(pushConnections, float64(redis.Pushes.Tracking), "tracking")
@@ -249,7 +265,7 @@ func (c collector) collectReplicas(s *admin.State, gauge func(*prometheus.Desc, 
 		is   bool
 	}{
 		{"damaged", s.Damaged || states["damaged"] > 0 || s.Directory.Raft.Damaged},
-		{"stopped", states["stopped"] > 0 || s.Directory.Stopped != ""}, {"no_leader", leaderless > 0},
+		{"stopped", slices.ContainsFunc(s.Replicas, hasFailed) || hasFailed(s.Directory)}, {"no_leader", leaderless > 0},
 		{"disk_stuck", s.Stuck}, {"disk_unknown", s.Waiting}, {"notes_lost", s.Forgetful}, {"memory_full", s.Full},
 		{"disk_low", s.Disk.State >= wire.DiskLow}, {"disk_full", s.Disk.State >= wire.DiskFull}, {"old_locks", locked >= admin.OldLockAge},
 	} {
@@ -306,6 +322,9 @@ func (c collector) collectCluster(s *admin.State, gauge func(*prometheus.Desc, f
 	gauge(warning, boolValue(slices.ContainsFunc(s.Waits, cannotBegin)), "move_waits")
 	gauge(warning, boolValue(readiness.CountsOn(m, ring.Directory, s.NodeStatus) && s.Directory.Raft.Leader == raft.None), "directory_no_leader")
 }
+
+// hasFailed reports whether a replica has stopped for good, and is not just loading its snapshot.
+func hasFailed(s message.Status) bool { return s.Stopped != "" && s.Stopped != message.Restoring }
 
 func stateOf(stopped bool, s raft.Status) string {
 	switch {

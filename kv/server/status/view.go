@@ -112,6 +112,9 @@ func (v View) LacksMajority(p int) bool {
 	return lacks(v.OwnersOf(p))
 }
 
+// Unavailable reports whether the group p has no leader or no majority, so that it cannot serve requests.
+func (v View) Unavailable(p int) bool { return v.Leader(p) == 0 || v.LacksMajority(p) }
+
 // maxLag is how many entries a working replica may seem to be behind its leader, whose status is of
 // another moment.
 const maxLag = 1024

@@ -1,0 +1,60 @@
+package admin
+
+import (
+	"context"
+	"embed"
+	"net/http"
+	"time"
+)
+
+//go:embed page
+var pageFiles embed.FS
+
+// pagePolicy lets the page load only its own files, and forbids its script to turn text into markup.
+const pagePolicy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; base-uri 'none'; " +
+	"form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'"
+
+const (
+	// A request waits for refreshWait, and then gets the previous observation. If that had expired more than maxStaleness
+	// ago, because nobody was watching, the request waits for up to firstWait more. The page gives up after five seconds.
+	refreshWait  = 300 * time.Millisecond
+	maxStaleness = 5 * time.Second
+	firstWait    = 4 * time.Second
+)
+
+// handlePage adds the status page, its files and its data to mux.
+func handlePage(mux *http.ServeMux, m *Monitor) {
+	for _, f := range []struct{ path, name, contentType string }{
+		{"/{$}", "index.html", "text/html; charset=utf-8"},
+		{"/page.css", "page.css", "text/css; charset=utf-8"},
+		{"/page.js", "page.js", "text/javascript; charset=utf-8"},
+		{"/icon.svg", "icon.svg", "image/svg+xml"},
+	} {
+		content, err := pageFiles.ReadFile("page/" + f.name)
+		if err != nil {
+			panic(err)
+		}
+		mux.HandleFunc("GET "+f.path, func(w http.ResponseWriter, _ *http.Request) { writePagePart(w, f.contentType, content) })
+	}
+	mux.HandleFunc("GET /page.json", func(w http.ResponseWriter, r *http.Request) {
+		for _, wait := range []time.Duration{refreshWait, firstWait} {
+			ctx, cancel := context.WithTimeout(r.Context(), wait)
+			o := m.Cluster(ctx)
+			cancel()
+			if time.Since(o.expires) <= maxStaleness {
+				writePagePart(w, "application/json", o.page())
+				return
+			}
+		}
+		http.Error(w, "the node could not collect the state of the cluster in time", http.StatusServiceUnavailable)
+	})
+}
+
+func writePagePart(w http.ResponseWriter, contentType string, content []byte) {
+	h := w.Header()
+	h.Set("Content-Type", contentType)
+	h.Set("Content-Security-Policy", pagePolicy)
+	h.Set("X-Content-Type-Options", "nosniff")
+	h.Set("Cache-Control", "no-store")
+	_, _ = w.Write(content) // the client may have left
+}

@@ -1,0 +1,163 @@
+package admin
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/kv/server/status"
+	"github.com/understudy-kv/understudy/raft"
+	"github.com/understudy-kv/understudy/raft/message"
+	"github.com/understudy-kv/understudy/ring"
+)
+
+// pageData is what the status page shows. Only page/page.js reads it, and describes the same types.
+type pageData struct {
+	Name       string          `json:"name"`
+	Self       ring.NodeID     `json:"self"`
+	At         int64           `json:"at"`         // in milliseconds of Unix time
+	LastBackup uint64          `json:"lastBackup"` // in seconds of Unix time, or zero
+	Level      uint64          `json:"level"`
+	Warnings   []string        `json:"warnings,omitempty"`
+	Notes      []string        `json:"notes,omitempty"`
+	Nodes      []pageNode      `json:"nodes"`
+	Partitions []pagePartition `json:"partitions"`
+	Directory  *pagePartition  `json:"directory,omitempty"`
+}
+
+type pageNode struct {
+	ID       ring.NodeID `json:"id"`
+	Address  string      `json:"address"`
+	Redis    string      `json:"redis"`
+	Zone     string      `json:"zone"`
+	State    string      `json:"state"`
+	Answered bool        `json:"answered"`
+	Up       bool        `json:"up"`
+
+	Version  string  `json:"version"`
+	Uptime   float64 `json:"uptime"` // in seconds; zero if the node does not report its counters
+	Commands uint64  `json:"commands"`
+	Failures uint64  `json:"failures"`
+
+	DataBytes uint64 `json:"dataBytes"`
+	MaxMemory uint64 `json:"maxMemory"`
+	DiskFree  uint64 `json:"diskFree"`
+	DiskSize  uint64 `json:"diskSize"`
+}
+
+type pagePartition struct {
+	ID        int           `json:"id"`
+	Slots     [2]uint16     `json:"slots"`
+	Available bool          `json:"available"`
+	Leader    ring.NodeID   `json:"leader"`
+	Keys      uint64        `json:"keys"`
+	Commit    raft.Index    `json:"commit"`
+	Move      string        `json:"move,omitempty"`
+	Replicas  []pageReplica `json:"replicas"`
+}
+
+type pageReplica struct {
+	Node  ring.NodeID `json:"node"`
+	State string      `json:"state"`
+	// Lag counts the entries that the leader has committed and this replica has not applied.
+	Lag    raft.Index `json:"lag,omitempty"`
+	Moving string     `json:"moving,omitempty"` // in or out
+}
+
+func encodePage(o *Observation, self actors.NodeID) []byte {
+	v, s := o.View, o.Summary
+	d := pageData{
+		Name: v.Name, Self: ring.NodeID(self), At: o.At.UnixMilli(), LastBackup: v.LastBackup, Level: s.Level.Level,
+		Warnings: slices.Concat(s.Warnings, s.BypassWarnings()), Notes: slices.Concat(s.UpgradeNotes(), s.OpenPortNotes(), moveNotes(v)),
+		Nodes: []pageNode{}, Partitions: []pagePartition{},
+	}
+	for _, n := range s.Nodes {
+		a, answered := v.Answers[n.ID]
+		d.Nodes = append(d.Nodes, pageNode{
+			ID: n.ID, Address: n.Address, Redis: n.Redis, Zone: n.Zone, State: n.Describe(), Answered: answered, Up: n.State == "up",
+			Version: a.Process.Version, Uptime: a.Process.Uptime.Seconds(), Commands: a.Process.Commands, Failures: a.Process.Failures,
+			DataBytes: a.DataBytes(), MaxMemory: a.MaxMemory, DiskFree: a.Disk.Free, DiskSize: a.Disk.Capacity,
+		})
+	}
+	moves := map[int]status.Move{}
+	for _, m := range s.Moves {
+		moves[m.Partition] = m
+	}
+	for _, group := range s.Groups() {
+		p := newPagePartition(v, group, moves)
+		if p.ID == ring.Directory {
+			d.Directory = &p
+		} else {
+			d.Partitions = append(d.Partitions, p)
+		}
+	}
+	text, err := json.Marshal(d)
+	if err != nil {
+		panic(err) // d holds only strings and finite numbers
+	}
+	return text
+}
+
+// moveNotes reports the partitions that are not on their assigned nodes. The matrix shows only the few that move right now.
+func moveNotes(v status.View) []string {
+	misplaced := v.GroupsWhere(func(p int) bool { return p != ring.Directory && !ring.SameNodes(v.Owners[p], v.Goal.Owners[p]) })
+	if len(misplaced) == 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf("%d of %d partitions have yet to move", len(misplaced), v.Partitions())}
+}
+
+func newPagePartition(v status.View, group status.Partition, moves map[int]status.Move) pagePartition {
+	id := group.Partition
+	p := pagePartition{ID: id, Slots: [2]uint16{group.FirstSlot, group.LastSlot}, Available: !v.Unavailable(id), Leader: v.Leader(id)}
+	leader, _ := v.Answers[p.Leader].Replica(id)
+	p.Commit = leader.Raft.Commit
+	move, moving := moves[id]
+	if moving {
+		p.Move = move.String()
+	}
+	var applied raft.Index
+	for _, node := range v.Holders(id) {
+		s, running := v.Answers[node].Replica(id)
+		r := pageReplica{Node: node, State: replicaState(v, node, id)}
+		if running {
+			r.Lag = p.Commit - min(s.Raft.Delivered, p.Commit)
+		}
+		if running && s.Raft.Delivered >= applied { // the keys are known even without a leader
+			applied, p.Keys = s.Raft.Delivered, s.Summary.Items
+		}
+		switch {
+		case moving && !slices.Contains(move.To, node):
+			r.Moving = "out"
+		case moving && !slices.Contains(move.From, node):
+			r.Moving = "in"
+		}
+		p.Replicas = append(p.Replicas, r)
+	}
+	return p
+}
+
+// replicaState names the state of the replica of group p that a node holds or is about to receive.
+func replicaState(v status.View, node ring.NodeID, p int) string {
+	answer, answered := v.Answers[node]
+	s, running := answer.Replica(p)
+	leader := v.Leader(p)
+	switch {
+	case !answered:
+		return "down"
+	case s.Raft.Damaged || s.Stopped != "" && s.Stopped != message.Restoring:
+		return "damaged"
+	case node == leader:
+		return "leader"
+	case !v.Owns(node, p) && !slices.Contains(s.Raft.Configuration.Voters, raft.ID(node)):
+		return "learner"
+	case !running || s.Stopped != "":
+		return "starting"
+	case leader == 0 || s.Raft.Role != raft.Follower:
+		return "candidate"
+	case !v.Works(node, p):
+		return "lagging"
+	}
+	return "follower"
+}

@@ -1,0 +1,42 @@
+package metrics
+
+import (
+	"context"
+	"time"
+
+	"github.com/KimMachineGun/automemlimit/memlimit"
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/understudy-kv/understudy/kv/server/admin"
+	"github.com/understudy-kv/understudy/ring"
+)
+
+// observationWait is how long a scrape waits for the other nodes. After that, it reports the previous observation.
+const observationWait = 500 * time.Millisecond
+
+// collectStatus reports what the status subcommand would find. That takes a request to every node, so only the few
+// members of the directory group do it. In a cluster without that group, every node does.
+func (c collector) collectStatus(s *admin.State, gauge func(*prometheus.Desc, float64, ...string)) {
+	if s.Map.Elastic() && !s.Map.Owns(ring.NodeID(s.ID), ring.Directory) {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), observationWait)
+	defer cancel()
+	o := c.Monitor.Cluster(ctx)
+	if o.At.IsZero() {
+		return
+	}
+	partitions := o.View.GroupsWhere(func(p int) bool { return p != ring.Directory && o.View.Unavailable(p) })
+	gauge(statusWarnings, float64(len(o.Summary.Warnings)))
+	gauge(unavailable, float64(len(partitions)))
+}
+
+// memoryCapacity returns the memory of the machine, or the limit of the container if that is lower.
+func memoryCapacity() (bytes uint64, known bool) {
+	for _, source := range []memlimit.Provider{memlimit.FromSystem, memlimit.FromCgroup} {
+		if limit, err := source(); err == nil && (!known || limit < bytes) {
+			bytes, known = limit, true
+		}
+	}
+	return bytes, known
+}
