@@ -38,6 +38,9 @@ type Cluster struct {
 
 	ReplicaPorts bool     // whether the nodes open replica ports
 	Replica      []string // the addresses of those ports
+
+	HTTPPorts bool     // whether the nodes serve HTTP
+	HTTP      []string // the addresses of those ports
 }
 
 // Begin starts the nodes, three unless there is room for others, or ends them.
@@ -62,7 +65,7 @@ func (p *Cluster) Begin(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	ports, err := freePorts(3 * nodes)
+	ports, err := freePorts(4 * nodes)
 	if err != nil {
 		return err
 	}
@@ -71,6 +74,9 @@ func (p *Cluster) Begin(ctx context.Context) (err error) {
 		p.Members = append(p.Members, fmt.Sprintf("%d=%s/%s", i+1, loopback(ports[2*i+1]), loopback(ports[2*i])))
 		if p.ReplicaPorts {
 			p.Replica = append(p.Replica, loopback(ports[2*nodes+i]))
+		}
+		if p.HTTPPorts {
+			p.HTTP = append(p.HTTP, loopback(ports[3*nodes+i]))
 		}
 	}
 	for i := range nodes {
@@ -116,6 +122,9 @@ func (p *Cluster) StartWith(i int, member ...string) error {
 	serve := []string{"serve", "--log-level", "error", "--data-dir", p.Dir(i)}
 	if i < len(p.Replica) {
 		serve = append(serve, "--advertise-replica", p.Replica[i])
+	}
+	if i < len(p.HTTP) {
+		serve = append(serve, "--http", p.HTTP[i])
 	}
 	cmd := exec.Command(p.Program, slices.Concat(serve, member, p.Flags)...)
 	if p.Output != nil {

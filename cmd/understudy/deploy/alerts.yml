@@ -4,10 +4,11 @@ groups:
   - name: understudy
     rules:
       - alert: UnderstudyPartitionUnavailable
+        # The second condition also works without the directory group. It ignores nodes that are still starting.
         expr: |
           max by (job) (understudy_partitions_unavailable) > 0
           or
-          max by (job) (understudy_warning{code="no_leader"}) > 0
+          max by (job) (understudy_warning{code="no_leader"} and on (job, instance) understudy_ready == 1) > 0
         for: 1m
         labels:
           severity: critical
