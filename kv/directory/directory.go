@@ -36,6 +36,9 @@ const maxID = math.MaxInt64
 // displacedLevel is the feature level from which the map records that a replacement was inferred.
 const displacedLevel = 4
 
+// reinstatedLevel is the feature level from which a member that becomes active again has no successors.
+const reinstatedLevel = 8
+
 // ReplicaPortLevel is the feature level from which the map records [ring.Member.Replica].
 const ReplicaPortLevel = 5
 
@@ -297,6 +300,9 @@ func (d *draft) reconcile(s Steps) *Refusal {
 		m, refusal := d.find(seen.ID)
 		if refusal != nil {
 			return refusal
+		}
+		if m.State == ring.Removing && seen.State == ring.Active && d.Level >= reinstatedLevel {
+			d.cancelReplacement(m.ID) // one successor has failed, but there may be another
 		}
 		m.State, m.Down, m.Downtime = seen.State, seen.Down, seen.Downtime
 		if m.Displaced && !seen.Displaced { // it has returned

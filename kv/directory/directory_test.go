@@ -271,3 +271,15 @@ func FuzzApply(f *testing.F) {
 		}
 	})
 }
+
+// Node 3 gets a second successor while it is being removed. Then the first one fails, and node 3 returns.
+func TestReinstatedMemberHasNoSuccessor(t *testing.T) {
+	for level, want := range map[uint64]ring.NodeID{reinstatedLevel - 1: 3, reinstatedLevel: 0} {
+		m := cluster(t, 3, down(3), join(1, "a3", 0), steps(Steps{Level: level}),
+			steps(Steps{Members: []ring.Member{{ID: 3, State: ring.Removing, Down: true}, {ID: 4}}}), join(2, "b", 3),
+			steps(Steps{Members: []ring.Member{{ID: 3}, {ID: 4, State: ring.Removing}}}))
+		if second, _ := m.Member(5); second.Replaces != want {
+			t.Errorf("level %d: node 5 replaces %d, want %d", level, second.Replaces, want)
+		}
+	}
+}
