@@ -60,7 +60,7 @@ func TestPasswordVariableBesideItsFileOnlyWarns(t *testing.T) {
 func TestEmptyVariables(t *testing.T) {
 	everyCommand(newRoot(), func(cmd *cobra.Command) {
 		cmd.Flags().VisitAll(func(f *pflag.Flag) {
-			secures := strings.HasPrefix(f.Name, "tls-") || strings.HasPrefix(f.Name, "secret-") || strings.HasSuffix(f.Name, "password-file")
+			secures := strings.Contains(f.Name, "tls-") || strings.HasPrefix(f.Name, "secret-") || strings.HasSuffix(f.Name, "password-file")
 			for _, variable := range variablesOf(f) {
 				for _, value := range []string{"", " "} {
 					t.Setenv(variable, value)

@@ -55,7 +55,7 @@ was left out, 130 if the import was interrupted before it was complete, and 1 on
 		Example: `  understudy import --check dump.rdb
   understudy import dump.rdb --addr 10.0.0.1:7100
   understudy import backup.rdb --users backup.rdb.acl
-  zstd -dc dump.rdb.zst | understudy import -
+  understudy import -                    # from a pipe, such as zstd -dc dump.rdb.zst
   understudy import redis://10.0.0.9:6379`,
 		Args: exactly(1),
 		RunE: func(cmd *cobra.Command, args []string) error { return f.run(cmd, args[0]) },
@@ -72,9 +72,9 @@ was left out, 130 if the import was interrupted before it was complete, and 1 on
 	flags.BoolVar(&f.once, "once", false, "with a URL, exit after catching up instead of following until interrupted")
 	flags.BoolVar(&f.scan, "scan", false, "with a URL, use SCAN and DUMP instead of replication")
 	flags.StringVar(&f.passwordFile, "source-password-file", "", "file with the password of the source")
-	flags.StringVar(&f.ca, "source-ca", "", "PEM file of the CA that signed the source's certificate (default: the system's CAs)")
-	flags.StringVar(&f.cert, "source-cert", "", "PEM file of the client certificate for the source")
-	flags.StringVar(&f.key, "source-key", "", "PEM file of the private key for --source-cert")
+	flags.StringVar(&f.ca, "source-tls-ca", "", "PEM file of the CA that signed the source's certificate (default: the system's CAs)")
+	flags.StringVar(&f.cert, "source-tls-cert", "", "PEM file of the client certificate for the source")
+	flags.StringVar(&f.key, "source-tls-key", "", "PEM file of the private key for --source-tls-cert")
 	notFromEnvironment(flags, "check", "replace", "users", "once", "scan")
 	return cmd
 }
@@ -208,23 +208,23 @@ func (f *importFlags) openServer(url string) (importJob, error) {
 func (f *importFlags) secureSource(config *tls.Config) error {
 	switch {
 	case config == nil && f.ca+f.cert+f.key != "":
-		return errors.New("--source-ca, --source-cert and --source-key need a rediss:// URL")
+		return errors.New("--source-tls-ca, --source-tls-cert and --source-tls-key need a rediss:// URL")
 	case (f.cert == "") != (f.key == ""):
-		return errors.New("--source-cert and --source-key must be given together")
+		return errors.New("--source-tls-cert and --source-tls-key must be given together")
 	case f.cert != "":
 		pair, err := tls.LoadX509KeyPair(f.cert, f.key)
 		if err != nil {
-			return fmt.Errorf("--source-cert and --source-key: %w", err)
+			return fmt.Errorf("--source-tls-cert and --source-tls-key: %w", err)
 		}
 		config.Certificates = []tls.Certificate{pair}
 	}
 	if f.ca != "" {
 		text, err := os.ReadFile(f.ca)
 		if err != nil {
-			return fmt.Errorf("--source-ca: %w", err)
+			return fmt.Errorf("--source-tls-ca: %w", err)
 		}
 		if config.RootCAs = x509.NewCertPool(); !config.RootCAs.AppendCertsFromPEM(text) {
-			return fmt.Errorf("--source-ca: %s contains no PEM certificate", f.ca)
+			return fmt.Errorf("--source-tls-ca: %s contains no PEM certificate", f.ca)
 		}
 	}
 	return nil

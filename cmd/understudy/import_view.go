@@ -57,7 +57,7 @@ func (r importResult) print(out io.Writer) error {
 	if r.Server != "" {
 		data += " from " + r.Server
 	}
-	switch took := time.Duration(r.Seconds * float64(time.Second)).Round(10 * time.Millisecond); {
+	switch took := time.Duration(r.Seconds * float64(time.Second)).Round(time.Millisecond); {
 	case r.Check:
 		fmt.Fprintf(&b, "The data is valid. An import would write %s.\n", data)
 	case r.Followed == nil:
@@ -219,7 +219,7 @@ func describeLag(lag importer.Lag) string {
 	if lag.Stale > 0 {
 		text += ", " + importer.Count(int64(lag.Stale), "key") + " to copy again"
 	}
-	if lag.IdleSeconds >= 1 {
+	if lag.IdleSeconds >= 1 && lag.Bytes == 0 {
 		text += fmt.Sprintf(", no write for %.0f s", lag.IdleSeconds)
 	}
 	return text

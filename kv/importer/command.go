@@ -38,6 +38,12 @@ func (c *command) overwrites() bool {
 	return c.is("del", "unlink", "mset", "restore") || c.is("set") && !c.hasOption(3, "keepttl")
 }
 
+// isFailure reports whether a result shows that c has not had the effect that it had at the source. COPY and MOVE answer
+// zero, not an error, for a key that was left out.
+func (c *command) isFailure(r kv.Result) bool {
+	return r.Code != kv.OK || c.is("copy", "move") && string(r.Value) == ":0\r\n"
+}
+
 func (c *command) hasOption(from int, option string) bool {
 	return hasWord(c.args[min(from, len(c.args)):], option)
 }

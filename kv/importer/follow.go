@@ -303,7 +303,7 @@ func (f *follower) transact(groups map[int][]unit) error {
 		}
 		results := call.Results[1:]
 		for c := range commandsOf(groups[call.Partition]) {
-			c.failed = c.failed || slices.ContainsFunc(results[:len(c.ops)], func(r kv.Result) bool { return r.Code != kv.OK })
+			c.failed = c.failed || slices.ContainsFunc(results[:len(c.ops)], c.isFailure)
 			results = results[len(c.ops):]
 		}
 	}

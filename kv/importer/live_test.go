@@ -99,6 +99,8 @@ func TestFollowingRandomWrites(t *testing.T) {
 			l := follow(t, from.source(), to)
 			w.run(from.endpoint, 1000)
 			l.awaitSnapshot()
+			// A FLUSHALL drops the replica while Redis still waits for the process that has sent the snapshot.
+			await(t, "the stream", func() bool { return strings.Contains(from.info("slave0"), "state=online") })
 			for _, command := range []string{"FLUSHALL", "FLUSHDB", "SWAPDB 0 1", "CLIENT KILL TYPE replica", "SWAPDB 1 15"} {
 				from.do("%s", command)
 				w.run(from.endpoint, 800)
@@ -123,6 +125,9 @@ func TestARejectedCommandCopiesItsKeysAgain(t *testing.T) {
 	l := follow(t, from.source(), to)
 	l.awaitSnapshot()
 	from.db(20).Move(t.Context(), "visitor", 0)
+	from.do("SET %s long", strings.Repeat("k", 20_000))
+	from.do("COPY %s short", strings.Repeat("k", 20_000))
+	from.do("DEL %s", strings.Repeat("k", 20_000))
 	from.do("SORT ids BY weight* STORE sorted") // the cluster rejects BY
 	for i := range 300 {
 		from.do("RPUSH sorted %d", i)
@@ -266,11 +271,7 @@ func TestScanningWhereReplicationIsRefused(t *testing.T) {
 	if err != nil || !report.Scanned || !strings.Contains(fmt.Sprint(report.Warnings), "not a snapshot") {
 		t.Fatalf("got %v and %+v", err, report)
 	}
-	got := contents(t, testDatabases, to.endpoint)
-	if !from.has("pexpiretime") && len(got) == len(want) {
-		t.Skip("the deadlines of this server are not exact")
-	}
-	requireSame(t, got, want)
+	requireSame(t, contents(t, testDatabases, to.endpoint), want)
 }
 
 // startRedisCluster starts three masters, and a replica of the first as the fourth node.
@@ -303,7 +304,7 @@ func startRedisCluster(t *testing.T) (nodes []*redisServer) {
 
 func TestFollowingARedisCluster(t *testing.T) {
 	t.Parallel()
-	if !startRedis(t).has("pexpiretime") {
+	if beforeRedis7() {
 		t.Skip("the test sets up its cluster with commands of Redis 7")
 	}
 	nodes, to := startRedisCluster(t), startTarget(t, server.LocalConfig{})

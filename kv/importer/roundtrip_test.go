@@ -45,8 +45,8 @@ func TestRandomDataSurvivesTheRoundTrip(t *testing.T) {
 	second := startTarget(t, server.LocalConfig{Nodes: 2, Partitions: 3})
 	mustImport(t, data, importer.Options{Cluster: second.client})
 
-	if from.info("valkey_version") != "" {
-		t.Skip("Valkey cannot load hash fields that expire in the format of Redis")
+	if from.info("valkey_version") != "" || beforeRedis7() {
+		t.Skip("this server cannot load the RDB version that the backup needs for streams or for hash fields that expire")
 	}
 	to := startRedisAt(t, second.backUp(), freePort(t))
 	if got, want := to.do("DEBUG DIGEST"), from.do("DEBUG DIGEST"); got != want {

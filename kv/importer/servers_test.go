@@ -65,7 +65,15 @@ func (e *endpoint) info(name string) string {
 	return value
 }
 
-// A redisServer is a process of redis-server, or of the program that UNDERSTUDY_TEST_REDIS_SERVER names.
+// redisProgram may be another release of Redis, or Valkey.
+var redisProgram = cmp.Or(os.Getenv("UNDERSTUDY_TEST_REDIS_SERVER"), "redis-server")
+
+var beforeRedis7 = sync.OnceValue(func() bool {
+	version, _ := exec.Command(redisProgram, "--version").Output() // a missing program skips the test
+	return regexp.MustCompile(`v=[56]\.`).Match(version)
+})
+
+// A redisServer is a process of redisProgram.
 type redisServer struct {
 	*endpoint
 	dir  string
@@ -88,13 +96,13 @@ func startRedis(t *testing.T, options ...string) *redisServer {
 
 func startRedisAt(t *testing.T, dir, port string, options ...string) *redisServer {
 	t.Helper()
-	program, err := exec.LookPath(cmp.Or(os.Getenv("UNDERSTUDY_TEST_REDIS_SERVER"), "redis-server"))
+	program, err := exec.LookPath(redisProgram)
 	if err != nil {
 		t.Skip("redis-server is not installed")
 	}
 	cmd := exec.Command(program, "-")
 	config := []string{"bind 127.0.0.1", "port " + port, "dir " + dir, `save ""`, "repl-diskless-sync yes", "repl-diskless-sync-delay 0", "hz 50"}
-	if version, _ := exec.Command(program, "--version").Output(); !regexp.MustCompile(`v=[56]\.`).Match(version) {
+	if !beforeRedis7() {
 		config = append(config, "enable-debug-command yes")
 	}
 	cmd.Stdin = strings.NewReader(strings.Join(append(config, options...), "\n"))
@@ -193,10 +201,13 @@ func describeKey(t *testing.T, c *redis.Client, key string) string {
 		t.Fatalf("reading the %s %q: %v", kind, key, err)
 	}
 	deadline, err := c.Do(ctx, "PEXPIRETIME", key).Int64()
-	if err != nil { // before Redis 7; the tests use whole seconds
+	if err != nil {
 		if deadline = c.Do(ctx, "PTTL", key).Val().(int64); deadline > 0 {
-			deadline = time.Now().Add(time.Duration(deadline) * time.Millisecond).Round(time.Second).UnixMilli()
+			deadline += time.Now().UnixMilli()
 		}
+	}
+	if beforeRedis7() && deadline > 0 { // PTTL is not exact, but the tests use whole seconds
+		deadline = time.UnixMilli(deadline).Round(time.Second).UnixMilli()
 	}
 	return fmt.Sprint(kind, " until ", deadline, " ", value)
 }
