@@ -134,7 +134,7 @@ func (p *importProgress) watch(ctx context.Context, im *importer.Importer) (stop
 				return
 			case <-interrupt:
 				interrupt = nil
-				p.notify("Finishing the writes that are under way. Interrupt again to exit at once.")
+				p.notify("Finishing the work that is under way. Interrupt again to exit at once.")
 			case <-tick.C:
 				now := im.Progress()
 				if now.Lag != nil && !following {

@@ -10,6 +10,7 @@ import (
 	"iter"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -29,6 +30,8 @@ type follower struct {
 	writer    *writer
 	deadlines *deadlineTable
 	repairs   repairs
+	// lacksKeepTTL is set for a server before Redis 6.
+	lacksKeepTTL bool
 
 	position           int64 // the offset up to which the stream has been applied
 	commands, recopied int64
@@ -114,6 +117,8 @@ func (f *follower) loadSnapshot(ctx context.Context, alone bool) error {
 	}
 	f.link.db, _ = strconv.Atoi(l.aux["repl-stream-db"]) // a replica does not begin its stream with SELECT
 	f.link.db = max(f.link.db, 0)
+	major, _, _ := strings.Cut(l.aux["redis-ver"], ".")
+	f.lacksKeepTTL = major == "4" || major == "5"
 	return err
 }
 
@@ -133,7 +138,7 @@ func (f *follower) follow(ctx, interrupt context.Context, drain <-chan struct{})
 	signal(f.link.ackNow) // after a diskless transfer, the stream begins with the first acknowledgement
 	go f.link.receive(ctx, f.options.Timeout, f.notify)
 	go f.monitor(ctx)
-	_, _ = f.sample(ctx) // so that the first lag is known; the monitor reports a failure
+	_, _ = f.sample(ctx, false) // so that the first lag is known; the monitor reports a failure
 	tick := time.NewTicker(pollInterval)
 	defer tick.Stop()
 	var target sample
@@ -160,7 +165,7 @@ func (f *follower) follow(ctx, interrupt context.Context, drain <-chan struct{})
 			if drain = nil; interrupt.Err() != nil {
 				timeout = min(timeout, drainTime)
 			}
-			if err := persist(ctx, timeout, func() (err error) { target, err = f.sample(ctx); return err }); err != nil {
+			if err := persist(ctx, timeout, func() (err error) { target, err = f.sample(ctx, true); return err }); err != nil {
 				return cmp.Or(f.step(ctx), fmt.Errorf("cannot confirm that everything from %v was copied: %w", f.shard.source, err))
 			}
 		}

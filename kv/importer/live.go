@@ -1,7 +1,6 @@
 package importer
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -40,6 +39,9 @@ func (im *Importer) Redis(ctx context.Context, source Source, mode Mode) (Report
 
 func (im *Importer) copyServer(ctx context.Context, source Source, mode Mode) error {
 	im.tally.countOnce()
+	if im.options.Cluster != nil { // the operator must not learn of this only after the switch-over
+		im.tally.firstOmission = func(what, name string) { im.notify("Not supported, and left out: %s, such as %s.", what, name) }
+	}
 	shards, server, err := discover(ctx, source)
 	if err != nil {
 		return err
@@ -87,13 +89,20 @@ func (im *Importer) replicate(interrupt context.Context, shards []*shard, once b
 	followers := make([]*follower, len(shards))
 	for i, s := range shards {
 		followers[i] = im.newFollower(s, len(shards))
-		if err := followers[i].connect(ctx); isRefused(err) {
+	}
+	// Each master delays its answer until it starts to save, and drops a replica that then does not read for a minute.
+	err := together(followers, cancel, func(f *follower) error {
+		switch err := f.connect(ctx); {
+		case isRefused(err):
 			return &replicationRefused{err}
-		} else if errors.Is(err, errResharded) {
+		case err == nil, errors.Is(err, errResharded):
 			return err
-		} else if err != nil {
-			return fmt.Errorf("cannot replicate from %v: %w; if the server does not support replication, add --scan", s.source, err)
+		default:
+			return fmt.Errorf("cannot replicate from %v: %w; if the server does not support replication, add --scan", f.shard.source, err)
 		}
+	})
+	if err != nil {
+		return err
 	}
 	im.setFollowers(followers)
 	defer im.setFollowers(nil)
@@ -112,7 +121,7 @@ func (im *Importer) replicate(interrupt context.Context, shards []*shard, once b
 		}
 		close(drain)
 	}()
-	err := together(followers, cancel, func(f *follower) error {
+	err = together(followers, cancel, func(f *follower) error {
 		go f.link.acknowledge(ctx)
 		err := f.loadSnapshot(ctx, len(shards) == 1)
 		if loading.Done(); err != nil || im.options.Cluster == nil {
@@ -190,12 +199,13 @@ type sample struct {
 	offset int64
 }
 
-const sampleInterval = 200 * time.Millisecond
+// CLUSTER NODES is expensive in a large cluster, so only some samples check the slots.
+const sampleInterval, samplesPerSlotCheck = 200 * time.Millisecond, 10
 
 // monitor samples the source's offset and checks its slots until ctx ends.
 func (f *follower) monitor(ctx context.Context) {
-	for sleep(ctx, sampleInterval) {
-		if _, err := f.sample(ctx); isFinal(err) {
+	for n := 0; sleep(ctx, sampleInterval); n++ {
+		if _, err := f.sample(ctx, n%samplesPerSlotCheck == 0); isFinal(err) {
 			f.mu.Lock()
 			f.monitorErr = fmt.Errorf("cannot follow %v: %w", f.shard.source, err)
 			f.mu.Unlock()
@@ -204,14 +214,17 @@ func (f *follower) monitor(ctx context.Context) {
 	}
 }
 
-func (f *follower) sample(ctx context.Context) (sample, error) {
+func (f *follower) sample(ctx context.Context, checkSlots bool) (sample, error) {
 	s := sample{at: time.Now()}
 	err := f.control.use(ctx, func(c *conn) error {
 		info, err := c.do("INFO", "replication")
 		if err == nil {
 			s.offset, err = f.offsetIn(info.Text)
 		}
-		return cmp.Or(err, f.shard.checkSlots(c))
+		if err == nil && checkSlots {
+			err = f.shard.checkSlots(c)
+		}
+		return err
 	})
 	if err == nil {
 		f.mu.Lock()

@@ -125,9 +125,11 @@ func TestARejectedCommandCopiesItsKeysAgain(t *testing.T) {
 	l := follow(t, from.source(), to)
 	l.awaitSnapshot()
 	from.db(20).Move(t.Context(), "visitor", 0)
-	from.do("SET %s long", strings.Repeat("k", 20_000))
-	from.do("COPY %s short", strings.Repeat("k", 20_000))
-	from.do("DEL %s", strings.Repeat("k", 20_000))
+	if long := strings.Repeat("k", 20_000); from.has("copy") {
+		from.do("SET %s value", long)
+		from.do("COPY %s short", long)
+		from.do("DEL %s", long)
+	}
 	from.do("SORT ids BY weight* STORE sorted") // the cluster rejects BY
 	for i := range 300 {
 		from.do("RPUSH sorted %d", i)

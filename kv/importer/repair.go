@@ -61,6 +61,11 @@ func (f *follower) record(c *command, now int64) {
 		_, fields := f.deadlines.get(c.keys[0])
 		suspect = fields != span{}
 	}
+	if f.lacksKeepTTL && c.is("set") && len(c.args) == 3 && !suspect { // it may stand for an INCRBYFLOAT, which keeps the deadline
+		deadline, _ := f.deadlines.get(c.keys[0])
+		_, err := strconv.ParseFloat(string(c.args[2]), 64)
+		suspect = deadline != 0 && err == nil
+	}
 	if c.idempotent && !suspect {
 		f.tally.omit(partOfKey+"idempotency records of a stream (XADD IDMP)", c.db, c.args[1])
 	}

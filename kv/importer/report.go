@@ -79,6 +79,8 @@ type tally struct {
 	// named holds hashes of the omitted items if a source can present them more than once, and is nil otherwise.
 	named map[uint64]struct{}
 	seed  maphash.Seed
+	// firstOmission, unless nil, is called for the first omitted item of each kind.
+	firstOmission func(what, name string)
 }
 
 type counts struct {
@@ -152,6 +154,9 @@ func (t *tally) omit(what string, db int, name []byte) {
 		o.Names = append(o.Names, quote(name))
 	default:
 		o.Names = append(o.Names, fmt.Sprintf("%s in database %d", quote(name), db))
+	}
+	if o.Count == 1 && t.firstOmission != nil {
+		t.firstOmission(what, o.Names[0])
 	}
 }
 

@@ -60,7 +60,7 @@ func (e *endpoint) do(format string, args ...any) string {
 }
 
 func (e *endpoint) info(name string) string {
-	_, rest, _ := strings.Cut(e.do("INFO everything"), "\n"+name+":")
+	_, rest, _ := strings.Cut(e.do("INFO all"), "\n"+name+":")
 	value, _, _ := strings.Cut(rest, "\r")
 	return value
 }
