@@ -157,7 +157,7 @@ func apply(t *testing.T, before ring.Map, c Command) (ring.Map, *Refusal) {
 	if !bytes.Equal(before.AppendTo(nil), encoded) {
 		t.Error("the old map was changed")
 	}
-	if reply, err := DecodeReply(Reply{m, refusal}.AppendTo(nil)); err != nil || !reflect.DeepEqual(reply.Refusal, refusal) ||
+	if reply, err := DecodeReply(Reply{Map: m, Refusal: refusal}.AppendTo(nil)); err != nil || !reflect.DeepEqual(reply.Refusal, refusal) ||
 		refusal == nil && !reflect.DeepEqual(reply.Map, m) {
 		t.Errorf("the reply is decoded as %+v, %v", reply, err)
 	}
