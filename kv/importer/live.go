@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/understudy-kv/understudy/kv"
@@ -109,23 +110,22 @@ func (im *Importer) replicate(interrupt context.Context, shards []*shard, once b
 
 	// The followers drain together, so that all shards are copied up to the same moment or later.
 	drain := make(chan struct{})
-	var loading sync.WaitGroup
-	loading.Add(len(followers))
-	go func() {
-		loading.Wait()
-		if stopOnInterrupt() && !once {
-			select {
-			case <-interrupt.Done():
-			case <-ctx.Done():
-			}
+	var loaded atomic.Int64
+	afterLastSnapshot := func() {
+		if stopOnInterrupt(); once {
+			close(drain)
+			return
 		}
-		close(drain)
-	}()
+		stop := context.AfterFunc(interrupt, func() { close(drain) })
+		context.AfterFunc(ctx, func() { stop() })
+	}
 	err = together(followers, cancel, func(f *follower) error {
 		go f.link.acknowledge(ctx)
-		err := f.loadSnapshot(ctx, len(shards) == 1)
-		if loading.Done(); err != nil || im.options.Cluster == nil {
+		if err := f.loadSnapshot(ctx, len(shards) == 1); err != nil || im.options.Cluster == nil {
 			return err
+		}
+		if loaded.Add(1) == int64(len(followers)) {
+			afterLastSnapshot()
 		}
 		return f.follow(ctx, interrupt, drain)
 	})

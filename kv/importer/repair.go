@@ -64,7 +64,7 @@ func (f *follower) record(c *command, now int64) {
 	if f.lacksKeepTTL && c.is("set") && len(c.args) == 3 && !suspect { // it may stand for an INCRBYFLOAT, which keeps the deadline
 		deadline, _ := f.deadlines.get(c.keys[0])
 		_, err := strconv.ParseFloat(string(c.args[2]), 64)
-		suspect = deadline != 0 && err == nil
+		suspect = err == nil && (deadline != 0 || r.isStale(c.keys[0]))
 	}
 	if c.idempotent && !suspect {
 		f.tally.omit(partOfKey+"idempotency records of a stream (XADD IDMP)", c.db, c.args[1])
@@ -149,7 +149,7 @@ func (f *follower) receiveKeys(conn *conn, c *command) error {
 	}
 	switch {
 	case err != nil:
-	case c.is("eval", "evalsha"):
+	case c.is("eval", "evalsha") && len(c.args) > 1:
 		f.tally.omit("writes to undeclared keys by a script that was replicated as text", 0, c.args[1])
 	case c.is("function") && len(c.args) > 1 && !redis.EqualFold(c.args[1], "load") && !redis.EqualFold(c.args[1], "restore"):
 	case c.keys == nil:
