@@ -53,7 +53,9 @@ func newBackupTarget(name string, stdout io.Writer, f *backupFlags) (t *backupTa
 		t.dir = filepath.Dir(resolved(name))
 	}
 	if t.stream != nil {
-		t.file, err = backup.Scratch(t.dir)
+		var scratch backup.Scratch
+		scratch, err = backup.NewScratch(t.dir)
+		t.file = scratch.File
 	} else {
 		t.file, err = os.CreateTemp(t.dir, ".understudy-backup-*")
 	}
@@ -90,7 +92,7 @@ func (t *backupTarget) metadata(name string) string {
 // commit delivers the complete file.
 func (t *backupTarget) commit(ctx context.Context, name string) error {
 	if t.stream == nil {
-		return replaceWith(t.file, resolved(name))
+		return backup.Retire(name, func() error { return replaceWith(t.file, resolved(name)) })
 	}
 	defer context.AfterFunc(ctx, func() { t.file.Close() })()
 	_, err := io.Copy(t.stream, io.NewSectionReader(t.file, 0, 1<<62))
@@ -99,6 +101,10 @@ func (t *backupTarget) commit(ctx context.Context, name string) error {
 
 // discard removes the temporary file, unless it has been renamed.
 func (t *backupTarget) discard() {
+	if t.stream != nil {
+		backup.Scratch{File: t.file}.Close()
+		return
+	}
 	t.file.Close()
 	os.Remove(t.file.Name())
 }
@@ -164,7 +170,8 @@ func removeOldBackups(dir, fresh string, keep int) (removed []string, err error)
 	})
 	for _, e := range entries[:max(len(entries)-(keep-1), 0)] {
 		path := filepath.Join(dir, e.Name())
-		if err := errors.Join(os.Remove(path), removeIfPresent(path+".acl"), removeIfPresent(path+".json")); err != nil {
+		err := backup.Retire(path, func() error { return os.Remove(path) })
+		if err := errors.Join(err, removeIfPresent(path+".acl"), removeIfPresent(path+".json")); err != nil {
 			return removed, err
 		}
 		removed = append(removed, path)

@@ -16,6 +16,9 @@ func main() {
 	if len(os.Args) > 1 && (os.Args[1] == "serve" || os.Args[1] == "dev") {
 		raiseTimerSlack()
 	}
+	if len(os.Args) > 1 && os.Args[1] == "backup" {
+		lowerPriority()
+	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	context.AfterFunc(ctx, stop) // a second signal ends the process at once
 	code := run(ctx, os.Args[1:], os.Stdout, os.Stderr)

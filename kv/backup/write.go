@@ -49,12 +49,6 @@ type Result struct {
 	Version int
 }
 
-// A File takes an RDB file, whose header is only known at the end.
-type File interface {
-	io.Writer
-	io.WriterAt
-}
-
 // Connect returns a client that can also receive snapshots.
 func Connect(ctx context.Context, c router.Config) (*router.Client, error) {
 	c.Codec = node.Codec{}
@@ -62,7 +56,7 @@ func Connect(ctx context.Context, c router.Config) (*router.Client, error) {
 }
 
 // Write takes a backup, and writes it to an empty file. The client must come from [Connect], and takes one backup at a time.
-func Write(ctx context.Context, cluster *router.Client, out File, o Options) (Result, error) {
+func Write(ctx context.Context, cluster *router.Client, out *os.File, o Options) (Result, error) {
 	if o.Progress == nil {
 		o.Progress = func(Progress) {}
 	}
@@ -70,29 +64,16 @@ func Write(ctx context.Context, cluster *router.Client, out File, o Options) (Re
 		o.StallTimeout = DefaultStallTimeout
 	}
 	began := time.Now().UTC()
-	spool, err := Scratch(o.SpoolDir)
+	spool, err := NewScratch(o.SpoolDir)
 	if err != nil {
 		return Result{}, err
 	}
 	defer spool.Close()
-	cut, err := copyCluster(ctx, cluster, spool, o)
+	cut, err := copyCluster(ctx, cluster, &steadyWriter{file: spool.File}, o)
 	if err != nil {
 		return Result{}, err
 	}
 	return writeCut(ctx, cut, began, spool, out, o.Progress)
-}
-
-// Scratch creates a file in a directory and removes its name, so that not even a killed process leaves it behind.
-func Scratch(dir string) (*os.File, error) {
-	f, err := os.CreateTemp(dir, ".understudy-spool-*")
-	if err != nil {
-		return nil, err
-	}
-	if err := os.Remove(f.Name()); err != nil {
-		f.Close()
-		return nil, err
-	}
-	return f, nil
 }
 
 // copyCluster runs an [Actor] to its end.
@@ -122,10 +103,10 @@ const (
 )
 
 // writeCut converts a cut to the RDB format.
-func writeCut(ctx context.Context, cut Cut, began time.Time, spool io.ReaderAt, out File, progress func(Progress)) (Result, error) {
+func writeCut(ctx context.Context, cut Cut, began time.Time, spool io.ReaderAt, out *os.File, progress func(Progress)) (Result, error) {
 	result := Result{Time: began, Partitions: len(cut.Partitions)}
-	counted := &countingWriter{Writer: out}
-	w := rdb.NewWriter(counted)
+	file := &steadyWriter{file: out}
+	w := rdb.NewWriter(file)
 	w.Aux("ctime", strconv.FormatInt(result.Time.Unix(), 10))
 	wasLarge := false
 	empty := func(int) *kv.Store {
@@ -142,12 +123,12 @@ func writeCut(ctx context.Context, cut Cut, began time.Time, spool io.ReaderAt, 
 				result.Expiring++
 			}
 			if result.Keys++; result.Keys%keysPerCheck == 0 {
-				if progress(Progress{true, partition, result.Partitions, counted.bytes}); w.Err() != nil || ctx.Err() != nil {
+				if progress(Progress{true, partition, result.Partitions, file.bytes}); w.Err() != nil || ctx.Err() != nil {
 					break
 				}
 			}
 		}
-		progress(Progress{true, partition + 1, result.Partitions, counted.bytes})
+		progress(Progress{true, partition + 1, result.Partitions, file.bytes})
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
@@ -163,19 +144,8 @@ func writeCut(ctx context.Context, cut Cut, began time.Time, spool io.ReaderAt, 
 	if err != nil {
 		return Result{}, fmt.Errorf("cannot complete the file: %w", err)
 	}
-	result.Bytes, result.Version = counted.bytes, w.Version()
+	result.Bytes, result.Version = file.bytes, w.Version()
 	return result, nil
-}
-
-type countingWriter struct {
-	io.Writer
-	bytes int64
-}
-
-func (w *countingWriter) Write(b []byte) (int, error) {
-	n, err := w.Writer.Write(b)
-	w.bytes += int64(n)
-	return n, err
 }
 
 // A cancelableReader fails once its context has ended.

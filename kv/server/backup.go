@@ -33,11 +33,11 @@ func (s *Server) takeBackup(ctx context.Context) (io.ReadCloser, int64, error) {
 		return nil, 0, err
 	}
 	defer cluster.Close()
-	file, err := backup.Scratch(c.dir)
+	file, err := backup.NewScratch(c.dir)
 	if err != nil {
 		return nil, 0, err
 	}
-	result, err := backup.Write(ctx, cluster, file, backup.Options{SpoolDir: c.dir})
+	result, err := backup.Write(ctx, cluster, file.File, backup.Options{SpoolDir: c.dir})
 	if err == nil {
 		_, err = file.Seek(0, io.SeekStart)
 	}

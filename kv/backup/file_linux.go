@@ -1,0 +1,27 @@
+package backup
+
+import (
+	"os"
+
+	"golang.org/x/sys/unix"
+)
+
+// writeBack writes a part of a file to the disk, and waits for that. It does not make the part durable. The kernel
+// reports a failed write only once, so the error must not be left for the file's sync.
+func writeBack(f *os.File, offset, length int64) error {
+	err := unix.SyncFileRange(int(f.Fd()), offset, length, unix.SYNC_FILE_RANGE_WRITE|unix.SYNC_FILE_RANGE_WAIT_AFTER)
+	if err == nil || err == unix.ENOSYS || err == unix.EINVAL || err == unix.EPERM || err == unix.EOPNOTSUPP {
+		return nil // the system may not offer the call
+	}
+	return &os.PathError{Op: "write", Path: f.Name(), Err: err}
+}
+
+// isAbandoned reports whether a file has no name and no other reader. Only then does the kernel grant a write lease.
+func isAbandoned(f *os.File) bool {
+	var info unix.Stat_t
+	if unix.Fstat(int(f.Fd()), &info) != nil || info.Nlink > 0 {
+		return false
+	}
+	_, err := unix.FcntlInt(f.Fd(), unix.F_SETLEASE, unix.F_WRLCK)
+	return err == nil
+}

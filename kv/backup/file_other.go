@@ -1,0 +1,9 @@
+//go:build !linux
+
+package backup
+
+import "os"
+
+func writeBack(*os.File, int64, int64) error { return nil }
+
+func isAbandoned(*os.File) bool { return false }
