@@ -25,7 +25,8 @@ func newMigration() *cobra.Command {
   redis-cli --pipe  The keys are sent as SET commands to a new cluster of three processes.
   import            The RDB file is checked and loaded into another new cluster.
   backup            That cluster is backed up, first while it is idle, and then repeatedly
-                    under a steady load, whose p99 is compared with the time before.
+                    under a steady load, and under 64 connections that write as fast as
+                    they can. Each load's p99 is compared with the time before.
 
 The report also shows the peak memory of the import and backup commands.`,
 		Example: `  understudy bench migration

@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"math/rand/v2"
@@ -16,6 +17,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 )
 
@@ -40,13 +42,19 @@ type MigrationRound struct {
 	ReadP99Backup  float64 `json:"readP99msDuringBackup"`
 	WriteP99       float64 `json:"writeP99ms"`
 	WriteP99Backup float64 `json:"writeP99msDuringBackup"`
+	// The same for clients that write as fast as they can.
+	BusyP99       float64 `json:"busyP99ms"`
+	BusyP99Backup float64 `json:"busyP99msDuringBackup"`
 	// The peak resident memory of the commands, or zero if the system does not report it.
 	ImportMiB float64 `json:"importPeakMiB"`
 	BackupMiB float64 `json:"backupPeakMiB"`
 }
 
 func (r *MigrationRound) figures() []*float64 {
-	return []*float64{&r.Pipe, &r.Import, &r.BGSave, &r.Backup, &r.ReadP99, &r.ReadP99Backup, &r.WriteP99, &r.WriteP99Backup, &r.ImportMiB, &r.BackupMiB}
+	return []*float64{
+		&r.Pipe, &r.Import, &r.BGSave, &r.Backup, &r.ReadP99, &r.ReadP99Backup, &r.WriteP99, &r.WriteP99Backup,
+		&r.BusyP99, &r.BusyP99Backup, &r.ImportMiB, &r.BackupMiB,
+	}
 }
 
 // A MigrationReport is the JSON form of the result.
@@ -124,8 +132,9 @@ func (r MigrationReport) print(out io.Writer) {
 	}
 	row("import, s", "redis-cli --pipe", func(m MigrationRound) (_, _ float64) { return m.Import, m.Pipe })
 	row("backup, s", "BGSAVE", func(m MigrationRound) (_, _ float64) { return m.Backup, m.BGSave })
-	row("GET p99 during backups, ms", "without a backup", func(m MigrationRound) (_, _ float64) { return m.ReadP99Backup, m.ReadP99 })
-	row("SET p99 during backups, ms", "without a backup", func(m MigrationRound) (_, _ float64) { return m.WriteP99Backup, m.WriteP99 })
+	row("steady GET p99, ms", "without a backup", func(m MigrationRound) (_, _ float64) { return m.ReadP99Backup, m.ReadP99 })
+	row("steady SET p99, ms", "without a backup", func(m MigrationRound) (_, _ float64) { return m.WriteP99Backup, m.WriteP99 })
+	row("busy SET p99, ms", "without a backup", func(m MigrationRound) (_, _ float64) { return m.BusyP99Backup, m.BusyP99 })
 	fmt.Fprintf(out, "Peak memory: import %s MiB, backup %s MiB\n", figure("%.0f", r.Median.ImportMiB), figure("%.0f", r.Median.BackupMiB))
 }
 
@@ -275,7 +284,7 @@ func (r *migrationRun) bgsave(ctx context.Context) (seconds float64, err error) 
 	return time.Since(began).Seconds(), err
 }
 
-// measureBackups times a backup of the idle cluster, and then measures a steady load without and with backups.
+// measureBackups times a backup of the idle cluster, and then measures two loads without and with backups.
 func (r *migrationRun) measureBackups(ctx context.Context, c *Cluster, m *MigrationRound) (err error) {
 	for sleep(ctx, r.Duration/5); c.writesSnapshot() && ctx.Err() == nil; { // the nodes finish the work of the import
 		sleep(ctx, r.Duration/5)
@@ -288,13 +297,18 @@ func (r *migrationRun) measureBackups(ctx context.Context, c *Cluster, m *Migrat
 	for i := range min(r.Keys, steadyKeys) {
 		load.keys = append(load.keys, keyNumber(i))
 	}
+	rest := func() error { sleep(ctx, r.Duration); return nil }
+	backUp := func() (err error) {
+		for began := time.Now(); err == nil && time.Since(began) < r.Duration; {
+			_, _, err = r.understudy(ctx, c, "backup", file)
+		}
+		return err
+	}
 	load.start(ctx, SteadyConnections)
 	quiet := time.Now()
 	sleep(ctx, r.Duration)
 	busy := time.Now()
-	for err == nil && time.Since(busy) < r.Duration {
-		_, _, err = r.understudy(ctx, c, "backup", file)
-	}
+	err = backUp()
 	end := time.Now()
 	load.stop()
 	phases := []latency{
@@ -304,5 +318,43 @@ func (r *migrationRun) measureBackups(ctx context.Context, c *Cluster, m *Migrat
 	if err == nil && slices.ContainsFunc(phases, func(l latency) bool { return l.Failed > 0 || l.Count == 0 }) {
 		err = fmt.Errorf("commands of the steady load have failed, or none was due: %+v", phases)
 	}
+	if err == nil {
+		m.BusyP99, err = r.busyP99(ctx, c, rest)
+	}
+	if err == nil {
+		m.BusyP99Backup, err = r.busyP99(ctx, c, backUp)
+	}
 	return err
+}
+
+// busyP99 returns the p99, in milliseconds, of connections that each send one SET after the other while work runs.
+func (r *migrationRun) busyP99(ctx context.Context, c *Cluster, work func() error) (float64, error) {
+	const connections = 64
+	ctx, stop := context.WithCancel(ctx) // closes the connections
+	defer stop()
+	latencies, failures, value := make([][]time.Duration, connections), make([]error, connections), randomValue(r.Value)
+	var clients sync.WaitGroup
+	for i := range connections {
+		clients.Go(func() {
+			conn, err := DialAs(ctx, c.Redis[i%len(c.Redis)], nil, nil)
+			for n := i; err == nil; n += connections {
+				began := time.Now()
+				if err = conn.Do(AppendCommand(nil, []byte("SET"), keyNumber(n%r.Keys), value), 1); err == nil {
+					latencies[i] = append(latencies[i], time.Since(began))
+				}
+			}
+			if ctx.Err() == nil {
+				failures[i] = err
+			}
+		})
+	}
+	err := work()
+	stop()
+	clients.Wait()
+	all := slices.Concat(latencies...)
+	if err = cmp.Or(err, cmp.Or(failures...)); err != nil || len(all) == 0 {
+		return 0, cmp.Or(err, errors.New("no command of the busy load was answered"))
+	}
+	slices.Sort(all)
+	return quantile(all, 0.99), nil
 }
