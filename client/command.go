@@ -114,7 +114,7 @@ var alternatives = []struct{ names, advice string }{
 	{"select", "set Config.Database"},
 	{"wait waitaof", "every write is already on a majority of replicas when it returns"},
 	{"ping info cluster", "use Client.Status or Client.Map"},
-	{"acl asking client command config echo function latency memory monitor pfselftest pubsub quit readonly readwrite " +
+	{"acl asking client command config echo function latency memory monitor pfselftest pubsub quit readonly readwrite replconf sync " +
 		"reset role slowlog swapdb time", "send it to the Redis port with a Redis client"},
 }
 

@@ -34,7 +34,7 @@ func sequenceCount() uint64 {
 // Every other row of the table is drawn.
 var notDrawn = strings.Fields(`acl asking auth client cluster command config function hello eval eval_ro evalsha evalsha_ro script info latency
 	memory|stats object|freq object|idletime quit readonly readwrite reset role slowlog time wait
-	monitor publish spublish pubsub subscribe psubscribe ssubscribe unsubscribe punsubscribe sunsubscribe`)
+	replconf sync monitor publish spublish pubsub subscribe psubscribe ssubscribe unsubscribe punsubscribe sunsubscribe`)
 
 // notInRedis are the rows that Redis 7.0 does not have.
 var notInRedis = strings.Fields(`cas client|capa client|no-touch client|setinfo cluster|myshardid waitaof
