@@ -336,7 +336,7 @@ func (r *Replica) leave(f Floor, c Configuration) {
 // A membershipQuery is the question of a replica without a leader whether it is still a member.
 type membershipQuery struct {
 	round uint64 // marks the answers
-	// newest is the newest configuration in the answers that names this replica.
+	// newest is the newest configuration in the answers that does not prove a removal.
 	newest  configurationEntry
 	movedTo []ID // from the Input
 }
@@ -376,13 +376,13 @@ func (r *Replica) askIfMember() bool {
 }
 
 // receiveMembership handles the configuration in an answer. If it is committed and does not name this
-// replica, and no later one in its log does, this replica was removed. If it does name this replica, its
-// members are asked next: the sender may have left long ago.
+// replica, and no later one in its log does, this replica was removed. If it does name this replica, or is
+// not newer than the floor, its members are asked next: the sender may have left long ago.
 func (r *Replica) receiveMembership(m Message) {
 	_, leading := r.role.(*leader)
 	asked := m.Round != 0 && (m.Round == r.query.round || m.Round == r.repair.round)
 	f := Floor{m.Commit, m.LogTerm}
-	if leading || !asked || !validPosition(f.Index, f.Term) || f.Index < r.commit || f.Index <= r.floor.Index {
+	if leading || !asked || !validPosition(f.Index, f.Term) || f.Index < r.commit {
 		return
 	}
 	c, err := DecodeConfiguration(m.Data)
@@ -393,7 +393,7 @@ func (r *Replica) receiveMembership(m Message) {
 		return e.index > f.Index && e.configuration.Has(r.config.ID)
 	})
 	switch {
-	case !c.Has(r.config.ID) && !addedLater:
+	case !c.Has(r.config.ID) && !addedLater && f.Index > r.floor.Index:
 		r.leave(f, c)
 	case f.Index > r.query.newest.index:
 		r.query.newest = configurationEntry{f.Index, c}
