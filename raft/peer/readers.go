@@ -41,7 +41,7 @@ func (p *Peer) sendLog(ctx actors.Context, from raft.Index, c client) {
 	default:
 		page.Compacted = from
 	}
-	if n := len(page.Entries); n > 0 && page.Entries[n-1].Index == p.applied {
+	if n := len(page.Entries); n > 0 && page.Entries[n-1].Index == p.applied && !p.halfApplied() {
 		page.Hash = p.machine.Summary().Hash
 	}
 	ctx.Send(c.ref, message.Response{
