@@ -7,6 +7,7 @@
 package backup
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -33,6 +34,8 @@ type ActorConfig struct {
 	Spool io.Writer
 	// StallTimeout is how long the backup may make no progress before it fails. Zero means no limit.
 	StallTimeout time.Duration
+	// FetchTimeout is as in [snapshot.Config]. Zero stands for its default.
+	FetchTimeout time.Duration
 	// Progress, unless nil, is called about ten times a second.
 	Progress func(copied, partitions int, bytes int64)
 	// Done is called once. The actor then stops.
@@ -95,6 +98,7 @@ type tick struct{}
 
 // NewActor returns an actor that begins when it is started.
 func NewActor(c ActorConfig) *Actor {
+	c.FetchTimeout = cmp.Or(c.FetchTimeout, snapshot.DefaultFetchTimeout)
 	return &Actor{config: c, silent: map[actors.NodeID]time.Duration{}}
 }
 

@@ -106,7 +106,6 @@ const (
 	fetchWindow = 8 // pieces
 	// A fetch from a node that answers nothing else either is given up early. Otherwise it may just be rate-limited.
 	silentFetchTimeout = 2 * time.Second
-	fetchTimeout       = snapshot.DefaultFetchTimeout
 )
 
 func (a *Actor) beginFetch(p *part, from actors.NodeID, page message.LogPage) {
@@ -132,7 +131,7 @@ func (a *Actor) checkFetch(p *part) {
 	f := p.fetch
 	_, silent := a.silent[f.node]
 	switch quiet := a.now - f.heardAt; {
-	case quiet > fetchTimeout, quiet > silentFetchTimeout && silent:
+	case quiet > a.config.FetchTimeout, quiet > silentFetchTimeout && silent:
 		a.restart(p)
 	case a.now >= f.retryAt:
 		a.requestPieces(f, f.next)

@@ -65,7 +65,8 @@ func (r *run) takeBackup(client actors.Ref) {
 			checked.Taken(cut.Stamp)
 		}
 	}
-	r.world.Spawn(client.Node, backup.ActorName, backup.NewActor(backup.ActorConfig{Maps: client, Spool: spool, Done: done}))
+	config := backup.ActorConfig{Maps: client, Spool: spool, FetchTimeout: r.settings().Snapshots.FetchTimeout, Done: done}
+	r.world.Spawn(client.Node, backup.ActorName, backup.NewActor(config))
 }
 
 // emptyStore returns the store of a partition before its first entry.
