@@ -133,7 +133,7 @@ func (r *run) checkReturnedStay(c MapChange) {
 		switch {
 		case member.State == ring.Removing && stays && after.State != ring.Removing:
 			delete(f.displaced, member.ID)
-		case !stays && !member.Down && f.displaced[member.ID] && !f.unwanted[member.ID]:
+		case !stays && !member.Down && f.displaced[member.ID] && !f.unwanted[member.ID] && !slices.Contains(f.lost, actors.NodeID(member.ID)):
 			r.fail(check.ReturnedStay, fmt.Sprintf("node %d was removed although it returned with its data; a new server had only taken over its address", member.ID))
 		}
 	}
@@ -420,10 +420,14 @@ func (r *run) sharesGroup(n actors.NodeID, others []actors.NodeID) bool {
 }
 
 // noteLoss is told that the disk of n is gone. A directory that has not started waits for n, unless
-// the operator tells the others not to.
+// the operator tells the others not to. The operator sees only what the remaining servers know.
 func (r *run) noteLoss(n actors.NodeID) {
 	r.fleet.lost = append(r.fleet.lost, n)
-	if waits := func() bool { return !r.newestMap().Bootstrapped() }; waits() {
+	knowsStart := func(other actors.NodeID) bool {
+		process := r.fleet.probes.processes[other]
+		return other != n && process != nil && process.m.Bootstrapped()
+	}
+	if waits := func() bool { return !slices.ContainsFunc(r.servers, knowsStart) }; waits() {
 		r.command(directory.Command{Kind: directory.Upgrade, Nodes: ringIDs(n)}, waits, func(ring.Map, *directory.Refusal) {})
 	}
 }
