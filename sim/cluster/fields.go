@@ -126,6 +126,7 @@ func (s *script) expireFieldsIdly() {
 // returnAfterFieldsExpired puts the clocks back while most expired fields are still stored.
 func (s *script) returnAfterFieldsExpired() {
 	s.putExpiringFields("a", veryManyFields, 30*time.Second)
+	s.sleep(promptly) // until the acknowledgement of an upload is committed, which would be taken for the next entry
 	undo, entries := s.shiftClocks(40*time.Second, s.servers...), s.monitor.consensus.Committed(s.group())
 	s.submit(s.clients[0], s.newRequest(kv.Op{Kind: kv.Delete, Key: s.key("other")}))
 	s.waitFor(func() bool { return s.monitor.consensus.Committed(s.group()) > entries }, healLimit)
