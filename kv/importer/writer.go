@@ -1,8 +1,11 @@
 package importer
 
 import (
+	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -109,9 +112,25 @@ func (w *writer) send(l *lane) {
 	}
 	b := l.queue[0]
 	l.queue[0], l.queue, l.busy = nil, l.queue[1:], true
+	b.sort()
 	b.Timeout, b.Done = w.timeout, func(*router.Call) { w.done <- b }
 	w.inFlight++
 	w.cluster.Submit([]*router.Call{&b.Call})
+}
+
+// sort orders a batch of whole keys by name. Each replica then inserts them along nearly the same paths of its B-tree,
+// which stay in the processor's cache.
+func (b *batch) sort() {
+	if len(b.ends) != len(b.Ops) {
+		return
+	}
+	order := slices.Clone(b.ends) // 0, 1, 2 and so on
+	slices.SortFunc(order, func(i, j int) int { return cmp.Or(bytes.Compare(b.Ops[i].Key, b.Ops[j].Key), i-j) })
+	sorted := make([]kv.Op, len(order))
+	for i, from := range order {
+		sorted[i] = b.Ops[from]
+	}
+	b.Ops = sorted
 }
 
 func (w *writer) sendAll() {
