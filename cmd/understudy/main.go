@@ -3,6 +3,7 @@ package main
 
 import (
 	"context"
+	"log/slog"
 	"os"
 	"os/signal"
 	"syscall"
@@ -18,6 +19,7 @@ func main() {
 	}
 	if len(os.Args) > 1 && os.Args[1] == "backup" {
 		lowerPriority()
+		tuneCollector(slog.New(slog.DiscardHandler)) // it holds a partition as a node does
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	context.AfterFunc(ctx, stop) // a second signal ends the process at once
