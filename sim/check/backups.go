@@ -54,7 +54,7 @@ func (b *Backup) Taken(cut raft.Stamp) {
 }
 
 // leastGeohash is above every score of the workload, and below the geohash of each of its points.
-const leastGeohash = 1 << 40
+const leastGeohash = 1 << 30
 
 // compare demands that each key of the workload is as the model had it at the cut.
 func (b *Backup) compare() {
@@ -67,7 +67,7 @@ func (b *Backup) compare() {
 		_, known := slices.BinarySearch(q.domains[Domain([]byte(keyOfCell(name)))], name)
 		want, got := b.comparable(state[i]), b.comparable(b.keys[name])
 		for j := range min(len(want.elements), len(got.elements)) {
-			if got.kind == sortedSetKey && got.elements[j].number > leastGeohash { // the model has the longitude instead
+			if got.kind == sortedSetKey && got.elements[j].number == leastGeohash { // the model has the longitude instead
 				got.elements[j].number = want.elements[j].number
 			}
 		}
@@ -118,7 +118,7 @@ func cellOf(item *kv.Item) cell {
 			one.number, _ = strconv.Atoi(value)
 			one.expiry = deadline(content.Deadline([]byte(name)))
 		case *collection.SortedSet:
-			one.number = int(collection.Score(value))
+			one.number = int(min(collection.Score(value), leastGeohash))
 		}
 		c.elements = append(c.elements, one)
 	}
