@@ -11,6 +11,7 @@ import (
 	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft/message"
+	"github.com/understudy-kv/understudy/raft/peer"
 	"github.com/understudy-kv/understudy/sim"
 	"github.com/understudy-kv/understudy/sim/check"
 	"github.com/understudy-kv/understudy/sim/plan"
@@ -32,9 +33,18 @@ func (r *run) volumeOf(n actors.NodeID) int64 {
 	return int64(r.plan.Volume())
 }
 
-// isHalfFull reports whether a server's own files take more than half of its volume.
+// isHalfFull reports whether a server's own files take more than half of its volume, or the estimate of a snapshot does.
 func (r *run) isHalfFull(n actors.NodeID) bool {
-	return r.plan.Volume() > 0 && r.disks[n] != nil && r.disks[n].Used() > r.volumeOf(n)/2
+	if r.plan.Volume() == 0 || r.disks[n] == nil {
+		return false
+	}
+	bytes := int(r.disks[n].Used())
+	for p := range r.places.Partitions() {
+		if store, is := r.monitor.newest[groupAt(p)].(peer.Stored); is && r.monitor.consensus.Configuration(groupAt(p)).Has(check.Node(n)) {
+			bytes = max(bytes, store.SnapshotBytes())
+		}
+	}
+	return bytes > int(r.volumeOf(n)/2)
 }
 
 // A filling is the trial of full disks on a healed cluster.
