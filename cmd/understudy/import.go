@@ -116,7 +116,7 @@ func (f *importFlags) run(cmd *cobra.Command, source string) error {
 	work := func(cluster importer.Cluster) error {
 		progress := newImportProgress(errs, f.json)
 		im := importer.New(importer.Options{Cluster: cluster, Replace: f.replace, Timeout: f.timeout, Notify: progress.notify})
-		began, stop := time.Now(), progress.watch(ctx, im)
+		began, stop := time.Now(), progress.watch(ctx, im, f.once)
 		report, err := job(ctx, im)
 		stop()
 		result := importResult{Report: report, Check: f.check, Seconds: time.Since(began).Seconds()}

@@ -121,8 +121,9 @@ func newImportProgress(errs io.Writer, asJSON bool) *importProgress {
 	return &importProgress{errs: errs, json: asJSON, printed: time.Now()}
 }
 
-// watch shows progress until the returned function is called.
-func (p *importProgress) watch(ctx context.Context, im *importer.Importer) (stop func()) {
+// watch shows progress until the returned function is called. With once, the import ends by itself, so the user is not
+// told how to end it.
+func (p *importProgress) watch(ctx context.Context, im *importer.Importer, once bool) (stop func()) {
 	done := make(chan struct{})
 	var wait sync.WaitGroup
 	wait.Go(func() {
@@ -137,7 +138,7 @@ func (p *importProgress) watch(ctx context.Context, im *importer.Importer) (stop
 				p.notify("Finishing the work that is under way. Interrupt again to exit at once.")
 			case <-tick.C:
 				now := im.Progress()
-				if now.Lag != nil && !following {
+				if now.Lag != nil && !following && !once {
 					p.notify("The snapshot is loaded. To switch over, stop the writers, wait until the lag is 0, and press Ctrl-C.")
 				}
 				following = now.Lag != nil
