@@ -15,6 +15,7 @@ import (
 	"github.com/understudy-kv/understudy/cmd/internal/terminal"
 	"github.com/understudy-kv/understudy/kv/backup"
 	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/kv/importer"
 	"github.com/understudy-kv/understudy/kv/router"
 )
 
@@ -201,7 +202,7 @@ func (r *backupReport) print(out, errs io.Writer, asJSON bool) error {
 	}
 	readers := map[int]string{9: "5", 10: "7.0", 12: "7.4"}[r.RDBVersion]
 	_, err := fmt.Fprintf(out, "saved %s to %s in %.1f s\ncomplete up to   %s\nformat           RDB %d, for Redis %s and later\nsize             %s\n",
-		fmt.Sprint(r.Keys, " keys"), where, r.Seconds, r.Time.Format("2006-01-02 15:04:05.000 MST"), r.RDBVersion, readers, fileSize(r.Bytes))
+		importer.Count(r.Keys, "key"), where, r.Seconds, r.Time.Format("2006-01-02 15:04:05.000 MST"), r.RDBVersion, readers, fileSize(r.Bytes))
 	for _, old := range r.Removed {
 		fmt.Fprintln(out, "removed         ", old)
 	}
