@@ -10,12 +10,10 @@ import (
 	"runtime/debug"
 	"runtime/metrics"
 	"strconv"
-	"sync"
-	"time"
 
-	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/kv/backup"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/server/status"
 	"github.com/understudy-kv/understudy/kv/wire"
 )
 
@@ -50,18 +48,10 @@ func (s *Server) takeBackup(ctx context.Context) (io.ReadCloser, int64, error) {
 
 // partitionSizes returns the memory that each partition takes on the nodes that answer.
 func (s *Server) partitionSizes(ctx context.Context) []uint64 {
-	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
-	defer cancel()
-	m := s.router.Map()
-	statuses := make([]wire.NodeStatus, len(m.Members))
-	var asking sync.WaitGroup
-	for i, member := range m.Members {
-		asking.Go(func() { statuses[i], _ = s.router.Status(ctx, actors.NodeID(member.ID)) })
-	}
-	asking.Wait()
-	sizes := make([]uint64, m.Partitions())
-	for _, status := range statuses {
-		for _, replica := range status.Replicas {
+	view := status.Observe(ctx, s.router)
+	sizes := make([]uint64, view.Map.Partitions())
+	for _, answer := range view.Answers {
+		for _, replica := range answer.Replicas {
 			p := wire.Partition(replica.Group)
 			sizes[p] = max(sizes[p], replica.Summary.MemoryBytes)
 		}
