@@ -10,8 +10,8 @@ import (
 	"github.com/understudy-kv/understudy/raft/message"
 )
 
-// The tags. One that has been in use is never given to another message. Those that are exported
-// are of messages between nodes only, which package node encodes.
+// The tags identify the messages. A tag that has been in use is never given to another message. The exported tags
+// belong to the messages that package node encodes.
 const (
 	TagRaft          = 1
 	tagRequest       = 2
