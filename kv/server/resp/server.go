@@ -359,15 +359,20 @@ func (s *Server) isClosed() bool {
 	return s.closed
 }
 
-// accept starts a connection, or refuses it as Redis does.
+// accept starts a connection, or refuses it as Redis does. A connection that arrives during shutdown is closed
+// without a reply, so that the client tries another node.
 func (s *Server) accept(socket net.Conn, replicaPort bool) {
 	c := newConn(s, socket)
 	if replicaPort {
 		c.startSession()
 	}
 	s.mu.Lock()
-	room := len(s.conns) < s.config.MaxConnections
-	if room && !s.closed {
+	if s.closed {
+		s.mu.Unlock()
+		_ = socket.Close()
+		return
+	}
+	if len(s.conns) < s.config.MaxConnections {
 		s.conns[c] = struct{}{}
 		s.running.Add(1)
 		s.accepted.Add(1)

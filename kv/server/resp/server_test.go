@@ -6,6 +6,7 @@ import (
 	"io"
 	"net"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -127,5 +128,47 @@ func TestServeEndsWithItsListener(t *testing.T) {
 	l.Close()
 	if err := s.Serve(l); err == nil || err == ErrClosed {
 		t.Errorf("Serve: %v", err)
+	}
+}
+
+// lateListener hands over its one connection only after it has been closed, as a real listener may.
+type lateListener struct {
+	net.Listener
+	accepted, closed chan struct{}
+	closeOnce        sync.Once
+}
+
+func (l *lateListener) Accept() (net.Conn, error) {
+	socket, err := l.Listener.Accept()
+	if err == nil {
+		close(l.accepted)
+		<-l.closed
+	}
+	return socket, err
+}
+
+func (l *lateListener) Close() error {
+	defer l.closeOnce.Do(func() { close(l.closed) })
+	return l.Listener.Close()
+}
+
+func TestConnectionAcceptedDuringShutdownIsOnlyClosed(t *testing.T) {
+	inner, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	l := &lateListener{Listener: inner, accepted: make(chan struct{}), closed: make(chan struct{})}
+	s := New(Config{Store: newFake()})
+	go s.Serve(l)
+	socket := dial(t, l.Addr().String())
+	<-l.accepted
+	if err := s.Shutdown(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if reply, err := io.ReadAll(socket); err != nil || len(reply) > 0 {
+		t.Errorf("the client read %q, %v", reply, err)
+	}
+	if rejected := s.Stats().Rejected; rejected != 0 {
+		t.Errorf("%d connections were counted as over the limit", rejected)
 	}
 }
