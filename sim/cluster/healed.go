@@ -339,7 +339,11 @@ const quietTime = time.Second
 
 // checkQuiesced demands that groups without work quiesce: in a large cluster heartbeats alone
 // would take the time that other groups need for work.
-func (r *run) checkQuiesced() { r.waitQuiet("after everything converged") }
+func (r *run) checkQuiesced() {
+	// A snapshot that has just been written reaches the journal a moment later.
+	r.waitFor(func() bool { return r.world.Now() >= r.copiedAt+quietTime }, quietTime)
+	r.waitQuiet("after everything converged")
+}
 
 // waitQuiet waits until no group was busy for a while.
 func (r *run) waitQuiet(when string) {
