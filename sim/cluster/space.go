@@ -66,6 +66,8 @@ const (
 	burstWrites     = valuesPerVolume / 2
 	// refusalTimeout ends a write that a node is too full to log, on a network that may repeat it.
 	refusalTimeout = 5 * time.Second
+	// pieceTime is added for each piece of an upload. A leader with a small window makes the client back off after each.
+	pieceTime = 100 * time.Millisecond
 )
 
 // checkFullDisks fills all volumes with data, and then one with the files of another process.
@@ -148,9 +150,6 @@ func (f *filling) worstState() (worst wire.DiskState) {
 // empty deletes everything, and demands that the space comes back without further writes.
 func (f *filling) empty() {
 	f.clearStores(check.DiskLimited)
-	for p := 0; p < f.plan.Cluster.Partitions && f.plan.Work.Scripts > 0; p++ { // snapshots hold the cached texts
-		f.insist(check.DiskLimited, p, kv.Op{Kind: kv.FlushScripts}, kv.OK)
-	}
 	f.stored = nil
 	for _, n := range f.running() {
 		limit := f.volumeOf(n) / 3
@@ -174,9 +173,12 @@ func (f *filling) demandGrowth(after string) {
 
 // put writes a value to some keys at once, counts the refusals, and returns the keys that were acknowledged.
 func (f *filling) put(value []byte, keys ...[]byte) (stored [][]byte) {
-	waiting, unlogged := len(keys), f.unlogged
+	waiting, unlogged, uploadTime := len(keys), f.unlogged, time.Duration(0)
+	if piece := f.plan.Limits.Message; piece > 0 {
+		uploadTime = time.Duration(len(keys)*(len(value)/piece)) * pieceTime
+	}
 	for i, key := range keys {
-		call := &router.Call{Ops: []kv.Op{{Kind: kv.Put, Key: key, Value: value}}, Timeout: refusalTimeout}
+		call := &router.Call{Ops: []kv.Op{{Kind: kv.Put, Key: key, Value: value}}, Timeout: refusalTimeout + uploadTime}
 		call.Done = func(c *router.Call) {
 			switch waiting--; {
 			case errors.Is(c.Err, router.ErrDiskFull), c.Err == nil && c.Results[0].Code == kv.DiskFull:
@@ -191,7 +193,7 @@ func (f *filling) put(value []byte, keys ...[]byte) (stored [][]byte) {
 		}
 		f.world.Send(f.clients[i%len(f.clients)], router.Submit{Calls: []*router.Call{call}})
 	}
-	f.waitFor(func() bool { return waiting == 0 }, healLimit)
+	f.waitFor(func() bool { return waiting == 0 }, healLimit+uploadTime)
 	return stored
 }
 

@@ -46,9 +46,13 @@ func (r *run) insist(rule string, partition int, op kv.Op, code kv.Code) {
 	}
 }
 
+// clearStores deletes all keys. On small volumes it also deletes the cached scripts, which snapshots hold.
 func (r *run) clearStores(rule string) {
 	for p := range r.plan.Cluster.Partitions {
 		r.insist(rule, p, kv.Op{Kind: kv.Clear}, kv.OK)
+	}
+	for p := 0; p < r.plan.Cluster.Partitions && r.plan.Volume() > 0 && r.plan.Work.Scripts > 0; p++ {
+		r.insist(rule, p, kv.Op{Kind: kv.FlushScripts}, kv.OK)
 	}
 }
 
