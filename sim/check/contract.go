@@ -302,18 +302,20 @@ func (o *Operation) Answered(results []kv.Result) {
 
 // RanAt returns the stamp of the first entry in which the operation ran with these results, or zero. If all results are
 // TooLarge, it is the last such entry. If an identical operation of its client was open at the same time, the entry may
-// be the other one's: then certain is false.
+// be the other one's: then certain is false. That also holds if several entries fit and the client has sent refusal
+// markers, which look alike for all operations.
 func (o *Operation) RanAt(results []kv.Result) (stamp raft.Stamp, certain bool) {
 	// A batch without room also answers TooLarge. The router then retries alone, so only the last such answer counts.
 	retried := !slices.ContainsFunc(results, func(r kv.Result) bool { return r.Code != kv.TooLarge })
-	switch stamps := o.Candidates(results); {
+	stamps := o.Candidates(results)
+	switch {
 	case len(stamps) == 0:
 	case retried:
 		stamp = stamps[len(stamps)-1]
 	default:
 		stamp = stamps[0]
 	}
-	return stamp, !o.ambiguous
+	return stamp, !o.ambiguous && (len(stamps) < 2 || len(o.reduced) == 0 || o.otherForm != nil)
 }
 
 // Candidates returns the sorted stamps of all entries in which the operation may have run with these results.
