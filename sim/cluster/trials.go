@@ -51,8 +51,10 @@ func (r *run) clearStores(rule string) {
 	for p := range r.plan.Cluster.Partitions {
 		r.insist(rule, p, kv.Op{Kind: kv.Clear}, kv.OK)
 	}
-	for p := 0; p < r.plan.Cluster.Partitions && r.plan.Volume() > 0 && r.plan.Work.Scripts > 0; p++ {
-		r.insist(rule, p, kv.Op{Kind: kv.FlushScripts}, kv.OK)
+	for p := range r.plan.Cluster.Partitions {
+		if store := r.monitor.newest[groupAt(p)]; r.plan.Volume() > 0 && store != nil && store.Summary().Level >= kv.ApplicationLevel {
+			r.insist(rule, p, kv.Op{Kind: kv.FlushScripts}, kv.OK)
+		}
 	}
 }
 
