@@ -285,6 +285,7 @@ func (o *monitor) answered(e *sim.Event, r message.Response) {
 		o.consensus.ReadAnswered(g, q)
 		o.protocol.ReadAnswered(g, q)
 	case r.Outcome == message.Overloaded && string(r.Body) == message.DiskFull && o.limitedDisks: // see checkFullDisks
+	case r.Outcome == message.Overloaded && string(r.Body) == message.Blocked: // the checks of locks limit these waits
 	case r.Outcome == message.Overloaded && string(r.Body) != message.Premature:
 		o.protocol.CommandRefused(g, n)
 	}
