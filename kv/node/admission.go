@@ -52,10 +52,21 @@ func (n *Node) shareSpace(ctx actors.Context) {
 	if spare > 0 {
 		share = int(roundDown(spare / int64(n.config.Map.Partitions())))
 	}
-	if share != s.limits.Share {
-		s.limits.Share = share
+	if hold := s.mustHold(0); share != s.limits.Share || hold != s.limits.Hold {
+		s.limits.Share, s.limits.Hold = share, hold
 		n.sendDiskLimits(ctx)
 	}
+}
+
+// mustHold reports whether so many more bytes have to wait for a snapshot transfer, or for a compaction that is running
+// or can begin. Even deletions grow the journal, and a node whose journal has taken the space for its largest snapshot
+// could never recover. If compaction does not help, only deletions can, so nothing is held.
+func (s *spaceKeeper) mustHold(bytes int) bool {
+	b := &s.budget
+	if s.status.State < wire.DiskFull || b.pending+int64(bytes) <= b.room()+b.slack()+b.base()/4 {
+		return false
+	}
+	return s.reclaiming() || s.transferring || !s.failed && b.log > b.leastLog() && b.available() >= b.largest+b.base()/2
 }
 
 // pendingAsLeader returns the bytes that are under way in the partitions that this node leads.
@@ -123,7 +134,8 @@ func (n *Node) answerSpaceRequests(ctx actors.Context) {
 // judge decides about a request. Growth counts for the journal, for a snapshot, and again in the largest
 // replica. It waits while a pass is about to make room. The last new write may reach into the slack, and so makes
 // the node full. What a leader has accepted may use all the slack, but not the space that compaction needs. What
-// is essential may use anything short of making the journal wait.
+// is essential waits for a compaction that needs the space, and may otherwise use anything short of making the
+// journal wait.
 func (s *spaceKeeper) judge(q peer.SpaceRequest, u peer.DiskUse, late bool) (answer peer.SpaceAnswer, waits bool) {
 	b := &s.budget
 	bytes := b.pending + int64(q.Bytes)
@@ -134,6 +146,8 @@ func (s *spaceKeeper) judge(q peer.SpaceRequest, u peer.DiskUse, late bool) (ans
 	switch {
 	case q.For == peer.NewGrowth && s.status.State >= wire.DiskFull:
 		return answer, false
+	case s.mustHold(q.Bytes):
+		return peer.SpaceAnswer{Busy: true}, !late
 	case b.Capacity == 0, cost <= b.credit():
 		answer.Granted = true
 	case q.For == peer.Essential:

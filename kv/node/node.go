@@ -204,7 +204,9 @@ func (n *Node) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 		n.retire(ctx, m.Reason)
 	case joined:
 		n.joined, n.joinedAt = true, ctx.Now()
-		ctx.Spawn(snapshot.Name, snapshot.New(n.config.Snapshots))
+		snapshots := n.config.Snapshots
+		snapshots.Owner = ctx.Self()
+		ctx.Spawn(snapshot.Name, snapshot.New(snapshots))
 		ctx.Spawn(journal.Name, journal.New(journal.Config{
 			Owner: ctx.Self(), GenerationBytes: n.config.GenerationBytes, CopyBytes: n.config.PieceBytes, ReportSize: true,
 		}))
@@ -227,7 +229,7 @@ func (n *Node) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 		n.memoryChanged(ctx, m)
 	case memoryFull:
 		n.setFull(ctx, m)
-	case spaceTick, diskState, peer.DiskUse, peer.SpaceRequest, journal.Size:
+	case spaceTick, diskState, peer.DiskUse, peer.SpaceRequest, journal.Size, snapshot.Transfers:
 		n.receiveSpace(ctx, m)
 	case peer.ClockOffset:
 		n.clock = m

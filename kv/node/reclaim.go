@@ -21,6 +21,7 @@ type reclaimer struct {
 	pass       *pass // or nil
 	notBefore  time.Duration
 	pausedWith int64 // available bytes; with clearly more the pause ends
+	failed     bool  // the last pass was fair, and achieved nothing
 
 	tickBytes int64 // by which logs and states have changed since the last tick
 	idleTicks int
@@ -35,6 +36,7 @@ type pass struct {
 	running      []snapshotRequest
 	renewing     bool
 	journalBytes int64 // at its start
+	fair         bool  // it began with logs to replace, and no transfer has used space since
 	compacted    bool  // a log has become shorter since
 }
 
@@ -76,7 +78,7 @@ func (n *Node) reclaimIfShort(ctx actors.Context) {
 	for _, q := range n.space.requests {
 		coming += int64(q.Bytes)
 	}
-	if gain < max(b.room()-3*coming, min(b.slack()/4, b.available()/8), 1) {
+	if gain < max(b.room()-3*coming, min(b.slack()/4, b.available()/8), 1) && !n.space.mustHold(int(coming-b.pending)) {
 		return
 	}
 	// Data that moves from the journal to snapshots frees nothing until all of it has moved.
@@ -145,7 +147,7 @@ func (n *Node) beginPass(wanted func(peer.DiskUse) bool) {
 		}
 	}
 	slices.SortStableFunc(uses, func(a, b peer.DiskUse) int { return cmp.Compare(a.Growth, b.Growth) })
-	n.space.pass = &pass{journalBytes: n.space.journalBytes}
+	n.space.pass = &pass{journalBytes: n.space.journalBytes, fair: n.space.budget.log > n.space.budget.leastLog() && !n.space.transferring}
 	for _, u := range uses {
 		n.space.pass.todo = append(n.space.pass.todo, u.Group)
 	}
@@ -153,7 +155,7 @@ func (n *Node) beginPass(wanted func(peer.DiskUse) bool) {
 
 // noteCompacted notes that a snapshot has replaced a log, after which a pass may achieve more.
 func (r *reclaimer) noteCompacted() {
-	if r.notBefore = 0; r.pass != nil {
+	if r.notBefore, r.failed = 0, false; r.pass != nil {
 		r.pass.compacted = true
 	}
 }
@@ -217,8 +219,9 @@ func (n *Node) advancePass(ctx actors.Context) {
 // endPass ends a pass whose journal was renewed.
 func (n *Node) endPass(ctx actors.Context) {
 	s := &n.space
-	if !s.pass.compacted && s.journalBytes >= s.pass.journalBytes {
+	inVain := !s.pass.compacted && s.journalBytes >= s.pass.journalBytes
+	if inVain {
 		s.notBefore, s.pausedWith = ctx.Now()+passPause, s.budget.Available()
 	}
-	s.pass = nil
+	s.pass, s.failed = nil, inVain && s.pass.fair
 }

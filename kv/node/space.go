@@ -50,6 +50,7 @@ type spaceKeeper struct {
 	told          diskState       // of this node, to the others
 	short         []diskState     // of the nodes that are not full and lack plenty of credit
 	fetchFailedAt time.Duration   // for lack of space, the last time
+	transferring  bool            // see [snapshot.Transfers]
 	reclaimer
 }
 
@@ -82,6 +83,9 @@ const lowBytes = 1 << 30
 
 func (b *budget) base() int64  { return min(b.Capacity/16, maxBaseReserve) }
 func (b *budget) slack() int64 { return min(b.Capacity/16, maxSlack) }
+
+// leastLog is the length of logs from which a node that is running out of space holds commands back to compact them.
+func (b *budget) leastLog() int64 { return b.base() / 8 }
 
 // available is the space that the node can use once the snapshots and the generation under way are finished.
 func (b *budget) available() int64 { return b.Available() + b.copied + b.extra }
@@ -140,6 +144,11 @@ func (n *Node) receiveSpace(ctx actors.Context, m actors.Message) {
 		n.space.journalBytes, n.space.copyBytes = int64(m.Bytes), int64(m.Extra)
 		if m.Renewed {
 			n.endPass(ctx)
+		}
+		n.checkSpace(ctx)
+	case snapshot.Transfers:
+		if n.space.transferring = m.UseSpace; n.space.pass != nil {
+			n.space.pass.fair = false
 		}
 		n.checkSpace(ctx)
 	case peer.SpaceRequest:

@@ -57,7 +57,7 @@ type parked struct {
 }
 
 const (
-	// tinyBytes are always admitted, so that elections and short deletions never wait.
+	// tinyBytes are admitted beyond the share, so that elections and short deletions do not wait.
 	tinyBytes = 256
 	// maxParkedBytes limits the memory of what waits; senders repeat what is beyond it.
 	maxParkedBytes = 32 << 20
@@ -76,6 +76,9 @@ func (a *admission) retire(applied int, drained bool) {
 
 // withinShare reports whether so many bytes need no request.
 func (s *spaceState) withinShare(bytes int) bool {
+	if s.limits.Hold {
+		return bytes == 0
+	}
 	return s.limits.Share == 0 || bytes <= tinyBytes || s.pending+bytes <= s.limits.Share
 }
 

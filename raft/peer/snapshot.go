@@ -251,8 +251,20 @@ func (p *Peer) fetched(ctx actors.Context, m snapshot.Fetched) {
 		if s := &p.snapshots.space; errors.Is(m.Err, snapshot.ErrNoSpace) {
 			s.starved, s.starvedAt, s.asked = true, p.applied, true
 		}
-	case p.snapshots.restoring == nil && m.Snapshot.Index > p.applied:
+	case p.snapshots.restoring != nil:
+	case m.Snapshot.Index > p.applied:
 		p.beginRestore(ctx, m.Snapshot)
+	default:
+		p.discardFetched(ctx, m.Snapshot)
+	}
+}
+
+// discardFetched removes a snapshot that the log has overtaken. It would take the space of the next one. The file
+// stays if the replica's own capture has the same index, because the two share it.
+func (p *Peer) discardFetched(ctx actors.Context, fetched raft.Snapshot) {
+	s := &p.snapshots
+	if fetched.Index > s.newestIndex && (s.capturing == nil || s.capturing.snapshot.Index != fetched.Index) {
+		ctx.Send(p.config.Snapshots, snapshot.Discard{Group: p.config.Group, Snapshot: fetched})
 	}
 }
 
@@ -346,6 +358,7 @@ func (p *Peer) install(ctx actors.Context, s *raft.Snapshot) {
 	p.snapshots.restoring = nil
 	if s.Index == 0 {
 		ctx.Mark(markRestoredInVain)
+		p.discardFetched(ctx, r.snapshot)
 		return
 	}
 	ctx.Mark(markRestored)

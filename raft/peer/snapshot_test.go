@@ -532,10 +532,10 @@ func TestOvertakenRestoreIsDropped(t *testing.T) {
 	expect(t, "at the next offer", asked(s.take()), "fetch 9@1 from 2")
 }
 
-func TestOvertakenSnapshotIsNotRestored(t *testing.T) {
+func TestOvertakenSnapshotIsDiscarded(t *testing.T) {
 	s := follower(t, 3, 1, 2, 3)
 	s.turn(fetched(3))
-	expect(t, "asked", asked(s.take()))
+	expect(t, "asked", asked(s.take()), "snapshot.Discard")
 }
 
 // It is older than what is offered by now, and nearer than what is here.

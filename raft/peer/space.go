@@ -26,6 +26,8 @@ type DiskLimits struct {
 	Full []FullDisk
 	// Share is how many bytes the replica may have in its log and not applied without a [SpaceRequest]. Zero is no limit.
 	Share int
+	// Hold makes the replica ask for every command, however short, because a snapshot needs the space that is left.
+	Hold bool
 }
 
 // A FullDisk is that of a node whose partitions must not grow.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"math/bits"
+	"slices"
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
@@ -28,6 +29,8 @@ type Config struct {
 	IdleTimeout time.Duration
 	// FetchTimeout is how long a fetch goes on while nothing comes.
 	FetchTimeout time.Duration
+	// Owner, unless zero, is sent [Transfers] if the volume has a known size.
+	Owner actors.Ref
 }
 
 // The defaults of [Config].
@@ -61,6 +64,7 @@ type Manager struct {
 	uploads  uploads
 	fetches  []*fetch // in the order they were asked for; the first of them run, the others wait
 	backoffs map[raft.GroupID]backoff
+	reported Transfers
 	timer    timer
 	ignored  uint64 // messages that no manager sends
 }
@@ -132,6 +136,10 @@ func (mgr *Manager) handle(ctx actors.Context, from actors.Ref, m actors.Message
 		mgr.write(ctx, from, m)
 	case Abandon:
 		mgr.abandon(ctx, m)
+	case Discard:
+		if f := mgr.files[m.key()]; f.intact() && f.key != mgr.logBases[m.Group].key {
+			mgr.removeWhenUnused(ctx, f)
+		}
 	case Load:
 		mgr.load(ctx, from, m)
 	case Keep:
@@ -166,11 +174,26 @@ func (mgr *Manager) Flush(ctx actors.Context) {
 	mgr.advanceUploads(ctx)
 	mgr.removeUnused(ctx)
 	mgr.confirmRemovals(ctx)
+	mgr.reportTransfers(ctx)
 	deadline := mgr.uploads.deadline(mgr.config, ctx.Now())
 	for _, f := range mgr.running() {
 		deadline = min(deadline, f.deadline())
 	}
 	mgr.timer.set(ctx, deadline)
+}
+
+func (mgr *Manager) reportTransfers(ctx actors.Context) {
+	receiving := slices.ContainsFunc(mgr.running(), func(f *fetch) bool { return f.pieces > 0 })
+	m := Transfers{UseSpace: receiving || len(mgr.removals) > 0}
+	if mgr.reported.UseSpace {
+		for _, f := range mgr.files { // any order: only whether there is one counts
+			m.UseSpace = m.UseSpace || f.stale // the space is free only when the file is gone
+		}
+	}
+	if m != mgr.reported && mgr.config.Owner != (actors.Ref{}) && actors.SpaceOf(ctx.Disk()).Capacity > 0 {
+		mgr.reported = m
+		ctx.Send(mgr.config.Owner, m)
+	}
 }
 
 // A timer wakes a manager at its next deadline. If the deadline moves away, the timer is left

@@ -75,6 +75,12 @@ type Abandon struct {
 	Snapshot raft.Snapshot
 }
 
+// Discard removes a fetched snapshot that its replica does not need after all. It has no answer.
+type Discard struct {
+	Group    raft.GroupID
+	Snapshot raft.Snapshot
+}
+
 // A Fetch asks for a snapshot that another node has, and is answered [Fetched]. To repeat
 // it changes nothing. One snapshot of a group is fetched at a time: a Fetch of another one,
 // or from another node, replaces the fetch before unless that makes progress. Whatever is
@@ -145,6 +151,10 @@ type AwaitRemovals struct{ Group raft.GroupID }
 
 // RemovalsDone answers [AwaitRemovals].
 type RemovalsDone struct{}
+
+// Transfers tells the owner of a manager when transfers begin or cease to use disk space. A snapshot that is being
+// fetched uses some, and so does an obsolete one that is still being sent.
+type Transfers struct{ UseSpace bool }
 
 // Damaged tells the peer that said [Keep] that the snapshot is damaged: after a crash
 // this node could not restore from it, and no other node can fetch it now. It is said
@@ -350,6 +360,7 @@ func keyOf(g raft.GroupID, s raft.Snapshot) key { return key{g, s.Index, s.Term}
 
 func (m Write) key() key   { return keyOf(m.Group, m.Snapshot) }
 func (m Abandon) key() key { return keyOf(m.Group, m.Snapshot) }
+func (m Discard) key() key { return keyOf(m.Group, m.Snapshot) }
 func (m Fetch) key() key   { return key{m.Group, m.Index, m.Term} }
 func (m Load) key() key    { return key{m.Group, m.Index, m.Term} }
 func (m Keep) key() key    { return key{m.Group, m.Index, m.Term} }

@@ -113,3 +113,45 @@ func TestLongRemainderOfRefusedCommand(t *testing.T) {
 		})
 	}
 }
+
+// Commands that add no data still grow the journal. Here they arrive much faster than a snapshot is written.
+func TestShortCommandsLeaveSpaceForSnapshots(t *testing.T) {
+	for _, seed := range []sim.Seed{0, 1, 14, 34, 70} { // in the last, a follower fetches a snapshot in vain
+		t.Run(fmt.Sprint(seed), func(t *testing.T) { deleteOnFullVolumes(t, plan.Draw(leaderCrashes, seed)) })
+	}
+}
+
+func deleteOnFullVolumes(t *testing.T, p plan.Plan) {
+	p.Strikes, p.Work.Clients, p.Cluster.Partitions = nil, 1, 1
+	p.Duration, p.Disk.Sync, p.Limits = time.Millisecond, 10*time.Millisecond, plan.Limits{Volume: 200_000, Piece: 1000, Batch: 1000}
+	f := &filling{run: newRun(p), value: make([]byte, p.Volume()/valuesPerVolume)}
+	f.build(nil)
+	defer f.world.Close()
+	f.world.RunUntil(f.over, 5*time.Second)
+	for f.refused == 0 && f.fill(1) {
+	}
+	deleted, end := 0, f.world.Now()+20*time.Second
+	var deleteAbsent func(*router.Call)
+	deleteAbsent = func(before *router.Call) {
+		if before != nil && before.Err == nil {
+			deleted++
+		}
+		if f.world.Now() < end {
+			call := &router.Call{Ops: []kv.Op{{Kind: kv.Delete, Key: make([]byte, 150)}}, Done: deleteAbsent}
+			f.world.After(0, func() { f.world.Send(f.clients[0], router.Submit{Calls: []*router.Call{call}}) })
+		}
+	}
+	for range 8 {
+		deleteAbsent(nil)
+	}
+	f.world.RunUntil(f.over, end-f.world.Now())
+	f.checkNoLogWaited()
+	if deleted*150 < p.Volume()/4 {
+		t.Errorf("only %d deletions ran, which is too few to use up the free space", deleted)
+	}
+	f.clearStores(check.DiskLimited)
+	f.demandGrowth("all keys were deleted")
+	for _, v := range f.violations {
+		t.Errorf("%.200v", v)
+	}
+}
