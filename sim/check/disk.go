@@ -168,6 +168,7 @@ func (c *Consensus) JournalRewritten(id Group, n Node, s raft.State) {
 		}
 		return
 	}
+	m.acknowledged = old.acknowledged
 	was, _ := g.logHash(old, old.last())
 	if is, ok := g.logHash(m, old.last()); s.Vote != old.vote || !ok || is != was || m.last() != old.last() {
 		c.violate(Recovery, g, "node %d compacted its journal and now has term %d and last index %d, but it had term %d and last index %d before",
