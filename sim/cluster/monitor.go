@@ -261,6 +261,9 @@ func (o *monitor) asked(e *sim.Event, q message.Request) {
 		if o.consensus.ReadRequested(g, read); q.Reached != 0 {
 			o.consensus.SessionReadRequested(g, read, q.Reached)
 		}
+		if e.To.Node == e.Node { // no packet is delivered within a node
+			o.protocol.ReadReceived(read)
+		}
 	} else if q.Client == nil && g != check.DirectoryGroup {
 		sender := check.Client(0) // a coordinator
 		if e.Node.IsClient() {
