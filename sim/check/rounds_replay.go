@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"slices"
+	"strconv"
 
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/collection"
@@ -63,12 +64,30 @@ const maxLocations = 64
 func locationsOf(ops []kv.Op) (keys []location) {
 	for _, op := range ops {
 		for key := range op.Keys() {
-			if l := (location{op.DB, string(key)}); len(keys) < maxLocations && !slices.Contains(keys, l) {
-				keys = append(keys, l)
+			for _, db := range []uint8{op.DB, targetDatabase(op)} {
+				if l := (location{db, string(key)}); len(keys) < maxLocations && !slices.Contains(keys, l) {
+					keys = append(keys, l)
+				}
 			}
 		}
 	}
 	return keys
+}
+
+// targetDatabase returns the database to which MOVE or COPY writes. For other operations it is their own.
+func targetDatabase(op kv.Op) uint8 {
+	var number []byte
+	switch {
+	case op.Kind != kv.Do:
+	case string(op.Args[0]) == "MOVE" && len(op.Args) == 3:
+		number = op.Args[2]
+	case string(op.Args[0]) == "COPY" && len(op.Args) >= 5 && string(op.Args[3]) == "DB":
+		number = op.Args[4]
+	}
+	if db, err := strconv.ParseUint(string(number), 10, 8); err == nil && db < kv.Databases {
+		return uint8(db)
+	}
+	return op.DB
 }
 
 // contents are the values of some keys with their expiry, as [kv.Export] returns them. An absent key has an empty
