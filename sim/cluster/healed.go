@@ -65,7 +65,7 @@ func (r *run) probe(partition int, until time.Duration, writable map[int]bool) {
 		return
 	}
 	op := kv.Op{Kind: kv.Put, Key: r.keyIn(partition), Value: []byte("alive")}
-	if slices.ContainsFunc(r.servers, r.isHalfFull) { // such a node may refuse data, but never a deletion
+	if slices.ContainsFunc(r.servers, r.mayBeFull) { // such a node may refuse data, but never a deletion
 		op = kv.Op{Kind: kv.Delete, Key: op.Key}
 	}
 	r.world.Send(r.clients[0], router.Submit{Calls: []*router.Call{{

@@ -33,18 +33,19 @@ func (r *run) volumeOf(n actors.NodeID) int64 {
 	return int64(r.plan.Volume())
 }
 
-// isHalfFull reports whether a server's own files take more than half of its volume, or the estimate of a snapshot does.
-func (r *run) isHalfFull(n actors.NodeID) bool {
+// mayBeFull reports whether a server may have to refuse data: its own files take half of its volume, or they leave no
+// space for the estimate of its largest snapshot and for the eighth that a node keeps free.
+func (r *run) mayBeFull(n actors.NodeID) bool {
 	if r.plan.Volume() == 0 || r.disks[n] == nil {
 		return false
 	}
-	bytes := int(r.disks[n].Used())
+	used, largest, volume := int(r.disks[n].Used()), 0, int(r.volumeOf(n))
 	for p := range r.places.Partitions() {
 		if store, is := r.monitor.newest[groupAt(p)].(peer.Stored); is && r.monitor.consensus.Configuration(groupAt(p)).Has(check.Node(n)) {
-			bytes = max(bytes, store.SnapshotBytes())
+			largest = max(largest, store.SnapshotBytes())
 		}
 	}
-	return bytes > int(r.volumeOf(n)/2)
+	return max(used, largest) > volume/2 || used+largest > volume-volume/8
 }
 
 // A filling is the trial of full disks on a healed cluster.
