@@ -7,12 +7,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"github.com/understudy-kv/understudy/cmd/internal/terminal"
 	"github.com/understudy-kv/understudy/kv/backup"
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/importer"
@@ -108,11 +106,11 @@ func (f *backupFlags) run(ctx context.Context, name string, out, errs io.Writer)
 	}
 	defer cluster.Close()
 
-	progress := newBackupProgress(errs)
+	line := newStatusLine(errs)
 	result, err := backup.Write(ctx, cluster, target.file, backup.Options{
-		SpoolDir: cmp.Or(f.spool, target.dir), StallTimeout: f.stallTimeout, Progress: progress.show,
+		SpoolDir: cmp.Or(f.spool, target.dir), StallTimeout: f.stallTimeout, Progress: showBackup(line),
 	})
-	if progress.end(); err != nil {
+	if line.clear(); err != nil {
 		return fmt.Errorf("the backup failed, and no file was replaced: %w", err)
 	}
 	m := cluster.Map().Map
@@ -216,49 +214,17 @@ func fileSize(bytes int64) string {
 	return fmt.Sprintf("%.1f MiB", float64(bytes)/mib)
 }
 
-// A backupProgress shows one line on a terminal, and elsewhere logs a line now and then.
-type backupProgress struct {
-	errs     io.Writer
-	terminal *os.File // or nil
-	nextAt   time.Time
-	shown    bool
-}
-
-const (
-	terminalProgressInterval = 100 * time.Millisecond
-	loggedProgressInterval   = 10 * time.Second
-	clearLine                = "\r\x1b[K"
-)
-
-func newBackupProgress(errs io.Writer) *backupProgress {
-	p := &backupProgress{errs: errs, terminal: terminal.File(errs)}
-	if p.terminal == nil {
-		p.nextAt = time.Now().Add(loggedProgressInterval)
-	}
-	return p
-}
-
-func (p *backupProgress) show(state backup.Progress) {
-	now := time.Now()
-	if now.Before(p.nextAt) {
-		return
-	}
-	step := "step 1 of 2: copied"
-	if state.Writing {
-		step = "step 2 of 2: wrote"
-	}
-	line := fmt.Sprintf("%s %d of %d partitions, %s", step, state.Done, state.Partitions, fileSize(state.Bytes))
-	if p.terminal != nil {
-		p.nextAt, p.shown = now.Add(terminalProgressInterval), true
-		fmt.Fprint(p.terminal, clearLine, line)
-		return
-	}
-	p.nextAt = now.Add(loggedProgressInterval)
-	fmt.Fprintln(p.errs, line)
-}
-
-func (p *backupProgress) end() {
-	if p.shown {
-		fmt.Fprint(p.terminal, clearLine)
+// showBackup returns a function that shows a backup's progress. A short backup logs nothing.
+func showBackup(line *statusLine) func(backup.Progress) {
+	shown := time.Now()
+	return func(state backup.Progress) {
+		if time.Since(shown) < line.every {
+			return
+		}
+		step := "step 1 of 2: copied"
+		if shown = time.Now(); state.Writing {
+			step = "step 2 of 2: wrote"
+		}
+		line.showText(fmt.Sprintf("%s %d of %d partitions, %s", step, state.Done, state.Partitions, fileSize(state.Bytes)))
 	}
 }

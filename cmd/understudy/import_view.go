@@ -10,9 +10,6 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"golang.org/x/term"
-
-	"github.com/understudy-kv/understudy/cmd/internal/terminal"
 	"github.com/understudy-kv/understudy/kv/importer"
 )
 
@@ -107,18 +104,15 @@ type importProgress struct {
 	json bool
 
 	mu      sync.Mutex
-	drawn   bool // the terminal's last line is ours
+	line    *statusLine
 	state   string
 	printed time.Time
 }
 
-const (
-	progressInterval = 200 * time.Millisecond
-	logInterval      = 5 * time.Second
-)
+const logInterval = 5 * time.Second
 
 func newImportProgress(errs io.Writer, asJSON bool) *importProgress {
-	return &importProgress{errs: errs, json: asJSON, printed: time.Now()}
+	return &importProgress{errs: errs, json: asJSON, line: newStatusLine(errs), printed: time.Now()}
 }
 
 // watch shows progress until the returned function is called. With once, the import ends by itself, so the user is not
@@ -127,7 +121,7 @@ func (p *importProgress) watch(ctx context.Context, im *importer.Importer, once 
 	done := make(chan struct{})
 	var wait sync.WaitGroup
 	wait.Go(func() {
-		tick := time.NewTicker(progressInterval)
+		tick := time.NewTicker(drawEvery)
 		defer tick.Stop()
 		for interrupt, following := ctx.Done(), false; ; {
 			select {
@@ -149,21 +143,14 @@ func (p *importProgress) watch(ctx context.Context, im *importer.Importer, once 
 	return func() {
 		close(done)
 		wait.Wait()
-		p.erase()
-	}
-}
-
-func (p *importProgress) erase() {
-	if p.drawn {
-		fmt.Fprint(terminal.File(p.errs), "\r\x1b[K")
-		p.drawn = false
+		p.line.clear()
 	}
 }
 
 func (p *importProgress) notify(message string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.erase(); p.json {
+	if p.line.clear(); p.json {
 		_ = json.NewEncoder(p.errs).Encode(map[string]string{"message": message}) // progress is not worth a failure
 	} else {
 		fmt.Fprintln(p.errs, message)
@@ -176,13 +163,8 @@ func (p *importProgress) show(now importer.Progress) {
 	if now.Phase == "" {
 		return
 	}
-	if screen := terminal.File(p.errs); screen != nil && !p.json {
-		line := describeProgress(now)
-		if width, _, err := term.GetSize(int(screen.Fd())); err == nil && width > 0 {
-			line = line[:min(len(line), width-1)]
-		}
-		fmt.Fprint(screen, "\r\x1b[K"+line)
-		p.drawn = true
+	if p.line.terminal != nil && !p.json {
+		p.line.showText(describeProgress(now))
 		return
 	}
 	state := string(now.Phase)

@@ -3,19 +3,15 @@ package main
 import (
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"strings"
 	"text/tabwriter"
-	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
-	"golang.org/x/term"
 
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/actors/disk"
-	"github.com/understudy-kv/understudy/cmd/internal/terminal"
 	"github.com/understudy-kv/understudy/sim"
 	"github.com/understudy-kv/understudy/sim/campaign"
 	"github.com/understudy-kv/understudy/sim/cluster"
@@ -229,47 +225,3 @@ func memory() string {
 
 // environment is where runs take place: those whose disks are real files find them here.
 var environment = cluster.Environment{Files: newFiles}
-
-// How often it is shown how far something is.
-const (
-	drawEvery = 200 * time.Millisecond // on a terminal, where it moves
-	sayEvery  = 10 * time.Second       // elsewhere, where each time is a line of a log
-)
-
-// A statusLine shows how far something is: in a line that changes on a terminal, with a
-// line now and then elsewhere.
-type statusLine struct {
-	out      io.Writer
-	terminal *os.File // nil if out is none
-	every    time.Duration
-	drawn    bool
-}
-
-func newStatusLine(out io.Writer) *statusLine {
-	if file := terminal.File(out); file != nil {
-		return &statusLine{out: out, terminal: file, every: drawEvery}
-	}
-	return &statusLine{out: out, every: sayEvery}
-}
-
-// show writes a line of a log, or what draw returns for a terminal of so many characters.
-func (l *statusLine) show(line string, draw func(width int) string) {
-	if l.terminal == nil {
-		fmt.Fprintf(l.out, "understudy: %s\n", line)
-		return
-	}
-	width, _, err := term.GetSize(int(l.terminal.Fd()))
-	if err != nil || width < 20 {
-		width = 80
-	}
-	fmt.Fprintf(l.terminal, "\r\x1b[K%s", terminal.Printable(draw(width-1)))
-	l.drawn = true
-}
-
-// clear makes room for something that is to stay.
-func (l *statusLine) clear() {
-	if l.drawn {
-		fmt.Fprint(l.terminal, "\r\x1b[K")
-		l.drawn = false
-	}
-}
