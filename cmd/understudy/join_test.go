@@ -208,8 +208,16 @@ func TestInitRace(t *testing.T) {
 	}
 
 	all[2].serve("--join", seeds).says("waiting for a cluster")
+	if code, _, errs := understudy(t, "node", "list", "--wait", "1ms", "--addr", all[2].address); code != exitFailure || !strings.Contains(errs, "not part of a cluster") {
+		t.Errorf("a short wait for a node without a cluster: exit code %d, %s", code, errs)
+	}
 	codes := make([]int, len(all))
 	var inits sync.WaitGroup
+	inits.Go(func() {
+		if code, _, errs := understudy(t, "node", "list", "--wait", "1m", "--expect", "3", "--addr", all[2].address); code != exitOK {
+			t.Errorf("a wait that begins before init: exit code %d, %s", code, errs)
+		}
+	})
 	for i, m := range all {
 		inits.Go(func() { codes[i], _ = m.init("--join", seeds, "--expect", "3") })
 	}

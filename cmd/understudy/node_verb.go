@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/understudy-kv/understudy/actors/tcp"
 	"github.com/understudy-kv/understudy/client"
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/server/admin"
@@ -21,6 +22,7 @@ import (
 type adminFlags struct {
 	clientFlags
 	wait   waitLimit
+	waited time.Duration // the part of wait that connecting has taken
 	dryRun bool
 	json   bool
 }
@@ -73,11 +75,29 @@ func (v adminVerb) command(cmd *cobra.Command) *cobra.Command {
 				return usage(err)
 			}
 		}
-		return f.with(cmd.Context(), cmd.ErrOrStderr(), func(_ context.Context, c *client.Client) error {
-			return v.do(cmd.Context(), adminRun{f, c, cmd.OutOrStdout(), cmd.ErrOrStderr()}, nodes) // --timeout is for each step
-		})
+		return v.run(cmd.Context(), adminRun{adminFlags: f, out: cmd.OutOrStdout(), errs: cmd.ErrOrStderr()}, nodes)
 	}
 	return cmd
+}
+
+// run connects and runs the verb. With --wait, it first waits for a node that has started but not joined its cluster.
+func (v adminVerb) run(ctx context.Context, r adminRun, nodes []string) error {
+	for began, first := time.Now(), true; ; first = false {
+		err := r.with(ctx, r.errs, func(_ context.Context, c *client.Client) error {
+			r.cluster, r.waited = c, time.Since(began)
+			return v.do(ctx, r, nodes) // --timeout is for each step
+		})
+		refusal, refused := errors.AsType[*tcp.Refusal](err)
+		if r.cluster != nil || !refused || refusal.Verdict != tcp.Waiting || time.Since(began) >= time.Duration(r.wait) {
+			return err
+		}
+		if first {
+			fmt.Fprintln(r.errs, "understudy: waiting: the node is not part of a cluster yet")
+		}
+		if sleep(ctx, observeEvery); ctx.Err() != nil {
+			return &exitError{exitInterrupted, errors.New("interrupted; nothing was changed")}
+		}
+	}
 }
 
 // send gives a command to the directory, again and again within the timeout while that may help.

@@ -87,7 +87,7 @@ const (
 func (r adminRun) await(ctx context.Context, remains func(clusterView) backlog) (clusterView, error) {
 	p := waitProgress{line: newStatusLine(r.errs)}
 	defer p.line.clear()
-	for began := time.Now(); ; {
+	for began := time.Now().Add(-r.waited); ; {
 		asked := time.Now()
 		v := observe(ctx, r.cluster)
 		b := remains(v)
