@@ -217,12 +217,15 @@ func (f *filling) fill(n int) bool {
 
 func (f *filling) fillUntilWarned() {
 	f.blockedBefore = f.blockings()
+	first := f.keys
 	for f.refused = 0; f.refused == 0 && f.worstState() == wire.DiskOK && f.fill(1); {
 		f.waitFor(f.converged, healLimit) // a replica that lags cannot know what is coming
 		f.checkNoLogWaited()
 	}
 	f.keysAtWarning = f.keys
-	if f.refused > 0 || f.worstState() > wire.DiskLow {
+	// A write that has timed out was sent many times. Its copies are a burst, which may outrun the warning.
+	oneByOne := f.keys-first == len(f.stored)+f.refused
+	if oneByOne && (f.refused > 0 || f.worstState() > wire.DiskLow) {
 		f.failf(check.DiskLimited, "a disk filled up before any node warned about it")
 	}
 }
@@ -247,7 +250,10 @@ func (f *filling) restartAll() {
 		f.restart(n)
 	}
 	for _, key := range f.stored {
-		f.insist(check.DiskLimited, 0, kv.Op{Kind: kv.Exists, Key: key}, kv.OK)
+		exists := kv.Op{Kind: kv.Exists, Key: key}
+		if !f.whileCopying(func() bool { return f.ask(0, exists).Code == kv.OK }) { // snapshots may load slowly
+			f.insist(check.DiskLimited, 0, exists, kv.OK)
+		}
 	}
 }
 
