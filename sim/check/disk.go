@@ -127,8 +127,14 @@ func (m *image) append(e raft.Entry, logHash uint64) {
 // later.
 func (m *image) counts(i raft.Index, holds func(*image) bool) bool {
 	return m != nil && (holds(m) ||
-		m.beforeDamage != nil && m.beforeDamage.acknowledged >= i && m.beforeDamage.counts(i, holds) ||
-		m.newestCopy != nil && m.newestCopy.acknowledged >= i && m.newestCopy.counts(i, holds))
+		m.beforeDamage != nil && m.beforeDamage.promised(i) && m.beforeDamage.counts(i, holds) ||
+		m.newestCopy != nil && m.newestCopy.promised(i) && m.newestCopy.counts(i, holds))
+}
+
+// promised reports whether a leader may have counted this disk for the entry at i. A leader counts its own disk
+// without sending an acknowledgement.
+func (m *image) promised(i raft.Index) bool {
+	return m.acknowledged >= i || m.ledTerm != 0 && m.ledTerm == m.vote.Term
 }
 
 // SnapshotReferenced is told that a save of n became durable by which its log follows the snapshot
