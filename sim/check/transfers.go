@@ -21,6 +21,7 @@ type Transfers struct {
 	damaged    map[nodeFile]bool        // by the harness
 	waitsSince map[fetch]time.Duration  // for a piece
 	cancelled  map[fetch]bool           // a piece that is sent all the same is of no use
+	ended      map[fetch]bool           // the fetching node has cancelled, and has not asked again
 	due        map[Node]time.Duration   // when what a node has sent has taken its time
 }
 
@@ -48,7 +49,7 @@ func NewTransfers(now func() time.Duration, report func(Violation), fetchTimeout
 	return &Transfers{
 		now: now, report: report, fetchTimeout: fetchTimeout, idleTimeout: idleTimeout, rate: rate,
 		exempt: map[Node]bool{}, sent: map[nodeFile][]sentPiece{}, damaged: map[nodeFile]bool{},
-		waitsSince: map[fetch]time.Duration{}, cancelled: map[fetch]bool{}, due: map[Node]time.Duration{},
+		waitsSince: map[fetch]time.Duration{}, cancelled: map[fetch]bool{}, ended: map[fetch]bool{}, due: map[Node]time.Duration{},
 	}
 }
 
@@ -65,6 +66,7 @@ func (t *Transfers) FileDamaged(n Node, file string) { t.damaged[nodeFile{n, fil
 // that it has got and not written yet.
 func (t *Transfers) PieceRequested(sender, by Node, file string) {
 	f := fetch{nodeFile{sender, file}, by}
+	delete(t.ended, f)
 	since, waits := t.waitsSince[f]
 	switch {
 	case !waits:
@@ -88,7 +90,9 @@ func (t *Transfers) AnswerReceived(sender, by Node, file string) {
 
 // CancelSent is told when a node tells another one that it wants no more of a file.
 func (t *Transfers) CancelSent(sender, by Node, file string) {
-	delete(t.waitsSince, fetch{nodeFile{sender, file}, by})
+	f := fetch{nodeFile{sender, file}, by}
+	delete(t.waitsSince, f)
+	t.ended[f] = true
 }
 
 // CancelReceived is told when that reached the sender: it may remove the file now.
@@ -122,7 +126,7 @@ func (t *Transfers) forgetSent(f fetch) {
 func (t *Transfers) FileRemoved(n Node, file string, reads int) {
 	f := nodeFile{n, file}
 	for _, p := range t.sent[f] {
-		if t.now()-p.at < t.idleTimeout/2 && !t.damaged[f] {
+		if t.now()-p.at < t.idleTimeout/2 && !t.damaged[f] && !t.ended[fetch{f, p.to}] {
 			t.violate(SentIsKept, "node %d deleted %s while node %d was still fetching it; the last piece was sent at %v",
 				n, file, p.to, p.at)
 		}
