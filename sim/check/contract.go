@@ -395,8 +395,14 @@ func (o *Operation) mustHaveRun(results []kv.Result) {
 	var group Group
 	same := false
 	for _, p := range slices.Concat(o.sent, o.reduced) {
-		if cmd := c.commands[p.commandID]; cmd.index != 0 && !same {
-			ran, same = cmd, bytes.Equal(c.encode(o.resultsIn(p)), reply)
+		cmd := c.commands[p.commandID]
+		if cmd.index == 0 {
+			continue
+		}
+		// The end of one call and the start of the next may look like o. A later match in the same batch is then the real one.
+		matches := bytes.Equal(c.encode(o.resultsIn(p)), reply)
+		if !same || matches && cmd == ran && slices.ContainsFunc(o.waitsFor, o.ranBefore) {
+			ran, same = cmd, matches
 			o.ranAt, o.ranFrom, group = cmd.stamp, p.from, p.group
 		}
 	}
@@ -422,10 +428,14 @@ func (o *Operation) mustHaveRun(results []kv.Result) {
 		return
 	}
 	for _, before := range o.waitsFor {
-		if before.ranAt > o.ranAt || before.ranAt == o.ranAt && before.ranFrom > o.ranFrom {
+		if o.ranBefore(before) {
 			o.violate(StreamOrder, ran.index, "has writes in the log in a different order than it sent them\n%v is before %v", o.ops, before.ops)
 		}
 	}
+}
+
+func (o *Operation) ranBefore(other *Operation) bool {
+	return o.ranAt < other.ranAt || o.ranAt == other.ranAt && o.ranFrom < other.ranFrom
 }
 
 func (c *Contract) command(id commandID) *command {
