@@ -154,7 +154,8 @@ func (f *filling) empty() {
 	f.stored = nil
 	for _, n := range f.running() {
 		limit := f.volumeOf(n) / 3
-		if !f.eventually(healLimit+f.extraTime(), func() bool { return f.disks[n].Used() <= limit }) {
+		reclaimed := func() bool { return f.disks[n].Used() <= limit }
+		if !f.whileCopying(func() bool { return f.eventually(healLimit+f.extraTime(), reclaimed) }) {
 			f.failf(check.SpaceReclaimed, "node %v still uses %d bytes of disk space %v after all keys were deleted", n, f.disks[n].Used(), healLimit)
 		}
 	}
