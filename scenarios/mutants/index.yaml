@@ -375,7 +375,7 @@
 - id: N06.e
   bug: commands in one stream are reordered after a cancellation
   scenarios: [hand-overs]
-  checks: [streams-keep-order]
+  checks: [streams-keep-order, linearizability]
 
 # Graceful shutdown and stalls
 - id: N03.a
