@@ -143,8 +143,11 @@ func TestFullVolume(t *testing.T) {
 		}
 	}
 	keys := fillDisk(t, p, value)
-	eventually(t, "the node is full", func() bool { return refusedForDisk(sendCommand(t, p, "APPEND", "rest", value[:10_000])) })
-	awaitDiskWarning(t, p, "its disk is full")
+	// A compaction may free more space after a refusal, so the writes continue until status shows the state too.
+	eventually(t, "the node is full, and status warns of that", func() bool {
+		refused := refusedForDisk(sendCommand(t, p, "APPEND", "rest", value[:10_000]))
+		return refused && warns(statusOf(t, runningAddress(t, p)), "its disk is full")
+	})
 
 	p.End(0, os.Kill)
 	crowdDisk(t, p, 0)
@@ -162,9 +165,12 @@ func TestFullVolume(t *testing.T) {
 			t.Fatalf("%s has %d bytes: %v", key, len(got), err)
 		}
 	}
-	if err := c.Put(t.Context(), "new", nil); !errors.Is(err, client.ErrDiskFull) {
-		t.Errorf("a write to a full volume returned %v", err)
-	}
+	// A compaction since the restart may have made some room, which these writes use up.
+	written := 0
+	eventually(t, "a write to the full volume is refused", func() bool {
+		written++
+		return errors.Is(c.Put(t.Context(), fmt.Sprint("late-", written), []byte(value[:10_000])), client.ErrDiskFull)
+	})
 	for i := 1; i < 40; i++ {
 		eventually(t, "a key is deleted", func() bool { return sendCommand(t, p, "DEL", fmt.Sprint("early-", i)) == nil })
 	}
