@@ -26,14 +26,16 @@ const (
 	KeyspaceLevel = 7
 	// MigrationLevel has DUMP and RESTORE. The directory group records the time of the last backup.
 	MigrationLevel = 8
+	// CorrectionLevel corrects results of scripts and rounds. Entries of lower levels replay with their old results.
+	CorrectionLevel = 9
 	// Level is the highest that this program knows.
-	Level = MigrationLevel
+	Level = CorrectionLevel
 )
 
 // lastKind is the last kind of operations of each level.
 var lastKind = [Level + 1]Kind{
 	1: Overwrite, 2: Overwrite, TypesLevel: withheld, LargeLevel: Join, SessionLevel: Join, ApplicationLevel: FindScript,
-	KeyspaceLevel: Import, MigrationLevel: Import,
+	KeyspaceLevel: Import, MigrationLevel: Import, CorrectionLevel: Import,
 }
 
 // lastType returns the last type of collections that a level has.
