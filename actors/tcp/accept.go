@@ -31,9 +31,6 @@ func (t *Transport) listen() error {
 	if t.listener != nil {
 		t.start(t.accept)
 	}
-	if t.listener != nil && t.config.Secret != nil {
-		t.start(t.revokeOldSecrets)
-	}
 	return nil
 }
 

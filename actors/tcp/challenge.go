@@ -7,6 +7,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"io"
+	"maps"
 	"net"
 	"slices"
 	"time"
@@ -30,7 +31,7 @@ var ErrSecret = errors.New("wrong or missing secret")
 
 // Is makes [errors.Is] recognize [ErrSecret].
 func (r *Refusal) Is(target error) bool {
-	return target == ErrSecret && (r.Verdict == SecretRequired || r.Verdict == WrongSecret || r.Verdict == NoSecret)
+	return target == ErrSecret && slices.Contains([]Verdict{SecretRequired, WrongSecret, NoSecret, OldProof}, r.Verdict)
 }
 
 const (
@@ -38,6 +39,9 @@ const (
 	// The labels differ so that neither side's proof can be reflected as the other side's.
 	diallerLabel  = "understudy dialler"
 	acceptorLabel = "understudy acceptor"
+	// knowsDerivedKeys is the incarnation in the challenge of an acceptor that knows both proofs. Older acceptors send
+	// zero, and older diallers ignore the field.
+	knowsDerivedKeys = 1
 )
 
 // A challenge is one mutual proof of the secret, as docs/internals/wire.md describes. The dialler proves first,
@@ -49,14 +53,14 @@ type challenge struct {
 	proofs        [maxSecrets][sha256.Size]byte // the dialler's, one for each of its keys
 }
 
-func (c *challenge) mac(key [sha256.Size]byte, label string, answer []byte) [sha256.Size]byte {
+func (c *challenge) mac(key secretKey, label string, answer []byte) [sha256.Size]byte {
 	h := hmac.New(sha256.New, key[:])
 	h.Write(slices.Concat([]byte(label), c.hello.append(nil), c.acceptorNonce[:], c.diallerNonce[:], answer))
 	return [sha256.Size]byte(h.Sum(nil))
 }
 
 // provenKey returns one of the keys that the dialler has proved.
-func (c *challenge) provenKey(keys secretKeys) (key [sha256.Size]byte, ok bool) {
+func (c *challenge) provenKey(keys keyPair) (key secretKey, ok bool) {
 	for _, key := range keys {
 		want := c.mac(key, diallerLabel, nil)
 		if hmac.Equal(want[:], c.proofs[0][:]) || hmac.Equal(want[:], c.proofs[1][:]) {
@@ -66,34 +70,42 @@ func (c *challenge) provenKey(keys secretKeys) (key [sha256.Size]byte, ok bool) 
 	return key, false
 }
 
-// answerChallenge is the dialler's part, once the acceptor has sent [Challenge]. It returns the
-// acceptor's real hello, or an empty hello with the verdict [WrongSecret].
-func answerChallenge(conn io.ReadWriter, keys secretKeys, mine hello) (hello, error) {
+// answerChallenge is the dialler's part, once the acceptor has sent a hello with the verdict [Challenge]. It returns the
+// acceptor's real hello and its proof, or an empty hello with the verdict [WrongSecret] or [OldProof].
+func answerChallenge(conn io.ReadWriter, s *Secret, mine, asked hello) (hello, *proof, error) {
+	all := s.current()
+	keys := all.derived
+	if asked.Incarnation < knowsDerivedKeys {
+		if s.strict {
+			return mine.anonymousAnswer(OldProof), nil, nil
+		}
+		keys = all.hashes
+	}
 	c := challenge{hello: mine}
 	if _, err := io.ReadFull(conn, c.acceptorNonce[:]); err != nil {
-		return hello{}, err
+		return hello{}, nil, err
 	}
 	rand.Read(c.diallerNonce[:]) // never fails
 	for i, key := range keys {
 		c.proofs[i] = c.mac(key, diallerLabel, nil)
 	}
 	if _, err := conn.Write(slices.Concat(c.diallerNonce[:], c.proofs[0][:], c.proofs[1][:])); err != nil {
-		return hello{}, err
+		return hello{}, nil, err
 	}
 	theirs, err := versions{mine.version, mine.version}.readHello(conn)
 	if err != nil || theirs.verdict == WrongSecret {
-		return mine.anonymousAnswer(WrongSecret), err
+		return mine.anonymousAnswer(WrongSecret), nil, err
 	}
-	var proof [sha256.Size]byte
-	if _, err := io.ReadFull(conn, proof[:]); err != nil {
-		return hello{}, err
+	var got [sha256.Size]byte
+	if _, err := io.ReadFull(conn, got[:]); err != nil {
+		return hello{}, nil, err
 	}
 	for _, key := range keys {
-		if want := c.mac(key, acceptorLabel, theirs.append(nil)); hmac.Equal(want[:], proof[:]) {
-			return theirs, nil
+		if want := c.mac(key, acceptorLabel, theirs.append(nil)); hmac.Equal(want[:], got[:]) {
+			return theirs, &proof{key: key}, nil
 		}
 	}
-	return mine.anonymousAnswer(WrongSecret), nil
+	return mine.anonymousAnswer(WrongSecret), nil, nil
 }
 
 // anonymousAnswer returns an answer to h that reveals nothing about the acceptor.
@@ -101,10 +113,24 @@ func (h hello) anonymousAnswer(v Verdict) hello {
 	return hello{version: h.version, class: h.class, verdict: v}
 }
 
-// A proof is a challenge that the dialler has passed.
+// A proof is what the other side of a connection has shown of the secret.
 type proof struct {
-	challenge
-	key [sha256.Size]byte // that both sides have
+	key secretKey // that both sides have
+	// challenge is set only on the accepting side. A dialler may have proved a second key in it.
+	challenge *challenge
+}
+
+// holds reports whether the other side has proved one of these keys.
+func (p *proof) holds(keys *secretKeys) bool {
+	if keys.contains(p.key) {
+		return true
+	}
+	if p.challenge == nil {
+		return false
+	}
+	_, derived := p.challenge.provenKey(keys.derived)
+	_, hashed := p.challenge.provenKey(keys.hashes)
+	return derived || hashed
 }
 
 // appendAnswer appends the acceptor's hello, followed by its own proof unless p is nil.
@@ -112,15 +138,15 @@ func (p *proof) appendAnswer(b []byte, answer hello) []byte {
 	if b = answer.append(b); p == nil {
 		return b
 	}
-	mac := p.mac(p.key, acceptorLabel, answer.append(nil))
+	mac := p.challenge.mac(p.key, acceptorLabel, answer.append(nil))
 	return append(b, mac[:]...)
 }
 
 // authenticate is the acceptor's part. It runs before the hello has any effect, and answers the
 // diallers that it refuses. The proof is nil if the connection may continue without a secret.
 func (t *Transport) authenticate(conn net.Conn, theirs hello) (*proof, error) {
-	refuse := func(v Verdict) (*proof, error) {
-		_, _ = conn.Write(theirs.anonymousAnswer(v).append(nil)) // the connection ends either way
+	refuse := func(v Verdict, proved *proof) (*proof, error) {
+		_, _ = conn.Write(proved.appendAnswer(nil, theirs.anonymousAnswer(v))) // the connection ends either way
 		closeGracefully(conn)
 		return nil, refusal(v, theirs, theirs.anonymousAnswer(v))
 	}
@@ -128,32 +154,49 @@ func (t *Transport) authenticate(conn net.Conn, theirs hello) (*proof, error) {
 	case t.config.Secret == nil:
 		return nil, nil
 	case !offered && !t.config.SecretOptional:
-		return refuse(SecretRequired)
+		return refuse(SecretRequired, nil)
 	case !offered:
 		host, _, _ := net.SplitHostPort(conn.RemoteAddr().String())
 		t.warnings.warn("no secret "+host, "accepted a connection without the secret, because the secret is optional",
 			"address", conn.RemoteAddr().String())
 		return nil, nil
 	}
-	p := &proof{challenge: challenge{hello: theirs}}
-	rand.Read(p.acceptorNonce[:]) // never fails
-	if _, err := conn.Write(append(theirs.anonymousAnswer(Challenge).append(nil), p.acceptorNonce[:]...)); err != nil {
+	c := &challenge{hello: theirs}
+	rand.Read(c.acceptorNonce[:]) // never fails
+	ask := theirs.anonymousAnswer(Challenge)
+	ask.Incarnation = knowsDerivedKeys
+	if _, err := conn.Write(append(ask.append(nil), c.acceptorNonce[:]...)); err != nil {
 		return nil, err
 	}
-	for _, part := range [][]byte{p.diallerNonce[:], p.proofs[0][:], p.proofs[1][:]} {
+	for _, part := range [][]byte{c.diallerNonce[:], c.proofs[0][:], c.proofs[1][:]} {
 		if _, err := io.ReadFull(conn, part); err != nil {
 			return nil, explain(err)
 		}
 	}
-	var ok bool
-	if p.key, ok = p.provenKey(t.config.Secret.current()); !ok {
-		return refuse(WrongSecret)
+	keys := t.config.Secret.current()
+	if key, ok := c.provenKey(keys.derived); ok {
+		return &proof{key, c}, nil
 	}
-	return p, nil
+	key, ok := c.provenKey(keys.hashes)
+	switch {
+	case !ok:
+		return refuse(WrongSecret, nil)
+	case t.config.Secret.strict:
+		return refuse(OldProof, &proof{key, c}) // without a proof, the dialler would report that the secrets differ
+	}
+	t.warnOldProof(conn)
+	return &proof{key, c}, nil
 }
 
-// revokeOldSecrets closes accepted connections whose proof no longer matches the secret, until the
-// transport is closed. A dialler that has the new secret connects again.
+// warnOldProof tells operators which processes a strict secret would refuse.
+func (t *Transport) warnOldProof(conn net.Conn) {
+	host, _, _ := net.SplitHostPort(conn.RemoteAddr().String())
+	t.warnings.warn("old proof "+host, "accepted the old proof of the secret; upgrade the connecting process before you use --secret-strict",
+		"address", conn.RemoteAddr().String())
+}
+
+// revokeOldSecrets closes the connections, in both directions, whose proof no longer matches the secret, until the
+// transport is closed. Processes that still have a secret in common connect again.
 func (t *Transport) revokeOldSecrets() {
 	for ticker := time.Tick(checkInterval); ; {
 		select {
@@ -161,23 +204,27 @@ func (t *Transport) revokeOldSecrets() {
 			return
 		case <-ticker:
 		}
-		// The links are listed first, so that none was proved with newer keys than these.
-		t.mu.RLock()
-		var links []*link
-		for _, l := range t.connections.links {
-			if l.proof != nil {
-				links = append(links, l)
-			}
-		}
-		t.mu.RUnlock()
+		links := t.links() // listed first, so that none was proved with newer keys than these
 		keys := t.config.Secret.current()
 		for _, l := range links {
-			if slices.Contains(keys[:], l.proof.key) {
-				continue
-			}
-			if _, ok := l.proof.provenKey(keys); !ok {
+			if l.proof != nil && !l.proof.holds(keys) {
 				l.close()
 			}
 		}
 	}
+}
+
+// links returns the connections that this process has accepted or dialled.
+func (t *Transport) links() []*link {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	links := slices.Collect(maps.Values(t.connections.links))
+	for _, p := range t.peers { // any order: each link is checked by itself
+		for _, l := range p.lanes[small:] {
+			if k := l.connected(); k != nil {
+				links = append(links, k)
+			}
+		}
+	}
+	return links
 }

@@ -202,6 +202,7 @@ const (
 	SecretRequired // the dialler has no secret
 	WrongSecret
 	NoSecret // the acceptor has no secret; found by the dialler, and never sent
+	OldProof // one side knows only the old proof of the secret, and the other side's secret is strict
 )
 
 // A Refusal is the error of a handshake that ended with a [Verdict] other than
@@ -242,6 +243,9 @@ func (r *Refusal) Error() string {
 	case NoSecret:
 		return "the connecting process has a secret, but the node has none: start the node with --secret-file, " +
 			"or use --secret-optional (Config.SecretOptional in Go) until all nodes have the secret"
+	case OldProof:
+		return "one side knows only the old proof of the secret, and the other side refuses that proof: upgrade the older process, " +
+			"or do without --secret-strict (Secret.Strict in Go) until all are upgraded"
 	case TLSMismatch:
 		return "only one side uses TLS: enable TLS on both sides or on neither"
 	case WrongCertificate:
@@ -293,10 +297,16 @@ func (h hello) valid() bool {
 	return h.Cluster != 0 || h.Node.IsClient()
 }
 
+// A welcome is the hello of an acceptor, with its proof of the secret if it gave one.
+type welcome struct {
+	hello
+	proof *proof
+}
+
 // dial opens a connection to addr and runs the handshake of mine on it. It returns
 // the answer, which has been judged. It offers the newest version, and falls back to the one that a
 // refusal names. The outcome is not remembered: the next process at addr may be of another release.
-func (v versions) dial(ctx context.Context, addr string, c Credentials, l Limits, mine hello, latest Identity) (net.Conn, hello, error) {
+func (v versions) dial(ctx context.Context, addr string, c Credentials, l Limits, mine hello, latest Identity) (net.Conn, welcome, error) {
 	mine.version = v.newest
 	conn, theirs, err := dialOnce(ctx, addr, c, l, mine, latest)
 	if r, ok := errors.AsType[*Refusal](err); ok && r.Verdict == WrongVersion && v.has(r.Versions[1]) {
@@ -307,25 +317,25 @@ func (v versions) dial(ctx context.Context, addr string, c Credentials, l Limits
 }
 
 // dialOnce is dial in the version of mine.
-func dialOnce(ctx context.Context, addr string, c Credentials, l Limits, mine hello, latest Identity) (net.Conn, hello, error) {
+func dialOnce(ctx context.Context, addr string, c Credentials, l Limits, mine hello, latest Identity) (net.Conn, welcome, error) {
 	conn, err := dialTCP(ctx, endpointOf(addr), l.DialTimeout)
 	if err != nil {
-		return nil, hello{}, err
+		return nil, welcome{}, err
 	}
 	stop := context.AfterFunc(ctx, func() { conn.Close() })
 	defer stop()
 	secured, theirs, err := clientHandshake(conn, addr, c, l, mine, latest)
 	if err != nil {
 		conn.Close()
-		return nil, hello{}, cmp.Or(ctx.Err(), err)
+		return nil, welcome{}, cmp.Or(ctx.Err(), err)
 	}
 	return secured, theirs, nil
 }
 
 // clientHandshake is the handshake on the dialling side.
-func clientHandshake(conn net.Conn, addr string, c Credentials, l Limits, mine hello, latest Identity) (net.Conn, hello, error) {
+func clientHandshake(conn net.Conn, addr string, c Credentials, l Limits, mine hello, latest Identity) (net.Conn, welcome, error) {
 	if err := conn.SetDeadline(time.Now().Add(l.HandshakeTime)); err != nil {
-		return nil, hello{}, err
+		return nil, welcome{}, err
 	}
 	setKeepAlive(conn)
 	if c.TLS != nil {
@@ -335,25 +345,26 @@ func clientHandshake(conn net.Conn, addr string, c Credentials, l Limits, mine h
 		mine.verdict = Challenge // an acceptor without a secret ignores this field, in every release
 	}
 	if _, err := conn.Write(mine.append(nil)); err != nil {
-		return nil, hello{}, explain(err)
+		return nil, welcome{}, explain(err)
 	}
 	theirs, err := versions{mine.version, mine.version}.readHello(conn)
+	var proved *proof
 	switch {
 	case errors.Is(err, errVersion):
 		err = nil // judged below
 	case err != nil:
 	case c.Secret != nil && theirs.verdict == Challenge:
-		theirs, err = answerChallenge(conn, c.Secret.current(), mine)
+		theirs, proved, err = answerChallenge(conn, c.Secret, mine, theirs)
 	case c.RequiresSecret() && theirs.verdict != TLSMismatch && theirs.verdict != WrongVersion:
 		theirs = mine.anonymousAnswer(NoSecret) // nothing in an unproved answer can be trusted
 	}
 	if err != nil {
-		return nil, hello{}, explain(err)
+		return nil, welcome{}, explain(err)
 	}
 	if v := mine.judgeAnswer(theirs, latest); v != Accepted {
-		return nil, hello{}, refusal(v, mine, theirs)
+		return nil, welcome{}, refusal(v, mine, theirs)
 	}
-	return conn, theirs, conn.SetDeadline(time.Time{})
+	return conn, welcome{theirs, proved}, conn.SetDeadline(time.Time{})
 }
 
 // judgeAnswer returns the verdict of the other side, or that of this side if it was accepted.

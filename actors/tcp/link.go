@@ -17,7 +17,7 @@ type link struct {
 	peer  Identity
 	class class
 	queue *queue // what is sent on it; nil if nothing is
-	proof *proof // of the secret, by the dialler of an accepted connection; may be nil
+	proof *proof // of the secret, by the other side; may be nil
 
 	writing       sync.Mutex
 	batch         batch  // taken from the queue

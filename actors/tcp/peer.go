@@ -134,6 +134,7 @@ func (l *lane) connect() error {
 	}
 	l.hints = maxHints
 	k := newLink(conn, theirs.Identity, l.class, l.queue)
+	k.proof = theirs.proof
 	if !l.attach(k, addr) {
 		l.closeLink(k)
 		return nil
@@ -189,6 +190,13 @@ func (l *lane) closeLink(k *link) {
 	l.transport.mu.Lock()
 	defer l.transport.mu.Unlock()
 	l.transport.connections.disconnect(k.peer)
+}
+
+// connected returns the lane's link, or nil.
+func (l *lane) connected() *link {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.link
 }
 
 func (l *lane) address() string {

@@ -2,8 +2,10 @@ package tcp
 
 import (
 	"cmp"
+	"crypto/hmac"
 	"crypto/sha256"
 	"crypto/subtle"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
@@ -12,6 +14,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"unicode"
 	"unicode/utf8"
 )
@@ -25,16 +28,39 @@ const (
 // A Secret is shared by the nodes and clients of a cluster. During a rotation it has two values, and
 // two processes accept each other if they have either value in common. It is safe for concurrent use.
 type Secret struct {
-	path string // empty if the values never change
-	log  *slog.Logger
+	path   string // empty if the values never change
+	log    *slog.Logger
+	strict bool
 
-	mu      sync.Mutex
-	keys    secretKeys
-	problem string // with the file, as last logged
+	reading sync.Mutex // held while the file is read
+	problem string     // with the file, as last logged
+	keys    atomic.Pointer[secretKeys]
 }
 
-// secretKeys are the SHA-256 hashes of the values of a [Secret]. A single value fills both places.
-type secretKeys [maxSecrets][sha256.Size]byte
+// A secretKey is what a proof is computed from.
+type secretKey = [sha256.Size]byte
+
+// A keyPair has one key for each value of a [Secret]. A single value fills both places.
+type keyPair [maxSecrets]secretKey
+
+// secretKeys are the keys of both proofs.
+type secretKeys struct {
+	// derived cannot be computed from hashes.
+	derived keyPair
+	// hashes are plain SHA-256 hashes, the keys of the old proof. ACLs store passwords in the same form.
+	hashes keyPair
+}
+
+// deriveKey uses the value as the message of the HMAC. As its key, a long value would be replaced by its SHA-256 hash.
+func deriveKey(value []byte) secretKey {
+	h := hmac.New(sha256.New, []byte("understudy peer key"))
+	h.Write(value)
+	return secretKey(h.Sum(nil))
+}
+
+func (k *secretKeys) contains(key secretKey) bool {
+	return slices.Contains(k.derived[:], key) || slices.Contains(k.hashes[:], key)
+}
 
 // NewSecret returns a secret that never changes. The text has the format of a file for [LoadSecret].
 func NewSecret(text string) (*Secret, error) {
@@ -42,7 +68,9 @@ func NewSecret(text string) (*Secret, error) {
 	if err != nil {
 		return nil, fmt.Errorf("the secret %w", err)
 	}
-	return &Secret{keys: keys}, nil
+	s := new(Secret)
+	s.keys.Store(keys)
+	return s, nil
 }
 
 // LoadSecret returns the secret in a file, and follows changes to the file. The file has one line of at
@@ -57,13 +85,33 @@ func LoadSecret(path string, log *slog.Logger) (*Secret, error) {
 	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
 		path = "" // a pipe can be read only once
 	}
-	return &Secret{path: path, log: cmp.Or(log, slog.Default()), keys: keys}, nil
+	s := &Secret{path: path, log: cmp.Or(log, slog.Default())}
+	s.keys.Store(keys)
+	return s, nil
+}
+
+// Strict returns a copy of s that neither gives nor accepts the old proof, for which the secret's SHA-256 hash is
+// enough. A process with a strict secret cannot talk to releases that know only that proof.
+func (s *Secret) Strict() *Secret {
+	strict := &Secret{path: s.path, log: s.log, strict: true}
+	strict.keys.Store(s.keys.Load())
+	return strict
+}
+
+// PasswordHashes returns the hashes that a Redis ACL would show for the secret's values, as they were last read. It does
+// not block. The hashes pass the old proof, so they must not be shown or saved.
+func (s *Secret) PasswordHashes() []string {
+	var hashes []string
+	for _, hash := range s.keys.Load().hashes {
+		hashes = append(hashes, hex.EncodeToString(hash[:]))
+	}
+	return slices.Compact(hashes)
 }
 
 // Matches reports, in constant time, whether a password is a value of the secret.
 func (s *Secret) Matches(password []byte) bool {
 	sum, found := sha256.Sum256(password), 0
-	for _, key := range s.current() {
+	for _, key := range s.current().hashes {
 		found |= subtle.ConstantTimeCompare(sum[:], key[:])
 	}
 	return found == 1
@@ -73,54 +121,54 @@ func (s *Secret) Matches(password []byte) bool {
 func (*Secret) Format(f fmt.State, _ rune) { io.WriteString(f, "(secret)") }
 
 // current reads the file on every call, so that a new value works as soon as it is written.
-func (s *Secret) current() secretKeys {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+func (s *Secret) current() *secretKeys {
 	if s.path == "" {
-		return s.keys
+		return s.keys.Load()
 	}
+	s.reading.Lock()
+	defer s.reading.Unlock()
 	keys, err := readSecret(s.path)
 	if err != nil {
 		if s.problem != err.Error() {
 			s.problem = err.Error()
 			s.log.Error("cannot load the secret file; keeping the previous secret", "error", err)
 		}
-		return s.keys
+		return s.keys.Load()
 	}
-	if s.problem = ""; keys != s.keys {
-		s.keys = keys
-		s.log.Info("loaded a new secret", "file", s.path, "rotating", keys[0] != keys[1])
+	s.problem = ""
+	if old := s.keys.Swap(keys); *old != *keys {
+		s.log.Info("loaded a new secret", "file", s.path, "rotating", keys.hashes[0] != keys.hashes[1])
 	}
-	return s.keys
+	return keys
 }
 
-func readSecret(path string) (secretKeys, error) {
+func readSecret(path string) (*secretKeys, error) {
 	f, err := os.Open(path)
 	if err != nil {
-		return secretKeys{}, err
+		return nil, err
 	}
 	defer f.Close()
 	text, err := io.ReadAll(io.LimitReader(f, maxSecretFileBytes+1))
 	if err != nil {
-		return secretKeys{}, err
+		return nil, err
 	}
 	keys, err := parseSecret(string(text))
 	if err != nil {
-		return keys, fmt.Errorf("%s %w", path, err)
+		return nil, fmt.Errorf("%s %w", path, err)
 	}
 	return keys, nil
 }
 
 // parseSecret returns errors that continue a sentence about the text, and never quote it.
-func parseSecret(text string) (keys secretKeys, err error) {
+func parseSecret(text string) (*secretKeys, error) {
 	const create = "create a secret with 'openssl rand -hex 32'"
 	switch {
 	case len(text) > maxSecretFileBytes:
-		return keys, fmt.Errorf("exceeds %d bytes: %s", maxSecretFileBytes, create)
+		return nil, fmt.Errorf("exceeds %d bytes: %s", maxSecretFileBytes, create)
 	case strings.HasPrefix(text, "\xff\xfe"), strings.HasPrefix(text, "\xfe\xff"):
-		return keys, errors.New("is UTF-16: save it as UTF-8")
+		return nil, errors.New("is UTF-16: save it as UTF-8")
 	case !utf8.ValidString(text) || strings.Contains(text, "\x00"):
-		return keys, errors.New("is not UTF-8 text: save it as UTF-8, or " + create)
+		return nil, errors.New("is not UTF-8 text: save it as UTF-8, or " + create)
 	}
 	var values []string
 	for line := range strings.Lines(text) {
@@ -132,18 +180,20 @@ func parseSecret(text string) (keys secretKeys, err error) {
 	has := func(f func(string) bool) bool { return slices.ContainsFunc(values, f) }
 	switch {
 	case len(values) == 0:
-		return keys, errors.New("is empty: " + create)
+		return nil, errors.New("is empty: " + create)
 	case has(func(v string) bool { return strings.HasPrefix(v, "#") }):
-		return keys, errors.New("has a line that starts with #: remove comments, because every line is accepted as a secret")
+		return nil, errors.New("has a line that starts with #: remove comments, because every line is accepted as a secret")
 	case len(values) > maxSecrets:
-		return keys, fmt.Errorf("has %d lines: it must contain one secret, or two during a rotation", len(values))
+		return nil, fmt.Errorf("has %d lines: it must contain one secret, or two during a rotation", len(values))
 	case has(func(v string) bool { return strings.ContainsFunc(v, func(r rune) bool { return !unicode.IsPrint(r) }) }):
-		return keys, errors.New("contains a control or invisible character: remove it, or " + create)
+		return nil, errors.New("contains a control or invisible character: remove it, or " + create)
 	case has(func(v string) bool { return len(v) < minSecretBytes }):
-		return keys, fmt.Errorf("has a line shorter than %d bytes, which could be guessed: %s", minSecretBytes, create)
+		return nil, fmt.Errorf("has a line shorter than %d bytes, which could be guessed: %s", minSecretBytes, create)
 	}
-	for i := range keys {
-		keys[i] = sha256.Sum256([]byte(values[i%len(values)]))
+	keys := new(secretKeys)
+	for i := range maxSecrets {
+		value := []byte(values[i%len(values)])
+		keys.derived[i], keys.hashes[i] = deriveKey(value), sha256.Sum256(value)
 	}
 	return keys, nil
 }

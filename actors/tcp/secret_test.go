@@ -49,6 +49,9 @@ func TestSecretHandshake(t *testing.T) {
 		"same":                {Config{Secret: old}, Config{Secret: old}, Accepted},
 		"dialler rotates":     {Config{Secret: both}, Config{Secret: next}, Accepted},
 		"acceptor rotates":    {Config{Secret: next}, Config{Secret: both}, Accepted},
+		"strict dialler":      {Config{Secret: both.Strict()}, Config{Secret: next}, Accepted},
+		"strict acceptor":     {Config{Secret: next}, Config{Secret: both.Strict()}, Accepted},
+		"different, strict":   {Config{Secret: old.Strict()}, Config{Secret: next.Strict()}, WrongSecret},
 		"optional acceptor":   {Config{}, Config{Secret: old, SecretOptional: true}, Accepted},
 		"optional dialler":    {Config{Secret: old, SecretOptional: true}, Config{}, Accepted},
 		"optional and strict": {Config{Secret: old, SecretOptional: true}, Config{Secret: old}, Accepted},
@@ -109,7 +112,9 @@ var nodeTwo = hello{Identity: Identity{Node: 2, Cluster: 7, Incarnation: 1}, ver
 func challenged(t *testing.T, addr string, h hello) (net.Conn, *challenge) {
 	t.Helper()
 	conn, c := raw(t, addr, h.append(nil)), &challenge{hello: h}
-	if answer, err := spoken.readHello(conn); err != nil || answer != h.anonymousAnswer(Challenge) {
+	want := h.anonymousAnswer(Challenge)
+	want.Incarnation = knowsDerivedKeys
+	if answer, err := spoken.readHello(conn); err != nil || answer != want {
 		t.Fatalf("answer %+v, %v", answer, err)
 	}
 	if _, err := io.ReadFull(conn, c.acceptorNonce[:]); err != nil {
@@ -122,7 +127,7 @@ func TestAcceptorRefusesFalseProofs(t *testing.T) {
 	s := secretOf(t, oldSecret)
 	a := start(t, Config{Node: 1, Secret: s})
 	dialled, answered := recordHandshake(t, a, s)
-	for _, hidden := range [][]byte{[]byte(oldSecret), s.keys[0][:]} {
+	for _, hidden := range [][]byte{[]byte(oldSecret), s.current().derived[0][:], s.current().hashes[0][:]} {
 		if bytes.Contains(slices.Concat(dialled, answered, []byte(a.log.String())), hidden) {
 			t.Error("the secret was sent or logged")
 		}
@@ -130,7 +135,7 @@ func TestAcceptorRefusesFalseProofs(t *testing.T) {
 	member := start(t, Config{Node: 2, Secret: s, Peers: map[actors.NodeID]string{1: a.addr()}})
 	member.talk(a, "before")
 	withLabel := func(c *challenge, label string) []byte {
-		mac := c.mac(s.keys[0], label, nil)
+		mac := c.mac(s.current().derived[0], label, nil)
 		return slices.Concat(c.diallerNonce[:], mac[:], mac[:])
 	}
 	for name, response := range map[string]func(*challenge) []byte{
@@ -181,7 +186,11 @@ func TestDiallerRefusesFalseProofs(t *testing.T) {
 // The expected values were computed from docs/internals/wire.md with Python's hmac module.
 func TestProofBytes(t *testing.T) {
 	c := challenge{hello: nodeTwo, acceptorNonce: [32]byte{1}, diallerNonce: [32]byte{2}}
-	key := secretOf(t, oldSecret).keys[0]
+	keys := secretOf(t, oldSecret).current()
+	if got := hex.EncodeToString(keys.derived[0][:8]); got != "40ce1c5570cd5e0a" {
+		t.Errorf("the derived key begins with %s", got)
+	}
+	key := keys.hashes[0]
 	dialler, acceptor := c.mac(key, diallerLabel, nil), c.mac(key, acceptorLabel, specAnswer)
 	if got := hex.EncodeToString(slices.Concat(dialler[:8], acceptor[:8])); got != "c9a9d80a671928f909100322ae981e7b" {
 		t.Errorf("the proofs begin with %s", got)
@@ -264,13 +273,13 @@ func TestSecretFormats(t *testing.T) {
 func FuzzChallenge(f *testing.F) {
 	f.Add(slices.Concat(make([]byte, nonceBytes), specAnswer, make([]byte, 32)))
 	f.Add(slices.Concat(make([]byte, nonceBytes), nodeTwo.anonymousAnswer(WrongSecret).append(nil)))
-	keys := secretOf(f, oldSecret).keys
+	s := secretOf(f, oldSecret)
 	f.Fuzz(func(t *testing.T, b []byte) {
 		conn := struct {
 			io.Reader
 			io.Writer
 		}{bytes.NewReader(b), io.Discard}
-		if h, err := answerChallenge(conn, keys, nodeTwo); err == nil && h.verdict != WrongSecret {
+		if h, _, err := answerChallenge(conn, s, nodeTwo, hello{}); err == nil && h.verdict != WrongSecret {
 			t.Errorf("accepted %+v", h)
 		}
 	})

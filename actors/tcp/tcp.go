@@ -129,6 +129,9 @@ func open(c Config) (*Transport, error) {
 		t.cancel()
 		return nil, fmt.Errorf("tcp: %w", err)
 	}
+	if c.Secret != nil && c.Secret.path != "" {
+		t.start(t.revokeOldSecrets)
+	}
 	return t, nil
 }
 

@@ -34,12 +34,15 @@ func (p *securityPath) Set(path string) error {
 type secretFlags struct {
 	file     securityPath
 	optional bool
+	strict   bool
 }
 
 func (f *secretFlags) add(flags *pflag.FlagSet) {
 	flags.Var(&f.file, "secret-file", "file containing the cluster's shared secret, or two secrets during a rotation")
 	flags.BoolVar(&f.optional, "secret-optional", false, "also accept nodes and clients without the secret; use this while adding a secret "+
 		"to a running cluster")
+	flags.BoolVar(&f.strict, "secret-strict", false, "refuse the old proof of the secret, for which the secret's SHA-256 hash is enough; "+
+		"use this once all nodes and Go clients are upgraded")
 }
 
 // explain says what clients need to reach a dev cluster with these flags.
@@ -52,7 +55,11 @@ func (f secretFlags) explain(out io.Writer) {
 
 // clientCredentials returns the credentials of a process that only dials.
 func clientCredentials(secret secretFlags, files tlsFlags, log *slog.Logger) (c tcp.Credentials, err error) {
-	if c, err = setup.LoadSecret(string(secret.file), secret.optional, log); err == nil {
+	c, err = setup.LoadSecret(string(secret.file), secret.optional, log)
+	if err == nil && secret.strict {
+		c, err = setup.Strict(c)
+	}
+	if err == nil {
 		c.TLS, err = files.load("", log)
 	}
 	return c, err
@@ -84,7 +91,7 @@ func (p passwordPath) read() ([]byte, error) {
 // securityOf returns the security settings of a node with these flags.
 func securityOf(secret secretFlags, password passwordPath, tls nodeTLSFlags) server.Security {
 	return server.Security{
-		SecretFile: string(secret.file), SecretOptional: secret.optional, PasswordFile: string(password),
+		SecretFile: string(secret.file), SecretOptional: secret.optional, SecretStrict: secret.strict, PasswordFile: string(password),
 		CertFile: tls.cert, KeyFile: tls.key, CAFile: tls.ca, RedisClientCerts: tls.clients,
 	}
 }

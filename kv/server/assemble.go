@@ -149,14 +149,22 @@ func (s *Server) assemble(c nodeConfig, peers net.Listener, limits tcp.Limits, u
 	config.PeerPortOpen, config.RedisPortOpen = c.security.openPorts()
 	config.OnMap = s.discovery.setMap
 	version, started := c.version(), time.Now()
+	reuse := secretReuse{secret: c.security.peers.Secret}
+	password, optional := c.security.redisLogin()
 	config.Process = func() wire.ProcessStatus {
-		p := wire.ProcessStatus{Version: version, Uptime: time.Since(started)}
+		p := wire.ProcessStatus{
+			Version: version, Uptime: time.Since(started), SecretUser: reuse.user(), NoPasswordFile: password == nil || optional,
+		}
 		if redis := s.counted.Load(); redis != nil {
 			p.Commands, p.Failures = redis.Totals()
 		}
 		return p
 	}
-	config.Users, config.UsersDamaged, config.OnUsers = c.users, c.usersDamaged, users.Set
+	config.Users, config.UsersDamaged = c.users, c.usersDamaged
+	config.OnUsers = func(current directory.Users, admission directory.Admission) {
+		reuse.setUsers(current)
+		users.Set(current, admission)
+	}
 	config.OnLongJob = func() {
 		if !c.embedded() && c.process.OnLongJob != nil {
 			c.process.OnLongJob()

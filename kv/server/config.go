@@ -105,6 +105,9 @@ type Security struct {
 	SecretFile string
 	// SecretOptional also admits nodes and clients without the secret, while a running cluster introduces one.
 	SecretOptional bool
+	// SecretStrict refuses nodes and clients of releases that know only the old proof of the secret, for which the
+	// secret's SHA-256 hash is enough.
+	SecretStrict bool
 	// PasswordFile holds a separate password for Redis clients. By itself it protects only the Redis and replica ports.
 	PasswordFile string
 	// CertFile, KeyFile and CAFile are PEM files that enable mutual TLS on the ports for nodes and clients. The

@@ -55,7 +55,7 @@ var (
 		"--replication-factor": "ReplicationFactor", "--max-memory": "MaxMemory", "--pipeline-order": "PipelineOrder",
 		"--expect": "Expect", "--timeout": "Timeout", "--grace": "GracePeriod", "--nodes": "Nodes", "--port": "Port",
 
-		"--secret-file": "Security.SecretFile", "--secret-optional": "Security.SecretOptional",
+		"--secret-file": "Security.SecretFile", "--secret-optional": "Security.SecretOptional", "--secret-strict": "Security.SecretStrict",
 		"--password-file": "Security.PasswordFile", "--tls-cert": "Security.CertFile", "--tls-key": "Security.KeyFile",
 		"--tls-ca": "Security.CAFile", "--tls-auth-clients": "Security.RedisClientCerts",
 

@@ -32,7 +32,11 @@ type security struct {
 // is where others dial the node, or empty if that is not known yet.
 func loadSecurity(files Security, address string, log *slog.Logger) (s security, err error) {
 	s.files = files
-	if s.peers, err = setup.LoadSecret(files.SecretFile, files.SecretOptional, log); err != nil {
+	s.peers, err = setup.LoadSecret(files.SecretFile, files.SecretOptional, log)
+	if err == nil && files.SecretStrict {
+		s.peers, err = setup.Strict(s.peers)
+	}
+	if err != nil {
 		return s, err
 	}
 	if info, err := os.Stat(files.SecretFile); err == nil && info.Mode().IsRegular() && info.Mode()&0o006 != 0 {

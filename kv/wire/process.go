@@ -14,6 +14,10 @@ type ProcessStatus struct {
 	Uptime time.Duration
 	// Commands counts the commands of Redis clients, and Failures the error replies that the cluster caused.
 	Commands, Failures uint64
+	// SecretUser is the name of a Redis user whose password is the cluster's secret, if there is one.
+	SecretUser string
+	// NoPasswordFile says that no file of the node makes Redis clients give a password for the default user.
+	NoPasswordFile bool
 }
 
 // AppendTo appends the encoding of s to b.
@@ -21,7 +25,9 @@ func (s ProcessStatus) AppendTo(b []byte) []byte {
 	b = field.AppendBytes(b, 1, []byte(s.Version))
 	b = field.AppendNumber(b, 2, uint64(s.Uptime))
 	b = field.AppendNumber(b, 3, s.Commands)
-	return field.AppendNumber(b, 4, s.Failures)
+	b = field.AppendNumber(b, 4, s.Failures)
+	b = field.AppendBytes(b, 5, []byte(s.SecretUser))
+	return field.AppendBool(b, 6, s.NoPasswordFile)
 }
 
 func readProcess(outer *field.Reader) (s ProcessStatus) {
@@ -36,6 +42,10 @@ func readProcess(outer *field.Reader) (s ProcessStatus) {
 			s.Commands = d.Uint()
 		case 4:
 			s.Failures = d.Uint()
+		case 5:
+			s.SecretUser = string(d.Bytes())
+		case 6:
+			s.NoPasswordFile = d.Bool()
 		}
 	}
 	outer.Check(!d.Failed())

@@ -47,6 +47,18 @@ func LoadSecret(file string, optional bool, log *slog.Logger) (c tcp.Credentials
 	return c, nil
 }
 
+// Strict returns credentials that refuse the old proof of the secret.
+func Strict(c tcp.Credentials) (tcp.Credentials, error) {
+	switch {
+	case c.Secret == nil:
+		return c, errors.New("--secret-strict needs --secret-file")
+	case c.SecretOptional:
+		return c, errors.New("--secret-strict has no effect with --secret-optional, which needs no proof at all: use only one of them")
+	}
+	c.Secret = c.Secret.Strict()
+	return c, nil
+}
+
 // fileError describes an unusable secret or password file. The name of a missing file is left out if it
 // does not look like a path, because people pass the secret itself by mistake.
 func fileError(flag string, err error) error {

@@ -60,6 +60,8 @@ type Node struct {
 	OpenPorts []string `json:"openPorts,omitempty"`
 	// UsersBypassed says that the cluster has Redis users while the node's peer port is open.
 	UsersBypassed bool `json:"usersBypassed,omitempty"`
+	// SecretUser names a Redis user whose password is the node's secret.
+	SecretUser string `json:"secretUser,omitempty"`
 	// UsersUnconfirmed says that the node refuses Redis clients, because its users may be outdated.
 	UsersUnconfirmed bool `json:"usersUnconfirmed,omitempty"`
 	// Damaged says that the journal had lost something when the node started.
@@ -161,7 +163,7 @@ func (v View) Node(m ring.Member) Node {
 	}
 	answer, answered := v.Answers[m.ID]
 	n.OpenPorts, n.UsersBypassed = openPortsOf(answer), answer.Users > 0 && answer.PeerPortOpen
-	n.UsersUnconfirmed = answer.UsersUnconfirmed
+	n.UsersUnconfirmed, n.SecretUser = answer.UsersUnconfirmed, answer.Process.SecretUser
 	switch {
 	case !answered:
 		n.State = NoAnswer

@@ -1,6 +1,7 @@
 package status
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/understudy-kv/understudy/kv/server/setup"
@@ -40,17 +41,23 @@ func (s Cluster) OpenPortNotes() (notes []string) {
 	return notes
 }
 
-// BypassWarnings names the nodes on which users protect nothing. Like other open ports, they leave a cluster sound.
-func (s Cluster) BypassWarnings() []string {
+// BypassWarnings reports how the users can be bypassed at the peer port. Like open ports, this leaves a cluster sound.
+func (s Cluster) BypassWarnings() (warnings []string) {
 	var ids []uint64
+	var secretUser string
 	for _, n := range s.Nodes {
 		if n.UsersBypassed {
 			ids = append(ids, n.ID)
 		}
+		secretUser = cmp.Or(secretUser, n.SecretUser)
 	}
-	if len(ids) == 0 {
-		return nil
+	if len(ids) > 0 {
+		warnings = append(warnings, Numbered("node", ids)+": the cluster has users, but anyone who can reach the peer port bypasses them; "+
+			"give all nodes --secret-file or certificates")
 	}
-	return []string{Numbered("node", ids) + ": the cluster has users, but anyone who can reach the peer port bypasses them; " +
-		"give all nodes --secret-file or certificates"}
+	if secretUser != "" {
+		warnings = append(warnings, fmt.Sprintf("the password of user %q is the cluster's secret, so it opens the peer port, as does its hash "+
+			"from ACL LIST unless all nodes have --secret-strict; rotate the secret", secretUser))
+	}
+	return warnings
 }
