@@ -53,6 +53,10 @@ func (s Sealed) files() *Files { return &Files{dir: filepath.Join(string(s), fil
 // seal the first files and to say which node it is. After an error or a crash the directory is either
 // blank, or has the identity and all these files.
 func Create(v Volume, dir string, fill func(*Files) (Identity, error)) error {
+	return explainNoSpace(dir, create(v, dir, fill))
+}
+
+func create(v Volume, dir string, fill func(*Files) (Identity, error)) error {
 	if err := prepare(v, dir); err != nil {
 		return err
 	}

@@ -38,6 +38,11 @@ type Directory struct {
 // OpenDirectory opens the data directory of the node id on a volume, as [Open] does. A
 // segment of a log is full at segmentBytes.
 func OpenDirectory(v Volume, path string, id Identity, segmentBytes int) (*Directory, error) {
+	d, err := openDirectory(v, path, id, segmentBytes)
+	return d, explainNoSpace(path, err)
+}
+
+func openDirectory(v Volume, path string, id Identity, segmentBytes int) (*Directory, error) {
 	if id.Cluster == 0 || id.Node == 0 {
 		return nil, fmt.Errorf("data directory %s: cluster ID %d and node ID %d must both be nonzero", path, id.Cluster, id.Node)
 	}
@@ -50,9 +55,6 @@ func OpenDirectory(v Volume, path string, id Identity, segmentBytes int) (*Direc
 	}
 	reserve := openReserve(path)
 	registry, err := openIdentity(reservedVolume{v, reserve, forStart}, path, id)
-	if noSpace(err) {
-		err = fmt.Errorf("%w. The volume is full and the data directory has no reserved space: free a few MiB on the volume, and start again", err)
-	}
 	if err != nil {
 		return nil, errors.Join(err, lock.Close())
 	}
@@ -198,7 +200,7 @@ func lockDirectory(dir string) (*os.File, error) {
 func CheckUnused(dir string) error {
 	lock, err := lockDirectory(dir)
 	if err != nil {
-		return err
+		return explainNoSpace(dir, err)
 	}
 	return lock.Close()
 }

@@ -134,12 +134,14 @@ func (f *Files) Read(name string, piece int) actors.FileRead {
 	f.reading.Lock()
 	defer f.reading.Unlock()
 	h, err := f.open.get(f.dir, name)
-	if err != nil {
-		answer.Err = err
-		return answer
+	if err == nil {
+		answer.Pieces = len(h.index.entries)
+		answer.Data, err = h.read(piece)
 	}
-	answer.Pieces = len(h.index.entries)
-	answer.Data, answer.Err = h.read(piece)
+	if errors.Is(err, actors.ErrCorrupt) && !exists(f.path(name)) { // removed meanwhile, and shortened by the reserve
+		err = fmt.Errorf("%s: %w", f.path(name), actors.ErrNoFile)
+	}
+	answer.Err = err
 	return answer
 }
 

@@ -1,21 +1,16 @@
 package disk
 
 import (
-	"errors"
 	"log/slog"
+	"math"
 	"os"
 	"path/filepath"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
 )
-
-// reserveFile occupies the reserve. Its content means nothing, so it is never synced and is no concern
-// of the [Volume].
-const reserveFile = "reserve"
 
 const (
 	// The volume is measured at this interval, and whenever so many bytes were written.
@@ -31,15 +26,11 @@ const (
 	leftBytes   = 1 << 20
 )
 
-// noSpace reports whether err says that the volume, or the quota on it, is full.
-func noSpace(err error) bool {
-	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
-}
-
-// A reserve measures the volume of a data directory, and holds space on it in a file that it shortens
+// A reserve measures the volume of a data directory, and holds space on it in files that it shortens
 // when a write finds none. Any goroutine may use it.
 type reserve struct {
 	dir        string
+	allocate   allocator
 	wanted     atomic.Pointer[actors.Reserve]
 	measured   atomic.Pointer[actors.Space]
 	unmeasured atomic.Int64 // bytes written since
@@ -50,24 +41,22 @@ type reserve struct {
 	running     sync.WaitGroup
 
 	mu      sync.Mutex // never taken by an actor
-	held    int64      // the size of the file
-	drawn   time.Time  // when it was last shortened for a write
-	refused bool       // it could not grow although the volume reports free space, as under a quota
+	files   heldFiles
+	drawn   time.Time // when it was last shortened for a write
+	refused bool      // it could not grow although the volume reports free space, as under a quota
 }
 
 func openReserve(dir string) *reserve {
-	r := &reserve{dir: dir, stopped: make(chan struct{})}
+	r := &reserve{dir: dir, allocate: allocate, stopped: make(chan struct{}), files: findHeldFiles(dir)}
 	r.wanted.Store(&actors.Reserve{})
-	if info, err := os.Stat(r.path()); err == nil {
-		r.held = min(info.Size(), allocatedBytes(info)) // a copy of the directory may have made it sparse
-	}
 	r.measure()
+	if r.nearlyFull() { // until its size is set, the reserve keeps all that the start removes
+		r.wanted.Store(&actors.Reserve{Bytes: math.MaxInt64})
+	}
 	return r
 }
 
-func (r *reserve) path() string { return filepath.Join(r.dir, reserveFile) }
-
-// close ends all waiting for space. The file stays.
+// close ends all waiting for space. The files stay.
 func (r *reserve) close() {
 	r.start.Do(func() {})
 	r.stop.Do(func() { close(r.stopped) })
@@ -80,6 +69,12 @@ func (r *reserve) space() actors.Space {
 	return s
 }
 
+// nearlyFull reports whether the volume is known to have no space for writes that are optional.
+func (r *reserve) nearlyFull() bool {
+	s := r.measured.Load()
+	return s.Capacity > 0 && s.Free <= leftBytes
+}
+
 // want sets the size of the reserve. The first call starts the goroutine that maintains it.
 func (r *reserve) want(w actors.Reserve) {
 	r.wanted.Store(&w)
@@ -90,7 +85,6 @@ func (r *reserve) maintain() {
 	ticker := time.NewTicker(measureInterval)
 	defer ticker.Stop()
 	for {
-		r.measure()
 		r.resize()
 		select {
 		case <-ticker.C:
@@ -115,68 +109,90 @@ func (r *reserve) measure() {
 
 func (r *reserve) measureLocked() {
 	r.unmeasured.Store(0)
-	s := actors.Space{Reserved: r.held}
-	if s.Capacity, s.Free = measureVolume(r.dir); r.refused {
+	u := usageOf(r.dir)
+	s := actors.Space{Capacity: u.capacity, Free: u.free, Reserved: r.files.held()}
+	if r.refused || u.noInodes {
 		s.Free = 0
 	}
 	r.measured.Store(&s)
 }
 
-// resize brings the file closer to the size that is wanted.
+// resize brings the reserve closer to the size that is wanted, and measures the volume.
 func (r *reserve) resize() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	wanted := r.wanted.Load().Bytes
-	switch {
-	case wanted <= r.held:
+	r.files.main.count() // ZFS counts blocks a few seconds after they were written
+	missing := r.wanted.Load().Bytes - r.files.main.length
+	if missing <= 0 {
 		r.refused = false
-		if wanted == r.held {
-			return
-		}
-		r.shorten(wanted)
-	case time.Since(r.drawn) < refillPause:
-		return
-	default:
-		_, free := measureVolume(r.dir)
-		if more := min(wanted-r.held, refillBytes, free-leftBytes); more > 0 {
-			r.grow(r.held + more)
-		}
+	} else if time.Since(r.drawn) >= refillPause {
+		r.refill(missing)
 	}
+	r.releaseSurplus()
 	r.measureLocked()
 }
 
-// grow tries to lengthen the file. After a failure it is tried again a little later.
-func (r *reserve) grow(size int64) {
-	f, err := os.OpenFile(r.path(), os.O_WRONLY|os.O_CREATE, fileMode)
-	if err == nil {
-		err = errors.Join(allocate(f, size), f.Close())
-	}
-	if r.refused = noSpace(err); err == nil {
-		r.held = size
+// refill takes some of the missing bytes from the free space. After a failure the next refill comes a little later.
+func (r *reserve) refill(missing int64) {
+	more := min(missing, refillBytes, usageOf(r.dir).free-leftBytes)
+	if more <= 0 {
 		return
 	}
-	r.shorten(r.held)
-	r.drawn = time.Now()
+	err := r.files.main.grow(more, r.allocate)
+	r.refused = noSpace(err)
+	if err != nil {
+		r.drawn = time.Now()
+	}
 }
 
-func (r *reserve) shorten(size int64) {
-	if err := os.Truncate(r.path(), size); err == nil {
-		r.held = size
-	} else if errors.Is(err, os.ErrNotExist) { // an operator has removed it
-		r.held = 0
+// releaseSurplus gives up what exceeds the size that is wanted.
+func (r *reserve) releaseSurplus() {
+	unallocated := r.files.main.length - r.files.main.held
+	r.files.release(r.files.held() + unallocated - r.wanted.Load().Bytes)
+}
+
+// recycle moves the obsolete files at or below path into the reserve, while that lacks more than the free space could
+// supply. Removing them would offer their space to the process that is filling the volume. A file that cannot be
+// moved is left for the caller to remove.
+func (r *reserve) recycle(v Volume, path string) error {
+	if !r.needsRecycling() {
+		return nil
 	}
+	for _, file := range recyclable(path) {
+		recycled := filepath.Join(r.dir, recycledName())
+		if !r.needsRecycling() || v.Rename(file, recycled) != nil {
+			break
+		}
+		// Otherwise a crash could bring the file back under its old name, but shortened.
+		if err := v.SyncDirectory(filepath.Dir(file)); err != nil {
+			return err
+		}
+		r.mu.Lock()
+		r.files.add(recycled)
+		r.releaseSurplus()
+		r.measureLocked()
+		r.mu.Unlock()
+	}
+	return nil
+}
+
+func (r *reserve) needsRecycling() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	missing := r.wanted.Load().Bytes - r.files.held()
+	return missing > 0 && missing > usageOf(r.dir).free-leftBytes
 }
 
 // draw releases space for a write of so many bytes, but keeps some. It reports whether it released any.
 func (r *reserve) draw(bytes int, keep int64) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	before := r.held
-	if r.drawn = time.Now(); before > keep {
-		r.shorten(max(before-int64(bytes)-drawBytes, keep))
+	defer r.measureLocked()
+	if u := usageOf(r.dir); u.lacksOnlyInodes() && u.free > int64(bytes) {
+		return false
 	}
-	r.measureLocked()
-	return r.held < before
+	r.drawn = time.Now()
+	return r.files.release(min(int64(bytes)+drawBytes, r.files.held()-keep))
 }
 
 // spend repeats a write of so many bytes while it finds no space and the reserve has some beyond keep.
@@ -208,7 +224,7 @@ func (r *reserve) await(bytes int, write func() error) error {
 	}
 	r.blocked.Add(1)
 	defer r.blocked.Add(-1)
-	slog.Error("the volume is full and the reserve is used up: waiting for free space", "error", err)
+	slog.Error("the reserve is used up, so the node waits for free space. "+remedy(r.dir, err)+"; no restart is needed", "error", err)
 	for pause := retryPause; noSpace(err); pause = min(2*pause, refillPause/2) {
 		select {
 		case <-time.After(pause):
@@ -267,7 +283,7 @@ func withoutReserve(v Volume) Volume {
 // nearlyFull reports whether v is known to have no space for writes that are optional.
 func nearlyFull(v Volume) bool {
 	r, ok := v.(reservedVolume)
-	return ok && r.reserve.space().Capacity > 0 && r.reserve.space().Free <= leftBytes
+	return ok && r.reserve.nearlyFull()
 }
 
 // Create implements [Volume].
@@ -296,6 +312,9 @@ func (v reservedVolume) Rename(from, to string) error {
 // RemoveAll implements [Volume].
 func (v reservedVolume) RemoveAll(path string) error {
 	defer v.reserve.measure()
+	if err := v.reserve.recycle(v.Volume, path); err != nil {
+		return err
+	}
 	return v.retry(0, 0, func() error { return v.Volume.RemoveAll(path) })
 }
 
@@ -323,31 +342,4 @@ func (f *reservedFile) Write(b []byte) (written int, err error) {
 	})
 	f.size += int64(written)
 	return written, err
-}
-
-// writeZeros lengthens a file with zeros, where the system cannot allocate space without writing it.
-func writeZeros(f *os.File, size int64) error {
-	info, err := f.Stat()
-	if err != nil {
-		return err
-	}
-	for at := min(info.Size(), allocatedBytes(info)); at < size && err == nil; at += marginBytes {
-		_, err = f.WriteAt(zeros[:min(size-at, marginBytes)], at)
-	}
-	return err
-}
-
-func allocatedBytes(info os.FileInfo) int64 { return int64(info.Sys().(*syscall.Stat_t).Blocks) * 512 }
-
-// measureVolume returns the size of the volume that holds dir and its free bytes, or zeros if they are
-// unknown. A volume on which no file can be created has none.
-func measureVolume(dir string) (capacity, free int64) {
-	var s syscall.Statfs_t
-	if syscall.Statfs(dir, &s) != nil {
-		return 0, 0
-	}
-	if s.Files == 0 || s.Ffree > 0 {
-		free = max(int64(s.Bavail), 0) * int64(s.Bsize)
-	}
-	return int64(s.Blocks) * int64(s.Bsize), free
 }

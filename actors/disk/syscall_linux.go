@@ -1,7 +1,9 @@
 package disk
 
 import (
+	"cmp"
 	"os"
+	"syscall"
 
 	"golang.org/x/sys/unix"
 )
@@ -24,15 +26,15 @@ func uncache(f *os.File, bytes int64) {
 	_ = unix.Fadvise(int(f.Fd()), 0, bytes, unix.FADV_DONTNEED) // a system that ignores it is slower, no more
 }
 
-// allocate lengthens a file to that size, with space of its own.
-func allocate(f *os.File, size int64) error {
+// allocate is the [allocator] of the system.
+func allocate(f *os.File, offset, bytes int64) error {
 	for {
-		switch err := unix.Fallocate(int(f.Fd()), 0, 0, size); err {
-		case unix.EINTR:
-		case unix.EOPNOTSUPP:
-			return writeZeros(f, size)
-		default:
+		if err := unix.Fallocate(int(f.Fd()), 0, offset, bytes); err != unix.EINTR {
 			return os.NewSyscallError("fallocate", err)
 		}
 	}
 }
+
+// blockSize returns the unit of the block counts. Bsize is only the preferred size of a transfer, which is far larger
+// on some shared folders.
+func blockSize(s *syscall.Statfs_t) int64 { return int64(cmp.Or(s.Frsize, s.Bsize)) }

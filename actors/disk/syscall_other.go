@@ -2,7 +2,11 @@
 
 package disk
 
-import "os"
+import (
+	"errors"
+	"os"
+	"syscall"
+)
 
 // datasync makes the content of a file durable whose size has not changed.
 func datasync(f *os.File) error { return f.Sync() }
@@ -10,5 +14,8 @@ func datasync(f *os.File) error { return f.Sync() }
 // uncache leaves it to the system what it keeps in memory.
 func uncache(*os.File, int64) {}
 
-// allocate lengthens a file to that size, with space of its own.
-func allocate(f *os.File, size int64) error { return writeZeros(f, size) }
+// allocate is the [allocator] of the system, which has none.
+func allocate(*os.File, int64, int64) error { return errors.ErrUnsupported }
+
+// blockSize returns the unit of the block counts.
+func blockSize(s *syscall.Statfs_t) int64 { return int64(s.Bsize) }
