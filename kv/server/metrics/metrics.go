@@ -9,13 +9,13 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
-	"syscall"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
+	"github.com/understudy-kv/understudy/actors/disk"
 	"github.com/understudy-kv/understudy/actors/tcp"
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/readiness"
@@ -228,10 +228,9 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 	if c.DeadLetters != nil {
 		counter(deadLetters, c.DeadLetters())
 	}
-	var volume syscall.Statfs_t
-	if err := syscall.Statfs(c.Directory, &volume); err == nil {
-		gauge(diskFree, float64(volume.Bavail)*float64(volume.Bsize))
-		gauge(diskSize, float64(volume.Blocks)*float64(volume.Bsize))
+	if capacity, free := disk.Measure(c.Directory); capacity > 0 {
+		gauge(diskFree, float64(free))
+		gauge(diskSize, float64(capacity))
 	}
 }
 
