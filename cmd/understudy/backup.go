@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -39,6 +40,9 @@ any size.
 FILE is replaced only when the new backup is complete. If FILE is a directory, the backup
 gets a name with its time. If FILE is -, the backup goes to standard output. The users are
 saved as FILE.acl, and the cluster's settings as FILE.json.
+
+--keep removes the oldest backups in a directory. It spares a backup that has more than twice
+the keys or bytes of every later one, as after a mistaken FLUSHALL, and prints a warning.
 
 The command needs memory for the largest partition. Besides the file, it needs temporary
 disk space for up to twice the data.`,
@@ -81,6 +85,8 @@ type backupReport struct {
 	Settings   settingsStatus `json:"settings"`
 	Warnings   []string       `json:"warnings"`
 	Removed    []string       `json:"removed,omitempty"`
+
+	usersFile string // empty if no users were saved
 }
 
 func (r *backupReport) warn(format string, args ...any) {
@@ -95,11 +101,14 @@ func (f *backupFlags) run(ctx context.Context, name string, out, errs io.Writer)
 	case f.stallTimeout <= 0:
 		return usage(errors.New("--stall-timeout must be greater than 0"))
 	}
-	target, err := newBackupTarget(name, out, f)
+	target, err := newBackupTarget(name, out, errs, f)
 	if err != nil {
 		return usage(err)
 	}
 	defer target.discard()
+	if target.path == "" {
+		awaitNewName(ctx, target.dir)
+	}
 	cluster, err := f.connect(ctx, errs)
 	if err != nil {
 		return err
@@ -110,8 +119,9 @@ func (f *backupFlags) run(ctx context.Context, name string, out, errs io.Writer)
 	result, err := backup.Write(ctx, cluster, target.file, backup.Options{
 		SpoolDir: cmp.Or(f.spool, target.dir), StallTimeout: f.stallTimeout, Progress: showBackup(line),
 	})
-	if line.clear(); err != nil {
-		return fmt.Errorf("the backup failed, and no file was replaced: %w", err)
+	line.clear()
+	if err != nil {
+		return fmt.Errorf("the backup failed, and no file was replaced: %w", explainBackupSpace(err))
 	}
 	m := cluster.Map().Map
 	report := &backupReport{
@@ -120,27 +130,46 @@ func (f *backupFlags) run(ctx context.Context, name string, out, errs io.Writer)
 	}
 	report.Settings.Partitions = result.Partitions
 	users, known := f.readUsers(ctx, cluster, report)
-	if err := cmp.Or(ctx.Err(), target.commit(ctx, report.File)); err != nil {
-		return fmt.Errorf("cannot save the backup: %w", err)
+	if replaced := sizeOfBackup(report.File); target.real != "" && replaced.dwarfs(backupSize{report.Keys, report.Bytes}) {
+		report.warn("this backup has %s in %s, and replaces one with %s. To keep earlier backups, give a directory and --keep",
+			importer.Count(report.Keys, "key"), fileSize(report.Bytes), replaced)
+	}
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	if err := target.commit(ctx, report.File); err != nil {
+		return fmt.Errorf("cannot save the backup: %w", explainBackupSpace(err))
 	}
 	report.Seconds = time.Since(began).Round(time.Millisecond).Seconds()
 	if prefix := cmp.Or(f.metadata, target.metadata(report.File)); prefix != "" {
 		if err := saveMetadata(prefix, report, users, known); err != nil {
 			return &exitError{exitFailure, fmt.Errorf("the data is saved in %s, but not the users and settings: %w", report.File, err)}
 		}
+		if len(users) > 0 {
+			report.usersFile = prefix + ".acl"
+		}
 	} else if report.Users > 0 {
 		report.warn("the users are not saved, because the backup is not a file; use --metadata")
 	}
 	f.record(ctx, cluster, report)
 	if f.keep > 0 {
-		if report.Removed, err = removeOldBackups(target.dir, report.File, f.keep); err != nil {
+		if err := removeOldBackups(target.dir, f.keep, known, report); err != nil {
 			report.warn("cannot remove old backups: %v", err)
 		}
 	}
-	if name == "-" {
+	if target.isStandardOutput() {
 		out = errs
 	}
 	return report.print(out, errs, f.asJSON)
+}
+
+// explainBackupSpace adds advice to an error that is a lack of disk space.
+func explainBackupSpace(err error) error {
+	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
+		return fmt.Errorf("%w\nA backup needs free space for up to three times the data. Delete old backups, which --keep does only after "+
+			"a success, or put the temporary data on another volume with --spool", err)
+	}
+	return err
 }
 
 // connect returns a client for the backup, which the caller must close.
@@ -194,13 +223,12 @@ func (r *backupReport) print(out, errs io.Writer, asJSON bool) error {
 	for _, warning := range r.Warnings {
 		fmt.Fprintln(errs, "warning:", warning)
 	}
-	where := r.File
-	if where == "-" {
-		where = "standard output"
-	}
 	readers := map[int]string{9: "5", 10: "7.0", 12: "7.4"}[r.RDBVersion]
 	_, err := fmt.Fprintf(out, "saved %s to %s in %.1f s\ncomplete up to   %s\nformat           RDB %d, for Redis %s and later\nsize             %s\n",
-		importer.Count(r.Keys, "key"), where, r.Seconds, r.Time.Format("2006-01-02 15:04:05.000 MST"), r.RDBVersion, readers, fileSize(r.Bytes))
+		importer.Count(r.Keys, "key"), describeTarget(r.File), r.Seconds, r.Time.Format("2006-01-02 15:04:05.000 MST"), r.RDBVersion, readers, fileSize(r.Bytes))
+	if r.usersFile != "" {
+		fmt.Fprintln(out, "users           ", r.usersFile)
+	}
 	for _, old := range r.Removed {
 		fmt.Fprintln(out, "removed         ", old)
 	}

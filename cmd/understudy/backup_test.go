@@ -3,6 +3,7 @@ package main
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -90,6 +91,90 @@ func TestBackup(t *testing.T) {
 		}
 	})
 
+	t.Run("links", func(t *testing.T) {
+		dir := t.TempDir()
+		in := func(name string) string { return filepath.Join(dir, name) }
+		links := map[string]string{
+			"latest": "shortcut/../next", "shortcut": "a/b", "a/next": "real.rdb", "latest.json": "a/real.json",
+			"lost": "unmounted/real.rdb", "loop": "loop",
+		}
+		err := os.MkdirAll(in("a/b"), 0o700)
+		for name, target := range links {
+			err = cmp.Or(err, os.Symlink(target, in(name)))
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		backUp(t, exitOK, in("latest"))
+		mustHoldKeys(t, read(in("a/real.rdb")))
+		backUp(t, exitUsage, in("lost"))
+		backUp(t, exitUsage, in("loop"))
+		for name, want := range links {
+			if got, err := os.Readlink(in(name)); got != want {
+				t.Errorf("the link %s is gone: %v", name, err)
+			}
+		}
+	})
+
+	t.Run("descriptors", func(t *testing.T) {
+		want, _ := backUp(t, exitOK, "-")
+		for _, c := range []struct {
+			name           string
+			stdout, stderr bool // the descriptor is also that output
+			code           int
+		}{
+			{name: "standard output", stdout: true},
+			{name: "another descriptor"},
+			{name: "standard error", stderr: true, code: exitUsage},
+		} {
+			dir := t.TempDir()
+			file, err := os.Create(filepath.Join(dir, "redirected"))
+			link := filepath.Join(dir, "stdout") // as /dev/stdout is
+			if err := cmp.Or(err, os.Symlink(fmt.Sprint("/dev/fd/", file.Fd()), link)); err != nil {
+				t.Fatal(err)
+			}
+			defer file.Close()
+			var messages bytes.Buffer
+			outputs := map[bool]io.Writer{true: file, false: &messages}
+			code := run(ctx, []string{"backup", link, "--addr", cluster.Addrs()[0]}, outputs[c.stdout], outputs[c.stderr])
+			data, _ := io.ReadAll(io.NewSectionReader(file, 0, 1<<20))
+			saved := len(data) == len(want) && strings.Contains(messages.String(), "saved 2 keys")
+			if code != c.code || saved != (code == exitOK) || len(list(dir)) != 2 {
+				t.Errorf("%s: exit code %d, files %v, data %q, messages %q", c.name, code, list(dir), data, &messages)
+			}
+		}
+	})
+
+	t.Run("partial files", func(t *testing.T) {
+		dir := t.TempDir()
+		running, err := createPartial(dir)
+		if err := cmp.Or(err, os.WriteFile(filepath.Join(dir, partialPrefix+"killed"), []byte("REDIS"), 0o600)); err != nil {
+			t.Fatal(err)
+		}
+		defer running.Close()
+		backUp(t, exitOK, dir)
+		if left, _ := filepath.Glob(filepath.Join(dir, ".*")); !slices.Equal(left, []string{running.Name()}) {
+			t.Errorf("the hidden files are %v, want only that of the running backup", left)
+		}
+	})
+
+	t.Run("service without its own node", func(t *testing.T) {
+		closed, err := net.Listen("tcp", "127.0.0.1:0")
+		if err != nil {
+			t.Fatal(err)
+		}
+		closed.Close()
+		for _, env := range []map[string]string{
+			{"UNDERSTUDY_ADVERTISE": closed.Addr().String(), "UNDERSTUDY_JOIN": strings.Join(cluster.Addrs(), ",")},
+			{"UNDERSTUDY_ADVERTISE": cluster.Addrs()[0]},
+		} {
+			line := strings.Fields(os.Expand(assignments(gen(t, "backup-unit"))["ExecStart"], func(name string) string { return env[name] }))
+			if code, _, errs := understudy(t, slices.Concat([]string{"backup", t.TempDir()}, line[3:])...); code != exitOK {
+				t.Errorf("%v: exit code %d: %s", line, code, errs)
+			}
+		}
+	})
+
 	t.Run("retention", func(t *testing.T) {
 		dir := t.TempDir()
 		for _, name := range []string{"understudy-20200101T000000Z.rdb", "understudy-20200101T000000Z.rdb.acl", "understudy-20210101T000000Z.rdb", "understudy-old.rdb"} {
@@ -125,6 +210,26 @@ func TestBackup(t *testing.T) {
 		rdb, err := io.ReadAll(replies)
 		if mustHoldKeys(t, rdb); len(rdb) != length || err != nil {
 			t.Errorf("%d of %d bytes: %v", len(rdb), length, err)
+		}
+	})
+
+	t.Run("mistaken FLUSHALL", func(t *testing.T) {
+		dir, fixed := t.TempDir(), filepath.Join(t.TempDir(), "fixed.rdb")
+		backUp(t, exitOK, fixed)
+		backUp(t, exitOK, dir, "--keep", "1")
+		good := filepath.Join(dir, list(dir)[0])
+		if err := c.FlushAll(ctx).Err(); err != nil {
+			t.Fatal(err)
+		}
+		if _, errs := backUp(t, exitOK, dir, "--keep", "1"); !strings.Contains(errs, good+" has 2 keys") {
+			t.Errorf("the warning is %q", errs)
+		}
+		mustHoldKeys(t, read(good))
+		if _, errs := backUp(t, exitOK, fixed); !strings.Contains(errs, "replaces one with 2 keys") {
+			t.Errorf("the warning is %q", errs)
+		}
+		if err := c.MSet(ctx, "a", "first", "b", "second").Err(); err != nil {
+			t.Fatal(err)
 		}
 	})
 
