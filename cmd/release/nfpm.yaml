@@ -45,9 +45,11 @@ scripts:
 overrides:
   deb:
     depends: [passwd]
+    recommends: [ca-certificates] # for an import from a hosted Redis over TLS
     suggests: [redis-tools]
   rpm:
     depends: [/usr/sbin/useradd]
+    recommends: [ca-certificates]
 
 rpm:
   buildhost: localhost # not the name of this machine, which would make builds differ

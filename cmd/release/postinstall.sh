@@ -33,9 +33,9 @@ if [ -n "$upgrade" ]; then
 else
 	cat <<-END
 		Understudy is installed, but not started. To run a single node on 127.0.0.1:7000:
-		  sudo -u understudy understudy init --data-dir /var/lib/understudy
+		  sudo -u understudy understudy init --data-dir /var/lib/understudy --replication-factor 1
 		  sudo systemctl enable --now understudy
 		Do not run init on a machine that is to join a cluster, or that already has data.
-		See /usr/share/doc/understudy/docs/install.md.
+		Before you add nodes, see /usr/share/doc/understudy/docs/install.md.
 	END
 fi

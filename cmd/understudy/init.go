@@ -107,6 +107,9 @@ func (f initFlags) run(ctx context.Context, out io.Writer) error {
 	}
 	if replicas := cmp.Or(f.settings.Replicas, directory.DefaultReplicas); replicas > 1 {
 		fmt.Fprintf(out, "each partition has one replica now, and up to %d as nodes join\n", replicas)
+		if f.expect < replicas {
+			fmt.Fprintln(out, "'understudy status --check' fails until then; to stay with fewer nodes, run 'understudy settings --replication-factor N'")
+		}
 	}
 	if f.expect == 0 {
 		fmt.Fprintf(out, "run 'understudy serve' on this directory, and 'understudy serve --join %s' on other machines\n", cmp.Or(f.self.Address, "ADDRESS"))
