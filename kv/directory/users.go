@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"slices"
 
+	"google.golang.org/protobuf/encoding/protowire"
+
 	"github.com/understudy-kv/understudy/raft/field"
 	"github.com/understudy-kv/understudy/ring"
 )
@@ -88,24 +90,52 @@ func ApplyUserChange(m ring.Map, u Users, c UserChange) (ring.Map, Users, *Refus
 	case c.Base != u.Version:
 		return m, u, refuse(TryAgain, "the change is based on version %d of the users, but they are at version %d", c.Base, u.Version)
 	}
-	next := Users{
-		Version: u.Version + 1,
-		List:    slices.DeleteFunc(slices.Clone(u.List), func(user User) bool { return slices.Contains(c.Delete, user.Name) }),
-		Recent:  append(slices.Clone(u.Recent[max(len(u.Recent)+1-recentChanges, 0):]), c.ID),
-	}
-	for _, user := range c.Set {
-		if i, found := next.search(user.Name); found {
-			next.List[i].Rules = user.Rules
-		} else {
-			user.Created = next.Version
-			next.List = slices.Insert(next.List, i, user)
+	next := u.without(slices.Sorted(slices.Values(c.Delete)))
+	next.Version++
+	next.Recent = append(slices.Clone(u.Recent[max(len(u.Recent)+1-recentChanges, 0):]), c.ID)
+	set := lastOfEachName(c.Set)
+	for i := range set {
+		set[i].Created = next.Version
+		if old, exists := next.Find(set[i].Name); exists {
+			set[i].Created = old.Created
 		}
 	}
-	if size := len(next.AppendTo(nil)); size > MaxUsersBytes && len(c.Set) > 0 {
+	next.List = merge(next.List, set)
+	if size := next.Size(); size > MaxUsersBytes && len(c.Set) > 0 {
 		return m, u, refuse(Rejected, "the users would take %d bytes, and the limit is %d: delete users or shorten their rules", size, MaxUsersBytes)
 	}
 	m.Epoch, m.UsersVersion = m.Epoch+1, next.Version
 	return m, next, nil
+}
+
+// lastOfEachName returns a sorted copy of users. Of several with one name, it keeps the last.
+func lastOfEachName(users []User) []User {
+	users = slices.Clone(users)
+	slices.Reverse(users)
+	slices.SortStableFunc(users, compareNames)
+	return slices.CompactFunc(users, func(a, b User) bool { return a.Name == b.Name })
+}
+
+func compareNames(a, b User) int { return cmp.Compare(a.Name, b.Name) }
+
+// Size returns the length of the encoding of u, without encoding the list.
+func (u Users) Size() int {
+	const tagBytes = 1
+	size := len(Users{Version: u.Version, Recent: u.Recent}.AppendTo(nil))
+	for i := range u.List {
+		user, fields := &u.List[i], 0
+		if user.Name != "" {
+			fields += tagBytes + protowire.SizeBytes(len(user.Name))
+		}
+		if user.Rules != "" {
+			fields += tagBytes + protowire.SizeBytes(len(user.Rules))
+		}
+		if user.Created != 0 {
+			fields += tagBytes + protowire.SizeVarint(user.Created)
+		}
+		size += tagBytes + protowire.SizeBytes(fields)
+	}
+	return size
 }
 
 // maxUsers limits the lists of a change and of [Users].

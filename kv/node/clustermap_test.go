@@ -54,6 +54,7 @@ func (c *elastic) start(id actors.NodeID, first ring.Map) {
 		config.Map = first
 		if stored, err := node.LoadMap(c.disks[id].Offline()); err == nil {
 			config.Map = stored
+			config.Users, config.UsersDamaged = node.LoadUsers(c.disks[id].Offline())
 		}
 		if c.old[id] {
 			config.Map = ring.Map{Cluster: first.Cluster, Epoch: 1, Members: first.Members, Owners: first.Owners}

@@ -3,6 +3,8 @@ package node
 import (
 	"hash/fnv"
 
+	"github.com/cespare/xxhash/v2"
+
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/raft"
@@ -19,6 +21,7 @@ const directorySnapshotBytes = 64 << 10
 type directoryMachine struct {
 	m         ring.Map
 	users     directory.Users
+	usersHash uint64 // the sum of the hashes of all users
 	published uint64 // epoch
 }
 
@@ -28,7 +31,27 @@ func NewDirectory(m ring.Map) peer.StateMachine { return &directoryMachine{m: m}
 
 // NewDirectoryOf is [NewDirectory] for a map with its users.
 func NewDirectoryOf(s directory.State) peer.StateMachine {
-	return &directoryMachine{m: s.Map, users: s.Users}
+	d := &directoryMachine{m: s.Map}
+	d.setUsers(s.Users)
+	return d
+}
+
+// setUsers hashes only the users that have changed.
+func (d *directoryMachine) setUsers(users directory.Users) {
+	delta := users.Since(d.users)
+	forget := func(name string) {
+		if old, exists := d.users.Find(name); exists {
+			d.usersHash -= xxhash.Sum64(old.AppendTo(nil))
+		}
+	}
+	for _, name := range delta.Deleted {
+		forget(name)
+	}
+	for _, user := range delta.Changed.List {
+		forget(user.Name)
+		d.usersHash += xxhash.Sum64(user.AppendTo(nil))
+	}
+	d.users = users
 }
 
 // DirectoryState returns the state of a machine that [NewDirectory] has made.
@@ -59,7 +82,9 @@ func (d *directoryMachine) Read(query []byte, _ raft.Stamp) []byte {
 func (d *directoryMachine) run(c directory.Command) []byte {
 	var reply directory.Reply
 	if c.Kind == directory.ChangeUsers {
-		d.m, d.users, reply.Refusal = directory.ApplyUserChange(d.m, d.users, c.Users)
+		var users directory.Users
+		d.m, users, reply.Refusal = directory.ApplyUserChange(d.m, d.users, c.Users)
+		d.setUsers(users)
 	} else {
 		d.m, reply.Refusal = directory.Apply(d.m, c)
 	}
@@ -78,11 +103,16 @@ func (d *directoryMachine) Publish() actors.Message {
 	return d.state()
 }
 
-// Digest returns the hash of the map and the users.
+// Digest returns the hash of the map and the users. Every status includes it, so from [directory.UsersDeltaLevel] on it
+// does not read the list of users. Below that level, replicas compare it with the hash of older releases.
 func (d *directoryMachine) Digest() uint64 {
 	h := fnv.New64a()
-	h.Write(d.state().AppendTo(nil))
-	return h.Sum64()
+	s, listHash := d.state(), uint64(0)
+	if d.m.Level >= directory.UsersDeltaLevel {
+		s.Users.List, listHash = nil, d.usersHash
+	}
+	h.Write(s.AppendTo(nil))
+	return h.Sum64() + listHash
 }
 
 // Summary returns the number of members and the hash of the map.

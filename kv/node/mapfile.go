@@ -41,7 +41,7 @@ func LoadMap(files FileReader) (ring.Map, error) {
 	}
 	failure := ErrNoMap
 	for _, epoch := range slices.Backward(mapEpochs(names)) {
-		s, err := readMap(files, mapName(epoch))
+		s, err := readState(files, epoch)
 		if err == nil {
 			return s.Map, nil
 		}
@@ -55,7 +55,7 @@ func LoadMap(files FileReader) (ring.Map, error) {
 func LoadUsers(files FileReader) (users directory.Users, damaged bool) {
 	names, _ := files.List() // LoadMap reports the error
 	for _, epoch := range slices.Backward(mapEpochs(names)) {
-		s, err := readMap(files, mapName(epoch))
+		s, err := readState(files, epoch)
 		if err == nil {
 			return s.Users, damaged
 		}
@@ -64,16 +64,16 @@ func LoadUsers(files FileReader) (users directory.Users, damaged bool) {
 	return directory.Users{}, damaged
 }
 
-func readMap(files FileReader, name string) (directory.State, error) {
+func readFile(files FileReader, name string) ([]byte, error) {
 	var b []byte
 	for piece, pieces := 0, 1; piece < pieces && len(b) <= ring.MaxMapBytes; piece++ {
 		read := files.Read(name, piece)
 		if read.Err != nil {
-			return directory.State{}, read.Err
+			return nil, read.Err
 		}
 		b, pieces = append(b, read.Data...), read.Pieces
 	}
-	return directory.DecodeState(b)
+	return b, nil
 }
 
 // SaveMap makes m durable, in the place of a file of the same epoch.
@@ -121,8 +121,8 @@ type mapStored struct{ Level, UsersVersion uint64 }
 type retryMap struct{}
 
 // A mapWriter is the actor that keeps the newest map on disk. It is sent each [directory.State], and skips those
-// that are overtaken while it writes. It removes older files when a newer one is sealed. A failure halts
-// nothing: an old map only makes the next start slower.
+// that are overtaken while it writes. When a file is sealed, it removes the older files except its base.
+// A failure halts nothing: an old map only makes the next start slower.
 type mapWriter struct {
 	owner   actors.Ref
 	first   uint64 // epoch of the map with which the node started
@@ -130,6 +130,9 @@ type mapWriter struct {
 	writing directory.State // zero while there is nothing to do
 	onDisk  []uint64        // epochs
 	warned  bool
+
+	base     mapBase // of the newest file that this process has sealed
+	nextBase mapBase // of the file that is being written
 }
 
 // Receive handles one message.
@@ -143,11 +146,22 @@ func (w *mapWriter) Receive(ctx actors.Context, _ actors.Ref, m actors.Message) 
 		}
 	case actors.FilesListed:
 		w.onDisk = mapEpochs(m.Files)
-		if m.Err != nil || w.writing.Map.Epoch == w.first && slices.Contains(w.onDisk, w.first) {
+		switch saved := w.writing.Map.Epoch == w.first && slices.Contains(w.onDisk, w.first); {
+		case m.Err != nil:
 			w.finish(ctx, m.Err)
-		} else {
+		case saved && len(w.onDisk) == 1:
+			w.finish(ctx, nil)
+		case saved:
+			ctx.Disk().ReadFile(mapName(w.first), 0) // to learn which older file is its base
+		default:
 			w.write(ctx)
 		}
+	case actors.FileRead:
+		if m.Err != nil { // an older file may be needed, so all stay until the next one is sealed
+			w.onDisk = nil
+		}
+		w.nextBase = mapBase{epoch: baseEpochOf(m.Data)}
+		w.finish(ctx, nil)
 	case actors.FileSealed:
 		if m.Err != nil {
 			ctx.Disk().RemoveFile(m.File)
@@ -166,7 +180,9 @@ func (w *mapWriter) write(ctx actors.Context) {
 	if slices.Contains(w.onDisk, w.writing.Map.Epoch) {
 		ctx.Disk().RemoveFile(name) // it could not be read at the start
 	}
-	for piece := range slices.Chunk(w.writing.AppendTo(nil), actors.MaxPieceBytes) {
+	var file []byte
+	file, w.nextBase = w.base.encode(w.writing)
+	for piece := range slices.Chunk(file, actors.MaxPieceBytes) {
 		ctx.Disk().WriteFile(name, piece)
 	}
 	ctx.Disk().SealFile(name)
@@ -182,9 +198,9 @@ func (w *mapWriter) finish(ctx actors.Context, err error) {
 		return
 	}
 	stored := w.writing.Map
-	w.writing, w.warned = directory.State{}, false
+	w.writing, w.warned, w.base = directory.State{}, false, w.nextBase
 	for _, epoch := range w.onDisk {
-		if epoch < stored.Epoch {
+		if epoch < stored.Epoch && epoch != w.base.epoch {
 			ctx.Disk().RemoveFile(mapName(epoch))
 		}
 	}

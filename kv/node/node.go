@@ -250,7 +250,7 @@ func (n *Node) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 		ctx.Send(actors.Ref{Node: m.At, Name: wire.Name}, wire.MapRequest{})
 	case wire.ClusterMap:
 		if !from.Node.IsClient() {
-			n.adoptState(ctx, directory.State{Map: m.Map, Users: m.Users})
+			n.receiveMap(ctx, from, m)
 		}
 	case ring.Map:
 		n.adoptState(ctx, directory.State{Map: m})

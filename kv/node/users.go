@@ -95,19 +95,44 @@ func (n *Node) confirmUsers(ctx actors.Context, from actors.Ref, r message.Respo
 // by a node that has not joined, because it forwards commands.
 func (n *Node) adoptState(ctx actors.Context, s directory.State) {
 	newer := s.Map.Cluster == n.config.Map.Cluster && s.Users.Version > n.config.Users.Version
+	old := n.config.Users
 	if newer {
 		n.config.Users = s.Users
 	}
 	n.adopt(ctx, s.Map)
 	n.reportUsers(ctx)
-	if !newer || !n.directory.leads {
-		return
+	if newer && n.directory.leads {
+		n.announceUsers(ctx, old)
 	}
-	for _, id := range n.members { // sooner than their heartbeats would have them ask
-		if to := (actors.Ref{Node: id, Name: wire.Name}); id != n.self {
-			ctx.Send(to, n.clusterMap(ctx, to))
+}
+
+// announceUsers sends changed users to the other members, sooner than their heartbeats would have them ask.
+func (n *Node) announceUsers(ctx actors.Context, old directory.Users) {
+	delta := n.config.Users.Since(old)
+	for _, id := range n.members {
+		if id == n.self {
+			continue
+		}
+		to := actors.Ref{Node: id, Name: wire.Name}
+		m := n.clusterMap(ctx, to)
+		if m.Level >= directory.UsersDeltaLevel {
+			m.Users, m.UsersDelta = directory.Users{}, &delta
+		}
+		ctx.Send(to, m)
+	}
+}
+
+// receiveMap takes a map from another node. If it comes with a delta whose base this node lacks, the node asks for all
+// users instead, so that it does not save the map without them.
+func (n *Node) receiveMap(ctx actors.Context, from actors.Ref, m wire.ClusterMap) {
+	if d := m.UsersDelta; d != nil && d.Changed.Version > n.config.Users.Version {
+		var applies bool
+		if m.Users, applies = d.ApplyTo(n.config.Users); !applies {
+			ctx.Send(from, wire.MapRequest{})
+			return
 		}
 	}
+	n.adoptState(ctx, directory.State{Map: m.Map, Users: m.Users})
 }
 
 // reportUsers passes on what has changed, and keeps the node asking while it lacks something.

@@ -33,6 +33,8 @@ type ClusterMap struct {
 	Stamp raft.Stamp
 	// Users are sent only to the root actors of nodes, never to clients.
 	Users directory.Users
+	// UsersDelta, unless nil, takes the place of Users when the leader of the directory group announces a change.
+	UsersDelta *directory.UsersDelta
 }
 
 // AppendTo appends the encoding of m to b.
@@ -40,6 +42,9 @@ func (m ClusterMap) AppendTo(b []byte) []byte {
 	b = field.AppendElement(b, 1, m.Map.AppendTo(nil))
 	b = field.AppendUints(b, 2, m.Leaders)
 	b = field.AppendBytes(b, 45, m.Users.AppendTo(nil))
+	if m.UsersDelta != nil {
+		b = field.AppendElement(b, 46, m.UsersDelta.AppendTo(nil))
+	}
 	return field.AppendNumber(b, 3, uint64(m.Stamp))
 }
 
@@ -60,6 +65,8 @@ func DecodeClusterMap(b []byte) (ClusterMap, error) {
 			m.Stamp = raft.Stamp(d.Uint())
 		case 45:
 			m.Users = directory.ReadUsers(&d)
+		case 46:
+			m.UsersDelta = new(directory.ReadUsersDelta(&d))
 		}
 	}
 	d.Check(len(m.Owners) > 0 && len(m.Leaders) == len(m.Owners))

@@ -51,7 +51,7 @@ func (r *run) watchUsers() {
 	}
 	r.users = &usersWatch{processes: map[actors.NodeID]*usersProcess{}, encoded: map[uint64]string{}, live: live}
 	r.world.Observe(sim.KindsOf(sim.Sent), func(e *sim.Event) {
-		if m, is := e.Message.(wire.ClusterMap); is && e.To.Name != wire.Name && len(m.Users.List) > 0 {
+		if m, is := e.Message.(wire.ClusterMap); is && e.To.Name != wire.Name && (len(m.Users.List) > 0 || m.UsersDelta != nil) {
 			r.fail(check.UsersPrivate, fmt.Sprintf("node %v sent the users, with their password hashes, to %v", e.Node, e.To))
 		}
 	})

@@ -2,6 +2,7 @@ package resp
 
 import (
 	"context"
+	"maps"
 	"sync/atomic"
 
 	"github.com/understudy-kv/understudy/actors"
@@ -68,17 +69,24 @@ func onlyDefaultUser() *Users {
 func (u *Users) Set(users directory.Users, admission directory.Admission) {
 	old := u.current.Load()
 	set := &userSet{stored: users, admission: admission, replaced: make(chan struct{})}
-	set.byName = map[string]*user{acl.DefaultName: newUser(acl.Default(), directory.User{Name: acl.DefaultName})}
-	for _, stored := range users.List {
-		if old != nil && old.byName[stored.Name] != nil && old.byName[stored.Name].stored == stored {
-			set.byName[stored.Name] = old.byName[stored.Name]
-			continue
-		}
+	var delta directory.UsersDelta
+	if old == nil {
+		set.byName, delta = map[string]*user{}, users.Since(directory.Users{})
+	} else {
+		set.byName, delta = maps.Clone(old.byName), users.Since(old.stored)
+	}
+	for _, name := range delta.Deleted {
+		delete(set.byName, name)
+	}
+	for _, stored := range delta.Changed.List {
 		parsed, err := acl.Decode(stored.Rules)
 		if err != nil { // no node writes such a user
 			parsed = acl.New()
 		}
 		set.byName[stored.Name] = newUser(parsed, stored)
+	}
+	if set.defaultUser() == nil {
+		set.byName[acl.DefaultName] = newUser(acl.Default(), directory.User{Name: acl.DefaultName})
 	}
 	u.current.Store(set)
 	if old != nil {
