@@ -109,7 +109,7 @@ func (f *backupFlags) run(ctx context.Context, name string, out, errs io.Writer)
 	if target.path == "" {
 		awaitNewName(ctx, target.dir)
 	}
-	cluster, err := f.connect(ctx, errs)
+	cluster, secret, err := f.connect(ctx, errs)
 	if err != nil {
 		return err
 	}
@@ -129,7 +129,7 @@ func (f *backupFlags) run(ctx context.Context, name string, out, errs io.Writer)
 		RDBVersion: result.Version, Version: version(), Level: m.Level, Nodes: len(m.Members), Settings: newSettingsStatus(m), Warnings: []string{},
 	}
 	report.Settings.Partitions = result.Partitions
-	users, known := f.readUsers(ctx, cluster, report)
+	users, known := readUsers(ctx, cluster, secret, report)
 	if replaced := sizeOfBackup(report.File); target.real != "" && replaced.dwarfs(backupSize{report.Keys, report.Bytes}) {
 		report.warn("this backup has %s in %s, and replaces one with %s. To keep earlier backups, give a directory and --keep",
 			importer.Count(report.Keys, "key"), fileSize(report.Bytes), replaced)
@@ -172,38 +172,30 @@ func explainBackupSpace(err error) error {
 	return err
 }
 
-// connect returns a client for the backup, which the caller must close.
-func (f *backupFlags) connect(ctx context.Context, errs io.Writer) (*router.Client, error) {
+// connect returns a client for the backup, which the caller must close, and its secret, if any.
+func (f *backupFlags) connect(ctx context.Context, errs io.Writer) (*router.Client, *router.Secret, error) {
 	c, err := f.client.config(errs)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
 	r, err := backup.Connect(ctx, router.Config{
 		Addresses: c.Addresses, TLS: c.TLS, Secret: c.Secret, SecretOptional: c.SecretOptional, Timeout: c.Timeout, Log: c.Log,
 	})
-	return r, explainConnect(err)
+	return r, c.Secret, explainConnect(err)
 }
 
 // readUsers returns the cluster's users as an ACL file. The data is worth saving even if they cannot be read.
-func (f *backupFlags) readUsers(ctx context.Context, cluster *router.Client, report *backupReport) (text []byte, known bool) {
-	if cluster.Map().Level < directory.UsersLevel {
-		return nil, true
-	}
-	state, err := cluster.ExportUsers(ctx)
-	if err == nil {
-		text, err = backup.ACLFile(state.Users)
-	}
-	if err == nil && state.Users.Version != state.Map.UsersVersion {
-		err = backup.ErrOldRelease
-	}
+func readUsers(ctx context.Context, cluster *router.Client, secret *router.Secret, report *backupReport) (text []byte, known bool) {
+	file, err := backup.ReadUsers(ctx, cluster, secret)
 	if err != nil {
 		report.warn("the users are not saved: %v", err)
 		return nil, false
 	}
-	report.Users = len(state.Users.List)
-	return text, true
+	report.Users = file.Users
+	report.Warnings = append(report.Warnings, file.Warnings...)
+	return file.Text, true
 }
 
 // record tells the cluster of the backup, for its metric and its status page.
