@@ -1,6 +1,8 @@
 package kv
 
 import (
+	"slices"
+
 	"github.com/understudy-kv/understudy/kv/collection"
 	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/raft/field"
@@ -97,10 +99,28 @@ func (c Command) Level() uint64 {
 			level = max(level, row.DoLevelFor(len(c.Ops[i].Args)))
 		}
 	}
+	if level >= ApplicationLevel && c.hasLongScript() {
+		level = CorrectionLevel
+	}
 	if level < LargeLevel && c.checkSize(&usualLimits) != nil {
 		level = LargeLevel
 	}
 	return level
+}
+
+// shortScriptBytes is the longest text of a script below [CorrectionLevel].
+const shortScriptBytes = 128 << 10
+
+// hasLongScript reports whether c runs, loads or carries a script that exceeds shortScriptBytes.
+func (c *Command) hasLongScript() bool {
+	isLong := func(text []byte) bool { return len(text) > shortScriptBytes }
+	for i := range c.Ops {
+		o := &c.Ops[i]
+		if (o.Script != nil && isLong(o.Script.text)) || (o.Kind == LoadScript && isLong(o.Value)) {
+			return true
+		}
+	}
+	return slices.ContainsFunc(c.Scripts, isLong)
 }
 
 // Premature reports whether an encoded command needs a level that the store has yet to reach. A leader keeps

@@ -158,6 +158,7 @@ func (r *scriptRun) runOps(ops []Op) (problem string) {
 	if s.level < Level && (Command{Ops: ops}).Level() > s.level {
 		return redis.SyntaxError
 	}
+	clear(room.results) // or those of a command with more operations would keep their values alive
 	room.results, s.env.ReplyBytes = room.results[:0], maxScriptReplyBytes
 	for i := range ops {
 		o := &ops[i]

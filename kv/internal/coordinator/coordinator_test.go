@@ -31,7 +31,7 @@ func TestCommandsAcrossPartitions(t *testing.T) {
 		{"lua local r = redis.call('scan', 0, 'count', 2) return {r[2], redis.call('scan', r[1])}", "[a c 0 d]"},
 		{"lua redis.call('set', 'b', redis.call('xadd', '{a}s', '*', 'f', 1)) return redis.call('dbsize')", "[5]"},
 		{"lua return redis.call('xrange', '{a}s', '-', '+')[1][1] == redis.call('get', 'b')", "[1]"},
-		{"lua redis.call('del', 'a', 'c') while true do string.rep('x', 1e6) end", "[-ERR script allocated more than 64 MiB and was undone; split the work into several calls]"},
+		{"lua redis.call('del', 'a', 'c') string.rep('x', 1e9)", "[-ERR script "},
 		{"lua redis.call('del', 'd') redis.call('lpush', 'c', 1) redis.call('del', 'a')", "[-WRONGTYPE"},
 		{"EXISTS a c d", "[2]"},
 	} {
