@@ -71,6 +71,8 @@ func (t *Tracker) Problems(m ring.Map, s wire.NodeStatus, leaders []wire.NodeSta
 	switch {
 	case s.Leaving:
 		return []string{"the node is shutting down"}
+	case s.Disk.State == wire.DiskBlocked && (s.Waiting || !s.Recovered):
+		return []string{"the node cannot finish starting because its disk is full: free space on the volume, as the node's log describes"}
 	case s.Waiting:
 		return []string{"the node is waiting for other nodes to confirm that it has not used a different disk before"}
 	case !s.Recovered:
