@@ -26,6 +26,8 @@ type Command struct {
 	Large bool
 	// Scripts holds texts for the operations that run scripts, which name them by their hashes: see [ScriptTexts].
 	Scripts [][]byte
+	// After makes subscribers receive the command's messages after the messages at some positions of other partitions.
+	After []MessagePosition
 }
 
 // A Session makes a command run once however often it is in the log. A session is
@@ -81,6 +83,8 @@ type Op struct {
 	WithValues bool // of Scan
 	RESP3      bool // of Do and scripts
 	Grows      bool // of Piece: the whole command [Command.Grows]
+	// ListReads makes a script report the keys that it reads: see [Result.ListedReads]. It needs [CorrectionLevel].
+	ListReads bool
 	// Forced lets an operation of a [Step] run while memory or a disk is full, because its script or command has begun.
 	Forced bool
 	// Refusal, unless zero, is set by the leader in an Eval that is logged while memory or a disk is full.
@@ -218,12 +222,19 @@ const (
 	Step
 	// Try, as the first operation of a read, guesses the results that the other operations would have in a Step, after
 	// the Offset operations that were tried before. It is [Mismatch] if the replica has not tried exactly those. It
-	// returns the time in milliseconds of Unix time as Number.
+	// returns the time in milliseconds of Unix time as Number. Without other operations, it also returns the [Result.Fence].
 	Try
 	// Export returns as Value the whole content of Key, or [Absent]. Import stores such a content, which is divided
 	// among its Args.
 	Export
 	Import
+
+	// OrderMessages follows the other operations of a Step whose round publishes: see [MessageOrder.Op]. It returns the
+	// stamp of its entry as Number. It and the kinds that follow are of [CorrectionLevel], and only the coordinator uses
+	// them. Their Key is a lock, and holds no value.
+	OrderMessages
+	// ReserveTime makes Offset the last result of TIME in the partition, and returns the one before as Number.
+	ReserveTime
 )
 
 // A Condition decides whether a write happens. Where it fails the result is
@@ -289,7 +300,7 @@ func (o Op) IsWrite() bool { return isWrite(o.Kind, o.Args) }
 func isWrite(kind Kind, args [][]byte) bool {
 	switch kind {
 	case Put, Delete, Add, Append, Overwrite, PutExpiring, Clear, withheld, Piece, Join, Swap, Eval, LoadScript, FlushScripts,
-		OpenEpoch, Decide, Step, Import:
+		OpenEpoch, Decide, Step, Import, OrderMessages, ReserveTime:
 		return true
 	case Do:
 		return redis.Lookup(args).Is(redis.Write)
@@ -341,7 +352,7 @@ func (o *Op) Equal(other *Op) bool {
 		o.RESP3 == other.RESP3 && o.Grows == other.Grows && o.Forced == other.Forced && o.Refusal == other.Refusal &&
 		o.Delta == other.Delta && o.Offset == other.Offset && o.Until == other.Until && o.TTL == other.TTL &&
 		o.ExpiresAt == other.ExpiresAt && o.Version == other.Version && o.Since == other.Since && o.Limit == other.Limit &&
-		o.Cursor == other.Cursor && o.Rules == other.Rules && o.Type == other.Type &&
+		o.ListReads == other.ListReads && o.Cursor == other.Cursor && o.Rules == other.Rules && o.Type == other.Type &&
 		bytes.Equal(o.Key, other.Key) && bytes.Equal(o.Value, other.Value) && bytes.Equal(o.Expected, other.Expected) &&
 		bytes.Equal(o.End, other.End) && bytes.Equal(o.Match, other.Match) && slices.EqualFunc(o.Args, other.Args, bytes.Equal)
 }
@@ -351,6 +362,8 @@ type Reply struct {
 	Verdict Verdict
 	// Results holds one result for each operation if Verdict is Applied, else none.
 	Results []Result
+	// Published says where the command has published messages, from [CorrectionLevel] on.
+	Published []MessagePosition
 }
 
 // A Verdict says what became of a command as a whole.
@@ -394,7 +407,7 @@ type Result struct {
 	Version uint64 // the stamp of the key's last write; zero when it is absent
 	// Value is nil where there is none; an empty value is not nil.
 	Value  []byte
-	Keys   [][]byte // of Scan; of a Do that is Absent, [redis.Env.Resolved]
+	Keys   [][]byte // of Scan; of a Do that is Absent, [redis.Env.Resolved]; of a script, see [Op.ListReads]
 	Values [][]byte // of Scan with WithValues: one for each of Keys
 	// Next is where a Scan goes on; nil at the end. For a script it reports the first call that its Rules denied: one
 	// byte for the reason, and then the name of the command, key or channel.

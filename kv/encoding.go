@@ -38,6 +38,7 @@ func (c Command) AppendTo(b []byte) []byte {
 	for _, text := range c.Scripts {
 		b = field.AppendElement(b, 8, text)
 	}
+	b = appendPositions(b, 10, c.After)
 	return field.AppendBytes(b, 5, c.Parts)
 }
 
@@ -64,6 +65,7 @@ func (o *Op) appendTo(b []byte) []byte {
 		}
 		b = field.AppendNumber(field.AppendBool(b, 17, o.RESP3), 26, uint64(o.Refusal))
 		b = field.AppendBytes(b, 36, []byte(o.Rules))
+		b = field.AppendBool(b, 41, o.ListReads)
 	}
 	b = field.AppendBytes(b, 2, o.Key)
 	b = field.AppendBytes(b, 3, o.Value)
@@ -140,6 +142,8 @@ func (c *entry) decodePaced(b []byte, p pacer) error {
 		case 8:
 			r.Check(len(c.Scripts) < l.ops)
 			c.Scripts = append(c.Scripts, r.Bytes())
+		case 10:
+			c.After = readPosition(&r, c.After)
 		}
 	}
 	return corrupt(&r)
@@ -241,6 +245,8 @@ func (c *entry) decodeOp(o *Op, outer *field.Reader, p pacer) {
 			o.OtherDB = r.Byte()
 		case 40:
 			o.Forced = r.Bool()
+		case 41:
+			o.ListReads = r.Bool()
 		case 39:
 			o.OnlyDB = r.Bool()
 		}
@@ -268,7 +274,7 @@ func (r Reply) appendPaced(b []byte, p pacer) []byte {
 		b = r.Results[i].appendTo(b, p)
 		b = closeMessage(b, body, size)
 	}
-	return b
+	return appendPositions(b, publishedField, r.Published)
 }
 
 func (r *Result) appendTo(b []byte, p pacer) []byte {
@@ -313,7 +319,7 @@ func (r *Result) bytes() int {
 
 // bytes returns what the encoding of r takes at most.
 func (r Reply) bytes() int {
-	n := maxResultBytes
+	n := maxResultBytes + len(r.Published)*maxPositionBytes
 	for i := range r.Results {
 		n += maxResultBytes + r.Results[i].bytes()
 	}
@@ -339,6 +345,8 @@ func DecodeReply(b []byte) (Reply, error) {
 			reply.Verdict = Verdict(r.Byte())
 		case 2:
 			reply.Results = append(reply.Results, decodeResult(&r))
+		case publishedField:
+			reply.Published = readPosition(&r, reply.Published)
 		}
 	}
 	return reply, corrupt(&r)

@@ -35,7 +35,7 @@ func everyType() Command {
 }
 
 func typedResult() Reply {
-	return Reply{Applied, []Result{{Code: WrongType, Type: 2, Steps: 3, Expiring: 4}}}
+	return Reply{Verdict: Applied, Results: []Result{{Code: WrongType, Type: 2, Steps: 3, Expiring: 4}}}
 }
 
 func TestEncodingOfTypes(t *testing.T) {
@@ -144,7 +144,7 @@ func TestDecoding(t *testing.T) {
 
 func TestDecodingTellsAbsentFromEmpty(t *testing.T) {
 	for _, value := range [][]byte{nil, {}} {
-		reply, err := DecodeReply(Reply{Applied, []Result{{Code: OK, Value: value, Next: value}}}.AppendTo(nil))
+		reply, err := DecodeReply(Reply{Verdict: Applied, Results: []Result{{Code: OK, Value: value, Next: value}}}.AppendTo(nil))
 		if err != nil || !reflect.DeepEqual(reply.Results[0].Value, value) ||
 			!reflect.DeepEqual(reply.Results[0].Next, value) {
 			t.Errorf("%#v became %#v (%v)", value, reply.Results, err)
@@ -193,13 +193,13 @@ func TestUnknownFields(t *testing.T) {
 		t.Errorf("decoded a cut result: %v", reply)
 	}
 	reply, err = DecodeReply(unknown([]byte{1 << 3, 1, 2<<3 | 2, 4, 15 << 3, 1, 1 << 3, 1}))
-	if err != nil || !reflect.DeepEqual(reply, Reply{Applied, []Result{{Code: OK}}}) {
+	if err != nil || !reflect.DeepEqual(reply, Reply{Verdict: Applied, Results: []Result{{Code: OK}}}) {
 		t.Errorf("got %v, %v", reply, err)
 	}
 }
 
 func TestCorruptBytes(t *testing.T) {
-	manyKeys := Reply{Applied, []Result{{Keys: slices.Repeat([][]byte{{}}, MaxScanKeys+1)}}}
+	manyKeys := Reply{Verdict: Applied, Results: []Result{{Keys: slices.Repeat([][]byte{{}}, MaxScanKeys+1)}}}
 	for name, b := range map[string][]byte{
 		"field zero":            {0},
 		"cut tag":               {0x80},
@@ -239,7 +239,7 @@ func TestStrings(t *testing.T) {
 		`get "xxxxxxxxxxxxxxxxxxxxxxxx"…(30)`:           Op{Kind: Get, Key: long}.String(),
 		`size; size; size; size; and 2 more`:            Command{Ops: slices.Repeat([]Op{{Kind: Size}}, 6)}.String(),
 		`applied; mismatch "" -1 2 keys next="n" v5`:    everyResult().String(),
-		`applied; ok; ok; ok; ok; and 1 more`:           Reply{Applied, slices.Repeat([]Result{{Code: OK}}, 5)}.String(),
+		`applied; ok; ok; ok; ok; and 1 more`:           Reply{Verdict: Applied, Results: slices.Repeat([]Result{{Code: OK}}, 5)}.String(),
 		`77 op`:                                         Kind(77).String() + " op",
 		`0 code`:                                        Code(0).String() + " code",
 		`window-full`:                                   Reply{Verdict: WindowFull}.String(),

@@ -10,9 +10,15 @@ import (
 // Events are not part of the state, but all replicas derive the same events from a command, in the same order.
 type Event struct {
 	Kind EventKind
+	// Rank is the place of a message among all messages of its round.
+	Rank uint32
 	// Name is the channel or the key. Keys of different databases are not told apart.
 	Name    string
 	Payload []byte
+	// Order, unless nil, makes a message wait for messages of other partitions.
+	Order *MessageOrder
+	// Ends is set by a feed. In the last event of an entry, it is the stamp of that entry.
+	Ends uint64
 
 	countFor int // one more than the index of the operation whose reply is the number of receivers; zero; or inRound
 }
@@ -29,6 +35,7 @@ const (
 	ShardPublished                      // by SPUBLISH
 	KeyChanged                          // a key was written, deleted or removed after it expired
 	Flushed                             // any key may have changed
+	OrderEnd                            // follows the partition's share of the messages of a round, which may be empty
 )
 
 // Events are the events of one command. Operations that were undone have none, and neither has a repeated command.

@@ -42,7 +42,11 @@ func (s *Store) runWithin(c *Command, steps, room int) Reply {
 	}
 	s.commit()
 	s.steps += uint64(steps - s.env.Steps)
-	return Reply{Verdict: Applied, Results: s.results}
+	reply := Reply{Verdict: Applied, Results: s.results}
+	if len(s.events.Messages) > 0 {
+		reply.Published = s.placeMessages(c)
+	}
+	return reply
 }
 
 // setBudget prepares for the operations of a command, and reports whether they include a script.
@@ -175,6 +179,9 @@ func (s *Store) runOne(o *Op) Result {
 	case Do:
 		return s.do(o)
 	case Eval, EvalReadOnly:
+		if o.ListReads {
+			return s.evalListingReads(o)
+		}
 		return s.eval(o)
 	case LoadScript, FlushScripts, FindScript:
 		return s.manageScripts(o)
@@ -186,6 +193,10 @@ func (s *Store) runOne(o *Op) Result {
 		return s.export(s.find(o.Key))
 	case Import:
 		return s.importValue(o, s.find(o.Key))
+	case OrderMessages:
+		return s.orderMessages(o)
+	case ReserveTime:
+		return s.reserveTime(o)
 	}
 	switch old := s.find(o.Key); {
 	case o.Kind == PutExpiring && o.TTL > math.MaxInt64-s.clock:

@@ -52,8 +52,8 @@ func (s *Store) join(pieces [][]byte) bool {
 	if size > MaxLargeCommandBytes {
 		return false
 	}
-	c, session := &s.command, s.command.Session
+	c, session, after := &s.command, s.command.Session, s.command.After
 	err := c.decodePaced(joinChunks(pieces, s.pacer), s.pacer)
-	c.Session = session
+	c.Session, c.After = session, after
 	return err == nil && len(c.Ops) > 0 && s.mayLog(&c.Command) && !c.only(Piece) && !c.only(Join)
 }

@@ -28,6 +28,10 @@ func (r *scriptRun) Call(args [][]byte, resp3 bool) []byte {
 	for key := range row.Keys.In(args) {
 		r.mustOwn(key)
 	}
+	if row.Publishes() && s.mustWaitToPublish() {
+		r.awaitRelease()
+	}
+	s.listedReads.add(row, args)
 	if own != nil {
 		own.run(r, args, w)
 		return w.Buf

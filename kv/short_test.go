@@ -42,7 +42,7 @@ func TestShortReads(t *testing.T) {
 		}
 		encoded, _ := c.store.ReadAt(Command{Ops: test.ops}.AppendTo(nil), test.now*millisecond)
 		c.read(redisOp("lrange list 100 200")) // the results must survive other uses of the store
-		if got, want := c.results(Reply{Applied, r.Results}), c.results(c.decode(encoded)); got != want {
+		if got, want := c.results(Reply{Verdict: Applied, Results: r.Results}), c.results(c.decode(encoded)); got != want {
 			t.Errorf("%v gave %.200s, want %.200s", test.ops, got, want)
 		}
 	}

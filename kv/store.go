@@ -43,15 +43,16 @@ type Store struct {
 	program     *Program // nil unless this is the store of a program
 
 	// Room for the command at hand, to use again.
-	command    entry
-	settling   entry // the pending step that it runs
-	env        redis.Env
-	replies    reply.Writer // of its Dos
-	results    []Result
-	buffer     []byte
-	running    commandScripts
-	metLock    bool        // one of its scripts has met a lock, and was undone
-	scriptRoom *scriptRoom // nil until the first script
+	command     entry
+	settling    entry // the pending step that it runs
+	env         redis.Env
+	replies     reply.Writer // of its Dos
+	results     []Result
+	buffer      []byte
+	running     commandScripts
+	metLock     bool        // one of its scripts has met a lock, and was undone
+	scriptRoom  *scriptRoom // nil until the first script
+	listedReads *readList   // nil unless a script with [Op.ListReads] is running
 
 	inspected entry // room for a request that is only looked at, perhaps while a job is suspended
 }

@@ -17,6 +17,7 @@ var kindNames = [...]string{
 	Swap: "swap",
 	Eval: "eval", EvalReadOnly: "eval-read-only", LoadScript: "load-script", FlushScripts: "flush-scripts", FindScript: "find-script",
 	OpenEpoch: "open-epoch", Decide: "decide", Step: "step", Try: "try", Export: "export", Import: "import",
+	OrderMessages: "order-messages", ReserveTime: "reserve-time",
 }
 
 var conditionNames = [...]string{

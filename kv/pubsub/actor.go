@@ -8,6 +8,7 @@ import (
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/wire"
+	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/ring"
 )
@@ -36,13 +37,15 @@ type Actor struct {
 	nextMap    time.Duration
 	ticking    bool
 
-	messages, changes []cursor // by partition; empty until there is a map
-	waiting           []*Conn  // whose first request is not finished
-	progress          bool     // a waiting request may be able to finish
+	messages, changes []cursor  // by partition; empty until there is a map
+	waiting           []*Conn   // whose first request is not finished
+	progress          bool      // a waiting request may be able to finish
+	pending           []*cursor // that have messages to deliver
 
 	subscriptions [Shard + 1]subscriptions
 	shardChannels []int // how many each partition has
 	tracking      tracking
+	recent        recentChanges
 	censuses      []*census
 }
 
@@ -59,6 +62,7 @@ type request struct {
 	verb     verb
 	kind     Kind
 	names    []string
+	mark     Mark // that the request takes, or since which it tracks
 	done     func(error)
 	deadline time.Duration
 }
@@ -124,9 +128,10 @@ func (a *Actor) setTimer(ctx actors.Context) {
 
 func (a *Actor) tick(ctx actors.Context) {
 	for p := range a.messages {
-		a.maintain(ctx, &a.messages[p], a.hasSubscribers() || a.shardChannels[p] > 0)
+		a.maintain(ctx, &a.messages[p], a.needsMessages(p))
 		a.maintain(ctx, &a.changes[p], a.tracking.follows(p))
 	}
+	a.deliverPending(ctx) // the cursors that they have waited for may be gone
 	a.finishCensuses()
 }
 
@@ -195,12 +200,15 @@ func (a *Actor) advance(ctx actors.Context, c *Conn) bool {
 
 // prepare starts the cursors that a request needs, and reports whether all of them are set.
 func (a *Actor) prepare(ctx actors.Context, r *request) bool {
-	if r.verb == unsubscribe || r.verb == untrack {
+	if r.verb == unsubscribe || r.verb == untrack || r.verb == trackSince {
 		return true
 	}
 	if !a.enabled() {
 		a.askForMap(ctx, tickInterval)
 		return false
+	}
+	if r.verb == mark {
+		return a.prepareMark(ctx)
 	}
 	cursors, ready := a.changes, true
 	if r.verb == subscribe {
@@ -229,6 +237,7 @@ func (a *Actor) carryOut(r *request) {
 		for _, name := range r.names {
 			a.subscribe(r.conn, r.kind, name)
 		}
+		r.conn.hub.announce(newestOf(a.messages))
 	case unsubscribe:
 		for _, name := range r.names {
 			a.unsubscribe(r.conn, r.kind, name)
@@ -240,9 +249,22 @@ func (a *Actor) carryOut(r *request) {
 		a.tracking.evict(a.config.TrackingBytes)
 	case broadcast:
 		a.tracking.addPrefixes(r.conn, r.names)
+		r.conn.hub.announce(newestOf(a.changes))
+	case mark:
+		r.mark = a.recent.take()
+	case trackSince:
+		a.trackSince(r.conn, r.mark, r.names)
 	case untrack:
 		a.tracking.remove(r.conn)
 	}
+}
+
+// newestOf returns the newest stamp that some cursors have passed. A new subscriber has missed what came before.
+func newestOf(cursors []cursor) (newest raft.Stamp) {
+	for i := range cursors {
+		newest = max(newest, cursors[i].newest())
+	}
+	return newest
 }
 
 // end releases what a connection holds. Its remaining requests fail.
@@ -271,7 +293,7 @@ func (a *Actor) lose(conns []*Conn, err error) {
 
 func (a *Actor) shut(ctx actors.Context) {
 	s := &a.subscriptions
-	a.lose(slices.Concat(s[Channel].conns(), s[Pattern].conns(), s[Shard].conns(), a.tracking.conns, a.waiting), ErrClosed)
+	a.lose(slices.Concat(s[Channel].conns(), s[Pattern].conns(), s[Shard].conns(), a.tracking.conns.list, a.waiting), ErrClosed)
 	for _, c := range a.waiting {
 		a.advance(ctx, c)
 	}

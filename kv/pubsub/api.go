@@ -3,8 +3,9 @@
 //
 // An [Actor] follows the feeds of the partitions that its connections need, with a cursor for each. It resumes at the
 // cursor after a leader change, so a subscriber receives every later message once and in the order of its partition's
-// log. If that becomes impossible, the subscriber is told so before anything is skipped. The actor is deterministic and
-// also runs in the simulator. A [Hub] is its interface for goroutines.
+// log. Messages of different partitions keep the order that their commands have by a shared key or router. If that
+// becomes impossible, the subscriber is told so before anything is skipped. The actor is deterministic and also runs in
+// the simulator. A [Hub] is its interface for goroutines.
 //
 // Go programs subscribe through package client.
 package pubsub
@@ -57,13 +58,16 @@ type Receiver interface {
 
 // A Hub sends requests to an [Actor]. It is safe for concurrent use, and its methods return at once.
 type Hub struct {
-	send   func(actors.Message)
-	notify func(func())
+	send      func(actors.Message)
+	notify    func(func())
+	announced watermark
 }
 
 // NewHub returns the hub of the actor that send reaches. Notify, unless nil, is given each call of a [Receiver] or a
 // done function, and makes these calls in their order, now or later.
-func NewHub(send func(actors.Message), notify func(func())) *Hub { return &Hub{send, notify} }
+func NewHub(send func(actors.Message), notify func(func())) *Hub {
+	return &Hub{send: send, notify: notify}
+}
 
 func (h *Hub) tell(f func()) {
 	if h.notify == nil {
@@ -101,6 +105,19 @@ func (c *Conn) Track(keys []string, done func(error)) {
 	c.hub.send(&request{conn: c, verb: track, names: keys, done: done})
 }
 
+// Mark prepares for a read whose keys are not known yet. The read must begin after done is called, and be linearizable.
+func (c *Conn) Mark(done func(Mark, error)) {
+	r := &request{conn: c, verb: mark}
+	r.done = func(err error) { done(r.mark, err) }
+	c.hub.send(r)
+}
+
+// TrackSince is [Conn.Track] for keys that have already been read, after a mark was taken. It invalidates at once those
+// that may have changed since the mark.
+func (c *Conn) TrackSince(m Mark, keys []string) {
+	c.hub.send(&request{conn: c, verb: trackSince, mark: m, names: keys})
+}
+
 // Broadcast asks for an invalidation whenever a key with one of the prefixes changes.
 func (c *Conn) Broadcast(prefixes []string, done func(error)) {
 	c.hub.send(&request{conn: c, verb: broadcast, names: prefixes, done: done})
@@ -118,13 +135,15 @@ const (
 	subscribe verb = iota
 	unsubscribe
 	track
+	mark
+	trackSince
 	broadcast
 	untrack
 	closeConn
 )
 
 func (v verb) String() string {
-	return [...]string{"Subscribe", "Unsubscribe", "Track", "Broadcast", "Untrack", "Close"}[v]
+	return [...]string{"Subscribe", "Unsubscribe", "Track", "Mark", "TrackSince", "Broadcast", "Untrack", "Close"}[v]
 }
 
 // A Topic says what a [Question] asks for.

@@ -71,7 +71,7 @@ func (a *Actor) answer(q wire.CensusRequest) wire.Census {
 		m.Counts = make([]uint64, len(q.Names))
 		for i, name := range q.Names {
 			if sub := s.byName[name]; sub != nil {
-				m.Counts[i] = uint64(len(sub.conns))
+				m.Counts[i] = uint64(len(sub.conns.list))
 			}
 		}
 		return m

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
@@ -25,7 +26,7 @@ const (
 	linger = 10 * time.Second
 )
 
-// A cursor follows one feed. It finds the leader with an empty linearizable read, which also gives the first position.
+// A cursor follows one feed. It finds the leader with a linearizable read, which also gives the first position.
 // It keeps its position when the leader changes.
 type cursor struct {
 	feed  wire.FeedID
@@ -46,6 +47,23 @@ type cursor struct {
 
 	// After a guess, a message up to the stamp of the first read may be older or newer than the subscriptions.
 	doubtful raft.Stamp
+
+	// Of a feed of messages: see order.go.
+	pending      []kv.Event    // the rest of the last batch
+	pendingSince time.Duration // since when its first event has waited
+	delivered    raft.Stamp    // no message up to this stamp is still to be delivered
+	nextRound    kv.StepID     // and no message of an earlier round
+
+	// Of a feed of changes: the first mark after which the cursor has named all changed keys.
+	namedSince Mark
+}
+
+// newest returns the stamp of the newest entry of which c has received an event, or else the stamp at which it started.
+func (c *cursor) newest() raft.Stamp {
+	if c.at.Ordinal > 0 {
+		return c.at.Stamp
+	}
+	return max(c.at.Stamp, 1) - 1
 }
 
 type cursorState uint8
@@ -73,6 +91,7 @@ func (a *Actor) stop(ctx actors.Context, c *cursor) {
 		ctx.Send(actors.Ref{Node: c.leader, Name: wire.FeedName}, wire.Follow{Feed: c.feed, ID: c.id, Leave: true})
 	}
 	*c = cursor{feed: c.feed}
+	a.pending = slices.DeleteFunc(a.pending, func(other *cursor) bool { return other == c })
 }
 
 func (a *Actor) silent(c *cursor) bool { return a.now-c.heardAt > maxSilence }
@@ -84,6 +103,12 @@ func (a *Actor) maintain(ctx actors.Context, c *cursor, needed bool) {
 	}
 	if needed {
 		c.usedAt = a.now
+	}
+	if len(c.pending) > 0 {
+		c.heardAt = a.now // the leader has nothing to say before the batch is acknowledged
+		if a.now-c.pendingSince > maxSilence {
+			a.giveUpBlocker(ctx, c)
+		}
 	}
 	if a.now-c.usedAt > linger || a.silent(c) && !a.outwaits(c) {
 		a.stop(ctx, c)
@@ -119,7 +144,7 @@ func (a *Actor) outwaits(c *cursor) bool {
 	return p != 0
 }
 
-// search asks all replicas for an empty read, which only a leader serves. Without a directory group, the map may never
+// search asks all replicas for a read, which only a leader serves. Without a directory group, the map may never
 // learn that a partition has moved, so a search that has failed once asks all members.
 func (a *Actor) search(ctx actors.Context, c *cursor) {
 	if c.searching && !a.clusterMap.Elastic() {
@@ -135,7 +160,25 @@ func (a *Actor) search(ctx actors.Context, c *cursor) {
 }
 
 func (a *Actor) read(ctx actors.Context, c *cursor, node actors.NodeID) {
-	ctx.Send(actors.Ref{Node: node, Name: message.PeerName(wire.Group(c.feed.Partition))}, message.Request{ID: c.id, Read: true})
+	q := message.Request{ID: c.id, Read: true}
+	if !c.feed.Changes && a.clusterMap.Level >= kv.KeyspaceLevel {
+		q.Body = fenceQuery
+	}
+	ctx.Send(actors.Ref{Node: node, Name: message.PeerName(wire.Group(c.feed.Partition))}, q)
+}
+
+// fenceQuery asks a store which rounds are over.
+var fenceQuery = kv.Command{Ops: []kv.Op{kv.StepHeader{}.Op(kv.Try)}}.AppendTo(nil)
+
+// firstOpenRound decodes the answer to [fenceQuery].
+func firstOpenRound(answer []byte) kv.StepID {
+	reply, err := kv.DecodeReply(answer)
+	if err != nil || len(reply.Results) == 0 {
+		return kv.StepID{}
+	}
+	round := reply.Results[0].Fence()
+	round.Attempt = 0
+	return round
 }
 
 func (a *Actor) receiveSearch(ctx actors.Context, from actors.Ref, r message.Response) {
@@ -156,6 +199,9 @@ func (a *Actor) receiveSearch(ctx actors.Context, from actors.Ref, r message.Res
 			a.read(ctx, c, actors.NodeID(leader)) // the partition has moved since the map was made
 		}
 		return
+	}
+	if c.state == starting || c.state == guessed {
+		c.delivered, c.nextRound = r.Stamp, firstOpenRound(r.Body)
 	}
 	switch c.state {
 	case starting:
@@ -179,8 +225,12 @@ func (a *Actor) find(feed wire.FeedID, id uint64) *cursor {
 	return nil
 }
 
-// follow asks the leader for the next batch. With renew, the leader answers at once.
+// follow asks the leader for the next batch, unless the last batch is still being delivered. With renew, the leader
+// answers at once.
 func (a *Actor) follow(ctx actors.Context, c *cursor, renew bool) {
+	if len(c.pending) > 0 || c.leader == 0 {
+		return
+	}
 	c.asked, c.askedAt = renew, a.now
 	ctx.Send(actors.Ref{Node: c.leader, Name: wire.FeedName},
 		wire.Follow{Feed: c.feed, ID: c.id, Cursor: c.at, Renew: renew, Counted: c.counted, Receivers: c.receivers})
@@ -200,26 +250,44 @@ func (a *Actor) receiveBatch(ctx actors.Context, from actors.NodeID, m wire.Feed
 	case m.From != c.at:
 		return // a repeat
 	}
-	p, confirmed := c.feed.Partition, c.state == following
+	confirmed := c.state == following
 	a.progress = a.progress || !confirmed || a.silent(c)
 	c.state, c.at, c.heardAt, c.asked, c.searching = following, m.To, a.now, false, false
+	if c.feed.Changes {
+		a.receiveChanges(ctx, c, m, confirmed)
+	} else {
+		a.receiveMessages(ctx, c, m, confirmed)
+	}
+}
+
+// receiveMessages takes the next batch of a cursor. Nobody has relied on the cursor unless it was confirmed before.
+func (a *Actor) receiveMessages(ctx actors.Context, c *cursor, m wire.FeedBatch, confirmed bool) {
 	switch {
-	case m.Gap && !confirmed: // nobody has relied on the cursor yet
-	case m.Gap && c.feed.Changes:
+	case m.Gap && !confirmed:
+		a.stop(ctx, c) // and start again, because it is not known which rounds lie in the gap
+		a.use(ctx, c)
+	case m.Gap || (len(m.Events) > 0 && m.First <= c.doubtful):
+		a.abandon(ctx, c, fmt.Errorf("%w: partition %d cannot continue where the subscriber left off", ErrLost, c.feed.Partition))
+	case m.To != m.From:
+		c.counted = m.From
+		a.accept(ctx, c, m.Events)
+	}
+}
+
+func (a *Actor) receiveChanges(ctx actors.Context, c *cursor, m wire.FeedBatch, confirmed bool) {
+	if !a.recent.note(m.Events) || m.Gap || !confirmed {
+		c.namedSince = a.recent.now
+	}
+	a.tracking.newest = max(a.tracking.newest, c.newest())
+	switch p := c.feed.Partition; {
+	case m.Gap && !confirmed:
+	case m.Gap:
 		a.tracking.invalidatePartition(p)
 		a.tracking.flushPrefixes()
-	case m.Gap || len(m.Events) > 0 && m.First <= c.doubtful:
-		err := fmt.Errorf("%w: partition %d cannot continue where the subscriber left off", ErrLost, p)
-		a.loseSubscribers(err)
-		a.loseShardSubscribers(p, err)
-		a.stop(ctx, c)
-		return
 	case m.To == m.From:
 		return
-	case c.feed.Changes:
-		a.tracking.apply(p, m.Events)
 	default:
-		c.counted, c.receivers = m.From, a.deliver(m.Events)
+		a.tracking.apply(p, m.Events)
 	}
 	a.follow(ctx, c, false)
 }

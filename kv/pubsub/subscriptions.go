@@ -5,6 +5,7 @@ import (
 
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/redis"
+	"github.com/understudy-kv/understudy/raft"
 )
 
 // subscriptions maps names to connections, and lists both in an order that is the same in every run.
@@ -16,7 +17,7 @@ type subscriptions struct {
 type subscription struct {
 	name  string
 	bytes []byte // of name
-	conns []*Conn
+	conns members[*Conn]
 	index int // in the list
 }
 
@@ -30,15 +31,15 @@ func (s *subscriptions) add(name string, c *Conn) (first bool) {
 		sub = &subscription{name: name, bytes: []byte(name), index: len(s.list)}
 		s.byName[name], s.list = sub, append(s.list, sub)
 	}
-	sub.conns = append(sub.conns, c)
-	return len(sub.conns) == 1
+	sub.conns.add(c)
+	return len(sub.conns.list) == 1
 }
 
 // remove reports whether c was the last subscriber of the name. It must be one.
 func (s *subscriptions) remove(name string, c *Conn) (last bool) {
 	sub := s.byName[name]
-	i := slices.Index(sub.conns, c)
-	if sub.conns = slices.Delete(sub.conns, i, i+1); len(sub.conns) > 0 {
+	sub.conns.remove(c)
+	if len(sub.conns.list) > 0 {
 		return false
 	}
 	end := len(s.list) - 1
@@ -51,7 +52,7 @@ func (s *subscriptions) remove(name string, c *Conn) (last bool) {
 // conns returns each connection once for each of its subscriptions.
 func (s *subscriptions) conns() (conns []*Conn) {
 	for _, sub := range s.list {
-		conns = append(conns, sub.conns...)
+		conns = append(conns, sub.conns.list...)
 	}
 	return conns
 }
@@ -84,6 +85,11 @@ func (a *Actor) hasSubscribers() bool {
 	return len(a.subscriptions[Channel].list)+len(a.subscriptions[Pattern].list) > 0
 }
 
+// needsMessages reports whether any connection subscribes to messages that a partition can have.
+func (a *Actor) needsMessages(partition int) bool {
+	return a.hasSubscribers() || a.shardChannels[partition] > 0
+}
+
 // loseSubscribers ends the connections that subscribe to a channel or a pattern.
 func (a *Actor) loseSubscribers(err error) {
 	a.lose(append(a.subscriptions[Channel].conns(), a.subscriptions[Pattern].conns()...), err)
@@ -97,44 +103,42 @@ func (a *Actor) loseShardSubscribers(partition int, err error) {
 	var conns []*Conn
 	for _, sub := range a.subscriptions[Shard].list {
 		if a.partitionOf(sub.name) == partition {
-			conns = append(conns, sub.conns...)
+			conns = append(conns, sub.conns.list...)
 		}
 	}
 	a.lose(conns, err)
 }
 
-// deliver passes messages to their subscribers, and returns how many each had.
-func (a *Actor) deliver(events []kv.Event) []uint64 {
-	receivers := make([]uint64, len(events))
-	for i, e := range events {
-		kind := Channel
-		if e.Kind == kv.ShardPublished {
-			kind = Shard
-		}
-		if sub := a.subscriptions[kind].byName[e.Name]; sub != nil {
-			receivers[i] += sub.deliver(Message{Kind: kind, Channel: sub.bytes, Payload: e.Payload})
-		}
-		if kind == Shard {
-			continue
-		}
-		for _, sub := range a.subscriptions[Pattern].list {
-			if redis.Match(sub.bytes, e.Name) {
-				receivers[i] += sub.deliver(Message{Kind: Pattern, Pattern: sub.name, Channel: []byte(e.Name), Payload: e.Payload})
-			}
+// deliver passes a message to its subscribers, and returns their number. The stamp is at least that of its entry.
+func (a *Actor) deliver(e *kv.Event, stamp raft.Stamp) (receivers uint64) {
+	kind := Channel
+	if e.Kind == kv.ShardPublished {
+		kind = Shard
+	}
+	if sub := a.subscriptions[kind].byName[e.Name]; sub != nil {
+		receivers += sub.deliver(Message{Kind: kind, Channel: sub.bytes, Payload: e.Payload}, stamp)
+	}
+	if kind == Shard {
+		return receivers
+	}
+	for _, sub := range a.subscriptions[Pattern].list {
+		if redis.Match(sub.bytes, e.Name) {
+			receivers += sub.deliver(Message{Kind: Pattern, Pattern: sub.name, Channel: []byte(e.Name), Payload: e.Payload}, stamp)
 		}
 	}
 	return receivers
 }
 
-func (s *subscription) deliver(m Message) uint64 {
-	for _, c := range s.conns {
+func (s *subscription) deliver(m Message, stamp raft.Stamp) uint64 {
+	for _, c := range s.conns.list {
+		c.hub.announce(stamp)
 		if c.hub.notify == nil {
 			c.receiver.Message(m) // without the cost of a closure
 		} else {
 			c.notifyMessage(m)
 		}
 	}
-	return uint64(len(s.conns))
+	return uint64(len(s.conns.list))
 }
 
 func (c *Conn) notifyMessage(m Message) { c.hub.notify(func() { c.receiver.Message(m) }) }

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/raft"
 )
 
 // What a tracked key, and each connection that tracks it, count towards [Config.TrackingBytes].
@@ -15,13 +16,14 @@ const trackedKeyBytes, trackedItemBytes = 160, 16
 type tracking struct {
 	partitions         []trackedKeys
 	prefixes           subscriptions
-	conns              []*Conn // that have a tracker
+	conns              members[*Conn] // that have a tracker
 	keys, items, bytes int
-	maxKeys            int // or zero
+	maxKeys            int        // or zero
+	newest             raft.Stamp // of the changes that have arrived
 }
 
 // A tracker stands for a connection until that stops tracking. Its keys are not searched for then: they are dropped
-// when they change or are evicted, or when no connection tracks anything.
+// when they change or are evicted, when their lists are swept, or when no connection tracks anything.
 type tracker struct {
 	conn     *Conn // nil once it has stopped
 	prefixes map[string]struct{}
@@ -34,7 +36,8 @@ type trackedKeys struct {
 
 type trackedKey struct {
 	key      string
-	trackers []*tracker
+	trackers members[*tracker]
+	swept    int // how many trackers were left after the last sweep
 }
 
 // follows reports whether changes in a partition matter to any connection.
@@ -44,7 +47,8 @@ func (t *tracking) follows(partition int) bool {
 
 func (t *tracking) trackerOf(c *Conn) *tracker {
 	if c.tracker == nil {
-		c.tracker, t.conns = &tracker{conn: c, prefixes: map[string]struct{}{}}, append(t.conns, c)
+		c.tracker = &tracker{conn: c, prefixes: map[string]struct{}{}}
+		t.conns.add(c)
 	}
 	return c.tracker
 }
@@ -61,11 +65,26 @@ func (t *tracking) add(c *Conn, partition int, key string) {
 		t.keys, t.bytes = t.keys+1, t.bytes+trackedKeyBytes+len(key)
 	}
 	p.order.MoveToBack(e)
-	if k := e.Value.(*trackedKey); !slices.Contains(k.trackers, r) {
-		before := len(k.trackers)
-		k.trackers = append(slices.DeleteFunc(k.trackers, func(r *tracker) bool { return r.conn == nil }), r)
-		t.countItems(len(k.trackers) - before)
+	k := e.Value.(*trackedKey)
+	if k.trackers.has(r) {
+		return
 	}
+	before := len(k.trackers.list)
+	if before >= 2*k.swept { // so that each addition pays for a constant share of the sweeps
+		k.sweep()
+	}
+	k.trackers.add(r)
+	t.countItems(len(k.trackers.list) - before)
+}
+
+// sweep drops the trackers that have stopped.
+func (k *trackedKey) sweep() {
+	for _, r := range slices.Backward(k.trackers.list) {
+		if r.conn == nil {
+			k.trackers.remove(r)
+		}
+	}
+	k.swept = len(k.trackers.list)
 }
 
 func (t *tracking) countItems(n int) { t.items, t.bytes = t.items+n, t.bytes+n*trackedItemBytes }
@@ -89,7 +108,8 @@ func (t *tracking) remove(c *Conn) {
 		t.prefixes.remove(prefix, c)
 	}
 	c.tracker.conn, c.tracker = nil, nil
-	if t.conns = slices.DeleteFunc(t.conns, func(other *Conn) bool { return other == c }); len(t.conns) == 0 {
+	t.conns.remove(c)
+	if len(t.conns.list) == 0 {
 		clear(t.partitions)
 		t.keys, t.items, t.bytes = 0, 0, 0
 	}
@@ -112,7 +132,7 @@ func (t *tracking) forget(p *trackedKeys, e *list.Element) *trackedKey {
 	k := p.order.Remove(e).(*trackedKey)
 	delete(p.byKey, k.key)
 	t.keys, t.bytes = t.keys-1, t.bytes-trackedKeyBytes-len(k.key)
-	t.countItems(-len(k.trackers))
+	t.countItems(-len(k.trackers.list))
 	return k
 }
 
@@ -120,9 +140,9 @@ func (t *tracking) forget(p *trackedKeys, e *list.Element) *trackedKey {
 func (t *tracking) invalidate(p *trackedKeys, e *list.Element) {
 	k := t.forget(p, e)
 	keys := [][]byte{[]byte(k.key)}
-	for _, r := range k.trackers {
+	for _, r := range k.trackers.list {
 		if r.conn != nil {
-			r.conn.invalidate(keys)
+			t.tell(r.conn, keys)
 		}
 	}
 }
@@ -136,9 +156,9 @@ func (t *tracking) invalidatePartition(partition int) {
 
 // flushPrefixes tells the connections that track prefixes to drop their whole caches.
 func (t *tracking) flushPrefixes() {
-	for _, c := range t.conns {
+	for _, c := range t.conns.list {
 		if len(c.tracker.prefixes) > 0 {
-			c.invalidate(nil)
+			t.tell(c, nil)
 		}
 	}
 }
@@ -158,8 +178,8 @@ func (t *tracking) apply(partition int, events []kv.Event) {
 		for p.order.Len() > 0 {
 			t.forget(p, p.order.Front())
 		}
-		for _, c := range t.conns {
-			c.invalidate(nil)
+		for _, c := range t.conns.list {
+			t.tell(c, nil)
 		}
 	}
 	t.broadcast(events[from:])
@@ -178,10 +198,14 @@ func (t *tracking) broadcast(changes []kv.Event) {
 		if keys == nil {
 			continue
 		}
-		for _, c := range prefix.conns {
-			c.invalidate(keys)
+		for _, c := range prefix.conns.list {
+			t.tell(c, keys)
 		}
 	}
 }
 
-func (c *Conn) invalidate(keys [][]byte) { c.hub.tell(func() { c.receiver.Invalidate(keys) }) }
+// tell passes an invalidation to a connection.
+func (t *tracking) tell(c *Conn, keys [][]byte) {
+	c.hub.announce(t.newest)
+	c.hub.tell(func() { c.receiver.Invalidate(keys) })
+}

@@ -165,7 +165,9 @@ func (p *partition) continueUpload(c *Call) {
 		u.open = append(u.open, piece)
 	}
 	if len(u.open) == 0 {
-		c.body = kv.Command{Large: true, Session: u.header(u.sent+1, u.sent), Ops: []kv.Op{{Kind: kv.Join}}}.AppendTo(nil)
+		join := kv.Command{Large: true, Session: u.header(u.sent+1, u.sent), Ops: []kv.Op{{Kind: kv.Join}}}
+		join.After = p.actor.publishedBefore(c)
+		c.body = join.AppendTo(nil)
 		p.retry(c)
 	}
 }

@@ -119,6 +119,7 @@ func (p *partition) handleReply(ctx actors.Context, from actors.NodeID, c *Call,
 		if fromLeader {
 			p.redirects, p.overloads, p.searchedLong = 0, 0, false
 		}
+		a.notePublished(reply.Published)
 		p.handleResults(c, r, reply.Results)
 	case kv.Invalid:
 		a.finish(c, c.newError(Invalid, errInvalid))

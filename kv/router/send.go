@@ -121,7 +121,7 @@ func (a *Actor) encode(c *Call) []byte {
 	if c.large && c.prepared != nil && c.session == nil {
 		return c.prepared.command
 	}
-	command := kv.Command{Ops: c.Ops, Large: c.large, Scripts: c.scriptTexts()}
+	command := kv.Command{Ops: c.Ops, Large: c.large, Scripts: c.scriptTexts(), After: a.publishedBefore(c)}
 	if c.session != nil {
 		command.Session = c.session.header(c.serial)
 	}

@@ -113,16 +113,32 @@ func (m FeedBatch) AppendTo(b []byte) []byte {
 	b = field.AppendBool(b, 8, m.Gap)
 	b = field.AppendBool(b, 9, m.NotLeader)
 	b = field.AppendNumber(b, 10, uint64(m.First))
+	var order *kv.MessageOrder // the last that was written
 	for _, e := range m.Events {
-		b = field.AppendItem(b, 11, uint64(e.Kind))
+		if e.Kind == kv.OrderEnd { // earlier releases would take an unknown kind for a message, but they skip this field
+			b = field.AppendItem(b, 14, uint64(e.Kind))
+		} else {
+			b = field.AppendItem(b, 11, uint64(e.Kind))
+		}
 		b = field.AppendBytes(b, 12, []byte(e.Name))
 		b = field.AppendBytes(b, 13, e.Payload)
+		b = field.AppendFixed64(b, 15, e.Ends)
+		b = field.AppendNumber(b, 16, uint64(e.Rank))
+		switch {
+		case e.Order == nil:
+		case e.Order == order:
+			b = field.AppendBool(b, 18, true)
+		default:
+			order = e.Order
+			b = field.AppendElement(b, 17, order.AppendTo(nil))
+		}
 	}
 	return b
 }
 
 // DecodeFeedBatch is the inverse of [FeedBatch.AppendTo]. Payloads alias b.
 func DecodeFeedBatch(b []byte) (m FeedBatch, err error) {
+	var order *kv.MessageOrder // the last that was read
 	d := field.NewReader(b)
 	for d.Next() {
 		switch d.Number {
@@ -132,23 +148,41 @@ func DecodeFeedBatch(b []byte) (m FeedBatch, err error) {
 			m.NotLeader = d.Bool()
 		case 10:
 			m.First = raft.Stamp(d.Uint())
-		case 11:
+		case 11, 14:
 			d.Check(len(m.Events) < MaxBatchEvents)
 			m.Events = append(m.Events, kv.Event{Kind: kv.EventKind(d.Byte())})
-		case 12, 13:
-			if d.Check(len(m.Events) > 0); d.Failed() {
-				break
-			}
-			if e := &m.Events[len(m.Events)-1]; d.Number == 12 {
-				e.Name = d.Text(kv.MaxKeyBytes)
-			} else {
-				e.Payload = d.Bytes()
+		case 12, 13, 15, 16, 17, 18:
+			d.Check(len(m.Events) > 0)
+			if !d.Failed() {
+				readEventField(&d, &m.Events[len(m.Events)-1], &order)
 			}
 		default:
 			readFeedHead(&d, &m.Feed, &m.ID, &m.From, &m.To)
 		}
 	}
 	return m, d.Err("feed batch")
+}
+
+// readEventField reads a field of the event that began last.
+func readEventField(d *field.Reader, e *kv.Event, lastOrder **kv.MessageOrder) {
+	switch d.Number {
+	case 12:
+		e.Name = d.Text(kv.MaxKeyBytes)
+	case 13:
+		e.Payload = d.Bytes()
+	case 15:
+		e.Ends = d.Fixed64()
+	case 16:
+		rank := d.Uint()
+		d.Check(rank <= math.MaxUint32)
+		e.Rank = uint32(rank)
+	case 17:
+		order, err := kv.DecodeMessageOrder(d.Bytes())
+		d.Check(err == nil)
+		e.Order, *lastOrder = order, order
+	case 18:
+		e.Order = *lastOrder
+	}
 }
 
 func (m FeedBatch) String() string {

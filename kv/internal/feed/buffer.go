@@ -27,9 +27,19 @@ type entry struct {
 	added  time.Duration
 }
 
-func eventBytes(e *kv.Event) int {
+// sizer adds up the sizes of consecutive events. Those of one entry share their order.
+type sizer struct {
+	bytes int
+	order *kv.MessageOrder // of the last event
+}
+
+func (s *sizer) add(e *kv.Event) {
 	const overhead = 96
-	return overhead + len(e.Name) + len(e.Payload)
+	s.bytes += overhead + len(e.Name) + len(e.Payload)
+	if e.Order != nil && e.Order != s.order {
+		s.bytes += e.Order.Bytes()
+	}
+	s.order = e.Order
 }
 
 // end returns the position after the newest event.
@@ -46,11 +56,14 @@ func (b *buffer) add(stamp raft.Stamp, events []kv.Event, now time.Duration) (by
 	if len(events) == 0 || stamp < b.end().Stamp {
 		return 0
 	}
+	var size sizer
 	for i := range events {
-		bytes += eventBytes(&events[i])
+		size.add(&events[i])
 	}
-	b.entries, b.bytes = append(b.entries, entry{stamp, events, bytes, now}), b.bytes+bytes
-	return bytes
+	events[len(events)-1].Ends = uint64(stamp)
+	b.entries = append(b.entries, entry{stamp, events, size.bytes, now})
+	b.bytes += size.bytes
+	return size.bytes
 }
 
 // dropOldest removes one entry and returns its size.
@@ -89,15 +102,16 @@ func (b *buffer) fill(m *wire.FeedBatch) {
 		m.Gap, m.To = true, b.end()
 		return
 	}
-	bytes := 0
+	var size sizer
 	m.To = b.each(m.From, func(at wire.Cursor, e *kv.Event) bool {
-		if bytes >= batchBytes || len(m.Events) == wire.MaxBatchEvents {
+		if size.bytes >= batchBytes || len(m.Events) == wire.MaxBatchEvents {
 			return false
 		}
 		if m.Events == nil {
 			m.First = at.Stamp
 		}
-		m.Events, bytes = append(m.Events, *e), bytes+eventBytes(e)
+		m.Events = append(m.Events, *e)
+		size.add(e)
 		return true
 	})
 }

@@ -247,7 +247,10 @@ func (p *partition) count(q wire.Follow) {
 		return // the counts can no longer be matched with their messages
 	}
 	held, counts := p.held, q.Receivers
-	p.messages.each(q.Counted, func(at wire.Cursor, _ *kv.Event) bool {
+	p.messages.each(q.Counted, func(at wire.Cursor, e *kv.Event) bool {
+		if e.Kind == kv.OrderEnd { // it has no count
+			return true
+		}
 		for len(held) > 0 && held[0].stamp < at.Stamp {
 			held = held[1:]
 		}

@@ -1,0 +1,116 @@
+package pubsub
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/raft"
+)
+
+// The feeds of the partitions arrive independently, and a [kv.MessageOrder] says how to merge them. A cursor keeps its
+// batch until every message in it has had its turn, and acknowledges the batch only then.
+
+// accept takes a batch of messages, and delivers all messages that need not wait any longer.
+func (a *Actor) accept(ctx actors.Context, c *cursor, events []kv.Event) {
+	c.pending, c.pendingSince = events, a.now
+	c.receivers = make([]uint64, 0, len(events))
+	if len(events) == 0 {
+		a.follow(ctx, c, false)
+		return
+	}
+	a.pending = append(a.pending, c)
+	a.deliverPending(ctx)
+}
+
+// deliverPending lets the cursors take turns until each has finished its batch or waits for a batch of another cursor.
+func (a *Actor) deliverPending(ctx actors.Context) {
+	for moved := true; moved; {
+		moved = false
+		for _, c := range a.pending {
+			for len(c.pending) > 0 && a.blocker(c) == nil {
+				a.deliverNext(ctx, c)
+				moved = true
+			}
+		}
+	}
+	a.pending = slices.DeleteFunc(a.pending, func(c *cursor) bool { return len(c.pending) == 0 })
+}
+
+func (a *Actor) deliverNext(ctx actors.Context, c *cursor) {
+	e := &c.pending[0]
+	if e.Kind != kv.OrderEnd {
+		c.receivers = append(c.receivers, a.deliver(e, c.newest()))
+	} else if e.Order != nil {
+		c.nextRound = e.Order.Round
+		c.nextRound.Round++
+	}
+	c.delivered = max(c.delivered, raft.Stamp(e.Ends))
+	c.pending, c.pendingSince = c.pending[1:], a.now
+	if len(c.pending) == 0 {
+		c.pending = nil
+		a.follow(ctx, c, false)
+	}
+}
+
+// blocker returns a cursor that has yet to deliver something before the next event of c, or nil.
+func (a *Actor) blocker(c *cursor) *cursor {
+	e := &c.pending[0]
+	if e.Order == nil {
+		return nil
+	}
+	for _, at := range e.Order.After {
+		if other := a.relevant(c, at.Partition); other != nil && other.delivered < raft.Stamp(at.Stamp) {
+			return other
+		}
+	}
+	for _, partition := range e.Order.Partitions {
+		if other := a.relevant(c, partition); other != nil && !other.hasReached(e.Order.Round, e.Rank) {
+			return other
+		}
+	}
+	return nil
+}
+
+// relevant returns the cursor of another partition than c's, unless no subscriber relies on it.
+func (a *Actor) relevant(c *cursor, partition int) *cursor {
+	if partition == c.feed.Partition || partition >= len(a.messages) || !a.needsMessages(partition) {
+		return nil
+	}
+	if other := &a.messages[partition]; other.state == following {
+		return other
+	}
+	return nil
+}
+
+// hasReached reports whether c has delivered everything that precedes a message of a round.
+func (c *cursor) hasReached(round kv.StepID, rank uint32) bool {
+	if round.Compare(c.nextRound) < 0 {
+		return true
+	}
+	if len(c.pending) == 0 {
+		return false
+	}
+	next := &c.pending[0]
+	return next.Order != nil && next.Order.Round == round && next.Rank >= rank
+}
+
+// giveUpBlocker ends a wait that has lasted too long. It closes the subscribers that would otherwise receive messages
+// out of order.
+func (a *Actor) giveUpBlocker(ctx actors.Context, c *cursor) {
+	blocker := a.blocker(c)
+	if blocker == nil {
+		return
+	}
+	p := blocker.feed.Partition
+	err := fmt.Errorf("%w: a message has waited for %v for an earlier message of partition %d", ErrLost, maxSilence, p)
+	a.abandon(ctx, blocker, err)
+}
+
+// abandon closes the subscribers that rely on a cursor of messages, and stops it.
+func (a *Actor) abandon(ctx actors.Context, c *cursor, err error) {
+	a.loseSubscribers(err)
+	a.loseShardSubscribers(c.feed.Partition, err)
+	a.stop(ctx, c)
+}
