@@ -125,6 +125,9 @@ func (c *conn) run() {
 	for c.isOpen() {
 		receiveErr := c.receive()
 		c.beginBatch()
+		if c.atReplicaPort() {
+			c.observeAnnounced()
+		}
 		for c.isOpen() && c.blocked.Load() == nil {
 			args, needBytes, err := c.parser.next()
 			if err != nil {
@@ -342,7 +345,12 @@ func (c *conn) execute(spec *command, args [][]byte) {
 // slot of its keys.
 func (c *conn) validate(r *request) string {
 	if problem := c.refreshUser(); problem != "" {
-		return problem
+		if problem == usersUnconfirmed {
+			problem = c.awaitUsers(r.spec)
+		}
+		if problem != "" {
+			return problem
+		}
 	}
 	if c.unauthenticated && (r.spec == nil || !r.spec.Is(noauth)) {
 		r.closeAfter = isBrowser(r.args[0])

@@ -9,6 +9,7 @@ import (
 
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/pubsub"
+	"github.com/understudy-kv/understudy/kv/router"
 )
 
 // A hubConn is a connection's handle at the hub: see [pubsub.Conn].
@@ -16,6 +17,8 @@ type hubConn interface {
 	Subscribe(kind pubsub.Kind, names []string, done func(error))
 	Unsubscribe(kind pubsub.Kind, names []string, done func(error))
 	Track(keys []string, done func(error))
+	Mark(done func(pubsub.Mark, error))
+	TrackSince(m pubsub.Mark, keys []string)
 	Broadcast(prefixes []string, done func(error))
 	Untrack(done func(error))
 	Close()
@@ -46,16 +49,18 @@ func (r receiver) Lost(err error) {
 	}
 }
 
-// openHub connects c to the hub, or returns the error if the feature is not available.
+// openHub connects c to the hub, or returns the problem if the feature is not available.
 func (c *conn) openHub(feature string) (problem string) {
 	switch config := &c.server.config; {
 	case c.hub != nil:
 	case config.PubSub == nil:
 		return "ERR " + feature + " is not enabled on this server"
-	case !c.awaitApplicationLevel() && config.Store.Map().Partitions() > 0:
-		return fmt.Sprintf("ERR %s needs feature level %d: upgrade all nodes of the cluster", feature, kv.ApplicationLevel)
-	default:
+	case c.awaitApplicationLevel() || config.Store.Map().Partitions() == 0:
 		c.hub = config.openHub(receiver{c})
+	case router.MaySpan(config.Store.Map()):
+		return c.hubProblem(errNewCluster)
+	default:
+		return fmt.Sprintf("ERR %s needs feature level %d: upgrade all nodes of the cluster", feature, kv.ApplicationLevel)
 	}
 	return ""
 }
@@ -85,12 +90,15 @@ func (c *conn) awaitHub(send func(done func(error))) error {
 	}
 }
 
-// hubError returns the error reply for a request that the hub did not carry out.
-func hubError(err error) string {
-	if errors.Is(err, pubsub.ErrUnavailable) {
-		return "CLUSTERDOWN " + err.Error()
+var errNewCluster = errors.New("the cluster is still at its first feature level; check that all nodes are running and upgraded")
+
+// hubProblem returns the problem of a command whose request the hub could not carry out.
+func (c *conn) hubProblem(err error) string {
+	if !errors.Is(err, net.ErrClosed) {
+		c.server.config.Log.Warn("closing a Redis connection: it cannot subscribe or track keys yet",
+			"client", c.socket.RemoteAddr(), "error", err)
 	}
-	return "ERR " + err.Error()
+	return hangUp
 }
 
 // infoHub writes the hub's lines of INFO, unless it takes too long to count.

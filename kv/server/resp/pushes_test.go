@@ -84,6 +84,14 @@ func (c scriptedConn) Track(keys []string, done func(error)) {
 	done(c.refusal)
 }
 
+func (c scriptedConn) Mark(done func(pubsub.Mark, error)) { done(1, c.refusal) }
+
+func (c scriptedConn) TrackSince(_ pubsub.Mark, keys []string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.tracked = append(c.tracked, keys...)
+}
+
 func (c scriptedConn) Broadcast(_ []string, done func(error)) { done(c.refusal) }
 func (c scriptedConn) Untrack(done func(error))               { done(nil) }
 func (c scriptedConn) Close()                                 {}
@@ -205,20 +213,6 @@ func TestAGapClosesASubscriberBehindItsMessages(t *testing.T) {
 	c.expectRest(">3\r\n$7\r\nmessage\r\n$1\r\nc\r\n$1\r\n1\r\n")
 	if !untilClosed(s) || s.Stats().Pushes != (PushStats{ClosedGap: 1}) {
 		t.Errorf("%+v", s.Stats())
-	}
-}
-
-func TestARefusedSubscriptionChangesNothing(t *testing.T) {
-	_, address := start(t, (&scriptedHub{refusal: pubsub.ErrUnavailable}).serve(Config{}))
-	c := &talk{t: t, socket: dial(t, address)}
-	c.expect("SUBSCRIBE c", "-CLUSTERDOWN "+pubsub.ErrUnavailable.Error()+"\r\n")
-	c.expect("CLIENT TRACKING ON BCAST", "-CLUSTERDOWN "+pubsub.ErrUnavailable.Error()+"\r\n")
-	if info := c.say("CLIENT INFO"); !strings.Contains(info, "flags=N db=0 sub=0 ") {
-		t.Error(info)
-	}
-	_, address = start(t, (&scriptedHub{}).serve(Config{Store: newFakeAt(5), levelTimeout: time.Millisecond}))
-	if got := exchange(t, address, "SUBSCRIBE c\r\n"); !strings.Contains(got, "needs feature level 6") {
-		t.Error(got)
 	}
 }
 

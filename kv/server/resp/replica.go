@@ -26,6 +26,14 @@ func (c *conn) startSession() {
 	c.replies.session = c.session
 }
 
+// observeAnnounced makes the commands that have just arrived read the writes that came before any message or invalidation
+// that this node has delivered. A client often reacts to those on another connection.
+func (c *conn) observeAnnounced() {
+	if hub := c.server.config.PubSub; hub != nil {
+		c.session.Observe(hub.Announced())
+	}
+}
+
 func (c *conn) atReplicaPort() bool { return c.session != nil }
 
 // replicaName is the ID that a node's replica port has in Redis. It differs from [nodeName] in the first digit.

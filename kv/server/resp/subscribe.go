@@ -1,7 +1,6 @@
 package resp
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -131,8 +130,13 @@ func (c *conn) setSubscribed(active bool) {
 // The confirmations are a push, which the hub's actor adds before the first message.
 func subscribe(r *request, kind pubsub.Kind) {
 	c, s := r.conn, &r.conn.subscriptions
-	if problem := cmp.Or(checkNames(kind, r.args[1:]), c.openHub("pub/sub")); problem != "" {
+	if problem := checkNames(kind, r.args[1:]); problem != "" {
 		r.fail(problem)
+		return
+	}
+	if problem := c.openHub("pub/sub"); problem != "" {
+		r.refuse(problem)
+		r.closeAfter = true // or a library that ignores the error would still not be subscribed after the upgrade
 		return
 	}
 	var added []string
@@ -143,24 +147,33 @@ func subscribe(r *request, kind pubsub.Kind) {
 		}
 		s.confirm(&confirmations, r.spec, kind, &name)
 	}
-	err := errTooManySubscriptions
+	problem := tooManySubscriptions
 	if s.total() <= maxSubscriptions && s.bytes <= maxSubscriptionBytes {
-		err = c.awaitHub(func(done func(error)) {
-			c.hub.Subscribe(kind, added, func(err error) {
-				if err == nil {
-					c.push(push{kind: subscribedPush, encoded: confirmations.Buf})
-				}
-				done(err)
-			})
-		})
+		problem = c.join(kind, added, confirmations.Buf)
 	}
-	if err != nil {
+	if problem != "" {
 		for _, name := range added {
 			s.set(kind, name, false)
 		}
-		r.fail(hubError(err))
+		r.refuse(problem)
 	}
 	c.setSubscribed(s.total() > 0)
+}
+
+// join has the hub subscribe to some names and confirm that, or returns the problem.
+func (c *conn) join(kind pubsub.Kind, names []string, confirmations []byte) (problem string) {
+	err := c.awaitHub(func(done func(error)) {
+		c.hub.Subscribe(kind, names, func(err error) {
+			if err == nil {
+				c.push(push{kind: subscribedPush, encoded: confirmations})
+			}
+			done(err)
+		})
+	})
+	if err != nil {
+		return c.hubProblem(err)
+	}
+	return ""
 }
 
 // checkNames returns the error if a channel name or a pattern is too long. Matching takes time in proportion to the
@@ -181,7 +194,7 @@ func checkLengths(what string, args [][]byte, limit int) (problem string) {
 	return ""
 }
 
-var errTooManySubscriptions = fmt.Errorf("the connection's subscriptions exceed a limit: %d names or %d MiB; use more connections",
+var tooManySubscriptions = fmt.Sprintf("ERR the connection's subscriptions exceed a limit: %d names or %d MiB; use more connections",
 	maxSubscriptions, maxSubscriptionBytes>>20)
 
 // UNSUBSCRIBE [channel ...], and the forms for patterns and shard channels
@@ -319,7 +332,7 @@ func countSubscribers(r *request, kind pubsub.Kind) {
 func (r *request) askHub(question pubsub.Question) (answer pubsub.Answer, ok bool) {
 	c := r.conn
 	if problem := c.openHub("pub/sub"); problem != "" {
-		r.fail(problem)
+		r.refuse(problem)
 		return answer, false
 	}
 	question.Local = c.options.clusterAware

@@ -16,6 +16,8 @@ import (
 //  2. The read is linearizable, so it reflects every change before the registration. It is never a direct read, and
 //     at a replica port it goes to the leader.
 //  3. The request has its number before the registration, so no invalidation overtakes the reply (see pushQueue).
+//
+// Scripts replace the first rule: see tracking_scripts.go.
 
 func trackingCommands() []*command {
 	const flags = loading | stale | redis.NoScript
@@ -38,6 +40,7 @@ type tracking struct {
 	mode         atomic.Pointer[trackingMode] // nil while tracking is off
 	caching      bool                         // CLIENT CACHING applies to the next command or transaction
 	unregistered []string                     // keys of the tracked reads in the pipeline
+	unmarked     []*scriptMark                // of the tracked scripts in the pipeline
 }
 
 // A trackingMode holds the options of CLIENT TRACKING ON. They never change.
@@ -77,41 +80,59 @@ func (c *conn) tracksReads() bool {
 // trackCommand notes the keys of a tracked read, and ends the effect of CLIENT CACHING. Blocking reads are not tracked,
 // because pushes overtake them.
 func (c *conn) trackCommand(r *request, mode *trackingMode) {
-	if r.spec.Is(redis.ReadOnly) && r.keyed && r.blocked == nil && !mode.broadcast && c.tracksReads() {
-		for key := range r.spec.Keys.In(r.args) {
-			if c.tx == nil && len(r.calls) > 0 {
-				c.tracking.unregistered = append(c.tracking.unregistered, string(key))
-			} else if c.tx != nil && c.tx.failure == "" {
-				c.tx.tracked = append(c.tx.tracked, string(key))
-			}
-		}
+	inTransaction := c.tx != nil
+	switch {
+	case mode.broadcast || !c.tracksReads():
+	case inTransaction && c.tx.failure != "":
+	case r.spec.Is(script) && inTransaction:
+		c.trackScript(c.tx.commands[len(c.tx.commands)-1])
+	case r.spec.Is(script):
+		c.trackScript(r)
+	case !r.spec.Is(redis.ReadOnly) || !r.keyed || r.blocked != nil:
+	case inTransaction:
+		c.tx.tracked = appendKeys(c.tx.tracked, r)
+	case len(r.calls) > 0:
+		c.tracking.unregistered = appendKeys(c.tracking.unregistered, r)
 	}
 	if c.tx == nil && !strings.HasPrefix(r.spec.Name, "client|") {
 		c.tracking.caching = false
 	}
 }
 
+func appendKeys(keys []string, r *request) []string {
+	for key := range r.spec.Keys.In(r.args) {
+		keys = append(keys, string(key))
+	}
+	return keys
+}
+
 // trackTransaction notes the keys of the tracked reads that EXEC is about to submit.
 func (c *conn) trackTransaction(r *request, t *transaction) {
 	c.queue.pushes.numberRequest(r)
 	c.tracking.unregistered = append(c.tracking.unregistered, t.tracked...)
+	c.tracking.unmarked = append(c.tracking.unmarked, t.marks...)
 }
 
 // registerTrackedKeys is called before calls are submitted. If the keys cannot be registered, the reads run anyway, and
 // an invalidation follows their replies.
 func (c *conn) registerTrackedKeys() {
+	c.takeMark()
 	keys := c.tracking.unregistered
 	if len(keys) == 0 {
 		return
 	}
 	c.tracking.unregistered = nil
 	if c.awaitHub(func(done func(error)) { c.hub.Track(keys, done) }) != nil {
-		names := make([][]byte, len(keys))
-		for i, key := range keys {
-			names[i] = []byte(key)
-		}
-		c.invalidate(names)
+		c.invalidate(keyBytes(keys))
 	}
+}
+
+func keyBytes(keys []string) [][]byte {
+	names := make([][]byte, len(keys))
+	for i, key := range keys {
+		names[i] = []byte(key)
+	}
+	return names
 }
 
 // invalidate reports changed keys, or all keys if there is no list. Any goroutine may call it.
@@ -167,7 +188,11 @@ func clientTracking(r *request) {
 	case problem != "":
 		r.fail(problem)
 	case redis.EqualFold(r.args[2], "on"):
-		r.okUnless(c.startTracking(r, mode))
+		if problem = c.startTracking(r, mode); problem != "" {
+			r.refuse(problem)
+		} else {
+			r.out.OK()
+		}
 	case redis.EqualFold(r.args[2], "off"):
 		c.stopTracking()
 		r.out.OK()
@@ -283,7 +308,7 @@ func (c *conn) startTracking(r *request, mode *trackingMode) (problem string) {
 	}
 	if err := c.awaitHub(func(done func(error)) { c.hub.Broadcast(added, done) }); err != nil {
 		c.setTrackingMode(old)
-		return hubError(err)
+		return c.hubProblem(err)
 	}
 	return ""
 }

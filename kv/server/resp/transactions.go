@@ -36,6 +36,8 @@ type transaction struct {
 	guards []kv.Op
 	// tracked are the keys of its tracked reads.
 	tracked []string
+	// marks are those of its tracked scripts.
+	marks []*scriptMark
 }
 
 // A watched key has changed if its version has: zero stands for an absent key.
@@ -126,6 +128,7 @@ func (t *transaction) abort(reason string) {
 // reject answers a command that does not run, and with it a transaction around it.
 func (c *conn) reject(r *request, reason string) {
 	switch {
+	case reason == hangUp:
 	case r.spec == byName["exec"] && !c.unauthenticated:
 		c.endTransaction()
 		reason = execRefused(reason)
@@ -134,7 +137,7 @@ func (c *conn) reject(r *request, reason string) {
 	case r.spec == byName["watch"] && len(r.args) > 1:
 		c.watch.failure = reason
 	}
-	r.fail(reason)
+	r.refuse(reason)
 }
 
 // queueCommand keeps a command until EXEC. If that cannot be nothing of the transaction will run.

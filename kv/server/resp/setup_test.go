@@ -1,0 +1,72 @@
+package resp
+
+import (
+	"io"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/kv/pubsub"
+	"github.com/understudy-kv/understudy/ring"
+)
+
+// untilServerCloses sends commands, and returns all that arrives before the server closes the connection.
+func untilServerCloses(t *testing.T, address string, commands ...string) string {
+	t.Helper()
+	socket := dial(t, address)
+	if _, err := io.WriteString(socket, strings.Join(commands, "\r\n")+"\r\n"); err != nil {
+		t.Fatal(err)
+	}
+	output, err := io.ReadAll(socket)
+	if err != nil {
+		t.Fatalf("%q: %v after %q", commands, err, output)
+	}
+	return string(output)
+}
+
+func TestSetupCommandsCloseTheConnectionInsteadOfFailing(t *testing.T) {
+	subscriptions := []string{"SUBSCRIBE c", "PSUBSCRIBE c*", "SSUBSCRIBE c", "CLIENT TRACKING ON BCAST"}
+	newCluster := newFakeAt(kv.FirstLevel)
+	newCluster.nodes.DirectoryOwners = []ring.NodeID{1, 2, 3}
+	unconfirmed := NewUsers()
+	unconfirmed.Set(directory.Users{}, directory.Refused)
+	for name, test := range map[string]struct {
+		hub      *scriptedHub
+		config   Config
+		before   string // the reply to a PING
+		commands []string
+	}{
+		"no leader":     {&scriptedHub{refusal: pubsub.ErrUnavailable}, Config{}, "+PONG", subscriptions},
+		"lost messages": {&scriptedHub{refusal: pubsub.ErrLost}, Config{}, "+PONG", subscriptions},
+		"new cluster":   {&scriptedHub{}, Config{Store: newCluster}, "+PONG", append(subscriptions, "CLIENT TRACKING ON")},
+		"unconfirmed users": {&scriptedHub{}, Config{Users: unconfirmed}, "-" + usersUnconfirmed, append(subscriptions,
+			"AUTH secret", "HELLO 3", "SELECT 1", "CLIENT SETNAME n", "CLIENT TRACKING ON", "READONLY", "MONITOR", "INFO")},
+	} {
+		test.config.levelTimeout = time.Millisecond
+		_, address := start(t, test.hub.serve(test.config))
+		for _, command := range test.commands {
+			if got := untilServerCloses(t, address, "PING", command, "PING"); got != test.before+"\r\n" {
+				t.Errorf("%s: %s got %q, want only the reply to the command before it", name, command, got)
+			}
+		}
+	}
+}
+
+func TestASubscriberOfAnOldClusterLearnsWhyItIsClosed(t *testing.T) {
+	_, address := start(t, (&scriptedHub{}).serve(Config{Store: newFakeAt(kv.SessionLevel), levelTimeout: time.Millisecond}))
+	if got := untilServerCloses(t, address, "SUBSCRIBE c"); !strings.Contains(got, "needs feature level 6") {
+		t.Error(got)
+	}
+}
+
+func TestSetupCommandsWaitForTheUsers(t *testing.T) {
+	users := NewUsers()
+	users.Set(directory.Users{}, directory.Refused)
+	_, address := start(t, Config{Users: users, levelTimeout: time.Minute})
+	c := talk{t: t, socket: dial(t, address)}
+	c.expect("GET k", "-"+usersUnconfirmed+"\r\n")
+	time.AfterFunc(50*time.Millisecond, func() { users.Set(directory.Users{}, directory.Admitted) })
+	c.expect("SELECT 1", okReply)
+}
