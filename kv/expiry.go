@@ -47,7 +47,7 @@ func (s *Store) Due() uint64 {
 	switch first, _, some := s.firstDeadline(); {
 	case !some:
 		return 0
-	case first.at < s.clock && s.locks.holds([]byte(first.record.key)): // no entry can remove it yet
+	case first.at < s.clock && s.locksStopExpiry() && s.locks.holds([]byte(first.record.key)): // no entry can remove it yet
 		return uint64(min(s.clock, maxClock-1)+1) * millisecond
 	case first.at < s.clock:
 		return 1
@@ -80,11 +80,17 @@ func (s *Store) advanceClock(e *entry) {
 	for limit > 0 {
 		first, db, some := s.firstDeadline()
 		if !some || first.at >= s.clock {
-			s.clock = now
+			if len(s.locks.overdue) == 0 {
+				s.clock = now
+			}
 			return
 		}
-		if s.locks.any() && s.locks.holds([]byte(first.record.key)) { // the others are hidden, and can wait for its release
-			return
+		if s.locks.any() && s.locks.holds([]byte(first.record.key)) {
+			if s.locksStopExpiry() {
+				return
+			}
+			s.suspendDeadline(db, first)
+			continue
 		}
 		s.use(db)
 		done := s.removeDue(first.record, limit)

@@ -9,6 +9,9 @@ type locks struct {
 	all    bool
 	hashes map[uint64]struct{}
 	list   []byte // the same hashes, in the order of locking; only appended to, so that a snapshot can share it
+	// overdue holds the locked keys, as a [QualifiedKey], whose deadlines have passed and are taken out of the order of
+	// expiry until the next step. It is not replicated: a store that lacks it finds the same keys again.
+	overdue []string
 }
 
 func (l *locks) any() bool { return l.all || len(l.list) > 0 }
@@ -98,6 +101,27 @@ func (s *Store) lock(ops []Op, time int64) {
 			}
 		}
 	}
+}
+
+// locksStopExpiry reports whether an expired key that is locked keeps entries from removing the keys behind it.
+func (s *Store) locksStopExpiry() bool { return s.locks.all || s.level < CorrectionLevel }
+
+// suspendDeadline lets expiry pass a locked key, without looking at it again in every entry.
+func (s *Store) suspendDeadline(db uint8, d deadline) {
+	s.pace(stepsPerOperation)
+	s.tables[db].deadlines.Delete(d)
+	s.locks.overdue = append(s.locks.overdue, QualifiedKey(db, d.record.key))
+}
+
+// resumeDeadlines undoes suspendDeadline. It must precede every change to a locked key.
+func (s *Store) resumeDeadlines() {
+	for _, qualified := range s.locks.overdue {
+		s.pace(stepsPerOperation)
+		db, key := SplitKey(qualified)
+		r := s.tables[db].get([]byte(key))
+		s.tables[db].deadlines.ReplaceOrInsert(deadline{r.due(), r})
+	}
+	s.locks.overdue = nil
 }
 
 func (s *Store) removeAllExpired() {

@@ -17,6 +17,7 @@ func (s *Store) step(c *Command) {
 		s.refuseAll(c, Mismatch)
 		return
 	}
+	s.resumeDeadlines()
 	settled := p.pending != nil && h.Committed == p.fence
 	if settled {
 		s.steps += s.runForReal(p.pending)
@@ -44,6 +45,7 @@ func (s *Store) step(c *Command) {
 func (s *Store) Settle(committed StepID) {
 	if p := &s.participant; p.pending != nil && committed == p.fence {
 		s.stamp++
+		s.resumeDeadlines()
 		s.runForReal(p.pending)
 		p.pending = nil
 	}
@@ -160,6 +162,11 @@ func (s *Store) runForReal(pending []byte) (steps uint64) {
 		s.undoable, s.env.Random, s.replies.Buf = o.Kind == Do, seeds.next(o), s.replies.Buf[:0]
 		s.runOne(o)
 		s.commit()
+		// A write may have given its key a deadline before the step's time, so that later reads of the round have missed
+		// the key. It must stay absent even if this store's clock is behind that deadline.
+		if s.level >= CorrectionLevel && o.Kind == PutExpiring && o.ExpiresAt > 0 {
+			s.removeIfExpired(o.Key)
+		}
 	}
 	s.work += uint64(len(e.Ops))
 	steps, s.env.Steps = uint64(largeLimits.steps-s.env.Steps), left
