@@ -16,14 +16,75 @@ func Cursor(key []byte, hashBits int) uint64 { return cursorOf(mixBytes(0, key),
 
 func cursorOf(hash uint64, hashBits int) uint64 { return 1<<hashBits | hash&(1<<hashBits-1) }
 
+// A cursor of SCAN is valid on every node, inside and outside scripts. A number below the count of partitions is the
+// start of that partition. Any other cursor is a leading one, the partition, and as many bits of a key's hash as are left.
+// It has one of two lengths.
+const (
+	// longCursorBits follow the leading one in a cursor that a floating-point number can hold.
+	longCursorBits = 52
+	// shortCursorBits keep a cursor below 10^14, so that it also survives Lua's conversion of a number to a string.
+	shortCursorBits = 44
+	// minHashBits is what the hash index of a table needs.
+	minHashBits = 32
+)
+
+func hashBitsOf(cursorBits, partitions int) int { return cursorBits - bits.Len(uint(partitions-1)) }
+
+// ScanCursor returns the cursor with which SCAN continues at a key of a partition.
+func ScanCursor(partition, partitions int, key []byte) uint64 {
+	return scanCursor(longCursorBits, partition, partitions, key)
+}
+
+// scriptCursor is [ScanCursor] for scripts.
+func scriptCursor(partition, partitions int, key string) uint64 {
+	if hashBitsOf(shortCursorBits, partitions) < minHashBits {
+		return ScanCursor(partition, partitions, []byte(key))
+	}
+	return scanCursor(shortCursorBits, partition, partitions, []byte(key))
+}
+
+func scanCursor(cursorBits, partition, partitions int, key []byte) uint64 {
+	if len(key) == 0 {
+		return uint64(partition)
+	}
+	n := hashBitsOf(cursorBits, partitions)
+	return 1<<cursorBits | uint64(partition)<<n | Cursor(key, n)&^(1<<n)
+}
+
+// ParseScanCursor returns the partition of a cursor of SCAN, and the [Op.Cursor] of its key or zero. Like Redis it accepts
+// any number. One that cannot have been issued, such as a cursor of an older release, starts the scan again.
+func ParseScanCursor(cursor uint64, partitions int) (partition int, position uint64) {
+	if cursor < uint64(partitions) {
+		return int(cursor), 0
+	}
+	cursorBits := bits.Len64(cursor) - 1
+	n := hashBitsOf(cursorBits, partitions)
+	if n < minHashBits || (cursorBits != longCursorBits && cursorBits != shortCursorBits) {
+		return 0, 0
+	}
+	if partition = int((cursor - 1<<cursorBits) >> n); partition >= partitions {
+		return 0, 0
+	}
+	return partition, cursorOf(cursor, n)
+}
+
+// mayResumeAt reports whether a script's cursor for a record leads back to it. It does not if the record is about to be
+// removed, or if a lower key has the same cursor, from which the scan could reach the record again and again.
+func (s *Store) mayResumeAt(r *record) bool {
+	partitions := max(s.place.partitions, 1)
+	_, position := ParseScanCursor(scriptCursor(0, partitions, r.key), partitions)
+	return !s.expired(r) && s.findCursor(position) == r.key
+}
+
 // maxScanEnds is how many scans of a partition can continue at a key that has been deleted.
 const maxScanEnds = 256
 
 // A scanEnd is the key at which a recent scan is to continue.
 type scanEnd struct {
-	hash uint64
-	key  string
-	db   uint8
+	hash  uint64
+	key   string
+	db    uint8
+	stamp uint64 // of the store when the scan ran
 }
 
 // rememberScanEnd records the Next of a scan.
@@ -31,16 +92,33 @@ func (s *Store) rememberScanEnd(key []byte) {
 	if len(s.scanEnds) == maxScanEnds {
 		s.scanEnds = slices.Delete(s.scanEnds, 0, maxScanEnds/4)
 	}
-	s.scanEnds = append(s.scanEnds, scanEnd{mixBytes(0, key), s.records.get(key).key, s.db})
+	s.scanEnds = append(s.scanEnds, scanEnd{mixBytes(0, key), string(key), s.db, s.stamp})
 }
 
 // resolveCursor returns the key that a cursor stands for, or the empty key, which is the first, if that is not
 // known. Of several keys that match it returns the lowest, so that none is skipped.
 func (s *Store) resolveCursor(cursor uint64) (key string) {
-	hashBits := bits.Len64(cursor) - 1
 	for _, end := range slices.Backward(s.scanEnds) {
-		if end.db == s.db && cursorOf(end.hash, hashBits) == cursor {
+		if end.hasCursor(s.db, cursor) {
 			return end.key
+		}
+	}
+	return s.findCursor(cursor)
+}
+
+func (e *scanEnd) hasCursor(db uint8, cursor uint64) bool {
+	return e.db == db && cursorOf(e.hash, bits.Len64(cursor)-1) == cursor
+}
+
+// resolveScriptCursor is resolveCursor for a script. In the log it relies only on the last scan of its own entry, which
+// every replica has run.
+func (s *Store) resolveScriptCursor(cursor uint64) (key string) {
+	if s.reading.active {
+		return s.resolveCursor(cursor)
+	}
+	if len(s.scanEnds) > 0 {
+		if last := &s.scanEnds[len(s.scanEnds)-1]; last.stamp == s.stamp && last.hasCursor(s.db, cursor) {
+			return last.key
 		}
 	}
 	return s.findCursor(cursor)

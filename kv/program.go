@@ -1,11 +1,9 @@
 package kv
 
 import (
-	"cmp"
+	"bytes"
 	"slices"
-	"strings"
 
-	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -16,8 +14,8 @@ type Program struct {
 	store        *Store // without keys; it runs transactions and scripts as a replica would
 	participants Participants
 	partitions   int
-	lastTime     int64             // scriptState.lastTime when the round began
-	cursors      map[uint64]string // the keys that the latest cursors of scripts stand for
+	lastTime     int64 // scriptState.lastTime when the round began
+	scans        programScans
 
 	ops int // of the call at hand
 
@@ -29,8 +27,9 @@ type Program struct {
 	torn      Result // has a code if one command has failed after it had written something
 
 	// Of the command at hand.
-	need   Need
-	forced bool
+	need    Need
+	forced  bool
+	guessed bool // one of its operations has returned guessedReply
 }
 
 // Participants are the partitions as a [Program] sees them.
@@ -51,6 +50,8 @@ const (
 	Doubtful
 	// Needed means that the result decides what the program does next.
 	Needed
+	// Advisory means that the operation is a read whose result is only a hint. It does not become part of the step.
+	Advisory
 )
 
 // Guess returns the result that lets a program continue as if an operation had succeeded.
@@ -61,7 +62,8 @@ func Guess(o *Op) Result {
 	return Result{Code: OK}
 }
 
-var guessedReply = []byte(":0\r\n")
+// guessedReply is a valid reply that no command gives.
+var guessedReply = []byte("+guess\r\n")
 
 // NewProgram returns a program for a cluster with so many partitions. It reports its work to pace, which may suspend it
 // or panic. After a panic the program must not be used again.
@@ -85,7 +87,7 @@ func MaySpan(ops []Op) bool {
 func (p *Program) BeginAttempt(time int64, first bool) {
 	s := p.store
 	if first {
-		p.lastTime = s.scripts.lastTime
+		p.lastTime, p.scans = s.scripts.lastTime, programScans{}
 	}
 	s.clock, s.env.Now, s.scripts.lastTime = time, time, p.lastTime
 }
@@ -113,6 +115,7 @@ type PartOutcome struct {
 func (p *Program) RunPart(ops []Op) PartOutcome {
 	s, from := p.store, len(p.store.results)
 	p.partition, p.spans, p.writes, p.undone, p.torn = -1, false, 0, false, Result{}
+	p.scans.ahead = readAhead{}
 	s.runOps(ops, true)
 	results := s.results[from:]
 	refused := slices.IndexFunc(results, func(r Result) bool { return r.Code == OutOfMemory })
@@ -200,11 +203,15 @@ func (p *Program) send(partition int, o *Op, need Need) Result {
 	}
 	o.Forced = p.forced
 	result := p.participants.Run(partition, o, need)
+	if o.Kind == Do && bytes.Equal(result.Value, guessedReply) {
+		p.guessed = true
+	}
 	if result.Code == DiskFull { // as a store has it before the reply is decoded
 		result.Code, result.Number = OutOfMemory, onDisk
 	}
 	if (result.Code == OK || result.Code == Absent) && isWrite(o.Kind, o.Args) {
 		p.writes++
+		p.scans.ahead.noteWrite(partition, o)
 	}
 	s.env.Steps = max(s.env.Steps-int(result.Steps), 0)
 	return result
@@ -222,46 +229,4 @@ func (p *Program) sendEverywhere(o *Op) Result {
 		sum.Number, sum.Expiring = sum.Number+result.Number, sum.Expiring+result.Expiring
 	}
 	return sum
-}
-
-// maxCursors is how many scans of scripts can continue. Others start again, which SCAN allows.
-const maxCursors = 256
-
-// rememberCursor lets a script continue a scan at a key. No replica could find that key, because it may be anywhere.
-func (p *Program) rememberCursor(cursor uint64, key string) {
-	if len(p.cursors) >= maxCursors || p.cursors == nil {
-		p.cursors = map[uint64]string{}
-	}
-	p.cursors[cursor] = key
-}
-
-// matchingKeys is [scriptRun.matchingKeys] for all partitions.
-func (p *Program) matchingKeys(r *scriptRun, f keyFilter, from string) (keys []string, next string) {
-	scan, bytes := Op{Kind: Scan, DB: r.db, Limit: min(f.limit+1, MaxScanKeys)}, 0
-	if f.kind != nil {
-		scan.Type = cmp.Or(strings.ToLower(string(f.kind[:min(len(f.kind), 16)])), "none")
-	}
-	if len(f.pattern) <= MaxPatternBytes {
-		scan.Match = f.pattern
-	}
-	for partition := range p.partitions {
-		before := len(keys)
-		for scan.Key = []byte(from); scan.Key != nil && len(keys)-before <= f.limit; {
-			page := p.send(partition, &scan, Needed)
-			if bytes += page.bytes(); page.Code != OK || bytes > maxScriptReplyBytes {
-				panic(scriptAbort{TooLarge, scriptCallTooLarge})
-			}
-			for _, key := range page.Keys {
-				r.chargeMatch(f.pattern, len(key))
-				if redis.Match(f.pattern, string(key)) {
-					keys = append(keys, string(key))
-				}
-			}
-			scan.Key = page.Next
-		}
-	}
-	if slices.Sort(keys); len(keys) > f.limit {
-		return keys[:f.limit], keys[f.limit]
-	}
-	return keys, ""
 }

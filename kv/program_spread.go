@@ -28,6 +28,7 @@ var errStopped = errors.New("an operation of another partition was not run")
 // spread runs a Do whose keys lie in several partitions.
 func (p *Program) spread(o *Op) (result Result) {
 	writes, forced := p.writes, p.forced
+	p.guessed = false
 	if row := redis.Lookup(o.Args); row.Is(redis.Splittable) {
 		result = p.split(row, o)
 	} else {
@@ -36,6 +37,9 @@ func (p *Program) spread(o *Op) (result Result) {
 	}
 	if p.forced = forced; result.Code != OK && result.Code != Absent && p.writes > writes {
 		p.torn = result
+	}
+	if p.guessed && p.need == Unneeded && result.Code == OK { // its reply may be put together from placeholders
+		result.Value = guessedReply
 	}
 	return result
 }
@@ -50,6 +54,9 @@ func (p *Program) split(row *redis.Command, o *Op) Result {
 			return result
 		}
 		results = append(results, result)
+	}
+	if p.guessed {
+		return Guess(o)
 	}
 	w := reply.Writer{RESP3: o.RESP3}
 	t.Render(&w, results)

@@ -8,8 +8,15 @@ type trial struct {
 	seeds   seeder
 	tried   int64           // operations
 	copied  map[string]bool // keys, in all databases
-	cleared [Databases]bool
+	sources [Databases]trialSource
 	settled bool // the pending step of the real store has run
+}
+
+// A trialSource says where a database of a trial finds the keys that it has not copied.
+type trialSource struct {
+	db      uint8 // of the real store; another one after a Swap
+	cleared bool  // it has no such keys
+	copied  int   // how many of that database's records it has copied
 }
 
 // The limits of a [Try]. An operation that exceeds them gets its result from a Step.
@@ -47,7 +54,11 @@ func (s *Store) try(c *Command) {
 func (s *Store) newTrial(h StepHeader) *trial {
 	scratch := newScratch(h.Time)
 	scratch.stamp, scratch.level = s.stamp+1<<40, s.level
-	return &trial{id: h.ID, scratch: scratch, seeds: seeder{seed: h.Seed}, copied: map[string]bool{}}
+	t := &trial{id: h.ID, scratch: scratch, seeds: seeder{seed: h.Seed}, copied: map[string]bool{}}
+	for db := range uint8(Databases) {
+		t.sources[db].db = db
+	}
+	return t
 }
 
 // newScratch returns an empty store that runs operations at a given time, without a log.
@@ -60,14 +71,22 @@ func newScratch(time int64) *Store {
 
 func (s *Store) tryOne(o *Op, h StepHeader) Result {
 	t := s.trial
+	if o.isAboutAllKeys() && !t.settled && s.locks.any() && s.participant.fence == h.Committed {
+		s.settleInTrial()
+	}
 	switch o.Kind {
-	case Size, Scan: // close enough, unless the round has changed the set of keys
+	case Size:
 		t.seeds.next(o)
-		return s.runOne(o)
+		return s.trySize(o.DB)
+	case Scan:
+		t.seeds.next(o)
+		return s.tryScan(o)
 	case Clear:
 		for db := range uint8(Databases) {
-			t.cleared[db] = t.cleared[db] || db == o.DB || !o.OnlyDB
+			t.sources[db].cleared = t.sources[db].cleared || db == o.DB || !o.OnlyDB
 		}
+	case Swap:
+		t.sources[o.DB], t.sources[o.OtherDB] = t.sources[o.OtherDB], t.sources[o.DB]
 	}
 	for key := range o.Keys() {
 		if !t.settled && s.locks.holds(key) && s.participant.fence == h.Committed {
@@ -106,15 +125,82 @@ func (s *Store) copyToTrial(key []byte) {
 		return
 	}
 	t.copied[string(key)] = true
-	for db, table := range &s.tables {
-		if table == nil || t.cleared[db] {
+	for db := range uint8(Databases) {
+		table := s.sourceTable(db)
+		if table == nil {
 			continue
 		}
-		if r := table.get(key); r != nil && (s.locks.holds(key) || r.lastPresent() == 0 || r.lastPresent() >= s.clock) {
-			t.scratch.use(uint8(db))
+		r := table.get(key)
+		if r == nil {
+			continue
+		}
+		t.sources[db].copied++
+		if s.survivesLocking(r, s.clock) {
+			t.scratch.use(db)
 			copied := t.scratch.records.insert(key)
 			copied.version = max(r.version, s.swapped[db])
 			t.scratch.records.update(copied, r.value.clone(), r.expires)
 		}
 	}
+}
+
+// sourceTable returns the table of the real store that lies behind a database of the trial, or nil.
+func (s *Store) sourceTable(db uint8) *table {
+	source := s.trial.sources[db]
+	if source.cleared {
+		return nil
+	}
+	return s.tables[source.db]
+}
+
+// survivesLocking reports whether a step would find a record, if the keys that it locks expire by the given time.
+func (s *Store) survivesLocking(r *record, time int64) bool {
+	return r.lastPresent() == 0 || r.lastPresent() >= time || s.locks.holds([]byte(r.key))
+}
+
+// trySize counts the keys of the scratch store, and those of the real store that it has not copied.
+func (s *Store) trySize(db uint8) Result {
+	t := s.trial
+	result := t.scratch.size(db)
+	if table := s.sourceTable(db); table != nil {
+		result.Number += int64(max(table.len()-t.sources[db].copied, 0))
+	}
+	return result
+}
+
+// tryScan scans the keys of the scratch store, merged with those of the real store that it has not copied.
+func (s *Store) tryScan(o *Op) Result {
+	t, source := s.trial, s.sourceTable(o.DB)
+	t.scratch.use(o.DB)
+	s.use(o.DB) // for the cursor
+	return s.scanRecords(o, &t.scratch.keyspace, func(from string, visit func(*record) bool) {
+		own, more := firstRecord(t.scratch.records, from), true
+		visitOwn := func() {
+			more = visit(own)
+			own = firstRecord(t.scratch.records, own.key+"\x00")
+		}
+		if source != nil {
+			source.ascend(from, func(r *record) bool {
+				for more && own != nil && own.key < r.key {
+					visitOwn()
+				}
+				if more && !t.copied[r.key] && s.survivesLocking(r, max(s.clock, t.scratch.clock)) {
+					more = visit(r)
+				}
+				return more
+			})
+		}
+		for more && own != nil {
+			visitOwn()
+		}
+	})
+}
+
+// firstRecord returns the first record of a table from a key on, or nil.
+func firstRecord(t *table, from string) (first *record) {
+	t.ascend(from, func(r *record) bool {
+		first = r
+		return false
+	})
+	return first
 }

@@ -6,12 +6,15 @@ import (
 	"github.com/understudy-kv/understudy/kv/redis"
 )
 
-// scan runs a Scan. A pattern that begins with plain bytes looks only at the keys that
-// begin with them.
-func (s *Store) scan(o *Op) Result {
+// scan runs a Scan.
+func (s *Store) scan(o *Op) Result { return s.scanRecords(o, &s.keyspace, s.records.ascend) }
+
+// scanRecords runs a Scan on the records that ascend visits, of which keys knows whether they have expired. A pattern that
+// begins with plain bytes looks only at the keys that begin with them.
+func (s *Store) scanRecords(o *Op, keys *keyspace, ascend func(from string, visit func(*record) bool)) Result {
 	w := scanner{
 		op:     o,
-		keys:   &s.keyspace,
+		keys:   keys,
 		prefix: redis.MatchPrefix(o.Match),
 		limit:  MaxScanKeys,
 		result: Result{Code: OK},
@@ -26,8 +29,8 @@ func (s *Store) scan(o *Op) Result {
 	if s.reading.active && o.Cursor != 0 {
 		from = max(from, s.resolveCursor(o.Cursor))
 	}
-	s.records.ascend(from, w.visit)
-	if s.reading.active && w.result.Next != nil {
+	ascend(from, w.visit)
+	if (s.reading.active || s.dry) && w.result.Next != nil {
 		s.rememberScanEnd(w.result.Next)
 	}
 	return w.result

@@ -114,14 +114,16 @@ func (r *scriptRun) mustOwnMatches(pattern []byte) {
 
 func (r *scriptRun) keys(args [][]byte, w *reply.Writer) {
 	r.mustOwnMatches(args[1])
-	keys, _ := r.matchingKeys(keyFilter{pattern: args[1], limit: maxScriptReplyBytes}, "")
+	filter := keyFilter{pattern: args[1], limit: maxScriptReplyBytes}
+	if p := r.store.program; p != nil {
+		writeKeys(w, p.allKeys(r, filter))
+		return
+	}
+	keys, _ := r.matchingKeys(filter, "")
 	writeKeys(w, keys)
 }
 
-// scriptCursorBits keeps a cursor below 10^14, so that it survives the conversion to a Lua number and back.
-const scriptCursorBits = 45
-
-// scan answers SCAN. If the key of a cursor has been deleted, the scan starts again, which SCAN allows.
+// scan answers SCAN. If the key of a cursor has been deleted, its partition is scanned again, which SCAN allows.
 func (r *scriptRun) scan(args [][]byte, w *reply.Writer) {
 	cursor, err := strconv.ParseUint(string(args[1]), 10, 64)
 	filter, problem := parseKeyFilter(args[2:])
@@ -133,22 +135,53 @@ func (r *scriptRun) scan(args [][]byte, w *reply.Writer) {
 		return
 	}
 	r.mustOwnMatches(filter.pattern)
-	from := ""
-	p := r.store.program
-	if r.store.use(r.db); cursor != 0 && p != nil {
-		from = p.cursors[cursor]
-	} else if cursor != 0 {
-		from = r.store.findCursor(cursor)
-	}
-	keys, next := r.matchingKeys(filter, from)
-	if cursor = 0; next != "" {
-		if cursor = Cursor([]byte(next), scriptCursorBits); p != nil {
-			p.rememberCursor(cursor, next)
-		}
+	var keys []string
+	switch s := r.store; {
+	case s.program != nil:
+		keys, cursor = s.program.scan(r, filter, cursor)
+	case s.level >= CorrectionLevel:
+		keys, cursor = r.scanPartition(filter, cursor)
+	default:
+		keys, cursor = r.scanWithOldCursors(filter, cursor)
 	}
 	w.Array(2)
 	w.Text(strconv.FormatUint(cursor, 10))
 	writeKeys(w, keys)
+}
+
+// scanPartition returns a page of a scan whose matches are all in this store, and the next cursor.
+func (r *scriptRun) scanPartition(f keyFilter, cursor uint64) (keys []string, next uint64) {
+	s, from := r.store, ""
+	partitions := max(s.place.partitions, 1)
+	partition, position := ParseScanCursor(cursor, partitions)
+	if partition > s.place.partition {
+		return nil, 0
+	}
+	s.use(r.db)
+	if partition == s.place.partition && position != 0 {
+		from = s.resolveScriptCursor(position)
+	}
+	keys, key := r.matchingKeys(f, from)
+	if key == "" {
+		return keys, 0
+	}
+	s.rememberScanEnd([]byte(key))
+	return keys, scriptCursor(s.place.partition, partitions, key)
+}
+
+// scanWithOldCursors is scanPartition below [CorrectionLevel], where a cursor does not name its partition.
+func (r *scriptRun) scanWithOldCursors(f keyFilter, cursor uint64) (keys []string, next uint64) {
+	const hashBits = 45
+	from := ""
+	if cursor != 0 {
+		r.store.use(r.db)
+		from = r.store.findCursor(cursor)
+	}
+	keys, key := r.matchingKeys(f, from)
+	if key == "" {
+		return keys, 0
+	}
+	return keys, Cursor([]byte(key), hashBits)
 }
 
 // A keyFilter selects up to limit keys by their names and, unless kind is nil, their type.
@@ -182,16 +215,13 @@ func parseKeyFilter(options [][]byte) (f keyFilter, problem string) {
 // matchingKeys returns keys of the script's database from one on, and the key at which to continue, if any.
 func (r *scriptRun) matchingKeys(f keyFilter, from string) (keys []string, next string) {
 	s, prefix, bytes := r.store, redis.MatchPrefix(f.pattern), 0
-	if s.program != nil {
-		return s.program.matchingKeys(r, f, from)
-	}
 	s.use(r.db)
 	s.observed = s.stamp
 	s.records.ascend(max(from, prefix), func(record *record) bool {
 		if !strings.HasPrefix(record.key, prefix) {
 			return false
 		}
-		if len(keys) == f.limit {
+		if len(keys) >= f.limit && (s.level < CorrectionLevel || s.mayResumeAt(record)) {
 			next = record.key
 			return false
 		}

@@ -2,7 +2,9 @@ package redis_test
 
 import (
 	"bytes"
+	"iter"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/understudy-kv/understudy/kv"
@@ -27,15 +29,63 @@ func (ps *partitions) Run(partition int, o *kv.Op, _ kv.Need) kv.Result {
 }
 
 func (ps *partitions) run(t *testing.T, op kv.Op) kv.Result {
-	program, command := kv.NewProgram(len(ps.replicas), ps, nil), &kv.Command{Ops: []kv.Op{op}, Large: true}
+	result, outcome := runProgram(t, len(ps.replicas), ps, op)
+	if outcome.Undone {
+		t.Fatalf("%q was undone", op.Args)
+	}
+	return result
+}
+
+func runProgram(t *testing.T, partitions int, participants kv.Participants, op kv.Op) (kv.Result, kv.PartOutcome) {
+	program, command := kv.NewProgram(partitions, participants, nil), &kv.Command{Ops: []kv.Op{op}, Large: true}
+	command.Scripts = kv.ScriptTexts(command.Ops, true)
 	program.BeginAttempt(programTime, true)
 	program.BeginCall(command, 1)
 	outcome := program.RunPart(command.Ops)
 	reply, err := kv.DecodeReply(program.EndCall(1, true))
-	if bug := program.Bug(); err != nil || bug != nil || outcome.Undone {
-		t.Fatalf("%q: %v, %v, %+v", op.Args, err, bug, outcome)
+	if bug := program.Bug(); err != nil || bug != nil {
+		t.Fatalf("%.200q: %v, %v", op.Args, err, bug)
 	}
-	return reply.Results[0]
+	return reply.Results[0], outcome
+}
+
+// A firstAttempt guesses every result that is not needed, as a coordinator does, and changes nothing.
+type firstAttempt struct {
+	*partitions
+	steps map[int][]kv.Op
+}
+
+func (a firstAttempt) Run(partition int, o *kv.Op, need kv.Need) kv.Result {
+	a.steps[partition] = append(a.steps[partition], *o)
+	if need != kv.Needed {
+		return kv.Guess(o)
+	}
+	ops := append([]kv.Op{kv.StepHeader{Time: programTime}.Op(kv.Try)}, a.steps[partition]...)
+	r := a.replicas[partition]
+	return r.results(ops, r.store.Read(kv.Command{Ops: ops, Large: true}.AppendTo(nil)))[len(ops)-1]
+}
+
+func newPartitions(t *testing.T, n int) *partitions {
+	ps := new(partitions)
+	for range n {
+		ps.replicas = append(ps.replicas, newReplica(t))
+	}
+	return ps
+}
+
+// compare runs an operation in one partition and in many, there first with guesses. It compares the replies and the keys.
+func compare(t *testing.T, one, many *partitions, op kv.Op, keys iter.Seq[[]byte]) {
+	runProgram(t, len(many.replicas), firstAttempt{many, map[int][]kv.Op{}}, op)
+	want, got := one.run(t, op), many.run(t, op)
+	sameKeys := want.Keys == nil || slices.EqualFunc(got.Keys, want.Keys, bytes.Equal)
+	if got.Code != want.Code || !bytes.Equal(got.Value, want.Value) || !sameKeys {
+		t.Fatalf("%.200q: %v, but %v in one partition", op.Args, got, want)
+	}
+	for key := range keys {
+		if !bytes.Equal(many.export(string(key)), one.export(string(key))) {
+			t.Fatalf("%.200q has left another value at %s than in one partition", op.Args, key)
+		}
+	}
 }
 
 func (ps *partitions) export(key string) []byte {
@@ -51,10 +101,7 @@ func FuzzCommandsAcrossPartitions(f *testing.F) {
 		return k.First == k.Last && k.CountAt == 0 && !k.Store && !k.Streams
 	})
 	f.Fuzz(func(t *testing.T, seed uint64) {
-		g, one, many := newGenerator(seed, ""), &partitions{replicas: []*replica{newReplica(t)}}, new(partitions)
-		for range 16 {
-			many.replicas = append(many.replicas, newReplica(t))
-		}
+		g, one, many := newGenerator(seed, ""), newPartitions(t, 1), newPartitions(t, 16)
 		for range 30 {
 			commands := g.refill()
 			for _, i := range g.Perm(len(rows)) {
@@ -63,16 +110,48 @@ func FuzzCommandsAcrossPartitions(f *testing.F) {
 			for _, args := range commands {
 				op := kv.DoOp(args)
 				op.RESP3 = g.IntN(2) == 0
-				want, got := one.run(t, op), many.run(t, op)
-				if got.Code != want.Code || !bytes.Equal(got.Value, want.Value) || want.Keys != nil && !slices.EqualFunc(got.Keys, want.Keys, bytes.Equal) {
-					t.Fatalf("%q: %v, but %v in one partition", args, got, want)
-				}
-				for key := range op.Keys() {
-					if !bytes.Equal(many.export(string(key)), one.export(string(key))) {
-						t.Fatalf("%q has left another value at %s than in one partition", args, key)
-					}
-				}
+				compare(t, one, many, op, op.Keys())
 			}
 		}
 	})
+}
+
+// callers run the command in their arguments. All but the last discard its reply.
+var callers = []*kv.Script{
+	kv.NewScript([]byte("redis.call(unpack(ARGV)) return 1")),
+	kv.NewScript([]byte("redis.setresp(3) redis.pcall(unpack(ARGV)) return 1")),
+	kv.NewScript([]byte("return {pcall(function() redis.call(unpack(ARGV)) end)}")),
+	kv.NewScript([]byte("return redis.call(unpack(ARGV))")),
+}
+
+// FuzzScriptsAcrossPartitions is [FuzzCommandsAcrossPartitions] for all commands, when a script calls them.
+func FuzzScriptsAcrossPartitions(f *testing.F) {
+	f.Add(uint64(1))
+	f.Fuzz(func(t *testing.T, seed uint64) {
+		g, one, many := newGenerator(seed, ""), newPartitions(t, 1), newPartitions(t, 16)
+		for _, caller := range slices.Repeat(callers, 3) {
+			for _, args := range g.refill() {
+				compare(t, one, many, kv.DoOp(args), new(kv.DoOp(args)).Keys())
+			}
+			for _, i := range g.Perm(len(redis.Commands())) {
+				row := redis.Commands()[i]
+				args := g.command(row)
+				compare(t, one, many, caller.Op(args, 0, false), row.Keys.In(args))
+			}
+		}
+	})
+}
+
+// The replies of these commands are put together from the replies of several partitions.
+func TestScriptDiscardsAssembledReply(t *testing.T) {
+	one, many := newPartitions(t, 1), newPartitions(t, 16)
+	manyKeys := strings.Repeat(" a b", kv.MaxOps/2+1) // so that they are not typed operations
+	for _, line := range []string{
+		"XGROUP CREATE a g 0 MKSTREAM", "XGROUP CREATE b g 0 MKSTREAM", "XREAD STREAMS a b 0 0", "XADD a 1-1 f v", "XREAD STREAMS a b 0 0",
+		"XREADGROUP GROUP g me STREAMS a b > >", "MGET" + manyKeys, "EXISTS" + manyKeys, "DEL" + manyKeys,
+	} {
+		for _, caller := range callers {
+			compare(t, one, many, caller.Op(split(line), 0, false), slices.Values(split("a b")))
+		}
+	}
 }

@@ -46,9 +46,11 @@ type Actor struct {
 	task        *task  // opens an epoch or runs a round; or nil
 	round       *round // or nil
 	calls       callQueue
+	slowShapes  map[shape]bool // that have used up their time in the last round
 	uploads     uploads
 	downloads   peer.Downloads
 	ticking     bool
+	progressed  bool // since the last tick
 	releasesDue bool // some have failed, and are sent again at the next tick
 	counts      wire.CoordinatorStatus
 }
@@ -65,7 +67,7 @@ const tickInterval = 100 * time.Millisecond
 // New returns the coordinator of a cluster with so many partitions. Its own calls go through a router with the given
 // settings, of which it fills in the nodes.
 func New(partitions int, c router.ActorConfig) *Actor {
-	return &Actor{routerConfig: c, partitions: make([]partition, partitions)}
+	return &Actor{routerConfig: c, partitions: make([]partition, partitions), slowShapes: map[shape]bool{}}
 }
 
 // Receive handles one message.

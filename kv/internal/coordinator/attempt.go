@@ -16,22 +16,29 @@ type attempt struct {
 	replyBytes int
 	current    *call
 	messages   []published // in order
+	shares     shares
 
 	// Of the part at hand.
 	first       bool // it has the round's whole budget
+	hurried     bool // the round has no time left for it, so it may not try anything
 	unreachable bool // it needs a partition that is
-	overworked  bool // it needs too many tries
+	overworked  bool // it needs more time or tries than it may have
+	replies     int  // that it has needed from tries
+	wary        int  // how many more of its operations are tried although only an error would matter
 }
 
 const (
 	// sharedAttempts is for how many attempts a wrong guess may hold up the calls behind it.
 	sharedAttempts = 3
-	// maxAttempts and maxTries limit the work of one call, for which all others wait.
-	maxAttempts = 24
-	maxTries    = 50_000
-	// A round begins no further call after roundTries, and no further part of a call after partTries.
-	roundTries = 512
-	partTries  = 4096
+	// A call may need any number of attempts, since each gets further. But all other calls wait for it, so it fails once
+	// the round has had both minAttempts and maxRoundSteps. An attempt counts as at least attemptSteps.
+	minAttempts   = 24
+	maxRoundSteps = 1 << 28
+	attemptSteps  = maxRoundSteps >> 10
+	// maxReplies limits the replies that a script or transaction needs from tries. Unless it is the first of its round,
+	// the limit is maxSharedReplies.
+	maxReplies       = 50_000
+	maxSharedReplies = 8192
 	// maxReplyBytes leaves room for the rest of a decision.
 	maxReplyBytes = kv.MaxLargeCommandBytes - 2*maxRoundReplyBytes
 	// maxRoundReplyBytes limits the replies of all calls but the first.
@@ -49,17 +56,16 @@ const (
 
 // runCalls runs an attempt. Calls that cannot be part of the round leave it.
 func (r *round) runCalls() {
-	r.attempt = attempt{emitted: r.emitted[:0]}
+	r.attempt = attempt{emitted: r.emitted[:0], shares: shares{chargedUntil: r.ctx.Now()}}
+	r.work += attemptSteps
 	for _, s := range r.used {
 		s.rewind()
 	}
 	r.program.BeginAttempt(r.time, r.id.Attempt == 1)
 	for i := 0; i < len(r.calls) && !r.void; {
-		c, fate := r.calls[i], postponed
-		if r.first = i == 0; r.first || !r.isFull(roundTries) {
-			fate = r.runCall(c)
-		}
-		switch fate {
+		c := r.calls[i]
+		r.first = i == 0
+		switch r.runCall(c) {
 		case stays:
 			i++
 		case postponed:
@@ -76,13 +82,31 @@ func (r *round) runCalls() {
 		s.dropRest()
 	}
 	if err := r.program.Bug(); err != nil {
+		r.ctx.Mark(markBug)
 		r.ctx.Log().Error("a command across partitions failed because of a bug and had no effect; please report this", "error", err)
 	}
 }
 
-// isFull reports whether the attempt should not begin anything else.
-func (r *round) isFull(tries int) bool {
-	return r.tries > tries || r.guessed && r.id.Attempt > sharedAttempts
+// isHurried reports whether a part of a call may run only if it needs neither a script nor a try. A part that is not the
+// first of its call may use more tries, because cutting a pipeline short costs its client a round trip.
+func (r *round) isHurried(c *call, part int) bool {
+	switch {
+	case c == r.calls[0] && part == 0:
+		return false
+	case r.id.Attempt > 1 && !r.guessed: // the partitions may hold all its operations already
+		return false
+	case r.id.Attempt > sharedAttempts:
+		return true
+	case part == 0:
+		return r.shares.isSpent(c.shape, sliceTries)
+	default:
+		return r.shares.isSpent(c.shape, pipelineTries)
+	}
+}
+
+// isOutOfAttempts reports whether the calls that still depend on guesses have to leave the round.
+func (r *round) isOutOfAttempts() bool {
+	return r.guessed && r.id.Attempt > minAttempts && r.work > maxRoundSteps
 }
 
 func (r *round) runCall(c *call) fate {
@@ -92,17 +116,19 @@ func (r *round) runCall(c *call) fate {
 	before := r.mark()
 	r.current = c
 	r.program.BeginCall(&c.command, c.seed)
+	ran, fate := len(c.command.Ops), stays
 	if len(c.command.Parts) > 0 {
-		ran := r.runParts(c)
-		c.reply = r.program.EndCall(ran, !r.guessed)
-	} else if fate := r.runWhole(c); fate != stays || c.preset != nil {
+		ran, fate = r.runParts(c)
+	} else {
+		fate = r.runWhole(c)
+	}
+	if fate != stays || c.preset != nil {
 		r.program.EndCall(0, false)
 		r.rollBack(before)
 		c.reply = c.preset
 		return fate
-	} else {
-		c.reply = r.program.EndCall(len(c.command.Ops), !r.guessed)
 	}
+	c.reply = r.program.EndCall(ran, !r.guessed)
 	switch first := c == r.calls[0]; {
 	case first && len(c.reply) > maxReplyBytes:
 		r.rollBack(before)
@@ -119,35 +145,41 @@ func (r *round) runCall(c *call) fate {
 
 // runWhole runs a call without parts. If it cannot be completed, it gets a preset reply.
 func (r *round) runWhole(c *call) fate {
-	outcome := r.runPart(c.command.Ops)
+	outcome := r.runPart(c.command.Ops, r.isHurried(c, 0))
 	switch {
 	case r.unreachable:
 		return refused
-	case !r.first && (outcome.Limited || outcome.Undone):
+	case !r.first && (outcome.Limited || outcome.Undone || r.overworked || r.isOutOfAttempts()):
 		return postponed
-	case r.overworked || r.guessed && r.id.Attempt > maxAttempts:
-		c.preset = tooLarge(&c.command, tooMuchWork)
+	case r.overworked:
+		c.preset = tooLarge(&c.command, tooManyReplies)
+	case r.isOutOfAttempts():
+		c.preset = tooLarge(&c.command, fmt.Sprintf(tooManyAttempts, r.id.Attempt-1))
 	default:
 		r.void = outcome.Undone
 	}
 	return stays
 }
 
-var tooMuchWork = fmt.Sprintf("ERR the command depends on more than %d results from several partitions, or on too many large ones, "+
-	"and had no effect; split the work, or give its keys a common hash tag", maxTries)
+const (
+	splitAdvice     = ", and had no effect; split the work, or give its keys a common hash tag"
+	tooManyAttempts = "ERR the command was not complete after %d attempts across partitions, " +
+		"because it depends on many large results or on keys that keep changing" + splitAdvice
+)
+
+var tooManyReplies = fmt.Sprintf("ERR the command depends on more than %d results from several partitions", maxReplies) + splitAdvice
 
 // runParts runs the parts of a batch until one cannot be completed, and returns the number of their operations. The
 // router sends the other parts again, as it does when a store's budget is used up.
-func (r *round) runParts(c *call) (ran int) {
+func (r *round) runParts(c *call) (ran int, _ fate) {
 	r.first = false
 	for i, n := range c.command.Parts[:c.parts] {
-		if r.isFull(partTries) || r.id.Attempt > maxAttempts {
-			c.parts = i
-			break
-		}
 		before := r.mark()
-		outcome := r.runPart(c.command.Ops[ran : ran+int(n)])
-		if r.unreachable || outcome.Limited || outcome.Undone {
+		outcome := r.runPart(c.command.Ops[ran:ran+int(n)], r.isHurried(c, i))
+		if i == 0 && r.hurried && r.overworked {
+			return 0, postponed
+		}
+		if r.unreachable || outcome.Limited || outcome.Undone || r.overworked || r.isOutOfAttempts() {
 			r.rollBack(before)
 			c.parts = i
 			break
@@ -156,12 +188,23 @@ func (r *round) runParts(c *call) (ran int) {
 			break
 		}
 	}
-	return ran
+	return ran, stays
 }
 
-func (r *round) runPart(ops []kv.Op) kv.PartOutcome {
-	r.unreachable, r.overworked = false, false
-	return r.program.RunPart(ops)
+// runPart runs the operations of one caller, and charges them to the share of the call at hand.
+func (r *round) runPart(ops []kv.Op, hurried bool) kv.PartOutcome {
+	r.hurried, r.unreachable, r.overworked, r.replies, r.wary = hurried, false, false, 0, 0
+	if hurried && kv.HasScript(ops) {
+		r.overworked = true
+		return kv.PartOutcome{}
+	}
+	tries := r.tries
+	outcome := r.program.RunPart(ops)
+	r.shares.charge(r.current.shape, r.ctx.Now(), r.tries-tries)
+	if r.shares.isSlow(r.current.shape) {
+		r.slowShapes[r.current.shape] = true
+	}
+	return outcome
 }
 
 // A mark is a state of an attempt to which it can return.

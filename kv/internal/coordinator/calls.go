@@ -18,10 +18,13 @@ type call struct {
 	client  client
 	command kv.Command
 	bytes   int
-	arrived time.Duration
-	preset  []byte // its reply, if that does not depend on any data
+	number  uint64 // in the order of arrival
+	shape   shape
+	arrived time.Duration // or when its client was last told to keep waiting
+	preset  []byte        // its reply, if that does not depend on any data
 
 	// Of its round.
+	round   kv.StepID
 	seed    uint64
 	parts   int       // of its command that still run in this round
 	reply   []byte    // of the last attempt
@@ -48,13 +51,14 @@ type callQueue struct {
 	waiting []*call // for a round, the oldest first
 	byKey   map[callKey]*call
 	bytes   int
+	count   uint64 // of all calls that have arrived
 }
 
 const (
 	maxCalls      = 1 << 14
 	maxQueueBytes = 1 << 30
-	// maxQueueTime is how long a call waits for a round, unless a long round is getting on. Its client then sends it
-	// again, if it still wants it.
+	// maxQueueTime is how long a call waits for a round while the coordinator is not getting on. Its client then sends
+	// it again, if it still wants it.
 	maxQueueTime = 700 * time.Millisecond
 )
 
@@ -114,6 +118,8 @@ func (a *Actor) receiveCommand(from client, body []byte) {
 	if q.byKey == nil {
 		q.byKey = map[callKey]*call{}
 	}
+	q.count++
+	c.number, c.shape = q.count, shapeOf(c.command.Ops)
 	q.waiting, q.byKey[c.key], q.bytes = append(q.waiting, c), c, q.bytes+c.bytes
 }
 
@@ -157,13 +163,20 @@ func (a *Actor) refuseQueue(r message.Response, by time.Duration) {
 	})
 }
 
-// sendNotices keeps clients from giving up the calls that are in a long round, or wait for its end.
+// noteProgress records that a partition has done what a round has asked for.
+func (a *Actor) noteProgress() { a.progressed = true }
+
+// sendNotices keeps clients from giving up calls that have to wait although nothing has failed. It is called at each tick.
 func (a *Actor) sendNotices() {
-	if a.round == nil || !a.round.long {
+	gettingOn := a.progressed || (a.round != nil && a.round.long)
+	if a.progressed = false; !gettingOn || a.round == nil {
 		return
 	}
+	now := a.ctx.Now()
 	for _, c := range slices.Concat(a.round.calls, a.round.postponed, a.calls.waiting) {
-		c.arrived = a.ctx.Now()
-		a.respond(c.client, message.Response{Outcome: message.Working})
+		if a.round.long || now-c.arrived >= tickInterval {
+			c.arrived = now
+			a.respond(c.client, message.Response{Outcome: message.Working})
+		}
 	}
 }

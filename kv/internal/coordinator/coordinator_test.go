@@ -28,7 +28,7 @@ func TestCommandsAcrossPartitions(t *testing.T) {
 		{"LMOVE a c LEFT RIGHT", "[-WRONGTYPE Operation against a key holding the wrong kind of value]"},
 		{"lua redis.call('set', 'd', redis.call('lpop', 'a')) return redis.call('mget', 'c', 'd')", "[text y]"},
 		{"lua return redis.call('keys', '*')", "[a c d]"},
-		{"lua local r = redis.call('scan', 0, 'count', 2) return {r[2], redis.call('scan', r[1])}", "[a c 0 d]"},
+		{"lua local r = redis.call('scan', 0, 'count', 2) return {r[2], redis.call('scan', r[1])}", "[c d 0 a]"},
 		{"lua redis.call('set', 'b', redis.call('xadd', '{a}s', '*', 'f', 1)) return redis.call('dbsize')", "[5]"},
 		{"lua return redis.call('xrange', '{a}s', '-', '+')[1][1] == redis.call('get', 'b')", "[1]"},
 		{"lua redis.call('del', 'a', 'c') string.rep('x', 1e9)", "[-ERR script "},

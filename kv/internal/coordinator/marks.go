@@ -11,6 +11,7 @@ const (
 	markRepeated    = "coordinator/call-repeated"
 	markInDoubt     = "coordinator/decision-unknown"
 	markAborted     = "coordinator/call-undone"
+	markBug         = "coordinator/command-panicked"
 )
 
 // Marks returns the marks of the coordinator.
@@ -23,5 +24,6 @@ func Marks() []actors.Mark {
 		{Name: markRepeated, Meaning: "a decision was refused because one of its calls had run before or was not admitted"},
 		{Name: markInDoubt, Meaning: "a coordinator did not learn whether its round was committed"},
 		{Name: markAborted, Meaning: "a round committed nothing because its only call failed after a write"},
+		{Name: markBug, Meaning: "a command across partitions panicked, which must never happen"},
 	}
 }

@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -22,7 +23,8 @@ type round struct {
 	postponed  []*call // to the next round
 	steps      []*step // by partition; nil if the round has not used it
 	used       []*step // the same, in the order of their first use
-	long       bool    // its clients are told that it is getting on
+	long       bool    // it counts as getting on for as long as it lasts
+	work       int     // steps of all attempts
 	deciding   bool    // a decision has been sent, and its outcome is not known
 	tryRequest request // used again for each try
 	attempt
@@ -36,6 +38,9 @@ const (
 	// longBytes is the size of a round from which its steps may travel in pieces.
 	longBytes = 256 << 10
 )
+
+// bytesPerStep converts the bytes that an attempt sends and receives into work.
+const bytesPerStep = 8
 
 // keptOps is the room for operations that is kept for the next step of a partition.
 const keptOps = 128
@@ -66,17 +71,19 @@ func (a *Actor) runRound() {
 	r.end(nil)
 }
 
+// takeCalls moves the oldest waiting calls into the round. After a slow round, the calls of other shapes come first.
 func (r *round) takeCalls() {
-	q, n, ops, bytes := &r.Actor.calls, 0, 0, 0
-	for _, c := range q.waiting {
+	q, ops, bytes := &r.Actor.calls, 0, 0
+	for n, c := range preferQuickShapes(q.waiting, r.slowShapes) {
 		if n > 0 && (n == maxRoundCalls || ops+len(c.command.Ops) > maxRoundOps || bytes+c.bytes > maxRoundBytes) {
 			break
 		}
-		n, ops, bytes = n+1, ops+len(c.command.Ops), bytes+c.bytes
-		c.seed, c.parts = r.seed+uint64(n)*0x9e3779b97f4a7c15, max(len(c.command.Parts), 1)
+		r.calls, ops, bytes = append(r.calls, c), ops+len(c.command.Ops), bytes+c.bytes
+		c.round, c.seed, c.parts = r.id, r.seed+uint64(n+1)*0x9e3779b97f4a7c15, max(len(c.command.Parts), 1)
 	}
-	r.calls, r.long = slices.Clone(q.waiting[:n]), bytes > longBytes
-	q.waiting = slices.Delete(q.waiting, 0, n)
+	clear(r.slowShapes)
+	r.long = bytes > longBytes
+	q.waiting = slices.DeleteFunc(q.waiting, func(c *call) bool { return c.round == r.id })
 }
 
 // readTime asks the leader of partition 0 for the time of day, which is more reliable than this node's wall clock.
@@ -108,6 +115,7 @@ func (r *round) sendSteps() {
 		if s.needsSending() {
 			s.ops[0], s.id, s.results = r.header(s.partition).Op(kv.Step), r.id, nil
 			r.long = r.long || s.bytes > longBytes
+			r.work += s.bytes / bytesPerStep
 			requests = append(requests, r.submit(s.partition, s.ops...))
 		}
 	}
@@ -122,7 +130,13 @@ func (r *round) sendSteps() {
 		case q.Results[0].Code == kv.OK:
 			s.results, s.held, s.followed = q.Results, true, q.Followed
 			p.readSession().Observe(raft.Stamp(q.Stamp))
+			for i := range s.results {
+				r.work += len(s.results[i].Value) / bytesPerStep
+			}
 		}
+	}
+	if !slices.ContainsFunc(requests, func(q *request) bool { return q.Err != nil }) {
+		r.noteProgress()
 	}
 }
 
@@ -151,6 +165,7 @@ func (r *round) decide() {
 		return
 	}
 	r.deciding = false
+	r.noteProgress()
 	switch result := &q.Results[0]; result.Code {
 	case kv.OK:
 		for _, step := range d.Steps {
@@ -232,7 +247,10 @@ func (r *round) end(answers *heldAnswers) {
 		r.deliver(answers)
 	}
 	q := &r.Actor.calls
-	q.waiting = slices.Insert(q.waiting, 0, append(r.calls, r.postponed...)...)
+	if returned := append(r.calls, r.postponed...); len(returned) > 0 {
+		q.waiting = append(returned, q.waiting...)
+		slices.SortFunc(q.waiting, func(a, b *call) int { return cmp.Compare(a.number, b.number) })
+	}
 	r.round, r.calls = nil, nil
 }
 

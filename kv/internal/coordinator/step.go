@@ -77,6 +77,9 @@ func (p participants) Run(partition int, o *kv.Op, need kv.Need) kv.Result {
 	if r.unreachable = r.unreachable || r.isUnreachable(partition); r.unreachable {
 		return overLimit
 	}
+	if need == kv.Advisory {
+		return r.advise(s, o)
+	}
 	if len(r.emitted) >= maxOps || s.bytes+opBytes+o.Bytes() > kv.MaxLargeCommandBytes || s.args+len(o.Args) > kv.MaxLargeArgs {
 		return overLimit
 	}
@@ -85,16 +88,87 @@ func (p participants) Run(partition int, o *kv.Op, need kv.Need) kv.Result {
 		if result.Code == kv.OK && o.Publishes() {
 			r.messages = append(r.messages, published{r.current, r.program.Position(), partition})
 		}
+		r.noteResult(result)
 		return *result
 	}
-	if r.guessed = true; need == kv.Unneeded || need == kv.Doubtful && r.id.Attempt == 1 {
+	r.guessed = true
+	result := r.guess(s, o, need)
+	r.noteResult(&result)
+	return result
+}
+
+// guess returns a result for the last operation of a step.
+func (r *round) guess(s *step, o *kv.Op, need kv.Need) kv.Result {
+	needed := need == kv.Needed || (need == kv.Doubtful && r.id.Attempt > 1)
+	if !needed && r.wary == 0 {
 		return kv.Guess(o)
 	}
+	if !r.mayTry(needed) {
+		return overLimit
+	}
 	result := r.try(s)
-	if o.Kind == kv.Export && result.Code == kv.TooLarge { // the command may go on to name its other keys
+	switch {
+	case result.Code != kv.TooLarge || r.unreachable:
+	case !needed:
+		return kv.Guess(o)
+	case o.Kind == kv.Export: // the command may go on to name its other keys
 		return kv.Result{Code: kv.Absent}
 	}
 	return result
+}
+
+// noteResult stops guessing success for a while after an error, because errors come in series and each wrong guess may
+// cost an attempt. That while grows with the attempts, so a few errors cost few tries, and many cost few attempts.
+func (r *round) noteResult(result *kv.Result) {
+	switch result.Code {
+	case kv.Failed, kv.WrongType, kv.NotANumber, kv.Overflow, kv.TooLarge:
+		if r.id.Attempt > 1 {
+			r.wary = 1 << min(2*r.id.Attempt, 30)
+		}
+	default:
+		r.wary = max(r.wary-1, 0)
+	}
+}
+
+// mayTry reports whether the part at hand may ask a replica for another result. Only the replies that it needs count
+// towards its limit.
+func (r *round) mayTry(needed bool) bool {
+	if needed {
+		r.replies++
+	}
+	limit := maxSharedReplies
+	if r.first {
+		limit = maxReplies
+	}
+	r.overworked = r.overworked || r.hurried || r.replies > limit
+	return !r.overworked
+}
+
+// advise asks the leader of a step's partition for the result of a read that is not part of the step.
+func (r *round) advise(s *step, o *kv.Op) kv.Result {
+	if !r.mayTry(true) {
+		return overLimit
+	}
+	s.tried = 1 // the leader begins another trial
+	q := &r.tryRequest
+	q.Ops, q.Partition, q.Session = append(q.Ops[:0], r.header(s.partition).Op(kv.Try), *o), s.partition, nil
+	if !r.sendTry(q) {
+		return overLimit
+	}
+	return q.Results[1]
+}
+
+// sendTry waits for the results of a try. It reports false if the partition is unreachable.
+func (r *round) sendTry(q *request) bool {
+	r.tries++
+	r.send(q)
+	r.awaitOrGiveUp(q)
+	if q.Err != nil {
+		r.partitions[q.Partition].failedUntil, r.unreachable = r.ctx.Now()+failurePause, true
+		return false
+	}
+	r.noteProgress()
+	return true
 }
 
 // maxTryOps limits the operations of one try.
@@ -104,20 +178,12 @@ const maxTryOps = 1024
 // node, if there is one. It may lack recent writes, so later attempts ask the leader.
 func (r *round) try(s *step) kv.Result {
 	for s.misses <= 3 {
-		if r.tries++; r.tries > maxTries || !r.first && r.tries > 2*partTries {
-			r.overworked = true
-			break
-		}
-		r.long = r.long || r.tries > partTries
 		q := &r.tryRequest
 		if q.Ops, q.Partition, q.Session = r.untried(s), s.partition, nil; r.id.Attempt == 1 && s.misses < 2 {
 			q.Session = r.partitions[s.partition].readSession()
 		}
-		r.send(q)
-		r.awaitOrGiveUp(q)
 		switch {
-		case q.Err != nil:
-			r.partitions[s.partition].failedUntil, r.unreachable = r.ctx.Now()+failurePause, true
+		case !r.sendTry(q):
 			return overLimit
 		case q.Results[0].Code != kv.OK:
 			s.tried, s.misses = 1, s.misses+1

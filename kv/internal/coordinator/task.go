@@ -84,6 +84,7 @@ func (a *Actor) pace(steps int) {
 	if t.cancelled {
 		panic(cancelled{})
 	}
+	a.round.work += steps
 	if t.steps += steps; t.steps < sliceSteps {
 		return
 	}

@@ -117,7 +117,7 @@ func scanKeys(r *request) {
 		renderPage(&r.out, 0, nil)
 	default:
 		op.Key = s.cursors.get(cursor)
-		r.call.Partition, op.Cursor = decodeCursor(cursor, m.Partitions())
+		r.call.Partition, op.Cursor = kv.ParseScanCursor(cursor, m.Partitions())
 		r.replyWith(op, renderScan)
 	}
 }
@@ -166,7 +166,7 @@ func renderScan(w *reply.Writer, r *request) {
 	var cursor uint64
 	m, onlyEmptyKey := s.config.Store.Map(), r.call.Ops[0].End != nil // which is in the first partition
 	if partition < m.Partitions() && !onlyEmptyKey {
-		cursor = encodeCursor(partition, m.Partitions(), next)
+		cursor = kv.ScanCursor(partition, m.Partitions(), next)
 		if m.Level < kv.LargeLevel {
 			s.cursors.put(cursor, next)
 		}

@@ -62,7 +62,7 @@ func TestScanContinuesAnywhere(t *testing.T) {
 				}
 				for key := range seen {
 					p := ring.Partition(ring.Slot([]byte(key)), len(f.stores))
-					if c.deletes && page%8 == 0 && encodeCursor(p, len(f.stores), []byte(key)) == n {
+					if c.deletes && page%8 == 0 && kv.ScanCursor(p, len(f.stores), []byte(key)) == n {
 						nodes[0].expect("DEL "+key, ":1\r\n")
 						delete(seen, key)
 					}
@@ -97,18 +97,7 @@ func TestScanWithLeadersOfOlderRelease(t *testing.T) {
 	}
 }
 
-func TestCursors(t *testing.T) {
-	for _, partitions := range []int{1, 3, 64, ring.Slots} {
-		cursor := encodeCursor(partitions-1, partitions, []byte("key"))
-		if p, position := decodeCursor(cursor, partitions); p != partitions-1 || position != kv.Cursor([]byte("key"), hashBits(partitions)) {
-			t.Errorf("%d partitions: cursor %d is %d in partition %d", partitions, cursor, position, p)
-		}
-		for _, foreign := range []uint64{uint64(partitions), 99999999, 1 << 53, 1<<64 - 1} {
-			if p, position := decodeCursor(foreign, partitions); p != 0 || position != 0 {
-				t.Errorf("%d partitions: cursor %d does not start again", partitions, foreign)
-			}
-		}
-	}
+func TestCursorKeysAreBounded(t *testing.T) {
 	var c cursorKeys
 	for i := range uint64(maxCursors + 1) {
 		c.put(i, []byte("key"))
@@ -117,7 +106,7 @@ func TestCursors(t *testing.T) {
 		t.Error("it must forget the oldest cursor, and no other")
 	}
 	for i := range uint64(2 * maxCursorBytes / kv.MaxKeyBytes) {
-		c.put(cursorMark+i, make([]byte, kv.MaxKeyBytes))
+		c.put(2*maxCursors+i, make([]byte, kv.MaxKeyBytes))
 	}
 	if len(c.keys) > maxCursorBytes/kv.MaxKeyBytes {
 		t.Errorf("%d long keys are kept", len(c.keys))

@@ -1,0 +1,87 @@
+package kv
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/understudy-kv/understudy/ring"
+)
+
+func TestScanCursors(t *testing.T) {
+	for _, partitions := range []int{1, 3, 64, 4096, ring.Slots} {
+		long, short := ScanCursor(partitions-1, partitions, []byte("key")), scriptCursor(partitions-1, partitions, "key")
+		if long >= 1<<53 || (short >= 1e14 && partitions < ring.Slots) {
+			t.Errorf("%d partitions: the cursors %d and %d are too long", partitions, long, short)
+		}
+		c := filled(t, "other", "key")
+		for _, cursor := range []uint64{long, short} {
+			if p, position := ParseScanCursor(cursor, partitions); p != partitions-1 || c.store.findCursor(position) != "key" {
+				t.Errorf("%d partitions: cursor %d is %d in partition %d", partitions, cursor, position, p)
+			}
+		}
+		for _, foreign := range []uint64{uint64(partitions), 99999999, Cursor([]byte("key"), 45), 1 << 53, 1<<64 - 1} {
+			if p, position := ParseScanCursor(foreign, partitions); p != 0 || position != 0 {
+				t.Errorf("%d partitions: cursor %d does not start again", partitions, foreign)
+			}
+		}
+	}
+}
+
+// newScanClient returns partition 1 of 4, which holds the hash tag c.
+func newScanClient(t *testing.T, level uint64) *client {
+	c := newClient(t)
+	c.stamp++
+	c.store.Apply(c.stamp, RaisePartition(level, 1, 4))
+	c.logs("ok ok ok", lineOp("set {c}1 v"), lineOp("set {c}2 v"), lineOp("set {c}3 v"))
+	return c
+}
+
+func TestScriptInOnePartitionAcceptsEveryCursor(t *testing.T) {
+	c := newScanClient(t, CorrectionLevel)
+	for cursor, want := range map[uint64]string{
+		0: "{c}1 {c}2 {c}3", 1: "{c}1 {c}2 {c}3", 2: "", ScanCursor(0, 4, []byte("b")): "{c}1 {c}2 {c}3",
+		ScanCursor(1, 4, []byte("{c}2")): "{c}2 {c}3", scriptCursor(1, 4, "{c}3"): "{c}3", ScanCursor(3, 4, []byte("a")): "",
+	} {
+		text := "return table.concat(redis.call('scan', ARGV[1], 'match', '{c}*')[2], ' ')"
+		c.logs(strings.TrimSpace(fmt.Sprintf("$%d %s", len(want), want)), script(text, strconv.FormatUint(cursor, 10)))
+	}
+}
+
+func TestCursorOfScriptDependsOnLevel(t *testing.T) {
+	for level, want := range map[uint64]uint64{CorrectionLevel - 1: Cursor([]byte("{c}2"), 45), CorrectionLevel: scriptCursor(1, 4, "{c}2")} {
+		newScanClient(t, level).logs(fmt.Sprint(":", want), script("return tonumber(redis.call('scan', 0, 'match', '{c}*', 'count', 1)[1])"))
+	}
+}
+
+func TestScriptContinuesScanAtKeyThatItHasDeleted(t *testing.T) {
+	newScanClient(t, CorrectionLevel).logs("*1 $4 {c}3", script(`local cursor = redis.call('scan', 0, 'match', '{c}*', 'count', 1)[1]
+		redis.call('del', '{c}2')
+		return redis.call('scan', cursor, 'match', '{c}*')[2]`))
+}
+
+// Only the replica that has answered a read knows where its scan ended, so a logged script must not use that.
+func TestLoggedScriptIgnoresScansOfReads(t *testing.T) {
+	c := newScanClient(t, CorrectionLevel)
+	c.scan(Op{Limit: 1})
+	c.logs(":1", lineOp("del {c}2"))
+	cursor := strconv.FormatUint(ScanCursor(1, 4, []byte("{c}2")), 10)
+	c.logs("*2 $4 {c}1 $4 {c}3", script("return redis.call('scan', ARGV[1], 'match', '{c}*')[2]", cursor))
+}
+
+func TestScriptCursorAvoidsKeyWithCursorOfLowerKey(t *testing.T) {
+	const partitions = 4096 // which leave 32 bits for the hash
+	seen := map[uint64]string{}
+	var low, high string
+	for i := 0; low == ""; i++ {
+		high = fmt.Sprintf("{c}%07d", i)
+		cursor := scriptCursor(0, partitions, high)
+		low, seen[cursor] = seen[cursor], high
+	}
+	c := newClient(t)
+	c.stamp++
+	c.store.Apply(c.stamp, RaisePartition(CorrectionLevel, ring.Partition(ring.Slot([]byte("c")), partitions), partitions))
+	c.logs("ok ok", op(Put, low, ""), op(Put, high, ""))
+	c.logs("$1 0", script("return redis.call('scan', 0, 'match', '{c}*', 'count', 1)[1]"))
+}
