@@ -16,6 +16,7 @@ type Rounds struct {
 	term, epoch  uint64         // of the last OpenEpoch that was accepted
 	decisions    []raft.Stamp   // of all Decides that have run, ascending
 	longestWait  int
+	mostAttempts uint64
 }
 
 // A participant is what the log of a partition says about its locks.
@@ -67,6 +68,12 @@ func (r *Rounds) Decided(partition int) bool {
 func (r *Rounds) TakeLongestWait() (rounds int) {
 	rounds, r.longestWait = r.longestWait, 0
 	return rounds
+}
+
+// TakeMostAttempts returns the highest attempt of any step since the last call.
+func (r *Rounds) TakeMostAttempts() (attempts uint64) {
+	attempts, r.mostAttempts = r.mostAttempts, 0
+	return attempts
 }
 
 func (p *participant) isLocked() bool { return p.locksAll || len(p.locks) > 0 }
@@ -196,6 +203,7 @@ func (r *Rounds) stepped(p *participant, e raft.Entry, ops []kv.Op, results []kv
 	if ops = ops[1:]; code == kv.Aborted {
 		ops = nil
 	}
+	r.mostAttempts = max(r.mostAttempts, h.ID.Attempt)
 	next := &pendingStep{id: h.ID, stamp: e.Stamp, keys: locationsOf(ops)}
 	watched := slices.Concat(next.keys, p.settled)
 	if p.pending != nil {

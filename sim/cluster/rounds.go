@@ -13,6 +13,9 @@ import (
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 
+// markCoordinatorBug is the only trace of a panic in an attempt whose results are discarded.
+const markCoordinatorBug = "coordinator/command-panicked"
+
 // watchRounds adds the checks of work across partitions.
 func (r *run) watchRounds() {
 	if r.places.Partitions() == 1 {
@@ -20,6 +23,11 @@ func (r *run) watchRounds() {
 	}
 	r.monitor.rounds = check.NewRounds(r.monitor.contract, r.places.Partitions(), func(partition int) check.Store {
 		return r.withFirstLevel(node.NewMachine(sessionTTL(r.plan)), partition).(check.Store)
+	})
+	r.world.Observe(sim.KindsOf(sim.Marked), func(e *sim.Event) {
+		if e.Text == markCoordinatorBug {
+			r.monitor.fail(check.NoPanic, check.Node(e.Node), "a command or script panicked in the coordinator")
+		}
 	})
 	if slices.ContainsFunc(r.plan.Strikes, func(s plan.Strike) bool { return s.Target.Phase != "" }) {
 		r.world.Observe(sim.KindsOf(sim.Sent, sim.Shown), r.observePhases)

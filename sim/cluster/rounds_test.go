@@ -100,3 +100,15 @@ func TestStrikeWaitsForItsPhase(t *testing.T) {
 		t.Errorf("no step was between its decision and its release when the coordinator crashed at %v", r.world.Now())
 	}
 }
+
+func TestRoundWorkScriptsReachTheirEnd(t *testing.T) {
+	for _, next := range roundWorkScripts {
+		r := roundsRun(t, func(*parts) {})
+		r.play([]step{{next.name, func(s *script) {
+			began := s.world.Now()
+			if next.play(s); s.ended || s.world.Now() == began || len(r.violations) > 0 {
+				t.Errorf("%s: was skipped or ended early: %v", s.name, r.violations)
+			}
+		}}})
+	}
+}

@@ -32,8 +32,16 @@ const (
 // checkRoundScripts plays the scripts of work across partitions.
 func (r *run) checkRoundScripts() {
 	if r.plan.Work.Families() > 0 && r.monitor.rounds != nil && r.plan.Volume() == 0 && r.runsScripts() {
-		r.play(roundScripts)
+		r.play(r.roundScripts())
 	}
+}
+
+// roundScripts returns the scripts for the plan. Only a workload of transfers, which is about rounds, pays for all.
+func (r *run) roundScripts() []step {
+	if r.plan.Work.Transfers == 0 {
+		return roundScripts
+	}
+	return slices.Concat(roundWorkScripts, roundScripts)
 }
 
 // counter returns an operation on the script's counter in a partition.
