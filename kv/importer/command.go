@@ -14,6 +14,8 @@ type command struct {
 	// keys are those that it reads or writes. They are nil if only the source knows the command.
 	keys []dbKey
 	ops  []kv.Op
+	// results are those of ops, once the cluster has run them.
+	results []kv.Result
 	// failed says that the cluster cannot run the command, or has answered it with an error.
 	failed bool
 	// keepsFieldTTLs marks an HSET that stands for HSETEX KEEPTTL, which is only right if no field has a deadline.

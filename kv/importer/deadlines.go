@@ -3,9 +3,11 @@ package importer
 import (
 	"hash/maphash"
 	"maps"
+	"slices"
 
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/redis"
+	"github.com/understudy-kv/understudy/kv/reply"
 )
 
 // clockMargin is how far the clocks of the source, the import and the cluster may differ, in milliseconds.
@@ -80,6 +82,42 @@ func (t *deadlineTable) expiredEarly(c *command, now int64) bool {
 		}
 	}
 	return false
+}
+
+// probeFields makes an HDEL that may be an expiry read the deadlines of its fields first, for [deadlineTable.isExpiry].
+func (t *deadlineTable) probeFields(c *command) {
+	if !c.is("hdel") || c.failed {
+		return
+	}
+	if _, fields := t.get(c.keys[0]); fields != (span{}) {
+		count := decimal(int64(len(c.args) - 2))
+		probe := translate(c.db, slices.Concat(words("hpexpiretime"), c.args[1:2], words("fields", string(count)), c.args[2:]))
+		c.ops = append(probe.ops, c.ops...)
+	}
+}
+
+// isExpiry reports whether a command that has been applied only removed a key or fields whose time was up. A source
+// replicates an expiry with the same commands that a client uses to delete.
+func (t *deadlineTable) isExpiry(c *command, now int64) bool {
+	if c.failed || len(c.keys) != 1 || !c.is("del", "unlink", "hdel") {
+		return false
+	}
+	if !c.is("hdel") {
+		deadline, _ := t.get(c.keys[0])
+		return c.results[0].Number == 0 || (deadline != 0 && deadline <= now+clockMargin)
+	}
+	if len(c.results) == 1 {
+		return string(c.results[0].Value) == ":0\r\n"
+	}
+	deadlines, rest, _ := reply.First(c.results[0].Value) // the cluster has encoded it
+	for range deadlines.Len {
+		var item reply.Value
+		item, rest, _ = reply.First(rest)
+		if deadline, _ := redis.ParseInt(item.Text); deadline == noDeadline || deadline > now+clockMargin {
+			return false
+		}
+	}
+	return true
 }
 
 // update notes the deadlines that a command sets, moves or removes.

@@ -7,9 +7,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"hash/maphash"
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync/atomic"
 
@@ -22,6 +24,10 @@ type File struct {
 	// Exactly one of these is set. A stream can be read only once.
 	section *io.SectionReader
 	stream  *bufio.Reader
+	// path is set for a regular file.
+	path string
+	// wholeAOF says that the file is the base of an append-only directory that holds no further commands.
+	wholeAOF bool
 }
 
 // OpenFile checks that r begins like an RDB file, and otherwise tries to say what it is. The name is for messages.
@@ -34,13 +40,17 @@ func OpenFile(ctx context.Context, name string, r io.Reader) (*File, error) {
 		case err != nil:
 			return nil, err
 		case info.IsDir():
-			return nil, explainDirectory(name)
+			return nil, explainDirectory(file.Name())
 		case info.Mode().IsRegular():
 			at, err := file.Seek(0, io.SeekCurrent)
 			if err != nil {
 				return nil, err
 			}
 			f.section = io.NewSectionReader(file, at, info.Size()-at)
+			f.path = file.Name()
+			if f.wholeAOF, err = checkManifest(f.path); err != nil {
+				return nil, err
+			}
 		}
 	}
 	var start []byte
@@ -59,7 +69,7 @@ func OpenFile(ctx context.Context, name string, r io.Reader) (*File, error) {
 	case bytes.HasPrefix(start, gzipMagic):
 		return f, nil
 	}
-	if err := recognize(start); err != nil {
+	if err := recognize(start, f.path); err != nil {
 		return nil, fmt.Errorf("%s %w", name, err)
 	}
 	return f, nil
@@ -85,13 +95,14 @@ func (f *File) reader() io.Reader {
 
 const (
 	sniffBytes = 512
-	aofAdvice  = "only RDB data can be imported. Start Redis on it, and then run SAVE or import from redis://"
+	zstdMagic  = "\x28\xb5\x2f\xfd"
 )
 
 var gzipMagic = []byte{0x1f, 0x8b}
 
-// recognize returns nil if data begins like an RDB file. Otherwise the error completes a sentence about the data.
-func recognize(start []byte) error {
+// recognize returns nil if data begins like an RDB file. Otherwise the error completes a sentence about the data. The
+// path is empty unless the data is that of a file.
+func recognize(start []byte, path string) error {
 	has := func(prefixes ...string) bool {
 		for _, prefix := range prefixes {
 			if bytes.HasPrefix(start, []byte(prefix)) {
@@ -100,9 +111,15 @@ func recognize(start []byte) error {
 		}
 		return false
 	}
+	// pzstd and other tools begin with a skippable frame, which has one of 16 magic numbers.
+	if len(start) >= 4 && start[0]&0xf0 == 0x50 && string(start[1:4]) == "\x2a\x4d\x18" {
+		start = []byte(zstdMagic)
+	}
 	for _, c := range []struct{ magic, format, tool string }{
-		{"\x28\xb5\x2f\xfd", "zstd", "zstd -dc"}, {"\xfd7zXZ\x00", "xz", "xz -dc"}, {"BZh", "bzip2", "bzip2 -dc"},
+		{zstdMagic, "zstd", "zstd -dc"}, {"\xfd7zXZ\x00", "xz", "xz -dc"}, {"BZh", "bzip2", "bzip2 -dc"},
 		{"\x04\x22\x4d\x18", "lz4", "lz4 -dc"}, {"PK\x03\x04", "zip", "unzip -p"}, {string(gzipMagic), "gzip twice", "gzip -dc"},
+		{"\x02\x21\x4c\x18", "lz4", "lz4 -dc"}, {"\x89LZO", "lzop", "lzop -dc"}, {"LZIP", "lzip", "lzip -dc"},
+		{"7z\xbc\xaf", "7-Zip", "7z x -so"}, {"\x5d\x00\x00", "lzma", "xz -dc"},
 	} {
 		if has(c.magic) {
 			return fmt.Errorf("is compressed with %s; use '%s FILE | understudy import -'", c.format, c.tool)
@@ -116,13 +133,13 @@ func recognize(start []byte) error {
 	case len(start) > 262 && string(start[257:262]) == "ustar":
 		return errors.New("is a tar archive; extract the RDB file from it")
 	case beginsWithCommand(start):
-		return errors.New("is an append-only file (AOF) or another list of commands; " + aofAdvice)
+		return errors.New("is an append-only file (AOF) or another list of commands; " + adviceForAOF(path))
 	case has("file ") && bytes.Contains(start, []byte(" seq ")):
-		return errors.New("is the manifest of an append-only directory (AOF); " + aofAdvice)
+		return errors.New("is the manifest of an append-only directory (AOF); " + adviceForManifest(path))
 	case has("age-encryption.org/", "-----BEGIN ", "Salted__"):
 		return errors.New("is encrypted; decrypt it into 'understudy import -'")
-	case has("user "):
-		return errors.New("is a file of users; give it to --users, together with the RDB file")
+	case has("user ", "\ufeffuser "):
+		return errors.New("is a file of users; give it to --users")
 	}
 	return fmt.Errorf("is not an RDB file: at offset 0 it has %q instead of REDIS or VALKEY", start[:min(len(start), 16)])
 }
@@ -137,7 +154,7 @@ func explainDirectory(path string) error {
 	for _, e := range entries {
 		switch name := e.Name(); {
 		case strings.HasSuffix(name, ".manifest"):
-			return fmt.Errorf("%s is an append-only directory (AOF); %s", path, aofAdvice)
+			return fmt.Errorf("%s is an append-only directory (AOF); %s", path, adviceForManifest(filepath.Join(path, name)))
 		case strings.HasSuffix(name, ".rdb"):
 			hint = fmt.Sprintf(", such as %q", filepath.Join(path, name))
 		}
@@ -146,44 +163,115 @@ func explainDirectory(path string) error {
 }
 
 // File imports a file. Unless that is a stream, it is checked completely before anything is written.
-func (im *Importer) File(ctx context.Context, f *File) (Report, error) {
+func (im *Importer) File(ctx context.Context, f *File) (Report, error) { return im.Files(ctx, f) }
+
+// Files imports the files of several shards, which must have no key in common. All files that are not streams are
+// checked completely before anything is written.
+func (im *Importer) Files(ctx context.Context, files ...*File) (Report, error) {
 	err := im.prepare(ctx)
-	if err == nil && (f.section != nil || im.options.Cluster == nil) {
-		err = im.readFile(ctx, f, Checking, nil)
-	}
-	if err == nil && im.options.Cluster != nil {
-		err = im.readFile(ctx, f, Loading, im.newWriter(1))
+	if err == nil {
+		err = im.readFiles(ctx, files)
 	}
 	return im.report(), err
 }
 
-// readFile makes one pass over a file.
-func (im *Importer) readFile(ctx context.Context, f *File, phase Phase, w *writer) error {
-	size := int64(-1)
-	if f.section != nil {
-		size = f.section.Size()
+func (im *Importer) readFiles(ctx context.Context, files []*File) error {
+	var owners *keyOwners
+	if len(files) > 1 {
+		owners = newKeyOwners(files)
+	}
+	if im.options.Cluster == nil {
+		return im.pass(ctx, files, Checking, owners)
+	}
+	regular := slices.DeleteFunc(slices.Clone(files), func(f *File) bool { return f.section == nil })
+	if err := im.pass(ctx, regular, Checking, owners); err != nil {
+		return err
+	}
+	if len(regular) == len(files) {
+		owners = nil // all keys have been compared
+	}
+	return im.pass(ctx, files, Loading, owners)
+}
+
+// pass reads each file once.
+func (im *Importer) pass(ctx context.Context, files []*File, phase Phase, owners *keyOwners) error {
+	var size int64
+	for _, f := range files {
+		if f.section == nil {
+			size = -1
+			break
+		}
+		size += f.section.Size()
 	}
 	im.begin(phase, size)
+	for _, f := range files {
+		l := im.newLoader(nil)
+		if phase == Loading {
+			l.writer = im.newWriter(1)
+		} else {
+			l.validateOnly = im.options.Cluster != nil
+		}
+		if owners != nil {
+			l.claim = owners.claimsOf(f)
+		}
+		if err := im.readFile(ctx, f, l); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (im *Importer) readFile(ctx context.Context, f *File, l *loader) error {
 	in, name, err := f.decompressed(&im.read)
 	if err != nil {
 		return err
 	}
-	l := loader{tally: &im.tally, writer: w}
 	end, err := l.readRDB(ctx, in)
 	if _, malformed := errors.AsType[*rdb.Error](err); malformed {
 		return fmt.Errorf("cannot read %s %w", name, err)
 	} else if err != nil {
 		return err
 	}
-	if l.aux["aof-base"] == "1" || l.aux["aof-preamble"] == "1" {
-		im.tally.warn("This is the base of an append-only file (AOF). Writes that Redis logged in other files after it are not included.")
+	if l.aux["aof-base"] == "1" && !f.wholeAOF {
+		im.tally.omit(commandsAfterBase, 0, []byte(f.name))
+		im.tally.warn("The base of an append-only directory (AOF) lacks the writes that Redis logged in other files after it. " +
+			"Name the file in its directory, so that the import can check for such writes.")
 	}
-	if err := l.readTrailer(in, end); ctx.Err() != nil && err != nil {
+	if newer := newerAOF(f.path); newer != "" {
+		im.tally.warn(fmt.Sprintf("%s is newer than %s. If Redis runs with appendonly yes, it loads that instead, and the import lacks "+
+			"the latest writes.", newer, f.name))
+	}
+	if err := l.readTrailer(in, end, f.path); ctx.Err() != nil && err != nil {
 		return ErrInterrupted
 	} else if err != nil {
 		return fmt.Errorf("%s %w", name, err)
 	}
 	return nil
+}
+
+// keyOwners finds keys that occur in two files. One of the two values would be lost, and nothing says which is newer.
+type keyOwners struct {
+	files []*File
+	seed  maphash.Seed
+	owner map[uint64]int32 // the index of a file, by the hash of a key
+}
+
+func newKeyOwners(files []*File) *keyOwners {
+	return &keyOwners{files: files, seed: maphash.MakeSeed(), owner: map[uint64]int32{}}
+}
+
+// claimsOf returns a function that records a key of a file, and fails if another file has the key.
+func (o *keyOwners) claimsOf(f *File) func(*rdb.Item) error {
+	index := int32(slices.Index(o.files, f))
+	return func(it *rdb.Item) error {
+		hash := maphash.Bytes(o.seed, it.Key) + uint64(it.DB)
+		if other, taken := o.owner[hash]; taken && other != index {
+			return fmt.Errorf("the key %s of database %d is in both %s and %s; name one file for each shard, or import the files "+
+				"one by one with --replace, so that the last one wins", quote(it.Key), it.DB, o.files[other].name, f.name)
+		}
+		o.owner[hash] = index
+		return nil
+	}
 }
 
 // decompressed returns the RDB data, and the name to which offsets in it refer.
@@ -201,7 +289,7 @@ func (f *File) decompressed(read *atomic.Int64) (in *bufio.Reader, name string, 
 	if err != nil && err != io.EOF {
 		return nil, "", fmt.Errorf("cannot read %s at offset %d: %w", name, len(start), err)
 	}
-	if err := recognize(start); err != nil {
+	if err := recognize(start, ""); err != nil {
 		return nil, "", fmt.Errorf("%s %w", name, err)
 	}
 	return in, name, nil
@@ -220,13 +308,13 @@ func (r gzipReader) Read(b []byte) (int, error) {
 
 // readTrailer reads what follows the RDB data, which also verifies the checksum of gzip. Redis ignores such bytes, but
 // some of them are data that would be lost silently. The error completes a sentence about the file.
-func (l *loader) readTrailer(in *bufio.Reader, end int64) error {
+func (l *loader) readTrailer(in *bufio.Reader, end int64, path string) error {
 	start, _ := in.Peek(markBytes + 1) // an error recurs below
 	switch {
 	case beginsWithCommand(start):
-		return fmt.Errorf("is an append-only file (AOF): commands follow its RDB preamble at offset %d; %s", end, aofAdvice)
-	case recognize(start) == nil:
-		return fmt.Errorf("has a second RDB file at offset %d; import the files one by one, with --replace", end)
+		return fmt.Errorf("is an append-only file (AOF): commands follow its RDB preamble at offset %d; %s", end, adviceForAOF(path))
+	case recognize(start, "") == nil:
+		return fmt.Errorf("has a second RDB file at offset %d; name the files separately", end)
 	}
 	// "redis-cli --rdb -" cannot remove the mark that ends a diskless transfer.
 	isMark := len(start) == markBytes && len(bytes.Trim(start, "0123456789abcdef")) == 0

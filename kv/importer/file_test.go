@@ -133,6 +133,7 @@ func TestWhatIsNotAnRDBFileIsNamed(t *testing.T) {
 		"commands follow its RDB":       append(slices.Clone(valid), "*1\r\n$5\r\nMULTI\r\n"...),
 		"manifest":                      []byte("file appendonly.aof.1.base.rdb seq 1 type b\n"),
 		"compressed with zstd":          []byte("\x28\xb5\x2f\xfd...."),
+		"zstd -dc":                      []byte("\x50\x2a\x4d\x18\x04\x00\x00\x00"), // from pzstd
 		"of the file is a tar archive":  zipped(append(make([]byte, 257), "ustar\x0000"...)),
 		"second RDB file at offset":     slices.Concat(valid, valid),
 		`at offset 0 it has "\x1b[2J{"`: []byte("\x1b[2J{"),
@@ -290,7 +291,7 @@ func TestUsers(t *testing.T) {
 		"\nalice on":                    `line 2: it must begin with "user"`,
 		"user a on\nuser a off":         "occurs twice",
 		"user a +@json":                 `unknown rule "+@json"`,
-		"user a on >secret secret-typo": `the rules of the user "a" are invalid`,
+		"user a on >secret secret-typo": `the user "a" has an invalid rule at position 3`,
 	} {
 		_, err := importer.ReadUsers(strings.NewReader(file))
 		if requireError(t, err, want); strings.Contains(err.Error(), "secret") {

@@ -2,7 +2,6 @@ package importer
 
 import (
 	"bufio"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -32,18 +31,21 @@ type follower struct {
 	repairs   repairs
 	// lacksKeepTTL is set for a server before Redis 6.
 	lacksKeepTTL bool
+	// firstRole is the role of the source before the follower connected.
+	firstRole role
 
 	position           int64 // the offset up to which the stream has been applied
 	commands, recopied int64
 	lastWrite          time.Time
-	lastWriteEnd       int64 // the offset after the last write that cannot be an expiry
+	lastWriteEnd       int64 // the offset after the last write that is not an expiry
 	stillWritten       bool
 
-	// The monitor and Progress share these. See live.go.
+	// The monitor and Progress share these. See monitor.go.
 	mu                   sync.Mutex
 	ahead                []sample // that position has not reached
 	sampledAt, settledAt time.Time
 	monitorErr           error
+	masterLinkDown       bool
 	shown                Lag
 	shownWrite           time.Time
 	following            bool
@@ -59,33 +61,30 @@ func (im *Importer) newFollower(s *shard, shards int) *follower {
 // connect checks that the shard's offset can be measured, and asks for a snapshot.
 func (f *follower) connect(ctx context.Context) error {
 	f.settledAt = time.Now()
-	return persist(ctx, min(f.options.Timeout, dialTimeout), func() error {
-		err := f.control.use(ctx, func(c *conn) error {
-			info, err := c.do("INFO", "replication")
-			if err == nil && infoField(info.Text, "master_repl_offset") == "" {
+	timeout := min(f.options.Timeout, dialTimeout)
+	err := persist(ctx, timeout, func() error {
+		return f.control.use(ctx, func(c *conn) (err error) {
+			if f.firstRole, err = askRole(c); err == nil && f.firstRole.offset < 0 {
 				return &refusal{"INFO", "no replication offset"}
-			}
-			if infoField(info.Text, "role") == "slave" {
-				f.tally.warn("The source is a replica. The import cannot tell whether it has all writes of its master.")
 			}
 			return err
 		})
-		if err == nil {
-			f.link, err = openLink(ctx, f.shard)
+	})
+	if err != nil {
+		return err
+	}
+	if f.options.Cluster != nil { // the operator must not learn of a doubt only after the switch-over
+		if _, _, err := f.shard.currentMaster(ctx, f.firstRole); err != nil && ctx.Err() == nil {
+			f.notify("Unless this changes, the import will fail at its end: %v. Consider importing from the master.", err)
 		}
+	}
+	if f.firstRole.needsReplicas && f.firstRole.master == "" {
+		f.notify("%v counts the import toward min-replicas-to-write, so it accepts writes with one real replica fewer.", f.shard.source)
+	}
+	return persist(ctx, timeout, func() (err error) {
+		f.link, err = openLink(ctx, f.shard)
 		return err
 	})
-}
-
-// errOtherHistory means that an offset does not refer to the stream that is being followed.
-var errOtherHistory = errors.New("the replication ID of the source has changed")
-
-// offsetIn returns the replication offset in a reply to INFO.
-func (f *follower) offsetIn(info []byte) (int64, error) {
-	if _, history := f.link.current(); infoField(info, "master_replid") != history {
-		return 0, errOtherHistory
-	}
-	return strconv.ParseInt(infoField(info, "master_repl_offset"), 10, 64)
 }
 
 func (f *follower) loadSnapshot(ctx context.Context, alone bool) error {
@@ -98,7 +97,8 @@ func (f *follower) loadSnapshot(ctx context.Context, alone bool) error {
 	}
 	f.enter(Loading, size)
 	in := bufio.NewReaderSize(countingReader{r, &f.read}, readBufferBytes)
-	l := loader{tally: &f.tally, writer: f.writer, visit: func(it *rdb.Item) bool {
+	l := f.newLoader(f.writer)
+	l.visit = func(it *rdb.Item) bool {
 		if !f.shard.owns(it.Key) {
 			f.tally.omit("key in a slot that its master does not serve", it.DB, it.Key)
 			return false
@@ -107,7 +107,7 @@ func (f *follower) loadSnapshot(ctx context.Context, alone bool) error {
 			f.deadlines.set(dbKey{it.DB, string(it.Key)}, it.ExpiresAt, fields)
 		}
 		return true
-	}}
+	}
 	if _, err = l.readRDB(ctx, in); err == nil {
 		_, err = io.Copy(io.Discard, in) // up to the end of the transfer
 	}
@@ -122,14 +122,9 @@ func (f *follower) loadSnapshot(ctx context.Context, alone bool) error {
 	return err
 }
 
-const (
-	pollInterval = 20 * time.Millisecond
-	// quietTime is how long a draining follower watches for further writes. It waits for stale keys up to drainTime
-	// if the writes go on.
-	quietTime, drainTime = time.Second, 5 * time.Second
-)
+const pollInterval = 20 * time.Millisecond
 
-// follow applies the stream. Once drain is closed, it continues up to the source's offset at that time.
+// follow applies the stream until drain is closed, and then switches over.
 func (f *follower) follow(ctx, interrupt context.Context, drain <-chan struct{}) error {
 	f.tally.update(func(r *Report) { r.Started = true })
 	f.writer.written = new(atomic.Int64) // keys that are copied again do not count as written
@@ -137,37 +132,34 @@ func (f *follower) follow(ctx, interrupt context.Context, drain <-chan struct{})
 	f.link.applied.Store(f.position)
 	signal(f.link.ackNow) // after a diskless transfer, the stream begins with the first acknowledgement
 	go f.link.receive(ctx, f.options.Timeout, f.notify)
-	go f.monitor(ctx)
 	_, _ = f.sample(ctx, false) // so that the first lag is known; the monitor reports a failure
+	err := f.applyUntil(ctx, func() bool {
+		select {
+		case <-drain:
+			return true
+		default:
+			return false
+		}
+	})
+	if err != nil {
+		return err
+	}
+	return f.switchOver(ctx, interrupt)
+}
+
+// applyUntil applies the stream until done, which it calls after each step, reports true.
+func (f *follower) applyUntil(ctx context.Context, done func() bool) error {
 	tick := time.NewTicker(pollInterval)
 	defer tick.Stop()
-	var target sample
-	var reachedAt time.Time
 	for {
-		if err := f.step(ctx); err != nil {
+		if err := f.step(ctx); err != nil || done() {
 			return err
-		}
-		if reachedAt.IsZero() && !target.at.IsZero() && f.position >= target.offset {
-			reachedAt = time.Now()
-		}
-		f.stillWritten = !target.at.IsZero() && f.lastWriteEnd > target.offset
-		if waited := time.Since(reachedAt); !reachedAt.IsZero() && waited > quietTime &&
-			(f.repairs.count() == 0 || f.stillWritten && waited > drainTime) {
-			return nil
 		}
 		select {
 		case <-f.link.ready:
 		case <-tick.C:
 		case <-ctx.Done():
 			return ErrInterrupted
-		case <-drain:
-			timeout := f.options.Timeout
-			if drain = nil; interrupt.Err() != nil {
-				timeout = min(timeout, drainTime)
-			}
-			if err := persist(ctx, timeout, func() (err error) { target, err = f.sample(ctx, true); return err }); err != nil {
-				return cmp.Or(f.step(ctx), fmt.Errorf("cannot confirm that everything from %v was copied: %w", f.shard.source, err))
-			}
 		}
 	}
 }
@@ -207,6 +199,12 @@ func (f *follower) applyAndRecord(ctx context.Context, units []unit) error {
 	if err := f.findKeys(ctx, units); err != nil {
 		return err
 	}
+	if err := f.options.Selection.narrow(units); err != nil {
+		return err
+	}
+	for c := range commandsOf(units) {
+		f.deadlines.probeFields(c)
+	}
 	if err := f.apply(units); err != nil {
 		return err
 	}
@@ -217,9 +215,10 @@ func (f *follower) applyAndRecord(ctx context.Context, units []unit) error {
 			if c.failed && c.isKeyless() {
 				return errors.New("the source has swapped one of its databases with a database above 15, which the cluster does not have")
 			}
-			if f.record(c, now.UnixMilli()); !c.is("del", "unlink", "hdel") {
+			if !f.deadlines.isExpiry(c, now.UnixMilli()) || slices.ContainsFunc(c.keys, f.repairs.isStale) {
 				f.lastWrite, f.lastWriteEnd = now, u.end
 			}
+			f.record(c, now.UnixMilli())
 		}
 		f.position, f.commands, wantsAck = u.end, f.commands+int64(len(u.commands)), wantsAck || u.wantsAck
 	}
@@ -237,8 +236,9 @@ func (f *follower) applyAndRecord(ctx context.Context, units []unit) error {
 func (f *follower) apply(units []unit) error {
 	partitions := f.options.Cluster.Map().Partitions()
 	groups := map[int][]unit{}
+	ownsAllKeys := f.shard.slots == nil && f.options.Selection.isEverything()
 	for i, u := range units {
-		if f.shard.slots != nil && slices.ContainsFunc(u.commands, func(c command) bool { return c.isKeyless() }) {
+		if !ownsAllKeys && slices.ContainsFunc(u.commands, func(c command) bool { return c.isKeyless() }) {
 			return f.applyAroundFlush(units[:i], u, units[i+1:])
 		}
 		if p, some := u.partition(partitions); some {
@@ -308,8 +308,8 @@ func (f *follower) transact(groups map[int][]unit) error {
 		}
 		results := call.Results[1:]
 		for c := range commandsOf(groups[call.Partition]) {
-			c.failed = c.failed || slices.ContainsFunc(results[:len(c.ops)], c.isFailure)
-			results = results[len(c.ops):]
+			c.results, results = results[:len(c.ops)], results[len(c.ops):]
+			c.failed = c.failed || slices.ContainsFunc(c.results, c.isFailure)
 		}
 	}
 	return nil
@@ -344,45 +344,28 @@ func commandsOf(units []unit) iter.Seq[*command] {
 	}
 }
 
-// applyAroundFlush handles a flush by one master of a Redis Cluster, which must spare the keys of the other masters.
+// applyAroundFlush handles a command on whole databases that must spare some keys: those of the other masters of a Redis
+// Cluster, and those that are not selected.
 func (f *follower) applyAroundFlush(before []unit, u unit, after []unit) error {
 	i := slices.IndexFunc(u.commands, func(c command) bool { return c.isKeyless() })
 	if err := f.apply(append(slices.Clip(before), unit{commands: u.commands[:i]})); err != nil {
 		return err
 	}
 	for _, op := range u.commands[i].ops {
-		if op.Kind != kv.Clear {
-			return errors.New("one master of the cluster has swapped two databases, which cannot be repeated for its keys alone")
+		var err error
+		switch {
+		case op.Kind == kv.Clear && op.OnlyDB:
+			err = f.deleteSelected(f.shard.slots, []int{int(op.DB)})
+		case op.Kind == kv.Clear:
+			err = f.deleteSelected(f.shard.slots, allDatabases())
+		case f.shard.slots != nil:
+			err = errors.New("one master of the cluster has swapped two databases, which cannot be repeated for its keys alone")
+		default: // the selection has both databases as a whole
+			err = f.transact(map[int][]unit{router.Everywhere: {{commands: u.commands[i : i+1]}}})
 		}
-		for db := range uint8(kv.Databases) {
-			if op.OnlyDB && db != op.DB {
-				continue
-			}
-			if err := f.deleteOwnKeys(db); err != nil {
-				return err
-			}
+		if err != nil {
+			return err
 		}
 	}
 	return f.apply(append([]unit{{commands: u.commands[i+1:]}}, after...))
-}
-
-func (f *follower) deleteOwnKeys(db uint8) error {
-	for pages := f.onEachPartition(kv.Op{Kind: kv.Scan, DB: db}); len(pages) > 0; {
-		if err := f.run(pages...); err != nil {
-			return err
-		}
-		var next []*router.Call
-		for _, page := range pages {
-			for _, key := range page.Results[0].Keys {
-				if f.shard.owns(key) {
-					keyWriter{f.writer, db, key}.next(kv.Op{Kind: kv.Delete})
-				}
-			}
-			if from := page.Results[0].Next; from != nil {
-				next = append(next, &router.Call{Ops: []kv.Op{{Kind: kv.Scan, DB: db, Key: from}}, Partition: page.Partition})
-			}
-		}
-		pages = next
-	}
-	return f.writer.flush()
 }

@@ -32,6 +32,8 @@ type Options struct {
 	Cluster Cluster
 	// Replace allows a cluster that holds keys. Each imported key replaces the key of that name, and other keys stay.
 	Replace bool
+	// Selection limits the import to some keys. The cluster may then hold other keys without Replace.
+	Selection Selection
 	// Timeout is how long the cluster or a source may be unavailable. The default is one minute.
 	Timeout time.Duration
 	// Notify, unless nil, receives events that an operator should see. It may be called from several goroutines.
@@ -44,7 +46,7 @@ type Importer struct {
 	tally   tally
 	written atomic.Int64
 	read    atomic.Int64 // bytes of the file or snapshots
-	// wasEmpty says that all keys of the cluster come from this import.
+	// wasEmpty says that all selected keys of the cluster come from this import.
 	wasEmpty bool
 
 	mu        sync.Mutex
@@ -69,6 +71,16 @@ func (e *NotEmptyError) Error() string {
 	return fmt.Sprintf("the cluster already holds %s; add --replace to overwrite the keys that are imported and keep the others, "+
 		"or run FLUSHALL first", Count(e.Keys, "key"))
 }
+
+// A selectionNotEmpty does not advise FLUSHALL, which would also delete the keys that are not selected.
+type selectionNotEmpty struct{ *NotEmptyError }
+
+func (e selectionNotEmpty) Error() string {
+	return fmt.Sprintf("the cluster already holds %s that --db and --match select; add --replace to overwrite the keys that are "+
+		"imported and keep the others, or delete the selected keys first", Count(e.Keys, "key"))
+}
+
+func (e selectionNotEmpty) Unwrap() error { return e.NotEmptyError }
 
 // A Phase is what an import is doing.
 type Phase string
@@ -129,6 +141,10 @@ func (im *Importer) notify(format string, args ...any) {
 func (im *Importer) report() Report {
 	r := im.tally.report()
 	r.Written = im.written.Load()
+	hasRead := r.RDBVersion != 0 || r.Scanned
+	if hasRead && r.Keys == 0 && !im.options.Selection.isEverything() {
+		r.Warnings = append(r.Warnings, "The selection matches no key that can be imported.")
+	}
 	return r
 }
 
@@ -145,10 +161,40 @@ const levelTimeout = 10 * time.Second
 
 // prepare checks that the cluster can take an import.
 func (im *Importer) prepare(ctx context.Context) error {
-	cluster := im.options.Cluster
-	if cluster == nil {
+	if err := im.options.Selection.Validate(); err != nil || im.options.Cluster == nil {
+		return err
+	}
+	if err := im.awaitLevel(ctx); err != nil {
+		return err
+	}
+	var keys int64
+	counted := make(chan error, 1)
+	go func() {
+		var err error
+		keys, err = im.countSelected()
+		counted <- err
+	}()
+	select {
+	case <-ctx.Done():
+		return ErrInterrupted
+	case err := <-counted:
+		if err != nil {
+			return err
+		}
+	}
+	im.wasEmpty = keys == 0
+	if im.wasEmpty || im.options.Replace {
 		return nil
 	}
+	if !im.options.Selection.isEverything() {
+		return selectionNotEmpty{&NotEmptyError{keys}}
+	}
+	return &NotEmptyError{keys}
+}
+
+// awaitLevel gives a new cluster the time to reach the feature level that an import needs.
+func (im *Importer) awaitLevel(ctx context.Context) error {
+	cluster := im.options.Cluster
 	level := cluster.Map().Level
 	for end := time.Now().Add(min(levelTimeout, im.options.Timeout)); level < kv.MigrationLevel; {
 		if time.Now().After(end) {
@@ -163,30 +209,6 @@ func (im *Importer) prepare(ctx context.Context) error {
 			level = m.Level
 		}
 		cancel()
-	}
-	sizes := make([]kv.Op, kv.Databases)
-	for db := range sizes {
-		sizes[db] = kv.Op{Kind: kv.Size, DB: uint8(db)}
-	}
-	calls := im.onEachPartition(sizes...)
-	counted := make(chan error, 1)
-	go func() { counted <- im.run(calls...) }()
-	select {
-	case <-ctx.Done():
-		return ErrInterrupted
-	case err := <-counted:
-		if err != nil {
-			return err
-		}
-	}
-	var keys int64
-	for _, call := range calls {
-		for _, r := range call.Results {
-			keys += r.Number
-		}
-	}
-	if im.wasEmpty = keys == 0; !im.wasEmpty && !im.options.Replace {
-		return &NotEmptyError{keys}
 	}
 	return nil
 }

@@ -6,9 +6,6 @@ import (
 	"fmt"
 	"sync"
 	"sync/atomic"
-	"time"
-
-	"github.com/understudy-kv/understudy/kv"
 )
 
 // A Mode says how a running server is copied.
@@ -22,13 +19,15 @@ const (
 	// Once is like Follow, but returns when it has caught up with the writes that were made during the snapshot.
 	Once
 	// Scan copies the keys one by one, with SCAN and DUMP. It sees no single moment of the source.
+	// It fails unless it can confirm that nothing has written to the source meanwhile.
 	Scan
 )
 
 // maxRestarts is how often an import starts over because the source has outrun its backlog.
 const maxRestarts = 2
 
-// Redis imports a running server, or all masters of the Redis Cluster that it belongs to.
+// Redis imports a running server, or all masters of the Redis Cluster that it belongs to. After following, the copy
+// is complete only if there is no error, [Followed.CaughtUp] is set and [Followed.StillWritten] is not.
 func (im *Importer) Redis(ctx context.Context, source Source, mode Mode) (Report, error) {
 	err := im.copyServer(ctx, source, mode)
 	r := im.report()
@@ -70,7 +69,7 @@ func (im *Importer) copyServer(ctx context.Context, source Source, mode Mode) er
 			return err
 		}
 		im.notify("Deleting the copied keys and starting over, because %v.", lost)
-		if err := im.run(im.onEachPartition(kv.Op{Kind: kv.Clear})...); err != nil {
+		if err := im.deleteSelected(nil, allDatabases()); err != nil {
 			return err
 		}
 	}
@@ -98,8 +97,11 @@ func (im *Importer) replicate(interrupt context.Context, shards []*shard, once b
 			return &replicationRefused{err}
 		case err == nil, errors.Is(err, errResharded):
 			return err
+		case f.firstRole.master != "" && !f.firstRole.linkUp:
+			return fmt.Errorf("cannot replicate from %v, because it is a replica whose link to its master %s is down; "+
+				"import from the master", f.shard.source, f.firstRole.master)
 		default:
-			return fmt.Errorf("cannot replicate from %v: %w; if the server does not support replication, add --scan", f.shard.source, err)
+			return fmt.Errorf("cannot replicate from %v: %w; if the server cannot replicate, stop the writers and add --scan", f.shard.source, err)
 		}
 	})
 	if err != nil {
@@ -121,6 +123,7 @@ func (im *Importer) replicate(interrupt context.Context, shards []*shard, once b
 	}
 	err = together(followers, cancel, func(f *follower) error {
 		go f.link.acknowledge(ctx)
+		go f.monitor(ctx, f.firstRole)
 		if err := f.loadSnapshot(ctx, len(shards) == 1); err != nil || im.options.Cluster == nil {
 			return err
 		}
@@ -160,105 +163,4 @@ func together[T any](items []T, cancel func(), work func(T) error) error {
 	}
 	wait.Wait()
 	return failure
-}
-
-// Lag says how far the cluster is behind a source. It is measured five times per second.
-type Lag struct {
-	// Bytes of the replication stream are not applied yet. The oldest of them were written Seconds ago.
-	Bytes   int64   `json:"bytes"`
-	Seconds float64 `json:"seconds"`
-	// Stale counts the keys that wait to be copied again.
-	Stale int `json:"staleKeys"`
-	// Unknown says that a source does not answer, so the other figures are old.
-	Unknown bool `json:"unknown"`
-	// IdleSeconds is the time since the last write arrived.
-	IdleSeconds float64 `json:"idleSeconds"`
-	Commands    int64   `json:"commands"`
-	Recopied    int64   `json:"recopied"`
-}
-
-// totalLag combines the shards. It reports false until all have loaded their snapshots.
-func totalLag(followers []*follower) (total Lag, following bool) {
-	for i, f := range followers {
-		lag, following := f.lag()
-		if !following {
-			return Lag{}, false
-		}
-		if i == 0 || lag.IdleSeconds < total.IdleSeconds {
-			total.IdleSeconds = lag.IdleSeconds
-		}
-		total.Bytes, total.Seconds, total.Unknown = total.Bytes+lag.Bytes, max(total.Seconds, lag.Seconds), total.Unknown || lag.Unknown
-		total.Stale, total.Commands, total.Recopied = total.Stale+lag.Stale, total.Commands+lag.Commands, total.Recopied+lag.Recopied
-	}
-	return total, len(followers) > 0
-}
-
-// A sample is the offset that a source had reached at some time after at.
-type sample struct {
-	at     time.Time
-	offset int64
-}
-
-// CLUSTER NODES is expensive in a large cluster, so only some samples check the slots.
-const sampleInterval, samplesPerSlotCheck = 200 * time.Millisecond, 10
-
-// monitor samples the source's offset and checks its slots until ctx ends.
-func (f *follower) monitor(ctx context.Context) {
-	for n := 0; sleep(ctx, sampleInterval); n++ {
-		if _, err := f.sample(ctx, n%samplesPerSlotCheck == 0); isFinal(err) {
-			f.mu.Lock()
-			f.monitorErr = fmt.Errorf("cannot follow %v: %w", f.shard.source, err)
-			f.mu.Unlock()
-			return
-		}
-	}
-}
-
-func (f *follower) sample(ctx context.Context, checkSlots bool) (sample, error) {
-	s := sample{at: time.Now()}
-	err := f.control.use(ctx, func(c *conn) error {
-		info, err := c.do("INFO", "replication")
-		if err == nil {
-			s.offset, err = f.offsetIn(info.Text)
-		}
-		if err == nil && checkSlots {
-			err = f.shard.checkSlots(c)
-		}
-		return err
-	})
-	if err == nil {
-		f.mu.Lock()
-		defer f.mu.Unlock()
-		if f.sampledAt = s.at; len(f.ahead) > 0 && f.ahead[len(f.ahead)-1].offset == s.offset {
-			return s, nil // the earlier time says how long these writes have been waiting
-		}
-		f.ahead = append(f.ahead, s)
-	}
-	return s, err
-}
-
-// publish makes the follower's state visible to lag, and returns the time before which all writes have been applied.
-func (f *follower) publish() (settled time.Time) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	for len(f.ahead) > 0 && f.ahead[0].offset <= f.position {
-		f.settledAt, f.ahead = f.ahead[0].at, f.ahead[1:]
-	}
-	f.shown = Lag{Stale: f.repairs.count(), Commands: f.commands, Recopied: f.recopied}
-	f.shownWrite, f.following = f.lastWrite, true
-	return f.settledAt
-}
-
-func (f *follower) lag() (lag Lag, following bool) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	lag = f.shown
-	lag.Unknown, lag.IdleSeconds = time.Since(f.sampledAt) > 10*sampleInterval, time.Since(f.shownWrite).Seconds()
-	applied := f.link.applied.Load()
-	for _, s := range f.ahead {
-		if s.offset > applied {
-			lag.Bytes, lag.Seconds = s.offset-applied, max(lag.Seconds, time.Since(s.at).Seconds())
-		}
-	}
-	return lag, f.following
 }

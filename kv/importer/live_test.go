@@ -31,13 +31,17 @@ type liveImport struct {
 }
 
 func follow(t *testing.T, source importer.Source, to *target) *liveImport {
+	return followSelection(t, source, to, importer.Selection{})
+}
+
+func followSelection(t *testing.T, source importer.Source, to *target, selection importer.Selection) *liveImport {
 	ctx, interrupt := context.WithCancel(context.Background())
 	l := &liveImport{t: t, interrupt: interrupt, done: make(chan struct{})}
 	gate := hookedCluster{to.client, func([]*router.Call) {
 		l.paused.RLock()
 		defer l.paused.RUnlock()
 	}}
-	l.Importer = importer.New(importer.Options{Cluster: gate, Timeout: 20 * time.Second, Notify: func(message string) {
+	l.Importer = importer.New(importer.Options{Cluster: gate, Selection: selection, Timeout: 20 * time.Second, Notify: func(message string) {
 		t.Log(message)
 		l.messages.Store(message, true)
 	}})
@@ -52,13 +56,20 @@ func follow(t *testing.T, source importer.Source, to *target) *liveImport {
 	return l
 }
 
+func (l *liveImport) hasEnded() bool {
+	select {
+	case <-l.done:
+		return true
+	default:
+		return false
+	}
+}
+
 func (l *liveImport) await(what string, condition func(importer.Lag) bool) {
 	l.t.Helper()
 	await(l.t, what, func() bool {
-		select {
-		case <-l.done:
+		if l.hasEnded() {
 			l.t.Fatalf("while waiting for %s, the import ended: %v", what, l.err)
-		default:
 		}
 		lag := l.Progress().Lag
 		return lag != nil && condition(*lag)
@@ -280,7 +291,8 @@ func TestScanningWhereReplicationIsRefused(t *testing.T) {
 func startRedisCluster(t *testing.T) (nodes []*redisServer) {
 	for i := range 4 {
 		bus := freePort(t)
-		n := startRedis(t, "cluster-enabled yes", "cluster-port "+bus, "cluster-node-timeout 5000")
+		// Redis redirects to IP addresses, so the host name must never be dialed.
+		n := startRedis(t, "cluster-enabled yes", "cluster-port "+bus, "cluster-node-timeout 5000", "cluster-announce-hostname node.invalid")
 		if i < 3 {
 			n.do("CLUSTER ADDSLOTSRANGE %d %d", i*ring.Slots/3, (i+1)*ring.Slots/3-1)
 			n.do("CLUSTER SET-CONFIG-EPOCH %d", i+1)

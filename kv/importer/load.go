@@ -16,13 +16,22 @@ import (
 
 // A loader counts the items of a file, snapshot or scan, and writes their keys.
 type loader struct {
-	tally  *tally
-	writer *writer // nil to write nothing
+	tally     *tally
+	selection Selection
+	writer    *writer // nil to write nothing
+	// validateOnly saves the work of building collections, which writing and the memory estimate need.
+	validateOnly bool
 	// visit, unless nil, sees each key first, and reports whether it belongs to the import.
 	visit func(*rdb.Item) bool
+	// claim, unless nil, sees each key that is about to be counted and written, and can end the import.
+	claim func(*rdb.Item) error
 
 	aux     map[string]string // the auxiliary fields that matter here
 	started bool
+}
+
+func (im *Importer) newLoader(w *writer) *loader {
+	return &loader{tally: &im.tally, selection: im.options.Selection, writer: w}
 }
 
 const readBufferBytes = 256 << 10
@@ -31,7 +40,7 @@ const readBufferBytes = 256 << 10
 // once the cluster has answered every write.
 func (l *loader) readRDB(ctx context.Context, in *bufio.Reader) (end int64, err error) {
 	r := rdb.NewReader(in)
-	r.CheckOnly, l.aux = l.writer == nil, map[string]string{}
+	r.CheckOnly, l.aux = l.validateOnly, map[string]string{}
 	for err == nil && ctx.Err() == nil {
 		var it *rdb.Item
 		if it, err = r.Next(); err == nil {
@@ -65,9 +74,16 @@ func (l *loader) flush() error {
 func (l *loader) load(it *rdb.Item) error {
 	if it.Kind == rdb.Aux {
 		switch name, value := string(it.Key), it.Value.Chunks[0]; name {
-		case "redis-ver", "valkey-ver", "repl-stream-db", "aof-base", "aof-preamble":
+		case "redis-ver", "valkey-ver", "repl-stream-db", "aof-base":
 			l.aux[name] = string(value)
 		}
+		return nil
+	}
+	if !it.IsKey && !l.selection.isEverything() {
+		return nil
+	}
+	if !l.selection.has(it.DB, it.Key) {
+		l.tally.update(func(r *Report) { r.NotSelected++ })
 		return nil
 	}
 	if it.IsKey && l.visit != nil && !l.visit(it) {
@@ -80,7 +96,13 @@ func (l *loader) load(it *rdb.Item) error {
 	if !l.tally.admit(it) {
 		return nil
 	}
-	if l.tally.addKey(it.DB, it.Type, it.ExpiresAt != 0); l.writer == nil {
+	if l.claim != nil {
+		if err := l.claim(it); err != nil {
+			return err
+		}
+	}
+	l.tally.addKey(it)
+	if l.writer == nil {
 		return nil
 	}
 	if !l.started {

@@ -88,7 +88,9 @@ func FuzzStream(f *testing.F) {
 		f.Add(replicated)
 	}
 	f.Fuzz(func(_ *testing.T, text string) {
-		_, _ = parseClusterNodes(text, "")
+		_, _ = parseClusterNodes(text, Source{})
+		parseRole([]byte(text))
+		_, _ = ReadUsers(strings.NewReader("user a " + text))
 		for _, stream := range [][]byte{[]byte(text), appendCommand(nil, strings.Fields(text)...)} {
 			args, _, err := readCommand(bufio.NewReader(bytes.NewReader(stream)))
 			if err != nil {
@@ -102,4 +104,37 @@ func FuzzStream(f *testing.F) {
 			}
 		}
 	})
+}
+
+func TestClusterNodesAreReachedAsRedisRedirects(t *testing.T) {
+	n := parseAnnouncement("10.0.0.2:7001@17001,two.example,shard-id=1")
+	first, _ := ParseURL("rediss://one.example:7000", "")
+	for endpoints, want := range map[endpointType]string{
+		byIP: "10.0.0.2:7001 two.example", byHostname: "two.example:7001 two.example", bySameHost: "one.example:7001 one.example",
+	} {
+		if s := n.source(first, endpoints); s.Address+" "+s.TLS.ServerName != want {
+			t.Errorf("got %s with the certificate name %s, want %s", s, s.TLS.ServerName, want)
+		}
+	}
+}
+
+func TestWritesAreSeenAcrossSaves(t *testing.T) {
+	for _, c := range []struct {
+		before, now activity
+		want        string
+	}{
+		{activity{changes: "5"}, activity{changes: "5"}, ""},
+		{activity{changes: "5"}, activity{changes: "6"}, "received writes"},
+		{activity{changes: "5"}, activity{changes: "5", saves: "1", saving: true}, ""},
+		{activity{changes: "5", saving: true}, activity{changes: "0", saves: "1"}, ""},
+		{activity{changes: "5", saving: true}, activity{changes: "1", saves: "1"}, "received writes"},
+		{activity{changes: "5"}, activity{changes: "0", saves: "1"}, "hides"},
+		{activity{changes: "0"}, activity{changes: "0", saves: "1"}, "hides"},
+		{activity{}, activity{evicted: "1"}, "evicted"},
+		{activity{}, activity{process: "new"}, "restarted"},
+	} {
+		if got := c.now.since(c.before); !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
+			t.Errorf("from %+v to %+v: got %q, want %q", c.before, c.now, got, c.want)
+		}
+	}
 }

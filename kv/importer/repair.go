@@ -14,11 +14,10 @@ import (
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/kv/reply"
-	"github.com/understudy-kv/understudy/ring"
 )
 
 // A key is stale if its value in the cluster may differ from the source's, because a command failed or the key expired
-// too early. The follower then fetches the key in a transaction that also returns the source's replication offset. It
+// too early. The follower then fetches the key together with the source's replication offset. It
 // goes on applying the stream, and overwrites the key when it reaches that offset. So every command takes effect once:
 // the earlier ones through the copy, and the later ones through the stream.
 
@@ -151,6 +150,7 @@ func (f *follower) receiveKeys(conn *conn, c *command) error {
 	case err != nil:
 	case c.is("eval", "evalsha") && len(c.args) > 1:
 		f.tally.omit("writes to undeclared keys by a script that was replicated as text", 0, c.args[1])
+	case c.is("function") && !f.options.Selection.isEverything():
 	case c.is("function") && len(c.args) > 1 && !redis.EqualFold(c.args[1], "load") && !redis.EqualFold(c.args[1], "restore"):
 	case c.keys == nil:
 		f.tally.omit("replicated command without keys", 0, c.args[0])
@@ -169,20 +169,15 @@ func (f *follower) fetchStale(ctx context.Context) error {
 	if len(r.waiting) == 0 || len(r.copies) > 0 || began.Before(r.next) {
 		return nil
 	}
-	// In a Redis Cluster, the keys of a transaction must share a slot.
-	bySlot, n := map[uint16][]dbKey{}, 0
+	var keys []dbKey
 	for k := range r.waiting {
-		slot := uint16(0)
-		if f.shard.slots != nil {
-			slot = ring.Slot([]byte(k.name))
-		}
-		if bySlot[slot], n = append(bySlot[slot], k), n+1; n == maxFetchedKeys {
+		if keys = append(keys, k); len(keys) == maxFetchedKeys {
 			break
 		}
 	}
 	var copies []keyCopy
 	err := f.control.use(ctx, func(c *conn) (err error) {
-		copies, err = f.fetch(c, bySlot)
+		copies, err = f.fetch(c, keys)
 		return err
 	})
 	if isFinal(err) {
@@ -199,49 +194,55 @@ func (f *follower) fetchStale(ctx context.Context) error {
 	return nil
 }
 
-// fetch runs a transaction for each group of keys.
-func (f *follower) fetch(c *conn, groups map[uint16][]dbKey) (copies []keyCopy, err error) {
-	var request []byte
-	var sent [][]dbKey
-	for _, keys := range groups {
-		request = appendCommand(request, "MULTI")
-		for _, k := range keys {
-			if k.db != 0 {
-				request = appendCommand(request, "SELECT", strconv.Itoa(k.db))
-			}
-			request = f.control.appendDump(request, k.name)
-			if k.db != 0 {
-				request = appendCommand(request, "SELECT", "0")
-			}
+// fetch reads keys, and the source's offset before and after each. It omits a key if a write came in between, which is
+// rare because Redis runs the commands that it has read together. A transaction would exclude such writes, but Redis 5
+// to 7.2 refuse every transaction while they exceed maxmemory.
+func (f *follower) fetch(c *conn, keys []dbKey) (copies []keyCopy, err error) {
+	request := appendCommand(nil, "INFO", "replication")
+	for _, k := range keys {
+		if k.db != 0 {
+			request = appendCommand(request, "SELECT", strconv.Itoa(k.db))
 		}
-		request, sent = appendCommand(appendCommand(request, "INFO", "replication"), "EXEC"), append(sent, keys)
+		request = f.control.appendDump(request, k.name)
+		if k.db != 0 {
+			request = appendCommand(request, "SELECT", "0")
+		}
+		request = appendCommand(request, "INFO", "replication")
 	}
 	if err := c.send(request); err != nil {
 		return nil, err
 	}
-	for _, keys := range sent {
-		var v reply.Value
-		for err == nil && v.Kind != '*' { // past the replies that the commands are queued
-			v, err = c.receive("a transaction with DUMP")
+	// After the first failure, these two read nothing.
+	receive := func(command string) (v reply.Value) {
+		if err == nil {
+			v, err = c.receive(command)
 		}
+		return v
+	}
+	receiveOffset := func() int64 {
+		r := parseRole(receive("INFO").Text)
+		err = cmp.Or(err, f.checkHistory(r))
+		return r.offset
+	}
+	before := receiveOffset()
+	for _, k := range keys {
+		if k.db != 0 {
+			receive("SELECT")
+		}
+		dump := receive("DUMP")
+		ttl := receive("PTTL")
+		if k.db != 0 {
+			receive("SELECT")
+		}
+		after := receiveOffset()
 		if err != nil {
 			return nil, err
 		}
-		for _, item := range v.Items {
-			err = cmp.Or(err, refusalIn("DUMP", item))
+		if after == before {
+			payload, deadline := f.control.parseDump(dump, ttl)
+			copies = append(copies, keyCopy{k, after, payload, deadline})
 		}
-		items := slices.DeleteFunc(v.Items, func(item reply.Value) bool { return item.Kind == '+' }) // of SELECT
-		if err != nil || len(items) != 2*len(keys)+1 {
-			return nil, cmp.Or(err, error(&refusal{"EXEC", "the wrong number of replies"}))
-		}
-		offset, err := f.offsetIn(items[len(items)-1].Text)
-		if err != nil {
-			return nil, err
-		}
-		for i, k := range keys {
-			payload, deadline := f.control.parseDump(items[2*i], items[2*i+1])
-			copies = append(copies, keyCopy{k, offset, payload, deadline})
-		}
+		before = after
 	}
 	return copies, nil
 }
@@ -307,9 +308,11 @@ func (c *control) appendDump(request []byte, key string) []byte {
 	return appendCommand(request, "PTTL", key)
 }
 
+// What the commands that return a deadline return instead.
+const noKey, noDeadline = -2, -1
+
 // parseDump takes the replies to those commands. The payload is nil if the key does not exist.
 func (c *control) parseDump(dump, ttl reply.Value) (payload []byte, deadline int64) {
-	const noKey, noDeadline = -2, -1
 	switch n, _ := redis.ParseInt(ttl.Text); {
 	case dump.Null || n == noKey:
 		return nil, 0

@@ -21,10 +21,12 @@ import (
 // queues for a follower. Offsets count the bytes of that stream.
 type link struct {
 	shard   *shard
-	applied atomic.Int64  // the offset that is acknowledged to the source; negative while the snapshot loads
+	applied atomic.Int64  // the offset up to which the cluster has the writes; negative while the snapshot loads
 	ackNow  chan struct{} // asks for an acknowledgement
 	ready   chan struct{} // signals that there is something to take
 	room    chan struct{} // signals that the queue was taken
+
+	shuttingDown atomic.Bool // the source waits for its replicas before it exits
 
 	// Only the receiving goroutine uses these. Both refer to the end of the last whole unit.
 	received int64
@@ -62,7 +64,8 @@ func (e *lostPosition) Error() string {
 		return "the replication connection broke, and Redis has written more since then than its backlog holds; " +
 			"raise its repl-backlog-size and its client-output-buffer-limit for replicas"
 	}
-	return "Redis cannot continue the replication, because it was restarted or replaced, or has dropped its backlog"
+	return "Redis cannot continue the replication, because it was restarted or replaced, has got a new master in a failover, " +
+		"or has dropped its backlog; all later writes are missing"
 }
 
 // openLink asks a shard for a snapshot. The error is a [*refusal] if the shard does not allow replication.
@@ -83,22 +86,29 @@ func openLink(ctx context.Context, s *shard) (*link, error) {
 	return nil, &refusal{"PSYNC", strings.Join(answer, " ")}
 }
 
-// psync connects as a replica and returns the words of the answer. It announces no port, so that Sentinel cannot take
-// the import for a replica to promote.
+// noPort is the port that the import announces. Sentinel ignores a replica whose port is out of range, whereas it would
+// remember the default of 0 as a dead replica for ever.
+const noPort = "65536"
+
+// psync connects as a replica and returns the words of the answer.
 func (l *link) psync(ctx context.Context, history string, offset int64) (c *conn, answer []string, err error) {
 	if c, err = l.shard.dial(ctx); err != nil {
 		return nil, nil, err
 	}
-	// Only Valkey knows the version option. Without it, Valkey 9 cannot send hash fields that expire.
-	for _, options := range [][]string{{"REPLCONF", "capa", "eof", "capa", "psync2"}, {"REPLCONF", "version", "9.0.0"}} {
-		if _, err = c.do(options...); isRefused(err) && options[1] == "version" {
-			err = nil
-		} else if err != nil {
+	_, err = c.do("REPLCONF", "capa", "eof", "capa", "psync2")
+	// These may be refused. Only Valkey knows the version, without which Valkey 9 cannot send hash fields that expire.
+	for _, option := range [][2]string{{"listening-port", noPort}, {"version", "9.0.0"}} {
+		if err != nil {
 			break
+		}
+		if _, err = c.do("REPLCONF", option[0], option[1]); isRefused(err) {
+			err = nil
 		}
 	}
 	if err == nil {
-		err = c.send(appendCommand(nil, "PSYNC", history, strconv.FormatInt(offset, 10)))
+		// Until its first acknowledgement, a replica has the offset 0, which is also the offset of an unused master.
+		request := appendCommand(nil, "PSYNC", history, strconv.FormatInt(offset, 10))
+		err = c.send(appendAck(request, behind(0)))
 	}
 	var v reply.Value
 	if err == nil {
@@ -181,11 +191,31 @@ func (l *link) acknowledge(ctx context.Context) {
 		case <-l.ackNow:
 		}
 		message := []byte("\n")
-		if offset := l.applied.Load(); offset >= 0 {
-			message = appendCommand(nil, "REPLCONF", "ACK", strconv.FormatInt(offset, 10))
+		if offset := l.applied.Load(); offset >= 0 && l.shuttingDown.Load() {
+			message = appendAck(nil, offset)
+		} else if offset >= 0 {
+			message = appendAck(nil, behind(offset))
 		}
 		c, _ := l.current()
 		_ = c.send(message) // the receiver notices a broken connection
+	}
+}
+
+// behind returns the offset to acknowledge in place of the applied one. FAILOVER promotes the first replica that has
+// acknowledged exactly the master's offset, so the import names an offset in the middle of a command. WAIT still counts
+// the import, because its request for an acknowledgement is itself a command of the stream.
+func behind(applied int64) int64 { return max(applied-1, 1) }
+
+func appendAck(b []byte, offset int64) []byte {
+	return appendCommand(b, "REPLCONF", "ACK", strconv.FormatInt(offset, 10))
+}
+
+// setShuttingDown makes the link acknowledge the exact offset while the source delays its exit for that. If the source
+// then stays up, only a new connection takes the acknowledgement back.
+func (l *link) setShuttingDown(is bool) {
+	if was := l.shuttingDown.Swap(is); was && !is {
+		c, _ := l.current()
+		c.close()
 	}
 }
 
@@ -243,6 +273,7 @@ func (l *link) resume(ctx context.Context) error {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	l.shuttingDown.Store(false)
 	if l.conn = c; len(answer) > 1 {
 		l.history = answer[1]
 	}

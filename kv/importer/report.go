@@ -12,6 +12,7 @@ import (
 
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/collection"
+	"github.com/understudy-kv/understudy/kv/internal/rdb"
 )
 
 // A Report says what an import has found and done. It is also valid after a failure.
@@ -24,6 +25,12 @@ type Report struct {
 	Databases []Database `json:"databases"`
 	// Expired counts the keys that were dropped because their deadline had passed.
 	Expired int64 `json:"expired"`
+	// NotSelected counts the keys of a file or snapshot that are outside the [Selection].
+	NotSelected int64 `json:"notSelected"`
+	// DataBytes estimates what the keys count toward the memory limit of a node that holds all of them. NodeBytes
+	// estimates the memory that such a node needs under load.
+	DataBytes int64 `json:"dataBytes"`
+	NodeBytes int64 `json:"nodeBytes"`
 	// Written counts the keys that the cluster has confirmed.
 	Written int64 `json:"written"`
 	// Started says that the cluster may have been changed.
@@ -43,6 +50,8 @@ type Database struct {
 	// Types counts the keys by the names that TYPE returns.
 	Types     map[string]int64 `json:"types"`
 	Deadlines int64            `json:"deadlines"`
+	// DataBytes is the database's part of [Report.DataBytes].
+	DataBytes int64 `json:"dataBytes"`
 }
 
 // An Omission is a kind of data that the cluster cannot hold.
@@ -58,7 +67,7 @@ type Followed struct {
 	Commands int64 `json:"commands"`
 	// Recopied counts how often a key was copied again because a command could not be applied.
 	Recopied int64 `json:"recopied"`
-	// CaughtUp says that the cluster has every write that the source had made when the import was told to stop.
+	// CaughtUp says that the cluster has every write that the source's master had made when the import was told to stop.
 	CaughtUp bool `json:"caughtUp"`
 	// StillWritten says that the source went on receiving writes after that.
 	StillWritten bool `json:"stillWritten"`
@@ -87,6 +96,7 @@ type counts struct {
 	Report
 	types     [kv.Databases][len(TypeNames)]int64
 	deadlines [kv.Databases]int64
+	bytes     [kv.Databases]int64
 	omissions map[string]*Omission
 }
 
@@ -112,12 +122,14 @@ func (t *tally) keys() (n int64) {
 	return n
 }
 
-func (t *tally) addKey(db int, kind collection.Type, hasDeadline bool) {
+func (t *tally) addKey(it *rdb.Item) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.Keys++
-	if t.types[db][kind]++; hasDeadline {
-		t.deadlines[db]++
+	t.types[it.DB][it.Type]++
+	t.bytes[it.DB] += dataBytes(it)
+	if it.ExpiresAt != 0 {
+		t.deadlines[it.DB]++
 	}
 }
 
@@ -166,7 +178,8 @@ func (t *tally) report() Report {
 	r := t.Report
 	r.Databases, r.LeftOut, r.Warnings = []Database{}, []Omission{}, append([]string{}, r.Warnings...)
 	for db := range t.types {
-		d := Database{Number: db, Types: map[string]int64{}, Deadlines: t.deadlines[db]}
+		d := Database{Number: db, Types: map[string]int64{}, Deadlines: t.deadlines[db], DataBytes: t.bytes[db]}
+		r.DataBytes += d.DataBytes
 		for kind, n := range t.types[db] {
 			d.Keys, d.Types[TypeNames[kind]] = d.Keys+n, n
 		}
@@ -174,6 +187,7 @@ func (t *tally) report() Report {
 			r.Databases = append(r.Databases, d)
 		}
 	}
+	r.NodeBytes = nodeBytes(r.DataBytes)
 	for _, what := range slices.Sorted(maps.Keys(t.omissions)) {
 		r.LeftOut = append(r.LeftOut, *t.omissions[what])
 	}

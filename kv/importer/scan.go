@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -20,23 +21,41 @@ func (im *Importer) scan(ctx context.Context, shards []*shard) error {
 	defer cancel()
 	im.begin(Scanning, -1)
 	im.tally.update(func(r *Report) { r.Scanned = true })
-	im.tally.warn("A scan is not a snapshot, and follows no writes. Keys that were created, changed or deleted while it ran " +
-		"may be missing, outdated or still present, and transactions may be split. The copy is exact only if nothing wrote to the source.")
-	return together(shards, cancel, func(s *shard) error {
-		sc := scanner{im: im, control: control{shard: s}, loader: loader{tally: &im.tally, writer: im.newWriter(len(shards))}}
+	im.tally.warn("A scan is not a snapshot, and follows no writes. Writes that reach the source from now on are not copied.")
+	watches := make([]*writeWatch, len(shards))
+	for i, s := range shards {
+		watches[i] = &writeWatch{im: im, shard: s}
+	}
+	err := together(watches, cancel, func(w *writeWatch) error {
+		if im.options.Cluster != nil {
+			w.start(ctx)
+		}
+		sc := scanner{im: im, control: control{shard: w.shard}, loader: im.newLoader(im.newWriter(len(shards)))}
 		err := sc.run(ctx)
 		if err != nil && err != sc.failure {
-			err = fmt.Errorf("cannot scan %v: %w", s.source, err)
+			err = fmt.Errorf("cannot scan %v: %w", w.shard.source, err)
 		}
 		return cmp.Or(sc.loader.flush(), err)
 	})
+	if err != nil || im.options.Cluster == nil {
+		return err
+	}
+	return together(watches, cancel, func(w *writeWatch) error {
+		if err := w.finish(ctx); err != nil {
+			return fmt.Errorf("%w: %w", ErrInexactScan, err)
+		}
+		return nil
+	})
 }
+
+// ErrInexactScan means that a scan has copied every key that it met, but the source may have changed meanwhile.
+var ErrInexactScan = errors.New("the scan has ended, but keys may be missing, outdated or already deleted")
 
 // A scanner copies one shard.
 type scanner struct {
 	im      *Importer
 	control control
-	loader  loader
+	loader  *loader
 	failure error // of the cluster
 }
 
@@ -49,12 +68,15 @@ func (s *scanner) ask(ctx context.Context, do func(*conn) error) error {
 func (s *scanner) run(ctx context.Context) error {
 	var databases []int
 	err := s.ask(ctx, func(c *conn) (err error) {
-		if databases, err = s.listDatabases(c); err == nil {
+		if databases, err = s.listDatabases(c); err == nil && s.im.options.Selection.isEverything() {
 			err = s.nameFunctions(c)
 		}
 		return err
 	})
 	for _, db := range databases {
+		if !s.im.options.Selection.hasDatabase(db) {
+			continue
+		}
 		var scanned *conn // a cursor is valid only on the server that has returned it
 		for cursor := ""; err == nil && cursor != "0"; {
 			err = s.ask(ctx, func(c *conn) (err error) {
@@ -128,14 +150,15 @@ func (s *scanner) copyPage(c *conn, db int, cursor string) (next string, err err
 	if len(page.Items) != 2 {
 		return "", &refusal{"SCAN", "a malformed reply"}
 	}
+	keys := slices.DeleteFunc(page.Items[1].Items, func(key reply.Value) bool { return !s.im.options.Selection.has(db, key.Text) })
 	var request []byte
-	for _, key := range page.Items[1].Items {
+	for _, key := range keys {
 		request = s.control.appendDump(request, string(key.Text))
 	}
 	if err := c.send(request); err != nil {
 		return "", err
 	}
-	for _, key := range page.Items[1].Items {
+	for _, key := range keys {
 		var ttl reply.Value
 		dump, err := c.receive("DUMP")
 		if err == nil {

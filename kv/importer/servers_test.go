@@ -3,6 +3,7 @@ package importer_test
 import (
 	"cmp"
 	"context"
+	"flag"
 	"fmt"
 	"log/slog"
 	"maps"
@@ -23,6 +24,11 @@ import (
 	"github.com/understudy-kv/understudy/kv/importer"
 	"github.com/understudy-kv/understudy/kv/server"
 )
+
+func TestMain(m *testing.M) {
+	flag.Set("test.parallel", "4") // whatever the cores: the tests mostly wait for servers
+	os.Exit(m.Run())
+}
 
 // An endpoint is the Redis port of a Redis or of a cluster.
 type endpoint struct {

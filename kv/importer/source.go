@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"net"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -53,7 +54,7 @@ func ParseURL(text, password string) (Source, error) {
 	case u.RawQuery != "":
 		return Source{}, errors.New("the URL must not have options after a question mark; its form is " + form)
 	case u.Path != "" && u.Path != "/" && u.Path != "/0":
-		return Source{}, errors.New("the URL must not name a database, because all databases are copied")
+		return Source{}, errors.New("the URL must not name a database; all databases are copied unless you select some with --db")
 	}
 	return s, nil
 }
@@ -89,7 +90,9 @@ func (r *refusal) temporary() bool {
 	case "LOADING", "BUSY", "NOMASTERLINK", "MASTERDOWN", "CLUSTERDOWN", "TRYAGAIN", "MOVED", "ASK":
 		return true
 	}
-	return strings.HasPrefix(r.text, "ERR max number of clients")
+	// The last two answer PSYNC when the server cannot fork or write its snapshot.
+	return slices.ContainsFunc([]string{"ERR max number of clients", "ERR BGSAVE failed", "ERR Unable to perform background save"},
+		func(prefix string) bool { return strings.HasPrefix(r.text, prefix) })
 }
 
 // refusalIn returns the error that a reply is, or nil.
@@ -108,6 +111,7 @@ func isRefused(err error) bool {
 
 // A conn is a connection to a source. One goroutine may read while others send.
 type conn struct {
+	source  Source
 	socket  net.Conn
 	in      *bufio.Reader
 	unwatch func() bool
@@ -129,7 +133,7 @@ func (s Source) dial(ctx context.Context) (*conn, error) {
 		}
 		return nil, fmt.Errorf("cannot connect to Redis at %v: %w", s, err)
 	}
-	c := &conn{socket: socket, unwatch: context.AfterFunc(ctx, func() { socket.Close() })}
+	c := &conn{source: s, socket: socket, unwatch: context.AfterFunc(ctx, func() { socket.Close() })}
 	c.in = bufio.NewReaderSize(c, 256<<10)
 	late := time.AfterFunc(dialTimeout, func() { socket.Close() })
 	defer late.Stop()
@@ -139,6 +143,11 @@ func (s Source) dial(ctx context.Context) (*conn, error) {
 	}
 	return c, nil
 }
+
+var (
+	errRejected   = errors.New("the user name or password was rejected")
+	errNoPassword = errors.New("it requires a password; put it in the URL, in REDISCLI_AUTH or in --source-password-file")
+)
 
 // logIn never repeats the reply to AUTH, because the error for an unknown command quotes its arguments.
 func (s Source) logIn(c *conn) error {
@@ -151,7 +160,10 @@ func (s Source) logIn(c *conn) error {
 		r, refused := errors.AsType[*refusal](err)
 		switch {
 		case refused && !strings.Contains(r.text, "without any password") && !strings.Contains(r.text, "no password is set"):
-			return errors.New("the user name or password was rejected")
+			if strings.TrimSpace(s.Password) != s.Password {
+				return fmt.Errorf("%w; the password begins or ends with white space", errRejected)
+			}
+			return errRejected
 		case !refused && err != nil:
 			return s.explainSilence(err)
 		}
@@ -161,8 +173,8 @@ func (s Source) logIn(c *conn) error {
 	case !refused:
 		return s.explainSilence(err)
 	case strings.HasPrefix(r.text, "NOAUTH"):
-		return errors.New("it requires a password; put it in the URL, in REDISCLI_AUTH or in --source-password-file")
-	case strings.HasPrefix(r.text, "NOPERM"):
+		return errNoPassword
+	case strings.HasPrefix(r.text, "NOPERM"), strings.HasPrefix(r.text, "MISCONF"): // a server that cannot save still serves reads
 		return nil
 	}
 	return err

@@ -24,9 +24,11 @@ type slotSet [ring.Slots]bool
 
 // A shard is a part of the source with its own replication stream: a single server, or a master of a Redis Cluster.
 type shard struct {
-	source Source   // at the time of discovery
-	slots  *slotSet // nil outside of a cluster
-	nodes  []string // the addresses of all nodes of the cluster
+	source    Source        // at the time of discovery
+	slots     *slotSet      // nil outside of a cluster
+	nodes     []clusterNode // all nodes of the cluster
+	endpoints endpointType
+	relatives relatives
 }
 
 // owns reports whether a key belongs to the shard.
@@ -54,19 +56,16 @@ func discover(ctx context.Context, source Source) (shards []*shard, server strin
 	if enabled == "0" {
 		return []*shard{{source: source}}, server, nil
 	}
-	nodes, err := clusterNodes(c, source.Address)
+	nodes, err := clusterNodes(c)
 	if isRefused(err) && enabled == "" && !saysCluster(c) {
 		return []*shard{{source: source}}, server, nil
 	} else if err != nil {
 		return nil, "", fmt.Errorf("cannot list the masters of the Redis Cluster at %v: %w", source, err)
 	}
-	var addresses []string
-	for _, n := range nodes {
-		addresses = append(addresses, n.address)
-	}
+	endpoints := preferredEndpoints(c, nodes)
 	for _, n := range nodes {
 		if n.slots != nil {
-			shards = append(shards, &shard{source: source.at(n.address), slots: n.slots, nodes: addresses})
+			shards = append(shards, &shard{source: n.source(source, endpoints), slots: n.slots, nodes: nodes, endpoints: endpoints})
 		}
 	}
 	if len(shards) == 0 {
@@ -94,30 +93,86 @@ func serverName(redis, valkey string) string {
 
 // A clusterNode is one line of CLUSTER NODES.
 type clusterNode struct {
-	address   string
-	myself    bool
+	ip, hostname, port string // the host name is optional
+	// asked is set for the node that has returned the line. That address is known to work, unlike the announced one.
+	asked     *Source
 	migrating bool     // known only for the node that was asked
 	slots     *slotSet // nil if it has none
 }
 
-func clusterNodes(c *conn, asked string) ([]clusterNode, error) {
+// An endpointType says how clients reach the nodes of a cluster. It is the setting cluster-preferred-endpoint-type.
+type endpointType uint8
+
+const (
+	byIP endpointType = iota
+	byHostname
+	bySameHost // the nodes differ only in their ports
+)
+
+// preferredEndpoints provokes a redirection to learn how the cluster wants its nodes to be reached.
+func preferredEndpoints(c *conn, nodes []clusterNode) endpointType {
+	i := slices.IndexFunc(nodes, func(n clusterNode) bool { return n.asked == nil && n.slots != nil })
+	if i < 0 { // only a failover leads to another node, so follow the user's choice
+		if host, _, _ := net.SplitHostPort(c.source.Address); net.ParseIP(host) == nil {
+			return byHostname
+		}
+		return byIP
+	}
+	key := 0
+	for !nodes[i].slots[ring.Slot(decimal(int64(key)))] {
+		key++
+	}
+	_, err := c.do("PTTL", strconv.Itoa(key))
+	r, refused := errors.AsType[*refusal](err)
+	switch {
+	case !refused || !strings.HasPrefix(r.text, "MOVED "):
+		return byIP
+	case strings.HasSuffix(r.text, " :"+nodes[i].port):
+		return bySameHost
+	case strings.Contains(r.text, " "+nodes[i].hostname+":"):
+		return byHostname
+	}
+	return byIP
+}
+
+// source returns how to connect to a node, given how to connect to another one.
+func (n clusterNode) source(other Source, endpoints endpointType) Source {
+	if n.asked != nil {
+		return *n.asked
+	}
+	host := n.ip
+	if endpoints == byHostname && n.hostname != "" {
+		host = n.hostname
+	} else if endpoints == bySameHost {
+		host, _, _ = net.SplitHostPort(other.Address)
+	}
+	s := other.at(net.JoinHostPort(host, n.port))
+	// A node that announces a host name has a certificate for that name, even if it is reached by its IP address.
+	if s.TLS != nil && endpoints == byIP && n.hostname != "" && net.ParseIP(other.TLS.ServerName) == nil {
+		s.TLS = s.TLS.Clone()
+		s.TLS.ServerName = n.hostname
+	}
+	return s
+}
+
+func clusterNodes(c *conn) ([]clusterNode, error) {
 	v, err := c.do("CLUSTER", "NODES")
 	if err != nil {
 		return nil, err
 	}
-	return parseClusterNodes(string(v.Text), asked)
+	return parseClusterNodes(string(v.Text), c.source)
 }
 
-func parseClusterNodes(text, asked string) (nodes []clusterNode, err error) {
+func parseClusterNodes(text string, asked Source) (nodes []clusterNode, err error) {
 	const firstSlotField = 8
 	for line := range strings.Lines(text) {
 		fields := strings.Fields(line)
 		if len(fields) < firstSlotField {
 			return nil, fmt.Errorf("malformed line in CLUSTER NODES: %.200q", line)
 		}
-		n := clusterNode{address: asked, myself: slices.Contains(strings.Split(fields[2], ","), "myself")}
-		if !n.myself { // the address of that node is known to work, unlike the one that it announces
-			n.address = announcedAddress(fields[1])
+		n := parseAnnouncement(fields[1])
+		if slices.Contains(strings.Split(fields[2], ","), "myself") {
+			n.asked = &asked
 		}
 		for _, slots := range fields[firstSlotField:] {
 			if strings.HasPrefix(slots, "[") {
@@ -127,7 +182,7 @@ func parseClusterNodes(text, asked string) (nodes []clusterNode, err error) {
 			from, to, _ := strings.Cut(slots, "-")
 			first, err1 := strconv.Atoi(from)
 			last, err2 := strconv.Atoi(cmp.Or(to, from))
-			if err1 != nil || err2 != nil || last >= ring.Slots {
+			if err1 != nil || err2 != nil || first > last || last >= ring.Slots {
 				return nil, fmt.Errorf("malformed slots in CLUSTER NODES: %.200q", slots)
 			}
 			if n.slots == nil {
@@ -142,16 +197,16 @@ func parseClusterNodes(text, asked string) (nodes []clusterNode, err error) {
 	return nodes, nil
 }
 
-// announcedAddress converts ip:port@bus[,hostname[,name=value...]] to host:port.
-func announcedAddress(field string) string {
+// parseAnnouncement parses ip:port@bus[,hostname[,name=value...]].
+func parseAnnouncement(field string) clusterNode {
 	parts := strings.Split(field, ",")
 	address, _, _ := strings.Cut(parts[0], "@")
 	colon := strings.LastIndexByte(address, ':')
-	host, port := address[:max(colon, 0)], address[colon+1:]
-	if len(parts) > 1 && parts[1] != "" {
-		host = parts[1]
+	n := clusterNode{ip: address[:max(colon, 0)], port: address[colon+1:]}
+	if len(parts) > 1 {
+		n.hostname = parts[1]
 	}
-	return net.JoinHostPort(host, port)
+	return n
 }
 
 // errDemoted means that the node that was a shard's master has no slots any more.
@@ -162,7 +217,7 @@ func (s *shard) checkSlots(c *conn) error {
 	if s.slots == nil {
 		return nil
 	}
-	nodes, err := clusterNodes(c, "")
+	nodes, err := clusterNodes(c)
 	if err != nil {
 		return err
 	}
@@ -172,7 +227,7 @@ func (s *shard) checkSlots(c *conn) error {
 		return err
 	case master.migrating:
 		return errResharded
-	case !master.myself:
+	case master.asked == nil:
 		return errDemoted
 	}
 	return nil
@@ -191,15 +246,15 @@ func (s *shard) masterAmong(nodes []clusterNode) (clusterNode, error) {
 // dial connects to the shard's master, which a failover may have replaced.
 func (s *shard) dial(ctx context.Context) (*conn, error) {
 	c, failure := s.dialMaster(ctx, s.source)
-	for _, address := range s.nodes {
+	for _, n := range s.nodes {
 		if failure == nil || isFinal(failure) {
 			break
 		}
-		other, err := s.source.at(address).dial(ctx)
+		other, err := n.source(s.source, s.endpoints).dial(ctx)
 		if err != nil {
 			continue
 		}
-		nodes, err := clusterNodes(other, address)
+		nodes, err := clusterNodes(other)
 		if other.close(); err != nil {
 			continue
 		}
@@ -207,8 +262,8 @@ func (s *shard) dial(ctx context.Context) (*conn, error) {
 		if err != nil {
 			return nil, err
 		}
-		if master.address != s.source.Address {
-			return s.dialMaster(ctx, s.source.at(master.address))
+		if source := master.source(s.source, s.endpoints); source.Address != s.source.Address {
+			return s.dialMaster(ctx, source)
 		}
 	}
 	return c, failure
@@ -229,5 +284,6 @@ func (s *shard) dialMaster(ctx context.Context, source Source) (*conn, error) {
 // isFinal reports whether another connection would meet the same error.
 func isFinal(err error) bool {
 	_, lost := errors.AsType[*lostPosition](err)
-	return lost || isRefused(err) || errors.Is(err, errResharded)
+	d, doubted := errors.AsType[*doubt](err)
+	return lost || (doubted && d.lasting) || isRefused(err) || errors.Is(err, errResharded)
 }

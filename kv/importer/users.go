@@ -2,12 +2,17 @@ package importer
 
 import (
 	"context"
+	_ "embed"
 	"errors"
 	"fmt"
 	"io"
 	"math/rand/v2"
+	"regexp"
 	"slices"
+	"sort"
+	"strconv"
 	"strings"
+	"sync"
 
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/internal/acl"
@@ -18,52 +23,162 @@ const maxUsersFileBytes = 4 * directory.MaxUsersBytes
 
 // ReadUsers parses a Redis ACL file, in which each line is "user NAME RULE ...". Errors quote no password.
 func ReadUsers(r io.Reader) (users []directory.User, err error) {
-	text, err := io.ReadAll(io.LimitReader(r, maxUsersFileBytes+1))
+	lines, err := readText(r, maxUsersFileBytes)
 	if err != nil {
 		return nil, err
-	} else if len(text) > maxUsersFileBytes {
-		return nil, fmt.Errorf("the file exceeds the limit of %d MiB", maxUsersFileBytes>>20)
 	}
-	for i, line := range strings.Split(string(text), "\n") {
-		fields := strings.FieldsFunc(line, func(r rune) bool { return r == ' ' || r == '\t' || r == '\r' })
+	seen := map[string]bool{}
+	for i, line := range lines {
+		fields := strings.FieldsFunc(withoutNumbering(line), func(r rune) bool { return r == ' ' || r == '\t' })
 		if len(fields) == 0 || fields[0][0] == '#' {
 			continue
 		}
 		u, err := parseUser(fields)
-		if err == nil && slices.ContainsFunc(users, func(other directory.User) bool { return other.Name == u.Name }) {
+		if err == nil && seen[u.Name] {
 			err = fmt.Errorf("the user %q occurs twice", u.Name)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("line %d: %w", i+1, err)
 		}
+		seen[u.Name] = true
 		users = append(users, u)
 	}
 	return users, nil
+}
+
+var numberedLine = regexp.MustCompile(`^\s*\d+\) (".*")\s*$`)
+
+// withoutNumbering undoes what redis-cli adds to the lines of ACL LIST on a terminal.
+func withoutNumbering(line string) string {
+	if match := numberedLine.FindStringSubmatch(line); match != nil {
+		if unquoted, err := strconv.Unquote(match[1]); err == nil {
+			return unquoted
+		}
+	}
+	return line
 }
 
 func parseUser(fields []string) (directory.User, error) {
 	if len(fields) < 2 || fields[0] != "user" {
 		return directory.User{}, errors.New(`it must begin with "user" and a name`)
 	}
-	if err := acl.CheckName(fields[1]); err != nil {
+	name, rules := fields[1], fields[2:]
+	if strings.Contains(name, "\u00a0") { // the name would swallow the rules, including a password
+		return directory.User{}, errors.New("it has a no-break space after the name; separate the rules with ordinary spaces")
+	}
+	if err := acl.CheckName(name); err != nil {
 		return directory.User{}, err
 	}
-	// The rules may name commands that the cluster lacks. Such a rule has no effect.
-	anyCommand := func(string) (exists, container bool) { return true, false }
-	u, err := acl.New().With(fields[2:], anyCommand)
-	if err == nil {
-		return directory.User{Name: fields[1], Rules: u.Encode()}, nil
+	u, err := applyRules(rules)
+	if err != nil {
+		return directory.User{}, fmt.Errorf("the user %q %s", name, explainRules(rules))
 	}
-	for _, rule := range fields[2:] {
-		if strings.ContainsAny(rule[:1], "+-") && strings.Contains(err.Error(), "'"+rule+"'") {
-			return directory.User{}, fmt.Errorf("the user %q has the unknown rule %q", fields[1], rule)
+	return directory.User{Name: name, Rules: u.Encode()}, nil
+}
+
+func applyRules(rules []string) (*acl.User, error) {
+	rules = slices.Clone(rules)
+	for i, rule := range rules {
+		// Valkey 9.1 can limit a user to some databases. Here, every user has all of them.
+		if word := unparenthesized(rule); strings.EqualFold(word, "alldbs") {
+			rules[i] = strings.Replace(rule, word, "", 1)
 		}
 	}
-	return directory.User{}, fmt.Errorf("the rules of the user %q are invalid; try them with ACL SETUSER", fields[1])
+	return acl.New().With(rules, isRedisCommand)
+}
+
+// unparenthesized returns a rule without the parentheses of the selector that it begins or ends.
+func unparenthesized(rule string) string {
+	return strings.TrimSuffix(strings.TrimPrefix(rule, "("), ")")
+}
+
+// explainRules completes a sentence about a user whose rules were refused. It names the rule at fault, unless that may
+// be a password.
+func explainRules(rules []string) string {
+	if size := len(strings.Join(rules, " ")); size >= acl.MaxBytes {
+		return fmt.Sprintf("has %s of rules, which exceed the limit of %d KiB", Count(int64(size), "byte"), acl.MaxBytes>>10)
+	}
+	// Appending a rule never repairs the earlier ones, so the shortest refused prefix ends with the culprit.
+	i := sort.Search(len(rules), func(i int) bool {
+		_, err := applyRules(closeSelector(rules[:i+1]))
+		return err != nil
+	})
+	if i == len(rules) {
+		return "has a selector without a closing parenthesis"
+	}
+	rule := unparenthesized(rules[i])
+	lower := strings.ToLower(rule)
+	switch {
+	case lower == "resetdbs" || strings.HasPrefix(lower, "db="):
+		return fmt.Sprintf("has the rule %q, but Understudy cannot limit a user to some databases; remove the rule to allow all", rule)
+	case mayBePassword(rules, i):
+		return fmt.Sprintf("has an invalid rule at position %d after the name, which is not shown because it may be a password", i+1)
+	case strings.HasPrefix(rule, "~"), strings.HasPrefix(rule, "%"), strings.HasPrefix(rule, "&"):
+		return fmt.Sprintf("has the pattern %s, which is malformed or follows a rule that allows everything", quote([]byte(rule)))
+	}
+	return fmt.Sprintf("has the unknown rule %s", quote([]byte(rule)))
+}
+
+// closeSelector appends a parenthesis if rules end within a selector.
+func closeSelector(rules []string) []string {
+	open := false
+	for _, rule := range rules {
+		open = (open || strings.HasPrefix(rule, "(")) && !strings.HasSuffix(rule, ")")
+	}
+	if open {
+		return append(slices.Clip(rules), ")")
+	}
+	return rules
+}
+
+// mayBePassword reports whether a rule is a password or hash, the rest of a password with a space, or a password that
+// lacks its sign.
+func mayBePassword(rules []string, i int) bool {
+	startsWith := func(rule, signs string) bool { return strings.IndexAny(unparenthesized(rule), signs) == 0 }
+	if startsWith(rules[i], "+-~%&") {
+		return false
+	}
+	if startsWith(rules[i], "><#!") || (i > 0 && startsWith(rules[i-1], "><")) {
+		return true
+	}
+	return !slices.ContainsFunc(rules, func(rule string) bool { return startsWith(rule, ">#") || strings.EqualFold(rule, "nopass") })
+}
+
+// redisCommandList has every command and subcommand of Redis 6.2 to 8.8, Valkey 9.1 and Understudy.
+//
+//go:embed commands.txt
+var redisCommandList string
+
+// redisCommands maps each name in redisCommandList to whether it has subcommands.
+var redisCommands = sync.OnceValue(func() map[string]bool {
+	commands := map[string]bool{}
+	for name := range strings.FieldsSeq(redisCommandList) {
+		container, _, isSub := strings.Cut(name, "|")
+		commands[container] = commands[container] || isSub
+		if isSub {
+			commands[name] = false
+		}
+	}
+	return commands
+})
+
+// isRedisCommand implements [acl.Catalog]. A rule about a command that only the source has is harmless, but a misspelled
+// denial would leave the command allowed. Modules name their commands like "json.set".
+func isRedisCommand(name string) (exists, container bool) {
+	commands := redisCommands()
+	if container, exists = commands[name]; exists {
+		return true, container
+	}
+	module, command, _ := strings.Cut(name, ".")
+	_, misspelled := commands[module] // as in "config.set"
+	return module != "" && command != "" && !misspelled, false
 }
 
 // SetUsers creates or replaces users, all in one change. Other users stay.
 func (im *Importer) SetUsers(ctx context.Context, users []directory.User) error {
+	if err := im.awaitLevel(ctx); err != nil {
+		return err
+	}
 	ctx, cancel := context.WithTimeout(ctx, im.options.Timeout)
 	defer cancel()
 	for len(users) > 0 {

@@ -1,0 +1,132 @@
+package importer
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
+)
+
+// Since Redis 7, an append-only file (AOF) is a directory. Its manifest lists a base file, which is usually an RDB file,
+// and incremental files with the commands since then. The base alone therefore looks like a complete snapshot.
+
+const (
+	manifestSuffix = ".manifest"
+	// commandsAfterBase is left out if a base file comes without its manifest.
+	commandsAfterBase = "commands that Redis may have logged after the base of an append-only directory"
+)
+
+// manifestLine matches "file NAME seq N type T". A name with special characters is quoted.
+var manifestLine = regexp.MustCompile(`(?m)^file (".*"|\S+) seq \d+ type (\w)`)
+
+// checkManifest looks for a manifest that lists a file. It reports whether the file is a base that no commands follow,
+// and returns an error if the file is only a part of the data.
+func checkManifest(path string) (whole bool, err error) {
+	resolved, err := filepath.EvalSymlinks(path)
+	if err != nil {
+		return false, nil // the file has no name, or has lost it
+	}
+	dir, name := filepath.Dir(resolved), filepath.Base(resolved)
+	entries, _ := os.ReadDir(dir) // without a manifest, a base file is reported as possibly incomplete
+	for _, e := range entries {
+		if !strings.HasSuffix(e.Name(), manifestSuffix) || !strings.HasPrefix(name, strings.TrimSuffix(e.Name(), manifestSuffix)) {
+			continue
+		}
+		manifest := filepath.Join(dir, e.Name())
+		base, increments := readManifest(manifest)
+		if base == "" && len(increments) == 0 {
+			continue
+		}
+		if strings.TrimSuffix(name, ".gz") != base {
+			return false, fmt.Errorf("%s is a part of an append-only directory (AOF), but not its current base; %s", path, adviceForManifest(manifest))
+		}
+		for _, increment := range increments {
+			info, err := os.Stat(filepath.Join(dir, increment))
+			if err != nil {
+				return false, fmt.Errorf("%s is the base of an append-only directory (AOF) that lacks its later writes: %w", path, err)
+			}
+			if info.Size() > 0 {
+				return false, fmt.Errorf("%s is only the base of an append-only directory (AOF), and lacks the %s of later writes in %s; %s",
+					path, Count(info.Size(), "byte"), increment, adviceForManifest(manifest))
+			}
+		}
+		return true, nil
+	}
+	return false, nil
+}
+
+// readManifest returns the names of the files that Redis would load. It returns none for an unreadable manifest.
+func readManifest(path string) (base string, increments []string) {
+	const maxManifestBytes = 1 << 20
+	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() || info.Size() > maxManifestBytes {
+		return "", nil
+	}
+	text, _ := os.ReadFile(path)
+	for _, line := range manifestLine.FindAllStringSubmatch(string(text), -1) {
+		name := line[1]
+		if unquoted, err := strconv.Unquote(name); err == nil {
+			name = unquoted
+		}
+		switch line[2] {
+		case "b":
+			base = name
+		case "i":
+			increments = append(increments, name)
+		}
+	}
+	return base, increments
+}
+
+// newerAOF returns the path of an AOF with a default name that lies beside an RDB file and has later writes, if any.
+func newerAOF(path string) string {
+	snapshot, err := os.Stat(path)
+	if err != nil {
+		return ""
+	}
+	dir := filepath.Dir(path)
+	candidates := []string{filepath.Join(dir, "appendonly.aof")}
+	_, increments := readManifest(filepath.Join(dir, "appendonlydir", "appendonly.aof"+manifestSuffix))
+	for _, name := range increments {
+		candidates = append(candidates, filepath.Join(dir, "appendonlydir", name))
+	}
+	for _, candidate := range candidates {
+		if info, err := os.Stat(candidate); err == nil && info.Size() > 0 && info.ModTime().After(snapshot.ModTime()) {
+			return candidate
+		}
+	}
+	return ""
+}
+
+const aofAdvice = "only RDB data can be imported. If the Redis that wrote it is running, import from that. Otherwise run " +
+	"'redis-server --appendonly yes %s', and import from redis://127.0.0.1"
+
+// adviceForAOF says how to import a single append-only file. The path may be empty.
+func adviceForAOF(path string) string {
+	path = cmp.Or(path, filepath.Join("DIRECTORY", "FILE"))
+	return fmt.Sprintf(aofAdvice, "--dir "+shellWord(filepath.Dir(path))+" --appendfilename "+shellWord(filepath.Base(path)))
+}
+
+// adviceForManifest says how to import an append-only directory. The path may be empty.
+func adviceForManifest(path string) string {
+	if path == "" {
+		path = filepath.Join("PARENT", "DIRECTORY", "appendonly.aof")
+	} else if absolute, err := filepath.Abs(path); err == nil {
+		path = absolute
+	}
+	dir, name := filepath.Dir(path), strings.TrimSuffix(filepath.Base(path), manifestSuffix)
+	return fmt.Sprintf(aofAdvice, "--dir "+shellWord(filepath.Dir(dir))+" --appenddirname "+shellWord(filepath.Base(dir))+
+		" --appendfilename "+shellWord(name))
+}
+
+var plainWord = regexp.MustCompile(`^[\w./-]+$`)
+
+// shellWord quotes a path for a command that is itself shown in single quotes.
+func shellWord(path string) string {
+	if plainWord.MatchString(path) {
+		return path
+	}
+	return `"` + strings.NewReplacer(`"`, `\"`, `\`, `\\`, `$`, `\$`, "`", "\\`").Replace(path) + `"`
+}

@@ -1,0 +1,338 @@
+package importer_test
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/understudy-kv/understudy/kv/importer"
+	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/server"
+)
+
+// runTogether runs all cases at once, whatever the number of processors, because they mostly wait.
+func runTogether(t *testing.T, cases map[string]func(*testing.T, *target)) {
+	t.Parallel()
+	var wait sync.WaitGroup
+	for name, run := range cases {
+		wait.Go(func() {
+			t.Run(name, func(t *testing.T) { run(t, startTarget(t, server.LocalConfig{Partitions: 2})) })
+		})
+	}
+	wait.Wait()
+}
+
+func (e *endpoint) hostAndPort() string { return strings.Replace(e.address, ":", " ", 1) }
+
+func startReplica(t *testing.T, master *redisServer) *redisServer {
+	replica := startRedis(t, "replicaof "+master.hostAndPort())
+	await(t, "the replica", func() bool {
+		master.do("INCR heartbeat")
+		return replica.do("EXISTS heartbeat") == "1" && replica.do("GET heartbeat") != "1"
+	})
+	return replica
+}
+
+// startSentinel returns a Sentinel that watches a master under the name "main".
+func startSentinel(t *testing.T, master *redisServer) *endpoint {
+	config, port := filepath.Join(t.TempDir(), "sentinel.conf"), freePort(t)
+	text := fmt.Sprintf("bind 127.0.0.1\nport %s\ndir %s\nsentinel monitor main %s 1\n", port, filepath.Dir(config), master.hostAndPort())
+	if err := os.WriteFile(config, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	cmd := exec.Command(redisProgram, config, "--sentinel")
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		_ = cmd.Process.Kill()
+		_ = cmd.Wait()
+	})
+	sentinel := &endpoint{t: t, address: "127.0.0.1:" + port}
+	await(t, "Sentinel to find the replica", func() bool {
+		replicas, _ := sentinel.db(0).Do(t.Context(), "SENTINEL", "SLAVES", "main").Result()
+		return strings.Contains(fmt.Sprint(replicas), "master-link-status ok")
+	})
+	return sentinel
+}
+
+func failOverBySentinel(t *testing.T, sentinel *endpoint, to *redisServer) {
+	await(t, "Sentinel to start a failover", func() bool { return sentinel.db(0).Do(t.Context(), "SENTINEL", "FAILOVER", "main").Err() == nil })
+	await(t, "the new master", func() bool { return sentinel.do("SENTINEL GET-MASTER-ADDR-BY-NAME main") == "["+to.hostAndPort()+"]" })
+}
+
+// end interrupts the import and returns its failure.
+func (l *liveImport) end() error {
+	l.interrupt()
+	<-l.done
+	return l.err
+}
+
+func importOnce(t *testing.T, from importer.Source, to importer.Cluster, mode importer.Mode) (importer.Report, error) {
+	return importer.New(importer.Options{Cluster: to, Notify: func(message string) { t.Log(message) }}).Redis(t.Context(), from, mode)
+}
+
+func requireCopyOf(t *testing.T, master *redisServer, to *target) {
+	t.Helper()
+	requireSame(t, contents(t, testDatabases, to.endpoint), contents(t, testDatabases, master.endpoint))
+}
+
+func TestSuccessNeedsTheCurrentMaster(t *testing.T) {
+	runTogether(t, map[string]func(*testing.T, *target){
+		"the master is demoted": func(t *testing.T, to *target) {
+			from, other := startRedis(t), startRedis(t, "requirepass secret")
+			l := follow(t, from.source(), to)
+			l.awaitSnapshot()
+			from.do("REPLICAOF %s", other.hostAndPort())
+			l.await("an unknown lag", func(lag importer.Lag) bool { return lag.Unknown && lag.MasterLinkDown })
+			requireError(t, l.end(), "link to its master "+other.address+" is down")
+		},
+		"a replica is promoted": func(t *testing.T, to *target) {
+			from := startRedis(t)
+			replica := startReplica(t, from)
+			l := follow(t, from.source(), to)
+			l.awaitSnapshot()
+			replica.do("REPLICAOF NO ONE")
+			replica.do("SET balance 0")
+			requireError(t, l.end(), replica.address+" was promoted")
+		},
+		"a replica leaves and rejects the import": func(t *testing.T, to *target) {
+			from := startRedis(t)
+			replica := startReplica(t, from)
+			l := follow(t, from.source(), to)
+			l.awaitSnapshot()
+			replica.do("REPLICAOF NO ONE")
+			replica.do("CONFIG SET requirepass secret")
+			requireError(t, l.end(), "does not reveal its role")
+		},
+		"the followed replica is detached": func(t *testing.T, to *target) {
+			master := startRedis(t)
+			from := startReplica(t, master)
+			l := follow(t, from.source(), to)
+			l.awaitSnapshot()
+			from.do("REPLICAOF NO ONE")
+			master.do("SET balance 0")
+			l.await("the link", func(importer.Lag) bool { return l.hasSaid("continues") })
+			requireError(t, l.end(), "no longer replicates "+master.address)
+		},
+		"the followed replica is promoted after its master has failed": func(t *testing.T, to *target) {
+			master := startRedis(t)
+			from := startReplica(t, master)
+			l := follow(t, from.source(), to)
+			l.awaitSnapshot()
+			master.stop()
+			from.do("REPLICAOF NO ONE")
+			from.do("SET balance 0")
+			l.await("the link", func(importer.Lag) bool { return l.hasSaid("continues") })
+			l.switchOver()
+			requireCopyOf(t, from, to)
+			if !strings.Contains(fmt.Sprint(l.report.Warnings), master.address) {
+				t.Errorf("the warnings do not name the former master: %q", l.report.Warnings)
+			}
+		},
+		"the replica's link stalls": func(t *testing.T, to *target) {
+			master := startRedis(t)
+			var stalled atomic.Bool
+			link := startProxy(t, master.address, func(requests, _ []byte, _ net.Conn) bool {
+				return !stalled.Load() || !bytes.Contains(requests, []byte("PSYNC"))
+			})
+			from := startReplica(t, &redisServer{endpoint: &endpoint{t: t, address: link}})
+			l := follow(t, from.source(), to)
+			l.awaitSnapshot()
+			stalled.Store(true)
+			master.do("SET balance 0")
+			requireError(t, l.end(), "have not arrived")
+		},
+		"Sentinel fails over": func(t *testing.T, to *target) {
+			from := startRedis(t)
+			replica := startReplica(t, from)
+			l := follow(t, from.source(), to)
+			l.awaitSnapshot()
+			sentinel := startSentinel(t, from)
+			if replicas := sentinel.do("SENTINEL SLAVES main"); strings.Count(replicas, "runid") != 1 {
+				t.Errorf("Sentinel takes the import for a replica: %s", replicas)
+			}
+			failOverBySentinel(t, sentinel, replica)
+			replica.do("SET balance 0")
+			if l.end() == nil { // on a slow machine, the old master may already replicate the new one
+				requireCopyOf(t, replica, to)
+			}
+		},
+		"Sentinel has just failed over": func(t *testing.T, to *target) {
+			from := startRedis(t)
+			replica := startReplica(t, from)
+			failOverBySentinel(t, startSentinel(t, from), replica)
+			replica.do("SET balance 0")
+			if _, err := importOnce(t, from.source(), to.client, importer.Once); err == nil {
+				requireCopyOf(t, replica, to)
+			}
+		},
+		"Sentinel watches a master that has lost its replica": func(t *testing.T, to *target) {
+			from := startRedis(t)
+			replica := startReplica(t, from)
+			startSentinel(t, from)
+			l := follow(t, from.source(), to)
+			l.awaitSnapshot()
+			replica.stop()
+			l.switchOver()
+			requireCopyOf(t, from, to)
+		},
+		"a replica is scanned while its link is down": func(t *testing.T, to *target) {
+			master := startRedis(t)
+			from := startReplica(t, master)
+			if _, err := importOnce(t, from.source(), to.client, importer.Scan); err != nil {
+				t.Fatal(err)
+			}
+			to.do("FLUSHALL")
+			master.stop()
+			await(t, "the link to break", func() bool { return from.info("master_link_status") == "down" })
+			_, err := importOnce(t, from.source(), to.client, importer.Scan)
+			requireError(t, err, "is down")
+		},
+		"a scanned server is written to": func(t *testing.T, to *target) {
+			from := startRedis(t)
+			from.do("SET balance 100")
+			cluster := hookedCluster{to.client, func([]*router.Call) { from.do("INCR balance") }}
+			_, err := importOnce(t, from.source(), cluster, importer.Scan)
+			if requireError(t, err, "received writes during the scan"); !errors.Is(err, importer.ErrInexactScan) {
+				t.Errorf("got %v", err)
+			}
+		},
+		"PSYNC fails for a moment": func(t *testing.T, to *target) {
+			from := startRedis(t)
+			from.do("SET balance 100")
+			var failed atomic.Bool
+			proxy := startProxy(t, from.address, func(_, request []byte, client net.Conn) bool {
+				if bytes.Contains(request, []byte("PSYNC")) && !failed.Swap(true) {
+					_, _ = io.WriteString(client, "-ERR BGSAVE failed, replication can't continue\r\n")
+					return false
+				}
+				return true
+			})
+			if r, err := importOnce(t, importer.Source{Address: proxy}, to.client, importer.Once); err != nil || r.Followed == nil {
+				t.Fatalf("got %v and %+v", err, r)
+			}
+			requireCopyOf(t, from, to)
+		},
+	})
+}
+
+// startProxy forwards connections to a server. It drops each piece of data for which pass reports false. That function
+// receives all requests of the connection so far, and the piece if it is a request.
+func startProxy(t *testing.T, to string, pass func(requests, request []byte, client net.Conn) bool) (address string) {
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { listener.Close() })
+	serve := func(client net.Conn) {
+		defer client.Close()
+		server, err := net.Dial("tcp", to)
+		if err != nil {
+			return
+		}
+		var mu sync.Mutex
+		var requests []byte
+		forward := func(from, to net.Conn) {
+			defer to.Close()
+			for buffer := make([]byte, 64<<10); ; {
+				n, err := from.Read(buffer)
+				if err != nil {
+					return
+				}
+				var request []byte
+				if from == client {
+					request = buffer[:n]
+				}
+				mu.Lock()
+				requests = append(requests, request...)
+				passed := pass(requests, request, client)
+				mu.Unlock()
+				if passed {
+					_, _ = to.Write(buffer[:n]) // the other direction notices a failure
+				}
+			}
+		}
+		go forward(server, client)
+		forward(client, server)
+	}
+	go func() {
+		for client, err := listener.Accept(); err == nil; client, err = listener.Accept() {
+			go serve(client)
+		}
+	}()
+	return listener.Addr().String()
+}
+
+func requireFailoverCommand(t *testing.T, r *redisServer) {
+	if !r.has("failover") {
+		t.Skip("the server has no FAILOVER command")
+	}
+}
+
+func TestTheSourceIsNotHarmed(t *testing.T) {
+	runTogether(t, map[string]func(*testing.T, *target){
+		"FAILOVER promotes a real replica": func(t *testing.T, to *target) {
+			from := startRedis(t)
+			requireFailoverCommand(t, from)
+			l := follow(t, from.source(), to) // first, so that FAILOVER considers it first
+			l.awaitSnapshot()
+			replica := startReplica(t, from)
+			await(t, "both replicas", func() bool { return from.do("WAIT 2 100") == "2" })
+			l.await("no lag", func(lag importer.Lag) bool { return lag.Bytes == 0 && lag.IdleSeconds > 0.5 })
+			from.do("FAILOVER")
+			await(t, "the demotion", func() bool { return from.info("role") == "slave" })
+			if got := from.info("master_host") + ":" + from.info("master_port"); got != replica.address {
+				t.Fatalf("FAILOVER chose %s", got)
+			}
+			await(t, "the failover", func() bool { return from.info("master_failover_state") == "no-failover" })
+			replica.do("SET balance 0")
+			l.await("the link", func(importer.Lag) bool { return l.hasSaid("continues") })
+			l.switchOver()
+			requireCopyOf(t, replica, to)
+		},
+		"FAILOVER without a real replica is aborted": func(t *testing.T, to *target) {
+			from := startRedis(t, "repl-ping-replica-period 3600") // so the offset stays 0
+			requireFailoverCommand(t, from)
+			l := follow(t, from.source(), to)
+			l.awaitSnapshot()
+			from.do("FAILOVER")
+			l.await("the abort", func(importer.Lag) bool { return l.hasSaid("Aborted a FAILOVER") })
+			from.do("SET balance 0")
+			l.switchOver()
+			requireCopyOf(t, from, to)
+		},
+		"SHUTDOWN does not wait for the import": func(t *testing.T, to *target) {
+			if beforeRedis7() {
+				t.Skip("the server does not wait for replicas")
+			}
+			from := startRedis(t, "shutdown-timeout 3600")
+			l := follow(t, from.source(), to)
+			l.awaitSnapshot()
+			from.do("SET balance 0")
+			c, err := net.Dial("tcp", from.address)
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer c.Close()
+			_ = c.SetDeadline(time.Now().Add(time.Minute)) // without it, the test only fails later
+			_, _ = io.WriteString(c, "SHUTDOWN\r\n")       // the read reports a failure
+			if answer, err := io.ReadAll(c); err != nil {
+				t.Fatalf("the server has not exited: %q, %v", answer, err)
+			}
+			if to.do("GET balance") != "0" {
+				t.Error("the server has exited before the cluster had its last write")
+			}
+		},
+	})
+}

@@ -1,0 +1,24 @@
+package importer
+
+import "github.com/understudy-kv/understudy/kv/internal/rdb"
+
+// dataBytes estimates what a key counts toward a node's memory limit. It follows the store's own estimate, and a test
+// compares the two.
+func dataBytes(it *rdb.Item) int64 {
+	const recordBytes, deadlineBytes, bodyBytes = 96, 32, 48
+	n := int64(recordBytes + len(it.Key))
+	if it.ExpiresAt != 0 {
+		n += deadlineBytes
+	}
+	if c := it.Value.Collection; c != nil {
+		return n + bodyBytes + int64(c.Bytes())
+	}
+	return n + int64(it.Longest)
+}
+
+// nodeBytes estimates the memory of a node under sustained writes, by the table in docs/operations.md.
+func nodeBytes(data int64) int64 {
+	const leastLogs, leastGarbage, clients = 80 << 20, 200 << 20, 256 << 20
+	heap := data + max(data, leastLogs)
+	return heap + max(heap/3, leastGarbage) + clients
+}
