@@ -3,22 +3,17 @@ package main
 import (
 	"cmp"
 	"context"
-	"crypto/tls"
-	"crypto/x509"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
-	"os"
-	"regexp"
-	"strings"
+	"slices"
+	"strconv"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/understudy-kv/understudy/client"
-	"github.com/understudy-kv/understudy/cmd/internal/terminal"
-	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/importer"
 )
 
@@ -29,20 +24,22 @@ type importFlags struct {
 	clientFlags
 	check, replace, once, scan, json bool
 	users                            string
+	databases, patterns              []string
 	passwordFile, ca, cert, key      string // of the source
 }
 
 func newImport() *cobra.Command {
 	var f importFlags
 	cmd := &cobra.Command{
-		Use:     "import FILE | - | redis://HOST[:PORT]",
+		Use:     "import [FILE... | - | redis://HOST[:PORT]]",
 		Aliases: []string{"restore"},
-		Short:   "Load an RDB file or a backup, or copy a running Redis",
+		Short:   "Load RDB files, a backup or users, or copy a running Redis",
 		Long: `Load the data of Redis, Valkey or an Understudy backup into the cluster, with all
 databases and expiry times. The cluster must be empty, unless you add --replace.
 
-A FILE is an RDB file, which may be compressed with gzip. It is checked completely before
-anything is written. With -, the file is read from standard input and checked as it loads.
+A FILE is an RDB file, which may be compressed with gzip. Name one file for each shard. All
+files are checked completely before anything is written. With -, the file is read from
+standard input and checked as it loads.
 
 A URL has the form redis://[user:password@]host[:port], or rediss:// for TLS. The password
 can also come from REDISCLI_AUTH or --source-password-file. The import copies the server,
@@ -50,23 +47,32 @@ or every master of its Redis Cluster, and then follows its writes. To switch ove
 writers, wait until the lag is 0, press Ctrl-C, and start the clients on the new address.
 If the server refuses replication, its keys are scanned once instead.
 
-The exit code is 0 if everything was imported, 3 if something that Understudy cannot hold
-was left out, 130 if the import was interrupted before it was complete, and 1 on failure.`,
-		Example: `  understudy import --check dump.rdb
+--db and --match import only some keys. The cluster may then hold other keys, which stay
+unchanged. --users without a FILE or URL imports only users.
+
+The exit code is 0 only if the cluster holds what the files or the source's current master
+hold. It is 3 if something that Understudy cannot hold was left out, 130 if the import was
+interrupted before it was complete, and 1 if it failed or writes may be missing.`,
+		Example: `  understudy import --check dump.rdb     # count the keys and estimate their memory
   understudy import dump.rdb --addr 10.0.0.1:7100
+  understudy import shard1.rdb shard2.rdb shard3.rdb
   understudy import backup.rdb --users backup.rdb.acl
+  understudy import backup.rdb --db 2 --match 'cart:*' --replace
+  understudy import --users users.acl
   understudy import -                    # from a pipe, such as zstd -dc dump.rdb.zst
   understudy import redis://10.0.0.9:6379`,
-		Args: exactly(1),
-		RunE: func(cmd *cobra.Command, args []string) error { return f.run(cmd, args[0]) },
+		Args: cobra.ArbitraryArgs,
+		RunE: f.run,
 	}
 	flags := cmd.Flags()
 	f.add(flags)
 	f.timeout = time.Minute
 	timeout := flags.Lookup("timeout")
 	timeout.DefValue, timeout.Usage = f.timeout.String(), "time for which the cluster or the source may be unavailable"
-	flags.BoolVar(&f.check, "check", false, "only read the source and report what it holds; needs no cluster")
+	flags.BoolVar(&f.check, "check", false, "only read the source, and report what it holds and the memory that it needs; needs no cluster")
 	flags.BoolVar(&f.replace, "replace", false, "allow a cluster that holds keys; imported keys overwrite those of the same name, and others stay")
+	flags.Var(&list{items: &f.databases}, "db", "comma-separated `numbers` of the databases to import (default: all)")
+	flags.StringArrayVar(&f.patterns, "match", nil, "glob-style `pattern` of the keys to import, as for SCAN; may be repeated (default: all keys)")
 	flags.StringVar(&f.users, "users", "", "ACL file whose users to create or replace after the keys, such as FILE.acl of a backup")
 	flags.BoolVar(&f.json, "json", false, "print the result as JSON, and progress as JSON lines on standard error")
 	flags.BoolVar(&f.once, "once", false, "with a URL, exit after catching up instead of following until interrupted")
@@ -75,159 +81,114 @@ was left out, 130 if the import was interrupted before it was complete, and 1 on
 	flags.StringVar(&f.ca, "source-tls-ca", "", "PEM file of the CA that signed the source's certificate (default: the system's CAs)")
 	flags.StringVar(&f.cert, "source-tls-cert", "", "PEM file of the client certificate for the source")
 	flags.StringVar(&f.key, "source-tls-key", "", "PEM file of the private key for --source-tls-cert")
-	notFromEnvironment(flags, "check", "replace", "users", "once", "scan")
+	notFromEnvironment(flags, "check", "replace", "users", "once", "scan", "db", "match")
 	return cmd
 }
 
-var urlPrefix = regexp.MustCompile(`^[a-zA-Z][a-zA-Z0-9+.-]*://`)
-
-// An importJob runs an import from a source that has been opened.
-type importJob func(context.Context, *importer.Importer) (importer.Report, error)
-
-func (f *importFlags) run(cmd *cobra.Command, source string) error {
-	ctx, errs := cmd.Context(), cmd.ErrOrStderr()
-	if f.check && f.replace {
-		return usage(errors.New("--replace has no effect with --check, which writes nothing"))
+func (f *importFlags) run(cmd *cobra.Command, sources []string) error {
+	defer ignoreBrokenPipes()() // the result is in the exit code, even if nobody reads the output any more
+	ctx, stop := untilHangup(cmd.Context())
+	defer stop()
+	if err := f.checkCombination(sources); err != nil {
+		return usageWithHelp(cmd, err)
+	}
+	selection, err := f.selection(cmd)
+	if err != nil {
+		return usage(err)
 	}
 	users, err := f.readUsers()
 	if err != nil {
 		return usage(err)
 	}
-	var job importJob
-	if urlPrefix.MatchString(source) {
-		job, err = f.openServer(source)
-	} else {
-		var file io.Reader = cmd.InOrStdin()
-		if source != "-" {
-			opened, err := os.Open(source)
-			if err != nil {
-				return usage(explainMissingFile(source, err))
-			}
-			defer opened.Close()
-			file = opened
-		}
-		job, err = f.openFile(cmd, source, file)
-	}
+	job, closeSources, err := f.open(ctx, cmd, sources)
+	defer closeSources()
 	if errors.Is(err, importer.ErrInterrupted) {
 		return &exitError{code: exitInterrupted, cause: err}
 	} else if err != nil {
 		return usage(err)
 	}
+
 	work := func(cluster importer.Cluster) error {
-		progress := newImportProgress(errs, f.json)
-		im := importer.New(importer.Options{Cluster: cluster, Replace: f.replace, Timeout: f.timeout, Notify: progress.notify})
-		began, stop := time.Now(), progress.watch(ctx, im, f.once)
+		progress := newImportProgress(cmd.ErrOrStderr(), f.json)
+		im := importer.New(importer.Options{
+			Cluster: cluster, Replace: f.replace, Selection: selection, Timeout: f.timeout, Notify: progress.notify,
+		})
+		began := time.Now()
+		stop := progress.watch(ctx, cmd.Context(), im, f.once)
 		report, err := job(ctx, im)
 		stop()
-		result := importResult{Report: report, Check: f.check, Seconds: time.Since(began).Seconds()}
-		if err == nil {
-			err = f.judge(report)
+		result := importResult{
+			Report: report, Check: f.check, Seconds: time.Since(began).Seconds(), usersOnly: len(sources) == 0, selective: f.isSelective(),
 		}
-		if err == nil && cluster != nil {
+		if err = f.withOutcome(report, cmp.Or(err, f.judge(report))); err != nil {
+			return f.finish(cmd.OutOrStdout(), result, err)
+		}
+		if cluster != nil && len(users) > 0 {
 			if err := im.SetUsers(context.WithoutCancel(ctx), users); err != nil {
-				return f.finish(cmd.OutOrStdout(), result, fmt.Errorf("the keys were imported, but the users were not: %w", err))
+				return f.finish(cmd.OutOrStdout(), result, explainUsersFailure(err, result.usersOnly))
 			}
 		}
-		if err == nil {
-			result.Users = len(users)
-		}
-		return f.finish(cmd.OutOrStdout(), result, f.withOutcome(report, err))
+		result.Users = len(users)
+		return f.finish(cmd.OutOrStdout(), result, nil)
 	}
 	if f.check {
 		return work(nil)
 	}
-	return f.with(ctx, errs, func(_ context.Context, c *client.Client) error { return work(c) })
+	return f.with(ctx, cmd.ErrOrStderr(), func(_ context.Context, c *client.Client) error { return work(c) })
 }
 
-var hostAndPort = regexp.MustCompile(`^[^/]+:\d+$`)
-
-func explainMissingFile(name string, err error) error {
-	if errors.Is(err, os.ErrNotExist) && hostAndPort.MatchString(name) {
-		return errors.New("there is no such file; to copy a running Redis, put redis:// before its address")
+func explainUsersFailure(err error, usersOnly bool) error {
+	if usersOnly {
+		return fmt.Errorf("the users were not imported: %w", err)
 	}
-	return err
+	return fmt.Errorf("the keys were imported, but the users were not: %w\nTo import only the users, give --users without a source", err)
 }
 
-func (f *importFlags) readUsers() ([]directory.User, error) {
-	if f.users == "" {
-		return nil, nil
-	}
-	file, err := os.Open(f.users)
-	if err != nil {
-		return nil, fmt.Errorf("--users: %w", err)
-	}
-	defer file.Close()
-	users, err := importer.ReadUsers(file)
-	if err != nil {
-		return nil, fmt.Errorf("--users %s: %w", f.users, err)
-	}
-	return users, nil
-}
-
-func (f *importFlags) openFile(cmd *cobra.Command, name string, r io.Reader) (importJob, error) {
-	if f.once || f.scan || f.passwordFile+f.ca+f.cert+f.key != "" {
-		return nil, errors.New("--once, --scan and the --source flags apply only to a redis:// URL")
-	}
-	if name == "-" {
-		if in, is := r.(*os.File); is && terminal.File(in) != nil {
-			return nil, errors.New("standard input is a terminal; pipe an RDB file into it, or name the file")
-		}
-		name = "standard input"
-	} else if _, err := os.Stat(name + ".acl"); err == nil && f.users == "" && !f.json {
-		fmt.Fprintf(cmd.ErrOrStderr(), "The users in %[1]s.acl are not imported unless you add --users %[1]s.acl\n", name)
-	}
-	file, err := importer.OpenFile(cmd.Context(), name, r)
-	return func(ctx context.Context, im *importer.Importer) (importer.Report, error) { return im.File(ctx, file) }, err
-}
-
-func (f *importFlags) openServer(url string) (importJob, error) {
-	password := os.Getenv("REDISCLI_AUTH")
-	if f.passwordFile != "" {
-		text, err := os.ReadFile(f.passwordFile)
-		if err != nil {
-			return nil, fmt.Errorf("--source-password-file: %w", err)
-		}
-		password = strings.TrimRight(string(text), "\r\n")
-	}
-	source, err := importer.ParseURL(url, password)
-	if err != nil {
-		return nil, err
-	}
-	mode := importer.Follow
-	if f.scan {
-		mode = importer.Scan
-	} else if f.once {
-		mode = importer.Once
-	}
-	return func(ctx context.Context, im *importer.Importer) (importer.Report, error) {
-		return im.Redis(ctx, source, mode)
-	}, f.secureSource(source.TLS)
-}
-
-// secureSource adds the certificates of the flags to the TLS configuration of a source, which may be nil.
-func (f *importFlags) secureSource(config *tls.Config) error {
+// checkCombination rejects flags that have no effect with the given sources.
+func (f *importFlags) checkCombination(sources []string) error {
+	isURL := slices.ContainsFunc(sources, urlPrefix.MatchString)
 	switch {
-	case config == nil && f.ca+f.cert+f.key != "":
-		return errors.New("--source-tls-ca, --source-tls-cert and --source-tls-key need a rediss:// URL")
-	case (f.cert == "") != (f.key == ""):
-		return errors.New("--source-tls-cert and --source-tls-key must be given together")
-	case f.cert != "":
-		pair, err := tls.LoadX509KeyPair(f.cert, f.key)
-		if err != nil {
-			return fmt.Errorf("--source-tls-cert and --source-tls-key: %w", err)
-		}
-		config.Certificates = []tls.Certificate{pair}
+	case len(sources) == 0 && f.users == "":
+		return errors.New("nothing to import: name RDB files or a redis:// URL, or give --users")
+	case len(sources) == 0 && (f.replace || f.isSelective()):
+		return errors.New("--replace, --db and --match apply only to keys; name an RDB file or a redis:// URL")
+	case f.check && f.replace:
+		return errors.New("--replace has no effect with --check, which writes nothing")
+	case isURL && len(sources) > 1:
+		return errors.New("a URL must be the only source; for a Redis Cluster, name any one of its nodes")
+	case !isURL && (f.once || f.scan || f.passwordFile+f.ca+f.cert+f.key != ""):
+		return errors.New("--once, --scan and the --source flags apply only to a redis:// URL")
 	}
-	if f.ca != "" {
-		text, err := os.ReadFile(f.ca)
-		if err != nil {
-			return fmt.Errorf("--source-tls-ca: %w", err)
-		}
-		if config.RootCAs = x509.NewCertPool(); !config.RootCAs.AppendCertsFromPEM(text) {
-			return fmt.Errorf("--source-tls-ca: %s contains no PEM certificate", f.ca)
+	for i, name := range sources {
+		if slices.Contains(sources[:i], name) {
+			return fmt.Errorf("%s is named twice", name)
 		}
 	}
 	return nil
+}
+
+func (f *importFlags) isSelective() bool { return len(f.databases) > 0 || len(f.patterns) > 0 }
+
+// selection refuses empty values, which an unset shell variable produces.
+func (f *importFlags) selection(cmd *cobra.Command) (s importer.Selection, err error) {
+	if cmd.Flags().Changed("db") && len(f.databases) == 0 {
+		return s, errors.New("--db is empty; give the number of a database, such as --db 2")
+	}
+	if slices.Contains(f.patterns, "") || (cmd.Flags().Changed("match") && len(f.patterns) == 0) {
+		return s, errors.New("--match is empty; give a pattern, such as --match 'cart:*'")
+	}
+	s.Patterns = f.patterns
+	for _, text := range f.databases {
+		db, err := strconv.Atoi(text)
+		if err != nil {
+			return s, fmt.Errorf("--db: %q is not a number; list the databases, such as --db 0,2", text)
+		}
+		s.Databases = append(s.Databases, db)
+	}
+	if err := s.Validate(); err != nil {
+		return s, fmt.Errorf("--db: %w", err)
+	}
+	return s, nil
 }
 
 // judge returns an error if an import has stopped following a source too early.
@@ -235,7 +196,9 @@ func (f *importFlags) judge(r importer.Report) error {
 	switch {
 	case r.Followed == nil:
 		return nil
-	case r.Followed.StillWritten && !f.once:
+	case r.Followed.StillWritten && f.once:
+		return errors.New("the source was still receiving writes, so its latest writes are missing; stop the writers before an import with --once")
+	case r.Followed.StillWritten:
 		return fmt.Errorf("%w while Redis was still receiving writes, so its latest writes are missing", importer.ErrInterrupted)
 	case !r.Followed.CaughtUp:
 		return errors.New("some keys kept changing while they were copied again, so they may be outdated")
@@ -246,18 +209,25 @@ func (f *importFlags) judge(r importer.Report) error {
 // withOutcome adds to a failure what has been written, and how to continue.
 func (f *importFlags) withOutcome(r importer.Report, err error) error {
 	_, refused := errors.AsType[*importer.NotEmptyError](err)
+	undo := "run FLUSHALL on the cluster"
+	if f.isSelective() {
+		undo = "delete the selected keys from the cluster"
+	}
 	switch {
 	case err == nil || f.check || refused:
 		return err
 	case !r.Started:
 		return fmt.Errorf("%w\nNothing was written", err)
+	case errors.Is(err, importer.ErrInexactScan):
+		return fmt.Errorf("%w\nThe cluster holds the %s that the scan copied. For an exact copy, stop the writers, %s, and import again",
+			err, importer.Count(r.Written, "key"), undo)
 	case r.Followed != nil:
-		return fmt.Errorf("%w\nThe cluster holds an earlier state of the source. If Redis still has the data and no client has switched over, "+
-			"run FLUSHALL on the cluster and import again", err)
+		return fmt.Errorf("%w\nThe cluster may hold an earlier state of the source. If Redis still has the data and no client has switched "+
+			"over, %s and import again from the current master", err, undo)
 	}
 	return fmt.Errorf("%w\nThe cluster holds a part of the data: %s confirmed. To finish, run the import again with --replace, "+
-		"which overwrites each key and so doubles nothing. To undo it in a cluster that was empty, run FLUSHALL",
-		err, importer.Count(r.Written, "key"))
+		"which overwrites each key and so doubles nothing. To undo it in a cluster that was empty, %s",
+		err, importer.Count(r.Written, "key"), undo)
 }
 
 // finish prints the result, and returns the error that sets the exit code.

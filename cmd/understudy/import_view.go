@@ -22,14 +22,27 @@ type importResult struct {
 	// Complete says that nothing has failed and nothing was left out.
 	Complete bool   `json:"complete"`
 	Error    string `json:"error,omitempty"`
+
+	usersOnly, selective bool
 }
 
 // shownNames is how many omitted items of each kind are named outside of JSON.
 const shownNames = 10
 
 func (r importResult) print(out io.Writer) error {
+	if r.usersOnly {
+		format := "Imported %s. No key was changed.\n"
+		if r.Check {
+			format = "The file is valid. An import would write %s.\n"
+		}
+		_, err := fmt.Fprintf(out, format, importer.Count(int64(r.Users), "user"))
+		return err
+	}
 	var b strings.Builder
 	r.printKeys(&b)
+	if r.NotSelected > 0 {
+		fmt.Fprintf(&b, "Not selected: %s.\n", importer.Count(r.NotSelected, "key"))
+	}
 	if r.Expired > 0 {
 		fmt.Fprintf(&b, "Already expired: %s.\n", importer.Count(r.Expired, "key"))
 	}
@@ -57,6 +70,7 @@ func (r importResult) print(out io.Writer) error {
 	switch took := time.Duration(r.Seconds * float64(time.Second)).Round(time.Millisecond); {
 	case r.Check:
 		fmt.Fprintf(&b, "The data is valid. An import would write %s.\n", data)
+		r.printMemory(&b)
 	case r.Followed == nil:
 		fmt.Fprintf(&b, "Imported %s in %v.\n", data, took)
 	default:
@@ -64,8 +78,8 @@ func (r importResult) print(out io.Writer) error {
 	}
 	switch {
 	case r.Followed == nil || r.Error != "":
-	case r.Followed.StillWritten:
-		b.WriteString("Redis is still receiving writes. Those that it receives from now on are not copied.\n")
+	case leftOut == 0 && r.selective:
+		b.WriteString("The selected keys were copied, and received no further writes. Their clients can switch over.\n")
 	case leftOut == 0:
 		b.WriteString("Everything was copied, and Redis received no further writes. Clients can switch over.\n")
 	default:
@@ -81,18 +95,36 @@ func (r importResult) print(out io.Writer) error {
 	return err
 }
 
+func (r importResult) printMemory(out io.Writer) {
+	if r.Keys > 0 {
+		fmt.Fprintf(out, "The keys need about %s of --max-memory on a node that holds all of them.\n", estimatedSize(r.DataBytes))
+		fmt.Fprintf(out, "Under load, such a node needs about %s of memory in total.\n", estimatedSize(r.NodeBytes))
+	}
+}
+
+// estimatedSize formats an estimate.
+func estimatedSize(bytes int64) string {
+	switch {
+	case bytes < 1<<20:
+		return fmt.Sprintf("%d KiB", (bytes+1023)>>10)
+	case bytes < 1<<30:
+		return fmt.Sprintf("%.1f MiB", float64(bytes)/(1<<20))
+	}
+	return fmt.Sprintf("%.1f GiB", float64(bytes)/(1<<30))
+}
+
 func (r importResult) printKeys(out io.Writer) {
 	if len(r.Databases) == 0 {
 		return
 	}
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', tabwriter.AlignRight)
-	fmt.Fprintf(w, "DB\tKEYS\t%s\tWITH TTL\t\n", strings.ToUpper(strings.Join(importer.TypeNames[:], "\t")))
+	fmt.Fprintf(w, "DB\tKEYS\t%s\tWITH TTL\tMEMORY\t\n", strings.ToUpper(strings.Join(importer.TypeNames[:], "\t")))
 	for _, d := range r.Databases {
 		fmt.Fprintf(w, "%d\t%s\t", d.Number, importer.Digits(d.Keys))
 		for _, name := range importer.TypeNames {
 			fmt.Fprintf(w, "%s\t", importer.Digits(d.Types[name]))
 		}
-		fmt.Fprintf(w, "%s\t\n", importer.Digits(d.Deadlines))
+		fmt.Fprintf(w, "%s\t%s\t\n", importer.Digits(d.Deadlines), estimatedSize(d.DataBytes))
 	}
 	w.Flush()
 }
@@ -116,8 +148,13 @@ func newImportProgress(errs io.Writer, asJSON bool) *importProgress {
 }
 
 // watch shows progress until the returned function is called. With once, the import ends by itself, so the user is not
-// told how to end it.
-func (p *importProgress) watch(ctx context.Context, im *importer.Importer, once bool) (stop func()) {
+// told how to end it. A hangup ends ctx, and an interrupt ends both contexts.
+func (p *importProgress) watch(ctx, interrupted context.Context, im *importer.Importer, once bool) (stop func()) {
+	explainHangup := sync.OnceFunc(func() {
+		if ctx.Err() != nil && interrupted.Err() == nil {
+			p.notify("Received SIGHUP, which ends the import as Ctrl-C does. Use nohup or tmux to outlive a terminal.")
+		}
+	})
 	done := make(chan struct{})
 	var wait sync.WaitGroup
 	wait.Go(func() {
@@ -129,6 +166,7 @@ func (p *importProgress) watch(ctx context.Context, im *importer.Importer, once 
 				return
 			case <-interrupt:
 				interrupt = nil
+				explainHangup()
 				p.notify("Finishing the work that is under way. Interrupt again to exit at once.")
 			case <-tick.C:
 				now := im.Progress()
@@ -143,6 +181,7 @@ func (p *importProgress) watch(ctx context.Context, im *importer.Importer, once 
 	return func() {
 		close(done)
 		wait.Wait()
+		explainHangup()
 		p.line.clear()
 	}
 }
@@ -195,6 +234,9 @@ func describeProgress(p importer.Progress) string {
 }
 
 func describeLag(lag importer.Lag) string {
+	if lag.MasterLinkDown {
+		return "lag unknown, because Redis is a replica whose link to its master is down"
+	}
 	if lag.Unknown {
 		return "lag unknown, because Redis does not answer"
 	}
