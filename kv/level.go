@@ -37,7 +37,7 @@ const (
 // lastKind is the last kind of operations of each level.
 var lastKind = [Level + 1]Kind{
 	1: Overwrite, 2: Overwrite, TypesLevel: withheld, LargeLevel: Join, SessionLevel: Join, ApplicationLevel: FindScript,
-	KeyspaceLevel: Import, MigrationLevel: Import, CorrectionLevel: Import,
+	KeyspaceLevel: Import, MigrationLevel: Import, CorrectionLevel: ReserveTime,
 }
 
 // lastType returns the last type of collections that a level has.
@@ -88,6 +88,9 @@ func (c Command) Level() uint64 {
 		}
 		if c.Ops[i].DB != 0 {
 			level = max(level, ApplicationLevel)
+		}
+		if c.Ops[i].ListReads {
+			level = max(level, CorrectionLevel)
 		}
 		if c.Ops[i].Kind == Piece && c.Ops[i].Limit > 0 {
 			level = max(level, uint64(min(c.Ops[i].Limit, Level)))

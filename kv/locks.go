@@ -57,7 +57,7 @@ func (s *Store) meetsLock(c *Command) bool {
 		return false
 	}
 	for i := range c.Ops {
-		if c.Ops[i].isAboutAllKeys() {
+		if c.Ops[i].isAboutAllKeys() || (c.Ops[i].Publishes() && s.mustWaitToPublish()) {
 			return true
 		}
 		for key := range c.Ops[i].Keys() {

@@ -72,7 +72,7 @@ func (o *Op) grows() bool {
 		return false
 	}
 	switch o.Kind {
-	case OpenEpoch, Decide, Step:
+	case OpenEpoch, Decide, Step, OrderMessages, ReserveTime:
 		return false
 	case Do:
 		return redis.Lookup(o.Args).Is(redis.DenyOOM)

@@ -40,6 +40,7 @@ func (s *Store) try(c *Command) {
 	}
 	s.results = append(s.results, Result{Code: OK, Number: s.env.Now})
 	if len(ops) == 0 {
+		s.results[0].Value = s.participant.fence.appendTo(nil)
 		return
 	}
 	t.scratch.setBudget(c, trySteps, MaxTryBytes)

@@ -48,14 +48,7 @@ var notInScripts = strings.Fields(`acl asking auth client cluster command config
 // been set back.
 func (r *scriptRun) time(_ [][]byte, w *reply.Writer) {
 	const second = 1_000_000
-	s := r.store
-	now, last := s.env.Now*1000, s.scripts.lastTime
-	if now <= last && last-now < second {
-		now = last + 1
-	}
-	if !s.reading.active {
-		s.scripts.lastTime = now
-	}
+	now := r.nextTime()
 	w.Array(2)
 	w.Text(strconv.FormatInt(now/second, 10))
 	w.Text(strconv.FormatInt(now%second, 10))

@@ -62,6 +62,7 @@ func (r *round) runCalls() {
 		s.rewind()
 	}
 	r.program.BeginAttempt(r.time, r.id.Attempt == 1)
+	timeBefore := r.continueTime()
 	for i := 0; i < len(r.calls) && !r.void; {
 		c := r.calls[i]
 		r.first = i == 0
@@ -78,6 +79,7 @@ func (r *round) runCalls() {
 			r.answer(c, blocked)
 		}
 	}
+	r.addOrder(timeBefore)
 	for _, s := range r.used {
 		s.dropRest()
 	}

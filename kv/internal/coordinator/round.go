@@ -17,6 +17,7 @@ type round struct {
 	*Actor
 	id         kv.StepID // of the attempt at hand
 	time       int64
+	timeFloor  int64 // see continueTime
 	began      time.Duration
 	seed       uint64
 	calls      []*call

@@ -84,12 +84,13 @@ func (p participants) Run(partition int, o *kv.Op, need kv.Need) kv.Result {
 		return overLimit
 	}
 	r.emitted = append(r.emitted, s)
-	if result := s.add(o); result != nil {
-		if result.Code == kv.OK && o.Publishes() {
-			r.messages = append(r.messages, published{r.current, r.program.Position(), partition})
-		}
-		r.noteResult(result)
-		return *result
+	known := s.add(o)
+	if (known == nil || known.Code == kv.OK) && o.Publishes() {
+		r.messages = append(r.messages, published{r.current, r.program.Position(), partition})
+	}
+	if known != nil {
+		r.noteResult(known)
+		return *known
 	}
 	r.guessed = true
 	result := r.guess(s, o, need)

@@ -71,6 +71,7 @@ func (us *uploads) join(c *call, now time.Duration) {
 		c.preset = invalidReply
 		return
 	}
+	command.After = c.command.After
 	c.command, c.bytes = command, len(whole)
 }
 

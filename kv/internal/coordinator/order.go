@@ -1,0 +1,94 @@
+package coordinator
+
+import (
+	"slices"
+
+	"github.com/understudy-kv/understudy/kv"
+)
+
+// A round ends each of its steps with operations that give its messages, and its results of TIME, their place among
+// those of the partition: see [kv.MessageOrder] and [kv.ReserveTime].
+
+// continueTime makes TIME continue after the results that the round's partitions have returned to other scripts. It
+// returns [kv.Program.LastTime].
+func (r *round) continueTime() int64 {
+	now := r.time*1000 + (r.ctx.Now() - r.began).Microseconds()
+	for _, s := range r.used {
+		for i := max(len(s.results)-2, 0); i < len(s.results); i++ {
+			if last := s.results[i].Number; s.ops[i].Kind == kv.ReserveTime && last-now < kv.MaxTimeLead {
+				r.timeFloor = max(r.timeFloor, last)
+			}
+		}
+	}
+	r.program.ContinueTime(r.timeFloor)
+	return r.program.LastTime()
+}
+
+// addOrder completes the steps of an attempt. It takes the result of continueTime.
+func (r *round) addOrder(timeBefore int64) {
+	lastTime := r.program.LastTime()
+	if r.void || !r.router.KeepsMessageOrder() || (lastTime == timeBefore && len(r.messages) == 0) {
+		return
+	}
+	steps := slices.DeleteFunc(slices.Clone(r.used), func(s *step) bool { return s.count == 1 })
+	if lastTime != timeBefore {
+		ops := slices.Repeat([]kv.Op{kv.ReserveTimeOp(lastTime)}, len(steps))
+		addToEach(steps, ops)
+	}
+	if len(r.messages) > 0 {
+		r.orderMessages(steps)
+	}
+}
+
+func (r *round) orderMessages(steps []*step) {
+	order := kv.MessageOrder{Round: kv.StepID{Epoch: r.id.Epoch, Round: r.id.Round}}
+	ranks := map[int][]uint64{}
+	for i, m := range r.messages {
+		ranks[m.partition] = append(ranks[m.partition], uint64(i))
+		if i == 0 || m.call != r.messages[i-1].call {
+			order.After = append(order.After, m.call.command.After...)
+		}
+	}
+	order.After = kv.MergePositions(order.After)
+	for _, s := range steps {
+		order.Partitions = append(order.Partitions, s.partition)
+	}
+	ops := make([]kv.Op, len(steps))
+	for i, s := range steps {
+		ops[i] = order.Op(ranks[s.partition])
+	}
+	if addToEach(steps, ops) && !r.guessed {
+		r.notePublished()
+	}
+}
+
+// notePublished completes the [kv.Reply.Published] of each call. The stamp of a step stands for the entry that will
+// settle it, because the partition publishes nothing in between.
+func (r *round) notePublished() {
+	var positions []kv.MessagePosition
+	for i, m := range r.messages {
+		s := r.steps[m.partition]
+		positions = append(positions, kv.MessagePosition{Partition: m.partition, Stamp: uint64(s.results[s.count-1].Number)})
+		if i+1 == len(r.messages) || r.messages[i+1].call != m.call {
+			m.call.reply = kv.WithPublished(m.call.reply, kv.MergePositions(positions))
+			positions = positions[:0]
+		}
+	}
+}
+
+// addToEach adds one operation to each step, unless one of the steps is at the limits of a command. It reports whether
+// all the operations have true results.
+func addToEach(steps []*step, ops []kv.Op) (confirmed bool) {
+	for i, s := range steps {
+		if s.count >= kv.MaxLargeOps || s.bytes+opBytes+ops[i].Bytes() > kv.MaxLargeCommandBytes {
+			return false
+		}
+	}
+	confirmed = true
+	for i, s := range steps {
+		if s.add(&ops[i]) == nil {
+			confirmed = false
+		}
+	}
+	return confirmed
+}
