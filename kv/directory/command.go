@@ -69,6 +69,18 @@ func (k Kind) String() string {
 	return fmt.Sprintf("Kind(%d)", uint8(k))
 }
 
+// CheckLevel returns why a cluster at this feature level refuses commands of kind k, or nil. Senders check it too,
+// because the directory group's leader may run a release that does not know the kind.
+func (k Kind) CheckLevel(level uint64) *Refusal {
+	switch {
+	case k == ChangeUsers && level < UsersLevel:
+		return refuse(Rejected, "users need feature level %d, but the cluster is at level %d: upgrade all nodes", UsersLevel, level)
+	case k == RecordBackup && level < BackupLevel:
+		return refuse(Rejected, "recording a backup needs feature level %d, but the cluster is at level %d", BackupLevel, level)
+	}
+	return nil
+}
+
 // Steps are what the controller has decided in one round. They make one epoch together.
 type Steps struct {
 	// Epoch is that of the map on which they were decided. Under any other they are refused.

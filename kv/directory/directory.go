@@ -101,9 +101,7 @@ func Apply(m ring.Map, c Command) (ring.Map, *Refusal) {
 	case Reconcile:
 		refusal = d.reconcile(c.Steps)
 	case RecordBackup:
-		if d.LastBackup = c.Time; d.Level < BackupLevel {
-			refusal = refuse(Rejected, "recording a backup needs feature level %d, but the cluster is at level %d", BackupLevel, d.Level)
-		}
+		d.LastBackup, refusal = c.Time, c.Kind.CheckLevel(d.Level)
 	default:
 		refusal = refuse(Rejected, "the directory group does not support command %v", c.Kind)
 	}

@@ -80,9 +80,10 @@ func (u Users) search(name string) (int, bool) {
 // ApplyUserChange returns the map and the users after a [ChangeUsers] command, or the old ones and why it had no
 // effect. A change starts a new epoch, so that nodes fetch the users together with the map.
 func ApplyUserChange(m ring.Map, u Users, c UserChange) (ring.Map, Users, *Refusal) {
+	if refusal := ChangeUsers.CheckLevel(m.Level); refusal != nil {
+		return m, u, refusal
+	}
 	switch {
-	case m.Level < UsersLevel:
-		return m, u, refuse(Rejected, "users need feature level %d, but the cluster is at level %d: upgrade all nodes", UsersLevel, m.Level)
 	case slices.Contains(u.Recent, c.ID):
 		return m, u, nil
 	case c.Base+recentChanges < u.Version:

@@ -135,6 +135,8 @@ func (c *AdminCall) handleResponse(ctx actors.Context, from actors.NodeID, r mes
 	case isRead && reply.Refusal != nil: // it has no map yet
 	case reply.Refusal != nil:
 		c.finish(ring.Map{}, reply.Refusal)
+	case isRead && c.commandID == 0 && c.Command.Kind.CheckLevel(reply.Map.Level) != nil:
+		c.finish(ring.Map{}, c.Command.Kind.CheckLevel(reply.Map.Level)) // an older leader could not name the cause
 	case isRead && c.Command.Kind != 0 && c.Command.Kind != directory.Upgrade && c.Command.Kind != directory.ExportUsers:
 		if c.commandID == 0 {
 			c.commandID = a.requests.add(requestEntry{admin: c})
