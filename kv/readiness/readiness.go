@@ -165,6 +165,8 @@ func (t *Tracker) groupProblems(m ring.Map, s wire.NodeStatus) (list []string) {
 		switch g := wire.Group(p); {
 		case !t.wasReady && t.awaited(m, p, ring.NodeID(s.ID)):
 			text = "under-replicated until this node has received its replica"
+		case p == ring.Directory && !m.Bootstrapped() && answered:
+			text = unstartedDirectoryProblem(m, replica)
 		case !CountsOn(m, p, s) && !t.mayVote(m, p, s):
 		case !answered && t.wasReady && m.Bootstrapped() && missedBefore[g] != m.Epoch:
 			t.missing[g] = m.Epoch // a replica may leave a moment before the map with its move arrives
@@ -188,6 +190,19 @@ func (t *Tracker) groupProblems(m ring.Map, s wire.NodeStatus) (list []string) {
 		list = append(list, formatPartitions(partitions[text])+": "+text)
 	}
 	return list
+}
+
+// unstartedDirectoryProblem judges a replica of a directory group that has not started, as far as the node knows. The
+// replica need not have a leader. But it must be intact, because the others may have started the group and count on it.
+func unstartedDirectoryProblem(m ring.Map, s message.Status) string {
+	switch {
+	case len(m.DirectoryOwners) <= 1:
+	case s.Stopped != "":
+		return "the replica is not running: " + s.Stopped
+	case s.Raft.Damaged:
+		return "the replica is damaged; its repair needs the other members to be reachable and upgraded"
+	}
+	return ""
 }
 
 // safeVoters is the smallest group that tolerates the failure of one node.

@@ -192,3 +192,23 @@ func TestFailedReplacement(t *testing.T) {
 		}
 	}
 }
+
+// The others may have started the directory group while the node was cut off.
+func TestDirectoryReplicaBeforeTheFirstMap(t *testing.T) {
+	for want, replica := range map[string]message.Status{
+		"":                           {},
+		"the replica is damaged":     {Raft: raft.Status{Damaged: true}},
+		"the replica is not running": {Stopped: "it has diverged"},
+	} {
+		m := ring.Map{
+			Epoch: 1, Members: []ring.Member{{ID: 1}, {ID: 2}, {ID: 3}}, Owners: [][]ring.NodeID{{2}}, DirectoryOwners: []ring.NodeID{1, 2, 3},
+		}
+		replica.Group = wire.DirectoryGroup
+		s := wire.NodeStatus{ID: 1, Recovered: true, CaughtUp: true, Directory: replica}
+		var tracker Tracker
+		tracker.Observe(s)
+		if got := strings.Join(tracker.Problems(m, s, nil), "; "); (got == "") != (want == "") || !strings.Contains(got, want) {
+			t.Errorf("problems: %q, want %q", got, want)
+		}
+	}
+}

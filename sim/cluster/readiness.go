@@ -156,6 +156,20 @@ func (p *probes) decide(n actors.NodeID, process *probed) {
 		p.world.Send(actors.Ref{Node: n, Name: wire.Name}, node.CaughtUp{})
 		p.checkCaughtUp(n, process)
 	}
+	if len(process.problems) == 0 {
+		p.checkDirectoryIntact(n, process)
+	}
+}
+
+// checkDirectoryIntact demands that a ready server has no damaged replica of a directory group that counts on it, whether
+// or not the server has learned that the group has started.
+func (p *probes) checkDirectoryIntact(n actors.NodeID, process *probed) {
+	m, self := p.newestMap(), ring.NodeID(n)
+	_, moves := m.Move(ring.Directory)
+	countsOn := m.Bootstrapped() && !moves && m.Owns(self, ring.Directory) && process.m.Owns(self, ring.Directory)
+	if countsOn && len(m.DirectoryOwners) > 1 && len(process.m.DirectoryOwners) > 1 && !process.m.Bootstrapped() && process.status.Directory.Raft.Damaged {
+		p.fail(check.ReadyMeansSafe, fmt.Sprintf("node %v reports ready while its replica of the directory group is damaged", n))
+	}
 }
 
 // checkCaughtUp judges the replicas of a server that has just become ready. It leaves out replicas that come or go,
@@ -205,12 +219,7 @@ func (p *probes) findUnsafe() string {
 		c := p.monitor.consensus.Configuration(groupAt(g))
 		for _, voters := range [][]raft.ID{c.Voters, c.Outgoing} {
 			healthy := slices.DeleteFunc(slices.Clone(voters), func(id raft.ID) bool {
-				if !slices.Contains(present, ring.NodeID(id)) {
-					return true
-				}
-				// A node cannot wait for the repair of a directory group that, for all it knows, may never start.
-				unaware := g == ring.Directory && !p.processes[actors.NodeID(id)].m.Bootstrapped()
-				return p.monitor.consensus.Replica(groupAt(g), id).Damaged && !unaware
+				return !slices.Contains(present, ring.NodeID(id)) || p.monitor.consensus.Replica(groupAt(g), id).Damaged
 			})
 			if p.tolerant[g] && len(voters) > 0 && 2*(len(healthy)-1) <= len(voters) {
 				return fmt.Sprintf("all nodes report ready, but %v cannot tolerate a node failure: of voters %d, only %d are healthy", groupAt(g), voters, healthy)
