@@ -7,6 +7,7 @@ import (
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/wire"
+	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/ring"
 )
@@ -22,6 +23,9 @@ type mapCache struct {
 	retry       timer
 	survey      timer
 	upgrade     timer
+
+	timeOfDay      raft.Stamp    // as last reported
+	timeFreshUntil time.Duration // until when a session may be born at timeOfDay
 }
 
 // silentRequests is how many requests for the map stay unanswered before the client looks for nodes
@@ -151,9 +155,13 @@ func (u upgradeTimer) expire(ctx actors.Context) { u.actor.askForMap(ctx) }
 // cluster. It brings the partitions in line with it, and routes the calls that waited for it.
 func (a *Actor) adoptMap(from actors.NodeID, m wire.ClusterMap) {
 	t := &a.maps
-	if len(a.partitions) > 0 {
-		old := &t.current
-		if m.Cluster != old.Cluster || m.Partitions() != old.Partitions() || m.Epoch < old.Epoch {
+	old, known := &t.current, len(a.partitions) > 0
+	if known && (m.Cluster != old.Cluster || m.Partitions() != old.Partitions()) {
+		return
+	}
+	a.learnTime(m.Stamp)
+	if known {
+		if m.Epoch < old.Epoch {
 			return
 		}
 		m.Leaders = a.mergeLeaders(from, m)

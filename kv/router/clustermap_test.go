@@ -52,7 +52,7 @@ func TestMapIsRefreshedOnlyWithCalls(t *testing.T) {
 	if s.mapRequests() != 0 {
 		t.Error("an idle client asks for the map")
 	}
-	s.submit(put("k"))
+	s.submit(get("k"))
 	if s.mapRequests() != 1 {
 		t.Error("with a call, an old map is not refreshed")
 	}

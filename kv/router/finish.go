@@ -85,6 +85,9 @@ func (c *Call) expire(actors.Context) {
 		c.shareDeadline(ahead)
 		return
 	}
+	if p := c.partition; p != nil && p.atLimit() { // noted now, because calls that expire first make room
+		p.noteOverload()
+	}
 	cause := errTimeout
 	switch {
 	case c.premature:
@@ -95,7 +98,7 @@ func (c *Call) expire(actors.Context) {
 		cause = errNoMap
 	case c.queue.list == &c.partition.fresh.waiting:
 		cause = errStale
-	case c.attempt != nil && c.overloads == 0:
+	case c.attempt != nil && (c.overloads == 0 || !c.heldUp()):
 		cause = errNoReplica
 	case c.blocked:
 		cause = errBlocked
@@ -123,13 +126,15 @@ func (a *Actor) giveUp(c *Call, cause error) {
 	a.fail(c, code, cause)
 }
 
-// heldUp reports whether what keeps a call from being done is the work of others: a
-// leader refused it, or it was ready and has not even been sent though there is a leader.
+// heldUp reports whether load keeps a call from being done: its partition is overloaded, and the call was refused for
+// that reason or has waited unsent. An election or a silent leader is not load.
 func (c *Call) heldUp() bool {
 	p := c.partition
-	return c.overloads > 0 ||
-		c.sends == 0 && c.upload == nil && !c.premature && p != nil && p.leader != 0 && c.blockedBy == 0 && c.readyAt < c.actor.now &&
-			c.queue.list != &p.fresh.waiting
+	if p == nil || c.actor.now >= p.overloadedUntil {
+		return false
+	}
+	ready := c.upload == nil && !c.premature && c.blockedBy == 0 && c.readyAt < c.actor.now && c.queue.list != &p.fresh.waiting
+	return c.overloads > 0 || (c.sends == 0 && ready && p.leader != 0)
 }
 
 // failureCode says whether a call that ends without a result may have an effect. A refusal

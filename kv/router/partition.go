@@ -50,6 +50,9 @@ type partition struct {
 	maxInFlight int
 	overloads   int           // how often in a row the leader was overloaded
 	pausedUntil time.Duration // until when nothing is sent to it
+	// overloadedUntil is how long the last lack of room explains why calls fail.
+	overloadedUntil time.Duration
+	timeAsked       timer // runs while writes wait for the time of day
 
 	timer timer
 	dirty bool // in Actor.dirty
@@ -151,6 +154,9 @@ func (p *partition) handleSearchResponse(ctx actors.Context, from actors.NodeID,
 		p.setLeader(from, relayed)
 	case message.Overloaded: // only a leader is
 		p.setLeader(from, relayed)
+		if len(r.Body) == 0 { // otherwise it names another reason than load
+			p.noteOverload()
+		}
 		p.slowDown(ctx, from, 0)
 	case message.NotLeader, message.Unknown:
 		if leader == 0 || slices.Contains(p.owners, ring.NodeID(leader)) || !p.actor.isMember(leader) {
@@ -214,6 +220,9 @@ func (p *partition) dropLeader() {
 // slowDown pauses because the leader has refused something, perhaps a call for which it had no
 // room so many times. The pause grows with that, and while the leader does nothing else.
 func (p *partition) slowDown(ctx actors.Context, from actors.NodeID, overloads int) {
+	if overloads > 0 {
+		p.noteOverload()
+	}
 	if from != p.leader || p.actor.now < p.pausedUntil {
 		return // one pause for all refusals of one moment
 	}
@@ -222,6 +231,23 @@ func (p *partition) slowDown(ctx actors.Context, from actors.NodeID, overloads i
 	p.pausedUntil = p.actor.now + p.actor.backoff(ctx, max(p.overloads, overloads-1))
 	p.overloads++
 	p.markDirty()
+}
+
+// atLimit reports whether calls wait because this client has as much in flight as it may.
+func (p *partition) atLimit() bool {
+	config := &p.actor.config
+	lacksRoom := func(queue *list[*Call]) bool {
+		return queue.first != nil && !p.inFlightLoad.hasRoom(queue.first.value, config.Limit, config.FlightBytes)
+	}
+	sessionFull := p.writes.count > 0 && p.session != nil && p.session.full()
+	return sessionFull || lacksRoom(&p.reads) || lacksRoom(&p.writes)
+}
+
+// noteOverload records a lack of room. If the overload lasts, the next refusal follows within the longest
+// pause and the wait for an answer.
+func (p *partition) noteOverload() {
+	a := p.actor
+	p.overloadedUntil = a.now + a.config.BackoffMax + a.config.Resend
 }
 
 // setTimer has p.expire called for the next round of a search, at the end of a pause, or when

@@ -178,6 +178,7 @@ func (p *partition) screenSessionResponse(from actors.NodeID, c *Call, r *messag
 	case message.Overloaded:
 		if c.premature = string(r.Body) == message.Premature; !c.premature {
 			c.overloads++
+			p.noteOverload()
 		}
 	}
 	p.tryNextReplica(from, c, actors.NodeID(r.Leader))

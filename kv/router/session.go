@@ -28,13 +28,19 @@ type session struct {
 const window = kv.MaxSessionWindow
 
 // numberWrite gives a write the next serial of the session with p, or reports false while too
-// many serials are without an answer. A session that the store may be about to forget is
-// replaced. The new one is born at the time of day that the newest map told, so that the
-// store takes it for a new one.
+// many serials are without an answer, or while a new session waits for the time of day.
+//
+// A session that the store may be about to forget is replaced. The new one is born at the time of day that a node has
+// recently reported. A store would take an older birth for that of an expired session, and after a lost reply nobody
+// could tell whether the write had run.
 func (p *partition) numberWrite(ctx actors.Context, c *Call) bool {
 	a := p.actor
 	if s := p.session; s == nil || s.idle() && s.stale(a.now, a.lastStamp, a.config.SessionTTL) {
-		a.lastStamp = max(a.lastStamp, a.maps.current.Stamp)
+		if a.now >= a.maps.timeFreshUntil {
+			p.askForTime(ctx)
+			return false
+		}
+		a.lastStamp = max(a.lastStamp, a.maps.timeOfDay)
 		p.session = &session{id: max(ctx.Rand(), 1), born: a.lastStamp, usedAt: a.now, usedStamp: a.lastStamp}
 	}
 	if p.session.full() {
@@ -45,6 +51,41 @@ func (p *partition) numberWrite(ctx actors.Context, c *Call) bool {
 		p.session.usedAt, p.session.usedStamp = a.now, a.lastStamp
 	}
 	return true
+}
+
+// askForTime asks the partition's replicas for their maps, which carry the time of day once the group has a leader.
+func (p *partition) askForTime(ctx actors.Context) {
+	a := p.actor
+	if p.timeAsked.list != nil {
+		return
+	}
+	for _, owner := range p.owners {
+		sendMapRequest(ctx, actors.NodeID(owner))
+	}
+	a.askForMap(ctx) // all of them may have left the cluster
+	a.timers.set(&p.timeAsked, timeTimer{p}, a.now+a.config.Silence)
+}
+
+// A timeTimer lets the writes that still wait ask again.
+type timeTimer struct{ partition *partition }
+
+func (t timeTimer) expire(actors.Context) { t.partition.markDirty() }
+
+// learnTime takes the time of day from a map of any epoch, and resumes the writes that wait for it.
+func (a *Actor) learnTime(now raft.Stamp) {
+	if now == 0 {
+		return
+	}
+	a.maps.timeOfDay, a.maps.timeFreshUntil = now, a.now+a.config.SessionTTL/4
+	if len(a.partitions) == 0 {
+		return
+	}
+	for _, p := range a.destinations() {
+		if p.timeAsked.list != nil {
+			p.timeAsked.remove()
+			p.markDirty()
+		}
+	}
 }
 
 // retryInNewSession takes the answer that the store had forgotten the session of a write at

@@ -89,6 +89,7 @@ func TestIdleSessionIsRenewed(t *testing.T) {
 			first := s.request()
 			s.apply(first)
 			idle(s)
+			s.deliver(1, testMap())
 			s.submit(put("k"))
 			second := s.request()
 			if second.Session.ID == first.Session.ID || second.Session.Serial != 1 ||
@@ -105,6 +106,7 @@ func TestSessionTTL(t *testing.T) {
 	first := s.request()
 	s.apply(first)
 	s.pass(6 * time.Second)
+	s.deliver(1, testMap())
 	s.submit(put("k"))
 	if second := s.request(); second.Session.ID == first.Session.ID {
 		t.Errorf("after %v comes %v", first.Session, second.Session)

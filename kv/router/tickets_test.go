@@ -92,6 +92,7 @@ func TestParkedPopsKeepNoSessionAlive(t *testing.T) {
 		s.turnDown(q, message.Parked, 1)
 		s.deliver(self.Node, Unblock{c})
 		s.pass(time.Duration(kv.SessionTTL) / 3)
+		s.raiseLevel() // with the time of day
 		s.Sent = nil
 	}
 	if len(sessions) != 2 {

@@ -2,6 +2,7 @@ package check
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -18,6 +19,8 @@ type Contract struct {
 	Sequential *Sequential
 	// Messages, unless nil, is told each command when it first runs.
 	Messages *Messages
+	// SessionTTL is how long stores keep an idle session. In a cluster that is younger, no session can have expired.
+	SessionTTL time.Duration
 
 	now      func() time.Duration
 	report   func(Violation)
@@ -27,6 +30,8 @@ type Contract struct {
 	newest   map[Group]raft.Index // entry that any node applied
 	uploads  map[session]*upload
 	buffer   []byte // for what is being hashed or compared
+
+	firstStamp, lastStamp raft.Stamp // the lowest and the highest of all entries
 }
 
 // A Client is the number of a client process.
@@ -187,6 +192,7 @@ func (c *Contract) EntryApplied(g Group, e raft.Entry, reply []byte) {
 		return
 	}
 	c.newest[g] = e.Index
+	c.firstStamp, c.lastStamp = min(cmp.Or(c.firstStamp, e.Stamp), e.Stamp), max(c.lastStamp, e.Stamp)
 	if e.Kind != raft.Command {
 		return
 	}
@@ -378,9 +384,10 @@ func (o *Operation) mustKeepStreamOrder() {
 // mustUseItsTime demands that an operation ends without an answer only at its deadline, unless a
 // store has forgotten the session or the answer.
 func (o *Operation) mustUseItsTime() {
+	mayExpire := o.contract.lastStamp-o.contract.firstStamp >= raft.Stamp(o.contract.SessionTTL)
 	forgotten := func(p part) bool {
 		cmd := o.contract.commands[p.commandID]
-		return cmd != nil && (cmd.forgotten || cmd.refused == kv.SessionExpired)
+		return cmd != nil && (cmd.forgotten || (mayExpire && cmd.refused == kv.SessionExpired))
 	}
 	if left := o.deadline - o.contract.now(); left > 0 && !slices.ContainsFunc(slices.Concat(o.sent, o.reduced), forgotten) {
 		o.violate(TriedToTheEnd, 0, "gave up %v before its deadline\nrequest: %v", left, o.ops)

@@ -42,7 +42,8 @@ type monitor struct {
 	newest    map[check.Group]peer.StateMachine // that was the first to apply the last entry
 	copies    *diskCopies                       // is told of each heartbeat
 	copied    []byte                            // the command at hand, as the state machine gets it
-	jobs      []*observedJob                    // that have not ended
+	overload  *overloadWatch
+	jobs      []*observedJob // that have not ended
 	// relayed counts the answers without a leader that a follower has received and has yet to pass on.
 	relayed map[check.ReadID]int
 	// midEntry has the machine in newest that last began a job for an entry, until that job ends.

@@ -441,6 +441,7 @@ func (l *lane) done(e *operation, c *router.Call) {
 		l.lose(e)
 	default:
 		l.outcomes.unavailable++
+		l.monitor.overload.failed(l.client.Node, c)
 		if errors.Is(c.Err, router.ErrDiskFull) && l.plan.Volume() > 0 || e.confined && e.spans() && failedWith(c, router.Invalid) {
 			e.contract.Refused()
 		} else {

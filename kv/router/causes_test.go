@@ -1,0 +1,86 @@
+package router
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/understudy-kv/understudy/actors/actorstest"
+	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/kv/wire"
+	"github.com/understudy-kv/understudy/raft"
+	"github.com/understudy-kv/understudy/raft/message"
+)
+
+// An older leader would answer that it does not know the kind of the command.
+func TestAdminCommandAboveTheLevelIsNotSent(t *testing.T) {
+	for kind, level := range map[directory.Kind]uint64{directory.ChangeUsers: directory.UsersLevel, directory.RecordBackup: directory.BackupLevel} {
+		s, c := startAdmin(t, 2, directory.Command{Kind: kind})
+		m := elasticMap(2, 1, 2, 3).Map
+		m.Level = level - 1
+		s.answerAdmin(1, message.Done, directory.Reply{Map: m})
+		refusal, refused := errors.AsType[*directory.Refusal](c.Err)
+		if !refused || refusal.Code != directory.Rejected || !strings.Contains(refusal.Reason, fmt.Sprint("feature level ", level)) {
+			t.Errorf("%v: %v", kind, c.Err)
+		}
+	}
+}
+
+func TestSessionWaitsForTheTimeOfDay(t *testing.T) {
+	for name, start := range map[string]func() *harness{
+		"node has just started": func() *harness {
+			s, m := newHarnessWithoutMap(t, ActorConfig{}), testMap()
+			m.Stamp = 0
+			s.deliver(1, m)
+			return s
+		},
+		"client was idle": func() *harness {
+			s := newHarness(t, ActorConfig{})
+			s.pass(2 * time.Duration(kv.SessionTTL))
+			return s
+		},
+	} {
+		s := start()
+		s.Sent = nil
+		s.submit(put("k"))
+		for range 2 { // the first answers are lost
+			asksLeader := func(m actorstest.Sent) bool { return m.To.Node == 1 && m.Message == wire.MapRequest{} }
+			if !slices.ContainsFunc(s.Sent, asksLeader) {
+				t.Errorf("%s: the leader was not asked for the time", name)
+			}
+			s.quiet()
+			s.pass(s.actor.config.Silence + tick)
+		}
+		m := testMap()
+		m.Stamp += raft.Stamp(time.Hour)
+		s.deliver(2, m)
+		if born := s.request().Session.Born; born != uint64(m.Stamp) {
+			t.Errorf("%s: the session was born at %d instead of %d", name, born, m.Stamp)
+		}
+	}
+}
+
+// A refusal that is not for lack of room narrows the window too, and a leader may be found just before a deadline.
+func TestUnsentCallIsOverloadedOnlyUnderLoad(t *testing.T) {
+	for reason, want := range map[string]Code{"": Overloaded, message.HandingOver: Unavailable} {
+		s := newHarness(t, ActorConfig{Once: true, Silence: time.Minute})
+		s.submit(put("first"))
+		unsent := put("second")
+		for ; unsent.Err == nil; s.pass(tick) {
+			for _, q := range s.requests() {
+				s.deliver(q.to, message.Response{ID: q.ID, Outcome: message.Overloaded, Body: []byte(reason)})
+			}
+			if unsent.actor == nil {
+				unsent.Timeout = time.Second
+				s.submit(unsent)
+			}
+		}
+		if codeOf(t, unsent) != want {
+			t.Errorf("behind a call that is refused with %q: %v", reason, unsent.Err)
+		}
+	}
+}

@@ -1,0 +1,52 @@
+package cluster
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/raft/message"
+	"github.com/understudy-kv/understudy/sim"
+)
+
+// overloadIsReal is the name of the check in this file.
+const overloadIsReal = "overload-is-real"
+
+// overloadMemory is how long a refusal for lack of room may explain a failure. It exceeds the longest pause between two
+// attempts and the wait for an answer.
+const overloadMemory = 3 * time.Second
+
+// An overloadWatch checks that clients are told to reduce their load only if some limit has been reached.
+type overloadWatch struct {
+	*run
+	refusedAt map[actors.NodeID]time.Duration // when each client last received a refusal for lack of room
+}
+
+func (r *run) watchOverload() {
+	w := &overloadWatch{run: r, refusedAt: map[actors.NodeID]time.Duration{}}
+	r.monitor.overload = w
+	r.world.Observe(sim.KindsOf(sim.Delivered), func(e *sim.Event) {
+		if m, is := e.Message.(message.Response); is && e.Node.IsClient() && m.Outcome == message.Overloaded && len(m.Body) == 0 {
+			w.refusedAt[e.Node] = r.world.Now()
+		}
+	})
+}
+
+// failed is told of each call that ends without effect.
+func (w *overloadWatch) failed(client actors.NodeID, c *router.Call) {
+	if !failedWith(c, router.Overloaded) || errors.Is(c.Err, router.ErrDiskFull) || w.clientLimit > 0 {
+		return
+	}
+	var reason string
+	switch at, refused := w.refusedAt[client]; {
+	case !refused || w.world.Now()-at > overloadMemory:
+		reason = "no node has recently refused it for lack of room"
+	case w.plan.Limits.Uncommitted == 0 && w.plan.Volume() == 0:
+		reason = "the nodes have the limits of production, which the workload cannot reach"
+	default:
+		return
+	}
+	w.fail(overloadIsReal, fmt.Sprintf("client %d was told to reduce its load, but %s\nerror: %v", clientOf(client), reason, c.Err))
+}
