@@ -1,9 +1,13 @@
 package kv
 
-import "github.com/google/btree"
+import (
+	"slices"
+
+	"github.com/google/btree"
+)
 
 const (
-	degree      = 32  // half the fan-out of the tree
+	degree      = 32  // half the fan-out of the tree of deadlines
 	pageRecords = 127 // fill 8 KiB, which is a size that Go allocates
 )
 
@@ -45,8 +49,8 @@ func (d deadline) before(e deadline) bool {
 // A recordID is the place of a record in its table.
 type recordID uint32
 
-// pivot is no record of the store. It holds the key that the tree is searched for.
-const pivot recordID = 0
+// noRecord is a place that stays empty.
+const noRecord recordID = 0
 
 // A table holds records, by key and in the order of their keys. Both indexes hold numbers in place
 // of pointers. So they are small, and the garbage collector skips them and reads the records page
@@ -59,11 +63,9 @@ type table struct {
 
 	byHash   map[uint32]recordID
 	collided map[string]recordID // keys whose hash was taken when they came, by chance or on purpose
-	order    *btree.BTreeG[recordID]
-	frozen   *btree.BTreeG[recordID] // order as it was at the call of freeze, or nil
-	snapshot *recordSnapshot         // for which the table is frozen, or nil
-
-	ascending bool // a filler is at work, so IDs are in the order of their keys
+	order    order
+	frozen   *order          // order as it was at the call of freeze, or nil
+	snapshot *recordSnapshot // for which the table is frozen, or nil
 
 	deadlines *btree.BTreeG[deadline] // of the records that expire, or have fields that do: see [record.due]
 	expiring  int                     // records with an expiry
@@ -72,20 +74,12 @@ type table struct {
 
 func newTable() *table {
 	t := &table{pages: []*[pageRecords]record{{}}, byHash: map[uint32]recordID{}, collided: map[string]recordID{}}
-	t.order = btree.NewG(degree, t.less)
+	t.order = newOrder(func(id recordID) string { return t.at(id).key })
 	t.deadlines = btree.NewG(degree, deadline.before)
 	return t
 }
 
-// less is the order of keys.
-func (t *table) less(a, b recordID) bool {
-	if t.ascending {
-		return a < b
-	}
-	return t.at(a).key < t.at(b).key
-}
-
-func (t *table) len() int { return t.order.Len() }
+func (t *table) len() int { return t.order.count }
 
 func (t *table) at(id recordID) *record { return &t.pages[id/pageRecords][id%pageRecords] }
 
@@ -133,7 +127,7 @@ func (t *table) prefetch(ops []Op) (sum byte) {
 func (t *table) insert(key []byte) *record {
 	id, r := t.create(key)
 	t.index(id, hashKey(key))
-	t.order.ReplaceOrInsert(id)
+	t.order.insert(id)
 	return r
 }
 
@@ -180,11 +174,10 @@ func (f *filler) flush() {
 	for i, hash := range f.hashes {
 		t.index(first+recordID(i), hash)
 	}
-	t.ascending = true
 	for i := range f.hashes {
-		t.order.ReplaceOrInsert(first + recordID(i))
+		t.order.insert(first + recordID(i))
 	}
-	t.ascending, f.hashes = false, f.hashes[:0]
+	f.hashes = f.hashes[:0]
 }
 
 // update gives a record of the table another value and expiry.
@@ -210,8 +203,12 @@ func (t *table) pick(seed uint64) *record {
 			return r
 		}
 	}
-	first, _ := t.order.Min()
-	return t.at(first)
+	var first *record
+	t.ascend("", func(r *record) bool {
+		first = r
+		return false
+	})
+	return first
 }
 
 func (t *table) allocate() (id recordID) {
@@ -219,7 +216,7 @@ func (t *table) allocate() (id recordID) {
 		id, t.free = t.free[n-1], t.free[:n-1]
 		return id
 	}
-	if t.last++; t.last == pivot {
+	if t.last++; t.last == noRecord {
 		panic("kv: a partition has 2^32 keys")
 	}
 	if t.last%pageRecords == 0 {
@@ -238,17 +235,15 @@ func (t *table) delete(key []byte) {
 		id = t.byHash[hash]
 		delete(t.byHash, hash)
 	}
-	t.order.Delete(id)
+	t.order.delete(id)
 	r := t.at(id)
 	if t.bytes -= r.memoryBytes(); r.due() != 0 {
 		t.deadlines.Delete(deadline{r.due(), r})
 		t.expiring -= int(min(r.expires, 1))
 	}
-	if t.frozen != nil {
-		if same, _ := t.frozen.Get(id); same == id {
-			t.held = append(t.held, id)
-			return
-		}
+	if t.frozen != nil && t.frozen.find(r.key) == id {
+		t.held = append(t.held, id)
+		return
 	}
 	t.release(id)
 }
@@ -259,23 +254,54 @@ func (t *table) release(id recordID) {
 }
 
 // ascend visits the records from a key on, until visit returns false. That may only call get.
-func (t *table) ascend(from string, visit func(*record) bool) { t.walk(t.order, from, visit) }
+func (t *table) ascend(from string, visit func(*record) bool) { t.walk(&t.order, from, visit) }
 
 // ascendFrozen is ascend for the records that there were at the call of freeze.
 func (t *table) ascendFrozen(from string, visit func(*record) bool) { t.walk(t.frozen, from, visit) }
 
-func (t *table) walk(order *btree.BTreeG[recordID], from string, visit func(*record) bool) {
-	t.at(pivot).key = from
-	order.AscendGreaterOrEqual(pivot, func(id recordID) bool { return visit(t.at(id)) })
+func (t *table) walk(o *order, from string, visit func(*record) bool) {
+	o.ascend(from, func(ids []recordID) bool {
+		for some := range slices.Chunk(ids, prefetchKeys) {
+			t.prefetchRecords(some)
+			for _, id := range some {
+				if !visit(t.at(id)) {
+					return false
+				}
+			}
+		}
+		return true
+	})
+}
+
+// prefetchRecords is [table.prefetch] for records with their keys and values. Neighbors in the order of keys are
+// rarely neighbors in memory.
+//
+//go:noinline
+func (t *table) prefetchRecords(ids []recordID) (sum byte) {
+	for _, id := range ids {
+		r := t.at(id)
+		sum += byte(len(r.key) + len(r.value.last)) // a record may lie in two cache lines
+	}
+	for _, id := range ids {
+		r := t.at(id)
+		if len(r.key) > 0 {
+			sum += r.key[0]
+		}
+		if len(r.value.last) > 0 {
+			sum += r.value.last[0]
+		}
+	}
+	return sum
 }
 
 // freeze notes in constant time which records there are. Until thaw they stay in their places,
 // even if they are deleted.
-func (t *table) freeze() { t.frozen = t.order.Clone() }
+func (t *table) freeze() { t.frozen = t.order.freeze() }
 
 func (t *table) thaw() {
 	for _, id := range t.held {
 		t.release(id)
 	}
+	t.order.thaw()
 	t.frozen, t.held, t.snapshot = nil, nil, nil
 }
