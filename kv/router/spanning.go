@@ -1,6 +1,8 @@
 package router
 
 import (
+	"time"
+
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/wire"
@@ -106,6 +108,8 @@ func (p *partition) retryBlocked(from actors.NodeID, c *Call) {
 	c.refusals, c.blocked = c.refusals+1, true
 	switch {
 	case !c.isWith(from):
+	case c.batch == nil && p.wouldEndInDoubt(c):
+		c.dequeue()
 	case c.batch == nil:
 		c.dequeue()
 		if p.blocked.pushBack(&c.queue); p.blockedPause.list == nil {
@@ -118,6 +122,17 @@ func (p *partition) retryBlocked(from actors.NodeID, c *Call) {
 		c.body = kv.Command{Session: c.session.header(c.serial)}.AppendTo(nil)
 		p.retry(c)
 	}
+}
+
+// wouldEndInDoubt reports whether a write that keeps meeting a lock would still be waiting at the leader at its deadline.
+// If it is not sent again, it is known to have had no effect.
+func (p *partition) wouldEndInDoubt(c *Call) bool {
+	a := p.actor
+	if !c.write || c.ticket != nil || c.deadline.list == nil || p == a.coordinator {
+		return false
+	}
+	left := time.Duration(c.deadline.tick)*tick - a.now
+	return c.refusals > 1 && c.failureCode() == Unavailable && left < a.config.Resend*3/4
 }
 
 // disband sends the members of a batch by themselves. The batch has had no effect, and never will.

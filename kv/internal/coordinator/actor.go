@@ -46,7 +46,7 @@ type Actor struct {
 	task        *task  // opens an epoch or runs a round; or nil
 	round       *round // or nil
 	calls       callQueue
-	slowShapes  map[shape]bool // that have used up their time in the last round
+	slowShapes  slowShapes
 	uploads     uploads
 	downloads   peer.Downloads
 	ticking     bool
@@ -67,7 +67,7 @@ const tickInterval = 100 * time.Millisecond
 // New returns the coordinator of a cluster with so many partitions. Its own calls go through a router with the given
 // settings, of which it fills in the nodes.
 func New(partitions int, c router.ActorConfig) *Actor {
-	return &Actor{routerConfig: c, partitions: make([]partition, partitions), slowShapes: map[shape]bool{}}
+	return &Actor{routerConfig: c, partitions: make([]partition, partitions)}
 }
 
 // Receive handles one message.

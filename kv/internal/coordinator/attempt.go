@@ -203,8 +203,8 @@ func (r *round) runPart(ops []kv.Op, hurried bool) kv.PartOutcome {
 	tries := r.tries
 	outcome := r.program.RunPart(ops)
 	r.shares.charge(r.current.shape, r.ctx.Now(), r.tries-tries)
-	if r.shares.isSlow(r.current.shape) {
-		r.slowShapes[r.current.shape] = true
+	if r.id.Attempt == 1 && !hurried {
+		r.slowShapes.note(r.current.shape, r.shares.byShape[r.current.shape].time)
 	}
 	return outcome
 }

@@ -128,7 +128,7 @@ func TestSlowCallsAreAnsweredAndLetOthersPass(t *testing.T) {
 	}{
 		{1, 3 * slowCall / 2, [][2]string{blind, asking}},
 		{3, 3 * slowCall, [][2]string{blind, asking}},
-		{calls, 8 * slowCall, [][2]string{blind}},
+		{calls, 8 * slowCall, [][2]string{blind, asking}},
 	} {
 		w := slowWorld(t)
 		var load []*command
@@ -151,4 +151,29 @@ func TestCallsThatOutlastTheTimeoutAreAnswered(t *testing.T) {
 	w.Run(time.Second)
 	w.do("MSET a 1 c 2", "[OK]")
 	w.expect(append(long, pipeline...), strings.Repeat("[1]", 21))
+}
+
+func TestScriptPassesManyScriptsThatAreKnownToBeSlow(t *testing.T) {
+	const texts, quickScript = 8, "lua return redis.call('exists', '{a}x', '{d}x')"
+	w := slowWorld(t)
+	w.do(quickScript, "[0]")
+	for i := range texts {
+		w.do(fmt.Sprint(slowScript, " -- ", i), "[1]")
+	}
+	for i := range 4 * texts {
+		w.start(fmt.Sprint(slowScript, " -- ", i%texts))
+	}
+	w.Run(time.Second)
+	w.within(4*slowCall, quickScript, "[0]")
+}
+
+func TestWriteThatTimesOutAtALockHasNoEffect(t *testing.T) {
+	w := slowWorld(t)
+	w.do("SET c text", "[OK]")
+	// The error refutes a guess, so the reads run in the second attempt, which holds the lock.
+	long := w.start("lua if not pcall(function() redis.call('incr', 'c') end) then " + strings.Replace(slowScript[4:], "13", "250", 1) + " end")
+	w.Run(time.Second)
+	w.do("SET c other", "[Unavailable]")
+	w.expect(long, "[1]")
+	w.do("GET c", "[text]")
 }

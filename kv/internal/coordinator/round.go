@@ -75,14 +75,13 @@ func (a *Actor) runRound() {
 // takeCalls moves the oldest waiting calls into the round. After a slow round, the calls of other shapes come first.
 func (r *round) takeCalls() {
 	q, ops, bytes := &r.Actor.calls, 0, 0
-	for n, c := range preferQuickShapes(q.waiting, r.slowShapes) {
+	for n, c := range r.slowShapes.choose(q.waiting) {
 		if n > 0 && (n == maxRoundCalls || ops+len(c.command.Ops) > maxRoundOps || bytes+c.bytes > maxRoundBytes) {
 			break
 		}
 		r.calls, ops, bytes = append(r.calls, c), ops+len(c.command.Ops), bytes+c.bytes
 		c.round, c.seed, c.parts = r.id, r.seed+uint64(n+1)*0x9e3779b97f4a7c15, max(len(c.command.Parts), 1)
 	}
-	clear(r.slowShapes)
 	r.long = bytes > longBytes
 	q.waiting = slices.DeleteFunc(q.waiting, func(c *call) bool { return c.round == r.id })
 }

@@ -10,8 +10,11 @@ import (
 // All calls of a round wait for each other, and the queue waits for the round. So a round limits the time that it gives to
 // calls of one shape. Many slow calls then take many rounds, and calls of other shapes get a round in between.
 
-// A shape is a hash of what a call does, without its keys and values. Calls of one shape tend to take the same time.
-type shape uint64
+// A shape is what a call does, without its keys and values. Calls of one shape tend to take the same time.
+type shape struct {
+	hash     uint64
+	scripted bool
+}
 
 // shapeOps is how many operations of a call determine its shape.
 const shapeOps = 16
@@ -33,7 +36,7 @@ func shapeOf(ops []kv.Op) shape {
 			h = (h ^ uint64(b)) * prime
 		}
 	}
-	return shape(h)
+	return shape{h, kv.HasScript(ops)}
 }
 
 const (
@@ -42,7 +45,7 @@ const (
 	sliceTime     = 100 * time.Millisecond
 	sliceTries    = 512
 	pipelineTries = 4096
-	// maxSlices is how many slices all shapes of an attempt have together.
+	// maxSlices is how many slices all shapes with scripts have together in an attempt. The others have as many.
 	maxSlices = 4
 )
 
@@ -55,9 +58,16 @@ type share struct {
 // shares is the account of one attempt.
 type shares struct {
 	byShape map[shape]share
-	// total counts at most one slice of each shape, so that one very slow call does not shut out all others.
-	total        share
-	chargedUntil time.Duration
+	// The totals count at most one slice of each shape, so that one very slow call does not shut out all others.
+	scripts, commands share
+	chargedUntil      time.Duration
+}
+
+func (s *shares) total(of shape) *share {
+	if of.scripted {
+		return &s.scripts
+	}
+	return &s.commands
 }
 
 // charge gives a shape the time since the last charge, and some tries.
@@ -72,26 +82,46 @@ func (s *shares) charge(of shape, now time.Duration, tries int) {
 	before := s.byShape[of]
 	after := share{before.time + elapsed, before.tries + tries}
 	s.byShape[of], s.chargedUntil = after, now
-	s.total.time += min(after.time, sliceTime) - min(before.time, sliceTime)
-	s.total.tries += min(after.tries, sliceTries) - min(before.tries, sliceTries)
+	total := s.total(of)
+	total.time += min(after.time, sliceTime) - min(before.time, sliceTime)
+	total.tries += min(after.tries, sliceTries) - min(before.tries, sliceTries)
 }
 
-// isSlow reports whether a shape has had the time of a slice.
-func (s *shares) isSlow(of shape) bool { return s.byShape[of].time >= sliceTime }
-
-// isSpent reports whether a shape has had its slice or the given tries, or all shapes together have had their slices.
+// isSpent reports whether a shape has had its time or the given tries, or its total has had all slices.
 func (s *shares) isSpent(of shape, tries int) bool {
-	allSpent := s.total.time >= maxSlices*sliceTime || s.total.tries >= maxSlices*sliceTries
-	return allSpent || s.isSlow(of) || s.byShape[of].tries >= tries
+	own, total := s.byShape[of], s.total(of)
+	return own.time >= sliceTime || own.tries >= tries || total.time >= maxSlices*sliceTime || total.tries >= maxSlices*sliceTries
 }
 
-// preferQuickShapes returns the calls whose shapes are not slow, or all calls if there are none.
-func preferQuickShapes(calls []*call, slow map[shape]bool) []*call {
-	if len(slow) == 0 {
-		return calls
+// slowShapes remembers which shapes have used up their time in the last round that ran them.
+type slowShapes struct {
+	shapes    map[shape]bool
+	lastRound bool // had such a shape
+}
+
+// maxSlowShapes limits the memory of [slowShapes].
+const maxSlowShapes = 4096
+
+// note records the time that a shape has had so far in an attempt.
+func (s *slowShapes) note(of shape, spent time.Duration) {
+	if spent < sliceTime {
+		delete(s.shapes, of)
+		return
 	}
-	if quick := slices.DeleteFunc(slices.Clone(calls), func(c *call) bool { return slow[c.shape] }); len(quick) > 0 {
+	if s.shapes == nil || len(s.shapes) == maxSlowShapes {
+		s.shapes = map[shape]bool{}
+	}
+	s.shapes[of], s.lastRound = true, true
+}
+
+// choose returns the calls for the next round. After a slow round those are the calls of other shapes, if there are any.
+func (s *slowShapes) choose(waiting []*call) []*call {
+	if !s.lastRound {
+		return waiting
+	}
+	s.lastRound = false
+	if quick := slices.DeleteFunc(slices.Clone(waiting), func(c *call) bool { return s.shapes[c.shape] }); len(quick) > 0 {
 		return quick
 	}
-	return calls
+	return waiting
 }
