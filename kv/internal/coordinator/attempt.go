@@ -34,7 +34,7 @@ const (
 	// the round has had both minAttempts and maxRoundSteps. An attempt counts as at least attemptSteps.
 	minAttempts   = 24
 	maxRoundSteps = 1 << 28
-	attemptSteps  = maxRoundSteps >> 10
+	attemptSteps  = maxRoundSteps >> 8
 	// maxReplies limits the replies that a script or transaction needs from tries. Unless it is the first of its round,
 	// the limit is maxSharedReplies.
 	maxReplies       = 50_000

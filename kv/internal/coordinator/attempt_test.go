@@ -177,3 +177,20 @@ func TestWriteThatTimesOutAtALockHasNoEffect(t *testing.T) {
 	w.expect(long, "[1]")
 	w.do("GET c", "[text]")
 }
+
+// A script follows a chain of keys. Another client extends the chain just before each step, which costs an attempt.
+func TestAttemptsAreLimitedByTheirWork(t *testing.T) {
+	for links, want := range map[int]string{40: "[41]", 2000: "[-ERR the command was not complete after"} {
+		w, added := slowWorld(t), 0
+		w.onCommand(func(c kv.Command) {
+			if isStep(c) && c.Ops[1].Kind == kv.Exists && added < links {
+				added++
+				w.After(0, func() { w.start(fmt.Sprintf("SET {a}%d x", added)) })
+			}
+		})
+		c := w.start("lua local n = redis.call('incr', 'b') while redis.call('exists', '{a}' .. n) == 1 do n = n + 1 end return n")[0]
+		if w.RunUntil(func() bool { return c.reply != "" }, time.Hour); !strings.HasPrefix(c.reply, want) {
+			t.Errorf("%d links: %s", links, c.reply)
+		}
+	}
+}
