@@ -59,6 +59,9 @@ type Status struct {
 	// ClockOffset is how far the group's time of day is ahead of the monotonic clock of
 	// [Input]. Zero: it is not known here.
 	ClockOffset time.Duration
+	// AwaitsClocks says that this leader's clock has jumped, and that a majority has yet to report its clocks. Until then
+	// the leader accepts no proposal that needs the time of day.
+	AwaitsClocks bool
 	// Refused counts messages that no correct member can have sent here.
 	Refused uint64
 }
@@ -77,7 +80,8 @@ func (r *Replica) FillStatus(s *Status) {
 	s.Damaged, s.Refused = r.damagedOnDisk(), r.refused
 	s.Configuration, s.Configured = r.configuration(), r.members.lastChange()
 	s.Quiesced, s.ClockOffset, s.TransferTarget = r.quiesced(), r.clockOffset(), None
+	s.AwaitsClocks = false
 	if l, leading := r.role.(*leader); leading {
-		s.TransferTarget = l.transfer.to
+		s.TransferTarget, s.AwaitsClocks = l.transfer.to, r.awaitsClocks(l)
 	}
 }

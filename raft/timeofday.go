@@ -60,11 +60,16 @@ func (r *Replica) readMachineClock(wall Stamp) {
 
 // knowsTime reports whether a majority has told its clocks since that of the leader last jumped.
 func (r *Replica) knowsTime(l *leader) bool {
-	told := func(id ID) bool { return id == r.config.ID || l.voter(id).answeredRound >= l.clockRound }
-	if l.clockRound != 0 && hasQuorum(r.configuration(), told) {
+	if !r.awaitsClocks(l) {
 		l.clockRound = 0
 	}
 	return l.clockRound == 0
+}
+
+// awaitsClocks is the opposite of [Replica.knowsTime], and changes nothing.
+func (r *Replica) awaitsClocks(l *leader) bool {
+	told := func(id ID) bool { return id == r.config.ID || l.voter(id).answeredRound >= l.clockRound }
+	return l.clockRound != 0 && !hasQuorum(r.configuration(), told)
 }
 
 // clockReadings are what a voter has told of its time of day, as offsets from the monotonic clock here.

@@ -271,8 +271,8 @@ func (o Outcome) String() string {
 	return fmt.Sprintf("Outcome(%d)", uint8(o))
 }
 
-// HandingOver is the reason of a leader that takes no commands because another is about
-// to lead: it does not lack room, and the next leader may have it.
+// HandingOver is the reason of a leader that takes no commands for a moment although it has room. Either another replica
+// is about to lead, or the leader's clock has just jumped. Clients do not count it as overload.
 const HandingOver = "handing over"
 
 // DiskFull is the Body of an Overloaded response to a command that may need more disk space than a member has.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/raft"
+	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/raft/peer"
 )
 
@@ -143,7 +144,7 @@ func TestTimeOfCommands(t *testing.T) {
 			s.elect()
 			s.ahead, s.othersAhead = row.own, row.others
 			if s.turn(command(1, "a")); !row.restarted {
-				s.expectResponses("1 Overloaded ")
+				s.expectResponses("1 Overloaded " + message.HandingOver)
 				s.pass(heartbeat)
 				s.obey()
 				s.turn(command(1, "a"))

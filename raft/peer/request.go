@@ -147,9 +147,9 @@ func (p *Peer) trackAccepted(ctx actors.Context, a raft.Accepted) {
 			p.pending.commands = append(p.pending.commands, command{a.First + raft.Index(i), a.Term, c})
 		case p.leadingTerm() == 0:
 			p.respond(ctx, c, message.Response{Outcome: message.NotLeader})
-		case p.status.TransferTarget != raft.None:
+		case p.status.TransferTarget != raft.None, p.status.AwaitsClocks:
 			p.respond(ctx, c, message.Response{Outcome: message.Overloaded, Body: []byte(message.HandingOver)})
-		default: // the log has no room, or the clock has just jumped
+		default: // the log has no room
 			p.respond(ctx, c, message.Response{Outcome: message.Overloaded})
 		}
 	}
