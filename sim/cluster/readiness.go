@@ -161,13 +161,10 @@ func (p *probes) decide(n actors.NodeID, process *probed) {
 	}
 }
 
-// checkDirectoryIntact demands that a ready server has no damaged replica of a directory group that counts on it, whether
-// or not the server has learned that the group has started.
+// checkDirectoryIntact judges a ready server that has not learned whether the directory group has started. The group may
+// start at any moment and count on the server's replica, so that replica must not be damaged.
 func (p *probes) checkDirectoryIntact(n actors.NodeID, process *probed) {
-	m, self := p.newestMap(), ring.NodeID(n)
-	_, moves := m.Move(ring.Directory)
-	countsOn := m.Bootstrapped() && !moves && m.Owns(self, ring.Directory) && process.m.Owns(self, ring.Directory)
-	if countsOn && len(m.DirectoryOwners) > 1 && len(process.m.DirectoryOwners) > 1 && !process.m.Bootstrapped() && process.status.Directory.Raft.Damaged {
+	if m := process.m; !m.Bootstrapped() && len(m.DirectoryOwners) > 1 && process.status.Directory.Raft.Damaged {
 		p.fail(check.ReadyMeansSafe, fmt.Sprintf("node %v reports ready while its replica of the directory group is damaged", n))
 	}
 }
