@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/understudy-kv/understudy/client"
+	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/importer"
 )
 
@@ -107,41 +108,72 @@ func (f *importFlags) run(cmd *cobra.Command, sources []string) error {
 	} else if err != nil {
 		return usage(err)
 	}
-
-	work := func(cluster importer.Cluster) error {
-		progress := newImportProgress(cmd.ErrOrStderr(), f.json)
-		im := importer.New(importer.Options{
-			Cluster: cluster, Replace: f.replace, Selection: selection, Timeout: f.timeout, Notify: progress.notify,
-		})
-		began := time.Now()
-		stop := progress.watch(ctx, cmd.Context(), im, f.once)
-		report, err := job(ctx, im)
-		stop()
-		result := importResult{
-			Report: report, Check: f.check, Seconds: time.Since(began).Seconds(), usersOnly: len(sources) == 0, selective: f.isSelective(),
-		}
-		if err = f.withOutcome(report, cmp.Or(err, f.judge(report))); err != nil {
-			return f.finish(cmd.OutOrStdout(), result, err)
-		}
-		if cluster != nil && len(users) > 0 {
-			if err := im.SetUsers(context.WithoutCancel(ctx), users); err != nil {
-				return f.finish(cmd.OutOrStdout(), result, explainUsersFailure(err, result.usersOnly))
-			}
-		}
-		result.Users = len(users)
-		return f.finish(cmd.OutOrStdout(), result, nil)
-	}
+	plan := importPlan{job: job, selection: selection, users: users, usersOnly: len(sources) == 0}
 	if f.check {
-		return work(nil)
+		return f.work(ctx, cmd, nil, plan)
 	}
-	return f.with(ctx, cmd.ErrOrStderr(), func(_ context.Context, c *client.Client) error { return work(c) })
+	return f.with(ctx, cmd.ErrOrStderr(), func(_ context.Context, c *client.Client) error { return f.work(ctx, cmd, c, plan) })
 }
 
-func explainUsersFailure(err error, usersOnly bool) error {
-	if usersOnly {
-		return fmt.Errorf("the users were not imported: %w", err)
+// An importPlan is what the command line asks to import.
+type importPlan struct {
+	job       importJob
+	selection importer.Selection
+	users     []directory.User
+	usersOnly bool
+}
+
+// work imports the keys and then the users, and prints the result. The client is nil for a check.
+func (f *importFlags) work(ctx context.Context, cmd *cobra.Command, c *client.Client, plan importPlan) error {
+	progress := newImportProgress(cmd.ErrOrStderr(), f.json)
+	options := importer.Options{Replace: f.replace, Selection: plan.selection, Timeout: f.timeout, Notify: progress.notify}
+	if c != nil {
+		options.Cluster = c
 	}
-	return fmt.Errorf("the keys were imported, but the users were not: %w\nTo import only the users, give --users without a source", err)
+	im := importer.New(options)
+	began := time.Now()
+	stop := progress.watch(ctx, cmd.Context(), im, f.once)
+	report, err := plan.job(ctx, im)
+	stop()
+	result := importResult{Report: report, Check: f.check, usersOnly: plan.usersOnly, selective: f.isSelective()}
+	hungUp := ctx.Err() != nil && cmd.Context().Err() == nil
+	err = f.withOutcome(report, cmp.Or(err, f.judge(report, hungUp)))
+	if err == nil && f.users != "" {
+		err = f.importUsers(context.WithoutCancel(ctx), im, c, plan.users, &result)
+	}
+	result.Seconds = time.Since(began).Seconds()
+	return f.finish(cmd.OutOrStdout(), result, err)
+}
+
+// importUsers writes users, unless the client is nil, and notes them in the result.
+func (f *importFlags) importUsers(ctx context.Context, im *importer.Importer, c *client.Client, users []directory.User, result *importResult) error {
+	if len(users) == 0 {
+		result.Warnings = append(result.Warnings, f.users+" contains no users.")
+		return nil
+	}
+	if c != nil {
+		if err := im.SetUsers(ctx, users); err != nil && result.usersOnly {
+			return fmt.Errorf("the users were not imported: %w", err)
+		} else if err != nil {
+			return fmt.Errorf("the keys were imported, but the users were not: %w\nTo import only the users, give --users without a source", err)
+		}
+		if importer.LacksDefaultPassword(users) && !hasOwnPassword(ctx, c) {
+			result.Warnings = append(result.Warnings, "No client can log in as the user default, because neither the users file nor this "+
+				"cluster's --password-file or --secret-file gives it a password. Add >PASSWORD or nopass to its line, "+
+				"and run 'understudy import --users "+f.users+"'.")
+		}
+	}
+	result.Users = len(users)
+	return nil
+}
+
+// hasOwnPassword reports whether the node that the client has reached has a password for the default user. Without an
+// answer, it assumes so.
+func hasOwnPassword(ctx context.Context, c *client.Client) bool {
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+	defer cancel()
+	status, err := c.Status(ctx, c.First())
+	return err != nil || !status.Process.NoPasswordFile
 }
 
 // checkCombination rejects flags that have no effect with the given sources.
@@ -192,7 +224,7 @@ func (f *importFlags) selection(cmd *cobra.Command) (s importer.Selection, err e
 }
 
 // judge returns an error if an import has stopped following a source too early.
-func (f *importFlags) judge(r importer.Report) error {
+func (f *importFlags) judge(r importer.Report, hungUp bool) error {
 	switch {
 	case r.Followed == nil:
 		return nil
@@ -200,6 +232,8 @@ func (f *importFlags) judge(r importer.Report) error {
 		return errors.New("the source was still receiving writes, so its latest writes are missing; stop the writers before an import with --once")
 	case r.Followed.StillWritten:
 		return fmt.Errorf("%w while Redis was still receiving writes, so its latest writes are missing", importer.ErrInterrupted)
+	case hungUp && !f.once: // nobody has stopped the writers, so a quiet second means nothing
+		return fmt.Errorf("%w by SIGHUP, so the writes that Redis has received since then are missing", importer.ErrInterrupted)
 	case !r.Followed.CaughtUp:
 		return errors.New("some keys kept changing while they were copied again, so they may be outdated")
 	}

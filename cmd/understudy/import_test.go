@@ -32,6 +32,7 @@ func TestImportCommand(t *testing.T) {
 		"good.acl": "user alice on nopass ~* +@read\n",
 		"partial":  "REDIS0009" + key + "\xfe\x11\x00\x02c\x1b\x01d" + end,
 		"other":    "REDIS0009\x00\x01x\x01y\xfe\x02" + key + end,
+		"shut.acl": "user default on ~* &* +@all\n",
 		"cut":      "REDIS0009" + key,
 	} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(content), 0o600); err != nil {
@@ -68,6 +69,7 @@ func TestImportCommand(t *testing.T) {
 		{"import DIR/good --once", exitUsage, "apply only to a redis:// URL"},
 		{"import redis://:hunter2@" + nodes.RedisAddrs()[0], exitFailure, "is an Understudy node"},
 		{"import redis://:hunter2@" + nodes.RedisAddrs()[0] + "/2", exitUsage, "must not name a database"},
+		{"import --users DIR/shut.acl", exitOK, "No client can log in as the user default"},
 	} {
 		code, out, errs := understudy(t, append(strings.Fields(strings.ReplaceAll(c.args, "DIR", dir)), addr)...)
 		if code != c.code || !strings.Contains(out+errs, c.want) || strings.Contains(out+errs, "hunter2") {
@@ -81,13 +83,17 @@ func TestImportCommand(t *testing.T) {
 	}
 }
 
-func TestImportFailsIfTheSourceIsStillWritten(t *testing.T) {
+func TestImportFailsUnlessTheWritersHaveStopped(t *testing.T) {
 	report := importer.Report{Followed: &importer.Followed{CaughtUp: true, StillWritten: true}}
 	for _, once := range []bool{false, true} {
 		f := importFlags{once: once}
-		if err := f.judge(report); err == nil || errors.Is(err, importer.ErrInterrupted) == once {
+		if err := f.judge(report, false); err == nil || errors.Is(err, importer.ErrInterrupted) == once {
 			t.Errorf("with --once=%v, got %v", once, err)
 		}
+	}
+	report.Followed.StillWritten = false
+	if err := new(importFlags).judge(report, true); !errors.Is(err, importer.ErrInterrupted) {
+		t.Errorf("after a hangup, got %v", err)
 	}
 }
 

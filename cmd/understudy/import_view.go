@@ -30,14 +30,6 @@ type importResult struct {
 const shownNames = 10
 
 func (r importResult) print(out io.Writer) error {
-	if r.usersOnly {
-		format := "Imported %s. No key was changed.\n"
-		if r.Check {
-			format = "The file is valid. An import would write %s.\n"
-		}
-		_, err := fmt.Fprintf(out, format, importer.Count(int64(r.Users), "user"))
-		return err
-	}
 	var b strings.Builder
 	r.printKeys(&b)
 	if r.NotSelected > 0 {
@@ -68,6 +60,10 @@ func (r importResult) print(out io.Writer) error {
 		data += " from " + r.Server
 	}
 	switch took := time.Duration(r.Seconds * float64(time.Second)).Round(time.Millisecond); {
+	case r.usersOnly && r.Check:
+		fmt.Fprintf(&b, "The file is valid. An import would write %s.\n", importer.Count(int64(r.Users), "user"))
+	case r.usersOnly:
+		fmt.Fprintf(&b, "Imported %s. No key was changed.\n", importer.Count(int64(r.Users), "user"))
 	case r.Check:
 		fmt.Fprintf(&b, "The data is valid. An import would write %s.\n", data)
 		r.printMemory(&b)
@@ -152,7 +148,7 @@ func newImportProgress(errs io.Writer, asJSON bool) *importProgress {
 func (p *importProgress) watch(ctx, interrupted context.Context, im *importer.Importer, once bool) (stop func()) {
 	explainHangup := sync.OnceFunc(func() {
 		if ctx.Err() != nil && interrupted.Err() == nil {
-			p.notify("Received SIGHUP, which ends the import as Ctrl-C does. Use nohup or tmux to outlive a terminal.")
+			p.notify("Received SIGHUP, which interrupts the import. Use nohup or tmux to outlive a terminal.")
 		}
 	})
 	done := make(chan struct{})

@@ -22,12 +22,12 @@ const (
 // manifestLine matches "file NAME seq N type T". A name with special characters is quoted.
 var manifestLine = regexp.MustCompile(`(?m)^file (".*"|\S+) seq \d+ type (\w)`)
 
-// checkManifest looks for a manifest that lists a file. It reports whether the file is a base that no commands follow,
-// and returns an error if the file is only a part of the data.
-func checkManifest(path string) (whole bool, err error) {
+// checkManifest looks for a manifest that lists a file. It returns the manifest's path if the file is a base that no
+// commands follow, and an error if the file is only a part of the data.
+func checkManifest(path string) (manifest string, err error) {
 	resolved, err := filepath.EvalSymlinks(path)
 	if err != nil {
-		return false, nil // the file has no name, or has lost it
+		return "", nil // the file has no name, or has lost it
 	}
 	dir, name := filepath.Dir(resolved), filepath.Base(resolved)
 	entries, _ := os.ReadDir(dir) // without a manifest, a base file is reported as possibly incomplete
@@ -41,21 +41,21 @@ func checkManifest(path string) (whole bool, err error) {
 			continue
 		}
 		if strings.TrimSuffix(name, ".gz") != base {
-			return false, fmt.Errorf("%s is a part of an append-only directory (AOF), but not its current base; %s", path, adviceForManifest(manifest))
+			return "", fmt.Errorf("%s is a part of an append-only directory (AOF), but not its current base; %s", path, adviceForManifest(manifest))
 		}
 		for _, increment := range increments {
 			info, err := os.Stat(filepath.Join(dir, increment))
 			if err != nil {
-				return false, fmt.Errorf("%s is the base of an append-only directory (AOF) that lacks its later writes: %w", path, err)
+				return "", fmt.Errorf("%s is the base of an append-only directory (AOF) that lacks its later writes: %w", path, err)
 			}
 			if info.Size() > 0 {
-				return false, fmt.Errorf("%s is only the base of an append-only directory (AOF), and lacks the %s of later writes in %s; %s",
+				return "", fmt.Errorf("%s is only the base of an append-only directory (AOF), and lacks the %s of later writes in %s; %s",
 					path, Count(info.Size(), "byte"), increment, adviceForManifest(manifest))
 			}
 		}
-		return true, nil
+		return manifest, nil
 	}
-	return false, nil
+	return "", nil
 }
 
 // readManifest returns the names of the files that Redis would load. It returns none for an unreadable manifest.

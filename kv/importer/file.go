@@ -26,8 +26,8 @@ type File struct {
 	stream  *bufio.Reader
 	// path is set for a regular file.
 	path string
-	// wholeAOF says that the file is the base of an append-only directory that holds no further commands.
-	wholeAOF bool
+	// manifest is set if the file is the base of an append-only directory that holds no further commands.
+	manifest string
 }
 
 // OpenFile checks that r begins like an RDB file, and otherwise tries to say what it is. The name is for messages.
@@ -48,7 +48,7 @@ func OpenFile(ctx context.Context, name string, r io.Reader) (*File, error) {
 			}
 			f.section = io.NewSectionReader(file, at, info.Size()-at)
 			f.path = file.Name()
-			if f.wholeAOF, err = checkManifest(f.path); err != nil {
+			if f.manifest, err = checkManifest(f.path); err != nil {
 				return nil, err
 			}
 		}
@@ -68,6 +68,8 @@ func OpenFile(ctx context.Context, name string, r io.Reader) (*File, error) {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	case bytes.HasPrefix(start, gzipMagic):
 		return f, nil
+	case f.manifest != "" && beginsWithCommand(start):
+		return nil, fmt.Errorf("%s is the base of an append-only directory (AOF), written as commands; %s", name, adviceForManifest(f.manifest))
 	}
 	if err := recognize(start, f.path); err != nil {
 		return nil, fmt.Errorf("%s %w", name, err)
@@ -232,7 +234,7 @@ func (im *Importer) readFile(ctx context.Context, f *File, l *loader) error {
 	} else if err != nil {
 		return err
 	}
-	if l.aux["aof-base"] == "1" && !f.wholeAOF {
+	if l.aux["aof-base"] == "1" && f.manifest == "" {
 		im.tally.omit(commandsAfterBase, 0, []byte(f.name))
 		im.tally.warn("The base of an append-only directory (AOF) lacks the writes that Redis logged in other files after it. " +
 			"Name the file in its directory, so that the import can check for such writes.")

@@ -57,14 +57,17 @@ func utf16Order(data []byte) binary.ByteOrder {
 
 const maxPasswordFileBytes = 64 << 10
 
-// ReadPassword returns the only line of a text file that is not empty. Errors do not quote it.
+// ReadPassword returns the only line of a text file that is not blank. Errors do not quote it.
 func ReadPassword(r io.Reader) (password string, err error) {
 	lines, err := readText(r, maxPasswordFileBytes)
 	for _, line := range lines {
-		if line != "" && password != "" {
+		if strings.TrimSpace(line) == "" {
+			continue
+		}
+		if password != "" {
 			return "", errors.New("the file has more than one line; it must contain only the password")
 		}
-		password += line
+		password = line
 	}
 	return password, err
 }

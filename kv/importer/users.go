@@ -59,13 +59,13 @@ func withoutNumbering(line string) string {
 }
 
 func parseUser(fields []string) (directory.User, error) {
+	if strings.Contains(strings.Join(fields[:min(len(fields), 2)], " "), "\u00a0") { // the name would swallow the rules
+		return directory.User{}, errors.New("it has a no-break space; separate the words with ordinary spaces")
+	}
 	if len(fields) < 2 || fields[0] != "user" {
 		return directory.User{}, errors.New(`it must begin with "user" and a name`)
 	}
 	name, rules := fields[1], fields[2:]
-	if strings.Contains(name, "\u00a0") { // the name would swallow the rules, including a password
-		return directory.User{}, errors.New("it has a no-break space after the name; separate the rules with ordinary spaces")
-	}
 	if err := acl.CheckName(name); err != nil {
 		return directory.User{}, err
 	}
@@ -172,6 +172,17 @@ func isRedisCommand(name string) (exists, container bool) {
 	module, command, _ := strings.Cut(name, ".")
 	_, misspelled := commands[module] // as in "config.set"
 	return module != "" && command != "" && !misspelled, false
+}
+
+// LacksDefaultPassword reports whether users include an enabled default user who can log in only with the password of
+// a node. The users file of a backup has such a user, because it never holds that password.
+func LacksDefaultPassword(users []directory.User) bool {
+	i := slices.IndexFunc(users, func(u directory.User) bool { return u.Name == acl.DefaultName })
+	if i < 0 {
+		return false
+	}
+	u, err := acl.Decode(users[i].Rules)
+	return err == nil && u.Enabled && !u.NoPassword && len(u.Hashes) == 0
 }
 
 // SetUsers creates or replaces users, all in one change. Other users stay.

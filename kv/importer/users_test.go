@@ -63,7 +63,7 @@ func TestTextFilesAsEditorsSaveThem(t *testing.T) {
 		"UTF-8 with a mark":  func(s string) string { return "\ufeff" + s },
 		"Windows":            func(s string) string { return strings.ReplaceAll(s, "\n", "\r\n") },
 		"carriage returns":   func(s string) string { return strings.ReplaceAll(s, "\n", "\r") },
-		"empty lines":        func(s string) string { return "\n" + s + "\n" },
+		"blank lines":        func(s string) string { return "\n" + s + " \n" },
 		"UTF-16":             func(s string) string { return in16("\ufeff"+s, binary.LittleEndian) },
 		"UTF-16 and no mark": func(s string) string { return in16(s, binary.BigEndian) },
 	} {
