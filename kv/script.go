@@ -43,6 +43,9 @@ func NewScript(text []byte) *Script {
 // Hash returns the SHA-1 hash of the text, in lowercase hexadecimal digits.
 func (s *Script) Hash() string { return string(s.hash) }
 
+// Len returns the length of the text in bytes.
+func (s *Script) Len() int { return len(s.text) }
+
 // Op returns the operation that runs the script. The first keys arguments become KEYS, and the others ARGV. It is a
 // read if readOnly is set, or if the script declares the flag no-writes.
 func (s *Script) Op(args [][]byte, keys int, readOnly bool) Op {

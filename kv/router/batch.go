@@ -16,6 +16,7 @@ type batch struct {
 	Call
 	members []batchMember // in the order of their streams
 	parted  bool          // the store has to tell them apart
+	scripts attachedTexts
 }
 
 // A batchMember is a call and its part of the operations.
@@ -31,6 +32,8 @@ const (
 	maxBatchBytes = 32 << 10
 	// Calls that would otherwise wait for its answer make it longer. The arguments bound its work.
 	maxPipelineOps, maxPipelineArgs, maxPipelineBytes = 1024, 4096, 1 << 20
+	// A store compiles the scripts of a batch without a pause.
+	maxBatchScriptBytes = 128 << 10
 	// maxSpareBatches is how many are kept to be used again.
 	maxSpareBatches = 256
 )
@@ -46,7 +49,7 @@ func (p *partition) batchFirst(queue *list[*Call]) {
 	}
 	b := p.newBatchFor(first)
 	b.add(first)
-	for queue.first != nil && b.fits(queue.first.value) {
+	for queue.first != nil && b.fits(queue.first.value) && b.scripts.hasRoomFor(queue.first.value) {
 		b.add(queue.first.value)
 	}
 	queue.pushFront(&b.queue)
@@ -78,7 +81,7 @@ func (a *Actor) newBatch() *batch {
 func (b *batch) add(c *Call) {
 	b.take(c)
 	for _, at := range c.positions {
-		if at.next != nil && b.unblocks(at.next.call) && b.fitsBehind(at.next.call) {
+		if at.next != nil && b.unblocks(at.next.call) && b.fitsBehind(at.next.call) && b.scripts.hasRoomFor(at.next.call) {
 			b.add(at.next.call)
 		}
 	}
@@ -91,6 +94,9 @@ func (b *batch) take(c *Call) {
 	c.batch = b
 	b.members = append(b.members, batchMember{call: c, from: len(b.Ops), to: len(b.Ops) + len(c.Ops)})
 	b.Ops, b.bytes, b.args = append(b.Ops, c.Ops...), b.bytes+c.bytes, b.args+c.args
+	if c.scriptBytes > 0 {
+		b.scripts.add(c)
+	}
 	manyReplies := b.write && b.args > 0 && len(b.Ops) > maxBatchOps // as errors they may be too long to remember
 	b.parted = b.parted || manyReplies || c.needsPart(b.write)
 }
@@ -114,7 +120,8 @@ func (b *batch) unblocks(c *Call) bool {
 // batchable reports whether c may share a command that writes, or one that reads. Calls without a stream stay
 // alone because they are often cancelled, and a write that leaves its batch cannot be known to have had no effect.
 func (c *Call) batchable(write bool) bool {
-	if c.Stream == 0 || c.alone || c.withScripts || c.keyless() || len(c.Ops) > maxBatchOps || c.bytes > maxPipelineBytes {
+	tooLong := len(c.Ops) > maxBatchOps || c.bytes > maxPipelineBytes || c.scriptBytes > maxBatchScriptBytes
+	if c.Stream == 0 || c.alone || c.keyless() || tooLong {
 		return false
 	}
 	return write && c.Pipelined && c.actor.maps.current.Level >= kv.TypesLevel || !c.needsPart(write)
@@ -185,6 +192,7 @@ func shareVersion(a, b *kv.Op) bool {
 // left no room is sent again by itself, and then those that wait for it.
 func (a *Actor) finishBatch(b *batch, err error) {
 	failure, _ := err.(*Error)
+	lackedScript := false
 	for _, m := range b.members {
 		c := m.call
 		switch c.batch, c.partition = nil, c.home; {
@@ -199,10 +207,18 @@ func (a *Actor) finishBatch(b *batch, err error) {
 			if c.shareDeadline(&b.Call); c.blockedBy == 0 {
 				a.release(c)
 			}
-		case c.attachScripts(b.Results[m.from:m.to]) || c.blockedBy > 0 ||
-			(b.parted || !b.write) && slices.ContainsFunc(b.Results[m.from:m.to], a.needsMoreRoom):
+		case c.attachScripts(b.Results[m.from:m.to]):
+			lackedScript = true
+			c.shareDeadline(&b.Call)
+			if c.blockedBy == 0 {
+				a.release(c)
+			}
+		case c.blockedBy > 0 || (b.parted || !b.write) && slices.ContainsFunc(b.Results[m.from:m.to], a.needsMoreRoom):
 			a.note(markNoRoom)
 			c.shareDeadline(&b.Call)
+			if lackedScript && c.blockedBy > 0 && c.scriptBytes > 0 {
+				c.withScripts = true // or each new script of a pipeline would cost a round trip
+			}
 			if c.bounced = true; c.blockedBy == 0 {
 				c.alone = true
 				c.partition.enqueue(c)

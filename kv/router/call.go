@@ -73,23 +73,24 @@ type Call struct {
 // A callState is what the actor knows of a call that is not done. Such a call is in at
 // most one queue: that of calls without a map, or one of its partition.
 type callState struct {
-	actor     *Actor
-	home      *partition // of its keys, or the coordinator; nil until there is a map
-	partition *partition // where it is sent: its home, or the coordinator for an ordered run
-	queue     link[*Call]
-	deadline  timer
-	bytes     int // of its keys and values
-	args      int // of its Redis commands
-	write     bool
-	batch     *batch      // that it is a member of, or that it is
-	alone     bool        // it joins no batch
-	bounced   bool        // a batch has had no room for it
-	premature bool        // it waits for the level that it needs
-	blocked   bool        // it has waited for a lock, or for another partition
-	inRound   bool        // it could not be read twice
-	unordered bool        // it has Ordered, but is only in the queues of its keys
-	twice     *doubleRead // or nil
-	waiter    *waiter     // that carries it out, or nil
+	actor       *Actor
+	home        *partition // of its keys, or the coordinator; nil until there is a map
+	partition   *partition // where it is sent: its home, or the coordinator for an ordered run
+	queue       link[*Call]
+	deadline    timer
+	bytes       int // of its keys and values
+	args        int // of its Redis commands
+	scriptBytes int // of the texts of its scripts, whether or not they travel along
+	write       bool
+	batch       *batch      // that it is a member of, or that it is
+	alone       bool        // it joins no batch
+	bounced     bool        // a batch has had no room for it
+	premature   bool        // it waits for the level that it needs
+	blocked     bool        // it has waited for a lock, or for another partition
+	inRound     bool        // it could not be read twice
+	unordered   bool        // it has Ordered, but is only in the queues of its keys
+	twice       *doubleRead // or nil
+	waiter      *waiter     // that carries it out, or nil
 
 	attempt  *readAttempt // of a session read that was sent, or nil
 	observed raft.Stamp   // what the call raises its session's position to
@@ -146,7 +147,10 @@ func (a *Actor) submit(c *Call) {
 	a.route(c)
 }
 
-func (c *Call) measure() { c.bytes, c.args = sizeOf(c.Ops) }
+func (c *Call) measure() {
+	c.bytes, c.args = sizeOf(c.Ops)
+	c.scriptBytes = scriptBytesOf(c.Ops)
+}
 
 func sizeOf(ops []kv.Op) (bytes, args int) {
 	for i := range ops {

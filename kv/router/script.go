@@ -3,7 +3,8 @@ package router
 import "github.com/understudy-kv/understudy/kv"
 
 // A call names its scripts by their hashes. Only when a store answers that it lacks a text is the call sent again with
-// the texts. That answer is the final outcome of its serial, so the call takes a new one.
+// the texts. That answer is the final outcome of its serial, so the call takes a new one. The calls
+// that were behind it in a batch get their texts too, because a client that generates one script often generates many.
 
 // attachScripts reports whether the results of a call say that it has not run for lack of a script. From then on the
 // call carries its texts.
@@ -26,7 +27,60 @@ func (p *partition) repeatWithScripts(c *Call) {
 }
 
 // scriptTexts returns the texts that travel with c.
-func (c *Call) scriptTexts() [][]byte { return kv.ScriptTexts(c.Ops, c.withScripts) }
+func (c *Call) scriptTexts() [][]byte {
+	if c.batch != nil {
+		return c.batch.scripts.texts
+	}
+	return kv.ScriptTexts(c.Ops, c.withScripts)
+}
+
+func scriptBytesOf(ops []kv.Op) (bytes int) {
+	for i := range ops {
+		if s := ops[i].Script; s != nil {
+			bytes += s.Len()
+		}
+	}
+	return bytes
+}
+
+// attachedTexts are the distinct texts that travel with a batch.
+type attachedTexts struct {
+	hashes map[string]bool
+	texts  [][]byte
+	bytes  int
+}
+
+// lacks reports whether the text of an operation of c must travel along, and is not attached yet.
+func (t *attachedTexts) lacks(c *Call, o *kv.Op) bool {
+	return o.Script != nil && (c.withScripts || o.Kind == kv.EvalReadOnly) && !t.hashes[string(o.Value)]
+}
+
+// hasRoomFor reports whether the texts of c fit into the batch.
+func (t *attachedTexts) hasRoomFor(c *Call) bool {
+	bytes := t.bytes
+	for i := 0; c.scriptBytes > 0 && i < len(c.Ops); i++ {
+		if o := &c.Ops[i]; t.lacks(c, o) {
+			bytes += o.Script.Len()
+		}
+	}
+	return bytes <= maxBatchScriptBytes
+}
+
+// add attaches the texts of c.
+func (t *attachedTexts) add(c *Call) {
+	for i := range c.Ops {
+		o := &c.Ops[i]
+		if !t.lacks(c, o) {
+			continue
+		}
+		if t.hashes == nil {
+			t.hashes = map[string]bool{}
+		}
+		t.hashes[string(o.Value)] = true
+		t.texts = append(t.texts, kv.ScriptTexts(c.Ops[i:i+1], true)...)
+		t.bytes += o.Script.Len()
+	}
+}
 
 // attachedBytes returns how much longer a call is because a store lacked one of its scripts.
 func (c *Call) attachedBytes() (bytes int) {
