@@ -13,7 +13,7 @@ import (
 
 // The limits of scripts. They are part of the format of the log.
 const (
-	// MaxScriptBytes is the longest text of a script.
+	// MaxScriptBytes is the longest text of a script. Below [CorrectionLevel], the limit is 128 KiB.
 	MaxScriptBytes = lua.MaxTextBytes
 	// MaxScriptSteps is the budget of one run, including the commands that it calls.
 	MaxScriptSteps = 1 << 27
@@ -23,6 +23,8 @@ const (
 	maxScriptReplyBytes = lua.MaxMemoryBytes
 	// maxScriptWriteBytes limits the data that all scripts of one command write.
 	maxScriptWriteBytes = 256 << 20
+	// maxScriptRoundBytes limits the arguments and replies of the commands that they call in a round.
+	maxScriptRoundBytes = 256 << 20
 )
 
 // scriptHashBytes is the length of a SHA-1 hash in hexadecimal digits.

@@ -31,6 +31,7 @@ type scriptState struct {
 }
 
 type compiledScript struct {
+	edition lua.Edition
 	program *lua.Script
 	err     error
 }
@@ -51,6 +52,7 @@ type commandScripts struct {
 	hashes  []string          // of Command.Scripts
 	texts   map[string][]byte // the same scripts by hash
 	written int               // see maxScriptWriteBytes
+	inRound int               // see maxScriptRoundBytes
 	shared  bool              // the command has Parts
 }
 
@@ -113,13 +115,24 @@ func (s *Store) lacksScript(ops []Op) bool {
 // budget, because another replica may have the program already.
 func (s *Store) compile(hash []byte) (*lua.Script, error) {
 	c, found := s.scripts.compiled.Use(hash)
-	if !found {
-		text, _ := s.scriptText(hash)
-		c.program, c.err = lua.Compile(text, s.pacer)
-		s.steps += uint64(lua.CompileSteps(len(text)))
-		s.scripts.compiled.Add(string(hash), c, len(text))
+	edition := scriptEdition(s.level)
+	if found && c.edition == edition {
+		return c.program, c.err
 	}
-	return c.program, c.err
+	text, _ := s.scriptText(hash)
+	program, err := lua.Compile(text, edition, s.pacer)
+	s.steps += uint64(lua.CompileSteps(len(text)))
+	s.scripts.compiled.Remove(hash)
+	s.scripts.compiled.Add(string(hash), compiledScript{edition, program, err}, len(text))
+	return program, err
+}
+
+// scriptEdition returns the limits of scripts at a feature level.
+func scriptEdition(level uint64) lua.Edition {
+	if level < CorrectionLevel {
+		return lua.FirstEdition
+	}
+	return lua.SecondEdition
 }
 
 // manageScripts runs a [LoadScript], [FindScript] or [FlushScripts].

@@ -117,7 +117,7 @@ func (r *scriptRun) run(out *reply.Writer) (end scriptAbort) {
 		out.Error(problem)
 		return scriptAbort{code: Failed}
 	}
-	switch err := r.room.machine.Run(program, r, o.Args[:o.Limit], o.Args[o.Limit:], out); err {
+	switch err := r.room.machine.Run(program, r.host(), o.Args[:o.Limit], o.Args[o.Limit:], out); err {
 	case nil:
 		return scriptAbort{code: OK}
 	case lua.ErrScript:

@@ -163,14 +163,16 @@ func TestMissingScriptIsFinal(t *testing.T) {
 
 func TestScriptEviction(t *testing.T) {
 	c := newScriptClient(t)
-	long := func(i int) Op { return script(fmt.Sprint("return ", i, "--", strings.Repeat(" ", MaxScriptBytes-100))) }
+	long := func(i int) Op {
+		return script(fmt.Sprint("return ", i, "--", strings.Repeat(" ", shortScriptBytes-100)))
+	}
 	run := func(o Op) Code { return c.apply(c.next(false, o)).Results[0].Code }
 	loadedScript, used, onlyRead := long(-1), long(-2), long(-3)
 	c.eval(Op{Kind: LoadScript, Value: loadedScript.Script.text})
 	c.eval(used)
 	c.eval(onlyRead)
 	read := onlyRead.Script.Op(nil, 0, true)
-	for i := range attachedScriptBytes / MaxScriptBytes {
+	for i := range attachedScriptBytes / shortScriptBytes {
 		c.eval(long(i))
 		run(used)
 		c.store.Read(Command{Ops: []Op{read}}.AppendTo(nil))

@@ -6,8 +6,8 @@ import (
 )
 
 func baseLibrary() []member {
-	next := value{p: &builtin{baseNext}}
-	nextItem := value{p: &builtin{baseNextItem}}
+	next := value{p: &builtin{run: baseNext}}
+	nextItem := value{p: &builtin{run: baseNextItem}}
 	return []member{
 		{"_VERSION", "Lua 5.1"},
 		{"assert", baseAssert},
@@ -108,7 +108,7 @@ func baseLoadString(c call) {
 func baseLoad(c call) {
 	name, reader := optional(c, 2, call.stringArg, "=(load)"), c.functionArg(1)
 	text := buffer{m: c.Machine}
-	for text.text.Len() <= MaxTextBytes {
+	for text.text.Len() <= c.edition.MaxTextBytes() {
 		at := c.top
 		if c.push(reader); !c.protect(at, 1) {
 			c.push(value{})
@@ -130,23 +130,26 @@ func baseLoad(c call) {
 	c.load(text.text.String(), name)
 }
 
-// compiledBytes is the memory that is charged for compiling one byte.
+// compiledBytes is the memory that is charged for compiling one byte. Constants that outlive their chunk are not
+// counted, but the steps for this memory keep all texts of a run below half of the limit.
 const compiledBytes = 64
 
 // load pushes the function that a text compiles to, or nil and a message.
 func (c call) load(text, name string) {
-	if len(text) > MaxTextBytes {
+	if len(text) > c.edition.MaxTextBytes() {
 		c.push(value{})
 		c.push(value{p: "chunk is too long"})
 		return
 	}
-	c.allocate(8<<10 + compiledBytes*len(text))
-	main, err := compile(text, clipped(name), c.step)
+	bytes := 8<<10 + compiledBytes*len(text)
+	c.allocate(bytes)
+	main, err := compile(text, strings.Clone(clipped(name)), c.edition, c.step)
 	if err != nil {
 		c.push(value{})
 		c.push(c.newString(err.Error()))
 		return
 	}
+	main.chunk.bytes = bytes
 	c.push(value{p: &closure{prototype: main}})
 }
 
@@ -257,7 +260,7 @@ func baseToString(c call) {
 		c.push(c.apply(handler, v))
 		return
 	}
-	c.push(c.substring(c.plainString(v)))
+	c.push(c.substringOf(v, c.plainString(v)))
 }
 
 func baseType(c call) {

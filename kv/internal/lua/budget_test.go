@@ -47,6 +47,7 @@ var hostile = []struct {
 	{"delegation", `local t = {} for i = 1, 98 do t = setmetatable({}, {__index = t}) end while true do local _ = t.x end`, ErrSteps},
 	{"log", `while true do redis.log(0, '') end`, ErrSteps},
 	{"commands", `while true do redis.call('echo', 1) end`, ErrSteps},
+	{"garbage", `while true do tostring({}) end`, ErrSteps},
 	{"compilation", `local s = 'local a ' .. ('a=a '):rep(3e4) while true do loadstring(s) end`, ErrSteps},
 
 	{"repetition", `return ('x'):rep(2^31 - 1)`, ErrMemory},
@@ -56,17 +57,17 @@ var hostile = []struct {
 	{"entries", `local t = {} for i = 1, 1e9 do t[-i] = i end`, ErrMemory},
 	{"tables", `local t while true do t = {t} end`, ErrMemory},
 	{"closures", `local f while true do local g = f f = function() return g end end`, ErrMemory},
-	{"identities", `while true do tostring({}) end`, ErrMemory},
+	{"identities", `local t while true do t = {t} tostring(t) end`, ErrMemory},
 	{"arguments", `local function f(...) return f(1, ...) + 1 end f(unpack({}, 1, 8000))`, ErrMemory},
 	{"replacement", `local s = ('x'):rep(1e4) return s:gsub('.', s)`, ErrMemory},
 	{"joining", `local t, s = {}, ('x'):rep(1e6) for i = 1, 100 do t[i] = s end return table.concat(t)`, ErrMemory},
-	{"growing message", `local s = ('x'):rep(1e6) while true do s = select(2, pcall(assert, false, s)) end`, ErrMemory},
-	{"stored bytes", `local s = ('x'):rep(1e6) for i = 1, 100 do redis.call('set', i, s, '') end`, ErrMemory},
+	{"messages", `local t = {('x'):rep(1e6)} while true do t[#t+1] = select(2, pcall(assert, false, t[#t])) end`, ErrMemory},
+	{"long command", `local t, s = {}, ('x'):rep(1e6) for i = 1, 100 do t[i] = s end redis.call('rpush', unpack(t))`, ErrMemory},
 	{"shared reply", `local t = {} for i = 1, 29 do t = {t, t, t} end return t`, ErrMemory},
 	{"shared JSON", `local t = {('x'):rep(1e3)} for i = 1, 50 do t = {t, t} end return cjson.encode(t)`, ErrMemory},
 	{"shared MessagePack", `local t = {('x'):rep(1e3)} for i = 1, 9 do t[#t+1] = t end return cmsgpack.pack(t)`, ErrMemory},
 	{"JSON tables", `return cjson.decode('[' .. ('[],'):rep(1e6) .. '1]')`, ErrMemory},
-	{"libraries", `while true do cjson.new() end`, ErrMemory},
+	{"libraries", `local t while true do t = {t, cjson.new()} end`, ErrMemory},
 
 	{"recursion", `local function f() f() end f()`, ErrDepth},
 	{"caught recursion", `local function f() pcall(f) end f()`, ErrDepth},
@@ -128,7 +129,7 @@ func BenchmarkBudget(b *testing.B) {
 func TestCompileLimits(t *testing.T) {
 	repeat := strings.Repeat
 	for _, c := range []struct{ name, script, want string }{
-		{"long text", repeat(" ", MaxTextBytes+1), "exceeds the limit of 131072"},
+		{"long text", repeat(" ", MaxTextBytes+1), "exceeds the limit of 1048576"},
 		{"braces", "return " + repeat("{", 100000), "too many syntax levels"},
 		{"parentheses", "return " + repeat("(", 201) + "1" + repeat(")", 201), "too many syntax levels"},
 		{"blocks", repeat("do ", 40000), "too many syntax levels"},
@@ -136,10 +137,6 @@ func TestCompileLimits(t *testing.T) {
 		{"negations", "return " + repeat("- ", 60000) + "1", "too many syntax levels"},
 		{"concatenations", "return " + repeat("a+a..", 20000) + "a", "too many syntax levels"},
 		{"powers", "return " + repeat("-a.b^", 20000) + "a", "too many syntax levels"},
-		{"sum", "return " + repeat("1+", 60000) + "1", "more than 5000 operators"},
-		{"condition", "if " + repeat("a or ", 20000) + "a then end", "more than 5000 operators"},
-		{"calls", "f" + repeat("()", 60000), "more than 5000 operators"},
-		{"indexes", "function a" + repeat(".a", 60000) + "() end", "more than 5000 operators"},
 		{"locals", repeat("local a ", 201), "more than 200 local variables"},
 		{"arguments", "f(" + repeat("1,", 60000) + "1)", "too complex"},
 		{"syntax", "local a\nif a a", "user_script:2: unexpected symbol near 'a'"},
@@ -152,6 +149,36 @@ func TestCompileLimits(t *testing.T) {
 	} {
 		if got, _ := evaluate(new(Machine), &testHost{budget: testBudget}, c.script, false); !strings.Contains(got, c.want) {
 			t.Errorf("%s: got %.200q, want %q", c.name, got, c.want)
+		}
+	}
+}
+
+// Generated scripts meet no limit before those of Redis. The first edition keeps its own.
+func TestLongScriptsCompile(t *testing.T) {
+	const links, tooLong = 3 * maxRecursiveLinks, "more than 5000 operators"
+	const self = "local t = {n = 0} t.a = t function t:m() self.n = self.n + 1 return self end local function f() return f end "
+	repeat := strings.Repeat
+	for _, c := range []struct{ name, script, want, wantOld string }{
+		{"calls", repeat("redis.call('set', 'some key', 'some value')\n", 4500) + "return 1", ":1\r\n", "exceeds the limit of 131072"},
+		{"longest text", "return 1" + repeat(" ", MaxTextBytes-8), ":1\r\n", "exceeds the limit of 131072"},
+		{"loaded text", "return loadstring('return 1' .. (' '):rep(2e5))()", ":1\r\n", "attempt to call a nil value"},
+		{"sum", "local a = 1 a = a" + repeat("+a*2-a", links/2) + " return a", ":7501\r\n", tooLong},
+		{"alternatives", "local a return " + repeat("a or ", links/2) + "7" + repeat(" or a", links/2), ":7\r\n", tooLong},
+		{"condition", "local a if " + repeat("a or ", links) + "not a then return 1 end", ":1\r\n", tooLong},
+		{"false condition", "local a = 1 if not a" + repeat(" and a", links) + " then return 1 end return 2", ":2\r\n", tooLong},
+		{"comparisons", "return 1 == 1" + repeat(" == true", links), ":1\r\n", tooLong},
+		{"calls of results", self + "f" + repeat("()", links) + " return 1", ":1\r\n", tooLong},
+		{"methods", self + "return t" + repeat(":m().a", links) + ".n", ":15000\r\n", tooLong},
+		{"definition", self + "function t" + repeat(".a", links) + ".g() return 3 end return t.g()", ":3\r\n", tooLong},
+		{"missing field", self + "return t.a.b" + repeat(".a", links), "attempt to index field 'b'", tooLong},
+		{"assignment", self + repeat("t.a, ", 189) + "t.n = " + repeat("1, ", 189) + "5 return t.n", ":5\r\n", "too complex"},
+		{"loops", repeat("repeat until not nil ", 300) + "return 1", ":1\r\n", "too many syntax levels"},
+	} {
+		if got, _ := evaluate(new(Machine), &testHost{budget: testBudget}, c.script, false); !strings.Contains(got, c.want) {
+			t.Errorf("%s: got %.200q, want %q", c.name, got, c.want)
+		}
+		if got, _ := evaluate(new(Machine), &testHost{budget: testBudget, old: true}, c.script, false); !strings.Contains(got, c.wantOld) {
+			t.Errorf("%s in the first edition: got %.200q, want %q", c.name, got, c.wantOld)
 		}
 	}
 }

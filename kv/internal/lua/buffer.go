@@ -73,4 +73,4 @@ func (b *buffer) grow(n int) {
 	}
 }
 
-func (b *buffer) value() value { return b.m.substring(b.text.String()) }
+func (b *buffer) value() value { return b.m.builtString(b.text.String()) }

@@ -27,12 +27,16 @@ type prototype struct {
 type chunk struct {
 	name  string
 	label string // for messages
+
+	// These are set if the running script has loaded the chunk. Otherwise machines share it.
+	bytes int    // the memory that its code is charged
+	mark  uint32 // see [measurement]
 }
 
 func newChunk(name string) *chunk {
 	name = beforeZero(name)
 	if strings.HasPrefix(name, "@") || strings.HasPrefix(name, "=") {
-		return &chunk{name, name[1:min(len(name), 60)]}
+		return &chunk{name: name, label: name[1:min(len(name), 60)]}
 	}
 	label := name[:min(len(name), 43)]
 	if i := strings.IndexAny(label, "\r\n"); i >= 0 {
@@ -41,7 +45,7 @@ func newChunk(name string) *chunk {
 	if label != name {
 		label += "..."
 	}
-	return &chunk{name, `[string "` + label + `"]`}
+	return &chunk{name: name, label: `[string "` + label + `"]`}
 }
 
 // A capture says where a new closure finds an upvalue: in a register or an upvalue of the enclosing function.
@@ -74,11 +78,15 @@ func (f *frame) origin(operand int) origin {
 // if the operand is not negative, and otherwise the constant at its complement.
 type instruction struct {
 	op      opcode
-	when    bool // the outcome of a test on which it jumps
+	when    bool   // the outcome of a test on which it jumps
+	live    uint16 // the number of registers that hold variables and operands
 	a, b, c int32
 }
 
 type opcode uint8
+
+// setsTop reports whether the values that an instruction uses end at Machine.top, and not at instruction.live.
+func (op opcode) setsTop() bool { return op == opItems || op == opVarargs || op >= opIterate }
 
 // multiple, as a count of values, means all that the previous instruction produced or the next one will take.
 const multiple = -1

@@ -8,16 +8,23 @@ import (
 	"github.com/yuin/gopher-lua/ast"
 )
 
-// The limits of one function. The first two are Lua's.
+// The limits of one function, which are Lua's.
 const (
-	maxLocals    = 200
-	maxUpvalues  = 60
-	maxRegisters = 500
+	maxLocals   = 200
+	maxUpvalues = 60
 )
 
+// maxRegisters returns the limit of one function. Lua has only 250 registers, but needs fewer for some statements.
+func (e Edition) maxRegisters() int {
+	if e == FirstEdition {
+		return 500
+	}
+	return 1000
+}
+
 // compile compiles a chunk. The name appears in messages.
-func compile(text, name string, pace func(int)) (main *prototype, err error) {
-	c := &compilation{chunk: newChunk(name), pace: pace}
+func compile(text, name string, edition Edition, pace func(int)) (main *prototype, err error) {
+	c := &compilation{chunk: newChunk(name), edition: edition, pace: pace}
 	defer func() {
 		switch v := recover().(type) {
 		case nil:
@@ -30,17 +37,19 @@ func compile(text, name string, pace func(int)) (main *prototype, err error) {
 	c.tokens = scan(text, pace)
 	f := c.newFunction(nil)
 	f.variadic = true
+	checkNesting(c.tokens, edition)
 	f.body(parseTokens(c.tokens, pace))
 	return f.prototype, nil
 }
 
 // A compilation is the state that the functions of a chunk share.
 type compilation struct {
-	chunk  *chunk
-	tokens []token
-	pace   func(int)
-	at     int // the position of the token being compiled
-	depth  int // of the expression being compiled
+	chunk   *chunk
+	edition Edition
+	tokens  []token
+	pace    func(int)
+	at      int // the position of the token being compiled
+	depth   int // of the expression being compiled
 }
 
 // A function is a prototype being compiled.
@@ -91,7 +100,7 @@ func (c *compilation) fail(format string, args ...any) {
 
 func (f *function) emit(op opcode, a, b, c int) int {
 	f.pace(tokenSteps)
-	f.code = append(f.code, instruction{op: op, a: int32(a), b: int32(b), c: int32(c)})
+	f.code = append(f.code, instruction{op: op, live: uint16(f.free), a: int32(a), b: int32(b), c: int32(c)})
 	f.lines = append(f.lines, f.token().line)
 	return len(f.code) - 1
 }
@@ -108,7 +117,7 @@ func (f *function) aim(jumps []int, target int) {
 // take allocates registers and returns the first.
 func (f *function) take(n int) int {
 	f.free += n
-	if f.registers = max(f.registers, f.free); f.free > maxRegisters {
+	if f.registers = max(f.registers, f.free); f.free > f.edition.maxRegisters() {
 		f.token().fail("function or expression too complex")
 	}
 	return f.free - n

@@ -115,18 +115,13 @@ func (f *function) pushExactly(list []ast.Expr, count int) {
 	}
 }
 
-// descend bounds the recursion over a chain such as a+b+c, which nests to the left. The caller decrements f.depth.
-func (f *function) descend() {
-	if f.depth++; f.depth > maxChain {
-		f.fail("expression has more than %d operators", maxChain)
-	}
-}
-
 var arithmetic = map[string]opcode{"+": opAdd, "-": opSubtract, "*": opMultiply, "/": opDivide, "%": opModulo, "^": opPower}
 
 // into compiles an expression into a local variable or the first free register, which it does not take.
 func (f *function) into(e ast.Expr, to int) {
-	f.descend()
+	if f.descend() {
+		f.unwindChain(e)
+	}
 	free := f.free
 	f.registers = max(f.registers, free+1)
 	f.at = max(f.at, e.Line())
@@ -167,6 +162,7 @@ func (f *function) direct(e ast.Expr, to int) bool {
 		} else {
 			f.emit(opGlobal, to, f.constant(f.literal(e.Value)), 0)
 		}
+	case *evaluated: // it is already in the first free register, which is to
 	case *ast.Comma3Expr:
 		f.varargs(e, to, 1)
 	case *ast.FunctionExpr:
@@ -282,7 +278,9 @@ func (f *function) constructor(e *ast.TableExpr) {
 
 // jumpIf compiles a condition, and appends the jumps that are taken if its truth is the given one.
 func (f *function) jumpIf(e ast.Expr, when bool, jumps []int) []int {
-	f.descend()
+	if f.descend() {
+		f.unwindChain(e)
+	}
 	free := f.free
 	switch e := e.(type) {
 	case *ast.UnaryNotOpExpr:
@@ -354,6 +352,8 @@ func (f *function) originOf(e ast.Expr) origin {
 		default:
 			return origin{kind: "global", name: name}
 		}
+	case *evaluated:
+		return e.origin
 	case *ast.AttrGetExpr:
 		if key, ok := e.Key.(*ast.StringExpr); ok {
 			return origin{kind: "field", name: f.name(key.Value)}

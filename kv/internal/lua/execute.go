@@ -38,8 +38,9 @@ func (m *Machine) enter(at, want int) bool {
 		return true
 	case *builtin:
 		m.pushFrame(frame{at: at, base: at + 1, want: want})
-		first := m.top
+		first, held := m.top, m.held
 		f.run(call{m, at + 1, first - at - 1})
+		m.held = held
 		m.leave(first, m.top-first)
 		return false
 	}
@@ -82,7 +83,10 @@ func (m *Machine) enterClosure(f *closure, at, want int) {
 	}
 	if f.argTable {
 		extra := m.stack[at+1+f.parameters : base]
+		held := m.held
+		m.top = base + f.parameters
 		t := m.newTable(len(extra), 1)
+		m.held = held
 		copy(t.array, extra)
 		m.set(t, value{p: "n"}, integer(len(extra)))
 		m.stack[base+f.parameters] = value{p: t}
@@ -167,7 +171,7 @@ func (m *Machine) execute() {
 				if !ok || t.meta != nil {
 					break simple
 				}
-				f.pc = pc
+				f.pc, m.top = pc, f.base+f.closure.registers
 				m.set(t, *operand(r, k, in.b), *operand(r, k, in.c))
 				continue
 			case opAdd, opSubtract, opMultiply, opDivide, opModulo:
@@ -236,6 +240,7 @@ func (m *Machine) perform(f *frame, in *instruction) {
 		return
 	case opItems:
 		t, count := r[in.a].p.(*table), m.count(in.b, a+1)
+		m.top = a + 1 + count
 		if size := int(in.c) + count; size > len(t.array) {
 			m.growArray(t, size)
 		}
@@ -344,7 +349,7 @@ func (m *Machine) startCounting(state []value) {
 
 func (m *Machine) newClosure(f *frame, p *prototype) *closure {
 	m.allocate(closureBytes + 8*len(p.captures))
-	c := &closure{p, make([]*upvalue, len(p.captures))}
+	c := &closure{prototype: p, upvalues: make([]*upvalue, len(p.captures))}
 	for i, from := range p.captures {
 		if from.register {
 			c.upvalues[i] = m.capture(f.base + from.index)

@@ -67,6 +67,11 @@ func jsonNew(c call) {
 	settings := defaultJSON
 	t := newLibrary(jsonLibrary(&settings))
 	t.readonly = false
+	for _, e := range t.entries {
+		if f, ok := e.value.p.(*builtin); ok {
+			f.state = new(builtinState)
+		}
+	}
 	c.push(value{p: t})
 }
 

@@ -3,7 +3,16 @@ package lua
 import "fmt"
 
 // A builtin is a library function. It pushes its results.
-type builtin struct{ run func(call) }
+type builtin struct {
+	run   func(call)
+	state *builtinState // nil if all machines share the function
+}
+
+// A builtinState describes a library function that a script has created, such as the iterator of string.gmatch.
+type builtinState struct {
+	values []value // that the function refers to
+	mark   uint32  // see [measurement]
+}
 
 // A call is a library function in progress. Its arguments are counted from 1.
 type call struct {
@@ -50,7 +59,7 @@ func newLibrary(members []member) *table {
 		e := entry{value{p: member.name}, value{p: member.value}}
 		switch v := member.value.(type) {
 		case func(call):
-			e.value = value{p: &builtin{v}}
+			e.value = value{p: &builtin{run: v}}
 		case float64:
 			e.value = number(v)
 		case value:
@@ -200,8 +209,8 @@ func (c call) returnArgs(first int) {
 	}
 }
 
-// pushFunction pushes a library function that has state of its own.
-func (c call) pushFunction(run func(call)) {
-	c.allocate(4 * closureBytes)
-	c.push(value{p: &builtin{run}})
+// pushFunction pushes a library function that has state of its own, which refers to the given values.
+func (c call) pushFunction(run func(call), values ...value) {
+	c.allocate(builtinBytes)
+	c.push(value{p: &builtin{run, &builtinState{values: values}}})
 }

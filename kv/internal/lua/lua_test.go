@@ -11,6 +11,7 @@ import (
 // A testHost has a budget of steps, and answers every command with its last argument unless it has a call function.
 type testHost struct {
 	budget, steps int
+	old           bool // scripts run in FirstEdition
 	call          func(args [][]byte, resp3 bool) []byte
 	charged       func(steps int)
 	seed          uint64
@@ -45,9 +46,13 @@ func (h *testHost) Log(_ int, message string) { h.logged = append(h.logged, mess
 const testBudget = 1 << 24
 
 // evaluate compiles and runs a script, and returns the encoded reply.
-func evaluate(m *Machine, host Host, text string, resp3 bool) (string, error) {
+func evaluate(m *Machine, host *testHost, text string, resp3 bool) (string, error) {
 	out := reply.Writer{RESP3: resp3}
-	script, err := Compile([]byte(text), nil)
+	edition := SecondEdition
+	if host.old {
+		edition = FirstEdition
+	}
+	script, err := Compile([]byte(text), edition, nil)
 	if err != nil {
 		out.Error(err.Error())
 	} else {

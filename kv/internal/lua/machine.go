@@ -32,7 +32,10 @@ var ErrScript = errors.New("the script raised an error")
 // The errors of an exhausted budget. The host undoes the script's writes. Their texts are replies for clients.
 var (
 	ErrSteps  = errors.New("ERR script exceeded its budget of steps and was undone; split the work into several calls")
-	ErrMemory = fmt.Errorf("ERR script allocated more than %d MiB and was undone; split the work into several calls",
+	ErrMemory = fmt.Errorf("ERR script exceeded its memory limit of %d MiB and was undone; keep less data at once, "+
+		"or split the work into several calls", MaxMemoryBytes>>20)
+	// ErrAllocation takes the place of ErrMemory in [FirstEdition].
+	ErrAllocation = fmt.Errorf("ERR script allocated more than %d MiB and was undone; split the work into several calls",
 		MaxMemoryBytes>>20)
 	ErrDepth = errors.New("ERR script caused a stack overflow and was undone; nest fewer calls, tables or pattern items")
 )
@@ -54,6 +57,8 @@ type Machine struct {
 
 // run is the state of one run.
 type run struct {
+	account
+	edition    Edition
 	host       Host
 	keys, argv *table
 	globals    *table // made on first use
@@ -62,8 +67,7 @@ type run struct {
 	depth     int
 	callbacks int
 
-	steps  int // not yet charged to the host
-	memory int
+	steps int // not yet charged to the host
 
 	// While one of these is set, the machine's own panic is unwinding the Go stack. The machine recovers at no other
 	// time, so it never intercepts a panic of the host.
@@ -76,7 +80,8 @@ type run struct {
 	seeded     bool
 	random     uint64
 	identities map[any]int // what tostring shows instead of addresses
-	appended   appendBuffer
+	identified int         // the last number in identities
+	appendable map[block]*appendBuffer
 }
 
 // A frame is a function in progress.
@@ -107,7 +112,7 @@ const (
 )
 
 // Run runs a script and appends exactly one reply to out. It returns nil if the script returned, even with an error
-// reply. Otherwise it returns [ErrScript], [ErrSteps], [ErrMemory] or [ErrDepth].
+// reply. Otherwise it returns [ErrScript], [ErrSteps], [ErrMemory], [ErrAllocation] or [ErrDepth].
 func (m *Machine) Run(s *Script, host Host, keys, args [][]byte, out *reply.Writer) (err error) {
 	start := len(out.Buf)
 	defer func() {
@@ -118,9 +123,10 @@ func (m *Machine) Run(s *Script, host Host, keys, args [][]byte, out *reply.Writ
 		}
 		m.reset()
 	}()
-	m.host, m.json = host, defaultJSON
+	m.edition, m.host, m.json, m.threshold = s.Edition, host, defaultJSON, MaxMemoryBytes
 	m.reserve(initialStack)
 	m.keys, m.argv = m.stringList(keys), m.stringList(args)
+	m.held = 0
 	m.push(value{p: &closure{prototype: s.main}})
 	if m.protect(0, 1) {
 		m.writeReply(out, m.stack[0], 1)
@@ -182,18 +188,6 @@ func (m *Machine) settle() {
 	}
 }
 
-// allocate counts memory, and the work of filling it, before it is allocated.
-func (m *Machine) allocate(bytes int) { m.allocateEach(1, bytes) }
-
-func (m *Machine) allocateEach(count, bytes int) {
-	total := int64(count) * int64(bytes)
-	if total > int64(MaxMemoryBytes-m.memory) {
-		m.exhaust(ErrMemory)
-	}
-	m.memory += int(total)
-	m.step(1 + int(total)/(bytesPerStep/2))
-}
-
 // recurse checks the depth of a recursive library function.
 func (m *Machine) recurse(depth int) {
 	if depth > maxRecursion {
@@ -216,7 +210,9 @@ func (m *Machine) reserve(slots int) {
 
 func (m *Machine) growStack(slots int) {
 	slots = max(slots, 2*len(m.stack))
+	held := m.held
 	m.allocateEach(slots-len(m.stack), valueBytes)
+	m.held = held
 	if slots > cap(m.stack) { // always, if the copy is long enough to cost steps
 		m.stack = enlarged(m, m.stack, slots)
 	}
@@ -276,13 +272,13 @@ func (f *frame) line() int { return int(f.closure.lines[f.pc-1]) }
 
 // protect is like call, but reports whether the function returned. If it did not, m.raised holds the error.
 func (m *Machine) protect(at, want int) (returned bool) {
-	depth, callbacks := m.depth, m.callbacks
+	depth, callbacks, held := m.depth, m.callbacks, m.held
 	defer func() {
 		if m.raising {
 			_ = recover()
 			m.raising = false
 			m.closeUpvalues(at)
-			m.depth, m.callbacks, m.top = depth, callbacks, at
+			m.depth, m.callbacks, m.held, m.top = depth, callbacks, held, at
 		}
 	}()
 	m.call(at, want)

@@ -52,16 +52,16 @@ func TestFlags(t *testing.T) {
 	for text, want := range map[string]Flags{
 		"return 1": 0, "#!lua\n": Shebang, "#!lua flags=no-writes,allow-oom\r\n": Shebang | NoWrites | AllowOOM,
 	} {
-		if s, err := Compile([]byte(text), nil); err != nil || s.Flags != want {
+		if s, err := Compile([]byte(text), SecondEdition, nil); err != nil || s.Flags != want {
 			t.Errorf("%q: got %+v and %v, want flags %b", text, s, err, want)
 		}
 	}
 }
 
 // outcome describes everything about a run that replicas must agree on.
-func outcome(m *Machine, script string, budget int) string {
+func outcome(m *Machine, script string, edition Edition, budget int) string {
 	memory := 0
-	host := &testHost{budget: budget, charged: func(int) { memory = m.memory }}
+	host := &testHost{budget: budget, old: edition == FirstEdition, charged: func(int) { memory = m.memory }}
 	got, err := evaluate(m, host, script, true)
 	return fmt.Sprintf("%q, %v, %d steps, %d bytes", got, err, host.steps, memory)
 }
@@ -77,18 +77,40 @@ func TestOutcomesNeverChange(t *testing.T) {
 	}
 	scripts = append(scripts, `local function f(n) return n > 0 and f(n - 1) + 1 or 0 end return f(150) + f(3000)`,
 		`local s = ('ab'):rep(5e4) return #redis.call('echo', s .. s:upper():gsub('B', 'cd') .. cjson.encode{s})`)
+	checkOutcomes(t, scripts, FirstEdition, "49a756ac6841eca8e8d6cb641899d7cbe944b8df")
+	checkOutcomes(t, scripts, SecondEdition, "4a74385467513c57a16747b59e0f202ec2c10f61")
+}
+
+// These scripts reach the memory limit of the first edition, or depend on which strings can be extended in place. The
+// first hash is that of the release which introduced feature level 8.
+func TestOutcomesAtTheMemoryLimitNeverChange(t *testing.T) {
+	scripts := []string{
+		`local s, t = '', '' for i = 1, 5000 do s = s .. i .. ',' t = t .. i .. ';' end return #s`,
+		`local s = ('x'):rep(300) .. 'y' local t = s .. 'z' local u = t .. '' return #(t .. 'a') + #(u .. 'b') + #(u:sub(1) .. 'c')`,
+		`local s = '' for i = 1, 3e4 do s = tostring(s .. ('x'):rep(i % 9)) end return #s`,
+		`local s, t = ('x'):rep(1e6), {} for i = 1, 99 do t[i] = (s .. i):sub(-300) .. tostring(t[i - 1] and {}) end return #t`,
+		`local f = loadstring('local t = {...} return function() return t, "text" end') local g = ('a b'):gmatch('%a')
+		 local keep = {f(1), cjson.new(), {x = 1}, g} for i = 1, 70 do redis.call('echo', ('x'):rep(4e5)) end return g()`,
+		`local t = {} for i = 1, 99 do t[i] = ('x'):rep(1e6) end`,
+	}
+	checkOutcomes(t, scripts, FirstEdition, "8aa6811c7ff03b7fd276fc82fd42ecea4c847153")
+	checkOutcomes(t, scripts, SecondEdition, "d7443664e211de512b455e0ab110bd9216966123")
+}
+
+func checkOutcomes(t *testing.T, scripts []string, edition Edition, wantHash string) {
+	t.Helper()
 	var used Machine
 	sum := sha1.New()
 	for _, script := range scripts {
-		want := outcome(new(Machine), script, testBudget)
-		if got := outcome(&used, script, testBudget); got != want {
+		want := outcome(new(Machine), script, edition, testBudget)
+		if got := outcome(&used, script, edition, testBudget); got != want {
 			t.Errorf("%s\non a used machine: %s\non a new machine:  %s", script, got, want)
 		}
 		fmt.Fprintln(sum, want)
 	}
-	const want = "49a756ac6841eca8e8d6cb641899d7cbe944b8df"
-	if got := fmt.Sprintf("%x", sum.Sum(nil)); got != want {
-		t.Errorf("the outcomes have the hash %s, want %s; unless only the scripts changed, this needs a new feature level", got, want)
+	if got := fmt.Sprintf("%x", sum.Sum(nil)); got != wantHash {
+		t.Errorf("the outcomes in edition %d have the hash %s, want %s; unless only the scripts changed, this needs a new feature level",
+			edition, got, wantHash)
 	}
 }
 
@@ -119,7 +141,7 @@ func fuzzRun(t *testing.T, script string) string {
 	if _, rest, err := reply.Parse([]byte(got)); err != nil || len(rest) > 0 {
 		t.Fatalf("unreadable reply %.200q: %v", got, err)
 	}
-	if used, fresh := outcome(&m, script, budget), outcome(new(Machine), script, budget); used != fresh {
+	if used, fresh := outcome(&m, script, SecondEdition, budget), outcome(new(Machine), script, SecondEdition, budget); used != fresh {
 		t.Fatalf("on a used machine: %s\non a new machine:  %s", used, fresh)
 	}
 	return got
@@ -180,7 +202,7 @@ func BenchmarkRun(b *testing.B) {
 		{"json", `return cjson.encode(cjson.decode('{"class":"Job","args":[1,"two",{"three":3.5}],"retry":true,"at":1700000000.25}'))`},
 	} {
 		b.Run(c.name, func(b *testing.B) {
-			script, err := Compile([]byte(c.text), nil)
+			script, err := Compile([]byte(c.text), SecondEdition, nil)
 			if err != nil {
 				b.Fatal(err)
 			}
@@ -200,7 +222,7 @@ func BenchmarkRun(b *testing.B) {
 func BenchmarkCompile(b *testing.B) {
 	text := []byte(strings.Repeat("do "+rateLimiter+" end ", 50))
 	for b.SetBytes(int64(len(text))); b.Loop(); {
-		if _, err := Compile(text, nil); err != nil {
+		if _, err := Compile(text, SecondEdition, nil); err != nil {
 			b.Fatal(err)
 		}
 	}

@@ -231,14 +231,15 @@ func (m *Machine) concat(first, last int) value {
 	return m.stack[first]
 }
 
-// An appendBuffer holds the last long result of a concatenation. If the next one begins with that string, it is
-// extended in place. Otherwise a loop with s = s .. x would allocate memory in proportion to the square of #s.
+// An appendBuffer holds a long result of a concatenation. If a later one begins with that string, it is extended in
+// place. Otherwise a loop with s = s .. x would take time in proportion to the square of #s.
 type appendBuffer struct {
-	text *strings.Builder
+	text strings.Builder
 	room int // the capacity that has been charged
-	// mark is in the field n of that result and of no other value. It is negative, so it is no index of an array.
-	mark float64
 }
+
+// maxAppendable limits the number of such buffers in a run.
+const maxAppendable = 1024
 
 const longConcatenation = 256
 
@@ -249,28 +250,48 @@ func (m *Machine) join(parts []value) value {
 	for _, part := range parts {
 		s, _ := m.toString(part)
 		if texts, length = append(texts, s), length+len(s); length > MaxMemoryBytes {
-			m.exhaust(ErrMemory)
+			m.exhaustMemory()
 		}
 	}
 	m.step(2 * len(parts))
 	if length < longConcatenation {
 		return m.newString(strings.Join(texts, ""))
 	}
-	b := &m.appended
-	continues := b.text != nil && !parts[0].isNumber() && parts[0].n == b.mark
+	return m.joinLong(parts[0].block(), texts, length)
+}
+
+// joinLong concatenates texts whose total length is known. The first lies in the given block.
+func (m *Machine) joinLong(in block, texts []string, length int) value {
+	b := m.appendable[in]
+	continues := b != nil && b.text.Len() == len(texts[0])
+	if continues {
+		delete(m.appendable, in)
+	}
 	if continues && length <= b.room {
 		texts = texts[1:]
 	} else {
-		if b.room = length; continues {
-			b.room += min(length/2, (MaxMemoryBytes-m.memory)/8)
+		b = &appendBuffer{room: length}
+		if continues {
+			b.room += min(length/2, (m.threshold-m.memory)/8, MaxMemoryBytes-length)
 		}
 		m.allocate(b.room)
-		b.text = new(strings.Builder)
 		b.text.Grow(b.room)
+		in = m.newBlock(b.room)
 	}
 	for _, s := range texts {
-		m.write(b.text, s)
+		m.write(&b.text, s)
 	}
-	b.mark--
-	return value{m.substring(b.text.String()).p, b.mark}
+	m.allocate(stringBytes)
+	switch {
+	case m.edition == FirstEdition: // only the very last result can be extended
+		clear(m.appendable)
+		in = m.newBlock(b.room)
+	case len(m.appendable) == maxAppendable:
+		clear(m.appendable)
+	}
+	if m.appendable == nil {
+		m.appendable = map[block]*appendBuffer{}
+	}
+	m.appendable[in] = b
+	return in.value(b.text.String())
 }

@@ -16,7 +16,6 @@ import (
 // parser gets a text with one token on each line, in which names and literals are placeholders. A line in the tree
 // is the position of a token, counted from 1, and the text of a name or a string is that position after one letter.
 func parseTokens(tokens []token, pace func(int)) []ast.Stmt {
-	checkNesting(tokens)
 	var text []byte
 	for i, t := range tokens[:len(tokens)-1] {
 		switch t.kind {
@@ -70,14 +69,15 @@ func (r *pacedReader) Read(p []byte) (n int, err error) {
 
 // checkNesting refuses a text that would make the parser's stack deep. Besides blocks and brackets, it counts the
 // operators that wait for their right operand.
-func checkNesting(tokens []token) {
+func checkNesting(tokens []token, edition Edition) {
 	type level struct{ outer, concats, tight int } // tight counts ^ and the unary operators
 	var levels []level
 	var now level
 	afterOperand := false
 	for _, t := range tokens {
 		operand := t.kind != symbolToken
-		if t.kind == nameToken && afterOperand { // a new statement
+		beginsStatement := (t.kind == nameToken && afterOperand) || (t.text == "repeat" && edition != FirstEdition)
+		if beginsStatement {
 			now.concats, now.tight = 0, 0
 		}
 		if !operand {

@@ -46,10 +46,11 @@ func (c call) command() (args [][]byte, problem string) {
 	if c.args == 0 {
 		return nil, "Please specify at least one argument for this redis lib call"
 	}
+	clear(c.commandArgs) // they may refer to buffers that have been outgrown
 	bytes, args := c.commandBytes[:0], c.commandArgs[:0]
 	for _, v := range c.stack[c.base : c.base+c.args] {
 		start := len(bytes)
-		// Although the buffer is used again, the bytes are charged, because the command may store them.
+		// Although the buffer is used again, the bytes are charged, because the command may copy them.
 		switch s, ok := v.p.(string); {
 		case ok:
 			c.allocate(len(s))

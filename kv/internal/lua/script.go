@@ -2,7 +2,7 @@
 //
 // Every replica runs a script, so its result, its calls and its cost depend only on the text, the arguments and the
 // answers of the [Host]. They do not depend on the processor, on addresses or on earlier runs. All work is counted
-// in steps and all allocation in bytes, and a script cannot catch the end of either budget.
+// in steps and all memory in bytes, and a script cannot catch the end of either budget.
 //
 // A text passes through scan.go, the parser of gopher-lua and compile.go, and becomes the register code that
 // execute.go runs.
@@ -21,17 +21,35 @@ import (
 // a change needs a new feature level.
 const (
 	// MaxTextBytes is the length of the longest script.
-	MaxTextBytes = 128 << 10
-	// MaxMemoryBytes is how much one run may allocate in total, including its arguments and all replies.
+	MaxTextBytes = 1 << 20
+	// MaxMemoryBytes is how much memory one run may use, including its arguments and its reply.
 	MaxMemoryBytes = 64 << 20
 
 	maxNesting    = 200   // of blocks, brackets and right-associative operators in a text
-	maxChain      = 5000  // of left-associative operators, indexes and calls in one expression
 	maxCalls      = 20000 // functions in progress
 	maxCallbacks  = 200   // calls in progress that a library function or an operator has made
 	maxRecursion  = 2000  // within a codec or a pattern
 	maxLibResults = 8000  // of one library function
 )
+
+// An Edition is the set of limits of some feature levels. A logged script replays in the edition in which it first ran.
+type Edition uint8
+
+const (
+	// FirstEdition counts garbage against [MaxMemoryBytes]. It also limits texts to 128 KiB, and refuses some long
+	// expressions that Redis accepts.
+	FirstEdition Edition = iota
+	// SecondEdition counts only the memory that is in use.
+	SecondEdition
+)
+
+// MaxTextBytes returns the length of the longest script.
+func (e Edition) MaxTextBytes() int {
+	if e == FirstEdition {
+		return 128 << 10
+	}
+	return MaxTextBytes
+}
 
 // Flags are the properties that a script declares in its first line, such as "#!lua flags=no-writes".
 type Flags uint8
@@ -54,7 +72,8 @@ var flagNames = map[string]Flags{
 
 // A Script is a compiled text. It is immutable, so machines may share it.
 type Script struct {
-	Flags Flags
+	Flags   Flags
+	Edition Edition
 
 	hash string
 	main *prototype
@@ -71,7 +90,10 @@ func CompileSteps(textBytes int) int { return 500 + 16*textBytes }
 
 // Compile compiles the text of a script. The text of an error is the reply for the client. Unless pace is nil, it is
 // called with the steps of work as they are done, and its panics pass through.
-func Compile(text []byte, pace func(steps int)) (*Script, error) {
+func Compile(text []byte, edition Edition, pace func(steps int)) (*Script, error) {
+	if limit := edition.MaxTextBytes(); len(text) > limit {
+		return nil, fmt.Errorf("ERR script of %d bytes exceeds the limit of %d", len(text), limit)
+	}
 	flags, err := ParseFlags(text)
 	if err != nil {
 		return nil, err
@@ -83,18 +105,15 @@ func Compile(text []byte, pace func(steps int)) (*Script, error) {
 	if pace == nil {
 		pace = func(int) {}
 	}
-	main, err := compile(string(body), "@user_script", pace)
+	main, err := compile(string(body), "@user_script", edition, pace)
 	if err != nil {
 		return nil, fmt.Errorf("ERR Error compiling script (new function): %s", oneLine(err.Error()))
 	}
-	return &Script{Flags: flags, hash: Hash(text), main: main}, nil
+	return &Script{Flags: flags, Edition: edition, hash: Hash(text), main: main}, nil
 }
 
-// ParseFlags checks the length of a script and reads its flags. The text of an error is the reply for the client.
+// ParseFlags reads the flags of a script. The text of an error is the reply for the client.
 func ParseFlags(text []byte) (Flags, error) {
-	if len(text) > MaxTextBytes {
-		return 0, fmt.Errorf("ERR script of %d bytes exceeds the limit of %d", len(text), MaxTextBytes)
-	}
 	if !bytes.HasPrefix(text, []byte("#!")) {
 		return 0, nil
 	}

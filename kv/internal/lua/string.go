@@ -39,7 +39,7 @@ func between(s string, first, last int) string {
 
 func stringSub(c call) {
 	s := c.stringArg(1)
-	c.push(c.substring(between(s, offset(c.longArg(2), s), offset(optional(c, 3, call.longArg, -1), s))))
+	c.push(c.substringOf(c.arg(1), between(s, offset(c.longArg(2), s), offset(optional(c, 3, call.longArg, -1), s))))
 }
 
 func stringByte(c call) {
@@ -76,7 +76,7 @@ func stringRepeat(c call) {
 	for c.write(&text, s[:min(len(s), length)]); text.Len() < length; {
 		c.write(&text, text.String()[:min(text.Len(), length-text.Len())])
 	}
-	c.push(c.substring(text.String()))
+	c.push(c.builtString(text.String()))
 }
 
 // pushGenerated pushes the string whose bytes a function returns.
@@ -172,7 +172,7 @@ func stringMatchAll(c call) {
 				return
 			}
 		}
-	})
+	}, c.arg(1), c.arg(2))
 }
 
 func stringReplace(c call) {
@@ -184,7 +184,7 @@ func stringReplace(c call) {
 	}
 	pattern, anchored := strings.CutPrefix(pattern, "^")
 	p, out := c.newMatcher(s, pattern), buffer{m: c.Machine}
-	count, copied := 0, 0
+	count, copied, held := 0, 0, c.held
 	for at := 0; count < limit && at <= len(s) && (at == 0 || !anchored); {
 		end := p.matchAt(at)
 		if end >= 0 {
@@ -194,11 +194,12 @@ func stringReplace(c call) {
 			} else {
 				out.add(p.lookUp(replacement, at, end))
 			}
+			c.held = held + out.text.Len() // the captures are garbage
 		}
 		at = max(end, at+1)
 	}
 	if count == 0 {
-		c.push(c.substring(s))
+		c.push(c.substringOf(c.arg(1), s))
 	} else {
 		out.add(s[copied:])
 		c.push(out.value())

@@ -11,6 +11,7 @@ type table struct {
 	meta    *table
 	// room is the capacity of entries that has been charged.
 	room     int32
+	mark     uint32 // see [measurement]
 	readonly bool
 }
 

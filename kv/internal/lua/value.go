@@ -7,7 +7,7 @@ import (
 )
 
 // A value is a Lua value. The type of p is nil, bool, numeric, string, *table, *closure, *builtin or null. A number
-// is kept in n, so that it needs no allocation. In other values n is zero, except as [appendBuffer] describes.
+// is kept in n, so that it needs no allocation. A string keeps its [block] there. In other values n is zero.
 type value struct {
 	p any
 	n float64
@@ -19,25 +19,18 @@ type (
 	null struct{}
 )
 
-// The sizes that are charged for memory. They are those of a 64-bit processor on every processor.
-const (
-	valueBytes   = 24
-	stringBytes  = 16
-	tableBytes   = 80
-	closureBytes = 48
-	upvalueBytes = 48
-)
-
 // A closure is a function written in Lua.
 type closure struct {
 	*prototype
 	upvalues []*upvalue
+	mark     uint32 // see [measurement]
 }
 
 // An upvalue is a captured variable. It lives in a slot of the stack until its scope ends.
 type upvalue struct {
 	slot   int // or -1
 	closed value
+	mark   uint32
 }
 
 func number(n float64) value { return value{numeric{}, n} }
@@ -77,18 +70,42 @@ func (v value) typeName() string {
 // newString charges for a short string that has just been made.
 func (m *Machine) newString(s string) value {
 	m.allocate(stringBytes + len(s))
-	return value{p: s}
+	return m.newBlock(len(s)).value(s)
 }
 
-// substring makes a value of bytes that have already been charged.
-func (m *Machine) substring(s string) value {
+// builtString makes a value of new bytes that have already been charged.
+func (m *Machine) builtString(s string) value {
 	m.allocate(stringBytes)
-	return value{p: s}
+	return m.newBlock(len(s)).value(s)
+}
+
+// substring makes a value of a part of another string. A measurement counts only the part, but shared bytes would keep
+// the whole string alive. So parts are copied from the first measurement on. Until then, all strings together are
+// within the limit.
+func (m *Machine) substring(s string) value {
+	if m.measurements == 0 {
+		return m.builtString(s)
+	}
+	m.allocate(stringBytes + len(s))
+	var text strings.Builder
+	text.Grow(len(s))
+	m.write(&text, s)
+	return m.newBlock(len(s)).value(text.String())
+}
+
+// substringOf is like substring, but returns the original value if the part is all of it.
+func (m *Machine) substringOf(original value, part string) value {
+	whole, isString := original.p.(string)
+	if !isString || len(part) < len(whole) || m.edition == FirstEdition {
+		return m.substring(part)
+	}
+	m.allocate(stringBytes)
+	return original
 }
 
 func (m *Machine) copyString(b []byte) value {
 	if m.allocate(stringBytes + len(b)); len(b) <= pieceBytes {
-		return value{p: string(b)}
+		return m.newBlock(len(b)).value(string(b))
 	}
 	var text strings.Builder
 	text.Grow(len(b))
@@ -96,7 +113,7 @@ func (m *Machine) copyString(b []byte) value {
 		m.scanned(len(piece))
 		text.Write(piece)
 	}
-	return value{p: text.String()}
+	return m.newBlock(len(b)).value(text.String())
 }
 
 // toString converts a string or a number.
@@ -141,13 +158,13 @@ func (m *Machine) plainString(v value) string {
 	case null:
 		return "userdata: (nil)"
 	}
-	m.allocate(2 * entryBytes)
+	m.allocate(identityBytes)
 	if m.identities == nil {
 		m.identities = map[any]int{}
 	}
 	if m.identities[v.p] == 0 {
-		id := len(m.identities) + 1
-		m.identities[v.p] = id
+		m.identified++
+		m.identities[v.p] = m.identified
 	}
 	return fmt.Sprintf("%s: 0x%08x", v.typeName(), m.identities[v.p])
 }

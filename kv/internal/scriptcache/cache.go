@@ -59,12 +59,23 @@ func (c *Cache[V]) Add(hash string, value V, textBytes int) {
 	c.bytes += textBytes + entryBytes
 }
 
+// Remove removes a script if it is cached.
+func (c *Cache[V]) Remove(hash []byte) {
+	if e := c.byHash[string(hash)]; e != nil {
+		c.remove(e)
+	}
+}
+
+func (c *Cache[V]) remove(e *list.Element) {
+	held := c.order.Remove(e).(*entry[V])
+	delete(c.byHash, held.hash)
+	c.bytes -= held.bytes
+}
+
 // Trim evicts scripts until Bytes is within the limit.
 func (c *Cache[V]) Trim(limit int) {
 	for c.bytes > limit {
-		oldest := c.order.Remove(c.order.Front()).(*entry[V])
-		delete(c.byHash, oldest.hash)
-		c.bytes -= oldest.bytes
+		c.remove(c.order.Front())
 	}
 }
 

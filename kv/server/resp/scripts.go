@@ -65,7 +65,7 @@ func (k *knownScripts) learn(text []byte) (s *kv.Script, problem string) {
 	if s = k.find([]byte(lua.Hash(text))); s != nil {
 		return s, ""
 	}
-	if _, err := lua.Compile(text, nil); err != nil {
+	if _, err := lua.Compile(text, lua.SecondEdition, nil); err != nil {
 		return nil, err.Error()
 	}
 	s = kv.NewScript(text)
