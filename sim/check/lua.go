@@ -10,6 +10,9 @@ import (
 // TransferScript is the Lua script that simulated clients run. It moves an amount from a field of one hash to the same
 // field of another, and first adds 100 to a source that has too little. Its arguments are what it does afterwards,
 // the field, the amount, and a key of another partition. If the first is "read", it only returns both fields.
+//
+// Three endings load code that is charged more memory than a script may use, which costs little real time and memory.
+// "hoard" keeps the code. "litter" drops it, and so does "litter-early", which may run below [kv.CorrectionLevel].
 const TransferScript = `local ending, field, amount = ARGV[1], ARGV[2], ARGV[3]
 if ending == 'read' then
   return {redis.call('HGET', KEYS[1], field), redis.call('HGET', KEYS[2], field)}
@@ -19,6 +22,10 @@ if left < 0 then left = redis.call('HINCRBY', KEYS[1], field, 100) end
 local total = redis.call('HINCRBY', KEYS[2], field, amount)
 if ending == 'raise' then error('raised') end
 if ending == 'exhaust' then pcall(string.rep, 'x', 2^30) end
+if ending == 'hoard' or ending:find('litter') then
+  local text, kept = (' '):rep(1e5), {}
+  for i = 1, 12 do kept[ending == 'hoard' and i or 1] = loadstring(text) end
+end
 if ending == 'stray' then pcall(redis.pcall, 'GET', ARGV[4]) end
 return {left, total}
 `
@@ -50,8 +57,10 @@ func parseTransfer(op *kv.Op) (t transferCall) {
 	return t
 }
 
-// undoingEndings holds the code of each ending that undoes a transfer. In a round a script may use any partition.
-var undoingEndings = map[string]kv.Code{"exhaust": kv.TooLarge, "stray": kv.Elsewhere}
+// undoingEndings holds the code of each ending that can undo a transfer.
+var undoingEndings = map[string]kv.Code{
+	"exhaust": kv.TooLarge, "hoard": kv.TooLarge, "litter-early": kv.TooLarge, "stray": kv.Elsewhere,
+}
 
 // undoneWith reports whether op is a transfer whose ending undoes it with that code.
 func undoneWith(op *kv.Op, code kv.Code) bool {
@@ -82,7 +91,8 @@ func (c *call) applyScript(s cells, op *kv.Op, answer *kv.Result) (after states)
 		if answer == nil || answer.Code == code && c.ops[0].Kind != kv.Begin { // it must abort a transaction
 			after.add(s)
 		}
-		if code != kv.Elsewhere || !c.inRound {
+		// In a round a script may use any partition, and at the newest level garbage is not counted.
+		if mayComplete := (ending == "stray" && c.inRound) || ending == "litter-early"; !mayComplete {
 			return after
 		}
 	}

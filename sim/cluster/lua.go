@@ -12,6 +12,9 @@ import (
 // endings are how the transfers of [check.TransferScript] end.
 var endings = []string{"return", "return", "return", "return", "return", "raise", "exhaust", "stray"}
 
+// memoryEndings is the share of transfers that make their store measure its memory. They take much longer than others.
+const memoryEndings = 0.02
+
 // besideTransfers are other commands on the hashes of scripts. A string in their place fails a script halfway.
 var besideTransfers = []string{
 	"HGETALL key", "HGETALL key", "HINCRBY key name number", "HINCRBY key name number", "DEL key", "DEL key", "DEL key", "SET key unique",
@@ -40,6 +43,12 @@ func (l *lane) drawScripted() *operation {
 
 func (l *lane) drawTransfer(e *operation) kv.Op {
 	ending, foreign := pick(l, endings), "none"
+	if l.chance.Chance(memoryEndings) {
+		ending = pick(l, []string{"hoard", "litter"})
+	}
+	if ending == "litter" && l.firstLevel < kv.CorrectionLevel {
+		ending = "litter-early"
+	}
 	if l.chance.Chance(l.plan.Work.Reads) {
 		ending = "read"
 	}
@@ -60,7 +69,11 @@ func (l *lane) drawScriptText(script string) *kv.Script {
 	const variants, lifetime = 4, 300 * time.Millisecond
 	text := fmt.Sprint(script, "-- ", int(l.world.Now()/lifetime)+l.chance.IntN(variants))
 	if l.chance.Chance(l.plan.Work.Long) { // a few dozen of these fill the cache of a store
-		text += fmt.Sprint(" ", l.stem, l.turns, strings.Repeat(" ", kv.MaxScriptBytes-len(text)-100))
+		length := 128<<10 - 100
+		if l.firstLevel >= kv.CorrectionLevel && l.chance.Chance(0.2) {
+			length += 200 // beyond the limit of lower levels, and too long for a batch
+		}
+		text += fmt.Sprint(" ", l.stem, l.turns, strings.Repeat(" ", length-len(text)))
 	}
 	return kv.NewScript([]byte(text))
 }
