@@ -109,7 +109,7 @@ func checkContent(dir string) error {
 		ours = append(ours, newIdentityFile, filesDirectory)
 	}
 	for _, f := range files {
-		if name := f.Name(); !slices.Contains(ours, name) && !OfVolume(name) {
+		if name := f.Name(); !slices.Contains(ours, name) && !isRecycled(name) && !OfVolume(name) {
 			return fmt.Errorf("data directory %s is not empty but has no file %q, so it is not a node's directory or has lost that file "+
 				"(it contains %q). Choose an empty directory", dir, identityFile, name)
 		}

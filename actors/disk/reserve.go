@@ -147,8 +147,7 @@ func (r *reserve) refill(missing int64) {
 
 // releaseSurplus gives up what exceeds the size that is wanted.
 func (r *reserve) releaseSurplus() {
-	unallocated := r.files.main.length - r.files.main.held
-	r.files.release(r.files.held() + unallocated - r.wanted.Load().Bytes)
+	r.files.release(r.files.expected() - r.wanted.Load().Bytes)
 }
 
 // recycle moves the obsolete files at or below path into the reserve, while that lacks more than the free space could
@@ -179,7 +178,7 @@ func (r *reserve) recycle(v Volume, path string) error {
 func (r *reserve) needsRecycling() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	missing := r.wanted.Load().Bytes - r.files.held()
+	missing := r.wanted.Load().Bytes - r.files.expected()
 	return missing > 0 && missing > usageOf(r.dir).free-leftBytes
 }
 
@@ -192,7 +191,7 @@ func (r *reserve) draw(bytes int, keep int64) bool {
 		return false
 	}
 	r.drawn = time.Now()
-	return r.files.release(min(int64(bytes)+drawBytes, r.files.held()-keep))
+	return r.files.release(min(int64(bytes)+drawBytes, r.files.expected()-keep))
 }
 
 // spend repeats a write of so many bytes while it finds no space and the reserve has some beyond keep.

@@ -102,7 +102,7 @@ func findHeldFiles(dir string) heldFiles {
 	}
 	entries, _ := os.ReadDir(dir) // opening the data directory reports a failure
 	for _, entry := range entries {
-		if number, found := strings.CutPrefix(entry.Name(), recycledPrefix); found && isRecycledNumber(number) {
+		if isRecycled(entry.Name()) {
 			h.add(filepath.Join(dir, entry.Name()))
 		}
 	}
@@ -111,8 +111,9 @@ func findHeldFiles(dir string) heldFiles {
 
 func recycledName() string { return fmt.Sprintf("%s%016x", recycledPrefix, rand.Uint64()) }
 
-func isRecycledNumber(s string) bool {
-	return len(s) == 16 && strings.Trim(s, "0123456789abcdef") == ""
+func isRecycled(name string) bool {
+	number, found := strings.CutPrefix(name, recycledPrefix)
+	return found && len(number) == 16 && strings.Trim(number, "0123456789abcdef") == ""
 }
 
 func (h *heldFiles) add(path string) {
@@ -129,6 +130,9 @@ func (h *heldFiles) held() int64 {
 	}
 	return sum
 }
+
+// expected is held, plus the blocks of the main file that the file system has not counted yet.
+func (h *heldFiles) expected() int64 { return h.held() + h.main.length - h.main.held }
 
 // release shortens the files by a number of bytes in all, and reports whether any file became shorter.
 func (h *heldFiles) release(bytes int64) bool {
@@ -159,7 +163,7 @@ func recyclable(path string) (files []string) {
 			return nil
 		}
 		info, err := entry.Info()
-		if err == nil && info.Size() >= blockBytes && info.Sys().(*syscall.Stat_t).Nlink == 1 {
+		if err == nil && min(info.Size(), allocatedBytes(info)) >= blockBytes && info.Sys().(*syscall.Stat_t).Nlink == 1 {
 			files = append(files, path)
 		}
 		return nil
