@@ -1492,3 +1492,37 @@
   bug: RESTORE orders a sorted set by its members instead of its scores
   scenarios: [restored-keys]
   checks: [linearizability, replicas-agree, recovery, no-panic]
+
+# Slow, failing and expiring work in rounds
+- id: RW01
+  bug: the coordinator does not tell waiting clients that slow rounds are making progress
+  scenarios: [transfers]
+  checks: [progress]
+- id: RW02
+  bug: a round is limited by its tries, but not by their time
+  scenarios: [transfers]
+  checks: [lock-waits-are-short]
+- id: RW03
+  bug: each error in a transaction costs its round an attempt
+  scenarios: [transfers]
+  checks: [lock-waits-are-short]
+- id: RW04
+  bug: a transaction across partitions is undone by its 25th failing command
+  scenarios: [transfers]
+  checks: [linearizability]
+- id: RW05
+  bug: a script gets a reply that was assembled from guesses
+  scenarios: [transfers]
+  checks: [no-panic]
+- id: RW06
+  bug: a key that a round has seen expire is present if its partition's clock is behind
+  scenarios: [transfers]
+  checks: [steps-run-if-decided, expired-keys-stay-absent]
+- id: RW07
+  bug: a locked key that is overdue stops the removal of other expired keys
+  scenarios: [transfers]
+  checks: [expired-keys-are-removed]
+- id: RW08
+  bug: the coordinator restarts a partition at a cursor that it has not issued
+  checks: [TestCursorIsValidEverywhere]
+  package: kv/internal/coordinator

@@ -275,7 +275,8 @@ const (
 	// LocksReleased: a healed cluster keeps no lock. The locks of a crashed coordinator are released within two seconds
 	// after the partitions have leaders again.
 	LocksReleased = "locks-are-released"
-	// LockWaitsShort: without faults, a command waits for the locks of at most two rounds.
+	// LockWaitsShort: without faults, a command waits for the locks of at most two rounds. Many slow calls do not share a
+	// round, and failing commands do not cost an attempt each.
 	LockWaitsShort = "lock-waits-are-short"
 	// FailuresContained: while a partition other than 0 has no majority, calls that avoid it take at most two seconds,
 	// even if they share keys with a call that needs it.
