@@ -1158,6 +1158,22 @@
   bug: a script's undeclared keys lose their order in a pipeline that is ordered by key
   checks: [TestWhichCallsAreOrdered]
   package: kv/server/resp
+- id: SC11
+  bug: garbage counts against the memory limit of a script
+  scenarios: [lua-scripts]
+  checks: [linearizability]
+- id: SC12
+  bug: the items of a table do not count against the memory limit of a script
+  scenarios: [lua-scripts]
+  checks: [linearizability]
+- id: SC13
+  bug: a compiled script keeps its old limits when the feature level rises
+  checks: [TestScriptLimitsFollowTheLevel]
+  package: kv
+- id: SC14
+  bug: a script of feature level 8 replays with the limits of level 9
+  checks: [TestScriptLimitsFollowTheLevel]
+  package: kv
 
 # Users
 - id: AC01
