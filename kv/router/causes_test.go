@@ -84,3 +84,16 @@ func TestUnsentCallIsOverloadedOnlyUnderLoad(t *testing.T) {
 		}
 	}
 }
+
+func TestSessionReadOfALockedKeyIsNotOverloaded(t *testing.T) {
+	s := newSessionHarness(t)
+	c := s.submitIn(NewSession(SessionConfig{}), get("k"))
+	for ; !done(c); s.pass(tick) {
+		for _, q := range s.requests() {
+			s.deliver(q.to, message.Response{ID: q.ID, Outcome: message.Overloaded, Body: []byte(message.Blocked)})
+		}
+	}
+	if codeOf(t, c) != Unavailable || !errors.Is(c.Err, errBlocked) {
+		t.Error(c.Err)
+	}
+}

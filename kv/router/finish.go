@@ -98,10 +98,10 @@ func (c *Call) expire(actors.Context) {
 		cause = errNoMap
 	case c.queue.list == &c.partition.fresh.waiting:
 		cause = errStale
-	case c.attempt != nil && (c.overloads == 0 || !c.heldUp()):
-		cause = errNoReplica
 	case c.blocked:
 		cause = errBlocked
+	case c.attempt != nil && (c.overloads == 0 || !c.heldUp()):
+		cause = errNoReplica
 	case c.partition.leader == 0 && c.sends == 0 && c.partition == c.actor.coordinator:
 		cause = errNoCoordinator
 	case c.partition.leader == 0 && c.sends == 0:

@@ -176,7 +176,8 @@ func (p *partition) screenSessionResponse(from actors.NodeID, c *Call, r *messag
 		}
 		return false
 	case message.Overloaded:
-		if c.premature = string(r.Body) == message.Premature; !c.premature {
+		c.premature, c.blocked = string(r.Body) == message.Premature, string(r.Body) == message.Blocked
+		if !c.premature && !c.blocked {
 			c.overloads++
 			p.noteOverload()
 		}
