@@ -99,8 +99,11 @@ func (t *deadlineTable) probeFields(c *command) {
 // isExpiry reports whether a command that has been applied only removed a key or fields whose time was up. A source
 // replicates an expiry with the same commands that a client uses to delete.
 func (t *deadlineTable) isExpiry(c *command, now int64) bool {
-	if c.failed || len(c.keys) != 1 || !c.is("del", "unlink", "hdel") {
+	if len(c.keys) != 1 || !c.is("del", "unlink", "hdel") {
 		return false
+	}
+	if k := c.keys[0]; c.failed { // a key that the cluster cannot hold is left out, however it ends
+		return k.db >= kv.Databases || len(k.name) > kv.MaxKeyBytes
 	}
 	if !c.is("hdel") {
 		deadline, _ := t.get(c.keys[0])

@@ -18,8 +18,8 @@ const (
 	Follow Mode = iota
 	// Once is like Follow, but returns when it has caught up with the writes that were made during the snapshot.
 	Once
-	// Scan copies the keys one by one, with SCAN and DUMP. It sees no single moment of the source.
-	// It fails unless it can confirm that nothing has written to the source meanwhile.
+	// Scan copies the keys one by one, with SCAN and DUMP. It fails unless it can confirm that nothing has written to the
+	// source meanwhile.
 	Scan
 )
 

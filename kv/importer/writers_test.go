@@ -40,13 +40,14 @@ func TestDeletionsAreWritesAndExpiriesAreNot(t *testing.T) {
 		"UNLINK": deleting("UNLINK"),
 		"HDEL":   deleting("HDEL hash"),
 		"expiry": func(t *testing.T, to *target) {
-			from := startRedis(t)
+			from := startRedis(t, "databases 32")
 			script := `for i = 1, 500 do
 				redis.call('SET', i, 1, 'PX', i * 20)
 				redis.call('HSET', 'hash', i, 1)
 				redis.pcall('HPEXPIRE', 'hash', i * 20, 'FIELDS', 1, i)
 			end`
 			from.db(0).Eval(t.Context(), script, nil)
+			from.db(20).Eval(t.Context(), script, nil)
 			follow(t, from.source(), to).switchOver()
 			to.do("FLUSHALL")
 			if _, err := importOnce(t, from.source(), to.client, importer.Scan); err != nil {
