@@ -3,8 +3,8 @@ package router
 import "github.com/understudy-kv/understudy/kv"
 
 // A call names its scripts by their hashes. Only when a store answers that it lacks a text is the call sent again with
-// the texts. That answer is the final outcome of its serial, so the call takes a new one. The calls
-// that were behind it in a batch get their texts too, because a client that generates one script often generates many.
+// the texts. That answer is the final outcome of its serial, so the call takes a new one. The calls that were behind it
+// in a batch get their texts too, because a client that generates one script often generates many.
 
 // attachScripts reports whether the results of a call say that it has not run for lack of a script. From then on the
 // call carries its texts.

@@ -121,6 +121,7 @@ func TestMeasuringChangesNoResult(t *testing.T) {
 			continue
 		}
 		var m Machine
+		m.steps = chargeInterval
 		eager := &testHost{budget: math.MaxInt}
 		eager.charged = func(int) { // every step reaches the host, and every allocation measures
 			m.steps, m.threshold, eager.steps = chargeInterval, m.memory, 0
