@@ -82,10 +82,13 @@ type Op struct {
 	KeepTTL    bool // of Put
 	WithValues bool // of Scan
 	RESP3      bool // of Do and scripts
-	Grows      bool // of Piece: the whole command [Command.Grows]
+	// Grows says that the operation is part of something that is refused as a whole while memory or a disk is full. That
+	// is the command of a Piece, or the script of an operation in a [Step].
+	Grows bool
 	// ListReads makes a script report the keys that it reads: see [Result.ListedReads]. It needs [CorrectionLevel].
 	ListReads bool
 	// Forced lets an operation of a [Step] run while memory or a disk is full, because its script or command has begun.
+	// Together with Grows, it lifts only the memory limit.
 	Forced bool
 	// Refusal, unless zero, is set by the leader in an Eval that is logged while memory or a disk is full.
 	Refusal Code
@@ -396,6 +399,9 @@ const (
 	Locked
 	// PiecesLost: the coordinator no longer has the pieces that a [Join] names. Final.
 	PiecesLost
+	// OverCeiling: it adds more data than its entry permits. Not final. A leader never returns it, but asks its node for
+	// the disk space and proposes the command again.
+	OverCeiling
 )
 
 // A Result answers one operation.

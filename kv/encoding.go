@@ -53,6 +53,7 @@ func (o *Op) appendTo(b []byte) []byte {
 	b = field.AppendNumber(b, 1, uint64(o.Kind))
 	b = field.AppendNumber(b, 24, uint64(o.DB))
 	b = field.AppendBool(b, 40, o.Forced)
+	b = field.AppendBool(b, 23, o.Grows && o.Kind == Do)
 	if o.Kind == Do {
 		for _, arg := range o.Args {
 			b = field.AppendElement(b, 16, arg)
@@ -109,6 +110,8 @@ type entry struct {
 	time uint64   // see WithTime; zero: that of its stamp
 	args [][]byte // of all its operations
 
+	ceiling ceiling // see WithCeiling
+
 	busyFor int // how many more short commands may follow before the room for a long batch is dropped
 }
 
@@ -137,6 +140,10 @@ func (c *entry) decodePaced(b []byte, p pacer) error {
 			c.decodeOp(&c.Ops[len(c.Ops)-1], &r, p)
 		case timeField:
 			c.time = r.Fixed64()
+		case ceilingField:
+			c.ceiling.bytes = int(min(r.Uint(), math.MaxInt))
+		case finalCeilingField:
+			c.ceiling.final = r.Bool()
 		case 5:
 			c.Parts = r.Bytes()
 		case 8:
@@ -252,9 +259,9 @@ func (c *entry) decodeOp(o *Op, outer *field.Reader, p pacer) {
 		}
 	}
 	if o.Kind == Do {
-		db, forced := o.DB, o.Forced
+		db, forced, grows := o.DB, o.Forced, o.Grows
 		*o = DoOp(slices.Clip(c.args[first:]))
-		o.DB, o.RESP3, o.Forced = db, resp3, forced
+		o.DB, o.RESP3, o.Forced, o.Grows = db, resp3, forced, grows
 	} else if o.hasArgs() {
 		o.Args, o.RESP3 = slices.Clip(c.args[first:]), resp3
 	}

@@ -28,6 +28,9 @@ func (s *Store) runWithin(c *Command, steps, room int) Reply {
 	}
 	scripted := s.setBudget(c, steps, room)
 	s.results = slices.Grow(s.results[:0], len(c.Ops))
+	if s.ceiling.bytes > 0 {
+		s.dropCachedScripts(c.Ops)
+	}
 	if scripted {
 		s.beginScripts(c)
 		defer s.endScripts()
@@ -37,6 +40,8 @@ func (s *Store) runWithin(c *Command, steps, room int) Reply {
 		s.runParts(c)
 	case c.isOfRound():
 		s.runRound(c)
+	case s.ceiling.bytes > 0:
+		s.runUnderCeiling(c.Ops)
 	default:
 		s.runOps(c.Ops, false)
 	}
@@ -75,9 +80,16 @@ func (s *Store) setBudget(c *Command, steps, room int) (scripted bool) {
 func (s *Store) runParts(c *Command) {
 	metLimit := func(r Result) bool { return r.Code == TooLarge || r.Code == OnlyRanges }
 	for _, n := range c.Parts {
-		from := len(s.results)
-		s.runOps(c.Ops[from:from+int(n)], true)
-		if slices.ContainsFunc(s.results[from:], metLimit) {
+		from, before := len(s.results), 0
+		if s.ceiling.bytes > 0 {
+			before = s.storedBytes()
+		}
+		part := c.Ops[from : from+int(n)]
+		s.runOps(part, true)
+		overCeiling := s.ceiling.bytes > 0 && s.growthOverCeiling(before) > 0
+		if overCeiling && s.ceiling.final {
+			s.refuseCaller(part)
+		} else if overCeiling || slices.ContainsFunc(s.results[from:], metLimit) {
 			s.abort(from, len(c.Ops), TooLarge)
 			return
 		}
@@ -101,7 +113,7 @@ func (s *Store) runOps(ops []Op, undoable bool) {
 		if i%prefetchKeys == 0 && i+1 < len(ops) {
 			s.records.prefetch(ops[i:])
 		}
-		s.undoable = undoable || transaction || ops[i].Kind == Do
+		s.undoable = undoable || transaction || ops[i].Kind == Do || s.ceiling.bytes > 0
 		s.pace(stepsPerOperation)
 		earlier := len(s.changes)
 		result := s.runOne(&ops[i])

@@ -27,8 +27,25 @@ func (s *Store) keepPiece(session *session, c *Command) []byte {
 	if len(piece) >= maxLongRemembered-s.sessions.bytes {
 		return s.encode(Reply{Verdict: Crowded})
 	}
-	s.sessions.keep(session, c.Session.Serial, append(append(make([]byte, 0, 1+len(piece)), pieceMark), piece...))
+	isShort := c.Session.Serial <= uint64(shortUploadBytes/max(len(piece), 1))
+	if !isShort && s.exceedsCeiling(len(piece)) {
+		return overCeilingReply(max(len(piece), 1))
+	}
+	s.sessions.keep(session, c.Session.Serial, markPiece(piece))
 	return pieceAccepted
+}
+
+func markPiece(piece []byte) []byte {
+	return append(append(make([]byte, 0, 1+len(piece)), pieceMark), piece...)
+}
+
+// restorePieces gives a session back the pieces that a Join has acknowledged, so that the Join can run again.
+func (s *Store) restorePieces(session *session, pieces [][]byte) {
+	for i, piece := range pieces {
+		s.copied(len(piece))
+		s.sessions.keep(session, uint64(i+1), markPiece(piece))
+		session.acked = 0
+	}
 }
 
 // piecesOf returns the pieces that a Join acknowledges, or nil if one is missing.

@@ -28,7 +28,8 @@ type Program struct {
 
 	// Of the command at hand.
 	need    Need
-	forced  bool
+	forced  bool // see [Op.Forced]
+	whole   bool // its script declares flags, so a full partition refuses all its writes
 	guessed bool // one of its operations has returned guessedReply
 }
 
@@ -201,7 +202,7 @@ func (p *Program) send(partition int, o *Op, need Need) Result {
 	if p.spans = p.spans || p.partition >= 0 && p.partition != partition; p.partition < 0 {
 		p.partition = partition
 	}
-	o.Forced = p.forced
+	o.Forced, o.Grows = p.forced, p.whole && isWrite(o.Kind, o.Args)
 	result := p.participants.Run(partition, o, need)
 	if o.Kind == Do && bytes.Equal(result.Value, guessedReply) {
 		p.guessed = true

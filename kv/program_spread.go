@@ -198,7 +198,7 @@ func (c *spreadCommand) Run(args [][]byte, needed bool) redis.RemoteReply {
 	if needed {
 		need = Needed
 	}
-	p.forced = p.forced || !redis.Lookup(c.op.Args).Is(redis.DenyOOM)
+	p.forced = p.forced || (!p.whole && !redis.Lookup(c.op.Args).Is(redis.DenyOOM))
 	var t Translation
 	if problem := t.Translate(redis.Find(args), args, c.op.RESP3); problem != "" {
 		panic(problem) // the arguments have been checked

@@ -8,6 +8,7 @@ import "encoding/binary"
 // written and removed since, and then a transaction is repeated without need.
 type removals struct {
 	versions *[removalBuckets]uint64 // nil until there is one
+	used     int                     // buckets that hold a version
 }
 
 const removalBuckets = 1 << 12
@@ -32,6 +33,9 @@ func (rs *removals) noteAll(db uint8, t *table, stamp uint64) {
 func (rs *removals) raise(bucket int, version uint64) {
 	if rs.versions == nil {
 		rs.versions = new([removalBuckets]uint64)
+	}
+	if rs.versions[bucket] == 0 && version != 0 {
+		rs.used++
 	}
 	rs.versions[bucket] = max(rs.versions[bucket], version)
 }

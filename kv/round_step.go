@@ -19,8 +19,16 @@ func (s *Store) step(c *Command) {
 	}
 	s.resumeDeadlines()
 	settled := p.pending != nil && h.Committed == p.fence
+	var refused []int
 	if settled {
 		s.steps += s.runForReal(p.pending)
+	} else if s.ceiling.bytes > 0 {
+		var growth int
+		growth, refused = s.measureStep(c.Ops[1:], h)
+		if growth > 0 && !s.ceiling.final {
+			s.excess = growth
+			return
+		}
 	}
 	if !h.ID.SameRound(p.fence) {
 		s.locks.clear()
@@ -36,6 +44,9 @@ func (s *Store) step(c *Command) {
 	}
 	s.results = append(s.results, Result{Code: OK})
 	s.lock(c.Ops[1:], h.Time)
+	for _, i := range refused {
+		c.Ops[1+i] = markFor(DiskFull)
+	}
 	s.runDry(c.Ops[1:], h)
 	p.pending = s.encodeWrites(c)
 }

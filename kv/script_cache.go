@@ -72,7 +72,7 @@ func (s *Store) beginScripts(c *Command) {
 // endScripts keeps the texts of a logged command. Nothing is evicted earlier, because the command may need it.
 func (s *Store) endScripts() {
 	for _, hash := range s.running.hashes {
-		if text := s.running.texts[hash]; !s.reading.active {
+		if text := s.running.texts[hash]; !s.reading.active && !s.exceedsCeiling(len(text)) {
 			s.scripts.attached.Add(hash, bytes.Clone(text), len(text))
 		}
 	}
@@ -133,6 +133,14 @@ func scriptEdition(level uint64) lua.Edition {
 		return lua.FirstEdition
 	}
 	return lua.SecondEdition
+}
+
+// growthOfLoad returns about how many bytes a [LoadScript] of a text adds.
+func (s *Store) growthOfLoad(text []byte) int {
+	if _, found := s.scripts.loaded.Peek([]byte(lua.Hash(text))); found {
+		return 0
+	}
+	return max(len(text), 1)
 }
 
 // manageScripts runs a [LoadScript], [FindScript] or [FlushScripts].

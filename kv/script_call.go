@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/understudy-kv/understudy/kv/internal/lua"
 	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/kv/reply"
 )
@@ -56,7 +57,11 @@ func (r *scriptRun) Call(args [][]byte, resp3 bool) []byte {
 // because the round keeps them.
 func (r *scriptRun) prepareRemote(args [][]byte) [][]byte {
 	p := r.store.program
-	if p.need, p.forced = Needed, r.wrote || r.allowsOOM; r.room.machine.ResultUnused() {
+	p.need, p.forced, p.whole = Needed, r.wrote, r.flags&lua.Shebang != 0
+	if p.whole {
+		p.forced = r.flags&lua.AllowOOM != 0
+	}
+	if r.room.machine.ResultUnused() {
 		p.need = Unneeded
 	}
 	all, copied := joinChunks(args, r.store.pacer), make([][]byte, len(args))
@@ -195,7 +200,7 @@ func (r *scriptRun) runOp(o *Op) Result {
 	earlier, before := len(s.changes), s.MemoryBytes()
 	result := s.runOne(o)
 	created := 0
-	if o.grows() {
+	if !o.Forced && o.grows() {
 		created = s.MemoryBytes() - before
 		for i := earlier; i < len(s.changes); i++ {
 			if c := &s.changes[i]; c.removed && c.table == nil {

@@ -21,14 +21,14 @@ const (
 
 // A scriptRun is one run of a script. It is the [lua.Host] that connects the script to the store.
 type scriptRun struct {
-	store     *Store
-	op        *Op
-	room      *scriptRoom
-	db        uint8 // that the script has selected
-	readOnly  bool
-	wrote     bool
-	allowsOOM bool
-	refusal   Code // with which commands that need more space are refused until the first write, or zero
+	store    *Store
+	op       *Op
+	room     *scriptRoom
+	db       uint8 // that the script has selected
+	readOnly bool
+	wrote    bool
+	flags    lua.Flags
+	refusal  Code // with which commands that need more space are refused until the first write, or zero
 
 	firstDenial []byte // see [Result.Next]
 }
@@ -70,7 +70,7 @@ func (s *Store) eval(o *Op) Result {
 	s.env.Steps, s.env.ReplyBytes, s.env.Crowded, r.room.replies = steps-used, replyBytes, crowded, s.replies
 	r.room.release()
 	if s.use(o.DB); s.program != nil {
-		s.program.need, s.program.forced = Unneeded, false
+		s.program.need, s.program.forced, s.program.whole = Unneeded, false, false
 	}
 
 	if end.text == "" && len(out.Buf)-start > replyBytes {
@@ -132,7 +132,7 @@ func (r *scriptRun) run(out *reply.Writer) (end scriptAbort) {
 
 // admit applies the flags of a script's first line.
 func (r *scriptRun) admit(flags lua.Flags) (problem string) {
-	r.allowsOOM = flags&lua.AllowOOM != 0
+	r.flags = flags
 	switch {
 	case flags&lua.NoCluster != 0 && r.store.place.partitions > 1 && r.store.level < KeyspaceLevel:
 		return "ERR Can not run script on cluster, 'no-cluster' flag is set."

@@ -50,6 +50,8 @@ type Store struct {
 	results     []Result
 	buffer      []byte
 	running     commandScripts
+	ceiling     ceiling
+	excess      int         // what it would have added, if it was undone for its ceiling
 	metLock     bool        // one of its scripts has met a lock, and was undone
 	scriptRoom  *scriptRoom // nil until the first script
 	listedReads *readList   // nil unless a script with [Op.ListReads] is running
@@ -176,6 +178,7 @@ func (s *Store) execute(command []byte) []byte {
 	if s.level >= TypesLevel {
 		s.advanceClock(c)
 	}
+	s.setCeiling(c.ceiling)
 	s.env.Now, s.env.Random, s.env.Summing = s.clock, mix(s.hash, s.stamp), s.level >= LargeLevel
 	if s.level >= LargeLevel {
 		s.env.Random = mix(c.Session.ID, s.stamp)
@@ -220,6 +223,10 @@ func (s *Store) execute(command []byte) []byte {
 		room, longest = longRoom, s.limitsOf(&c.Command).replyBytes
 	}
 	reply := s.encode(s.run(&c.Command, room))
+	if s.excess > 0 {
+		s.restorePieces(session, pieces)
+		return overCeilingReply(s.excess)
+	}
 	if !IsLockedReply(reply) {
 		s.sessions.remember(session, c.Session.Serial, reply, longest, s.level)
 	}
@@ -320,6 +327,7 @@ func recycleBusy[T any](s []T, kept int, busy bool) []T {
 // release lets go of what the command at hand, and its results, point to.
 func (s *Store) release() {
 	s.command.release()
+	s.ceiling = ceiling{}
 	s.results = recycleBusy(s.results, 2*keptOps, s.command.busyFor > 0)
 	if s.replies.Buf = s.replies.Buf[:0]; cap(s.replies.Buf) > keptBytes {
 		s.replies.Buf = nil

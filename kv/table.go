@@ -23,9 +23,11 @@ type record struct {
 // frozen returns r as it is now, whatever changes r later.
 func (r *record) frozen() record { return record{r.key, r.version, r.expires, r.value.frozen()} }
 
+// What a record, its deadline and the body of its collection take in memory.
+const recordBytes, deadlineBytes, bodyBytes = 96, 32, 48
+
 // memoryBytes estimates what r takes, with its places in the indexes.
 func (r *record) memoryBytes() int {
-	const recordBytes, deadlineBytes, bodyBytes = 96, 32, 48
 	n := recordBytes + len(r.key) + r.value.len()
 	if r.due() != 0 {
 		n += deadlineBytes
@@ -67,9 +69,10 @@ type table struct {
 	frozen   *order          // order as it was at the call of freeze, or nil
 	snapshot *recordSnapshot // for which the table is frozen, or nil
 
-	deadlines *btree.BTreeG[deadline] // of the records that expire, or have fields that do: see [record.due]
-	expiring  int                     // records with an expiry
-	bytes     int                     // memoryBytes of all records
+	deadlines     *btree.BTreeG[deadline] // of the records that expire, or have fields that do: see [record.due]
+	expiring      int                     // records with an expiry
+	bytes         int                     // memoryBytes of all records
+	unstoredBytes int                     // of all records
 }
 
 func newTable() *table {
@@ -136,7 +139,7 @@ func (t *table) create(key []byte) (recordID, *record) {
 	id := t.allocate()
 	r := t.at(id)
 	r.key = string(key)
-	t.bytes += r.memoryBytes()
+	t.count(r, 1)
 	return id, r
 }
 
@@ -190,9 +193,15 @@ func (t *table) update(r *record, v value, expires int64) {
 		t.deadlines.ReplaceOrInsert(deadline{due, r})
 	}
 	t.expiring += int(min(expires, 1) - min(r.expires, 1))
-	t.bytes -= r.memoryBytes()
+	t.count(r, -1)
 	r.value, r.expires = v, expires
-	t.bytes += r.memoryBytes()
+	t.count(r, 1)
+}
+
+// count adds the sizes of a record to those of the table, or subtracts them if sign is -1.
+func (t *table) count(r *record, sign int) {
+	t.bytes += sign * r.memoryBytes()
+	t.unstoredBytes += sign * r.unstoredBytes()
 }
 
 // pick returns a random record of a table that is not empty. Where nearly all places are free, that may be
@@ -237,7 +246,8 @@ func (t *table) delete(key []byte) {
 	}
 	t.order.delete(id)
 	r := t.at(id)
-	if t.bytes -= r.memoryBytes(); r.due() != 0 {
+	t.count(r, -1)
+	if r.due() != 0 {
 		t.deadlines.Delete(deadline{r.due(), r})
 		t.expiring -= int(min(r.expires, 1))
 	}

@@ -35,7 +35,7 @@ var codeNames = [...]string{
 var verdictNames = [...]string{
 	Applied: "applied", Invalid: "invalid", SessionExpired: "session-expired",
 	StaleSerial: "stale-serial", Forgotten: "forgotten", WindowFull: "window-full",
-	Crowded: "crowded", Early: "early", Locked: "locked", PiecesLost: "pieces-lost",
+	Crowded: "crowded", Early: "early", Locked: "locked", PiecesLost: "pieces-lost", OverCeiling: "over-ceiling",
 }
 
 // String names k in lower case.

@@ -83,6 +83,14 @@ func (v *value) collectionBytes() int {
 	return v.body.collection.Bytes()
 }
 
+// encodedCollectionBytes returns the [collection.EncodedBytes] of a collection.
+func (v *value) encodedCollectionBytes() int {
+	if v.body.large == nil {
+		return v.body.packed.EncodedBytes()
+	}
+	return collection.EncodedBytes(v.body.collection)
+}
+
 // newValue returns a value that holds a copy of b.
 func newValue(b []byte, p pacer) (v value) {
 	for ; len(b) > chunkBytes; b = b[chunkBytes:] {

@@ -1,0 +1,137 @@
+package kv
+
+import (
+	"slices"
+
+	"github.com/understudy-kv/understudy/kv/redis"
+)
+
+// While memory or a disk is full, a leader replaces each operation that may add data by a marker before it logs the
+// command. Refusing the whole command would also refuse the deletions in its batch, and would say nothing about an
+// earlier copy of the command in the log.
+
+// onDisk is the Offset of an operation that was withheld because a disk is full, and the Number of its result.
+// That result travels as [OutOfMemory], which earlier clients know to be a refusal, and is decoded as [DiskFull].
+const onDisk = 1
+
+// WithoutGrowth returns an encoded command in which each operation that may need more memory is replaced by a
+// few bytes that are answered [OutOfMemory]. A leader proposes that while memory is full.
+func (s *Store) WithoutGrowth(command []byte) []byte {
+	c := &s.inspected
+	defer c.release()
+	if s.level < TypesLevel || c.decode(command) != nil || c.Validate() != nil {
+		return command
+	}
+	if !refuseGrowth(c.Ops, OutOfMemory, true) {
+		return command
+	}
+	return c.AppendTo(nil)
+}
+
+// WithoutDiskGrowth is [Store.WithoutGrowth] for a full disk: from [LargeLevel] on, the operations are answered
+// [DiskFull]. It also reports whether the command has nothing but such operations and scripts.
+func (s *Store) WithoutDiskGrowth(command []byte) (reduced []byte, onlyGrowth bool) {
+	c, err := DecodeCommand(command)
+	if err != nil || c.Validate() != nil {
+		return command, false
+	}
+	refusal := OutOfMemory
+	if s.level >= LargeLevel {
+		refusal = DiskFull
+	}
+	if refuseGrowth(c.Ops, refusal, true) && s.level >= TypesLevel {
+		command = c.AppendTo(nil)
+	}
+	mayFree := func(o Op) bool { return o.Kind != Begin && o.Kind != withheld && o.Kind != Eval }
+	grows := has(c.Ops, withheld) || has(c.Ops, Eval)
+	return command, grows && !slices.ContainsFunc(c.Ops, mayFree)
+}
+
+// Refusing returns c with a marker in the place of each operation that may need more space. The markers are answered
+// with the code with which a [Piece] of c was refused.
+func (c Command) Refusing(why Code) Command {
+	c.Ops = slices.Clone(c.Ops)
+	refuseGrowth(c.Ops, why, false)
+	return c
+}
+
+// refuseGrowth replaces the operations that the given limit refuses, and reports whether there were any. A script that
+// is kept may still free space. It learns of the refusal when it calls a command.
+func refuseGrowth(ops []Op, why Code, keepScripts bool) (changed bool) {
+	for i := range ops {
+		switch o := &ops[i]; {
+		case !o.refusedFor(why):
+			continue
+		case o.Kind == Eval && keepScripts:
+			o.Refusal = why
+		default:
+			*o = markFor(why)
+		}
+		changed = true
+	}
+	return changed
+}
+
+// MayGrow reports whether an encoded command has an operation that a full disk may refuse.
+func MayGrow(command []byte) bool {
+	c, err := DecodeCommand(command)
+	refused := func(o Op) bool { return o.Kind != withheld && (o.Grows || o.grows()) }
+	return err == nil && c.Validate() == nil && slices.ContainsFunc(c.Ops, refused)
+}
+
+// Grows reports whether c may need more memory.
+func (c Command) Grows() bool {
+	for i := range c.Ops {
+		if c.Ops[i].refusedFor(OutOfMemory) {
+			return true
+		}
+	}
+	return false
+}
+
+// refusedFor reports whether a leader refuses o while memory or a disk is full.
+func (o *Op) refusedFor(why Code) bool {
+	if o.Grows { // all of its command or script is refused
+		return !o.Forced || why == DiskFull
+	}
+	return !o.Forced && o.grows()
+}
+
+// grows reports whether o is of a kind that adds data. Other kinds may still add a little, as RENAME does with a
+// longer name. A ceiling limits that on a full disk.
+func (o *Op) grows() bool {
+	switch o.Kind {
+	case OpenEpoch, Decide, Step, OrderMessages, ReserveTime, LoadScript, FlushScripts:
+		return false
+	case Do:
+		return redis.Lookup(o.Args).Is(redis.DenyOOM)
+	case Piece, Join: // a Join has been decided by its pieces
+		return o.Grows
+	case Eval:
+		return o.Refusal == 0
+	}
+	return o.IsWrite() && o.Kind != Delete && o.Kind != Clear && o.Kind != Swap
+}
+
+// markFor returns what takes the place of an operation that is refused with a code.
+func markFor(why Code) Op {
+	if why == DiskFull {
+		return Op{Kind: withheld, Offset: onDisk}
+	}
+	return Op{Kind: withheld}
+}
+
+// refusalOf returns the result of an operation that was withheld.
+func (s *Store) refusalOf(o *Op) Result {
+	if s.level >= LargeLevel && o.Offset == onDisk {
+		return Result{Code: OutOfMemory, Number: onDisk}
+	}
+	return Result{Code: OutOfMemory}
+}
+
+// nameRefusal gives a result that was decoded the code for its cause.
+func (r *Result) nameRefusal() {
+	if r.Code == OutOfMemory && r.Number == onDisk {
+		r.Code, r.Number = DiskFull, 0
+	}
+}
