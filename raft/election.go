@@ -192,7 +192,7 @@ func (r *Replica) isNew(m *Message) bool {
 	case Heartbeat, Quiesce:
 		return m.Round > r.contact.round
 	case AppendEntries:
-		return r.log.matches(m.Index, m.LogTerm) && len(r.missingFrom(m.Entries)) > 0
+		return !m.Delayed && r.log.matches(m.Index, m.LogTerm) && len(r.missingFrom(m.Entries)) > 0
 	}
 	return false
 }

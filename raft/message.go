@@ -139,6 +139,9 @@ type Message struct {
 	// Closed, in a Heartbeat and in AppendEntries, says that no entry after Commit is or will be committed with a
 	// stamp at or below it.
 	Closed Stamp
+	// Delayed, in AppendEntries, says that the receiver has held the message back. It then does not count as contact
+	// with the leader, who may have failed since. The field is set by the receiver and is never sent.
+	Delayed bool
 }
 
 // String prints the message on one line, entries as their positions.

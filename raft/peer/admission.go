@@ -20,6 +20,8 @@ type SpaceRequest struct {
 	Group raft.GroupID
 	Bytes int
 	For   Purpose
+	// Followers are the other members of the group, if the request is for a command. They have to store it too.
+	Followers []actors.NodeID
 }
 
 // A Purpose says how much depends on a [SpaceRequest].
@@ -29,7 +31,9 @@ type Purpose uint8
 const (
 	NewGrowth      Purpose = iota // a command that may need more space
 	AcceptedGrowth                // such commands, in entries of a leader
-	Essential                     // deletions, or entries without which the group cannot continue
+	Essential                     // entries that add no data, or without which the group cannot continue
+	NoGrowth                      // a command that adds no data, such as a deletion
+	Upload                        // a piece of such a command, which is stored until the command is complete
 )
 
 // SpaceAnswer answers a [SpaceRequest].
@@ -40,11 +44,19 @@ type SpaceAnswer struct {
 }
 
 type admission struct {
-	pending int          // bytes admitted and not applied
-	retired int          // snapshotState.appliedData when pending was last reduced
-	parked  []parked     // the first waits for the answer
-	dropped bool         // the last entries that were parked have found no space
-	answer  *SpaceAnswer // while a command that was parked is received again
+	pending  int              // bytes admitted and not applied
+	retired  int              // snapshotState.appliedData when pending was last reduced
+	parked   []parked         // the first waits for the answer
+	dropped  bool             // the last entries that were parked have found no space
+	funded   int              // the sum of [funds.bytes] of the commands in the log
+	ceilings int              // how many of them have a ceiling
+	answered *answeredRequest // of the parked command that is being received again
+	asking   bool             // a request has not been answered yet
+}
+
+type answeredRequest struct {
+	SpaceRequest
+	granted bool
 }
 
 // parked is a command with its client, or a message with entries and its sender.
@@ -54,6 +66,13 @@ type parked struct {
 	client  client
 	entries *raft.Message
 	since   time.Duration
+}
+
+func (w *parked) memoryBytes() int {
+	if w.entries != nil {
+		return w.space.Bytes
+	}
+	return len(w.command.Body)
 }
 
 const (
@@ -86,17 +105,24 @@ func (s *spaceState) withinShare(bytes int) bool {
 func (p *Peer) park(ctx actors.Context, w parked) bool {
 	s, waiting := &p.snapshots.space, 0
 	for i := range s.parked {
-		waiting += s.parked[i].space.Bytes
+		waiting += s.parked[i].memoryBytes()
 	}
 	if waiting >= maxParkedBytes {
 		return false
 	}
 	ctx.Mark(markParked)
 	w.space.Group, w.since = p.config.Group, ctx.Now()
-	if s.parked = append(s.parked, w); len(s.parked) == 1 && s.answer == nil { // otherwise resumeParked asks
-		ctx.Send(p.config.Owner, w.space)
-	}
+	s.parked = append(s.parked, w)
+	p.askForSpace(ctx)
 	return true
+}
+
+// askForSpace sends the request of what has waited longest, unless it is under way.
+func (p *Peer) askForSpace(ctx actors.Context) {
+	if s := &p.snapshots.space; len(s.parked) > 0 && !s.asking {
+		s.asking = true
+		ctx.Send(p.config.Owner, s.parked[0].space)
+	}
 }
 
 // resumeParked continues with what waited for the answer, and asks for the next.
@@ -113,11 +139,12 @@ func (p *Peer) resumeParked(ctx actors.Context, m SpaceAnswer) {
 	case w.entries == nil && m.Busy:
 		p.respond(ctx, w.client, message.Response{Outcome: message.Overloaded})
 	case w.entries == nil:
-		s.answer = &m
+		s.answered = &answeredRequest{w.space, m.Granted}
 		p.receiveRequest(ctx, w.command, w.client)
-		s.answer = nil
+		s.answered = nil
 	case m.Granted && p.running():
 		s.pending, s.dropped = s.pending+w.space.Bytes, false
+		w.entries.Delayed = true
 		p.receiveRaft(ctx, w.client.ref, *w.entries)
 	default: // the entries behind these are of no use without them
 		ctx.Mark(markEntriesDropped)
@@ -125,9 +152,8 @@ func (p *Peer) resumeParked(ctx actors.Context, m SpaceAnswer) {
 		s.parked = slices.DeleteFunc(s.parked, func(w parked) bool { return w.entries != nil })
 	}
 	p.rejectOverdue(ctx)
-	if len(s.parked) > 0 {
-		ctx.Send(p.config.Owner, s.parked[0].space)
-	}
+	s.asking = false
+	p.askForSpace(ctx)
 }
 
 // rejectOverdue rejects the commands that have waited for maxParkedTime. Their clients back off and retry.
@@ -151,7 +177,9 @@ func (p *Peer) admitEntries(ctx actors.Context, from actors.Ref, m raft.Message)
 	for i := range m.Entries {
 		size += len(m.Entries[i].Data)
 	}
-	if s.withinShare(size) && len(s.parked) == 0 {
+	isFull := slices.ContainsFunc(s.limits.Full, func(d FullDisk) bool { return d.Node == ctx.Self().Node })
+	overfills := isFull && slices.ContainsFunc(m.Entries, p.grows) // the leader has not heard yet
+	if s.withinShare(size) && len(s.parked) == 0 && !overfills {
 		s.pending += size
 		return true
 	}
@@ -160,6 +188,10 @@ func (p *Peer) admitEntries(ctx actors.Context, from actors.Ref, m raft.Message)
 		request.For = Essential
 	}
 	p.park(ctx, parked{space: request, client: client{ref: from}, entries: new(m)})
+	if m.Term > p.status.Vote.Term || p.status.Leader == raft.None { // the news of the leader must not wait
+		m.Entries = nil
+		p.receiveRaft(ctx, from, m)
+	}
 	return false
 }
 
@@ -168,9 +200,15 @@ func (p *Peer) grows(e raft.Entry) bool {
 	return p.stored != nil && e.Kind == raft.Command && p.stored.Grows(e.Data)
 }
 
-// fullDisk reports whether the disk of a member is full, and whether one is exhausted. Another node that cannot
-// write at all counts as failed instead, as long as a majority can do without it.
-func (p *Peer) fullDisk() (full, exhausted bool) {
+// A groupDisks summarizes the disks of a group's members.
+type groupDisks struct {
+	full, exhausted bool
+	headroom        int // the least of the full ones
+}
+
+// disks returns the state of the members' disks. Another node that cannot write at all counts as failed instead of
+// full, as long as a majority can do without it.
+func (p *Peer) disks() (g groupDisks) {
 	c, blocked := &p.status.Configuration, 0
 	for _, d := range p.snapshots.space.limits.Full {
 		switch id := raft.ID(d.Node); {
@@ -179,51 +217,95 @@ func (p *Peer) fullDisk() (full, exhausted bool) {
 				blocked++
 			}
 		case slices.Contains(c.Members(), id):
-			full, exhausted = true, exhausted || d.Exhausted
+			if !g.full || d.Headroom < g.headroom {
+				g.headroom = d.Headroom
+			}
+			g.full, g.exhausted = true, g.exhausted || d.Exhausted
 		}
 	}
-	lacksMajority := blocked > 0 && 2*blocked >= len(c.Voters)
-	return full || lacksMajority, exhausted || lacksMajority
+	if blocked > 0 && 2*blocked >= len(c.Voters) {
+		return groupDisks{full: true, exhausted: true}
+	}
+	return g
 }
 
-// admitToDisk reports whether to propose a command now. Otherwise it has parked or answered it.
+// admitToDisk reports whether to propose a command now. Otherwise it has parked, answered or dropped it.
 //
 // Without space it takes out of the command what may grow. Such a refusal is logged if possible, because only
 // then it also holds for other copies of the request.
-func (p *Peer) admitToDisk(ctx actors.Context, q *message.Request, c client) bool {
-	s := &p.snapshots.space
-	full, exhausted := p.fullDisk()
-	denied := s.answer != nil && !s.answer.Granted
-	// What remains of a denied command may still be too long, so it asks again.
-	mayPark := (s.answer == nil || denied) && q.Wait == nil && c.turn == nil
-	if !full && !denied && (!mayPark || s.withinShare(len(q.Body))) {
+func (p *Peer) admitToDisk(ctx actors.Context, q *message.Request, c *client) bool {
+	s, m := &p.snapshots.space, p.stored
+	disks, answered := p.disks(), s.answered
+	s.answered = nil // it is for this command only, and not for those that a release brings along
+	if (s.limits.Share == 0 && !disks.full && answered == nil) || m == nil || p.leadingTerm() == 0 {
 		s.pending += len(q.Body)
 		return true
 	}
-	m := p.stored
-	if m == nil || p.leadingTerm() == 0 {
-		return true
+	if len(q.Body) > tinyBytes && p.isInLog(c) {
+		ctx.Mark(markCopyDropped)
+		return false
 	}
-	if full || denied {
+	denied := answered != nil && !answered.granted
+	if denied && answered.For != NewGrowth {
+		p.refuseUnlogged(ctx, *c)
+		return false
+	}
+	c.funds.final = c.funds.final || disks.full || denied
+	if c.funds.final {
 		reduced, onlyGrowth := m.WithoutDiskGrowth(q.Body)
 		// A machine may be too old to mark a refusal.
-		if denied && bytes.Equal(reduced, q.Body) || onlyGrowth && (exhausted || m.Grows(reduced)) {
-			ctx.Mark(markRefusedUnlogged)
-			p.respond(ctx, c, message.Response{Outcome: message.Overloaded, Body: []byte(message.DiskFull)})
+		if onlyGrowth && (disks.exhausted || m.Grows(reduced)) {
+			p.refuseUnlogged(ctx, *c)
 			return false
 		}
 		q.Body = reduced
+		if p.capped != nil {
+			q.Body = p.capped.WithoutExcess(reduced, p.headroom())
+		}
 	}
+	// What remains of a denied command may still be too long, so it asks again.
+	mayPark := (answered == nil || denied) && q.Wait == nil && c.turn == nil
 	if mayPark && !s.withinShare(len(q.Body)) {
-		request := SpaceRequest{Bytes: len(q.Body), For: Essential}
-		if m.Grows(q.Body) {
-			request.For = NewGrowth
+		purpose := NoGrowth
+		if !c.funds.final && m.Grows(q.Body) {
+			purpose = NewGrowth
 		}
-		if !p.park(ctx, parked{space: request, command: *q, client: c}) {
-			p.respond(ctx, c, message.Response{Outcome: message.Overloaded})
-		}
+		p.parkCommand(ctx, *q, *c, len(q.Body), purpose)
 		return false
+	}
+	if granted := answered != nil && answered.granted; granted && (answered.For == Upload || !c.funds.final) && answered.For != NoGrowth {
+		c.funds.bytes = answered.Bytes
+		s.funded += answered.Bytes
 	}
 	s.pending += len(q.Body)
 	return true
+}
+
+// isInLog reports whether an earlier copy of a client's command is proposed and not applied yet. The answer to that copy
+// serves for both. A client repeats its command when replicas are slow, and every copy would take space on all of them.
+func (p *Peer) isInLog(c *client) bool {
+	same := func(other *client) bool {
+		return other.id == c.id && other.ref == c.ref && c.turn == nil && bytes.Equal(other.command, c.command)
+	}
+	return slices.ContainsFunc(p.pending.proposers, func(other client) bool { return same(&other) }) ||
+		slices.ContainsFunc(p.pending.commands, func(other command) bool { return same(&other.client) })
+}
+
+// parkCommand has a command wait for so many bytes.
+func (p *Peer) parkCommand(ctx actors.Context, q message.Request, c client, bytes int, purpose Purpose) {
+	request := SpaceRequest{Bytes: bytes, For: purpose}
+	for _, id := range p.status.Configuration.Members() {
+		if id != p.config.Raft.ID {
+			request.Followers = append(request.Followers, actors.NodeID(id))
+		}
+	}
+	q.Body = c.command
+	if !p.park(ctx, parked{space: request, command: q, client: c}) {
+		p.respond(ctx, c, message.Response{Outcome: message.Overloaded})
+	}
+}
+
+func (p *Peer) refuseUnlogged(ctx actors.Context, c client) {
+	ctx.Mark(markRefusedUnlogged)
+	p.respond(ctx, c, message.Response{Outcome: message.Overloaded, Body: []byte(message.DiskFull)})
 }

@@ -34,3 +34,29 @@ func TestWaitForDiskSpaceIsLimited(t *testing.T) {
 	s.saved()
 	expect(t, "once all have space", responses(s.take()), "1 Done "+write+"@2", "3 Done "+deletion+"@3", "4 Done "+write+"@4")
 }
+
+func TestCopiesOfCommandAreLoggedOnce(t *testing.T) {
+	s := startWith(t, raft.State{}, func(c *peer.Config) { c.Machine = &storedTape{} }, 1)
+	s.elect()
+	s.turn(post{node, peer.DiskLimits{Share: 1 << 20}})
+	write := strings.Repeat("+", 1000)
+	s.turn(command(1, write), command(1, write))
+	s.turn(command(1, write), command(2, write))
+	s.saved()
+	expect(t, "the responses", responses(s.take()), "1 Done "+write+"@2", "2 Done "+write+"@3")
+}
+
+func TestEntriesThatWaitedForSpaceDoNotDelayElections(t *testing.T) {
+	s := follower(t, 1, 1, 2, 3)
+	s.turn(post{node, peer.DiskLimits{Share: 1}})
+	s.turn(from(2, raft.Message{Kind: raft.AppendEntries, Term: 1, Index: 1, LogTerm: 1, Entries: []raft.Entry{word(2, 1, strings.Repeat("+", 1000))}}))
+	s.pass(election * 9 / 10)
+	s.turn(post{node, peer.SpaceAnswer{Granted: true}})
+	s.saved()
+	s.pass(election / 5)
+	s.take()
+	s.turn(from(3, raft.Message{Kind: raft.RequestPreVote, Term: 2, Index: 2, LogTerm: 1}))
+	if got := messages(s.take()); s.raft().Last != 2 || len(got) != 1 || got[0].Kind != raft.GrantPreVote {
+		t.Errorf("with a log up to %d, the replica answered %v", s.raft().Last, got)
+	}
+}

@@ -11,6 +11,8 @@ const (
 	markSnapshotLost     = "peer/snapshot-lost"
 	markRestored         = "peer/restored"
 	markRestoredInVain   = "peer/restored-in-vain"
+	markOverCeiling      = "peer/over-ceiling"
+	markCopyDropped      = "peer/copy-dropped"
 	markRefusedUnlogged  = "peer/refused-unlogged"
 	markParked           = "peer/parked-for-space"
 	markEntriesDropped   = "peer/entries-dropped"
@@ -37,6 +39,8 @@ func Marks() []actors.Mark {
 		{Name: markSnapshotLost, Meaning: "the snapshot that a replica needed at startup was lost"},
 		{Name: markRestored, Meaning: "a fetched snapshot replaced the state machine"},
 		{Name: markRestoredInVain, Meaning: "the log had overtaken a fetched snapshot by the time the snapshot was loaded"},
+		{Name: markOverCeiling, Meaning: "a command added more data than its entry permitted, so the leader asked for disk space"},
+		{Name: markCopyDropped, Meaning: "a leader that was short of disk space did not log a second copy of a command"},
 		{Name: markRefusedUnlogged, Meaning: "a write was rejected without a log entry, because a disk had no space even for the entry"},
 		{Name: markParked, Meaning: "a write waited until its node had granted disk space for it"},
 		{Name: markEntriesDropped, Meaning: "a follower ignored entries for which its disk had no space"},

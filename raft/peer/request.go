@@ -29,8 +29,10 @@ type client struct {
 	turn         *waitlist.Turn // that the answer ends, or nil
 	pieceBytes   int            // see [message.Request.PieceBytes]
 
+	command []byte // as it was received, to propose it again
+	funds   funds
+
 	// Of a command for a [Locking] machine.
-	command   []byte // to propose it again
 	step      bool
 	metLock   bool
 	metLockAt time.Duration // for the first time
@@ -87,18 +89,28 @@ func (p *Peer) receiveRequest(ctx actors.Context, q message.Request, c client) {
 		p.pending.lastQuery++
 		p.pending.queries[p.pending.lastQuery] = query{client: c, body: q.Body}
 		p.input.Reads = append(p.input.Reads, p.pending.lastQuery)
-	case p.admitToDisk(ctx, &q, c):
-		if p.metered != nil && p.memoryFull() {
-			q.Body = p.metered.WithoutGrowth(q.Body)
-		}
-		if c.command, c.step = q.Body, step; step {
-			p.lockWaits.steps++
-		}
-		p.pending.proposers = append(p.pending.proposers, c)
-		p.input.Proposals = append(p.input.Proposals, raft.Proposal{After: q.Seen, Data: q.Body})
-		if release {
-			p.proposeAgain(ctx)
-		}
+	default:
+		c.command = q.Body
+		p.receiveCommand(ctx, q, c, step, release)
+	}
+}
+
+// receiveCommand proposes a command, unless it has to wait for disk space or is refused.
+func (p *Peer) receiveCommand(ctx actors.Context, q message.Request, c client, step, release bool) {
+	if !p.admitToDisk(ctx, &q, &c) {
+		return
+	}
+	if p.metered != nil && p.memoryFull() {
+		q.Body = p.metered.WithoutGrowth(q.Body)
+	}
+	c.step = step
+	if step {
+		p.lockWaits.steps++
+	}
+	p.pending.proposers = append(p.pending.proposers, c)
+	p.input.Proposals = append(p.input.Proposals, raft.Proposal{After: q.Seen, Data: p.withCeiling(q.Body, &c)})
+	if release {
+		p.proposeAgain(ctx)
 	}
 }
 
@@ -115,6 +127,7 @@ func refusal(format string, args ...any) message.Response {
 
 // respond completes and sends a response.
 func (p *Peer) respond(ctx actors.Context, c client, r message.Response) {
+	p.snapshots.space.releaseFunds(&c)
 	if c.ref == ctx.Self() {
 		p.ticked(r.Outcome)
 		return
@@ -174,7 +187,11 @@ func (p *Peer) completeCommand(ctx actors.Context, e raft.Entry, result []byte) 
 		"entry %d of term %d was applied while the fate of entry %d of term %d was awaited",
 		e.Index, e.Term, c.index, c.term)
 	p.pending.commands = p.pending.commands[1:]
+	if p.requestExcess(ctx, c.client, result) {
+		return
+	}
 	if p.metLock(result) {
+		p.snapshots.space.releaseFunds(&c.client)
 		p.awaitRelease(ctx, c.client)
 		return
 	}

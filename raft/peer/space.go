@@ -20,11 +20,23 @@ type Stored interface {
 	WithoutDiskGrowth(command []byte) (reduced []byte, onlyGrowth bool)
 }
 
+// A Capped [Stored] state machine can undo a command that adds more data than the disks have space for.
+type Capped interface {
+	// WithCeiling returns a command that has no effect if it adds data and takes SnapshotBytes above so many bytes. If
+	// the ceiling is final, the machine refuses what exceeds it. Otherwise the result reports an excess.
+	WithCeiling(command []byte, bytes int, final bool) []byte
+	// WithoutExcess takes out of a reduced command what it can tell would add more than so many bytes.
+	WithoutExcess(command []byte, headroom int) []byte
+	// Excess returns how many bytes the command of a result would have added, or zero if the command has run.
+	Excess(result []byte) int
+}
+
 // DiskLimits tells a peer how much it may write, and starts its reports of [DiskUse].
 type DiskLimits struct {
 	// Full are the nodes whose disk is full. The list is shared and never changed.
 	Full []FullDisk
-	// Share is how many bytes the replica may have in its log and not applied without a [SpaceRequest]. Zero is no limit.
+	// Share is how many bytes the replica may have in its log and not applied without a [SpaceRequest]. It is also how
+	// much data these entries may add. Zero is no limit.
 	Share int
 	// Hold makes the replica ask for every command, however short, because a snapshot needs the space that is left.
 	Hold bool
@@ -39,6 +51,8 @@ type FullDisk struct {
 	Exhausted bool
 	// Blocked says that the node cannot write at all.
 	Blocked bool
+	// Headroom is how much data a replica's entries may still add, as commands that drain a queue may have to.
+	Headroom int
 }
 
 // DiskUse tells the owner of a peer what its replica takes on the disk, and what a snapshot would change.
@@ -49,6 +63,8 @@ type DiskUse struct {
 	Log int
 	// Pending is what was admitted to the log and is not applied yet.
 	Pending int
+	// Unclaimed is how much more data than that the ceilings of the pending entries permit.
+	Unclaimed int
 	// Next is the length of the next snapshot, and Growth by how much that exceeds the newest one. Growth is
 	// negative after deletions.
 	Next, Growth int
@@ -61,6 +77,8 @@ type DiskUse struct {
 	Extra int
 	// Starved says that the replica needs a snapshot from its leader that has not fitted. It is reported after each try.
 	Starved bool
+	// Leads says that the replica is the leader, so that other nodes have to store what is pending, too.
+	Leads bool
 }
 
 // spaceState is what a peer knows about disk space.
@@ -76,6 +94,7 @@ type spaceState struct {
 	// restingAt is the applied index at which the disk use was last computed, if nothing was under way then. Else it is zero.
 	restingAt raft.Index
 
+	estimate      int // Stored.SnapshotBytes after the last entry
 	capturedBytes int // Stored.SnapshotBytes of the state in the newest snapshot
 	replacedBytes int // length of the snapshots before it that are still needed
 	releasedBytes int // and of those that are not, until they are removed
@@ -89,10 +108,11 @@ const (
 )
 
 func (p *Peer) estimateSnapshot() int {
-	if m := p.stored; m != nil {
-		return m.SnapshotBytes()
+	space := &p.snapshots.space
+	if m := p.stored; m != nil && !p.halfApplied() { // a job may still be undone
+		space.estimate = m.SnapshotBytes()
 	}
-	return 0
+	return space.estimate
 }
 
 // appliedData returns the length of the entries that were applied since the last capture began.
@@ -120,7 +140,7 @@ func (p *Peer) release(ctx actors.Context, bytes int) {
 // diskAtRest reports whether the disk use depends on nothing but the applied entries and the limits.
 func (p *Peer) diskAtRest() bool {
 	s, space := &p.snapshots, &p.snapshots.space
-	return !space.asked && !space.starved && space.pending == 0 && space.releasedBytes == 0 &&
+	return !space.asked && !space.starved && space.pending+space.funded == 0 && space.releasedBytes == 0 &&
 		s.capturing == nil && s.truncation.save == 0 && len(p.backlog.entries) == 0
 }
 
@@ -140,12 +160,13 @@ func (p *Peer) reportDiskUse(ctx actors.Context) {
 	}
 	space.retire(s.appliedData(), !p.running() || p.status.Last == p.applied)
 	estimate := p.estimateSnapshot()
-	u := DiskUse{Group: p.config.Group, Log: p.logBytes(), Pending: space.pending, Growth: estimate - space.capturedBytes}
+	u := DiskUse{Group: p.config.Group, Log: p.logBytes(), Pending: space.pending + space.funded, Growth: estimate - space.capturedBytes}
 	u.Growth = max(u.Growth, -s.newestBytes)
 	u.Next = max(estimate, s.newestBytes+u.Growth)
 	u.Debt = max(u.Growth, min(u.Log, estimate-s.newestBytes), 0)
 	if s.capturing != nil {
 		u.Busy, u.Extra = true, s.capturing.bytes
+		u.Debt = max(u.Debt, s.capturing.estimate-space.capturedBytes) // it holds what was deleted since it began
 	}
 	if s.truncation.save > 0 && p.running() {
 		u.Busy, u.Extra = true, u.Extra+space.replacedBytes
@@ -153,6 +174,7 @@ func (p *Peer) reportDiskUse(ctx actors.Context) {
 	if space.releasedBytes > 0 && p.running() {
 		u.Busy, u.Extra = true, u.Extra+space.releasedBytes
 	}
+	u.Leads, u.Unclaimed = p.leadingTerm() != 0, max(p.highestCeiling()-estimate-u.Pending, 0)
 	u.Starved = space.starved && p.applied == space.starvedAt
 	old := &space.reported
 	step := max(min(old.Log/8, cmp.Or(space.limits.Share, 4*mostUseStep)/4, mostUseStep), leastUseStep)
@@ -160,8 +182,10 @@ func (p *Peer) reportDiskUse(ctx actors.Context) {
 	if space.limits.Share == 0 {
 		u.Pending = 0 // nobody waits for space
 	}
-	if space.asked || u.Busy != old.Busy || u.Starved != old.Starved || moved(u.Log, old.Log) || moved(u.Next, old.Next) || u.Extra != old.Extra ||
-		moved(u.Pending, old.Pending) || u.Pending == 0 && old.Pending > 0 {
+	underWay := func(now, before int) bool { return moved(now, before) || (now == 0 && before > 0) }
+	stateChanged := u.Busy != old.Busy || u.Starved != old.Starved || u.Extra != old.Extra
+	sizeChanged := moved(u.Log, old.Log) || moved(u.Next, old.Next) || underWay(u.Pending, old.Pending) || underWay(u.Unclaimed, old.Unclaimed)
+	if space.asked || stateChanged || sizeChanged {
 		space.asked, space.reported = false, u
 		ctx.Send(p.config.Owner, u)
 	}

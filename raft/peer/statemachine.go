@@ -162,6 +162,7 @@ type capabilities struct {
 	metered    Metered
 	sliced     Sliced
 	stored     Stored
+	capped     Capped
 	awaitable  Awaitable
 	sequential Sequential
 	direct     DirectReader
@@ -178,6 +179,7 @@ func capabilitiesOf(m StateMachine) (c capabilities) {
 	c.metered, _ = m.(Metered)
 	c.sliced, _ = m.(Sliced)
 	c.stored, _ = m.(Stored)
+	c.capped, _ = m.(Capped)
 	c.awaitable, _ = m.(Awaitable)
 	c.sequential, _ = m.(Sequential)
 	c.direct, _ = m.(DirectReader)

@@ -105,6 +105,7 @@ func (mgr *Manager) startFetches(ctx actors.Context) {
 			mgr.fetches = slices.Delete(mgr.fetches, i, i+1)
 		default:
 			f.file = mgr.newFile(f.key, f)
+			f.file.use = fetchedFile
 			mgr.advanceFile(ctx, f.file)
 			f.progressed(ctx)
 			f.requestMore(ctx)
@@ -213,7 +214,7 @@ func (f *fetch) accept(ctx actors.Context, p *requestedPiece, m Piece) {
 // fits counts a piece, and reports whether the disk has space for it.
 func (f *fetch) fits(ctx actors.Context, bytes int) bool {
 	space := actors.SpaceOf(ctx.Disk())
-	if space.Capacity == 0 || space.Free >= int64(bytes) {
+	if space.Capacity == 0 || space.Free-f.manager.keepFree >= int64(bytes) {
 		return true
 	}
 	f.allowed -= bytes

@@ -17,16 +17,34 @@ import (
 // the file as it is known here.
 type file struct {
 	key
-	sealed   bool          // complete and durable; it never changes
-	stale    bool          // what is on the disk must be removed before anything else
-	busy     bool          // the disk is changing it
-	reads    int           // under way
-	damaged  bool          // sealed, but not all of it can be read
-	removing bool          // sealed, to be removed when no upload uses it
-	unused   bool          // found at the start, and not read or relied on since
+	sealed   bool // complete and durable; it never changes
+	stale    bool // what is on the disk must be removed before anything else
+	busy     bool // the disk is changing it
+	reads    int  // under way
+	damaged  bool // sealed, but not all of it can be read
+	removing bool // sealed, to be removed when no upload uses it
+	unused   bool // found at the start, and not read or relied on since
+	use      fileUse
 	pieces   int           // on the disk; 0 if unknown
+	bytes    int           // of its pieces; until all have been read, a file of an earlier process seems shorter
+	measured int           // pieces that bytes has counted
 	header   header        // of a sealed file; zero until it was read
 	pending  *pendingWrite // what is being written, or will be once the stale content is removed
+}
+
+// writer returns who is writing f, or nil.
+func (f *file) writer() fileWriter {
+	if f.pending == nil {
+		return nil
+	}
+	return f.pending.writer
+}
+
+// measure counts a piece that was written or read, if it is the next one.
+func (f *file) measure(number int, piece []byte) {
+	if number == f.measured {
+		f.bytes, f.measured = f.bytes+len(piece), f.measured+1
+	}
 }
 
 // readable reports whether f exists and is complete.
@@ -111,6 +129,7 @@ func (mgr *Manager) fileWritten(ctx actors.Context, m actors.FileWritten) {
 	default:
 		f.pieces++
 		assert(m.Pieces == f.pieces, "file %s has %d pieces after %d were written", m.File, m.Pieces, f.pieces)
+		f.measure(f.pieces-1, f.pending.pieces[0])
 		f.pending.pieces = f.pending.pieces[1:]
 		f.pending.writer.pieceWritten(ctx)
 	}
@@ -146,6 +165,9 @@ func (mgr *Manager) fileRemoved(ctx actors.Context, m actors.FileRemoved) {
 		ctx.Log().Warn("cannot remove a snapshot", "file", m.File, "err", m.Err)
 	}
 	*f = file{key: f.key, pending: f.pending}
+	if _, fetching := f.writer().(*fetch); fetching {
+		f.use = fetchedFile
+	}
 	mgr.advanceFile(ctx, f)
 }
 
@@ -258,6 +280,7 @@ func (mgr *Manager) fileRead(ctx actors.Context, m actors.FileRead) {
 	r.file.reads--
 	if m.Err == nil {
 		r.file.pieces = m.Pieces
+		r.file.measure(m.Piece, m.Data)
 	}
 	if errors.Is(m.Err, actors.ErrCorrupt) || errors.Is(m.Err, actors.ErrNoFile) {
 		mgr.fileDamaged(ctx, r.file, m.Err)

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"math/bits"
-	"slices"
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
@@ -65,6 +64,7 @@ type Manager struct {
 	fetches  []*fetch // in the order they were asked for; the first of them run, the others wait
 	backoffs map[raft.GroupID]backoff
 	reported Transfers
+	keepFree int64 // see [KeepFree]
 	timer    timer
 	ignored  uint64 // messages that no manager sends
 }
@@ -148,6 +148,8 @@ func (mgr *Manager) handle(ctx actors.Context, from actors.Ref, m actors.Message
 		mgr.drop(ctx, m)
 	case AwaitRemovals:
 		mgr.awaiting = append(mgr.awaiting, envelope{from, m})
+	case KeepFree:
+		mgr.keepFree = m.Bytes
 	case Trim:
 		mgr.trim(ctx, m)
 	case Fetch:
@@ -180,20 +182,6 @@ func (mgr *Manager) Flush(ctx actors.Context) {
 		deadline = min(deadline, f.deadline())
 	}
 	mgr.timer.set(ctx, deadline)
-}
-
-func (mgr *Manager) reportTransfers(ctx actors.Context) {
-	receiving := slices.ContainsFunc(mgr.running(), func(f *fetch) bool { return f.pieces > 0 })
-	m := Transfers{UseSpace: receiving || len(mgr.removals) > 0}
-	if mgr.reported.UseSpace {
-		for _, f := range mgr.files { // any order: only whether there is one counts
-			m.UseSpace = m.UseSpace || f.stale // the space is free only when the file is gone
-		}
-	}
-	if m != mgr.reported && mgr.config.Owner != (actors.Ref{}) && actors.SpaceOf(ctx.Disk()).Capacity > 0 {
-		mgr.reported = m
-		ctx.Send(mgr.config.Owner, m)
-	}
 }
 
 // A timer wakes a manager at its next deadline. If the deadline moves away, the timer is left

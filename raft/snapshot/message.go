@@ -152,9 +152,28 @@ type AwaitRemovals struct{ Group raft.GroupID }
 // RemovalsDone answers [AwaitRemovals].
 type RemovalsDone struct{}
 
-// Transfers tells the owner of a manager when transfers begin or cease to use disk space. A snapshot that is being
-// fetched uses some, and so does an obsolete one that is still being sent.
-type Transfers struct{ UseSpace bool }
+// Transfers reports to the owner of a manager how much disk space transfers use.
+type Transfers struct {
+	// UseSpace says that a snapshot is being fetched, or that an obsolete one is still being sent.
+	UseSpace bool
+	// Obsolete is the length of the snapshots that will be removed once they have been sent.
+	Obsolete int
+	// Fetched lists the snapshots that are being fetched, or wait to be installed. Unused elements are zero.
+	Fetched [maxReportedFetches]FetchedFile
+}
+
+// maxReportedFetches is far more than a node fetches at a time.
+const maxReportedFetches = 8
+
+// A FetchedFile is the part of a group's snapshot that has been fetched.
+type FetchedFile struct {
+	Group raft.GroupID
+	Bytes int
+}
+
+// KeepFree tells a manager how many bytes of the volume's free space fetches must leave, because the node needs them
+// for compaction. It has no answer.
+type KeepFree struct{ Bytes int64 }
 
 // Damaged tells the peer that said [Keep] that the snapshot is damaged: after a crash
 // this node could not restore from it, and no other node can fetch it now. It is said

@@ -144,6 +144,9 @@ func (mgr *Manager) keep(ctx actors.Context, from actors.Ref, m Keep) {
 			mgr.removeWhenUnused(ctx, f)
 		}
 	}
+	if f := mgr.files[base]; f != nil {
+		f.use = ownFile
+	}
 	mgr.logBases[m.Group] = logBase{base, from}
 	mgr.reportDamage(ctx, mgr.files[base]) // it may have been damaged before it became the base
 }
@@ -203,6 +206,7 @@ func (mgr *Manager) removeWhenUnused(ctx actors.Context, f *file) {
 	case f.readable() && !f.removing:
 		if mgr.uploads.uses(f.key) {
 			ctx.Mark(markPinned)
+			f.use = pinnedFile
 		}
 		f.removing = true
 		mgr.removals = append(mgr.removals, f)

@@ -1,0 +1,79 @@
+package peer
+
+import (
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/raft/message"
+)
+
+// While disk space is short, a leader gives each entry a ceiling for the size of the state: see [Capped]. The ceiling
+// is the present size, the replica's headroom, and what its node has granted to the commands in the log. A command that
+// needs more has no effect. The leader then requests the space, and proposes the command again.
+
+// funds are what a command may add to the state.
+type funds struct {
+	bytes   int  // that the node has granted for it
+	ceiling int  // of its entry
+	final   bool // there is no more space, so the state machine is to refuse what exceeds the ceiling
+}
+
+// leastHeadroom lets the commands run that are admitted beyond the share.
+const leastHeadroom = 2 * tinyBytes
+
+// headroom returns how much data the entries in the log may add without a grant.
+func (p *Peer) headroom() int {
+	if disks := p.disks(); disks.full {
+		return disks.headroom
+	}
+	return max(p.snapshots.space.limits.Share, leastHeadroom)
+}
+
+// withCeiling returns what to propose for an admitted command.
+func (p *Peer) withCeiling(command []byte, c *client) []byte {
+	s := &p.snapshots.space
+	if p.capped == nil || (s.limits.Share == 0 && c.funds == funds{}) {
+		return command
+	}
+	c.funds.ceiling = p.estimateSnapshot() + s.funded + p.headroom()
+	s.ceilings++
+	return p.capped.WithCeiling(command, c.funds.ceiling, c.funds.final)
+}
+
+// highestCeiling returns how large the commands in the log may make the state, or zero if none has a ceiling.
+func (p *Peer) highestCeiling() (bytes int) {
+	for i := 0; p.snapshots.space.ceilings > 0 && i < len(p.pending.commands); i++ {
+		bytes = max(bytes, p.pending.commands[i].client.funds.ceiling)
+	}
+	return bytes
+}
+
+// requestExcess reports whether a command has had no effect because of its ceiling. It then parks the command.
+func (p *Peer) requestExcess(ctx actors.Context, c client, result []byte) bool {
+	if p.capped == nil {
+		return false
+	}
+	excess := p.capped.Excess(result)
+	if excess == 0 {
+		return false
+	}
+	ctx.Mark(markOverCeiling)
+	p.snapshots.space.releaseFunds(&c)
+	if c.step {
+		c.step = false
+		p.lockWaits.steps--
+	}
+	purpose := NewGrowth
+	if c.funds.final { // only a piece is not refused by a final ceiling
+		purpose = Upload
+	}
+	p.parkCommand(ctx, message.Request{}, c, excess, purpose)
+	return true
+}
+
+// releaseFunds ends the grant of a command that has left the log.
+func (a *admission) releaseFunds(c *client) {
+	if c.funds.ceiling > 0 {
+		a.ceilings--
+	}
+	a.funded -= c.funds.bytes
+	c.funds.bytes, c.funds.ceiling = 0, 0
+}

@@ -1,0 +1,56 @@
+package snapshot_test
+
+import (
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/raft/snapshot"
+	"github.com/understudy-kv/understudy/sim"
+)
+
+func TestOwnerLearnsTheSpaceOfTransfers(t *testing.T) {
+	config := slow
+	config.Owner = actors.Ref{Name: "owner"}
+	l := newLab(t, 1, 2, config)
+	reported := map[actors.NodeID]snapshot.Transfers{}
+	l.Observe(sim.KindsOf(sim.Sent), func(e *sim.Event) {
+		if m, is := e.Message.(snapshot.Transfers); is {
+			reported[e.Node] = m
+		}
+	})
+	l.disks[1].Resize(1 << 20)
+	l.disks[2].Resize(1 << 20)
+	old, next := long(1, 7), long(1, 8)
+	l.capture(1, old)
+	l.capture(1, next)
+	l.order(2, old.fetch(1))
+	l.untilGiven(5)
+	l.order(1, next.keep())
+	l.untilGiven(8)
+	if obsolete, fetched := reported[1].Obsolete, reported[2].Fetched[0].Bytes; obsolete < len(old.bytes()) || fetched == 0 || fetched >= obsolete {
+		t.Errorf("during the transfer, %d bytes are obsolete and %d are fetched", obsolete, fetched)
+	}
+	await[snapshot.Fetched](l, 2)
+	l.Run(time.Second)
+	if fetched := reported[2].Fetched[0]; reported[1] != (snapshot.Transfers{}) || fetched.Group != 1 || fetched.Bytes < len(old.bytes()) {
+		t.Errorf("after the transfer, the reports are %+v", reported)
+	}
+	l.order(2, old.keep())
+	l.Run(time.Second)
+	if reported[2] != (snapshot.Transfers{}) {
+		t.Errorf("after the installation, the report is %+v", reported[2])
+	}
+}
+
+func TestFetchLeavesTheSpaceForCompaction(t *testing.T) {
+	l := newLab(t, 1, 2, slow)
+	s := long(1, 7)
+	l.capture(1, s)
+	l.disks[2].Resize(1 << 20)
+	l.order(2, snapshot.KeepFree{Bytes: 1<<20 - int64(len(s.bytes()))/2})
+	if f := l.fetch(2, 1, s); !errors.Is(f.Err, snapshot.ErrNoSpace) {
+		t.Errorf("fetching gave %+v", f)
+	}
+}
