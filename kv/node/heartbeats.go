@@ -51,8 +51,11 @@ type Heartbeat struct {
 	Full bool
 	// Disk is the state of the sender's disk if that is full. Then Full is set too, for earlier releases.
 	Disk wire.DiskState
-	// DiskCredit is about how many more bytes that disk takes until then; zero: plenty.
+	// DiskCredit is about how many more bytes that disk takes until it is full, or zero if it has plenty of space. On a
+	// full disk it is how much commands that mostly delete may still add.
 	DiskCredit uint64
+	// DiskSlack is how much the disk keeps for writes that are under way when it becomes full; zero if it has plenty of space.
+	DiskSlack uint64
 	// Level is the highest feature level that the sender's binary supports. Zero: an older release.
 	Level uint64
 	// Introduction holds the encoded runs that the sender has recorded of other members. It is sent while the
@@ -102,8 +105,7 @@ type heartbeats struct {
 	members   []member
 	positions map[actors.NodeID]int // in members
 	checked   time.Duration         // time of the last tick
-	full      bool                  // this node is
-	disk      diskState
+	capacity  capacity              // of this node
 
 	cluster   ring.Map
 	upgraded  upgraded        // as last reported to the owner
@@ -150,8 +152,7 @@ type member struct {
 	hearing       wire.Hearing
 	upgraded      bool   // its last heartbeat had an epoch
 	level         uint64 // that its binary supports
-	full          bool
-	disk          diskState
+	capacity      capacity
 	// knownOn is the id of the member's disk that holds a note about this node; zero until the
 	// member has said so. If wasNew is set, the member had not joined when it wrote the note.
 	knownOn diskID
@@ -218,10 +219,8 @@ func (h *heartbeats) Receive(ctx actors.Context, from actors.Ref, m actors.Messa
 		h.adopt(m, ctx.Now())
 	case mapSeen:
 		h.haltWithoutWitnesses(ctx, m.Map)
-	case memoryFull:
-		h.full = m.Full
-	case diskState:
-		h.setDisk(ctx, m)
+	case capacity:
+		h.setCapacity(ctx, m)
 	case Leave: // an operator who stops a node may be about to restore a snapshot of it
 		if h.runs.revised = true; h.started {
 			h.writeRevisions(ctx)
@@ -279,8 +278,7 @@ func (h *heartbeats) tick(ctx actors.Context) {
 		if !m.hearing.Silent && now-m.heard >= h.timeout {
 			ctx.Mark(markMemberSilent)
 			m.hearing.Silent = true
-			h.noteFull(ctx, m, false)
-			h.noteDisk(ctx, m, Heartbeat{})
+			h.noteCapacity(ctx, m, Heartbeat{})
 			ctx.Send(h.owner, peer.NodeLiveness{Node: m.id, Silent: true})
 		}
 		h.send(ctx, m.id)
@@ -314,12 +312,12 @@ func (h *heartbeats) send(ctx actors.Context, to actors.NodeID) {
 		Sequence:  h.sent,
 		PastRun:   uint64(cmp.Or(m.remembered, h.runs.previous())),
 		KnownRun:  uint64(h.runs.met[to]),
-		Full:      h.full || h.disk.State != wire.DiskOK,
-		Disk:      h.disk.State,
+		Full:      h.capacity.MemoryFull || h.capacity.Disk.State != wire.DiskOK,
+		Disk:      h.capacity.Disk.State,
 	}
 	revisions := h.runs.revisions
 	b.Revision, b.PastRevision, b.KnownRevision = revisions[runID(b.RunID)], revisions[runID(b.PastRun)], revisions[runID(b.KnownRun)]
-	b.DiskCredit, b.Introduction = h.disk.Credit, h.introduction(m)
+	b.DiskCredit, b.DiskSlack, b.Introduction = h.capacity.Disk.Credit, h.capacity.Disk.Slack, h.introduction(m)
 	if h.cluster.Elastic() {
 		b.Epoch, b.Deaf, b.Level = h.cluster.Epoch, m.hearing.Silent, h.maxLevel
 	}
@@ -379,8 +377,7 @@ func (h *heartbeats) recordContact(ctx actors.Context, m *member, b Heartbeat) {
 	m.hearing.Deaf = b.Deaf
 	m.upgraded = b.Epoch > 0
 	h.reportUpgraded(ctx)
-	h.noteDisk(ctx, m, b)
-	h.noteFull(ctx, m, b.Full && b.Disk == wire.DiskOK)
+	h.noteCapacity(ctx, m, b)
 	if m.run == b.RunID {
 		m.hearing.Count(m.heard-m.lastHeartbeat, h.interval)
 	}
@@ -448,6 +445,7 @@ func (b Heartbeat) AppendTo(buf []byte) []byte {
 	buf = field.AppendBool(buf, 9, b.Deaf)
 	buf = field.AppendNumber(buf, 20, uint64(b.Disk))
 	buf = field.AppendNumber(buf, 21, b.DiskCredit)
+	buf = field.AppendNumber(buf, 22, b.DiskSlack)
 	buf = field.AppendNumber(buf, 15, b.Level)
 	buf = field.AppendNumber(buf, 16, b.Revision)
 	buf = field.AppendNumber(buf, 17, b.PastRevision)
@@ -489,6 +487,8 @@ func DecodeHeartbeat(buf []byte) (Heartbeat, error) {
 			b.Disk = wire.DiskState(d.Byte())
 		case 21:
 			b.DiskCredit = d.Uint()
+		case 22:
+			b.DiskSlack = d.Uint()
 		case 15:
 			b.Level = d.Uint()
 		case 16:

@@ -130,6 +130,19 @@ func (m *machine) WithoutDiskGrowth(command []byte) ([]byte, bool) {
 	return m.store.WithoutDiskGrowth(command)
 }
 
+// WithCeiling implements [peer.Capped].
+func (m *machine) WithCeiling(command []byte, bytes int, final bool) []byte {
+	return m.store.WithCeiling(command, bytes, final)
+}
+
+// WithoutExcess implements [peer.Capped].
+func (m *machine) WithoutExcess(command []byte, headroom int) []byte {
+	return kv.WithoutExcess(command, headroom)
+}
+
+// Excess implements [peer.Capped].
+func (m *machine) Excess(result []byte) int { return kv.Excess(result) }
+
 // Bug implements [peer.Metered].
 func (m *machine) Bug() error { return m.store.Bug() }
 

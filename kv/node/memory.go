@@ -11,12 +11,6 @@ import (
 // A node whose stores together take [Config.MaxMemory] is full. Its heartbeats say so, because a write takes
 // memory on each replica: all partitions that it holds refuse to grow, wherever they are led.
 
-// memoryFull says whether a node is full. A node and its heartbeats tell each other of changes.
-type memoryFull struct {
-	Node actors.NodeID
-	Full bool
-}
-
 // fullWarningPause keeps a node that stays at its limit from filling the log.
 const fullWarningPause = time.Minute
 
@@ -41,34 +35,29 @@ func (n *Node) checkMemory(ctx actors.Context) {
 	for _, p := range n.peers {
 		used += p.memoryBytes
 	}
-	m := memoryFull{n.self, n.config.MaxMemory > 0 && used >= n.config.MaxMemory}
-	if m.Full == slices.Contains(n.full, n.self) {
+	full := n.config.MaxMemory > 0 && used >= n.config.MaxMemory
+	if full == n.capacity.MemoryFull {
 		return
 	}
-	if m.Full && ctx.Now() >= n.nextFullWarning {
+	if full && ctx.Now() >= n.nextFullWarning {
 		n.nextFullWarning = ctx.Now() + fullWarningPause
 		ctx.Log().Warn("keys and values have reached --max-memory: this node's partitions reject writes that need more memory", "MiB", used>>20)
 	}
-	ctx.Send(n.local(heartbeatsName), m)
-	n.setFull(ctx, m)
+	n.capacity.MemoryFull = full
+	ctx.Send(n.local(heartbeatsName), n.capacity)
+	n.setFull(ctx, n.capacity)
 }
 
-// setFull tells the peers that a node has become full, or is not any more.
-func (n *Node) setFull(ctx actors.Context, m memoryFull) {
-	n.full = slices.DeleteFunc(slices.Clone(n.full), func(id actors.NodeID) bool { return id == m.Node })
-	if m.Full {
-		n.full = append(n.full, m.Node)
+// setFull informs the peers if the memory of a node has become full, or is no longer full.
+func (n *Node) setFull(ctx actors.Context, c capacity) {
+	if c.MemoryFull == slices.Contains(n.full, c.Node) {
+		return
+	}
+	n.full = slices.DeleteFunc(slices.Clone(n.full), func(id actors.NodeID) bool { return id == c.Node })
+	if c.MemoryFull {
+		n.full = append(n.full, c.Node)
 	}
 	for _, p := range n.peers {
 		ctx.Send(p.ref, n.full)
-	}
-}
-
-// noteFull tells the owner of the heartbeats if a member has become full, or is not any more. One that is
-// silent is not: it must not stop the others.
-func (h *heartbeats) noteFull(ctx actors.Context, m *member, full bool) {
-	if m.full != full {
-		m.full = full
-		ctx.Send(h.owner, memoryFull{m.id, full})
 	}
 }

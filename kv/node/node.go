@@ -31,6 +31,7 @@ import (
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/internal/coordinator"
 	"github.com/understudy-kv/understudy/kv/internal/feed"
+	"github.com/understudy-kv/understudy/kv/internal/space"
 	"github.com/understudy-kv/understudy/kv/pubsub"
 	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/kv/wire"
@@ -157,7 +158,8 @@ type Node struct {
 	coordination    coordination
 	full            peer.FullNodes
 	nextFullWarning time.Duration
-	space           spaceKeeper
+	space           diskSpace
+	capacity        capacity // of this node
 	// handover is nil unless this node is going to be stopped.
 	handover *handover
 	// retired is why the node halts as soon as its disk has recorded that.
@@ -170,7 +172,6 @@ type hostedPeer struct {
 	ref         actors.Ref
 	log         peer.LogSize // as last reported
 	memoryBytes int          // likewise
-	disk        peer.DiskUse // likewise
 }
 
 // CaughtUp tells a node that its replicas have caught up with their leaders; [NodeStatus] then
@@ -227,9 +228,10 @@ func (n *Node) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 		n.logGrew(ctx, m)
 	case peer.MemoryUse:
 		n.memoryChanged(ctx, m)
-	case memoryFull:
+	case capacity:
 		n.setFull(ctx, m)
-	case spaceTick, diskState, peer.DiskUse, peer.SpaceRequest, journal.Size, snapshot.Transfers:
+		n.receiveSpace(ctx, m)
+	case spaceTick, peer.DiskUse, peer.SpaceRequest, journal.Size, snapshot.Transfers:
 		n.receiveSpace(ctx, m)
 	case peer.ClockOffset:
 		n.clock = m
@@ -295,6 +297,10 @@ func (n *Node) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 // is the one that other nodes know.
 func (n *Node) start(ctx actors.Context) {
 	n.self, n.startedAt = ctx.Self().Node, ctx.Now()
+	n.capacity.Node = n.self
+	n.space.planner = space.New(space.Config{
+		Self: n.self, Partitions: n.config.Map.Partitions(), PieceBytes: n.config.PieceBytes, GenerationBytes: n.config.GenerationBytes,
+	})
 	if n.mayServe(ctx, n.config.Map) {
 		n.updateMembers()
 		ctx.Spawn(heartbeatsName, newHeartbeats(ctx.Self(), n.config))
@@ -331,6 +337,7 @@ func (n *Node) startPeers(ctx actors.Context, m journal.Recovered) {
 		}
 	}
 	n.recovered = true
+	n.space.planner.Recovered()
 	for _, g := range n.toHost {
 		n.host(ctx, g)
 	}
@@ -398,6 +405,7 @@ func (n *Node) spawn(ctx actors.Context, group raft.GroupID, s raft.State) {
 	ref := ctx.Spawn(message.PeerName(group), peer.New(c))
 	i, _ := n.find(group)
 	n.peers = slices.Insert(n.peers, i, hostedPeer{group: group, ref: ref})
+	n.space.planner.AddReplica(group)
 	ctx.Send(ref, n.space.limits)
 	for _, id := range n.silent {
 		ctx.Send(ref, peer.NodeLiveness{Node: id, Silent: true, Unmet: n.unmet})
@@ -492,6 +500,7 @@ func (n *Node) peerRemoved(ctx actors.Context, from actors.Ref, m peer.Removed) 
 	}
 	ctx.Stop(from)
 	n.peers = slices.Delete(n.peers, i, i+1)
+	n.space.planner.RemoveReplica(m.Group)
 	n.addTombstone(ctx, m.Group, m.Tombstone)
 	if n.handover != nil {
 		n.handover.leaderChanged(ctx, peer.LeaderInfo{Group: m.Group, Leader: raft.Anyone}) // another node leads

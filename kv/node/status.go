@@ -122,7 +122,7 @@ func (n *Node) status() wire.NodeStatus {
 		Leaving:   n.handover != nil,
 		Stuck:     n.stuck,
 		Full:      slices.Contains(n.full, n.self),
-		Disk:      n.space.status,
+		Disk:      n.space.planner.Current().Status,
 		CaughtUp:  n.caughtUp,
 		MaxMemory: uint64(n.config.MaxMemory),
 	}

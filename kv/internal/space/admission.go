@@ -1,0 +1,146 @@
+package space
+
+import (
+	"slices"
+	"time"
+
+	"github.com/understudy-kv/understudy/raft/peer"
+)
+
+// A request waits for its answer.
+type request struct {
+	peer.SpaceRequest
+	at time.Duration // when it arrived
+}
+
+const (
+	// maxWait is how long a request waits for space that is being freed. It is shorter than a client's timeout.
+	maxWait = 2 * time.Second
+	// starvedTime is how long a node counts as starved after it has had no space for entries.
+	starvedTime = time.Second
+)
+
+// A verdict is what becomes of a request.
+type verdict uint8
+
+const (
+	granted   verdict = iota
+	denied            // there is no space
+	postponed         // space is being freed, and the request has waited too long for it
+	waiting
+)
+
+// Request takes the request of a replica. This or a later plan answers it.
+func (p *Planner) Request(now time.Duration, q peer.SpaceRequest) {
+	if p.replica(q.Group) != nil {
+		p.requests = append(p.requests, request{q, now})
+	}
+}
+
+// requested returns the bytes of the requests that wait.
+func (p *Planner) requested() (bytes int64) {
+	for i := range p.requests {
+		bytes += int64(p.requests[i].Bytes)
+	}
+	return bytes
+}
+
+// answerRequests answers the requests that need not wait any longer.
+func (p *Planner) answerRequests() {
+	if len(p.requests) == 0 {
+		return
+	}
+	window, led := p.cluster.window(), int64(0)
+	for i := range p.replicas {
+		if u := &p.replicas[i]; u.Leads {
+			led += int64(u.Pending)
+		}
+	}
+	p.requests = slices.DeleteFunc(p.requests, func(q request) bool {
+		late, bytes := p.now-q.at >= maxWait, int64(q.Bytes)
+		v := p.judge(&q, late)
+		if v == granted && q.For == peer.NewGrowth {
+			if window > 0 && led >= bytes && led+bytes > window && !late {
+				return false
+			}
+			led += bytes
+		}
+		switch isEntries := q.For == peer.AcceptedGrowth || q.For == peer.Essential; {
+		case v == waiting:
+			return false
+		case v == granted:
+			p.ledger.admit(p.replica(q.Group), q.Bytes)
+		case v == denied && isEntries:
+			p.starvedUntil = p.now + starvedTime
+		}
+		p.plan.Answers = append(p.plan.Answers, Answer{q.Group, peer.SpaceAnswer{Granted: v == granted, Busy: v == postponed}})
+		return true
+	})
+}
+
+// judge decides about a request. A late request does not wait any longer.
+func (p *Planner) judge(q *request, late bool) verdict {
+	l := &p.ledger
+	untilReclaimed := waiting
+	if late {
+		untilReclaimed = postponed
+	}
+	switch {
+	case p.exceedsFollower(q), q.For == peer.NewGrowth && p.isFull():
+		return denied
+	case l.Capacity == 0:
+		return granted
+	case p.mustHold(int64(q.Bytes)):
+		return untilReclaimed
+	}
+
+	bytes, cost := l.pending+int64(q.Bytes), p.costOfGrowth(q)
+	curable := l.reclaimable() > l.slack()/2
+	journalCanTake := bytes <= l.Available()-min(l.base(), l.Available())/2
+	var fits bool
+	switch {
+	case cost <= min(l.credit(), l.room()+l.slack()):
+		fits = true
+	case q.For == peer.Essential:
+		fits = journalCanTake
+	case q.For == peer.NoGrowth: // where compaction cannot help, only deletions can
+		fits = journalCanTake && int64(q.Bytes) <= max(l.journalRoom(), l.shortBytes())
+	case curable && p.reclaiming():
+		return untilReclaimed
+	case q.For == peer.Upload:
+		fits = 2*bytes <= l.spare() && cost <= l.room()+l.slack()
+	case q.For == peer.AcceptedGrowth:
+		fits = cost <= l.room()+l.slack()
+	case curable && !late: // the next pass is due
+		return waiting
+	default: // the last new write may reach into the slack, and so makes the node full
+		fits = 2*l.pending <= l.credit() && cost <= l.room()+l.slack()
+	}
+	switch {
+	case fits:
+		return granted
+	case !late && (l.pending+l.unclaimed > 0 || p.reclaiming()):
+		return waiting
+	}
+	return denied
+}
+
+// costOfGrowth returns how much room is gone if a request adds as much data as it is long, together with everything
+// that is under way.
+func (p *Planner) costOfGrowth(q *request) int64 {
+	after, u := p.ledger, *p.replica(q.Group)
+	after.admit(&u, q.Bytes)
+	return after.pendingCost() + after.overlap()
+}
+
+// mustHold reports whether so many more bytes must wait for a snapshot transfer, or for a compaction that is running or
+// can begin. Even deletions grow the journal, and a node whose journal has taken the space for its largest snapshot could
+// never recover.
+func (p *Planner) mustHold(bytes int64) bool {
+	l := &p.ledger
+	if l.Capacity == 0 || bytes <= l.journalRoom() {
+		return false
+	}
+	compactionHelps := !p.reclaimer.failed && l.log > l.shortBytes() && l.available() >= l.largest+l.base()/2
+	return p.reclaiming() || p.transfers.UseSpace || compactionHelps
+}

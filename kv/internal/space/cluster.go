@@ -1,0 +1,145 @@
+package space
+
+import (
+	"cmp"
+	"math/bits"
+	"slices"
+
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/kv/wire"
+	"github.com/understudy-kv/understudy/raft/peer"
+)
+
+// A Capacity is what a node reports to the others about its disk. A write takes space on every replica, so its leader
+// must know their capacities. The zero value means that the node has plenty of space, or is not heard from.
+type Capacity struct {
+	// State is DiskOK unless the disk is full.
+	State wire.DiskState
+	// Credit is the room for writes, or on a full disk the spare part of the slack. It is rounded down to a power of
+	// two, so that it rarely changes.
+	Credit uint64
+	// Slack is the size of the slack, or zero if the node runs a release that does not report it.
+	Slack uint64
+}
+
+func (c Capacity) isFull() bool { return c.State >= wire.DiskFull }
+
+// plentyBytes is a credit that the writes under way cannot use up.
+const plentyBytes = 4 << 30
+
+// A cluster holds the capacities of the nodes that lack plenty of space, including this node.
+type cluster struct {
+	members int
+	short   []member
+}
+
+type member struct {
+	id actors.NodeID
+	Capacity
+}
+
+// SetMembers reports the members of the cluster. The capacities of other nodes are forgotten.
+func (p *Planner) SetMembers(ids []actors.NodeID) {
+	p.cluster.members = len(ids)
+	p.cluster.short = slices.DeleteFunc(p.cluster.short, func(m member) bool { return !slices.Contains(ids, m.id) })
+}
+
+// ReportMember takes the capacity of another node.
+func (p *Planner) ReportMember(id actors.NodeID, c Capacity) { p.cluster.set(id, c) }
+
+func (c *cluster) set(id actors.NodeID, capacity Capacity) {
+	i := slices.IndexFunc(c.short, func(m member) bool { return m.id == id })
+	switch plenty := capacity == (Capacity{}); {
+	case i < 0 && !plenty:
+		c.short = append(c.short, member{id, capacity})
+	case i >= 0 && plenty:
+		c.short = slices.Delete(c.short, i, i+1)
+	case i >= 0:
+		c.short[i].Capacity = capacity
+	}
+}
+
+// capacity returns the capacity of this node.
+func (p *Planner) capacity() Capacity {
+	l := &p.ledger
+	if p.isFull() {
+		return Capacity{State: p.plan.Status.State, Credit: uint64(roundDown(l.spare())), Slack: uint64(l.slack())}
+	}
+	// The journal cannot use the space of temporary files before they are gone.
+	if credit := min(l.credit(), l.Available()-l.base()); l.Capacity > 0 && credit < plentyBytes {
+		return Capacity{Credit: uint64(roundDown(max(credit, 1))), Slack: uint64(l.slack())}
+	}
+	return Capacity{}
+}
+
+// roundDown returns the greatest power of two up to n, or zero if n is not positive.
+func roundDown(n int64) int64 {
+	if n <= 0 {
+		return 0
+	}
+	return 1 << (bits.Len64(uint64(n)) - 1)
+}
+
+// window returns how many bytes of new writes this node may have under way as a leader, or zero for any number. They go
+// to other nodes too, and so do the writes of all other leaders. Each byte may take space three times: in the journal,
+// in a snapshot, and beside the largest snapshot.
+func (c *cluster) window() int64 {
+	least := uint64(plentyBytes)
+	for _, m := range c.short {
+		if !m.isFull() {
+			least = min(least, m.Credit)
+		}
+	}
+	if least == plentyBytes {
+		return 0
+	}
+	return max(int64(least)/3/int64(max(c.members, 1)), 1)
+}
+
+// shareSpace sets the limits of the replicas. The shares are powers of two, so that they rarely change.
+func (p *Planner) shareSpace() {
+	l, partitions := &p.ledger, int64(p.config.Partitions)
+	limits := peer.DiskLimits{Full: p.plan.Limits.Full, Hold: l.Capacity > 0 && l.journalRoom() < 0}
+	window := p.cluster.window()
+	if p.isFull() {
+		window = max(min(l.slack(), l.Available())/32, 1)
+	}
+	if window > 0 {
+		window -= max(l.pending+p.requested()-window, 0) // long writes take the place of the shares
+		limits.Share = int(roundDown(max(window/partitions, 1)))
+	}
+	var full []peer.FullDisk
+	for _, m := range p.cluster.short {
+		if m.isFull() {
+			spare := min(int64(min(m.Credit, plentyBytes)), maxBase/2)
+			full = append(full, peer.FullDisk{
+				Node: m.id, Starved: m.State >= wire.DiskStarved, Exhausted: m.State >= wire.DiskExhausted,
+				Blocked: m.State >= wire.DiskBlocked, Headroom: int(spare / 4 / partitions),
+			})
+		}
+	}
+	if !slices.Equal(full, limits.Full) {
+		limits.Full = full
+	}
+	p.plan.Limits = limits
+}
+
+// exceedsFollower reports whether a command is too long for the node of another replica. A leader cannot take an entry
+// back, so an entry that its followers cannot store would block all commands behind it.
+func (p *Planner) exceedsFollower(q *request) bool {
+	bytes := uint64(q.Bytes)
+	return slices.ContainsFunc(p.cluster.short, func(m member) bool {
+		slack := cmp.Or(m.Slack, uint64(p.ledger.slack()))
+		switch {
+		case m.State >= wire.DiskBlocked || !slices.Contains(q.Followers, m.id):
+			return false
+		case !m.isFull():
+			return 2*bytes > m.Credit+slack
+		case q.For == peer.NewGrowth:
+			return true
+		case q.For == peer.Upload:
+			return 2*bytes > m.Credit
+		}
+		return bytes > m.Credit+min(slack, maxBase)/4
+	})
+}

@@ -1,0 +1,68 @@
+package space
+
+import (
+	"github.com/understudy-kv/understudy/kv/wire"
+	"github.com/understudy-kv/understudy/raft/peer"
+)
+
+// idleness tracks whether a node is idle, and what it could free then.
+type idleness struct {
+	tickBytes int64 // by which logs and states have changed since the last tick
+	ticks     int   // in a row in which little has changed
+
+	// Since the last plan with Shrunk.
+	peakBytes  int64 // of logs and states
+	churnBytes int64 // the sum of tickBytes
+}
+
+const (
+	// A node is idle after idleAfter ticks, in each of which less than one idlePart of what it could free has changed.
+	idleAfter = 8
+	idlePart  = 256
+	// restedAfter is how many such ticks must pass before a node frees what its next writes would need again: the
+	// memory of logs and garbage. A load that comes in bursts would otherwise pay for that after each pause.
+	restedAfter = 80
+	// maxIdleTickBytes limits that part, unless data was deleted. Otherwise a large node would count a steady load as
+	// idle, and its passes would multiply the cost of each write.
+	maxIdleTickBytes = 256 << 10
+	// maxIgnoredBytes is the most that an idle node does not bother to free.
+	maxIgnoredBytes = 4 << 20
+)
+
+// reclaimIfIdle begins a pass on an idle node that stores a quarter more than its data, as after many deletions, or
+// whose logs take that much memory. It also lets the process return the memory of deleted data, and the garbage that a
+// burst of writes has left.
+func (p *Planner) reclaimIfIdle() {
+	idle, l := &p.idleness, &p.ledger
+	held := l.data + l.log
+	idle.peakBytes = max(idle.peakBytes, held)
+	idle.churnBytes += idle.tickBytes
+	obsolete, unused := l.reclaimable()-l.grown, max(idle.peakBytes-held, idle.churnBytes)
+	idle.ticks++
+	if idle.tickBytes > max(min(max(obsolete, unused)/idlePart, maxIdleTickBytes), l.deleted/idlePart) {
+		idle.ticks = 0
+	}
+	idle.tickBytes = 0
+	if idle.ticks < idleAfter || p.reclaimer.pass != nil {
+		return
+	}
+
+	least := int64(min(p.config.GenerationBytes/4, maxIgnoredBytes))
+	if l.Capacity > 0 {
+		least = min(least, l.Capacity/16)
+	}
+	rested := idle.ticks >= restedAfter
+	if !rested {
+		unused = idle.peakBytes - held
+	}
+	if unused >= max(least, idle.peakBytes/8) {
+		idle.peakBytes, idle.churnBytes, p.plan.Shrunk = held, 0, true
+	}
+	// New data takes space twice while it moves from the journal to snapshots.
+	roomy := rested && p.plan.Status.State == wire.DiskOK
+	enough := max(least, l.data/4)
+	worthwhile := obsolete >= enough || (roomy && l.log >= enough)
+	if worthwhile && p.mayBeginPass() {
+		p.beginPass(Idle, func(u peer.DiskUse) bool { return u.Log-u.Growth > u.Next/8 || (roomy && u.Log > u.Next/8) })
+	}
+}

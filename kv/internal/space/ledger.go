@@ -1,0 +1,160 @@
+package space
+
+import (
+	"slices"
+
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/kv/wire"
+	"github.com/understudy-kv/understudy/raft/journal"
+	"github.com/understudy-kv/understudy/raft/peer"
+	"github.com/understudy-kv/understudy/raft/snapshot"
+)
+
+// A ledger accounts for the files of a node at one moment. All sizes are in bytes. The free space of the volume is
+// measured, so it covers every file, including the small ones that never go away. The other fields say which files
+// will grow and which will be removed.
+//
+// The ledger divides the available space like this:
+//
+//	room     new data may take it
+//	slack    for writes that are under way when the node becomes full, and for commands that add no data
+//	debt     for moving the data that is only in the journal into snapshots
+//	largest  for writing the largest snapshot beside its predecessor
+//	base     for deletions, votes and restarts when another program has filled the volume
+//
+// The room is negative once some of the slack is used.
+type ledger struct {
+	actors.Space
+
+	// Sums of the fields of [peer.DiskUse]. Grown and deleted are the sums of the positive and the negative Growth.
+	data, log, debt, grown, deleted, pending, unclaimed int64
+
+	largest      int64 // the longest next snapshot
+	largestAhead int64 // the same if everything that is pending adds as much data as it may
+	journal      int64 // the current generation
+
+	// These files are temporary.
+	copied      int64 // the journal's next generation
+	capturing   int64 // snapshots that are being written, and their predecessors until those are removed
+	transferred int64 // snapshots that are being fetched, and obsolete ones that are still being sent
+
+	captureTotal int64 // what capturing grows to
+	unwritten    int64 // the part of capturing that may not have reached the disk yet
+}
+
+// The base and the slack are each a sixteenth of the volume, up to these sizes.
+const (
+	maxBase  = 16 << 20
+	maxSlack = 256 << 20
+)
+
+// maxSnapshotReserve limits what the reserve file holds for the largest snapshot, beside the base.
+const maxSnapshotReserve = 256 << 20
+
+// lowBytes is the least room that gives no warning, unless that is more than a fifth of the volume.
+const lowBytes = 1 << 30
+
+func newLedger(volume actors.Space, j journal.Size, t snapshot.Transfers, replicas []peer.DiskUse, pieceBytes int) ledger {
+	l := ledger{Space: volume, journal: int64(j.Bytes), copied: int64(j.Extra), transferred: int64(t.Obsolete)}
+	for i := range replicas {
+		u := &replicas[i]
+		l.data += int64(u.Next)
+		l.log += int64(u.Log)
+		l.debt += int64(u.Debt)
+		l.grown += int64(max(u.Growth, 0))
+		l.deleted += int64(max(-u.Growth, 0))
+		l.pending += int64(u.Pending)
+		l.largest = max(l.largest, int64(u.Next))
+		l.unclaimed += int64(u.Unclaimed)
+		l.largestAhead = max(l.largestAhead, int64(u.Next+u.Pending+u.Unclaimed))
+		l.capturing += int64(u.Extra)
+		if u.Busy {
+			l.captureTotal += int64(max(u.Next, u.Extra))
+			l.unwritten += int64(min(u.Extra, pieceBytes))
+		}
+		// A fetched snapshot replaces the replica's state. Only what it has beyond that state is new data.
+		if f := slices.IndexFunc(t.Fetched[:], func(f snapshot.FetchedFile) bool { return f.Group == u.Group }); f >= 0 {
+			l.transferred += int64(min(t.Fetched[f].Bytes, u.Next))
+		}
+	}
+	return l
+}
+
+func (l *ledger) base() int64  { return min(l.Capacity/16, maxBase) }
+func (l *ledger) slack() int64 { return min(l.Capacity/16, maxSlack) }
+
+// shortBytes is the length of the longest command that is granted whenever the journal can take it. Logs that are
+// shorter together are not worth a compaction.
+func (l *ledger) shortBytes() int64 { return l.base() / 8 }
+
+// available returns the space that the node can use once its temporary files are gone. Transfers may take long, so
+// they count only as far as they occupy the space that is kept for the largest snapshot anyway.
+func (l *ledger) available() int64 {
+	return l.Available() + l.copied + l.capturing + min(l.transferred, l.largest)
+}
+
+// room returns the space that is not needed for anything else.
+func (l *ledger) room() int64 { return l.available() - l.base() - l.slack() - l.largest - l.debt }
+
+// reclaimable returns how much the room grows when all replicas take snapshots and the journal is compacted.
+func (l *ledger) reclaimable() int64 { return l.journal + l.deleted }
+
+// settledRoom returns the room after that.
+func (l *ledger) settledRoom() int64 { return l.room() + l.reclaimable() }
+
+// credit returns the room that writes may use. It includes some that is yet to be reclaimed, so that deletions count at
+// once.
+func (l *ledger) credit() int64 { return l.room() + min(l.reclaimable(), l.slack()/2) }
+
+// pendingCost returns how much room is gone if everything that is pending adds as much data as it may. Data counts
+// for the journal and for a snapshot, and once more if its replica is or becomes the largest.
+func (l *ledger) pendingCost() int64 { return 2*l.pending + l.unclaimed + l.largestAhead - l.largest }
+
+// admit records so many more pending bytes of a replica.
+func (l *ledger) admit(u *peer.DiskUse, bytes int) {
+	u.Pending += bytes
+	l.pending += int64(bytes)
+	l.largestAhead = max(l.largestAhead, int64(u.Next+u.Pending+u.Unclaimed))
+}
+
+// journalRoom returns how far commands that add no data may grow the journal. They may use the slack and a quarter of
+// the base. The next quarter absorbs the errors of estimates.
+func (l *ledger) journalRoom() int64 { return l.room() - l.pendingCost() + l.slack() + l.base()/4 }
+
+// canCompact reports whether the invariant of the package holds.
+func (l *ledger) canCompact() bool { return l.available() >= l.largest+l.debt+l.base()/2 }
+
+// spare returns the part of the slack that a full node still lets data take. Commands that drain a queue or a stream
+// may need a little. The rest of the slack is left to the journal.
+func (l *ledger) spare() int64 { return max(min(l.settledRoom(), 0)+l.slack()*3/4, 0) }
+
+// overlap returns how much more the temporary files take than the space that is kept for them.
+func (l *ledger) overlap() int64 {
+	snapshots := l.captureTotal + min(l.transferred, l.largest)
+	return l.copied + l.unwritten + max(snapshots-l.largest-l.debt, 0)
+}
+
+// state returns the state that follows an earlier one. A node that has no credit only until it has reclaimed its space
+// is not full. Its writes wait instead, so that the warning always comes before the first refusal.
+func (l *ledger) state(before wire.DiskState, mayReclaim bool) wire.DiskState {
+	low := min(l.Capacity/5, max(l.data, lowBytes))
+	if before >= wire.DiskLow {
+		low += low / 16
+	}
+	recovers := mayReclaim && l.canCompact() && l.settledRoom() > l.slack()
+	switch {
+	case l.Blocked:
+		return wire.DiskBlocked
+	case l.Capacity == 0:
+		return wire.DiskOK
+	case !recovers && l.available() < l.base()*3/4+min(l.largest, maxSnapshotReserve):
+		return wire.DiskExhausted
+	case !recovers && l.credit() < 0:
+		return wire.DiskFull
+	case before >= wire.DiskFull && l.credit() < l.slack()/8:
+		return wire.DiskFull
+	case l.settledRoom() < low:
+		return wire.DiskLow
+	}
+	return wire.DiskOK
+}

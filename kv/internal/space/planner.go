@@ -1,0 +1,250 @@
+// Package space decides how a node uses its disk. A [Planner] takes measurements, requests and the time. It returns the
+// state of the disk, the limits of the replicas, the answers to their requests, and the snapshots to take. It sends
+// nothing itself.
+//
+// Deleting a key frees no space by itself. The deletion is appended to the journal, and space returns only after the
+// partition has written a snapshot and the journal has been compacted. The planner therefore keeps this invariant:
+//
+//	After every grant, the volume has space for the largest snapshot, for moving all data that exists only in the
+//	journal into snapshots, and for the votes and deletions of a restarted node.
+//
+// Every write takes one of these ways through the planner:
+//
+//   - A command or an entry fits into its replica's share, or the replica sends a request (admission.go).
+//   - What a command adds beyond its own length is capped by the replica's headroom, or is requested as well.
+//   - A snapshot that frees space is scheduled when it fits (reclaim.go).
+//   - A snapshot that is being fetched leaves [Plan.KeepFree] untouched.
+//
+// Another program can take the free space, and a follower must store what its group cannot do without. These are the
+// only ways to break the invariant. The node is then full, and grants only short commands that add no data.
+package space
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/kv/wire"
+	"github.com/understudy-kv/understudy/raft"
+	"github.com/understudy-kv/understudy/raft/journal"
+	"github.com/understudy-kv/understudy/raft/peer"
+	"github.com/understudy-kv/understudy/raft/snapshot"
+)
+
+// TickInterval is the interval between the calls of [Planner.Tick].
+const TickInterval = 250 * time.Millisecond
+
+// fetchRetryTime is longer than the pause between two tries to fetch a snapshot.
+const fetchRetryTime = 10 * time.Second
+
+// A Config describes the node of a planner.
+type Config struct {
+	Self       actors.NodeID
+	Partitions int
+	// PieceBytes is how much of a snapshot is written at a time, and GenerationBytes is the journal's setting of that
+	// name. Zero selects the default of each.
+	PieceBytes, GenerationBytes int
+}
+
+// A Planner owns the disk space of one node. Report what has changed, and then call [Planner.Plan].
+type Planner struct {
+	config    Config
+	recovered bool
+
+	// The latest measurements.
+	replicas     []peer.DiskUse // sorted by group
+	journal      journal.Size
+	transfers    snapshot.Transfers
+	cluster      cluster
+	changedBytes int64 // of logs, states and snapshots, since the last plan
+
+	requests     []request     // that wait, the oldest first
+	starvedUntil time.Duration // see starvedTime
+	fetchFailed  time.Duration // for lack of space, the last time
+	reclaimer    reclaimer
+	idleness     idleness
+
+	// Of the last plan.
+	now    time.Duration
+	ledger ledger
+	plan   Plan
+}
+
+// A Plan holds the decisions of a planner.
+type Plan struct {
+	// These fields hold until the next plan.
+	Status   wire.DiskStatus
+	Capacity Capacity        // for the other nodes
+	Limits   peer.DiskLimits // for all replicas
+	Reserve  actors.Reserve  // for the disk; zero if the size of the volume is unknown
+	KeepFree snapshot.KeepFree
+
+	// The node carries these fields out once.
+	Answers   []Answer
+	Snapshots []raft.GroupID // to take now
+	Renew     bool           // compact the journal
+	Began     Cause          // of a pass that has begun
+	Shrunk    bool           // the idle node has let go of much memory, or has left much garbage
+}
+
+// An Answer is for the replica of a group.
+type Answer struct {
+	Group raft.GroupID
+	peer.SpaceAnswer
+}
+
+// New returns the planner of a node that has no replicas yet.
+func New(c Config) *Planner {
+	c.PieceBytes = cmp.Or(c.PieceBytes, snapshot.PieceBytes)
+	c.GenerationBytes = cmp.Or(c.GenerationBytes, journal.DefaultGenerationBytes)
+	return &Planner{config: c}
+}
+
+// Recovered reports that the node has read its journal and started its replicas. No space is reclaimed earlier.
+func (p *Planner) Recovered() { p.recovered = true }
+
+// AddReplica reports that the node has started a replica of a group.
+func (p *Planner) AddReplica(g raft.GroupID) {
+	if i, found := p.find(g); !found {
+		p.replicas = slices.Insert(p.replicas, i, peer.DiskUse{Group: g})
+	}
+}
+
+// RemoveReplica reports that the node no longer has a replica of a group.
+func (p *Planner) RemoveReplica(g raft.GroupID) {
+	if i, found := p.find(g); found {
+		p.replicas = slices.Delete(p.replicas, i, i+1)
+	}
+	p.requests = slices.DeleteFunc(p.requests, func(q request) bool { return q.Group == g })
+}
+
+func (p *Planner) find(g raft.GroupID) (int, bool) {
+	return slices.BinarySearchFunc(p.replicas, g, func(u peer.DiskUse, g raft.GroupID) int { return cmp.Compare(u.Group, g) })
+}
+
+// replica returns the last report of a replica, or nil.
+func (p *Planner) replica(g raft.GroupID) *peer.DiskUse {
+	if i, found := p.find(g); found {
+		return &p.replicas[i]
+	}
+	return nil
+}
+
+// ReportReplica takes the report of a replica. Reports are frequent, so it returns whether a new plan is due. That is
+// the case if something waits for the report, or as soon as a sixteenth of the credit may be gone.
+func (p *Planner) ReportReplica(now time.Duration, volume actors.Space, u peer.DiskUse) (due bool) {
+	known := p.replica(u.Group)
+	if known == nil {
+		return false
+	}
+	old := *known
+	*known = u
+	if u.Starved {
+		p.fetchFailed = now
+	}
+	// New entries may hide that a snapshot has shortened the log.
+	if replaced := old.Busy && u.Next-u.Growth != old.Next-old.Growth; replaced || u.Log < old.Log {
+		p.reclaimer.noteCompacted()
+	}
+	changed := int64(max(u.Log-old.Log, 0) + abs(u.Next-old.Next))
+	p.changedBytes += changed + int64(max(old.Extra-u.Extra, 0))
+	p.idleness.tickBytes += changed
+	if p.reclaimer.endsSnapshot(u) || len(p.requests) > 0 {
+		return true
+	}
+	taken := max(p.ledger.Available()-volume.Available(), 0)
+	return p.ledger.Capacity > 0 && taken+p.changedBytes > abs(p.ledger.credit())/16
+}
+
+// ReportJournal takes the size of the journal.
+func (p *Planner) ReportJournal(now time.Duration, size journal.Size) {
+	p.journal = size
+	if size.Renewed {
+		p.reclaimer.endPass(now, int64(size.Bytes), p.ledger.Available())
+	}
+}
+
+// ReportTransfers takes the space that snapshot transfers use.
+func (p *Planner) ReportTransfers(t snapshot.Transfers) {
+	p.transfers = t
+	if pass := p.reclaimer.pass; pass != nil {
+		pass.fair = false
+	}
+}
+
+// Plan decides with the latest reports and a measurement of the volume. Its result is valid until the next call.
+func (p *Planner) Plan(now time.Duration, volume actors.Space) *Plan {
+	p.measure(now, volume)
+	p.decide()
+	return &p.plan
+}
+
+// Tick is [Planner.Plan] for the regular calls, by which the planner also notices that its node is idle.
+func (p *Planner) Tick(now time.Duration, volume actors.Space) *Plan {
+	p.measure(now, volume)
+	p.reclaimIfIdle()
+	p.decide()
+	return &p.plan
+}
+
+// Current returns the last plan.
+func (p *Planner) Current() *Plan { return &p.plan }
+
+// measure begins a plan with the ledger, and with the state that follows from it.
+func (p *Planner) measure(now time.Duration, volume actors.Space) {
+	p.now, p.changedBytes = now, 0
+	p.ledger = newLedger(volume, p.journal, p.transfers, p.replicas, p.config.PieceBytes)
+	l, old := &p.ledger, p.plan
+	p.plan = Plan{Reserve: old.Reserve, KeepFree: old.KeepFree, Limits: old.Limits, Answers: old.Answers[:0], Snapshots: old.Snapshots[:0]}
+
+	status := wire.DiskStatus{Capacity: uint64(l.Capacity), Free: uint64(l.Free)}
+	status.State = l.state(old.Status.State, p.reclaiming() || p.mayBeginPass())
+	if p.starved() {
+		status.State = max(status.State, wire.DiskStarved)
+	}
+	if l.Capacity > 0 && status.State < wire.DiskFull {
+		status.Room = uint64(l.settledRoom())
+	}
+	p.plan.Status = status
+}
+
+func (p *Planner) decide() {
+	p.plan.Capacity = p.capacity()
+	p.cluster.set(p.config.Self, p.plan.Capacity)
+	p.sizeReserve()
+	p.reclaimIfShort()
+	p.advancePass()
+	p.answerRequests()
+	p.shareSpace()
+}
+
+func (p *Planner) isFull() bool { return p.plan.Status.State >= wire.DiskFull }
+
+// starved reports whether the node has recently had no space for something that a group needs it to store.
+func (p *Planner) starved() bool {
+	fetchFails := p.now-p.fetchFailed < fetchRetryTime && slices.ContainsFunc(p.replicas, func(u peer.DiskUse) bool { return u.Starved })
+	return fetchFails || p.now < p.starvedUntil
+}
+
+// sizeReserve decides what other programs and snapshot transfers must leave to compaction. The reserve gives nothing back
+// while the node is full or is still starting, because another program might take it.
+func (p *Planner) sizeReserve() {
+	l := &p.ledger
+	if l.Capacity == 0 {
+		return
+	}
+	reserve := actors.Reserve{Bytes: l.base() + min(l.largest, maxSnapshotReserve), ForLogs: l.base() / 2}
+	if !p.recovered || p.isFull() {
+		reserve.Bytes = max(reserve.Bytes, l.Reserved)
+	}
+	if abs(reserve.Bytes-p.plan.Reserve.Bytes) > reserve.Bytes/16 {
+		p.plan.Reserve = reserve
+	}
+	keep := l.debt + max(l.largest-maxSnapshotReserve, 0)
+	if abs(keep-p.plan.KeepFree.Bytes) > l.base()/8 || keep == 0 {
+		p.plan.KeepFree.Bytes = keep
+	}
+}
+
+func abs[N int | int64](n N) N { return max(n, -n) }

@@ -1,0 +1,145 @@
+package space
+
+import (
+	"flag"
+	"math/rand/v2"
+	"testing"
+
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/kv/wire"
+	"github.com/understudy-kv/understudy/raft/journal"
+	"github.com/understudy-kv/understudy/raft/peer"
+	"github.com/understudy-kv/understudy/raft/snapshot"
+)
+
+var seeds = flag.Uint64("seeds", 200, "number of random runs of TestNodeCanAlwaysRestartAndCompact")
+
+func TestNodeCanAlwaysRestartAndCompact(t *testing.T) {
+	granted, refused := 0, 0
+	for seed := range *seeds {
+		chance := rand.New(rand.NewPCG(seed, 0))
+		m := newModel(1<<(17+chance.IntN(14)), 1<<chance.IntN(5))
+		skew, deletes := chance.Float64(), chance.Float64()/4
+		for step := range 3000 {
+			m.step(chance, skew, deletes)
+			if err := m.survives(); err != nil {
+				t.Fatalf("seed %d, step %d, volume of %d bytes in state %v: %v", seed, step, m.capacity, m.plan.Status.State, err)
+			}
+		}
+		granted, refused = granted+m.granted, refused+m.refused
+
+		m.settle()
+		for _, r := range m.replicas {
+			m.submit(r, write{bytes: 100, growth: -r.state, purpose: peer.NoGrowth})
+		}
+		m.settle()
+		if state := m.plan.Status.State; !m.isEmpty() || state != wire.DiskOK || m.used() > m.capacity/4 {
+			t.Fatalf("seed %d: after deleting everything, the disk is %v and holds %d of %d bytes", seed, state, m.used(), m.capacity)
+		}
+	}
+	if least := int(*seeds); granted < least || refused < least {
+		t.Errorf("%d writes were granted and %d refused, so the runs do not reach the limit", granted, refused)
+	}
+}
+
+// In these cases the volume has 1,600 MB, so the base has 16 MiB and the slack 100 MB.
+const mb = 1_000_000
+
+// A situation is what a planner knows about a node with one replica.
+type situation struct {
+	available int64
+	replica   peer.DiskUse
+	journal   int
+	transfers snapshot.Transfers
+	follower  Capacity
+}
+
+func (s situation) volume() actors.Space { return actors.Space{Capacity: 1600 * mb, Free: s.available} }
+
+func (s situation) planner() *Planner {
+	p := New(Config{Self: 1, Partitions: 1})
+	p.SetMembers([]actors.NodeID{1, 2})
+	p.Recovered()
+	p.AddReplica(1)
+	s.replica.Group = 1
+	p.ReportReplica(0, s.volume(), s.replica)
+	p.ReportJournal(0, journal.Size{Bytes: s.journal})
+	p.ReportTransfers(s.transfers)
+	p.ReportMember(2, s.follower)
+	return p
+}
+
+func fetched(bytes int) (t snapshot.Transfers) {
+	t.UseSpace, t.Fetched[0] = true, snapshot.FetchedFile{Group: 1, Bytes: bytes}
+	return t
+}
+
+func TestStates(t *testing.T) {
+	data := peer.DiskUse{Next: 500 * mb}
+	for _, c := range []struct {
+		name string
+		situation
+		want wire.DiskState
+	}{
+		{"much room", situation{available: 1100 * mb, replica: data}, wire.DiskOK},
+		{"little room", situation{available: 700 * mb, replica: data}, wire.DiskLow},
+		{"the slack is in use", situation{available: 600 * mb, replica: data}, wire.DiskFull},
+		{"the base is in use", situation{available: 505 * mb / 2, replica: data}, wire.DiskExhausted},
+		{"a fetched snapshot is about to replace the data", situation{available: 600 * mb, replica: data, transfers: fetched(500 * mb)}, wire.DiskOK},
+		{"a fetched snapshot is new data", situation{available: 100 * mb, transfers: fetched(1500 * mb)}, wire.DiskFull},
+		{"an obsolete snapshot is being sent", situation{available: 600 * mb, replica: data, transfers: snapshot.Transfers{Obsolete: 500 * mb}}, wire.DiskOK},
+		{"the journal is obsolete", situation{available: 520 * mb, replica: data, journal: 580 * mb}, wire.DiskOK},
+		{"the journal is obsolete, but cannot be compacted", situation{available: 400 * mb, replica: data, journal: 700 * mb}, wire.DiskFull},
+	} {
+		if got := c.planner().Plan(0, c.volume()).Status.State; got != c.want {
+			t.Errorf("%s: the disk is %v, want %v", c.name, got, c.want)
+		}
+	}
+}
+
+func TestAnswers(t *testing.T) {
+	data := peer.DiskUse{Next: 500 * mb}
+	roomy := situation{available: 1100 * mb, replica: data}
+	full := situation{available: 600 * mb, replica: data}
+	compacting := situation{available: 512 * mb, replica: peer.DiskUse{Next: 500 * mb, Log: 90 * mb}, journal: 90 * mb}
+	crowded := situation{available: 100 * mb, replica: data}
+	fullFollower := situation{available: 1100 * mb, replica: data, follower: Capacity{State: wire.DiskFull, Credit: 16 * mb}}
+	smallFollower := situation{available: 1100 * mb, replica: data, follower: Capacity{Credit: 8 * mb, Slack: mb}}
+	for _, c := range []struct {
+		name string
+		situation
+		purpose peer.Purpose
+		bytes   int
+		want    peer.SpaceAnswer
+	}{
+		{"a write that fits", roomy, peer.NewGrowth, 100 * mb, peer.SpaceAnswer{Granted: true}},
+		{"a write whose snapshot would not fit", roomy, peer.NewGrowth, 250 * mb, peer.SpaceAnswer{}},
+		{"a write to a full disk", full, peer.NewGrowth, 1, peer.SpaceAnswer{}},
+		{"a write that the leader has accepted", full, peer.AcceptedGrowth, 10 * mb, peer.SpaceAnswer{Granted: true}},
+		{"a long deletion", full, peer.NoGrowth, 50 * mb, peer.SpaceAnswer{Granted: true}},
+		{"a deletion that would take the space of a snapshot", full, peer.NoGrowth, 200 * mb, peer.SpaceAnswer{}},
+		{"a piece of a deletion", full, peer.Upload, mb, peer.SpaceAnswer{Granted: true}},
+		{"pieces beyond the spare space", full, peer.Upload, 40 * mb, peer.SpaceAnswer{}},
+		{"a short command while a compaction needs the space", compacting, peer.NoGrowth, 100, peer.SpaceAnswer{Busy: true}},
+		{"a short deletion where compaction cannot help", crowded, peer.NoGrowth, 100, peer.SpaceAnswer{Granted: true}},
+		{"a long command there", crowded, peer.NoGrowth, 10 * mb, peer.SpaceAnswer{}},
+		{"entries that the group needs there", crowded, peer.Essential, 10 * mb, peer.SpaceAnswer{Granted: true}},
+		{"a write for a full follower", fullFollower, peer.NewGrowth, 1, peer.SpaceAnswer{}},
+		{"a write for a follower with a small volume", smallFollower, peer.NewGrowth, 10 * mb, peer.SpaceAnswer{}},
+		{"a short command for a full follower", fullFollower, peer.NoGrowth, mb, peer.SpaceAnswer{Granted: true}},
+		{"a long command for a full follower", fullFollower, peer.NoGrowth, 50 * mb, peer.SpaceAnswer{}},
+	} {
+		p := c.planner()
+		p.Request(0, peer.SpaceRequest{Group: 1, Bytes: c.bytes, For: c.purpose, Followers: []actors.NodeID{2}})
+		if got := p.Plan(maxWait, c.volume()).Answers; len(got) != 1 || got[0].SpaceAnswer != c.want {
+			t.Errorf("%s: the answers are %+v, want %+v", c.name, got, c.want)
+		}
+	}
+}
+
+func TestFetchLeavesSpaceForTheJournalsData(t *testing.T) {
+	s := situation{available: 1100 * mb, replica: peer.DiskUse{Next: 200 * mb, Growth: 200 * mb, Debt: 200 * mb, Log: 200 * mb}, journal: 200 * mb}
+	if got := s.planner().Plan(0, s.volume()).KeepFree.Bytes; got != 200*mb {
+		t.Errorf("fetches must leave %d bytes", got)
+	}
+}

@@ -1,0 +1,176 @@
+package space
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/understudy-kv/understudy/raft"
+	"github.com/understudy-kv/understudy/raft/peer"
+)
+
+// Snapshots and compactions are usually driven by writes. The planner also makes a pass over the replicas when space is
+// short, and when the node is idle. In a pass, replicas take snapshots, a few at a time, and then the journal is compacted.
+
+// A Cause says why a pass has begun.
+type Cause uint8
+
+// The causes.
+const (
+	Short Cause = iota + 1 // little space is left
+	Idle                   // an idle node has long logs or much obsolete data
+)
+
+const (
+	// passSnapshots is how many snapshots a pass takes at a time.
+	passSnapshots = 4
+	// confirmTimeout is how long a replica may take to begin its snapshot. A replica that does not run never begins.
+	confirmTimeout = time.Second
+	// passPause follows a pass that has achieved nothing.
+	passPause = 2 * time.Second
+)
+
+// A reclaimer is the state of the passes.
+type reclaimer struct {
+	pass        *pass // or nil
+	pausedUntil time.Duration
+	pausedWith  int64 // available bytes; clearly more end the pause
+	failed      bool  // the last pass was fair, and achieved nothing
+}
+
+type pass struct {
+	todo         []raft.GroupID
+	running      []passSnapshot
+	renewing     bool
+	journalBytes int64 // at its start
+	fair         bool  // it began with logs to replace, and no transfer has used space since
+	compacted    bool  // a log has become shorter since
+}
+
+// A passSnapshot is a snapshot that a pass has asked for.
+type passSnapshot struct {
+	group     raft.GroupID
+	bytes     int64
+	at        time.Duration
+	confirmed bool
+}
+
+// reclaiming reports whether space is being freed.
+func (p *Planner) reclaiming() bool {
+	return p.reclaimer.pass != nil || p.ledger.capturing+p.ledger.copied > 0
+}
+
+func (p *Planner) mayBeginPass() bool {
+	r := &p.reclaimer
+	rested := p.now >= r.pausedUntil || p.ledger.Available() > r.pausedWith+p.ledger.slack()
+	return p.recovered && r.pass == nil && rested
+}
+
+// reclaimIfShort begins a pass when that would double the room, so the journal shrinks with the free space. It also
+// begins one when writes wait for it, and when a fetch has found no space beside the debt.
+func (p *Planner) reclaimIfShort() {
+	l := &p.ledger
+	if l.Capacity == 0 || !p.mayBeginPass() {
+		return
+	}
+	requested, gain := p.requested(), l.reclaimable()
+	worthwhile := gain >= max(l.room()-3*(l.pending+requested), min(l.slack()/4, l.available()/8), 1)
+	needed := p.mustHold(requested) || (p.starved() && l.debt > l.shortBytes())
+	if !worthwhile && !needed {
+		return
+	}
+	// Data that moves from the journal to snapshots frees nothing until all of it has moved.
+	replaced := 0
+	for i := range p.replicas {
+		replaced = max(replaced, p.replicas[i].Next-p.replicas[i].Debt)
+	}
+	allFit := l.debt+int64(replaced) <= l.available()-l.base()/2
+	least := gain / int64(4*len(p.replicas)+1) // the logs that are copied instead are a quarter at most
+	p.beginPass(Short, func(u peer.DiskUse) bool {
+		return int64(u.Log+max(-u.Growth, 0)) > least && (allFit || u.Growth <= u.Log/8)
+	})
+}
+
+// beginPass plans snapshots of the replicas that wanted selects. The replicas that free most come first, and make space
+// for the others.
+func (p *Planner) beginPass(cause Cause, wanted func(peer.DiskUse) bool) {
+	uses := slices.DeleteFunc(slices.Clone(p.replicas), func(u peer.DiskUse) bool { return u.Log == 0 || !wanted(u) })
+	slices.SortStableFunc(uses, func(a, b peer.DiskUse) int { return cmp.Compare(a.Growth, b.Growth) })
+	next := &pass{journalBytes: p.ledger.journal, fair: p.ledger.log > p.ledger.shortBytes() && !p.transfers.UseSpace}
+	for _, u := range uses {
+		next.todo = append(next.todo, u.Group)
+	}
+	p.reclaimer.pass, p.plan.Began = next, cause
+}
+
+// advancePass asks for the next snapshots as far as they fit, and skips a snapshot that does not fit by itself. After the
+// last one, it asks for the compaction of the journal.
+func (p *Planner) advancePass() {
+	pass, l := p.reclaimer.pass, &p.ledger
+	if pass == nil || pass.renewing {
+		return
+	}
+	pass.running = slices.DeleteFunc(pass.running, func(s passSnapshot) bool {
+		u := p.replica(s.group)
+		return u == nil || (!u.Busy && p.now-s.at >= confirmTimeout)
+	})
+	left := l.Available()
+	for _, s := range pass.running {
+		left -= s.bytes
+	}
+	for ; len(pass.todo) > 0 && len(pass.running) < passSnapshots; pass.todo = pass.todo[1:] {
+		u := p.replica(pass.todo[0])
+		if u == nil {
+			continue
+		}
+		bytes, kept := int64(u.Next), l.base()+l.slack()+l.pending
+		alone := len(pass.running) == 0 && l.capturing == 0
+		if alone { // only a snapshot by itself may use the reserve
+			kept = p.plan.Reserve.KeptFrom(bytes)
+		}
+		if l.Capacity == 0 || bytes <= left-kept {
+			left -= bytes
+			pass.running = append(pass.running, passSnapshot{group: u.Group, bytes: bytes, at: p.now, confirmed: u.Busy})
+			p.plan.Snapshots = append(p.plan.Snapshots, u.Group)
+		} else if !alone {
+			return
+		}
+	}
+	if len(pass.todo)+len(pass.running) == 0 {
+		pass.renewing, p.plan.Renew = true, true
+	}
+}
+
+// noteCompacted records that a snapshot has replaced a log, after which a pass may achieve more.
+func (r *reclaimer) noteCompacted() {
+	r.pausedUntil, r.failed = 0, false
+	if r.pass != nil {
+		r.pass.compacted = true
+	}
+}
+
+// endsSnapshot takes the report of a replica, and returns whether it ends a snapshot of the pass.
+func (r *reclaimer) endsSnapshot(u peer.DiskUse) bool {
+	if r.pass == nil {
+		return false
+	}
+	i := slices.IndexFunc(r.pass.running, func(s passSnapshot) bool { return s.group == u.Group })
+	switch {
+	case i < 0:
+	case u.Busy:
+		r.pass.running[i].confirmed = true
+	case r.pass.running[i].confirmed || u.Log == 0:
+		r.pass.running = slices.Delete(r.pass.running, i, i+1)
+		return true
+	}
+	return false
+}
+
+// endPass ends the pass after the journal has been compacted, or has declined that.
+func (r *reclaimer) endPass(now time.Duration, journalBytes, available int64) {
+	inVain := !r.pass.compacted && journalBytes >= r.pass.journalBytes
+	if inVain {
+		r.pausedUntil, r.pausedWith = now+passPause, available
+	}
+	r.pass, r.failed = nil, inVain && r.pass.fair
+}

@@ -1,0 +1,43 @@
+package node
+
+import (
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/kv/internal/space"
+	"github.com/understudy-kv/understudy/kv/wire"
+)
+
+// A capacity says how much more a node can store. A write takes memory and disk space on every replica, so heartbeats
+// carry it to the leaders of the node's partitions. A node sends its own capacity to its heartbeats, and they send it
+// the capacities of the other members.
+type capacity struct {
+	Node       actors.NodeID
+	MemoryFull bool
+	Disk       space.Capacity
+}
+
+// capacityOf returns the capacity that a heartbeat reports.
+func capacityOf(id actors.NodeID, b Heartbeat) capacity {
+	disk := space.Capacity{State: b.Disk, Credit: b.DiskCredit, Slack: b.DiskSlack}
+	return capacity{Node: id, MemoryFull: b.Full && b.Disk == wire.DiskOK, Disk: disk}
+}
+
+// setCapacity takes the capacity of this node. The others are informed at once if the disk has changed its state or
+// has less credit.
+func (h *heartbeats) setCapacity(ctx actors.Context, c capacity) {
+	old := h.capacity.Disk
+	urgent := c.Disk.State != old.State || c.Disk.Credit < old.Credit
+	h.capacity = c
+	for i := 0; urgent && h.started && i < len(h.members); i++ {
+		h.send(ctx, h.members[i].id)
+	}
+}
+
+// noteCapacity informs the node if a heartbeat shows that the capacity of a member has changed. A member that is silent
+// counts as one with plenty of space, because it must not stop the others.
+func (h *heartbeats) noteCapacity(ctx actors.Context, m *member, b Heartbeat) {
+	c := capacityOf(m.id, b)
+	if c.MemoryFull != m.capacity.MemoryFull || c.Disk != m.capacity.Disk {
+		m.capacity = c
+		ctx.Send(h.owner, c)
+	}
+}
