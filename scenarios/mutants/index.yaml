@@ -306,6 +306,38 @@
   bug: a leader ignores a follower's full disk
   scenarios: [full-disks]
   checks: [disk-is-limited]
+- id: D08
+  bug: a script that first deletes something may add any amount of data to a full disk
+  scenarios: [full-disks]
+  checks: [disk-is-limited]
+- id: D09
+  bug: a script with flags writes to a full disk if its keys are in several partitions
+  scenarios: [full-disks]
+  checks: [disk-is-limited]
+- id: D10
+  bug: entries that have waited for disk space count as contact with the leader
+  package: raft/peer
+  checks: [TestEntriesThatWaitedForSpaceDoNotDelayElections]
+- id: D11
+  bug: cached scripts keep an emptied node full
+  package: kv
+  checks: [TestCachedScriptsGiveWay]
+- id: D12
+  bug: a snapshot that is being fetched counts twice
+  package: kv/internal/space
+  checks: [TestStates]
+- id: D13
+  bug: short commands take the space that a running compaction needs
+  package: kv/internal/space
+  checks: [TestNodeCanAlwaysRestartAndCompact]
+- id: D14
+  bug: every copy of a repeated command takes disk space
+  package: raft/peer
+  checks: [TestCopiesOfCommandAreLoggedOnce]
+- id: D15
+  bug: an upload that adds no data may take any amount of disk space
+  package: kv
+  checks: [TestUploadUnderCeiling]
 - id: M48.b
   bug: a replica that lost its log votes immediately
   source: 'dragonboat#256, rethinkdb#5289'

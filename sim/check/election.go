@@ -238,13 +238,6 @@ func (p *Protocol) mustBeFreeToVote(r *replica, m raft.Message) {
 	}
 }
 
-// SpaceGranted is told when a replica gets disk space. It may then handle entries that its leader sent earlier, as if
-// the network had delayed them.
-func (p *Protocol) SpaceGranted(id Group, n Node) {
-	r := p.replica(id, n)
-	r.leaderContact, r.waitsSince = p.now(), p.now()
-}
-
 // mustHaveReasonToRefuse demands a reason for a vote or pre-vote that is refused: where few
 // replicas are left, one that refuses without reason is enough for a group without leader.
 func (p *Protocol) mustHaveReasonToRefuse(r *replica, m raft.Message) {

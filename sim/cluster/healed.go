@@ -65,7 +65,10 @@ func (r *run) probe(partition int, until time.Duration, writable map[int]bool) {
 		return
 	}
 	op := kv.Op{Kind: kv.Put, Key: r.keyIn(partition), Value: []byte("alive")}
-	if slices.ContainsFunc(r.servers, r.mayBeFull) { // such a node may refuse data, but never a deletion
+	holds := func(n actors.NodeID) bool {
+		return r.monitor.consensus.Configuration(groupAt(partition)).Has(check.Node(n))
+	}
+	if slices.ContainsFunc(r.servers, func(n actors.NodeID) bool { return holds(n) && r.mayBeFull(n) }) { // such a node may refuse data, but never a deletion
 		op = kv.Op{Kind: kv.Delete, Key: op.Key}
 	}
 	r.world.Send(r.clients[0], router.Submit{Calls: []*router.Call{{
@@ -74,8 +77,10 @@ func (r *run) probe(partition int, until time.Duration, writable map[int]bool) {
 		Done: func(c *router.Call) {
 			var failure *router.Error
 			switch {
-			case c.Err == nil:
+			case c.Err == nil && c.Results[0].Code != kv.DiskFull:
 				writable[partition] = true
+			case c.Err == nil:
+				r.world.After(probeAgain, func() { r.probe(partition, until, writable) })
 			case !errors.As(c.Err, &failure) || failure.Code == router.Invalid:
 				r.fail(check.Progress, fmt.Sprintf("a write to partition %d was rejected: %v", partition, c.Err))
 			default:

@@ -219,10 +219,6 @@ func (o *monitor) sent(e *sim.Event) {
 		if g, isPeer := message.GroupOf(e.To.Name); isPeer {
 			o.protocol.HintReceived(check.Group(g), check.Node(e.Node), check.Node(m.Node))
 		}
-	case peer.SpaceAnswer:
-		if m.Granted {
-			o.protocol.SpaceGranted(groupOf(e.To.Name), check.Node(e.Node))
-		}
 	case node.Left:
 		o.protocol.LeadershipHandedOver(check.Node(e.Node), m.Kept)
 	case snapshot.PieceRequest, snapshot.Piece:

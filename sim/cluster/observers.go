@@ -29,6 +29,7 @@ type store interface {
 	peer.Expiring
 	peer.Metered
 	peer.Stored
+	peer.Capped
 	peer.Awaitable
 	peer.Conditional
 	peer.Sliced

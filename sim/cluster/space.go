@@ -11,7 +11,6 @@ import (
 	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft/message"
-	"github.com/understudy-kv/understudy/raft/peer"
 	"github.com/understudy-kv/understudy/sim"
 	"github.com/understudy-kv/understudy/sim/check"
 	"github.com/understudy-kv/understudy/sim/plan"
@@ -33,29 +32,15 @@ func (r *run) volumeOf(n actors.NodeID) int64 {
 	return int64(r.plan.Volume())
 }
 
-// mayBeFull reports whether a server may have to refuse data: its own files take half of its volume, or they leave no
-// space for the estimate of its largest snapshot and for the eighth that a node keeps free.
-func (r *run) mayBeFull(n actors.NodeID) bool {
-	if r.plan.Volume() == 0 || r.disks[n] == nil {
-		return false
-	}
-	used, largest, volume := int(r.disks[n].Used()), 0, int(r.volumeOf(n))
-	for p := range r.places.Partitions() {
-		if store, is := r.monitor.newest[groupAt(p)].(peer.Stored); is && r.monitor.consensus.Configuration(groupAt(p)).Has(check.Node(n)) {
-			largest = max(largest, store.SnapshotBytes())
-		}
-	}
-	return max(used, largest) > volume/2 || used+largest > volume-volume/8
-}
-
 // A filling is the trial of full disks on a healed cluster.
 type filling struct {
 	*run
-	value         []byte
+	valueBytes    int
 	stored        [][]byte // keys whose write was acknowledged
 	keys          int      // that were tried
 	blockedBefore int      // by the faults of the plan
 	keysAtWarning int
+	writes        uint64
 	refused       int
 	unlogged      int                              // refusals that leaders sent without a log entry
 	states        map[actors.NodeID]wire.DiskState // as last reported
@@ -80,7 +65,7 @@ func (r *run) checkFullDisks() {
 	if r.plan.Limits.Memory > 0 { // which would refuse the writes first
 		return
 	}
-	f := &filling{run: r, value: make([]byte, r.plan.Volume()/valuesPerVolume), states: map[actors.NodeID]wire.DiskState{}}
+	f := &filling{run: r, valueBytes: r.plan.Volume() / valuesPerVolume, states: map[actors.NodeID]wire.DiskState{}}
 	r.world.Observe(sim.KindsOf(sim.Sent), func(e *sim.Event) {
 		switch m := e.Message.(type) {
 		case wire.NodeStatus:
@@ -92,7 +77,7 @@ func (r *run) checkFullDisks() {
 		}
 	})
 	for _, step := range []func(){
-		f.empty, f.fillUntilWarned, f.fillUntilRefused, f.keepWriting, f.restartAll, f.deleteHalf,
+		f.empty, f.fillUntilWarned, f.fillUntilRefused, f.keepWriting, f.writeInEveryWay, f.restartAll, f.deleteHalf,
 		f.empty, f.returnToTooMuch, f.empty, f.checkNoLogWaited, f.crowdOne,
 	} {
 		if len(r.violations) == 0 && !r.over() {
@@ -167,30 +152,37 @@ func (f *filling) empty() {
 
 func (f *filling) demandGrowth(after string) {
 	for p := range f.plan.Cluster.Partitions {
-		if !f.eventually(healLimit, func() bool { return f.put(nil, f.keyIn(p)) != nil }) {
+		if !f.eventually(healLimit, func() bool { return f.putEmpty(f.keyIn(p)) }) {
 			f.failf(check.DiskLimited, "%v still rejects writes that add data %v after %s", groupAt(p), healLimit, after)
 		}
 	}
 }
 
-// put writes a value to some keys at once, counts the refusals, and returns the keys that were acknowledged.
-func (f *filling) put(value []byte, keys ...[]byte) (stored [][]byte) {
+// putEmpty writes an empty value, and reports whether that was acknowledged.
+func (f *filling) putEmpty(key []byte) bool { return f.put(ways[:1], 0, key) != nil }
+
+// put writes so many bytes to some keys at once, each in one of some ways. It counts the refusals, and returns the keys
+// that were acknowledged.
+func (f *filling) put(among []way, bytes int, keys ...[]byte) (stored [][]byte) {
 	waiting, unlogged, uploadTime := len(keys), f.unlogged, time.Duration(0)
 	if piece := f.plan.Limits.Message; piece > 0 {
-		uploadTime = time.Duration(len(keys)*(len(value)/piece)) * pieceTime
+		uploadTime = time.Duration(len(keys)*(bytes/piece)) * pieceTime
 	}
 	for i, key := range keys {
-		call := &router.Call{Ops: []kv.Op{{Kind: kv.Put, Key: key, Value: value}}, Timeout: refusalTimeout + uploadTime}
+		f.writes++
+		w := among[f.world.Stream("way", f.writes).IntN(len(among))]
+		call := f.write(w, key, bytes)
+		call.Timeout = refusalTimeout + uploadTime
 		call.Done = func(c *router.Call) {
 			switch waiting--; {
-			case errors.Is(c.Err, router.ErrDiskFull), c.Err == nil && c.Results[0].Code == kv.DiskFull:
+			case errors.Is(c.Err, router.ErrDiskFull), c.Err == nil && outcomeOf(c.Results) == kv.DiskFull:
 				f.refused++
 			case errors.Is(c.Err, router.ErrUnknown) && f.unlogged > unlogged && f.plan.Network.Duplicate > 0:
 				f.refused++ // the client cannot rule out that another copy of its request was accepted
-			case c.Err == nil && c.Results[0].Code == kv.OK:
+			case c.Err == nil && outcomeOf(c.Results) == kv.OK:
 				stored = append(stored, key)
 			case c.Err == nil:
-				f.failf(check.DiskLimited, "a write to a nearly full disk returned %v", c.Results[0].Code)
+				f.failf(check.DiskLimited, "%s on a nearly full disk returned %v", w.name, c.Results)
 			}
 		}
 		f.world.Send(f.clients[i%len(f.clients)], router.Submit{Calls: []*router.Call{call}})
@@ -208,25 +200,22 @@ func (f *filling) fill(n int) bool {
 		keys[i] = fillingKey(f.keys)
 		f.keys++
 	}
-	f.stored = append(f.stored, f.put(f.value, keys...)...)
+	f.stored = append(f.stored, f.put(f.usableWays(), f.valueBytes, keys...)...)
 	if f.keys > 2*largerVolumes*valuesPerVolume*len(f.servers)+10*burstWrites {
 		f.failf(check.DiskLimited, "%d writes of %d bytes (%d acknowledged) did not cause both a disk space warning and a rejected write",
-			f.keys, len(f.value), len(f.stored))
+			f.keys, f.valueBytes, len(f.stored))
 	}
 	return len(f.violations) == 0 && !f.over()
 }
 
 func (f *filling) fillUntilWarned() {
 	f.blockedBefore = f.blockings()
-	first := f.keys
 	for f.refused = 0; f.refused == 0 && f.worstState() == wire.DiskOK && f.fill(1); {
 		f.waitFor(f.converged, healLimit) // a replica that lags cannot know what is coming
 		f.checkNoLogWaited()
 	}
 	f.keysAtWarning = f.keys
-	// A write that has timed out was sent many times. Its copies are a burst, which may outrun the warning.
-	oneByOne := f.keys-first == len(f.stored)+f.refused
-	if oneByOne && (f.refused > 0 || f.worstState() > wire.DiskLow) {
+	if f.refused > 0 || f.worstState() > wire.DiskLow {
 		f.failf(check.DiskLimited, "a disk filled up before any node warned about it")
 	}
 }
@@ -240,7 +229,29 @@ func (f *filling) fillUntilRefused() {
 func (f *filling) keepWriting() {
 	const entryBytes = 100 // at least, with its share of a record
 	for i, end := 0, f.world.Now()+healLimit; i < f.plan.Volume()/4/entryBytes && f.world.Now() < end && !f.over(); i++ {
-		f.put(nil, f.stored[0])
+		f.putEmpty(f.stored[0])
+	}
+}
+
+// writeInEveryWay tries to take the space that full nodes keep for compaction. Then it demands that each node could
+// still replace its largest snapshot.
+func (f *filling) writeInEveryWay() {
+	const writesPerWay = 4
+	for _, w := range f.usableWays() {
+		keys := make([][]byte, writesPerWay)
+		for i := range keys {
+			keys[i] = fillingKey(f.keys)
+			f.keys++
+		}
+		f.stored = append(f.stored, f.put([]way{w}, f.valueBytes, keys...)...)
+	}
+	if !f.waitFor(f.converged, refusalTimeout) { // a starved replica does not hold the data
+		return
+	}
+	for _, n := range f.running() {
+		if needed, volume := f.neededBytes(n), f.volumeOf(n); needed > volume-volume/32 {
+			f.failf(check.DiskLimited, "node %v needs %d of its %d bytes to store its data and to replace a snapshot", n, needed, volume)
+		}
 	}
 }
 
@@ -287,11 +298,20 @@ func (f *filling) crowdOne() {
 	var lifts []func()
 	refuses := func() bool {
 		lifts = append(lifts, f.disks[n].Occupy(0)) // the node may have freed more
-		f.put(nil, key)
+		f.putEmpty(key)
 		return f.refused > 0
 	}
 	if f.refused = 0; !f.eventually(healLimit, refuses) {
 		f.failf(check.DiskLimited, "%v still accepts writes that add data %v after the volume of node %v was filled", groupAt(0), healLimit, n)
+	}
+	for _, w := range f.usableWays() {
+		refused := func() bool {
+			lifts = append(lifts, f.disks[n].Occupy(0))
+			return f.put([]way{w}, 1, key) == nil
+		}
+		if w.refusedWhenFull && !f.eventually(refusalTimeout, refused) {
+			f.failf(check.DiskLimited, "%s still adds data although the volume of node %v is full", w.name, n)
+		}
 	}
 	f.insist(check.DiskLimited, 0, kv.Op{Kind: kv.Exists, Key: key}, kv.OK)
 	f.insist(check.DiskLimited, 0, kv.Op{Kind: kv.Delete, Key: key}, kv.OK)

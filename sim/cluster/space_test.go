@@ -124,7 +124,7 @@ func TestShortCommandsLeaveSpaceForSnapshots(t *testing.T) {
 func deleteOnFullVolumes(t *testing.T, p plan.Plan) {
 	p.Strikes, p.Work.Clients, p.Cluster.Partitions = nil, 1, 1
 	p.Duration, p.Disk.Sync, p.Limits = time.Millisecond, 10*time.Millisecond, plan.Limits{Volume: 200_000, Piece: 1000, Batch: 1000}
-	f := &filling{run: newRun(p), value: make([]byte, p.Volume()/valuesPerVolume)}
+	f := &filling{run: newRun(p), valueBytes: p.Volume() / valuesPerVolume}
 	f.build(nil)
 	defer f.world.Close()
 	f.world.RunUntil(f.over, 5*time.Second)

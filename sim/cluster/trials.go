@@ -20,13 +20,20 @@ const trialPause = 250 * time.Millisecond
 // ask has a client do one operation, and waits for the result. That is zero if the call fails, as it may where
 // sessions are short. The partition counts for an operation without a key.
 func (r *run) ask(partition int, op kv.Op) kv.Result {
-	done := false
-	c := &router.Call{Ops: []kv.Op{op}, Partition: partition, Timeout: healLimit, Done: func(*router.Call) { done = true }}
-	r.world.Send(r.clients[0], router.Submit{Calls: []*router.Call{c}})
-	if r.waitFor(func() bool { return done }, healLimit); len(c.Results) == 0 {
+	results := r.call(&router.Call{Ops: []kv.Op{op}, Partition: partition})
+	if len(results) == 0 {
 		return kv.Result{}
 	}
-	return c.Results[0]
+	return results[0]
+}
+
+// call has a client make a call, and waits for its results.
+func (r *run) call(c *router.Call) []kv.Result {
+	done := false
+	c.Timeout, c.Done = healLimit, func(*router.Call) { done = true }
+	r.world.Send(r.clients[0], router.Submit{Calls: []*router.Call{c}})
+	r.waitFor(func() bool { return done }, healLimit)
+	return c.Results
 }
 
 // eventually reports whether a condition, which may let the world run, comes true in time.
@@ -46,15 +53,10 @@ func (r *run) insist(rule string, partition int, op kv.Op, code kv.Code) {
 	}
 }
 
-// clearStores deletes all keys. On small volumes it also deletes the cached scripts, which snapshots hold.
+// clearStores deletes all keys.
 func (r *run) clearStores(rule string) {
 	for p := range r.plan.Cluster.Partitions {
 		r.insist(rule, p, kv.Op{Kind: kv.Clear}, kv.OK)
-	}
-	for p := range r.plan.Cluster.Partitions {
-		if store := r.monitor.newest[groupAt(p)]; r.plan.Volume() > 0 && store != nil && store.Summary().Level >= kv.ApplicationLevel {
-			r.insist(rule, p, kv.Op{Kind: kv.FlushScripts}, kv.OK)
-		}
 	}
 }
 
@@ -120,8 +122,35 @@ func (r *run) checkMemoryLimit() {
 		fill, grow := kv.Op{Kind: kv.Overwrite, Key: key, Offset: int64(limit), Value: key}, kv.Op{Kind: kv.Append, Key: key}
 		r.insist(check.MemoryLimited, p, grow, kv.OK)
 		r.insist(check.MemoryLimited, p, fill, kv.OutOfMemory)
+		r.writeToFullMemory(p)
 		r.insist(check.MemoryLimited, p, kv.Op{Kind: kv.Delete, Key: key}, kv.OK)
 		r.insist(check.MemoryLimited, p, grow, kv.OK)
+	}
+}
+
+// writeToFullMemory demands that a full partition refuses every way to add data, except those that Redis permits.
+func (r *run) writeToFullMemory(partition int) {
+	key := []byte("{" + string(r.keyIn(partition)) + "}more")
+	for _, w := range r.usableWays() {
+		want := kv.OutOfMemory
+		if w.passesMemoryLimit {
+			want = kv.OK
+		}
+		got := kv.Code(0)
+		answered := func() bool {
+			if results := r.call(r.write(w, key, 1)); len(results) > 0 {
+				got = outcomeOf(results)
+			}
+			return got != 0 && got != kv.DiskFull
+		}
+		// A small volume may refuse the write first. A script that is uploaded in pieces is refused with its first piece.
+		if !r.eventually(healLimit, answered) || r.over() {
+			return
+		}
+		if got != want && !(got == kv.OutOfMemory && r.plan.Limits.Message > 0) {
+			r.failf(check.MemoryLimited, "%s returned %v instead of %v while the memory of %v was full", w.name, got, want, groupAt(partition))
+		}
+		r.insist(check.MemoryLimited, partition, kv.Op{Kind: kv.Delete, Key: key}, kv.OK)
 	}
 }
 
