@@ -287,6 +287,7 @@ func TestCodeAtDeadline(t *testing.T) {
 		{"write, refused each time", put("k"), []func(*harness, request){notLeader}, true, Unavailable},
 		{"write, overloaded each time", put("k"), []func(*harness, request){overloaded}, true, Overloaded},
 		{"write, overloaded once", put("k"), []func(*harness, request){overloaded, notLeader}, true, Unavailable},
+		{"write, overloaded once and then handed over", put("k"), []func(*harness, request){overloaded, handover}, true, Unavailable},
 		{"write, a leader that hands over", put("k"), []func(*harness, request){handover}, true, Unavailable},
 		{"write, handed over and no leader", put("k"), []func(*harness, request){handover, notLeader}, true, Unavailable},
 		{"write, overloaded then silence", put("k"), []func(*harness, request){overloaded, silent}, true, Unknown},

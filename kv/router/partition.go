@@ -220,9 +220,6 @@ func (p *partition) dropLeader() {
 // slowDown pauses because the leader has refused something, perhaps a call for which it had no
 // room so many times. The pause grows with that, and while the leader does nothing else.
 func (p *partition) slowDown(ctx actors.Context, from actors.NodeID, overloads int) {
-	if overloads > 0 {
-		p.noteOverload()
-	}
 	if from != p.leader || p.actor.now < p.pausedUntil {
 		return // one pause for all refusals of one moment
 	}

@@ -1244,6 +1244,28 @@
   scenarios: [changing-users]
   checks: [TestSimulatedDeniedWritesNeverApply]
   package: kv/server/resp
+- id: AC09
+  bug: a node removes the file that holds the users to which its newest map file refers
+  scenarios: [changing-users]
+  checks: [recovery]
+- id: AC10
+  bug: a node applies a delta of the users although it has missed an earlier change
+  scenarios: [changing-users]
+  checks: [users-are-current]
+
+# Misleading answers
+- id: ER01
+  bug: a client begins a session before it knows the time, so a store takes the session for an expired one
+  scenarios: [combined, everything]
+  checks: [calls-are-tried-to-the-end]
+- id: ER02
+  bug: a call that has waited for a leader is reported as overloaded
+  scenarios: [hand-overs]
+  checks: [overload-is-real]
+- id: ER03
+  bug: a node that has not seen the directory group start is ready although its replica is damaged
+  scenarios: [damaged-upgrades]
+  checks: [ready-means-one-may-stop]
 
 # Streams
 - id: ST01

@@ -191,8 +191,10 @@ const (
 	AcknowledgedDecided = "acknowledged-is-decided"
 	// TriedToTheEnd: a call ends without an answer when its time is over; earlier only if it
 	// was cancelled, if its client crashed, or if a store had forgotten its session or its
-	// answer.
+	// answer. No session expires in a cluster that is younger than a session's lifetime.
 	TriedToTheEnd = "calls-are-tried-to-the-end"
+	// OverloadIsReal: a client is told to reduce its load only if a node or the client itself has just reached a limit.
+	OverloadIsReal = "overload-is-real"
 	// Linearizability: the operations on each key have an order that explains every answer,
 	// versions included. Commands and scans on keys that share a tag have one that all these
 	// keys have in common, with nothing between the operations of a command. So have the keys of

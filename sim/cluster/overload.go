@@ -9,10 +9,8 @@ import (
 	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/sim"
+	"github.com/understudy-kv/understudy/sim/check"
 )
-
-// overloadIsReal is the name of the check in this file.
-const overloadIsReal = "overload-is-real"
 
 // overloadMemory is how long a refusal for lack of room may explain a failure. It exceeds the longest pause between two
 // attempts and the wait for an answer.
@@ -48,5 +46,5 @@ func (w *overloadWatch) failed(client actors.NodeID, c *router.Call) {
 	default:
 		return
 	}
-	w.fail(overloadIsReal, fmt.Sprintf("client %d was told to reduce its load, but %s\nerror: %v", clientOf(client), reason, c.Err))
+	w.fail(check.OverloadIsReal, fmt.Sprintf("client %d was told to reduce its load, but %s\nerror: %v", clientOf(client), reason, c.Err))
 }
