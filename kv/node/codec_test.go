@@ -175,8 +175,19 @@ var pinned = []struct {
 		},
 		"29" + "2002" + "3004" + "4001" + "4801" + "5003" + "5804" + "5801" + "620161" + "6a0162",
 	},
+	{
+		wire.FeedBatch{Events: []kv.Event{
+			{Kind: kv.Published, Rank: 1, Order: roundOrder}, {Kind: kv.OrderEnd, Rank: 2, Order: roundOrder, Ends: 3},
+		}},
+		"29" + "5801" + "800101" + "8a011c" + "0a0b" + "0801" + "110200000000000000" + "110400000000000000" + "1805" + "22020001" +
+			"7005" + "790300000000000000" + "800102" + "900101",
+	},
 	{wire.CensusRequest{ID: 1, Names: []string{"a", ""}, Kind: 2, Pattern: "*"}, "2a" + "0801" + "120161" + "1200" + "1802" + "22012a"},
 	{wire.Census{ID: 1, Names: []string{"a"}, Counts: []uint64{0, 2}}, "2b" + "0801" + "120161" + "1a020002"},
+}
+
+var roundOrder = &kv.MessageOrder{
+	After: []kv.MessagePosition{{Partition: 1, Stamp: 2}}, Round: kv.StepID{Epoch: 4, Round: 5}, Partitions: []int{0, 1},
 }
 
 var codec node.Codec

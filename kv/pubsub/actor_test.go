@@ -25,7 +25,9 @@ type scriptedCluster struct {
 	level      uint64
 	leaderless [2]bool
 	applied    [2]raft.Stamp
-	published  [2]raft.Stamp // of the only message, or zero
+	published  [2]raft.Stamp       // of the only message, or zero
+	order      [2]*kv.MessageOrder // of that message
+	fence      [2]kv.StepID
 
 	sent, received int
 	lost           error
@@ -56,6 +58,11 @@ func (s *scriptedCluster) Send(to actors.Ref, m actors.Message) {
 	case message.Request:
 		group, _ := message.GroupOf(to.Name)
 		r := message.Response{ID: m.ID, Outcome: message.Done, Stamp: s.applied[wire.Partition(group)]}
+		if len(m.Body) > 0 {
+			fence := s.fence[wire.Partition(group)]
+			encoded := kv.StepHeader{ID: fence}.Op(kv.Try).Value[:3*8]
+			r.Body = kv.Reply{Verdict: kv.Applied, Results: []kv.Result{{Code: kv.OK, Value: encoded}}}.AppendTo(nil)
+		}
 		if s.leaderless[wire.Partition(group)] {
 			r.Outcome = message.NotLeader
 		}
@@ -64,7 +71,8 @@ func (s *scriptedCluster) Send(to actors.Ref, m actors.Message) {
 		p := m.Feed.Partition
 		b := wire.FeedBatch{Feed: m.Feed, ID: m.ID, From: m.Cursor, To: m.Cursor, NotLeader: s.leaderless[p]}
 		if at := s.published[p]; at >= m.Cursor.Stamp {
-			b.To, b.First, b.Events = wire.CursorAfter(at), at, []kv.Event{{Kind: kv.Published, Name: "c"}}
+			b.To, b.First = wire.CursorAfter(at), at
+			b.Events = []kv.Event{{Kind: kv.Published, Name: "c", Order: s.order[p], Ends: uint64(at)}}
 		}
 		if m.Renew {
 			s.deliver(to, b)

@@ -1,0 +1,44 @@
+package pubsub
+
+import (
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/understudy-kv/understudy/kv"
+)
+
+func TestAMessageWaitsForAnEarlierOneOfAnotherPartition(t *testing.T) {
+	for _, arrives := range []bool{true, false} {
+		s := newScriptedCluster()
+		s.subscribe(time.Second)
+		s.published[0], s.order[0] = 30, &kv.MessageOrder{After: []kv.MessagePosition{{Partition: 1, Stamp: 20}}}
+		s.run(4 * time.Second)
+		if s.received != 0 || s.lost != nil {
+			t.Fatalf("received %d messages before the earlier one, and ended with %v", s.received, s.lost)
+		}
+		want := 0
+		if arrives {
+			s.published[1], want = 20, 2
+		}
+		s.run(10 * time.Second)
+		if s.received != want || errors.Is(s.lost, ErrLost) == arrives {
+			t.Errorf("with the earlier message %t: received %d messages, and ended with %v", arrives, s.received, s.lost)
+		}
+	}
+}
+
+// The subscription may begin after one partition has released a round, and before another has.
+func TestARoundThatIsOverIsNotAwaited(t *testing.T) {
+	round := kv.StepID{Epoch: 1, Round: 5}
+	for fence, want := range map[kv.StepID]int{{Epoch: 1, Round: 5, Attempt: 2}: 0, {Epoch: 1, Round: 6}: 1} {
+		s := newScriptedCluster()
+		s.level, s.fence[1] = kv.CorrectionLevel, fence
+		s.subscribe(time.Second)
+		s.published[0], s.order[0] = 30, &kv.MessageOrder{Round: round, Partitions: []int{0, 1}}
+		s.run(time.Second)
+		if s.received != want {
+			t.Errorf("with partition 1 at step %v: received %d messages, want %d", fence, s.received, want)
+		}
+	}
+}
