@@ -252,6 +252,14 @@ const (
 	// MessagesGapless: a subscriber receives each partition's later messages once, in order and without a gap, and none
 	// outside its subscription.
 	MessagesGapless = "messages-have-no-gaps"
+	// MessagesOrdered: a subscriber receives the messages of commands that share a key or a connection in the order in
+	// which the commands took effect, whichever partitions the messages pass through.
+	MessagesOrdered = "messages-keep-their-order"
+	// AnnouncedWritesVisible: after a node has delivered a message or an invalidation, its session reads see the writes
+	// that came before it.
+	AnnouncedWritesVisible = "announced-writes-are-visible"
+	// ScriptTimeRises: while the clocks roughly agree, TIME rises from each script to the next that uses one of its keys.
+	ScriptTimeRises = "script-time-rises"
 	// SubscribersCatchUp: after healing, every subscriber has received all its messages or was closed.
 	SubscribersCatchUp = "subscribers-catch-up"
 	// SubscribersStay: no subscriber is refused or closed without a fault, nor because of one leader change.

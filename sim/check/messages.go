@@ -3,6 +3,7 @@ package check
 import (
 	"bytes"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/understudy-kv/understudy/kv"
@@ -16,6 +17,20 @@ type Messages struct {
 	logs      map[Group][]*published
 	groups    []Group // of logs, in the order of their first messages
 	byPayload map[string]*published
+	steps     map[Group]ranDry // the last of each group
+
+	// See messages_order.go.
+	placed   map[string]placed // by payload
+	inboxes  []*Inbox
+	readings map[string][]reading // by sequence
+	flushes  int
+}
+
+// ranDry is a step of a round. Its messages are published if it is committed.
+type ranDry struct {
+	id      kv.StepID
+	ops     []kv.Op
+	results []kv.Result
 }
 
 type published struct {
@@ -28,7 +43,10 @@ type published struct {
 
 // NewMessages returns a check that has seen no message.
 func NewMessages(now func() time.Duration, report func(Violation)) *Messages {
-	return &Messages{now: now, report: report, logs: map[Group][]*published{}, byPayload: map[string]*published{}}
+	return &Messages{
+		now: now, report: report, logs: map[Group][]*published{}, byPayload: map[string]*published{}, steps: map[Group]ranDry{},
+		placed: map[string]placed{}, readings: map[string][]reading{},
+	}
 }
 
 func (m *Messages) violate(rule, format string, args ...any) {
@@ -37,6 +55,23 @@ func (m *Messages) violate(rule, format string, args ...any) {
 
 // Ran is told each command when it runs for the first time. A script that publishes has that command as its arguments.
 func (m *Messages) Ran(g Group, ops []kv.Op, results []kv.Result) {
+	if slices.ContainsFunc(ops, func(op kv.Op) bool { return op.Kind == kv.Clear && !op.OnlyDB }) {
+		m.flushes++
+	}
+	if len(results) == 0 || ops[0].Kind != kv.Step {
+		m.publish(g, ops, results)
+		return
+	}
+	if code := results[0].Code; code == kv.OK || code == kv.Aborted {
+		h, _ := ops[0].StepHeader()
+		if last := m.steps[g]; h.Committed == last.id {
+			m.publish(g, last.ops, last.results)
+		}
+		m.steps[g] = ranDry{h.ID, ops, results}
+	}
+}
+
+func (m *Messages) publish(g Group, ops []kv.Op, results []kv.Result) {
 	for i, op := range ops {
 		if op.Kind == kv.Eval {
 			op.Kind, op.Args = kv.Do, op.Args[op.Limit:]

@@ -26,18 +26,22 @@ type pushes struct {
 	connections []*connection // that are open
 	opened      int
 	published   int
+	announcers
 }
 
 // A connection is a subscriber or a cache on one server. It implements [pubsub.Receiver].
 type connection struct {
 	*run
 	*pubsub.Conn
+	hub    *pubsub.Hub
 	name   string
 	server actors.NodeID
 	ended  bool // it is closed, or its server has stopped
 	lost   bool
 
 	subscriber *check.Subscriber // nil unless it has a subscription
+	shards     *check.Subscriber // nil unless it has subscribed to shard channels as well
+	inbox      *check.Inbox
 	received   int
 	cache      *cache // nil unless it tracks keys
 }
@@ -55,14 +59,14 @@ const (
 
 var channels = []string{"channel-0", "channel-1", "channel-2", "channel-3"}
 
-func (r *run) hub(n actors.NodeID) *pubsub.Hub {
+func (r *run) newHub(n actors.NodeID) *pubsub.Hub {
 	return pubsub.NewHub(func(m actors.Message) { r.world.Send(actors.Ref{Node: n, Name: pubsub.Name}, m) }, nil)
 }
 
 func (r *run) connect(n actors.NodeID) *connection {
 	r.pushes.opened++
-	c := &connection{run: r, name: fmt.Sprintf("connection %d on node %v", r.pushes.opened, n), server: n}
-	c.Conn = r.hub(n).Open(c)
+	c := &connection{run: r, name: fmt.Sprintf("connection %d on node %v", r.pushes.opened, n), server: n, hub: r.newHub(n)}
+	c.Conn = c.hub.Open(c)
 	r.pushes.connections = append(r.pushes.connections, c)
 	return c
 }
@@ -85,7 +89,13 @@ func (c *connection) Message(m pubsub.Message) {
 		c.failf(check.MessagesGapless, "%s received %q without a confirmed subscription", c.name, m.Payload)
 		return
 	}
-	c.subscriber.Received(m.Kind == pubsub.Shard, string(m.Channel), string(m.Payload))
+	subscriber := c.subscriber
+	if m.Kind == pubsub.Shard && c.shards != nil {
+		subscriber = c.shards
+	}
+	subscriber.Received(m.Kind == pubsub.Shard, string(m.Channel), string(m.Payload))
+	c.inbox.Add(string(m.Payload))
+	c.readAnnounced(string(m.Payload))
 }
 
 // Lost is the way out of every guarantee, so it must have a reason.
@@ -115,6 +125,7 @@ func (r *run) startPushes() {
 		r.watchMessages()
 		r.keepConnected("subscriber", (*connection).subscribeAtRandom)
 		r.repeat("publisher", w.Publishing, r.publishAtRandom)
+		r.startAnnouncers()
 	}
 	if w.Tracking > 0 {
 		r.keepConnected("cache", (*connection).cacheAtRandom)
@@ -178,7 +189,7 @@ func (c *connection) leave(chance *sim.Stream) {
 	}
 	c.Unsubscribe(pubsub.Pattern, []string{anyChannel}, nil)
 	c.Unsubscribe(pubsub.Shard, channels, nil)
-	c.Unsubscribe(pubsub.Channel, channels, func(error) { c.subscriber = nil })
+	c.Unsubscribe(pubsub.Channel, channels, func(error) { c.subscriber, c.shards = nil, nil })
 }
 
 func (c *connection) subscribeAtRandom(chance *sim.Stream) {
@@ -188,6 +199,9 @@ func (c *connection) subscribeAtRandom(chance *sim.Stream) {
 		names = []string{anyChannel}
 	}
 	c.subscribe(kind, names...)
+	if kind != pubsub.Shard && chance.Chance(0.5) {
+		c.subscribe(pubsub.Shard, channels...)
+	}
 }
 
 func (c *connection) subscribe(kind pubsub.Kind, names ...string) {
@@ -196,10 +210,14 @@ func (c *connection) subscribe(kind pubsub.Kind, names ...string) {
 			(slices.Contains(names, channel) || kind == pubsub.Pattern && slices.Contains(channels, channel))
 	}
 	c.Subscribe(kind, names, func(err error) {
-		if err != nil {
+		switch {
+		case err != nil:
 			c.refused(err)
-		} else {
+		case c.subscriber != nil:
+			c.shards = c.pushes.messages.Subscribed(c.name, matches)
+		default:
 			c.subscriber = c.pushes.messages.Subscribed(c.name, matches)
+			c.inbox = c.pushes.messages.NewInbox(c.name)
 		}
 	})
 }
@@ -266,8 +284,10 @@ func (r *run) checkPushes() {
 	caughtUp := func() bool {
 		behind = nil
 		for _, c := range r.pushes.connections {
-			if c.subscriber != nil && behind == nil {
-				rule, behind = check.SubscribersCatchUp, c.subscriber.Missing()
+			for _, s := range []*check.Subscriber{c.subscriber, c.shards} {
+				if s != nil && behind == nil {
+					rule, behind = check.SubscribersCatchUp, s.Missing()
+				}
 			}
 			if c.cache != nil && behind == nil {
 				rule, behind = check.CachesCoherent, c.findStale()
@@ -283,6 +303,9 @@ func (r *run) checkPushes() {
 	}
 	for _, c := range slices.Clone(r.pushes.connections) {
 		c.close()
+	}
+	if r.pushes.messages != nil {
+		r.pushes.messages.CheckOrder()
 	}
 	if r.plan.Work.Tracking > 0 { // a leader removes an expired key that nobody reads up to a second late
 		r.world.RunUntil(r.over, time.Second)
@@ -343,7 +366,7 @@ func (s *script) countedReceivers() {
 		s.expect(c.received == 1, check.MessagesGapless, "%s received %d messages; one was published after it had subscribed", c.name, c.received)
 	}
 	var answer pubsub.Answer
-	s.hub(s.servers[0]).Ask(pubsub.Question{About: pubsub.Counts, Names: []string{s.tag}}, func(a pubsub.Answer) { answer = a })
+	s.newHub(s.servers[0]).Ask(pubsub.Question{About: pubsub.Counts, Names: []string{s.tag}}, func(a pubsub.Answer) { answer = a })
 	s.waitFor(func() bool { return answer.Counts != nil }, healLimit)
 	s.expect(slices.Equal(answer.Counts, []int{len(all)}), check.ReceiversCounted, "the nodes reported %v subscribers instead of %d", answer.Counts, len(all))
 }

@@ -30,6 +30,9 @@ func TestPushChecksNoticeSpoiledBatches(t *testing.T) {
 		{check.ReceiversCounted, drop, (*script).countedReceivers},
 		{check.SubscribersCatchUp, drop, catchUp},
 		{check.CachesCoherent, drop, func(s *script) { s.invalidationsAt(s.followers()[0]) }},
+		{check.AnnouncedWritesVisible, func(b *wire.FeedBatch) {
+			b.To = wire.Cursor{Stamp: b.From.Stamp, Ordinal: b.From.Ordinal + 1}
+		}, func(s *script) { s.invalidationsAt(s.followers()[0]) }},
 	} {
 		r := scriptRun(func(p *parts) {
 			p.codec = tamper(func(m actors.Message) actors.Message {

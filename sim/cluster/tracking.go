@@ -8,7 +8,10 @@ import (
 
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/pubsub"
+	"github.com/understudy-kv/understudy/kv/reply"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/sim"
 	"github.com/understudy-kv/understudy/sim/check"
 )
@@ -18,6 +21,7 @@ import (
 type cache struct {
 	broadcast bool
 	entries   []*cached
+	announced raft.Stamp // by the hub, at the last invalidation
 }
 
 // A cached is a read. An invalidation that arrives before its reply takes effect after it, as the front end arranges.
@@ -38,6 +42,7 @@ const (
 
 // Invalidate drops keys in all databases.
 func (c *connection) Invalidate(keys [][]byte) {
+	c.cache.announced = c.hub.Announced()
 	c.cache.entries = slices.DeleteFunc(c.cache.entries, func(e *cached) bool {
 		return keys == nil || slices.ContainsFunc(keys, func(key []byte) bool { return bytes.Equal(key, e.read.Key) })
 	})
@@ -64,8 +69,15 @@ func (r *run) drawCachedKey(chance *sim.Stream, kind kv.Kind) kv.Op {
 
 func (r *run) readCachedKey(chance *sim.Stream) {
 	caches := slices.DeleteFunc(slices.Clone(r.pushes.connections), func(c *connection) bool { return c.cache == nil })
-	if len(caches) > 0 {
-		caches[chance.IntN(len(caches))].read(r.drawCachedKey(chance, kv.Get), func(c *router.Call) { r.submitAnywhere(chance, c) })
+	if len(caches) == 0 {
+		return
+	}
+	c, get := caches[chance.IntN(len(caches))], r.drawCachedKey(chance, kv.Get)
+	submit := func(call *router.Call) { r.submitAnywhere(chance, call) }
+	if !c.cache.broadcast && chance.Chance(0.25) {
+		c.readByScript(get, submit)
+	} else {
+		c.read(get, submit)
 	}
 }
 
@@ -89,6 +101,31 @@ func (c *connection) read(get kv.Op, submit func(*router.Call)) *cached {
 		c.Track([]string{string(get.Key)}, tracked)
 	}
 	return e
+}
+
+// readScript reads a key that it does not declare.
+var readScript = kv.NewScript([]byte("return redis.call('get', ARGV[1])"))
+
+// readByScript has a script read a key, tracks the keys that it reports, and caches the result.
+func (c *connection) readByScript(get kv.Op, submit func(*router.Call)) {
+	script := readScript.Op([][]byte{get.Key}, 0, false)
+	script.DB, script.ListReads = get.DB, true
+	c.Mark(func(mark pubsub.Mark, err error) {
+		if err != nil {
+			return
+		}
+		submit(&router.Call{Ops: []kv.Op{script}, Timeout: usualTimeout, Done: func(call *router.Call) {
+			if call.Err != nil || call.Results[0].Code != kv.OK || c.ended {
+				return
+			}
+			value, _, _ := reply.Parse(call.Results[0].Value)
+			c.cache.entries = append(c.cache.entries, &cached{read: get, value: value.Text, replied: true})
+			keys, _ := call.Results[0].ListedReads()
+			for _, key := range keys {
+				c.TrackSince(mark, []string{string(key)})
+			}
+		}})
+	})
 }
 
 func (r *run) writeCachedKey(chance *sim.Stream) {
@@ -143,7 +180,10 @@ func (s *script) invalidationsAt(n actors.NodeID) {
 		gone := func() bool { return !slices.Contains(c.cache.entries, e) }
 		s.expect(gone() || limit > 0 && s.waitFor(gone, limit), check.CachesCoherent, "no invalidation came within %v of %s", limit, cause)
 	}
-	expect("a write", 0, func() { s.do(put) })
+	var written raft.Stamp
+	expect("a write", 0, func() { written = raft.Stamp(s.do(put)[0].Version) })
+	s.expect(c.cache.announced >= written, check.AnnouncedWritesVisible,
+		"the invalidation of a write at timestamp %d let sessions read at timestamp %d", written, c.cache.announced)
 	expect("a flush", 0, func() { s.do(kv.Op{Kind: kv.Clear, DB: firstCachedDB, OnlyDB: true}) })
 	expect("a swap", 0, func() { s.do(kv.Op{Kind: kv.Swap, DB: firstCachedDB, OtherDB: firstCachedDB + 1}) })
 	s.do(expiring)

@@ -1,0 +1,214 @@
+package cluster
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/redis"
+	"github.com/understudy-kv/understudy/kv/reply"
+	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/sim"
+	"github.com/understudy-kv/understudy/sim/check"
+	"github.com/understudy-kv/understudy/sim/plan"
+)
+
+// Announcers increment counters and publish, alone or in pipelines, in one partition or in several. The counters show
+// in which order their commands took effect, and what a subscriber must be able to read.
+
+const (
+	// counterDB is used by no other workload.
+	counterDB = firstCachedDB + 2
+	// announcerStream is the one connection of each client that announces.
+	announcerStream = publisherStream + 1
+	// messagesPerCall is more than any call publishes.
+	messagesPerCall = 4
+)
+
+var counters = []string{"counter-0", "counter-1", "counter-2", "counter-3"}
+
+// announcers is the state of that workload.
+type announcers struct {
+	calls     int64
+	lives     map[actors.NodeID]int   // how often each client has crashed
+	preceding map[string]counterValue // by the payload of the message that was published after it
+}
+
+// A counterValue is what a counter has reached since a number of flushes.
+type counterValue struct {
+	key     string
+	number  int64
+	flushes int
+}
+
+// An announcement is one call of an announcer.
+type announcement struct {
+	*run
+	client   actors.Ref
+	number   int64 // in the order of submission
+	sent     time.Duration
+	flushes  int
+	counters []string
+	payloads []string
+}
+
+// countScript increments its keys, runs the command that its arguments spell, and returns TIME and the counters.
+var countScript = kv.NewScript([]byte(`local now = redis.call('time')
+local results = {now[1] * 1000000 + now[2]}
+for i, key in ipairs(KEYS) do results[i + 1] = redis.call('incr', key) end
+redis.call(unpack(ARGV))
+return results`))
+
+func (r *run) startAnnouncers() {
+	r.pushes.announcers = announcers{lives: map[actors.NodeID]int{}, preceding: map[string]counterValue{}}
+	r.world.Observe(sim.KindsOf(sim.Crashed), func(e *sim.Event) { r.pushes.lives[e.Node]++ })
+	r.repeat("announcer", r.plan.Work.Publishing/2, r.announceAtRandom)
+	r.repeat("write and announce", r.plan.Work.Publishing/4, r.writeAndAnnounce)
+}
+
+func (r *run) announceAtRandom(chance *sim.Stream) {
+	client := r.clients[chance.IntN(len(r.clients))]
+	var calls []*router.Call
+	for range 1 + chance.IntN(2)*chance.IntN(4) {
+		r.pushes.calls++
+		a := &announcement{run: r, client: client, number: r.pushes.calls, sent: r.world.Now(), flushes: r.pushes.messages.Flushes()}
+		ops := a.draw(chance)
+		kv.SetDB(ops, counterDB)
+		calls = append(calls, &router.Call{Ops: ops, Stream: announcerStream, Pipelined: true, Ordered: true, Timeout: usualTimeout, Done: a.done})
+	}
+	r.world.Send(client, router.Submit{Calls: calls})
+}
+
+// draw returns a single message, a script or a transaction.
+func (a *announcement) draw(chance *sim.Stream) []kv.Op {
+	form := chance.IntN(5)
+	if form == 0 {
+		return []kv.Op{a.drawMessage(chance)}
+	}
+	first := chance.IntN(len(counters))
+	a.counters = counters[first:min(first+1+chance.IntN(2), len(counters))]
+	if form < 3 {
+		var args [][]byte
+		for _, key := range a.counters {
+			args = append(args, []byte(key))
+		}
+		return []kv.Op{countScript.Op(append(args, a.drawMessage(chance).Args...), len(a.counters), false)}
+	}
+	ops := []kv.Op{{Kind: kv.Begin, Key: []byte(a.counters[0])}}
+	for _, key := range a.counters {
+		ops = append(ops, kv.Op{Kind: kv.Add, Key: []byte(key), Delta: 1})
+	}
+	for range 1 + chance.IntN(2)*chance.IntN(messagesPerCall-1) {
+		ops = append(ops, a.drawMessage(chance))
+	}
+	return ops
+}
+
+func (a *announcement) drawMessage(chance *sim.Stream) kv.Op {
+	command := "PUBLISH"
+	if chance.Chance(0.3) {
+		command = "SPUBLISH"
+	}
+	op := a.newMessage(command, channels[chance.IntN(len(channels))])
+	a.payloads = append(a.payloads, string(op.Args[2]))
+	return op
+}
+
+// done gives the messages of a call their places.
+func (a *announcement) done(c *router.Call) {
+	failed := slices.ContainsFunc(c.Results, func(r kv.Result) bool { return r.Code != kv.OK })
+	if c.Err != nil || failed || a.level < kv.CorrectionLevel {
+		return
+	}
+	connection := fmt.Sprintf("client %v after %d crashes", a.client.Node, a.pushes.lives[a.client.Node])
+	places := []check.Place{{Sequence: connection, Number: a.number}}
+	microseconds, numbers := a.parse(c)
+	for i, key := range a.counters {
+		if a.flushes != a.pushes.messages.Flushes() || i >= len(numbers) {
+			break
+		}
+		at := check.Place{Sequence: fmt.Sprintf("%s after %d flushes", key, a.flushes), Number: numbers[i]}
+		places = append(places, at)
+		if microseconds != 0 && a.clocksAgree() {
+			a.pushes.messages.TimeRead(at, microseconds)
+		}
+	}
+	for i, payload := range a.payloads {
+		own := slices.Clone(places)
+		for j := range own {
+			own[j].Number = own[j].Number*messagesPerCall + int64(i)
+		}
+		a.pushes.messages.Placed(payload, a.sent, own...)
+	}
+}
+
+// parse returns the TIME of a call, if it is a script, and the numbers of its counters.
+func (a *announcement) parse(c *router.Call) (microseconds int64, numbers []int64) {
+	if !c.Ops[0].IsScript() {
+		for i := range a.counters {
+			numbers = append(numbers, c.Results[1+i].Number)
+		}
+		return 0, numbers
+	}
+	results, _, _ := reply.Parse(c.Results[0].Value)
+	for _, item := range results.Items {
+		n, _ := redis.ParseInt(item.Text)
+		numbers = append(numbers, n)
+	}
+	if len(numbers) == 0 { // an error after the first write
+		return 0, nil
+	}
+	return numbers[0], numbers[1:]
+}
+
+// clocksAgree reports whether the wall clocks of the servers stay so close to each other that TIME must rise.
+func (r *run) clocksAgree() bool {
+	const tolerance = kv.MaxTimeLead * time.Microsecond / 3
+	movesClock := func(s plan.Strike) bool { return s.Kind == plan.JumpClock || s.Kind == plan.DriftClock }
+	farOff := func(c plan.ClockSkew) bool {
+		drift := r.world.Now() / 1_000_000 * time.Duration(c.Drift)
+		return c.Offset.Abs()+drift.Abs() > tolerance
+	}
+	return !slices.ContainsFunc(r.plan.Strikes, movesClock) && !slices.ContainsFunc(r.plan.Clocks, farOff)
+}
+
+// writeAndAnnounce increments a counter, and publishes when that is acknowledged.
+func (r *run) writeAndAnnounce(chance *sim.Stream) {
+	client := r.clients[chance.IntN(len(r.clients))]
+	value := counterValue{key: counters[chance.IntN(len(counters))], flushes: r.pushes.messages.Flushes()}
+	message := r.newMessage("PUBLISH", channels[chance.IntN(len(channels))])
+	submit := func(op kv.Op, done func(*router.Call)) {
+		r.world.Send(client, router.Submit{Calls: []*router.Call{{Ops: []kv.Op{op}, Timeout: usualTimeout, Done: done}}})
+	}
+	submit(kv.Op{Kind: kv.Add, DB: counterDB, Key: []byte(value.key), Delta: 1}, func(c *router.Call) {
+		if c.Err != nil || c.Results[0].Code != kv.OK {
+			return
+		}
+		value.number = c.Results[0].Number
+		r.pushes.preceding[string(message.Args[2])] = value
+		submit(message, func(*router.Call) {})
+	})
+}
+
+// readAnnounced reads the counter that a message announces, as a connection to the subscriber's replica port would.
+func (c *connection) readAnnounced(payload string) {
+	want, announces := c.pushes.preceding[payload]
+	if !announces || c.world.Now() >= c.plan.Duration {
+		return
+	}
+	session := router.NewSession(router.SessionConfig{})
+	session.Observe(c.hub.Announced())
+	get := kv.Op{Kind: kv.Get, DB: counterDB, Key: []byte(want.key)}
+	read := &router.Call{Ops: []kv.Op{get}, Session: session, Timeout: usualTimeout, Done: func(read *router.Call) {
+		if read.Err != nil || want.flushes != c.pushes.messages.Flushes() {
+			return
+		}
+		if got, _ := redis.ParseInt(read.Results[0].Value); got < want.number {
+			c.failf(check.AnnouncedWritesVisible, "%s read %d from %s after %q, which was published after it became %d",
+				c.name, got, want.key, payload, want.number)
+		}
+	}}
+	c.world.Send(c.clients[c.received%len(c.clients)], router.Submit{Calls: []*router.Call{read}})
+}
