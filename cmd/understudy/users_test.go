@@ -118,7 +118,7 @@ func TestUsersOutliveNodes(t *testing.T) {
 	for _, m := range []*testMachine{fourth, third, second, first} {
 		m.stop()
 	}
-	if got := first.serve().converse("AUTH app new"); !strings.HasPrefix(got, "-LOADING") {
+	if got := first.serve().converse("GET k"); !strings.HasPrefix(got, "-LOADING") {
 		t.Errorf("without the directory group: %q", got)
 	}
 	first.stop()
