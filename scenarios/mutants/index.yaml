@@ -1318,6 +1318,22 @@
   bug: a broadcast names keys that the user's rules hide
   checks: [TestBroadcastsNameOnlyPermittedKeys]
   package: kv/server/resp
+- id: PS18
+  bug: the reply of a round does not say where it has published
+  checks: [TestSimulatedMessagesOfAConnectionKeepTheirOrder]
+  package: kv/server/resp
+- id: PS21
+  bug: a setup command gets an error that Redis never gives it
+  checks: [TestSimulatedSubscriberRecoversFromAnOutage, TestSetupCommandsCloseTheConnectionInsteadOfFailing]
+  package: kv/server/resp
+- id: PS22
+  bug: the replica port ignores what its node has delivered
+  checks: [TestSimulatedReplicaPortReadsWhatAMessageAnnounces]
+  package: kv/server/resp
+- id: TR17
+  bug: a script tracks only its declared keys
+  checks: [TestScriptsTrackTheKeysThatTheyRead]
+  package: kv/server/resp
 - id: PS10
   bug: a message follows the last unsubscribe confirmation
   checks: [TestMessagesComeBetweenTheirConfirmations]
@@ -1436,6 +1452,34 @@
   checks: [caches-are-coherent]
 - id: TR05
   bug: a flush or swap invalidates nothing
+  scenarios: [subscribers]
+  checks: [caches-are-coherent]
+- id: PS15
+  bug: a message does not wait for the earlier messages of its connection
+  scenarios: [subscribers]
+  checks: [messages-keep-their-order]
+- id: PS16
+  bug: a round does not mark its place among the messages of its partitions
+  scenarios: [subscribers]
+  checks: [messages-keep-their-order]
+- id: PS17
+  bug: the messages of a round are delivered partition by partition
+  scenarios: [subscribers]
+  checks: [messages-keep-their-order]
+- id: PS19
+  bug: session reads ignore the messages that their node has delivered
+  scenarios: [subscribers]
+  checks: [announced-writes-are-visible]
+- id: PS20
+  bug: a round's TIME ignores what its partitions have returned
+  scenarios: [subscribers]
+  checks: [script-time-rises]
+- id: TR06
+  bug: session reads ignore the invalidations that their node has delivered
+  scenarios: [subscribers]
+  checks: [announced-writes-are-visible]
+- id: TR07
+  bug: a key that changes while its script runs is tracked as if it had not
   scenarios: [subscribers]
   checks: [caches-are-coherent]
 - id: KS01
