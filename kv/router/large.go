@@ -139,7 +139,6 @@ func (p *partition) beginUpload(ctx actors.Context, c *Call) {
 	if c.prepared == nil {
 		c.prepare(len(a.partitions))
 	}
-	a.lastStamp = max(a.lastStamp, a.maps.current.Stamp)
 	c.upload = &upload{
 		command:    c.prepared.command,
 		pieceBytes: max(min(a.config.PieceBytes, uploadPieceBytes), len(c.prepared.command)/(kv.MaxSessionWindow-2)+1),

@@ -45,6 +45,9 @@ func (p *partition) sendQueued(ctx actors.Context) {
 				}
 				c := queue.first.value
 				if queue != &p.retries && c.batch == nil && a.needsUpload(c) {
+					if !p.mayBeginSession(ctx) {
+						break
+					}
 					p.beginUpload(ctx, c)
 					p.markDirty()
 					continue

@@ -36,11 +36,9 @@ const window = kv.MaxSessionWindow
 func (p *partition) numberWrite(ctx actors.Context, c *Call) bool {
 	a := p.actor
 	if s := p.session; s == nil || s.idle() && s.stale(a.now, a.lastStamp, a.config.SessionTTL) {
-		if a.now >= a.maps.timeFreshUntil {
-			p.askForTime(ctx)
+		if !p.mayBeginSession(ctx) {
 			return false
 		}
-		a.lastStamp = max(a.lastStamp, a.maps.timeOfDay)
 		p.session = &session{id: max(ctx.Rand(), 1), born: a.lastStamp, usedAt: a.now, usedStamp: a.lastStamp}
 	}
 	if p.session.full() {
@@ -50,6 +48,17 @@ func (p *partition) numberWrite(ctx actors.Context, c *Call) bool {
 	if c.ticket == nil { // a pop may never reach the store
 		p.session.usedAt, p.session.usedStamp = a.now, a.lastStamp
 	}
+	return true
+}
+
+// mayBeginSession raises the actor's stamp to the time of day. If that is not known, it asks for it and reports false.
+func (p *partition) mayBeginSession(ctx actors.Context) bool {
+	a := p.actor
+	if a.now >= a.maps.timeFreshUntil {
+		p.askForTime(ctx)
+		return false
+	}
+	a.lastStamp = max(a.lastStamp, a.maps.timeOfDay)
 	return true
 }
 
