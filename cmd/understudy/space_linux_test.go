@@ -149,6 +149,15 @@ func TestFullVolume(t *testing.T) {
 		return refused && warns(statusOf(t, runningAddress(t, p)), "its disk is full")
 	})
 
+	// These commands are not refused by their kind, but must not take the space that the restart needs.
+	const limiter = "redis.call('zremrangebyscore', KEYS[1], 0, 0) redis.call('zadd', KEYS[1], 1, string.rep('x', 1e6))"
+	tries := 0
+	eventually(t, "a rate limiter and a new script are refused", func() bool {
+		tries++
+		return refusedForDisk(sendCommand(t, p, "EVAL", limiter, "1", fmt.Sprint("window-", tries))) &&
+			refusedForDisk(sendCommand(t, p, "SCRIPT", "LOAD", fmt.Sprint("--", tries, value)))
+	})
+
 	p.End(0, os.Kill)
 	crowdDisk(t, p, 0)
 	if err := p.Start(0); err != nil {

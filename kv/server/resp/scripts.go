@@ -154,6 +154,9 @@ func (r *request) manageScripts(op kv.Op, partitions ...int) (calls []*router.Ca
 		if call.Err != nil {
 			return calls, r.explain(call.Err)
 		}
+		if code := call.Results[0].Code; code == kv.DiskFull {
+			return calls, kv.ErrorText(code)
+		}
 	}
 	return calls, ""
 }
