@@ -141,15 +141,16 @@ func (l *ledger) state(before wire.DiskState, mayReclaim bool) wire.DiskState {
 	if before >= wire.DiskLow {
 		low += low / 16
 	}
-	recovers := mayReclaim && l.canCompact() && l.settledRoom() > l.slack()
+	compacts := mayReclaim && l.canCompact()
+	regainsBase, regainsRoom := compacts && l.settledRoom() > -l.slack(), compacts && l.settledRoom() > l.slack()
 	switch {
 	case l.Blocked:
 		return wire.DiskBlocked
 	case l.Capacity == 0:
 		return wire.DiskOK
-	case !recovers && l.available() < l.base()*3/4+min(l.largest, maxSnapshotReserve):
+	case !regainsBase && l.available() < l.base()*3/4+min(l.largest, maxSnapshotReserve):
 		return wire.DiskExhausted
-	case !recovers && l.credit() < 0:
+	case !regainsRoom && l.credit() < 0:
 		return wire.DiskFull
 	case before >= wire.DiskFull && l.credit() < l.slack()/8:
 		return wire.DiskFull

@@ -161,7 +161,7 @@ func (p *Planner) ReportReplica(now time.Duration, volume actors.Space, u peer.D
 func (p *Planner) ReportJournal(now time.Duration, size journal.Size) {
 	p.journal = size
 	if size.Renewed {
-		p.reclaimer.endPass(now, int64(size.Bytes), p.ledger.Available())
+		p.reclaimer.endPass(now, int64(size.Bytes))
 	}
 }
 

@@ -84,6 +84,7 @@ func TestStates(t *testing.T) {
 		{"much room", situation{available: 1100 * mb, replica: data}, wire.DiskOK},
 		{"little room", situation{available: 700 * mb, replica: data}, wire.DiskLow},
 		{"the slack is in use", situation{available: 600 * mb, replica: data}, wire.DiskFull},
+		{"the base is in use until a compaction", situation{available: 510 * mb, replica: data, journal: 50 * mb}, wire.DiskFull},
 		{"the base is in use", situation{available: 505 * mb / 2, replica: data}, wire.DiskExhausted},
 		{"a fetched snapshot is about to replace the data", situation{available: 600 * mb, replica: data, transfers: fetched(500 * mb)}, wire.DiskOK},
 		{"a fetched snapshot is new data", situation{available: 100 * mb, transfers: fetched(1500 * mb)}, wire.DiskFull},
@@ -141,5 +142,23 @@ func TestFetchLeavesSpaceForTheJournalsData(t *testing.T) {
 	s := situation{available: 1100 * mb, replica: peer.DiskUse{Next: 200 * mb, Growth: 200 * mb, Debt: 200 * mb, Log: 200 * mb}, journal: 200 * mb}
 	if got := s.planner().Plan(0, s.volume()).KeepFree.Bytes; got != 200*mb {
 		t.Errorf("fetches must leave %d bytes", got)
+	}
+}
+
+// The journal grows before the replicas report their logs, so a pass may begin too early.
+func TestLongerLogsEndThePauseAfterAVainPass(t *testing.T) {
+	s := situation{available: 520 * mb, replica: peer.DiskUse{Group: 1, Next: 500 * mb}, journal: 90 * mb}
+	p := s.planner()
+	if plan := p.Plan(0, s.volume()); !plan.Renew || len(plan.Snapshots) > 0 {
+		t.Fatalf("the first plan is %+v", plan)
+	}
+	p.ReportJournal(0, journal.Size{Bytes: s.journal, Renewed: true})
+	if plan := p.Plan(0, s.volume()); plan.Began != 0 {
+		t.Error("the pass was repeated without a change")
+	}
+	s.replica.Log = s.journal
+	p.ReportReplica(0, s.volume(), s.replica)
+	if plan := p.Plan(0, s.volume()); len(plan.Snapshots) != 1 {
+		t.Errorf("the plan for the longer log is %+v", plan)
 	}
 }

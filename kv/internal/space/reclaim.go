@@ -34,17 +34,17 @@ const (
 type reclaimer struct {
 	pass        *pass // or nil
 	pausedUntil time.Duration
-	pausedWith  int64 // available bytes; clearly more end the pause
-	failed      bool  // the last pass was fair, and achieved nothing
+	pausedWith  ledger // clearly more space or longer logs end the pause
+	failed      bool   // the last pass was fair, and achieved nothing
 }
 
 type pass struct {
-	todo         []raft.GroupID
-	running      []passSnapshot
-	renewing     bool
-	journalBytes int64 // at its start
-	fair         bool  // it began with logs to replace, and no transfer has used space since
-	compacted    bool  // a log has become shorter since
+	todo      []raft.GroupID
+	running   []passSnapshot
+	renewing  bool
+	began     ledger
+	fair      bool // it began with logs to replace, and no transfer has used space since
+	compacted bool // a log has become shorter since
 }
 
 // A passSnapshot is a snapshot that a pass has asked for.
@@ -61,9 +61,9 @@ func (p *Planner) reclaiming() bool {
 }
 
 func (p *Planner) mayBeginPass() bool {
-	r := &p.reclaimer
-	rested := p.now >= r.pausedUntil || p.ledger.Available() > r.pausedWith+p.ledger.slack()
-	return p.recovered && r.pass == nil && rested
+	r, l := &p.reclaimer, &p.ledger
+	changed := l.Available() > r.pausedWith.Available()+l.slack() || l.log > r.pausedWith.log+max(l.shortBytes(), r.pausedWith.log)
+	return p.recovered && r.pass == nil && (p.now >= r.pausedUntil || (l.Capacity > 0 && changed))
 }
 
 // reclaimIfShort begins a pass when that would double the room, so the journal shrinks with the free space. It also
@@ -96,7 +96,7 @@ func (p *Planner) reclaimIfShort() {
 func (p *Planner) beginPass(cause Cause, wanted func(peer.DiskUse) bool) {
 	uses := slices.DeleteFunc(slices.Clone(p.replicas), func(u peer.DiskUse) bool { return u.Log == 0 || !wanted(u) })
 	slices.SortStableFunc(uses, func(a, b peer.DiskUse) int { return cmp.Compare(a.Growth, b.Growth) })
-	next := &pass{journalBytes: p.ledger.journal, fair: p.ledger.log > p.ledger.shortBytes() && !p.transfers.UseSpace}
+	next := &pass{began: p.ledger, fair: p.ledger.log > p.ledger.shortBytes() && !p.transfers.UseSpace}
 	for _, u := range uses {
 		next.todo = append(next.todo, u.Group)
 	}
@@ -167,10 +167,10 @@ func (r *reclaimer) endsSnapshot(u peer.DiskUse) bool {
 }
 
 // endPass ends the pass after the journal has been compacted, or has declined that.
-func (r *reclaimer) endPass(now time.Duration, journalBytes, available int64) {
-	inVain := !r.pass.compacted && journalBytes >= r.pass.journalBytes
+func (r *reclaimer) endPass(now time.Duration, journalBytes int64) {
+	inVain := !r.pass.compacted && journalBytes >= r.pass.began.journal
 	if inVain {
-		r.pausedUntil, r.pausedWith = now+passPause, available
+		r.pausedUntil, r.pausedWith = now+passPause, r.pass.began
 	}
 	r.pass, r.failed = nil, inVain && r.pass.fair
 }
