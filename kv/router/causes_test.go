@@ -97,3 +97,16 @@ func TestSessionReadOfALockedKeyIsNotOverloaded(t *testing.T) {
 		t.Error(c.Err)
 	}
 }
+
+func TestUploadWaitsForTheTimeOfDay(t *testing.T) {
+	s, m := newHarnessWithoutMap(t, ActorConfig{PieceBytes: 100}), testMap()
+	m.Level, m.Stamp = kv.Level, 0
+	s.deliver(1, m)
+	s.submit(large("k", 1000))
+	s.quiet()
+	m.Stamp = 100 * day
+	s.deliver(2, m)
+	if q := s.requests(); len(q) == 0 || q[0].Ops[0].Kind != kv.Piece || q[0].Session.Born != uint64(m.Stamp) {
+		t.Errorf("the upload begins with %v", q)
+	}
+}
