@@ -1,13 +1,9 @@
 package kv
 
-import (
-	"slices"
-
-	"github.com/google/btree"
-)
+import "github.com/google/btree"
 
 const (
-	degree      = 32  // half the fan-out of the tree of deadlines
+	degree      = 32  // half the fan-out of the tree
 	pageRecords = 127 // fill 8 KiB, which is a size that Go allocates
 )
 
@@ -51,8 +47,8 @@ func (d deadline) before(e deadline) bool {
 // A recordID is the place of a record in its table.
 type recordID uint32
 
-// noRecord is a place that stays empty.
-const noRecord recordID = 0
+// pivot is no record of the store. It holds the key that the tree is searched for.
+const pivot recordID = 0
 
 // A table holds records, by key and in the order of their keys. Both indexes hold numbers in place
 // of pointers. So they are small, and the garbage collector skips them and reads the records page
@@ -65,9 +61,11 @@ type table struct {
 
 	byHash   map[uint32]recordID
 	collided map[string]recordID // keys whose hash was taken when they came, by chance or on purpose
-	order    order
-	frozen   *order          // order as it was at the call of freeze, or nil
-	snapshot *recordSnapshot // for which the table is frozen, or nil
+	order    *btree.BTreeG[recordID]
+	frozen   *btree.BTreeG[recordID] // order as it was at the call of freeze, or nil
+	snapshot *recordSnapshot         // for which the table is frozen, or nil
+
+	ascending bool // a filler is at work, so IDs are in the order of their keys
 
 	deadlines     *btree.BTreeG[deadline] // of the records that expire, or have fields that do: see [record.due]
 	expiring      int                     // records with an expiry
@@ -77,12 +75,20 @@ type table struct {
 
 func newTable() *table {
 	t := &table{pages: []*[pageRecords]record{{}}, byHash: map[uint32]recordID{}, collided: map[string]recordID{}}
-	t.order = newOrder(func(id recordID) string { return t.at(id).key })
+	t.order = btree.NewG(degree, t.less)
 	t.deadlines = btree.NewG(degree, deadline.before)
 	return t
 }
 
-func (t *table) len() int { return t.order.count }
+// less is the order of keys.
+func (t *table) less(a, b recordID) bool {
+	if t.ascending {
+		return a < b
+	}
+	return t.at(a).key < t.at(b).key
+}
+
+func (t *table) len() int { return t.order.Len() }
 
 func (t *table) at(id recordID) *record { return &t.pages[id/pageRecords][id%pageRecords] }
 
@@ -130,7 +136,7 @@ func (t *table) prefetch(ops []Op) (sum byte) {
 func (t *table) insert(key []byte) *record {
 	id, r := t.create(key)
 	t.index(id, hashKey(key))
-	t.order.insert(id)
+	t.order.ReplaceOrInsert(id)
 	return r
 }
 
@@ -177,10 +183,11 @@ func (f *filler) flush() {
 	for i, hash := range f.hashes {
 		t.index(first+recordID(i), hash)
 	}
+	t.ascending = true
 	for i := range f.hashes {
-		t.order.insert(first + recordID(i))
+		t.order.ReplaceOrInsert(first + recordID(i))
 	}
-	f.hashes = f.hashes[:0]
+	t.ascending, f.hashes = false, f.hashes[:0]
 }
 
 // update gives a record of the table another value and expiry.
@@ -212,12 +219,8 @@ func (t *table) pick(seed uint64) *record {
 			return r
 		}
 	}
-	var first *record
-	t.ascend("", func(r *record) bool {
-		first = r
-		return false
-	})
-	return first
+	first, _ := t.order.Min()
+	return t.at(first)
 }
 
 func (t *table) allocate() (id recordID) {
@@ -225,7 +228,7 @@ func (t *table) allocate() (id recordID) {
 		id, t.free = t.free[n-1], t.free[:n-1]
 		return id
 	}
-	if t.last++; t.last == noRecord {
+	if t.last++; t.last == pivot {
 		panic("kv: a partition has 2^32 keys")
 	}
 	if t.last%pageRecords == 0 {
@@ -244,16 +247,18 @@ func (t *table) delete(key []byte) {
 		id = t.byHash[hash]
 		delete(t.byHash, hash)
 	}
-	t.order.delete(id)
+	t.order.Delete(id)
 	r := t.at(id)
 	t.count(r, -1)
 	if r.due() != 0 {
 		t.deadlines.Delete(deadline{r.due(), r})
 		t.expiring -= int(min(r.expires, 1))
 	}
-	if t.frozen != nil && t.frozen.find(r.key) == id {
-		t.held = append(t.held, id)
-		return
+	if t.frozen != nil {
+		if same, _ := t.frozen.Get(id); same == id {
+			t.held = append(t.held, id)
+			return
+		}
 	}
 	t.release(id)
 }
@@ -264,23 +269,30 @@ func (t *table) release(id recordID) {
 }
 
 // ascend visits the records from a key on, until visit returns false. That may only call get.
-func (t *table) ascend(from string, visit func(*record) bool) { t.walk(&t.order, from, visit) }
+func (t *table) ascend(from string, visit func(*record) bool) { t.walk(t.order, from, visit) }
 
 // ascendFrozen is ascend for the records that there were at the call of freeze.
 func (t *table) ascendFrozen(from string, visit func(*record) bool) { t.walk(t.frozen, from, visit) }
 
-func (t *table) walk(o *order, from string, visit func(*record) bool) {
-	o.ascend(from, func(ids []recordID) bool {
-		for some := range slices.Chunk(ids, prefetchKeys) {
-			t.prefetchRecords(some)
-			for _, id := range some {
-				if !visit(t.at(id)) {
-					return false
-				}
-			}
+func (t *table) walk(order *btree.BTreeG[recordID], from string, visit func(*record) bool) {
+	t.at(pivot).key = from
+	var room [prefetchKeys]recordID
+	waiting, more := room[:0], true
+	visitWaiting := func() {
+		t.prefetchRecords(waiting)
+		for _, id := range waiting {
+			more = more && visit(t.at(id))
 		}
-		return true
+		waiting = room[:0]
+	}
+	order.AscendGreaterOrEqual(pivot, func(id recordID) bool {
+		waiting = append(waiting, id)
+		if len(waiting) == len(room) {
+			visitWaiting()
+		}
+		return more
 	})
+	visitWaiting()
 }
 
 // prefetchRecords is [table.prefetch] for records with their keys and values. Neighbors in the order of keys are
@@ -290,7 +302,7 @@ func (t *table) walk(o *order, from string, visit func(*record) bool) {
 func (t *table) prefetchRecords(ids []recordID) (sum byte) {
 	for _, id := range ids {
 		r := t.at(id)
-		sum += byte(len(r.key) + len(r.value.last)) // a record may lie in two cache lines
+		sum += byte(len(r.key) + cap(r.value.last)) // a record lies in two cache lines
 	}
 	for _, id := range ids {
 		r := t.at(id)
@@ -306,12 +318,11 @@ func (t *table) prefetchRecords(ids []recordID) (sum byte) {
 
 // freeze notes in constant time which records there are. Until thaw they stay in their places,
 // even if they are deleted.
-func (t *table) freeze() { t.frozen = t.order.freeze() }
+func (t *table) freeze() { t.frozen = t.order.Clone() }
 
 func (t *table) thaw() {
 	for _, id := range t.held {
 		t.release(id)
 	}
-	t.order.thaw()
 	t.frozen, t.held, t.snapshot = nil, nil, nil
 }
