@@ -238,6 +238,11 @@ func (p *Protocol) mustBeFreeToVote(r *replica, m raft.Message) {
 	}
 }
 
+// SpaceGranted does nothing.
+//
+// Deprecated: Entries that have waited for disk space do not count as contact with a leader.
+func (p *Protocol) SpaceGranted(Group, Node) {}
+
 // mustHaveReasonToRefuse demands a reason for a vote or pre-vote that is refused: where few
 // replicas are left, one that refuses without reason is enough for a group without leader.
 func (p *Protocol) mustHaveReasonToRefuse(r *replica, m raft.Message) {

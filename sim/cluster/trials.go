@@ -121,6 +121,7 @@ func (r *run) checkMemoryLimit() {
 		key := r.keyIn(p)
 		fill, grow := kv.Op{Kind: kv.Overwrite, Key: key, Offset: int64(limit), Value: key}, kv.Op{Kind: kv.Append, Key: key}
 		r.insist(check.MemoryLimited, p, grow, kv.OK)
+		r.insist(check.MemoryLimited, p, fill, kv.OK) // an earlier refusal may be a late report of another partition
 		r.insist(check.MemoryLimited, p, fill, kv.OutOfMemory)
 		r.writeToFullMemory(p)
 		r.insist(check.MemoryLimited, p, kv.Op{Kind: kv.Delete, Key: key}, kv.OK)
