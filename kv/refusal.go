@@ -79,6 +79,20 @@ func MayGrow(command []byte) bool {
 	return err == nil && c.Validate() == nil && slices.ContainsFunc(c.Ops, refused)
 }
 
+// Deletes reports whether an encoded command deletes keys and does nothing else, or lets a round that does so begin or
+// end. A node keeps its last free space for such commands.
+func Deletes(command []byte) bool {
+	c, err := DecodeCommand(command)
+	other := func(o Op) bool {
+		switch o.Kind {
+		case Delete, Clear, FlushScripts, Begin, OpenEpoch, Step, Decide, Join:
+			return false
+		}
+		return true
+	}
+	return err == nil && !slices.ContainsFunc(c.Ops, other)
+}
+
 // Grows reports whether c may need more memory.
 func (c Command) Grows() bool {
 	for i := range c.Ops {

@@ -140,6 +140,9 @@ func (m *machine) WithoutExcess(command []byte, headroom int) []byte {
 	return kv.WithoutExcess(command, headroom)
 }
 
+// Deletes implements [peer.Capped].
+func (m *machine) Deletes(command []byte) bool { return kv.Deletes(command) }
+
 // Excess implements [peer.Capped].
 func (m *machine) Excess(result []byte) int { return kv.Excess(result) }
 

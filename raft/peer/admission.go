@@ -20,8 +20,8 @@ type SpaceRequest struct {
 	Group raft.GroupID
 	Bytes int
 	For   Purpose
-	// Followers are the other members of the group, if the request is for a command. They have to store it too.
-	Followers []actors.NodeID
+	// Members is the configuration of the group if the request is for a command, which all members have to store.
+	Members *raft.Configuration
 }
 
 // A Purpose says how much depends on a [SpaceRequest].
@@ -32,8 +32,9 @@ const (
 	NewGrowth      Purpose = iota // a command that may need more space
 	AcceptedGrowth                // such commands, in entries of a leader
 	Essential                     // entries that add no data, or without which the group cannot continue
-	NoGrowth                      // a command that adds no data, such as a deletion
-	Upload                        // a piece of such a command, which is stored until the command is complete
+	NoGrowth                      // a command that adds no data, such as a pop
+	Deletion                      // a command that only deletes, and may use the last free space
+	Upload                        // a piece of a command that adds no data, which is stored until the command is complete
 )
 
 // SpaceAnswer answers a [SpaceRequest].
@@ -57,6 +58,11 @@ type admission struct {
 type answeredRequest struct {
 	SpaceRequest
 	granted bool
+}
+
+// addsData reports whether the request was for data, and not only for the journal. A final ceiling voids a grant of new data.
+func (a *answeredRequest) addsData(final bool) bool {
+	return a.For == Upload || (a.For == NewGrowth && !final)
 }
 
 // parked is a command with its client, or a message with entries and its sender.
@@ -269,11 +275,13 @@ func (p *Peer) admitToDisk(ctx actors.Context, q *message.Request, c *client) bo
 		purpose := NoGrowth
 		if !c.funds.final && m.Grows(q.Body) {
 			purpose = NewGrowth
+		} else if p.capped == nil || p.capped.Deletes(q.Body) {
+			purpose = Deletion
 		}
 		p.parkCommand(ctx, *q, *c, len(q.Body), purpose)
 		return false
 	}
-	if granted := answered != nil && answered.granted; granted && (answered.For == Upload || !c.funds.final) && answered.For != NoGrowth {
+	if grantsGrowth := answered != nil && answered.granted && answered.addsData(c.funds.final); grantsGrowth {
 		c.funds.bytes = answered.Bytes
 		s.funded += answered.Bytes
 	}
@@ -293,12 +301,7 @@ func (p *Peer) isInLog(c *client) bool {
 
 // parkCommand has a command wait for so many bytes.
 func (p *Peer) parkCommand(ctx actors.Context, q message.Request, c client, bytes int, purpose Purpose) {
-	request := SpaceRequest{Bytes: bytes, For: purpose}
-	for _, id := range p.status.Configuration.Members() {
-		if id != p.config.Raft.ID {
-			request.Followers = append(request.Followers, actors.NodeID(id))
-		}
-	}
+	request := SpaceRequest{Bytes: bytes, For: purpose, Members: new(p.status.Configuration)}
 	q.Body = c.command
 	if !p.park(ctx, parked{space: request, command: q, client: c}) {
 		p.respond(ctx, c, message.Response{Outcome: message.Overloaded})

@@ -27,6 +27,8 @@ type Capped interface {
 	WithCeiling(command []byte, bytes int, final bool) []byte
 	// WithoutExcess takes out of a reduced command what it can tell would add more than so many bytes.
 	WithoutExcess(command []byte, headroom int) []byte
+	// Deletes reports whether a command does nothing but free space.
+	Deletes(command []byte) bool
 	// Excess returns how many bytes the command of a result would have added, or zero if the command has run.
 	Excess(result []byte) int
 }

@@ -103,8 +103,9 @@ func (p *Planner) judge(q *request, late bool) verdict {
 		fits = true
 	case q.For == peer.Essential:
 		fits = journalCanTake
-	case q.For == peer.NoGrowth: // where compaction cannot help, only deletions can
-		fits = journalCanTake && int64(q.Bytes) <= max(l.journalRoom(), l.shortBytes())
+	case q.For == peer.NoGrowth, q.For == peer.Deletion: // where compaction cannot help, only deletions can
+		leavesDeletions := q.For == peer.Deletion || bytes <= l.Available()-l.base()/2
+		fits = journalCanTake && leavesDeletions && int64(q.Bytes) <= max(l.journalRoom(), l.shortBytes())
 	case curable && p.reclaiming():
 		return untilReclaimed
 	case q.For == peer.Upload:
@@ -141,6 +142,12 @@ func (p *Planner) mustHold(bytes int64) bool {
 	if l.Capacity == 0 || bytes <= l.journalRoom() {
 		return false
 	}
-	compactionHelps := !p.reclaimer.failed && l.log > l.shortBytes() && l.available() >= l.largest+l.base()/2
+	var replaceable int64
+	for i := range p.replicas {
+		if u := &p.replicas[i]; int64(u.Next) <= l.available()-l.forLogs() {
+			replaceable += int64(u.Log)
+		}
+	}
+	compactionHelps := !p.reclaimer.failed && replaceable > l.shortBytes()
 	return p.reclaiming() || p.transfers.UseSpace || compactionHelps
 }

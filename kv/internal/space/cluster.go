@@ -7,6 +7,7 @@ import (
 
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/kv/wire"
+	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/peer"
 )
 
@@ -127,11 +128,14 @@ func (p *Planner) shareSpace() {
 // exceedsFollower reports whether a command is too long for the node of another replica. A leader cannot take an entry
 // back, so an entry that its followers cannot store would block all commands behind it.
 func (p *Planner) exceedsFollower(q *request) bool {
-	bytes := uint64(q.Bytes)
+	if q.Members == nil {
+		return false
+	}
+	bytes, members := uint64(q.Bytes), q.Members.Members()
 	return slices.ContainsFunc(p.cluster.short, func(m member) bool {
 		slack := cmp.Or(m.Slack, uint64(p.ledger.slack()))
 		switch {
-		case m.State >= wire.DiskBlocked || !slices.Contains(q.Followers, m.id):
+		case m.State >= wire.DiskBlocked || m.id == p.config.Self || !slices.Contains(members, raft.ID(m.id)):
 			return false
 		case !m.isFull():
 			return 2*bytes > m.Credit+slack

@@ -40,6 +40,7 @@ type ledger struct {
 
 	captureTotal int64 // what capturing grows to
 	unwritten    int64 // the part of capturing that may not have reached the disk yet
+	overstated   int64 // the part of the temporary files that is not on the disk: see reconcile
 }
 
 // The base and the slack are each a sixteenth of the volume, up to these sizes.
@@ -83,14 +84,36 @@ func newLedger(volume actors.Space, j journal.Size, t snapshot.Transfers, replic
 func (l *ledger) base() int64  { return min(l.Capacity/16, maxBase) }
 func (l *ledger) slack() int64 { return min(l.Capacity/16, maxSlack) }
 
+// forLogs returns how much space snapshots must leave to the journal. If the invariant is broken, writes wait during a
+// compaction, so the journal needs less and the snapshots get another chance.
+func (l *ledger) forLogs() int64 {
+	if l.canCompact() {
+		return l.base() / 2
+	}
+	return l.base() / 8
+}
+
 // shortBytes is the length of the longest command that is granted whenever the journal can take it. Logs that are
 // shorter together are not worth a compaction.
 func (l *ledger) shortBytes() int64 { return l.base() / 8 }
 
-// available returns the space that the node can use once its temporary files are gone. Transfers may take long, so
-// they count only as far as they occupy the space that is kept for the largest snapshot anyway.
-func (l *ledger) available() int64 {
-	return l.Available() + l.copied + l.capturing + min(l.transferred, l.largest)
+// temporary returns the space of the temporary files. Transfers may take long, so they count only as far as they occupy
+// the space that is kept for the largest snapshot anyway.
+func (l *ledger) temporary() int64 { return l.copied + l.capturing + min(l.transferred, l.largest) }
+
+// available returns the space that the node can use once its temporary files are gone.
+func (l *ledger) available() int64 { return l.Available() + l.temporary() - l.overstated }
+
+// total returns the space that the node has for data and for its journal. Writes, snapshots and compactions only move
+// space between its parts.
+func (l *ledger) total() int64 { return l.available() + l.journal + l.data - l.grown + l.deleted }
+
+// reconcile compares the ledger with the last one that had no temporary files. Such a file is reported before it has
+// reached the disk, and after it has been removed. Its space would then count twice, and the total would rise.
+func (l *ledger) reconcile(quiet *ledger) {
+	if quiet.Capacity > 0 {
+		l.overstated = min(max(l.total()-(quiet.total()-quiet.pending), 0), l.temporary())
+	}
 }
 
 // room returns the space that is not needed for anything else.
@@ -119,7 +142,9 @@ func (l *ledger) admit(u *peer.DiskUse, bytes int) {
 
 // journalRoom returns how far commands that add no data may grow the journal. They may use the slack and a quarter of
 // the base. The next quarter absorbs the errors of estimates.
-func (l *ledger) journalRoom() int64 { return l.room() - l.pendingCost() + l.slack() + l.base()/4 }
+func (l *ledger) journalRoom() int64 {
+	return l.room() - l.pendingCost() - l.overlap() + l.slack() + l.base()/4
+}
 
 // canCompact reports whether the invariant of the package holds.
 func (l *ledger) canCompact() bool { return l.available() >= l.largest+l.debt+l.base()/2 }

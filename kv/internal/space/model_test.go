@@ -287,7 +287,7 @@ func (m *model) drawWrite(chance *rand.Rand, r *modelReplica, deletes float64) w
 	size := func() int { return 1 + chance.IntN(m.capacity>>chance.IntN(12)) }
 	short, bytes := 1+chance.IntN(200), size()
 	if chance.Float64() < deletes {
-		return write{bytes: short, growth: -min(size(), r.state), purpose: peer.NoGrowth}
+		return write{bytes: short, growth: -min(size(), r.state), purpose: peer.Deletion}
 	}
 	kinds := []write{
 		{bytes: bytes, growth: bytes, purpose: peer.NewGrowth},      // SET of a new key

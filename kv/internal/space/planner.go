@@ -16,7 +16,8 @@
 //   - A snapshot that is being fetched leaves [Plan.KeepFree] untouched.
 //
 // Another program can take the free space, and a follower must store what its group cannot do without. These are the
-// only ways to break the invariant. The node is then full, and grants only short commands that add no data.
+// only ways to break the invariant. The node is then full, grants only short commands that add no data, and keeps its
+// last space for deletions.
 package space
 
 import (
@@ -68,6 +69,7 @@ type Planner struct {
 	// Of the last plan.
 	now    time.Duration
 	ledger ledger
+	quiet  ledger // the last one without temporary files
 	plan   Plan
 }
 
@@ -196,6 +198,11 @@ func (p *Planner) measure(now time.Duration, volume actors.Space) {
 	p.now, p.changedBytes = now, 0
 	p.ledger = newLedger(volume, p.journal, p.transfers, p.replicas, p.config.PieceBytes)
 	l, old := &p.ledger, p.plan
+	if l.temporary() == 0 {
+		p.quiet = *l
+	} else {
+		l.reconcile(&p.quiet)
+	}
 	p.plan = Plan{Reserve: old.Reserve, KeepFree: old.KeepFree, Limits: old.Limits, Answers: old.Answers[:0], Snapshots: old.Snapshots[:0]}
 
 	status := wire.DiskStatus{Capacity: uint64(l.Capacity), Free: uint64(l.Free)}
@@ -234,11 +241,11 @@ func (p *Planner) sizeReserve() {
 	if l.Capacity == 0 {
 		return
 	}
-	reserve := actors.Reserve{Bytes: l.base() + min(l.largest, maxSnapshotReserve), ForLogs: l.base() / 2}
+	reserve := actors.Reserve{Bytes: l.base() + min(l.largest, maxSnapshotReserve), ForLogs: l.forLogs()}
 	if !p.recovered || p.isFull() {
 		reserve.Bytes = max(reserve.Bytes, l.Reserved)
 	}
-	if abs(reserve.Bytes-p.plan.Reserve.Bytes) > reserve.Bytes/16 {
+	if abs(reserve.Bytes-p.plan.Reserve.Bytes) > reserve.Bytes/16 || reserve.ForLogs != p.plan.Reserve.ForLogs {
 		p.plan.Reserve = reserve
 	}
 	keep := l.debt + max(l.largest-maxSnapshotReserve, 0)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/kv/wire"
+	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/journal"
 	"github.com/understudy-kv/understudy/raft/peer"
 	"github.com/understudy-kv/understudy/raft/snapshot"
@@ -30,7 +31,7 @@ func TestNodeCanAlwaysRestartAndCompact(t *testing.T) {
 
 		m.settle()
 		for _, r := range m.replicas {
-			m.submit(r, write{bytes: 100, growth: -r.state, purpose: peer.NoGrowth})
+			m.submit(r, write{bytes: 100, growth: -r.state, purpose: peer.Deletion})
 		}
 		m.settle()
 		if state := m.plan.Status.State; !m.isEmpty() || state != wire.DiskOK || m.used() > m.capacity/4 {
@@ -103,6 +104,8 @@ func TestAnswers(t *testing.T) {
 	roomy := situation{available: 1100 * mb, replica: data}
 	full := situation{available: 600 * mb, replica: data}
 	compacting := situation{available: 512 * mb, replica: peer.DiskUse{Next: 500 * mb, Log: 90 * mb}, journal: 90 * mb}
+	barelyCompacting := situation{available: 504 * mb, replica: compacting.replica, journal: 90 * mb}
+	nearlyBlocked := situation{available: 8 * mb, replica: data}
 	crowded := situation{available: 100 * mb, replica: data}
 	fullFollower := situation{available: 1100 * mb, replica: data, follower: Capacity{State: wire.DiskFull, Credit: 16 * mb}}
 	smallFollower := situation{available: 1100 * mb, replica: data, follower: Capacity{Credit: 8 * mb, Slack: mb}}
@@ -123,15 +126,18 @@ func TestAnswers(t *testing.T) {
 		{"pieces beyond the spare space", full, peer.Upload, 40 * mb, peer.SpaceAnswer{}},
 		{"a short command while a compaction needs the space", compacting, peer.NoGrowth, 100, peer.SpaceAnswer{Busy: true}},
 		{"a short deletion where compaction cannot help", crowded, peer.NoGrowth, 100, peer.SpaceAnswer{Granted: true}},
-		{"a long command there", crowded, peer.NoGrowth, 10 * mb, peer.SpaceAnswer{}},
-		{"entries that the group needs there", crowded, peer.Essential, 10 * mb, peer.SpaceAnswer{Granted: true}},
+		{"a pop that would use the last half of the base", nearlyBlocked, peer.NoGrowth, 100, peer.SpaceAnswer{}},
+		{"a deletion that uses it", nearlyBlocked, peer.Deletion, 100, peer.SpaceAnswer{Granted: true}},
+		{"a short command while a snapshot barely fits", barelyCompacting, peer.Deletion, 100, peer.SpaceAnswer{Busy: true}},
+		{"a long command where compaction cannot help", crowded, peer.NoGrowth, 10 * mb, peer.SpaceAnswer{}},
+		{"entries that the group needs", crowded, peer.Essential, 10 * mb, peer.SpaceAnswer{Granted: true}},
 		{"a write for a full follower", fullFollower, peer.NewGrowth, 1, peer.SpaceAnswer{}},
 		{"a write for a follower with a small volume", smallFollower, peer.NewGrowth, 10 * mb, peer.SpaceAnswer{}},
 		{"a short command for a full follower", fullFollower, peer.NoGrowth, mb, peer.SpaceAnswer{Granted: true}},
 		{"a long command for a full follower", fullFollower, peer.NoGrowth, 50 * mb, peer.SpaceAnswer{}},
 	} {
 		p := c.planner()
-		p.Request(0, peer.SpaceRequest{Group: 1, Bytes: c.bytes, For: c.purpose, Followers: []actors.NodeID{2}})
+		p.Request(0, peer.SpaceRequest{Group: 1, Bytes: c.bytes, For: c.purpose, Members: &raft.Configuration{Voters: []raft.ID{1, 2}}})
 		if got := p.Plan(maxWait, c.volume()).Answers; len(got) != 1 || got[0].SpaceAnswer != c.want {
 			t.Errorf("%s: the answers are %+v, want %+v", c.name, got, c.want)
 		}
@@ -160,5 +166,16 @@ func TestLongerLogsEndThePauseAfterAVainPass(t *testing.T) {
 	p.ReportReplica(0, s.volume(), s.replica)
 	if plan := p.Plan(0, s.volume()); len(plan.Snapshots) != 1 {
 		t.Errorf("the plan for the longer log is %+v", plan)
+	}
+}
+
+func TestRemovedSnapshotDoesNotCountTwice(t *testing.T) {
+	s := situation{available: 600 * mb, replica: peer.DiskUse{Group: 1, Next: 500 * mb}}
+	p := s.planner()
+	p.Plan(0, s.volume())
+	s.replica.Busy, s.replica.Extra = true, 500*mb // the volume already shows that the old snapshot is gone
+	p.ReportReplica(0, s.volume(), s.replica)
+	if state := p.Plan(0, s.volume()).Status.State; state != wire.DiskFull {
+		t.Errorf("the disk is %v", state)
 	}
 }

@@ -84,7 +84,7 @@ func (p *Planner) reclaimIfShort() {
 	for i := range p.replicas {
 		replaced = max(replaced, p.replicas[i].Next-p.replicas[i].Debt)
 	}
-	allFit := l.debt+int64(replaced) <= l.available()-l.base()/2
+	allFit := l.debt+int64(replaced) <= l.available()-l.forLogs()
 	least := gain / int64(4*len(p.replicas)+1) // the logs that are copied instead are a quarter at most
 	p.beginPass(Short, func(u peer.DiskUse) bool {
 		return int64(u.Log+max(-u.Growth, 0)) > least && (allFit || u.Growth <= u.Log/8)
@@ -120,7 +120,7 @@ func (p *Planner) advancePass() {
 	}
 	for ; len(pass.todo) > 0 && len(pass.running) < passSnapshots; pass.todo = pass.todo[1:] {
 		u := p.replica(pass.todo[0])
-		if u == nil {
+		if u == nil || u.Log == 0 { // it would keep the request, and take a snapshot at an unplanned time
 			continue
 		}
 		bytes, kept := int64(u.Next), l.base()+l.slack()+l.pending
