@@ -97,7 +97,9 @@ func (p *partition) handleOverload(ctx actors.Context, from actors.NodeID, c *Ca
 	}
 	if c.premature = string(reason) == message.Premature; !c.premature && string(reason) != message.HandingOver {
 		c.overloads++
-		p.noteOverload()
+		if string(reason) != message.DiskFull { // less load would not help
+			p.noteOverload()
+		}
 	}
 	if c.premature && c.owner != nil && p.sendWhole(c.owner) {
 		return
