@@ -136,7 +136,8 @@ func subscribe(r *request, kind pubsub.Kind) {
 	}
 	if problem := c.openHub("pub/sub"); problem != "" {
 		r.refuse(problem)
-		r.closeAfter = true // or a library that ignores the error would still not be subscribed after the upgrade
+		// Otherwise a library that ignores the error would still not be subscribed after the upgrade.
+		r.closeAfter = c.server.config.PubSub != nil
 		return
 	}
 	var added []string
