@@ -45,6 +45,7 @@ func TestConditions(t *testing.T) {
 			func(_ *run, s *sights) bool { return s.late > 5*time.Second }},
 		{"sessions that are soon forgotten", func(p *plan.Plan) {
 			p.Limits.Session, p.Work.Pause = 500, time.Second
+			p.Network.Duplicate, p.Network.Late = 0.3, 2*time.Second // clients renew their sessions in time, but late copies meet expired ones
 		}, func(_ *run, s *sights) bool { return s.forgotten > 0 }},
 	} {
 		t.Run(c.name, func(t *testing.T) {
