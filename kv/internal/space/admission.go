@@ -26,7 +26,7 @@ type verdict uint8
 const (
 	granted   verdict = iota
 	denied            // there is no space
-	postponed         // space is being freed, and the request has waited too long for it
+	postponed         // there may be space soon, but the request has waited too long for it
 	waiting
 )
 
@@ -64,6 +64,7 @@ func (p *Planner) answerRequests() {
 				return false
 			}
 			led += bytes
+			p.cluster.unconfirmed[0] += q.Bytes
 		}
 		switch isEntries := q.For == peer.AcceptedGrowth || q.For == peer.Essential; {
 		case v == waiting:
@@ -81,17 +82,19 @@ func (p *Planner) answerRequests() {
 // judge decides about a request. A late request does not wait any longer.
 func (p *Planner) judge(q *request, late bool) verdict {
 	l := &p.ledger
-	untilReclaimed := waiting
+	waitOrPostpone := waiting
 	if late {
-		untilReclaimed = postponed
+		waitOrPostpone = postponed
 	}
 	switch {
-	case p.exceedsFollower(q), q.For == peer.NewGrowth && p.isFull():
+	case p.exceedsFollower(q, 0), q.For == peer.NewGrowth && p.isFull():
 		return denied
+	case q.For == peer.NewGrowth && p.exceedsFollower(q, p.cluster.unconfirmed[0]+p.cluster.unconfirmed[1]):
+		return waitOrPostpone
 	case l.Capacity == 0:
 		return granted
 	case p.mustHold(int64(q.Bytes)):
-		return untilReclaimed
+		return waitOrPostpone
 	}
 
 	bytes, cost := l.pending+int64(q.Bytes), p.costOfGrowth(q)
@@ -107,7 +110,7 @@ func (p *Planner) judge(q *request, late bool) verdict {
 		leavesDeletions := q.For == peer.Deletion || bytes <= l.Available()-l.base()/2
 		fits = journalCanTake && leavesDeletions && int64(q.Bytes) <= max(l.journalRoom(), l.shortBytes())
 	case curable && p.reclaiming():
-		return untilReclaimed
+		return waitOrPostpone
 	case q.For == peer.Upload:
 		fits = 2*bytes <= l.spare() && cost <= l.room()+l.slack()
 	case q.For == peer.AcceptedGrowth:

@@ -32,6 +32,9 @@ const plentyBytes = 4 << 30
 type cluster struct {
 	members int
 	short   []member
+	// unconfirmed holds the new data that this node has granted as a leader, in this tick and in the one before. Followers
+	// apply an entry only when they hear that it is committed, so their capacities may not include this data yet.
+	unconfirmed [2]int
 }
 
 type member struct {
@@ -125,13 +128,13 @@ func (p *Planner) shareSpace() {
 	p.plan.Limits = limits
 }
 
-// exceedsFollower reports whether a command is too long for the node of another replica. A leader cannot take an entry
-// back, so an entry that its followers cannot store would block all commands behind it.
-func (p *Planner) exceedsFollower(q *request) bool {
+// exceedsFollower reports whether a command, together with so many earlier bytes, is too long for the node of another
+// replica. A leader cannot take an entry back, so an entry that its followers cannot store would block all commands behind it.
+func (p *Planner) exceedsFollower(q *request, earlier int) bool {
 	if q.Members == nil {
 		return false
 	}
-	bytes, members := uint64(q.Bytes), q.Members.Members()
+	bytes, members := uint64(earlier+q.Bytes), q.Members.Members()
 	return slices.ContainsFunc(p.cluster.short, func(m member) bool {
 		slack := cmp.Or(m.Slack, uint64(p.ledger.slack()))
 		switch {

@@ -184,6 +184,7 @@ func (p *Planner) Plan(now time.Duration, volume actors.Space) *Plan {
 
 // Tick is [Planner.Plan] for the regular calls, by which the planner also notices that its node is idle.
 func (p *Planner) Tick(now time.Duration, volume actors.Space) *Plan {
+	p.cluster.unconfirmed = [2]int{0, p.cluster.unconfirmed[0]}
 	p.measure(now, volume)
 	p.reclaimIfIdle()
 	p.decide()

@@ -179,3 +179,21 @@ func TestRemovedSnapshotDoesNotCountTwice(t *testing.T) {
 		t.Errorf("the disk is %v", state)
 	}
 }
+
+func TestBurstWaitsForTheReportOfASmallFollower(t *testing.T) {
+	s := situation{available: 1100 * mb, follower: Capacity{Credit: 8 * mb, Slack: mb}}
+	p := s.planner()
+	write := peer.SpaceRequest{Group: 1, Bytes: 3 * mb, For: peer.NewGrowth, Members: &raft.Configuration{Voters: []raft.ID{1, 2}}}
+	p.Request(0, write)
+	if got := p.Plan(0, s.volume()).Answers; len(got) != 1 || !got[0].Granted {
+		t.Fatalf("the first write is answered %+v", got)
+	}
+	p.ReportReplica(0, s.volume(), peer.DiskUse{Group: 1, Next: 3 * mb}) // it is applied here
+	p.Request(0, write)
+	if got := p.Tick(TickInterval, s.volume()).Answers; len(got) != 0 {
+		t.Errorf("the second write is answered %+v before the follower could report", got)
+	}
+	if got := p.Tick(2*TickInterval, s.volume()).Answers; len(got) != 1 || !got[0].Granted {
+		t.Errorf("the second write is answered %+v", got)
+	}
+}
