@@ -65,7 +65,7 @@ type DiskUse struct {
 	Log int
 	// Pending is what was admitted to the log and is not applied yet.
 	Pending int
-	// Unclaimed is how much more data than that the ceilings of the pending entries permit.
+	// Unclaimed is how much data the ceilings of the pending entries permit beyond what the node has granted for them.
 	Unclaimed int
 	// Next is the length of the next snapshot, and Growth by how much that exceeds the newest one. Growth is
 	// negative after deletions.
@@ -176,7 +176,7 @@ func (p *Peer) reportDiskUse(ctx actors.Context) {
 	if space.releasedBytes > 0 && p.running() {
 		u.Busy, u.Extra = true, u.Extra+space.releasedBytes
 	}
-	u.Leads, u.Unclaimed = p.leadingTerm() != 0, max(p.highestCeiling()-estimate-u.Pending, 0)
+	u.Leads, u.Unclaimed = p.leadingTerm() != 0, max(p.highestCeiling()-estimate-space.funded, 0)
 	u.Starved = space.starved && p.applied == space.starvedAt
 	old := &space.reported
 	step := max(min(old.Log/8, cmp.Or(space.limits.Share, 4*mostUseStep)/4, mostUseStep), leastUseStep)

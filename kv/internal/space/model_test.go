@@ -46,6 +46,7 @@ type write struct {
 	bytes, growth   int
 	purpose         peer.Purpose
 	funded, ceiling int
+	grant           int // that the planner has given for its data
 }
 
 func newModel(capacity, partitions int) *model {
@@ -118,6 +119,14 @@ func (r *modelReplica) finalState() int {
 	return state
 }
 
+// grants returns what the planner has given for the data of the pending commands. Later ceilings include it.
+func (r *modelReplica) grants() (bytes int) {
+	for _, w := range r.pending {
+		bytes += w.grant
+	}
+	return bytes
+}
+
 func (r *modelReplica) use() peer.DiskUse {
 	u := peer.DiskUse{Group: r.group, Log: r.log, Next: r.state, Growth: r.state - r.snapshot, Leads: true}
 	u.Debt = max(u.Growth, 0)
@@ -125,7 +134,7 @@ func (r *modelReplica) use() peer.DiskUse {
 		u.Pending += w.bytes + w.funded
 		u.Unclaimed = max(u.Unclaimed, w.ceiling-r.state)
 	}
-	u.Unclaimed = max(u.Unclaimed-u.Pending, 0)
+	u.Unclaimed = max(u.Unclaimed-r.grants(), 0)
 	if r.capture != nil {
 		u.Busy, u.Extra, u.Debt = true, r.capture.written, max(u.Debt, r.capture.bytes-r.snapshot)
 	}
@@ -164,7 +173,7 @@ func (m *model) carryOut(plan *Plan) {
 		w := *r.parked
 		r.parked = nil
 		if a.Granted {
-			m.log(r, w)
+			m.log(r, m.withLateCeiling(r, w))
 		}
 		if w.growth > 0 && a.Granted {
 			m.granted++
@@ -188,15 +197,35 @@ func (m *model) log(r *modelReplica, w write) {
 	r.pending, m.journal = append(r.pending, w), m.journal+w.bytes
 }
 
+// headroom returns how much data the entries of a replica may add without a grant.
+func (m *model) headroom() int {
+	if full := m.plan.Limits.Full; len(full) > 0 {
+		return full[0].Headroom
+	}
+	return m.plan.Limits.Share
+}
+
+// withLateCeiling returns a write that has waited for an answer. A peer sets the ceiling when it proposes the write, and
+// the state may have shrunk since the request. A write that ends above its ceiling has no effect.
+func (m *model) withLateCeiling(r *modelReplica, w write) write {
+	if m.plan.Limits.Share == 0 || w.purpose == peer.AcceptedGrowth {
+		return w
+	}
+	if w.purpose == peer.NewGrowth || w.purpose == peer.Upload {
+		w.grant = w.bytes + w.funded
+	}
+	w.ceiling = r.state + r.grants() + w.grant + m.headroom()
+	if w.growth > w.grant && r.finalState()+w.growth > w.ceiling {
+		w.growth = 0
+	}
+	return w
+}
+
 // submit admits a write as a peer does. A write that adds more than its headroom asks for what it adds.
 func (m *model) submit(r *modelReplica, w write) {
-	limits, request := m.plan.Limits, w.bytes
-	headroom := limits.Share
-	if len(limits.Full) > 0 {
-		headroom = limits.Full[0].Headroom
-	}
+	limits, request, headroom := m.plan.Limits, w.bytes, m.headroom()
 	if w.purpose != peer.AcceptedGrowth {
-		w.ceiling = r.state + headroom
+		w.ceiling = r.state + r.grants() + headroom
 	}
 	overCeiling := limits.Share > 0 && w.growth > 0 && r.finalState()+w.growth > r.state+headroom
 	switch {

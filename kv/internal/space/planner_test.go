@@ -13,7 +13,7 @@ import (
 	"github.com/understudy-kv/understudy/raft/snapshot"
 )
 
-var seeds = flag.Uint64("seeds", 200, "number of random runs of TestNodeCanAlwaysRestartAndCompact")
+var seeds = flag.Uint64("seeds", 2000, "number of random runs of TestNodeCanAlwaysRestartAndCompact")
 
 func TestNodeCanAlwaysRestartAndCompact(t *testing.T) {
 	granted, refused := 0, 0
