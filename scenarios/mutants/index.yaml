@@ -281,7 +281,7 @@
 - id: D01
   bug: other nodes keep treating a disk as full after space is freed
   scenarios: [full-disks]
-  checks: [disk-is-limited]
+  checks: [disk-is-limited, progress]
 - id: D02
   bug: an idle node does not free the disk space of deleted keys
   scenarios: [full-disks]
