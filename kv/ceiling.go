@@ -169,10 +169,11 @@ func diskFullResult(o *Op) Result {
 // measureStep runs the writes of a step and undoes them. If they exceed the ceiling, it returns how much they add and
 // which of them to refuse: those that have added data, and those that might in place of the others.
 func (s *Store) measureStep(ops []Op, h StepHeader) (growth int, refused []int) {
-	defer s.setTime(h.Time)()
 	steps, replyBytes := s.env.Steps, s.env.ReplyBytes
 	s.dry, s.undoable = true, true
 	seeds, before := seeder{seed: h.Seed}, s.storedBytes()
+	s.expireAsLocking(ops, h)
+	defer s.setTime(h.Time)()
 	for i := range ops {
 		if !isWrite(ops[i].Kind, ops[i].Args) {
 			continue
@@ -186,6 +187,7 @@ func (s *Store) measureStep(ops []Op, h StepHeader) (growth int, refused []int) 
 	}
 	growth = s.growthOverCeiling(before)
 	s.undo(savepoint{})
+	s.commit() // or the dry run would also undo what locking removes
 	s.dry, s.env.Steps, s.env.ReplyBytes = false, steps, replyBytes
 	if growth == 0 {
 		return 0, nil

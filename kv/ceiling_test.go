@@ -94,6 +94,33 @@ func TestCeiling(t *testing.T) {
 	}
 }
 
+func TestStepUnderCeilingMeetsExpiredKey(t *testing.T) {
+	const deadline = 1000
+	for _, c := range []struct {
+		name            string
+		clock, stepTime int64
+		op              Op
+		want            string
+		present         bool
+	}{
+		{"a key that the step has seen expire stays absent", deadline - 2, deadline + 1, wordsOp("pttl key"), "ok ok", false},
+		{"a key that the store has seen expire does not hide growth", deadline + 1, deadline - 1,
+			wordsOp("msetnx key " + strings.Repeat("x", 20_000)), "over-ceiling", true},
+	} {
+		s := newCappedStore(Level)
+		s.do(Op{Kind: PutExpiring, Key: []byte("key"), ExpiresAt: deadline})
+		for i := range 2 * expiredPerEntry { // so that the entry's own expiry does not reach the key
+			s.do(Op{Kind: PutExpiring, Key: fmt.Append(nil, i), ExpiresAt: deadline - 1})
+		}
+		s.clock = c.clock
+		step := StepHeader{ID: StepID{1, 1, 1}, Time: c.stepTime}.Op(Step)
+		got := s.capped(s.encode(Command{Large: true, Ops: []Op{step, c.op}}), 0, false)
+		if present := s.tables[0].get([]byte("key")) != nil; got != c.want || present != c.present {
+			t.Errorf("%s: got %q, want %q; the key is stored: %v", c.name, got, c.want, present)
+		}
+	}
+}
+
 func TestEarlierLevelsIgnoreCeilings(t *testing.T) {
 	s := newCappedStore(MigrationLevel)
 	command := newCappedStore(Level).WithCeiling(s.encode(Command{Ops: []Op{wordsOp("setbit new 16000 1")}}), 1, true)

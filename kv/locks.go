@@ -103,6 +103,20 @@ func (s *Store) lock(ops []Op, time int64) {
 	}
 }
 
+// expireAsLocking removes the expired keys that [Store.lock] would remove for a step, but locks nothing.
+func (s *Store) expireAsLocking(ops []Op, h StepHeader) {
+	defer s.setTime(max(s.clock, h.Time))()
+	keepsLocks := h.ID.SameRound(s.participant.fence)
+	for i := range ops {
+		for key := range ops[i].Keys() {
+			s.pace(stepsPerOperation / 4)
+			if !keepsLocks || !s.locks.holds(key) {
+				s.removeIfExpired(key)
+			}
+		}
+	}
+}
+
 // locksStopExpiry reports whether an expired key that is locked keeps entries from removing the keys behind it.
 func (s *Store) locksStopExpiry() bool { return s.locks.all || s.level < CorrectionLevel }
 

@@ -338,6 +338,10 @@
   bug: an upload that adds no data may take any amount of disk space
   package: kv
   checks: [TestUploadUnderCeiling]
+- id: D16
+  bug: under a ceiling, the dry run of a step brings back an expired key
+  package: kv
+  checks: [TestStepUnderCeilingMeetsExpiredKey]
 - id: M48.b
   bug: a replica that lost its log votes immediately
   source: 'dragonboat#256, rethinkdb#5289'
