@@ -60,3 +60,28 @@ func TestEntriesThatWaitedForSpaceDoNotDelayElections(t *testing.T) {
 		t.Errorf("with a log up to %d, the replica answered %v", s.raft().Last, got)
 	}
 }
+
+// A cappedTape accepts ceilings, and never exceeds them.
+type cappedTape struct{ storedTape }
+
+func (*cappedTape) WithCeiling(c []byte, _ int, _ bool) []byte { return c }
+func (*cappedTape) WithoutExcess(c []byte, _ int) []byte       { return c }
+func (*cappedTape) Deletes([]byte) bool                        { return false }
+func (*cappedTape) Excess([]byte) int                          { return 0 }
+
+func TestLongEntryDoesNotHideWhatItsCeilingPermits(t *testing.T) {
+	const share = 1 << 20
+	s := startWith(t, raft.State{}, func(c *peer.Config) { c.Machine = &cappedTape{} }, 1)
+	s.elect()
+	s.turn(post{node, peer.DiskLimits{Share: share}})
+	s.turn(command(1, strings.Repeat("-", share/2)))
+	var last peer.DiskUse
+	for _, sent := range s.take() {
+		if use, ok := sent.Message.(peer.DiskUse); ok {
+			last = use
+		}
+	}
+	if last.Pending != share/2 || last.Unclaimed != share {
+		t.Errorf("the replica reported %d pending and %d unclaimed bytes, want %d and %d", last.Pending, last.Unclaimed, share/2, share)
+	}
+}

@@ -27,7 +27,7 @@ func (p *Peer) headroom() int {
 	return max(p.snapshots.space.limits.Share, leastHeadroom)
 }
 
-// withCeiling returns what to propose for an admitted command.
+// withCeiling returns what to propose for an admitted command, and records the ceiling in its client.
 func (p *Peer) withCeiling(command []byte, c *client) []byte {
 	s := &p.snapshots.space
 	if p.capped == nil || (s.limits.Share == 0 && c.funds == funds{}) {

@@ -107,8 +107,9 @@ func (p *Peer) receiveCommand(ctx actors.Context, q message.Request, c client, s
 	if step {
 		p.lockWaits.steps++
 	}
+	data := p.withCeiling(q.Body, &c)
 	p.pending.proposers = append(p.pending.proposers, c)
-	p.input.Proposals = append(p.input.Proposals, raft.Proposal{After: q.Seen, Data: p.withCeiling(q.Body, &c)})
+	p.input.Proposals = append(p.input.Proposals, raft.Proposal{After: q.Seen, Data: data})
 	if release {
 		p.proposeAgain(ctx)
 	}
