@@ -418,7 +418,7 @@ func (s *Store) add(o *Op, old *record) Result {
 	if (sum > before) != (o.Delta > 0) && o.Delta != 0 {
 		return Result{Code: Overflow}
 	}
-	s.set(o.Key, old, value{last: formatInteger(sum)}, old.expiry())
+	s.set(o.Key, old, chunkValue(formatInteger(sum)), old.expiry())
 	return Result{Code: OK, Number: sum, Version: s.stamp}
 }
 

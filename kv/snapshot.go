@@ -203,9 +203,9 @@ func (c *recordSnapshot) appendRecord(b []byte, now *record) []byte {
 	}
 	b = binary.AppendUvarint(b, uint64(r.value.len()))
 	if r.value.body == nil {
-		return append(b, r.value.last...)
+		return append(b, r.value.last.Slice()...)
 	}
-	c.rest = append(slices.Clone(r.value.body.full), r.value.last)
+	c.rest = append(slices.Clone(r.value.body.full), r.value.last.Slice())
 	return b
 }
 

@@ -4,7 +4,8 @@ import "github.com/google/btree"
 
 const (
 	degree      = 32  // half the fan-out of the tree
-	pageRecords = 127 // fill 8 KiB, which is a size that Go allocates
+	pageRecords = 146 // fill 8 KiB, which is a size that Go allocates
+	fewRecords  = 127 // are not worth shrinking a table for; this affects which key RANDOMKEY picks
 )
 
 // A record is a key and what it was last written to be. It stays in its place until the key
@@ -50,6 +51,16 @@ type recordID uint32
 // pivot is no record of the store. It holds the key that the tree is searched for.
 const pivot recordID = 0
 
+// An orderItem is a record in the order of keys. Its prefix is split so that the item takes 12 bytes instead of 16.
+type orderItem struct {
+	high, low uint32
+	id        recordID
+}
+
+func newOrderItem(id recordID, p prefix) orderItem { return orderItem{uint32(p >> 32), uint32(p), id} }
+
+func (i orderItem) prefix() prefix { return prefix(i.high)<<32 | prefix(i.low) }
+
 // A table holds records, by key and in the order of their keys. Both indexes hold numbers in place
 // of pointers. So they are small, and the garbage collector skips them and reads the records page
 // by page: collections are cheap enough to be frequent, which keeps the heap close to the data.
@@ -61,10 +72,12 @@ type table struct {
 
 	byHash   map[uint32]recordID
 	collided map[string]recordID // keys whose hash was taken when they came, by chance or on purpose
-	order    *btree.BTreeG[recordID]
-	frozen   *btree.BTreeG[recordID] // order as it was at the call of freeze, or nil
-	snapshot *recordSnapshot         // for which the table is frozen, or nil
+	order    *btree.BTreeG[orderItem]
+	frozen   *btree.BTreeG[orderItem] // order as it was at the call of freeze, or nil
+	snapshot *recordSnapshot          // for which the table is frozen, or nil
 
+	stems     stems
+	ties      int  // comparisons so far in which both items had the same prefix
 	ascending bool // a filler is at work, so IDs are in the order of their keys
 
 	deadlines     *btree.BTreeG[deadline] // of the records that expire, or have fields that do: see [record.due]
@@ -81,11 +94,23 @@ func newTable() *table {
 }
 
 // less is the order of keys.
-func (t *table) less(a, b recordID) bool {
+func (t *table) less(a, b orderItem) bool {
 	if t.ascending {
-		return a < b
+		return a.id < b.id
 	}
-	return t.at(a).key < t.at(b).key
+	if p, q := t.stems.align(a.prefix(), b.prefix()); p != q {
+		return p < q
+	}
+	if a.prefix() == b.prefix() {
+		t.ties++
+	}
+	return t.at(a.id).key < t.at(b.id).key
+}
+
+// item returns what to search the order for to find a record.
+func (t *table) item(id recordID) orderItem {
+	p, _ := t.stems.prefixOf(t.at(id).key)
+	return newOrderItem(id, p)
 }
 
 func (t *table) len() int { return t.order.Len() }
@@ -132,11 +157,19 @@ func (t *table) prefetch(ops []Op) (sum byte) {
 	return sum
 }
 
+// tiesPerStem is how many ties a search meets among about keysPerStem keys with its own prefix.
+const tiesPerStem = 6
+
 // insert returns an empty record for a key that is absent.
 func (t *table) insert(key []byte) *record {
 	id, r := t.create(key)
 	t.index(id, hashKey(key))
-	t.order.ReplaceOrInsert(id)
+	p, extensible := t.stems.prefixOf(r.key)
+	before := t.ties
+	t.order.ReplaceOrInsert(newOrderItem(id, p))
+	if extensible && t.ties-before >= tiesPerStem {
+		t.stems.add(p, t.len())
+	}
 	return r
 }
 
@@ -160,8 +193,11 @@ func (t *table) index(id recordID, hash uint32) {
 // A filler adds ascending keys to a new table. It indexes them in batches, so that each index stays in the
 // processor's cache while it is written. The table cannot be searched before flush.
 type filler struct {
-	table  *table
-	hashes []uint32 // of the table's last records, which are not indexed yet
+	table   *table
+	hashes  []uint32    // of the table's last records, which are not indexed yet
+	items   []orderItem // of the same records
+	last    prefix      // of the last key
+	repeats int         // how many keys in a row have had that prefix
 }
 
 // fillBatch is how many records a [filler] indexes at once, which takes a few milliseconds.
@@ -172,22 +208,39 @@ func (f *filler) add(key []byte) *record {
 	if len(f.hashes) == fillBatch {
 		f.flush()
 	}
-	_, r := f.table.create(key)
+	id, r := f.table.create(key)
 	f.hashes = append(f.hashes, hashKey(key))
+	f.items = append(f.items, newOrderItem(id, f.nextPrefix(r.key)))
 	return r
+}
+
+// nextPrefix returns the prefix of the key that is being added, and makes it a stem if many keys have had it.
+func (f *filler) nextPrefix(key string) prefix {
+	p, extensible := f.table.stems.prefixOf(key)
+	if p != f.last {
+		f.last, f.repeats = p, 0
+	}
+	f.repeats++
+	if extensible && f.repeats >= keysPerStem {
+		f.table.stems.add(p, int(f.table.last))
+	}
+	return p
 }
 
 func (f *filler) flush() {
 	t := f.table
-	first := t.last + 1 - recordID(len(f.hashes))
 	for i, hash := range f.hashes {
-		t.index(first+recordID(i), hash)
+		t.index(f.items[i].id, hash)
 	}
 	t.ascending = true
-	for i := range f.hashes {
-		t.order.ReplaceOrInsert(first + recordID(i))
+	// Ascending items leave the tree's nodes half full. Every second item therefore waits, and then fills a gap.
+	for first := range 2 {
+		for i := first; i < len(f.items); i += 2 {
+			t.order.ReplaceOrInsert(f.items[i])
+		}
 	}
-	t.ascending, f.hashes = false, f.hashes[:0]
+	t.ascending = false
+	f.hashes, f.items = f.hashes[:0], f.items[:0]
 }
 
 // update gives a record of the table another value and expiry.
@@ -214,13 +267,13 @@ func (t *table) count(r *record, sign int) {
 // pick returns a random record of a table that is not empty. Where nearly all places are free, that may be
 // the first in order.
 func (t *table) pick(seed uint64) *record {
-	for i := range uint64(4 * pageRecords) {
+	for i := range uint64(4 * fewRecords) {
 		if r := t.at(recordID(1 + mix(seed, i)%uint64(t.last))); r.version != 0 && t.get([]byte(r.key)) == r {
 			return r
 		}
 	}
 	first, _ := t.order.Min()
-	return t.at(first)
+	return t.at(first.id)
 }
 
 func (t *table) allocate() (id recordID) {
@@ -247,7 +300,8 @@ func (t *table) delete(key []byte) {
 		id = t.byHash[hash]
 		delete(t.byHash, hash)
 	}
-	t.order.Delete(id)
+	item := t.item(id)
+	t.order.Delete(item)
 	r := t.at(id)
 	t.count(r, -1)
 	if r.due() != 0 {
@@ -255,7 +309,7 @@ func (t *table) delete(key []byte) {
 		t.expiring -= int(min(r.expires, 1))
 	}
 	if t.frozen != nil {
-		if same, _ := t.frozen.Get(id); same == id {
+		if same, _ := t.frozen.Get(item); same.id == id {
 			t.held = append(t.held, id)
 			return
 		}
@@ -274,7 +328,7 @@ func (t *table) ascend(from string, visit func(*record) bool) { t.walk(t.order, 
 // ascendFrozen is ascend for the records that there were at the call of freeze.
 func (t *table) ascendFrozen(from string, visit func(*record) bool) { t.walk(t.frozen, from, visit) }
 
-func (t *table) walk(order *btree.BTreeG[recordID], from string, visit func(*record) bool) {
+func (t *table) walk(order *btree.BTreeG[orderItem], from string, visit func(*record) bool) {
 	t.at(pivot).key = from
 	var room [prefetchKeys]recordID
 	waiting, more := room[:0], true
@@ -285,8 +339,8 @@ func (t *table) walk(order *btree.BTreeG[recordID], from string, visit func(*rec
 		}
 		waiting = room[:0]
 	}
-	order.AscendGreaterOrEqual(pivot, func(id recordID) bool {
-		waiting = append(waiting, id)
+	order.AscendGreaterOrEqual(t.item(pivot), func(item orderItem) bool {
+		waiting = append(waiting, item.id)
 		if len(waiting) == len(room) {
 			visitWaiting()
 		}
@@ -302,15 +356,15 @@ func (t *table) walk(order *btree.BTreeG[recordID], from string, visit func(*rec
 func (t *table) prefetchRecords(ids []recordID) (sum byte) {
 	for _, id := range ids {
 		r := t.at(id)
-		sum += byte(len(r.key) + cap(r.value.last)) // a record lies in two cache lines
+		sum += byte(len(r.key) + r.value.last.Len()) // most records lie in two cache lines
 	}
 	for _, id := range ids {
 		r := t.at(id)
 		if len(r.key) > 0 {
 			sum += r.key[0]
 		}
-		if len(r.value.last) > 0 {
-			sum += r.value.last[0]
+		if last := r.value.last.Slice(); len(last) > 0 {
+			sum += last[0]
 		}
 	}
 	return sum

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/understudy-kv/understudy/kv/collection"
+	"github.com/understudy-kv/understudy/kv/internal/compact"
 	"github.com/understudy-kv/understudy/raft/field"
 )
 
@@ -16,8 +17,8 @@ const chunkBytes = 64 << 10
 // changed: a change puts other chunks in their place, or adds behind them. So a
 // chunk can still be read up to the length it had, for example by a snapshot.
 type value struct {
-	body *body  // nil for a string of one chunk
-	last []byte // the last chunk, empty only if the string is; it may have room for more
+	body *body         // nil for a string of one chunk
+	last compact.Bytes // the last chunk, empty only if the string is; it may have room for more
 }
 
 // zeros is the chunk that all gaps share.
@@ -37,6 +38,9 @@ type large struct {
 }
 
 func chunksBody(full [][]byte) *body { return &body{large: &large{full: full}} }
+
+// chunkValue returns the string of one chunk, which it keeps.
+func chunkValue(chunk []byte) value { return value{last: compact.Of(chunk)} }
 
 // collectionValue returns the value that c is from now on.
 func collectionValue(c collection.Collection) value {
@@ -95,16 +99,16 @@ func (v *value) encodedCollectionBytes() int {
 func newValue(b []byte, p pacer) (v value) {
 	for ; len(b) > chunkBytes; b = b[chunkBytes:] {
 		p.copied(chunkBytes)
-		v.last = bytes.Clone(b[:chunkBytes])
+		v.last = compact.Of(bytes.Clone(b[:chunkBytes]))
 		v.seal()
 	}
 	if len(b) > 0 {
-		v.last = bytes.Clone(b)[:len(b):len(b)] // unlike make, this does not clear the memory first
+		v.last = compact.Of(slices.Clip(bytes.Clone(b))) // unlike make, this does not clear the memory first
 	}
 	return v
 }
 
-func (v *value) len() int { return v.chunkCount()*chunkBytes + len(v.last) }
+func (v *value) len() int { return v.chunkCount()*chunkBytes + v.last.Len() }
 
 // chunkCount returns how many chunks there are before the last.
 func (v *value) chunkCount() int {
@@ -119,7 +123,7 @@ func (v *value) chunk(i int) []byte {
 	if i < v.chunkCount() {
 		return v.body.full[i]
 	}
-	return v.last
+	return v.last.Slice()
 }
 
 // append adds a copy of b to the end, and makes room for the more bytes that are to
@@ -127,15 +131,16 @@ func (v *value) chunk(i int) []byte {
 // its room, so that it is not copied each time.
 func (v *value) append(b []byte, more int) {
 	for len(b) > 0 {
-		if len(v.last) == chunkBytes {
+		if v.last.Len() == chunkBytes {
 			v.seal()
 		}
-		n := min(len(b), chunkBytes-len(v.last))
-		if len(v.last)+n > cap(v.last) {
-			room := max(len(v.last)+len(b)+more, 2*cap(v.last))
-			v.last = append(make([]byte, 0, min(room, chunkBytes)), v.last...)
+		last := v.last.Slice()
+		n := min(len(b), chunkBytes-len(last))
+		if len(last)+n > cap(last) {
+			room := max(len(last)+len(b)+more, 2*cap(last))
+			last = append(make([]byte, 0, min(room, chunkBytes)), last...)
 		}
-		v.last = append(v.last, b[:n]...)
+		v.last = compact.Of(append(last, b[:n]...))
 		b = b[n:]
 	}
 }
@@ -145,13 +150,13 @@ func (v *value) append(b []byte, more int) {
 // chunk.
 func (v *value) overwrite(at int, b []byte) {
 	for gap := at - v.len(); gap > 0; gap = at - v.len() {
-		if len(v.last) == chunkBytes {
+		if v.last.Len() == chunkBytes {
 			v.seal()
 		}
-		if len(v.last) == 0 && gap >= chunkBytes {
-			v.last = zeros[:]
+		if v.last.Len() == 0 && gap >= chunkBytes {
+			v.last = compact.Of(zeros[:])
 		} else {
-			n := min(gap, chunkBytes-len(v.last))
+			n := min(gap, chunkBytes-v.last.Len())
 			v.append(zeros[:n], gap-n+len(b))
 		}
 	}
@@ -162,7 +167,7 @@ func (v *value) overwrite(at int, b []byte) {
 		if i < v.chunkCount() {
 			v.body.full[i] = chunk
 		} else {
-			v.last = chunk
+			v.last = compact.Of(chunk)
 		}
 		at, b = at+n, b[n:]
 	}
@@ -174,8 +179,8 @@ func (v *value) seal() {
 	if v.body == nil {
 		v.body = chunksBody(nil)
 	}
-	v.body.full = append(v.body.full, v.last)
-	v.last = nil
+	v.body.full = append(v.body.full, v.last.Slice())
+	v.last = compact.Bytes{}
 }
 
 // frozen returns v as it is now, whatever changes v later.
@@ -190,7 +195,7 @@ func (v *value) frozen() value {
 // clone returns a value for another key or another store. Both values share their memory until one is changed.
 func (v *value) clone() value {
 	c := v.frozen()
-	c.last = slices.Clip(c.last) // the room behind it is the original's
+	c.last = compact.Of(slices.Clip(c.last.Slice())) // the room behind it is the original's
 	return c
 }
 
@@ -237,7 +242,7 @@ func (v *value) equal(b []byte) bool {
 		}
 		b = b[chunkBytes:]
 	}
-	return bytes.Equal(v.last, b)
+	return bytes.Equal(v.last.Slice(), b)
 }
 
 // digest folds v into h.

@@ -69,7 +69,7 @@ func checkValue(t *testing.T, v *value, want []byte) {
 	if whole.digest(1) != v.digest(1) {
 		t.Fatal("the digest depends on how the value came about")
 	}
-	if len(v.last) == 0 && len(want) > 0 {
+	if v.last.Len() == 0 && len(want) > 0 {
 		t.Fatal("the last chunk is empty")
 	}
 	for i := range v.chunkCount() {
@@ -93,8 +93,8 @@ func TestAppendByteByByte(t *testing.T) {
 
 func TestPutAllocatesItsValue(t *testing.T) {
 	for _, size := range []int{0, 1, 100, chunkBytes, chunkBytes + 1} {
-		if v := newValue(make([]byte, size), nil); cap(v.last) > max(len(v.last), 1) {
-			t.Errorf("%d bytes in room for %d", len(v.last), cap(v.last))
+		if v := newValue(make([]byte, size), nil); cap(v.last.Slice()) > max(v.last.Len(), 1) {
+			t.Errorf("%d bytes in room for %d", v.last.Len(), cap(v.last.Slice()))
 		}
 	}
 }
@@ -161,7 +161,7 @@ func TestMaxLongBytes(t *testing.T) {
 	for range MaxLongBytes/chunkBytes - 1 {
 		r.value.body.full = append(r.value.body.full, chunk) // the same: half a GiB in 64 KiB
 	}
-	r.value.last = chunk[: chunkBytes-1 : chunkBytes-1]
+	r.value.last = chunkValue(chunk[: chunkBytes-1 : chunkBytes-1]).last
 	at := func(offset int64, value string) Op {
 		return Op{Kind: Overwrite, Key: []byte("k"), Offset: offset, Value: []byte(value), Long: true}
 	}

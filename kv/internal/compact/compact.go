@@ -1,0 +1,30 @@
+// Package compact stores a byte slice in 16 bytes instead of 24. A store has one such slice for every key.
+//
+// It is separate from package kv, which must not import unsafe. It reveals no address, so its users stay deterministic.
+package compact
+
+import (
+	"math"
+	"unsafe"
+)
+
+// Bytes is a byte slice with a capacity below 2 GiB. The zero value is the nil slice.
+type Bytes struct {
+	_                [0]func() // forbids ==, which would compare addresses
+	data             *byte
+	length, capacity uint32
+}
+
+// Of returns b in compact form. Both refer to the same memory.
+func Of(b []byte) Bytes {
+	if cap(b) > math.MaxInt32 {
+		panic("compact: a slice has a capacity of 2 GiB or more")
+	}
+	return Bytes{data: unsafe.SliceData(b), length: uint32(len(b)), capacity: uint32(cap(b))}
+}
+
+// Slice returns the slice that was passed to [Of].
+func (b Bytes) Slice() []byte { return unsafe.Slice(b.data, b.capacity)[:b.length] }
+
+// Len returns the length of the slice.
+func (b Bytes) Len() int { return int(b.length) }
