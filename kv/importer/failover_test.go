@@ -15,6 +15,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/redis/go-redis/v9"
+
 	"github.com/understudy-kv/understudy/kv/importer"
 	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/kv/server"
@@ -288,7 +290,6 @@ func TestTheSourceIsNotHarmed(t *testing.T) {
 			l := follow(t, from.source(), to) // first, so that FAILOVER considers it first
 			l.awaitSnapshot()
 			replica := startReplica(t, from)
-			await(t, "both replicas", func() bool { return from.do("WAIT 2 100") == "2" })
 			l.await("no lag", func(lag importer.Lag) bool { return lag.Bytes == 0 && lag.IdleSeconds > 0.5 })
 			from.do("FAILOVER")
 			await(t, "the demotion", func() bool { return from.info("role") == "slave" })
@@ -309,6 +310,47 @@ func TestTheSourceIsNotHarmed(t *testing.T) {
 			from.do("FAILOVER")
 			l.await("the abort", func(importer.Lag) bool { return l.hasSaid("Aborted a FAILOVER") })
 			from.do("SET balance 0")
+			l.switchOver()
+			requireCopyOf(t, from, to)
+		},
+		"FAILOVER passes the import over at offset 1": func(t *testing.T, to *target) {
+			from := startRedis(t, "repl-ping-replica-period 3600", "appendonly yes")
+			requireFailoverCommand(t, from)
+			from.do("SET balance 0") // since Redis 7.2, this adds 1 to the offset of a server without replicas
+			l := follow(t, from.source(), to)
+			l.awaitSnapshot()
+			from.do("FAILOVER")
+			l.await("the abort", func(importer.Lag) bool { return l.hasSaid("Aborted a FAILOVER") })
+		},
+		"WAIT does not count the import": func(t *testing.T, to *target) {
+			from := startRedis(t)
+			l := follow(t, from.source(), to)
+			l.awaitSnapshot()
+			writer := from.db(0).Conn()
+			defer writer.Close()
+			writer.Set(t.Context(), "balance", 0, 0)
+			await(t, "the write", func() bool { return to.do("GET balance") == "0" })
+			if n, err := writer.Wait(t.Context(), 1, 500*time.Millisecond).Result(); n != 0 || err != nil {
+				t.Errorf("WAIT returned %d and %v", n, err)
+			}
+		},
+		"min-replicas-to-write does not count the import": func(t *testing.T, to *target) {
+			from := startRedis(t)
+			startReplica(t, from)
+			l := follow(t, from.source(), to)
+			l.awaitSnapshot()
+			isRefused := func() bool { return redis.HasErrorPrefix(from.db(0).Incr(t.Context(), "balance").Err(), "NOREPLICAS") }
+			from.do("CONFIG SET min-replicas-to-write 2")
+			await(t, "a refusal", isRefused)
+			second := startRedis(t, "replicaof "+from.hostAndPort())
+			l.await("the link", func(importer.Lag) bool { return l.hasSaid("continues where") })
+			await(t, "a write", func() bool { return !isRefused() })
+			l.paused.Lock() // so that the import disconnects before it has applied everything
+			from.do("SET last 1")
+			second.stop()
+			await(t, "another refusal", isRefused)
+			l.paused.Unlock()
+			from.do("PUBLISH news text") // it advances the offset, so the switch-over has to reconnect
 			l.switchOver()
 			requireCopyOf(t, from, to)
 		},

@@ -39,6 +39,7 @@ type follower struct {
 	lastWrite          time.Time
 	lastWriteEnd       int64 // the offset after the last write that is not an expiry
 	stillWritten       bool
+	switchingOver      atomic.Bool
 
 	// The monitor and Progress share these. See monitor.go.
 	mu                   sync.Mutex
@@ -78,11 +79,8 @@ func (f *follower) connect(ctx context.Context) error {
 			f.notify("Unless this changes, the import will fail at its end: %v. Consider importing from the master.", err)
 		}
 	}
-	if f.firstRole.needsReplicas && f.firstRole.master == "" {
-		f.notify("%v counts the import toward min-replicas-to-write, so it accepts writes with one real replica fewer.", f.shard.source)
-	}
 	return persist(ctx, timeout, func() (err error) {
-		f.link, err = openLink(ctx, f.shard)
+		f.link, err = openLink(ctx, f.shard, f.firstRole.offset)
 		return err
 	})
 }
@@ -130,7 +128,6 @@ func (f *follower) follow(ctx, interrupt context.Context, drain <-chan struct{})
 	f.writer.written = new(atomic.Int64) // keys that are copied again do not count as written
 	f.position, f.lastWrite = f.link.received, time.Now()
 	f.link.applied.Store(f.position)
-	signal(f.link.ackNow) // after a diskless transfer, the stream begins with the first acknowledgement
 	go f.link.receive(ctx, f.options.Timeout, f.notify)
 	_, _ = f.sample(ctx, false) // so that the first lag is known; the monitor reports a failure
 	err := f.applyUntil(ctx, func() bool {
@@ -208,7 +205,7 @@ func (f *follower) applyAndRecord(ctx context.Context, units []unit) error {
 	if err := f.apply(units); err != nil {
 		return err
 	}
-	now, wantsAck := time.Now(), false
+	now := time.Now()
 	for _, u := range units {
 		for i := range u.commands {
 			c := &u.commands[i]
@@ -220,14 +217,13 @@ func (f *follower) applyAndRecord(ctx context.Context, units []unit) error {
 			}
 			f.record(c, now.UnixMilli())
 		}
-		f.position, f.commands, wantsAck = u.end, f.commands+int64(len(u.commands)), wantsAck || u.wantsAck
+		f.position = u.end
+		f.commands += int64(len(u.commands))
 	}
 	if err := f.writeCopies(); err != nil {
 		return err
 	}
-	if f.link.applied.Store(f.position); wantsAck {
-		signal(f.link.ackNow)
-	}
+	f.link.applied.Store(f.position)
 	return nil
 }
 

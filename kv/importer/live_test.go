@@ -168,9 +168,8 @@ func TestKeysThatExpireDuringTheLagAreCopiedAgain(t *testing.T) {
 		from.do("HSET hash a 1 b 2")
 		from.do("HPEXPIREAT hash %d FIELDS 1 a", deadline.UnixMilli())
 	}
-	if got := from.do("WAIT 1 10000"); got != "1" || to.do("EXISTS gone") != "1" {
-		t.Fatalf("WAIT returned %s before the cluster had the writes", got)
-	}
+	from.do("SET last 1")
+	await(t, "the writes", func() bool { return to.do("EXISTS last") == "1" })
 	l.paused.Lock()
 	if from.has("hpexpireat") {
 		from.do("HPERSIST hash FIELDS 1 a")

@@ -45,6 +45,8 @@ type role struct {
 	failover string
 	// needsReplicas says that min-replicas-to-write is set.
 	needsReplicas bool
+	// lags has the seconds since the last acknowledgement of each online replica that is not an import.
+	lags []int
 }
 
 func askRole(c *conn) (role, error) {
@@ -84,6 +86,10 @@ func parseRole(info []byte) role {
 		for pair := range strings.SplitSeq(list, ",") {
 			name, value, _ := strings.Cut(pair, "=")
 			values[name] = value
+		}
+		lag, err := strconv.Atoi(values["lag"])
+		if err == nil && values["state"] == "online" && values["port"] != noPort {
+			r.lags = append(r.lags, lag)
 		}
 		// Imports and similar tools have no valid port.
 		if port, err := strconv.ParseUint(values["port"], 10, 16); err == nil && port != 0 {

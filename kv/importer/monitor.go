@@ -66,6 +66,7 @@ func (f *follower) monitor(ctx context.Context, before role) {
 			return
 		}
 		if err != nil {
+			f.link.detached.Store(false) // the receiver finds out whether the source is gone
 			continue
 		}
 		if now.master != before.master && now.master != "" {
@@ -74,7 +75,7 @@ func (f *follower) monitor(ctx context.Context, before role) {
 		if now.failover == waitingForReplica && before.failover != waitingForReplica && len(before.replicas)+len(now.replicas) == 0 {
 			f.abortFailover(ctx)
 		}
-		f.link.setShuttingDown(now.failover != waitingForReplica && f.isShuttingDown(ctx))
+		f.detachIfHarmful(ctx, now)
 		before = now
 	}
 }
@@ -95,16 +96,6 @@ func (f *follower) abortFailover(ctx context.Context) {
 		return
 	}
 	f.notify("Aborted a FAILOVER of %v, which has no replica to promote.", f.shard.source)
-}
-
-// isShuttingDown reports whether the source is waiting for its replicas before it exits.
-func (f *follower) isShuttingDown(ctx context.Context) (is bool) {
-	_ = f.control.use(ctx, func(c *conn) error { // the next sample reports a failure
-		info, err := c.do("INFO", "server")
-		is = infoField(info.Text, "shutdown_in_milliseconds") != ""
-		return err
-	})
-	return is
 }
 
 // errOtherHistory means that an offset does not refer to the stream that is being followed.

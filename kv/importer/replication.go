@@ -22,11 +22,13 @@ import (
 type link struct {
 	shard   *shard
 	applied atomic.Int64  // the offset up to which the cluster has the writes; negative while the snapshot loads
-	ackNow  chan struct{} // asks for an acknowledgement
 	ready   chan struct{} // signals that there is something to take
 	room    chan struct{} // signals that the queue was taken
 
-	shuttingDown atomic.Bool // the source waits for its replicas before it exits
+	// detached keeps the link disconnected. See detach.go.
+	detached atomic.Bool
+	// ack is the only acknowledgement that the link ever sends.
+	ack []byte
 
 	// Only the receiving goroutine uses these. Both refer to the end of the last whole unit.
 	received int64
@@ -44,14 +46,13 @@ type link struct {
 type unit struct {
 	commands []command
 	end      int64 // the offset after it
-	wantsAck bool
 }
 
 // maxQueued limits the weight of a link's queue, and so of the commands that are applied together. A command weighs its
 // bytes plus commandWeight.
 const maxQueued, commandWeight = 4 << 20, 512
 
-const ackInterval = 250 * time.Millisecond
+const ackInterval = 100 * time.Millisecond
 
 // A lostPosition means that the source cannot continue its stream, and offers a new snapshot instead.
 type lostPosition struct {
@@ -68,9 +69,10 @@ func (e *lostPosition) Error() string {
 		"or has dropped its backlog; all later writes are missing"
 }
 
-// openLink asks a shard for a snapshot. The error is a [*refusal] if the shard does not allow replication.
-func openLink(ctx context.Context, s *shard) (*link, error) {
-	l := &link{shard: s, ackNow: make(chan struct{}, 1), ready: make(chan struct{}, 1), room: make(chan struct{}, 1)}
+// openLink asks a shard for a snapshot, given a recent offset of the shard. The error is a [*refusal] if the shard does
+// not allow replication.
+func openLink(ctx context.Context, s *shard, offset int64) (*link, error) {
+	l := &link{shard: s, ack: emptyAck(offset), ready: make(chan struct{}, 1), room: make(chan struct{}, 1)}
 	l.applied.Store(-1)
 	c, answer, err := l.psync(ctx, "?", -1)
 	if err != nil {
@@ -84,6 +86,16 @@ func openLink(ctx context.Context, s *shard) (*link, error) {
 	}
 	c.close()
 	return nil, &refusal{"PSYNC", strings.Join(answer, " ")}
+}
+
+// emptyAck returns an acknowledgement that keeps a replica connected but confirms no write, so that WAIT does not count
+// the import. FAILOVER promotes a replica that has acknowledged exactly the master's offset, so the acknowledged offset
+// must be one that the master will never have. That is 0, or for an unused master, 1, which is inside its first command.
+func emptyAck(masterOffset int64) []byte {
+	if masterOffset == 0 {
+		return appendCommand(nil, "REPLCONF", "ACK", "1")
+	}
+	return appendCommand(nil, "REPLCONF", "ACK", "0")
 }
 
 // noPort is the port that the import announces. Sentinel ignores a replica whose port is out of range, whereas it would
@@ -108,7 +120,7 @@ func (l *link) psync(ctx context.Context, history string, offset int64) (c *conn
 	if err == nil {
 		// Until its first acknowledgement, a replica has the offset 0, which is also the offset of an unused master.
 		request := appendCommand(nil, "PSYNC", history, strconv.FormatInt(offset, 10))
-		err = c.send(appendAck(request, behind(0)))
+		err = c.send(append(request, l.ack...))
 	}
 	var v reply.Value
 	if err == nil {
@@ -178,44 +190,12 @@ func (r *markedReader) Read(b []byte) (int, error) {
 	return r.in.Read(b[:min(before, len(b))])
 }
 
-// acknowledge reports the applied offset to the source until ctx ends. While the snapshot loads, it sends newlines,
-// which only keep the connection alive.
+// acknowledge keeps the connection alive until ctx ends. After a diskless transfer, the source also waits for an
+// acknowledgement before it begins the stream.
 func (l *link) acknowledge(ctx context.Context) {
-	tick := time.NewTicker(ackInterval)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		case <-l.ackNow:
-		}
-		message := []byte("\n")
-		if offset := l.applied.Load(); offset >= 0 && l.shuttingDown.Load() {
-			message = appendAck(nil, offset)
-		} else if offset >= 0 {
-			message = appendAck(nil, behind(offset))
-		}
+	for sleep(ctx, ackInterval) {
 		c, _ := l.current()
-		_ = c.send(message) // the receiver notices a broken connection
-	}
-}
-
-// behind returns the offset to acknowledge in place of the applied one. FAILOVER promotes the first replica that has
-// acknowledged exactly the master's offset, so the import names an offset in the middle of a command. WAIT still counts
-// the import, because its request for an acknowledgement is itself a command of the stream.
-func behind(applied int64) int64 { return max(applied-1, 1) }
-
-func appendAck(b []byte, offset int64) []byte {
-	return appendCommand(b, "REPLCONF", "ACK", strconv.FormatInt(offset, 10))
-}
-
-// setShuttingDown makes the link acknowledge the exact offset while the source delays its exit for that. If the source
-// then stays up, only a new connection takes the acknowledgement back.
-func (l *link) setShuttingDown(is bool) {
-	if was := l.shuttingDown.Swap(is); was && !is {
-		c, _ := l.current()
-		c.close()
+		_ = c.send(l.ack) // the receiver notices a broken connection
 	}
 }
 
@@ -238,7 +218,12 @@ func (l *link) receive(ctx context.Context, timeout time.Duration, notify func(s
 	for {
 		err := l.receiveUntilError(ctx)
 		if l.conn.close(); ctx.Err() == nil && !errors.Is(err, reply.ErrMalformed) {
-			notify("The replication connection to %v broke (%v). Reconnecting.", l.shard.source, err)
+			if !l.detached.Load() {
+				notify("The replication connection to %v broke (%v). Reconnecting.", l.shard.source, err)
+			}
+			for l.detached.Load() && ctx.Err() == nil {
+				sleep(ctx, pollInterval)
+			}
 			if err = persist(ctx, timeout, func() error { return l.resume(ctx) }); err == nil {
 				notify("Replication from %v continues where it stopped.", l.conn.socket.RemoteAddr())
 				continue
@@ -273,7 +258,6 @@ func (l *link) resume(ctx context.Context) error {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.shuttingDown.Store(false)
 	if l.conn = c; len(answer) > 1 {
 		l.history = answer[1]
 	}
@@ -297,8 +281,7 @@ func (l *link) receiveUntilError(ctx context.Context) error {
 			if db = int(n); !ok || db < 0 {
 				return fmt.Errorf("%w: SELECT %.20q", reply.ErrMalformed, args[len(args)-1])
 			}
-		case "replconf":
-			u.wantsAck = true
+		case "replconf": // a request for an acknowledgement
 		default:
 			u.commands = appendTranslated(u.commands, db, args)
 		}

@@ -17,6 +17,7 @@ const (
 // switchOver ends a follower. It applies everything that the shard's current master has written, and then watches
 // whether the master receives further writes.
 func (f *follower) switchOver(ctx, interrupt context.Context) error {
+	f.switchingOver.Store(true)
 	target, err := f.catchUp(ctx, interrupt)
 	if err != nil {
 		return err
