@@ -9,6 +9,7 @@ import (
 	"io"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -140,6 +141,8 @@ func (f *importFlags) work(ctx context.Context, cmd *cobra.Command, c *client.Cl
 	err = f.withOutcome(report, cmp.Or(err, f.judge(report, hungUp)))
 	if err == nil && f.users != "" {
 		err = f.importUsers(context.WithoutCancel(ctx), im, c, plan.users, &result)
+	} else if errors.Is(err, importer.ErrUnconfirmedMaster) && f.users != "" {
+		result.Warnings = append(result.Warnings, "The users were not imported. Before clients switch over, run 'understudy import --users "+f.users+"'.")
 	}
 	result.Seconds = time.Since(began).Seconds()
 	return f.finish(cmd.OutOrStdout(), result, err)
@@ -252,6 +255,10 @@ func (f *importFlags) withOutcome(r importer.Report, err error) error {
 		return err
 	case !r.Started:
 		return fmt.Errorf("%w\nNothing was written", err)
+	case errors.Is(err, importer.ErrUnconfirmedMaster):
+		return fmt.Errorf("%w\nCheck which server your clients wrote to, for example with ROLE on each server named above. If they wrote "+
+			"only to %s, no write is missing and they can switch over. Otherwise, %s and import again from the current master",
+			err, strings.Join(r.Masters, ", "), undo)
 	case errors.Is(err, importer.ErrInexactScan):
 		return fmt.Errorf("%w\nThe cluster holds the %s that the scan copied. For an exact copy, stop the writers, %s, and import again",
 			err, importer.Count(r.Written, "key"), undo)
@@ -272,7 +279,7 @@ func (f *importFlags) finish(out io.Writer, result importResult, failure error) 
 	}
 	if f.json {
 		err = json.NewEncoder(out).Encode(result)
-	} else if failure == nil || result.Followed != nil {
+	} else if failure == nil || result.Followed != nil || result.Masters != nil {
 		err = result.print(out)
 	}
 	switch {

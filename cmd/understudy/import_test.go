@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"os/exec"
@@ -94,6 +95,21 @@ func TestImportFailsUnlessTheWritersHaveStopped(t *testing.T) {
 	report.Followed.StillWritten = false
 	if err := new(importFlags).judge(report, true); !errors.Is(err, importer.ErrInterrupted) {
 		t.Errorf("after a hangup, got %v", err)
+	}
+}
+
+func TestImportNamesTheMaster(t *testing.T) {
+	report := importer.Report{Started: true, Masters: []string{"10.0.0.9:6379"}, Followed: &importer.Followed{}}
+	var f importFlags
+	for _, failure := range []error{nil, importer.ErrUnconfirmedMaster} {
+		var out strings.Builder
+		err := f.finish(&out, importResult{Report: report}, f.withOutcome(report, failure))
+		if !strings.Contains(out.String(), "from the master 10.0.0.9:6379") || strings.Contains(out.String(), "Everything") != (failure == nil) {
+			t.Errorf("after %v, the output is %q", failure, &out)
+		}
+		if failure != nil && !strings.Contains(fmt.Sprint(err), "If they wrote only to 10.0.0.9:6379") {
+			t.Errorf("got %v", err)
+		}
 	}
 }
 

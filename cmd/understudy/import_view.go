@@ -72,6 +72,11 @@ func (r importResult) print(out io.Writer) error {
 	default:
 		fmt.Fprintf(&b, "Imported %s, and then applied %s.\n", data, importer.Count(r.Followed.Commands, "command"))
 	}
+	if len(r.Masters) == 1 {
+		fmt.Fprintf(&b, "The data is from the master %s. Writes to any other server are not included.\n", r.Masters[0])
+	} else if len(r.Masters) > 1 {
+		fmt.Fprintf(&b, "The data is from the masters %s. Writes to any other server are not included.\n", strings.Join(r.Masters, ", "))
+	}
 	switch {
 	case r.Followed == nil || r.Error != "":
 	case leftOut == 0 && r.selective:

@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -80,6 +81,16 @@ func (l *liveImport) end() error {
 	return l.err
 }
 
+// requireUnconfirmed interrupts the import, which must then have all data of a master but doubt its role.
+func (l *liveImport) requireUnconfirmed(master *redisServer, reason string) {
+	l.t.Helper()
+	err := l.end()
+	requireError(l.t, err, reason)
+	if !errors.Is(err, importer.ErrUnconfirmedMaster) || !slices.Equal(l.report.Masters, []string{master.address}) || l.report.Followed.CaughtUp {
+		l.t.Errorf("the import ended with %v and %+v", err, l.report)
+	}
+}
+
 func importOnce(t *testing.T, from importer.Source, to importer.Cluster, mode importer.Mode) (importer.Report, error) {
 	return importer.New(importer.Options{Cluster: to, Notify: func(message string) { t.Log(message) }}).Redis(t.Context(), from, mode)
 }
@@ -136,10 +147,70 @@ func TestSuccessNeedsTheCurrentMaster(t *testing.T) {
 			from.do("REPLICAOF NO ONE")
 			from.do("SET balance 0")
 			l.await("the link", func(importer.Lag) bool { return l.hasSaid("continues") })
-			l.switchOver()
+			l.requireUnconfirmed(from, master.address+" no longer replicates")
 			requireCopyOf(t, from, to)
-			if !strings.Contains(fmt.Sprint(l.report.Warnings), master.address) {
-				t.Errorf("the warnings do not name the former master: %q", l.report.Warnings)
+		},
+		"a replica becomes unreachable": func(t *testing.T, to *target) {
+			from := startRedis(t)
+			replica := startReplica(t, from)
+			l := follow(t, from.source(), to)
+			l.awaitSnapshot()
+			replica.stop()
+			l.await("a notice", func(importer.Lag) bool { return l.hasSaid(replica.address + " no longer replicates") })
+			from.do("SET balance 0")
+			l.requireUnconfirmed(from, replica.address+" no longer replicates")
+			requireCopyOf(t, from, to)
+		},
+		"a promoted replica forgets the common history": func(t *testing.T, to *target) {
+			from := startRedis(t)
+			replica := startReplica(t, from)
+			l := follow(t, from.source(), to)
+			l.awaitSnapshot()
+			replica.do("REPLICAOF NO ONE")
+			replica.do("DEBUG CHANGE-REPL-ID") // as a restart does
+			l.requireUnconfirmed(from, "is now a master")
+		},
+		"an attached replica rejects the import": func(t *testing.T, to *target) {
+			from := startRedis(t)
+			startReplica(t, from).do("CONFIG SET requirepass secret")
+			r, err := importOnce(t, from.source(), to.client, importer.Once)
+			if err != nil || !slices.Equal(r.Masters, []string{from.address}) {
+				t.Errorf("got %v and the masters %q", err, r.Masters)
+			}
+		},
+		"a replica fails during a scan": func(t *testing.T, to *target) {
+			from := startRedis(t)
+			replica := startReplica(t, from)
+			cluster := hookedCluster{to.client, func([]*router.Call) {
+				if from.info("cmdstat_scan") != "" {
+					replica.stop()
+					await(t, "the departure", func() bool { return from.info("connected_slaves") == "0" })
+				}
+			}}
+			if _, err := importOnce(t, from.source(), cluster, importer.Scan); !errors.Is(err, importer.ErrUnconfirmedMaster) {
+				t.Errorf("got %v", err)
+			}
+		},
+		"only a minority of Sentinels confirms the master": func(t *testing.T, to *target) {
+			from := startRedis(t)
+			replica := startReplica(t, from)
+			l := follow(t, from.source(), to)
+			l.awaitSnapshot()
+			startSentinel(t, from)
+			silent := from.db(0).Subscribe(t.Context(), "__sentinel__:hello") // as a Sentinel behind a partition
+			defer silent.Close()
+			await(t, "two subscribers", func() bool { return from.do("PUBSUB NUMSUB __sentinel__:hello") == "[__sentinel__:hello 2]" })
+			replica.stop()
+			l.requireUnconfirmed(from, "Sentinels confirmed it")
+		},
+		"Sentinel knows the master by another address": func(t *testing.T, to *target) {
+			from := startRedis(t)
+			requireFailoverCommand(t, from) // as new as the field laddr of CLIENT LIST
+			startReplica(t, from)
+			startSentinel(t, from)
+			tunnel := startProxy(t, from.address, func(_, _ []byte, _ net.Conn) bool { return true })
+			if _, err := importOnce(t, importer.Source{Address: tunnel}, to.client, importer.Once); err != nil {
+				t.Error(err)
 			}
 		},
 		"the replica's link stalls": func(t *testing.T, to *target) {
@@ -336,7 +407,7 @@ func TestTheSourceIsNotHarmed(t *testing.T) {
 		},
 		"min-replicas-to-write does not count the import": func(t *testing.T, to *target) {
 			from := startRedis(t)
-			startReplica(t, from)
+			first := startReplica(t, from)
 			l := follow(t, from.source(), to)
 			l.awaitSnapshot()
 			isRefused := func() bool { return redis.HasErrorPrefix(from.db(0).Incr(t.Context(), "balance").Err(), "NOREPLICAS") }
@@ -347,7 +418,7 @@ func TestTheSourceIsNotHarmed(t *testing.T) {
 			await(t, "a write", func() bool { return !isRefused() })
 			l.paused.Lock() // so that the import disconnects before it has applied everything
 			from.do("SET last 1")
-			second.stop()
+			second.do("REPLICAOF %s", first.hostAndPort())
 			await(t, "another refusal", isRefused)
 			l.paused.Unlock()
 			from.do("PUBLISH news text") // it advances the offset, so the switch-over has to reconnect

@@ -40,6 +40,9 @@ type follower struct {
 	lastWriteEnd       int64 // the offset after the last write that is not an expiry
 	stillWritten       bool
 	switchingOver      atomic.Bool
+	// After a switch-over, the cluster has the data of master. The rival is a reason to doubt that server's role.
+	master role
+	rival  error
 
 	// The monitor and Progress share these. See monitor.go.
 	mu                   sync.Mutex
@@ -74,15 +77,29 @@ func (f *follower) connect(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if f.options.Cluster != nil { // the operator must not learn of a doubt only after the switch-over
-		if _, _, err := f.shard.currentMaster(ctx, f.firstRole); err != nil && ctx.Err() == nil {
-			f.notify("Unless this changes, the import will fail at its end: %v. Consider importing from the master.", err)
-		}
+	if f.options.Cluster != nil {
+		f.reportEarlyDoubts(ctx)
 	}
 	return persist(ctx, timeout, func() (err error) {
 		f.link, err = openLink(ctx, f.shard, f.firstRole.offset)
 		return err
 	})
+}
+
+// reportEarlyDoubts keeps the operator from learning of a doubt only after the switch-over.
+func (f *follower) reportEarlyDoubts(ctx context.Context) {
+	master, err := f.shard.currentMaster(ctx, f.firstRole)
+	if err == nil {
+		err = f.shard.findRival(ctx, master)
+	}
+	switch {
+	case ctx.Err() != nil:
+	case err != nil:
+		f.notify("Unless this changes, the import will fail at its end: %v. Consider importing from the master.", err)
+	case master.hasBacklog && len(master.replicas) == 0 && f.shard.slots == nil:
+		f.notify("%v has no replica, but has taken part in replication before, perhaps only with an earlier import or --check. "+
+			"If another server has replaced it as the master, import from that server instead.", master.server)
+	}
 }
 
 func (f *follower) loadSnapshot(ctx context.Context, alone bool) error {

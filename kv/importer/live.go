@@ -132,13 +132,23 @@ func (im *Importer) replicate(interrupt context.Context, shards []*shard, once b
 		}
 		return f.follow(ctx, interrupt, drain)
 	})
-	if lag, following := totalLag(followers); following {
-		followed := &Followed{Commands: lag.Commands, Recopied: lag.Recopied, CaughtUp: err == nil && lag.Stale == 0}
-		for _, f := range followers {
-			followed.StillWritten = followed.StillWritten || f.stillWritten
-		}
-		im.tally.update(func(r *Report) { r.Followed = followed })
+	lag, following := totalLag(followers)
+	if !following {
+		return err
 	}
+	followed := &Followed{Commands: lag.Commands, Recopied: lag.Recopied}
+	var masters []string
+	var rivals []error
+	for _, f := range followers {
+		followed.StillWritten = followed.StillWritten || f.stillWritten
+		masters = append(masters, f.master.server.Address)
+		rivals = append(rivals, f.rival)
+	}
+	if err == nil && lag.Stale == 0 && !followed.StillWritten {
+		err = im.confirmMasters(masters, rivals)
+	}
+	followed.CaughtUp = err == nil && lag.Stale == 0
+	im.tally.update(func(r *Report) { r.Followed = followed })
 	return err
 }
 

@@ -349,6 +349,12 @@ func TestFollowingARedisCluster(t *testing.T) {
 	to.do("FLUSHALL")
 	l = follow(t, nodes[1].source(), to)
 	l.awaitSnapshot()
+	nodes[0].stop() // a replica by now; the other masters confirm that it was not promoted
+	l.switchOver()
+
+	to.do("FLUSHALL")
+	l = follow(t, nodes[1].source(), to)
+	l.awaitSnapshot()
 	nodes[2].do("CLUSTER SETSLOT 16000 MIGRATING %s", nodes[1].do("CLUSTER MYID"))
 	<-l.done
 	requireError(t, l.err, "finish the resharding")

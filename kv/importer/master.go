@@ -2,19 +2,16 @@ package importer
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"net"
-	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 )
 
-// The server that an import reads need not be the one that receives the writes. It may be a replica, or a master that
-// has been replaced and does not know it yet. This file finds the current master, or the reason why that is impossible.
+// The server that an import reads need not be the one that receives the writes. This file follows a replica to its
+// master, or finds the reason why that is impossible. Whether that master has been replaced is a matter for rival.go.
 
 // A doubt is a reason why the copy cannot be confirmed as complete. Its text names what may be missing.
 type doubt struct {
@@ -41,12 +38,16 @@ type role struct {
 
 	// replicas maps the address of each replica that could be promoted to whether it has acknowledged recently.
 	replicas map[string]bool
+	// attached is set by currentMaster. It says which servers demonstrably share this master's writes.
+	attached map[string]bool
 	// failover is the stage of a FAILOVER command.
 	failover string
 	// needsReplicas says that min-replicas-to-write is set.
 	needsReplicas bool
 	// lags has the seconds since the last acknowledgement of each online replica that is not an import.
 	lags []int
+	// hasBacklog says that the server has had a replica within its repl-backlog-ttl, or has been one.
+	hasBacklog bool
 }
 
 func askRole(c *conn) (role, error) {
@@ -70,6 +71,7 @@ func parseRole(info []byte) role {
 		failover: infoField(info, "master_failover_state"),
 
 		needsReplicas: infoField(info, "min_slaves_good_slaves") != "",
+		hasBacklog:    infoField(info, "repl_backlog_active") == "1",
 	}
 	if offset, err := strconv.ParseInt(infoField(info, "master_repl_offset"), 10, 64); err == nil {
 		r.offset = offset
@@ -100,33 +102,6 @@ func parseRole(info []byte) role {
 	return r
 }
 
-// relatives are the addresses of all servers that have been seen as a master or replica of a shard. A failover can only
-// promote one of them. They are safe for concurrent use.
-type relatives struct {
-	mu        sync.Mutex
-	addresses map[string]struct{}
-}
-
-func (rs *relatives) note(r role) {
-	rs.mu.Lock()
-	defer rs.mu.Unlock()
-	if rs.addresses == nil {
-		rs.addresses = map[string]struct{}{}
-	}
-	for address := range r.replicas {
-		rs.addresses[address] = struct{}{}
-	}
-	if r.master != "" {
-		rs.addresses[r.master] = struct{}{}
-	}
-}
-
-func (rs *relatives) list() []string {
-	rs.mu.Lock()
-	defer rs.mu.Unlock()
-	return slices.Sorted(maps.Keys(rs.addresses))
-}
-
 const (
 	// probeTimeout limits a question to a server other than the source, which may be unreachable from here.
 	probeTimeout = 3 * time.Second
@@ -135,41 +110,40 @@ const (
 )
 
 // probe asks another server for its role, with the credentials of the source.
-func (s *shard) probe(ctx context.Context, address string) (role, error) {
+func (s *shard) probe(ctx context.Context, address string) (r role, err error) {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	c, err := s.source.at(address).dial(ctx)
-	if err != nil {
-		return role{}, err
+	if err == nil {
+		defer c.close()
+		r, err = askRole(c)
 	}
-	defer c.close()
-	return askRole(c)
+	if err != nil && ctx.Err() != nil {
+		return role{}, fmt.Errorf("no answer from %s within %v", address, probeTimeout)
+	}
+	return r, err
 }
 
-// currentMaster returns the role of the server that receives the shard's writes, given the role of the server that the
-// import reads. It also returns the relatives that could not be asked whether they were promoted. The error is a [*doubt].
-func (s *shard) currentMaster(ctx context.Context, r role) (master role, silent []string, err error) {
-	attached := map[string]bool{} // the relatives that demonstrably replicate this master
+// currentMaster returns the role of the master whose writes a server receives, which may be the server itself. The error
+// is a [*doubt].
+func (s *shard) currentMaster(ctx context.Context, r role) (master role, err error) {
+	attached := map[string]bool{}
 	for chain := 0; ; chain++ {
 		s.relatives.note(r)
 		maps.Copy(attached, r.replicas)
+		attached[r.server.Address] = true
+		attached[r.socket] = true
 		if r.master == "" {
-			break
+			r.attached = attached
+			return r, nil
 		}
 		if chain == maxChain {
-			return role{}, nil, doubtf("%v is in a chain of more than %d replicas without a master", r.server, maxChain)
+			return role{}, doubtf("%v is in a chain of more than %d replicas without a master", r.server, maxChain)
 		}
-		attached[r.master] = true
 		if r, err = s.masterOf(ctx, r); err != nil {
-			return role{}, nil, err
+			return role{}, err
 		}
 	}
-	departed := slices.DeleteFunc(s.relatives.list(), func(address string) bool { return attached[address] })
-	silent, err = s.findRival(ctx, r, departed)
-	if err == nil && (len(silent) > 0 || len(r.replicas) == 0) {
-		err = checkSentinel(ctx, r) // the server may have been replaced before the import began
-	}
-	return r, silent, err
 }
 
 // masterOf returns the role of a replica's master, if the replica is receiving its writes.
@@ -193,109 +167,4 @@ func (s *shard) masterOf(ctx context.Context, replica role) (role, error) {
 			replica.server, replica.master)
 	}
 	return master, nil
-}
-
-// findRival asks relatives whether they have split off from a master's history, or the master from theirs. It returns
-// the relatives that do not answer.
-func (s *shard) findRival(ctx context.Context, master role, addresses []string) (silent []string, err error) {
-	roles := make([]role, len(addresses))
-	failures := make([]error, len(addresses))
-	var wait sync.WaitGroup
-	for i, address := range addresses {
-		wait.Go(func() { roles[i], failures[i] = s.probe(ctx, address) })
-	}
-	wait.Wait()
-	for i, r := range roles {
-		switch {
-		case errors.Is(failures[i], errRejected), errors.Is(failures[i], errNoPassword), isRefused(failures[i]):
-			return nil, doubtf("%s no longer replicates with %v and may be a master whose writes are missing, but does not reveal its role: %v",
-				addresses[i], master.server, failures[i])
-		case r.history == "":
-			silent = append(silent, addresses[i])
-		case r.previous == master.history:
-			promoted := addresses[i]
-			if r.master != "" {
-				promoted = r.master
-			}
-			return nil, doubtf("%s was promoted from a replica of %v to a master, so the writes that it has received since then are missing",
-				promoted, master.server)
-		case r.master == "" && r.history == master.previous:
-			return nil, doubtf("%v no longer replicates %s, which is still a master, so that master's latest writes may be missing",
-				master.server, addresses[i])
-		}
-	}
-	return silent, nil
-}
-
-// Every two seconds, each Sentinel publishes on this channel of every server which server it considers the master.
-const (
-	helloChannel = "__sentinel__:hello"
-	helloTimeout = 5 * time.Second
-)
-
-// checkSentinel returns a doubt if a Sentinel watches a server and names another master. After a failover, Sentinel
-// leaves the old master in its role for about ten seconds. The named address is never dialed, because any client can
-// publish such a message and would then receive the password.
-func checkSentinel(ctx context.Context, master role) error {
-	ctx, cancel := context.WithTimeout(ctx, helloTimeout)
-	defer cancel()
-	host, port, err := sentinelsMaster(ctx, master.server)
-	switch {
-	case isRefused(err), errors.Is(err, errNoSentinel):
-		return nil
-	case err != nil:
-		return doubtf("it is unknown whether Sentinel has replaced the master %v, so the writes to a new master may be missing: %v",
-			master.server, err)
-	}
-	hosts, _ := net.DefaultResolver.LookupHost(ctx, host) // the name itself may match
-	for _, host := range append(hosts, host) {
-		if address := net.JoinHostPort(host, port); address == master.server.Address || address == master.socket {
-			return nil
-		}
-	}
-	return doubtf("Sentinel names %s as the master instead of %v, so the writes to that server may be missing",
-		printable(net.JoinHostPort(host, port)), master.server)
-}
-
-var errNoSentinel = errors.New("no Sentinel watches the server")
-
-// sentinelsMaster waits for a Sentinel's next message on a server, and returns the master that it names.
-func sentinelsMaster(ctx context.Context, server Source) (host, port string, err error) {
-	c, err := server.dial(ctx)
-	if err != nil {
-		return "", "", err
-	}
-	defer c.close()
-	count, err := c.do("PUBSUB", "NUMSUB", helloChannel)
-	if err != nil {
-		return "", "", err
-	}
-	if len(count.Items) != 2 || string(count.Items[1].Text) == "0" {
-		return "", "", errNoSentinel
-	}
-	if _, err := c.do("SUBSCRIBE", helloChannel); err != nil {
-		return "", "", err
-	}
-	for {
-		message, err := c.receive("SUBSCRIBE")
-		if ctx.Err() != nil {
-			return "", "", fmt.Errorf("no message from Sentinel within %v", helloTimeout)
-		} else if err != nil {
-			return "", "", err
-		}
-		const hostField, portField, fieldCount = 5, 6, 8
-		if len(message.Items) == 3 {
-			if fields := strings.Split(string(message.Items[2].Text), ","); len(fields) == fieldCount {
-				return fields[hostField], fields[portField], nil
-			}
-		}
-	}
-}
-
-// warnOfSilent reports the relatives that may have been promoted without the import's knowledge.
-func (t *tally) warnOfSilent(addresses []string) {
-	for _, address := range addresses {
-		t.warn(fmt.Sprintf("%s was a master or replica of the source, and could not be asked for its role. "+
-			"If clients write to it, those writes are missing.", address))
-	}
 }

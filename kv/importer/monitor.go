@@ -72,6 +72,11 @@ func (f *follower) monitor(ctx context.Context, before role) {
 		if now.master != before.master && now.master != "" {
 			f.notify("%v has become a replica of %s.", now.server, now.master)
 		}
+		for address := range before.replicas {
+			if _, stays := now.replicas[address]; !stays && now.master == "" {
+				f.notify("%s no longer replicates %v. At its end, the import will check whether that server was promoted.", address, now.server)
+			}
+		}
 		if now.failover == waitingForReplica && before.failover != waitingForReplica && len(before.replicas)+len(now.replicas) == 0 {
 			f.abortFailover(ctx)
 		}

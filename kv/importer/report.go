@@ -39,6 +39,8 @@ type Report struct {
 	Warnings []string   `json:"warnings"`
 	// Scanned says that the keys were copied one by one, and not from a snapshot.
 	Scanned bool `json:"scanned,omitempty"`
+	// Masters has the addresses of the masters whose data the cluster holds. It is set only if the copy of them is exact.
+	Masters []string `json:"masters,omitempty"`
 	// Followed is set if the import has followed a server's writes.
 	Followed *Followed `json:"followed,omitempty"`
 }

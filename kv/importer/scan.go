@@ -40,12 +40,22 @@ func (im *Importer) scan(ctx context.Context, shards []*shard) error {
 	if err != nil || im.options.Cluster == nil {
 		return err
 	}
-	return together(watches, cancel, func(w *writeWatch) error {
+	err = together(watches, cancel, func(w *writeWatch) error {
 		if err := w.finish(ctx); err != nil {
 			return fmt.Errorf("%w: %w", ErrInexactScan, err)
 		}
 		return nil
 	})
+	if err != nil {
+		return err
+	}
+	var masters []string
+	var rivals []error
+	for _, w := range watches {
+		masters = append(masters, w.master.server.Address)
+		rivals = append(rivals, w.rival)
+	}
+	return im.confirmMasters(masters, rivals)
 }
 
 // ErrInexactScan means that a scan has copied every key that it met, but the source may have changed meanwhile.

@@ -15,16 +15,16 @@ const (
 )
 
 // switchOver ends a follower. It applies everything that the shard's current master has written, and then watches
-// whether the master receives further writes.
+// whether the master receives further writes and whether it has a rival.
 func (f *follower) switchOver(ctx, interrupt context.Context) error {
 	f.switchingOver.Store(true)
-	target, err := f.catchUp(ctx, interrupt)
+	first, err := f.catchUp(ctx, interrupt)
 	if err != nil {
 		return err
 	}
 	reached := time.Now()
 	err = f.applyUntil(ctx, func() bool {
-		f.stillWritten = f.lastWriteEnd > target
+		f.stillWritten = f.lastWriteEnd > first.offset
 		waited := time.Since(reached)
 		if f.repairs.count() == 0 {
 			return waited > quietTime
@@ -35,13 +35,28 @@ func (f *follower) switchOver(ctx, interrupt context.Context) error {
 		return err
 	}
 	// Meanwhile, the master may have changed, or have received writes that are still on their way.
-	_, err = f.catchUp(ctx, interrupt)
-	f.stillWritten = f.lastWriteEnd > target
-	return err
+	for {
+		if f.master, err = f.catchUp(ctx, interrupt); err != nil {
+			return err
+		}
+		f.rival = f.shard.findRival(ctx, f.master)
+		// Looking for a rival can take seconds, in which the master must not have received writes either.
+		last, err := f.catchUp(ctx, interrupt)
+		f.stillWritten = f.lastWriteEnd > first.offset
+		if err != nil || f.stillWritten {
+			return err
+		}
+		if last.socket != f.master.socket {
+			f.rival = doubtf("the master has changed from %v to %v", f.master.server, last.server)
+		}
+		if f.rival == nil || time.Since(reached) > drainTime || !sleep(ctx, sampleInterval) {
+			return nil
+		}
+	}
 }
 
-// catchUp applies the stream up to the present offset of the shard's current master, and returns that offset.
-func (f *follower) catchUp(ctx, interrupt context.Context) (target int64, err error) {
+// catchUp applies the stream up to the present offset of the shard's current master, and returns that master's role.
+func (f *follower) catchUp(ctx, interrupt context.Context) (role, error) {
 	for since := time.Now(); ; {
 		source, master, problem := f.askMaster(ctx)
 		before, retryAt := f.position, time.Now().Add(sampleInterval)
@@ -53,7 +68,7 @@ func (f *follower) catchUp(ctx, interrupt context.Context) (target int64, err er
 			return (problem == nil && f.position >= master.offset) || time.Now().After(retryAt)
 		})
 		if err != nil || (problem == nil && f.position >= master.offset) {
-			return master.offset, err
+			return master, err
 		}
 
 		patience := f.options.Timeout
@@ -67,7 +82,7 @@ func (f *follower) catchUp(ctx, interrupt context.Context) (target int64, err er
 			}
 		}
 		if isFinal(problem) || time.Since(since) > patience {
-			return 0, fmt.Errorf("cannot confirm that everything from %v was copied: %w", f.shard.source, problem)
+			return role{}, fmt.Errorf("cannot confirm that everything from %v was copied: %w", f.shard.source, problem)
 		}
 	}
 }
@@ -77,9 +92,6 @@ func (f *follower) askMaster(ctx context.Context) (source, master role, err erro
 	if source, err = f.sample(ctx, true); err != nil {
 		return role{}, role{}, err
 	}
-	master, silent, err := f.shard.currentMaster(ctx, source)
-	if err == nil {
-		f.tally.warnOfSilent(silent)
-	}
+	master, err = f.shard.currentMaster(ctx, source)
 	return source, master, err
 }

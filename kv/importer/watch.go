@@ -1,7 +1,6 @@
 package importer
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -12,10 +11,11 @@ type writeWatch struct {
 	im    *Importer
 	shard *shard
 
-	master  string   // the IP address and port of the master at the start
+	master  role     // at the start
 	control *control // to the master
 	last    activity
 	problem error // the first reason to doubt the scan
+	rival   error // a reason to doubt the master's role at the end
 
 	stop, stopped chan struct{}
 }
@@ -60,7 +60,10 @@ func (w *writeWatch) connect(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	w.master = master.socket
+	w.master = master
+	if err := w.shard.findRival(ctx, master); err != nil && ctx.Err() == nil {
+		w.im.notify("Unless this changes, the scan will fail at its end: %v.", err)
+	}
 	w.control = &control{shard: &shard{source: master.server}}
 	if w.last, err = w.askActivity(ctx); err != nil {
 		return err
@@ -91,10 +94,14 @@ func (w *writeWatch) finish(ctx context.Context) error {
 		return w.problem
 	}
 	_, master, err := w.askMaster(ctx)
-	if err == nil && master.socket != w.master {
-		err = doubtf("the master has changed from %s to %s", w.master, master.socket)
+	if err != nil {
+		return err
 	}
-	return cmp.Or(err, w.compare(ctx))
+	if master.socket != w.master.socket {
+		return doubtf("the master has changed from %s to %s", w.master.socket, master.socket)
+	}
+	w.rival = w.shard.findRival(ctx, master)
+	return w.compare(ctx)
 }
 
 // askMaster returns the roles of the scanned server and of the current master. They may be the same.
@@ -111,10 +118,7 @@ func (w *writeWatch) askMaster(ctx context.Context) (source, master role, err er
 	if err != nil {
 		return role{}, role{}, fmt.Errorf("%v does not reveal whether it receives writes: %w", w.shard.source, err)
 	}
-	master, silent, err := w.shard.currentMaster(ctx, source)
-	if err == nil {
-		w.im.tally.warnOfSilent(silent)
-	}
+	master, err = w.shard.currentMaster(ctx, source)
 	return source, master, err
 }
 
