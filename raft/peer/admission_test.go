@@ -61,13 +61,41 @@ func TestEntriesThatWaitedForSpaceDoNotDelayElections(t *testing.T) {
 	}
 }
 
-// A cappedTape accepts ceilings, and never exceeds them.
-type cappedTape struct{ storedTape }
+// A cappedTape undoes commands whose ceiling is below what it needs, and then reports an excess of 100 bytes.
+type cappedTape struct {
+	storedTape
+	needs int
+}
 
-func (*cappedTape) WithCeiling(c []byte, _ int, _ bool) []byte { return c }
-func (*cappedTape) WithoutExcess(c []byte, _ int) []byte       { return c }
-func (*cappedTape) Deletes([]byte) bool                        { return false }
-func (*cappedTape) Excess([]byte) int                          { return 0 }
+func (m *cappedTape) WithCeiling(command []byte, bytes int, _ bool) []byte {
+	if bytes < m.needs {
+		return []byte("excess")
+	}
+	return command
+}
+
+func (*cappedTape) WithoutExcess(c []byte, _ int) []byte { return c }
+func (*cappedTape) Deletes([]byte) bool                  { return false }
+
+func (*cappedTape) Excess(result []byte) int {
+	if strings.HasPrefix(string(result), "excess") {
+		return 100
+	}
+	return 0
+}
+
+func TestGrantsGrowUntilCommandFits(t *testing.T) {
+	s := startWith(t, raft.State{}, func(c *peer.Config) { c.Machine = &cappedTape{needs: 2000} }, 1)
+	s.elect()
+	s.turn(post{node, peer.DiskLimits{Share: 1000}})
+	s.turn(command(1, "+"))
+	s.saved()
+	for range 4 {
+		s.turn(post{node, peer.SpaceAnswer{Granted: true}})
+		s.saved()
+	}
+	expect(t, "the responses", responses(s.take()), "1 Done +@6")
+}
 
 func TestLongEntryDoesNotHideWhatItsCeilingPermits(t *testing.T) {
 	const share = 1 << 20

@@ -56,6 +56,9 @@ func (p *Peer) requestExcess(ctx actors.Context, c client, result []byte) bool {
 		return false
 	}
 	ctx.Mark(markOverCeiling)
+	// The excess leaves out what the state machine stores about the data. If a grant was too small for that, the same
+	// grant would fail again and again.
+	wanted := excess + 2*c.funds.bytes
 	p.snapshots.space.releaseFunds(&c)
 	if c.step {
 		c.step = false
@@ -65,7 +68,7 @@ func (p *Peer) requestExcess(ctx actors.Context, c client, result []byte) bool {
 	if c.funds.final { // only a piece is not refused by a final ceiling
 		purpose = Upload
 	}
-	p.parkCommand(ctx, message.Request{}, c, excess, purpose)
+	p.parkCommand(ctx, message.Request{}, c, wanted, purpose)
 	return true
 }
 
