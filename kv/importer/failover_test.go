@@ -54,6 +54,7 @@ func startSentinel(t *testing.T, master *redisServer) *endpoint {
 		t.Fatal(err)
 	}
 	cmd := exec.Command(redisProgram, config, "--sentinel")
+	cmd.Stdout = t.Output()
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -169,6 +170,18 @@ func TestSuccessNeedsTheCurrentMaster(t *testing.T) {
 			replica.do("REPLICAOF NO ONE")
 			replica.do("DEBUG CHANGE-REPL-ID") // as a restart does
 			l.requireUnconfirmed(from, "is now a master")
+		},
+		"the replica of a replica is promoted": func(t *testing.T, to *target) {
+			from := startRedis(t)
+			middle := startReplica(t, from)
+			last := startRedis(t, "replicaof "+middle.hostAndPort())
+			await(t, "the chain", func() bool { return last.info("master_link_status") == "up" })
+			connections := last.info("total_connections_received")
+			l := follow(t, from.source(), to)
+			l.awaitSnapshot()
+			await(t, "the import to connect to it", func() bool { return last.info("total_connections_received") != connections })
+			last.do("REPLICAOF NO ONE")
+			l.requireUnconfirmed(from, last.address+" was promoted")
 		},
 		"an attached replica rejects the import": func(t *testing.T, to *target) {
 			from := startRedis(t)

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 )
 
 // A master does not know that it has been replaced. This file looks for a rival: another server that may be receiving
@@ -60,6 +61,36 @@ func (rs *relatives) list() []string {
 	return slices.Sorted(maps.Keys(rs.addresses))
 }
 
+const surveyInterval = 2 * time.Second
+
+// survey notes the replicas of the source's relatives until ctx ends. The source lists only its own master and replicas,
+// but a sibling or the replica of a replica can be promoted too.
+func (s *shard) survey(ctx context.Context) {
+	for ctx.Err() == nil {
+		if source, err := s.probe(ctx, s.source.Address); err == nil {
+			s.relatives.note(source)
+			roles, _ := s.probeAll(ctx, s.relatives.list()) // a failure matters only at the end
+			for _, r := range roles {
+				if r.history == source.history {
+					s.relatives.note(role{replicas: r.replicas}) // r may know its master by an address that is unreachable from here
+				}
+			}
+		}
+		sleep(ctx, surveyInterval)
+	}
+}
+
+func (s *shard) probeAll(ctx context.Context, addresses []string) (roles []role, failures []error) {
+	roles = make([]role, len(addresses))
+	failures = make([]error, len(addresses))
+	var wait sync.WaitGroup
+	for i, address := range addresses {
+		wait.Go(func() { roles[i], failures[i] = s.probe(ctx, address) })
+	}
+	wait.Wait()
+	return roles, failures
+}
+
 // findRival returns a [*doubt] if another server may have replaced a master that currentMaster has returned.
 func (s *shard) findRival(ctx context.Context, master role) error {
 	unclear, err := s.askDeparted(ctx, master)
@@ -82,17 +113,23 @@ func (s *shard) findRival(ctx context.Context, master role) error {
 // history has split from the master's. The list describes the relatives that may or may not have been promoted.
 func (s *shard) askDeparted(ctx context.Context, master role) (unclear []string, err error) {
 	known := s.relatives.list()
-	departed := slices.DeleteFunc(slices.Clone(known), func(address string) bool { return master.attached[address] })
-	roles := make([]role, len(departed))
-	failures := make([]error, len(departed))
-	var wait sync.WaitGroup
-	for i, address := range departed {
-		wait.Go(func() { roles[i], failures[i] = s.probe(ctx, address) })
+	if !slices.ContainsFunc(known, func(address string) bool { return !master.attached[address] }) {
+		return nil, nil
 	}
-	wait.Wait()
+	roles, failures := s.probeAll(ctx, known)
+	attached := maps.Clone(master.attached)
+	for _, r := range roles {
+		for address, isRecent := range r.replicas {
+			if isRecent && r.history == master.history {
+				attached[address] = true
+			}
+		}
+	}
 	for i, r := range roles {
 		var state string
 		switch {
+		case attached[known[i]]:
+			continue
 		case failures[i] != nil:
 			state = "does not reveal its role (" + failures[i].Error() + ")"
 		case r.history == "":
@@ -100,20 +137,20 @@ func (s *shard) askDeparted(ctx context.Context, master role) (unclear []string,
 		case r.history == master.history:
 			continue
 		case r.previous == master.history:
-			promoted := cmp.Or(r.master, departed[i])
+			promoted := cmp.Or(r.master, known[i])
 			return nil, doubtf("%s was promoted from a replica of %v to a master, so any writes that it has received since then are missing",
 				promoted, master.server)
 		case r.master == "" && r.history == master.previous:
 			return nil, doubtf("%v no longer replicates %s, which is still a master, so that master's latest writes may be missing",
-				master.server, departed[i])
+				master.server, known[i])
 		case r.master == "": // a restart or a second promotion erases the common history
 			state = "is now a master"
-		case master.attached[r.master] || slices.Contains(known, r.master):
+		case attached[r.master] || slices.Contains(known, r.master):
 			continue // its master is checked in its own right
 		default:
 			state = "now replicates " + r.master
 		}
-		unclear = append(unclear, fmt.Sprintf("%s no longer replicates with %v and %s", departed[i], master.server, state))
+		unclear = append(unclear, fmt.Sprintf("%s no longer replicates with %v and %s", known[i], master.server, state))
 	}
 	return unclear, nil
 }
