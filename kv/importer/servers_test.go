@@ -86,12 +86,24 @@ type redisServer struct {
 	stop func()
 }
 
+// freePort leaves a connection of the port in TIME_WAIT. For a minute, the kernel then gives the port to nobody who asks
+// for any free port, but a server that names it can listen on it.
 func freePort(t *testing.T) string {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer l.Close()
+	client, err := net.Dial("tcp", l.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	accepted, err := l.Accept()
+	if err != nil {
+		t.Fatal(err)
+	}
+	accepted.Close() // the side that closes first waits
 	return strconv.Itoa(l.Addr().(*net.TCPAddr).Port)
 }
 
