@@ -12,7 +12,7 @@ func EncodedBytes(c Collection) int {
 	case *SortedSet:
 		return c.encodedBytes(SortedSetType)
 	case *Stream:
-		return streamHeaderBytes + c.tree.encodedBytes(StreamType)
+		return streamHeaderBytes + encodedBytes(StreamType, c.tree.Len(), c.pageBytes())
 	case *Hash:
 		if c.deadlines != nil { // a snapshot holds the keys of byTime as values
 			return hashHeaderBytes + c.encodedBytes(HashType) + c.deadlines.byTime.encodedBytes(ListType)

@@ -66,6 +66,7 @@ type Stream struct {
 	header  StreamHeader
 	length  int    // of entries
 	numbers uint64 // that groups and consumers have been given
+	tail    tail
 }
 
 // A StreamHeader is what a stream remembers of entries that it may no longer have.
@@ -100,7 +101,7 @@ func (s *Stream) Length() int { return s.length }
 // Bytes implements [Collection].
 func (s *Stream) Bytes() int {
 	const headerBytes = 112
-	return headerBytes + s.tree.Bytes()
+	return headerBytes + estimateBytes(s.tree.Len(), s.pageBytes())
 }
 
 // Freeze implements [Collection].
@@ -109,10 +110,14 @@ func (s *Stream) Freeze() { s.tree.Freeze() }
 func (s *Stream) seal() { s.tree.seal() }
 
 // Clone returns a copy that may be changed.
-func (s *Stream) Clone() *Stream { return &Stream{s.tree.clone(), s.header, s.length, s.numbers} }
+func (s *Stream) Clone() *Stream {
+	clone := &Stream{s.tree.clone(), s.header, s.length, s.numbers, s.tail}
+	clone.tail.buffer = nil // the two may be changed by different goroutines
+	return clone
+}
 
 func (s *Stream) edit(u *Undo) *Stream {
-	return &Stream{s.tree.successor(u), s.header, s.length, s.numbers}
+	return &Stream{s.tree.successor(u), s.header, s.length, s.numbers, s.tail}
 }
 
 // Header returns the header.
@@ -133,7 +138,16 @@ func (s *Stream) Elements(from int) iter.Seq2[string, string] {
 				return
 			}
 		}
-		s.tree.Elements(max(from-1, 0))(yield)
+		i := max(from-1, 0)
+		for name, value := range s.tree.Elements(i) {
+			if s.inTail(i) {
+				value = s.blockAt(i).value()
+			}
+			if !yield(name, value) {
+				return
+			}
+			i++
+		}
 	}
 }
 
@@ -142,6 +156,7 @@ func (s *Stream) Load(name, value []byte) bool {
 	if len(name) == 0 {
 		return s.tree.Len() == 0 && s.loadHeader(value)
 	}
+	s.storeTail()
 	entries, ok := checkStreamElement(name, value)
 	if ok = ok && s.tree.putLast(0, name, pack(0, name, value)); ok {
 		s.length += entries

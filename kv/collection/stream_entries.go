@@ -66,10 +66,21 @@ func decodeBlock(base StreamID, value string) (b block, ok bool) {
 	return b, !d.failed
 }
 
+// value is the inverse of [decodeBlock].
+func (b block) value() string {
+	return string(appendNumbers(nil, uint64(b.count), uint64(len(b.names)))) + b.names + b.entries
+}
+
+// valueBytes returns the length of [block.value]. The count takes one byte.
+func (b block) valueBytes() int { return 1 + sizedBytes(len(b.names)) + len(b.entries) }
+
 func (s *Stream) blockAt(i int) block {
 	name, value := s.tree.At(i)
 	d := decoder{rest: name[1:]}
 	b, _ := decodeBlock(d.id(), value)
+	if s.inTail(i) {
+		b.count, b.entries = s.tail.count, s.tail.entries
+	}
 	return b
 }
 
@@ -112,12 +123,15 @@ func checkBlock(base StreamID, value string) (entries int, ok bool) {
 
 // putBlock replaces the elements at a range of positions with b, whose entries are followed by more.
 func (s *Stream) putBlock(from, to int, b block, more string) {
+	if from < to && s.inTail(to-1) {
+		s.tail = tail{}
+	}
 	if b.count == 0 {
 		s.tree.RemoveRange(from, to)
 		return
 	}
 	var buffer [maxHeadBytes + 1 + idBytes + 2*binary.MaxVarintLen64]byte
-	valueBytes := 1 + sizedBytes(len(b.names)) + len(b.entries) + len(more)
+	valueBytes := b.valueBytes() + len(more)
 	head := appendID(append(appendHead(buffer[:0], 0, 1+idBytes, valueBytes), blockKind), b.base)
 	head = appendNumbers(head, uint64(b.count), uint64(len(b.names)))
 	var p strings.Builder
@@ -201,9 +215,9 @@ func (s *Stream) Add(id StreamID, fields [][]byte) {
 		b = s.blockAt(end - 1)
 	}
 	if s.length > 0 && b.count < MaxBlockEntries && len(b.names)+len(b.entries)+StreamEntryBytes(fields) <= MaxBlockBytes {
-		b.count++
-		s.putBlock(end-1, end, b, b.encode(id, fields, !b.hasNames(fields)))
+		s.extendLastBlock(b, b.encode(id, fields, !b.hasNames(fields)))
 	} else {
+		s.storeTail()
 		var names strings.Builder
 		writeEveryOther(&names, fields)
 		b = block{base: id, count: 1, names: names.String()}
