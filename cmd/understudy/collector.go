@@ -23,6 +23,11 @@ const (
 	defaultGCPercent = 100
 )
 
+// A heap that is cheap to collect needs less headroom than that. The cost of a collection follows the bytes with pointers,
+// and streams, lists and logs have few. The work between two collections follows the number of allocations. So the
+// headroom is enough once it holds one allocation for every scanBytesPerAllocation bytes with pointers.
+const scanBytesPerAllocation = 96
+
 // A starting node has more headroom. Most of what it allocates stays, so frequent collections would free little.
 const (
 	startHeadroomBytes = 512 * mib
@@ -44,7 +49,7 @@ func tuneCollector(log *slog.Logger) {
 	if os.Getenv("GOGC") == "" && os.Getenv("GOMEMLIMIT") == "" {
 		pacing.Do(func() {
 			paced.Store(true)
-			paceCollector(defaultGCPercent)
+			paceCollector(&pacer{percent: defaultGCPercent})
 		})
 	}
 	switch limit, err := memlimit.Set(); {
@@ -56,18 +61,57 @@ func tuneCollector(log *slog.Logger) {
 	}
 }
 
-// paceCollector sets GOGC, which was before, by the live heap: now and after each collection.
-func paceCollector(before int) {
-	live := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
-	metrics.Read(live)
-	percent := gcPercent(live[0].Value.Uint64(), starting.Load())
-	if relaxed.Swap(false) {
-		percent, before = defaultGCPercent, defaultGCPercent
+// A heapSample describes the heap after a collection.
+type heapSample struct {
+	liveBytes, scanBytes uint64
+	allocated            allocations // since the process started
+}
+
+type allocations struct{ bytes, count uint64 }
+
+func sampleHeap() heapSample {
+	s := []metrics.Sample{
+		{Name: "/gc/heap/live:bytes"}, {Name: "/gc/scan/total:bytes"},
+		{Name: "/gc/heap/allocs:bytes"}, {Name: "/gc/heap/allocs:objects"},
 	}
-	if percent != before {
+	metrics.Read(s)
+	return heapSample{s[0].Value.Uint64(), s[1].Value.Uint64(), allocations{s[2].Value.Uint64(), s[3].Value.Uint64()}}
+}
+
+// A pacer chooses GOGC.
+type pacer struct {
+	percent int         // that is in force
+	total   allocations // at the last collection
+	recent  allocations // in which older collections count less
+}
+
+// nextPercent returns GOGC for the time until the next collection.
+func (p *pacer) nextPercent(heap heapSample, starting bool) int {
+	const collections = 16 // so that the large pieces of one snapshot do not dominate the average
+	p.recent.bytes += heap.allocated.bytes - p.total.bytes - p.recent.bytes/collections
+	p.recent.count += heap.allocated.count - p.total.count - p.recent.count/collections
+	p.total = heap.allocated
+	averageBytes := p.recent.bytes / max(p.recent.count, 1)
+	headroom := min(headroomBytes, averageBytes*heap.scanBytes/scanBytesPerAllocation)
+	switch {
+	case starting:
+		headroom = startHeadroomBytes
+	case heap.liveBytes == 0: // nothing was collected yet
+		headroom = headroomBytes
+	}
+	return int(min(max(100*headroom/max(heap.liveBytes, 1), leastGCPercent), defaultGCPercent))
+}
+
+// paceCollector sets GOGC, now and after each collection.
+func paceCollector(p *pacer) {
+	percent := p.nextPercent(sampleHeap(), starting.Load())
+	if relaxed.Swap(false) {
+		p.percent = defaultGCPercent
+	} else if percent != p.percent {
+		p.percent = percent
 		debug.SetGCPercent(percent)
 	}
-	runtime.AddCleanup(new(*byte), paceCollector, percent) // garbage at once
+	runtime.AddCleanup(new(*byte), paceCollector, p) // garbage at once
 }
 
 // relaxCollector lets the heap double while a long command runs. Its allocations would otherwise start one
@@ -97,12 +141,4 @@ func returnMemory() {
 		runtime.GC() // pools let go of their buffers in the second collection
 		debug.FreeOSMemory()
 	}()
-}
-
-func gcPercent(liveBytes uint64, starting bool) int {
-	headroom := uint64(headroomBytes)
-	if starting {
-		headroom = startHeadroomBytes
-	}
-	return int(min(max(100*headroom/max(liveBytes, 1), leastGCPercent), defaultGCPercent))
 }

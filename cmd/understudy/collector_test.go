@@ -5,16 +5,63 @@ import (
 	"testing"
 )
 
+// A steadyHeap feeds a pacer with collections of a heap whose size does not change.
+type steadyHeap struct {
+	pacer
+	heapSample
+}
+
+func newSteadyHeap(liveMiB, scanMiB uint64) *steadyHeap {
+	return &steadyHeap{heapSample: heapSample{liveBytes: liveMiB * mib, scanBytes: scanMiB * mib}}
+}
+
+// collect runs collections after allocations of an average size, and returns the last GOGC.
+func (h *steadyHeap) collect(collections int, averageBytes uint64) (percent int) {
+	const garbageBytes = 32 * mib
+	for range collections {
+		h.allocated.bytes += garbageBytes
+		h.allocated.count += garbageBytes / averageBytes
+		percent = h.nextPercent(h.heapSample, starting.Load())
+	}
+	return percent
+}
+
 func TestGCPercent(t *testing.T) {
-	for liveMiB, want := range map[uint64]int{0: 100, 1: 100, 112: 100, 224: 50, 448: 25, 1 << 20: 20} {
-		if got := gcPercent(liveMiB*mib, false); got != want {
-			t.Errorf("%d MiB may grow by %d %%, want %d", liveMiB, got, want)
+	for _, c := range []struct {
+		name                           string
+		liveMiB, scanMiB, averageBytes uint64
+		want                           int
+	}{
+		{"before the first collection", 0, 0, 256, 100},
+		{"few keys", 16, 8, 448, 100},
+		{"small values", 112, 56, 448, 100},
+		{"more small values", 224, 112, 448, 50},
+		{"256-byte values", 70, 15, 768, 100},
+		{"large values", 448, 6, 4096, 25},
+		{"a terabyte", 1 << 20, 1 << 19, 448, 20},
+		{"a stream of small entries", 20, 6, 192, 60},
+		{"a stream of 100-byte entries", 140, 7, 352, 20},
+		{"a list of 100-byte elements", 128, 16, 288, 37},
+	} {
+		if got := newSteadyHeap(c.liveMiB, c.scanMiB).collect(20, c.averageBytes); got != c.want {
+			t.Errorf("%s: the heap may grow by %d %%, want %d", c.name, got, c.want)
 		}
 	}
 }
 
+func TestGCPercentFollowsWorkloadButNotOneSnapshot(t *testing.T) {
+	h := newSteadyHeap(112, 6)
+	h.collect(100, 256)
+	if got := h.collect(4, 256<<10); got != leastGCPercent {
+		t.Errorf("during a snapshot, GOGC is %d, want %d", got, leastGCPercent)
+	}
+	if got := h.collect(50, 4096); got != defaultGCPercent {
+		t.Errorf("after a change to large values, GOGC is %d, want %d", got, defaultGCPercent)
+	}
+}
+
 func TestCollectorIsRelaxedDuringStart(t *testing.T) {
-	percent := func() int { return gcPercent(1024*mib, starting.Load()) }
+	percent := func() int { return newSteadyHeap(1024, 8).collect(1, 256) }
 	relaxCollectorUntil(t.Context(), func(ctx context.Context) error {
 		if _, limited := ctx.Deadline(); !limited || percent() != 50 {
 			t.Errorf("during the start, GOGC is %d, want 50; it has a time limit: %v", percent(), limited)
