@@ -8,7 +8,6 @@ import (
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/wire"
-	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/ring"
 )
@@ -237,7 +236,7 @@ func (a *Actor) carryOut(r *request) {
 		for _, name := range r.names {
 			a.subscribe(r.conn, r.kind, name)
 		}
-		r.conn.hub.announce(newestOf(a.messages))
+		r.conn.hub.announce() // the subscriber has missed the earlier messages
 	case unsubscribe:
 		for _, name := range r.names {
 			a.unsubscribe(r.conn, r.kind, name)
@@ -249,7 +248,7 @@ func (a *Actor) carryOut(r *request) {
 		a.tracking.evict(a.config.TrackingBytes)
 	case broadcast:
 		a.tracking.addPrefixes(r.conn, r.names)
-		r.conn.hub.announce(newestOf(a.changes))
+		r.conn.hub.announce()
 	case mark:
 		r.mark = a.recent.take()
 	case trackSince:
@@ -257,14 +256,6 @@ func (a *Actor) carryOut(r *request) {
 	case untrack:
 		a.tracking.remove(r.conn)
 	}
-}
-
-// newestOf returns the newest stamp that some cursors have passed. A new subscriber has missed what came before.
-func newestOf(cursors []cursor) (newest raft.Stamp) {
-	for i := range cursors {
-		newest = max(newest, cursors[i].newest())
-	}
-	return newest
 }
 
 // end releases what a connection holds. Its remaining requests fail.

@@ -1,21 +1,12 @@
 package pubsub
 
-import (
-	"sync/atomic"
+import "sync/atomic"
 
-	"github.com/understudy-kv/understudy/raft"
-)
+// A counter is raised by the actor, and may be read by any goroutine.
+type counter struct{ atomic.Uint64 }
 
-// A watermark is a stamp that only the actor raises, and that any goroutine may read.
-type watermark struct{ stamp atomic.Uint64 }
+// Announcements returns a count that rises before a receiver of the hub is given a message or an invalidation, and before
+// a subscription is confirmed. A client may react to any of them with a read, which must see the earlier writes.
+func (h *Hub) Announcements() uint64 { return h.announcements.Load() }
 
-// Announced returns a stamp that covers every message and invalidation that the hub's receivers have been given, and
-// everything that a confirmed subscription has missed. A session at that position reads the writes that came before them.
-func (h *Hub) Announced() raft.Stamp { return raft.Stamp(h.announced.stamp.Load()) }
-
-// announce is called before a receiver learns of an entry with that stamp.
-func (h *Hub) announce(stamp raft.Stamp) {
-	if stamp > h.Announced() {
-		h.announced.stamp.Store(uint64(stamp))
-	}
-}
+func (h *Hub) announce() { h.announcements.Add(1) }

@@ -58,9 +58,9 @@ type Receiver interface {
 
 // A Hub sends requests to an [Actor]. It is safe for concurrent use, and its methods return at once.
 type Hub struct {
-	send      func(actors.Message)
-	notify    func(func())
-	announced watermark
+	send          func(actors.Message)
+	notify        func(func())
+	announcements counter
 }
 
 // NewHub returns the hub of the actor that send reaches. Notify, unless nil, is given each call of a [Receiver] or a

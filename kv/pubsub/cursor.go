@@ -58,14 +58,6 @@ type cursor struct {
 	namedSince Mark
 }
 
-// newest returns the stamp of the newest entry of which c has received an event, or else the stamp at which it started.
-func (c *cursor) newest() raft.Stamp {
-	if c.at.Ordinal > 0 {
-		return c.at.Stamp
-	}
-	return max(c.at.Stamp, 1) - 1
-}
-
 type cursorState uint8
 
 const (
@@ -278,7 +270,6 @@ func (a *Actor) receiveChanges(ctx actors.Context, c *cursor, m wire.FeedBatch, 
 	if !a.recent.note(m.Events) || m.Gap || !confirmed {
 		c.namedSince = a.recent.now
 	}
-	a.tracking.newest = max(a.tracking.newest, c.newest())
 	switch p := c.feed.Partition; {
 	case m.Gap && !confirmed:
 	case m.Gap:

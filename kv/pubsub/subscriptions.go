@@ -5,7 +5,6 @@ import (
 
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/redis"
-	"github.com/understudy-kv/understudy/raft"
 )
 
 // subscriptions maps names to connections, and lists both in an order that is the same in every run.
@@ -109,29 +108,29 @@ func (a *Actor) loseShardSubscribers(partition int, err error) {
 	a.lose(conns, err)
 }
 
-// deliver passes a message to its subscribers, and returns their number. The stamp is at least that of its entry.
-func (a *Actor) deliver(e *kv.Event, stamp raft.Stamp) (receivers uint64) {
+// deliver passes a message to its subscribers, and returns their number.
+func (a *Actor) deliver(e *kv.Event) (receivers uint64) {
 	kind := Channel
 	if e.Kind == kv.ShardPublished {
 		kind = Shard
 	}
 	if sub := a.subscriptions[kind].byName[e.Name]; sub != nil {
-		receivers += sub.deliver(Message{Kind: kind, Channel: sub.bytes, Payload: e.Payload}, stamp)
+		receivers += sub.deliver(Message{Kind: kind, Channel: sub.bytes, Payload: e.Payload})
 	}
 	if kind == Shard {
 		return receivers
 	}
 	for _, sub := range a.subscriptions[Pattern].list {
 		if redis.Match(sub.bytes, e.Name) {
-			receivers += sub.deliver(Message{Kind: Pattern, Pattern: sub.name, Channel: []byte(e.Name), Payload: e.Payload}, stamp)
+			receivers += sub.deliver(Message{Kind: Pattern, Pattern: sub.name, Channel: []byte(e.Name), Payload: e.Payload})
 		}
 	}
 	return receivers
 }
 
-func (s *subscription) deliver(m Message, stamp raft.Stamp) uint64 {
+func (s *subscription) deliver(m Message) uint64 {
 	for _, c := range s.conns.list {
-		c.hub.announce(stamp)
+		c.hub.announce()
 		if c.hub.notify == nil {
 			c.receiver.Message(m) // without the cost of a closure
 		} else {

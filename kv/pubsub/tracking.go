@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/understudy-kv/understudy/kv"
-	"github.com/understudy-kv/understudy/raft"
 )
 
 // What a tracked key, and each connection that tracks it, count towards [Config.TrackingBytes].
@@ -18,8 +17,7 @@ type tracking struct {
 	prefixes           subscriptions
 	conns              members[*Conn] // that have a tracker
 	keys, items, bytes int
-	maxKeys            int        // or zero
-	newest             raft.Stamp // of the changes that have arrived
+	maxKeys            int // or zero
 }
 
 // A tracker stands for a connection until that stops tracking. Its keys are not searched for then: they are dropped
@@ -206,6 +204,6 @@ func (t *tracking) broadcast(changes []kv.Event) {
 
 // tell passes an invalidation to a connection.
 func (t *tracking) tell(c *Conn, keys [][]byte) {
-	c.hub.announce(t.newest)
+	c.hub.announce()
 	c.hub.tell(func() { c.receiver.Invalidate(keys) })
 }

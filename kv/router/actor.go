@@ -187,7 +187,7 @@ type Actor struct {
 	unroutedLoad    load                            // of unrouted
 	premature       list[*Call]                     // calls that need a higher level than the map has
 	unverified      list[*Call]                     // calls whose session has a token that is not verified yet
-	written         []watermark                     // of each partition: the stamp of the newest write that was acknowledged
+	floors          []floor                         // of each partition
 	published       []publication                   // the oldest first
 	silent          map[actors.NodeID]time.Duration // nodes that did not answer a session read, and when they were last probed
 	inquiries       list[*Inquiry]

@@ -107,6 +107,8 @@ type callState struct {
 	fewPositions [2]position
 	blockedBy    int // in how many of them an earlier call is
 
+	announcements uint64 // of its Session, when the router first checked them for a session read
+
 	readyAt    time.Duration // when it began to wait for the leader alone
 	session    *session      // nil until the first send, and for reads
 	serial     uint64

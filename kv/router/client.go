@@ -74,7 +74,7 @@ type Client struct {
 	close   func()        // ends what New began
 	first   actors.NodeID // through which New found the others
 	timeout time.Duration // of a call without a deadline
-	written []watermark   // of the actor, once mapped is closed
+	floors  []floor       // of the actor, once mapped is closed
 
 	subscribers     actors.Ref // the actor behind Hub, once that was called
 	subscribersOnce sync.Once
@@ -123,8 +123,8 @@ func (c *Client) start(ctx context.Context, config ActorConfig) (*Client, error)
 	first := sync.OnceFunc(func() { close(c.mapped) })
 	learn := config.OnMap
 	config.OnMap = func(m wire.ClusterMap) {
-		if c.written == nil {
-			c.written = actor.written
+		if c.floors == nil {
+			c.floors = actor.floors
 		}
 		c.newest.Store(&m)
 		if learn != nil {

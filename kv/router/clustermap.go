@@ -172,12 +172,12 @@ func (a *Actor) adoptMap(from actors.NodeID, m wire.ClusterMap) {
 	changed := m.Elastic() && m.Epoch > t.current.Epoch
 	t.current, t.confirmedAt, t.asking, t.unanswered = m, a.now, false, 0
 	t.retry.remove()
-	if a.written == nil {
-		a.written = make([]watermark, m.Partitions())
+	if a.floors == nil {
+		a.floors = make([]floor, m.Partitions())
 	}
 	for i := len(a.partitions); i < m.Partitions(); i++ {
 		a.partitions = append(a.partitions, &partition{
-			actor: a, number: i, peer: message.PeerName(wire.Group(i)), maxInFlight: a.config.Limit, written: &a.written[i],
+			actor: a, number: i, peer: message.PeerName(wire.Group(i)), maxInFlight: a.config.Limit, floor: &a.floors[i],
 		})
 	}
 	if a.coordinator == nil {

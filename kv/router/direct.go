@@ -18,7 +18,7 @@ type DirectRead struct {
 	Session *Session
 
 	request message.DirectRead
-	written *watermark // of the partition, for a pooled session
+	floor   *floor // of the partition, for a pooled session
 }
 
 // Observed tells an [Actor] the stamp of a direct read, so that later writes are stamped above it.
@@ -32,12 +32,12 @@ type Observed struct {
 // whether the read has results. The argument returns the function that asks an actor of that node, as an engine of
 // actors/hollywood does.
 func (c *Client) DirectReads(asker func(name string) func(actors.Message) bool) func(partition int, r *DirectRead) bool {
-	replicas := make([]func(actors.Message) bool, len(c.written))
+	replicas := make([]func(actors.Message) bool, len(c.floors))
 	for i := range replicas {
 		replicas[i] = asker(message.PeerName(wire.Group(i)))
 	}
 	return func(partition int, r *DirectRead) bool {
-		if r.written = &c.written[partition]; !r.Try(replicas[partition]) {
+		if r.floor = &c.floors[partition]; !r.Try(replicas[partition]) {
 			return false
 		}
 		c.queue.observed.raise(r.request.Stamp)
@@ -50,10 +50,13 @@ func (r *DirectRead) Try(ask func(question actors.Message) bool) bool {
 	s, reached := r.Session, raft.Stamp(0)
 	if s != nil {
 		// Only the actor can verify a token, which it does at the session's first call, or keep MaxStaleness.
-		if s.cluster.get() == 0 || s.config.MaxStaleness != 0 || s.config.Pooled && r.written == nil {
+		if s.cluster.get() == 0 || s.config.MaxStaleness != 0 {
 			return false
 		}
-		reached = s.reached(r.written)
+		if s.config.Pooled && (r.floor == nil || s.announcements.Load() > r.floor.announcements.Load()) {
+			return false
+		}
+		reached = s.reached(r.floor)
 	}
 	r.request = message.DirectRead{Query: &r.ShortRead, Reached: reached}
 	if !ask(&r.request) {

@@ -63,6 +63,7 @@ var (
 	errBlocked           = errors.New("a key is locked by work across partitions, or one of the command's partitions has no leader")
 	errNoReplica         = errors.New("no reachable replica is up to date for this session, and the partition's leader did not respond")
 	errStale             = errors.New("the partition's leader did not confirm the data within MaxStaleness")
+	errNotCaughtUp       = errors.New("the partition's leader did not confirm which writes preceded the last message or invalidation")
 	errUnverified        = errors.New("the session token could not be verified, because a partition has no leader")
 	errNegativeStaleness = errors.New("the session's MaxStaleness must not be negative")
 	errTooMany           = errors.New("too many calls or bytes are pending")

@@ -96,6 +96,8 @@ func (c *Call) expire(actors.Context) {
 		cause = errUnverified
 	case c.partition == nil:
 		cause = errNoMap
+	case c.queue.list == &c.partition.fresh.waiting && c.announcements > c.partition.floor.announcements.Load():
+		cause = errNotCaughtUp
 	case c.queue.list == &c.partition.fresh.waiting:
 		cause = errStale
 	case c.blocked:

@@ -40,7 +40,7 @@ type partition struct {
 
 	replicaReads replicaReads
 	fresh        freshness
-	written      *watermark // in Actor.written
+	floor        *floor // in Actor.floors
 
 	tickets tickets
 	part    *readPart // used by readTwice

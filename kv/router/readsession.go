@@ -30,6 +30,8 @@ type Session struct {
 	position watermark
 	cluster  watermark // the ID of the cluster, from the first call on
 
+	announcements counter // of the last CatchUp
+
 	// Only the actor uses these after NewSession.
 	claim token // from config.After, until it is verified
 	err   error // why the calls of the session fail, or nil
@@ -53,6 +55,16 @@ func (s *Session) Position() raft.Stamp { return s.position.get() }
 // that read.
 func (s *Session) Observe(stamp raft.Stamp) { s.position.raise(stamp) }
 
+// CatchUp makes the next reads of a pooled session return every write that took effect before an announcement, such as
+// the delivery of a message. The argument counts the announcements so far, and all sessions of a router must use one
+// counter. They share the cost, which is one request to the leader of each partition that is read after the count rises.
+func (s *Session) CatchUp(announcements uint64) {
+	if !s.config.Pooled {
+		panic("router: CatchUp needs a pooled session")
+	}
+	s.announcements.Store(announcements)
+}
+
 // Token returns the session's position as text for [SessionConfig.After]. It is empty if the session has seen nothing.
 func (s *Session) Token() string {
 	if position := s.Position(); position != 0 {
@@ -61,11 +73,10 @@ func (s *Session) Token() string {
 	return s.config.After
 }
 
-// reached returns the [message.Request.Reached] of a read in a partition whose newest acknowledged write has the given
-// stamp. MaxStaleness may need more.
-func (s *Session) reached(written *watermark) raft.Stamp {
+// reached returns the [message.Request.Reached] of a read in a partition. MaxStaleness may need more.
+func (s *Session) reached(f *floor) raft.Stamp {
 	if s.config.Pooled {
-		return max(s.Position(), written.get(), 1)
+		return max(s.Position(), f.stamp.get(), 1)
 	}
 	return cmp.Or(s.Position(), 1)
 }

@@ -81,7 +81,7 @@ func (p *partition) sendSessionReads(ctx actors.Context) {
 		if !ok {
 			continue
 		}
-		q.Relay, q.Reached = t.round%2 == 1, c.Session.reached(p.written)
+		q.Relay, q.Reached = t.round%2 == 1, c.Session.reached(p.floor)
 		if c.Session.config.MaxStaleness > 0 {
 			q.Reached = max(q.Reached, p.fresh.stamp)
 		}

@@ -2,6 +2,7 @@ package router
 
 import (
 	"errors"
+	"slices"
 	"testing"
 	"time"
 
@@ -62,6 +63,41 @@ func TestPooledSessionReadsWritesOfOthers(t *testing.T) {
 	s.sessionRead(3, write.Seen+1)
 	s.submitIn(NewSession(SessionConfig{}), get("a"))
 	s.sessionRead(3, 1)
+}
+
+func caughtUpSession(announcements uint64) *Session {
+	session := NewSession(SessionConfig{Pooled: true})
+	session.CatchUp(announcements)
+	return session
+}
+
+func TestSessionsShareOneRequestPerAnnouncement(t *testing.T) {
+	s, early := newSessionHarness(t), caughtUpSession(1)
+	s.submitIn(early, get("a"))
+	first := s.sessionRead(1, 0)
+	early.CatchUp(2) // it must not hold up the read that waits already
+	s.submitIn(caughtUpSession(2), get("a"))
+	s.quiet()
+
+	s.verdict(first, 50, kv.Reply{Verdict: kv.Applied})
+	sent := s.requests()
+	if len(sent) != 2 || sent[0].Reached+sent[1].Reached != 50 {
+		t.Fatalf("sent %v; want the early read at 50, and a second request to the leader", sent)
+	}
+	second := sent[slices.IndexFunc(sent, func(q request) bool { return q.Reached == 0 })]
+	s.verdict(second, 70, kv.Reply{Verdict: kv.Applied})
+	s.sessionRead(3, 70)
+	s.submitIn(caughtUpSession(2), get("a"))
+	s.sessionRead(3, 70)
+}
+
+func TestCatchingUpWithoutLeaderNamesTheCause(t *testing.T) {
+	s := newSessionHarness(t)
+	c := s.submitIn(caughtUpSession(1), get("a"))
+	s.pass(time.Minute)
+	if codeOf(t, c) != Unavailable || !errors.Is(c.Err, errNotCaughtUp) {
+		t.Errorf("the read ended with %v", c.Err)
+	}
 }
 
 func TestTokenAheadOfTheClockIsVerified(t *testing.T) {

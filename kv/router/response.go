@@ -176,11 +176,11 @@ func (p *partition) handleResults(c *Call, r message.Response, results []kv.Resu
 // noteWritten records an acknowledged write, which pooled sessions have to see. A round may have written anywhere.
 func (p *partition) noteWritten(stamp raft.Stamp) {
 	if p != p.actor.coordinator {
-		p.written.raise(stamp)
+		p.floor.stamp.raise(stamp)
 		return
 	}
-	for i := range p.actor.written {
-		p.actor.written[i].raise(stamp)
+	for i := range p.actor.floors {
+		p.actor.floors[i].stamp.raise(stamp)
 	}
 }
 

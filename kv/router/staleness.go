@@ -7,19 +7,36 @@ import (
 )
 
 // A freshness is the result of the newest linearizable read that the router made for itself in one partition. All
-// sessions with [SessionConfig.MaxStaleness] share it. Only the router's monotonic clock matters.
+// sessions share it, for [SessionConfig.MaxStaleness] and [Session.CatchUp]. Only the router's monotonic clock matters.
 type freshness struct {
 	// stamp covers every write that was acknowledged before the time before, which is zero until the first answer.
 	stamp  raft.Stamp
 	before time.Duration
 
-	asking  bool
-	waiting list[*Call] // reads for which it is too old
+	announcements uint64 // the highest count that a read has waited for
+	asking        bool
+	waiting       list[*Call] // reads for which it is too old
 }
 
-// freshEnough reports whether the freshness satisfies the MaxStaleness of a read. It starts a refresh when half of
-// that time has passed, so that a steady reader never waits.
-func (p *partition) freshEnough(c *Call) bool {
+// freshEnough reports whether a session read may be sent. Otherwise a refresh is under way.
+func (p *partition) freshEnough(c *Call) bool { return p.caughtUp(c) && p.withinMaxStaleness(c) }
+
+// caughtUp reports whether the partition's floor covers the announcements that preceded a read.
+func (p *partition) caughtUp(c *Call) bool {
+	if c.announcements == 0 { // later announcements would keep a read waiting for ever
+		c.announcements = c.Session.announcements.Load()
+	}
+	if c.announcements <= p.floor.announcements.Load() {
+		return true
+	}
+	p.fresh.announcements = max(p.fresh.announcements, c.announcements)
+	p.refresh()
+	return false
+}
+
+// withinMaxStaleness reports whether the freshness satisfies the MaxStaleness of a read. It starts a refresh when half
+// of that time has passed, so that a steady reader never waits.
+func (p *partition) withinMaxStaleness(c *Call) bool {
 	limit := c.Session.config.MaxStaleness
 	if limit == 0 {
 		return true
@@ -38,11 +55,15 @@ func (p *partition) refresh() {
 		return
 	}
 	f.asking = true
-	asked := a.now
+	asked, announcements := a.now, f.announcements
 	// It has no operations, so that no lock holds it up.
 	c := &Call{Done: func(c *Call) {
 		if f.asking = false; c.Err == nil {
 			f.stamp, f.before = max(f.stamp, raft.Stamp(c.Stamp)), asked+1
+			if announcements > p.floor.announcements.Load() {
+				p.floor.stamp.raise(f.stamp)
+				p.floor.announcements.Store(announcements)
+			}
 		}
 		for range f.waiting.count {
 			read := f.waiting.first.value

@@ -6,7 +6,7 @@ import (
 	"github.com/understudy-kv/understudy/raft"
 )
 
-// A watermark is a stamp that only rises. It is the only state that an [Actor] shares with other goroutines, which
+// A watermark is a stamp that only rises. An [Actor] shares only watermarks and counters with other goroutines, which
 // lets them read a local replica without a call. In the simulator one goroutine does all of that.
 type watermark struct{ stamp atomic.Uint64 }
 
@@ -16,4 +16,15 @@ func (w *watermark) raise(stamp raft.Stamp) {
 	for old := w.stamp.Load(); uint64(stamp) > old && !w.stamp.CompareAndSwap(old, uint64(stamp)); {
 		old = w.stamp.Load()
 	}
+}
+
+// A counter is a number that an [Actor] shares with other goroutines, like a [watermark].
+type counter struct{ atomic.Uint64 }
+
+// A floor is what pooled sessions have to see in one partition.
+type floor struct {
+	// stamp is that of the newest write that the router has acknowledged, or higher.
+	stamp watermark
+	// announcements is the highest count of [Session.CatchUp] that stamp covers. It is raised after stamp.
+	announcements counter
 }

@@ -43,6 +43,7 @@ type connection struct {
 	shards     *check.Subscriber // nil unless it has subscribed to shard channels as well
 	inbox      *check.Inbox
 	received   int
+	counted    uint64 // of the hub's announcements, in announcers.delivered
 	cache      *cache // nil unless it tracks keys
 }
 

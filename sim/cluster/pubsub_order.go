@@ -32,6 +32,7 @@ var counters = []string{"counter-0", "counter-1", "counter-2", "counter-3"}
 // announcers is the state of that workload.
 type announcers struct {
 	calls     int64
+	delivered uint64                  // the announcements of all hubs, because a router needs a single counter
 	lives     map[actors.NodeID]int   // how often each client has crashed
 	preceding map[string]counterValue // by the payload of the message that was published after it
 }
@@ -174,12 +175,12 @@ func (r *run) clocksAgree() bool {
 	return !slices.ContainsFunc(r.plan.Strikes, movesClock) && !slices.ContainsFunc(r.plan.Clocks, farOff)
 }
 
-// writeAndAnnounce increments a counter, and publishes when that is acknowledged.
+// writeAndAnnounce increments a counter, and publishes through any client when that is acknowledged.
 func (r *run) writeAndAnnounce(chance *sim.Stream) {
-	client := r.clients[chance.IntN(len(r.clients))]
 	value := counterValue{key: counters[chance.IntN(len(counters))], flushes: r.pushes.messages.Flushes()}
 	message := r.newMessage("PUBLISH", channels[chance.IntN(len(channels))])
 	submit := func(op kv.Op, done func(*router.Call)) {
+		client := r.clients[chance.IntN(len(r.clients))]
 		r.world.Send(client, router.Submit{Calls: []*router.Call{{Ops: []kv.Op{op}, Timeout: usualTimeout, Done: done}}})
 	}
 	submit(kv.Op{Kind: kv.Add, DB: counterDB, Key: []byte(value.key), Delta: 1}, func(c *router.Call) {
@@ -192,16 +193,23 @@ func (r *run) writeAndAnnounce(chance *sim.Stream) {
 	})
 }
 
+// replicaSession returns a session like that of a new connection to the replica port of the connection's node.
+func (c *connection) replicaSession() *router.Session {
+	c.pushes.delivered += c.hub.Announcements() - c.counted
+	c.counted = c.hub.Announcements()
+	session := router.NewSession(router.SessionConfig{Pooled: true})
+	session.CatchUp(c.pushes.delivered)
+	return session
+}
+
 // readAnnounced reads the counter that a message announces, as a connection to the subscriber's replica port would.
 func (c *connection) readAnnounced(payload string) {
 	want, announces := c.pushes.preceding[payload]
 	if !announces || c.world.Now() >= c.plan.Duration {
 		return
 	}
-	session := router.NewSession(router.SessionConfig{})
-	session.Observe(c.hub.Announced())
 	get := kv.Op{Kind: kv.Get, DB: counterDB, Key: []byte(want.key)}
-	read := &router.Call{Ops: []kv.Op{get}, Session: session, Timeout: usualTimeout, Done: func(read *router.Call) {
+	read := &router.Call{Ops: []kv.Op{get}, Session: c.replicaSession(), Timeout: usualTimeout, Done: func(read *router.Call) {
 		if read.Err != nil || want.flushes != c.pushes.messages.Flushes() {
 			return
 		}

@@ -7,6 +7,7 @@ import (
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/wire"
+	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/sim/check"
 )
 
@@ -30,9 +31,6 @@ func TestPushChecksNoticeSpoiledBatches(t *testing.T) {
 		{check.ReceiversCounted, drop, (*script).countedReceivers},
 		{check.SubscribersCatchUp, drop, catchUp},
 		{check.CachesCoherent, drop, func(s *script) { s.invalidationsAt(s.followers()[0]) }},
-		{check.AnnouncedWritesVisible, func(b *wire.FeedBatch) {
-			b.To = wire.Cursor{Stamp: b.From.Stamp, Ordinal: b.From.Ordinal + 1}
-		}, func(s *script) { s.invalidationsAt(s.followers()[0]) }},
 	} {
 		r := scriptRun(func(p *parts) {
 			p.codec = tamper(func(m actors.Message) actors.Message {
@@ -47,5 +45,22 @@ func TestPushChecksNoticeSpoiledBatches(t *testing.T) {
 		if r.play([]step{{"planted", c.play}}); len(r.violations) == 0 || r.violations[0].Check != c.rule {
 			t.Errorf("found %v, want %s", r.violations, c.rule)
 		}
+	}
+}
+
+func TestAnnouncedWritesCheckNoticesStaleSessionRead(t *testing.T) {
+	r := scriptRun(func(p *parts) {
+		p.codec = tamper(func(m actors.Message) actors.Message {
+			if answer, is := m.(message.Response); is && answer.Observed != 0 && answer.Outcome == message.Done {
+				answer.Body = kv.Reply{Verdict: kv.Applied, Results: []kv.Result{{Code: kv.OK, Value: []byte("stale")}}}.AppendTo(nil)
+				return answer
+			}
+			return m
+		})
+	})
+	r.watchMessages()
+	r.play([]step{{"planted", func(s *script) { s.invalidationsAt(s.followers()[0]) }}})
+	if len(r.violations) == 0 || r.violations[0].Check != check.AnnouncedWritesVisible {
+		t.Errorf("found %v, want %s", r.violations, check.AnnouncedWritesVisible)
 	}
 }

@@ -11,7 +11,6 @@ import (
 	"github.com/understudy-kv/understudy/kv/pubsub"
 	"github.com/understudy-kv/understudy/kv/reply"
 	"github.com/understudy-kv/understudy/kv/router"
-	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/sim"
 	"github.com/understudy-kv/understudy/sim/check"
 )
@@ -21,7 +20,7 @@ import (
 type cache struct {
 	broadcast bool
 	entries   []*cached
-	announced raft.Stamp // by the hub, at the last invalidation
+	announced uint64 // by the hub, at the last invalidation
 }
 
 // A cached is a read. An invalidation that arrives before its reply takes effect after it, as the front end arranges.
@@ -42,7 +41,7 @@ const (
 
 // Invalidate drops keys in all databases.
 func (c *connection) Invalidate(keys [][]byte) {
-	c.cache.announced = c.hub.Announced()
+	c.cache.announced = c.hub.Announcements()
 	c.cache.entries = slices.DeleteFunc(c.cache.entries, func(e *cached) bool {
 		return keys == nil || slices.ContainsFunc(keys, func(key []byte) bool { return bytes.Equal(key, e.read.Key) })
 	})
@@ -166,6 +165,20 @@ func (s *script) invalidations() {
 	s.invalidationsAt(s.servers[s.plan.Seed.Stream("cache").IntN(len(s.servers))])
 }
 
+// readCaughtUp returns the value that a read at the replica port of the connection's node would return.
+func (c *connection) readCaughtUp(s *script, get kv.Op) (value []byte) {
+	done := false
+	read := &router.Call{Ops: []kv.Op{get}, Session: c.replicaSession(), Timeout: healLimit, Done: func(read *router.Call) {
+		done = true
+		if read.Err == nil {
+			value = read.Results[0].Value
+		}
+	}}
+	s.world.Send(s.clients[1], router.Submit{Calls: []*router.Call{read}})
+	s.waitFor(func() bool { return done }, healLimit)
+	return value
+}
+
 // invalidationsAt checks each cause of an invalidation by itself, for a cache on one server.
 func (s *script) invalidationsAt(n actors.NodeID) {
 	c := s.open(n)
@@ -180,10 +193,10 @@ func (s *script) invalidationsAt(n actors.NodeID) {
 		gone := func() bool { return !slices.Contains(c.cache.entries, e) }
 		s.expect(gone() || limit > 0 && s.waitFor(gone, limit), check.CachesCoherent, "no invalidation came within %v of %s", limit, cause)
 	}
-	var written raft.Stamp
-	expect("a write", 0, func() { written = raft.Stamp(s.do(put)[0].Version) })
-	s.expect(c.cache.announced >= written, check.AnnouncedWritesVisible,
-		"the invalidation of a write at timestamp %d let sessions read at timestamp %d", written, c.cache.announced)
+	before := c.hub.Announcements()
+	expect("a write", 0, func() { s.do(put) })
+	s.expect(c.cache.announced > before, check.AnnouncedWritesVisible, "an invalidation did not make sessions catch up")
+	s.expect(bytes.Equal(c.readCaughtUp(s, op(kv.Get)), put.Value), check.AnnouncedWritesVisible, "a session missed a write after its invalidation")
 	expect("a flush", 0, func() { s.do(kv.Op{Kind: kv.Clear, DB: firstCachedDB, OnlyDB: true}) })
 	expect("a swap", 0, func() { s.do(kv.Op{Kind: kv.Swap, DB: firstCachedDB, OtherDB: firstCachedDB + 1}) })
 	s.do(expiring)

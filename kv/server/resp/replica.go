@@ -30,7 +30,7 @@ func (c *conn) startSession() {
 // that this node has delivered. A client often reacts to those on another connection.
 func (c *conn) observeAnnounced() {
 	if hub := c.server.config.PubSub; hub != nil {
-		c.session.Observe(hub.Announced())
+		c.session.CatchUp(hub.Announcements())
 	}
 }
 

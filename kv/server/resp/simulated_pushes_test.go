@@ -77,6 +77,28 @@ func TestSimulatedReplicaPortReadsWhatAMessageAnnounces(t *testing.T) {
 	})
 }
 
+// A new leader's timestamps are a second ahead, so its writes have higher timestamps than the messages that follow them.
+func TestSimulatedReplicaPortReadsWritesOfOtherNodesAfterAMessage(t *testing.T) {
+	simtest.Run(t, simtest.Config{Scenario: "calm", Seeds: 1}, func(t *testing.T, c *simtest.Cluster) {
+		ctx, address := t.Context(), c.ReplicaAddresses()[0]
+		writer, publisher := dialAt(t, c, c.Addresses()[1]), dialAt(t, c, c.Addresses()[2])
+		sub, reader := subscribeAt(t, c, address, "c"), dialAt(t, c, address)
+		defer sub.Close()
+		for i := range 24 {
+			if i%4 == 0 {
+				c.Strike(plan.Strike{Kind: plan.Transfer, Target: c.Leader("a")})
+				time.Sleep(100 * time.Millisecond)
+			}
+			must(writer.Set(ctx, "a", i, 0).Result())(t) // in partition 1
+			must(publisher.Publish(ctx, "c", "changed").Result())(t)
+			must(sub.ReceiveMessage(ctx))(t)
+			if got, err := reader.Get(ctx, "a").Result(); got != strconv.Itoa(i) {
+				t.Errorf("after the message, the replica port returned %q, %v; want %d", got, err, i)
+			}
+		}
+	})
+}
+
 // The keys a and b lie in partitions 1 and 0. The subscriber's node misses messages of both while it is paused.
 func TestSimulatedMessagesOfAConnectionKeepTheirOrder(t *testing.T) {
 	const (
