@@ -19,6 +19,9 @@ type backlog struct {
 	reads   []uint64 // may be answered when there are no entries
 	slow    []uint64 // likewise, but quick ones go first
 	job     runningJob
+	// yielding says that a turn has left committed entries, and that they wait for the [nextTurn]. If every run of
+	// messages applied more of them, a busy mailbox would drain so slowly that heartbeats waited in it for seconds.
+	yielding bool
 }
 
 // hasWork reports whether another turn would work off some of the backlog.
@@ -30,6 +33,18 @@ func (p *Peer) hasWork() bool {
 // nextTurn is what a peer sends itself while it has more to do than fits into a turn. It comes from a
 // timer, behind all that arrived meanwhile, so that the other replicas of a node and its network get their turns.
 type nextTurn struct{}
+
+// scheduleTurn sends a nextTurn if work is left. The replica may have withheld more committed entries.
+func (p *Peer) scheduleTurn(ctx actors.Context, more bool) {
+	b := &p.backlog
+	if b.yielding { // one is on its way
+		return
+	}
+	b.yielding = b.job.Job == nil && (more || len(b.entries) > 0)
+	if more || p.input.Busy || p.hasWork() || len(p.input.Reads) > 0 || p.mayProposeAgain() {
+		ctx.After(0, nextTurn{})
+	}
+}
 
 func (p *Peer) effort() time.Duration {
 	if m := p.metered; m != nil {
@@ -49,7 +64,7 @@ const (
 // apply applies committed entries, or those of the backlog, and answers their clients. It stops at an entry
 // whose checksum shows that the state machine has diverged.
 func (p *Peer) apply(ctx actors.Context, committed []raft.Entry) {
-	if p.backlog.job.query != 0 { // it needs the state as it is
+	if p.backlog.yielding || p.backlog.job.query != 0 { // a query needs the state as it is
 		p.backlog.entries = append(p.backlog.entries, committed...)
 		return
 	}

@@ -106,6 +106,18 @@ func TestLongRequestsTakeTurns(t *testing.T) {
 	s.expectResponses("6 Done d@5", "5 Done y")
 }
 
+func TestBacklogWaitsForTheMessagesBeforeItsTurn(t *testing.T) {
+	s, _ := leadSlowly(t, 1)
+	s.turn(command(1, "a"), command(2, "b"))
+	s.crowded = true
+	s.saved()
+	s.turn(command(3, "c"))
+	s.expectResponses("1 Done a@2")
+	s.crowded = false
+	s.turn()
+	s.expectResponses("2 Done b@3")
+}
+
 func TestQuickReadsOvertake(t *testing.T) {
 	s, _ := leadSlowly(t, 1)
 	s.turn(query(1, "a"), query(2, "b"), query(3, "c"))

@@ -206,6 +206,9 @@ func (p *Peer) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 	case Delivered:
 		p.receiveDelivered(ctx, m)
 		return
+	case nextTurn:
+		p.backlog.yielding = false
+		return
 	case FullNodes:
 		p.config.Full = m
 		return
@@ -357,9 +360,7 @@ func (p *Peer) Flush(ctx actors.Context) {
 	p.maybeCapture(ctx)
 	p.reportLogSize(ctx)
 	p.notifyOwner(ctx)
-	if out.More || p.input.Busy || p.hasWork() || len(p.input.Reads) > 0 || p.mayProposeAgain() {
-		ctx.After(0, nextTurn{})
-	}
+	p.scheduleTurn(ctx, out.More)
 	p.timer.set(ctx, min(p.replica.Deadline(), p.maybeTick(ctx), p.callWaiters(ctx), p.downloads.deadline(), lockWaitEnds, p.readers.expire(p.input.Now)))
 }
 
@@ -370,7 +371,7 @@ func (p *Peer) step(ctx actors.Context) *raft.Output {
 		first := &p.input.Proposals[0]
 		first.After = max(first.After, m.RoomAfter())
 	}
-	p.input.Busy = len(p.backlog.entries) > 0
+	p.input.Busy = len(p.backlog.entries) > 0 || p.backlog.yielding
 	role, leading := p.status.Role, p.leadingTerm()
 	p.ctx = ctx
 	out := p.replica.Step(&p.input)

@@ -42,6 +42,9 @@ type stage struct {
 	newest  uint64 // number of the newest save
 	blank   bool   // entries of follow have no data
 	logged  int
+	// nextTurn is the timer message that the next run begins with, or nil. A crowded mailbox holds it back.
+	nextTurn actors.Message
+	crowded  bool
 	// The time of day of the machines: of this one, and of the replicas that obey.
 	ahead, othersAhead time.Duration
 }
@@ -217,6 +220,9 @@ func replica(id raft.ID) actors.Ref {
 // turn hands over a run of messages: requests come from alice, posts from whom
 // they say.
 func (s *stage) turn(run ...actors.Message) {
+	if s.nextTurn != nil && !s.crowded {
+		run, s.nextTurn = append([]actors.Message{s.nextTurn}, run...), nil
+	}
 	for _, m := range run {
 		sender := actors.Ref{}
 		switch p := m.(type) {
@@ -272,6 +278,13 @@ func (s *stage) Send(to actors.Ref, m actors.Message) {
 		s.newest = a.Save.Number
 	}
 	s.Context.Send(to, m)
+}
+
+func (s *stage) After(d time.Duration, m actors.Message) (cancel func()) {
+	if fmt.Sprintf("%T", m) == "peer.nextTurn" {
+		s.nextTurn = m
+	}
+	return s.Context.After(d, m)
 }
 
 func (s *stage) Log() *slog.Logger {
