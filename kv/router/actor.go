@@ -375,6 +375,7 @@ func (a *Actor) shut(ctx actors.Context, m Shut) {
 			failAll(&a.heads)
 			failAll(&a.premature)
 			failAll(&p.blocked)
+			failAll(&p.expiring)
 			failAll(&p.fresh.waiting)
 			failAll(&p.replicaReads.queued)
 			failAll(&p.replicaReads.retries)

@@ -110,3 +110,18 @@ func TestUploadWaitsForTheTimeOfDay(t *testing.T) {
 		t.Errorf("the upload begins with %v", q)
 	}
 }
+
+// Near its deadline, such a write is no longer sent, so that it is known to have had no effect.
+func TestShutEndsAWriteThatKeepsMeetingALock(t *testing.T) {
+	s := newHarness(t, ActorConfig{Once: true})
+	c := s.submit(put("k"))[0]
+	for end := s.Time + s.actor.config.Timeout - 10*tick; s.Time < end; s.pass(tick) {
+		for _, q := range s.requests() {
+			s.deliver(q.to, message.Response{ID: q.ID, Outcome: message.Overloaded, Body: []byte(message.Blocked)})
+		}
+	}
+	s.deliver(self.Node, Shut{})
+	if codeOf(t, c) != Unavailable || !errors.Is(c.Err, ErrClosed) {
+		t.Error(c.Err)
+	}
+}

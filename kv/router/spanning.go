@@ -110,6 +110,7 @@ func (p *partition) retryBlocked(from actors.NodeID, c *Call) {
 	case !c.isWith(from):
 	case c.batch == nil && p.wouldEndInDoubt(c):
 		c.dequeue()
+		p.expiring.pushBack(&c.queue)
 	case c.batch == nil:
 		c.dequeue()
 		if p.blocked.pushBack(&c.queue); p.blockedPause.list == nil {
