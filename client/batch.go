@@ -244,7 +244,8 @@ func (c *command) finish(results []kv.Result) {
 		cause := redisError(string(v.Text))
 		c.fail(cause.code(), cause)
 	default:
-		if c.done, c.translation = true, (kv.Translation{}); c.decode != nil {
+		c.done, c.translation = true, (kv.Translation{})
+		if c.decode != nil {
 			c.decode(v)
 		}
 	}

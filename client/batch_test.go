@@ -90,10 +90,14 @@ func TestCommandsFailSeparately(t *testing.T) {
 			return nil
 		}
 		var err error
-		if b := c.NewBatch(); atomic {
+		b := c.NewBatch()
+		if atomic {
 			err = c.Transaction(ctx, queue)
-		} else if queue(b); errors.Is(sum.Err(), client.ErrNotRun) {
-			err = b.Exec(ctx)
+		} else {
+			queue(b)
+			if errors.Is(sum.Err(), client.ErrNotRun) {
+				err = b.Exec(ctx)
+			}
 		}
 		if !errors.Is(err, client.ErrWrongType) || err != push.Err() || must(sum.Value()) != 1 {
 			t.Errorf("atomic %v: %v; LPush: %v", atomic, err, push.Err())

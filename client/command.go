@@ -74,7 +74,7 @@ func asArguments(words []string) [][]byte {
 
 func argumentText(arg any) (string, error) {
 	v := reflect.ValueOf(arg)
-	if !v.IsValid() || v.Kind() == reflect.Pointer && v.IsNil() {
+	if !v.IsValid() || (v.Kind() == reflect.Pointer && v.IsNil()) {
 		return "", errors.New("nil is not supported")
 	}
 	switch arg := arg.(type) {

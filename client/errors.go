@@ -115,7 +115,7 @@ func (o *outcome) add(err error, write bool) {
 	switch failure, _ := err.(*Error); {
 	case failure == nil:
 		o.wrote = o.wrote || write
-	case o.first == nil || failure.Code == Unknown && o.first.Code != Unknown:
+	case o.first == nil || (failure.Code == Unknown && o.first.Code != Unknown):
 		o.first = failure
 	}
 }

@@ -55,7 +55,8 @@ func TestTokensGrow(t *testing.T) {
 		last = next
 	}
 	c.Close()
-	if <-last.Lost(); !errors.Is(last.Err(), client.ErrLockLost) {
+	<-last.Lost()
+	if !errors.Is(last.Err(), client.ErrLockLost) {
 		t.Errorf("after Close: %v", last.Err())
 	}
 	if _, err := c.Lock(ctx, "other"); !errors.Is(err, client.ErrClosed) {

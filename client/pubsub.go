@@ -232,7 +232,8 @@ func (b *inbox) take() (m Message, ok bool, err error) {
 		return m, false, b.err
 	}
 	m, b.messages[0] = b.messages[0], Message{}
-	if b.messages, b.bytes = b.messages[1:], b.bytes-m.bytes(); len(b.messages) > 0 {
+	b.messages, b.bytes = b.messages[1:], b.bytes-m.bytes()
+	if len(b.messages) > 0 {
 		b.wake() // another caller may be waiting
 	}
 	return m, true, nil

@@ -160,10 +160,12 @@ func (b *Batch) ZPopMax(key string) *Optional[Z] {
 
 // bounds returns a range of scores as Redis arguments.
 func (given options) bounds(min, max float64) (low, high string) {
-	if low = ftoa(min); given.has("ExcludeMin") {
+	low = ftoa(min)
+	if given.has("ExcludeMin") {
 		low = "(" + low
 	}
-	if high = ftoa(max); given.has("ExcludeMax") {
+	high = ftoa(max)
+	if given.has("ExcludeMax") {
 		high = "(" + high
 	}
 	return low, high

@@ -59,7 +59,8 @@ func (c *Client) Upload(ctx context.Context, key string, r io.Reader) (size int6
 		case result.Code == kv.Mismatch:
 			return size, &Error{Code: Unknown, Op: op.Kind.String(), Key: key, Err: ErrChanged}
 		}
-		if size += int64(n); last {
+		size += int64(n)
+		if last {
 			return size, nil
 		}
 		op = kv.Op{Kind: kv.Append, Key: op.Key, Long: true, If: kv.IfVersion, Version: result.Version}

@@ -30,7 +30,7 @@ func TestEachRuleNamesWhatChecksIt(t *testing.T) {
 		}
 		rule, checks, scenarios, ids := cells[1], inCode(cells[2]), inCode(cells[3]), inCode(cells[4])
 		for _, name := range checks {
-			if isTest := strings.HasPrefix(name, "Test"); isTest && !tests[name] || !isTest && !strings.Contains(checkNames, `= "`+name+`"`) {
+			if isTest := strings.HasPrefix(name, "Test"); (isTest && !tests[name]) || (!isTest && !strings.Contains(checkNames, `= "`+name+`"`)) {
 				t.Errorf("%s: there is no check or test %s", rule, name)
 			}
 		}
@@ -44,7 +44,7 @@ func TestEachRuleNamesWhatChecksIt(t *testing.T) {
 		}
 		for _, id := range ids {
 			i := slices.IndexFunc(all, func(m mutants.Mutant) bool { return m.ID == id })
-			if i < 0 || !intersect(all[i].Checks, checks) || len(all[i].Scenarios) > 0 && !intersect(all[i].Scenarios, scenarios) {
+			if i < 0 || !intersect(all[i].Checks, checks) || (len(all[i].Scenarios) > 0 && !intersect(all[i].Scenarios, scenarios)) {
 				t.Errorf("%s: the index has no mutant %s that one of %v notices in one of %v", rule, id, checks, scenarios)
 			}
 		}

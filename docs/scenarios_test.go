@@ -86,7 +86,7 @@ func TestEachFieldOfAPlanIsExplained(t *testing.T) {
 	for _, name := range fieldsOf(reflect.TypeFor[plan.Plan](), "") {
 		end := strings.LastIndex(name, "[].") + len("[]")
 		explains := func(row []string) bool {
-			return row[0] == quoted(name) || end > 2 && row[0] == quoted(name[:end]) && strings.Contains(row[1], quoted(name[end+1:]))
+			return row[0] == quoted(name) || (end > 2 && row[0] == quoted(name[:end]) && strings.Contains(row[1], quoted(name[end+1:])))
 		}
 		if !slices.Contains(known, name) && !slices.ContainsFunc(table, explains) {
 			t.Errorf("the table does not explain %s", name)

@@ -124,7 +124,8 @@ func TestStepUnderCeilingMeetsExpiredKey(t *testing.T) {
 func TestEarlierLevelsIgnoreCeilings(t *testing.T) {
 	s := newCappedStore(MigrationLevel)
 	command := newCappedStore(Level).WithCeiling(s.encode(Command{Ops: []Op{wordsOp("setbit new 16000 1")}}), 1, true)
-	if s.apply(command); s.Len() != 1 {
+	s.apply(command)
+	if s.Len() != 1 {
 		t.Error("the command was refused")
 	}
 }

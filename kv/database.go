@@ -37,14 +37,15 @@ func (d *databases) use(db uint8) {
 
 // setTable makes t the table of a database.
 func (d *databases) setTable(db uint8, t *table) {
-	if d.tables[db], d.highest = t, max(d.highest, db); db == d.db {
+	d.tables[db], d.highest = t, max(d.highest, db)
+	if db == d.db {
 		d.use(db)
 	}
 }
 
 // isUsed reports whether a database has any state. Replicas differ in which empty tables they have created.
 func (d *databases) isUsed(db uint8) bool {
-	return d.swapped[db] != 0 || d.tables[db] != nil && d.tables[db].len() > 0
+	return d.swapped[db] != 0 || (d.tables[db] != nil && d.tables[db].len() > 0)
 }
 
 // totals returns the number of keys in all databases, and the memory that they take.

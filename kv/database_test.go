@@ -83,7 +83,8 @@ func TestDatabasesBelowTheirLevel(t *testing.T) {
 	if got := c.do(redisOp("copy k k db 1")); !strings.HasPrefix(got, `failed "-ERR DB index`) {
 		t.Errorf("COPY to database 1 gave %s", got)
 	}
-	if c.do(Op{Kind: Clear, OnlyDB: true}); c.store.Len() != 0 {
+	c.do(Op{Kind: Clear, OnlyDB: true})
+	if c.store.Len() != 0 {
 		t.Error("FLUSHDB left keys")
 	}
 	for _, o := range []Op{op(Get, "k", "").in(Databases), swapOp(0, Databases)} {
@@ -146,7 +147,8 @@ func TestKeysExpireInAllDatabases(t *testing.T) {
 			t.Fatalf("due at %d, want %d ms", due, at)
 		}
 		c.stamp = c.store.Due()
-		if c.do(op(Delete, "other", "")); c.store.Len() != left {
+		c.do(op(Delete, "other", ""))
+		if c.store.Len() != left {
 			t.Fatalf("%d keys at %d ms, want %d", c.store.Len(), at, left)
 		}
 	}

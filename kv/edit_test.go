@@ -86,8 +86,10 @@ func TestEditsInPlace(t *testing.T) {
 				}
 				if snapshot != nil {
 					piece, more := snapshot.Next(len(want)/5 + 1)
-					if got = append(got, piece...); !more {
-						if snapshot = nil; !bytes.Equal(got, want) {
+					got = append(got, piece...)
+					if !more {
+						snapshot = nil
+						if !bytes.Equal(got, want) {
 							t.Fatalf("step %d: a snapshot has changed while it was written", step)
 						}
 					}

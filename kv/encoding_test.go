@@ -52,7 +52,8 @@ func TestEncodingOfTypes(t *testing.T) {
 		t.Errorf("the reply became %v, and then %v, %v", b, got, err)
 	}
 	c := newTypedClient(t)
-	if reply := c.apply(everyType()); c.store.Len() != 5 {
+	reply := c.apply(everyType())
+	if c.store.Len() != 5 {
 		t.Errorf("the command gave %v, and left %d keys", reply, c.store.Len())
 	}
 }

@@ -45,7 +45,8 @@ func (s publisher) Publish(shard bool, channel, payload []byte) {
 	if shard {
 		e.Kind = ShardPublished
 	}
-	if op := len(s.results); s.command.isOfRound() {
+	op := len(s.results)
+	if s.command.isOfRound() {
 		e.countFor = inRound
 	} else if op < len(s.command.Ops) && s.command.Ops[op].Kind == Do { // and not a script
 		e.countFor = op + 1

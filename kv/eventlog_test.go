@@ -65,7 +65,8 @@ func TestPartsPublishSeparatelyAndOnce(t *testing.T) {
 	if len(messages) != 2 || string(counted[0].Value) != ":7\r\n" || string(counted[4].Value) != ":12\r\n" {
 		t.Errorf("got messages %v and results %v", messages, counted)
 	}
-	if c.apply(command); c.taken() != "" {
+	c.apply(command)
+	if c.taken() != "" {
 		t.Error("a repeated command published again")
 	}
 }

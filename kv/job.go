@@ -45,7 +45,8 @@ func (s *Store) StartRead(query []byte, now uint64) *Job {
 	return view.start(query, func() ([]byte, bool) {
 		reply, ok := view.ReadAt(query, now)
 		s.observed = view.observed
-		if s.steps += view.steps; view.bug != nil {
+		s.steps += view.steps
+		if view.bug != nil {
 			s.bug = view.bug
 		}
 		return reply, ok
@@ -74,7 +75,8 @@ func (s *Store) start(command []byte, work func() ([]byte, bool)) *Job {
 			if j.left -= steps; j.left >= 0 {
 				return
 			}
-			if s.halfApplied = true; !yield(struct{}{}) {
+			s.halfApplied = true
+			if !yield(struct{}{}) {
 				panic(cancelled{})
 			}
 			s.halfApplied = false

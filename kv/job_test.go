@@ -101,7 +101,8 @@ func TestLongTransactionKeepsOneOldValueOfAKey(t *testing.T) {
 	c.store.Apply(c.entry(redisOp("rpush l first")))
 	ops := []Op{{Kind: Begin}}
 	for i := range 5000 {
-		if ops = append(ops, redisOp("rpush l x"), redisOp("sadd s x")); i%1000 == 500 {
+		ops = append(ops, redisOp("rpush l x"), redisOp("sadd s x"))
+		if i%1000 == 500 {
 			ops = append(ops, redisOp("del l s"))
 		}
 	}
@@ -131,7 +132,8 @@ func TestQuickReadsPassALongRead(t *testing.T) {
 	}
 	job = c.store.StartRead(query, 0)
 	job.Run(1000)
-	if job.Cancel(); c.store.Bug() != nil || !bytes.Equal(c.store.Read(query), want) {
+	job.Cancel()
+	if c.store.Bug() != nil || !bytes.Equal(c.store.Read(query), want) {
 		t.Error("a cancelled read has left traces")
 	}
 }

@@ -143,7 +143,7 @@ func (k *keyspace) noteRemoval(c change) {
 // cameAndWent reports whether a key that is absent may have been written after a stamp.
 func (k *keyspace) cameAndWent(key []byte, since uint64) bool {
 	expired := k.records.get(key) // a read leaves it
-	return max(k.removals.newest(k.db, key), expired.lastWrite(), k.swapped[k.db]) > since || k.dry && k.removedInDryRun(key, since)
+	return max(k.removals.newest(k.db, key), expired.lastWrite(), k.swapped[k.db]) > since || (k.dry && k.removedInDryRun(key, since))
 }
 
 // removedInDryRun is cameAndWent for the earlier calls of a round, whose removals are not committed.
@@ -174,7 +174,8 @@ func (k *keyspace) undo(to savepoint) {
 	for _, c := range slices.Backward(k.changes[to.changes:]) {
 		k.pace(stepsPerOperation)
 		k.use(c.db)
-		switch key := []byte(c.was.key); {
+		key := []byte(c.was.key)
+		switch {
 		case c.table != nil:
 			k.restoreTable(&c)
 		case c.was.version == 0:

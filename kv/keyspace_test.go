@@ -140,8 +140,10 @@ func TestUndo(t *testing.T) {
 				t.Fatalf("seed %d: the states differ after %v", seed, ops)
 			}
 			piece, more := snapshot.Next(len(want) / 6)
-			if got = append(got, piece...); !more {
-				if snapshot = nil; !bytes.Equal(got, want) {
+			got = append(got, piece...)
+			if !more {
+				snapshot = nil
+				if !bytes.Equal(got, want) {
 					t.Fatalf("seed %d: a snapshot has changed while it was written", seed)
 				}
 				loaded(t, c.store, all(c.store.Snapshot(), 1<<20))
@@ -159,7 +161,8 @@ func randomOps(r *rand.Rand) (ops []Op) {
 			redisOp("rpush " + a + strings.Repeat(" "+text, 100)), redisOp("lpop " + a + " 50"), redisOp("pexpire " + a + " 5"),
 			redisOp("rename " + a + " " + b), redisOp("copy " + a + " " + b + " replace"), redisOp("hset " + a + " " + b + " " + text),
 		}
-		if ops = append(ops, choices[r.IntN(len(choices))]); r.IntN(50) == 0 {
+		ops = append(ops, choices[r.IntN(len(choices))])
+		if r.IntN(50) == 0 {
 			ops = append(ops, Op{Kind: Clear})
 		}
 	}

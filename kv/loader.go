@@ -215,7 +215,7 @@ func (l *Loader) takeSession(r *stateReader) {
 	switch {
 	case name.id == 0 || l.store.sessions.byKey[name] != nil:
 		l.fail("session %x@%d is a duplicate or has no ID", name.id, name.born)
-	case used < last || used == last && l.store.level < KeyspaceLevel || used > l.store.stamp || used < name.born:
+	case used < last || (used == last && l.store.level < KeyspaceLevel) || used > l.store.stamp || used < name.born:
 		l.fail("session %x@%d was last used at %d, but the previous session at %d and the state's timestamp is %d",
 			name.id, name.born, used, last, l.store.stamp)
 	default:
@@ -387,7 +387,7 @@ func (r *stateReader) uvarint(limit uint64) uint64 {
 		return 0
 	}
 	v, n := binary.Uvarint(r.rest)
-	if n < 0 || v > limit || n > 1 && r.rest[n-1] == 0 {
+	if n < 0 || v > limit || (n > 1 && r.rest[n-1] == 0) {
 		r.wrong = true
 		return 0
 	}

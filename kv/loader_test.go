@@ -96,7 +96,7 @@ func refused(t *testing.T, b []byte, size int) error {
 		b = b[n:]
 	}
 	s, err := l.Store()
-	if s != nil || !errors.Is(err, ErrState) || failed != nil && failed != err {
+	if s != nil || !errors.Is(err, ErrState) || (failed != nil && failed != err) {
 		t.Fatalf("loaded %v, %v; Add had said %v", s, err, failed)
 	}
 	return err

@@ -30,7 +30,8 @@ func (l *locks) add(hash uint64) bool {
 		l.hashes = map[uint64]struct{}{}
 	}
 	before := len(l.hashes)
-	if l.hashes[hash] = struct{}{}; len(l.hashes) == before {
+	l.hashes[hash] = struct{}{}
+	if len(l.hashes) == before {
 		return false
 	}
 	l.list = binary.LittleEndian.AppendUint64(l.list, hash)
@@ -39,7 +40,8 @@ func (l *locks) add(hash uint64) bool {
 
 func (l *locks) clear() {
 	const keptLocks = 256
-	if l.all, l.list = false, nil; len(l.hashes) > keptLocks {
+	l.all, l.list = false, nil
+	if len(l.hashes) > keptLocks {
 		l.hashes = nil
 	}
 	clear(l.hashes)
@@ -61,7 +63,8 @@ func (s *Store) meetsLock(c *Command) bool {
 			return true
 		}
 		for key := range c.Ops[i].Keys() {
-			if s.pace(1); s.locks.holds(key) {
+			s.pace(1)
+			if s.locks.holds(key) {
 				return true
 			}
 		}
@@ -96,7 +99,8 @@ func (s *Store) lock(ops []Op, time int64) {
 			s.removeAllExpired()
 		}
 		for key := range ops[i].Keys() {
-			if s.pace(stepsPerOperation / 4); s.locks.add(mixBytes(0, key)) {
+			s.pace(stepsPerOperation / 4)
+			if s.locks.add(mixBytes(0, key)) {
 				s.removeIfExpired(key)
 			}
 		}

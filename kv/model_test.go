@@ -156,7 +156,7 @@ func (m *model) write(stamp uint64, o Op, old modelRecord, existed bool) Result 
 		if existed && (err != nil || strconv.FormatInt(n, 10) != old.value) {
 			return Result{Code: NotANumber, Version: old.version}
 		}
-		if o.Delta > 0 && n > math.MaxInt64-o.Delta || o.Delta < 0 && n < math.MinInt64-o.Delta {
+		if (o.Delta > 0 && n > math.MaxInt64-o.Delta) || (o.Delta < 0 && n < math.MinInt64-o.Delta) {
 			return Result{Code: Overflow, Version: old.version}
 		}
 		result.Number = n + o.Delta
@@ -170,7 +170,7 @@ func (m *model) scan(o Op) Result {
 	result := Result{Code: OK}
 	limit := cmp.Or(o.Limit, MaxScanKeys)
 	for _, key := range slices.Sorted(maps.Keys(m.keys)) {
-		if key < string(o.Key) || len(o.End) > 0 && key >= string(o.End) {
+		if key < string(o.Key) || (len(o.End) > 0 && key >= string(o.End)) {
 			continue
 		}
 		if len(o.Match) > 0 && !redis.Match(o.Match, key) {

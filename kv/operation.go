@@ -10,7 +10,8 @@ import (
 
 // run runs a command whose results may hold so many bytes. It uses the memory of its results again.
 func (s *Store) run(c *Command, room int) Reply {
-	if s.results = s.results[:0]; s.meetsLock(c) {
+	s.results = s.results[:0]
+	if s.meetsLock(c) {
 		return Reply{Verdict: Locked}
 	}
 	reply := s.runWithin(c, s.limitsOf(c).steps, room)
@@ -94,7 +95,7 @@ func (s *Store) runParts(c *Command) {
 			return
 		}
 		// Such a part is sent again, and the later parts may have to follow it.
-		if s.results[from].Code == MissingScript || s.level >= KeyspaceLevel && s.running.active && UsesOtherPartition(s.results[from:]) {
+		if s.results[from].Code == MissingScript || (s.level >= KeyspaceLevel && s.running.active && UsesOtherPartition(s.results[from:])) {
 			s.abort(len(s.results), len(c.Ops), TooLarge)
 			return
 		}
@@ -140,7 +141,8 @@ func (s *Store) abort(from, to int, code Code) {
 
 // undoPart undoes what is not committed.
 func (s *Store) undoPart() {
-	if s.undo(savepoint{}); s.program != nil {
+	s.undo(savepoint{})
+	if s.program != nil {
 		s.program.undone = true
 	}
 }
@@ -273,7 +275,7 @@ func (s *Store) evaluate(command *redis.Command, o *Op) Result {
 // read runs o on the record at its key, which is nil where the key is absent.
 func (s *Store) read(o *Op, r *record) Result {
 	switch {
-	case o.Kind == Require && (s.versionOf(r) != o.Version || r == nil && o.Since != 0 && s.cameAndWent(o.Key, o.Since)):
+	case o.Kind == Require && (s.versionOf(r) != o.Version || (r == nil && o.Since != 0 && s.cameAndWent(o.Key, o.Since))):
 		return Result{Code: Mismatch, Version: s.versionOf(r)}
 	case o.Kind == Require && s.hidesFields(r): // they may have expired since the version was read
 		return Result{Code: Mismatch, Version: s.versionOf(r)}

@@ -142,7 +142,8 @@ func (p *Program) fail(ops []Op, results []Result, cause Result) {
 	for i := range results {
 		results[i] = Result{Code: cause.Code, Number: cause.Number}
 	}
-	if p.undone = true; len(ops) > 1 && ops[0].Kind == Begin {
+	p.undone = true
+	if len(ops) > 1 && ops[0].Kind == Begin {
 		results[0].Code = Aborted
 	}
 }
@@ -184,7 +185,8 @@ func (p *Program) run(o *Op) Result {
 	}
 	partition := -1
 	for key := range o.Keys() {
-		if of := p.partitionOf(key); partition < 0 {
+		of := p.partitionOf(key)
+		if partition < 0 {
 			partition = of
 		} else if of != partition {
 			return p.spread(o)
@@ -199,7 +201,8 @@ func (p *Program) send(partition int, o *Op, need Need) Result {
 	if o.checkSize(&largeLimits) != nil {
 		return Result{Code: TooLarge}
 	}
-	if p.spans = p.spans || p.partition >= 0 && p.partition != partition; p.partition < 0 {
+	p.spans = p.spans || (p.partition >= 0 && p.partition != partition)
+	if p.partition < 0 {
 		p.partition = partition
 	}
 	o.Forced, o.Grows = p.forced, p.whole && isWrite(o.Kind, o.Args)

@@ -35,7 +35,8 @@ func (p *Program) spread(o *Op) (result Result) {
 		c := spreadCommand{program: p, op: o, scratch: newScratch(p.store.clock), known: map[string]bool{}}
 		result = c.run()
 	}
-	if p.forced = forced; result.Code != OK && result.Code != Absent && p.writes > writes {
+	p.forced = forced
+	if result.Code != OK && result.Code != Absent && p.writes > writes {
 		p.torn = result
 	}
 	if p.guessed && p.need == Unneeded && result.Code == OK { // its reply may be put together from placeholders

@@ -65,7 +65,7 @@ func (h StepHeader) Op(kind Kind) Op {
 
 // StepHeader is the inverse of [StepHeader.Op]. It reports false if o is not a valid Step or Try.
 func (o *Op) StepHeader() (h StepHeader, ok bool) {
-	if o.Kind != Step && o.Kind != Try || len(o.Value) != stepHeaderBytes || word(o.Value, 6) > maxClock {
+	if (o.Kind != Step && o.Kind != Try) || len(o.Value) != stepHeaderBytes || word(o.Value, 6) > maxClock {
 		return h, false
 	}
 	return StepHeader{stepIDAt(o.Value), stepIDAt(o.Value[stepIDBytes:]), int64(word(o.Value, 6)), word(o.Value, 7)}, true
@@ -194,12 +194,12 @@ var errRound = errors.New("kv: malformed command of a round")
 func (c *Command) validateRound() error {
 	first, rest := &c.Ops[0], c.Ops[1:]
 	_, hasHeader := first.StepHeader()
-	if len(c.Parts)+len(c.Scripts) > 0 || !hasHeader && (len(rest) > 0 || first.Kind == Step || first.Kind == Try) {
+	if len(c.Parts)+len(c.Scripts) > 0 || (!hasHeader && (len(rest) > 0 || first.Kind == Step || first.Kind == Try)) {
 		return errRound
 	}
 	for i := range rest {
 		switch o := &rest[i]; {
-		case o.Kind == Export || o.Kind == Import || o.isAboutAllKeys() && o.Kind != RandomKey:
+		case o.Kind == Export || o.Kind == Import || (o.isAboutAllKeys() && o.Kind != RandomKey):
 		case o.Keyless() || o.IsScript() || o.Kind == Begin:
 			return errRound
 		}

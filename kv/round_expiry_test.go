@@ -37,7 +37,8 @@ func TestKeysExpireBehindALockedKey(t *testing.T) {
 		}
 		c.logAt(500, stepOps(stepID(2, 0), stepID(1, 1))...)
 		c.logAt(500)
-		if c.reads("1", "get kept"); c.store.Len() != 2 {
+		c.reads("1", "get kept")
+		if c.store.Len() != 2 {
 			t.Errorf("level %d: %d keys are stored after the release, want 2", level, c.store.Len())
 		}
 	}

@@ -17,7 +17,8 @@ func (s *Store) roundState() [][]byte {
 	}
 	b := appendWords(p.fence.appendTo([]byte{roundSection}), d.term, d.epoch)
 	b = d.appendCommitted(binary.AppendUvarint(b, uint64(len(d.committed))))
-	if b = append(b, 0); s.locks.all {
+	b = append(b, 0)
+	if s.locks.all {
 		b[len(b)-1] = 1
 	}
 	b = binary.AppendUvarint(b, uint64(len(s.locks.list)/8))
@@ -31,7 +32,8 @@ func (p *partsSection) appendTo(b []byte, limit int) []byte {
 	for len(*p) > 0 && len(b) < limit {
 		first := &(*p)[0]
 		n := min(len(*first), limit-len(b))
-		if b, *first = append(b, (*first)[:n]...), (*first)[n:]; len(*first) == 0 {
+		b, *first = append(b, (*first)[:n]...), (*first)[n:]
+		if len(*first) == 0 {
 			*p = (*p)[1:]
 		}
 	}
@@ -51,7 +53,7 @@ func (l *Loader) takeRound(r *stateReader) {
 	switch {
 	case !r.whole():
 		return
-	case s.level < KeyspaceLevel || l.section == roundSection || stepIDAt(fence) == StepID{} && epoch == 0:
+	case s.level < KeyspaceLevel || l.section == roundSection || (stepIDAt(fence) == StepID{} && epoch == 0):
 		l.fail("it has a misplaced section about rounds")
 		return
 	case len(pending) > 0 && !isPending(pending, stepIDAt(fence)):
@@ -74,7 +76,8 @@ func (l *Loader) takeRound(r *stateReader) {
 // isPending reports whether the bytes are the [participant.pending] of a step.
 func isPending(encoded []byte, id StepID) bool {
 	c, err := DecodeCommand(encoded)
-	if c.Session = (Session{ID: 1, Serial: 1}); err != nil || !c.isOfRound() || c.Validate() != nil {
+	c.Session = (Session{ID: 1, Serial: 1})
+	if err != nil || !c.isOfRound() || c.Validate() != nil {
 		return false
 	}
 	h, _ := c.Ops[0].StepHeader()

@@ -121,7 +121,8 @@ func (s *Store) runTentatively(o *Op, seeds *seeder) Result {
 	if o.Kind == Scan && result.bytes() > s.env.ReplyBytes {
 		result = Result{Code: TooLarge}
 	}
-	if s.env.ReplyBytes -= result.bytes(); result.Version == s.stamp {
+	s.env.ReplyBytes -= result.bytes()
+	if result.Version == s.stamp {
 		result.Version = 0
 	}
 	return result

@@ -103,7 +103,8 @@ func (s *Store) tryOne(o *Op, h StepHeader) Result {
 // settleInTrial runs the pending step in the scratch store, because it is committed and its release is still on the way.
 func (s *Store) settleInTrial() {
 	t, pending := s.trial, s.participant.pending
-	if t.settled = true; pending == nil || len(pending) > MaxTryBytes {
+	t.settled = true
+	if pending == nil || len(pending) > MaxTryBytes {
 		return
 	}
 	c, _ := DecodeCommand(pending)

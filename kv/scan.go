@@ -61,7 +61,7 @@ type scanner struct {
 // visit looks at the next key and reports whether to go on.
 func (w *scanner) visit(r *record) bool {
 	key := r.key
-	if !strings.HasPrefix(key, w.prefix) || len(w.op.End) > 0 && key >= string(w.op.End) {
+	if !strings.HasPrefix(key, w.prefix) || (len(w.op.End) > 0 && key >= string(w.op.End)) {
 		return false
 	}
 	if w.isFull() {
@@ -73,7 +73,7 @@ func (w *scanner) visit(r *record) bool {
 	if len(w.op.Match) > 0 && !redis.Match(w.op.Match, key) {
 		return true
 	}
-	if w.keys.expired(r) || w.op.Type != "" && w.op.Type != TypeName(r.value.kind()) {
+	if w.keys.expired(r) || (w.op.Type != "" && w.op.Type != TypeName(r.value.kind())) {
 		return true
 	}
 	if w.op.WithValues && r.value.len() > MaxValueBytes {

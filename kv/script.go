@@ -107,7 +107,7 @@ func ScriptTexts(ops []Op, all bool) (texts [][]byte) {
 	var included map[string]bool
 	for i := range ops {
 		s := ops[i].Script
-		if s == nil || !all && ops[i].Kind != EvalReadOnly || included[string(s.hash)] {
+		if s == nil || (!all && ops[i].Kind != EvalReadOnly) || included[string(s.hash)] {
 			continue
 		}
 		if included == nil {
@@ -145,7 +145,8 @@ var errScriptNotAlone = errors.New("kv: a script must be the only operation of i
 func (c *Command) validateScripts() error {
 	size := 0
 	for _, text := range c.Scripts {
-		if size += len(text); len(text) > MaxScriptBytes {
+		size += len(text)
+		if len(text) > MaxScriptBytes {
 			return scriptTooLong(text)
 		}
 	}

@@ -59,7 +59,8 @@ type commandScripts struct {
 // beginScripts prepares for the scripts of a command. It computes the hashes itself, so that no client can make a
 // hash stand for another text.
 func (s *Store) beginScripts(c *Command) {
-	if s.running = (commandScripts{active: true, shared: len(c.Parts) > 0}); len(c.Scripts) > 0 {
+	s.running = (commandScripts{active: true, shared: len(c.Parts) > 0})
+	if len(c.Scripts) > 0 {
 		s.running.texts = make(map[string][]byte, len(c.Scripts))
 	}
 	for _, text := range c.Scripts {
@@ -145,7 +146,8 @@ func (s *Store) growthOfLoad(text []byte) int {
 
 // manageScripts runs a [LoadScript], [FindScript] or [FlushScripts].
 func (s *Store) manageScripts(o *Op) Result {
-	switch st := s.scripts; o.Kind {
+	st := s.scripts
+	switch o.Kind {
 	case LoadScript:
 		st.loaded.Add(lua.Hash(o.Value), bytes.Clone(o.Value), len(o.Value))
 		st.loaded.Trim(loadedScriptBytes)

@@ -178,10 +178,11 @@ func (r *scriptRun) runOps(ops []Op) (problem string) {
 		case result.Code == OutOfMemory: // only in a round, where the leaders of its keys decide
 			result.nameRefusal()
 			panic(scriptAbort{result.Code, refusalTexts[result.Code]})
-		case aborts(o, result.Code) || s.running.shared && result.Code == TooLarge:
+		case aborts(o, result.Code) || (s.running.shared && result.Code == TooLarge):
 			panic(scriptAbort{TooLarge, scriptCallTooLarge})
 		}
-		if s.env.ReplyBytes -= len(result.Value); o.Kind != Do {
+		s.env.ReplyBytes -= len(result.Value)
+		if o.Kind != Do {
 			r.charge(stepsPerOperation/2 + (o.Bytes()+len(result.Value))/scriptBytesPerStep)
 		}
 		room.results = append(room.results, result)

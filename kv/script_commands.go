@@ -67,7 +67,8 @@ func (r *scriptRun) ping(args [][]byte, w *reply.Writer) {
 
 func (r *scriptRun) selectDB(args [][]byte, w *reply.Writer) {
 	db, problem := redis.ParseDatabase(args[1])
-	if okUnless(w, problem); problem == "" {
+	okUnless(w, problem)
+	if problem == "" {
 		r.db = db
 	}
 }
@@ -84,7 +85,7 @@ func (r *scriptRun) dbsize(_ [][]byte, w *reply.Writer) {
 }
 
 func (r *scriptRun) flush(args [][]byte, w *reply.Writer) {
-	if len(args) > 2 || len(args) == 2 && !isEither(args[1], "sync", "async") {
+	if len(args) > 2 || (len(args) == 2 && !isEither(args[1], "sync", "async")) {
 		w.Error(redis.SyntaxError)
 		return
 	}
@@ -100,7 +101,8 @@ func (r *scriptRun) mustOwnMatches(pattern []byte) {
 	if r.store.place.partitions > 1 && len(ring.Tag(prefix)) == len(prefix) {
 		panic(scriptAbort{Elsewhere, fmt.Sprintf(scriptElsewhere, "keys")})
 	}
-	if r.mustOwn(prefix); r.store.locks.any() {
+	r.mustOwn(prefix)
+	if r.store.locks.any() {
 		r.awaitRelease()
 	}
 }
@@ -191,7 +193,7 @@ func parseKeyFilter(options [][]byte) (f keyFilter, problem string) {
 			f.pattern = options[1]
 		case redis.EqualFold(options[0], "type"):
 			f.kind = append([]byte{}, options[1]...)
-		case !redis.EqualFold(options[0], "count") || isInteger && count < 1:
+		case !redis.EqualFold(options[0], "count") || (isInteger && count < 1):
 			return f, redis.SyntaxError
 		case !isInteger:
 			return f, redis.NotAnInteger
@@ -220,7 +222,7 @@ func (r *scriptRun) matchingKeys(f keyFilter, from string) (keys []string, next 
 		}
 		r.chargeMatch(f.pattern, len(record.key))
 		if !redis.Match(f.pattern, record.key) || s.expired(record) ||
-			f.kind != nil && !redis.EqualFold(f.kind, TypeName(record.value.kind())) {
+			(f.kind != nil && !redis.EqualFold(f.kind, TypeName(record.value.kind()))) {
 			return true
 		}
 		if bytes += len(record.key) + 32; bytes > maxScriptReplyBytes {

@@ -69,12 +69,14 @@ func (s *Store) eval(o *Op) Result {
 	used := budget - s.env.Steps
 	s.env.Steps, s.env.ReplyBytes, s.env.Crowded, r.room.replies = steps-used, replyBytes, crowded, s.replies
 	r.room.release()
-	if s.use(o.DB); s.program != nil {
+	s.use(o.DB)
+	if s.program != nil {
 		s.program.need, s.program.forced, s.program.whole = Unneeded, false, false
 	}
 
 	if end.text == "" && len(out.Buf)-start > replyBytes {
-		if end = (scriptAbort{TooLarge, scriptReplyTooLong}); crowded {
+		end = (scriptAbort{TooLarge, scriptReplyTooLong})
+		if crowded {
 			end.text = scriptReplyNoRoom
 		}
 	}
@@ -84,7 +86,8 @@ func (s *Store) eval(o *Op) Result {
 		out.Error(end.text)
 	}
 	result := Result{Code: end.code, Value: out.Buf[start:], Next: r.firstDenial, Steps: int32(used)}
-	if s.replies = out; len(out.Buf) > chunkBytes {
+	s.replies = out
+	if len(out.Buf) > chunkBytes {
 		s.replies.Buf = nil // the result keeps it
 	}
 	if o.Kind == EvalReadOnly && o.Limit > 0 {

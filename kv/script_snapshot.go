@@ -54,7 +54,8 @@ func (s *Store) scriptSections() (items []section) {
 func (l *Loader) takeScript(r *stateReader) {
 	st, kind := l.store.scripts, r.uvarint(attachedScriptItem)
 	if kind == scriptTimeItem {
-		if last := r.uvarint(math.MaxInt64 - 1); r.whole() {
+		last := r.uvarint(math.MaxInt64 - 1)
+		if r.whole() {
 			st.lastTime = int64(last)
 		}
 		return
@@ -68,7 +69,8 @@ func (l *Loader) takeScript(r *stateReader) {
 		return
 	}
 	before := texts.Len()
-	if texts.Add(lua.Hash(text), bytes.Clone(text), len(text)); texts.Len() == before || texts.Bytes() > limit {
+	texts.Add(lua.Hash(text), bytes.Clone(text), len(text))
+	if texts.Len() == before || texts.Bytes() > limit {
 		l.fail("script %s is a duplicate, or exceeds the limit of its cache", cut(text))
 	}
 }

@@ -184,7 +184,8 @@ func TestScriptEviction(t *testing.T) {
 			t.Errorf("the loaded, used and read scripts are %s", got)
 		}
 		c.says(c.eval(script(`redis.call('get', '{a}n')`)), Elsewhere, "-CROSSSLOT")
-		if c.eval(Op{Kind: FlushScripts}); run(loadedScript) != MissingScript || run(used) != MissingScript || c.store.MemoryBytes() != 0 {
+		c.eval(Op{Kind: FlushScripts})
+		if run(loadedScript) != MissingScript || run(used) != MissingScript || c.store.MemoryBytes() != 0 {
 			t.Errorf("scripts remain after a flush, with %d bytes", c.store.MemoryBytes())
 		}
 	}

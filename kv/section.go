@@ -104,7 +104,7 @@ func (l *Loader) takeDatabase(r *stateReader) {
 		l.fail("database %d comes after database %d", db, l.store.db)
 	case swapped > l.store.stamp:
 		l.fail("database %d was swapped at %d, but the state's timestamp is %d", db, swapped, l.store.stamp)
-	case swapped == 0 && records == 0 || db == 0 && records != 0:
+	case (swapped == 0 && records == 0) || (db == 0 && records != 0):
 		l.fail("the section of database %d has %d records", db, records)
 	default:
 		l.fill.flush()

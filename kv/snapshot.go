@@ -46,7 +46,8 @@ type Snapshot struct {
 // unless most were deleted, and a few nanoseconds and 8 bytes for each session. A store has one snapshot at a time: the
 // one before must have been read to its end or closed.
 func (s *Store) Snapshot() *Snapshot {
-	if s.mustBeWhole(); s.snapshot != nil {
+	s.mustBeWhole()
+	if s.snapshot != nil {
 		panic("kv: a snapshot is begun and the one before it is not closed")
 	}
 	s.shrink() // nothing points into the tables now, and many deletions lead to a snapshot
@@ -192,7 +193,8 @@ func (c *recordSnapshot) appendRecord(b []byte, now *record) []byte {
 	b = append(b, r.key...)
 	b = binary.LittleEndian.AppendUint64(b, r.version)
 	kind := collection.None
-	if c.elements, c.written = collection.Encoded(r.value.collection()), 0; c.elements != nil {
+	c.elements, c.written = collection.Encoded(r.value.collection()), 0
+	if c.elements != nil {
 		kind = c.elements.Type()
 	}
 	if c.typed {

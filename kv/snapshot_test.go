@@ -107,7 +107,7 @@ func TestSnapshotOfChangingStore(t *testing.T) {
 		for more := true; more; {
 			var piece []byte
 			piece, more = snapshot.Next(limit)
-			if len(piece) > limit || more && len(piece) < limit {
+			if len(piece) > limit || (more && len(piece) < limit) {
 				t.Fatalf("piece of %d bytes, want %d, more: %v", len(piece), limit, more)
 			}
 			pieces = append(pieces, piece)

@@ -134,7 +134,8 @@ func (s *Store) Digest() uint64 {
 // The store keeps nothing of command. The reply may be remembered: it must not be
 // changed.
 func (s *Store) Apply(stamp uint64, command []byte) []byte {
-	if s.mustBeWhole(); stamp <= s.stamp {
+	s.mustBeWhole()
+	if stamp <= s.stamp {
 		panic(fmt.Sprintf("kv: stamp %d after %d", stamp, s.stamp))
 	}
 	s.stamp = stamp
@@ -144,7 +145,8 @@ func (s *Store) Apply(stamp uint64, command []byte) []byte {
 	s.results, s.env.Sum = s.results[:0], 0
 	reply := s.execute(command)
 	s.work += uint64(len(s.command.Ops)) + (s.steps-steps)/stepsPerOperation
-	if s.hash = mixBytes(mix(s.hash, stamp), command); s.level < LargeLevel {
+	s.hash = mixBytes(mix(s.hash, stamp), command)
+	if s.level < LargeLevel {
 		s.hash = mixBytes(s.hash, reply)
 	} else {
 		s.hashResults()
@@ -172,7 +174,7 @@ func (s *Store) hashResults() {
 // execute answers a command: with what its session remembers, or by running it.
 func (s *Store) execute(command []byte) []byte {
 	c := &s.command
-	if c.decodePaced(command, s.pacer) != nil || !s.mayLog(&c.Command) || len(c.Ops) == 0 && !s.raise(command) {
+	if c.decodePaced(command, s.pacer) != nil || !s.mayLog(&c.Command) || (len(c.Ops) == 0 && !s.raise(command)) {
 		return s.encode(Reply{Verdict: Invalid})
 	}
 	if s.level >= TypesLevel {
@@ -193,7 +195,8 @@ func (s *Store) execute(command []byte) []byte {
 	}
 	// For the same reason a joined command cannot wait once it is admitted, and a script may need any key.
 	if pieces != nil && s.locks.any() && s.join(pieces) {
-		if isJoin = false; s.meetsLock(&c.Command) || HasScript(c.Ops) {
+		isJoin = false
+		if s.meetsLock(&c.Command) || HasScript(c.Ops) {
 			return lockedReply
 		}
 	}
@@ -206,7 +209,8 @@ func (s *Store) execute(command []byte) []byte {
 		longRoom = s.sessions.longRoom(s.level) // with what this command has acknowledged
 	}
 	if reply, known := session.replies[c.Session.Serial]; known {
-		if s.duplicates++; isPiece(reply) {
+		s.duplicates++
+		if isPiece(reply) {
 			return pieceAccepted
 		}
 		return reply
@@ -317,7 +321,7 @@ func recycle[T any](s []T, kept int) []T { return recycleBusy(s, kept, false) }
 
 // recycleBusy is recycle, but keeps a slice within the bound in any case if the store is busy.
 func recycleBusy[T any](s []T, kept int, busy bool) []T {
-	if cap(s) > 8*kept || !busy && cap(s) > max(kept, 4*len(s)) {
+	if cap(s) > 8*kept || (!busy && cap(s) > max(kept, 4*len(s))) {
 		return nil
 	}
 	clear(s)

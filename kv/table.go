@@ -42,7 +42,7 @@ type deadline struct {
 }
 
 func (d deadline) before(e deadline) bool {
-	return d.at < e.at || d.at == e.at && d.record.key < e.record.key
+	return d.at < e.at || (d.at == e.at && d.record.key < e.record.key)
 }
 
 // A recordID is the place of a record in its table.

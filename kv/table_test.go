@@ -33,7 +33,8 @@ func TestTableFollowsModel(t *testing.T) {
 		t.Helper()
 		var got []string
 		ascend("", func(r *record) bool {
-			if got = append(got, r.key); r.version != want[r.key] {
+			got = append(got, r.key)
+			if r.version != want[r.key] {
 				t.Fatalf("%+v, want %v", r, want)
 			}
 			return true

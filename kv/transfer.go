@@ -41,7 +41,8 @@ func encodeValue(r *record, limit int, p pacer) (b []byte, fits bool) {
 	b = append(b, byte(c.Type()))
 	for name, value := range c.Elements(0) {
 		size := 2*binary.MaxVarintLen32 + len(name) + len(value)
-		if p.pace(2); len(b)+size > limit {
+		p.pace(2)
+		if len(b)+size > limit {
 			return nil, false
 		}
 		if cap(b)-len(b) < size {
@@ -78,7 +79,7 @@ func (s *Store) importValue(o *Op, old *record) Result {
 func decodeValue(b []byte, p pacer) (v value, expires int64, ok bool) {
 	r := stateReader{rest: b}
 	expires, kind := int64(r.uvarint(math.MaxInt64)), collection.Type(r.uvarint(uint64(lastType(Level))))
-	if !r.whole() || kind != collection.None && len(r.rest) == 0 {
+	if !r.whole() || (kind != collection.None && len(r.rest) == 0) {
 		return v, 0, false
 	}
 	if kind == collection.None {
@@ -87,7 +88,8 @@ func decodeValue(b []byte, p pacer) (v value, expires int64, ok bool) {
 	var elements collection.Loader
 	for elements.Begin(kind); len(r.rest) > 0; {
 		name, content := r.sized(MaxLargeValueBytes), r.sized(MaxLargeValueBytes)
-		if p.copied(4*bytesPerStep + len(name) + len(content)); !r.whole() || !elements.Add(name, content) {
+		p.copied(4*bytesPerStep + len(name) + len(content))
+		if !r.whole() || !elements.Add(name, content) {
 			return v, 0, false
 		}
 	}

@@ -35,7 +35,8 @@ func (t *Translation) Translate(c *redis.Command, args [][]byte, resp3 bool) (pr
 		t.evaluate("", args, resp3)
 		return ""
 	}
-	switch key := args[1]; c.Name {
+	key := args[1]
+	switch c.Name {
 	case "get":
 		t.MayBeLong = true
 		t.add(Op{Kind: Get, Key: key}, renderValue)
@@ -92,7 +93,8 @@ func (t *Translation) add(op Op, render renderer) { t.Ops, t.render = append(t.O
 
 // evaluate has the replicas run the command, under another name if one is given.
 func (t *Translation) evaluate(name string, args [][]byte, resp3 bool) {
-	if args = field.CloneLong(args); name != "" {
+	args = field.CloneLong(args)
+	if name != "" {
 		args[0] = []byte(name)
 	}
 	op := DoOp(args)

@@ -98,7 +98,8 @@ func TestSplitKeepsTheOrderOfKeys(t *testing.T) {
 				results = append(results, apply(ops...))
 			}
 			w := reply.Writer{RESP3: true}
-			if tr.Render(&w, tr.Join(results)); string(w.Buf) != row.want || len(results) != len(stores) {
+			tr.Render(&w, tr.Join(results))
+			if string(w.Buf) != row.want || len(results) != len(stores) {
 				t.Errorf("%s of %d keys in %d parts: %.80q", row.name, keys, len(results), w.Buf)
 			}
 		}

@@ -22,7 +22,8 @@ func TestValueMatchesBytes(t *testing.T) {
 		var kept []copied
 		for range 30 {
 			b := bytes.Repeat([]byte{byte(chance.Uint32())}, size())
-			switch at := min(len(want), chance.IntN(3)*chunkBytes+chance.IntN(2)) + size()*chance.IntN(2); chance.IntN(4) {
+			at := min(len(want), chance.IntN(3)*chunkBytes+chance.IntN(2)) + size()*chance.IntN(2)
+			switch chance.IntN(4) {
 			case 0:
 				v.append(b, chance.IntN(2)*chance.IntN(chunkBytes))
 				want = append(bytes.Clone(want), b...)
@@ -171,7 +172,8 @@ func TestMaxLongBytes(t *testing.T) {
 	c.expect("too-large v1004; too-large v1004; too-large v1004",
 		at(MaxLongBytes-1, "xx"), at(MaxLongBytes+1, ""), at(math.MaxInt64, "x"))
 	c.expect(`ok "\x00y" 536870912 v1004`, Op{Kind: Range, Key: []byte("k"), Offset: -2})
-	if r.value.body.full[0] = nil; chunk[0] != 0 {
+	r.value.body.full[0] = nil
+	if chunk[0] != 0 {
 		t.Error("a chunk was changed")
 	}
 }

@@ -127,8 +127,8 @@ func canBothDecide(a, b Configuration) (both bool) {
 	all := slices.Concat(a.Members(), b.Members())
 	slices.Sort(all)
 	subsets(slices.Compact(all), func(set map[ID]bool) {
-		both = both || hasQuorum(a, func(id ID) bool { return set[id] }) &&
-			hasQuorum(b, func(id ID) bool { return !set[id] })
+		both = both || (hasQuorum(a, func(id ID) bool { return set[id] }) &&
+			hasQuorum(b, func(id ID) bool { return !set[id] }))
 	})
 	return both
 }

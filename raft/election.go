@@ -143,7 +143,7 @@ func (r *Replica) becomeLeader(clocks map[ID]clockReadings) {
 // wins, then the longer log.
 func (r *Replica) upToDate(index Index, term Term) bool {
 	last := r.log.last()
-	return term > r.log.term(last) || term == r.log.term(last) && index >= last
+	return term > r.log.term(last) || (term == r.log.term(last) && index >= last)
 }
 
 // mayCampaign reports whether this replica votes, or did in a configuration of which it

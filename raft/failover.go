@@ -62,7 +62,7 @@ func (r *Replica) quickTimeout() time.Duration {
 // once for each round, since the other may be unable to win. Of two that ask at once the lower ID goes on.
 func (r *Replica) yieldTo(other ID) {
 	f, following := r.role.(*follower)
-	if r.quickRounds == 0 || following && f.yielded || !following && other > r.config.ID {
+	if r.quickRounds == 0 || (following && f.yielded) || (!following && other > r.config.ID) {
 		return
 	}
 	r.note(campaignYielded)

@@ -72,7 +72,7 @@ func (l *log) stamp(i Index) Stamp { return l.position(i).Stamp }
 // was committed, so every leader has it, and the beginning of the log is an entry
 // of term zero.
 func (l *log) matches(i Index, term Term) bool {
-	return i < l.base.Index || i <= l.last() && l.term(i) == term
+	return i < l.base.Index || (i <= l.last() && l.term(i) == term)
 }
 
 // findConflictByTerm is the last entry up to i whose term is not later than term: the

@@ -54,7 +54,7 @@ func compareLogs(t *testing.T, l, whole *log, i Index, term Term) {
 		t.Errorf("base %d: %d@%d is another", base, i, term)
 	}
 	e := Entry{Index: i, Term: term, Stamp: whole.stamp(i-min(i, 1)) + 1}
-	if i > base && l.extends(e) != whole.extends(e) || i <= base && l.extends(e) {
+	if (i > base && l.extends(e) != whole.extends(e)) || (i <= base && l.extends(e)) {
 		t.Errorf("base %d: %v extends it: %v", base, e, l.extends(e))
 	}
 	if i > base && i <= whole.last() {

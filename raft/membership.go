@@ -81,7 +81,7 @@ func (r *Replica) changeMembers(c *Change) {
 	case r.commit < l.noOp:
 		r.note(changeTooEarly)
 		r.out.Change.Refusal = TooEarly
-	case !r.mayChangeMembers(l) || !now.Settled() && !now.cancelledBy(goal):
+	case !r.mayChangeMembers(l) || (!now.Settled() && !now.cancelledBy(goal)):
 		r.note(changeBusy)
 		r.out.Change.Refusal = Busy
 	case !r.quorumHealthy(l, first):
@@ -127,7 +127,7 @@ func (r *Replica) mayChangeMembers(l *leader) bool {
 func (r *Replica) quorumHealthy(l *leader, c Configuration) bool {
 	return hasQuorum(c, func(id ID) bool {
 		p := l.progress(id)
-		return id == r.config.ID || p != nil && r.now < p.health.until
+		return id == r.config.ID || (p != nil && r.now < p.health.until)
 	})
 }
 
@@ -411,7 +411,7 @@ type Floor struct {
 // ReachedBy reports whether a log that ends with the entry last of term holds the entry f. It does if it
 // is as up to date as f (§5.4.1), because f was committed.
 func (f Floor) ReachedBy(last Index, term Term) bool {
-	return term > f.Term || term == f.Term && last >= f.Index
+	return term > f.Term || (term == f.Term && last >= f.Index)
 }
 
 // floorReached reports whether the log holds all that this replica ever held of what was
@@ -454,7 +454,7 @@ func (t Tombstone) Answer(id ID, m Message) (Message, bool) {
 func (t Tombstone) Rejoin(id ID, m Message) (State, bool) {
 	c, err := DecodeConfiguration(m.Data)
 	f := Floor{m.Commit, m.LogTerm}
-	if m.Kind != TellTerm && m.Kind != TellDamage || err != nil || !c.Has(id) ||
+	if (m.Kind != TellTerm && m.Kind != TellDamage) || err != nil || !c.Has(id) ||
 		!validPosition(f.Index, f.Term) || f.Index <= t.Floor.Index || f.Term < t.Floor.Term {
 		return State{}, false
 	}

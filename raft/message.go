@@ -370,7 +370,8 @@ func numberSize(v uint64) int {
 // more than the limit.
 func appendEntry(entries []Entry, d *field.Reader) []Entry {
 	e, err := DecodeEntry(d.Bytes())
-	if d.Check(err == nil && len(entries) < maxMessageEntries); d.Failed() {
+	d.Check(err == nil && len(entries) < maxMessageEntries)
+	if d.Failed() {
 		return nil
 	}
 	return append(entries, e)
@@ -385,7 +386,7 @@ func (r *Replica) valid(m *Message) bool {
 	return m.To == r.config.ID && m.From != m.To && m.From != None && m.Kind.known() &&
 		(m.Term >= 1 || aboutTerms) && m.Term <= maxTerm && m.LogTerm <= m.Term &&
 		max(m.Index, m.Hint, m.Commit) <= maxIndex && m.Closed <= maxEntryStamp &&
-		(m.Kind != OfferSnapshot || m.Index >= 1 && m.LogTerm >= 1) &&
+		(m.Kind != OfferSnapshot || (m.Index >= 1 && m.LogTerm >= 1)) &&
 		(len(m.Data) == 0 || aboutTerms) && validEntries(m)
 }
 

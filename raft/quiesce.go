@@ -45,7 +45,7 @@ func (r *Replica) countIdleHeartbeat(l *leader) bool {
 	idle := r.delivered == last && l.reads.idle() &&
 		r.configuration().Settled() && l.transfer.to == None &&
 		!slices.ContainsFunc(l.followers, func(p progress) bool {
-			return p.removal.entry != 0 || p.match < last && !r.isSilent(p.id)
+			return p.removal.entry != 0 || (p.match < last && !r.isSilent(p.id))
 		})
 	if r.config.QuiesceAfter == 0 || !idle {
 		l.quiesce = quiescence{}

@@ -138,7 +138,7 @@ func (w *world) checkStamp(e Entry) {
 	if n := len(w.committed); n > 0 {
 		last = w.committed[n-1]
 	}
-	if e.Stamp <= last.Stamp || e.Term > last.Term && e.Stamp <= last.Stamp+TermStampGap {
+	if e.Stamp <= last.Stamp || (e.Term > last.Term && e.Stamp <= last.Stamp+TermStampGap) {
 		w.fail("%v is stamped %d after %v, which is stamped %d", e, e.Stamp, last, last.Stamp)
 	}
 	if latest := daybreak + Stamp(w.now) + TermStampGap*Stamp(e.Term) + Stamp(e.Index); e.Stamp > latest {
@@ -174,11 +174,11 @@ func (w *world) checkState(i int, h *host) {
 		w.fail("%d refused %d messages of correct members", s.ID, s.Refused)
 	}
 	if s.Delivered != w.applied[i] || s.Commit < s.Delivered ||
-		s.Durable < s.Delivered && s.Delivered != s.Snapshot {
+		(s.Durable < s.Delivered && s.Delivered != s.Snapshot) {
 		w.fail("%d applied up to %d: %+v", s.ID, w.applied[i], s)
 	}
 	held := h.replica.log.term(s.Durable)
-	if s.Durable > last(h.disk) || s.Durable > s.Last || held != 0 && held != term(h.disk, s.Durable) {
+	if s.Durable > last(h.disk) || s.Durable > s.Last || (held != 0 && held != term(h.disk, s.Durable)) {
 		w.fail("%d takes its log for durable up to %d; the disk holds %d", s.ID, s.Durable, last(h.disk))
 	}
 	if at := h.replica.Deadline(); at <= h.replica.now {
@@ -296,7 +296,7 @@ func (w *world) noChangeUnderWay() bool {
 	c := w.configuration()
 	other := func(known *configurationLog) bool { return known.lastChange() > 0 && !known.latest().Equal(c) }
 	return c.Settled() && !slices.ContainsFunc(w.hosts, func(h *host) bool {
-		return other(w.historyOf(Configuration{}, h.disk.Entries)) || h.replica != nil && other(&h.replica.members)
+		return other(w.historyOf(Configuration{}, h.disk.Entries)) || (h.replica != nil && other(&h.replica.members))
 	}) && !slices.ContainsFunc(w.network, func(e envelope) bool {
 		return other(w.historyOf(Configuration{}, w.open(e).Entries))
 	})
@@ -336,7 +336,7 @@ func (w *world) checkMembers(h *host) {
 	w.checked[s.ID] = position{s.Configured, s.Vote.Term, 0}
 	l := &h.replica.log
 	known := w.historyOf(w.configurationAt(l.base.Index), l.entries)
-	if !known.latest().Equal(s.Configuration) || s.Configured != 0 && known.lastChange() != s.Configured {
+	if !known.latest().Equal(s.Configuration) || (s.Configured != 0 && known.lastChange() != s.Configured) {
 		w.fail("%d is in %v since %d; its log says %v", s.ID, s.Configuration, s.Configured, known)
 	}
 	if s.Configured == 0 || l.term(s.Configured) != s.Vote.Term {
@@ -385,7 +385,7 @@ func (w *world) committable(e Entry) bool {
 func (w *world) committableIn(list []Configuration, e Entry) bool {
 	holds := func(id ID) bool { return w.hosts[id-1].holds(e) }
 	return slices.ContainsFunc(list, func(c Configuration) bool {
-		return hasQuorum(c, holds) || c.Joint() && hasQuorum(c.nextStep(), holds)
+		return hasQuorum(c, holds) || (c.Joint() && hasQuorum(c.nextStep(), holds))
 	})
 }
 
@@ -522,7 +522,8 @@ func (w *world) requireQuiescence() {
 	}
 	w.await("it does not quiesce", w.quiesced)
 	for end := w.now + 100*testElection; w.now < end && w.err == nil; {
-		if w.tick(); len(w.network) > 0 {
+		w.tick()
+		if len(w.network) > 0 {
 			w.fail("quiesced, and yet %d messages are under way", len(w.network))
 		}
 	}

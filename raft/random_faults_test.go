@@ -226,7 +226,7 @@ func (w *world) adjust(i int, rate float64) {
 func (w *world) randOf(i int) func(int) int {
 	eager := w.random.IntN(2) == 0
 	return func(n int) int {
-		if w.isolatesLeaders && w.isolation.eager == ID(i+1) || !w.isolatesLeaders && eager {
+		if (w.isolatesLeaders && w.isolation.eager == ID(i+1)) || (!w.isolatesLeaders && eager) {
 			n = n/50 + 1
 		}
 		return w.random.IntN(n)
@@ -314,7 +314,8 @@ func (w *world) prepareIsolation(leader ID, some time.Duration) time.Duration {
 // link of it, or by a few links in one direction each.
 func (w *world) cutLinks(id ID) {
 	clear(w.blocked)
-	switch other := w.anyone(); w.random.IntN(4) {
+	other := w.anyone()
+	switch w.random.IntN(4) {
 	case 0:
 	case 1:
 		w.isolate(id)

@@ -125,7 +125,7 @@ func (r *Replica) askResponders() {
 	receives := d.targetTerm == r.vote.Term && r.log.last() > d.lastSeen
 	for _, id := range union(r.responders(), union(d.unknown, r.query.movedTo)) {
 		answer, answered := d.responses[id]
-		if all || !answered || answer.damaged || id == leader && !receives {
+		if all || !answered || answer.damaged || (id == leader && !receives) {
 			ask := Message{Kind: AskTerm, To: id, Round: d.round}
 			if !d.fenced && answer.term == d.targetTerm {
 				ask.Index = d.target // a leader appends an entry unless it has one after this

@@ -199,7 +199,7 @@ func (r *Replica) sendEntries(l *leader, p *progress, entries []Entry) {
 func (r *Replica) probeUnanswered(l *leader) {
 	for i := range l.followers {
 		p := &l.followers[i]
-		due := p.probed || p.replicating && p.match+1 < p.next
+		due := p.probed || (p.replicating && p.match+1 < p.next)
 		switch {
 		case !due || !p.unanswered:
 		case r.needsSnapshot(p):

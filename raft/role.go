@@ -144,7 +144,8 @@ func (r *Replica) timeout() {
 	}
 	// A replica that may not campaign waits for a leader, or for the answer that it was removed.
 	asks := !r.damaged() && r.askIfMember()
-	if f := r.becomeFollower(None); !asks {
+	f := r.becomeFollower(None)
+	if !asks {
 		f.until = Never
 	}
 }

@@ -33,7 +33,7 @@ type deferredMessage struct {
 // setVote changes the vote. It drops waiting messages of an earlier term. In this term nothing is sent
 // until the vote is durable.
 func (r *Replica) setVote(v Vote) {
-	assert(v.Term > r.vote.Term || v.Term == r.vote.Term && r.vote.For == None,
+	assert(v.Term > r.vote.Term || (v.Term == r.vote.Term && r.vote.For == None),
 		"vote changes from %+v to %+v", r.vote, v)
 	if v.Term > r.vote.Term {
 		r.noteIf(len(r.saves.deferred) > 0, promisesDroppedByNewTerm)

@@ -13,7 +13,8 @@ func TestWindowShrinksAfterLossesAndRecovers(t *testing.T) {
 		return len(q.inflight)
 	}
 	for _, want := range []int{32, 16, 8, 8} {
-		if p.shrinkWindow(c); window() != want {
+		p.shrinkWindow(c)
+		if window() != want {
 			t.Fatalf("the window is %d after a loss, want %d", window(), want)
 		}
 	}

@@ -182,7 +182,7 @@ func (m Map) Groups() iter.Seq[int] {
 
 // HasGroup reports whether p is among the [Map.Groups].
 func (m Map) HasGroup(p int) bool {
-	return p >= 0 && p < len(m.Owners) || p == Directory && m.Elastic()
+	return (p >= 0 && p < len(m.Owners)) || (p == Directory && m.Elastic())
 }
 
 // GroupName is what people call partition p, or the directory.

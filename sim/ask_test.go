@@ -45,10 +45,12 @@ func TestAsk(t *testing.T) {
 	if answered == 0 || declined == 0 {
 		t.Errorf("%d questions were answered and %d declined", answered, declined)
 	}
-	if w.Pause(1); w.Ask(to, new(bool)) {
+	w.Pause(1)
+	if w.Ask(to, new(bool)) {
 		t.Error("a paused node answers")
 	}
-	if w.Resume(1); w.Ask(to, "send") || w.Stats().Panics != 1 || w.Ask(to, new(bool)) {
+	w.Resume(1)
+	if w.Ask(to, "send") || w.Stats().Panics != 1 || w.Ask(to, new(bool)) {
 		t.Error("an answer that sends a message does not end the node")
 	}
 }

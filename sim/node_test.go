@@ -88,7 +88,7 @@ func TestCrashLosesUnsent(t *testing.T) {
 		l.Run(test.crash)
 		l.Crash(1)
 		l.Run(time.Second)
-		if len(sink.numbers()) != test.want || test.want == 0 && !slices.Equal(*why, []string{"crash of the sender"}) {
+		if len(sink.numbers()) != test.want || (test.want == 0 && !slices.Equal(*why, []string{"crash of the sender"})) {
 			t.Errorf("crash after %v: %d arrived, lost by %v", test.crash, len(sink.numbers()), *why)
 		}
 	}
@@ -134,7 +134,7 @@ func TestCrashBetweenEffects(t *testing.T) {
 		l := newLab(1).add(1, 2)
 		var done []string
 		l.Observe(sim.KindsOf(sim.Sent, sim.Appended, sim.SyncAsked, sim.Spawned, sim.Crashed), func(e *sim.Event) {
-			if e.Node == 1 && e.From != (actors.Ref{}) || e.To.Name == "child" || e.Kind == sim.Crashed {
+			if (e.Node == 1 && e.From != (actors.Ref{})) || e.To.Name == "child" || e.Kind == sim.Crashed {
 				done = append(done, e.Kind.String())
 			}
 		})

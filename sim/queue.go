@@ -26,7 +26,7 @@ type item struct {
 
 // before orders items by time, and those of one time by when they were put in.
 func (a item) before(b item) bool {
-	return a.at < b.at || a.at == b.at && a.seq < b.seq
+	return a.at < b.at || (a.at == b.at && a.seq < b.seq)
 }
 
 // A queue holds items, of which the earliest comes out. Most of what is put in is a

@@ -69,7 +69,7 @@ func TestChance(t *testing.T) {
 				hits++
 			}
 		}
-		if got := float64(hits) / 100_000; math.Abs(got-p) > 0.005 || p == 0 && hits > 0 || p == 1 && got < 1 {
+		if got := float64(hits) / 100_000; math.Abs(got-p) > 0.005 || (p == 0 && hits > 0) || (p == 1 && got < 1) {
 			t.Errorf("Chance(%v) came true in %v of the cases", p, got)
 		}
 	}

@@ -31,10 +31,12 @@ func TestActorsAreReleasedOnce(t *testing.T) {
 	})
 	w.AddNode(2, func(spawn func(string, actors.Actor) actors.Ref) { spawn("stays", holder{false, &released[2]}) })
 	w.Run(time.Second)
-	if w.Crash(1); !slices.Equal(released, []int{1, 1, 0}) {
+	w.Crash(1)
+	if !slices.Equal(released, []int{1, 1, 0}) {
 		t.Errorf("after node 1 crashed, the actors were released %v times", released)
 	}
-	if w.Close(); !slices.Equal(released, []int{1, 1, 1}) {
+	w.Close()
+	if !slices.Equal(released, []int{1, 1, 1}) {
 		t.Errorf("after Close, the actors were released %v times", released)
 	}
 }

@@ -11,7 +11,7 @@ import (
 
 // wake schedules the next step of a node, if it has anything to do and none is scheduled.
 func (n *node) wake() {
-	if n.stepSeq != 0 || !n.up || n.paused || n.current == nil && len(n.ready) == 0 {
+	if n.stepSeq != 0 || !n.up || n.paused || (n.current == nil && len(n.ready) == 0) {
 		return
 	}
 	n.stepSeq = n.world.schedule(max(n.world.now, n.free), nodeSteps, n.index)

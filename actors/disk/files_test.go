@@ -562,7 +562,7 @@ func TestFailedRemovalOfLogIsFinal(t *testing.T) {
 		}
 		next := start(t, crash(t, c.store.directory.path), segmentBytes)
 		listed := len(next.listLogs()) > 0
-		if got := texts(next.mustOpen()); listed != slices.Equal(got, []string{"one"}) || !listed && len(got) != 0 {
+		if got := texts(next.mustOpen()); listed != slices.Equal(got, []string{"one"}) || (!listed && len(got) != 0) {
 			t.Errorf("operation %d failed; then the log, listed: %v, held %q", n, listed, got)
 		}
 	}

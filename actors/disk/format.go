@@ -58,7 +58,7 @@ func bodySum(header, body []byte) uint32 {
 // decodeHeader decodes the header at the front of b, and reports whether it is
 // intact. It says nothing about the body.
 func decodeHeader(b []byte, salt uint64) (f frame, ok bool) {
-	if len(b) < frameHeader || string(b[:3]) != magic || b[3] != recordKind && b[3] != sealKind {
+	if len(b) < frameHeader || string(b[:3]) != magic || (b[3] != recordKind && b[3] != sealKind) {
 		return frame{}, false
 	}
 	f = frame{

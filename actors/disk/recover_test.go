@@ -712,7 +712,7 @@ func wantHolesAt(t *testing.T, opened actors.LogOpened, records, damage []string
 	next := 0
 	for i, r := range texts(opened.Records) {
 		at := slices.Index(records[next:], r)
-		if at < 0 || at > 0 && !slices.Contains(opened.Holes, i) {
+		if at < 0 || (at > 0 && !slices.Contains(opened.Holes, i)) {
 			t.Fatalf("damaged %q: record %d is %q, holes at %v", damage, i, r, opened.Holes)
 		}
 		next += at + 1

@@ -46,7 +46,8 @@ func crowd(t *testing.T, root string) string {
 	for err == nil {
 		_, err = f.Write(zeros[:])
 	}
-	if f.Close(); !noSpace(err) {
+	f.Close()
+	if !noSpace(err) {
 		t.Fatal(err)
 	}
 	return f.Name()

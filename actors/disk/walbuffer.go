@@ -34,7 +34,8 @@ func (w recyclingWAL) WriteBatch(b *wal.Batch) error {
 			return err
 		}
 	}
-	if *next = written[:0]; cap(written) > max(keptBytes, 4*len(written)) {
+	*next = written[:0]
+	if cap(written) > max(keptBytes, 4*len(written)) {
 		*next = nil
 	}
 	return nil

@@ -151,7 +151,7 @@ func (l *logWorker) run() {
 		round = l.take(round)
 		ending = l.carryOut(round)
 		clear(round) // lets the garbage collector free the records
-		ending = ending || l.removed && l.store.retire(l)
+		ending = ending || (l.removed && l.store.retire(l))
 	}
 }
 

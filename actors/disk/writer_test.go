@@ -344,7 +344,8 @@ func TestSegmentBufferIsRecycled(t *testing.T) {
 			t.Fatal(err)
 		}
 		buffer := *lastSegmentBuffer(w.Log)
-		if buffers[&buffer[:1][0]] = true; cap(buffer) > 2*recordBytes {
+		buffers[&buffer[:1][0]] = true
+		if cap(buffer) > 2*recordBytes {
 			t.Fatalf("after record %d, the buffer has %d bytes", i, cap(buffer))
 		}
 	}

@@ -37,7 +37,8 @@ func TestAskFollowsTheName(t *testing.T) {
 		ask := e.Asker("a")
 		expect := func(when string, want bool) {
 			t.Helper()
-			if synctest.Wait(); ask(yes) != want {
+			synctest.Wait()
+			if ask(yes) != want {
 				t.Errorf("%s: answered is %v", when, !want)
 			}
 		}
@@ -73,7 +74,8 @@ func TestAnswersSeeOnlyWholeTurns(t *testing.T) {
 			for range each {
 				e.Send(a, func(actors.Context) { received++ })
 				for !ask(func() bool {
-					if answers++; received != flushed {
+					answers++
+					if received != flushed {
 						t.Errorf("answered between Receive and Flush: %d received, %d flushed", received, flushed)
 					}
 					return true
@@ -83,7 +85,8 @@ func TestAnswersSeeOnlyWholeTurns(t *testing.T) {
 			}
 		})
 	}
-	if wg.Wait(); answers != askers*each {
+	wg.Wait()
+	if answers != askers*each {
 		t.Errorf("%d answers, want %d", answers, askers*each)
 	}
 }

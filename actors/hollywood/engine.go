@@ -118,7 +118,8 @@ func (e *Engine) Spawn(name string, a actors.Actor) actors.Ref {
 
 // Send sends m from outside of the engine, without a sender.
 func (e *Engine) Send(to actors.Ref, m actors.Message) {
-	if e.send(e.pids.of(to), m, nil); to.Node != e.config.Node {
+	e.send(e.pids.of(to), m, nil)
+	if to.Node != e.config.Node {
 		e.remote.flush()
 	}
 }

@@ -92,7 +92,8 @@ func TestHollywoodCarriesEveryMessage(t *testing.T) {
 			next(t, storage)(actors.LogSynced{Mark: 5})
 		}, actors.LogSynced{Mark: 5}},
 	} {
-		if c.send(); next(t, tapped.seen) != c.want {
+		c.send()
+		if next(t, tapped.seen) != c.want {
 			t.Errorf("Hollywood did not route %v from the %s", c.want, c.source)
 		}
 	}

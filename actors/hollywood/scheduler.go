@@ -76,7 +76,8 @@ func (s *scheduler) take() *mailbox {
 	if b == nil {
 		return nil
 	}
-	if s.first, b.next = b.next, nil; s.first == nil {
+	s.first, b.next = b.next, nil
+	if s.first == nil {
 		s.last = nil
 	}
 	s.ready--
@@ -91,7 +92,8 @@ func (s *scheduler) visit(post func()) {
 		s.runners++
 	}
 	s.mu.Unlock()
-	if post(); !alone || s.runSlice() {
+	post()
+	if !alone || s.runSlice() {
 		return
 	}
 	s.mu.Lock()

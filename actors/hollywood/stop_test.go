@@ -39,7 +39,8 @@ func TestRelease(t *testing.T) {
 					end(ctx)
 				},
 				release: func() {
-					if own.Add(1); running.Load() {
+					own.Add(1)
+					if running.Load() {
 						t.Errorf("%s: released during Receive", how)
 					}
 				},
@@ -65,7 +66,8 @@ func TestPanicInRelease(t *testing.T) {
 	var got any
 	e := engine(t, hollywood.Config{Panic: func(p hollywood.Panic) { got = p.Value }})
 	e.Spawn("a", releaser{func(actors.Context, actors.Ref, actors.Message) {}, func() { panic("broken") }})
-	if e.Stop(); got != "broken" {
+	e.Stop()
+	if got != "broken" {
 		t.Errorf("the hook got %v", got)
 	}
 }

@@ -135,7 +135,8 @@ func (p *proof) holds(keys *secretKeys) bool {
 
 // appendAnswer appends the acceptor's hello, followed by its own proof unless p is nil.
 func (p *proof) appendAnswer(b []byte, answer hello) []byte {
-	if b = answer.append(b); p == nil {
+	b = answer.append(b)
+	if p == nil {
 		return b
 	}
 	mac := p.challenge.mac(p.key, acceptorLabel, answer.append(nil))

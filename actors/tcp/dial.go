@@ -101,7 +101,8 @@ func race[T any](ctx context.Context, n int, delay time.Duration, attempt func(c
 			if r.err == nil {
 				return r.value, nil
 			}
-			if failed++; r.index == 0 {
+			failed++
+			if r.index == 0 {
 				first = r
 			}
 		}

@@ -433,7 +433,8 @@ func TestForget(t *testing.T) {
 	a.talk(b, "a member")
 	a.Forget(2)
 	eventually(t, "end of the connection", func() bool { return b.latest(1) == Identity{} })
-	if a.Send(a.ref("a"), b.ref("b"), "removed"); a.Stats().Unroutable != 1 {
+	a.Send(a.ref("a"), b.ref("b"), "removed")
+	if a.Stats().Unroutable != 1 {
 		t.Errorf("%+v", a.Stats())
 	}
 	a.Learn(2, b.addr())
@@ -446,7 +447,8 @@ func TestUnreachable(t *testing.T) {
 	a.Send(a.ref("a"), b.ref("b"), "m")
 	eventually(t, "failed dial", func() bool { return a.Unreachable(2) })
 	a.Learn(2, b.addr())
-	if b.receive(); a.Unreachable(2) || !a.Unreachable(3) {
+	b.receive()
+	if a.Unreachable(2) || !a.Unreachable(3) {
 		t.Errorf("unreachable: a connected node %v, one without address %v", a.Unreachable(2), a.Unreachable(3))
 	}
 }

@@ -79,7 +79,8 @@ func (t *Transport) writeQueued(l *link, wait bool) bool {
 	for len(l.frame) > 0 || l.nextFrame() {
 		rest := socket.TryWrite(l.conn, l.frame)
 		t.counters.sentBytes.Add(uint64(len(l.frame) - len(rest)))
-		if l.frame = rest; len(rest) > 0 && !(wait && t.writeRest(l)) {
+		l.frame = rest
+		if len(rest) > 0 && !(wait && t.writeRest(l)) {
 			return false
 		}
 		t.counters.sent.Add(uint64(l.frameMessages))

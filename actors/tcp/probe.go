@@ -143,7 +143,7 @@ func (c Credentials) Reserve(ctx context.Context, addr string, cluster uint64) e
 	_, err := c.probe(ctx, Identity{Cluster: cluster}, addr)
 	r, refused := errors.AsType[*Refusal](err)
 	switch {
-	case err == nil || refused && r.Verdict == WrongCluster:
+	case err == nil || (refused && r.Verdict == WrongCluster):
 		return fmt.Errorf("the process at %s has already joined a cluster", addr)
 	case !refused || r.Verdict != Waiting:
 		return err

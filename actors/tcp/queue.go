@@ -73,7 +73,8 @@ func (q *queue) ready(done <-chan struct{}) bool {
 // exchange returns everything that waits, and collects further messages in the memory of a batch that
 // was sent.
 func (q *queue) exchange(sent batch) batch {
-	if sent.clear(); cap(sent.buf) > keepBytes {
+	sent.clear()
+	if cap(sent.buf) > keepBytes {
 		longBuffers.Put(new(sent.buf))
 		sent = batch{}
 	}

@@ -70,7 +70,8 @@ func TestSecretHandshake(t *testing.T) {
 				b.Learn(1, a.addr())
 				id, err := test.dialler.credentials().probe(t.Context(), Identity{}, a.addr())
 				if test.want == Accepted {
-					if b.talk(a, "m"); err != nil || id.Node != 1 {
+					b.talk(a, "m")
+					if err != nil || id.Node != 1 {
 						t.Errorf("probe: %+v, %v", id, err)
 					}
 					return
@@ -80,7 +81,8 @@ func TestSecretHandshake(t *testing.T) {
 					t.Fatalf("probe: %v (%+v), want verdict %d and no identity", err, r, test.want)
 				}
 				b.Send(b.ref("a"), a.ref("b"), "m")
-				if b.logs(r.Error()); len(a.letters) > 0 {
+				b.logs(r.Error())
+				if len(a.letters) > 0 {
 					t.Error("the message was delivered")
 				}
 			})
@@ -236,7 +238,8 @@ func TestRemovedSecretIsRevoked(t *testing.T) {
 	}
 	writeFile(t, path, newSecret)
 	ends(t, stale)
-	if rotated.talk(a, "after"); rotated.Stats().Dials != 1 {
+	rotated.talk(a, "after")
+	if rotated.Stats().Dials != 1 {
 		t.Error("a connection that proved the new secret was closed")
 	}
 	if shown := fmt.Sprintf("%v %+v %#v %d", s, s, s, s); shown != "(secret) (secret) (secret) (secret)" || strings.Contains(log.String(), newSecret) {
@@ -263,7 +266,7 @@ func TestSecretFormats(t *testing.T) {
 		strings.Repeat("x", 5000):            "exceeds 4096 bytes",
 	} {
 		s, err := NewSecret(text)
-		if problem == "" && (err != nil || !s.Matches([]byte(oldSecret))) || problem != "" && (err == nil || !strings.Contains(err.Error(), problem)) {
+		if (problem == "" && (err != nil || !s.Matches([]byte(oldSecret)))) || (problem != "" && (err == nil || !strings.Contains(err.Error(), problem))) {
 			t.Errorf("%q: %v, want %q", text, err, problem)
 		}
 	}

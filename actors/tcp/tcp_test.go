@@ -250,7 +250,8 @@ func TestClose(t *testing.T) {
 	a.Send(a.ref("a"), b.ref("b"), "too late")
 	b.Send(b.ref("b"), a.ref("a"), "too late as well")
 	b.Learn(1, a.addr())
-	if b.Close(); len(b.letters) > 0 || b.Stats().Unroutable != 1 {
+	b.Close()
+	if len(b.letters) > 0 || b.Stats().Unroutable != 1 {
 		t.Errorf("%d messages delivered, %+v", len(b.letters), b.Stats())
 	}
 	if _, err := net.DialTimeout("tcp", b.addr(), waitLimit); err == nil {

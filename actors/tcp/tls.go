@@ -114,7 +114,8 @@ func clientConfig(c *tls.Config, conn net.Conn, addr string) *tls.Config {
 		}
 	}
 	c = c.Clone()
-	if c.ServerName = name; name == "" && !c.InsecureSkipVerify {
+	c.ServerName = name
+	if name == "" && !c.InsecureSkipVerify {
 		c.ServerName = hostOf(addr)
 	}
 	return c

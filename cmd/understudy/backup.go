@@ -242,7 +242,8 @@ func showBackup(line *statusLine) func(backup.Progress) {
 			return
 		}
 		step := "step 1 of 2: copied"
-		if shown = time.Now(); state.Writing {
+		shown = time.Now()
+		if state.Writing {
 			step = "step 2 of 2: wrote"
 		}
 		line.showText(fmt.Sprintf("%s %d of %d partitions, %s", step, state.Done, state.Partitions, fileSize(state.Bytes)))

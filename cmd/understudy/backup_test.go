@@ -86,7 +86,8 @@ func TestBackup(t *testing.T) {
 
 	t.Run("standard output", func(t *testing.T) {
 		out, errs := backUp(t, exitOK, "-")
-		if mustHoldKeys(t, []byte(out)); !strings.Contains(errs, "the users are not saved") {
+		mustHoldKeys(t, []byte(out))
+		if !strings.Contains(errs, "the users are not saved") {
 			t.Error(errs)
 		}
 	})
@@ -208,7 +209,8 @@ func TestBackup(t *testing.T) {
 			_, _ = fmt.Sscanf(line, "$%d", &length)
 		}
 		rdb, err := io.ReadAll(replies)
-		if mustHoldKeys(t, rdb); len(rdb) != length || err != nil {
+		mustHoldKeys(t, rdb)
+		if len(rdb) != length || err != nil {
 			t.Errorf("%d of %d bytes: %v", len(rdb), length, err)
 		}
 	})
@@ -251,7 +253,8 @@ func TestBackup(t *testing.T) {
 		if code != exitFailure || !strings.Contains(errs, "no file was replaced") || !strings.Contains(errs, "no leader answers for partitions") {
 			t.Errorf("exit code %d: %s", code, errs)
 		}
-		if mustHoldKeys(t, read(file)); !slices.Equal(list(dir), before) {
+		mustHoldKeys(t, read(file))
+		if !slices.Equal(list(dir), before) {
 			t.Errorf("the files are %v", list(dir))
 		}
 	})

@@ -97,7 +97,8 @@ func TestBenchKeyspace(t *testing.T) {
 	out := benchmark(t, strings.Fields("keyspace --partitions 4 --connections 3 --keys 50 --rounds 1 --duration 20ms --json")...)
 	var measured []string
 	for _, r := range jsonLines[bench.KeyspaceRow](t, out) {
-		if measured = append(measured, r.Measured.Mix+"/"+r.Baseline.Mix); r.Measured.Ratio.Overall <= 0 {
+		measured = append(measured, r.Measured.Mix+"/"+r.Baseline.Mix)
+		if r.Measured.Ratio.Overall <= 0 {
 			t.Errorf("measured %+v", r)
 		}
 	}
@@ -231,7 +232,8 @@ func TestBenchRolling(t *testing.T) {
 		if err := json.Unmarshal(line, &r); err != nil {
 			t.Fatal(err)
 		}
-		if steps = append(steps, r.Step); r.Step == "restart 2" && (r.Operations == 0 || r.Reconnects == 0 || r.Longest == 0) {
+		steps = append(steps, r.Step)
+		if r.Step == "restart 2" && (r.Operations == 0 || r.Reconnects == 0 || r.Longest == 0) {
 			t.Errorf("no client noticed %+v", r)
 		}
 	}

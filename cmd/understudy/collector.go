@@ -117,7 +117,8 @@ func paceCollector(p *pacer) {
 // relaxCollector lets the heap double while a long command runs. Its allocations would otherwise start one
 // collection after another, and the requests of all partitions would have to assist in them.
 func relaxCollector() {
-	if longTurns.Add(1); paced.Load() && !relaxed.Swap(true) {
+	longTurns.Add(1)
+	if paced.Load() && !relaxed.Swap(true) {
 		debug.SetGCPercent(defaultGCPercent)
 	}
 }

@@ -85,7 +85,7 @@ func whole(s clusterStatus) bool {
 				return false
 			}
 		}
-		if p.Leader == 0 || len(p.Replicas) < 3 || len(p.Replicas) > 3 && p.Partition != ring.Directory {
+		if p.Leader == 0 || len(p.Replicas) < 3 || (len(p.Replicas) > 3 && p.Partition != ring.Directory) {
 			return false
 		}
 	}

@@ -37,7 +37,8 @@ func TestGenPrintsEveryDeploymentFile(t *testing.T) {
 		printed = append(printed, "deploy/"+g.file)
 	}
 	files, _ := filepath.Glob("deploy/*")
-	if slices.Sort(printed); !slices.Equal(files, printed) {
+	slices.Sort(printed)
+	if !slices.Equal(files, printed) {
 		t.Errorf("gen prints %v, but the files are %v", printed, files)
 	}
 }

@@ -106,7 +106,8 @@ func releasedCluster(t *testing.T, nodes int) *elasticRound {
 	t.Cleanup(func() {
 		p.Stop()
 		logs.Close()
-		if text, _ := os.ReadFile(logs.Name()); t.Failed() {
+		text, _ := os.ReadFile(logs.Name())
+		if t.Failed() {
 			t.Logf("the end of what the nodes logged:\n%s", text[max(0, len(text)-8000):])
 		}
 	})
@@ -169,7 +170,8 @@ func (r *elasticRound) settle(step string, members ...ring.NodeID) (m ring.Map) 
 	r.t.Helper()
 	var err error
 	for end := time.Now().Add(time.Minute); !isSettled(m, members); time.Sleep(100 * time.Millisecond) {
-		if m, err = r.client.Admin(r.t.Context(), directory.Command{}); time.Now().After(end) {
+		m, err = r.client.Admin(r.t.Context(), directory.Command{})
+		if time.Now().After(end) {
 			r.t.Fatalf("%s: the cluster does not settle: %+v, %v", step, m, err)
 		}
 	}

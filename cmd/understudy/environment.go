@@ -130,5 +130,5 @@ var serviceVariable = regexp.MustCompile(`_SERVICE_(HOST$|PORT)|_PORT_\d+_(TCP|U
 func isServiceLink(variable, value string) bool {
 	protocol, _, found := strings.Cut(value, "://")
 	return serviceVariable.MatchString(variable) ||
-		found && strings.Contains(variable, "_PORT") && slices.Contains([]string{"tcp", "udp", "sctp"}, strings.ToLower(protocol))
+		(found && strings.Contains(variable, "_PORT") && slices.Contains([]string{"tcp", "udp", "sctp"}, strings.ToLower(protocol)))
 }

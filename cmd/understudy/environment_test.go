@@ -42,7 +42,7 @@ func TestOtherVariablesDoNotStopServers(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Setenv(variablePrefix+name, "1")
-			if errs, passed := withoutStart(t); !passed || !strings.Contains(errs, want) || want == "" && strings.Contains(errs, name) {
+			if errs, passed := withoutStart(t); !passed || !strings.Contains(errs, want) || (want == "" && strings.Contains(errs, name)) {
 				t.Error(errs)
 			}
 		})
@@ -89,7 +89,7 @@ func TestUnnamedClusterStillOpens(t *testing.T) {
 
 func TestFamiliarNames(t *testing.T) {
 	everyCommand(newRoot(), func(cmd *cobra.Command) {
-		if f := cmd.Flags().Lookup("data"); f != cmd.Flags().Lookup("data-dir") || f != nil && f.Name != "data-dir" {
+		if f := cmd.Flags().Lookup("data"); f != cmd.Flags().Lookup("data-dir") || (f != nil && f.Name != "data-dir") {
 			t.Errorf("%s: --data and --data-dir differ", cmd.CommandPath())
 		}
 	})

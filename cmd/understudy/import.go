@@ -274,7 +274,8 @@ func (f *importFlags) withOutcome(r importer.Report, err error) error {
 // finish prints the result, and returns the error that sets the exit code.
 func (f *importFlags) finish(out io.Writer, result importResult, failure error) error {
 	var err error
-	if result.Complete = failure == nil && len(result.LeftOut) == 0; failure != nil {
+	result.Complete = failure == nil && len(result.LeftOut) == 0
+	if failure != nil {
 		result.Error = failure.Error()
 	}
 	if f.json {

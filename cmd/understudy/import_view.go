@@ -59,7 +59,8 @@ func (r importResult) print(out io.Writer) error {
 	if r.Server != "" {
 		data += " from " + r.Server
 	}
-	switch took := time.Duration(r.Seconds * float64(time.Second)).Round(time.Millisecond); {
+	took := time.Duration(r.Seconds * float64(time.Second)).Round(time.Millisecond)
+	switch {
 	case r.usersOnly && r.Check:
 		fmt.Fprintf(&b, "The file is valid. An import would write %s.\n", importer.Count(int64(r.Users), "user"))
 	case r.usersOnly:
@@ -86,7 +87,8 @@ func (r importResult) print(out io.Writer) error {
 	default:
 		b.WriteString("All supported data was copied, and Redis received no further writes.\n")
 	}
-	if verb := "Left out"; leftOut > 0 {
+	verb := "Left out"
+	if leftOut > 0 {
 		if r.Check {
 			verb = "It would leave out"
 		}
@@ -190,7 +192,8 @@ func (p *importProgress) watch(ctx, interrupted context.Context, im *importer.Im
 func (p *importProgress) notify(message string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.line.clear(); p.json {
+	p.line.clear()
+	if p.json {
 		_ = json.NewEncoder(p.errs).Encode(map[string]string{"message": message}) // progress is not worth a failure
 	} else {
 		fmt.Fprintln(p.errs, message)
@@ -214,7 +217,8 @@ func (p *importProgress) show(now importer.Progress) {
 	if since := time.Since(p.printed); since < logInterval && (state == p.state || since < time.Second) {
 		return
 	}
-	if p.state, p.printed = state, time.Now(); p.json {
+	p.state, p.printed = state, time.Now()
+	if p.json {
 		_ = json.NewEncoder(p.errs).Encode(now) // progress is not worth a failure
 	} else {
 		fmt.Fprintln(p.errs, describeProgress(now))

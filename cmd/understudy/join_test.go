@@ -126,7 +126,8 @@ func (m *testMachine) says(text string) *testMachine {
 func (m *testMachine) fails(reason string) {
 	m.t.Helper()
 	m.says(reason)
-	if <-m.ended; m.code == exitOK {
+	<-m.ended
+	if m.code == exitOK {
 		m.t.Errorf("exit code 0 after %q", reason)
 	}
 }
@@ -177,7 +178,8 @@ func growCluster(t *testing.T, nodes int, tls ...string) (all []*testMachine) {
 	var ids []ring.NodeID
 	for i := range nodes {
 		m := newMachine(t)
-		if m.tls = tls; i == 0 {
+		m.tls = tls
+		if i == 0 {
 			m.found().ask("", "put", "k", "kept")
 		} else {
 			m.serve("--join", all[i-1].address).says(fmt.Sprintf("node %d of", i+1))
@@ -222,7 +224,8 @@ func TestInitRace(t *testing.T) {
 		inits.Go(func() { codes[i], _ = m.init("--join", seeds, "--expect", "3") })
 	}
 	inits.Wait()
-	if slices.Sort(codes); !slices.Equal(codes, []int{exitOK, exitFailure, exitFailure}) {
+	slices.Sort(codes)
+	if !slices.Equal(codes, []int{exitOK, exitFailure, exitFailure}) {
 		t.Fatalf("three inits at once end with %v", codes)
 	}
 	for _, m := range all {
@@ -286,7 +289,8 @@ func TestLostVolume(t *testing.T) {
 	found.serve().says("node 1 of 3")
 	all[1].start()
 	found.fails("delete its data directory")
-	if found.serve().fails("delete its data directory"); strings.Contains(found.output(), "Redis clients at") {
+	found.serve().fails("delete its data directory")
+	if strings.Contains(found.output(), "Redis clients at") {
 		t.Error("a removed node starts although a member can be asked")
 	}
 }

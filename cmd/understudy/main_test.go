@@ -221,7 +221,7 @@ func TestExitCodeOfCampaign(t *testing.T) {
 		if exit := new(exitError); errors.As(err, &exit) {
 			code = exit.code
 		}
-		if code != c.want || c.failed != nil && !errors.Is(err, c.failed) {
+		if code != c.want || (c.failed != nil && !errors.Is(err, c.failed)) {
 			t.Errorf("%s, %v and %v end with %d, %v; want %d", c.end, c.worst, c.failed, code, err, c.want)
 		}
 	}

@@ -272,7 +272,7 @@ func (e exportedLabels) missing(q promQuery) (list []string) {
 		for _, m := range matcherPattern.FindAllStringSubmatch(selector[2], -1) {
 			values, has := labels[m[1]]
 			for value := range strings.SplitSeq(m[2], "|") {
-				if !has || values != nil && !slices.Contains(values, value) {
+				if !has || (values != nil && !slices.Contains(values, value)) {
 					list = append(list, m[1]+"="+value)
 				}
 			}

@@ -210,7 +210,8 @@ func TestAdminVerbs(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				cluster := newScriptedCluster(t)
-				if cluster.later = c.later; c.first != nil {
+				cluster.later = c.later
+				if c.first != nil {
 					c.first(cluster)
 				}
 				ctx, cancel := context.WithTimeout(t.Context(), time.Minute)

@@ -94,7 +94,8 @@ func (v adminVerb) run(ctx context.Context, r adminRun, nodes []string) error {
 		if first {
 			fmt.Fprintln(r.errs, "understudy: waiting: the node is not part of a cluster yet")
 		}
-		if sleep(ctx, observeEvery); ctx.Err() != nil {
+		sleep(ctx, observeEvery)
+		if ctx.Err() != nil {
 			return &exitError{exitInterrupted, errors.New("interrupted; nothing was changed")}
 		}
 	}

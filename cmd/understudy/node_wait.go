@@ -25,7 +25,7 @@ func (w *waitLimit) Set(text string) error {
 	switch d, err := time.ParseDuration(text); {
 	case text == forever.String() || text == "true":
 		*w = forever
-	case text == "false" || err == nil && d >= 0:
+	case text == "false" || (err == nil && d >= 0):
 		*w = waitLimit(d)
 	default:
 		return errors.New("choose a duration, such as 10m")
@@ -133,7 +133,7 @@ func (p *waitProgress) show(b backlog, obstacles []status.Obstacle) {
 	if p.total = max(p.total, b.replicas); p.total > 0 {
 		text = fmt.Sprintf("%d of %d replicas; %s", p.total-b.replicas, p.total, text)
 	}
-	if text != p.shown && time.Since(p.shownAt) >= logEvery || p.line.terminal != nil {
+	if (text != p.shown && time.Since(p.shownAt) >= logEvery) || p.line.terminal != nil {
 		p.line.show(text, func(width int) string { return fmt.Sprintf("%.*s", width, text) })
 		p.shown, p.shownAt = text, time.Now()
 	}

@@ -309,7 +309,8 @@ func TestIntroduceAndRotateSecret(t *testing.T) {
 	for end := time.Now().Add(time.Minute); err == nil; time.Sleep(20 * time.Millisecond) {
 		ctx, cancel := context.WithTimeout(t.Context(), 1500*time.Millisecond)
 		_, _, err = stale.Get(ctx, "k")
-		if cancel(); time.Now().After(end) {
+		cancel()
+		if time.Now().After(end) {
 			t.Fatal("a connected client still reads with the old secret")
 		}
 	}

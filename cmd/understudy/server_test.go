@@ -53,7 +53,7 @@ func TestShutdownTransfersLeadership(t *testing.T) {
 	after := waitUntil(t, p, "all partitions are led", everyPartitionIsLed)
 	for i, p := range after.Partitions {
 		was := before.Partitions[i]
-		if was.Leader == victim && (p.Leader == victim || p.Term != was.Term+1) || was.Leader != victim && p.Term != was.Term {
+		if (was.Leader == victim && (p.Leader == victim || p.Term != was.Term+1)) || (was.Leader != victim && p.Term != was.Term) {
 			t.Errorf("partition %d was led by %d in term %d, and then by %d in term %d",
 				i, was.Leader, was.Term, p.Leader, p.Term)
 		}
@@ -121,7 +121,8 @@ func TestExitCodeOfServer(t *testing.T) {
 	for cause, want := range map[error]int{server.ErrPanic: 2, server.ErrInvalidConfig: exitUsage, server.ErrRemoved: exitFailure} {
 		var errs strings.Builder
 		exit := asExit(serverExit(fmt.Errorf("node 1: %w", cause), &errs))
-		if exit.print(&errs); exit.code != want || strings.Count(errs.String(), cause.Error()) != 1 {
+		exit.print(&errs)
+		if exit.code != want || strings.Count(errs.String(), cause.Error()) != 1 {
 			t.Errorf("%v: exit code %d, %q", cause, exit.code, &errs)
 		}
 	}

@@ -99,7 +99,7 @@ func (m *memorySize) Set(text string) error {
 	}
 	n, err := strconv.ParseFloat(strings.TrimSpace(number), 64)
 	bytes := n * memoryUnits[unit]
-	if err != nil || n != 0 && !(bytes >= mib && bytes <= maxSizeMiB*mib) {
+	if err != nil || (n != 0 && !(bytes >= mib && bytes <= maxSizeMiB*mib)) {
 		return fmt.Errorf("choose a size from 1MiB to %dMiB, such as 512MiB or 1GiB, or 0 for no limit; the default unit is MiB", maxSizeMiB)
 	}
 	*m = memorySize(bytes)

@@ -216,7 +216,7 @@ func (f *traceFlags) add(cmd *cobra.Command) {
 // printer returns what shows the events that the flags choose, or nil if they choose none.
 func (f *traceFlags) printer(cmd *cobra.Command) (*show, error) {
 	chosen, err := f.filter(cmd)
-	if err != nil || !f.all && !f.step {
+	if err != nil || (!f.all && !f.step) {
 		return nil, err
 	}
 	out := cmd.OutOrStdout()
@@ -271,7 +271,7 @@ func (f *traceFlags) fits(p plan.Plan) error {
 	if !n.IsClient() && p.Elastic.Enabled() {
 		return nil // the run decides which ids are given
 	}
-	if !n.IsClient() && n > actors.NodeID(p.Cluster.Nodes) || n.IsClient() && n&^actors.ClientBit > actors.NodeID(p.Work.Clients) {
+	if (!n.IsClient() && n > actors.NodeID(p.Cluster.Nodes)) || (n.IsClient() && n&^actors.ClientBit > actors.NodeID(p.Work.Clients)) {
 		return fmt.Errorf("--node %s: this run has nodes 1 to %d and clients c1 to c%d", f.node, p.Cluster.Nodes, p.Work.Clients)
 	}
 	return nil
@@ -385,11 +385,11 @@ func concernsPartition(e *sim.Event, partition int) bool {
 	case is:
 		return applied.Group == g
 	case sends || takes:
-		return sends && from == g || takes && to == g
+		return (sends && from == g) || (takes && to == g)
 	case e.Kind == sim.Appended:
 		return records(e.Record, g)
 	}
-	return shared.Has(e.Kind) || e.From.Name == "" && e.To.Name == ""
+	return shared.Has(e.Kind) || (e.From.Name == "" && e.To.Name == "")
 }
 
 // records reports whether a record may hold something of a group: if it is of no journal,
@@ -443,7 +443,7 @@ func typed(in io.Reader) <-chan string {
 
 // see takes the next event.
 func (s *stepper) see(e *sim.Event) {
-	if s.over || s.node != 0 && e.Node != s.node || e.At < s.at {
+	if s.over || (s.node != 0 && e.Node != s.node) || e.At < s.at {
 		return
 	}
 	if s.skip > 0 {

@@ -16,7 +16,7 @@ func TestWithout(t *testing.T) {
 			t.Errorf("%q without packets: exit code %d\n%s", verb, code, out)
 		}
 		code, out, _ := understudy(t, append(verb, "--without", "clocks,cuts")...)
-		if code != exitVacuous || verb[1] == "run" && !strings.Contains(out, "--seed 1 --without clocks --without cuts") {
+		if code != exitVacuous || (verb[1] == "run" && !strings.Contains(out, "--seed 1 --without clocks --without cuts")) {
 			t.Errorf("%q without what it has not: exit code %d\n%s", verb, code, out)
 		}
 		if code, _, errs := understudy(t, append(verb, "--without", "meteors")...); code != exitUsage || !strings.Contains(errs, `--without: "meteors" is not a fault family`) {

@@ -97,7 +97,8 @@ func fillDisk(t *testing.T, p *localCluster, value string) (keys []string) {
 				if refusedForDisk(err) {
 					return
 				}
-				if mu.Lock(); err == nil {
+				mu.Lock()
+				if err == nil {
 					keys = append(keys, key)
 				}
 				mu.Unlock()
@@ -115,7 +116,8 @@ func crowdDisk(t *testing.T, p *localCluster, i int) string {
 	for block := make([]byte, 64<<10); err == nil; {
 		_, err = f.Write(block)
 	}
-	if f.Close(); !errors.Is(err, syscall.ENOSPC) {
+	f.Close()
+	if !errors.Is(err, syscall.ENOSPC) {
 		t.Fatal(err)
 	}
 	return f.Name()

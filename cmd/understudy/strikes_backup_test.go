@@ -53,7 +53,8 @@ func (b *bank) checkBackup(ctx context.Context, backup bankBackup) {
 	}
 	then := &bank{t: b.t, name: b.name + " in " + filepath.Base(backup.file), outcomes: map[string]error{}, unsure: queuedJobs}
 	for line, err := range b.outcomes {
-		if then.outcomes[line] = err; err == nil && !slices.Contains(backup.acknowledged, line) {
+		then.outcomes[line] = err
+		if err == nil && !slices.Contains(backup.acknowledged, line) {
 			then.outcomes[line] = errReply // it may or may not be in the backup
 		}
 	}

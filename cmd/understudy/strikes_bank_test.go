@@ -75,7 +75,8 @@ func (b *bank) insist(ctx context.Context, addresses []string, commands ...[]str
 		if err == nil {
 			return replies[len(replies)-1]
 		}
-		if sleep(ctx, 50*time.Millisecond); ctx.Err() != nil {
+		sleep(ctx, 50*time.Millisecond)
+		if ctx.Err() != nil {
 			b.t.Fatalf("%s: %.60q: %v", b.name, commands, err)
 		}
 	}
@@ -204,7 +205,8 @@ func (b *bank) checkLedger(balances, ledger []string) (acknowledged int) {
 		if err != nil {
 			continue
 		}
-		if acknowledged++; !written[line] {
+		acknowledged++
+		if !written[line] {
 			b.t.Errorf("%s: the acknowledged transfer %q is lost", b.name, line)
 		}
 	}

@@ -64,7 +64,8 @@ func (w *sessionWork) work(ctx context.Context, number int) {
 		key := chance.IntN(countersOfRound)
 		name, atLeast := w.counter(key), int64(0)
 		op := kv.Op{Kind: kv.Get, Key: []byte(name)}
-		switch before := w.acknowledged[key].Load(); chance.IntN(20) {
+		before := w.acknowledged[key].Load()
+		switch chance.IntN(20) {
 		case 0:
 			config.After = session.Token()
 			session = w.client.Session(config)
@@ -88,7 +89,8 @@ func (w *sessionWork) work(ctx context.Context, number int) {
 			w.calls[number] = append(w.calls[number], counted{key, results[0].Number, true})
 		default:
 			value, _ := strconv.ParseInt(string(results[0].Value), 10, 64) // an absent counter is zero
-			if w.reads.Add(1); value < atLeast {
+			w.reads.Add(1)
+			if value < atLeast {
 				w.t.Errorf("seed %d: despite Sync or MaxStaleness, session %d read %d from %s after %d was acknowledged", w.seed, number, value, name, atLeast)
 			}
 			w.calls[number] = append(w.calls[number], counted{key, value, false})

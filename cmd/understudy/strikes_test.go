@@ -430,7 +430,8 @@ func (r *round) redisUser(node int) user {
 			if c, err = bench.Dial(ctx, r.Redis[node%len(r.Redis)], nil); err != nil {
 				c = nil
 				node++
-				if sleep(ctx, 10*time.Millisecond); ctx.Err() != nil {
+				sleep(ctx, 10*time.Millisecond)
+				if ctx.Err() != nil {
 					return kv.Result{}, errNothing
 				}
 			}

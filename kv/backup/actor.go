@@ -151,7 +151,8 @@ func (a *Actor) askForMap() {
 
 // tick repeats the requests that are overdue, and polls the logs.
 func (a *Actor) tick() {
-	if a.cancelTick = a.ctx.After(tickInterval, tick{}); len(a.parts) == 0 {
+	a.cancelTick = a.ctx.After(tickInterval, tick{})
+	if len(a.parts) == 0 {
 		a.askForMap()
 	}
 	copied := 0
@@ -184,7 +185,7 @@ func (a *Actor) describeStall() string {
 	const shown = 8
 	var late []int
 	for _, p := range a.parts {
-		if p.stage == unconfirmedStage || p.stage == copyingStage || a.cut != 0 && p.stage != completeStage {
+		if p.stage == unconfirmedStage || p.stage == copyingStage || (a.cut != 0 && p.stage != completeStage) {
 			late = append(late, p.number)
 		}
 	}
@@ -210,7 +211,7 @@ func (a *Actor) tryNext(p *part) {
 func (a *Actor) follow(p *part, leader raft.ID) bool {
 	const distrust = 2 * time.Second
 	since, silent := a.silent[actors.NodeID(leader)]
-	if leader == raft.None || silent && a.now < since+distrust {
+	if leader == raft.None || (silent && a.now < since+distrust) {
 		return false
 	}
 	p.target = actors.NodeID(leader)
@@ -319,7 +320,8 @@ func (a *Actor) beginOthers() {
 		if p.stage == confirmedStage && a.mayBegin(p) {
 			a.ask(p)
 		}
-		if all = all && p.stage == copiedStage; len(a.copying) == maxCopying {
+		all = all && p.stage == copiedStage
+		if len(a.copying) == maxCopying {
 			return
 		}
 	}

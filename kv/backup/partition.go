@@ -120,7 +120,8 @@ func (a *Actor) beginFetch(p *part, from actors.NodeID, page message.LogPage) {
 func (a *Actor) requestPieces(f *fetch, from int) {
 	f.asked, f.retryAt = min(f.next+fetchWindow, max(f.pieces, 1)), a.now+answerTimeout
 	for q := f.request; from < f.asked; from++ {
-		if q.Number = from; f.early[from] == nil {
+		q.Number = from
+		if f.early[from] == nil {
 			a.ctx.Send(actors.Ref{Node: f.node, Name: snapshot.Name}, q)
 		}
 	}
@@ -143,7 +144,8 @@ func (a *Actor) receivePiece(p *part, from actors.NodeID, m snapshot.Piece) {
 	if f == nil || from != f.node || m.Index != f.request.Index || m.Term != f.request.Term {
 		return
 	}
-	switch f.heardAt = a.now; {
+	f.heardAt = a.now
+	switch {
 	case m.Answer == snapshot.Gone:
 		a.outrun(p)
 		return

@@ -123,7 +123,8 @@ func writeCut(ctx context.Context, cut Cut, began time.Time, spool io.ReaderAt, 
 				result.Expiring++
 			}
 			if result.Keys++; result.Keys%keysPerCheck == 0 {
-				if progress(Progress{true, partition, result.Partitions, file.bytes}); w.Err() != nil || ctx.Err() != nil {
+				progress(Progress{true, partition, result.Partitions, file.bytes})
+				if w.Err() != nil || ctx.Err() != nil {
 					break
 				}
 			}

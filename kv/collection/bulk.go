@@ -62,7 +62,8 @@ func (p Pacer) Without(z *SortedSet, from, to int) *SortedSet {
 		return z.Clone()
 	}
 	rest := &SortedSet{tree: z.clone()}
-	if rest.tree.RemoveRange(from, to); !rest.needsIndex() {
+	rest.tree.RemoveRange(from, to)
+	if !rest.needsIndex() {
 		return rest
 	}
 	byScore := func(name, value string) element { return element{key: scoreKey(Score(value)), name: name} }

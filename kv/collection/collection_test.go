@@ -176,12 +176,13 @@ func (v *version) change(t *testing.T, r *rand.Rand, padding int) {
 			expect(t, "Score", scoreValue(score), old)
 		}
 		score := []float64{0, math.Copysign(0, -1), math.Inf(1), math.Inf(-1), r.NormFloat64(), r.NormFloat64()}[r.IntN(6)]
-		if p.value = scoreValue(score); score == 0 {
+		p.value = scoreValue(score)
+		if score == 0 {
 			p.value = scoreValue(0)
 		}
 		expect(t, "Set", c.Set(name, score), i < 0)
 		v.m = v.m.with(p, byScore)
-		expect(t, "Search", v.m[c.Search(func(m string, s float64) bool { return s > score || s == score && m >= p.name })], p)
+		expect(t, "Search", v.m[c.Search(func(m string, s float64) bool { return s > score || (s == score && m >= p.name) })], p)
 	}
 }
 
@@ -303,7 +304,7 @@ func TestScan(t *testing.T) {
 		}
 	}
 	for i := range names {
-		if n := seen[string(nameOf(i))]; n > 1 || n == 0 && i%2 == 0 {
+		if n := seen[string(nameOf(i))]; n > 1 || (n == 0 && i%2 == 0) {
 			t.Fatalf("name %d was visited %d times", i, n)
 		}
 	}
@@ -314,7 +315,8 @@ func TestSortedSetIndex(t *testing.T) {
 	r, v := rand.New(rand.NewPCG(1, 2)), &version{c: new(SortedSet)}
 	for range 3000 {
 		before := &version{clone(v.c), slices.Clone(v.m)}
-		if v.change(t, r, 40); len(v.m) > 30 {
+		v.change(t, r, 40)
+		if len(v.m) > 30 {
 			v.removeRange(10, 20)
 		}
 		checkShape(t, v.c)
@@ -427,7 +429,8 @@ func (n node) check(t *testing.T) (height int) {
 	height = n.children[0].check(t)
 	for i, right := range n.children[1:] {
 		expect(t, "height", right.check(t), height)
-		if left := n.children[i]; height == 1 {
+		left := n.children[i]
+		if height == 1 {
 			expect(t, "two pages fit into one", fitsPage(left.count+right.count, left.bytes+right.bytes), false)
 		} else {
 			expect(t, "two branches fit into one", len(left.children)+len(right.children) <= maxChildren, false)

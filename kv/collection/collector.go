@@ -70,7 +70,8 @@ func (c *Collector) Distinct() bool {
 		return a.compare(b)
 	})
 	for i := 1; i < len(c.elements); i++ {
-		if c.pace.step(); c.elements[i-1].compare(c.elements[i]) == 0 {
+		c.pace.step()
+		if c.elements[i-1].compare(c.elements[i]) == 0 {
 			return false
 		}
 	}

@@ -31,7 +31,8 @@ func (h *Hash) Bytes() int {
 
 // Freeze implements [Collection].
 func (h *Hash) Freeze() {
-	if h.table.Freeze(); h.deadlines != nil {
+	h.table.Freeze()
+	if h.deadlines != nil {
 		h.deadlines.byName.Freeze()
 		h.deadlines.byTime.Freeze()
 	}
@@ -57,7 +58,7 @@ func (h *Hash) Set(field, value []byte) (added bool) {
 // Update is Set, but a field that is present keeps its deadline.
 func (h *Hash) Update(field, value []byte) (added bool) {
 	_, found := h.put(hashOf(field), field, value)
-	return !found || h.deadlines.hides(field) && h.removeDeadline(field)
+	return !found || (h.deadlines.hides(field) && h.removeDeadline(field))
 }
 
 // Delete removes a field and reports whether there was one.
@@ -161,7 +162,7 @@ func (t *tree) find(key uint64, name []byte) (position int, value string, found 
 		// The last child that does not begin after the element.
 		i := sort.Search(len(n.children)-1, func(i int) bool {
 			next := &n.children[i+1]
-			return next.key > key || next.key == key && next.page.first().name > string(name)
+			return next.key > key || (next.key == key && next.page.first().name > string(name))
 		})
 		for j := range i {
 			position += n.children[j].count
@@ -174,7 +175,7 @@ func (t *tree) find(key uint64, name []byte) (position int, value string, found 
 		if e.key == key && e.name == string(name) {
 			return position, e.value, true
 		}
-		if e.key > key || e.key == key && e.name > string(name) {
+		if e.key > key || (e.key == key && e.name > string(name)) {
 			break
 		}
 	}

@@ -56,7 +56,7 @@ func (d *deadlines) hides(field []byte) bool {
 //
 // Bytes counts hidden fields, and so do the methods that work by position. Call those on [Pacer.Unexpired].
 func (h *Hash) AsOf(now int64) *Hash {
-	if d := h.deadlines; d == nil || d.now == 0 && h.FirstDeadline() >= now {
+	if d := h.deadlines; d == nil || (d.now == 0 && h.FirstDeadline() >= now) {
 		return h
 	}
 	view := *h.deadlines
@@ -111,7 +111,8 @@ func (h *Hash) Deadline(field []byte) int64 { return h.deadlines.of(field) }
 // SetDeadline changes the deadline of a field that is present. Zero removes the deadline. Any other must not be
 // before the time of a view.
 func (h *Hash) SetDeadline(field []byte, at int64) {
-	if h.removeDeadline(field); at == 0 {
+	h.removeDeadline(field)
+	if at == 0 {
 		return
 	}
 	if h.deadlines == nil {
@@ -132,7 +133,8 @@ func (h *Hash) removeDeadline(field []byte) (hidden bool) {
 		return false
 	}
 	at := decodeNumber(value)
-	if d.byTime.remove(uint64(at), field); d.byTime.Len() == 0 {
+	d.byTime.remove(uint64(at), field)
+	if d.byTime.Len() == 0 {
 		h.deadlines = nil
 	}
 	if at < d.now {
@@ -153,7 +155,8 @@ func (h *Hash) WithoutExpired(limit int) *Hash {
 		d.byName.Delete(field)
 	}
 	d.expired -= n
-	if d.byTime.RemoveRange(0, n); d.byTime.Len() == 0 {
+	d.byTime.RemoveRange(0, n)
+	if d.byTime.Len() == 0 {
 		rest.deadlines = nil
 	}
 	return rest
@@ -187,7 +190,8 @@ func (p Pacer) Unexpired(view *Hash) *Hash {
 	}
 	var b builder
 	view.root.ascend(0, func(e element) bool {
-		if p.steps(lookupCost); !view.deadlines.hides([]byte(e.name)) {
+		p.steps(lookupCost)
+		if !view.deadlines.hides([]byte(e.name)) {
 			b.add(e)
 		}
 		return true

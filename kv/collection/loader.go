@@ -47,7 +47,7 @@ func (l *Loader) Add(name, value []byte) bool {
 		}
 	}
 	if l.typ != ListType {
-		ok = ok && (l.builder.count == 0 || key > l.key || key == l.key && string(name) > string(l.name))
+		ok = ok && (l.builder.count == 0 || key > l.key || (key == l.key && string(name) > string(l.name)))
 		l.key, l.name = key, append(l.name[:0], name...)
 	}
 	if ok {

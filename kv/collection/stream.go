@@ -21,7 +21,7 @@ func (id StreamID) Compare(other StreamID) int {
 
 // Less reports whether id comes before other.
 func (id StreamID) Less(other StreamID) bool {
-	return id.Time < other.Time || id.Time == other.Time && id.Sequence < other.Sequence
+	return id.Time < other.Time || (id.Time == other.Time && id.Sequence < other.Sequence)
 }
 
 // Next returns the ID after id. It reports false if there is none.
@@ -235,12 +235,14 @@ func (s *Stream) scan(from []byte, prefixBytes int) iter.Seq2[string, string] {
 		var e element
 		for i := s.position(from); i < s.tree.Len(); {
 			for p := s.tree.pageFrom(i); p != ""; {
-				if p = p.next(&e); len(e.name) < prefixBytes || e.name[:prefixBytes] != prefix || !yield(e.name[prefixBytes:], e.value) {
+				p = p.next(&e)
+				if len(e.name) < prefixBytes || e.name[:prefixBytes] != prefix || !yield(e.name[prefixBytes:], e.value) {
 					return
 				}
 			}
 			next, _, found := s.tree.find(0, []byte(e.name))
-			if i = next; found {
+			i = next
+			if found {
 				i++
 			}
 		}
@@ -268,7 +270,8 @@ func (d *decoder) fail() { d.rest, d.failed = "", true }
 func (d *decoder) number() (n uint64) {
 	for i := 0; i < len(d.rest) && i < binary.MaxVarintLen64; i++ {
 		b := d.rest[i]
-		if n |= uint64(b&0x7f) << (7 * i); b < 0x80 {
+		n |= uint64(b&0x7f) << (7 * i)
+		if b < 0x80 {
 			d.rest = d.rest[i+1:]
 			return n
 		}

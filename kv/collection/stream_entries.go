@@ -91,7 +91,8 @@ func (b *block) next(d *decoder) StreamEntry {
 		e.ID.Sequence += b.base.Sequence
 	}
 	size := d.number()
-	if e.values = d.take(size >> 1); size&1 != 0 {
+	e.values = d.take(size >> 1)
+	if size&1 != 0 {
 		own := decoder{rest: e.values}
 		e.names = own.sized()
 		e.values = own.rest
@@ -102,7 +103,8 @@ func (b *block) next(d *decoder) StreamEntry {
 // seek returns how many entries of b come before id, and the encoding of the others.
 func (b *block) seek(id StreamID) (before int, rest string) {
 	for d := (decoder{rest: b.entries}); d.rest != ""; before++ {
-		if rest = d.rest; !b.next(&d).ID.Less(id) {
+		rest = d.rest
+		if !b.next(&d).ID.Less(id) {
 			return before, rest
 		}
 	}
@@ -115,7 +117,7 @@ func checkBlock(base StreamID, value string) (entries int, ok bool) {
 	d, last := decoder{rest: b.entries}, base
 	for ; ok && d.rest != ""; entries++ {
 		e := b.next(&d)
-		ok = (last.Less(e.ID) || entries == 0 && e.ID == base) && e.Len() > 0 && e.Len() == countSized(e.values)
+		ok = (last.Less(e.ID) || (entries == 0 && e.ID == base)) && e.Len() > 0 && e.Len() == countSized(e.values)
 		last = e.ID
 	}
 	return entries, ok && d.done() && entries == b.count && entries > 0 && entries <= MaxBlockEntries
@@ -342,7 +344,8 @@ func (s *Stream) CountAfter(id StreamID, limit int) (n int) {
 	}
 	from, _ := id.Next()
 	for b := range s.blocks(from) {
-		if n += b.count; b.base.Less(from) {
+		n += b.count
+		if b.base.Less(from) {
 			before, _ := b.seek(from)
 			n -= before
 		}
@@ -367,7 +370,8 @@ func (s *Stream) Delete(id StreamID) bool {
 	}
 	b.count, b.entries = b.count-1, b.entries[:len(b.entries)-len(rest)]
 	s.putBlock(i, i+1, b, d.rest)
-	if s.length--; s.header.MaxDeletedID.Less(id) {
+	s.length--
+	if s.header.MaxDeletedID.Less(id) {
 		s.header.MaxDeletedID = id
 	}
 	return true
@@ -401,11 +405,12 @@ func (s *Stream) Trim(t StreamTrim, p Pacer) (removed int) {
 			before, _ := b.seek(t.MinID)
 			n = max(n, before)
 		}
-		if n <= 0 || t.Limit > 0 && removed+b.count > t.Limit || t.WholeBlocks && n < b.count {
+		if n <= 0 || (t.Limit > 0 && removed+b.count > t.Limit) || (t.WholeBlocks && n < b.count) {
 			break
 		}
 		p.step()
-		if removed += n; n < b.count {
+		removed += n
+		if n < b.count {
 			d := decoder{rest: b.entries}
 			for range n {
 				b.next(&d)

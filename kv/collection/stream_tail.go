@@ -37,7 +37,8 @@ func (s *Stream) extendLastBlock(b block, entry string) {
 
 // storeTail moves the tail into the tree. It is called before another block follows the last block.
 func (s *Stream) storeTail() {
-	if end := s.tree.Len(); s.tail.count > 0 {
+	end := s.tree.Len()
+	if s.tail.count > 0 {
 		s.putBlock(end-1, end, s.blockAt(end-1), "")
 	}
 }

@@ -134,7 +134,8 @@ func FuzzLoadStream(f *testing.F) {
 		}
 		loaded, entries := l.End().(*Stream), 0
 		for e := range loaded.Entries(StreamID{}) {
-			if entries++; e.Len() <= 0 {
+			entries++
+			if e.Len() <= 0 {
 				t.Errorf("entry %v has no fields", e.ID)
 			}
 		}

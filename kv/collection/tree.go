@@ -124,7 +124,8 @@ func (n *node) ascend(from int, yield func(element) bool) bool {
 	if n.branch == nil {
 		var e element
 		for p := n.page.skip(from); p != ""; {
-			if p = p.next(&e); !yield(e) {
+			p = p.next(&e)
+			if !yield(e) {
 				return false
 			}
 		}

@@ -51,7 +51,8 @@ func Seal(c Collection) {
 func (t *tree) seal() { t.frozen = true }
 
 func (z *SortedSet) seal() {
-	if z.tree.seal(); z.byName != nil {
+	z.tree.seal()
+	if z.byName != nil {
 		z.byName.seal()
 	}
 }

@@ -194,7 +194,8 @@ func (c *Controller) receiveStatus(ctx actors.Context, from ring.NodeID, s wire.
 	if n == nil || askedAt > c.askedAt || askedAt < n.askedAt {
 		return
 	}
-	if n.status, n.askedAt = s, askedAt; n.serves() && ctx.Now()-askedAt <= freshIntervals*c.config.Interval {
+	n.status, n.askedAt = s, askedAt
+	if n.serves() && ctx.Now()-askedAt <= freshIntervals*c.config.Interval {
 		n.absent, n.absence = false, 0 // even if no round sees this answer
 	}
 	awaited := func(m ring.Member) bool { return c.nodes[m.ID].askedAt != c.askedAt && !c.nodes[m.ID].silent }

@@ -74,7 +74,8 @@ func (w *model) deliver(m actors.Message) {
 		case message.ChangeRequest:
 			w.change(g, m)
 		case message.TransferRequest:
-			if w.transfers++; m.To != w.shy {
+			w.transfers++
+			if m.To != w.shy {
 				g.Leader = m.To
 			}
 		case Waits:
@@ -100,12 +101,14 @@ func (w *model) change(g *raft.Status, q message.ChangeRequest) {
 	c := raft.Configuration{Voters: q.Voters, Epoch: q.Epoch}
 	for _, id := range q.Voters {
 		if !g.Configuration.Votes(id) {
-			if w.copies++; id == w.full {
+			w.copies++
+			if id == w.full {
 				c.Voters, c.Learners, c.Target = g.Configuration.Voters, []raft.ID{id}, q.Voters
 			}
 		}
 	}
-	if g.Configuration = c; !c.Votes(g.Leader) {
+	g.Configuration = c
+	if !c.Votes(g.Leader) {
 		g.Leader = c.Voters[0]
 	}
 }
@@ -178,7 +181,8 @@ func TestJoinsTogetherCopyNothingTwice(t *testing.T) {
 		t.Errorf("%d replicas were copied, and %d had to", w.copies, needed)
 	}
 	epoch, rounds := w.m.Epoch, w.rounds
-	if w.run(time.Minute); w.m.Epoch != epoch || w.rounds-rounds != 6 {
+	w.run(time.Minute)
+	if w.m.Epoch != epoch || w.rounds-rounds != 6 {
 		t.Errorf("a minute without work had %d epochs and %d rounds", w.m.Epoch-epoch, w.rounds-rounds)
 	}
 }
@@ -189,12 +193,14 @@ func TestOthersStandInForFullNode(t *testing.T) {
 	w.command(directory.Command{Kind: directory.Remove, Nodes: []ring.NodeID{5}})
 	w.run(time.Minute)
 	w.wantWait("copying data to node 4")
-	if w.run(Default().MoveTimeout); !w.m.WasRemoved(5) {
+	w.run(Default().MoveTimeout)
+	if !w.m.WasRemoved(5) {
 		t.Errorf("node 5 is still there: %v", w.m.Moves)
 	}
 	w.wantWait("replicas have failed on node 4")
 	w.full = 0
-	if w.run(Default().Backoff); len(w.waits) > 0 {
+	w.run(Default().Backoff)
+	if len(w.waits) > 0 {
 		t.Errorf("when it has room again: %v", w.waits)
 	}
 }
@@ -208,10 +214,12 @@ func TestStoppedReplicaIsReplaced(t *testing.T) {
 			s.Replicas = slices.Insert(others, 0, message.Status{Group: 1, Stopped: "diverged"})
 		}
 	}
-	if w.run(grace); w.copies > 0 {
+	w.run(grace)
+	if w.copies > 0 {
 		t.Error("it was replaced within the grace")
 	}
-	if w.run(10 * grace); w.copies != 1 || w.m.Owns(stopped, 0) || len(w.m.Owners[0]) != 3 {
+	w.run(10 * grace)
+	if w.copies != 1 || w.m.Owns(stopped, 0) || len(w.m.Owners[0]) != 3 {
 		t.Errorf("after %d copies the owners are %v", w.copies, w.m.Owners[0])
 	}
 }
@@ -227,7 +235,8 @@ func TestRestartAfterStoppedReplica(t *testing.T) {
 	}
 	w.run(grace * 3 / 4)
 	restarts = true
-	if w.run(grace * 3 / 4); w.copies > 0 {
+	w.run(grace * 3 / 4)
+	if w.copies > 0 {
 		t.Error("it was replaced within the grace of its node")
 	}
 }
@@ -244,7 +253,8 @@ func TestHealthyReplicaStaysBesideDamagedOne(t *testing.T) {
 		}
 	}
 	w.command(directory.Command{Kind: directory.Drain, Nodes: []ring.NodeID{drained}})
-	if w.run(grace); !slices.Equal(w.m.PartitionsOf(drained), []int{0}) {
+	w.run(grace)
+	if !slices.Equal(w.m.PartitionsOf(drained), []int{0}) {
 		t.Errorf("node %d holds %v", drained, w.m.PartitionsOf(drained))
 	}
 	w.wantWait("cannot drop a healthy replica")
@@ -254,11 +264,13 @@ func TestOldAnswersDoNotCount(t *testing.T) {
 	w := newModel(t, "", "", "", "")
 	old := w.Rand() + uint64(w.controller.askedAt)
 	w.alter = func(s *wire.NodeStatus) {
-		if s.Hearings[3].Silent = true; s.ID == 4 {
+		s.Hearings[3].Silent = true
+		if s.ID == 4 {
 			s.Request = old
 		}
 	}
-	if w.run(grace / 2); !w.m.Members[3].Down {
+	w.run(grace / 2)
+	if !w.m.Members[3].Down {
 		t.Error("node 4 counts as up")
 	}
 }
@@ -266,7 +278,8 @@ func TestOldAnswersDoNotCount(t *testing.T) {
 func TestFailedTransferIsNotRepeatedAtOnce(t *testing.T) {
 	w := newModel(t, "", "", "")
 	w.shy, w.groups[0].Leader = raft.ID(w.m.Owners[0][0]), raft.ID(w.m.Owners[0][1])
-	if w.run(2 * time.Minute); w.transfers != 2 {
+	w.run(2 * time.Minute)
+	if w.transfers != 2 {
 		t.Errorf("%d transfers in two minutes", w.transfers)
 	}
 }
@@ -279,7 +292,8 @@ func TestNoMoveBeginsToNodeThatIsForgotten(t *testing.T) {
 		w.command(directory.Command{Kind: directory.Join, Member: ring.Member{Nonce: 5, Replaces: 4}})
 		up := w.Time + wait
 		w.alter = func(s *wire.NodeStatus) { s.Recovered = s.ID != 5 || w.Time >= up }
-		if w.run(time.Minute); !w.m.WasRemoved(4) {
+		w.run(time.Minute)
+		if !w.m.WasRemoved(4) {
 			t.Errorf("replaced after %v, node 4 stays", wait)
 		}
 	}

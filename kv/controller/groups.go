@@ -34,7 +34,7 @@ func (r *round) group(p int) group {
 		if c.Settled() && s.Raft.Configured <= s.Raft.Commit {
 			g.committedEpoch = max(g.committedEpoch, c.Epoch)
 		}
-		if n := r.nodes[id]; n.Down && !n.serves() || s.Raft.Damaged || r.stoppedForGrace(n, p) {
+		if n := r.nodes[id]; (n.Down && !n.serves()) || s.Raft.Damaged || r.stoppedForGrace(n, p) {
 			g.broken = append(g.broken, id)
 		}
 		if s.Raft.Role == raft.Leader && s.Raft.Vote.Term > g.status.Raft.Vote.Term {

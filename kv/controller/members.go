@@ -99,7 +99,8 @@ func (n *node) noteStopped(now time.Duration) {
 	before := n.stopped
 	n.stopped = map[int]time.Duration{}
 	note := func(s message.Status) {
-		if p := wire.Partition(s.Group); s.Stopped != "" {
+		p := wire.Partition(s.Group)
+		if s.Stopped != "" {
 			n.stopped[p] = now
 			if since, known := before[p]; known {
 				n.stopped[p] = since
@@ -165,7 +166,7 @@ func (r *round) returned(n *node) bool {
 		return false
 	}
 	lostAddress := func(m ring.Member) bool { return m.Replaces == n.ID && m.Address == "" }
-	return n.Address != "" && !slices.ContainsFunc(r.m.Members, lostAddress) || n.uptime >= r.config.Stable
+	return (n.Address != "" && !slices.ContainsFunc(r.m.Members, lostAddress)) || n.uptime >= r.config.Stable
 }
 
 // replacementFailed reports whether a node that was to be replaced is there, and its successor is gone

@@ -31,7 +31,8 @@ func (r *round) moveReplicas() {
 	incoming := map[ring.NodeID]int{}
 	for _, move := range r.m.Moves {
 		g := r.group(move.Partition)
-		if r.continueMove(g, move); g.leader != 0 { // a group that has stopped holds up no other
+		r.continueMove(g, move)
+		if g.leader != 0 { // a group that has stopped holds up no other
 			for _, id := range ring.Without(move.To, g.owners) {
 				incoming[id]++
 			}
@@ -96,7 +97,7 @@ func (r *round) misplaced() (groups []group) {
 func (r *round) target(p int) []ring.NodeID {
 	target, holders := r.goal.OwnersOf(p), r.m.Holders(p)
 	unfit := func(n *node) bool {
-		return r.stoppedForGrace(n, p) || r.now < n.noReplicasUntil && !r.m.Owns(n.ID, p)
+		return r.stoppedForGrace(n, p) || (r.now < n.noReplicasUntil && !r.m.Owns(n.ID, p))
 	}
 	for i, id := range target {
 		if !unfit(r.nodes[id]) {
@@ -110,7 +111,8 @@ func (r *round) target(p int) []ring.NodeID {
 				substitutes = append(substitutes, n)
 			}
 		}
-		if zone := r.nodes[id].Zone; len(substitutes) > 0 {
+		zone := r.nodes[id].Zone
+		if len(substitutes) > 0 {
 			target = slices.Clone(target)
 			target[i] = slices.MinFunc(substitutes, func(a, b *node) int {
 				return cmp.Or(prefer(slices.Contains(holders, a.ID), slices.Contains(holders, b.ID)),

@@ -121,7 +121,7 @@ func (r *round) lacksDiskSpace(p int, id ring.NodeID) bool {
 	if !r.mustMove(p, 1) && !slices.ContainsFunc(ring.Without(r.m.Owners[p], r.target(p)), shortOfSpace) {
 		needed += uint64((1 - rebalanceShare) * float64(min(s.Disk.Room+s.DataBytes(), s.Disk.Capacity)))
 	}
-	return s.Disk.State >= wire.DiskFull || s.Disk.Capacity > 0 && needed > s.Disk.Room
+	return s.Disk.State >= wire.DiskFull || (s.Disk.Capacity > 0 && needed > s.Disk.Room)
 }
 
 // mustMove reports whether a new replica of partition p is worth filling a node to the given share of its

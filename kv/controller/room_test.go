@@ -48,7 +48,8 @@ func TestMovesWaitForRoom(t *testing.T) {
 		{"healing", func(w *model) {
 			weigh := w.alter
 			w.alter = func(s *wire.NodeStatus) {
-				if weigh(s); s.ID == 4 {
+				weigh(s)
+				if s.ID == 4 {
 					*s = wire.NodeStatus{ID: 4, Request: s.Request, Epoch: s.Epoch}
 				}
 			}
@@ -69,7 +70,8 @@ func TestMovesWaitForRoom(t *testing.T) {
 			}
 			w.wantWait("waiting for room on node")
 			limits[c.node] = 40 * size
-			if w.run(grace); len(w.waits) > 0 {
+			w.run(grace)
+			if len(w.waits) > 0 {
 				t.Errorf("with a higher limit: %v", w.waits)
 			}
 		})
@@ -81,7 +83,8 @@ func TestMoveIsCancelledWhenItsPartitionOutgrowsTheNode(t *testing.T) {
 	w.full = 4 // its replicas stay learners
 	w.weigh(&size, map[ring.NodeID]uint64{4: 1000})
 	w.join("")
-	if w.run(10 * time.Second); len(w.m.Moves) == 0 {
+	w.run(10 * time.Second)
+	if len(w.m.Moves) == 0 {
 		t.Fatal("no move has begun")
 	}
 	size = 1000
@@ -113,13 +116,15 @@ func TestMovesWaitForDiskSpace(t *testing.T) {
 	w.weigh(new(uint64(size)), nil)
 	weigh, answers := w.alter, map[ring.NodeID]wire.NodeStatus{}
 	w.alter = func(s *wire.NodeStatus) {
-		if weigh(s); s.ID == 4 {
+		weigh(s)
+		if s.ID == 4 {
 			s.Disk = wire.DiskStatus{Capacity: capacity, Room: capacity - min(capacity, s.DataBytes())}
 		}
 		answers[ring.NodeID(s.ID)] = *s
 	}
 	w.join("")
-	if w.run(grace); len(w.m.PartitionsOf(4)) != 8 {
+	w.run(grace)
+	if len(w.m.PartitionsOf(4)) != 8 {
 		t.Errorf("node 4 holds %v", w.m.PartitionsOf(4))
 	}
 	w.wantWait("waiting for disk space on node 4")
@@ -128,7 +133,8 @@ func TestMovesWaitForDiskSpace(t *testing.T) {
 		t.Errorf("shortages: %+v", list)
 	}
 	capacity *= 4
-	if w.run(grace); len(w.waits) > 0 {
+	w.run(grace)
+	if len(w.waits) > 0 {
 		t.Errorf("with a larger volume: %v", w.waits)
 	}
 }

@@ -27,7 +27,8 @@ func cluster(t testing.TB, n int, commands ...Command) ring.Map {
 	}
 	m, refusal := Apply(ring.Map{}, Command{Kind: Bootstrap, Map: first})
 	for _, c := range commands {
-		if c.Steps.Epoch = m.Epoch; refusal == nil {
+		c.Steps.Epoch = m.Epoch
+		if refusal == nil {
 			m, refusal = Apply(m, c)
 		}
 	}
@@ -158,7 +159,7 @@ func apply(t *testing.T, before ring.Map, c Command) (ring.Map, *Refusal) {
 		t.Error("the old map was changed")
 	}
 	if reply, err := DecodeReply(Reply{Map: m, Refusal: refusal}.AppendTo(nil)); err != nil || !reflect.DeepEqual(reply.Refusal, refusal) ||
-		refusal == nil && !reflect.DeepEqual(reply.Map, m) {
+		(refusal == nil && !reflect.DeepEqual(reply.Map, m)) {
 		t.Errorf("the reply is decoded as %+v, %v", reply, err)
 	}
 	if reflect.DeepEqual(m, before) {

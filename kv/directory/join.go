@@ -17,7 +17,7 @@ func JoinCommand(m ring.Map, self ring.Member) Command {
 	tookPlace := func(earlier ring.Member) bool {
 		return earlier.Address == self.Address && earlier.ID > old.ID && earlier.State != ring.Joining
 	}
-	if m.WasRemoved(self.Replaces) || old.State == ring.Removing && slices.ContainsFunc(m.Members, tookPlace) {
+	if m.WasRemoved(self.Replaces) || (old.State == ring.Removing && slices.ContainsFunc(m.Members, tookPlace)) {
 		self.Replaces = 0
 	}
 	return Command{Kind: Join, Member: self}

@@ -158,7 +158,7 @@ func ReadUsers(outer *field.Reader) (u Users) {
 			u.Version = r.Uint()
 		case 2:
 			user, n := readUser(&r), len(u.List)
-			r.Check(n == 0 || n < maxUsers && u.List[n-1].Name < user.Name)
+			r.Check(n == 0 || (n < maxUsers && u.List[n-1].Name < user.Name))
 			u.List = append(u.List, user)
 		case 3:
 			u.Recent = r.Uints(recentChanges)

@@ -69,7 +69,8 @@ func FuzzUsersDelta(f *testing.F) {
 		users, _ := delta.ApplyTo(base)
 		r := field.NewReader(field.AppendElement(nil, 1, users.AppendTo(nil)))
 		r.Next()
-		if ReadUsers(&r); r.Failed() {
+		ReadUsers(&r)
+		if r.Failed() {
 			t.Errorf("invalid users %#v", users)
 		}
 	})

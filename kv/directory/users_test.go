@@ -32,7 +32,7 @@ func TestUserChanges(t *testing.T) {
 		"too large": {UserChange{ID: 8, Base: 1, Set: []User{{Name: "c", Rules: strings.Repeat("x", MaxUsersBytes)}}}, Rejected, s.Users.List},
 	} {
 		m, users, refusal := ApplyUserChange(s.Map, s.Users, c.change)
-		if (refusal == nil) != (c.code == 0) || refusal != nil && refusal.Code != c.code || !reflect.DeepEqual(users.List, c.want) {
+		if (refusal == nil) != (c.code == 0) || (refusal != nil && refusal.Code != c.code) || !reflect.DeepEqual(users.List, c.want) {
 			t.Errorf("%s: %v, %#v", name, refusal, users.List)
 		}
 		if m.UsersVersion != users.Version || m.Epoch-s.Map.Epoch != users.Version-s.Users.Version {
@@ -47,7 +47,7 @@ func TestALateCopyOfAUserChange(t *testing.T) {
 	for id := range uint64(2 * recentChanges) {
 		s.Map, s.Users, _ = ApplyUserChange(s.Map, s.Users, UserChange{ID: 100 + id, Base: s.Users.Version})
 		_, _, refusal := ApplyUserChange(s.Map, s.Users, UserChange{ID: 7})
-		if forgotten := s.Users.Version > recentChanges; (refusal != nil) != forgotten || forgotten && refusal.Code != Forgotten {
+		if forgotten := s.Users.Version > recentChanges; (refusal != nil) != forgotten || (forgotten && refusal.Code != Forgotten) {
 			t.Fatalf("at version %d: %+v", s.Users.Version, refusal)
 		}
 	}

@@ -37,13 +37,13 @@ func (c *command) isKeyless() bool { return c.is("flushall", "flushdb", "swapdb"
 
 // overwrites reports whether the effect of c is independent of what its keys held before.
 func (c *command) overwrites() bool {
-	return c.is("del", "unlink", "mset", "restore") || c.is("set") && !c.hasOption(3, "keepttl")
+	return c.is("del", "unlink", "mset", "restore") || (c.is("set") && !c.hasOption(3, "keepttl"))
 }
 
 // isFailure reports whether a result shows that c has not had the effect that it had at the source. COPY and MOVE answer
 // zero, not an error, for a key that was left out.
 func (c *command) isFailure(r kv.Result) bool {
-	return r.Code != kv.OK || c.is("copy", "move") && string(r.Value) == ":0\r\n"
+	return r.Code != kv.OK || (c.is("copy", "move") && string(r.Value) == ":0\r\n")
 }
 
 func (c *command) hasOption(from int, option string) bool {
@@ -195,7 +195,7 @@ func translate(db int, args [][]byte) command {
 	}
 	row := redis.Find(args)
 	// With a pattern, SORT is rejected before its destination is known.
-	if row == nil || !row.Accepts(len(args)) || c.is("sort") && (c.hasOption(2, "by") || c.hasOption(2, "get")) {
+	if row == nil || !row.Accepts(len(args)) || (c.is("sort") && (c.hasOption(2, "by") || c.hasOption(2, "get"))) {
 		c.failed = true
 		return c
 	}

@@ -60,10 +60,12 @@ func (t *deadlineTable) set(k dbKey, deadline int64, fields span) {
 		return
 	}
 	d, h := t.dbs[k.db], maphash.String(t.seed, k.name)
-	if delete(d.keys, h); deadline != 0 {
+	delete(d.keys, h)
+	if deadline != 0 {
 		d.keys[h] = deadline
 	}
-	if delete(d.fields, h); fields != (span{}) {
+	delete(d.fields, h)
+	if fields != (span{}) {
 		d.fields[h] = fields
 	}
 }
@@ -77,7 +79,7 @@ func (t *deadlineTable) expiredEarly(c *command, now int64) bool {
 	from, to := t.settled-clockMargin, now+clockMargin
 	for _, k := range c.keys {
 		deadline, fields := t.get(k)
-		if deadline != 0 && from <= deadline && deadline <= to || fields.last != 0 && from <= fields.last && fields.first <= to {
+		if (deadline != 0 && from <= deadline && deadline <= to) || (fields.last != 0 && from <= fields.last && fields.first <= to) {
 			return true
 		}
 	}
@@ -102,7 +104,8 @@ func (t *deadlineTable) isExpiry(c *command, now int64) bool {
 	if len(c.keys) != 1 || !c.is("del", "unlink", "hdel") {
 		return false
 	}
-	if k := c.keys[0]; c.failed { // a key that the cluster cannot hold is left out, however it ends
+	k := c.keys[0]
+	if c.failed { // a key that the cluster cannot hold is left out, however it ends
 		return k.db >= kv.Databases || len(k.name) > kv.MaxKeyBytes
 	}
 	if !c.is("hdel") {
@@ -200,7 +203,8 @@ func (s span) with(deadline int64) span {
 // settle notes that everything the source did before a time has been applied. Whenever the table has doubled, it drops
 // the entries that have lost their meaning.
 func (t *deadlineTable) settle(at int64) {
-	if t.settled = at; t.size() < 2*t.swept+1024 {
+	t.settled = at
+	if t.size() < 2*t.swept+1024 {
 		return
 	}
 	for _, d := range t.dbs {

@@ -290,7 +290,8 @@ func TestSuccessNeedsTheCurrentMaster(t *testing.T) {
 			from.do("SET balance 100")
 			cluster := hookedCluster{to.client, func([]*router.Call) { from.do("INCR balance") }}
 			_, err := importOnce(t, from.source(), cluster, importer.Scan)
-			if requireError(t, err, "received writes during the scan"); !errors.Is(err, importer.ErrInexactScan) {
+			requireError(t, err, "received writes during the scan")
+			if !errors.Is(err, importer.ErrInexactScan) {
 				t.Errorf("got %v", err)
 			}
 		},

@@ -147,7 +147,7 @@ func recognize(start []byte, path string) error {
 }
 
 func beginsWithCommand(b []byte) bool {
-	return bytes.HasPrefix(b, []byte("#TS:")) || len(b) > 1 && b[0] == '*' && '1' <= b[1] && b[1] <= '9'
+	return bytes.HasPrefix(b, []byte("#TS:")) || (len(b) > 1 && b[0] == '*' && '1' <= b[1] && b[1] <= '9')
 }
 
 func explainDirectory(path string) error {

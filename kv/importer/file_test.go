@@ -177,13 +177,15 @@ func TestDamagedAndInterruptedImports(t *testing.T) {
 	flipped[len(data)-20] ^= 1
 	for want, damaged := range map[string][]byte{fmt.Sprint("at offset ", len(half)): half, "checksum": flipped} {
 		report, err := importFrom(t.Context(), onDisk(t, damaged), options)
-		if requireError(t, err, want); report.Started || to.do("DBSIZE") != "0" {
+		requireError(t, err, want)
+		if report.Started || to.do("DBSIZE") != "0" {
 			t.Fatalf("a damaged file was written: %+v", report)
 		}
 	}
 
 	report, err := importFrom(t.Context(), bytes.NewReader(half), options)
-	if requireError(t, err, "ends too early"); !report.Started || report.Written < 2000 || to.do("DBSIZE") != fmt.Sprint(report.Written) {
+	requireError(t, err, "ends too early")
+	if !report.Started || report.Written < 2000 || to.do("DBSIZE") != fmt.Sprint(report.Written) {
 		t.Fatalf("a truncated stream gave %+v, and the cluster has %s keys", report, to.do("DBSIZE"))
 	}
 	_, err = importFrom(t.Context(), onDisk(t, data), options)
@@ -294,7 +296,8 @@ func TestUsers(t *testing.T) {
 		"user a on >secret secret-typo": `the user "a" has an invalid rule at position 3`,
 	} {
 		_, err := importer.ReadUsers(strings.NewReader(file))
-		if requireError(t, err, want); strings.Contains(err.Error(), "secret") {
+		requireError(t, err, want)
+		if strings.Contains(err.Error(), "secret") {
 			t.Errorf("the error reveals a password: %v", err)
 		}
 	}

@@ -127,7 +127,8 @@ func (im *Importer) begin(phase Phase, size int64) {
 func (im *Importer) enter(phase Phase, size int64) {
 	im.mu.Lock()
 	defer im.mu.Unlock()
-	if im.phase, im.size = phase, size; phase == Loading && im.options.Cluster == nil {
+	im.phase, im.size = phase, size
+	if phase == Loading && im.options.Cluster == nil {
 		im.phase = Checking
 	}
 }

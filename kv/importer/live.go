@@ -118,7 +118,8 @@ func (im *Importer) replicate(interrupt context.Context, shards []*shard, once b
 	drain := make(chan struct{})
 	var loaded atomic.Int64
 	afterLastSnapshot := func() {
-		if stopOnInterrupt(); once {
+		stopOnInterrupt()
+		if once {
 			close(drain)
 			return
 		}

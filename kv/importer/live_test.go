@@ -93,7 +93,8 @@ func (l *liveImport) switchOver() importer.Followed {
 	l.t.Helper()
 	l.awaitSnapshot()
 	l.interrupt()
-	if <-l.done; l.err != nil || l.report.Followed == nil || !l.report.Followed.CaughtUp || l.report.Followed.StillWritten {
+	<-l.done
+	if l.err != nil || l.report.Followed == nil || !l.report.Followed.CaughtUp || l.report.Followed.StillWritten {
 		l.t.Fatalf("the import ended with %v and %+v", l.err, l.report.Followed)
 	}
 	return *l.report.Followed
@@ -136,7 +137,8 @@ func TestARejectedCommandCopiesItsKeysAgain(t *testing.T) {
 	l := follow(t, from.source(), to)
 	l.awaitSnapshot()
 	from.db(20).Move(t.Context(), "visitor", 0)
-	if long := strings.Repeat("k", 20_000); from.has("copy") {
+	long := strings.Repeat("k", 20_000)
+	if from.has("copy") {
 		from.do("SET %s value", long)
 		from.do("COPY %s short", long)
 		from.do("DEL %s", long)
@@ -205,7 +207,8 @@ func TestTransactionsStayAtomicAndLateWritesAreReported(t *testing.T) {
 		if got := to.db(0).MGet(t.Context(), "a", "b", "c").Val(); got[0] != got[1] || got[1] != got[2] {
 			t.Fatalf("a part of a transaction is visible: %v", got)
 		}
-		if time.Sleep(5 * time.Millisecond); i == 50 {
+		time.Sleep(5 * time.Millisecond)
+		if i == 50 {
 			l.interrupt()
 		}
 		select {

@@ -28,7 +28,7 @@ func TestParseURL(t *testing.T) {
 		if s.TLS != nil {
 			got += " tls"
 		}
-		if err == nil && got != c.want || err != nil && (!strings.Contains(err.Error(), c.want) || strings.Contains(err.Error(), "secret")) {
+		if (err == nil && got != c.want) || (err != nil && (!strings.Contains(err.Error(), c.want) || strings.Contains(err.Error(), "secret"))) {
 			t.Errorf("%s: got %q and %v, want %q", c.url, got, err, c.want)
 		}
 	}
@@ -69,7 +69,8 @@ func TestTranslations(t *testing.T) {
 	for replicated, want := range translations {
 		var got []string
 		for _, c := range appendTranslated(nil, 0, bytes.Fields([]byte(replicated))) {
-			if got = append(got, string(bytes.Join(c.args, []byte(" ")))); c.failed {
+			got = append(got, string(bytes.Join(c.args, []byte(" "))))
+			if c.failed {
 				got[len(got)-1] += "?"
 			}
 		}

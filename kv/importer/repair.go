@@ -68,7 +68,8 @@ func (f *follower) record(c *command, now int64) {
 	if c.idempotent && !suspect {
 		f.tally.omit(partOfKey+"idempotency records of a stream (XADD IDMP)", c.db, c.args[1])
 	}
-	switch f.deadlines.update(c, now); {
+	f.deadlines.update(c, now)
+	switch {
 	case c.is("swapdb") && c.ops != nil:
 		r.swap(int(c.ops[0].DB), int(c.ops[0].OtherDB))
 	case !suspect && c.overwrites():
@@ -261,7 +262,8 @@ func (f *follower) writeCopies() error {
 		f.deadlines.set(c.dbKey, 0, span{})
 		if c.payload != nil {
 			it := decodeDump(c.dbKey, c.payload, c.deadline)
-			if f.deadlines.set(c.dbKey, c.deadline, fieldDeadlines(it.Value.Collection)); f.tally.admit(it) {
+			f.deadlines.set(c.dbKey, c.deadline, fieldDeadlines(it.Value.Collection))
+			if f.tally.admit(it) {
 				_ = f.writer.writeKey(it) // flush returns the failure
 				continue
 			}
@@ -302,7 +304,8 @@ func (c *control) use(ctx context.Context, do func(*conn) error) (err error) {
 
 // appendDump appends the two commands that read a key.
 func (c *control) appendDump(request []byte, key string) []byte {
-	if request = appendCommand(request, "DUMP", key); c.absolute {
+	request = appendCommand(request, "DUMP", key)
+	if c.absolute {
 		return appendCommand(request, "PEXPIRETIME", key)
 	}
 	return appendCommand(request, "PTTL", key)

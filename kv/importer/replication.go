@@ -217,7 +217,8 @@ func signal(c chan struct{}) {
 func (l *link) receive(ctx context.Context, timeout time.Duration, notify func(string, ...any)) {
 	for {
 		err := l.receiveUntilError(ctx)
-		if l.conn.close(); ctx.Err() == nil && !errors.Is(err, reply.ErrMalformed) {
+		l.conn.close()
+		if ctx.Err() == nil && !errors.Is(err, reply.ErrMalformed) {
 			if !l.detached.Load() {
 				notify("The replication connection to %v broke (%v). Reconnecting.", l.shard.source, err)
 			}
@@ -258,7 +259,8 @@ func (l *link) resume(ctx context.Context) error {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.conn = c; len(answer) > 1 {
+	l.conn = c
+	if len(answer) > 1 {
 		l.history = answer[1]
 	}
 	return nil
@@ -271,7 +273,8 @@ func (l *link) receiveUntilError(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		switch u.end += int64(size); string(args[0]) {
+		u.end += int64(size)
+		switch string(args[0]) {
 		case "multi":
 			inTransaction = true
 		case "exec":

@@ -162,7 +162,8 @@ func (t *tally) omit(what string, db int, name []byte) {
 		o = &Omission{What: what}
 		t.omissions[what] = o
 	}
-	switch o.Count++; {
+	o.Count++
+	switch {
 	case len(o.Names) == maxNames:
 	case db == 0:
 		o.Names = append(o.Names, quote(name))

@@ -120,7 +120,8 @@ func TestTheFilesOfSeveralShards(t *testing.T) {
 	a, b := shard(0, "a"), shard(0, "b")
 	for want, last := range map[string][]byte{`"a" of database 0 is in both file 0 and file 2`: a, "cannot read file 2": shard(0, "c")[:20]} {
 		r, err := importAll(onDisk(t, a), onDisk(t, b), onDisk(t, last))
-		if requireError(t, err, want); r.Started || to.do("DBSIZE") != "0" {
+		requireError(t, err, want)
+		if r.Started || to.do("DBSIZE") != "0" {
 			t.Fatalf("something was written: %+v", r)
 		}
 	}

@@ -282,7 +282,8 @@ func requireSame(t *testing.T, got, want map[string]string) {
 			for same < min(len(g), len(w)) && g[same] == w[same] {
 				same++
 			}
-			if from := max(same-60, 0); differences < 5 {
+			from := max(same-60, 0)
+			if differences < 5 {
 				t.Errorf("%s differs at byte %d:\n got %.200q\nwant %.200q", key, same, g[from:], w[from:])
 			}
 			differences++

@@ -63,7 +63,8 @@ func ParseURL(text, password string) (Source, error) {
 // expected to have a certificate for the name that the user gave.
 func (s Source) at(address string) Source {
 	host, _, _ := net.SplitHostPort(address)
-	if s.Address = address; s.TLS != nil && (net.ParseIP(host) == nil || net.ParseIP(s.TLS.ServerName) != nil) {
+	s.Address = address
+	if s.TLS != nil && (net.ParseIP(host) == nil || net.ParseIP(s.TLS.ServerName) != nil) {
 		s.TLS = s.TLS.Clone()
 		s.TLS.ServerName = host
 	}

@@ -255,7 +255,8 @@ func (s *shard) dial(ctx context.Context) (*conn, error) {
 			continue
 		}
 		nodes, err := clusterNodes(other)
-		if other.close(); err != nil {
+		other.close()
+		if err != nil {
 			continue
 		}
 		master, err := s.masterAmong(nodes)

@@ -30,7 +30,7 @@ func TestRulesAreAcceptedOrNamed(t *testing.T) {
 		"~" + strings.Repeat("secret", 20e3): "exceed the limit",
 	} {
 		_, err := importer.ReadUsers(strings.NewReader("user a " + rules))
-		if want == "" && err != nil || want != "" && (err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "secret")) {
+		if (want == "" && err != nil) || (want != "" && (err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "secret"))) {
 			t.Errorf("%.60s: got %v, want %q", rules, err, want)
 		}
 	}

@@ -29,7 +29,8 @@ func (w *writer) writeKey(it *rdb.Item) error {
 		k.restore(c, it.ExpiresAt)
 	default:
 		// The deadline comes last. Otherwise the key could expire midway, and the remaining pieces would stay for ever.
-		if k.writePieces(it.Value); it.ExpiresAt != 0 {
+		k.writePieces(it.Value)
+		if it.ExpiresAt != 0 {
 			k.do(k.command("pexpireat", decimal(it.ExpiresAt)))
 		}
 	}
@@ -45,7 +46,8 @@ type keyWriter struct {
 
 // next queues an operation after it has made room for it.
 func (k keyWriter) next(op kv.Op) {
-	if op.DB, op.Key = k.db, k.key; k.pace(k.key) == nil {
+	op.DB, op.Key = k.db, k.key
+	if k.pace(k.key) == nil {
 		k.add(op)
 	}
 }

@@ -92,7 +92,7 @@ func (w *writer) endKey(key []byte) error {
 // pace sends what is due after an operation on a key, and waits while the budget is used up.
 func (w *writer) pace(key []byte) error {
 	w.send(w.laneOf(key))
-	for len(w.done) > 0 || w.held > w.budget && w.err == nil {
+	for len(w.done) > 0 || (w.held > w.budget && w.err == nil) {
 		if w.inFlight == 0 {
 			w.sendAll()
 		}
@@ -107,7 +107,7 @@ func (w *writer) laneOf(key []byte) *lane {
 
 // send submits the next batch of an idle lane, unless the batch should grow first.
 func (w *writer) send(l *lane) {
-	if w.err != nil || l.busy || len(l.queue) == 0 || len(l.queue) == 1 && l.queue[0].weight < minBatch && !w.flushing {
+	if w.err != nil || l.busy || len(l.queue) == 0 || (len(l.queue) == 1 && l.queue[0].weight < minBatch && !w.flushing) {
 		return
 	}
 	b := l.queue[0]
@@ -154,7 +154,8 @@ func (w *writer) finish(b *batch) {
 	for keys < len(b.ends) && b.ends[keys] < succeeded {
 		keys++
 	}
-	if w.written.Add(int64(keys)); w.err == nil {
+	w.written.Add(int64(keys))
+	if w.err == nil {
 		w.err = err
 	}
 	w.send(b.lane)

@@ -163,9 +163,9 @@ func (n *Node) hostByMap(ctx actors.Context) {
 	for p := range m.Groups() {
 		holds := slices.Contains(m.Holders(p), ring.NodeID(n.self))
 		if p == ring.Directory {
-			holds = m.Bootstrapped() || holds && n.allUpgraded()
+			holds = m.Bootstrapped() || (holds && n.allUpgraded())
 		}
-		if holds || n.damaged && m.Bootstrapped() {
+		if holds || (n.damaged && m.Bootstrapped()) {
 			n.host(ctx, wire.Group(p))
 		}
 	}

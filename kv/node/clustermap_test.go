@@ -206,7 +206,8 @@ func TestFounderWithEmptyDisk(t *testing.T) {
 		c.world.Crash(1)
 		c.world.Crash(2)
 		c.world.Restart(3)
-		if c.world.Run(10 * time.Second); c.up(3) {
+		c.world.Run(10 * time.Second)
+		if c.up(3) {
 			t.Error("node 3 has started replicas")
 		}
 	})
@@ -242,7 +243,8 @@ func TestLateInitialMemberNeedsWitnesses(t *testing.T) {
 			c.remove(test.removed...)
 			c.world.Run(grace)
 			c.world.Restart(late)
-			if c.world.Run(5 * time.Second); c.up(late) != test.admitted {
+			c.world.Run(5 * time.Second)
+			if c.up(late) != test.admitted {
 				t.Errorf("admitted: %v, want %v", c.up(late), test.admitted)
 			}
 			if !test.admitted {
@@ -276,7 +278,8 @@ func TestWitnessFromNewClusterIsEnough(t *testing.T) {
 	c.world.Restart(3)
 	c.world.Run(5 * time.Second)
 	c.world.Restart(1)
-	if c.world.Run(5 * time.Second); !c.newest.WasRemoved(2) || !c.up(3) {
+	c.world.Run(5 * time.Second)
+	if !c.newest.WasRemoved(2) || !c.up(3) {
 		t.Errorf("node 3 was not admitted; it halted with %q; members: %v", c.halts[3], c.newest.Members)
 	}
 }
@@ -285,7 +288,8 @@ func TestUpgrade(t *testing.T) {
 	t.Run("leads back until the last node", func(t *testing.T) {
 		c := newElastic(t, 3, 3)
 		c.old[1], c.old[2] = true, true
-		if c.reboot(1, 2); len(c.halts) > 0 || c.newest.Bootstrapped() {
+		c.reboot(1, 2)
+		if len(c.halts) > 0 || c.newest.Bootstrapped() {
 			t.Errorf("halts %v at epoch %d", c.halts, c.newest.Epoch)
 		}
 	})
@@ -333,7 +337,8 @@ func TestMapsOfClientsAreIgnored(t *testing.T) {
 	m := c.clusterMap(1)
 	m.Epoch++
 	c.world.Send(me, ask{root(1), m})
-	if c.world.Run(time.Second); c.newest.Epoch == m.Epoch {
+	c.world.Run(time.Second)
+	if c.newest.Epoch == m.Epoch {
 		t.Error("the node has adopted it")
 	}
 }
@@ -344,7 +349,8 @@ func TestMapIsWrittenAfterFailure(t *testing.T) {
 	c.disks[1].FailFile()
 	m := c.command(directory.Command{Kind: directory.Configure, Settings: ring.Settings{Grace: time.Hour}})
 	for _, want := range [][]string{before, {fmt.Sprint("map-", m.Epoch)}} {
-		if c.world.Run(700 * time.Millisecond); !slices.Equal(c.disks[1].Files(), want) {
+		c.world.Run(700 * time.Millisecond)
+		if !slices.Equal(c.disks[1].Files(), want) {
 			t.Errorf("the files are %v, want %v", c.disks[1].Files(), want)
 		}
 	}

@@ -315,7 +315,7 @@ func FuzzDecode(f *testing.F) {
 			t.Fatalf("%#v was decoded but cannot be encoded: %v", m, err)
 		}
 		again, err := codec.Decode(once)
-		if err != nil || !reflect.DeepEqual(again, m) && !bytes.Equal(once, mustAppend(t, again)) {
+		if err != nil || (!reflect.DeepEqual(again, m) && !bytes.Equal(once, mustAppend(t, again))) {
 			t.Fatalf("%#v became %#v, error %v", m, again, err)
 		}
 	})

@@ -36,10 +36,12 @@ func TestGrace(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			c := newElastic(t, 5)
 			back := away(c)
-			if c.world.Run(grace); !c.member(5).Down || c.newest.Held()[5] != c.places.Held()[5] {
+			c.world.Run(grace)
+			if !c.member(5).Down || c.newest.Held()[5] != c.places.Held()[5] {
 				t.Fatalf("at the end of the grace: %+v", c.newest)
 			}
-			if c.world.Run(grace / 2); c.newest.Held()[5] > 0 {
+			c.world.Run(grace / 2)
+			if c.newest.Held()[5] > 0 {
 				t.Fatalf("after the grace: %+v", c.newest)
 			}
 			back()
@@ -75,7 +77,8 @@ func TestOneWitnessIsNotEnough(t *testing.T) {
 	c := newElastic(t, 3)
 	epoch, controller, other := c.newest.Epoch, []actors.NodeID{c.leader(ring.Directory)}, c.besideController()[:1]
 	c.network.Add("cut", network.Cut{From: other, To: controller})
-	if c.world.Run(2 * grace); c.newest.Epoch != epoch {
+	c.world.Run(2 * grace)
+	if c.newest.Epoch != epoch {
 		t.Errorf("%+v", c.newest)
 	}
 }
@@ -109,7 +112,8 @@ func TestLostVolume(t *testing.T) {
 	})
 	t.Run("the volume comes back", func(t *testing.T) {
 		c := lose()
-		if c.world.Run(2 * time.Second); c.member(2).State != ring.Removing {
+		c.world.Run(2 * time.Second)
+		if c.member(2).State != ring.Removing {
 			t.Fatalf("%+v", c.newest)
 		}
 		c.world.Crash(6)
@@ -141,7 +145,8 @@ func TestTargetFails(t *testing.T) {
 	c.join(4)
 	c.world.RunUntil(func() bool { return len(c.newest.Moves) > 0 }, grace)
 	c.world.Crash(4)
-	if c.world.Run(10 * time.Second); len(c.newest.Moves) > 0 || !strings.Contains(c.waits(), "destination node 4 is not up") {
+	c.world.Run(10 * time.Second)
+	if len(c.newest.Moves) > 0 || !strings.Contains(c.waits(), "destination node 4 is not up") {
 		t.Errorf("moves %v, waits %s", c.newest.Moves, c.waits())
 	}
 	c.world.Restart(4)
@@ -152,7 +157,8 @@ func TestReplicationFactors(t *testing.T) {
 	c := newElastic(t, 5)
 	for _, factor := range []int{5, 1, 3} {
 		c.command(directory.Command{Kind: directory.Configure, Settings: ring.Settings{Replicas: factor}})
-		if c.settle(1, 2, 3, 4, 5); len(c.newest.Owners[0]) != factor {
+		c.settle(1, 2, 3, 4, 5)
+		if len(c.newest.Owners[0]) != factor {
 			t.Errorf("factor %d: %v", factor, c.newest.Owners)
 		}
 	}

@@ -222,7 +222,8 @@ func (h *heartbeats) Receive(ctx actors.Context, from actors.Ref, m actors.Messa
 	case capacity:
 		h.setCapacity(ctx, m)
 	case Leave: // an operator who stops a node may be about to restore a snapshot of it
-		if h.runs.revised = true; h.started {
+		h.runs.revised = true
+		if h.started {
 			h.writeRevisions(ctx)
 		}
 	case tick:

@@ -263,7 +263,7 @@ func TestDiskIDsAreDurableBeforeSent(t *testing.T) {
 			return
 		}
 		heartbeats++
-		if !holds(e.Node, b.DiskID) || b.KnownDisk != 0 && !holds(e.Node, b.KnownDisk) {
+		if !holds(e.Node, b.DiskID) || (b.KnownDisk != 0 && !holds(e.Node, b.KnownDisk)) {
 			t.Errorf("node %v sent %v before its ids were durable", e.Node, b)
 		}
 	})

@@ -19,7 +19,7 @@ import (
 
 // introduction returns the encoded runs that this node has recorded, if a member may be waiting for them.
 func (h *heartbeats) introduction(m *member) string {
-	if !m.stranger || m.hearing.Silent && m.run != 0 || h.cluster.Level < kv.LargeLevel {
+	if !m.stranger || (m.hearing.Silent && m.run != 0) || h.cluster.Level < kv.LargeLevel {
 		return ""
 	}
 	var record []nodeRuns

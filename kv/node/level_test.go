@@ -52,7 +52,8 @@ func TestNewClusterRaisesLevelBeforeItIsReady(t *testing.T) {
 	}{{1, 1}, {3, 3}, {3, 2}, {5, 3}} {
 		c := newIncomplete(t, size.members, size.started)
 		for s := c.status(1); len(s.Replicas) == 0 || s.Raising; s = c.status(1) {
-			if c.world.Run(10 * time.Millisecond); c.world.Now() > 10*time.Second {
+			c.world.Run(10 * time.Millisecond)
+			if c.world.Now() > 10*time.Second {
 				t.Fatalf("%+v: the level is still being raised", size)
 			}
 		}
@@ -65,7 +66,8 @@ func TestInitialMemberArrivesLate(t *testing.T) {
 	c.world.Run(10 * time.Second)
 	c.old[3] = true
 	c.start(3, c.places)
-	if c.world.Run(10 * time.Second); !c.status(3).Waiting {
+	c.world.Run(10 * time.Second)
+	if !c.status(3).Waiting {
 		t.Fatal("an older release was admitted")
 	}
 	clear(c.old)
@@ -99,7 +101,8 @@ func TestMemberThatHasStartedBlocksLevel(t *testing.T) {
 	c.reboot(1, 2)
 	c.wantLevel(1, kv.FirstLevel)
 	c.world.Restart(3)
-	if c.world.Run(5 * time.Second); len(c.halts) > 0 || !c.up(3) {
+	c.world.Run(5 * time.Second)
+	if len(c.halts) > 0 || !c.up(3) {
 		t.Errorf("the older release cannot return: %v", c.halts)
 	}
 }
@@ -111,7 +114,8 @@ func TestUpgradedClusterWaitsForMemberThatHasNeverStarted(t *testing.T) {
 	c.reboot(1, 2)
 	c.wantLevel(1, kv.FirstLevel)
 	c.old[1] = true
-	if c.reboot(1); len(c.halts) > 0 {
+	c.reboot(1)
+	if len(c.halts) > 0 {
 		t.Errorf("the upgrade cannot be rolled back: %v", c.halts)
 	}
 }

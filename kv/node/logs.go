@@ -47,7 +47,7 @@ func (n *Node) logGrew(ctx actors.Context, m peer.LogSize) {
 	worthwhile := 2*bytes-best.log.Bytes > stateBytes
 	// Logs are held in memory, so under a memory limit they are replaced even where that costs more.
 	crowded := n.config.MaxMemory > 0 && bytes > max(limits.Bytes, n.config.MaxMemory/2)
-	if beyondLimits && worthwhile || crowded {
+	if (beyondLimits && worthwhile) || crowded {
 		best.log.Operations, best.log.Bytes = 0, 0 // until it reports again
 		ctx.Mark(markLogsFull)
 		ctx.Send(best.ref, journal.Compact{Group: best.group})

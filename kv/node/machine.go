@@ -162,7 +162,8 @@ func (m *machine) Peek(key string) (kind uint8, elements int) {
 
 // Observe implements [peer.Awaitable].
 func (m *machine) Observe(f func(key string)) {
-	if m.store.Observe(f); f == nil {
+	m.store.Observe(f)
+	if f == nil {
 		m.store.ObserveAll(nil)
 	} else {
 		m.store.ObserveAll(func() { f(message.AllKeys) })

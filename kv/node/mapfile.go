@@ -141,7 +141,8 @@ func (w *mapWriter) Receive(ctx actors.Context, _ actors.Ref, m actors.Message) 
 	case actors.Started, retryMap:
 		w.begin(ctx)
 	case directory.State:
-		if w.newest = m; w.writing.Map.Epoch == 0 {
+		w.newest = m
+		if w.writing.Map.Epoch == 0 {
 			w.begin(ctx)
 		}
 	case actors.FilesListed:

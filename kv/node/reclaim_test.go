@@ -47,7 +47,8 @@ func TestIdleNodeReleasesLogsAndGarbage(t *testing.T) {
 			keys++
 			write(keys, valueBytes)
 		}
-		if c.world.Run(10 * time.Second); c.status(1).Replicas[0].Raft.Snapshot > before || returned > returnedBefore {
+		c.world.Run(10 * time.Second)
+		if c.status(1).Replicas[0].Raft.Snapshot > before || returned > returnedBefore {
 			t.Errorf("%+v: the node did not wait through a short pause", step)
 		}
 		c.world.Run(time.Minute)

@@ -235,7 +235,7 @@ func (h *heartbeats) acceptRun(ctx actors.Context, m *member, b Heartbeat) bool 
 	case met == sender || m.pending == sender:
 	case m.pending != 0:
 		return false // one note at a time
-	case met == 0 || met == runID(b.PastRun) && b.PastRevision >= h.runs.revisions[met]:
+	case met == 0 || (met == runID(b.PastRun) && b.PastRevision >= h.runs.revisions[met]):
 		m.pending = sender
 		h.writeRuns(ctx, []nodeRuns{h.runs.of(m.id, sender)}, 1)
 	default:

@@ -168,10 +168,10 @@ func TestOutdatedDirectory(t *testing.T) {
 				t.Errorf("node 1 halted with %q, want %q", got, test.refused)
 			}
 			delete(r.halts, 1)
-			if len(r.halts) > 0 || test.refused == "" && !s.up(1) || !s.up(2) || !s.up(3) {
+			if len(r.halts) > 0 || (test.refused == "" && !s.up(1)) || !s.up(2) || !s.up(3) {
 				t.Errorf("not all others are up; halted %v", r.halts)
 			}
-			if leader := s.clusterMap(2).Leaders[0]; leader == 0 || test.refused != "" && leader == 1 {
+			if leader := s.clusterMap(2).Leaders[0]; leader == 0 || (test.refused != "" && leader == 1) {
 				t.Errorf("the leader is %d", leader)
 			}
 		})

@@ -49,7 +49,7 @@ func (n *Node) tickUsers(ctx actors.Context) {
 	u, m := &n.users, n.config.Map
 	if !u.late && ctx.Now()-n.startedAt >= 2*n.config.Raft.ElectionTimeout {
 		u.late = true
-		u.confirmed = u.confirmed || m.UsersVersion == 0 && n.config.Users.Version == 0 && !n.config.UsersDamaged
+		u.confirmed = u.confirmed || (m.UsersVersion == 0 && n.config.Users.Version == 0 && !n.config.UsersDamaged)
 		if !u.confirmed {
 			ctx.Log().Warn("refusing Redis clients until the directory group confirms that this node's users are current")
 		}

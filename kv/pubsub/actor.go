@@ -146,7 +146,8 @@ func (a *Actor) adopt(m wire.ClusterMap) {
 		return
 	}
 	a.clusterMap, a.progress = m, true
-	if n := m.Partitions(); a.messages == nil {
+	n := m.Partitions()
+	if a.messages == nil {
 		a.messages, a.changes, a.shardChannels = make([]cursor, n), make([]cursor, n), make([]int, n)
 		a.tracking.partitions = make([]trackedKeys, n)
 		for p := range n {

@@ -126,7 +126,8 @@ func TestGuessedCursorNeitherSkipsNorReplays(t *testing.T) {
 		s := newScriptedCluster()
 		s.leaderless[1] = true
 		s.subscribe(4 * time.Second)
-		if s.leaderless[1], s.applied[1] = false, 20; early {
+		s.leaderless[1], s.applied[1] = false, 20
+		if early {
 			s.published[1] = 15
 		}
 		s.run(time.Second)
@@ -147,10 +148,12 @@ func TestOnlySilenceOfPartitionZeroClosesSubscribers(t *testing.T) {
 		t.Fatalf("without partition 1, a new subscription got %v and an old one %v", err, s.lost)
 	}
 	s.leaderless[0] = true
-	if s.run(4 * time.Second); s.lost != nil {
+	s.run(4 * time.Second)
+	if s.lost != nil {
 		t.Fatalf("closed after four seconds: %v", s.lost)
 	}
-	if s.run(2 * time.Second); !errors.Is(s.lost, ErrLost) {
+	s.run(2 * time.Second)
+	if !errors.Is(s.lost, ErrLost) {
 		t.Errorf("after six seconds the subscriber got %v", s.lost)
 	}
 }
@@ -161,7 +164,8 @@ func TestActorRestsWithoutSubscribers(t *testing.T) {
 	c.Close()
 	s.run(linger + time.Second)
 	s.sent = 0
-	if s.run(time.Minute); s.sent > 0 || s.actor.ticking {
+	s.run(time.Minute)
+	if s.sent > 0 || s.actor.ticking {
 		t.Errorf("an idle actor sent %d messages; timer set: %t", s.sent, s.actor.ticking)
 	}
 }

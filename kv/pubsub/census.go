@@ -43,7 +43,8 @@ func (a *Actor) beginCensus(ctx actors.Context, c *census) {
 		return
 	}
 	c.add(a.answer(c.request))
-	if a.censuses = append(a.censuses, c); c.Local {
+	a.censuses = append(a.censuses, c)
+	if c.Local {
 		c.sent = true
 		a.finishCensuses()
 		return

@@ -102,7 +102,7 @@ func (a *Actor) maintain(ctx actors.Context, c *cursor, needed bool) {
 			a.giveUpBlocker(ctx, c)
 		}
 	}
-	if a.now-c.usedAt > linger || a.silent(c) && !a.outwaits(c) {
+	if a.now-c.usedAt > linger || (a.silent(c) && !a.outwaits(c)) {
 		a.stop(ctx, c)
 		return
 	}
@@ -111,7 +111,7 @@ func (a *Actor) maintain(ctx actors.Context, c *cursor, needed bool) {
 		c.state = guessed
 	}
 	switch {
-	case c.searching || c.asked && a.now-c.askedAt >= searchAfter:
+	case c.searching || (c.asked && a.now-c.askedAt >= searchAfter):
 		a.askForMap(ctx, mapInterval)
 		a.search(ctx, c)
 	case !c.asked && a.now-c.heardAt >= renewAfter:
@@ -234,7 +234,8 @@ func (a *Actor) receiveBatch(ctx actors.Context, from actors.NodeID, m wire.Feed
 	case c == nil || from != c.leader:
 		return
 	case m.NotLeader:
-		if c.leader = 0; !c.asked { // otherwise at the next tick, or the two could ask each other without pause
+		c.leader = 0
+		if !c.asked { // otherwise at the next tick, or the two could ask each other without pause
 			a.search(ctx, c)
 		}
 		c.searching = true
@@ -270,7 +271,8 @@ func (a *Actor) receiveChanges(ctx actors.Context, c *cursor, m wire.FeedBatch, 
 	if !a.recent.note(m.Events) || m.Gap || !confirmed {
 		c.namedSince = a.recent.now
 	}
-	switch p := c.feed.Partition; {
+	p := c.feed.Partition
+	switch {
 	case m.Gap && !confirmed:
 	case m.Gap:
 		a.tracking.invalidatePartition(p)

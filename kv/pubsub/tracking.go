@@ -115,7 +115,7 @@ func (t *tracking) remove(c *Conn) {
 
 // evict invalidates the least recently read keys of the fullest partitions, until the rest fits.
 func (t *tracking) evict(limit int) {
-	for t.bytes > limit || t.maxKeys > 0 && t.keys > t.maxKeys {
+	for t.bytes > limit || (t.maxKeys > 0 && t.keys > t.maxKeys) {
 		fullest := &t.partitions[0]
 		for i := range t.partitions {
 			if p := &t.partitions[i]; p.order.Len() > fullest.order.Len() {

@@ -45,7 +45,7 @@ func (t *Tracker) Observe(s wire.NodeStatus) (leaders []actors.NodeID) {
 	if !s.Recovered || t.targets == nil { // the node may have restarted
 		*t = Tracker{targets: map[raft.GroupID]target{}, caughtUp: map[raft.GroupID]bool{}}
 	}
-	t.wasReady = t.wasReady || s.CaughtUp && s.Recovered
+	t.wasReady = t.wasReady || (s.CaughtUp && s.Recovered)
 	t.epoch = cmp.Or(t.epoch, s.Epoch)
 	for _, r := range replicas(s) {
 		if t.targets[r.Group].term != r.Raft.Vote.Term {
@@ -233,10 +233,10 @@ func (t *Tracker) awaited(m ring.Map, p int, self ring.NodeID) bool {
 // replica comes or goes by a move, only the replica itself knows whether it votes.
 func CountsOn(m ring.Map, p int, s wire.NodeStatus) bool {
 	self := ring.NodeID(s.ID)
-	if p == ring.Directory && !m.Bootstrapped() || !slices.Contains(m.Holders(p), self) {
+	if (p == ring.Directory && !m.Bootstrapped()) || !slices.Contains(m.Holders(p), self) {
 		return false
 	}
-	if move, moves := m.Move(p); !moves || m.Owns(self, p) && slices.Contains(move.To, self) {
+	if move, moves := m.Move(p); !moves || (m.Owns(self, p) && slices.Contains(move.To, self)) {
 		return true
 	}
 	replica, _ := s.Replica(p)

@@ -40,7 +40,8 @@ func newSurvivor(t *testing.T) string {
 		e := raft.Entry{Index: i, Term: 1, Stamp: raft.Stamp(i), Kind: raft.Command, Data: put.AppendTo(nil)}
 		s := raft.Snapshot{Index: i, Term: 1, Stamp: e.Stamp, Configuration: raft.Configuration{Voters: voters}}
 		entries, snapshots = append(entries, e), append(snapshots, s)
-		if machine.Apply(e); i < 3 {
+		machine.Apply(e)
+		if i < 3 {
 			check(snapshot.WriteFile(d.Files, 1, s, 1, machine.Capture().Next))
 		}
 	}

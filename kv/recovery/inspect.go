@@ -174,7 +174,8 @@ func (s *source) replay(ctx context.Context, p int) (Replica, peer.StateMachine,
 	}
 	for _, e := range log.Entries {
 		continues := r.Logged == r.Readable
-		if r.Logged = (Position{e.Term, e.Index, e.Stamp}); !continues {
+		r.Logged = (Position{e.Term, e.Index, e.Stamp})
+		if !continues {
 			continue
 		}
 		machine.Apply(e)

@@ -99,7 +99,7 @@ func TestOutcomes(t *testing.T) {
 			if got := fmt.Sprintf("%s %v %v %v", p.Outcome, p.Copies, p.Missing, plan.Needed); got != c.want {
 				t.Errorf("got %s, want %s", got, c.want)
 			}
-			if len(m.Moves) > 0 || len(p.Copies) > 0 && !ring.SameNodes(m.FoundersOf(0), p.Copies) {
+			if len(m.Moves) > 0 || (len(p.Copies) > 0 && !ring.SameNodes(m.FoundersOf(0), p.Copies)) {
 				t.Errorf("the new map is %+v", m)
 			}
 		})

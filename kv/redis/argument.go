@@ -15,7 +15,7 @@ func ParseInt[T string | []byte](b T) (n int64, ok bool) {
 		digits, negative = b[1:], true
 	}
 	if len(digits) == 0 || len(digits) > len("9223372036854775808") ||
-		digits[0] == '0' && len(b) > 1 {
+		(digits[0] == '0' && len(b) > 1) {
 		return 0, false
 	}
 	var u uint64

@@ -57,7 +57,7 @@ func (c *call) bitField(encoding, offset []byte) bitField {
 	c.require(len(encoding) > 0, badBitfieldType)
 	width, _ := ParseInt(encoding[1:])
 	signed := encoding[0] == 'i'
-	c.require(width > 0 && (signed && width <= 64 || encoding[0] == 'u' && width < 64), badBitfieldType)
+	c.require(width > 0 && ((signed && width <= 64) || (encoding[0] == 'u' && width < 64)), badBitfieldType)
 	if index, ok := bytes.CutPrefix(offset, []byte("#")); ok {
 		return bitField{c.bitOffset(index, width), width, signed}
 	}
@@ -102,7 +102,8 @@ func (f bitField) set(c *call, n int64) {
 
 // wrap cuts n to the width of the field.
 func (f bitField) wrap(n int64) int64 {
-	if unused := 64 - f.width; f.signed {
+	unused := 64 - f.width
+	if f.signed {
 		return n << unused >> unused
 	}
 	return n & (1<<f.width - 1)
@@ -153,7 +154,7 @@ func bitfield(c *call) {
 			continue
 		}
 		op := fieldOp{action: c.oneOf(o.next(), SyntaxError, "get", "set", "incrby"), overflow: overflow}
-		c.require(len(o) >= 3 || len(o) == 2 && op.action == "get", SyntaxError)
+		c.require(len(o) >= 3 || (len(o) == 2 && op.action == "get"), SyntaxError)
 		op.bitField = c.bitField(o.next(), o.next())
 		if op.action != "get" {
 			op.operand, writes = c.integer(o.next()), true

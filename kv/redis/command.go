@@ -165,7 +165,8 @@ var (
 func fromLevel(level uint64, groups ...[]*Command) []*Command {
 	rows := slices.Concat(groups...)
 	for _, c := range rows {
-		if c.Level = max(c.Level, level); !c.Is(Typed) {
+		c.Level = max(c.Level, level)
+		if !c.Is(Typed) {
 			c.DoLevel = c.Level
 		}
 	}
@@ -228,7 +229,7 @@ func Find(args [][]byte) *Command {
 }
 
 // Accepts reports whether the command can have n arguments.
-func (c *Command) Accepts(n int) bool { return n == c.Arity || c.Arity < 0 && n >= -c.Arity }
+func (c *Command) Accepts(n int) bool { return n == c.Arity || (c.Arity < 0 && n >= -c.Arity) }
 
 // DoLevelFor returns the DoLevel of the command with n arguments.
 func (c *Command) DoLevelFor(n int) uint64 {

@@ -37,7 +37,7 @@ func ParseDatabase(arg []byte) (db uint8, problem string) {
 // database parses the number of a database. Only 0 is valid where there are no others.
 func (c *call) database(arg []byte) uint8 {
 	n := c.between(arg, math.MinInt32, math.MaxInt32)
-	c.require(n == 0 || n > 0 && n < DatabaseCount && c.env.Databases != nil, badDatabase)
+	c.require(n == 0 || (n > 0 && n < DatabaseCount && c.env.Databases != nil), badDatabase)
 	return uint8(n)
 }
 

@@ -72,7 +72,8 @@ func restore(c *call) {
 	if hash, ok := value.Collection.(*collection.Hash); ok {
 		value.Collection = c.withoutExpired(hash)
 	}
-	switch c.chargeUpdate(len(key)); {
+	c.chargeUpdate(len(key))
+	switch {
 	case at != 0 && at <= c.env.Now:
 		c.keys.Delete(key)
 	case value.Collection != nil:

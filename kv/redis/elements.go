@@ -115,7 +115,8 @@ func scanElements[T any, P named[T]](writeValue valueWriter) func(*call) {
 		}
 		start, replies := len(c.out.Buf), 0
 		cursor = found.Scan(cursor, count, func(name, value string) {
-			if c.env.pace(1); !c.matches(pattern, name) {
+			c.env.pace(1)
+			if !c.matches(pattern, name) {
 				return
 			}
 			c.replyElement(name)
@@ -209,7 +210,8 @@ func randomElements[T any, P indexed[T]](option string, writeValue valueWriter) 
 		}
 		for _, i := range positions {
 			c.env.pace(lookupSteps)
-			if name, value := found.At(i); withValues {
+			name, value := found.At(i)
+			if withValues {
 				c.out.Pair()
 				c.replyElement(name)
 				writeValue(c, value)

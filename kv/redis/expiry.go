@@ -83,7 +83,7 @@ func (f timeFormat) expire(c *call) {
 	at, v := f.parse(c, c.args[2], math.MinInt64/f.unit), c.lookup(c.args[1])
 	refused := !v.Present || xx || gt // never is later than every time
 	if v.ExpiresAt != 0 {
-		refused = nx || gt && at <= v.ExpiresAt || lt && at >= v.ExpiresAt
+		refused = nx || (gt && at <= v.ExpiresAt) || (lt && at >= v.ExpiresAt)
 	}
 	if !refused {
 		c.expireAt(c.args[1], at)

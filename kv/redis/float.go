@@ -45,7 +45,7 @@ func (c *call) numeral(text, problem string) numeral {
 
 	// At worst, to round correctly takes time by the square of the binary exponent.
 	_, exp := math.Frexp(value)
-	if n.overflows || value == 0 && !n.isZero() {
+	if n.overflows || (value == 0 && !n.isZero()) {
 		exp = 1024
 	}
 	c.charge(exp * exp / 1024)
@@ -78,7 +78,7 @@ func (c *call) lenientNumeral(arg []byte, problem string) numeral {
 func (c *call) longDouble(text, problem string) *big.Float {
 	c.require(len(text) <= maxLongDoubleBytes, problem)
 	n, f := c.numeral(text, problem), new(big.Float).SetPrec(longDoubleBits)
-	if n.isZero() || math.IsInf(n.value, 0) && !n.overflows {
+	if n.isZero() || (math.IsInf(n.value, 0) && !n.overflows) {
 		return f.SetFloat64(n.value)
 	}
 	// No mantissa is long enough to make up for a larger exponent.

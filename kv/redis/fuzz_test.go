@@ -194,9 +194,11 @@ func (g generator) expand(tokens *[]string) (parts []string) {
 	choices, picks := [][]string{nil}, 1
 	for closed := false; !closed && len(*tokens) > 0; {
 		token, last := (*tokens)[0], &choices[len(choices)-1]
-		switch *tokens = (*tokens)[1:]; token {
+		*tokens = (*tokens)[1:]
+		switch token {
 		case "[", "<":
-			if inner := g.expand(tokens); token == "<" || g.IntN(2) == 0 {
+			inner := g.expand(tokens)
+			if token == "<" || g.IntN(2) == 0 {
 				*last = append(*last, inner...)
 			}
 		case "]", ">":

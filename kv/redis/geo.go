@@ -108,7 +108,7 @@ func geoadd(c *call) {
 	for i, score := range scores {
 		member := o[3*i+2]
 		c.chargeLookup(len(member))
-		if old, found := index.Score(member); found && !nx && old != score || !found && !xx {
+		if old, found := index.Score(member); (found && !nx && old != score) || (!found && !xx) {
 			c.setScore(index, member, score)
 			changed++
 		}

@@ -246,7 +246,8 @@ func (s *geoSearch) sort(c *call, matches []geoMatch) []geoMatch {
 	if order != 0 {
 		c.chargeEach(len(matches), bits.Len(uint(len(matches))))
 		slices.SortFunc(matches, func(a, b geoMatch) int {
-			if c.env.pace(1); a.meters != b.meters {
+			c.env.pace(1)
+			if a.meters != b.meters {
 				return order * cmp.Compare(a.meters, b.meters)
 			}
 			return cmp.Or(cmp.Compare(a.score, b.score), strings.Compare(a.member, b.member))

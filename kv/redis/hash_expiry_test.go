@@ -53,7 +53,8 @@ func (m hashModel) draw(g *rand.Rand, now uint64) (command, want string) {
 		return fmt.Sprint(replies)
 	}
 	fields, before := fmt.Sprintf(" FIELDS %d %s", n, strings.Join(names, " ")), len(hash)
-	switch f, found := hash[names[0]]; g.IntN(14) {
+	f, found := hash[names[0]]
+	switch g.IntN(14) {
 	case 0, 1:
 		for _, name := range names {
 			hash[name] = modelField{value: 1}
@@ -66,7 +67,8 @@ func (m hashModel) draw(g *rand.Rand, now uint64) (command, want string) {
 		names = names[:1]
 		return "HPERSIST " + key + " FIELDS 1 " + names[0], each(func(f *modelField) int {
 			had := f.deadline
-			if f.deadline = 0; had == 0 {
+			f.deadline = 0
+			if had == 0 {
 				return -1
 			}
 			return 1
@@ -143,7 +145,8 @@ func TestFieldsExpireAsInAModel(t *testing.T) {
 			if s, err := loader.Store(); err != nil || s.Digest() != digest || s.MemoryBytes() != memory {
 				t.Fatalf("step %d: the snapshot differs from the store that it was taken of: %v", i, err)
 			}
-			if snapshot, restored = nil, restored+1; g.IntN(4) == 0 {
+			snapshot, restored = nil, restored+1
+			if g.IntN(4) == 0 {
 				r.store = restore(t, r.store, 4096)
 			}
 		}

@@ -61,7 +61,8 @@ func pfadd(c *call) {
 	} else {
 		var s hyperloglog.Sketch
 		c.charge(sketchSteps)
-		if c.mergeSketch(&s, encoded); addAll(s.Add) {
+		c.mergeSketch(&s, encoded)
+		if addAll(s.Add) {
 			c.storeSketch(c.args[1], s.Encode())
 		}
 	}
@@ -113,7 +114,8 @@ func pfdebug(c *call) {
 			c.out.Count(int(rank))
 		}
 	case EqualFold(subcommand, "todense"):
-		if s.MakeDense(); !dense {
+		s.MakeDense()
+		if !dense {
 			c.storeSketch(c.args[2], s.Encode())
 		}
 		c.out.Boolean(!dense)

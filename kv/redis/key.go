@@ -78,7 +78,7 @@ func copyKey(c *call) {
 // copyValue copies from the command's first key to a key of a database, and reports whether it did.
 func (c *call) copyValue(db uint8, to []byte, replace bool) bool {
 	source := c.lookup(c.args[1])
-	if !source.Present || !replace && c.lookupIn(db, to).Present {
+	if !source.Present || (!replace && c.lookupIn(db, to).Present) {
 		return false
 	}
 	c.charge(updateSteps + source.Length/chunkBytes)

@@ -277,7 +277,7 @@ func (s side) search(c *call, list *collection.List, wanted []byte, limit int) i
 		seen := 0
 		for i, element := range s.walk(list) {
 			c.charge(1 + min(len(element), len(wanted))/bytesPerStep)
-			if seen++; element == string(wanted) && !yield(i) || seen == limit {
+			if seen++; (element == string(wanted) && !yield(i)) || seen == limit {
 				return
 			}
 		}

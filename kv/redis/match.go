@@ -64,7 +64,7 @@ func matchSet(pattern []byte, p int, c byte) (ok bool, next int) {
 			high = pattern[p+2]
 			p += 2
 		}
-		found = found || min(low, high) <= c && c <= max(low, high)
+		found = found || (min(low, high) <= c && c <= max(low, high))
 		p++
 	}
 	if p < len(pattern) {

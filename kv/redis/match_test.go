@@ -33,7 +33,7 @@ func matchesPlainly(pattern []byte, key string) bool {
 		return key == ""
 	}
 	if pattern[0] == '*' {
-		return matchesPlainly(pattern[1:], key) || key != "" && matchesPlainly(pattern, key[1:])
+		return matchesPlainly(pattern[1:], key) || (key != "" && matchesPlainly(pattern, key[1:]))
 	}
 	if key == "" {
 		return false

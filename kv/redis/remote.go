@@ -173,7 +173,8 @@ func remoteXread(c *call) {
 		if len(one.Resolved) == 1 {
 			resolved[i] = one.Resolved[0]
 		}
-		if _, entries, _ := reply.First(one.Encoded); !v.Null {
+		_, entries, _ := reply.First(one.Encoded)
+		if !v.Null {
 			c.out.Buf = append(c.out.Buf, entries...)
 			served++
 		}

@@ -85,7 +85,8 @@ func (r *replica) apply(ops ...kv.Op) []kv.Result {
 
 // run runs an operation as a leader does: a read is answered beside the log.
 func (r *replica) run(op kv.Op) kv.Result {
-	if op.RESP3 = r.resp3; op.IsWrite() {
+	op.RESP3 = r.resp3
+	if op.IsWrite() {
 		return r.apply(op)[0]
 	}
 	ops := []kv.Op{op}
@@ -155,7 +156,8 @@ func formatValue(v reply.Value) string {
 	for _, item := range v.Items {
 		items = append(items, formatValue(item))
 	}
-	switch list := strings.Join(items, " "); {
+	list := strings.Join(items, " ")
+	switch {
 	case v.Null && v.Kind == '*':
 		return "nil[]"
 	case v.Null:

@@ -140,7 +140,8 @@ func (operator setOperator) reply(c *call) {
 func (operator setOperator) store(c *call) {
 	result := c.pacer().CollectSet(func(yield func(string) bool) {
 		for member := range operator(c, c.findSets(c.args[2:])) {
-			if c.charge(collectSteps(len(member))); !yield(member) {
+			c.charge(collectSteps(len(member)))
+			if !yield(member) {
 				return
 			}
 		}

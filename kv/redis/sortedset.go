@@ -120,7 +120,7 @@ func parseZadd(c *call) zaddArgs {
 		c.fail(SyntaxError)
 	case a.nx && a.xx:
 		c.fail(zaddNXConflict)
-	case a.gt && a.lt || a.nx && (a.gt || a.lt):
+	case (a.gt && a.lt) || (a.nx && (a.gt || a.lt)):
 		c.fail(zaddGTConflict)
 	case a.incr && len(a.pairs) > 2:
 		c.fail(incrWithSeveralPairs)
@@ -141,14 +141,14 @@ func zadd(c *call) {
 		member := a.pairs[2*i+1]
 		c.chargeLookup(len(member))
 		old, found := z.Score(member)
-		if a.nx && found || a.xx && !found {
+		if (a.nx && found) || (a.xx && !found) {
 			continue
 		}
 		if a.incr && found {
 			scores[i] += old
 			c.require(!math.IsNaN(scores[i]), scoreNotANumber)
 		}
-		allowed = !(found && (a.gt && scores[i] <= old || a.lt && scores[i] >= old))
+		allowed = !(found && ((a.gt && scores[i] <= old) || (a.lt && scores[i] >= old)))
 		if allowed && (!found || scores[i] != old) {
 			c.setScore(z, member, scores[i])
 			changed++
@@ -223,7 +223,8 @@ func (d direction) rank(c *call) {
 func (d direction) take(c *call, key []byte, z *collection.SortedSet, count int) (n int, members iter.Seq[scored]) {
 	const few = 64 // as many members are cheaper to copy than the branches that lead to them
 	taken := window{z, 0, z.Len(), d}.slice(0, min(count, z.Len()))
-	if members = taken.members; taken.len() <= few {
+	members = taken.members
+	if taken.len() <= few {
 		members = slices.Values(slices.Collect(members))
 	} else {
 		z.Freeze()

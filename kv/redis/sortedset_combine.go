@@ -54,7 +54,8 @@ func (op operator) reply(c *call) {
 		members = field.Push(members, m, c.env.Pace)
 	}
 	slices.SortFunc(members, func(a, b scored) int {
-		if c.env.pace(1); a.score != b.score {
+		c.env.pace(1)
+		if a.score != b.score {
 			return cmp.Compare(a.score, b.score)
 		}
 		return strings.Compare(a.member, b.member)
@@ -125,7 +126,7 @@ func (c *call) aggregate(arg []byte) func(a, b float64) float64 {
 	}
 	highest := c.either(arg, "min", "max")
 	return func(a, b float64) float64 {
-		if highest && b > a || !highest && b < a {
+		if (highest && b > a) || (!highest && b < a) {
 			return b
 		}
 		return a

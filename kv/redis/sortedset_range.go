@@ -72,7 +72,8 @@ func (c *call) newSortedSet(parts ...iter.Seq[scored]) *collection.SortedSet {
 	return c.pacer().CollectSortedSet(func(yield func(string, float64) bool) {
 		for _, members := range parts {
 			for m := range members {
-				if c.charge(2 * collectSteps(len(m.member))); !yield(m.member, m.score) {
+				c.charge(2 * collectSteps(len(m.member)))
+				if !yield(m.member, m.score) {
 					return
 				}
 			}
@@ -194,7 +195,7 @@ func (c *call) scoreBound(arg []byte, upper bool) bound {
 	end := c.lenientFloat(arg, badScoreBound)
 	return func(_ string, score float64) bool {
 		c.charge(lookupSteps)
-		return score > end || score == end && excluded == upper
+		return score > end || (score == end && excluded == upper)
 	}
 }
 
@@ -210,7 +211,7 @@ func (c *call) lexBound(arg []byte, upper bool) bound {
 	end, excluded := arg[1:], arg[0] == '('
 	return func(member string, _ float64) bool {
 		c.chargeLookup(min(len(member), len(end)))
-		return member > string(end) || member == string(end) && excluded == upper
+		return member > string(end) || (member == string(end) && excluded == upper)
 	}
 }
 

@@ -215,7 +215,8 @@ func (c *call) takeTrimOption(o *options, t *trimOptions) bool {
 	switch {
 	case byLength || o.take("minid", 1):
 		c.require(!t.hasStrategy, twoTrimStrategies)
-		if t.hasStrategy, t.WholeBlocks = true, o.take("~", 1); !t.WholeBlocks {
+		t.hasStrategy, t.WholeBlocks = true, o.take("~", 1)
+		if !t.WholeBlocks {
 			o.take("=", 1)
 		}
 		if byLength {
@@ -329,7 +330,8 @@ func xadd(c *call) {
 	id, size := c.resolve(want, s.Header().LastID), collection.StreamEntryBytes(o)
 	c.require(size <= maxEntryBytes, entryTooLarge)
 	c.charge(rewriteSteps + 2*size/bytesPerStep)
-	if s.Add(id, o); t.hasStrategy {
+	s.Add(id, o)
+	if t.hasStrategy {
 		c.trim(s, t)
 	}
 	c.keys.SetCollection(c.args[1], s)
@@ -341,7 +343,8 @@ func xdel(c *call) {
 	if s := c.findStream(c.args[1]); s != nil {
 		s = collection.Edit(s, c.env.Undo)
 		for _, id := range c.streamIDs(c.args[2:]) {
-			if c.charge(seekSteps + rewriteSteps); s.Delete(id) {
+			c.charge(seekSteps + rewriteSteps)
+			if s.Delete(id) {
 				deleted++
 			}
 		}
@@ -372,7 +375,8 @@ func xsetid(c *call) {
 	h := s.Header()
 	c.require(!id.Less(h.MaxDeletedID), belowDeletedID)
 	c.require(!id.Less(s.Last().ID), belowLastEntry)
-	if h.LastID = id; added >= 0 {
+	h.LastID = id
+	if added >= 0 {
 		c.require(added >= int64(s.Length()), belowStreamLength)
 		h.Added = added
 	}

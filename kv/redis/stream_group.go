@@ -45,7 +45,8 @@ const (
 
 // findGroup returns a group of a stream that may be nil.
 func (c *call) findGroup(s *stream, name []byte) (g collection.Group, found bool) {
-	if c.charge(pendingSteps); s == nil || len(name) > maxGroupNameBytes {
+	c.charge(pendingSteps)
+	if s == nil || len(name) > maxGroupNameBytes {
 		return g, false
 	}
 	c.charge(len(name) / bytesPerStep)
@@ -112,7 +113,8 @@ func (c *call) groupOptions(mayCreate bool) (create bool, read int64) {
 // editGroups returns the successor of the stream of an XGROUP subcommand.
 func (c *call) editGroups(create bool) *stream {
 	s := c.findStream(c.args[2])
-	if c.charge(updateSteps); s == nil {
+	c.charge(updateSteps)
+	if s == nil {
 		c.require(create, groupWithoutKey)
 		return new(stream)
 	}
@@ -140,7 +142,8 @@ func xgroupSetID(c *call) {
 	s := c.editGroups(false)
 	g := c.namedGroup(s)
 	c.requireSubcommandSyntax(len(c.args) <= 7)
-	if g.LastID, g.Read = s.Header().LastID, read; string(c.args[4]) != "$" {
+	g.LastID, g.Read = s.Header().LastID, read
+	if string(c.args[4]) != "$" {
 		g.LastID = c.streamPosition(c.args[4], 0)
 	}
 	s.SetGroup(g)
@@ -187,7 +190,8 @@ func xack(c *call) {
 	if g, found := c.findGroup(s, c.args[2]); found {
 		s = collection.Edit(s, c.env.Undo)
 		for _, id := range c.streamIDs(c.args[3:]) {
-			if c.charge(ownSteps); s.DeletePending(g, id) {
+			c.charge(ownSteps)
+			if s.DeletePending(g, id) {
 				acknowledged++
 			}
 		}
@@ -213,7 +217,8 @@ func (c *call) member(key []byte, s *stream, g collection.Group, name []byte) *m
 	c.charge(2*updateSteps + 2*(len(g.Name)+len(name))/bytesPerStep)
 	m := &member{call: c, key: key, stream: collection.Edit(s, c.env.Undo), group: g}
 	consumer, found := c.findConsumer(m.stream, g, name)
-	if m.consumer = consumer; !found {
+	m.consumer = consumer
+	if !found {
 		m.consumer.ActiveAt = -1
 		m.stream.SetConsumer(g, &m.consumer)
 	}
@@ -254,13 +259,15 @@ func (m *member) entryOrDrop(id streamID) (e collection.StreamEntry, found bool)
 
 // take makes a pending entry the member's, and replies with it.
 func (m *member) take(how claim, p collection.PendingEntry, e collection.StreamEntry) {
-	if p.DeliveredAt = how.deliveredAt; how.deliveries >= 0 {
+	p.DeliveredAt = how.deliveredAt
+	if how.deliveries >= 0 {
 		p.Deliveries = how.deliveries
 	} else if !how.justID {
 		p.Deliveries++
 	}
 	m.own(p)
-	if m.consumer.ActiveAt = m.env.Now; how.justID {
+	m.consumer.ActiveAt = m.env.Now
+	if how.justID {
 		m.replyID(p.ID)
 	} else {
 		m.replyEntry(e)
@@ -288,7 +295,8 @@ func xclaim(c *call) {
 	o, force := options(c.args[5:]), false
 	for ; len(o) > 0; o.next() {
 		id, ok := parseStreamID(o[0], 0)
-		if c.charge(2); !ok {
+		c.charge(2)
+		if !ok {
 			break
 		}
 		ids = append(ids, id)
@@ -331,7 +339,7 @@ func (m *member) claimEach(ids []streamID, how claim, force bool) (claimed int) 
 		if !pending {
 			p.Deliveries = 1
 		}
-		if exists && (pending && m.idle(p.DeliveredAt) >= how.minIdle || !pending && force) {
+		if exists && ((pending && m.idle(p.DeliveredAt) >= how.minIdle) || (!pending && force)) {
 			m.take(how, p, e)
 			claimed++
 		}
@@ -404,7 +412,8 @@ func xpending(c *call) {
 	}
 	c.replyArray(func() (n int) {
 		for p := range entries {
-			if c.charge(pendingSteps); n == count || to.Less(p.ID) {
+			c.charge(pendingSteps)
+			if n == count || to.Less(p.ID) {
 				break
 			}
 			if idle := c.idle(p.DeliveredAt); idle >= minIdle {
@@ -423,7 +432,8 @@ func xpending(c *call) {
 func (c *call) replyPendingSummary(s *stream, g collection.Group) {
 	c.charge(4 * pendingSteps)
 	c.out.Array(4)
-	if c.out.Count(s.PendingCount(g)); s.PendingCount(g) == 0 {
+	c.out.Count(s.PendingCount(g))
+	if s.PendingCount(g) == 0 {
 		c.out.Null()
 		c.out.Null()
 		c.out.NullArray()

@@ -97,7 +97,8 @@ func (c *call) replyNumberField(name string, n int64) {
 
 // replyOptionalField writes null for a number that is not known.
 func (c *call) replyOptionalField(name string, n int64, known bool) {
-	if c.out.Label(name); known {
+	c.out.Label(name)
+	if known {
 		c.out.Integer(n)
 	} else {
 		c.out.Null()
@@ -165,7 +166,8 @@ func xinfoStream(c *call) {
 	}
 	c.requireSubcommandSyntax(len(o) == 0)
 	p := c.progressOf(s)
-	if c.charge(seekSteps + 4*pendingSteps); full {
+	c.charge(seekSteps + 4*pendingSteps)
+	if full {
 		c.out.Map(9)
 	} else {
 		c.out.Map(10)
@@ -194,7 +196,8 @@ func xinfoStream(c *call) {
 }
 
 func (c *call) replyEntryField(name string, e collection.StreamEntry) {
-	if c.out.Label(name); e.ID == (streamID{}) {
+	c.out.Label(name)
+	if e.ID == (streamID{}) {
 		c.out.Null()
 	} else {
 		c.replyEntry(e)
@@ -209,7 +212,8 @@ func (c *call) replyFullGroup(s *stream, p progress, g collection.Group, count i
 		left := min(total, count)
 		c.out.Array(left)
 		for e := range entries {
-			if c.charge(pendingSteps); withOwner {
+			c.charge(pendingSteps)
+			if withOwner {
 				c.out.Array(4)
 				c.replyID(e.ID)
 				c.replyElement(s.Owner(g, e))

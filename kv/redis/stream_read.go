@@ -80,7 +80,8 @@ func (c *call) streamRead() (r streamRead) {
 	}
 	c.require(len(o)%2 == 0, unbalanced)
 	c.require(hasGroup == r.grouped, missingGroupOption)
-	if r.keys, r.ids = o[:len(o)/2], o[len(o)/2:]; r.count == 0 {
+	r.keys, r.ids = o[:len(o)/2], o[len(o)/2:]
+	if r.count == 0 {
 		r.count = math.MaxInt
 	}
 	return r
@@ -106,11 +107,13 @@ func (c *call) start(r *streamRead, key, id []byte) streamID {
 	}
 	switch string(id) {
 	case "$":
-		if c.require(!r.grouped, lastIDWithGroup); s != nil {
+		c.require(!r.grouped, lastIDWithGroup)
+		if s != nil {
 			return s.Header().LastID
 		}
 	case "+":
-		if c.require(!r.grouped, lastEntryWithGroup); s != nil && s.Length() > 0 {
+		c.require(!r.grouped, lastEntryWithGroup)
+		if s != nil && s.Length() > 0 {
 			c.charge(seekSteps)
 			before, _ := s.Last().ID.Previous()
 			return before
@@ -133,7 +136,7 @@ func xread(c *call) {
 	}
 	start, served := len(c.out.Buf), 0
 	for i, key := range r.keys {
-		if r.grouped && c.readGroup(&r, key, after[i]) || !r.grouped && c.readAfter(&r, key, after[i]) {
+		if (r.grouped && c.readGroup(&r, key, after[i])) || (!r.grouped && c.readAfter(&r, key, after[i])) {
 			served++
 		}
 	}
@@ -168,7 +171,8 @@ func (c *call) replyStreamKey(key []byte) {
 // readAfter replies with the entries after an ID, and reports whether there are any.
 func (c *call) readAfter(r *streamRead, key []byte, after streamID) bool {
 	s := c.findStream(key)
-	if c.charge(seekSteps); s == nil || s.CountAfter(after, 1) == 0 {
+	c.charge(seekSteps)
+	if s == nil || s.CountAfter(after, 1) == 0 {
 		return false
 	}
 	from, _ := after.Next()
@@ -202,7 +206,8 @@ func (m *member) deliverNew(count int, noAck bool) (n int) {
 	from, _ := m.group.LastID.Next()
 	for e := range m.stream.Entries(from) {
 		progress.advance(&m.group, e.ID)
-		if m.replyEntry(e); !noAck {
+		m.replyEntry(e)
+		if !noAck {
 			m.own(collection.PendingEntry{ID: e.ID, DeliveredAt: m.env.Now, Deliveries: 1})
 			m.consumer.ActiveAt = m.env.Now
 		}
@@ -246,7 +251,8 @@ func (c *call) reportLastIDs(ids [][]byte, after []streamID) {
 	c.requireRoom(len(ids) * idBytes)
 	c.env.Resolved = make([][]byte, len(ids))
 	for i, id := range ids {
-		if c.env.Resolved[i] = after[i].AppendTo(nil); string(id) == "+" {
+		c.env.Resolved[i] = after[i].AppendTo(nil)
+		if string(id) == "+" {
 			c.env.Resolved[i] = []byte("+")
 		}
 	}
@@ -310,7 +316,7 @@ func Available(c collection.Collection, condition string, limit int) int {
 // group that existed when the command began is reported as gone, whatever has become of its key.
 func (c *Command) AfterWaiting(encoded []byte) []byte {
 	v, _, err := reply.First(encoded)
-	if text := string(v.Text); err != nil || !v.IsError() || !c.Is(Write) || text != WrongType && !isNoKeyOrGroup(text) {
+	if text := string(v.Text); err != nil || !v.IsError() || !c.Is(Write) || (text != WrongType && !isNoKeyOrGroup(text)) {
 		return encoded
 	}
 	var w reply.Writer

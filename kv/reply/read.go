@@ -66,7 +66,8 @@ func header(line []byte) (Value, error) {
 		return Value{}, malformed(line)
 	}
 	v, limit := Value{Kind: text[0]}, MaxItems
-	switch text = text[1:len(text):len(text)]; v.Kind {
+	text = text[1:len(text):len(text)]
+	switch v.Kind {
 	case '+', '-', ':', ',', '#', '(':
 		v.Text = text
 		return v, nil

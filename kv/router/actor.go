@@ -324,7 +324,7 @@ func (a *Actor) Flush(ctx actors.Context) {
 // fires too early does no harm, so it is only replaced by an earlier one.
 func (a *Actor) setTimer(ctx actors.Context) {
 	next, some := a.timers.next()
-	if !some || a.closed || a.stopTimer != nil && a.wakeAt <= next {
+	if !some || a.closed || (a.stopTimer != nil && a.wakeAt <= next) {
 		return
 	}
 	if a.stopTimer != nil {

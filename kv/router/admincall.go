@@ -170,7 +170,7 @@ func (c *AdminCall) expire(actors.Context) {
 // fail ends a call that the directory has not answered.
 func (c *AdminCall) fail(cause error) {
 	code := Unavailable
-	if c.commandID != 0 || c.Command.Kind == directory.Upgrade && c.rounds > 0 {
+	if c.commandID != 0 || (c.Command.Kind == directory.Upgrade && c.rounds > 0) {
 		code = Unknown
 	}
 	c.finish(ring.Map{}, c.newError(code, cause))

@@ -93,7 +93,8 @@ func TestAdminCall(t *testing.T) {
 			answer(s, 2, 2)
 		}, []actors.NodeID{2, 2}, nil},
 		{"directory has moved", 2, drain, func(s *harness, _ *AdminCall) {
-			if s.pass(time.Second); s.mapRequests() > 1 {
+			s.pass(time.Second)
+			if s.mapRequests() > 1 {
 				s.deliver(1, elasticMap(3, 4, 5, 6))
 			}
 			s.pass(time.Second)

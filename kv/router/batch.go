@@ -43,7 +43,7 @@ const (
 func (p *partition) batchFirst(queue *list[*Call]) {
 	first := queue.first.value
 	followed := func(at position) bool { return at.next != nil && first.fitsBehind(at.next.call) }
-	several := queue.count > 1 && first.fits(queue.first.next.value) || slices.ContainsFunc(first.positions, followed)
+	several := (queue.count > 1 && first.fits(queue.first.next.value)) || slices.ContainsFunc(first.positions, followed)
 	if !several || !first.batchable(first.write) {
 		return
 	}
@@ -124,7 +124,7 @@ func (c *Call) batchable(write bool) bool {
 	if c.Stream == 0 || c.alone || c.keyless() || tooLong {
 		return false
 	}
-	return write && c.Pipelined && c.actor.maps.current.Level >= kv.TypesLevel || !c.needsPart(write)
+	return (write && c.Pipelined && c.actor.maps.current.Level >= kv.TypesLevel) || !c.needsPart(write)
 }
 
 // needsPart reports whether c can share such a command only as one of its [kv.Command.Parts].
@@ -167,7 +167,7 @@ func (c *Call) fits(next *Call) bool {
 // readsLike reports whether the sessions of two calls let them share a command. Reads of different sessions stay
 // apart, or one that is ahead would make the others wait or fail.
 func (c *Call) readsLike(next *Call) bool {
-	return c.write || c.Session == next.Session && c.Linearizable == next.Linearizable
+	return c.write || (c.Session == next.Session && c.Linearizable == next.Linearizable)
 }
 
 func shareVersion(a, b *kv.Op) bool {
@@ -195,7 +195,8 @@ func (a *Actor) finishBatch(b *batch, err error) {
 	lackedScript := false
 	for _, m := range b.members {
 		c := m.call
-		switch c.batch, c.partition = nil, c.home; {
+		c.batch, c.partition = nil, c.home
+		switch {
 		case m.cancelled:
 			a.finish(c, err)
 		case failure != nil && failure.Code == Unknown && !c.write:
@@ -204,7 +205,8 @@ func (a *Actor) finishBatch(b *batch, err error) {
 			a.finish(c, c.newError(failure.Code, failure.Err))
 		case c.needsCoordinator(b.Results[m.from:m.to]) && (m.to == len(b.Results) || b.Results[m.to].Code == kv.TooLarge):
 			a.moveToCoordinator(c) // the store has not run the calls behind it, unless its level is still too low
-			if c.shareDeadline(&b.Call); c.blockedBy == 0 {
+			c.shareDeadline(&b.Call)
+			if c.blockedBy == 0 {
 				a.release(c)
 			}
 		case c.attachScripts(b.Results[m.from:m.to]):
@@ -213,13 +215,14 @@ func (a *Actor) finishBatch(b *batch, err error) {
 			if c.blockedBy == 0 {
 				a.release(c)
 			}
-		case c.blockedBy > 0 || (b.parted || !b.write) && slices.ContainsFunc(b.Results[m.from:m.to], a.needsMoreRoom):
+		case c.blockedBy > 0 || ((b.parted || !b.write) && slices.ContainsFunc(b.Results[m.from:m.to], a.needsMoreRoom)):
 			a.note(markNoRoom)
 			c.shareDeadline(&b.Call)
 			if lackedScript && c.blockedBy > 0 && c.scriptBytes > 0 {
 				c.withScripts = true // or each new script of a pipeline would cost a round trip
 			}
-			if c.bounced = true; c.blockedBy == 0 {
+			c.bounced = true
+			if c.blockedBy == 0 {
 				c.alone = true
 				c.partition.enqueue(c)
 			}

@@ -59,7 +59,8 @@ func TestReadWithoutRoomGoesAlone(t *testing.T) {
 	if again := keys(s.requests()); !slices.Equal(again, []string{"a", "c"}) || calls[1].Results[0].Code != kv.Absent {
 		t.Errorf("sent again: %v; answered: %v", again, calls[1].Results)
 	}
-	if s.pass(6 * time.Second); codeOf(t, calls[0]) != Unavailable {
+	s.pass(6 * time.Second)
+	if codeOf(t, calls[0]) != Unavailable {
 		t.Errorf("at its deadline: %v", calls[0].Err)
 	}
 }
@@ -131,7 +132,8 @@ func TestPipelineWithoutRoomKeepsOrder(t *testing.T) {
 func TestReadBehindUnknownWrite(t *testing.T) {
 	s := newTypedHarness(t, 1)
 	calls := s.submit(pipelined("lpop a", "llen a")...)
-	if s.pass(6 * time.Second); codeOf(t, calls[0]) != Unknown || codeOf(t, calls[1]) != Unavailable {
+	s.pass(6 * time.Second)
+	if codeOf(t, calls[0]) != Unknown || codeOf(t, calls[1]) != Unavailable {
 		t.Errorf("the errors are %v and %v", calls[0].Err, calls[1].Err)
 	}
 }
@@ -145,7 +147,8 @@ func TestLongPipelineOutlastsTimeout(t *testing.T) {
 	for _, c := range s.submit(calls...)[:57] {
 		q := s.request()
 		s.pass(200 * time.Millisecond)
-		if s.apply(q); len(c.Results) != 1 {
+		s.apply(q)
+		if len(c.Results) != 1 {
 			t.Fatalf("%v: %v", c, c.Err)
 		}
 	}
@@ -204,7 +207,8 @@ func TestCancelMemberOfBatch(t *testing.T) {
 	calls[0].Ops[0].Key[0] = 'x'
 	s.verdict(q, q.Seen, kv.Reply{Verdict: kv.SessionExpired}) // so it is encoded again
 	q = s.request()
-	if s.apply(q); string(q.Ops[0].Key) != "a" || codeOf(t, calls[0]) != Unknown || codeOf(t, calls[1]) != 0 {
+	s.apply(q)
+	if string(q.Ops[0].Key) != "a" || codeOf(t, calls[0]) != Unknown || codeOf(t, calls[1]) != 0 {
 		t.Errorf("sent %v; the errors are %v and %v", q.Ops, calls[0].Err, calls[1].Err)
 	}
 	s.apply(s.request())

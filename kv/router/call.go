@@ -188,7 +188,7 @@ func (a *Actor) route(c *Call) {
 		a.unrouted.pushBack(&c.queue)
 		return
 	}
-	if c.Session != nil && !a.joinSession(c) || c.Block && a.block(c) {
+	if (c.Session != nil && !a.joinSession(c)) || (c.Block && a.block(c)) {
 		return
 	}
 	p, err := a.locate(c)
@@ -201,7 +201,7 @@ func (a *Actor) route(c *Call) {
 		return
 	}
 	c.home, c.partition, c.readyAt = p, p, a.now
-	c.write = c.prepared != nil && c.prepared.write || c.prepared == nil && kv.Command{Ops: c.Ops}.IsWrite()
+	c.write = (c.prepared != nil && c.prepared.write) || (c.prepared == nil && kv.Command{Ops: c.Ops}.IsWrite())
 	p.pending.add(c)
 	if c.Stream != 0 && !c.keyless() {
 		a.streams.add(c, a.orderScope(c))

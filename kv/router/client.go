@@ -302,7 +302,8 @@ func (c *Client) Spawn(name string, create func(maps actors.Ref) actors.Actor) (
 
 // closeHub ends the subscriptions, so that no publisher waits for them, and keeps their actor from starting later.
 func (c *Client) closeHub() {
-	if c.subscribersOnce.Do(func() {}); c.subscribers != (actors.Ref{}) {
+	c.subscribersOnce.Do(func() {})
+	if c.subscribers != (actors.Ref{}) {
 		c.host.Send(c.subscribers, pubsub.Shut{})
 	}
 }

@@ -78,7 +78,7 @@ func (a *Actor) requestMap(ctx actors.Context) {
 		a.askRandomMember(ctx)
 		pause = max(pause, a.config.Silence)
 	}
-	if !known || silent && t.current.Elastic() {
+	if !known || (silent && t.current.Elastic()) {
 		for _, contact := range a.config.Contacts {
 			sendMapRequest(ctx, contact)
 		}
@@ -135,7 +135,7 @@ func (s surveyTimer) expire(ctx actors.Context) {
 // release would log it and answer that it is invalid, and another copy of it could still run later.
 func (a *Actor) isPremature(c *Call) bool {
 	level := a.maps.current.Level
-	return level < kv.Level && (c.neededLevel() > max(level, kv.FirstLevel) || c.partition == a.coordinator && level < kv.KeyspaceLevel)
+	return level < kv.Level && (c.neededLevel() > max(level, kv.FirstLevel) || (c.partition == a.coordinator && level < kv.KeyspaceLevel))
 }
 
 // holdBack keeps a premature call until the next map, which is asked for soon.

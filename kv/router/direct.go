@@ -37,7 +37,8 @@ func (c *Client) DirectReads(asker func(name string) func(actors.Message) bool) 
 		replicas[i] = asker(message.PeerName(wire.Group(i)))
 	}
 	return func(partition int, r *DirectRead) bool {
-		if r.floor = &c.floors[partition]; !r.Try(replicas[partition]) {
+		r.floor = &c.floors[partition]
+		if !r.Try(replicas[partition]) {
 			return false
 		}
 		c.queue.observed.raise(r.request.Stamp)

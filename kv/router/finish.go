@@ -30,7 +30,8 @@ func (a *Actor) finish(c *Call, err error) {
 		c.session.end(c.serial)
 		c.partition.markDirty() // the session may have room for others now
 	}
-	if a.endUpload(c); c.twice != nil {
+	a.endUpload(c)
+	if c.twice != nil {
 		c.twice.abandon()
 	}
 	if c.batch != nil {
@@ -143,7 +144,7 @@ func (c *Call) heldUp() bool {
 // speaks for one copy of a request; where the network may repeat messages, another copy can
 // still be accepted, and only what was never sent is known to have none.
 func (c *Call) failureCode() Code {
-	refused := c.sends == 0 || c.actor.config.Once && c.refusals == c.sends
+	refused := c.sends == 0 || (c.actor.config.Once && c.refusals == c.sends)
 	if c.write && !refused {
 		return Unknown
 	}

@@ -69,7 +69,7 @@ func (c *Call) isLarge() bool {
 	if len(c.Ops) > 0 && c.Ops[0].Kind >= kv.OpenEpoch {
 		return c.write // a release may have to run a long step
 	}
-	if c.batch != nil || c.actor.maps.current.Level < kv.LargeLevel || len(c.Ops) == 1 && c.keyless() {
+	if c.batch != nil || c.actor.maps.current.Level < kv.LargeLevel || (len(c.Ops) == 1 && c.keyless()) {
 		return false
 	}
 	for i := range c.Ops {
@@ -83,7 +83,7 @@ func (c *Call) isLarge() bool {
 // needsMoreRoom reports whether a result would be another one if its command were large.
 func (a *Actor) needsMoreRoom(r kv.Result) bool {
 	return r.Code == kv.TooLarge ||
-		r.Code == kv.OnlyRanges && r.Number <= kv.MaxLargeValueBytes && a.maps.current.Level >= kv.LargeLevel
+		(r.Code == kv.OnlyRanges && r.Number <= kv.MaxLargeValueBytes && a.maps.current.Level >= kv.LargeLevel)
 }
 
 // repeatAsLarge sends a read again that has exceeded the usual limits.
@@ -119,7 +119,8 @@ func (u *upload) pieces() int { return (len(u.command) + u.pieceBytes - 1) / u.p
 
 // needsUpload reports whether c is too long for one message. A read stays out of the log if at all possible.
 func (a *Actor) needsUpload(c *Call) bool {
-	switch size := c.bytes + c.attachedBytes() + len(c.Ops)*opBytes; {
+	size := c.bytes + c.attachedBytes() + len(c.Ops)*opBytes
+	switch {
 	case c.ticket != nil || c.whole || a.maps.current.Level < kv.LargeLevel:
 		return false
 	case len(c.Ops) == 1 && c.Ops[0].Kind == kv.Step: // a leader must recognize a release, however short the pieces are
@@ -260,7 +261,8 @@ func (a *Actor) endUpload(c *Call) {
 
 // sendWhole ends the upload of a call whose partition has yet to reach [kv.LargeLevel], if the call can do without.
 func (p *partition) sendWhole(c *Call) bool {
-	if c.premature = true; c.neededLevel() >= kv.LargeLevel {
+	c.premature = true
+	if c.neededLevel() >= kv.LargeLevel {
 		return false
 	}
 	c.whole, c.premature = true, false

@@ -72,7 +72,8 @@ func TestUploadIsSentWholeToAStoreThatIsNotUpgraded(t *testing.T) {
 	c := s.submit(longPut(10 * testPieceBytes))[0]
 	s.deliver(1, message.Response{ID: s.requests()[0].ID, Outcome: message.Overloaded, Body: []byte(message.Premature)})
 	for _, q := range s.requests() {
-		if s.apply(q); len(q.Ops) > 0 && q.Ops[0].Kind != kv.Put {
+		s.apply(q)
+		if len(q.Ops) > 0 && q.Ops[0].Kind != kv.Put {
 			t.Errorf("sent %v", q.Command)
 		}
 	}
@@ -119,7 +120,8 @@ func TestNoticesRestartOnlyTheDefaultTimeout(t *testing.T) {
 			s.pass(100 * time.Millisecond)
 			s.turnDown(q, message.Working, 1)
 		}
-		if s.quiet(); done(c) == waits {
+		s.quiet()
+		if done(c) == waits {
 			t.Errorf("timeout %v: done %v, error %v", timeout, done(c), c.Err)
 		}
 	}

@@ -39,7 +39,8 @@ func connect(ctx context.Context, c Config) (*network, error) {
 	if err != nil {
 		return nil, err
 	}
-	if c.Addresses = slices.Clone(c.Addresses); c.Codec == nil {
+	c.Addresses = slices.Clone(c.Addresses)
+	if c.Codec == nil {
 		c.Codec = wire.Codec{}
 	}
 	n := &network{config: c, first: first, addresses: map[actors.NodeID]string{}}
@@ -96,7 +97,8 @@ func (n *network) learn(m wire.ClusterMap) {
 			continue
 		}
 		id := actors.NodeID(member.ID)
-		if n.addresses[id] = member.Address; previous[id] != member.Address {
+		n.addresses[id] = member.Address
+		if previous[id] != member.Address {
 			n.transport.Learn(id, member.Address)
 		}
 		delete(previous, id)

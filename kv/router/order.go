@@ -120,7 +120,8 @@ func (o *streamOrder) remove(c *Call, free []*Call) []*Call {
 			free = append(free, behind)
 		}
 	}
-	if c.positions = nil; c.unordered {
+	c.positions = nil
+	if c.unordered {
 		o.unordered--
 	}
 	return free
@@ -135,7 +136,8 @@ func (o *streamOrder) replace(c, other *Call) {
 		if p.prev != nil {
 			p.prev.next = p
 		}
-		if p.call = other; p.next != nil {
+		p.call = other
+		if p.next != nil {
 			p.next.prev = p
 		} else {
 			o.ends[p.key] = p

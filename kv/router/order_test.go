@@ -34,7 +34,7 @@ func TestStreamOnOneKey(t *testing.T) {
 	s.submit(streamed(1, "a"), streamed(1, "a"), &Call{Stream: 1, Ops: get("a").Ops})
 	for want := range 3 {
 		q := s.request()
-		if q.Read != (want == 2) || want < 2 && q.Session.Serial != uint64(want+1) {
+		if q.Read != (want == 2) || (want < 2 && q.Session.Serial != uint64(want+1)) {
 			t.Fatalf("request %d is %v", want, q)
 		}
 		s.apply(q)

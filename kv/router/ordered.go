@@ -75,13 +75,15 @@ func (a *Actor) runFrom(first *Call) []*Call {
 			break
 		}
 		if len(run) > 0 && c.home != run[len(run)-1].home {
-			if changes++; first.write && a.coordinator.isUnreachable() {
+			changes++
+			if first.write && a.coordinator.isUnreachable() {
 				break
 			}
 		}
 		c.partition, run = c.home, append(run, c)
 	}
-	if a.run = run; len(run) < 2 || changes < 2 && first.home != a.coordinator {
+	a.run = run
+	if len(run) < 2 || (changes < 2 && first.home != a.coordinator) {
 		clear(run)
 		return nil
 	}
@@ -113,7 +115,8 @@ func (c *Call) publishes() bool {
 func (a *Actor) abandonRuns() {
 	for k := a.coordinator.writes.first; k != nil; {
 		c := k.value
-		if k = k.next; c.batch == nil && c.home != a.coordinator {
+		k = k.next
+		if c.batch == nil && c.home != a.coordinator {
 			c.queue.remove()
 			a.heads.pushBack(&c.queue)
 		}

@@ -117,7 +117,8 @@ func (p *partition) askOwners(ctx actors.Context) {
 		return
 	}
 	if p.leader == 0 && a.now-p.search.startedAt >= a.config.Silence {
-		if p.searchedLong = true; p == a.coordinator {
+		p.searchedLong = true
+		if p == a.coordinator {
 			a.abandonRuns()
 		}
 	}

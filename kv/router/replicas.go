@@ -124,7 +124,8 @@ func (p *partition) rank(n actors.NodeID) uint64 {
 	_, silent := a.silent[n]
 	var rank uint64
 	for _, worse := range [...]bool{silent, member.Down, a.now < p.replica(n).avoidUntil, n != a.config.Home, zone != "" && member.Zone != zone} {
-		if rank <<= 1; worse {
+		rank <<= 1
+		if worse {
 			rank |= 1
 		}
 	}
@@ -161,7 +162,8 @@ func (p *partition) probe(ctx actors.Context, n actors.NodeID) {
 // it does.
 func (p *partition) screenSessionResponse(from actors.NodeID, c *Call, r *message.Response) bool {
 	a, s := p.actor, p.replica(from)
-	if s.lastHeard = a.now; r.Leader == 0 {
+	s.lastHeard = a.now
+	if r.Leader == 0 {
 		s.avoidUntil = a.now + a.config.Resend
 	}
 	switch r.Outcome {
@@ -171,7 +173,8 @@ func (p *partition) screenSessionResponse(from actors.NodeID, c *Call, r *messag
 		}
 		return true
 	case message.Working:
-		if c.advanced(); c.sentTo == from {
+		c.advanced()
+		if c.sentTo == from {
 			c.sentAt = a.now
 		}
 		return false

@@ -48,7 +48,8 @@ func TestSessionReadTriesZoneLeaderAndOthers(t *testing.T) {
 	s.turnDown(s.sessionRead(3, 50), message.NotLeader, 1)
 	s.sessionRead(1, 50)
 	s.pass(250 * time.Millisecond)
-	if s.observe(s.sessionRead(2, 50), 40); codeOf(t, c) != 0 || session.Position() != 50 {
+	s.observe(s.sessionRead(2, 50), 40)
+	if codeOf(t, c) != 0 || session.Position() != 50 {
 		t.Errorf("the read ended with %v at position %d", c.Err, session.Position())
 	}
 	s.holdsNothing()
@@ -112,8 +113,11 @@ func TestTokenAheadOfTheClockIsVerified(t *testing.T) {
 		s.verdict(check, applied, kv.Reply{Verdict: kv.Applied})
 		if applied == position {
 			s.sessionRead(3, position)
-		} else if s.quiet(); !errors.Is(c.Err, ErrToken) {
-			t.Errorf("a forged token gave %v", c.Err)
+		} else {
+			s.quiet()
+			if !errors.Is(c.Err, ErrToken) {
+				t.Errorf("a forged token gave %v", c.Err)
+			}
 		}
 	}
 }
@@ -122,7 +126,8 @@ func TestInvalidTokensReachNoReplica(t *testing.T) {
 	s, valid := newSessionHarness(t), token{7, day}.String()
 	for _, text := range []string{"x", valid + "A", "B" + valid[1:], token{8, day}.String(), token{7, 0}.String()} {
 		c := s.submitIn(NewSession(SessionConfig{After: text}), put("a"))
-		if s.quiet(); !errors.Is(c.Err, ErrToken) {
+		s.quiet()
+		if !errors.Is(c.Err, ErrToken) {
 			t.Errorf("the token %q gave %v", text, c.Err)
 		}
 	}

@@ -63,7 +63,8 @@ func (p *partition) handleResponse(ctx actors.Context, from actors.NodeID, c *Ca
 			p.handleReply(ctx, from, c, r, fromLeader)
 		}
 	case message.Working:
-		if c.advanced(); c.isWith(from) {
+		c.advanced()
+		if c.isWith(from) {
 			c.queue.remove()
 			c.sentAt = a.now
 			p.inFlight.pushBack(&c.queue)
@@ -73,7 +74,8 @@ func (p *partition) handleResponse(ctx actors.Context, from actors.NodeID, c *Ca
 	case message.Overloaded: // there may be room soon, so the call goes on until its deadline
 		p.handleOverload(ctx, from, c, r.Body)
 	case message.Parked:
-		if c.refusals++; c.ticket != nil && c.failureCode() == Unavailable {
+		c.refusals++
+		if c.ticket != nil && c.failureCode() == Unavailable {
 			a.finish(c, errParked)
 		}
 	case message.NotLeader:
@@ -165,10 +167,12 @@ func (p *partition) handleResults(c *Call, r message.Response, results []kv.Resu
 	}
 	remembered := r.Download != 0 && c.session != nil
 	c.Results, c.Stamp, c.observed = results, uint64(r.Stamp), cmp.Or(r.Observed, r.Stamp)
-	if c.Followed = r.Followed; c.write {
+	c.Followed = r.Followed
+	if c.write {
 		p.noteWritten(r.Stamp)
 	}
-	if a.finish(c, nil); remembered {
+	a.finish(c, nil)
+	if remembered {
 		p.acknowledge(kv.Session{})
 	}
 }
@@ -201,7 +205,8 @@ func (p *partition) retryElsewhere(from actors.NodeID, c *Call, leader actors.No
 	if c.isWith(from) {
 		for k := p.inFlight.first; k.value != c; {
 			earlier := k.value
-			if k = k.next; earlier.sentTo == from {
+			k = k.next
+			if earlier.sentTo == from {
 				p.retry(earlier)
 			}
 		}

@@ -33,7 +33,8 @@ func (c *Client) RunAll(ctx context.Context, calls []*Call) {
 	deadline, limited := ctx.Deadline()
 	timeout := time.Until(deadline) + time.Second // the context ends first, so that its error is the reported cause
 	for _, call := range calls {
-		if call.Done = count; limited {
+		call.Done = count
+		if limited {
 			call.Timeout = max(timeout, time.Second)
 		}
 	}

@@ -57,7 +57,7 @@ func (p *partition) sendQueued(ctx actors.Context) {
 					window = a.config.Limit
 				}
 				if !p.inFlightLoad.hasRoom(c, window, a.config.FlightBytes) ||
-					queue == &p.writes && !p.numberWrite(ctx, c) {
+					(queue == &p.writes && !p.numberWrite(ctx, c)) {
 					break
 				}
 				p.send(ctx, c)

@@ -35,7 +35,7 @@ const window = kv.MaxSessionWindow
 // could tell whether the write had run.
 func (p *partition) numberWrite(ctx actors.Context, c *Call) bool {
 	a := p.actor
-	if s := p.session; s == nil || s.idle() && s.stale(a.now, a.lastStamp, a.config.SessionTTL) {
+	if s := p.session; s == nil || (s.idle() && s.stale(a.now, a.lastStamp, a.config.SessionTTL)) {
 		if !p.mayBeginSession(ctx) {
 			return false
 		}
@@ -110,7 +110,7 @@ func (p *partition) retryInNewSession(c *Call, at raft.Stamp) {
 		p.session = nil
 	}
 	neverRan := at <= c.firstStamp+raft.Stamp(a.config.SessionTTL) ||
-		a.config.Once && c.refusals == c.sends-1
+		(a.config.Once && c.refusals == c.sends-1)
 	if c.session == nil || !neverRan {
 		a.fail(c, c.failureCode(), errExpired)
 		return

@@ -34,7 +34,7 @@ func partitionOfAll(ops []kv.Op, partitions int) int {
 
 // MaySpan reports whether a cluster runs calls across partitions, or is new and about to. Until then they wait.
 func MaySpan(m wire.ClusterMap) bool {
-	return m.Level >= kv.KeyspaceLevel || m.Level == kv.FirstLevel && m.Elastic()
+	return m.Level >= kv.KeyspaceLevel || (m.Level == kv.FirstLevel && m.Elastic())
 }
 
 // maxSpanningScripts limits what an actor remembers of the scripts that have used undeclared keys elsewhere.
@@ -113,7 +113,8 @@ func (p *partition) retryBlocked(from actors.NodeID, c *Call) {
 		p.expiring.pushBack(&c.queue)
 	case c.batch == nil:
 		c.dequeue()
-		if p.blocked.pushBack(&c.queue); p.blockedPause.list == nil {
+		p.blocked.pushBack(&c.queue)
+		if p.blockedPause.list == nil {
 			a.timers.set(&p.blockedPause, blockedTimer{p}, a.now+a.config.Silence/4)
 		}
 	case !c.write:

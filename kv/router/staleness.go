@@ -58,7 +58,8 @@ func (p *partition) refresh() {
 	asked, announcements := a.now, f.announcements
 	// It has no operations, so that no lock holds it up.
 	c := &Call{Done: func(c *Call) {
-		if f.asking = false; c.Err == nil {
+		f.asking = false
+		if c.Err == nil {
 			f.stamp, f.before = max(f.stamp, raft.Stamp(c.Stamp)), asked+1
 			if announcements > p.floor.announcements.Load() {
 				p.floor.stamp.raise(f.stamp)

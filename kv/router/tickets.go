@@ -50,7 +50,8 @@ const maxJoins = 1024
 
 // register gives t an id unless it has one.
 func (t *ticket) register() {
-	if p := t.line.partition; t.id == 0 {
+	p := t.line.partition
+	if t.id == 0 {
 		t.id = p.actor.requests.add(requestEntry{ticket: t})
 		t.count(1)
 	}
@@ -115,7 +116,8 @@ func (t *ticket) leave() {
 	}
 	t.link.remove()
 	t.setReady(false)
-	if t.id, t.joined = 0, false; held {
+	t.id, t.joined = 0, false
+	if held {
 		t.line.updateStandIns()
 	}
 	t.line.arrived(t)
@@ -135,7 +137,8 @@ func (p *partition) sendTickets(ctx actors.Context) {
 		a.timers.set(&ts.renewal, renewalTimer{p}, a.now+a.config.Silence)
 	}
 	if p.leader == 0 {
-		if ts.leaving = nil; ts.count > 0 {
+		ts.leaving = nil
+		if ts.count > 0 {
 			p.startSearch(ctx)
 		}
 		return
@@ -166,7 +169,8 @@ func (p *partition) sendWait(ctx actors.Context, id uint64, wait *message.Wait) 
 func (ts *tickets) resend(l *list[*ticket], lost func(*ticket) bool) {
 	for k := l.last; k != nil; {
 		t := k.value
-		if k = k.prev; lost(t) {
+		k = k.prev
+		if lost(t) {
 			t.link.remove()
 			ts.unsent.pushFront(&t.link)
 		}

@@ -25,7 +25,8 @@ func TestWaitersAreHeldUntilTheUpgrade(t *testing.T) {
 	calls := s.submit(blpop(), blpop())
 	s.pass(time.Second)
 	s.quiet()
-	if s.deliver(self.Node, Unblock{calls[0]}); codeOf(t, calls[0]) != 0 {
+	s.deliver(self.Node, Unblock{calls[0]})
+	if codeOf(t, calls[0]) != 0 {
 		t.Error(calls[0].Err)
 	}
 	s.raiseLevel()
@@ -41,7 +42,8 @@ func TestRefusedPopIsNotRepeatedAfterUnblock(t *testing.T) {
 	first := s.request()
 	s.deliver(self.Node, Unblock{c})
 	s.turnDown(first, message.NotLeader, 2)
-	if s.apply(s.request()); codeOf(t, c) != 0 || c.Results[0].Code != kv.Absent {
+	s.apply(s.request())
+	if codeOf(t, c) != 0 || c.Results[0].Code != kv.Absent {
 		t.Errorf("%v, error %v", c.Results, c.Err)
 	}
 }
@@ -62,7 +64,8 @@ func TestCancelledPopIsUnknown(t *testing.T) {
 	s := newHarness(t, ActorConfig{Once: true})
 	s.raiseLevel()
 	c := s.submit(blpop())[0]
-	if s.deliver(self.Node, Cancel{Call: c}); codeOf(t, c) != Unknown || s.actor.holdings().Calls > 0 {
+	s.deliver(self.Node, Cancel{Call: c})
+	if codeOf(t, c) != Unknown || s.actor.holdings().Calls > 0 {
 		t.Errorf("error %v, %+v", c.Err, s.actor.holdings())
 	}
 }
@@ -75,7 +78,8 @@ func TestWaiterWithoutAPlace(t *testing.T) {
 		s.raiseLevel()
 		c := s.submit(blpop())[0]
 		s.turnDown(s.request(), outcome, 0)
-		if s.pass(6 * time.Second); codeOf(t, c) != want {
+		s.pass(6 * time.Second)
+		if codeOf(t, c) != want {
 			t.Errorf("%v: error %v", outcome, c.Err)
 		}
 	}

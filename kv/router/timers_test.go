@@ -81,10 +81,12 @@ func TestResetTimer(t *testing.T) {
 	b := &bell{}
 	w.set(&b.timer, b, tick)
 	w.set(&b.timer, b, 100*tick)
-	if w.advance(nil, 50*tick); b.rang {
+	w.advance(nil, 50*tick)
+	if b.rang {
 		t.Error("it rang at its old time")
 	}
-	if w.advance(nil, 101*tick); !b.rang {
+	w.advance(nil, 101*tick)
+	if !b.rang {
 		t.Error("it did not ring at its new time")
 	}
 }

@@ -31,7 +31,7 @@ func (c *Call) mayReadTwice() bool {
 		return false
 	}
 	for i := 0; i < len(c.Ops) && c.home == c.actor.coordinator; i++ {
-		if o := &c.Ops[i]; o.Keyless() || o.Kind == kv.Do && partitionOfAll(c.Ops[i:i+1], len(c.actor.partitions)) == Everywhere {
+		if o := &c.Ops[i]; o.Keyless() || (o.Kind == kv.Do && partitionOfAll(c.Ops[i:i+1], len(c.actor.partitions)) == Everywhere) {
 			return false
 		}
 	}
@@ -154,13 +154,14 @@ func (d *doubleRead) end() {
 		}
 		part.recycle()
 	}
-	if c.twice = nil; changed {
+	c.twice = nil
+	if changed {
 		a.note(markReadChanged)
 	}
 	aborts := func(r kv.Result) bool {
 		return r.Code == kv.Mismatch || r.Code == kv.TooLarge || r.Code == kv.OnlyRanges || r.Code == kv.Internal
 	}
-	if c.batch != nil || !changed && (c.Ops[0].Kind != kv.Begin || !slices.ContainsFunc(c.Results, aborts)) {
+	if c.batch != nil || (!changed && (c.Ops[0].Kind != kv.Begin || !slices.ContainsFunc(c.Results, aborts))) {
 		a.finish(c, nil)
 		return
 	}
@@ -173,7 +174,8 @@ func (d *doubleRead) end() {
 func (d *doubleRead) abandon() {
 	d.call.twice, d.call.Results = nil, nil
 	for _, part := range d.parts {
-		if part.Done = nil; part.actor != nil {
+		part.Done = nil
+		if part.actor != nil {
 			part.actor.cancel(&part.Call, errCanceled)
 		}
 	}

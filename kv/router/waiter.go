@@ -183,7 +183,8 @@ func (w *waiter) placed() {
 		return
 	}
 	if !w.parked && w.placeless == 0 {
-		if w.parked = true; w.call.Parked != nil {
+		w.parked = true
+		if w.call.Parked != nil {
 			w.call.Parked()
 		}
 	} else if w.ready == 0 {
@@ -194,7 +195,7 @@ func (w *waiter) placed() {
 
 // over reports whether the waiter shall take nothing any more. The timeout counts only when its keys
 // were found to have nothing for it.
-func (w *waiter) over() bool { return w.unblocked || w.parked && w.call.actor.now >= w.timeoutAt }
+func (w *waiter) over() bool { return w.unblocked || (w.parked && w.call.actor.now >= w.timeoutAt) }
 
 // advance does what the state of w calls for, and sets its timer.
 func (w *waiter) advance() {
@@ -279,7 +280,7 @@ func (w *waiter) startPop(t *ticket, step message.WaitStep) {
 // left, or if it has had no turn and only the log can tell what became of it. Then the session answers
 // with what an earlier copy took, or else never runs that.
 func (t *ticket) preparePop(pop *Call) *message.Wait {
-	if pop.write && t.waiter.over() || t.waiter.step == message.Try && pop.failureCode() == Unknown {
+	if (pop.write && t.waiter.over()) || (t.waiter.step == message.Try && pop.failureCode() == Unknown) {
 		pop.body = kv.Command{Session: pop.session.header(pop.serial)}.AppendTo(nil)
 		return nil
 	}
@@ -289,7 +290,8 @@ func (t *ticket) preparePop(pop *Call) *message.Wait {
 // popDone ends the waiter, or lets it wait on if the pop is known to have taken nothing.
 func (t *ticket) popDone(pop *Call) {
 	w, p := t.waiter, t.line.partition
-	if w.pop = nil; pop.ticket != nil {
+	w.pop = nil
+	if pop.ticket != nil {
 		p.tickets.pops--
 	} else {
 		t.leave() // the leader has not seen the pop, so only this ends the turn
@@ -301,7 +303,8 @@ func (t *ticket) popDone(pop *Call) {
 		w.finish(w.afterWaiting(pop.Results), nil)
 		return
 	case pop.Err == errParked && w.step == message.Try: // it has served as a Join
-		if t.sentAt = p.actor.now; !t.ready && t.link.list == nil {
+		t.sentAt = p.actor.now
+		if !t.ready && t.link.list == nil {
 			t.moveTo(&p.tickets.sent)
 		}
 	case failure != nil && !errors.Is(failure, ErrUnavailable):
@@ -334,7 +337,8 @@ func (a *Actor) unblock(c *Call) {
 func (w *waiter) cancel(cause error) {
 	code := Unavailable
 	if pop := w.pop; pop != nil {
-		if code, pop.Done = pop.failureCode(), nil; pop.ticket != nil {
+		code, pop.Done = pop.failureCode(), nil
+		if pop.ticket != nil {
 			pop.ticket.line.partition.tickets.pops--
 		}
 		w.call.actor.finish(pop, nil)

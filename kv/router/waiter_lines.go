@@ -166,7 +166,8 @@ func (l *line) standInCalled(t *ticket) {
 	}
 	for i := 0; i < ticketsPerTurn && l.held.count > 0; i++ {
 		held := l.held.first.value
-		if held.send(); t == l.sentinel && held.place != 0 {
+		held.send()
+		if t == l.sentinel && held.place != 0 {
 			held.awaited = true
 			l.joining++
 		}

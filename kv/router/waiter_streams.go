@@ -45,7 +45,7 @@ func (w *waiter) startFirstRead() {
 func (w *waiter) firstReadDone(read *Call) {
 	a := w.call.actor
 	w.pop = nil
-	if read.Err != nil || len(read.Results) == 1 && read.Results[0].Code != kv.Absent {
+	if read.Err != nil || (len(read.Results) == 1 && read.Results[0].Code != kv.Absent) {
 		w.finish(read.Results, read.Err)
 		return
 	}

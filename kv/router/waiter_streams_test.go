@@ -50,7 +50,8 @@ func TestAGroupServesItsReadersInOrder(t *testing.T) {
 	other := w.do(bob, "XREADGROUP GROUP h other BLOCK 0 STREAMS b >", "parked")
 	w.do(eve, "XGROUP CREATECONSUMER b g second", ":0")
 	w.do(eve, "XADD b MAXLEN 0 1-0 f gone", "1-0")
-	if w.Run(time.Second); w.sent["Take"] > 0 {
+	w.Run(time.Second)
+	if w.sent["Take"] > 0 {
 		t.Error("a reader was woken for an entry that was removed")
 	}
 	w.do(eve, "XADD b 2-0 f v", "2-0")

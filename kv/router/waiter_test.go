@@ -124,7 +124,8 @@ func (w *queueWorld) do(from actors.NodeID, command, want string) *redisCall {
 
 func (w *queueWorld) expect(after time.Duration, c *redisCall, want string) {
 	w.t.Helper()
-	if w.Run(after); c.state != want {
+	w.Run(after)
+	if c.state != want {
 		w.t.Fatalf("%v: %q, want %q", &c.Call, c.state, want)
 	}
 }
@@ -138,7 +139,8 @@ func (w *queueWorld) expectEmptyClients() {
 	w.Run(2 * time.Second)
 	for id := ann; id <= eve; id++ {
 		w.tell(id, router.Audit{Done: func(h router.Holdings) {
-			if h.Room = 0; h != (router.Holdings{}) {
+			h.Room = 0
+			if h != (router.Holdings{}) {
 				w.t.Errorf("%v holds %+v", id, h)
 			}
 		}})
@@ -164,7 +166,8 @@ var waitingScripts = map[string]func(w *queueWorld){
 		w.do(bob, "blmove c f left right 0", "parked")
 		began := w.Now()
 		w.do(eve, "rpush b x", ":1")
-		if w.do(eve, "lrange f 0 -1", "x"); w.Now()-began > moment {
+		w.do(eve, "lrange f 0 -1", "x")
+		if w.Now()-began > moment {
 			w.t.Errorf("it took %v", w.Now()-began)
 		}
 	},
@@ -333,7 +336,8 @@ var waitingScripts = map[string]func(w *queueWorld){
 		w.do(ann, "rpush c x", ":1")
 		w.expect(10*time.Second, calls[len(calls)-1], "parked")
 		clear(w.sent)
-		if w.Run(5 * time.Second); len(w.sent) != 1 || w.sent["Renew"] > 25 {
+		w.Run(5 * time.Second)
+		if len(w.sent) != 1 || w.sent["Renew"] > 25 {
 			w.t.Errorf("sent %v", w.sent)
 		}
 		wide := "blpop " + strings.Repeat(strings.Repeat("c", 250)+"{b} ", message.MaxWaitKeys) + "1"
@@ -379,7 +383,8 @@ func TestPresentElementTakesOneRequest(t *testing.T) {
 	w := newQueueWorld(t, 1, true)
 	w.do(eve, "rpush b x", ":1")
 	w.do(ann, "blpop b 0", "b x")
-	if delete(w.sent, "raft"); len(w.sent) != 1 || w.sent["Try"] != 1 {
+	delete(w.sent, "raft")
+	if len(w.sent) != 1 || w.sent["Try"] != 1 {
 		t.Errorf("sent %v", w.sent)
 	}
 }
@@ -402,7 +407,8 @@ func TestEachElementOnceUnderFaults(t *testing.T) {
 		consume = func(from actors.NodeID, command string) {
 			c := w.start(from, command)
 			c.then = func() {
-				if consume(from, command); c.state != "nil" {
+				consume(from, command)
+				if c.state != "nil" {
 					popped = append(popped, c.state)
 				}
 			}
@@ -416,7 +422,8 @@ func TestEachElementOnceUnderFaults(t *testing.T) {
 		for i := range 200 {
 			pushed = append(pushed, fmt.Sprintf("%c %d", "abcd"[i%4], i))
 			w.start(eve, "rpush "+pushed[i])
-			if victim := servers[i%3]; i%50 == 10 {
+			victim := servers[i%3]
+			if i%50 == 10 {
 				w.Crash(victim)
 				w.After(3*time.Second, func() { w.Restart(victim) })
 			}
@@ -424,7 +431,8 @@ func TestEachElementOnceUnderFaults(t *testing.T) {
 		}
 		w.RunUntil(func() bool { return len(popped) >= len(pushed) }, time.Minute)
 		slices.Sort(pushed)
-		if slices.Sort(popped); !slices.Equal(pushed, popped) {
+		slices.Sort(popped)
+		if !slices.Equal(pushed, popped) {
 			t.Errorf("seed %d: %d were pushed, %d popped: %v", seed, len(pushed), len(popped), popped)
 		}
 	}

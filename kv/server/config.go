@@ -256,9 +256,9 @@ func (c Config) checkApplicable() error {
 		return invalid(errors.New("--replace applies only with --join"))
 	case hasPortZero(c.ListenAddr) || hasPortZero(c.RedisListenAddr):
 		return invalid(errors.New("--listen and --listen-redis cannot have port 0: use it in --advertise or --advertise-redis"))
-	case hasPortZero(c.Addr) && c.ListenAddr != "" || hasPortZero(c.RedisAddr) && c.RedisListenAddr != "":
+	case (hasPortZero(c.Addr) && c.ListenAddr != "") || (hasPortZero(c.RedisAddr) && c.RedisListenAddr != ""):
 		return invalid(errors.New("an address with port 0 is used for listening too: remove --listen or --listen-redis, or choose a port"))
-	case hasPortZero(c.ReplicaListenAddr) || hasPortZero(c.ReplicaAddr) && c.ReplicaListenAddr != "":
+	case hasPortZero(c.ReplicaListenAddr) || (hasPortZero(c.ReplicaAddr) && c.ReplicaListenAddr != ""):
 		return invalid(errors.New("for a free replica port, use port 0 in --advertise-replica and remove --listen-replica"))
 	}
 	return nil

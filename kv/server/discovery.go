@@ -144,7 +144,8 @@ func (d *discovery) watch(ctx context.Context, monitor *admin.Monitor) {
 			changed = true
 		default:
 		}
-		if before = missing; changed {
+		before = missing
+		if changed {
 			pause, next = seedPause, time.Time{}
 		}
 		if len(missing) > 0 && time.Now().After(next) {
@@ -213,7 +214,7 @@ func (d *discovery) search(ctx context.Context, missing []ring.NodeID) {
 	for a := range c.security.peers.ProbeAll(ctx, d.candidates(missing)) {
 		id := ring.NodeID(a.Node)
 		wanted := slices.Contains(missing, id)
-		if a.Err != nil || !d.accept(a, wanted && !asked[id]) || asked[id] || !wanted && askedOther {
+		if a.Err != nil || !d.accept(a, wanted && !asked[id]) || asked[id] || (!wanted && askedOther) {
 			continue
 		}
 		asked[id], askedOther = true, askedOther || !wanted

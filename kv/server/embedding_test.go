@@ -152,7 +152,7 @@ func TestClustersSideBySide(t *testing.T) {
 	cancel()
 	for _, s := range one.running() {
 		for _, r := range must(s.status(soon(t))).Replicas {
-			if r.Raft.Leader == raft.None || r.Raft.Role == raft.Leader && r.Summary.Level != kv.Level {
+			if r.Raft.Leader == raft.None || (r.Raft.Role == raft.Leader && r.Summary.Level != kv.Level) {
 				t.Errorf("node %d is not ready for every command: %+v", s.ID(), r)
 			}
 		}
@@ -171,7 +171,8 @@ func TestClustersSideBySide(t *testing.T) {
 	web := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
 	for path, want := range map[string]int{"/readyz": 200, "/metrics": 404, "/debug/pprof/": 404} {
 		r := must(web.Get("http://" + other.Node(1).HTTPAddr() + path))
-		if r.Body.Close(); r.StatusCode != want {
+		r.Body.Close()
+		if r.StatusCode != want {
 			t.Errorf("%s: %s", path, r.Status)
 		}
 	}

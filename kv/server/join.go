@@ -39,7 +39,7 @@ func awaitIdentity(ctx context.Context, c nodeConfig) error {
 		return err
 	case c.self.ID != 0:
 		return invalid(fmt.Errorf("--members is missing, and %w: to join a cluster, omit --node, because the cluster assigns the ID", err))
-	case len(c.seeds) == 0 && (c.embedded() || c.self.Address == "" && c.listen == ""):
+	case len(c.seeds) == 0 && (c.embedded() || (c.self.Address == "" && c.listen == "")):
 		return invalid(fmt.Errorf("%w: create a cluster with 'understudy init', or join one with --join and --advertise", err))
 	}
 	if err := c.completeAddresses(ring.Member{}); err != nil {

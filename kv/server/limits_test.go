@@ -31,7 +31,7 @@ func TestDescriptorLimitTooLow(t *testing.T) {
 	for limit, want := range map[int]string{40: "level=ERROR", 64: "level=WARN", 1 << 20: ""} {
 		var said strings.Builder
 		descriptorsOf(setup.Shape{Partitions: 16, Replication: 3, Members: make([]ring.Member, 3)}, limit).warn(slog.New(slog.NewTextHandler(&said, nil)))
-		if !strings.Contains(said.String(), want) || want == "" && said.Len() > 0 {
+		if !strings.Contains(said.String(), want) || (want == "" && said.Len() > 0) {
 			t.Errorf("limit %d: %q, want %q", limit, said.String(), want)
 		}
 	}

@@ -369,7 +369,8 @@ func (c *Cluster) problem(ctx context.Context) string {
 		}
 		for _, r := range status.Replicas {
 			p := wire.Partition(r.Group)
-			if running[p]++; r.Raft.Role == raft.Leader && r.Summary.Level >= s.router.Map().Level {
+			running[p]++
+			if r.Raft.Role == raft.Leader && r.Summary.Level >= s.router.Map().Level {
 				led[p], voters[p] = true, len(r.Raft.Configuration.Voters)
 			}
 		}

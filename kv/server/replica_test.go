@@ -78,7 +78,8 @@ func TestReplicaPortIsOpenedKeptMovedAndClosed(t *testing.T) {
 		}
 		must(0, s.Ready(ctx))
 		for stored := s.config.stored; stored.Level < directory.ReplicaPortLevel || stored.Members[0].Replica != step.want; time.Sleep(readyPause) {
-			if stored, _ = node.LoadMap(disk.Sealed(config.DataDir)); ctx.Err() != nil {
+			stored, _ = node.LoadMap(disk.Sealed(config.DataDir))
+			if ctx.Err() != nil {
 				t.Fatalf("%+v: the map on disk is %+v", step, stored)
 			}
 		}

@@ -144,7 +144,7 @@ func (r *Reader) Next() bool {
 	}
 	if tag < 1<<3 || len(rest) == tagSize {
 		r.Number, r.kind, tagSize = protowire.ConsumeTag(rest)
-		return tagSize > 0 && r.take(rest, tagSize) || r.fail()
+		return (tagSize > 0 && r.take(rest, tagSize)) || r.fail()
 	}
 	r.Number, r.kind = protowire.Number(tag>>3), protowire.Type(tag&7)
 	value, size := rest[tagSize:], 0 // the size is set for numbers of the common lengths
@@ -158,10 +158,13 @@ func (r *Reader) Next() bool {
 		word := binary.LittleEndian.Uint64(value)
 		if last := ^word & continued; last != 0 {
 			r.number, size = gather(word&(last^(last-1))), bits.TrailingZeros64(last)/8+1
-		} else if r.number = gather(word) | uint64(value[8])<<56; value[8] < 1<<7 {
-			size = 9
-		} else if len(value) > 9 && value[9] == 1 {
-			size = 10
+		} else {
+			r.number = gather(word) | uint64(value[8])<<56
+			if value[8] < 1<<7 {
+				size = 9
+			} else if len(value) > 9 && value[9] == 1 {
+				size = 10
+			}
 		}
 	}
 	if size == 0 {
@@ -217,7 +220,8 @@ func (r *Reader) Err(what string) error {
 
 // Uint is the current field as a number.
 func (r *Reader) Uint() uint64 {
-	if r.Check(r.kind == protowire.VarintType); r.failed {
+	r.Check(r.kind == protowire.VarintType)
+	if r.failed {
 		return 0
 	}
 	return r.number
@@ -225,7 +229,8 @@ func (r *Reader) Uint() uint64 {
 
 // Fixed64 is the current field as a number of eight bytes.
 func (r *Reader) Fixed64() uint64 {
-	if r.Check(r.kind == protowire.Fixed64Type); r.failed {
+	r.Check(r.kind == protowire.Fixed64Type)
+	if r.failed {
 		return 0
 	}
 	return r.number
@@ -245,7 +250,8 @@ func (r *Reader) Byte() uint8 {
 // Int is the current field as a number that is not above limit.
 func (r *Reader) Int(limit int) int {
 	v := r.Uint()
-	if r.Check(v <= uint64(limit)); r.failed {
+	r.Check(v <= uint64(limit))
+	if r.failed {
 		return 0
 	}
 	return int(v)
@@ -254,7 +260,8 @@ func (r *Reader) Int(limit int) int {
 // Bytes is the current field as bytes that alias the input; to append to them leaves
 // the input as it is.
 func (r *Reader) Bytes() []byte {
-	if r.Check(r.kind == protowire.BytesType); r.failed {
+	r.Check(r.kind == protowire.BytesType)
+	if r.failed {
 		return nil
 	}
 	return r.bytes[:len(r.bytes):len(r.bytes)]
@@ -271,7 +278,8 @@ func (r *Reader) Uints(limit int) (list []uint64) {
 	rest := r.Bytes()
 	for len(rest) > 0 && !r.failed {
 		v, n := protowire.ConsumeVarint(rest)
-		if r.Check(n > 0 && len(list) < limit); r.failed {
+		r.Check(n > 0 && len(list) < limit)
+		if r.failed {
 			return nil
 		}
 		list, rest = append(list, v), rest[n:]

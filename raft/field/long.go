@@ -21,7 +21,8 @@ func AppendLong[S string | []byte](b []byte, data S, copied func(bytes int)) []b
 	b = GrowLong(b, len(data), copied)
 	for len(data) > 0 {
 		n := min(len(data), longBytes)
-		if b, data = appendStep(b, data[:n]), data[n:]; copied != nil {
+		b, data = appendStep(b, data[:n]), data[n:]
+		if copied != nil {
 			copied(n)
 		}
 	}
@@ -80,7 +81,8 @@ func CloneLong[T any](list []T) []T {
 // appendItems appends in steps to a list that has room for all items.
 func appendItems[T any](list, items []T, moved func(items int)) []T {
 	for step := range slices.Chunk(items, longItems) {
-		if list = appendItemStep(list, step); moved != nil {
+		list = appendItemStep(list, step)
+		if moved != nil {
 			moved(longItems)
 		}
 	}

@@ -168,7 +168,8 @@ func (e *enumeration) goOn(w *world, i logContent) error {
 	}
 	for _, event := range w.tape.events {
 		disk.play(event)
-		if left := disk.least(); e.rng.IntN(4) == 0 {
+		left := disk.least()
+		if e.rng.IntN(4) == 0 {
 			if err := e.try(left, false); err != nil {
 				return fmt.Errorf("and again in the recovery: %s: %w", left, err)
 			}

@@ -111,7 +111,7 @@ func TestCopyInPieces(t *testing.T) {
 	for pieces := 0; len(w.logs) == 2; {
 		last++
 		w.turn(save(1, uint64(last), 1, last))
-		if n := len(w.syncs); n == 0 || w.syncs[n-1].log == "journal-2" && pieces == 0 && n == 1 {
+		if n := len(w.syncs); n == 0 || (w.syncs[n-1].log == "journal-2" && pieces == 0 && n == 1) {
 			t.Fatalf("an append waits: syncs %v", w.syncs)
 		}
 		before := len(w.logs["journal-2"].records)

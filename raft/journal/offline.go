@@ -32,7 +32,8 @@ func Read(disk LogReader) (Recovered, error) {
 		case replay.complete && r.damage == nil:
 			return Recovered{States: replay.States(), Damaged: replay.lossy}, nil
 		}
-		if r.opened = append(r.opened, content); replay.complete {
+		r.opened = append(r.opened, content)
+		if replay.complete {
 			break
 		}
 	}

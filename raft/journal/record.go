@@ -379,7 +379,8 @@ func (d *decoder) byte() byte {
 
 func (d *decoder) uvarint() uint64 {
 	v, n := binary.Uvarint(d.rest)
-	if d.check(n > 0); d.failed {
+	d.check(n > 0)
+	if d.failed {
 		return 0
 	}
 	d.rest = d.rest[n:]
@@ -388,7 +389,8 @@ func (d *decoder) uvarint() uint64 {
 
 // take takes off the first n bytes.
 func (d *decoder) take(n uint64) []byte {
-	if d.check(n <= uint64(len(d.rest))); d.failed {
+	d.check(n <= uint64(len(d.rest)))
+	if d.failed {
 		return nil
 	}
 	head := d.rest[:n:n]

@@ -233,7 +233,7 @@ func (g *group) merge(before raft.Term, entries []raft.Entry) {
 
 // newest returns the vote that was given later.
 func newest(a, b raft.Vote) raft.Vote {
-	if b.Term > a.Term || b.Term == a.Term && a.For == raft.None {
+	if b.Term > a.Term || (b.Term == a.Term && a.For == raft.None) {
 		return b
 	}
 	return a

@@ -265,7 +265,8 @@ func names(t *testing.T, record []byte, g raft.GroupID) bool {
 // about it is lost, it is the last one.
 func (h *history) judge(t *testing.T, s raft.State, all bool) {
 	t.Helper()
-	if last := *h.states[len(h.states)-1]; all {
+	last := *h.states[len(h.states)-1]
+	if all {
 		last.Damaged = true
 		if !same(&s, &last) {
 			t.Errorf("group %d, about which nothing is lost, is found as %+v; it was %+v", h.group, s, last)

@@ -223,7 +223,7 @@ func (g *group) checkVote(v raft.Vote) error {
 func (g *group) checkSnapshot(s raft.Snapshot) error {
 	old := g.state.Snapshot
 	switch {
-	case s.Index < old.Index || s.Index == old.Index && s.Term != old.Term:
+	case s.Index < old.Index || (s.Index == old.Index && s.Term != old.Term):
 		return fmt.Errorf("snapshot at %d of term %d after one at %d of term %d", s.Index, s.Term, old.Index, old.Term)
 	case s.Term > g.state.Vote.Term:
 		return fmt.Errorf("snapshot of term %d in term %d", s.Term, g.state.Vote.Term)

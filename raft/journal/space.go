@@ -73,7 +73,8 @@ func (j *Journal) reportSize(ctx actors.Context) {
 	if s.replaced > 0 {
 		m.Bytes, m.Extra = s.replaced, m.Bytes
 	}
-	if m.Extra += s.abandoned; j.next != nil {
+	m.Extra += s.abandoned
+	if j.next != nil {
 		m.Extra += j.next.bytes
 	}
 	moved := func(now, before int) bool { return max(now-before, before-now) > before/32 }

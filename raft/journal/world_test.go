@@ -141,7 +141,8 @@ func (w *world) synced(err error) { w.end(0, err) }
 func (w *world) end(n int, err error) {
 	s := w.syncs[n]
 	w.syncs = slices.Delete(w.syncs, n, n+1)
-	if l := w.logs[s.log]; err == nil {
+	l := w.logs[s.log]
+	if err == nil {
 		l.durable = max(l.durable, s.records)
 		w.tape.write(event{kind: synced, log: s.log, count: s.records})
 	}

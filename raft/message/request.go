@@ -387,7 +387,8 @@ func readRef(r **actors.Ref, d *field.Reader, n protowire.Number) {
 		return
 	}
 	name := d.Bytes()
-	if d.Check(len(name) <= maxNameBytes); !d.Failed() {
+	d.Check(len(name) <= maxNameBytes)
+	if !d.Failed() {
 		(*r).Name = string(name)
 	}
 }
@@ -408,7 +409,8 @@ func appendIDs(b []byte, n protowire.Number, ids []raft.ID) []byte {
 
 // appendID appends the current field of d to a list.
 func appendID(list []raft.ID, d *field.Reader) []raft.ID {
-	if d.Check(len(list) < maxListed); d.Failed() {
+	d.Check(len(list) < maxListed)
+	if d.Failed() {
 		return nil
 	}
 	return append(list, raft.ID(d.Uint()))

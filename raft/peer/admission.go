@@ -94,7 +94,8 @@ const (
 
 // retire takes what was applied off the pending bytes. Bytes that never reached the log go when all is applied.
 func (a *admission) retire(applied int, drained bool) {
-	if a.pending, a.retired = max(a.pending-(applied-a.retired), 0), applied; drained {
+	a.pending, a.retired = max(a.pending-(applied-a.retired), 0), applied
+	if drained {
 		a.pending = 0
 	}
 }

@@ -27,7 +27,7 @@ type backlog struct {
 // hasWork reports whether another turn would work off some of the backlog.
 func (p *Peer) hasWork() bool {
 	b := &p.backlog
-	return len(b.entries)+len(b.reads) > 0 || b.job.Job != nil || len(b.slow) > 0 && !p.downloads.full()
+	return len(b.entries)+len(b.reads) > 0 || b.job.Job != nil || (len(b.slow) > 0 && !p.downloads.full())
 }
 
 // nextTurn is what a peer sends itself while it has more to do than fits into a turn. It comes from a
@@ -91,7 +91,8 @@ func (p *Peer) apply(ctx actors.Context, committed []raft.Entry) {
 		if e.Kind != raft.Command {
 			result = nil
 		}
-		if p.takeChecksum(ctx, e.Index); !p.running() {
+		p.takeChecksum(ctx, e.Index)
+		if !p.running() {
 			return
 		}
 		p.emit(ctx, e, result)
@@ -113,7 +114,8 @@ func (p *Peer) apply(ctx actors.Context, committed []raft.Entry) {
 // are told apart only once a turn was not enough.
 func (p *Peer) serveReads(ctx actors.Context, reads []uint64) {
 	b := &p.backlog
-	if b.reads = append(b.reads, reads...); !p.hasWork() {
+	b.reads = append(b.reads, reads...)
+	if !p.hasWork() {
 		return
 	}
 	continued := b.job.query != 0

@@ -166,7 +166,7 @@ func (p *Peer) compareChecksums(ctx actors.Context, i raft.Index, over bool) {
 	}
 	majority := func(n int) bool { return 2*n > len(voters) }
 	final := over || agree+len(differ) == len(voters)
-	if majority(mostEqual(others)) || !majority(agree) && final && slices.Contains(differ, p.status.Leader) {
+	if majority(mostEqual(others)) || (!majority(agree) && final && slices.Contains(differ, p.status.Leader)) {
 		p.stop(ctx, fmt.Sprintf("its state hash after entry %d is %016x, which differs from the hash on replicas %v: the replicas of this "+
 			"group have diverged", i, own, differ))
 	}

@@ -268,7 +268,8 @@ func TestReplicaStopsOnce(t *testing.T) {
 	s := follower(t, every, 1, 2, 3)
 	s.turn(tells(2, every, 1), tells(2, 2*every, 1), tells(3, 2*every, 1))
 	s.follow(2 * every) // there are two reasons now
-	if s.mustHaveStopped("contradicted twice"); s.logged != 3 {
+	s.mustHaveStopped("contradicted twice")
+	if s.logged != 3 {
 		t.Errorf("%d lines were logged", s.logged)
 	}
 }
@@ -289,7 +290,8 @@ func TestDivergenceIsLoggedRarely(t *testing.T) {
 	for hash := range uint64(1000) {
 		s.turn(tells(3, every, 1000+hash))
 	}
-	if s.mustRun("told nonsense"); s.logged != 10 { // the powers of two up to 512
+	s.mustRun("told nonsense")
+	if s.logged != 10 { // the powers of two up to 512
 		t.Errorf("%d lines were logged", s.logged)
 	}
 }

@@ -14,7 +14,7 @@ func (p *Peer) Answer(ctx actors.Context, question actors.Message) bool {
 		return false
 	}
 	inSession := r.Reached != 0 && p.servesSessions()
-	if inSession && !p.mayReadInSession(r.Reached) || !inSession && !p.mayReadLinearizably(ctx) {
+	if (inSession && !p.mayReadInSession(r.Reached)) || (!inSession && !p.mayReadLinearizably(ctx)) {
 		return false
 	}
 	var now raft.Stamp // the time of day matters only if something expires
@@ -24,7 +24,8 @@ func (p *Peer) Answer(ctx actors.Context, question actors.Message) bool {
 	if !p.direct.ReadDirect(r.Query, now) {
 		return false
 	}
-	if r.Stamp, r.Position = p.appliedStamp, p.applied; inSession {
+	r.Stamp, r.Position = p.appliedStamp, p.applied
+	if inSession {
 		r.Observed = p.observed()
 		p.countSessionRead()
 	}

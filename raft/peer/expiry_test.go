@@ -19,7 +19,8 @@ type slowTape struct {
 }
 
 func (m *slowTape) Apply(e raft.Entry) []byte {
-	if m.effort += time.Second; e.Kind == raft.Command && len(e.Data) == 0 {
+	m.effort += time.Second
+	if e.Kind == raft.Command && len(e.Data) == 0 {
 		m.due = 0
 	}
 	return m.tape.Apply(e)
@@ -86,7 +87,8 @@ func TestExpiry(t *testing.T) {
 		m.due = raft.StampOf(s.Wall().Add(5 * time.Second))
 		for _, ticks := range []int{0, 1, 1} {
 			s.pass(4 * time.Second)
-			if s.saved(); len(m.words) != ticks {
+			s.saved()
+			if len(m.words) != ticks {
 				t.Errorf("%d ticks at %v, want %d", len(m.words), s.Time, ticks)
 			}
 		}
@@ -155,7 +157,8 @@ func TestTimeOfCommands(t *testing.T) {
 			s.turn(actors.Started{})
 			s.elect()
 			s.ahead, s.othersAhead = row.own, row.others
-			if s.turn(command(1, "a")); !row.restarted {
+			s.turn(command(1, "a"))
+			if !row.restarted {
 				s.expectResponses("1 Overloaded " + message.HandingOver)
 				s.pass(heartbeat)
 				s.obey()

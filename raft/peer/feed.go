@@ -75,7 +75,8 @@ type heldResponse struct {
 }
 
 func (p *Peer) receiveDemand(d FeedDemand) {
-	if p.feed.demand = d; p.feed.recording && !d.Changes {
+	p.feed.demand = d
+	if p.feed.recording && !d.Changes {
 		p.feed.recording = false
 		p.emitting.RecordChanges(false)
 	}
@@ -92,7 +93,8 @@ func (p *Peer) startRecording(ctx actors.Context) {
 
 // skipEvents tells the feed about the entries that a snapshot has replaced.
 func (p *Peer) skipEvents(ctx actors.Context) {
-	if p.feed.recording = false; p.emitting != nil && p.emitting.LastMessage() != 0 {
+	p.feed.recording = false
+	if p.emitting != nil && p.emitting.LastMessage() != 0 {
 		ctx.Send(p.config.Feed, FeedSkips{Group: p.config.Group, Through: p.emitting.LastMessage()})
 	}
 }

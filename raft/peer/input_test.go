@@ -26,7 +26,7 @@ func TestInputIsReset(t *testing.T) {
 	resetInput(&in)
 	for i := range reflect.TypeOf(in).NumField() {
 		name, v := reflect.TypeOf(in).Field(i).Name, reflect.ValueOf(in).Field(i)
-		if empty := v.IsZero() || v.Kind() == reflect.Slice && v.Len() == 0; empty == stays[name] {
+		if empty := v.IsZero() || (v.Kind() == reflect.Slice && v.Len() == 0); empty == stays[name] {
 			t.Errorf("%s is %v after the turn", name, v)
 		}
 	}

@@ -95,7 +95,8 @@ func (p *Peer) sendNotices(ctx actors.Context) {
 	if j.Job == nil {
 		return
 	}
-	if ctx.Mark(markSliced); p.config.OnLongJob != nil && p.input.Now >= j.began+longJobTime {
+	ctx.Mark(markSliced)
+	if p.config.OnLongJob != nil && p.input.Now >= j.began+longJobTime {
 		p.config.OnLongJob()
 	}
 	if p.input.Now < j.nextNotice {

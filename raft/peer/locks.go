@@ -73,7 +73,8 @@ func (p *Peer) awaitRelease(ctx actors.Context, c client) {
 		c.metLock, c.metLockAt = true, p.input.Now
 		w.counts.Waits++
 	}
-	if ctx.Mark(markMetLock); len(w.commands) >= p.config.MaxPending || w.bytes >= maxLockWaitBytes {
+	ctx.Mark(markMetLock)
+	if len(w.commands) >= p.config.MaxPending || w.bytes >= maxLockWaitBytes {
 		w.counts.Timeouts++
 		p.respond(ctx, c, blocked)
 		return
@@ -103,7 +104,8 @@ func (p *Peer) mayProposeAgain() bool {
 // entries, since the next one may lock again.
 func (p *Peer) serveUnlocked(ctx actors.Context) {
 	w := &p.lockWaits
-	if p.noteLocks(); len(w.queries) == 0 && p.waitlist == nil || !p.isUnlocked() {
+	p.noteLocks()
+	if (len(w.queries) == 0 && p.waitlist == nil) || !p.isUnlocked() {
 		return
 	}
 	for len(w.queries) > 0 && p.backlog.job.Job == nil {

@@ -174,7 +174,8 @@ func New(c Config) *Peer {
 func (p *Peer) setMachine(m StateMachine) {
 	p.cancelJob()
 	p.machine, p.backlog.entries = m, nil
-	if p.capabilities = capabilitiesOf(m); p.expiring != nil {
+	p.capabilities = capabilitiesOf(m)
+	if p.expiring != nil {
 		p.input.WithTime = p.expiring.WithTime
 	}
 }
@@ -235,7 +236,8 @@ func (p *Peer) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 			p.receiveRaft(ctx, from, m)
 		}
 	case message.Request:
-		switch c := (client{ref: from, id: m.ID, forwardedFor: m.Client, pieceBytes: m.PieceBytes}); {
+		c := (client{ref: from, id: m.ID, forwardedFor: m.Client, pieceBytes: m.PieceBytes})
+		switch {
 		case p.forward(ctx, from, m):
 		case m.Download != 0:
 			p.nextPiece(ctx, m, c)

@@ -138,7 +138,8 @@ func (p *Peer) respond(ctx actors.Context, c client, r message.Response) {
 		r.Leader = p.status.Leader
 	}
 	r.Stamp, r.Position, r.Client = p.appliedStamp, p.applied, c.forwardedFor
-	if p.downloads.Cut(ctx, &r, c.pieceBytes); c.step {
+	p.downloads.Cut(ctx, &r, c.pieceBytes)
+	if c.step {
 		// The waitlist must not hold it, since a waiter may need the coordinator's next round.
 		p.lockWaits.steps--
 		r.Followed = p.feed.recording

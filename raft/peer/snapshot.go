@@ -55,7 +55,7 @@ type capture struct {
 func (p *Peer) requestSnapshot(m journal.Compact) {
 	s := &p.snapshots
 	s.space.asked = true
-	if cost := p.snapshotCost(); m.IfShorter && cost > s.appliedBytes/2 || m.IfNoLonger && cost > s.appliedBytes {
+	if cost := p.snapshotCost(); (m.IfShorter && cost > s.appliedBytes/2) || (m.IfNoLonger && cost > s.appliedBytes) {
 		return
 	}
 	if s.capturing == nil || s.appliedBytes >= s.capturing.logBytes/4 {
@@ -248,7 +248,8 @@ func (p *Peer) fetched(ctx actors.Context, m snapshot.Fetched) {
 	switch {
 	case m.Err != nil:
 		ctx.Mark(markFetchFailed)
-		if s := &p.snapshots.space; errors.Is(m.Err, snapshot.ErrNoSpace) {
+		s := &p.snapshots.space
+		if errors.Is(m.Err, snapshot.ErrNoSpace) {
 			s.starved, s.starvedAt, s.asked = true, p.applied, true
 		}
 	case p.snapshots.restoring != nil:

@@ -321,7 +321,8 @@ func TestFailedCaptureIsRepeated(t *testing.T) {
 	failed.Err = errors.New("the disk is full")
 	s.turn(failed)
 	s.follow(7)
-	if expect(t, "too early", asked(s.take())); s.machine.captures != 0 || s.raft().Snapshot != 0 {
+	expect(t, "too early", asked(s.take()))
+	if s.machine.captures != 0 || s.raft().Snapshot != 0 {
 		t.Errorf("%d captures are open; status %+v", s.machine.captures, s.raft())
 	}
 	s.follow(8)

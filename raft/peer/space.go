@@ -150,10 +150,11 @@ func (p *Peer) diskAtRest() bool {
 func (p *Peer) reportDiskUse(ctx actors.Context) {
 	s, space := &p.snapshots, &p.snapshots.space
 	atRest := p.diskAtRest()
-	if !space.reporting || atRest && space.restingAt == p.applied && p.applied > 0 {
+	if !space.reporting || (atRest && space.restingAt == p.applied && p.applied > 0) {
 		return
 	}
-	if space.restingAt = 0; atRest {
+	space.restingAt = 0
+	if atRest {
 		space.restingAt = p.applied
 	}
 	if space.limits.Share > 0 && !space.trimmed && p.running() {
@@ -195,7 +196,8 @@ func (p *Peer) reportDiskUse(ctx actors.Context) {
 
 // receiveSpace handles the messages about disk space.
 func (p *Peer) receiveSpace(ctx actors.Context, m actors.Message) {
-	switch space := &p.snapshots.space; m := m.(type) {
+	space := &p.snapshots.space
+	switch m := m.(type) {
 	case DiskLimits:
 		space.limits, space.reporting, space.restingAt = m, true, 0
 		// A follower without space for old entries would never reach the deletions behind them.

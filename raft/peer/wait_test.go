@@ -60,7 +60,8 @@ func (s *stage) exchange(want string, run ...actors.Message) {
 func TestNewWaiterNeedsAMajority(t *testing.T) {
 	s := leadShelf(t)
 	s.turn(waiter(message.Join, 1, "k"))
-	if s.pass(time.Millisecond); len(responses(s.Sent)) > 0 {
+	s.pass(time.Millisecond)
+	if len(responses(s.Sent)) > 0 {
 		t.Errorf("answered %v", responses(s.Sent))
 	}
 	s.exchange("1 Parked")
@@ -69,7 +70,8 @@ func TestNewWaiterNeedsAMajority(t *testing.T) {
 func TestRankCountsUntilAWaiterIsParked(t *testing.T) {
 	s := leadShelf(t)
 	s.turn(waiter(message.Join, 3, "k"))
-	if s.obey(); len(responses(s.Sent)) > 0 {
+	s.obey()
+	if len(responses(s.Sent)) > 0 {
 		t.Errorf("answered %v", responses(s.Sent))
 	}
 	s.exchange("3 Parked 2 Parked", waiter(message.Join, 2, "k"))

@@ -239,7 +239,8 @@ func TestNothingIsSentAfterDone(t *testing.T) {
 	var left time.Duration // zero if a request came after the one that ends the upload
 	l.Observe(sim.KindsOf(sim.Delivered), func(e *sim.Event) {
 		if m, ok := e.Message.(snapshot.PieceRequest); ok {
-			if left = 0; m.Done {
+			left = 0
+			if m.Done {
 				left = l.Now()
 			}
 		}

@@ -157,7 +157,7 @@ func (mgr *Manager) pieceReceived(ctx actors.Context, from actors.Ref, m Piece) 
 		return
 	}
 	i := m.Number - f.next
-	if i < 0 || i >= len(f.window) || !f.window[i].missing() || f.header.copy != 0 && m.Copy != f.header.copy {
+	if i < 0 || i >= len(f.window) || !f.window[i].missing() || (f.header.copy != 0 && m.Copy != f.header.copy) {
 		return
 	}
 	switch {

@@ -96,7 +96,7 @@ func (mgr *Manager) discardFile(ctx actors.Context, f *file) {
 // advanceFile asks the disk for the next change of f, if one is due and none is under way.
 func (mgr *Manager) advanceFile(ctx actors.Context, f *file) {
 	switch w := f.pending; {
-	case f.busy || f.stale && f.reads > 0:
+	case f.busy || (f.stale && f.reads > 0):
 	case f.stale:
 		f.busy = true
 		ctx.Disk().RemoveFile(f.name())

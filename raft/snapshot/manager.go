@@ -99,7 +99,7 @@ func (mgr *Manager) Receive(ctx actors.Context, from actors.Ref, m actors.Messag
 		mgr.timer.cancel = nil
 	case PieceRequest, Piece:
 		switch _, asks := m.(PieceRequest); {
-		case from.Name != Name || from.Node.IsClient() && !asks: // a client fetches snapshots for a backup
+		case from.Name != Name || (from.Node.IsClient() && !asks): // a client fetches snapshots for a backup
 			mgr.ignore(ctx, from, m)
 		case mgr.listed:
 			mgr.handle(ctx, from, m)

@@ -145,7 +145,7 @@ func TestFailedWrite(t *testing.T) {
 		l := newLab(t, 1, 1, snapshot.Config{})
 		stop := false
 		for n := 0; n < len(s.pieces) && !stop; n++ {
-			if fail > 0 && fail == n+1 || fail == 0 || fail == 3 && n == 1 {
+			if (fail > 0 && fail == n+1) || fail == 0 || (fail == 3 && n == 1) {
 				l.disks[1].FailFile()
 			}
 			l.order(1, s.write(n))

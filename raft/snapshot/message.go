@@ -366,7 +366,7 @@ type key struct {
 
 // older reports whether k names an earlier state than l, of the same group.
 func (k key) older(l key) bool {
-	return k.index < l.index || k.index == l.index && k.term < l.term
+	return k.index < l.index || (k.index == l.index && k.term < l.term)
 }
 
 // position returns what the key tells about its snapshot.

@@ -167,7 +167,7 @@ func (mgr *Manager) readNext(ctx actors.Context, up *upload) {
 		case err != nil:
 			u.reading = false
 			mgr.readFailed(ctx, up, err)
-		case m.Copy != 0 && m.Copy != f.header.copy || m.Number >= f.pieces: // of another copy, or not there
+		case (m.Copy != 0 && m.Copy != f.header.copy) || m.Number >= f.pieces: // of another copy, or not there
 			u.reading = false
 			mgr.endUpload(ctx, up)
 		default:

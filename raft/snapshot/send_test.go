@@ -89,7 +89,8 @@ func TestUploadsTakeTurns(t *testing.T) {
 	first := slices.IndexFunc(l.given, func(g gift) bool { return g.Group == 2 })
 	last := first + slices.IndexFunc(l.given[first:], func(g gift) bool { return g.Group == 2 && g.Number == 8 })
 	for _, g := range l.given[first:last] {
-		if run++; g.Group == 2 {
+		run++
+		if g.Group == 2 {
 			run = 0
 		}
 		longest = max(longest, run)

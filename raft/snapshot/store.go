@@ -140,7 +140,7 @@ func (mgr *Manager) keep(ctx actors.Context, from actors.Ref, m Keep) {
 		mgr.cancel(ctx, f)
 	}
 	for _, f := range mgr.filesOf(m.Group) {
-		if f.key.older(base) || f.key != base && f.readable() && f.damaged {
+		if f.key.older(base) || (f.key != base && f.readable() && f.damaged) {
 			mgr.removeWhenUnused(ctx, f)
 		}
 	}

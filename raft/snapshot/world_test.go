@@ -129,7 +129,8 @@ func (l *lab) load(node actors.NodeID, s state) ([]byte, error) {
 		if m.Err == nil && (!m.Snapshot.Configuration.Equal(s.snapshot.Configuration) || m.Snapshot.Stamp != s.snapshot.Stamp) {
 			l.t.Errorf("the header of %v says %v", s.snapshot, m.Snapshot)
 		}
-		if all = append(all, m.Data...); m.Err != nil || m.Last {
+		all = append(all, m.Data...)
+		if m.Err != nil || m.Last {
 			return all, m.Err
 		}
 	}

@@ -216,7 +216,7 @@ func TestAwait(t *testing.T) {
 		{"endless", func() int { <-t.Context().Done(); return 7 }, false},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			if got, ended := Await(ctx, c.work); ended != c.want || ended && got != 7 {
+			if got, ended := Await(ctx, c.work); ended != c.want || (ended && got != 7) {
 				t.Errorf("%d, %v", got, ended)
 			}
 		})

@@ -129,7 +129,8 @@ func TestVerdict(t *testing.T) {
 		for _, o := range c.runs {
 			s.Add(o)
 		}
-		if s.Finish(time.Second, c.end); s.Verdict() != c.want {
+		s.Finish(time.Second, c.end)
+		if s.Verdict() != c.want {
 			t.Errorf("case %d is worth %v, want %v", i, s.Verdict(), c.want)
 		}
 	}

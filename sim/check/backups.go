@@ -82,7 +82,7 @@ func (b *Backup) compare() {
 // keeps a key in the model, and Redis drops such keys on loading.
 func (b *Backup) comparable(c cell) cell {
 	c = c.withoutFieldsBefore(span{b.expired, b.expired})
-	if !c.present() || c.expires() && c.expiry.to < b.expired {
+	if !c.present() || (c.expires() && c.expiry.to < b.expired) {
 		return cell{}
 	}
 	elements := slices.Clone(c.elements)

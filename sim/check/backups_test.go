@@ -47,7 +47,8 @@ func TestBackups(t *testing.T) {
 			backup.Add(item)
 		}
 		backup.Taken(c.cut)
-		if q.Finish(); strings.Join(found, " ") != c.want {
+		q.Finish()
+		if strings.Join(found, " ") != c.want {
 			t.Errorf("a backup %s: found %v, want %q", c.name, found, c.want)
 		}
 	}

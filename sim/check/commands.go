@@ -280,7 +280,7 @@ func (e *evaluation) rename() words {
 
 func (e *evaluation) setExpiry(expiry span) words {
 	c := e.get(e.key)
-	if !c.present() || !c.expires() && expiry == (span{}) {
+	if !c.present() || (!c.expires() && expiry == (span{})) {
 		return decimal(0)
 	}
 	c.expiry = expiry
@@ -335,7 +335,8 @@ func decimal(n int) words { return words{strconv.Itoa(n)} }
 
 func wordsOf(kind keyType, all []element) (w words) {
 	for _, one := range all {
-		if w = append(w, one.name); kind == hashKey || kind == sortedSetKey {
+		w = append(w, one.name)
+		if kind == hashKey || kind == sortedSetKey {
 			w = append(w, strconv.Itoa(one.number))
 		}
 	}

@@ -38,7 +38,8 @@ func TestCommandModels(t *testing.T) {
 			for i, step := range strings.Split(c.script, "; ") {
 				command, reply, _ := strings.Cut(step, " → ")
 				p, now := h.NewProcess(), time.Duration(i+1)*100*time.Millisecond
-				if p.Invoke(now, kv.DoOp(bytes.Fields([]byte(command)))); reply != "?" {
+				p.Invoke(now, kv.DoOp(bytes.Fields([]byte(command))))
+				if reply != "?" {
 					p.Answer(now, kv.Result{Code: kv.OK, Value: []byte(strings.ReplaceAll(reply, " ", "\r\n"))})
 				}
 			}

@@ -110,7 +110,7 @@ func (c *Consensus) mustBeOnQuorum(g *group, n Node, e raft.Entry, logHash uint6
 		})
 	}
 	now := g.configurationAt(e.Index)
-	if quorum(now, holds) || g.heldByLaterQuorum(e.Index, holds) || g.membersMayChange && heldByNextQuorum(now, holds) {
+	if quorum(now, holds) || g.heldByLaterQuorum(e.Index, holds) || (g.membersMayChange && heldByNextQuorum(now, holds)) {
 		return
 	}
 	c.violate(DurableCommit, g, "node %d applied index %d (term %d) before a quorum of %v had it on disk; only %d had it",

@@ -139,7 +139,7 @@ func (c *Consensus) Voted(id Group, n Node, term raft.Term, candidate Node) {
 	}
 	g.votes[b] = candidate
 	m := g.image(n)
-	if m.vote.Term < term || m.vote.Term == term && m.vote.For != candidate {
+	if m.vote.Term < term || (m.vote.Term == term && m.vote.For != candidate) {
 		c.violate(DurablePromise, g, "node %d sent a vote for node %d in term %d, but the vote on its disk is for node %d in term %d",
 			n, candidate, term, m.vote.For, m.vote.Term)
 	}
@@ -157,7 +157,7 @@ func (c *Consensus) Voted(id Group, n Node, term raft.Term, candidate Node) {
 func (c *Consensus) Acknowledged(id Group, n Node, term raft.Term, index raft.Index) {
 	g := c.groups[id]
 	m := g.image(n)
-	if m.vote.Term < term || m.vote.Term == term && m.last() < index {
+	if m.vote.Term < term || (m.vote.Term == term && m.last() < index) {
 		c.violate(DurablePromise, g, "node %d acknowledged index %d in term %d, but its disk has only index %d and term %d",
 			n, index, term, m.last(), m.vote.Term)
 	}
@@ -175,7 +175,7 @@ func (c *Consensus) LogPositionSent(id Group, n Node, i raft.Index, term raft.Te
 	if !m.baseAcknowledged || i < m.base {
 		return
 	}
-	if base := g.term(m, m.base); term < base || i == m.base && term != base {
+	if base := g.term(m, m.base); term < base || (i == m.base && term != base) {
 		c.violate(LogMatching, g, "node %d reports term %d at index %d, but the log on its disk starts after a snapshot at %d with term %d",
 			n, term, i, m.base, base)
 	}

@@ -703,7 +703,8 @@ func TestStatusMustBeTrue(t *testing.T) {
 	} {
 		s, stated := atRest()
 		lie(&stated)
-		if s.StatusReported(1, stated); len(s.found) == 0 || s.found[0].Check != check.StatusTrue {
+		s.StatusReported(1, stated)
+		if len(s.found) == 0 || s.found[0].Check != check.StatusTrue {
 			t.Errorf("%s: found %v", what, s.found)
 		}
 	}
@@ -714,7 +715,8 @@ func TestDiskUntouched(t *testing.T) {
 	if !s.DiskUntouched(1, 1) || s.DiskUntouched(1, 4) {
 		t.Error("1 is a member and sound, 4 is no member")
 	}
-	if s.DiskDamaged(1); s.DiskUntouched(1, 1) {
+	s.DiskDamaged(1)
+	if s.DiskUntouched(1, 1) {
 		t.Error("the harness has damaged the disk of 1")
 	}
 }

@@ -133,7 +133,8 @@ func (c *Contract) Begin(client Client, ops []kv.Op) *Operation {
 // ClientRestarted is told when the process of a client starts, which knows nothing of earlier
 // operations.
 func (c *Contract) ClientRestarted(client Client) {
-	if delete(c.clients, client); c.Sequential != nil {
+	delete(c.clients, client)
+	if c.Sequential != nil {
 		c.Sequential.ClientRestarted(client)
 	}
 }
@@ -149,7 +150,8 @@ func (c *Contract) CommandSent(client Client, g Group, body []byte) {
 	if cmd.sent {
 		return // it is not for what was asked since
 	}
-	if cmd.sent = true; c.pieceSent(id, sent.Ops) {
+	cmd.sent = true
+	if c.pieceSent(id, sent.Ops) {
 		return
 	}
 	ops := c.joined(id, sent.Ops)
@@ -163,7 +165,7 @@ func (c *Contract) CommandSent(client Client, g Group, body []byte) {
 		for _, from := range starts {
 			o.sent = append(o.sent, part{id, from})
 		}
-		if starts == nil && o.Ready() && o.reducedTo(ops, hashes) || o.otherForm != nil && slices.Equal(hashes, o.otherForm) {
+		if (starts == nil && o.Ready() && o.reducedTo(ops, hashes)) || (o.otherForm != nil && slices.Equal(hashes, o.otherForm)) {
 			o.reduced = append(o.reduced, part{id, 0})
 		}
 	}
@@ -207,7 +209,8 @@ func (c *Contract) EntryApplied(g Group, e raft.Entry, reply []byte) {
 	}
 	id := commandIDOf(g, run.Session)
 	cmd := c.command(id)
-	if run.Ops = c.joined(id, run.Ops); cmd.index == 0 {
+	run.Ops = c.joined(id, run.Ops)
+	if cmd.index == 0 {
 		c.replay(g, e, run.Ops, answer)
 	} else {
 		c.replay(g, e, run.Ops, kv.Reply{Verdict: answer.Verdict})
@@ -222,7 +225,8 @@ func (c *Contract) EntryApplied(g Group, e raft.Entry, reply []byte) {
 	}
 	switch answer.Verdict {
 	case kv.Applied:
-		if results := c.encode(answer.Results); cmd.index == 0 {
+		results := c.encode(answer.Results)
+		if cmd.index == 0 {
 			cmd.index, cmd.stamp, cmd.reply = e.Index, e.Stamp, bytes.Clone(results)
 			c.mayRun(id, cmd)
 			if c.Messages != nil {
@@ -259,7 +263,9 @@ func (c *Contract) replay(g Group, e raft.Entry, ops []kv.Op, answer kv.Reply) {
 }
 
 // withheld reports whether a leader has put op in the place of one that needs memory, or has marked a script so.
-func withheld(op kv.Op) bool { return op.Kind > kv.RandomKey && op.Kind < kv.Piece || op.Refusal != 0 }
+func withheld(op kv.Op) bool {
+	return (op.Kind > kv.RandomKey && op.Kind < kv.Piece) || op.Refusal != 0
+}
 
 // mayRun demands that nothing forbids that a command runs, which has just run for the first time.
 func (c *Contract) mayRun(id commandID, cmd *command) {
@@ -352,7 +358,8 @@ func (o *Operation) Refused() {
 	}
 	for _, id := range o.sent {
 		cmd := o.contract.command(id.commandID)
-		if cmd.failed = true; cmd.index != 0 && hadEffect(o.resultsIn(id)) {
+		cmd.failed = true
+		if cmd.index != 0 && hadEffect(o.resultsIn(id)) {
 			o.violate(DefiniteFailure, cmd.index, "received a definite failure for command %v, but the command ran at index %d\nrequest: %v",
 				id, cmd.index, o.ops)
 		}
@@ -408,7 +415,7 @@ func (o *Operation) mustHaveRun(results []kv.Result) {
 		}
 		// The end of one call and the start of the next may look like o. A later match in the same batch is then the real one.
 		matches := bytes.Equal(c.encode(o.resultsIn(p)), reply)
-		if !same || matches && cmd == ran && slices.ContainsFunc(o.waitsFor, o.ranBefore) {
+		if !same || (matches && cmd == ran && slices.ContainsFunc(o.waitsFor, o.ranBefore)) {
 			ran, same = cmd, matches
 			o.ranAt, o.ranFrom, group = cmd.stamp, p.from, p.group
 		}
@@ -442,7 +449,7 @@ func (o *Operation) mustHaveRun(results []kv.Result) {
 }
 
 func (o *Operation) ranBefore(other *Operation) bool {
-	return o.ranAt < other.ranAt || o.ranAt == other.ranAt && o.ranFrom < other.ranFrom
+	return o.ranAt < other.ranAt || (o.ranAt == other.ranAt && o.ranFrom < other.ranFrom)
 }
 
 func (c *Contract) command(id commandID) *command {

@@ -38,7 +38,8 @@ func (c *Contract) decided(g Group, e raft.Entry, d kv.Decision, result kv.Resul
 		id := commandIDOf(g, a.Session)
 		cmd, encoded := c.command(id), a.Reply
 		if result.Code != kv.OK {
-			if encoded = nil; i < len(result.Values) {
+			encoded = nil
+			if i < len(result.Values) {
 				encoded = result.Values[i]
 			}
 		}

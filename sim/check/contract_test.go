@@ -205,7 +205,8 @@ func TestContractAllows(t *testing.T) {
 	}
 	for name, tell := range cases {
 		d := newContractTest()
-		if tell(d); len(d.found) > 0 {
+		tell(d)
+		if len(d.found) > 0 {
 			t.Errorf("%s: %v", name, d.found)
 		}
 	}

@@ -123,12 +123,13 @@ func (c *Controller) Answered(n Node, s wire.NodeStatus) {
 	if old, known := v.latest[from]; known && int64(s.Request-old.Request) < 0 {
 		return
 	}
-	if v.suspicion(from).silent || s.Request != 0 && int64(s.Request-v.request) > 0 { // it answers an earlier controller
+	if v.suspicion(from).silent || (s.Request != 0 && int64(s.Request-v.request) > 0) { // it answers an earlier controller
 		return
 	}
 	v.countMisses(v.latest[from], -1)
 	v.countMisses(s, 1)
-	if v.latest[from] = s; s.Request == v.request {
+	v.latest[from] = s
+	if s.Request == v.request {
 		v.answers[from] = s
 		v.suspicion(from).served = v.suspicion(from).served || serves(s)
 	}
@@ -185,7 +186,7 @@ func (v *view) countMisses(s wire.NodeStatus, change int) {
 // accuses reports whether any of the latest answers says that something is wrong with n.
 func (v *view) accuses(n Node) bool {
 	own, answered := v.latest[n]
-	return v.missedBy[n] > 0 || answered && !serves(own)
+	return v.missedBy[n] > 0 || (answered && !serves(own))
 }
 
 // countWitnesses notes against which members the answers may suffice. Old complaints count, old praise does not.
@@ -203,7 +204,7 @@ func (c *Controller) countWitnesses(v *view) {
 		}
 		own, answered := v.latest[n]
 		k := v.suspicion(n)
-		k.outvoted = k.outvoted || balance > 0 || answered && !serves(own)
+		k.outvoted = k.outvoted || balance > 0 || (answered && !serves(own))
 	}
 }
 
@@ -280,7 +281,7 @@ func (c *Controller) absent(v *view, n Node) bool {
 	d := c.detector
 	cut := func(l link) bool { return c.now()-d.links.At(l.to, l.from).last > cutTime }
 	for o, s := range v.answers { // any order: all must agree
-		if !knows(s, n) || !c.responsive(o) || !cut(link{n, o}) && !(cut(link{o, n}) && c.responsive(n) && d.works(link{n, o})) {
+		if !knows(s, n) || !c.responsive(o) || (!cut(link{n, o}) && !(cut(link{o, n}) && c.responsive(n) && d.works(link{n, o}))) {
 			return false
 		}
 	}
@@ -425,7 +426,7 @@ func (c *Controller) mustComeAfter(v *view, later, earlier int) {
 	m := c.directory.newest
 	most := count(m, m.OwnersOf(later), func(o ring.Member) bool { return !v.unhealthy(m, later, o.ID) })
 	least := count(m, m.OwnersOf(earlier), func(o ring.Member) bool { return v.healthy(m, earlier, o.ID) })
-	if later == ring.Directory || earlier != ring.Directory && most < least {
+	if later == ring.Directory || (earlier != ring.Directory && most < least) {
 		c.violate(MovesOrderly, later, "moved after %s, which is less urgent", ring.GroupName(earlier))
 	}
 }
@@ -440,7 +441,8 @@ func (v *view) leader(m ring.Map, p int) (leader raft.Status, led bool) {
 			return raft.Status{}, false
 		}
 		replica, _ := s.Replica(p)
-		if all = append(all, replica.Raft); replica.Raft.Role == raft.Leader {
+		all = append(all, replica.Raft)
+		if replica.Raft.Role == raft.Leader {
 			leader = replica.Raft
 		}
 	}
@@ -464,12 +466,13 @@ func (v *view) healthy(m ring.Map, p int, id ring.NodeID) bool {
 // unhealthy reports whether the answers prove that a replica is of no use at present.
 func (v *view) unhealthy(m ring.Map, p int, id ring.NodeID) bool {
 	s, answered := v.answers[Node(id)]
-	if member, _ := m.Member(id); !answered {
+	member, _ := m.Member(id)
+	if !answered {
 		return member.Down && !serves(v.latest[Node(id)])
 	}
 	replica, _ := s.Replica(p)
 	leader, led := v.leader(m, p)
-	return !serves(s) || replica.Raft.Damaged || led && replica.Raft.Last+1 < leader.First
+	return !serves(s) || replica.Raft.Damaged || (led && replica.Raft.Last+1 < leader.First)
 }
 
 // TransferRequested is told when the controller on n asks the leader of a partition to hand over to another node.

@@ -123,7 +123,7 @@ func TestDecisionChecks(t *testing.T) {
 			s := newDecisionTest()
 			c.tell(s)
 			other := func(v check.Violation) bool { return v.Check != c.check }
-			if c.check != "" && len(s.found) == 0 || slices.ContainsFunc(s.found, other) {
+			if (c.check != "" && len(s.found) == 0) || slices.ContainsFunc(s.found, other) {
 				t.Errorf("want %q, found %v", c.check, s.found)
 			}
 		})

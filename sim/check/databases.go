@@ -42,7 +42,7 @@ func cellNames(op *kv.Op) (names []string) {
 	databases := Databases[:1]
 	if !slices.Contains(Databases, op.DB) {
 		databases = []uint8{op.DB, op.DB ^ 1}
-	} else if op.DB != 0 || op.Kind == kv.Do && string(op.Args[0]) == "MOVE" {
+	} else if op.DB != 0 || (op.Kind == kv.Do && string(op.Args[0]) == "MOVE") {
 		databases = Databases
 	}
 	for _, key := range usedKeys(*op) {
@@ -56,7 +56,7 @@ func cellNames(op *kv.Op) (names []string) {
 // changesDatabase reports whether an operation changes all keys of a database other than 0, in every domain of its
 // partition. Its Key must be any key of that partition.
 func changesDatabase(op *kv.Op) bool {
-	return (op.Kind == kv.Swap || op.Kind == kv.Clear && op.OnlyDB) && !usesAllPartitions(*op)
+	return (op.Kind == kv.Swap || (op.Kind == kv.Clear && op.OnlyDB)) && !usesAllPartitions(*op)
 }
 
 // flushesAll reports whether an operation removes the keys of every domain.
@@ -120,7 +120,7 @@ func (h *History) spreadOverDomains(history []porcupine.Operation) (spread []por
 			continue
 		}
 		for _, domain := range domains {
-			if all || affected[domain] && partitionOf(domain) == partitionOf(string(whole.ops[0].Key)) {
+			if all || (affected[domain] && partitionOf(domain) == partitionOf(string(whole.ops[0].Key))) {
 				part := *whole
 				part.ops = slices.Clone(whole.ops)
 				part.ops[0].Key = []byte(domain)

@@ -42,7 +42,7 @@ func NewDetector(d *Directory, p *Protocol) *Detector {
 // HeartbeatReceived is told when n gets a heartbeat of another node.
 func (d *Detector) HeartbeatReceived(n, from Node) {
 	l, now := d.links.At(n, from), d.protocol.now()
-	if now-l.last > d.protocol.election/2 || d.protocol.MayNotSend != nil && d.protocol.MayNotSend(n, from) {
+	if now-l.last > d.protocol.election/2 || (d.protocol.MayNotSend != nil && d.protocol.MayNotSend(n, from)) {
 		l.steady = now
 	}
 	l.last = now

@@ -225,7 +225,7 @@ func (d *Directory) Expendable(n Node) bool {
 	for p := range m.Groups() {
 		move, moves := m.Move(p)
 		fails := func(voters []ring.NodeID) bool { return 2*count(m, voters, stays) <= len(voters) }
-		if fails(m.OwnersOf(p)) || moves && (fails(move.To) || len(move.Via) > 0) {
+		if fails(m.OwnersOf(p)) || (moves && (fails(move.To) || len(move.Via) > 0)) {
 			return false
 		}
 	}

@@ -147,7 +147,7 @@ func TestDirectoryChecks(t *testing.T) {
 			s := newDirectoryTest()
 			c.tell(s)
 			other := func(v check.Violation) bool { return v.Check != c.check }
-			if c.check != "" && len(s.found) == 0 || slices.ContainsFunc(s.found, other) {
+			if (c.check != "" && len(s.found) == 0) || slices.ContainsFunc(s.found, other) {
 				t.Errorf("want %q, found %v", c.check, s.found)
 			}
 		})

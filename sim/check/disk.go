@@ -127,14 +127,14 @@ func (m *image) append(e raft.Entry, logHash uint64) {
 // later.
 func (m *image) counts(i raft.Index, holds func(*image) bool) bool {
 	return m != nil && (holds(m) ||
-		m.beforeDamage != nil && m.beforeDamage.promised(i) && m.beforeDamage.counts(i, holds) ||
-		m.newestCopy != nil && m.newestCopy.promised(i) && m.newestCopy.counts(i, holds))
+		(m.beforeDamage != nil && m.beforeDamage.promised(i) && m.beforeDamage.counts(i, holds)) ||
+		(m.newestCopy != nil && m.newestCopy.promised(i) && m.newestCopy.counts(i, holds)))
 }
 
 // promised reports whether a leader may have counted this disk for the entry at i. A leader counts its own disk
 // without sending an acknowledgement.
 func (m *image) promised(i raft.Index) bool {
-	return m.acknowledged >= i || m.ledTerm != 0 && m.ledTerm == m.vote.Term
+	return m.acknowledged >= i || (m.ledTerm != 0 && m.ledTerm == m.vote.Term)
 }
 
 // SnapshotReferenced is told that a save of n became durable by which its log follows the snapshot
@@ -169,7 +169,8 @@ func (c *Consensus) JournalRewritten(id Group, n Node, s raft.State) {
 	c.Synced(id, n, raft.Save{Vote: s.Vote, Snapshot: s.Snapshot, Entries: s.Entries, Damaged: s.Damaged, Floor: s.Floor})
 	m.corrupted, m.corruptSnapshot = old.corrupted, max(old.corruptSnapshot, m.corruptSnapshot)
 	if s.Damaged {
-		if m.beforeDamage = old.beforeDamage; !old.damaged {
+		m.beforeDamage = old.beforeDamage
+		if !old.damaged {
 			m.beforeDamage = old
 		}
 		return
@@ -300,7 +301,7 @@ type removal struct {
 func (c *Consensus) ReplicaRemoved(id Group, n Node, t raft.Tombstone) {
 	g := c.groups[id]
 	old := g.image(n)
-	if v := old.vote; t.Vote.Term < v.Term || t.Vote.Term == v.Term && v.For != raft.None && t.Vote.For != v.For {
+	if v := old.vote; t.Vote.Term < v.Term || (t.Vote.Term == v.Term && v.For != raft.None && t.Vote.For != v.For) {
 		c.violate(TermsAscend, g, "node %d left the group with vote %+v, but it had cast vote %+v", n, t.Vote, v)
 	}
 	g.images[n] = &image{vote: t.Vote, floor: t.Floor, damaged: t.Damaged, corrupted: old.corrupted, ledTerm: old.ledTerm}
@@ -354,9 +355,9 @@ func (c *Consensus) DiskExpendable(id Group, n Node) bool {
 	g := c.groups[id]
 	now := c.Configuration(id)
 	for _, o := range now.Members() {
-		if m := g.image(o); !m.healthy() || m.newestCopy != nil && !m.newestCopy.healthy() {
+		if m := g.image(o); !m.healthy() || (m.newestCopy != nil && !m.newestCopy.healthy()) {
 			return false
 		}
 	}
-	return !now.Has(n) || now.Settled() && quorum(now, func(o Node) bool { return o != n })
+	return !now.Has(n) || (now.Settled() && quorum(now, func(o Node) bool { return o != n }))
 }

@@ -37,7 +37,7 @@ func (r *replica) noteStale(m *raft.Message) {
 		r.stale = m.Kind == raft.AppendEntries && m.Term == newest.Term
 		return
 	}
-	r.stale = m.Term < newest.Term || m.Term == newest.Term && m.Round <= newest.Round
+	r.stale = m.Term < newest.Term || (m.Term == newest.Term && m.Round <= newest.Round)
 	if !r.stale {
 		*newest = raft.Message{From: m.From, Term: m.Term, Round: m.Round}
 	}
@@ -54,7 +54,7 @@ func (r *replica) noteSent(m *raft.Message, now time.Duration) {
 		if m.Term != r.leadsTerm || now-r.ledAt > slack {
 			r.leadsTerm, r.followerContact = m.Term, now // or its group was quiesced, and silent for that reason
 		}
-		r.waitsSince, r.ledAt, r.leaderContact, r.quiescedGroup = now, now, now, m.Kind == raft.Quiesce || r.quiescedGroup && m.Kind == raft.OfferSnapshot
+		r.waitsSince, r.ledAt, r.leaderContact, r.quiescedGroup = now, now, now, m.Kind == raft.Quiesce || (r.quiescedGroup && m.Kind == raft.OfferSnapshot)
 		r.quiesced = false
 		r.noteNewestEntry(m)
 	}
@@ -73,7 +73,7 @@ func (r *replica) noteNewestEntry(m *raft.Message) {
 
 // newerThan reports whether a log that ends with e may hold more than one that ends with other.
 func (e entryID) newerThan(other entryID) bool {
-	return e.term > other.term || e.term == other.term && e.index > other.index
+	return e.term > other.term || (e.term == other.term && e.index > other.index)
 }
 
 // mustCampaign demands that a voter does not wait for a leader longer than the longest election
@@ -264,7 +264,7 @@ func (p *Protocol) mayRefuse(r *replica, q request, m raft.Message) bool {
 	case r.newestEntry.newerThan(end) || durable.newerThan(end):
 		return true
 	case m.Kind == raft.RefuseVote:
-		return disk.vote.Term != q.Term || disk.vote.For != raft.None && disk.vote.For != q.From
+		return disk.vote.Term != q.Term || (disk.vote.For != raft.None && disk.vote.For != q.From)
 	}
 	handled := max(r.leaderContact, p.busyUntil[r.id]) // at the latest
 	return m.Term >= q.Term || m.Term == r.leadsTerm || handled+atMost(p.election) >= q.at
@@ -286,7 +286,7 @@ const maxStaleSenders = 1000
 // answers too, need not tell it.
 func (r *replica) noteStaleSender(m *raft.Message, now time.Duration) {
 	term := r.group.image(r.id).vote.Term
-	over := m.Term < term && fromLeader(m) || m.Term <= term && m.Kind == raft.RequestPreVote
+	over := (m.Term < term && fromLeader(m)) || (m.Term <= term && m.Kind == raft.RequestPreVote)
 	if over && r.running && r.canVote() && len(r.staleSenders) < maxStaleSenders {
 		r.staleSenders = append(r.staleSenders, staleSender{m.From, m.Kind, m.Term, now})
 	}
@@ -295,7 +295,7 @@ func (r *replica) noteStaleSender(m *raft.Message, now time.Duration) {
 // forgetStaleSenders forgets what the receiver of m learns from its term.
 func (r *replica) forgetStaleSenders(m *raft.Message) {
 	r.staleSenders = slices.DeleteFunc(r.staleSenders, func(s staleSender) bool {
-		return m.To == s.node && (m.Term > s.term || m.Term == s.term && s.kind == raft.RequestPreVote)
+		return m.To == s.node && (m.Term > s.term || (m.Term == s.term && s.kind == raft.RequestPreVote))
 	})
 }
 
@@ -325,7 +325,7 @@ func (p *Protocol) extendLease(r *replica, answer *raft.Message) {
 	// A heartbeat that was stale is covered by the later one that came before it.
 	asked := func(h heartbeat) bool { return h.From == answer.To && h.Term == answer.Term }
 	i := slices.IndexFunc(r.heartbeats, func(h heartbeat) bool { return asked(h) && h.Round >= answer.Round })
-	if i < 0 || asked(r.answered) && r.answered.Round >= answer.Round {
+	if i < 0 || (asked(r.answered) && r.answered.Round >= answer.Round) {
 		return // it promises nothing new
 	}
 	r.answered = r.heartbeats[i]

@@ -81,7 +81,8 @@ func TestFamilies(t *testing.T) {
 			for i, s := range c.steps {
 				if s.wave == wave {
 					processes[i] = h.NewProcess()
-					if processes[i].Invoke(wave*time.Second, s.ops...); s.follows {
+					processes[i].Invoke(wave*time.Second, s.ops...)
+					if s.follows {
 						processes[i].Follow(processes[i-1])
 					}
 				}

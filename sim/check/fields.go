@@ -17,7 +17,8 @@ func (c cell) withoutFields(expired func(element) bool) cell {
 	if c.kind != hashKey || !slices.ContainsFunc(c.elements, expired) {
 		return c
 	}
-	if c.elements, c.version = slices.DeleteFunc(slices.Clone(c.elements), expired), 0; len(c.elements) == 0 {
+	c.elements, c.version = slices.DeleteFunc(slices.Clone(c.elements), expired), 0
+	if len(c.elements) == 0 {
 		return cell{}
 	}
 	return c
@@ -89,7 +90,8 @@ func (e *evaluation) addToSketch() words {
 
 // mergeSketch is PFMERGE with one source. Unlike other types, a HyperLogLog may be empty.
 func (e *evaluation) mergeSketch() words {
-	if e.put(e.get(e.args[0]).elements); !e.get(e.key).present() {
+	e.put(e.get(e.args[0]).elements)
+	if !e.get(e.key).present() {
 		e.set(e.key, cell{kind: sketchKey})
 	}
 	return words{"OK"}

@@ -201,7 +201,7 @@ func (j HistoryResult) Visualize(w io.Writer, annotations []Annotation) error {
 func (h *History) operations(clockError time.Duration) []porcupine.Operation {
 	list := make([]porcupine.Operation, 0, len(h.calls))
 	for _, c := range h.calls {
-		if c.failed || !c.answered() && !c.writes() {
+		if c.failed || (!c.answered() && !c.writes()) {
 			continue
 		}
 		o := porcupine.Operation{ClientId: c.process, Input: c, Output: c, Call: c.called, Return: c.returned}
@@ -273,7 +273,7 @@ func longest(parts [][][]porcupine.Operation) (best []porcupine.Operation) {
 	byCall := func(a, b porcupine.Operation) int { return cmp.Compare(a.Call, b.Call) }
 	for _, orders := range parts {
 		for _, order := range orders {
-			if len(order) > len(best) || len(order) == len(best) && slices.CompareFunc(order, best, byCall) < 0 {
+			if len(order) > len(best) || (len(order) == len(best) && slices.CompareFunc(order, best, byCall) < 0) {
 				best = order
 			}
 		}

@@ -121,7 +121,7 @@ func (r *replica) firstEntry(l *leadership, term raft.Term) raft.Index {
 // whichever configuration is in force.
 func (r *replica) knowsQuorum(i raft.Index) bool {
 	holds := func(n Node) bool {
-		return n == r.id && r.group.image(r.id).last() >= i || r.lead.acknowledged[n] >= i
+		return (n == r.id && r.group.image(r.id).last() >= i) || r.lead.acknowledged[n] >= i
 	}
 	return !slices.ContainsFunc(r.configurations(), func(c raft.Configuration) bool { return !quorum(c, holds) })
 }
@@ -248,7 +248,7 @@ func (p *Protocol) mustNotNeedAbsent(r *replica, next raft.Configuration, at raf
 // replicas that it has removed: else they wait for a leader, and then ask all to be elected.
 func (p *Protocol) mustTellRemoved(r *replica, l *leadership, m *raft.Message) {
 	l.removed = slices.DeleteFunc(l.removed, func(n Node) bool {
-		return n == m.To || p.MayNotSend != nil && p.MayNotSend(r.id, n)
+		return n == m.To || (p.MayNotSend != nil && p.MayNotSend(r.id, n))
 	})
 	switch {
 	case len(l.removed) == 0 || m.Kind != raft.Heartbeat || p.now()-l.removedAt < slack || p.exempt[r.id]:
@@ -335,7 +335,7 @@ func (p *Protocol) LeadershipHandedOver(n Node, kept int) {
 // none in time. One that is leaving itself gives them back. A replica that is alone in its group
 // may lead it without any message that is seen here.
 func (p *Protocol) withoutSuccessor(n Node) (count int) {
-	there := func(o Node) bool { return o == n || !p.absent[o] && p.now()-p.since[o] > 5*p.election }
+	there := func(o Node) bool { return o == n || (!p.absent[o] && p.now()-p.since[o] > 5*p.election) }
 	for id := range p.consensus.groups { // any order: they are counted
 		c := p.consensus.Configuration(id)
 		if !c.Has(n) && p.find(id, n) == nil {
@@ -361,7 +361,7 @@ func (p *Protocol) hadNoTime(id Group, n Node) bool {
 		return false
 	}
 	elected := r.handsOverSince > p.leaving[n] && p.now()-r.handsOverSince < slack
-	return elected || p.absent[r.successor] && p.since[r.successor] > r.handsOverSince
+	return elected || (p.absent[r.successor] && p.since[r.successor] > r.handsOverSince)
 }
 
 // mustStayHandedOver demands that a node leads nothing after it has said so. It may not have known

@@ -75,7 +75,7 @@ func (l *Levels) RiseProposed(level uint64, serving ...Node) {
 // for an initial member that has never started.
 func (l *Levels) counts(member ring.Member, at time.Duration) bool {
 	began, did := l.began[Node(member.ID)]
-	return member.Nonce != 0 || did && began < at-statusLife
+	return member.Nonce != 0 || (did && began < at-statusLife)
 }
 
 // MapChanged is told each new map, and the one before it.

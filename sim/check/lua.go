@@ -82,13 +82,13 @@ func (c *call) applyScript(s cells, op *kv.Op, answer *kv.Result) (after states)
 		}
 		return after
 	}
-	if c.mayRefuse && (answer == nil || slices.Equal(told, words{"-OOM"})) ||
-		c.mayBeFull && (answer == nil || slices.Equal(told, words{"-MISCONF"})) {
+	if (c.mayRefuse && (answer == nil || slices.Equal(told, words{"-OOM"}))) ||
+		(c.mayBeFull && (answer == nil || slices.Equal(told, words{"-MISCONF"}))) {
 		after.add(s)
 	}
 	want, complete := e.transfer(keys, element{name: field, number: t.amount})
 	if code, undoes := undoingEndings[ending]; complete && undoes {
-		if answer == nil || answer.Code == code && c.ops[0].Kind != kv.Begin { // it must abort a transaction
+		if answer == nil || (answer.Code == code && c.ops[0].Kind != kv.Begin) { // it must abort a transaction
 			after.add(s)
 		}
 		// In a round a script may use any partition, and at the newest level garbage is not counted.

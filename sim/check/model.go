@@ -51,7 +51,7 @@ func (t *trail) lacks(c *call) bool {
 // applyCall reports whether all answers to a call can be right, and the states after it.
 func applyCall(state, _, output any) (bool, any) {
 	c, before := output.(*call), state.(progress)
-	if c.answered() && len(c.results) != len(c.ops) || slices.ContainsFunc(c.follows, before.followed.lacks) {
+	if (c.answered() && len(c.results) != len(c.ops)) || slices.ContainsFunc(c.follows, before.followed.lacks) {
 		return false, state
 	}
 	after := progress{followed: before.followed}
@@ -115,7 +115,7 @@ func (c *call) applyFrom(i int, s cells, after *states) {
 			c.applyFrom(i+1, c.applyToDatabase(s, op), after)
 		}
 	case kv.Size:
-		if answer == nil || answer.Code == kv.OK && answer.Number == c.size(s, op.DB) {
+		if answer == nil || (answer.Code == kv.OK && answer.Number == c.size(s, op.DB)) {
 			c.applyFrom(i+1, s, after)
 		}
 	case kv.Scan:
@@ -167,14 +167,14 @@ func (c *call) mayAbort(changed int) bool {
 	case by < 0 || by > changed || slices.ContainsFunc(c.results[by+1:], hasResult):
 		return false
 	case c.results[by].Code == kv.Mismatch:
-		return by == changed || c.ops[by].Version == 0 && c.ops[by].Since != 0
+		return by == changed || (c.ops[by].Version == 0 && c.ops[by].Since != 0)
 	}
 	return c.mayBeRefusal(&c.results[by]) || undoneWith(&c.ops[by], c.results[by].Code)
 }
 
 // mayBeRefusal reports whether an answer, nil if it is unknown, may be that for a limit which the run has.
 func (c *call) mayBeRefusal(answer *kv.Result) bool {
-	return c.mayRefuse && (answer == nil || answer.Code == kv.OutOfMemory) || c.mayBeFull && (answer == nil || answer.Code == kv.DiskFull)
+	return (c.mayRefuse && (answer == nil || answer.Code == kv.OutOfMemory)) || (c.mayBeFull && (answer == nil || answer.Code == kv.DiskFull))
 }
 
 // result is the answer to one of the operations, or nil if there is none.
@@ -258,7 +258,8 @@ func expect(c cell, op kv.Op, during span) (cell, kv.Result) {
 	after := cell{kind: stringKey, expiry: c.expiry}
 	switch op.Kind {
 	case kv.Put:
-		if after.value = string(op.Value); !op.KeepTTL {
+		after.value = string(op.Value)
+		if !op.KeepTTL {
 			after.expiry = span{}
 		}
 	case kv.PutExpiring:
@@ -351,7 +352,7 @@ func add(c cell, delta int64) (int64, kv.Code) {
 			return 0, kv.NotANumber
 		}
 	}
-	if delta > 0 && old > math.MaxInt64-delta || delta < 0 && old < math.MinInt64-delta {
+	if (delta > 0 && old > math.MaxInt64-delta) || (delta < 0 && old < math.MinInt64-delta) {
 		return 0, kv.Overflow
 	}
 	return old + delta, kv.OK

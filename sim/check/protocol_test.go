@@ -38,7 +38,8 @@ func (d *protocolTest) open(acked bool, commit raft.Index) {
 	d.save(1, vote(5, 1), opening(1))
 	d.say(withChange(opening(1)))
 	for round := range uint64(20) {
-		if d.get(acceptHeartbeat); acked {
+		d.get(acceptHeartbeat)
+		if acked {
 			d.get(raft.Message{Kind: raft.AcceptEntries, From: 2, To: 1, Term: 5, Index: 1})
 		}
 		d.say(raft.Message{Kind: raft.Heartbeat, From: 1, To: 2, Term: 5, Round: round, Commit: commit})

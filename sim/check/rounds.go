@@ -89,12 +89,14 @@ func (r *Rounds) EntryCommitted(g Group, e raft.Entry, reply []byte) {
 		r.stepped(p, e, ops, results)
 		return
 	}
-	switch p.behind = append(p.behind, e); {
+	p.behind = append(p.behind, e)
+	switch {
 	case len(ops) == 0:
 	case ops[0].Kind == kv.OpenEpoch:
 		r.opened(p, e, ops[0].Version, results[0])
 	case ops[0].Kind == kv.Decide:
-		if d, _ := ops[0].Decision(); results[0].Code == kv.OK {
+		d, _ := ops[0].Decision()
+		if results[0].Code == kv.OK {
 			r.decided(p, e, d)
 		}
 	case p.isLocked():
@@ -200,7 +202,8 @@ func (r *Rounds) stepped(p *participant, e raft.Entry, ops []kv.Op, results []kv
 	if h.ID.Compare(p.fence) <= 0 {
 		r.violate(CoordinatorsFenced, p, e, "accepts step %v after step %v", h.ID, p.fence)
 	}
-	if ops = ops[1:]; code == kv.Aborted {
+	ops = ops[1:]
+	if code == kv.Aborted {
 		ops = nil
 	}
 	r.mostAttempts = max(r.mostAttempts, h.ID.Attempt)
@@ -219,7 +222,8 @@ func (r *Rounds) stepped(p *participant, e raft.Entry, ops []kv.Op, results []kv
 		r.violate(StepsAtomic, p, e, "%s\nkey %v holds %q, want %q", why, key, next.before[key], want[key])
 	}
 
-	if p.lock(h.ID, ops); len(ops) == 0 {
+	p.lock(h.ID, ops)
+	if len(ops) == 0 {
 		return
 	}
 	next.writesAll = slices.ContainsFunc(ops, func(op kv.Op) bool { return isAboutAllKeys(op) && op.IsWrite() })
@@ -237,7 +241,8 @@ func (r *Rounds) stepped(p *participant, e raft.Entry, ops []kv.Op, results []kv
 func (r *Rounds) settle(p *participant, e raft.Entry, h kv.StepHeader, c contents) (complaint string) {
 	const uncommitted = "changes a key without a committed step"
 	s := p.pending
-	if p.pending = nil; s == nil {
+	p.pending = nil
+	if s == nil {
 		return uncommitted
 	}
 	if key, differs := s.before.differFrom(c, s.keys, 0); differs {
@@ -255,7 +260,8 @@ func (r *Rounds) settle(p *participant, e raft.Entry, h kv.StepHeader, c content
 	if s.decidedAt == 0 {
 		return uncommitted
 	}
-	if p.settled = s.keys; s.writesAll {
+	p.settled = s.keys
+	if s.writesAll {
 		clear(c)
 		return ""
 	}
@@ -274,7 +280,8 @@ func (p *participant) lock(id kv.StepID, ops []kv.Op) {
 		clear(p.locks)
 		p.locksAll = false
 	}
-	if p.fence = id; len(ops) > 0 && !p.isLocked() {
+	p.fence = id
+	if len(ops) > 0 && !p.isLocked() {
 		p.rounds++
 	}
 	for _, op := range ops {

@@ -135,7 +135,7 @@ func (c contents) differFrom(other contents, keys []location, now int64) (key lo
 		if !knowsA || !knowsB || a == b {
 			continue
 		}
-		if now == 0 || !(isGone(a, now) && isGone(b, now) || hasExpiringFields(a) || hasExpiringFields(b)) {
+		if now == 0 || !((isGone(a, now) && isGone(b, now)) || hasExpiringFields(a) || hasExpiringFields(b)) {
 			return key, true
 		}
 	}
@@ -144,7 +144,7 @@ func (c contents) differFrom(other contents, keys []location, now int64) (key lo
 
 func isGone(content string, now int64) bool {
 	expires, _ := binary.Uvarint([]byte(content))
-	return content == "" || expires != 0 && int64(expires) < now
+	return content == "" || (expires != 0 && int64(expires) < now)
 }
 
 func hasExpiringFields(content string) bool {

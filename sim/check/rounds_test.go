@@ -83,7 +83,8 @@ func TestRoundChecksCanFail(t *testing.T) {
 		d := newRoundsTest()
 		d.step()
 		got := ""
-		if c.afterStep(d); len(d.found) > 0 {
+		c.afterStep(d)
+		if len(d.found) > 0 {
 			got = d.found[0].Check
 		}
 		if got != c.want {

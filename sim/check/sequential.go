@@ -248,11 +248,12 @@ func (c *SessionCall) Wrote(stamp raft.Stamp, results []kv.Result) {
 	c.results, c.logged = results, true
 	early := stamp <= c.floor
 	for _, before := range c.follows {
-		if before.position > stamp || before.position == stamp && !before.logged {
+		if before.position > stamp || (before.position == stamp && !before.logged) {
 			early, c.after = true, before
 		}
 	}
-	if c.place(stamp); early {
+	c.place(stamp)
+	if early {
 		c.violate(SequentialConsistency, "made a write that is ordered before an earlier call of its session", "%v\nthe earlier call is %v", c, c.after)
 	}
 }
@@ -293,7 +294,8 @@ func (c *SessionCall) Read(results []kv.Result, entries ...raft.Stamp) {
 		c.refuse()
 		return
 	}
-	if c.place(position); position == ranAt { // it may have seen a state within that entry
+	c.place(position)
+	if position == ranAt { // it may have seen a state within that entry
 		return
 	}
 	for _, g := range c.groups {
@@ -314,8 +316,11 @@ func (c *SessionCall) search(fresh raft.Stamp, explained func(cells) bool) raft.
 		state, next := c.session.check.keys.stateAt(c.keys, at)
 		if !explained(state) {
 			since = noChange
-		} else if since = min(since, at); next > fresh {
-			return since
+		} else {
+			since = min(since, at)
+			if next > fresh {
+				return since
+			}
 		}
 		at = next
 	}
@@ -394,7 +399,8 @@ func (c *SessionCall) survives(e raft.Entry) bool {
 }
 
 func (c *SessionCall) place(position raft.Stamp) {
-	if c.position, c.follows = position, nil; position > c.session.position {
+	c.position, c.follows = position, nil
+	if position > c.session.position {
 		c.session.position, c.session.reachedBy = position, c
 	}
 }

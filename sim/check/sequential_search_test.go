@@ -57,7 +57,8 @@ func TestSequentialAgreesWithExhaustiveSearch(t *testing.T) {
 			t.Fatalf("the check rejects %v with all stamps, but it has an order", h)
 		}
 	})
-	if t.Logf("%d histories have an order, and %d have none", consistent, inconsistent); min(consistent, inconsistent) < 100 {
+	t.Logf("%d histories have an order, and %d have none", consistent, inconsistent)
+	if min(consistent, inconsistent) < 100 {
 		t.Error("too few histories of one kind")
 	}
 }
@@ -100,7 +101,7 @@ func eachHistory(h smallHistory, calls int, visit func(smallHistory)) {
 // interleaves tries each session's first call as the next one.
 func (h smallHistory) interleaves(state map[byte]string) bool {
 	for i, c := range h {
-		if i > 0 && h[i-1].session == c.session || !c.write && state[c.key] != c.value {
+		if (i > 0 && h[i-1].session == c.session) || (!c.write && state[c.key] != c.value) {
 			continue
 		}
 		after := maps.Clone(state)
@@ -170,7 +171,8 @@ func (h smallHistory) passes(lazily bool) bool {
 		}
 		ops, results := h.answer(c)
 		call := session.Begin(check.Group(c.key), ops)
-		if applyUpTo(c.key, max(c.stamp, raft.Stamp(results[0].Version))); c.write {
+		applyUpTo(c.key, max(c.stamp, raft.Stamp(results[0].Version)))
+		if c.write {
 			call.Wrote(c.stamp, results)
 		} else {
 			call.Read(results, 0)

@@ -186,7 +186,8 @@ func TestSequentialChecksCanFail(t *testing.T) {
 		}},
 		{"a pool", check.PoolsReadTheirWrites, func(s *sequentialTest, wrong bool) {
 			s.commit(10, "SADD x a")
-			if s.Acknowledged(1, 'x', 10); !wrong {
+			s.Acknowledged(1, 'x', 10)
+			if !wrong {
 				s.ClientRestarted(1)
 			}
 			readSet(s.NewSession("a session", check.SessionOptions{Pool: 1}), "x", "")
@@ -200,7 +201,8 @@ func TestSequentialChecksCanFail(t *testing.T) {
 		for _, wrong := range []bool{false, true} {
 			s := newSequentialTest()
 			c.tell(s, wrong)
-			if s.Finish(); wrong && (len(s.found) != 1 || s.found[0].Check != c.check) || !wrong && len(s.found) > 0 {
+			s.Finish()
+			if (wrong && (len(s.found) != 1 || s.found[0].Check != c.check)) || (!wrong && len(s.found) > 0) {
 				t.Errorf("%s, wrong: %v: found %v", c.name, wrong, s.found)
 			}
 		}
@@ -225,7 +227,7 @@ func TestClosedStaysClosed(t *testing.T) {
 			after.commitA()
 			claim(after, stamp)
 			for _, s := range []*consensusTest{before, after} {
-				if len(s.found) != int(stamp) || stamp > 0 && s.found[0].Check != check.ClosedStaysClosed {
+				if len(s.found) != int(stamp) || (stamp > 0 && s.found[0].Check != check.ClosedStaysClosed) {
 					t.Errorf("%s that closes %d: found %v", name, stamp, s.found)
 				}
 			}

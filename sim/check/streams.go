@@ -85,7 +85,8 @@ func (e *evaluation) addEntry(c *cell) words {
 		return e.told
 	}
 	c.elements = append(c.elements, element{name: e.args[len(e.args)-1], number: c.stream.next})
-	if c.stream.next++; e.args[0] == "MAXLEN" {
+	c.stream.next++
+	if e.args[0] == "MAXLEN" {
 		e.trimEntries(c)
 	}
 	return words{streamID(c.stream.next - 1)}
@@ -147,7 +148,8 @@ func (e *evaluation) readGroup(c *cell) words {
 			if p.name != consumer || count == 0 {
 				continue
 			}
-			if count--; c.entry(p.number) == nil {
+			count--
+			if c.entry(p.number) == nil {
 				reply = append(reply, streamID(p.number), null[0])
 			}
 			reply = append(reply, entryWords(c.entry(p.number))...)

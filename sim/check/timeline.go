@@ -77,7 +77,8 @@ func (t *timeline) set(key string, stamp raft.Stamp, c cell) {
 		t.names = append(t.names, key)
 	}
 	t.keys[key] = append(t.keys[key], keyState{stamp, c})
-	if t.expiring = slices.DeleteFunc(t.expiring, func(other string) bool { return other == key }); c.expires() || slices.ContainsFunc(c.elements, element.expires) {
+	t.expiring = slices.DeleteFunc(t.expiring, func(other string) bool { return other == key })
+	if c.expires() || slices.ContainsFunc(c.elements, element.expires) {
 		t.expiring = append(t.expiring, key)
 	}
 }
@@ -92,7 +93,8 @@ func (t *timeline) write(stamp raft.Stamp, op kv.Op, result kv.Result, keys []st
 func (h keyHistories) replay(stamp raft.Stamp, c *call, changed func(key string, state cell)) bool {
 	before, _ := h.stateAt(c.keys, stamp)
 	var after states
-	if c.applyFrom(0, before, &after); len(after) == 0 {
+	c.applyFrom(0, before, &after)
+	if len(after) == 0 {
 		return false
 	}
 	for i, key := range c.keys {
@@ -130,9 +132,9 @@ func (t *timeline) expire(stamp raft.Stamp, now time.Duration, chosen func(key s
 	for _, key := range slices.Clone(t.expiring) {
 		old := t.keys[key][len(t.keys[key])-1].cell
 		rest := old.withoutFieldsBefore(span{now, now})
-		gone, fields := !rest.present() || old.expires() && old.expiry.to < now, len(old.elements)-len(rest.elements)
+		gone, fields := !rest.present() || (old.expires() && old.expiry.to < now), len(old.elements)-len(rest.elements)
 		switch {
-		case !gone && fields == 0 || !chosen(key):
+		case (!gone && fields == 0) || !chosen(key):
 		case t.round.isLocked(key):
 			heldUp = true
 		case gone:

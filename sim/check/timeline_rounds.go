@@ -33,7 +33,8 @@ func (t *timeline) stepApplied(stamp raft.Stamp, h kv.StepHeader, ops []kv.Op) {
 			last.version = uint64(stamp)
 		}
 	}
-	if r.written = nil; !h.ID.SameRound(r.step.ID) {
+	r.written = nil
+	if !h.ID.SameRound(r.step.ID) {
 		r.locked, r.lockedAll = map[string]bool{}, false
 		t.expire(stamp, t.clock, func(string) bool { return true })
 	}

@@ -157,7 +157,8 @@ func TestSwizzle(t *testing.T) {
 	// After 0, 1 and 2 s servers 2, 3 and 1 are cut off; after 4, 5 and 6 s 3, 1 and 2 are
 	// back.
 	want := []string{"1-3", "", "", "", "", "", "", "", "", "1-3", "1-3", "1-2 1-3 2-3"}
-	if lift(); !slices.Equal(got, want) {
+	lift()
+	if !slices.Equal(got, want) {
 		t.Errorf("every half second these could talk: %q, want %q", got, want)
 	}
 }

@@ -275,7 +275,8 @@ func (l *lane) expand(e *operation, template string) (args []string) {
 			word = fmt.Sprintf("%.3f", e.wait.Seconds())
 		case "unique", "job":
 			long := word == "job" && l.chance.Chance(l.plan.Work.Long/10)
-			if word = fmt.Sprintf("%s%d.%d%d", l.stem, l.turns, len(e.ops), i); long {
+			word = fmt.Sprintf("%s%d.%d%d", l.stem, l.turns, len(e.ops), i)
+			if long {
 				word += strings.Repeat(".", kv.MaxRememberedReply)
 			}
 		case "names":

@@ -292,7 +292,8 @@ func (s *script) blockManyWaiters() {
 	})
 	var line []*request
 	for i := range waiters {
-		if line = append(line, s.wait(1, pop+" 0")); i%25 == 24 {
+		line = append(line, s.wait(1, pop+" 0"))
+		if i%25 == 24 {
 			line = append(line, s.wait(0, "BLPOP $a 0"))
 		}
 	}

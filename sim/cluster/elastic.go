@@ -90,7 +90,8 @@ func (r *run) newAddress() string {
 func (r *run) addOperator() {
 	r.world.AddNode(Operator, func(func(string, actors.Actor) actors.Ref) {})
 	r.world.Observe(sim.KindsOf(sim.Halted), func(e *sim.Event) {
-		switch n := e.Node; {
+		n := e.Node
+		switch {
 		case errors.Is(e.Err, node.ErrRemoved):
 			r.world.After(0, func() { r.retire(n) })
 		case errors.Is(e.Err, node.ErrNoWitnesses):
@@ -164,7 +165,8 @@ func (r *run) prepare(n actors.NodeID, c node.Config) node.Config {
 		r.monitor.directory.Started(check.Node(n), c.Map)
 	}
 	c.OnMap = func(m ring.Map) {
-		if process.m = m; judged {
+		process.m = m
+		if judged {
 			r.monitor.directory.MapAdopted(check.Node(n), m)
 		}
 	}
@@ -247,7 +249,7 @@ func (r *run) command(c directory.Command, again func() bool, done func(ring.Map
 	sender := r.world.Spawn(Operator, fmt.Sprint("client/", r.fleet.commands), router.NewActor(config))
 	r.world.Send(sender, &router.AdminCall{Command: c, Timeout: commandTimeout, Done: func(call *router.AdminCall) {
 		var no *directory.Refusal
-		if call.Err == nil || errors.As(call.Err, &no) && no.Code != directory.TryAgain {
+		if call.Err == nil || (errors.As(call.Err, &no) && no.Code != directory.TryAgain) {
 			r.world.After(0, func() {
 				r.fleet.unanswered--
 				done(call.Map, no)
@@ -255,7 +257,8 @@ func (r *run) command(c directory.Command, again func() bool, done func(ring.Map
 			return
 		}
 		r.world.After(commandPause, func() {
-			if r.fleet.unanswered--; again() {
+			r.fleet.unanswered--
+			if again() {
 				r.command(c, again, done)
 			}
 		})
@@ -391,7 +394,7 @@ func (r *run) remount(n actors.NodeID, every time.Duration) {
 
 // lose takes a server and its disk away, if the cluster can do without them.
 func (r *run) lose(n actors.NodeID) bool {
-	if !r.canLose(n) && !r.canLoseAnother(n) || r.joining() {
+	if (!r.canLose(n) && !r.canLoseAnother(n)) || r.joining() {
 		return false
 	}
 	r.retire(n)

@@ -132,7 +132,8 @@ type familyChoice struct {
 // chooseFamily decides whether the next pipeline is ordered, and which family it uses.
 func (l *lane) chooseFamily() {
 	w, pools := &l.plan.Work, &l.keys.families
-	if l.family, l.ordered = (familyChoice{}), false; l.places.Partitions() == 1 || w.Families()+w.Ordered == 0 {
+	l.family, l.ordered = (familyChoice{}), false
+	if l.places.Partitions() == 1 || w.Families()+w.Ordered == 0 {
 		return
 	}
 	chance := l.world.Stream("family", uint64(l.client.Node), uint64(l.number), uint64(l.pipeline))
@@ -281,7 +282,8 @@ func (l *lane) drawOnJobs(e *operation) {
 	templates := jobWrites
 	switch e.blocks = l.number > 0 && l.chance.Chance(0.8); {
 	case e.blocks:
-		if templates = jobWaits; !l.chance.Chance(0.02) {
+		templates = jobWaits
+		if !l.chance.Chance(0.02) {
 			e.wait = l.drawTime(longestWait)
 		}
 		if !l.hasKeyspace { // a pop over several partitions may then pass over an earlier key
@@ -311,7 +313,8 @@ func (l *lane) drawOnDatabases(e *operation) {
 	l.addCommands(e, template)
 	first := l.chance.IntN(2)
 	for i := range e.ops {
-		if e.ops[i].DB = pair[first]; e.ops[i].Kind == kv.Swap {
+		e.ops[i].DB = pair[first]
+		if e.ops[i].Kind == kv.Swap {
 			e.ops[i].OtherDB = pair[1-first]
 		}
 	}
@@ -326,7 +329,8 @@ func (l *lane) addCommands(e *operation, template string) {
 	filler := strings.NewReplacer("$1", keys[0], "$2", keys[1], "$3", keys[2], "$4", keys[3], "$n", fmt.Sprint(1+l.chance.IntN(99)))
 	for command := range strings.SplitSeq(filler.Replace(template), "; ") {
 		op, keyless := keylessOps[command]
-		if op.Key = e.name; !keyless {
+		op.Key = e.name
+		if !keyless {
 			op = l.drawCommand(e, command)
 		}
 		e.ops = append(e.ops, op)

@@ -132,10 +132,10 @@ func (r *run) targets(s *plan.Strike) (servers []actors.NodeID) {
 	first := r.position(n)
 	for i := range r.servers {
 		n := r.servers[(first+i)%len(r.servers)]
-		if r.world.Up(n) && !r.world.Paused(n) || s.Kind.Family() == plan.Growth {
+		if (r.world.Up(n) && !r.world.Paused(n)) || s.Kind.Family() == plan.Growth {
 			servers = append(servers, n)
 		}
-		if s.Kind.OfPartition() || len(servers) > 0 && !s.Kind.TriesAllServers() {
+		if s.Kind.OfPartition() || (len(servers) > 0 && !s.Kind.TriesAllServers()) {
 			break
 		}
 	}

@@ -188,7 +188,7 @@ func failed(kind sim.Kind, err error) func(*sim.Event) bool {
 func slowTurn() func(*sim.Event) bool {
 	var last sim.Event
 	return func(e *sim.Event) bool {
-		if e.Node != victim || e.Kind != sim.Received && e.Kind != sim.Flushed {
+		if e.Node != victim || (e.Kind != sim.Received && e.Kind != sim.Flushed) {
 			return false
 		}
 		slow := e.Kind == sim.Flushed && e.To == last.To && e.At-last.At > 20*sim.DefaultCost
@@ -202,7 +202,7 @@ func replaced() func(*sim.Event) bool {
 	crashed := false
 	return func(e *sim.Event) bool {
 		first := e.Node == actors.ClientBit|1
-		crashed = crashed || first && e.Kind == sim.Crashed
+		crashed = crashed || (first && e.Kind == sim.Crashed)
 		return crashed && first && e.Kind == sim.Restarted
 	}
 }

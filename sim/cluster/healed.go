@@ -328,7 +328,7 @@ func (r *run) piledOn(n actors.NodeID) error {
 // checkLeadersStay refuses that a leader loses its group where nothing ever disturbed it:
 // each change costs clients an election.
 func (r *run) checkLeadersStay() {
-	if len(r.plan.Strikes)+len(r.plan.Conditions()) > 0 || r.elastic() && r.plan.Elastic.Start != plan.FromMembers {
+	if len(r.plan.Strikes)+len(r.plan.Conditions()) > 0 || (r.elastic() && r.plan.Elastic.Start != plan.FromMembers) {
 		return
 	}
 	for p := range r.plan.Cluster.Partitions {

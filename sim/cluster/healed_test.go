@@ -211,7 +211,8 @@ func TestExtraTime(t *testing.T) {
 	if want := roundTrip * time.Duration(lag/4); lag < 100 || r.extraTime() != want {
 		t.Errorf("%d entries are lacking, and take %v more, want %v", lag, r.extraTime(), want)
 	}
-	if r.plan.Limits.Inflight = 0; r.extraTime() != 0 {
+	r.plan.Limits.Inflight = 0
+	if r.extraTime() != 0 {
 		t.Errorf("with the windows of production they take %v more", r.extraTime())
 	}
 }
@@ -267,7 +268,7 @@ func TestReplicaThatStartsOver(t *testing.T) {
 		})
 		r.build(nil)
 		r.world.Observe(sim.KindsOf(sim.Marked), func(e *sim.Event) {
-			startedOver = startedOver || e.Node == 3 && e.Text == "peer/recalled" && r.world.Now() > p.Duration+healLimit
+			startedOver = startedOver || (e.Node == 3 && e.Text == "peer/recalled" && r.world.Now() > p.Duration+healLimit)
 		})
 		r.start()
 		r.world.RunUntil(r.over, p.Duration)
@@ -276,7 +277,7 @@ func TestReplicaThatStartsOver(t *testing.T) {
 			t.Error("replica 3 did not start over")
 		}
 		failed := len(r.violations) > 0 && r.violations[0].Check == check.Convergence
-		if failed != starved || !failed && len(r.violations) > 0 {
+		if failed != starved || (!failed && len(r.violations) > 0) {
 			t.Errorf("starved %v: found %v", starved, r.violations)
 		}
 	}

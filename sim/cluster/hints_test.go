@@ -50,7 +50,8 @@ func TestFailoverTime(t *testing.T) {
 		p.Strikes = []plan.Strike{{At: 2 * time.Second, For: 3 * time.Second, Kind: plan.Crash, Target: plan.LeaderOf(0)}}
 		took, hints := outage(t, p)
 		hinted := hints == 2
-		if seen[hinted] = true; hinted && took > 650*time.Millisecond || !hinted && took < 900*time.Millisecond {
+		seen[hinted] = true
+		if (hinted && took > 650*time.Millisecond) || (!hinted && took < 900*time.Millisecond) {
 			t.Errorf("seed %d: no answer for %v, with %d hints", seed, took, hints)
 		}
 	}

@@ -66,7 +66,8 @@ func (j *observedJob) Run(effort time.Duration) bool {
 		return false
 	}
 	j.forget()
-	if result, _ := j.Result(); j.ended != nil {
+	result, _ := j.Result()
+	if j.ended != nil {
 		j.ended(result)
 	}
 	return true

@@ -53,7 +53,8 @@ func (l *lane) drawTransfer(e *operation) kv.Op {
 		ending = "read"
 	}
 	for i := 0; ending == "stray" && (i == 0 || l.places.Locate([]byte(foreign)) == l.places.Locate(e.name)); i++ {
-		if foreign = fmt.Sprint("foreign-", i); l.places.Partitions() == 1 {
+		foreign = fmt.Sprint("foreign-", i)
+		if l.places.Partitions() == 1 {
 			ending = "return"
 		}
 	}

@@ -35,7 +35,8 @@ func TestRepeatHostRequests(t *testing.T) {
 		{"it is back", func() { r.world.Restart(1); r.repeatHostRequests() }, 3},
 	} {
 		step.do()
-		if r.world.Run(time.Second); told != step.want {
+		r.world.Run(time.Second)
+		if told != step.want {
 			t.Errorf("%s: told %d times, want %d", step.name, told, step.want)
 		}
 	}

@@ -111,7 +111,8 @@ func (o *monitor) pollChecks() {
 
 // nodeChanged tells the checks whether a server can do anything.
 func (o *monitor) nodeChanged(e *sim.Event) {
-	switch n := check.Node(e.Node); {
+	n := check.Node(e.Node)
+	switch {
 	case e.Node.IsClient():
 	case e.Kind == sim.Restarted || e.Kind == sim.Resumed:
 		o.protocol.NodeUp(n, e.Kind == sim.Restarted)
@@ -259,7 +260,8 @@ func (o *monitor) asked(e *sim.Event, q message.Request) {
 	g := groupOf(e.To.Name)
 	if q.Read {
 		read := question(actors.Ref{Node: e.Node}, e.To.Node, q.ID, q.Client)
-		if o.consensus.ReadRequested(g, read); q.Reached != 0 {
+		o.consensus.ReadRequested(g, read)
+		if q.Reached != 0 {
 			o.consensus.SessionReadRequested(g, read, q.Reached)
 		}
 		if e.To.Node == e.Node { // no packet is delivered within a node
@@ -447,7 +449,8 @@ func (o *monitor) mapCommitted(n check.Node, answer []byte) {
 		return // it is empty yet
 	}
 	c := MapChange{o.directory.Map(), reply.Map}
-	if o.directory.MapCommitted(c.After); c.After.Epoch <= c.Before.Epoch {
+	o.directory.MapCommitted(c.After)
+	if c.After.Epoch <= c.Before.Epoch {
 		return
 	}
 	o.world.Show(actors.NodeID(n), c)

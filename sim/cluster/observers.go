@@ -104,7 +104,8 @@ func (m *observedMachine) endEntry(e raft.Entry, result []byte) {
 	m.compareDigest(e.Index)
 	switch {
 	case m.group != check.DirectoryGroup:
-		if m.monitor.contract.EntryApplied(m.group, e, result); first && m.monitor.rounds != nil {
+		m.monitor.contract.EntryApplied(m.group, e, result)
+		if first && m.monitor.rounds != nil {
 			m.monitor.rounds.EntryCommitted(m.group, e, result)
 		}
 	case first:
@@ -225,7 +226,8 @@ func (r observedRestorer) Add(piece []byte) error { return r.mustSucceed(r.Resto
 // mustSucceed fails the run if a snapshot cannot be restored. The disk's checksums catch damage before a piece gets
 // here, so the state machine has written what it cannot read. The replica stops, which other checks notice much later.
 func (r observedRestorer) mustSucceed(err error) error {
-	if m := r.old; err != nil {
+	m := r.old
+	if err != nil {
 		m.monitor.report(check.Violation{
 			Check: check.Recovery, At: m.monitor.world.Now(), About: check.About{Group: m.group, Node: m.node},
 			Text: fmt.Sprintf("%v: node %d cannot restore an undamaged snapshot: %v", m.group, m.node, err),
@@ -304,7 +306,7 @@ func (p diskObserver) rewritten(past *journal.Replay) {
 	}
 	for _, g := range p.consensus.Groups() {
 		s, held := states[g]
-		s.Damaged = s.Damaged || !held && past.Lossy()
+		s.Damaged = s.Damaged || (!held && past.Lossy())
 		p.consensus.JournalRewritten(g, p.node, s)
 	}
 }

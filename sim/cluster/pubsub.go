@@ -86,7 +86,8 @@ func (c *connection) end() {
 
 // Message checks a message, also while the connection's Close is on its way.
 func (c *connection) Message(m pubsub.Message) {
-	if c.received++; c.subscriber == nil || c.lost {
+	c.received++
+	if c.subscriber == nil || c.lost {
 		c.failf(check.MessagesGapless, "%s received %q without a confirmed subscription", c.name, m.Payload)
 		return
 	}
@@ -208,7 +209,7 @@ func (c *connection) subscribeAtRandom(chance *sim.Stream) {
 func (c *connection) subscribe(kind pubsub.Kind, names ...string) {
 	matches := func(shard bool, channel string) bool {
 		return shard == (kind == pubsub.Shard) &&
-			(slices.Contains(names, channel) || kind == pubsub.Pattern && slices.Contains(channels, channel))
+			(slices.Contains(names, channel) || (kind == pubsub.Pattern && slices.Contains(channels, channel)))
 	}
 	c.Subscribe(kind, names, func(err error) {
 		switch {
@@ -384,6 +385,6 @@ func (s *script) subscribedFailover() {
 	s.publish()
 	for _, c := range all {
 		s.waitFor(func() bool { return c.received == 3 || c.ended }, healLimit)
-		s.expect(c.received == 3 || c.ended && !c.lost, check.SubscribersStay, "%s received %d of 3 messages around leader changes", c.name, c.received)
+		s.expect(c.received == 3 || (c.ended && !c.lost), check.SubscribersStay, "%s received %d of 3 messages around leader changes", c.name, c.received)
 	}
 }

@@ -42,7 +42,8 @@ func TestPushChecksNoticeSpoiledBatches(t *testing.T) {
 			})
 		})
 		r.watchMessages()
-		if r.play([]step{{"planted", c.play}}); len(r.violations) == 0 || r.violations[0].Check != c.rule {
+		r.play([]step{{"planted", c.play}})
+		if len(r.violations) == 0 || r.violations[0].Check != c.rule {
 			t.Errorf("found %v, want %s", r.violations, c.rule)
 		}
 	}

@@ -109,7 +109,8 @@ func (q *quarantine) sent(e *sim.Event) {
 		if e.To != (actors.Ref{}) || m.Outcome != message.Done || !q.contacted || m.ID <= q.judged {
 			return
 		}
-		if q.judged, q.late = q.round, q.late+1; q.late == 2 {
+		q.judged, q.late = q.round, q.late+1
+		if q.late == 2 {
 			q.monitor.fail(check.OutdatedSilent, check.Node(q.node),
 				fmt.Sprintf("node %v served reads from an old copy of its disk after it was contacted by a node that knew its newer state", q.node))
 		}

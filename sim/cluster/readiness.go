@@ -97,7 +97,7 @@ func (p *probes) noteTolerance(m ring.Map) {
 		if moves && m.Level < kv.LargeLevel && (p.strikes[plan.RollBack] > 0 || p.newestLevel() < kv.LargeLevel) {
 			wanted = min(wanted, len(move.To))
 		}
-		p.tolerant[g] = wanted >= safeFactor && (p.tolerant[g] || !moves && len(m.OwnersOf(g)) >= safeFactor)
+		p.tolerant[g] = wanted >= safeFactor && (p.tolerant[g] || (!moves && len(m.OwnersOf(g)) >= safeFactor))
 	}
 }
 
@@ -130,7 +130,8 @@ func (p *probes) poll() {
 	p.round++
 	for _, n := range p.servers {
 		if process := p.processes[n]; process != nil && p.world.Up(n) {
-			if process.status = (wire.NodeStatus{}); !p.world.Paused(n) && n != p.monitor.hidden {
+			process.status = (wire.NodeStatus{})
+			if !p.world.Paused(n) && n != p.monitor.hidden {
 				p.world.Send(actors.Ref{Node: n, Name: wire.Name}, wire.StatusRequest{ID: p.round})
 			}
 		}
@@ -182,7 +183,7 @@ func (p *probes) checkCaughtUp(n actors.NodeID, process *probed) {
 			continue // the group has dropped the replica, which may have been deleted since it gave its status
 		}
 		votes := process.voted[g] && consensus.Configuration(groupAt(g)).Votes(raft.ID(n))
-		if (stays || moves && votes) && len(m.Owners[g]) > 1 && s.Raft.Vote.Term == consensus.NewestTerm(groupAt(g)) && int(held.Last) < process.committed[g] {
+		if (stays || (moves && votes)) && len(m.Owners[g]) > 1 && s.Raft.Vote.Term == consensus.NewestTerm(groupAt(g)) && int(held.Last) < process.committed[g] {
 			p.fail(check.ReadyMeansSafe, fmt.Sprintf("node %v reported ready while its log of %v ended at %d, but %d entries were committed when it started",
 				n, groupAt(g), held.Last, process.committed[g]))
 		}

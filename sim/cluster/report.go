@@ -94,7 +94,7 @@ func (r *run) judge() Report {
 
 // judgement asks Porcupine, unless it does not matter any more.
 func (r *run) judgement() check.HistoryResult {
-	if r.over() || r.goal.check != "" && r.goal.check != check.Linearizability && r.goal.check != check.ExpiryOnTime {
+	if r.over() || (r.goal.check != "" && r.goal.check != check.Linearizability && r.goal.check != check.ExpiryOnTime) {
 		return check.HistoryResult{}
 	}
 	if r.plan.Work.Expiring+r.plan.Work.Extended > 0 {

@@ -101,9 +101,10 @@ func (r *run) checkMovesFit() {
 		goal, _ := directory.Goal(m)
 		share := len(goal.PartitionsOf(joined.ID))
 		partitions, _ := holds()
-		return overfilled() || is && joined.State == ring.Active && partitions == min(share, 1) && (share < 2 || r.movesWaitForRoom())
+		return overfilled() || (is && joined.State == ring.Active && partitions == min(share, 1) && (share < 2 || r.movesWaitForRoom()))
 	})
-	if partitions, _ := holds(); !filled {
+	partitions, _ := holds()
+	if !filled {
 		r.failf(check.MovesFit, "node %v has room for one partition but holds %d; the controller reports %v", small, partitions, r.monitor.waits)
 	} else if r.eventually(overfillTime, overfilled) && overfilled() {
 		_, bytes := holds()

@@ -54,7 +54,8 @@ func TestRoundScriptsReachTheirEnd(t *testing.T) {
 	r := roundsRun(t, func(*parts) {})
 	for _, next := range roundScripts {
 		r.play([]step{{next.name, func(s *script) {
-			if next.play(s); s.ended {
+			next.play(s)
+			if s.ended {
 				t.Errorf("%s: ended early: %v", s.name, r.violations)
 			}
 		}}})
@@ -96,7 +97,8 @@ func TestStrikeWaitsForItsPhase(t *testing.T) {
 	}})
 	defer r.world.Close()
 	r.start()
-	if r.world.RunUntil(func() bool { return r.world.Stats().Crashes > 0 }, p.Duration); !decided {
+	r.world.RunUntil(func() bool { return r.world.Stats().Crashes > 0 }, p.Duration)
+	if !decided {
 		t.Errorf("no step was between its decision and its release when the coordinator crashed at %v", r.world.Now())
 	}
 }
@@ -106,7 +108,8 @@ func TestRoundWorkScriptsReachTheirEnd(t *testing.T) {
 		r := roundsRun(t, func(*parts) {})
 		r.play([]step{{next.name, func(s *script) {
 			began := s.world.Now()
-			if next.play(s); s.ended || s.world.Now() == began || len(r.violations) > 0 {
+			next.play(s)
+			if s.ended || s.world.Now() == began || len(r.violations) > 0 {
 				t.Errorf("%s: was skipped or ended early: %v", s.name, r.violations)
 			}
 		}}})

@@ -77,7 +77,8 @@ func TestFlood(t *testing.T) {
 	if !r.over() || len(r.violations) != 1 || r.violations[0].Check != check.FloodsEnd {
 		t.Errorf("the flood was not noticed: %v", r.violations)
 	}
-	if r.over(); len(r.violations) != 1 {
+	r.over()
+	if len(r.violations) != 1 {
 		t.Errorf("it was noticed twice: %v", r.violations)
 	}
 }

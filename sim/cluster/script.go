@@ -73,7 +73,8 @@ func (r *run) play(steps []step) {
 	for _, next := range steps {
 		s = &script{run: r, name: next.name, tag: "{" + strings.ReplaceAll(next.name, " ", "-") + "}"}
 		s.partition = r.places.Locate([]byte(s.tag))
-		if r.checkConvergence(); r.over() || len(r.violations) > 0 {
+		r.checkConvergence()
+		if r.over() || len(r.violations) > 0 {
 			return
 		}
 		s.write()
@@ -153,7 +154,8 @@ func (s *script) submit(by actors.Ref, requests ...*request) {
 // await returns one result for each operation of a request. They are zero if it fails, which ends the script.
 func (s *script) await(q *request) []kv.Result {
 	s.waitFor(func() bool { return q.done }, 2*healLimit)
-	if s.expect(q.done && q.Err == nil, check.Progress, "%v failed: %v", &q.Call, q.Err); len(q.Results) == 0 {
+	s.expect(q.done && q.Err == nil, check.Progress, "%v failed: %v", &q.Call, q.Err)
+	if len(q.Results) == 0 {
 		return make([]kv.Result, len(q.Ops))
 	}
 	return q.Results

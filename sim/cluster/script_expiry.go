@@ -121,7 +121,8 @@ func (s *script) expireIdly() {
 	s.putExpiring(keys, ttl)
 	due, entries := s.world.Now()+ttl, s.monitor.consensus.Committed(s.group())
 	if followers := s.followers(); len(followers) > 0 && s.plan.Seed.Stream("idle leader").Chance(0.5) {
-		if s.changeLeader(followers[0]); s.group() == groupAt(0) && s.places.Partitions() > 1 {
+		s.changeLeader(followers[0])
+		if s.group() == groupAt(0) && s.places.Partitions() > 1 {
 			entries += 2 // the new coordinator opens an epoch and releases the partition
 		}
 	}

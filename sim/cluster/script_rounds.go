@@ -141,7 +141,7 @@ func (s *script) crashCoordinator(afterDecision bool) {
 	s.await(s.increment(s.clients[0], 0, other))
 	s.checkLocksReleased()
 	q := s.increment(s.clients[0], 0, other)
-	s.waitFor(func() bool { return q.done || rounds.Locked(other) && rounds.Decided(other) == afterDecision }, healLimit)
+	s.waitFor(func() bool { return q.done || (rounds.Locked(other) && rounds.Decided(other) == afterDecision) }, healLimit)
 	s.world.Send(s.clients[0], router.Cancel{Call: &q.Call})
 	s.crashAll(down, alive)
 	released := s.waitFor(func() bool { return !rounds.Locked(0) && !rounds.Locked(other) }, failoverLimit)

@@ -52,7 +52,8 @@ func TestScriptsReachTheirEnd(t *testing.T) {
 	for _, steps := range [][]step{expiryScripts, waiterScripts, sessionScripts, fieldScripts} {
 		for _, next := range steps {
 			r.play([]step{{next.name, func(s *script) {
-				if next.play(s); s.ended || r.monitor.consensus.NewestTerm(s.group()) != s.term {
+				next.play(s)
+				if s.ended || r.monitor.consensus.NewestTerm(s.group()) != s.term {
 					t.Errorf("%s: ended early or in another term: %v", s.name, r.violations)
 				}
 			}}})
@@ -82,7 +83,8 @@ func TestScriptsNoticePlantedBugs(t *testing.T) {
 		{check.MajorityTime, hideClocks, (*script).followWrongly},
 	} {
 		r := scriptRun(c.plant)
-		if r.play([]step{{"planted", c.play}}); len(r.violations) == 0 || r.violations[0].Check != c.rule {
+		r.play([]step{{"planted", c.play}})
+		if len(r.violations) == 0 || r.violations[0].Check != c.rule {
 			t.Errorf("found %v, want %s", r.violations, c.rule)
 		}
 	}

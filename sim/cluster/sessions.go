@@ -124,7 +124,8 @@ func (l *lane) joinSessions() {
 		}
 		e.call.Session, e.call.Linearizable = e.session.routed, e.syncs
 		g := groupAt(e.partitions[0])
-		if e.inSession = e.session.checked.Begin(g, e.ops); e.readsAnywhere() && l.sessions.monitor.readsAtFollowers(g) {
+		e.inSession = e.session.checked.Begin(g, e.ops)
+		if e.readsAnywhere() && l.sessions.monitor.readsAtFollowers(g) {
 			l.sessions.replicatedReads++
 		}
 		for _, before := range l.running[:i] {

@@ -174,7 +174,8 @@ func (f *filling) put(among []way, bytes int, keys ...[]byte) (stored [][]byte) 
 		call := f.write(w, key, bytes)
 		call.Timeout = refusalTimeout + uploadTime
 		call.Done = func(c *router.Call) {
-			switch waiting--; {
+			waiting--
+			switch {
 			case errors.Is(c.Err, router.ErrDiskFull), c.Err == nil && outcomeOf(c.Results) == kv.DiskFull:
 				f.refused++
 			case errors.Is(c.Err, router.ErrUnknown) && f.unlogged > unlogged && f.plan.Network.Duplicate > 0:
@@ -301,7 +302,8 @@ func (f *filling) crowdOne() {
 		f.putEmpty(key)
 		return f.refused > 0
 	}
-	if f.refused = 0; !f.eventually(healLimit, refuses) {
+	f.refused = 0
+	if !f.eventually(healLimit, refuses) {
 		f.failf(check.DiskLimited, "%v still accepts writes that add data %v after the volume of node %v was filled", groupAt(0), healLimit, n)
 	}
 	for _, w := range f.usableWays() {

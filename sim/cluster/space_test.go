@@ -102,7 +102,8 @@ func TestLongRemainderOfRefusedCommand(t *testing.T) {
 			done := false
 			call := &router.Call{Ops: ops(f.keyIn(0)), Done: func(*router.Call) { done = true }}
 			f.world.Send(f.clients[0], router.Submit{Calls: []*router.Call{call}})
-			if f.waitFor(func() bool { return done }, healLimit); !errors.Is(call.Err, router.ErrDiskFull) {
+			f.waitFor(func() bool { return done }, healLimit)
+			if !errors.Is(call.Err, router.ErrDiskFull) {
 				t.Errorf("the command returned %.200v, want a full disk", call.Err)
 			}
 			f.checkNoLogWaited()

@@ -65,7 +65,8 @@ func TestWrongStatus(t *testing.T) {
 func TestStatusOfDownNode(t *testing.T) {
 	r, status, _ := atRest(t)
 	r.world.Crash(2)
-	if r.checkAnswer(1, status); len(r.violations) != 1 || !strings.Contains(r.violations[0].Text, "node 2 is alive") {
+	r.checkAnswer(1, status)
+	if len(r.violations) != 1 || !strings.Contains(r.violations[0].Text, "node 2 is alive") {
 		t.Errorf("node 1 says of node 2, which is down, that it lives: %v", r.violations)
 	}
 }
@@ -73,7 +74,8 @@ func TestStatusOfDownNode(t *testing.T) {
 func TestStatusWithoutAnswer(t *testing.T) {
 	r, _, _ := atRest(t)
 	r.world.Pause(2)
-	if r.checkStatus(); len(r.violations) == 0 || !strings.HasPrefix(r.violations[0].Text, "only 6 of 9 status requests") {
+	r.checkStatus()
+	if len(r.violations) == 0 || !strings.HasPrefix(r.violations[0].Text, "only 6 of 9 status requests") {
 		t.Errorf("found %v", r.violations)
 	}
 }
@@ -109,7 +111,7 @@ func TestLogNotCompacted(t *testing.T) {
 			r.checkJournals()
 			r.checkStatus()
 			told := func(v check.Violation) bool { return v.Check == c.rule && strings.Contains(v.Text, c.want) }
-			if c.rule == "" && len(r.violations) > 0 || c.rule != "" && !slices.ContainsFunc(r.violations, told) {
+			if (c.rule == "" && len(r.violations) > 0) || (c.rule != "" && !slices.ContainsFunc(r.violations, told)) {
 				t.Errorf("want a complaint of %q with %q, not %v", c.rule, c.want, r.violations)
 			}
 		})

@@ -38,7 +38,8 @@ func (l *lane) drawStreamed() *operation {
 	templates, commands := streamWrites, 1
 	switch {
 	case e.blocks:
-		if templates = streamWaits; !l.chance.Chance(0.1) {
+		templates = streamWaits
+		if !l.chance.Chance(0.1) {
 			e.wait = l.drawTime(longestWait)
 		}
 	case l.chance.Chance(l.plan.Work.Reads):
@@ -68,7 +69,8 @@ var (
 // an ID of the queue for later commands.
 func (l *lane) watchStreams(e *operation) {
 	op, done := &e.ops[len(e.ops)-1], e.call.Done
-	if e.unseen = -1; e.blocks && bytes.HasSuffix(op.Key, []byte("b")) {
+	e.unseen = -1
+	if e.blocks && bytes.HasSuffix(op.Key, []byte("b")) {
 		e.call.Parked = func() {
 			if length := l.peek(l.places.Locate(op.Key), doOp("XLEN", string(op.Key))); length.Code == kv.OK {
 				e.unseen, _ = strconv.Atoi(strings.Trim(string(length.Value), ":\r\n"))
@@ -80,7 +82,8 @@ func (l *lane) watchStreams(e *operation) {
 			result := &c.Results[len(c.Results)-1]
 			if id := sequenceNumber.FindSubmatch(result.Value); id != nil {
 				first, _ := strconv.Atoi(string(id[1]))
-				if l.seen[string(op.Key)] = (seenValue{version: uint64(first)}); e.unseen >= 0 && first > e.unseen {
+				l.seen[string(op.Key)] = (seenValue{version: uint64(first)})
+				if e.unseen >= 0 && first > e.unseen {
 					l.fail(check.WaitersServed, fmt.Sprintf("client %d missed the entry 1-%d while it was blocked\nrequest: %v", l.clientNumber(), e.unseen, c))
 				}
 			}
@@ -141,7 +144,8 @@ func (r *run) checkStreamReaders() {
 	for range lineLength {
 		block("XREAD", "BLOCK", "0", "STREAMS", l.key, "$")
 	}
-	if wakeAll(doOp("XADD", l.key, "1-0", "f", "v")); r.ask(0, doOp("XGROUP", "SETID", l.key, "g", "$")).Code == kv.OK {
+	wakeAll(doOp("XADD", l.key, "1-0", "f", "v"))
+	if r.ask(0, doOp("XGROUP", "SETID", l.key, "g", "$")).Code == kv.OK {
 		block("XREADGROUP", "GROUP", "g", "c", "BLOCK", "0", "STREAMS", l.key, ">")
 		wakeAll(kv.Op{Kind: kv.Delete, Key: []byte(l.key)})
 	}

@@ -191,7 +191,7 @@ func (s *script) invalidationsAt(n actors.NodeID) {
 		s.expect(s.waitFor(func() bool { return e.replied }, healLimit), check.CachesCoherent, "a tracked read before %s failed", cause)
 		change()
 		gone := func() bool { return !slices.Contains(c.cache.entries, e) }
-		s.expect(gone() || limit > 0 && s.waitFor(gone, limit), check.CachesCoherent, "no invalidation came within %v of %s", limit, cause)
+		s.expect(gone() || (limit > 0 && s.waitFor(gone, limit)), check.CachesCoherent, "no invalidation came within %v of %s", limit, cause)
 	}
 	before := c.hub.Announcements()
 	expect("a write", 0, func() { s.do(put) })

@@ -250,7 +250,7 @@ func (r *run) checkWaitersInOrder() {
 		}
 		taker := func() int {
 			return slices.IndexFunc(l.waiters, func(c *router.Call) bool {
-				return outcomeUnknown(c) || c.Results != nil && bytes.Contains(c.Results[0].Value, []byte(element))
+				return outcomeUnknown(c) || (c.Results != nil && bytes.Contains(c.Results[0].Value, []byte(element)))
 			})
 		}
 		r.waitFor(func() bool { return taker() >= 0 }, healLimit)

@@ -84,7 +84,8 @@ func (r *run) connectUsers(n actors.NodeID, c *node.Config) {
 			r.checkUsers(p, users, admission)
 		}
 		p.version, p.admission, p.served = users.Version, admission, p.served || admission == directory.Admitted
-		if report := func() { w.forward(n, users, admission) }; w.forward != nil {
+		report := func() { w.forward(n, users, admission) }
+		if w.forward != nil {
 			report()
 		} else if w.live {
 			w.early = append(w.early, report)
@@ -101,7 +102,7 @@ func (r *run) checkUsers(p *usersProcess, users directory.Users, admission direc
 	blind := !p.knewUsers && users.Version == 0 && r.world.Now()-p.started >= minBlindWait
 	var problem string
 	switch {
-	case encoded != w.encoded[users.Version] || !w.live && uint64(len(users.List)) != users.Version:
+	case encoded != w.encoded[users.Version] || (!w.live && uint64(len(users.List)) != users.Version):
 		problem = fmt.Sprintf("has %d users that are not version %d", len(users.List), users.Version)
 	case users.Version < p.version:
 		problem = fmt.Sprintf("went back from version %d of the users to version %d", p.version, users.Version)

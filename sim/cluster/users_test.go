@@ -30,7 +30,8 @@ func TestOldUsersAreFound(t *testing.T) {
 		"lost a user":   {usersProcess{}, directory.Users{Version: 1}},
 	} {
 		r := runWithUsers(t)
-		if r.checkUsers(&c.process, c.users, directory.Admitted); len(r.violations) != 1 || r.violations[0].Check != check.UsersCurrent {
+		r.checkUsers(&c.process, c.users, directory.Admitted)
+		if len(r.violations) != 1 || r.violations[0].Check != check.UsersCurrent {
 			t.Errorf("%s: found %v", name, r.violations)
 		}
 	}

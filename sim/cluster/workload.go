@@ -166,7 +166,8 @@ func (l *lane) begin() {
 			e.limits, e.keys, e.byTag = l.drawLimits(), keysOf(e.ops), e.pipelined && l.hasTypes && !e.onFamily
 			e.partitions, e.ordered = l.partitionsOf(e), l.ordered && e.pipelined && !e.everywhere()
 			e.confined = !l.hasKeyspace
-			if l.running = append(l.running, e); e.twin != nil {
+			l.running = append(l.running, e)
+			if e.twin != nil {
 				e.twin.keys, e.twin.partitions = keysOf(e.twin.ops), l.partitionsOf(e.twin)
 				l.running = append(l.running, e.twin)
 			}
@@ -254,7 +255,7 @@ func (l *lane) orders(first, second *operation) bool {
 	if first.ordered || second.ordered {
 		return false
 	}
-	return second.sharesKey(first) || second.byTag && first.byTag && l.places.Partitions() == 1
+	return second.sharesKey(first) || (second.byTag && first.byTag && l.places.Partitions() == 1)
 }
 
 // joinTwin makes the call of a blocking pop that of its twin, too.
@@ -379,7 +380,7 @@ func (l *lane) recordInvocations() {
 		holdsBack := func(before *operation) bool {
 			return before.process == nil && l.orders(before, e) && e.sharesKey(before)
 		}
-		if e.process != nil || !e.contract.Ready() && (!e.pipelined || slices.ContainsFunc(l.running[:i], holdsBack)) {
+		if e.process != nil || (!e.contract.Ready() && (!e.pipelined || slices.ContainsFunc(l.running[:i], holdsBack))) {
 			continue
 		}
 		for free < len(l.process) && busy[l.process[free]] {
@@ -390,11 +391,12 @@ func (l *lane) recordInvocations() {
 		}
 		e.process = l.process[free]
 		free++
-		if e.process.Invoke(l.world.Now(), e.ops...); l.mayRunInRound(e) {
+		e.process.Invoke(l.world.Now(), e.ops...)
+		if l.mayRunInRound(e) {
 			e.process.MayRunInRound()
 		}
 		for _, before := range l.running[:i] {
-			if e.pipelined && l.orders(before, e) && e.sharesKey(before) || l.follows(before, e) && bytes.Equal(before.name, e.name) {
+			if (e.pipelined && l.orders(before, e) && e.sharesKey(before)) || (l.follows(before, e) && bytes.Equal(before.name, e.name)) {
 				e.process.Follow(before.process)
 			}
 		}
@@ -433,7 +435,7 @@ func (l *lane) done(e *operation, c *router.Call) {
 		e.recordAnswer(l.world.Now(), c.Results)
 		l.remember(c)
 		l.hasTypes = l.hasTypes || c.Ops[0].Kind == kv.Do || c.Ops[0].IsScript()
-		l.hasKeyspace = l.hasKeyspace || e.spans() && !e.blocks
+		l.hasKeyspace = l.hasKeyspace || (e.spans() && !e.blocks)
 	case outcomeUnknown(c):
 		if !slices.ContainsFunc(e.ops, kv.Op.IsWrite) {
 			l.fail(check.DefiniteFailure, fmt.Sprintf("client %d received an unknown outcome for a read\nrequest: %v", l.clientNumber(), c))
@@ -442,7 +444,7 @@ func (l *lane) done(e *operation, c *router.Call) {
 	default:
 		l.outcomes.unavailable++
 		l.monitor.overload.failed(l.client.Node, c)
-		if errors.Is(c.Err, router.ErrDiskFull) && l.plan.Volume() > 0 || e.confined && e.spans() && failedWith(c, router.Invalid) {
+		if (errors.Is(c.Err, router.ErrDiskFull) && l.plan.Volume() > 0) || (e.confined && e.spans() && failedWith(c, router.Invalid)) {
 			e.contract.Refused()
 		} else {
 			e.contract.Failed()
@@ -489,7 +491,8 @@ func (l *lane) remember(c *router.Call) {
 
 // lose tells the checks that the client will never know.
 func (l *lane) lose(e *operation) {
-	if l.outcomes.unknown++; e.ops[0].Keyless() && e.ops[0].IsWrite() && (!e.onFamily || e.ops[0].DB == 0) {
+	l.outcomes.unknown++
+	if e.ops[0].Keyless() && e.ops[0].IsWrite() && (!e.onFamily || e.ops[0].DB == 0) {
 		l.outcomes.lostSwaps++
 	}
 	e.contract.OutcomeUnknown()

@@ -302,7 +302,8 @@ func (d *Disk) adoptLogs(left recovered) {
 		}
 		l := d.logs[name]
 		l.torn = 0
-		if kept := len(found.Records); l.damaged {
+		kept := len(found.Records)
+		if l.damaged {
 			d.keep(l, l.durable) // what else can be read of a damaged log is not compared
 		} else {
 			d.keep(l, kept)

@@ -199,7 +199,7 @@ func TestCrashLeavesPrefix(t *testing.T) {
 		if opened.Repaired > 0 {
 			torn++
 		}
-		if opened.Repaired < 0 || opened.Repaired > 8 || n == 5 && opened.Repaired > 0 {
+		if opened.Repaired < 0 || opened.Repaired > 8 || (n == 5 && opened.Repaired > 0) {
 			t.Errorf("seed %d left %d of 5 records and %d bytes of the next", seed, n, opened.Repaired)
 		}
 		c := r.disk.Counts()

@@ -192,7 +192,7 @@ func (d *Disk) LoseLog(log string) bool {
 // reports whether there is such a file. The place is taken modulo what there is.
 func (d *Disk) FlipPiece(file string, piece, bit int) bool {
 	f := d.sealed[file]
-	if f == nil || d.backing != nil && d.ahead(file) {
+	if f == nil || (d.backing != nil && d.ahead(file)) {
 		return false
 	}
 	piece %= len(f.pieces)

@@ -327,7 +327,8 @@ func TestDiskFailed(t *testing.T) {
 	if !r.disk.Failed() {
 		t.Error("a failed append is not known")
 	}
-	if r.reopen(); r.disk.Failed() {
+	r.reopen()
+	if r.disk.Failed() {
 		t.Error("the next life remembers a failure of the one before")
 	}
 }

@@ -134,9 +134,9 @@ func (d *Disk) seal(name string, made result) (pieces int, err error) {
 	switch {
 	case f == nil:
 		err = failedFile(name, actors.ErrNoFile)
-	case f.err == nil && (backed && made.step > 0 || !backed && d.failFile > 0):
+	case f.err == nil && ((backed && made.step > 0) || (!backed && d.failFile > 0)):
 		d.failFile = max(d.failFile-1, 0) // it may have been mended meanwhile
-		d.failSeal(name, f, backed && made.step == stepsOfSeal || !backed && d.config.CrashStream.Chance(0.5))
+		d.failSeal(name, f, (backed && made.step == stepsOfSeal) || (!backed && d.config.CrashStream.Chance(0.5)))
 		err = f.err
 	default:
 		err = f.err

@@ -223,7 +223,8 @@ func TestFailedSeal(t *testing.T) {
 		}
 		r.RemoveFile("f")
 		r.world.Run(time.Second)
-		if r.wantNoFile(t); r.disk.Used() != 0 {
+		r.wantNoFile(t)
+		if r.disk.Used() != 0 {
 			t.Errorf("%d bytes are left of a removed file", r.disk.Used())
 		}
 	}

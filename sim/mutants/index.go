@@ -63,7 +63,7 @@ func Open(root string) ([]Mutant, error) {
 		m := &all[i]
 		m.root = root
 		switch {
-		case m.ID == "" || m.Bug == "" || len(m.Scenarios) == 0 && m.Package == "":
+		case m.ID == "" || m.Bug == "" || (len(m.Scenarios) == 0 && m.Package == ""):
 			return nil, fmt.Errorf("%s: mutant %q needs an id, a bug and scenarios", path, cmp.Or(m.ID, m.Bug))
 		case seen[m.ID]:
 			return nil, fmt.Errorf("%s: mutant %q is listed twice", path, m.ID)

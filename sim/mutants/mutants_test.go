@@ -141,7 +141,7 @@ func TestPatches(t *testing.T) {
 			file, err = hunks[0].apply(changed)
 			got = strings.Join(changed[file], "")
 		}
-		if got != c.want || (err == nil) != (c.err == "") || err != nil && !strings.Contains(err.Error(), c.err) {
+		if got != c.want || (err == nil) != (c.err == "") || (err != nil && !strings.Contains(err.Error(), c.err)) {
 			t.Errorf("%s: %q, %v; want %q, %q", name, got, err, c.want, c.err)
 		}
 	}

@@ -89,7 +89,7 @@ func (r Partition) Judge(p Packet, _ Stream) Decision {
 		if from && to {
 			return Decision{}
 		}
-		apart = apart || from && r.onAnySide(p.To)
+		apart = apart || (from && r.onAnySide(p.To))
 	}
 	return Decision{Lost: apart}
 }
@@ -111,7 +111,7 @@ type Slow struct {
 
 // Judge implements [Rule].
 func (r Slow) Judge(p Packet, _ Stream) Decision {
-	if p.From == r.A && p.To == r.B || p.From == r.B && p.To == r.A {
+	if (p.From == r.A && p.To == r.B) || (p.From == r.B && p.To == r.A) {
 		return Decision{Wait: r.Wait}
 	}
 	return Decision{}
@@ -176,8 +176,8 @@ type Only struct {
 
 // Judge implements [Rule].
 func (r Only) Judge(p Packet, s Stream) Decision {
-	if r.From != nil && !slices.Contains(r.From, p.From) ||
-		r.To != nil && !slices.Contains(r.To, p.To) {
+	if (r.From != nil && !slices.Contains(r.From, p.From)) ||
+		(r.To != nil && !slices.Contains(r.To, p.To)) {
 		return Decision{}
 	}
 	return r.Rule.Judge(p, s)

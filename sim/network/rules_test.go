@@ -69,7 +69,8 @@ func TestDuplicateLimit(t *testing.T) {
 		now := time.Duration(at) * time.Second
 		delays, _ := n.Judge(now, 1, 2, 1, nil)
 		for _, d := range delays[1:] {
-			if copies++; now+d > until {
+			copies++
+			if now+d > until {
 				t.Errorf("a copy of what left at %v comes at %v", now, now+d)
 			}
 		}

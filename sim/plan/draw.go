@@ -208,7 +208,7 @@ func (d *drawing) drawHardware(h Hardware) {
 func (d *drawing) distance(far time.Duration) time.Duration {
 	const messages, bytes = 8, 1000
 	l := d.plan.Limits
-	if l.Inflight > 0 && l.Batch > 0 && l.Inflight*max(l.Batch, bytes/messages) < bytes || l.Flight > 0 && l.Flight < bytes {
+	if (l.Inflight > 0 && l.Batch > 0 && l.Inflight*max(l.Batch, bytes/messages) < bytes) || (l.Flight > 0 && l.Flight < bytes) {
 		return far / messages
 	}
 	return far
@@ -233,9 +233,9 @@ func (d *drawing) drawAbsences(share float64) {
 // leavesOut reports whether a fault of the scenario has no part in the plan.
 func (d *drawing) leavesOut(s Scenario, fault int) bool {
 	kind := s.Faults[fault].Kind
-	return d.plan.Servers() == 1 && kind.needsPeers() ||
-		s.Swarm && d.seed.Stream("swarm fault", uint64(fault)).Chance(0.5) ||
-		d.mustSpare(kind) || kind == DriftClock && d.drift == 0
+	return (d.plan.Servers() == 1 && kind.needsPeers()) ||
+		(s.Swarm && d.seed.Stream("swarm fault", uint64(fault)).Chance(0.5)) ||
+		d.mustSpare(kind) || (kind == DriftClock && d.drift == 0)
 }
 
 // mustSpare reports whether a fault is left out of a plan because it would take more

@@ -63,7 +63,7 @@ func TestAScenarioThatJoinsOthersSaysNothingElse(t *testing.T) {
 		"name: mine\nduration: 5s\njoin: 2\nwithout: [crahses]\n":     "f:4: without[0] is invalid",
 		"name: mine\nduration: 5s\njoin: 2\ncluster: {nodes: 3..5}\n": "f:3: join can be combined only with name",
 	} {
-		if _, err := plan.ParseScenario("f", []byte(text)); err == nil != (want == "") || err != nil && !strings.HasPrefix(err.Error(), want) {
+		if _, err := plan.ParseScenario("f", []byte(text)); err == nil != (want == "") || (err != nil && !strings.HasPrefix(err.Error(), want)) {
 			t.Errorf("%q: %v, want %q", text, err, want)
 		}
 	}

@@ -25,7 +25,8 @@ func TestFaultFamilies(t *testing.T) {
 	}
 	kinds := plan.Kinds()
 	slices.Sort(kinds)
-	if slices.Sort(inFamilies); !slices.Equal(inFamilies, kinds) {
+	slices.Sort(inFamilies)
+	if !slices.Equal(inFamilies, kinds) {
 		t.Errorf("the families hold %v; valid names are %v", inFamilies, kinds)
 	}
 }
@@ -51,7 +52,7 @@ func TestWithoutFamily(t *testing.T) {
 				t.Fatalf("seed %d has no %s to leave out, and yet is another plan:\n%s\n%s", seed, f, with.Encode(), without.Encode())
 			}
 			kept := slices.DeleteFunc(with.Strikes, func(s plan.Strike) bool { return s.Kind.Family() == f })
-			if len(kept) != len(without.Strikes) || len(kept) > 0 && !reflect.DeepEqual(kept, without.Strikes) {
+			if len(kept) != len(without.Strikes) || (len(kept) > 0 && !reflect.DeepEqual(kept, without.Strikes)) {
 				t.Fatalf("seed %d without %s has other strikes:\n%s", seed, f, without.Encode())
 			}
 			for _, other := range plan.Families() {

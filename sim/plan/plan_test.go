@@ -202,7 +202,8 @@ func TestClockDrift(t *testing.T) {
 		}
 		for _, r := range rates {
 			if max(r, -r) > bound {
-				if beyond++; p.Cluster.Leases {
+				beyond++
+				if p.Cluster.Leases {
 					t.Fatalf("seed %d: a clock is off by %d millionths, and leaders have leases", seed, r)
 				}
 			}
@@ -266,7 +267,8 @@ func TestLatencyWithSmallWindows(t *testing.T) {
 		for _, pair := range p.SlowLinks {
 			small := p.Limits.Inflight*max(p.Limits.Batch, 125) < 1000 || p.Limits.Flight < 1000
 			want := s.Hardware.Far
-			if seen[small]++; small {
+			seen[small]++
+			if small {
 				want /= 8
 			}
 			if pair.Wait != want {

@@ -105,7 +105,7 @@ func TestFieldsHaveReaders(t *testing.T) {
 	visit = func(path string, of reflect.Type) {
 		_, own := scalars[of]
 		switch {
-		case own || of.Kind() != reflect.Struct && of.Kind() != reflect.Slice:
+		case own || (of.Kind() != reflect.Struct && of.Kind() != reflect.Slice):
 			leaves++
 			_ = reader{lines: map[string]int{}}.read(path, word, reflect.New(of).Elem()) // a word may be wrong here
 		case of.Kind() == reflect.Slice:

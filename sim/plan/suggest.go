@@ -19,7 +19,7 @@ func SuggestOrList(word string, known []string) string {
 func Suggest(word string, known []string) string {
 	best, distance := "", (len([]rune(word))+1)/3 // any two short words are alike
 	for _, k := range known {
-		if d := editDistance(strings.ToLower(word), strings.ToLower(k)); d < distance || d == distance && best == "" {
+		if d := editDistance(strings.ToLower(word), strings.ToLower(k)); d < distance || (d == distance && best == "") {
 			best, distance = k, d
 		}
 	}

@@ -426,7 +426,7 @@ func (p Plan) validateAbsences() error {
 
 // server refuses a number that no server has. In an elastic cluster each stands for one.
 func (p Plan) server(path string, n int) error {
-	if n < 1 || n > p.Cluster.Nodes && !p.Elastic.Enabled() {
+	if n < 1 || (n > p.Cluster.Nodes && !p.Elastic.Enabled()) {
 		return badField(path, "must be a node in the range 1..%d, not %d", p.Servers(), n)
 	}
 	return nil

@@ -32,7 +32,7 @@ func TestTooLongRuns(t *testing.T) {
 		if text == small {
 			t.Errorf("nothing to replace: %q", c.old)
 		}
-		if _, err := plan.ParseScenario("f", []byte(text)); (err == nil) != (c.want == "") || err != nil && !strings.HasPrefix(err.Error(), c.want) {
+		if _, err := plan.ParseScenario("f", []byte(text)); (err == nil) != (c.want == "") || (err != nil && !strings.HasPrefix(err.Error(), c.want)) {
 			t.Errorf("with %q: %v, want %q", c.new, err, c.want)
 		}
 	}

@@ -59,7 +59,7 @@ func IsPlan(text []byte) bool {
 	for _, v := range top.Values {
 		names[v.Key.GetToken().Value] = true
 	}
-	return names["plan"] || names["seed"] && !names["name"]
+	return names["plan"] || (names["seed"] && !names["name"])
 }
 
 // parse reads what is to be validated. It returns the lines on which fields stand.
@@ -395,7 +395,7 @@ func utf16Order(text []byte) binary.ByteOrder {
 	}
 	ascii := func(b byte) bool { return b > 0 && b <= unicode.MaxASCII }
 	for _, order := range []binary.ByteOrder{binary.LittleEndian, binary.BigEndian} {
-		if first := order.Uint16(text); first == byteOrderMark || first <= unicode.MaxASCII && ascii(byte(first)) {
+		if first := order.Uint16(text); first == byteOrderMark || (first <= unicode.MaxASCII && ascii(byte(first))) {
 			return order
 		}
 	}

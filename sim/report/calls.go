@@ -131,7 +131,7 @@ func (c *calls) settle(n actors.NodeID) {
 	}
 	c.open[n] = slices.DeleteFunc(open, func(i int) bool {
 		one := &c.list[i]
-		if one.flying == nil || one.flying.Err == nil && one.flying.Results == nil {
+		if one.flying == nil || (one.flying.Err == nil && one.flying.Results == nil) {
 			return false
 		}
 		c.end(one, c.last[n])

@@ -143,7 +143,8 @@ func Faults(p plan.Plan) (lines []string) {
 		default:
 			text = faultTexts[s.Kind](s)
 		}
-		if node := nodeName(s); s.Struck != 0 && s.Target.Dynamic() {
+		node := nodeName(s)
+		if s.Struck != 0 && s.Target.Dynamic() {
 			text = strings.Replace(text, node, fmt.Sprintf("%s, the leader of %s,", node, groupName(s.Target)), 1)
 		}
 		lines = append(lines, fmt.Sprintf("at %.3f s %s", s.At.Seconds(), text))

@@ -45,7 +45,7 @@ func TestFaultTexts(t *testing.T) {
 		}
 		text := tell(plan.Strike{Kind: k, Struck: 7, After: 1, To: 9})
 		ofNode := k != plan.Split && k != plan.Swizzle && k != plan.CutClient && k != plan.Join && k != plan.ChangeFactor && k != plan.ChangeUsers
-		if strings.Contains(text, "%") || ofNode && !strings.Contains(text, "node 7") {
+		if strings.Contains(text, "%") || (ofNode && !strings.Contains(text, "node 7")) {
 			t.Errorf("%s: %q", k, text)
 		}
 	}

@@ -164,7 +164,8 @@ func (r *replicas) hosted(e *sim.Event) {
 	}
 	at := place{e.Node, group}
 	p := r.at(at)
-	if p.role = follower; e.Kind == sim.Stopped {
+	p.role = follower
+	if e.Kind == sim.Stopped {
 		p.role = absent
 	}
 	r.show(e.At, at)

@@ -395,7 +395,7 @@ func (n *noOrder) concerns(c call) bool {
 func (t *Story) callLines(end time.Duration, why *noOrder) (lines []*line) {
 	t.calls.finish()
 	w, told := detail, slices.DeleteFunc(slices.Clone(t.calls.list), func(c call) bool {
-		return c.begun > end || why != nil && !why.concerns(c)
+		return c.begun > end || (why != nil && !why.concerns(c))
 	})
 	if len(told) <= fewCalls {
 		w = clientCall

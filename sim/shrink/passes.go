@@ -136,7 +136,7 @@ func withNodes(p *plan.Plan, n int) {
 		}
 		f.Sides = slices.DeleteFunc(f.Sides, func(side []int) bool { return len(side) == 0 })
 		if !gone(f.Target.Node) && !gone(f.To) &&
-			(f.Kind != plan.Split && f.Kind != plan.Swizzle || len(f.Sides) > 1) && (f.Kind != plan.ChangeMembers || len(f.Voters) > 0) {
+			((f.Kind != plan.Split && f.Kind != plan.Swizzle) || len(f.Sides) > 1) && (f.Kind != plan.ChangeMembers || len(f.Voters) > 0) {
 			strikes = append(strikes, f)
 		}
 	}

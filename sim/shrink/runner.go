@@ -56,7 +56,8 @@ func (s *search) firstThatFails(plans iter.Seq[plan.Plan]) (int, Failure) {
 				return tried + i, *f
 			}
 		}
-		if tried += len(batch); s.ctx.Err() != nil {
+		tried += len(batch)
+		if s.ctx.Err() != nil {
 			break
 		}
 	}

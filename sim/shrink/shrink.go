@@ -171,7 +171,8 @@ func (s *shrinker) try(proposed iter.Seq[plan.Plan]) int {
 			s.tried[c.hash] = true
 			s.progress.Runs++
 			s.report(s.progress)
-			if list = append(list, c); !yield(p) {
+			list = append(list, c)
+			if !yield(p) {
 				return
 			}
 		}
@@ -195,7 +196,8 @@ func (s *shrinker) underSeeds(plans iter.Seq[plan.Plan]) iter.Seq2[int, plan.Pla
 		for roll := sim.Seed(0); roll == 0 || left > 0; roll++ {
 			place := 0
 			for p := range plans {
-				if p.Seed += roll; !yield(place, p) {
+				p.Seed += roll
+				if !yield(place, p) {
 					return
 				}
 				if roll > 0 {
@@ -328,7 +330,8 @@ func guesses(p plan.Plan) iter.Seq[plan.Plan] {
 		left := guessBudget
 		for n := uint64(1); left > 0; n++ {
 			g := guess(p, n)
-			if left -= g.Duration + runOverhead; !yield(g) {
+			left -= g.Duration + runOverhead
+			if !yield(g) {
 				return
 			}
 		}

@@ -249,7 +249,8 @@ func TestLockLifetime(t *testing.T) {
 			calls[i] = &client.Call{Ops: []kv.Op{{Kind: kv.Get, Key: []byte("{t}")}}, Timeout: 2 * ttl, Done: func(*client.Call) {}}
 		}
 		db.Submit(calls)
-		if time.Sleep(ttl); !errors.Is(lock.Err(), client.ErrLockLost) {
+		time.Sleep(ttl)
+		if !errors.Is(lock.Err(), client.ErrLockLost) {
 			t.Errorf("after failed renewals: %v", lock.Err())
 		}
 	})

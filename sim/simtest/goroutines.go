@@ -157,7 +157,7 @@ func telling(frames []frame) (list []frame) {
 	inner := slices.IndexFunc(frames, frame.users)
 	for i, f := range frames {
 		called := i+1 == len(frames) || own(frames[i+1])
-		if own(f) || i == inner || called && !f.ours() && !machinery.MatchString(f.function) {
+		if own(f) || i == inner || (called && !f.ours() && !machinery.MatchString(f.function)) {
 			list = append(list, f)
 		}
 	}
@@ -167,7 +167,7 @@ func telling(frames []frame) (list []frame) {
 // users reports whether a goroutine is not one of the cluster.
 func (g *goroutine) users() bool {
 	return g.creator.users() || g.isCalledByUsers() ||
-		!g.creator.ours() && !slices.ContainsFunc(g.frames, frame.ours) && !g.isMachinery()
+		(!g.creator.ours() && !slices.ContainsFunc(g.frames, frame.ours) && !g.isMachinery())
 }
 
 // isCalledByUsers reports whether the program under test, or a library, is on the stack.
@@ -277,7 +277,7 @@ func describe(list []*goroutine) string {
 
 func (g *goroutine) story() string {
 	story := g.action() + ":\n" + listFrames(g.frames)
-	if g.creator.users() || !g.isCalledByUsers() && !machinery.MatchString(g.creator.function) {
+	if g.creator.users() || (!g.isCalledByUsers() && !machinery.MatchString(g.creator.function)) {
 		story += fmt.Sprintf("    started by %v\n", g.creator)
 	}
 	return story

@@ -62,7 +62,7 @@ func (s sight) findLock() (waiters, holders []*goroutine) {
 		var all, found []*goroutine
 		nearest := uint64(maxOffset)
 		for _, g := range s.inside {
-			if g == w || g.waits() == locked && g.wantsSame(w) {
+			if g == w || (g.waits() == locked && g.wantsSame(w)) {
 				all = append(all, g)
 				continue
 			}
@@ -76,7 +76,7 @@ func (s sight) findLock() (waiters, holders []*goroutine) {
 				found = append(found, g)
 			}
 		}
-		if waiters == nil || holders == nil && found != nil {
+		if waiters == nil || (holders == nil && found != nil) {
 			waiters, holders = all, found
 		}
 	}
@@ -125,7 +125,7 @@ func (g *goroutine) receiver() uint64 {
 // wantsSame reports whether two goroutines seem to wait for the same mutex. The stacks of those
 // that only want to read do not tell its address.
 func (g *goroutine) wantsSame(o *goroutine) bool {
-	return g.mutex() == o.mutex() || g.receiver() != 0 && g.receiver() == o.receiver()
+	return g.mutex() == o.mutex() || (g.receiver() != 0 && g.receiver() == o.receiver())
 }
 
 // offset returns how shortly before a mutex a pointer on the stack points.

@@ -24,7 +24,7 @@ func TestSubscriptionOutlivesALeader(t *testing.T) {
 			if i == 10 {
 				c.Strike(plan.Strike{Kind: plan.Crash, Target: c.Leader("jobs"), For: 2 * time.Second})
 			}
-			if n, err := publisher.SPublish(ctx, "jobs", fmt.Sprint(i)); err != nil || i < 10 && n != 1 {
+			if n, err := publisher.SPublish(ctx, "jobs", fmt.Sprint(i)); err != nil || (i < 10 && n != 1) {
 				t.Fatalf("message %d had %d receivers: %v", i, n, err)
 			}
 		}

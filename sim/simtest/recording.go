@@ -189,7 +189,8 @@ func (r *recording) read(from *conn, s *segment) *passage {
 	case len(p.values) > 0:
 		text = join(p.values, len(p.values), "; ", value.String)
 	}
-	if p.text = reply(text); program {
+	p.text = reply(text)
+	if program {
 		p.text = command(text)
 	}
 	return p
@@ -210,7 +211,8 @@ func (r *recording) received(from *conn, s *segment) {
 	}
 	delete(r.segments, s)
 	r.tell(sim.Received, from.peer.node, from, p.text, p.packet, "")
-	switch t := r.talk(from); {
+	t := r.talk(from)
+	switch {
 	case from.node.IsClient():
 	case s.last:
 		r.giveUp(t, "the server closed the connection")

@@ -106,7 +106,7 @@ func (c *Conn) Ask(command string) (string, error) {
 	if len(v.Items) > 0 {
 		v = v.Items[len(v.Items)-1]
 	}
-	if err != nil || v.Null || v.Kind != '$' && v.Kind != ':' && v.Kind != '*' {
+	if err != nil || v.Null || (v.Kind != '$' && v.Kind != ':' && v.Kind != '*') {
 		return "", c.refusal(v, err)
 	}
 	return string(v.Text), nil

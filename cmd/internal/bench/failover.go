@@ -158,7 +158,8 @@ func keysLedBy(node int, v views, m ring.Map) (keys [][]byte) {
 	for n := 0; len(seen) < m.Partitions(); n++ {
 		key := keyNumber(n)
 		if p := m.Locate(key); !seen[p] {
-			if seen[p] = true; v.leader(p) == node {
+			seen[p] = true
+			if v.leader(p) == node {
 				keys = append(keys, key)
 			}
 		}

@@ -167,7 +167,8 @@ func (c *loadConn) run(began time.Time, d time.Duration) error {
 			return err
 		}
 		now := time.Since(began)
-		if c.latencies = append(c.latencies, now-sent); now >= d {
+		c.latencies = append(c.latencies, now-sent)
+		if now >= d {
 			return nil
 		}
 	}

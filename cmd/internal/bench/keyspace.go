@@ -52,7 +52,7 @@ func (f *Keyspace) pairs() []keyspacePair {
 		{moveMix, "LMOVE, hot list", "SET", moveMix, 1, nil},
 		{jobMix, "script, 25 calls", "SET", jobMix, 1, nil},
 	}, func(p keyspacePair) bool {
-		return !slices.Contains(f.Loads, p.group) || p.other == older && f.From == ""
+		return !slices.Contains(f.Loads, p.group) || (p.other == older && f.From == "")
 	})
 }
 

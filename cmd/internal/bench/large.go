@@ -96,7 +96,8 @@ func (f *Large) Measure(ctx context.Context, out, _ io.Writer) error {
 			if err != nil {
 				return fmt.Errorf("%s: %w", test.name, err)
 			}
-			if rows = append(rows, row); !f.JSON {
+			rows = append(rows, row)
+			if !f.JSON {
 				printLine(out, width, fmt.Sprintf("%-20s", row.Command), fmt.Sprintf("%.2f", row.Seconds), fmt.Sprintf("%.0f ms", row.P99),
 					fmt.Sprintf("%.0f ms", row.Longest), row.Elections, ByteSize(row.Resident))
 			}
@@ -155,7 +156,8 @@ func (f *Large) startOthers(ctx context.Context, w *observer) (stop func() ([]ti
 	for i := range clients {
 		running.Go(func() {
 			conn, err := DialAs(ctx, w.cluster.Redis[0], f.TLS, nil)
-			if failures[i] = err; err != nil {
+			failures[i] = err
+			if err != nil {
 				return
 			}
 			defer conn.Close()
@@ -168,7 +170,8 @@ func (f *Large) startOthers(ctx context.Context, w *observer) (stop func() ([]ti
 				if i%2 == 0 {
 					command = AppendCommand(nil, []byte("SET"), key, key)
 				}
-				if sleep(stopped, time.Until(due)); time.Now().Before(due) {
+				sleep(stopped, time.Until(due))
+				if time.Now().Before(due) {
 					return
 				}
 				_ = conn.SetDeadline(time.Now().Add(replyTimeout)) // if it fails, so does the write

@@ -194,7 +194,8 @@ func (s *openLoop) drive(ctx context.Context, number int, write bool) {
 	due := time.Now().Add(time.Duration(random.Int64N(int64(s.interval))))
 	var c *Conn
 	for ; ctx.Err() == nil; due = due.Add(s.interval) {
-		if sleep(ctx, time.Until(due)); ctx.Err() != nil {
+		sleep(ctx, time.Until(due))
+		if ctx.Err() != nil {
 			break
 		}
 		var err error

@@ -235,7 +235,8 @@ func (t *benchTable) printConditions(c Conditions) {
 // rows prints the cells of one workload.
 func (t *benchTable) rows(cells []Cell) {
 	t.printed = append(t.printed, cells)
-	switch c := cells[0]; {
+	c := cells[0]
+	switch {
 	case t.json:
 		for _, c := range cells {
 			_ = json.NewEncoder(t.out).Encode(c)

@@ -104,7 +104,8 @@ func (r *restartRun) run(ctx context.Context, each func(RestartRow)) error {
 	}
 	if r.Writes > 0 {
 		row, err := r.restart(ctx, r.nodes())
-		if row.Log = "written"; err == nil {
+		row.Log = "written"
+		if err == nil {
 			each(row)
 		}
 		return err
@@ -161,7 +162,7 @@ func (r *restartRun) growLogs(ctx context.Context) error {
 	return r.overwrite(ctx, "growing the logs", func(logs []replicaLog) bool {
 		long := false
 		for p, l := range logs {
-			captured = captured || p < len(before) && l.snapshot > before[p].snapshot && before[p].snapshot > 0
+			captured = captured || (p < len(before) && l.snapshot > before[p].snapshot && before[p].snapshot > 0)
 			long = long || 10*l.bytes >= 9*longest
 		}
 		if captured && long {

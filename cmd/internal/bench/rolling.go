@@ -87,10 +87,12 @@ func (f *Rolling) Measure(ctx context.Context, out, _ io.Writer) error {
 			if err := f.AwaitReady(ctx, cluster.peerAddress(step.node)); err != nil {
 				return fmt.Errorf("%s: %w", step.name, err)
 			}
-			if sleep(ctx, f.Pause); i == len(steps)-1 {
+			sleep(ctx, f.Pause)
+			if i == len(steps)-1 {
 				stop() // operations that still wait count, too
 			}
-			if r := load.take(step.name); f.JSON {
+			r := load.take(step.name)
+			if f.JSON {
 				_ = json.NewEncoder(out).Encode(r)
 			} else {
 				printLine(out, 12, r.Step, r.Operations, r.Failed, r.Reconnects, fmt.Sprintf("%.0f", r.Longest))
@@ -172,7 +174,8 @@ func (l *rollingLoad) repeat(ctx context.Context, do func(key []byte, write bool
 		l.row.Operations++
 		l.row.Longest = max(l.row.Longest, time.Since(began).Seconds()*1000)
 		if err != nil {
-			if l.row.Failed++; l.failure == nil {
+			l.row.Failed++
+			if l.failure == nil {
 				l.failure = fmt.Errorf("operations failed; the first error was: %w", err)
 			}
 		}

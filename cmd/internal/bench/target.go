@@ -181,7 +181,7 @@ func (t *target) activity() (cpu float64, background bool, err error) {
 			cpu += used.Seconds()
 		}
 	}
-	return cpu, background || t.cluster != nil && t.cluster.writesSnapshot(), nil
+	return cpu, background || (t.cluster != nil && t.cluster.writesSnapshot()), nil
 }
 
 // A target is idle when each process uses less than idleShare of a core for idleWindow. That is
@@ -240,7 +240,8 @@ func parseClusterNodes(text, asked string) (*slotOwners, error) {
 			continue
 		}
 		address, _, _ := strings.Cut(words[1], "@")
-		if colon := strings.LastIndexByte(address, ':'); strings.Contains(words[2], "myself") {
+		colon := strings.LastIndexByte(address, ':')
+		if strings.Contains(words[2], "myself") {
 			address = asked
 		} else if colon >= 0 {
 			host, _, _ := net.SplitHostPort(asked)

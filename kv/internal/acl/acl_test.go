@@ -97,7 +97,7 @@ func FuzzUser(f *testing.F) {
 			args = append(args, []byte(arg))
 		}
 		if c := redis.Find(args); c != nil && c.Accepts(len(args)) {
-			if denial := u.Rules.Check(c, args); denial != again.Rules.Check(c, args) || denial.Reason != 0 && u.Rules.Unrestricted() {
+			if denial := u.Rules.Check(c, args); denial != again.Rules.Check(c, args) || (denial.Reason != 0 && u.Rules.Unrestricted()) {
 				t.Errorf("%q under %q: %v, and %v after decoding", command, u.Encode(), denial, again.Rules.Check(c, args))
 			}
 		}

@@ -68,7 +68,7 @@ func (r Rules) Check(c *redis.Command, args [][]byte) Denial {
 		if missing == 0 {
 			return Denial{}
 		}
-		if missing > reason || missing == reason && position > furthest {
+		if missing > reason || (missing == reason && position > furthest) {
 			reason, object, furthest = missing, denied, position
 		}
 	}
@@ -110,7 +110,7 @@ func (s *Selector) allowsCommand(c *redis.Command, args [][]byte) bool {
 		if rule.category != 0 && categories == 0 {
 			categories = CategoriesOf(c)
 		}
-		if rule.category&categories != 0 || rule.category == 0 && rule.names(c.Name, args) {
+		if rule.category&categories != 0 || (rule.category == 0 && rule.names(c.Name, args)) {
 			return rule.allow
 		}
 	}
@@ -160,7 +160,8 @@ func (r Rules) MatchWork(c *redis.Command, args [][]byte) (work int64) {
 	var perName, perByte int64
 	count := func(pattern []byte) {
 		star := bytes.IndexByte(pattern, '*')
-		if perName += int64(1 + len(pattern)); star >= 0 { // the rest may be tried at every byte of the name
+		perName += int64(1 + len(pattern))
+		if star >= 0 { // the rest may be tried at every byte of the name
 			perByte += int64(len(pattern) - star)
 		}
 	}

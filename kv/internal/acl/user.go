@@ -185,7 +185,7 @@ func (u *User) addSelector(rule string, catalog Catalog) (problem string) {
 		return syntaxError
 	}
 	var s Selector
-	for _, part := range strings.FieldsFunc(inner, func(r rune) bool { return r == ' ' || '\t' <= r && r <= '\r' }) {
+	for _, part := range strings.FieldsFunc(inner, func(r rune) bool { return r == ' ' || ('\t' <= r && r <= '\r') }) {
 		if problem := s.apply(part, catalog); problem != "" {
 			return problem
 		}

@@ -129,7 +129,8 @@ func (a *Actor) setLeadership(l Leadership) {
 	}
 	a.leadership = l
 	a.cancelTask()
-	if a.epoch, a.openAfter = 0, 0; !a.leads() {
+	a.epoch, a.openAfter = 0, 0
+	if !a.leads() {
 		a.refuseQueue(message.Response{Outcome: message.NotLeader}, a.ctx.Now())
 		a.uploads = uploads{}
 	} else if a.router == nil {
@@ -142,13 +143,14 @@ func (a *Actor) setLeadership(l Leadership) {
 
 // Flush continues the work as far as it can go without another message.
 func (a *Actor) Flush(ctx actors.Context) {
-	if a.ctx = ctx; a.router == nil {
+	a.ctx = ctx
+	if a.router == nil {
 		return
 	}
 	for a.router.Flush(ctx); a.advance(); {
 		a.router.Flush(ctx)
 	}
-	waits := a.task != nil || a.releasesDue || a.leads() && a.epoch == 0 || len(a.uploads.bySession)+len(a.downloads) > 0
+	waits := a.task != nil || a.releasesDue || (a.leads() && a.epoch == 0) || len(a.uploads.bySession)+len(a.downloads) > 0
 	if waits && !a.ticking {
 		a.ticking = true
 		ctx.After(tickInterval, tick{})
@@ -175,7 +177,8 @@ func (a *Actor) advance() bool {
 // openEpoch fences off all earlier coordinators, learns what they have committed, and releases every partition.
 func (a *Actor) openEpoch() {
 	open := a.submit(0, kv.Op{Kind: kv.OpenEpoch, Version: uint64(a.leadership.Term)})
-	if a.await(open.isDone); open.Err != nil || open.Results[0].Code != kv.OK {
+	a.await(open.isDone)
+	if open.Err != nil || open.Results[0].Code != kv.OK {
 		a.openAfter = a.ctx.Now() + tickInterval
 		return
 	}
@@ -183,7 +186,8 @@ func (a *Actor) openEpoch() {
 	a.epoch, a.rounds = open.Results[0].Version, 0
 	committed := open.Results[0].CommittedSteps()
 	for i := range a.partitions {
-		if a.partitions[i].committed = (kv.StepID{}); i < len(committed) {
+		a.partitions[i].committed = (kv.StepID{})
+		if i < len(committed) {
 			a.partitions[i].committed = committed[i]
 		}
 		a.release(i, nil)

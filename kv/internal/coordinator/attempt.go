@@ -112,7 +112,8 @@ func (r *round) isOutOfAttempts() bool {
 }
 
 func (r *round) runCall(c *call) fate {
-	if c.reply = c.preset; c.preset != nil {
+	c.reply = c.preset
+	if c.preset != nil {
 		return stays
 	}
 	before := r.mark()
@@ -186,7 +187,8 @@ func (r *round) runParts(c *call) (ran int, _ fate) {
 			c.parts = i
 			break
 		}
-		if ran += int(n); outcome.LacksScript {
+		ran += int(n)
+		if outcome.LacksScript {
 			break
 		}
 	}

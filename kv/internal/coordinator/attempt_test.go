@@ -27,7 +27,8 @@ func (w *world) measure() *cost {
 		if err != nil || len(c.Ops) < 2 {
 			return
 		}
-		switch h, _ := c.Ops[0].StepHeader(); c.Ops[0].Kind {
+		h, _ := c.Ops[0].StepHeader()
+		switch c.Ops[0].Kind {
 		case kv.Try:
 			total.tries++
 		case kv.Step:
@@ -43,7 +44,8 @@ func (w *world) transact(ops []kv.Op) []kv.Result {
 	done := false
 	c := &router.Call{Ops: append([]kv.Op{{Kind: kv.Begin, Key: []byte("a")}}, ops...), Done: func(*router.Call) { done = true }}
 	w.Send(client, router.Submit{Calls: []*router.Call{c}})
-	if w.RunUntil(func() bool { return done }, time.Minute); c.Err != nil || c.Results[0].Code != kv.OK {
+	w.RunUntil(func() bool { return done }, time.Minute)
+	if c.Err != nil || c.Results[0].Code != kv.OK {
 		w.t.Fatalf("%v, %.300v", c.Err, fmt.Sprint(c.Results))
 	}
 	return c.Results[1:]
@@ -96,7 +98,8 @@ func TestTriesFollowSwappedDatabases(t *testing.T) {
 		ops = append(ops, w.parse(fmt.Sprintf("LMOVE {c}%d a LEFT LEFT", i+1)).Ops...)
 	}
 	cost := w.measure()
-	if w.transact(ops); cost.attempts > 1 {
+	w.transact(ops)
+	if cost.attempts > 1 {
 		t.Errorf("%d attempts", cost.attempts)
 	}
 	w.do("LLEN a", "[30]")
@@ -189,7 +192,8 @@ func TestAttemptsAreLimitedByTheirWork(t *testing.T) {
 			}
 		})
 		c := w.start("lua local n = redis.call('incr', 'b') while redis.call('exists', '{a}' .. n) == 1 do n = n + 1 end return n")[0]
-		if w.RunUntil(func() bool { return c.reply != "" }, time.Hour); !strings.HasPrefix(c.reply, want) {
+		w.RunUntil(func() bool { return c.reply != "" }, time.Hour)
+		if !strings.HasPrefix(c.reply, want) {
 			t.Errorf("%d links: %s", links, c.reply)
 		}
 	}

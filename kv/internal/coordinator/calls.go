@@ -124,7 +124,8 @@ func (a *Actor) receiveCommand(from client, body []byte) {
 }
 
 func keyOf(c client, s kv.Session) callKey {
-	if s.Acked = 0; s.ID != 0 {
+	s.Acked = 0
+	if s.ID != 0 {
 		return callKey{session: s}
 	}
 	if c.forwardedFor != nil {
@@ -141,7 +142,8 @@ func (q *callQueue) forget(c *call) {
 
 // answer ends a call that is not waiting for a round.
 func (a *Actor) answer(c *call, r message.Response) {
-	if a.calls.forget(c); r.Outcome == message.Overloaded {
+	a.calls.forget(c)
+	if r.Outcome == message.Overloaded {
 		a.counts.Blocked++
 	}
 	a.respond(c.client, r)
@@ -169,7 +171,8 @@ func (a *Actor) noteProgress() { a.progressed = true }
 // sendNotices keeps clients from giving up calls that have to wait although nothing has failed. It is called at each tick.
 func (a *Actor) sendNotices() {
 	gettingOn := a.progressed || (a.round != nil && a.round.long)
-	if a.progressed = false; !gettingOn || a.round == nil {
+	a.progressed = false
+	if !gettingOn || a.round == nil {
 		return
 	}
 	now := a.ctx.Now()

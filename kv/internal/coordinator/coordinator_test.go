@@ -36,7 +36,8 @@ func TestCommandsAcrossPartitions(t *testing.T) {
 		{"EXISTS a c d", "[2]"},
 	} {
 		c := w.start(step[0])[0]
-		if w.RunUntil(func() bool { return c.reply != "" }, time.Minute); !strings.HasPrefix(c.reply, step[1]) {
+		w.RunUntil(func() bool { return c.reply != "" }, time.Minute)
+		if !strings.HasPrefix(c.reply, step[1]) {
 			t.Fatalf("%s: %s, want %s", step[0], c.reply, step[1])
 		}
 	}
@@ -136,7 +137,8 @@ func TestPipelinesContinueWithoutACoordinator(t *testing.T) {
 	w.Restart(1)
 	w.Run(5 * time.Second)
 	c := w.start("EXISTS {a}locked c")[0]
-	if w.Run(time.Second); c.reply != "[0]" && c.reply != "[2]" {
+	w.Run(time.Second)
+	if c.reply != "[0]" && c.reply != "[2]" {
 		t.Fatalf("%s of two keys exist", c.reply)
 	}
 }

@@ -30,7 +30,8 @@ type release struct {
 func (a *Actor) release(number int, held *heldAnswers) {
 	p := &a.partitions[number]
 	header := kv.StepHeader{ID: kv.StepID{Epoch: a.epoch, Round: a.rounds + 1}, Committed: p.committed}
-	if p.release = (&release{header: header, held: held}); held != nil {
+	p.release = (&release{header: header, held: held})
+	if held != nil {
 		held.releases++
 	}
 	a.sendRelease(number, p.release)
@@ -43,7 +44,8 @@ func (a *Actor) sendRelease(number int, r *release) {
 			if c.Err == nil {
 				h.countReceivers(number, c.Results[0].Values)
 			}
-			if r.held, h.releases = nil, h.releases-1; h.releases == 0 {
+			r.held, h.releases = nil, h.releases-1
+			if h.releases == 0 {
 				a.deliver(h)
 			}
 		}
@@ -71,5 +73,5 @@ func (a *Actor) repeatReleases() {
 // isUnreachable reports whether a round should not try to use a partition.
 func (a *Actor) isUnreachable(number int) bool {
 	failedUntil := a.partitions[number].failedUntil
-	return a.router.Unreachable(number) || failedUntil != 0 && a.ctx.Now() < failedUntil
+	return a.router.Unreachable(number) || (failedUntil != 0 && a.ctx.Now() < failedUntil)
 }

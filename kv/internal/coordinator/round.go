@@ -63,7 +63,8 @@ func (a *Actor) runRound() {
 	}
 	for len(r.calls) > 0 && a.epoch != 0 {
 		r.id.Attempt++
-		if r.runCalls(); r.isConfirmed() {
+		r.runCalls()
+		if r.isConfirmed() {
 			r.decide()
 		} else {
 			r.sendSteps()
@@ -89,7 +90,8 @@ func (r *round) takeCalls() {
 // readTime asks the leader of partition 0 for the time of day, which is more reliable than this node's wall clock.
 func (r *round) readTime() bool {
 	q := r.submit(0, kv.StepHeader{}.Op(kv.Try))
-	if r.awaitOrGiveUp(q); q.Err != nil {
+	r.awaitOrGiveUp(q)
+	if q.Err != nil {
 		return false
 	}
 	r.time = q.Results[0].Number
@@ -107,7 +109,8 @@ func (r *round) isConfirmed() bool {
 
 // sendSteps has the partitions lock the keys of the attempt and return the true results.
 func (r *round) sendSteps() {
-	if r.counts.Attempts++; r.id.Attempt > 1 {
+	r.counts.Attempts++
+	if r.id.Attempt > 1 {
 		r.ctx.Mark(markWrongGuess)
 	}
 	var requests []*request
@@ -160,7 +163,8 @@ func (r *round) decide() {
 	d, remembered := r.decision()
 	q := r.submit(0, d.Op())
 	r.deciding = true
-	if r.await(q.isDone); q.Err != nil {
+	r.await(q.isDone)
+	if q.Err != nil {
 		r.doubt()
 		return
 	}
@@ -203,7 +207,8 @@ func (r *round) decision() (d kv.Decision, remembered []*call) {
 		}
 	}
 	for _, c := range r.calls {
-		if r.long = r.long || len(c.reply) > longBytes; c.command.Session.ID != 0 {
+		r.long = r.long || len(c.reply) > longBytes
+		if c.command.Session.ID != 0 {
 			d.Answers, remembered = append(d.Answers, kv.Answer{Session: c.command.Session, Reply: c.reply}), append(remembered, c)
 		}
 	}

@@ -57,7 +57,8 @@ func TestScanInScriptSeesItsWrites(t *testing.T) {
 		w := newWorld(t)
 		w.fill(300)
 		cost := w.measure()
-		if w.do(test[0], test[1]); cost.attempts > 1 {
+		w.do(test[0], test[1])
+		if cost.attempts > 1 {
 			t.Errorf("%s took %d attempts", test[0], cost.attempts)
 		}
 	}
@@ -82,7 +83,8 @@ func (w *world) pageOutside(cursor uint64) (next uint64, keys []string) {
 	done := false
 	c := &router.Call{Ops: []kv.Op{{Kind: kv.Scan, Cursor: position, Limit: 1}}, Partition: partition, Done: func(*router.Call) { done = true }}
 	w.Send(client, router.Submit{Calls: []*router.Call{c}})
-	if w.RunUntil(func() bool { return done }, time.Minute); c.Err != nil {
+	w.RunUntil(func() bool { return done }, time.Minute)
+	if c.Err != nil {
 		w.t.Fatal(c.Err)
 	}
 	for _, key := range c.Results[0].Keys {

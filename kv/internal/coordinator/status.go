@@ -7,7 +7,8 @@ type StatusRequest struct{}
 
 func (a *Actor) status() wire.CoordinatorStatus {
 	s := a.counts
-	if s.Waiting = uint64(len(a.calls.waiting)); a.round != nil {
+	s.Waiting = uint64(len(a.calls.waiting))
+	if a.round != nil {
 		s.RoundAge = a.ctx.Now() - a.round.began
 	}
 	return s

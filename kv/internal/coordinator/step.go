@@ -180,7 +180,8 @@ const maxTryOps = 1024
 func (r *round) try(s *step) kv.Result {
 	for s.misses <= 3 {
 		q := &r.tryRequest
-		if q.Ops, q.Partition, q.Session = r.untried(s), s.partition, nil; r.id.Attempt == 1 && s.misses < 2 {
+		q.Ops, q.Partition, q.Session = r.untried(s), s.partition, nil
+		if r.id.Attempt == 1 && s.misses < 2 {
 			q.Session = r.partitions[s.partition].readSession()
 		}
 		switch {

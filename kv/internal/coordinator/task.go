@@ -72,7 +72,8 @@ func (a *Actor) cancelTask() {
 // await suspends the task until a condition holds.
 func (a *Actor) await(condition func() bool) {
 	t := a.task
-	if t.until = condition; !t.yield(struct{}{}) {
+	t.until = condition
+	if !t.yield(struct{}{}) {
 		t.cancelled = true
 		panic(cancelled{})
 	}

@@ -37,7 +37,7 @@ func sessionOf(s kv.Session) kv.Session { return kv.Session{ID: s.ID, Born: s.Bo
 // keep takes a command that is a [kv.Piece], and returns its reply.
 func (us *uploads) keep(c *kv.Command, now time.Duration) []byte {
 	piece, u := c.Ops[0].Value, us.bySession[sessionOf(c.Session)]
-	if us.bytes+len(piece) > maxUploadBytes || u == nil && len(us.bySession) >= maxCalls {
+	if us.bytes+len(piece) > maxUploadBytes || (u == nil && len(us.bySession) >= maxCalls) {
 		return crowdedReply
 	}
 	if us.bySession == nil {
@@ -47,7 +47,8 @@ func (us *uploads) keep(c *kv.Command, now time.Duration) []byte {
 		u = &upload{pieces: map[uint64][]byte{}}
 		us.bySession[sessionOf(c.Session)] = u
 	}
-	if u.usedAt = now; u.pieces[c.Session.Serial] == nil {
+	u.usedAt = now
+	if u.pieces[c.Session.Serial] == nil {
 		u.pieces[c.Session.Serial], u.bytes, us.bytes = piece, u.bytes+len(piece), us.bytes+len(piece)
 	}
 	return pieceKept
@@ -67,7 +68,8 @@ func (us *uploads) join(c *call, now time.Duration) {
 		whole = field.AppendLong(whole, u.pieces[serial+1], nil)
 	}
 	command, err := kv.DecodeCommand(whole)
-	if command.Session = session; err != nil || len(whole) != u.bytes || command.Validate() != nil {
+	command.Session = session
+	if err != nil || len(whole) != u.bytes || command.Validate() != nil {
 		c.preset = invalidReply
 		return
 	}

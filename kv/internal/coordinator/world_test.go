@@ -135,7 +135,8 @@ func (w *world) do(text, want string) {
 func (w *world) within(limit time.Duration, text, want string) {
 	w.t.Helper()
 	began := w.Now()
-	if w.do(text, want); w.Now()-began > limit {
+	w.do(text, want)
+	if w.Now()-began > limit {
 		w.t.Fatalf("%s took %v; the limit is %v", text, w.Now()-began, limit)
 	}
 }

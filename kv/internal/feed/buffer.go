@@ -70,7 +70,8 @@ func (b *buffer) add(stamp raft.Stamp, events []kv.Event, now time.Duration) (by
 func (b *buffer) dropOldest() (bytes int) {
 	bytes, b.floor = b.entries[0].bytes, wire.CursorAfter(b.entries[0].stamp)
 	b.entries[0] = entry{}
-	if b.entries, b.bytes = b.entries[1:], b.bytes-bytes; len(b.entries) == 0 {
+	b.entries, b.bytes = b.entries[1:], b.bytes-bytes
+	if len(b.entries) == 0 {
 		b.entries = nil
 	}
 	return bytes

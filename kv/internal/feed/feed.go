@@ -197,7 +197,8 @@ func (a *Actor) restart(f *feed, floor wire.Cursor) {
 
 // setLeading sends the followers away when the node stops leading.
 func (a *Actor) setLeading(ctx actors.Context, p *partition, leading bool) {
-	if p.leading = leading; leading {
+	p.leading = leading
+	if leading {
 		return
 	}
 	for _, f := range p.feeds() {
@@ -231,7 +232,7 @@ func (a *Actor) follow(ctx actors.Context, from actors.Ref, q wire.Follow) {
 		i, f.followers = len(f.followers), append(f.followers, &follower{ref: from, id: q.ID, cursor: q.Cursor})
 	}
 	r := f.followers[i]
-	if q.Cursor.Before(r.cursor) || q.Cursor == r.cursor && r.sent && !q.Renew {
+	if q.Cursor.Before(r.cursor) || (q.Cursor == r.cursor && r.sent && !q.Renew) {
 		return // overtaken or repeated
 	}
 	if r.cursor == q.Counted && r.cursor != q.Cursor && !f.id.Changes {
@@ -284,7 +285,7 @@ func (f *feed) serve(ctx actors.Context) {
 func (p *partition) release(ctx actors.Context) {
 	for len(p.held) > 0 {
 		h := &p.held[0]
-		if len(h.events.Messages) > 0 && p.messages.awaits(h, ctx.Now()) || len(h.events.Changes) > 0 && p.changes.awaits(h, ctx.Now()) {
+		if (len(h.events.Messages) > 0 && p.messages.awaits(h, ctx.Now())) || (len(h.events.Changes) > 0 && p.changes.awaits(h, ctx.Now())) {
 			return
 		}
 		ctx.Send(p.peer(ctx), peer.Delivered{Stamp: h.stamp, Result: kv.WithReceivers(h.result, h.events.Messages, h.receivers)})
@@ -313,7 +314,8 @@ func (a *Actor) sendDemand(ctx actors.Context, p *partition) {
 	if d == p.demand {
 		return
 	}
-	if p.demand = d; !d.Changes {
+	p.demand = d
+	if !d.Changes {
 		p.changes.open = false
 		a.restart(&p.changes, wire.Cursor{})
 	}

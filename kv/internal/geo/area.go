@@ -90,7 +90,8 @@ func (a *Area) Ranges() (ranges []Range) {
 			continue
 		}
 		column &= 1<<level - 1 // the map wraps around
-		if add(column, row); column == 0 {
+		add(column, row)
+		if column == 0 {
 			add(1<<level, row) // its eastern edge is also its western edge
 		}
 	}

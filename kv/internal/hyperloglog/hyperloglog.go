@@ -42,7 +42,7 @@ const (
 // functions require that it does.
 func HasHeader(prefix []byte, length int) bool {
 	return len(prefix) >= HeaderBytes && string(prefix[:len(magic)]) == magic &&
-		(prefix[encodingAt] == sparse || prefix[encodingAt] == dense && length == denseBytes)
+		(prefix[encodingAt] == sparse || (prefix[encodingAt] == dense && length == denseBytes))
 }
 
 // IsDense reports whether a string has the dense encoding.

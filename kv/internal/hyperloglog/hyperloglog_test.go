@@ -43,10 +43,12 @@ func TestSelfTestPasses(t *testing.T) {
 
 func TestExtremeRanks(t *testing.T) {
 	var s Sketch
-	if s.ranks[0] = maxSparseRank; IsDense(s.Encode()) {
+	s.ranks[0] = maxSparseRank
+	if IsDense(s.Encode()) {
 		t.Errorf("the rank %d is not sparse", maxSparseRank)
 	}
-	if s.ranks[0]++; !IsDense(s.Encode()) {
+	s.ranks[0]++
+	if !IsDense(s.Encode()) {
 		t.Errorf("the rank %d is sparse", s.ranks[0])
 	}
 	for i := range s.ranks {

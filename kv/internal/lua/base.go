@@ -87,7 +87,8 @@ func iterator(next, first value) func(call) {
 
 func baseNext(c call) {
 	e := c.next(c.tableArg(1), c.arg(2))
-	if c.push(e.key); !e.key.isNil() {
+	c.push(e.key)
+	if !e.key.isNil() {
 		c.push(e.value)
 	}
 }
@@ -110,7 +111,8 @@ func baseLoad(c call) {
 	text := buffer{m: c.Machine}
 	for text.text.Len() <= c.edition.MaxTextBytes() {
 		at := c.top
-		if c.push(reader); !c.protect(at, 1) {
+		c.push(reader)
+		if !c.protect(at, 1) {
 			c.push(value{})
 			c.push(c.raised.value)
 			return
@@ -161,7 +163,8 @@ func baseProtectedCall(c call) {
 	c.step(protectSteps)
 	status := c.top
 	c.push(boolean(true))
-	if c.returnArgs(1); c.protect(status+1, multiple) {
+	c.returnArgs(1)
+	if c.protect(status+1, multiple) {
 		return
 	}
 	// Redis replaces the error table of redis.call with its message.
@@ -180,14 +183,16 @@ func baseHandledCall(c call) {
 	c.step(protectSteps)
 	status := c.top
 	c.push(boolean(true))
-	if c.push(c.arg(1)); c.protect(status+1, multiple) {
+	c.push(c.arg(1))
+	if c.protect(status+1, multiple) {
 		return
 	}
 	c.stack[status] = boolean(false)
 	// An error in the handler goes to the handler again.
 	for i := 0; i < maxCallbacks && handler.typeName() == "function"; i++ {
 		c.push(handler)
-		if c.push(c.raised.value); c.protect(status+1, 1) {
+		c.push(c.raised.value)
+		if c.protect(status+1, 1) {
 			return
 		}
 	}

@@ -117,7 +117,8 @@ func (f *function) aim(jumps []int, target int) {
 // take allocates registers and returns the first.
 func (f *function) take(n int) int {
 	f.free += n
-	if f.registers = max(f.registers, f.free); f.free > f.edition.maxRegisters() {
+	f.registers = max(f.registers, f.free)
+	if f.free > f.edition.maxRegisters() {
 		f.token().fail("function or expression too complex")
 	}
 	return f.free - n
@@ -135,7 +136,7 @@ func (f *function) findLocal(name string) int {
 	f.pace(len(f.locals) / 2)
 	for i, l := range slices.Backward(f.locals) {
 		if l.name == name {
-			f.usesArg = f.usesArg || name == "arg" && i == f.parameters
+			f.usesArg = f.usesArg || (name == "arg" && i == f.parameters)
 			return i
 		}
 	}

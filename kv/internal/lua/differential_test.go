@@ -49,8 +49,11 @@ func startReference(t *testing.T) *reference {
 		if err == nil {
 			t.Cleanup(func() { conn.Close() })
 			r.conns[len(r.conns) == 1] = bufio.NewReadWriter(bufio.NewReader(conn), bufio.NewWriter(conn))
-		} else if time.Sleep(10 * time.Millisecond); time.Since(began) > time.Minute {
-			t.Fatalf("redis-server does not answer: %v", err)
+		} else {
+			time.Sleep(10 * time.Millisecond)
+			if time.Since(began) > time.Minute {
+				t.Fatalf("redis-server does not answer: %v", err)
+			}
 		}
 	}
 	r.do(true, "HELLO", "3")

@@ -196,11 +196,11 @@ func (m *Machine) execute() {
 				if !x.isNumber() || !y.isNumber() {
 					break simple
 				}
-				holds = x.n < y.n || in.op == opLessEqual && x.n == y.n
+				holds = x.n < y.n || (in.op == opLessEqual && x.n == y.n)
 			case opForNext:
 				state := r[in.b : in.b+4]
 				i, limit, step := state[0].n+state[2].n, state[1].n, state[2].n
-				if step > 0 && i <= limit || !(step > 0) && i >= limit {
+				if (step > 0 && i <= limit) || (!(step > 0) && i >= limit) {
 					state[0].n, state[3], holds = i, number(i), in.when
 				} else {
 					continue
@@ -280,7 +280,8 @@ func (m *Machine) perform(f *frame, in *instruction) {
 		at := f.base + int(in.b) + 3
 		copy(m.stack[at:at+3], r[in.b:])
 		m.top = at + 3
-		if m.call(at, int(in.c)); !m.stack[at].isNil() {
+		m.call(at, int(in.c))
+		if !m.stack[at].isNil() {
 			m.stack[at-1], f.pc = m.stack[at], int(in.a)
 		}
 		return
@@ -364,7 +365,8 @@ func (m *Machine) newClosure(f *frame, p *prototype) *closure {
 func (m *Machine) capture(slot int) *upvalue {
 	i := len(m.open)
 	for ; i > 0 && m.open[i-1].slot >= slot; i-- {
-		if m.steps++; m.open[i-1].slot == slot {
+		m.steps++
+		if m.open[i-1].slot == slot {
 			return m.open[i-1]
 		}
 	}

@@ -20,7 +20,8 @@ func stringFormat(c call) {
 	format, out := c.stringArg(1), buffer{m: c.Machine}
 	for arg := 1; ; {
 		literal, rest, found := strings.Cut(format, "%")
-		if out.add(literal); !found {
+		out.add(literal)
+		if !found {
 			break
 		}
 		if byteAt(rest, 0) == '%' {
@@ -52,7 +53,8 @@ func (c call) directive(s string) (directive, string) {
 		return n
 	}
 	d := directive{flags: s[:i], precision: -1}
-	if d.width = twoDigits(); byteAt(s, i) == '.' {
+	d.width = twoDigits()
+	if byteAt(s, i) == '.' {
 		i++
 		d.precision = twoDigits()
 	}
@@ -126,7 +128,8 @@ func (d directive) inCase(s string) string {
 
 // pad fills the width, with zeros between prefix and body if the flag asks for them and they are allowed.
 func (d directive) pad(out *buffer, prefix, body string, zeros bool) {
-	switch missing := max(d.width-len(prefix)-len(body), 0); {
+	missing := max(d.width-len(prefix)-len(body), 0)
+	switch {
 	case d.has('-'):
 		out.add(prefix)
 		out.add(body)

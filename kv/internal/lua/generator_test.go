@@ -30,7 +30,8 @@ func (g *generator) several(most int, choices ...string) (s string) {
 }
 
 func (g *generator) name() string {
-	if g.names++; g.IntN(4) == 0 {
+	g.names++
+	if g.IntN(4) == 0 {
 		return g.pick("a", "b", "c") // shadows
 	}
 	return fmt.Sprint("v", g.names)
@@ -107,7 +108,8 @@ func (g *generator) statement(depth int) string {
 	if depth == 0 {
 		kinds = 4
 	}
-	switch depth--; g.IntN(kinds) {
+	depth--
+	switch g.IntN(kinds) {
 	case 0:
 		s := "local " + name + g.fill(g.pick(" = N", ", _ = N, L", ", _, _ = F(N)"), 2)
 		g.numbers = append(g.numbers, name)

@@ -136,7 +136,8 @@ func (e *jsonEncoder) encode(v value, depth int) {
 	case string:
 		e.quoted(p)
 	case *table:
-		if e.m.recurse(depth); depth > e.encodeDepth {
+		e.m.recurse(depth)
+		if depth > e.encodeDepth {
 			e.m.fail("Cannot serialise, excessive nesting (%d)", depth)
 		}
 		if length := e.arrayLength(p); length > 0 {
@@ -215,7 +216,8 @@ func (e *jsonEncoder) quoted(s string) {
 	e.addByte('"')
 	for {
 		plain := span(s, func(c byte) bool { return c >= ' ' && c != '"' && c != '\\' && c != '/' && c != 127 }, e.m.step)
-		if e.add(s[:plain]); plain == len(s) {
+		e.add(s[:plain])
+		if plain == len(s) {
 			break
 		}
 		const hex = "0123456789abcdef"

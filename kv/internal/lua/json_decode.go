@@ -71,11 +71,13 @@ func (d *jsonDecoder) decode(depth int) value {
 		d.expect(jsonArrayBegin, "value")
 		end, description = jsonArrayEnd, "comma or array end"
 	}
-	if d.m.recurse(depth); depth > d.decodeDepth {
+	d.m.recurse(depth)
+	if depth > d.decodeDepth {
 		d.m.fail("Found too many nested data structures (%d) at character %d", depth, d.at)
 	}
 	t := d.m.newTable(0, 0)
-	if d.next(); d.kind == end {
+	d.next()
+	if d.kind == end {
 		return value{p: t}
 	}
 	for i := 1; ; i++ {
@@ -88,7 +90,8 @@ func (d *jsonDecoder) decode(depth int) value {
 			d.next()
 		}
 		d.m.set(t, key, d.decode(depth+1))
-		if d.next(); d.kind == end {
+		d.next()
+		if d.kind == end {
 			return value{p: t}
 		}
 		d.expect(jsonComma, description)
@@ -128,13 +131,13 @@ func isInvalidJSONNumber(s string) bool {
 		return true
 	}
 	s = strings.TrimPrefix(s, "-")
-	return byteAt(s, 0) == '0' && isDigit(byteAt(s, 1)) ||
+	return (byteAt(s, 0) == '0' && isDigit(byteAt(s, 1))) ||
 		hasPrefixFold(s, "0x") || hasPrefixFold(s, "inf") || hasPrefixFold(s, "nan")
 }
 
 func (d *jsonDecoder) number(s string) {
 	n, length := scanNumber(s, d.m.step)
-	if length == 0 || d.decodeInvalid == switchOff && isInvalidJSONNumber(s) {
+	if length == 0 || (d.decodeInvalid == switchOff && isInvalidJSONNumber(s)) {
 		d.kind = "invalid number"
 		return
 	}
@@ -180,7 +183,8 @@ func (d *jsonDecoder) escape(out *buffer) (problem string) {
 	}
 	r, length := codeUnit(d.text[d.at:]), 6
 	if utf16.IsSurrogate(r) {
-		if r, length = utf16.DecodeRune(r, codeUnit(d.text[d.at+6:])), 12; r == utf8.RuneError {
+		r, length = utf16.DecodeRune(r, codeUnit(d.text[d.at+6:])), 12
+		if r == utf8.RuneError {
 			r = -1
 		}
 	}

@@ -65,7 +65,8 @@ func newLibrary(members []member) *table {
 		case value:
 			e.value = v
 		}
-		if t.entries = append(t.entries, e); t.index != nil {
+		t.entries = append(t.entries, e)
+		if t.index != nil {
 			t.index.add(e.key, i+1)
 		}
 	}

@@ -183,7 +183,8 @@ func (m *Machine) scanned(bytes int) { m.step(bytes / bytesPerStep) }
 
 func (m *Machine) settle() {
 	steps := m.steps
-	if m.steps = 0; !m.host.Charge(steps) {
+	m.steps = 0
+	if !m.host.Charge(steps) {
 		m.exhaust(ErrSteps)
 	}
 }

@@ -133,7 +133,8 @@ func (p *packer) table(t *table, depth int) {
 // shape returns the number of keys, and the greatest if all are positive integers, or else -1.
 func (m *Machine) shape(t *table) (count, greatest int) {
 	for key := range m.all(t) {
-		if count++; key.n < 1 || key.n > math.MaxInt32 || key.n != math.Floor(key.n) {
+		count++
+		if key.n < 1 || key.n > math.MaxInt32 || key.n != math.Floor(key.n) {
 			greatest = -1
 		} else if greatest >= 0 {
 			greatest = max(greatest, int(key.n))

@@ -120,7 +120,7 @@ func scanNumber(s string, step func(int)) (n float64, length int) {
 		return 0, 0
 	}
 	i, digit, exponent := start, isDigit, byte('e')
-	if hasPrefixFold(s[i:], "0x") && (isHex(byteAt(s, i+2)) || byteAt(s, i+2) == '.' && isHex(byteAt(s, i+3))) {
+	if hasPrefixFold(s[i:], "0x") && (isHex(byteAt(s, i+2)) || (byteAt(s, i+2) == '.' && isHex(byteAt(s, i+3)))) {
 		i, digit, exponent = i+2, isHex, 'p'
 	}
 	digits := span(s[i:], digit, step)

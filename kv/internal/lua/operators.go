@@ -170,12 +170,12 @@ func (m *Machine) compare(op opcode, x, y value) bool {
 		return equal
 	}
 	if x.isNumber() && y.isNumber() {
-		return x.n < y.n || op == opLessEqual && x.n == y.n
+		return x.n < y.n || (op == opLessEqual && x.n == y.n)
 	}
 	if s, ok := x.p.(string); ok {
 		if t, ok := y.p.(string); ok {
 			m.scanned(min(len(s), len(t)))
-			return s < t || op == opLessEqual && s == t
+			return s < t || (op == opLessEqual && s == t)
 		}
 	}
 	if x.typeName() != y.typeName() {
@@ -249,7 +249,8 @@ func (m *Machine) join(parts []value) value {
 	texts, length := few[:0], 0
 	for _, part := range parts {
 		s, _ := m.toString(part)
-		if texts, length = append(texts, s), length+len(s); length > MaxMemoryBytes {
+		texts, length = append(texts, s), length+len(s)
+		if length > MaxMemoryBytes {
 			m.exhaustMemory()
 		}
 	}

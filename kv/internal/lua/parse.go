@@ -96,7 +96,8 @@ func checkNesting(tokens []token, edition Edition) {
 			case "^", "not", "#":
 				now.tight++
 			case "-":
-				if now.tight++; afterOperand {
+				now.tight++
+				if afterOperand {
 					now.tight = 0
 				}
 			case "+", "*", "/", "%":
@@ -107,7 +108,8 @@ func checkNesting(tokens []token, edition Edition) {
 				now.concats, now.tight = 0, 0
 			}
 		}
-		if afterOperand = operand; now.outer+now.concats+now.tight > maxNesting {
+		afterOperand = operand
+		if now.outer+now.concats+now.tight > maxNesting {
 			panic(syntaxError{t.line, "chunk has too many syntax levels"})
 		}
 	}

@@ -137,7 +137,8 @@ func (p *matcher) backReference(at, i int) int {
 		return noMatch
 	}
 	text := p.subject[p.captures[i].start:p.captures[i].end]
-	if p.m.scanned(len(text)); len(text) > len(p.subject)-at || p.subject[at:at+len(text)] != text {
+	p.m.scanned(len(text))
+	if len(text) > len(p.subject)-at || p.subject[at:at+len(text)] != text {
 		return noMatch
 	}
 	return at + len(text)
@@ -195,7 +196,8 @@ func (p *matcher) classEnd(item int) int {
 			item++
 		}
 		for item < len(p.pattern) { // the first member may be ]
-			if p.m.step(1); p.pattern[item] == '%' {
+			p.m.step(1)
+			if p.pattern[item] == '%' {
 				item++
 			}
 			if item++; byteAt(p.pattern, item) == ']' {
@@ -209,10 +211,12 @@ func (p *matcher) classEnd(item int) int {
 
 // accepts reports whether the subject has a byte at a position, and the class from item to end contains it.
 func (p *matcher) accepts(at, item, end int) bool {
-	if p.m.step(1); at >= len(p.subject) {
+	p.m.step(1)
+	if at >= len(p.subject) {
 		return false
 	}
-	switch c := p.subject[at]; p.pattern[item] {
+	c := p.subject[at]
+	switch p.pattern[item] {
 	case '.':
 		return true
 	case '%':

@@ -179,7 +179,8 @@ func (m *Machine) writeVerbatim(out *reply.Writer, v value) bool {
 		return false
 	}
 	m.allocate(len(text))
-	if out.Verbatim(text); out.RESP3 {
+	out.Verbatim(text)
+	if out.RESP3 {
 		copy(out.Buf[len(out.Buf)-len(text)-len("txt:\r\n"):], (clipped(format) + "   ")[:len("txt")])
 	}
 	return true

@@ -56,7 +56,8 @@ func scan(text string, pace func(int)) []token {
 	for {
 		pace(tokenSteps)
 		t := s.token()
-		if tokens = append(tokens, t); t.kind == endToken {
+		tokens = append(tokens, t)
+		if t.kind == endToken {
 			return tokens
 		}
 	}
@@ -79,7 +80,7 @@ func (s *scanner) token() token {
 	var kind tokenKind
 	var v value
 	switch c := s.peek(0); {
-	case isDigit(c) || c == '.' && isDigit(s.peek(1)):
+	case isDigit(c) || (c == '.' && isDigit(s.peek(1))):
 		kind, v = numberToken, s.number()
 	case isNamePart(c):
 		s.at += span(s.text[s.at:], isNamePart, s.pace)
@@ -120,7 +121,8 @@ func (s *scanner) skipSpace() {
 		case isSpace(c):
 			s.at++
 		case c == '-' && s.peek(1) == '-':
-			if s.at += 2; s.longBracket() >= 0 {
+			s.at += 2
+			if s.longBracket() >= 0 {
 				s.long("comment")
 			} else {
 				s.at += span(s.text[s.at:], func(c byte) bool { return c != '\n' && c != '\r' }, s.pace)
@@ -137,7 +139,8 @@ func (s *scanner) newline() bool {
 	if c != '\n' && c != '\r' {
 		return false
 	}
-	if s.at++; s.peek(0) == '\n'+'\r'-c {
+	s.at++
+	if s.peek(0) == '\n'+'\r'-c {
 		s.at++
 	}
 	s.line++

@@ -189,7 +189,8 @@ func stringReplace(c call) {
 		end := p.matchAt(at)
 		if end >= 0 {
 			out.add(s[copied:at])
-			if count, copied = count+1, end; isTemplate {
+			count, copied = count+1, end
+			if isTemplate {
 				p.expand(&out, template, at, end)
 			} else {
 				out.add(p.lookUp(replacement, at, end))
@@ -211,7 +212,8 @@ func stringReplace(c call) {
 func (p *matcher) expand(out *buffer, template string, start, end int) {
 	for {
 		literal, rest, found := strings.Cut(template, "%")
-		if out.add(literal); !found {
+		out.add(literal)
+		if !found {
 			return
 		}
 		switch c := byteAt(rest, 0); {

@@ -127,7 +127,8 @@ func structPack(c call) {
 			if l.size > 0 {
 				s = s[:l.size]
 			}
-			if out.add(s); l.kind == 's' {
+			out.add(s)
+			if l.kind == 's' {
 				out.addByte(0)
 			}
 			continue
@@ -156,7 +157,8 @@ func structUnpack(c call) {
 	}
 	for l.next() {
 		at += int64(l.padding(at))
-		switch field := take(int64(l.size)); {
+		field := take(int64(l.size))
+		switch {
 		case c.results() >= maxLibResults:
 			c.fail("stack overflow (too many results)")
 		case l.kind == 'x':
@@ -188,7 +190,8 @@ func (l *layout) decode(field string) float64 {
 	for i := range len(field) {
 		word |= uint64(field[i]) << l.shift(i)
 	}
-	switch unused := max(64-8*l.size, 0); {
+	unused := max(64-8*l.size, 0)
+	switch {
 	case l.kind == 'f':
 		return float64(math.Float32frombits(uint32(word)))
 	case l.kind == 'd':

@@ -74,7 +74,8 @@ func (m *Machine) find(t *table, key value) int {
 	if len(t.entries) == 0 {
 		return -1
 	}
-	if m.steps += 2; len(t.entries) > cachedEntries {
+	m.steps += 2
+	if len(t.entries) > cachedEntries {
 		m.steps += 16
 	}
 	if s, ok := key.p.(string); ok {
@@ -168,7 +169,7 @@ func (m *Machine) growArray(t *table, size int) {
 		t.array = enlarged(m, t.array, max(size, 4))
 	}
 	t.array = t.array[:size]
-	if len(t.entries) == 0 || t.index != nil && t.index.numbers == nil {
+	if len(t.entries) == 0 || (t.index != nil && t.index.numbers == nil) {
 		return
 	}
 	for i := old; i < size; i++ {
@@ -198,7 +199,8 @@ func (m *Machine) insert(t *table, key, v value) {
 func (m *Machine) makeRoom(t *table) {
 	live := 0
 	for i := range t.entries {
-		if m.step(1); !t.entries[i].value.isNil() {
+		m.step(1)
+		if !t.entries[i].value.isNil() {
 			live++
 		}
 	}
@@ -210,12 +212,14 @@ func (m *Machine) makeRoom(t *table) {
 	}
 	kept := t.entries[:0]
 	for _, e := range t.entries {
-		if m.step(1); !e.value.isNil() {
+		m.step(1)
+		if !e.value.isNil() {
 			kept = append(kept, e)
 		}
 	}
 	clear(t.entries[live:])
-	if t.entries = kept; t.index != nil {
+	t.entries = kept
+	if t.index != nil {
 		m.reindex(t)
 	}
 }
@@ -284,12 +288,14 @@ func (m *Machine) length(t *table) int {
 // positions of the array come first. At the end, the key is nil.
 func (m *Machine) entryFrom(t *table, position int) (entry, int) {
 	for ; position < len(t.array); position++ {
-		if m.step(1); !t.array[position].isNil() {
+		m.step(1)
+		if !t.array[position].isNil() {
 			return entry{integer(position + 1), t.array[position]}, position + 1
 		}
 	}
 	for ; position-len(t.array) < len(t.entries); position++ {
-		if m.step(1); !t.entries[position-len(t.array)].value.isNil() {
+		m.step(1)
+		if !t.entries[position-len(t.array)].value.isNil() {
 			return t.entries[position-len(t.array)], position + 1
 		}
 	}

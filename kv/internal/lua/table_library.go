@@ -25,7 +25,8 @@ func tableConcat(c call) {
 		if !ok {
 			c.fail("invalid value (%s) at index %d in table for 'concat'", v.typeName(), i)
 		}
-		if out.add(s); i < last {
+		out.add(s)
+		if i < last {
 			out.add(separator)
 		}
 	}
@@ -109,7 +110,8 @@ type sorter struct {
 func (s sorter) at(i int) value { return s.m.item(s.t, i) }
 
 func (s sorter) less(x, y value) bool {
-	if s.m.step(3); s.order.isNil() {
+	s.m.step(3)
+	if s.order.isNil() {
 		return s.m.compare(opLess, x, y)
 	}
 	return s.m.apply(s.order, x, y).isTrue()
@@ -133,7 +135,8 @@ func (s sorter) arrange(i, j int) bool {
 // sort recurses only into the smaller part, which bounds its depth.
 func (s sorter) sort(low, high int) {
 	for low < high {
-		if s.arrange(low, high); high-low == 1 {
+		s.arrange(low, high)
+		if high-low == 1 {
 			return
 		}
 		middle := (low + high) / 2

@@ -46,7 +46,7 @@ func (v value) isNumber() bool {
 
 func (v value) isTrue() bool {
 	b, ok := v.p.(bool)
-	return b || !ok && v.p != nil
+	return b || (!ok && v.p != nil)
 }
 
 func (v value) typeName() string {
@@ -104,7 +104,8 @@ func (m *Machine) substringOf(original value, part string) value {
 }
 
 func (m *Machine) copyString(b []byte) value {
-	if m.allocate(stringBytes + len(b)); len(b) <= pieceBytes {
+	m.allocate(stringBytes + len(b))
+	if len(b) <= pieceBytes {
 		return m.newBlock(len(b)).value(string(b))
 	}
 	var text strings.Builder
@@ -169,7 +170,7 @@ func (m *Machine) plainString(v value) string {
 	return fmt.Sprintf("%s: 0x%08x", v.typeName(), m.identities[v.p])
 }
 
-func isSpace(c byte) bool  { return c == ' ' || '\t' <= c && c <= '\r' }
+func isSpace(c byte) bool  { return c == ' ' || ('\t' <= c && c <= '\r') }
 func isDigit(c byte) bool  { return '0' <= c && c <= '9' }
 func isLower(c byte) bool  { return 'a' <= c && c <= 'z' }
 func isUpper(c byte) bool  { return 'A' <= c && c <= 'Z' }

@@ -44,7 +44,8 @@ func Tan(x float64) float64 {
 
 // sine returns sin(quarters*π/2 + rest).
 func sine(quarters int, rest wide) (v wide) {
-	if square := rest.mul(rest).neg(); quarters&1 == 0 {
+	square := rest.mul(rest).neg()
+	if quarters&1 == 0 {
 		v = sinhSeries.at(square).mul(rest)
 	} else {
 		v = coshSeries.at(square)

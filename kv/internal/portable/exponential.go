@@ -62,7 +62,7 @@ func Pow(x, y float64) float64 {
 	switch {
 	case y == 0 || x == 1:
 		return 1
-	case math.IsNaN(x) || math.IsNaN(y) || x < 0 && isFinite(x) && !integer:
+	case math.IsNaN(x) || math.IsNaN(y) || (x < 0 && isFinite(x) && !integer):
 		return math.NaN()
 	case x == 0 || !isFinite(x) || !isFinite(y):
 		return math.Pow(x, y) // zero, one or an infinity

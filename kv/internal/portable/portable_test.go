@@ -44,7 +44,7 @@ func TestResultsAreCloseToPackageMath(t *testing.T) {
 	for _, f := range functions {
 		for _, a := range arguments() {
 			got, want := f.ours(a[0], a[1]), f.standard(a[0], a[1])
-			same := math.Float64bits(got) == math.Float64bits(want) || math.IsNaN(got) && math.IsNaN(want)
+			same := math.Float64bits(got) == math.Float64bits(want) || (math.IsNaN(got) && math.IsNaN(want))
 			if near := math.Abs(got-want) < 1e-12*math.Abs(want); !same && !near {
 				t.Errorf("%s%v = %v, and %v in package math", f.name, a, got, want)
 			}

@@ -95,18 +95,21 @@ func describeStream(s *collection.Stream, version int, fullInfo bool) (lines []s
 		return lines
 	}
 	h := s.Header()
-	if lines = append(lines, fmt.Sprint("last ", h.LastID)); version >= streamVersion {
+	lines = append(lines, fmt.Sprint("last ", h.LastID))
+	if version >= streamVersion {
 		lines = append(lines, fmt.Sprintf("deleted %v added %d", h.MaxDeletedID, h.Added))
 	}
 	for g := range s.Groups() {
-		if lines = append(lines, fmt.Sprintf("group %q at %v", g.Name, g.LastID)); version >= streamVersion {
+		lines = append(lines, fmt.Sprintf("group %q at %v", g.Name, g.LastID))
+		if version >= streamVersion {
 			lines = append(lines, fmt.Sprint("read ", g.Read))
 		}
 		for p := range s.PendingEntries(g, collection.StreamID{}) {
 			lines = append(lines, fmt.Sprintf("pending %v %q %d %d", p.ID, s.Owner(g, p), p.DeliveredAt, p.Deliveries))
 		}
 		for c := range s.Consumers(g) {
-			if lines = append(lines, fmt.Sprintf("consumer %q owns %d seen %d", c.Name, s.OwnedCount(g, c), c.SeenAt)); version > streamVersion {
+			lines = append(lines, fmt.Sprintf("consumer %q owns %d seen %d", c.Name, s.OwnedCount(g, c), c.SeenAt))
+			if version > streamVersion {
 				lines = append(lines, fmt.Sprint("active ", c.ActiveAt))
 			}
 		}
@@ -176,7 +179,8 @@ func checkFixture(t *testing.T, file []byte, want fixture) []Item {
 			t.Errorf("%q is\n%.1000s\nwant\n%s", k.name, got, k.description)
 		}
 		restored, err := ReadPayload(k.payload, Meter{})
-		if restored.ExpiresAt = keys[i].ExpiresAt; err != nil || describe(&restored) != describe(&keys[i]) {
+		restored.ExpiresAt = keys[i].ExpiresAt
+		if err != nil || describe(&restored) != describe(&keys[i]) {
 			t.Errorf("the payload of %q is %.1000s, %v", k.name, describe(&restored), err)
 		}
 	}

@@ -92,7 +92,8 @@ func bigEndian(b []byte) (n uint64) {
 
 // expect notes the count in a header, unless that is the mark for a count that does not fit.
 func (c *cursor) expect(count, unknown uint64) {
-	if c.expected = int(count); count == unknown {
+	c.expected = int(count)
+	if count == unknown {
 		c.expected = -1
 	}
 }

@@ -95,7 +95,7 @@ func ReadPayload(payload []byte, m Meter) (it Item, err error) {
 		return Item{}, ErrFooter
 	}
 	version := int(binary.LittleEndian.Uint16(payload[end:]))
-	if version > newestVersion && version != valkeyVersion || m.checksum(payload[:end+2]) != littleEndian(payload[end+2:]) {
+	if (version > newestVersion && version != valkeyVersion) || m.checksum(payload[:end+2]) != littleEndian(payload[end+2:]) {
 		return Item{}, ErrFooter
 	}
 	defer catch(&err)
@@ -105,7 +105,8 @@ func ReadPayload(payload []byte, m Meter) (it Item, err error) {
 		d.keyMetadata()
 		typ = d.byte()
 	}
-	switch d.value(typ); {
+	d.value(typ)
+	switch {
 	case d.used < end:
 		return Item{}, fmt.Errorf("%d bytes follow the value", end-d.used)
 	case d.item.What == emptyCollection:

@@ -196,7 +196,7 @@ func (r *Reader) header() {
 	number, isValkey := bytes.CutPrefix(number, []byte("VALKEY"))
 	version, err := strconv.ParseUint(string(number), 10, 16)
 	switch {
-	case !isRedis && !isValkey || err != nil || version == 0:
+	case (!isRedis && !isValkey) || err != nil || version == 0:
 		fail("this is not an RDB file: it begins with %q instead of REDIS or VALKEY and a version", h)
 	case isRedis && version > newestVersion:
 		fail("RDB version %d is not supported; the newest supported version is %d, which Redis 8.8 writes", version, newestVersion)
@@ -208,12 +208,14 @@ func (r *Reader) header() {
 
 func (r *Reader) footer() {
 	d := &r.d
-	if d.release(); d.version < checksumVersion {
+	d.release()
+	if d.version < checksumVersion {
 		return
 	}
 	computed := d.sum
 	stored := uint64(d.fixed())
-	if d.release(); stored != 0 && stored != computed {
+	d.release()
+	if stored != 0 && stored != computed {
 		fail("the file is corrupt: its checksum is %016x, but its content has the checksum %016x", stored, computed)
 	}
 	r.checksummed = stored == computed
@@ -230,7 +232,8 @@ func (r *Reader) readKey(typ byte) {
 	r.readName()
 	it.DB, it.IsKey = r.db, true
 	d.checkOnly = r.CheckOnly || r.db >= Databases
-	if d.value(typ); r.db >= Databases {
+	d.value(typ)
+	if r.db >= Databases {
 		d.skip("key in a database above 15")
 	}
 }
@@ -240,7 +243,8 @@ func (r *Reader) function(op byte) {
 	d, it := &r.d, &r.d.item
 	if op == opFunctionPreGA {
 		r.readName()
-		if d.string(); d.length() != 0 { // the engine, and whether there is a description
+		d.string()
+		if d.length() != 0 { // the engine, and whether there is a description
 			d.string()
 		}
 		d.string()

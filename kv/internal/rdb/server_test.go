@@ -45,7 +45,7 @@ func TestServer(t *testing.T) {
 	// boundary, see appendBackLength.
 	keys = slices.DeleteFunc(keys, func(it Item) bool {
 		payload := Payload(it.Value)
-		return int(payload[len(payload)-footerBytes]) > s.loads() || s.version >= 8.8 && string(it.Key) == "boundary"
+		return int(payload[len(payload)-footerBytes]) > s.loads() || (s.version >= 8.8 && string(it.Key) == "boundary")
 	})
 	compare := func(how string) {
 		for _, it := range keys {

@@ -117,7 +117,8 @@ func (r *streamDecoder) add(id collection.StreamID) {
 	}
 	r.last = id
 	r.item.Longest = max(r.item.Longest, collection.StreamEntryBytes(r.fields))
-	if r.meter.element(collection.StreamType, 0); !r.checkOnly && r.item.Longest <= maxElementBytes {
+	r.meter.element(collection.StreamType, 0)
+	if !r.checkOnly && r.item.Longest <= maxElementBytes {
 		r.s.Add(id, r.fields)
 	}
 }
@@ -201,7 +202,8 @@ func (r *streamDecoder) estimateRead(id collection.StreamID) int64 {
 
 func (r *streamDecoder) consumer(g collection.Group) collection.Consumer {
 	c := collection.Consumer{Name: r.partName(), SeenAt: r.fixed()}
-	if c.ActiveAt = c.SeenAt; r.typ >= typeStream3 {
+	c.ActiveAt = c.SeenAt
+	if r.typ >= typeStream3 {
 		c.ActiveAt = r.fixed()
 	}
 	if _, found := r.s.Consumer(g, c.Name); found {
@@ -220,7 +222,8 @@ func (r *streamDecoder) assign(g collection.Group, c collection.Consumer, n uint
 		if !found {
 			fail("the entry %v of the consumer %.100q is not pending, or has another owner", id, c.Name)
 		}
-		if delete(unowned, id); !r.checkOnly {
+		delete(unowned, id)
+		if !r.checkOnly {
 			r.s.SetPending(g, c, p)
 		}
 	}

@@ -63,7 +63,8 @@ func (e *encoder) streamNode(entries []collection.StreamEntry) []byte {
 			p.integer(int64(entry.Len()))
 		}
 		for name, value := range entry.Fields() {
-			if e.meter.passed(1); !same {
+			e.meter.passed(1)
+			if !same {
 				p.string(name)
 			}
 			p.string(value)

@@ -48,13 +48,14 @@ func (d *decoder) checkType(typ byte) {
 	switch {
 	case typ == typeModulePreGA:
 		fail("the module format of the release candidates of Redis 4.0 is not supported")
-	case typ == 8 || typ > typeArray || d.version == valkeyVersion && typ > typeValkeyHashExpiry:
+	case typ == 8 || typ > typeArray || (d.version == valkeyVersion && typ > typeValkeyHashExpiry):
 		fail("unknown type or opcode %d", typ)
 	}
 }
 
 func (d *decoder) value(typ byte) {
-	switch d.checkType(typ); typ {
+	d.checkType(typ)
+	switch typ {
 	case typeString:
 		d.setString(d.string())
 	case typeList, typeListZiplist, typeListQuicklist, typeListQuicklist2:
@@ -137,7 +138,8 @@ func (d *decoder) packed(typ byte) sequence {
 func (d *decoder) listElements(typ byte) {
 	const plainNode, packedNode = 1, 2
 	add := func(element []byte) {
-		if d.count(element, nil); !d.checkOnly {
+		d.count(element, nil)
+		if !d.checkOnly {
 			d.list.Add(element, nil)
 		}
 	}
@@ -203,7 +205,8 @@ func (d *decoder) sortedSetMembers(typ byte) {
 		return
 	}
 	for n := d.length(); n > 0; n-- {
-		if member := d.readName(); typ == typeSortedSet {
+		member := d.readName()
+		if typ == typeSortedSet {
 			add(member, math.Float64frombits(uint64(d.fixed())))
 		} else {
 			add(member, d.textScore())
@@ -267,7 +270,8 @@ func (d *decoder) hashFields(typ byte) {
 
 func (d *decoder) packedFields(s sequence, withDeadlines bool) {
 	d.each(s, func(name []byte) {
-		if d.addField(name, mustNext(s).bytes(&d.numbers[1])); withDeadlines {
+		d.addField(name, mustNext(s).bytes(&d.numbers[1]))
+		if withDeadlines {
 			d.expireField(uint64(nextInteger(s)))
 		}
 	})

@@ -38,7 +38,7 @@ func (w *Writer) Aux(name, value string) {
 // order. It leaves out the fields that a view of a hash hides, and the key if its collection is empty.
 func (w *Writer) Key(db uint8, key string, expiresAt int64, v Value) {
 	e := &w.e
-	if e.err != nil || v.Collection != nil && v.Collection.Len() == 0 {
+	if e.err != nil || (v.Collection != nil && v.Collection.Len() == 0) {
 		return
 	}
 	if int(db) != w.db {
@@ -133,7 +133,8 @@ func (e *encoder) fixed(n uint64) {
 }
 
 func (e *encoder) length(n uint64) {
-	switch e.reserve(9); {
+	e.reserve(9)
+	switch {
 	case n < 1<<6:
 		e.buf = append(e.buf, byte(n))
 	case n < 1<<14:
@@ -155,7 +156,8 @@ func (e *encoder) string(s string) {
 // begin writes a type, and the key unless that is nil.
 func (e *encoder) begin(typ byte, version int, key *string) {
 	e.version = max(e.version, version)
-	if e.byte(typ); key != nil {
+	e.byte(typ)
+	if key != nil {
 		e.string(*key)
 	}
 }
@@ -198,7 +200,8 @@ func (e *encoder) elements(c collection.Collection) {
 	typ := c.Type()
 	for name, value := range c.Elements(0) {
 		e.meter.passed(1)
-		switch e.string(name); typ {
+		e.string(name)
+		switch typ {
 		case collection.HashType:
 			e.string(value)
 		case collection.SortedSetType:

@@ -39,7 +39,7 @@ func TestWriterChoosesTheLowestVersion(t *testing.T) {
 		if r.Version() != want.version || w.Version() != want.version || !r.Checksummed() || len(items) != last+1 {
 			t.Errorf("%d values: version %d, %d keys", last+1, r.Version(), len(items))
 		}
-		if !bytes.Equal(items[0].Value.Chunks[0], bytes.Join(values[0].value.Chunks, nil)) || last > 0 && items[1].Value.Collection.Len() != 1 {
+		if !bytes.Equal(items[0].Value.Chunks[0], bytes.Join(values[0].value.Chunks, nil)) || (last > 0 && items[1].Value.Collection.Len() != 1) {
 			t.Errorf("%d values: the string or the hash has changed", last+1)
 		}
 	}
@@ -52,7 +52,8 @@ func TestLargeCollectionsSurvive(t *testing.T) {
 		name := fmt.Append(nil, i*7919%3001)
 		list.Insert(0, name)
 		set.Add(name)
-		if hash.Set(name, name); i%3 == 0 {
+		hash.Set(name, name)
+		if i%3 == 0 {
 			hash.SetDeadline(name, int64(1+i%100))
 		}
 		sorted.Set(name, float64(i%50))

@@ -101,7 +101,8 @@ func TestWhatKeepsANodeFromBeingReady(t *testing.T) {
 					return
 				}
 				s := all[1]
-				if how(all, &s); len(all[1].Replicas) > 0 { // it was not taken away
+				how(all, &s)
+				if len(all[1].Replicas) > 0 { // it was not taken away
 					all[1] = s
 				}
 			}

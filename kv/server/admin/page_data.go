@@ -146,7 +146,7 @@ func replicaState(v status.View, node ring.NodeID, p int) string {
 	switch {
 	case !answered:
 		return "down"
-	case s.Raft.Damaged || s.Stopped != "" && s.Stopped != message.Restoring:
+	case s.Raft.Damaged || (s.Stopped != "" && s.Stopped != message.Restoring):
 		return "damaged"
 	case node == leader:
 		return "leader"

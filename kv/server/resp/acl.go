@@ -187,5 +187,5 @@ func inCatalog(name string) (exists, container bool) {
 	if c := byName[outer]; isSub && sub == "help" && c != nil && c.subs != nil {
 		return true, false
 	}
-	return cmp.Or(whyRefused[name], whyRefused[outer]) != "" && !strings.Contains(sub, "|") || slices.Contains(otherSubcommands, name), false
+	return (cmp.Or(whyRefused[name], whyRefused[outer]) != "" && !strings.Contains(sub, "|")) || slices.Contains(otherSubcommands, name), false
 }

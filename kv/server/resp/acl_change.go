@@ -162,7 +162,7 @@ func (r *request) reauthorizeChange() (problem string) {
 func (s *Server) awaitNodes(ctx context.Context, m ring.Map) (problem string) {
 	var behind []ring.NodeID
 	for _, member := range m.Members {
-		if s.staysBehind(ctx, member, m.UsersVersion) || member.ID == s.config.Self && s.users.current.Load().stored.Version < m.UsersVersion {
+		if s.staysBehind(ctx, member, m.UsersVersion) || (member.ID == s.config.Self && s.users.current.Load().stored.Version < m.UsersVersion) {
 			behind = append(behind, member.ID)
 		}
 	}

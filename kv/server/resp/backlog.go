@@ -197,7 +197,7 @@ func (w *replyWriter) reserveUnread(bytes int64) bool {
 			case <-time.After(c.MemoryTimeout):
 			}
 		}
-		if w.queue.broken.Load() || b.written.Load() == written && b.active.Load() {
+		if w.queue.broken.Load() || (b.written.Load() == written && b.active.Load()) {
 			return false
 		}
 	}

@@ -26,7 +26,8 @@ func TestCommandsWithVeryManyKeys(t *testing.T) {
 		keys, want := make([]string, n), make([]any, n)
 		fill := db.Pipeline()
 		for i := range keys {
-			switch keys[i] = fmt.Sprintf(c.format, i); i % 4 {
+			keys[i] = fmt.Sprintf(c.format, i)
+			switch i % 4 {
 			case 0:
 				want[i] = fmt.Sprint("$5\r\n", i) // it looks like a reply
 				fill.Set(ctx, keys[i], want[i], 0)

@@ -22,7 +22,8 @@ func reset(r *request) {
 	c.setInfo(func(a *connInfo) { a.name, a.resp3, a.db = "", false, 0 })
 	r.out.RESP3 = false
 	users := c.access.users
-	if c.become(users, users.defaultUser()); c.server.needsLogin(users) {
+	c.become(users, users.defaultUser())
+	if c.server.needsLogin(users) {
 		c.requireLogin()
 	}
 	r.out.Status("RESET")
@@ -330,7 +331,8 @@ func (f *clientFilter) parse(args [][]byte, users *userSet) (problem string) {
 				return "ERR No such user '" + truncate(value) + "'"
 			}
 		case redis.EqualFold(name, "type"):
-			if f.kind = value; !isOneOf(value, "normal", "master", "replica", "slave", "pubsub") {
+			f.kind = value
+			if !isOneOf(value, "normal", "master", "replica", "slave", "pubsub") {
 				return "ERR Unknown client type '" + truncate(value) + "'"
 			}
 		case redis.EqualFold(name, "skipme") && isOneOf(value, "yes", "no"):
@@ -358,7 +360,8 @@ func (f *clientFilter) matches(c *conn) bool {
 
 // CLIENT REPLY ON|OFF|SKIP
 func clientReply(r *request) {
-	switch m := &r.conn.options; {
+	m := &r.conn.options
+	switch {
 	case redis.EqualFold(r.args[2], "on"):
 		m.noReplies, m.skipReplies = false, 0
 		r.out.OK()

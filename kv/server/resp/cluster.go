@@ -33,7 +33,7 @@ func (c *conn) locate(r *request) (problem string) {
 		}
 	}
 	// What works below [kv.KeyspaceLevel] must not wait for it, because an upgrade from the first level may take long.
-	switch tooEarly := problem == crossPartition || r.spans && c.server.config.Store.Map().Level < kv.KeyspaceLevel; {
+	switch tooEarly := problem == crossPartition || (r.spans && c.server.config.Store.Map().Level < kv.KeyspaceLevel); {
 	case tooEarly && r.spec.canSplit() && c.tx == nil:
 		r.split, r.spans = true, true
 		return ""
@@ -65,7 +65,7 @@ func (c *conn) include(l *location, slot uint16) (problem string) {
 // redirect returns the error MOVED if another node leads the slot and the client follows it.
 func (c *conn) redirect(slot uint16, spec *command) string {
 	if !c.options.clusterAware || c.atReplicaPort() || c.options.asking || spec.Is(redis.Asking) ||
-		c.options.readonly && spec.Is(redis.ReadOnly) {
+		(c.options.readonly && spec.Is(redis.ReadOnly)) {
 		return ""
 	}
 	m := c.server.config.Store.Map()
@@ -94,7 +94,8 @@ type leadersSeen struct {
 // isNew takes note of m, and reports whether the leader that it names for partition p is a new one.
 func (h *leaderHistory) isNew(m wire.ClusterMap, p int) bool {
 	seen, now := h.newest.Load(), time.Duration(m.Stamp)
-	if before := seen; seen == nil || seen.at != now || seen.leaders[p] != m.Leaders[p] {
+	before := seen
+	if seen == nil || seen.at != now || seen.leaders[p] != m.Leaders[p] {
 		seen = &leadersSeen{now, m.Leaders, make([]time.Duration, len(m.Leaders))}
 		for i, leader := range m.Leaders {
 			switch {

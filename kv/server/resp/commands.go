@@ -124,7 +124,7 @@ func (c *command) usesStore() bool { return c.Is(redis.Write | redis.ReadOnly | 
 // canSplit reports whether the keys of the command may lie in several partitions below
 // [kv.KeyspaceLevel]. The store's client splits the blocking commands that pop from one of many keys.
 func (c *command) canSplit() bool {
-	return c.Is(redis.Splittable) || c.Is(redis.Blocking) && (c.Keys.Last == -2 || strings.HasSuffix(c.Name, "mpop"))
+	return c.Is(redis.Splittable) || (c.Is(redis.Blocking) && (c.Keys.Last == -2 || strings.HasSuffix(c.Name, "mpop")))
 }
 
 func (c *command) arityError() string {
@@ -158,7 +158,7 @@ func runData(r *request) {
 		return
 	}
 	r.slow = t.Ops[0].Kind == kv.Do && !r.spec.Is(redis.Splittable) &&
-		(!r.spec.Is(redis.Fast|redis.Short) || len(r.args) > 2 && slices.Contains(popsWithCount, r.spec.Name))
+		(!r.spec.Is(redis.Fast|redis.Short) || (len(r.args) > 2 && slices.Contains(popsWithCount, r.spec.Name)))
 	if !r.split {
 		r.replyWithAll(t.Ops, renderData)
 		return

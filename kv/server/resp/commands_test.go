@@ -353,7 +353,7 @@ func TestEveryCommandIsDescribedAndCanBeRun(t *testing.T) {
 		if c.Summary == "" || c.Group == "" || c.run == nil || c.Arity == 0 || len(c.Name) > maxCommandName {
 			t.Errorf("%s is incomplete", c.Name)
 		}
-		if c.Keys.First > 0 && (c.Keys.Step == 0 || !c.usesStore() && c.Name != "watch") {
+		if c.Keys.First > 0 && (c.Keys.Step == 0 || (!c.usesStore() && c.Name != "watch")) {
 			t.Errorf("%s has keys, but neither reads nor writes them", c.Name)
 		}
 		if c.subs == nil && whyRefused[c.Name] != "" {

@@ -144,7 +144,8 @@ func (c *conn) run() {
 			}
 			spec := lookup(args)
 			if c.ordered != c.wantsOrder() && spec != nil && (spec.usesStore() || c.tx != nil) {
-				if c.switchOrder(); !c.isOpen() {
+				c.switchOrder()
+				if !c.isOpen() {
 					break
 				}
 			}
@@ -161,7 +162,8 @@ func (c *conn) run() {
 			}
 			alone := c.isBarrier(spec, args) || c.runsAlone(spec, args)
 			if alone || c.publishesBehindWrite(spec) {
-				if c.drain(); !c.isOpen() {
+				c.drain()
+				if !c.isOpen() {
 					break
 				}
 			}

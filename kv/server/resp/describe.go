@@ -40,7 +40,7 @@ func commandList(r *request) {
 	default:
 		kind, value := strings.ToLower(string(filter[1])), bytes.ToLower(filter[2])
 		keep = func(c *command) bool {
-			return kind == "pattern" && redis.Match(value, c.Name) || kind == "aclcat" && c.categories()&acl.Category(string(value)) != 0
+			return (kind == "pattern" && redis.Match(value, c.Name)) || (kind == "aclcat" && c.categories()&acl.Category(string(value)) != 0)
 		}
 	}
 	names := slices.DeleteFunc(slices.Sorted(maps.Keys(byName)), func(name string) bool { return !keep(byName[name]) })

@@ -83,7 +83,8 @@ func TestDifferentialACL(t *testing.T) {
 				}
 			}
 			for _, command := range commands {
-				if same(t, append([]string{"ACL", "DRYRUN", "random"}, strings.Fields(command)...)...); t.Failed() {
+				same(t, append([]string{"ACL", "DRYRUN", "random"}, strings.Fields(command)...)...)
+				if t.Failed() {
 					t.Fatalf("after %q, with %v", change, ours.do("ACL", "GETUSER", "random"))
 				}
 			}
@@ -131,7 +132,7 @@ func probeArguments(redis *endpoint, name string) (calls [][]string) {
 	for _, tail := range tails {
 		call := slices.Concat(words, strings.Fields(tail))
 		keys := redis.do(append([]string{"COMMAND", "GETKEYS"}, call...)...)
-		usable := len(keys.items) > 0 && keys.items[0].text == "a" || keyless && strings.Contains(name, "publish") || strings.Contains(name, "subscribe")
+		usable := (len(keys.items) > 0 && keys.items[0].text == "a") || (keyless && strings.Contains(name, "publish")) || strings.Contains(name, "subscribe")
 		if usable && (len(calls) < 2 || slices.Index(tails, tail) > 6) {
 			calls = append(calls, call)
 		}

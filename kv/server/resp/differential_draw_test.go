@@ -107,7 +107,8 @@ func drawSequence(seed uint64, rows []tableRow) sequence {
 		}
 	}
 	for len(g.steps) < stepsPerSequence {
-		switch conn := g.IntN(2); g.IntN(4) {
+		conn := g.IntN(2)
+		switch g.IntN(4) {
 		case 0:
 			g.fill(oneOf(g, dataGroups...))
 		case 1:

@@ -42,7 +42,8 @@ func (g *generator) drawHyperLogLogs() {
 		for range g.IntN(oneOf(g, 3, 30, 300, 1500)) {
 			elements = append(elements, strings.Repeat("e", g.IntN(20))+fmt.Sprint(g.IntN(1000)))
 		}
-		if g.add("pfadd", key(), strings.Join(elements, " ")); g.oneIn(5) {
+		g.add("pfadd", key(), strings.Join(elements, " "))
+		if g.oneIn(5) {
 			g.add("pfmerge", key(), key(), key())
 		}
 		g.add("pfcount", key(), key()) // with one key, Redis would change the header

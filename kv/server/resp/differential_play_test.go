@@ -330,7 +330,7 @@ func (v respValue) equal(want respValue, elapsed time.Duration) bool {
 
 // succeeded reports whether a command has run and returned something.
 func (v respValue) succeeded() bool {
-	return len(v.items) > 0 || v.kind == '$' && !v.null || v.kind != '-' && v.text != "" && v.text != "QUEUED"
+	return len(v.items) > 0 || (v.kind == '$' && !v.null) || (v.kind != '-' && v.text != "" && v.text != "QUEUED")
 }
 
 // fields returns the items as names and their values.
@@ -344,7 +344,7 @@ func (v respValue) fields() map[string]respValue {
 
 // leaves returns the strings and doubles at any depth.
 func (v *respValue) leaves() (all []*respValue) {
-	if v.kind == '$' && !v.null || v.kind == ',' {
+	if (v.kind == '$' && !v.null) || v.kind == ',' {
 		return []*respValue{v}
 	}
 	for i := range v.items {

@@ -122,7 +122,8 @@ func (g *streamGenerator) add(conn int, template string) *drawnStep {
 
 // damage sometimes spoils, adds or drops an argument.
 func (g *streamGenerator) damage(step *drawnStep) {
-	switch at := 1 + g.IntN(len(step.args)-1); g.IntN(40) {
+	at := 1 + g.IntN(len(step.args)-1)
+	switch g.IntN(40) {
 	case 0:
 		step.args = append(step.args, "junk")
 	case 1:

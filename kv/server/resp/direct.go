@@ -51,7 +51,8 @@ func onlyPartition(p int) partitionSet { return 1 << (p % 64) }
 func (c *conn) beginBatch() {
 	d := &c.direct
 	d.logged = c.server.slowLog.isExhaustive()
-	if d.timed = c.server.config.OnDirectRead == nil; d.partitions == 0 && c.server.config.ReadDirect != nil {
+	d.timed = c.server.config.OnDirectRead == nil
+	if d.partitions == 0 && c.server.config.ReadDirect != nil {
 		d.partitions = c.server.config.Store.Map().Partitions()
 		d.pending = allPartitions
 	}
@@ -99,7 +100,8 @@ func (c *conn) readDirectly(spec *command, args [][]byte) bool {
 		return false
 	}
 	kv.SetDB(t.Ops, c.options.db)
-	if d.read.Ops, d.read.Session = t.Ops, c.session; !config.ReadDirect(partition, &d.read) {
+	d.read.Ops, d.read.Session = t.Ops, c.session
+	if !config.ReadDirect(partition, &d.read) {
 		return false
 	}
 	if !d.timed {
@@ -166,7 +168,8 @@ func (d *directReader) release() {
 // the socket does not take is left to the connection's writer.
 func (c *conn) sendDirectReplies() {
 	d, w := &c.direct, &c.replies
-	if d.release(); d.count == 0 {
+	d.release()
+	if d.count == 0 {
 		return
 	}
 	// No push may be added while these replies are half written.
@@ -213,7 +216,8 @@ func (c *conn) takeDirectReplies() (replies []byte, count int) {
 	s.directReads.Add(uint64(count))
 	s.countLookups(d.hits, d.misses)
 	d.count, d.hits, d.misses = 0, 0, 0
-	if d.out.Buf = replies[:0]; cap(replies) > 2*flushBytes {
+	d.out.Buf = replies[:0]
+	if cap(replies) > 2*flushBytes {
 		d.out.Buf = nil
 	}
 	return replies, count

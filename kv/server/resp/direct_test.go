@@ -114,7 +114,8 @@ func TestPipelineKeepsItsOrderWhenDirectReadsAreDeclined(t *testing.T) {
 		for len(got) < len(want) {
 			got = append(got, client.hear())
 		}
-		if sent += len(commands); !slices.Equal(got, want) {
+		sent += len(commands)
+		if !slices.Equal(got, want) {
 			t.Fatalf("%q\nare answered %q\nwant         %q", commands, got, want)
 		}
 	}

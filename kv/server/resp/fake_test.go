@@ -91,7 +91,8 @@ func (f *fake) Submit(calls []*router.Call) {
 func (f *fake) park(calls []*router.Call) (done []*router.Call) {
 	waits := func(c *router.Call) bool { return c.Block && c.Err == nil && c.Results[0].Code == kv.Absent }
 	f.parked = slices.DeleteFunc(f.parked, func(c *router.Call) bool {
-		if f.run(c); !waits(c) {
+		f.run(c)
+		if !waits(c) {
 			done = append(done, c)
 		}
 		return !waits(c)
@@ -173,7 +174,8 @@ func (f *fake) partitionOf(c *router.Call) int {
 }
 
 func (f *fake) apply(partition int, command kv.Command) (reply []byte) {
-	if f.stamp++; !command.IsWrite() {
+	f.stamp++
+	if !command.IsWrite() {
 		return f.stores[partition].Read(command.AppendTo(nil))
 	}
 	command.Session = kv.Session{ID: 1, Serial: f.stamp, Acked: f.stamp - 1}

@@ -29,7 +29,8 @@ func dbsize(r *request) {
 // [kv.KeyspaceLevel] there is a call for each partition.
 func (r *request) runEverywhere(op kv.Op, render func(*reply.Writer, *request)) {
 	m, mustBeAtomic := r.conn.server.config.Store.Map(), r.conn.tx != nil || op.Kind == kv.Swap
-	if r.op[0] = op; m.Level >= kv.KeyspaceLevel || mustBeAtomic && router.MaySpan(m) {
+	r.op[0] = op
+	if m.Level >= kv.KeyspaceLevel || (mustBeAtomic && router.MaySpan(m)) {
 		r.call.Partition = router.Everywhere
 		r.replyWithAll(r.op[:], render)
 	} else {
@@ -74,7 +75,7 @@ func flush(r *request) {
 }
 
 func isFlushMode(args [][]byte) bool {
-	return len(args) == 0 || len(args) == 1 && isOneOf(args[0], "async", "sync")
+	return len(args) == 0 || (len(args) == 1 && isOneOf(args[0], "async", "sync"))
 }
 
 // RANDOMKEY
@@ -125,7 +126,8 @@ func scanKeys(r *request) {
 // setPattern limits a scan to the keys that match. An empty pattern matches the empty key; a store
 // takes it for none, so the scan ends behind that key.
 func setPattern(op *kv.Op, pattern []byte) {
-	if op.Match, op.End = pattern, nil; len(pattern) == 0 {
+	op.Match, op.End = pattern, nil
+	if len(pattern) == 0 {
 		op.End = []byte{0}
 	}
 }
@@ -135,7 +137,8 @@ func parseScanOptions(op *kv.Op, args [][]byte) (problem string) {
 		if len(args) == 1 {
 			return redis.SyntaxError
 		}
-		switch value := args[1]; {
+		value := args[1]
+		switch {
 		case redis.EqualFold(args[0], "match"):
 			setPattern(op, value)
 		case redis.EqualFold(args[0], "type"):
@@ -251,11 +254,13 @@ func (l *keyList) collect(r *request, op kv.Op, partitions int) (problem string)
 			if call.Err != nil {
 				return r.explain(call.Err)
 			}
-			if l.add(call.Results[0].Keys); call.Results[0].Next != nil {
+			l.add(call.Results[0].Keys)
+			if call.Results[0].Next != nil {
 				next = append(next, scan(call.Partition, call.Results[0].Next))
 			}
 		}
-		if calls = next; l.bytes > maxKeysBytes {
+		calls = next
+		if l.bytes > maxKeysBytes {
 			return fmt.Sprintf("ERR the reply of KEYS exceeds the limit of %d MiB: use SCAN, or a narrower pattern", maxKeysBytes>>20)
 		}
 		if more := l.bytes - ownResultBytes - reserved; more > 0 {

@@ -72,7 +72,7 @@ func TestScanContinuesAnywhere(t *testing.T) {
 				}
 			}
 			for key, times := range seen {
-				if times == 0 || times > 1 && !(c.reloads && c.deletes) {
+				if times == 0 || (times > 1 && !(c.reloads && c.deletes)) {
 					t.Errorf("%s was returned %d times", key, times)
 				}
 			}

@@ -236,7 +236,8 @@ func TestResultsThatWaitAreBounded(t *testing.T) {
 			t.Errorf("%d times %q, want %d", n, text, want)
 		}
 	}
-	if untilClosed(s); s.resultBytes.Load() != 0 {
+	untilClosed(s)
+	if s.resultBytes.Load() != 0 {
 		t.Errorf("%d bytes are still held", s.resultBytes.Load())
 	}
 }

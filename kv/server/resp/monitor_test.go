@@ -26,7 +26,8 @@ func TestMonitor(t *testing.T) {
 		{"EXEC", `"EXEC"`},
 		{fmt.Sprintf("*4\r\n$5\r\nRPUSH\r\n$1\r\nl\r\n$%d\r\n%s\r\n$1\r\nx", len(long), long), `more bytes)" "... (1 more arguments)"`},
 	} {
-		if c.say(test.command); test.shown == "" {
+		c.say(test.command)
+		if test.shown == "" {
 			continue
 		}
 		got, _ := monitor.input.ReadString('\n')
@@ -51,7 +52,8 @@ func TestASlowMonitorIsClosed(t *testing.T) {
 	monitor, c := resp3(t, address, "MONITOR"), resp3(t, address)
 	command := fmt.Sprintf("*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$65536\r\n%s", make([]byte, 65536)) // shown as 256 KiB
 	for i := 0; s.Stats().Pushes.ClosedSlow == 0; i++ {
-		if c.expect(command, "+OK\r\n"); i > maxPushBytes/maxMonitoredBytes {
+		c.expect(command, "+OK\r\n")
+		if i > maxPushBytes/maxMonitoredBytes {
 			t.Fatal("the monitor is still connected")
 		}
 	}

@@ -64,7 +64,8 @@ func (c *conn) refreshUser() (problem string) {
 	case set.admission != directory.Admitted:
 		return usersUnconfirmed
 	case a.user == nil:
-		if c.become(set, set.defaultUser()); !c.server.needsLogin(set) {
+		c.become(set, set.defaultUser())
+		if !c.server.needsLogin(set) {
 			c.finishLogin()
 		}
 	case c.isRevoked(set):
@@ -88,8 +89,8 @@ func (c *conn) isRevoked(set *userSet) bool {
 		return now == nil
 	}
 	b := c.blocked.Load()
-	return b != nil && now.check(b.command, b.args).Reason != 0 ||
-		c.monitoring.Load() && now.check(byName["monitor"], [][]byte{[]byte("monitor")}).Reason != 0 ||
+	return (b != nil && now.check(b.command, b.args).Reason != 0) ||
+		(c.monitoring.Load() && now.check(byName["monitor"], [][]byte{[]byte("monitor")}).Reason != 0) ||
 		!c.subscriptions.permittedBy(now.Rules)
 }
 

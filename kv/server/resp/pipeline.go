@@ -45,7 +45,7 @@ func (p *pipeline) storeCalls(partitions int, level uint64) []*router.Call {
 	for _, r := range p.requests {
 		switch {
 		case len(r.calls) == 0:
-		case !r.keyed || r.spans || r.blocked != nil || level < kv.Level && r.needsMoreThan(level):
+		case !r.keyed || r.spans || r.blocked != nil || (level < kv.Level && r.needsMoreThan(level)):
 			p.sealBatches()
 			p.calls = append(p.calls, r.calls...)
 		case partitions == 0:

@@ -341,7 +341,7 @@ func trimSpace(line []byte) []byte {
 	return line
 }
 
-func isSpace(c byte) bool { return c == ' ' || '\t' <= c && c <= '\r' || c == 0 }
+func isSpace(c byte) bool { return c == ' ' || ('\t' <= c && c <= '\r') || c == 0 }
 
 // cutWord returns the first word of a line that does not begin with a space.
 func cutWord(line []byte) (word, rest []byte, ok bool) {
@@ -350,7 +350,7 @@ func cutWord(line []byte) (word, rest []byte, ok bool) {
 		switch c := line[0]; c {
 		case '"', '\'':
 			word, rest, ok = appendQuoted(word, line[1:], c)
-			if !ok || len(rest) > 0 && !isSpace(rest[0]) {
+			if !ok || (len(rest) > 0 && !isSpace(rest[0])) {
 				return nil, nil, false
 			}
 			return word, rest, true
@@ -403,7 +403,7 @@ func unescape(line []byte, quote byte) (c byte, size int) {
 }
 
 func isHex(c byte) bool {
-	return '0' <= c && c <= '9' || 'a' <= c && c <= 'f' || 'A' <= c && c <= 'F'
+	return ('0' <= c && c <= '9') || ('a' <= c && c <= 'f') || ('A' <= c && c <= 'F')
 }
 
 func unhex(c byte) byte {

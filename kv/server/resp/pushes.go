@@ -97,7 +97,7 @@ func (c *conn) orderPushes(r *request) {
 	if r.blocked == nil {
 		c.queue.pushes.numberRequest(r)
 	}
-	if r.tx != nil || len(r.calls) > 0 && !r.spec.Is(redis.ReadOnly) {
+	if r.tx != nil || (len(r.calls) > 0 && !r.spec.Is(redis.ReadOnly)) {
 		c.lastWrite = r.spec
 	}
 	if mode := c.tracking.mode.Load(); mode != nil && r.spec != nil {
@@ -140,7 +140,7 @@ func (c *conn) endPushes() {
 func (c *conn) push(p push) bool {
 	q, s, size := &c.queue.pushes, c.server, p.size()
 	q.mu.Lock()
-	if q.closed || p.kind == monitorPush && !c.monitoring.Load() { // it may have sent RESET just now
+	if q.closed || (p.kind == monitorPush && !c.monitoring.Load()) { // it may have sent RESET just now
 		q.mu.Unlock()
 		return false
 	}
@@ -211,7 +211,8 @@ func (q *pushQueue) encodeDue(w *reply.Writer) int {
 	if q.next++; 2*q.next >= len(q.waiting) {
 		rest := copy(q.waiting, q.waiting[q.next:])
 		clear(q.waiting[rest:])
-		if q.waiting, q.next = q.waiting[:rest], 0; rest == 0 && cap(q.waiting) > maxPooled {
+		q.waiting, q.next = q.waiting[:rest], 0
+		if rest == 0 && cap(q.waiting) > maxPooled {
 			q.waiting = nil
 		}
 	}
@@ -248,7 +249,8 @@ func (w *replyWriter) releasePushes(size int) {
 	q := &w.queue.pushes
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if q.unsent -= size; w.backlog.active.Load() {
+	q.unsent -= size
+	if w.backlog.active.Load() {
 		q.kept += size
 	}
 	w.server.pushBytes.Add(-int64(size))

@@ -223,7 +223,8 @@ func TestSubscribersAndCachesWhileLeadersChange(t *testing.T) {
 					case v.IsError():
 						pending = false
 					default:
-						if pending, valid = false, true; numberOf(v) < floor {
+						pending, valid = false, true
+						if numberOf(v) < floor {
 							t.Errorf("%s: read %s after %d was acknowledged", address, v.Text, floor)
 						}
 						cached[i].Store(numberOf(v))
@@ -260,7 +261,8 @@ func TestSubscribersAndCachesWhileLeadersChange(t *testing.T) {
 			heard = true
 			for i, address := range addresses {
 				for cached[i].Load() < acknowledged.Load() || time.Now().After(deadline) {
-					if time.Sleep(time.Millisecond); time.Now().After(deadline) {
+					time.Sleep(time.Millisecond)
+					if time.Now().After(deadline) {
 						t.Fatalf("%s has cached %d and received %d of %d", address, cached[i].Load(), received[i].Load(), acknowledged.Load())
 					}
 				}

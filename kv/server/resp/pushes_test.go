@@ -61,7 +61,8 @@ func message(payload string) pubsub.Message {
 }
 
 func (c scriptedConn) Subscribe(_ pubsub.Kind, _ []string, done func(error)) {
-	if done(c.refusal); c.eager {
+	done(c.refusal)
+	if c.eager {
 		c.Message(message("first"))
 	}
 }
@@ -172,8 +173,10 @@ func TestWhichReadsAreTracked(t *testing.T) {
 		hub, f := &scriptedHub{}, newFake()
 		var linearizable []string
 		f.verdict = func(call *router.Call) error {
-			if key := string(call.Ops[0].Key); call.Linearizable && !call.Ops[0].IsWrite() {
-				if linearizable = append(linearizable, key); test.mode != "BCAST" && !slices.Contains(strings.Fields(hub.trackedKeys()), key) {
+			key := string(call.Ops[0].Key)
+			if call.Linearizable && !call.Ops[0].IsWrite() {
+				linearizable = append(linearizable, key)
+				if test.mode != "BCAST" && !slices.Contains(strings.Fields(hub.trackedKeys()), key) {
 					t.Errorf("%v: %s was read before it was registered", test, key)
 				}
 			}
@@ -183,7 +186,8 @@ func TestWhichReadsAreTracked(t *testing.T) {
 		_, replicaPort := startBothPorts(t, f, hub.serve(Config{ReadDirect: direct.readDirect}))
 		resp3(t, replicaPort, "CLIENT TRACKING ON "+test.mode).finish(test.commands)
 		f.mu.Lock()
-		if slices.Sort(linearizable); hub.trackedKeys() != test.registered || strings.Join(linearizable, " ") != test.linearizable {
+		slices.Sort(linearizable)
+		if hub.trackedKeys() != test.registered || strings.Join(linearizable, " ") != test.linearizable {
 			t.Errorf("%v: registered %q, and read %q at the leader", test, hub.trackedKeys(), linearizable)
 		}
 		f.mu.Unlock()
@@ -276,7 +280,8 @@ func TestASlowSubscriberIsClosed(t *testing.T) {
 			if got := fast.hear(); len(got) < len(m.Payload) {
 				t.Fatalf("%s: %q", name, got)
 			}
-			if time.Sleep(time.Millisecond); sent == 16 {
+			time.Sleep(time.Millisecond)
+			if sent == 16 {
 				_, _ = io.WriteString(slow.socket, test.sends)
 				time.Sleep(11 * stuckTime)
 			}

@@ -263,7 +263,7 @@ func (w *replyWriter) discardInput() {
 		dropped = make([]byte, maxChunkBytes)
 	}
 	_ = w.socket.SetReadDeadline(began.Add(lingerTime))
-	for reads := 0; reads < lingerReads || overflowed && time.Since(began) < w.server.config.WriteTimeout; reads++ {
+	for reads := 0; reads < lingerReads || (overflowed && time.Since(began) < w.server.config.WriteTimeout); reads++ {
 		if _, err := w.socket.Read(dropped); err != nil {
 			return
 		}

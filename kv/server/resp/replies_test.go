@@ -121,7 +121,8 @@ func TestASlowReaderIsNotAStuckOne(t *testing.T) {
 	total, buf := 0, make([]byte, 1<<20)
 	for {
 		n, err := socket.Read(buf)
-		if total += n; err != nil {
+		total += n
+		if err != nil {
 			break
 		}
 		time.Sleep(2 * time.Millisecond)

@@ -99,7 +99,8 @@ func runScript(r *request) {
 		s, problem = r.conn.server.scripts.learn(r.args[1])
 	}
 	t := &r.translation
-	if t.Ops = r.op[:0]; problem == "" {
+	t.Ops = r.op[:0]
+	if problem == "" {
 		problem = t.TranslateScript(s, r.args[2:], r.spec.Is(redis.ReadOnly), r.out.RESP3)
 	}
 	if problem != "" {

@@ -37,7 +37,7 @@ func TestShutdownAnswersWhatWasRead(t *testing.T) {
 	}
 	close(release)
 	const answers = "+OK\r\n$1\r\n1\r\n"
-	if reply, err := io.ReadAll(busy); err != nil || string(reply) != answers && string(reply) != answers+"+OK\r\n" {
+	if reply, err := io.ReadAll(busy); err != nil || (string(reply) != answers && string(reply) != answers+"+OK\r\n") {
 		t.Errorf("the busy client read %q, %v", reply, err)
 	}
 	busy.Close()

@@ -113,7 +113,8 @@ func TestSimulatedOwnWriteOrdersLaterReads(t *testing.T) {
 				if slices.ContainsFunc(results, func(err error) bool { return err != nil && err != redis.Nil }) {
 					return judged
 				}
-				if judged = true; results[0] == redis.Nil && results[1] == redis.Nil {
+				judged = true
+				if results[0] == redis.Nil && results[1] == redis.Nil {
 					t.Errorf("the writers of %s and %s have both missed the other's key", key(0), key(1))
 				}
 			}

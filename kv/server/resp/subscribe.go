@@ -106,7 +106,8 @@ func (s *subscriptions) confirm(w *reply.Writer, spec *command, kind pubsub.Kind
 	} else {
 		w.Text(*name)
 	}
-	if shards := len(s.names[pubsub.Shard]); kind == pubsub.Shard {
+	shards := len(s.names[pubsub.Shard])
+	if kind == pubsub.Shard {
 		w.Count(shards)
 	} else {
 		w.Count(s.total() - shards)
@@ -245,7 +246,8 @@ func (c *conn) leave(kind pubsub.Kind, names []string) {
 
 func (c *conn) confirmLeaving(confirmations []byte) {
 	p := push{kind: unsubscribedPush, encoded: confirmations}
-	if c.setSubscribed(c.subscriptions.total() > 0); c.subscriptions.active {
+	c.setSubscribed(c.subscriptions.total() > 0)
+	if c.subscriptions.active {
 		p.kind = subscribedPush
 	}
 	c.push(p)

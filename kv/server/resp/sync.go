@@ -60,7 +60,8 @@ func sendBackup(r *request) {
 	buffer := fmt.Appendf(make([]byte, 0, 256<<10), "$%d\r\n", length)
 	for c.replies.write(buffer, time.Now()) {
 		n, err := file.Read(buffer[:cap(buffer)])
-		if buffer = buffer[:n]; err == io.EOF {
+		buffer = buffer[:n]
+		if err == io.EOF {
 			s.config.Log.Info("sent a backup to a Redis client", "client", c.remoteAddr(), "bytes", length)
 		}
 		if err != nil {

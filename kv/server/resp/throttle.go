@@ -144,7 +144,8 @@ func (r *request) limitResults(call *router.Call) {
 	if r.conn.throttle.hold(r, bytes, !write && bytes > kv.MaxReplyBytes) {
 		return
 	}
-	if get := &call.Results[0]; r.translation.MayBeLong && call.Ops[0].Kind == kv.Get && bytes > kv.MaxValueBytes {
+	get := &call.Results[0]
+	if r.translation.MayBeLong && call.Ops[0].Kind == kv.Get && bytes > kv.MaxValueBytes {
 		*get = kv.Result{Code: kv.OnlyRanges, Number: int64(bytes), Version: get.Version} // the writer reads it in its turn
 		return
 	}
@@ -162,7 +163,7 @@ func (t *throttle) hold(r *request, bytes int, dispensable bool) bool {
 	defer t.mu.Unlock()
 	limit := t.server.config.MaxResultBytes
 	tooMany := t.resultBytes > limit/2 || t.server.resultBytes.Load() > int64(limit)
-	if t.closed || tooMany && (t.resultBytes > ownResultBytes || dispensable) {
+	if t.closed || (tooMany && (t.resultBytes > ownResultBytes || dispensable)) {
 		return false
 	}
 	r.resultBytes += bytes

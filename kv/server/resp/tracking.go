@@ -262,7 +262,7 @@ func (m *trackingMode) check(old *trackingMode) (problem string) {
 		return "ERR OPTIN and OPTOUT are not compatible with BCAST"
 	case m.optIn && m.optOut:
 		return "ERR You can't specify both OPTIN mode and OPTOUT mode"
-	case old != nil && (m.optIn && old.optOut || m.optOut && old.optIn):
+	case old != nil && ((m.optIn && old.optOut) || (m.optOut && old.optIn)):
 		return "ERR You can't switch OPTIN/OPTOUT mode" + turnOff
 	case len(existing)+len(m.prefixes) > maxPrefixes:
 		return "ERR a connection can track at most 1024 prefixes"

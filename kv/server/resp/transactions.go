@@ -349,7 +349,7 @@ func (r *request) watchFailed() bool {
 	for i := range r.call.Ops {
 		op, result := &r.call.Ops[i], &r.call.Results[i]
 		guards := i < len(r.tx.guards) && result.Code != kv.Aborted
-		if guards && op.Kind == kv.Exists && result.Version != op.Version || (guards || op.If == kv.IfVersion) && result.Code == kv.Mismatch {
+		if (guards && op.Kind == kv.Exists && result.Version != op.Version) || ((guards || op.If == kv.IfVersion) && result.Code == kv.Mismatch) {
 			return true
 		}
 	}

@@ -118,7 +118,7 @@ func (s *userSet) defaultUser() *user { return s.byName[acl.DefaultName] }
 // not inherit the old user's connections.
 func (s *userSet) successor(old *user) *user {
 	now := s.byName[old.stored.Name]
-	if now == nil || now.stored.Created != old.stored.Created && old.stored.Name != acl.DefaultName {
+	if now == nil || (now.stored.Created != old.stored.Created && old.stored.Name != acl.DefaultName) {
 		return nil
 	}
 	return now

@@ -160,7 +160,7 @@ func checkHost(text, host string) error {
 }
 
 func isHostRune(r rune) bool {
-	return r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || r == '-' || r == '.' || r == '_'
+	return (r >= 'a' && r <= 'z') || (r >= 'A' && r <= 'Z') || (r >= '0' && r <= '9') || r == '-' || r == '.' || r == '_'
 }
 
 // isSeparator reports whether people put r between addresses.
@@ -259,7 +259,7 @@ func ListenAt(address string) string {
 func IsUnspecified(address string) bool {
 	host, _, _ := net.SplitHostPort(address)
 	ip, err := netip.ParseAddr(host)
-	return host == "" || err == nil && ip.IsUnspecified()
+	return host == "" || (err == nil && ip.IsUnspecified())
 }
 
 // Shown is how people know an address to listen at.
@@ -284,5 +284,5 @@ func isLocalhost(host string) bool {
 func IsLoopback(address string) bool {
 	host, _, err := net.SplitHostPort(address)
 	ip, noIP := netip.ParseAddr(host)
-	return err == nil && (noIP == nil && ip.Unmap().IsLoopback() || noIP != nil && isLocalhost(host))
+	return err == nil && ((noIP == nil && ip.Unmap().IsLoopback()) || (noIP != nil && isLocalhost(host)))
 }

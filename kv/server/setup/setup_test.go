@@ -44,7 +44,7 @@ func TestPasswordFiles(t *testing.T) {
 			t.Fatal(err)
 		}
 		password, err := ReadPassword(path)
-		if string(password) != row.password || (err == nil) != (row.problem == "") || err != nil && !strings.Contains(err.Error(), row.problem) {
+		if string(password) != row.password || (err == nil) != (row.problem == "") || (err != nil && !strings.Contains(err.Error(), row.problem)) {
 			t.Errorf("%s: %q, %v", name, password, err)
 		}
 	}

@@ -224,7 +224,7 @@ func roleOf(s message.Status) string {
 func strangers(c raft.Configuration, owners []ring.NodeID) string {
 	settled := len(c.Outgoing)+len(c.Learners)+len(c.Target) == 0
 	same := func(a raft.ID, b ring.NodeID) bool { return uint64(a) == b }
-	if len(c.Voters) == 0 || settled && slices.EqualFunc(c.Voters, slices.Sorted(slices.Values(owners)), same) {
+	if len(c.Voters) == 0 || (settled && slices.EqualFunc(c.Voters, slices.Sorted(slices.Values(owners)), same)) {
 		return ""
 	}
 	return c.String()

@@ -82,7 +82,7 @@ func (t *Turn) awaitsCommand() bool { return t.command == nil && !t.ended() }
 // accepts reports whether q is the command of t, or repeats it before it is proposed. A copy that went into the
 // log by itself would overtake earlier waiters.
 func (t *Turn) accepts(q message.Request) bool {
-	return t.command == nil || t.command.ID == q.ID && !t.proposed
+	return t.command == nil || (t.command.ID == q.ID && !t.proposed)
 }
 
 func comparePlaces(a, b *waiter) int {
@@ -127,7 +127,8 @@ func (ls *lines) join(w *waiter, q *message.Wait) {
 		l := ls.byKey[k]
 		if l == nil {
 			l = &line{lineKey: k, standing: btree.NewWithFreeListG(degree, before, ls.nodes)}
-			if ls.byKey[k] = l; k.condition != "" {
+			ls.byKey[k] = l
+			if k.condition != "" {
 				ls.addConditional(l)
 			}
 		}
@@ -146,7 +147,8 @@ func (ls *lines) leave(w *waiter) {
 	for _, l := range left {
 		l.standing.Delete(w)
 		if l.members--; l.members == 0 {
-			if delete(ls.byKey, l.lineKey); l.condition != "" {
+			delete(ls.byKey, l.lineKey)
+			if l.condition != "" {
 				ls.removeConditional(l)
 			}
 		}

@@ -186,7 +186,8 @@ func (wl *List) add(c Client, q *message.Wait, now time.Duration) *waiter {
 		return nil
 	}
 	wl.bytes += bytes
-	if wl.lastNumber++; now >= wl.placeUntil {
+	wl.lastNumber++
+	if now >= wl.placeUntil {
 		wl.place, wl.placeUntil = wl.lastNumber, now+tieTime
 	}
 	r := wl.byClient[c.origin()]
@@ -329,7 +330,8 @@ func (wl *List) Holds(now time.Duration, c Client, t *Turn, r message.Response) 
 		wl.serveStored(t.push)
 	case len(wl.stored) > 0:
 		push := &heldResponse{origin: c.origin(), to: c.Ref, response: r, deadline: now + holdTime}
-		if wl.serveStored(push); push.turns > 0 {
+		wl.serveStored(push)
+		if push.turns > 0 {
 			wl.held = append(wl.held, push)
 			return true
 		}

@@ -20,7 +20,7 @@ func TestNoViolation(t *testing.T) {
 		t.Error(err)
 	}
 	for s, find := range found.Finds {
-		if !s.OneVoter || s.Check != foreign.FreshRead && s.Check != check.Linearizability {
+		if !s.OneVoter || (s.Check != foreign.FreshRead && s.Check != check.Linearizability) {
 			t.Errorf("seed %d: %s", find.Seed, find.Text)
 		}
 	}

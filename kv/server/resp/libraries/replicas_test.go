@@ -40,10 +40,11 @@ func TestReplicaReads(t *testing.T) {
 				began, inARow := time.Now(), 0
 				await(t, "reads return the newest value, and have reached a replica port", func() bool {
 					got, err := read("read", tag, "")
-					if inARow++; err != nil || int64(got) != want {
+					inARow++
+					if err != nil || int64(got) != want {
 						inARow = 0
 					}
-					if err != nil && !kill || err == nil && (int64(got) > want || kill && got == 0) {
+					if (err != nil && !kill) || (err == nil && (int64(got) > want || (kill && got == 0))) {
 						t.Errorf("read %d, %v, after writing %d", got, err, want)
 					}
 					// Either survivor may be the new leader, whose replica port is then not listed for this key.
