@@ -33,7 +33,7 @@ const (
 // a deletion, which must work on a full disk.
 const shortUploadBytes = 4 << 10
 
-// WithCeiling returns an encoded command that may not take [Store.SnapshotBytes] above so many bytes. Below
+// WithCeiling returns an encoded command that may not take [Store.SnapshotBytes] above the given number of bytes. Below
 // [CorrectionLevel] it returns the command unchanged.
 func (s *Store) WithCeiling(command []byte, bytes int, final bool) []byte {
 	if s.level < CorrectionLevel {
@@ -92,7 +92,7 @@ func (s *Store) dropCachedScripts(ops []Op) {
 	}
 }
 
-// exceedsCeiling reports whether the store would be above its ceiling with so many more bytes.
+// exceedsCeiling reports whether the store would be above its ceiling after growing by more bytes.
 func (s *Store) exceedsCeiling(more int) bool {
 	return s.ceiling.bytes > 0 && s.SnapshotBytes()+more > s.ceiling.bytes
 }
@@ -107,7 +107,7 @@ func (s *Store) growthOverCeiling(before int) int {
 
 // runUnderCeiling runs a command without parts, and leaves its results or the excess in the store.
 func (s *Store) runUnderCeiling(ops []Op) {
-	if len(ops) > 0 && ops[0].Kind == LoadScript { // it cannot be undone, so it is measured first
+	if len(ops) > 0 && ops[0].Kind == LoadScript { // a load cannot be undone, so it is measured first
 		s.loadUnderCeiling(ops)
 		return
 	}
@@ -167,7 +167,7 @@ func diskFullResult(o *Op) Result {
 }
 
 // measureStep runs the writes of a step and undoes them. If they exceed the ceiling, it returns how much they add and
-// which of them to refuse: those that have added data, and those that might in place of the others.
+// which of them to refuse: the writes that added data, and the writes that might add data once those are refused.
 func (s *Store) measureStep(ops []Op, h StepHeader) (growth int, refused []int) {
 	steps, replyBytes := s.env.Steps, s.env.ReplyBytes
 	s.dry, s.undoable = true, true
@@ -195,7 +195,7 @@ func (s *Store) measureStep(ops []Op, h StepHeader) (growth int, refused []int) 
 	return growth, refused
 }
 
-// overCeilingReply returns the reply to a command that would have added so many bytes.
+// overCeilingReply returns the reply to a command that would have added excess bytes.
 func overCeilingReply(excess int) []byte {
 	return field.AppendNumber(Reply{Verdict: OverCeiling}.AppendTo(nil), excessField, uint64(excess))
 }

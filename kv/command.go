@@ -9,20 +9,19 @@ import (
 	"github.com/understudy-kv/understudy/kv/redis"
 )
 
-// A Command is a batch of operations on one store. They run in order, each seeing
-// what those before it did, and nothing runs between them. Each stands for itself:
-// where one has no effect (a [Mismatch], say, or [NotANumber]) the others still have
-// theirs, unless the first is a [Begin].
+// A Command is a batch of operations on one store. The operations run in order, each sees the effects of the earlier
+// ones, and nothing runs between them. Unless the first operation is a [Begin], they are independent: if one has no
+// effect (for example, a [Mismatch] or [NotANumber]), the others still take effect.
 type Command struct {
 	Session Session
 	Ops     []Op
-	// Parts, unless empty, divides Ops among several callers: it holds the number of operations of each. A part
-	// runs as a command of its own would, and may be a transaction, but all share one stamp and a small budget.
-	// The first part that meets a limit, and all behind it, change nothing and are [TooLarge]: their callers
-	// send them again. It is of [TypesLevel].
+	// Parts, unless empty, divides Ops among several callers: it holds the number of operations of each. A part runs as
+	// a command of its own would, and may be a transaction, but all share one stamp and a small budget. The first part
+	// that meets a limit, and all later parts, change nothing and are [TooLarge]: their callers send them again. Parts
+	// needs [TypesLevel].
 	Parts []uint8
-	// Large raises the limits of the command to [MaxLargeValueBytes] and those listed with it, and lets it run
-	// as a [Job]. Below [LargeLevel] the usual limits hold all the same. It cannot be combined with Parts.
+	// Large raises the limits of the command to [MaxLargeValueBytes] and the other large limits, and lets it run as a
+	// [Job]. Below [LargeLevel] the usual limits still apply. It cannot be combined with Parts.
 	Large bool
 	// Scripts holds texts for the operations that run scripts, which name them by their hashes: see [ScriptTexts].
 	Scripts [][]byte
@@ -30,12 +29,11 @@ type Command struct {
 	After []MessagePosition
 }
 
-// A Session makes a command run once however often it is in the log. A session is
-// its ID and Born together, and belongs to one client and one store.
+// A Session makes a command run only once, even if it appears in the log several times. A session is identified by its
+// ID and Born together, and belongs to one client and one store.
 //
-// A client numbers its commands 1, 2, 3, … and repeats a command under the same
-// Serial until it is answered. Commands may overtake one another. A command that
-// writes must have a session; one that only reads needs none.
+// A client numbers its commands 1, 2, 3, … and repeats a command under the same Serial until it is answered. Commands
+// may arrive out of order. A command that writes must have a session; a read-only command needs none.
 type Session struct {
 	// ID is drawn at random by the client. Zero means no session.
 	ID uint64
@@ -43,10 +41,10 @@ type Session struct {
 	// that does not know a session accepts it as new until Born+[SessionTTL], before
 	// which it cannot have forgotten it, and refuses it afterwards.
 	Born uint64
-	// Serial is the number of this command, from 1 on.
+	// Serial is the number of this command, starting at 1.
 	Serial uint64
-	// Acked is below Serial: everything up to it is answered and never asked again,
-	// so that the store may forget the replies.
+	// Acked is less than Serial. The client has received the replies to all commands up to Acked and will never resend
+	// them, so the store may forget those replies.
 	Acked uint64
 }
 
@@ -63,27 +61,27 @@ func (c Command) IsWrite() bool {
 	return false
 }
 
-// An Op is one operation on one key, or on the keys of a store. Which fields it
-// reads is its Kind's to say; the others are ignored.
+// An Op is one operation on one key, or on the keys of a store. Its Kind determines which fields are used. The other
+// fields are ignored.
 type Op struct {
 	Kind Kind
-	If   Condition // of writes
+	If   Condition // for writes
 	// DB is the database of its keys, below [Databases]. Any other than 0 needs [ApplicationLevel].
 	DB      uint8
-	OtherDB uint8 // of Swap
+	OtherDB uint8 // for Swap
 	// OnlyDB limits a Clear to DB. Earlier releases ignore it, which is right because they have only database 0.
 	OnlyDB bool
-	// ReturnOld asks a write for the value before it, as the result's Value: nil when
-	// the key was absent. It is returned also where the condition fails.
+	// ReturnOld makes a write return the previous value as the result's Value, which is nil if the key was absent. The
+	// value is returned even if the condition fails.
 	ReturnOld bool
 	// Long lets an Append or Overwrite make a value longer than MaxValueBytes, which can
 	// be read with Range only.
 	Long       bool
-	KeepTTL    bool // of Put
-	WithValues bool // of Scan
-	RESP3      bool // of Do and scripts
-	// Grows says that the operation is part of something that is refused as a whole while memory or a disk is full. That
-	// is the command of a Piece, or the script of an operation in a [Step].
+	KeepTTL    bool // for Put
+	WithValues bool // for Scan
+	RESP3      bool // for Do and scripts
+	// Grows marks the operation as part of something that is refused as a whole while memory or a disk is full: the
+	// command that a Piece belongs to, or the script that issued an operation in a [Step].
 	Grows bool
 	// ListReads makes a script report the keys that it reads: see [Result.ListedReads]. It needs [CorrectionLevel].
 	ListReads bool
@@ -95,27 +93,26 @@ type Op struct {
 
 	Key   []byte
 	Value []byte
-	Args  [][]byte // of Do and scripts
+	Args  [][]byte // for Do and scripts
 	// Script is not encoded. It lets the router supply a text that a store lacks.
 	Script *Script
 	// Rules are the ACL rules of a script's user, one per line. Without them the script may call anything.
 	Rules string
 
-	Delta  int64 // of Add
-	Offset int64 // of Range and Overwrite
-	Until  int64 // of Range
-	// TTL and ExpiresAt are of PutExpiring, in milliseconds. One of them is above zero.
+	Delta  int64 // for Add
+	Offset int64 // for Range and Overwrite
+	Until  int64 // for Range
+	// TTL and ExpiresAt are for PutExpiring, in milliseconds. Exactly one of them is positive.
 	TTL, ExpiresAt int64
 
-	Expected []byte // of IfValue
-	Version  uint64 // of IfVersion and Require
-	Since    uint64 // of Require
+	Expected []byte // for IfValue
+	Version  uint64 // for IfVersion and Require
+	Since    uint64 // for Require
 
-	Limit int // of Scan; zero stands for MaxScanKeys, which it cannot exceed
+	Limit int // for Scan; zero means MaxScanKeys, which is also the maximum
 	End   []byte
 	Match []byte
-	// Type, unless empty, limits a Scan to the keys that have this [TypeName]. Programs without
-	// [TypesLevel] ignore it.
+	// Type, unless empty, limits a Scan to the keys that have this [TypeName]. Releases without [TypesLevel] ignore it.
 	Type string
 	// Cursor, unless zero, makes a Scan begin at the key that it stands for, if that is later than Key and the store
 	// can find it: see [Cursor]. Older releases and commands in the log ignore it.
@@ -125,83 +122,81 @@ type Op struct {
 // A Kind says what an operation does.
 type Kind uint8
 
-// The kinds. Unless told otherwise their results have [OK] as Code and the stamp of
-// the key's last write as Version, zero for an absent key. An operation that reads or changes
-// the bytes of a value is [WrongType] for a collection.
+// The kinds of operations. Unless noted otherwise, a result's Code is [OK] and its Version is the stamp of the key's
+// last write, or zero for an absent key. An operation that reads or changes the bytes of a value returns [WrongType]
+// for a collection.
 const (
 	// Get returns the Value of Key, or [Absent], or [OnlyRanges].
 	Get Kind = iota + 1
-	// Exists returns as Number whether Key is there, 0 or 1, and its Type.
+	// Exists returns Number 1 and the key's Type if Key is present, and Number 0 otherwise.
 	Exists
-	// Length returns as Number the bytes of the value of Key, 0 when absent.
+	// Length returns the length of Key's value as Number, or 0 if the key is absent.
 	Length
 	// Size returns as Number how many keys the database holds, and how many are Expiring.
 	Size
-	// Scan returns in byte order up to Limit Keys from Key on (inclusive) to End
-	// (exclusive, none when empty) that match Match (as Redis MATCH; all when empty),
-	// with their Values where WithValues says so. Next is where to go on; nil at the
-	// end. It may return fewer keys than there are, even none, and a Next: work is
-	// bounded per call. A Scan for Values ends before a key whose value is longer than
-	// MaxValueBytes; if that is where it begins, it returns [OnlyRanges], that key alone,
-	// the bytes of its value as Number, and Next. A Scan is the only operation of its
-	// command. The value of a collection is empty.
+	// Scan returns up to Limit Keys in byte order, from Key (inclusive) to End (exclusive; unbounded if empty). It
+	// returns only keys that match Match (like Redis MATCH; all keys if empty), and includes their Values if WithValues
+	// is set. The value of a collection is empty. Next is the key at which to continue, or nil at the end. The work per
+	// call is bounded, so a Scan may return fewer keys than exist, or none, together with a Next. A Scan with Values
+	// stops before a key whose value is longer than MaxValueBytes. If that is its first key, it returns [OnlyRanges],
+	// only that key, the value's length as Number, and Next. A Scan must be the only operation of its command.
 	Scan
-	// Put makes Value the value of Key, which then does not expire unless KeepTTL says so.
+	// Put sets Key to Value. It removes the key's expiry unless KeepTTL is set.
 	Put
-	// Delete removes Key and returns as Number how many keys that were: 0 or 1.
+	// Delete removes Key and returns the number of deleted keys, 0 or 1, as Number.
 	Delete
-	// Add adds Delta to the decimal integer at Key, absent counting as 0, and returns
-	// the sum as Number; or [NotANumber] or [Overflow].
+	// Add adds Delta to the decimal integer at Key, and returns the sum as Number, or [NotANumber] or [Overflow]. An
+	// absent key counts as 0.
 	Add
-	// Append adds Value to the end of the value of Key, absent counting as empty, and
-	// returns the new length as Number; or [TooLarge].
+	// Append appends Value to Key's value, and returns the new length as Number, or [TooLarge]. An absent key counts as
+	// empty.
 	Append
-	// Range returns as Value the part of the value of Key from Offset up to, and without,
-	// Until, and as Number the bytes of the whole; or [Absent]; or [TooLarge] for a part
-	// longer than MaxValueBytes. A position below zero counts from the end, and an Until
-	// of zero is the end. What is outside of the value is left out.
+	// Range returns the part of Key's value from Offset (inclusive) to Until (exclusive) as Value, and the length of
+	// the whole value as Number. It returns [Absent] for an absent key, and [TooLarge] for a part longer than
+	// MaxValueBytes. A negative position counts from the end, and an Until of zero means the end. The range is clipped
+	// to the value.
 	Range
-	// Overwrite puts Value in the place of what is at Offset in the value of Key, absent
-	// counting as empty, and returns the length as Number; or [TooLarge]. The value grows
-	// where it is too short, with zeros up to Offset.
+	// Overwrite writes Value at Offset in Key's value, and returns the new length as Number, or [TooLarge]. An absent
+	// key counts as empty. A value that is too short grows, and is padded with zeros up to Offset.
 	Overwrite
 
-	// PutExpiring is a Put of a key that expires after TTL, or after ExpiresAt of Unix time; or
-	// [Overflow]. It and the kinds that follow are of [TypesLevel].
+	// PutExpiring is a Put of a key that expires after TTL, or after the Unix time ExpiresAt. It may return [Overflow].
+	// This kind and the following ones need [TypesLevel].
 	PutExpiring
-	// Do runs Args, a command of package redis: see [DoOp]. Value is its reply in the Redis protocol,
-	// of version 3 where RESP3 says so. That is an error if the code is [Failed], [TooLarge] or
-	// [Internal], and missing if it is [Aborted] or [OutOfMemory]. A blocking command that has found
-	// nothing is [Absent]. Version is that of its first key, if it only reads.
+	// Do runs Args, a command of package redis: see [DoOp]. Value is its reply in the Redis protocol, in version 3 if
+	// RESP3 is set. The reply is an error if the code is [Failed], [TooLarge] or [Internal], and missing if it is
+	// [Aborted] or [OutOfMemory]. A blocking command that has found nothing is [Absent]. For a read-only command,
+	// Version is the version of its first key.
 	Do
-	// Begin, as the first operation, makes a command a transaction. Its Key is any key of the others.
-	// If a Require fails, a reply does not fit, or an operation is over the budget, Internal or
-	// OutOfMemory, then that operation has its result, all others are [Aborted], and nothing changes.
+	// Begin, as the first operation, makes a command a transaction. Its Key is any key of the others. If a Require
+	// fails, a reply does not fit, or an operation is over the budget, Internal or OutOfMemory, then that operation
+	// returns its own result, all others are [Aborted], and nothing changes.
 	Begin
-	// Require is [Mismatch] unless the last write of Key is stamped Version; zero means absent. With
-	// Since, an absent key must have been so from that stamp on; in rare cases of doubt it is Mismatch.
+	// Require returns [Mismatch] unless the last write of Key has the stamp Version, where zero means absent. With
+	// Since, an absent key must have been absent ever since that stamp. In rare cases the store cannot be sure of that,
+	// and returns Mismatch.
 	Require
-	// Clear removes all keys of all databases, or with OnlyDB those of one.
+	// Clear removes all keys of all databases, or only the keys of DB if OnlyDB is set.
 	Clear
-	// RandomKey returns a key as Value, and as Number how many there are; or [Absent]. It is the only
-	// operation of a read.
+	// RandomKey returns a key as Value, and the number of keys as Number, or [Absent]. It is the only operation of a
+	// read.
 	RandomKey
-	// withheld takes the place of an operation that found the memory full: see [Store.WithoutGrowth].
+	// withheld replaces an operation that was refused because memory is full: see [Store.WithoutGrowth].
 	withheld
 
-	// Piece holds as Value a part of an encoded command, and Join runs that command and has its results: see
-	// pieces.go. Each is the only operation of its command. Clients make them as needed. They are of [LargeLevel].
-	// The Limit of a Piece is the level that its command needs, if that is higher.
+	// Piece holds a part of an encoded command as Value, and Join runs that command and returns its results: see
+	// pieces.go. Each is the only operation of its command. Clients create them as needed. They need [LargeLevel]. The
+	// Limit of a Piece is the level that its command needs, if that is higher.
 	Piece
 	Join
 
-	// Swap exchanges the keys of DB and OtherDB. That counts as a write to every key of both, present or absent.
-	// It and the kinds that follow are of [ApplicationLevel].
+	// Swap exchanges the keys of DB and OtherDB. That counts as a write to every key of both, present or absent. This
+	// kind and the following ones need [ApplicationLevel].
 	Swap
 
-	// Eval runs the script whose hash is Value: see [Script.Op]. The first Limit of its Args are keys. Unless it is in a
-	// transaction, it is the only operation of its caller. The result's Value is the reply, as for a Do, and may be an
-	// error even if the code is OK. It and the kinds that follow are of [ApplicationLevel].
+	// Eval runs the script whose hash is Value: see [Script.Op]. The first Limit of its Args are keys. Unless it is in
+	// a transaction, it is the only operation of its caller. The result's Value is the reply, as for a Do, and may be
+	// an error even if the code is OK. This kind and the following ones need [ApplicationLevel].
 	Eval
 	// EvalReadOnly is an Eval of a script that must not write.
 	EvalReadOnly
@@ -213,7 +208,8 @@ const (
 
 	// OpenEpoch begins the epoch of a new coordinator, at partition 0. Version is the term in which the coordinator's
 	// node leads that partition. It returns the epoch as Version, and the [Result.CommittedSteps]; or [Mismatch] if a
-	// later term has opened one. It and the kinds that follow are of [KeyspaceLevel], and only the coordinator uses them.
+	// later term has opened one. This kind and the following ones need [KeyspaceLevel], and only the coordinator uses
+	// them.
 	OpenEpoch
 	// Decide commits a round, at partition 0: see [Decision]. It is [Mismatch] if a later epoch is open. It is
 	// [Aborted] if some calls of the round must not run, and Values then holds the replies that they get instead.
@@ -233,23 +229,23 @@ const (
 	Import
 
 	// OrderMessages follows the other operations of a Step whose round publishes: see [MessageOrder.Op]. It returns the
-	// stamp of its entry as Number. It and the kinds that follow are of [CorrectionLevel], and only the coordinator uses
-	// them. Their Key is a lock, and holds no value.
+	// stamp of its entry as Number. This kind and the following ones need [CorrectionLevel], and only the coordinator
+	// uses them. Their Key is a lock, and holds no value.
 	OrderMessages
 	// ReserveTime makes Offset the last result of TIME in the partition, and returns the one before as Number.
 	ReserveTime
 )
 
-// A Condition decides whether a write happens. Where it fails the result is
-// [Mismatch] with the Version found, and the operation changes nothing.
+// A Condition decides whether a write happens. If it fails, the result is [Mismatch] with the key's current Version,
+// and the operation changes nothing.
 type Condition uint8
 
 // The conditions.
 const (
 	Always    Condition = iota
 	IfAbsent            // the key is absent (Redis NX)
-	IfPresent           // the key is there (Redis XX)
-	IfValue             // the key is there and its value equals Expected
+	IfPresent           // the key is present (Redis XX)
+	IfValue             // the key is present and its value equals Expected
 	IfVersion           // the key's last write is stamped Version; zero means absent
 )
 
@@ -284,7 +280,7 @@ func (o *Op) eachKey(yield func([]byte) bool) {
 	}
 }
 
-// Keyless reports whether o is about a store as a whole.
+// Keyless reports whether o applies to the whole store rather than to named keys.
 func (o *Op) Keyless() bool {
 	switch o.Kind {
 	case Size, Scan, Clear, RandomKey, Piece, Join, LoadScript, FlushScripts, FindScript, Swap, OpenEpoch, Decide, Step, Try:
@@ -299,7 +295,7 @@ func (o *Op) Publishes() bool { return o.Kind == Do && redis.Lookup(o.Args).Publ
 // IsWrite reports whether o may change the store.
 func (o Op) IsWrite() bool { return isWrite(o.Kind, o.Args) }
 
-// isWrite stands apart so that no call copies the whole operation.
+// isWrite is a separate function so that calls do not copy the whole operation.
 func isWrite(kind Kind, args [][]byte) bool {
 	switch kind {
 	case Put, Delete, Add, Append, Overwrite, PutExpiring, Clear, withheld, Piece, Join, Swap, Eval, LoadScript, FlushScripts,
@@ -312,9 +308,9 @@ func isWrite(kind Kind, args [][]byte) bool {
 	}
 }
 
-// Batchable reports whether o needs no [Command.Parts] to share a command with operations of other callers, of
-// which all write or all read. A write then has a short result, and needs little of what a command has a limited
-// amount of. A read that is [TooLarge] in a batch has to be repeated alone.
+// Batchable reports whether o can share a command with other callers' operations without [Command.Parts], provided that
+// they are all writes or all reads. A batchable write has a short result and uses little of the command's budgets. A
+// read that is [TooLarge] in a batch has to be repeated alone.
 func (o *Op) Batchable() bool {
 	switch o.Kind {
 	case Get, Exists, Length, Range, Put, PutExpiring, Delete, Add, Append, Require:
@@ -335,7 +331,7 @@ func (o *Op) Quick() bool {
 	return c.Is(redis.Fast|redis.Short) && !c.Is(redis.Typed) // a typed command is a Do only with very many keys
 }
 
-// Bytes returns how long the keys, values and arguments of o are together.
+// Bytes returns the total length of o's keys, values and arguments.
 func (o *Op) Bytes() int {
 	n := len(o.Key) + len(o.Value) + len(o.Expected) + len(o.End) + len(o.Match) + len(o.Type)
 	for _, arg := range o.Args {
@@ -343,7 +339,7 @@ func (o *Op) Bytes() int {
 	}
 	n += len(o.Rules)
 	if o.Kind == EvalReadOnly && o.Script != nil {
-		n += len(o.Script.text) // it always travels along
+		n += len(o.Script.text) // the text is always sent with the operation
 	}
 	return n
 }
@@ -369,31 +365,29 @@ type Reply struct {
 	Published []MessagePosition
 }
 
-// A Verdict says what became of a command as a whole.
+// A Verdict is the outcome of a command as a whole.
 type Verdict uint8
 
-// The verdicts. All but Applied and Forgotten mean that this copy of the command
-// changed no key. After a verdict that is final no copy of it will run any more.
+// The verdicts. All but Applied and Forgotten mean that this copy of the command changed no key. After a final verdict,
+// no other copy of the command will run.
 const (
-	// Applied: it ran, now or under the same serial before. Final.
+	// Applied: the command ran, either now or earlier under the same serial. Final.
 	Applied Verdict = iota + 1
-	// Invalid: it cannot be decoded, is beyond a limit, or makes no sense; such as a
-	// write without a session, or a write asked as a read. Final.
+	// Invalid: the command cannot be decoded, exceeds a limit or is malformed, such as a write without a session or a
+	// write sent as a read. Final.
 	Invalid
 	// SessionExpired: the store no longer knows whether it ran. Final.
 	SessionExpired
 	// StaleSerial: its client had acknowledged the answer. Final.
 	StaleSerial
-	// Forgotten: it ran under the same serial before; the reply was too large to keep.
-	// Final.
+	// Forgotten: the command ran earlier under the same serial, but its reply was too large to keep. Final.
 	Forgotten
-	// WindowFull: its serial is too far above what the client has acknowledged. Not
-	// final: ask again under the same serial.
+	// WindowFull: its serial is too far above what the client has acknowledged. Not final: retry under the same serial.
 	WindowFull
-	// Crowded: the store knows as many sessions as it can. Not final, as WindowFull.
+	// Crowded: the store has reached its session limit. Not final, like WindowFull.
 	Crowded
-	// Early: the session claims to be born after the entry that holds the command; its
-	// client did not pass on the stamp it had seen. Not final, as WindowFull.
+	// Early: the session's Born is later than the entry that holds the command, because the client did not pass on the
+	// stamp that it had seen. Not final, like WindowFull.
 	Early
 	// Locked: a round holds the lock of one of its keys. Not final. A leader never returns it, but proposes the command again.
 	Locked
@@ -407,23 +401,22 @@ const (
 // A Result answers one operation.
 type Result struct {
 	Code    Code
-	Type    collection.Type // of Exists: zero for a string
-	Steps   int32           // of Do: how much work it was
+	Type    collection.Type // for Exists: zero for a string
+	Steps   int32           // for Do: the work that it took
 	Number  int64
 	Version uint64 // the stamp of the key's last write; zero when it is absent
-	// Value is nil where there is none; an empty value is not nil.
+	// Value is nil if there is no value. An empty value is not nil.
 	Value  []byte
-	Keys   [][]byte // of Scan; of a Do that is Absent, [redis.Env.Resolved]; of a script, see [Op.ListReads]
-	Values [][]byte // of Scan with WithValues: one for each of Keys
-	// Next is where a Scan goes on; nil at the end. For a script it reports the first call that its Rules denied: one
-	// byte for the reason, and then the name of the command, key or channel.
+	Keys   [][]byte // for Scan; for a Do that is Absent, [redis.Env.Resolved]; for a script, see [Op.ListReads]
+	Values [][]byte // for Scan with WithValues: one for each of Keys
+	// Next is the key at which a Scan continues, or nil at the end. For a script it reports the first call that its
+	// Rules denied: one byte for the reason, and then the name of the command, key or channel.
 	Next []byte
 
-	Expiring int64 // of Size
+	Expiring int64 // for Size
 }
 
-// A Code says how one operation went. It is data, never an error: all replicas agree
-// on it.
+// A Code is the outcome of one operation. It is data, never an error: all replicas agree on it.
 type Code uint8
 
 // The codes. In all cases but OK the operation changed nothing.

@@ -5,12 +5,12 @@ import (
 	"slices"
 )
 
-// A cursor stands for the key at which a Scan continues, where a caller can carry only a number. It is the low
-// bits of the key's hash below a leading one. So any replica finds the key again, also after a restart, through
-// the hash index of its table. For keys that are deleted between two calls, a store remembers where its latest
-// scans ended. That is no part of the replicated state.
+// A cursor stands for the key at which a Scan continues, for callers that can carry only a number. It is the low bits
+// of the key's hash below a leading one. So any replica finds the key again, also after a restart, through the hash
+// index of its table. For keys that are deleted between two calls, a store remembers where its latest scans ended. That
+// list is not part of the replicated state.
 
-// Cursor returns the [Op.Cursor] of a key, with so many bits of its hash: 32 to 63. Nodes of different releases
+// Cursor returns the [Op.Cursor] of a key, using hashBits bits of its hash (32 to 63). Nodes of different releases
 // exchange cursors, so the hash must not change.
 func Cursor(key []byte, hashBits int) uint64 { return cursorOf(mixBytes(0, key), hashBits) }
 
@@ -84,7 +84,7 @@ type scanEnd struct {
 	hash  uint64
 	key   string
 	db    uint8
-	stamp uint64 // of the store when the scan ran
+	stamp uint64 // the store's stamp when the scan ran
 }
 
 // rememberScanEnd records the Next of a scan.

@@ -16,7 +16,7 @@ func SetDB(ops []Op, db uint8) {
 	}
 }
 
-// databases are the tables of a store. Operations work on the selected table, which is that of database 0 between
+// databases are the tables of a store. Operations work on the selected table, which is database 0's table between
 // commands.
 type databases struct {
 	records *table // tables[db]
@@ -94,7 +94,7 @@ func (k *keyspace) size(db uint8) Result {
 	return Result{Code: OK, Number: int64(k.records.len()), Expiring: int64(k.records.expiring)}
 }
 
-// clear runs a Clear in constant time. A snapshot under way continues with the old tables.
+// clear runs a Clear in constant time. A snapshot in progress continues with the old tables.
 func (k *keyspace) clear(o *Op) {
 	for db := range uint8(Databases) {
 		if old := k.tables[db]; old != nil && (db == o.DB || !o.OnlyDB) {
@@ -170,7 +170,7 @@ func (k *keyspace) observe(key string) {
 	}
 }
 
-// ObserveAll has f called whenever a database is cleared or swapped, under the rules of [Store.Observe].
+// ObserveAll registers f to be called whenever a database is cleared or swapped, under the rules of [Store.Observe].
 func (s *Store) ObserveAll(f func()) { s.observeAll = f }
 
 // peek returns the record at a qualified key, or nil. It changes nothing.

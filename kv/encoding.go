@@ -42,7 +42,7 @@ func (c Command) AppendTo(b []byte) []byte {
 	return field.AppendBytes(b, 5, c.Parts)
 }
 
-// appendField appends o as a field of a command.
+// appendField appends o as one field of a command.
 func (o *Op) appendField(b []byte) []byte {
 	size := o.Bytes() + 8
 	b, body := openMessage(b, 2, size)
@@ -96,8 +96,8 @@ func (o *Op) appendTo(b []byte) []byte {
 // hasArgs reports whether an operation other than a Do has arguments.
 func (o *Op) hasArgs() bool { return o.IsScript() || o.Kind == Decide || o.Kind == Import }
 
-// DecodeCommand decodes a command. What it returns aliases b. It does not judge what
-// the command means; [Command.Validate] does.
+// DecodeCommand decodes a command. The result aliases b. It does not check the command's meaning; [Command.Validate]
+// does.
 func DecodeCommand(b []byte) (Command, error) {
 	var c entry
 	err := c.decode(b)
@@ -107,15 +107,15 @@ func DecodeCommand(b []byte) (Command, error) {
 // An entry is a command as it is in the log.
 type entry struct {
 	Command
-	time uint64   // see WithTime; zero: that of its stamp
-	args [][]byte // of all its operations
+	time uint64   // see WithTime; zero means the time of the entry's stamp
+	args [][]byte // the arguments of all its operations
 
 	ceiling ceiling // see WithCeiling
 
-	busyFor int // how many more short commands may follow before the room for a long batch is dropped
+	busyFor int // how many more short commands may follow before the buffers of a long batch are dropped
 }
 
-// decode makes c the command that b encodes. It uses the memory of c.Ops again.
+// decode makes c the command that b encodes. It reuses the memory of c.Ops.
 func (c *entry) decode(b []byte) error { return c.decodePaced(b, nil) }
 
 func (c *entry) decodePaced(b []byte, p pacer) error {
@@ -285,7 +285,7 @@ func (r Reply) appendPaced(b []byte, p pacer) []byte {
 }
 
 func (r *Result) appendTo(b []byte, p pacer) []byte {
-	// A client of the first release takes a code that it does not know for success, so it is told another failure.
+	// A client of the first release treats an unknown code as success, so it is sent a failure code that it knows.
 	if r.Code > OnlyRanges {
 		b = field.AppendNumber(field.AppendNumber(b, 1, uint64(TooLarge)), 8, uint64(r.Code))
 	} else {
@@ -312,7 +312,7 @@ func (r *Result) appendTo(b []byte, p pacer) []byte {
 	return field.AppendNumber(b, 11, uint64(r.Steps))
 }
 
-// bytes returns how long the parts of r are that vary in length.
+// bytes returns the total length of r's variable-length fields.
 func (r *Result) bytes() int {
 	n := len(r.Value) + len(r.Next)
 	for _, key := range r.Keys {
@@ -324,7 +324,7 @@ func (r *Result) bytes() int {
 	return n
 }
 
-// bytes returns what the encoding of r takes at most.
+// bytes returns an upper bound on the length of r's encoding.
 func (r Reply) bytes() int {
 	n := maxResultBytes + len(r.Published)*maxPositionBytes
 	for i := range r.Results {
@@ -333,8 +333,8 @@ func (r Reply) bytes() int {
 	return n
 }
 
-// DecodeReply decodes a reply, and gives the errors of Redis commands the wording of this release. What it
-// returns aliases b.
+// DecodeReply decodes a reply, and gives the errors of Redis commands the wording of this release. The result aliases
+// b.
 func DecodeReply(b []byte) (Reply, error) {
 	var reply Reply
 	if len(b) > MaxLargeReplyBytes {
@@ -411,8 +411,8 @@ func appendSigned(b []byte, n protowire.Number, v int64) []byte {
 
 func signed(r *field.Reader) int64 { return protowire.DecodeZigZag(r.Uint()) }
 
-// openMessage begins a message within the message, expected to have about size bytes, so that
-// it is written in place. It returns where the body begins, for closeMessage.
+// openMessage begins a nested message of about size bytes, so that it can be written in place. It returns the offset of
+// the body, for closeMessage.
 func openMessage(b []byte, n protowire.Number, size int) (opened []byte, body int) {
 	b = protowire.AppendTag(b, n, protowire.BytesType)
 	b = protowire.AppendVarint(b, uint64(size))

@@ -12,7 +12,7 @@ type Event struct {
 	Kind EventKind
 	// Rank is the place of a message among all messages of its round.
 	Rank uint32
-	// Name is the channel or the key. Keys of different databases are not told apart.
+	// Name is the channel or the key. It does not identify a key's database.
 	Name    string
 	Payload []byte
 	// Order, unless nil, makes a message wait for messages of other partitions.

@@ -107,7 +107,7 @@ func appendPositions(b []byte, n protowire.Number, positions []MessagePosition) 
 	return b
 }
 
-// readPosition appends the position in the field at hand to a list.
+// readPosition appends the position in the current field to a list.
 func readPosition(outer *field.Reader, positions []MessagePosition) []MessagePosition {
 	var at MessagePosition
 	r := field.NewReader(outer.Bytes())

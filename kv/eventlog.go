@@ -8,19 +8,19 @@ import (
 	"github.com/understudy-kv/understudy/raft/field"
 )
 
-// An eventLog collects the events of the command at hand.
+// An eventLog collects the events of the current command.
 type eventLog struct {
 	Events
 	committed     int    // how many of Messages can no longer be undone
-	recording     bool   // of Changes
+	recording     bool   // whether Changes are recorded
 	lastPublished uint64 // the stamp of the newest command with a message; this field is replicated
 }
 
 // RecordChanges turns the recording of [Events.Changes] on or off. It must not be called while a job is suspended.
 func (s *Store) RecordChanges(on bool) { s.events.recording = on }
 
-// TakeEvents returns the events of the last command that was applied and gives them away. It returns nil if there
-// are none.
+// TakeEvents returns the events of the last command that was applied and transfers their ownership to the caller. It
+// returns nil if there are none.
 func (s *Store) TakeEvents() *Events {
 	if s.events.Messages == nil && s.events.Changes == nil {
 		return nil

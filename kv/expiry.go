@@ -8,17 +8,18 @@ import (
 	"github.com/understudy-kv/understudy/raft/field"
 )
 
-// Keys expire by facts of the log:
+// Expiry depends only on the log:
 //
-//  1. Each entry has the time of day of its leader. That is its stamp, unless stamps have run ahead.
+//  1. Each entry has its leader's wall-clock time. That is its stamp, unless stamps have run ahead.
 //  2. The clock of a store is the time of its last entry. A key is absent once the clock is past its expiry.
 //  3. The clock goes back only when all such keys have been removed. So no key returns.
 //  4. A read that meets a key which has expired by the leader's time, and not by the clock, waits for an entry.
 //
-// So present and absent are linearizable whatever the clocks of the machines show.
+// So the presence of a key is linearizable, whatever the machines' clocks show.
 
-// How many expired keys an entry removes: any entry, and more for each operation, which may have added one; and
-// an entry without operations, which a leader appends for this purpose.
+// These constants limit how many expired keys an entry removes. Every entry removes up to expiredPerEntry keys, plus
+// one for each operation, which may have added a key. An entry without operations, which a leader appends for this
+// purpose, removes up to expiredPerEmptyEntry.
 const (
 	expiredPerEntry      = 64
 	expiredPerEmptyEntry = 4096
@@ -27,13 +28,13 @@ const (
 const (
 	millisecond = 1_000_000 // in stamps
 	maxClock    = math.MaxUint64 / millisecond
-	timeField   = 4 // of an encoded command
+	timeField   = 4 // the field of an encoded command that holds its time
 )
 
 func milliseconds(stamp uint64) int64 { return int64(stamp / millisecond) }
 
-// WithTime returns an encoded command for an entry with that stamp, which is appended at the time of day now.
-// It is the same one unless the two differ.
+// WithTime returns the encoded command for an entry with the given stamp that is appended at wall-clock time now. It
+// returns the command unchanged if both times fall in the same millisecond.
 func WithTime(command []byte, stamp, now uint64) []byte {
 	if milliseconds(stamp) == milliseconds(now) {
 		return command
@@ -41,8 +42,8 @@ func WithTime(command []byte, stamp, now uint64) []byte {
 	return slices.Concat(command, field.AppendFixed64(nil, timeField, max(now, 1)))
 }
 
-// Due returns from which time of day on an entry would remove a key, or zero if no key expires. It is 1 if any
-// entry would.
+// Due returns the wall-clock time from which an entry would remove a key, or zero if no key expires. It returns 1 if
+// any entry would remove a key.
 func (s *Store) Due() uint64 {
 	switch first, _, some := s.firstDeadline(); {
 	case !some:
@@ -69,7 +70,7 @@ func (d *databases) firstDeadline() (first deadline, db uint8, some bool) {
 	return first, db, some
 }
 
-// advanceClock sets the clock by an entry, and removes some of the keys that have expired.
+// advanceClock sets the clock from an entry's time, and removes some of the keys that have expired.
 func (s *Store) advanceClock(e *entry) {
 	now := milliseconds(cmp.Or(e.time, s.stamp))
 	s.clock = max(s.clock, now)
@@ -100,11 +101,11 @@ func (s *Store) advanceClock(e *entry) {
 	}
 }
 
-// A reading is a command that is answered beside the log.
+// A reading is the state of a read that does not go through the log.
 type reading struct {
 	active bool
-	now    int64 // the time of day, in milliseconds
-	early  bool  // it has met a key that has expired by then, and not by the log
+	now    int64 // the wall-clock time, in milliseconds
+	early  bool  // it has met a key that has expired by the wall clock, but not yet by the log's clock
 }
 
 // expired reports whether the log says that the key of r is absent.
@@ -112,7 +113,7 @@ func (k *keyspace) expired(r *record) bool {
 	return (r.expires != 0 || r.value.body != nil) && k.passed(r.lastPresent())
 }
 
-// passed reports whether the log's time is past a deadline, of which zero means never.
+// passed reports whether the log's time is past a deadline. Zero means never.
 func (k *keyspace) passed(deadline int64) bool {
 	if deadline == 0 {
 		return false
@@ -123,7 +124,7 @@ func (k *keyspace) passed(deadline int64) bool {
 	return deadline < k.clock
 }
 
-// noteDue has a read of all keys of the selected database meet the one that expires first.
+// noteDue applies the expiry check to the selected database's earliest deadline, for a read that depends on all keys.
 func (k *keyspace) noteDue() {
 	if first, some := k.records.deadlines.Min(); some {
 		k.passed(first.at)

@@ -6,7 +6,7 @@ import "github.com/understudy-kv/understudy/kv/collection"
 // deadlines the clock has passed. Entries remove them in the background, which counts as a write to the key. A key
 // whose fields have all expired has expired itself.
 
-// fieldDeadlines summarizes a hash. Unlike the hash, it stays valid while a command overwrites that.
+// fieldDeadlines summarizes a hash. Unlike the hash, it stays valid while a command overwrites the hash.
 type fieldDeadlines struct {
 	first int64 // zero: no field expires
 	final int64 // zero: some field never expires
@@ -36,7 +36,7 @@ func (r *record) due() int64 { return earlier(r.expires, r.value.fieldDeadlines(
 // lastPresent returns the last millisecond in which the key of r is present, or zero.
 func (r *record) lastPresent() int64 { return earlier(r.expires, r.value.fieldDeadlines().final) }
 
-// earlier compares two deadlines, of which zero means never.
+// earlier returns the earlier of two deadlines. Zero means never.
 func earlier(a, b int64) int64 {
 	if a == 0 || b == 0 {
 		return a | b

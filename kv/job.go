@@ -6,15 +6,15 @@ import (
 	"github.com/understudy-kv/understudy/raft/field"
 )
 
-// A Job runs a [Command.Large] in slices, so that the goroutine of the store can do other work in between.
-// The result is the same however the work is divided.
+// A Job runs a [Command.Large] in time slices, so that the store's goroutine can do other work in between. The result
+// is the same however the work is divided.
 //
 // The command runs as a coroutine, which is only ever active within a call of Run. A job must therefore be run to
 // its end or cancelled.
 type Job struct {
 	resume func() (struct{}, bool)
 	stop   func()
-	left   int // steps of the current slice
+	left   int // steps left in the current slice
 
 	reply []byte
 	ok    bool
@@ -26,9 +26,9 @@ type cancelled struct{}
 // bytesPerStep converts bytes that are copied or hashed into steps.
 const bytesPerStep = 32
 
-// StartApply returns the job that does what [Store.Apply] does, or nil if the command is not large. Until the job
-// has ended, the store holds a part of the command's effect: it must not be read or changed, and no snapshot may
-// begin. A snapshot that is under way may continue. Cancelling the job leaves the store unusable.
+// StartApply returns the job that does what [Store.Apply] does, or nil if the command is not large. Until the job has
+// ended, the store holds a part of the command's effect: it must not be read or changed, and no snapshot may begin. A
+// snapshot that is in progress may continue. Cancelling the job leaves the store unusable.
 func (s *Store) StartApply(stamp uint64, command []byte) *Job {
 	return s.start(command, func() ([]byte, bool) { return s.Apply(stamp, command), true })
 }
@@ -86,8 +86,8 @@ func (s *Store) start(command []byte, work func() ([]byte, bool)) *Job {
 	return j
 }
 
-// Run continues the job for about so many steps, and reports whether it has ended. A step takes some
-// tens of nanoseconds.
+// Run continues the job for about the given number of steps, and reports whether it has ended. A step takes some tens
+// of nanoseconds.
 func (j *Job) Run(steps int) (done bool) {
 	j.left = steps
 	_, suspended := j.resume()
@@ -107,7 +107,8 @@ func (s *Store) mustBeWhole() {
 	}
 }
 
-// A pacer is told of work as it is done, and suspends the job when its slice is used up. It is nil outside of jobs.
+// A pacer is called with the amount of work done, and suspends the job when its slice is used up. It is nil outside of
+// jobs.
 type pacer func(steps int)
 
 func (p pacer) pace(steps int) {

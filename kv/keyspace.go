@@ -8,13 +8,13 @@ import (
 	"github.com/understudy-kv/understudy/raft/field"
 )
 
-// A keyspace is the table as operations see it. It hides what has expired, gives versions, keeps old content
-// for a snapshot, and can undo changes.
+// A keyspace is the table as operations see it. It hides what has expired, assigns versions, keeps old content for a
+// snapshot, and can undo changes.
 type keyspace struct {
 	databases
-	stamp    uint64          // of the last command applied
+	stamp    uint64          // the stamp of the last command applied
 	clock    int64           // the time of the log, in milliseconds of Unix time: see expiry.go
-	snapshot *recordSnapshot // under way, or nil
+	snapshot *recordSnapshot // the snapshot in progress, or nil
 	removals removals        // from TypesLevel on
 	level    uint64
 	events   eventLog
@@ -23,23 +23,23 @@ type keyspace struct {
 	observer   func(key string)
 	observeAll func()
 
-	// Of the command at hand.
+	// The state of the current command.
 	pacer
 	reading    reading
 	observed   uint64 // see [Store.Observed]
 	valueBytes int    // the longest value that it may return
 	padding    int    // bytes of zeros that it may still write
 	dry        bool   // all its changes will be undone, so they are not observed
-	undoable   bool   // changes are noted
+	undoable   bool   // changes are recorded for undo
 	changes    []change
-	edits      collection.Undo // of the collections in changes
+	edits      collection.Undo // the undo log of the collections in changes
 	trimmed    map[*body]bool  // the hashes from which its entry has removed expired fields before it ran
 }
 
-// A change is how to undo one.
+// A change is an undo record.
 type change struct {
-	was     record // without a version if the key was absent
-	table   *table // instead, if the database was cleared; or swapped, and then was.version is its previous swap
+	was     record // the previous record; its version is zero if the key was absent
+	table   *table // the previous table, if the database was cleared or swapped; was.version then holds the previous swap
 	db      uint8
 	removed bool
 }
@@ -59,14 +59,14 @@ func (k *keyspace) find(key []byte) *record {
 	}
 	k.observed = k.stamp // any command may have removed the key
 	if r != nil && !k.reading.active {
-		k.removals.note(k.db, r) // at once: no undo brings it back to life
+		k.removals.note(k.db, r) // recorded immediately, because undo never restores an expired key
 		k.remove(r)
 	}
 	return nil
 }
 
-// writable returns the record at key to be changed by the command at hand: old, after its content was kept
-// where that is needed, or a new one where old is nil.
+// writable returns the record that the current command may change. That is old, after its content has been saved for
+// the snapshot and for undo as needed, or a new record if old is nil.
 func (k *keyspace) writable(key []byte, old *record) *record {
 	k.mustWrite()
 	if old == nil {
@@ -82,14 +82,14 @@ func (k *keyspace) writable(key []byte, old *record) *record {
 	return old
 }
 
-// mustWrite keeps a read, which one replica alone runs, from changing the state.
+// mustWrite panics during a read. Only one replica runs a read, so it must not change the state.
 func (k *keyspace) mustWrite() {
 	if k.reading.active {
 		panic("kv: a read changes a key")
 	}
 }
 
-// set gives a key, whose record is old or nil, a value and an expiry.
+// set sets a key's value and expiry. old is the key's record, or nil.
 func (k *keyspace) set(key []byte, old *record, v value, expires int64) {
 	r := k.writable(key, old)
 	wasStream := r.value.isStream()
@@ -99,8 +99,8 @@ func (k *keyspace) set(key []byte, old *record, v value, expires int64) {
 	}
 }
 
-// overwrite puts b at an offset of a string, and returns the length of that. It reports false if the
-// string would be longer than limit, or needs more zeros than are left.
+// overwrite writes b at an offset of a string, and returns the string's new length. It reports false if the string
+// would be longer than limit, or needs more padding than the command has left.
 func (k *keyspace) overwrite(key []byte, old *record, offset int64, b []byte, limit int) (size int, ok bool) {
 	before := old.size()
 	padding := max(offset-int64(before), 0)
@@ -142,7 +142,7 @@ func (k *keyspace) noteRemoval(c change) {
 
 // cameAndWent reports whether a key that is absent may have been written after a stamp.
 func (k *keyspace) cameAndWent(key []byte, since uint64) bool {
-	expired := k.records.get(key) // a read leaves it
+	expired := k.records.get(key) // a read does not remove an expired record
 	return max(k.removals.newest(k.db, key), expired.lastWrite(), k.swapped[k.db]) > since || (k.dry && k.removedInDryRun(key, since))
 }
 
@@ -166,7 +166,7 @@ func (k *keyspace) savepoint() savepoint {
 	return savepoint{len(k.changes), k.edits.Mark(), k.events.uncommitted()}
 }
 
-// undo takes back all changes since a savepoint.
+// undo reverts all changes since a savepoint.
 func (k *keyspace) undo(to savepoint) {
 	defer k.use(k.db)
 	k.edits.Rollback(to.edits)
@@ -192,9 +192,9 @@ func (k *keyspace) undo(to savepoint) {
 	k.changes = slices.Delete(k.changes, to.changes, len(k.changes))
 }
 
-// forgetIntermediate drops those of the changes from n on that only lead back to another value of the same entry.
-// It is for a transaction that is the whole entry, which is only ever undone to its beginning. Otherwise a long
-// one would keep every version of its collections.
+// forgetIntermediate drops the changes from index n on that only restore an earlier value written by the same entry. It
+// is for a transaction that is the whole entry, which is only ever undone to its beginning. Otherwise a long
+// transaction would keep every version of its collections.
 func (k *keyspace) forgetIntermediate(n int) {
 	kept := slices.DeleteFunc(k.changes[n:], func(c change) bool {
 		return !c.removed && c.table == nil && c.was.version == k.stamp && !k.trimmed[c.was.value.body]
@@ -202,7 +202,7 @@ func (k *keyspace) forgetIntermediate(n int) {
 	k.changes = k.changes[:n+len(kept)]
 }
 
-// commit makes the changes of the command at hand final.
+// commit makes the changes of the current command final.
 func (k *keyspace) commit() {
 	k.undoable, k.trimmed = false, nil
 	k.use(0)
@@ -218,8 +218,9 @@ func (k *keyspace) commit() {
 	k.changes = recycle(k.changes, keptOps)[:0]
 }
 
-// Observe has f called whenever a collection is stored at a key, or a stream is removed or replaced, even if that is
-// undone later. It gets the [QualifiedKey], is called in the middle of a command, and must not use the store.
+// Observe registers f to be called whenever a collection is stored at a key, or a stream is removed or replaced, even
+// if that is undone later. It gets the [QualifiedKey], is called in the middle of a command, and must not use the
+// store.
 func (s *Store) Observe(f func(key string)) { s.observer = f }
 
 // Peek reports whether a [QualifiedKey] is present, and returns its collection: nil for a string.

@@ -8,15 +8,14 @@ import (
 	"github.com/understudy-kv/understudy/raft/field"
 )
 
-// The level of a store says which operations it runs and how its snapshots are written. It is part of
-// the state, and rises by a command in the log ([RaiseCommand]), so replicas agree on what an entry
-// means even if their programs are of different releases. An operation that is new, or answers
-// otherwise than before, is a new kind of a new level.
+// A store's feature level determines which operations it runs and how its snapshots are written. The level is part of
+// the state, and is raised by a command in the log ([RaiseCommand]), so replicas agree on what an entry means even if
+// they run different releases. A new operation, or one whose result changes, must be a new kind at a new level.
 const (
-	// FirstLevel is that of an empty store.
+	// FirstLevel is the level of an empty store.
 	FirstLevel = 1
-	// TypesLevel has collections, expiry and transactions. Level 2 has the operations of level 1: it is the
-	// first that programs without levels refuse.
+	// TypesLevel has collections, expiry and transactions. Level 2 has the operations of level 1: it is the first level
+	// that releases without feature levels refuse.
 	TypesLevel = 3
 	// LargeLevel has large commands. Its hash and its random choices do not depend on the bytes of replies.
 	LargeLevel = 4
@@ -30,7 +29,7 @@ const (
 	MigrationLevel = 8
 	// CorrectionLevel corrects results of scripts and rounds. Entries of lower levels replay with their old results.
 	CorrectionLevel = 9
-	// Level is the highest that this program knows.
+	// Level is the highest level that this release supports.
 	Level = CorrectionLevel
 )
 
@@ -54,12 +53,11 @@ func (s *Store) Level() uint64 { return s.level }
 // raiseField holds the level in an encoded command without operations.
 const raiseField = 3
 
-// RaiseCommand returns the encoded command after which a store has at least the given level. The
-// cluster sends it when the programs of all nodes know that level. It is no operation, because clients
-// cannot tell when that is.
+// RaiseCommand returns the encoded command after which a store has at least the given level. The cluster sends it when
+// all nodes support that level. It is not an operation, because clients cannot know when that is the case.
 func RaiseCommand(level uint64) []byte { return field.AppendNumber(nil, raiseField, level) }
 
-// raise follows command if that is a [RaiseCommand]. It reports false for a level that is not known.
+// raise applies command if it is a [RaiseCommand]. It reports false for an unknown level.
 func (s *Store) raise(command []byte) bool {
 	r := field.NewReader(command)
 	if r.Next() && r.Number == raiseField {
@@ -126,8 +124,8 @@ func (c *Command) hasLongScript() bool {
 	return slices.ContainsFunc(c.Scripts, isLong)
 }
 
-// Premature reports whether an encoded command needs a level that the store has yet to reach. A leader keeps
-// it out of the log: it would be answered [Invalid], and another copy of it could still run later.
+// Premature reports whether an encoded command needs a level that the store has yet to reach. A leader keeps it out of
+// the log: it would be rejected as [Invalid], and another copy of it could still run later.
 func (s *Store) Premature(command []byte) bool {
 	if s.level == Level {
 		return false

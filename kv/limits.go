@@ -8,39 +8,36 @@ import (
 	"github.com/understudy-kv/understudy/kv/redis"
 )
 
-// What one request may ask for, unless it is [Command.Large]. A request beyond a limit is [Invalid], except where
-// a limit names an outcome. Every replica of a store must use the same numbers, so
-// they are constants: changing one is a change of format.
+// The limits of one request, unless it is [Command.Large]. A request that exceeds a limit is [Invalid], unless the
+// limit names another outcome. Every replica of a store must use the same numbers, so they are constants. Changing one
+// changes the format.
 const (
-	// MaxKeyBytes is the longest key. The empty key is a key.
+	// MaxKeyBytes is the longest key. The empty key is valid.
 	MaxKeyBytes = 16 << 10
-	// MaxValueBytes is the longest value of one command, and of one reply. A Put beyond
-	// it is Invalid; an Append or Overwrite whose outcome would be beyond it is
-	// [TooLarge], unless it may make the value Long.
+	// MaxValueBytes is the longest value in a command or a reply. A Put of a longer value is Invalid. An Append or
+	// Overwrite that would produce a longer value is [TooLarge], unless it sets Long.
 	MaxValueBytes = 8 << 20
-	// MaxLongBytes is the longest value that Append and Overwrite can make where they
-	// may make it Long. Beyond it they are TooLarge.
+	// MaxLongBytes is the longest value that Append and Overwrite can produce with Long. Beyond it they are TooLarge.
 	MaxLongBytes = 512 << 20
-	// MaxPaddingBytes is how many zeros all Overwrites of one command may put behind the
-	// ends of values: no command costs much more than the longest Put. What does not fit
-	// is TooLarge.
+	// MaxPaddingBytes limits the zero padding that all Overwrites of one command may add, so that no command costs much
+	// more than the longest Put. An Overwrite that exceeds it is TooLarge.
 	MaxPaddingBytes = 8 << 20
 	// MaxPatternBytes is the longest Match of a Scan.
 	MaxPatternBytes = 1 << 10
-	// MaxOps is how many operations one command holds.
+	// MaxOps is the maximum number of operations in one command.
 	MaxOps = 4096
-	// MaxArgs is how many arguments all Dos of one command have together. Each is as long as a value at most.
+	// MaxArgs is the maximum total number of arguments in the Dos of one command. Each has the length limit of a value.
 	MaxArgs = 1 << 20
 	// MaxCommandBytes is the longest encoded command.
 	MaxCommandBytes = 18 << 20
 	// MaxReplyBytes is the longest encoded reply. An operation whose result no longer
 	// fits is TooLarge and has no effect.
 	MaxReplyBytes = 18 << 20
-	// MaxScanKeys is how many keys one Scan returns, whatever its Limit.
+	// MaxScanKeys is the maximum number of keys that one Scan returns, whatever its Limit.
 	MaxScanKeys = 4096
 	// MaxScanBytes ends a Scan once its keys and values have this many bytes.
 	MaxScanBytes = 1 << 20
-	// MaxScanWork ends a Scan that finds little: it counts steps, a few for each byte compared.
+	// MaxScanWork ends a Scan that finds few matches. It is measured in steps, a few for each byte compared.
 	MaxScanWork = 4 << 20
 )
 
@@ -53,7 +50,7 @@ const (
 	MaxLargeReplyBytes   = 512 << 20
 )
 
-// limits are one of the two sets.
+// limits holds either the usual or the large limits.
 type limits struct{ valueBytes, paddingBytes, ops, args, commandBytes, replyBytes, steps int }
 
 var (
@@ -77,58 +74,57 @@ const (
 	partsReplyBytes = 1 << 20
 )
 
-// What a store remembers of its clients.
+// The limits of client sessions.
 const (
-	// SessionTTL is how long a session lives after its last command, in stamps
-	// (nanoseconds), unless the store was made by [NewWithTTL]: ten minutes.
+	// SessionTTL is how long a session lives after its last command, in stamps (nanoseconds), unless the store was
+	// created by [NewWithTTL]: ten minutes.
 	SessionTTL uint64 = 600e9
 	// MaxSessionWindow is how far a serial may be above what is acknowledged.
 	// Beyond it: [WindowFull].
 	MaxSessionWindow = 1024
-	// MaxSessions is how many sessions one store knows. Beyond it: [Crowded].
+	// MaxSessions is the maximum number of sessions in one store. Beyond it: [Crowded].
 	MaxSessions = 1 << 17
-	// MaxRememberedReply is the longest reply a session is sure to remember; of a longer one it
-	// may remember only that there was one: [Forgotten]. From [TypesLevel] on, longer ones are
-	// remembered while all take half of MaxRememberedBytes at most, and a command with a Do is
-	// TooLarge rather than Forgotten.
+	// MaxRememberedReply is the longest reply that a session is sure to remember. For a longer reply it may remember
+	// only that the command ran: [Forgotten]. From [TypesLevel] on, longer replies are remembered as long as all
+	// replies take at most half of MaxRememberedBytes, and a command with a Do is TooLarge rather than Forgotten.
 	MaxRememberedReply = 64 << 10
-	// MaxRememberedBytes is how many bytes of replies one store remembers. Replies
-	// that find it full are Forgotten at once.
+	// MaxRememberedBytes is how many bytes of replies one store remembers. Replies that do not fit are Forgotten
+	// immediately.
 	MaxRememberedBytes = 256 << 20
-	// maxLongRemembered is up to how many bytes long replies and pieces are kept from [LargeLevel] on. Short
-	// replies have half of MaxRememberedBytes on top of that.
+	// maxLongRemembered is the memory limit for long replies and pieces from [LargeLevel] on. Short replies have half
+	// of MaxRememberedBytes on top of that.
 	maxLongRemembered = 1 << 30
 )
 
 // maxSerial leaves room to add to a serial.
 const maxSerial = 1 << 62
 
-// The longest encodings of everything in a message but keys and values.
+// The longest encodings of everything in a message except keys and values.
 const (
 	maxSessionBytes = 2 + 2*9 + 2*11
 	maxOpBytes      = 128
 	maxResultBytes  = 64
 	maxArgBytes     = 6
-	maxErrorBytes   = 256 // of a Do that has found no room for its reply
-	maxEntryBytes   = 4   // of one key or value in a list
+	maxErrorBytes   = 256 // the error of a Do whose reply does not fit
+	maxEntryBytes   = 4   // the overhead of one key or value in a list
 )
 
-// The compiler checks the arithmetic: a difference below zero does not compile.
+// The compiler checks the arithmetic: a negative difference does not compile.
 const (
 	// The largest single operation, a compare-and-set of two longest values, fits.
 	_ uint = MaxCommandBytes - maxSessionBytes - maxOpBytes - MaxKeyBytes - 2*MaxValueBytes
-	// MaxOps results fit whatever they are, beside one longest value.
+	// MaxOps results of any kind fit together with one value of the maximum length.
 	_ uint = MaxReplyBytes - MaxOps*maxResultBytes - MaxValueBytes
 	_ uint = MaxLargeReplyBytes - MaxLargeOps*(maxResultBytes+maxErrorBytes) - MaxLargeValueBytes
-	// A Scan stops after the entry that crosses MaxScanBytes, and then tells the next key.
+	// A Scan stops after the entry that crosses MaxScanBytes, and then returns the next key.
 	_ uint = MaxReplyBytes - maxResultBytes - 2*maxEntryBytes*MaxScanKeys -
 		MaxScanBytes - MaxKeyBytes - MaxValueBytes - MaxKeyBytes
 	// A full window of short replies is remembered in full many times over.
 	_ uint = MaxRememberedBytes - 64*MaxRememberedReply
 )
 
-// Validate returns nil if a store will run c, given its session, and otherwise an
-// error that says what to change. A store answers what fails here with [Invalid].
+// Validate returns nil if a store will run c, given its session, and otherwise an error that says what to change. A
+// store rejects a command that fails this check as [Invalid].
 func (c Command) Validate() error { return c.validate(nil) }
 
 func (c *Command) validate(p pacer) error {

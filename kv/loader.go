@@ -12,28 +12,26 @@ import (
 	"github.com/understudy-kv/understudy/raft/field"
 )
 
-// A Loader makes a store of the bytes of a [Snapshot]. It takes them in pieces, cut
-// anywhere, and keeps nothing of the pieces: each key and each value gets memory of
-// its own, since otherwise a whole piece would stay in memory for the sake of the last
-// value in it. Memory is set aside as bytes arrive, whatever the lengths and counts in
-// them promise.
+// A Loader builds a store from the bytes of a [Snapshot]. It accepts them in pieces, split at any position, and does
+// not retain the pieces. Each key and value is copied, since otherwise one value would keep a whole piece in memory.
+// Memory is allocated as bytes arrive, regardless of the lengths and counts that they declare.
 type Loader struct {
 	store *Store
-	fill  filler // of its records
+	fill  filler // adds the records to the store
 	step  loadStep
 	rest  []byte // the beginning of an item whose end has not arrived
-	sum   uint32 // of all items so far
-	err   error  // the first failure; no other follows
+	sum   uint32 // the checksum of all items so far
+	err   error  // the first failure, which is final
 
-	sessions, replies, records uint64 // of which so many have not arrived
+	sessions, replies, records uint64 // how many of each are still to arrive
 	session                    *session
-	serial                     uint64  // of the last reply of session
+	serial                     uint64  // the serial of session's last reply
 	record                     *record // the last one; nil before the first
 	missing                    int     // bytes or elements of its value that have not arrived
 	inCollection               bool    // the value is a collection
 	elements                   collection.Loader
 
-	inSections bool   // their end has not arrived
+	inSections bool   // the end of the sections has not arrived
 	section    uint64 // the tag of the last item
 }
 
@@ -44,28 +42,25 @@ const (
 	loadHeader loadStep = iota
 	loadSession
 	loadReply
-	loadRecord // up to its value
-	loadValue  // as much of it as there is
+	loadRecord // a record up to its value
+	loadValue  // as much of a value as has arrived
 	loadElement
-	loadSection // one item; that of a database up to its records
+	loadSection // one item; for a database, the part before its records
 	loadSum
 	loadNothing
 )
 
-// NewLoader returns a loader that has not seen the first byte. Its store will be as
-// [New] makes them.
+// NewLoader returns an empty loader. Its store will be configured like one from [New].
 func NewLoader() *Loader { return New().Loader() }
 
-// Loader returns a loader that has not seen the first byte. Sessions will live as long in
-// its store as they do in s, and it takes nothing else of s.
+// Loader returns an empty loader. Its store will have the same session TTL as s, but shares nothing else with s.
 func (s *Store) Loader() *Loader {
 	store := NewWithTTL(s.sessions.ttl)
 	return &Loader{store: store, fill: filler{table: store.records}}
 }
 
-// Add takes the next piece. It fails, with an error that wraps [ErrState], once it is
-// clear that the pieces are no state, and from then on. Some damage is found only with
-// the last piece. Nothing of piece is kept.
+// Add consumes the next piece, and does not retain it. Once the pieces are known to be invalid, this call and all later
+// ones return an error that wraps [ErrState]. Some corruption is detected only with the last piece.
 func (l *Loader) Add(piece []byte) error {
 	for len(piece) > 0 && l.err == nil {
 		if len(l.rest) > 0 {
@@ -79,9 +74,8 @@ func (l *Loader) Add(piece []byte) error {
 	return l.err
 }
 
-// Store returns the loaded store if all of a state has arrived undamaged and nothing
-// else, and otherwise an error that wraps [ErrState]. The store is the caller's; the
-// loader has done its work.
+// Store returns the loaded store if exactly one complete, intact state has arrived, and otherwise an error that wraps
+// [ErrState]. The caller owns the store, and the loader must not be used again.
 func (l *Loader) Store() (*Store, error) {
 	if l.err == nil && l.step != loadNothing {
 		l.fail("it is truncated")
@@ -89,8 +83,8 @@ func (l *Loader) Store() (*Store, error) {
 	return l.store, l.err
 }
 
-// complete adds to the item that is in rest what it needs of piece, or a part of
-// that, and returns the others.
+// complete extends the partial item in rest with bytes from piece, and returns the unused bytes. The item may still be
+// incomplete afterwards.
 func (l *Loader) complete(piece []byte) []byte {
 	const enough = 1 << 10 // for most items, and for a value to begin
 	before := len(l.rest)
@@ -104,9 +98,8 @@ func (l *Loader) complete(piece []byte) []byte {
 	return piece[taken-before:]
 }
 
-// take takes the items that are whole in b, and returns how many bytes they have.
-// Unless it fails, what it leaves is the beginning of one item: of a session without
-// its replies, a reply, a record without its value, or an element.
+// take consumes the complete items in b, and returns their total length. Unless it fails, the remainder is the
+// beginning of one item: a session without its replies, a reply, a record without its value, or an element.
 func (l *Loader) take(b []byte) (taken int) {
 	for l.step < loadSum {
 		n := l.item(b[taken:])
@@ -145,8 +138,8 @@ func (l *Loader) next() loadStep {
 	return loadSum
 }
 
-// item takes the item at the beginning of b and returns its length. It returns zero,
-// and has no effect, if the item is not whole; and if it fails.
+// item consumes the item at the beginning of b and returns its length. If the item is incomplete, it returns zero and
+// has no effect. It also returns zero if it fails.
 func (l *Loader) item(b []byte) int {
 	r := stateReader{rest: b}
 	switch l.step {
@@ -303,9 +296,8 @@ func (l *Loader) endCollection() {
 	l.inCollection = false
 }
 
-// A count in a header is believed when so many records have come; then room is made for
-// all at once, but for no more than maxPresized, which is 18 MiB: a map that grows by and
-// by makes loading take half as long again.
+// The record count in a header is trusted once provenRecords records have arrived. The index is then sized for all
+// records at once, up to maxPresized, which takes 18 MiB. Growing the map gradually makes loading 50% slower.
 const (
 	provenRecords = 1 << 14
 	maxPresized   = 1 << 20
@@ -345,18 +337,18 @@ func (l *Loader) fail(format string, args ...any) {
 	}
 }
 
-// A stateReader takes the fields of one item of an encoded state. When the item is
-// found to be short or wrong that sticks, and everything it returns is zero.
+// A stateReader reads the fields of one item of an encoded state. Once the item is found to be incomplete or invalid,
+// all further reads return zero.
 type stateReader struct {
 	rest  []byte
-	short bool // the item goes on behind what there is
+	short bool // the item continues beyond the input
 	wrong bool // a number or a length is beyond its limit
 }
 
-// whole reports whether all fields taken so far were there.
+// whole reports whether all fields read so far were present and valid.
 func (r *stateReader) whole() bool { return !r.short && !r.wrong }
 
-// bytes takes n bytes. They alias the input.
+// bytes reads n bytes. They alias the input.
 func (r *stateReader) bytes(n int) []byte {
 	if !r.whole() || len(r.rest) < n {
 		r.short = true
@@ -381,7 +373,7 @@ func (r *stateReader) fixed64() uint64 {
 	return 0
 }
 
-// uvarint takes a number of up to limit, in its shortest form.
+// uvarint reads a number that is at most limit and is encoded in its shortest form.
 func (r *stateReader) uvarint(limit uint64) uint64 {
 	if !r.whole() {
 		return 0
@@ -399,7 +391,7 @@ func (r *stateReader) uvarint(limit uint64) uint64 {
 	return v
 }
 
-// sized takes a length of up to limit and so many bytes. They alias the input.
+// sized reads a length of at most limit, and then that many bytes. They alias the input.
 func (r *stateReader) sized(limit uint64) []byte {
 	n := r.uvarint(limit)
 	return r.bytes(int(n))

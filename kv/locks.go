@@ -3,8 +3,8 @@ package kv
 import "encoding/binary"
 
 // locks are the keys that a round has read or written. Until the round is released, nothing else reads them, changes
-// them or lets them expire. A lock covers its key in all databases. Keys are told apart by a hash, so a collision only
-// makes a command wait without need.
+// them or lets them expire. A lock covers its key in all databases. Keys are identified by a hash, so a collision only
+// makes a command wait unnecessarily.
 type locks struct {
 	all    bool
 	hashes map[uint64]struct{}
@@ -121,7 +121,7 @@ func (s *Store) expireAsLocking(ops []Op, h StepHeader) {
 	}
 }
 
-// locksStopExpiry reports whether an expired key that is locked keeps entries from removing the keys behind it.
+// locksStopExpiry reports whether an expired key that is locked keeps entries from removing keys that expire later.
 func (s *Store) locksStopExpiry() bool { return s.locks.all || s.level < CorrectionLevel }
 
 // suspendDeadline lets expiry pass a locked key, without looking at it again in every entry.

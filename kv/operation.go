@@ -8,7 +8,7 @@ import (
 	"github.com/understudy-kv/understudy/kv/redis"
 )
 
-// run runs a command whose results may hold so many bytes. It uses the memory of its results again.
+// run runs a command whose results may take up to room bytes. The next command reuses the memory of the results.
 func (s *Store) run(c *Command, room int) Reply {
 	s.results = s.results[:0]
 	if s.meetsLock(c) {
@@ -76,8 +76,8 @@ func (s *Store) setBudget(c *Command, steps, room int) (scripted bool) {
 	return scripted
 }
 
-// runParts runs the parts of a command until one meets a limit. OnlyRanges counts as that, because its caller
-// goes on by the version, which a later part would not change.
+// runParts runs the parts of a command until one meets a limit. OnlyRanges counts as a limit, because its caller
+// continues with range reads that rely on the version, which a later part would not change.
 func (s *Store) runParts(c *Command) {
 	metLimit := func(r Result) bool { return r.Code == TooLarge || r.Code == OnlyRanges }
 	for _, n := range c.Parts {
@@ -156,8 +156,8 @@ func has(ops []Op, kind Kind) bool {
 	return false
 }
 
-// aborts reports whether an operation ends its transaction. Errors that Redis has as well do not. Others do,
-// since what follows may delete what the client has not been shown.
+// aborts reports whether an operation ends its transaction. Errors that Redis also has do not end it. Other errors do,
+// since later operations may delete data that the client has not received.
 func aborts(o *Op, code Code) bool {
 	switch code {
 	case Mismatch:
@@ -254,7 +254,7 @@ func (s *Store) evaluate(command *redis.Command, o *Op) Result {
 	steps := s.env.Steps
 	outcome, bug := command.Run(&s.env, o.Args, &s.replies)
 	if outcome >= redis.Failed {
-		s.pace(0) // Run takes the cancellation of a job for a bug, and this resumes it
+		s.pace(0) // Run mistakes a job's cancellation for a bug; this resumes the cancellation
 		s.undo(before)
 	} else if before.edits > 0 {
 		s.edits.Merge(before.edits)
@@ -267,12 +267,12 @@ func (s *Store) evaluate(command *redis.Command, o *Op) Result {
 		result.Keys = s.env.Resolved
 	}
 	if len(s.replies.Buf) > chunkBytes {
-		s.replies.Buf = nil // the results keep it; to grow it would copy them in vain
+		s.replies.Buf = nil // the results refer to the buffer; growing it would copy them needlessly
 	}
 	return result
 }
 
-// read runs o on the record at its key, which is nil where the key is absent.
+// read runs o on the record at its key, which is nil if the key is absent.
 func (s *Store) read(o *Op, r *record) Result {
 	switch {
 	case o.Kind == Require && (s.versionOf(r) != o.Version || (r == nil && o.Since != 0 && s.cameAndWent(o.Key, o.Since))):
@@ -294,10 +294,10 @@ func (s *Store) read(o *Op, r *record) Result {
 	case Exists, Require:
 		return Result{Code: OK, Number: 1, Version: s.versionOf(r), Type: r.value.kind()}
 	}
-	panic("kv: a read of kind " + o.Kind.String()) // Validate knows them all
+	panic("kv: a read of kind " + o.Kind.String()) // Validate rejects other kinds
 }
 
-// readValue returns the value of r, if it can be told at all and still fits.
+// readValue returns the value of r if it is within the value limit and still fits in the reply.
 func (s *Store) readValue(r *record) Result {
 	size := r.value.len()
 	switch {
@@ -324,8 +324,7 @@ func (s *Store) readRange(r *record, o *Op) Result {
 	return result
 }
 
-// position returns where at is in a value of size bytes, counted from its end if it is
-// below zero.
+// position converts at to an offset in a value of size bytes. A negative position counts from the end.
 func position(at, size int64) int64 {
 	if at < 0 {
 		return max(size+at, 0)
@@ -336,7 +335,7 @@ func position(at, size int64) int64 {
 // write runs o if its condition holds and its result fits. The record at its key is
 // old, or nil.
 func (s *Store) write(o *Op, old *record) Result {
-	was := Result{Version: s.versionOf(old)} // what there is to say if nothing happens
+	was := Result{Version: s.versionOf(old)} // the result if nothing changes
 	if old != nil && o.ReturnOld {
 		was = s.readValue(old)
 		if was.Code != OK {
@@ -360,7 +359,7 @@ func (s *Store) write(o *Op, old *record) Result {
 	case Overwrite:
 		result = s.writeAt(o, old, o.Offset)
 	default:
-		panic("kv: a write of kind " + o.Kind.String()) // Validate knows them all
+		panic("kv: a write of kind " + o.Kind.String()) // Validate rejects other kinds
 	}
 	if result.Code != OK {
 		result.Version = was.Version
@@ -369,7 +368,7 @@ func (s *Store) write(o *Op, old *record) Result {
 	return result
 }
 
-// holds reports whether the condition of o does.
+// holds reports whether o's condition is met.
 func (s *Store) holds(o *Op, old *record) bool {
 	switch o.If {
 	case IfAbsent:
@@ -441,7 +440,7 @@ func (o *Op) maxValueBytes() int {
 	return MaxValueBytes
 }
 
-// size returns how long the value at r is; nil stands for an absent key.
+// size returns the length of r's value. A nil record stands for an absent key.
 func (r *record) size() int {
 	if r == nil {
 		return 0
@@ -465,7 +464,7 @@ func (r *record) expiry() int64 {
 	return r.expires
 }
 
-// maxIntegerBytes is how long the longest integer is.
+// maxIntegerBytes is the length of the longest integer.
 const maxIntegerBytes = len("-9223372036854775808")
 
 func formatInteger(n int64) []byte { return strconv.AppendInt(nil, n, 10) }

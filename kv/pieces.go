@@ -5,8 +5,8 @@ package kv
 //  1. Serials 1 to n each carry a [Piece] of the encoded command. They may arrive in any order.
 //  2. Serial n+1 is a [Join] that acknowledges them. The store runs the whole command in that one entry.
 //
-// The session holds each piece in the place of its reply. So pieces are in snapshots, survive a change of leader,
-// and are freed when the client acknowledges them or the session expires.
+// The session holds each piece in place of its reply. So pieces are in snapshots, survive a change of leader, and are
+// freed when the client acknowledges them or the session expires.
 //
 // A piece needs the level of the whole command. Otherwise a store below that level would accept the pieces and
 // reject the Join as invalid, where the client should wait.
@@ -60,7 +60,8 @@ func (ss *sessions) piecesOf(c Session) (pieces [][]byte) {
 	return pieces
 }
 
-// join makes the pieces the command at hand, in the session of the Join. It reports whether that is valid.
+// join decodes the pieces into the current command, in the session of the Join. It reports whether that command is
+// valid.
 func (s *Store) join(pieces [][]byte) bool {
 	size := 0
 	for _, piece := range pieces {

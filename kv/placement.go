@@ -5,14 +5,14 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// A placement says which keys belong to a store. Scripts need it, because only the store sees their undeclared keys.
-// A store that was never told its placement takes every key for its own.
+// A placement says which keys belong to a store. Scripts need it, because only the store sees their undeclared keys. A
+// store without a placement treats every key as its own.
 type placement struct{ partition, partitions int }
 
 // placementField holds a placement in a [RaiseCommand].
 const placementField = 9
 
-// RaisePartition is [RaiseCommand] for one of so many partitions. From [ApplicationLevel] on, the store records which
+// RaisePartition is [RaiseCommand] for one partition of a cluster. From [ApplicationLevel] on, the store records which
 // partition it is.
 func RaisePartition(level uint64, partition, partitions int) []byte {
 	if level < ApplicationLevel {

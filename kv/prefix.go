@@ -22,9 +22,9 @@ const (
 
 func (p prefix) stem() int { return int(p >> tailBits) }
 
-// stems holds the stems of one table. A stem is a prefix that turned out to be too common to tell keys apart. Keys that
-// are added later get a longer prefix, and earlier keys keep theirs, so stems are never removed. They affect only speed,
-// and may differ between replicas.
+// stems holds the stems of one table. A stem is a prefix that turned out to be too common to distinguish keys. Keys
+// that are added later get a longer prefix, and earlier keys keep theirs, so stems are never removed. They affect only
+// speed, and may differ between replicas.
 type stems struct {
 	numbers  map[prefix]uint16
 	prefixes []prefix // stem n is prefixes[n-1], whose own stem has a lower number

@@ -17,16 +17,16 @@ type Program struct {
 	lastTime     int64 // scriptState.lastTime when the round began
 	scans        programScans
 
-	ops int // of the call at hand
+	ops int // the number of operations in the current call
 
-	// Of the part at hand.
-	partition int    // of its first operation, or -1
+	// The state of the current part.
+	partition int    // the partition of its first operation, or -1
 	spans     bool   // it has used several partitions
-	writes    int    // that have succeeded
+	writes    int    // the number of writes that have succeeded
 	undone    bool   // its changes must not take effect
 	torn      Result // has a code if one command has failed after it had written something
 
-	// Of the command at hand.
+	// The state of the current command.
 	need    Need
 	forced  bool // see [Op.Forced]
 	whole   bool // its script declares flags, so a full partition refuses all its writes
@@ -66,8 +66,8 @@ func Guess(o *Op) Result {
 // guessedReply is a valid reply that no command gives.
 var guessedReply = []byte("+guess\r\n")
 
-// NewProgram returns a program for a cluster with so many partitions. It reports its work to pace, which may suspend it
-// or panic. After a panic the program must not be used again.
+// NewProgram returns a program for a cluster with the given number of partitions. It reports its work to pace, which
+// may suspend it or panic. After a panic the program must not be used again.
 func NewProgram(partitions int, participants Participants, pace func(steps int)) *Program {
 	p := &Program{store: newScratch(0), participants: participants, partitions: partitions}
 	p.store.program, p.store.pacer = p, pace
@@ -137,7 +137,7 @@ func (p *Program) RunPart(ops []Op) PartOutcome {
 	}
 }
 
-// fail undoes the part at hand, and gives its operations the code of the cause.
+// fail undoes the current part, and gives its operations the code of the cause.
 func (p *Program) fail(ops []Op, results []Result, cause Result) {
 	for i := range results {
 		results[i] = Result{Code: cause.Code, Number: cause.Number}
@@ -148,8 +148,8 @@ func (p *Program) fail(ops []Op, results []Result, cause Result) {
 	}
 }
 
-// EndCall returns the encoded reply to the call at hand, if that is wanted. Only the results of the first ops
-// operations count. The others are [TooLarge], so that their callers send them again.
+// EndCall returns the encoded reply to the current call, if wanted is set. Only the results of the first ops operations
+// count. The others are [TooLarge], so that their callers send them again.
 func (p *Program) EndCall(ops int, wanted bool) (reply []byte) {
 	s := p.store
 	if s.running.active {
@@ -171,7 +171,7 @@ func (p *Program) Bug() error { return p.store.Bug() }
 
 func (p *Program) partitionOf(key []byte) int { return ring.Partition(ring.Slot(key), p.partitions) }
 
-// run takes the place of [Store.runOne] for everything but scripts.
+// run replaces [Store.runOne] for everything but scripts.
 func (p *Program) run(o *Op) Result {
 	switch o.Kind {
 	case Begin:
@@ -210,7 +210,7 @@ func (p *Program) send(partition int, o *Op, need Need) Result {
 	if o.Kind == Do && bytes.Equal(result.Value, guessedReply) {
 		p.guessed = true
 	}
-	if result.Code == DiskFull { // as a store has it before the reply is decoded
+	if result.Code == DiskFull { // restore the form that a store produces before the reply is decoded
 		result.Code, result.Number = OutOfMemory, onDisk
 	}
 	if (result.Code == OK || result.Code == Absent) && isWrite(o.Kind, o.Args) {

@@ -31,14 +31,14 @@ type scanPosition struct {
 	key       string
 }
 
-// A readAhead holds the keys behind the last page of a scan. A script that continues its scan gets them without asking
+// A readAhead holds the keys after the last page of a scan. A script that continues its scan gets them without asking
 // the partition, which may be on another node.
 type readAhead struct {
-	scan  Op // that has returned them; without its key and limit
+	scan  Op // the scan that returned the keys, without its key and limit
 	at    scanPosition
 	keys  [][]byte // from that position on
 	next  []byte   // where the partition continues after them, or nil
-	limit int      // of that scan, or zero if there is nothing to continue
+	limit int      // the limit of that scan, or zero if there is nothing to continue
 }
 
 // noteWrite discards keys that a write may have made wrong.
@@ -138,7 +138,7 @@ func (p *Program) locateCursor(c cursorIn) scanPosition {
 	return scanPosition{partition, key}
 }
 
-// readKeys returns up to limit keys of one partition, and the position behind them. While a script keeps continuing a
+// readKeys returns up to limit keys of one partition, and the position after them. While a script keeps continuing a
 // scan, each request to the partition is for twice as many keys.
 func (p *Program) readKeys(scan *Op, at scanPosition, limit int) (keys [][]byte, next scanPosition) {
 	a := &p.scans.ahead

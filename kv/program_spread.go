@@ -22,7 +22,7 @@ type spreadCommand struct {
 	stop          Result // has a code if an operation has met a limit, or was refused
 }
 
-// errStopped unwinds a command, which takes it for a bug.
+// errStopped unwinds a command, which treats it as a bug.
 var errStopped = errors.New("an operation of another partition was not run")
 
 // spread runs a Do whose keys lie in several partitions.
@@ -110,7 +110,7 @@ func (c *spreadCommand) writeBack() Result {
 	return Result{Code: OK}
 }
 
-// send runs an operation, and ends the command if a limit or a full partition has kept that from running.
+// send runs an operation, and ends the command if a limit or a full partition has kept the operation from running.
 func (c *spreadCommand) send(o *Op, need Need) Result {
 	result := c.program.send(c.program.partitionOf(o.Key), o, need)
 	if code := result.Code; code == TooLarge || code == OutOfMemory || code == Internal {

@@ -10,12 +10,12 @@ import (
 // command. Refusing the whole command would also refuse the deletions in its batch, and would say nothing about an
 // earlier copy of the command in the log.
 
-// onDisk is the Offset of an operation that was withheld because a disk is full, and the Number of its result.
-// That result travels as [OutOfMemory], which earlier clients know to be a refusal, and is decoded as [DiskFull].
+// onDisk is the Offset of an operation that was withheld because a disk is full, and the Number of its result. That
+// result travels as [OutOfMemory], which earlier clients know to be a refusal, and is decoded as [DiskFull].
 const onDisk = 1
 
-// WithoutGrowth returns an encoded command in which each operation that may need more memory is replaced by a
-// few bytes that are answered [OutOfMemory]. A leader proposes that while memory is full.
+// WithoutGrowth returns an encoded command in which each operation that may need more memory is replaced by a few bytes
+// that yield [OutOfMemory]. A leader proposes that while memory is full.
 func (s *Store) WithoutGrowth(command []byte) []byte {
 	c := &s.inspected
 	defer c.release()
@@ -47,8 +47,8 @@ func (s *Store) WithoutDiskGrowth(command []byte) (reduced []byte, onlyGrowth bo
 	return command, grows && !slices.ContainsFunc(c.Ops, mayFree)
 }
 
-// Refusing returns c with a marker in the place of each operation that may need more space. The markers are answered
-// with the code with which a [Piece] of c was refused.
+// Refusing returns c with a marker in place of each operation that may need more space. The markers are answered with
+// the code with which a [Piece] of c was refused.
 func (c Command) Refusing(why Code) Command {
 	c.Ops = slices.Clone(c.Ops)
 	refuseGrowth(c.Ops, why, false)
@@ -119,7 +119,7 @@ func (o *Op) grows() bool {
 		return false
 	case Do:
 		return redis.Lookup(o.Args).Is(redis.DenyOOM)
-	case Piece, Join: // a Join has been decided by its pieces
+	case Piece, Join: // a Join follows the decision that was made for its pieces
 		return o.Grows
 	case Eval:
 		return o.Refusal == 0
@@ -127,7 +127,7 @@ func (o *Op) grows() bool {
 	return o.IsWrite() && o.Kind != Delete && o.Kind != Clear && o.Kind != Swap
 }
 
-// markFor returns what takes the place of an operation that is refused with a code.
+// markFor returns the marker that replaces an operation which is refused with the given code.
 func markFor(why Code) Op {
 	if why == DiskFull {
 		return Op{Kind: withheld, Offset: onDisk}
@@ -143,7 +143,7 @@ func (s *Store) refusalOf(o *Op) Result {
 	return Result{Code: OutOfMemory}
 }
 
-// nameRefusal gives a result that was decoded the code for its cause.
+// nameRefusal sets the code of a decoded result to the actual cause of its refusal.
 func (r *Result) nameRefusal() {
 	if r.Code == OutOfMemory && r.Number == onDisk {
 		r.Code, r.Number = DiskFull, 0

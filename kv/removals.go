@@ -2,21 +2,21 @@ package kv
 
 import "encoding/binary"
 
-// removals tell whether a key that is absent has been there since some stamp, as WATCH needs: its client may
-// have read the key meanwhile. Keys share buckets by their hashes, and each bucket holds the newest version that
-// one of them had when it was removed. So the answer is wrong only where another key of the bucket was both
-// written and removed since, and then a transaction is repeated without need.
+// removals record whether an absent key has been present since a given stamp. WATCH needs this, because its client may
+// have read the key in the meantime. Keys are hashed into buckets, and each bucket holds the newest version that any of
+// its keys had when it was removed. So the answer is wrong only if another key in the bucket was both written and
+// removed since the stamp, and then a transaction is retried unnecessarily.
 type removals struct {
-	versions *[removalBuckets]uint64 // nil until there is one
+	versions *[removalBuckets]uint64 // nil until the first removal
 	used     int                     // buckets that hold a version
 }
 
 const removalBuckets = 1 << 12
 
-// note takes note of a record that is removed for good.
+// note records the permanent removal of a record.
 func (rs *removals) note(db uint8, r *record) { rs.raise(bucketOf(db, []byte(r.key)), r.version) }
 
-// noteAll does so for a whole table at a stamp, in bounded time.
+// noteAll records the removal of a whole table at a stamp, in bounded time.
 func (rs *removals) noteAll(db uint8, t *table, stamp uint64) {
 	if t.len() <= removalBuckets {
 		t.ascend("", func(r *record) bool {
@@ -51,7 +51,7 @@ func (rs *removals) newest(db uint8, key []byte) uint64 {
 // bucketOf gives a name a different bucket in each database.
 func bucketOf(db uint8, key []byte) int { return int((hashKey(key) + uint32(db)) % removalBuckets) }
 
-// appendTo writes the buckets that are in use, each behind its distance from the last, and then a zero.
+// appendTo writes the buckets that are in use, each preceded by its distance from the previous one, and then a zero.
 func (rs *removals) appendTo(b []byte) []byte {
 	for last, bucket := -1, 0; rs.versions != nil && bucket < removalBuckets; bucket++ {
 		if version := rs.versions[bucket]; version != 0 {
@@ -62,7 +62,7 @@ func (rs *removals) appendTo(b []byte) []byte {
 	return append(b, 0)
 }
 
-// removals is the inverse of [removals.appendTo], in a state of that stamp.
+// removals is the inverse of [removals.appendTo], for a state with the given stamp.
 func (r *stateReader) removals(stamp uint64) (rs removals) {
 	for bucket := -1; ; {
 		distance := r.uvarint(uint64(removalBuckets - 1 - bucket))

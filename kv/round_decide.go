@@ -4,7 +4,7 @@ import "slices"
 
 // decisions are what partition 0 knows about rounds.
 type decisions struct {
-	term      uint64   // in which the coordinator's node leads this partition
+	term      uint64   // the term in which the coordinator's node leads this partition
 	epoch     uint64   // the stamp of the last OpenEpoch
 	committed []StepID // by partition
 }
@@ -70,7 +70,7 @@ func (s *Store) admitAnswers(answers []Answer) (sessions []*session, objections 
 		switch session := sessions[i]; {
 		case verdicts[i] != Applied:
 			instead = Reply{Verdict: verdicts[i]}.AppendTo(nil)
-		case a.Session.Serial <= session.acked: // by a later call of this round
+		case a.Session.Serial <= session.acked: // acknowledged by a later call of this round
 			instead = Reply{Verdict: StaleSerial}.AppendTo(nil)
 		case session.replies[a.Session.Serial] != nil:
 			instead = session.replies[a.Session.Serial]

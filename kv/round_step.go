@@ -38,7 +38,8 @@ func (s *Store) step(c *Command) {
 	}
 	p.fence, p.pending = h.ID, nil
 	if settled && len(c.Ops) > 1 {
-		// The dry run could not tell its own changes from the real ones, since both would have this entry's stamp.
+		// The dry run could not distinguish its own changes from the real ones, since both would have this entry's
+		// stamp.
 		s.refuseAll(c, Aborted)
 		return
 	}
@@ -62,7 +63,7 @@ func (s *Store) Settle(committed StepID) {
 	}
 }
 
-// A seeder gives each operation of a step its random numbers. Reads and writes are counted apart, because the real
+// A seeder gives each operation of a step its random numbers. Reads and writes are counted separately, because the real
 // run leaves the reads out.
 type seeder struct{ seed, reads, writes uint64 }
 

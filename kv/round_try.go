@@ -6,7 +6,7 @@ type trial struct {
 	id      StepID
 	scratch *Store
 	seeds   seeder
-	tried   int64           // operations
+	tried   int64           // the number of operations tried
 	copied  map[string]bool // keys, in all databases
 	sources [Databases]trialSource
 	settled bool // the pending step of the real store has run
@@ -14,7 +14,7 @@ type trial struct {
 
 // A trialSource says where a database of a trial finds the keys that it has not copied.
 type trialSource struct {
-	db      uint8 // of the real store; another one after a Swap
+	db      uint8 // the database in the real store; a Swap changes it
 	cleared bool  // it has no such keys
 	copied  int   // how many of that database's records it has copied
 }
@@ -160,7 +160,7 @@ func (s *Store) survivesLocking(r *record, time int64) bool {
 	return r.lastPresent() == 0 || r.lastPresent() >= time || s.locks.holds([]byte(r.key))
 }
 
-// trySize counts the keys of the scratch store, and those of the real store that it has not copied.
+// trySize counts the keys of the scratch store, and the real store's keys that it has not copied.
 func (s *Store) trySize(db uint8) Result {
 	t := s.trial
 	result := t.scratch.size(db)
@@ -170,7 +170,7 @@ func (s *Store) trySize(db uint8) Result {
 	return result
 }
 
-// tryScan scans the keys of the scratch store, merged with those of the real store that it has not copied.
+// tryScan scans the keys of the scratch store, merged with the real store's keys that it has not copied.
 func (s *Store) tryScan(o *Op) Result {
 	t, source := s.trial, s.sourceTable(o.DB)
 	t.scratch.use(o.DB)

@@ -9,8 +9,8 @@ import (
 // scan runs a Scan.
 func (s *Store) scan(o *Op) Result { return s.scanRecords(o, &s.keyspace, s.records.ascend) }
 
-// scanRecords runs a Scan on the records that ascend visits, of which keys knows whether they have expired. A pattern that
-// begins with plain bytes looks only at the keys that begin with them.
+// scanRecords runs a Scan on the records that ascend visits, using keys to decide which have expired. A pattern that
+// begins with literal bytes looks only at the keys that begin with them.
 func (s *Store) scanRecords(o *Op, keys *keyspace, ascend func(from string, visit func(*record) bool)) Result {
 	w := scanner{
 		op:     o,
@@ -20,7 +20,7 @@ func (s *Store) scanRecords(o *Op, keys *keyspace, ascend func(from string, visi
 		result: Result{Code: OK},
 	}
 	if s.level < TypesLevel && !s.reading.active {
-		o.Type = "" // as in replicas whose programs do not know the field
+		o.Type = "" // as in replicas of releases that do not know the field
 	}
 	if o.Limit > 0 {
 		w.limit = min(w.limit, o.Limit)
@@ -36,7 +36,7 @@ func (s *Store) scanRecords(o *Op, keys *keyspace, ascend func(from string, visi
 	return w.result
 }
 
-// randomKey runs a RandomKey. Which key that is depends on how the table lies in memory.
+// randomKey runs a RandomKey. The chosen key depends on the table's memory layout.
 func (s *Store) randomKey() Result {
 	const tries = 100
 	for i := uint64(0); i < tries && s.records.len() > 0; i++ {
@@ -47,7 +47,7 @@ func (s *Store) randomKey() Result {
 	return Result{Code: Absent}
 }
 
-// A scanner is a Scan on its way.
+// A scanner is the state of a running Scan.
 type scanner struct {
 	op     *Op
 	keys   *keyspace
@@ -58,7 +58,7 @@ type scanner struct {
 	result Result
 }
 
-// visit looks at the next key and reports whether to go on.
+// visit looks at the next key and reports whether to continue.
 func (w *scanner) visit(r *record) bool {
 	key := r.key
 	if !strings.HasPrefix(key, w.prefix) || (len(w.op.End) > 0 && key >= string(w.op.End)) {
@@ -83,14 +83,14 @@ func (w *scanner) visit(r *record) bool {
 	return true
 }
 
-// isFull reports whether nothing more is to be looked at.
+// isFull reports whether the scan must stop before the next key.
 func (w *scanner) isFull() bool {
 	return len(w.result.Keys) == w.limit || w.work >= MaxScanWork || w.bytes >= MaxScanBytes ||
 		w.result.Code == OnlyRanges
 }
 
-// takeLong leaves a key whose value cannot be told to the next Scan, or tells the key
-// alone. It reports whether to go on.
+// takeLong handles a key whose value is too long to return. It leaves the key to the next Scan, or returns only the key
+// if it is the first. It reports whether to continue.
 func (w *scanner) takeLong(r *record) bool {
 	if len(w.result.Keys) > 0 {
 		w.result.Next = []byte(r.key)

@@ -101,7 +101,7 @@ func UsesOtherPartition(results []Result) bool {
 // declaredKeys returns the KEYS of a script.
 func (o *Op) declaredKeys() [][]byte { return o.Args[:min(max(o.Limit, 0), len(o.Args))] }
 
-// ScriptTexts returns the [Command.Scripts] for some operations. Those of read-only scripts are always included,
+// ScriptTexts returns the [Command.Scripts] for some operations. The texts of read-only scripts are always included,
 // because a read cannot add a text to a store. The others are included if all is set.
 func ScriptTexts(ops []Op, all bool) (texts [][]byte) {
 	var included map[string]bool

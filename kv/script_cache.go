@@ -15,13 +15,13 @@ import (
 const (
 	loadedScriptBytes   = 16 << 20
 	attachedScriptBytes = 4 << 20
-	compiledScriptBytes = 2 << 20 // of their texts
+	compiledScriptBytes = 2 << 20 // measured by the length of their texts
 )
 
 // scriptState is what a store keeps for scripts. The jobs that read the store share it.
 type scriptState struct {
-	// loaded holds the texts of [LoadScript], and attached those of [Command.Scripts]. They are separate so that a
-	// program which generates scripts cannot evict the loaded ones. Reads change neither.
+	// loaded holds the texts of [LoadScript], and attached holds the texts of [Command.Scripts]. They are separate so
+	// that a program which generates scripts cannot evict the loaded ones. Reads change neither.
 	loaded, attached scriptcache.Cache[[]byte]
 	// lastTime is the last result of TIME, in microseconds.
 	lastTime int64
@@ -46,10 +46,10 @@ func (st *scriptState) digest(h uint64) uint64 {
 	return mix(h, uint64(st.lastTime))
 }
 
-// A commandScripts is what the scripts of the command at hand share.
+// A commandScripts is what the scripts of the current command share.
 type commandScripts struct {
 	active  bool              // the command runs a script
-	hashes  []string          // of Command.Scripts
+	hashes  []string          // the hashes of Command.Scripts
 	texts   map[string][]byte // the same scripts by hash
 	written int               // see maxScriptWriteBytes
 	inRound int               // see maxScriptRoundBytes

@@ -53,7 +53,7 @@ func (r *scriptRun) Call(args [][]byte, resp3 bool) []byte {
 	return w.Buf
 }
 
-// prepareRemote tells the [Program] about the command that its script calls. It returns a copy of the arguments,
+// prepareRemote prepares the [Program] for the command that its script calls. It returns a copy of the arguments,
 // because the round keeps them.
 func (r *scriptRun) prepareRemote(args [][]byte) [][]byte {
 	p := r.store.program
@@ -155,7 +155,7 @@ func (r *scriptRun) awaitRelease() {
 }
 
 // runOps runs the operations of one command in the script's database, and leaves their results in the room. It returns
-// the error if they are invalid. A limit ends the script, for the reason that it ends a transaction.
+// the error if they are invalid. A limit ends the script, for the same reason that it ends a transaction.
 func (r *scriptRun) runOps(ops []Op) (problem string) {
 	s, room := r.store, r.room
 	SetDB(ops, r.db)
@@ -167,7 +167,7 @@ func (r *scriptRun) runOps(ops []Op) (problem string) {
 	if s.level < Level && (Command{Ops: ops}).Level() > s.level {
 		return redis.SyntaxError
 	}
-	clear(room.results) // or those of a command with more operations would keep their values alive
+	clear(room.results) // otherwise the results of a longer command would keep their values alive
 	room.results, s.env.ReplyBytes = room.results[:0], maxScriptReplyBytes
 	for i := range ops {
 		o := &ops[i]

@@ -17,7 +17,7 @@ type scriptCommand struct {
 	run func(r *scriptRun, args [][]byte, w *reply.Writer)
 }
 
-// scriptCommands is filled when the program starts, because its functions lead back to it.
+// scriptCommands is filled when the program starts, to avoid an initialization cycle.
 var scriptCommands []*scriptCommand
 
 func init() {
@@ -207,7 +207,7 @@ func parseKeyFilter(options [][]byte) (f keyFilter, problem string) {
 	return f, ""
 }
 
-// matchingKeys returns keys of the script's database from one on, and the key at which to continue, if any.
+// matchingKeys returns keys of the script's database starting at from, and the key at which to continue, if any.
 func (r *scriptRun) matchingKeys(f keyFilter, from string) (keys []string, next string) {
 	s, prefix, bytes := r.store, redis.MatchPrefix(f.pattern), 0
 	s.use(r.db)

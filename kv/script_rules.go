@@ -35,7 +35,7 @@ func (d *decodedRules) decode(text string) acl.Rules {
 	return d.rules
 }
 
-// denial returns why the script's user may not run a command, if that is so.
+// denial returns why the script's user may not run a command, or the zero value if the user may.
 func (r *scriptRun) denial(row *redis.Command, args [][]byte) acl.Denial {
 	if r.op.Rules == "" {
 		return acl.Denial{}

@@ -24,22 +24,22 @@ type scriptRun struct {
 	store    *Store
 	op       *Op
 	room     *scriptRoom
-	db       uint8 // that the script has selected
+	db       uint8 // the database that the script has selected
 	readOnly bool
 	wrote    bool
 	flags    lua.Flags
-	refusal  Code // with which commands that need more space are refused until the first write, or zero
+	refusal  Code // the code that refuses commands which need more space, until the first write; or zero
 
 	firstDenial []byte // see [Result.Next]
 }
 
-// A scriptRoom is memory that one script after the other uses.
+// A scriptRoom is memory that successive scripts reuse.
 type scriptRoom struct {
 	machine     lua.Machine
 	rules       decodedRules
 	translation Translation
 	results     []Result
-	replies     reply.Writer // that the store has written for the script's commands
+	replies     reply.Writer // the replies that the store has written for the script's commands
 	rendered    reply.Writer // the reply to its last command
 }
 
@@ -59,13 +59,13 @@ func (s *Store) eval(o *Op) Result {
 	out, start := s.replies, len(s.replies.Buf)
 	out.RESP3 = o.RESP3
 
-	// The script's commands have a budget, and a buffer for replies, of their own.
+	// The script's commands have their own budget and their own reply buffer.
 	steps, replyBytes, crowded := s.env.Steps, s.env.ReplyBytes, s.env.Crowded
 	budget := min(steps, MaxScriptSteps)
 	s.env.Steps, s.env.Crowded, s.replies = budget, false, r.room.replies
 	s.undoable = true
 	end := r.run(&out)
-	s.pace(0) // run takes the cancellation of a job for a bug, and this resumes it
+	s.pace(0) // run mistakes a job's cancellation for a bug; this resumes the cancellation
 	used := budget - s.env.Steps
 	s.env.Steps, s.env.ReplyBytes, s.env.Crowded, r.room.replies = steps-used, replyBytes, crowded, s.replies
 	r.room.release()
@@ -159,7 +159,7 @@ var refusalTexts = map[Code]string{
 	DiskFull:    "MISCONF the disk is full on a node that holds this partition: delete keys, or free space on the node's volume",
 }
 
-// release lets go of what the last script's commands referred to.
+// release drops the references that the last script's commands left behind.
 func (room *scriptRoom) release() {
 	room.translation.Ops = recycle(room.translation.Ops[:cap(room.translation.Ops)], keptOps)[:0]
 	room.results = recycle(room.results[:cap(room.results)], keptOps)[:0]

@@ -50,7 +50,7 @@ func (s *Store) scriptSections() (items []section) {
 	return items
 }
 
-// takeScript takes one item of the script section.
+// takeScript reads one item of the script section.
 func (l *Loader) takeScript(r *stateReader) {
 	st, kind := l.store.scripts, r.uvarint(attachedScriptItem)
 	if kind == scriptTimeItem {
@@ -75,7 +75,7 @@ func (l *Loader) takeScript(r *stateReader) {
 	}
 }
 
-// takePlacement takes the item of the placement section.
+// takePlacement reads the item of the placement section.
 func (l *Loader) takePlacement(r *stateReader) {
 	switch place, valid := placementOf(r.uvarint(maxPlacement)); {
 	case !r.whole():

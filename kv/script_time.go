@@ -11,7 +11,7 @@ var timeLock = []byte("\x00lock of time")
 // and TIME follows it.
 const MaxTimeLead = 1_000_000
 
-// ReserveTimeOp returns the [ReserveTime] of a round whose last TIME has returned so many microseconds of Unix time.
+// ReserveTimeOp returns the [ReserveTime] of a round whose last TIME result was last, in microseconds of Unix time.
 func ReserveTimeOp(last int64) Op { return Op{Kind: ReserveTime, Key: timeLock, Offset: last} }
 
 // reserveTime runs a [ReserveTime].

@@ -14,7 +14,7 @@ const (
 	lastSection      = roundSection
 )
 
-// A section is a part of a [Snapshot]. It holds its state as that was when the snapshot began.
+// A section is a part of a [Snapshot]. It holds its state as it was when the snapshot began.
 type section interface {
 	// appendTo writes until b has limit bytes. If it returns fewer, the section is complete.
 	appendTo(b []byte, limit int) []byte
@@ -50,7 +50,7 @@ func (c *Snapshot) appendSections(b []byte, limit int) []byte {
 	return b
 }
 
-// takeSection takes one item of a section, or the end of the sections.
+// takeSection reads one item of a section, or the end of the sections.
 func (l *Loader) takeSection(r *stateReader) {
 	tag := r.uvarint(lastSection)
 	switch {
@@ -95,7 +95,7 @@ func (s *Store) databaseSections() (items []section) {
 	return items
 }
 
-// takeDatabase takes the beginning of a database's item, and directs the following records to its table.
+// takeDatabase reads the beginning of a database's item, and directs the following records to its table.
 func (l *Loader) takeDatabase(r *stateReader) {
 	db, swapped, records := uint8(r.uvarint(Databases-1)), r.fixed64(), r.uvarint(1<<32)
 	switch {

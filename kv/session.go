@@ -10,14 +10,14 @@ type sessions struct {
 	byKey map[sessionKey]*session
 	// lru holds the sessions in the order of their last use, the oldest first.
 	lru   *list.List
-	bytes int // of all replies remembered
+	bytes int // the size of all remembered replies
 	ttl   uint64
-	// snapshot is under way, or nil. Sessions that it still needs are replaced by copies
-	// instead of being changed.
+	// snapshot is the snapshot in progress, or nil. Sessions that it still needs are replaced by copies instead of
+	// being changed.
 	snapshot *sessionSnapshot
 }
 
-// A sessionKey tells sessions apart: a client that reuses its ID is another session.
+// A sessionKey identifies a session. A client that reuses its ID gets a different session.
 type sessionKey struct{ id, born uint64 }
 
 type session struct {
@@ -32,8 +32,8 @@ func newSessions(ttl uint64) sessions {
 	return sessions{byKey: make(map[sessionKey]*session), lru: list.New(), ttl: ttl}
 }
 
-// expire forgets the sessions that were not used for their time to live. Stamps only
-// grow, so those are at the front of lru.
+// expire forgets the sessions that were not used within their TTL. Stamps only grow, so these sessions are at the front
+// of lru.
 func (ss *sessions) expire(stamp uint64) {
 	for oldest := ss.lru.Front(); oldest != nil; oldest = ss.lru.Front() {
 		old := oldest.Value.(*session)
@@ -48,8 +48,8 @@ func (ss *sessions) expire(stamp uint64) {
 	}
 }
 
-// admit returns the session of a command that may run or may have run before; then
-// the verdict is Applied. Any other verdict is the answer to the command.
+// admit returns the session and the verdict Applied if the command may run, or may have run before. Any other verdict
+// is the reply to the command.
 func (ss *sessions) admit(c Session, stamp uint64) (*session, Verdict) {
 	known := ss.byKey[sessionKey{c.ID, c.Born}]
 	if known == nil {
@@ -68,8 +68,8 @@ func (ss *sessions) admit(c Session, stamp uint64) (*session, Verdict) {
 	return known, Applied
 }
 
-// begin accepts a session that is not known, if it cannot have been forgotten: one
-// that was accepted before was used after its birth, and outlives that by its time to live.
+// begin accepts an unknown session, unless the store might have forgotten it. A session that was accepted before was
+// last used no earlier than Born, so it cannot have expired before Born plus the TTL.
 func (ss *sessions) begin(c Session, stamp uint64) (*session, Verdict) {
 	switch {
 	case c.Born > stamp:
@@ -84,9 +84,9 @@ func (ss *sessions) begin(c Session, stamp uint64) (*session, Verdict) {
 	return ss.add(sessionKey{c.ID, c.Born}, stamp, c.Acked), Applied
 }
 
-// roomAfter is a stamp after which the least recently used sessions expire, a part of
-// all, or zero while there is room for new ones. Nothing is forgotten otherwise but what
-// has expired, so no command can run again that ran under one of them.
+// roomAfter returns zero while there is room for new sessions. Otherwise it returns a stamp after which the least
+// recently used 1/64 of the sessions has expired. Sessions are only ever dropped by expiry, so none of their commands
+// can run again.
 func (ss *sessions) roomAfter() uint64 {
 	if len(ss.byKey) < MaxSessions {
 		return 0
@@ -98,7 +98,7 @@ func (ss *sessions) roomAfter() uint64 {
 	return place.Value.(*session).used + ss.ttl
 }
 
-// add adds a session that was used after all others.
+// add adds a session as the most recently used one.
 func (ss *sessions) add(name sessionKey, used, acked uint64) *session {
 	s := &session{key: name, used: used, acked: acked, replies: make(map[uint64][]byte)}
 	s.element = ss.lru.PushBack(s)
@@ -106,7 +106,7 @@ func (ss *sessions) add(name sessionKey, used, acked uint64) *session {
 	return s
 }
 
-// writable returns s, or a copy in its place if a snapshot under way needs s as it is.
+// writable returns s, or replaces s with a copy if a snapshot in progress needs it unchanged.
 func (ss *sessions) writable(s *session) *session {
 	if ss.snapshot == nil || !ss.snapshot.needs(s) {
 		return s
@@ -118,8 +118,8 @@ func (ss *sessions) writable(s *session) *session {
 	return &owned
 }
 
-// acknowledge forgets the replies up to acked. Replies are within a window above what
-// was acknowledged before, so there are not more to look for.
+// acknowledge forgets the replies up to acked. All replies lie within one window above the previous acknowledgement,
+// which bounds the loop.
 func (ss *sessions) acknowledge(s *session, acked uint64) {
 	if acked <= s.acked {
 		return
@@ -131,7 +131,7 @@ func (ss *sessions) acknowledge(s *session, acked uint64) {
 	s.acked = acked
 }
 
-// longLimit returns up to how many remembered bytes a store of that level accepts long replies.
+// longLimit returns the total size of remembered replies up to which a store at that level accepts long replies.
 func longLimit(level uint64) int {
 	switch {
 	case level >= LargeLevel:
@@ -142,7 +142,7 @@ func longLimit(level uint64) int {
 	return 0
 }
 
-// longRoom returns how long a reply may be to be remembered.
+// longRoom returns the length of the longest reply that can be remembered now.
 func (ss *sessions) longRoom(level uint64) int {
 	return max(longLimit(level)-ss.bytes, MaxRememberedReply)
 }
@@ -163,7 +163,7 @@ func (ss *sessions) keep(s *session, serial uint64, reply []byte) {
 
 var forgotten = Reply{Verdict: Forgotten}.AppendTo(nil)
 
-// digest folds all sessions into h, and the count on which it depends what is remembered.
+// digest folds all sessions into h, with the byte count that determines which replies are remembered.
 func (ss *sessions) digest(h uint64) uint64 {
 	h = mix(h, uint64(ss.bytes))
 	for place := ss.lru.Front(); place != nil; place = place.Next() {

@@ -15,8 +15,8 @@ const (
 	shortSteps  = redis.MaxSteps >> 10
 )
 
-// A ShortRead is a read by a caller in the same process, for which nothing is encoded. It is meant to be used again,
-// since it keeps the memory of its results.
+// A ShortRead is a read by a caller in the same process, for which nothing is encoded. It is meant to be reused, since
+// it keeps the memory of its results.
 type ShortRead struct {
 	Ops []Op
 	// Results are valid until the next use, also while the store changes. Their bytes must not be changed.

@@ -17,8 +17,8 @@ func (d *databases) shrink() {
 	}
 }
 
-// shrunk returns a table with the same records that has no room for those that were deleted: pages and maps
-// never give memory back. It returns t itself unless most of that room is unused. The table must not be frozen.
+// shrunk returns a copy of the table without the space of deleted records, because pages and maps never release memory.
+// It returns t itself unless most of its space is unused. The table must not be frozen.
 func (t *table) shrunk() *table {
 	if int(t.last) < 4*max(t.len(), fewRecords) {
 		return t

@@ -18,33 +18,32 @@ const (
 	stateSumBytes    = 4
 )
 
-// ErrState means that bytes are not the state of a store, whole and undamaged.
+// ErrState means that the bytes are not a complete, intact state of a store.
 var ErrState = errors.New("kv: damaged state")
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// A Snapshot is the whole state of a store as it was at one moment: keys, values, versions,
-// sessions, stamp and hash. It is encoded piece by piece while the store works on, which keeps
-// for the snapshot the old content of what it changes and is not encoded yet (copy on write).
-// The same state always gives the same bytes, whatever happens in between;
-// docs/internals/storage-format.md specifies them, and a [Loader] reads them.
+// A Snapshot is the whole state of a store at one moment: keys, values, versions, sessions, stamp and hash. It is
+// encoded piece by piece while the store keeps running. Before the store changes something that is not encoded yet, it
+// saves the old content for the snapshot (copy on write). The same state always gives the same bytes, whatever happens
+// in the meantime. docs/internals/storage-format.md specifies the format, and a [Loader] reads it.
 //
-// A snapshot is for the goroutine of its store.
+// A snapshot must be used only by its store's goroutine.
 type Snapshot struct {
 	store    *Store // nil when nothing more is to be read from it
 	sessions sessionSnapshot
-	records  *recordSnapshot   // of database 0
-	sections []section         // that are not complete
+	records  *recordSnapshot   // the records of database 0
+	sections []section         // the sections that are not complete yet
 	tables   [Databases]*table // as they were numbered when it began
 
 	buffer  []byte // encoded and not yet returned
-	sum     uint32 // of everything written
-	written bool   // to the end
+	sum     uint32 // the checksum of everything written
+	written bool   // everything has been encoded
 }
 
-// Snapshot returns the state as it is now. It takes the same time whatever the number of keys,
-// unless most were deleted, and a few nanoseconds and 8 bytes for each session. A store has one snapshot at a time: the
-// one before must have been read to its end or closed.
+// Snapshot returns the state as it is now. It takes the same time whatever the number of keys, unless most were
+// deleted, and a few nanoseconds and 8 bytes for each session. A store has one snapshot at a time: the previous one
+// must have been read to its end or closed.
 func (s *Store) Snapshot() *Snapshot {
 	s.mustBeWhole()
 	if s.snapshot != nil {
@@ -82,9 +81,8 @@ func (c *Snapshot) header() {
 	c.sum = crc32.Checksum(b, castagnoli)
 }
 
-// Next returns the next piece, of limit bytes (at least one) unless it is the last,
-// and whether there is more. After the last piece, or Close, it returns nothing. The
-// piece is the caller's.
+// Next returns the next piece, and whether more follow. Every piece but the last has limit bytes (at least one). After
+// the last piece or Close, it returns nothing. The caller owns the piece.
 func (c *Snapshot) Next(limit int) (piece []byte, more bool) {
 	limit = max(limit, 1)
 	if len(c.buffer) < limit && !c.written {
@@ -92,7 +90,7 @@ func (c *Snapshot) Next(limit int) (piece []byte, more bool) {
 	}
 	n := min(limit, len(c.buffer))
 	piece = bytes.Clone(c.buffer[:n])
-	if rest := c.buffer[n:]; len(rest) > limit { // of a long element or reply
+	if rest := c.buffer[n:]; len(rest) > limit { // the remainder of a long element or reply
 		c.buffer = rest
 	} else {
 		c.buffer = c.buffer[:copy(c.buffer, rest)]
@@ -100,14 +98,13 @@ func (c *Snapshot) Next(limit int) (piece []byte, more bool) {
 	return piece, len(c.buffer) > 0 || !c.written
 }
 
-// Close gives up what was not read. It does nothing after the last piece, or when it
-// is called again.
+// Close discards what was not read. It does nothing after the last piece, or when it is called again.
 func (c *Snapshot) Close() {
 	c.release()
 	c.buffer, c.written = nil, true
 }
 
-// release makes the store keep nothing for c any more.
+// release stops the store from saving old content for c.
 func (c *Snapshot) release() {
 	if c.store == nil {
 		return
@@ -122,8 +119,8 @@ func (c *Snapshot) release() {
 	c.sections, c.tables = nil, [Databases]*table{}
 }
 
-// fill writes until the buffer has limit bytes, and up to a chunk, element or reply more, or
-// the state is at its end.
+// fill encodes until the buffer has limit bytes or the state ends. It may exceed the limit by one chunk, element or
+// reply.
 func (c *Snapshot) fill(limit int) {
 	const usualRecordBytes = 256 // a guess that saves growing the buffer in small steps
 	before := len(c.buffer)
@@ -140,23 +137,23 @@ func (c *Snapshot) fill(limit int) {
 	c.buffer = b
 }
 
-// A recordSnapshot is the part of a [Snapshot] that is about records.
+// A recordSnapshot is the part of a [Snapshot] that holds a database's records.
 type recordSnapshot struct {
-	stamp  uint64 // of the last command that is in the state
+	stamp  uint64 // the stamp of the last command in the state
 	table  *table // frozen
 	typed  bool   // records have a type and an expiry
-	next   string // no record before it is still to be written
-	passed bool   // no record at all is
-	// kept holds records that were changed before they were written, as they were.
+	next   string // all records before this key have been written
+	passed bool   // all records have been written
+	// kept holds the original content of records that were changed before they were written.
 	kept map[*record]record
-	rest [][]byte // chunks still to be written of the last value
-	// elements is the last value if that is a collection, of which so many are written.
+	rest [][]byte // the unwritten chunks of the last value
+	// elements is the last value if it is a collection, and written is the number of its elements written so far.
 	elements collection.Collection
 	written  int
 }
 
-// keep must be called before a record is changed. A record that was deleted
-// is not changed, and the order of the snapshot still leads to it.
+// keep must be called before a record is changed. A record that was deleted is not changed, and the snapshot's ordered
+// index still refers to it.
 func (c *recordSnapshot) keep(r *record) {
 	if r.version <= c.stamp && r.key >= c.next && !c.passed {
 		c.kept[r] = r.frozen()
@@ -181,8 +178,8 @@ func (c *recordSnapshot) appendTo(b []byte, limit int) []byte {
 	return b
 }
 
-// appendRecord writes a record as it was at the snapshot; a collection, or a value of several chunks,
-// becomes the rest.
+// appendRecord writes a record as it was at the snapshot. A collection, or a value of several chunks, is left for
+// appendRest.
 func (c *recordSnapshot) appendRecord(b []byte, now *record) []byte {
 	r := *now
 	if r.version > c.stamp {
@@ -236,14 +233,14 @@ func (c *recordSnapshot) appendElements(b []byte, limit int) []byte {
 	return b
 }
 
-// A sessionSnapshot is the part of a [Snapshot] that is about sessions.
+// A sessionSnapshot is the part of a [Snapshot] that holds the sessions.
 type sessionSnapshot struct {
-	stamp   uint64     // of the last command that is in the state
-	left    []*session // to be written, in the order of their last use
-	begun   bool       // the first of them is
-	serials []uint64   // of all its replies
-	replies int        // of which so many are begun
-	rest    []byte     // still to be written of the last reply
+	stamp   uint64     // the stamp of the last command in the state
+	left    []*session // the unwritten sessions, in the order of their last use
+	begun   bool       // the first of them is partly written
+	serials []uint64   // the serials of all its replies
+	replies int        // how many of these replies have been started
+	rest    []byte     // the unwritten part of the last reply
 }
 
 // startSnapshot returns the sessions as they are; none of them was used after stamp.
@@ -255,8 +252,8 @@ func (ss *sessions) startSnapshot(stamp uint64) sessionSnapshot {
 	return sessionSnapshot{stamp: stamp, left: left}
 }
 
-// needs reports whether s is still to be written, or to be written on. All that were
-// used after the snapshot are behind those in left.
+// needs reports whether any part of s is still to be written. Sessions used after the snapshot began sort after all
+// sessions in left.
 func (c *sessionSnapshot) needs(s *session) bool {
 	return len(c.left) > 0 && s.used >= c.left[0].used && s.used <= c.stamp
 }
@@ -276,7 +273,7 @@ func (c *sessionSnapshot) appendTo(b []byte, limit int) []byte {
 			b = c.appendRest(b, limit)
 		}
 		if c.replies == len(c.serials) {
-			c.left[0] = nil // it may be an old copy that is needed no more
+			c.left[0] = nil // it may be an old copy that is no longer needed
 			c.begun, c.left = false, c.left[1:]
 		}
 	}
@@ -289,7 +286,7 @@ func (c *sessionSnapshot) appendRest(b []byte, limit int) []byte {
 	return b
 }
 
-// begin writes s up to its replies.
+// begin writes the part of s that precedes its replies.
 func (c *sessionSnapshot) begin(b []byte, s *session) []byte {
 	c.begun = true
 	c.serials, c.replies = c.serials[:0], 0

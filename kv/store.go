@@ -1,15 +1,13 @@
 // Package kv is the state of one partition: a deterministic store of keys and values
 // that runs typed operations, and the Redis commands of package redis.
 //
-// Two stores that apply the same commands under the same stamps hold the same state,
-// give the same replies, byte for byte, and have the same [Store.Hash]. Nothing else
-// goes in: no clock, no chance.
+// Two stores that apply the same commands under the same stamps hold the same state, give the same replies, byte for
+// byte, and have the same [Store.Hash]. There are no other inputs, such as a clock or randomness.
 //
-// Points are looked up in a hash map; the order of the keys is kept in a B-tree that
-// is touched only when a key appears or disappears. Long values are kept in chunks. A
-// store remembers the replies of recent commands, so that a command that is in the log
-// twice runs once (see [Session]). A snapshot of it is encoded while it works on, and
-// loaded elsewhere (see [Snapshot] and [Loader]).
+// Point lookups use a hash map. The order of the keys is kept in a B-tree that changes only when a key is added or
+// removed. Long values are kept in chunks. A store remembers the replies of recent commands, so that a command that is
+// in the log twice runs once (see [Session]). A snapshot is encoded while the store keeps running, and is loaded
+// elsewhere (see [Snapshot] and [Loader]).
 package kv
 
 import (
@@ -23,15 +21,15 @@ import (
 	"github.com/understudy-kv/understudy/raft/field"
 )
 
-// A Store is the state of one partition. It is for one goroutine.
+// A Store is the state of one partition. It is not safe for concurrent use.
 type Store struct {
 	keyspace
 	sessions    sessions
 	scanEnds    []scanEnd
-	duplicates  uint64 // commands answered with what their sessions remember
+	duplicates  uint64 // commands answered with a remembered reply
 	work        uint64 // operations of all commands applied
-	steps       uint64 // of all Redis commands, reads included
-	reads       uint64 // which seeds their random numbers
+	steps       uint64 // the work of all Redis commands, reads included
+	reads       uint64 // the number of reads, which seeds their random numbers
 	bug         error  // see Bug
 	hash        uint64
 	halfApplied bool // a job is suspended, or was cancelled
@@ -42,11 +40,11 @@ type Store struct {
 	trial       *trial   // or nil
 	program     *Program // nil unless this is the store of a program
 
-	// Room for the command at hand, to use again.
+	// Buffers for the current command, which the next command reuses.
 	command     entry
 	settling    entry // the pending step that it runs
 	env         redis.Env
-	replies     reply.Writer // of its Dos
+	replies     reply.Writer // the replies to its Dos
 	results     []Result
 	buffer      []byte
 	running     commandScripts
@@ -56,16 +54,15 @@ type Store struct {
 	scriptRoom  *scriptRoom // nil until the first script
 	listedReads *readList   // nil unless a script with [Op.ListReads] is running
 
-	inspected entry // room for a request that is only looked at, perhaps while a job is suspended
+	inspected entry // a buffer for a request that is only inspected, perhaps while a job is suspended
 }
 
-// New returns an empty store as production has it: sessions live for [SessionTTL].
+// New returns an empty store with the production settings: sessions live for [SessionTTL].
 func New() *Store { return NewWithTTL(SessionTTL) }
 
-// NewWithTTL returns an empty store in which a session lives for ttl, in stamps, after
-// its last command. All replicas of a store must have the same, for what they answer
-// depends on it, and so must all its clients. It is for simulations, which are too short
-// for sessions to expire in them otherwise.
+// NewWithTTL returns an empty store in which a session lives for ttl, in stamps, after its last command. All replicas
+// of a store and all its clients must use the same TTL, because replies depend on it. It is meant for simulations,
+// which are too short for the default TTL.
 func NewWithTTL(ttl uint64) *Store {
 	s := &Store{keyspace: keyspace{level: FirstLevel}, sessions: newSessions(ttl), scripts: new(scriptState)}
 	s.use(0)
@@ -78,27 +75,27 @@ func (s *Store) Len() int {
 	return keys
 }
 
-// RoomAfter returns a stamp that the next command is to exceed, because there is no room
-// for new sessions before, or zero if there is. Stamps may stand still, or clients come
-// faster than sessions expire.
+// RoomAfter returns zero if there is room for new sessions, and otherwise a stamp that the next command must exceed to
+// make room. This is needed when stamps stand still, or when clients arrive faster than sessions expire.
 func (s *Store) RoomAfter() uint64 { return s.sessions.roomAfter() }
 
 // Hash returns a running hash of everything applied: stamps, commands and their results.
 // It is equal in all replicas that have applied the same entries.
 func (s *Store) Hash() uint64 { return s.hash }
 
-// Duplicates returns how many commands were in the log again, and were answered with
-// what their sessions remembered, since the store was made or loaded.
+// Duplicates returns how many repeated commands were answered with a remembered reply since the store was created or
+// loaded.
 func (s *Store) Duplicates() uint64 { return s.duplicates }
 
-// Work returns how many operations the commands had that were applied since the store was
-// made or loaded. A long Redis command counts as several.
+// Work returns the number of operations applied since the store was created or loaded. A long Redis command counts as
+// several.
 func (s *Store) Work() uint64 { return s.work }
 
 // stepsPerOperation is about what a typed operation costs.
 const stepsPerOperation = 32
 
-// Steps returns the work of all Redis commands since then, of reads too: see [redis.MaxSteps].
+// Steps returns the work of all Redis commands since the store was created or loaded, including reads: see
+// [redis.MaxSteps].
 func (s *Store) Steps() uint64 { return s.steps }
 
 // Bug describes the last operation that was [Internal] since the last call, or returns nil.
@@ -127,12 +124,11 @@ func (s *Store) Digest() uint64 {
 	return s.sessions.digest(s.databases.digest(h))
 }
 
-// Apply runs an encoded [Command] under the stamp of its entry, which must be above
-// all before it, and returns an encoded [Reply]. It never fails: what cannot be run
-// is answered with another verdict than [Applied], and changes no key.
+// Apply runs an encoded [Command] under the stamp of its entry, which must be higher than all earlier stamps, and
+// returns an encoded [Reply]. It never fails: a command that cannot run gets a verdict other than [Applied], and
+// changes no key.
 //
-// The store keeps nothing of command. The reply may be remembered: it must not be
-// changed.
+// The store does not retain command. It may retain the reply, so the caller must not change it.
 func (s *Store) Apply(stamp uint64, command []byte) []byte {
 	s.mustBeWhole()
 	if stamp <= s.stamp {
@@ -155,7 +151,7 @@ func (s *Store) Apply(stamp uint64, command []byte) []byte {
 	return reply
 }
 
-// hashResults folds the results of the command at hand into the hash, without the spelling of Redis replies.
+// hashResults folds the results of the current command into the hash, without the spelling of Redis replies.
 func (s *Store) hashResults() {
 	h := mix(mix(s.hash, s.env.Sum), uint64(s.sessions.lru.Len()))
 	for i := range s.results {
@@ -171,7 +167,7 @@ func (s *Store) hashResults() {
 	s.hash = h
 }
 
-// execute answers a command: with what its session remembers, or by running it.
+// execute answers a command, either with the reply that its session remembers or by running it.
 func (s *Store) execute(command []byte) []byte {
 	c := &s.command
 	if c.decodePaced(command, s.pacer) != nil || !s.mayLog(&c.Command) || (len(c.Ops) == 0 && !s.raise(command)) {
@@ -261,8 +257,9 @@ func (s *Store) Read(query []byte) []byte {
 	return reply
 }
 
-// ReadAt is Read at a time of day, in nanoseconds. It reports false if the query meets a key that has expired
-// by then and not by the log. It can be answered after an entry of that time or a later one.
+// ReadAt is Read at a wall-clock time, in nanoseconds. It reports false if the query meets a key that has expired by
+// that time, but not yet by the log's clock. The query can be answered once an entry with that time or a later one has
+// been applied.
 func (s *Store) ReadAt(query []byte, now uint64) (reply []byte, ok bool) {
 	s.mustBeWhole()
 	defer s.release()
@@ -305,13 +302,13 @@ func (s *Store) Quick(query []byte) bool {
 	return !isLarge(query) && (c.decode(query) != nil || !slices.ContainsFunc(c.Ops, slow))
 }
 
-// Room for a command and its reply is used again up to these sizes: one long batch
-// must not cost its memory for ever.
+// The buffers for a command and its reply are reused up to these sizes, so that one long batch does not hold its memory
+// forever.
 const (
 	keptOps   = 64
 	keptArgs  = 256
 	keptBytes = 4 << 10
-	// Room for a long batch outlasts so many short commands, because the batches of a busy store vary in length.
+	// The buffers of a long batch survive this many short commands, because the batches of a busy store vary in length.
 	keptCommands = 64
 )
 
@@ -328,7 +325,7 @@ func recycleBusy[T any](s []T, kept int, busy bool) []T {
 	return s
 }
 
-// release lets go of what the command at hand, and its results, point to.
+// release drops the references that the current command and its results hold.
 func (s *Store) release() {
 	s.command.release()
 	s.ceiling = ceiling{}
@@ -348,7 +345,7 @@ func (c *entry) release() {
 	c.Ops, c.args, c.Parts, c.Scripts = recycleBusy(c.Ops, keptOps, busy), recycleBusy(c.args, keptArgs, busy), nil, nil
 }
 
-// encode returns the encoding of r in memory of its own.
+// encode returns the encoding of r in newly allocated memory.
 func (s *Store) encode(r Reply) []byte {
 	if size := r.bytes(); size > keptBytes {
 		return r.appendPaced(field.MakeLong(size), s.pacer)

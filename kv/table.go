@@ -4,12 +4,11 @@ import "github.com/google/btree"
 
 const (
 	degree      = 32  // half the fan-out of the tree
-	pageRecords = 146 // fill 8 KiB, which is a size that Go allocates
-	fewRecords  = 127 // are not worth shrinking a table for; this affects which key RANDOMKEY picks
+	pageRecords = 146 // this many records fill 8 KiB, one of Go's size classes
+	fewRecords  = 127 // a table this small is not worth shrinking; this affects which key RANDOMKEY picks
 )
 
-// A record is a key and what it was last written to be. It stays in its place until the key
-// is deleted; a [keyspace] changes it.
+// A record is a key with its current value. It keeps its address until the key is deleted. A [keyspace] changes it.
 type record struct {
 	key     string
 	version uint64
@@ -17,13 +16,13 @@ type record struct {
 	value   value
 }
 
-// frozen returns r as it is now, whatever changes r later.
+// frozen returns a copy of r that later changes to r do not affect.
 func (r *record) frozen() record { return record{r.key, r.version, r.expires, r.value.frozen()} }
 
-// What a record, its deadline and the body of its collection take in memory.
+// The memory sizes of a record, its deadline and the body of its collection.
 const recordBytes, deadlineBytes, bodyBytes = 96, 32, 48
 
-// memoryBytes estimates what r takes, with its places in the indexes.
+// memoryBytes estimates the memory that r uses, including its index entries.
 func (r *record) memoryBytes() int {
 	n := recordBytes + len(r.key) + r.value.len()
 	if r.due() != 0 {
@@ -35,7 +34,7 @@ func (r *record) memoryBytes() int {
 	return n
 }
 
-// A deadline is the place of a record in the order of expiry.
+// A deadline is a record's entry in the expiry index.
 type deadline struct {
 	at     int64
 	record *record
@@ -45,10 +44,10 @@ func (d deadline) before(e deadline) bool {
 	return d.at < e.at || (d.at == e.at && d.record.key < e.record.key)
 }
 
-// A recordID is the place of a record in its table.
+// A recordID is the index of a record in its table.
 type recordID uint32
 
-// pivot is no record of the store. It holds the key that the tree is searched for.
+// pivot is not a record of the store. It holds the key that the tree is searched for.
 const pivot recordID = 0
 
 // An orderItem is a record in the order of keys. Its prefix is split so that the item takes 12 bytes instead of 16.
@@ -66,24 +65,24 @@ func (i orderItem) prefix() prefix { return prefix(i.high)<<32 | prefix(i.low) }
 // by page: collections are cheap enough to be frequent, which keeps the heap close to the data.
 type table struct {
 	pages []*[pageRecords]record
-	last  recordID   // the highest that was ever used
-	free  []recordID // of deleted records, to be used again
-	held  []recordID // of deleted records that the frozen order leads to
+	last  recordID   // the highest ID ever used
+	free  []recordID // the IDs of deleted records, for reuse
+	held  []recordID // the IDs of deleted records that the frozen index still refers to
 
 	byHash   map[uint32]recordID
-	collided map[string]recordID // keys whose hash was taken when they came, by chance or on purpose
+	collided map[string]recordID // keys whose hash was already taken when they were added, by chance or on purpose
 	order    *btree.BTreeG[orderItem]
 	frozen   *btree.BTreeG[orderItem] // order as it was at the call of freeze, or nil
-	snapshot *recordSnapshot          // for which the table is frozen, or nil
+	snapshot *recordSnapshot          // the snapshot for which the table is frozen, or nil
 
 	stems     stems
 	ties      int  // comparisons so far in which both items had the same prefix
 	ascending bool // a filler is at work, so IDs are in the order of their keys
 
-	deadlines     *btree.BTreeG[deadline] // of the records that expire, or have fields that do: see [record.due]
+	deadlines     *btree.BTreeG[deadline] // the records that expire, or have fields that do: see [record.due]
 	expiring      int                     // records with an expiry
 	bytes         int                     // memoryBytes of all records
-	unstoredBytes int                     // of all records
+	unstoredBytes int                     // the sum over all records
 }
 
 func newTable() *table {
@@ -107,7 +106,7 @@ func (t *table) less(a, b orderItem) bool {
 	return t.at(a.id).key < t.at(b.id).key
 }
 
-// item returns what to search the order for to find a record.
+// item returns the search key that finds a record in the ordered index.
 func (t *table) item(id recordID) orderItem {
 	p, _ := t.stems.prefixOf(t.at(id).key)
 	return newOrderItem(id, p)
@@ -194,9 +193,9 @@ func (t *table) index(id recordID, hash uint32) {
 // processor's cache while it is written. The table cannot be searched before flush.
 type filler struct {
 	table   *table
-	hashes  []uint32    // of the table's last records, which are not indexed yet
-	items   []orderItem // of the same records
-	last    prefix      // of the last key
+	hashes  []uint32    // the hashes of the table's last records, which are not indexed yet
+	items   []orderItem // the order items of the same records
+	last    prefix      // the prefix of the last key
 	repeats int         // how many keys in a row have had that prefix
 }
 
@@ -243,7 +242,7 @@ func (f *filler) flush() {
 	f.hashes, f.items = f.hashes[:0], f.items[:0]
 }
 
-// update gives a record of the table another value and expiry.
+// update sets a record's value and expiry.
 func (t *table) update(r *record, v value, expires int64) {
 	was, due := r.due(), earlier(expires, v.fieldDeadlines().first)
 	if was != due && was != 0 {
@@ -258,14 +257,14 @@ func (t *table) update(r *record, v value, expires int64) {
 	t.count(r, 1)
 }
 
-// count adds the sizes of a record to those of the table, or subtracts them if sign is -1.
+// count adds the sizes of a record to the table's totals, or subtracts them if sign is -1.
 func (t *table) count(r *record, sign int) {
 	t.bytes += sign * r.memoryBytes()
 	t.unstoredBytes += sign * r.unstoredBytes()
 }
 
-// pick returns a random record of a table that is not empty. Where nearly all places are free, that may be
-// the first in order.
+// pick returns a random record of a table that is not empty. If nearly all slots are free, it may fall back to the
+// first key.
 func (t *table) pick(seed uint64) *record {
 	for i := range uint64(4 * fewRecords) {
 		if r := t.at(recordID(1 + mix(seed, i)%uint64(t.last))); r.version != 0 && t.get([]byte(r.key)) == r {
@@ -322,10 +321,11 @@ func (t *table) release(id recordID) {
 	t.free = append(t.free, id)
 }
 
-// ascend visits the records from a key on, until visit returns false. That may only call get.
+// ascend visits the records from a key on, until visit returns false. visit may call get, but no other method of the
+// table.
 func (t *table) ascend(from string, visit func(*record) bool) { t.walk(t.order, from, visit) }
 
-// ascendFrozen is ascend for the records that there were at the call of freeze.
+// ascendFrozen is ascend for the records that existed when freeze was called.
 func (t *table) ascendFrozen(from string, visit func(*record) bool) { t.walk(t.frozen, from, visit) }
 
 func (t *table) walk(order *btree.BTreeG[orderItem], from string, visit func(*record) bool) {
@@ -370,8 +370,8 @@ func (t *table) prefetchRecords(ids []recordID) (sum byte) {
 	return sum
 }
 
-// freeze notes in constant time which records there are. Until thaw they stay in their places,
-// even if they are deleted.
+// freeze captures the current set of records in constant time. Until thaw they keep their addresses, even if they are
+// deleted.
 func (t *table) freeze() { t.frozen = t.order.Clone() }
 
 func (t *table) thaw() {

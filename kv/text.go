@@ -65,7 +65,7 @@ func name(names []string, i uint8) string {
 	return names[i]
 }
 
-// String prints o in one line, with long keys and values cut.
+// String prints o in one line, with long keys and values truncated.
 func (o Op) String() string {
 	var b strings.Builder
 	b.WriteString(o.Kind.String())
@@ -161,8 +161,8 @@ func (s Session) String() string {
 	return fmt.Sprintf("%x@%d#%d>%d", s.ID, s.Born, s.Serial, s.Acked)
 }
 
-// String prints c in one line: its session as ID@Born#Serial>Acked, then its
-// operations, of a long batch the first few.
+// String prints c in one line: its session as ID@Born#Serial>Acked, then its operations, or the first few of a long
+// batch.
 func (c Command) String() string {
 	const shown = 4
 	parts := make([]string, 0, shown+1)
@@ -210,7 +210,7 @@ func (r Reply) String() string {
 	return strings.Join(parts, "; ")
 }
 
-// cut quotes b, of a long one the beginning and its length.
+// cut quotes b. If b is long, it quotes only the beginning and adds the length.
 func cut(b []byte) string {
 	const shown = 24
 	if len(b) <= shown {

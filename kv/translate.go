@@ -10,8 +10,8 @@ import (
 	"github.com/understudy-kv/understudy/raft/field"
 )
 
-// A Translation is a Redis data command as operations of a store, and the way from their results to its reply.
-// Everything that accepts Redis commands uses it, so a command means the same everywhere.
+// A Translation is a Redis data command as operations of a store, together with a function that builds the reply from
+// their results. Everything that accepts Redis commands uses it, so a command means the same everywhere.
 type Translation struct {
 	// Ops run together, unless [Translation.Split] divides them.
 	Ops []Op
@@ -145,7 +145,7 @@ func (t *Translation) getRange(key, from, to []byte) (problem string) {
 	t.MayBeLong = true
 	t.add(part, renderPart)
 	if end < -1 && (start == 0 || start <= end) {
-		// Redis takes an end before the first byte for that byte, so the part is never empty.
+		// Redis clamps an end before the first byte to that byte, so the part is never empty.
 		t.add(Op{Kind: Range, Key: key, Until: 1}, renderPart)
 	}
 	return ""

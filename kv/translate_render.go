@@ -79,7 +79,7 @@ func renderLength(w *reply.Writer, t *Translation, results []Result) {
 	}
 }
 
-// renderValues writes the values of several keys. They come together or not at all.
+// renderValues writes the values of several keys. If one of them failed, it writes only the error.
 func renderValues(w *reply.Writer, _ *Translation, results []Result) {
 	for i := range results {
 		if code := results[i].Code; code != OK && code != Absent && code != WrongType {
@@ -146,7 +146,7 @@ func limitByLevel(large, usual int) string {
 	return fmt.Sprintf("%d MiB (%d MiB below feature level %d)", large>>20, usual>>20, LargeLevel)
 }
 
-// AbortedBy returns the result because of which a store has undone a transaction, or nil.
+// AbortedBy returns the result that caused a store to undo a transaction, or nil.
 func AbortedBy(results []Result) *Result {
 	for i := 1; i < len(results) && results[0].Code == Aborted; i++ {
 		if results[i].Code != Aborted {

@@ -9,13 +9,12 @@ import (
 	"github.com/understudy-kv/understudy/raft/field"
 )
 
-// chunkBytes is how long the parts are in which a long value is kept. A change of a
-// long value costs about this much, wherever it is.
+// chunkBytes is the size of the chunks in which a long value is kept. Changing a long value at any position copies
+// about this much.
 const chunkBytes = 64 << 10
 
-// A value is a string, kept in chunks, or a collection. Bytes that were written are never
-// changed: a change puts other chunks in their place, or adds behind them. So a
-// chunk can still be read up to the length it had, for example by a snapshot.
+// A value is a string, kept in chunks, or a collection. Bytes that were written are never changed: a change replaces
+// chunks or appends to them. So a chunk can still be read up to the length it had, for example by a snapshot.
 type value struct {
 	body *body         // nil for a string of one chunk
 	last compact.Bytes // the last chunk, empty only if the string is; it may have room for more
@@ -24,7 +23,7 @@ type value struct {
 // zeros is the chunk that all gaps share.
 var zeros [chunkBytes]byte
 
-// A body holds what most values do without.
+// A body holds the fields that most values do not need.
 type body struct {
 	packed collection.Packed // a small collection
 	*large                   // nil in that case
@@ -34,7 +33,7 @@ type body struct {
 type large struct {
 	full       [][]byte              // all chunks but the last, chunkBytes each
 	collection collection.Collection // sealed; nil for a string
-	fields     fieldDeadlines        // of a hash
+	fields     fieldDeadlines        // for a hash
 }
 
 func chunksBody(full [][]byte) *body { return &body{large: &large{full: full}} }
@@ -42,7 +41,7 @@ func chunksBody(full [][]byte) *body { return &body{large: &large{full: full}} }
 // chunkValue returns the string of one chunk, which it keeps.
 func chunkValue(chunk []byte) value { return value{last: compact.Of(chunk)} }
 
-// collectionValue returns the value that c is from now on.
+// collectionValue seals c and returns it as a value.
 func collectionValue(c collection.Collection) value {
 	collection.Seal(c)
 	if packed, ok := collection.Pack(c); ok {
@@ -118,7 +117,7 @@ func (v *value) chunkCount() int {
 	return len(v.body.full)
 }
 
-// chunk returns chunk i, of which the last is chunkCount.
+// chunk returns chunk i. The last chunk has the index chunkCount.
 func (v *value) chunk(i int) []byte {
 	if i < v.chunkCount() {
 		return v.body.full[i]
@@ -126,9 +125,8 @@ func (v *value) chunk(i int) []byte {
 	return v.last.Slice()
 }
 
-// append adds a copy of b to the end, and makes room for the more bytes that are to
-// follow soon in the same chunk. A last chunk that is added to again and again doubles
-// its room, so that it is not copied each time.
+// append appends a copy of b, and reserves space in the last chunk for the bytes expected to follow (more). The
+// last chunk's capacity doubles as it grows, so that it is not copied on every append.
 func (v *value) append(b []byte, more int) {
 	for len(b) > 0 {
 		if v.last.Len() == chunkBytes {
@@ -145,9 +143,8 @@ func (v *value) append(b []byte, more int) {
 	}
 }
 
-// overwrite puts a copy of b in the place of what is at a position, and grows the value
-// where it is too short, with zeros up to there. What is replaced is replaced chunk by
-// chunk.
+// overwrite writes a copy of b at a position. A value that is too short grows, and is padded with zeros up to that
+// position. Existing chunks are replaced by copies rather than changed.
 func (v *value) overwrite(at int, b []byte) {
 	for gap := at - v.len(); gap > 0; gap = at - v.len() {
 		if v.last.Len() == chunkBytes {
@@ -183,7 +180,7 @@ func (v *value) seal() {
 	v.last = compact.Bytes{}
 }
 
-// frozen returns v as it is now, whatever changes v later.
+// frozen returns a copy of v that later changes to v do not affect.
 func (v *value) frozen() value {
 	v.freezeCollection()
 	if v.chunkCount() == 0 {
@@ -195,12 +192,12 @@ func (v *value) frozen() value {
 // clone returns a value for another key or another store. Both values share their memory until one is changed.
 func (v *value) clone() value {
 	c := v.frozen()
-	c.last = compact.Of(slices.Clip(c.last.Slice())) // the room behind it is the original's
+	c.last = compact.Of(slices.Clip(c.last.Slice())) // the spare capacity belongs to the original
 	return c
 }
 
-// detach lets v be overwritten from a position on, without a change of its plain copies. Unlike frozen it
-// takes constant time where only the last chunk is concerned.
+// detach lets v be overwritten from a position on without affecting its shallow copies. Unlike frozen, it takes
+// constant time if only the last chunk is affected.
 func (v *value) detach(at int) {
 	if at < v.chunkCount()*chunkBytes {
 		*v = v.frozen()
@@ -209,8 +206,7 @@ func (v *value) detach(at int) {
 	}
 }
 
-// slice returns the bytes from one position to another, never nil. They are not the
-// caller's to change.
+// slice returns the bytes from one position to another, never nil. The caller must not change them.
 func (v *value) slice(from, to int, p pacer) []byte {
 	if from == to {
 		return []byte{}
