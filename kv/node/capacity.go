@@ -7,8 +7,8 @@ import (
 )
 
 // A capacity says how much more a node can store. A write takes memory and disk space on every replica, so heartbeats
-// carry it to the leaders of the node's partitions. A node sends its own capacity to its heartbeats, and they send it
-// the capacities of the other members.
+// carry the capacity to the leaders of the node's partitions. A node sends its own capacity to its heartbeats, and they
+// send it the capacities of the other members.
 type capacity struct {
 	Node       actors.NodeID
 	MemoryFull bool
@@ -21,8 +21,8 @@ func capacityOf(id actors.NodeID, b Heartbeat) capacity {
 	return capacity{Node: id, MemoryFull: b.Full && b.Disk == wire.DiskOK, Disk: disk}
 }
 
-// setCapacity takes the capacity of this node. The others are informed at once if the disk has changed its state or
-// has less credit.
+// setCapacity records this node's capacity. The other members are informed immediately if the disk has changed its
+// state or has less credit.
 func (h *heartbeats) setCapacity(ctx actors.Context, c capacity) {
 	old := h.capacity.Disk
 	urgent := c.Disk.State != old.State || c.Disk.Credit < old.Credit
@@ -32,8 +32,8 @@ func (h *heartbeats) setCapacity(ctx actors.Context, c capacity) {
 	}
 }
 
-// noteCapacity informs the node if a heartbeat shows that the capacity of a member has changed. A member that is silent
-// counts as one with plenty of space, because it must not stop the others.
+// noteCapacity informs the node if a heartbeat shows that the capacity of a member has changed. A silent member counts
+// as having plenty of space, because it must not block the others.
 func (h *heartbeats) noteCapacity(ctx actors.Context, m *member, b Heartbeat) {
 	c := capacityOf(m.id, b)
 	if c.MemoryFull != m.capacity.MemoryFull || c.Disk != m.capacity.Disk {

@@ -16,27 +16,28 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// ErrRemoved is wrapped by the reason for which a node halts that is no member any more.
+// ErrRemoved is wrapped by the error with which a node halts when it is no longer a member.
 var ErrRemoved = errors.New("removed from the cluster")
 
-// RemovedError says what becomes of a node that is no member any more.
+// RemovedError returns the error for a node that is no longer a member, with advice for the operator.
 func RemovedError(id ring.NodeID) error {
 	return fmt.Errorf("node %d was %w, and other nodes now hold its data. To reuse the machine, delete its data directory and start it "+
 		"with --join", id, ErrRemoved)
 }
 
-// directoryState is what a node knows of the directory of its cluster.
+// directoryState is what a node knows about its cluster's directory group.
 type directoryState struct {
-	// The directory starts when each other member is upgraded or excused. Until then a node
-	// can go back to a release without one.
+	// The directory group starts when every other member is upgraded or excused. Until then a node can be rolled back
+	// to a release without a directory group.
 	upgraded, excused []ring.NodeID
 	leads             bool // the controller runs here
 	waits             controller.Waits
-	storedLevel       uint64 // of the newest map on disk
+	storedLevel       uint64 // the feature level of the newest map on disk
 }
 
-// adopt goes on with the map m, from the directory or from another node, if it is newer. A node that
-// has not joined keeps its first map: only the other founders can tell that its disk is its first.
+// adopt switches to the map m, from the directory group or from another node, if it is newer. A node that has not
+// joined keeps its first map, because only the other initial members can confirm that it has not used another disk
+// before.
 func (n *Node) adopt(ctx actors.Context, m ring.Map) {
 	old := n.config.Map
 	if !old.Elastic() || !m.Elastic() || m.Cluster != old.Cluster || m.Partitions() != old.Partitions() || m.Epoch <= old.Epoch {
@@ -91,7 +92,7 @@ func (n *Node) mayServe(ctx actors.Context, m ring.Map) bool {
 	return false
 }
 
-// logMembers tells operators what has become of members between two maps.
+// logMembers logs how the members have changed between two maps.
 func logMembers(ctx actors.Context, old, m ring.Map) {
 	for _, member := range m.Members {
 		before, known := old.Member(member.ID)
@@ -114,8 +115,7 @@ func logMembers(ctx actors.Context, old, m ring.Map) {
 	}
 }
 
-// updateMembers follows the members of the map, and reports whether they have changed. A new one is
-// unmet.
+// updateMembers updates the member list from the map, and reports whether it has changed. A new member starts as unmet.
 func (n *Node) updateMembers() bool {
 	var members, unmet []actors.NodeID
 	for _, m := range n.config.Map.Members {
@@ -132,7 +132,7 @@ func (n *Node) updateMembers() bool {
 	return changed
 }
 
-// movedTo returns the holders of a group by the map m, unless this node is one of them.
+// movedTo returns the holders of a group according to the map m, unless this node is one of them.
 func (n *Node) movedTo(m ring.Map, g raft.GroupID) []raft.ID {
 	holders := m.Holders(wire.Partition(g))
 	if !m.Bootstrapped() || slices.Contains(holders, ring.NodeID(n.self)) {
@@ -148,13 +148,13 @@ func raftIDs(nodes []ring.NodeID) (ids []raft.ID) {
 	return ids
 }
 
-// hostByMap starts the replicas that the map gives this node and that it lacks. None is ever stopped
-// by the map: a replica leaves when its group proves that it was removed.
+// hostByMap starts the missing replicas that the map assigns to this node. The map never stops a replica: a replica
+// leaves when its group proves that it was removed.
 //
-// Once there is a directory each node starts a replica of it, which leaves a tombstone where it is no
-// member. Releases that know neither maps on disk nor levels refuse a journal with either. A node
-// whose journal has lost records does the same for each group: it may have lost a tombstone, without
-// which the snapshots of that group would stay for ever.
+// Once there is a directory group, every node starts a replica of it, which leaves a tombstone on nodes that are not
+// members of the group. Releases without stored maps and feature levels refuse a journal that contains either. A node
+// whose journal has lost records does the same for every group. It may have lost a tombstone, without which that
+// group's snapshots would stay forever.
 func (n *Node) hostByMap(ctx actors.Context) {
 	m := n.config.Map
 	if !n.recovered || !m.Elastic() {
@@ -176,8 +176,8 @@ func (n *Node) allUpgraded() bool {
 	return !slices.ContainsFunc(n.config.Map.Members, func(m ring.Member) bool { return !slices.Contains(ready, m.ID) })
 }
 
-// diskLevel returns the level below which no program starts on this disk. It needs the status of the
-// replica of the directory.
+// diskLevel returns the lowest feature level that a binary needs to start on this disk. It takes the status of the
+// directory group's replica.
 func (n *Node) diskLevel(replica message.Status) uint64 {
 	if replica.Raft.Durable == 0 && !n.wasRemoved(wire.DirectoryGroup) {
 		return kv.FirstLevel
@@ -185,7 +185,8 @@ func (n *Node) diskLevel(replica message.Status) uint64 {
 	return n.directory.storedLevel
 }
 
-// receiveUpgrade takes the one command that goes to nodes, because the directory does not run yet.
+// receiveUpgrade handles the only command that is sent to nodes directly, because the directory group is not running
+// yet.
 func (n *Node) receiveUpgrade(ctx actors.Context, from actors.Ref, q message.Request) {
 	c, err := directory.DecodeCommand(q.Body)
 	if err != nil || c.Kind != directory.Upgrade || !n.config.Map.Elastic() {
@@ -197,7 +198,7 @@ func (n *Node) receiveUpgrade(ctx actors.Context, from actors.Ref, q message.Req
 	ctx.Send(from, message.Response{ID: q.ID, Outcome: message.Done, Body: directory.Reply{Map: n.config.Map}.AppendTo(nil)})
 }
 
-// directoryLeaderChanged lets the controller run while this node leads the directory.
+// directoryLeaderChanged runs the controller while this node leads the directory group.
 func (n *Node) directoryLeaderChanged(ctx actors.Context, leader raft.ID) {
 	leads := leader == raft.ID(n.self)
 	switch {
@@ -213,8 +214,8 @@ func (n *Node) directoryLeaderChanged(ctx actors.Context, leader raft.ID) {
 	n.directory.leads = leads
 }
 
-// clusterMap returns the newest map that this node knows. Only nodes start replicas, so clients are
-// not told the founders, which would double the size of their maps. The users go only to root actors.
+// clusterMap returns the newest map that this node knows. Only nodes start replicas, so clients are not sent the
+// initial voters (Founders), which would double the size of their maps. The users go only to root actors.
 func (n *Node) clusterMap(ctx actors.Context, to actors.Ref) wire.ClusterMap {
 	m := wire.ClusterMap{Map: n.config.Map.WithOwners(n.owners), Leaders: n.leaders, Stamp: n.clusterTime(ctx)}
 	if to.Node.IsClient() {
@@ -228,8 +229,8 @@ func (n *Node) clusterMap(ctx actors.Context, to actors.Ref) wire.ClusterMap {
 	return m
 }
 
-// clusterTime is the time of day by the clock of the groups here, or zero while none has had a
-// leader.
+// clusterTime returns the wall-clock time according to this node's groups, or zero if none of them has had a leader
+// yet.
 func (n *Node) clusterTime(ctx actors.Context) raft.Stamp {
 	if n.clock == (peer.ClockOffset{}) {
 		return 0

@@ -9,7 +9,7 @@ import (
 	"github.com/understudy-kv/understudy/raft/snapshot"
 )
 
-// Codec encodes and decodes every message that leaves a node: those between nodes, and those of
+// Codec encodes and decodes every message that leaves a node: the messages between nodes, and the client messages of
 // [wire.Codec]. docs/internals/wire.md specifies the bytes.
 type Codec struct{ clients wire.Codec }
 
@@ -30,7 +30,7 @@ func (c Codec) Append(b []byte, m actors.Message) ([]byte, error) {
 	return c.clients.Append(b, m)
 }
 
-// Decode is the inverse of Append. What it returns may alias b.
+// Decode is the inverse of Append. The result may alias b.
 func (c Codec) Decode(b []byte) (actors.Message, error) {
 	if len(b) == 0 {
 		return c.clients.Decode(b)

@@ -7,7 +7,7 @@ import (
 	"github.com/understudy-kv/understudy/kv/wire"
 )
 
-// coordination is who leads partition 0, as this node knows it and as its coordinator was last told.
+// coordination holds the leader of partition 0, both as this node knows it and as last reported to its coordinator.
 type coordination struct {
 	known, told coordinator.Leadership
 	hasLed      bool

@@ -13,20 +13,19 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// directorySnapshotBytes limits the log of the directory between two snapshots. Its commands are
-// short, and each takes as long to apply as the whole map takes to copy.
+// directorySnapshotBytes limits the directory group's log between two snapshots. Its commands are short, and each takes
+// as long to apply as the whole map takes to copy.
 const directorySnapshotBytes = 64 << 10
 
-// A directoryMachine is the cluster map and the users as a Raft group sees them.
+// A directoryMachine is the Raft state machine that holds the cluster map and the users.
 type directoryMachine struct {
 	m         ring.Map
 	users     directory.Users
 	usersHash uint64 // the sum of the hashes of all users
-	published uint64 // epoch
+	published uint64 // the epoch that was last published
 }
 
-// NewDirectory returns the state machine of the directory with the state m. An empty one has the zero
-// map.
+// NewDirectory returns the directory group's state machine with the state m. An empty machine has the zero map.
 func NewDirectory(m ring.Map) peer.StateMachine { return &directoryMachine{m: m} }
 
 // NewDirectoryOf is [NewDirectory] for a map with its users.
@@ -54,7 +53,7 @@ func (d *directoryMachine) setUsers(users directory.Users) {
 	d.users = users
 }
 
-// DirectoryState returns the state of a machine that [NewDirectory] has made.
+// DirectoryState returns the state of a machine from [NewDirectory].
 func DirectoryState(m peer.StateMachine) directory.State { return m.(*directoryMachine).state() }
 
 func (d *directoryMachine) state() directory.State { return directory.State{Map: d.m, Users: d.users} }
@@ -126,7 +125,7 @@ func (d *directoryMachine) Capture() peer.Capture { return &encodedMap{d.state()
 // Restore begins to collect an encoded map.
 func (d *directoryMachine) Restore() peer.Restorer { return &encodedMap{} }
 
-// An encodedMap is a snapshot of the directory that is being written or read.
+// An encodedMap is a snapshot of the directory group that is being written or read.
 type encodedMap struct{ bytes []byte }
 
 // Next implements [peer.Capture].

@@ -14,39 +14,39 @@ import (
 // disksLog is the log in which a node keeps its [disks].
 const disksLog = "births"
 
-// A diskID is the random number that a disk is given when it is first used. An empty disk in the
-// place of a lost one gets another. Zero is none.
+// A diskID is the random number that a disk is given when it is first used. An empty disk that replaces a lost disk
+// gets a different ID. Zero means none.
 type diskID uint64
 
-// disks are the disks that a node must remember: its own, and those of the members it has met.
+// disks holds the disk IDs that a node must remember: its own, and the IDs of the members that it has met.
 type disks struct {
 	own diskID
-	// joined says that enough members have noted the own id: if the disk is lost, they will refuse
-	// the next one. Until then the node is new.
+	// joined reports that enough members have recorded this disk's ID, so they will refuse a replacement if the disk is
+	// lost. Until then the node is new.
 	joined bool
 	met    map[actors.NodeID]knownDisk
-	// incomplete says that notes are lost. Then the log is never written again, and no member is
-	// noted any more: one that seems new may have been known with another disk.
+	// incomplete reports that records were lost. The log is then never written again, and no further member is
+	// recorded, because a member that seems new may have been known with another disk.
 	incomplete bool
 	// joinedLevel is the feature level of the binary with which this node joined. Zero: an older release.
 	joinedLevel uint64
 }
 
-// errNoDiskID says that the id of this disk is lost.
+// errNoDiskID means that this disk's ID is lost.
 var errNoDiskID = errors.New("cannot read the ID of this disk")
 
-// ErrNoWitnesses is wrapped by the reason for which an initial member halts when it can never be admitted.
+// ErrNoWitnesses is wrapped by the error with which an initial member halts when it can never be admitted.
 var ErrNoWitnesses = errors.New("too few initial members remain to confirm that it has not used a different disk before")
 
 // A knownDisk is the disk of a member that this node has met.
 type knownDisk struct {
 	id diskID
-	// wasNew says that this node had not joined when it met the member.
+	// wasNew reports that this node had not joined when it met the member.
 	wasNew bool
 }
 
-// A diskNote is one record of the log: the id of the disk of Node. The first note, and the one that
-// says Joined, are about this node itself.
+// A diskNote is one record of the log, which holds the ID of Node's disk. The first record, and the record with Joined
+// set, describe this node itself.
 type diskNote struct {
 	Node   actors.NodeID
 	ID     diskID
@@ -55,7 +55,7 @@ type diskNote struct {
 	Level  uint64 // with Joined: the feature level of the binary
 }
 
-// disksOpened reads the notes about disks, and gives an empty disk its id.
+// disksOpened loads the records about disks, and assigns an ID to an empty disk.
 func (h *heartbeats) disksOpened(ctx actors.Context, m actors.LogOpened) {
 	err := m.Err
 	switch {
@@ -71,8 +71,7 @@ func (h *heartbeats) disksOpened(ctx actors.Context, m actors.LogOpened) {
 		h.writeNote(ctx, diskNote{Node: ctx.Self().Node, ID: diskID(randomID(ctx))})
 	default:
 		if h.disks.incomplete && !h.disks.joined {
-			// The note that says so may be lost. A node creates its journal, and adopts maps, only
-			// after it joined.
+			// The Joined record may be lost. A node creates its journal and adopts maps only after it has joined.
 			h.disks.joined = journal.Exists(h.logs) || h.cluster.Bootstrapped()
 		}
 		h.idDurable = true
@@ -80,7 +79,7 @@ func (h *heartbeats) disksOpened(ctx actors.Context, m actors.LogOpened) {
 	}
 }
 
-// salvage reads what is left of a damaged log. It fails if the id of this disk is lost.
+// salvage reads what is left of a damaged log. It fails if this disk's ID is lost.
 func (h *heartbeats) salvage(ctx actors.Context, m actors.LogOpened) error {
 	var err error
 	if h.disks, err = salvageDisks(ctx.Self().Node, m.Records); err != nil {
@@ -91,7 +90,7 @@ func (h *heartbeats) salvage(ctx actors.Context, m actors.LogOpened) error {
 	return nil
 }
 
-// meet notes the disk of a member that was never met, and answers once the note is durable.
+// meet records the disk of a member that this node has never met, and answers once the record is durable.
 func (h *heartbeats) meet(ctx actors.Context, id actors.NodeID, b diskID) {
 	if !h.isNoting(id) {
 		h.writeNote(ctx, diskNote{Node: id, ID: b, WasNew: !h.disks.joined})
@@ -110,8 +109,8 @@ func (h *heartbeats) refuse(ctx actors.Context, m *member, b diskID) {
 		"remembered", fmt.Sprintf("%016x", uint64(h.disks.met[m.id].id)))
 }
 
-// haltOnOtherDisk ends a node that another one knows with another disk. A sole initial member has waited
-// for no other node before it created the cluster a second time, so its disk has to remember the verdict.
+// haltOnOtherDisk halts this node because another node knows it with a different disk. A sole initial member has
+// already created the cluster a second time, without waiting for any other node, so its disk has to record the verdict.
 func (h *heartbeats) haltOnOtherDisk(ctx actors.Context, other actors.NodeID, remembered diskID) {
 	reason := otherDisk(ctx.Self().Node, other, remembered, h.disks.own)
 	if len(h.members) == 0 {
@@ -121,7 +120,7 @@ func (h *heartbeats) haltOnOtherDisk(ctx actors.Context, other actors.NodeID, re
 	}
 }
 
-// otherDisk is the reason to halt for a node that another member knows with another disk.
+// otherDisk returns the error with which a node halts when another member knows it with a different disk.
 func otherDisk(self, other actors.NodeID, remembered, own diskID) error {
 	return fmt.Errorf("node %v: node %v knows this node by a different disk (disk ID %016x, but this disk is %016x). A node that lost its "+
 		"disk has lost its votes and acknowledged writes, so it cannot rejoin under the same ID. Start it with its original "+
@@ -130,15 +129,15 @@ func otherDisk(self, other actors.NodeID, remembered, own diskID) error {
 		self, other, uint64(remembered), uint64(own))
 }
 
-// tryJoin lets a new node join when enough others have noted the id of its disk, and it has noted
-// theirs. More than half of the others are always enough: if this disk replaced one that had
-// joined, at least one of them would remember the old one. Half of the others are enough if all of
-// them were new when they met this node: then a majority of the members is new, so the cluster
-// is. Each note is durable before it counts, so the other nodes of that majority join in the same
-// way, in any order.
+// tryJoin lets a new node join once enough other members have recorded its disk ID, and it has recorded theirs. More
+// than half of the others are always enough: if this disk replaced a disk that had joined, at least one of them would
+// remember the old disk. Half of the others are enough if all of them were new when they met this node, because then a
+// majority of the members is new, and so is the cluster. Each record is durable before it counts, so the other nodes of
+// that majority join in the same way, in any order.
 //
-// That is for founders, among founders: nodes that came later may never have met the old disk. A node
-// whose id is from the directory joins at once, since no other disk can have had that id.
+// This rule applies to initial members and counts only initial members, because later nodes may never have met the old
+// disk. A node whose ID was assigned by the directory group joins immediately, since no other disk can have had that
+// ID.
 func (h *heartbeats) tryJoin(ctx actors.Context) {
 	self := ctx.Self().Node
 	if h.disks.joined || h.isNoting(self) {
@@ -159,7 +158,7 @@ func (h *heartbeats) tryJoin(ctx actors.Context) {
 		ctx.Halt(fmt.Errorf("node %v created the cluster, but this disk has never been part of it: delete the data directory, and start it "+
 			"as a new node with --join", self))
 	case h.isFounder() && !h.enoughWitnesses(noted, bothNew):
-	case h.disks.incomplete: // this log is never written again; that a journal exists will show it
+	case h.disks.incomplete: // this log is never written again; the journal's existence will show that the node joined
 		h.disks.joined = true
 		ctx.Send(h.owner, joined{})
 	default:
@@ -204,7 +203,7 @@ func (h *heartbeats) isFounder() bool {
 	return self.Nonce == 0
 }
 
-// writeNote appends a note to the log of disk ids. It takes effect in noteSynced.
+// writeNote appends a record to the log of disk IDs. It takes effect in noteSynced.
 func (h *heartbeats) writeNote(ctx actors.Context, n diskNote) {
 	ctx.Disk().AppendLog(disksLog, n.appendTo(nil))
 	h.syncs++
@@ -212,7 +211,7 @@ func (h *heartbeats) writeNote(ctx actors.Context, n diskNote) {
 	h.unsynced = append(h.unsynced, n)
 }
 
-// noteSynced applies the oldest note that was not durable: it is now.
+// noteSynced applies the oldest pending record, which has just become durable.
 func (h *heartbeats) noteSynced(ctx actors.Context, m actors.LogSynced) {
 	self := ctx.Self().Node
 	if m.Err != nil {
@@ -239,7 +238,7 @@ func (h *heartbeats) isNoting(id actors.NodeID) bool {
 	return slices.ContainsFunc(h.unsynced, func(n diskNote) bool { return n.Node == id })
 }
 
-// loadDisks returns what the records in the log of node self say.
+// loadDisks rebuilds the known disks from the records in the log of node self.
 func loadDisks(self actors.NodeID, records [][]byte) (disks, error) {
 	b := disks{met: map[actors.NodeID]knownDisk{}}
 	for i, record := range records {
@@ -254,8 +253,8 @@ func loadDisks(self actors.NodeID, records [][]byte) (disks, error) {
 	return b, nil
 }
 
-// salvageDisks returns what the readable records of a damaged log say. A node writes the id of its
-// own disk twice, the second time when it joins; one of these records must be left.
+// salvageDisks rebuilds the known disks from the readable records of a damaged log. A node writes its own disk ID
+// twice, the second time when it joins. One of these two records must be readable.
 func salvageDisks(self actors.NodeID, records [][]byte) (disks, error) {
 	b := disks{met: map[actors.NodeID]knownDisk{}, incomplete: true}
 	notes := make([]diskNote, len(records))
@@ -282,7 +281,7 @@ func salvageDisks(self actors.NodeID, records [][]byte) (disks, error) {
 	return b, nil
 }
 
-// add adds a note that is durable. A note never changes what an earlier one says.
+// add applies a durable record. A record never contradicts an earlier record.
 func (b *disks) add(self actors.NodeID, n diskNote) error {
 	_, known := b.met[n.Node]
 	switch {
@@ -307,7 +306,7 @@ func (n diskNote) appendTo(b []byte) []byte {
 	return field.AppendBool(b, 4, n.Joined)
 }
 
-// decodeDiskNote is the inverse of appendTo. It refuses a note without a node or an id.
+// decodeDiskNote is the inverse of appendTo. It rejects a record without a node or a disk ID.
 func decodeDiskNote(b []byte) (diskNote, error) {
 	var n diskNote
 	d := field.NewReader(b)

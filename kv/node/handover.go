@@ -12,12 +12,12 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// Leave tells the node that it is going to be stopped. An actor of the same process sends it, once.
-// The node transfers the leadership of its groups, so that no client has to wait for an election
-// timeout, and answers with [Left].
+// Leave notifies the node that it is going to be stopped. An actor of the same process sends it, once. The node
+// transfers the leadership of its groups, so that no client has to wait for an election timeout, and answers with
+// [Left].
 type Leave struct{}
 
-// Left says that the node leads no group any more, or that its time to hand over is up.
+// Left reports that the node no longer leads any group, or that its time to hand over is up.
 type Left struct {
 	// Moved counts the partitions that it led and other nodes lead now.
 	Moved int
@@ -29,17 +29,17 @@ type Left struct {
 // attempt may fail because its successor does not answer.
 const leaveElections = 2
 
-// retryHandOver comes every heartbeat interval while a node leaves.
+// retryHandOver fires every heartbeat interval while a node is leaving.
 type retryHandOver struct{}
 
-// A handover is the state of a node that leaves.
+// A handover is the state of a node that is leaving.
 type handover struct {
 	asker actors.Ref
 	until time.Duration
 	led   []raft.GroupID // groups that this node leads, or led last
-	// done holds the groups that this node led and is finished with: true if another node leads
-	// the group now, false if this node can find no successor. It is no count because a
-	// group may come back and go again.
+	// done holds the groups that this node led and is finished with: true if another node leads the group now, false if
+	// this node can find no successor. It is not a counter, because the node may regain a leadership and transfer it
+	// again.
 	done     map[raft.GroupID]bool
 	answered bool
 }
@@ -54,7 +54,7 @@ func (n *Node) leave(ctx actors.Context, asker actors.Ref) {
 	n.handOver(ctx)
 }
 
-// leads reports whether this node leads partition p, or the directory.
+// leads reports whether this node leads partition p, or the directory group.
 func (n *Node) leads(p int) bool {
 	if p == ring.Directory {
 		return n.directory.leads
@@ -62,8 +62,8 @@ func (n *Node) leads(p int) bool {
 	return n.leaders[p] == ring.NodeID(n.self)
 }
 
-// handOver asks each replica that still leads to transfer its leadership. It does so again and
-// again: a transfer may fail, and a replica may be elected meanwhile.
+// handOver asks each replica that still leads to transfer its leadership. It repeats this, because a transfer may fail
+// and a replica may be elected meanwhile.
 func (n *Node) handOver(ctx actors.Context) {
 	f := n.handover
 	if len(f.led) == 0 || ctx.Now() >= f.until {
@@ -78,7 +78,7 @@ func (n *Node) handOver(ctx actors.Context) {
 	ctx.After(n.config.Raft.HeartbeatInterval, retryHandOver{})
 }
 
-// answer answers the asker, once.
+// answer sends [Left] to the asker, at most once.
 func (f *handover) answer(ctx actors.Context) {
 	if !f.answered {
 		switch {
@@ -95,8 +95,8 @@ func (f *handover) answer(ctx actors.Context) {
 	}
 }
 
-// leaderChanged notes a change of leader while this node leaves. A group without a leader is not
-// handed over: this node may have to vote for the next one.
+// leaderChanged records a leader change while this node is leaving. A group without a leader does not count as handed
+// over, because this node may have to vote for the next one.
 func (f *handover) leaderChanged(ctx actors.Context, m peer.LeaderInfo) {
 	i := slices.Index(f.led, m.Group)
 	switch self := raft.ID(ctx.Self().Node); {
@@ -109,7 +109,7 @@ func (f *handover) leaderChanged(ctx actors.Context, m peer.LeaderInfo) {
 	}
 }
 
-// transferRefused takes the answer of a peer of this node that was asked to hand over.
+// transferRefused handles the response of a local peer that was asked to hand over.
 func (n *Node) transferRefused(ctx actors.Context, from actors.Ref, r message.Response) {
 	f, g := n.handover, raft.GroupID(r.ID)
 	if f == nil || from != n.local(message.PeerName(g)) || r.Outcome != message.Refused {
@@ -120,7 +120,7 @@ func (n *Node) transferRefused(ctx actors.Context, from actors.Ref, r message.Re
 	}
 }
 
-// count counts the partitions that were moved, or those that were not.
+// count returns the number of partitions that were moved, or that were kept if moved is false.
 func (f *handover) count(moved bool) (n int) {
 	for g, m := range f.done { // any order: they are counted
 		if m == moved && g != wire.DirectoryGroup {
@@ -130,7 +130,7 @@ func (f *handover) count(moved bool) (n int) {
 	return n
 }
 
-// settle finishes with group i of those that this node led: another node leads it now, or none can.
+// settle finishes with the group f.led[i], because another node leads it now or no other node can.
 func (f *handover) settle(ctx actors.Context, i int, moved bool) {
 	f.done[f.led[i]] = moved
 	f.led = slices.Delete(f.led, i, i+1)

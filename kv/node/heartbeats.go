@@ -16,45 +16,41 @@ import (
 // heartbeatsName is the name of the actor on each node that sends and receives heartbeats.
 const heartbeatsName = "pulse"
 
-// A Heartbeat says that a node is alive. Each node sends one to each other member every heartbeat
-// interval, however many groups they share.
+// A Heartbeat shows that a node is alive. Each node sends one to each other member every heartbeat interval, however
+// many groups they share.
 type Heartbeat struct {
-	// DiskID is that of the sender's disk. It is durable there.
+	// DiskID is the ID of the sender's disk, and is durable on that disk.
 	DiskID uint64
-	// RunID is a random number of the sender's process. It is durable on its disk, unless
-	// PastRun is zero.
+	// RunID is the random ID of the sender's process. It is durable on its disk, unless PastRun is zero.
 	RunID uint64
-	// KnownDisk is the id of the receiver's disk, as the sender durably remembers it;
-	// zero: they have never met.
+	// KnownDisk is the receiver's disk ID, as the sender has durably recorded it. Zero means that they have never met.
 	KnownDisk uint64
-	// WasNew says that the sender was new itself when it met the receiver: it had
-	// not joined any cluster.
+	// WasNew reports that the sender was new itself when it met the receiver: it had not joined any cluster.
 	WasNew bool
-	// Sequence counts the heartbeats of the sender's process, from one. It tells an old heartbeat
-	// that the network repeats from a new one.
+	// Sequence counts the heartbeats of the sender's process, starting at one. It distinguishes a new heartbeat from an
+	// old heartbeat that the network has duplicated.
 	Sequence uint64
-	// PastRun is a run that the sender's disk has been through, or its present one: the run that
-	// the receiver has met last, as far as the sender knows. Zero: the release of the sender keeps
-	// no run ids.
+	// PastRun is a past or current run that the sender's disk has recorded: the run that the receiver met last, as far
+	// as the sender knows. Zero means that the sender's release keeps no run IDs.
 	PastRun uint64
-	// KnownRun is the run of the receiver that the sender has met last, as it durably
-	// remembers it; zero: none.
+	// KnownRun is the receiver's run that the sender met last, as the sender has durably recorded it. Zero means none.
 	KnownRun uint64
 	// Revision, PastRevision and KnownRevision are the durable revisions of RunID, PastRun and
 	// KnownRun: see [runs].
 	Revision, PastRevision, KnownRevision uint64
-	// Epoch is that of the sender's map. Zero: it knows of no directory.
+	// Epoch is the epoch of the sender's map. Zero means that the sender knows of no directory group.
 	Epoch uint64
-	// Deaf says that the sender does not hear the receiver. It comes only with an Epoch.
+	// Deaf reports that the sender does not hear the receiver. It is set only together with an Epoch.
 	Deaf bool
-	// Full says that the sender has reached its limit of memory.
+	// Full reports that the sender has reached its memory limit.
 	Full bool
-	// Disk is the state of the sender's disk if that is full. Then Full is set too, for earlier releases.
+	// Disk is the state of the sender's disk if the disk is full. Full is then set too, for earlier releases.
 	Disk wire.DiskState
 	// DiskCredit is about how many more bytes that disk takes until it is full, or zero if it has plenty of space. On a
 	// full disk it is how much commands that mostly delete may still add.
 	DiskCredit uint64
-	// DiskSlack is how much the disk keeps for writes that are under way when it becomes full; zero if it has plenty of space.
+	// DiskSlack is how much the disk keeps for writes that are in flight when it becomes full; zero if it has plenty of
+	// space.
 	DiskSlack uint64
 	// Level is the highest feature level that the sender's binary supports. Zero: an older release.
 	Level uint64
@@ -85,9 +81,9 @@ func (b Heartbeat) String() string {
 	return s
 }
 
-// heartbeats is the actor that exchanges a [Heartbeat] with each other member. It detects which
-// members are alive and reports that to its owner as [peer.NodeLiveness]. It also makes sure that
-// this node runs on the disk that the others know; only then its owner is sent [joined].
+// heartbeats is the actor that exchanges a [Heartbeat] with each other member. It detects which members are alive and
+// reports that to its owner as [peer.NodeLiveness]. It also makes sure that this node runs on the disk that the others
+// know; only then does it send [joined] to its owner.
 type heartbeats struct {
 	owner    actors.Ref
 	interval time.Duration // between two heartbeats
@@ -95,44 +91,44 @@ type heartbeats struct {
 	maxLevel uint64        // see [Config.MaxLevel]
 
 	disks     disks
-	idDurable bool       // the id of its own disk is durable
+	idDurable bool       // this node's disk ID is durable
 	started   bool       // it sends and receives
 	unsynced  []diskNote // appended to the log and not known to be durable, in order
-	syncs     uint64     // number of notes written
+	syncs     uint64     // number of records written
 	logs      []string   // logs on the disk when this process started
 	runs      runHistory
 	sent      uint64 // number of heartbeats sent
 	members   []member
-	positions map[actors.NodeID]int // in members
+	positions map[actors.NodeID]int // indexes into members
 	checked   time.Duration         // time of the last tick
-	capacity  capacity              // of this node
+	capacity  capacity              // this node's capacity
 
 	cluster   ring.Map
 	upgraded  upgraded        // as last reported to the owner
-	ahead     []actors.NodeID // have named a higher epoch since the last tick
+	ahead     []actors.NodeID // nodes that have reported a higher epoch since the last tick
 	nextFetch time.Duration   // when one of them may be asked for its map
 }
 
-// joined tells the owner of the heartbeats, once, that replicas may be started here.
+// joined notifies the heartbeats' owner, once, that it may start replicas.
 type joined struct{}
 
-// newerMap tells the owner of the heartbeats which node to ask for its map.
+// newerMap names the node that the heartbeats' owner should ask for its map.
 type newerMap struct{ At actors.NodeID }
 
 // mapSeen gives the heartbeats a newer map that their owner cannot adopt, because it has not joined.
 type mapSeen struct{ Map ring.Map }
 
-// upgraded tells the owner of the heartbeats which members know of the directory, until that runs.
+// upgraded reports to the heartbeats' owner which members support the directory group, until that group runs.
 type upgraded []ring.NodeID
 
-// tick comes every interval.
+// tick fires every interval.
 type tick struct{}
 
 // hearingsRequest asks the heartbeats of the same node for [hearings].
 type hearingsRequest struct{}
 
-// hearings tells how regularly the heartbeats of each other member arrive, in the order of the
-// map, and whether this node has lost notes about their disks.
+// hearings reports how regularly the heartbeats of each other member arrive, in the order of the map, and whether this
+// node has lost records about their disks.
 type hearings struct {
 	list      []wire.Hearing
 	forgetful bool
@@ -144,20 +140,20 @@ type hearings struct {
 // A member is what this process knows of another node.
 type member struct {
 	id  actors.NodeID
-	run uint64 // of the process that was heard last; zero: none
-	// processes are the present process of the member and those before it.
+	run uint64 // the run ID of the process that was heard last, or zero
+	// processes holds the member's current process and its earlier processes.
 	processes     []process
-	heard         time.Duration // last contact, or when this process itself was suspended last
+	heard         time.Duration // the time of the last contact, or when this process last resumed from a suspension
 	lastHeartbeat time.Duration
 	hearing       wire.Hearing
 	upgraded      bool   // its last heartbeat had an epoch
-	level         uint64 // that its binary supports
+	level         uint64 // the feature level that its binary supports
 	capacity      capacity
-	// knownOn is the id of the member's disk that holds a note about this node; zero until the
-	// member has said so. If wasNew is set, the member had not joined when it wrote the note.
+	// knownOn is the ID of the member's disk that holds a record of this node, or zero until the member has reported
+	// that. If wasNew is set, the member had not joined when it wrote the record.
 	knownOn diskID
 	wasNew  bool
-	refused diskID // the other disk of this member that was last warned about
+	refused diskID // the member's mismatched disk that was last logged
 	runProof
 }
 
@@ -175,7 +171,7 @@ func newHeartbeats(owner actors.Ref, c Config) *heartbeats {
 	return h
 }
 
-// adopt follows the members of a map. New ones have a whole timeout from now.
+// adopt updates the member list from a map. New members get a full timeout, starting now.
 func (h *heartbeats) adopt(m ring.Map, now time.Duration) {
 	members := make([]member, 0, len(m.Members))
 	for _, listed := range m.Members {
@@ -233,7 +229,7 @@ func (h *heartbeats) Receive(ctx actors.Context, from actors.Ref, m actors.Messa
 	}
 }
 
-// logsListed opens the logs of disk ids and of run ids.
+// logsListed opens the logs of disk IDs and run IDs.
 func (h *heartbeats) logsListed(ctx actors.Context, m actors.LogsListed) {
 	if m.Err != nil {
 		ctx.Halt(fmt.Errorf("node %v: list logs: %w", ctx.Self().Node, m.Err))
@@ -244,7 +240,7 @@ func (h *heartbeats) logsListed(ctx actors.Context, m actors.LogsListed) {
 	h.openRunLogs(ctx)
 }
 
-// startWhenDurable begins to send heartbeats, once disk id and run id of this node are durable.
+// startWhenDurable starts sending heartbeats once this node's disk ID and run ID are durable.
 func (h *heartbeats) startWhenDurable(ctx actors.Context) {
 	if !h.idDurable || !h.runs.durable {
 		return
@@ -262,8 +258,8 @@ func (h *heartbeats) startWhenDurable(ctx actors.Context) {
 	h.tick(ctx)
 }
 
-// tick sends a heartbeat to each member and finds out which members are silent. After this
-// process was suspended itself, each member has a whole timeout again.
+// tick sends a heartbeat to each member and detects which members are silent. If this process was itself suspended,
+// each member gets a full timeout again.
 func (h *heartbeats) tick(ctx actors.Context) {
 	now := ctx.Now()
 	late := now-h.checked > h.timeout/2
@@ -290,7 +286,8 @@ func (h *heartbeats) tick(ctx actors.Context) {
 	ctx.After(h.interval, tick{})
 }
 
-// fetchMap has the owner ask one of the nodes with a newer map for it: any, since some may not hear it.
+// fetchMap makes the owner fetch the map from a node that has a newer map. The node is chosen at random, since some
+// nodes may not hear this node.
 func (h *heartbeats) fetchMap(ctx actors.Context) {
 	if len(h.ahead) > 0 && ctx.Now() >= h.nextFetch {
 		ctx.Send(h.owner, newerMap{At: h.ahead[ctx.Rand()%uint64(len(h.ahead))]})
@@ -325,8 +322,8 @@ func (h *heartbeats) send(ctx actors.Context, to actors.NodeID) {
 	ctx.Send(actors.Ref{Node: to, Name: heartbeatsName}, b)
 }
 
-// receive handles a heartbeat. It ignores all until the ids of this node are durable. The sender may
-// be a member that only a newer map names, or one that has yet to learn that it was removed.
+// receive handles a heartbeat. It ignores all heartbeats until this node's IDs are durable. The sender may be a member
+// that only a newer map names, or one that has yet to learn that it was removed.
 func (h *heartbeats) receive(ctx actors.Context, from actors.Ref, b Heartbeat) {
 	m, ahead := h.member(from.Node), h.cluster.Elastic() && b.Epoch > h.cluster.Epoch
 	switch {
@@ -341,7 +338,7 @@ func (h *heartbeats) receive(ctx actors.Context, from actors.Ref, b Heartbeat) {
 		h.haltOnOtherDisk(ctx, from.Node, diskID(b.KnownDisk))
 		return
 	case m == nil && diskID(b.KnownDisk) == h.disks.own && h.runs.lacks(b):
-		// The sender joined after this copy was made. Epochs prove nothing: a copy counts on by itself.
+		// The sender joined after this copy was made. Epochs prove nothing, because a copy keeps raising its own epoch.
 		ctx.Send(h.owner, outdated{outdatedDirectory(ctx.Self().Node, from.Node, b, h.runs.runs)})
 		return
 	case ahead && (m == nil || m.unproven != runID(b.RunID)):
@@ -367,8 +364,8 @@ func (h *heartbeats) receive(ctx actors.Context, from actors.Ref, b Heartbeat) {
 	}
 }
 
-// recordContact notes that a member is alive. It tells the owner if the member was silent, or
-// runs as a new process.
+// recordContact records that a member is alive. It notifies the owner if the member was silent, or runs as a new
+// process.
 func (h *heartbeats) recordContact(ctx actors.Context, m *member, b Heartbeat) {
 	if !m.isNewer(b) {
 		ctx.Mark(markHeartbeatStale)
@@ -398,9 +395,8 @@ func (h *heartbeats) recordContact(ctx actors.Context, m *member, b Heartbeat) {
 	ctx.Send(h.owner, peer.NodeLiveness{Node: m.id})
 }
 
-// isNewer reports whether b was sent after every heartbeat of its process that has arrived. Only
-// then it shows that the member is alive: a network may repeat a message long after its sender
-// died.
+// isNewer reports whether b was sent after every heartbeat of its process that has arrived. Only then does it show that
+// the member is alive: a network may repeat a message long after its sender died.
 func (m *member) isNewer(b Heartbeat) bool {
 	i := slices.IndexFunc(m.processes, func(p process) bool { return p.id == b.RunID })
 	if i < 0 {
@@ -457,8 +453,8 @@ func (b Heartbeat) AppendTo(buf []byte) []byte {
 	return field.AppendBool(buf, 10, b.Full)
 }
 
-// DecodeHeartbeat is the inverse of [Heartbeat.AppendTo]. A heartbeat without a disk id, a run id
-// or a sequence number is malformed.
+// DecodeHeartbeat is the inverse of [Heartbeat.AppendTo]. A heartbeat without a disk ID, a run ID or a sequence number
+// is malformed.
 func DecodeHeartbeat(buf []byte) (Heartbeat, error) {
 	var b Heartbeat
 	d := field.NewReader(buf)

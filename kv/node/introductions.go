@@ -9,10 +9,10 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// A node that has just joined cannot tell a member from an old copy of that member's disk. If it recorded the
-// copy's run, it would take part in groups with the copy, and later declare the original outdated. So it records no
-// run until two members have introduced the others: each sends the runs that it has recorded, and the new node
-// adopts them. Every member is then covered by a witness other than itself, and has to prove that run.
+// A node that has just joined cannot distinguish a member from an old copy of that member's disk. If it recorded the
+// copy's run, it would take part in groups with the copy, and later declare the original outdated. So it records no run
+// until two members have introduced the others: each sends the runs that it has recorded, and the new node adopts them.
+// Every member is then covered by a witness other than itself, and has to prove that run.
 //
 // The wait costs no availability. A node that has recorded no run has exchanged no Raft message, so it holds
 // nothing. It can receive replicas only while the directory group has a majority, which is two members or more.

@@ -11,10 +11,10 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// A new cluster raises its feature level without waiting for initial members that have never started. Such a
-// member may arrive later with an older binary, which would misread the logs. It cannot start a replica until
-// other initial members have recorded its disk (disks.go), and they refuse that once their map has a feature
-// level that its binary lacks.
+// A new cluster raises its feature level without waiting for initial members that have never started. Such a member may
+// arrive later with an older binary, which would misread the logs. It cannot start a replica until other initial
+// members have recorded its disk (disks.go), and they refuse to do so once their map has a feature level that its
+// binary lacks.
 
 // maxRaiseWait limits how long a node reports that the first feature level is being raised. An obstacle that
 // only the controller can see must not keep the node unready.
@@ -72,8 +72,8 @@ func (h *heartbeats) levelBlocked() bool {
 	})
 }
 
-// reportUpgraded tells the owner which members the directory group need not wait for: those that know of it,
-// and those that have never started.
+// reportUpgraded reports to the owner which members the directory group need not wait for: those that know of it, and
+// those that have never started.
 func (h *heartbeats) reportUpgraded(ctx actors.Context) {
 	if !h.cluster.Elastic() || h.cluster.Bootstrapped() {
 		return

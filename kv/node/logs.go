@@ -7,16 +7,16 @@ import (
 	"github.com/understudy-kv/understudy/raft/peer"
 )
 
-// LogLimits bound what all replicas of a node together keep of their logs, so that its memory and
-// the time of a start do not grow with the number of partitions. The zero value bounds nothing:
-// each replica then follows [Config.SnapshotBytes] and its Raft settings alone.
+// LogLimits bound the total size of the logs that a node's replicas keep, so that its memory and startup time do not
+// grow with the number of partitions. The zero value bounds nothing: each replica then follows [Config.SnapshotBytes]
+// and its Raft settings alone.
 type LogLimits struct {
-	// Operations and Bytes limit what was applied and is in no snapshot, unless the node's state is more than twice
-	// as large as its logs. Beyond either limit one replica takes a snapshot.
+	// Operations and Bytes limit the applied entries that no snapshot covers yet, unless the node's state is more than
+	// twice as large as its logs. Beyond either limit one replica takes a snapshot.
 	Operations, Bytes int
 }
 
-// logGrew notes the size of a log, and asks for a snapshot if all logs are too long together.
+// logGrew records the size of a log, and asks for a snapshot if the logs are too long in total.
 //
 // It asks the replica whose log is longest in relation to its state, and keeps the logs at about half the size of the
 // state. Under an even load the replicas then take turns, and each writes a snapshot when its log is as long as
@@ -45,7 +45,7 @@ func (n *Node) logGrew(ctx actors.Context, m peer.LogSize) {
 	beyondLimits := operations > limits.Operations || bytes > limits.Bytes
 	// The chosen log counts half, as it does on average over time. That matters on a node with few replicas.
 	worthwhile := 2*bytes-best.log.Bytes > stateBytes
-	// Logs are held in memory, so under a memory limit they are replaced even where that costs more.
+	// Logs are held in memory, so under a memory limit they are replaced even if that costs more.
 	crowded := n.config.MaxMemory > 0 && bytes > max(limits.Bytes, n.config.MaxMemory/2)
 	if (beyondLimits && worthwhile) || crowded {
 		best.log.Operations, best.log.Bytes = 0, 0 // until it reports again
@@ -54,11 +54,11 @@ func (n *Node) logGrew(ctx actors.Context, m peer.LogSize) {
 	}
 }
 
-// shareTrailing returns c with a replica's share of what may be kept from before snapshots. Only
-// a leader whose follower lags keeps more.
+// shareTrailing returns c with one replica's share of the log entries that may be kept after a snapshot. Only a leader
+// with a lagging follower keeps more.
 func (l LogLimits) shareTrailing(c raft.Config, partitions int) raft.Config {
 	if l != (LogLimits{}) {
-		c.LaggingBytes = min(c.TrailingBytes, 2*l.Bytes/partitions) // a node leads half at most, as a rule
+		c.LaggingBytes = min(c.TrailingBytes, 2*l.Bytes/partitions) // a node usually leads at most half of the partitions
 		c.TrailingBytes /= partitions
 	}
 	return c

@@ -10,13 +10,13 @@ import (
 // Each change of the users starts an epoch, and so a map file. So that a change does not rewrite all users, a file may
 // hold only the difference from an older file that has all of them, its base.
 
-// The fields that such a file has beside those of the map. The base comes first in the file.
+// The fields that such a file has in addition to the map's fields. The base's epoch comes first in the file.
 const (
 	baseEpochField  = 100
 	usersDeltaField = 101
 )
 
-// A mapBase is a file with all users that later files refer to. The zero value is none.
+// A mapBase is a file with all users that later files refer to. The zero value means no base.
 type mapBase struct {
 	epoch uint64
 	users directory.Users

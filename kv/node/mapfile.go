@@ -13,7 +13,7 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// mapPrefix begins the name of each file that holds a cluster map. Its epoch follows.
+// mapPrefix begins the name of each file that holds a cluster map. The map's epoch follows.
 const mapPrefix = "map-"
 
 // ErrNoMap is the error of [LoadMap] for a disk without a map.
@@ -32,8 +32,8 @@ type FileWriter interface {
 	Remove(name string) error
 }
 
-// LoadMap returns the newest map among the files that can be read. A node may start with a map of
-// any epoch that names it, since founders never change: the others tell it a newer one.
+// LoadMap returns the newest map among the files that can be read. A node may start with a map of any epoch that names
+// it, since the groups' initial voters never change. The other nodes then send it a newer map.
 func LoadMap(files FileReader) (ring.Map, error) {
 	names, err := files.List()
 	if err != nil {
@@ -76,7 +76,7 @@ func readFile(files FileReader, name string) ([]byte, error) {
 	return b, nil
 }
 
-// SaveMap makes m durable, in the place of a file of the same epoch.
+// SaveMap makes m durable, replacing any file with the same epoch.
 func SaveMap(files FileWriter, m ring.Map) error { return SaveState(files, directory.State{Map: m}) }
 
 // SaveState is [SaveMap] for a map with its users.
@@ -111,18 +111,18 @@ func mapEpochs(files []string) (epochs []uint64) {
 // mapWriterName is the name of the [mapWriter] of a node.
 const mapWriterName = "maps"
 
-// mapRetryPause is how long a mapWriter waits after a failure of the disk.
+// mapRetryPause is how long a mapWriter waits after a disk failure.
 const mapRetryPause = time.Second
 
-// mapStored tells the node that a map with these values is durable.
+// mapStored notifies the node that a map with these values is durable.
 type mapStored struct{ Level, UsersVersion uint64 }
 
 // retryMap ends the pause after a failure.
 type retryMap struct{}
 
-// A mapWriter is the actor that keeps the newest map on disk. It is sent each [directory.State], and skips those
-// that are overtaken while it writes. When a file is sealed, it removes the older files except its base.
-// A failure halts nothing: an old map only makes the next start slower.
+// A mapWriter is the actor that keeps the newest map on disk. It is sent each [directory.State], and skips states that
+// are superseded while it writes. When a file is sealed, it removes the older files except its base. A failure halts
+// nothing: an old map only makes the next start slower.
 type mapWriter struct {
 	owner   actors.Ref
 	first   uint64 // epoch of the map with which the node started
@@ -131,8 +131,8 @@ type mapWriter struct {
 	onDisk  []uint64        // epochs
 	warned  bool
 
-	base     mapBase // of the newest file that this process has sealed
-	nextBase mapBase // of the file that is being written
+	base     mapBase // the base of the newest file that this process has sealed
+	nextBase mapBase // the base of the file that is being written
 }
 
 // Receive handles one message.

@@ -8,13 +8,13 @@ import (
 	"github.com/understudy-kv/understudy/raft/peer"
 )
 
-// A node whose stores together take [Config.MaxMemory] is full. Its heartbeats say so, because a write takes
-// memory on each replica: all partitions that it holds refuse to grow, wherever they are led.
+// A node is full when its stores together use [Config.MaxMemory]. Its heartbeats report this, because a write takes
+// memory on every replica. All partitions that the node holds then refuse to grow, whichever node leads them.
 
 // fullWarningPause keeps a node that stays at its limit from filling the log.
 const fullWarningPause = time.Minute
 
-// memoryStep returns the [peer.Config.MemoryStep] with which the sum is right to a hundredth of the limit.
+// memoryStep returns the [peer.Config.MemoryStep] that keeps the total accurate to 1% of the limit.
 func (n *Node) memoryStep() int {
 	if n.config.MaxMemory == 0 {
 		return 0
@@ -29,7 +29,7 @@ func (n *Node) memoryChanged(ctx actors.Context, m peer.MemoryUse) {
 	}
 }
 
-// checkMemory finds out whether this node is full.
+// checkMemory determines whether this node is full.
 func (n *Node) checkMemory(ctx actors.Context) {
 	used := 0
 	for _, p := range n.peers {

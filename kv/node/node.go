@@ -1,21 +1,20 @@
-// Package node is the actor at the root of a server process: it opens the journal,
-// starts a peer for each partition that the cluster map gives this node, and
-// answers where things are and how they are.
+// Package node is the root actor of a server process. It opens the journal, starts a peer for each partition that the
+// cluster map assigns to this node, and answers requests for the cluster map and for the node's status.
 //
 // A node starts in this order:
 //
-//  1. Its [Node] starts the heartbeats. They read the ids of disks and of runs, give an empty
-//     disk its id, and note this run (disks.go, runs.go).
-//  2. When both ids are durable here, they exchange heartbeats with the other members. A member
-//     that knows another disk of this node, or a later run, makes the node halt.
-//  3. If the disk is new the node waits until enough members have noted it. Then it has joined,
-//     and starts the snapshot manager and the journal.
-//  4. The journal reads its log and tells what it has recovered. The node starts a peer for each
-//     replica, or the actor of its tombstone.
-//  5. A peer restores its snapshot, if it has one, and begins with its replica.
+//  1. Its [Node] starts the heartbeats. They read the disk IDs and run IDs, assign an ID to an empty disk, and record
+//     this run (disks.go, runs.go).
+//  2. Once both IDs are durable, they exchange heartbeats with the other members. The node halts if a member knows it
+//     with a different disk or a later run.
+//  3. If the disk is new, the node waits until enough members have recorded it. The node has then joined, and starts
+//     the snapshot manager and the journal.
+//  4. The journal reads its log and reports what it has recovered. The node starts a peer for each replica, and an
+//     actor for each tombstone.
+//  5. A peer restores its snapshot, if it has one, and starts its replica.
 //
-// From step 3 on it adopts each newer map, from its replica of the directory or from a node whose
-// heartbeat names a higher epoch (clustermap.go).
+// From step 3 on it adopts each newer map, from its replica of the directory group or from a node whose heartbeat names
+// a higher epoch (clustermap.go).
 package node
 
 import (
@@ -43,34 +42,35 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// A Config describes a node. The node's own address tells which member of Map it is.
+// A Config describes a node. The node's own address determines which member of Map it is.
 type Config struct {
-	// Map is the newest cluster map. Its owners may differ from those at an earlier start of the
-	// node, its founders may not.
+	// Map is the newest cluster map. Its owners may have changed since an earlier start of the node, but its initial
+	// voters (Founders) must not.
 	Map ring.Map
 	// OnMap, unless nil, is called with each newer map. It must not block.
 	OnMap func(ring.Map)
-	// Users are those that were saved with Map, and UsersDamaged says that newer ones may have been lost. See [LoadUsers].
+	// Users are the users that were saved with Map. UsersDamaged reports that newer users may have been lost. See
+	// [LoadUsers].
 	Users        directory.Users
 	UsersDamaged bool
 	// OnUsers, unless nil, is called when the users or the admission change. It must not block.
 	OnUsers func(directory.Users, directory.Admission)
-	// OnShrunk, unless nil, is called when an idle node has let go of much memory, or has left much garbage. It must not block.
+	// OnShrunk, unless nil, is called when an idle node has released a lot of memory, or has left a lot of garbage. It
+	// must not block.
 	OnShrunk func()
 	// OnLongJob is [peer.Config.OnLongJob].
 	OnLongJob func()
-	// MapForClients, unless nil, returns a copy of a map with the addresses that clients are told: the
-	// process may know them before the directory does.
+	// MapForClients, unless nil, returns a copy of a map with the addresses that are advertised to clients. The process
+	// may know them before the directory group does.
 	MapForClients func(ring.Map) ring.Map
-	// Controller holds the times of the controller, which runs while this node leads the directory.
+	// Controller holds the timing settings of the controller, which runs while this node leads the directory group.
 	Controller controller.Config
 	// Router holds the settings of the router through which the coordinator reaches the partitions.
 	Router router.ActorConfig
 	// Raft holds the settings that all groups have in common: ID, Voters, Founders and
 	// Preferred are filled in for each.
 	Raft raft.Config
-	// MaxPending and SnapshotBytes are those of [peer.Config], GenerationBytes is that of
-	// [journal.Config].
+	// MaxPending and SnapshotBytes are passed to [peer.Config], and GenerationBytes to [journal.Config].
 	MaxPending      int
 	SnapshotBytes   int
 	GenerationBytes int
@@ -95,8 +95,8 @@ type Config struct {
 	// MaxLevel is the highest feature level that the node supports. Zero selects [kv.Level]. The simulator sets a
 	// lower one to run a node as an older release.
 	MaxLevel uint64
-	// Machine returns the state machine of a group, new and empty. If nil, it is
-	// [NewMachine] with [kv.SessionTTL], or [NewDirectory].
+	// Machine returns a new, empty state machine for a group. If nil, it is [NewMachine] with [kv.SessionTTL], or
+	// [NewDirectory].
 	Machine func(raft.GroupID) peer.StateMachine
 }
 
@@ -109,7 +109,7 @@ func Default(m ring.Map) Config {
 			ElectionTimeout:   time.Second,
 			HeartbeatInterval: 100 * time.Millisecond,
 			QuiesceAfter:      20,
-			ClockDrift:        0.2, // NTP slews a clock by up to a twelfth, another one the other way
+			ClockDrift:        0.2, // NTP may slew one clock by up to a twelfth, and another clock the other way
 			Leases:            true,
 			FastFailover:      true,
 			BatchBytes:        1 << 20,
@@ -139,19 +139,19 @@ type Node struct {
 	damaged      bool           // the journal has lost records at some time, perhaps whole groups
 	newlyDamaged bool           // this process found the damage
 	stuck        bool           // the disk does not answer
-	caughtUp     bool           // has been level with all leaders once
+	caughtUp     bool           // it has caught up with all leaders at least once
 	toHost       []raft.GroupID // groups to host once the journal was read
 	peers        []hostedPeer   // sorted by group
 	removed      []raft.GroupID // groups from which the replica here was removed
-	// owners and leaders are newer than config.Map. Both are replaced, never changed in
-	// place: answers hold them.
+	// owners and leaders are newer than config.Map. Both are replaced, never changed in place, because replies refer to
+	// them.
 	owners  [][]ring.NodeID
 	leaders []ring.NodeID
 	clock   peer.ClockOffset // the latest that a peer reported
 	survey  survey
 	silent  []actors.NodeID // members that send no heartbeats
-	// members are those of the map, sorted; unmet are those that have not recorded the present run
-	// of this node. Both are replaced, never changed in place.
+	// members lists the map's members, sorted. unmet lists the members that have not recorded this node's current run.
+	// Both are replaced, never changed in place.
 	members, unmet  []actors.NodeID
 	directory       directoryState
 	users           usersState
@@ -159,10 +159,10 @@ type Node struct {
 	full            peer.FullNodes
 	nextFullWarning time.Duration
 	space           diskSpace
-	capacity        capacity // of this node
+	capacity        capacity // this node's capacity
 	// handover is nil unless this node is going to be stopped.
 	handover *handover
-	// retired is why the node halts as soon as its disk has recorded that.
+	// retired is the error with which the node halts as soon as its disk has recorded it.
 	retired error
 }
 
@@ -174,8 +174,8 @@ type hostedPeer struct {
 	memoryBytes int          // likewise
 }
 
-// CaughtUp tells a node that its replicas have caught up with their leaders; [NodeStatus] then
-// says so. The process of the node sends it after it has asked the others.
+// CaughtUp notifies a node that its replicas have caught up with their leaders, which [NodeStatus] then reports. The
+// node's process sends it after querying the other nodes.
 type CaughtUp struct{}
 
 // New returns a node that does nothing before it is started.
@@ -293,8 +293,8 @@ func (n *Node) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 	}
 }
 
-// start starts the heartbeats. Journal and peers start once these have made sure that the disk
-// is the one that other nodes know.
+// start starts the heartbeats. The journal and the peers start once the heartbeats have confirmed that the disk is the
+// one that other nodes know.
 func (n *Node) start(ctx actors.Context) {
 	n.self, n.startedAt = ctx.Self().Node, ctx.Now()
 	n.capacity.Node = n.self
@@ -358,8 +358,8 @@ func (n *Node) checkMap(ctx actors.Context, states []journal.GroupState) bool {
 	return true
 }
 
-// host starts an empty replica of a group unless this node has one. Before the journal is
-// read it is not known which there are, so the group is kept for later.
+// host starts an empty replica of a group unless this node has one. Until the journal has been read, the existing
+// replicas are unknown, so the group is queued.
 func (n *Node) host(ctx actors.Context, g raft.GroupID) {
 	known := n.config.Map.HasGroup(wire.Partition(g))
 	switch {
@@ -412,9 +412,9 @@ func (n *Node) spawn(ctx actors.Context, group raft.GroupID, s raft.State) {
 	}
 }
 
-// raftConfig returns the settings of the replica with the given id. The first voters of its group are
-// the founders, whatever the owners are by now: with other first voters after a restart, two majorities
-// of the group need not overlap. The first owner of a partition is its preferred leader.
+// raftConfig returns the settings of the replica with the given id. The group's initial voters come from the map's
+// Founders, even if the owners have changed since. With different initial voters after a restart, two majorities of the
+// group might not overlap. The first owner of a partition is its preferred leader.
 func (n *Node) raftConfig(id raft.ID, partition int) raft.Config {
 	c := n.config.Logs.shareTrailing(n.config.Raft, n.config.Map.Partitions())
 	c.ID, c.Voters = id, nil
@@ -440,8 +440,8 @@ func (n *Node) stateOf(states []journal.GroupState, g raft.GroupID) raft.State {
 	return states[i].State
 }
 
-// forwardLiveness tells all peers whether another node is alive, even those without a replica
-// there: one may be added at any time.
+// forwardLiveness reports to all peers whether another node is alive. That includes peers whose group has no replica on
+// that node, because one may be added at any time.
 func (n *Node) forwardLiveness(ctx actors.Context, m peer.NodeLiveness) {
 	n.silent = slices.DeleteFunc(n.silent, func(id actors.NodeID) bool { return id == m.Node })
 	if m.Silent {
@@ -461,8 +461,8 @@ func (n *Node) forwardLiveness(ctx actors.Context, m peer.NodeLiveness) {
 	}
 }
 
-// leaderChanged records the leader of a group. Without a directory, the voters of a group are the only
-// source of its owners.
+// leaderChanged records the leader of a group. Without a directory group, the voters of a group are the only source of
+// its owners.
 func (n *Node) leaderChanged(ctx actors.Context, m peer.LeaderInfo) {
 	if n.handover != nil {
 		n.handover.leaderChanged(ctx, m)
@@ -511,8 +511,8 @@ func (n *Node) peerRemoved(ctx actors.Context, from actors.Ref, m peer.Removed) 
 	}
 }
 
-// addTombstone starts the actor that answers for a removed replica, and removes the snapshots of
-// its group: at every start, because a crash may have prevented it before.
+// addTombstone starts the actor that answers for a removed replica, and removes the snapshots of its group. It does so
+// at every start, because a crash may have interrupted an earlier removal.
 func (n *Node) addTombstone(ctx actors.Context, g raft.GroupID, t raft.Tombstone) {
 	ctx.Send(n.local(snapshot.Name), snapshot.Drop{Group: g})
 	ctx.Spawn(message.PeerName(g), peer.NewRemovedReplica(peer.RemovedReplicaConfig{

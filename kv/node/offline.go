@@ -8,8 +8,8 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// ReadRuns returns the run ids on the disk of a stopped node: all of its own, and the last one
-// that it met of each other node. A disk that lacks a run which another node met is an older copy.
+// ReadRuns returns the run IDs on a stopped node's disk: all of the node's own runs, and the last run that it met of
+// each other node. A disk that lacks a run which another node has met is an older copy.
 func ReadRuns[ID ~uint64](self actors.NodeID, disk journal.LogReader) (map[ring.NodeID][]ID, error) {
 	logs := runLogsIn(disk.Logs())
 	for i := range logs {

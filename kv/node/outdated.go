@@ -11,15 +11,15 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// An old copy of a data directory may be a majority by itself, and only another node can tell it that it is
-// outdated. A supervisor restarts the process, perhaps while that node is out of reach. So the node seals one
-// of these files before it halts. Only the name counts; the content is the reason, for people.
+// An old copy of a data directory may be a majority by itself, and only another node can detect that it is outdated. A
+// supervisor restarts the process, perhaps while that node is unreachable. So the node seals one of these files before
+// it halts. Only the name counts; the content is the reason, for people.
 const (
 	outdatedFile = "outdated"
 	removedFile  = "removed"
 )
 
-// outdated tells a node that its data directory must never serve again.
+// outdated notifies a node that its data directory must never serve again.
 type outdated struct{ Reason error }
 
 // markTimeout ends the wait for a disk that does not seal the file.
@@ -38,7 +38,7 @@ func CheckUsable(files FileReader, id ring.NodeID) error {
 	return nil
 }
 
-// MarkRemoved records on the disk of a node that has not started that it is no member any more.
+// MarkRemoved records on a stopped node's disk that the node is no longer a member.
 func MarkRemoved(files FileWriter, id ring.NodeID) error {
 	_, err := files.Write(removedFile, []byte(RemovedError(id).Error()))
 	if err == nil {

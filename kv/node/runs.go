@@ -17,43 +17,42 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// A runID is the random id of one process of a node. The process appends it to the ids of earlier
-// processes on its disk before it sends it. So a disk proves which runs it has been through, and
-// an older copy of the disk cannot name the later ones. Zero is none.
+// A runID is the random ID of one process of a node. The process appends the ID to the IDs of earlier processes on its
+// disk before it sends the ID to other nodes. So a disk can prove which runs it has been through, and an older copy of
+// the disk cannot name the later runs. Zero means none.
 type runID uint64
 
 // A runHistory holds the runs that a node remembers, and the logs that store them.
 type runHistory struct {
 	runs
-	current runID // the present one
-	durable bool  // it is durable
+	current runID // the current run
+	durable bool  // the current run is durable
 	revised bool  // its next revision is due
-	// inheriting says that the runs which other members have introduced are not durable yet.
+	// inheriting reports that the runs which other members have introduced are not durable yet.
 	inheriting bool
-	// old are the logs found at the start, until one of them is continued or a new one has
-	// replaced them.
+	// old holds the logs found at startup, until one of them is continued or a new log has replaced them.
 	old      []runLog
 	log      string       // the log that is appended to
 	unsynced [][]nodeRuns // records in that log that are not known to be durable, in order
-	syncs    uint64       // number of syncs that were asked for
+	syncs    uint64       // number of syncs requested
 }
 
 // A runProof is the state of the check, between this node and a member, that both run on the
 // newest version of their disks.
 type runProof struct {
-	// remembered is the own run that the member has met last, as it says. Zero: it said nothing.
+	// remembered is the run of this node that the member reports having met last. Zero means that it has reported none.
 	remembered runID
-	// pending is a run of the member that is being noted.
+	// pending is a run of the member that is being recorded.
 	pending runID
-	// revision is the newest that the member has reported for its run revisionOf.
+	// revision is the newest revision that the member has reported for its run revisionOf.
 	revision   uint64
 	revisionOf runID
-	// unproven is a run of the member that has not proven, since that time, that its disk has
-	// been through the run met last. If warned is set, the log says so.
+	// unproven is a run of the member that has not yet proven that its disk has been through the run met last. since is
+	// when it was first challenged, and warned is set once an error has been logged.
 	unproven runID
 	since    time.Duration
 	warned   bool
-	// stranger says that the member had recorded no run of this node when it sent its last heartbeat.
+	// stranger reports that the member had recorded no run of this node when it sent its last heartbeat.
 	stranger bool
 	// introduced holds the runs that the member has recorded of others, while this node waits for a second witness.
 	introduced []nodeRuns
@@ -92,8 +91,8 @@ func (h *heartbeats) runLogOpened(ctx actors.Context, m actors.LogOpened) {
 	}
 }
 
-// beginRun draws the id of this run and writes it down: in a new log if there is none, or if the
-// old one is damaged or long.
+// beginRun generates this run's ID and writes it to the log. It starts a new log if there is none, or if the old log is
+// damaged or long.
 func (h *heartbeats) beginRun(ctx actors.Context) {
 	self, history := ctx.Self().Node, &h.runs
 	var err error
@@ -117,7 +116,7 @@ func (h *heartbeats) beginRun(ctx actors.Context) {
 	ctx.Disk().OpenLog(history.log)
 }
 
-// writeRuns appends a record so many times. It takes effect in runsSynced.
+// writeRuns appends a record the given number of times. It takes effect in runsSynced.
 func (h *heartbeats) writeRuns(ctx actors.Context, record []nodeRuns, times int) {
 	history := &h.runs
 	b := encodeRuns(record)
@@ -129,7 +128,7 @@ func (h *heartbeats) writeRuns(ctx actors.Context, record []nodeRuns, times int)
 	history.unsynced = append(history.unsynced, record)
 }
 
-// runsSynced applies the oldest record that was not durable: it is now.
+// runsSynced applies the oldest pending record, which has just become durable.
 func (h *heartbeats) runsSynced(ctx actors.Context, m actors.LogSynced) {
 	self, history := ctx.Self().Node, &h.runs
 	if m.Err != nil {
@@ -168,8 +167,8 @@ func samePlacement(a, b ring.Map) bool {
 		ring.SameNodes(a.DirectoryOwners, b.DirectoryOwners) && slices.EqualFunc(a.Owners, b.Owners, ring.SameNodes)
 }
 
-// writeRevisions writes the revisions that have risen, of this node and of members, as one record. Before
-// feature level 4 there are none: a node may go back to a release that cannot prove them.
+// writeRevisions writes the revisions that have risen, of this node and of members, as one record. Before feature level
+// 4 there are no revisions, because a node may be rolled back to a release that cannot prove them.
 func (h *heartbeats) writeRevisions(ctx actors.Context) {
 	history := &h.runs
 	if len(history.unsynced) > 0 || h.cluster.Level < kv.LargeLevel {
@@ -192,13 +191,13 @@ func (h *heartbeats) writeRevisions(ctx actors.Context) {
 	h.writeRuns(ctx, slices.Insert(record, 0, nodeRuns{ctx.Self().Node, []runID{history.current}, []uint64{own}}), 2)
 }
 
-// checkRuns reports whether the histories of this node and of a member fit together: the member's
-// disk has been through the run that this node met last, and the member has noted the present run
-// of this node. Until then its heartbeats do not count and nothing is sent to its replicas. So
-// each node that a run has promised anything remembers that run.
+// checkRuns reports whether the histories of this node and of a member are consistent: the member's disk has been
+// through the run that this node met last, and the member has recorded this node's current run. Until then its
+// heartbeats do not count and nothing is sent to its replicas. So every node that has received a vote or an
+// acknowledgement from a run remembers that run.
 func (h *heartbeats) checkRuns(ctx actors.Context, m *member, b Heartbeat) bool {
 	if b.PastRun == 0 {
-		return true // the member's release keeps no run ids
+		return true // the member's release keeps no run IDs
 	}
 	m.stranger = b.KnownRun == 0
 	if h.runs.inheriting {
@@ -221,20 +220,20 @@ func (h *heartbeats) checkRuns(ctx actors.Context, m *member, b Heartbeat) bool 
 			m.remembered = known
 			h.send(ctx, m.id)
 		}
-	case accepted: // else the member may itself be out of date
+	case accepted: // otherwise the member may itself be outdated
 		ctx.Send(h.owner, outdated{outdatedDirectory(ctx.Self().Node, m.id, b, h.runs.runs)})
 	}
 	return false
 }
 
-// acceptRun reports whether the sender of b has proven that its disk has been through the run that
-// was met last. A new run is then noted. Any other run is challenged.
+// acceptRun reports whether the sender of b has proven that its disk has been through the run that was met last. A new
+// run is then recorded. Any other run is challenged.
 func (h *heartbeats) acceptRun(ctx actors.Context, m *member, b Heartbeat) bool {
 	met, sender := h.runs.met[m.id], runID(b.RunID)
 	switch {
 	case met == sender || m.pending == sender:
 	case m.pending != 0:
-		return false // one note at a time
+		return false // one record at a time
 	case met == 0 || (met == runID(b.PastRun) && b.PastRevision >= h.runs.revisions[met]):
 		m.pending = sender
 		h.writeRuns(ctx, []nodeRuns{h.runs.of(m.id, sender)}, 1)
@@ -246,9 +245,9 @@ func (h *heartbeats) acceptRun(ctx actors.Context, m *member, b Heartbeat) bool 
 	return true
 }
 
-// challenge tells a member which of its runs is remembered here, so that it proves that its disk
-// has been through it, or halts. It does so once for each run, since the member may challenge this
-// node as well. It logs an error if the member has done neither after a timeout.
+// challenge sends a member the run that this node remembers for it, so that the member either proves that its disk has
+// been through that run or halts. It does so only once for each run, since the member may challenge this node as well.
+// It logs an error if the member has done neither after a timeout.
 func (h *heartbeats) challenge(ctx actors.Context, m *member, run runID) {
 	if m.unproven != run {
 		m.unproven, m.since, m.warned = run, ctx.Now(), false
@@ -263,8 +262,8 @@ func (h *heartbeats) challenge(ctx actors.Context, m *member, run runID) {
 		"that it used most recently", "node", m.id)
 }
 
-// outdatedDirectory is the reason to halt for a node that another has met in a state that is not on
-// its disk.
+// outdatedDirectory returns the error with which a node halts when another node has met it in a state that its disk
+// lacks.
 func outdatedDirectory(self, other actors.NodeID, b Heartbeat, known runs) error {
 	return fmt.Errorf("node %v: its data directory is an older copy: node %v has seen a later run of this node (%016x.%d) than the last "+
 		"run recorded here (%016x.%d). This directory lacks the node's later votes and writes, so using it could lose "+
@@ -279,8 +278,8 @@ type runs struct {
 	own   []runID // in order; the last is the newest
 	known map[runID]bool
 	met   map[actors.NodeID]runID
-	// revisions counts for each of these runs how often it has seen members or owners change, or begun to
-	// stop. That exposes a copy which was made during the run, and so has its id.
+	// revisions counts for each of these runs how often the run has seen members or owners change, or has begun to shut
+	// down. That exposes a copy which was made during the run, and therefore has the same run ID.
 	revisions map[runID]uint64
 }
 
@@ -294,8 +293,8 @@ const (
 	// maxPastRuns is how many runs of its own a node remembers. A member whose last contact was
 	// with an earlier run refuses this node.
 	maxPastRuns = 1 << 16
-	// repeatedRuns is how many earlier runs the record of a new run repeats. So no run is lost with
-	// a record; the newest is written twice.
+	// repeatedRuns is how many earlier runs the record of a new run repeats. So losing one record loses no run. The
+	// newest record is written twice.
 	repeatedRuns = 8
 )
 
@@ -308,7 +307,7 @@ func newRuns() runs {
 type nodeRuns struct {
 	Node actors.NodeID
 	Runs []runID
-	// Revisions has one for each run, or is empty if all are zero.
+	// Revisions has one entry for each run, or is empty if all are zero.
 	Revisions []uint64
 }
 
@@ -329,10 +328,10 @@ func (l *runs) of(node actors.NodeID, ids ...runID) nodeRuns {
 	return part
 }
 
-// previous returns the run before the present one; the present one if it is the first.
+// previous returns the run before the current run, or the current run if it is the first.
 func (l *runs) previous() runID { return l.own[max(0, len(l.own)-2)] }
 
-// add adds the runs of a record. It skips those that it knows.
+// add adds the runs of a record. It skips runs that it already knows.
 func (l *runs) add(self actors.NodeID, record []nodeRuns) {
 	for _, of := range record {
 		for i, revision := range of.Revisions {
@@ -350,12 +349,12 @@ func (l *runs) add(self actors.NodeID, record []nodeRuns) {
 	}
 }
 
-// latest is the record of the newest own run.
+// latest returns the record of this node's newest run.
 func (l *runs) latest(self actors.NodeID) []nodeRuns {
 	return []nodeRuns{l.of(self, l.own[max(0, len(l.own)-1-repeatedRuns):]...)}
 }
 
-// all is a record of all runs that l holds.
+// all returns a record of all runs that l holds.
 func (l *runs) all(self actors.NodeID) []nodeRuns {
 	record := []nodeRuns{l.of(self, l.own[max(0, len(l.own)-maxPastRuns):]...)}
 	for _, n := range slices.Sorted(maps.Keys(l.met)) { // any order: sorted
@@ -377,8 +376,7 @@ func encodeRuns(record []nodeRuns) (b []byte) {
 	return b
 }
 
-// decodeRuns is the inverse of encodeRuns. It refuses runs without a node, and a node
-// without runs.
+// decodeRuns is the inverse of encodeRuns. It rejects runs without a node, and a node without runs.
 func decodeRuns(b []byte) (record []nodeRuns, err error) {
 	d := field.NewReader(b)
 	for d.Next() {
@@ -435,8 +433,8 @@ func runLogsIn(logs []string) (found []runLog) {
 	return found
 }
 
-// loadRuns returns the runs in all logs. There are several if a crash came before the older ones
-// were removed; then the newest may be empty.
+// loadRuns returns the runs in all logs. There are several logs if a crash happened before the older logs were removed;
+// then the newest may be empty.
 func loadRuns(self actors.NodeID, all []runLog) (runs, error) {
 	l := newRuns()
 	for _, g := range all {

@@ -15,10 +15,10 @@ import (
 
 // Package space makes all decisions about the disk. The node only passes measurements to it and carries out its plans.
 
-// spaceTick comes every [space.TickInterval].
+// spaceTick fires every [space.TickInterval].
 type spaceTick struct{}
 
-// diskSpace is the planner of a node, and what the node has passed on of its plans.
+// diskSpace holds the node's planner, and the parts of its plans that the node has already sent.
 type diskSpace struct {
 	planner  *space.Planner
 	limits   peer.DiskLimits   // as the peers know them
@@ -53,7 +53,7 @@ func (n *Node) receiveSpace(ctx actors.Context, m actors.Message) {
 	n.carryOut(ctx, planner.Plan(now, volume))
 }
 
-// carryOut sends the decisions of a plan to those who act on them.
+// carryOut sends the decisions of a plan to the actors that act on them.
 func (n *Node) carryOut(ctx actors.Context, plan *space.Plan) {
 	s := &n.space
 	if plan.Capacity != n.capacity.Disk {

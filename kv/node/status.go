@@ -11,7 +11,7 @@ import (
 	"github.com/understudy-kv/understudy/raft/message"
 )
 
-// maxAskers limits how many actors wait for a status. Further ones get no answer.
+// maxAskers limits how many actors wait for a status. Further requests get no answer.
 const maxAskers = 1024
 
 // surveyTimeout ends a survey that some peers have not answered.
@@ -20,14 +20,14 @@ type surveyTimeout struct{}
 // A survey asks every peer of the node once for its status. Requests that arrive while it runs
 // share the next survey.
 type survey struct {
-	askers   []asker // who waits for the running survey; empty if none runs
-	next     []asker // who waits for the next one
+	askers   []asker // the actors that wait for the running survey; empty if none runs
+	next     []asker // the actors that wait for the next survey
 	replicas []message.Status
 	heard    *hearings // nil until the heartbeats have answered
 	cancel   func()    // cancels the timer of surveyTimeout
 }
 
-// An asker is the sender of a status request, and the number that it gave it.
+// An asker is the sender of a status request, and the request's ID.
 type asker struct {
 	ref actors.Ref
 	id  uint64
@@ -61,7 +61,7 @@ func (n *Node) beginSurvey(ctx actors.Context) {
 	}
 }
 
-// receiveHearings takes the answer of the heartbeats.
+// receiveHearings handles the heartbeats' answer.
 func (n *Node) receiveHearings(ctx actors.Context, h hearings) {
 	if len(n.survey.askers) > 0 {
 		n.survey.heard = &h
@@ -69,8 +69,8 @@ func (n *Node) receiveHearings(ctx actors.Context, h hearings) {
 	}
 }
 
-// receiveStatus takes the answer of a peer of this node. One that comes too late for its
-// survey may pass for an answer to the next: it is as old as the node is slow.
+// receiveStatus handles a local peer's status. A status that arrives too late for its survey may count for the next
+// survey. It is then only as stale as the node is slow.
 func (n *Node) receiveStatus(ctx actors.Context, from actors.Ref, s message.Status) {
 	mine := actors.Ref{Node: ctx.Self().Node, Name: message.PeerName(s.Group)}
 	if len(n.survey.askers) == 0 || from != mine {
@@ -111,7 +111,7 @@ func (n *Node) report(ctx actors.Context) {
 	}
 }
 
-// status is what the node knows itself, with what the survey has found.
+// status returns the node's own state together with the survey's results.
 func (n *Node) status() wire.NodeStatus {
 	s := wire.NodeStatus{
 		ID:        n.self,

@@ -18,7 +18,7 @@ import (
 
 // usersState is what a node knows about its copy of the users.
 type usersState struct {
-	readID    uint64 // of the read of the directory group
+	readID    uint64 // the ID of the read request to the directory group
 	confirmed bool   // the directory group has answered, or the node has given up
 	needed    uint64 // the version in that answer
 	late      bool   // two election timeouts have passed
@@ -91,8 +91,8 @@ func (n *Node) confirmUsers(ctx actors.Context, from actors.Ref, r message.Respo
 	return true
 }
 
-// adoptState continues with a map and its users, as far as they are newer. Unlike the map, the users are also adopted
-// by a node that has not joined, because it forwards commands.
+// adoptState adopts a map and its users, each only if it is newer. Unlike the map, the users are also adopted by a node
+// that has not joined, because it forwards commands.
 func (n *Node) adoptState(ctx actors.Context, s directory.State) {
 	newer := s.Map.Cluster == n.config.Map.Cluster && s.Users.Version > n.config.Users.Version
 	old := n.config.Users
@@ -106,7 +106,7 @@ func (n *Node) adoptState(ctx actors.Context, s directory.State) {
 	}
 }
 
-// announceUsers sends changed users to the other members, sooner than their heartbeats would have them ask.
+// announceUsers sends changed users to the other members, so that they need not wait for a heartbeat and then ask.
 func (n *Node) announceUsers(ctx actors.Context, old directory.Users) {
 	delta := n.config.Users.Since(old)
 	for _, id := range n.members {
@@ -122,8 +122,8 @@ func (n *Node) announceUsers(ctx actors.Context, old directory.Users) {
 	}
 }
 
-// receiveMap takes a map from another node. If it comes with a delta whose base this node lacks, the node asks for all
-// users instead, so that it does not save the map without them.
+// receiveMap handles a map from another node. If it comes with a delta whose base this node lacks, the node asks for
+// all users instead, so that it does not save the map without them.
 func (n *Node) receiveMap(ctx actors.Context, from actors.Ref, m wire.ClusterMap) {
 	if d := m.UsersDelta; d != nil && d.Changed.Version > n.config.Users.Version {
 		var applies bool
@@ -159,7 +159,7 @@ func (n *Node) reportUsers(ctx actors.Context) {
 	}
 }
 
-// usersVersion returns the version of the users that the node enforces, and cannot fall behind by restarting.
+// usersVersion returns the version of the users that the node enforces and would still enforce after a restart.
 func (n *Node) usersVersion() uint64 {
 	if !n.joined { // it saves no maps
 		return n.config.Users.Version
