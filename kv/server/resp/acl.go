@@ -171,14 +171,14 @@ func aclGenPass(r *request) {
 	}
 }
 
-// otherSubcommands are subcommands of Redis that neither the table nor the refusals name.
+// otherSubcommands are Redis subcommands that neither the table nor the refusals name.
 var otherSubcommands = strings.Fields(`cluster|addslots cluster|addslotsrange cluster|bumpepoch cluster|count-failure-reports
 	cluster|countkeysinslot cluster|delslots cluster|delslotsrange cluster|flushslots cluster|getkeysinslot cluster|links
 	cluster|myshardid cluster|replicas cluster|saveconfig cluster|set-config-epoch cluster|slaves
 	latency|doctor latency|graph script|debug`)
 
-// inCatalog implements [acl.Catalog]. It includes the commands of Redis that are refused here, so that rules written
-// for Redis are accepted.
+// inCatalog implements [acl.Catalog]. It includes the Redis commands that are refused here, so that rules written for
+// Redis are accepted.
 func inCatalog(name string) (exists, container bool) {
 	outer, sub, isSub := strings.Cut(name, "|")
 	if c := byName[name]; c != nil {

@@ -27,7 +27,7 @@ const (
 	// as down gets only downTimeout, since it may just have returned.
 	statusTimeout = 2 * time.Second
 	downTimeout   = 200 * time.Millisecond
-	statusPause   = 2 * time.Millisecond // at first; it doubles
+	statusPause   = 2 * time.Millisecond // the initial pause, which then doubles
 )
 
 // ACL SETUSER username [rule ...]
@@ -37,7 +37,7 @@ func aclSetUser(r *request) {
 		r.fail("ERR " + err.Error())
 		return
 	}
-	r.conn.awaitApplicationLevel() // if it does not come, the directory group refuses the change and names the level
+	r.conn.awaitApplicationLevel() // if the level is not reached, the directory group refuses the change and names the level
 	r.okUnless(r.changeUsers(func(users *userSet) (change directory.UserChange, problem string) {
 		old, base := users.byName[name], acl.New()
 		if old != nil {
@@ -110,7 +110,7 @@ func (r *request) changeUsers(edit userEdit) (problem string) {
 // commitUsers returns a map whose users include the change.
 func (r *request) commitUsers(ctx context.Context, edit userEdit) (m ring.Map, problem string) {
 	s := r.conn.server
-	if !s.userChanges.acquire(ctx.Done(), 1, changeTimeout) { // changes of one node would only conflict with each other
+	if !s.userChanges.acquire(ctx.Done(), 1, changeTimeout) { // concurrent changes from one node would only conflict with each other
 		return m, "OVERLOADED too many changes of users are waiting on this node; nothing happened"
 	}
 	defer s.userChanges.release(1)
@@ -157,7 +157,7 @@ func (r *request) reauthorizeChange() (problem string) {
 	return r.conn.authorize(r.spec, r.args)
 }
 
-// awaitNodes waits until every member that answers has saved the users of m, and returns an error if one does not.
+// awaitNodes waits until every member that answers has saved the users of m, and returns an error if a member fails to.
 // This node never counts as unreachable.
 func (s *Server) awaitNodes(ctx context.Context, m ring.Map) (problem string) {
 	var behind []ring.NodeID

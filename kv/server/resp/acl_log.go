@@ -42,7 +42,7 @@ const (
 	groupedTime    = time.Minute
 	// maxDenialEntries limits the setting acllog-max-len.
 	maxDenialEntries = 1 << 14
-	maxLoggedBytes   = 1 << 10 // of a name, key or channel
+	maxLoggedBytes   = 1 << 10 // the limit for a name, key or channel
 )
 
 func (c *conn) logDenial(d acl.Denial, context string) {

@@ -8,39 +8,39 @@ import (
 	"github.com/understudy-kv/understudy/kv/reply"
 )
 
-// A backlog is the replies that a client has not taken.
+// A backlog holds the replies that a client has not read yet.
 //
-// Many programs write all their commands before they read the first reply. Once the buffers of
-// both sockets are full such a client waits for the server to read, and the server for the client.
-// To end that, the replies are kept and the commands go on:
+// Many programs write all their commands before they read the first reply. Once both socket buffers are full, such a
+// client waits for the server to read, and the server waits for the client. To break this deadlock, the server buffers
+// the replies and continues to run commands:
 //
-//  1. The reader of the connection waits for room in its queue, whose timer calls handOver.
-//  2. If a write is stuck, handOver starts another goroutine that encodes replies. It adds them to
-//     the backlog, with keep.
-//  3. The goroutine of the stuck write sends the backlog when that write ends. When nothing is left
-//     it ends, and the connection is as it was.
+//  1. The connection's reader waits for room in its queue, whose timer calls handOver.
+//  2. If a write is stuck, handOver starts another goroutine, which encodes replies and adds them to the backlog with
+//     keep.
+//  3. When the stuck write ends, its goroutine sends the backlog. Once the backlog is empty, that goroutine exits and
+//     the connection is back to normal.
 //
-// A connection whose client reads has no part in this.
+// A connection whose client keeps up with its replies does not use its backlog.
 type backlog struct {
-	active  atomic.Bool   // a goroutine sends it
-	written atomic.Uint64 // buffers
-	space   chan struct{} // tells that one was written
+	active  atomic.Bool   // a goroutine is sending the backlog
+	written atomic.Uint64 // the number of buffers written
+	space   chan struct{} // signals that a buffer was written
 
 	mu      sync.Mutex
 	buffers [][]byte
-	bytes   int64 // of the buffers, as taken from server.unreadReplies
-	closed  bool  // nothing will be added, and the goroutine that sends it ends the connection
-	linger  bool  // and lets the client read the last reply
+	bytes   int64 // the size of the buffers, as reserved from server.unreadReplies
+	closed  bool  // nothing will be added, and the sending goroutine closes the connection
+	linger  bool  // the close lets the client read the last reply
 	broken  bool  // nothing more will be sent
 
-	// overflowed says that the connection ends in the middle of a pipeline, which the client may still be sending.
+	// overflowed reports that the connection ends in the middle of a pipeline, which the client may still be sending.
 	overflowed atomic.Bool
 }
 
-// stuckTime is how long a write may take before what is behind it is kept.
+// stuckTime is how long a write may take before later replies go to the backlog.
 const stuckTime = 20 * time.Millisecond
 
-// handOver has another goroutine encode replies if that which does is stuck in a write.
+// handOver starts another goroutine to encode replies if the current one is stuck in a write.
 func (w *replyWriter) handOver() {
 	since := w.sendingSince.Load()
 	if since == 0 || time.Now().UnixNano()-since < int64(stuckTime) {
@@ -65,7 +65,7 @@ func (w *replyWriter) handOver() {
 	}
 }
 
-// sendBacklog writes the backlog until nothing is left of it.
+// sendBacklog writes the backlog until it is empty.
 func (w *replyWriter) sendBacklog() {
 	for {
 		buf := w.backlog.next()
@@ -104,15 +104,15 @@ func (b *backlog) size() int {
 	return int(b.bytes)
 }
 
-// abandon says that nothing more will be sent.
+// abandon records that nothing more will be sent.
 func (b *backlog) abandon() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.broken = true
 }
 
-// close says that nothing will be added, and reports whether a goroutine still sends the backlog,
-// which then ends the connection.
+// close records that nothing will be added. It reports whether a goroutine is still sending the backlog, in which case
+// that goroutine closes the connection.
 func (b *backlog) close(linger bool) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -122,8 +122,8 @@ func (b *backlog) close(linger bool) bool {
 	return b.closed
 }
 
-// keep adds an output to the backlog, and waits for memory for it. It reports false if nothing
-// sends the backlog any more: then the output can be sent.
+// keep adds an output to the backlog, waiting for memory if necessary. It reports false if the backlog is no longer
+// active, in which case the caller can send the output itself.
 func (w *replyWriter) keep(out output) (result sendResult, kept bool) {
 	b := &w.backlog
 	if len(out.buf) == 0 || b.appendToLast(out.buf) {
@@ -170,8 +170,8 @@ func (b *backlog) appendToLast(bytes []byte) bool {
 	return true
 }
 
-// reserveUnread gets memory for replies. It waits for as long as the client takes any, and reports
-// false if it takes none.
+// reserveUnread reserves memory for unread replies. It waits as long as the client keeps reading, and reports false if
+// the client reads nothing.
 func (w *replyWriter) reserveUnread(bytes int64) bool {
 	b, c := &w.backlog, &w.server.config
 	bytes = min(bytes, int64(c.MaxTotalUnreadBytes)) // more would never be granted
@@ -203,7 +203,7 @@ func (w *replyWriter) reserveUnread(bytes int64) bool {
 	}
 }
 
-// releaseUnread gives memory back, and tells that the client takes replies.
+// releaseUnread releases memory, and signals that the client is reading replies.
 func (w *replyWriter) releaseUnread(bytes int64) {
 	b := &w.backlog
 	bytes = min(bytes, int64(w.server.config.MaxTotalUnreadBytes))
@@ -214,12 +214,12 @@ func (w *replyWriter) releaseUnread(bytes int64) {
 	b.written.Add(1)
 	select {
 	case b.space <- struct{}{}:
-	default: // it is known already
+	default: // a signal is already pending
 	}
 }
 
-// overflow ends a connection that has as many replies kept as there may be, with an error behind
-// them. The client reads it when it has written all its commands, so these are read, and dropped.
+// overflow ends a connection whose backlog has reached its limit, with an error after the buffered replies. The client
+// reads the error only after it has written all its commands, so the remaining commands are read and discarded.
 func (w *replyWriter) overflow() {
 	w.server.config.Log.Warn("closing a Redis connection: the client keeps sending commands without reading the replies",
 		"client", w.socket.RemoteAddr(), "bytes", w.backlog.bytes)
@@ -228,7 +228,7 @@ func (w *replyWriter) overflow() {
 		"Read replies while sending a long pipeline")
 	b := &w.backlog
 	b.overflowed.Store(true)
-	w.server.unreadReplies.release(-int64(cap(e.Buf))) // a few bytes more than there are
+	w.server.unreadReplies.release(-int64(cap(e.Buf))) // this may exceed the budget by a few bytes
 	b.mu.Lock()
 	b.buffers = append(b.buffers, e.Buf)
 	b.bytes += int64(cap(e.Buf))
@@ -258,7 +258,7 @@ func (w *replyWriter) extendWriteDeadline(now time.Time) {
 	}
 }
 
-// releaseBacklog gives the memory back of what was never written. Nothing else uses it any more.
+// releaseBacklog releases the memory of replies that were never written. No other goroutine uses the backlog any more.
 func (w *replyWriter) releaseBacklog() {
 	w.server.unreadReplies.release(w.backlog.bytes)
 	w.backlog.bytes, w.backlog.buffers = 0, nil

@@ -15,39 +15,39 @@ import (
 	"github.com/understudy-kv/understudy/kv/router"
 )
 
-// A connection is blocked from when it submits a command such as BLPOP until that is answered. The
-// waiting itself is the store's: see [router.Call.Block].
+// A connection is blocked from when it submits a command such as BLPOP until that command is answered. The store does
+// the waiting: see [router.Call.Block].
 //
-//  1. The command is submitted when those before it are answered.
-//  2. Meanwhile the reader receives and does not parse. So later commands wait, and a client that
-//     hangs up is noticed, and unblocked before something is popped for it.
-//  3. The writer answers the command and interrupts the reader, which goes on parsing.
+//  1. The command is submitted once all earlier commands are answered.
+//  2. Meanwhile the reader receives bytes but does not parse them. So later commands wait, and a client that
+//     disconnects is noticed and unblocked before an element is popped for it.
+//  3. The writer answers the command and interrupts the reader, which resumes parsing.
 
-// A blockedCall is the call of a blocking command. It is never used again, because the store may
-// be told to unblock it after it is done.
+// A blockedCall is the call of a blocking command. It is never reused, because the store may be asked to unblock it
+// after it is done.
 type blockedCall struct {
 	router.Call
 	command  *command // with args, to check it again when its user changes
 	args     [][]byte
 	parked   atomic.Bool  // it has found nothing, and waits
-	reason   atomic.Int32 // the first unblockReason
-	mu       sync.Mutex   // makes one step of closing answered and interrupting the reader
+	reason   atomic.Int32 // the first unblockReason that was set
+	mu       sync.Mutex   // makes closing answered and interrupting the reader one atomic step
 	answered chan struct{}
 }
 
-// An unblockReason says what a command answers that stops waiting before its time.
+// An unblockReason determines the reply of a command that is unblocked before its timeout.
 type unblockReason int32
 
 const (
 	asTimeout unblockReason = iota + 1
 	asError
-	asClosed // nothing: the connection ends
+	asClosed // no reply: the connection ends
 )
 
 // maxBlockingBytes limits one blocking command.
 const maxBlockingBytes = 1 << 20
 
-// block has the request answered when op has found something, or its time is up.
+// block answers the request once op has found something, or its timeout has expired.
 func (r *request) block(op kv.Op) {
 	if _, problem := r.spec.Wait(op.Args); problem != "" {
 		r.fail(problem)
@@ -57,7 +57,8 @@ func (r *request) block(op kv.Op) {
 		r.fail(fmt.Sprintf("ERR a blocking command of %d bytes exceeds the limit of %d", op.Bytes(), maxBlockingBytes))
 		return
 	}
-	// It must not hold memory that other connections wait for. The store limits what all waiters take.
+	// A blocked command must not hold memory that other connections wait for. The store limits the memory of all
+	// waiters.
 	r.bytes = min(op.Bytes(), ownBytes)
 	b, s := &blockedCall{command: r.spec, args: slices.Clone(r.args), answered: make(chan struct{})}, r.conn.server
 	b.Ops, b.Block = []kv.Op{op}, true
@@ -76,8 +77,8 @@ func (r *request) block(op kv.Op) {
 	r.conn.blocked.Store(b)
 }
 
-// renderBlocked writes what was popped, also if the command was unblocked meanwhile, or why
-// nothing was.
+// renderBlocked writes the popped element, even if the command was unblocked in the meantime, or the reason why nothing
+// was popped.
 func renderBlocked(w *reply.Writer, r *request) {
 	r.call.Results = r.blocked.Results
 	switch reason := unblockReason(r.blocked.reason.Load()); {
@@ -99,7 +100,7 @@ func (b *blockedCall) resume(socket net.Conn) {
 	close(b.answered)
 }
 
-// isAnswered reports whether resume is over: no later read is interrupted by it.
+// isAnswered reports whether resume has finished, so that it cannot interrupt a later read.
 func (b *blockedCall) isAnswered() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -113,7 +114,7 @@ func (b *blockedCall) isAnswered() bool {
 
 // receiveBlocked receives until the blocking command is answered. A blocked client is not idle.
 func (c *conn) receiveBlocked(b *blockedCall) error {
-	c.hasDeadline = true // resume sets one
+	c.hasDeadline = true // resume sets a deadline
 	if err := c.socket.SetReadDeadline(time.Time{}); err != nil {
 		return err
 	}
@@ -127,7 +128,7 @@ func (c *conn) receiveBlocked(b *blockedCall) error {
 			}
 			continue
 		}
-		// No more is received, so a client that is gone would stay unnoticed, and blocked for ever.
+		// Nothing more is read from the socket, so without a timeout a disconnected client would stay blocked forever.
 		select {
 		case <-b.answered:
 		case <-c.queue.abandoned:
@@ -136,13 +137,13 @@ func (c *conn) receiveBlocked(b *blockedCall) error {
 		}
 	}
 	if unblockReason(b.reason.Load()) == asClosed {
-		return net.ErrClosed // the next reply would be taken for that of this command
+		return net.ErrClosed // the client would mistake the next reply for this command's reply
 	}
 	c.blocked.Store(nil)
 	return nil
 }
 
-// parkedCall returns the call with which c waits for an element, or nil. Any goroutine may ask.
+// parkedCall returns the call with which c waits for an element, or nil. Any goroutine may call it.
 func (c *conn) parkedCall() *blockedCall {
 	if b := c.blocked.Load(); b != nil && b.parked.Load() {
 		return b
@@ -150,8 +151,7 @@ func (c *conn) parkedCall() *blockedCall {
 	return nil
 }
 
-// unblock ends the wait of a call that was submitted. It reports false if there is none, or if it
-// is unblocked already.
+// unblock ends the wait of a call that was submitted. It reports false if b is nil or is already unblocked.
 func (s *Server) unblock(b *blockedCall, reason unblockReason) bool {
 	if b == nil || !b.reason.CompareAndSwap(0, int32(reason)) {
 		return false

@@ -54,7 +54,7 @@ func ping(r *request) {
 // ECHO message
 func echo(r *request) { r.out.Bulk(r.args[1]) }
 
-// READONLY keeps reads from being redirected. It does not weaken them: the port decides their consistency.
+// READONLY keeps reads from being redirected. It does not weaken them, because the port determines their consistency.
 func readOnly(r *request) {
 	r.conn.options.readonly = true
 	r.out.OK()
@@ -74,8 +74,7 @@ func asking(r *request) {
 
 // WAIT numreplicas timeout
 //
-// What was answered before is on a majority of its replicas, so there is nothing to
-// wait for.
+// Every acknowledged write is already on a majority of its replicas, so there is nothing to wait for.
 func wait(r *request) {
 	_, okCount := redis.ParseInt(r.args[1])
 	timeout, okTimeout := redis.ParseInt(r.args[2])
@@ -91,7 +90,7 @@ func wait(r *request) {
 	}
 }
 
-// ackedReplicas returns how many replicas beside the leader have each acknowledged write.
+// ackedReplicas returns how many replicas other than the leader are guaranteed to hold every acknowledged write.
 func (c *conn) ackedReplicas() int {
 	m := c.server.config.Store.Map()
 	if m.Partitions() == 0 {
@@ -101,7 +100,7 @@ func (c *conn) ackedReplicas() int {
 	for _, o := range m.Owners {
 		least = min(least, len(o))
 	}
-	for _, move := range m.Moves { // the group may be there already
+	for _, move := range m.Moves { // the move may already be complete
 		if move.Partition != ring.Directory {
 			least = min(least, len(move.To))
 		}
@@ -116,7 +115,7 @@ func (c *conn) setInfo(change func(*connInfo)) {
 	change(&c.info)
 }
 
-// checkName returns the error if a client cannot have a name.
+// checkName returns the error if name is not a valid client name.
 func checkName(name []byte) string {
 	if !printableWord(name) {
 		return "ERR Client names cannot contain spaces, newlines or special characters."
@@ -124,7 +123,7 @@ func checkName(name []byte) string {
 	return ""
 }
 
-// printableWord reports whether a text can stand in a line of CLIENT LIST.
+// printableWord reports whether a text can appear in a line of CLIENT LIST.
 func printableWord(text []byte) bool {
 	for _, c := range text {
 		if c < '!' || c > '~' {
@@ -219,7 +218,7 @@ func clientList(r *request) {
 	r.out.Verbatim(b.String())
 }
 
-// findClients returns the connections that keep accepts, the oldest first.
+// findClients returns the connections for which keep returns true, the oldest first.
 func (s *Server) findClients(keep func(*conn) bool) (conns []*conn) {
 	s.mu.Lock()
 	for c := range s.conns {
@@ -285,7 +284,7 @@ func clientKill(r *request) {
 			r.closeAfter = true
 			continue
 		}
-		s.unblock(c.parkedCall(), asClosed) // before the caller can push
+		s.unblock(c.parkedCall(), asClosed) // before the caller can push an element
 		c.abort()
 	}
 	switch {
@@ -298,7 +297,7 @@ func clientKill(r *request) {
 	}
 }
 
-// A clientFilter chooses connections. A field that is zero accepts all.
+// A clientFilter selects connections. A zero field matches every connection.
 type clientFilter struct {
 	id            int64
 	remote, local []byte // addresses

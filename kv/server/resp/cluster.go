@@ -18,11 +18,11 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// A location is where the keys of a command or a transaction are.
+// A location describes where the keys of a command or a transaction are.
 type location struct {
 	keyed bool   // there is a key
 	spans bool   // they lie in several partitions
-	slot  uint16 // of the first
+	slot  uint16 // the slot of the first key
 }
 
 // locate finds where the keys of a request are, or returns why it cannot be run here.
@@ -32,7 +32,8 @@ func (c *conn) locate(r *request) (problem string) {
 			break
 		}
 	}
-	// What works below [kv.KeyspaceLevel] must not wait for it, because an upgrade from the first level may take long.
+	// A command that works below [kv.KeyspaceLevel] must not wait for that level, because an upgrade from the first
+	// level may take long.
 	switch tooEarly := problem == crossPartition || (r.spans && c.server.config.Store.Map().Level < kv.KeyspaceLevel); {
 	case tooEarly && r.spec.canSplit() && c.tx == nil:
 		r.split, r.spans = true, true
@@ -44,7 +45,7 @@ func (c *conn) locate(r *request) (problem string) {
 }
 
 // include adds the slot of a key to l, or returns the error if the keys cannot be used together. Below
-// [kv.KeyspaceLevel] that takes one partition. A client that follows MOVED is held to one slot, as Redis holds it.
+// [kv.KeyspaceLevel] they must be in one partition. A client that follows MOVED is restricted to one slot, as in Redis.
 func (c *conn) include(l *location, slot uint16) (problem string) {
 	if !l.keyed || l.slot == slot {
 		l.keyed, l.slot = true, slot
@@ -62,7 +63,7 @@ func (c *conn) include(l *location, slot uint16) (problem string) {
 	return ""
 }
 
-// redirect returns the error MOVED if another node leads the slot and the client follows it.
+// redirect returns the error MOVED if another node leads the slot and the client follows redirects.
 func (c *conn) redirect(slot uint16, spec *command) string {
 	if !c.options.clusterAware || c.atReplicaPort() || c.options.asking || spec.Is(redis.Asking) ||
 		(c.options.readonly && spec.Is(redis.ReadOnly)) {
@@ -74,15 +75,15 @@ func (c *conn) redirect(slot uint16, spec *command) string {
 		return ""
 	}
 	host, port := c.endpoint(leader.ID, leader.Redis)
-	return "MOVED " + strconv.Itoa(int(slot)) + " " + host + ":" + port // without brackets, as in Redis: clients cut at the last colon
+	return "MOVED " + strconv.Itoa(int(slot)) + " " + host + ":" + port // without brackets, as in Redis: clients split at the last colon
 }
 
-// newLeaderTime is for how long commands are forwarded to a new leader before clients are sent there. Each
-// node learns who leads within one survey of its client, half of this time. Until then the new leader would
-// send them back, and libraries give up after a few redirects.
+// newLeaderTime is how long commands are forwarded to a new leader before clients are sent there. Each node learns of a
+// new leader within one survey by its client, which takes half of this time. Until then the new leader would send them
+// back, and libraries give up after a few redirects.
 const newLeaderTime = time.Second
 
-// A leaderHistory knows since when each partition has had its leader. Its clock is the stamp of the maps.
+// A leaderHistory records when each partition's leader last changed. Its clock is the stamp of the maps.
 type leaderHistory struct{ newest atomic.Pointer[leadersSeen] }
 
 type leadersSeen struct {
@@ -91,7 +92,7 @@ type leadersSeen struct {
 	changedAt []time.Duration // zero if no change was seen
 }
 
-// isNew takes note of m, and reports whether the leader that it names for partition p is a new one.
+// isNew records m, and reports whether the leader that it names for partition p is new.
 func (h *leaderHistory) isNew(m wire.ClusterMap, p int) bool {
 	seen, now := h.newest.Load(), time.Duration(m.Stamp)
 	before := seen
@@ -111,7 +112,7 @@ func (h *leaderHistory) isNew(m wire.ClusterMap, p int) bool {
 	return seen.changedAt[p] != 0 && (now-seen.changedAt[p]).Abs() < newLeaderTime
 }
 
-// leaderOf returns the node that leads a slot, as far as the map tells.
+// leaderOf returns the node that leads a slot, according to the map.
 func leaderOf(m wire.ClusterMap, slot uint16) (ring.Member, bool) {
 	if m.Partitions() == 0 {
 		return ring.Member{}, false
@@ -124,8 +125,8 @@ func leaderOf(m wire.ClusterMap, slot uint16) (ring.Member, bool) {
 	return leader, known && !leader.Down
 }
 
-// endpoint returns where this client should reach an address of a node. A node that listens on
-// all addresses is, if it is this one, where the client has found it.
+// endpoint returns the host and port at which this client should reach a node's address. If this node listens on all
+// addresses, the host is the one that the client connected to. For other such nodes it is empty.
 func (c *conn) endpoint(id ring.NodeID, address string) (host, port string) {
 	host, port, err := net.SplitHostPort(address)
 	if err != nil {
@@ -141,10 +142,10 @@ func (c *conn) endpoint(id ring.NodeID, address string) (host, port string) {
 	return "", port
 }
 
-// nodeName is the id of a node in Redis: 40 hexadecimal digits.
+// nodeName is a node's ID in Redis: 40 hexadecimal digits.
 func nodeName(id ring.NodeID) string { return fmt.Sprintf("%040x", id) }
 
-// A slotRange is slots that follow each other and have the same master and replicas.
+// A slotRange is a range of consecutive slots that have the same master and replicas.
 type slotRange struct {
 	first, last uint16
 	master      ring.Member
@@ -169,9 +170,8 @@ func slotRanges(m wire.ClusterMap, ports map[ring.NodeID]ring.Member) (list []sl
 	return list
 }
 
-// masterOf returns the node that leads a partition, or else the first that holds it and answers
-// Redis clients. If all of them are down it is any other node: libraries give up a cluster in which
-// a slot has no master.
+// masterOf returns the node that leads a partition, or else the first node that holds it and serves Redis clients. If
+// all of them are down it returns any other node, because libraries give up on a cluster in which a slot has no master.
 func masterOf(m wire.ClusterMap, p int) (ring.Member, bool) {
 	serves := func(member ring.Member) bool { return member.Redis != "" && !member.Down }
 	nodes := m.Holders(p)
@@ -198,8 +198,8 @@ func rangesByLeader(m wire.ClusterMap) map[ring.NodeID][]slotRange {
 	return led
 }
 
-// requireMap returns the map. From now on the client is sent MOVED, as it knows the cluster. It
-// reports false, and has answered, if there is no map yet.
+// requireMap returns the map. From now on the client is sent MOVED, because it is cluster-aware. If there is no map
+// yet, it replies with an error and reports false.
 func (r *request) requireMap() (wire.ClusterMap, bool) {
 	r.conn.options.clusterAware = true
 	m := r.conn.server.config.Store.Map()
@@ -353,7 +353,7 @@ func (s slotRange) String() string {
 	return fmt.Sprintf("%d-%d", s.first, s.last)
 }
 
-// portNumber returns a port as a number, zero if it is not one.
+// portNumber returns a port as a number, or zero if it is not a number.
 func portNumber(port string) int64 {
 	n, _ := redis.ParseInt([]byte(port))
 	return n
@@ -361,9 +361,8 @@ func portNumber(port string) int64 {
 
 // CLUSTER INFO
 //
-// The state is ok once there is a map, even if this node does not know the leaders of
-// some slots: it does not have to, and libraries give up a cluster that is not ok.
-// Such slots are counted as pfail, possibly failing.
+// The state is ok once there is a map, even if this node does not know the leaders of some slots. It does not need to
+// know them, and libraries give up on a cluster that is not ok. Such slots are counted as pfail, possibly failing.
 func clusterInfo(r *request) {
 	m := r.conn.server.config.Store.Map()
 	led, leading := 0, map[ring.NodeID]bool{}

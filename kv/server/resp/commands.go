@@ -18,32 +18,32 @@ import (
 type command struct {
 	redis.Command
 	run func(*request)
-	// subs are the subcommands; then run answers HELP.
+	// subs lists the subcommands. If there are any, run answers HELP.
 	subs []*command
-	// shortRead says that the command is tried as a direct read first.
+	// shortRead means that the command is tried as a direct read first.
 	shortRead bool
 }
 
-// Flags that only a server needs, above those of package redis. The first four are those of Redis.
+// Flags that only the server needs, in the bits above package redis's flags. The first four are Redis's own flags.
 const (
 	loading redis.Flags = 1 << (16 + iota)
 	stale
 	noauth
 	nomulti
-	// direct commands are run between MULTI and EXEC, and not kept for EXEC.
+	// direct commands run immediately between MULTI and EXEC, instead of being queued.
 	direct
-	// barrier makes a command wait until all before it are answered, and those behind it
-	// wait for its answer. The store keeps the other commands in order: see order.go.
+	// barrier makes a command wait until all earlier commands are answered, and makes later commands wait for its
+	// reply. The store keeps the other commands in order: see order.go.
 	barrier
-	// script commands run a Lua script, which may write although they lack that flag.
+	// script commands run a Lua script, which may write although they lack the write flag.
 	script
 )
 
 // maxCommandName is longer than every name in the table.
 const maxCommandName = 32
 
-// table holds every command. byName finds them, and subcommands as container|sub.
-// They are filled when the program starts because some commands describe the table.
+// table holds every command. byName indexes the commands by name, and the subcommands as container|sub. They are filled
+// at startup, because some commands describe the table.
 var (
 	table      []*command
 	byName     = map[string]*command{}
@@ -79,8 +79,7 @@ func register(c *command) {
 	byName[name].subs = append(byName[name].subs, c)
 }
 
-// lookup returns the command that args ask for, or nil. If a subcommand is missing or
-// unknown that is the container.
+// lookup returns the command that args name, or nil. If a subcommand is missing or unknown, it returns the container.
 func lookup(args [][]byte) *command {
 	var room [2*maxCommandName + 1]byte
 	name, ok := appendLower(room[:0], args[0])
@@ -99,7 +98,7 @@ func lookup(args [][]byte) *command {
 	return c
 }
 
-// appendLower appends a name in lower case, unless it cannot be one.
+// appendLower appends a name in lower case. It reports false if the name cannot be a command name.
 func appendLower(b, name []byte) ([]byte, bool) {
 	if len(name) > maxCommandName {
 		return b, false
@@ -118,7 +117,7 @@ func appendLower(b, name []byte) ([]byte, bool) {
 // displayName is the name as people write it.
 func (c *command) displayName() string { return strings.ToUpper(strings.ReplaceAll(c.Name, "|", " ")) }
 
-// usesStore reports whether the command consists of operations. Others are the server's alone.
+// usesStore reports whether the command consists of operations. The server answers other commands by itself.
 func (c *command) usesStore() bool { return c.Is(redis.Write | redis.ReadOnly | script) }
 
 // canSplit reports whether the keys of the command may lie in several partitions below
@@ -131,12 +130,12 @@ func (c *command) arityError() string {
 	return "ERR wrong number of arguments for '" + c.Name + "' command"
 }
 
-// isOneOf reports whether an argument is one of some words in lower case.
+// isOneOf reports whether an argument is one of the given lower-case words.
 func isOneOf(arg []byte, words ...string) bool {
 	return slices.ContainsFunc(words, func(word string) bool { return redis.EqualFold(arg, word) })
 }
 
-// popsWithCount are fast for Redis, however many elements they take.
+// popsWithCount are flagged as fast in Redis, however many elements they take.
 var popsWithCount = []string{"lpop", "rpop", "spop", "zpopmin", "zpopmax"}
 
 // runData runs a command of [redis.Table].
@@ -173,8 +172,8 @@ func runData(r *request) {
 
 func renderData(w *reply.Writer, r *request) { r.translation.Render(w, r.results()) }
 
-// unknownCommand is the error for a command that is not in the table. Libraries that have
-// another way look for its first words, so a refusal has them too.
+// unknownCommand is the error for a command that is not in the table. Libraries that have a fallback look for the
+// error's first words, so a refusal begins with them too.
 func unknownCommand(args [][]byte) string {
 	if reason := whyRefused[strings.ToLower(truncate(args[0]))]; reason != "" {
 		return fmt.Sprintf("ERR unknown command '%s': %s", args[0], reason)
@@ -189,7 +188,7 @@ func unknownCommand(args [][]byte) string {
 	return fmt.Sprintf("ERR unknown command '%s', with args beginning with: %s", truncate(args[0]), shown.String())
 }
 
-// unknownSubcommandError returns the error if args ask a container for what it does not hold.
+// unknownSubcommandError returns the error if args name a subcommand that the container does not have.
 func (c *command) unknownSubcommandError(args [][]byte) string {
 	if c.subs == nil || len(args) == 1 || redis.EqualFold(args[1], "help") {
 		return ""

@@ -14,9 +14,8 @@ import (
 	"github.com/understudy-kv/understudy/kv/router"
 )
 
-// A conn is one client. One goroutine receives its commands and submits them, in run; another
-// writes the replies, in replyWriter.run. Between them is a queue. Unless told otherwise the
-// fields belong to the first.
+// A conn is one client. One goroutine receives its commands and submits them, in run; another writes the replies, in
+// replyWriter.run. Between them is a queue. Unless noted otherwise, the fields belong to the first goroutine.
 type conn struct {
 	server   *Server
 	socket   net.Conn
@@ -26,21 +25,21 @@ type conn struct {
 	queue    queue
 	throttle throttle
 	replies  replyWriter
-	session  *router.Session // of all its calls, if it came to a replica port; never changes
+	session  *router.Session // the session of all its calls, if it came to a replica port; never changes
 
 	direct         directReader
 	pipeline       pipeline
 	options        clientOptions
 	tx             *transaction // since MULTI, or nil
 	watch          watch
-	incomingBytes  int  // of server.incoming that it holds
+	incomingBytes  int  // the bytes of server.incoming that it holds
 	hasDeadline    bool // the socket has a deadline for the next read
 	closing        bool // nothing more is parsed
 	ordered        bool // all its commands keep their order: see order.go
 	partitionOrder bool // see orderByPartition
 
 	access          access
-	unauthenticated bool // it has to log in before a command is run for it
+	unauthenticated bool // it has to log in before it can run commands
 	loginDeadline   time.Time
 	loginElement    *list.Element // in server.unauthenticated; guarded by the server's lock
 	evicted         atomic.Bool   // too many connections are unauthenticated
@@ -59,19 +58,19 @@ type conn struct {
 	lastWrite     *command      // the last command that may have written
 }
 
-// clientOptions are what a client has asked of its connection.
+// clientOptions are the options that a client has set on its connection.
 type clientOptions struct {
 	resp3        bool // protocol version 3 instead of 2
 	clusterAware bool // it follows MOVED
 	readonly     bool // reads need not go to the leader, so they are never answered MOVED
-	asking       bool // nor is the next command
+	asking       bool // the next command is not answered MOVED either
 	noReplies    bool
 	wantsFile    bool // SYNC is for redis-cli --rdb, not for a replica
-	skipReplies  int  // no reply to so many commands, this one included
+	skipReplies  int  // the number of commands that get no reply, including this one
 	db           uint8
 }
 
-// connInfo is what a client says about itself, for CLIENT LIST of others.
+// connInfo is what a client reports about itself. Other connections read it for CLIENT LIST.
 type connInfo struct {
 	sync.Mutex
 	name, library, version string
@@ -97,7 +96,7 @@ func newConn(s *Server, socket net.Conn) *conn {
 	return c
 }
 
-// serve runs the connection to its end.
+// serve runs the connection until it ends.
 func (c *conn) serve() {
 	defer c.server.removeConn(c)
 	c.replies.running.Add(1)
@@ -116,11 +115,11 @@ func (c *conn) serve() {
 	c.releaseIncoming(0)
 }
 
-// run is the loop of the connection: receive, parse, submit, until the client ends or has to.
-// The replies are written in the order in which commands are submitted.
+// run is the connection's read loop. It receives, parses and submits commands until the connection ends. Replies are
+// written in the order in which commands are submitted.
 //
-// What arrives together is submitted together: that is what makes pipelines fast. A pipeline is
-// submitted before its end only if the loop has to wait.
+// Commands that arrive together are submitted together, which makes pipelines fast. A pipeline is submitted before its
+// end only if the loop has to wait.
 func (c *conn) run() {
 	for c.isOpen() {
 		receiveErr := c.receive()
@@ -135,7 +134,7 @@ func (c *conn) run() {
 				break
 			}
 			if needBytes > 0 { // a long argument follows
-				c.submit() // these commands do not wait for its memory, and may hold what it needs
+				c.submit() // earlier commands must not wait for its memory, and may hold the memory that it needs
 				c.parser.reserve(c.reserveIncoming(c.incomingBytes + needBytes))
 				continue
 			}
@@ -191,10 +190,11 @@ func (c *conn) waitIfFull() {
 	}
 }
 
-// isOpen reports whether commands are still taken, and their replies written.
+// isOpen reports whether commands are still accepted, and their replies written.
 func (c *conn) isOpen() bool { return !c.closing && !c.queue.broken.Load() }
 
-// isBarrier reports whether a command runs when all before it are answered, and before all behind it.
+// isBarrier reports whether a command must wait until all earlier commands are answered, and must finish before later
+// commands run.
 func (c *conn) isBarrier(spec *command, args [][]byte) bool {
 	switch {
 	case spec == nil:
@@ -250,11 +250,11 @@ func (c *conn) read() (int, error) {
 	return n, err
 }
 
-// interruptRead makes reads of a socket fail, also one that waits, until the next deadline is set.
+// interruptRead makes reads of a socket fail, including a read in progress, until the next deadline is set.
 func interruptRead(socket net.Conn) { _ = socket.SetReadDeadline(time.Unix(1, 0)) }
 
-// setReadDeadline limits the next read: by the time to log in, by the time to send a command for
-// which memory is held, or by the time that a client may be idle.
+// setReadDeadline sets the deadline of the next read. That is the login deadline, the time limit for sending a command
+// for which memory is reserved, or the idle timeout.
 func (c *conn) setReadDeadline() error {
 	if c.unauthenticated {
 		c.hasDeadline = true
@@ -278,8 +278,8 @@ func (c *conn) setReadDeadline() error {
 	return c.socket.SetReadDeadline(time.Now().Add(timeout))
 }
 
-// receiveError ends the connection after the error of a read. A client that has not logged in is
-// told if it took too long.
+// receiveError ends the connection after a read error. A client that has not logged in gets an error reply if it took
+// too long.
 func (c *conn) receiveError(err error) {
 	late := errors.Is(err, os.ErrDeadlineExceeded) || errors.Is(err, net.ErrClosed)
 	switch {
@@ -292,7 +292,7 @@ func (c *conn) receiveError(err error) {
 	c.closing = true
 }
 
-// protocolError ends the connection where the next command cannot be found.
+// protocolError ends the connection when the start of the next command cannot be found.
 func (c *conn) protocolError(err error) {
 	if err == errTLS {
 		c.server.warnTLS(c.socket.RemoteAddr())
@@ -300,7 +300,7 @@ func (c *conn) protocolError(err error) {
 	c.closeWithError("ERR " + err.Error())
 }
 
-// closeWithError answers with an error behind which nothing more is read.
+// closeWithError replies with an error, after which nothing more is read.
 func (c *conn) closeWithError(text string) {
 	c.queueDirectReplies()
 	r := newRequest(c, nil, nil)
@@ -310,7 +310,7 @@ func (c *conn) closeWithError(text string) {
 	c.closing = true
 }
 
-// execute turns a command into its reply, or into calls that submit puts under way.
+// execute turns a command into its reply, or into calls for submit to send.
 func (c *conn) execute(spec *command, args [][]byte) {
 	c.queueDirectReplies()
 	r := newRequest(c, spec, args)
@@ -380,8 +380,8 @@ func (c *conn) validate(r *request) string {
 	return c.locate(r)
 }
 
-// submit hands the pipeline on: its calls to the store, with one call of Submit, and its requests
-// to the queue, from which they are answered. Before that it waits for memory, and for its turn.
+// submit passes the pipeline's calls to the store, with one call of Submit, and its requests to the queue from which
+// they are answered. It first waits for memory and for its turn.
 func (c *conn) submit() {
 	c.sendDirectReplies()
 	p := &c.pipeline
@@ -404,8 +404,8 @@ func (c *conn) submit() {
 	p.clear()
 }
 
-// await runs the operations of a barrier at once, for a command that changes the connection by
-// their results. It reports false if the connection ends first.
+// await runs the operations of a barrier immediately, for a command whose effect on the connection depends on their
+// results. It reports false if the connection ends first.
 func (c *conn) await(r *request, ops []kv.Op) bool {
 	c.registerTrackedKeys()
 	call := &router.Call{Ops: ops, Partition: r.call.Partition, Linearizable: c.tracksReads()}
@@ -416,9 +416,9 @@ func (c *conn) await(r *request, ops []kv.Op) bool {
 	return true
 }
 
-// reserveIncoming gets memory until the connection holds so many bytes for commands that are not
-// in flight: those of a transaction, and one that is being received. It never holds more than
-// there is, or it would wait for ever.
+// reserveIncoming reserves memory until the connection holds total bytes for commands that are not in flight: the
+// queued commands of a transaction, and the command that is being received. It never asks for more than the whole
+// budget, because it would wait forever.
 func (c *conn) reserveIncoming(total int) bool {
 	more := min(total, c.server.config.MaxTotalInFlightBytes) - c.incomingBytes
 	if more <= 0 {
@@ -435,8 +435,7 @@ func (c *conn) reserveIncoming(total int) bool {
 	return true
 }
 
-// releaseIncoming gives back what is not needed any more: neither for the command that is being
-// received, nor for those of a transaction.
+// releaseIncoming releases the reserved memory that neither the command being received nor a queued transaction needs.
 func (c *conn) releaseIncoming(receiving int) {
 	keep := receiving
 	if c.tx != nil {
@@ -448,13 +447,13 @@ func (c *conn) releaseIncoming(receiving int) {
 	}
 }
 
-// abort ends the connection from outside.
+// abort ends the connection immediately, from another goroutine.
 func (c *conn) abort() {
 	c.queue.abandon()
 	_ = c.socket.Close()
 }
 
-// shutdown ends the connection from outside, behind the replies to what has been received.
+// shutdown ends the connection from another goroutine, after the commands received so far have been answered.
 func (c *conn) shutdown() {
 	c.replies.shuttingDown.Store(true)
 	c.server.unblock(c.parkedCall(), asClosed)

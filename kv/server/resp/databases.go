@@ -24,7 +24,7 @@ func selectDB(r *request) {
 	r.okUnless(problem)
 }
 
-// followSelect directs the commands behind a queued SELECT to its database. The connection follows only at EXEC.
+// followSelect directs the commands after a queued SELECT to its database. The connection switches only at EXEC.
 func (t *transaction) followSelect(r *request) {
 	if r.spec.Name != "select" {
 		return

@@ -123,7 +123,7 @@ func lookupName(name []byte) *command {
 	return byName[strings.ToLower(string(name))]
 }
 
-// encodeCommand writes what COMMAND INFO tells about a command.
+// encodeCommand writes the COMMAND INFO entry of a command.
 func (r *request) encodeCommand(c *command) {
 	w := &r.out
 	w.Array(10)
@@ -167,7 +167,7 @@ var redisFlags = []struct {
 	{nomulti, "no_multi"},
 }
 
-// shows reports whether clients are told of a flag. PUBLISH is logged like a write, but changes no data.
+// shows reports whether a flag is reported to clients. PUBLISH is logged like a write, but changes no data.
 func (c *command) shows(f redis.Flags) bool { return c.Is(f) && (f != redis.Write || !c.Publishes()) }
 
 func (c *command) flagNames() (names []string) {
@@ -264,7 +264,7 @@ func (r *request) encodeKeySpec(kind string, names []string, values []int) {
 	}
 }
 
-// encodeDocs writes what COMMAND DOCS tells about commands.
+// encodeDocs writes the COMMAND DOCS entries of commands.
 func (r *request) encodeDocs(list []*command) {
 	w := &r.out
 	w.Map(len(list))
@@ -292,7 +292,7 @@ func (r *request) encodeDocs(list []*command) {
 	}
 }
 
-// encodeUsage writes the arguments as if they were one, which redis-cli shows as it is.
+// encodeUsage writes the whole usage as a single argument, which redis-cli shows verbatim.
 func (r *request) encodeUsage(c *command) {
 	w := &r.out
 	w.Text("arguments")

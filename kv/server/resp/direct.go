@@ -14,17 +14,18 @@ import (
 // A directReader answers short reads in the goroutine that parses them, from the replicas of this node. If nothing
 // else is in flight, that goroutine also writes the replies. Such a read allocates nothing and wakes no goroutine.
 //
-// Whatever cannot be answered so takes the ordinary way, including every error that does not come from a store.
+// Any command that cannot be answered this way takes the normal path, including every error that does not come from a
+// store.
 type directReader struct {
 	partitions  int // zero until the map is known
 	read        router.DirectRead
 	translation kv.Translation
 
-	// pending has the partitions in which an earlier command of the connection may not have run yet. A read must not
-	// overtake that command. On an ordered connection it must not overtake any.
+	// pending holds the partitions in which an earlier command of the connection may not have run yet. A read must not
+	// overtake that command. On an ordered connection it must not overtake any command.
 	pending partitionSet
 
-	// The reads that were answered since the last command that took the ordinary way.
+	// The reads that were answered since the last command that took the normal path.
 	out          reply.Writer
 	gaps         []valueGap // in out
 	count        int
@@ -33,8 +34,8 @@ type directReader struct {
 	timed        bool // one of the commands that arrived together has been measured
 }
 
-// A valueGap is the place of a value that has not been copied into its reply yet. A value is rarely in the CPU's cache.
-// When the values of a pipeline are copied in one loop, the CPU waits for several of them at a time.
+// A valueGap is the position of a value that has not been copied into its reply yet. A value is rarely in the CPU's
+// cache. When the values of a pipeline are copied in one loop, the CPU waits for several of them at a time.
 type valueGap struct {
 	offset int
 	value  []byte // a store never changes these bytes
@@ -47,7 +48,7 @@ const allPartitions = ^partitionSet(0)
 
 func onlyPartition(p int) partitionSet { return 1 << (p % 64) }
 
-// beginBatch is called before the commands are parsed that have arrived together.
+// beginBatch is called before parsing the commands that have arrived together.
 func (c *conn) beginBatch() {
 	d := &c.direct
 	d.logged = c.server.slowLog.isExhaustive()
@@ -143,7 +144,7 @@ func (d *directReader) fillGaps() {
 	d.gaps = d.gaps[:0]
 }
 
-// isPlain reports whether the command at hand is complete, runs now and is answered as usual.
+// isPlain reports whether the current command is complete, runs now and is answered as usual.
 func (c *conn) isPlain() bool {
 	o := &c.options
 	return c.tx == nil && !c.unauthenticated && !o.noReplies && o.skipReplies == 0 && !o.asking &&
@@ -151,7 +152,7 @@ func (c *conn) isPlain() bool {
 		!c.inSubscriberMode() && !c.monitoring.Load() && !c.tracksReads()
 }
 
-// release lets go of the arguments and values of the last reads, and of the room that a long one needed.
+// release drops the references to the arguments and values of the last reads, and the buffers that a long read needed.
 func (d *directReader) release() {
 	const keptOps = 16
 	ops, results := d.translation.Ops, d.read.Results
@@ -164,8 +165,8 @@ func (d *directReader) release() {
 	}
 }
 
-// sendDirectReplies writes the replies of direct reads, unless other replies come before them. It never waits: what
-// the socket does not take is left to the connection's writer.
+// sendDirectReplies writes the replies of direct reads, unless other replies come before them. It never waits: whatever
+// the socket does not accept is left to the connection's writer.
 func (c *conn) sendDirectReplies() {
 	d, w := &c.direct, &c.replies
 	d.release()

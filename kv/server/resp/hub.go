@@ -24,7 +24,7 @@ type hubConn interface {
 	Close()
 }
 
-// A receiver turns what the node's [pubsub.Hub] has for a connection into pushes. Its methods run on the hub's actor.
+// A receiver turns a connection's events from the node's [pubsub.Hub] into pushes. Its methods run on the hub's actor.
 type receiver struct{ conn *conn }
 
 // Message implements [pubsub.Receiver].
@@ -33,7 +33,7 @@ func (r receiver) Message(m pubsub.Message) { r.conn.push(push{kind: messagePush
 // Invalidate implements [pubsub.Receiver].
 func (r receiver) Invalidate(keys [][]byte) { r.conn.invalidate(keys) }
 
-// Lost implements [pubsub.Receiver]. The connection ends behind the pushes that it has received so far.
+// Lost implements [pubsub.Receiver]. The connection ends after the pushes that it has received so far.
 func (r receiver) Lost(err error) {
 	c := r.conn
 	if mode := c.tracking.mode.Load(); mode != nil && mode.target != c {
@@ -65,8 +65,9 @@ func (c *conn) openHub(feature string) (problem string) {
 	return ""
 }
 
-// awaitApplicationLevel reports whether the cluster has the feature level of the hub and of users, or reaches it soon. A
-// new cluster does so just after it starts. Until then, turning tracking on or creating a user would otherwise fail.
+// awaitApplicationLevel reports whether the cluster has the feature level that the hub and users need, or reaches it
+// soon. A new cluster does so just after it starts. Until then, turning tracking on or creating a user would otherwise
+// fail.
 func (c *conn) awaitApplicationLevel() bool {
 	config := &c.server.config
 	for began := time.Now(); config.Store.Map().Level < kv.ApplicationLevel; {

@@ -47,13 +47,13 @@ func info(r *request) {
 	r.info = text
 }
 
-// infoReply is what INFO answers, with a gap where the keys are counted.
+// infoReply is the reply to INFO, with a gap for the key counts.
 type infoReply struct {
 	before, after string
 	keyspace      bool
 }
 
-// infoSections are those of INFO, in their order.
+// infoSections lists the sections of INFO in order.
 var infoSections = []struct {
 	name, title string
 	write       func(b *strings.Builder, c *conn)
@@ -74,13 +74,13 @@ var infoSections = []struct {
 // not hold them up for long.
 const infoTimeout = 500 * time.Millisecond
 
-// wanted reports whether a section is asked for: by name, or as one of all.
+// wanted reports whether a section is requested, either by name or as part of all sections.
 func wanted(asked [][]byte, name string) bool {
 	return len(asked) == 0 ||
 		slices.ContainsFunc(asked, func(arg []byte) bool { return isOneOf(arg, name, "default", "all", "everything") })
 }
 
-// renderInfo writes INFO. Without the keyspace if a partition did not answer.
+// renderInfo writes the reply to INFO. It omits the keyspace if a partition did not answer.
 func renderInfo(w *reply.Writer, r *request) {
 	keyspace := ""
 	if r.err() == nil {
@@ -114,7 +114,7 @@ func infoClients(b *strings.Builder, c *conn) {
 	fmt.Fprintf(b, "tracking_clients:%d\r\n", c.server.trackers.Load())
 }
 
-// infoPersistence says whether the node is loading, for the end of which libraries wait.
+// infoPersistence reports whether the node is loading. Libraries wait until it has finished.
 func infoPersistence(b *strings.Builder, c *conn) {
 	loading := 0
 	if c.server.config.Loading() {
@@ -156,7 +156,7 @@ func infoReplication(b *strings.Builder, c *conn) {
 
 func infoCluster(b *strings.Builder, _ *conn) { fmt.Fprintf(b, "cluster_enabled:1\r\n") }
 
-// What INFO tells of the process: that of this node, or of all where several run in one.
+// infoMemory reports the memory of the process, which covers several nodes if they run in one process.
 
 func infoMemory(b *strings.Builder, c *conn) {
 	used := heapInUse()
@@ -187,14 +187,14 @@ func infoMemory(b *strings.Builder, c *conn) {
 	fmt.Fprintf(b, "mem_allocator:go\r\n")
 }
 
-// heapInUse returns the bytes of all objects, garbage included that is not collected yet.
+// heapInUse returns the size of all heap objects, including garbage that has not been collected yet.
 func heapInUse() uint64 {
 	sample := []metrics.Sample{{Name: "/memory/classes/heap/objects:bytes"}}
 	metrics.Read(sample)
 	return sample[0].Value.Uint64()
 }
 
-// procKiB returns a number from a file of Linux, zero elsewhere.
+// procKiB returns a number from a file in Linux's /proc, or zero on other systems.
 func procKiB(file, name string) uint64 {
 	text, err := os.ReadFile(file)
 	if err != nil {
@@ -209,7 +209,7 @@ func procKiB(file, name string) uint64 {
 	return n
 }
 
-// humanBytes writes a number of bytes as Redis does.
+// humanBytes formats a number of bytes as Redis does.
 func humanBytes(n uint64) string {
 	if n < 1<<10 {
 		return fmt.Sprintf("%dB", n)

@@ -14,8 +14,8 @@ import (
 	"github.com/understudy-kv/understudy/kv/router"
 )
 
-// The commands of this file are about all keys of a database. DBSIZE and FLUSHALL happen at one moment in all
-// partitions. For the others, each partition does its part by itself.
+// The commands in this file apply to all keys of a database. DBSIZE and FLUSHALL are atomic across partitions. The
+// other commands run in each partition independently.
 
 // DBSIZE
 func dbsize(r *request) {
@@ -25,7 +25,7 @@ func dbsize(r *request) {
 	})
 }
 
-// runEverywhere has the request answered with the result of an operation on all partitions together. Below
+// runEverywhere answers the request with the result of an operation on all partitions together. Below
 // [kv.KeyspaceLevel] there is a call for each partition.
 func (r *request) runEverywhere(op kv.Op, render func(*reply.Writer, *request)) {
 	m, mustBeAtomic := r.conn.server.config.Store.Map(), r.conn.tx != nil || op.Kind == kv.Swap
@@ -38,7 +38,7 @@ func (r *request) runEverywhere(op kv.Op, render func(*reply.Writer, *request)) 
 	}
 }
 
-// askAllPartitions has the request answered with the results of an operation on its database in each partition.
+// askAllPartitions answers the request with the results of an operation on its database in each partition.
 func (r *request) askAllPartitions(op kv.Op, render func(*reply.Writer, *request)) {
 	op.DB = r.db
 	r.askAllPartitionsFor([]kv.Op{op}, render)
@@ -80,7 +80,7 @@ func isFlushMode(args [][]byte) bool {
 
 // RANDOMKEY
 //
-// Each partition offers a key, whose chance is the partition's share of all keys.
+// Each partition offers a key, which is chosen with a probability equal to the partition's share of all keys.
 func randomKey(r *request) {
 	r.askAllPartitions(kv.Op{Kind: kv.RandomKey}, func(w *reply.Writer, r *request) {
 		random := rand.New(rand.NewPCG(r.conn.id, r.conn.server.commands.Load())) // the same in each run of a simulation
@@ -98,7 +98,7 @@ func randomKey(r *request) {
 
 // SCAN cursor [MATCH pattern] [COUNT count] [TYPE type]
 //
-// One call scans a piece of one partition, so it may return nothing and a cursor.
+// One call scans a part of one partition, so it may return a cursor without any keys.
 func scanKeys(r *request) {
 	cursor, err := strconv.ParseUint(string(r.args[1]), 10, 64)
 	if err != nil {
@@ -123,8 +123,8 @@ func scanKeys(r *request) {
 	}
 }
 
-// setPattern limits a scan to the keys that match. An empty pattern matches the empty key; a store
-// takes it for none, so the scan ends behind that key.
+// setPattern limits a scan to the keys that match. An empty pattern matches only the empty key. A store treats it as no
+// pattern, so the scan is made to end after that key.
 func setPattern(op *kv.Op, pattern []byte) {
 	op.Match, op.End = pattern, nil
 	if len(pattern) == 0 {
@@ -159,15 +159,15 @@ func parseScanOptions(op *kv.Op, args [][]byte) (problem string) {
 	return ""
 }
 
-// renderScan writes the keys found and where to go on: in this partition, or at the
-// beginning of the next, until there is none.
+// renderScan writes the keys found and the next cursor, which points into this partition or to the start of the next.
+// After the last partition the cursor is zero.
 func renderScan(w *reply.Writer, r *request) {
 	s, partition, next := r.conn.server, r.call.Partition, r.result().Next
 	if next == nil {
 		partition++
 	}
 	var cursor uint64
-	m, onlyEmptyKey := s.config.Store.Map(), r.call.Ops[0].End != nil // which is in the first partition
+	m, onlyEmptyKey := s.config.Store.Map(), r.call.Ops[0].End != nil // that key is in the first partition
 	if partition < m.Partitions() && !onlyEmptyKey {
 		cursor = kv.ScanCursor(partition, m.Partitions(), next)
 		if m.Level < kv.LargeLevel {
@@ -229,7 +229,7 @@ func listKeys(r *request) {
 type keyList struct {
 	pages [][][]byte
 	count int
-	bytes int // in the reply
+	bytes int // their size in the reply
 }
 
 // collect scans all partitions to their ends, or returns the error reply. Meanwhile a long list takes its memory

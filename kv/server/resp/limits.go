@@ -10,35 +10,32 @@ import (
 	"github.com/understudy-kv/understudy/kv/redis"
 )
 
-// What one connection may ask for. A command beyond a limit is read to its end and answered with an error.
-// The connection is closed only where Redis closes it too: at MaxInlineBytes and MaxSkippedBytes.
+// The limits of one connection. A command beyond a limit is read to its end and answered with an error. The connection
+// is closed only where Redis closes it too: at MaxInlineBytes and MaxSkippedBytes.
 const (
 	// MaxInlineBytes is the longest command that is not sent as an array.
 	MaxInlineBytes = 64 << 10
 	// MaxArguments is how many arguments one command may have, its name included.
 	MaxArguments = kv.MaxLargeArgs
-	// MaxBulkBytes is the longest argument that is kept. The command of a longer one is
-	// answered with an error.
+	// MaxBulkBytes is the longest argument that is kept. A command with a longer argument is answered with an error.
 	MaxBulkBytes = kv.MaxLargeValueBytes
-	// MaxRequestBytes is how long all arguments of one command may be together. Those
-	// beyond are not kept, either.
+	// MaxRequestBytes limits the total length of one command's arguments. Arguments beyond the limit are discarded too.
 	MaxRequestBytes = kv.MaxLargeCommandBytes
-	// MaxSkippedBytes is the longest argument that is read at all: as long as the
-	// longest of Redis.
+	// MaxSkippedBytes is the longest argument that is read at all. Redis has the same limit.
 	MaxSkippedBytes = 512 << 20
 	// MaxNameBytes is the longest name, library name or version of a client.
 	MaxNameBytes = 256
 )
 
-// Values that are longer than a reply of the store are read in parts. What else goes to or comes
-// from the same node waits no longer than one part takes.
+// Values that are too long for one reply from the store are read in parts. Other traffic to or from the same node then
+// waits for at most one part.
 const (
 	partBytes        = 4 << 20
-	longValueTimeout = 5 * time.Second // how long one waits for the memory that others have
+	longValueTimeout = 5 * time.Second // how long a read waits for memory that other reads hold
 )
 
-// maxLongBytes is how much memory a server uses for values that it puts together: for
-// one of the longest, or some that are shorter. Others wait.
+// maxLongBytes is how much memory a server uses for assembling long values: enough for one value of the maximum length,
+// or several shorter values. Other reads wait.
 const maxLongBytes = kv.MaxLongBytes
 
 // A command or transaction with more than manyArguments runs alone on its connection. That keeps it in order with
@@ -49,7 +46,7 @@ const (
 	sliceBytes    = 32
 )
 
-// argumentsBytes returns what so many arguments cost while they are in flight, beside their bytes.
+// argumentsBytes returns the memory overhead of n arguments while they are in flight.
 func argumentsBytes(n int) int {
 	return min(n, kv.MaxOps)*argumentBytes + max(n-kv.MaxOps, 0)*sliceBytes
 }
@@ -58,36 +55,36 @@ func argumentsBytes(n int) int {
 const (
 	minChunkBytes  = 4 << 10
 	maxChunkBytes  = 64 << 10
-	maxHeaderBytes = 64       // of a line that holds one number
+	maxHeaderBytes = 64       // the limit of a line that holds one number
 	flushBytes     = 64 << 10 // a reply buffer this long is written before more is added
-	ownBytes       = 64 << 10 // what a connection may have in flight whatever others have
-	argumentBytes  = 256      // what an argument costs while it is in flight, beside its bytes
+	ownBytes       = 64 << 10 // what a connection may have in flight regardless of other connections
+	argumentBytes  = 256      // the overhead of an argument while it is in flight
 )
 
 // The limits of a throttle.
 const (
 	// How many slow commands a connection has in flight at first, and at most.
 	firstSlowCommands, maxSlowCommands = 4, 32
-	// stepsInFlight is the work that they are expected to be together: some milliseconds.
+	// stepsInFlight is the expected total work of those commands, which takes a few milliseconds.
 	stepsInFlight = redis.MaxSteps / 16
 	// Two heavy writes at a time keep a partition busy. Partitions beyond heavyQueues share their turns.
 	maxHeavyWrites, heavyQueues = 2, 64
-	// writesAfterHeavy is how many slow writes of a connection are expected to be heavy after one that was.
+	// writesAfterHeavy is how many slow writes of a connection are expected to be heavy after a heavy write.
 	writesAfterHeavy = 8
 
 	longResultBytes = 16 << 10 // shorter results of a call are not counted
-	ownResultBytes  = 4 << 20  // what a connection may hold of long results whatever others have
+	ownResultBytes  = 4 << 20  // the long results that a connection may hold regardless of other connections
 )
 
 // A write batch is one entry of the log, which should not be so long that others wait for it.
 const (
 	maxBatchOps    = 128
 	maxBatchBytes  = 256 << 10
-	maxOpenBatches = 64 // at a time, each of another partition
+	maxOpenBatches = 64 // open at a time, each for a different partition
 )
 
-// A budget is memory, or turns, that many connections share. It is granted in the order asked, and is safe
-// for concurrent use.
+// A budget is memory, or turns, that many connections share. Requests are granted in order, and it is safe for
+// concurrent use.
 type budget struct {
 	mu      sync.Mutex
 	free    int64
@@ -103,9 +100,9 @@ type waiter struct {
 // forever is a timeout that never ends.
 const forever time.Duration = math.MaxInt64
 
-// acquire waits until so many bytes are free, and reports whether the caller has them: not after
-// the timeout, nor if the channel is closed, which may be nil. More bytes than there are at all
-// are never free.
+// acquire waits until the given number of bytes is free, and reports whether the caller got them. It gives up after the
+// timeout, or when abandoned is closed. abandoned may be nil. A request for more than the whole budget is never
+// granted.
 func (b *budget) acquire(abandoned <-chan struct{}, bytes int64, timeout time.Duration) bool {
 	b.mu.Lock()
 	if len(b.waiting) == 0 && bytes <= b.free {
@@ -131,7 +128,7 @@ func (b *budget) acquire(abandoned <-chan struct{}, bytes int64, timeout time.Du
 		return true // it has just been granted
 	}
 	b.waiting = slices.Delete(b.waiting, i, i+1)
-	b.grant() // it may have kept smaller ones waiting
+	b.grant() // it may have kept smaller requests waiting
 	return false
 }
 
@@ -142,7 +139,7 @@ func (b *budget) contended() bool {
 	return len(b.waiting) > 0
 }
 
-// release gives bytes back.
+// release returns bytes to the budget.
 func (b *budget) release(bytes int64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -150,7 +147,7 @@ func (b *budget) release(bytes int64) {
 	b.grant()
 }
 
-// grant serves the waiters from the first on, as far as it goes. The caller holds the lock.
+// grant serves the waiters in order, as long as enough is free. The caller holds the lock.
 func (b *budget) grant() {
 	for len(b.waiting) > 0 && b.waiting[0].bytes <= b.free {
 		b.free -= b.waiting[0].bytes

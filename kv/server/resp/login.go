@@ -9,17 +9,16 @@ import (
 	"github.com/understudy-kv/understudy/kv/redis"
 )
 
-// A connection is unauthenticated until it has logged in, if there is a password, and until
-// its TLS handshake is complete. It costs little: its commands are short, and its time is
-// limited. So is the number of such connections: beyond it the oldest is closed, because a
-// client that knows the password needs no time to send it.
+// A connection is unauthenticated until it has logged in, if there is a password, and until its TLS handshake is
+// complete. Such a connection costs little, because its commands are short and its time is limited. The number of such
+// connections is limited too. Beyond that limit the oldest is closed, because a client that knows the password sends it
+// immediately.
 
-// What an unauthenticated connection may send of one command: enough for HELLO with all
-// options.
+// The limits of a command from an unauthenticated connection. They are enough for HELLO with all options.
 const (
 	loginArguments = 10
 	loginBulkBytes = 16 << 10
-	loginShare     = 2 // one in so many connections may be unauthenticated
+	loginShare     = 2 // one in this many connections may be unauthenticated
 	minLogins      = 16
 )
 
@@ -40,7 +39,7 @@ type loginList struct {
 	max int
 }
 
-// remove takes a connection from the list. The caller holds the server's lock.
+// remove removes a connection from the list. The caller holds the server's lock.
 func (l *loginList) remove(c *conn) {
 	if c.loginElement != nil {
 		l.Remove(c.loginElement)
@@ -53,7 +52,7 @@ type tlsConn interface {
 	HandshakeContext(context.Context) error
 }
 
-// requiresPassword reports whether the node's own configuration makes the default user give a password.
+// requiresPassword reports whether the node's own configuration requires a password for the default user.
 func (s *Server) requiresPassword() bool {
 	return s.config.Password != nil && !s.config.PasswordOptional
 }
@@ -64,7 +63,7 @@ func (s *Server) needsLogin(users *userSet) bool {
 	return s.requiresPassword() || !u.Enabled || !u.NoPassword
 }
 
-// startLogin is called when a connection begins. It finishes the handshake of one with TLS.
+// startLogin is called when a connection begins. It completes the TLS handshake, if there is one.
 func (c *conn) startLogin() error {
 	socket, encrypted := c.socket.(tlsConn)
 	open := c.refreshUser() == "" && !c.server.needsLogin(c.access.users)
@@ -129,8 +128,8 @@ func (c *conn) login(name, password []byte) (problem string) {
 	return ""
 }
 
-// accepts reports whether a user may log in with a password. If the node has a password of its own, that takes the
-// place of the default user's nopass.
+// accepts reports whether a user may log in with a password. If the node has a password of its own, that password
+// overrides the default user's nopass.
 func (s *Server) accepts(u *user, password []byte) bool {
 	if own := s.config.Password; own != nil && u.stored.Name == acl.DefaultName {
 		return u.Enabled && (own(password) || u.HasPassword(password))
@@ -140,8 +139,8 @@ func (s *Server) accepts(u *user, password []byte) bool {
 
 // AUTH [username] password
 //
-// Where there is no password the default user has any, as in Redis, so that clients that
-// are set up for one work.
+// If there is no password, the default user accepts any password, as in Redis, so that clients which are configured
+// with a password work.
 func auth(r *request) {
 	user, password := []byte(acl.DefaultName), r.args[1]
 	switch len(r.args) {
@@ -191,8 +190,7 @@ func hello(r *request) {
 	r.encodeHello(version)
 }
 
-// helloVersion returns the version of the protocol that HELLO asks for: that which
-// is spoken already if it asks for none.
+// helloVersion returns the protocol version that HELLO asks for, or the current version if it names none.
 func (r *request) helloVersion() (version int64, problem string) {
 	version = 2
 	if r.out.RESP3 {
@@ -234,6 +232,5 @@ func (r *request) encodeHello(version int64) {
 	w.Array(0)
 }
 
-// redisVersion is the version of Redis whose commands and replies are spoken here,
-// as far as there are such commands.
+// redisVersion is the version of Redis that the supported commands and their replies follow.
 const redisVersion = "7.4.0"

@@ -59,7 +59,7 @@ func (c *conn) stopMonitoring() {
 	}
 }
 
-// maxMonitoredBytes is about how much of one command a monitor is shown, so that a large value neither delays its
+// maxMonitoredBytes is about how much of one command is sent to a monitor, so that a large value neither delays its
 // sender nor disconnects the monitor.
 const maxMonitoredBytes = 256 << 10
 
@@ -87,7 +87,7 @@ func (c *conn) showToMonitors(spec *command, args [][]byte) {
 	}
 	p := push{kind: monitorPush, encoded: append(line, '\r', '\n')}
 	for _, m := range monitors {
-		if m != c || spec.Name != "reset" { // which ends monitoring
+		if m != c || spec.Name != "reset" { // RESET ends monitoring
 			m.push(p)
 		}
 	}
@@ -121,7 +121,7 @@ func appendOmittedArguments(b []byte, n int) []byte {
 	return fmt.Appendf(b, "... (%d more arguments)", n)
 }
 
-// redact returns the arguments of a command without those that may be passwords.
+// redact returns the arguments of a command with possible passwords replaced.
 func redact(spec *command, args [][]byte) [][]byte {
 	var isSecret func(i int) bool
 	switch spec.Name {

@@ -13,7 +13,7 @@ import (
 // wantsOrder reports whether the connection should keep all its commands in order.
 func (c *conn) wantsOrder() bool { return !c.options.clusterAware && !c.server.config.KeyOrder }
 
-// newClusterTime is for how long a node takes the first feature level for that of a new cluster. After that, the cluster
+// newClusterTime is how long a node assumes that a cluster at the first feature level is new. After that, the cluster
 // is probably being upgraded, and its pipelines must stay as fast as they were.
 const newClusterTime = 10 * time.Second
 

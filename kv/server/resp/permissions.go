@@ -13,7 +13,7 @@ import (
 // A command is checked against its user's rules when it is read. Commands that outlast that moment are checked again
 // when the rules change: queued commands at EXEC, and blocked commands, subscriptions and monitors at once.
 
-// An access is who a connection is logged in as. Unless noted otherwise, the fields belong to its reader.
+// An access holds the user that a connection is logged in as. Unless noted otherwise, the fields belong to its reader.
 type access struct {
 	// users is the set in which user was looked up. It is nil until the node's users are admitted.
 	users *userSet
@@ -32,7 +32,8 @@ const (
 		"This command is no longer allowed for the following reason: "
 )
 
-// skipsChecks reports whether the connection may run anything. It is all that an unrestricted user pays for a command.
+// skipsChecks reports whether the connection may run anything. This is the only check that an unrestricted user's
+// commands need.
 func (c *conn) skipsChecks() bool { return c.access.unchecked == c.server.users.current.Load() }
 
 // become makes u, who is in set, the connection's user.
@@ -45,7 +46,7 @@ func (c *conn) become(set *userSet, u *user) {
 	a.shared.Store(u)
 }
 
-// userName returns the name of the connection's user. Any goroutine may ask.
+// userName returns the name of the connection's user. Any goroutine may call it.
 func (c *conn) userName() string {
 	if u := c.access.shared.Load(); u != nil {
 		return u.stored.Name
@@ -78,7 +79,7 @@ func (c *conn) refreshUser() (problem string) {
 }
 
 // isRevoked reports whether the connection must close, because its user was deleted or may no longer do what the
-// connection is waiting for. Any goroutine may ask.
+// connection is waiting for. Any goroutine may call it.
 func (c *conn) isRevoked(set *userSet) bool {
 	old := c.access.shared.Load()
 	if old == nil {
@@ -94,7 +95,7 @@ func (c *conn) isRevoked(set *userSet) bool {
 		!c.subscriptions.permittedBy(now.Rules)
 }
 
-// permittedBy reports whether rules permit all subscriptions. Any goroutine may ask.
+// permittedBy reports whether rules permit all subscriptions. Any goroutine may call it.
 func (s *subscriptions) permittedBy(rules acl.Rules) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -119,7 +120,7 @@ func (s *Server) closeRevoked() {
 	}
 }
 
-// check returns why u may not run a command, if that is so. Anyone may log in and out.
+// check returns why u may not run a command, or the zero value if u may. Anyone may log in and out.
 func (u *user) check(spec *command, args [][]byte) acl.Denial {
 	switch {
 	case u.unrestricted || spec.Is(noauth):
@@ -158,7 +159,7 @@ func (c *conn) reauthorize(t *transaction) {
 			continue
 		}
 		c.logDenial(denial, inMulti)
-		if part.spec.Name == "select" { // the commands behind it are already bound to that database
+		if part.spec.Name == "select" { // the commands after it are already bound to that database
 			t.abort(rulesChanged + "no permission to select the database")
 			return
 		}
@@ -173,7 +174,7 @@ func (c *conn) reauthorize(t *transaction) {
 	}
 }
 
-// refusedCommand stands in a transaction for a command whose reply is already an error. It is a read without
+// refusedCommand replaces, in a transaction, a command whose reply is already an error. It is a read without
 // operations.
 var refusedCommand = &command{Command: redis.Command{Flags: redis.ReadOnly}}
 

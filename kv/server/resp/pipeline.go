@@ -8,15 +8,15 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// A pipeline is the commands that have arrived together and are not submitted yet.
+// A pipeline holds the commands that have arrived together and are not submitted yet.
 type pipeline struct {
 	requests  []*request
-	bytes     int // of their arguments
-	weight    int // of all of them
-	callCount int // of all of them
+	bytes     int // the size of their arguments
+	weight    int // their total weight
+	callCount int // their total number of calls
 	uncounted int // commands that are not in the statistics yet
 
-	open  []*writeBatch // that may still grow, while storeCalls runs
+	open  []*writeBatch // the batches that may still grow while storeCalls runs
 	calls []*router.Call
 }
 
@@ -35,10 +35,9 @@ func (p *pipeline) clear() {
 	p.requests, p.bytes, p.weight, p.callCount, p.uncounted = p.requests[:0], 0, 0, 0, 0
 }
 
-// storeCalls returns the calls of all requests. Writes to one partition become one call, and
-// what shares a partition stays in the order of the commands. On an ordered connection only neighbours
-// become one call. If it is not known how many partitions there are, they must also share a slot. The
-// slice is valid until the next time.
+// storeCalls returns the calls of all requests. Writes to one partition become one call, and calls to the same
+// partition stay in command order. On an ordered connection only adjacent writes become one call. If the number of
+// partitions is unknown, they must also share a slot. The slice is valid until the next call.
 func (p *pipeline) storeCalls(partitions int, level uint64) []*router.Call {
 	clear(p.calls)
 	p.calls = p.calls[:0]
@@ -60,7 +59,8 @@ func (p *pipeline) storeCalls(partitions int, level uint64) []*router.Call {
 	return p.calls
 }
 
-// needsMoreThan reports whether a request has to wait for a higher level, which others must not do with it.
+// needsMoreThan reports whether a request has to wait for a higher level. Other requests must not share its call, or
+// they would wait too.
 func (r *request) needsMoreThan(level uint64) bool {
 	return kv.Command{Ops: r.call.Ops}.Level() > max(level, kv.FirstLevel)
 }
@@ -81,8 +81,8 @@ func (p *pipeline) addInOrder(r *request, partition int) {
 	p.addCall(r, partition)
 }
 
-// addCall puts the call of a request into the write batch of its partition, or beside it. What
-// comes beside a batch seals it: later writes must not overtake this request.
+// addCall puts the call of a request into the write batch of its partition, or submits it separately. A separate call
+// seals the batch, because later writes must not overtake this request.
 func (p *pipeline) addCall(r *request, partition int) {
 	batchable := r.batchable()
 	for i, b := range p.open {
@@ -110,8 +110,8 @@ func (p *pipeline) addCall(r *request, partition int) {
 	p.calls = append(p.calls, &b.call)
 }
 
-// batchable reports whether a request may share a call with others: it is one write with a
-// short answer, and it is valid, so that others do not fail with it.
+// batchable reports whether a request may share a call with others: it is one write with a short reply, and it is
+// valid, so that others do not fail with it.
 func (r *request) batchable() bool {
 	if len(r.call.Ops) != 1 || r.tx != nil {
 		return false
@@ -120,10 +120,9 @@ func (r *request) batchable() bool {
 	return op.IsWrite() && op.Batchable() && r.bytes <= maxBatchBytes && op.Validate() == nil
 }
 
-// A writeBatch is writes of one pipeline to one partition, which become one call: together they
-// cost one entry of the log, and those that share a key need not wait for each other. Operations
-// of a call run in their order and each stands for itself, so all that clients could tell is that
-// they happen at one moment.
+// A writeBatch combines one pipeline's writes to one partition into one call. Together they cost one log entry, and
+// writes that share a key need not wait for each other. The operations of a call run in order and are independent, so
+// the only visible difference is that they take effect at the same moment.
 type writeBatch struct {
 	partition int
 	bytes     int
@@ -152,7 +151,7 @@ func (b *writeBatch) add(r *request) {
 	b.bytes += r.bytes
 }
 
-// seal makes the call: nothing more is added.
+// seal builds the call. Nothing may be added afterwards.
 func (b *writeBatch) seal() {
 	for _, r := range b.requests {
 		b.call.Ops = append(b.call.Ops, r.op[0])

@@ -9,31 +9,31 @@ import (
 	"github.com/understudy-kv/understudy/raft/field"
 )
 
-// A parser cuts the bytes of a connection into commands. It copies nothing: the
-// arguments it returns lie in the chunks that the socket is read into. Arguments stay what
-// they are for as long as they are kept: a chunk is written again only if all its commands were given back.
+// A parser splits the bytes of a connection into commands. It copies nothing: the arguments it returns lie in the
+// chunks that the socket is read into. Arguments remain valid as long as they are referenced, because a chunk is reused
+// only after all its commands were given back.
 //
-// What it holds is bounded by [MaxRequestBytes] and by twice what was received: a
-// length that is only announced takes no memory.
+// Its memory is bounded by [MaxRequestBytes] and by twice what was received, so a length that is only announced takes
+// no memory.
 type parser struct {
-	chunk       []byte // what has been received; the next bytes are read behind it, up to its capacity
+	chunk       []byte // the bytes received; further bytes are appended, up to its capacity
 	pos         int    // in chunk, the first byte that is not parsed
 	chunkBytes  int    // capacity of the next chunk
 	provenBytes int    // length of the longest argument that has arrived in full
 	lent        int    // commands that end in chunk and have not been given back
 
-	// The command at hand.
+	// The current command.
 	args          [][]byte
 	missingArgs   int
 	argBytes      int // length of the next argument, or unknownLength
-	skipBytes     int // of an argument that is dropped: it is empty in args
-	commandBytes  int // of all arguments that are not dropped
-	reservedBytes int // of these, for which there is memory beyond ownBytes
+	skipBytes     int // the remaining bytes of a dropped argument, which is empty in args
+	commandBytes  int // the length of all arguments that are not dropped
+	reservedBytes int // the part of commandBytes that has reserved memory beyond ownBytes
 
 	tooLarge string // the error for a limit that the command exceeds; its further arguments are dropped
 	noMemory bool   // an argument was dropped because there was no memory for it
 
-	unauthenticated bool // commands are short
+	unauthenticated bool // only short commands are accepted
 }
 
 // unknownLength is the length of an argument whose header has not been read.
@@ -41,19 +41,20 @@ const unknownLength = -1
 
 func newParser() *parser { return &parser{chunkBytes: minChunkBytes, argBytes: unknownLength} }
 
-// buffer returns where to read to. What was read is reported to received.
+// buffer returns the buffer for the next read. The caller reports the bytes read to received.
 func (p *parser) buffer() []byte {
 	rest, whole := p.chunk[p.pos:], p.argBytes+len("\r\n")
 	switch {
 	case p.lent == 0 && len(rest) == 0 && p.missingArgs == 0 && cap(p.chunk) == p.chunkBytes:
 		p.chunk, p.pos = p.chunk[:0], 0
 	case p.argBytes >= maxChunkBytes/2 && p.argBytes <= 2*p.provenBytes && len(rest) < whole:
-		// A connection that has sent long arguments is believed, and the next is read into its place.
+		// A connection that has sent long arguments before is trusted, and the next argument is read directly into its
+		// final buffer.
 		if cap(rest) < whole {
 			p.chunk, p.pos, p.lent = append(make([]byte, 0, whole), rest...), 0, 0
 		}
 	case cap(p.chunk)-len(p.chunk) < minChunkBytes/8:
-		// Of an argument that is still coming expect as many bytes as have come: so chunks double.
+		// For an incomplete argument, expect as many bytes as have already arrived, so that chunks double.
 		expected := 0
 		if p.argBytes != unknownLength {
 			expected = max(0, min(whole-len(rest), len(rest)))
@@ -64,14 +65,14 @@ func (p *parser) buffer() []byte {
 	return p.chunk[len(p.chunk):cap(p.chunk)]
 }
 
-// received says that the first n bytes of buffer have been read. Chunks grow while single
-// reads fill them, and shrink while these are short.
+// received records that the first n bytes of buffer have been read. Chunks grow while single reads fill them, and
+// shrink while reads are short.
 func (p *parser) received(n int) {
 	full := len(p.chunk)+n == cap(p.chunk)
 	p.chunk = p.chunk[:len(p.chunk)+n]
 	switch {
 	case p.argBytes >= maxChunkBytes/2:
-		p.chunkBytes = minChunkBytes // what it gets of another long argument has to be copied
+		p.chunkBytes = minChunkBytes // bytes of another long argument that land in the next chunk have to be copied
 	case full && n >= p.chunkBytes/2:
 		p.chunkBytes = min(2*p.chunkBytes, maxChunkBytes)
 	case n < p.chunkBytes/8:
@@ -79,16 +80,15 @@ func (p *parser) received(n int) {
 	}
 }
 
-// unparsedBytes returns how much has been received behind the last command.
+// unparsedBytes returns how much has been received after the last command.
 func (p *parser) unparsedBytes() int { return len(p.chunk) - p.pos }
 
 // next returns the arguments of the next command: at least one, or none if the command has
 // not arrived in full. The slice, not what it points to, is valid until the next call. After
 // an error there is nothing more to parse.
 //
-// If it returns needBytes instead, an argument follows that makes the command longer than what
-// each connection has to itself. Then the caller gets memory for so many bytes, or not, and says
-// so with reserve before it calls next again.
+// If it returns needBytes instead, the next argument makes the command longer than a connection's own allowance. The
+// caller must then try to reserve that much memory, and report the outcome to reserve before it calls next again.
 func (p *parser) next() (args [][]byte, needBytes int, err error) {
 	for {
 		if p.missingArgs == 0 {
@@ -120,7 +120,7 @@ func (p *parser) next() (args [][]byte, needBytes int, err error) {
 	}
 }
 
-// giveBack says that nothing refers to the arguments that next has just returned.
+// giveBack declares that nothing refers to the arguments that next has just returned.
 func (p *parser) giveBack() { p.lent-- }
 
 // sharedBytes returns what the next argument needs beyond the memory that each connection has to itself.
@@ -134,8 +134,8 @@ func (p *parser) sharedBytes() int {
 	return 0
 }
 
-// reserve says whether there is memory for the argument that next has asked for. If not it is
-// dropped as it comes, and so is what else of the command does not fit into ownBytes.
+// reserve records whether memory was granted for the argument that next asked about. If not, the argument is discarded
+// as it arrives, and so are the command's later arguments that do not fit into ownBytes.
 func (p *parser) reserve(granted bool) {
 	if granted {
 		p.reservedBytes += p.sharedBytes()
@@ -146,7 +146,7 @@ func (p *parser) reserve(granted bool) {
 	p.commandBytes += p.argBytes
 }
 
-// reserved returns how much memory a command needs that has not arrived in full.
+// reserved returns the memory that is reserved for a partly received command.
 func (p *parser) reserved() int {
 	if p.missingArgs == 0 {
 		return 0
@@ -158,7 +158,7 @@ func (p *parser) reserved() int {
 // false if that has not arrived in full.
 func (p *parser) parseHeader() (bool, error) {
 	if cap(p.args) > minChunkBytes {
-		p.args = nil // one long command does not hold memory for ever
+		p.args = nil // one long command must not hold memory forever
 	}
 	p.args, p.commandBytes = p.args[:0], 0
 	if p.pos == len(p.chunk) {
@@ -186,7 +186,7 @@ func (p *parser) parseHeader() (bool, error) {
 	return true, nil
 }
 
-// parseLength reads the header of a bulk string. One that is too long will be dropped.
+// parseLength reads the header of a bulk string. A string that is too long will be dropped.
 func (p *parser) parseLength() (bool, error) {
 	if p.pos == len(p.chunk) {
 		return false, nil
@@ -214,7 +214,7 @@ func (p *parser) parseLength() (bool, error) {
 	case p.commandBytes+p.argBytes > MaxRequestBytes:
 		p.tooLarge = fmt.Sprintf("ERR the arguments of the command exceed the limit of %d MiB", MaxRequestBytes>>20)
 	}
-	if p.tooLarge != "" && (len(p.args) > 0 || p.argBytes > maxCommandName) { // the name says whether it is an EXEC
+	if p.tooLarge != "" && (len(p.args) > 0 || p.argBytes > maxCommandName) { // the name is kept, to recognize an EXEC
 		p.dropArgument()
 	}
 	return true, nil
@@ -222,7 +222,7 @@ func (p *parser) parseLength() (bool, error) {
 
 func (p *parser) dropArgument() { p.skipBytes, p.argBytes = p.argBytes, 0 }
 
-// parseArgument reads a bulk string behind its header.
+// parseArgument reads a bulk string after its header.
 func (p *parser) parseArgument() (bool, error) {
 	skipped := min(p.skipBytes, len(p.chunk)-p.pos)
 	p.pos += skipped
@@ -245,8 +245,7 @@ func (p *parser) parseArgument() (bool, error) {
 	return true, nil
 }
 
-// parseLine takes a line such as $12 and returns what follows its first byte, or nil
-// if the line has not ended yet.
+// parseLine reads a line such as $12 and returns what follows its first byte, or nil if the line has not ended yet.
 func (p *parser) parseLine(tooLong protocolError) ([]byte, error) {
 	rest := p.chunk[p.pos:]
 	end := bytes.IndexByte(rest[:min(len(rest), maxHeaderBytes)], '\n')
@@ -260,7 +259,7 @@ func (p *parser) parseLine(tooLong protocolError) ([]byte, error) {
 	return trimCR(rest[1:end]), nil
 }
 
-// parseInline takes a line of words, as people type them.
+// parseInline reads a line of words, as people type them.
 func (p *parser) parseInline() (bool, error) {
 	rest := p.chunk[p.pos:]
 	if rest[0] == tlsHandshake {
@@ -285,17 +284,17 @@ func (p *parser) parseInline() (bool, error) {
 	return true, nil
 }
 
-// A protocolError ends a connection: behind it the beginning of the next command cannot be
-// found. Its text is the one Redis uses.
+// A protocolError ends a connection, because the start of the next command cannot be found after it. Its text is the
+// one Redis uses.
 type protocolError string
 
 func (e protocolError) Error() string { return "Protocol error: " + string(e) }
 
-// What others begin with who have taken the wrong port. They are told at once: what they send
-// need not have a line end, for which they would wait for ever.
+// The first bytes that clients send when they have connected to the wrong port. They get an error immediately, because
+// their data may contain no line ending, and they would wait forever.
 const (
 	tlsHandshake = 0x16
-	peerMagic    = "USTY" // of nodes and Go clients
+	peerMagic    = "USTY" // sent by nodes and Go clients
 
 	errTLS  protocolError = "this port does not use TLS: connect without TLS"
 	errPeer protocolError = "this is the Redis port: nodes and Go clients must use the peer port"
@@ -316,10 +315,9 @@ func printable(c byte) string {
 	return string(rune(c))
 }
 
-// appendWords appends the words of a line typed by hand. Words may be quoted: "…"
-// knows the escapes \n \r \t \b \a \xHH, and a backslash before anything else is
-// that; '…' knows only \'. It reports false if a quote is not closed, or not
-// followed by a space.
+// appendWords appends the words of a line typed by hand. Words may be quoted: "…" supports the escapes \n \r \t \b \a
+// \xHH, and a backslash before any other character stands for that character; '…' supports only \'. It reports false if
+// a quote is not closed, or not followed by a space.
 func appendWords(words [][]byte, line []byte) ([][]byte, bool) {
 	for {
 		line = trimSpace(line)
@@ -361,7 +359,7 @@ func cutWord(line []byte) (word, rest []byte, ok bool) {
 	return word, line, true
 }
 
-// appendQuoted appends what stands before the closing quote.
+// appendQuoted appends the text before the closing quote.
 func appendQuoted(word, line []byte, quote byte) (_, rest []byte, ok bool) {
 	for len(line) > 0 {
 		if line[0] == quote {
@@ -373,7 +371,7 @@ func appendQuoted(word, line []byte, quote byte) (_, rest []byte, ok bool) {
 	return nil, nil, false
 }
 
-// unescape returns the first character between quotes and how long it was written.
+// unescape returns the first character between quotes and the length of its encoding.
 func unescape(line []byte, quote byte) (c byte, size int) {
 	if line[0] != '\\' || len(line) == 1 {
 		return line[0], 1

@@ -25,8 +25,8 @@ type pushKind uint8
 
 const (
 	monitorPush      pushKind = iota // encoded
-	subscribedPush                   // encoded confirmations, behind which the connection has subscriptions
-	unsubscribedPush                 // encoded confirmations, behind which it has none
+	subscribedPush                   // encoded confirmations, after which the connection has subscriptions
+	unsubscribedPush                 // encoded confirmations, after which it has none
 	messagePush
 	invalidationPush
 	brokenRedirectPush // encoded, for RESP3 only
@@ -39,7 +39,7 @@ const (
 	// ownPushBytes is how much may wait for one client while all of them together exceed [Config.MaxTotalUnreadBytes].
 	// The client has [Config.MemoryTimeout] to catch up.
 	ownPushBytes = 1 << 20
-	// pushOverhead is what a push costs beside its bytes.
+	// pushOverhead is the memory overhead of a push.
 	pushOverhead = 144
 )
 
@@ -51,7 +51,7 @@ func (p *push) size() int {
 	return size
 }
 
-// beginPush writes the header and the first element of a push that has so many more.
+// beginPush writes the header and the first element of a push that has the given number of further elements.
 func beginPush(w *reply.Writer, name string, more int) {
 	if w.RESP3 {
 		w.Header('>', int64(1+more))
@@ -63,9 +63,9 @@ func beginPush(w *reply.Writer, name string, more int) {
 
 // A pushQueue holds the pushes of one connection until its writer sends them. Adding a push never waits for the client.
 //
-// The reader numbers its requests, and a push is sent behind the replies to all requests that had a number when it
-// was added. A tracked read gets its number before its keys are registered, so an invalidation cannot overtake the
-// value that it invalidates. A blocking command gets none, so pushes pass it.
+// The reader numbers its requests, and a push is sent after the replies to all requests that had a number when it was
+// added. A tracked read gets its number before its keys are registered, so an invalidation cannot overtake the value
+// that it invalidates. A blocking command gets no number, so pushes overtake it.
 type pushQueue struct {
 	numbered atomic.Uint64 // the number of the newest request
 	first    atomic.Uint64 // one more than the field after of the oldest push, or zero if none waits
@@ -80,7 +80,7 @@ type pushQueue struct {
 	next     int       // in waiting, the first push that is not encoded
 	unsent   int       // size of the pushes that wait or are being written
 	kept     int       // size of the pushes that may still be in the backlog
-	strained time.Time // since when it has exceeded ownPushBytes, or zero
+	strained time.Time // when it began to exceed ownPushBytes, or zero
 	closed   bool      // further pushes are dropped
 }
 
@@ -227,7 +227,7 @@ func (q *pushQueue) encodeDue(w *reply.Writer) int {
 	case messagePush:
 		encodeMessage(w, &p.message)
 	case invalidationPush:
-		if q.resp3 || q.subscribed { // other clients would take it for a reply
+		if q.resp3 || q.subscribed { // other clients would mistake it for a reply
 			encodeInvalidation(w, p.keys)
 		}
 	case subscribedPush, unsubscribedPush:
@@ -268,7 +268,7 @@ func (c *conn) discardPushes() {
 // PushStats describes the connections that receive pushes.
 type PushStats struct {
 	Subscribers, Tracking, Monitors int    // connections now
-	UnsentBytes                     int    // of all pushes that wait
+	UnsentBytes                     int    // the size of all waiting pushes
 	ClosedSlow                      uint64 // connections that were closed because they did not read their pushes
 	ClosedGap                       uint64 // connections that were closed because the node may have missed a message
 }

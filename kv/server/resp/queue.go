@@ -6,35 +6,35 @@ import (
 	"time"
 )
 
-// A queue holds the requests of one connection in the order of their replies, between the reader,
-// which submits commands, and the writer, which answers them. How much it holds is limited, by
-// making the reader wait.
+// A queue holds the requests of one connection in the order of their replies, between the reader, which submits
+// commands, and the writer, which answers them. Its size is limited by making the reader wait.
 type queue struct {
 	maxCount, maxBytes int
-	shared             *budget // of all connections, for what one holds beyond ownBytes
+	shared             *budget // the budget of all connections, for bytes beyond ownBytes
 	maxSharedBytes     int
 
-	// count and bytes after the last push, since which they have only fallen. They are the reader's.
+	// pushedCount and pushedBytes are count and bytes after the last push. Both can only have fallen since. They belong
+	// to the reader.
 	pushedCount, pushedBytes int
 
 	mu          sync.Mutex
 	room        sync.Cond // for the reader
 	waiting     []*request
-	count       int  // weight of the requests that are not answered, those included that the writer holds
-	bytes       int  // of their arguments, and of those that are about to be pushed
-	sharedBytes int  // taken from shared, or asked of it
+	count       int  // the weight of all unanswered requests, including those that the writer holds
+	bytes       int  // the size of their arguments, including requests that are about to be pushed
+	sharedBytes int  // taken or requested from shared
 	idle        bool // the writer found nothing and sleeps
 	closed      bool // nothing more will be pushed
 
 	broken    atomic.Bool   // no reply will be written any more
-	abandoned chan struct{} // closed at that moment
+	abandoned chan struct{} // closed when broken is set
 
 	awaited atomic.Pointer[request] // the sleeping writer is woken when it is done
 	wake    chan struct{}
 	pushes  pushQueue // the writer is also woken for these
 
-	// onStuck is called again and again while the reader waits, since the writer may wait for the
-	// client, and the client for the reader.
+	// onStuck is called repeatedly while the reader waits, since the writer may wait for the client, and the client for
+	// the reader.
 	onStuck     func()
 	stuckTimer  *time.Timer
 	readerWaits atomic.Bool
@@ -50,9 +50,9 @@ func (q *queue) init(c Config, shared *budget) {
 
 // The reader calls these.
 
-// reserve waits until so many bytes more may be in flight. It reports false if that will never
-// be. It cannot wait for a connection that waits too: what is taken is of calls under way, and
-// these end.
+// reserve waits until the given number of additional bytes may be in flight. It reports false if the connection ends
+// first. It cannot deadlock with another waiting connection, because the budget is held only by calls in flight, which
+// always end.
 func (q *queue) reserve(bytes int) bool {
 	q.mu.Lock()
 	q.bytes += bytes
@@ -73,12 +73,12 @@ func (q *queue) reserve(bytes int) bool {
 	return false
 }
 
-// needShared is what must be taken from the shared budget: never more than there is, or it would
-// never be granted.
+// needShared returns how much must be taken from the shared budget. That is never more than the whole budget, or it
+// would never be granted.
 func (q *queue) needShared() int { return min(max(q.bytes-ownBytes, 0), q.maxSharedBytes) }
 
-// push adds requests, for whose bytes there is room. If the writer sleeps it is woken when the
-// first of them is done, which may be now.
+// push adds requests whose bytes have been reserved. If the writer sleeps it is woken when the first of them is done,
+// which may be now.
 func (q *queue) push(requests []*request, weight int) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -91,7 +91,7 @@ func (q *queue) push(requests []*request, weight int) {
 	}
 }
 
-// full reports whether so much more is too much to have in flight.
+// full reports whether the additional count and bytes would reach the limit of what may be in flight.
 func (q *queue) full(count, bytes int) bool {
 	if q.pushedCount+count < q.maxCount && q.pushedBytes+bytes < q.maxBytes {
 		return false
@@ -145,7 +145,7 @@ func (q *queue) stopStuckTimer() {
 	q.stuckTimer.Stop()
 }
 
-// close says that nothing more will be pushed.
+// close records that nothing more will be pushed.
 func (q *queue) close() {
 	q.mu.Lock()
 	q.closed = true
@@ -156,9 +156,8 @@ func (q *queue) close() {
 
 // The writer calls these.
 
-// take returns all requests that wait, in exchange for an empty slice to collect more in. While
-// there are none it sleeps; it returns none only when a push is due, or when there will be no more
-// requests, or no more replies.
+// take returns all requests that wait, in exchange for an empty slice to collect more in. While there are none it
+// sleeps; it returns no requests only when a push is due, or when there will be no more requests, or no more replies.
 func (q *queue) take(empty []*request) []*request {
 	for {
 		q.mu.Lock()
@@ -189,8 +188,7 @@ func (q *queue) waitFor(r *request) bool {
 	return !q.broken.Load()
 }
 
-// answered says that replies have been written, and lets the reader go on once half of what is
-// allowed is free.
+// answered records that replies have been written, and lets the reader continue once half of the allowance is free.
 func (q *queue) answered(count, bytes int) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -205,7 +203,7 @@ func (q *queue) answered(count, bytes int) {
 	}
 }
 
-// The writer is woken by these.
+// These wake the writer.
 
 func (q *queue) wakeWhenDone(r *request) {
 	q.awaited.Store(r)
@@ -214,8 +212,8 @@ func (q *queue) wakeWhenDone(r *request) {
 	}
 }
 
-// requestDone is called by the store, and does not block. By now r may be in use for another
-// command: then the writer is woken for nothing.
+// requestDone is called by the store, and does not block. By now r may be in use for another command, which only causes
+// a spurious wakeup.
 func (q *queue) requestDone(r *request) {
 	if q.awaited.Load() == r {
 		q.wakeWriter()
@@ -229,8 +227,8 @@ func (q *queue) wakeWriter() {
 	}
 }
 
-// abandon says that no reply will be written any more, whatever is in flight. Any goroutine may
-// call it, again and again.
+// abandon records that no more replies will be written, even for requests in flight. Any goroutine may call it, any
+// number of times.
 func (q *queue) abandon() {
 	q.mu.Lock()
 	if !q.broken.Swap(true) {
@@ -241,7 +239,7 @@ func (q *queue) abandon() {
 	q.wakeWriter()
 }
 
-// releaseShared gives memory back when neither reader nor writer is left.
+// releaseShared returns the shared memory after both the reader and the writer have ended.
 func (q *queue) releaseShared() {
 	q.shared.release(int64(q.sharedBytes))
 	q.sharedBytes = 0

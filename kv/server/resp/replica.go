@@ -26,8 +26,8 @@ func (c *conn) startSession() {
 	c.replies.session = c.session
 }
 
-// observeAnnounced makes the commands that have just arrived read the writes that came before any message or invalidation
-// that this node has delivered. A client often reacts to those on another connection.
+// observeAnnounced makes the commands that have just arrived read the writes that came before any message or
+// invalidation that this node has delivered. A client often reacts to a message or invalidation on another connection.
 func (c *conn) observeAnnounced() {
 	if hub := c.server.config.PubSub; hub != nil {
 		c.session.CatchUp(hub.Announcements())

@@ -15,49 +15,49 @@ import (
 	"github.com/understudy-kv/understudy/kv/router"
 )
 
-// A replyWriter writes the replies of a connection, in the order of the commands. One goroutine
-// encodes and sends them for as long as the client takes them. If it does not, another one goes on
-// encoding, and the first sends what is kept meanwhile: see backlog.
+// A replyWriter writes the replies of a connection, in the order of the commands. One goroutine encodes and sends them
+// as long as the client keeps reading. If the client stops reading, another goroutine continues encoding, and the first
+// sends the buffered replies: see backlog.
 type replyWriter struct {
 	server       *Server
 	socket       net.Conn
 	queue        *queue
 	throttle     *throttle
-	session      *router.Session // of the connection, or nil
-	shuttingDown atomic.Bool     // the connection ends behind what has been received
+	session      *router.Session // the connection's session, or nil
+	shuttingDown atomic.Bool     // the connection ends after the commands received so far
 	running      sync.WaitGroup
 
-	// Of the goroutine that encodes.
+	// These fields belong to the goroutine that encodes.
 	taken          []*request // from the queue
-	next           int        // of taken, the first that is not answered
+	next           int        // the index in taken of the first unanswered request
 	encoder        reply.Writer
-	closeAfter     bool          // the connection ends behind what was answered, which the client has to read
+	closeAfter     bool          // the connection ends after the encoded replies, which the client must be able to read
 	loggedPipeline time.Duration // when the last short command in the slow log was submitted
 
-	// sending is what is being written, and sendingSince when that began, in nanoseconds of Unix
-	// time, or zero. The goroutine that sets it to zero goes on encoding.
+	// sending is what is being written, and sendingSince when that began, in nanoseconds of Unix time, or zero. The
+	// goroutine that sets sendingSince to zero continues encoding.
 	sending      output
 	sendingSince atomic.Int64
 	backlog      backlog
 }
 
-// An output is replies that are written together.
+// An output is a batch of replies that are written together.
 type output struct {
 	buf       []byte
-	commands  int   // that it answers
-	weight    int   // of these
-	bytes     int   // of their arguments
+	commands  int   // the number of commands that it answers
+	weight    int   // their weight
+	bytes     int   // the size of their arguments
 	longBytes int64 // taken from server.longValues
 	pushBytes int   // size of its pushes
 }
 
-// What becomes of an output.
+// A sendResult is the outcome of sending an output.
 type sendResult int
 
 const (
-	sent       sendResult = iota // or kept until it can be
+	sent       sendResult = iota // sent, or kept in the backlog
 	handedOver                   // sent, but another goroutine encodes now: the caller sends the backlog
-	failed                       // the client is gone, or takes nothing
+	failed                       // the client is gone, or is not reading
 	overflowed                   // not sent: the connection ends without the caller
 )
 
@@ -83,8 +83,8 @@ func (w *replyWriter) run() {
 	}
 }
 
-// encodeReplies answers commands until there is enough to send, or until it would have to wait
-// for the next result. It reports false behind the last reply of the connection.
+// encodeReplies answers commands until there is enough to send, or until it would have to wait for the next result. It
+// reports false after the last reply of the connection.
 func (w *replyWriter) encodeReplies() (out output, more bool) {
 	hits, misses, pushes := 0, 0, &w.queue.pushes
 	for more = true; more && len(w.encoder.Buf) < flushBytes; {
@@ -108,7 +108,7 @@ func (w *replyWriter) encodeReplies() (out output, more bool) {
 		}
 		r := w.taken[w.next]
 		if !r.ready() {
-			runtime.Gosched() // what has finished the requests before this one is finishing this one too
+			runtime.Gosched() // the goroutine that finished the previous requests is probably finishing this one too
 		}
 		if !r.ready() {
 			if out.commands > 0 || out.pushBytes > 0 {
@@ -206,7 +206,7 @@ func (w *replyWriter) send(out output) sendResult {
 	return sent
 }
 
-// release gives back what the commands of an output had in flight.
+// release releases the resources that an output's commands held while they were in flight.
 func (w *replyWriter) release(out output) {
 	if out.commands > 0 {
 		w.queue.answered(out.weight, out.bytes)
@@ -217,7 +217,7 @@ func (w *replyWriter) release(out output) {
 	}
 }
 
-// write reports false if the client does not take the bytes.
+// write reports false if the client does not accept the bytes.
 func (w *replyWriter) write(b []byte, now time.Time) bool {
 	const piece = 256 << 10 // each piece has a deadline of its own
 	w.server.sent.Add(uint64(len(b)))
@@ -242,8 +242,8 @@ const (
 	lingerReads = 64
 )
 
-// closeSocket ends the connection. If it lingers the client can read the last reply: closing at
-// once, with input that was never read, would make the system discard that.
+// closeSocket ends the connection. With linger, the client can read the last reply. Closing immediately with unread
+// input would make the kernel discard that reply.
 func (w *replyWriter) closeSocket(linger bool) {
 	half, ok := w.socket.(interface{ CloseWrite() error })
 	if linger && ok && half.CloseWrite() == nil {
@@ -273,16 +273,16 @@ func (w *replyWriter) discardInput() {
 	}
 }
 
-// A long value is one that a store returns only in parts. The replyWriter puts it together, so a
-// connection has one in memory at a time, and server.longValues limits what all of them have.
+// A long value is one that a store returns only in parts. The replyWriter assembles it, so a connection has one in
+// memory at a time, and server.longValues limits the total of all connections.
 
-// Why a long value could not be put together. Nothing happened.
+// The reasons why a long value could not be assembled. In both cases the command had no effect.
 var (
 	errChanged           = errors.New("the value is read in parts because it is large, and it changed during the read")
 	errTooManyLongValues = errors.New("too many large values are being read from this node")
 )
 
-// isLong reports whether the value that was asked for has to be put together.
+// isLong reports whether the value that was asked for has to be assembled from parts.
 func (r *request) isLong() bool {
 	if !r.translation.MayBeLong || r.call.Err != nil {
 		return false
@@ -291,8 +291,8 @@ func (r *request) isLong() bool {
 	return code == kv.OnlyRanges || code == kv.TooLarge
 }
 
-// encodeLongValue puts a long value together, as it was at one moment, or encodes an error. It
-// returns how much it has taken from server.longValues. The encoder is empty before.
+// encodeLongValue assembles a long value as it was at one moment, or encodes an error. It returns how much it has taken
+// from server.longValues. The encoder must be empty.
 func (w *replyWriter) encodeLongValue(r *request) (taken int64) {
 	from, to := byteRange(&r.call.Ops[0], r.result().Number)
 	if !w.server.longValues.acquire(nil, to-from, longValueTimeout) {
@@ -317,7 +317,7 @@ func (w *replyWriter) encodeLongValue(r *request) (taken int64) {
 	return to - from
 }
 
-// byteRange returns which part of a value of size bytes op reads.
+// byteRange returns the range that op reads from a value of size bytes.
 func byteRange(op *kv.Op, size int64) (from, to int64) {
 	if op.Kind == kv.Get {
 		return 0, size

@@ -14,43 +14,43 @@ import (
 	"github.com/understudy-kv/understudy/raft/field"
 )
 
-// A request is one command of a connection on its way to its reply. It is answered
-// at once, or by one call, or by several calls of which all must be done.
+// A request is one command of a connection until its reply is written. It is answered immediately, or by one call, or
+// by several calls that must all be done.
 type request struct {
-	// callDone runs on another processor, so what it uses shares a cache line.
+	// callDone runs on another processor, so the fields that it uses share a cache line.
 	conn    *conn
 	pending atomic.Int32 // calls that are not done
-	turn    *budget      // that it holds as a heavy write, or nil
+	turn    *budget      // the turn that it holds as a heavy write, or nil
 	timing  timing
 
 	spec *command
-	args [][]byte // of the command, its name included; valid while the handler runs
-	db   uint8    // that is selected for it
+	args [][]byte // the command's arguments, including its name; valid while the handler runs
+	db   uint8    // the database that is selected for it
 	location
 	split bool // it is one call for each partition of its keys, as below [kv.KeyspaceLevel]
 
-	// out is the reply, where it is known at once. The version of the protocol in it
-	// is that of the moment in which the command was read.
+	// out is the reply, if it is known immediately. It has the protocol version that was in effect when the command was
+	// read.
 	out reply.Writer
 	// render writes the reply from the results of the calls.
 	render      func(w *reply.Writer, r *request)
-	translation kv.Translation // of a data command
+	translation kv.Translation // for a data command
 	info        *infoReply     // for renderInfo
 
-	bytes       int  // of the arguments, and of out
-	weight      int  // for how many commands in flight it counts
-	directReads int  // whose replies out holds; they have been counted
-	resultBytes int  // that the throttle holds for it
+	bytes       int  // the size of the arguments and of out
+	weight      int  // how many commands in flight it counts as
+	directReads int  // the number of direct reads whose replies out holds; they have been counted
+	resultBytes int  // the bytes that the throttle holds for it
 	slow        bool // its work grows with a collection
-	unordered   bool // its connection runs nothing beside it
-	alone       bool // no other command waits behind it
-	closeAfter  bool // the connection closes behind the reply
+	unordered   bool // its connection runs nothing else at the same time
+	alone       bool // no other command waits after it
+	closeAfter  bool // the connection closes after the reply
 	noReply     bool // the client does not want the reply
-	// unsupported says that the reply is an error which Redis would not have returned.
+	// unsupported means that the reply is an error which Redis would not have returned.
 	unsupported bool
-	tx          *transaction // of EXEC
-	caller      *user        // of a script
-	queuedArgs  [][]byte     // of a command in a transaction, to check it again at EXEC
+	tx          *transaction // for EXEC
+	caller      *user        // for a script
+	queuedArgs  [][]byte     // for a command in a transaction, to check it again at EXEC
 	blocked     *blockedCall
 	number      uint64 // see pushQueue; zero if pushes do not wait for it
 	resp3After  bool   // the connection's protocol once the command has run
@@ -61,8 +61,8 @@ type request struct {
 	onDone func(*router.Call)
 }
 
-// maxPooled is the longest reply buffer or list of calls that is used again, so that one long
-// command does not hold memory for ever.
+// maxPooled is the longest reply buffer or list of calls that is reused, so that one long command does not hold memory
+// forever.
 const maxPooled = 1 << 10
 
 var requestPool = sync.Pool{New: func() any {
@@ -84,7 +84,7 @@ func newRequest(c *conn, spec *command, args [][]byte) *request {
 	return r
 }
 
-// recycle gives r back: its reply is written, and all its calls are done.
+// recycle returns r to the pool. Its reply must be written, and all its calls must be done.
 func (r *request) recycle() {
 	buf := r.out.Buf
 	if cap(buf) > maxPooled {
@@ -123,15 +123,15 @@ func (r *request) failUnsupported(text string) {
 	r.fail(text)
 }
 
-// replyWith has the request answered with the result of one operation in its database, which runs when the
-// pipeline is submitted.
+// replyWith answers the request with the result of one operation in its database, which runs when the pipeline is
+// submitted.
 func (r *request) replyWith(op kv.Op, render func(*reply.Writer, *request)) {
 	r.op[0] = op
 	r.op[0].DB = r.db
 	r.replyWithAll(r.op[:], render)
 }
 
-// replyWithAll does the same with operations that happen together. They name their databases themselves.
+// replyWithAll is replyWith for operations that run together. They name their own databases.
 func (r *request) replyWithAll(ops []kv.Op, render func(*reply.Writer, *request)) {
 	r.call.Ops, r.render = ops, render
 	r.addCall(&r.call)
@@ -157,8 +157,8 @@ func (r *request) addCall(call *router.Call) {
 	r.pending.Add(1)
 }
 
-// callDone counts one call as done. It is called by the store and does not block; the
-// request may be that of another command as soon as its last call is done.
+// callDone counts one call as done. It is called by the store and does not block. The request may be reused for another
+// command as soon as its last call is done.
 func (r *request) callDone(now time.Duration) {
 	c := r.conn
 	if waited := now - r.timing.submitted; c.server.slowLog.isSlow(r.timing.running + waited) {
@@ -195,8 +195,8 @@ func (r *request) encodeReply(w *reply.Writer) {
 	r.render(w, r)
 }
 
-// err returns the first error of the calls. A write to several partitions has had no effect only
-// if it has had none in any.
+// err returns the first error of the calls. A write to several partitions counts as having no effect only if it had no
+// effect in any of them.
 func (r *request) err() error {
 	first, effect := r.call.Err, false
 	for _, call := range r.calls {
@@ -211,10 +211,10 @@ func (r *request) err() error {
 	return &router.Error{Code: router.Unknown, Err: fmt.Errorf("in one of its partitions: %w", errors.Unwrap(first))}
 }
 
-// results returns those of the only call.
+// results returns the results of the only call.
 func (r *request) results() []kv.Result { return r.call.Results }
 
-// result returns that of the only operation.
+// result returns the result of the only operation.
 func (r *request) result() *kv.Result { return &r.call.Results[0] }
 
 // Error texts that clients know from Redis.
@@ -230,19 +230,18 @@ const (
 // explain returns the error reply for a call that failed. The code in capitals says
 // what a client library may do about it:
 //
-//   - CLUSTERDOWN, which libraries take for a reason to try again, is said only if
-//     nothing happened, and only to a command behind which no other waits: go-redis
-//     sends a whole pipeline again when its first command was answered so.
-//   - OVERLOADED, too, is said only if nothing happened. No library knows it, so none tries
-//     again by itself: the node has done so until the time was up, and what it lacks is less
-//     work. TRYAGAIN would say the same to libraries, and bring the command back at once.
-//   - UNKNOWN is a code that no library tries again on: the command may have taken
-//     effect.
-//   - ERR is for all else.
+//   - CLUSTERDOWN makes libraries retry. It is returned only if the command had no effect and no other command waits
+//     after it, because go-redis resends a whole pipeline if its first command gets this error.
+//   - OVERLOADED also means that the command had no effect. No library knows it, so none retries automatically. That
+//     is intended: the node has already retried until the timeout, and needs less load. TRYAGAIN would make libraries
+//     resend the command immediately.
+//   - UNKNOWN means that the command may have taken effect. No library retries it.
+//   - ERR covers everything else.
 func (r *request) explain(err error) string {
 	var failure *router.Error
 	if errors.As(err, &failure) {
-		// It is about the operations that the command became, or that shared a call with it.
+		// The error describes the operations that the command became, or that shared its call. Make it name the command
+		// instead.
 		own := *failure
 		if r.spec != nil {
 			own.Op = r.spec.displayName()
@@ -267,8 +266,8 @@ func (r *request) explain(err error) string {
 	}
 }
 
-// isBrowser reports whether a web page may have made a browser connect: then what follows may be
-// commands that the user of the browser does not know of.
+// isBrowser reports whether a web page may have made a browser connect. The data that follows may then contain commands
+// that the browser's user never meant to send.
 func isBrowser(command []byte) bool {
 	return redis.EqualFold(command, "post") || redis.EqualFold(command, "host:")
 }
@@ -276,7 +275,7 @@ func isBrowser(command []byte) bool {
 // maxShownBytes is how much of what a client sent is repeated in an error.
 const maxShownBytes = 128
 
-// truncate returns an argument for an error.
+// truncate shortens an argument for use in an error.
 func truncate(arg []byte) string { return string(arg[:min(len(arg), maxShownBytes)]) }
 
 // writeTexts writes an array of bulk strings.

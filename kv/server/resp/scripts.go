@@ -113,8 +113,8 @@ func runScript(r *request) {
 	r.conn.attachRules(r)
 }
 
-// findScript returns the script that has a hash, or the error. If this node does not know it, the connection waits for
-// partition 0 and for the partition of the request's keys, where another node may have run it.
+// findScript returns the script that has a hash, or the error. If this node does not know the script, the connection
+// waits for partition 0 and for the partition of the request's keys, where another node may have run it.
 func (r *request) findScript(hash []byte) (s *kv.Script, problem string) {
 	server := r.conn.server
 	if s = server.scripts.find(hash); s != nil {

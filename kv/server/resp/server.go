@@ -1,5 +1,5 @@
-// Package resp lets Redis clients use the cluster: it is a server that speaks versions 2
-// and 3 of the Redis protocol in front of a client of the cluster.
+// Package resp lets Redis clients use the cluster. It is a server for versions 2 and 3 of the Redis protocol, which
+// passes their commands to a cluster client.
 //
 // # Any node answers any key
 //
@@ -7,13 +7,11 @@
 // retries where that is safe. So every Redis library works with the address of any
 // one node, and this package does no routing.
 //
-// A library that knows about Redis Cluster saves the detour: CLUSTER SLOTS, SHARDS
-// and NODES tell it which node leads which slots. MOVED is sent only on a connection that
-// has asked for one of these, or has declared CLIENT CAPA redirect; on any other the
-// command is forwarded. Cluster libraries ask on one connection and send their
-// commands on others; they are served correctly there as well, and learn of new
-// leaders from the connections on which they ask. READONLY keeps reads from being
-// sent elsewhere, ASKING the next command.
+// A library that knows about Redis Cluster avoids the extra hop: CLUSTER SLOTS, SHARDS and NODES report which node
+// leads which slots. MOVED is sent only on a connection that has asked for one of these, or has declared CLIENT CAPA
+// redirect. On any other connection the command is forwarded. Cluster libraries ask on one connection and send their
+// commands on others. They are served correctly there as well, and learn of new leaders from the connections on which
+// they ask. READONLY turns off redirects for reads, and ASKING turns them off for the next command.
 //
 // # The replica port
 //
@@ -22,53 +20,46 @@
 //
 // # Pipelines
 //
-// A connection has two goroutines. The reader parses everything that has arrived,
-// turns it into calls and submits them together; the writer sends the replies in
-// the order of the commands, with one write for all that are ready. All calls of a
-// connection are one stream of the client, and take effect in the order they were sent
-// (order.go has the exceptions). Neighbouring writes for one partition travel as
-// one call. Commands that look at more than some keys (DBSIZE, SCAN,
-// FLUSHALL, INFO) wait for those before them, and those behind them wait.
+// A connection has two goroutines. The reader parses everything that has arrived, turns it into calls and submits them
+// together. The writer sends the replies in the order of the commands, with one write for all replies that are ready.
+// All calls of a connection are one stream of the client, and take effect in the order they were sent (order.go has the
+// exceptions). Adjacent writes for one partition travel as one call. Commands that do not name their keys (DBSIZE,
+// SCAN, FLUSHALL, INFO) wait for all earlier commands, and later commands wait for them.
 //
 // A short read skips all this if a replica of this node can answer it at once, and if no
 // earlier command of the connection that it must follow is in flight (see directReader).
 //
-// What a connection may have in flight is limited in number and bytes. Beyond the
-// limit it is not read from, so TCP slows the client down. For a client that writes
-// all its commands before it reads, replies are kept up to a limit (see backlog).
-// What all connections have in flight together is limited, too, except for a little
-// of each; beyond it they wait for one another. So is what they have sent of commands
-// that are not complete: a connection asks for its share when a length is announced, and
-// a command that gets none in time is answered OVERLOADED while its bytes are dropped.
-// No memory is used for a length that is only announced.
+// A connection's commands in flight are limited in number and in bytes. Beyond either limit the server stops reading,
+// so TCP slows the client down. If a client writes all its commands before it reads, its replies are buffered up to a
+// limit (see backlog). The total in flight for all connections is limited too, apart from a small allowance for each
+// connection. Beyond that limit connections wait for one another. The total size of partly received commands is also
+// limited. A connection asks for memory when an argument's length is announced. If it gets none in time, the command's
+// bytes are discarded and the reply is OVERLOADED. No memory is allocated for a length that is only announced.
 //
-// Commands count for more while their replies are long, or their work is much (see throttle).
-// A blocking command holds up those behind it on its connection, and no others (see blocking.go).
+// Commands count for more while their replies are long or their work is expensive (see throttle). A blocking command
+// delays only the later commands of its own connection (see blocking.go).
 //
-// A value that is too long for one reply of a store is read in parts by the writer of
-// the connection, which sends it only if all parts are of one version. So a connection
-// has one in memory at a time, and the server limits what all of them have.
+// A value that is too long for one reply of a store is read in parts by the connection's writer, which sends it only if
+// all parts have the same version. So a connection holds one such value in memory at a time, and the server limits the
+// total of all connections.
 //
 // Published messages, invalidations and the lines of MONITOR are pushes. They wait in a queue of their
 // own, which the writer merges with the replies (see pushQueue).
 //
-// # What an error says
+// # Errors
 //
-// The code in capitals at its beginning is what libraries act on. go-redis tries
-// again after LOADING, READONLY, CLUSTERDOWN, TRYAGAIN, MASTERDOWN, NOREPLICAS and
-// "ERR max number of clients reached"; ioredis after MOVED, ASK, TRYAGAIN and
-// CLUSTERDOWN. So none of these is ever said of a write that may have taken effect:
+// Libraries act on the upper-case code at the start of an error. go-redis retries after LOADING, READONLY, CLUSTERDOWN,
+// TRYAGAIN, MASTERDOWN, NOREPLICAS and "ERR max number of clients reached". ioredis retries after MOVED, ASK, TRYAGAIN
+// and CLUSTERDOWN. So none of these codes is ever returned for a write that may have taken effect:
 //
-//	router.Unavailable   CLUSTERDOWN …   nothing happened; trying again is right
-//	the same, if other commands wait behind it
-//	                     ERR …           nothing happened (libraries would send the
-//	                                     others again too)
-//	router.Overloaded    OVERLOADED …    nothing happened; trying again is right, later
-//	                                     and more slowly. No library does it by itself
-//	router.Unknown       UNKNOWN …       it may have taken effect; look first
-//	router.Invalid       ERR …           it can never take effect
+//	Router error        Code         Meaning
+//	router.Unavailable  CLUSTERDOWN  no effect; safe to retry
+//	router.Unavailable  ERR          no effect, but later commands are waiting, which libraries would also resend
+//	router.Overloaded   OVERLOADED   no effect; retry later at a lower rate (no library does so automatically)
+//	router.Unknown      UNKNOWN      may have taken effect; check before retrying
+//	router.Invalid      ERR          can never take effect
 //
-// docs/redis.md lists the commands and where they differ from those of Redis.
+// docs/redis.md lists the commands and how they differ from Redis.
 package resp
 
 import (
@@ -89,19 +80,17 @@ import (
 	"github.com/understudy-kv/understudy/kv/wire"
 )
 
-// A Store is what the server stands in front of; a *router.Client is one.
+// A Store runs the server's calls. *router.Client implements it.
 type Store interface {
-	// Submit puts calls under way and returns at once. It keeps the calls until they
-	// are done, but not the slice.
+	// Submit starts calls and returns immediately. It retains the calls until they are done, but not the slice.
 	Submit(calls []*router.Call)
 	// Unblock ends the wait of a blocking call as its timeout would, unless it is done.
 	Unblock(call *router.Call)
-	// Map returns the newest map of the cluster that is known, or the zero map.
+	// Map returns the newest known cluster map, or the zero map.
 	Map() wire.ClusterMap
 }
 
-// A Config says what a [Server] serves. Numbers that are zero stand for the
-// defaults.
+// A Config configures a [Server]. A zero number selects the default.
 type Config struct {
 	Store Store
 	// ReadDirect tries a read at this node's replica of a partition: see [router.Client.DirectReads]. If it is nil, all
@@ -109,21 +98,21 @@ type Config struct {
 	ReadDirect func(partition int, r *router.DirectRead) bool
 	// PubSub serves subscriptions and client tracking. If it is nil, their commands are refused.
 	PubSub *pubsub.Hub
-	// OnDirectRead, unless nil, is told how long the first direct read of each batch of commands took.
+	// OnDirectRead, unless nil, is called with the time that the first direct read of each batch of commands took.
 	OnDirectRead func(time.Duration)
-	// KeyOrder keeps only those commands of a pipeline in order that share a key or hash tag.
+	// KeyOrder keeps a pipeline's commands in order only if they share a key or hash tag.
 	KeyOrder bool
-	// Self is the id of the node that serves.
+	// Self is the ID of this node.
 	Self uint64
-	// Version is of this program, for INFO.
+	// Version is the binary's version, for INFO.
 	Version string
-	// MaxMemory is the limit of the node in bytes, or zero, for INFO and CONFIG GET.
+	// MaxMemory is the node's memory limit in bytes, or zero, for INFO and CONFIG GET.
 	MaxMemory int64
 	// DataBytes returns what counts towards that limit. It may be nil.
 	DataBytes func() uint64
 	// Log may be nil.
 	Log *slog.Logger
-	// Loading reports whether the node still reads its data from disk. Nil stands for never.
+	// Loading reports whether the node is still reading its data from disk. If it is nil, the node is never loading.
 	Loading func() bool
 	// Hearings reports which other nodes this node hears. The replica ports of silent nodes are not offered to
 	// clients. It may be nil.
@@ -135,9 +124,8 @@ type Config struct {
 	Directory Directory
 	// Backup answers redis-cli --rdb. If it is nil, that is refused.
 	Backup Backup
-	// Password reports whether a password is the node's password for the user "default". If it is
-	// nil there is none. It is called for each login, by many connections at once, and
-	// compares in constant time.
+	// Password reports whether a password is the node's password for the user "default". If it is nil there is none. It
+	// is called for each login, by many connections at once, and must compare in constant time.
 	Password func(password []byte) bool
 	// PasswordOptional lets clients work without logging in. A wrong password is still refused.
 	PasswordOptional bool
@@ -151,39 +139,37 @@ type Config struct {
 	// MaxInFlight is how many commands of one connection may wait for their replies,
 	// 1024 by default. Beyond it the connection is not read from.
 	MaxInFlight int
-	// MaxInFlightBytes is the same in bytes of their arguments, 32 MiB by default. A
-	// single command may exceed it.
+	// MaxInFlightBytes is the corresponding limit for the size of their arguments, 32 MiB by default. A single command
+	// may exceed it.
 	MaxInFlightBytes int
-	// MaxTotalInFlightBytes is how many bytes the commands in flight of all connections may have
-	// together, 256 MiB by default, beside the 64 KiB that each connection has to itself.
-	// Beyond it connections wait for one another. A single command may exceed it. As many
-	// bytes may be received of commands that are not complete, or not in flight yet.
+	// MaxTotalInFlightBytes limits the total size of all connections' commands in flight, 256 MiB by default, in
+	// addition to each connection's own 64 KiB. Beyond it connections wait for one another. A single command may exceed
+	// it. The same limit applies separately to commands that are partly received or not in flight yet.
 	MaxTotalInFlightBytes int
 	// MaxUnreadBytes is how many bytes of replies are kept for a client that sends commands and
 	// does not read, 512 MiB by default. Beyond it the connection ends.
 	MaxUnreadBytes int
-	// MaxTotalUnreadBytes is the same of all clients together: by default 1 GiB, or a quarter of
-	// the memory limit of the Go runtime if that is less.
+	// MaxTotalUnreadBytes is the corresponding limit for all clients together: by default 1 GiB, or a quarter of the
+	// memory limit of the Go runtime if that is less.
 	MaxTotalUnreadBytes int
-	// MaxResultBytes is how many bytes of results may wait behind those replies, for one client half of
-	// it. The default is that of MaxTotalUnreadBytes. Beyond it commands are answered with an error.
+	// MaxResultBytes limits the results that may wait to be encoded after those replies. One client may use half of it.
+	// It has the same default as MaxTotalUnreadBytes. Beyond it commands are answered with an error.
 	MaxResultBytes int
-	// MemoryTimeout is how long a connection waits for memory for a command that it is
-	// about to receive, or for replies that its client does not take: 2 seconds by default.
-	// It may hold memory for the beginning of that command, for which others may wait, so it
-	// must not wait for ever.
+	// MemoryTimeout is how long a connection waits for memory for a command that it is about to receive, or for replies
+	// that its client does not read: 2 seconds by default. The connection may already hold memory for the start of that
+	// command, which other connections may be waiting for, so it must not wait forever.
 	MemoryTimeout time.Duration
-	// TurnTimeout is how long an expensive write waits for those of other connections: 10 seconds by default.
+	// TurnTimeout is how long an expensive write waits for the expensive writes of other connections: 10 seconds by
+	// default.
 	TurnTimeout time.Duration
-	// IdleTimeout closes a connection that sends nothing for so long. By default, as
-	// in Redis, none is closed.
+	// IdleTimeout closes a connection that sends nothing for this long. By default, as in Redis, idle connections stay
+	// open.
 	IdleTimeout time.Duration
-	// WriteTimeout closes a connection that does not take 256 KiB of replies in so
-	// long: 30 seconds by default.
+	// WriteTimeout closes a connection that does not read 256 KiB of replies within this time: 30 seconds by default.
 	WriteTimeout time.Duration
 
 	openHub      func(pubsub.Receiver) hubConn // PubSub.Open, except in tests
-	levelTimeout time.Duration                 // how long a connection waits for the feature level of the hub and of users
+	levelTimeout time.Duration                 // how long a connection waits for the feature level that the hub and users need
 }
 
 func (c Config) withDefaults() Config {
@@ -243,11 +229,11 @@ type Server struct {
 	inFlight      budget // for commands
 	longValues    budget
 	unreadReplies budget
-	resultBytes   atomic.Int64 // of all throttles
+	resultBytes   atomic.Int64 // the total of all throttles
 
 	heavyTurns [heavyQueues]budget // by partition
 
-	lastID atomic.Uint64 // of connections
+	lastID atomic.Uint64 // the last connection ID
 
 	sendingBackup atomic.Bool
 	blocked       atomic.Int64 // connections that wait for an element
@@ -256,7 +242,7 @@ type Server struct {
 	commands      counter
 	received      counter // bytes
 	sent          counter // bytes
-	hits          counter // reads of keys that were there
+	hits          counter // reads of keys that were present
 	misses        counter // reads of absent keys
 
 	directReads counter
@@ -264,7 +250,7 @@ type Server struct {
 
 	slowLog     slowLog
 	monitors    monitorList
-	pushBytes   atomic.Int64 // of all push queues
+	pushBytes   atomic.Int64 // the total of all push queues
 	subscribers atomic.Int64 // connections
 	trackers    atomic.Int64 // connections with tracking on
 	slowClients counter      // closed because they did not read their pushes
@@ -383,7 +369,7 @@ func (s *Server) accept(socket net.Conn, replicaPort bool) {
 	s.mu.Unlock()
 	s.rejected.Add(1)
 	if _, encrypted := socket.(tlsConn); encrypted {
-		_ = socket.Close() // an error takes a handshake, for which others would wait
+		_ = socket.Close() // an error reply needs a handshake, which would delay other connections
 		return
 	}
 	// One short write into an empty send buffer: it does not block.
@@ -409,9 +395,9 @@ func (s *Server) warnTLS(client net.Addr) {
 	})
 }
 
-// Shutdown closes all listeners, and each connection behind the replies to what has
-// been read from it. It returns when all have ended, or when ctx has: then [Server.Close]
-// ends the others.
+// Shutdown closes all listeners, and closes each connection after answering the commands that have been read from it.
+// It returns when all connections have ended, or when ctx ends. In that case, call [Server.Close] to end the remaining
+// connections.
 func (s *Server) Shutdown(ctx context.Context) error {
 	s.stop((*conn).shutdown)
 	ended := make(chan struct{})
@@ -427,16 +413,16 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	}
 }
 
-// Close closes all listeners and connections and waits until they have ended. What
-// is in flight is not waited for: its clients get no answer.
+// Close closes all listeners and connections and waits until they have ended. It does not wait for commands in flight,
+// which get no reply.
 func (s *Server) Close() error {
 	s.stop((*conn).abort)
 	s.running.Wait()
 	return nil
 }
 
-// stop closes the listeners and tells every connection to end.
-func (s *Server) stop(tell func(*conn)) {
+// stop closes the listeners and calls end for every connection.
+func (s *Server) stop(end func(*conn)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.closed = true
@@ -444,7 +430,7 @@ func (s *Server) stop(tell func(*conn)) {
 		_ = l.Close()
 	}
 	for c := range s.conns {
-		tell(c)
+		end(c)
 	}
 }
 

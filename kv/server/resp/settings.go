@@ -18,12 +18,12 @@ import (
 // A setting is a parameter of Redis that tools read or set.
 type setting struct {
 	name, value string
-	// fixed says why the value cannot be another. Where it is empty the parameter is a tunable, or it
-	// tunes a part of Redis that is not there: then its value is kept and has no effect.
+	// fixed is the reason why the value cannot be changed. If it is empty, the parameter is either a tunable, or it
+	// tunes a part of Redis that does not exist here. In the second case its value is stored and has no effect.
 	fixed string
 }
 
-// settings are those of one server, until it ends. They are safe for concurrent use.
+// settings holds one server's settings, which last until it exits. It is safe for concurrent use.
 type settings struct {
 	mu       sync.Mutex
 	list     []setting          // replaced, never changed
@@ -97,7 +97,7 @@ func defaultSettings(c Config) []setting {
 	}
 }
 
-// names returns the name of s, and that which it had before Redis 7 if that is another.
+// names returns the name of s, and its name before Redis 7 if that differs.
 func (s setting) names() []string {
 	return slices.Compact([]string{s.name, strings.Replace(s.name, "listpack", "ziplist", 1)})
 }
@@ -185,7 +185,7 @@ type counter struct {
 }
 
 func (c *counter) sinceReset() uint64 {
-	before := c.atReset.Load() // first, or a reset in between makes it the larger
+	before := c.atReset.Load() // read first, or a concurrent reset could make it larger than the count
 	return c.Load() - before
 }
 

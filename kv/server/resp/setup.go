@@ -23,7 +23,8 @@ func (r *request) refuse(problem string) {
 	}
 }
 
-// awaitUsers is called for a command that has found the node's users unconfirmed. It returns the command's problem.
+// awaitUsers is called for a command that arrives while the node's users are unconfirmed. It returns the command's
+// problem.
 func (c *conn) awaitUsers(spec *command) (problem string) {
 	if spec == nil || !spec.Is(loading) {
 		return usersUnconfirmed

@@ -32,10 +32,11 @@ type slowEntry struct {
 
 const (
 	maxSlowLogLen = 100_000
-	// An entry holds so many arguments, each cut to maxShownBytes, as in Redis.
+	// An entry holds at most this many arguments, each truncated to maxShownBytes, as in Redis.
 	maxSlowLogArgs = 32
-	// Below fineThreshold the log is exhaustive, which costs time. From it on, direct reads are not measured, because
-	// they take microseconds, and short commands that were submitted together get one entry, because they wait together.
+	// Below fineThreshold the log is exhaustive, which costs time. At or above it, direct reads are not measured,
+	// because they take microseconds, and short commands that were submitted together get one entry, because they wait
+	// together.
 	fineThreshold = time.Millisecond
 )
 
@@ -76,7 +77,7 @@ func (l *slowLog) isSlow(took time.Duration) bool { return int64(took) >= l.thre
 
 func (l *slowLog) isExhaustive() bool { return l.threshold.Load() < int64(fineThreshold) }
 
-// add records a command of count arguments, of which args has at least the first maxSlowLogArgs.
+// add records a command of count arguments, of which args holds at least the first maxSlowLogArgs.
 func (l *slowLog) add(c *conn, spec *command, args [][]byte, count int, took time.Duration) {
 	e := slowEntry{at: time.Now(), took: took, client: c.remoteAddr()}
 	e.args = make([][]byte, 0, min(count, maxSlowLogArgs))
@@ -101,12 +102,12 @@ func (l *slowLog) add(c *conn, spec *command, args [][]byte, count int, took tim
 
 // A timing is what a request keeps for the slow log.
 type timing struct {
-	running   time.Duration // in the connection's reader
+	running   time.Duration // the time spent in the connection's reader
 	submitted time.Duration // since the server started
-	waiting   atomic.Int64  // for its calls, as a time.Duration
+	waiting   atomic.Int64  // the time spent waiting for its calls, as a time.Duration
 	args      [][]byte      // the first arguments; empty if the command did not run
 	fewArgs   [3][]byte     // backs args for a short command, which saves a cache miss
-	argCount  int           // of the whole command
+	argCount  int           // the number of arguments of the whole command
 }
 
 // runTimed runs a command and prepares its entry in the slow log.

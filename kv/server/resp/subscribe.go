@@ -59,7 +59,7 @@ const (
 
 // subscriptions are the names that a connection subscribes to. A name is recorded before the hub is asked.
 type subscriptions struct {
-	active bool // there is a name; only for the connection's reader
+	active bool // there is at least one name; only for the connection's reader
 
 	mu    sync.Mutex             // the reader needs it only for changes
 	names [3]map[string]struct{} // by [pubsub.Kind]
@@ -114,7 +114,7 @@ func (s *subscriptions) confirm(w *reply.Writer, spec *command, kind pubsub.Kind
 	}
 }
 
-// inSubscriberMode reports whether the client cannot tell replies from messages, which restricts its commands.
+// inSubscriberMode reports whether the client cannot distinguish replies from messages, which restricts its commands.
 func (c *conn) inSubscriberMode() bool { return c.subscriptions.active && !c.options.resp3 }
 
 func (c *conn) setSubscribed(active bool) {
@@ -162,7 +162,7 @@ func subscribe(r *request, kind pubsub.Kind) {
 	c.setSubscribed(s.total() > 0)
 }
 
-// join has the hub subscribe to some names and confirm that, or returns the problem.
+// join subscribes to some names at the hub and pushes the confirmations, or returns the problem.
 func (c *conn) join(kind pubsub.Kind, names []string, confirmations []byte) (problem string) {
 	err := c.awaitHub(func(done func(error)) {
 		c.hub.Subscribe(kind, names, func(err error) {
@@ -331,7 +331,8 @@ func countSubscribers(r *request, kind pubsub.Kind) {
 	}
 }
 
-// askHub asks all nodes about their subscriptions. A cluster client does that itself, so only this node answers it.
+// askHub asks all nodes about their subscriptions. A cluster-aware client asks each node itself, so it gets only this
+// node's answer.
 func (r *request) askHub(question pubsub.Question) (answer pubsub.Answer, ok bool) {
 	c := r.conn
 	if problem := c.openHub("pub/sub"); problem != "" {

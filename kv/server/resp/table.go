@@ -157,7 +157,7 @@ func serverCommands() []*command {
 			"Resets the counters in INFO."),
 		define("config|set parameter value [parameter value ...]", -4, loading|stale|noscript, noKeys, configSet,
 			"Changes this node's slow log and tracking settings, and ignores Redis tuning parameters."),
-		// What LATENCY answers is true of a Redis that is configured as CONFIG GET says.
+		// The replies of LATENCY match a Redis server with the settings that CONFIG GET reports.
 		define("latency|histogram [command [command ...]]", -2, loading|stale|noscript, noKeys, func(r *request) { r.out.Map(0) },
 			"Returns an empty result."),
 		define("latency|history event", 3, loading|stale|noscript, noKeys, emptyList,
@@ -233,8 +233,8 @@ const (
 	noFiles = "every write is on disk before it is acknowledged, and 'understudy backup' saves an RDB file"
 )
 
-// refusals say why commands of Redis are not in the table. A container stands for those of its
-// subcommands that are not.
+// refusals explain why some Redis commands are not in the table. A container stands for all its subcommands that are
+// not in the table.
 var refusals = []struct{ reason, names string }{
 	{"functions and modules are not supported; use EVAL", "fcall fcall_ro function module"},
 	{"scripts cannot be debugged", "script|debug"},

@@ -12,22 +12,21 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// A throttle keeps one connection from taking the time of a leader, or the memory of its node.
+// A throttle keeps one connection from monopolizing a leader's time or its node's memory.
 //
-// What a command costs shows only in its result: an LRANGE of 30 bytes may return 512 MiB. So the
-// next commands are expected to cost what the last ones did, and each gets a weight: for how many
-// of [Config.MaxInFlight] it counts. Expensive commands then run one by one, and those of other
-// clients run between them. Where the expectation is wrong, there is a limit for the results that
-// wait to be encoded.
+// A command's cost is known only from its result: an LRANGE of 30 bytes may return 512 MiB. So the next commands are
+// expected to cost as much as the previous commands, and each gets a weight, which is how many of [Config.MaxInFlight]
+// it counts as. Expensive commands then run one at a time, and other clients' commands run between them. In case the
+// estimate is wrong, the results that wait to be encoded are limited too.
 //
 // A pool of connections could still put seconds of work into a log, which nothing overtakes. So heavy
 // writes of all connections take turns at their partition.
 type throttle struct {
 	server *Server
 
-	// What is expected: set by the writer of the connection, used by the reader.
+	// The estimates, which the connection's writer sets and its reader uses.
 	replyBytes  atomic.Int64
-	steps       atomic.Int64 // of a slow command
+	steps       atomic.Int64 // the work of a slow command
 	heavyWrites atomic.Int32 // how many of its next slow writes take turns
 
 	mu          sync.Mutex
@@ -52,8 +51,8 @@ func (t *throttle) weigh(r *request) int {
 	return int(weight)
 }
 
-// paddingBytes returns how many zeros a request may add to strings. They count as bytes in flight, or a short
-// pipeline would be far beyond the memory limit before its leader knows.
+// paddingBytes returns how many zeros a request may add to strings. They count as bytes in flight, or a short pipeline
+// could exceed the memory limit by far before its leader notices.
 func (r *request) paddingBytes() (n int) {
 	for i := range r.call.Ops {
 		if op := &r.call.Ops[i]; op.Kind == kv.Overwrite {
@@ -63,8 +62,8 @@ func (r *request) paddingBytes() (n int) {
 	return min(n, kv.MaxPaddingBytes)
 }
 
-// encoded takes note of a request whose reply is encoded. The expected work rises at once, and
-// falls slowly.
+// encoded updates the estimates from a request whose reply is encoded. The expected work rises immediately, and falls
+// slowly.
 func (t *throttle) encoded(r *request) {
 	if r.resultBytes > 0 {
 		t.mu.Lock()
@@ -89,8 +88,8 @@ func (r *request) isSlowWrite() bool {
 
 var errNoTurn = errors.New("too many expensive writes are waiting for this partition")
 
-// awaitTurn waits until the last slow write among requests has its turn, if it is expected to be heavy. The turn
-// ends with its call. If none comes, the request is answered without that.
+// awaitTurn waits until the last slow write among requests has its turn, if it is expected to be heavy. The turn ends
+// with its call. If no turn comes in time, the request is answered with an error instead of being submitted.
 func (t *throttle) awaitTurn(requests []*request, partitions int, abandoned <-chan struct{}) {
 	if t.heavyWrites.Load() == 0 {
 		return
@@ -113,7 +112,7 @@ func (t *throttle) awaitTurn(requests []*request, partitions int, abandoned <-ch
 	}
 }
 
-// steps returns how much work a request was, or may have been.
+// steps returns the work that a request took, or may have taken.
 func (r *request) steps() (steps int64) {
 	if r.call.Err != nil {
 		return redis.MaxSteps
@@ -156,8 +155,8 @@ func (r *request) limitResults(call *router.Call) {
 	call.Results, call.Err = nil, failure
 }
 
-// hold counts results of r until they are encoded, unless there are too many. Then a connection still
-// gets its first results, except for very long ones that can be asked for again.
+// hold accounts for the results of r until they are encoded, and reports false if they exceed the limit. Even then a
+// connection may hold its first results, except for very long results that can be requested again.
 func (t *throttle) hold(r *request, bytes int, dispensable bool) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -171,7 +170,7 @@ func (t *throttle) hold(r *request, bytes int, dispensable bool) bool {
 	return true
 }
 
-// close says that no more replies are encoded.
+// close records that no more replies are encoded.
 func (t *throttle) close() {
 	t.mu.Lock()
 	defer t.mu.Unlock()

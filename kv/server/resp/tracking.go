@@ -40,7 +40,7 @@ type tracking struct {
 	mode         atomic.Pointer[trackingMode] // nil while tracking is off
 	caching      bool                         // CLIENT CACHING applies to the next command or transaction
 	unregistered []string                     // keys of the tracked reads in the pipeline
-	unmarked     []*scriptMark                // of the tracked scripts in the pipeline
+	unmarked     []*scriptMark                // the marks of the tracked scripts in the pipeline
 }
 
 // A trackingMode holds the options of CLIENT TRACKING ON. They never change.
@@ -71,14 +71,14 @@ func (c *conn) setTrackingMode(mode *trackingMode) {
 	}
 }
 
-// tracksReads reports whether the client may cache the reply to the command at hand.
+// tracksReads reports whether the client may cache the reply to the current command.
 func (c *conn) tracksReads() bool {
 	mode := c.tracking.mode.Load()
 	return mode != nil && c.tracking.caching == mode.optIn
 }
 
-// trackCommand notes the keys of a tracked read, and ends the effect of CLIENT CACHING. Blocking reads are not tracked,
-// because pushes overtake them.
+// trackCommand records the keys of a tracked read, and ends the effect of CLIENT CACHING. Blocking reads are not
+// tracked, because pushes overtake them.
 func (c *conn) trackCommand(r *request, mode *trackingMode) {
 	inTransaction := c.tx != nil
 	switch {
@@ -106,7 +106,7 @@ func appendKeys(keys []string, r *request) []string {
 	return keys
 }
 
-// trackTransaction notes the keys of the tracked reads that EXEC is about to submit.
+// trackTransaction records the keys of the tracked reads that EXEC is about to submit.
 func (c *conn) trackTransaction(r *request, t *transaction) {
 	c.queue.pushes.numberRequest(r)
 	c.tracking.unregistered = append(c.tracking.unregistered, t.tracked...)

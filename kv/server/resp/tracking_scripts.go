@@ -10,7 +10,7 @@ import (
 
 // As in Redis, a script tracks the keys of the read-only commands that it calls, whether or not it has declared them.
 // Those keys come with its result, so they are registered late: after a mark that precedes the script, and before its
-// reply is sent. Below [kv.CorrectionLevel] stores do not list the keys, and the declared keys take their place.
+// reply is sent. Below [kv.CorrectionLevel] stores do not list the keys, and the declared keys are used instead.
 
 // A scriptMark is the mark of one script. It is set before the script is submitted.
 type scriptMark struct {

@@ -13,47 +13,46 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// A transaction is what a connection has sent since MULTI. Nothing of it is sent to the
-// store before EXEC, and then all of it as one call: it takes effect at one moment or not
-// at all.
+// A transaction holds the commands that a connection has sent since MULTI. Nothing is sent to the store before EXEC,
+// which sends everything as one call. The transaction takes effect atomically or not at all.
 type transaction struct {
 	commands []*request // with the operations that they consist of
 	ops      int
 	args     int
-	size     int   // of those
-	bytes    int   // of memory
-	db       uint8 // of the next command
+	size     int   // the size of their arguments
+	bytes    int   // the memory that they take
+	db       uint8 // the database of the next command
 	location
-	// barrier says that a command is not about certain keys, but about all, or about the server.
+	// barrier means that some command names no keys, because it applies to all keys or to the server.
 	barrier bool
-	// everywhere says that a command is about all keys.
+	// everywhere means that some command applies to all keys.
 	everywhere bool
-	// failure is the first error that a command was answered with; then EXEC runs nothing,
-	// and no command is kept.
+	// failure is the first error that a command was answered with. Once it is set, no command is kept and EXEC runs
+	// nothing.
 	failure string
 
-	// guards are the operations of the call before those of the commands.
+	// guards are the operations of the call that precede the commands' operations.
 	guards []kv.Op
 	// tracked are the keys of its tracked reads.
 	tracked []string
-	// marks are those of its tracked scripts.
+	// marks are the marks of its tracked scripts.
 	marks []*scriptMark
 }
 
-// A watched key has changed if its version has: zero stands for an absent key.
+// A watchedKey has changed if its version has changed. Version zero stands for an absent key.
 type watchedKey struct {
 	db      uint8
 	key     []byte
 	version uint64
-	since   uint64 // the stamp at which it had that
+	since   uint64 // the stamp at which it had that version
 }
 
-// A watch is what WATCH has asked for since the last transaction.
+// A watch holds the keys that WATCH has named since the last transaction.
 type watch struct {
 	keys []watchedKey
 	seen map[string]bool // the same keys, qualified
-	// failure is the error of a WATCH that was refused. The next transaction is not run, for
-	// it would not be guarded.
+	// failure is the error of a WATCH that was refused. The next transaction is not run, because it would not be
+	// guarded.
 	failure string
 }
 
@@ -93,7 +92,7 @@ func discard(r *request) {
 	r.out.OK()
 }
 
-// endTransaction makes the connection as it was before MULTI and WATCH.
+// endTransaction restores the connection to its state before MULTI and WATCH.
 func (c *conn) endTransaction() {
 	if c.tx != nil {
 		c.tx.release()
@@ -106,10 +105,10 @@ func (c *conn) forgetTransaction() {
 	c.queued.Store(-1)
 }
 
-// reservedBytes is what must be reserved for it: what the connection has to itself comes first.
+// reservedBytes returns the memory that must be reserved for the transaction, beyond the connection's own allowance.
 func (t *transaction) reservedBytes() int { return max(t.bytes-ownBytes, 0) }
 
-// release lets go of all commands.
+// release recycles all commands.
 func (t *transaction) release() {
 	for _, part := range t.commands {
 		part.recycle()
@@ -117,7 +116,7 @@ func (t *transaction) release() {
 	t.commands, t.tracked, t.ops, t.args, t.size, t.bytes = nil, nil, 0, 0, 0, 0
 }
 
-// abort has EXEC answer with an error: nothing of t will run.
+// abort makes EXEC reply with an error. No command of t will run.
 func (t *transaction) abort(reason string) {
 	if t.failure == "" {
 		t.failure = reason
@@ -125,7 +124,7 @@ func (t *transaction) abort(reason string) {
 	}
 }
 
-// reject answers a command that does not run, and with it a transaction around it.
+// reject replies with an error to a command that does not run, and aborts the enclosing transaction.
 func (c *conn) reject(r *request, reason string) {
 	switch {
 	case reason == hangUp:
@@ -140,7 +139,7 @@ func (c *conn) reject(r *request, reason string) {
 	r.refuse(reason)
 }
 
-// queueCommand keeps a command until EXEC. If that cannot be nothing of the transaction will run.
+// queueCommand keeps a command until EXEC. If the command cannot be queued, the whole transaction is aborted.
 func (c *conn) queueCommand(r *request) {
 	if reason := c.addToTransaction(r); reason != "" {
 		r.fail(reason)
@@ -189,12 +188,12 @@ func (c *conn) addToTransaction(r *request) (problem string) {
 	return ""
 }
 
-// prepare turns a command into its operations, or returns the error. Errors that Redis
-// finds when it runs the command are for the reply to EXEC.
+// prepare turns a command into its operations, or returns the error. Errors that Redis finds when it runs the command
+// are deferred to the reply to EXEC.
 func (r *request) prepare() (problem string) {
 	r.spec.run(r)
 	r.args = nil
-	r.pending.Store(0) // its operations are those of EXEC
+	r.pending.Store(0) // EXEC's call carries its operations
 	if r.unsupported {
 		return errorText(r.out.Buf)
 	}
@@ -247,7 +246,7 @@ func exec(r *request) {
 		r.replyWithAll(ops, renderExec)
 		return
 	}
-	// Commands of the server take effect only if the others have.
+	// Server commands take effect only if the data commands have.
 	if len(ops) > 0 && !c.await(r, ops) {
 		return
 	}
@@ -285,8 +284,8 @@ func (t *transaction) operations(watched []watchedKey, level uint64) []kv.Op {
 	return ops
 }
 
-// firstLevelGuards does without [kv.Begin] and [kv.Require], if it can. Where nothing is written it
-// is enough to read the versions. One write to the only watched key gets a condition instead.
+// firstLevelGuards avoids [kv.Begin] and [kv.Require] if it can. If nothing is written, it is enough to read the
+// versions. A single write to the only watched key gets a condition instead.
 func firstLevelGuards(watched []watchedKey, ops []kv.Op) (guards []kv.Op, ok bool) {
 	write := slices.IndexFunc(ops, kv.Op.IsWrite)
 	switch {
@@ -358,9 +357,8 @@ func (r *request) watchFailed() bool {
 
 // WATCH key [key ...]
 //
-// Everything sent before has been answered. The connection waits for the versions here:
-// whatever comes behind may change them. Each partition is asked by itself, because a version
-// is checked together with its partition's stamp.
+// Everything sent before has been answered. The connection waits for the versions here, because later commands may
+// change them. Each partition is read separately, because a version is checked together with its partition's stamp.
 func watchKeys(r *request) {
 	c := r.conn
 	if c.tx != nil {
@@ -411,7 +409,7 @@ func (c *conn) failWatch(r *request, reason string) {
 	c.watch.failure = reason
 }
 
-// add watches one more key. One that is watched already is so from the first time on.
+// add watches one more key. A key that is already watched keeps the version from its first WATCH.
 func (w *watch) add(key watchedKey) {
 	if w.seen == nil {
 		w.seen = map[string]bool{}

@@ -12,9 +12,9 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// A Directory is how a server changes users. A *router.Client is one.
+// A Directory lets a server change users. *router.Client implements it.
 type Directory interface {
-	// Admin gives a command to the directory group, and returns the map after it.
+	// Admin sends a command to the directory group, and returns the resulting map.
 	Admin(context.Context, directory.Command) (ring.Map, error)
 	// Status asks a node for its status.
 	Status(context.Context, actors.NodeID) (wire.NodeStatus, error)
