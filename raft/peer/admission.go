@@ -152,7 +152,7 @@ func (p *Peer) resumeParked(ctx actors.Context, m SpaceAnswer) {
 	case m.Granted && p.running():
 		s.pending, s.dropped = s.pending+w.space.Bytes, false
 		w.entries.Delayed = true
-		p.receiveRaft(ctx, w.client.ref, *w.entries)
+		p.receiveRaft(ctx, w.client.Ref, *w.entries)
 	default: // the entries behind these are of no use without them
 		ctx.Mark(markEntriesDropped)
 		s.dropped = !m.Busy
@@ -194,7 +194,7 @@ func (p *Peer) admitEntries(ctx actors.Context, from actors.Ref, m raft.Message)
 	if stuck := s.dropped && m.Commit <= m.Index; stuck || !slices.ContainsFunc(m.Entries, p.grows) {
 		request.For = Essential
 	}
-	p.park(ctx, parked{space: request, client: client{ref: from}, entries: new(m)})
+	p.park(ctx, parked{space: request, client: clientAt(from, 0), entries: new(m)})
 	if m.Term > p.status.Vote.Term || p.status.Leader == raft.None { // the news of the leader must not wait
 		m.Entries = nil
 		p.receiveRaft(ctx, from, m)
@@ -294,7 +294,7 @@ func (p *Peer) admitToDisk(ctx actors.Context, q *message.Request, c *client) bo
 // serves for both. A client repeats its command when replicas are slow, and every copy would take space on all of them.
 func (p *Peer) isInLog(c *client) bool {
 	same := func(other *client) bool {
-		return other.id == c.id && other.ref == c.ref && c.turn == nil && bytes.Equal(other.command, c.command)
+		return other.ID == c.ID && other.Ref == c.Ref && c.turn == nil && bytes.Equal(other.command, c.command)
 	}
 	return slices.ContainsFunc(p.pending.proposers, func(other client) bool { return same(&other) }) ||
 		slices.ContainsFunc(p.pending.commands, func(other command) bool { return same(&other.client) })

@@ -62,8 +62,8 @@ func (p *Peer) nextPiece(ctx actors.Context, q message.Request, c client) {
 	if len(r.Body) == 0 {
 		ctx.Mark(markDownloadGone)
 	}
-	r.ID, r.Leader, r.Client = c.id, p.status.Leader, c.forwardedFor
-	ctx.Send(c.ref, r)
+	r.Leader = p.status.Leader
+	c.Send(ctx, r)
 }
 
 // Expire drops the downloads that nobody fetches.

@@ -43,7 +43,7 @@ func (p *Peer) maybeTick(ctx actors.Context) (deadline time.Duration) {
 		return deadline
 	}
 	e.ticking = true
-	p.pending.proposers = append(p.pending.proposers, client{ref: ctx.Self()})
+	p.pending.proposers = append(p.pending.proposers, clientAt(ctx.Self(), 0))
 	p.input.Proposals = append(p.input.Proposals, raft.Proposal{})
 	return now
 }

@@ -68,8 +68,7 @@ type feedState struct {
 // the waitlist may hold.
 type heldResponse struct {
 	stamp    raft.Stamp
-	to       actors.Ref
-	request  uint64
+	to       message.ReturnAddress
 	result   []byte
 	response *message.Response
 }
@@ -110,25 +109,25 @@ func (p *Peer) emit(ctx actors.Context, e raft.Entry, result []byte) {
 	}
 	m := Emitted{Group: p.config.Group, Stamp: e.Stamp, Events: events}
 	if waiting := p.pending.commands; p.feed.demand.Followed && len(waiting) > 0 && waiting[0].index == e.Index && !p.metLock(result) {
-		if c := waiting[0].client; c.pieceBytes == 0 || len(result) <= c.pieceBytes { // a download cannot be changed
+		if c := waiting[0].client; c.PieceBytes == 0 || len(result) <= c.PieceBytes { // a download cannot be changed
 			m.Result = result
-			p.feed.held = append(p.feed.held, heldResponse{stamp: e.Stamp, to: c.ref, request: c.id})
+			p.feed.held = append(p.feed.held, heldResponse{stamp: e.Stamp, to: c.ReturnAddress})
 		}
 	}
 	ctx.Send(p.config.Feed, m)
 }
 
 // sendResponse sends a complete response, unless it has to wait for the feed.
-func (p *Peer) sendResponse(ctx actors.Context, to actors.Ref, r message.Response) {
+func (p *Peer) sendResponse(ctx actors.Context, to message.ReturnAddress, r message.Response) {
 	if len(p.feed.held) > 0 && r.Outcome == message.Done {
 		i, found := p.findHeld(r.Stamp)
-		if found && p.feed.held[i].to == to && p.feed.held[i].request == r.ID {
+		if found && p.feed.held[i].to == to {
 			p.feed.held[i].response = new(r)
 			p.releaseIfComplete(ctx, i)
 			return
 		}
 	}
-	ctx.Send(to, r)
+	to.Send(ctx, r)
 }
 
 func (p *Peer) receiveDelivered(ctx actors.Context, m Delivered) {
@@ -151,7 +150,7 @@ func (p *Peer) findHeld(stamp raft.Stamp) (int, bool) {
 func (p *Peer) releaseIfComplete(ctx actors.Context, i int) {
 	if h := p.feed.held[i]; h.result != nil && h.response != nil {
 		h.response.Body = h.result
-		ctx.Send(h.to, *h.response)
+		h.to.Send(ctx, *h.response)
 		p.feed.held = slices.Delete(p.feed.held, i, i+1)
 	}
 }

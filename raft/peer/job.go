@@ -5,7 +5,6 @@ import (
 
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/raft"
-	"github.com/understudy-kv/understudy/raft/message"
 )
 
 // A long entry or query is a [Job], of which each turn runs one slice. The replica takes its steps in between, so
@@ -103,17 +102,12 @@ func (p *Peer) sendNotices(ctx actors.Context) {
 		return
 	}
 	j.nextNotice = p.input.Now + noticeInterval
-	notify := func(c client) {
-		if c.pieceBytes > 0 { // an older client would take the notice for a failure
-			ctx.Send(c.ref, message.Response{ID: c.id, Outcome: message.Working, Leader: p.status.Leader, Client: c.forwardedFor})
-		}
-	}
 	for _, c := range p.pending.commands {
-		notify(c.client)
+		c.client.SendWorking(ctx, p.status.Leader)
 	}
 	for _, number := range p.pending.queryNumbers() {
 		if q := p.pending.queries[number]; p.leadingTerm() != 0 || q.reached != 0 {
-			notify(q.client)
+			q.client.SendWorking(ctx, p.status.Leader)
 		}
 	}
 }

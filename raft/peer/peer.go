@@ -190,7 +190,9 @@ func (p *Peer) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 		ctx.Send(from, p.statusResponse(ctx.Now()))
 		return
 	case message.Response:
-		p.forwardResponse(ctx, from, m)
+		if !message.RelayResponse(ctx, from, m) {
+			p.ignore(ctx, from, m)
+		}
 		return
 	case snapshot.Loaded:
 		p.loaded(ctx, m)
@@ -236,9 +238,9 @@ func (p *Peer) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 			p.receiveRaft(ctx, from, m)
 		}
 	case message.Request:
-		c := (client{ref: from, id: m.ID, forwardedFor: m.Client, pieceBytes: m.PieceBytes})
+		c := client{ReturnAddress: message.ReturnAddressOf(from, &m)}
 		switch {
-		case p.forward(ctx, from, m):
+		case message.Relay(ctx, from, &m, p.status.Leader):
 		case m.Download != 0:
 			p.nextPiece(ctx, m, c)
 		case m.LogFrom != 0:
@@ -249,9 +251,9 @@ func (p *Peer) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 			p.receiveRequest(ctx, m, c)
 		}
 	case message.ChangeRequest:
-		p.receiveChangeRequest(ctx, m, client{ref: from, id: m.ID})
+		p.receiveChangeRequest(ctx, m, clientAt(from, m.ID))
 	case message.TransferRequest:
-		p.receiveTransferRequest(ctx, m, client{ref: from, id: m.ID})
+		p.receiveTransferRequest(ctx, m, clientAt(from, m.ID))
 	case NodeEnded:
 		p.input.Ended = append(p.input.Ended, raft.ID(m.Node))
 	case Checksum:

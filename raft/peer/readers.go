@@ -29,9 +29,9 @@ func (p *Peer) sendLog(ctx actors.Context, from raft.Index, c client) {
 		p.respond(ctx, c, message.Response{Outcome: message.NotLeader})
 		return
 	}
-	r, snapshot := &p.readers, p.replica.NewestSnapshot()
+	r, newest := &p.readers, p.replica.NewestSnapshot()
 	r.activeUntil = ctx.Now() + readerTimeout
-	page := message.LogPage{SnapshotIndex: snapshot.Index, SnapshotTerm: snapshot.Term}
+	page := message.LogPage{SnapshotIndex: newest.Index, SnapshotTerm: newest.Term}
 	switch {
 	case from > p.applied:
 	case from >= p.status.First:
@@ -44,9 +44,8 @@ func (p *Peer) sendLog(ctx actors.Context, from raft.Index, c client) {
 	if n := len(page.Entries); n > 0 && page.Entries[n-1].Index == p.applied && !p.halfApplied() {
 		page.Hash = p.machine.Summary().Hash
 	}
-	ctx.Send(c.ref, message.Response{
-		ID: c.id, Outcome: message.Log, Leader: p.status.Leader, Body: page.AppendTo(nil),
-		Stamp: p.appliedStamp, Position: p.applied, Client: c.forwardedFor,
+	c.Send(ctx, message.Response{
+		Outcome: message.Log, Leader: p.status.Leader, Body: page.AppendTo(nil), Stamp: p.appliedStamp, Position: p.applied,
 	})
 }
 

@@ -74,7 +74,7 @@ func (r *RemovedReplica) Receive(ctx actors.Context, from actors.Ref, m actors.M
 	case NodeLiveness:
 		r.config.Unmet = m.Unmet
 	case message.Request:
-		ctx.Send(from, message.Response{ID: m.ID, Outcome: message.NotLeader, Client: m.Client})
+		message.ReturnAddressOf(from, &m).Send(ctx, message.Response{Outcome: message.NotLeader})
 	case message.ChangeRequest:
 		ctx.Send(from, message.Response{ID: m.ID, Outcome: message.NotLeader})
 	case message.TransferRequest:

@@ -21,21 +21,23 @@ type pendingRequests struct {
 	admin     adminRequests
 }
 
-// A client is the sender of a request and the number that it gave it.
+// A client is the return address of a request, with the state that the request keeps until it is answered.
 type client struct {
-	ref          actors.Ref
-	id           uint64
-	forwardedFor *actors.Ref    // the client for which the follower ref forwards, or nil
-	turn         *waitlist.Turn // that the answer ends, or nil
-	pieceBytes   int            // see [message.Request.PieceBytes]
+	message.ReturnAddress
+	turn *waitlist.Turn // the waiter's turn that ends with the response, or nil
 
 	command []byte // as it was received, to propose it again
 	funds   funds
 
-	// Of a command for a [Locking] machine.
+	// These fields describe a command for a [Locking] machine.
 	step      bool
 	metLock   bool
-	metLockAt time.Duration // for the first time
+	metLockAt time.Duration // when it first met a lock
+}
+
+// clientAt returns the client of a request that can be neither relayed nor answered in pieces.
+func clientAt(ref actors.Ref, id uint64) client {
+	return client{ReturnAddress: message.ReturnAddress{Ref: ref, ID: id}}
 }
 
 // A command is in the log. The commands of a peer are in the order of their indexes, and of
@@ -129,25 +131,24 @@ func refusal(format string, args ...any) message.Response {
 // respond completes and sends a response.
 func (p *Peer) respond(ctx actors.Context, c client, r message.Response) {
 	p.snapshots.space.releaseFunds(&c)
-	if c.ref == ctx.Self() {
+	if c.Ref == ctx.Self() {
 		p.ticked(r.Outcome)
 		return
 	}
-	r.ID = c.id
 	if p.running() {
 		r.Leader = p.status.Leader
 	}
-	r.Stamp, r.Position, r.Client = p.appliedStamp, p.applied, c.forwardedFor
-	p.downloads.Cut(ctx, &r, c.pieceBytes)
+	r.Stamp, r.Position = p.appliedStamp, p.applied
+	p.downloads.Cut(ctx, &r, c.PieceBytes)
 	if c.step {
 		// The waitlist must not hold it, since a waiter may need the coordinator's next round.
 		p.lockWaits.steps--
 		r.Followed = p.feed.recording
-		p.sendResponse(ctx, c.ref, r)
+		p.sendResponse(ctx, c.ReturnAddress, r)
 		return
 	}
-	if p.waitlist == nil || !p.waitlist.Holds(ctx.Now(), c.waiting(), c.turn, r) {
-		p.sendResponse(ctx, c.ref, r)
+	if p.waitlist == nil || !p.waitlist.Holds(ctx.Now(), c.ReturnAddress, c.turn, r) {
+		p.sendResponse(ctx, c.ReturnAddress, r)
 	}
 }
 
@@ -258,59 +259,29 @@ func (r *pendingRequests) queryNumbers() (numbers []uint64) {
 // refuseRequest answers a request to a replica that takes no part in its group. If it led the
 // group, the others may not have elected another leader yet: the client has found none.
 func (p *Peer) refuseRequest(ctx actors.Context, from actors.Ref, m actors.Message) {
-	c := client{ref: from}
+	var c client
 	switch m := m.(type) {
 	case message.Request:
 		if p.stopReason == "" {
 			ctx.Mark(markRefusedRestoring)
 		}
 		p.wakeOthers(ctx)
-		c.id, c.forwardedFor = m.ID, m.Client
+		c.ReturnAddress = message.ReturnAddressOf(from, &m)
 	case message.ChangeRequest:
-		c.id = m.ID
+		c = clientAt(from, m.ID)
 	case message.TransferRequest:
-		c.id = m.ID
+		c = clientAt(from, m.ID)
 	default:
 		return
 	}
 	p.respond(ctx, c, message.Response{Outcome: message.NotLeader})
 }
 
-// A client may be cut off from a leader that the other replicas reach. Then it asks a
-// follower, which forwards the request and the answer and remembers neither. That is as
-// sound as a slow network: a command is applied once however often it arrives, because its
-// session numbers it, and the leader answers a forwarded query like any other.
-
-// forward sends q to the leader if q asks for it, and reports whether it did. A request is
-// forwarded once: two followers that take each other for the leader would never stop.
-func (p *Peer) forward(ctx actors.Context, from actors.Ref, q message.Request) bool {
-	leader := p.status.Leader
-	if !q.Relay || q.Client != nil || leader == raft.None || leader == p.config.Raft.ID {
-		return false
-	}
-	q.Relay, q.Client = false, new(from)
-	ctx.Send(p.address(ctx, leader), q)
-	return true
-}
-
-// forwardResponse sends the answer of a leader to the client that it is for. A leader of an
-// earlier release does not name the client.
-func (p *Peer) forwardResponse(ctx actors.Context, from actors.Ref, r message.Response) {
-	if from.Node.IsClient() || from.Name != ctx.Self().Name {
-		p.ignore(ctx, from, r)
-		return
-	}
-	if to := r.Client; to != nil {
-		r.Client = nil
-		ctx.Send(*to, r)
-	}
-}
-
 // receiveChangeRequest takes a request for other members.
 func (p *Peer) receiveChangeRequest(ctx actors.Context, q message.ChangeRequest, c client) {
 	isClient := func(id raft.ID) bool { return actors.NodeID(id).IsClient() }
 	switch {
-	case c.ref.Node.IsClient():
+	case c.Ref.Node.IsClient():
 		p.respond(ctx, c, refusal("clients cannot change the members of a group"))
 	case slices.ContainsFunc(q.Voters, isClient) || slices.ContainsFunc(q.Learners, isClient):
 		p.respond(ctx, c, refusal("a client cannot be a member"))
@@ -325,7 +296,7 @@ func (p *Peer) receiveChangeRequest(ctx actors.Context, q message.ChangeRequest,
 // receiveTransferRequest takes a request for another leader.
 func (p *Peer) receiveTransferRequest(ctx actors.Context, q message.TransferRequest, c client) {
 	switch {
-	case c.ref.Node.IsClient():
+	case c.Ref.Node.IsClient():
 		p.respond(ctx, c, refusal("clients cannot choose the leader of a group"))
 	case p.pending.admin.transfer != nil:
 		p.respond(ctx, c, message.Response{Outcome: message.Overloaded})

@@ -12,14 +12,6 @@ import (
 // waitlistRead is the number in Input.Reads of the waitlist's read. No query has it.
 const waitlistRead = 0
 
-func (c client) waiting() waitlist.Client {
-	return waitlist.Client{Ref: c.ref, ID: c.id, ForwardedFor: c.forwardedFor, PieceBytes: c.pieceBytes}
-}
-
-func clientOf(c waitlist.Client, t *waitlist.Turn) client {
-	return client{ref: c.Ref, id: c.ID, forwardedFor: c.ForwardedFor, pieceBytes: c.PieceBytes, turn: t}
-}
-
 // receiveWait takes a request about a waiter. The first one in a term creates the waitlist.
 func (p *Peer) receiveWait(ctx actors.Context, q message.Request, c client) {
 	switch {
@@ -32,7 +24,7 @@ func (p *Peer) receiveWait(ctx actors.Context, q message.Request, c client) {
 	case p.waitlist == nil:
 		p.waitlist = waitlist.New(p.awaitable, p.halfApplied, p.leadingTerm(), p.leadingSince)
 	}
-	p.serveWaitlist(ctx, p.waitlist.Receive(ctx.Now(), q, c.waiting()))
+	p.serveWaitlist(ctx, p.waitlist.Receive(ctx.Now(), q, c.ReturnAddress))
 }
 
 // proposeTurns adds what waiters need to the input of the replica.
@@ -70,13 +62,13 @@ func (p *Peer) closeWaitlist(ctx actors.Context) {
 // serveWaitlist does what the waitlist asks for.
 func (p *Peer) serveWaitlist(ctx actors.Context, out waitlist.Output) {
 	for _, c := range out.Commands {
-		p.receiveRequest(ctx, c.Request, clientOf(c.Client, c.Turn))
+		p.receiveRequest(ctx, c.Request, client{ReturnAddress: c.Client, turn: c.Turn})
 	}
 	for _, r := range out.Replies {
 		if r.Released {
-			p.sendResponse(ctx, r.Client.Ref, r.Response)
+			p.sendResponse(ctx, r.Client, r.Response)
 		} else {
-			p.respond(ctx, clientOf(r.Client, nil), r.Response)
+			p.respond(ctx, client{ReturnAddress: r.Client}, r.Response)
 		}
 	}
 	if out.Read {

@@ -107,19 +107,19 @@ func (a *Actor) toRouter(from actors.Ref, m actors.Message) {
 	}
 }
 
+// receiveResponse handles a response to a request that this actor has relayed, or that its router has sent.
 func (a *Actor) receiveResponse(from actors.Ref, r message.Response) {
-	switch {
-	case from.Name != wire.CoordinatorName:
-		if r.Outcome == message.Working && a.round != nil {
-			a.round.long = true
-		}
-		a.toRouter(from, r)
-	case r.Client != nil && !from.Node.IsClient(): // to a request that this actor has relayed
-		to := *r.Client
-		r.Client = nil
-		a.ctx.Send(to, r)
+	if from.Name == wire.CoordinatorName {
+		message.RelayResponse(a.ctx, from, r)
+		return
 	}
+	if r.Outcome == message.Working && a.round != nil {
+		a.round.long = true
+	}
+	a.toRouter(from, r)
 }
+
+func (a *Actor) leader() raft.ID { return raft.ID(a.leadership.Leader) }
 
 func (a *Actor) leads() bool { return a.leadership.Leader == a.ctx.Self().Node }
 

@@ -7,7 +7,6 @@ import (
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/router"
-	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
 )
@@ -15,7 +14,7 @@ import (
 // A call is a client's command that has not been answered.
 type call struct {
 	key     callKey
-	client  client
+	client  message.ReturnAddress
 	command kv.Command
 	bytes   int
 	number  uint64 // in the order of arrival
@@ -29,14 +28,6 @@ type call struct {
 	parts   int       // of its command that still run in this round
 	reply   []byte    // of the last attempt
 	counted *kv.Reply // nil, or that reply with the numbers of receivers of its messages
-}
-
-// A client is where the answer to a request goes.
-type client struct {
-	ref          actors.Ref
-	id           uint64
-	forwardedFor *actors.Ref
-	pieceBytes   int
 }
 
 // A callKey recognizes the copies of a call: by its session and serial, or by its sender if it only reads.
@@ -68,11 +59,11 @@ var (
 )
 
 func (a *Actor) receiveRequest(from actors.Ref, q message.Request) {
-	c := client{from, q.ID, q.Client, q.PieceBytes}
-	switch leader := a.leadership.Leader; {
-	case !a.leads() && q.Relay && q.Client == nil && leader != 0:
-		q.Relay, q.Client = false, new(from)
-		a.ctx.Send(actors.Ref{Node: leader, Name: wire.CoordinatorName}, q)
+	if message.Relay(a.ctx, from, &q, a.leader()) {
+		return
+	}
+	c := message.ReturnAddressOf(from, &q)
+	switch {
 	case q.Download != 0:
 		a.respond(c, a.downloads.Fetch(q, a.ctx.Now()))
 	case !a.leads():
@@ -87,7 +78,7 @@ func (a *Actor) receiveRequest(from actors.Ref, q message.Request) {
 	}
 }
 
-func (a *Actor) receiveCommand(from client, body []byte) {
+func (a *Actor) receiveCommand(from message.ReturnAddress, body []byte) {
 	command, err := kv.DecodeCommand(body)
 	if err != nil || command.Validate() != nil {
 		a.respond(from, message.Response{Outcome: message.Done, Body: invalidReply})
@@ -123,15 +114,12 @@ func (a *Actor) receiveCommand(from client, body []byte) {
 	q.waiting, q.byKey[c.key], q.bytes = append(q.waiting, c), c, q.bytes+c.bytes
 }
 
-func keyOf(c client, s kv.Session) callKey {
+func keyOf(c message.ReturnAddress, s kv.Session) callKey {
 	s.Acked = 0
 	if s.ID != 0 {
 		return callKey{session: s}
 	}
-	if c.forwardedFor != nil {
-		c.ref = *c.forwardedFor
-	}
-	return callKey{ref: c.ref, id: c.id}
+	return callKey{ref: c.Origin(), id: c.ID}
 }
 
 // forget makes the next copy of a call a new call.
@@ -149,10 +137,10 @@ func (a *Actor) answer(c *call, r message.Response) {
 	a.respond(c.client, r)
 }
 
-func (a *Actor) respond(c client, r message.Response) {
-	r.ID, r.Leader, r.Client = c.id, raft.ID(a.leadership.Leader), c.forwardedFor
-	a.downloads.Cut(a.ctx, &r, c.pieceBytes)
-	a.ctx.Send(c.ref, r)
+func (a *Actor) respond(c message.ReturnAddress, r message.Response) {
+	r.Leader = a.leader()
+	a.downloads.Cut(a.ctx, &r, c.PieceBytes)
+	c.Send(a.ctx, r)
 }
 
 // refuseQueue answers the waiting calls that had arrived by a time.
@@ -179,7 +167,7 @@ func (a *Actor) sendNotices() {
 	for _, c := range slices.Concat(a.round.calls, a.round.postponed, a.calls.waiting) {
 		if a.round.long || now-c.arrived >= tickInterval {
 			c.arrived = now
-			a.respond(c.client, message.Response{Outcome: message.Working})
+			c.client.SendWorking(a.ctx, a.leader())
 		}
 	}
 }

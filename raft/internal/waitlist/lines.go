@@ -61,14 +61,14 @@ type Turn struct {
 	line   *line
 	push   *heldResponse // that waits for its end, or nil
 
-	called    bool             // the waiter was told
-	command   *message.Request // nil until it comes
-	sender    Client           // of command
-	heldUntil time.Duration    // when command is returned unless it has been proposed
+	called    bool                  // the waiter was told
+	command   *message.Request      // nil until it comes
+	sender    message.ReturnAddress // of command
+	heldUntil time.Duration         // when command is returned unless it has been proposed
 	proposed  bool
 }
 
-func (t *Turn) accept(command message.Request, sender Client, now time.Duration) {
+func (t *Turn) accept(command message.Request, sender message.ReturnAddress, now time.Duration) {
 	if t.command == nil {
 		t.heldUntil = now + holdTime
 	}

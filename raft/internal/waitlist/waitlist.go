@@ -72,16 +72,15 @@ type List struct {
 // holds up a line once, and a living one learns by one number whether all its waiters are known.
 type registration struct {
 	number  uint64
-	client  Client // of its last request
-	silence int    // sweeps since then
+	client  message.ReturnAddress // of its last request
+	silence int                   // sweeps since then
 	waiters map[uint64]*waiter
 }
 
 // A heldResponse answers a push when the turns that it has begun, and those that their commands begin,
 // have ended. So its sender finds the waiters served, as if that were a part of the push.
 type heldResponse struct {
-	origin   actors.Ref
-	to       actors.Ref
+	to       message.ReturnAddress
 	response message.Response
 	turns    int
 	deadline time.Duration
@@ -106,10 +105,10 @@ func New(m Machine, halfApplied func() bool, term raft.Term, leadingSince time.D
 }
 
 // Receive takes a request about a waiter.
-func (wl *List) Receive(now time.Duration, q message.Request, c Client) Output {
+func (wl *List) Receive(now time.Duration, q message.Request, c message.ReturnAddress) Output {
 	wl.openLines(now)
 	var w *waiter
-	r := wl.byClient[c.origin()]
+	r := wl.byClient[c.Origin()]
 	if r != nil {
 		r.client, r.silence, w = c, 0, r.waiters[q.Wait.Waiter]
 	}
@@ -151,7 +150,7 @@ func (wl *List) openLines(now time.Duration) {
 }
 
 // joinLines takes a Join or a Try. The waiter is nil unless it is known.
-func (wl *List) joinLines(now time.Duration, q message.Request, c Client, w *waiter) {
+func (wl *List) joinLines(now time.Duration, q message.Request, c message.ReturnAddress, w *waiter) {
 	if w == nil {
 		if w = wl.add(c, q.Wait, now); w == nil {
 			wl.reply(c, message.Response{Outcome: message.Overloaded})
@@ -177,7 +176,7 @@ func (wl *List) joinLines(now time.Duration, q message.Request, c Client, w *wai
 }
 
 // add returns a new waiter that has joined its lines, or nil if there is no room.
-func (wl *List) add(c Client, q *message.Wait, now time.Duration) *waiter {
+func (wl *List) add(c message.ReturnAddress, q *message.Wait, now time.Duration) *waiter {
 	bytes := message.WaiterBytes(q.Keys)
 	if q.Conditions != nil {
 		bytes += message.WaiterBytes(q.Conditions)
@@ -190,10 +189,10 @@ func (wl *List) add(c Client, q *message.Wait, now time.Duration) *waiter {
 	if now >= wl.placeUntil {
 		wl.place, wl.placeUntil = wl.lastNumber, now+tieTime
 	}
-	r := wl.byClient[c.origin()]
+	r := wl.byClient[c.Origin()]
 	if r == nil {
 		r = &registration{number: wl.lastNumber, client: c, waiters: map[uint64]*waiter{}}
-		wl.byClient[c.origin()], wl.registrations = r, append(wl.registrations, r)
+		wl.byClient[c.Origin()], wl.registrations = r, append(wl.registrations, r)
 	}
 	w := &waiter{owner: r, id: q.Waiter, place: cmp.Or(q.Place, wl.place), rank: q.Rank, arrival: wl.lastNumber, bytes: bytes}
 	r.waiters[w.id] = w
@@ -213,7 +212,7 @@ func (wl *List) drop(gone func(*registration) bool) {
 		if !gone(r) {
 			return false
 		}
-		delete(wl.byClient, r.client.origin())
+		delete(wl.byClient, r.client.Origin())
 		for _, w := range slices.Backward(r.sorted()) { // so that they hand no turn to one another
 			wl.remove(w)
 		}
@@ -232,7 +231,7 @@ func (r *registration) sorted() (list []*waiter) {
 
 // renew tells a client its registration, which may be nil, and repeats the calls that it may have missed.
 // The replica is not asked, so the group stays quiesced.
-func (wl *List) renew(c Client, r *registration, waiters int) {
+func (wl *List) renew(c message.ReturnAddress, r *registration, waiters int) {
 	answer := message.Response{Outcome: message.Parked}
 	switch {
 	case r == nil:
@@ -266,7 +265,7 @@ func (wl *List) tell(w *waiter, o message.Outcome) {
 func (wl *List) BeforeStep(now time.Duration, ended []raft.ID) Output {
 	wl.openLines(now)
 	for _, node := range ended {
-		wl.drop(func(r *registration) bool { return raft.ID(r.client.origin().Node) == node })
+		wl.drop(func(r *registration) bool { return raft.ID(r.client.Origin().Node) == node })
 	}
 	if now >= wl.nextSweep {
 		wl.nextSweep = now + sweepInterval
@@ -319,7 +318,7 @@ func (wl *List) confirm(waiters []*waiter) {
 
 // Holds is shown each response before it is sent. It ends the turn t whose command is answered, serves
 // the lines to which a command has brought elements, and reports whether it will send the response later.
-func (wl *List) Holds(now time.Duration, c Client, t *Turn, r message.Response) bool {
+func (wl *List) Holds(now time.Duration, c message.ReturnAddress, t *Turn, r message.Response) bool {
 	switch {
 	case t != nil && !t.ended():
 		if r.Outcome == message.Done && (r.Download != 0 || wl.machine.Served(r.Body)) {
@@ -329,7 +328,7 @@ func (wl *List) Holds(now time.Duration, c Client, t *Turn, r message.Response) 
 		}
 		wl.serveStored(t.push)
 	case len(wl.stored) > 0:
-		push := &heldResponse{origin: c.origin(), to: c.Ref, response: r, deadline: now + holdTime}
+		push := &heldResponse{to: c, response: r, deadline: now + holdTime}
 		wl.serveStored(push)
 		if push.turns > 0 {
 			wl.held = append(wl.held, push)
@@ -337,8 +336,8 @@ func (wl *List) Holds(now time.Duration, c Client, t *Turn, r message.Response) 
 		}
 	case r.Outcome == message.Done: // a client repeats a push whose answer takes long
 		for _, h := range wl.held {
-			if h.origin == c.origin() && h.response.ID == r.ID {
-				h.to, h.response = c.Ref, r
+			if h.to.Origin() == c.Origin() && h.to.ID == c.ID {
+				h.to, h.response = c, r
 				return true
 			}
 		}
