@@ -16,6 +16,8 @@ type machine struct {
 	told  uint64 // the number of its repeated commands at the last call of Reached
 }
 
+var _ peer.CompleteMachine = (*machine)(nil)
+
 // NewMachine returns the empty state machine of a partition. Its sessions expire after ttl, which
 // must be the same for all nodes and clients of a cluster; see [kv.NewWithTTL]. Production uses
 // [kv.SessionTTL].

@@ -265,10 +265,7 @@ func (p *Peer) admitToDisk(ctx actors.Context, q *message.Request, c *client) bo
 			p.refuseUnlogged(ctx, *c)
 			return false
 		}
-		q.Body = reduced
-		if p.capped != nil {
-			q.Body = p.capped.WithoutExcess(reduced, p.headroom())
-		}
+		q.Body = p.capped.WithoutExcess(reduced, p.headroom())
 	}
 	// What remains of a denied command may still be too long, so it asks again.
 	mayPark := (answered == nil || denied) && q.Wait == nil && c.turn == nil
@@ -276,7 +273,7 @@ func (p *Peer) admitToDisk(ctx actors.Context, q *message.Request, c *client) bo
 		purpose := NoGrowth
 		if !c.funds.final && m.Grows(q.Body) {
 			purpose = NewGrowth
-		} else if p.capped == nil || p.capped.Deletes(q.Body) {
+		} else if p.capped.Deletes(q.Body) {
 			purpose = Deletion
 		}
 		p.parkCommand(ctx, *q, *c, len(q.Body), purpose)

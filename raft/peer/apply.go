@@ -46,13 +46,6 @@ func (p *Peer) scheduleTurn(ctx actors.Context, more bool) {
 	}
 }
 
-func (p *Peer) effort() time.Duration {
-	if m := p.metered; m != nil {
-		return m.Effort()
-	}
-	return 0
-}
-
 // What an entry, and an operation in it, count towards the next snapshot beside the data.
 // It is about what takes as long to read and apply after a restart, so that a log of short
 // entries is not slower to recover than one of long values.
@@ -74,9 +67,9 @@ func (p *Peer) apply(ctx actors.Context, committed []raft.Entry) {
 	if len(committed) == 0 {
 		return
 	}
-	enough := p.effort() + turnEffort
+	enough := p.metered.Effort() + turnEffort
 	for i, e := range committed {
-		if p.effort() >= enough || p.backlog.job.query != 0 {
+		if p.metered.Effort() >= enough || p.backlog.job.query != 0 {
 			p.backlog.entries = slices.Clone(committed[i:])
 			break
 		}
@@ -102,11 +95,9 @@ func (p *Peer) apply(ctx actors.Context, committed []raft.Entry) {
 		}
 		p.serveUnlocked(ctx)
 	}
-	if m := p.counter; m != nil {
-		work := m.Work()
-		p.snapshots.appliedBytes += int(work-p.snapshots.countedWork) * operationOverhead
-		p.snapshots.countedWork = work
-	}
+	work := p.counter.Work()
+	p.snapshots.appliedBytes += int(work-p.snapshots.countedWork) * operationOverhead
+	p.snapshots.countedWork = work
 	p.reportMachine(ctx)
 }
 
@@ -140,7 +131,7 @@ func (p *Peer) serveReads(ctx actors.Context, reads []uint64) {
 // or while too many long answers are yet to be fetched.
 func (p *Peer) serveSome(ctx actors.Context, reads []uint64, mayBeQuick bool) []uint64 {
 	served := 0
-	for enough := p.effort() + turnEffort; served < len(reads) && p.effort() < enough; served++ {
+	for enough := p.metered.Effort() + turnEffort; served < len(reads) && p.metered.Effort() < enough; served++ {
 		if (p.backlog.job.Job != nil || p.downloads.full()) && (!mayBeQuick || p.isSlow(reads[served])) {
 			break
 		}
@@ -150,7 +141,7 @@ func (p *Peer) serveSome(ctx actors.Context, reads []uint64, mayBeQuick bool) []
 }
 
 func (p *Peer) isSlow(number uint64) bool {
-	return p.metered != nil && !p.metered.Quick(p.pending.queries[number].body)
+	return !p.metered.Quick(p.pending.queries[number].body)
 }
 
 func (p *Peer) sortOutSlowReads() {
@@ -181,12 +172,10 @@ func (p *Peer) serveRead(ctx actors.Context, number uint64) {
 			q.at = now
 			p.pending.queries[number] = q
 		}
-		if p.sliced != nil {
-			if j := p.sliced.StartRead(q.body, q.at); j != nil {
-				p.beginJob(j, number)
-				p.continueQuery(ctx)
-				return
-			}
+		if j := p.sliced.StartRead(q.body, q.at); j != nil {
+			p.beginJob(j, number)
+			p.continueQuery(ctx)
+			return
 		}
 		result, ok := m.ReadAt(q.body, q.at)
 		p.answerQuery(ctx, number, result, ok)
@@ -195,7 +184,7 @@ func (p *Peer) serveRead(ctx actors.Context, number uint64) {
 
 // answerQuery takes the results of [Expiring.ReadAt].
 func (p *Peer) answerQuery(ctx actors.Context, number uint64, result []byte, ok bool) {
-	switch metLock := ok && p.metLock(result); {
+	switch metLock := ok && p.locking.MetLock(result); {
 	case metLock && p.leadingTerm() == 0 && p.pending.queries[number].reached != 0: // the leader learns of the release sooner
 		p.redirectSessionRead(ctx, number)
 	case metLock:
@@ -217,10 +206,10 @@ func (p *Peer) answerQuery(ctx actors.Context, number uint64, result []byte, ok 
 
 // reportMachine passes on the marks and the bugs of the state machine.
 func (p *Peer) reportMachine(ctx actors.Context) {
-	markMachine(ctx, p.marker)
-	if m := p.metered; m != nil {
-		if err := m.Bug(); err != nil {
-			ctx.Log().Error("a command failed because of a bug and was rolled back; please report this", p.config.Label, "error", err)
-		}
+	for _, name := range p.marker.Reached() {
+		ctx.Mark(name)
+	}
+	if err := p.metered.Bug(); err != nil {
+		ctx.Log().Error("a command failed because of a bug and was rolled back; please report this", p.config.Label, "error", err)
 	}
 }

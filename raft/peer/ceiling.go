@@ -30,7 +30,7 @@ func (p *Peer) headroom() int {
 // withCeiling returns what to propose for an admitted command, and records the ceiling in its client.
 func (p *Peer) withCeiling(command []byte, c *client) []byte {
 	s := &p.snapshots.space
-	if p.capped == nil || (s.limits.Share == 0 && c.funds == funds{}) {
+	if p.stored == nil || (s.limits.Share == 0 && c.funds == funds{}) {
 		return command
 	}
 	c.funds.ceiling = p.estimateSnapshot() + s.funded + p.headroom()
@@ -48,9 +48,6 @@ func (p *Peer) highestCeiling() (bytes int) {
 
 // requestExcess reports whether a command has had no effect because of its ceiling. It then parks the command.
 func (p *Peer) requestExcess(ctx actors.Context, c client, result []byte) bool {
-	if p.capped == nil {
-		return false
-	}
 	excess := p.capped.Excess(result)
 	if excess == 0 {
 		return false

@@ -83,7 +83,7 @@ func (p *Peer) receiveDemand(d FeedDemand) {
 
 // startRecording begins to record changes once the feed wants them and no entry is half applied.
 func (p *Peer) startRecording(ctx actors.Context) {
-	if f := &p.feed; f.demand.Changes && !f.recording && p.emitting != nil && !p.halfApplied() {
+	if f := &p.feed; f.demand.Changes && !f.recording && !p.halfApplied() {
 		f.recording = true
 		p.emitting.RecordChanges(true)
 		ctx.Send(p.config.Feed, FeedSkips{Group: p.config.Group, Changes: true, Through: p.appliedStamp})
@@ -93,22 +93,19 @@ func (p *Peer) startRecording(ctx actors.Context) {
 // skipEvents tells the feed about the entries that a snapshot has replaced.
 func (p *Peer) skipEvents(ctx actors.Context) {
 	p.feed.recording = false
-	if p.emitting != nil && p.emitting.LastMessage() != 0 {
-		ctx.Send(p.config.Feed, FeedSkips{Group: p.config.Group, Through: p.emitting.LastMessage()})
+	if last := p.emitting.LastMessage(); last != 0 {
+		ctx.Send(p.config.Feed, FeedSkips{Group: p.config.Group, Through: last})
 	}
 }
 
 // emit passes on the events of an entry that was just applied, before its client is answered.
 func (p *Peer) emit(ctx actors.Context, e raft.Entry, result []byte) {
-	if p.emitting == nil {
-		return
-	}
 	events := p.emitting.TakeEvents()
 	if events == nil {
 		return
 	}
 	m := Emitted{Group: p.config.Group, Stamp: e.Stamp, Events: events}
-	if waiting := p.pending.commands; p.feed.demand.Followed && len(waiting) > 0 && waiting[0].index == e.Index && !p.metLock(result) {
+	if waiting := p.pending.commands; p.feed.demand.Followed && len(waiting) > 0 && waiting[0].index == e.Index && !p.locking.MetLock(result) {
 		if c := waiting[0].client; c.PieceBytes == 0 || len(result) <= c.PieceBytes { // a download cannot be changed
 			m.Result = result
 			p.feed.held = append(p.feed.held, heldResponse{stamp: e.Stamp, to: c.ReturnAddress})

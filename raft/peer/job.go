@@ -39,10 +39,7 @@ func (p *Peer) beginJob(j Job, query uint64) {
 func (p *Peer) applyEntry(e raft.Entry) (result []byte, done bool) {
 	b := &p.backlog
 	if b.job.Job == nil {
-		var j Job
-		if p.sliced != nil {
-			j = p.sliced.StartApply(e)
-		}
+		j := p.sliced.StartApply(e)
 		if j == nil {
 			return p.machine.Apply(e), true
 		}

@@ -44,7 +44,7 @@ func (w *lockWaits) status(now time.Duration) message.Locks {
 
 // noteLocks records when the state machine has become locked.
 func (p *Peer) noteLocks() {
-	if w := &p.lockWaits; p.locking != nil && !p.halfApplied() && p.locking.Locked() != w.locked {
+	if w := &p.lockWaits; !p.halfApplied() && p.locking.Locked() != w.locked {
 		w.locked, w.lockedAt = !w.locked, p.input.Now
 	}
 }
@@ -63,8 +63,6 @@ const (
 )
 
 var blocked = message.Response{Outcome: message.Overloaded, Body: []byte(message.Blocked)}
-
-func (p *Peer) metLock(result []byte) bool { return p.locking != nil && p.locking.MetLock(result) }
 
 // awaitRelease keeps a command that has met a lock.
 func (p *Peer) awaitRelease(ctx actors.Context, c client) {
@@ -93,7 +91,7 @@ func (p *Peer) proposeAgain(ctx actors.Context) {
 }
 
 // isUnlocked reports whether the applied state has no locks.
-func (p *Peer) isUnlocked() bool { return p.locking != nil && !p.halfApplied() && !p.locking.Locked() }
+func (p *Peer) isUnlocked() bool { return !p.halfApplied() && !p.locking.Locked() }
 
 // mayProposeAgain reports whether commands wait although no lock is left, and no release is to come.
 func (p *Peer) mayProposeAgain() bool {

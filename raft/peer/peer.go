@@ -371,9 +371,9 @@ func (p *Peer) Flush(ctx actors.Context) {
 // step hands the collected input to the replica.
 func (p *Peer) step(ctx actors.Context) *raft.Output {
 	p.input.Now, p.input.Wall = ctx.Now(), raft.StampOf(ctx.Wall())
-	if m := p.limited; m != nil && len(p.input.Proposals) > 0 {
+	if len(p.input.Proposals) > 0 {
 		first := &p.input.Proposals[0]
-		first.After = max(first.After, m.RoomAfter())
+		first.After = max(first.After, p.limited.RoomAfter())
 	}
 	p.input.Busy = len(p.backlog.entries) > 0 || p.backlog.yielding
 	role, leading := p.status.Role, p.leadingTerm()
@@ -424,13 +424,11 @@ const clockTolerance = 10 * time.Second
 // notifyOwner tells the owner of another leader, other voters, another clock offset or what the state
 // machine publishes or takes of memory, and logs that a damaged replica has been repaired.
 func (p *Peer) notifyOwner(ctx actors.Context) {
-	if m := p.publisher; m != nil {
-		if news := m.Publish(); news != nil {
-			ctx.Send(p.config.Owner, news)
-		}
+	if news := p.publisher.Publish(); news != nil {
+		ctx.Send(p.config.Owner, news)
 	}
-	if m := p.metered; m != nil && p.config.MemoryStep > 0 {
-		if n := m.MemoryBytes(); max(n-p.memoryBytes, p.memoryBytes-n) >= p.config.MemoryStep {
+	if p.config.MemoryStep > 0 {
+		if n := p.metered.MemoryBytes(); max(n-p.memoryBytes, p.memoryBytes-n) >= p.config.MemoryStep {
 			p.memoryBytes = n
 			ctx.Send(p.config.Owner, MemoryUse{p.config.Group, n})
 		}

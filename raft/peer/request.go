@@ -65,9 +65,9 @@ type adminRequests struct {
 
 // receiveRequest takes a command or a query.
 func (p *Peer) receiveRequest(ctx actors.Context, q message.Request, c client) {
-	premature := p.metered != nil && p.metered.Premature(q.Body)
+	premature := p.metered.Premature(q.Body)
 	var step, release bool
-	if p.locking != nil && !q.Read {
+	if !q.Read {
 		step, release = p.locking.IsStep(q.Body)
 	}
 	switch {
@@ -102,7 +102,7 @@ func (p *Peer) receiveCommand(ctx actors.Context, q message.Request, c client, s
 	if !p.admitToDisk(ctx, &q, &c) {
 		return
 	}
-	if p.metered != nil && p.memoryFull() {
+	if p.memoryFull() {
 		q.Body = p.metered.WithoutGrowth(q.Body)
 	}
 	c.step = step
@@ -193,7 +193,7 @@ func (p *Peer) completeCommand(ctx actors.Context, e raft.Entry, result []byte) 
 	if p.requestExcess(ctx, c.client, result) {
 		return
 	}
-	if p.metLock(result) {
+	if p.locking.MetLock(result) {
 		p.snapshots.space.releaseFunds(&c.client)
 		p.awaitRelease(ctx, c.client)
 		return

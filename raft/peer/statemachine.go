@@ -151,39 +151,3 @@ type Restorer interface {
 	// or says what is wrong with them.
 	Machine() (StateMachine, error)
 }
-
-// capabilities are the optional interfaces of a state machine. Each is nil if the machine lacks it.
-type capabilities struct {
-	marker     Marker
-	publisher  Publisher
-	counter    WorkCounter
-	limited    Limited
-	expiring   Expiring
-	metered    Metered
-	sliced     Sliced
-	stored     Stored
-	capped     Capped
-	awaitable  Awaitable
-	sequential Sequential
-	direct     DirectReader
-	emitting   Emitting
-	locking    Locking
-}
-
-func capabilitiesOf(m StateMachine) (c capabilities) {
-	c.marker, _ = m.(Marker)
-	c.publisher, _ = m.(Publisher)
-	c.counter, _ = m.(WorkCounter)
-	c.limited, _ = m.(Limited)
-	c.expiring, _ = m.(Expiring)
-	c.metered, _ = m.(Metered)
-	c.sliced, _ = m.(Sliced)
-	c.stored, _ = m.(Stored)
-	c.capped, _ = m.(Capped)
-	c.awaitable, _ = m.(Awaitable)
-	c.sequential, _ = m.(Sequential)
-	c.direct, _ = m.(DirectReader)
-	c.emitting, _ = m.(Emitting)
-	c.locking, _ = m.(Locking)
-	return c
-}

@@ -26,6 +26,7 @@ type observedMachine struct {
 
 // A store has what the state machine of a partition can do and that of the directory cannot.
 type store interface {
+	peer.Limited
 	peer.Expiring
 	peer.Metered
 	peer.Stored
@@ -45,6 +46,12 @@ type observedStore struct {
 	*observedMachine
 	store
 }
+
+// The wrapper must hide none of the store's features, and the store must be recognized as one.
+var (
+	_ peer.CompleteMachine = observedStore{}
+	_ store                = peer.CompleteMachine(nil)
+)
 
 // complete returns m with all the methods of the machine that it watches.
 func (m *observedMachine) complete() peer.StateMachine {

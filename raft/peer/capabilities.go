@@ -1,0 +1,120 @@
+package peer
+
+import (
+	"time"
+
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/raft"
+	"github.com/understudy-kv/understudy/raft/internal/waitlist"
+)
+
+// A CompleteMachine implements every optional interface that affects requests, which is all of them except
+// [Publisher]. A peer never asks for this interface. It exists for compile-time assertions, because a machine or a
+// wrapper that misses one method would silently lose a whole feature.
+type CompleteMachine interface {
+	StateMachine
+	Marker
+	WorkCounter
+	Limited
+	Expiring
+	Metered
+	Sliced
+	Stored
+	Capped
+	Awaitable
+	Conditional
+	Sequential
+	DirectReader
+	Emitting
+	Locking
+	waitlist.Locking
+}
+
+// capabilities are the optional interfaces of a state machine.
+type capabilities struct {
+	// These are never nil. If the machine lacks one, [defaults] takes its place.
+	marker    Marker
+	publisher Publisher
+	counter   WorkCounter
+	limited   Limited
+	metered   Metered
+	sliced    Sliced
+	capped    Capped
+	emitting  Emitting
+	locking   Locking
+
+	// These are nil if the machine lacks them, because the peer then has to act differently.
+	expiring   Expiring     // without it, reads use Read, and the leader proposes no ticks
+	stored     Stored       // without it, commands never wait for disk space
+	awaitable  Awaitable    // without it, blocking commands are refused
+	sequential Sequential   // without it, session reads are linearizable reads
+	direct     DirectReader // without it, direct reads are declined
+}
+
+func capabilitiesOf(m StateMachine) capabilities {
+	c := capabilities{
+		marker:    orDefault[Marker](m),
+		publisher: orDefault[Publisher](m),
+		counter:   orDefault[WorkCounter](m),
+		limited:   orDefault[Limited](m),
+		metered:   orDefault[Metered](m),
+		sliced:    orDefault[Sliced](m),
+		capped:    orDefault[Capped](m),
+		emitting:  orDefault[Emitting](m),
+		locking:   orDefault[Locking](m),
+	}
+	c.expiring, _ = m.(Expiring)
+	c.stored, _ = m.(Stored)
+	c.awaitable, _ = m.(Awaitable)
+	c.sequential, _ = m.(Sequential)
+	c.direct, _ = m.(DirectReader)
+	return c
+}
+
+// orDefault returns m as the interface I, or [defaults] if m does not implement it.
+func orDefault[I any](m StateMachine) I {
+	if i, ok := m.(I); ok {
+		return i
+	}
+	return any(defaults{}).(I)
+}
+
+// defaults implements the optional interfaces for which doing nothing is correct.
+type defaults struct{}
+
+// Marker, Publisher, WorkCounter and Limited: there is nothing to report, and there is always room.
+
+func (defaults) Reached() []string       { return nil }
+func (defaults) Publish() actors.Message { return nil }
+func (defaults) Work() uint64            { return 0 }
+func (defaults) RoomAfter() raft.Stamp   { return 0 }
+
+// Metered and Sliced: every request is quick, and takes no memory.
+
+func (defaults) Premature([]byte) bool               { return false }
+func (defaults) Effort() time.Duration               { return 0 }
+func (defaults) Quick([]byte) bool                   { return true }
+func (defaults) MemoryBytes() int                    { return 0 }
+func (defaults) WithoutGrowth(command []byte) []byte { return command }
+func (defaults) Bug() error                          { return nil }
+func (defaults) StartApply(raft.Entry) Job           { return nil }
+func (defaults) StartRead([]byte, raft.Stamp) Job    { return nil }
+
+// Capped: commands run without a ceiling, and a command that cannot grow counts as a deletion.
+
+func (defaults) WithCeiling(command []byte, _ int, _ bool) []byte { return command }
+func (defaults) WithoutExcess(command []byte, _ int) []byte       { return command }
+func (defaults) Deletes([]byte) bool                              { return true }
+func (defaults) Excess([]byte) int                                { return 0 }
+
+// Emitting: there are no events.
+
+func (defaults) TakeEvents() any         { return nil }
+func (defaults) LastMessage() raft.Stamp { return 0 }
+func (defaults) RecordChanges(bool)      {}
+
+// Locking: nothing is ever locked.
+
+func (defaults) IsStep([]byte) (step, release bool) { return false, false }
+func (defaults) MetLock([]byte) bool                { return false }
+func (defaults) Locked() bool                       { return false }
