@@ -88,8 +88,8 @@ func (p *Peer) apply(ctx actors.Context, committed []raft.Entry) {
 		if !p.running() {
 			return
 		}
-		p.emit(ctx, e, result)
-		p.completeCommand(ctx, e, result)
+		holdForFeed := p.emit(ctx, e, result)
+		p.completeCommand(ctx, e, result, holdForFeed)
 		if p.waitlist != nil {
 			p.waitlist.Applied() // by a step, or by an entry of an earlier leader
 		}

@@ -1,13 +1,10 @@
 package peer
 
 import (
-	"cmp"
 	"fmt"
-	"slices"
 
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/raft"
-	"github.com/understudy-kv/understudy/raft/message"
 )
 
 // An Emitting [StateMachine] derives events from its entries: messages, and on demand a list of what has changed. Its
@@ -60,17 +57,7 @@ func (m Delivered) String() string { return fmt.Sprintf("Delivered stamp=%d", m.
 
 type feedState struct {
 	demand    FeedDemand
-	recording bool           // the state machine records changes, and the feed knows since when
-	held      []heldResponse // in the order of the log
-}
-
-// A heldResponse waits for two things that come in either order: the feed's result, and the response itself, which
-// the waitlist may hold.
-type heldResponse struct {
-	stamp    raft.Stamp
-	to       message.ReturnAddress
-	result   []byte
-	response *message.Response
+	recording bool // the state machine records changes, and the feed knows since when
 }
 
 func (p *Peer) receiveDemand(d FeedDemand) {
@@ -98,56 +85,19 @@ func (p *Peer) skipEvents(ctx actors.Context) {
 	}
 }
 
-// emit passes on the events of an entry that was just applied, before its client is answered.
-func (p *Peer) emit(ctx actors.Context, e raft.Entry, result []byte) {
+// emit passes the events of the entry that was just applied to the feed. It reports whether the reply to the entry has
+// to be held until the feed sends [Delivered].
+func (p *Peer) emit(ctx actors.Context, e raft.Entry, result []byte) (holdReply bool) {
 	events := p.emitting.TakeEvents()
 	if events == nil {
-		return
+		return false
 	}
 	m := Emitted{Group: p.config.Group, Stamp: e.Stamp, Events: events}
-	if waiting := p.pending.commands; p.feed.demand.Followed && len(waiting) > 0 && waiting[0].index == e.Index && !p.locking.MetLock(result) {
-		if c := waiting[0].client; c.PieceBytes == 0 || len(result) <= c.PieceBytes { // a download cannot be changed
+	if c := p.clientOf(e); c != nil && p.feed.demand.Followed && !p.locking.MetLock(result) {
+		if c.PieceBytes == 0 || len(result) <= c.PieceBytes { // the feed cannot change a download
 			m.Result = result
-			p.feed.held = append(p.feed.held, heldResponse{stamp: e.Stamp, to: c.ReturnAddress})
 		}
 	}
 	ctx.Send(p.config.Feed, m)
-}
-
-// sendResponse sends a complete response, unless it has to wait for the feed.
-func (p *Peer) sendResponse(ctx actors.Context, to message.ReturnAddress, r message.Response) {
-	if len(p.feed.held) > 0 && r.Outcome == message.Done {
-		i, found := p.findHeld(r.Stamp)
-		if found && p.feed.held[i].to == to {
-			p.feed.held[i].response = new(r)
-			p.releaseIfComplete(ctx, i)
-			return
-		}
-	}
-	to.Send(ctx, r)
-}
-
-func (p *Peer) receiveDelivered(ctx actors.Context, m Delivered) {
-	i, found := p.findHeld(m.Stamp)
-	if !found {
-		return
-	}
-	p.feed.held[i].result = m.Result
-	p.releaseIfComplete(ctx, i)
-	if p.waitlist == nil || len(p.feed.held) > p.config.MaxPending {
-		// The waitlist has replaced these responses by those to repeated requests.
-		p.feed.held = slices.DeleteFunc(p.feed.held, func(h heldResponse) bool { return h.result != nil })
-	}
-}
-
-func (p *Peer) findHeld(stamp raft.Stamp) (int, bool) {
-	return slices.BinarySearchFunc(p.feed.held, stamp, func(h heldResponse, s raft.Stamp) int { return cmp.Compare(h.stamp, s) })
-}
-
-func (p *Peer) releaseIfComplete(ctx actors.Context, i int) {
-	if h := p.feed.held[i]; h.result != nil && h.response != nil {
-		h.response.Body = h.result
-		h.to.Send(ctx, *h.response)
-		p.feed.held = slices.Delete(p.feed.held, i, i+1)
-	}
+	return m.Result != nil
 }

@@ -129,6 +129,7 @@ type Peer struct {
 
 	input     raft.Input // collected for the next step
 	pending   pendingRequests
+	held      heldReplies
 	outbox    outbox
 	backlog   backlog
 	expiry    expiry
@@ -207,7 +208,7 @@ func (p *Peer) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 		p.receiveDemand(m)
 		return
 	case Delivered:
-		p.receiveDelivered(ctx, m)
+		p.held.endFeedHold(ctx, m)
 		return
 	case nextTurn:
 		p.backlog.yielding = false

@@ -128,30 +128,6 @@ func refusal(format string, args ...any) message.Response {
 	return message.Response{Outcome: message.Refused, Body: fmt.Appendf(nil, format, args...)}
 }
 
-// respond completes and sends a response.
-func (p *Peer) respond(ctx actors.Context, c client, r message.Response) {
-	p.snapshots.space.releaseFunds(&c)
-	if c.Ref == ctx.Self() {
-		p.ticked(r.Outcome)
-		return
-	}
-	if p.running() {
-		r.Leader = p.status.Leader
-	}
-	r.Stamp, r.Position = p.appliedStamp, p.applied
-	p.downloads.Cut(ctx, &r, c.PieceBytes)
-	if c.step {
-		// The waitlist must not hold it, since a waiter may need the coordinator's next round.
-		p.lockWaits.steps--
-		r.Followed = p.feed.recording
-		p.sendResponse(ctx, c.ReturnAddress, r)
-		return
-	}
-	if p.waitlist == nil || !p.waitlist.Holds(ctx.Now(), c.ReturnAddress, c.turn, r) {
-		p.sendResponse(ctx, c.ReturnAddress, r)
-	}
-}
-
 // trackAccepted records which proposals are in the log now, and answers the others. An entry
 // is never accepted and committed in the same step, because it is not durable here before a
 // later Saved. So each command is recorded before it is applied.
@@ -180,9 +156,17 @@ func (p *Peer) leadingTerm() raft.Term {
 	return 0
 }
 
-// completeCommand answers the client that proposed e here, if any. The entry is applied.
-func (p *Peer) completeCommand(ctx actors.Context, e raft.Entry, result []byte) {
+// clientOf returns the client that proposed the entry at this replica, or nil. The entry has just been applied.
+func (p *Peer) clientOf(e raft.Entry) *client {
 	if len(p.pending.commands) == 0 || p.pending.commands[0].index > e.Index {
+		return nil
+	}
+	return &p.pending.commands[0].client
+}
+
+// completeCommand answers the client that proposed e here, if any. The entry is applied.
+func (p *Peer) completeCommand(ctx actors.Context, e raft.Entry, result []byte, holdForFeed bool) {
+	if p.clientOf(e) == nil {
 		return
 	}
 	c := p.pending.commands[0]
@@ -198,7 +182,7 @@ func (p *Peer) completeCommand(ctx actors.Context, e raft.Entry, result []byte) 
 		p.awaitRelease(ctx, c.client)
 		return
 	}
-	p.respond(ctx, c.client, message.Response{Outcome: message.Done, Body: result})
+	p.respondOrHold(ctx, &c.client, &message.Response{Outcome: message.Done, Body: result}, holdForFeed)
 }
 
 // abandonCommands answers the clients of commands that were proposed in a term that this

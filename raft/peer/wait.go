@@ -48,13 +48,14 @@ func (p *Peer) callWaiters(ctx actors.Context) time.Duration {
 	}
 	out, next := p.waitlist.AfterStep(ctx.Now())
 	p.serveWaitlist(ctx, out)
-	return next
+	return min(next, p.held.endWaiterHolds(ctx, ctx.Now()))
 }
 
 // closeWaitlist forgets the waiters of a replica that does not lead any more.
 func (p *Peer) closeWaitlist(ctx actors.Context) {
 	if wl := p.waitlist; wl != nil {
 		p.waitlist = nil
+		p.held.endWaiterHolds(ctx, raft.Never)
 		p.serveWaitlist(ctx, wl.Close())
 	}
 }
@@ -65,11 +66,7 @@ func (p *Peer) serveWaitlist(ctx actors.Context, out waitlist.Output) {
 		p.receiveRequest(ctx, c.Request, client{ReturnAddress: c.Client, turn: c.Turn})
 	}
 	for _, r := range out.Replies {
-		if r.Released {
-			p.sendResponse(ctx, r.Client, r.Response)
-		} else {
-			p.respond(ctx, client{ReturnAddress: r.Client}, r.Response)
-		}
+		p.respond(ctx, client{ReturnAddress: r.Client}, r.Response)
 	}
 	if out.Read {
 		p.input.Reads = append(p.input.Reads, waitlistRead)

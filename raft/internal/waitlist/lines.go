@@ -59,7 +59,7 @@ type waiter struct {
 type Turn struct {
 	waiter *waiter
 	line   *line
-	push   *heldResponse // that waits for its end, or nil
+	push   *Hold // that waits for its end, or nil
 
 	called    bool                  // the waiter was told
 	command   *message.Request      // nil until it comes
@@ -166,7 +166,7 @@ func (ls *lines) putBack(w *waiter) {
 }
 
 // serveKey serves the lines that may wait for what a key holds now.
-func (ls *lines) serveKey(push *heldResponse, key string) {
+func (ls *lines) serveKey(push *Hold, key string) {
 	kind, _ := ls.peek(key)
 	if l := ls.byKey[lineKey{key: key, kind: kind}]; l != nil {
 		ls.serve(push, l)
@@ -175,7 +175,7 @@ func (ls *lines) serveKey(push *heldResponse, key string) {
 }
 
 // serve promises the spare elements of some lines. Push, unless nil, waits for these turns.
-func (ls *lines) serve(push *heldResponse, some ...*line) {
+func (ls *lines) serve(push *Hold, some ...*line) {
 	for _, l := range some {
 		for ls.open && l.standing.Len() > 0 && l.promised < maxTurns && ls.hasSpare(l) {
 			first, _ := l.standing.Min()
@@ -202,7 +202,7 @@ func (ls *lines) hasOtherType(l *line) bool {
 	return kind != 0 && kind != l.kind && l.condition == ""
 }
 
-func (ls *lines) beginTurn(w *waiter, at *line, push *heldResponse) {
+func (ls *lines) beginTurn(w *waiter, at *line, push *Hold) {
 	for _, l := range w.lines {
 		l.standing.Delete(w)
 	}
@@ -214,8 +214,8 @@ func (ls *lines) beginTurn(w *waiter, at *line, push *heldResponse) {
 	}
 }
 
-// endTurn ends the turn of w, if any, and returns the response that has waited for it, if any.
-func (w *waiter) endTurn() *heldResponse {
+// endTurn ends the turn of w, if any, and returns the hold that has waited for it, if any.
+func (w *waiter) endTurn() *Hold {
 	t := w.turn
 	if t == nil {
 		return nil

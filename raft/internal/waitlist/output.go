@@ -24,25 +24,18 @@ type Output struct {
 type Command struct {
 	Request message.Request
 	Client  message.ReturnAddress
-	// Turn is passed to [List.Holds] with the response. It is nil if the command belongs to no turn.
+	// Turn is passed to [List.Answered] with the response. It is nil if the command belongs to no turn.
 	Turn *Turn
 }
 
-// A Reply is a response to send.
+// A Reply is a response for the owner to complete and send.
 type Reply struct {
 	Client   message.ReturnAddress
 	Response message.Response
-	// Released marks a response that [List.Holds] kept back. It is sent unchanged. The owner
-	// completes the other responses as it completes its own.
-	Released bool
 }
 
 func (wl *List) reply(c message.ReturnAddress, r message.Response) {
 	wl.out.Replies = append(wl.out.Replies, Reply{Client: c, Response: r})
-}
-
-func (wl *List) release(h *heldResponse) {
-	wl.out.Replies = append(wl.out.Replies, Reply{Client: h.to, Response: h.response, Released: true})
 }
 
 func (wl *List) propose(q message.Request, c message.ReturnAddress, t *Turn) {

@@ -64,8 +64,7 @@ type List struct {
 	unconfirmed, confirming []*waiter
 	behindLocks             []*waiter // are told when their keys are unlocked
 
-	held []*heldResponse
-	out  Output // collected during a call
+	out Output // collected during a call
 }
 
 // A registration is the waiters of one client. They are dropped together, so a dead client
@@ -77,14 +76,19 @@ type registration struct {
 	waiters map[uint64]*waiter
 }
 
-// A heldResponse answers a push when the turns that it has begun, and those that their commands begin,
-// have ended. So its sender finds the waiters served, as if that were a part of the push.
-type heldResponse struct {
-	to       message.ReturnAddress
-	response message.Response
+// A Hold delays the reply to a push until the turns that the push has begun have ended, and also the turns that their
+// commands begin. The sender of the push then finds the waiters served, as if that were a part of the push. The owner
+// of the list keeps the reply.
+type Hold struct {
 	turns    int
 	deadline time.Duration
 }
+
+// Over reports whether the reply may be sent.
+func (h *Hold) Over(now time.Duration) bool { return h.turns == 0 || now >= h.deadline }
+
+// Deadline returns when the hold is over even if waiters are still being served.
+func (h *Hold) Deadline() time.Duration { return h.deadline }
 
 // New returns the empty list of a replica that has led a term since leadingSince. halfApplied reports
 // whether the machine is in the middle of an entry, and so must not be read.
@@ -316,9 +320,9 @@ func (wl *List) confirm(waiters []*waiter) {
 	}
 }
 
-// Holds is shown each response before it is sent. It ends the turn t whose command is answered, serves
-// the lines to which a command has brought elements, and reports whether it will send the response later.
-func (wl *List) Holds(now time.Duration, c message.ReturnAddress, t *Turn, r message.Response) bool {
+// Answered is called with each response before it is sent. It ends the turn t whose command is answered, and serves the
+// lines to which a command has brought elements. It returns the hold on the response, or nil if there is none.
+func (wl *List) Answered(now time.Duration, t *Turn, r *message.Response) *Hold {
 	switch {
 	case t != nil && !t.ended():
 		if r.Outcome == message.Done && (r.Download != 0 || wl.machine.Served(r.Body)) {
@@ -328,27 +332,19 @@ func (wl *List) Holds(now time.Duration, c message.ReturnAddress, t *Turn, r mes
 		}
 		wl.serveStored(t.push)
 	case len(wl.stored) > 0:
-		push := &heldResponse{to: c, response: r, deadline: now + holdTime}
+		push := &Hold{deadline: now + holdTime}
 		wl.serveStored(push)
 		if push.turns > 0 {
-			wl.held = append(wl.held, push)
-			return true
-		}
-	case r.Outcome == message.Done: // a client repeats a push whose answer takes long
-		for _, h := range wl.held {
-			if h.to.Origin() == c.Origin() && h.to.ID == c.ID {
-				h.to, h.response = c, r
-				return true
-			}
+			return push
 		}
 	}
-	return false
+	return nil
 }
 
 // Applied serves the lines to which an entry has brought elements, if no response has done so.
 func (wl *List) Applied() { wl.serveStored(nil) }
 
-func (wl *List) serveStored(push *heldResponse) {
+func (wl *List) serveStored(push *Hold) {
 	if wl.halfApplied() {
 		return
 	}
@@ -361,7 +357,7 @@ func (wl *List) serveStored(push *heldResponse) {
 	}
 }
 
-// AfterStep tells of the turns that have begun, and answers the pushes that have waited enough.
+// AfterStep calls the waiters whose turns have begun.
 // It also returns when the list has something to do again though nothing happens.
 func (wl *List) AfterStep(now time.Duration) (_ Output, next time.Duration) {
 	next = raft.Never
@@ -373,14 +369,6 @@ func (wl *List) AfterStep(now time.Duration) (_ Output, next time.Duration) {
 			next = min(next, t.heldUntil)
 		}
 	}
-	wl.held = slices.DeleteFunc(wl.held, func(h *heldResponse) bool {
-		if h.turns > 0 && now < h.deadline {
-			next = min(next, h.deadline)
-			return false
-		}
-		wl.release(h)
-		return true
-	})
 	switch {
 	case len(wl.confirming) == 0 && len(wl.unconfirmed) > 0:
 		next = min(next, wl.placeUntil)
@@ -393,12 +381,9 @@ func (wl *List) AfterStep(now time.Duration) (_ Output, next time.Duration) {
 }
 
 // Close forgets the waiters of a replica that does not lead any more. Their clients learn
-// of it when they renew.
+// of it when they renew. All holds are over.
 func (wl *List) Close() Output {
 	wl.machine.Observe(nil)
-	for _, h := range wl.held {
-		wl.release(h)
-	}
 	for _, t := range wl.turns {
 		if t.command != nil {
 			wl.reply(t.sender, message.Response{Outcome: message.NotLeader})

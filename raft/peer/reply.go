@@ -1,0 +1,130 @@
+package peer
+
+import (
+	"slices"
+	"time"
+
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/raft"
+	"github.com/understudy-kv/understudy/raft/internal/waitlist"
+	"github.com/understudy-kv/understudy/raft/message"
+)
+
+// A heldReply is a finished response that waits until other clients have seen the effects of its command. It has one or
+// both of two holds, which end in either order. It is sent when its last hold ends.
+type heldReply struct {
+	to       message.ReturnAddress
+	response message.Response
+
+	forFeed    bool           // until the feed has delivered the entry's events
+	forWaiters *waitlist.Hold // until the waiters that the command woke are served, or nil
+}
+
+func (h *heldReply) isHeld() bool { return h.forFeed || h.forWaiters != nil }
+
+// heldReplies is the table of all held replies.
+type heldReplies struct {
+	list       []*heldReply // the oldest first
+	forWaiters int          // how many of them have that hold; while it is zero, a turn does not scan the list
+}
+
+// respond completes a response and sends it, unless it has to be held for waiters.
+func (p *Peer) respond(ctx actors.Context, c client, r message.Response) {
+	p.respondOrHold(ctx, &c, &r, false)
+}
+
+// respondOrHold ends a request. If forFeed is set, the response is also held until the feed sends [Delivered].
+func (p *Peer) respondOrHold(ctx actors.Context, c *client, r *message.Response, forFeed bool) {
+	p.snapshots.space.releaseFunds(c)
+	if c.Ref == ctx.Self() {
+		p.ticked(r.Outcome)
+		return
+	}
+	if p.running() {
+		r.Leader = p.status.Leader
+	}
+	r.Stamp, r.Position = p.appliedStamp, p.applied
+	p.downloads.Cut(ctx, r, c.PieceBytes)
+	reply := heldReply{to: c.ReturnAddress, response: *r, forFeed: forFeed}
+	switch {
+	case c.step: // it is never held for waiters, because a waiter may need the coordinator's next round
+		p.lockWaits.steps--
+		reply.response.Followed = p.feed.recording
+	case p.waitlist != nil:
+		reply.forWaiters = p.waitlist.Answered(ctx.Now(), c.turn, r)
+	}
+	p.held.sendOrHold(ctx, &reply)
+}
+
+// sendOrHold sends a reply that has no holds, and otherwise copies it into the table.
+func (t *heldReplies) sendOrHold(ctx actors.Context, reply *heldReply) {
+	switch earlier := t.findRepeated(reply); {
+	case earlier != nil:
+		earlier.to, earlier.response, earlier.forFeed = reply.to, reply.response, reply.forFeed
+	case reply.isHeld():
+		t.list = append(t.list, new(*reply))
+		if reply.forWaiters != nil {
+			t.forWaiters++
+		}
+	default:
+		reply.to.Send(ctx, reply.response)
+	}
+}
+
+// findRepeated returns the reply to an earlier copy of the same request if that reply is held for waiters, and otherwise
+// nil. A client repeats a command whose reply takes long, and the reply to the copy must not escape the hold.
+func (t *heldReplies) findRepeated(reply *heldReply) *heldReply {
+	if t.forWaiters == 0 || reply.forWaiters != nil || reply.response.Outcome != message.Done {
+		return nil
+	}
+	for _, h := range t.list {
+		if h.forWaiters != nil && h.to.ID == reply.to.ID && h.to.Origin() == reply.to.Origin() {
+			return h
+		}
+	}
+	return nil
+}
+
+// endFeedHold ends the feed's hold on the reply to an entry, and replaces the reply's result.
+func (t *heldReplies) endFeedHold(ctx actors.Context, m Delivered) {
+	i := slices.IndexFunc(t.list, func(h *heldReply) bool { return h.forFeed && h.response.Stamp == m.Stamp })
+	if i < 0 {
+		return // the entry was a tick, or the reply to a copy has replaced its reply
+	}
+	h := t.list[i]
+	h.response.Body, h.forFeed = m.Result, false
+	if h.release(ctx) {
+		t.list = slices.Delete(t.list, i, i+1)
+	}
+}
+
+// endWaiterHolds ends the holds for waiters that are over at the given time; [raft.Never] ends all of them. It returns
+// the earliest deadline of the remaining holds.
+func (t *heldReplies) endWaiterHolds(ctx actors.Context, now time.Duration) (next time.Duration) {
+	next = raft.Never
+	if t.forWaiters == 0 {
+		return next
+	}
+	t.list = slices.DeleteFunc(t.list, func(h *heldReply) bool {
+		if h.forWaiters == nil {
+			return false
+		}
+		if !h.forWaiters.Over(now) {
+			next = min(next, h.forWaiters.Deadline())
+			return false
+		}
+		h.forWaiters = nil
+		t.forWaiters--
+		return h.release(ctx)
+	})
+	return next
+}
+
+// release sends the reply if its last hold has ended, and reports whether it did.
+func (h *heldReply) release(ctx actors.Context) bool {
+	if h.isHeld() {
+		return false
+	}
+	h.to.Send(ctx, h.response)
+	return true
+}
