@@ -13,7 +13,6 @@ import (
 type expiry struct {
 	ticking   bool          // one is not answered yet
 	notBefore time.Duration // after one was refused
-	reads     []uint64      // wait for the answer
 }
 
 const (
@@ -31,7 +30,7 @@ func (p *Peer) maybeTick(ctx actors.Context) (deadline time.Duration) {
 	switch {
 	case m == nil || e.ticking:
 		return raft.Never
-	case len(e.reads) > 0:
+	case p.reads.waiting(forExpiry):
 		deadline = now // a replica that leads no more refuses the tick, and then the reads
 	case p.leadingTerm() == 0 || m.Due() == 0:
 		return raft.Never
@@ -54,6 +53,6 @@ func (p *Peer) ticked(outcome message.Outcome) {
 	if outcome != message.Done {
 		e.notBefore = p.input.Now + p.config.Raft.HeartbeatInterval
 	}
-	p.backlog.reads = append(p.backlog.reads, e.reads...)
-	e.ticking, e.reads = false, nil
+	e.ticking = false
+	p.retryExpiredReads()
 }

@@ -24,15 +24,15 @@ const noticeInterval = 100 * time.Millisecond
 // longJobTime is from when on [Config.OnLongJob] is called.
 const longJobTime = 20 * time.Millisecond
 
-// A runningJob is the job of a peer. It belongs to the first entry of the backlog unless query is set.
+// A runningJob is the job of a peer. It belongs to the first entry of the backlog unless read is set.
 type runningJob struct {
 	Job
-	query             uint64
+	read              *read
 	began, nextNotice time.Duration
 }
 
-func (p *Peer) beginJob(j Job, query uint64) {
-	p.backlog.job = runningJob{j, query, p.input.Now, p.input.Now + noticeInterval}
+func (p *Peer) beginJob(j Job, r *read) {
+	p.backlog.job = runningJob{j, r, p.input.Now, p.input.Now + noticeInterval}
 }
 
 // applyEntry applies e or continues to. It reports false if e needs further turns.
@@ -43,7 +43,7 @@ func (p *Peer) applyEntry(e raft.Entry) (result []byte, done bool) {
 		if j == nil {
 			return p.machine.Apply(e), true
 		}
-		p.beginJob(j, 0)
+		p.beginJob(j, nil)
 	}
 	if !b.job.Run(sliceEffort) {
 		return nil, false
@@ -53,15 +53,15 @@ func (p *Peer) applyEntry(e raft.Entry) (result []byte, done bool) {
 	return result, true
 }
 
-// continueQuery runs a slice of the job of a query, and answers the query after the last slice.
-func (p *Peer) continueQuery(ctx actors.Context) {
+// continueRead runs a slice of the job of a query, and answers the query after the last slice.
+func (p *Peer) continueRead(ctx actors.Context) {
 	j := p.backlog.job
 	if !j.Run(sliceEffort) {
 		return
 	}
 	p.backlog.job = runningJob{}
 	result, ok := j.Result()
-	p.answerQuery(ctx, j.query, result, ok)
+	p.finishRead(ctx, j.read, result, ok)
 }
 
 // cancelJob gives up the job, because the state machine is replaced or stopped. A query stays pending.
@@ -70,8 +70,8 @@ func (p *Peer) cancelJob() {
 	if b.job.Job != nil {
 		b.job.Cancel()
 	}
-	if b.job.query != 0 {
-		b.slow = append(b.slow, b.job.query)
+	if b.job.read != nil {
+		p.moveRead(b.job.read, jobCancelled)
 	}
 	b.job = runningJob{}
 }
@@ -82,7 +82,7 @@ func (p *Peer) Release() { p.cancelJob() }
 // halfApplied reports whether the state machine is in the middle of an entry.
 func (p *Peer) halfApplied() bool {
 	j := &p.backlog.job
-	return j.Job != nil && j.query == 0
+	return j.Job != nil && j.read == nil
 }
 
 // sendNotices keeps clients from repeating or giving up the requests that wait for a long job.
@@ -102,9 +102,9 @@ func (p *Peer) sendNotices(ctx actors.Context) {
 	for _, c := range p.pending.commands {
 		c.client.SendWorking(ctx, p.status.Leader)
 	}
-	for _, number := range p.pending.queryNumbers() {
-		if q := p.pending.queries[number]; p.leadingTerm() != 0 || q.reached != 0 {
-			q.client.SendWorking(ctx, p.status.Leader)
+	for _, r := range p.reads.all() {
+		if p.leadingTerm() != 0 || r.inSession() {
+			r.client.SendWorking(ctx, p.status.Leader)
 		}
 	}
 }

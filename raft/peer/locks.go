@@ -20,10 +20,9 @@ type Locking interface {
 	Locked() bool
 }
 
-// lockWaits are the requests that have met a lock, the oldest first.
+// lockWaits are the commands that have met a lock, the oldest first.
 type lockWaits struct {
 	commands []client
-	queries  []lockedQuery
 	bytes    int // of the commands
 	steps    int // that are proposed and not answered
 
@@ -47,11 +46,6 @@ func (p *Peer) noteLocks() {
 	if w := &p.lockWaits; !p.halfApplied() && p.locking.Locked() != w.locked {
 		w.locked, w.lockedAt = !w.locked, p.input.Now
 	}
-}
-
-type lockedQuery struct {
-	number uint64
-	since  time.Duration
 }
 
 const (
@@ -101,56 +95,41 @@ func (p *Peer) mayProposeAgain() bool {
 // serveUnlocked answers the queries and the waiters that have met a lock, if none is left. It is called between two
 // entries, since the next one may lock again.
 func (p *Peer) serveUnlocked(ctx actors.Context) {
-	w := &p.lockWaits
 	p.noteLocks()
-	if (len(w.queries) == 0 && p.waitlist == nil) || !p.isUnlocked() {
+	if (!p.reads.waiting(forUnlock) && p.waitlist == nil) || !p.isUnlocked() {
 		return
 	}
-	for len(w.queries) > 0 && p.backlog.job.Job == nil {
-		number := w.queries[0].number
-		w.queries = w.queries[1:]
-		p.serveRead(ctx, number)
-	}
+	p.serveUnlockedReads(ctx)
 	if p.waitlist != nil {
 		p.serveWaitlist(ctx, p.waitlist.Unlocked())
 	}
 }
 
-// endLockWaits answers the requests that cannot wait any longer. It returns when the next one is due.
+// endLockWaits answers the requests that cannot wait for a lock any longer. It returns when the next one is due.
 func (p *Peer) endLockWaits(ctx actors.Context) (next time.Duration) {
 	w, next := &p.lockWaits, raft.Never
-	if len(w.commands)+len(w.queries) == 0 {
-		return next
-	}
-	answer, leads := blocked, p.running() && p.leadingTerm() != 0
-	if !leads {
-		answer = message.Response{Outcome: message.NotLeader}
-	}
-	waits := func(since time.Duration) bool {
-		if !leads {
-			return false
-		}
-		if p.input.Now >= since+maxLockWait {
-			w.counts.Timeouts++
-			return false
-		}
-		next = min(next, since+maxLockWait)
-		return true
-	}
 	w.commands = slices.DeleteFunc(w.commands, func(c client) bool {
-		if waits(c.metLockAt) {
-			return false
+		response, over := p.lockWaitOver(c.metLockAt)
+		if over {
+			w.bytes -= len(c.command)
+			p.respond(ctx, c, response)
+		} else {
+			next = min(next, c.metLockAt+maxLockWait)
 		}
-		w.bytes -= len(c.command)
-		p.respond(ctx, c, answer)
-		return true
+		return over
 	})
-	w.queries = slices.DeleteFunc(w.queries, func(q lockedQuery) bool {
-		if waits(q.since) {
-			return false
-		}
-		p.respond(ctx, p.takeQuery(q.number).client, answer)
-		return true
-	})
-	return next
+	return min(next, p.endReadLockWaits(ctx))
+}
+
+// lockWaitOver reports whether a request that met a lock at the given time has to be answered now, and with what. It
+// counts a timeout.
+func (p *Peer) lockWaitOver(since time.Duration) (_ message.Response, over bool) {
+	switch {
+	case !p.running() || p.leadingTerm() == 0:
+		return message.Response{Outcome: message.NotLeader}, true
+	case p.input.Now >= since+maxLockWait:
+		p.lockWaits.counts.Timeouts++
+		return blocked, true
+	}
+	return message.Response{}, false
 }

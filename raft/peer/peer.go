@@ -129,6 +129,7 @@ type Peer struct {
 
 	input     raft.Input // collected for the next step
 	pending   pendingRequests
+	reads     readTable
 	held      heldReplies
 	outbox    outbox
 	backlog   backlog
@@ -163,7 +164,7 @@ func New(c Config) *Peer {
 		c.Label = slog.Uint64("group", uint64(c.Group))
 	}
 	p := &Peer{
-		config: c, pending: pendingRequests{queries: map[uint64]query{}},
+		config: c, reads: readTable{byNumber: map[uint64]*read{}},
 		leaderInfo: LeaderInfo{Group: c.Group, Voters: slices.Sorted(slices.Values(c.Raft.Voters))},
 		outbox:     outbox{members: c.Members, unmet: c.Unmet},
 		input:      raft.Input{MovedTo: c.MovedTo},
@@ -322,7 +323,7 @@ func (p *Peer) Flush(ctx actors.Context) {
 		p.proposeAgain(ctx)
 	}
 	p.proposeTurns(ctx)
-	p.askToClose()
+	p.submitReads()
 	out := p.step(ctx)
 	if out.Removed != nil {
 		p.send(ctx, out.Messages)
@@ -355,10 +356,10 @@ func (p *Peer) Flush(ctx actors.Context) {
 	if len(p.downloads) > 0 {
 		p.downloads.Expire(p.input.Now)
 	}
-	p.releaseSessionReads(ctx, out)
+	p.releaseSessionReads(ctx, out.Closed)
 	p.serveReads(ctx, out.Reads)
 	p.serveUnlocked(ctx)
-	p.refuseReads(ctx, out.Refused)
+	p.refuseUnconfirmedReads(ctx, out.Refused)
 	lockWaitEnds := p.endLockWaits(ctx)
 	p.sendNotices(ctx)
 	p.fetch(ctx, out.Fetch)

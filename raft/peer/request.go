@@ -14,10 +14,8 @@ import (
 
 // pendingRequests are the requests that wait for their answer.
 type pendingRequests struct {
-	proposers []client         // of Input.Proposals, in the same order
-	commands  []command        // in the log, not applied yet
-	queries   map[uint64]query // by their numbers in Input.Reads
-	lastQuery uint64           // the newest of those numbers
+	proposers []client  // of Input.Proposals, in the same order
+	commands  []command // in the log, not applied yet
 	admin     adminRequests
 }
 
@@ -48,14 +46,6 @@ type command struct {
 	client client
 }
 
-// A query waits until the state machine may be read.
-type query struct {
-	client  client
-	body    []byte
-	at      raft.Stamp // the time of day at its first try, or zero
-	reached raft.Stamp // not zero for a session read
-}
-
 // adminRequests are about the group itself. A turn takes one of each kind.
 type adminRequests struct {
 	change   *client // of Input.Change, or nil
@@ -77,20 +67,14 @@ func (p *Peer) receiveRequest(ctx actors.Context, q message.Request, c client) {
 		p.respond(ctx, c, refusal("the request's timestamp %d exceeds the limit of %d", q.Seen, raft.MaxStamp))
 	case q.Reached > raft.MaxStamp:
 		p.respond(ctx, c, refusal("the session's position %d exceeds the limit of %d", q.Reached, raft.MaxStamp))
-	case len(p.pending.proposers)+len(p.pending.commands)+len(p.pending.queries) >= p.config.MaxPending && !release: // others may wait for it
+	case len(p.pending.proposers)+len(p.pending.commands)+len(p.reads.byNumber) >= p.config.MaxPending && !release: // others may wait for it
 		p.respond(ctx, c, message.Response{Outcome: message.Overloaded})
 	case premature && p.leadingTerm() == 0:
 		p.respond(ctx, c, message.Response{Outcome: message.NotLeader})
 	case premature:
 		p.respond(ctx, c, message.Response{Outcome: message.Overloaded, Body: []byte(message.Premature)})
-	case q.Read && q.Reached != 0 && p.sequential != nil:
-		p.pending.lastQuery++
-		p.pending.queries[p.pending.lastQuery] = query{client: c, body: q.Body, reached: q.Reached}
-		p.sessions.waiting = append(p.sessions.waiting, p.pending.lastQuery)
 	case q.Read:
-		p.pending.lastQuery++
-		p.pending.queries[p.pending.lastQuery] = query{client: c, body: q.Body}
-		p.input.Reads = append(p.input.Reads, p.pending.lastQuery)
+		p.receiveRead(&q, c)
 	default:
 		c.command = q.Body
 		p.receiveCommand(ctx, q, c, step, release)
@@ -197,22 +181,6 @@ func (p *Peer) abandonCommands(ctx actors.Context) {
 	}
 }
 
-// refuseReads sends queries to the leader.
-func (p *Peer) refuseReads(ctx actors.Context, reads []uint64) {
-	for _, number := range reads {
-		if number != waitlistRead {
-			p.respond(ctx, p.takeQuery(number).client, message.Response{Outcome: message.NotLeader})
-		}
-	}
-}
-
-func (p *Peer) takeQuery(number uint64) query {
-	q, waits := p.pending.queries[number]
-	assert(waits, "read %d is answered twice or was never asked", number)
-	delete(p.pending.queries, number)
-	return q
-}
-
 // failPending answers all requests of a replica that stops. What becomes of those that may be
 // in the log is unknown.
 func (p *Peer) failPending(ctx actors.Context) {
@@ -229,15 +197,7 @@ func (p *Peer) failPending(ctx actors.Context) {
 		p.respond(ctx, c, message.Response{Outcome: message.Unknown})
 	}
 	p.pending.commands, p.pending.proposers, p.pending.admin = nil, nil, adminRequests{}
-	p.refuseReads(ctx, p.pending.queryNumbers())
-}
-
-func (r *pendingRequests) queryNumbers() (numbers []uint64) {
-	for number := range r.queries { // any order: sorted below
-		numbers = append(numbers, number)
-	}
-	slices.Sort(numbers)
-	return numbers
+	p.refuseAllReads(ctx)
 }
 
 // refuseRequest answers a request to a replica that takes no part in its group. If it led the

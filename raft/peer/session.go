@@ -1,9 +1,6 @@
 package peer
 
 import (
-	"slices"
-
-	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
 )
@@ -17,9 +14,8 @@ import (
 
 // sessionReads is the state of a peer's session reads.
 type sessionReads struct {
-	closed  raft.Stamp // the last [raft.Output.Closed] whose entries are all applied
-	waiting []uint64   // queries that the state is not closed for yet
-	counts  message.SessionReads
+	closed raft.Stamp // the last [raft.Output.Closed] whose entries are all applied
+	counts message.SessionReads
 }
 
 // servesSessions reports whether the log has enabled session reads.
@@ -40,44 +36,4 @@ func (p *Peer) countSessionRead() {
 	} else {
 		p.sessions.counts.AsLeader++
 	}
-}
-
-// askToClose has the next step close the stamps that session reads wait for.
-func (p *Peer) askToClose() {
-	p.input.Closing = p.servesSessions()
-	for _, number := range p.sessions.waiting {
-		if reached := p.pending.queries[number].reached; !p.hasReached(reached) {
-			p.input.Close = max(p.input.Close, reached)
-		}
-	}
-}
-
-// releaseSessionReads takes the closed stamp of a step, and passes on the reads that need not wait any longer. A
-// follower keeps a read only while it has committed entries to apply.
-func (p *Peer) releaseSessionReads(ctx actors.Context, out *raft.Output) {
-	s, applying := &p.sessions, len(p.backlog.entries) > 0
-	if !applying {
-		s.closed = out.Closed
-	}
-	if len(s.waiting) == 0 {
-		return
-	}
-	s.waiting = slices.DeleteFunc(s.waiting, func(number uint64) bool {
-		switch reached := p.hasReached(p.pending.queries[number].reached); {
-		case reached && p.servesSessions():
-			p.backlog.reads = append(p.backlog.reads, number)
-		case reached:
-			p.input.Reads = append(p.input.Reads, number)
-		case p.leadingTerm() == 0 && !applying:
-			p.redirectSessionRead(ctx, number)
-		default:
-			return false
-		}
-		return true
-	})
-}
-
-func (p *Peer) redirectSessionRead(ctx actors.Context, number uint64) {
-	p.sessions.counts.Redirected++
-	p.respond(ctx, p.takeQuery(number).client, message.Response{Outcome: message.NotLeader})
 }

@@ -9,9 +9,6 @@ import (
 	"github.com/understudy-kv/understudy/raft/message"
 )
 
-// waitlistRead is the number in Input.Reads of the waitlist's read. No query has it.
-const waitlistRead = 0
-
 // receiveWait takes a request about a waiter. The first one in a term creates the waitlist.
 func (p *Peer) receiveWait(ctx actors.Context, q message.Request, c client) {
 	switch {
@@ -69,6 +66,6 @@ func (p *Peer) serveWaitlist(ctx actors.Context, out waitlist.Output) {
 		p.respond(ctx, client{ReturnAddress: r.Client}, r.Response)
 	}
 	if out.Read {
-		p.input.Reads = append(p.input.Reads, waitlistRead)
+		p.moveRead(waitlistRead, arrived)
 	}
 }

@@ -1,0 +1,345 @@
+package peer
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/raft"
+	"github.com/understudy-kv/understudy/raft/message"
+)
+
+// A read is a query that has not been answered yet. The package comment lists its stages.
+type read struct {
+	number   uint64 // identifies it in [raft.Input.Reads]
+	client   client
+	query    []byte
+	reached  raft.Stamp    // the session's position, or zero for a linearizable read
+	at       raft.Stamp    // the wall clock at its first attempt, or zero
+	lockedAt time.Duration // when it last met a lock
+}
+
+func (r *read) inSession() bool { return r.reached != 0 }
+
+// A waitReason says why a read cannot be answered yet.
+type waitReason int
+
+const (
+	forClosedStamp waitReason = iota // the applied state is not closed up to the session's position
+	forLeadership                    // Raft has not confirmed that this replica leads
+	forBacklog                       // committed entries or earlier reads come first
+	forSlowTurn                      // the read is slow, so quick reads may overtake it
+	forUnlock                        // a key is locked
+	forExpiry                        // a key is past its TTL, and only an entry can delete it
+	waitReasons                      // the number of reasons
+)
+
+// A readEvent makes a read wait for another reason.
+type readEvent int
+
+const (
+	arrived readEvent = iota
+	stampClosed
+	leadershipConfirmed
+	foundSlow
+	jobCancelled
+	metLock
+	metExpiredKey
+	tickAnswered
+)
+
+// nextWait returns what a read waits for after an event.
+func (p *Peer) nextWait(r *read, e readEvent) waitReason {
+	switch e {
+	case arrived:
+		if r.inSession() {
+			return forClosedStamp
+		}
+		return forLeadership
+	case stampClosed:
+		if !p.servesSessions() {
+			return forLeadership
+		}
+		return forBacklog
+	case leadershipConfirmed, tickAnswered:
+		return forBacklog
+	case foundSlow, jobCancelled:
+		return forSlowTurn
+	case metLock:
+		return forUnlock
+	case metExpiredKey:
+		return forExpiry
+	}
+	panic("peer: unknown read event")
+}
+
+// moveRead puts a read into the queue in which it waits after an event. The caller has taken it out of its last queue.
+// No other function adds to a queue.
+func (p *Peer) moveRead(r *read, e readEvent) {
+	reason := p.nextWait(r, e)
+	p.reads.queues[reason] = append(p.reads.queues[reason], r)
+}
+
+// readTable owns all unanswered reads. Each is in exactly one queue, unless the replica is confirming it or it runs as
+// the peer's job. A turn visits a queue only if the reason for waiting may have ended.
+type readTable struct {
+	byNumber   map[uint64]*read
+	lastNumber uint64
+	queues     [waitReasons][]*read // the oldest first
+}
+
+// waitlistRead stands for the linearizable read that confirms new waiters. It passes through the queues like any other
+// read, but it has no client, is not in readTable.byNumber, and is never modified.
+var waitlistRead = &read{number: 0}
+
+// add gives a new read its number.
+func (t *readTable) add(r *read) {
+	t.lastNumber++
+	r.number = t.lastNumber
+	t.byNumber[r.number] = r
+}
+
+// find returns the read with a number that the replica has returned.
+func (t *readTable) find(number uint64) *read {
+	if number == waitlistRead.number {
+		return waitlistRead
+	}
+	r := t.byNumber[number]
+	assert(r != nil, "the replica returned a read that is answered or was never asked")
+	return r
+}
+
+// waiting reports whether any read waits for a reason.
+func (t *readTable) waiting(reason waitReason) bool { return len(t.queues[reason]) > 0 }
+
+// removeIf takes the reads for which leaves returns true out of a queue. The function must pass these reads on or
+// answer them.
+func (t *readTable) removeIf(reason waitReason, leaves func(*read) bool) {
+	if t.waiting(reason) {
+		t.queues[reason] = slices.DeleteFunc(t.queues[reason], leaves)
+	}
+}
+
+// all returns the unanswered reads in the order of their arrival.
+func (t *readTable) all() (reads []*read) {
+	for _, r := range t.byNumber { // any order: sorted below
+		reads = append(reads, r)
+	}
+	slices.SortFunc(reads, func(a, b *read) int { return cmp.Compare(a.number, b.number) })
+	return reads
+}
+
+// receiveRead accepts a query.
+func (p *Peer) receiveRead(q *message.Request, c client) {
+	r := &read{client: c, query: q.Body}
+	if p.sequential != nil {
+		r.reached = q.Reached
+	}
+	p.reads.add(r)
+	p.moveRead(r, arrived)
+}
+
+// submitReads asks the replica's next step for what reads wait for: a closed stamp, or a confirmation of leadership.
+func (p *Peer) submitReads() {
+	p.input.Closing = p.servesSessions()
+	for _, r := range p.reads.queues[forClosedStamp] {
+		if !p.hasReached(r.reached) {
+			p.input.Close = max(p.input.Close, r.reached)
+		}
+	}
+	p.reads.removeIf(forLeadership, func(r *read) bool {
+		p.input.Reads = append(p.input.Reads, r.number)
+		return true
+	})
+}
+
+// releaseSessionReads records the closed stamp of a step, and moves the session reads that it covers. A follower keeps
+// the other session reads only while it has committed entries to apply.
+func (p *Peer) releaseSessionReads(ctx actors.Context, closed raft.Stamp) {
+	applying := len(p.backlog.entries) > 0
+	if !applying {
+		p.sessions.closed = closed
+	}
+	p.reads.removeIf(forClosedStamp, func(r *read) bool {
+		switch {
+		case p.hasReached(r.reached):
+			p.moveRead(r, stampClosed)
+		case p.leadingTerm() == 0 && !applying:
+			p.redirectSessionRead(ctx, r)
+		default:
+			return false
+		}
+		return true
+	})
+}
+
+// serveReads takes the reads that a step has confirmed, and runs reads for one turn. Slow reads and quick reads each get
+// the effort of a turn. They are told apart only after one turn was not enough.
+func (p *Peer) serveReads(ctx actors.Context, confirmed []uint64) {
+	for _, number := range confirmed {
+		p.moveRead(p.reads.find(number), leadershipConfirmed)
+	}
+	if !p.hasWork() {
+		return
+	}
+	continued := p.backlog.job.read != nil
+	if continued {
+		p.continueRead(ctx)
+	}
+	if len(p.backlog.entries) == 0 {
+		if p.reads.waiting(forSlowTurn) || continued {
+			p.setSlowReadsAside()
+		}
+		// The turn in which a job ends begins no other, so that entries which are about to arrive get their turn.
+		if !continued {
+			p.serveQueue(ctx, forSlowTurn)
+		}
+		p.serveQueue(ctx, forBacklog)
+		p.setSlowReadsAside()
+	}
+	p.reportMachine(ctx)
+}
+
+// serveQueue runs the reads of a queue for the effort of one turn. It stops at a slow read while a job is running, or
+// while downloads take too much memory.
+func (p *Peer) serveQueue(ctx actors.Context, reason waitReason) {
+	served := 0
+	enough := p.metered.Effort() + turnEffort
+	for _, r := range p.reads.queues[reason] {
+		if p.metered.Effort() >= enough {
+			break
+		}
+		onlyQuick := p.backlog.job.Job != nil || p.downloads.full()
+		if onlyQuick && (reason == forSlowTurn || !p.metered.Quick(r.query)) {
+			break
+		}
+		p.runRead(ctx, r)
+		served++
+	}
+	p.reads.queues[reason] = slices.Delete(p.reads.queues[reason], 0, served)
+}
+
+func (p *Peer) setSlowReadsAside() {
+	p.reads.removeIf(forBacklog, func(r *read) bool {
+		slow := !p.metered.Quick(r.query)
+		if slow {
+			p.moveRead(r, foundSlow)
+		}
+		return slow
+	})
+}
+
+// serveUnlockedReads runs the reads that have met a lock, until one of them becomes a job. No lock is left.
+func (p *Peer) serveUnlockedReads(ctx actors.Context) {
+	queue := &p.reads.queues[forUnlock]
+	for len(*queue) > 0 && p.backlog.job.Job == nil {
+		r := (*queue)[0]
+		(*queue)[0] = nil
+		*queue = (*queue)[1:]
+		p.runRead(ctx, r)
+	}
+}
+
+// endReadLockWaits answers the reads that cannot wait for a lock any longer. It returns when the next one is due.
+func (p *Peer) endReadLockWaits(ctx actors.Context) (next time.Duration) {
+	next = raft.Never
+	p.reads.removeIf(forUnlock, func(r *read) bool {
+		response, over := p.lockWaitOver(r.lockedAt)
+		if over {
+			p.answerRead(ctx, r, response)
+		} else {
+			next = min(next, r.lockedAt+maxLockWait)
+		}
+		return over
+	})
+	return next
+}
+
+// retryExpiredReads moves the reads that have waited for a tick.
+func (p *Peer) retryExpiredReads() {
+	p.reads.removeIf(forExpiry, func(r *read) bool {
+		p.moveRead(r, tickAnswered)
+		return true
+	})
+}
+
+// runRead passes a read to the state machine.
+func (p *Peer) runRead(ctx actors.Context, r *read) {
+	switch {
+	case r == waitlistRead:
+		p.confirmWaiters(ctx)
+	case p.expiring == nil:
+		p.finishRead(ctx, r, p.machine.Read(r.query, p.appliedStamp), true)
+	case p.leadingTerm() == 0 && !r.inSession(): // only a leader knows the time
+		p.refuseRead(ctx, r)
+	default:
+		// A read keeps the time of its first attempt. Otherwise, keys that keep expiring would starve it.
+		if now := p.replica.TimeOfDay(); r.at == 0 || now < r.at {
+			r.at = now
+		}
+		if j := p.sliced.StartRead(r.query, r.at); j != nil {
+			p.beginJob(j, r)
+			p.continueRead(ctx)
+			return
+		}
+		result, ok := p.expiring.ReadAt(r.query, r.at)
+		p.finishRead(ctx, r, result, ok)
+	}
+}
+
+// finishRead takes the results of [Expiring.ReadAt], and either answers the read or has it wait again.
+func (p *Peer) finishRead(ctx actors.Context, r *read, result []byte, ok bool) {
+	switch {
+	case ok && !p.locking.MetLock(result):
+		response := message.Response{Outcome: message.Done, Body: result}
+		if r.inSession() {
+			response.Observed = p.observed()
+			p.countSessionRead()
+		}
+		p.answerRead(ctx, r, response)
+	case r.inSession() && p.leadingTerm() == 0:
+		// Only the leader can propose a tick, and it learns of a release sooner.
+		p.redirectSessionRead(ctx, r)
+	case ok:
+		p.lockWaits.counts.Waits++
+		r.lockedAt = p.input.Now
+		p.moveRead(r, metLock)
+	default:
+		p.moveRead(r, metExpiredKey)
+	}
+}
+
+// answerRead ends a read that is in no queue. No other function removes a read from the table.
+func (p *Peer) answerRead(ctx actors.Context, r *read, response message.Response) {
+	assert(p.reads.byNumber[r.number] == r, "a read is answered twice")
+	delete(p.reads.byNumber, r.number)
+	p.respond(ctx, r.client, response)
+}
+
+// refuseRead sends the client of a read to the leader.
+func (p *Peer) refuseRead(ctx actors.Context, r *read) {
+	p.answerRead(ctx, r, message.Response{Outcome: message.NotLeader})
+}
+
+func (p *Peer) redirectSessionRead(ctx actors.Context, r *read) {
+	p.sessions.counts.Redirected++
+	p.refuseRead(ctx, r)
+}
+
+// refuseUnconfirmedReads answers the reads that the replica could not confirm because it does not lead.
+func (p *Peer) refuseUnconfirmedReads(ctx actors.Context, numbers []uint64) {
+	for _, number := range numbers {
+		if r := p.reads.find(number); r != waitlistRead {
+			p.refuseRead(ctx, r)
+		}
+	}
+}
+
+// refuseAllReads answers every read of a replica that stops.
+func (p *Peer) refuseAllReads(ctx actors.Context) {
+	clear(p.reads.queues[:])
+	for _, r := range p.reads.all() {
+		p.refuseRead(ctx, r)
+	}
+}
