@@ -14,7 +14,7 @@ import (
 
 // backups is the state of the backups that clients take during the faults, one at a time.
 type backups struct {
-	running actors.NodeID // the client that takes one, or zero
+	running actors.NodeID // the client that is taking a backup, or zero
 	began   time.Duration
 }
 
@@ -85,7 +85,7 @@ func (r *run) awaitBackup() {
 	}
 }
 
-// checkBackupEnds demands that the last backup ends once all partitions work.
+// checkBackupEnds checks that the last backup ends once all partitions work.
 func (r *run) checkBackupEnds() {
 	ended := func() bool { return r.backups.running == 0 }
 	if limit := healLimit + r.extraTime(); !ended() && !r.whileCopying(func() bool { return r.waitFor(ended, limit) }) {

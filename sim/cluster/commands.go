@@ -11,14 +11,14 @@ import (
 	"github.com/understudy-kv/understudy/sim"
 )
 
-// A repertoire is what clients do with keys of one type. [lane.expand] fills in the words in lower case.
-// No command that increments, pushes or pops may run twice unnoticed.
+// A repertoire lists the commands that clients run on keys of one type. [lane.expand] fills in the lower-case words. If
+// a command that increments, pushes or pops runs twice, that must be detectable.
 type repertoire struct {
 	payload string // see payloadTemplates
 	read    string
 	writes  []string
 	small   []string // more writes, for keys that stay small
-	large   []string // and for the others
+	large   []string // more writes, for the other keys
 }
 
 var repertoires = []repertoire{
@@ -57,8 +57,8 @@ var (
 	stringExpiryWrites = []string{"PSETEX key ttl number", "PSETEX key ttl unique NX", "SET key number KEEPTTL"}
 )
 
-// queues are what the producers and the consumers of each kind of queue do. Producers also take elements
-// away for which a consumer has been woken.
+// queues lists the commands of the producers and consumers of each kind of queue. Producers also remove elements for
+// which a consumer has been woken.
 var queues = []struct {
 	produce, consume []string
 	payload          string
@@ -76,8 +76,8 @@ var queues = []struct {
 }
 
 const (
-	fewNames = 6 // of which most elements have one
-	// manyNames is how many elements come or go at once: more than a collection keeps in one page.
+	fewNames = 6 // most elements have one of this many names
+	// manyNames is how many elements are added or removed at once, which is more than a collection keeps in one page.
 	manyNames = 140
 	// longestTTL is longer than an election takes, and than a group takes to quiesce.
 	longestTTL = 4 * time.Second
@@ -87,7 +87,7 @@ const (
 
 func pick[T any](l *lane, choices []T) T { return choices[l.chance.IntN(len(choices))] }
 
-// drawTag returns an operation on one of the hash tags of a pool, with nothing to do yet.
+// drawTag returns an operation on one of the hash tags of a pool, without any commands yet.
 func drawTag(pool keyPool, chance *sim.Stream) *operation {
 	tag := chance.IntN(len(pool.slots))
 	return &operation{pool: pool, key: tag, name: pool.use(tag)}
@@ -119,7 +119,7 @@ func (l *lane) drawTyped(pool keyPool, expiring bool) *operation {
 	return e
 }
 
-// drawTemplates draws among which commands the next one on a tag is chosen.
+// drawTemplates draws the set of templates from which the next command on a tag is chosen.
 func (l *lane) drawTemplates(tag int, expiring bool) []string {
 	kind := tag % len(repertoires)
 	if l.chance.Chance(0.05) {
@@ -176,7 +176,8 @@ func (l *lane) drawQueued() *operation {
 	return e
 }
 
-// addTwin lets a blocking pop on one key wait for the next queue of its kind, too, if another partition has that.
+// addTwin lets a blocking pop on one key also wait for the next queue of its kind, if that queue is in another
+// partition.
 func (l *lane) addTwin(e *operation, template string) {
 	twin := *e
 	twin.key = (e.key + len(queues)) % len(e.pool.slots)
@@ -198,13 +199,13 @@ func (e *operation) sources() []string {
 	return e.keys
 }
 
-// drawTime draws whole milliseconds, short times as often as long ones.
+// drawTime draws a whole number of milliseconds. Short times are as likely as long times.
 func (l *lane) drawTime(longest time.Duration) time.Duration {
 	return l.chance.Between(time.Millisecond, longest>>l.chance.IntN(9)).Truncate(time.Millisecond)
 }
 
-// drawCommand makes an operation of a template, as a Redis server makes one of a command. REQUIRE is what
-// EXEC does for a key that was watched.
+// drawCommand turns a template into an operation, as the Redis server does with a command. REQUIRE is what EXEC does
+// for a key that was watched.
 func (l *lane) drawCommand(e *operation, template string) kv.Op {
 	args := l.expand(e, template)
 	key, option := []byte(args[1]), args[len(args)-1]
@@ -251,8 +252,8 @@ func doOp(words ...string) kv.Op {
 	return kv.DoOp(args)
 }
 
-// expand returns the words of a template, with those in lower case filled in. A tag has two keys. A word
-// that begins with @ stands for a payload.
+// expand returns the words of a template, with the lower-case words filled in. A tag has two keys. A word that begins
+// with @ stands for a payload.
 func (l *lane) expand(e *operation, template string) (args []string) {
 	key := l.chance.IntN(2)
 	for i, word := range strings.Fields(template) {

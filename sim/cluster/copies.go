@@ -16,33 +16,33 @@ import (
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 
-// A diskCopy is a copy of the disk of a server, with what the checks knew of it.
+// A diskCopy is a copy of a server's disk, with the checks' state for that disk.
 type diskCopy struct {
 	disk disk.Copy
 	past check.DiskCopy
 	kept map[string]bool
-	life uint64 // the last one that its node said anything in
-	// alone says that the server may be the only voter of a group on this copy.
+	life uint64 // the last run in which its node sent a heartbeat
+	// alone means that the server may be the only voter of a group on this copy.
 	alone bool
 }
 
-// DiskCopies are those of the disks of all servers.
+// diskCopies holds the disk copies of all servers.
 type diskCopies struct {
 	of map[actors.NodeID][]diskCopy
-	// newest is the disk of the server that runs on an older copy, if one does.
+	// newest is the current disk of the server that runs on an older copy, if there is such a server.
 	newest *diskCopy
-	// shields lift the cuts between that server and those that have come since.
+	// shields are the functions that lift the cuts between that server and the servers that have arrived since.
 	shields []func()
-	// lives holds in which life each server was last, as it said, by its number.
+	// lives holds the run ID that each server last reported, by node ID.
 	lives    []uint64
 	meetings check.Links[meeting]
 }
 
-// A meeting is what a server knows of another one.
+// A meeting is what a server knows about another server.
 type meeting struct {
-	met   uint64 // in which life it had met the other one
-	heard uint64 // in which of its own lives it was told last that the other one had met it in that
-	// noted says that it has noted the disk of the other one. Until then it takes no heartbeat for contact.
+	met   uint64 // the other server's run that it has met
+	heard uint64 // its own run that the other server last confirmed having met
+	// noted means that it has recorded the other server's disk. Until then its heartbeats do not count as contact.
 	noted bool
 }
 
@@ -66,38 +66,36 @@ func (c *diskCopies) setLife(n actors.NodeID, life uint64) {
 	c.lives[n] = life
 }
 
-// sentHeartbeat is told what a server says of itself and of another one.
+// sentHeartbeat records what a server's heartbeat reports about the sender and the receiver.
 func (c *diskCopies) sentHeartbeat(from, to actors.NodeID, b *node.Heartbeat) {
 	c.setLife(from, b.RunID)
 	m := c.meeting(from, to)
 	m.met, m.noted = b.KnownRun, m.noted || b.KnownDisk != 0
 }
 
-// gotHeartbeat is told that a server gets a heartbeat of another one. One that comes before the server has
-// noted the life it speaks of tells it nothing: the next one does.
+// gotHeartbeat records that a server has received another server's heartbeat. A heartbeat that arrives before the
+// receiver has recorded the sender's run has no effect, but the next heartbeat does.
 func (c *diskCopies) gotHeartbeat(n, other actors.NodeID, b *node.Heartbeat) {
-	if m := c.meeting(n, other); m.noted && b.KnownRun == c.life(n) && b.RunID == m.met { // and not a late one
+	if m := c.meeting(n, other); m.noted && b.KnownRun == c.life(n) && b.RunID == m.met { // and the heartbeat is not stale
 		m.heard = b.KnownRun
 	}
 }
 
-// unmet reports whether a server has not been told yet that another one has met it in its
-// present life.
+// unmet reports whether a server has yet to learn that another server has met its current run.
 func (c *diskCopies) unmet(n, other check.Node) bool {
 	return c.meetings.At(n, other).heard != c.life(actors.NodeID(n))
 }
 
 const (
-	// lookAgain is how long it takes until it is tried again to go back to a copy.
+	// lookAgain is the delay before another attempt to switch to a copy.
 	lookAgain = 50 * time.Millisecond
-	// supervised is how long a process that ended stays away on an older copy.
+	// supervised is how long a process on an older copy stays down before it is restarted.
 	supervised = 200 * time.Millisecond
 )
 
-// staleDisk copies the disk of a node that it takes down, and lets the node go on. After half
-// of the time it goes back to one of the copies that were ever made, and is started there
-// again and again, until it returns to its newest disk. It must not take part on the copy,
-// unless it is a majority by itself there: see [quarantine].
+// staleDisk stops a node, copies its disk and restarts it. Halfway through the strike, the node switches to one of all
+// the copies made so far, and is restarted on that copy repeatedly until it returns to its newest disk. It must not
+// participate while it runs on the copy, unless it is a majority by itself there: see [quarantine].
 func (r *run) staleDisk(s *plan.Strike, n actors.NodeID) func() {
 	if r.plan.Disk.Files != plan.ModelFiles || len(r.disksHit.wiped) > 0 {
 		return nil
@@ -169,12 +167,12 @@ func (r *run) keepCopy(n actors.NodeID) {
 	}
 }
 
-// plansOldCopies reports whether a server may go back to a copy of its disk.
+// plansOldCopies reports whether a server may switch to a copy of its disk.
 func (r *run) plansOldCopies() bool {
 	return r.plan.Disk.Files == plan.ModelFiles && slices.ContainsFunc(r.plan.Strikes, func(s plan.Strike) bool { return s.Kind == plan.StaleDisk })
 }
 
-// mayBeAlone reports whether n is the only voter of a group, or a move may have made it that.
+// mayBeAlone reports whether n is the only voter of a group, or may have become the only voter through a move.
 func (r *run) mayBeAlone(n actors.NodeID) bool {
 	only := func(voters []raft.ID) bool { return slices.Equal(voters, []raft.ID{raft.ID(n)}) }
 	for p := range r.places.Groups() {
@@ -191,22 +189,22 @@ func (r *run) mayBeAlone(n actors.NodeID) bool {
 	return false
 }
 
-// introducesMembers reports whether a server that joins with this map learns the runs of all members from
-// witnesses, so that it can tell an old copy from the original.
+// introducesMembers reports whether a server that joins with this map learns the runs of all members from witnesses, so
+// that it can distinguish an old copy from the original.
 func introducesMembers(m ring.Map) bool {
 	return m.Level >= kv.LargeLevel && len(m.DirectoryOwners) > 1
 }
 
-// shieldFromOldCopy cuts a server off from the one that runs on an old copy, if it has no way to know of the
-// later runs: it has missed them, or joins without witnesses. It would take the copy for the original.
+// shieldFromOldCopy cuts a server off from the server that runs on an old copy, if it has no way to know of the later
+// runs: it has missed them, or joins without witnesses. It would mistake the copy for the original.
 func (r *run) shieldFromOldCopy(n actors.NodeID) {
 	if old := r.monitor.onOldCopy; old != 0 {
 		r.copies.shields = append(r.copies.shields, r.network.Add("old copy", network.Partition{{old}, {n}}))
 	}
 }
 
-// wellKnown reports whether all other servers have noted the life that a server was in last.
-// Otherwise they cannot tell an older copy of its disk from the newest.
+// wellKnown reports whether all other servers have recorded a server's last run. Otherwise they cannot distinguish an
+// older copy of its disk from the newest.
 func (r *run) wellKnown(n actors.NodeID) bool {
 	for _, o := range r.others(n) {
 		if life := r.copies.life(n); life == 0 || r.copies.meeting(o, n).met != life {
@@ -221,8 +219,8 @@ func (r *run) copyDisk(n actors.NodeID) diskCopy {
 	return diskCopy{r.disks[n].Copy(), r.monitor.consensus.CopyDisk(check.Node(n)), maps.Clone(r.observers[n].kept), r.copies.life(n), r.mayBeAlone(n)}
 }
 
-// replaceDisk gives a node that is down a copy of its disk. What it noted of others on the
-// one before is not on this one.
+// replaceDisk gives a node that is down a copy of its disk. What the node recorded about other nodes on the previous
+// disk is forgotten.
 func (r *run) replaceDisk(n actors.NodeID, c diskCopy) {
 	r.disks[n].Replace(c.disk)
 	r.copies.setLife(n, c.life)

@@ -9,12 +9,12 @@ import (
 	"github.com/understudy-kv/understudy/sim"
 )
 
-// A healed cluster may have to copy much data over slow links, which takes longer than any fixed limit. So
-// a liveness check that runs out of time tries again under two conditions: data has just been copied, and the
-// time that the size of the data explains is not used up. A copy that stalls fails the first condition, and one
-// that starts over for ever fails the second.
+// A healed cluster may have to copy much data over slow links, which takes longer than any fixed limit. So a liveness
+// check that runs out of time retries under two conditions: data has just been copied, and the time that the size of
+// the data explains is not used up. A copy that stalls fails the first condition, and a copy that restarts forever
+// fails the second.
 
-// observeCopying notes when a piece of a snapshot is read or written, and when a replica applies an entry.
+// observeCopying records when a piece of a snapshot is read or written, and when a replica applies an entry.
 func (r *run) observeCopying() {
 	r.world.Observe(sim.KindsOf(sim.DiskDone, sim.Shown), func(e *sim.Event) {
 		if _, applied := e.Message.(Applied); applied || strings.HasPrefix(e.Log, "snapshot-") {
@@ -69,12 +69,12 @@ func (r *run) copyTime() (total time.Duration) {
 	return total * time.Duration(len(r.servers))
 }
 
-// sendTime is how long a server takes to send so many bytes of a snapshot.
+// sendTime is how long a server takes to send the given number of bytes of a snapshot.
 func (r *run) sendTime(bytes int) time.Duration {
 	return time.Duration(bytes) * time.Second / time.Duration(r.settings().Snapshots.BytesPerSecond)
 }
 
-// roundTrip is how long it takes on average until the farthest server has stored something and said so.
+// roundTrip is the average time until the farthest server has stored and acknowledged a message.
 func (r *run) roundTrip() time.Duration {
 	far := time.Duration(0)
 	for _, pair := range r.plan.SlowLinks {

@@ -9,8 +9,8 @@ import (
 	"github.com/understudy-kv/understudy/sim/check"
 )
 
-// Each tag of this workload has one key name, which clients use in several databases. In the templates, "same" is
-// that name and "elsewhere" is another database than that of the command.
+// Each tag of this workload has one key name, which clients use in several databases. In the templates, "same" is that
+// name and "elsewhere" is a database other than the command's.
 var (
 	databaseRepertoires = []repertoire{
 		{read: "GET same", writes: []string{"SET same unique", "APPEND same unique", "PSETEX same ttl unique"}},
@@ -26,7 +26,7 @@ var (
 const (
 	// wholeDatabaseShare is the share of this workload's commands that swap or flush databases.
 	wholeDatabaseShare = 0.02
-	// maxLostSwaps ends swaps and flushes, because each one with an unknown outcome doubles the search for an order
+	// maxLostSwaps ends swaps and flushes, because each of them with an unknown outcome doubles the search for an order
 	// in all tags of its partition.
 	maxLostSwaps = 2
 )
@@ -84,7 +84,7 @@ func (l *lane) drawInDatabase(e *operation, db uint8, template string) kv.Op {
 	return op
 }
 
-// databases returns those that the clients of a run use.
+// databases returns the databases that the run's clients use.
 func (r *run) databases() []uint8 {
 	if r.plan.Work.Databases == 0 {
 		return check.Databases[:1]
@@ -99,7 +99,8 @@ func (r *run) checkDatabaseScripts() {
 	}
 }
 
-// waitInDatabases demands that a waiter gets what any command brings to its own database, and nothing else.
+// waitInDatabases checks that a waiter gets the elements that any command adds to the waiter's database, and nothing
+// else.
 func (s *script) waitInDatabases() {
 	in := func(db uint8, command string) kv.Op {
 		op := s.op(command)

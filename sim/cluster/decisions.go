@@ -12,12 +12,12 @@ import (
 	"github.com/understudy-kv/understudy/sim/check"
 )
 
-// decisions show the checks what controllers are told and decide, and what concerns feature levels.
+// decisions reports to the checks what controllers learn and decide, and the events that concern feature levels.
 type decisions struct {
 	*monitor
 	controller *check.Controller
 	levels     *check.Levels
-	command    directory.Command // that the directory has committed last
+	command    directory.Command // the last command that the directory group has committed
 }
 
 // controllerTimes are fractions of the production defaults, so that much happens in a short run.
@@ -60,7 +60,7 @@ func (d *decisions) sent(e *sim.Event) {
 	case message.Request:
 		switch g, isPeer := message.GroupOf(e.To.Name); {
 		case g == wire.DirectoryGroup && byController:
-			c, _ := directory.DecodeCommand(m.Body) // what is none has no steps
+			c, _ := directory.DecodeCommand(m.Body) // an invalid command has no steps
 			d.controller.StepsProposed(n, c.Steps)
 			if newest := d.directory.Map(); c.Steps.Epoch == newest.Epoch && c.Steps.Level > newest.Level {
 				d.levels.RiseProposed(c.Steps.Level, d.controller.Serving(n)...)

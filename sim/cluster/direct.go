@@ -13,7 +13,7 @@ import (
 const directShare = 0.25
 
 // tryDirectly reports whether a replica has answered the only operation of a lane at once. The replicas are asked in
-// turn from a random one on, so a leader that was replaced has the same chance as its successor.
+// turn, starting at a random replica, so a leader that was replaced has the same chance as its successor.
 func (l *lane) tryDirectly(e *operation) bool {
 	if !l.direct || len(l.running) > 1 || e.blocks || e.spans() || e.syncs || !e.onlyReads() {
 		return false
@@ -58,7 +58,7 @@ func (o *monitor) ask(replica actors.Ref, question actors.Message) bool {
 	return true
 }
 
-// Ask has a replica answer a direct read between its turns, and checks the answer.
+// Ask makes a replica answer a direct read between its turns, and checks the answer.
 func (l *Live) Ask(replica actors.Ref, question actors.Message) bool {
 	return l.run.monitor.ask(replica, question)
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 
-// slowDisk slows a disk down, once at a time: twice would be slower than any timeout.
+// slowDisk slows a disk down. Slowdowns do not stack, because two would exceed every timeout.
 func (r *run) slowDisk(_ *plan.Strike, n actors.NodeID) func() {
 	if r.disksHit.slowed[n] {
 		return nil
@@ -35,7 +35,7 @@ func (r *run) stickDisk(_ *plan.Strike, n actors.NodeID) func() {
 	}
 }
 
-// exhaustFiles lets a node open no file. That is no reason to halt, nor to be slow.
+// exhaustFiles prevents a node from opening files. The node must neither halt nor slow down.
 func (r *run) exhaustFiles(_ *plan.Strike, n actors.NodeID) func() { return r.disks[n].Exhaust() }
 
 // failSync makes the next sync of a node fail. The node must halt; a new process
@@ -46,21 +46,21 @@ func (r *run) failSync(_ *plan.Strike, n actors.NodeID) func() {
 	return r.repairDisk(n)
 }
 
-// failAppend makes the next append of a node fail, of which the sync after it tells.
+// failAppend makes the next append of a node fail. The following sync reports the failure.
 func (r *run) failAppend(_ *plan.Strike, n actors.NodeID) func() {
 	r.monitor.excused[n] = true
 	r.disks[n].FailAppend()
 	return r.repairDisk(n)
 }
 
-// failFile makes the next write or seal of a file fail. That is no reason to halt.
+// failFile makes the next write or seal of a file fail. The node must not halt.
 func (r *run) failFile(_ *plan.Strike, n actors.NodeID) func() {
 	r.disks[n].FailFile()
 	return r.disks[n].ClearFaults
 }
 
-// failRead restarts a node whose disk then fails to read a piece of a file, and restarts
-// it again with one that works: what a replica could not read is there.
+// failRead restarts a node with a disk that fails to read a piece of a file, and later restarts it with a working disk.
+// The data that a replica could not read is then available again.
 func (r *run) failRead(s *plan.Strike, n actors.NodeID) func() {
 	r.world.Crash(n)
 	r.disks[n].FailRead()
@@ -72,8 +72,8 @@ func (r *run) failRead(s *plan.Strike, n actors.NodeID) func() {
 	}
 }
 
-// fillDisk leaves room for a few bytes more on a disk, until the fault is lifted. A node
-// whose log finds none must halt.
+// fillDisk leaves room for only a few more bytes on a disk, until the fault is lifted. A node whose log runs out of
+// space must halt.
 func (r *run) fillDisk(s *plan.Strike, n actors.NodeID) func() {
 	if r.disksHit.filled[n] {
 		return nil
@@ -88,7 +88,7 @@ func (r *run) fillDisk(s *plan.Strike, n actors.NodeID) func() {
 	}
 }
 
-// repairDisk lets a new process find a disk that works.
+// repairDisk returns a lift that gives the next process a working disk.
 func (r *run) repairDisk(n actors.NodeID) func() {
 	return func() {
 		r.disks[n].ClearFaults()
@@ -96,8 +96,7 @@ func (r *run) repairDisk(n actors.NodeID) func() {
 	}
 }
 
-// restartHalted starts a process that halted, or is going to: it only has not been told yet that
-// a log failed.
+// restartHalted restarts a process that has halted, or that is about to halt because one of its logs has failed.
 func (r *run) restartHalted(n actors.NodeID) {
 	if r.disks[n].Failed() {
 		r.world.Crash(n)
@@ -105,22 +104,21 @@ func (r *run) restartHalted(n actors.NodeID) {
 	r.boot(n)
 }
 
-// corrupt damages something durable on the disk of a node and crashes it, so that it
-// must notice when it starts again. It does nothing while another replica of the
-// same groups is not whole: then the last sound copy could be hit.
+// corrupt damages durable data on a node's disk and crashes the node, so that it must notice when it starts again. It
+// does nothing while another replica of the same groups is damaged, because the last intact copy could be hit.
 func (r *run) corrupt(s *plan.Strike, n actors.NodeID) func() {
 	if !r.canLose(n) || !r.damage(s.Kind, s.Pick, n) {
 		return nil
 	}
-	r.world.Crash(n) // what it spares was saved before the damage could be noticed
+	r.world.Crash(n) // whatever survives the crash was saved before the damage could be noticed
 	r.monitor.consensus.DiskDamaged(check.Node(n))
 	r.disksHit.damaged[n] = true
 	return func() { r.restart(n) }
 }
 
-// rotSnapshot damages a snapshot of a node that runs on, under the same condition as corrupt:
-// after a crash, perhaps before the damage is noticed, the replica has lost its state.
-// Nothing lifts it but another snapshot.
+// rotSnapshot damages a snapshot of a node that keeps running. It has the same precondition as corrupt, because a
+// crash, perhaps before the damage is noticed, makes the replica lose its state. Only a new snapshot repairs the
+// damage.
 func (r *run) rotSnapshot(s *plan.Strike, n actors.NodeID) func() {
 	file := ""
 	if r.canLose(n) {
@@ -139,8 +137,8 @@ func (r *run) rotSnapshot(s *plan.Strike, n actors.NodeID) func() {
 	return func() {}
 }
 
-// canLose reports whether every group can do without what n holds of it. After a disk
-// was wiped none can, unless a controller has replaced it.
+// canLose reports whether every group can tolerate the loss of its replica on n. After a disk was wiped none can,
+// unless a controller has replaced that node.
 func (r *run) canLose(n actors.NodeID) bool {
 	if r.elastic() {
 		return r.fleet.minFactor >= safeFactor && r.whole() && r.monitor.directory.Expendable(check.Node(n))
@@ -156,8 +154,7 @@ func (r *run) canLose(n actors.NodeID) bool {
 	return true
 }
 
-// damage does to the disk of n what the kind says, and reports whether it found
-// something to damage.
+// damage damages the disk of n as kind specifies, and reports whether it found something to damage.
 func (r *run) damage(kind plan.FaultKind, pick uint64, n actors.NodeID) bool {
 	d := r.disks[n]
 	switch kind {
@@ -178,7 +175,7 @@ func (r *run) damage(kind plan.FaultKind, pick uint64, n actors.NodeID) bool {
 	return d.FlipBit(log, record, int(pick>>32%(1<<20)))
 }
 
-// snapshotOn returns one of the snapshots on a disk; none if there is none.
+// snapshotOn returns one of the snapshots on a disk, or the empty string if there are none.
 func (r *run) snapshotOn(n actors.NodeID, pick uint64) string {
 	files := slices.DeleteFunc(r.disks[n].Files(), func(f string) bool { return !strings.HasPrefix(f, "snapshot-") })
 	if len(files) == 0 {
@@ -187,8 +184,7 @@ func (r *run) snapshotOn(n actors.NodeID, pick uint64) string {
 	return files[pick%uint64(len(files))]
 }
 
-// flipPiece flips a bit of a snapshot, and returns the name of its file, or none if
-// there is no snapshot.
+// flipPiece flips a bit of a snapshot, and returns the name of its file, or the empty string if there is no snapshot.
 func (r *run) flipPiece(pick uint64, n actors.NodeID) string {
 	file := r.snapshotOn(n, pick)
 	if file == "" || !r.disks[n].FlipPiece(file, int(pick>>16%1024), int(pick>>32%(1<<20))) {
@@ -197,13 +193,12 @@ func (r *run) flipPiece(pick uint64, n actors.NodeID) string {
 	return file
 }
 
-// identityLog is the log of disk ids: a node notes its own there, and those of other nodes.
+// identityLog is the log in which a node records its own disk ID and the disk IDs of other nodes.
 const identityLog = "births"
 
-// logToDamage returns the log that a strike is for: the newest of the journal, or for one of
-// eight strikes that of disk ids. That one is never repaired, and a node that has lost two
-// notes of it may not know its own disk any more: it is struck once, when no server is
-// joining.
+// logToDamage returns the log that a strike damages: the newest journal log or, for one strike in eight, the log of
+// disk IDs. That log is never repaired, and a node that has lost two of its records may no longer know its own disk. So
+// it is damaged at most once, and only while no server is joining.
 func (r *run) logToDamage(pick uint64, n actors.NodeID) string {
 	if pick>>61 == 0 && r.plan.Disk.Files == plan.ModelFiles && !r.joining() && !r.disksHit.identity[n] {
 		r.disksHit.identity[n] = true
@@ -212,8 +207,8 @@ func (r *run) logToDamage(pick uint64, n actors.NodeID) string {
 	return r.newestJournal(n)
 }
 
-// joining reports whether a server has not noted yet all disk ids and that it has joined. In an
-// elastic cluster only founders wait for one another.
+// joining reports whether some server has yet to record all disk IDs and the fact that it has joined. In an elastic
+// cluster only initial members wait for one another.
 func (r *run) joining() bool {
 	return slices.ContainsFunc(r.servers, func(o actors.NodeID) bool {
 		if r.elastic() {
@@ -226,8 +221,8 @@ func (r *run) joining() bool {
 // isFounder reports whether the first map names n.
 func (r *run) isFounder(n actors.NodeID) bool { return int(n) <= len(r.places.Members) }
 
-// newestJournal is the log of the newest generation of the journal on a disk; none if
-// there is none.
+// newestJournal is the log of the newest generation of the journal on a disk, or the empty string if there is no
+// journal.
 func (r *run) newestJournal(n actors.NodeID) string {
 	logs := slices.DeleteFunc(r.disks[n].Logs(), func(l string) bool { return !strings.HasPrefix(l, journal.Name+"-") })
 	if len(logs) == 0 {
@@ -236,14 +231,14 @@ func (r *run) newestJournal(n actors.NodeID) string {
 	return logs[len(logs)-1]
 }
 
-// wipe takes a node down and empties its disk. It does nothing unless all groups can do
-// without the node, and all others know its disk: then it must never take part again,
-// and may halt. Once in a run, and not beside damage to logs of disk ids.
+// wipe stops a node and empties its disk. It does nothing unless all groups can tolerate the loss and all other nodes
+// know the disk. The node must then never participate again, and may halt. This happens at most once in a run, and
+// never together with damage to a log of disk IDs.
 func (r *run) wipe(_ *plan.Strike, n actors.NodeID) func() {
 	if !r.canLose(n) || r.copies.newest != nil || r.joining() || len(r.disksHit.identity) > 0 {
 		return nil
 	}
-	// Only a founder knows its id without its disk, and only if it was told all members.
+	// Only an initial member knows its ID without its disk, and only if it was given the full member list.
 	if r.elastic() && (!r.isFounder(n) || len(r.places.Members) == 1 || len(r.disksHit.wiped) > 0 || !r.wellKnown(n)) {
 		return nil
 	}
@@ -263,10 +258,9 @@ func (r *run) wipe(_ *plan.Strike, n actors.NodeID) func() {
 	}
 }
 
-// replaceMember asks the leader of a partition for another member in the place of n, or for one
-// less if no server is to spare. One whose journal has ever lost something is not: what it
-// may have promised as a member, which it does not remember, all others would have to tell
-// it, n too.
+// replaceMember asks a partition's leader to replace n with another member, or only to remove n if there is no spare
+// server. A server whose journal has ever lost data does not count as a spare. It may have forgotten votes and
+// acknowledgements from an earlier membership, and would need answers from all other members, including n.
 func (r *run) replaceMember(n actors.NodeID, partition int) {
 	now := r.monitor.consensus.Configuration(groupAt(partition))
 	leader := actors.NodeID(r.monitor.leaders[groupAt(partition)])

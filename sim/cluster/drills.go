@@ -93,7 +93,7 @@ func (s *script) call(to actors.Ref, m actors.Message) (answer actors.Message) {
 	return answer
 }
 
-// stopped reports whether a server says that its replica of the partition has stopped.
+// stopped reports whether a server reports that its replica of the partition has stopped.
 func (s *script) stopped(n actors.NodeID) bool {
 	status, _ := s.call(actors.Ref{Node: n, Name: wire.Name}, wire.StatusRequest{}).(wire.NodeStatus)
 	replica, _ := status.Replica(s.partition)
@@ -194,8 +194,8 @@ func (s *script) panicInCommand() {
 	s.checkConvergence()
 }
 
-// logEarlyCommands takes a partition through all feature levels. At each level it bypasses the client and the
-// leader's check, and sends requests of every level. The store must run exactly those that its level has.
+// logEarlyCommands takes a partition through all feature levels. At each level it bypasses the client and the leader's
+// check, and sends requests of every level. The store must run exactly the requests that its level supports.
 func (s *script) logEarlyCommands() {
 	if !s.needs(s.level == 0, "a workload of strings only") {
 		return
@@ -245,8 +245,8 @@ func (s *script) logEarlyCommands() {
 	}
 }
 
-// readLongReplies pipelines more reads of a long value than one response holds, and a write behind them. Each
-// read must return the whole value, from before that write.
+// readLongReplies pipelines more reads of a long value than one response holds, and a write after them. Each read must
+// return the whole value, from before that write.
 func (s *script) readLongReplies() {
 	const reads = 100
 	size := kv.MaxReplyBytes/(reads-5) + 1

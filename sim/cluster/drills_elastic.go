@@ -11,8 +11,8 @@ import (
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 
-// replaceStopped expects another node to take the place of a stopped replica after the grace period, and to give
-// that place back when the server of the stopped replica restarts.
+// replaceStopped expects another node to replace a stopped replica after the grace period, and to hand the replica back
+// when the server of the stopped replica restarts.
 func (s *script) replaceStopped(victim actors.NodeID, lastRunning time.Duration) {
 	m, grace := s.newestMap(), s.plan.Elastic.Grace
 	spare := func(o ring.Member) bool { return o.State == ring.Active && !o.Down && !m.Owns(o.ID, s.partition) }
@@ -34,8 +34,8 @@ func (s *script) replaceStopped(victim actors.NodeID, lastRunning time.Duration)
 	}
 }
 
-// failTransfer hands a partition to a follower, and does so again as soon as the controller has handed it back.
-// To the controller that transfer has failed. [check.Controller] judges when it tries again.
+// failTransfer hands a partition to a follower, and does so again as soon as the controller has handed it back. To the
+// controller that transfer has failed. [check.Controller] checks when it retries.
 func (s *script) failTransfer() {
 	preferred, followers := s.leader(), s.followers()
 	if !s.needs(len(followers) > 0, "two replicas") {
@@ -47,7 +47,7 @@ func (s *script) failTransfer() {
 	s.checkSettled()
 }
 
-// addServers lets so many new servers join, and returns when they are active.
+// addServers adds count new servers, and returns when they are active.
 func (s *script) addServers(count int) {
 	before := len(s.servers)
 	for range count {

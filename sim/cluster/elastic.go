@@ -17,47 +17,47 @@ import (
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 
-// Operator is the client from which all commands to the directory come: those of people, and those
-// that the process of a server sends as a client. No fault cuts it off.
+// Operator is the client that sends all commands to the directory group: both the operator's commands, and the commands
+// that a server's process sends as a client. No fault cuts it off.
 const Operator = actors.ClientBit
 
-// A fleet is what the harness knows of the servers of an elastic cluster, as their processes and
-// their operator would.
+// A fleet is what the harness knows about an elastic cluster's servers, in the role of their processes and their
+// operator.
 type fleet struct {
 	addresses map[actors.NodeID]string
-	static    map[actors.NodeID]bool // run with a map without a directory
-	upgraded  map[actors.NodeID]bool // have had one with a directory, after a static start
-	// retired are the servers that never run again, and lost those whose disk is gone while the
-	// cluster may count on it.
+	static    map[actors.NodeID]bool // servers that run with a map without a directory group
+	upgraded  map[actors.NodeID]bool // servers that have had a map with a directory group, after a static start
+	// retired are the servers that never run again. lost are the servers whose disk is gone while the cluster may still
+	// rely on it.
 	retired, lost []actors.NodeID
 	added         int    // servers that faults have started
-	machines      int    // addresses so far
-	nonces        uint64 // so far
-	commands      int    // so far
-	unanswered    int    // of them
+	machines      int    // addresses assigned so far
+	nonces        uint64 // nonces used so far
+	commands      int    // commands sent so far
+	unanswered    int    // commands that are not answered yet
 	wasAlone      bool   // a fault struck while there was one server
 	// replaceFlags holds the --replace with which each server was first started.
 	replaceFlags map[actors.NodeID]ring.NodeID
-	// unwanted are the members that the operator has asked to drain, remove or replace. Those that are
-	// displaced have only lost their address to a new server.
+	// unwanted are the members that the operator has asked to drain, remove or replace. The displaced members have only
+	// lost their address to a new server.
 	unwanted, displaced map[ring.NodeID]bool
 	probes              *probes
 	minFactor           int // the lowest replication factor that was ever asked for
 }
 
-// Times of processes and operators.
+// Timing of server processes and the operator.
 const (
 	commandTimeout = 5 * time.Second
 	commandPause   = 500 * time.Millisecond // before a command is repeated
 	// joinPause is the time between the first joins, if copies of the initial member's disk are made.
 	joinPause = 2 * time.Second
-	// announceAfter is how long the others are silent until a process announces itself again.
+	// announceAfter is how long the others must be silent before a process announces itself again.
 	announceAfter = 5 * time.Second
 )
 
 func (r *run) elastic() bool { return r.plan.Elastic.Enabled() }
 
-// newestMap is the last one that the directory has committed, or else the first.
+// newestMap returns the last map that the directory group has committed, or else the first map.
 func (r *run) newestMap() ring.Map { return r.monitor.directory.Map() }
 
 // found returns the first map of an elastic cluster.
@@ -86,7 +86,7 @@ func (r *run) newAddress() string {
 	return fmt.Sprintf("machine-%d:7100", r.fleet.machines)
 }
 
-// addOperator adds the client of the operator, and lets the first servers join that are no founders.
+// addOperator adds the operator's client, and joins the plan's first servers that are not initial members.
 func (r *run) addOperator() {
 	r.world.AddNode(Operator, func(func(string, actors.Actor) actors.Ref) {})
 	r.world.Observe(sim.KindsOf(sim.Halted), func(e *sim.Event) {
@@ -119,7 +119,7 @@ func (r *run) addOperator() {
 	}
 }
 
-// checkReturnedStay refuses that the map forgets a member which is up again, if all that spoke against it
+// checkReturnedStay checks that the map does not remove a member which is up again, if the only reason for its removal
 // was a new server at its address.
 func (r *run) checkReturnedStay(c MapChange) {
 	f := &r.fleet
@@ -140,8 +140,8 @@ func (r *run) checkReturnedStay(c MapChange) {
 	}
 }
 
-// prepare does what a process does before it starts its node: it saves its first map, or takes the
-// one on its disk, and announces itself. Only a founder can compute its first map again.
+// prepare does what a process does before it starts its node: it saves its first map, or loads the map on its disk, and
+// announces itself. Only an initial member can recompute its first map.
 func (r *run) prepare(n actors.NodeID, c node.Config) node.Config {
 	if r.fleet.static[n] {
 		c.Map = ring.Map{Cluster: c.Map.Cluster, Epoch: 1, Members: c.Map.Members, Owners: c.Map.Owners, Level: r.level}
@@ -174,8 +174,8 @@ func (r *run) prepare(n actors.NodeID, c node.Config) node.Config {
 	return c
 }
 
-// announce tells the directory the addresses of a server while its process lives. That ends if it
-// is no member any more.
+// announce reports a server's addresses to the directory group for as long as its process lives. It retires the server
+// if that is no longer a member.
 func (r *run) announce(n actors.NodeID) {
 	if !slices.Contains(r.servers, n) || !r.world.Up(n) {
 		return
@@ -192,7 +192,8 @@ func (r *run) announce(n actors.NodeID) {
 	})
 }
 
-// joinAs starts the process of a new server. So many times it ends before it has noted its id.
+// joinAs starts the process of a new server. The process crashes the given number of times before it has recorded its
+// ID.
 func (r *run) joinAs(self ring.Member, crashes int) {
 	r.fleet.nonces++
 	self.Nonce = r.fleet.nonces
@@ -221,7 +222,7 @@ func (r *run) joinAs(self ring.Member, crashes int) {
 	})
 }
 
-// rediscover tells a client which servers there are, as the addresses that it was given would.
+// rediscover sends a client the current servers, as resolving its configured addresses would.
 func (r *run) rediscover(c actors.Ref) {
 	r.world.After(0, func() {
 		for _, n := range r.servers {
@@ -230,7 +231,7 @@ func (r *run) rediscover(c actors.Ref) {
 	})
 }
 
-// retire ends a server for good.
+// retire stops a server permanently.
 func (r *run) retire(n actors.NodeID) {
 	if slices.Contains(r.servers, n) {
 		r.servers, r.fleet.retired = r.others(n), append(r.fleet.retired, n)
@@ -238,8 +239,8 @@ func (r *run) retire(n actors.NodeID) {
 	}
 }
 
-// command sends c to the directory, each time by a new client. It repeats c as long as again says so,
-// until the answer is one that will not change.
+// command sends c to the directory group, each time through a new client. It retries as long as again returns true,
+// until the answer is final.
 func (r *run) command(c directory.Command, again func() bool, done func(ring.Map, *directory.Refusal)) {
 	r.fleet.commands++
 	r.fleet.unanswered++
@@ -282,7 +283,7 @@ func (r *run) remove(_ *plan.Strike, n actors.NodeID) func() {
 	return r.request(directory.Command{Kind: directory.Remove, Nodes: ringIDs(n), Lost: slices.Contains(r.fleet.lost, n)})
 }
 
-// keep does nothing to a server that is not being emptied.
+// keep does nothing to a server that is not being drained or removed.
 func (r *run) keep(_ *plan.Strike, n actors.NodeID) func() {
 	if m, _ := r.newestMap().Member(ring.NodeID(n)); m.State != ring.Draining && m.State != ring.Removing {
 		return nil
@@ -290,11 +291,11 @@ func (r *run) keep(_ *plan.Strike, n actors.NodeID) func() {
 	return r.request(directory.Command{Kind: directory.Keep, Nodes: ringIDs(n)})
 }
 
-// safeFactor is the lowest replication factor with which a group outlives the loss of a disk.
+// safeFactor is the lowest replication factor with which a group survives the loss of a disk.
 const safeFactor = 3
 
-// changeFactor asks for no unsafe factor before the controller can know of each loss: the copies
-// that it keeps might be those that are gone.
+// changeFactor does not request an unsafe factor until the controller can know of every loss, because the controller
+// might keep only the replicas that are gone.
 func (r *run) changeFactor(s *plan.Strike, _ actors.NodeID) func() {
 	if s.Factor < safeFactor && !r.whole() {
 		return nil
@@ -305,7 +306,8 @@ func (r *run) changeFactor(s *plan.Strike, _ actors.NodeID) func() {
 
 func (r *run) join(s *plan.Strike, _ actors.NodeID) func() { return r.replace(s, 0) }
 
-// replace starts a server in the place of n, or of none, if there is one to spare.
+// replace starts a server that replaces n, or an additional server if n is zero, provided that a spare server is
+// available.
 func (r *run) replace(s *plan.Strike, n actors.NodeID) func() {
 	if r.fleet.added >= r.plan.Elastic.Spare {
 		return nil
@@ -365,17 +367,17 @@ func (r *run) mountElsewhere(n actors.NodeID, delay time.Duration) {
 	})
 }
 
-// revive starts a server again whose volume was lost.
+// revive restarts a server whose volume was lost.
 func (r *run) revive(n actors.NodeID) {
 	r.fleet.retired = slices.DeleteFunc(r.fleet.retired, func(o actors.NodeID) bool { return o == n })
 	r.servers = append(slices.Clip(r.servers), n)
 	r.shieldFromOldCopy(n)
-	r.setStatic(n, false) // the program is that of its successor
+	r.setStatic(n, false) // it runs its successor's binary
 	r.restart(n)
 }
 
-// remount gives n its volume back while the faults last: the server that has started at its address
-// is lost instead, once the cluster can do without that. It looks so often.
+// remount gives n its volume back while the faults last: the server that has started at its address is lost instead,
+// once the cluster can tolerate that. It polls at the given interval.
 func (r *run) remount(n actors.NodeID, every time.Duration) {
 	f, d := &r.fleet, r.monitor.directory
 	i := slices.IndexFunc(r.servers, func(o actors.NodeID) bool { return f.addresses[o] == f.addresses[n] })
@@ -392,7 +394,7 @@ func (r *run) remount(n actors.NodeID, every time.Duration) {
 	}
 }
 
-// lose takes a server and its disk away, if the cluster can do without them.
+// lose removes a server and its disk, if the cluster can tolerate the loss.
 func (r *run) lose(n actors.NodeID) bool {
 	if (!r.canLose(n) && !r.canLoseAnother(n)) || r.joining() {
 		return false
@@ -402,8 +404,8 @@ func (r *run) lose(n actors.NodeID) bool {
 	return true
 }
 
-// canLoseAnother reports whether n can be lost before the cluster has got over earlier losses. No group may lose two
-// holders, because a move can make both of them voters.
+// canLoseAnother reports whether n can be lost before the cluster has recovered from earlier losses. No group may lose
+// two holders, because a move can make both of them voters.
 func (r *run) canLoseAnother(n actors.NodeID) bool {
 	d := r.monitor.directory
 	return r.fleet.minFactor >= safeFactor && r.newestMap().Bootstrapped() && !r.sharesGroup(n, r.fleet.lost) &&
@@ -422,8 +424,8 @@ func (r *run) sharesGroup(n actors.NodeID, others []actors.NodeID) bool {
 	return false
 }
 
-// noteLoss is told that the disk of n is gone. A directory that has not started waits for n, unless
-// the operator tells the others not to. The operator sees only what the remaining servers know.
+// noteLoss records that the disk of n is gone. A directory group that has not started waits for n, unless the operator
+// excuses n. The operator sees only what the remaining servers know.
 func (r *run) noteLoss(n actors.NodeID) {
 	r.fleet.lost = append(r.fleet.lost, n)
 	knowsStart := func(other actors.NodeID) bool {
@@ -435,7 +437,7 @@ func (r *run) noteLoss(n actors.NodeID) {
 	}
 }
 
-// whole reports whether the cluster has got over all losses and damage.
+// whole reports whether the cluster has recovered from all losses and damage.
 func (r *run) whole() bool {
 	m := r.newestMap()
 	for _, n := range r.fleet.lost {
@@ -446,7 +448,7 @@ func (r *run) whole() bool {
 	return r.monitor.directory.Healthy()
 }
 
-// upgrade restarts a server of a static cluster with a map that has a directory.
+// upgrade restarts a server of a static cluster with a map that has a directory group.
 func (r *run) upgrade(s *plan.Strike, n actors.NodeID) func() {
 	if !r.fleet.static[n] {
 		return nil
@@ -460,7 +462,7 @@ func (r *run) upgrade(s *plan.Strike, n actors.NodeID) func() {
 	}
 }
 
-// setStatic changes with which map a server starts, and restarts it unless it is down.
+// setStatic changes the kind of map with which a server starts, and restarts it unless it is down.
 func (r *run) setStatic(n actors.NodeID, static bool) {
 	r.fleet.static[n], r.fleet.upgraded[n] = static, true
 	if r.world.Up(n) {

@@ -11,11 +11,11 @@ import (
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 
-// This file draws the work across partitions. It uses families of keys without a hash tag, which are judged together:
+// This file draws the work across partitions. It uses families of keys without a hash tag, which are checked together:
 // see [check.Domain]. In its templates $1 to $4 are the keys of a family in a random order, $n is an amount, and a
 // semicolon separates the commands of one call. [lane.expand] fills in the rest.
 
-// A familyRepertoire is what clients do with the keys of a family.
+// A familyRepertoire lists the commands that clients run on the keys of a family.
 type familyRepertoire struct {
 	reads, writes []string
 	large         []string // rare writes of many elements
@@ -116,7 +116,7 @@ func newFamilyPools(w plan.Work) familyPools {
 	}
 }
 
-// newFamilyPool returns families. The names of their keys are longer by a letter.
+// newFamilyPool returns families. A key's name is the family's name plus one letter.
 func newFamilyPool(stem string, size int) keyPool {
 	return keyPool{make([]slot, size), func(family, generation int) []byte { return fmt.Appendf(nil, "<%s-%d-%d>", stem, family, generation) }}
 }
@@ -169,7 +169,7 @@ func (l *lane) quietFamily(pool keyPool, chance *sim.Stream) int {
 	return first
 }
 
-// openWrites counts the writes on a family that are under way or have an unknown outcome, except blocking pops.
+// openWrites counts the writes on a family that are in flight or have an unknown outcome, except blocking pops.
 func (l *lane) openWrites(pool keyPool, key int) int {
 	n, name := pool.slots[key].open, pool.current(key)
 	for _, other := range l.lanes() {
@@ -218,7 +218,7 @@ func (l *lane) drawSpanning(e *operation) {
 	}
 }
 
-// familyTemplates draws among which calls the next one is chosen.
+// familyTemplates draws the set of templates from which the next call is chosen.
 func (l *lane) familyTemplates(r familyRepertoire, reads bool) []string {
 	switch ofExpiry := l.plan.Work.Expiring > 0 && l.chance.Chance(0.12); {
 	case reads && ofExpiry:
@@ -286,7 +286,7 @@ func (l *lane) drawOnJobs(e *operation) {
 		if !l.chance.Chance(0.02) {
 			e.wait = l.drawTime(longestWait)
 		}
-		if !l.hasKeyspace { // a pop over several partitions may then pass over an earlier key
+		if !l.hasKeyspace { // a pop over several partitions may then skip an earlier key
 			templates = jobWaits[:3]
 		}
 	case l.chance.Chance(l.family.reads):

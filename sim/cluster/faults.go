@@ -15,17 +15,17 @@ import (
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 
-// injected are what the harness has done to a world, and what it must undo.
+// injected holds the faults that the harness has injected, and what it needs to undo them.
 type injected struct {
 	strikes       map[plan.FaultKind]int
 	idle          map[plan.FaultKind]int // strikes that had no target
 	disksHit      disksHit
 	copies        diskCopies
 	hostRequests  []hostRequest
-	adminRequests uint64 // how often a replica was asked about its group
+	adminRequests uint64 // how many admin requests replicas have been sent
 	lifts         []func()
-	aimed         []*plan.Strike // that wait for a phase of the coordinator
-	// absent are the servers that stay away, with what brings them back.
+	aimed         []*plan.Strike // strikes that wait for a phase of the coordinator
+	// absent are the servers that stay away, each with the function that brings it back.
 	absent   map[actors.NodeID]func()
 	returned int // servers that stayed away
 	bands    []check.Annotation
@@ -35,13 +35,13 @@ func newInjected() injected {
 	return injected{strikes: map[plan.FaultKind]int{}, idle: map[plan.FaultKind]int{}, disksHit: newDisksHit(), copies: newDiskCopies(), absent: map[actors.NodeID]func(){}}
 }
 
-// disksHit is what strikes have done that later ones have to know of.
+// disksHit records the effects of earlier strikes that later strikes must take into account.
 type disksHit struct {
-	slowed   map[actors.NodeID]bool // whose disk is slow
-	filled   map[actors.NodeID]bool // whose disk is full
-	identity map[actors.NodeID]bool // whose log of disk ids was damaged
+	slowed   map[actors.NodeID]bool // servers whose disk is slow
+	filled   map[actors.NodeID]bool // servers whose disk is full
+	identity map[actors.NodeID]bool // servers whose log of disk IDs was damaged
 	wiped    map[actors.NodeID]bool
-	// damaged are the servers whose disk has lost something that it had promised to keep.
+	// damaged are the servers whose disk has lost durable data.
 	damaged map[actors.NodeID]bool
 }
 
@@ -52,8 +52,8 @@ func newDisksHit() disksHit {
 	}
 }
 
-// injectors make faults happen to a node, and return what lifts them, or nil if they find
-// nothing to do.
+// injectors inject a fault into a node. Each returns the function that lifts the fault, or nil if it finds nothing to
+// do.
 var injectors = map[plan.FaultKind]func(r *run, s *plan.Strike, n actors.NodeID) (lift func()){
 	plan.Crash:           (*run).crash,
 	plan.Stop:            (*run).stop,
@@ -103,7 +103,7 @@ var injectors = map[plan.FaultKind]func(r *run, s *plan.Strike, n actors.NodeID)
 	plan.Upgrade:         (*run).upgrade,
 }
 
-// inject carries out one strike of the plan, and notes in it which node was struck.
+// inject carries out one strike of the plan, and records in the strike which node it hit.
 func (r *run) inject(s *plan.Strike) {
 	if r.elastic() && len(r.servers) == 1 {
 		r.fleet.wasAlone = true
@@ -114,13 +114,13 @@ func (r *run) inject(s *plan.Strike) {
 			return
 		}
 	}
-	r.idle[s.Kind]++ // no target runs, or has what is to be damaged, such as a snapshot
+	r.idle[s.Kind]++ // no target is running, or none has the data to be damaged, such as a snapshot
 }
 
-// targets returns the servers that may be struck: the first on which the fault has an effect
-// will be. If the target is down or paused, that is the next server that runs, or none for
-// what only a leader can do: a fault of what is not running shows nothing. If the fault needs
-// something on the disk, all servers are tried in turn. Servers come and go whether they run or not.
+// targets returns the candidate servers for a strike. The first on which the fault has an effect is hit. If the target
+// is down or paused, the next running server replaces it, because a fault on a stopped server shows nothing. A fault
+// that needs a leader has no such replacement. If the fault needs something on the disk, all servers are tried in turn.
+// Membership changes also apply to servers that are not running.
 func (r *run) targets(s *plan.Strike) (servers []actors.NodeID) {
 	if c := s.Target.Client; c != 0 {
 		return r.targetClient(actors.ClientBit | actors.NodeID(c))
@@ -142,8 +142,8 @@ func (r *run) targets(s *plan.Strike) (servers []actors.NodeID) {
 	return servers
 }
 
-// position returns where n stands among the servers. The number of one that is not there counts
-// round those that are.
+// position returns the index of n among the servers. If n is not among them, its number is taken modulo the number of
+// servers.
 func (r *run) position(n actors.NodeID) int {
 	if i := slices.Index(r.servers, n); i >= 0 {
 		return i
@@ -159,7 +159,7 @@ func (r *run) targetClient(c actors.NodeID) []actors.NodeID {
 	return []actors.NodeID{c}
 }
 
-// recordInjection takes note of a strike that is in force until it is lifted.
+// recordInjection records a strike that is in force until it is lifted.
 func (r *run) recordInjection(s *plan.Strike, n actors.NodeID, lift func()) {
 	s.Struck = int(n &^ actors.ClientBit)
 	r.strikes[s.Kind]++
@@ -167,7 +167,7 @@ func (r *run) recordInjection(s *plan.Strike, n actors.NodeID, lift func()) {
 		r.monitor.protocol.FaultInjected()
 	}
 	if f := s.Kind.Family(); f == plan.Cuts || f == plan.Clogs {
-		r.hintEnded(n) // falsely: n lives, and may serve reads
+		r.hintEnded(n) // a false hint: n is alive, and may serve reads
 	}
 	r.annotate(s, n)
 	if failures := failuresOf[s.Kind]; failures != nil {
@@ -176,7 +176,7 @@ func (r *run) recordInjection(s *plan.Strike, n actors.NodeID, lift func()) {
 	r.liftAfter(s.For, lift)
 }
 
-// annotate notes a strike in the trace and as a band for the picture.
+// annotate records a strike in the trace, and as a band for the visualization.
 func (r *run) annotate(s *plan.Strike, n actors.NodeID) {
 	text := fmt.Sprintf("%s node %v for %v", s.Kind, n, s.For)
 	switch s.Kind {
@@ -195,7 +195,7 @@ func (r *run) annotate(s *plan.Strike, n actors.NodeID) {
 	r.bands = append(r.bands, check.Annotation{Tag: fmt.Sprintf("node %v", n), From: now, To: end, Text: string(s.Kind)})
 }
 
-// liftAfter lifts a fault in time, or earlier when everything is healed.
+// liftAfter lifts a fault after d, or earlier when everything is healed.
 func (r *run) liftAfter(d time.Duration, lift func()) {
 	lifted := false
 	once := func() {
@@ -208,8 +208,8 @@ func (r *run) liftAfter(d time.Duration, lift func()) {
 	r.world.After(d, once)
 }
 
-// countIfUsed returns a lift that counts a strike that waited for its disk to be used, in
-// vain, among those that found nothing to do.
+// countIfUsed wraps the lift of a strike that waits for its disk to be used. If the disk never failed, the strike
+// counts as having found nothing to do.
 func (r *run) countIfUsed(k plan.FaultKind, n actors.NodeID, failures func(disk.Counts) uint64, lift func()) func() {
 	before := failures(r.disks[n].Counts())
 	return func() {
@@ -221,8 +221,7 @@ func (r *run) countIfUsed(k plan.FaultKind, n actors.NodeID, failures func(disk.
 	}
 }
 
-// failuresOf says for each kind of fault that lies in wait what a disk counts when it
-// strikes.
+// failuresOf gives, for each kind of fault that waits for a disk operation, the disk counter that rises when it fires.
 var failuresOf = map[plan.FaultKind]func(disk.Counts) uint64{
 	plan.FailSync:   func(c disk.Counts) uint64 { return c.SyncFailures },
 	plan.FailAppend: func(c disk.Counts) uint64 { return c.WriteFailures },
@@ -245,7 +244,7 @@ func (r *run) crash(s *plan.Strike, n actors.NodeID) func() {
 	return func() { r.restart(n) }
 }
 
-// stop lets a node hand over and ends its process, perhaps before it is done.
+// stop makes a node hand over its leaderships and then ends its process, perhaps before the handover is complete.
 func (r *run) stop(s *plan.Strike, n actors.NodeID) func() {
 	r.monitor.protocol.Leaving(check.Node(n))
 	r.world.Send(actors.Ref{Node: n, Name: wire.Name}, node.Leave{})
@@ -257,14 +256,13 @@ func (r *run) stop(s *plan.Strike, n actors.NodeID) func() {
 	return func() { r.restart(n) }
 }
 
-// restart boots a node that is down. One that was to crash and did nothing since
-// crashes now.
+// restart boots a node that is down. A node with a pending crash that has not fired yet crashes now.
 func (r *run) restart(n actors.NodeID) {
 	r.world.CrashAfter(n, noCrash)
 	r.boot(n)
 }
 
-// boot starts the process of a server that is down, unless it is gone for good.
+// boot starts the process of a server that is down, unless it is gone permanently.
 func (r *run) boot(n actors.NodeID) {
 	if slices.Contains(r.servers, n) {
 		r.world.Restart(n)
@@ -279,8 +277,7 @@ func (r *run) pause(_ *plan.Strike, n actors.NodeID) func() {
 	return func() { r.world.Resume(n) }
 }
 
-// stall pauses a node that is cut off from the other servers, for half of that time. The
-// clients reach it.
+// stall pauses a node that is cut off from the other servers, for half of the strike. Clients can still reach it.
 func (r *run) stall(s *plan.Strike, n actors.NodeID) func() {
 	r.liftAfter(s.For/2, r.pause(s, n))
 	return r.isolate(s, n)
@@ -296,7 +293,7 @@ func (r *run) slowNode(_ *plan.Strike, n actors.NodeID) func() {
 	return func() { r.world.SetCost(n, r.cost(n)) }
 }
 
-// crashClient ends the process of a client. Another one takes its place, with the lanes.
+// crashClient ends the process of a client. A new process later replaces it and continues its lanes.
 func (r *run) crashClient(_ *plan.Strike, c actors.NodeID) func() {
 	r.world.Crash(c)
 	for _, l := range r.lanes {
@@ -307,7 +304,7 @@ func (r *run) crashClient(_ *plan.Strike, c actors.NodeID) func() {
 	return func() { r.world.Restart(c) }
 }
 
-// jumpClock changes the time of day of a node, perhaps for a while only.
+// jumpClock shifts a node's wall clock, perhaps only temporarily.
 func (r *run) jumpClock(s *plan.Strike, n actors.NodeID) func() {
 	clock := r.world.Clock(n)
 	clock.ShiftWall(s.By)
@@ -317,7 +314,7 @@ func (r *run) jumpClock(s *plan.Strike, n actors.NodeID) func() {
 	return func() { clock.ShiftWall(-s.By) }
 }
 
-// driftClock changes the rate of the clocks of a node, which outlives its process.
+// driftClock changes the rate of a node's clocks. The change survives a restart.
 func (r *run) driftClock(s *plan.Strike, n actors.NodeID) func() {
 	clock := r.world.Clock(n)
 	before := clock.Drift()
@@ -394,14 +391,13 @@ func (r *run) unclogged(s *plan.Strike) time.Duration {
 	return min(r.world.Now()+s.For, r.plan.Duration)
 }
 
-// others are the servers besides n.
+// others returns all servers except n.
 func (r *run) others(n actors.NodeID) []actors.NodeID {
 	return slices.DeleteFunc(slices.Clone(r.servers), func(o actors.NodeID) bool { return o == n })
 }
 
-// other is the server at the other end of a link of n that is struck: the one that the
-// plan names, or the one after it if that turned out to be n itself. It is noted in the
-// strike.
+// other returns the server at the other end of the link of n that a strike hits. That is the server that the plan
+// names, or the next server if the plan names n itself. It records the choice in the strike.
 func (r *run) other(s *plan.Strike, n actors.NodeID) []actors.NodeID {
 	i := r.position(actors.NodeID(s.To))
 	if r.servers[i] == n {

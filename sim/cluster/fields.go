@@ -56,7 +56,7 @@ var fieldScripts = []step{
 	{"clocks return after fields expired", (*script).returnAfterFieldsExpired},
 }
 
-// How many fields are more than an entry removes, and more than two empty entries remove.
+// manyFields is more than one entry removes, and veryManyFields is more than two empty entries remove.
 const manyFields, veryManyFields = 200, 2200
 
 // checkFieldScripts plays the scripts of field expiry, if all clocks have been exact.
@@ -123,10 +123,10 @@ func (s *script) expireFieldsIdly() {
 	s.do(kv.Op{Kind: kv.Delete, Key: s.key("b")})
 }
 
-// returnAfterFieldsExpired puts the clocks back while most expired fields are still stored.
+// returnAfterFieldsExpired sets the clocks back while most expired fields are still stored.
 func (s *script) returnAfterFieldsExpired() {
 	s.putExpiringFields("a", veryManyFields, 30*time.Second)
-	s.sleep(promptly) // until the acknowledgement of an upload is committed, which would be taken for the next entry
+	s.sleep(promptly) // until the acknowledgement of an upload is committed, which would be mistaken for the next entry
 	undo, entries := s.shiftClocks(40*time.Second, s.servers...), s.monitor.consensus.Committed(s.group())
 	s.submit(s.clients[0], s.newRequest(kv.Op{Kind: kv.Delete, Key: s.key("other")}))
 	s.waitFor(func() bool { return s.monitor.consensus.Committed(s.group()) > entries }, healLimit)

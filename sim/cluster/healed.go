@@ -15,16 +15,15 @@ import (
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 
-// checkProgressWithoutAbsent demands progress without the servers that stay away, if there
-// are any.
+// checkProgressWithoutAbsent checks progress without the servers that stay away, if there are any.
 func (r *run) checkProgressWithoutAbsent() {
 	if len(r.absent) > 0 {
 		r.checkProgress()
 	}
 }
 
-// checkQuiescedWithoutAbsent demands that the others quiesce without those that stay away, if
-// these are merely down. A node that is cut off goes on asking for votes.
+// checkQuiescedWithoutAbsent checks that the other servers quiesce without the absent servers, if those are merely
+// down. A node that is cut off keeps asking for votes.
 func (r *run) checkQuiescedWithoutAbsent() {
 	away := func(a plan.Absence) bool { return r.absent[actors.NodeID(a.Node)] != nil && a.Kind != plan.Down }
 	if len(r.absent) > 0 && !slices.ContainsFunc(r.plan.Absent, away) {
@@ -53,12 +52,11 @@ func (r *run) checkProgress() {
 	}
 }
 
-// probeAgain is how long it takes until a probe that came to nothing is repeated.
+// probeAgain is the delay before a failed probe is repeated.
 const probeAgain = 100 * time.Millisecond
 
-// probe writes to a partition until it succeeds, or until its time is over.
-// Its outcome may be unknown before its time is up, to a client that has not heard for so
-// long that its new session is old.
+// probe writes to a partition until it succeeds, or until the deadline. A write's outcome may be unknown even before
+// the deadline, if the client has been out of contact for so long that its new session counts as expired.
 func (r *run) probe(partition int, until time.Duration, writable map[int]bool) {
 	left := until - r.world.Now()
 	if left <= 0 {
@@ -100,7 +98,7 @@ func (r *run) keyIn(partition int) []byte {
 	}
 }
 
-// checkConvergence waits until all replicas hold the same.
+// checkConvergence waits until all replicas have the same state.
 func (r *run) checkConvergence() {
 	var lagging error
 	converged := func() bool {
@@ -117,9 +115,8 @@ func (r *run) checkConvergence() {
 	}
 }
 
-// extraTime is how much longer it may take until every replica holds everything if little may be on its
-// way: a round trip for each entry that it must still receive, or for as many as may be under way at a
-// time.
+// extraTime is the additional time that replicas may need to catch up if the plan limits the messages in flight. It
+// allows one round trip for each window of entries that a replica still lacks.
 func (r *run) extraTime() time.Duration {
 	if r.plan.Limits.Inflight == 0 {
 		return 0
@@ -131,7 +128,7 @@ func (r *run) extraTime() time.Duration {
 	return r.roundTrip() * time.Duration(lag/r.plan.Limits.Inflight)
 }
 
-// checkRemovedMembers waits until no node holds anything of a group that it is no member of.
+// checkRemovedMembers waits until no node holds any data of a group of which it is not a member.
 func (r *run) checkRemovedMembers() {
 	var lingering error
 	if !r.waitHealed(func() bool { lingering = r.findLeftover(); return lingering == nil }, healLimit) {
@@ -139,8 +136,7 @@ func (r *run) checkRemovedMembers() {
 	}
 }
 
-// findLeftover finds a server that holds something of a group of which it is no member, if
-// there is one.
+// findLeftover returns an error if a server holds data of a group of which it is not a member.
 func (r *run) findLeftover() error {
 	for p := range r.places.Groups() {
 		g := groupAt(p)
@@ -167,15 +163,15 @@ func isSnapshotOf(g check.Group, file string) bool {
 }
 
 const (
-	// idleWindow is how many calls a client at ease may have with a leader: more than the
-	// lanes of one ever have, of which half remains when a leader was overloaded.
+	// idleWindow is the window that an idle client must have with each leader. An overload cuts the window to half of
+	// the calls in flight, which usually leaves less than this.
 	idleWindow = 8
-	// auditPause is how long it takes until a client that is not at ease is asked again.
+	// auditPause is the delay before a client that is not idle is audited again.
 	auditPause = 100 * time.Millisecond
 )
 
-// checkClientsIdle waits until no client holds anything of all that it has done, and each has
-// got over it that leaders had no room.
+// checkClientsIdle waits until no client holds state from its earlier calls, and each client's window has recovered
+// from overloads.
 func (r *run) checkClientsIdle() {
 	held := make([]router.Holdings, len(r.clients))
 	for i, c := range r.clients {
@@ -187,12 +183,12 @@ func (r *run) checkClientsIdle() {
 	}
 }
 
-// busyClient reports whether a client without calls holds something, or sends little at a time.
+// busyClient reports whether a client without calls still holds state, or has a small window.
 func busyClient(h router.Holdings) bool {
 	return h.Room < idleWindow || h != router.Holdings{Room: h.Room}
 }
 
-// audit asks a client what it holds until it is idle, or until its time is over.
+// audit asks a client what it holds until it is idle, or until the deadline.
 func (r *run) audit(c actors.Ref, held *router.Holdings, until time.Duration) {
 	r.world.Send(c, router.Audit{Done: func(h router.Holdings) {
 		*held = h
@@ -206,8 +202,7 @@ func (r *run) audit(c actors.Ref, held *router.Holdings, until time.Duration) {
 	}})
 }
 
-// growWindow has a client read in every partition: with each answer it may send more at a
-// time.
+// growWindow makes a client read from every partition, because each answer widens its window.
 func (r *run) growWindow(c actors.Ref) {
 	for p := range r.plan.Cluster.Partitions {
 		r.world.Send(c, router.Submit{Calls: []*router.Call{{
@@ -222,16 +217,15 @@ const (
 	idleTime = 3 * time.Second
 	// idleTries is how often that may fail before it is a violation.
 	idleTries = 5
-	// deliveryLimit is how long what clients sent may be under way: longer than any
-	// network makes it travel.
+	// deliveryLimit is how long clients' messages may stay in flight. It is longer than any network delays them.
 	deliveryLimit = time.Hour
-	// keptFiles is how many generations of its journal, maps, or snapshots of one group, a
-	// server at rest may hold: one, and one more to take its place.
+	// keptFiles is how many generations of its journal, maps, or snapshots of one group, an idle server may hold: the
+	// current one and its replacement.
 	keptFiles = 2
 )
 
-// checkIdle waits until nothing goes on but heartbeats: nothing that a client sent is
-// under way, no new terms, no messages that wait, no disk at work, no unneeded files.
+// checkIdle waits until only heartbeats remain. There must be no client messages in flight, no new terms, no queued
+// messages, no pending disk operations and no unneeded files.
 func (r *run) checkIdle() {
 	if !r.waitFor(r.clientMessagesArrived, deliveryLimit) {
 		r.failf(check.NothingPilesUp, "a client's messages are still in flight after %v", deliveryLimit)
@@ -252,8 +246,8 @@ func (r *run) checkIdle() {
 	}
 }
 
-// clientMessagesArrived reports whether all that clients sent has arrived: a command that is late
-// begins the work of the cluster anew.
+// clientMessagesArrived reports whether all client messages have arrived. A late command would give the cluster new
+// work.
 func (r *run) clientMessagesArrived() bool {
 	return !slices.ContainsFunc(r.clients, func(c actors.Ref) bool { return r.world.InFlight(c.Node) > 0 })
 }
@@ -278,7 +272,7 @@ func (r *run) newestTerms() (terms []uint64) {
 	return terms
 }
 
-// findPileUp finds something of which there is too much, if there is such a thing.
+// findPileUp returns an error if messages, disk operations or files have piled up on a server.
 func (r *run) findPileUp() error {
 	for _, n := range r.servers {
 		if !r.world.Up(n) {
@@ -294,7 +288,7 @@ func (r *run) findPileUp() error {
 	return nil
 }
 
-// piledOn looks at the disk of a node.
+// piledOn returns an error if operations or files have piled up on a node's disk.
 func (r *run) piledOn(n actors.NodeID) error {
 	d, generations := r.disks[n], 0
 	if waiting := d.Waiting(); waiting > 0 {
@@ -325,8 +319,8 @@ func (r *run) piledOn(n actors.NodeID) error {
 	return nil
 }
 
-// checkLeadersStay refuses that a leader loses its group where nothing ever disturbed it:
-// each change costs clients an election.
+// checkLeadersStay checks that no group changes its leader in a run without disturbances, because each change costs
+// clients an election.
 func (r *run) checkLeadersStay() {
 	if len(r.plan.Strikes)+len(r.plan.Conditions()) > 0 || (r.elastic() && r.plan.Elastic.Start != plan.FromMembers) {
 		return
@@ -338,12 +332,11 @@ func (r *run) checkLeadersStay() {
 	}
 }
 
-// quietTime is how long groups without work send and write nothing: shorter than an election
-// timeout.
+// quietTime is how long idle groups must send and write nothing. It is shorter than an election timeout.
 const quietTime = time.Second
 
-// checkQuiesced demands that groups without work quiesce: in a large cluster heartbeats alone
-// would take the time that other groups need for work.
+// checkQuiesced checks that idle groups quiesce. In a large cluster, their heartbeats alone would take the time that
+// other groups need for work.
 func (r *run) checkQuiesced() {
 	// A snapshot that has just been written reaches the journal a moment later.
 	r.waitFor(func() bool { return r.world.Now() >= r.copiedAt+quietTime }, quietTime)
@@ -360,8 +353,8 @@ func (r *run) waitQuiet(when string) {
 	}
 }
 
-// findActivity finds a replica that spoke to another one, or a server that wrote to its journal, a
-// short time ago.
+// findActivity returns an error if a replica has recently sent a message to another replica, or a server has recently
+// written to its journal.
 func (r *run) findActivity() error {
 	since := r.world.Now() - quietTime
 	for _, n := range r.servers {

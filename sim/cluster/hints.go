@@ -9,10 +9,9 @@ import (
 	"github.com/understudy-kv/understudy/sim"
 )
 
-// The simulated network has no connections, so the harness gives the hints that a real one takes
-// from refused dials.
+// The simulated network has no connections, so the harness gives the hints that a real network gets from refused dials.
 const (
-	// hintChance is how often there are any: a machine without power refuses nothing, and most
+	// hintChance is the chance that there are any hints. A machine without power refuses no connections, and most
 	// firewalls drop packets.
 	hintChance   = 0.5
 	hintLoss     = 0.1 // for each server
@@ -24,7 +23,7 @@ func (r *run) hintAtEnds() {
 	r.world.Observe(sim.KindsOf(sim.Crashed), func(e *sim.Event) { r.hintEnded(e.Node) })
 }
 
-// hintEnded may tell the other servers that the process of n has ended, whether it has or not.
+// hintEnded may notify the other servers that the process of n has ended, whether it has or not.
 func (r *run) hintEnded(n actors.NodeID) {
 	random := r.world.Stream("hints", uint64(n), uint64(r.world.Now()))
 	if n.IsClient() || !random.Chance(hintChance) {

@@ -23,7 +23,7 @@ type observedJob struct {
 // healedSlices is how many slices of a job take time in a healed cluster, whose checks expect prompt answers.
 const healedSlices = 8
 
-// StartApply shows the checks an entry when its job ends.
+// StartApply reports an entry to the checks when its job ends.
 func (s observedStore) StartApply(e raft.Entry) peer.Job {
 	j := s.store.StartApply(e)
 	if j == nil {
@@ -83,7 +83,7 @@ func (j *observedJob) forget() {
 	o.jobs = slices.DeleteFunc(o.jobs, func(other *observedJob) bool { return other == j })
 }
 
-// pushInSlices has the leader answer other requests between the slices of a transaction that pushes. The push must
+// pushInSlices makes the leader answer other requests between the slices of a transaction that pushes. The push must
 // still wait for its pop.
 func (s *script) pushInSlices() {
 	if s.plan.Limits.Slice == 0 {
@@ -108,5 +108,5 @@ func (s *script) pushInSlices() {
 	s.expectInOrder(promptly, waiter)
 }
 
-// Close frees what a cluster holds that is not run any further.
+// Close frees the resources of a cluster that will not run any further.
 func (l *Live) Close() { l.run.world.Close() }

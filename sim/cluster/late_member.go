@@ -14,8 +14,8 @@ import (
 // firstLevelLimit is how long an undisturbed new cluster may take to reach the newest feature level.
 const firstLevelLimit = 5 * time.Second
 
-// watchFirstLevel demands that a new cluster offers all commands without an initial member that has never
-// started, in plans in which nothing else happens until then.
+// watchFirstLevel checks that a new cluster offers all commands without an initial member that has never started, in
+// plans in which nothing else happens until then.
 func (r *run) watchFirstLevel() {
 	p := &r.plan
 	early := slices.DeleteFunc(slices.Clone(p.Strikes), func(s plan.Strike) bool { return s.At > firstLevelLimit })
@@ -36,7 +36,7 @@ func (r *run) watchFirstLevel() {
 }
 
 // tooLate reports whether n is an initial member that has never started a replica, and at least half of the other
-// initial members were removed. They may have been the only ones to know an earlier disk of n.
+// initial members were removed. They may have been the only nodes that knew an earlier disk of n.
 func (r *run) tooLate(n actors.NodeID) bool {
 	m, removed := r.newestMap(), 0
 	for _, other := range r.places.Members {

@@ -12,7 +12,8 @@ import (
 // endings are how the transfers of [check.TransferScript] end.
 var endings = []string{"return", "return", "return", "return", "return", "raise", "exhaust", "stray"}
 
-// memoryEndings is the share of transfers that make their store measure its memory. They take much longer than others.
+// memoryEndings is the share of transfers that make their store measure its memory. They take much longer than other
+// transfers.
 const memoryEndings = 0.02
 
 // besideTransfers are other commands on the hashes of scripts. A string in their place fails a script halfway.

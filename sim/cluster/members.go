@@ -14,14 +14,14 @@ import (
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 
-// transfer asks a leader to hand over: to a server, which may be no member or down, or to one
-// of its choice.
+// transfer asks a leader to transfer its leadership, either to a given server, which may be down or not a member, or to
+// a server of its choice.
 func (r *run) transfer(s *plan.Strike, n actors.NodeID) func() {
 	r.world.Send(peerOf(n, s.Target.Group()), message.TransferRequest{ID: r.newAdminRequest(n, s.Target.Group()), To: raft.ID(s.To)})
 	return func() {}
 }
 
-// changeMembers asks a leader for other members, and these to host a replica.
+// changeMembers asks a leader to change its group's members, and asks the new members to host a replica.
 func (r *run) changeMembers(s *plan.Strike, n actors.NodeID) func() {
 	p := s.Target.Group()
 	for _, member := range slices.Concat(s.Voters, s.Learners) {
@@ -32,7 +32,7 @@ func (r *run) changeMembers(s *plan.Strike, n actors.NodeID) func() {
 	return func() {}
 }
 
-// newAdminRequest numbers what is asked of a replica about its group: it must be answered.
+// newAdminRequest returns the ID for an admin request to a replica, and records that the request must be answered.
 func (r *run) newAdminRequest(n actors.NodeID, partition int) uint64 {
 	r.adminRequests++
 	r.monitor.protocol.AdminRequested(groupAt(partition), check.Node(n), r.adminRequests)
@@ -43,12 +43,12 @@ func (r *run) newAdminRequest(n actors.NodeID, partition int) uint64 {
 type hostRequest struct {
 	server    actors.NodeID
 	partition int
-	// incarnation is the process that ran when it was sent last, or zero if none did.
+	// incarnation is the process that was running when the request was last sent, or zero if none was.
 	incarnation uint64
 }
 
-// requestHost asks a server to host a replica, and will once more when everything is healed if
-// it is down now, or forgets that.
+// requestHost asks a server to host a replica. If the server is down or restarts later, the request is repeated after
+// healing.
 func (r *run) requestHost(n actors.NodeID, partition int) {
 	i := slices.IndexFunc(r.hostRequests, func(i hostRequest) bool { return i.server == n && i.partition == partition })
 	if i < 0 {
@@ -61,8 +61,8 @@ func (r *run) requestHost(n actors.NodeID, partition int) {
 	r.world.Send(actors.Ref{Node: n, Name: wire.Name}, wire.Host{Group: wire.Group(partition)})
 }
 
-// repeatHostRequests repeats the requests of which the processes that run now were not told. The
-// others count: a node that loses one must not be helped.
+// repeatHostRequests repeats the requests that the current processes were not sent. The other requests are not
+// repeated, so that a node which loses a request is caught.
 func (r *run) repeatHostRequests() {
 	for _, i := range r.hostRequests {
 		if i.incarnation != r.world.Incarnation(i.server) {
@@ -87,8 +87,7 @@ func raftIDs(servers []int) (ids []raft.ID) {
 // requested, if servers are to stay away: the change may need them.
 const settleTime = 3 * time.Second
 
-// keepAway lets servers stay away as the plan says, those without which every group can
-// decide.
+// keepAway lets servers stay away as the plan says, provided that every group can still commit without them.
 func (r *run) keepAway() {
 	if r.mayNeedAll() {
 		return
@@ -102,14 +101,14 @@ func (r *run) keepAway() {
 	}
 }
 
-// mayNeedAll reports whether all servers may be needed, whatever the members of groups are by
-// now: one may be asked to become a member, or to note a disk id.
+// mayNeedAll reports whether all servers may be needed, whatever the groups' current members are. A server may be asked
+// to become a member, or to record a disk ID.
 func (r *run) mayNeedAll() bool {
 	changed := func(s plan.Strike) bool { return s.Kind == plan.ChangeMembers && s.At > r.plan.Duration-settleTime }
 	return slices.ContainsFunc(r.plan.Strikes, changed) || r.joining() || len(r.disksHit.identity)+len(r.disksHit.wiped) > 0
 }
 
-// canSpare reports whether n is a server, and every group can decide if it stays away, too.
+// canSpare reports whether n is a server, and every group can still commit if n also stays away.
 func (r *run) canSpare(n actors.NodeID) bool {
 	present := func(o check.Node) bool {
 		_, absent := r.absent[actors.NodeID(o)]
@@ -123,7 +122,7 @@ func (r *run) canSpare(n actors.NodeID) bool {
 	return slices.Contains(r.servers, n)
 }
 
-// separate keeps a server from the others, and returns what brings it back.
+// separate isolates a server from the others, and returns the function that brings it back.
 func (r *run) separate(a *plan.Absence) (back func()) {
 	n := actors.NodeID(a.Node)
 	name, others := "absent, "+string(a.Kind), r.others(n)

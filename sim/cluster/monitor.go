@@ -22,9 +22,8 @@ import (
 	"github.com/understudy-kv/understudy/sim/check"
 )
 
-// A monitor turns what happens in a world into what the checks understand. It sees
-// packets as they leave, what becomes durable on disks, and entries as they are
-// applied.
+// A monitor translates the events of a world into calls of the checks. It sees packets as they are sent, records as
+// they become durable, and entries as they are applied.
 type monitor struct {
 	limitedDisks bool // volumes can fill up
 
@@ -36,20 +35,20 @@ type monitor struct {
 	rounds    *check.Rounds // nil if there is one partition
 	report    func(check.Violation)
 	excused   map[actors.NodeID]bool // nodes that were given a reason to halt
-	onOldCopy actors.NodeID          // has one as long as it runs on an older copy of its disk
-	hidden    actors.NodeID          // is in [quarantine]
+	onOldCopy actors.NodeID          // this node may also halt, as long as it runs on an older copy of its disk
+	hidden    actors.NodeID          // the node in [quarantine]
 	leaders   map[check.Group]check.Node
-	newest    map[check.Group]peer.StateMachine // that was the first to apply the last entry
-	copies    *diskCopies                       // is told of each heartbeat
-	copied    []byte                            // the command at hand, as the state machine gets it
+	newest    map[check.Group]peer.StateMachine // the machine that was the first to apply the last entry
+	copies    *diskCopies                       // is notified of each heartbeat
+	copied    []byte                            // the current command, as the state machine gets it
 	overload  *overloadWatch
-	jobs      []*observedJob // that have not ended
+	jobs      []*observedJob // the jobs that have not ended
 	// relayed counts the answers without a leader that a follower has received and has yet to pass on.
 	relayed map[check.ReadID]int
 	// midEntry has the machine in newest that last began a job for an entry, until that job ends.
 	midEntry      map[check.Group]peer.StateMachine
-	answersBehind int    // to session reads, from a state that lacked a committed entry
-	directReads   uint64 // that were answered
+	answersBehind int    // answers to session reads from a state that lacked a committed entry
+	directReads   uint64 // the number of direct reads answered
 	// healed is set once faults have ended.
 	healed      bool
 	storeFaults storeFaults
@@ -62,8 +61,8 @@ type monitor struct {
 	directory *check.Directory
 	detector  *check.Detector
 	decisions *decisions
-	waits     []wire.Wait // that a controller gave last
-	// forgotten is told each node that ceases to be a member.
+	waits     []wire.Wait // the waits that a controller last reported
+	// forgotten is called for each node that ceases to be a member.
 	forgotten func(actors.NodeID)
 	// tooLate reports whether an initial member can no longer be admitted.
 	tooLate func(actors.NodeID) bool
@@ -96,10 +95,10 @@ func newMonitor(w *sim.World, snapshots snapshot.Config, report func(check.Viola
 	return o
 }
 
-// electionTimeout is that of every server.
+// electionTimeout is the election timeout of every server.
 var electionTimeout = node.Default(ring.Map{}).Raft.ElectionTimeout
 
-// pollChecks lets the checks see, again and again, what does not happen.
+// pollChecks periodically lets the checks notice things that should have happened and have not.
 func (o *monitor) pollChecks() {
 	o.protocol.Tick()
 	if o.detector != nil {
@@ -109,7 +108,7 @@ func (o *monitor) pollChecks() {
 	o.world.After(electionTimeout/2, o.pollChecks)
 }
 
-// nodeChanged tells the checks whether a server can do anything.
+// nodeChanged reports to the checks whether a server is running.
 func (o *monitor) nodeChanged(e *sim.Event) {
 	n := check.Node(e.Node)
 	switch {
@@ -124,34 +123,34 @@ func (o *monitor) nodeChanged(e *sim.Event) {
 	}
 }
 
-// inexact tells the checks that times of a server prove nothing.
+// inexact makes the checks ignore a server's timing.
 func (o *monitor) inexact(n check.Node) {
 	o.protocol.NodeSlow(n)
 	o.transfers.NodeSlow(n)
 }
 
-// stuck tells the checks that the disk of a server ends nothing until it is freed.
+// stuck reports to the checks that a server's disk completes no operation until freed is called.
 func (o *monitor) stuck(n check.Node) (freed func()) {
 	o.protocol.DiskStuck(n)
 	o.transfers.NodeSlow(n)
 	return func() { o.protocol.DiskResumed(n) }
 }
 
-// Of servers beyond these bounds times prove nothing: when something came there says too
-// little of when it was handled, and how long they waited too little of how long that was.
+// The checks ignore the timing of servers beyond these bounds. On such a server, the arrival time of a message says too
+// little about when it was handled, and its clock says too little about how long it has waited.
 const (
 	maxExactCost  = 200 * time.Microsecond
-	maxExactDrift = 40_000 // millionths: what is left up to the bound of production is for other servers
+	maxExactDrift = 40_000 // in millionths; the rest of the production bound is left for other servers
 )
 
-// noteCost tells the checks how long a call of an actor takes on a server from now on.
+// noteCost reports to the checks how long a call of an actor takes on a server from now on.
 func (r *run) noteCost(n actors.NodeID, cost time.Duration) {
 	if cost > maxExactCost {
 		r.monitor.inexact(check.Node(n))
 	}
 }
 
-// noteDrift tells the checks at which rate the clocks of a server run from now on.
+// noteDrift reports to the checks at which rate the clocks of a server run from now on.
 func (r *run) noteDrift(n actors.NodeID, drift int) {
 	r.monitor.protocol.ClockDrifts(check.Node(n), drift)
 	if max(drift, -drift) > maxExactDrift {
@@ -178,7 +177,7 @@ func (o *monitor) restarted(n actors.NodeID) {
 	}
 }
 
-// halted accuses a node that gave up without a reason.
+// halted reports a violation if a node has halted without a reason.
 func (o *monitor) halted(e *sim.Event) {
 	removed := errors.Is(e.Err, node.ErrRemoved) && o.directory != nil && o.directory.Map().WasRemoved(ring.NodeID(e.Node))
 	tooLate := errors.Is(e.Err, node.ErrNoWitnesses) && o.tooLate(e.Node)
@@ -189,7 +188,7 @@ func (o *monitor) halted(e *sim.Event) {
 	}
 }
 
-// sent tells the checks of a message between nodes, or to the harness.
+// sent reports to the checks a message between nodes, or to the harness.
 func (o *monitor) sent(e *sim.Event) {
 	switch m := e.Message.(type) {
 	case raft.Message:
@@ -227,14 +226,14 @@ func (o *monitor) sent(e *sim.Event) {
 	}
 }
 
-// sentRaft tells the checks what a replica claims or promises.
+// sentRaft reports to the checks what a Raft message claims or guarantees.
 func (o *monitor) sentRaft(g check.Group, m *raft.Message) {
 	o.consensus.MessageSent(g, m.From)
 	switch m.Kind {
 	case raft.AppendEntries, raft.Heartbeat, raft.Quiesce:
 		o.leaders[g] = m.From
 		o.consensus.Led(g, m.From, m.Term)
-		if m.Kind != raft.Quiesce { // which says so of the end of the log
+		if m.Kind != raft.Quiesce { // a Quiesce carries the end of the log instead
 			o.consensus.CommitIndexSent(g, *m)
 		}
 		if m.Closed != 0 {
@@ -254,8 +253,7 @@ func (o *monitor) sentRaft(g check.Group, m *raft.Message) {
 	}
 }
 
-// asked tells the checks what a client wants of a group. That of a command they know
-// already when a follower hands it on.
+// asked reports a client's request to the checks. If a follower relays a command, they already know it.
 func (o *monitor) asked(e *sim.Event, q message.Request) {
 	g := groupOf(e.To.Name)
 	if q.Read {
@@ -276,7 +274,7 @@ func (o *monitor) asked(e *sim.Event, q message.Request) {
 	}
 }
 
-// answered tells the checks what a node answers, if it may have been a read, or is no.
+// answered reports a node's response to the checks, if it may answer a read or is a refusal.
 func (o *monitor) answered(e *sim.Event, r message.Response) {
 	g, n := groupOf(e.From.Name), check.Node(e.Node)
 	q := question(e.To, e.Node, r.ID, r.Client)
@@ -284,7 +282,7 @@ func (o *monitor) answered(e *sim.Event, r message.Response) {
 	case r.Observed != 0 && o.consensus.SessionReadAnswered(g, q, r.Position):
 		o.countSessionAnswer(g, r.Position)
 	case r.Client == nil && r.Leader != raft.None && r.Leader != n && r.Outcome != message.NotLeader:
-		// A follower hands back what its leader has answered.
+		// A follower relays its leader's answer.
 	case r.Client == nil && r.Leader == raft.None && o.relayed[q] > 0:
 		o.relayed[q]-- // likewise, from a leader that has stepped down during a long read
 	case r.Outcome == message.Done:
@@ -297,13 +295,13 @@ func (o *monitor) answered(e *sim.Event, r message.Response) {
 	}
 }
 
-// delivered tells the checks that a packet came.
+// delivered reports to the checks that a packet has arrived.
 func (o *monitor) delivered(e *sim.Event) {
 	if q, ok := e.Message.(message.Request); ok && q.Read && q.LogFrom == 0 {
 		o.protocol.ReadReceived(question(e.From, e.Node, q.ID, q.Client))
 	}
 	switch m := e.Message.(type) {
-	case snapshot.PieceRequest, snapshot.Piece: // also of a client's backup
+	case snapshot.PieceRequest, snapshot.Piece: // also for a client's backup
 		o.snapshotMessage(e)
 	case message.Response:
 		if m.Client != nil && m.Leader == raft.None && m.Outcome == message.Done {
@@ -325,7 +323,7 @@ func (o *monitor) delivered(e *sim.Event) {
 	}
 }
 
-// question identifies a read that a client has sent to a node, itself or through another node.
+// question identifies a read that a client has sent to a node, directly or through another node.
 func question(from actors.Ref, node actors.NodeID, number uint64, relayed *actors.Ref) check.ReadID {
 	if relayed != nil {
 		from = *relayed
@@ -333,7 +331,7 @@ func question(from actors.Ref, node actors.NodeID, number uint64, relayed *actor
 	return check.ReadID{Client: uint64(from.Node), Number: number, Node: check.Node(node)}
 }
 
-// groupOf reads the group out of the name of a peer.
+// groupOf returns the group that a peer's name refers to.
 func groupOf(name string) check.Group {
 	g, isPeer := message.GroupOf(name)
 	if !isPeer {
@@ -342,11 +340,10 @@ func groupOf(name string) check.Group {
 	return check.Group(g)
 }
 
-// clientOf is the number of the client that is a node.
+// clientOf returns the client number of a client's node.
 func clientOf(n actors.NodeID) check.Client { return check.Client(n &^ actors.ClientBit) }
 
-// snapshotMessage tells the checks of a question or an answer about a piece of a snapshot that
-// was sent or came.
+// snapshotMessage reports to the checks that a request or a response for a snapshot piece was sent or delivered.
 func (o *monitor) snapshotMessage(e *sim.Event) {
 	from, to := check.Node(e.From.Node), check.Node(e.To.Node)
 	switch m := e.Message.(type) {
@@ -357,7 +354,7 @@ func (o *monitor) snapshotMessage(e *sim.Event) {
 	}
 }
 
-// pieceRequest is told of a question of by to sender.
+// pieceRequest handles a request from by to sender.
 func (o *monitor) pieceRequest(kind sim.Kind, sender, by check.Node, m snapshot.PieceRequest) {
 	file := fileOf(m.Group, m.Index, m.Term)
 	switch {
@@ -372,7 +369,7 @@ func (o *monitor) pieceRequest(kind sim.Kind, sender, by check.Node, m snapshot.
 	}
 }
 
-// pieceResponse is told of an answer of sender to by.
+// pieceResponse handles a response from sender to by.
 func (o *monitor) pieceResponse(kind sim.Kind, sender, by check.Node, m snapshot.Piece) {
 	file := fileOf(m.Group, m.Index, m.Term)
 	switch {
@@ -425,20 +422,20 @@ func (o *monitor) observeElastic(e *sim.Event) {
 		}
 	case message.Request:
 		if e.Packet == 0 && e.To == peerOf(e.Node, ring.Directory) {
-			c, _ := directory.DecodeCommand(m.Body) // what is none has no steps
+			c, _ := directory.DecodeCommand(m.Body) // an invalid command has no steps
 			o.detector.StepsProposed(c.Steps)
 		}
 	}
 }
 
-// A MapChange is what observers of [sim.Shown] are told of each map that the directory commits.
+// A MapChange is shown to observers of [sim.Shown] for each map that the directory group commits.
 type MapChange struct{ Before, After ring.Map }
 
 // String names the epoch.
 func (c MapChange) String() string { return fmt.Sprintf("the map of epoch %d", c.After.Epoch) }
 
-// mapCommitted is told what the replica of n answers to a read, when it was the first to apply an entry
-// of the directory.
+// mapCommitted is called when the replica on n is the first to apply an entry of the directory group. answer is that
+// replica's reply to a read.
 func (o *monitor) mapCommitted(n check.Node, answer []byte) {
 	reply, err := directory.DecodeReply(answer)
 	if err != nil {
@@ -446,7 +443,7 @@ func (o *monitor) mapCommitted(n check.Node, answer []byte) {
 		return
 	}
 	if reply.Refusal != nil {
-		return // it is empty yet
+		return // the directory is still empty
 	}
 	c := MapChange{o.directory.Map(), reply.Map}
 	o.directory.MapCommitted(c.After)
@@ -467,11 +464,10 @@ func epochOfFile(file string) uint64 {
 	return epoch
 }
 
-// groupNamed is how code that knows no partitions names a group.
+// groupNamed matches the name of a group in messages from code that knows nothing of partitions.
 var groupNamed = regexp.MustCompile(`\bgroup ([0-9]+)`)
 
-// fail reports what a node did. People are told which partition is meant by a group that
-// its own words name.
+// fail reports a violation by a node. If the text names a group, it adds the partition that the group stands for.
 func (o *monitor) fail(rule string, n check.Node, text string) {
 	about := check.About{Node: n}
 	if at := groupNamed.FindStringSubmatchIndex(text); at != nil {

@@ -6,12 +6,12 @@ import (
 	"github.com/understudy-kv/understudy/sim/check"
 )
 
-// watchNewWaiters shows the checks the first place that a waiter gets as a read: the leader says with it that the
-// keys have no element, and the waiter may time out on that.
+// watchNewWaiters reports the first place that a waiter gets to the checks as a read. With that place the leader
+// asserts that the keys have no element, and the waiter may time out on that basis.
 func (o *monitor) watchNewWaiters() {
-	placed := map[check.ReadID]bool{} // waiters that have told a node of a place, which it confirms at once
+	placed := map[check.ReadID]bool{} // waiters that have sent a node their place, which it confirms immediately
 	waiter := func(q check.ReadID) check.ReadID {
-		q.Number = ^q.Number // apart from the numbers of queries
+		q.Number = ^q.Number // distinct from the numbers of queries
 		return q
 	}
 	o.world.Observe(sim.KindsOf(sim.Sent, sim.Delivered), func(e *sim.Event) {

@@ -11,7 +11,7 @@ import (
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 
-// draw makes up what to do next.
+// draw generates the lane's next operation.
 func (l *lane) draw() *operation {
 	if l.family.draw != nil && l.chance.Chance(0.9) {
 		return l.drawOnFamily()
@@ -57,7 +57,7 @@ func (l *lane) drawOne(key int, op kv.Op) kv.Op {
 	return l.drawWrite(key, op)
 }
 
-// drawRead reads a part, often one that reaches out of the value, as often as a whole.
+// drawRead reads a range as often as a whole value. The range often extends beyond the value.
 func (l *lane) drawRead(op kv.Op) kv.Op {
 	op.Kind = []kv.Kind{kv.Get, kv.Get, kv.Range, kv.Range, kv.Exists, kv.Length}[l.chance.IntN(6)]
 	if op.Kind == kv.Range {
@@ -66,11 +66,10 @@ func (l *lane) drawRead(op kv.Op) kv.Op {
 	return op
 }
 
-// position is one of the first bytes of a value, or of the last, or none.
+// position draws an offset near the start or the end of a value, or zero.
 func (l *lane) position() int64 { return int64(l.chance.IntN(25)) - 12 }
 
-// drawAdd adds or takes away a little, or now and then so much that little more can be
-// added.
+// drawAdd adds or subtracts a small number, or occasionally a number so large that the counter nearly overflows.
 func (l *lane) drawAdd(op kv.Op) kv.Op {
 	op.Kind, op.Delta = kv.Add, int64(1+l.chance.IntN(9))
 	if l.chance.Chance(0.1) {
@@ -110,8 +109,8 @@ func (l *lane) drawWrite(key int, op kv.Op) kv.Op {
 	return op
 }
 
-// overwriteFar has a write change the beginning of a value, or what is so far behind it that a
-// store keeps the value in two pieces: it puts zeros between.
+// overwriteFar makes a write change the beginning of a value, or an offset so far out that the store keeps the value in
+// two chunks and pads it with zeros.
 func (l *lane) overwriteFar(op kv.Op) kv.Op {
 	const piece = 64 << 10
 	op.Kind, op.Offset = kv.Overwrite, int64(l.chance.IntN(24)+piece*l.chance.IntN(2))
@@ -143,9 +142,8 @@ func (l *lane) drawTagged(pack []byte) []byte {
 	return append(slices.Clone(pack), byte('a'+l.chance.IntN(keysPerTag)))
 }
 
-// drawMultiKeyWrite makes up the write that stands at a place of a command. Unlike those that stand
-// alone some depend on the version that was seen last, and some add to what may be no
-// number.
+// drawMultiKeyWrite generates the write at a position of a command. Unlike single writes, some of these depend on the
+// version that was last seen, and some add to a value that may not be a number.
 func (l *lane) drawMultiKeyWrite(op kv.Op, place int) kv.Op {
 	if l.chance.Chance(0.1) {
 		return l.drawAdd(op)
@@ -160,8 +158,8 @@ func (l *lane) drawMultiKeyWrite(op kv.Op, place int) kv.Op {
 	return op
 }
 
-// drawScan makes up a scan of the keys with a tag, or of some of them, in one step or the first of
-// several. One that was not at its end goes on where it was told to.
+// drawScan makes up a scan of the keys with a tag, or of some of them, in one step or the first of several. An
+// unfinished scan continues at the key that the store returned.
 func (l *lane) drawScan(pack []byte) kv.Op {
 	op := kv.Op{Kind: kv.Scan, Key: pack, End: append(slices.Clone(pack), '~'), WithValues: l.chance.Chance(0.5)}
 	if rest, some := l.scans[string(op.End)]; some {
@@ -183,7 +181,7 @@ func (l *lane) drawScan(pack []byte) kv.Op {
 	return op
 }
 
-// keyPools are the keys of a run: those that are used one at a time, those that share a tag, and families.
+// keyPools are the keys of a run: single keys, keys that share a tag, and families.
 type keyPools struct {
 	single, tagged, typed, expiring, queues, streams, accounts, extended, databases keyPool
 
@@ -208,8 +206,8 @@ func newKeyPools(w plan.Work) keyPools {
 	}
 }
 
-// A keyPool is keys of a run, or what several have in common. A key that has collected
-// too much is replaced by a fresh one.
+// A keyPool holds keys of a run, or the prefixes that several keys share. A key whose history has grown too large is
+// replaced by a fresh key.
 type keyPool struct {
 	slots []slot
 	name  func(key, generation int) []byte
@@ -218,7 +216,7 @@ type keyPool struct {
 // A slot of a pool holds one key at a time.
 type slot struct {
 	generation int // counts the keys before this one
-	open       int // writes
+	open       int // writes with an unknown outcome
 	uses       int
 }
 
@@ -228,12 +226,12 @@ const (
 	// maxOpenWrites is how many writes without an answer one key may collect. Each may
 	// take effect at any later time or never, and doubles the orders to be searched.
 	maxOpenWrites = 4
-	// maxUses is how many operations one key may collect. With each of them Porcupine
-	// notes which ones of all it has put in order.
+	// maxUses is how many operations one key may collect. For each of them, Porcupine records which of all operations
+	// it has ordered.
 	maxUses = 1000
 )
 
-// newKeyPool returns keys that are each judged by itself.
+// newKeyPool returns keys that are each checked separately.
 func newKeyPool(keys int) keyPool { return keyPool{make([]slot, keys), keyName} }
 
 func keyName(key, generation int) []byte {
@@ -244,14 +242,13 @@ func keyName(key, generation int) []byte {
 	return name
 }
 
-// Some keys share a hash tag, so that one command may concern several of
-// them, and a scan all.
+// Some keys share a hash tag, so that one command can use several of them, and a scan can cover all of them.
 const (
 	tags       = 2 // at least, in each run whose clients use several keys at once
 	keysPerTag = 3
 )
 
-// newTagPool returns hash tags. The names of their keys are longer by a letter.
+// newTagPool returns hash tags. A key's name is its tag plus one letter.
 func newTagPool(stem string, size int) keyPool {
 	return keyPool{make([]slot, size), func(tag, generation int) []byte { return fmt.Appendf(nil, "{%s-%d-%d}", stem, tag, generation) }}
 }
@@ -266,7 +263,7 @@ func (k keyPool) use(key int) []byte {
 	return k.current(key)
 }
 
-// current is what a key is called now.
+// current returns a key's current name.
 func (k keyPool) current(key int) []byte { return k.name(key, k.slots[key].generation) }
 
 // lost counts an open write to a key of the given name.

@@ -8,8 +8,8 @@ import (
 	"github.com/understudy-kv/understudy/sim/check"
 )
 
-// checkWithoutDirectory stops a majority of the directory in a settled cluster, if some partition keeps its own
-// majority then. That partition must go on accepting writes. A quarter of the plans do this.
+// checkWithoutDirectory stops a majority of the directory group in a settled cluster, if some partition keeps its own
+// majority then. That partition must keep accepting writes. A quarter of the plans do this.
 func (r *run) checkWithoutDirectory() {
 	m := r.newestMap()
 	if !r.plan.Seed.Stream("outage").Chance(0.25) || len(r.violations) > 0 || !r.whole() || len(r.fleet.lost) > 0 {

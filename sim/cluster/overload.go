@@ -16,7 +16,7 @@ import (
 // attempts and the wait for an answer.
 const overloadMemory = 3 * time.Second
 
-// An overloadWatch checks that clients are told to reduce their load only if some limit has been reached.
+// An overloadWatch checks that clients are asked to reduce their load only if some limit has been reached.
 type overloadWatch struct {
 	*run
 	refusedAt map[actors.NodeID]time.Duration // when each client last received a refusal for lack of room
@@ -32,7 +32,7 @@ func (r *run) watchOverload() {
 	})
 }
 
-// failed is told of each call that ends without effect.
+// failed is called for each call that ends without effect.
 func (w *overloadWatch) failed(client actors.NodeID, c *router.Call) {
 	if !failedWith(c, router.Overloaded) || errors.Is(c.Err, router.ErrDiskFull) || w.clientLimit > 0 {
 		return

@@ -23,7 +23,7 @@ import (
 // pushes is the state of those workloads.
 type pushes struct {
 	messages    *check.Messages
-	connections []*connection // that are open
+	connections []*connection // the open connections
 	opened      int
 	published   int
 	announcers
@@ -43,7 +43,7 @@ type connection struct {
 	shards     *check.Subscriber // nil unless it has subscribed to shard channels as well
 	inbox      *check.Inbox
 	received   int
-	counted    uint64 // of the hub's announcements, in announcers.delivered
+	counted    uint64 // how many of the hub's announcements announcers.delivered includes
 	cache      *cache // nil unless it tracks keys
 }
 
@@ -54,7 +54,7 @@ const (
 	anyChannel         = "channel-*"
 	// publisherStream is above the streams of the lanes.
 	publisherStream = 100
-	// settlePushes is longer than servers follow a feed without need.
+	// settlePushes is longer than servers follow a feed that they no longer need.
 	settlePushes = 11 * time.Second
 )
 
@@ -100,7 +100,7 @@ func (c *connection) Message(m pubsub.Message) {
 	c.readAnnounced(string(m.Payload))
 }
 
-// Lost is the way out of every guarantee, so it must have a reason.
+// Lost ends every guarantee for the connection, so it must have a reason.
 func (c *connection) Lost(err error) {
 	p := &c.plan
 	if len(p.Strikes)+len(p.Absent)+len(p.Machines)+p.Limits.Feed+p.Limits.Mailbox+p.Limits.Bandwidth == 0 && p.Network.Loss == 0 {
@@ -316,7 +316,7 @@ func (r *run) checkPushes() {
 
 // checkPushScripts checks what holds only without faults, and that a leader change alone closes no subscriber.
 func (r *run) checkPushScripts() {
-	const enoughBytes = 1000 // for the few messages and keys of a script
+	const enoughBytes = 1000 // for the few messages and keys of a drill
 	if l := r.plan.Limits; !r.runsScripts() || min(cmp.Or(l.Feed, enoughBytes), cmp.Or(l.Tracked, enoughBytes)) < enoughBytes {
 		return
 	}

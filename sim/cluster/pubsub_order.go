@@ -34,7 +34,7 @@ type announcers struct {
 	calls     int64
 	delivered uint64                  // the announcements of all hubs, because a router needs a single counter
 	lives     map[actors.NodeID]int   // how often each client has crashed
-	preceding map[string]counterValue // by the payload of the message that was published after it
+	preceding map[string]counterValue // keyed by the payload of the message that was published after the value was reached
 }
 
 // A counterValue is what a counter has reached since a number of flushes.
@@ -193,7 +193,7 @@ func (r *run) writeAndAnnounce(chance *sim.Stream) {
 	})
 }
 
-// replicaSession returns a session like that of a new connection to the replica port of the connection's node.
+// replicaSession returns a session like the session of a new connection to the replica port of the connection's node.
 func (c *connection) replicaSession() *router.Session {
 	c.pushes.delivered += c.hub.Announcements() - c.counted
 	c.counted = c.hub.Announcements()

@@ -13,32 +13,32 @@ import (
 	"github.com/understudy-kv/understudy/sim/network"
 )
 
-// A quarantine watches a server on an old copy of its disk on which it is a majority by itself. Such a server
-// cannot know better, and begins a second history. So the workload does not reach it, and the checks of the
-// first history do not see it. The quarantine reads from it instead, and demands that it answers nothing once
-// a node that knew its newer state has contacted it.
+// A quarantine watches a server on an old copy of its disk on which it is a majority by itself. Such a server cannot
+// know better, and begins a second history. So the workload does not reach it, and the checks of the first history do
+// not see it. The quarantine reads from it instead, and checks that it answers nothing once a node that knew its newer
+// state has contacted it.
 type quarantine struct {
 	*run
 	node   actors.NodeID
 	newest uint64 // the run of the server that the others know, which the copy lacks
 	over   bool
 	lifts  []func()
-	// recorded says that a process has halted on this copy, and had a disk on which to record why.
+	// recorded means that a process has halted on this copy, and had a disk on which to record why.
 	recorded bool
 
-	// Of the present process.
+	// The state of the current process.
 	started   bool                     // its replicas have answered
-	met       map[actors.NodeID]uint64 // the runs of others that it knows, by its heartbeats
+	met       map[actors.NodeID]uint64 // the runs of other nodes that it knows, according to its heartbeats
 	contacted bool
 	late      int    // rounds of reads that it has answered since it was contacted
-	round     uint64 // of reads; the id of their requests
+	round     uint64 // the current round of reads, which is also the ID of its requests
 	judged    uint64 // answers up to this round do not count
 }
 
 // quarantineRound is the time between two rounds of reads.
 const quarantineRound = 100 * time.Millisecond
 
-// quarantine begins to watch n, which is down, and returns what ends that.
+// quarantine begins to watch n, which is down, and returns the function that ends the quarantine.
 func (r *run) quarantine(n actors.NodeID, newest uint64) (release func()) {
 	q := &quarantine{run: r, node: n, newest: newest, met: map[actors.NodeID]uint64{}}
 	r.world.Hide(n)
@@ -84,7 +84,7 @@ func (q *quarantine) observe(e *sim.Event) {
 	case sim.Halted:
 		if text := e.Err.Error(); !q.recorded && strings.Contains(text, "older copy") && !strings.Contains(text, "has not recorded") {
 			q.recorded = true
-			q.cutOff(q.others(q.node)) // so that later processes have only their disk to go by
+			q.cutOff(q.others(q.node)) // so that later processes have only their disk to rely on
 		}
 	case sim.Panicked:
 		q.monitor.observe(e)
@@ -99,7 +99,7 @@ func (q *quarantine) observe(e *sim.Event) {
 	}
 }
 
-// sent judges the answers to reads. One round may overtake the news on its way through the server's actors.
+// sent checks the answers to reads. One round may overtake the news on its way through the server's actors.
 func (q *quarantine) sent(e *sim.Event) {
 	switch m := e.Message.(type) {
 	case node.Heartbeat:

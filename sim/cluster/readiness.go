@@ -18,25 +18,25 @@ import (
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 
-// probes do for each server of an elastic cluster what the monitor of its process does: they poll its status
-// and apply the rules of package readiness. Then they compare the verdicts with the disks and the logs.
+// probes do for each server of an elastic cluster what its process's monitor does. They poll its status and apply the
+// rules of package readiness. Then they compare the verdicts with the disks and the logs.
 type probes struct {
 	*run
 	processes map[actors.NodeID]*probed
-	round     uint64 // the id of the status requests
+	round     uint64 // the ID of the status requests
 	stopped   bool
 	// tolerant holds the groups that have or had three voters since the operator last asked for fewer.
 	tolerant map[int]bool
 	// relieved holds the successors whose predecessor became active again. They take nobody's place any more.
 	relieved map[ring.NodeID]bool
-	// unsafe says what was wrong in the round before. A verdict may be one round out of date.
+	// unsafe describes what was wrong in the previous round. A verdict may be one round out of date.
 	unsafe string
 }
 
-// probed is the present process of a server.
+// probed is the current process of a server.
 type probed struct {
-	m         ring.Map        // the newest that it has
-	status    wire.NodeStatus // of this round; zero until it has answered
+	m         ring.Map        // the newest map that it has
+	status    wire.NodeStatus // its status in this round; zero until it has answered
 	tracker   readiness.Tracker
 	problems  []string
 	wasReady  bool
@@ -46,7 +46,7 @@ type probed struct {
 
 const (
 	probeRound = 250 * time.Millisecond
-	// firstProbeID keeps the ids of these requests apart from others that the harness sends.
+	// firstProbeID keeps the IDs of these requests distinct from the IDs of other requests that the harness sends.
 	firstProbeID = 1 << 32
 )
 
@@ -56,7 +56,7 @@ func newProbes(r *run) *probes {
 	}
 }
 
-// started is told with which map a process of n starts.
+// started records that a process of n starts with the map m.
 func (p *probes) started(n actors.NodeID, m ring.Map) *probed {
 	process := &probed{m: m, problems: []string{"the node is starting"}, committed: map[int]int{}, voted: map[int]bool{}}
 	for g := range p.places.Groups() {
@@ -84,8 +84,8 @@ func (r *run) watchReadiness() {
 	r.world.After(probeRound, p.poll)
 }
 
-// noteTolerance notes which groups must tolerate the failure of a node. A group is excused while it is
-// rebuilt if an older release has made it drop its dead owner first: those releases cannot repair otherwise.
+// noteTolerance records which groups must tolerate the failure of a node. A group is excused while it is rebuilt if an
+// older release has made it drop its dead owner first: those releases cannot repair otherwise.
 func (p *probes) noteTolerance(m ring.Map) {
 	active := slices.DeleteFunc(slices.Clone(m.Members), func(o ring.Member) bool { return o.State != ring.Active })
 	for g := range m.Groups() {
@@ -101,8 +101,8 @@ func (p *probes) noteTolerance(m ring.Map) {
 	}
 }
 
-// noteRelieved notes the active successors of active members. A member returns to that state if it has two
-// successors and one of them fails.
+// noteRelieved records the active successors of active members. A member returns to that state if it has two successors
+// and one of them fails.
 func (p *probes) noteRelieved(m ring.Map) {
 	for _, successor := range m.Members {
 		if old, is := m.Member(successor.Replaces); is && old.State == ring.Active && successor.State == ring.Active {
@@ -139,7 +139,7 @@ func (p *probes) poll() {
 	p.world.After(probeRound, p.poll)
 }
 
-// decide finds out whether a server is ready.
+// decide determines whether a server is ready.
 func (p *probes) decide(n actors.NodeID, process *probed) {
 	if process.status.ID == 0 || !p.world.Up(n) {
 		process.problems = []string{"the node is not responding"}
@@ -162,16 +162,17 @@ func (p *probes) decide(n actors.NodeID, process *probed) {
 	}
 }
 
-// checkDirectoryIntact judges a ready server that has not learned whether the directory group has started. The group may
-// start at any moment and count on the server's replica, so that replica must not be damaged.
+// checkDirectoryIntact checks a ready server that has not learned whether the directory group has started. The group
+// may start at any moment and rely on the server's replica, so that replica must not be damaged.
 func (p *probes) checkDirectoryIntact(n actors.NodeID, process *probed) {
 	if m := process.m; !m.Bootstrapped() && len(m.DirectoryOwners) > 1 && process.status.Directory.Raft.Damaged {
 		p.fail(check.ReadyMeansSafe, fmt.Sprintf("node %v reports ready while its replica of the directory group is damaged", n))
 	}
 }
 
-// checkCaughtUp judges the replicas of a server that has just become ready. It leaves out replicas that come or go,
-// unless they voted when the process began and still do, and replicas whose leader has been deposed without knowing it.
+// checkCaughtUp checks the replicas of a server that has just become ready. It skips replicas that are being added or
+// removed, unless they voted when the process began and still do, and replicas whose leader has been deposed without
+// knowing it.
 func (p *probes) checkCaughtUp(n actors.NodeID, process *probed) {
 	consensus, m := p.monitor.consensus, p.newestMap()
 	for g := range m.Partitions() {
@@ -196,8 +197,8 @@ func (p *probes) ready(id ring.NodeID) bool {
 	return process != nil && len(process.problems) == 0 && slices.Contains(p.servers, actors.NodeID(id))
 }
 
-// findUnsafe returns which group would stop with which server, if the operator sees all servers as ready. An
-// operator takes a member for gone once its successor is ready.
+// findUnsafe describes a group that could not tolerate a node failure although the operator sees all servers as ready.
+// An operator considers a member gone once its successor is ready.
 func (p *probes) findUnsafe() string {
 	m := p.newestMap()
 	var present []ring.NodeID

@@ -12,7 +12,7 @@ import (
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 
-// oldestRelease is the feature level of the first release that has a directory.
+// oldestRelease is the feature level of the first release that has a directory group.
 const oldestRelease = 2
 
 // rollBack restarts a server with a binary that supports a lower feature level. If the cluster is beyond that

@@ -19,27 +19,27 @@ import (
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 
-// A Report says what a run was worth, and why.
+// A Report holds the verdict of a run and the reasons for it.
 type Report struct {
-	Plan       plan.Plan // with the node that each strike struck
+	Plan       plan.Plan // with the node that each strike hit
 	Verdict    check.Verdict
 	Violations []check.Violation
 	// Missing lists what did not happen though the plan asked for it, which makes the
 	// run vacuous.
 	Missing   []string
-	Hash      uint64           // of the trace
+	Hash      uint64           // the hash of the trace
 	Simulated time.Duration    // how much time passed in the world
 	Done      []plan.Selection // the operations that clients did
-	Answered  int              // of them
-	Failed    int              // that certainly had no effect
-	Unknown   int              // whose outcome is not known
-	Decided   int              // entries of all groups
+	Answered  int              // operations that were answered
+	Failed    int              // operations that certainly had no effect
+	Unknown   int              // operations whose outcome is unknown
+	Decided   int              // committed entries of all groups
 	Terms     int              // terms with a leader, of all groups
 	Faults    []Count
 	Marks     []Count // rare branches that were reached, in the order of [Marks]
 	Stats     sim.Stats
 	Judgement check.HistoryResult
-	Bands     []check.Annotation // when which fault was in force
+	Bands     []check.Annotation // when each fault was in force
 }
 
 // A Count is how often something happened.
@@ -60,7 +60,7 @@ func (r Report) String() string {
 	return s
 }
 
-// judge makes the report.
+// judge builds the report.
 func (r *run) judge() Report {
 	report := Report{
 		Plan:      r.plan,
@@ -92,7 +92,7 @@ func (r *run) judge() Report {
 	return report
 }
 
-// judgement asks Porcupine, unless it does not matter any more.
+// judgement runs Porcupine, unless its result no longer matters.
 func (r *run) judgement() check.HistoryResult {
 	if r.over() || (r.goal.check != "" && r.goal.check != check.Linearizability && r.goal.check != check.ExpiryOnTime) {
 		return check.HistoryResult{}
@@ -127,8 +127,8 @@ func verdict(r Report) check.Verdict {
 	return check.Pass
 }
 
-// faults counts what struck, by name: strikes first, then what the network and the
-// disks did by themselves.
+// faults counts the faults by name: strikes first, then the faults that the network and the disks produced by
+// themselves.
 func (r *run) faults() (list []Count) {
 	for _, k := range plan.Kinds() {
 		if n := r.strikes[k]; n > 0 {
@@ -186,9 +186,8 @@ func (r *run) marks() (list []Count) {
 	return list
 }
 
-// frequent is how often a plan must order something before a run in which it never
-// happened is one that proves nothing. What is ordered less often may find no target by
-// chance: a single server is down for half of some runs.
+// frequent is how often a plan must schedule a fault before a run in which it never happened counts as vacuous. A fault
+// that is scheduled less often may find no target by chance, since a single server is down for half of some runs.
 const frequent = 8
 
 // missing lists what should have happened and did not.
@@ -209,8 +208,8 @@ func (r *run) missing(report Report) (list []string) {
 	return slices.Concat(list, r.missingTraits(report), r.missingSessions())
 }
 
-// neverHappened reports whether a kind of fault was ordered and never seen: the run ended before
-// it, or it was ordered again and again and found no target, or did nothing to any packet.
+// neverHappened reports whether a kind of fault was scheduled but never seen. Either the run ended before it, or it was
+// scheduled many times and found no target or affected no packet.
 func (r *run) neverHappened(k plan.FaultKind) bool {
 	ordered := 0
 	for _, s := range r.plan.Strikes {
@@ -224,7 +223,7 @@ func (r *run) neverHappened(k plan.FaultKind) bool {
 	case r.strikes[k]+r.idle[k] == 0:
 		return true
 	case ordered < frequent || k.OfPartition() || k.TriesAllServers() || failuresOf[k] != nil || k.Family() == plan.Growth:
-		return false // it is rare, or needs a leader, a server to spare, or what a disk may not hold or be asked for
+		return false // it is rare, or needs a leader, a spare server, or data that a disk may not hold or be asked for
 	case r.strikes[k] == 0:
 		return true
 	}
@@ -241,7 +240,7 @@ func (r *run) hadNoEffect(k plan.FaultKind) bool {
 	return false
 }
 
-// missingTraits lists what the plan says of the network that never happened.
+// missingTraits lists the network faults that the plan enables and that never happened.
 func (r *run) missingTraits(report Report) (list []string) {
 	for _, t := range []struct {
 		name    string
@@ -256,17 +255,15 @@ func (r *run) missingTraits(report Report) (list []string) {
 	return list
 }
 
-// failf reports that something did not happen in time, and what is waited for: the
-// first line says what, the second which faults are in force still, and those after them
-// what is known of each group that is not at one.
+// failf reports that something did not happen in time. The first line of the text says what, the second lists the
+// faults that are still in force, and the rest describe the map and each group that has not converged.
 func (r *run) failf(rule, format string, args ...any) {
 	lines := slices.Concat([]string{fmt.Sprintf(format, args...), r.faultsInForce()}, r.describeMap(), r.describeGroups())
 	r.fail(rule, strings.Join(lines, "\n"))
 }
 
-// faultsInForce names the cut and clogged links, paused nodes and bad disks that there are.
-// After healing those are of servers that stay away; others mean that the simulator itself
-// is wrong.
+// faultsInForce lists the cut and clogged links, paused nodes and faulty disks. After healing they should concern only
+// servers that stay away. Any other fault means that the simulator itself is wrong.
 func (r *run) faultsInForce() string {
 	var faults []string
 	for name, rule := range r.network.InForce() {
@@ -290,8 +287,7 @@ func (r *run) faultsInForce() string {
 	return "faults still active: " + strings.Join(faults, "; ")
 }
 
-// describeGroups tells what is known of the groups, those only that are not at one if there are
-// any.
+// describeGroups describes the groups that have not converged, or all groups if all have converged.
 func (r *run) describeGroups() []string {
 	var all, open []string
 	for p := range r.places.Groups() {
@@ -307,7 +303,7 @@ func (r *run) describeGroups() []string {
 	return all
 }
 
-// describeGroup tells what is known of one group, a line for it and for each replica.
+// describeGroup describes one group, with a line for the group and a line for each replica.
 func (r *run) describeGroup(partition int) []string {
 	g := groupAt(partition)
 	members := r.monitor.consensus.Configuration(g)
@@ -324,7 +320,7 @@ func (r *run) describeGroup(partition int) []string {
 	return lines
 }
 
-// health says what keeps a node from its work.
+// health describes what keeps a node from working.
 func (r *run) health(n actors.NodeID, f check.ReplicaState) (text string) {
 	if !r.world.Up(n) {
 		text += ", down"
@@ -362,15 +358,15 @@ func (r *run) describeReplica(s replicaID, f check.ReplicaState) string {
 	return text
 }
 
-// lastMessages is what replicas said to one another last, and when servers wrote something down,
-// since everything was healed.
+// lastMessages records the last messages that replicas exchanged, and when servers last wrote to a log, since
+// everything was healed.
 type lastMessages struct {
 	sent  map[replicaID]lastMessage // by sender
 	got   map[replicaID]lastMessage // by receiver
 	wrote map[actors.NodeID]time.Duration
 }
 
-// A replicaID is a replica.
+// A replicaID identifies a replica.
 type replicaID struct {
 	group check.Group
 	node  actors.NodeID
@@ -383,7 +379,7 @@ type lastMessage struct {
 	partner raft.ID
 }
 
-// observe begins to take note. It is not done before, because it costs time.
+// observe starts recording. Recording starts only after healing, because it costs time.
 func (h *lastMessages) observe(w *sim.World) {
 	h.sent, h.got, h.wrote = map[replicaID]lastMessage{}, map[replicaID]lastMessage{}, map[actors.NodeID]time.Duration{}
 	w.Observe(sim.KindsOf(sim.Appended), func(e *sim.Event) { h.wrote[e.Node] = e.At })

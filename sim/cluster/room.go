@@ -20,7 +20,7 @@ type memoryLimits struct {
 	smallLimit int
 }
 
-// memoryLimit returns the limit with which a server starts, given the usual one.
+// memoryLimit returns the limit with which a server starts, given the usual limit.
 func (r *run) memoryLimit(n actors.NodeID, usual int) int {
 	switch {
 	case r.memory.lifted:

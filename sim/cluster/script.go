@@ -17,14 +17,15 @@ import (
 )
 
 // A script is a fixed sequence of calls and faults on one partition of a healed cluster, with exact expectations.
-// Scripts check the rules about time and order that the random faults of a run would excuse.
+// Scripts check the rules about time and order that the random faults of a run would excuse. Most run if the workload
+// uses their feature. The others run only if [plan.Plan.Drill] names them.
 type script struct {
 	*run
 	name      string
-	tag       string // of its keys
+	tag       string // the hash tag of its keys
 	partition int
-	term      raft.Term // of the partition; another one voids the script
-	stalled   bool      // a sync was slow, which voids it, too
+	term      raft.Term // the partition's term; a new term voids the script
+	stalled   bool      // a sync was slow, which also voids the script
 	ended     bool      // by a violation, or by a call that failed
 	cleanup   []func()
 }
@@ -89,7 +90,7 @@ func (r *run) play(steps []step) {
 func (s *script) group() check.Group    { return groupAt(s.partition) }
 func (s *script) leader() actors.NodeID { return actors.NodeID(s.leaderOf(s.partition)) }
 
-// followers returns the voters beside the leader.
+// followers returns the voters other than the leader.
 func (s *script) followers() (nodes []actors.NodeID) {
 	voters := s.monitor.consensus.Configuration(s.group()).Voters
 	for _, n := range voters {
@@ -108,7 +109,7 @@ func (s *script) expect(ok bool, rule, format string, args ...any) {
 		return
 	}
 	s.ended = true
-	s.sleep(promptly) // a slow sync may be under way
+	s.sleep(promptly) // a slow sync may be in progress
 	if !s.stalled && !s.over() && s.monitor.consensus.NewestTerm(s.group()) == s.term {
 		s.failf(rule, "%v, %s: %s", s.group(), s.name, fmt.Sprintf(format, args...))
 	}
@@ -161,7 +162,7 @@ func (s *script) await(q *request) []kv.Result {
 	return q.Results
 }
 
-// do has the first client run operations as one command.
+// do makes the first client run operations as one command.
 func (s *script) do(ops ...kv.Op) []kv.Result {
 	q := s.newRequest(ops...)
 	s.submit(s.clients[0], q)
@@ -176,8 +177,8 @@ func (s *script) holds(name string) bool {
 	return s.peek(s.partition, kv.Op{Kind: kv.Exists, Key: s.key(name)}).Number == 1
 }
 
-// changeLeader hands the partition to a follower, or crashes its leader if there is none to name. It returns
-// as soon as another node leads.
+// changeLeader hands the partition to a follower, or crashes its leader if to is zero. It returns as soon as another
+// node leads.
 func (s *script) changeLeader(to actors.NodeID) {
 	old := s.leader()
 	if to != 0 {

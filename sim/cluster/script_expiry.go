@@ -23,12 +23,12 @@ var expiryScripts = []step{
 }
 
 const (
-	// expiryLag is how long an idle leader leaves a key that has expired.
+	// expiryLag is how long an idle leader keeps an expired key.
 	expiryLag = time.Second
 	// A wrong clock is off by wrongBy. That is longer than longTTL, which outlasts a script.
 	wrongBy, longTTL = 3 * time.Minute, 2 * time.Minute
 	shortTTL         = 100 * time.Millisecond
-	// How many keys are more than an entry removes, and more than an empty entry removes.
+	// manyKeys is more than one entry removes, and veryManyKeys is more than an empty entry removes.
 	manyKeys, veryManyKeys = 200, 4400
 )
 
@@ -75,7 +75,7 @@ func (s *script) shiftClocks(by time.Duration, nodes ...actors.NodeID) (undo fun
 
 // readWhenDue demands that each kind of read misses a key that has expired, though no entry says so yet.
 func (s *script) readWhenDue() {
-	key, before := s.key("0"), s.peek(s.partition, kv.Op{Kind: kv.Size}).Number // of database 0
+	key, before := s.key("0"), s.peek(s.partition, kv.Op{Kind: kv.Size}).Number // in database 0
 	for _, c := range []struct {
 		read   kv.Op
 		misses func(kv.Result) bool
@@ -95,7 +95,7 @@ func (s *script) readWhenDue() {
 func (s *script) writeWhenDue() {
 	s.putExpiring(manyKeys, shortTTL)
 	s.sleep(shortTTL + 2*time.Millisecond)
-	key := func(fromEnd int) []byte { return s.key(strconv.Itoa(manyKeys/2 - fromEnd)) } // no entry removes so many
+	key := func(fromEnd int) []byte { return s.key(strconv.Itoa(manyKeys/2 - fromEnd)) } // no entry removes this many
 	results := s.do(
 		kv.Op{Kind: kv.Add, Key: key(1), Delta: 1},
 		kv.Op{Kind: kv.Put, Key: key(2), Value: []byte("new"), If: kv.IfAbsent, KeepTTL: true},
@@ -113,7 +113,7 @@ func (s *script) writeWhenDue() {
 func (s *script) expireIdly() {
 	const ttl = 3 * time.Second
 	keys, before, began := manyKeys, s.stored(), s.world.Now()
-	// In tiny pieces, so many keys would take longer to send than they live.
+	// In tiny pieces, this many keys would take longer to send than they live.
 	tinyPieces := s.plan.Limits.Message > 0 && s.plan.Limits.Message < 4<<10
 	if s.plan.Seed.Stream("many keys").Chance(0.5) && !tinyPieces {
 		keys = veryManyKeys
@@ -164,7 +164,7 @@ func (s *script) electWrongClock() {
 	}
 }
 
-// expectTrueTime demands that the first key has most of longTTL left, and that a new one lives for its time.
+// expectTrueTime demands that the first key has most of longTTL left, and that a new key expires on time.
 func (s *script) expectTrueTime() {
 	s.write()
 	ms, _ := strconv.Atoi(strings.Trim(string(s.do(s.op("PTTL $0"))[0].Value), ":\r\n"))
@@ -196,7 +196,7 @@ func (s *script) letLeaderHearClocks() {
 	s.write()
 }
 
-// jumpAndReturn lets more keys expire than one entry removes, and puts the clocks back before the next entry.
+// jumpAndReturn lets more keys expire than one entry removes, and sets the clocks back before the next entry.
 func (s *script) jumpAndReturn() {
 	if s.plan.Seed.Stream("many keys").Chance(0.5) {
 		return // it costs as much as a short run; expireIdly has these keys instead

@@ -23,7 +23,7 @@ var roundScripts = []step{
 }
 
 const (
-	// maxRoundsWaited is for how many rounds a command may wait for a lock when nothing fails.
+	// maxRoundsWaited is how many rounds a command may wait for a lock when nothing fails.
 	maxRoundsWaited = 2
 	// failoverLimit is how long work across partitions may stay blocked after the partitions that it needs have leaders.
 	failoverLimit = 2 * time.Second
@@ -73,7 +73,7 @@ func (s *script) follow(partition int) {
 	s.term = s.monitor.consensus.NewestTerm(s.group())
 }
 
-// writeBetweenRounds writes a key that one round after the other locks.
+// writeBetweenRounds writes a key that consecutive rounds keep locking.
 func (s *script) writeBetweenRounds() {
 	const loadCalls, loadDepth = 48, 8
 	hot := 1 + s.plan.Seed.Stream("hot partition").IntN(s.places.Partitions()-1)
@@ -151,8 +151,8 @@ func (s *script) crashCoordinator(afterDecision bool) {
 	s.expect(first == second && (first == "2" || !afterDecision), check.StepsAtomic, "the two counters are %q and %q", first, second)
 }
 
-// avoidLostPartition takes the majority from one partition. A call that needs it must not hold up the calls that do not,
-// even on the same keys, and must run when the partition is back.
+// avoidLostPartition makes one partition lose its majority. A call that needs it must not hold up the calls that do
+// not, even on the same keys, and must run when the partition is back.
 func (s *script) avoidLostPartition() {
 	down, alive, lost := s.chooseLoss()
 	if down == nil {

@@ -123,7 +123,7 @@ func (s *script) correctedElsewhere() (partition int, found bool) {
 	})
 }
 
-// expireBetweenClocks has a round write a key that has expired by the round's time, but not by its partition's clock.
+// expireBetweenClocks makes a round write a key that has expired by the round's time, but not by its partition's clock.
 func (s *script) expireBetweenClocks() {
 	behind, found := s.correctedElsewhere()
 	if !found {

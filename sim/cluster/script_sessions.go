@@ -66,7 +66,7 @@ func (s *script) readAtLastReplica() {
 		q := s.try(call.in, false, call.op)
 		s.expect(q.Err == nil, check.Progress, "%v failed: %v", &q.Call, q.Err)
 	}
-	s.sleep(promptly) // the followers hear of all that
+	s.sleep(promptly) // the followers learn of all that
 
 	s.cleanup = append(s.cleanup, s.checkProgress)
 	for _, n := range s.servers {

@@ -15,7 +15,7 @@ import (
 	"github.com/understudy-kv/understudy/sim/network"
 )
 
-// In these scripts the first client pushes. Faults strike the second one.
+// In these scripts the first client pushes. Faults hit the second client.
 var waiterScripts = []step{
 	{"one push for several waiters", (*script).pushSeveral},
 	{"every way to bring an element", (*script).bringElements},
@@ -39,7 +39,7 @@ var waiterScripts = []step{
 }
 
 const (
-	// renewal is how often a client tells a leader that its waiters are still there.
+	// renewal is how often a client confirms to a leader that its waiters are still there.
 	renewal = 200 * time.Millisecond
 	// longestHold is how long a push waits for a waiter that does not answer.
 	longestHold = 500 * time.Millisecond
@@ -62,7 +62,7 @@ func (s *script) newWaiter(by actors.Ref, op kv.Op) *request {
 	return q
 }
 
-// wait has the client of a number submit a blocking command, and returns when that is parked or done.
+// wait makes the client with index by submit a blocking command, and returns when the command is parked or done.
 func (s *script) wait(by int, command string) *request {
 	q := s.newWaiter(s.clients[by], s.op(command))
 	s.submit(s.clients[by], q)
@@ -70,7 +70,8 @@ func (s *script) wait(by int, command string) *request {
 	return q
 }
 
-// push runs commands that bring no more elements than there are waiters. When it is answered they have taken all.
+// push runs commands that add no more elements than there are waiters. By the time the push is answered, the waiters
+// must have taken all elements.
 func (s *script) push(commands ...string) {
 	var ops []kv.Op
 	if len(commands) > 1 {
@@ -138,7 +139,7 @@ func (s *script) chainMoves() {
 	s.expectInOrder(promptly, last)
 }
 
-// takeAway pops the element for which a waiter has been called. The waiter keeps its place.
+// takeAway pops the element for which a waiter has been woken. The waiter keeps its place.
 func (s *script) takeAway() {
 	first, second := s.wait(1, "BLPOP $a 0"), s.wait(0, "BLPOP $a 0")
 	resume := s.pauseClient()
@@ -336,7 +337,7 @@ func (s *script) resumeFirst(resume func(), waiters ...*request) {
 	s.expectInOrder(promptly, waiters...)
 }
 
-// waitForNextLeader has a newcomer and a push reach a new leader, as a rule before the earlier waiters do.
+// waitForNextLeader makes a new waiter and a push reach a new leader, usually before the earlier waiters do.
 func (s *script) waitForNextLeader(crash bool) {
 	followers, to := s.followers(), actors.NodeID(0)
 	if len(followers) < 2 || s.monitor.consensus.Configuration(s.group()).Joint() {

@@ -12,7 +12,7 @@ import (
 	"github.com/understudy-kv/understudy/sim/check"
 )
 
-// Each lane makes a share of its calls in a session. Its other calls are those of an unrelated user of the same router.
+// Each lane makes a share of its calls in a session. Its other calls stand for an unrelated user of the same router.
 
 // A session is a session of a router, and the check's view of it.
 type session struct {
@@ -30,9 +30,9 @@ type sessions struct {
 	replicatedReads int
 }
 
-// The chances of what a lane does with its session.
+// The probabilities of a lane's choices about its session.
 const (
-	renewChance = 0.04 // before a call, to begin another session
+	renewChance = 0.04 // of beginning another session before a call
 	syncChance  = 0.05 // that a read is linearizable, as Sync is
 )
 
@@ -136,7 +136,7 @@ func (l *lane) joinSessions() {
 	}
 }
 
-// sessionAnswered tells the check of sessions the results of an operation.
+// sessionAnswered reports an operation's results to the session check.
 func (e *operation) sessionAnswered(c *router.Call) {
 	if e.session == nil {
 		return
@@ -159,7 +159,7 @@ func (o *monitor) readsAtFollowers(g check.Group) bool {
 	return o.newest[g] != nil && o.newest[g].Summary().Level >= kv.SessionLevel && len(o.consensus.Configuration(g).Members()) > 1
 }
 
-// countSessionAnswer notes that a session read was answered from the state after an index.
+// countSessionAnswer records that a session read was answered from the state after an index.
 func (o *monitor) countSessionAnswer(g check.Group, applied raft.Index) {
 	if int(applied) < o.consensus.Committed(g) {
 		o.answersBehind++

@@ -15,10 +15,10 @@ import (
 )
 
 const (
-	// settleLimit is how long the controller of a healed cluster may take for its work, beyond the
-	// grace, in which a lost node dies or the downtime of others runs out.
+	// settleLimit is how long the controller of a healed cluster may take for its work. That is in addition to the
+	// grace period, in which a lost node is declared dead or the downtime of other nodes runs out.
 	settleLimit = time.Minute
-	// settlePoll is how often the harness looks whether it is done.
+	// settlePoll is how often the harness checks whether the controller is done.
 	settlePoll = 100 * time.Millisecond
 	// maxIdleRounds is how often a controller without work may ask for a status in idleTime.
 	maxIdleRounds = 2
@@ -36,7 +36,7 @@ func ifElastic(step func(*run)) func(*run) {
 // checkSettled waits until the controller has nothing left to do.
 func (r *run) checkSettled() {
 	for _, n := range slices.Clone(r.fleet.lost) {
-		r.retire(n) // one whose disk was wiped has tried for long enough
+		r.retire(n) // a server whose disk was wiped has tried for long enough
 	}
 	limit := settleLimit + r.plan.Elastic.Grace + r.extraTime()
 	var rule string
@@ -59,9 +59,9 @@ func (r *run) checkSettled() {
 	}
 }
 
-// addMissingServer does what a cluster needs its operator for: it adds a server if too few
-// are left to take the place of those that are lost. That includes a loss so large that the
-// others' data would grow by more than half, which the controller leaves to the operator.
+// addMissingServer does the operator's part. It adds a server if too few are left to replace the lost servers. That
+// includes a loss so large that the others' data would grow by more than half, which the controller leaves to the
+// operator.
 func (r *run) addMissingServer() {
 	m, left := r.newestMap(), 0
 	for _, n := range r.servers {
@@ -92,7 +92,7 @@ func (r *run) lacksLevel() bool {
 	return false
 }
 
-// removeDeadForLevel has the operator remove a member that is gone, if that holds up the level.
+// removeDeadForLevel makes the operator remove a member that is gone, if that blocks the feature level.
 func (r *run) removeDeadForLevel() {
 	m := r.newestMap()
 	for _, member := range m.Members {
@@ -103,7 +103,7 @@ func (r *run) removeDeadForLevel() {
 	}
 }
 
-// findWork finds what is still to be done in a healed cluster, with the check that demands it.
+// findWork returns what is still to be done in a healed cluster, and the check that requires it.
 func (r *run) findWork() (rule string, err error) {
 	m := r.newestMap()
 	held := m.Held()
@@ -157,7 +157,7 @@ func (r *run) findWork() (rule string, err error) {
 	return "", nil
 }
 
-// checkControllerRests demands that a controller without work changes nothing, and seldom asks.
+// checkControllerRests demands that a controller without work changes nothing, and rarely asks for a status.
 func (r *run) checkControllerRests() {
 	epoch, asked, first := r.newestMap().Epoch, 0, r.servers[0]
 	r.world.Observe(sim.KindsOf(sim.Sent), func(e *sim.Event) {
@@ -171,7 +171,7 @@ func (r *run) checkControllerRests() {
 	}
 }
 
-// describeMap tells what the newest map of an elastic cluster says, and why its moves wait.
+// describeMap describes the newest map of an elastic cluster, and why its moves are waiting.
 func (r *run) describeMap() (lines []string) {
 	if !r.elastic() {
 		return nil
@@ -190,7 +190,7 @@ func (r *run) describeMap() (lines []string) {
 	return lines
 }
 
-// Condition says in a few words what a map holds of a member, such as "draining and down".
+// Condition briefly describes a member's state in a map, such as "draining and down".
 func Condition(m ring.Map, member ring.Member) string {
 	switch {
 	case m.Dead(member):

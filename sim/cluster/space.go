@@ -16,7 +16,7 @@ import (
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 
-// crowdDisk lets another process take the free space of a volume. That is no reason to halt.
+// crowdDisk lets another process take the free space of a volume. The node must not halt.
 func (r *run) crowdDisk(s *plan.Strike, n actors.NodeID) func() {
 	return r.disks[n].Occupy(int64(s.After))
 }
@@ -24,7 +24,7 @@ func (r *run) crowdDisk(s *plan.Strike, n actors.NodeID) func() {
 // largerVolumes is how many times larger some volumes are than the plan says.
 const largerVolumes = 3
 
-// volumeOf returns the size of the volume of a server. In half of the plans only that of the first is small.
+// volumeOf returns the size of the volume of a server. In half of the plans only the first server's volume is small.
 func (r *run) volumeOf(n actors.NodeID) int64 {
 	if n != 1 && r.plan.Seed.Stream("unequal volumes").Chance(0.5) {
 		return largerVolumes * int64(r.plan.Volume())
@@ -32,13 +32,13 @@ func (r *run) volumeOf(n actors.NodeID) int64 {
 	return int64(r.plan.Volume())
 }
 
-// A filling is the trial of full disks on a healed cluster.
+// A filling is the drill that fills the disks of a healed cluster.
 type filling struct {
 	*run
 	valueBytes    int
 	stored        [][]byte // keys whose write was acknowledged
-	keys          int      // that were tried
-	blockedBefore int      // by the faults of the plan
+	keys          int      // the number of keys tried
+	blockedBefore int      // blocked writes that the plan's faults have caused
 	keysAtWarning int
 	writes        uint64
 	refused       int
@@ -47,7 +47,7 @@ type filling struct {
 }
 
 const (
-	// valuesPerVolume says how long the values of the trial are, and burstWrites how many it writes at once.
+	// valuesPerVolume determines the length of the drill's values, and burstWrites is how many it writes at once.
 	valuesPerVolume = 40
 	burstWrites     = valuesPerVolume / 2
 	// refusalTimeout ends a write that a node is too full to log, on a network that may repeat it.
@@ -56,13 +56,13 @@ const (
 	pieceTime = 100 * time.Millisecond
 )
 
-// checkFullDisks fills all volumes with data, and then one with the files of another process.
+// checkFullDisks fills all volumes with data, and then fills one volume with the files of another process.
 func (r *run) checkFullDisks() {
 	if r.plan.Volume() == 0 {
 		return
 	}
 	defer r.enlargeVolumes()
-	if r.plan.Limits.Memory > 0 { // which would refuse the writes first
+	if r.plan.Limits.Memory > 0 { // the memory limit would refuse the writes first
 		return
 	}
 	f := &filling{run: r, valueBytes: r.plan.Volume() / valuesPerVolume, states: map[actors.NodeID]wire.DiskState{}}
@@ -161,8 +161,8 @@ func (f *filling) demandGrowth(after string) {
 // putEmpty writes an empty value, and reports whether that was acknowledged.
 func (f *filling) putEmpty(key []byte) bool { return f.put(ways[:1], 0, key) != nil }
 
-// put writes so many bytes to some keys at once, each in one of some ways. It counts the refusals, and returns the keys
-// that were acknowledged.
+// put writes values of the given size to several keys at once, each in one of the given ways. It counts the refusals,
+// and returns the keys that were acknowledged.
 func (f *filling) put(among []way, bytes int, keys ...[]byte) (stored [][]byte) {
 	waiting, unlogged, uploadTime := len(keys), f.unlogged, time.Duration(0)
 	if piece := f.plan.Limits.Message; piece > 0 {
@@ -194,7 +194,7 @@ func (f *filling) put(among []way, bytes int, keys ...[]byte) (stored [][]byte) 
 
 func fillingKey(i int) []byte { return fmt.Appendf(nil, "filling-%d", i) }
 
-// fill writes values to so many new keys. It reports false once twice as much was tried as all volumes hold.
+// fill writes values to n new keys. It reports false once twice as much was tried as all volumes hold.
 func (f *filling) fill(n int) bool {
 	keys := make([][]byte, n)
 	for i := range keys {
@@ -278,8 +278,8 @@ func (f *filling) deleteHalf() {
 	f.demandGrowth("half of the data was deleted")
 }
 
-// returnToTooMuch has the others store more than the volume of the first server holds while that is down. It then
-// lacks the space for entries and snapshots, and yet deletions must reach it.
+// returnToTooMuch stops the first server, and makes the others store more than its volume holds. When it returns it
+// lacks the space for entries and snapshots, but deletions must still reach it.
 func (f *filling) returnToTooMuch() {
 	if f.elastic() || f.plan.Cluster.Replication < safeFactor || len(f.running()) < len(f.servers) || f.volumeOf(2) == f.volumeOf(1) {
 		return
@@ -291,7 +291,7 @@ func (f *filling) returnToTooMuch() {
 	f.world.RunUntil(f.over, idleTime)
 }
 
-// crowdOne has another process fill the volume of one replica of the first partition.
+// crowdOne makes another process fill the volume of one replica of the first partition.
 func (f *filling) crowdOne() {
 	members := f.monitor.consensus.Configuration(groupAt(0))
 	holders := slices.DeleteFunc(f.running(), func(n actors.NodeID) bool { return !members.Has(check.Node(n)) })

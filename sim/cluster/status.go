@@ -15,14 +15,13 @@ import (
 )
 
 const (
-	// maxLiveGenerations is how many generations the entries of a journal may fill that no snapshot
-	// has replaced: it asks for snapshots as often as one more has come, and groups take their
-	// time.
+	// maxLiveGenerations is how many generations a journal may fill with entries that no snapshot covers. The journal
+	// asks for snapshots after each generation's worth of entries, and groups take time to write them.
 	maxLiveGenerations = 4
 )
 
-// checkJournals demands that no server keeps more of the past than its settings say: what
-// is never dropped shows in no answer, until the disk is full.
+// checkJournals checks that no server keeps more old data than its settings allow. Data that is never dropped shows in
+// no reply until the disk is full.
 func (r *run) checkJournals() {
 	for _, n := range r.servers {
 		if r.world.Up(n) {
@@ -31,7 +30,7 @@ func (r *run) checkJournals() {
 	}
 }
 
-// checkJournal judges how much the journal of a server has grown, and what it cannot drop.
+// checkJournal checks how much the journal of a server has grown, and what it cannot drop.
 func (r *run) checkJournal(n actors.NodeID) {
 	generation := r.settings().GenerationBytes
 	if live := r.liveBytes(check.Node(n)); live > maxLiveGenerations*generation {
@@ -50,9 +49,10 @@ func (r *run) checkJournal(n actors.NodeID) {
 	}
 }
 
-// liveBytes is what the entries in the journal of a server weigh that no snapshot replaces.
-// A group may keep as many bytes as its snapshot has. The largest entry of each group does not count: when it was appended the journal may have asked for
-// snapshots, which hold only what was applied by then, and it asks again when as much has come.
+// liveBytes returns the size of the entries in a server's journal that no snapshot covers. A group may keep as many
+// bytes as its snapshot has. The largest entry of each group does not count. When it was appended, the journal may have
+// asked for snapshots, which cover only what was applied by then, and it asks again only after growing by the same
+// amount.
 func (r *run) liveBytes(n check.Node) (bytes int) {
 	for p := range r.places.Groups() {
 		f := r.monitor.consensus.Replica(groupAt(p), n)
@@ -66,8 +66,8 @@ func (r *run) liveBytes(n check.Node) (bytes int) {
 	return bytes
 }
 
-// growth returns how many bytes of a generation repeat what there was before it, and how many
-// have come since.
+// growth returns how many bytes of a generation were copied from the previous generation, and how many were appended
+// since.
 func growth(records [][]byte) (past, grown int) {
 	var replay journal.Replay
 	for _, record := range records {
@@ -83,9 +83,9 @@ func growth(records [][]byte) (past, grown int) {
 	return past, grown
 }
 
-// checkStatus asks every node for its status and its map. In an idle cluster both must be what
-// was seen. The status is asked for twice at once: the second request comes while the node asks
-// its replicas.
+// checkStatus asks every node for its status and its map. In an idle cluster both must match what the harness has
+// observed. The status is requested twice at once, so that the second request arrives while the node is asking its
+// replicas.
 func (r *run) checkStatus() {
 	asked, answers, over := 0, 0, false
 	defer func() { over = true }()
@@ -108,8 +108,8 @@ func (r *run) checkStatus() {
 	}
 }
 
-// checkAnswer compares what a node says with what was seen, and reports whether that is what it
-// was asked for.
+// checkAnswer compares a node's answer with what the harness has observed. It reports whether the message is a status
+// or a map.
 func (r *run) checkAnswer(n actors.NodeID, answer actors.Message) bool {
 	var lies []string
 	switch m := answer.(type) {
@@ -127,7 +127,7 @@ func (r *run) checkAnswer(n actors.NodeID, answer actors.Message) bool {
 	return true
 }
 
-// wrongAboutItself returns what a node says of itself though it runs, and nothing is wrong.
+// wrongAboutItself returns the problems that a healthy, running node wrongly reports about itself.
 func (r *run) wrongAboutItself(s wire.NodeStatus) (lies []string) {
 	for _, claim := range []struct {
 		made bool
@@ -145,7 +145,7 @@ func (r *run) wrongAboutItself(s wire.NodeStatus) (lies []string) {
 	return lies
 }
 
-// wrongAboutOthers returns the nodes that a node takes for up or down wrongly.
+// wrongAboutOthers returns the nodes that a node wrongly reports as up or down.
 func (r *run) wrongAboutOthers(s wire.NodeStatus) (lies []string) {
 	for _, h := range s.Hearings {
 		switch up := slices.Contains(r.servers, h.Node) && r.world.Up(h.Node); {
@@ -158,12 +158,12 @@ func (r *run) wrongAboutOthers(s wire.NodeStatus) (lies []string) {
 	return lies
 }
 
-// wrongAboutMap returns what a node says wrongly of the groups that it is a member of.
+// wrongAboutMap returns what a node wrongly reports about the groups of which it is a member.
 func (r *run) wrongAboutMap(n actors.NodeID, m wire.ClusterMap) (lies []string) {
 	for p := range r.plan.Cluster.Partitions {
 		c := r.monitor.consensus.Configuration(groupAt(p))
 		if !c.Has(check.Node(n)) {
-			continue // others tell it, when they have something to send
+			continue // it learns of such a group only when other nodes have something to send
 		}
 		if owners := slices.Sorted(slices.Values(m.Owners[p])); !slices.EqualFunc(owners, c.Voters, owns) {
 			lies = append(lies, fmt.Sprintf("%v is on nodes %v (it is on nodes %v)", groupAt(p), owners, c.Voters))
@@ -178,7 +178,7 @@ func (r *run) wrongAboutMap(n actors.NodeID, m wire.ClusterMap) (lies []string) 
 // owns reports whether a map names the node of a voter.
 func owns(n ring.NodeID, voter raft.ID) bool { return raft.ID(n) == voter }
 
-// leaderOf is the leader of an idle partition: the one that was heard last, or the only member.
+// leaderOf is the leader of an idle partition: the last leader that was heard, or the only member.
 func (r *run) leaderOf(partition int) check.Node {
 	g := groupAt(partition)
 	switch c := r.monitor.consensus.Configuration(g); {
@@ -190,7 +190,8 @@ func (r *run) leaderOf(partition int) check.Node {
 	return r.monitor.leaders[g]
 }
 
-// compareReplicas tells the checks what the replicas of a node say, and misses those that say nothing.
+// compareReplicas passes the status of a node's replicas to the checks, and reports a violation for replicas without a
+// status.
 func (r *run) compareReplicas(n actors.NodeID, status wire.NodeStatus) {
 	for p := range r.places.Groups() {
 		g := groupAt(p)
@@ -199,7 +200,7 @@ func (r *run) compareReplicas(n actors.NodeID, status wire.NodeStatus) {
 		case !told && r.monitor.consensus.Configuration(g).Has(check.Node(n)):
 			r.failf(check.StatusTrue, "idle node %v reports no status for its replica of %v", n, g)
 		case s.Raft.Snapshot > r.monitor.consensus.Replica(g, check.Node(n)).Snapshot && r.disks[n].Waiting() > 0:
-			// A long capture has just ended, and the journal is noting it.
+			// A long capture has just ended, and the journal is recording it.
 		case told && r.monitor.consensus.DiskUntouched(g, check.Node(n)):
 			r.monitor.consensus.StatusReported(g, s.Raft)
 			r.checkLog(n, g, s.Raft)
@@ -207,7 +208,7 @@ func (r *run) compareReplicas(n actors.NodeID, status wire.NodeStatus) {
 	}
 }
 
-// checkLog judges what a replica keeps of its log before its snapshot, and behind it.
+// checkLog checks how much log a replica keeps before and after its snapshot.
 func (r *run) checkLog(n actors.NodeID, g check.Group, s raft.Status) {
 	c := r.settings()
 	if before := r.monitor.consensus.LogBytes(g, s.First, s.Snapshot); before > c.Raft.TrailingBytes {
@@ -215,8 +216,8 @@ func (r *run) checkLog(n actors.NodeID, g check.Group, s raft.Status) {
 			g, n, before, c.Raft.TrailingBytes)
 	}
 	due := max(c.SnapshotBytes, r.snapshotBytes(n, g, s.Snapshot))
-	// After one that failed the next is due when as much has come again; so after one that was
-	// refused because that very snapshot was being fetched.
+	// After a failed snapshot, the next is due when the log has grown by the same amount again. That also holds for a
+	// snapshot that was refused because the same snapshot was being fetched.
 	due *= 2 + int(r.disks[n].Counts().Files.Failures)
 	if behind := r.monitor.consensus.LogBytes(g, s.Snapshot+1, s.Last); behind > due {
 		r.failf(check.LogsCompacted, "%v: node %v has %d bytes of log after its snapshot, but a new snapshot is due after %d",
@@ -224,7 +225,7 @@ func (r *run) checkLog(n actors.NodeID, g check.Group, s raft.Status) {
 	}
 }
 
-// newestBytes returns how long the snapshot of index i is.
+// snapshotBytes returns the length of the snapshot at index i.
 func (r *run) snapshotBytes(n actors.NodeID, g check.Group, i raft.Index) (bytes int) {
 	for _, file := range r.disks[n].Files() {
 		if strings.HasPrefix(file, fmt.Sprintf("snapshot-%d-%d-", g, i)) {

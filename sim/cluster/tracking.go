@@ -20,10 +20,11 @@ import (
 type cache struct {
 	broadcast bool
 	entries   []*cached
-	announced uint64 // by the hub, at the last invalidation
+	announced uint64 // the hub's announcements at the last invalidation
 }
 
-// A cached is a read. An invalidation that arrives before its reply takes effect after it, as the front end arranges.
+// A cached is a cached read. An invalidation that arrives before its reply takes effect after the reply, as the front
+// end arranges.
 type cached struct {
 	read    kv.Op
 	value   []byte
@@ -105,7 +106,7 @@ func (c *connection) read(get kv.Op, submit func(*router.Call)) *cached {
 // readScript reads a key that it does not declare.
 var readScript = kv.NewScript([]byte("return redis.call('get', ARGV[1])"))
 
-// readByScript has a script read a key, tracks the keys that it reports, and caches the result.
+// readByScript makes a script read a key, tracks the keys that it reports, and caches the result.
 func (c *connection) readByScript(get kv.Op, submit func(*router.Call)) {
 	script := readScript.Op([][]byte{get.Key}, 0, false)
 	script.DB, script.ListReads = get.DB, true
@@ -179,7 +180,7 @@ func (c *connection) readCaughtUp(s *script, get kv.Op) (value []byte) {
 	return value
 }
 
-// invalidationsAt checks each cause of an invalidation by itself, for a cache on one server.
+// invalidationsAt checks each cause of an invalidation separately, for a cache on one server.
 func (s *script) invalidationsAt(n actors.NodeID) {
 	c := s.open(n)
 	c.cache = &cache{}

@@ -11,14 +11,14 @@ import (
 	"github.com/understudy-kv/understudy/sim/check"
 )
 
-// The checks here try waiting, expiry and the limit of memory on a healed cluster, in plans that use them.
-// What faults excuse is not excused there.
+// The drills in this file test waiting, expiry and the memory limit on a healed cluster, in plans that use these
+// features. A healed cluster has none of the excuses that faults provide.
 
-// trialPause is how long it takes until a question is asked again.
+// trialPause is the delay before a condition is checked again.
 const trialPause = 250 * time.Millisecond
 
-// ask has a client do one operation, and waits for the result. That is zero if the call fails, as it may where
-// sessions are short. The partition counts for an operation without a key.
+// ask makes a client run one operation, and waits for the result. The result is zero if the call fails, which can
+// happen if sessions are short. partition is used only for an operation without a key.
 func (r *run) ask(partition int, op kv.Op) kv.Result {
 	results := r.call(&router.Call{Ops: []kv.Op{op}, Partition: partition})
 	if len(results) == 0 {
@@ -27,7 +27,7 @@ func (r *run) ask(partition int, op kv.Op) kv.Result {
 	return results[0]
 }
 
-// call has a client make a call, and waits for its results.
+// call submits a call through a client, and waits for its results.
 func (r *run) call(c *router.Call) []kv.Result {
 	done := false
 	c.Timeout, c.Done = healLimit, func(*router.Call) { done = true }
@@ -46,7 +46,8 @@ func (r *run) eventually(limit time.Duration, holds func() bool) bool {
 	return true
 }
 
-// insist repeats an operation until its result has a code, and blames a check if it does not come to that.
+// insist repeats an operation until its result has the given code, and fails the given check if that does not happen in
+// time.
 func (r *run) insist(rule string, partition int, op kv.Op, code kv.Code) {
 	if !r.eventually(healLimit, func() bool { return r.ask(partition, op).Code == code }) {
 		r.failf(rule, "%v did not return %v for a %v within %v", groupAt(partition), code, op.Kind, healLimit)
@@ -71,8 +72,8 @@ func (r *run) peek(partition int, op kv.Op) kv.Result {
 	return kv.Result{}
 }
 
-// checkWaitersServed demands that the blocking pops which the faults have left get what there is, and
-// that they time out. It ends the others.
+// checkWaitersServed checks that the blocking pops left over from the faults get any available elements, and that they
+// time out. It cancels the pops without a timeout.
 func (r *run) checkWaitersServed() {
 	hasElements := func(key string) bool {
 		exists := r.peek(r.places.Locate([]byte(key)), kv.Op{Kind: kv.Exists, Key: []byte(key)})
@@ -155,11 +156,11 @@ func (r *run) writeToFullMemory(partition int) {
 	}
 }
 
-// maxClockError is how far clocks may be off for each leader to believe its own.
+// maxClockError is how far clocks may be off for each leader to trust its own clock.
 const maxClockError = 20 * time.Second
 
-// clockError returns how far the time of day of any server may be from simulated time while clients work,
-// or zero if that is too far to demand anything.
+// clockError returns how far any server's wall clock may be from simulated time while clients work, or zero if that is
+// too far to check anything.
 func (r *run) clockError() time.Duration {
 	offset, drift := time.Duration(0), 0
 	for _, c := range r.plan.Clocks {
@@ -175,8 +176,9 @@ func (r *run) clockError() time.Duration {
 	return 0
 }
 
-// checkExpiredRemoved gives each partition a key that expires after its group has quiesced, and demands
-// that it goes with all others, unasked. Then one that expires much later must not keep the group from resting.
+// checkExpiredRemoved gives each partition a key that expires after its group has quiesced, and checks that all
+// expiring keys are removed without being read. After that, a key that expires much later must not keep the group from
+// quiescing.
 func (r *run) checkExpiredRemoved() {
 	if r.plan.Work.Expiring == 0 && r.plan.Work.Databases == 0 {
 		return
@@ -206,7 +208,7 @@ func (r *run) checkExpiredRemoved() {
 	}
 }
 
-// A line is blocking pops on one key, in the order in which they were parked.
+// A line is a queue of blocking pops on one key, in the order in which they were parked.
 type line struct {
 	run     *run
 	key     string
@@ -214,7 +216,7 @@ type line struct {
 }
 
 const (
-	// lineLength is how many wait at a time in the check of their order.
+	// lineLength is how many clients wait at a time in the check of their order.
 	lineLength = 3
 )
 
@@ -268,7 +270,7 @@ func (r *run) checkWaitersInOrder() {
 	}
 }
 
-// join adds a waiter within about the time of a write. The function that it returns reports whether that is
+// join adds a waiter within about the time of a write. The function that it returns reports whether the waiter is
 // parked or done.
 func (l *line) join() (parked func() bool) {
 	r, i, is := l.run, len(l.waiters), false
@@ -286,7 +288,7 @@ func (l *line) join() (parked func() bool) {
 	return func() bool { return is }
 }
 
-// waitForAnswers waits until each client has had no write under way.
+// waitForAnswers waits until each client has had a moment without writes in flight.
 func (r *run) waitForAnswers() {
 	for _, c := range r.clients {
 		answered := false

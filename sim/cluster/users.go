@@ -21,7 +21,7 @@ type usersWatch struct {
 	processes map[actors.NodeID]*usersProcess
 	encoded   map[uint64]string // by version, as first reported
 
-	// The others pass the reports of a live cluster on.
+	// The remaining fields pass on the reports of a live cluster.
 	live    bool
 	forward func(actors.NodeID, directory.Users, directory.Admission)
 	early   []func() // reports from before forward was set
@@ -32,7 +32,7 @@ type usersProcess struct {
 	node      actors.NodeID
 	started   time.Duration
 	committed uint64 // the version of the users when it started
-	knewUsers bool   // by the map with which it started
+	knewUsers bool   // the map with which it started had users
 
 	version   uint64
 	admission directory.Admission

@@ -11,15 +11,15 @@ import (
 	"github.com/understudy-kv/understudy/sim/check"
 )
 
-// A way is one way in which a client can add data. The trials of full disks and full memory use all of them. Whether a
+// A way is one way in which a client can add data. The drills for full disks and full memory use all of them. Whether a
 // command is uploaded in pieces depends on the plan's message size.
 type way struct {
 	name string
 	// ops returns the operations that store about w.bytes at w.key.
 	ops func(w writeTarget) []kv.Op
-	// passesMemoryLimit says that the write runs although memory is full, as it does in Redis.
+	// passesMemoryLimit means that the write runs although memory is full, as it does in Redis.
 	passesMemoryLimit bool
-	// refusedWhenFull says that a full disk refuses the write, however little it adds.
+	// refusedWhenFull means that a full disk refuses the write, however little it adds.
 	refusedWhenFull bool
 }
 
@@ -84,7 +84,7 @@ func (r *run) usableWays() []way {
 	return ways
 }
 
-// write returns a call that stores about so many bytes at a key.
+// write returns a call that stores about the given number of bytes at a key.
 func (r *run) write(w way, key []byte, bytes int) *router.Call {
 	home, partitions := r.places.Locate(key), r.places.Partitions()
 	target := writeTarget{key: string(key), bytes: bytes, near: r.absentKeyIn(home), far: r.absentKeyIn((home + 1) % partitions)}

@@ -17,41 +17,41 @@ import (
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 
-// A lane does one thing after the other, or a few that it hands over at once, through the
-// actor of its client, and keeps the history of what it was told.
+// A lane runs operations through its client's actor, one at a time or a few at once, and records the results in the
+// history.
 type lane struct {
 	world    *sim.World
 	places   ring.Map
 	client   actors.Ref
-	number   int    // of the lane, among those of its client
-	stem     string // of the values that it writes
+	number   int    // the lane's index among its client's lanes
+	stem     string // the prefix of the values that it writes
 	plan     *plan.Plan
 	pace     *sim.Stream
-	chance   *sim.Stream // of the operation under way
+	chance   *sim.Stream // the random stream of the current operation
 	history  *check.History
-	process  []*check.Process // for each thing that it may do at once
+	process  []*check.Process // one for each operation that it may have in flight
 	contract *check.Contract
 	monitor  *monitor
 	direct   bool // whether it tries direct reads
 	servers  func() []actors.NodeID
 	sessions *sessions
 	session  *session // nil until its first call in a session
-	turns    int      // operations so far, also those that the plan leaves out
-	pipeline int      // the turn before those that are handed over together
+	turns    int      // operations so far, including those that the plan leaves out
+	pipeline int      // the turn before the operations that are submitted together
 	hasTypes bool     // its client knows that the cluster is at kv.TypesLevel
 	// hasKeyspace is set if its client knows that the cluster runs calls across partitions.
 	hasKeyspace bool
 	firstLevel  uint64         // see run.level
 	unordered   bool           // see parts
-	lanes       func() []*lane // all of the run
-	family      familyChoice   // of the pipeline
+	lanes       func() []*lane // all lanes of the run
+	family      familyChoice   // the family of the current pipeline
 	ordered     bool           // the pipeline keeps its order across keys
 	watching    string         // the account that its next transfer requires to be unchanged
 	keys        keyPools
 	seen        map[string]seenValue // by key: what was read last, for compare-and-set
 	watched     map[string]watch     // by key: what any lane has watched last
-	scans       map[string]kv.Op     // by their end: scans that are to be gone on with
-	running     []*operation         // in the order in which they were handed over
+	scans       map[string]kv.Op     // unfinished scans, by their end key
+	running     []*operation         // in the order of submission
 	until       time.Duration
 	outcomes    *outcomes
 	peek        func(partition int, op kv.Op) kv.Result
@@ -70,14 +70,14 @@ type watch struct {
 	db             uint8
 }
 
-// An operation is what a lane asks for, or several in one command.
+// An operation is one command of a lane, which may consist of several store operations.
 type operation struct {
 	ops        []kv.Op
-	keys       []string // of ops
+	keys       []string // the keys of ops
 	partitions []int    // see [lane.partitionsOf]
 	pool       keyPool
-	key        int    // of the ring
-	name       []byte // of the key
+	key        int    // its slot in the pool
+	name       []byte // the name of that slot's key
 	contract   *check.Operation
 	limits
 	pipelined bool          // see [router.Call.Pipelined]
@@ -98,11 +98,11 @@ type operation struct {
 	// twin, unless nil, is the second key of a blocking pop over two partitions. To the checks these are two
 	// pops, of which at most one has an effect.
 	twin *operation
-	// process is whose call it is in the history. It is nil until the operation may be sent.
+	// process is the process that makes the call in the history. It is nil until the operation may be sent.
 	process *check.Process
 }
 
-// outcomes is what the clients of a run were told.
+// outcomes counts the outcomes that the run's clients have seen.
 type outcomes struct {
 	answered, unavailable, unknown int
 	lostSwaps                      int // swaps and flushes among the unknown
@@ -139,8 +139,7 @@ func (r *run) newLane(c actors.Ref, number int) *lane {
 	}
 }
 
-// turn begins something if what was begun before is over. It runs again and again
-// until the time is up.
+// turn begins new operations if the previous operations have ended. It repeats until the time is up.
 func (l *lane) turn() {
 	if l.idle() && l.world.Now() < l.until && l.world.Up(l.client.Node) {
 		l.begin()
@@ -150,11 +149,11 @@ func (l *lane) turn() {
 	}
 }
 
-// idle reports whether nothing is under way.
+// idle reports whether nothing is in flight.
 func (l *lane) idle() bool { return len(l.running) == 0 }
 
-// begin hands over the next operation, or the next few. Each has a stream of its own, so
-// that one that is left out changes no other.
+// begin submits the next operation, or the next few. Each has its own random stream, so that leaving one out does not
+// change the others.
 func (l *lane) begin() {
 	l.pipeline = l.turns
 	l.chooseFamily()
@@ -177,12 +176,11 @@ func (l *lane) begin() {
 	l.submit()
 }
 
-// A lane may hand over several commands at once, in one stream of its client: then those
-// that share a key take effect in their order, each being sent when the one before it is
-// over. In the history a command begins when nothing is left that it waits for. A pipelined
-// one begins with those, and follows them.
+// A lane may submit several commands at once, in one stream of its client. Commands that share a key then take effect
+// in order, and each is sent when the previous one has ended. In the history, a command begins once it has nothing left
+// to wait for. A pipelined command begins together with its predecessors, and is ordered after them.
 
-// drawBatchSize draws how many commands a lane hands over next.
+// drawBatchSize draws how many commands a lane submits next.
 func (l *lane) drawBatchSize() int {
 	if l.plan.Work.Ahead < 2 {
 		return 1
@@ -194,7 +192,7 @@ func (l *lane) drawBatchSize() int {
 // clientNumber is the number of the client in the plan.
 func (l *lane) clientNumber() int { return int(clientOf(l.client.Node)) }
 
-// submit hands over what is to be done.
+// submit submits the lane's operations to its client.
 func (l *lane) submit() {
 	var calls []*router.Call
 	for i, e := range l.running {
@@ -258,7 +256,7 @@ func (l *lane) orders(first, second *operation) bool {
 	return second.sharesKey(first) || (second.byTag && first.byTag && l.places.Partitions() == 1)
 }
 
-// joinTwin makes the call of a blocking pop that of its twin, too.
+// joinTwin makes a blocking pop share its call with its twin.
 func (l *lane) joinTwin(e *operation) {
 	op := e.ops[0]
 	op.Args = slices.Insert(slices.Clone(op.Args), 2, e.twin.ops[0].Key)
@@ -288,7 +286,7 @@ func (l *lane) watchTimeout(e *operation) {
 	}
 }
 
-// stream is that of the calls of a lane, or zero if it never has two at once.
+// stream returns the stream of the lane's calls, or zero if it never has two calls at once.
 func (l *lane) stream() uint64 {
 	if l.plan.Work.Ahead < 2 {
 		return 0
@@ -296,8 +294,7 @@ func (l *lane) stream() uint64 {
 	return 1 + uint64(l.number)
 }
 
-// sharesKey reports whether e and another one share a key. A scan or a blocking pop is kept in order with
-// nothing.
+// sharesKey reports whether e and other share a key. A scan or a blocking pop is not ordered with any operation.
 func (e *operation) sharesKey(other *operation) bool {
 	if e.byTag && other.byTag {
 		return bytes.Equal(e.name, other.name)
@@ -315,24 +312,23 @@ func keysOf(ops []kv.Op) (keys []string) {
 	return keys
 }
 
-// Most operations of the workload are tried for usualTimeout, which is longer than an
-// election and shorter than most faults, so that some outcomes stay unknown. Others are
-// tried for any time up to longestTimeout: longer than the wheel of a client, on which its
-// timers are, takes to turn.
+// Most operations of the workload are tried for usualTimeout, which is longer than an election and shorter than most
+// faults, so that some outcomes stay unknown. Others are tried for any time up to longestTimeout, which is longer than
+// one revolution of a client's timer wheel.
 const (
 	shortestTimeout = time.Second
 	usualTimeout    = 3 * time.Second
 	longestTimeout  = 15 * time.Second
 )
 
-// Limits say how long a client waits for what it has asked for.
+// limits determine how long a client waits for an operation.
 type limits struct {
 	timeout     time.Duration
-	cancelAfter time.Duration // when it gives up by itself; zero: it does not
+	cancelAfter time.Duration // when the client cancels the operation; zero means never
 }
 
-// drawLimits draws how long the operation at hand is tried. A client that gives up does so
-// while the answer is on its way, or, if none comes, in about the time of an election.
+// drawLimits draws how long the current operation is tried. A client that gives up does so while the answer is in
+// flight, or, if none comes, in about the time of an election.
 func (l *lane) drawLimits() limits {
 	p := limits{timeout: usualTimeout}
 	if l.chance.Chance(0.3) {
@@ -345,8 +341,7 @@ func (l *lane) drawLimits() limits {
 	return p
 }
 
-// scheduleCancel gives a call up in time, if its client is to change its mind and it is not over
-// by then.
+// scheduleCancel cancels a call after its cancelAfter, unless the call has ended by then.
 func (l *lane) scheduleCancel(e *operation) {
 	if e.cancelAfter == 0 {
 		return
@@ -369,13 +364,13 @@ func (l *lane) cancel(e *operation) {
 	}
 }
 
-// recordInvocations notes in the history what may take effect from now on.
+// recordInvocations records in the history the operations that may take effect from now on.
 func (l *lane) recordInvocations() {
 	busy := map[*check.Process]bool{}
 	for _, e := range l.running {
 		busy[e.process] = true
 	}
-	free := 0 // before it all are busy
+	free := 0 // all processes before this index are busy
 	for i, e := range l.running {
 		holdsBack := func(before *operation) bool {
 			return before.process == nil && l.orders(before, e) && e.sharesKey(before)
@@ -403,7 +398,7 @@ func (l *lane) recordInvocations() {
 	}
 }
 
-// done tells the checks what the client was told.
+// done reports a call's outcome to the checks.
 func (l *lane) done(e *operation, c *router.Call) {
 	l.running = slices.DeleteFunc(l.running, func(o *operation) bool { return o == e })
 	strayed := c.Err == nil && slices.ContainsFunc(c.Results, func(r kv.Result) bool { return r.Code == kv.Elsewhere })
@@ -461,22 +456,22 @@ func failedWith(c *router.Call, code router.Code) bool {
 	return errors.As(c.Err, &failure) && failure.Code == code
 }
 
-// recordAnswer notes an answer in the history. One that came before its time is not in it: an
-// check has refused it already.
+// recordAnswer records an answer in the history. An answer that came before the operation could be sent is left out,
+// because a check has already rejected it.
 func (e *operation) recordAnswer(now time.Duration, results []kv.Result) {
 	if e.process != nil {
 		e.process.Answer(now, results...)
 	}
 }
 
-// recordFailure notes a failure in the history, if the operation is in it.
+// recordFailure records a failure in the history, if the operation is in it.
 func (e *operation) recordFailure() {
 	if e.process != nil {
 		e.process.Fail()
 	}
 }
 
-// remember remembers what was read, and where a scan is to go on.
+// remember stores the values that were read, and the keys at which scans continue.
 func (l *lane) remember(c *router.Call) {
 	for i, op := range c.Ops {
 		switch next := c.Results[i].Next; {
@@ -489,7 +484,7 @@ func (l *lane) remember(c *router.Call) {
 	}
 }
 
-// lose tells the checks that the client will never know.
+// lose reports to the checks that the client will never learn the outcome.
 func (l *lane) lose(e *operation) {
 	l.outcomes.unknown++
 	if e.ops[0].Keyless() && e.ops[0].IsWrite() && (!e.onFamily || e.ops[0].DB == 0) {
@@ -502,7 +497,7 @@ func (l *lane) lose(e *operation) {
 	e.pool.lost(e.key, e.name)
 }
 
-// abandon ends what is under way, because the process of the client is gone.
+// abandon ends the operations in flight, because the client's process is gone.
 func (l *lane) abandon() {
 	for _, e := range l.running {
 		e.contract.Cancelled()
