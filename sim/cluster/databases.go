@@ -92,25 +92,25 @@ func (r *run) databases() []uint8 {
 	return check.Databases
 }
 
-// checkDatabaseScripts plays the scripts of numbered databases.
-func (r *run) checkDatabaseScripts() {
-	if r.plan.Work.Databases > 0 && r.runsScripts() {
-		r.play([]step{{"waiters in several databases", (*script).waitInDatabases}})
+// checkDatabaseDrills plays the drills of numbered databases.
+func (r *run) checkDatabaseDrills() {
+	if r.plan.Work.Databases > 0 && r.runsDrills() {
+		r.play([]step{{"waiters in several databases", (*drill).waitInDatabases}})
 	}
 }
 
 // waitInDatabases checks that a waiter gets the elements that any command adds to the waiter's database, and nothing
 // else.
-func (s *script) waitInDatabases() {
+func (d *drill) waitInDatabases() {
 	in := func(db uint8, command string) kv.Op {
-		op := s.op(command)
+		op := d.op(command)
 		op.DB = db
 		return op
 	}
 	wait := func(db uint8) *request {
-		q := s.newWaiter(s.clients[1], in(db, "BLPOP $a 0"))
-		s.submit(s.clients[1], q)
-		s.waitFor(func() bool { return q.parked || q.done }, healLimit)
+		q := d.newWaiter(d.clients[1], in(db, "BLPOP $a 0"))
+		d.submit(d.clients[1], q)
+		d.waitFor(func() bool { return q.parked || q.done }, healLimit)
 		return q
 	}
 	earlier := wait(0)
@@ -121,8 +121,8 @@ func (s *script) waitInDatabases() {
 	} {
 		waiter := wait(1)
 		for _, op := range bring {
-			s.do(op)
+			d.do(op)
 		}
-		s.expectTaker(fmt.Sprint("job-", i+1), promptly, waiter, earlier)
+		d.expectTaker(fmt.Sprint("job-", i+1), promptly, waiter, earlier)
 	}
 }

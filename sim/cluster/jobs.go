@@ -85,27 +85,27 @@ func (j *observedJob) forget() {
 
 // pushInSlices makes the leader answer other requests between the slices of a transaction that pushes. The push must
 // still wait for its pop.
-func (s *script) pushInSlices() {
-	if s.plan.Limits.Slice == 0 {
+func (d *drill) pushInSlices() {
+	if d.plan.Limits.Slice == 0 {
 		return
 	}
-	waiter, leader := s.wait(1, "BLPOP $a 0"), s.leader()
-	ops := []kv.Op{{Kind: kv.Begin, Key: s.key("a")}, s.op("RPUSH $a job-1")}
-	push := s.newRequest(append(ops, slices.Repeat([]kv.Op{s.op("LLEN $b")}, 10)...)...)
-	s.submit(s.clients[0], push)
+	waiter, leader := d.wait(1, "BLPOP $a 0"), d.leader()
+	ops := []kv.Op{{Kind: kv.Begin, Key: d.key("a")}, d.op("RPUSH $a job-1")}
+	push := d.newRequest(append(ops, slices.Repeat([]kv.Op{d.op("LLEN $b")}, 10)...)...)
+	d.submit(d.clients[0], push)
 	slicesSeen := 0
-	s.waitFor(func() bool {
-		for _, j := range s.monitor.jobs {
+	d.waitFor(func() bool {
+		for _, j := range d.monitor.jobs {
 			if j.store.node == check.Node(leader) && j.slices > slicesSeen {
 				slicesSeen = j.slices
-				s.world.Send(actors.Ref{Node: leader, Name: message.PeerName(raft.GroupID(s.group()))},
+				d.world.Send(actors.Ref{Node: leader, Name: message.PeerName(raft.GroupID(d.group()))},
 					message.Request{Wait: &message.Wait{Step: message.Renew}})
 			}
 		}
 		return push.done
 	}, healLimit)
-	s.expect(!s.holds("a"), check.PushesWait, "a push that ran in slices was answered before the waiter took its element")
-	s.expectInOrder(promptly, waiter)
+	d.expect(!d.holds("a"), check.PushesWait, "a push that ran in slices was answered before the waiter took its element")
+	d.expectInOrder(promptly, waiter)
 }
 
 // Close frees the resources of a cluster that will not run any further.

@@ -314,18 +314,18 @@ func (r *run) checkPushes() {
 	}
 }
 
-// checkPushScripts checks what holds only without faults, and that a leader change alone closes no subscriber.
-func (r *run) checkPushScripts() {
+// checkPushDrills checks what holds only without faults, and that a leader change alone closes no subscriber.
+func (r *run) checkPushDrills() {
 	const enoughBytes = 1000 // for the few messages and keys of a drill
-	if l := r.plan.Limits; !r.runsScripts() || min(cmp.Or(l.Feed, enoughBytes), cmp.Or(l.Tracked, enoughBytes)) < enoughBytes {
+	if l := r.plan.Limits; !r.runsDrills() || min(cmp.Or(l.Feed, enoughBytes), cmp.Or(l.Tracked, enoughBytes)) < enoughBytes {
 		return
 	}
 	var steps []step
 	if r.plan.Work.Publishing > 0 {
-		steps = append(steps, step{"counted receivers", (*script).countedReceivers}, step{"subscribed failover", (*script).subscribedFailover})
+		steps = append(steps, step{"counted receivers", (*drill).countedReceivers}, step{"subscribed failover", (*drill).subscribedFailover})
 	}
 	if r.plan.Work.Tracking > 0 {
-		steps = append(steps, step{"invalidations", (*script).invalidations})
+		steps = append(steps, step{"invalidations", (*drill).invalidations})
 	}
 	if steps != nil {
 		r.world.RunUntil(r.over, settlePushes)
@@ -333,58 +333,58 @@ func (r *run) checkPushScripts() {
 	}
 }
 
-// open returns a connection that is closed when the script ends.
-func (s *script) open(n actors.NodeID) *connection {
-	c := s.connect(n)
-	s.cleanup = append(s.cleanup, c.close)
+// open returns a connection that is closed when the drill ends.
+func (d *drill) open(n actors.NodeID) *connection {
+	c := d.connect(n)
+	d.cleanup = append(d.cleanup, c.close)
 	return c
 }
 
-// subscribeEverywhere gives each server a subscriber of the script's channel.
-func (s *script) subscribeEverywhere() (all []*connection) {
-	for _, n := range s.servers {
-		c := s.open(n)
-		c.subscribe(pubsub.Channel, s.tag)
-		s.waitFor(func() bool { return c.subscriber != nil || c.ended }, healLimit)
-		s.expect(c.subscriber != nil, check.SubscribersStay, "%s could not subscribe", c.name)
+// subscribeEverywhere gives each server a subscriber of the drill's channel.
+func (d *drill) subscribeEverywhere() (all []*connection) {
+	for _, n := range d.servers {
+		c := d.open(n)
+		c.subscribe(pubsub.Channel, d.tag)
+		d.waitFor(func() bool { return c.subscriber != nil || c.ended }, healLimit)
+		d.expect(c.subscriber != nil, check.SubscribersStay, "%s could not subscribe", c.name)
 		all = append(all, c)
 	}
 	return all
 }
 
-// publish publishes in the script's partition, and returns the number of receivers.
-func (s *script) publish() int {
-	return receivers(s.do(kv.Op{Kind: kv.Begin, Key: s.key("")}, s.newMessage("PUBLISH", s.tag))[1])
+// publish publishes in the drill's partition, and returns the number of receivers.
+func (d *drill) publish() int {
+	return receivers(d.do(kv.Op{Kind: kv.Begin, Key: d.key("")}, d.newMessage("PUBLISH", d.tag))[1])
 }
 
-func (s *script) countedReceivers() {
-	s.publish()
-	all := s.subscribeEverywhere()
-	began := s.world.Now()
-	count := s.publish()
-	s.expect(count == len(all), check.ReceiversCounted, "a message had %d receivers instead of %d", count, len(all))
-	s.expect(s.world.Now()-began < promptly, check.ReceiversCounted, "a publisher waited for %v", s.world.Now()-began)
+func (d *drill) countedReceivers() {
+	d.publish()
+	all := d.subscribeEverywhere()
+	began := d.world.Now()
+	count := d.publish()
+	d.expect(count == len(all), check.ReceiversCounted, "a message had %d receivers instead of %d", count, len(all))
+	d.expect(d.world.Now()-began < promptly, check.ReceiversCounted, "a publisher waited for %v", d.world.Now()-began)
 	for _, c := range all {
-		s.expect(c.received == 1, check.MessagesGapless, "%s received %d messages; one was published after it had subscribed", c.name, c.received)
+		d.expect(c.received == 1, check.MessagesGapless, "%s received %d messages; one was published after it had subscribed", c.name, c.received)
 	}
 	var answer pubsub.Answer
-	s.newHub(s.servers[0]).Ask(pubsub.Question{About: pubsub.Counts, Names: []string{s.tag}}, func(a pubsub.Answer) { answer = a })
-	s.waitFor(func() bool { return answer.Counts != nil }, healLimit)
-	s.expect(slices.Equal(answer.Counts, []int{len(all)}), check.ReceiversCounted, "the nodes reported %v subscribers instead of %d", answer.Counts, len(all))
+	d.newHub(d.servers[0]).Ask(pubsub.Question{About: pubsub.Counts, Names: []string{d.tag}}, func(a pubsub.Answer) { answer = a })
+	d.waitFor(func() bool { return answer.Counts != nil }, healLimit)
+	d.expect(slices.Equal(answer.Counts, []int{len(all)}), check.ReceiversCounted, "the nodes reported %v subscribers instead of %d", answer.Counts, len(all))
 }
 
-func (s *script) subscribedFailover() {
-	if len(s.followers()) < 2 {
+func (d *drill) subscribedFailover() {
+	if len(d.followers()) < 2 {
 		return
 	}
-	all := s.subscribeEverywhere()
-	s.publish()
-	s.changeLeader(s.followers()[0])
-	s.publish()
-	s.changeLeader(0)
-	s.publish()
+	all := d.subscribeEverywhere()
+	d.publish()
+	d.changeLeader(d.followers()[0])
+	d.publish()
+	d.changeLeader(0)
+	d.publish()
 	for _, c := range all {
-		s.waitFor(func() bool { return c.received == 3 || c.ended }, healLimit)
-		s.expect(c.received == 3 || (c.ended && !c.lost), check.SubscribersStay, "%s received %d of 3 messages around leader changes", c.name, c.received)
+		d.waitFor(func() bool { return c.received == 3 || c.ended }, healLimit)
+		d.expect(c.received == 3 || (c.ended && !c.lost), check.SubscribersStay, "%s received %d of 3 messages around leader changes", c.name, c.received)
 	}
 }

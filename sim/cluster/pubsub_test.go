@@ -13,26 +13,26 @@ import (
 
 func TestPushChecksNoticeSpoiledBatches(t *testing.T) {
 	drop := func(b *wire.FeedBatch) { b.Events = nil }
-	catchUp := func(s *script) {
-		s.subscribeEverywhere()
-		s.publish()
-		s.checkPushes()
+	catchUp := func(d *drill) {
+		d.subscribeEverywhere()
+		d.publish()
+		d.checkPushes()
 	}
 	for _, c := range []struct {
 		rule  string
 		spoil func(*wire.FeedBatch)
-		play  func(*script)
+		play  func(*drill)
 	}{
 		{check.MessagesCommitted, func(b *wire.FeedBatch) {
 			b.Events = []kv.Event{{Kind: kv.Published, Name: b.Events[0].Name, Payload: []byte("invented")}}
-		}, (*script).countedReceivers},
-		{check.MessagesGapless, func(b *wire.FeedBatch) { b.Events = slices.Repeat(b.Events, 2) }, (*script).countedReceivers},
-		{check.SubscribersStay, func(b *wire.FeedBatch) { b.Gap = true }, (*script).subscribedFailover},
-		{check.ReceiversCounted, drop, (*script).countedReceivers},
+		}, (*drill).countedReceivers},
+		{check.MessagesGapless, func(b *wire.FeedBatch) { b.Events = slices.Repeat(b.Events, 2) }, (*drill).countedReceivers},
+		{check.SubscribersStay, func(b *wire.FeedBatch) { b.Gap = true }, (*drill).subscribedFailover},
+		{check.ReceiversCounted, drop, (*drill).countedReceivers},
 		{check.SubscribersCatchUp, drop, catchUp},
-		{check.CachesCoherent, drop, func(s *script) { s.invalidationsAt(s.followers()[0]) }},
+		{check.CachesCoherent, drop, func(d *drill) { d.invalidationsAt(d.followers()[0]) }},
 	} {
-		r := scriptRun(func(p *parts) {
+		r := drillRun(func(p *parts) {
 			p.codec = tamper(func(m actors.Message) actors.Message {
 				if b, is := m.(wire.FeedBatch); is && len(b.Events) > 0 {
 					c.spoil(&b)
@@ -50,7 +50,7 @@ func TestPushChecksNoticeSpoiledBatches(t *testing.T) {
 }
 
 func TestAnnouncedWritesCheckNoticesStaleSessionRead(t *testing.T) {
-	r := scriptRun(func(p *parts) {
+	r := drillRun(func(p *parts) {
 		p.codec = tamper(func(m actors.Message) actors.Message {
 			if answer, is := m.(message.Response); is && answer.Observed != 0 && answer.Outcome == message.Done {
 				answer.Body = kv.Reply{Verdict: kv.Applied, Results: []kv.Result{{Code: kv.OK, Value: []byte("stale")}}}.AppendTo(nil)
@@ -60,7 +60,7 @@ func TestAnnouncedWritesCheckNoticesStaleSessionRead(t *testing.T) {
 		})
 	})
 	r.watchMessages()
-	r.play([]step{{"planted", func(s *script) { s.invalidationsAt(s.followers()[0]) }}})
+	r.play([]step{{"planted", func(d *drill) { d.invalidationsAt(d.followers()[0]) }}})
 	if len(r.violations) == 0 || r.violations[0].Check != check.AnnouncedWritesVisible {
 		t.Errorf("found %v, want %s", r.violations, check.AnnouncedWritesVisible)
 	}

@@ -57,8 +57,8 @@ func (r *run) liftMemoryLimits(lifted bool) {
 }
 
 const (
-	// minTrialValue is the shortest value that outweighs the keys that other checks leave behind.
-	minTrialValue = 1000
+	// minDrillValue is the shortest value that outweighs the keys that other checks leave behind.
+	minDrillValue = 1000
 	// overfillTime is how long a server that has no more room is watched.
 	overfillTime = 5 * time.Second
 )
@@ -68,7 +68,7 @@ const (
 // that the others wait, and they must follow when the values are deleted.
 func (r *run) checkMovesFit() {
 	value := make([]byte, r.plan.Limits.Memory/2/r.plan.Cluster.Partitions)
-	if len(value) < minTrialValue {
+	if len(value) < minDrillValue {
 		return
 	}
 	r.clearStores(check.MovesFit)

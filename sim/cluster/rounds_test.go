@@ -50,13 +50,13 @@ func roundsRun(t *testing.T, plant func(*parts)) *run {
 	return r
 }
 
-func TestRoundScriptsReachTheirEnd(t *testing.T) {
+func TestRoundDrillsReachTheirEnd(t *testing.T) {
 	r := roundsRun(t, func(*parts) {})
-	for _, next := range roundScripts {
-		r.play([]step{{next.name, func(s *script) {
-			next.play(s)
-			if s.ended {
-				t.Errorf("%s: ended early: %v", s.name, r.violations)
+	for _, next := range roundDrills {
+		r.play([]step{{next.name, func(d *drill) {
+			next.play(d)
+			if d.ended {
+				t.Errorf("%s: ended early: %v", d.name, r.violations)
 			}
 		}}})
 	}
@@ -65,16 +65,16 @@ func TestRoundScriptsReachTheirEnd(t *testing.T) {
 	}
 }
 
-func TestRoundScriptsNoticePlantedBugs(t *testing.T) {
+func TestRoundDrillsNoticePlantedBugs(t *testing.T) {
 	refuse := plantStore(func(s storeMachine) storeMachine { return refusesReleases{s} })
 	for _, c := range []struct {
 		rule  string
 		plant func(*parts)
-		play  func(*script)
+		play  func(*drill)
 	}{
-		{check.LockWaitsShort, plantStore(func(s storeMachine) storeMachine { return hidesReleases{s} }), (*script).writeBetweenRounds},
-		{check.LocksReleased, refuse, func(s *script) { s.crashCoordinator(true) }},
-		{check.FailuresContained, refuse, (*script).avoidLostPartition},
+		{check.LockWaitsShort, plantStore(func(s storeMachine) storeMachine { return hidesReleases{s} }), (*drill).writeBetweenRounds},
+		{check.LocksReleased, refuse, func(d *drill) { d.crashCoordinator(true) }},
+		{check.FailuresContained, refuse, (*drill).avoidLostPartition},
 	} {
 		r := roundsRun(t, c.plant)
 		r.play([]step{{"planted", c.play}})
@@ -103,14 +103,14 @@ func TestStrikeWaitsForItsPhase(t *testing.T) {
 	}
 }
 
-func TestRoundWorkScriptsReachTheirEnd(t *testing.T) {
-	for _, next := range roundWorkScripts {
+func TestRoundWorkDrillsReachTheirEnd(t *testing.T) {
+	for _, next := range roundWorkDrills {
 		r := roundsRun(t, func(*parts) {})
-		r.play([]step{{next.name, func(s *script) {
-			began := s.world.Now()
-			next.play(s)
-			if s.ended || s.world.Now() == began || len(r.violations) > 0 {
-				t.Errorf("%s: was skipped or ended early: %v", s.name, r.violations)
+		r.play([]step{{next.name, func(d *drill) {
+			began := d.world.Now()
+			next.play(d)
+			if d.ended || d.world.Now() == began || len(r.violations) > 0 {
+				t.Errorf("%s: was skipped or ended early: %v", d.name, r.violations)
 			}
 		}}})
 	}

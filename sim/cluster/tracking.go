@@ -162,12 +162,12 @@ func (c *connection) findStale() error {
 	return nil
 }
 
-func (s *script) invalidations() {
-	s.invalidationsAt(s.servers[s.plan.Seed.Stream("cache").IntN(len(s.servers))])
+func (d *drill) invalidations() {
+	d.invalidationsAt(d.servers[d.plan.Seed.Stream("cache").IntN(len(d.servers))])
 }
 
 // readCaughtUp returns the value that a read at the replica port of the connection's node would return.
-func (c *connection) readCaughtUp(s *script, get kv.Op) (value []byte) {
+func (c *connection) readCaughtUp(d *drill, get kv.Op) (value []byte) {
 	done := false
 	read := &router.Call{Ops: []kv.Op{get}, Session: c.replicaSession(), Timeout: healLimit, Done: func(read *router.Call) {
 		done = true
@@ -175,37 +175,37 @@ func (c *connection) readCaughtUp(s *script, get kv.Op) (value []byte) {
 			value = read.Results[0].Value
 		}
 	}}
-	s.world.Send(s.clients[1], router.Submit{Calls: []*router.Call{read}})
-	s.waitFor(func() bool { return done }, healLimit)
+	d.world.Send(d.clients[1], router.Submit{Calls: []*router.Call{read}})
+	d.waitFor(func() bool { return done }, healLimit)
 	return value
 }
 
 // invalidationsAt checks each cause of an invalidation separately, for a cache on one server.
-func (s *script) invalidationsAt(n actors.NodeID) {
-	c := s.open(n)
+func (d *drill) invalidationsAt(n actors.NodeID) {
+	c := d.open(n)
 	c.cache = &cache{}
-	op := func(kind kv.Kind) kv.Op { return kv.Op{Kind: kind, Key: s.key("cached"), DB: firstCachedDB} }
+	op := func(kind kv.Kind) kv.Op { return kv.Op{Kind: kind, Key: d.key("cached"), DB: firstCachedDB} }
 	put, expiring := op(kv.Put), op(kv.PutExpiring)
 	put.Value, expiring.TTL = []byte("value"), 2*promptly.Milliseconds()
 	expect := func(cause string, limit time.Duration, change func()) {
-		e := c.read(op(kv.Get), func(call *router.Call) { s.world.Send(s.clients[1], router.Submit{Calls: []*router.Call{call}}) })
-		s.expect(s.waitFor(func() bool { return e.replied }, healLimit), check.CachesCoherent, "a tracked read before %s failed", cause)
+		e := c.read(op(kv.Get), func(call *router.Call) { d.world.Send(d.clients[1], router.Submit{Calls: []*router.Call{call}}) })
+		d.expect(d.waitFor(func() bool { return e.replied }, healLimit), check.CachesCoherent, "a tracked read before %s failed", cause)
 		change()
 		gone := func() bool { return !slices.Contains(c.cache.entries, e) }
-		s.expect(gone() || (limit > 0 && s.waitFor(gone, limit)), check.CachesCoherent, "no invalidation came within %v of %s", limit, cause)
+		d.expect(gone() || (limit > 0 && d.waitFor(gone, limit)), check.CachesCoherent, "no invalidation came within %v of %s", limit, cause)
 	}
 	before := c.hub.Announcements()
-	expect("a write", 0, func() { s.do(put) })
-	s.expect(c.cache.announced > before, check.AnnouncedWritesVisible, "an invalidation did not make sessions catch up")
-	s.expect(bytes.Equal(c.readCaughtUp(s, op(kv.Get)), put.Value), check.AnnouncedWritesVisible, "a session missed a write after its invalidation")
-	expect("a flush", 0, func() { s.do(kv.Op{Kind: kv.Clear, DB: firstCachedDB, OnlyDB: true}) })
-	expect("a swap", 0, func() { s.do(kv.Op{Kind: kv.Swap, DB: firstCachedDB, OtherDB: firstCachedDB + 1}) })
-	s.do(expiring)
+	expect("a write", 0, func() { d.do(put) })
+	d.expect(c.cache.announced > before, check.AnnouncedWritesVisible, "an invalidation did not make sessions catch up")
+	d.expect(bytes.Equal(c.readCaughtUp(d, op(kv.Get)), put.Value), check.AnnouncedWritesVisible, "a session missed a write after its invalidation")
+	expect("a flush", 0, func() { d.do(kv.Op{Kind: kv.Clear, DB: firstCachedDB, OnlyDB: true}) })
+	expect("a swap", 0, func() { d.do(kv.Op{Kind: kv.Swap, DB: firstCachedDB, OtherDB: firstCachedDB + 1}) })
+	d.do(expiring)
 	expect("an expiry", healLimit, func() {})
-	if followers := s.followers(); len(followers) > 0 {
+	if followers := d.followers(); len(followers) > 0 {
 		expect("a write to a new leader", healLimit, func() {
-			s.changeLeader(followers[0])
-			s.do(put)
+			d.changeLeader(followers[0])
+			d.do(put)
 		})
 	}
 }

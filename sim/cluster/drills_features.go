@@ -14,8 +14,8 @@ import (
 // The drills in this file test waiting, expiry and the memory limit on a healed cluster, in plans that use these
 // features. A healed cluster has none of the excuses that faults provide.
 
-// trialPause is the delay before a condition is checked again.
-const trialPause = 250 * time.Millisecond
+// pollPause is the delay before a condition is checked again.
+const pollPause = 250 * time.Millisecond
 
 // ask makes a client run one operation, and waits for the result. The result is zero if the call fails, which can
 // happen if sessions are short. partition is used only for an operation without a key.
@@ -38,7 +38,7 @@ func (r *run) call(c *router.Call) []kv.Result {
 
 // eventually reports whether a condition, which may let the world run, comes true in time.
 func (r *run) eventually(limit time.Duration, holds func() bool) bool {
-	for end := r.world.Now() + limit; !r.over() && !holds(); r.world.RunUntil(r.over, trialPause) {
+	for end := r.world.Now() + limit; !r.over() && !holds(); r.world.RunUntil(r.over, pollPause) {
 		if r.world.Now() >= end {
 			return false
 		}

@@ -33,7 +33,7 @@ func (s hidesByTime) ReadAt(query []byte, now raft.Stamp) ([]byte, bool) {
 	return kv.Reply{Verdict: kv.Applied, Results: []kv.Result{{Code: kv.OK}}}.AppendTo(nil), true
 }
 
-func scriptRun(plant func(*parts)) *run {
+func drillRun(plant func(*parts)) *run {
 	p := plan.Draw(leaderCrashes, 1)
 	p.Duration, p.Strikes, p.Cluster.Partitions, p.Work.Expiring = 100*time.Millisecond, nil, 2, 0.5
 	r := newRun(p)
@@ -43,25 +43,25 @@ func scriptRun(plant func(*parts)) *run {
 	return r
 }
 
-// A script that is void, or ends early without a violation, checks nothing.
-func TestScriptsReachTheirEnd(t *testing.T) {
-	r := scriptRun(func(*parts) {})
-	if !r.runsScripts() {
-		t.Fatal("the cluster runs no scripts")
+// A drill that is void, or ends early without a violation, checks nothing.
+func TestDrillsReachTheirEnd(t *testing.T) {
+	r := drillRun(func(*parts) {})
+	if !r.runsDrills() {
+		t.Fatal("the cluster runs no drills")
 	}
-	for _, steps := range [][]step{expiryScripts, waiterScripts, sessionScripts, fieldScripts} {
+	for _, steps := range [][]step{expiryDrills, waiterDrills, sessionDrills, fieldDrills} {
 		for _, next := range steps {
-			r.play([]step{{next.name, func(s *script) {
-				next.play(s)
-				if s.ended || r.monitor.consensus.NewestTerm(s.group()) != s.term {
-					t.Errorf("%s: ended early or in another term: %v", s.name, r.violations)
+			r.play([]step{{next.name, func(d *drill) {
+				next.play(d)
+				if d.ended || r.monitor.consensus.NewestTerm(d.group()) != d.term {
+					t.Errorf("%s: ended early or in another term: %v", d.name, r.violations)
 				}
 			}}})
 		}
 	}
 }
 
-func TestScriptsNoticePlantedBugs(t *testing.T) {
+func TestFeatureDrillsNoticePlantedBugs(t *testing.T) {
 	hideClocks := func(p *parts) {
 		p.codec = tamper(func(m actors.Message) actors.Message {
 			if m, is := m.(raft.Message); is {
@@ -74,15 +74,15 @@ func TestScriptsNoticePlantedBugs(t *testing.T) {
 	for _, c := range []struct {
 		rule  string
 		plant func(*parts)
-		play  func(*script)
+		play  func(*drill)
 	}{
-		{check.PushesWait, plantStore(func(s storeMachine) storeMachine { return unwatched{s} }), (*script).pushSeveral},
-		{check.WaitersTimeOut, plantStore(func(s storeMachine) storeMachine { return seemsEmpty{s} }), (*script).timeOut},
-		{check.ExpiredStayAbsent, plantStore(func(s storeMachine) storeMachine { return hidesByTime{s} }), (*script).leadAhead},
-		{check.ExpiredFieldsStayAbsent, plantStore(func(s storeMachine) storeMachine { return findsFields{s} }), (*script).meetExpiredFields},
-		{check.MajorityTime, hideClocks, (*script).followWrongly},
+		{check.PushesWait, plantStore(func(s storeMachine) storeMachine { return unwatched{s} }), (*drill).pushSeveral},
+		{check.WaitersTimeOut, plantStore(func(s storeMachine) storeMachine { return seemsEmpty{s} }), (*drill).timeOut},
+		{check.ExpiredStayAbsent, plantStore(func(s storeMachine) storeMachine { return hidesByTime{s} }), (*drill).leadAhead},
+		{check.ExpiredFieldsStayAbsent, plantStore(func(s storeMachine) storeMachine { return findsFields{s} }), (*drill).meetExpiredFields},
+		{check.MajorityTime, hideClocks, (*drill).followWrongly},
 	} {
-		r := scriptRun(c.plant)
+		r := drillRun(c.plant)
 		r.play([]step{{"planted", c.play}})
 		if len(r.violations) == 0 || r.violations[0].Check != c.rule {
 			t.Errorf("found %v, want %s", r.violations, c.rule)

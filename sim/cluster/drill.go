@@ -1,0 +1,195 @@
+package cluster
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/raft"
+	"github.com/understudy-kv/understudy/sim"
+	"github.com/understudy-kv/understudy/sim/check"
+	"github.com/understudy-kv/understudy/sim/plan"
+)
+
+// A drill is a fixed sequence of calls and faults on one partition of a healed cluster, with exact expectations.
+// Drills check the rules about time and order that the random faults of a run would excuse. Most run if the workload
+// uses their feature. The others run only if [plan.Plan.Drill] names them.
+type drill struct {
+	*run
+	name      string
+	tag       string // the hash tag of its keys
+	partition int
+	term      raft.Term // the partition's term; a new term voids the drill
+	stalled   bool      // a sync was slow, which also voids the drill
+	ended     bool      // by a violation, or by a call that failed
+	cleanup   []func()
+}
+
+// A step is a named drill.
+type step struct {
+	name string
+	play func(*drill)
+}
+
+const (
+	// promptly is longer than a few writes take in a cluster that runs drills, and shorter than its timeouts.
+	promptly = 350 * time.Millisecond
+	// slowSync is how long a sync may take during a drill.
+	slowSync = 50 * time.Millisecond
+)
+
+// runsDrills reports whether the drills of expiry and blocking commands can run.
+func (r *run) runsDrills() bool { return !r.elastic() && r.regular() }
+
+// regular reports whether the healed cluster has two clients, and is fast and regular enough for exact expectations.
+func (r *run) regular() bool {
+	const fast, drift = 2 * time.Millisecond, 20_000
+	p, l := &r.plan, &r.plan.Limits
+	drifts := func(n actors.NodeID) bool { d := r.world.Clock(n).Drift(); return max(d, -d) > drift }
+	return p.Work.Clients > 1 && max(p.Network.Latency, p.Disk.Sync) <= fast && len(p.SlowLinks)+len(p.Machines) == 0 &&
+		l.Mailbox+l.Session+l.Memory+l.Apply+l.Inflight+l.Flight+l.Uncommitted == 0 && !slices.ContainsFunc(r.servers, drifts) &&
+		len(r.disksHit.wiped) == 0
+}
+
+// play runs drills one after the other, on a network without outliers.
+func (r *run) play(steps []step) {
+	r.endOutliers()
+	var d *drill
+	syncing := map[actors.NodeID][]time.Duration{}
+	r.world.Observe(sim.KindsOf(sim.SyncAsked, sim.SyncDone, sim.Restarted), func(e *sim.Event) {
+		switch asked := syncing[e.Node]; {
+		case e.Kind == sim.Restarted:
+			delete(syncing, e.Node)
+		case e.Kind == sim.SyncAsked:
+			syncing[e.Node] = append(asked, e.At)
+		case len(asked) > 0:
+			d.stalled, syncing[e.Node] = d.stalled || e.At-asked[0] > slowSync, asked[1:]
+		}
+	})
+	for _, next := range steps {
+		d = &drill{run: r, name: next.name, tag: "{" + strings.ReplaceAll(next.name, " ", "-") + "}"}
+		d.partition = r.places.Locate([]byte(d.tag))
+		r.checkConvergence()
+		if r.over() || len(r.violations) > 0 {
+			return
+		}
+		d.write()
+		d.term = r.monitor.consensus.NewestTerm(d.group())
+		next.play(d)
+		for _, undo := range slices.Backward(d.cleanup) {
+			undo()
+		}
+	}
+}
+
+func (d *drill) group() check.Group    { return groupAt(d.partition) }
+func (d *drill) leader() actors.NodeID { return actors.NodeID(d.leaderOf(d.partition)) }
+
+// followers returns the voters other than the leader.
+func (d *drill) followers() (nodes []actors.NodeID) {
+	voters := d.monitor.consensus.Configuration(d.group()).Voters
+	for _, n := range voters {
+		if actors.NodeID(n) != d.leader() && len(voters) > 1 {
+			nodes = append(nodes, actors.NodeID(n))
+		}
+	}
+	return nodes
+}
+
+func (d *drill) sleep(duration time.Duration) { d.world.RunUntil(d.over, max(duration, 0)) }
+
+// expect ends the drill unless ok. That is a violation if nothing has voided the drill.
+func (d *drill) expect(ok bool, rule, format string, args ...any) {
+	if ok || d.ended {
+		return
+	}
+	d.ended = true
+	d.sleep(promptly) // a slow sync may be in progress
+	if !d.stalled && !d.over() && d.monitor.consensus.NewestTerm(d.group()) == d.term {
+		d.failf(rule, "%v, %s: %s", d.group(), d.name, fmt.Sprintf(format, args...))
+	}
+}
+
+// op returns a Redis command. A word that begins with $ is a key of the drill.
+func (d *drill) op(command string) kv.Op {
+	words := bytes.Fields([]byte(command))
+	for i, word := range words {
+		if name, isKey := bytes.CutPrefix(word, []byte("$")); isKey {
+			words[i] = d.key(string(name))
+		}
+	}
+	return kv.DoOp(words)
+}
+
+func (d *drill) key(name string) []byte { return []byte(d.tag + name) }
+
+// A request is a call of a drill.
+type request struct {
+	router.Call
+	parked, done bool
+}
+
+// newRequest returns a call that is not submitted yet.
+func (d *drill) newRequest(ops ...kv.Op) *request {
+	q := &request{}
+	q.Call = router.Call{
+		Ops: ops, Partition: d.partition, Timeout: healLimit,
+		Parked: func() { q.parked = true }, Done: func(*router.Call) { q.done = true },
+	}
+	return q
+}
+
+func (d *drill) submit(by actors.Ref, requests ...*request) {
+	var calls []*router.Call
+	for _, q := range requests {
+		calls = append(calls, &q.Call)
+	}
+	d.world.Send(by, router.Submit{Calls: calls})
+}
+
+// await returns one result for each operation of a request. They are zero if it fails, which ends the drill.
+func (d *drill) await(q *request) []kv.Result {
+	d.waitFor(func() bool { return q.done }, 2*healLimit)
+	d.expect(q.done && q.Err == nil, check.Progress, "%v failed: %v", &q.Call, q.Err)
+	if len(q.Results) == 0 {
+		return make([]kv.Result, len(q.Ops))
+	}
+	return q.Results
+}
+
+// do makes the first client run operations as one command.
+func (d *drill) do(ops ...kv.Op) []kv.Result {
+	q := d.newRequest(ops...)
+	d.submit(d.clients[0], q)
+	return d.await(q)
+}
+
+// write adds an entry to the log.
+func (d *drill) write() { d.do(kv.Op{Kind: kv.Delete, Key: d.key("other")}) }
+
+// holds reports whether the log of the partition says that a key is present.
+func (d *drill) holds(name string) bool {
+	return d.peek(d.partition, kv.Op{Kind: kv.Exists, Key: d.key(name)}).Number == 1
+}
+
+// changeLeader hands the partition to a follower, or crashes its leader if to is zero. It returns as soon as another
+// node leads.
+func (d *drill) changeLeader(to actors.NodeID) {
+	old := d.leader()
+	if to != 0 {
+		d.transfer(&plan.Strike{Target: plan.LeaderOf(d.partition), To: int(to)}, old)
+	} else {
+		d.world.Crash(old)
+		d.cleanup = append(d.cleanup, func() {
+			d.boot(old)
+			d.checkProgress() // the checks learn that a replica has loaded its snapshot when it applies an entry
+		})
+	}
+	d.waitFor(func() bool { return d.leader() != old }, healLimit)
+	d.term = d.monitor.consensus.NewestTerm(d.group())
+}

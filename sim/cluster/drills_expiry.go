@@ -1,0 +1,218 @@
+package cluster
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/sim/check"
+)
+
+var expiryDrills = []step{
+	{"reads at the moment of expiry", (*drill).readWhenDue},
+	{"writes at the moment of expiry", (*drill).writeWhenDue},
+	{"an idle partition", (*drill).expireIdly},
+	{"the leader's clock is a little ahead", (*drill).leadAhead},
+	{"the leader's clock is wrong", (*drill).leadWrongly},
+	{"a node with a wrong clock becomes leader", (*drill).electWrongClock},
+	{"the followers' clocks are wrong", (*drill).followWrongly},
+	{"all clocks jump and come back", (*drill).jumpAndReturn},
+}
+
+const (
+	// expiryLag is how long an idle leader keeps an expired key.
+	expiryLag = time.Second
+	// A wrong clock is off by wrongBy. That is longer than longTTL, which outlasts a drill.
+	wrongBy, longTTL = 3 * time.Minute, 2 * time.Minute
+	shortTTL         = 100 * time.Millisecond
+	// manyKeys is more than one entry removes, and veryManyKeys is more than an empty entry removes.
+	manyKeys, veryManyKeys = 200, 4400
+)
+
+// checkExpiryDrills plays the drills of expiry, if all clocks have been exact.
+func (r *run) checkExpiryDrills() {
+	if r.plan.Work.Expiring > 0 && r.runsDrills() && r.clockError() == time.Millisecond {
+		r.play(expiryDrills)
+	}
+}
+
+// putExpiring stores keys with the value 5, in as few commands as possible. They are named by numbers from 0.
+func (d *drill) putExpiring(keys int, ttl time.Duration) {
+	const perCommand = 1000
+	var ops []kv.Op
+	for i := range keys {
+		ops = append(ops, kv.Op{Kind: kv.PutExpiring, Key: d.key(strconv.Itoa(i)), Value: []byte("5"), TTL: ttl.Milliseconds()})
+	}
+	for some := range slices.Chunk(ops, perCommand) {
+		d.do(some...)
+	}
+	d.cleanup = append(d.cleanup, func() { d.do(kv.Op{Kind: kv.Delete, Key: d.key("0")}) })
+}
+
+// exists reads whether the first key is present.
+func (d *drill) exists() bool { return d.do(kv.Op{Kind: kv.Exists, Key: d.key("0")})[0].Number == 1 }
+
+// stored returns how many keys take memory, expired or not.
+func (d *drill) stored() int64 { return int64(d.monitor.newest[d.group()].Summary().Items) }
+
+// shiftClocks moves the wall clocks of nodes until the function that it returns is called, or the drill ends.
+func (d *drill) shiftClocks(by time.Duration, nodes ...actors.NodeID) (undo func()) {
+	for _, n := range nodes {
+		d.world.Clock(n).ShiftWall(by)
+	}
+	undo = func() {
+		for _, n := range nodes {
+			d.world.Clock(n).ShiftWall(-by)
+		}
+		nodes = nil
+	}
+	d.cleanup = append(d.cleanup, undo)
+	return undo
+}
+
+// readWhenDue demands that each kind of read misses a key that has expired, though no entry says so yet.
+func (d *drill) readWhenDue() {
+	key, before := d.key("0"), d.peek(d.partition, kv.Op{Kind: kv.Size}).Number // in database 0
+	for _, c := range []struct {
+		read   kv.Op
+		misses func(kv.Result) bool
+	}{
+		{kv.Op{Kind: kv.Size}, func(r kv.Result) bool { return r.Number == before }},
+		{kv.Op{Kind: kv.Scan, Key: key, End: d.key("~")}, func(r kv.Result) bool { return len(r.Keys) == 0 }},
+		{kv.Op{Kind: kv.Length, Key: key}, func(r kv.Result) bool { return r.Number == 0 }},
+		{d.op("PTTL $0"), func(r kv.Result) bool { return string(r.Value) == ":-2\r\n" }},
+	} {
+		d.putExpiring(1, shortTTL)
+		d.sleep(shortTTL + 2*time.Millisecond)
+		d.expect(c.misses(d.do(c.read)[0]), check.ExpiryOnTime, "%v found an expired key", c.read)
+	}
+}
+
+// writeWhenDue demands that writes miss keys that have expired, though their entry has not removed them.
+func (d *drill) writeWhenDue() {
+	d.putExpiring(manyKeys, shortTTL)
+	d.sleep(shortTTL + 2*time.Millisecond)
+	key := func(fromEnd int) []byte { return d.key(strconv.Itoa(manyKeys/2 - fromEnd)) } // no entry removes this many
+	results := d.do(
+		kv.Op{Kind: kv.Add, Key: key(1), Delta: 1},
+		kv.Op{Kind: kv.Put, Key: key(2), Value: []byte("new"), If: kv.IfAbsent, KeepTTL: true},
+		kv.Op{Kind: kv.Delete, Key: key(2)}, kv.Op{Kind: kv.Delete, Key: key(3)},
+	)
+	var told []int64
+	for _, r := range results {
+		told = append(told, r.Number)
+	}
+	d.expect(slices.Equal(told, []int64{1, 0, 1, 0}), check.ExpiredStayAbsent, "writes found expired keys: %v", results)
+	d.sleep(expiryLag + promptly)
+}
+
+// expireIdly demands that keys leave the memory of a group that has quiesced, neither early nor late.
+func (d *drill) expireIdly() {
+	const ttl = 3 * time.Second
+	keys, before, began := manyKeys, d.stored(), d.world.Now()
+	// In tiny pieces, this many keys would take longer to send than they live.
+	tinyPieces := d.plan.Limits.Message > 0 && d.plan.Limits.Message < 4<<10
+	if d.plan.Seed.Stream("many keys").Chance(0.5) && !tinyPieces {
+		keys = veryManyKeys
+	}
+	d.putExpiring(keys, ttl)
+	due, entries := d.world.Now()+ttl, d.monitor.consensus.Committed(d.group())
+	if followers := d.followers(); len(followers) > 0 && d.plan.Seed.Stream("idle leader").Chance(0.5) {
+		d.changeLeader(followers[0])
+		if d.group() == groupAt(0) && d.places.Partitions() > 1 {
+			entries += 2 // the new coordinator opens an epoch and releases the partition
+		}
+	}
+	d.sleep(began + ttl - time.Millisecond - d.world.Now())
+	d.expect(d.stored() == before+int64(keys), check.ExpiryOnTime, "keys were removed before they expired: %d of %d remain after %v",
+		d.stored()-before, keys, d.world.Now()-began)
+	d.sleep(due + expiryLag + promptly - d.world.Now())
+	d.expect(d.stored() == before, check.ExpiredRemoved, "%d keys are still stored %v after they expired", d.stored()-before, expiryLag+promptly)
+	entries = d.monitor.consensus.Committed(d.group()) - entries
+	d.expect(entries <= 4, check.ExpiredRemoved, "it took %d log entries to remove %d expired keys", entries, keys)
+}
+
+func (d *drill) leadAhead() {
+	d.putExpiring(1, 30*time.Second)
+	undo := d.shiftClocks(40*time.Second, d.leader())
+	d.expect(!d.exists(), check.ExpiryOnTime, "a key still exists after it expired by the leader's clock")
+	undo()
+	d.expect(!d.exists(), check.ExpiredStayAbsent, "an expired key reappeared")
+}
+
+func (d *drill) leadWrongly() {
+	if len(d.followers()) < 2 {
+		return
+	}
+	for _, by := range []time.Duration{wrongBy, -wrongBy} {
+		d.putExpiring(1, longTTL)
+		undo := d.shiftClocks(by, d.leader())
+		d.expectTrueTime()
+		undo()
+	}
+}
+
+func (d *drill) electWrongClock() {
+	if followers := d.followers(); len(followers) >= 2 {
+		d.putExpiring(1, longTTL)
+		d.shiftClocks([]time.Duration{wrongBy, -wrongBy}[d.plan.Seed.Stream("wrong leader").IntN(2)], followers[0])
+		d.changeLeader(followers[0])
+		d.expectTrueTime()
+	}
+}
+
+// expectTrueTime demands that the first key has most of longTTL left, and that a new key expires on time.
+func (d *drill) expectTrueTime() {
+	d.write()
+	ms, _ := strconv.Atoi(strings.Trim(string(d.do(d.op("PTTL $0"))[0].Value), ":\r\n"))
+	left := time.Duration(ms) * time.Millisecond
+	d.expect(left > longTTL-healLimit && left <= longTTL+promptly, check.MajorityTime, "a key with a TTL of %v has %v left", longTTL, left)
+	d.putExpiring(1, shortTTL)
+	d.sleep(shortTTL + promptly)
+	d.expect(!d.exists(), check.MajorityTime, "a key still exists after it expired")
+}
+
+// followWrongly sets the leader's clock back and the others ahead.
+func (d *drill) followWrongly() {
+	if len(d.followers()) < 2 {
+		return
+	}
+	d.putExpiring(1, longTTL)
+	undo, undoLeader := d.shiftClocks(wrongBy, d.followers()...), d.shiftClocks(-wrongBy, d.leader())
+	d.letLeaderHearClocks()
+	d.expect(!d.exists(), check.MajorityTime, "a key still exists after it expired by the majority's clocks")
+	undo()
+	undoLeader()
+	d.letLeaderHearClocks()
+}
+
+// letLeaderHearClocks wakes the group for a few heartbeats.
+func (d *drill) letLeaderHearClocks() {
+	d.write()
+	d.sleep(promptly)
+	d.write()
+}
+
+// jumpAndReturn lets more keys expire than one entry removes, and sets the clocks back before the next entry.
+func (d *drill) jumpAndReturn() {
+	if d.plan.Seed.Stream("many keys").Chance(0.5) {
+		return // it costs as much as a short run; expireIdly has these keys instead
+	}
+	key := func(fromEnd int) []byte { return d.key(strconv.Itoa(veryManyKeys - fromEnd)) }
+	present := func() bool {
+		return len(d.peek(d.partition, kv.Op{Kind: kv.Scan, Key: key(10), End: key(0)}).Keys) > 0 || d.holds(strconv.Itoa(veryManyKeys-10))
+	}
+	d.putExpiring(veryManyKeys, longTTL)
+	undo, entries := d.shiftClocks(wrongBy, d.servers...), d.monitor.consensus.Committed(d.group())
+	d.submit(d.clients[0], d.newRequest(kv.Op{Kind: kv.Delete, Key: d.key("other")}))
+	d.waitFor(func() bool { return d.monitor.consensus.Committed(d.group()) > entries }, healLimit)
+	d.expect(!present(), check.MajorityTime, "keys still exist after they expired by every clock")
+	undo()
+	d.sleep(expiryLag + promptly)
+	d.expect(!present(), check.ExpiredStayAbsent, "expired keys reappeared")
+	d.putExpiring(1, longTTL)
+	d.expectTrueTime()
+}

@@ -1,0 +1,100 @@
+package cluster
+
+import (
+	"time"
+
+	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/sim/check"
+)
+
+var sessionDrills = []step{
+	{"the last replica", (*drill).readAtLastReplica},
+}
+
+const (
+	// replicaSearch is how long a router may take to find the one replica that answers.
+	replicaSearch = 5 * time.Second
+	// drillStaleness is the MaxStaleness of a drill. It is over by the time that replicaSearch is.
+	drillStaleness = time.Second
+)
+
+// checkSessionDrills plays the drills of sessions.
+func (r *run) checkSessionDrills() {
+	if r.plan.Work.Sessions > 0 && r.runsDrills() {
+		r.play(sessionDrills)
+	}
+}
+
+// try has the first client make a call in a session, and waits for its end.
+func (d *drill) try(in *router.Session, linearizable bool, op kv.Op) *request {
+	q := d.newRequest(op)
+	q.Session, q.Linearizable, q.Timeout = in, linearizable, replicaSearch
+	d.submit(d.clients[0], q)
+	d.waitFor(func() bool { return q.done }, 2*replicaSearch)
+	return q
+}
+
+// readAtLastReplica stops all servers but one follower. It must answer each session that it has caught up with, and no
+// read that needs a leader.
+func (d *drill) readAtLastReplica() {
+	followers := d.followers()
+	if len(followers) == 0 {
+		return
+	}
+	last := followers[d.plan.Seed.Stream("last replica").IntN(len(followers))]
+	repaired := func() bool { return !d.monitor.consensus.Replica(d.group(), check.Node(last)).Damaged }
+	d.waitFor(repaired, healLimit) // a damaged replica answers no reads, even if it has applied the whole log
+	d.expect(repaired(), check.Progress, "the replica of node %v is still damaged", last)
+	get := kv.Op{Kind: kv.Get, Key: d.key("a")}
+	writer, traveler := router.NewSession(router.SessionConfig{}), router.NewSession(router.SessionConfig{})
+	bounded := router.NewSession(router.SessionConfig{MaxStaleness: drillStaleness})
+	expiring := d.clockError() > 0 && d.clockError() < replicaSearch/4
+	if expiring {
+		d.putExpiring(1, replicaSearch)
+	}
+	for _, call := range []struct {
+		in *router.Session
+		op kv.Op
+	}{
+		{writer, kv.Op{Kind: kv.Put, Key: get.Key, Value: []byte("written")}},
+		// This session is ahead of the partition's log, so only a closed stamp lets a follower answer it.
+		{traveler, kv.Op{Kind: kv.Put, Key: d.keyIn((d.partition + 1) % d.plan.Cluster.Partitions)}},
+		{traveler, get},
+		{bounded, get},
+	} {
+		q := d.try(call.in, false, call.op)
+		d.expect(q.Err == nil, check.Progress, "%v failed: %v", &q.Call, q.Err)
+	}
+	d.sleep(promptly) // the followers learn of all that
+
+	d.cleanup = append(d.cleanup, d.checkProgress)
+	for _, n := range d.servers {
+		if n != last {
+			d.world.Crash(n)
+			d.cleanup = append(d.cleanup, func() { d.boot(n) })
+		}
+	}
+	d.sleep(drillStaleness)
+	q := d.try(bounded, false, get)
+	d.expect(q.Err != nil, check.StalenessBounded, "a read with a MaxStaleness of %v succeeded although no leader has run for that long", drillStaleness)
+	q = d.try(writer, true, get)
+	d.expect(q.Err != nil, check.SyncCatchesUp, "Sync succeeded without a leader")
+	if expiring {
+		q = d.try(writer, false, kv.Op{Kind: kv.Get, Key: d.key("0")})
+		d.expect(q.Err != nil, check.ExpiryOnTime, "a replica answered %v for a key that has expired by its clock, and not by its log", q.Results)
+	}
+	for _, reader := range []struct {
+		name string
+		*router.Session
+	}{
+		{"a new session", router.NewSession(router.SessionConfig{})},
+		{"the session that wrote the key", writer},
+		{"a session with its token", router.NewSession(router.SessionConfig{After: writer.Token()})},
+		{"a session that has written to another partition", traveler},
+	} {
+		q := d.try(reader.Session, false, get)
+		d.expect(q.done && q.Err == nil && string(q.Results[0].Value) == "written", check.ReadsOutliveLeaders,
+			"only node %v runs, and %s cannot read there: results %v, error %v", last, reader.name, q.Results, q.Err)
+	}
+}
