@@ -110,7 +110,7 @@ func (s *spaceState) withinShare(bytes int) bool {
 
 // park reports false if too much waits already.
 func (p *Peer) park(ctx actors.Context, w parked) bool {
-	s, waiting := &p.snapshots.space, 0
+	s, waiting := &p.space, 0
 	for i := range s.parked {
 		waiting += s.parked[i].memoryBytes()
 	}
@@ -126,7 +126,7 @@ func (p *Peer) park(ctx actors.Context, w parked) bool {
 
 // askForSpace sends the request of what has waited longest, unless it is under way.
 func (p *Peer) askForSpace(ctx actors.Context) {
-	if s := &p.snapshots.space; len(s.parked) > 0 && !s.asking {
+	if s := &p.space; len(s.parked) > 0 && !s.asking {
 		s.asking = true
 		ctx.Send(p.config.Owner, s.parked[0].space)
 	}
@@ -134,7 +134,7 @@ func (p *Peer) askForSpace(ctx actors.Context) {
 
 // resumeParked continues with what waited for the answer, and asks for the next.
 func (p *Peer) resumeParked(ctx actors.Context, m SpaceAnswer) {
-	s := &p.snapshots.space
+	s := &p.space
 	if len(s.parked) == 0 {
 		return // it is for the replica that this one has replaced
 	}
@@ -165,7 +165,7 @@ func (p *Peer) resumeParked(ctx actors.Context, m SpaceAnswer) {
 
 // rejectOverdue rejects the commands that have waited for maxParkedTime. Their clients back off and retry.
 func (p *Peer) rejectOverdue(ctx actors.Context) {
-	s := &p.snapshots.space
+	s := &p.space
 	s.parked = slices.DeleteFunc(s.parked, func(w parked) bool {
 		overdue := w.space.For == NewGrowth && ctx.Now()-w.since >= maxParkedTime
 		if overdue {
@@ -177,7 +177,7 @@ func (p *Peer) rejectOverdue(ctx actors.Context) {
 
 // admitEntries reports whether the replica may have a message now. Entries keep their order.
 func (p *Peer) admitEntries(ctx actors.Context, from actors.Ref, m raft.Message) bool {
-	s, size := &p.snapshots.space, 0
+	s, size := &p.space, 0
 	if len(m.Entries) == 0 || s.limits.Share == 0 {
 		return true
 	}
@@ -217,7 +217,7 @@ type groupDisks struct {
 // full, as long as a majority can do without it.
 func (p *Peer) disks() (g groupDisks) {
 	c, blocked := &p.status.Configuration, 0
-	for _, d := range p.snapshots.space.limits.Full {
+	for _, d := range p.space.limits.Full {
 		switch id := raft.ID(d.Node); {
 		case d.Blocked && id != p.config.Raft.ID:
 			if slices.Contains(c.Voters, id) {
@@ -241,7 +241,7 @@ func (p *Peer) disks() (g groupDisks) {
 // Without space it takes out of the command what may grow. Such a refusal is logged if possible, because only
 // then it also holds for other copies of the request.
 func (p *Peer) admitToDisk(ctx actors.Context, q *message.Request, c *client) bool {
-	s, m := &p.snapshots.space, p.stored
+	s, m := &p.space, p.stored
 	disks, answered := p.disks(), s.answered
 	s.answered = nil // it is for this command only, and not for those that a release brings along
 	if (s.limits.Share == 0 && !disks.full && answered == nil) || m == nil || p.leadingTerm() == 0 {
@@ -293,8 +293,8 @@ func (p *Peer) isInLog(c *client) bool {
 	same := func(other *client) bool {
 		return other.ID == c.ID && other.Ref == c.Ref && c.turn == nil && bytes.Equal(other.command, c.command)
 	}
-	return slices.ContainsFunc(p.pending.proposers, func(other client) bool { return same(&other) }) ||
-		slices.ContainsFunc(p.pending.commands, func(other command) bool { return same(&other.client) })
+	return slices.ContainsFunc(p.commands.proposed, func(other client) bool { return same(&other) }) ||
+		slices.ContainsFunc(p.commands.logged, func(other loggedCommand) bool { return same(&other.client) })
 }
 
 // parkCommand has a command wait for so many bytes.

@@ -24,12 +24,12 @@ func (p *Peer) headroom() int {
 	if disks := p.disks(); disks.full {
 		return disks.headroom
 	}
-	return max(p.snapshots.space.limits.Share, leastHeadroom)
+	return max(p.space.limits.Share, leastHeadroom)
 }
 
 // withCeiling returns what to propose for an admitted command, and records the ceiling in its client.
 func (p *Peer) withCeiling(command []byte, c *client) []byte {
-	s := &p.snapshots.space
+	s := &p.space
 	if p.stored == nil || (s.limits.Share == 0 && c.funds == funds{}) {
 		return command
 	}
@@ -40,8 +40,8 @@ func (p *Peer) withCeiling(command []byte, c *client) []byte {
 
 // highestCeiling returns how large the commands in the log may make the state, or zero if none has a ceiling.
 func (p *Peer) highestCeiling() (bytes int) {
-	for i := 0; p.snapshots.space.ceilings > 0 && i < len(p.pending.commands); i++ {
-		bytes = max(bytes, p.pending.commands[i].client.funds.ceiling)
+	for i := 0; p.space.ceilings > 0 && i < len(p.commands.logged); i++ {
+		bytes = max(bytes, p.commands.logged[i].client.funds.ceiling)
 	}
 	return bytes
 }
@@ -56,10 +56,10 @@ func (p *Peer) requestExcess(ctx actors.Context, c client, result []byte) bool {
 	// The excess leaves out what the state machine stores about the data. If a grant was too small for that, the same
 	// grant would fail again and again.
 	wanted := excess + 2*c.funds.bytes
-	p.snapshots.space.releaseFunds(&c)
+	p.space.releaseFunds(&c)
 	if c.step {
 		c.step = false
-		p.lockWaits.steps--
+		p.commands.steps--
 	}
 	purpose := NewGrowth
 	if c.funds.final { // only a piece is not refused by a final ceiling

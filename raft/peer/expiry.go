@@ -42,8 +42,7 @@ func (p *Peer) maybeTick(ctx actors.Context) (deadline time.Duration) {
 		return deadline
 	}
 	e.ticking = true
-	p.pending.proposers = append(p.pending.proposers, clientAt(ctx.Self(), 0))
-	p.input.Proposals = append(p.input.Proposals, raft.Proposal{})
+	p.propose(new(clientAt(ctx.Self(), 0)), raft.Proposal{})
 	return now
 }
 

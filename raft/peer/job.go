@@ -99,7 +99,7 @@ func (p *Peer) sendNotices(ctx actors.Context) {
 		return
 	}
 	j.nextNotice = p.input.Now + noticeInterval
-	for _, c := range p.pending.commands {
+	for _, c := range p.commands.logged {
 		c.client.SendWorking(ctx, p.status.Leader)
 	}
 	for _, r := range p.reads.all() {

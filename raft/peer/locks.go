@@ -20,20 +20,15 @@ type Locking interface {
 	Locked() bool
 }
 
-// lockWaits are the commands that have met a lock, the oldest first.
-type lockWaits struct {
-	commands []client
-	bytes    int // of the commands
-	steps    int // that are proposed and not answered
-
-	// For the status.
+// lockStatus is what a peer reports about locks.
+type lockStatus struct {
 	counts   message.Locks
 	locked   bool
 	lockedAt time.Duration
 }
 
 // status returns the counts and the age of the locks.
-func (w *lockWaits) status(now time.Duration) message.Locks {
+func (w *lockStatus) status(now time.Duration) message.Locks {
 	s := w.counts
 	if w.locked {
 		s.Age = max(now-w.lockedAt, 1)
@@ -43,7 +38,7 @@ func (w *lockWaits) status(now time.Duration) message.Locks {
 
 // noteLocks records when the state machine has become locked.
 func (p *Peer) noteLocks() {
-	if w := &p.lockWaits; !p.halfApplied() && p.locking.Locked() != w.locked {
+	if w := &p.locks; !p.halfApplied() && p.locking.Locked() != w.locked {
 		w.locked, w.lockedAt = !w.locked, p.input.Now
 	}
 }
@@ -60,25 +55,25 @@ var blocked = message.Response{Outcome: message.Overloaded, Body: []byte(message
 
 // awaitRelease keeps a command that has met a lock.
 func (p *Peer) awaitRelease(ctx actors.Context, c client) {
-	w := &p.lockWaits
 	if !c.metLock {
 		c.metLock, c.metLockAt = true, p.input.Now
-		w.counts.Waits++
+		p.locks.counts.Waits++
 	}
 	ctx.Mark(markMetLock)
-	if len(w.commands) >= p.config.MaxPending || w.bytes >= maxLockWaitBytes {
-		w.counts.Timeouts++
+	if len(p.commands.locked) >= p.config.MaxPending || p.commands.lockedBytes >= maxLockWaitBytes {
+		p.locks.counts.Timeouts++
 		p.respond(ctx, c, blocked)
 		return
 	}
-	w.commands, w.bytes = append(w.commands, c), w.bytes+len(c.command)
+	p.commands.locked = append(p.commands.locked, c)
+	p.commands.lockedBytes += len(c.command)
 }
 
 // proposeAgain proposes the commands that wait. Right behind a release they are applied before the next step, so a busy
 // coordinator cannot starve them.
 func (p *Peer) proposeAgain(ctx actors.Context) {
-	waiting := p.lockWaits.commands
-	p.lockWaits.commands, p.lockWaits.bytes = nil, 0
+	waiting := p.commands.locked
+	p.commands.locked, p.commands.lockedBytes = nil, 0
 	for _, c := range waiting {
 		p.receiveRequest(ctx, message.Request{Body: c.command}, c)
 	}
@@ -89,7 +84,7 @@ func (p *Peer) isUnlocked() bool { return !p.halfApplied() && !p.locking.Locked(
 
 // mayProposeAgain reports whether commands wait although no lock is left, and no release is to come.
 func (p *Peer) mayProposeAgain() bool {
-	return len(p.lockWaits.commands) > 0 && p.lockWaits.steps == 0 && p.isUnlocked()
+	return len(p.commands.locked) > 0 && p.commands.steps == 0 && p.isUnlocked()
 }
 
 // serveUnlocked answers the queries and the waiters that have met a lock, if none is left. It is called between two
@@ -107,11 +102,11 @@ func (p *Peer) serveUnlocked(ctx actors.Context) {
 
 // endLockWaits answers the requests that cannot wait for a lock any longer. It returns when the next one is due.
 func (p *Peer) endLockWaits(ctx actors.Context) (next time.Duration) {
-	w, next := &p.lockWaits, raft.Never
-	w.commands = slices.DeleteFunc(w.commands, func(c client) bool {
+	next = raft.Never
+	p.commands.locked = slices.DeleteFunc(p.commands.locked, func(c client) bool {
 		response, over := p.lockWaitOver(c.metLockAt)
 		if over {
-			w.bytes -= len(c.command)
+			p.commands.lockedBytes -= len(c.command)
 			p.respond(ctx, c, response)
 		} else {
 			next = min(next, c.metLockAt+maxLockWait)
@@ -128,7 +123,7 @@ func (p *Peer) lockWaitOver(since time.Duration) (_ message.Response, over bool)
 	case !p.running() || p.leadingTerm() == 0:
 		return message.Response{Outcome: message.NotLeader}, true
 	case p.input.Now >= since+maxLockWait:
-		p.lockWaits.counts.Timeouts++
+		p.locks.counts.Timeouts++
 		return blocked, true
 	}
 	return message.Response{}, false

@@ -1,6 +1,3 @@
-// Package peer is the actor that drives one replica of one Raft group. In each turn it
-// collects what happened to the replica, lets it take one step, and carries out what the
-// step asks for, in order.
 package peer
 
 import (
@@ -127,20 +124,25 @@ type Peer struct {
 	reportedDamage bool            // the log says that the replica is damaged, and not yet that it is repaired
 	tombstone      *raft.Tombstone // of a replica that was removed, or nil
 
-	input     raft.Input // collected for the next step
-	pending   pendingRequests
-	reads     readTable
-	held      heldReplies
-	outbox    outbox
-	backlog   backlog
-	expiry    expiry
-	downloads Downloads
-	lockWaits lockWaits
-	sessions  sessionReads
-	feed      feedState
-	readers   logReaders
+	input raft.Input // collected for the next step
 
-	waitlist     *waitlist.List // nil unless the replica leads, and was asked to wait
+	// These hold the requests and replies that wait: see the package comment.
+	reads     readTable
+	commands  commandTable
+	admin     adminRequests
+	waitlist  *waitlist.List // nil unless the replica leads and has received a blocking command
+	held      heldReplies
+	downloads Downloads
+
+	outbox   outbox
+	backlog  backlog
+	expiry   expiry
+	locks    lockStatus
+	sessions sessionReads
+	feed     feedState
+	readers  logReaders
+	space    spaceState
+
 	leadingSince time.Duration
 
 	applied      raft.Index // the newest entry that the state machine holds
@@ -346,10 +348,10 @@ func (p *Peer) Flush(ctx actors.Context) {
 		return // the state machine has diverged
 	}
 	p.startRecording(ctx)
-	if out.Accepted.Count > 0 || len(p.pending.proposers) > 0 {
+	if out.Accepted.Count > 0 || len(p.commands.proposed) > 0 {
 		p.trackAccepted(ctx, out.Accepted)
 	}
-	if a := &p.pending.admin; a.change != nil || a.transfer != nil {
+	if a := &p.admin; a.change != nil || a.transfer != nil {
 		p.respondAdmin(ctx, out.Change)
 	}
 	p.abandonCommands(ctx)
@@ -477,6 +479,14 @@ func (t *timer) set(ctx actors.Context, deadline time.Duration) {
 	}
 }
 
+// leadingTerm is the term that the replica leads, or zero.
+func (p *Peer) leadingTerm() raft.Term {
+	if p.status.Role == raft.Leader {
+		return p.status.Vote.Term
+	}
+	return 0
+}
+
 // running reports whether the replica takes part in its group: not while its snapshot is
 // being restored, nor after it was stopped.
 func (p *Peer) running() bool { return p.replica != nil && p.stopReason == "" }
@@ -525,7 +535,7 @@ func (p *Peer) statusResponse(now time.Duration) message.Status {
 	if p.replica != nil {
 		s.Raft, s.Summary = p.status, p.machine.Summary()
 		s.Raft.Refused += p.ignored
-		s.SessionReads, s.Locks = p.sessions.counts, p.lockWaits.status(now)
+		s.SessionReads, s.Locks = p.sessions.counts, p.locks.status(now)
 		s.Raft.Delivered -= raft.Index(len(p.backlog.entries))
 	}
 	switch {

@@ -302,7 +302,7 @@ func (p *Peer) finishRead(ctx actors.Context, r *read, result []byte, ok bool) {
 		// Only the leader can propose a tick, and it learns of a release sooner.
 		p.redirectSessionRead(ctx, r)
 	case ok:
-		p.lockWaits.counts.Waits++
+		p.locks.counts.Waits++
 		r.lockedAt = p.input.Now
 		p.moveRead(r, metLock)
 	default:

@@ -35,7 +35,7 @@ func (p *Peer) respond(ctx actors.Context, c client, r message.Response) {
 
 // respondOrHold ends a request. If forFeed is set, the response is also held until the feed sends [Delivered].
 func (p *Peer) respondOrHold(ctx actors.Context, c *client, r *message.Response, forFeed bool) {
-	p.snapshots.space.releaseFunds(c)
+	p.space.releaseFunds(c)
 	if c.Ref == ctx.Self() {
 		p.ticked(r.Outcome)
 		return
@@ -48,7 +48,7 @@ func (p *Peer) respondOrHold(ctx actors.Context, c *client, r *message.Response,
 	reply := heldReply{to: c.ReturnAddress, response: *r, forFeed: forFeed}
 	switch {
 	case c.step: // it is never held for waiters, because a waiter may need the coordinator's next round
-		p.lockWaits.steps--
+		p.commands.steps--
 		reply.response.Followed = p.feed.recording
 	case p.waitlist != nil:
 		reply.forWaiters = p.waitlist.Answered(ctx.Now(), c.turn, r)

@@ -27,7 +27,6 @@ type snapshotState struct {
 	capturedWork uint64     // countedWork when the last capture began
 	reported     LogSize    // to the owner
 	requested    bool       // begin one before it is due
-	space        spaceState
 	truncation   truncationPoint
 	capturing    *capture // or nil
 	restoring    *restore // or nil
@@ -54,7 +53,7 @@ type capture struct {
 // unless much has been applied since it began.
 func (p *Peer) requestSnapshot(m journal.Compact) {
 	s := &p.snapshots
-	s.space.asked = true
+	p.space.asked = true
 	if cost := p.snapshotCost(); (m.IfShorter && cost > s.appliedBytes/2) || (m.IfNoLonger && cost > s.appliedBytes) {
 		return
 	}
@@ -84,7 +83,7 @@ func (p *Peer) snapshotDamaged(ctx actors.Context, m snapshot.Damaged) {
 // snapshotCost returns how many bytes of older data the next snapshot would write again: the length of the newest
 // snapshot, or less after deletions.
 func (p *Peer) snapshotCost() int {
-	if estimate := p.estimateSnapshot(); estimate < p.snapshots.space.capturedBytes {
+	if estimate := p.estimateSnapshot(); estimate < p.space.capturedBytes {
 		return min(estimate, p.snapshots.newestBytes)
 	}
 	return p.snapshots.newestBytes
@@ -112,8 +111,8 @@ func (p *Peer) maybeCapture(ctx actors.Context) {
 		ctx.Mark(markCapturedEarly)
 	}
 	s.capturing = &capture{snapshot: next, state: p.machine.Capture(), logBytes: s.appliedBytes, estimate: p.estimateSnapshot()}
-	s.space.retire(s.appliedData(), false)
-	s.space.olderLogBytes, s.space.retired = p.logBytes(), 0
+	p.space.retire(s.appliedData(), false)
+	p.space.olderLogBytes, p.space.retired = p.logBytes(), 0
 	s.requested, s.appliedBytes = false, 0
 	s.capturedWork = s.countedWork
 	p.writePiece(ctx)
@@ -155,7 +154,7 @@ func (p *Peer) pieceWritten(ctx actors.Context, m snapshot.Written) {
 		p.endCapture()
 	case m.Done:
 		p.endCapture()
-		p.snapshots.replaceNewest(c.snapshot.Index, c.bytes, c.estimate)
+		p.replaceNewest(c.snapshot.Index, c.bytes, c.estimate)
 		p.keepForReaders(ctx.Now(), c.snapshot.Index)
 		p.input.Captured = c.snapshot
 	case p.isObsolete(c):
@@ -182,9 +181,10 @@ func (p *Peer) isObsolete(c *capture) bool {
 }
 
 // replaceNewest notes a snapshot that is complete: its index, its length and the estimate of that.
-func (s *snapshotState) replaceNewest(index raft.Index, bytes, estimate int) {
-	s.space.replacedBytes += s.newestBytes
-	s.space.capturedBytes, s.space.olderLogBytes, s.space.restingAt = estimate, 0, 0
+func (p *Peer) replaceNewest(index raft.Index, bytes, estimate int) {
+	s := &p.snapshots
+	p.space.replacedBytes += s.newestBytes
+	p.space.capturedBytes, p.space.olderLogBytes, p.space.restingAt = estimate, 0, 0
 	s.newestIndex, s.newestBytes = index, bytes
 }
 
@@ -210,8 +210,8 @@ func (p *Peer) removeOldSnapshots(ctx actors.Context, saved uint64) {
 	if t := p.snapshots.truncation; t.save > 0 && t.save <= saved {
 		ctx.Send(p.config.Snapshots, snapshot.Keep{Group: p.config.Group, Index: t.snapshot.Index, Term: t.snapshot.Term})
 		p.snapshots.truncation = truncationPoint{}
-		p.release(ctx, p.snapshots.space.replacedBytes)
-		p.snapshots.space.replacedBytes = 0
+		p.release(ctx, p.space.replacedBytes)
+		p.space.replacedBytes = 0
 	}
 }
 
@@ -235,7 +235,7 @@ var errUnusable = errors.New("the snapshot cannot be restored")
 func (p *Peer) fetch(ctx actors.Context, o raft.SnapshotOffer) {
 	if o.Index > 0 && p.snapshots.restoring == nil {
 		m := snapshot.Fetch{Group: p.config.Group, Index: o.Index, Term: o.Term, From: actors.NodeID(o.From)}
-		if p.snapshots.space.reporting {
+		if p.space.reporting {
 			m.Replaces = p.snapshots.newestBytes + p.logBytes()
 		}
 		ctx.Send(p.config.Snapshots, m)
@@ -248,7 +248,7 @@ func (p *Peer) fetched(ctx actors.Context, m snapshot.Fetched) {
 	switch {
 	case m.Err != nil:
 		ctx.Mark(markFetchFailed)
-		s := &p.snapshots.space
+		s := &p.space
 		if errors.Is(m.Err, snapshot.ErrNoSpace) {
 			s.starved, s.starvedAt, s.asked = true, p.applied, true
 		}
@@ -364,7 +364,7 @@ func (p *Peer) install(ctx actors.Context, s *raft.Snapshot) {
 	}
 	ctx.Mark(markRestored)
 	assert(s.Index == r.index && s.Index > p.applied, "snapshot %d is to be put in place of the state at %d", s.Index, p.applied)
-	assert(len(p.pending.commands) == 0, "entry %d was proposed by a leader that takes a snapshot of another", s.Index)
+	assert(len(p.commands.logged) == 0, "entry %d was proposed by a leader that takes a snapshot of another", s.Index)
 	p.abortCapture(ctx)
 	p.useRestored(ctx, r)
 }
@@ -373,8 +373,8 @@ func (p *Peer) useRestored(ctx actors.Context, r *restore) {
 	s := &p.snapshots
 	p.setMachine(r.machine)
 	p.applied, p.appliedStamp = r.snapshot.Index, r.snapshot.Stamp
-	s.replaceNewest(r.snapshot.Index, r.bytes, p.estimateSnapshot())
-	s.appliedBytes, s.countedWork, s.capturedWork, s.space.retired = 0, 0, 0, 0
+	p.replaceNewest(r.snapshot.Index, r.bytes, p.estimateSnapshot())
+	s.appliedBytes, s.countedWork, s.capturedWork, p.space.retired = 0, 0, 0, 0
 	p.checksums.own = nil
 	p.skipEvents(ctx)
 }

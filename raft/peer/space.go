@@ -110,7 +110,7 @@ const (
 )
 
 func (p *Peer) estimateSnapshot() int {
-	space := &p.snapshots.space
+	space := &p.space
 	if m := p.stored; m != nil && !p.halfApplied() { // a job may still be undone
 		space.estimate = m.SnapshotBytes()
 	}
@@ -123,7 +123,7 @@ func (s *snapshotState) appliedData() int {
 }
 
 // logBytes returns the length of what was applied after the newest snapshot.
-func (p *Peer) logBytes() int { return p.snapshots.space.olderLogBytes + p.snapshots.appliedData() }
+func (p *Peer) logBytes() int { return p.space.olderLogBytes + p.snapshots.appliedData() }
 
 // followerNeedsSnapshot reports whether to replace a long log for the sake of a starved follower. Entries take
 // more of its space than a snapshot does, and may hold data that was deleted since.
@@ -133,7 +133,7 @@ func (p *Peer) followerNeedsSnapshot() bool {
 
 // release notes that files of so many bytes are being removed.
 func (p *Peer) release(ctx actors.Context, bytes int) {
-	if space := &p.snapshots.space; space.reporting && bytes > 0 {
+	if space := &p.space; space.reporting && bytes > 0 {
 		space.releasedBytes += bytes
 		ctx.Send(p.config.Snapshots, snapshot.AwaitRemovals{Group: p.config.Group})
 	}
@@ -141,14 +141,14 @@ func (p *Peer) release(ctx actors.Context, bytes int) {
 
 // diskAtRest reports whether the disk use depends on nothing but the applied entries and the limits.
 func (p *Peer) diskAtRest() bool {
-	s, space := &p.snapshots, &p.snapshots.space
+	s, space := &p.snapshots, &p.space
 	return !space.asked && !space.starved && space.pending+space.funded == 0 && space.releasedBytes == 0 &&
 		s.capturing == nil && s.truncation.save == 0 && len(p.backlog.entries) == 0
 }
 
 // reportDiskUse sends the owner the disk use if it has changed enough. Most turns change nothing, and skip the computation.
 func (p *Peer) reportDiskUse(ctx actors.Context) {
-	s, space := &p.snapshots, &p.snapshots.space
+	s, space := &p.snapshots, &p.space
 	atRest := p.diskAtRest()
 	if !space.reporting || (atRest && space.restingAt == p.applied && p.applied > 0) {
 		return
@@ -196,7 +196,7 @@ func (p *Peer) reportDiskUse(ctx actors.Context) {
 
 // receiveSpace handles the messages about disk space.
 func (p *Peer) receiveSpace(ctx actors.Context, m actors.Message) {
-	space := &p.snapshots.space
+	space := &p.space
 	switch m := m.(type) {
 	case DiskLimits:
 		space.limits, space.reporting, space.restingAt = m, true, 0

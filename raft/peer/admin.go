@@ -1,0 +1,89 @@
+package peer
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/raft"
+	"github.com/understudy-kv/understudy/raft/message"
+)
+
+// adminRequests are about the group itself. A turn takes one of each kind.
+type adminRequests struct {
+	change   *client // of Input.Change, or nil
+	transfer *client // of Input.Transfer, or nil
+	target   raft.ID // of the transfer
+}
+
+// receiveChangeRequest takes a request for other members.
+func (p *Peer) receiveChangeRequest(ctx actors.Context, q message.ChangeRequest, c client) {
+	isClient := func(id raft.ID) bool { return actors.NodeID(id).IsClient() }
+	switch {
+	case c.Ref.Node.IsClient():
+		p.respond(ctx, c, refusal("clients cannot change the members of a group"))
+	case slices.ContainsFunc(q.Voters, isClient) || slices.ContainsFunc(q.Learners, isClient):
+		p.respond(ctx, c, refusal("a client cannot be a member"))
+	case p.admin.change != nil:
+		p.respond(ctx, c, message.Response{Outcome: message.Overloaded, Body: []byte(raft.Busy.String())})
+	default:
+		p.input.Change = &raft.Change{Voters: q.Voters, Learners: q.Learners, Epoch: q.Epoch}
+		p.admin.change = &c
+	}
+}
+
+// receiveTransferRequest takes a request for another leader.
+func (p *Peer) receiveTransferRequest(ctx actors.Context, q message.TransferRequest, c client) {
+	switch {
+	case c.Ref.Node.IsClient():
+		p.respond(ctx, c, refusal("clients cannot choose the leader of a group"))
+	case p.admin.transfer != nil:
+		p.respond(ctx, c, message.Response{Outcome: message.Overloaded})
+	default:
+		p.input.Transfer = cmp.Or(q.To, raft.Anyone)
+		p.admin.transfer, p.admin.target = &c, p.input.Transfer
+	}
+}
+
+// respondAdmin answers the admin requests of this turn. A change that begins is answered when
+// its first entry is applied, like a command: until then another leader may not know of it.
+func (p *Peer) respondAdmin(ctx actors.Context, change raft.ChangeResult) {
+	asked := p.admin
+	p.admin = adminRequests{}
+	switch {
+	case asked.change == nil:
+	case change.Refusal == 0:
+		assert(change.Index > p.applied, "a change begins with entry %d after entry %d was applied", change.Index, p.applied)
+		p.commands.logged = append(p.commands.logged, loggedCommand{change.Index, p.status.Vote.Term, *asked.change})
+	default:
+		p.respond(ctx, *asked.change, p.changeRefused(ctx, change.Refusal))
+	}
+	if asked.transfer != nil {
+		p.respond(ctx, *asked.transfer, p.transferOutcome(asked.target))
+	}
+}
+
+func (p *Peer) changeRefused(ctx actors.Context, why raft.Refusal) message.Response {
+	switch {
+	case why == raft.NotLeader:
+		return message.Response{Outcome: message.NotLeader}
+	case why == raft.Invalid, why == raft.Superseded:
+		return refusal("%v", why)
+	case why == raft.NothingToDo && p.status.Configured <= p.applied:
+		ctx.Mark(markChangeAnswered)
+		return message.Response{Outcome: message.Done}
+	}
+	return message.Response{Outcome: message.Overloaded, Body: []byte(why.String())}
+}
+
+func (p *Peer) transferOutcome(target raft.ID) message.Response {
+	switch s := &p.status; {
+	case s.Role != raft.Leader:
+		return message.Response{Outcome: message.NotLeader}
+	case s.TransferTarget == target, s.TransferTarget != raft.None && target == raft.Anyone:
+		return message.Response{Outcome: message.Done}
+	case target == raft.Anyone:
+		return refusal("there is no other voter in this group")
+	}
+	return refusal("replica %d is not another voter in this group", target)
+}

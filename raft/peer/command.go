@@ -1,0 +1,124 @@
+package peer
+
+import (
+	"slices"
+
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/raft"
+	"github.com/understudy-kv/understudy/raft/message"
+)
+
+// commandTable holds the commands that the leader has admitted and not answered. The package comment lists the stages.
+type commandTable struct {
+	proposed []client        // in the order of [raft.Input.Proposals]
+	logged   []loggedCommand // in the order of their indexes, and therefore of their terms
+	locked   []client        // the oldest first
+
+	lockedBytes int // the length of the locked commands
+	steps       int // how many of the commands are steps of a [Locking] machine
+}
+
+// A loggedCommand is in the log and has not been applied.
+type loggedCommand struct {
+	index  raft.Index
+	term   raft.Term
+	client client
+}
+
+// receiveCommand proposes a command, unless it has to wait for disk space or is refused.
+func (p *Peer) receiveCommand(ctx actors.Context, q message.Request, c client, step, release bool) {
+	if !p.admitToDisk(ctx, &q, &c) {
+		return
+	}
+	if p.memoryFull() {
+		q.Body = p.metered.WithoutGrowth(q.Body)
+	}
+	c.step = step
+	if step {
+		p.commands.steps++
+	}
+	data := p.withCeiling(q.Body, &c)
+	p.propose(&c, raft.Proposal{After: q.Seen, Data: data})
+	if release {
+		p.proposeAgain(ctx)
+	}
+}
+
+// propose adds a command to the input of the next step.
+func (p *Peer) propose(c *client, proposal raft.Proposal) {
+	p.commands.proposed = append(p.commands.proposed, *c)
+	p.input.Proposals = append(p.input.Proposals, proposal)
+}
+
+// memoryFull reports whether the node of any member has reached its limit.
+func (p *Peer) memoryFull() bool {
+	return slices.ContainsFunc(p.config.Full, func(id actors.NodeID) bool {
+		return slices.Contains(p.status.Configuration.Members(), raft.ID(id))
+	})
+}
+
+// trackAccepted records which proposals are in the log now, and answers the others. An entry
+// is never accepted and committed in the same step, because it is not durable here before a
+// later Saved. So each command is recorded before it is applied.
+func (p *Peer) trackAccepted(ctx actors.Context, a raft.Accepted) {
+	assert(a.Count == 0 || a.First > p.applied, "entry %d is accepted and applied in one step", a.First)
+	for i, c := range p.commands.proposed {
+		switch {
+		case i < a.Count:
+			p.commands.logged = append(p.commands.logged, loggedCommand{a.First + raft.Index(i), a.Term, c})
+		case p.leadingTerm() == 0:
+			p.respond(ctx, c, message.Response{Outcome: message.NotLeader})
+		case p.status.TransferTarget != raft.None, p.status.AwaitsClocks:
+			p.respond(ctx, c, message.Response{Outcome: message.Overloaded, Body: []byte(message.HandingOver)})
+		default: // the log has no room
+			p.respond(ctx, c, message.Response{Outcome: message.Overloaded})
+		}
+	}
+	p.commands.proposed = reuse(p.commands.proposed)
+}
+
+// clientOf returns the client that proposed the entry at this replica, or nil. The entry has just been applied.
+func (p *Peer) clientOf(e raft.Entry) *client {
+	if len(p.commands.logged) == 0 || p.commands.logged[0].index > e.Index {
+		return nil
+	}
+	return &p.commands.logged[0].client
+}
+
+// completeCommand answers the client that proposed e here, if any. The entry is applied.
+func (p *Peer) completeCommand(ctx actors.Context, e raft.Entry, result []byte, holdForFeed bool) {
+	if p.clientOf(e) == nil {
+		return
+	}
+	c := p.commands.logged[0]
+	assert(c.index == e.Index && c.term == e.Term,
+		"entry %d of term %d was applied while the fate of entry %d of term %d was awaited",
+		e.Index, e.Term, c.index, c.term)
+	p.commands.logged = p.commands.logged[1:]
+	if p.requestExcess(ctx, c.client, result) {
+		return
+	}
+	if p.locking.MetLock(result) {
+		p.space.releaseFunds(&c.client)
+		p.awaitRelease(ctx, c.client)
+		return
+	}
+	p.respondOrHold(ctx, &c.client, &message.Response{Outcome: message.Done, Body: result}, holdForFeed)
+}
+
+// abandonCommands answers the clients of commands that were proposed in a term that this
+// replica does not lead any more. The next leader may commit them or replace them, and this
+// peer cannot tell which.
+func (p *Peer) abandonCommands(ctx actors.Context) {
+	leading := p.leadingTerm()
+	for len(p.commands.logged) > 0 && p.commands.logged[0].term != leading {
+		ctx.Mark(markAbandoned)
+		p.abandon(ctx, p.commands.logged[0].client)
+		p.commands.logged = p.commands.logged[1:]
+	}
+}
+
+// abandon answers a request that may have taken effect or may still do so. No other function sends Unknown.
+func (p *Peer) abandon(ctx actors.Context, c client) {
+	p.respond(ctx, c, message.Response{Outcome: message.Unknown})
+}

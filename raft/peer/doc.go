@@ -1,0 +1,94 @@
+// Package peer is the actor that drives one replica of one Raft group.
+//
+// A peer works in turns. [Peer.Receive] collects what has happened, and [Peer.Flush] lets the replica take one step and
+// carries out the step's output in a fixed order. Nothing in a turn blocks, so a request that cannot be answered yet is
+// stored in one of the stages below. Reads and commands enter through Peer.receiveRequest, which refuses them if they are
+// invalid or if too many are pending. Their replies leave through Peer.respondOrHold.
+//
+// # Reads
+//
+// The readTable in read.go owns all reads, and has one queue for each waitReason:
+//
+//   - forClosedStamp: a session read waits until the applied state is closed up to its session's position. A follower
+//     that has nothing left to apply answers NotLeader instead.
+//   - forLeadership: the next step takes the read and confirms, by its lease or by a round of heartbeats, that this
+//     replica still leads. If it does not, the answer is NotLeader.
+//   - forBacklog: the read may run as soon as no committed entry is waiting and the turn has effort left.
+//   - forSlowTurn: as forBacklog, but the read also waits for a running job and for memory for downloads. Quick reads
+//     overtake it.
+//   - forUnlock: the read runs again when no lock is left. The answer is Overloaded after maxLockWait, and NotLeader if
+//     the replica stops leading.
+//   - forExpiry: the read waits for a tick, which is an empty command that deletes expired keys.
+//
+// A readEvent moves a read to another queue, and Peer.nextWait chooses the queue:
+//
+//	Event                From                          To
+//	arrived              (new)                         forClosedStamp for a session read, else forLeadership
+//	stampClosed          forClosedStamp                forBacklog; forLeadership until the log enables session reads
+//	leadershipConfirmed  forLeadership, then the step  forBacklog
+//	foundSlow            forBacklog                    forSlowTurn
+//	jobCancelled         (running)                     forSlowTurn
+//	metLock              (running)                     forUnlock
+//	metExpiredKey        (running)                     forExpiry
+//	tickAnswered         forExpiry                     forBacklog
+//
+// Peer.runRead runs a read from forBacklog, forSlowTurn or forUnlock. A long read runs as a [Job], over several turns.
+// If a session read meets a lock or an expired key at a follower, the answer is NotLeader. A direct read, which
+// [Peer.Answer] serves between two turns, has no stages: it is answered at once or declined.
+//
+// # Commands
+//
+// A command is in one of five stages. The commandTable in command.go holds the last three:
+//
+//   - waiting: a blocking command is in the waitlist until its waiter's turn has come.
+//   - parked: the command is in admission.parked until the node has answered its [SpaceRequest].
+//   - proposed: the command is in the input of the next step.
+//   - logged: the command's entry is in the log, and is not completely applied.
+//   - locked: the entry met a lock and had no effect. The command waits for a release.
+//
+// These functions of Peer move a command:
+//
+//	Function         From      To
+//	receiveWait      (new)     waiting
+//	receiveCommand   (new)     proposed; parked if it needs more disk space; Overloaded if there is none
+//	serveWaitlist    waiting   as if new, when its turn has come; Parked if it must keep waiting; NotLeader
+//	resumeParked     parked    as if new, when the node has answered; Overloaded; NotLeader
+//	trackAccepted    proposed  logged; NotLeader or Overloaded if the log did not take it
+//	completeCommand  logged    Done; locked if its entry met a lock; parked if its entry exceeded its ceiling
+//	abandonCommands  logged    Unknown, when the leader's term has ended
+//	proposeAgain     locked    as if new, behind a release or when no lock is left
+//	endLockWaits     locked    Overloaded after maxLockWait; NotLeader
+//	failPending      proposed  Unknown, when the replica stops; likewise from logged
+//
+// The outcome Parked is for blocking commands, and has nothing to do with the stage parked. Ticks and membership changes
+// are logged like commands. While disk space is limited, Peer.admitToDisk drops a copy of a command that is already
+// proposed or logged, because the reply to the first copy answers both.
+//
+// # Replies
+//
+// A finished reply can wait in two more places:
+//
+//   - held: the heldReplies in reply.go keep it forFeed, until subscribers and tracking clients have received the
+//     entry's events, and forWaiters, until the blocked clients that it woke are served. It is sent when its last hold
+//     ends.
+//   - download: only the first piece of a long reply is sent. [Downloads] keeps the rest until the client fetches it.
+//
+// # Why a write runs once
+//
+// A client repeats a write until it gets an answer, so the log may hold several copies. The state machine recognizes
+// them by their session and serial number, runs the first, and answers the others with the stored result. The peer does
+// not rely on recognizing copies. It keeps these invariants, so that the client can trust the outcome of each copy:
+//
+//  1. Done carries the result of the copy's own entry. Peer.completeCommand asserts that the applied entry has the index
+//     and the term with which the command was logged.
+//  2. NotLeader, Overloaded and Refused mean that this copy had no effect and never will. They are sent only for a
+//     command that has no entry, or whose entry was applied without effect.
+//  3. A command that may still take effect is answered Unknown if the peer cannot follow it any further. Only
+//     Peer.abandon sends that outcome.
+//  4. The peer proposes a command again only after its entry was applied without effect, because of a lock or a ceiling.
+//     So one copy never has two entries that can take effect.
+//  5. A command is recorded as logged before its entry is applied. An entry is not durable, and therefore not committed,
+//     in the step that accepts it; Peer.trackAccepted asserts this.
+//
+// None of these stages is replicated or stored. After a crash, clients repeat their requests.
+package peer
