@@ -244,7 +244,8 @@ func (p *Peer) admitToDisk(ctx actors.Context, q *message.Request, c *client) bo
 	s, m := &p.space, p.stored
 	disks, answered := p.disks(), s.answered
 	s.answered = nil // it is for this command only, and not for those that a release brings along
-	if (s.limits.Share == 0 && !disks.full && answered == nil) || m == nil || p.leadingTerm() == 0 {
+	unlimited := s.limits.Share == 0 && !disks.full && answered == nil
+	if unlimited || m == nil || p.leadingTerm() == 0 {
 		s.pending += len(q.Body)
 		return true
 	}

@@ -38,7 +38,9 @@ func (p *Peer) scheduleTurn(ctx actors.Context, more bool) {
 		return
 	}
 	b.yielding = b.job.Job == nil && (more || len(b.entries) > 0)
-	if more || p.input.Busy || p.hasWork() || p.reads.waiting(forLeadership) || p.mayProposeAgain() {
+	mayDeliver := more || p.input.Busy
+	hasInput := p.reads.waiting(forLeadership) || p.mayProposeAgain()
+	if mayDeliver || p.hasWork() || hasInput {
 		ctx.After(0, nextTurn{})
 	}
 }

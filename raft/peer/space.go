@@ -142,8 +142,10 @@ func (p *Peer) release(ctx actors.Context, bytes int) {
 // diskAtRest reports whether the disk use depends on nothing but the applied entries and the limits.
 func (p *Peer) diskAtRest() bool {
 	s, space := &p.snapshots, &p.space
-	return !space.asked && !space.starved && space.pending+space.funded == 0 && space.releasedBytes == 0 &&
-		s.capturing == nil && s.truncation.save == 0 && len(p.backlog.entries) == 0
+	reportDue := space.asked || space.starved
+	writing := space.pending+space.funded != 0 || len(p.backlog.entries) > 0
+	compacting := s.capturing != nil || s.truncation.save != 0 || space.releasedBytes != 0
+	return !reportDue && !writing && !compacting
 }
 
 // reportDiskUse sends the owner the disk use if it has changed enough. Most turns change nothing, and skip the computation.
