@@ -9,14 +9,14 @@ import (
 	"github.com/understudy-kv/understudy/raft/message"
 )
 
-// adminRequests are about the group itself. A turn takes one of each kind.
+// adminRequests change the group's members or its leader. A turn accepts one request of each kind.
 type adminRequests struct {
-	change   *client // of Input.Change, or nil
-	transfer *client // of Input.Transfer, or nil
-	target   raft.ID // of the transfer
+	change   *client // the client of Input.Change, or nil
+	transfer *client // the client of Input.Transfer, or nil
+	target   raft.ID // the target of the transfer
 }
 
-// receiveChangeRequest takes a request for other members.
+// receiveChangeRequest accepts a request to change the group's members.
 func (p *Peer) receiveChangeRequest(ctx actors.Context, q message.ChangeRequest, c client) {
 	isClient := func(id raft.ID) bool { return actors.NodeID(id).IsClient() }
 	switch {
@@ -32,7 +32,7 @@ func (p *Peer) receiveChangeRequest(ctx actors.Context, q message.ChangeRequest,
 	}
 }
 
-// receiveTransferRequest takes a request for another leader.
+// receiveTransferRequest accepts a request to transfer the leadership.
 func (p *Peer) receiveTransferRequest(ctx actors.Context, q message.TransferRequest, c client) {
 	switch {
 	case c.Ref.Node.IsClient():
@@ -45,8 +45,8 @@ func (p *Peer) receiveTransferRequest(ctx actors.Context, q message.TransferRequ
 	}
 }
 
-// respondAdmin answers the admin requests of this turn. A change that begins is answered when
-// its first entry is applied, like a command: until then another leader may not know of it.
+// respondAdmin answers the admin requests of this turn. An accepted change is answered like a command, when its first
+// entry is applied, because until then another leader may not know of it.
 func (p *Peer) respondAdmin(ctx actors.Context, change raft.ChangeResult) {
 	asked := p.admin
 	p.admin = adminRequests{}

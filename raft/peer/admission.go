@@ -10,12 +10,12 @@ import (
 	"github.com/understudy-kv/understudy/raft/message"
 )
 
-// The journal cannot refuse what a replica has put into its log, and a burst of writes can fill a small volume
-// before the node has seen any of them. So a replica takes only its share of the free space unasked. Beyond
-// that it parks commands, and entries from its leader, until its owner has answered a [SpaceRequest]. To the
-// sender that is a slow network.
+// The journal cannot refuse what a replica has put into its log, and a burst of writes can fill a small volume before
+// the node has seen any of them. A replica therefore uses only its share of the free space without asking. Beyond that
+// share, it parks commands and its leader's entries until its owner has answered a [SpaceRequest]. To the sender, this
+// looks like a slow network.
 
-// SpaceRequest asks the owner of a peer for disk space. A peer has one at a time.
+// SpaceRequest asks the owner of a peer for disk space. A peer has at most one request outstanding.
 type SpaceRequest struct {
 	Group raft.GroupID
 	Bytes int
@@ -24,13 +24,13 @@ type SpaceRequest struct {
 	Members *raft.Configuration
 }
 
-// A Purpose says how much depends on a [SpaceRequest].
+// A Purpose says what a [SpaceRequest] is for, which determines its priority.
 type Purpose uint8
 
 // The purposes.
 const (
 	NewGrowth      Purpose = iota // a command that may need more space
-	AcceptedGrowth                // such commands, in entries of a leader
+	AcceptedGrowth                // a leader's entries that hold such commands
 	Essential                     // entries that add no data, or without which the group cannot continue
 	NoGrowth                      // a command that adds no data, such as a pop
 	Deletion                      // a command that only deletes, and may use the last free space
@@ -45,14 +45,14 @@ type SpaceAnswer struct {
 }
 
 type admission struct {
-	pending  int              // bytes admitted and not applied
+	pending  int              // bytes that are admitted and not yet applied
 	retired  int              // snapshotState.appliedData when pending was last reduced
-	parked   []parked         // the first waits for the answer
-	dropped  bool             // the last entries that were parked have found no space
+	parked   []parked         // a queue; its first element waits for the node's answer
+	dropped  bool             // the last parked entries were dropped for lack of space
 	funded   int              // the sum of [funds.bytes] of the commands in the log
-	ceilings int              // how many of them have a ceiling
-	answered *answeredRequest // of the parked command that is being received again
-	asking   bool             // a request has not been answered yet
+	ceilings int              // how many of these commands have a ceiling
+	answered *answeredRequest // the answer for the parked command that is being resumed, or nil
+	asking   bool             // a SpaceRequest is outstanding
 }
 
 type answeredRequest struct {
@@ -65,7 +65,7 @@ func (a *answeredRequest) addsData(final bool) bool {
 	return a.For == Upload || (a.For == NewGrowth && !final)
 }
 
-// parked is a command with its client, or a message with entries and its sender.
+// parked is either a command with its client, or a Raft message that has entries with its sender.
 type parked struct {
 	space   SpaceRequest
 	command message.Request
@@ -82,9 +82,10 @@ func (w *parked) memoryBytes() int {
 }
 
 const (
-	// tinyBytes are admitted beyond the share, so that elections and short deletions do not wait.
+	// tinyBytes is the size up to which data is admitted beyond the share, so that elections and short deletions do not
+	// wait.
 	tinyBytes = 256
-	// maxParkedBytes limits the memory of what waits; senders repeat what is beyond it.
+	// maxParkedBytes limits the memory of parked commands and entries. Their senders repeat whatever does not fit.
 	maxParkedBytes = 32 << 20
 	// maxParkedTime is how long a command that adds data waits behind others. It is shorter than the time after which
 	// a client sends the command again. Without it, the queue fills with copies and with commands whose sessions have
@@ -92,7 +93,8 @@ const (
 	maxParkedTime = 500 * time.Millisecond
 )
 
-// retire takes what was applied off the pending bytes. Bytes that never reached the log go when all is applied.
+// retire subtracts the applied bytes from the pending bytes. Bytes that never reached the log are forgotten once the
+// whole log is applied.
 func (a *admission) retire(applied int, drained bool) {
 	a.pending, a.retired = max(a.pending-(applied-a.retired), 0), applied
 	if drained {
@@ -100,7 +102,7 @@ func (a *admission) retire(applied int, drained bool) {
 	}
 }
 
-// withinShare reports whether so many bytes need no request.
+// withinShare reports whether the given number of bytes may be admitted without a request.
 func (s *spaceState) withinShare(bytes int) bool {
 	if s.limits.Hold {
 		return bytes == 0
@@ -108,7 +110,7 @@ func (s *spaceState) withinShare(bytes int) bool {
 	return s.limits.Share == 0 || bytes <= tinyBytes || s.pending+bytes <= s.limits.Share
 }
 
-// park reports false if too much waits already.
+// park adds w to the queue for disk space. It reports false if the queue is full.
 func (p *Peer) park(ctx actors.Context, w parked) bool {
 	s, waiting := &p.space, 0
 	for i := range s.parked {
@@ -124,7 +126,7 @@ func (p *Peer) park(ctx actors.Context, w parked) bool {
 	return true
 }
 
-// askForSpace sends the request of what has waited longest, unless it is under way.
+// askForSpace sends the request of the queue's first element, unless that request is outstanding.
 func (p *Peer) askForSpace(ctx actors.Context) {
 	if s := &p.space; len(s.parked) > 0 && !s.asking {
 		s.asking = true
@@ -132,11 +134,11 @@ func (p *Peer) askForSpace(ctx actors.Context) {
 	}
 }
 
-// resumeParked continues with what waited for the answer, and asks for the next.
+// resumeParked passes the node's answer to the queue's first element, and sends the next request.
 func (p *Peer) resumeParked(ctx actors.Context, m SpaceAnswer) {
 	s := &p.space
 	if len(s.parked) == 0 {
-		return // it is for the replica that this one has replaced
+		return // the answer is for an earlier replica of this group
 	}
 	w := s.parked[0]
 	s.parked, s.asked = slices.Delete(s.parked, 0, 1), true
@@ -153,7 +155,7 @@ func (p *Peer) resumeParked(ctx actors.Context, m SpaceAnswer) {
 		s.pending, s.dropped = s.pending+w.space.Bytes, false
 		w.entries.Delayed = true
 		p.receiveRaft(ctx, w.client.Ref, *w.entries)
-	default: // the entries behind these are of no use without them
+	default: // the entries behind these are useless without them
 		ctx.Mark(markEntriesDropped)
 		s.dropped = !m.Busy
 		s.parked = slices.DeleteFunc(s.parked, func(w parked) bool { return w.entries != nil })
@@ -175,7 +177,8 @@ func (p *Peer) rejectOverdue(ctx actors.Context) {
 	})
 }
 
-// admitEntries reports whether the replica may have a message now. Entries keep their order.
+// admitEntries reports whether a message may be passed to the replica now. Otherwise it parks the message. Entries keep
+// their order.
 func (p *Peer) admitEntries(ctx actors.Context, from actors.Ref, m raft.Message) bool {
 	s, size := &p.space, 0
 	if len(m.Entries) == 0 || s.limits.Share == 0 {
@@ -185,7 +188,7 @@ func (p *Peer) admitEntries(ctx actors.Context, from actors.Ref, m raft.Message)
 		size += len(m.Entries[i].Data)
 	}
 	isFull := slices.ContainsFunc(s.limits.Full, func(d FullDisk) bool { return d.Node == ctx.Self().Node })
-	overfills := isFull && slices.ContainsFunc(m.Entries, p.grows) // the leader has not heard yet
+	overfills := isFull && slices.ContainsFunc(m.Entries, p.grows) // the leader does not know yet that this disk is full
 	if s.withinShare(size) && len(s.parked) == 0 && !overfills {
 		s.pending += size
 		return true
@@ -195,14 +198,14 @@ func (p *Peer) admitEntries(ctx actors.Context, from actors.Ref, m raft.Message)
 		request.For = Essential
 	}
 	p.park(ctx, parked{space: request, client: clientAt(from, 0), entries: new(m)})
-	if m.Term > p.status.Vote.Term || p.status.Leader == raft.None { // the news of the leader must not wait
+	if m.Term > p.status.Vote.Term || p.status.Leader == raft.None { // the replica must learn of the new leader at once
 		m.Entries = nil
 		p.receiveRaft(ctx, from, m)
 	}
 	return false
 }
 
-// grows reports whether a leader with a full disk would have refused some of e.
+// grows reports whether a leader with a full disk would have refused a part of e.
 func (p *Peer) grows(e raft.Entry) bool {
 	return p.stored != nil && e.Kind == raft.Command && p.stored.Grows(e.Data)
 }
@@ -210,7 +213,7 @@ func (p *Peer) grows(e raft.Entry) bool {
 // A groupDisks summarizes the disks of a group's members.
 type groupDisks struct {
 	full, exhausted bool
-	headroom        int // the least of the full ones
+	headroom        int // the smallest headroom among the full disks
 }
 
 // disks returns the state of the members' disks. Another node that cannot write at all counts as failed instead of
@@ -236,14 +239,14 @@ func (p *Peer) disks() (g groupDisks) {
 	return g
 }
 
-// admitToDisk reports whether to propose a command now. Otherwise it has parked, answered or dropped it.
+// admitToDisk reports whether to propose a command now. Otherwise it has parked, answered or dropped the command.
 //
-// Without space it takes out of the command what may grow. Such a refusal is logged if possible, because only
-// then it also holds for other copies of the request.
+// If there is no space, it removes the operations that may add data from the command. Such a refusal is logged if
+// possible, because only then does it also hold for other copies of the request.
 func (p *Peer) admitToDisk(ctx actors.Context, q *message.Request, c *client) bool {
 	s, m := &p.space, p.stored
 	disks, answered := p.disks(), s.answered
-	s.answered = nil // it is for this command only, and not for those that a release brings along
+	s.answered = nil // the answer does not apply to the locked commands that a release proposes again
 	unlimited := s.limits.Share == 0 && !disks.full && answered == nil
 	if unlimited || m == nil || p.leadingTerm() == 0 {
 		s.pending += len(q.Body)
@@ -261,14 +264,14 @@ func (p *Peer) admitToDisk(ctx actors.Context, q *message.Request, c *client) bo
 	c.funds.final = c.funds.final || disks.full || denied
 	if c.funds.final {
 		reduced, onlyGrowth := m.WithoutDiskGrowth(q.Body)
-		// A machine may be too old to mark a refusal.
+		// At an old feature level, the machine cannot mark a refusal in the command.
 		if onlyGrowth && (disks.exhausted || m.Grows(reduced)) {
 			p.refuseUnlogged(ctx, *c)
 			return false
 		}
 		q.Body = p.capped.WithoutExcess(reduced, p.headroom())
 	}
-	// What remains of a denied command may still be too long, so it asks again.
+	// What remains of a denied command may still be too long, so it needs another request.
 	mayPark := (answered == nil || denied) && q.Wait == nil && c.turn == nil
 	if mayPark && !s.withinShare(len(q.Body)) {
 		purpose := NoGrowth
@@ -288,8 +291,8 @@ func (p *Peer) admitToDisk(ctx actors.Context, q *message.Request, c *client) bo
 	return true
 }
 
-// isInLog reports whether an earlier copy of a client's command is proposed and not applied yet. The answer to that copy
-// serves for both. A client repeats its command when replicas are slow, and every copy would take space on all of them.
+// isInLog reports whether an earlier copy of a client's command is proposed and not applied yet. The reply to that copy
+// answers both. A client repeats its command when replicas are slow, and every copy would take space on all of them.
 func (p *Peer) isInLog(c *client) bool {
 	same := func(other *client) bool {
 		return other.ID == c.ID && other.Ref == c.Ref && c.turn == nil && bytes.Equal(other.command, c.command)
@@ -298,7 +301,7 @@ func (p *Peer) isInLog(c *client) bool {
 		slices.ContainsFunc(p.commands.logged, func(other loggedCommand) bool { return same(&other.client) })
 }
 
-// parkCommand has a command wait for so many bytes.
+// parkCommand makes a command wait until the node has answered a request for the given number of bytes.
 func (p *Peer) parkCommand(ctx actors.Context, q message.Request, c client, bytes int, purpose Purpose) {
 	request := SpaceRequest{Bytes: bytes, For: purpose, Members: new(p.status.Configuration)}
 	q.Body = c.command

@@ -8,33 +8,35 @@ import (
 	"github.com/understudy-kv/understudy/raft"
 )
 
-// turnEffort is after how much [Metered.Effort] a turn begins no further entry, or no further query.
+// turnEffort is the [Metered.Effort] after which a turn starts no further entry. Each queue of reads has the same
+// limit.
 const turnEffort = 5 * time.Millisecond
 
-// A backlog is what a turn has left of the output of the replica, which delivers no entries until those
-// here are applied.
+// A backlog is the work that earlier turns have left unfinished. The replica delivers no more entries until the entries
+// in the backlog are applied.
 type backlog struct {
 	entries []raft.Entry
 	job     runningJob
-	// yielding says that a turn has left committed entries, and that they wait for the [nextTurn]. If every run of
-	// messages applied more of them, a busy mailbox would drain so slowly that heartbeats waited in it for seconds.
+	// yielding says that a turn has left committed entries, which wait for the [nextTurn]. If every batch of messages
+	// applied more of them, a busy mailbox would drain so slowly that heartbeats waited in it for seconds.
 	yielding bool
 }
 
-// hasWork reports whether another turn would work off some of the backlog.
+// hasWork reports whether another turn would apply an entry, continue a job or run a read.
 func (p *Peer) hasWork() bool {
 	mayRead := p.reads.waiting(forBacklog) || (p.reads.waiting(forSlowTurn) && !p.downloads.full())
 	return len(p.backlog.entries) > 0 || p.backlog.job.Job != nil || mayRead
 }
 
-// nextTurn is what a peer sends itself while it has more to do than fits into a turn. It comes from a
-// timer, behind all that arrived meanwhile, so that the other replicas of a node and its network get their turns.
+// nextTurn is a message that a peer sends itself while it has more work than fits into a turn. It comes from a timer,
+// behind all messages that have arrived meanwhile, so that the node's other replicas and its network get their turns.
 type nextTurn struct{}
 
-// scheduleTurn sends a nextTurn if work is left. The replica may have withheld more committed entries.
+// scheduleTurn sends a nextTurn if work is left. The argument more says that the replica has withheld committed
+// entries.
 func (p *Peer) scheduleTurn(ctx actors.Context, more bool) {
 	b := &p.backlog
-	if b.yielding { // one is on its way
+	if b.yielding { // a nextTurn is already scheduled
 		return
 	}
 	b.yielding = b.job.Job == nil && (more || len(b.entries) > 0)
@@ -45,18 +47,18 @@ func (p *Peer) scheduleTurn(ctx actors.Context, more bool) {
 	}
 }
 
-// What an entry, and an operation in it, count towards the next snapshot beside the data.
-// It is about what takes as long to read and apply after a restart, so that a log of short
-// entries is not slower to recover than one of long values.
+// Each entry and each operation counts as this many bytes towards the next snapshot, in addition to its data. Replaying
+// it after a restart takes about as long as replaying that much data, so a log of short entries recovers no more slowly
+// than a log of long values.
 const (
 	entryOverhead     = 64
 	operationOverhead = 128
 )
 
-// apply applies committed entries, or those of the backlog, and answers their clients. It stops at an entry
+// apply applies the backlog's entries or the newly committed entries, and answers their clients. It stops at an entry
 // whose checksum shows that the state machine has diverged.
 func (p *Peer) apply(ctx actors.Context, committed []raft.Entry) {
-	if p.backlog.yielding || p.backlog.job.read != nil { // a query needs the state as it is
+	if p.backlog.yielding || p.backlog.job.read != nil { // a running read needs the state unchanged
 		p.backlog.entries = append(p.backlog.entries, committed...)
 		return
 	}
@@ -90,7 +92,7 @@ func (p *Peer) apply(ctx actors.Context, committed []raft.Entry) {
 		holdForFeed := p.emit(ctx, e, result)
 		p.completeCommand(ctx, e, result, holdForFeed)
 		if p.waitlist != nil {
-			p.waitlist.Applied() // by a step, or by an entry of an earlier leader
+			p.waitlist.Applied() // for a step or an earlier leader's entry, whose reply has not served the waiters
 		}
 		p.serveUnlocked(ctx)
 	}
@@ -100,7 +102,7 @@ func (p *Peer) apply(ctx actors.Context, committed []raft.Entry) {
 	p.reportMachine(ctx)
 }
 
-// reportMachine passes on the marks and the bugs of the state machine.
+// reportMachine passes on the state machine's marks, and logs its bugs.
 func (p *Peer) reportMachine(ctx actors.Context) {
 	for _, name := range p.marker.Reached() {
 		ctx.Mark(name)

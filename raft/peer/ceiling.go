@@ -6,17 +6,17 @@ import (
 )
 
 // While disk space is short, a leader gives each entry a ceiling for the size of the state: see [Capped]. The ceiling
-// is the present size, the replica's headroom, and what its node has granted to the commands in the log. A command that
-// needs more has no effect. The leader then requests the space, and proposes the command again.
+// is the sum of the current size, the replica's headroom, and the node's grants to the commands in the log. A command
+// that needs more has no effect. The leader then requests the space, and proposes the command again.
 
-// funds are what a command may add to the state.
+// funds describe how much a command may add to the state.
 type funds struct {
-	bytes   int  // that the node has granted for it
-	ceiling int  // of its entry
-	final   bool // there is no more space, so the state machine is to refuse what exceeds the ceiling
+	bytes   int  // what the node has granted for the command
+	ceiling int  // the ceiling of the command's entry
+	final   bool // there is no more space, so the state machine must refuse what exceeds the ceiling
 }
 
-// leastHeadroom lets the commands run that are admitted beyond the share.
+// leastHeadroom leaves room for the short commands that are admitted beyond the share.
 const leastHeadroom = 2 * tinyBytes
 
 // headroom returns how much data the entries in the log may add without a grant.
@@ -46,14 +46,14 @@ func (p *Peer) highestCeiling() (bytes int) {
 	return bytes
 }
 
-// requestExcess reports whether a command has had no effect because of its ceiling. It then parks the command.
+// requestExcess parks a command that had no effect because of its ceiling, and reports whether it did.
 func (p *Peer) requestExcess(ctx actors.Context, c client, result []byte) bool {
 	excess := p.capped.Excess(result)
 	if excess == 0 {
 		return false
 	}
 	ctx.Mark(markOverCeiling)
-	// The excess leaves out what the state machine stores about the data. If a grant was too small for that, the same
+	// The excess does not include the state machine's metadata. If a grant was too small for the metadata, the same
 	// grant would fail again and again.
 	wanted := excess + 2*c.funds.bytes
 	p.space.releaseFunds(&c)
@@ -62,7 +62,7 @@ func (p *Peer) requestExcess(ctx actors.Context, c client, result []byte) bool {
 		p.commands.steps--
 	}
 	purpose := NewGrowth
-	if c.funds.final { // only a piece is not refused by a final ceiling
+	if c.funds.final { // a final ceiling refuses every command except a piece of an upload
 		purpose = Upload
 	}
 	p.parkCommand(ctx, message.Request{}, c, wanted, purpose)

@@ -10,9 +10,9 @@ import (
 	"github.com/understudy-kv/understudy/raft/field"
 )
 
-// A Checksum is the hash of a voter's state after an entry. The voter sends it to all members
-// of its group, and each compares it with its own. So a replica that has diverged is found
-// while a majority can still tell which state is right.
+// A Checksum is the hash of a voter's state after an entry. The voter sends it to all members of its group, and each
+// member compares it with its own hash. A replica that has diverged is thus found while a majority can still decide
+// which state is right.
 type Checksum struct {
 	Index raft.Index
 	Hash  uint64
@@ -43,17 +43,18 @@ func DecodeChecksum(b []byte) (Checksum, error) {
 
 const (
 	checksumInterval = 256 // entries from one checksum to the next
-	keptChecksums    = 16  // of this replica and of each other voter
+	keptChecksums    = 16  // for this replica, and for each other voter
 )
 
-// checksums are the newest of this replica and of the other voters.
+// checksums holds the newest checksums of this replica and of the other voters.
 type checksums struct {
 	own        checksumHistory
 	voters     []voterChecksums
-	mismatches uint64 // found so far
+	mismatches uint64 // how many were found so far
 }
 
-// voterChecksums are those that another voter sent, also of entries that this replica lacks.
+// voterChecksums holds the checksums that another voter has sent, including checksums of entries that this replica
+// lacks.
 type voterChecksums struct {
 	id   raft.ID
 	sent checksumHistory
@@ -78,8 +79,8 @@ func (h checksumHistory) at(i raft.Index) (hash uint64, known bool) {
 	return 0, false
 }
 
-// takeChecksum takes a checksum of the state after entry i, if one is due, and sends it to the
-// others. By now each of them should have sent that of the interval before.
+// takeChecksum computes a checksum of the state after entry i, if one is due, and sends it to the other members. By
+// now, each voter should have sent its checksum for the previous interval.
 func (p *Peer) takeChecksum(ctx actors.Context, i raft.Index) {
 	if i%checksumInterval != 0 {
 		return
@@ -99,8 +100,8 @@ func (p *Peer) takeChecksum(ctx actors.Context, i raft.Index) {
 	}
 }
 
-// receiveChecksum takes the checksum of another voter. If this replica does not know the
-// sender as a voter, yet or any more, nothing is compared.
+// receiveChecksum handles another voter's checksum. Nothing is compared unless the sender is a voter in this replica's
+// current configuration.
 func (p *Peer) receiveChecksum(ctx actors.Context, from actors.Ref, c Checksum) {
 	id := raft.ID(from.Node)
 	if from != p.address(ctx, id) || from == ctx.Self() || from.Node.IsClient() || c.Index%checksumInterval != 0 {
@@ -112,8 +113,8 @@ func (p *Peer) receiveChecksum(ctx actors.Context, from actors.Ref, c Checksum) 
 	}
 }
 
-// record keeps the checksum of a voter and reports whether it is new. After a restart a voter
-// may send another one for the same entry.
+// record stores a voter's checksum and reports whether it is new. After a restart, a voter may send a different
+// checksum for the same entry.
 func (k *checksums) record(id raft.ID, c Checksum) bool {
 	i := slices.IndexFunc(k.voters, func(v voterChecksums) bool { return v.id == id })
 	if i < 0 {
@@ -129,10 +130,10 @@ func (k *checksums) record(id raft.ID, c Checksum) bool {
 	return true
 }
 
-// compareChecksums compares the states after entry i and stops this replica if it has
-// diverged. The majority of the voters is right, even against their leader. If no state has a
-// majority, and none can get one because all voters have sent theirs or the time is over,
-// the replicas that contradict the leader stop. A leader without a majority serves no reads.
+// compareChecksums compares the states after entry i and stops this replica if it has diverged. A majority of the
+// voters is right, even against their leader. If no state has a majority, and none can get one because all voters have
+// sent their checksums or the time is over, the replicas that contradict the leader stop. A leader without a majority
+// serves no reads.
 func (p *Peer) compareChecksums(ctx actors.Context, i raft.Index, over bool) {
 	own, known := p.checksums.own.at(i)
 	if !known {
@@ -147,7 +148,7 @@ func (p *Peer) compareChecksums(ctx actors.Context, i raft.Index, over bool) {
 		agree = 1
 	}
 	var differ []raft.ID
-	var others []uint64 // the hashes of differ
+	var others []uint64 // the hashes of the replicas in differ
 	for _, v := range p.checksums.voters {
 		switch hash, known := v.sent.at(i); {
 		case known && hash == own:
@@ -160,7 +161,7 @@ func (p *Peer) compareChecksums(ctx actors.Context, i raft.Index, over bool) {
 		return
 	}
 	p.checksums.mismatches++
-	if bits.OnesCount64(p.checksums.mismatches) == 1 { // a replica that has diverged goes on to send checksums
+	if bits.OnesCount64(p.checksums.mismatches) == 1 { // a replica that has diverged may keep sending checksums
 		ctx.Log().Error("replicas of a group have diverged", p.config.Label, "entry", i,
 			"agree", agree, "dissent", differ, "times", p.checksums.mismatches)
 	}

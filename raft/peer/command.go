@@ -8,7 +8,7 @@ import (
 	"github.com/understudy-kv/understudy/raft/message"
 )
 
-// commandTable holds the commands that the leader has admitted and not answered. The package comment lists the stages.
+// commandTable holds the commands that were admitted and are not answered yet. The package comment lists the stages.
 type commandTable struct {
 	proposed []client        // in the order of [raft.Input.Proposals]
 	logged   []loggedCommand // in the order of their indexes, and therefore of their terms
@@ -50,16 +50,16 @@ func (p *Peer) propose(c *client, proposal raft.Proposal) {
 	p.input.Proposals = append(p.input.Proposals, proposal)
 }
 
-// memoryFull reports whether the node of any member has reached its limit.
+// memoryFull reports whether the node of any member has reached its memory limit.
 func (p *Peer) memoryFull() bool {
 	return slices.ContainsFunc(p.config.Full, func(id actors.NodeID) bool {
 		return slices.Contains(p.status.Configuration.Members(), raft.ID(id))
 	})
 }
 
-// trackAccepted records which proposals are in the log now, and answers the others. An entry
-// is never accepted and committed in the same step, because it is not durable here before a
-// later Saved. So each command is recorded before it is applied.
+// trackAccepted records which proposals are in the log now, and answers the others. An entry is never accepted and
+// committed in the same step, because it is not durable here until a later [raft.Input.Saved]. Each command is
+// therefore recorded before it is applied.
 func (p *Peer) trackAccepted(ctx actors.Context, a raft.Accepted) {
 	assert(a.Count == 0 || a.First > p.applied, "entry %d is accepted and applied in one step", a.First)
 	for i, c := range p.commands.proposed {
@@ -85,7 +85,8 @@ func (p *Peer) clientOf(e raft.Entry) *client {
 	return &p.commands.logged[0].client
 }
 
-// completeCommand answers the client that proposed e here, if any. The entry is applied.
+// completeCommand answers the client that proposed the applied entry at this replica, if any. A command whose entry had
+// no effect waits again, for disk space or for a release.
 func (p *Peer) completeCommand(ctx actors.Context, e raft.Entry, result []byte, holdForFeed bool) {
 	if p.clientOf(e) == nil {
 		return
@@ -106,9 +107,8 @@ func (p *Peer) completeCommand(ctx actors.Context, e raft.Entry, result []byte, 
 	p.respondOrHold(ctx, &c.client, &message.Response{Outcome: message.Done, Body: result}, holdForFeed)
 }
 
-// abandonCommands answers the clients of commands that were proposed in a term that this
-// replica does not lead any more. The next leader may commit them or replace them, and this
-// peer cannot tell which.
+// abandonCommands answers the clients of commands that were proposed in a term that this replica no longer leads. The
+// next leader may commit these commands or replace them, and this peer cannot know which.
 func (p *Peer) abandonCommands(ctx actors.Context) {
 	leading := p.leadingTerm()
 	for len(p.commands.logged) > 0 && p.commands.logged[0].term != leading {

@@ -17,7 +17,7 @@ func (p *Peer) Answer(ctx actors.Context, question actors.Message) bool {
 	if (inSession && !p.mayReadInSession(r.Reached)) || (!inSession && !p.mayReadLinearizably(ctx)) {
 		return false
 	}
-	var now raft.Stamp // the time of day matters only if something expires
+	var now raft.Stamp // the wall clock matters only if something expires
 	if p.expiring.Due() != 0 {
 		now = p.replica.TimeOfDayAt(ctx.Now(), raft.StampOf(ctx.Wall()))
 	}

@@ -17,15 +17,15 @@ type download struct {
 	expires time.Duration
 }
 
-// Downloads are the long responses of one actor.
+// Downloads holds the long responses of one actor.
 type Downloads []download
 
 const (
 	// downloadTimeout is how long a download waits for the next fetch.
 	downloadTimeout = 3 * time.Second
-	// maxDownloadBytes is the size of all downloads from which slow queries wait.
+	// maxDownloadBytes is the total size of downloads at which slow reads start to wait.
 	maxDownloadBytes = 256 << 20
-	// minPieceBytes is longer than the answer that a waiter has found nothing.
+	// minPieceBytes exceeds the length of the result that a waiter has found nothing, so that result is never cut.
 	minPieceBytes = 64
 )
 
@@ -56,7 +56,7 @@ func (ds *Downloads) Fetch(q message.Request, now time.Duration) message.Respons
 	return r
 }
 
-// nextPiece answers a fetch.
+// nextPiece answers a request for a piece of a download.
 func (p *Peer) nextPiece(ctx actors.Context, q message.Request, c client) {
 	r := p.downloads.Fetch(q, ctx.Now())
 	if len(r.Body) == 0 {

@@ -8,22 +8,22 @@ import (
 	"github.com/understudy-kv/understudy/raft/message"
 )
 
-// An expiry is the state of the ticks that a leader proposes for an [Expiring] state machine: empty commands,
-// which tell it the time. The peer is their client.
+// An expiry is the state of the ticks that a leader proposes for an [Expiring] state machine. A tick is an empty
+// command that gives the machine the time. The peer itself is its client.
 type expiry struct {
-	ticking   bool          // one is not answered yet
-	notBefore time.Duration // after one was refused
+	ticking   bool          // a tick has been proposed and is not answered yet
+	notBefore time.Duration // the earliest time for the next tick, after one was refused
 }
 
 const (
-	// expiryLag is how long items that no query asks for stay after their time. Any entry ends them, so a
-	// group with work needs no ticks, and an idle one needs one for each such time.
+	// expiryLag is how long an expired item stays if no read asks for it. Any entry deletes expired items, so a busy
+	// group needs no ticks, and an idle group needs at most one tick in this time.
 	expiryLag = time.Second
-	// longestExpiryWait is how soon a leader notices that its clock was set.
+	// longestExpiryWait is the longest time until a leader notices that its wall clock was changed.
 	longestExpiryWait = time.Minute
 )
 
-// maybeTick has the next step propose a tick if one is needed. It returns when the peer needs a turn for that.
+// maybeTick proposes a tick in the next step if one is needed. It returns when the peer needs a turn for that.
 func (p *Peer) maybeTick(ctx actors.Context) (deadline time.Duration) {
 	m := p.expiring
 	e, now := &p.expiry, p.input.Now
@@ -31,7 +31,7 @@ func (p *Peer) maybeTick(ctx actors.Context) (deadline time.Duration) {
 	case m == nil || e.ticking:
 		return raft.Never
 	case p.reads.waiting(forExpiry):
-		deadline = now // a replica that leads no more refuses the tick, and then the reads
+		deadline = now // a replica that no longer leads refuses the tick, and then the reads
 	case p.leadingTerm() == 0 || m.Due() == 0:
 		return raft.Never
 	default:
@@ -46,7 +46,7 @@ func (p *Peer) maybeTick(ctx actors.Context) (deadline time.Duration) {
 	return now
 }
 
-// ticked takes the answer to a tick, and has the reads that waited for it tried again.
+// ticked handles the outcome of a tick, and retries the reads that waited for it.
 func (p *Peer) ticked(outcome message.Outcome) {
 	e := &p.expiry
 	if outcome != message.Done {

@@ -8,17 +8,17 @@ import (
 )
 
 // An Emitting [StateMachine] derives events from its entries: messages, and on demand a list of what has changed. Its
-// peer passes them to the actor [Config.Feed], which serves them to those who follow the group.
+// peer passes the events to the actor [Config.Feed], which serves them to the group's subscribers and tracking clients.
 type Emitting interface {
 	// TakeEvents returns the events of the entry that was applied last, or nil.
 	TakeEvents() any
 	// LastMessage returns the stamp of the newest entry with a message, or zero.
 	LastMessage() raft.Stamp
-	// RecordChanges turns the events about changes on or off, between two entries.
+	// RecordChanges turns change events on or off. It is called between two entries.
 	RecordChanges(on bool)
 }
 
-// Emitted brings the feed the events of one entry.
+// Emitted carries the events of one entry to the feed.
 type Emitted struct {
 	Group  raft.GroupID
 	Stamp  raft.Stamp
@@ -31,23 +31,23 @@ func (m Emitted) String() string {
 	return fmt.Sprintf("Emitted group=%d stamp=%d held=%t", m.Group, m.Stamp, m.Result != nil)
 }
 
-// FeedSkips tells the feed that the peer will not emit the messages, or the changes, of the entries up to a stamp. It
-// emits those of all later entries.
+// FeedSkips informs the feed that the peer will not emit the messages, or the changes, of the entries up to a stamp.
+// The peer emits them for all later entries.
 type FeedSkips struct {
 	Group   raft.GroupID
 	Changes bool
 	Through raft.Stamp
 }
 
-// FeedDemand tells a peer what its feed needs.
+// FeedDemand informs a peer of what its feed needs.
 type FeedDemand struct {
 	// Followed makes the response to an entry with events wait for a [Delivered].
 	Followed bool
-	// Changes asks for the events about changes. Each time that it becomes true, the peer answers with [FeedSkips].
+	// Changes asks for change events. Each time it becomes true, the peer answers with [FeedSkips].
 	Changes bool
 }
 
-// Delivered answers an [Emitted] that has a Result, with the result to send instead.
+// Delivered answers an [Emitted] that has a Result. It carries the result to send to the client instead.
 type Delivered struct {
 	Stamp  raft.Stamp
 	Result []byte
@@ -77,7 +77,7 @@ func (p *Peer) startRecording(ctx actors.Context) {
 	}
 }
 
-// skipEvents tells the feed about the entries that a snapshot has replaced.
+// skipEvents informs the feed of the entries that a snapshot has replaced.
 func (p *Peer) skipEvents(ctx actors.Context) {
 	p.feed.recording = false
 	if last := p.emitting.LastMessage(); last != 0 {

@@ -7,21 +7,21 @@ import (
 	"github.com/understudy-kv/understudy/raft"
 )
 
-// A long entry or query is a [Job], of which each turn runs one slice. The replica takes its steps in between, so
+// A long entry or read is a [Job], and each turn runs one slice of it. The replica takes its steps in between, so
 // heartbeats, replication and elections continue.
 //
-// A peer has one job at a time. While an entry is half applied, nothing else uses the state machine. While a query
-// runs, entries wait, and quick queries are answered until an entry waits.
+// A peer has one job at a time. While an entry is half applied, nothing else uses the state machine. While a read runs,
+// entries wait, and quick reads are answered until an entry is waiting.
 
 // sliceEffort is the length of a slice. A request to another partition passes about ten actors, and may wait for a
 // slice at each of them.
 const sliceEffort = 300 * time.Microsecond
 
-// noticeInterval is how often a replica tells clients that their requests wait for a job. It is half of the time
-// after which a client looks for another leader.
+// noticeInterval is how often a replica notifies clients that their requests are waiting for a job. It is half of the
+// time after which a client looks for another leader.
 const noticeInterval = 100 * time.Millisecond
 
-// longJobTime is from when on [Config.OnLongJob] is called.
+// longJobTime is how long a job runs before [Config.OnLongJob] is called.
 const longJobTime = 20 * time.Millisecond
 
 // A runningJob is the job of a peer. It belongs to the first entry of the backlog unless read is set.
@@ -35,7 +35,7 @@ func (p *Peer) beginJob(j Job, r *read) {
 	p.backlog.job = runningJob{j, r, p.input.Now, p.input.Now + noticeInterval}
 }
 
-// applyEntry applies e or continues to. It reports false if e needs further turns.
+// applyEntry starts or continues to apply e. It reports false if e needs further turns.
 func (p *Peer) applyEntry(e raft.Entry) (result []byte, done bool) {
 	b := &p.backlog
 	if b.job.Job == nil {
@@ -53,7 +53,7 @@ func (p *Peer) applyEntry(e raft.Entry) (result []byte, done bool) {
 	return result, true
 }
 
-// continueRead runs a slice of the job of a query, and answers the query after the last slice.
+// continueRead runs one slice of a read's job, and finishes the read after the last slice.
 func (p *Peer) continueRead(ctx actors.Context) {
 	j := p.backlog.job
 	if !j.Run(sliceEffort) {
@@ -64,7 +64,7 @@ func (p *Peer) continueRead(ctx actors.Context) {
 	p.finishRead(ctx, j.read, result, ok)
 }
 
-// cancelJob gives up the job, because the state machine is replaced or stopped. A query stays pending.
+// cancelJob cancels the job, because the state machine is being replaced or stopped. A read waits to run again.
 func (p *Peer) cancelJob() {
 	b := &p.backlog
 	if b.job.Job != nil {
@@ -85,7 +85,7 @@ func (p *Peer) halfApplied() bool {
 	return j.Job != nil && j.read == nil
 }
 
-// sendNotices keeps clients from repeating or giving up the requests that wait for a long job.
+// sendNotices keeps clients from repeating or abandoning the requests that wait for a long job.
 func (p *Peer) sendNotices(ctx actors.Context) {
 	j := &p.backlog.job
 	if j.Job == nil {

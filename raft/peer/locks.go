@@ -10,9 +10,10 @@ import (
 )
 
 // A Locking [StateMachine] has steps, which are commands that lock parts of its state, and releases, which are steps
-// that unlock everything. Any other request that meets a lock has no effect. The leader keeps it and tries it again.
+// that unlock everything. Any other request that meets a lock has no effect. The leader keeps that request and retries
+// it.
 type Locking interface {
-	// IsStep reports whether a command is a step, and whether that is a release.
+	// IsStep reports whether a command is a step, and whether the step is a release.
 	IsStep(command []byte) (step, release bool)
 	// MetLock reports whether a result says that its request has met a lock.
 	MetLock(result []byte) bool
@@ -44,10 +45,10 @@ func (p *Peer) noteLocks() {
 }
 
 const (
-	// maxLockWait is how long a request waits for locks before its client is told to send it again. It is shorter than
+	// maxLockWait is how long a request waits for locks before its client is asked to send it again. It is shorter than
 	// the time after which the client would do that anyway.
 	maxLockWait = 500 * time.Millisecond
-	// maxLockWaitBytes limits the memory of the commands that wait.
+	// maxLockWaitBytes limits the memory of the locked commands.
 	maxLockWaitBytes = 64 << 20
 )
 
@@ -69,8 +70,8 @@ func (p *Peer) awaitRelease(ctx actors.Context, c client) {
 	p.commands.lockedBytes += len(c.command)
 }
 
-// proposeAgain proposes the commands that wait. Right behind a release they are applied before the next step, so a busy
-// coordinator cannot starve them.
+// proposeAgain proposes the locked commands. If they directly follow a release, they are applied before the next step,
+// so a busy coordinator cannot starve them.
 func (p *Peer) proposeAgain(ctx actors.Context) {
 	waiting := p.commands.locked
 	p.commands.locked, p.commands.lockedBytes = nil, 0
@@ -82,13 +83,13 @@ func (p *Peer) proposeAgain(ctx actors.Context) {
 // isUnlocked reports whether the applied state has no locks.
 func (p *Peer) isUnlocked() bool { return !p.halfApplied() && !p.locking.Locked() }
 
-// mayProposeAgain reports whether commands wait although no lock is left, and no release is to come.
+// mayProposeAgain reports whether commands are waiting although no lock is left and no release is pending.
 func (p *Peer) mayProposeAgain() bool {
 	return len(p.commands.locked) > 0 && p.commands.steps == 0 && p.isUnlocked()
 }
 
-// serveUnlocked answers the queries and the waiters that have met a lock, if none is left. It is called between two
-// entries, since the next one may lock again.
+// serveUnlocked serves the reads and the waiters that have met a lock, if no lock is left. It is called between two
+// entries, because the next entry may lock again.
 func (p *Peer) serveUnlocked(ctx actors.Context) {
 	p.noteLocks()
 	if (!p.reads.waiting(forUnlock) && p.waitlist == nil) || !p.isUnlocked() {

@@ -31,8 +31,7 @@ const (
 	markDownloadGone     = "peer/download-gone"
 )
 
-// Marks returns the marks of a peer, among them those of its replica: see
-// [raft.Mark].
+// Marks returns the marks of a peer, including its replica's marks: see [raft.Mark].
 func Marks() []actors.Mark {
 	return append([]actors.Mark{
 		{Name: markBeginsDamaged, Meaning: "a replica started with corrupt or missing data"},

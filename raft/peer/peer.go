@@ -19,65 +19,61 @@ import (
 // MaxBodyBytes is the length of the longest request body.
 const MaxBodyBytes = 24 << 20
 
-// The journal takes every command that a peer takes; the compiler checks it.
+// The compiler checks that the journal accepts every command that a peer accepts.
 const _ uint = journal.MaxDataBytes - MaxBodyBytes
 
 // A Config describes a peer.
 type Config struct {
 	Group raft.GroupID
 	Raft  raft.Config
-	// State is what the journal recovered for this group: the zero State if nothing.
+	// State is what the journal recovered for this group, or the zero State.
 	State raft.State
-	// Waited is for how long the process had run when the peer was spawned, if State is from an
-	// earlier process. It counts towards the vote lease after a restart.
+	// Waited is how long the process had been running when the peer was spawned, if State is from an earlier process.
+	// It counts towards the vote lease after a restart.
 	Waited    time.Duration
 	Journal   actors.Ref
 	Snapshots actors.Ref
-	// Feed is sent the events of an [Emitting] state machine.
+	// Feed receives the events of an [Emitting] state machine.
 	Feed actors.Ref
-	// Owner is sent [LeaderInfo], [ClockOffset], [LogSize], [MemoryUse] and [Removed].
+	// Owner receives [LeaderInfo], [ClockOffset], [LogSize], [MemoryUse] and [Removed].
 	Owner actors.Ref
-	// Unmet are the nodes that have not recorded yet that this node runs a new process.
-	// Their replicas are sent nothing, so that they cannot rely on promises that the disk
-	// of the earlier process may have lost. A [NodeLiveness] brings a shorter list. The
-	// list is shared and never changed.
+	// Unmet lists the nodes that have not yet recorded that this node runs a new process. The peer sends nothing to
+	// their replicas, so that they cannot rely on votes or acknowledgements that the earlier process's disk may have
+	// lost. A [NodeLiveness] message brings a shorter list. The list is shared and never modified.
 	Unmet []actors.NodeID
 	// Members are the nodes of the cluster, sorted. Any other node is unmet, unless the list is nil.
 	Members []actors.NodeID
 	// MovedTo is as in [raft.Input].
 	MovedTo []raft.ID
-	// Label names the group in logs; if zero, by its number.
+	// Label names the group in logs. The default is the group's number.
 	Label slog.Attr
-	// Machine is new and empty.
+	// Machine must be new and empty.
 	Machine StateMachine
-	// MaxPending limits the requests that wait for their answer. Further ones are
-	// answered Overloaded.
+	// MaxPending limits the number of unanswered requests. Further requests are answered Overloaded.
 	MaxPending int
-	// SnapshotBytes is the least that is applied between two snapshots.
+	// SnapshotBytes is the minimum number of bytes that are applied between two snapshots.
 	SnapshotBytes int
-	// PieceBytes is about how long a piece of a snapshot is: if zero,
-	// [snapshot.PieceBytes].
+	// PieceBytes is the approximate length of a snapshot piece. The default is [snapshot.PieceBytes].
 	PieceBytes int
-	// MemoryStep is by how much the memory of the state machine changes before the owner is told; zero: it
-	// never is. Full is as of the last [FullNodes].
+	// MemoryStep is how much the state machine's memory must change before the peer sends [MemoryUse]. Zero turns these
+	// reports off. Full is the content of the last [FullNodes] message.
 	MemoryStep int
 	Full       FullNodes
 	// OnLongJob, unless nil, is called in each turn of a [Job] that has lasted for a while. It must not block.
 	OnLongJob func()
 }
 
-// MemoryUse tells the owner of a peer the [Metered.MemoryBytes] of its state machine.
+// MemoryUse reports the [Metered.MemoryBytes] of a peer's state machine to the peer's owner.
 type MemoryUse struct {
 	Group raft.GroupID
 	Bytes int
 }
 
-// FullNodes tells a peer which nodes have reached their limit of memory. The list is shared and never changed.
+// FullNodes informs a peer of the nodes that have reached their memory limit. The list is shared and never modified.
 type FullNodes []actors.NodeID
 
-// LeaderInfo tells the owner of a peer which replica leads the group as far as the peer
-// knows, in which term, and which replicas vote. Leader is raft.None during an election;
-// Voters is empty while the peer knows nothing of its group.
+// LeaderInfo reports the group's leader, its term and its voters, as far as the peer knows them, to the peer's owner.
+// Leader is raft.None during an election. Voters is empty while the peer knows nothing about its group.
 type LeaderInfo struct {
 	Group  raft.GroupID
 	Leader raft.ID
@@ -85,19 +81,17 @@ type LeaderInfo struct {
 	Voters []raft.ID
 }
 
-// ClockOffset tells the owner of a peer how far the time of day is ahead of the monotonic
-// clock of their node, according to the leader of a group. The wall clock of this machine
-// may show something else.
+// ClockOffset reports to a peer's owner how far the group leader's wall clock is ahead of this node's monotonic clock.
+// This machine's own wall clock may differ.
 type ClockOffset struct{ Ahead time.Duration }
 
-// NodeLiveness tells the peers of a node that another node fell silent, is heard again, or
-// runs a new process. It comes from their own node. A node that was never mentioned counts
-// as heard.
+// NodeLiveness informs a peer that another node has fallen silent, is heard again, or runs a new process. The peer's
+// own node sends it. A node that was never mentioned counts as alive.
 type NodeLiveness struct {
 	Node actors.NodeID
-	// Silent says that nothing has been heard of Node for an election timeout.
+	// Silent says that nothing has been received from Node for an election timeout.
 	Silent bool
-	// Unmet takes the place of [Config.Unmet].
+	// Unmet replaces [Config.Unmet].
 	Unmet []actors.NodeID
 }
 
@@ -105,7 +99,7 @@ type NodeLiveness struct {
 // on to its peers.
 type NodeEnded struct{ Node actors.NodeID }
 
-// MapChanged comes from the node of a peer, and takes the place of these fields of its [Config].
+// MapChanged comes from a peer's node, and replaces the fields of the same names in the peer's [Config].
 type MapChanged struct {
 	Members, Unmet []actors.NodeID
 	MovedTo        []raft.ID
@@ -115,14 +109,14 @@ type MapChanged struct {
 type Peer struct {
 	config         Config
 	replica        *raft.Replica // nil until the state machine is restored
-	status         raft.Status   // of the replica, since its last step
+	status         raft.Status   // the replica's status after its last step
 	machine        StateMachine
-	capabilities                   // of the machine
-	ctx            actors.Context  // during a call of the replica, for random numbers
-	startedAt      time.Duration   // what the replica promised before a restart is older
-	stopReason     string          // why the replica takes no part any more; empty if it does
-	reportedDamage bool            // the log says that the replica is damaged, and not yet that it is repaired
-	tombstone      *raft.Tombstone // of a replica that was removed, or nil
+	capabilities                   // the machine's optional interfaces
+	ctx            actors.Context  // set during a call to the replica, which needs random numbers
+	startedAt      time.Duration   // any lease that the replica granted before a restart began earlier
+	stopReason     string          // why the replica has stopped, or empty
+	reportedDamage bool            // damage has been logged, and its repair has not
+	tombstone      *raft.Tombstone // nil unless the replica was removed
 
 	input raft.Input // collected for the next step
 
@@ -146,17 +140,17 @@ type Peer struct {
 	leadingSince time.Duration
 
 	applied      raft.Index // the newest entry that the state machine holds
-	appliedStamp raft.Stamp // of that entry
+	appliedStamp raft.Stamp // the stamp of that entry
 	snapshots    snapshotState
 	checksums    checksums
 	leaderInfo   LeaderInfo  // as last sent to the owner
 	clockOffset  ClockOffset // likewise
 	memoryBytes  int         // likewise
 	timer        timer
-	ignored      uint64 // messages that no replica of the group sends
+	ignored      uint64 // counts messages that no replica of the group can have sent
 }
 
-// New returns a peer that begins when it is started.
+// New returns a peer, which does nothing until it receives [actors.Started].
 func New(c Config) *Peer {
 	assert(c.Group != 0, "no group")
 	assert(c.MaxPending > 0, "group %d: no request may wait", c.Group)
@@ -186,7 +180,7 @@ func (p *Peer) setMachine(m StateMachine) {
 
 // Receive collects what happens in a turn; [Peer.Flush] acts on it.
 func (p *Peer) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
-	switch m := m.(type) { // these count while a snapshot is restored and after a stop, too
+	switch m := m.(type) { // these are also handled during the initial restore and after a stop
 	case actors.Started:
 		p.start(ctx)
 		return
@@ -276,8 +270,8 @@ func (p *Peer) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 	}
 }
 
-// start restores the state machine from the snapshot that the journal names. Without one
-// the replica begins at once.
+// start restores the state machine from the snapshot that the journal names. Without a snapshot, the replica starts at
+// once.
 func (p *Peer) start(ctx actors.Context) {
 	p.startedAt = ctx.Now() - p.config.Waited
 	if s := p.config.State.Snapshot; s.Index > 0 {
@@ -287,12 +281,11 @@ func (p *Peer) start(ctx actors.Context) {
 	p.startReplica(ctx)
 }
 
-// startReplica creates the replica once the state machine holds its snapshot. It counts as
-// having waited for a leader since Peer.startedAt, however long the snapshot took:
-// what it promised to a leader, it promised before that.
+// startReplica creates the replica once the state machine holds its snapshot. The replica counts as having waited for a
+// leader since Peer.startedAt, however long the restore took, because any lease that it granted began before then.
 func (p *Peer) startReplica(ctx actors.Context) {
 	s := p.config.State
-	if s.Snapshot.Index > 0 { // a crash may have left older ones
+	if s.Snapshot.Index > 0 { // a crash may have left older snapshots
 		ctx.Send(p.config.Snapshots, snapshot.Keep{Group: p.config.Group, Index: s.Snapshot.Index, Term: s.Snapshot.Term})
 	}
 	p.reportedDamage = s.Damaged
@@ -314,9 +307,8 @@ func (p *Peer) rand(n int) int {
 	return int(high)
 }
 
-// Flush lets the replica take one step and does what the step asks for. The order counts:
-// nothing is answered before it is applied. Nothing here waits for the disk, because the
-// replica itself holds back what depends on it.
+// Flush lets the replica take one step and carries out the step's output. The order matters: no command is answered
+// before it is applied. Nothing here waits for the disk, because the replica itself holds back whatever depends on it.
 func (p *Peer) Flush(ctx actors.Context) {
 	if !p.running() {
 		return
@@ -396,8 +388,8 @@ func (p *Peer) step(ctx actors.Context) *raft.Output {
 	return out
 }
 
-// resetInput empties in for the next turn. What tells a state stays, and lists keep their memory.
-// Snapshots are large and rare, so they are only cleared where there is one.
+// resetInput empties the input for the next turn. Fields that describe a lasting state are kept, and slices keep their
+// capacity. The snapshot fields are large and rarely set, so they are cleared only when they are set.
 func resetInput(in *raft.Input) {
 	if in.Captured.Index > 0 {
 		in.Captured = raft.Snapshot{}
@@ -413,7 +405,7 @@ func resetInput(in *raft.Input) {
 // maxReused is the capacity of the longest list that is kept for the next turn.
 const maxReused = 1 << 8
 
-// reuse returns the list emptied, with nothing left of what it held.
+// reuse empties a list, and clears its elements so that they can be garbage collected.
 func reuse[T any](list []T) []T {
 	if cap(list) > maxReused {
 		return nil
@@ -422,11 +414,11 @@ func reuse[T any](list []T) []T {
 	return list[:0]
 }
 
-// clockTolerance is how far the clock offset may move before the owner is told.
+// clockTolerance is how far the clock offset may move before it is reported to the owner.
 const clockTolerance = 10 * time.Second
 
-// notifyOwner tells the owner of another leader, other voters, another clock offset or what the state
-// machine publishes or takes of memory, and logs that a damaged replica has been repaired.
+// notifyOwner sends the owner what the state machine publishes, and any change of the memory use, the clock offset, the
+// leader or the voters. It also logs that a damaged replica has been repaired.
 func (p *Peer) notifyOwner(ctx actors.Context) {
 	if news := p.publisher.Publish(); news != nil {
 		ctx.Send(p.config.Owner, news)
@@ -453,18 +445,17 @@ func (p *Peer) notifyOwner(ctx actors.Context) {
 	}
 }
 
-// A timer wakes a peer when its replica has something to do though nothing happened. A
-// follower's deadline moves away with every heartbeat; the timer is left alone then, and
-// set to the deadline of the moment when it fires.
+// A timer wakes a peer when its replica has work to do although no message has arrived. Every heartbeat postpones a
+// follower's deadline. The timer is not reset then. Instead, it fires early and is set to the current deadline.
 type timer struct {
 	at     time.Duration
 	cancel func() // nil unless the timer is set
 }
 
-// timerFired is what a peer sends itself when its timer is due.
+// timerFired is the message that a peer sends itself when its timer is due.
 type timerFired struct{}
 
-// set makes the timer fire at the deadline or earlier, and not at all without a deadline.
+// set makes the timer fire at the deadline or earlier. If the deadline is [raft.Never], it cancels the timer.
 func (t *timer) set(ctx actors.Context, deadline time.Duration) {
 	if t.cancel != nil {
 		if t.at <= deadline && deadline != raft.Never {
@@ -479,7 +470,7 @@ func (t *timer) set(ctx actors.Context, deadline time.Duration) {
 	}
 }
 
-// leadingTerm is the term that the replica leads, or zero.
+// leadingTerm returns the term in which the replica leads, or zero if it does not lead.
 func (p *Peer) leadingTerm() raft.Term {
 	if p.status.Role == raft.Leader {
 		return p.status.Vote.Term
@@ -487,12 +478,12 @@ func (p *Peer) leadingTerm() raft.Term {
 	return 0
 }
 
-// running reports whether the replica takes part in its group: not while its snapshot is
-// being restored, nor after it was stopped.
+// running reports whether the replica takes part in its group. It does not during its initial restore, or after it has
+// stopped.
 func (p *Peer) running() bool { return p.replica != nil && p.stopReason == "" }
 
-// stop ends the replica until its process is started again: its state is neither shown
-// nor sent to others, who elect another leader.
+// stop shuts the replica down until its process restarts. Its state is neither read nor sent to other replicas, which
+// elect another leader.
 func (p *Peer) stop(ctx actors.Context, why string) {
 	ctx.Log().Error("replica stopped", p.config.Label, "why", why)
 	p.shutDown(ctx, why)
@@ -514,9 +505,9 @@ func (p *Peer) shutDown(ctx actors.Context, why string) {
 	}
 }
 
-// wakeOthers ends the quiescence of a group whose leader has stopped. The followers rely on
-// the leader's node, which still sends heartbeats. The refused vote that they are sent means
-// no more than that this replica votes for none of them.
+// wakeOthers ends the quiescence of a group whose leader has stopped. The followers would otherwise keep relying on the
+// leader's node, which still sends heartbeats. It sends them a refused vote, which is harmless because this replica
+// votes for none of them.
 func (p *Peer) wakeOthers(ctx actors.Context) {
 	if p.status.Role != raft.Leader {
 		return
@@ -528,8 +519,7 @@ func (p *Peer) wakeOthers(ctx actors.Context) {
 	}
 }
 
-// statusResponse describes the replica. One that takes no part in its group has no role and
-// no leader, whatever it had last.
+// statusResponse describes the replica. A replica that is not running reports no role and no leader.
 func (p *Peer) statusResponse(now time.Duration) message.Status {
 	s := message.Status{Group: p.config.Group, Raft: raft.Status{ID: p.config.Raft.ID}, Stopped: p.stopReason}
 	if p.replica != nil {
@@ -547,7 +537,7 @@ func (p *Peer) statusResponse(now time.Duration) message.Status {
 	return s
 }
 
-// assert panics unless ok: to go on would be to break a promise.
+// assert panics if an invariant is broken, because continuing could violate a guarantee.
 func assert(ok bool, format string, args ...any) {
 	if !ok {
 		panic("peer: " + fmt.Sprintf(format, args...))

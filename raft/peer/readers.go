@@ -8,8 +8,8 @@ import (
 	"github.com/understudy-kv/understudy/raft/message"
 )
 
-// logReaders is what a peer keeps for clients that follow its log, as a backup does. They never hold up compaction.
-// Instead, the entries that the last compaction dropped stay in memory for a moment.
+// logReaders is what a peer keeps for clients that follow its log, as a backup does. These clients never delay
+// compaction. Instead, the entries that the last compaction dropped stay in memory for a short time.
 type logReaders struct {
 	activeUntil time.Duration
 	dropped     []raft.Entry
@@ -19,11 +19,12 @@ type logReaders struct {
 const (
 	// readerTimeout is how long a reader of the log may be silent before its entries are dropped.
 	readerTimeout = 5 * time.Second
-	// logPageBytes is the size from which a page takes no further entry.
+	// logPageBytes limits the size of a page that has more than one entry.
 	logPageBytes = 1 << 20
 )
 
-// sendLog answers a request with [message.Request.LogFrom]. Applied entries are committed, so any replica can.
+// sendLog answers a request with [message.Request.LogFrom]. Any replica can do so, because applied entries are
+// committed.
 func (p *Peer) sendLog(ctx actors.Context, from raft.Index, c client) {
 	if p.status.Damaged {
 		p.respond(ctx, c, message.Response{Outcome: message.NotLeader})
@@ -60,7 +61,7 @@ func firstPage(entries []raft.Entry) []raft.Entry {
 	return entries
 }
 
-// keepForReaders is called before the log is compacted up to an index.
+// keepForReaders keeps the entries up to an index if a reader is active. It is called before they are compacted.
 func (p *Peer) keepForReaders(now time.Duration, upTo raft.Index) {
 	if r := &p.readers; now < r.activeUntil && upTo >= p.status.First {
 		r.dropped, r.keptUntil = p.replica.Committed(p.status.First, upTo), now+readerTimeout

@@ -7,23 +7,22 @@ import (
 	"github.com/understudy-kv/understudy/raft/message"
 )
 
-// Removed tells the owner of a peer, once, that its replica was removed from its group and
-// that the tombstone is durable. The owner removes the snapshots and stops the peer; a
-// [RemovedReplica] takes its name.
+// Removed reports to a peer's owner, once, that the replica was removed from its group and that the tombstone is
+// durable. The owner removes the snapshots, stops the peer, and starts a [RemovedReplica] under its name.
 type Removed struct {
 	Group     raft.GroupID
 	Tombstone raft.Tombstone
 }
 
-// ReAdded tells the owner of a [RemovedReplica], once, that the replica is a member of its
-// group again. The owner stops the RemovedReplica and starts a peer with State under its name.
+// ReAdded reports to the owner of a [RemovedReplica], once, that the replica is a member of its group again. The owner
+// stops the RemovedReplica and starts a peer with State under its name.
 type ReAdded struct {
 	Group raft.GroupID
 	State raft.State
 }
 
-// removeReplica ends a replica that was removed from its group. Its log is deleted once its
-// tombstone is durable; after a crash before that it learns of its removal again.
+// removeReplica shuts down a replica that was removed from its group. Its log is deleted once its tombstone is durable.
+// If the node crashes before that, the replica learns of its removal again.
 func (p *Peer) removeReplica(ctx actors.Context, t raft.Tombstone) {
 	ctx.Log().Info("replica was removed from its group and is shutting down", p.config.Label,
 		"members", t.Configuration)
@@ -40,18 +39,18 @@ func (p *Peer) removalDurable(ctx actors.Context) {
 // A RemovedReplicaConfig describes a [RemovedReplica].
 type RemovedReplicaConfig struct {
 	Group raft.GroupID
-	// ID is that of the replica, as in [raft.Config].
+	// ID is the replica's ID, as in [raft.Config].
 	ID        raft.ID
 	Tombstone raft.Tombstone
-	// Owner is sent [ReAdded].
+	// Owner receives [ReAdded].
 	Owner actors.Ref
 	// Members and Unmet are as in [Config].
 	Members, Unmet []actors.NodeID
 }
 
-// A RemovedReplica is the actor in the place of a peer whose replica was removed. It answers
-// with its tombstone to replicas that do not know yet that they were removed, too, and
-// notices when its own is added to the group again. Create one with [NewRemovedReplica].
+// A RemovedReplica is the actor that replaces a peer whose replica was removed. It sends its tombstone to replicas that
+// do not know yet that they were removed too. It also notices when its own replica is added to the group again. Create
+// one with [NewRemovedReplica].
 type RemovedReplica struct {
 	config  RemovedReplicaConfig
 	readded bool

@@ -29,7 +29,7 @@ func clientAt(ref actors.Ref, id uint64) client {
 	return client{ReturnAddress: message.ReturnAddress{Ref: ref, ID: id}}
 }
 
-// receiveRequest takes a command or a query.
+// receiveRequest checks a command or a read, and passes it to its first stage.
 func (p *Peer) receiveRequest(ctx actors.Context, q message.Request, c client) {
 	premature := p.metered.Premature(q.Body)
 	var step, release bool
@@ -84,8 +84,8 @@ func (p *Peer) failPending(ctx actors.Context) {
 	p.refuseAllReads(ctx)
 }
 
-// refuseRequest answers a request to a replica that takes no part in its group. If it led the
-// group, the others may not have elected another leader yet: the client has found none.
+// refuseRequest answers a request to a replica that is not running. If the replica was the leader, the request suggests
+// that the others have not elected a new one, so it wakes them.
 func (p *Peer) refuseRequest(ctx actors.Context, from actors.Ref, m actors.Message) {
 	var c client
 	switch m := m.(type) {

@@ -6,11 +6,11 @@ import (
 )
 
 // A session read is a query with [message.Request.Reached]. Any replica answers it from a state that is closed up to
-// that stamp, without a lease or a round of heartbeats. Otherwise a leader closes the stamp, and a follower sends the
-// client to the leader.
+// that stamp, without a lease or a round of heartbeats. If the state is not closed that far, a leader closes the stamp,
+// and a follower sends the client to the leader.
 //
-// Older releases ignore the stamp and answer linearizably, and the two kinds of read fit into no common order. So until
-// the log enables session reads, the leader alone answers them, from a state that is both closed and confirmed.
+// Older releases ignore the stamp and answer linearizably, and the two kinds of read do not fit into one common order.
+// So until the log enables session reads, only the leader answers them, from a state that is both closed and confirmed.
 
 // sessionReads is the state of a peer's session reads.
 type sessionReads struct {

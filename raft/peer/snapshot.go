@@ -10,30 +10,30 @@ import (
 	"github.com/understudy-kv/understudy/raft/snapshot"
 )
 
-// LogSize tells the owner of a peer how much was applied since the last snapshot began, and about
-// how long a snapshot is. The owner may answer with [journal.Compact].
+// LogSize reports to a peer's owner how much was applied since the last snapshot began, and the approximate length of a
+// snapshot. The owner may answer with [journal.Compact].
 type LogSize struct {
 	Group             raft.GroupID
 	Operations, Bytes int
 	StateBytes        int
 }
 
-// snapshotState is what a peer knows of snapshots.
+// snapshotState is what a peer knows about snapshots.
 type snapshotState struct {
-	newestIndex  raft.Index // of the newest one that was captured or restored
-	newestBytes  int        // length of that one
+	newestIndex  raft.Index // the index of the newest snapshot that was captured or restored
+	newestBytes  int        // the length of that snapshot
 	appliedBytes int        // applied since the last capture began, with overhead
 	countedWork  uint64     // operations of the state machine that appliedBytes has counted
 	capturedWork uint64     // countedWork when the last capture began
-	reported     LogSize    // to the owner
-	requested    bool       // begin one before it is due
+	reported     LogSize    // as last sent to the owner
+	requested    bool       // begin a snapshot before it is due
 	truncation   truncationPoint
 	capturing    *capture // or nil
 	restoring    *restore // or nil
 }
 
-// A truncationPoint is the snapshot that takes the place of the log before it, and the
-// number of the Save that says so. Older snapshots are needed until that is durable.
+// A truncationPoint is the snapshot that replaces the log before it, and the number of the Save that records this.
+// Older snapshots are needed until that Save is durable.
 type truncationPoint struct {
 	save     uint64
 	snapshot raft.Snapshot
@@ -43,14 +43,14 @@ type truncationPoint struct {
 type capture struct {
 	snapshot raft.Snapshot
 	state    Capture
-	pieces   int // handed over so far
-	bytes    int // of them
-	logBytes int // applied between the capture before and this one
+	pieces   int // how many were passed to the snapshot manager
+	bytes    int // their total length
+	logBytes int // applied between the previous capture and this one
 	estimate int // Stored.SnapshotBytes of its state
 }
 
-// requestSnapshot asks for a snapshot before it is due. The one being written is new enough
-// unless much has been applied since it began.
+// requestSnapshot asks for a snapshot before it is due. A snapshot that is being written suffices, unless much has been
+// applied since it began.
 func (p *Peer) requestSnapshot(m journal.Compact) {
 	s := &p.snapshots
 	p.space.asked = true
@@ -62,10 +62,10 @@ func (p *Peer) requestSnapshot(m journal.Compact) {
 	}
 }
 
-// snapshotDamaged replaces the damaged snapshot that the log rests on: until then a follower
-// that is far behind cannot catch up, and a crash here loses the state. A snapshot needs an
-// entry that was applied since the last one, so a leader without work appends a no-op. Other
-// replicas can wait, because followers fetch from the leader, whose term begins with a no-op.
+// snapshotDamaged replaces the damaged snapshot on which the log depends. Until it is replaced, a follower that is far
+// behind cannot catch up, and a crash of this node loses the state. A snapshot needs an entry that was applied since
+// the last snapshot, so an idle leader appends a no-op. Other replicas can wait, because followers fetch from the
+// leader, whose term begins with a no-op.
 func (p *Peer) snapshotDamaged(ctx actors.Context, m snapshot.Damaged) {
 	s := &p.snapshots
 	if m.Index != s.newestIndex || s.capturing != nil {
@@ -97,7 +97,7 @@ func (p *Peer) maybeCapture(ctx actors.Context) {
 		return
 	}
 	if s.appliedBytes < p.config.SnapshotBytes && !s.requested && !p.input.Lean {
-		return // as in most turns, which need not ask the state machine for its size
+		return // most turns end here, without asking the state machine for its size
 	}
 	enough := max(p.config.SnapshotBytes, p.snapshotCost())
 	if s.appliedBytes < enough && !s.requested && !p.followerNeedsSnapshot() {
@@ -118,7 +118,7 @@ func (p *Peer) maybeCapture(ctx actors.Context) {
 	p.writePiece(ctx)
 }
 
-// A log is reported each time it has grown by a part of [Config.SnapshotBytes].
+// The log's size is reported each time it has grown by a fraction of [Config.SnapshotBytes].
 const (
 	logReports       = 256
 	leastReportBytes = 1 << 10
@@ -148,8 +148,8 @@ func (p *Peer) writePiece(ctx actors.Context) {
 func (p *Peer) pieceWritten(ctx actors.Context, m snapshot.Written) {
 	c := p.snapshots.capturing
 	switch {
-	case c == nil || !m.Snapshot.Equal(c.snapshot) || m.Pieces != c.pieces: // of an aborted capture
-	case m.Err != nil: // logged by the manager; the next one is due when as much was applied again
+	case c == nil || !m.Snapshot.Equal(c.snapshot) || m.Pieces != c.pieces: // the piece belongs to an aborted capture
+	case m.Err != nil: // the manager has logged it; the next attempt follows after the usual interval
 		p.release(ctx, c.bytes)
 		p.endCapture()
 	case m.Done:
@@ -168,19 +168,19 @@ func (p *Peer) pieceWritten(ctx actors.Context, m snapshot.Written) {
 	}
 }
 
-// A capture starts over if it has at least obsoletePieces left to write, and that is obsoleteFactor times the
-// present state.
+// A capture starts over if it has at least obsoletePieces left to write, and these exceed obsoleteFactor times the size
+// of the current state.
 const obsoletePieces, obsoleteFactor = 64, 2
 
 // isObsolete reports whether so much was deleted since c began that a new snapshot would be complete much sooner.
-// Finishing c would keep the deleted data in memory and on disk, and followers without space would wait for the
-// snapshot after it. Each new start has a smaller state, so some capture completes.
+// Finishing c would keep the deleted data in memory and on disk, and followers without space would have to wait for the
+// next snapshot. Each restart has a smaller state, so some capture completes.
 func (p *Peer) isObsolete(c *capture) bool {
 	left := c.estimate - c.bytes
 	return left/obsoletePieces >= p.config.PieceBytes && left/obsoleteFactor > p.estimateSnapshot()
 }
 
-// replaceNewest notes a snapshot that is complete: its index, its length and the estimate of that.
+// replaceNewest records a complete snapshot: its index, its length, and the state machine's estimate of its length.
 func (p *Peer) replaceNewest(index raft.Index, bytes, estimate int) {
 	s := &p.snapshots
 	p.space.replacedBytes += s.newestBytes
@@ -200,7 +200,7 @@ func (p *Peer) abortCapture(ctx actors.Context) {
 		ctx.Send(p.config.Snapshots, snapshot.Abandon{Group: p.config.Group, Snapshot: c.snapshot})
 		p.endCapture()
 	}
-	if !p.running() { // no further turn reports it
+	if !p.running() { // no later turn will report the disk use
 		p.reportDiskUse(ctx)
 	}
 }
@@ -215,23 +215,22 @@ func (p *Peer) removeOldSnapshots(ctx actors.Context, saved uint64) {
 	}
 }
 
-// A restore builds a state machine from a snapshot of this node, piece by piece between
-// other work.
+// A restore builds a state machine from a snapshot on this node, piece by piece between other work.
 type restore struct {
 	index    raft.Index
 	term     raft.Term
 	restorer Restorer
 	bytes    int           // added so far
-	snapshot raft.Snapshot // as its header says; with machine
+	snapshot raft.Snapshot // from the file's header; set together with machine
 	machine  StateMachine  // nil before the last piece
 }
 
-// errUnusable: the pieces are as they were written, and no state of this machine. They may be
-// of another version of the program.
+// errUnusable means that a snapshot's pieces are intact, but the state machine cannot read them. Another release may
+// have written them.
 var errUnusable = errors.New("the snapshot cannot be restored")
 
-// fetch asks the snapshot manager for the snapshot that the leader offers. It does so for
-// each offer, because that is how the manager learns of newer ones.
+// fetch asks the snapshot manager for the snapshot that the leader offers. It does so for each offer, because that is
+// how the manager learns of newer snapshots.
 func (p *Peer) fetch(ctx actors.Context, o raft.SnapshotOffer) {
 	if o.Index > 0 && p.snapshots.restoring == nil {
 		m := snapshot.Fetch{Group: p.config.Group, Index: o.Index, Term: o.Term, From: actors.NodeID(o.From)}
@@ -242,8 +241,8 @@ func (p *Peer) fetch(ctx actors.Context, o raft.SnapshotOffer) {
 	}
 }
 
-// fetched restores the snapshot unless the log has overtaken it. After a failure the leader
-// offers it again.
+// fetched restores a fetched snapshot unless the log has overtaken it. If the fetch has failed, the leader offers the
+// snapshot again.
 func (p *Peer) fetched(ctx actors.Context, m snapshot.Fetched) {
 	switch {
 	case m.Err != nil:
@@ -260,8 +259,8 @@ func (p *Peer) fetched(ctx actors.Context, m snapshot.Fetched) {
 	}
 }
 
-// discardFetched removes a snapshot that the log has overtaken. It would take the space of the next one. The file
-// stays if the replica's own capture has the same index, because the two share it.
+// discardFetched removes a snapshot that the log has overtaken, because the next snapshot needs its space. The file
+// stays if the replica's own capture has the same index, because the two share the file.
 func (p *Peer) discardFetched(ctx actors.Context, fetched raft.Snapshot) {
 	s := &p.snapshots
 	if fetched.Index > s.newestIndex && (s.capturing == nil || s.capturing.snapshot.Index != fetched.Index) {
@@ -280,8 +279,8 @@ func (p *Peer) load(ctx actors.Context, piece int) {
 	})
 }
 
-// loaded adds a piece and asks for the next one. With the last one, or after a failure, the
-// replica starts, or it is told that a fetched snapshot can be installed.
+// loaded adds a piece and asks for the next one. When the initial restore ends or fails, it starts the replica. When a
+// fetched snapshot is complete, it informs the replica that the snapshot can be installed.
 func (p *Peer) loaded(ctx actors.Context, m snapshot.Loaded) {
 	r := p.snapshots.restoring
 	if r == nil || m.Snapshot.Index != r.index || m.Snapshot.Term != r.term {
@@ -296,7 +295,7 @@ func (p *Peer) loaded(ctx actors.Context, m snapshot.Loaded) {
 		p.startRestored(ctx, r, err)
 	case err == nil:
 		p.input.Installed = r.snapshot
-	case errors.Is(err, errUnusable): // to fetch the same bytes again would not help
+	case errors.Is(err, errUnusable): // fetching the same bytes again would not help
 		p.snapshots.restoring = nil
 		p.stop(ctx, err.Error())
 	default:
@@ -321,11 +320,9 @@ func (r *restore) add(m snapshot.Loaded) error {
 	return nil
 }
 
-// startRestored starts the replica with the state of its snapshot. If the snapshot is lost,
-// the replica starts with nothing but its vote, and the others repair it: the entries in the
-// journal continue a state that is gone. A snapshot that is there and cannot be used, by this
-// program or at this time, is not thrown away: all replicas of the group may have the same
-// problem.
+// startRestored starts the replica with the state of its snapshot. If the snapshot is lost, the journal's entries are
+// useless, so the replica starts with only its vote and the others repair it. A snapshot that exists but cannot be
+// used, by this release or at this time, is not deleted, because all replicas of the group may have the same problem.
 func (p *Peer) startRestored(ctx actors.Context, r *restore, err error) {
 	s := &p.config.State
 	if err == nil && !r.snapshot.Equal(s.Snapshot) {

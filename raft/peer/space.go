@@ -15,50 +15,52 @@ type Stored interface {
 	SnapshotBytes() int
 	// Grows reports whether a command may need more space.
 	Grows(command []byte) bool
-	// WithoutDiskGrowth returns what to propose in the place of a command while a disk is full, and whether
-	// all of the command is refused.
+	// WithoutDiskGrowth returns what to propose instead of a command while a disk is full, and whether the whole
+	// command is refused.
 	WithoutDiskGrowth(command []byte) (reduced []byte, onlyGrowth bool)
 }
 
 // A Capped [Stored] state machine can undo a command that adds more data than the disks have space for.
 type Capped interface {
-	// WithCeiling returns a command that has no effect if it adds data and takes SnapshotBytes above so many bytes. If
-	// the ceiling is final, the machine refuses what exceeds it. Otherwise the result reports an excess.
+	// WithCeiling returns a command that has no effect if it adds data and raises SnapshotBytes above the given
+	// ceiling. If the ceiling is final, the machine refuses what exceeds it. Otherwise the result reports an excess.
 	WithCeiling(command []byte, bytes int, final bool) []byte
-	// WithoutExcess takes out of a reduced command what it can tell would add more than so many bytes.
+	// WithoutExcess takes a result of WithoutDiskGrowth, and removes the operations that are known to add more than
+	// headroom bytes.
 	WithoutExcess(command []byte, headroom int) []byte
 	// Deletes reports whether a command does nothing but free space.
 	Deletes(command []byte) bool
-	// Excess returns how many bytes the command of a result would have added, or zero if the command has run.
+	// Excess returns how many bytes a command would have added if its result reports an excess, and otherwise zero.
 	Excess(result []byte) int
 }
 
-// DiskLimits tells a peer how much it may write, and starts its reports of [DiskUse].
+// DiskLimits sets how much a peer may write, and starts its reports of [DiskUse].
 type DiskLimits struct {
-	// Full are the nodes whose disk is full. The list is shared and never changed.
+	// Full lists the nodes whose disk is full. The list is shared and never modified.
 	Full []FullDisk
-	// Share is how many bytes the replica may have in its log and not applied without a [SpaceRequest]. It is also how
-	// much data these entries may add. Zero is no limit.
+	// Share is how many unapplied bytes the replica may have in its log without a [SpaceRequest]. It is also how much
+	// data these entries may add. Zero means no limit.
 	Share int
-	// Hold makes the replica ask for every command, however short, because a snapshot needs the space that is left.
+	// Hold makes the replica request space for every command, however short, because a snapshot needs the remaining
+	// space.
 	Hold bool
 }
 
-// A FullDisk is that of a node whose partitions must not grow.
+// A FullDisk describes a node whose partitions must not grow.
 type FullDisk struct {
 	Node actors.NodeID
-	// Starved says that its replicas have no space to catch up.
+	// Starved says that the node's replicas have no space to catch up.
 	Starved bool
-	// Exhausted says that the space which is left is needed for deletions, so that not even refusals are logged.
+	// Exhausted says that the remaining space is reserved for deletions, so not even refusals are logged.
 	Exhausted bool
 	// Blocked says that the node cannot write at all.
 	Blocked bool
-	// Headroom is how much data a replica's entries may still add, as commands that drain a queue may have to.
+	// Headroom is how much data a replica's entries may still add. Commands that drain a queue may need it.
 	Headroom int
 }
 
-// DiskUse tells the owner of a peer what its replica takes on the disk, and what a snapshot would change.
-// All sizes are estimates in bytes.
+// DiskUse reports to a peer's owner how much disk space the replica uses, and what a snapshot would change. All sizes
+// are estimates in bytes.
 type DiskUse struct {
 	Group raft.GroupID
 	// Log is what was applied after the newest snapshot. The next snapshot replaces it.
@@ -67,19 +69,20 @@ type DiskUse struct {
 	Pending int
 	// Unclaimed is how much data the ceilings of the pending entries permit beyond what the node has granted for them.
 	Unclaimed int
-	// Next is the length of the next snapshot, and Growth by how much that exceeds the newest one. Growth is
+	// Next is the length of the next snapshot, and Growth is how much that exceeds the newest snapshot. Growth is
 	// negative after deletions.
 	Next, Growth int
-	// Debt is how much more than the newest snapshot the next one may take. It exceeds Growth if data whose size
-	// is overestimated may have been replaced by other data.
+	// Debt is the most by which the next snapshot may exceed the newest one. It exceeds Growth if data whose size is
+	// overestimated may have been replaced by other data.
 	Debt int
-	// Busy says that a snapshot is under way, until the one before it is removed. Meanwhile the replica takes
-	// Extra bytes more.
+	// Busy is true from the start of a snapshot until the previous snapshot is removed. Meanwhile the replica uses
+	// Extra additional bytes.
 	Busy  bool
 	Extra int
-	// Starved says that the replica needs a snapshot from its leader that has not fitted. It is reported after each try.
+	// Starved says that the replica needs a snapshot from its leader, which did not fit. It is reported after each
+	// attempt.
 	Starved bool
-	// Leads says that the replica is the leader, so that other nodes have to store what is pending, too.
+	// Leads says that the replica is the leader, so other nodes also have to store its pending bytes.
 	Leads bool
 }
 
@@ -88,18 +91,19 @@ type spaceState struct {
 	limits DiskLimits
 	admission
 	reporting bool // the owner wants DiskUse
-	trimmed   bool // snapshots that a crash has left were removed
-	starved   bool // see DiskUse; it ends when the replica gets beyond starvedAt
+	trimmed   bool // snapshots left by a crash have been removed
+	starved   bool // see DiskUse; it ends when the replica applies an entry after starvedAt
 	starvedAt raft.Index
 	asked     bool    // the owner waits for a report
-	reported  DiskUse // to the owner
-	// restingAt is the applied index at which the disk use was last computed, if nothing was under way then. Else it is zero.
+	reported  DiskUse // as last sent to the owner
+	// restingAt is the applied index at which the disk use was last computed, if nothing was in progress then.
+	// Otherwise it is zero.
 	restingAt raft.Index
 
 	estimate      int // Stored.SnapshotBytes after the last entry
 	capturedBytes int // Stored.SnapshotBytes of the state in the newest snapshot
-	replacedBytes int // length of the snapshots before it that are still needed
-	releasedBytes int // and of those that are not, until they are removed
+	replacedBytes int // the length of the older snapshots that are still needed
+	releasedBytes int // the length of the files that are being removed
 	olderLogBytes int // applied between the newest snapshot and the start of the last capture
 }
 
@@ -125,13 +129,13 @@ func (s *snapshotState) appliedData() int {
 // logBytes returns the length of what was applied after the newest snapshot.
 func (p *Peer) logBytes() int { return p.space.olderLogBytes + p.snapshots.appliedData() }
 
-// followerNeedsSnapshot reports whether to replace a long log for the sake of a starved follower. Entries take
-// more of its space than a snapshot does, and may hold data that was deleted since.
+// followerNeedsSnapshot reports whether to compact a long log for the sake of a starved follower. Entries take more of
+// the follower's space than a snapshot does, and may hold data that has since been deleted.
 func (p *Peer) followerNeedsSnapshot() bool {
 	return p.input.Lean && p.leadingTerm() != 0 && p.snapshots.appliedData() > max(p.estimateSnapshot()/8, leastUseStep)
 }
 
-// release notes that files of so many bytes are being removed.
+// release records that files of the given total length are being removed.
 func (p *Peer) release(ctx actors.Context, bytes int) {
 	if space := &p.space; space.reporting && bytes > 0 {
 		space.releasedBytes += bytes
@@ -171,7 +175,7 @@ func (p *Peer) reportDiskUse(ctx actors.Context) {
 	u.Debt = max(u.Growth, min(u.Log, estimate-s.newestBytes), 0)
 	if s.capturing != nil {
 		u.Busy, u.Extra = true, s.capturing.bytes
-		u.Debt = max(u.Debt, s.capturing.estimate-space.capturedBytes) // it holds what was deleted since it began
+		u.Debt = max(u.Debt, s.capturing.estimate-space.capturedBytes) // the capture includes data that was deleted since it began
 	}
 	if s.truncation.save > 0 && p.running() {
 		u.Busy, u.Extra = true, u.Extra+space.replacedBytes

@@ -8,22 +8,21 @@ import (
 	"github.com/understudy-kv/understudy/raft/message"
 )
 
-// A StateMachine is what the group replicates. It is deterministic: its state
-// depends on nothing but the entries it applied.
+// A StateMachine is what the group replicates. It is deterministic: its state depends only on the entries that it has
+// applied.
 type StateMachine interface {
-	// Apply is handed every committed entry once, in order. Entries that are not of
-	// kind raft.Command change nothing, and the result for them is dropped. The
-	// machine may keep e.Data, and gives the result away.
+	// Apply is called once for every committed entry, in order. Entries that are not of kind raft.Command change
+	// nothing, and their result is dropped. The machine may keep e.Data. The caller owns the result.
 	Apply(e raft.Entry) (result []byte)
-	// Read answers a query from the present state, which is that of the stamp at.
+	// Read answers a query from the current state, whose stamp is at.
 	Read(query []byte, at raft.Stamp) (result []byte)
-	// Summary describes the present state.
+	// Summary describes the current state.
 	Summary() message.Summary
-	// Capture begins to write the present state down while the machine goes on. The
-	// capture before has been closed.
+	// Capture begins a snapshot of the current state. The machine keeps applying entries meanwhile. The previous
+	// capture has been closed.
 	Capture() Capture
-	// Restore begins to build a machine like this one from the pieces of a capture.
-	// This one is not touched.
+	// Restore begins to build a new machine of the same kind from the pieces of a capture. It does not change the
+	// receiver.
 	Restore() Restorer
 }
 
@@ -33,52 +32,50 @@ type Marker interface {
 	Reached() []string
 }
 
-// A Publisher is a [StateMachine] whose state matters to the owner of its peer.
+// A Publisher is a [StateMachine] that reports its state to the owner of its peer.
 type Publisher interface {
 	// Publish returns a message for the owner, or nil if nothing has changed since the last call.
 	Publish() actors.Message
 }
 
-// A WorkCounter is a [StateMachine] whose entries may hold many operations each. They count
-// towards the next snapshot.
+// A WorkCounter is a [StateMachine] whose entries may each hold many operations. The operations count towards the next
+// snapshot.
 type WorkCounter interface {
-	// Work returns how many operations were applied since the machine was made or restored.
+	// Work returns how many operations were applied since the machine was created or restored.
 	Work() uint64
 }
 
-// A Limited [StateMachine] has room for so many items that expire by their stamps, and may be
-// full of them.
+// A Limited [StateMachine] holds a bounded number of items that expire as the stamps of entries grow.
 type Limited interface {
-	// RoomAfter returns a stamp above which the next entry makes room, or zero if there
-	// is room.
+	// RoomAfter returns zero if there is room for another item. Otherwise it returns a stamp, and an entry above that
+	// stamp makes room.
 	RoomAfter() raft.Stamp
 }
 
-// An Expiring [StateMachine] holds items that end at a time of day. They end by the entries that tell such a
-// time, so its leader appends an empty command when one is needed.
+// An Expiring [StateMachine] holds items that expire by the wall clock. Only an entry that carries the time deletes
+// them, so the leader appends an empty command when one is needed.
 type Expiring interface {
 	// WithTime is [raft.Input.WithTime]. It does not depend on the state.
 	WithTime(command []byte, stamp, now raft.Stamp) []byte
-	// ReadAt takes the place of Read. It reports false if the query has to wait for an entry of the
-	// time now or later.
+	// ReadAt replaces Read. It reports false if the query has to wait for an entry whose time is now or later.
 	ReadAt(query []byte, now raft.Stamp) (result []byte, ok bool)
-	// Due returns from which time on an entry would end an item, or zero.
+	// Due returns the earliest time at which an entry would delete an item, or zero.
 	Due() raft.Stamp
 }
 
-// A Metered [StateMachine] has requests that take much more time or memory than their length shows.
+// A Metered [StateMachine] has expensive requests, which take much more time or memory than their length suggests.
 type Metered interface {
-	// Premature reports whether a request has to wait until the machine was upgraded by its log.
+	// Premature reports whether a request has to wait until the log has raised the machine's feature level.
 	Premature(request []byte) bool
-	// Effort returns about how long all such commands and queries have taken. It is counted, not measured.
+	// Effort estimates the total time that commands and queries have taken. It counts work and does not read a clock.
 	Effort() time.Duration
-	// Quick reports whether a query is none of them, so that it may overtake them.
+	// Quick reports whether a query is cheap, so that it may overtake expensive queries.
 	Quick(query []byte) bool
-	// MemoryBytes returns about how much memory the state takes.
+	// MemoryBytes estimates the memory that the state uses.
 	MemoryBytes() int
-	// WithoutGrowth returns what to propose in the place of a command while memory is full.
+	// WithoutGrowth returns what to propose instead of a command while memory is full.
 	WithoutGrowth(command []byte) []byte
-	// Bug describes a request that has failed since the last call, for a mistake in the machine; or is nil.
+	// Bug describes a request that has failed since the last call because of a bug in the machine, or returns nil.
 	Bug() error
 }
 
@@ -101,28 +98,28 @@ type Sequential interface {
 
 // A DirectReader is a [StateMachine] that answers the query of a [message.DirectRead]. It is also [Expiring].
 type DirectReader interface {
-	// ReadDirect is [Expiring.ReadAt] for a query that takes its result itself. It also reports false if the query
-	// would take long.
+	// ReadDirect is [Expiring.ReadAt] for a query that stores its own result. It also reports false if the query would
+	// take long.
 	ReadDirect(query any, now raft.Stamp) bool
 }
 
-// A Job is work of a state machine that takes several turns. It is run to its end or cancelled.
+// A Job is a state machine's work that takes several turns. It is either run to its end or cancelled.
 type Job interface {
-	// Run continues for about that [Metered.Effort], and reports whether the job has ended.
+	// Run continues the job for about the given [Metered.Effort], and reports whether the job has ended.
 	Run(effort time.Duration) (done bool)
 	// Result returns what Apply or ReadAt would have returned.
 	Result() (result []byte, ok bool)
-	// Cancel ends the job early. After that of an entry, the state machine is not used any more.
+	// Cancel ends the job early. If the job was applying an entry, the state machine is not used again.
 	Cancel()
 }
 
 // An Awaitable [StateMachine] has keys with elements that clients wait for: see [message.Wait].
 type Awaitable interface {
-	// Peek returns the type of what a key holds, zero for nothing, and how many elements that has.
+	// Peek returns the type of a key's value, or zero if there is none, and its number of elements.
 	Peek(key string) (kind uint8, elements int)
-	// Observe has Apply call f with each key that may have got elements. Nil ends that.
+	// Observe makes Apply call f with each key that may have gained elements. A nil f ends these calls.
 	Observe(f func(key string))
-	// Served reports whether the result of the command of a waiter ends its waiting.
+	// Served reports whether the result of a waiter's command ends its wait.
 	Served(result []byte) bool
 }
 
@@ -133,21 +130,19 @@ type Conditional interface {
 	Available(key, condition string, limit int) int
 }
 
-// A Capture is the state of a machine at one moment, as bytes in pieces. Each call
-// does little work, so that nothing else waits long.
+// A Capture yields the state of a machine at one moment, as a sequence of pieces. Each call does little work, so that
+// nothing else waits long.
 type Capture interface {
-	// Next returns the next piece, of about limit bytes and to be kept by the caller,
-	// and whether more follow.
+	// Next returns the next piece, of about limit bytes, and whether more follow. The caller owns the piece.
 	Next(limit int) (piece []byte, more bool)
-	// Close ends the capture, at its end or before.
+	// Close ends the capture, whether or not it is complete.
 	Close()
 }
 
-// A Restorer takes the pieces of a capture.
+// A Restorer builds a state machine from the pieces of a capture.
 type Restorer interface {
-	// Add takes the next piece, which it may keep.
+	// Add adds the next piece. The restorer may keep it.
 	Add(piece []byte) error
-	// Machine returns the machine whose state the pieces are, after the last of them,
-	// or says what is wrong with them.
+	// Machine is called after the last piece. It returns the restored machine, or an error if the pieces are invalid.
 	Machine() (StateMachine, error)
 }

@@ -15,21 +15,20 @@ type outbox struct {
 	held           []heldMessage
 }
 
-// isMet reports whether the replica on a node may be sent messages.
+// isMet reports whether messages may be sent to the replica on a node.
 func isMet(node actors.NodeID, members, unmet []actors.NodeID) bool {
 	_, member := slices.BinarySearch(members, node)
 	return (member || members == nil) && !slices.Contains(unmet, node)
 }
 
-// A heldMessage waits until its receiver is met. Only refusals are kept for longer than until
-// the replica sends or receives something else, or changes its role: anything else may have
-// become untrue.
+// A heldMessage waits until its receiver is met. It is dropped when the replica sends or receives another message or
+// changes its role, because it may then be outdated. Only refusals are kept longer.
 type heldMessage struct {
 	message raft.Message
 	since   time.Duration
 }
 
-// receiveRaft takes a message of another replica, unless no replica can have sent it.
+// receiveRaft adds another replica's message to the input, unless no replica can have sent it.
 func (p *Peer) receiveRaft(ctx actors.Context, from actors.Ref, m raft.Message) {
 	if from != p.address(ctx, m.From) || m.To != p.config.Raft.ID || tooLarge(m) {
 		p.ignore(ctx, from, m)
@@ -44,8 +43,7 @@ func (p *Peer) address(ctx actors.Context, id raft.ID) actors.Ref {
 	return actors.Ref{Node: actors.NodeID(id), Name: ctx.Self().Name}
 }
 
-// tooLarge reports whether m holds an entry that no peer would have proposed and
-// the journal would not take.
+// tooLarge reports whether m holds an entry that no peer would have proposed and that the journal would not accept.
 func tooLarge(m raft.Message) bool {
 	for _, e := range m.Entries {
 		if len(e.Data) > MaxBodyBytes {
@@ -55,8 +53,8 @@ func tooLarge(m raft.Message) bool {
 	return false
 }
 
-// ignore counts a message that no replica of this group sends. Only the 1st, 2nd, 4th, 8th and
-// so on are logged, because garbage rarely comes alone.
+// ignore counts a message that no replica of this group can have sent. Such messages tend to come in bursts, so only
+// the 1st, 2nd, 4th, 8th and so on are logged.
 func (p *Peer) ignore(ctx actors.Context, from actors.Ref, m actors.Message) {
 	p.ignored++
 	if bits.OnesCount64(p.ignored) == 1 {
@@ -65,7 +63,7 @@ func (p *Peer) ignore(ctx actors.Context, from actors.Ref, m actors.Message) {
 	}
 }
 
-// send sends messages to other replicas of the group, and holds back those to unmet nodes.
+// send sends messages to other replicas of the group, and holds back the messages to unmet nodes.
 func (p *Peer) send(ctx actors.Context, messages []raft.Message) {
 	if len(messages) > 0 {
 		p.dropOutdated()
@@ -93,9 +91,9 @@ func (p *Peer) holdBack(ctx actors.Context, m *raft.Message) bool {
 	return true
 }
 
-// dropOutdated drops the held messages that may be untrue, now that the replica has sent or
-// received something else, or has another role: a leader that hears no majority steps down
-// without a message. A refusal stays true.
+// dropOutdated drops the held messages that may be outdated, now that the replica has sent or received another message
+// or changed its role. The role matters because a leader that loses its majority steps down without a message. A
+// refusal stays valid.
 func (p *Peer) dropOutdated() {
 	if len(p.outbox.held) == 0 {
 		return
@@ -109,8 +107,8 @@ func (p *Peer) dropOutdated() {
 	})
 }
 
-// releaseHeld sends what was held for nodes that are not unmet any more, unless it is older
-// than an election timeout. So a node that starts need not wait for the next round.
+// releaseHeld sends the held messages for nodes that are now met, unless they are older than an election timeout. A
+// node that starts thus need not wait for the next round of messages.
 func (p *Peer) releaseHeld(ctx actors.Context, unmet []actors.NodeID) {
 	p.outbox.unmet = unmet
 	p.outbox.held = slices.DeleteFunc(p.outbox.held, func(h heldMessage) bool {

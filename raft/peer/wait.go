@@ -9,7 +9,7 @@ import (
 	"github.com/understudy-kv/understudy/raft/message"
 )
 
-// receiveWait takes a request about a waiter. The first one in a term creates the waitlist.
+// receiveWait handles a request about a waiter. The first such request in a term creates the waitlist.
 func (p *Peer) receiveWait(ctx actors.Context, q message.Request, c client) {
 	switch {
 	case p.awaitable == nil:
@@ -24,7 +24,7 @@ func (p *Peer) receiveWait(ctx actors.Context, q message.Request, c client) {
 	p.serveWaitlist(ctx, p.waitlist.Receive(ctx.Now(), q, c.ReturnAddress))
 }
 
-// proposeTurns adds what waiters need to the input of the replica.
+// proposeTurns adds the waiters' commands and the waitlist's read to the next step.
 func (p *Peer) proposeTurns(ctx actors.Context) {
 	if p.waitlist != nil {
 		p.serveWaitlist(ctx, p.waitlist.BeforeStep(ctx.Now(), p.input.Ended))
@@ -38,7 +38,8 @@ func (p *Peer) confirmWaiters(ctx actors.Context) {
 	}
 }
 
-// callWaiters ends a turn of the peer for the waitlist, and returns when it needs the next.
+// callWaiters notifies the waiters whose turn has come, and sends the replies that no longer wait for them. It returns
+// when the waitlist needs the peer's next turn.
 func (p *Peer) callWaiters(ctx actors.Context) time.Duration {
 	if p.waitlist == nil {
 		return raft.Never
@@ -48,7 +49,7 @@ func (p *Peer) callWaiters(ctx actors.Context) time.Duration {
 	return min(next, p.held.endWaiterHolds(ctx, ctx.Now()))
 }
 
-// closeWaitlist forgets the waiters of a replica that does not lead any more.
+// closeWaitlist forgets the waiters of a replica that no longer leads.
 func (p *Peer) closeWaitlist(ctx actors.Context) {
 	if wl := p.waitlist; wl != nil {
 		p.waitlist = nil
@@ -57,7 +58,7 @@ func (p *Peer) closeWaitlist(ctx actors.Context) {
 	}
 }
 
-// serveWaitlist does what the waitlist asks for.
+// serveWaitlist carries out the waitlist's output.
 func (p *Peer) serveWaitlist(ctx actors.Context, out waitlist.Output) {
 	for _, c := range out.Commands {
 		p.receiveRequest(ctx, c.Request, client{ReturnAddress: c.Client, turn: c.Turn})
