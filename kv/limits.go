@@ -145,7 +145,7 @@ func (c *Command) validate(p pacer) error {
 		}
 		if kind := c.Ops[i].Kind; kind >= OpenEpoch || c.Ops[i].Forced {
 			return errRound
-		} else if (kind == Scan || kind == RandomKey || kind == Piece || kind == Join || c.Ops[i].managesScripts()) && len(c.Ops) > 1 {
+		} else if c.Ops[i].mustBeAlone() && len(c.Ops) > 1 {
 			return fmt.Errorf("kv: a %v must be the only operation of its command", kind)
 		}
 	}
@@ -156,6 +156,15 @@ func (c *Command) validate(p pacer) error {
 		return err
 	}
 	return c.Session.validate(c.IsWrite())
+}
+
+// mustBeAlone reports whether o has to be the only operation of its command.
+func (o *Op) mustBeAlone() bool {
+	switch o.Kind {
+	case Scan, RandomKey, Piece, Join:
+		return true
+	}
+	return o.managesScripts()
 }
 
 func (c *Command) checkSize(l *limits) error {

@@ -205,10 +205,12 @@ func (l *Loader) takeSession(r *stateReader) {
 	if l.session != nil {
 		last = l.session.used
 	}
+	outOfOrder := used < last || (used == last && l.store.level < KeyspaceLevel)
+	outsideLifetime := used > l.store.stamp || used < name.born
 	switch {
 	case name.id == 0 || l.store.sessions.byKey[name] != nil:
 		l.fail("session %x@%d is a duplicate or has no ID", name.id, name.born)
-	case used < last || (used == last && l.store.level < KeyspaceLevel) || used > l.store.stamp || used < name.born:
+	case outOfOrder || outsideLifetime:
 		l.fail("session %x@%d was last used at %d, but the previous session at %d and the state's timestamp is %d",
 			name.id, name.born, used, last, l.store.stamp)
 	default:

@@ -49,7 +49,11 @@ func (l *locks) clear() {
 
 // isAboutAllKeys reports whether o reads or changes keys that it does not name.
 func (o *Op) isAboutAllKeys() bool {
-	return o.Kind == Size || o.Kind == Scan || o.Kind == RandomKey || o.Kind == Clear || o.Kind == Swap
+	switch o.Kind {
+	case Size, Scan, RandomKey, Clear, Swap:
+		return true
+	}
+	return false
 }
 
 // meetsLock reports whether a command has to wait for the release of a round. The undeclared keys of scripts are

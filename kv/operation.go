@@ -275,7 +275,7 @@ func (s *Store) evaluate(command *redis.Command, o *Op) Result {
 // read runs o on the record at its key, which is nil if the key is absent.
 func (s *Store) read(o *Op, r *record) Result {
 	switch {
-	case o.Kind == Require && (s.versionOf(r) != o.Version || (r == nil && o.Since != 0 && s.cameAndWent(o.Key, o.Since))):
+	case o.Kind == Require && s.changedSinceWatch(o, r):
 		return Result{Code: Mismatch, Version: s.versionOf(r)}
 	case o.Kind == Require && s.hidesFields(r): // they may have expired since the version was read
 		return Result{Code: Mismatch, Version: s.versionOf(r)}
@@ -295,6 +295,15 @@ func (s *Store) read(o *Op, r *record) Result {
 		return Result{Code: OK, Number: 1, Version: s.versionOf(r), Type: r.value.kind()}
 	}
 	panic("kv: a read of kind " + o.Kind.String()) // Validate rejects other kinds
+}
+
+// changedSinceWatch reports whether the key of a [Require] may have been written since its version was read. The
+// record at that key is r, or nil.
+func (s *Store) changedSinceWatch(o *Op, r *record) bool {
+	if s.versionOf(r) != o.Version {
+		return true
+	}
+	return r == nil && o.Since != 0 && s.cameAndWent(o.Key, o.Since)
 }
 
 // readValue returns the value of r if it is within the value limit and still fits in the reply.

@@ -73,5 +73,6 @@ func (s *Store) join(pieces [][]byte) bool {
 	c, session, after := &s.command, s.command.Session, s.command.After
 	err := c.decodePaced(joinChunks(pieces, s.pacer), s.pacer)
 	c.Session, c.After = session, after
-	return err == nil && len(c.Ops) > 0 && s.mayLog(&c.Command) && !c.only(Piece) && !c.only(Join)
+	nestedUpload := c.only(Piece) || c.only(Join)
+	return err == nil && len(c.Ops) > 0 && s.mayLog(&c.Command) && !nestedUpload
 }

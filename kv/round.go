@@ -194,7 +194,8 @@ var errRound = errors.New("kv: malformed command of a round")
 func (c *Command) validateRound() error {
 	first, rest := &c.Ops[0], c.Ops[1:]
 	_, hasHeader := first.StepHeader()
-	if len(c.Parts)+len(c.Scripts) > 0 || (!hasHeader && (len(rest) > 0 || first.Kind == Step || first.Kind == Try)) {
+	needsHeader := len(rest) > 0 || first.Kind == Step || first.Kind == Try
+	if len(c.Parts)+len(c.Scripts) > 0 || (needsHeader && !hasHeader) {
 		return errRound
 	}
 	for i := range rest {

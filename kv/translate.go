@@ -164,8 +164,7 @@ func (t *Translation) set(op Op, options [][]byte) (problem string) {
 			op.ReturnOld = true
 		case redis.EqualFold(option, "keepttl") && unit == nil:
 			op.KeepTTL = true
-		case (isEither(option, "ex", "px") || isEither(option, "exat", "pxat")) && len(rest) > 1 && !op.KeepTTL &&
-			(unit == nil || bytes.EqualFold(option, unit)):
+		case setsExpiry(option, unit) && len(rest) > 1 && !op.KeepTTL:
 			unit, amount, rest = option, rest[1], rest[1:]
 		default:
 			return redis.SyntaxError
@@ -176,6 +175,12 @@ func (t *Translation) set(op Op, options [][]byte) (problem string) {
 	}
 	t.add(op, renderSet)
 	return ""
+}
+
+// setsExpiry reports whether an option of SET is an expiry option that agrees with the earlier one, which may be nil.
+func setsExpiry(option, earlier []byte) bool {
+	isExpiry := isEither(option, "ex", "px") || isEither(option, "exat", "pxat")
+	return isExpiry && (earlier == nil || bytes.EqualFold(option, earlier))
 }
 
 func isEither(arg []byte, a, b string) bool {
