@@ -40,7 +40,9 @@ type directoryState struct {
 // before.
 func (n *Node) adopt(ctx actors.Context, m ring.Map) {
 	old := n.config.Map
-	if !old.Elastic() || !m.Elastic() || m.Cluster != old.Cluster || m.Partitions() != old.Partitions() || m.Epoch <= old.Epoch {
+	bothElastic := old.Elastic() && m.Elastic()
+	sameCluster := m.Cluster == old.Cluster && m.Partitions() == old.Partitions()
+	if !bothElastic || !sameCluster || m.Epoch <= old.Epoch {
 		return
 	}
 	if !n.mayServe(ctx, m) {

@@ -34,9 +34,13 @@ func (h *heartbeats) introduction(m *member) string {
 // needsIntroductions reports whether this node must not record a run yet. It does not wait for releases below
 // feature level 4, which send no introductions, nor for a second witness if the directory group has one replica.
 func (h *heartbeats) needsIntroductions() bool {
+	if len(h.runs.met) > 0 || h.isFounder() {
+		return false
+	}
 	self := ring.NodeID(h.owner.Node)
-	return len(h.runs.met) == 0 && !h.isFounder() && h.cluster.Level >= kv.LargeLevel && len(h.cluster.DirectoryOwners) > 1 &&
-		!h.cluster.Owns(self, ring.Directory) && len(h.cluster.PartitionsOf(self)) == 0
+	hasWitnesses := h.cluster.Level >= kv.LargeLevel && len(h.cluster.DirectoryOwners) > 1
+	ownsReplica := h.cluster.Owns(self, ring.Directory) || len(h.cluster.PartitionsOf(self)) > 0
+	return hasWitnesses && !ownsReplica
 }
 
 // receiveIntroduction keeps the runs that a member has sent. With the runs from a second member it writes them

@@ -60,7 +60,9 @@ func (h *heartbeats) admitsRelease(ctx actors.Context, m *member, b Heartbeat) b
 func (h *heartbeats) neverMet(id actors.NodeID) bool {
 	other, _ := h.cluster.Member(ring.NodeID(id))
 	_, met := h.disks.met[id]
-	return h.disks.joinedLevel > 0 && !h.disks.incomplete && h.isFounder() && other.Nonce == 0 && !met && !h.isNoting(id)
+	canAttest := h.disks.joinedLevel > 0 && !h.disks.incomplete && h.isFounder()
+	recorded := met || h.isNoting(id)
+	return canAttest && other.Nonce == 0 && !recorded
 }
 
 // levelBlocked reports whether a member that has started before is silent, or runs a release that lacks
