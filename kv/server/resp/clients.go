@@ -351,10 +351,16 @@ func (f *clientFilter) matches(c *conn) bool {
 	if c.subscriptions.counts() != [3]int{} {
 		kind = "pubsub"
 	}
-	return (f.kind == nil || redis.EqualFold(f.kind, kind)) && (f.id == 0 || uint64(f.id) == c.id) &&
-		(f.user == nil || f.user.stored.Name == c.userName()) &&
-		(f.remote == nil || string(f.remote) == c.socket.RemoteAddr().String()) &&
-		(f.local == nil || string(f.local) == c.socket.LocalAddr().String()) && int64(time.Since(c.created)/time.Second) >= f.minAge
+	kindMatches := f.kind == nil || redis.EqualFold(f.kind, kind)
+	idMatches := f.id == 0 || uint64(f.id) == c.id
+	userMatches := f.user == nil || f.user.stored.Name == c.userName()
+	if !kindMatches || !idMatches || !userMatches {
+		return false
+	}
+	remoteMatches := f.remote == nil || string(f.remote) == c.socket.RemoteAddr().String()
+	localMatches := f.local == nil || string(f.local) == c.socket.LocalAddr().String()
+	oldEnough := int64(time.Since(c.created)/time.Second) >= f.minAge
+	return remoteMatches && localMatches && oldEnough
 }
 
 // CLIENT REPLY ON|OFF|SKIP

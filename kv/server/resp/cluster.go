@@ -65,8 +65,12 @@ func (c *conn) include(l *location, slot uint16) (problem string) {
 
 // redirect returns the error MOVED if another node leads the slot and the client follows redirects.
 func (c *conn) redirect(slot uint16, spec *command) string {
-	if !c.options.clusterAware || c.atReplicaPort() || c.options.asking || spec.Is(redis.Asking) ||
-		(c.options.readonly && spec.Is(redis.ReadOnly)) {
+	if !c.options.clusterAware || c.atReplicaPort() {
+		return ""
+	}
+	asking := c.options.asking || spec.Is(redis.Asking)
+	readsAnywhere := c.options.readonly && spec.Is(redis.ReadOnly)
+	if asking || readsAnywhere {
 		return ""
 	}
 	m := c.server.config.Store.Map()

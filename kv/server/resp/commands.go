@@ -156,8 +156,7 @@ func runData(r *request) {
 		r.block(t.Ops[0])
 		return
 	}
-	r.slow = t.Ops[0].Kind == kv.Do && !r.spec.Is(redis.Splittable) &&
-		(!r.spec.Is(redis.Fast|redis.Short) || (len(r.args) > 2 && slices.Contains(popsWithCount, r.spec.Name)))
+	r.slow = t.Ops[0].Kind == kv.Do && !r.spec.Is(redis.Splittable) && r.growsWithCollection()
 	if !r.split {
 		r.replyWithAll(t.Ops, renderData)
 		return
@@ -168,6 +167,14 @@ func runData(r *request) {
 	for _, ops := range t.Split(partitionOf) {
 		r.addCall(&router.Call{Ops: ops, Partition: partitionOf(ops[0].Key)})
 	}
+}
+
+// growsWithCollection reports whether the work of a data command may grow with the size of a collection.
+func (r *request) growsWithCollection() bool {
+	if !r.spec.Is(redis.Fast | redis.Short) {
+		return true
+	}
+	return len(r.args) > 2 && slices.Contains(popsWithCount, r.spec.Name)
 }
 
 func renderData(w *reply.Writer, r *request) { r.translation.Render(w, r.results()) }

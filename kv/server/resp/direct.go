@@ -76,7 +76,8 @@ func (d *directReader) notePending(r *request) {
 // readDirectly answers a command if it is a short read that a replica of this node can answer at once.
 func (c *conn) readDirectly(spec *command, args [][]byte) bool {
 	d, config := &c.direct, &c.server.config
-	if spec == nil || !spec.shortRead || d.partitions == 0 || len(args) > kv.MaxShortOps || !spec.Accepts(len(args)) || !c.isPlain() {
+	isShortRead := spec != nil && spec.shortRead && len(args) <= kv.MaxShortOps && spec.Accepts(len(args))
+	if !isShortRead || d.partitions == 0 || !c.isPlain() {
 		return false
 	}
 	if !c.skipsChecks() && (c.access.users != c.server.users.current.Load() || c.access.user.check(spec, args).Reason != 0) {
@@ -147,9 +148,11 @@ func (d *directReader) fillGaps() {
 // isPlain reports whether the current command is complete, runs now and is answered as usual.
 func (c *conn) isPlain() bool {
 	o := &c.options
-	return c.tx == nil && !c.unauthenticated && !o.noReplies && o.skipReplies == 0 && !o.asking &&
-		c.parser.tooLarge == "" && !c.parser.noMemory && c.incomingBytes == 0 &&
-		!c.inSubscriberMode() && !c.monitoring.Load() && !c.tracksReads()
+	complete := c.parser.tooLarge == "" && !c.parser.noMemory && c.incomingBytes == 0
+	runsNow := c.tx == nil && !c.unauthenticated && !o.asking
+	wantsReply := !o.noReplies && o.skipReplies == 0
+	involvesPushes := c.inSubscriberMode() || c.monitoring.Load() || c.tracksReads()
+	return complete && runsNow && wantsReply && !involvesPushes
 }
 
 // release drops the references to the arguments and values of the last reads, and the buffers that a long read needed.
@@ -178,7 +181,8 @@ func (c *conn) sendDirectReplies() {
 	pushes.mu.Lock()
 	defer pushes.mu.Unlock()
 	// The queues are checked first, because the backlog becomes active before they become empty.
-	if len(c.pipeline.requests) > 0 || pushes.unsent > 0 || !c.queue.empty() || w.backlog.active.Load() || w.shuttingDown.Load() {
+	othersFirst := len(c.pipeline.requests) > 0 || pushes.unsent > 0 || !c.queue.empty()
+	if othersFirst || w.backlog.active.Load() || w.shuttingDown.Load() {
 		c.queueDirectReplies()
 		return
 	}

@@ -90,9 +90,9 @@ func (c *conn) isRevoked(set *userSet) bool {
 		return now == nil
 	}
 	b := c.blocked.Load()
-	return (b != nil && now.check(b.command, b.args).Reason != 0) ||
-		(c.monitoring.Load() && now.check(byName["monitor"], [][]byte{[]byte("monitor")}).Reason != 0) ||
-		!c.subscriptions.permittedBy(now.Rules)
+	blockingDenied := b != nil && now.check(b.command, b.args).Reason != 0
+	monitorDenied := c.monitoring.Load() && now.check(byName["monitor"], [][]byte{[]byte("monitor")}).Reason != 0
+	return blockingDenied || monitorDenied || !c.subscriptions.permittedBy(now.Rules)
 }
 
 // permittedBy reports whether rules permit all subscriptions. Any goroutine may call it.

@@ -42,9 +42,10 @@ func (p *pipeline) storeCalls(partitions int, level uint64) []*router.Call {
 	clear(p.calls)
 	p.calls = p.calls[:0]
 	for _, r := range p.requests {
+		standsAlone := !r.keyed || r.spans || r.blocked != nil
 		switch {
 		case len(r.calls) == 0:
-		case !r.keyed || r.spans || r.blocked != nil || (level < kv.Level && r.needsMoreThan(level)):
+		case standsAlone || (level < kv.Level && r.needsMoreThan(level)):
 			p.sealBatches()
 			p.calls = append(p.calls, r.calls...)
 		case partitions == 0:

@@ -401,7 +401,9 @@ func unescape(line []byte, quote byte) (c byte, size int) {
 }
 
 func isHex(c byte) bool {
-	return ('0' <= c && c <= '9') || ('a' <= c && c <= 'f') || ('A' <= c && c <= 'F')
+	digit := '0' <= c && c <= '9'
+	letter := ('a' <= c && c <= 'f') || ('A' <= c && c <= 'F')
+	return digit || letter
 }
 
 func unhex(c byte) byte {

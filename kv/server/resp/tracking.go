@@ -250,8 +250,10 @@ func (m *trackingMode) redirectTo(s *Server, arg []byte) (problem string) {
 func (m *trackingMode) check(old *trackingMode) (problem string) {
 	const turnOff = " before disabling tracking for this client, and then re-enabling it with a different mode."
 	var existing []string
+	switchesOption := false
 	if old != nil {
 		existing = old.prefixes
+		switchesOption = (m.optIn && old.optOut) || (m.optOut && old.optIn)
 	}
 	switch {
 	case !m.broadcast && len(m.prefixes) > 0:
@@ -262,7 +264,7 @@ func (m *trackingMode) check(old *trackingMode) (problem string) {
 		return "ERR OPTIN and OPTOUT are not compatible with BCAST"
 	case m.optIn && m.optOut:
 		return "ERR You can't specify both OPTIN mode and OPTOUT mode"
-	case old != nil && ((m.optIn && old.optOut) || (m.optOut && old.optIn)):
+	case switchesOption:
 		return "ERR You can't switch OPTIN/OPTOUT mode" + turnOff
 	case len(existing)+len(m.prefixes) > maxPrefixes:
 		return "ERR a connection can track at most 1024 prefixes"

@@ -348,7 +348,9 @@ func (r *request) watchFailed() bool {
 	for i := range r.call.Ops {
 		op, result := &r.call.Ops[i], &r.call.Results[i]
 		guards := i < len(r.tx.guards) && result.Code != kv.Aborted
-		if (guards && op.Kind == kv.Exists && result.Version != op.Version) || ((guards || op.If == kv.IfVersion) && result.Code == kv.Mismatch) {
+		versionChanged := guards && op.Kind == kv.Exists && result.Version != op.Version
+		conditionFailed := (guards || op.If == kv.IfVersion) && result.Code == kv.Mismatch
+		if versionChanged || conditionFailed {
 			return true
 		}
 	}
