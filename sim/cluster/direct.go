@@ -15,7 +15,8 @@ const directShare = 0.25
 // tryDirectly reports whether a replica has answered the only operation of a lane at once. The replicas are asked in
 // turn, starting at a random replica, so a leader that was replaced has the same chance as its successor.
 func (l *lane) tryDirectly(e *operation) bool {
-	if !l.direct || len(l.running) > 1 || e.blocks || e.spans() || e.syncs || !e.onlyReads() {
+	needsRouter := e.blocks || e.spans() || e.syncs || !e.onlyReads()
+	if !l.direct || len(l.running) > 1 || needsRouter {
 		return false
 	}
 	chance := l.world.Stream("direct", uint64(l.client.Node), uint64(l.number), uint64(l.turns))

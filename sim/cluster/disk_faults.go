@@ -239,7 +239,8 @@ func (r *run) wipe(_ *plan.Strike, n actors.NodeID) func() {
 		return nil
 	}
 	// Only an initial member knows its ID without its disk, and only if it was given the full member list.
-	if r.elastic() && (!r.isFounder(n) || len(r.places.Members) == 1 || len(r.disksHit.wiped) > 0 || !r.wellKnown(n)) {
+	knowsOwnID := r.isFounder(n) && len(r.places.Members) > 1
+	if r.elastic() && (!knowsOwnID || len(r.disksHit.wiped) > 0 || !r.wellKnown(n)) {
 		return nil
 	}
 	r.disksHit.wiped[n], r.monitor.excused[n] = true, true

@@ -51,9 +51,10 @@ func (r *run) regular() bool {
 	const fast, drift = 2 * time.Millisecond, 20_000
 	p, l := &r.plan, &r.plan.Limits
 	drifts := func(n actors.NodeID) bool { d := r.world.Clock(n).Drift(); return max(d, -d) > drift }
-	return p.Work.Clients > 1 && max(p.Network.Latency, p.Disk.Sync) <= fast && len(p.SlowLinks)+len(p.Machines) == 0 &&
-		l.Mailbox+l.Session+l.Memory+l.Apply+l.Inflight+l.Flight+l.Uncommitted == 0 && !slices.ContainsFunc(r.servers, drifts) &&
-		len(r.disksHit.wiped) == 0
+	isFast := max(p.Network.Latency, p.Disk.Sync) <= fast && len(p.SlowLinks)+len(p.Machines) == 0
+	hasUsualLimits := l.Mailbox+l.Session+l.Memory+l.Apply+l.Inflight+l.Flight+l.Uncommitted == 0
+	serversAreSound := !slices.ContainsFunc(r.servers, drifts) && len(r.disksHit.wiped) == 0
+	return p.Work.Clients > 1 && isFast && hasUsualLimits && serversAreSound
 }
 
 // play runs drills one after the other, on a network without outliers.

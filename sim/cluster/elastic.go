@@ -131,10 +131,11 @@ func (r *run) checkReturnedStay(c MapChange) {
 	}
 	for _, member := range c.Before.Members {
 		after, stays := c.After.Member(member.ID)
+		onlyDisplaced := f.displaced[member.ID] && !f.unwanted[member.ID] && !slices.Contains(f.lost, actors.NodeID(member.ID))
 		switch {
 		case member.State == ring.Removing && stays && after.State != ring.Removing:
 			delete(f.displaced, member.ID)
-		case !stays && !member.Down && f.displaced[member.ID] && !f.unwanted[member.ID] && !slices.Contains(f.lost, actors.NodeID(member.ID)):
+		case !stays && !member.Down && onlyDisplaced:
 			r.fail(check.ReturnedStay, fmt.Sprintf("node %d was removed although it returned with its data; a new server had only taken over its address", member.ID))
 		}
 	}
@@ -408,8 +409,8 @@ func (r *run) lose(n actors.NodeID) bool {
 // two holders, because a move can make both of them voters.
 func (r *run) canLoseAnother(n actors.NodeID) bool {
 	d := r.monitor.directory
-	return r.fleet.minFactor >= safeFactor && r.newestMap().Bootstrapped() && !r.sharesGroup(n, r.fleet.lost) &&
-		d.Healthy() && d.Expendable(check.Node(n))
+	repairsLosses := r.fleet.minFactor >= safeFactor && r.newestMap().Bootstrapped()
+	return repairsLosses && !r.sharesGroup(n, r.fleet.lost) && d.Healthy() && d.Expendable(check.Node(n))
 }
 
 // sharesGroup reports whether n holds a replica of a group that one of the others holds, too.

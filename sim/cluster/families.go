@@ -376,7 +376,8 @@ func (e *operation) spans() bool { return len(e.partitions) > 1 }
 
 // mayRunInRound reports whether the coordinator may run e.
 func (l *lane) mayRunInRound(e *operation) bool {
-	return l.places.Partitions() > 1 && (e.ordered || e.spans() || e.twin != nil || kv.HasScript(e.ops))
+	mayLeavePartition := e.spans() || e.twin != nil || kv.HasScript(e.ops)
+	return l.places.Partitions() > 1 && (e.ordered || mayLeavePartition)
 }
 
 // follows reports whether two ordered calls of one pipeline must take effect in their order.

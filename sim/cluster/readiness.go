@@ -184,7 +184,9 @@ func (p *probes) checkCaughtUp(n actors.NodeID, process *probed) {
 			continue // the group has dropped the replica, which may have been deleted since it gave its status
 		}
 		votes := process.voted[g] && consensus.Configuration(groupAt(g)).Votes(raft.ID(n))
-		if (stays || (moves && votes)) && len(m.Owners[g]) > 1 && s.Raft.Vote.Term == consensus.NewestTerm(groupAt(g)) && int(held.Last) < process.committed[g] {
+		mustCatchUp := (stays || (moves && votes)) && len(m.Owners[g]) > 1
+		hasCurrentLeader := s.Raft.Vote.Term == consensus.NewestTerm(groupAt(g))
+		if mustCatchUp && hasCurrentLeader && int(held.Last) < process.committed[g] {
 			p.fail(check.ReadyMeansSafe, fmt.Sprintf("node %v reported ready while its log of %v ended at %d, but %d entries were committed when it started",
 				n, groupAt(g), held.Last, process.committed[g]))
 		}

@@ -217,13 +217,15 @@ func (r *run) neverHappened(k plan.FaultKind) bool {
 			ordered++
 		}
 	}
+	// Such a fault needs a leader, a spare server, or data that a disk may not hold or be asked for.
+	mayLackTarget := k.OfPartition() || k.TriesAllServers() || failuresOf[k] != nil || k.Family() == plan.Growth
 	switch {
 	case ordered == 0:
 		return false
 	case r.strikes[k]+r.idle[k] == 0:
 		return true
-	case ordered < frequent || k.OfPartition() || k.TriesAllServers() || failuresOf[k] != nil || k.Family() == plan.Growth:
-		return false // it is rare, or needs a leader, a spare server, or data that a disk may not hold or be asked for
+	case ordered < frequent || mayLackTarget:
+		return false
 	case r.strikes[k] == 0:
 		return true
 	}

@@ -101,7 +101,9 @@ func (r *run) checkMovesFit() {
 		goal, _ := directory.Goal(m)
 		share := len(goal.PartitionsOf(joined.ID))
 		partitions, _ := holds()
-		return overfilled() || (is && joined.State == ring.Active && partitions == min(share, 1) && (share < 2 || r.movesWaitForRoom()))
+		active := is && joined.State == ring.Active
+		othersWait := share < 2 || r.movesWaitForRoom()
+		return overfilled() || (active && partitions == min(share, 1) && othersWait)
 	})
 	partitions, _ := holds()
 	if !filled {

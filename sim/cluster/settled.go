@@ -97,7 +97,8 @@ func (r *run) removeDeadForLevel() {
 	m := r.newestMap()
 	for _, member := range m.Members {
 		n := actors.NodeID(member.ID)
-		if r.lacksLevel() && r.fleet.unanswered == 0 && m.Dead(member) && member.State != ring.Removing && !slices.Contains(r.servers, n) {
+		removable := m.Dead(member) && member.State != ring.Removing && !slices.Contains(r.servers, n)
+		if r.lacksLevel() && r.fleet.unanswered == 0 && removable {
 			r.remove(nil, n)
 		}
 	}

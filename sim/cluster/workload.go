@@ -279,7 +279,8 @@ func (l *lane) watchTimeout(e *operation) {
 	began, done := l.world.Now(), e.call.Done
 	e.call.Done = func(c *router.Call) {
 		waited := l.world.Now() - began
-		if c.Err == nil && c.Results[0].Code == kv.Absent && !e.cancelled && (e.wait == 0 || waited < e.wait) {
+		timedOut := c.Err == nil && c.Results[0].Code == kv.Absent && !e.cancelled
+		if timedOut && (e.wait == 0 || waited < e.wait) {
 			l.fail(check.WaitersTimeOut, fmt.Sprintf("client %d timed out too early, after %v\nrequest: %v", l.clientNumber(), waited, c))
 		}
 		done(c)
@@ -299,8 +300,8 @@ func (e *operation) sharesKey(other *operation) bool {
 	if e.byTag && other.byTag {
 		return bytes.Equal(e.name, other.name)
 	}
-	return !e.blocks && !other.blocks && !e.everywhere() && !other.everywhere() &&
-		slices.ContainsFunc(e.keys, func(key string) bool { return slices.Contains(other.keys, key) })
+	unordered := e.blocks || other.blocks || e.everywhere() || other.everywhere()
+	return !unordered && slices.ContainsFunc(e.keys, func(key string) bool { return slices.Contains(other.keys, key) })
 }
 
 func keysOf(ops []kv.Op) (keys []string) {
@@ -391,7 +392,9 @@ func (l *lane) recordInvocations() {
 			e.process.MayRunInRound()
 		}
 		for _, before := range l.running[:i] {
-			if (e.pipelined && l.orders(before, e) && e.sharesKey(before)) || (l.follows(before, e) && bytes.Equal(before.name, e.name)) {
+			orderedByKey := e.pipelined && l.orders(before, e) && e.sharesKey(before)
+			orderedByPipeline := l.follows(before, e) && bytes.Equal(before.name, e.name)
+			if orderedByKey || orderedByPipeline {
 				e.process.Follow(before.process)
 			}
 		}
@@ -439,7 +442,9 @@ func (l *lane) done(e *operation, c *router.Call) {
 	default:
 		l.outcomes.unavailable++
 		l.monitor.overload.failed(l.client.Node, c)
-		if (errors.Is(c.Err, router.ErrDiskFull) && l.plan.Volume() > 0) || (e.confined && e.spans() && failedWith(c, router.Invalid)) {
+		diskFull := errors.Is(c.Err, router.ErrDiskFull) && l.plan.Volume() > 0
+		cannotSpanYet := e.confined && e.spans() && failedWith(c, router.Invalid)
+		if diskFull || cannotSpanYet {
 			e.contract.Refused()
 		} else {
 			e.contract.Failed()
