@@ -188,14 +188,17 @@ func shareVersion(a, b *kv.Op) bool {
 	return false
 }
 
-// finishBatch ends the members of a batch with their results, or with its error. One for which the others have
-// left no room is sent again by itself, and then those that wait for it.
+// finishBatch ends the members of a batch with their results or with its error, and restarts those that have neither.
 func (a *Actor) finishBatch(b *batch, err error) {
 	failure, _ := err.(*Error)
 	lackedScript := false
 	for _, m := range b.members {
 		c := m.call
 		c.batch, c.partition = nil, c.home
+		why := noRestart
+		if !m.cancelled && failure == nil {
+			why = b.restartReason(m)
+		}
 		switch {
 		case m.cancelled:
 			a.finish(c, err)
@@ -203,32 +206,19 @@ func (a *Actor) finishBatch(b *batch, err error) {
 			a.finish(c, c.newError(Unavailable, failure.Err))
 		case failure != nil:
 			a.finish(c, c.newError(failure.Code, failure.Err))
-		case c.needsCoordinator(b.Results[m.from:m.to]) && (m.to == len(b.Results) || b.Results[m.to].Code == kv.TooLarge):
-			a.moveToCoordinator(c) // the store has not run the calls behind it, unless its level is still too low
-			c.shareDeadline(&b.Call)
-			if c.blockedBy == 0 {
-				a.release(c)
-			}
-		case c.attachScripts(b.Results[m.from:m.to]):
-			lackedScript = true
-			c.shareDeadline(&b.Call)
-			if c.blockedBy == 0 {
-				a.release(c)
-			}
-		case c.blockedBy > 0 || ((b.parted || !b.write) && slices.ContainsFunc(b.Results[m.from:m.to], a.needsMoreRoom)):
-			a.note(markNoRoom)
-			c.shareDeadline(&b.Call)
-			if lackedScript && c.blockedBy > 0 && c.scriptBytes > 0 {
-				c.withScripts = true // or each new script of a pipeline would cost a round trip
-			}
-			c.bounced = true
-			if c.blockedBy == 0 {
-				c.alone = true
-				c.partition.enqueue(c)
-			}
-		default:
+		case why == noRestart:
 			c.Results, c.Stamp, c.observed = b.Results[m.from:m.to:m.to], b.Stamp, b.observed
 			a.finish(c, nil)
+		default:
+			if why == needsRoom {
+				a.note(markNoRoom)
+			}
+			if why == needsRoom && lackedScript && c.blockedBy > 0 && c.scriptBytes > 0 {
+				c.withScripts = true // or each new script of a pipeline would cost a round trip
+			}
+			lackedScript = lackedScript || why == lacksScript
+			c.shareDeadline(&b.Call)
+			a.restart(c, why)
 		}
 	}
 	clear(b.Ops)

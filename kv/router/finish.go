@@ -21,16 +21,8 @@ func (a *Actor) fail(c *Call, code Code, cause error) {
 
 // finish ends a call: err is nil or an [*Error]. Its serial is never sent again.
 func (a *Actor) finish(c *Call, err error) {
-	c.dequeue()
 	c.deadline.remove()
-	if c.requestID != 0 {
-		a.requests.remove(c.requestID)
-	}
-	if c.session != nil {
-		c.session.end(c.serial)
-		c.partition.markDirty() // the session may have room for others now
-	}
-	a.endUpload(c)
+	a.endRequest(c)
 	if c.twice != nil {
 		c.twice.abandon()
 	}

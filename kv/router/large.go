@@ -80,21 +80,6 @@ func (c *Call) isLarge() bool {
 	return c.bounced || c.bytes > quickBytes || len(c.Ops) > maxBatchOps
 }
 
-// needsMoreRoom reports whether a result would be another one if its command were large.
-func (a *Actor) needsMoreRoom(r kv.Result) bool {
-	return r.Code == kv.TooLarge ||
-		(r.Code == kv.OnlyRanges && r.Number <= kv.MaxLargeValueBytes && a.maps.current.Level >= kv.LargeLevel)
-}
-
-// repeatAsLarge sends a read again that has exceeded the usual limits.
-func (p *partition) repeatAsLarge(c *Call) {
-	c.dequeue()
-	p.actor.requests.remove(c.requestID)
-	c.bounced, c.alone, c.body, c.download, c.attempt = true, true, nil, nil, nil
-	c.requestID, c.sends, c.refusals, c.fetches = 0, 0, 0, 0
-	p.enqueue(c)
-}
-
 // advanced restarts the default timeout of a call that is getting on.
 func (c *Call) advanced() {
 	if c.owner != nil {
@@ -132,11 +117,10 @@ func (a *Actor) needsUpload(c *Call) bool {
 	}
 }
 
-// beginUpload begins the upload of c, or begins it again under a new session.
+// beginUpload begins the upload of c, in a write session of its own.
 func (p *partition) beginUpload(ctx actors.Context, c *Call) {
 	a := p.actor
 	a.note(markUploaded)
-	a.endUpload(c)
 	if c.prepared == nil {
 		c.prepare(len(a.partitions))
 	}
@@ -213,7 +197,7 @@ func (p *partition) pieceEnded(c, piece *Call, err error) {
 	u.open = slices.DeleteFunc(u.open, func(other *Call) bool { return other == piece })
 	switch {
 	case errors.Is(err, errExpired): // the session was born of an old stamp
-		p.startOver(c)
+		a.restart(c, uploadFailed)
 	case errors.Is(err, ErrInvalid):
 		a.finish(c, c.newError(Invalid, errors.Unwrap(err)))
 	case errors.Is(err, ErrOverloaded):
@@ -223,25 +207,12 @@ func (p *partition) pieceEnded(c, piece *Call, err error) {
 	case piece.Results[0].Code != kv.OK: // there is no space: what needs none runs all the same
 		reduced := kv.Command{Ops: c.Ops, Large: true, Scripts: kv.ScriptTexts(c.Ops, true)}.Refusing(piece.Results[0].Code)
 		c.prepared.command, c.prepared.grows = reduced.AppendTo(nil), false
-		p.startOver(c)
+		a.restart(c, uploadFailed)
 	default:
 		c.premature = false
 		c.advanced()
 		p.continueUpload(c)
 	}
-}
-
-// uploadAgain starts over after the coordinator has refused a Join for good.
-func (p *partition) uploadAgain(c *Call) {
-	p.actor.requests.remove(c.requestID)
-	c.requestID, c.sends, c.refusals, c.body = 0, 0, 0, nil
-	p.startOver(c)
-}
-
-func (p *partition) startOver(c *Call) {
-	p.actor.endUpload(c)
-	c.dequeue()
-	p.enqueue(c)
 }
 
 // endUpload gives up the pieces of c that are under way, and acknowledges its whole session. So the store frees
@@ -266,7 +237,7 @@ func (p *partition) sendWhole(c *Call) bool {
 		return false
 	}
 	c.whole, c.premature = true, false
-	p.startOver(c)
+	p.actor.restart(c, uploadFailed)
 	return true
 }
 

@@ -3,7 +3,6 @@ package router
 import (
 	"cmp"
 	"errors"
-	"slices"
 
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/kv"
@@ -131,9 +130,9 @@ func (p *partition) handleReply(ctx actors.Context, from actors.NodeID, c *Call,
 	case kv.WindowFull, kv.Crowded, kv.Early:
 		p.retryLater(ctx, from, c)
 	case kv.SessionExpired:
-		p.retryInNewSession(c, r.Stamp)
+		p.handleExpiredSession(c, r.Stamp)
 	case kv.PiecesLost:
-		p.uploadAgain(c)
+		a.restart(c, uploadFailed)
 	case kv.Forgotten:
 		a.finish(c, c.newError(Unknown, errForgotten))
 	default:
@@ -152,17 +151,8 @@ func (p *partition) handleResults(c *Call, r message.Response, results []kv.Resu
 		a.fail(c, c.failureCode(), errResults)
 		return
 	}
-	if !c.write && !c.large && c.batch == nil && !c.bounced && !c.keyless() && a.maps.current.Level >= kv.LargeLevel &&
-		slices.ContainsFunc(results, a.needsMoreRoom) {
-		p.repeatAsLarge(c)
-		return
-	}
-	if c.attachScripts(results) {
-		p.repeatWithScripts(c)
-		return
-	}
-	if c.needsCoordinator(results) {
-		p.repeatAtCoordinator(c)
+	if why := c.restartReason(results); why != noRestart {
+		a.restart(c, why)
 		return
 	}
 	remembered := r.Download != 0 && c.session != nil

@@ -6,24 +6,9 @@ import "github.com/understudy-kv/understudy/kv"
 // the texts. That answer is the final outcome of its serial, so the call takes a new one. The calls that were behind it
 // in a batch get their texts too, because a client that generates one script often generates many.
 
-// attachScripts reports whether the results of a call say that it has not run for lack of a script. From then on the
-// call carries its texts.
-func (c *Call) attachScripts(results []kv.Result) bool {
-	if len(results) == 0 || results[0].Code != kv.MissingScript || c.withScripts || c.batch != nil {
-		return false
-	}
-	c.actor.note(markScriptAttached)
-	c.withScripts = true
-	return true
-}
-
-// repeatWithScripts sends a call again that lacked a script. It keeps its place in its stream.
-func (p *partition) repeatWithScripts(c *Call) {
-	if c.session != nil {
-		c.session.end(c.serial)
-	}
-	c.session, c.serial = nil, 0
-	p.repeatAsLarge(c)
+// needsScripts reports whether the results of a call say that it has not run for lack of a script.
+func (c *Call) needsScripts(results []kv.Result) bool {
+	return len(results) > 0 && results[0].Code == kv.MissingScript && !c.withScripts
 }
 
 // scriptTexts returns the texts that travel with c.

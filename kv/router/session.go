@@ -97,31 +97,25 @@ func (a *Actor) learnTime(now raft.Stamp) {
 	}
 }
 
-// retryInNewSession takes the answer that the store had forgotten the session of a write at
-// a stamp. If the write cannot have run under it, it starts afresh under a new session.
-//
-// Had it run, its entry would have been stamped above what we had seen when we first sent
-// it, and the session would have lived for a TTL after that. Otherwise, all sends but this
-// one must have been refused, and no message repeated. It will not run later either,
-// because a store that has forgotten a session never takes it again.
-func (p *partition) retryInNewSession(c *Call, at raft.Stamp) {
+// handleExpiredSession takes the answer that the store had forgotten the session of a write at a stamp. A store never
+// accepts a forgotten session again, so the write cannot run later. It is restarted unless it may have run before.
+func (p *partition) handleExpiredSession(c *Call, at raft.Stamp) {
 	a := p.actor
+	c.refusals++
 	if c.session != nil && c.session == p.session {
 		p.session = nil
 	}
-	neverRan := at <= c.firstStamp+raft.Stamp(a.config.SessionTTL) ||
-		(a.config.Once && c.refusals == c.sends-1)
-	if c.session == nil || !neverRan {
+	if c.session != nil && c.neverRanBefore(at) {
+		a.restart(c, sessionExpired)
+	} else {
 		a.fail(c, c.failureCode(), errExpired)
-		return
 	}
-	c.session.end(c.serial)
-	c.dequeue()
-	a.requests.remove(c.requestID) // late answers speak of the old serial
-	c.session, c.serial, c.body = nil, 0, nil
-	c.requestID, c.sends, c.refusals, c.overloads = 0, 0, 0, 0
-	p.writes.pushFront(&c.queue)
-	p.markDirty()
+}
+
+// neverRanBefore reports whether no copy of a write can have run before its session was found expired at a stamp. A copy
+// that had run would have a stamp above firstStamp, and would have kept the session alive for a TTL after that.
+func (c *Call) neverRanBefore(expired raft.Stamp) bool {
+	return expired <= c.firstStamp+raft.Stamp(c.actor.config.SessionTTL) || c.failureCode() == Unavailable
 }
 
 // full reports whether the next serial would be too far ahead.

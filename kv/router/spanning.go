@@ -60,8 +60,8 @@ func (a *Actor) hasSpannedBefore(c *Call) bool {
 // another partition. That is the final outcome of its serial.
 func (c *Call) needsCoordinator(results []kv.Result) bool {
 	a := c.actor
-	return c.batch == nil && c.home != a.coordinator && a.maps.current.Level >= kv.KeyspaceLevel && kv.HasScript(c.Ops) &&
-		kv.UsesOtherPartition(results)
+	mayMove := c.home != a.coordinator && a.maps.current.Level >= kv.KeyspaceLevel
+	return mayMove && kv.HasScript(c.Ops) && kv.UsesOtherPartition(results)
 }
 
 // moveToCoordinator makes the coordinator the home of a call that is in no queue.
@@ -74,16 +74,6 @@ func (a *Actor) moveToCoordinator(c *Call) {
 	c.home.pending.remove(c)
 	c.home, c.partition = a.coordinator, a.coordinator
 	c.home.pending.add(c)
-}
-
-// repeatAtCoordinator sends a call to the coordinator, under a new serial. It keeps its place in its stream.
-func (p *partition) repeatAtCoordinator(c *Call) {
-	a := p.actor
-	c.dequeue()
-	a.endUpload(c)
-	p.markDirty()
-	a.moveToCoordinator(c)
-	a.coordinator.repeatWithScripts(c)
 }
 
 // Unreachable reports whether no leader of a partition has answered for a while. It keeps the search for one going.

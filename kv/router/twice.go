@@ -165,9 +165,9 @@ func (d *doubleRead) end() {
 		a.finish(c, nil)
 		return
 	}
-	c.Results, c.Stamp, c.inRound = nil, 0, true
+	c.Results, c.Stamp = nil, 0
 	c.shareDeadline(c)
-	c.partition.enqueue(c)
+	a.restart(c, keysChanged)
 }
 
 // abandon gives up the parts of a read that has ended.

@@ -1,0 +1,114 @@
+package router
+
+import (
+	"slices"
+
+	"github.com/understudy-kv/understudy/kv"
+)
+
+// A call is sent again in one of two ways. [partition.retry] sends another copy of its request, with the same serial, and
+// is always safe. [Actor.restart] replaces the request and its serial, and needs proof that the old request can never run.
+
+// A restartReason says why a call needs a new request, and why that is safe.
+type restartReason uint8
+
+const (
+	noRestart restartReason = iota
+	// needsRoom: the call is a read that has exceeded the usual limits, or its batch has ended without running it.
+	needsRoom
+	// lacksScript: a store has answered that it lacks the text of a script. That is the final outcome of the serial.
+	lacksScript
+	// spansPartitions: a store has undone a script that used a key of another partition. That is final, too.
+	spansPartitions
+	// keysChanged: a key has changed between the two passes of a [doubleRead].
+	keysChanged
+	// sessionExpired: the store has forgotten the write session, and [Call.neverRanBefore] holds.
+	sessionExpired
+	// uploadFailed: the pieces must be sent again or differently, and no Join of the old pieces can run.
+	uploadFailed
+)
+
+// restart gives up the request of a call, and queues the call for a new one. The call keeps its deadline and its place
+// in its stream. It never keeps its serial.
+func (a *Actor) restart(c *Call, why restartReason) {
+	a.endRequest(c)
+	c.session, c.serial, c.body, c.download, c.attempt = nil, 0, nil, nil, nil
+	c.requestID, c.sends, c.refusals, c.fetches, c.overloads = 0, 0, 0, 0, 0
+	switch why {
+	case needsRoom:
+		c.bounced = true
+		c.alone = c.alone || c.blockedBy == 0
+	case lacksScript:
+		a.note(markScriptAttached)
+		c.withScripts = true
+	case spansPartitions:
+		a.moveToCoordinator(c)
+	case keysChanged:
+		c.inRound = true
+	}
+	switch {
+	case c.blockedBy > 0:
+	case why == lacksScript || why == spansPartitions: // it may share a command with the calls behind it
+		a.release(c)
+	case why == sessionExpired: // it has waited longer than the writes that were never sent
+		c.partition.writes.pushFront(&c.queue)
+	default:
+		c.partition.enqueue(c)
+	}
+}
+
+// endRequest takes a call out of its queue, and releases what its request holds. Late responses then find no call, and
+// the next command of the write session tells the store never to run the serial.
+func (a *Actor) endRequest(c *Call) {
+	c.dequeue()
+	if c.requestID != 0 {
+		a.requests.remove(c.requestID)
+	}
+	if c.session != nil {
+		c.session.end(c.serial)
+		c.partition.markDirty() // the session may have room for other writes now
+	}
+	a.endUpload(c)
+}
+
+// restartReason returns why the results of a call's own request are not its outcome, or noRestart.
+func (c *Call) restartReason(results []kv.Result) restartReason {
+	a := c.actor
+	hadUsualLimits := !c.write && !c.large && !c.bounced && !c.keyless()
+	switch {
+	case c.batch != nil: // each member has a reason of its own
+		return noRestart
+	case c.needsCoordinator(results):
+		return spansPartitions
+	case c.needsScripts(results):
+		return lacksScript
+	case hadUsualLimits && a.maps.current.Level >= kv.LargeLevel && slices.ContainsFunc(results, a.needsMoreRoom):
+		return needsRoom
+	}
+	return noRestart
+}
+
+// restartReason returns why a batch that has succeeded has no outcome for one of its members, or noRestart.
+func (b *batch) restartReason(m batchMember) restartReason {
+	c, results := m.call, b.Results[m.from:m.to]
+	// A store stops at a script that spans partitions, unless its feature level is still too low.
+	stoppedBehind := m.to == len(b.Results) || b.Results[m.to].Code == kv.TooLarge
+	sharedLimits := b.parted || !b.write
+	switch {
+	case c.needsCoordinator(results) && stoppedBehind:
+		return spansPartitions
+	case c.needsScripts(results):
+		return lacksScript
+	case c.blockedBy > 0: // a member before it has been restarted
+		return needsRoom
+	case sharedLimits && slices.ContainsFunc(results, c.actor.needsMoreRoom):
+		return needsRoom
+	}
+	return noRestart
+}
+
+// needsMoreRoom reports whether a result might be different if its operation had the limits of a large command to itself.
+func (a *Actor) needsMoreRoom(r kv.Result) bool {
+	fitsLargeReply := r.Number <= kv.MaxLargeValueBytes && a.maps.current.Level >= kv.LargeLevel
+	return r.Code == kv.TooLarge || (r.Code == kv.OnlyRanges && fitsLargeReply)
+}
