@@ -184,7 +184,7 @@ func TestSlowLeaderIsNotSentDuplicates(t *testing.T) {
 				t.Errorf("sent again after %v", s.Time-time.Hour)
 			}
 			if q.Read && q.to == 1 {
-				s.lead([]request{q}, 1)
+				s.lead([]sentRequest{q}, 1)
 			}
 		}
 	}
@@ -265,40 +265,40 @@ func TestAnswersToEarlierProcess(t *testing.T) {
 }
 
 func TestCodeAtDeadline(t *testing.T) {
-	notLeader := func(s *harness, q request) { s.turnDown(q, message.NotLeader, 1) }
-	overloaded := func(s *harness, q request) { s.turnDown(q, message.Overloaded, 0) }
-	handover := func(s *harness, q request) {
+	notLeader := func(s *harness, q sentRequest) { s.turnDown(q, message.NotLeader, 1) }
+	overloaded := func(s *harness, q sentRequest) { s.turnDown(q, message.Overloaded, 0) }
+	handover := func(s *harness, q sentRequest) {
 		s.deliver(q.to, message.Response{ID: q.ID, Outcome: message.Overloaded, Body: []byte(message.HandingOver)})
 	}
-	unknown := func(s *harness, q request) { s.turnDown(q, message.Unknown, 0) }
-	future := func(s *harness, q request) { s.turnDown(q, 77, 0) }
-	full := func(s *harness, q request) { s.verdict(q, q.Seen, kv.Reply{Verdict: kv.WindowFull}) }
-	silent := func(*harness, request) {}
+	unknown := func(s *harness, q sentRequest) { s.turnDown(q, message.Unknown, 0) }
+	future := func(s *harness, q sentRequest) { s.turnDown(q, 77, 0) }
+	full := func(s *harness, q sentRequest) { s.verdict(q, q.Seen, kv.Reply{Verdict: kv.WindowFull}) }
+	silent := func(*harness, sentRequest) {}
 	tests := []struct {
 		name    string
 		call    *Call
-		answers []func(*harness, request) // to its sends, the last repeated
+		answers []func(*harness, sentRequest) // to its sends, the last repeated
 		once    bool
 		want    Code
 	}{
-		{"write, silence", put("k"), []func(*harness, request){silent}, true, Unknown},
-		{"write, unknown", put("k"), []func(*harness, request){unknown}, true, Unknown},
-		{"write, an outcome of the future", put("k"), []func(*harness, request){future}, true, Unknown},
-		{"write, refused each time", put("k"), []func(*harness, request){notLeader}, true, Unavailable},
-		{"write, overloaded each time", put("k"), []func(*harness, request){overloaded}, true, Overloaded},
-		{"write, overloaded once", put("k"), []func(*harness, request){overloaded, notLeader}, true, Unavailable},
-		{"write, overloaded once and then handed over", put("k"), []func(*harness, request){overloaded, handover}, true, Unavailable},
-		{"write, a leader that hands over", put("k"), []func(*harness, request){handover}, true, Unavailable},
-		{"write, handed over and no leader", put("k"), []func(*harness, request){handover, notLeader}, true, Unavailable},
-		{"write, overloaded then silence", put("k"), []func(*harness, request){overloaded, silent}, true, Unknown},
-		{"write, overloaded where messages repeat", put("k"), []func(*harness, request){overloaded}, false, Unknown},
-		{"read, overloaded each time", get("k"), []func(*harness, request){overloaded}, false, Overloaded},
-		{"write, window full each time", put("k"), []func(*harness, request){full}, true, Unavailable},
-		{"write, unknown then refused", put("k"), []func(*harness, request){unknown, notLeader}, true, Unknown},
-		{"write, refused then silence", put("k"), []func(*harness, request){notLeader, silent}, true, Unknown},
-		{"write, refused where messages repeat", put("k"), []func(*harness, request){notLeader}, false, Unknown},
-		{"read, silence", get("k"), []func(*harness, request){silent}, true, Unavailable},
-		{"read, unknown", get("k"), []func(*harness, request){unknown}, false, Unavailable},
+		{"write, silence", put("k"), []func(*harness, sentRequest){silent}, true, Unknown},
+		{"write, unknown", put("k"), []func(*harness, sentRequest){unknown}, true, Unknown},
+		{"write, an outcome of the future", put("k"), []func(*harness, sentRequest){future}, true, Unknown},
+		{"write, refused each time", put("k"), []func(*harness, sentRequest){notLeader}, true, Unavailable},
+		{"write, overloaded each time", put("k"), []func(*harness, sentRequest){overloaded}, true, Overloaded},
+		{"write, overloaded once", put("k"), []func(*harness, sentRequest){overloaded, notLeader}, true, Unavailable},
+		{"write, overloaded once and then handed over", put("k"), []func(*harness, sentRequest){overloaded, handover}, true, Unavailable},
+		{"write, a leader that hands over", put("k"), []func(*harness, sentRequest){handover}, true, Unavailable},
+		{"write, handed over and no leader", put("k"), []func(*harness, sentRequest){handover, notLeader}, true, Unavailable},
+		{"write, overloaded then silence", put("k"), []func(*harness, sentRequest){overloaded, silent}, true, Unknown},
+		{"write, overloaded where messages repeat", put("k"), []func(*harness, sentRequest){overloaded}, false, Unknown},
+		{"read, overloaded each time", get("k"), []func(*harness, sentRequest){overloaded}, false, Overloaded},
+		{"write, window full each time", put("k"), []func(*harness, sentRequest){full}, true, Unavailable},
+		{"write, unknown then refused", put("k"), []func(*harness, sentRequest){unknown, notLeader}, true, Unknown},
+		{"write, refused then silence", put("k"), []func(*harness, sentRequest){notLeader, silent}, true, Unknown},
+		{"write, refused where messages repeat", put("k"), []func(*harness, sentRequest){notLeader}, false, Unknown},
+		{"read, silence", get("k"), []func(*harness, sentRequest){silent}, true, Unavailable},
+		{"read, unknown", get("k"), []func(*harness, sentRequest){unknown}, false, Unavailable},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
@@ -308,7 +308,7 @@ func TestCodeAtDeadline(t *testing.T) {
 				for list := s.requests(); len(list) > 0; list = s.requests() {
 					for _, q := range list {
 						if len(q.Ops) == 0 {
-							s.lead([]request{q}, q.to)
+							s.lead([]sentRequest{q}, q.to)
 							continue
 						}
 						test.answers[min(sends, len(test.answers)-1)](s, q)

@@ -3,7 +3,6 @@ package router
 import (
 	"time"
 
-	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/ring"
@@ -70,61 +69,50 @@ type Call struct {
 	prepared *preparation // or nil
 }
 
-// A callState is what the actor knows of a call that is not done. Such a call is in at
-// most one queue: that of calls without a map, or one of its partition.
+// A callState is what the actor knows about a call that is not done.
 type callState struct {
-	actor       *Actor
-	home        *partition // of its keys, or the coordinator; nil until there is a map
-	partition   *partition // where it is sent: its home, or the coordinator for an ordered run
-	queue       link[*Call]
-	deadline    timer
-	bytes       int // of its keys and values
-	args        int // of its Redis commands
-	scriptBytes int // of the texts of its scripts, whether or not they travel along
-	write       bool
-	batch       *batch      // that it is a member of, or that it is
-	alone       bool        // it joins no batch
-	bounced     bool        // a batch has had no room for it
-	premature   bool        // it waits for the level that it needs
-	blocked     bool        // it has waited for a lock, or for another partition
-	inRound     bool        // it could not be read twice
-	unordered   bool        // it has Ordered, but is only in the queues of its keys
-	twice       *doubleRead // or nil
-	waiter      *waiter     // that carries it out, or nil
+	actor     *Actor
+	queue     link[*Call]
+	home      *partition // of its keys, or the coordinator; nil until it is routed
+	partition *partition // where it is sent: its home, or the coordinator for an ordered run
+	write     bool
+	deadline  timer
+	readyAt   time.Duration // when it began to wait for nothing but the leader
+	premature bool          // it waits for the level that it needs
+	blocked   bool          // it has waited for a lock, or for another partition
 
-	attempt  *readAttempt // of a session read that was sent, or nil
-	observed raft.Stamp   // what the call raises its session's position to
+	size
+	form
+	streamPlace
+	request
 
-	large       bool      // its command was sent as a [kv.Command.Large]
-	withScripts bool      // a store has lacked one of its scripts, so all texts travel along
-	whole       bool      // it is not uploaded in pieces
-	upload      *upload   // or nil
-	owner       *Call     // whose piece this is, or nil
-	download    *download // or nil
-	fetches     int       // of its sends, those that ask for a further piece
+	// What carries out the call, or what the call is a part of. Usually all of these are nil.
+	batch  *batch // that it is a member of, or that it is
+	twice  *doubleRead
+	waiter *waiter
+	upload *upload
+	owner  *Call // whose piece it is
 
-	positions    []position // one in each of its queues, if it has a stream
-	fewPositions [2]position
-	blockedBy    int // in how many of them an earlier call is
-
-	announcements uint64 // of its Session, when the router first checked them for a session read
-
-	readyAt    time.Duration // when it began to wait for the leader alone
-	session    *session      // nil until the first send, and for reads
-	serial     uint64
-	body       []byte     // the encoded command, the same at each send
-	firstStamp raft.Stamp // the newest stamp seen at the first send
-
-	requestID uint64 // the same at each send; zero until the first
-	sentTo    actors.NodeID
-	sentAt    time.Duration
-	sends     int
-	refusals  int // answers which say that the send they answer had no effect
-	overloads int // refusals for lack of room
+	// Of a call with a Session.
+	announcements uint64     // of that session, when the router first checked them
+	observed      raft.Stamp // to which the call raises the session's position
 }
 
-// A call passes through submit and route in this file, enqueue and send in send.go, handleResponse in response.go,
-// and finish in finish.go. After a response that is not a result, retry queues it to be sent again.
+// A size measures the operations of a call.
+type size struct {
+	bytes       int // of keys and values
+	args        int // of Redis commands
+	scriptBytes int // of the texts of scripts, whether or not they are sent along
+}
+
+// A form is what earlier requests of a call have shown about how to send it. It lasts until the call is done.
+type form struct {
+	alone       bool // it joins no batch
+	bounced     bool // it has run out of room, so it is sent as a large command
+	withScripts bool // the texts of its scripts are sent along
+	inRound     bool // the coordinator reads for it, because reading twice has failed
+	whole       bool // it is not uploaded in pieces
+}
 
 // submit begins a call.
 func (a *Actor) submit(c *Call) {

@@ -64,7 +64,7 @@ func TestLimitOfBytesInFlight(t *testing.T) {
 	if len(second) != 1 {
 		t.Fatalf("an answer was followed by %d requests", len(second))
 	}
-	for flying := []request{first[1], second[0]}; len(flying) > 0; flying = append(flying[1:], s.requests()...) {
+	for flying := []sentRequest{first[1], second[0]}; len(flying) > 0; flying = append(flying[1:], s.requests()...) {
 		s.apply(flying[0])
 	}
 	for i, c := range calls { // alone, any size may be sent

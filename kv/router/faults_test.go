@@ -52,7 +52,7 @@ type decided struct {
 func (r replica) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 	switch m := m.(type) {
 	case message.Request:
-		r.request(ctx, from, m)
+		r.sentRequest(ctx, from, m)
 	case decided:
 		ctx.Send(m.client, m.Response)
 	case wire.MapRequest:
@@ -60,7 +60,7 @@ func (r replica) Receive(ctx actors.Context, from actors.Ref, m actors.Message) 
 	}
 }
 
-func (r replica) request(ctx actors.Context, from actors.Ref, q message.Request) {
+func (r replica) sentRequest(ctx actors.Context, from actors.Ref, q message.Request) {
 	answer := message.Response{ID: q.ID, Stamp: r.stamp}
 	switch {
 	case ctx.Self().Node != r.leader:

@@ -136,8 +136,7 @@ func (c *Call) heldUp() bool {
 // speaks for one copy of a request; where the network may repeat messages, another copy can
 // still be accepted, and only what was never sent is known to have none.
 func (c *Call) failureCode() Code {
-	refused := c.sends == 0 || (c.actor.config.Once && c.refusals == c.sends)
-	if c.write && !refused {
+	if c.write && !c.refused(c.actor.config.Once) {
 		return Unknown
 	}
 	return Unavailable

@@ -95,8 +95,8 @@ func (s *harness) pass(d time.Duration) {
 	})
 }
 
-// A request is what the actor sent to a peer.
-type request struct {
+// A sentRequest is what the actor sent to a peer.
+type sentRequest struct {
 	to actors.NodeID
 	message.Request
 	kv.Command
@@ -104,7 +104,7 @@ type request struct {
 
 // requests returns what was sent to peers since it was last asked, and forgets
 // everything else.
-func (s *harness) requests() (list []request) {
+func (s *harness) requests() (list []sentRequest) {
 	s.Helper()
 	for _, m := range s.Sent {
 		if q, ok := m.Message.(message.Request); ok {
@@ -112,7 +112,7 @@ func (s *harness) requests() (list []request) {
 			if err != nil {
 				s.Fatal(err)
 			}
-			list = append(list, request{m.To.Node, q, command})
+			list = append(list, sentRequest{m.To.Node, q, command})
 		}
 	}
 	s.Sent = nil
@@ -120,7 +120,7 @@ func (s *harness) requests() (list []request) {
 }
 
 // request returns the one request that was sent since requests were last asked for.
-func (s *harness) request() request {
+func (s *harness) request() sentRequest {
 	s.Helper()
 	list := s.requests()
 	if len(list) != 1 {
@@ -138,7 +138,7 @@ func (s *harness) quiet() {
 }
 
 // apply answers a request as a store would that applied it.
-func (s *harness) apply(q request) {
+func (s *harness) apply(q sentRequest) {
 	results := make([]kv.Result, len(q.Ops))
 	for i := range results {
 		results[i].Code = kv.OK
@@ -147,17 +147,17 @@ func (s *harness) apply(q request) {
 }
 
 // verdict answers a request with what a store said at a stamp.
-func (s *harness) verdict(q request, at raft.Stamp, r kv.Reply) {
+func (s *harness) verdict(q sentRequest, at raft.Stamp, r kv.Reply) {
 	s.deliver(q.to, message.Response{ID: q.ID, Outcome: message.Done, Body: r.AppendTo(nil), Stamp: at})
 }
 
 // turnDown answers a request with another outcome than Done.
-func (s *harness) turnDown(q request, o message.Outcome, hint raft.ID) {
+func (s *harness) turnDown(q sentRequest, o message.Outcome, hint raft.ID) {
 	s.deliver(q.to, message.Response{ID: q.ID, Outcome: o, Leader: hint, Body: []byte("because")})
 }
 
 // lead answers a search: this node leads.
-func (s *harness) lead(search []request, leader actors.NodeID) {
+func (s *harness) lead(search []sentRequest, leader actors.NodeID) {
 	s.Helper()
 	for _, q := range search {
 		if len(q.Ops) > 0 || !q.Read {

@@ -38,7 +38,7 @@ func TestUploadOutlastsTheTimeoutWhileItAdvances(t *testing.T) {
 	s := newLargeHarness(t)
 	c := s.submit(longPut(100 * testPieceBytes))[0]
 	var encoded []byte
-	for open := []request{}; !done(c); open = open[1:] {
+	for open := []sentRequest{}; !done(c); open = open[1:] {
 		open = append(open, s.requests()...)
 		q := open[0]
 		if len(open) > uploadWindow || len(q.Ops[0].Value) > testPieceBytes {

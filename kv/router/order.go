@@ -20,6 +20,14 @@ type streamOrder struct {
 	hashes    []uint64 // of the call at hand
 }
 
+// A streamPlace is where a call stands among the other calls of its stream.
+type streamPlace struct {
+	positions    []position // one in each of its queues
+	fewPositions [2]position
+	blockedBy    int  // in how many of those queues an earlier call is
+	unordered    bool // it has Ordered, but is only in the queues of its keys
+}
+
 // A streamKey names the queue of the calls of one stream on one key.
 type streamKey struct {
 	stream uint64

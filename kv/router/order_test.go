@@ -22,7 +22,7 @@ func streamed(stream uint64, keys ...string) *Call {
 }
 
 // keys returns the first keys of requests.
-func keys(list []request) (keys []string) {
+func keys(list []sentRequest) (keys []string) {
 	for _, q := range list {
 		keys = append(keys, string(q.Ops[0].Key))
 	}

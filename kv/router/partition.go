@@ -45,7 +45,7 @@ type partition struct {
 
 	tickets tickets
 	part    *readPart // used by readTwice
-	session *session
+	session *writeSession
 	// maxInFlight is how many calls may be in flight. A leader that is overloaded halves
 	// it, each answer adds one.
 	maxInFlight int

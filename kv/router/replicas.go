@@ -77,7 +77,7 @@ func (p *partition) sendSessionReads(ctx actors.Context) {
 			a.timers.set(&t.timer, t, a.now+a.backoff(ctx, t.round))
 			continue
 		}
-		q, ok := p.request(c)
+		q, ok := p.nextMessage(c)
 		if !ok {
 			continue
 		}

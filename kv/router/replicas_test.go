@@ -26,7 +26,7 @@ func (s *harness) submitIn(session *Session, c *Call) *Call {
 	return s.submit(c)[0]
 }
 
-func (s *harness) sessionRead(to actors.NodeID, reached raft.Stamp) request {
+func (s *harness) sessionRead(to actors.NodeID, reached raft.Stamp) sentRequest {
 	s.Helper()
 	q := s.request()
 	if q.to != to || q.Reached != reached {
@@ -35,7 +35,7 @@ func (s *harness) sessionRead(to actors.NodeID, reached raft.Stamp) request {
 	return q
 }
 
-func (s *harness) observe(q request, stamp raft.Stamp) {
+func (s *harness) observe(q sentRequest, stamp raft.Stamp) {
 	body := kv.Reply{Verdict: kv.Applied, Results: []kv.Result{{Code: kv.OK}}}.AppendTo(nil)
 	s.deliver(q.to, message.Response{ID: q.ID, Outcome: message.Done, Leader: 1, Body: body, Stamp: stamp + 10, Observed: stamp})
 }
@@ -85,7 +85,7 @@ func TestSessionsShareOneRequestPerAnnouncement(t *testing.T) {
 	if len(sent) != 2 || sent[0].Reached+sent[1].Reached != 50 {
 		t.Fatalf("sent %v; want the early read at 50, and a second request to the leader", sent)
 	}
-	second := sent[slices.IndexFunc(sent, func(q request) bool { return q.Reached == 0 })]
+	second := sent[slices.IndexFunc(sent, func(q sentRequest) bool { return q.Reached == 0 })]
 	s.verdict(second, 70, kv.Reply{Verdict: kv.Applied})
 	s.sessionRead(3, 70)
 	s.submitIn(caughtUpSession(2), get("a"))

@@ -20,21 +20,21 @@ func (a *Actor) receive(ctx actors.Context, peer actors.Ref, r message.Response)
 		a.askForMapAt(ctx, from) // the leader has joined since the map was made
 	}
 	delete(a.silent, from)
-	request := a.requests.find(r.ID)
-	if request.call != nil || request.ticket != nil {
+	entry := a.requests.find(r.ID)
+	if entry.call != nil || entry.ticket != nil {
 		a.lastAnswer = max(a.lastAnswer, r.Stamp)
 	}
 	switch {
-	case request.call != nil:
-		request.call.partition.handleResponse(ctx, from, request.call, r)
-	case request.search != nil:
-		request.search.handleSearchResponse(ctx, from, r)
-	case request.admin != nil:
-		request.admin.handleResponse(ctx, from, r)
-	case request.ticket != nil:
-		request.ticket.handleResponse(from, r)
-	case request.renewal != nil:
-		request.renewal.handleRenewal(from, r)
+	case entry.call != nil:
+		entry.call.partition.handleResponse(ctx, from, entry.call, r)
+	case entry.search != nil:
+		entry.search.handleSearchResponse(ctx, from, r)
+	case entry.admin != nil:
+		entry.admin.handleResponse(ctx, from, r)
+	case entry.ticket != nil:
+		entry.ticket.handleResponse(from, r)
+	case entry.renewal != nil:
+		entry.renewal.handleRenewal(from, r)
 	case r.Place != 0:
 		turnDown(ctx, peer, r.ID)
 	default:

@@ -32,8 +32,7 @@ const (
 // in its stream. It never keeps its serial.
 func (a *Actor) restart(c *Call, why restartReason) {
 	a.endRequest(c)
-	c.session, c.serial, c.body, c.download, c.attempt = nil, 0, nil, nil, nil
-	c.requestID, c.sends, c.refusals, c.fetches, c.overloads = 0, 0, 0, 0, 0
+	c.request = request{}
 	switch why {
 	case needsRoom:
 		c.bounced = true
@@ -61,8 +60,8 @@ func (a *Actor) restart(c *Call, why restartReason) {
 // the next command of the write session tells the store never to run the serial.
 func (a *Actor) endRequest(c *Call) {
 	c.dequeue()
-	if c.requestID != 0 {
-		a.requests.remove(c.requestID)
+	if c.request.id != 0 {
+		a.requests.remove(c.request.id)
 	}
 	if c.session != nil {
 		c.session.end(c.serial)

@@ -11,7 +11,7 @@ import (
 )
 
 // runScripts sends a pipeline of scripts to a real store, and returns its requests. Each script must return its position.
-func runScripts(t *testing.T, count int, text func(i int) string, readOnly bool) (requests []request) {
+func runScripts(t *testing.T, count int, text func(i int) string, readOnly bool) (requests []sentRequest) {
 	s, m := newHarnessWithoutMap(t, ActorConfig{Once: true}), testMap()
 	m.Level = kv.Level
 	s.deliver(1, m)

@@ -1,11 +1,8 @@
 package router
 
 import (
-	"bytes"
-
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/kv"
-	"github.com/understudy-kv/understudy/raft/message"
 )
 
 // enqueue has a call sent that no other call of its stream blocks.
@@ -75,7 +72,7 @@ func (p *partition) queued() int { return p.retries.count + p.reads.count + p.wr
 func (p *partition) send(ctx actors.Context, c *Call) {
 	a := p.actor
 	c.dequeue()
-	q, ok := p.request(c)
+	q, ok := p.nextMessage(c)
 	if !ok {
 		return
 	}
@@ -85,57 +82,6 @@ func (p *partition) send(ctx actors.Context, c *Call) {
 	p.inFlight.pushBack(&c.queue)
 	p.inFlightLoad.add(c)
 	ctx.Send(actors.Ref{Node: p.leader, Name: p.peer}, q)
-}
-
-// request returns the next request of a call. If the call is too large, it ends the call and reports false.
-func (p *partition) request(c *Call) (q message.Request, ok bool) {
-	a := p.actor
-	if c.body == nil {
-		c.body, c.firstStamp = a.encode(c), a.lastStamp
-		if len(c.body) > kv.MaxCommandBytes {
-			a.finish(c, c.newError(Invalid, errTooLarge))
-			return q, false
-		}
-	}
-	if c.requestID == 0 {
-		c.requestID = a.requests.add(requestEntry{call: c})
-	}
-	q = message.Request{ID: c.requestID, Seen: a.lastStamp, PieceBytes: a.config.PieceBytes}
-	if d := c.download; d != nil {
-		q.Download, q.Offset = d.Download, len(d.Body)
-	} else {
-		if c.ticket != nil {
-			q.Wait = c.ticket.preparePop(c)
-		}
-		q.Read, q.Body = !c.write && c.upload == nil, c.body
-	}
-	return q, true
-}
-
-// opBytes is about what the encoding of an operation adds to its keys and values.
-const opBytes = 48
-
-// encode returns the command of c as it is sent.
-func (a *Actor) encode(c *Call) []byte {
-	// The log keeps the body, so a short one is copied into memory of its exact size. A long one is
-	// encoded in place, with room for what usually stands around its session and each operation.
-	const copiedBytes = 16 << 10
-	c.large = c.isLarge()
-	if c.large && c.prepared != nil && c.session == nil {
-		return c.prepared.command
-	}
-	command := kv.Command{Ops: c.Ops, Large: c.large, Scripts: c.scriptTexts(), After: a.publishedBefore(c)}
-	if c.session != nil {
-		command.Session = c.session.header(c.serial)
-	}
-	if c.batch != nil && c.batch.parted {
-		command.Parts = c.batch.parts()
-	}
-	if c.bytes > copiedBytes {
-		return command.AppendTo(make([]byte, 0, c.bytes+(1+len(c.Ops))*opBytes))
-	}
-	a.scratch = command.AppendTo(a.scratch[:0])
-	return bytes.Clone(a.scratch)
 }
 
 // A load is a number of calls and the bytes of their keys and values.

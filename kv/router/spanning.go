@@ -110,8 +110,7 @@ func (p *partition) retryBlocked(from actors.NodeID, c *Call) {
 	case !c.write:
 		a.disband(c.batch)
 	default:
-		// Without operations, the serial is answered with the reply to an earlier copy, or else never runs.
-		c.body = kv.Command{Session: c.session.header(c.serial)}.AppendTo(nil)
+		c.void()
 		p.retry(c)
 	}
 }

@@ -281,7 +281,7 @@ func (w *waiter) startPop(t *ticket, step message.WaitStep) {
 // with what an earlier copy took, or else never runs that.
 func (t *ticket) preparePop(pop *Call) *message.Wait {
 	if (pop.write && t.waiter.over()) || (t.waiter.step == message.Try && pop.failureCode() == Unknown) {
-		pop.body = kv.Command{Session: pop.session.header(pop.serial)}.AppendTo(nil)
+		pop.void()
 		return nil
 	}
 	return t.request(t.waiter.step)

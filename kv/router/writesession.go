@@ -8,9 +8,9 @@ import (
 	"github.com/understudy-kv/understudy/raft"
 )
 
-// A session numbers the writes of this client to one partition, so that the store
+// A writeSession numbers the writes of this client to one partition, so that the store
 // there can tell a repetition from a new command.
-type session struct {
+type writeSession struct {
 	id   uint64
 	born raft.Stamp
 	last uint64 // the newest serial given out
@@ -39,7 +39,7 @@ func (p *partition) numberWrite(ctx actors.Context, c *Call) bool {
 		if !p.mayBeginSession(ctx) {
 			return false
 		}
-		p.session = &session{id: max(ctx.Rand(), 1), born: a.lastStamp, usedAt: a.now, usedStamp: a.lastStamp}
+		p.session = &writeSession{id: max(ctx.Rand(), 1), born: a.lastStamp, usedAt: a.now, usedStamp: a.lastStamp}
 	}
 	if p.session.full() {
 		return false
@@ -119,26 +119,26 @@ func (c *Call) neverRanBefore(expired raft.Stamp) bool {
 }
 
 // full reports whether the next serial would be too far ahead.
-func (s *session) full() bool { return s.last-s.acked >= window }
+func (s *writeSession) full() bool { return s.last-s.acked >= window }
 
 // idle reports whether nothing is outstanding.
-func (s *session) idle() bool { return s.last == s.acked }
+func (s *writeSession) idle() bool { return s.last == s.acked }
 
 // stale reports whether the store may be about to forget the session. The store
 // counts from the last command by stamps, which may run ahead of our clock.
-func (s *session) stale(now time.Duration, seen raft.Stamp, ttl time.Duration) bool {
+func (s *writeSession) stale(now time.Duration, seen raft.Stamp, ttl time.Duration) bool {
 	return now-s.usedAt > ttl/2 || seen-s.usedStamp > raft.Stamp(ttl/2)
 }
 
 // begin gives out the next serial; the session is not full.
-func (s *session) begin() uint64 {
+func (s *writeSession) begin() uint64 {
 	s.last++
 	s.ended[s.last%window] = false
 	return s.last
 }
 
 // end says that the outcome of a serial is told and will never be asked for again.
-func (s *session) end(serial uint64) {
+func (s *writeSession) end(serial uint64) {
 	s.ended[serial%window] = true
 	for s.acked < s.last && s.ended[(s.acked+1)%window] {
 		s.acked++
@@ -146,6 +146,6 @@ func (s *session) end(serial uint64) {
 }
 
 // header is what a command of the session carries. Acked is what it is now.
-func (s *session) header(serial uint64) kv.Session {
+func (s *writeSession) header(serial uint64) kv.Session {
 	return kv.Session{ID: s.id, Born: uint64(s.born), Serial: serial, Acked: s.acked}
 }

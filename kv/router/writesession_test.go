@@ -12,7 +12,7 @@ import (
 
 func TestAcked(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
-	s := &session{}
+	s := &writeSession{}
 	outstanding := map[uint64]bool{}
 	for range 20000 {
 		if rng.IntN(2) == 0 && !s.full() {

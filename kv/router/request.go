@@ -1,0 +1,95 @@
+package router
+
+import (
+	"bytes"
+	"time"
+
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/raft"
+	"github.com/understudy-kv/understudy/raft/message"
+)
+
+// A request is the transmission of one encoded command. Any number of copies of it may be sent, to any nodes. They all
+// have the same serial, so a store runs at most one of them. A call has one request at a time.
+type request struct {
+	id         uint64        // in [Actor.requests]; zero until the first send
+	body       []byte        // the encoded command; nil until the first send
+	large      bool          // the body is a [kv.Command.Large]
+	session    *writeSession // nil until the first send, and for reads and uploads
+	serial     uint64
+	firstStamp raft.Stamp // the newest stamp that the router had seen at the first send
+
+	sentTo    actors.NodeID // of the last copy
+	sentAt    time.Duration
+	sends     int
+	fetches   int // sends that have asked for a further piece of the reply
+	refusals  int // responses which say that the copy they answer had no effect
+	overloads int // refusals for lack of room
+
+	attempt  *readAttempt // of a session read, or nil
+	download *download    // or nil
+}
+
+// refused reports whether every copy is known to have had no effect. A refusal speaks for one copy only, so it proves
+// nothing unless the network delivers each message at most once.
+func (q *request) refused(once bool) bool {
+	return q.sends == 0 || (once && q.refusals == q.sends)
+}
+
+// void takes the operations out of a write that has a serial. The store answers the next copy with the reply to an
+// earlier copy. If there was none, it answers without results, and never runs the serial.
+func (q *request) void() {
+	q.body = kv.Command{Session: q.session.header(q.serial)}.AppendTo(nil)
+}
+
+// nextMessage returns the next copy of a call's request. If the call is too large, it ends the call and reports false.
+func (p *partition) nextMessage(c *Call) (q message.Request, ok bool) {
+	a := p.actor
+	if c.body == nil {
+		c.body, c.firstStamp = a.encode(c), a.lastStamp
+		if len(c.body) > kv.MaxCommandBytes {
+			a.finish(c, c.newError(Invalid, errTooLarge))
+			return q, false
+		}
+	}
+	if c.request.id == 0 {
+		c.request.id = a.requests.add(requestEntry{call: c})
+	}
+	q = message.Request{ID: c.request.id, Seen: a.lastStamp, PieceBytes: a.config.PieceBytes}
+	if d := c.download; d != nil {
+		q.Download, q.Offset = d.Download, len(d.Body)
+	} else {
+		if c.ticket != nil {
+			q.Wait = c.ticket.preparePop(c)
+		}
+		q.Read, q.Body = !c.write && c.upload == nil, c.body
+	}
+	return q, true
+}
+
+// opBytes is about what the encoding of an operation adds to its keys and values.
+const opBytes = 48
+
+// encode returns the command of c as it is sent.
+func (a *Actor) encode(c *Call) []byte {
+	// The log keeps the body, so a short one is copied into memory of its exact size. A long one is
+	// encoded in place, with room for what usually stands around its session and each operation.
+	const copiedBytes = 16 << 10
+	c.large = c.isLarge()
+	if c.large && c.prepared != nil && c.session == nil {
+		return c.prepared.command
+	}
+	command := kv.Command{Ops: c.Ops, Large: c.large, Scripts: c.scriptTexts(), After: a.publishedBefore(c)}
+	if c.session != nil {
+		command.Session = c.session.header(c.serial)
+	}
+	if c.batch != nil && c.batch.parted {
+		command.Parts = c.batch.parts()
+	}
+	if c.bytes > copiedBytes {
+		return command.AppendTo(make([]byte, 0, c.bytes+(1+len(c.Ops))*opBytes))
+	}
+	a.scratch = command.AppendTo(a.scratch[:0])
+	return bytes.Clone(a.scratch)
+}
