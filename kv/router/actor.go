@@ -183,9 +183,9 @@ type Actor struct {
 	coordinator     *partition                      // nil until there is a map
 	heads           list[*Call]                     // ordered calls that begin a run at the next Flush
 	spanningScripts map[uint64]bool                 // see hasSpannedBefore
-	unrouted        list[*Call]                     // calls that came before the map
-	unroutedLoad    load                            // of unrouted
-	premature       list[*Call]                     // calls that need a higher level than the map has
+	mapQueue        list[*Call]                     // calls that wait for the first map, or for one with a higher feature level
+	unroutedLoad    load                            // of the calls that wait for the first map
+	detached        list[*Call]                     // calls that only a response or a timer moves on, in no order
 	unverified      list[*Call]                     // calls whose session has a token that is not verified yet
 	floors          []floor                         // of each partition
 	published       []publication                   // the oldest first
@@ -285,9 +285,9 @@ func (a *Actor) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 // cancel gives up a call that is not done.
 func (a *Actor) cancel(c *Call, cause error) {
 	switch {
-	case c.waiter != nil:
+	case c.stage == blocking:
 		c.waiter.cancel(cause)
-	case c.batch != nil:
+	case c.stage == batched:
 		a.cancelMember(c, cause)
 	default:
 		a.giveUp(c, cause)
@@ -359,37 +359,11 @@ func (a *Actor) start(ctx actors.Context) {
 
 func (a *Actor) shut(ctx actors.Context, m Shut) {
 	a.closed = true
-	failAll := func(queue *list[*Call]) {
-		for queue.first != nil {
-			c := queue.first.value
-			a.fail(c, c.failureCode(), ErrClosed)
-		}
-	}
 	for a.waiters.first != nil {
 		a.waiters.first.value.cancel(ErrClosed)
 	}
-	destinations := a.destinations()
-	// Calls of a stream are queued when those before them end.
-	for slices.ContainsFunc(destinations, func(p *partition) bool { return p.pending.calls > 0 }) {
-		for _, p := range destinations {
-			failAll(&a.heads)
-			failAll(&a.premature)
-			failAll(&p.blocked)
-			failAll(&p.expiring)
-			failAll(&p.fresh.waiting)
-			failAll(&p.replicaReads.queued)
-			failAll(&p.replicaReads.retries)
-			failAll(&p.replicaReads.sent)
-			failAll(&p.uploading)
-			failAll(&p.retries)
-			failAll(&p.reads)
-			failAll(&p.writes)
-			failAll(&p.inFlight)
-		}
+	for a.failQueued(ErrClosed) {
 	}
-	failAll(&a.unrouted)
-	failAll(&a.unverified)
-	failAll(&a.premature)
 	for a.inquiries.first != nil {
 		a.inquiries.first.value.finish(ErrClosed)
 	}

@@ -47,19 +47,19 @@ func (p *partition) batchFirst(queue *list[*Call]) {
 	if !several || !first.batchable(first.write) {
 		return
 	}
-	b := p.newBatchFor(first)
+	b, queued := p.newBatchFor(first), first.stage
 	b.add(first)
 	for queue.first != nil && b.fits(queue.first.value) && b.scripts.hasRoomFor(queue.first.value) {
 		b.add(queue.first.value)
 	}
-	queue.pushFront(&b.queue)
+	b.moveToFront(queued)
 }
 
 // newBatchFor returns a batch without members that has the settings of a call.
 func (p *partition) newBatchFor(first *Call) *batch {
 	a := p.actor
 	b := a.newBatch()
-	b.callState = callState{actor: a, partition: p, write: first.write, readyAt: first.readyAt, batch: b}
+	b.callState = callState{actor: a, stage: routing, partition: p, write: first.write, readyAt: first.readyAt, batch: b}
 	b.queue.value, b.Pipelined, b.Timeout = &b.Call, first.Pipelined, first.Timeout
 	b.Session, b.Linearizable = first.Session, first.Linearizable
 	b.shareDeadline(first)
@@ -89,7 +89,7 @@ func (b *batch) add(c *Call) {
 
 // take makes c a member.
 func (b *batch) take(c *Call) {
-	c.queue.remove()
+	c.moveTo(batched)
 	c.deadline.remove()
 	c.batch = b
 	b.members = append(b.members, batchMember{call: c, from: len(b.Ops), to: len(b.Ops) + len(c.Ops)})
@@ -246,7 +246,7 @@ func (a *Actor) cancelMember(c *Call, cause error) {
 			o.Args[j] = bytes.Clone(arg)
 		}
 	}
-	m.call, m.cancelled = &Call{Ops: b.Ops[m.from:m.to], callState: callState{actor: a, home: c.home, batch: b}}, true
+	m.call, m.cancelled = &Call{Ops: b.Ops[m.from:m.to], callState: callState{actor: a, stage: batched, home: c.home, batch: b}}, true
 	a.pending++
 	c.home.pending.add(m.call)
 	a.streams.replace(c, m.call)

@@ -72,9 +72,10 @@ type Call struct {
 // A callState is what the actor knows about a call that is not done.
 type callState struct {
 	actor     *Actor
-	queue     link[*Call]
-	home      *partition // of its keys, or the coordinator; nil until it is routed
-	partition *partition // where it is sent: its home, or the coordinator for an ordered run
+	stage     stage
+	queue     link[*Call] // in the queue of its stage
+	home      *partition  // of its keys, or the coordinator; nil until it is routed
+	partition *partition  // where it is sent: its home, or the coordinator for an ordered run
 	write     bool
 	deadline  timer
 	readyAt   time.Duration // when it began to wait for nothing but the leader
@@ -116,7 +117,7 @@ type form struct {
 
 // submit begins a call.
 func (a *Actor) submit(c *Call) {
-	c.callState = callState{actor: a}
+	c.callState = callState{actor: a, stage: routing}
 	c.queue.value = c
 	c.measure()
 	c.Results, c.Err = nil, nil
@@ -172,8 +173,7 @@ func (a *Actor) route(c *Call) {
 			a.fail(c, Overloaded, errTooMany)
 			return
 		}
-		a.unroutedLoad.add(c)
-		a.unrouted.pushBack(&c.queue)
+		c.moveTo(awaitingMap)
 		return
 	}
 	if (c.Session != nil && !a.joinSession(c)) || (c.Block && a.block(c)) {
@@ -196,6 +196,8 @@ func (a *Actor) route(c *Call) {
 	}
 	if c.blockedBy == 0 {
 		a.release(c)
+	} else {
+		c.moveTo(awaitingStream)
 	}
 }
 

@@ -141,7 +141,7 @@ func (a *Actor) isPremature(c *Call) bool {
 // holdBack keeps a premature call until the next map, which is asked for soon.
 func (a *Actor) holdBack(c *Call) {
 	c.premature = true
-	a.premature.pushBack(&c.queue)
+	c.moveTo(awaitingLevel)
 	if a.maps.upgrade.list == nil {
 		a.timers.set(&a.maps.upgrade, upgradeTimer{a}, a.now+a.config.Silence/2)
 	}
@@ -197,20 +197,15 @@ func (a *Actor) adoptMap(from actors.NodeID, m wire.ClusterMap) {
 	if a.config.OnMap != nil {
 		a.config.OnMap(m)
 	}
-	for range a.premature.count {
-		c := a.premature.first.value
-		c.dequeue()
+	for range a.mapQueue.count {
+		c := a.mapQueue.first.value
+		c.moveTo(routing)
 		c.premature = false
-		if c.partition == nil { // it blocks
+		if c.partition == nil { // it came before the first map, or it is a blocking command
 			a.route(c)
 		} else {
 			c.partition.enqueue(c)
 		}
-	}
-	for a.unrouted.first != nil {
-		c := a.unrouted.first.value
-		c.dequeue()
-		a.route(c)
 	}
 }
 

@@ -58,20 +58,6 @@ func (a *Actor) finish(c *Call, err error) {
 	}
 }
 
-// dequeue takes a call out of the queue that it is in, if any.
-func (c *Call) dequeue() {
-	switch {
-	case c.partition != nil && c.queue.list == &c.partition.inFlight:
-		c.partition.inFlightLoad.remove(c)
-	case c.queue.list == &c.actor.unrouted:
-		c.actor.unroutedLoad.remove(c)
-	}
-	if c.attempt != nil {
-		c.attempt.timer.remove()
-	}
-	c.queue.remove()
-}
-
 // expire ends a call at its deadline.
 func (c *Call) expire(actors.Context) {
 	if ahead := c.outlastedBy(); ahead != nil {
@@ -85,13 +71,13 @@ func (c *Call) expire(actors.Context) {
 	switch {
 	case c.premature:
 		cause = ErrNotUpgraded
-	case c.queue.list == &c.actor.unverified:
+	case c.stage == awaitingToken:
 		cause = errUnverified
 	case c.partition == nil:
 		cause = errNoMap
-	case c.queue.list == &c.partition.fresh.waiting && c.announcements > c.partition.floor.announcements.Load():
+	case c.stage == awaitingFreshness && c.announcements > c.partition.floor.announcements.Load():
 		cause = errNotCaughtUp
-	case c.queue.list == &c.partition.fresh.waiting:
+	case c.stage == awaitingFreshness:
 		cause = errStale
 	case c.blocked:
 		cause = errBlocked
@@ -128,7 +114,7 @@ func (c *Call) heldUp() bool {
 	if p == nil || c.actor.now >= p.overloadedUntil {
 		return false
 	}
-	ready := c.upload == nil && !c.premature && c.blockedBy == 0 && c.readyAt < c.actor.now && c.queue.list != &p.fresh.waiting
+	ready := c.upload == nil && !c.premature && c.blockedBy == 0 && c.readyAt < c.actor.now && c.stage != awaitingFreshness
 	return c.overloads > 0 || (c.sends == 0 && ready && p.leader != 0)
 }
 

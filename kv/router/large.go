@@ -129,8 +129,7 @@ func (p *partition) beginUpload(ctx actors.Context, c *Call) {
 		pieceBytes: max(min(a.config.PieceBytes, uploadPieceBytes), len(c.prepared.command)/(kv.MaxSessionWindow-2)+1),
 		session:    kv.Session{ID: max(ctx.Rand(), 1), Born: uint64(a.lastStamp)},
 	}
-	c.dequeue()
-	p.uploading.pushBack(&c.queue)
+	c.moveTo(uploading)
 	p.continueUpload(c)
 }
 
@@ -176,7 +175,7 @@ func (p *partition) ownCall(command kv.Command) *Call {
 
 // adopt begins a call of the router's own, without queueing it.
 func (p *partition) adopt(c *Call) {
-	c.callState = callState{actor: p.actor, home: p, partition: p, readyAt: p.actor.now}
+	c.callState = callState{actor: p.actor, stage: routing, home: p, partition: p, readyAt: p.actor.now}
 	c.queue.value = c
 	c.measure()
 	p.actor.pending++

@@ -38,6 +38,13 @@ func (l *list[T]) pushFront(k *link[T]) {
 	l.count++
 }
 
+// moveToFront puts k at the beginning of the list that it is in.
+func (k *link[T]) moveToFront() {
+	l := k.list
+	k.remove()
+	l.pushFront(k)
+}
+
 // remove takes k out of the list it is in, if any.
 func (k *link[T]) remove() {
 	l := k.list

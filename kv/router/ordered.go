@@ -21,7 +21,7 @@ func (a *Actor) keepsOrder(c *Call) bool {
 // Flush, when the calls that were submitted with it are known.
 func (a *Actor) release(c *Call) {
 	if len(c.positions) == 1 && c.positions[0].key.key == wholeStream {
-		a.heads.pushBack(&c.queue)
+		c.moveTo(headOfStream)
 	} else {
 		c.partition.enqueue(c)
 	}
@@ -39,7 +39,7 @@ func (c *Call) next() *Call {
 func (a *Actor) startRuns() {
 	for a.heads.first != nil {
 		first := a.heads.first.value
-		first.queue.remove()
+		first.moveTo(routing)
 		first.partition = first.home
 		run := a.runFrom(first)
 		switch {
@@ -117,8 +117,7 @@ func (a *Actor) abandonRuns() {
 		c := k.value
 		k = k.next
 		if c.batch == nil && c.home != a.coordinator {
-			c.queue.remove()
-			a.heads.pushBack(&c.queue)
+			c.moveTo(headOfStream)
 		}
 	}
 }

@@ -31,10 +31,8 @@ type partition struct {
 	retries      list[*Call] // sent before, to be sent again
 	reads        list[*Call] // never sent
 	writes       list[*Call] // never sent; their serials are given out when they are
-	uploading    list[*Call] // their pieces are sent first
 	inFlight     list[*Call] // sent, the longest ago first
 	blocked      list[*Call] // wait for blockedPause, and are then sent again
-	expiring     list[*Call] // wait for their deadlines, and are not sent again
 	blockedPause timer
 	pending      load // calls not done; some wait for others of their stream
 	inFlightLoad load // of inFlight

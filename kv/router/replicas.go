@@ -19,7 +19,6 @@ import (
 type replicaReads struct {
 	queued   list[*Call] // never sent
 	retries  list[*Call]
-	sent     list[*Call] // or pausing between two rounds
 	replicas []replicaState
 }
 
@@ -47,9 +46,9 @@ func (a *Actor) isSessionRead(c *Call) bool {
 
 func (p *partition) enqueueSessionRead(c *Call) {
 	if p.freshEnough(c) {
-		p.replicaReads.queued.pushBack(&c.queue)
+		c.moveTo(queuedForReplica)
 	} else {
-		p.fresh.waiting.pushBack(&c.queue)
+		c.moveTo(awaitingFreshness)
 	}
 	p.markDirty()
 }
@@ -61,8 +60,7 @@ func (p *partition) sendSessionReads(ctx actors.Context) {
 		p.batchFirst(&r.queued)
 		c := r.queued.first.value
 		c.attempt = &readAttempt{call: c}
-		c.queue.remove()
-		r.retries.pushBack(&c.queue)
+		c.moveTo(resendingToReplica)
 	}
 	for r.retries.first != nil {
 		c := r.retries.first.value
@@ -70,8 +68,7 @@ func (p *partition) sendSessionReads(ctx actors.Context) {
 		if c.download == nil {
 			to = p.nextReplica(ctx, t)
 		}
-		c.dequeue()
-		r.sent.pushBack(&c.queue)
+		c.moveTo(atReplica)
 		if t.pausing = to == 0; t.pausing {
 			a.askForMap(ctx) // the replicas may have moved
 			a.timers.set(&t.timer, t, a.now+a.backoff(ctx, t.round))
@@ -191,7 +188,7 @@ func (p *partition) screenSessionResponse(from actors.NodeID, c *Call, r *messag
 
 // tryNextReplica sends a read elsewhere because a node has not answered it. That node may have named the leader.
 func (p *partition) tryNextReplica(from actors.NodeID, c *Call, leader actors.NodeID) {
-	if t := c.attempt; c.queue.list == &p.replicaReads.sent && c.sentTo == from && !t.pausing {
+	if t := c.attempt; c.stage == atReplica && c.sentTo == from && !t.pausing {
 		t.tried, t.leader, c.download = append(t.tried, from), leader, nil
 		p.retry(c)
 	}

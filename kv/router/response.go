@@ -64,9 +64,8 @@ func (p *partition) handleResponse(ctx actors.Context, from actors.NodeID, c *Ca
 	case message.Working:
 		c.advanced()
 		if c.isWith(from) {
-			c.queue.remove()
 			c.sentAt = a.now
-			p.inFlight.pushBack(&c.queue)
+			c.moveTo(atLeader) // the queue is in the order of sentAt
 		}
 	case message.Refused:
 		a.finish(c, c.newError(Invalid, errors.New(string(r.Body))))
@@ -206,17 +205,14 @@ func (p *partition) retryElsewhere(from actors.NodeID, c *Call, leader actors.No
 }
 
 // isWith reports whether c was sent to a node, and not to another one since.
-func (c *Call) isWith(n actors.NodeID) bool {
-	return c.queue.list == &c.partition.inFlight && c.sentTo == n
-}
+func (c *Call) isWith(n actors.NodeID) bool { return c.stage == atLeader && c.sentTo == n }
 
 // retry queues a call to be sent again.
 func (p *partition) retry(c *Call) {
-	c.dequeue()
 	if c.attempt != nil {
-		p.replicaReads.retries.pushBack(&c.queue)
+		c.moveTo(resendingToReplica)
 	} else {
-		p.retries.pushBack(&c.queue)
+		c.moveTo(resending)
 	}
 	p.markDirty()
 }

@@ -47,10 +47,11 @@ func (a *Actor) restart(c *Call, why restartReason) {
 	}
 	switch {
 	case c.blockedBy > 0:
+		c.moveTo(awaitingStream)
 	case why == lacksScript || why == spansPartitions: // it may share a command with the calls behind it
 		a.release(c)
 	case why == sessionExpired: // it has waited longer than the writes that were never sent
-		c.partition.writes.pushFront(&c.queue)
+		c.moveToFront(queuedWrite)
 	default:
 		c.partition.enqueue(c)
 	}
@@ -59,7 +60,7 @@ func (a *Actor) restart(c *Call, why restartReason) {
 // endRequest takes a call out of its queue, and releases what its request holds. Late responses then find no call, and
 // the next command of the write session tells the store never to run the serial.
 func (a *Actor) endRequest(c *Call) {
-	c.dequeue()
+	c.moveTo(routing)
 	if c.request.id != 0 {
 		a.requests.remove(c.request.id)
 	}

@@ -16,9 +16,9 @@ func (p *partition) enqueue(c *Call) {
 	case p.actor.isSessionRead(c):
 		p.enqueueSessionRead(c)
 	case c.write:
-		p.writes.pushBack(&c.queue)
+		c.moveTo(queuedWrite)
 	default:
-		p.reads.pushBack(&c.queue)
+		c.moveTo(queuedRead)
 	}
 	p.markDirty()
 }
@@ -35,34 +35,42 @@ func (p *partition) sendQueued(ctx actors.Context) {
 	case p.leader == 0:
 		p.startSearch(ctx)
 	case a.now >= p.pausedUntil:
-		for _, queue := range [...]*list[*Call]{&p.retries, &p.reads, &p.writes} {
-			for queue.first != nil {
-				if queue != &p.retries {
-					p.batchFirst(queue)
-				}
-				c := queue.first.value
-				if queue != &p.retries && c.batch == nil && a.needsUpload(c) {
-					if !p.mayBeginSession(ctx) {
-						break
-					}
-					p.beginUpload(ctx, c)
-					p.markDirty()
-					continue
-				}
-				window := p.maxInFlight
-				if c.ticket != nil { // the leader may be holding the answers to the calls in flight until this pop has run
-					window = a.config.Limit
-				}
-				if !p.inFlightLoad.hasRoom(c, window, a.config.FlightBytes) ||
-					(queue == &p.writes && !p.numberWrite(ctx, c)) {
-					break
-				}
-				p.send(ctx, c)
-			}
-		}
+		p.sendFrom(ctx, resending)
+		p.sendFrom(ctx, queuedRead)
+		p.sendFrom(ctx, queuedWrite)
 	}
 	p.sendTickets(ctx)
 	p.setTimer()
+}
+
+// sendFrom sends the calls of one stage in their order, until one of them has to wait.
+func (p *partition) sendFrom(ctx actors.Context, s stage) {
+	a := p.actor
+	for queue := a.queueOf(s, p); queue.first != nil; {
+		if s != resending {
+			p.batchFirst(queue)
+		}
+		c := queue.first.value
+		if s != resending && c.batch == nil && a.needsUpload(c) {
+			if !p.mayBeginSession(ctx) {
+				return
+			}
+			p.beginUpload(ctx, c)
+			p.markDirty()
+			continue
+		}
+		window := p.maxInFlight
+		if c.ticket != nil { // the leader may be holding the answers to the calls in flight until this pop has run
+			window = a.config.Limit
+		}
+		if !p.inFlightLoad.hasRoom(c, window, a.config.FlightBytes) {
+			return
+		}
+		if s == queuedWrite && !p.numberWrite(ctx, c) {
+			return
+		}
+		p.send(ctx, c)
+	}
 }
 
 // queued counts the calls that could be sent.
@@ -71,7 +79,6 @@ func (p *partition) queued() int { return p.retries.count + p.reads.count + p.wr
 // send sends a call to the leader, for the first time or again.
 func (p *partition) send(ctx actors.Context, c *Call) {
 	a := p.actor
-	c.dequeue()
 	q, ok := p.nextMessage(c)
 	if !ok {
 		return
@@ -79,8 +86,7 @@ func (p *partition) send(ctx actors.Context, c *Call) {
 	q.Relay = p.relayed
 	c.sends++
 	c.sentTo, c.sentAt = p.leader, a.now
-	p.inFlight.pushBack(&c.queue)
-	p.inFlightLoad.add(c)
+	c.moveTo(atLeader)
 	ctx.Send(actors.Ref{Node: p.leader, Name: p.peer}, q)
 }
 

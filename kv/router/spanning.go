@@ -99,11 +99,9 @@ func (p *partition) retryBlocked(from actors.NodeID, c *Call) {
 	switch {
 	case !c.isWith(from):
 	case c.batch == nil && p.wouldEndInDoubt(c):
-		c.dequeue()
-		p.expiring.pushBack(&c.queue)
+		c.moveTo(expiring)
 	case c.batch == nil:
-		c.dequeue()
-		p.blocked.pushBack(&c.queue)
+		c.moveTo(awaitingLock)
 		if p.blockedPause.list == nil {
 			a.timers.set(&p.blockedPause, blockedTimer{p}, a.now+a.config.Silence/4)
 		}

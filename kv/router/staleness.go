@@ -67,9 +67,7 @@ func (p *partition) refresh() {
 			}
 		}
 		for range f.waiting.count {
-			read := f.waiting.first.value
-			read.dequeue()
-			p.enqueueSessionRead(read)
+			p.enqueueSessionRead(f.waiting.first.value)
 		}
 	}}
 	p.adopt(c)

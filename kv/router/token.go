@@ -64,7 +64,7 @@ func (a *Actor) joinSession(c *Call) bool {
 		return true
 	default:
 		c.readyAt = a.now
-		a.unverified.pushBack(&c.queue)
+		c.moveTo(awaitingToken)
 	}
 	return false
 }
@@ -99,7 +99,7 @@ func (a *Actor) verifyTokens() {
 		default:
 			continue
 		}
-		c.dequeue()
+		c.moveTo(routing)
 		a.route(c)
 	}
 	if last := a.unverified.last; last != nil {

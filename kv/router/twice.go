@@ -42,6 +42,7 @@ func (c *Call) mayReadTwice() bool {
 func (a *Actor) readTwice(c *Call) {
 	d := &doubleRead{call: c, parts: make([]*readPart, 0, min(len(c.Ops), len(a.partitions)))}
 	c.twice, c.Results = d, make([]kv.Result, len(c.Ops))
+	c.moveTo(readingTwice)
 	c.deadline.remove() // the parts have it
 	done := d.partDone
 	for i := range c.Ops {

@@ -115,6 +115,7 @@ func (a *Actor) startWaiter(c *Call, tickets []ticket, timeout time.Duration, sp
 	if timeout > 0 {
 		w.timeoutAt = a.now + min(timeout, never-a.now)
 	}
+	c.moveTo(blocking)
 	c.deadline.remove() // advance sets it from now on
 	c.waiter, w.link.value = w, w
 	a.waiters.pushBack(&w.link)
@@ -324,7 +325,7 @@ var errParked = errors.New("parked")
 func (a *Actor) unblock(c *Call) {
 	switch {
 	case c.actor != a || !c.Block:
-	case c.waiter != nil:
+	case c.stage == blocking:
 		c.waiter.unblocked = true
 		c.waiter.advance()
 	case c.partition == nil: // it waits for a map
