@@ -189,6 +189,7 @@ func shareVersion(a, b *kv.Op) bool {
 }
 
 // finishBatch ends the members of a batch with their results or with its error, and restarts those that have neither.
+// The results may cover only the first members.
 func (a *Actor) finishBatch(b *batch, err error) {
 	failure, _ := err.(*Error)
 	lackedScript := false
@@ -227,6 +228,12 @@ func (a *Actor) finishBatch(b *batch, err error) {
 	if len(a.spareBatches) < maxSpareBatches && cap(b.Ops) <= 2*maxBatchOps {
 		a.spareBatches = append(a.spareBatches, b)
 	}
+}
+
+// disband restarts all members of a batch that has had no effect, and never will.
+func (a *Actor) disband(b *batch) {
+	b.Results = nil
+	a.finish(&b.Call, nil)
 }
 
 // cancelMember gives up a call whose batch goes on. A copy stands in for it, so that its memory is the caller's

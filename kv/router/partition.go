@@ -149,16 +149,16 @@ func (p *partition) askNode(ctx actors.Context, n actors.NodeID) {
 func (p *partition) handleSearchResponse(ctx actors.Context, from actors.NodeID, r message.Response) {
 	leader := actors.NodeID(r.Leader)
 	relayed := leader != 0 && leader != from // a leader names itself
-	switch r.Outcome {
-	case message.Done, message.Working:
+	switch answer := classify(&r); answer {
+	case replied, working:
 		p.setLeader(from, relayed)
-	case message.Overloaded: // only a leader is
+	case overloaded, diskFull, locked, premature, handingOver: // only a leader gives these
 		p.setLeader(from, relayed)
-		if len(r.Body) == 0 { // otherwise it names another reason than load
+		if answer == overloaded {
 			p.noteOverload()
 		}
 		p.slowDown(ctx, from, 0)
-	case message.NotLeader, message.Unknown:
+	case notLeader, inDoubt:
 		if leader == 0 || slices.Contains(p.owners, ring.NodeID(leader)) || !p.actor.isMember(leader) {
 			return // it is none, or was asked
 		}

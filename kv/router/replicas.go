@@ -157,30 +157,30 @@ func (p *partition) probe(ctx actors.Context, n actors.NodeID) {
 
 // screenSessionResponse handles a response to a session read, unless it holds a result or a refusal. It reports whether
 // it does.
-func (p *partition) screenSessionResponse(from actors.NodeID, c *Call, r *message.Response) bool {
+func (p *partition) screenSessionResponse(from actors.NodeID, c *Call, answer answer, r *message.Response) bool {
 	a, s := p.actor, p.replica(from)
 	s.lastHeard = a.now
 	if r.Leader == 0 {
 		s.avoidUntil = a.now + a.config.Resend
 	}
-	switch r.Outcome {
-	case message.Done, message.Piece, message.Refused:
+	switch answer {
+	case replied, rejected:
 		if r.Outcome == message.Done && r.Download != 0 && c.download == nil {
 			c.sentTo = from // it has the other pieces
 		}
 		return true
-	case message.Working:
+	case working:
 		c.advanced()
 		if c.sentTo == from {
 			c.sentAt = a.now
 		}
 		return false
-	case message.Overloaded:
-		c.premature, c.blocked = string(r.Body) == message.Premature, string(r.Body) == message.Blocked
-		if !c.premature && !c.blocked {
-			c.overloads++
-			p.noteOverload()
-		}
+	case premature, locked:
+		c.premature, c.blocked = answer == premature, answer == locked
+	case overloaded:
+		c.premature, c.blocked = false, false
+		c.overloads++
+		p.noteOverload()
 	}
 	p.tryNextReplica(from, c, actors.NodeID(r.Leader))
 	return false

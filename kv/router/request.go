@@ -16,6 +16,7 @@ type request struct {
 	id         uint64        // in [Actor.requests]; zero until the first send
 	body       []byte        // the encoded command; nil until the first send
 	large      bool          // the body is a [kv.Command.Large]
+	voided     bool          // see [request.void]
 	session    *writeSession // nil until the first send, and for reads and uploads
 	serial     uint64
 	firstStamp raft.Stamp // the newest stamp that the router had seen at the first send
@@ -41,6 +42,7 @@ func (q *request) refused(once bool) bool {
 // earlier copy. If there was none, it answers without results, and never runs the serial.
 func (q *request) void() {
 	q.body = kv.Command{Session: q.session.header(q.serial)}.AppendTo(nil)
+	q.voided = true
 }
 
 // nextMessage returns the next copy of a call's request. If the call is too large, it ends the call and reports false.

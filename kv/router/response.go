@@ -42,18 +42,21 @@ func (a *Actor) receive(ctx actors.Context, peer actors.Ref, r message.Response)
 	}
 }
 
-// handleResponse ends a call or sends it again, as the response to it says.
+// handleResponse ends a call or sends it again, depending on the response.
 func (p *partition) handleResponse(ctx actors.Context, from actors.NodeID, c *Call, r message.Response) {
-	a := p.actor
+	a, answer := p.actor, classify(&r)
 	fromLeader := from == p.leader && c.attempt == nil // any replica answers a session read
 	if fromLeader {
 		p.lastHeard = a.now
 	}
-	if c.attempt != nil && !p.screenSessionResponse(from, c, &r) {
+	if c.attempt != nil && !p.screenSessionResponse(from, c, answer, &r) {
 		return
 	}
-	switch r.Outcome {
-	case message.Done, message.Piece: // the store has answered
+	if answer.isRefusal() {
+		c.refusals++
+	}
+	switch answer {
+	case replied:
 		complete := r.Download == 0
 		if !complete {
 			r, complete = p.receivePiece(c, r)
@@ -61,48 +64,45 @@ func (p *partition) handleResponse(ctx actors.Context, from actors.NodeID, c *Ca
 		if complete {
 			p.handleReply(ctx, from, c, r, fromLeader)
 		}
-	case message.Working:
+	case working:
 		c.advanced()
 		if c.isWith(from) {
 			c.sentAt = a.now
 			c.moveTo(atLeader) // the queue is in the order of sentAt
 		}
-	case message.Refused:
+	case rejected:
 		a.finish(c, c.newError(Invalid, errors.New(string(r.Body))))
-	case message.Overloaded: // there may be room soon, so the call goes on until its deadline
-		p.handleOverload(ctx, from, c, r.Body)
-	case message.Parked:
-		c.refusals++
+	case parked:
 		if c.ticket != nil && c.failureCode() == Unavailable {
 			a.finish(c, errParked)
 		}
-	case message.NotLeader:
-		c.refusals++
-		p.retryElsewhere(from, c, actors.NodeID(r.Leader))
-	default: // the leader cannot tell, or it is newer than this client: it may have an effect
+	case locked:
+		p.retryBlocked(from, c)
+	case overloaded, diskFull, premature, handingOver:
+		p.handleOverload(ctx, from, c, answer)
+	case notLeader, inDoubt:
 		p.retryElsewhere(from, c, actors.NodeID(r.Leader))
 	}
 }
 
-// handleOverload retries a call that a node has no room for, or fails it if the refusal is final.
-func (p *partition) handleOverload(ctx actors.Context, from actors.NodeID, c *Call, reason []byte) {
+// handleOverload retries a call that the leader cannot take now, or fails it if waiting would not help.
+func (p *partition) handleOverload(ctx actors.Context, from actors.NodeID, c *Call, refusal answer) {
 	a := p.actor
-	if string(reason) == message.Blocked {
-		p.retryBlocked(from, c)
-		return
-	}
-	if string(reason) == message.DiskFull && a.config.Once && c.refusals+1 == c.sends { // no copy can take effect
-		a.fail(c, Overloaded, ErrDiskFull)
-		return
-	}
-	if c.premature = string(reason) == message.Premature; !c.premature && string(reason) != message.HandingOver {
-		c.overloads++
-		if string(reason) != message.DiskFull { // less load would not help
-			p.noteOverload()
+	c.premature = refusal == premature
+	switch refusal {
+	case diskFull:
+		if c.refused(a.config.Once) {
+			a.fail(c, Overloaded, ErrDiskFull)
+			return
 		}
-	}
-	if c.premature && c.owner != nil && p.sendWhole(c.owner) {
-		return
+		c.overloads++
+	case overloaded:
+		c.overloads++
+		p.noteOverload()
+	case premature:
+		if c.owner != nil && p.sendWhole(c.owner) {
+			return
+		}
 	}
 	p.retryLater(ctx, from, c)
 }
@@ -127,8 +127,10 @@ func (p *partition) handleReply(ctx actors.Context, from actors.NodeID, c *Call,
 	case kv.Invalid:
 		a.finish(c, c.newError(Invalid, errInvalid))
 	case kv.WindowFull, kv.Crowded, kv.Early:
+		c.refusals++
 		p.retryLater(ctx, from, c)
 	case kv.SessionExpired:
+		c.refusals++
 		p.handleExpiredSession(c, r.Stamp)
 	case kv.PiecesLost:
 		a.restart(c, uploadFailed)
@@ -142,11 +144,12 @@ func (p *partition) handleReply(ctx actors.Context, from actors.NodeID, c *Call,
 // handleResults finishes a call that the store has applied, unless its results say that it must run again in another form.
 func (p *partition) handleResults(c *Call, r message.Response, results []kv.Result) {
 	a := p.actor
-	if c.batch != nil && c.blocked && len(results) == 0 {
+	neverRan := c.voided && len(results) == 0
+	if neverRan && c.batch != nil {
 		a.disband(c.batch)
 		return
 	}
-	if voided := c.ticket != nil && len(results) == 0; !voided && len(results) != len(c.Ops) {
+	if !neverRan && len(results) != len(c.Ops) {
 		a.fail(c, c.failureCode(), errResults)
 		return
 	}
@@ -177,10 +180,8 @@ func (p *partition) noteWritten(stamp raft.Stamp) {
 	}
 }
 
-// retryLater sends a call again after a pause, because the node asked for that: this send
-// had no effect.
+// retryLater sends a call again after a pause, which holds up all calls to the partition.
 func (p *partition) retryLater(ctx actors.Context, from actors.NodeID, c *Call) {
-	c.refusals++
 	if c.isWith(from) {
 		p.retry(c)
 	}

@@ -90,6 +90,9 @@ func (c *Call) restartReason(results []kv.Result) restartReason {
 
 // restartReason returns why a batch that has succeeded has no outcome for one of its members, or noRestart.
 func (b *batch) restartReason(m batchMember) restartReason {
+	if m.to > len(b.Results) {
+		return needsRoom
+	}
 	c, results := m.call, b.Results[m.from:m.to]
 	// A store stops at a script that spans partitions, unless its feature level is still too low.
 	stoppedBehind := m.to == len(b.Results) || b.Results[m.to].Code == kv.TooLarge

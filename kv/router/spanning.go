@@ -95,7 +95,7 @@ func (p *partition) isUnreachable() bool {
 func (p *partition) retryBlocked(from actors.NodeID, c *Call) {
 	a := p.actor
 	a.note(markBlocked)
-	c.refusals, c.blocked = c.refusals+1, true
+	c.blocked = true
 	switch {
 	case !c.isWith(from):
 	case c.batch == nil && p.wouldEndInDoubt(c):
@@ -122,15 +122,6 @@ func (p *partition) wouldEndInDoubt(c *Call) bool {
 	}
 	left := time.Duration(c.deadline.tick)*tick - a.now
 	return c.refusals > 1 && c.failureCode() == Unavailable && left < a.config.Resend*3/4
-}
-
-// disband sends the members of a batch by themselves. The batch has had no effect, and never will.
-func (a *Actor) disband(b *batch) {
-	b.parted, b.Results = true, make([]kv.Result, len(b.Ops))
-	for i := range b.Results {
-		b.Results[i].Code = kv.TooLarge
-	}
-	a.finish(&b.Call, nil)
 }
 
 type blockedTimer struct{ partition *partition }

@@ -146,23 +146,26 @@ func (d *doubleRead) check() {
 // end takes the results of the second pass. If a key has changed, an ordered run keeps the results before that key and
 // sends the other calls again. A single call goes to the coordinator.
 func (d *doubleRead) end() {
-	c, a, changed := d.call, d.call.actor, false
+	c, a := d.call, d.call.actor
+	unchanged := len(c.Ops) // how many of the first operations have valid results
 	for _, part := range d.parts {
 		for i, origin := range part.origins {
 			if part.Results[i].Code != kv.OK {
-				c.Results[max(origin, ^origin)], changed = kv.Result{Code: kv.TooLarge}, true
+				unchanged = min(unchanged, max(origin, ^origin))
 			}
 		}
 		part.recycle()
 	}
-	c.twice = nil
+	c.twice, c.Results = nil, c.Results[:unchanged]
+	changed := unchanged < len(c.Ops)
 	if changed {
 		a.note(markReadChanged)
 	}
 	aborts := func(r kv.Result) bool {
 		return r.Code == kv.Mismatch || r.Code == kv.TooLarge || r.Code == kv.OnlyRanges || r.Code == kv.Internal
 	}
-	if c.batch != nil || (!changed && (c.Ops[0].Kind != kv.Begin || !slices.ContainsFunc(c.Results, aborts))) {
+	aborted := c.Ops[0].Kind == kv.Begin && slices.ContainsFunc(c.Results, aborts)
+	if c.batch != nil || (!changed && !aborted) {
 		a.finish(c, nil)
 		return
 	}

@@ -101,7 +101,6 @@ func (a *Actor) learnTime(now raft.Stamp) {
 // accepts a forgotten session again, so the write cannot run later. It is restarted unless it may have run before.
 func (p *partition) handleExpiredSession(c *Call, at raft.Stamp) {
 	a := p.actor
-	c.refusals++
 	if c.session != nil && c.session == p.session {
 		p.session = nil
 	}
