@@ -6,8 +6,9 @@ import "github.com/understudy-kv/understudy/raft/message"
 type answer uint8
 
 const (
+	noAnswer answer = iota
 	// inDoubt: the node cannot tell whether the copy will have an effect, or its response is of a later release.
-	inDoubt answer = iota
+	inDoubt
 	// replied: the response holds the store's reply, or a piece of it.
 	replied
 	// working: the node is still working on the request.

@@ -203,8 +203,8 @@ func (a *Actor) finishBatch(b *batch, err error) {
 		switch {
 		case m.cancelled:
 			a.finish(c, err)
-		case failure != nil && failure.Code == Unknown && !c.write:
-			a.finish(c, c.newError(Unavailable, failure.Err))
+		case failure != nil && failure.Code == Unknown: // which a read among writes is not
+			a.finish(c, c.newError(c.failureCode(), failure.Err))
 		case failure != nil:
 			a.finish(c, c.newError(failure.Code, failure.Err))
 		case why == noRestart:
@@ -258,9 +258,5 @@ func (a *Actor) cancelMember(c *Call, cause error) {
 	c.home.pending.add(m.call)
 	a.streams.replace(c, m.call)
 	c.batch = nil
-	if c.write {
-		a.fail(c, Unknown, cause)
-	} else {
-		a.fail(c, Unavailable, cause)
-	}
+	a.fail(c, cause)
 }

@@ -79,8 +79,7 @@ type callState struct {
 	write     bool
 	deadline  timer
 	readyAt   time.Duration // when it began to wait for nothing but the leader
-	premature bool          // it waits for the level that it needs
-	blocked   bool          // it has waited for a lock, or for another partition
+	obstacle  answer        // the last refusal by a leader that could not take it, or noAnswer
 
 	size
 	form
@@ -123,15 +122,15 @@ func (a *Actor) submit(c *Call) {
 	c.Results, c.Err = nil, nil
 	a.pending++
 	if err := c.validate(); err != nil {
-		a.finish(c, c.newError(Invalid, err))
+		a.reject(c, err)
 		return
 	}
 	switch {
 	case a.closed:
-		a.finish(c, c.newError(Unavailable, ErrClosed))
+		a.fail(c, ErrClosed)
 		return
 	case a.pending > maxCalls:
-		a.fail(c, Overloaded, errTooMany)
+		a.failOverloaded(c, errTooMany)
 		return
 	}
 	a.timers.set(&c.deadline, c, a.deadlineAfter(c.Timeout))
@@ -170,7 +169,7 @@ func (c *Call) validate() error {
 func (a *Actor) route(c *Call) {
 	if len(a.partitions) == 0 {
 		if !a.unroutedLoad.hasRoom(c, a.config.Limit, a.config.LimitBytes) {
-			a.fail(c, Overloaded, errTooMany)
+			a.failOverloaded(c, errTooMany)
 			return
 		}
 		c.moveTo(awaitingMap)
@@ -181,11 +180,11 @@ func (a *Actor) route(c *Call) {
 	}
 	p, err := a.locate(c)
 	if err != nil {
-		a.finish(c, c.newError(Invalid, err))
+		a.reject(c, err)
 		return
 	}
 	if !p.pending.hasRoom(c, a.config.Limit, a.config.LimitBytes) {
-		a.fail(c, Overloaded, errTooMany)
+		a.failOverloaded(c, errTooMany)
 		return
 	}
 	c.home, c.partition, c.readyAt = p, p, a.now

@@ -140,7 +140,6 @@ func (a *Actor) isPremature(c *Call) bool {
 
 // holdBack keeps a premature call until the next map, which is asked for soon.
 func (a *Actor) holdBack(c *Call) {
-	c.premature = true
 	c.moveTo(awaitingLevel)
 	if a.maps.upgrade.list == nil {
 		a.timers.set(&a.maps.upgrade, upgradeTimer{a}, a.now+a.config.Silence/2)
@@ -200,7 +199,6 @@ func (a *Actor) adoptMap(from actors.NodeID, m wire.ClusterMap) {
 	for range a.mapQueue.count {
 		c := a.mapQueue.first.value
 		c.moveTo(routing)
-		c.premature = false
 		if c.partition == nil { // it came before the first map, or it is a blocking command
 			a.route(c)
 		} else {

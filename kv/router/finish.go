@@ -6,8 +6,35 @@ import (
 	"github.com/understudy-kv/understudy/actors"
 )
 
-// fail ends a call that no store has answered, or not with what can be understood.
-func (a *Actor) fail(c *Call, code Code, cause error) {
+// failureCode decides whether a call that ends without a result may have an effect. No other function does.
+func (c *Call) failureCode() Code {
+	switch {
+	case !c.write:
+		return Unavailable
+	case c.stage == batched: // its operations are in the request of its batch
+		return Unknown
+	case c.refused(c.actor.config.Once):
+		return Unavailable
+	}
+	return Unknown
+}
+
+// reject ends a call that no store would ever run.
+func (a *Actor) reject(c *Call, cause error) { a.finish(c, c.newError(Invalid, cause)) }
+
+// fail ends a call that has no result.
+func (a *Actor) fail(c *Call, cause error) { a.failWith(c, c.failureCode(), cause) }
+
+// failOverloaded is [Actor.fail] for a call that load has kept from running.
+func (a *Actor) failOverloaded(c *Call, cause error) {
+	code := c.failureCode()
+	if code == Unavailable {
+		code = Overloaded
+	}
+	a.failWith(c, code, cause)
+}
+
+func (a *Actor) failWith(c *Call, code Code, cause error) {
 	switch code {
 	case Unknown:
 		a.note(markUnknown)
@@ -67,30 +94,41 @@ func (c *Call) expire(actors.Context) {
 	if p := c.partition; p != nil && p.atLimit() { // noted now, because calls that expire first make room
 		p.noteOverload()
 	}
-	cause := errTimeout
-	switch {
-	case c.premature:
-		cause = ErrNotUpgraded
-	case c.stage == awaitingToken:
-		cause = errUnverified
-	case c.partition == nil:
-		cause = errNoMap
-	case c.stage == awaitingFreshness && c.announcements > c.partition.floor.announcements.Load():
-		cause = errNotCaughtUp
-	case c.stage == awaitingFreshness:
-		cause = errStale
-	case c.blocked:
-		cause = errBlocked
-	case c.attempt != nil && (c.overloads == 0 || !c.heldUp()):
-		cause = errNoReplica
-	case c.partition.leader == 0 && c.sends == 0 && c.partition == c.actor.coordinator:
-		cause = errNoCoordinator
-	case c.partition.leader == 0 && c.sends == 0:
-		cause = errNoLeader
-	case c.heldUp():
-		cause = errLeaderOverloaded
+	c.actor.giveUp(c, c.timeoutCause())
+}
+
+// timeoutCause returns what has kept a call from being done by its deadline.
+func (c *Call) timeoutCause() error {
+	p := c.partition
+	switch c.stage {
+	case awaitingMap:
+		return errNoMap
+	case awaitingToken:
+		return errUnverified
+	case awaitingLevel:
+		return ErrNotUpgraded
+	case awaitingFreshness:
+		if c.announcements > p.floor.announcements.Load() {
+			return errNotCaughtUp
+		}
+		return errStale
 	}
-	c.actor.giveUp(c, cause)
+	neverSent := p.leader == 0 && c.sends == 0
+	switch {
+	case c.obstacle == premature:
+		return ErrNotUpgraded
+	case c.obstacle == locked:
+		return errBlocked
+	case c.attempt != nil && (c.overloads == 0 || !c.heldUp()):
+		return errNoReplica
+	case neverSent && p == c.actor.coordinator:
+		return errNoCoordinator
+	case neverSent:
+		return errNoLeader
+	case c.heldUp():
+		return errLeaderOverloaded
+	}
+	return errTimeout
 }
 
 // shareDeadline has c expire when another call does.
@@ -100,11 +138,11 @@ func (c *Call) shareDeadline(other *Call) {
 
 // giveUp ends a call at its deadline, or because its caller does not wait any longer.
 func (a *Actor) giveUp(c *Call, cause error) {
-	code := c.failureCode()
-	if code == Unavailable && c.heldUp() {
-		code = Overloaded
+	if c.heldUp() {
+		a.failOverloaded(c, cause)
+	} else {
+		a.fail(c, cause)
 	}
-	a.fail(c, code, cause)
 }
 
 // heldUp reports whether load keeps a call from being done: its partition is overloaded, and the call was refused for
@@ -114,16 +152,10 @@ func (c *Call) heldUp() bool {
 	if p == nil || c.actor.now >= p.overloadedUntil {
 		return false
 	}
-	ready := c.upload == nil && !c.premature && c.blockedBy == 0 && c.readyAt < c.actor.now && c.stage != awaitingFreshness
-	return c.overloads > 0 || (c.sends == 0 && ready && p.leader != 0)
-}
-
-// failureCode says whether a call that ends without a result may have an effect. A refusal
-// speaks for one copy of a request; where the network may repeat messages, another copy can
-// still be accepted, and only what was never sent is known to have none.
-func (c *Call) failureCode() Code {
-	if c.write && !c.refused(c.actor.config.Once) {
-		return Unknown
+	switch c.stage {
+	case awaitingLevel, awaitingStream, awaitingFreshness, uploading:
+		return false
 	}
-	return Unavailable
+	waitedUnsent := c.sends == 0 && c.upload == nil && c.readyAt < c.actor.now && p.leader != 0
+	return c.overloads > 0 || waitedUnsent
 }

@@ -198,17 +198,17 @@ func (p *partition) pieceEnded(c, piece *Call, err error) {
 	case errors.Is(err, errExpired): // the session was born of an old stamp
 		a.restart(c, uploadFailed)
 	case errors.Is(err, ErrInvalid):
-		a.finish(c, c.newError(Invalid, errors.Unwrap(err)))
+		a.reject(c, errors.Unwrap(err))
 	case errors.Is(err, ErrOverloaded):
-		a.fail(c, Overloaded, errors.Unwrap(err))
+		a.failOverloaded(c, errors.Unwrap(err))
 	case err != nil:
-		a.fail(c, Unavailable, errors.Unwrap(err))
+		a.fail(c, errors.Unwrap(err))
 	case piece.Results[0].Code != kv.OK: // there is no space: what needs none runs all the same
 		reduced := kv.Command{Ops: c.Ops, Large: true, Scripts: kv.ScriptTexts(c.Ops, true)}.Refusing(piece.Results[0].Code)
 		c.prepared.command, c.prepared.grows = reduced.AppendTo(nil), false
 		a.restart(c, uploadFailed)
 	default:
-		c.premature = false
+		c.obstacle = noAnswer
 		c.advanced()
 		p.continueUpload(c)
 	}
@@ -231,11 +231,11 @@ func (a *Actor) endUpload(c *Call) {
 
 // sendWhole ends the upload of a call whose partition has yet to reach [kv.LargeLevel], if the call can do without.
 func (p *partition) sendWhole(c *Call) bool {
-	c.premature = true
+	c.obstacle = premature
 	if c.neededLevel() >= kv.LargeLevel {
 		return false
 	}
-	c.whole, c.premature = true, false
+	c.whole, c.obstacle = true, noAnswer
 	p.actor.restart(c, uploadFailed)
 	return true
 }

@@ -176,9 +176,9 @@ func (p *partition) screenSessionResponse(from actors.NodeID, c *Call, answer an
 		}
 		return false
 	case premature, locked:
-		c.premature, c.blocked = answer == premature, answer == locked
+		c.obstacle = answer
 	case overloaded:
-		c.premature, c.blocked = false, false
+		c.obstacle = answer
 		c.overloads++
 		p.noteOverload()
 	}

@@ -51,7 +51,7 @@ func (p *partition) nextMessage(c *Call) (q message.Request, ok bool) {
 	if c.body == nil {
 		c.body, c.firstStamp = a.encode(c), a.lastStamp
 		if len(c.body) > kv.MaxCommandBytes {
-			a.finish(c, c.newError(Invalid, errTooLarge))
+			a.reject(c, errTooLarge)
 			return q, false
 		}
 	}

@@ -71,7 +71,7 @@ func (p *partition) handleResponse(ctx actors.Context, from actors.NodeID, c *Ca
 			c.moveTo(atLeader) // the queue is in the order of sentAt
 		}
 	case rejected:
-		a.finish(c, c.newError(Invalid, errors.New(string(r.Body))))
+		a.reject(c, errors.New(string(r.Body)))
 	case parked:
 		if c.ticket != nil && c.failureCode() == Unavailable {
 			a.finish(c, errParked)
@@ -88,11 +88,11 @@ func (p *partition) handleResponse(ctx actors.Context, from actors.NodeID, c *Ca
 // handleOverload retries a call that the leader cannot take now, or fails it if waiting would not help.
 func (p *partition) handleOverload(ctx actors.Context, from actors.NodeID, c *Call, refusal answer) {
 	a := p.actor
-	c.premature = refusal == premature
+	c.obstacle = refusal
 	switch refusal {
 	case diskFull:
 		if c.refused(a.config.Once) {
-			a.fail(c, Overloaded, ErrDiskFull)
+			a.failOverloaded(c, ErrDiskFull)
 			return
 		}
 		c.overloads++
@@ -112,7 +112,7 @@ func (p *partition) handleReply(ctx actors.Context, from actors.NodeID, c *Call,
 	a := p.actor
 	reply, err := kv.DecodeReply(r.Body)
 	if err != nil {
-		a.fail(c, c.failureCode(), err)
+		a.fail(c, err)
 		return
 	}
 	switch reply.Verdict {
@@ -125,7 +125,7 @@ func (p *partition) handleReply(ctx actors.Context, from actors.NodeID, c *Call,
 		a.notePublished(reply.Published)
 		p.handleResults(c, r, reply.Results)
 	case kv.Invalid:
-		a.finish(c, c.newError(Invalid, errInvalid))
+		a.reject(c, errInvalid)
 	case kv.WindowFull, kv.Crowded, kv.Early:
 		c.refusals++
 		p.retryLater(ctx, from, c)
@@ -135,9 +135,10 @@ func (p *partition) handleReply(ctx actors.Context, from actors.NodeID, c *Call,
 	case kv.PiecesLost:
 		a.restart(c, uploadFailed)
 	case kv.Forgotten:
-		a.finish(c, c.newError(Unknown, errForgotten))
+		c.refusals = 0 // a copy has run
+		a.fail(c, errForgotten)
 	default:
-		a.fail(c, c.failureCode(), errors.New(reply.Verdict.String()))
+		a.fail(c, errors.New(reply.Verdict.String()))
 	}
 }
 
@@ -150,7 +151,7 @@ func (p *partition) handleResults(c *Call, r message.Response, results []kv.Resu
 		return
 	}
 	if !neverRan && len(results) != len(c.Ops) {
-		a.fail(c, c.failureCode(), errResults)
+		a.fail(c, errResults)
 		return
 	}
 	if why := c.restartReason(results); why != noRestart {

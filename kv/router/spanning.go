@@ -95,7 +95,7 @@ func (p *partition) isUnreachable() bool {
 func (p *partition) retryBlocked(from actors.NodeID, c *Call) {
 	a := p.actor
 	a.note(markBlocked)
-	c.blocked = true
+	c.obstacle = locked
 	switch {
 	case !c.isWith(from):
 	case c.batch == nil && p.wouldEndInDoubt(c):

@@ -101,8 +101,7 @@ func (a *Actor) failQueued(cause error) (some bool) {
 	for _, p := range append(a.destinations(), nil) {
 		for s := range stageCount {
 			for queue := a.queueOf(s, p); queue != nil && queue.first != nil; some = true {
-				c := queue.first.value
-				a.fail(c, c.failureCode(), cause)
+				a.fail(queue.first.value, cause)
 			}
 		}
 	}

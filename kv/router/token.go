@@ -57,7 +57,7 @@ func parseToken(text string) (token, error) {
 func (a *Actor) joinSession(c *Call) bool {
 	switch s := c.Session; {
 	case s.err != nil:
-		a.finish(c, c.newError(Invalid, s.err))
+		a.reject(c, s.err)
 	case s.claim.position == 0:
 		s.cluster.raise(raft.Stamp(a.maps.current.Cluster))
 		a.lastStamp = max(a.lastStamp, s.Position()) // writes are stamped above it

@@ -79,11 +79,11 @@ func (a *Actor) block(c *Call) bool {
 	spans := p == a.coordinator
 	switch split := err != nil || spans || len(wait.Keys) > message.MaxWaitKeys; {
 	case len(wait.Keys) > maxWaiterKeys:
-		a.finish(c, c.newError(Invalid, errTooManyKeys))
+		a.reject(c, errTooManyKeys)
 	case checkStreams(wait, err) != nil:
-		a.finish(c, c.newError(Invalid, checkStreams(wait, err)))
+		a.reject(c, checkStreams(wait, err))
 	case err != nil && len(wait.Keys) == 1: // it moves an element to another partition
-		a.finish(c, c.newError(Invalid, err))
+		a.reject(c, err)
 	case a.isPremature(c):
 		a.holdBack(c)
 	case split:

@@ -107,7 +107,7 @@ func (p *partition) handleExpiredSession(c *Call, at raft.Stamp) {
 	if c.session != nil && c.neverRanBefore(at) {
 		a.restart(c, sessionExpired)
 	} else {
-		a.fail(c, c.failureCode(), errExpired)
+		a.fail(c, errExpired)
 	}
 }
 
