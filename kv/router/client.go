@@ -1,11 +1,3 @@
-// Package router sends calls to the nodes that lead their keys. It follows leader changes, batches calls, keeps
-// their order, and retries them in a session so that each takes effect at most once.
-//
-// Every node runs a router behind its Redis port. Go programs use it through package client, which documents the
-// errors and guarantees.
-//
-// All decisions are made by an [Actor], which is deterministic and also runs in the simulator. A [Client] wraps one
-// for goroutines.
 package router
 
 import (

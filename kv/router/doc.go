@@ -1,0 +1,53 @@
+// Package router sends calls to the nodes that lead their keys. It follows leader changes, batches calls, keeps
+// their order, and retries them so that each takes effect at most once.
+//
+// Every node runs a router behind its Redis port. Go programs use it through package client, which documents the
+// errors and guarantees. All decisions are made by an [Actor], which is deterministic and also runs in the simulator.
+// A [Client] wraps one for goroutines.
+//
+// # The stages of a call
+//
+// A [Call] is in exactly one stage, which only Call.moveTo changes. A plain write passes through routing, queuedWrite
+// and atLeader, and is then finished. A call can fail in any stage: at its deadline, by [Cancel] or by [Shut].
+//
+//	Stage               The call waits for                Ended by                    Usual next stage
+//	finished            its caller                        Actor.submit                routing
+//	routing             nothing                           Actor.route                 queuedRead, queuedWrite
+//	awaitingMap         the first cluster map             Actor.adoptMap              routing
+//	awaitingToken       the check of its session token    Actor.verifyTokens          routing
+//	awaitingLevel       a higher feature level            Actor.adoptMap              routing
+//	blocking            its waiter                        waiter.finish               finished
+//	awaitingStream      earlier calls of its stream       Actor.release               queuedWrite, headOfStream
+//	headOfStream        the start of an ordered run       Actor.startRuns             queuedRead, queuedWrite
+//	queuedRead          a leader with room                partition.sendFrom          atLeader, batched
+//	queuedWrite         a leader with room, and a serial  partition.sendFrom          atLeader, batched, uploading
+//	batched             the end of its batch              Actor.finishBatch           finished
+//	readingTwice        its part in each partition        doubleRead.end              finished
+//	uploading           its pieces                        partition.continueUpload    resending
+//	atLeader            a response                        partition.handleResponse    finished, resending, awaitingLock
+//	resending           a leader with room                partition.sendFrom          atLeader
+//	awaitingLock        a pause after it met a lock       blockedTimer.expire         resending
+//	expiring            its deadline, without resending   Call.expire                 finished
+//	awaitingFreshness   a stamp from the leader           partition.refresh           queuedForReplica
+//	queuedForReplica    the next Flush                    partition.sendSessionReads  resendingToReplica, batched
+//	atReplica           a response, or a pause            partition.handleResponse    finished, resendingToReplica
+//	resendingToReplica  the choice of a replica           partition.sendSessionReads  atReplica
+//
+// The router makes calls of its own for batches, for the pieces of an upload, for the parts of a double read and for the
+// pops of a waiter. They pass through the same stages.
+//
+// # Why a write runs at most once
+//
+// A call has one request at a time. The request of a write carries a write session and a serial, and a store runs each
+// serial at most once.
+//
+//  1. All copies of a request have the same serial. So partition.retry may send another copy at any time, to any node.
+//  2. Only Actor.restart gives a call a new serial. Each restartReason is a proof that no copy of the old request has
+//     had an effect or ever will.
+//  3. A serial ends in Actor.endRequest, when its call is finished or restarted. Later commands of the session
+//     acknowledge it, and the store then ignores any copy that is still on its way.
+//  4. Only Call.failureCode decides between [Unavailable] and [Unknown]. A write is known to have had no effect only if
+//     it was never sent, or if every copy was refused on a network that duplicates no message.
+//  5. Each response is classified once, by classify. Only its refusals, and the verdicts with which a store refuses a
+//     serial, count as proof that a copy had no effect.
+package router
