@@ -13,56 +13,54 @@ import (
 	"github.com/understudy-kv/understudy/raft/message"
 )
 
-// An ActorConfig says how an [Actor] works. Zero durations and limits stand for the
-// defaults.
+// An ActorConfig configures an [Actor]. Zero durations and limits select the defaults.
 type ActorConfig struct {
 	// Contacts are the nodes to ask for the cluster map first, and again when the members of an
 	// elastic cluster do not answer.
 	Contacts []actors.NodeID
-	// Home is the node that this client lives on, if any. It learns at once which nodes lead
-	// the partitions that it holds. So it is asked every Survey, with calls and without, and
-	// [Client.Map] tells others.
+	// Home is the node that this client runs on, if any. That node knows at once who leads its partitions. It is asked
+	// for the map every Survey, even without calls, which keeps [Client.Map] current.
 	Home actors.NodeID
 	// Zone is where session reads go if Home holds no replica. The default is the zone of Home.
 	Zone string
-	// Survey is how old that may become: 500 ms.
+	// Survey is the interval at which Home is asked. The default is 500 ms.
 	Survey time.Duration
-	// Once says that the network delivers no message twice, as actors/tcp does not.
-	// Then a refusal proves that a request had no effect. Without it such calls end
-	// Unknown rather than Unavailable at their deadline.
+	// Once declares that the transport never duplicates messages, which holds for actors/tcp. A refusal then proves
+	// that a request had no effect. Without Once, a refused write ends as Unknown instead of Unavailable.
 	Once bool
-	// Timeout is how long a call is tried unless it says otherwise: 5 s.
+	// Timeout is how long a call is retried unless it has its own timeout. The default is 5 s.
 	Timeout time.Duration
-	// Silence is how long a leader may say nothing while calls are with it, before
-	// all nodes that hold the partition are asked whether they lead: 200 ms.
+	// Silence is how long a leader may leave its calls unanswered before all replicas of the partition are asked
+	// whether they lead. The default is 200 ms.
 	Silence time.Duration
-	// Resend is how long a call stays with the same leader before it is sent again.
-	// It doubles each time: 1 s.
+	// Resend is how long a call waits for the same leader before it is sent again. It doubles each time. The default is
+	// 1 s.
 	Resend time.Duration
-	// Backoff is the shortest pause after a failed attempt, and BackoffMax the
-	// longest. Each is drawn between half and the whole of it: 10 ms, 500 ms.
+	// Backoff is the shortest pause after a failed attempt, and BackoffMax the longest. Each pause is randomly
+	// shortened by up to half. The defaults are 10 ms and 500 ms.
 	Backoff, BackoffMax time.Duration
-	// Refresh is how old the map may become while there are calls: 30 s.
+	// Refresh is the maximum age of the map while there are calls. The default is 30 s.
 	Refresh time.Duration
-	// Limit is how many calls may wait for one partition, and LimitBytes how many bytes
-	// they may have together: 16384, 128 MiB. Further ones fail at once.
+	// Limit is how many calls may wait for one partition, and LimitBytes limits their total size. Further calls fail at
+	// once. The defaults are 16,384 calls and 128 MiB.
 	Limit, LimitBytes int
-	// SessionTTL is how long the stores keep a session after its last command: that of
-	// [kv.SessionTTL], or of [kv.NewWithTTL] where a simulation makes them so.
+	// SessionTTL is how long stores keep a write session after its last command. The default is [kv.SessionTTL]. A
+	// simulation that uses [kv.NewWithTTL] must set the same value here.
 	SessionTTL time.Duration
-	// FlightBytes is how many bytes may be with a leader and not answered: 32 MiB, half
-	// of what a leader takes of all clients before it must have committed some.
+	// FlightBytes limits the unanswered bytes at a leader. The default is 32 MiB, which is half of a leader's limit on
+	// uncommitted entries.
 	FlightBytes int
-	// PieceBytes is the longest piece of a reply: 2 MiB. A write of more than twice that travels in pieces, too.
+	// PieceBytes is the longest piece of a reply. A write of more than twice that size is sent in pieces, too. The
+	// default is 2 MiB.
 	PieceBytes int
 	// OnMap is called with each map that is adopted.
 	OnMap func(wire.ClusterMap)
-	// OnSilence is called again and again while requests for the map stay unanswered: other nodes may have
-	// taken the place of all that are known. It must not block, and may send the actor a [Contact].
+	// OnSilence is called repeatedly while requests for the map stay unanswered, because all known nodes may have been
+	// replaced. It must not block, and may send the actor a [Contact].
 	OnSilence func(actor actors.Ref)
 }
 
-// How many calls one actor holds.
+// The most calls that one actor holds.
 const (
 	maxCalls      = 1 << 20
 	maxAdminCalls = 1 << 10
@@ -102,24 +100,22 @@ func (c ActorConfig) withDefaults() ActorConfig {
 	return c
 }
 
-// Submit asks an [Actor] of the same process to carry out calls. They are taken in
-// their order.
+// Submit asks an [Actor] in the same process to run calls. It routes them in their order.
 type Submit struct{ Calls []*Call }
 
-// Cancel asks an [Actor] to give up a call that is not done; Err, if not nil, says
-// why. If the call is done already nothing happens.
+// Cancel asks an [Actor] to abandon a call. Err is the cause, and may be nil. It has no effect on a call that is done.
 type Cancel struct {
 	Call *Call
 	Err  error
 }
 
-// Shut asks an [Actor] to give up all calls and to stop.
+// Shut asks an [Actor] to fail all calls and to stop.
 type Shut struct {
 	// Done, if not nil, is called once, after the calls.
 	Done func()
 }
 
-// A Contact names a node that an [Actor] of the same process shall ask for the map.
+// A Contact names a node that an [Actor] in the same process should ask for the map.
 type Contact struct{ Node actors.NodeID }
 
 // An Audit, sent to an [Actor] of the same process, asks what it holds.
@@ -128,8 +124,7 @@ type Audit struct {
 	Done func(Holdings)
 }
 
-// Holdings are what an [Actor] holds. Soon after the last call is done all of it is zero,
-// but for Room.
+// Holdings are what an [Actor] holds. Soon after the last call is done, all fields except Room are zero.
 type Holdings struct {
 	Calls     int // that are not done
 	Bytes     int // of their keys and values
@@ -139,12 +134,11 @@ type Holdings struct {
 	Serials   int // that sessions have given out, and wait for
 	Lines     int // keys of streams with calls that are not done
 	Waiters   int // of Calls, those that block
-	// Room is how many calls may be with a leader at a time: with that of the partition
-	// where it is least.
+	// Room is how many calls may be in flight to one leader. It is the minimum over all partitions.
 	Room int
 }
 
-// String names what is asked for in one line.
+// String describes the calls in one line.
 func (s Submit) String() string {
 	calls := make([]string, len(s.Calls))
 	for i, c := range s.Calls {
@@ -165,11 +159,11 @@ func (c *Call) String() string {
 	return strings.Join(ops, ", ")
 }
 
-// String names the call and says why it is given up.
+// String describes the call and why it is canceled.
 func (c Cancel) String() string { return fmt.Sprintf("Cancel %v: %v", c.Call, c.Err) }
 
-// An Actor carries out calls. It is deterministic: what it does follows from the
-// messages it receives and from its Context.
+// An Actor runs calls. It is deterministic: its behavior depends only on the messages that it receives and on its
+// Context.
 type Actor struct {
 	config     ActorConfig
 	now        time.Duration // of this message or flush
@@ -213,12 +207,12 @@ type Actor struct {
 // timerFired is sent by the one timer that the actor has at the runtime.
 type timerFired struct{}
 
-// NewActor returns an actor that works as c says.
+// NewActor returns an actor with the given configuration.
 func NewActor(c ActorConfig) *Actor {
 	return &Actor{config: c.withDefaults(), silent: map[actors.NodeID]time.Duration{}}
 }
 
-// Receive takes one message. Calls are sent by Flush.
+// Receive handles one message. Calls are sent by Flush.
 func (a *Actor) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 	a.now = ctx.Now()
 	switch m := m.(type) {
@@ -282,7 +276,7 @@ func (a *Actor) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 	}
 }
 
-// cancel gives up a call that is not done.
+// cancel abandons a call that is not done.
 func (a *Actor) cancel(c *Call, cause error) {
 	switch {
 	case c.stage == blocking:
@@ -302,7 +296,7 @@ func (a *Actor) destinations() []*partition {
 	return append(slices.Clip(a.partitions), a.coordinator)
 }
 
-// Flush does what time and the messages since the last Flush have made due.
+// Flush fires the timers that are due, and sends the calls that can be sent.
 func (a *Actor) Flush(ctx actors.Context) {
 	a.now = ctx.Now()
 	a.timers.advance(ctx, a.now)
@@ -316,12 +310,12 @@ func (a *Actor) Flush(ctx actors.Context) {
 	}
 	clear(a.dirty)
 	a.dirty = a.dirty[:0]
-	a.tellMarks(ctx)
+	a.reportMarks(ctx)
 	a.setTimer(ctx)
 }
 
-// setTimer keeps one timer of the runtime going for the next thing in timers. One that
-// fires too early does no harm, so it is only replaced by an earlier one.
+// setTimer sets the runtime's timer for the next entry of the timer wheel. A timer that fires too early is harmless, so
+// it is only replaced by an earlier timer.
 func (a *Actor) setTimer(ctx actors.Context) {
 	next, some := a.timers.next()
 	if !some || a.closed || (a.stopTimer != nil && a.wakeAt <= next) {
@@ -334,7 +328,7 @@ func (a *Actor) setTimer(ctx actors.Context) {
 	a.stopTimer = ctx.After(next-a.now, timerFired{})
 }
 
-// backoff draws the pause after the nth failure, n from zero.
+// backoff returns a random pause for failure number n, counted from zero.
 func (a *Actor) backoff(ctx actors.Context, n int) time.Duration {
 	pause := min(a.config.Backoff<<min(n, 16), a.config.BackoffMax)
 	return pause/2 + time.Duration(ctx.Rand()%uint64(pause/2+1))
@@ -376,8 +370,8 @@ func (a *Actor) shut(ctx actors.Context, m Shut) {
 	}
 }
 
-// holdings adds up what a holds. Calls are counted by the actor and by the queues: the larger
-// number shows what either has forgotten to take off.
+// holdings adds up what the actor holds. Both the actor and its queues count calls. The larger count is reported, so
+// that a leak in either one shows.
 func (a *Actor) holdings() Holdings {
 	queued, sent := a.unroutedLoad, load{}
 	h := Holdings{

@@ -13,13 +13,12 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// An AdminCall, sent to an [Actor] of the same process, gives a command to the directory of the
-// cluster. The zero command reads the map.
+// An AdminCall, sent to an [Actor] in the same process, passes a command to the cluster's directory group. The zero
+// command reads the map.
 //
-// It works in rounds. Each asks all holders of the directory to read the map, and sends the command
-// to the first that does. So a directory without a majority gets no command that it could apply
-// long after the call has failed. [directory.Upgrade] goes to all nodes in each round instead, and
-// is done when the directory answers.
+// It works in rounds. Each round asks all replicas of the directory group to read the map, and sends the command to the
+// first that does. So a group without a majority gets no command that it could apply long after the call has failed.
+// [directory.Upgrade] goes to all nodes in each round instead, and is done when the group answers.
 type AdminCall struct {
 	Command directory.Command
 	Timeout time.Duration // zero stands for the timeout of the client
@@ -36,7 +35,7 @@ type AdminCall struct {
 	adminState
 }
 
-// An adminState is what the actor knows of an AdminCall that is not done.
+// An adminState is what the actor knows about an AdminCall that is not done.
 type adminState struct {
 	actor           *Actor
 	queue           link[*AdminCall]
@@ -107,7 +106,7 @@ func directoryAt(node actors.NodeID) actors.Ref {
 	return actors.Ref{Node: node, Name: message.PeerName(wire.DirectoryGroup)}
 }
 
-// backOff has the next round begin after a pause.
+// backOff starts the next round after a pause.
 func (c *AdminCall) backOff(ctx actors.Context) {
 	a := c.actor
 	c.awaitsReply = false
@@ -115,7 +114,7 @@ func (c *AdminCall) backOff(ctx actors.Context) {
 	a.timers.set(&c.retry, adminTimer{c}, a.now+a.backoff(ctx, c.rounds))
 }
 
-// handleResponse takes an answer to the read or to the command.
+// handleResponse handles the response to the read or to the command.
 func (c *AdminCall) handleResponse(ctx actors.Context, from actors.NodeID, r message.Response) {
 	a, isRead := c.actor, r.ID == c.readID
 	switch {

@@ -7,15 +7,15 @@ import (
 	"github.com/understudy-kv/understudy/kv"
 )
 
-// A batch is calls of streams that go to their partition as one command: together they cost one request, one
-// answer and, if they write, one entry of the log. Each operation of a command stands for itself, so all that
-// callers could tell is that they happen at one moment.
+// A batch combines calls of streams into one command for their partition. Together they cost one request, one response
+// and, if they write, one log entry. The operations stay independent, so callers can only notice that they run at the
+// same moment.
 //
-// The batch is a call like any other, which is sent, repeated and given up in the place of its members.
+// The batch is itself a call, which is sent, retried and abandoned on behalf of its members.
 type batch struct {
 	Call
 	members []batchMember // in the order of their streams
-	parted  bool          // the store has to tell them apart
+	parted  bool          // the command needs [kv.Command.Parts]
 	scripts attachedTexts
 }
 
@@ -23,7 +23,7 @@ type batch struct {
 type batchMember struct {
 	call      *Call
 	from, to  int
-	cancelled bool // call stands in for one that was
+	cancelled bool // call is a placeholder for a canceled call
 }
 
 // A batch is short enough for others to wait for it, and for a store to remember its reply.
@@ -113,8 +113,10 @@ func (b *batch) parts() []uint8 {
 // unblocks reports whether c waits for nothing but members of b.
 func (b *batch) unblocks(c *Call) bool {
 	behindOther := func(at position) bool { return at.prev != nil && at.prev.call.batch != b }
-	return c.batch == nil && c.partition == b.partition && !slices.ContainsFunc(c.positions, behindOther) &&
-		!c.actor.isPremature(c) && (b.write || !c.actor.isSessionRead(c) || c.partition.freshEnough(c))
+	if c.batch != nil || c.partition != b.partition || slices.ContainsFunc(c.positions, behindOther) || c.actor.isPremature(c) {
+		return false
+	}
+	return b.write || !c.actor.isSessionRead(c) || c.partition.freshEnough(c)
 }
 
 // batchable reports whether c may share a command that writes, or one that reads. Calls without a stream stay
@@ -142,16 +144,18 @@ func (c *Call) fitsBehind(next *Call) bool {
 	if next.bounced && c.bytes+next.bytes > maxBatchBytes {
 		return false // it may be logged in vain many times
 	}
-	return c.Pipelined && next.Pipelined && next.batchable(c.write) && c.readsLike(next) && next.deadline.tick <= c.deadline.tick &&
-		len(c.Ops)+len(next.Ops) <= maxPipelineOps && c.args+next.args <= maxPipelineArgs &&
+	shareDeadline := c.Pipelined && next.Pipelined && next.deadline.tick <= c.deadline.tick
+	withinLimits := len(c.Ops)+len(next.Ops) <= maxPipelineOps && c.args+next.args <= maxPipelineArgs &&
 		c.bytes+next.bytes <= maxPipelineBytes
+	return shareDeadline && withinLimits && next.batchable(c.write) && c.readsLike(next)
 }
 
 // fits reports whether the next call may share a command with c. They must end at the same time. Two writes
 // must not share a key, which would get two values of one version, unless neither relies on that version.
 func (c *Call) fits(next *Call) bool {
-	if !next.batchable(c.write) || !c.readsLike(next) || next.Pipelined != c.Pipelined || next.deadline.tick != c.deadline.tick ||
-		len(c.Ops)+len(next.Ops) > maxBatchOps || c.bytes+next.bytes > maxBatchBytes {
+	endTogether := next.Pipelined == c.Pipelined && next.deadline.tick == c.deadline.tick
+	withinLimits := len(c.Ops)+len(next.Ops) <= maxBatchOps && c.bytes+next.bytes <= maxBatchBytes
+	if !endTogether || !withinLimits || !next.batchable(c.write) || !c.readsLike(next) {
 		return false
 	}
 	for i := 0; c.write && !c.Pipelined && i < len(next.Ops); i++ {
@@ -203,7 +207,7 @@ func (a *Actor) finishBatch(b *batch, err error) {
 		switch {
 		case m.cancelled:
 			a.finish(c, err)
-		case failure != nil && failure.Code == Unknown: // which a read among writes is not
+		case failure != nil && failure.Code == Unknown: // but a read among writes has had no effect
 			a.finish(c, c.newError(c.failureCode(), failure.Err))
 		case failure != nil:
 			a.finish(c, c.newError(failure.Code, failure.Err))
@@ -236,8 +240,8 @@ func (a *Actor) disband(b *batch) {
 	a.finish(&b.Call, nil)
 }
 
-// cancelMember gives up a call whose batch goes on. A copy stands in for it, so that its memory is the caller's
-// again and later calls of its stream still cannot overtake it. The last member takes the batch with it.
+// cancelMember abandons a call whose batch continues. A copy takes its place, so that the caller owns the call's memory
+// again, and later calls of its stream still cannot overtake it. Canceling the last member abandons the batch.
 func (a *Actor) cancelMember(c *Call, cause error) {
 	b := c.batch
 	if !slices.ContainsFunc(b.members, func(m batchMember) bool { return !m.cancelled && m.call != c }) {

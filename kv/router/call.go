@@ -31,7 +31,7 @@ type Call struct {
 	// Ordered orders a pipelined call with all others of its stream that have Ordered, whatever their keys and
 	// partitions. Below [kv.KeyspaceLevel] it is ignored.
 	Ordered bool
-	// ByPartition also orders a pipelined call with those of its stream and partition that have ByPartition, whatever
+	// ByPartition also orders a pipelined call with the calls of its stream and partition that have it, whatever
 	// their keys. A stream with scripts needs that, because their undeclared keys are not known.
 	ByPartition bool
 	// Timeout is how long the call is retried. Zero means the client's timeout, which restarts whenever a long call,
@@ -164,8 +164,8 @@ func (c *Call) validate() error {
 	return command.Validate()
 }
 
-// route gives a call to the partition of its keys. It is called again for the calls that
-// came before the map.
+// route assigns a call to the partition of its keys. It is called again for a call that had to wait for a map or a
+// token.
 func (a *Actor) route(c *Call) {
 	if len(a.partitions) == 0 {
 		if !a.unroutedLoad.hasRoom(c, a.config.Limit, a.config.LimitBytes) {
@@ -231,10 +231,10 @@ func (c *Call) locate(partitions int) (int, error) {
 	if number := partitionOfAll(c.Ops, partitions); number != -1 {
 		return number, nil
 	}
-	return 0, nil // any partition can tell a command that its count of keys is wrong
+	return 0, nil // any partition can report a wrong number of keys
 }
 
 func (a *Actor) partitionOf(key []byte) int { return ring.Partition(ring.Slot(key), len(a.partitions)) }
 
-// keyless reports whether c says by Partition where it goes.
+// keyless reports whether c is routed by [Call.Partition] instead of its keys.
 func (c *Call) keyless() bool { return len(c.Ops) == 0 || c.Ops[0].Keyless() }

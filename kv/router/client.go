@@ -22,23 +22,23 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// A Config says how a [Client] works.
+// A Config configures a [Client].
 type Config struct {
-	// Addresses are those of one or more nodes, as host:port. [New] needs one that
-	// answers; the others are found through it. A name may have several records. The client
-	// tries them again when the nodes that it knows do not answer any more.
+	// Addresses lists one or more nodes, as host:port. [New] needs one that answers, and finds the others through it. A
+	// name may have several DNS records. The client tries the addresses again when the nodes that it knows stop
+	// answering.
 	Addresses []string
-	// TLS encrypts the connections that [New] makes, and identifies this client. It must fit
-	// what the nodes were given. [LoadTLS] makes one of files.
+	// TLS encrypts the connections that [New] makes, and identifies this client. It must match the nodes'
+	// configuration. [LoadTLS] creates one from files.
 	TLS *tls.Config
 	// Secret is the cluster's shared secret, from [LoadSecret] or [NewSecret]. The client and each node
 	// prove it to each other without sending it. It works with and without TLS.
 	Secret *Secret
 	// SecretOptional also allows nodes that have no secret, while a cluster is introducing one.
 	SecretOptional bool
-	// Timeout is how long a call is tried whose context has no deadline: 5 s if zero.
+	// Timeout is how long a call is retried if its context has no deadline. The default is 5 s.
 	Timeout time.Duration
-	// Log is where connections that are made and lost are reported: [slog.Default] if nil.
+	// Log receives reports of new and lost connections. The default is [slog.Default].
 	Log *slog.Logger
 	// Zone makes session reads prefer the replicas in this zone.
 	Zone string
@@ -75,8 +75,8 @@ type Client struct {
 // connectTimeout is how long [New] tries if its context sets no time.
 const connectTimeout = 10 * time.Second
 
-// New connects to a cluster. It returns once a node has told the cluster map; which
-// nodes are up beside it does not matter. The error tells what each address answered.
+// New connects to a cluster. It returns once any node has sent the cluster map, even if other nodes are down. Its error
+// lists the result of each address.
 func New(ctx context.Context, c Config) (*Client, error) {
 	if _, limited := ctx.Deadline(); !limited {
 		var cancel func()
@@ -93,22 +93,21 @@ func New(ctx context.Context, c Config) (*Client, error) {
 	})
 }
 
-// Attach returns a client that runs on the host of a node of the cluster, self.
-// It returns once that node has told the cluster map. The client is to be closed
-// before the host is stopped. Of c it needs no addresses.
+// Attach returns a client that runs on the host of the cluster's node self. It returns once that node has sent the
+// cluster map, and ignores the addresses in c. Close the client before stopping the host.
 func Attach(ctx context.Context, h Host, self actors.NodeID, c Config) (*Client, error) {
 	return On(ctx, h, ActorConfig{Contacts: []actors.NodeID{self}, Home: self, Once: true, Timeout: c.Timeout, Zone: c.Zone}, nil)
 }
 
-// On returns a client whose actor runs on a host and works as c says. It returns once a node
-// has told the cluster map. Notify, unless nil, is given each function by which the actor wakes a
-// goroutine, and calls them in their order, now or later.
+// On returns a client whose actor runs on a host with the configuration c. It returns once a node has sent the cluster
+// map. Notify, unless nil, is given each function by which the actor wakes a goroutine. It must call them in their
+// order, now or later.
 func On(ctx context.Context, h Host, c ActorConfig, notify func(func())) (*Client, error) {
 	return (&Client{host: h, notify: notify}).start(ctx, c)
 }
 
-// start spawns the actor, whose name no earlier client on this node had: answers to
-// that one must not reach this one. It waits for the map.
+// start spawns the actor and waits for the map. The actor gets a new name, so that responses to an earlier client on
+// this node cannot reach it.
 func (c *Client) start(ctx context.Context, config ActorConfig) (*Client, error) {
 	c.mapped, c.timeout = make(chan struct{}), config.withDefaults().Timeout
 	var actor *Actor
@@ -122,7 +121,7 @@ func (c *Client) start(ctx context.Context, config ActorConfig) (*Client, error)
 		if learn != nil {
 			learn(m)
 		}
-		c.tell(first)
+		c.wake(first)
 	}
 	actor = NewActor(config)
 	c.actor = c.host.Spawn(fmt.Sprintf("client/%d", random()), actor)
@@ -136,8 +135,8 @@ func (c *Client) start(ctx context.Context, config ActorConfig) (*Client, error)
 	}
 }
 
-// tell calls a function that wakes a goroutine.
-func (c *Client) tell(f func()) {
+// wake calls a function that wakes a goroutine.
+func (c *Client) wake(f func()) {
 	if c.notify == nil {
 		f()
 		return
@@ -152,10 +151,9 @@ func random() uint64 {
 	return binary.LittleEndian.Uint64(b[:])
 }
 
-// LoadTLS returns what [Config.TLS] needs where nodes use TLS, made of files in PEM: the
-// certificate of this client, its key, and the authorities that signed those of the nodes.
-// The files are read again when they change, so that certificates can be replaced while the
-// client runs.
+// LoadTLS returns a value for [Config.TLS] from three PEM files: the client's certificate, its key, and the CAs of the
+// nodes' certificates. The files are read again when they change, so certificates can be replaced while the client
+// runs.
 func LoadTLS(cert, key, ca string) (*tls.Config, error) {
 	c, err := tcp.LoadTLS(tcp.Files{Cert: cert, Key: key, CA: ca}, nil)
 	if err != nil {
@@ -164,8 +162,8 @@ func LoadTLS(cert, key, ca string) (*tls.Config, error) {
 	return c, nil
 }
 
-// Submit begins calls, in their order, and does not wait for them. It takes the time to encode those of several
-// MiB. Each call's Done is called when it is over.
+// Submit begins calls in their order, and does not wait for them. It encodes calls of several MiB before it returns.
+// Each call's Done is called when the call has ended.
 func (c *Client) Submit(calls []*Call) {
 	partitions := c.newest.Load().Partitions()
 	for _, call := range calls {
@@ -196,13 +194,12 @@ func (c *Client) Submit(calls []*Call) {
 // element that is being taken is still its result. The call must not be submitted again.
 func (c *Client) Unblock(call *Call) { c.queue.sendNow(Unblock{call}) }
 
-// Do runs operations on keys of one partition together and returns a result for
-// each, whose bytes must not be changed. When ctx ends first the call is given up;
-// its error tells whether it may have taken effect all the same.
+// Do runs operations together and returns a result for each, whose bytes must not be changed. If ctx ends first, the
+// call is abandoned, and the error says whether it may still have taken effect.
 //
-// Each operation stands for itself: while memory is full a Put is [kv.OutOfMemory], and a Delete beside it
-// takes effect. With a [kv.Begin] before them neither does. While a disk is full the code is [kv.DiskFull], or a
-// call that only grows fails with [ErrDiskFull].
+// The operations are independent: while memory is full, a Put is [kv.OutOfMemory] and a Delete beside it takes effect.
+// After a [kv.Begin], neither takes effect. While a disk is full the code is [kv.DiskFull], and a call that only adds
+// data may fail with [ErrDiskFull].
 func (c *Client) Do(ctx context.Context, ops ...kv.Op) ([]kv.Result, error) {
 	return c.Run(ctx, &Call{Ops: ops})
 }
@@ -213,10 +210,10 @@ func (c *Client) Map() wire.ClusterMap { return *c.newest.Load() }
 // First returns the node that answered at one of the addresses given to [New].
 func (c *Client) First() actors.NodeID { return c.first }
 
-// Status asks one node how its replicas are.
+// Status asks one node for the state of its replicas.
 func (c *Client) Status(ctx context.Context, id actors.NodeID) (wire.NodeStatus, error) {
 	done := make(chan struct{})
-	q := &Inquiry{Node: id, Done: func(*Inquiry) { c.tell(func() { close(done) }) }}
+	q := &Inquiry{Node: id, Done: func(*Inquiry) { c.wake(func() { close(done) }) }}
 	if deadline, ok := ctx.Deadline(); ok {
 		q.Timeout = time.Until(deadline)
 	}
@@ -246,7 +243,7 @@ func (c *Client) ExportUsers(ctx context.Context) (directory.State, error) {
 
 func (c *Client) admin(ctx context.Context, command directory.Command) (directory.State, error) {
 	done := make(chan struct{})
-	call := &AdminCall{Command: command, Done: func(*AdminCall) { c.tell(func() { close(done) }) }}
+	call := &AdminCall{Command: command, Done: func(*AdminCall) { c.wake(func() { close(done) }) }}
 	if err := context.Cause(ctx); err != nil {
 		return directory.State{}, call.newError(Unavailable, err)
 	}
@@ -300,11 +297,11 @@ func (c *Client) closeHub() {
 	}
 }
 
-// Close gives up all calls and ends the client. It may be called more than once.
+// Close fails all calls and stops the client. It may be called more than once.
 func (c *Client) Close() error {
 	c.closeHub()
 	ended := make(chan struct{})
-	if !c.queue.close(Shut{Done: func() { c.tell(func() { close(ended) }) }}) || c.close == nil {
+	if !c.queue.close(Shut{Done: func() { c.wake(func() { close(ended) }) }}) || c.close == nil {
 		return nil
 	}
 	<-ended
@@ -324,18 +321,17 @@ type submitQueue struct {
 	observed  watermark            // takes the place of [Observed] messages
 }
 
-// callsQueued tells an [Actor] that there are calls to take.
+// callsQueued notifies an [Actor] that there are calls to take.
 type callsQueued struct{ queue *submitQueue }
 
-// Waiting returns the calls that the actor will take if it does so now. It is for those who watch
-// the actor.
+// Waiting returns the calls that the actor would take now. It is for observers of the actor.
 func (m callsQueued) Waiting() []*Call {
 	m.queue.mu.Lock()
 	defer m.queue.mu.Unlock()
 	return slices.Clone(m.queue.calls)
 }
 
-// String names what is asked for in one line.
+// String describes the calls in one line.
 func (m callsQueued) String() string { return Submit{m.Waiting()}.String() }
 
 // submit hands over calls, in their order, and reports false if q is closed.

@@ -16,7 +16,7 @@ import (
 // date.
 type mapCache struct {
 	current     wire.ClusterMap
-	confirmedAt time.Duration // when a node last told current
+	confirmedAt time.Duration // when a node last reported current
 	asking      bool
 	tries       int
 	unanswered  int // requests since the last map, also for calls that are done
@@ -32,15 +32,14 @@ type mapCache struct {
 // that its map lacks.
 const silentRequests = 2
 
-// isMember reports whether a node is one of the cluster.
+// isMember reports whether a node belongs to the cluster.
 func (a *Actor) isMember(id actors.NodeID) bool {
 	_, member := a.maps.current.Member(uint64(id))
 	return member
 }
 
-// refreshMap asks for the map when it has become old, while there are calls. It also
-// brings a stamp that is not far behind, for the sessions that begin. The map of a new cluster is soon old,
-// because its level is about to rise.
+// refreshMap asks for the map when it has become old, as long as there are calls. The map also brings a recent stamp
+// for new sessions. A new cluster's map ages sooner, because its feature level is about to rise.
 func (a *Actor) refreshMap(ctx actors.Context) {
 	age := a.config.Refresh
 	if m := &a.maps.current; m.Level < kv.KeyspaceLevel && MaySpan(*m) {
@@ -51,7 +50,7 @@ func (a *Actor) refreshMap(ctx actors.Context) {
 	}
 }
 
-// askForMap begins to ask for the map unless that is going on.
+// askForMap starts requesting the map, unless a request is outstanding.
 func (a *Actor) askForMap(ctx actors.Context) {
 	if !a.maps.asking {
 		a.maps.asking, a.maps.tries = true, 0
@@ -68,8 +67,7 @@ func (a *Actor) askForMapAt(ctx actors.Context, node actors.NodeID) {
 	}
 }
 
-// requestMap asks all contacts while there is no map, and afterwards a random member. It
-// goes on until a map comes.
+// requestMap asks all contacts while there is no map, and afterwards a random member. It repeats until a map arrives.
 func (a *Actor) requestMap(ctx actors.Context) {
 	t := &a.maps
 	pause := a.backoff(ctx, t.tries)
@@ -117,8 +115,8 @@ func (m mapTimer) expire(ctx actors.Context) {
 	a.requestMap(ctx)
 }
 
-// A surveyTimer asks again and again which nodes lead: the node that the client lives on,
-// and a random one as well if there are partitions that it does not hold.
+// A surveyTimer periodically asks which nodes lead. It asks the client's own node, and also a random member if that
+// node does not hold all partitions.
 type surveyTimer struct{ actor *Actor }
 
 func (s surveyTimer) expire(ctx actors.Context) {
@@ -131,8 +129,8 @@ func (s surveyTimer) expire(ctx actors.Context) {
 	}
 }
 
-// isPremature reports whether c needs a level that not all members are known to have. A leader of an older
-// release would log it and answer that it is invalid, and another copy of it could still run later.
+// isPremature reports whether c needs a feature level that not all members are known to have. A leader of an older
+// release would log the command and reject it as invalid, and another copy could still run later.
 func (a *Actor) isPremature(c *Call) bool {
 	level := a.maps.current.Level
 	return level < kv.Level && (c.neededLevel() > max(level, kv.FirstLevel) || (c.partition == a.coordinator && level < kv.KeyspaceLevel))
@@ -150,8 +148,8 @@ type upgradeTimer struct{ actor *Actor }
 
 func (u upgradeTimer) expire(ctx actors.Context) { u.actor.askForMap(ctx) }
 
-// adoptMap takes a map from a node, unless it is older than the one we have or of another
-// cluster. It brings the partitions in line with it, and routes the calls that waited for it.
+// adoptMap accepts a map from a node, unless it is outdated or from another cluster. It updates the partitions, and
+// routes the calls that have waited for a map.
 func (a *Actor) adoptMap(from actors.NodeID, m wire.ClusterMap) {
 	t := &a.maps
 	old, known := &t.current, len(a.partitions) > 0
@@ -188,7 +186,7 @@ func (a *Actor) adoptMap(from actors.NodeID, m wire.ClusterMap) {
 		if changed && p.idle() && !slices.Contains(p.owners, ring.NodeID(p.leader)) {
 			p.dropLeader() // it may be gone, and the next call would wait for its silence
 		}
-		// What the partition has found out itself is newer than what a map says.
+		// A leader that the partition has found itself is more recent than the map's.
 		if p.leader == 0 && p.search.requestID == 0 && slices.Contains(p.owners, m.Leaders[i]) {
 			p.leader, p.lastHeard = actors.NodeID(m.Leaders[i]), a.now
 		}
@@ -207,9 +205,9 @@ func (a *Actor) adoptMap(from actors.NodeID, m wire.ClusterMap) {
 	}
 }
 
-// mergeLeaders returns which nodes lead now that a node has told its map. A client that lives
-// on a node believes about each partition the nodes that hold it, only its own if that is one
-// of them, and otherwise keeps what it knew while that node holds the partition.
+// mergeLeaders returns the leaders after a node has reported its map. A client that runs on a node accepts a
+// partition's leader only from a replica of that partition, and only from its own node if that is a replica. Otherwise
+// it keeps the leader that it knew, as long as that node holds the partition.
 func (a *Actor) mergeLeaders(from actors.NodeID, m wire.ClusterMap) []ring.NodeID {
 	home := ring.NodeID(a.config.Home)
 	if home == 0 {

@@ -21,7 +21,7 @@ type DirectRead struct {
 	floor   *floor // of the partition, for a pooled session
 }
 
-// Observed tells an [Actor] the stamp of a direct read, so that later writes are stamped above it.
+// Observed reports the stamp of a direct read to an [Actor], so that later writes are stamped above it.
 type Observed struct {
 	Stamp uint64
 	// Call, unless nil, is the finished read, so that a trace can show it. The actor does not use it.

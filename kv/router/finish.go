@@ -131,12 +131,12 @@ func (c *Call) timeoutCause() error {
 	return errTimeout
 }
 
-// shareDeadline has c expire when another call does.
+// shareDeadline makes c expire together with another call.
 func (c *Call) shareDeadline(other *Call) {
 	c.actor.timers.set(&c.deadline, c, time.Duration(other.deadline.tick-1)*tick)
 }
 
-// giveUp ends a call at its deadline, or because its caller does not wait any longer.
+// giveUp ends a call at its deadline, or because its caller has stopped waiting.
 func (a *Actor) giveUp(c *Call, cause error) {
 	if c.heldUp() {
 		a.failOverloaded(c, cause)

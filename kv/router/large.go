@@ -32,7 +32,7 @@ type preparation struct {
 	command      []byte // encoded as large, without a session
 }
 
-// prepareBytes is the size from which that pays.
+// prepareBytes is the size from which a call is prepared.
 const prepareBytes = 4 << 20
 
 func (c *Call) prepareIfLong(partitions int) {
@@ -80,7 +80,7 @@ func (c *Call) isLarge() bool {
 	return c.bounced || c.bytes > quickBytes || len(c.Ops) > maxBatchOps
 }
 
-// advanced restarts the default timeout of a call that is getting on.
+// advanced restarts the default timeout of a call that has made progress.
 func (c *Call) advanced() {
 	if c.owner != nil {
 		c = c.owner
@@ -159,7 +159,7 @@ func (u *upload) header(serial, acked int) kv.Session {
 	return kv.Session{ID: u.session.ID, Born: u.session.Born, Serial: uint64(serial), Acked: uint64(acked)}
 }
 
-// ownCall queues a write that no caller has asked for. A command without a session gets the usual one.
+// ownCall queues a write that no caller has asked for. A command without a session uses the partition's write session.
 func (p *partition) ownCall(command kv.Command) *Call {
 	c := &Call{Ops: command.Ops}
 	p.adopt(c)
@@ -203,7 +203,7 @@ func (p *partition) pieceEnded(c, piece *Call, err error) {
 		a.failOverloaded(c, errors.Unwrap(err))
 	case err != nil:
 		a.fail(c, errors.Unwrap(err))
-	case piece.Results[0].Code != kv.OK: // there is no space: what needs none runs all the same
+	case piece.Results[0].Code != kv.OK: // there is no space, but operations that need none still run
 		reduced := kv.Command{Ops: c.Ops, Large: true, Scripts: kv.ScriptTexts(c.Ops, true)}.Refusing(piece.Results[0].Code)
 		c.prepared.command, c.prepared.grows = reduced.AppendTo(nil), false
 		a.restart(c, uploadFailed)
@@ -214,8 +214,8 @@ func (p *partition) pieceEnded(c, piece *Call, err error) {
 	}
 }
 
-// endUpload gives up the pieces of c that are under way, and acknowledges its whole session. So the store frees
-// what it keeps, and a Join that is still on its way comes to nothing.
+// endUpload abandons the pieces of c that are in flight, and acknowledges their whole session. The store then frees the
+// pieces, and ignores a Join that is still on its way.
 func (a *Actor) endUpload(c *Call) {
 	u := c.upload
 	if u == nil {

@@ -1,7 +1,6 @@
 package router
 
-// A list is a queue of values whose links live inside the values, so that to add and to remove
-// one allocates nothing and takes the same time everywhere in the list.
+// A list is an intrusive, doubly linked queue. Adding and removing a value take constant time and allocate nothing.
 type list[T any] struct {
 	first, last *link[T]
 	count       int

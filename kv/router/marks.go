@@ -2,7 +2,7 @@ package router
 
 import "github.com/understudy-kv/understudy/actors"
 
-// The marks of this package. What they mean says [Marks].
+// The marks of this package. [Marks] explains them.
 const (
 	markUnknown          = "client/outcome-unknown"
 	markNoEffect         = "client/failed-for-certain"
@@ -46,11 +46,10 @@ func Marks() []actors.Mark {
 	}
 }
 
-// note adds to the marks that [Actor.Flush] tells: most of what an actor does is far
-// from any context.
+// note records a mark for the next [Actor.Flush], because most of the actor's functions have no context.
 func (a *Actor) note(mark string) { a.marks = append(a.marks, mark) }
 
-func (a *Actor) tellMarks(ctx actors.Context) {
+func (a *Actor) reportMarks(ctx actors.Context) {
 	for _, m := range a.marks {
 		ctx.Mark(m)
 	}

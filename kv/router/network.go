@@ -18,8 +18,8 @@ import (
 // probeInterval is the least time between two searches for nodes.
 const probeInterval = time.Second
 
-// A network is what a client outside the cluster runs on: an engine of its own, under an id that is
-// drawn at random, and a transport that only dials. It keeps the addresses of the transport up to date.
+// A network is what a client outside the cluster runs on: its own engine with a random ID, and a transport that only
+// dials. It keeps the transport's addresses up to date.
 type network struct {
 	config    Config
 	first     tcp.Answer // the node through which the others were found
@@ -87,8 +87,8 @@ func discover(ctx context.Context, c Config) (tcp.Answer, error) {
 	return tcp.Answer{}, fmt.Errorf("%s: %w", summary, failure)
 }
 
-// learn tells the transport what has changed since the last map. So an address that a probe has
-// found counts until the map has another one.
+// learn passes the transport the addresses that have changed since the last map. So an address that a probe has found
+// stays in use until the map changes it.
 func (n *network) learn(m wire.ClusterMap) {
 	previous := n.addresses
 	n.addresses = make(map[actors.NodeID]string, len(m.Members))
@@ -108,8 +108,8 @@ func (n *network) learn(m wire.ClusterMap) {
 	}
 }
 
-// probe begins to find out which nodes are at the configured addresses and at those of the map, unless
-// that is going on. It tells the actor of each that belongs to the cluster.
+// probe starts finding out which nodes are at the configured addresses and at the map's addresses, unless a probe is
+// running. It reports each node of the cluster to the actor.
 func (n *network) probe(actor actors.Ref) {
 	if n.probing.Swap(true) {
 		return
@@ -143,5 +143,5 @@ func (n *network) close() {
 	n.cancel()
 	n.probes.Wait()
 	n.engine.Stop()
-	n.transport.Close() // what it says of its listener does not matter: it has none
+	n.transport.Close() // its error concerns the listener, and it has none
 }

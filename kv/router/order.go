@@ -7,17 +7,16 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// A streamOrder keeps the calls of each stream that share a key in the order they were
-// submitted: there is a queue for each key, a call has a position in that of each of its keys,
-// and it may be sent when it is first in all of them, or in one batch with those before it. Keys
-// are told apart by a hash; calls on two keys that share it wait for each other without need, but
-// without harm.
+// A streamOrder keeps the calls of a stream that share a key in the order of their submission. Each key has a queue,
+// and a call has a position in the queue of each of its keys. A call may be sent when it is first in all its queues, or
+// in one batch with the calls before it. Keys are identified by a hash, so a collision only makes calls wait without
+// need.
 type streamOrder struct {
 	ends map[streamKey]*position // the last of each queue
 	// unordered counts the calls that have Ordered but came before the cluster had that. While there are any, ordered
 	// calls also stand in the queues of their keys.
 	unordered int
-	hashes    []uint64 // of the call at hand
+	hashes    []uint64 // of the call that is being added
 }
 
 // A streamPlace is where a call stands among the other calls of its stream.
@@ -34,14 +33,14 @@ type streamKey struct {
 	key    uint64 // its hash
 }
 
-// A position is that of one call in one queue.
+// A position is the place of one call in one queue.
 type position struct {
 	key        streamKey
 	call       *Call
 	prev, next *position
 }
 
-// An orderScope says which queues a call has beside those of its keys.
+// An orderScope says which queues a call joins besides the queues of its keys.
 type orderScope uint8
 
 const (
@@ -53,7 +52,7 @@ const (
 // messageQueue, plus a partition's number, stands for a key that all messages of that partition share.
 const messageQueue = 1
 
-// orderScope returns that of c. A wide one would cost each call a round trip where stores take no parts.
+// orderScope returns the scope of c. Where stores accept no parts, a wide scope would cost each call a round trip.
 func (a *Actor) orderScope(c *Call) orderScope {
 	switch {
 	case !c.Pipelined || a.maps.current.Level < kv.TypesLevel:

@@ -17,8 +17,8 @@ func (a *Actor) keepsOrder(c *Call) bool {
 	return c.Ordered && c.Pipelined && len(a.partitions) > 1 && a.maps.current.Level >= kv.KeyspaceLevel
 }
 
-// release has a call sent that waits for no other call of its stream any more. An ordered call waits for the next
-// Flush, when the calls that were submitted with it are known.
+// release queues a call that no longer waits for another call of its stream. An ordered call waits for the next Flush,
+// when the calls that were submitted with it are known.
 func (a *Actor) release(c *Call) {
 	if len(c.positions) == 1 && c.positions[0].key.key == wholeStream {
 		c.moveTo(headOfStream)

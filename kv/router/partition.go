@@ -9,20 +9,19 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// A partition is the calls to one partition of the cluster, and the node that is believed
-// to lead it.
+// A partition holds the calls to one partition of the cluster, and the node that is believed to lead it.
 type partition struct {
 	actor  *Actor
 	number int
-	peer   string        // what the peers of its group are called
-	owners []ring.NodeID // the nodes that hold a replica, or may by a move
-	// leader is where calls are sent. While it is zero nothing is sent, so that calls
-	// which find no leader before their deadline are known to have done nothing.
+	peer   string        // the actor name of its replicas
+	owners []ring.NodeID // the nodes that hold a replica, or are about to
+	// leader is where calls are sent. Nothing is sent while it is zero, so a call that finds no leader before its
+	// deadline is known to have had no effect.
 	leader actors.NodeID
-	// relayed says that leader only hands calls on to the one that leads, which this
-	// client does not reach. The search goes on meanwhile, for the straight way.
+	// relayed means that leader only forwards calls to the real leader, which this client cannot reach. The search for
+	// a direct route continues meanwhile.
 	relayed      bool
-	lastHeard    time.Duration // when the leader last said something, or became it
+	lastHeard    time.Duration // when the leader last responded, or was found
 	redirects    int           // how often the leader changed since it last answered
 	search       leaderSearch
 	searchedLong bool          // the last search found no leader within ActorConfig.Silence
@@ -34,7 +33,7 @@ type partition struct {
 	inFlight     list[*Call] // sent, the longest ago first
 	blocked      list[*Call] // wait for blockedPause, and are then sent again
 	blockedPause timer
-	pending      load // calls not done; some wait for others of their stream
+	pending      load // calls that are not done, in any stage
 	inFlightLoad load // of inFlight
 
 	replicaReads replicaReads
@@ -44,8 +43,7 @@ type partition struct {
 	tickets tickets
 	part    *readPart // used by readTwice
 	session *writeSession
-	// maxInFlight is how many calls may be in flight. A leader that is overloaded halves
-	// it, each answer adds one.
+	// maxInFlight is how many calls may be in flight. An overloaded leader halves it, and each reply adds one.
 	maxInFlight int
 	overloads   int           // how often in a row the leader was overloaded
 	pausedUntil time.Duration // until when nothing is sent to it
@@ -57,18 +55,16 @@ type partition struct {
 	dirty bool // in Actor.dirty
 }
 
-// A leaderSearch finds out which node leads a partition: it asks all nodes that hold it to
-// serve an empty read, which only a leader that is sure of it does. Writes wait meanwhile.
-// One search serves all calls of the partition. When it has lasted for as long as a leader
-// may be silent, the nodes may also hand the read on to the leader that they follow: the link
-// to it may be cut for this client alone. Then the node that brings an answer is taken for
-// the leader until that one answers itself.
+// A leaderSearch finds the leader of a partition, for all its calls. It sends every replica an empty read, which only a
+// confirmed leader serves. After ActorConfig.Silence, replicas may also forward the read to their leader, because the
+// link to that leader may be cut for this client alone. The replica that returns an answer then acts as the leader
+// until the real leader responds.
 type leaderSearch struct {
 	requestID uint64 // of its requests; zero while there is no search
 	rounds    int
 	startedAt time.Duration
 	nextRound time.Duration
-	nextMap   time.Duration // from when on a round asks for the map, too
+	nextMap   time.Duration // from when each round also asks for the map
 }
 
 // An election may end at any moment. So the pause between two rounds of a search is at most this share of
@@ -88,8 +84,8 @@ func (p *partition) markDirty() {
 	}
 }
 
-// startSearch begins a search unless one is on. If leaders were found and lost in quick
-// succession it begins with a pause.
+// startSearch begins a search unless one is running. It pauses first if leaders were found and lost in quick
+// succession.
 func (p *partition) startSearch(ctx actors.Context) {
 	a := p.actor
 	if p.search.requestID != 0 {
@@ -106,8 +102,8 @@ func (p *partition) startSearch(ctx actors.Context) {
 	}
 }
 
-// askOwners begins a round, or ends the search if there is no call left. After a round
-// without success the map may be out of date.
+// askOwners begins a round of the search, or ends the search if no call is left. After a failed round it also asks for
+// the map, which may be outdated.
 func (p *partition) askOwners(ctx actors.Context) {
 	a := p.actor
 	if p.idle() {
@@ -145,7 +141,7 @@ func (p *partition) askNode(ctx actors.Context, n actors.NodeID) {
 		})
 }
 
-// handleSearchResponse takes one answer to a search.
+// handleSearchResponse handles one response to a search.
 func (p *partition) handleSearchResponse(ctx actors.Context, from actors.NodeID, r message.Response) {
 	leader := actors.NodeID(r.Leader)
 	relayed := leader != 0 && leader != from // a leader names itself
@@ -160,18 +156,17 @@ func (p *partition) handleSearchResponse(ctx actors.Context, from actors.NodeID,
 		p.slowDown(ctx, from, 0)
 	case notLeader, inDoubt:
 		if leader == 0 || slices.Contains(p.owners, ring.NodeID(leader)) || !p.actor.isMember(leader) {
-			return // it is none, or was asked
+			return // there is no leader, or it has been asked already
 		}
-		// The group may have moved since the map was drawn.
+		// The group may have moved since the map was made.
 		p.actor.note(markLeaderOutsideMap)
 		p.owners = append(slices.Clone(p.owners), ring.NodeID(leader))
 		p.askNode(ctx, leader)
 	}
 }
 
-// setLeader ends a search with a leader, or with a node that relays to it. What is in flight
-// to another node is sent to this one. So is what a node that now relays was sent as the leader: it may
-// have been restarted.
+// setLeader ends a search with a leader, or with a node that relays to the leader. Calls in flight to other nodes are
+// resent. So are the calls in flight to a node that now only relays, because it may have restarted.
 func (p *partition) setLeader(leader actors.NodeID, relayed bool) {
 	p.endSearch()
 	p.leader, p.relayed, p.lastHeard, p.searchedLong = leader, relayed, p.actor.now, false
@@ -191,8 +186,8 @@ func (p *partition) endSearch() {
 	p.search = leaderSearch{}
 }
 
-// redirect drops the leader because it says that it is not. Where it names another, that
-// one is believed, unless redirects have led in circles.
+// redirect drops a leader that has denied being one. It follows that node's hint, unless redirects have led in a
+// circle.
 func (p *partition) redirect(from, hint actors.NodeID) {
 	if from != p.leader {
 		return
@@ -209,7 +204,7 @@ func (p *partition) redirect(from, hint actors.NodeID) {
 	}
 }
 
-// dropLeader ends a search as well: it looked for a straight way to the same leader.
+// dropLeader forgets the leader. It also ends the search for a direct route to that leader.
 func (p *partition) dropLeader() {
 	p.leader, p.relayed = 0, false
 	if p.search.requestID != 0 {
@@ -217,8 +212,8 @@ func (p *partition) dropLeader() {
 	}
 }
 
-// slowDown pauses because the leader has refused something, perhaps a call for which it had no
-// room so many times. The pause grows with that, and while the leader does nothing else.
+// slowDown pauses all sends after a refusal. The pause grows with the leader's consecutive refusals, and with the
+// overloads that the refused call has met.
 func (p *partition) slowDown(ctx actors.Context, from actors.NodeID, overloads int) {
 	if from != p.leader || p.actor.now < p.pausedUntil {
 		return // one pause for all refusals of one moment
@@ -266,12 +261,12 @@ func (p *partition) setTimer() {
 	}
 }
 
-// silentAt is when the leader will have been silent for too long. Something is in flight.
+// silentAt returns when the leader will have been silent for too long. It requires a call in flight.
 func (p *partition) silentAt() time.Duration {
 	return max(p.lastHeard, p.inFlight.first.value.sentAt) + p.actor.config.Silence
 }
 
-// expire does what has become due. The next Flush sets the timer again.
+// expire continues the search, gives up a silent leader and resends overdue calls. The next Flush sets the timer again.
 func (p *partition) expire(ctx actors.Context) {
 	a := p.actor
 	p.markDirty()
@@ -286,8 +281,8 @@ func (p *partition) expire(ctx actors.Context) {
 		p.dropLeader()
 		p.startSearch(ctx)
 	}
-	// A leader that answers others may have kept a call for too long: the request or the
-	// answer was lost, or it is just slow. So the time doubles.
+	// A leader that answers other calls may have lost this request or its response, or may only be slow. So the wait
+	// doubles with each send.
 	for k := p.inFlight.first; k != nil && k.value.sentAt+a.config.Resend <= a.now; {
 		c := k.value
 		k = k.next

@@ -41,7 +41,8 @@ type readAttempt struct {
 
 // isSessionRead reports whether any replica may answer c.
 func (a *Actor) isSessionRead(c *Call) bool {
-	return c.Session != nil && !c.write && !c.Linearizable && c.partition != a.coordinator && !a.needsUpload(c)
+	mayBeStale := c.Session != nil && !c.write && !c.Linearizable
+	return mayBeStale && c.partition != a.coordinator && !a.needsUpload(c)
 }
 
 func (p *partition) enqueueSessionRead(c *Call) {

@@ -2,14 +2,13 @@ package router
 
 import "github.com/understudy-kv/understudy/ring"
 
-// A requestTable finds the call that an answer belongs to by the number that the
-// request carried. Numbers are never used twice, so an answer that comes late finds
-// nothing.
+// A requestTable maps the ID of a request to whatever awaits its response. IDs are never reused, so a late response
+// finds nothing.
 type requestTable struct {
 	entries []requestEntry
 	free    []uint32
-	// first is where the generations of each entry begin. It is drawn at random, so
-	// that answers to an earlier process of this client find nothing either.
+	// first is the initial generation of each entry. It is random, so that responses to an earlier process of this
+	// client find nothing either.
 	first uint64
 }
 
@@ -27,7 +26,7 @@ type requestEntry struct {
 // them is the generation.
 const indexBits = 24
 
-// The numbers of all these fit beside one another. There are at most maxTickets tickets.
+// The compiler checks that there are enough IDs for all entries.
 const _ uint = 1<<indexBits - maxTickets - maxCalls - 2*(maxAdminCalls+1) - 2*ring.Slots
 
 // add keeps e and returns its number.
@@ -52,7 +51,7 @@ func (t *requestTable) find(number uint64) requestEntry {
 	return t.entries[i]
 }
 
-// remove ends a number.
+// remove retires a number.
 func (t *requestTable) remove(number uint64) {
 	i := number & (1<<indexBits - 1)
 	t.entries[i] = requestEntry{generation: t.entries[i].generation + 1}

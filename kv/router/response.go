@@ -11,8 +11,7 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// receive takes a response to a call or to a search for a leader. One that comes late, or
-// twice, belongs to nothing.
+// receive passes a response to whatever has asked for it. Late and duplicate responses are ignored.
 func (a *Actor) receive(ctx actors.Context, peer actors.Ref, r message.Response) {
 	from := peer.Node
 	a.lastStamp = max(a.lastStamp, r.Stamp)
@@ -117,7 +116,7 @@ func (p *partition) handleReply(ctx actors.Context, from actors.NodeID, c *Call,
 	}
 	switch reply.Verdict {
 	case kv.Applied:
-		// This counts also if the leader was given up because it took so long.
+		// This counts even if the leader was dropped for being slow.
 		p.maxInFlight = min(p.maxInFlight+1, a.config.Limit)
 		if fromLeader {
 			p.redirects, p.overloads, p.searchedLong = 0, 0, false
@@ -189,9 +188,8 @@ func (p *partition) retryLater(ctx actors.Context, from actors.NodeID, c *Call) 
 	p.slowDown(ctx, from, c.overloads)
 }
 
-// retryElsewhere sends a call again because the node does not lead. It may know the leader.
-// Earlier calls that the node has not answered go along: if it was restarted they are lost, and would
-// wait for ActorConfig.Resend.
+// retryElsewhere resends a call because the node is not the leader. Earlier calls that the node has not answered are
+// resent too. If it has restarted they are lost, and would otherwise wait for ActorConfig.Resend.
 func (p *partition) retryElsewhere(from actors.NodeID, c *Call, leader actors.NodeID) {
 	if c.isWith(from) {
 		for k := p.inFlight.first; k.value != c; {
@@ -209,7 +207,7 @@ func (p *partition) retryElsewhere(from actors.NodeID, c *Call, leader actors.No
 // isWith reports whether c was sent to a node, and not to another one since.
 func (c *Call) isWith(n actors.NodeID) bool { return c.stage == atLeader && c.sentTo == n }
 
-// retry queues a call to be sent again.
+// retry queues another copy of a call's request. The copy has the same serial.
 func (p *partition) retry(c *Call) {
 	if c.attempt != nil {
 		c.moveTo(resendingToReplica)

@@ -2,9 +2,9 @@ package router
 
 import "github.com/understudy-kv/understudy/kv"
 
-// A call names its scripts by their hashes. Only when a store answers that it lacks a text is the call sent again with
-// the texts. That answer is the final outcome of its serial, so the call takes a new one. The calls that were behind it
-// in a batch get their texts too, because a client that generates one script often generates many.
+// A call names its scripts by their hashes. It is restarted with their texts only when a store lacks one of them. The
+// calls that were behind it in a batch then get their texts too, because a client that generates one script often
+// generates many.
 
 // needsScripts reports whether the results of a call say that it has not run for lack of a script.
 func (c *Call) needsScripts(results []kv.Result) bool {

@@ -5,7 +5,7 @@ import (
 	"github.com/understudy-kv/understudy/kv"
 )
 
-// enqueue has a call sent that no other call of its stream blocks.
+// enqueue queues a call that no other call of its stream blocks.
 func (p *partition) enqueue(c *Call) {
 	c.readyAt = p.actor.now
 	switch {
@@ -23,7 +23,7 @@ func (p *partition) enqueue(c *Call) {
 	p.markDirty()
 }
 
-// sendQueued sends to the leader what waits for it and has room, or looks for the leader.
+// sendQueued sends as many queued calls as the leader has room for, or searches for the leader.
 func (p *partition) sendQueued(ctx actors.Context) {
 	a := p.actor
 	p.sendSessionReads(ctx)
@@ -96,11 +96,11 @@ type load struct{ calls, bytes int }
 func (l *load) add(c *Call)    { l.calls, l.bytes = l.calls+1, l.bytes+c.loadBytes() }
 func (l *load) remove(c *Call) { l.calls, l.bytes = l.calls-1, l.bytes-c.loadBytes() }
 
-// loadBytes is what c counts for. One long call must not shut out all others: it travels in pieces, which count
-// for themselves.
+// loadBytes returns how much c adds to a load. One long call must not shut out all others. It is sent in pieces, which
+// are counted separately.
 func (c *Call) loadBytes() int { return min(c.bytes, kv.MaxValueBytes) }
 
-// hasRoom reports whether another call is within the limits. Alone, any size is.
+// hasRoom reports whether another call fits within the limits. A call of any size fits into an empty load.
 func (l *load) hasRoom(c *Call, calls, bytes int) bool {
 	return l.calls < calls && (l.calls == 0 || l.bytes+c.loadBytes() <= bytes)
 }

@@ -76,7 +76,8 @@ func (a *Actor) moveToCoordinator(c *Call) {
 	c.home.pending.add(c)
 }
 
-// Unreachable reports whether no leader of a partition has answered for a while. It keeps the search for one going.
+// Unreachable reports whether no leader of a partition has answered for a while. It keeps the search for a leader
+// running.
 func (a *Actor) Unreachable(partition int) bool {
 	return partition < len(a.partitions) && a.partitions[partition].isUnreachable()
 }
@@ -90,8 +91,8 @@ func (p *partition) isUnreachable() bool {
 	return true
 }
 
-// retryBlocked takes the answer that a call waits for a lock, or for a partition that the coordinator cannot reach. The
-// call is sent again after a pause, which holds up no other call. A batch is taken apart for that.
+// retryBlocked handles the answer that a call has met a lock, or needs a partition that the coordinator cannot reach.
+// The call is resent after a pause, which delays no other call. A batch is first split into its members.
 func (p *partition) retryBlocked(from actors.NodeID, c *Call) {
 	a := p.actor
 	a.note(markBlocked)

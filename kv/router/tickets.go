@@ -8,7 +8,7 @@ import (
 	"github.com/understudy-kv/understudy/raft/message"
 )
 
-// A ticket is what a waiter has in one line.
+// A ticket is a waiter's entry in one line.
 type ticket struct {
 	waiter *waiter // nil for a stand-in
 	line   *line
@@ -24,8 +24,8 @@ type ticket struct {
 	awaited      bool   // by the sentinel of its line
 }
 
-// tickets are those of all waiters at one partition. The leader keeps them in memory only. So while there
-// are any, it is sent one renewal every ActorConfig.Silence, whose answer shows which it has lost.
+// tickets holds the tickets of all waiters at one partition. The leader keeps them in memory only. So while there are
+// any, it gets a renewal every ActorConfig.Silence, and its answer shows which tickets it has lost.
 type tickets struct {
 	count int               // that have an id
 	pops  int               // under way
@@ -64,7 +64,7 @@ func (t *ticket) count(n int) {
 	p.actor.waiting.sent += n
 }
 
-// send has t sent to its leader.
+// send queues t for its leader.
 func (t *ticket) send() {
 	t.register()
 	t.moveTo(&t.line.partition.tickets.unsent)
@@ -123,13 +123,13 @@ func (t *ticket) leave() {
 	t.line.arrived(t)
 }
 
-// request returns what t asks for. The receiver must not change its keys.
+// request returns the message for a step of t. The receiver must not change its keys.
 func (t *ticket) request(step message.WaitStep) *message.Wait {
 	l := t.line
 	return &message.Wait{Step: step, Waiter: t.id, Keys: l.keys, Type: l.kind, Conditions: l.conditions, Place: t.place, Rank: t.rank}
 }
 
-// sendTickets tells the leader which waiters have come and gone, or looks for the leader.
+// sendTickets reports to the leader which waiters have joined and left, or searches for the leader.
 func (p *partition) sendTickets(ctx actors.Context) {
 	a, ts := p.actor, &p.tickets
 	if ts.count > 0 && ts.renewalID == 0 {
@@ -165,7 +165,7 @@ func (p *partition) sendWait(ctx actors.Context, id uint64, wait *message.Wait) 
 	ctx.Send(actors.Ref{Node: p.leader, Name: p.peer}, message.Request{ID: id, Wait: wait, Relay: p.relayed})
 }
 
-// resend has the lost tickets of a list sent again, before those that were never sent.
+// resend queues the lost tickets of a list again, ahead of tickets that were never sent.
 func (ts *tickets) resend(l *list[*ticket], lost func(*ticket) bool) {
 	for k := l.last; k != nil; {
 		t := k.value
@@ -177,7 +177,7 @@ func (ts *tickets) resend(l *list[*ticket], lost func(*ticket) bool) {
 	}
 }
 
-// handleResponse takes what a leader says of a ticket, asked or not.
+// handleResponse handles a leader's message about a ticket, which may be unsolicited.
 func (t *ticket) handleResponse(from actors.NodeID, r message.Response) {
 	w, p := t.waiter, t.line.partition
 	// Tickets are sent again after a pop, except after a Try that is parked, whose answer this may overtake.
@@ -210,7 +210,7 @@ func (t *ticket) handleResponse(from actors.NodeID, r message.Response) {
 	}
 }
 
-// called takes an answer after which t waits no longer.
+// called handles an answer that ends the wait of t.
 func (t *ticket) called(r message.Response) {
 	switch w := t.waiter; {
 	case w == nil:
@@ -228,7 +228,7 @@ func (t *ticket) called(r message.Response) {
 	}
 }
 
-// turnDown answers a leader that has spoken of a waiter that has ended: its Leave may have been lost.
+// turnDown answers a leader's message about a waiter that has ended. The waiter's Leave may have been lost.
 func turnDown(ctx actors.Context, peer actors.Ref, id uint64) {
 	ctx.Send(peer, message.Request{ID: id, Wait: &message.Wait{Step: message.Leave, Waiter: id}, Relay: true})
 }
@@ -258,8 +258,8 @@ func (r renewalTimer) expire(ctx actors.Context) {
 	p.markDirty()
 }
 
-// handleRenewal takes the answer to a renewal. It is no sign of life for other calls, since a leader
-// gives it without a majority.
+// handleRenewal handles the answer to a renewal. It does not show that other calls can succeed, because a leader
+// answers without a majority.
 func (p *partition) handleRenewal(from actors.NodeID, r message.Response) {
 	a, ts := p.actor, &p.tickets
 	if r.Outcome != message.Parked {

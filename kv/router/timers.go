@@ -22,9 +22,8 @@ type expirer interface {
 	expire(ctx actors.Context)
 }
 
-// A timerWheel has many timers with one of the runtime. To set and to remove one takes
-// constant time. A timer expires up to a tick late, and never early; those that are due within
-// one tick expire in the order in which they were set.
+// A timerWheel runs many timers on one timer of the runtime. Setting and removing a timer take constant time. A timer
+// expires up to a tick late, and never early. Timers within one tick expire in the order in which they were set.
 type timerWheel struct {
 	at       int64 // every tick up to this one has been served
 	slots    [wheelTicks]list[*timer]
@@ -38,8 +37,8 @@ type timer struct {
 	tick  int64
 }
 
-// set has t call owner when it is due, and no more when it was due before. What is due in the
-// past is called when the wheel next advances.
+// set makes t call owner at the due time, instead of its earlier due time. A timer in the past fires when the wheel
+// next advances.
 func (w *timerWheel) set(t *timer, owner expirer, due time.Duration) {
 	t.remove()
 	t.value, t.owner = t, owner
@@ -49,8 +48,8 @@ func (w *timerWheel) set(t *timer, owner expirer, due time.Duration) {
 	w.occupied[slot/64] |= 1 << (slot % 64)
 }
 
-// advance calls everything that is due. What is called may set and remove timers freely; those
-// that are set meanwhile do not expire before the next tick.
+// advance fires all timers that are due. Their owners may set and remove timers. A timer that is set meanwhile does not
+// expire before the next tick.
 func (w *timerWheel) advance(ctx actors.Context, now time.Duration) {
 	from, to := w.at+1, int64(now/tick)
 	if from > to {
@@ -67,8 +66,7 @@ func (w *timerWheel) advance(ctx actors.Context, now time.Duration) {
 	}
 }
 
-// serve calls what is due in one slot, and leaves in it what is due when the wheel
-// comes round again.
+// serve fires the due timers of one slot, and keeps the timers that are due in a later turn of the wheel.
 func (w *timerWheel) serve(ctx actors.Context, slot int64) {
 	bit := uint64(1) << (slot % 64)
 	if w.occupied[slot/64]&bit == 0 {

@@ -6,8 +6,8 @@ import (
 	"github.com/understudy-kv/understudy/kv"
 )
 
-// A doubleRead reads keys of several partitions at one moment, without locks and without a log entry. It reads all
-// keys with their versions. When every partition has answered, it checks every version again. If none has changed, all
+// A doubleRead reads keys of several partitions atomically, without locks and without a log entry. It reads all keys
+// with their versions. When every partition has answered, it checks every version again. If none has changed, all
 // values were current between the two passes.
 type doubleRead struct {
 	call     *Call // a single call, or the batch of an ordered run
@@ -27,7 +27,8 @@ type readPart struct {
 
 // mayReadTwice reports whether c only reads, and each of its operations has its keys in one partition.
 func (c *Call) mayReadTwice() bool {
-	if c.write || c.keyless() || c.Partition == Everywhere || c.prepared != nil || kv.HasScript(c.Ops) {
+	namesNoKeys := c.keyless() || c.Partition == Everywhere
+	if c.write || namesNoKeys || c.prepared != nil || kv.HasScript(c.Ops) {
 		return false
 	}
 	for i := 0; i < len(c.Ops) && c.home == c.actor.coordinator; i++ {
@@ -174,7 +175,7 @@ func (d *doubleRead) end() {
 	a.restart(c, keysChanged)
 }
 
-// abandon gives up the parts of a read that has ended.
+// abandon cancels the parts of a read that has ended.
 func (d *doubleRead) abandon() {
 	d.call.twice, d.call.Results = nil, nil
 	for _, part := range d.parts {

@@ -18,9 +18,9 @@ type Unblock struct{ Call *Call }
 // String names the call.
 func (u Unblock) String() string { return "Unblock " + u.Call.String() }
 
-// A waiter carries out a call that blocks. It stands in line at the leaders of its keys, and when
-// its turn comes sends the command as a call of its own, the pop. There is one pop at a time, and the
-// waiter does not end before it. So no element is taken twice, or for a caller who was told that there is none.
+// A waiter runs a call that blocks. It stands in line at the leaders of its keys. When its turn comes, it sends the
+// command as a separate call, the pop. It has one pop at a time, and does not end before that pop. So no element is
+// taken twice, or for a caller that has timed out.
 type waiter struct {
 	call    *Call
 	link    link[*waiter]    // in Actor.waiters
@@ -34,7 +34,7 @@ type waiter struct {
 	ready     int // tickets whose turn has come
 
 	joinedAt  time.Duration // when it last asked for all its places
-	timeoutAt time.Duration // as the command says
+	timeoutAt time.Duration // from the command's own timeout
 	failAt    time.Duration // unless it is parked by then, or its leaders are still placing others
 	parked    bool          // each ticket has had a place
 	unblocked bool
@@ -65,7 +65,7 @@ const (
 // It leaves the limits of calls to others when many waiters come at once.
 const maxTries = window / 4
 
-// block begins a call with Block, or reports false if it is no command that can wait.
+// block begins a call with Block, or reports false if its command cannot wait.
 func (a *Actor) block(c *Call) bool {
 	command := redis.Lookup(c.Ops[0].Args)
 	if len(c.Ops) > 1 || !command.Is(redis.Blocking) {
@@ -125,13 +125,15 @@ func (a *Actor) startWaiter(c *Call, tickets []ticket, timeout time.Duration, sp
 		t.waiter, t.link.value, t.rank = w, t, c.Stream
 		t.line.retain()
 	}
-	switch p := tickets[0].line.partition; {
+	p := tickets[0].line.partition
+	leaderIsFree := p.leader != 0 && p.tickets.unsent.count == 0 && p.tickets.pops < maxTries
+	switch {
 	case a.waiting.bytes/waiterBytesShare > a.config.LimitBytes || a.waiting.tickets > maxTickets:
 		w.fail(Overloaded, errTooManyWaiters)
 	case tickets[0].line.isForStreams():
 		w.startFirstRead()
 	// Where messages may be repeated, a pop that was turned away could still run.
-	case a.config.Once && !spans && len(tickets) == 1 && p.leader != 0 && p.tickets.unsent.count == 0 && p.tickets.pops < maxTries:
+	case a.config.Once && !spans && len(tickets) == 1 && leaderIsFree:
 		w.startPop(&tickets[0], message.Try)
 	default:
 		for i := range tickets {
@@ -141,7 +143,7 @@ func (a *Actor) startWaiter(c *Call, tickets []ticket, timeout time.Duration, sp
 	}
 }
 
-// bytes is what w takes beside its lines.
+// bytes returns the memory of w, without its lines.
 func (w *waiter) bytes() int { return w.call.bytes + len(w.tickets)*ticketBytes }
 
 // wholeOp returns the waiter's command.
@@ -170,7 +172,7 @@ func (w *waiter) popOp(l *line) kv.Op {
 	return op
 }
 
-// rejoin has all tickets sent to their leaders again, with the places that they have.
+// rejoin sends all tickets to their leaders again. They keep their places.
 func (w *waiter) rejoin() {
 	w.joinedAt = w.call.actor.now
 	for i := range w.tickets {
@@ -178,7 +180,7 @@ func (w *waiter) rejoin() {
 	}
 }
 
-// placed is called when a ticket was told its place.
+// placed is called when a ticket has received its place.
 func (w *waiter) placed() {
 	if w.call.waiter != w { // it has ended, by another ticket for the same key
 		return
@@ -194,11 +196,11 @@ func (w *waiter) placed() {
 	w.advance()
 }
 
-// over reports whether the waiter shall take nothing any more. The timeout counts only when its keys
-// were found to have nothing for it.
+// over reports whether the waiter must not take an element any more. Its timeout counts only once its keys were found
+// empty.
 func (w *waiter) over() bool { return w.unblocked || (w.parked && w.call.actor.now >= w.timeoutAt) }
 
-// advance does what the state of w calls for, and sets its timer.
+// advance ends the waiter, starts its pop or sets its timer, depending on its state.
 func (w *waiter) advance() {
 	a := w.call.actor
 	if w.pop != nil {
@@ -277,9 +279,8 @@ func (w *waiter) startPop(t *ticket, step message.WaitStep) {
 	w.call.actor.submit(w.pop)
 }
 
-// preparePop returns what goes with a pop that is about to be sent. It loses its operation if the caller has
-// left, or if it has had no turn and only the log can tell what became of it. Then the session answers
-// with what an earlier copy took, or else never runs that.
+// preparePop returns the wait request of a pop that is about to be sent. It voids the pop if the caller has left, or if
+// the pop has had no turn and only the log knows its outcome.
 func (t *ticket) preparePop(pop *Call) *message.Wait {
 	if (pop.write && t.waiter.over()) || (t.waiter.step == message.Try && pop.failureCode() == Unknown) {
 		pop.void()
@@ -288,7 +289,7 @@ func (t *ticket) preparePop(pop *Call) *message.Wait {
 	return t.request(t.waiter.step)
 }
 
-// popDone ends the waiter, or lets it wait on if the pop is known to have taken nothing.
+// popDone ends the waiter, or lets it keep waiting if the pop is known to have taken nothing.
 func (t *ticket) popDone(pop *Call) {
 	w, p := t.waiter, t.line.partition
 	w.pop = nil
@@ -321,7 +322,7 @@ func (t *ticket) popDone(pop *Call) {
 // No caller sees it.
 var errParked = errors.New("parked")
 
-// unblock takes an [Unblock].
+// unblock handles an [Unblock].
 func (a *Actor) unblock(c *Call) {
 	switch {
 	case c.actor != a || !c.Block:

@@ -23,7 +23,7 @@ type counter struct{ atomic.Uint64 }
 
 // A floor is what pooled sessions have to see in one partition.
 type floor struct {
-	// stamp is that of the newest write that the router has acknowledged, or higher.
+	// stamp is at least the stamp of the newest write that the router has acknowledged.
 	stamp watermark
 	// announcements is the highest count of [Session.CatchUp] that stamp covers. It is raised after stamp.
 	announcements counter

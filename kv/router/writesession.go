@@ -8,17 +8,16 @@ import (
 	"github.com/understudy-kv/understudy/raft"
 )
 
-// A writeSession numbers the writes of this client to one partition, so that the store
-// there can tell a repetition from a new command.
+// A writeSession numbers the writes of this client to one partition, so that the store can distinguish a copy from a
+// new command.
 type writeSession struct {
 	id   uint64
 	born raft.Stamp
 	last uint64 // the newest serial given out
-	// acked is the newest serial below which none is outstanding. A store never
-	// applies these again, so a copy of one that is still under way, of a call that
-	// ended Unknown for example, comes to nothing.
+	// acked is the highest serial up to which all have ended. A store never applies those serials again, so a delayed
+	// copy has no effect, even if its call ended as Unknown.
 	acked uint64
-	ended [window]bool // by serial modulo window, of those above acked
+	ended [window]bool // for the serials above acked, indexed modulo window
 
 	usedAt    time.Duration // when a serial was last given out, on our clock
 	usedStamp raft.Stamp    // and the newest stamp seen then
@@ -30,9 +29,9 @@ const window = kv.MaxSessionWindow
 // numberWrite gives a write the next serial of the session with p, or reports false while too
 // many serials are without an answer, or while a new session waits for the time of day.
 //
-// A session that the store may be about to forget is replaced. The new one is born at the time of day that a node has
-// recently reported. A store would take an older birth for that of an expired session, and after a lost reply nobody
-// could tell whether the write had run.
+// A session that the store may be about to forget is replaced. The new session is born at the wall-clock time that a
+// node has recently reported. With an older birth, a store would consider the session expired, and after a lost reply
+// nobody could know whether the write had run.
 func (p *partition) numberWrite(ctx actors.Context, c *Call) bool {
 	a := p.actor
 	if s := p.session; s == nil || (s.idle() && s.stale(a.now, a.lastStamp, a.config.SessionTTL)) {
@@ -136,7 +135,7 @@ func (s *writeSession) begin() uint64 {
 	return s.last
 }
 
-// end says that the outcome of a serial is told and will never be asked for again.
+// end records that a serial will never be sent again.
 func (s *writeSession) end(serial uint64) {
 	s.ended[serial%window] = true
 	for s.acked < s.last && s.ended[(s.acked+1)%window] {
@@ -144,7 +143,7 @@ func (s *writeSession) end(serial uint64) {
 	}
 }
 
-// header is what a command of the session carries. Acked is what it is now.
+// header returns the session fields of a command, with the current acknowledgement.
 func (s *writeSession) header(serial uint64) kv.Session {
 	return kv.Session{ID: s.id, Born: uint64(s.born), Serial: serial, Acked: s.acked}
 }
