@@ -342,6 +342,26 @@
   bug: under a ceiling, the dry run of a step brings back an expired key
   package: kv
   checks: [TestStepUnderCeilingMeetsExpiredKey]
+- id: RT01
+  bug: a response that leaves a write in doubt counts as a refusal
+  package: kv/router
+  checks: [TestOnlyRefusalsProveThatAWriteHadNoEffect]
+- id: RT02
+  bug: a restarted call is sent with its old serial
+  package: kv/router
+  checks: [TestOnlyARestartChangesTheSerial]
+- id: RT03
+  bug: a write that leaves its batch is reported to have had no effect
+  package: kv/router
+  checks: [TestCancelMemberOfBatch]
+- id: RT04
+  bug: a write that may have run is restarted after its session has expired
+  package: kv/router
+  checks: [TestExpiredSession]
+- id: RT05
+  bug: the refusal of one copy is taken for the refusal of all
+  package: kv/router
+  checks: [TestRefusalOfOneCopySaysNothingOfAnother]
 - id: M48.b
   bug: a replica that lost its log votes immediately
   source: 'dragonboat#256, rethinkdb#5289'
