@@ -13,7 +13,7 @@ import (
 // elements become smaller commands, through [redis.Remote]. The others run unchanged in a scratch store, which fetches
 // whole values when they are first used and writes back those that have changed.
 type spreadCommand struct {
-	redisKeyspace // of the scratch store
+	redisKeyspace // the scratch store's keyspace
 	program       *Program
 	op            *Op
 	scratch       *Store

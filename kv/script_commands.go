@@ -17,7 +17,7 @@ type scriptCommand struct {
 	run func(r *scriptRun, args [][]byte, w *reply.Writer)
 }
 
-// scriptCommands is filled when the program starts, to avoid an initialization cycle.
+// scriptCommands is filled at startup, to avoid an initialization cycle.
 var scriptCommands []*scriptCommand
 
 func init() {

@@ -354,7 +354,7 @@ func (s *Store) encode(r Reply) []byte {
 	return append(make([]byte, 0, len(s.buffer)), s.buffer...)
 }
 
-// mix folds v into h. The constants are those of wyhash.
+// mix folds v into h. The constants come from wyhash.
 func mix(h, v uint64) uint64 {
 	high, low := bits.Mul64(h^0xa0761d6478bd642f, v^0xe7037ed1a0b428db)
 	return high ^ low ^ bits.RotateLeft64(h, 23) ^ v

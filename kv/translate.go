@@ -86,7 +86,7 @@ func (t *Translation) Translate(c *redis.Command, args [][]byte, resp3 bool) (pr
 	return ""
 }
 
-// Render writes the reply, given the results of t.Ops or those of [Translation.Join].
+// Render writes the reply, given the results of t.Ops or the results of [Translation.Join].
 func (t *Translation) Render(w *reply.Writer, results []Result) { t.render(w, t, results) }
 
 func (t *Translation) add(op Op, render renderer) { t.Ops, t.render = append(t.Ops, op), render }
