@@ -57,8 +57,8 @@ func (h *heartbeats) receiveIntroduction(ctx actors.Context, from *member, b Hea
 			witnesses++
 		}
 		for _, of := range m.introduced {
-			// The member with the lowest id decides. If its own disk is an old copy, it names an earlier run, which
-			// the member in question can prove as well.
+			// The member with the lowest ID decides. If its own disk is an old copy, it names an earlier run, which the
+			// member in question can prove as well.
 			if _, known := runs[of.Node]; !known && of.Node != m.id && h.member(of.Node) != nil {
 				runs[of.Node] = of
 			}

@@ -412,7 +412,7 @@ func (n *Node) spawn(ctx actors.Context, group raft.GroupID, s raft.State) {
 	}
 }
 
-// raftConfig returns the settings of the replica with the given id. The group's initial voters come from the map's
+// raftConfig returns the settings of the replica with the given ID. The group's initial voters come from the map's
 // Founders, even if the owners have changed since. With different initial voters after a restart, two majorities of the
 // group might not overlap. The first owner of a partition is its preferred leader.
 func (n *Node) raftConfig(id raft.ID, partition int) raft.Config {
