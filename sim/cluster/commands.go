@@ -93,7 +93,7 @@ func drawTag(pool keyPool, chance *sim.Stream) *operation {
 	return &operation{pool: pool, key: tag, name: pool.use(tag)}
 }
 
-// drawTyped makes up a command or a transaction on keys that mostly have the type of their tag.
+// drawTyped generates a command or a transaction on keys that mostly have the type of their tag.
 func (l *lane) drawTyped(pool keyPool, expiring bool) *operation {
 	chance := l.chance
 	if chance.Chance(0.5) { // commands of one pipeline often share their keys
@@ -149,7 +149,7 @@ func (l *lane) drawTemplates(tag int, expiring bool) []string {
 	return r.writes
 }
 
-// drawQueued makes up a command on a queue. The first lane of a client produces, so that not all lanes wait.
+// drawQueued generates a command on a queue. The first lane of a client produces, so that not all lanes wait.
 func (l *lane) drawQueued() *operation {
 	e := drawTag(l.keys.queues, l.chance)
 	q := queues[e.key%len(queues)]

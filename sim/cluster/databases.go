@@ -31,7 +31,7 @@ const (
 	maxLostSwaps = 2
 )
 
-// drawInDatabases makes up a command or a transaction on one name in several databases, or a swap or a flush.
+// drawInDatabases generates a command or a transaction on one name in several databases, or a swap or a flush.
 func (l *lane) drawInDatabases() *operation {
 	e := drawTag(l.keys.databases, l.chance)
 	switch r := databaseRepertoires[e.key%len(databaseRepertoires)]; {

@@ -64,7 +64,7 @@ func (r *run) runDrill() {
 	}
 }
 
-// needs reports whether a condition of the drill holds, and notes in the trace if it does not.
+// needs reports whether a condition of the drill holds, and adds a note to the trace if it does not.
 func (d *drill) needs(holds bool, what string) bool {
 	if !holds {
 		d.world.Note(drillSkipped + d.name + " needs " + what)

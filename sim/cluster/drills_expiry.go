@@ -73,7 +73,7 @@ func (d *drill) shiftClocks(by time.Duration, nodes ...actors.NodeID) (undo func
 	return undo
 }
 
-// readWhenDue demands that each kind of read misses a key that has expired, though no entry says so yet.
+// readWhenDue checks that each kind of read misses a key that has expired, though no entry says so yet.
 func (d *drill) readWhenDue() {
 	key, before := d.key("0"), d.peek(d.partition, kv.Op{Kind: kv.Size}).Number // in database 0
 	for _, c := range []struct {
@@ -91,7 +91,7 @@ func (d *drill) readWhenDue() {
 	}
 }
 
-// writeWhenDue demands that writes miss keys that have expired, though their entry has not removed them.
+// writeWhenDue checks that writes miss keys that have expired, though their entry has not removed them.
 func (d *drill) writeWhenDue() {
 	d.putExpiring(manyKeys, shortTTL)
 	d.sleep(shortTTL + 2*time.Millisecond)
@@ -109,7 +109,7 @@ func (d *drill) writeWhenDue() {
 	d.sleep(expiryLag + promptly)
 }
 
-// expireIdly demands that keys leave the memory of a group that has quiesced, neither early nor late.
+// expireIdly checks that keys leave the memory of a group that has quiesced, neither early nor late.
 func (d *drill) expireIdly() {
 	const ttl = 3 * time.Second
 	keys, before, began := manyKeys, d.stored(), d.world.Now()
@@ -164,7 +164,7 @@ func (d *drill) electWrongClock() {
 	}
 }
 
-// expectTrueTime demands that the first key has most of longTTL left, and that a new key expires on time.
+// expectTrueTime checks that the first key has most of longTTL left, and that a new key expires on time.
 func (d *drill) expectTrueTime() {
 	d.write()
 	ms, _ := strconv.Atoi(strings.Trim(string(d.do(d.op("PTTL $0"))[0].Value), ":\r\n"))

@@ -130,7 +130,7 @@ func (r *run) checkMemoryLimit() {
 	}
 }
 
-// writeToFullMemory demands that a full partition refuses every way to add data, except those that Redis permits.
+// writeToFullMemory checks that a full partition refuses every way to add data, except those that Redis permits.
 func (r *run) writeToFullMemory(partition int) {
 	key := []byte("{" + string(r.keyIn(partition)) + "}more")
 	for _, w := range r.usableWays() {

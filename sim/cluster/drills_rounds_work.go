@@ -139,7 +139,7 @@ func (d *drill) expireBetweenClocks() {
 	d.do(kv.Op{Kind: kv.Delete, Key: key})
 }
 
-// expireBesideStuckLock keeps the key with the earliest deadline locked, and demands that a later key is removed.
+// expireBesideStuckLock keeps the key with the earliest deadline locked, and checks that a later key is removed.
 func (d *drill) expireBesideStuckLock() {
 	const ttl = 150 * time.Millisecond
 	stuck, found := d.correctedElsewhere()

@@ -91,14 +91,14 @@ func (q *request) got(element string) bool {
 	return q.done && len(q.Results) > 0 && bytes.Contains(q.Results[0].Value, []byte(element))
 }
 
-// expectTaker demands that the first of some waiters gets an element within a time.
+// expectTaker checks that the first of some waiters gets an element within a time.
 func (d *drill) expectTaker(element string, limit time.Duration, waiters ...*request) {
 	taker := func() int { return slices.IndexFunc(waiters, func(q *request) bool { return q.got(element) }) }
 	d.expect(d.waitFor(func() bool { return taker() >= 0 }, limit), check.WaitersServed, "no waiter received %s within %v", element, limit)
 	d.expect(taker() == 0, check.WaitersInOrder, "%s went to waiter %d instead of the first waiter in the queue", element, taker()+1)
 }
 
-// expectInOrder demands that waiters get job-1, job-2 and so on.
+// expectInOrder checks that waiters get job-1, job-2 and so on.
 func (d *drill) expectInOrder(limit time.Duration, waiters ...*request) {
 	for i := range waiters {
 		d.expectTaker(fmt.Sprint("job-", i+1), limit, waiters[i:]...)
@@ -207,7 +207,7 @@ func (d *drill) comeApart() {
 	d.expectInOrder(promptly, first, second)
 }
 
-// pushOne demands that an element costs one pop, however many wait for it.
+// pushOne checks that an element costs one pop, however many wait for it.
 func (d *drill) pushOne() {
 	waiters := []*request{d.wait(1, "BLPOP $a 0"), d.wait(0, "BLPOP $a 0"), d.wait(1, "BLPOP $a 0")}
 	called := map[uint64]bool{}
@@ -235,14 +235,14 @@ func (d *drill) timeOut() {
 	d.expectPresentElement("BLPOP $a 0.001")
 }
 
-// expectPresentElement demands that a command gets the element that its list has, however short its timeout.
+// expectPresentElement checks that a command gets the element that its list has, however short its timeout.
 func (d *drill) expectPresentElement(command string) {
 	q := d.wait(0, command)
 	d.await(q)
 	d.expect(q.got("job-1"), check.WaitersTimeOut, "%s timed out although an element was available", command)
 }
 
-// waitInTwoPartitions demands that the first key with an element is popped, and that any key ends the waiting.
+// waitInTwoPartitions checks that the first key with an element is popped, and that any key ends the waiting.
 func (d *drill) waitInTwoPartitions() {
 	if d.plan.Cluster.Partitions < 2 {
 		return

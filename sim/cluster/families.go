@@ -189,7 +189,7 @@ func (l *lane) databasesAreFree() bool {
 	return pool.slots[0].generation < len(check.PrivateDatabases)-1 && l.openWrites(pool, 0) <= maxOverlap
 }
 
-// drawOnFamily makes up an operation on the family of the pipeline.
+// drawOnFamily generates an operation on the family of the pipeline.
 func (l *lane) drawOnFamily() *operation {
 	f := &l.family
 	e := &operation{pool: f.pool, key: f.key, name: f.pool.use(f.key), onFamily: true}
@@ -198,7 +198,7 @@ func (l *lane) drawOnFamily() *operation {
 	return e
 }
 
-// drawSpanning makes up a command or a transaction on keys that mostly have the type of their family.
+// drawSpanning generates a command or a transaction on keys that mostly have the type of their family.
 func (l *lane) drawSpanning(e *operation) {
 	// The readers of streams rely on a stream that only grows.
 	if w := &l.plan.Work; w.Databases > 0 && w.Streams == 0 && l.outcomes.lostSwaps < maxLostSwaps && l.chance.Chance(flushAllShare) {
@@ -237,7 +237,7 @@ func (l *lane) familyTemplates(r familyRepertoire, reads bool) []string {
 	return r.writes
 }
 
-// drawOnAccounts makes up a transfer, a read of balances, or a WATCH that the lane's next transfer relies on.
+// drawOnAccounts generates a transfer, a read of balances, or a WATCH that the lane's next transfer relies on.
 func (l *lane) drawOnAccounts(e *operation) {
 	reads := l.chance.Chance(l.family.reads)
 	switch {
@@ -268,7 +268,7 @@ func (l *lane) drawOnAccounts(e *operation) {
 // familyEndings are how the transfers of [check.TransferScript] end in a family.
 var familyEndings = []string{"return", "return", "return", "return", "return", "return", "raise", "exhaust"}
 
-// drawFamilyScript makes up a transfer by a script that declares both accounts, only the first, or none.
+// drawFamilyScript generates a transfer by a script that declares both accounts, only the first, or none.
 func (l *lane) drawFamilyScript(e *operation, ending string) kv.Op {
 	keys, declared := l.shuffledKeys(e)[:2], pick(l, []int{2, 2, 1, 1, 0})
 	words := slices.Concat(keys[:declared], l.expand(e, ending+" balance number none unique"), keys)
@@ -277,7 +277,8 @@ func (l *lane) drawFamilyScript(e *operation, ending string) kv.Op {
 	return op
 }
 
-// drawOnJobs makes up a command on the queues of a family. The first lane of a client produces, so that not all lanes wait.
+// drawOnJobs generates a command on the queues of a family. The first lane of a client produces, so that not all lanes
+// wait.
 func (l *lane) drawOnJobs(e *operation) {
 	templates := jobWrites
 	switch e.blocks = l.number > 0 && l.chance.Chance(0.8); {
@@ -301,7 +302,7 @@ func (l *lane) drawOnJobs(e *operation) {
 	l.addCommands(e, pick(l, templates))
 }
 
-// drawOnDatabases makes up a command or a transaction in the two databases of a family.
+// drawOnDatabases generates a command or a transaction in the two databases of a family.
 func (l *lane) drawOnDatabases(e *operation) {
 	pair := check.PrivateDatabases[e.pool.slots[e.key].generation]
 	template := pick(l, databaseFamilyWrites)

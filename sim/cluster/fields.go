@@ -30,7 +30,7 @@ var (
 	}
 )
 
-// drawExtended makes up a command or a transaction on hashes whose fields expire, HyperLogLogs or geospatial indexes.
+// drawExtended generates a command or a transaction on hashes whose fields expire, HyperLogLogs or geospatial indexes.
 func (l *lane) drawExtended() *operation {
 	e, commands := drawTag(l.keys.extended, l.chance), 1
 	if l.chance.Chance(0.2) {

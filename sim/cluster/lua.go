@@ -21,7 +21,7 @@ var besideTransfers = []string{
 	"HGETALL key", "HGETALL key", "HINCRBY key name number", "HINCRBY key name number", "DEL key", "DEL key", "DEL key", "SET key unique",
 }
 
-// drawScripted makes up a script, a transaction with scripts, or another command on their keys.
+// drawScripted generates a script, a transaction with scripts, or another command on their keys.
 func (l *lane) drawScripted() *operation {
 	chance := l.chance
 	if chance.Chance(0.5) { // commands of one pipeline often share their keys

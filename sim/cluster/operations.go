@@ -46,7 +46,7 @@ func (l *lane) draw() *operation {
 	return e
 }
 
-// drawOne makes up an operation on a key. Every third key is a counter.
+// drawOne generates an operation on a key. Every third key is a counter.
 func (l *lane) drawOne(key int, op kv.Op) kv.Op {
 	if l.chance.Chance(l.plan.Work.Reads) {
 		return l.drawRead(op)
@@ -117,7 +117,7 @@ func (l *lane) overwriteFar(op kv.Op) kv.Op {
 	return op
 }
 
-// drawMultiKey makes up a command on keys that share a tag: several operations, or a scan.
+// drawMultiKey generates a command on keys that share a tag: several operations, or a scan.
 func (l *lane) drawMultiKey() *operation {
 	e := drawTag(l.keys.tagged, l.chance)
 	reads := l.chance.Chance(l.plan.Work.Reads)
@@ -158,7 +158,7 @@ func (l *lane) drawMultiKeyWrite(op kv.Op, place int) kv.Op {
 	return op
 }
 
-// drawScan makes up a scan of the keys with a tag, or of some of them, in one step or the first of several. An
+// drawScan generates a scan of the keys with a tag, or of some of them, in one step or the first of several. An
 // unfinished scan continues at the key that the store returned.
 func (l *lane) drawScan(pack []byte) kv.Op {
 	op := kv.Op{Kind: kv.Scan, Key: pack, End: append(slices.Clone(pack), '~'), WithValues: l.chance.Chance(0.5)}

@@ -39,7 +39,7 @@ func dumpTemplates(payload string, reads, expiring bool) []string {
 	return forms
 }
 
-// drawPayload makes up an argument of RESTORE, and now and then damages it.
+// drawPayload generates an argument of RESTORE, and now and then damages it.
 func (l *lane) drawPayload(e *operation, name string) string {
 	payload := check.Payload(queueTypes.Replace(name), l.expand(e, pick(l, payloadTemplates[name])))
 	if l.chance.Chance(0.05) {

@@ -32,8 +32,8 @@ type sessions struct {
 
 // The probabilities of a lane's choices about its session.
 const (
-	renewChance = 0.04 // of beginning another session before a call
-	syncChance  = 0.05 // that a read is linearizable, as Sync is
+	renewChance = 0.04 // the chance of beginning another session before a call
+	syncChance  = 0.05 // the chance that a read is linearizable, as Sync is
 )
 
 // longestStaleness is longer than an election, so that some bounded reads outlast the loss of a leader.

@@ -158,7 +158,7 @@ func (r *run) findWork() (rule string, err error) {
 	return "", nil
 }
 
-// checkControllerRests demands that a controller without work changes nothing, and rarely asks for a status.
+// checkControllerRests checks that a controller without work changes nothing, and rarely asks for a status.
 func (r *run) checkControllerRests() {
 	epoch, asked, first := r.newestMap().Epoch, 0, r.servers[0]
 	r.world.Observe(sim.KindsOf(sim.Sent), func(e *sim.Event) {

@@ -133,7 +133,7 @@ func (f *filling) worstState() (worst wire.DiskState) {
 	return worst
 }
 
-// empty deletes everything, and demands that the space comes back without further writes.
+// empty deletes everything, and checks that the space comes back without further writes.
 func (f *filling) empty() {
 	f.clearStores(check.DiskLimited)
 	f.stored = nil
@@ -234,7 +234,7 @@ func (f *filling) keepWriting() {
 	}
 }
 
-// writeInEveryWay tries to take the space that full nodes keep for compaction. Then it demands that each node could
+// writeInEveryWay tries to take the space that full nodes keep for compaction. Then it checks that each node could
 // still replace its largest snapshot.
 func (f *filling) writeInEveryWay() {
 	const writesPerWay = 4
@@ -256,7 +256,7 @@ func (f *filling) writeInEveryWay() {
 	}
 }
 
-// restartAll demands that full nodes start, and have all that they acknowledged.
+// restartAll checks that full nodes start, and have all that they acknowledged.
 func (f *filling) restartAll() {
 	for _, n := range f.running() {
 		f.world.Crash(n)

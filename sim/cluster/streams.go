@@ -31,7 +31,7 @@ var (
 	}
 )
 
-// drawStreamed makes up a command or a transaction on streams. The first lane of a client never waits.
+// drawStreamed generates a command or a transaction on streams. The first lane of a client never waits.
 func (l *lane) drawStreamed() *operation {
 	e := drawTag(l.keys.streams, l.chance)
 	e.streams, e.blocks = true, l.number > 0 && l.chance.Chance(0.6)
@@ -65,7 +65,7 @@ var (
 	lastDelivered  = regexp.MustCompile(`last-delivered-id\s+\S+\s+(\S+)`)
 )
 
-// watchStreams demands that a reader at $ gets every entry that is added after it has begun to wait. It also remembers
+// watchStreams checks that a reader at $ gets every entry that is added after it has begun to wait. It also remembers
 // an ID of the queue for later commands.
 func (l *lane) watchStreams(e *operation) {
 	op, done := &e.ops[len(e.ops)-1], e.call.Done
@@ -115,7 +115,7 @@ func (r *run) readerHasEntry(e *operation) bool {
 	return sequenceNumber.Match(r.peek(partition, doOp("XRANGE", key, "("+after, "+")).Value)
 }
 
-// checkStreamReaders demands that one entry wakes all readers of a stream, and that its deletion wakes a group's reader.
+// checkStreamReaders checks that one entry wakes all readers of a stream, and that its deletion wakes a group's reader.
 func (r *run) checkStreamReaders() {
 	if r.plan.Work.Streams == 0 {
 		return

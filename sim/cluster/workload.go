@@ -83,7 +83,7 @@ type operation struct {
 	pipelined bool          // see [router.Call.Pipelined]
 	ordered   bool          // it keeps its order with the other ordered calls of its pipeline
 	confined  bool          // the cluster may be below kv.KeyspaceLevel for it
-	onFamily  bool          // its name is that of a family
+	onFamily  bool          // name is the name of a family
 	byTag     bool          // its hash tag counts as a key
 	watches   bool          // it is a WATCH
 	streams   bool          // it is about Redis streams
@@ -274,7 +274,7 @@ func (l *lane) joinTwin(e *operation) {
 	}
 }
 
-// watchTimeout demands that a blocking pop does not time out early.
+// watchTimeout checks that a blocking pop does not time out early.
 func (l *lane) watchTimeout(e *operation) {
 	began, done := l.world.Now(), e.call.Done
 	e.call.Done = func(c *router.Call) {
