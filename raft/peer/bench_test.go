@@ -13,14 +13,13 @@ import (
 	"github.com/understudy-kv/understudy/raft/peer"
 )
 
-// A treadmill is a stage for a leader that forgets what it did: what costs time and
-// memory is the peer, and the replica in it.
+// A treadmill is a stage that records nothing, so that a benchmark measures only the peer and its replica.
 type treadmill struct {
 	stage
 	saved uint64
 }
 
-// Send keeps the number of the newest save alone.
+// Send keeps only the number of the newest save.
 func (t *treadmill) Send(_ actors.Ref, m actors.Message) {
 	if a, is := m.(journal.Append); is {
 		t.saved = a.Save.Number
@@ -58,7 +57,7 @@ func newTreadmill(b *testing.B, voters ...raft.ID) *treadmill {
 	return t
 }
 
-// step is a turn.
+// step runs one turn.
 func (t *treadmill) step(run ...actors.Message) {
 	for _, m := range run {
 		t.peer.Receive(t, alice, m)
@@ -69,7 +68,7 @@ func (t *treadmill) step(run ...actors.Message) {
 // acknowledge lets the journal finish.
 func (t *treadmill) acknowledge() { t.step(journal.Saved{Group: group, Number: t.saved}) }
 
-// BenchmarkCommand measures all that a peer does about a command, in turns of so many.
+// BenchmarkCommand measures a peer's work per command, for several numbers of commands per turn.
 func BenchmarkCommand(b *testing.B) {
 	for _, many := range []int{1, 16, 256} {
 		b.Run(fmt.Sprint(many), func(b *testing.B) {
@@ -84,7 +83,7 @@ func BenchmarkCommand(b *testing.B) {
 	}
 }
 
-// BenchmarkQuery measures all that a peer does about a query under a lease.
+// BenchmarkQuery measures a peer's work per query under a lease.
 func BenchmarkQuery(b *testing.B) {
 	for _, many := range []int{1, 16, 256} {
 		b.Run(fmt.Sprint(many), func(b *testing.B) {

@@ -18,8 +18,8 @@ import (
 // every is how many entries are between two checksums.
 const every = 256
 
-// follow lets the log of replica 2, the leader of term 1, grow up to an index, and all
-// of it be applied. The hash of a tape is the number of its entries.
+// follow receives and applies the log of replica 2, the leader of term 1, up to an index. The hash of a tape is the
+// number of its entries.
 func (s *stage) follow(last raft.Index) {
 	s.t.Helper()
 	now := s.raft()
@@ -47,12 +47,12 @@ func follower(t *testing.T, last raft.Index, voters ...raft.ID) *stage {
 	return s
 }
 
-// tells is the checksum of another replica.
+// tells returns a checksum message from another replica.
 func tells(id raft.ID, i raft.Index, hash uint64) post {
 	return post{replica(id), peer.Checksum{Index: i, Hash: hash}}
 }
 
-// checksums picks what was told to whom.
+// checksums lists the checksums that were sent, with their receivers.
 func checksums(sent []actorstest.Sent) (list []string) {
 	for _, e := range sent {
 		if c, is := e.Message.(peer.Checksum); is {
@@ -62,7 +62,7 @@ func checksums(sent []actorstest.Sent) (list []string) {
 	return list
 }
 
-// mustRun and mustHaveStopped say what became of the replica.
+// mustRun and mustHaveStopped check whether the replica is running.
 func (s *stage) mustRun(when string) {
 	s.t.Helper()
 	if why := s.status().Stopped; why != "" {
@@ -89,7 +89,7 @@ func TestVotersSendChecksums(t *testing.T) {
 	expect(t, "a leader", checksums(l.take()), "2/peer/7 256=256")
 }
 
-// The checksum of a learner does not count, so it sends none; but it receives those of the voters.
+// A learner's checksum does not count, so a learner sends none. It still receives the voters' checksums.
 func TestLearnersReceiveChecksums(t *testing.T) {
 	group := raft.Configuration{Voters: []raft.ID{2}, Learners: []raft.ID{1, 3}}
 	begin := func(group raft.Configuration) *stage {
@@ -138,7 +138,7 @@ func TestDivergedReplicaStops(t *testing.T) {
 	older.mustHaveStopped("told of an entry that was checked before others")
 }
 
-// What a leader says counts no more than what others say.
+// The leader's checksum counts no more than any other voter's.
 func TestDivergedLeaderStops(t *testing.T) {
 	s := lead(t, 1, 2, 3)
 	s.fill(every)
@@ -167,7 +167,7 @@ func TestReplicaOfMajorityContinues(t *testing.T) {
 	}
 }
 
-// Two others that contradict each other are no majority, whatever their number.
+// Two other voters that contradict each other are not a majority.
 func TestMajorityMustAgree(t *testing.T) {
 	s := follower(t, every, 1, 2, 3, 4, 5)
 	s.turn(tells(3, every, 1), tells(4, every, 2), tells(5, every, 1))
@@ -211,7 +211,7 @@ func TestLeaderDecidesWithoutMajority(t *testing.T) {
 
 func TestChangedChecksum(t *testing.T) {
 	s := follower(t, every, 1, 2, 3)
-	s.turn(tells(2, every, 1), tells(2, every, every)) // it was started again
+	s.turn(tells(2, every, 1), tells(2, every, every)) // it has restarted
 	s.follow(2 * every)
 	s.mustRun("as its leader holds the same now")
 	s.turn(tells(3, 2*every, 2*every), tells(3, 2*every, 1), tells(2, 2*every, 1))
@@ -252,7 +252,7 @@ func TestInvalidChecksumsAreCounted(t *testing.T) {
 	}
 }
 
-// However much one member says, what the others said is remembered.
+// However many checksums one member sends, the other members' checksums are kept.
 func TestManyWrongChecksums(t *testing.T) {
 	s := follower(t, every-1, 1, 2, 3, 4, 5)
 	s.turn(tells(2, every, 1), tells(3, every, 1), tells(4, every, 1))
@@ -263,7 +263,7 @@ func TestManyWrongChecksums(t *testing.T) {
 	s.mustHaveStopped("contradicted by three of five")
 }
 
-// Each says that states differ, and then that it stops: once.
+// A replica logs once that the states differ, and once that it stops.
 func TestReplicaStopsOnce(t *testing.T) {
 	s := follower(t, every, 1, 2, 3)
 	s.turn(tells(2, every, 1), tells(2, 2*every, 1), tells(3, 2*every, 1))
@@ -331,7 +331,7 @@ func TestStoppedReplicaAnswersNothing(t *testing.T) {
 		change(5, 1, 2, 3, 4), transfer(6, 2), command(7, "four"))
 	s.mustHaveStopped("contradicted by both followers")
 	sent := s.take()
-	// The last entry before it is shown, and what comes after is not known.
+	// The last entry before the stop is answered, and the outcome of later entries is unknown.
 	expect(t, "answers", responses(sent), "1 Done one@255", "7 Unknown ", "2 Unknown ", "3 Unknown ",
 		"5 Unknown ", "6 Unknown ", "4 NotLeader ")
 	expect(t, "applied last", s.machine.words[len(s.machine.words)-1:], "two")
@@ -340,7 +340,7 @@ func TestStoppedReplicaAnswersNothing(t *testing.T) {
 	}
 }
 
-// lastLed is what the owner was told last.
+// lastLed returns the last LeaderInfo that was sent to the owner.
 func lastLed(sent []actorstest.Sent) (last peer.LeaderInfo) {
 	for _, e := range sent {
 		if led, is := e.Message.(peer.LeaderInfo); is {
@@ -350,7 +350,7 @@ func lastLed(sent []actorstest.Sent) (last peer.LeaderInfo) {
 	return last
 }
 
-// They may be quiescent, and rely on a node that lives on although its replica does not.
+// The followers may be quiescent, and rely on a node that keeps running although its replica has stopped.
 func TestStoppedLeaderWakesFollowers(t *testing.T) {
 	s := lead(t, 1, 2, 3)
 	s.fill(every)

@@ -2,8 +2,8 @@
 //
 // A peer works in turns. [Peer.Receive] collects what has happened, and [Peer.Flush] lets the replica take one step and
 // carries out the step's output in a fixed order. Nothing in a turn blocks, so a request that cannot be answered yet is
-// stored in one of the stages below. Reads and commands enter through Peer.receiveRequest, which refuses them if they are
-// invalid or if too many are pending. Their replies leave through Peer.respondOrHold.
+// stored in one of the stages below. Reads and commands enter through Peer.receiveRequest, which refuses them if they
+// are invalid or if too many are pending. Their replies leave through Peer.respondOrHold.
 //
 // # Reads
 //

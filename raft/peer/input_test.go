@@ -7,7 +7,7 @@ import (
 	"github.com/understudy-kv/understudy/raft"
 )
 
-// A field that is left would happen to the replica again.
+// The replica would process a field again if it were not reset.
 func TestInputIsReset(t *testing.T) {
 	stays := map[string]bool{"Now": true, "Wall": true, "Saved": true, "MovedTo": true, "WithTime": true, "Busy": true, "Lean": true,
 		"Closing": true}

@@ -67,8 +67,7 @@ func TestEntriesAreDurableBeforeAcknowledged(t *testing.T) {
 	}
 }
 
-// A group of one voter has no other copy: nothing may be answered, nor shown to a
-// reader, before its only disk has it.
+// A group of one voter has no other copy, so a command may be neither answered nor read before it is on the only disk.
 func TestGroupOfOneAnswersDurableCommands(t *testing.T) {
 	s := lead(t, 1)
 	s.turn(command(1, "a"))
@@ -153,13 +152,13 @@ func TestOneTimer(t *testing.T) {
 			t.Fatalf("%d timers run", n)
 		}
 	}
-	// Every heartbeat moves the deadline away; the timer only follows when it rings.
+	// Every heartbeat postpones the deadline. The timer is reset only when it fires.
 	if n := s.Set; n > 5 {
 		t.Errorf("%d timers were started in 25 heartbeats", n)
 	}
 }
 
-// A new leader has to speak long before it would have stood for election.
+// A new leader's first heartbeat is due long before its election timeout would have been.
 func TestEarlierDeadline(t *testing.T) {
 	s := start(t, raft.State{}, 1, 2, 3)
 	s.elect()
@@ -194,7 +193,7 @@ func TestInvalidMessagesAreIgnored(t *testing.T) {
 	}
 }
 
-// The entry that adds a member may not have come here yet.
+// The entry that adds a member may not have arrived yet.
 func TestMessageOfUnknownReplica(t *testing.T) {
 	s := start(t, raft.State{}, 1, 2, 3)
 	s.turn(from(4, raft.Message{Kind: raft.RequestVote, Term: 9}))

@@ -38,7 +38,7 @@ func TestLeaderWithoutMajority(t *testing.T) {
 	expect(t, "answers", responses(s.take()), "1 Unknown ", "2 NotLeader ")
 }
 
-// The entry of another leader takes the place of one whose client waits.
+// Another leader's entry replaces an entry whose client is waiting.
 func TestOverwrittenCommand(t *testing.T) {
 	s := lead(t, 1, 2, 3)
 	term := s.term()
@@ -171,12 +171,12 @@ func TestTooLargeRequest(t *testing.T) {
 	}
 }
 
-// Clocks of other nodes may have been wrong by any time, and clients remember it.
+// Other nodes' clocks may have been arbitrarily wrong, and clients remember their stamps.
 func TestStampsSeenByClients(t *testing.T) {
 	s := lead(t, 1)
 	century := raft.Stamp(time.Unix(0, 0).AddDate(100, 0, 0).UnixNano())
 	s.turn(
-		message.Request{ID: 1, Seen: ^raft.Stamp(0), Body: []byte("a")}, // nothing could follow
+		message.Request{ID: 1, Seen: ^raft.Stamp(0), Body: []byte("a")}, // no stamp could follow this one
 		message.Request{ID: 2, Seen: century, Body: []byte("b")},
 		message.Request{ID: 3, Seen: ^raft.Stamp(0), Read: true, Body: []byte("c")},
 	)
@@ -199,13 +199,13 @@ func TestStampMakesRoomInFullMachine(t *testing.T) {
 	}
 }
 
-// stamped makes an entry that follows those of a leader on this stage.
+// stamped makes an entry that follows the entries of the stage's leader.
 func stamped(e raft.Entry) raft.Entry {
 	e.Stamp += 1 << 40
 	return e
 }
 
-// relayed is a request that its client asks to have handed on.
+// relayed returns a request that asks to be relayed to the leader.
 func relayed(q message.Request) message.Request {
 	q.Relay = true
 	return q
@@ -238,7 +238,7 @@ func TestFollowerForwards(t *testing.T) {
 	}
 }
 
-// Two followers that take each other for the leader hand nothing to and fro.
+// Two followers that each take the other for the leader do not pass a request back and forth.
 func TestForwardedRequestIsNotForwarded(t *testing.T) {
 	s := start(t, raft.State{}, 1, 2, 3)
 	s.turn(from(2, raft.Message{Kind: raft.Heartbeat, Term: 1, Round: 1}))
@@ -276,8 +276,7 @@ func (s *stage) accept(i raft.Index) {
 	s.turn(from(2, raft.Message{Kind: raft.AcceptEntries, Term: s.term(), Index: i}))
 }
 
-// A leader that has only appended the first step of a change may fall, and the next
-// one may know nothing of it.
+// A leader that has only appended the first entry of a change may fail, and the next leader may not know of the change.
 func TestChange(t *testing.T) {
 	s := lead(t, 1, 2, 3)
 	s.turn(change(1, 1, 2))
@@ -447,7 +446,7 @@ func TestOneTransferForEachTurn(t *testing.T) {
 	}
 }
 
-// A leader that finds in the same turn that it does not lead hands nothing over.
+// A leader that is deposed in the same turn does not transfer the leadership.
 func TestTransferAtDeposedLeader(t *testing.T) {
 	s := lead(t, 1, 2, 3)
 	s.turn(transfer(1, 2), change(2, 1, 2), from(3, raft.Message{Kind: raft.Outdated, Term: s.term() + 1}))

@@ -43,7 +43,7 @@ func question(m any) string {
 	return fmt.Sprintf("%T", m)
 }
 
-// writes picks what was handed to the manager.
+// writes returns the pieces that were sent to the snapshot manager.
 func writes(sent []actorstest.Sent) (list []snapshot.Write) {
 	for _, e := range sent {
 		if w, is := e.Message.(snapshot.Write); is && e.To == manager {
@@ -58,8 +58,8 @@ func wrote(w snapshot.Write) snapshot.Written {
 	return snapshot.Written{Group: w.Group, Snapshot: w.Snapshot, Pieces: w.Number + 1, Done: w.Last}
 }
 
-// keep lets the manager take what it is given, and returns the last that it was given
-// and everything else that was sent.
+// keep acknowledges each piece as the snapshot manager would. It returns the last piece, and all other messages that
+// were sent.
 func (s *stage) keep() (last snapshot.Write, rest []actorstest.Sent) {
 	s.t.Helper()
 	for {
@@ -77,7 +77,7 @@ func (s *stage) keep() (last snapshot.Write, rest []actorstest.Sent) {
 	}
 }
 
-// small makes snapshots due when the data of so many entries without data was applied.
+// small makes a snapshot due after the given number of empty entries.
 func small(entries int) func(*peer.Config) {
 	return func(c *peer.Config) { c.SnapshotBytes = entries * 64 }
 }
@@ -97,10 +97,10 @@ func TestSnapshotAfterEnoughEntries(t *testing.T) {
 	expect(t, "then", asked(s.take()), "write 4@1 #0 last=false")
 }
 
-// Writing a state costs as much as it weighs, so that much has to be worth it.
+// A snapshot's cost is proportional to the state's size, so the log must grow as much before the next snapshot.
 func TestLargeStateIsCapturedRarely(t *testing.T) {
 	s := few(t, 4)
-	s.follow(100) // in one go: so the first snapshot is due at once, and weighs a lot
+	s.follow(100) // in one turn, so the first snapshot is due at once and is large
 	last, _ := s.keep()
 	weight := 100 * len(last.Piece) / 64 // in entries, as the tape writes each as a piece
 	if weight < 8 {
@@ -200,8 +200,7 @@ func TestOneCaptureAtATime(t *testing.T) {
 	}
 }
 
-// Nobody could tell what group the snapshot of a replica is of that does not know its
-// members.
+// A replica that does not know its group's members cannot record them in a snapshot.
 func TestNoSnapshotWithoutMembers(t *testing.T) {
 	s := startWith(t, raft.State{}, small(1)) // it was added
 	s.blank = true
@@ -294,7 +293,7 @@ func TestOldSnapshotsAreRemovedAfterSave(t *testing.T) {
 	expect(t, "when a later save is durable", asked(s.take()))
 }
 
-// The journal may be slow, and only what it has done counts.
+// The journal may be slow, and only what it has made durable counts.
 func TestNewerSnapshotIsKept(t *testing.T) {
 	s := few(t, 1)
 	s.turn(from(2, raft.Message{Kind: raft.AppendEntries, Term: 1, Entries: []raft.Entry{word(1, 1, ""), word(2, 1, "")}}))
@@ -329,7 +328,7 @@ func TestFailedCaptureIsRepeated(t *testing.T) {
 	expect(t, "when as much was applied again", asked(s.take()), "write 8@1 #0 last=false")
 }
 
-// The node may have it from an earlier life, which crashed before it could say so.
+// An earlier process may have written the snapshot, and crashed before it could record that.
 func TestExistingSnapshotEndsCapture(t *testing.T) {
 	s := few(t, 4)
 	s.follow(4)
@@ -375,7 +374,7 @@ func TestStoppedReplicaAbortsCapture(t *testing.T) {
 	}
 }
 
-// What has gone astray must not be captured.
+// A state that has diverged must not be captured.
 func TestStoppedReplicaBeginsNoCapture(t *testing.T) {
 	s := startWith(t, raft.State{}, small(every), 1, 2, 3)
 	s.blank = true
@@ -391,7 +390,7 @@ func state(i raft.Index) raft.Snapshot {
 		Configuration: raft.Configuration{Voters: []raft.ID{1, 2, 3}}}
 }
 
-// offer is what a leader says to a follower that lacks entries it has no longer.
+// offer returns the message that a leader sends to a follower that needs compacted entries.
 func offer(i raft.Index) post {
 	return from(2, raft.Message{Kind: raft.OfferSnapshot, Term: 1, Index: i, LogTerm: 1})
 }
@@ -417,7 +416,7 @@ func (s *stage) install(i raft.Index) {
 	}
 }
 
-// words are those of the state that a replica shows, which has to lead for that.
+// words returns the words in a replica's state. The replica must lead to answer the query.
 func (s *stage) words() string {
 	s.elect()
 	s.take()
@@ -501,7 +500,7 @@ func TestInstallRestoredMachine(t *testing.T) {
 	}
 }
 
-// The stamp of what is read is that of the snapshot, until something is applied.
+// Until an entry is applied, reads return the snapshot's stamp.
 func TestStampOfRestoredMachine(t *testing.T) {
 	s := start(t, raft.State{}, 1, 2, 3)
 	s.install(3)
@@ -514,7 +513,7 @@ func TestStampOfRestoredMachine(t *testing.T) {
 	}
 }
 
-// While the machine was being built entries came after all.
+// The missing entries arrive while the machine is being restored.
 func TestOvertakenRestoreIsDropped(t *testing.T) {
 	s := start(t, raft.State{}, 1, 2, 3)
 	s.turn(offer(3), fetched(3))
@@ -539,7 +538,7 @@ func TestOvertakenSnapshotIsDiscarded(t *testing.T) {
 	expect(t, "asked", asked(s.take()), "snapshot.Discard")
 }
 
-// It is older than what is offered by now, and nearer than what is here.
+// The snapshot is older than the leader's latest offer, but newer than the replica's state.
 func TestOlderSnapshotIsRestored(t *testing.T) {
 	s := start(t, raft.State{}, 1, 2, 3)
 	s.turn(offer(5))
@@ -600,7 +599,7 @@ func TestCaptureStartsOverAfterDeletions(t *testing.T) {
 	}
 }
 
-// Both are done in one turn, of which the newer one decides.
+// The capture and the restore complete in the same turn, and the newer snapshot wins.
 func TestCaptureCompletedDuringInstall(t *testing.T) {
 	s := startWith(t, raft.State{}, small(2), 1, 2, 3)
 	s.follow(2)
@@ -626,7 +625,7 @@ func TestNoCaptureDuringRestore(t *testing.T) {
 	}
 }
 
-// What a restored state weighs is known, and its successor is not due before that.
+// The size of a restored state is known, and the next snapshot is not due until the log has grown as much.
 func TestSizeOfRestoredState(t *testing.T) {
 	s := startWith(t, raft.State{}, small(2), 1, 2, 3)
 	s.install(100)
@@ -724,7 +723,7 @@ func TestAnswersToOtherLoads(t *testing.T) {
 	expect(t, "asked", asked(s.take()))
 }
 
-// What was said of the machine that is replaced says nothing of this one.
+// The checksums of the replaced machine do not apply to the restored machine.
 func TestChecksumsOfRestoredMachine(t *testing.T) {
 	s := start(t, raft.State{}, 1, 2, 3)
 	s.follow(every)
@@ -737,7 +736,7 @@ func TestChecksumsOfRestoredMachine(t *testing.T) {
 	s.mustHaveStopped("told early of the state after")
 }
 
-// The rest is about the start.
+// The remaining tests are about startup.
 
 // recovered is what a journal holds of a replica with a snapshot of three entries.
 func recovered() raft.State {
@@ -775,8 +774,8 @@ func TestStartWaitsForRestore(t *testing.T) {
 	}
 }
 
-// It waits for a leader from its start on, and not from the end of a restoration that
-// may take long: what it promised, it promised before it was stopped.
+// The election timeout runs from the peer's start, not from the end of a long restore, because any lease that the
+// replica granted began before the restart.
 func TestElectionTimeoutIncludesRestore(t *testing.T) {
 	for _, c := range []struct {
 		restoring time.Duration
@@ -805,7 +804,7 @@ func TestCompactDuringStart(t *testing.T) {
 	expect(t, "asked", asked(s.take()), "write 4@1 #0 last=false")
 }
 
-// Others have its state, and it must not vote before they have repaired it.
+// The other replicas have its state, and it must not vote until they have repaired it.
 func TestLostSnapshotDamagesReplica(t *testing.T) {
 	for _, lost := range []error{actors.ErrCorrupt, actors.ErrNoFile} {
 		s := start(t, recovered(), 1, 2, 3)
@@ -845,8 +844,8 @@ func TestDamageAndRepairAreLogged(t *testing.T) {
 	}
 }
 
-// All replicas of a group may have been started with a program that is too old for
-// their snapshots. It must not throw them away.
+// All replicas of a group may have been started with a release that is too old for their snapshots. They must not
+// delete the snapshots.
 func TestUnusableSnapshotAtStart(t *testing.T) {
 	garbled, other := piece(3, 0), piece(3, 2)
 	garbled.Data = []byte{1, 2, 3}
@@ -872,7 +871,7 @@ func TestUnusableSnapshotAtStart(t *testing.T) {
 	}
 }
 
-// rests lets the peer capture a snapshot of the state at an index and rest on it.
+// rests makes the peer capture a snapshot at an index and compact its log up to that snapshot.
 func (s *stage) rests(t *testing.T) raft.Index {
 	t.Helper()
 	s.keep()
@@ -889,8 +888,8 @@ func damagedAt(at raft.Index) snapshot.Damaged {
 	return snapshot.Damaged{Group: group, Index: at, Term: 1}
 }
 
-// A leader without work appends an entry that changes nothing, so that there is
-// something newer to capture; the damaged one is kept until that is durable.
+// An idle leader appends a no-op, so that there is a newer state to capture. The damaged snapshot is kept until the new
+// one is durable.
 func TestIdleLeaderReplacesDamagedSnapshot(t *testing.T) {
 	s := startWith(t, raft.State{}, small(2), 1, 2)
 	s.elect()
@@ -919,7 +918,7 @@ func TestIdleLeaderReplacesDamagedSnapshot(t *testing.T) {
 	}
 }
 
-// If the first attempt fails the next message of damage makes another one.
+// If the first attempt fails, the next report of damage starts another attempt.
 func TestDamagedSnapshotIsReplaced(t *testing.T) {
 	s := few(t, 4)
 	s.follow(4)

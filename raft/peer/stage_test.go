@@ -28,7 +28,7 @@ var (
 	journalOf = actors.Ref{Node: 1, Name: "journal"}
 	manager   = actors.Ref{Node: 1, Name: "snapshots"}
 	alice     = actors.Ref{Node: actors.ClientBit | 1, Name: "client/1"}
-	// An operator is heard on every node.
+	// The operator is a node, so it may send admin requests.
 	operator = actors.Ref{Node: 3, Name: "node"}
 )
 
@@ -45,11 +45,11 @@ type stage struct {
 	// nextTurn is the timer message that the next run begins with, or nil. A crowded mailbox holds it back.
 	nextTurn actors.Message
 	crowded  bool
-	// The time of day of the machines: of this one, and of the replicas that obey.
+	// How far the wall clock is ahead, on this machine and on the machines of the other replicas.
 	ahead, othersAhead time.Duration
 }
 
-// A tape is a state machine that remembers what it was told.
+// A tape is a state machine that records the entries that it applies.
 type tape struct {
 	applied  []raft.Entry
 	words    []string // of the commands
@@ -76,13 +76,13 @@ func (m *tape) Summary() message.Summary {
 	return message.Summary{Items: uint64(len(m.words)), Hash: uint64(len(m.applied))}
 }
 
-// Capture hands the words out in pieces of one entry each.
+// Capture returns one entry in each piece.
 func (m *tape) Capture() peer.Capture {
 	m.captures++
 	return &tapeCapture{tape: m, rest: slices.Clone(m.applied)}
 }
 
-// Restore takes them back.
+// Restore reads the pieces of a capture.
 func (m *tape) Restore() peer.Restorer { return &tapeRestorer{tape: tape{restored: true}} }
 
 type tapeCapture struct {
@@ -121,8 +121,7 @@ func (r *tapeRestorer) Machine() (peer.StateMachine, error) {
 	return &r.tape, nil
 }
 
-// start raises the curtain on replica 1 of the given voters, with the state that
-// the journal recovered.
+// start starts replica 1 of the given voters, with the state that the journal recovered.
 func start(t *testing.T, s raft.State, voters ...raft.ID) *stage {
 	return startWith(t, s, func(*peer.Config) {}, voters...)
 }
@@ -217,8 +216,7 @@ func replica(id raft.ID) actors.Ref {
 	return actors.Ref{Node: actors.NodeID(id), Name: message.PeerName(group)}
 }
 
-// turn hands over a run of messages: requests come from alice, posts from whom
-// they say.
+// turn delivers a batch of messages and flushes the peer. Requests come from alice, and posts name their sender.
 func (s *stage) turn(run ...actors.Message) {
 	if s.nextTurn != nil && !s.crowded {
 		run, s.nextTurn = append([]actors.Message{s.nextTurn}, run...), nil
@@ -236,7 +234,7 @@ func (s *stage) turn(run ...actors.Message) {
 	s.peer.Flush(s)
 }
 
-// pass lets time go by, and timers ring.
+// pass advances the time and fires the timers that are due.
 func (s *stage) pass(d time.Duration) { s.Pass(d, func(m actors.Message) { s.turn(m) }) }
 
 // saved makes everything durable that was handed to the journal so far.
@@ -249,7 +247,7 @@ func (s *stage) sync(number uint64) {
 	}
 }
 
-// take takes off everything that was sent.
+// take returns and forgets everything that was sent.
 func (s *stage) take() []actorstest.Sent {
 	sent := s.Sent
 	s.Sent = nil

@@ -59,7 +59,7 @@ func TestMessagesToUnmetNodes(t *testing.T) {
 	}
 }
 
-// A node that the map here does not name yet has not noted this run either.
+// A node that is not in this node's map yet cannot have recorded this node's new process either.
 func TestMessagesToUnknownNodes(t *testing.T) {
 	s := startWith(t, raft.State{Vote: raft.Vote{Term: 2}}, func(c *peer.Config) { c.Members = []actors.NodeID{1, 2} }, 1, 2, 3)
 	s.pass(2 * election)

@@ -12,7 +12,7 @@ import (
 	"github.com/understudy-kv/understudy/raft/peer"
 )
 
-// The tests of package client have waiters and leaders work together.
+// The tests of package client cover waiters and leaders together.
 
 // A shelf is a tape whose commands add an element to the key that they name.
 type shelf struct {
@@ -105,7 +105,7 @@ func TestWaitersAreLimited(t *testing.T) {
 	s.obey()
 	s.take()
 	s.exchange("1 Overloaded 2 Done x@2", waiter(message.Join, 1, keys...), command(2, "x"))
-	s.exchange("3 Parked", waiter(message.Renew, 3)) // which says that the client knows of none
+	s.exchange("3 Parked", waiter(message.Renew, 3)) // the client reports that it has no waiters
 	s.exchange("1 Parked", waiter(message.Join, 1, keys...))
 }
 
