@@ -10,10 +10,10 @@ import (
 	"github.com/understudy-kv/understudy/raft/peer"
 )
 
-// A machine is a [kv.Store] as a Raft group sees it.
+// A machine adapts a [kv.Store] to a Raft group's state machine interface.
 type machine struct {
 	store *kv.Store
-	told  uint64 // the number of its repeated commands at the last call of Reached
+	told  uint64 // the store's count of repeated commands at the last call of Reached
 }
 
 var _ peer.CompleteMachine = (*machine)(nil)
@@ -97,7 +97,7 @@ func (m *machine) StartRead(query []byte, now raft.Stamp) peer.Job {
 	return asJob(m.store.StartRead(query, uint64(now)))
 }
 
-// A job is a [kv.Job] as a Raft group sees it.
+// A job adapts a [kv.Job] to [peer.Job].
 type job struct{ *kv.Job }
 
 func asJob(j *kv.Job) peer.Job {
@@ -209,7 +209,7 @@ func (m *machine) Locked() bool {
 	return locked
 }
 
-// IsLocked keeps waiters from taking a locked key for empty.
+// IsLocked keeps waiters from treating a locked key as empty.
 func (m *machine) IsLocked(key string) bool { return m.store.IsLocked(key) }
 
 // Capture begins a snapshot of the store.
@@ -218,7 +218,7 @@ func (m *machine) Capture() peer.Capture { return m.store.Snapshot() }
 // Restore begins to build a store from a snapshot.
 func (m *machine) Restore() peer.Restorer { return restorer{m.store.Loader()} }
 
-// A restorer is a [kv.Loader] as a Raft group sees it.
+// A restorer adapts a [kv.Loader] to [peer.Restorer].
 type restorer struct{ *kv.Loader }
 
 // Machine returns the state machine around the store that was loaded.

@@ -14,17 +14,17 @@ import (
 	"github.com/understudy-kv/understudy/sim/disk"
 )
 
-// An observedMachine is a state machine that shows the checks each entry as it is applied.
+// An observedMachine is a state machine that reports each entry to the checks as it is applied.
 type observedMachine struct {
 	peer.StateMachine
 	group    check.Group
 	node     check.Node
 	monitor  *monitor
-	restored bool // from a snapshot, and nothing was applied since
+	restored bool // it was restored from a snapshot, and nothing was applied since
 	applyPace
 }
 
-// A store has what the state machine of a partition can do and that of the directory cannot.
+// A store has the methods that a partition's state machine has and the directory group's state machine lacks.
 type store interface {
 	peer.Limited
 	peer.Expiring
@@ -66,7 +66,7 @@ func (m *observedMachine) complete() peer.StateMachine {
 // Effort lets short commands end a turn as long ones do.
 func (s observedStore) Effort() time.Duration { return s.store.Effort() * time.Duration(s.effort) }
 
-// Bug fails the run for the panic of a command, which a store outlives.
+// Bug fails the run if a command has panicked, although the store survives that.
 func (s observedStore) Bug() error {
 	err := s.store.Bug()
 	if err != nil && !strings.Contains(err.Error(), injectedPanic) {
@@ -75,8 +75,7 @@ func (s observedStore) Bug() error {
 	return err
 }
 
-// Applied is what observers of [sim.Shown] are told of each entry that a replica hands
-// to its state machine.
+// Applied is shown to observers of [sim.Shown] for each entry that a replica passes to its state machine.
 type Applied struct {
 	Group raft.GroupID
 	Entry raft.Entry
@@ -85,7 +84,7 @@ type Applied struct {
 // String names the partition and the entry.
 func (a Applied) String() string { return fmt.Sprintf("%v applies %v", check.Group(a.Group), a.Entry) }
 
-// Apply applies e and tells what became of the state.
+// Apply applies e and reports the resulting state to the checks.
 func (m *observedMachine) Apply(e raft.Entry) []byte {
 	m.beginEntry(e)
 	result := m.applyCopy(e)
@@ -131,9 +130,8 @@ func (m *observedMachine) hashAfter(i raft.Index) uint64 {
 	return m.Summary().Hash
 }
 
-// applyCopy applies an entry of which the state machine gets a copy that is overwritten
-// afterwards: a store keeps nothing of a command, and whatever it did keep becomes wrong
-// at once.
+// applyCopy passes the state machine a copy of an entry, and overwrites the copy afterwards. A store must not retain a
+// command's bytes, and any bytes that it did retain become wrong immediately.
 func (m *observedMachine) applyCopy(e raft.Entry) []byte {
 	lent := append(m.monitor.copied[:0], e.Data...)
 	e.Data = lent
@@ -146,19 +144,19 @@ func (m *observedMachine) applyCopy(e raft.Entry) []byte {
 	return result
 }
 
-// An applyPace is how fast a state machine applies, and how much of it in one turn of its actor.
+// An applyPace sets how fast a state machine applies entries, and how much it may apply in one turn of its actor.
 type applyPace struct {
-	turn   int           // what entries may weigh that are applied in one turn
-	entry  time.Duration // how long each takes
+	turn   int           // the total size of the entries that one turn may apply
+	entry  time.Duration // how long each entry takes
 	effort int           // how many times the work of a store counts
 	slice  time.Duration // how long a slice of a job takes
 
-	step    uint64 // of the world, in which the newest was applied
-	applied int    // what those weigh that were applied in it
+	step    uint64 // the world's step in which the newest entry was applied
+	applied int    // the total size of the entries applied in that step
 }
 
-// spendApplyTime lets the time pass that an entry takes, and refuses that a turn applies more than it
-// may: while it lasts the node sends no heartbeat and no answer.
+// spendApplyTime charges the time that an entry takes, and checks that a turn does not apply more than its limit.
+// During a turn the node sends no heartbeats and no responses.
 func (m *observedMachine) spendApplyTime(e raft.Entry) {
 	m.monitor.world.AddWork(actors.NodeID(m.node), m.entry)
 	if m.entry > 0 {
@@ -174,19 +172,19 @@ func (m *observedMachine) spendApplyTime(e raft.Entry) {
 			Text: fmt.Sprintf("%v: node %d applied entry %d in a turn that had already applied %d bytes; the limit per turn is %d",
 				m.group, m.node, e.Index, m.applied, m.turn),
 		})
-		m.applied = 0 // say it once
+		m.applied = 0 // report it only once
 	}
 	m.applied += weight
 }
 
-// compareEvery is after how many entries all that replicas hold is compared. The hash of
-// what they have answered is compared after each.
+// compareEvery is the number of entries between two comparisons of the replicas' whole state. The hash of their replies
+// is compared after every entry.
 const compareEvery = 64
 
-// A digester is a state machine that can tell all that it holds.
+// A digester is a state machine that can hash its whole state.
 type digester interface{ Digest() uint64 }
 
-// compareDigest tells the checks, now and then, all that the machine holds after an entry.
+// compareDigest periodically reports the hash of the machine's whole state to the checks.
 func (m *observedMachine) compareDigest(i raft.Index) {
 	if d, can := m.StateMachine.(digester); can && i%compareEvery == 0 && m.comparable(i) {
 		m.monitor.consensus.StateHashed(m.group, m.node, i, d.Digest())
@@ -217,7 +215,7 @@ func (m *observedMachine) Work() uint64 {
 	return 0
 }
 
-// Restore goes on watching the machine that takes the place of this one.
+// Restore also watches the machine that replaces this machine.
 func (m *observedMachine) Restore() peer.Restorer {
 	return observedRestorer{m.StateMachine.Restore(), m}
 }
@@ -252,12 +250,11 @@ func (r observedRestorer) Machine() (peer.StateMachine, error) {
 	return m.complete(), r.mustSucceed(err)
 }
 
-// A diskObserver watches one disk, and tells the checks what survives any crash from now
-// on.
+// A diskObserver watches one disk, and reports to the checks which data has become durable.
 type diskObserver struct {
 	*monitor
 	node check.Node
-	// past is what each generation of the journal holds that does not count yet.
+	// past holds the content of each incomplete journal generation, which does not count yet.
 	past map[string]*journal.Replay
 	// kept are the files that were sealed and not removed by their owner; the harness may
 	// have damaged them.
@@ -268,8 +265,8 @@ func newDiskObserver(w *monitor, n check.Node) diskObserver {
 	return diskObserver{w, n, map[string]*journal.Replay{}, map[string]bool{}}
 }
 
-// Durable tells the checks of saves that became durable. They are in the generations
-// of the journal; one that is not complete repeats an earlier one.
+// Durable reports to the checks the saves that have become durable. They are in the journal's generations. An
+// incomplete generation only repeats an earlier generation.
 func (p diskObserver) Durable(log string, first int, records [][]byte) {
 	if !isJournal(log) || p.node == check.Node(p.hidden) {
 		return
@@ -286,8 +283,8 @@ func (p diskObserver) Durable(log string, first int, records [][]byte) {
 
 func isJournal(log string) bool { return strings.HasPrefix(log, journal.Name+"-") }
 
-// fold takes one record. With the one that completes a generation all that was in the
-// one before it must be here.
+// fold handles one record. Once a record completes a generation, that generation must hold everything that the previous
+// generation held.
 func (p diskObserver) fold(log string, record []byte) error {
 	past := p.past[log]
 	if past == nil {
@@ -301,8 +298,8 @@ func (p diskObserver) fold(log string, record []byte) error {
 	return nil
 }
 
-// rewritten tells what a generation holds of each group. Of one that is missing it holds
-// nothing, which may only be if nothing was saved, or if the journal has lost something.
+// rewritten reports the state of each group in a generation. A group may be missing only if nothing was saved for it,
+// or if the journal has lost data.
 func (p diskObserver) rewritten(past *journal.Replay) {
 	states := map[check.Group]raft.State{}
 	for _, s := range past.States() {
@@ -318,7 +315,7 @@ func (p diskObserver) rewritten(past *journal.Replay) {
 	}
 }
 
-// save tells of the saves of one record.
+// save reports the saves in one record.
 func (p diskObserver) save(record []byte) error {
 	batch, err := journal.DecodeBatch(record)
 	for _, a := range batch {
@@ -338,17 +335,17 @@ func (p diskObserver) save(record []byte) error {
 	return err
 }
 
-// named tells whether a snapshot that is named by a durable save can be had.
+// named reports to the checks whether the snapshot that a durable save refers to exists.
 func (p diskObserver) named(g raft.GroupID, s raft.Snapshot) {
 	if s.Index > 0 {
 		p.consensus.SnapshotReferenced(check.Group(g), p.node, s.Index, p.kept[fileOf(g, s.Index, s.Term)])
 	}
 }
 
-// Sealed takes note of a file.
+// Sealed records that a file was sealed.
 func (p diskObserver) Sealed(file string) { p.kept[file] = true }
 
-// Discarded tells the checks of a snapshot that its owner removed.
+// Discarded reports to the checks that a node has removed a snapshot.
 func (p diskObserver) Discarded(file string, reads int) {
 	if p.node == check.Node(p.hidden) {
 		return
@@ -361,8 +358,8 @@ func (p diskObserver) Discarded(file string, reads int) {
 	}
 }
 
-// Appended, Cut, Damaged and Removed complete [disk.Observer]: what is not durable
-// promises nothing, what is damaged was promised, and what is removed was rewritten.
+// Appended, Cut, Damaged and Removed complete [disk.Observer] and do nothing. Data that is not durable guarantees
+// nothing, damaged data was already guaranteed, and removed data has been rewritten.
 func (p diskObserver) Appended(string, int, []byte) {}
 
 // Cut is explained at Appended.
@@ -374,7 +371,7 @@ func (p diskObserver) Damaged(string) {}
 // Removed is explained at Appended.
 func (p diskObserver) Removed(string) {}
 
-// replaced is told that the disk holds something else now.
+// replaced is called when the disk's content has been replaced.
 func (p diskObserver) replaced(d *disk.Disk, kept map[string]bool) {
 	clear(p.kept)
 	maps.Copy(p.kept, kept) // any order: into a map
