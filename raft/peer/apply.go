@@ -104,9 +104,7 @@ func (p *Peer) apply(ctx actors.Context, committed []raft.Entry) {
 
 // reportMachine passes on the state machine's marks, and logs its bugs.
 func (p *Peer) reportMachine(ctx actors.Context) {
-	for _, name := range p.marker.Reached() {
-		ctx.Mark(name)
-	}
+	markMachine(ctx, p.marker)
 	if err := p.metered.Bug(); err != nil {
 		ctx.Log().Error("a command failed because of a bug and was rolled back; please report this", p.config.Label, "error", err)
 	}

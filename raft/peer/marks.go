@@ -72,3 +72,10 @@ func markReplica(ctx actors.Context, marks raft.Marks) {
 		ctx.Mark(m.String())
 	}
 }
+
+// markMachine passes on the marks of the state machine.
+func markMachine(ctx actors.Context, m Marker) {
+	for _, name := range m.Reached() {
+		ctx.Mark(name)
+	}
+}
