@@ -74,7 +74,9 @@ func (p *Peer) apply(ctx actors.Context, committed []raft.Entry) {
 			p.backlog.entries = slices.Clone(committed[i:])
 			break
 		}
-		assert(e.Index == p.applied+1, "entry %d is to be applied after entry %d", e.Index, p.applied)
+		if e.Index != p.applied+1 {
+			broken("entry %d is to be applied after entry %d", e.Index, p.applied)
+		}
 		result, done := p.applyEntry(e)
 		if !done {
 			p.backlog.entries = slices.Clone(committed[i:])

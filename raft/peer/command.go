@@ -92,9 +92,10 @@ func (p *Peer) completeCommand(ctx actors.Context, e raft.Entry, result []byte, 
 		return
 	}
 	c := p.commands.logged[0]
-	assert(c.index == e.Index && c.term == e.Term,
-		"entry %d of term %d was applied while the fate of entry %d of term %d was awaited",
-		e.Index, e.Term, c.index, c.term)
+	if c.index != e.Index || c.term != e.Term {
+		broken("entry %d of term %d was applied while the fate of entry %d of term %d was awaited",
+			e.Index, e.Term, c.index, c.term)
+	}
 	p.commands.logged = p.commands.logged[1:]
 	if p.requestExcess(ctx, c.client, result) {
 		return

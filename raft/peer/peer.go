@@ -540,6 +540,10 @@ func (p *Peer) statusResponse(now time.Duration) message.Status {
 // assert panics if an invariant is broken, because continuing could violate a guarantee.
 func assert(ok bool, format string, args ...any) {
 	if !ok {
-		panic("peer: " + fmt.Sprintf(format, args...))
+		broken(format, args...)
 	}
 }
+
+// broken panics because of a broken invariant. Checks that run for each entry call it directly, because the arguments of
+// assert are allocated even if the check passes.
+func broken(format string, args ...any) { panic("peer: " + fmt.Sprintf(format, args...)) }
