@@ -13,7 +13,7 @@ import (
 
 func TestTheBaseOfAnAppendOnlyDirectory(t *testing.T) {
 	t.Parallel()
-	if beforeRedis7() {
+	if beforeRedis7(t) {
 		t.Skip("the server has no append-only directories")
 	}
 	from := startRedis(t, "appendonly yes", "appendfsync always", "appenddirname logs", "appendfilename my.aof")

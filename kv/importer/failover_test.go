@@ -6,9 +6,6 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -19,6 +16,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/understudy-kv/understudy/kv/importer"
+	"github.com/understudy-kv/understudy/kv/internal/servertest"
 	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/kv/server"
 )
@@ -48,21 +46,10 @@ func startReplica(t *testing.T, master *redisServer) *redisServer {
 
 // startSentinel returns a Sentinel that watches a master under the name "main".
 func startSentinel(t *testing.T, master *redisServer) *endpoint {
-	config, port := filepath.Join(t.TempDir(), "sentinel.conf"), freePort(t)
-	text := fmt.Sprintf("bind 127.0.0.1\nport %s\ndir %s\nsentinel monitor main %s 1\n", port, filepath.Dir(config), master.hostAndPort())
-	if err := os.WriteFile(config, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	cmd := exec.Command(redisProgram, config, "--sentinel")
-	cmd.Stdout = t.Output()
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		_ = cmd.Process.Kill()
-		_ = cmd.Wait()
+	address, _ := servertest.StartRedis(t, servertest.RedisConfig{
+		Program: redisProgram, Port: servertest.FreePort(t), Sentinel: true, Settings: []string{"sentinel monitor main " + master.hostAndPort() + " 1"},
 	})
-	sentinel := &endpoint{t: t, address: "127.0.0.1:" + port}
+	sentinel := &endpoint{t: t, address: address.String()}
 	await(t, "Sentinel to find the replica", func() bool {
 		replicas, _ := sentinel.db(0).Do(t.Context(), "SENTINEL", "SLAVES", "main").Result()
 		return strings.Contains(fmt.Sprint(replicas), "master-link-status ok")
@@ -440,7 +427,7 @@ func TestTheSourceIsNotHarmed(t *testing.T) {
 			requireCopyOf(t, from, to)
 		},
 		"SHUTDOWN does not wait for the import": func(t *testing.T, to *target) {
-			if beforeRedis7() {
+			if beforeRedis7(t) {
 				t.Skip("the server does not wait for replicas")
 			}
 			from := startRedis(t, "shutdown-timeout 3600")

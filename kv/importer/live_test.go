@@ -13,6 +13,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/understudy-kv/understudy/kv/importer"
+	"github.com/understudy-kv/understudy/kv/internal/servertest"
 	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/kv/server"
 	"github.com/understudy-kv/understudy/ring"
@@ -292,7 +293,7 @@ func TestScanningWhereReplicationIsRefused(t *testing.T) {
 // startRedisCluster starts three masters, and a replica of the first as the fourth node.
 func startRedisCluster(t *testing.T) (nodes []*redisServer) {
 	for i := range 4 {
-		bus := freePort(t)
+		bus := servertest.FreePort(t)
 		// Redis redirects to IP addresses, so the host name must never be dialed.
 		n := startRedis(t, "cluster-enabled yes", "cluster-port "+bus, "cluster-node-timeout 5000", "cluster-announce-hostname node.invalid")
 		if i < 3 {
@@ -320,7 +321,7 @@ func startRedisCluster(t *testing.T) (nodes []*redisServer) {
 
 func TestFollowingARedisCluster(t *testing.T) {
 	t.Parallel()
-	if beforeRedis7() {
+	if beforeRedis7(t) {
 		t.Skip("the test sets up its cluster with commands of Redis 7")
 	}
 	nodes, to := startRedisCluster(t), startTarget(t, server.LocalConfig{})

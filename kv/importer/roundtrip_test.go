@@ -12,6 +12,7 @@ import (
 
 	"github.com/understudy-kv/understudy/kv/backup"
 	"github.com/understudy-kv/understudy/kv/importer"
+	"github.com/understudy-kv/understudy/kv/internal/servertest"
 	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/kv/server"
 )
@@ -45,10 +46,10 @@ func TestRandomDataSurvivesTheRoundTrip(t *testing.T) {
 	second := startTarget(t, server.LocalConfig{Nodes: 2, Partitions: 3})
 	mustImport(t, data, importer.Options{Cluster: second.client})
 
-	if from.info("valkey_version") != "" || beforeRedis7() {
+	if from.info("valkey_version") != "" || beforeRedis7(t) {
 		t.Skip("this server cannot load the RDB version that the backup needs for streams or for hash fields that expire")
 	}
-	to := startRedisAt(t, second.backUp(), freePort(t))
+	to := startRedisAt(t, second.backUp(), servertest.FreePort(t))
 	if got, want := to.do("DEBUG DIGEST"), from.do("DEBUG DIGEST"); got != want {
 		t.Errorf("the digest is %s instead of %s", got, want)
 	}

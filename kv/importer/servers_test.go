@@ -7,12 +7,8 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
-	"net"
 	"os"
-	"os/exec"
-	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -22,6 +18,7 @@ import (
 
 	"github.com/understudy-kv/understudy/client"
 	"github.com/understudy-kv/understudy/kv/importer"
+	"github.com/understudy-kv/understudy/kv/internal/servertest"
 	"github.com/understudy-kv/understudy/kv/server"
 )
 
@@ -74,10 +71,10 @@ func (e *endpoint) info(name string) string {
 // redisProgram may be another release of Redis, or Valkey.
 var redisProgram = cmp.Or(os.Getenv("UNDERSTUDY_TEST_REDIS_SERVER"), "redis-server")
 
-var beforeRedis7 = sync.OnceValue(func() bool {
-	version, _ := exec.Command(redisProgram, "--version").Output() // a missing program skips the test
-	return regexp.MustCompile(`v=[56]\.`).Match(version)
-})
+func beforeRedis7(t *testing.T) bool {
+	_, version := servertest.RedisVersion(t, redisProgram)
+	return version < 7
+}
 
 // A redisServer is a process of redisProgram.
 type redisServer struct {
@@ -86,72 +83,26 @@ type redisServer struct {
 	stop func()
 }
 
-// freePort leaves a connection of the port in TIME_WAIT. For a minute, the kernel then gives the port to nobody who asks
-// for any free port, but a server that names it can listen on it.
-func freePort(t *testing.T) string {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	client, err := net.Dial("tcp", l.Addr().String())
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer client.Close()
-	accepted, err := l.Accept()
-	if err != nil {
-		t.Fatal(err)
-	}
-	accepted.Close() // the side that closes first waits
-	return strconv.Itoa(l.Addr().(*net.TCPAddr).Port)
-}
-
 func startRedis(t *testing.T, options ...string) *redisServer {
 	t.Helper()
-	return startRedisAt(t, t.TempDir(), freePort(t), options...)
+	return startRedisAt(t, t.TempDir(), servertest.FreePort(t), options...)
 }
 
 func startRedisAt(t *testing.T, dir, port string, options ...string) *redisServer {
 	t.Helper()
-	program, err := exec.LookPath(redisProgram)
-	if err != nil {
-		t.Skip("redis-server is not installed")
+	settings := []string{"repl-diskless-sync yes", "repl-diskless-sync-delay 0", "hz 50"}
+	if !beforeRedis7(t) {
+		settings = append(settings, "enable-debug-command yes")
 	}
-	cmd := exec.Command(program, "-")
-	config := []string{"bind 127.0.0.1", "port " + port, "dir " + dir, `save ""`, "repl-diskless-sync yes", "repl-diskless-sync-delay 0", "hz 50"}
-	if !beforeRedis7() {
-		config = append(config, "enable-debug-command yes")
-	}
-	cmd.Stdin = strings.NewReader(strings.Join(append(config, options...), "\n"))
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	r := &redisServer{&endpoint{t: t, address: "127.0.0.1:" + port}, dir, sync.OnceFunc(func() {
-		_ = cmd.Process.Kill()
-		_ = cmd.Wait()
-	})}
-	t.Cleanup(r.stop)
-	await(t, "Redis to listen", func() bool {
-		c, err := net.Dial("tcp", r.address)
-		return err == nil && c.Close() == nil
-	})
-	await(t, "Redis to load", func() bool { return !redis.HasErrorPrefix(r.db(0).Ping(context.Background()).Err(), "LOADING") })
-	return r
+	address, stop := servertest.StartRedis(t, servertest.RedisConfig{Program: redisProgram, Dir: dir, Port: port, Settings: append(settings, options...)})
+	return &redisServer{&endpoint{t: t, address: address.String()}, dir, stop}
 }
 
 func (r *redisServer) source() importer.Source { return importer.Source{Address: r.address} }
 
 func (r *redisServer) has(command string) bool { return r.do("COMMAND INFO %s", command) != "[<nil>]" }
 
-func await(t *testing.T, what string, condition func() bool) {
-	t.Helper()
-	for end := time.Now().Add(time.Minute); !condition(); time.Sleep(10 * time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("timed out waiting for %s", what)
-		}
-	}
-}
+var await = servertest.Await
 
 // A target is a cluster to import into.
 type target struct {
@@ -224,7 +175,7 @@ func describeKey(t *testing.T, c *redis.Client, key string) string {
 			deadline += time.Now().UnixMilli()
 		}
 	}
-	if beforeRedis7() && deadline > 0 { // PTTL is not exact, but the tests use whole seconds
+	if deadline > 0 && beforeRedis7(t) { // PTTL is not exact, but the tests use whole seconds
 		deadline = time.UnixMilli(deadline).Round(time.Second).UnixMilli()
 	}
 	return fmt.Sprint(kind, " until ", deadline, " ", value)

@@ -3,13 +3,10 @@ package lua
 import (
 	"bufio"
 	"net"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
+	"github.com/understudy-kv/understudy/kv/internal/servertest"
 	"github.com/understudy-kv/understudy/kv/reply"
 )
 
@@ -22,39 +19,18 @@ type reference struct {
 
 // startReference runs Redis until the test ends, or skips the test.
 func startReference(t *testing.T) *reference {
-	version, err := exec.Command("redis-server", "--version").Output()
-	if err != nil || !strings.Contains(string(version), " v=7.0.") {
-		t.Skipf("needs redis-server 7.0, and found %q (%v)", version, err)
+	if _, version := servertest.RedisVersion(t, "redis-server"); version != 7.0 {
+		t.Skipf("needs redis-server 7.0, and found %.1f", version)
 	}
-	dir := t.TempDir()
-	socket := filepath.Join(dir, "s")
-	// The shell ends Redis when its input is closed, which a panic of the test does too.
-	server := exec.Command("sh", "-c", `redis-server "$@" & read _; kill -9 $!; wait`, "sh",
-		"--port", "0", "--unixsocket", socket, "--dir", dir, "--save", "")
-	server.Env = append(os.Environ(), "LC_ALL=C") // for the order of strings
-	input, err := server.StdinPipe()
-	if err == nil {
-		err = server.Start()
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		input.Close()
-		_ = server.Wait()
-	})
+	address, _ := servertest.StartRedis(t, servertest.RedisConfig{})
 	r := &reference{t: t, conns: map[bool]*bufio.ReadWriter{}}
-	for began := time.Now(); len(r.conns) < 2; {
-		conn, err := net.Dial("unix", socket)
-		if err == nil {
-			t.Cleanup(func() { conn.Close() })
-			r.conns[len(r.conns) == 1] = bufio.NewReadWriter(bufio.NewReader(conn), bufio.NewWriter(conn))
-		} else {
-			time.Sleep(10 * time.Millisecond)
-			if time.Since(began) > time.Minute {
-				t.Fatalf("redis-server does not answer: %v", err)
-			}
+	for _, resp3 := range []bool{false, true} {
+		conn, err := net.Dial(address.Network(), address.String())
+		if err != nil {
+			t.Fatal(err)
 		}
+		t.Cleanup(func() { conn.Close() })
+		r.conns[resp3] = bufio.NewReadWriter(bufio.NewReader(conn), bufio.NewWriter(conn))
 	}
 	r.do(true, "HELLO", "3")
 	return r

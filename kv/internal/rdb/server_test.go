@@ -10,7 +10,6 @@ import (
 	"math/rand/v2"
 	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -18,6 +17,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/understudy-kv/understudy/kv/internal/servertest"
 	"github.com/understudy-kv/understudy/kv/reply"
 )
 
@@ -98,47 +98,26 @@ func startServer(t *testing.T) *server { return startServerWith(t, nil) }
 
 // startServerWith runs a server that loads a file, until the test ends.
 func startServerWith(t *testing.T, file []byte) *server {
-	about, err := exec.Command(*serverBinary, "--version").Output()
-	if err != nil {
-		t.Skipf("needs %s: %v", *serverBinary, err)
-	}
+	product, version := servertest.RedisVersion(t, *serverBinary)
 	dir := t.TempDir()
-	s := &server{t: t, file: filepath.Join(dir, "dump.rdb")}
-	var product string
-	must(fmt.Sscanf(string(about), "%s server v=%3f", &product, &s.version))
-	s.name = fmt.Sprintf("%s-%.1f", strings.ToLower(product), s.version)
+	s := &server{t: t, name: fmt.Sprintf("%s-%.1f", product, version), file: filepath.Join(dir, "dump.rdb"), version: version}
 	if file != nil {
 		must(0, os.WriteFile(s.file, file, 0o644))
 	}
-	socket := filepath.Join(dir, "s")
 	// With these thresholds, collections of more than 20 elements have the general encodings.
-	args := strings.Fields("--port 0 --databases 17 --hash-max-ziplist-entries 20 --zset-max-ziplist-entries 20 " +
-		"--set-max-intset-entries 20 --list-max-ziplist-size 20 --list-compress-depth 1 --stream-node-max-entries 10")
-	if s.version >= 6.2 {
-		args = append(args, "--sanitize-dump-payload", "yes")
+	settings := []string{"databases 17", "hash-max-ziplist-entries 20", "zset-max-ziplist-entries 20",
+		"set-max-intset-entries 20", "list-max-ziplist-size 20", "list-compress-depth 1", "stream-node-max-entries 10"}
+	if version >= 6.2 {
+		settings = append(settings, "sanitize-dump-payload yes")
 	}
-	if s.version >= 7 {
-		args = append(args, "--enable-debug-command", "yes", "--maxmemory-policy", "allkeys-lfu")
+	if version >= 7 {
+		settings = append(settings, "enable-debug-command yes", "maxmemory-policy allkeys-lfu")
 	} else {
-		args = append(args, "--maxmemory-policy", "allkeys-lru")
+		settings = append(settings, "maxmemory-policy allkeys-lru")
 	}
-	// The shell ends the server when its input is closed, which a panic of the test does too.
-	command := exec.Command("sh", append([]string{"-c", `"$@" & read _; kill $!; wait`, "sh",
-		*serverBinary, "--unixsocket", socket, "--dir", dir, "--save", "", "--logfile", "log"}, args...)...)
-	input := must(command.StdinPipe())
-	must(0, command.Start())
-	t.Cleanup(func() {
-		input.Close()
-		_ = command.Wait()
-	})
-	for began := time.Now(); s.conn == nil || s.try("PING").IsError(); time.Sleep(10 * time.Millisecond) {
-		if time.Since(began) > 30*time.Second {
-			t.Fatalf("the server does not answer:\n%s", must(os.ReadFile(filepath.Join(dir, "log"))))
-		} else if s.conn == nil {
-			s.conn, _ = net.Dial("unix", socket)
-			s.in = bufio.NewReader(s.conn)
-		}
-	}
+	address, _ := servertest.StartRedis(t, servertest.RedisConfig{Program: *serverBinary, Dir: dir, Settings: settings})
+	s.conn = must(net.Dial(address.Network(), address.String()))
+	s.in = bufio.NewReader(s.conn)
 	t.Cleanup(func() { s.conn.Close() })
 	return s
 }
@@ -164,8 +143,7 @@ func (s *server) try(args ...any) reply.Value {
 	must(s.conn.Write(out))
 	v, err := reply.Read(s.in)
 	if err != nil {
-		log, _ := os.ReadFile(filepath.Join(filepath.Dir(s.file), "log"))
-		s.t.Fatalf("%.100q: %v\n%.3000s", args, err, log)
+		s.t.Fatalf("%.100q: %v", args, err)
 	}
 	return v
 }

@@ -5,13 +5,12 @@ import (
 	"fmt"
 	"maps"
 	"net"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/understudy-kv/understudy/kv/internal/servertest"
 )
 
 const defaultSequences = 200
@@ -122,39 +121,15 @@ func startRedis(t *testing.T, others ...string) net.Addr { return startRedisWith
 
 // startRedisWith is startRedis with further settings.
 func startRedisWith(t *testing.T, settings []string, others ...string) net.Addr {
-	version, err := exec.Command("redis-server", "--version").Output()
-	if err != nil {
-		t.Skipf("needs redis-server 7.0: %v", err)
-	} else if !slices.ContainsFunc(append(others, "7.0"), func(v string) bool { return strings.Contains(string(version), " v="+v+".") }) {
-		t.Skipf("needs redis-server 7.0, and this is %s", version)
+	if _, version := servertest.RedisVersion(t, "redis-server"); !slices.Contains(append(others, "7.0"), fmt.Sprintf("%.1f", version)) {
+		t.Skipf("needs redis-server 7.0, and found %.1f", version)
 	}
-	dir := t.TempDir()
-	socket := filepath.Join(dir, "s")
-	// The shell ends Redis when its input is closed, which a panic of the test does too.
-	server := exec.Command("sh", "-c", `redis-server "$@" & read _; kill $!; wait`, "sh",
-		"--port", "0", "--unixsocket", socket, "--dir", dir, "--save", "",
-		"--hz", "500", // blocking commands time out at the next tick
+	address, _ := servertest.StartRedis(t, servertest.RedisConfig{Settings: append([]string{
+		"hz 500", // blocking commands time out at the next tick
 		// Redis stores a score of -0 as 0, as we do, only in this encoding.
-		"--zset-max-listpack-entries", "10000", "--zset-max-listpack-value", "10000")
-	server.Args = append(server.Args, settings...)
-	server.Env = append(os.Environ(), "LC_ALL=C") // for SORT ALPHA
-	input := must(server.StdinPipe())(t)
-	if err := server.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		input.Close()
-		_ = server.Wait()
-	})
-	for began := time.Now(); ; time.Sleep(10 * time.Millisecond) {
-		c, err := net.Dial("unix", socket)
-		if err == nil {
-			c.Close()
-			return c.RemoteAddr()
-		} else if time.Since(began) > patience {
-			t.Fatalf("redis-server does not answer: %v", err)
-		}
-	}
+		"zset-max-listpack-entries 10000", "zset-max-listpack-value 10000",
+	}, settings...)})
+	return address
 }
 
 // startNode runs a cluster of one node.

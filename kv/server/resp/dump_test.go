@@ -10,6 +10,7 @@ import (
 
 	"github.com/understudy-kv/understudy/kv/collection"
 	"github.com/understudy-kv/understudy/kv/internal/rdb"
+	"github.com/understudy-kv/understudy/kv/internal/servertest"
 )
 
 // payload draws an argument for RESTORE, which is sometimes damaged.
@@ -90,10 +91,7 @@ func TestMigrateFromRedis(t *testing.T) {
 	same(ours, "after MIGRATE to another database")
 
 	// A node of Redis Cluster sends RESTORE-ASKING.
-	listener := must(net.Listen("tcp", "127.0.0.1:0"))(t)
-	_, busPort, _ := net.SplitHostPort(listener.Addr().String())
-	listener.Close()
-	member := dialEndpoint(t, startRedisWith(t, []string{"--cluster-enabled", "yes", "--bind", "127.0.0.1", "--cluster-port", busPort}))
+	member := dialEndpoint(t, startRedisWith(t, []string{"cluster-enabled yes", "cluster-port " + servertest.FreePort(t)}))
 	defer member.Close()
 	expect(member, "OK", "CLUSTER ADDSLOTSRANGE 0 16383")
 	for began := time.Now(); !strings.Contains(member.do("CLUSTER", "INFO").text, "state:ok") && time.Since(began) < patience; {

@@ -7,6 +7,7 @@ import (
 	"bufio"
 	"context"
 	"flag"
+	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -61,23 +62,25 @@ func TestApps(t *testing.T) {
 				t.Run(app+"/redis", func(t *testing.T) { drive(t, command, startRedis(t), func() {}) })
 				continue
 			}
-			t.Run(app+"/calm", func(t *testing.T) { drive(t, command, startCluster(t)[0].port, func() {}) })
+			t.Run(app+"/calm", func(t *testing.T) { drive(t, command, startCluster(t)[0].Address, func() {}) })
 			t.Run(app+"/failover", func(t *testing.T) {
 				nodes := startCluster(t)
 				leader, follower := roles(t, nodes)
-				drive(t, command, follower.port, func() {
+				drive(t, command, follower.Address, func() {
 					if now, _ := roles(t, nodes); now != leader {
 						t.Fatal("the leader changed before it was killed")
 					}
-					check(t, leader.process.Kill())
+					check(t, leader.Process.Kill())
 				})
 			})
 		}
 	}
 }
 
-// drive runs a driver, and calls disturb in the middle of its work.
-func drive(t *testing.T, command []string, port string, disturb func()) {
+// drive runs a driver against an address, and calls disturb in the middle of its work.
+func drive(t *testing.T, command []string, address string, disturb func()) {
+	_, port, err := net.SplitHostPort(address)
+	check(t, err)
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, command[0], append(command[1:], port)...)

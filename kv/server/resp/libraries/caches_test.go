@@ -16,9 +16,9 @@ func TestCaches(t *testing.T) {
 			t.Run(name+"/"+mode, func(t *testing.T) {
 				nodes := startNodes(t)
 				leader, follower := roles(t, nodes)
-				control := redis.NewClient(&redis.Options{Addr: follower.address, MaxRetries: -1, ReadTimeout: patience})
+				control := redis.NewClient(&redis.Options{Addr: follower.Address, MaxRetries: -1, ReadTimeout: patience})
 				defer control.Close()
-				do := connect(t, follower.address, cluster)
+				do := connect(t, follower.Address, cluster)
 				for round := range 2 * rounds {
 					if round == rounds {
 						check(t, leader.Process.Kill())

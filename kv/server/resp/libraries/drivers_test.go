@@ -13,6 +13,8 @@ import (
 
 	"github.com/redis/go-redis/v9"
 	"github.com/redis/rueidis"
+
+	"github.com/understudy-kv/understudy/kv/internal/servertest"
 )
 
 func redisCLI(t *testing.T, address string, cluster bool) driver {
@@ -147,7 +149,7 @@ func nodeLibrary(name string) library {
 		check(t, err)
 		out, err := cmd.StdoutPipe()
 		check(t, err)
-		start(t, cmd)
+		servertest.Start(t, cmd)
 		results := bufio.NewReader(out)
 		// Loading a library takes many seconds on a busy machine, which must not count as the time of a task.
 		if line, err := results.ReadString('\n'); line != "connected\n" {

@@ -4,17 +4,15 @@ package libraries_test
 
 import (
 	"context"
-	"fmt"
-	"net"
-	"os/exec"
 	"strconv"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/understudy-kv/understudy/kv/internal/servertest"
 )
 
 const (
@@ -64,7 +62,7 @@ func TestLibraries(t *testing.T) {
 func killLeaderUnder(t *testing.T, connect library, cluster bool) {
 	nodes := startNodes(t)
 	leader, follower := roles(t, nodes)
-	control := redis.NewClient(&redis.Options{Addr: follower.address, MaxRetries: -1, ReadTimeout: patience})
+	control := redis.NewClient(&redis.Options{Addr: follower.Address, MaxRetries: -1, ReadTimeout: patience})
 	t.Cleanup(func() { control.Close() })
 
 	var running sync.WaitGroup
@@ -73,7 +71,7 @@ func killLeaderUnder(t *testing.T, connect library, cluster bool) {
 	defer stop()
 	var workers []*worker
 	for _, task := range tasks {
-		w := &worker{task: task, do: connect(t, follower.address, cluster), mayFail: cluster}
+		w := &worker{task: task, do: connect(t, follower.Address, cluster), mayFail: cluster}
 		workers = append(workers, w)
 		running.Go(func() { w.run(ctx, t) })
 	}
@@ -81,7 +79,7 @@ func killLeaderUnder(t *testing.T, connect library, cluster bool) {
 
 	awaitRounds(t, workers)
 	if now, _ := roles(t, nodes); now != leader {
-		t.Fatalf("the leader moved from %s to %s before it was killed", leader.address, now.address)
+		t.Fatalf("the leader moved from %s to %s before it was killed", leader.Address, now.Address)
 	}
 	check(t, leader.Process.Kill())
 	awaitRounds(t, workers)
@@ -151,63 +149,24 @@ func awaitRounds(t *testing.T, workers []*worker) {
 	}
 }
 
-// A node is a process, and its two addresses for Redis clients.
-type node struct {
-	*exec.Cmd
-	address, replica string
-}
-
-func startNodes(t *testing.T) (nodes []node) {
-	addresses := freeAddresses(t, 9)
-	peers, fronts, replicas := addresses[:3], addresses[3:6], addresses[6:]
-	var members []string
-	for i := range peers {
-		members = append(members, fmt.Sprintf("%d=%s/%s", i+1, peers[i], fronts[i]))
-	}
-	for i, address := range fronts {
-		serve := exec.CommandContext(t.Context(), program, "serve", "--node", strconv.Itoa(i+1),
-			"--members", strings.Join(members, ","), "--data-dir", t.TempDir(), "--http", "off", "--log-level", "error",
-			"--advertise-replica", replicas[i])
-		start(t, serve)
-		nodes = append(nodes, node{serve, address, replicas[i]})
-	}
-	await(t, "the cluster has settled", func() bool {
-		return exec.Command(program, "node", "list", "--addr", peers[0], "--wait", patience.String()).Run() == nil
-	})
-	return nodes
-}
-
-func freeAddresses(t *testing.T, n int) (addresses []string) {
-	for range n {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		check(t, err)
-		defer l.Close()
-		addresses = append(addresses, l.Addr().String())
-	}
-	return addresses
+func startNodes(t *testing.T) []servertest.Node {
+	return servertest.StartCluster(t, servertest.ClusterConfig{Program: program, ReplicaPorts: true})
 }
 
 // roles returns the node that leads the partition of tag, and another.
-func roles(t *testing.T, nodes []node) (leader, follower node) {
-	c := redis.NewClusterClient(&redis.ClusterOptions{Addrs: []string{nodes[0].address}})
+func roles(t *testing.T, nodes []servertest.Node) (leader, follower servertest.Node) {
+	c := redis.NewClusterClient(&redis.ClusterOptions{Addrs: []string{nodes[0].Address}})
 	defer c.Close()
 	master, err := c.MasterForKey(t.Context(), tag)
 	check(t, err)
 	for _, n := range nodes {
-		if n.address == master.Options().Addr {
+		if n.Address == master.Options().Addr {
 			leader = n
 		} else {
 			follower = n
 		}
 	}
 	return leader, follower
-}
-
-// start runs a process, which must have the context of the test.
-func start(t *testing.T, cmd *exec.Cmd) {
-	cmd.Stderr = t.Output()
-	check(t, cmd.Start())
-	t.Cleanup(func() { _ = cmd.Wait() })
 }
 
 func await(t *testing.T, what string, done func() bool) {

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/understudy-kv/understudy/kv/internal/servertest"
 )
 
 // Each library reads a counter with its option for replica reads, before and after the counter's leader is killed.
@@ -27,9 +29,9 @@ func TestReplicaReads(t *testing.T) {
 			await(t, "all replica ports are listed", func() bool {
 				return strings.Count(port.ClusterNodes(t.Context()).Val(), "slave ") == len(nodes)
 			})
-			control := redis.NewClient(&redis.Options{Addr: follower.address, MaxRetries: -1, ReadTimeout: patience})
+			control := redis.NewClient(&redis.Options{Addr: follower.Address, MaxRetries: -1, ReadTimeout: patience})
 			defer control.Close()
-			read := connect(t, follower.address, true)
+			read := connect(t, follower.Address, true)
 			for _, kill := range []bool{false, true} {
 				if kill {
 					check(t, leader.Process.Kill())
@@ -48,27 +50,27 @@ func TestReplicaReads(t *testing.T) {
 						t.Errorf("read %d, %v, after writing %d", got, err, want)
 					}
 					// Either survivor may be the new leader, whose replica port is then not listed for this key.
-					return inARow >= rounds && slices.ContainsFunc(nodes, func(n node) bool { return n != leader && readSince(t, n, began) })
+					return inARow >= rounds && slices.ContainsFunc(nodes, func(n servertest.Node) bool { return n != leader && readSince(t, n, began) })
 				})
 			}
 		})
 	}
 }
 
-func replicaPort(t *testing.T, n node) *redis.Client {
-	c := redis.NewClient(&redis.Options{Addr: n.replica})
+func replicaPort(t *testing.T, n servertest.Node) *redis.Client {
+	c := redis.NewClient(&redis.Options{Addr: n.Replica})
 	t.Cleanup(func() { c.Close() })
 	return c
 }
 
 // readSince reports whether the last command of a connection to the node's replica port is a recent GET.
-func readSince(t *testing.T, n node, began time.Time) bool {
+func readSince(t *testing.T, n servertest.Node, began time.Time) bool {
 	list, err := replicaPort(t, n).ClientList(t.Context()).Result()
 	check(t, err)
 	for line := range strings.Lines(list) {
 		_, rest, _ := strings.Cut(line, " idle=")
 		idle, _ := strconv.Atoi(strings.Fields(rest)[0])
-		if strings.Contains(line, fmt.Sprintf(" laddr=%s ", n.replica)) && strings.Contains(line, " cmd=get ") &&
+		if strings.Contains(line, fmt.Sprintf(" laddr=%s ", n.Replica)) && strings.Contains(line, " cmd=get ") &&
 			time.Duration(idle)*time.Second <= time.Since(began) {
 			return true
 		}

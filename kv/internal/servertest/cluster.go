@@ -1,0 +1,60 @@
+package servertest
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"strconv"
+	"strings"
+	"testing"
+)
+
+// A Node is a process of the understudy binary, with its addresses for Redis clients.
+type Node struct {
+	Process *os.Process
+	Address string
+	Replica string // the replica port's address, if the cluster has replica ports
+}
+
+// A ClusterConfig describes a cluster of three processes.
+type ClusterConfig struct {
+	Program      string // the path of the understudy binary
+	ReplicaPorts bool
+	Flags        []string // further flags of serve
+}
+
+// StartCluster returns once the cluster has settled.
+func StartCluster(t *testing.T, c ClusterConfig) []Node {
+	t.Helper()
+	freeAddress := func() string { return "127.0.0.1:" + FreePort(t) }
+	nodes := make([]Node, 3)
+	var peers, members []string
+	for i := range nodes {
+		nodes[i].Address = freeAddress()
+		peers = append(peers, freeAddress())
+		members = append(members, fmt.Sprintf("%d=%s/%s", i+1, peers[i], nodes[i].Address))
+	}
+	for i := range nodes {
+		serve := exec.CommandContext(t.Context(), c.Program, "serve", "--node", strconv.Itoa(i+1),
+			"--members", strings.Join(members, ","), "--data-dir", t.TempDir(), "--http", "off", "--log-level", "error")
+		serve.Args = append(serve.Args, c.Flags...)
+		if c.ReplicaPorts {
+			nodes[i].Replica = freeAddress()
+			serve.Args = append(serve.Args, "--advertise-replica", nodes[i].Replica)
+		}
+		Start(t, serve)
+		nodes[i].Process = serve.Process
+	}
+	Await(t, "the cluster to settle", func() bool {
+		return exec.Command(c.Program, "node", "list", "--addr", peers[0], "--wait", "30s").Run() == nil
+	})
+	return nodes
+}
+
+// Start runs a command that was created with the test's context, and sends its errors to the test's output.
+func Start(t *testing.T, cmd *exec.Cmd) {
+	t.Helper()
+	cmd.Stderr = t.Output()
+	check(t, cmd.Start())
+	t.Cleanup(func() { _ = cmd.Wait() })
+}

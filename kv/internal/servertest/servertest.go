@@ -1,0 +1,46 @@
+// Package servertest runs real server processes for tests: Redis, and clusters of the understudy binary.
+// Every process listens only on this machine, and ends with the test that started it.
+package servertest
+
+import (
+	"net"
+	"strconv"
+	"testing"
+	"time"
+)
+
+// patience limits each wait. It is long because tests also run on busy machines.
+const patience = time.Minute
+
+// Await polls a condition until it holds, and fails the test if that takes more than a minute.
+func Await(t *testing.T, what string, condition func() bool) {
+	t.Helper()
+	for began := time.Now(); !condition(); time.Sleep(10 * time.Millisecond) {
+		if time.Since(began) > patience {
+			t.Fatalf("timed out waiting for %s", what)
+		}
+	}
+}
+
+// FreePort returns a port of 127.0.0.1, and leaves a connection of that port in TIME_WAIT. For a minute, the kernel
+// then gives the port to nobody who asks for any free port, but a server that names the port can listen on it.
+func FreePort(t *testing.T) string {
+	t.Helper()
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	check(t, err)
+	defer listener.Close()
+	client, err := net.Dial("tcp", listener.Addr().String())
+	check(t, err)
+	defer client.Close()
+	accepted, err := listener.Accept()
+	check(t, err)
+	accepted.Close() // the side that closes first enters TIME_WAIT
+	return strconv.Itoa(listener.Addr().(*net.TCPAddr).Port)
+}
+
+func check(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
