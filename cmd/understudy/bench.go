@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"slices"
 	"time"
 
@@ -90,8 +91,8 @@ workloads.`,
 
 func (f *benchFlags) validate() error {
 	switch {
-	case f.Pipeline < 1 || f.Keys < 1 || f.ValueBytes < 1 || f.ValueBytes > mib || f.Duration <= 0:
-		return errors.New("--pipeline, --keys, --value-bytes (at most 1048576) and --duration must be greater than 0")
+	case f.Duration <= 0:
+		return errors.New("--duration must be greater than 0")
 	case len(f.Mixes) == 0:
 		return errors.New("--mix is empty: choose put, get, or two percentages such as 95/5")
 	case f.Against != "" && f.RedisServer != "":
@@ -122,6 +123,9 @@ func (f *benchFlags) validate() error {
 	}
 	replicas := slices.Max(f.Factors)
 	return cmp.Or(
+		checkNumbers("pipeline", 1, unlimited, f.Pipeline),
+		checkNumbers("keys", 1, unlimited, f.Keys),
+		checkNumbers("value-bytes", 1, mib, f.ValueBytes),
 		checkNumbers("connections", 1, 10_000, f.Connections...),
 		checkNumbers("rounds", 1, 1000, f.Rounds),
 		checkNumbers("partitions", 1, ring.Slots, f.PartitionCounts...),
@@ -146,9 +150,16 @@ func (f *benchFlags) measure(ctx context.Context, out, progress io.Writer) (err 
 	return f.Measure(ctx, out, progress)
 }
 
+// unlimited is the upper bound of a flag that has none.
+const unlimited = math.MaxInt
+
+// checkNumbers returns an error for the first of a flag's values that is out of range.
 func checkNumbers(flag string, least, most int, numbers ...int) error {
 	for _, n := range numbers {
-		if n < least || n > most {
+		switch {
+		case n < least && most == unlimited:
+			return fmt.Errorf("--%s %d: choose %d or more", flag, n, least)
+		case n < least || n > most:
 			return fmt.Errorf("--%s %d: choose %d to %d", flag, n, least, most)
 		}
 	}

@@ -63,12 +63,12 @@ func validateCatchUp(f *bench.CatchUp) error {
 		return fmt.Errorf("--size %v: choose a size larger than --value-bytes", f.Size)
 	case f.Long != 0 && (f.Long < f.Value || f.Long > kv.MaxLongBytes):
 		return fmt.Errorf("--long %v: choose %v (the size of one append) to %v", f.Long, f.Value, bench.ByteSize(kv.MaxLongBytes))
-	case f.Rate < 2*bench.SteadyConnections || f.Quiet <= 0:
-		return fmt.Errorf("--rate must be at least %d, and --quiet must be greater than 0", 2*bench.SteadyConnections)
+	case f.Quiet <= 0:
+		return errors.New("--quiet must be greater than 0")
 	case f.Partitions < 2:
 		return fmt.Errorf("--partitions %d: choose 2 or more, because the other partitions are measured", f.Partitions)
 	}
-	return nil
+	return checkNumbers("rate", 2*bench.SteadyConnections, unlimited, f.Rate)
 }
 
 func newRestart() *cobra.Command {
@@ -106,24 +106,19 @@ The B/key column is the peak memory of any node before the kill, divided by --ke
 }
 
 func validateRestart(f *bench.Restart) error {
-	if f.Keys < f.Partitions || f.Value < 1 || f.Value > 1<<20 {
-		return fmt.Errorf("--keys must be at least --partitions, and --value-bytes must be 1 to 1048576")
-	}
-	if f.Writes != 0 && f.Writes < f.Keys {
+	switch {
+	case f.Keys < f.Partitions:
+		return fmt.Errorf("--keys %d: choose at least the number of --partitions, %d", f.Keys, f.Partitions)
+	case f.Writes != 0 && f.Writes < f.Keys:
 		return fmt.Errorf("--writes %d: choose at least the number of --keys, %d", f.Writes, f.Keys)
+	case f.Data != "" && len(f.Clusters) > 1:
+		return errors.New("--data-dir can hold only one cluster: give --nodes a single value")
 	}
-	if err := inRange("snapshot-every", f.Snapshots, 1); err != nil {
-		return err
-	}
-	for _, n := range f.Clusters {
-		if n < 1 || n > 9 {
-			return fmt.Errorf("--nodes %d: choose 1 to 9", n)
-		}
-	}
-	if f.Data != "" && len(f.Clusters) > 1 {
-		return fmt.Errorf("--data-dir can hold only one cluster: give --nodes a single value")
-	}
-	return nil
+	return cmp.Or(
+		checkNumbers("value-bytes", 1, mib, f.Value),
+		checkNumbers("nodes", 1, 9, f.Clusters...),
+		inRange("snapshot-every", f.Snapshots, 1),
+	)
 }
 
 func newRolling() *cobra.Command {
@@ -161,15 +156,10 @@ and downgraded again, and then all nodes are upgraded.`,
 }
 
 func validateRolling(f *bench.Rolling) error {
-	switch {
-	case f.Nodes < 3 || f.Nodes > 9:
-		return fmt.Errorf("--nodes %d: choose 3 to 9", f.Nodes)
-	case f.Clients < 1 || f.Clients > 1000:
-		return fmt.Errorf("--clients %d: choose 1 to 1000", f.Clients)
-	case f.Pause <= 0:
+	if f.Pause <= 0 {
 		return errors.New("--pause must be greater than 0")
 	}
-	return nil
+	return cmp.Or(checkNumbers("nodes", 3, 9, f.Nodes), checkNumbers("clients", 1, 1000, f.Clients))
 }
 
 func newFailover() *cobra.Command {
@@ -208,16 +198,12 @@ There should be none, because no node fails.`,
 
 func validateFailover(f *bench.Failover) error {
 	switch {
-	case f.Nodes < 3 || f.Nodes > 9:
-		return fmt.Errorf("--nodes %d: choose 3 to 9", f.Nodes)
-	case f.Clients < 0 || f.Clients > 1000:
-		return fmt.Errorf("--clients %d: choose 0 to 1000", f.Clients)
 	case f.Rounds < 0 || f.Pause < 0 || f.FullLoad < 0:
 		return errors.New("--rounds, --pause and --full-load must be 0 or more")
 	case f.Rounds == 0 && f.FullLoad == 0:
 		return errors.New("there is nothing to measure: --rounds or --full-load must be greater than 0")
 	}
-	return nil
+	return cmp.Or(checkNumbers("nodes", 3, 9, f.Nodes), checkNumbers("clients", 0, 1000, f.Clients))
 }
 
 func newReclaim() *cobra.Command {
@@ -250,14 +236,17 @@ The command fails if a journal ever exceeds four generations plus twice its live
 }
 
 func validateReclaim(f *bench.Reclaim) error {
-	if f.Generations < 2 || f.Partitions < 2 || f.Value < 1 || f.Value > 1<<20 || f.Connections < 1 || f.Limit <= 0 {
-		return fmt.Errorf("--generations and --partitions must be at least 2, --value-bytes 1 to 1048576, --writers at least 1, and " +
-			"--limit greater than 0")
+	if f.Limit <= 0 {
+		return errors.New("--limit must be greater than 0")
 	}
-	if err := inRange("snapshot-every", f.Snapshots, 1); err != nil {
-		return err
-	}
-	return inRange("journal-generation", f.Generation, 1)
+	return cmp.Or(
+		checkNumbers("generations", 2, unlimited, f.Generations),
+		checkNumbers("partitions", 2, unlimited, f.Partitions),
+		checkNumbers("value-bytes", 1, mib, f.Value),
+		checkNumbers("writers", 1, unlimited, f.Connections),
+		inRange("snapshot-every", f.Snapshots, 1),
+		inRange("journal-generation", f.Generation, 1),
+	)
 }
 
 func newWriteCost() *cobra.Command {
@@ -364,10 +353,7 @@ The command fails if a reply is wrong or an election occurs.`,
 }
 
 func validateLarge(f *bench.Large) error {
-	if f.Percent < 1 || f.Percent > 100 || f.Partitions < 2 {
-		return errors.New("--percent must be 1 to 100, and --partitions 2 or more")
-	}
-	return nil
+	return cmp.Or(checkNumbers("percent", 1, 100, f.Percent), checkNumbers("partitions", 2, unlimited, f.Partitions))
 }
 
 func newKeyspace() *cobra.Command {
