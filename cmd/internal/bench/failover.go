@@ -114,7 +114,7 @@ func (r *failoverRun) round(ctx context.Context, node int) (failoverRound, error
 	if err := r.cluster.awaitLeaders(ctx); err != nil {
 		return failoverRound{}, err
 	}
-	load := &rollingLoad{cluster: r.cluster, client: r.client}
+	load := &closedLoop{cluster: r.cluster, client: r.client}
 	stop := load.start(ctx, r.Clients)
 	defer stop()
 	sleep(ctx, r.Pause)

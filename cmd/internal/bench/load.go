@@ -150,9 +150,8 @@ func (b bulkWriter) wait(ctx context.Context, began time.Time, number int64) {
 	}
 }
 
-// A steady load sends its commands when they are due, whether or not those before them
-// were answered in time, and counts what it took from then on. So a pause of a server
-// shows in every command that it held up, and not only in the one that was under way.
+// An openLoop sends each command when it is due, and measures its latency from that time. A pause of a server
+// therefore shows in every command that it delayed, and not only in the command that was in flight.
 type openLoop struct {
 	addresses []string
 	keys      [][]byte
@@ -203,7 +202,7 @@ func (s *openLoop) drive(ctx context.Context, number int, write bool) {
 			c, err = Dial(ctx, s.addresses[number/2%len(s.addresses)], s.tls)
 		}
 		if err == nil {
-			err = c.Do(s.command(s.keys[random.IntN(len(s.keys))], write), 1)
+			err = c.Do(setOrGet(s.keys[random.IntN(len(s.keys))], s.value, write), 1)
 		}
 		if err == nil || ctx.Err() == nil {
 			s.note(sample{due: due, took: time.Since(due), write: write, failed: err != nil})
@@ -218,9 +217,10 @@ func (s *openLoop) drive(ctx context.Context, number int, write bool) {
 	}
 }
 
-func (s *openLoop) command(key []byte, write bool) []byte {
+// setOrGet encodes a SET of the value if write is true, and otherwise a GET.
+func setOrGet(key, value []byte, write bool) []byte {
 	if write {
-		return AppendCommand(nil, []byte("SET"), key, s.value)
+		return AppendCommand(nil, []byte("SET"), key, value)
 	}
 	return AppendCommand(nil, []byte("GET"), key)
 }
@@ -268,7 +268,7 @@ func (s *openLoop) settle(ctx context.Context) error {
 	}
 	defer c.Close()
 	for _, key := range s.keys {
-		err = errors.Join(err, c.Do(s.command(key, true), 1))
+		err = errors.Join(err, c.Do(setOrGet(key, s.value, true), 1))
 	}
 	return err
 }

@@ -69,7 +69,7 @@ func (f *Rolling) Measure(ctx context.Context, out, _ io.Writer) error {
 				return err
 			}
 		}
-		load := &rollingLoad{cluster: cluster, client: c}
+		load := &closedLoop{cluster: cluster, client: c}
 		stop := load.start(ctx, f.Clients)
 		defer stop()
 		if !f.JSON {
@@ -105,8 +105,10 @@ func (f *Rolling) Measure(ctx context.Context, out, _ io.Writer) error {
 // rollingKeys are enough to be in all partitions.
 const rollingKeys = 10_000
 
-// A rollingLoad is clients that each wait for one operation at a time.
-type rollingLoad struct {
+// A closedLoop is a set of Go clients and Redis connections that each send their next operation as soon as the previous
+// one has finished. Unlike an openLoop, it keeps operations in flight at all times, and resends a command whose
+// connection was closed, as client libraries do.
+type closedLoop struct {
 	cluster *Cluster
 	client  *client.Client
 
@@ -116,7 +118,7 @@ type rollingLoad struct {
 }
 
 // start runs so many clients of each kind. Stop lets them finish their operations.
-func (l *rollingLoad) start(ctx context.Context, clients int) (stop func()) {
+func (l *closedLoop) start(ctx context.Context, clients int) (stop func()) {
 	working, cancel := context.WithCancel(ctx)
 	var wait sync.WaitGroup
 	for i := range clients {
@@ -138,11 +140,11 @@ func (l *rollingLoad) start(ctx context.Context, clients int) (stop func()) {
 }
 
 // driveRedis is one connection, which begins at a node and tries each of them once for a command.
-func (l *rollingLoad) driveRedis(ctx, working context.Context, node int) {
+func (l *closedLoop) driveRedis(ctx, working context.Context, node int) {
 	var c *Conn
 	addresses := l.cluster.Redis
 	l.repeat(working, func(key []byte, write bool) (err error) {
-		command := (&openLoop{value: key}).command(key, write)
+		command := setOrGet(key, key, write)
 		for last := node + len(addresses); node < last; node++ {
 			if c == nil {
 				if c, err = Dial(ctx, addresses[node%len(addresses)], l.cluster.TLS); err != nil {
@@ -166,7 +168,7 @@ func (l *rollingLoad) driveRedis(ctx, working context.Context, node int) {
 }
 
 // repeat writes and reads in turn until ctx ends.
-func (l *rollingLoad) repeat(ctx context.Context, do func(key []byte, write bool) error) {
+func (l *closedLoop) repeat(ctx context.Context, do func(key []byte, write bool) error) {
 	for write := true; ctx.Err() == nil; write = !write {
 		began := time.Now()
 		err := do(keyNumber(rand.N(rollingKeys)), write)
@@ -184,7 +186,7 @@ func (l *rollingLoad) repeat(ctx context.Context, do func(key []byte, write bool
 }
 
 // take returns what was counted since the last call.
-func (l *rollingLoad) take(step string) RollingRow {
+func (l *closedLoop) take(step string) RollingRow {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	row := l.row
