@@ -91,23 +91,27 @@ func TestMutantsCompile(t *testing.T) {
 	packages.Visit(loaded, nil, func(p *packages.Package) { exports[p.PkgPath] = p.ExportFile })
 	fset := token.NewFileSet()
 	imports := importer.ForCompiler(fset, "gc", func(path string) (io.ReadCloser, error) { return os.Open(exports[path]) })
-	for id, sources := range changed {
-		for _, p := range loaded {
-			folder := strings.TrimPrefix(p.PkgPath, module)
-			var files []*ast.File
-			mutated := false
-			for _, name := range p.CompiledGoFiles {
-				var text any
+	parse := func(name string, text any) *ast.File {
+		file, err := parser.ParseFile(fset, name, text, parser.SkipObjectResolution)
+		if err != nil {
+			t.Error(err)
+		}
+		return file
+	}
+	for _, p := range loaded {
+		folder := strings.TrimPrefix(p.PkgPath, module)
+		var original []*ast.File
+		for _, name := range p.CompiledGoFiles {
+			original = append(original, parse(name, nil))
+		}
+		for id, sources := range changed {
+			files := slices.Clone(original)
+			for i, name := range p.CompiledGoFiles {
 				if source, is := sources[folder+"/"+filepath.Base(name)]; is {
-					text, mutated = source, true
+					files[i] = parse(name+" of mutant "+id, source)
 				}
-				file, err := parser.ParseFile(fset, name, text, parser.SkipObjectResolution)
-				if err != nil {
-					t.Errorf("mutant %s: %v", id, err)
-				}
-				files = append(files, file)
 			}
-			if !mutated {
+			if slices.Equal(files, original) {
 				continue
 			}
 			if _, err := (&types.Config{Importer: imports}).Check(p.PkgPath, fset, files, nil); err != nil {
