@@ -1,5 +1,6 @@
 # Everything a developer does has a target here; CI runs `make test` and nothing else.
 GO     ?= go
+SEED   ?= 1
 SEEDS  ?= 2
 BUDGET ?= 60s
 TIME   ?= 60s
@@ -7,31 +8,44 @@ NODES  ?= 3
 PORT   ?= 7000
 DATA   ?= understudy-data
 
-# The compiler and the analyzers run faster when they collect garbage less often.
-TOOL_GC = GOGC=400
+# Much of a first `make test` is spent in the compiler. These flags omit debug information, and let the compiler, the
+# linker and vet collect garbage only at a memory limit. They are passed in GOFLAGS, so that every stage, and every test
+# that runs the go command, finds the same packages in the build cache. Without inlining (-l), a package compiles in about
+# 60% of the time, which pays for code that is large but barely runs. The last -gcflags that matches a package applies.
+TEST_GOFLAGS = -gcflags=all=-dwarf=false '-gcflags=github.com/redis/...=-dwarf=false -l' -ldflags=-w \
+	'-toolexec=env GOGC=off GOMEMLIMIT=1500MiB'
+RACE_FLAGS   = -gcflags='all=-dwarf=false -l' -gcflags=runtime=-dwarf=false
+SCHEMA_FLAGS = -gcflags='all=-dwarf=false -N -l' -gcflags=std=-dwarf=false
+
+# `go tool` would ignore the compiler flags, and compile the standard library a second time.
+TOOL        = $(GO) run -modfile=$(CURDIR)/go.mod
+STATICCHECK = $(TOOL) honnef.co/go/tools/cmd/staticcheck
 
 .PHONY: help build release dev test foreground background fmt vet static unit schemas interop race sim mutants fastmutants zoo fastzoo fuzz suite libraries apps record bench chart
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z]+:.*## / {printf "  %-11s %s\n", $$1, $$2}' Makefile
 
-# The tests and the mutants use the same build flags, so that each package is compiled only once.
 build: ## build bin/understudy
-	$(TOOL_GC) $(GO) build -o bin/understudy ./cmd/understudy
+	$(GO) build -o bin/understudy ./cmd/understudy
 
 release: ## build archives, deb and rpm packages and checksums in bin/release; TARGETS=linux/amd64 builds only that one
-	GO='$(GO)' $(TOOL_GC) cmd/release/release.sh bin/release $(TARGETS)
+	GO='$(GO)' GOGC=400 cmd/release/release.sh bin/release $(TARGETS)
 
 dev: build ## start NODES nodes in one process; Redis clients connect to PORT
 	bin/understudy dev --nodes $(NODES) --port $(PORT) --data-dir $(DATA)
 
+# The tests have small heaps and make much garbage, so they too run faster with fewer collections.
+test: export GOGC = 400
+test: export GOFLAGS := $(shell $(GO) env GOFLAGS) $(TEST_GOFLAGS)
 test: fmt build ## everything CI checks
 	@$(MAKE) --no-print-directory -j2 foreground background
 
 # Many tests wait for timers. The stages without deadlines use that idle time, at a low priority, and
 # print their output when they end. Emptying MAKEFLAGS keeps the stages of each group in sequence.
+# The simulation starts at seed 2, because TestCampaignDeterminism has already checked seed 1 of every scenario.
 foreground:
-	@MAKEFLAGS= $(MAKE) --no-print-directory -o build unit interop race sim CONCURRENT='$(SERVING)'
+	@MAKEFLAGS= $(MAKE) --no-print-directory -o build unit interop race sim CONCURRENT='$(SERVING)' SEED=2 SEEDS=1
 
 background:
 	@output=$$(MAKEFLAGS= nice -n 15 $(MAKE) --no-print-directory -o build vet static schemas fastmutants 2>&1); \
@@ -41,38 +55,38 @@ fmt: ## fail if a file is not formatted
 	@files=$$(gofmt -l .); test -z "$$files" || { echo "not formatted: $$files"; exit 1; }
 
 vet:
-	$(TOOL_GC) $(GO) vet ./...
+	$(GO) vet ./...
 
 static: ## run staticcheck
-	$(TOOL_GC) $(GO) tool staticcheck ./...
+	GOGC=400 $(STATICCHECK) ./...
 
 # Unlike go test, gotestsum says which tests were skipped, and why. The vet target has its own run.
-TESTSUM = $(GO) tool gotestsum --format pkgname --format-hide-empty-pkg -- -vet=off
+TESTSUM = $(TOOL) gotest.tools/gotestsum --format pkgname --format-hide-empty-pkg -- -vet=off
 
 unit: ## all tests
 	$(TESTSUM) ./...
 
-# Without optimisation the types of Kubernetes compile faster.
 schemas: ## check the Kubernetes manifests against the API types
-	cd docs/schemas && $(GO) test -count=1 -vet=off -gcflags='k8s.io/...=-N -l' .
+	cd docs/schemas && $(GO) test -count=1 -vet=off $(SCHEMA_FLAGS) .
 
 interop: ## simulate other Raft libraries, and groups that mix them with ours
 	@for module in sim/interop sim/interop/etcd36; do \
 		echo "$$module"; (cd $$module && $(GO) vet ./... && \
-			$(GO) tool -modfile=$(CURDIR)/go.mod staticcheck ./... && $(GO) test -vet=off ./...) || exit 1; done
+			$(STATICCHECK) ./... && $(GO) test -vet=off ./...) || exit 1; done
 
 # The deterministic packages hold no goroutine, as a test in docs sees to, so there is nothing
 # in them for the race detector to find.
 # CI has time only for the packages of a server, whose tests also use the router and the client.
+# The detector multiplies the memory that a heap needs, so garbage is collected at the default rate.
 SERVING    = ./actors/... ./kv/server/...
 CONCURRENT = $(SERVING) ./client/... ./kv/router/... ./cmd/...
 
 race: ## the packages that have goroutines under the race detector, which needs a C compiler
-	@if [ "$$($(GO) env CGO_ENABLED)" = 1 ]; then $(TESTSUM) -race -short $(CONCURRENT); \
+	@if [ "$$($(GO) env CGO_ENABLED)" = 1 ]; then GOGC=100 $(TESTSUM) -race -short $(RACE_FLAGS) $(CONCURRENT); \
 	else echo "race: skipped, because the race detector needs a C compiler and there is none"; fi
 
 sim: build ## SEEDS seeds of every scenario; SEEDS=5000 make sim for a long run
-	bin/understudy sim run --seeds $(SEEDS)
+	bin/understudy sim run --seed $(SEED) --seeds $(SEEDS)
 
 mutants: build ## plant known bugs one by one and hunt each for BUDGET of CPU time
 	bin/understudy sim mutants --budget $(BUDGET)
@@ -94,11 +108,11 @@ suite: build ## the test suite of Redis in the directory SUITE, or UNITS of it, 
 
 libraries: build ## client libraries against three processes whose leader is killed; needs redis-cli and npm
 	cd kv/server/resp/libraries && npm ci --ignore-scripts --no-audit --no-fund && $(GO) vet . && \
-		$(GO) tool -modfile=$(CURDIR)/go.mod staticcheck . && $(GO) test -count=1 -v .
+		$(STATICCHECK) . && $(GO) test -count=1 -v .
 
 apps: build ## real applications, or only APP, against three processes whose leader is killed; see docs/applications.md
 	kv/server/resp/apps/install.sh
-	cd kv/server/resp/apps && $(GO) vet ./... && $(GO) tool -modfile=$(CURDIR)/go.mod staticcheck ./... && \
+	cd kv/server/resp/apps && $(GO) vet ./... && $(STATICCHECK) ./... && \
 		$(GO) build -o $(CURDIR)/bin/apps/driver ./drivers && $(GO) test -count=1 -timeout 60m -v -run 'TestApps/$(APP)' .
 
 record: ## record golden traces and summaries anew; read the diff before committing

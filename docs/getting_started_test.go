@@ -105,6 +105,11 @@ func consoleSteps(page string) (steps []step) {
 	return steps
 }
 
+// isSetting reports whether an environment variable would change how a node runs.
+func isSetting(variable string) bool {
+	return strings.HasPrefix(variable, "UNDERSTUDY_") || strings.HasPrefix(variable, "GOGC=")
+}
+
 // runSteps runs the commands in one shell, which installs and writes below dir, and returns the output of each.
 func runSteps(t *testing.T, dir string, steps []step) []string {
 	t.Helper()
@@ -120,7 +125,7 @@ func runSteps(t *testing.T, dir string, steps []step) []string {
 	defer cancel()
 	shell := exec.CommandContext(ctx, "bash", "-c", script)
 	shell.Dir = ".."
-	shell.Env = append(slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "UNDERSTUDY_") }),
+	shell.Env = append(slices.DeleteFunc(os.Environ(), isSetting),
 		"TMPDIR="+dir, "GOPATH="+dir, "GOBIN="+filepath.Join(dir, "bin"), "GOMODCACHE="+strings.TrimSpace(string(modules)))
 	shell.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	shell.WaitDelay = time.Second

@@ -26,6 +26,7 @@ func TestMain(m *testing.M) {
 		main()
 	}
 	os.Setenv("UNDERSTUDY_TEST_PROCESS", "1") // for those that the program starts
+	os.Unsetenv("GOGC")                       // make test sets it, and nodes would then not pace their garbage collector
 	flag.Set("test.parallel", "6")            // whatever the cores: parallel tests mostly wait for a controller
 	os.Exit(m.Run())
 }
