@@ -126,6 +126,6 @@ bench: build ## drive clusters of three processes, in turns with redis-server if
 	bin/understudy bench keyspace
 	$(if $(BESIDE_REDIS),bin/understudy bench migration)
 
-chart: build ## measure replication factors 1, 3 and 5 against redis-server, and redraw the chart in docs/benchmarks.md
+chart: build ## measure replication factors 1, 3 and 5 against redis-server, and draw a chart in bin/throughput.svg
 	bin/understudy bench --redis-server redis-server --replication-factor 1,3,5 --routing leader,replica --duration 2s \
-		--chart docs/images/throughput.svg
+		--chart bin/throughput.svg
