@@ -15,11 +15,7 @@ import (
 // It sends one message at a time, just when the turn before it ends. With many messages a lost wake-up
 // would not show, because the next message wakes the actor.
 func TestSingleMessageWakesActor(t *testing.T) {
-	const delays, spins = 256, 1 << 12
-	rounds := int64(300_000)
-	if testing.Short() { // spinning on an atomic value is very slow under the race detector
-		rounds /= 20
-	}
+	const rounds, delays, spins = 300_000, 256, 1 << 12
 	e := engine(t, hollywood.Config{})
 	var turns, sink atomic.Int64
 	e.Spawn("a", script(func(_ actors.Context, _ actors.Ref, m actors.Message) {
@@ -27,7 +23,7 @@ func TestSingleMessageWakesActor(t *testing.T) {
 			turns.Add(1)
 		}
 	}))
-	for round := range rounds {
+	for round := range int64(rounds) {
 		e.Send(ref("a"), ball{})
 		began := time.Now()
 		for n := 1; turns.Load() <= round; n++ { // a goroutine that sleeps would come too late
