@@ -182,21 +182,31 @@ func (a *Actor) tick() {
 
 // describeStall names the partitions that the backup waits for.
 func (a *Actor) describeStall() string {
-	const shown = 8
-	var late []int
+	var fetching, unanswered []int
 	for _, p := range a.parts {
-		if p.stage == unconfirmedStage || p.stage == copyingStage || (a.cut != 0 && p.stage != completeStage) {
-			late = append(late, p.number)
+		awaitsCut := a.cut != 0 && p.stage != completeStage
+		switch {
+		case p.fetch != nil && p.silences == 0:
+			fetching = append(fetching, p.number)
+		case p.stage == unconfirmedStage, p.stage == copyingStage, awaitsCut:
+			unanswered = append(unanswered, p.number)
 		}
 	}
-	if len(late) == 0 {
-		return "no node answers"
+	switch {
+	case len(unanswered) > 0:
+		return "no leader answers for partitions " + listPartitions(unanswered) + "; see 'understudy status'"
+	case len(fetching) > 0:
+		return "the nodes answer, but the snapshots of partitions " + listPartitions(fetching) + " do not arrive; see the nodes' logs"
 	}
-	text := fmt.Sprint(late[:min(len(late), shown)])
-	if len(late) > shown {
-		text += fmt.Sprintf(" and %d more", len(late)-shown)
+	return "no node answers"
+}
+
+func listPartitions(numbers []int) string {
+	const shown = 8
+	if len(numbers) <= shown {
+		return fmt.Sprint(numbers)
 	}
-	return "no leader answers for partitions " + text + "; see 'understudy status'"
+	return fmt.Sprintf("%v and %d more", numbers[:shown], len(numbers)-shown)
 }
 
 // tryNext directs the requests of a partition to its next replica.

@@ -21,7 +21,9 @@ import (
 // size, and through its backup into another Redis.
 func TestRandomDataSurvivesTheRoundTrip(t *testing.T) {
 	t.Parallel()
-	from, first := startRedis(t, smallEncodings...), startTarget(t, server.LocalConfig{})
+	// The first backup reads snapshots, and the second usually reads only logs.
+	from := startRedis(t, smallEncodings...)
+	first := startTarget(t, server.LocalConfig{Tuning: server.Tuning{SnapshotBytes: 1 << 20}})
 	newWorkload(t, 12).run(from.endpoint, 15_000)
 	fillWithLargeKeys(from)
 	// Whatever the seed, each encoding occurs.
@@ -61,7 +63,7 @@ func TestRandomDataSurvivesTheRoundTrip(t *testing.T) {
 // backUp returns a directory with a backup in dump.rdb.
 func (to *target) backUp() (dir string) {
 	t, dir := to.t, to.t.TempDir()
-	cluster, err := router.New(t.Context(), router.Config{Addresses: to.nodes.Addrs(), Log: slog.New(slog.DiscardHandler)})
+	cluster, err := backup.Connect(t.Context(), router.Config{Addresses: to.nodes.Addrs(), Log: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		t.Fatal(err)
 	}
