@@ -215,9 +215,12 @@ func TestNodesAndGoClientsAreToldThatThePortIsNotTheirs(t *testing.T) {
 	}
 }
 
-// untilClosed reads nothing until the server has hung up, and reports whether it did.
+// untilClosed waits until the server has accepted a connection and has closed all connections, and reports whether it did.
 func untilClosed(s *Server) bool {
-	return eventually(func() bool { return s.Stats().Connections == 0 })
+	return eventually(func() bool {
+		stats := s.Stats()
+		return stats.Accepted > 0 && stats.Connections == 0
+	})
 }
 
 func eventually(holds func() bool) bool {

@@ -264,16 +264,16 @@ func TestLongValuesInAPipeline(t *testing.T) {
 }
 
 func TestALongValueThatNobodyReadsHoldsNothingForEver(t *testing.T) {
-	s, address := start(t, Config{WriteTimeout: 50 * time.Millisecond})
-	grow(t.Context(), t, goRedis(t, address, 2), "long", longValue(20<<20))
+	f := newFake()
+	_, patient := start(t, Config{Store: f}) // the short timeout would also apply to sending the value
+	grow(t.Context(), t, goRedis(t, patient, 2), "long", longValue(20<<20))
+	s, address := start(t, Config{Store: f, WriteTimeout: 50 * time.Millisecond})
 	socket := dial(t, address)
 	if _, err := io.WriteString(socket, "GET long\r\n"); err != nil {
 		t.Fatal(err)
 	}
-	for end := time.Now().Add(time.Minute); s.Stats().Accepted < 2 || s.Stats().Connections > 1; time.Sleep(time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatal("the connection stays")
-		}
+	if !untilClosed(s) {
+		t.Fatal("the connection stays")
 	}
 	if !s.longValues.acquire(nil, maxLongBytes, 0) {
 		t.Error("its memory is not free")
@@ -294,8 +294,9 @@ func TestLongRepliesComeWhole(t *testing.T) {
 
 func TestAClientThatTakesNoRepliesIsDisconnected(t *testing.T) {
 	f := newFake()
+	_, patient := start(t, Config{Store: f}) // the short timeout would also apply to sending the value
+	exchange(t, patient, fmt.Sprintf("*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$1000000\r\n%s\r\n", strings.Repeat("v", 1000000)))
 	s, address := start(t, Config{Store: f, WriteTimeout: 50 * time.Millisecond, MaxInFlight: 64})
-	exchange(t, address, fmt.Sprintf("*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$1000000\r\n%s\r\n", strings.Repeat("v", 1000000)))
 	socket := dial(t, address)
 	for range 1000 {
 		if _, err := io.WriteString(socket, "GET k\r\n"); err != nil {
