@@ -8,4 +8,4 @@ disk: {sync: 1ms, torn: 0.5}
 sizes: {snapshot: 2000..20000, trailing: 0..2000, generation: 20000..40000}
 faults:
   - {kind: crash, target: any, every: 1s, for: 300ms}
-drills: [divergence, panic, early-commands, long-replies, many-waiters, restarts]
+drills: [divergence, panic, early-commands, long-replies, many-waiters, split-pops, restarts]

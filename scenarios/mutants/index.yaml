@@ -859,8 +859,8 @@
   scenarios: [blocking-pops]
   checks: [waiters-are-served, pushes-wait-for-pops, waiters-keep-order]
 - id: G41
-  bug: a pop on keys in several partitions uses the first partition that replies
-  scenarios: [blocking-pops]
+  bug: without a coordinator, a pop on keys in several partitions uses the first partition that replies
+  scenarios: [drills]
   checks: [waiters-keep-order]
 - id: G42
   bug: a long timeout fires early

@@ -24,6 +24,7 @@ var drills = map[plan.Drill]func(*drill){
 	plan.EarlyCommands:  (*drill).logEarlyCommands,
 	plan.LongReplies:    (*drill).readLongReplies,
 	plan.ManyWaiters:    (*drill).blockManyWaiters,
+	plan.SplitPops:      (*drill).popWithoutCoordinator,
 	plan.Restarts:       (*drill).restartOften,
 	plan.FailedTransfer: (*drill).failTransfer,
 	plan.FailedMoves:    (*drill).failMoves,
@@ -293,7 +294,8 @@ func (d *drill) blockManyWaiters() {
 	var line []*request
 	for i := range waiters {
 		line = append(line, d.wait(1, pop+" 0"))
-		if i%25 == 24 {
+		// The held waiters are sent in several groups. A waiter of the other client stands behind the first of each group.
+		if i%10 == 9 {
 			line = append(line, d.wait(0, "BLPOP $a 0"))
 		}
 	}
@@ -317,6 +319,18 @@ func (d *drill) blockManyWaiters() {
 		element := fmt.Sprintf("job-%03d", i)
 		d.do(d.op("RPUSH $a " + element))
 		d.expectTaker(element, promptly, line[i:]...)
+	}
+}
+
+// popWithoutCoordinator repeats the pops on keys of two partitions, so that each partition is sometimes the first to
+// answer.
+func (d *drill) popWithoutCoordinator() {
+	const rounds = 8
+	if !d.needs(d.plan.Cluster.Partitions > 1, "two partitions") {
+		return
+	}
+	for i := 0; i < rounds && !d.ended; i++ {
+		d.waitInTwoPartitions()
 	}
 }
 

@@ -18,6 +18,9 @@ const (
 	LongReplies Drill = "long-replies"
 	// ManyWaiters blocks more commands than one client sends to the leaders.
 	ManyWaiters Drill = "many-waiters"
+	// SplitPops pops from keys of two partitions. The run stays below the feature level at which the coordinator
+	// orders such keys, so the client alone must prefer the first key.
+	SplitPops Drill = "split-pops"
 	// Restarts restarts a node again and again, with a few writes in between.
 	Restarts Drill = "restarts"
 )
@@ -36,11 +39,13 @@ const (
 )
 
 var (
-	fixedDrills   = []Drill{Divergence, Panic, EarlyCommands, LongReplies, ManyWaiters, Restarts}
+	fixedDrills   = []Drill{Divergence, Panic, EarlyCommands, LongReplies, ManyWaiters, SplitPops, Restarts}
 	elasticDrills = []Drill{Divergence, FailedTransfer, FailedMoves, EmptyMember, JoinBesideCopy}
 )
 
-func (d Drill) needsTypes() bool { return d == Panic || d == LongReplies || d == ManyWaiters }
+func (d Drill) needsTypes() bool {
+	return d == Panic || d == LongReplies || d == ManyWaiters || d == SplitPops
+}
 
 // validateDrills rejects drills that are unknown, or meant for the other kind of cluster.
 func (e Elastic) validateDrills(field string, drills ...Drill) error {
