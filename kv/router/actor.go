@@ -171,17 +171,14 @@ type Actor struct {
 	lastAnswer raft.Stamp    // the newest stamp that an answer to a call or to a waiter carried
 	closed     bool
 
-	pending         int // calls not done
+	pending         int         // calls that are not done
+	queues          stageQueues // calls that no partition can take yet
+	unroutedLoad    load        // the calls in awaitingMap
 	maps            mapCache
 	partitions      []*partition                    // empty until there is a map
 	coordinator     *partition                      // nil until there is a map
-	heads           list[*Call]                     // ordered calls that begin a run at the next Flush
 	spanningScripts map[uint64]bool                 // see hasSpannedBefore
-	mapQueue        list[*Call]                     // calls that wait for the first map, or for one with a higher feature level
-	unroutedLoad    load                            // of the calls that wait for the first map
-	detached        list[*Call]                     // calls that only a response or a timer moves on, in no order
-	unverified      list[*Call]                     // calls whose session has a token that is not verified yet
-	floors          []floor                         // of each partition
+	floors          []floor                         // one for each partition
 	published       []publication                   // the oldest first
 	silent          map[actors.NodeID]time.Duration // nodes that did not answer a session read, and when they were last probed
 	inquiries       list[*Inquiry]

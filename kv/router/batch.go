@@ -59,8 +59,9 @@ func (p *partition) batchFirst(queue *list[*Call]) {
 func (p *partition) newBatchFor(first *Call) *batch {
 	a := p.actor
 	b := a.newBatch()
-	b.callState = callState{actor: a, stage: routing, partition: p, write: first.write, readyAt: first.readyAt, batch: b}
-	b.queue.value, b.Pipelined, b.Timeout = &b.Call, first.Pipelined, first.Timeout
+	b.begin(a)
+	b.batch, b.partition, b.write, b.readyAt = b, p, first.write, first.readyAt
+	b.Pipelined, b.Timeout = first.Pipelined, first.Timeout
 	b.Session, b.Linearizable = first.Session, first.Linearizable
 	b.shareDeadline(first)
 	b.parted = p == a.coordinator // which would otherwise take it for one caller
@@ -257,7 +258,10 @@ func (a *Actor) cancelMember(c *Call, cause error) {
 			o.Args[j] = bytes.Clone(arg)
 		}
 	}
-	m.call, m.cancelled = &Call{Ops: b.Ops[m.from:m.to], callState: callState{actor: a, stage: batched, home: c.home, batch: b}}, true
+	m.call, m.cancelled = &Call{Ops: b.Ops[m.from:m.to]}, true
+	m.call.begin(a)
+	m.call.home, m.call.batch = c.home, b
+	m.call.moveTo(batched)
 	a.pending++
 	c.home.pending.add(m.call)
 	a.streams.replace(c, m.call)

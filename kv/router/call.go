@@ -116,8 +116,7 @@ type form struct {
 
 // submit begins a call.
 func (a *Actor) submit(c *Call) {
-	c.callState = callState{actor: a, stage: routing}
-	c.queue.value = c
+	c.begin(a)
 	c.measure()
 	c.Results, c.Err = nil, nil
 	a.pending++

@@ -194,8 +194,14 @@ func (a *Actor) adoptMap(from actors.NodeID, m wire.ClusterMap) {
 	if a.config.OnMap != nil {
 		a.config.OnMap(m)
 	}
-	for range a.mapQueue.count {
-		c := a.mapQueue.first.value
+	a.resume(awaitingLevel)
+	a.resume(awaitingMap)
+}
+
+// resume lets the calls in a stage continue with a new map. A call may return to that stage.
+func (a *Actor) resume(s stage) {
+	for range a.queues[s].count {
+		c := a.queues[s].first.value
 		c.moveTo(routing)
 		if c.partition == nil { // it came before the first map, or it is a blocking command
 			a.route(c)

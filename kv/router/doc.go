@@ -7,24 +7,25 @@
 //
 // # The stages of a call
 //
-// A [Call] is in exactly one stage, which only Call.moveTo changes. A plain write passes through routing, queuedWrite
-// and atLeader, and is then finished. A call can fail in any stage: at its deadline, by [Cancel] or by [Shut].
+// A [Call] is in exactly one stage, and in no queue except the queue of that stage. Call.begin puts it in routing, and
+// Actor.finish ends it. In between, only Call.moveTo changes its stage. A plain write passes through routing,
+// queuedWrite and atLeader.
 //
-//	Stage               The call waits for                Ended by                    Usual next stage
-//	finished            its caller                        Actor.submit                routing
-//	routing             nothing                           Actor.route                 queuedRead, queuedWrite
-//	awaitingMap         the first cluster map             Actor.adoptMap              routing
-//	awaitingToken       the check of its session token    Actor.verifyTokens          routing
-//	awaitingLevel       a higher feature level            Actor.adoptMap              routing
+//	Stage               The call waits for                Moved on by                 Next stage
+//	finished            its caller                        Call.begin                  routing
+//	routing             nothing                           Actor.route                 see below
 //	blocking            its waiter                        waiter.finish               finished
-//	awaitingStream      earlier calls of its stream       Actor.release               queuedWrite, headOfStream
-//	headOfStream        the start of an ordered run       Actor.startRuns             queuedRead, queuedWrite
-//	queuedRead          a leader with room                partition.sendFrom          atLeader, batched
-//	queuedWrite         a leader with room, and a serial  partition.sendFrom          atLeader, batched, uploading
+//	awaitingStream      earlier calls of its stream       Actor.release               headOfStream, batched, (ready)
 //	batched             the end of its batch              Actor.finishBatch           finished
 //	readingTwice        its part in each partition        doubleRead.end              finished
-//	uploading           its pieces                        partition.continueUpload    resending
-//	atLeader            a response                        partition.handleResponse    finished, resending, awaitingLock
+//	awaitingMap         the first cluster map             Actor.resume                routing
+//	awaitingToken       the check of its session token    Actor.verifyTokens          routing
+//	awaitingLevel       a higher feature level            Actor.resume                routing
+//	headOfStream        the start of an ordered run       Actor.startRuns             routing
+//	queuedRead          a leader with room                partition.sendFrom          atLeader, batched, uploading
+//	queuedWrite         a leader with room, and a serial  partition.sendFrom          atLeader, batched, uploading
+//	uploading           the replies to its pieces         partition.continueUpload    resending
+//	atLeader            a response                        partition.handleResponse    finished, resending, awaitingLock, expiring
 //	resending           a leader with room                partition.sendFrom          atLeader
 //	awaitingLock        a pause after it met a lock       blockedTimer.expire         resending
 //	expiring            its deadline, without resending   Call.expire                 finished
@@ -33,8 +34,22 @@
 //	atReplica           a response, or a pause            partition.handleResponse    finished, resendingToReplica
 //	resendingToReplica  the choice of a replica           partition.sendSessionReads  atReplica
 //
-// The router makes calls of its own for batches, for the pieces of an upload, for the parts of a double read and for the
-// pops of a waiter. They pass through the same stages.
+// A call is ready when it has a partition and waits for no other call of its stream. Then partition.enqueue moves it to
+// awaitingLevel, readingTwice, awaitingFreshness, queuedForReplica, queuedRead or queuedWrite. From routing, a call is
+// either ready or goes to awaitingMap, awaitingToken, awaitingLevel, blocking, awaitingStream or headOfStream.
+// Actor.startRuns may also put it in a batch.
+//
+// The table leaves out these transitions:
+//
+//   - A call can fail in any stage: at its deadline, by [Cancel] or by [Shut].
+//   - Actor.restart returns a call to routing, without a request.
+//   - A silent or replaced leader moves a call from atLeader to resending. A silent replica does the same for atReplica.
+//   - A late reply to an earlier copy counts in any stage, as long as the call has that request.
+//   - Actor.abandonRuns moves an unsent run from queuedWrite back to headOfStream if the coordinator is unreachable.
+//
+// The router makes calls of its own, which pass through the same stages: batches, the parts of a double read, the pops of
+// a waiter, the reads of partition.refresh, and the pieces and acknowledgements of an upload. A piece has its serial from
+// the start, so it goes from routing straight to resending.
 //
 // # Why a write runs at most once
 //

@@ -175,8 +175,8 @@ func (p *partition) ownCall(command kv.Command) *Call {
 
 // adopt begins a call of the router's own, without queueing it.
 func (p *partition) adopt(c *Call) {
-	c.callState = callState{actor: p.actor, stage: routing, home: p, partition: p, readyAt: p.actor.now}
-	c.queue.value = c
+	c.begin(p.actor)
+	c.home, c.partition, c.readyAt = p, p, p.actor.now
 	c.measure()
 	p.actor.pending++
 	p.pending.add(c)

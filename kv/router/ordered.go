@@ -37,8 +37,8 @@ func (c *Call) next() *Call {
 
 // startRuns begins a run for each call that has become the first of its stream.
 func (a *Actor) startRuns() {
-	for a.heads.first != nil {
-		first := a.heads.first.value
+	for a.queues[headOfStream].first != nil {
+		first := a.queues[headOfStream].first.value
 		first.moveTo(routing)
 		first.partition = first.home
 		run := a.runFrom(first)
@@ -113,7 +113,7 @@ func (c *Call) publishes() bool {
 
 // abandonRuns takes back the runs that have not been sent to an unreachable coordinator.
 func (a *Actor) abandonRuns() {
-	for k := a.coordinator.writes.first; k != nil; {
+	for k := a.coordinator.queues[queuedWrite].first; k != nil; {
 		c := k.value
 		k = k.next
 		if c.batch == nil && c.home != a.coordinator {

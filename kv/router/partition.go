@@ -27,18 +27,14 @@ type partition struct {
 	searchedLong bool          // the last search found no leader within ActorConfig.Silence
 	wantedUntil  time.Duration // until when a leader is searched although there are no calls
 
-	retries      list[*Call] // sent before, to be sent again
-	reads        list[*Call] // never sent
-	writes       list[*Call] // never sent; their serials are given out when they are
-	inFlight     list[*Call] // sent, the longest ago first
-	blocked      list[*Call] // wait for blockedPause, and are then sent again
-	blockedPause timer
-	pending      load // calls that are not done, in any stage
-	inFlightLoad load // of inFlight
+	queues       stageQueues
+	blockedPause timer // ends the wait of the calls in awaitingLock
+	pending      load  // calls that are not done, in any stage
+	inFlightLoad load  // the calls in atLeader
 
-	replicaReads replicaReads
-	fresh        freshness
-	floor        *floor // in Actor.floors
+	replicas []replicaState // for session reads
+	fresh    freshness
+	floor    *floor // in Actor.floors
 
 	tickets tickets
 	part    *readPart // used by readTwice
@@ -73,7 +69,7 @@ const searchPauseShare = 16
 
 // idle reports whether nothing needs the leader.
 func (p *partition) idle() bool {
-	return p.pending.calls+p.tickets.count+p.queued()+p.inFlight.count == 0 && p.actor.now >= p.wantedUntil
+	return p.pending.calls+p.tickets.count+p.queued()+p.queues[atLeader].count == 0 && p.actor.now >= p.wantedUntil
 }
 
 // markDirty has the next Flush call p.sendQueued.
@@ -170,7 +166,7 @@ func (p *partition) handleSearchResponse(ctx actors.Context, from actors.NodeID,
 func (p *partition) setLeader(leader actors.NodeID, relayed bool) {
 	p.endSearch()
 	p.leader, p.relayed, p.lastHeard, p.searchedLong = leader, relayed, p.actor.now, false
-	for k := p.inFlight.first; k != nil; {
+	for k := p.queues[atLeader].first; k != nil; {
 		c := k.value
 		k = k.next
 		if c.sentTo != leader || relayed {
@@ -219,7 +215,7 @@ func (p *partition) slowDown(ctx actors.Context, from actors.NodeID, overloads i
 		return // one pause for all refusals of one moment
 	}
 	p.actor.note(markOverloaded)
-	p.maxInFlight = max(1, p.inFlight.count/2)
+	p.maxInFlight = max(1, p.queues[atLeader].count/2)
 	p.pausedUntil = p.actor.now + p.actor.backoff(ctx, max(p.overloads, overloads-1))
 	p.overloads++
 	p.markDirty()
@@ -231,8 +227,8 @@ func (p *partition) atLimit() bool {
 	lacksRoom := func(queue *list[*Call]) bool {
 		return queue.first != nil && !p.inFlightLoad.hasRoom(queue.first.value, config.Limit, config.FlightBytes)
 	}
-	sessionFull := p.writes.count > 0 && p.session != nil && p.session.full()
-	return sessionFull || lacksRoom(&p.reads) || lacksRoom(&p.writes)
+	sessionFull := p.queues[queuedWrite].count > 0 && p.session != nil && p.session.full()
+	return sessionFull || lacksRoom(&p.queues[queuedRead]) || lacksRoom(&p.queues[queuedWrite])
 }
 
 // noteOverload records a lack of room. If the overload lasts, the next refusal follows within the longest
@@ -253,7 +249,7 @@ func (p *partition) setTimer() {
 	case searching && p.leader == 0: // nothing is sent or awaited before there is one
 	case p.actor.now < p.pausedUntil && p.queued() > 0:
 		due = min(due, p.pausedUntil)
-	case p.inFlight.count > 0:
+	case p.queues[atLeader].count > 0:
 		due = min(due, p.silentAt())
 	}
 	if due < never && (p.timer.list == nil || due < time.Duration(p.timer.tick-1)*tick) {
@@ -263,7 +259,7 @@ func (p *partition) setTimer() {
 
 // silentAt returns when the leader will have been silent for too long. It requires a call in flight.
 func (p *partition) silentAt() time.Duration {
-	return max(p.lastHeard, p.inFlight.first.value.sentAt) + p.actor.config.Silence
+	return max(p.lastHeard, p.queues[atLeader].first.value.sentAt) + p.actor.config.Silence
 }
 
 // expire continues the search, gives up a silent leader and resends overdue calls. The next Flush sets the timer again.
@@ -276,14 +272,14 @@ func (p *partition) expire(ctx actors.Context) {
 	if p.leader == 0 {
 		return
 	}
-	if p.inFlight.count > 0 && p.silentAt() <= a.now {
+	if p.queues[atLeader].count > 0 && p.silentAt() <= a.now {
 		a.note(markSilentLeader)
 		p.dropLeader()
 		p.startSearch(ctx)
 	}
 	// A leader that answers other calls may have lost this request or its response, or may only be slow. So the wait
 	// doubles with each send.
-	for k := p.inFlight.first; k != nil && k.value.sentAt+a.config.Resend <= a.now; {
+	for k := p.queues[atLeader].first; k != nil && k.value.sentAt+a.config.Resend <= a.now; {
 		c := k.value
 		k = k.next
 		// A pop may have been sent many times while it waited behind others.

@@ -15,13 +15,6 @@ import (
 // After such a round it pauses and starts again. In every second round followers relay the read to their leader, which
 // this router may be unable to reach.
 
-// replicaReads are the session reads of one partition.
-type replicaReads struct {
-	queued   list[*Call] // never sent
-	retries  list[*Call]
-	replicas []replicaState
-}
-
 // A replicaState is what the router has learned about one replica from session reads.
 type replicaState struct {
 	node       actors.NodeID
@@ -56,15 +49,15 @@ func (p *partition) enqueueSessionRead(c *Call) {
 
 // sendSessionReads sends each queued session read to the next replica of its round.
 func (p *partition) sendSessionReads(ctx actors.Context) {
-	a, r := p.actor, &p.replicaReads
-	for r.queued.first != nil {
-		p.batchFirst(&r.queued)
-		c := r.queued.first.value
+	a, queued, retries := p.actor, &p.queues[queuedForReplica], &p.queues[resendingToReplica]
+	for queued.first != nil {
+		p.batchFirst(queued)
+		c := queued.first.value
 		c.attempt = &readAttempt{call: c}
 		c.moveTo(resendingToReplica)
 	}
-	for r.retries.first != nil {
-		c := r.retries.first.value
+	for retries.first != nil {
+		c := retries.first.value
 		t, to := c.attempt, c.sentTo
 		if c.download == nil {
 			to = p.nextReplica(ctx, t)
@@ -135,15 +128,14 @@ func (p *partition) rank(n actors.NodeID) uint64 {
 
 // replica returns the state of a replica, which is valid until the next call.
 func (p *partition) replica(n actors.NodeID) *replicaState {
-	r := &p.replicaReads
-	for i := range r.replicas {
-		if r.replicas[i].node == n {
-			return &r.replicas[i]
+	for i := range p.replicas {
+		if p.replicas[i].node == n {
+			return &p.replicas[i]
 		}
 	}
-	r.replicas = slices.DeleteFunc(r.replicas, func(s replicaState) bool { return !slices.Contains(p.owners, ring.NodeID(s.node)) })
-	r.replicas = append(r.replicas, replicaState{node: n})
-	return &r.replicas[len(r.replicas)-1]
+	p.replicas = slices.DeleteFunc(p.replicas, func(s replicaState) bool { return !slices.Contains(p.owners, ring.NodeID(s.node)) })
+	p.replicas = append(p.replicas, replicaState{node: n})
+	return &p.replicas[len(p.replicas)-1]
 }
 
 // probe asks a silent node for the map now and then. Any answer makes it eligible again, and no read has to wait to

@@ -192,7 +192,7 @@ func (p *partition) retryLater(ctx actors.Context, from actors.NodeID, c *Call) 
 // resent too. If it has restarted they are lost, and would otherwise wait for ActorConfig.Resend.
 func (p *partition) retryElsewhere(from actors.NodeID, c *Call, leader actors.NodeID) {
 	if c.isWith(from) {
-		for k := p.inFlight.first; k.value != c; {
+		for k := p.queues[atLeader].first; k.value != c; {
 			earlier := k.value
 			k = k.next
 			if earlier.sentTo == from {

@@ -46,7 +46,7 @@ func (p *partition) sendQueued(ctx actors.Context) {
 // sendFrom sends the calls of one stage in their order, until one of them has to wait.
 func (p *partition) sendFrom(ctx actors.Context, s stage) {
 	a := p.actor
-	for queue := a.queueOf(s, p); queue.first != nil; {
+	for queue := &p.queues[s]; queue.first != nil; {
 		if s != resending {
 			p.batchFirst(queue)
 		}
@@ -74,7 +74,9 @@ func (p *partition) sendFrom(ctx actors.Context, s stage) {
 }
 
 // queued counts the calls that could be sent.
-func (p *partition) queued() int { return p.retries.count + p.reads.count + p.writes.count }
+func (p *partition) queued() int {
+	return p.queues[resending].count + p.queues[queuedRead].count + p.queues[queuedWrite].count
+}
 
 // send sends a call to the leader, for the first time or again.
 func (p *partition) send(ctx actors.Context, c *Call) {

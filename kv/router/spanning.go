@@ -128,7 +128,7 @@ func (p *partition) wouldEndInDoubt(c *Call) bool {
 type blockedTimer struct{ partition *partition }
 
 func (t blockedTimer) expire(actors.Context) {
-	for p := t.partition; p.blocked.first != nil; {
-		p.retry(p.blocked.first.value)
+	for p := t.partition; p.queues[awaitingLock].first != nil; {
+		p.retry(p.queues[awaitingLock].first.value)
 	}
 }

@@ -4,18 +4,24 @@ package router
 type stage uint8
 
 const (
+	// These stages have no queue. A call that waits in one of them is moved on by its waiter, the call before it in its
+	// stream, its batch or its parts.
 	finished stage = iota
 	routing
+	blocking
+	awaitingStream
+	batched
+	readingTwice
+
+	// Each of these stages has a queue in the actor.
 	awaitingMap
 	awaitingToken
 	awaitingLevel
-	blocking
-	awaitingStream
 	headOfStream
+
+	// Each of these stages has a queue in every partition.
 	queuedRead
 	queuedWrite
-	batched
-	readingTwice
 	uploading
 	atLeader
 	resending
@@ -25,10 +31,20 @@ const (
 	queuedForReplica
 	atReplica
 	resendingToReplica
+
 	stageCount
 )
 
-// moveTo changes the stage of a call. No other function does that, or adds a call to a queue or removes it from one.
+// stageQueues holds the calls of each stage, in the order in which they entered it.
+type stageQueues [stageCount]list[*Call]
+
+// begin resets the state of a finished call, and puts the call in the routing stage.
+func (c *Call) begin(a *Actor) {
+	c.callState = callState{actor: a, stage: routing}
+	c.queue.value = c
+}
+
+// moveTo changes the stage of a call, and moves the call to the end of the queue of that stage.
 func (c *Call) moveTo(next stage) {
 	a, p := c.actor, c.partition
 	switch c.stage {
@@ -41,8 +57,11 @@ func (c *Call) moveTo(next stage) {
 	}
 	c.queue.remove()
 	c.stage = next
-	if queue := a.queueOf(next, p); queue != nil {
-		queue.pushBack(&c.queue)
+	switch {
+	case next >= queuedRead:
+		p.queues[next].pushBack(&c.queue)
+	case next >= awaitingMap:
+		a.queues[next].pushBack(&c.queue)
 	}
 	switch next {
 	case awaitingMap:
@@ -58,50 +77,18 @@ func (c *Call) moveToFront(next stage) {
 	c.queue.moveToFront()
 }
 
-// queueOf returns the queue of a partition's calls in a stage. It returns nil for a stage in which a call ends or
-// continues together with something else: its batch, its waiter, its parts, or the call before it in its stream.
-func (a *Actor) queueOf(s stage, p *partition) *list[*Call] {
-	switch s {
-	case awaitingMap, awaitingLevel:
-		return &a.mapQueue
-	case awaitingToken:
-		return &a.unverified
-	case headOfStream:
-		return &a.heads
-	case uploading, expiring, atReplica:
-		return &a.detached
-	}
-	if p == nil {
-		return nil
-	}
-	switch s {
-	case queuedRead:
-		return &p.reads
-	case queuedWrite:
-		return &p.writes
-	case atLeader:
-		return &p.inFlight
-	case resending:
-		return &p.retries
-	case awaitingLock:
-		return &p.blocked
-	case awaitingFreshness:
-		return &p.fresh.waiting
-	case queuedForReplica:
-		return &p.replicaReads.queued
-	case resendingToReplica:
-		return &p.replicaReads.retries
-	}
-	return nil
-}
-
-// failQueued ends the calls in all queues, and with them all calls that depend on those. It reports whether there were
-// any. Their ends may have queued further calls.
+// failQueued fails the calls in all queues, and with them the calls that depend on them. It reports whether there were
+// any, because a failure may queue further calls.
 func (a *Actor) failQueued(cause error) (some bool) {
-	for _, p := range append(a.destinations(), nil) {
+	all := []*stageQueues{&a.queues}
+	for _, p := range a.destinations() {
+		all = append(all, &p.queues)
+	}
+	for _, queues := range all {
 		for s := range stageCount {
-			for queue := a.queueOf(s, p); queue != nil && queue.first != nil; some = true {
-				a.fail(queue.first.value, cause)
+			for queues[s].first != nil {
+				a.fail(queues[s].first.value, cause)
+				some = true
 			}
 		}
 	}

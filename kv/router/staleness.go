@@ -15,7 +15,6 @@ type freshness struct {
 
 	announcements uint64 // the highest count that a read has waited for
 	asking        bool
-	waiting       list[*Call] // reads for which it is too old
 }
 
 // freshEnough reports whether a session read may be sent. Otherwise a refresh is under way.
@@ -66,8 +65,9 @@ func (p *partition) refresh() {
 				p.floor.announcements.Store(announcements)
 			}
 		}
-		for range f.waiting.count {
-			p.enqueueSessionRead(f.waiting.first.value)
+		waiting := &p.queues[awaitingFreshness]
+		for range waiting.count {
+			p.enqueueSessionRead(waiting.first.value)
 		}
 	}}
 	p.adopt(c)

@@ -71,7 +71,8 @@ func (a *Actor) joinSession(c *Call) bool {
 
 // verifyTokens routes the calls whose tokens can be accepted or rejected now, in their order.
 func (a *Actor) verifyTokens() {
-	if a.unverified.count == 0 {
+	unverified := &a.queues[awaitingToken]
+	if unverified.count == 0 {
 		return
 	}
 	m := &a.maps.current
@@ -83,7 +84,7 @@ func (a *Actor) verifyTokens() {
 	for _, p := range a.partitions {
 		surveyed = min(surveyed, p.fresh.before)
 	}
-	for k := a.unverified.first; k != nil; {
+	for k := unverified.first; k != nil; {
 		c := k.value
 		k = k.next
 		switch s := c.Session; {
@@ -102,7 +103,7 @@ func (a *Actor) verifyTokens() {
 		c.moveTo(routing)
 		a.route(c)
 	}
-	if last := a.unverified.last; last != nil {
+	if last := unverified.last; last != nil {
 		for _, p := range a.partitions {
 			if p.fresh.before <= last.value.readyAt {
 				p.refresh()
