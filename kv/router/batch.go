@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/raft"
 )
 
 // A batch combines calls of streams into one command for their partition. Together they cost one request, one response
@@ -14,9 +15,10 @@ import (
 // The batch is itself a call, which is sent, retried and abandoned on behalf of its members.
 type batch struct {
 	Call
-	members []batchMember // in the order of their streams
-	parted  bool          // the command needs [kv.Command.Parts]
-	scripts attachedTexts
+	members  []batchMember // in the order of their streams
+	parted   bool          // the command needs [kv.Command.Parts]
+	scripts  attachedTexts
+	observed raft.Stamp // see [Call.observe]
 }
 
 // A batchMember is a call and its part of the operations.
@@ -95,9 +97,7 @@ func (b *batch) take(c *Call) {
 	c.batch = b
 	b.members = append(b.members, batchMember{call: c, from: len(b.Ops), to: len(b.Ops) + len(c.Ops)})
 	b.Ops, b.bytes, b.args = append(b.Ops, c.Ops...), b.bytes+c.bytes, b.args+c.args
-	if c.scriptBytes > 0 {
-		b.scripts.add(c)
-	}
+	b.scripts.add(c)
 	manyReplies := b.write && b.args > 0 && len(b.Ops) > maxBatchOps // as errors they may be too long to remember
 	b.parted = b.parted || manyReplies || c.needsPart(b.write)
 }
@@ -123,8 +123,10 @@ func (b *batch) unblocks(c *Call) bool {
 // batchable reports whether c may share a command that writes, or one that reads. Calls without a stream stay
 // alone because they are often cancelled, and a write that leaves its batch cannot be known to have had no effect.
 func (c *Call) batchable(write bool) bool {
-	tooLong := len(c.Ops) > maxBatchOps || c.bytes > maxPipelineBytes || c.scriptBytes > maxBatchScriptBytes
-	if c.Stream == 0 || c.alone || c.keyless() || tooLong {
+	if c.Stream == 0 || c.alone || c.keyless() {
+		return false
+	}
+	if len(c.Ops) > maxBatchOps || c.bytes > maxPipelineBytes || c.scriptBytes() > maxBatchScriptBytes {
 		return false
 	}
 	return (write && c.Pipelined && c.actor.maps.current.Level >= kv.TypesLevel) || !c.needsPart(write)
@@ -213,13 +215,14 @@ func (a *Actor) finishBatch(b *batch, err error) {
 		case failure != nil:
 			a.finish(c, c.newError(failure.Code, failure.Err))
 		case why == noRestart:
-			c.Results, c.Stamp, c.observed = b.Results[m.from:m.to:m.to], b.Stamp, b.observed
+			c.Results, c.Stamp = b.Results[m.from:m.to:m.to], b.Stamp
+			c.observe(b.observed)
 			a.finish(c, nil)
 		default:
 			if why == needsRoom {
 				a.note(markNoRoom)
 			}
-			if why == needsRoom && lackedScript && c.blockedBy > 0 && c.scriptBytes > 0 {
+			if why == needsRoom && lackedScript && c.blockedBy > 0 && c.scriptBytes() > 0 {
 				c.withScripts = true // or each new script of a pipeline would cost a round trip
 			}
 			lackedScript = lackedScript || why == lacksScript

@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/kv"
-	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -65,59 +64,52 @@ type Call struct {
 	Err error
 
 	callState
-	ticket   *ticket      // of the waiter whose pop this is, or nil
-	prepared *preparation // or nil
+	ticket   *ticket      // set if the call is the pop of a waiter
+	prepared *preparation // set if the call is long
 }
 
 // A callState is what the actor knows about a call that is not done.
 type callState struct {
 	actor     *Actor
 	stage     stage
-	queue     link[*Call] // in the queue of its stage
-	home      *partition  // of its keys, or the coordinator; nil until it is routed
+	queue     link[*Call] // its place in the queue of its stage
+	home      *partition  // the partition of its keys, or the coordinator; nil until it is routed
 	partition *partition  // where it is sent: its home, or the coordinator for an ordered run
 	write     bool
+	bytes     int // the size of its keys and values
+	args      int // the number of arguments in its Redis commands
 	deadline  timer
-	readyAt   time.Duration // when it began to wait for nothing but the leader
-	obstacle  answer        // the last refusal by a leader that could not take it, or noAnswer
+	readyAt   time.Duration // when it last became ready, or began to wait for its token
+	obstacle  answer        // why a leader last could not take it, or noAnswer; this explains a timeout
 
-	size
+	// announcements is the count of [Session.CatchUp] that a session read has to cover.
+	announcements uint64
+
 	form
 	streamPlace
 	request
 
-	// What carries out the call, or what the call is a part of. Usually all of these are nil.
-	batch  *batch // that it is a member of, or that it is
-	twice  *doubleRead
-	waiter *waiter
-	upload *upload
-	owner  *Call // whose piece it is
-
-	// Of a call with a Session.
-	announcements uint64     // of that session, when the router first checked them
-	observed      raft.Stamp // to which the call raises the session's position
+	// These are nil for a plain call.
+	batch  *batch      // the batch that the call is, or is a member of
+	twice  *doubleRead // set in readingTwice
+	waiter *waiter     // set in blocking
+	upload *upload     // set from uploading until the Join has ended
+	owner  *Call       // set for a piece: the call that is being uploaded
 }
 
-// A size measures the operations of a call.
-type size struct {
-	bytes       int // of keys and values
-	args        int // of Redis commands
-	scriptBytes int // of the texts of scripts, whether or not they are sent along
-}
-
-// A form is what earlier requests of a call have shown about how to send it. It lasts until the call is done.
+// A form is what earlier requests of a call have shown about how to send it. Restarts change it, and it lasts until the
+// call is done.
 type form struct {
 	alone       bool // it joins no batch
 	bounced     bool // it has run out of room, so it is sent as a large command
 	withScripts bool // the texts of its scripts are sent along
 	inRound     bool // the coordinator reads for it, because reading twice has failed
-	whole       bool // it is not uploaded in pieces
 }
 
 // submit begins a call.
 func (a *Actor) submit(c *Call) {
 	c.begin(a)
-	c.measure()
+	c.bytes, c.args = sizeOf(c.Ops)
 	c.Results, c.Err = nil, nil
 	a.pending++
 	if err := c.validate(); err != nil {
@@ -136,11 +128,7 @@ func (a *Actor) submit(c *Call) {
 	a.route(c)
 }
 
-func (c *Call) measure() {
-	c.bytes, c.args = sizeOf(c.Ops)
-	c.scriptBytes = scriptBytesOf(c.Ops)
-}
-
+// sizeOf returns the bytes of keys and values in some operations, and the number of their Redis arguments.
 func sizeOf(ops []kv.Op) (bytes, args int) {
 	for i := range ops {
 		bytes, args = bytes+ops[i].Bytes(), args+len(ops[i].Args)

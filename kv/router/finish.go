@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/raft"
 )
 
 // failureCode decides whether a call that ends without a result may have an effect. No other function does.
@@ -57,9 +58,6 @@ func (a *Actor) finish(c *Call, err error) {
 		a.finishBatch(c.batch, err)
 		return
 	}
-	if c.Session != nil {
-		c.Session.Observe(c.observed)
-	}
 	a.pending--
 	if c.home != nil {
 		c.home.pending.remove(c)
@@ -74,14 +72,21 @@ func (a *Actor) finish(c *Call, err error) {
 		}
 		a.release(next)
 	}
-	p, owner := c.partition, c.owner
 	c.callState, c.prepared = callState{}, nil
 	c.Err = err
-	if owner != nil {
-		p.pieceEnded(owner, c, err)
-	}
 	if c.Done != nil {
 		c.Done(c)
+	}
+}
+
+// observe raises the position of a call's session to a stamp that the call has read or written. A batch keeps the stamp
+// for its members, which may belong to different sessions.
+func (c *Call) observe(stamp raft.Stamp) {
+	switch {
+	case c.batch != nil:
+		c.batch.observed = stamp
+	case c.Session != nil:
+		c.Session.Observe(stamp)
 	}
 }
 

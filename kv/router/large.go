@@ -30,6 +30,7 @@ type preparation struct {
 	level        uint64
 	write, grows bool
 	command      []byte // encoded as large, without a session
+	whole        bool   // the call is not uploaded in pieces; see [partition.sendWhole]
 }
 
 // prepareBytes is the size from which a call is prepared.
@@ -93,6 +94,7 @@ func (c *Call) advanced() {
 // An upload carries the command of a call into the log as [kv.Piece]s. Each piece is a call of the actor's own.
 // When all have arrived, the call itself is sent as their [kv.Join].
 type upload struct {
+	call       *Call
 	command    []byte
 	pieceBytes int
 	session    kv.Session // without a serial; zero until the first piece is sent
@@ -106,7 +108,9 @@ func (u *upload) pieces() int { return (len(u.command) + u.pieceBytes - 1) / u.p
 func (a *Actor) needsUpload(c *Call) bool {
 	size := c.bytes + c.attachedBytes() + len(c.Ops)*opBytes
 	switch {
-	case c.ticket != nil || c.whole || a.maps.current.Level < kv.LargeLevel:
+	case c.prepared != nil && c.prepared.whole:
+		return false
+	case c.ticket != nil || a.maps.current.Level < kv.LargeLevel:
 		return false
 	case len(c.Ops) == 1 && c.Ops[0].Kind == kv.Step: // a leader must recognize a release, however short the pieces are
 		return false
@@ -125,6 +129,7 @@ func (p *partition) beginUpload(ctx actors.Context, c *Call) {
 		c.prepare(len(a.partitions))
 	}
 	c.upload = &upload{
+		call:       c,
 		command:    c.prepared.command,
 		pieceBytes: max(min(a.config.PieceBytes, uploadPieceBytes), len(c.prepared.command)/(kv.MaxSessionWindow-2)+1),
 		session:    kv.Session{ID: max(ctx.Rand(), 1), Born: uint64(a.lastStamp)},
@@ -144,7 +149,7 @@ func (p *partition) continueUpload(c *Call) {
 			op.Limit = int(c.prepared.level)
 		}
 		piece := p.ownCall(kv.Command{Session: u.header(u.sent, 0), Ops: []kv.Op{op}})
-		piece.owner = c
+		piece.owner, piece.Done = c, u.pieceDone
 		u.open = append(u.open, piece)
 	}
 	if len(u.open) == 0 {
@@ -163,7 +168,7 @@ func (u *upload) header(serial, acked int) kv.Session {
 func (p *partition) ownCall(command kv.Command) *Call {
 	c := &Call{Ops: command.Ops}
 	p.adopt(c)
-	c.write, c.whole = true, true
+	c.write = true
 	if command.Session.ID == 0 {
 		p.enqueue(c)
 	} else {
@@ -177,7 +182,7 @@ func (p *partition) ownCall(command kv.Command) *Call {
 func (p *partition) adopt(c *Call) {
 	c.begin(p.actor)
 	c.home, c.partition, c.readyAt = p, p, p.actor.now
-	c.measure()
+	c.bytes, c.args = sizeOf(c.Ops)
 	p.actor.pending++
 	p.pending.add(c)
 }
@@ -190,9 +195,10 @@ func (p *partition) acknowledge(s kv.Session) {
 	}
 }
 
-// pieceEnded continues or ends the upload of c after one of its pieces has ended.
-func (p *partition) pieceEnded(c, piece *Call, err error) {
-	a, u := p.actor, c.upload
+// pieceDone continues or ends the upload after one of its pieces has ended.
+func (u *upload) pieceDone(piece *Call) {
+	c, err := u.call, piece.Err
+	a, p := c.actor, c.partition
 	u.open = slices.DeleteFunc(u.open, func(other *Call) bool { return other == piece })
 	switch {
 	case errors.Is(err, errExpired): // the session was born of an old stamp
@@ -223,8 +229,8 @@ func (a *Actor) endUpload(c *Call) {
 	}
 	c.upload = nil
 	for _, piece := range u.open {
-		piece.owner = nil
-		a.finish(piece, errCanceled)
+		piece.Done = nil
+		a.finish(piece, nil)
 	}
 	c.partition.acknowledge(u.header(u.pieces()+2, u.pieces()+1))
 }
@@ -235,20 +241,17 @@ func (p *partition) sendWhole(c *Call) bool {
 	if c.neededLevel() >= kv.LargeLevel {
 		return false
 	}
-	c.whole, c.obstacle = true, noAnswer
+	c.prepared.whole, c.obstacle = true, noAnswer
 	p.actor.restart(c, uploadFailed)
 	return true
 }
-
-// A download is a long reply of which only the beginning has arrived.
-type download struct{ message.Response }
 
 // receivePiece takes the first or a further piece of a reply. It returns the whole response after the last.
 func (p *partition) receivePiece(c *Call, r message.Response) (whole message.Response, complete bool) {
 	d := c.download
 	switch {
 	case r.Outcome == message.Done && d == nil && r.Length <= kv.MaxLargeReplyBytes:
-		d = &download{r}
+		d = new(r)
 		d.Body, c.download = field.MakeLong(r.Length), d
 	case d == nil || r.Outcome != message.Piece || r.Download != d.Download || r.Offset != len(d.Body):
 		return r, false // late or repeated
@@ -258,7 +261,7 @@ func (p *partition) receivePiece(c *Call, r message.Response) (whole message.Res
 		return r, false
 	}
 	if d.Body = append(d.Body, r.Body...); len(d.Body) >= d.Length {
-		return d.Response, true
+		return *d, true
 	}
 	c.fetches++
 	c.advanced()

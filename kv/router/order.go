@@ -23,8 +23,7 @@ type streamOrder struct {
 type streamPlace struct {
 	positions    []position // one in each of its queues
 	fewPositions [2]position
-	blockedBy    int  // in how many of those queues an earlier call is
-	unordered    bool // it has Ordered, but is only in the queues of its keys
+	blockedBy    int // in how many of those queues an earlier call is
 }
 
 // A streamKey names the queue of the calls of one stream on one key.
@@ -73,8 +72,6 @@ func (o *streamOrder) add(c *Call, scope orderScope) {
 	ordered := c.actor.keepsOrder(c)
 	if ordered {
 		o.hashes = append(o.hashes, wholeStream)
-	} else if c.unordered = c.Ordered; c.unordered {
-		o.unordered++
 	}
 	byKeys := !ordered || o.unordered > 0
 	for i := 0; i < len(c.Ops) && byKeys; i++ {
@@ -97,6 +94,14 @@ func (o *streamOrder) add(c *Call, scope orderScope) {
 	for _, h := range o.hashes {
 		o.addKey(c, streamKey{c.Stream, h})
 	}
+	if c.isUnordered() {
+		o.unordered++
+	}
+}
+
+// isUnordered reports whether c has Ordered, but stands only in the queues of its keys.
+func (c *Call) isUnordered() bool {
+	return c.Ordered && len(c.positions) > 0 && c.positions[0].key.key != wholeStream
 }
 
 func (o *streamOrder) addKey(c *Call, k streamKey) {
@@ -127,17 +132,17 @@ func (o *streamOrder) remove(c *Call, free []*Call) []*Call {
 			free = append(free, behind)
 		}
 	}
-	c.positions = nil
-	if c.unordered {
+	if c.isUnordered() {
 		o.unordered--
 	}
+	c.positions = nil
 	return free
 }
 
 // replace gives the positions of c to another call.
 func (o *streamOrder) replace(c, other *Call) {
 	other.positions, c.positions = slices.Clone(c.positions), nil
-	other.blockedBy, other.unordered, c.unordered = c.blockedBy, c.unordered, false
+	other.blockedBy, other.Ordered = c.blockedBy, c.Ordered
 	for i := range other.positions {
 		p := &other.positions[i]
 		if p.prev != nil {

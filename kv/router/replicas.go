@@ -68,7 +68,7 @@ func (p *partition) sendSessionReads(ctx actors.Context) {
 			a.timers.set(&t.timer, t, a.now+a.backoff(ctx, t.round))
 			continue
 		}
-		q, ok := p.nextMessage(c)
+		q, ok := p.nextCopy(c, to)
 		if !ok {
 			continue
 		}
@@ -76,8 +76,6 @@ func (p *partition) sendSessionReads(ctx actors.Context) {
 		if c.Session.config.MaxStaleness > 0 {
 			q.Reached = max(q.Reached, p.fresh.stamp)
 		}
-		c.sends++
-		c.sentTo, c.sentAt = to, a.now
 		a.timers.set(&t.timer, t, a.now+t.patience())
 		ctx.Send(actors.Ref{Node: to, Name: p.peer}, q)
 	}

@@ -13,23 +13,23 @@ import (
 // A request is the transmission of one encoded command. Any number of copies of it may be sent, to any nodes. They all
 // have the same serial, so a store runs at most one of them. A call has one request at a time.
 type request struct {
-	id         uint64        // in [Actor.requests]; zero until the first send
-	body       []byte        // the encoded command; nil until the first send
+	id         uint64        // its key in [Actor.requests]; zero until the first send
+	body       []byte        // the encoded command; nil until the first send, except in an upload
 	large      bool          // the body is a [kv.Command.Large]
 	voided     bool          // see [request.void]
 	session    *writeSession // nil until the first send, and for reads and uploads
 	serial     uint64
 	firstStamp raft.Stamp // the newest stamp that the router had seen at the first send
 
-	sentTo    actors.NodeID // of the last copy
+	sentTo    actors.NodeID // where the last copy went
 	sentAt    time.Duration
-	sends     int
-	fetches   int // sends that have asked for a further piece of the reply
+	sends     int // copies that were sent
+	fetches   int // copies that asked for a further piece of the reply
 	refusals  int // responses which say that the copy they answer had no effect
 	overloads int // refusals for lack of room
 
-	attempt  *readAttempt // of a session read, or nil
-	download *download    // or nil
+	attempt  *readAttempt      // set for a session read
+	download *message.Response // the beginning of a long reply, while the rest is being fetched
 }
 
 // refused reports whether every copy is known to have had no effect. A refusal speaks for one copy only, so it proves
@@ -45,8 +45,9 @@ func (q *request) void() {
 	q.voided = true
 }
 
-// nextMessage returns the next copy of a call's request. If the call is too large, it ends the call and reports false.
-func (p *partition) nextMessage(c *Call) (q message.Request, ok bool) {
+// nextCopy returns the next copy of a call's request, and counts it as sent to a node. If the call is too large, it ends
+// the call and reports false.
+func (p *partition) nextCopy(c *Call, to actors.NodeID) (q message.Request, ok bool) {
 	a := p.actor
 	if c.body == nil {
 		c.body, c.firstStamp = a.encode(c), a.lastStamp
@@ -67,6 +68,8 @@ func (p *partition) nextMessage(c *Call) (q message.Request, ok bool) {
 		}
 		q.Read, q.Body = !c.write && c.upload == nil, c.body
 	}
+	c.sends++
+	c.sentTo, c.sentAt = to, a.now
 	return q, true
 }
 

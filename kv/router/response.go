@@ -158,11 +158,11 @@ func (p *partition) handleResults(c *Call, r message.Response, results []kv.Resu
 		return
 	}
 	remembered := r.Download != 0 && c.session != nil
-	c.Results, c.Stamp, c.observed = results, uint64(r.Stamp), cmp.Or(r.Observed, r.Stamp)
-	c.Followed = r.Followed
+	c.Results, c.Stamp, c.Followed = results, uint64(r.Stamp), r.Followed
 	if c.write {
 		p.noteWritten(r.Stamp)
 	}
+	c.observe(cmp.Or(r.Observed, r.Stamp))
 	a.finish(c, nil)
 	if remembered {
 		p.acknowledge(kv.Session{})

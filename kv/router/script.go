@@ -19,9 +19,10 @@ func (c *Call) scriptTexts() [][]byte {
 	return kv.ScriptTexts(c.Ops, c.withScripts)
 }
 
-func scriptBytesOf(ops []kv.Op) (bytes int) {
-	for i := range ops {
-		if s := ops[i].Script; s != nil {
+// scriptBytes returns the size of the texts of a call's scripts, whether or not they are sent along.
+func (c *Call) scriptBytes() (bytes int) {
+	for i := range c.Ops {
+		if s := c.Ops[i].Script; s != nil {
 			bytes += s.Len()
 		}
 	}
@@ -43,7 +44,7 @@ func (t *attachedTexts) lacks(c *Call, o *kv.Op) bool {
 // hasRoomFor reports whether the texts of c fit into the batch.
 func (t *attachedTexts) hasRoomFor(c *Call) bool {
 	bytes := t.bytes
-	for i := 0; c.scriptBytes > 0 && i < len(c.Ops); i++ {
+	for i := range c.Ops {
 		if o := &c.Ops[i]; t.lacks(c, o) {
 			bytes += o.Script.Len()
 		}

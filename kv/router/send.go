@@ -80,14 +80,11 @@ func (p *partition) queued() int {
 
 // send sends a call to the leader, for the first time or again.
 func (p *partition) send(ctx actors.Context, c *Call) {
-	a := p.actor
-	q, ok := p.nextMessage(c)
+	q, ok := p.nextCopy(c, p.leader)
 	if !ok {
 		return
 	}
 	q.Relay = p.relayed
-	c.sends++
-	c.sentTo, c.sentAt = p.leader, a.now
 	c.moveTo(atLeader)
 	ctx.Send(actors.Ref{Node: p.leader, Name: p.peer}, q)
 }

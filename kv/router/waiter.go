@@ -360,7 +360,7 @@ func (w *waiter) finish(results []kv.Result, err error) {
 	w.link.remove()
 	w.call.Results = results
 	if err == nil { // even a timeout has observed that the keys were empty
-		w.call.observed = a.lastAnswer
+		w.call.observe(a.lastAnswer)
 	}
 	a.finish(w.call, err)
 }
