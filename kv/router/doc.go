@@ -53,16 +53,19 @@
 //
 // # Why a write runs at most once
 //
-// A call has one request at a time. The request of a write carries a write session and a serial, and a store runs each
-// serial at most once.
+// A call has one request at a time, and may send any number of copies of it. The request of a write carries a write
+// session and a serial. A store runs each serial at most once, and answers later copies with the first reply.
 //
 //  1. All copies of a request have the same serial. So partition.retry may send another copy at any time, to any node.
-//  2. Only Actor.restart gives a call a new serial. Each restartReason is a proof that no copy of the old request has
-//     had an effect or ever will.
-//  3. A serial ends in Actor.endRequest, when its call is finished or restarted. Later commands of the session
-//     acknowledge it, and the store then ignores any copy that is still on its way.
-//  4. Only Call.failureCode decides between [Unavailable] and [Unknown]. A write is known to have had no effect only if
-//     it was never sent, or if every copy was refused on a network that duplicates no message.
-//  5. Each response is classified once, by classify. Only its refusals, and the verdicts with which a store refuses a
-//     serial, count as proof that a copy had no effect.
+//  2. Only Actor.restart discards a request, so that the call gets a new serial. Each restartReason is a proof that no
+//     copy of the old request has had an effect or ever will.
+//  3. A serial ends in Actor.endRequest, when its call is finished or restarted. The router then ignores responses to
+//     the request. Later commands of the session acknowledge the serial, and the store then ignores its copies.
+//  4. Only partition.nextCopy counts a copy as sent. Only a refusal, as defined by classify, and a verdict with which a
+//     store refuses a serial count a copy as refused.
+//  5. Only Call.failureCode decides between [Unavailable] and [Unknown]. A write is known to have had no effect only if
+//     it was never sent, or if every copy was refused on a network that duplicates no message. If a batch has had no
+//     effect, neither have its members.
+//
+// An [AdminCall] has no stages and no serial. It goes to the directory group, and AdminCall.fail chooses its code.
 package router

@@ -10,6 +10,8 @@ import (
 // failureCode decides whether a call that ends without a result may have an effect. No other function does.
 func (c *Call) failureCode() Code {
 	switch {
+	case c.stage == blocking && c.waiter.pop != nil: // only its pop can have an effect
+		return c.waiter.pop.failureCode()
 	case !c.write:
 		return Unavailable
 	case c.stage == batched: // its operations are in the request of its batch

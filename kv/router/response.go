@@ -90,7 +90,7 @@ func (p *partition) handleOverload(ctx actors.Context, from actors.NodeID, c *Ca
 	c.obstacle = refusal
 	switch refusal {
 	case diskFull:
-		if c.refused(a.config.Once) {
+		if c.failureCode() == Unavailable {
 			a.failOverloaded(c, ErrDiskFull)
 			return
 		}

@@ -226,7 +226,7 @@ func (w *waiter) advance() {
 	case ready != nil:
 		w.startPop(ready, message.Take)
 	case a.now >= due:
-		w.fail(Unavailable, errTimeout)
+		w.cancel(errTimeout)
 	case due < never:
 		a.timers.set(&w.call.deadline, w, due)
 	}
@@ -337,9 +337,9 @@ func (a *Actor) unblock(c *Call) {
 
 // cancel ends w at once, whatever becomes of its pop.
 func (w *waiter) cancel(cause error) {
-	code := Unavailable
+	code := w.call.failureCode()
 	if pop := w.pop; pop != nil {
-		code, pop.Done = pop.failureCode(), nil
+		pop.Done = nil
 		if pop.ticket != nil {
 			pop.ticket.line.partition.tickets.pops--
 		}
