@@ -126,14 +126,14 @@ type Audit struct {
 
 // Holdings are what an [Actor] holds. Soon after the last call is done, all fields except Room are zero.
 type Holdings struct {
-	Calls     int // that are not done
-	Bytes     int // of their keys and values
-	Sent      int // of them, with a leader and not answered
-	SentBytes int
-	Requests  int // to which an answer would still count
-	Serials   int // that sessions have given out, and wait for
+	Calls     int // calls that are not done
+	Bytes     int // the size of their keys and values
+	Sent      int // calls that a leader has not answered yet
+	SentBytes int // the size of their keys and values
+	Requests  int // requests whose responses would still be accepted
+	Serials   int // serials that write sessions have given out and cannot acknowledge yet
 	Lines     int // keys of streams with calls that are not done
-	Waiters   int // of Calls, those that block
+	Waiters   int // calls that block
 	// Room is how many calls may be in flight to one leader. It is the minimum over all partitions.
 	Room int
 }
@@ -166,7 +166,7 @@ func (c Cancel) String() string { return fmt.Sprintf("Cancel %v: %v", c.Call, c.
 // Context.
 type Actor struct {
 	config     ActorConfig
-	now        time.Duration // of this message or flush
+	now        time.Duration // the time of the current message or flush
 	lastStamp  raft.Stamp    // the newest stamp that any answer carried, or that a session was born at
 	lastAnswer raft.Stamp    // the newest stamp that an answer to a call or to a waiter carried
 	closed     bool
@@ -192,16 +192,16 @@ type Actor struct {
 	wakeAt    time.Duration // when the runtime's timer fires, if stopTimer is not nil
 	stopTimer func()
 
-	dirty        []*partition // to be looked at in Flush
-	unblocked    []*Call      // used by finish
-	run          []*Call      // used by runFrom
+	dirty        []*partition // partitions that the next Flush visits
+	unblocked    []*Call      // scratch space for finish
+	run          []*Call      // scratch space for runFrom
 	spareBatches []*batch
 	spareParts   []*readPart
-	scratch      []byte   // used by encode
-	marks        []string // reached since the last Flush
+	scratch      []byte   // scratch space for encode
+	marks        []string // marks reached since the last Flush
 }
 
-// timerFired is sent by the one timer that the actor has at the runtime.
+// timerFired is sent by the runtime's timer, which drives the actor's timer wheel.
 type timerFired struct{}
 
 // NewActor returns an actor with the given configuration.

@@ -21,11 +21,11 @@ import (
 // [directory.Upgrade] goes to all nodes in each round instead, and is done when the group answers.
 type AdminCall struct {
 	Command directory.Command
-	Timeout time.Duration // zero stands for the timeout of the client
+	Timeout time.Duration // zero means the client's timeout
 	// Done is called once, by the actor. It must not block.
 	Done func(*AdminCall)
 
-	// Map is the map after the command, with its founders, if Err is nil.
+	// Map is the map after the command, with its initial members, if Err is nil.
 	Map ring.Map
 	// Users answer [directory.ExportUsers].
 	Users directory.Users

@@ -32,11 +32,12 @@ type batchMember struct {
 const (
 	maxBatchOps   = 128 // the length of a part fits into a byte
 	maxBatchBytes = 32 << 10
-	// Calls that would otherwise wait for its answer make it longer. The arguments bound its work.
+	// A batch may grow to these limits with pipelined calls that would otherwise wait for its reply. The limit on
+	// arguments bounds the work of a store.
 	maxPipelineOps, maxPipelineArgs, maxPipelineBytes = 1024, 4096, 1 << 20
 	// A store compiles the scripts of a batch without a pause.
 	maxBatchScriptBytes = 128 << 10
-	// maxSpareBatches is how many are kept to be used again.
+	// maxSpareBatches is how many finished batches are kept for reuse.
 	maxSpareBatches = 256
 )
 
@@ -66,7 +67,7 @@ func (p *partition) newBatchFor(first *Call) *batch {
 	b.Pipelined, b.Timeout = first.Pipelined, first.Timeout
 	b.Session, b.Linearizable = first.Session, first.Linearizable
 	b.shareDeadline(first)
-	b.parted = p == a.coordinator // which would otherwise take it for one caller
+	b.parted = p == a.coordinator // without parts, the coordinator would treat it as a single call
 	return b
 }
 
@@ -80,7 +81,7 @@ func (a *Actor) newBatch() *batch {
 	return b
 }
 
-// add makes c a member, and the pipelined calls behind it that then wait for members only.
+// add makes c a member. It also adds the pipelined calls behind c that then wait only for members.
 func (b *batch) add(c *Call) {
 	b.take(c)
 	for _, at := range c.positions {
@@ -98,7 +99,7 @@ func (b *batch) take(c *Call) {
 	b.members = append(b.members, batchMember{call: c, from: len(b.Ops), to: len(b.Ops) + len(c.Ops)})
 	b.Ops, b.bytes, b.args = append(b.Ops, c.Ops...), b.bytes+c.bytes, b.args+c.args
 	b.scripts.add(c)
-	manyReplies := b.write && b.args > 0 && len(b.Ops) > maxBatchOps // as errors they may be too long to remember
+	manyReplies := b.write && b.args > 0 && len(b.Ops) > maxBatchOps // if they are errors, a store may be unable to remember them
 	b.parted = b.parted || manyReplies || c.needsPart(b.write)
 }
 
@@ -132,7 +133,7 @@ func (c *Call) batchable(write bool) bool {
 	return (write && c.Pipelined && c.actor.maps.current.Level >= kv.TypesLevel) || !c.needsPart(write)
 }
 
-// needsPart reports whether c can share such a command only as one of its [kv.Command.Parts].
+// needsPart reports whether c can share a writing or reading command only as one of its [kv.Command.Parts].
 func (c *Call) needsPart(write bool) bool {
 	for i := range c.Ops {
 		if o := &c.Ops[i]; !o.Batchable() || o.IsWrite() != write {
@@ -145,7 +146,7 @@ func (c *Call) needsPart(write bool) bool {
 // fitsBehind reports whether a call that waits for c may share its command, and so its deadline.
 func (c *Call) fitsBehind(next *Call) bool {
 	if next.bounced && c.bytes+next.bytes > maxBatchBytes {
-		return false // it may be logged in vain many times
+		return false // a long call that keeps running out of room would be logged again each time
 	}
 	shareDeadline := c.Pipelined && next.Pipelined && next.deadline.tick <= c.deadline.tick
 	withinLimits := len(c.Ops)+len(next.Ops) <= maxPipelineOps && c.args+next.args <= maxPipelineArgs &&
@@ -172,11 +173,13 @@ func (c *Call) fits(next *Call) bool {
 }
 
 // readsLike reports whether the sessions of two calls let them share a command. Reads of different sessions stay
-// apart, or one that is ahead would make the others wait or fail.
+// apart, because a session that is ahead of a replica would make the others wait or fail.
 func (c *Call) readsLike(next *Call) bool {
 	return c.write || (c.Session == next.Session && c.Linearizable == next.Linearizable)
 }
 
+// shareVersion reports whether two operations share a key, and at least one of them is a typed operation, which returns
+// the version of that key.
 func shareVersion(a, b *kv.Op) bool {
 	if a.Kind == kv.Do {
 		a, b = b, a
@@ -223,7 +226,7 @@ func (a *Actor) finishBatch(b *batch, err error) {
 				a.note(markNoRoom)
 			}
 			if why == needsRoom && lackedScript && c.blockedBy > 0 && c.scriptBytes() > 0 {
-				c.withScripts = true // or each new script of a pipeline would cost a round trip
+				c.withScripts = true // otherwise each new script of a pipeline would cost a round trip
 			}
 			lackedScript = lackedScript || why == lacksScript
 			c.shareDeadline(&b.Call)

@@ -56,9 +56,10 @@ type Call struct {
 
 	// Results holds a result for each operation if Err is nil. Its bytes must not be changed.
 	Results []kv.Result
-	// Stamp is the timestamp of the state that a read observed. For several partitions it is not above any of theirs.
+	// Stamp is the timestamp of the state that a read observed. For a read of several partitions, it is no higher than
+	// the timestamp of any of them.
 	Stamp uint64
-	// Followed is [message.Response.Followed].
+	// Followed is copied from the leader's response: see [message.Response.Followed].
 	Followed bool
 	// Err is nil or an [*Error].
 	Err error

@@ -24,7 +24,7 @@ type mapCache struct {
 	survey      timer
 	upgrade     timer
 
-	timeOfDay      raft.Stamp    // as last reported
+	timeOfDay      raft.Stamp    // the wall-clock time that a node last reported
 	timeFreshUntil time.Duration // until when a session may be born at timeOfDay
 }
 
@@ -89,7 +89,7 @@ func (a *Actor) requestMap(ctx actors.Context) {
 	a.timers.set(&t.retry, mapTimer{a}, a.now+pause)
 }
 
-// askRandomMember leaves out members that are down, unless the others do not answer either.
+// askRandomMember asks one member for the map. It skips members that are down, unless the others do not answer either.
 func (a *Actor) askRandomMember(ctx actors.Context) {
 	members := slices.DeleteFunc(slices.Clone(a.maps.current.Members), func(m ring.Member) bool { return m.Down })
 	if len(members) == 0 || a.maps.unanswered >= silentRequests {

@@ -28,7 +28,7 @@ func (a *Actor) reject(c *Call, cause error) { a.finish(c, c.newError(Invalid, c
 // fail ends a call that has no result.
 func (a *Actor) fail(c *Call, cause error) { a.failWith(c, c.failureCode(), cause) }
 
-// failOverloaded is [Actor.fail] for a call that load has kept from running.
+// failOverloaded is [Actor.fail] for a failure that is caused by load. It reports Overloaded instead of Unavailable.
 func (a *Actor) failOverloaded(c *Call, cause error) {
 	code := c.failureCode()
 	if code == Unavailable {
@@ -49,7 +49,7 @@ func (a *Actor) failWith(c *Call, code Code, cause error) {
 	a.finish(c, c.newError(code, cause))
 }
 
-// finish ends a call: err is nil or an [*Error]. Its serial is never sent again.
+// finish ends a call, and releases the calls of its stream that have waited for it. The error is nil or an [*Error].
 func (a *Actor) finish(c *Call, err error) {
 	c.deadline.remove()
 	a.endRequest(c)
@@ -66,7 +66,7 @@ func (a *Actor) finish(c *Call, err error) {
 	}
 	a.unblocked = a.streams.remove(c, a.unblocked[:0])
 	for _, next := range a.unblocked {
-		if next.batch != nil {
+		if next.batch != nil { // it shares a batch with c, and ends with that batch
 			continue
 		}
 		if next.Pipelined && err == nil {

@@ -10,7 +10,7 @@ import (
 // An Inquiry, sent to an [Actor] of the same process, asks a node for its status.
 type Inquiry struct {
 	Node    actors.NodeID
-	Timeout time.Duration // zero stands for the timeout of the client
+	Timeout time.Duration // zero means the client's timeout
 	// Done is called once, by the actor. It must not block.
 	Done func(*Inquiry)
 

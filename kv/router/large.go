@@ -15,15 +15,15 @@ import (
 // the memory of the leader.
 
 const (
-	// quickBytes is the size of the longest call that a store runs in one go.
+	// quickBytes is the size of the longest call that a store runs without pausing.
 	quickBytes = 32 << 10
 	// uploadWindow is how many pieces of a command are under way at a time, and uploadPieceBytes how long they are.
 	// The writes of all other partitions wait behind that much in the journal.
 	uploadWindow, uploadPieceBytes = 2, 256 << 10
 )
 
-// A preparation holds what takes time in proportion to the size of a call. [Client.Submit] prepares a long call
-// in the goroutine of its caller, so that the actor stays free for the calls of others.
+// A preparation holds the results of the work that takes time in proportion to the size of a call. [Client.Submit]
+// prepares a long call in the goroutine of its caller, so that the actor stays free for other calls.
 type preparation struct {
 	invalid      error
 	partition    int
@@ -64,11 +64,11 @@ func (c *Call) neededLevel() uint64 {
 	return kv.Command{Ops: c.Ops}.Level()
 }
 
-// isLarge reports whether c is sent as a [kv.Command.Large]. Quick calls and batches are not, which saves the
-// store a job. A read among them that turns out to need more is sent again.
+// isLarge reports whether c is sent as a [kv.Command.Large]. Quick calls and batches are not, because a large
+// command costs the store a background job. A quick read that exceeds the usual limits is restarted as a large one.
 func (c *Call) isLarge() bool {
 	if len(c.Ops) > 0 && c.Ops[0].Kind >= kv.OpenEpoch {
-		return c.write // a release may have to run a long step
+		return c.write // the step that releases a round's locks may be long
 	}
 	if c.batch != nil || c.actor.maps.current.Level < kv.LargeLevel || (len(c.Ops) == 1 && c.keyless()) {
 		return false
@@ -81,7 +81,7 @@ func (c *Call) isLarge() bool {
 	return c.bounced || c.bytes > quickBytes || len(c.Ops) > maxBatchOps
 }
 
-// advanced restarts the default timeout of a call that has made progress.
+// advanced restarts the default timeout of a call that has made progress. The progress of a piece counts for its owner.
 func (c *Call) advanced() {
 	if c.owner != nil {
 		c = c.owner
@@ -98,7 +98,7 @@ type upload struct {
 	command    []byte
 	pieceBytes int
 	session    kv.Session // without a serial; zero until the first piece is sent
-	sent       int        // pieces
+	sent       int        // how many pieces were sent
 	open       []*Call    // pieces that are not answered
 }
 
@@ -112,7 +112,7 @@ func (a *Actor) needsUpload(c *Call) bool {
 		return false
 	case c.ticket != nil || a.maps.current.Level < kv.LargeLevel:
 		return false
-	case len(c.Ops) == 1 && c.Ops[0].Kind == kv.Step: // a leader must recognize a release, however short the pieces are
+	case len(c.Ops) == 1 && c.Ops[0].Kind == kv.Step: // a leader must see that it releases locks, so it is never split
 		return false
 	case c.write:
 		return size > 2*a.config.PieceBytes
@@ -201,7 +201,7 @@ func (u *upload) pieceDone(piece *Call) {
 	a, p := c.actor, c.partition
 	u.open = slices.DeleteFunc(u.open, func(other *Call) bool { return other == piece })
 	switch {
-	case errors.Is(err, errExpired): // the session was born of an old stamp
+	case errors.Is(err, errExpired): // the upload's session was created with an outdated stamp
 		a.restart(c, uploadFailed)
 	case errors.Is(err, ErrInvalid):
 		a.reject(c, errors.Unwrap(err))
@@ -235,7 +235,8 @@ func (a *Actor) endUpload(c *Call) {
 	c.partition.acknowledge(u.header(u.pieces()+2, u.pieces()+1))
 }
 
-// sendWhole ends the upload of a call whose partition has yet to reach [kv.LargeLevel], if the call can do without.
+// sendWhole restarts an upload as a single message, because its partition has yet to reach [kv.LargeLevel]. It reports
+// false if the command itself needs that feature level.
 func (p *partition) sendWhole(c *Call) bool {
 	c.obstacle = premature
 	if c.neededLevel() >= kv.LargeLevel {
@@ -255,7 +256,7 @@ func (p *partition) receivePiece(c *Call, r message.Response) (whole message.Res
 		d.Body, c.download = field.MakeLong(r.Length), d
 	case d == nil || r.Outcome != message.Piece || r.Download != d.Download || r.Offset != len(d.Body):
 		return r, false // late or repeated
-	case len(r.Body) == 0: // it is gone: the request is repeated, and a write is answered from its session
+	case len(r.Body) == 0: // the node has dropped the reply; a store answers a repeated write from its session
 		c.download = nil
 		p.retry(c)
 		return r, false

@@ -12,18 +12,18 @@ import (
 // in one batch with the calls before it. Keys are identified by a hash, so a collision only makes calls wait without
 // need.
 type streamOrder struct {
-	ends map[streamKey]*position // the last of each queue
-	// unordered counts the calls that have Ordered but came before the cluster had that. While there are any, ordered
-	// calls also stand in the queues of their keys.
+	ends map[streamKey]*position // the last position of each queue
+	// unordered counts the calls that have Ordered, but were submitted before the cluster supported it. While there are
+	// any, ordered calls also stand in the queues of their keys.
 	unordered int
-	hashes    []uint64 // of the call that is being added
+	hashes    []uint64 // scratch space for add
 }
 
 // A streamPlace is where a call stands among the other calls of its stream.
 type streamPlace struct {
-	positions    []position // one in each of its queues
-	fewPositions [2]position
-	blockedBy    int // in how many of those queues an earlier call is
+	positions    []position  // one in each of its queues
+	fewPositions [2]position // backs positions, which saves most calls an allocation
+	blockedBy    int         // how many of those queues hold an earlier call
 }
 
 // A streamKey names the queue of the calls of one stream on one key.
@@ -51,7 +51,8 @@ const (
 // messageQueue, plus a partition's number, stands for a key that all messages of that partition share.
 const messageQueue = 1
 
-// orderScope returns the scope of c. Where stores accept no parts, a wide scope would cost each call a round trip.
+// orderScope returns the scope of c. Below [kv.TypesLevel], calls that wait for each other cannot share a command, so a
+// wide scope would cost each call a round trip.
 func (a *Actor) orderScope(c *Call) orderScope {
 	switch {
 	case !c.Pipelined || a.maps.current.Level < kv.TypesLevel:
@@ -62,8 +63,7 @@ func (a *Actor) orderScope(c *Call) orderScope {
 	return byStream
 }
 
-// add puts c at the end of its queues. Afterwards c.blockedBy counts those in which
-// another call is before it.
+// add puts c at the end of its queues. Afterwards c.blockedBy counts the queues that hold an earlier call.
 func (o *streamOrder) add(c *Call, scope orderScope) {
 	if o.ends == nil {
 		o.ends = map[streamKey]*position{}
@@ -90,7 +90,7 @@ func (o *streamOrder) add(c *Call, scope orderScope) {
 	if scope == byStream && byKeys {
 		o.hashes = append(o.hashes, uint64(c.partition.number))
 	}
-	c.positions = slices.Grow(c.fewPositions[:0], len(o.hashes)) // never grown later: positions are pointed to
+	c.positions = slices.Grow(c.fewPositions[:0], len(o.hashes)) // it must not grow later, because queues point into it
 	for _, h := range o.hashes {
 		o.addKey(c, streamKey{c.Stream, h})
 	}
@@ -157,7 +157,7 @@ func (o *streamOrder) replace(c, other *Call) {
 	}
 }
 
-// outlastedBy returns a call or batch that c waits for and whose deadline is later, if c is pipelined, or nil.
+// outlastedBy returns a call or batch that a pipelined call waits for and that has a later deadline, or nil.
 func (c *Call) outlastedBy() *Call {
 	for _, at := range c.positions {
 		for p := at.prev; p != nil && c.Pipelined; p = p.prev {

@@ -3,7 +3,7 @@ package router
 import "github.com/understudy-kv/understudy/kv"
 
 // The calls of a stream with [Call.Ordered] stand in one queue, and one run of them is under way at a time. A run is
-// what has been waiting, within the limits of a batch:
+// the calls at the front of that queue, within the limits of a batch:
 //
 //   - Calls of one partition are an ordinary batch. If the partition changes once, there are two such runs.
 //   - Reads of more partitions are read twice: see twice.go.
@@ -62,7 +62,7 @@ func (a *Actor) startRuns() {
 	}
 }
 
-// runFrom returns the calls from first on that go across partitions together, or none.
+// runFrom returns the run that begins with first. It returns nil if ordinary batches serve those calls as well.
 func (a *Actor) runFrom(first *Call) []*Call {
 	if first.next() == nil {
 		return nil

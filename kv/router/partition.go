@@ -25,7 +25,7 @@ type partition struct {
 	redirects    int           // how often the leader changed since it last answered
 	search       leaderSearch
 	searchedLong bool          // the last search found no leader within ActorConfig.Silence
-	wantedUntil  time.Duration // until when a leader is searched although there are no calls
+	wantedUntil  time.Duration // until then, the search for a leader continues without calls
 
 	queues       stageQueues
 	blockedPause timer // ends the wait of the calls in awaitingLock
@@ -37,15 +37,15 @@ type partition struct {
 	floor    *floor // in Actor.floors
 
 	tickets tickets
-	part    *readPart // used by readTwice
+	part    *readPart // scratch space for readTwice
 	session *writeSession
 	// maxInFlight is how many calls may be in flight. An overloaded leader halves it, and each reply adds one.
 	maxInFlight int
 	overloads   int           // how often in a row the leader was overloaded
-	pausedUntil time.Duration // until when nothing is sent to it
-	// overloadedUntil is how long the last lack of room explains why calls fail.
+	pausedUntil time.Duration // until then, nothing is sent to the leader
+	// Until overloadedUntil, the last overload counts as the cause of timeouts: see [Call.heldUp].
 	overloadedUntil time.Duration
-	timeAsked       timer // runs while writes wait for the time of day
+	timeAsked       timer // runs while writes wait for the wall-clock time
 
 	timer timer
 	dirty bool // in Actor.dirty
@@ -56,11 +56,11 @@ type partition struct {
 // link to that leader may be cut for this client alone. The replica that returns an answer then acts as the leader
 // until the real leader responds.
 type leaderSearch struct {
-	requestID uint64 // of its requests; zero while there is no search
+	requestID uint64 // shared by all its requests; zero while there is no search
 	rounds    int
 	startedAt time.Duration
 	nextRound time.Duration
-	nextMap   time.Duration // from when each round also asks for the map
+	nextMap   time.Duration // from then on, the next round also asks for the map
 }
 
 // An election may end at any moment. So the pause between two rounds of a search is at most this share of
@@ -72,7 +72,7 @@ func (p *partition) idle() bool {
 	return p.pending.calls+p.tickets.count+p.queued()+p.queues[atLeader].count == 0 && p.actor.now >= p.wantedUntil
 }
 
-// markDirty has the next Flush call p.sendQueued.
+// markDirty makes the next Flush call p.sendQueued.
 func (p *partition) markDirty() {
 	if !p.dirty {
 		p.dirty = true
@@ -238,15 +238,15 @@ func (p *partition) noteOverload() {
 	p.overloadedUntil = a.now + a.config.BackoffMax + a.config.Resend
 }
 
-// setTimer has p.expire called for the next round of a search, at the end of a pause, or when
-// the leader has been silent for too long.
+// setTimer schedules p.expire for the next round of a search, the end of a pause, or the moment when the leader will
+// have been silent for too long.
 func (p *partition) setTimer() {
 	due, searching := never, p.search.requestID != 0
 	if searching {
 		due = p.search.nextRound
 	}
 	switch {
-	case searching && p.leader == 0: // nothing is sent or awaited before there is one
+	case searching && p.leader == 0: // nothing is sent or awaited without a leader
 	case p.actor.now < p.pausedUntil && p.queued() > 0:
 		due = min(due, p.pausedUntil)
 	case p.queues[atLeader].count > 0:

@@ -23,7 +23,7 @@ type publication struct {
 	noted time.Duration
 }
 
-// notePublished takes the [kv.Reply.Published] of a reply.
+// notePublished records the [kv.Reply.Published] of a reply.
 func (a *Actor) notePublished(positions []kv.MessagePosition) {
 	for _, at := range positions {
 		if i := slices.IndexFunc(a.published, func(p publication) bool { return p.Partition == at.Partition }); i >= 0 {

@@ -30,7 +30,7 @@ type Session struct {
 	position watermark
 	cluster  watermark // the ID of the cluster, from the first call on
 
-	announcements counter // of the last CatchUp
+	announcements counter // the count that was last passed to CatchUp
 
 	// Only the actor uses these after NewSession.
 	claim token // from config.After, until it is verified

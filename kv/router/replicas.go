@@ -124,7 +124,7 @@ func (p *partition) rank(n actors.NodeID) uint64 {
 	return rank<<32 | (h^h>>32)*odd>>32
 }
 
-// replica returns the state of a replica, which is valid until the next call.
+// replica returns the state of a replica. The pointer is valid until this function is called again.
 func (p *partition) replica(n actors.NodeID) *replicaState {
 	for i := range p.replicas {
 		if p.replicas[i].node == n {
@@ -146,8 +146,8 @@ func (p *partition) probe(ctx actors.Context, n actors.NodeID) {
 	}
 }
 
-// screenSessionResponse handles a response to a session read, unless it holds a result or a refusal. It reports whether
-// it does.
+// screenSessionResponse looks at every response to a session read first. It reports true for a reply or a rejection,
+// which need the same handling as a leader's. It handles all other responses itself.
 func (p *partition) screenSessionResponse(from actors.NodeID, c *Call, answer answer, r *message.Response) bool {
 	a, s := p.actor, p.replica(from)
 	s.lastHeard = a.now

@@ -79,7 +79,7 @@ const opBytes = 48
 // encode returns the command of c as it is sent.
 func (a *Actor) encode(c *Call) []byte {
 	// The log keeps the body, so a short one is copied into memory of its exact size. A long one is
-	// encoded in place, with room for what usually stands around its session and each operation.
+	// encoded in place, with room for the usual overhead of the session and of each operation.
 	const copiedBytes = 16 << 10
 	c.large = c.isLarge()
 	if c.large && c.prepared != nil && c.session == nil {

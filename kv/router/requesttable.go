@@ -12,7 +12,7 @@ type requestTable struct {
 	first uint64
 }
 
-// A requestEntry holds one call or ticket, or the partition of a search for a leader or of renewals.
+// A requestEntry names what awaits a response. Exactly one of its pointers is set while the entry is in use.
 type requestEntry struct {
 	generation uint64
 	call       *Call
@@ -22,14 +22,13 @@ type requestEntry struct {
 	renewal    *partition
 }
 
-// indexBits is how many of the lower bits of a number are the index of the entry. Above
-// them is the generation.
+// The lowest indexBits bits of an ID are the index of its entry. The other bits are the generation of that entry.
 const indexBits = 24
 
 // The compiler checks that there are enough IDs for all entries.
 const _ uint = 1<<indexBits - maxTickets - maxCalls - 2*(maxAdminCalls+1) - 2*ring.Slots
 
-// add keeps e and returns its number.
+// add stores e and returns its ID.
 func (t *requestTable) add(e requestEntry) uint64 {
 	if len(t.free) == 0 {
 		t.entries = append(t.entries, requestEntry{generation: t.first})
@@ -42,18 +41,18 @@ func (t *requestTable) add(e requestEntry) uint64 {
 	return e.generation<<indexBits | uint64(i)
 }
 
-// find returns the entry of a number, an empty one after it was removed.
-func (t *requestTable) find(number uint64) requestEntry {
-	i := number & (1<<indexBits - 1)
-	if i >= uint64(len(t.entries)) || t.entries[i].generation<<indexBits != number&^(1<<indexBits-1) {
+// find returns the entry of an ID, or an empty entry if the ID was removed.
+func (t *requestTable) find(id uint64) requestEntry {
+	i := id & (1<<indexBits - 1)
+	if i >= uint64(len(t.entries)) || t.entries[i].generation<<indexBits != id&^(1<<indexBits-1) {
 		return requestEntry{}
 	}
 	return t.entries[i]
 }
 
-// remove retires a number.
-func (t *requestTable) remove(number uint64) {
-	i := number & (1<<indexBits - 1)
+// remove retires an ID.
+func (t *requestTable) remove(id uint64) {
+	i := id & (1<<indexBits - 1)
 	t.entries[i] = requestEntry{generation: t.entries[i].generation + 1}
 	t.free = append(t.free, uint32(i))
 }

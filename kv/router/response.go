@@ -157,7 +157,7 @@ func (p *partition) handleResults(c *Call, r message.Response, results []kv.Resu
 		a.restart(c, why)
 		return
 	}
-	remembered := r.Download != 0 && c.session != nil
+	remembered := r.Download != 0 && c.session != nil // the store keeps the long reply until it is acknowledged
 	c.Results, c.Stamp, c.Followed = results, uint64(r.Stamp), r.Followed
 	if c.write {
 		p.noteWritten(r.Stamp)
@@ -169,7 +169,8 @@ func (p *partition) handleResults(c *Call, r message.Response, results []kv.Resu
 	}
 }
 
-// noteWritten records an acknowledged write, which pooled sessions have to see. A round may have written anywhere.
+// noteWritten records an acknowledged write, which pooled sessions have to see. The coordinator may have written to any
+// partition.
 func (p *partition) noteWritten(stamp raft.Stamp) {
 	if p != p.actor.coordinator {
 		p.floor.stamp.raise(stamp)
@@ -204,7 +205,7 @@ func (p *partition) retryElsewhere(from actors.NodeID, c *Call, leader actors.No
 	p.redirect(from, leader)
 }
 
-// isWith reports whether c was sent to a node, and not to another one since.
+// isWith reports whether c waits for a response from a node, which has received its last copy.
 func (c *Call) isWith(n actors.NodeID) bool { return c.stage == atLeader && c.sentTo == n }
 
 // retry queues another copy of a call's request. The copy has the same serial.

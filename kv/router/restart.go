@@ -14,7 +14,8 @@ type restartReason uint8
 
 const (
 	noRestart restartReason = iota
-	// needsRoom: the call is a read that has exceeded the usual limits, or its batch has ended without running it.
+	// needsRoom: the call is a read that has exceeded the usual limits, or its batch has ended without running it. The
+	// batch has run out of room, stopped at an earlier member, or been split up after it met a lock.
 	needsRoom
 	// lacksScript: a store has answered that it lacks the text of a script. That is the final outcome of the serial.
 	lacksScript

@@ -5,7 +5,7 @@ import (
 	"github.com/understudy-kv/understudy/kv"
 )
 
-// enqueue queues a call that no other call of its stream blocks.
+// enqueue chooses the next stage of a call that is ready: it has a partition, and waits for no other call of its stream.
 func (p *partition) enqueue(c *Call) {
 	c.readyAt = p.actor.now
 	switch {

@@ -37,7 +37,7 @@ func MaySpan(m wire.ClusterMap) bool {
 	return m.Level >= kv.KeyspaceLevel || (m.Level == kv.FirstLevel && m.Elastic())
 }
 
-// maxSpanningScripts limits what an actor remembers of the scripts that have used undeclared keys elsewhere.
+// maxSpanningScripts limits how many scripts an actor remembers as having used undeclared keys of another partition.
 const maxSpanningScripts = 4096
 
 // scriptsOf identifies the scripts of a call, together with the slot of its first key.

@@ -9,7 +9,7 @@ import (
 // A freshness is the result of the newest linearizable read that the router made for itself in one partition. All
 // sessions share it, for [SessionConfig.MaxStaleness] and [Session.CatchUp]. Only the router's monotonic clock matters.
 type freshness struct {
-	// stamp covers every write that was acknowledged before the time before, which is zero until the first answer.
+	// stamp covers every write that was acknowledged earlier than the time in before. Both are zero until the first reply.
 	stamp  raft.Stamp
 	before time.Duration
 

@@ -14,38 +14,38 @@ type ticket struct {
 	line   *line
 	link   link[*ticket] // in a list of partition.tickets, or in line.held
 
-	// id is its number at the leader: zero while it is held or has left, and new each time it is sent after that.
+	// id identifies the ticket at the leader. It is zero while the ticket is held or has left, and is never reused.
 	id           uint64
 	place, rank  uint64
 	sentAt       time.Duration
-	registration uint64 // under which it is parked
+	registration uint64 // the leader's registration under which it is parked
 	joined       bool   // the leader may know of it
 	ready        bool   // its turn has come
-	awaited      bool   // by the sentinel of its line
+	awaited      bool   // the sentinel of its line waits for its answer
 }
 
 // tickets holds the tickets of all waiters at one partition. The leader keeps them in memory only. So while there are
 // any, it gets a renewal every ActorConfig.Silence, and its answer shows which tickets it has lost.
 type tickets struct {
-	count int               // that have an id
-	pops  int               // under way
-	lines map[lineKey]*line // that are shared
+	count int               // tickets that have an ID
+	pops  int               // pops that are under way
+	lines map[lineKey]*line // the shared lines
 
 	// A ticket is in none of these while it is held or ready, or its waiter has a pop.
 	unsent, sent, parked list[*ticket]
-	leaving              []uint64      // numbers for which a Leave is to be sent
-	leader               actors.NodeID // that has sent and parked
-	registration         uint64        // of all that are parked, or zero if that is not known
+	leaving              []uint64      // IDs for which a Leave is to be sent
+	leader               actors.NodeID // the node that received the tickets in sent and parked
+	registration         uint64        // the registration of all parked tickets, or zero if they may differ
 	progressAt           time.Duration // when the leader last answered a ticket without a place
 
 	renewal   timer
-	renewalID uint64        // of its requests; zero while the timer does not run
-	renewing  bool          // the last one is not answered
-	renewedAt time.Duration // when the first was sent that is not answered
+	renewalID uint64        // shared by all renewals; zero while the timer does not run
+	renewing  bool          // the last renewal is unanswered
+	renewedAt time.Duration // when the oldest unanswered renewal was sent
 }
 
-// maxJoins is how many tickets are sent to a leader and not answered, so that the queues of the
-// network have room when all go to a new one.
+// maxJoins limits the unanswered tickets at a leader, so that the network's queues do not overflow when all tickets move
+// to a new leader.
 const maxJoins = 1024
 
 // register gives t an id unless it has one.

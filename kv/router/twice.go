@@ -16,12 +16,12 @@ type doubleRead struct {
 	checking bool // the second pass has begun
 }
 
-// A readPart is the share of one partition.
+// A readPart is the call that reads the keys of one partition.
 type readPart struct {
 	Call
 	to *partition
-	// origins holds for each operation the index of the operation that it belongs to. An operation with several keys is
-	// followed by one for each further key, which has the complement of that index.
+	// origins maps each operation of the part to its index in the original call. An operation with several keys is
+	// followed by an Exists for each further key, whose origin is the bitwise complement of that index.
 	origins []int
 }
 
@@ -44,7 +44,7 @@ func (a *Actor) readTwice(c *Call) {
 	d := &doubleRead{call: c, parts: make([]*readPart, 0, min(len(c.Ops), len(a.partitions)))}
 	c.twice, c.Results = d, make([]kv.Result, len(c.Ops))
 	c.moveTo(readingTwice)
-	c.deadline.remove() // the parts have it
+	c.deadline.remove() // the parts share the deadline, and their failure ends the call
 	done := d.partDone
 	for i := range c.Ops {
 		o := &c.Ops[i]
@@ -66,7 +66,7 @@ func (a *Actor) readTwice(c *Call) {
 	d.send()
 }
 
-// maxSpareParts is how many parts are kept to be used again, and maxSparePartOps how long they may have been.
+// At most maxSpareParts finished parts are kept for reuse, each with room for at most maxSparePartOps operations.
 const maxSpareParts, maxSparePartOps = 1024, 8
 
 func (p *partition) newReadPart(c *Call) (part *readPart) {
@@ -80,7 +80,7 @@ func (p *partition) newReadPart(c *Call) (part *readPart) {
 	return part
 }
 
-// recycle keeps a part that is done.
+// recycle keeps a finished part for reuse.
 func (part *readPart) recycle() {
 	if a := part.to.actor; len(a.spareParts) < maxSpareParts && cap(part.Ops) <= maxSparePartOps {
 		clear(part.Ops)
@@ -171,7 +171,7 @@ func (d *doubleRead) end() {
 		return
 	}
 	c.Results, c.Stamp = nil, 0
-	c.shareDeadline(c)
+	c.shareDeadline(c) // readTwice has stopped the timer
 	a.restart(c, keysChanged)
 }
 

@@ -26,7 +26,7 @@ type waiter struct {
 	link    link[*waiter]    // in Actor.waiters
 	tickets []ticket         // one, or one for each key if the command is split
 	pop     *Call            // or nil
-	step    message.WaitStep // of the pop
+	step    message.WaitStep // the step with which the pop is sent
 	// resolved is nil, or the command of a waiter for streams after its first read: see waiter_streams.go.
 	resolved [][]byte
 
@@ -35,7 +35,7 @@ type waiter struct {
 
 	joinedAt  time.Duration // when it last asked for all its places
 	timeoutAt time.Duration // from the command's own timeout
-	failAt    time.Duration // unless it is parked by then, or its leaders are still placing others
+	failAt    time.Duration // it fails then, unless it is parked or its leaders are still placing others
 	parked    bool          // each ticket has had a place
 	unblocked bool
 	spans     bool // its command has keys in several partitions, and the cluster has a coordinator
@@ -44,7 +44,7 @@ type waiter struct {
 // A waitingLoad is what the waiters of an actor hold.
 type waitingLoad struct {
 	bytes   int
-	tickets int    // that may need a request number
+	tickets int    // tickets that may need a request ID
 	sent    int    // tickets that leaders know of, or will
 	held    uint64 // tickets that were ever held back
 }
@@ -61,8 +61,8 @@ const (
 	maxTickets = 1<<indexBits - 2*maxCalls
 )
 
-// maxTries is how many pops may be under way to a partition for a new waiter to send its own without a turn.
-// It leaves the limits of calls to others when many waiters come at once.
+// A new waiter sends its pop without waiting for a turn only if fewer than maxTries pops are under way to the partition.
+// That leaves room for other calls when many waiters arrive at once.
 const maxTries = window / 4
 
 // block begins a call with Block, or reports false if its command cannot wait.
@@ -182,7 +182,7 @@ func (w *waiter) rejoin() {
 
 // placed is called when a ticket has received its place.
 func (w *waiter) placed() {
-	if w.call.waiter != w { // it has ended, by another ticket for the same key
+	if w.call.waiter != w { // another ticket for the same key has ended it
 		return
 	}
 	if !w.parked && w.placeless == 0 {
@@ -216,7 +216,8 @@ func (w *waiter) advance() {
 	if w.parked {
 		due = w.timeoutAt
 	}
-	// Earlier keys come first, so their leaders get some time to answer.
+	// Earlier keys come first, so their leaders get some time to answer. Without a coordinator, nothing else keeps that
+	// order.
 	ready, overtakes := w.firstReady()
 	switch patience := w.joinedAt + a.config.Silence; {
 	case w.over():
@@ -244,8 +245,8 @@ func (w *waiter) firstReady() (_ *ticket, overtakes bool) {
 	return nil, false
 }
 
-// lastProgress returns since when a leader that owes w a place has answered no new ticket. A waiter that is
-// only queued behind many others does not fail.
+// lastProgress returns the time by which each leader that owes w a place had last placed a ticket. The timeout counts
+// from then, so a waiter that is only queued behind many others does not fail.
 func (w *waiter) lastProgress() time.Duration {
 	since := w.call.actor.now
 	for i := range w.tickets {
@@ -335,7 +336,7 @@ func (a *Actor) unblock(c *Call) {
 	}
 }
 
-// cancel ends w at once, whatever becomes of its pop.
+// cancel fails w at once, without waiting for the outcome of its pop.
 func (w *waiter) cancel(cause error) {
 	code := w.call.failureCode()
 	if pop := w.pop; pop != nil {

@@ -34,9 +34,9 @@ type line struct {
 	kind      uint8
 	shared    bool
 
-	conditions []string // of a line for streams, after its waiter's first read
+	conditions []string // set for streams, after the waiter's first read
 
-	tickets int // of waiters
+	tickets int // tickets of waiters, without the stand-ins
 	sent    int // tickets that are not held, with the stand-ins
 	// held are the tickets that the leader does not know of. Those without a place are at the end.
 	held            list[*ticket]
@@ -64,7 +64,7 @@ func (p *partition) sharedLine(key string, kind uint8) *line {
 	return l
 }
 
-// retain counts a new ticket of a waiter, and release one whose waiter has ended.
+// retain counts a new ticket of a waiter.
 func (l *line) retain() {
 	load := &l.partition.actor.waiting
 	load.tickets++
@@ -73,6 +73,7 @@ func (l *line) retain() {
 	}
 }
 
+// release undoes retain when the waiter has ended.
 func (l *line) release() {
 	load := &l.partition.actor.waiting
 	load.tickets--

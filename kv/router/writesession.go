@@ -20,14 +20,14 @@ type writeSession struct {
 	ended [window]bool // for the serials above acked, indexed modulo window
 
 	usedAt    time.Duration // when a serial was last given out, on our clock
-	usedStamp raft.Stamp    // and the newest stamp seen then
+	usedStamp raft.Stamp    // the newest stamp that had been seen at usedAt
 }
 
 // window is how far a serial may run ahead of the oldest one without an answer.
 const window = kv.MaxSessionWindow
 
-// numberWrite gives a write the next serial of the session with p, or reports false while too
-// many serials are without an answer, or while a new session waits for the time of day.
+// numberWrite gives a write the next serial of the partition's write session. It reports false while too many serials
+// are unanswered, or while a new session waits for the wall-clock time.
 //
 // A session that the store may be about to forget is replaced. The new session is born at the wall-clock time that a
 // node has recently reported. With an older birth, a store would consider the session expired, and after a lost reply
@@ -50,7 +50,8 @@ func (p *partition) numberWrite(ctx actors.Context, c *Call) bool {
 	return true
 }
 
-// mayBeginSession raises the actor's stamp to the time of day. If that is not known, it asks for it and reports false.
+// mayBeginSession raises the actor's stamp to the wall-clock time. If that time is unknown, it requests the time and
+// reports false.
 func (p *partition) mayBeginSession(ctx actors.Context) bool {
 	a := p.actor
 	if a.now >= a.maps.timeFreshUntil {
@@ -61,7 +62,7 @@ func (p *partition) mayBeginSession(ctx actors.Context) bool {
 	return true
 }
 
-// askForTime asks the partition's replicas for their maps, which carry the time of day once the group has a leader.
+// askForTime asks the partition's replicas for their maps, which carry the wall-clock time once the group has a leader.
 func (p *partition) askForTime(ctx actors.Context) {
 	a := p.actor
 	if p.timeAsked.list != nil {
@@ -79,7 +80,7 @@ type timeTimer struct{ partition *partition }
 
 func (t timeTimer) expire(actors.Context) { t.partition.markDirty() }
 
-// learnTime takes the time of day from a map of any epoch, and resumes the writes that wait for it.
+// learnTime takes the wall-clock time from a map of any epoch, and resumes the writes that wait for it.
 func (a *Actor) learnTime(now raft.Stamp) {
 	if now == 0 {
 		return
@@ -96,8 +97,8 @@ func (a *Actor) learnTime(now raft.Stamp) {
 	}
 }
 
-// handleExpiredSession takes the answer that the store had forgotten the session of a write at a stamp. A store never
-// accepts a forgotten session again, so the write cannot run later. It is restarted unless it may have run before.
+// handleExpiredSession handles the verdict that a write's session had expired at a stamp. A store never accepts an
+// expired session again, so the write cannot run later. It is restarted unless it may have run before.
 func (p *partition) handleExpiredSession(c *Call, at raft.Stamp) {
 	a := p.actor
 	if c.session != nil && c.session == p.session {
@@ -128,7 +129,7 @@ func (s *writeSession) stale(now time.Duration, seen raft.Stamp, ttl time.Durati
 	return now-s.usedAt > ttl/2 || seen-s.usedStamp > raft.Stamp(ttl/2)
 }
 
-// begin gives out the next serial; the session is not full.
+// begin gives out the next serial. The session must not be full.
 func (s *writeSession) begin() uint64 {
 	s.last++
 	s.ended[s.last%window] = false
