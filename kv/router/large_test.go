@@ -67,6 +67,44 @@ func TestUnfinishedUploadHasNoEffectAndIsFreed(t *testing.T) {
 	s.holdsNothing()
 }
 
+// applyUntil applies requests until one begins with an operation of some kind, and returns that request.
+func (s *harness) applyUntil(kind kv.Kind) sentRequest {
+	s.Helper()
+	for open := s.requests(); len(open) > 0; open = append(open[1:], s.requests()...) {
+		if q := open[0]; len(q.Ops) > 0 && q.Ops[0].Kind == kind {
+			return q
+		}
+		s.apply(open[0])
+	}
+	s.Fatalf("no %v was sent", kind)
+	return sentRequest{}
+}
+
+func TestUploadStartsAgainInANewSession(t *testing.T) {
+	for verdict, kind := range map[kv.Verdict]kv.Kind{kv.SessionExpired: kv.Piece, kv.PiecesLost: kv.Join} {
+		s := newLargeHarness(t)
+		c := s.submit(longPut(3 * testPieceBytes))[0]
+		first := s.applyUntil(kind)
+		s.respond(first, replyWith(verdict))
+		join := s.applyUntil(kv.Join)
+		if join.Session.ID == first.Session.ID {
+			t.Errorf("after %v, the Join is still in the session %v", verdict, join.Session)
+		}
+		s.apply(join)
+		s.expectCode(0, c)
+		s.holdsNothing()
+	}
+}
+
+func TestJoinOfLostPiecesIsNotSentAsTheWholeCommand(t *testing.T) {
+	s := newLargeHarness(t)
+	c := s.submit(longPut(3 * testPieceBytes))[0]
+	s.respond(s.applyUntil(kv.Join), replyWith(kv.PiecesLost))
+	s.respond(s.applyUntil(kv.Piece), refusal(message.Premature))
+	s.apply(s.applyUntil(kv.Put))
+	s.expectCode(0, c)
+}
+
 func TestUploadIsSentWholeToAStoreThatIsNotUpgraded(t *testing.T) {
 	s := newLargeHarness(t)
 	c := s.submit(longPut(10 * testPieceBytes))[0]

@@ -2,6 +2,7 @@ package router
 
 import (
 	"testing"
+	"time"
 
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/raft/message"
@@ -13,6 +14,20 @@ func newScriptHarness(t *testing.T, once bool) (*harness, *Call) {
 	s.deliver(1, m)
 	s.Sent = nil
 	return s, s.submit(&Call{Ops: []kv.Op{kv.NewScript([]byte("return 1")).Op(nil, 0, false)}})[0]
+}
+
+// newNewestHarness returns a harness at the newest feature level. Of two partitions, one has the key a and one the key b.
+func newNewestHarness(t *testing.T, partitions int) *harness {
+	s := newTypedHarness(t, partitions)
+	m := s.actor.maps.current
+	m.Level = kv.Level
+	s.deliver(1, m)
+	return s
+}
+
+func script(key string) *Call {
+	op := kv.NewScript([]byte("return 1")).Op([][]byte{[]byte(key)}, 1, false)
+	return &Call{Stream: 1, Pipelined: true, Ops: []kv.Op{op}}
 }
 
 func refusal(text string) message.Response {
@@ -95,5 +110,97 @@ func TestRefusalOfOneCopySaysNothingOfAnother(t *testing.T) {
 		if code := codeOf(t, c); code != Unknown {
 			t.Errorf("after %v the code is %v", r, code)
 		}
+	}
+}
+
+func TestRetriesAndRestartsKeepTheDeadline(t *testing.T) {
+	const timeout = 150 * time.Millisecond
+	for name, r := range responses {
+		s, c := newNewestHarness(t, 1), script("a")
+		c.Timeout = timeout
+		s.submit(c)
+		s.pass(timeout / 2)
+		s.respond(s.request(), r.Response)
+		s.pass(timeout/2 + 2*tick)
+		if !done(c) {
+			t.Errorf("%s: the call has outlasted its deadline", name)
+		}
+	}
+}
+
+func TestLateRefusalOfAnotherNodeSendsNoCopy(t *testing.T) {
+	for name, r := range responses {
+		if r.restarts {
+			continue
+		}
+		s, _ := newScriptHarness(t, true)
+		first := s.request()
+		s.leaveInDoubt(first)
+		s.respond(first, r.Response)
+		s.pass(s.actor.config.Silence / 2)
+		if sent := s.requests(); len(sent) > 0 {
+			t.Errorf("%s: sent %v", name, sent)
+		}
+	}
+}
+
+// The results look like a reason for a restart, but the write has run, or would fail in the same way again.
+func TestResultsThatAreFinal(t *testing.T) {
+	ok, tooLarge := kv.Result{Code: kv.OK}, kv.Result{Code: kv.TooLarge}
+	missing, elsewhere := kv.Result{Code: kv.MissingScript}, kv.Result{Code: kv.Elsewhere}
+	for name, test := range map[string]struct {
+		calls   []*Call
+		replies [][]kv.Result
+	}{
+		"a write is too large":                      {[]*Call{put("a")}, [][]kv.Result{{tooLarge}}},
+		"a write in a batch without parts":          {[]*Call{streamed(1, "a"), streamed(2, "a{a}")}, [][]kv.Result{{ok, tooLarge}}},
+		"a script is missing although it was sent":  {[]*Call{script("a")}, [][]kv.Result{{missing}, {missing}}},
+		"the call behind a spanning script has run": {[]*Call{script("a"), script("a")}, [][]kv.Result{{elsewhere, ok}}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newNewestHarness(t, 2)
+			s.submit(test.calls...)
+			for _, results := range test.replies {
+				s.respond(s.request(), replyWith(kv.Applied, results...))
+			}
+			s.quiet()
+			s.expectCode(0, test.calls...)
+		})
+	}
+}
+
+func TestSpanningScriptGetsASerialOfTheCoordinator(t *testing.T) {
+	s := newNewestHarness(t, 2)
+	c := s.submit(script("a"))[0]
+	first := s.request()
+	s.respond(first, replyWith(kv.Applied, kv.Result{Code: kv.Elsewhere}))
+	second := s.request()
+	if second.Session.ID == first.Session.ID || second.Session.ID != s.actor.coordinator.session.id {
+		t.Errorf("%v was followed by %v", first.Session, second.Session)
+	}
+	s.apply(second)
+	s.expectCode(0, c)
+	s.holdsNothing()
+}
+
+func TestReadOfChangedKeysGoesToTheCoordinator(t *testing.T) {
+	s := newNewestHarness(t, 2)
+	c := s.submit(&Call{Ops: append(get("a").Ops, get("b").Ops...)})[0]
+	for _, code := range []kv.Code{kv.OK, kv.Mismatch} { // the two passes
+		for _, q := range s.requests() {
+			s.respond(q, replyWith(kv.Applied, kv.Result{Code: code}))
+		}
+	}
+	s.apply(s.request())
+	s.expectCode(0, c)
+	s.holdsNothing()
+}
+
+func TestWriteOfAnExpiredSessionStaysAheadOfUnsentWrites(t *testing.T) {
+	s := newHarness(t, ActorConfig{FlightBytes: 100})
+	s.submit(large("first", 100), large("second", 100))
+	s.respond(s.request(), replyWith(kv.SessionExpired))
+	if q := s.request(); string(q.Ops[0].Key) != "first" {
+		t.Errorf("sent %v", q.Command)
 	}
 }

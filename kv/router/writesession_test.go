@@ -137,6 +137,7 @@ func TestExpiredSession(t *testing.T) {
 	}{
 		{"a run would have kept it alive", false, false, soon, true},
 		{"also if sent twice", true, false, soon, true},
+		{"a run would just have expired", true, false, soon + 1, false},
 		{"sent once, where no message repeats", false, true, late, true},
 		{"sent once, but messages repeat", false, false, late, false},
 		{"sent twice, the first may have run", true, true, late, false},
@@ -147,6 +148,7 @@ func TestExpiredSession(t *testing.T) {
 			c := s.submit(put("k"))[0]
 			q := s.request()
 			if test.resent {
+				s.deliver(1, message.Response{Stamp: test.at}) // only the stamp at the first send may count
 				s.pass(250 * time.Millisecond)
 				s.lead(s.requests(), 2)
 				q = s.request()
