@@ -28,6 +28,7 @@ func (p *Peer) receiveChangeRequest(ctx actors.Context, q message.ChangeRequest,
 		p.respond(ctx, c, message.Response{Outcome: message.Overloaded, Body: []byte(raft.Busy.String())})
 	default:
 		p.input.Change = &raft.Change{Voters: q.Voters, Learners: q.Learners, Epoch: q.Epoch}
+		c.mayTakeEffect = true
 		p.admin.change = &c
 	}
 }
@@ -38,9 +39,10 @@ func (p *Peer) receiveTransferRequest(ctx actors.Context, q message.TransferRequ
 	case c.Ref.Node.IsClient():
 		p.respond(ctx, c, refusal("clients cannot choose the leader of a group"))
 	case p.admin.transfer != nil:
-		p.respond(ctx, c, message.Response{Outcome: message.Overloaded})
+		p.respond(ctx, c, overloaded)
 	default:
 		p.input.Transfer = cmp.Or(q.To, raft.Anyone)
+		c.mayTakeEffect = true
 		p.admin.transfer, p.admin.target = &c, p.input.Transfer
 	}
 }
@@ -56,17 +58,20 @@ func (p *Peer) respondAdmin(ctx actors.Context, change raft.ChangeResult) {
 		assert(change.Index > p.applied, "a change begins with entry %d after entry %d was applied", change.Index, p.applied)
 		p.commands.logged = append(p.commands.logged, loggedCommand{change.Index, p.status.Vote.Term, *asked.change})
 	default:
+		asked.change.mayTakeEffect = false
 		p.respond(ctx, *asked.change, p.changeRefused(ctx, change.Refusal))
 	}
 	if asked.transfer != nil {
+		asked.transfer.mayTakeEffect = false // the status says whether it did
 		p.respond(ctx, *asked.transfer, p.transferOutcome(asked.target))
 	}
 }
 
+// changeRefused returns the response to a change that the replica has not begun.
 func (p *Peer) changeRefused(ctx actors.Context, why raft.Refusal) message.Response {
 	switch {
 	case why == raft.NotLeader:
-		return message.Response{Outcome: message.NotLeader}
+		return notLeader
 	case why == raft.Invalid, why == raft.Superseded:
 		return refusal("%v", why)
 	case why == raft.NothingToDo && p.status.Configured <= p.applied:
@@ -76,10 +81,11 @@ func (p *Peer) changeRefused(ctx actors.Context, why raft.Refusal) message.Respo
 	return message.Response{Outcome: message.Overloaded, Body: []byte(why.String())}
 }
 
+// transferOutcome returns the response to a transfer request. Done means that the transfer has begun.
 func (p *Peer) transferOutcome(target raft.ID) message.Response {
 	switch s := &p.status; {
 	case s.Role != raft.Leader:
-		return message.Response{Outcome: message.NotLeader}
+		return notLeader
 	case s.TransferTarget == target, s.TransferTarget != raft.None && target == raft.Anyone:
 		return message.Response{Outcome: message.Done}
 	case target == raft.Anyone:

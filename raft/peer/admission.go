@@ -44,6 +44,7 @@ type SpaceAnswer struct {
 	Busy bool
 }
 
+// admission is the state of the commands and entries that use disk space or wait for it.
 type admission struct {
 	pending  int              // bytes that are admitted and not yet applied
 	retired  int              // snapshotState.appliedData when pending was last reduced
@@ -55,6 +56,7 @@ type admission struct {
 	asking   bool             // a SpaceRequest is outstanding
 }
 
+// An answeredRequest is a [SpaceRequest] with the node's answer.
 type answeredRequest struct {
 	SpaceRequest
 	granted bool
@@ -65,7 +67,7 @@ func (a *answeredRequest) addsData(final bool) bool {
 	return a.For == Upload || (a.For == NewGrowth && !final)
 }
 
-// parked is either a command with its client, or a Raft message that has entries with its sender.
+// A parked item waits for disk space. It is either a client's command or a leader's message with entries.
 type parked struct {
 	space   SpaceRequest
 	command message.Request
@@ -144,9 +146,9 @@ func (p *Peer) resumeParked(ctx actors.Context, m SpaceAnswer) {
 	s.parked, s.asked = slices.Delete(s.parked, 0, 1), true
 	switch {
 	case w.entries == nil && !p.running():
-		p.respond(ctx, w.client, message.Response{Outcome: message.NotLeader})
+		p.respond(ctx, w.client, notLeader)
 	case w.entries == nil && m.Busy:
-		p.respond(ctx, w.client, message.Response{Outcome: message.Overloaded})
+		p.respond(ctx, w.client, overloaded)
 	case w.entries == nil:
 		s.answered = &answeredRequest{w.space, m.Granted}
 		p.receiveRequest(ctx, w.command, w.client)
@@ -171,7 +173,7 @@ func (p *Peer) rejectOverdue(ctx actors.Context) {
 	s.parked = slices.DeleteFunc(s.parked, func(w parked) bool {
 		overdue := w.space.For == NewGrowth && ctx.Now()-w.since >= maxParkedTime
 		if overdue {
-			p.respond(ctx, w.client, message.Response{Outcome: message.Overloaded})
+			p.respond(ctx, w.client, overloaded)
 		}
 		return overdue
 	})
@@ -294,11 +296,9 @@ func (p *Peer) admitToDisk(ctx actors.Context, q *message.Request, c *client) bo
 // isInLog reports whether an earlier copy of a client's command is proposed and not applied yet. The reply to that copy
 // answers both. A client repeats its command when replicas are slow, and every copy would take space on all of them.
 func (p *Peer) isInLog(c *client) bool {
-	same := func(other *client) bool {
-		return other.ID == c.ID && other.Ref == c.Ref && c.turn == nil && bytes.Equal(other.command, c.command)
-	}
-	return slices.ContainsFunc(p.commands.proposed, func(other client) bool { return same(&other) }) ||
-		slices.ContainsFunc(p.commands.logged, func(other loggedCommand) bool { return same(&other.client) })
+	return c.turn == nil && p.commands.anyPending(func(other *client) bool {
+		return other.ID == c.ID && other.Ref == c.Ref && bytes.Equal(other.command, c.command)
+	})
 }
 
 // parkCommand makes a command wait until the node has answered a request for the given number of bytes.
@@ -306,10 +306,11 @@ func (p *Peer) parkCommand(ctx actors.Context, q message.Request, c client, byte
 	request := SpaceRequest{Bytes: bytes, For: purpose, Members: new(p.status.Configuration)}
 	q.Body = c.command
 	if !p.park(ctx, parked{space: request, command: q, client: c}) {
-		p.respond(ctx, c, message.Response{Outcome: message.Overloaded})
+		p.respond(ctx, c, overloaded)
 	}
 }
 
+// refuseUnlogged rejects a command for lack of disk space, without a log entry.
 func (p *Peer) refuseUnlogged(ctx actors.Context, c client) {
 	ctx.Mark(markRefusedUnlogged)
 	p.respond(ctx, c, message.Response{Outcome: message.Overloaded, Body: []byte(message.DiskFull)})

@@ -75,7 +75,7 @@ func (p *Peer) apply(ctx actors.Context, committed []raft.Entry) {
 			break
 		}
 		if e.Index != p.applied+1 {
-			broken("entry %d is to be applied after entry %d", e.Index, p.applied)
+			broken("entry %d was delivered after entry %d", e.Index, p.applied)
 		}
 		result, done := p.applyEntry(e)
 		if !done {
@@ -94,7 +94,9 @@ func (p *Peer) apply(ctx actors.Context, committed []raft.Entry) {
 		holdForFeed := p.emit(ctx, e, result)
 		p.completeCommand(ctx, e, result, holdForFeed)
 		if p.waitlist != nil {
-			p.waitlist.Applied() // for a step or an earlier leader's entry, whose reply has not served the waiters
+			// The reply to a command serves the waiters that the command woke. A step's reply does not, and an earlier
+			// leader's entry has no reply.
+			p.waitlist.Applied()
 		}
 		p.serveUnlocked(ctx)
 	}

@@ -57,10 +57,7 @@ func (p *Peer) requestExcess(ctx actors.Context, c client, result []byte) bool {
 	// grant would fail again and again.
 	wanted := excess + 2*c.funds.bytes
 	p.space.releaseFunds(&c)
-	if c.step {
-		c.step = false
-		p.commands.steps--
-	}
+	c.isStep = false // until it is admitted again
 	purpose := NewGrowth
 	if c.funds.final { // a final ceiling refuses every command except a piece of an upload
 		purpose = Upload

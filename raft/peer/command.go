@@ -15,7 +15,21 @@ type commandTable struct {
 	locked   []client        // the oldest first
 
 	lockedBytes int // the length of the locked commands
-	steps       int // how many of the commands are steps of a [Locking] machine
+}
+
+// anyPending reports whether f is true for a command that is proposed or logged.
+func (t *commandTable) anyPending(f func(*client) bool) bool {
+	for i := range t.proposed {
+		if f(&t.proposed[i]) {
+			return true
+		}
+	}
+	for i := range t.logged {
+		if f(&t.logged[i].client) {
+			return true
+		}
+	}
+	return false
 }
 
 // A loggedCommand is in the log and has not been applied.
@@ -33,10 +47,7 @@ func (p *Peer) receiveCommand(ctx actors.Context, q message.Request, c client, s
 	if p.memoryFull() {
 		q.Body = p.metered.WithoutGrowth(q.Body)
 	}
-	c.step = step
-	if step {
-		p.commands.steps++
-	}
+	c.isStep = step
 	data := p.withCeiling(q.Body, &c)
 	p.propose(&c, raft.Proposal{After: q.Seen, Data: data})
 	if release {
@@ -46,6 +57,8 @@ func (p *Peer) receiveCommand(ctx actors.Context, q message.Request, c client, s
 
 // propose adds a command to the input of the next step.
 func (p *Peer) propose(c *client, proposal raft.Proposal) {
+	assert(!c.mayTakeEffect, "a command is proposed again although its earlier entry may take effect")
+	c.mayTakeEffect = true
 	p.commands.proposed = append(p.commands.proposed, *c)
 	p.input.Proposals = append(p.input.Proposals, proposal)
 }
@@ -61,17 +74,19 @@ func (p *Peer) memoryFull() bool {
 // committed in the same step, because it is not durable here until a later [raft.Input.Saved]. Each command is
 // therefore recorded before it is applied.
 func (p *Peer) trackAccepted(ctx actors.Context, a raft.Accepted) {
-	assert(a.Count == 0 || a.First > p.applied, "entry %d is accepted and applied in one step", a.First)
+	assert(a.Count == 0 || a.First > p.applied, "an entry is accepted and applied in one step")
+	assert(len(p.input.Proposals) == 0, "a command was proposed after the step, so the step cannot have rejected it")
 	for i, c := range p.commands.proposed {
+		c.mayTakeEffect = i < a.Count
 		switch {
-		case i < a.Count:
+		case c.mayTakeEffect:
 			p.commands.logged = append(p.commands.logged, loggedCommand{a.First + raft.Index(i), a.Term, c})
 		case p.leadingTerm() == 0:
-			p.respond(ctx, c, message.Response{Outcome: message.NotLeader})
+			p.respond(ctx, c, notLeader)
 		case p.status.TransferTarget != raft.None, p.status.AwaitsClocks:
 			p.respond(ctx, c, message.Response{Outcome: message.Overloaded, Body: []byte(message.HandingOver)})
 		default: // the log has no room
-			p.respond(ctx, c, message.Response{Outcome: message.Overloaded})
+			p.respond(ctx, c, overloaded)
 		}
 	}
 	p.commands.proposed = reuse(p.commands.proposed)
@@ -93,10 +108,11 @@ func (p *Peer) completeCommand(ctx actors.Context, e raft.Entry, result []byte, 
 	}
 	c := p.commands.logged[0]
 	if c.index != e.Index || c.term != e.Term {
-		broken("entry %d of term %d was applied while the fate of entry %d of term %d was awaited",
+		broken("entry %d of term %d was applied, but the oldest logged command has entry %d of term %d",
 			e.Index, e.Term, c.index, c.term)
 	}
 	p.commands.logged = p.commands.logged[1:]
+	c.client.mayTakeEffect = false // the result says whether it did
 	if p.requestExcess(ctx, c.client, result) {
 		return
 	}
@@ -109,17 +125,12 @@ func (p *Peer) completeCommand(ctx actors.Context, e raft.Entry, result []byte, 
 }
 
 // abandonCommands answers the clients of commands that were proposed in a term that this replica no longer leads. The
-// next leader may commit these commands or replace them, and this peer cannot know which.
+// next leader may commit these commands or replace them, so [Peer.respond] answers them Unknown.
 func (p *Peer) abandonCommands(ctx actors.Context) {
 	leading := p.leadingTerm()
 	for len(p.commands.logged) > 0 && p.commands.logged[0].term != leading {
 		ctx.Mark(markAbandoned)
-		p.abandon(ctx, p.commands.logged[0].client)
+		p.respond(ctx, p.commands.logged[0].client, notLeader)
 		p.commands.logged = p.commands.logged[1:]
 	}
-}
-
-// abandon answers a request that may have taken effect or may still do so. No other function sends Unknown.
-func (p *Peer) abandon(ctx actors.Context, c client) {
-	p.respond(ctx, c, message.Response{Outcome: message.Unknown})
 }

@@ -2,8 +2,12 @@
 //
 // A peer works in turns. [Peer.Receive] collects what has happened, and [Peer.Flush] lets the replica take one step and
 // carries out the step's output in a fixed order. Nothing in a turn blocks, so a request that cannot be answered yet is
-// stored in one of the stages below. Reads and commands enter through Peer.receiveRequest, which refuses them if they
-// are invalid or if too many are pending. Their replies leave through Peer.respondOrHold.
+// stored in one of the stages below.
+//
+// A request is a read, which needs no log entry, or a command. Both enter through Peer.receiveRequest. It answers
+// Refused if the request is invalid, and Overloaded if too many are pending or the feature level is too low for it.
+// A command whose entry was applied leaves through Peer.completeCommand. Every other command, and every read,
+// leaves through Peer.respond, which alone decides between "no effect" and "unknown".
 //
 // # Reads
 //
@@ -18,9 +22,10 @@
 //     overtake it.
 //   - forUnlock: the read runs again when no lock is left. The answer is Overloaded after maxLockWait, and NotLeader if
 //     the replica stops leading.
-//   - forExpiry: the read waits for a tick, which is an empty command that deletes expired keys.
+//   - forExpiry: the read waits for a tick, which is an empty command that deletes expired keys. It runs again when the
+//     tick is answered, whether or not the tick was applied.
 //
-// A readEvent moves a read to another queue, and Peer.nextWait chooses the queue:
+// A readEvent moves a read to another queue, and Peer.moveRead chooses the queue:
 //
 //	Event                From                          To
 //	arrived              (new)                         forClosedStamp for a session read, else forLeadership
@@ -33,8 +38,10 @@
 //	tickAnswered         forExpiry                     forBacklog
 //
 // Peer.runRead runs a read from forBacklog, forSlowTurn or forUnlock. A long read runs as a [Job], over several turns.
-// If a session read meets a lock or an expired key at a follower, the answer is NotLeader. A direct read, which
-// [Peer.Answer] serves between two turns, has no stages: it is answered at once or declined.
+// The answer is NotLeader if a session read meets a lock or an expired key at a follower, if a linearizable read needs
+// the clock of a replica that no longer leads, or if the replica stops. The outcome of a read is never Unknown.
+//
+// A direct read, which [Peer.Answer] serves between two turns, has no stages: it is answered at once or declined.
 //
 // # Commands
 //
@@ -49,20 +56,25 @@
 // These functions of Peer move a command:
 //
 //	Function         From      To
-//	receiveWait      (new)     waiting
+//	receiveWait      (new)     waiting; as if new, if its turn is already over; Parked if it has none; NotLeader
+//	proposeTurns     waiting   as if new, when its turn has come; Parked if earlier waiters are late
+//	closeWaitlist    waiting   NotLeader, when the leader's term has ended
 //	receiveCommand   (new)     proposed; parked if it needs more disk space; Overloaded if there is none
-//	serveWaitlist    waiting   as if new, when its turn has come; Parked if it must keep waiting; NotLeader
-//	resumeParked     parked    as if new, when the node has answered; Overloaded; NotLeader
+//	resumeParked     parked    as if new, when the node has answered; Overloaded if the node is busy; NotLeader
+//	rejectOverdue    parked    Overloaded after maxParkedTime, if it adds data
 //	trackAccepted    proposed  logged; NotLeader or Overloaded if the log did not take it
 //	completeCommand  logged    Done; locked if its entry met a lock; parked if its entry exceeded its ceiling
 //	abandonCommands  logged    Unknown, when the leader's term has ended
+//	failPending      proposed  Unknown, when the replica stops
+//	failPending      logged    Unknown, when the replica stops
 //	proposeAgain     locked    as if new, behind a release or when no lock is left
-//	endLockWaits     locked    Overloaded after maxLockWait; NotLeader
-//	failPending      proposed  Unknown, when the replica stops; likewise from logged
+//	endLockWaits     locked    Overloaded after maxLockWait; NotLeader when the leader's term has ended
 //
-// The outcome Parked is for blocking commands, and has nothing to do with the stage parked. Ticks and membership changes
-// are logged like commands. While disk space is limited, Peer.admitToDisk drops a copy of a command that is already
-// proposed or logged, because the reply to the first copy answers both.
+// The stages waiting, parked and locked have memory limits, beyond which the answer is Overloaded. The outcome Parked is
+// for blocking commands, and has nothing to do with the stage parked. While disk space is limited, Peer.admitToDisk
+// drops a copy of a command that is already proposed or logged, because the reply to the first copy answers both.
+//
+// A tick begins in the stage proposed. A membership change waits in adminRequests for the next step, and is then logged.
 //
 // # Replies
 //
@@ -70,7 +82,7 @@
 //
 //   - held: the heldReplies in reply.go keep it forFeed, until subscribers and tracking clients have received the
 //     entry's events, and forWaiters, until the blocked clients that it woke are served. It is sent when its last hold
-//     ends.
+//     ends. The reply to a copy of the command replaces a reply that is held forWaiters, and so waits too.
 //   - download: only the first piece of a long reply is sent. [Downloads] keeps the rest until the client fetches it.
 //
 // # Why a write runs once
@@ -79,14 +91,14 @@
 // them by their session and serial number, runs the first, and answers the others with the stored result. The peer does
 // not rely on recognizing copies. It keeps these invariants, so that the client can trust the outcome of each copy:
 //
-//  1. Done carries the result of the copy's own entry. Peer.completeCommand asserts that the applied entry has the index
+//  1. client.mayTakeEffect is true exactly while a command is proposed or logged. Peer.propose sets it. It is cleared
+//     when the log has rejected the command, or when the command's entry has been applied.
+//  2. While it is true, the only answer is Unknown; Peer.respond enforces this. NotLeader, Overloaded and Refused
+//     therefore mean that this copy had no effect and never will.
+//  3. While it is true, the command is not proposed again; Peer.propose asserts this. A command is proposed again only
+//     after a lock or a ceiling has left its entry without effect, so at most one entry of a copy takes effect.
+//  4. Done carries the result of the copy's own entry. Peer.completeCommand asserts that the applied entry has the index
 //     and the term with which the command was logged.
-//  2. NotLeader, Overloaded and Refused mean that this copy had no effect and never will. They are sent only for a
-//     command that has no entry, or whose entry was applied without effect.
-//  3. A command that may still take effect is answered Unknown if the peer cannot follow it any further. Only
-//     Peer.abandon sends that outcome.
-//  4. The peer proposes a command again only after its entry was applied without effect, because of a lock or a ceiling.
-//     So one copy never has two entries that can take effect.
 //  5. A command is recorded as logged before its entry is applied. An entry is not durable, and therefore not committed,
 //     in the step that accepts it; Peer.trackAccepted asserts this.
 //

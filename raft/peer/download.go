@@ -25,7 +25,8 @@ const (
 	downloadTimeout = 3 * time.Second
 	// maxDownloadBytes is the total size of downloads at which slow reads start to wait.
 	maxDownloadBytes = 256 << 20
-	// minPieceBytes exceeds the length of the result that a waiter has found nothing, so that result is never cut.
+	// minPieceBytes is longer than the result of a waiter's command that has found no element. The waitlist can therefore
+	// assume that a waiter whose result was cut has been served.
 	minPieceBytes = 64
 )
 
@@ -80,6 +81,7 @@ func (ds Downloads) deadline() time.Duration {
 	return next
 }
 
+// full reports whether the downloads take so much memory that slow reads have to wait.
 func (ds Downloads) full() bool {
 	bytes := 0
 	for _, d := range ds {

@@ -55,11 +55,13 @@ type Delivered struct {
 
 func (m Delivered) String() string { return fmt.Sprintf("Delivered stamp=%d", m.Stamp) }
 
+// feedState is what a peer knows about its feed.
 type feedState struct {
 	demand    FeedDemand
 	recording bool // the state machine records changes, and the feed knows since when
 }
 
+// receiveDemand records what the feed needs. Recording stops at once, but starts only between two entries.
 func (p *Peer) receiveDemand(d FeedDemand) {
 	p.feed.demand = d
 	if p.feed.recording && !d.Changes {

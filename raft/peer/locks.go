@@ -10,8 +10,8 @@ import (
 )
 
 // A Locking [StateMachine] has steps, which are commands that lock parts of its state, and releases, which are steps
-// that unlock everything. Any other request that meets a lock has no effect. The leader keeps that request and retries
-// it.
+// that unlock everything. These steps are unrelated to the steps of the Raft replica. Any other request that meets a
+// lock has no effect. The leader keeps that request and retries it.
 type Locking interface {
 	// IsStep reports whether a command is a step, and whether the step is a release.
 	IsStep(command []byte) (step, release bool)
@@ -52,6 +52,7 @@ const (
 	maxLockWaitBytes = 64 << 20
 )
 
+// blocked is the response to a request that cannot wait for a lock any longer.
 var blocked = message.Response{Outcome: message.Overloaded, Body: []byte(message.Blocked)}
 
 // awaitRelease keeps a command that has met a lock.
@@ -83,9 +84,11 @@ func (p *Peer) proposeAgain(ctx actors.Context) {
 // isUnlocked reports whether the applied state has no locks.
 func (p *Peer) isUnlocked() bool { return !p.halfApplied() && !p.locking.Locked() }
 
-// mayProposeAgain reports whether commands are waiting although no lock is left and no release is pending.
+// mayProposeAgain reports whether commands are waiting although no lock is left and no step is pending. A pending step
+// would lock them out again, and its release proposes them.
 func (p *Peer) mayProposeAgain() bool {
-	return len(p.commands.locked) > 0 && p.commands.steps == 0 && p.isUnlocked()
+	isStep := func(c *client) bool { return c.isStep }
+	return len(p.commands.locked) > 0 && p.isUnlocked() && !p.commands.anyPending(isStep)
 }
 
 // serveUnlocked serves the reads and the waiters that have met a lock, if no lock is left. It is called between two
@@ -122,7 +125,7 @@ func (p *Peer) endLockWaits(ctx actors.Context) (next time.Duration) {
 func (p *Peer) lockWaitOver(since time.Duration) (_ message.Response, over bool) {
 	switch {
 	case !p.running() || p.leadingTerm() == 0:
-		return message.Response{Outcome: message.NotLeader}, true
+		return notLeader, true
 	case p.input.Now >= since+maxLockWait:
 		p.locks.counts.Timeouts++
 		return blocked, true

@@ -120,7 +120,7 @@ type Peer struct {
 
 	input raft.Input // collected for the next step
 
-	// These hold the requests and replies that wait: see the package comment.
+	// These fields hold the requests and replies that wait: see the package comment.
 	reads     readTable
 	commands  commandTable
 	admin     adminRequests
@@ -137,7 +137,7 @@ type Peer struct {
 	readers  logReaders
 	space    spaceState
 
-	leadingSince time.Duration
+	leadingSince time.Duration // when the replica last began or ceased to lead
 
 	applied      raft.Index // the newest entry that the state machine holds
 	appliedStamp raft.Stamp // the stamp of that entry
@@ -152,9 +152,9 @@ type Peer struct {
 
 // New returns a peer, which does nothing until it receives [actors.Started].
 func New(c Config) *Peer {
-	assert(c.Group != 0, "no group")
-	assert(c.MaxPending > 0, "group %d: no request may wait", c.Group)
-	assert(c.SnapshotBytes > 0, "group %d: snapshots without end", c.Group)
+	assert(c.Group != 0, "the configuration has no group")
+	assert(c.MaxPending > 0, "group %d: MaxPending must be positive", c.Group)
+	assert(c.SnapshotBytes > 0, "group %d: SnapshotBytes must be positive", c.Group)
 	c.PieceBytes = cmp.Or(c.PieceBytes, snapshot.PieceBytes)
 	if c.Label.Equal(slog.Attr{}) {
 		c.Label = slog.Uint64("group", uint64(c.Group))
@@ -169,6 +169,7 @@ func New(c Config) *Peer {
 	return p
 }
 
+// setMachine replaces the state machine, and drops the work that was meant for the previous machine.
 func (p *Peer) setMachine(m StateMachine) {
 	p.cancelJob()
 	p.machine, p.backlog.entries = m, nil
@@ -220,7 +221,7 @@ func (p *Peer) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 		p.outbox.members, p.outbox.unmet, p.input.MovedTo = m.Members, m.Unmet, m.MovedTo
 		return
 	case NodeLiveness:
-		p.releaseHeld(ctx, m.Unmet)
+		p.sendToMetNodes(ctx, m.Unmet)
 		if p.stopReason == "" {
 			p.input.Liveness = append(p.input.Liveness, raft.Liveness{ID: raft.ID(m.Node), Silent: m.Silent})
 		}
@@ -340,7 +341,7 @@ func (p *Peer) Flush(ctx actors.Context) {
 		return // the state machine has diverged
 	}
 	p.startRecording(ctx)
-	if out.Accepted.Count > 0 || len(p.commands.proposed) > 0 {
+	if len(p.commands.proposed) > 0 {
 		p.trackAccepted(ctx, out.Accepted)
 	}
 	if a := &p.admin; a.change != nil || a.transfer != nil {
@@ -361,10 +362,13 @@ func (p *Peer) Flush(ctx actors.Context) {
 	p.reportLogSize(ctx)
 	p.notifyOwner(ctx)
 	p.scheduleTurn(ctx, out.More)
-	p.timer.set(ctx, min(p.replica.Deadline(), p.maybeTick(ctx), p.callWaiters(ctx), p.downloads.deadline(), lockWaitEnds, p.readers.expire(p.input.Now)))
+	nextTick := p.maybeTick(ctx)
+	nextCall := p.callWaiters(ctx)
+	logReadersEnd := p.readers.expire(p.input.Now)
+	p.timer.set(ctx, min(p.replica.Deadline(), p.downloads.deadline(), lockWaitEnds, nextTick, nextCall, logReadersEnd))
 }
 
-// step hands the collected input to the replica.
+// step passes the collected input to the replica, and returns the replica's output.
 func (p *Peer) step(ctx actors.Context) *raft.Output {
 	p.input.Now, p.input.Wall = ctx.Now(), raft.StampOf(ctx.Wall())
 	if len(p.input.Proposals) > 0 {
@@ -489,6 +493,7 @@ func (p *Peer) stop(ctx actors.Context, why string) {
 	p.shutDown(ctx, why)
 }
 
+// shutDown ends all work of a replica that has stopped or was removed, and answers its requests.
 func (p *Peer) shutDown(ctx actors.Context, why string) {
 	p.stopReason = why
 	p.abortCapture(ctx)

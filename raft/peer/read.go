@@ -35,7 +35,7 @@ const (
 	waitReasons                      // the number of reasons
 )
 
-// A readEvent makes a read wait for another reason.
+// A readEvent makes a read wait for another reason. The package comment has the table of events.
 type readEvent int
 
 const (
@@ -49,35 +49,26 @@ const (
 	tickAnswered
 )
 
-// nextWait returns what a read waits for after an event.
-func (p *Peer) nextWait(r *read, e readEvent) waitReason {
-	switch e {
-	case arrived:
-		if r.inSession() {
-			return forClosedStamp
-		}
-		return forLeadership
-	case stampClosed:
-		if !p.servesSessions() {
-			return forLeadership
-		}
-		return forBacklog
-	case leadershipConfirmed, tickAnswered:
-		return forBacklog
-	case foundSlow, jobCancelled:
-		return forSlowTurn
-	case metLock:
-		return forUnlock
-	case metExpiredKey:
-		return forExpiry
-	}
-	panic("peer: unknown read event")
-}
-
-// moveRead puts a read into the queue in which it waits after an event. The caller has taken it out of its last queue.
-// No other function adds to a queue.
+// moveRead chooses what a read waits for after an event, and puts the read into that queue. The caller has taken it out
+// of its last queue. No other function adds to a queue.
 func (p *Peer) moveRead(r *read, e readEvent) {
-	reason := p.nextWait(r, e)
+	var reason waitReason
+	switch {
+	case e == arrived && r.inSession():
+		reason = forClosedStamp
+	case e == arrived, e == stampClosed && !p.servesSessions():
+		reason = forLeadership
+	case e == stampClosed, e == leadershipConfirmed, e == tickAnswered:
+		reason = forBacklog
+	case e == foundSlow, e == jobCancelled:
+		reason = forSlowTurn
+	case e == metLock:
+		reason = forUnlock
+	case e == metExpiredKey:
+		reason = forExpiry
+	default:
+		broken("unknown read event %d", e)
+	}
 	p.reads.queues[reason] = append(p.reads.queues[reason], r)
 }
 
@@ -106,7 +97,7 @@ func (t *readTable) find(number uint64) *read {
 		return waitlistRead
 	}
 	r := t.byNumber[number]
-	assert(r != nil, "the replica returned a read that is answered or was never asked")
+	assert(r != nil, "the replica returned a read that is not pending")
 	return r
 }
 
@@ -175,7 +166,8 @@ func (p *Peer) releaseSessionReads(ctx actors.Context, closed raft.Stamp) {
 }
 
 // serveReads takes the reads that a step has confirmed, and runs reads for one turn. Slow reads and quick reads each get
-// the effort of a turn. They are told apart only after one turn was not enough.
+// the effort of a turn. Slow reads are set aside only when one turn was not enough for all reads, so the usual turn
+// does not classify them.
 func (p *Peer) serveReads(ctx actors.Context, confirmed []uint64) {
 	for _, number := range confirmed {
 		p.moveRead(p.reads.find(number), leadershipConfirmed)
@@ -220,6 +212,7 @@ func (p *Peer) serveQueue(ctx actors.Context, reason waitReason) {
 	p.reads.queues[reason] = slices.Delete(p.reads.queues[reason], 0, served)
 }
 
+// setSlowReadsAside moves the slow reads out of the way of the quick reads.
 func (p *Peer) setSlowReadsAside() {
 	p.reads.removeIf(forBacklog, func(r *read) bool {
 		slow := !p.metered.Quick(r.query)
@@ -271,7 +264,7 @@ func (p *Peer) runRead(ctx actors.Context, r *read) {
 		p.confirmWaiters(ctx)
 	case p.expiring == nil:
 		p.finishRead(ctx, r, p.machine.Read(r.query, p.appliedStamp), true)
-	case p.leadingTerm() == 0 && !r.inSession(): // only a leader knows the time
+	case p.leadingTerm() == 0 && !r.inSession(): // only a leader's clock may decide what has expired
 		p.refuseRead(ctx, r)
 	default:
 		// A read keeps the time of its first attempt. Otherwise, keys that keep expiring would starve it.
@@ -288,7 +281,8 @@ func (p *Peer) runRead(ctx actors.Context, r *read) {
 	}
 }
 
-// finishRead takes the results of [Expiring.ReadAt], and either answers the read or has it wait again.
+// finishRead answers a read that has run, or makes it wait again. As in [Expiring.ReadAt], ok is false if the read has
+// met an expired key.
 func (p *Peer) finishRead(ctx actors.Context, r *read, result []byte, ok bool) {
 	switch {
 	case ok && !p.locking.MetLock(result):
@@ -319,9 +313,10 @@ func (p *Peer) answerRead(ctx actors.Context, r *read, response message.Response
 
 // refuseRead sends the client of a read to the leader.
 func (p *Peer) refuseRead(ctx actors.Context, r *read) {
-	p.answerRead(ctx, r, message.Response{Outcome: message.NotLeader})
+	p.answerRead(ctx, r, notLeader)
 }
 
+// redirectSessionRead is refuseRead for a session read that a follower cannot answer.
 func (p *Peer) redirectSessionRead(ctx actors.Context, r *read) {
 	p.sessions.counts.Redirected++
 	p.refuseRead(ctx, r)

@@ -27,7 +27,7 @@ const (
 // committed.
 func (p *Peer) sendLog(ctx actors.Context, from raft.Index, c client) {
 	if p.status.Damaged {
-		p.respond(ctx, c, message.Response{Outcome: message.NotLeader})
+		p.respond(ctx, c, notLeader)
 		return
 	}
 	r, newest := &p.readers, p.replica.NewestSnapshot()

@@ -73,7 +73,7 @@ func (r *RemovedReplica) Receive(ctx actors.Context, from actors.Ref, m actors.M
 	case NodeLiveness:
 		r.config.Unmet = m.Unmet
 	case message.Request:
-		message.ReturnAddressOf(from, &m).Send(ctx, message.Response{Outcome: message.NotLeader})
+		message.ReturnAddressOf(from, &m).Send(ctx, notLeader)
 	case message.ChangeRequest:
 		ctx.Send(from, message.Response{ID: m.ID, Outcome: message.NotLeader})
 	case message.TransferRequest:

@@ -28,12 +28,18 @@ type heldReplies struct {
 	forWaiters int          // how many of them have that hold; while it is zero, a turn does not scan the list
 }
 
-// respond completes a response and sends it, unless it has to be held for waiters.
+// respond ends a request with the given response, unless the request may still take effect. In that case, the response
+// is Unknown, whatever the caller's reason for ending the request. No other function decides between "no effect" and
+// "unknown".
 func (p *Peer) respond(ctx actors.Context, c client, r message.Response) {
+	if c.mayTakeEffect {
+		r = message.Response{Outcome: message.Unknown}
+	}
 	p.respondOrHold(ctx, &c, &r, false)
 }
 
-// respondOrHold ends a request. If forFeed is set, the response is also held until the feed sends [Delivered].
+// respondOrHold completes a response, and sends it unless it has to be held. The waitlist may hold it for waiters. If
+// forFeed is set, it is held until the feed sends [Delivered].
 func (p *Peer) respondOrHold(ctx actors.Context, c *client, r *message.Response, forFeed bool) {
 	p.space.releaseFunds(c)
 	if c.Ref == ctx.Self() {
@@ -47,8 +53,7 @@ func (p *Peer) respondOrHold(ctx actors.Context, c *client, r *message.Response,
 	p.downloads.Cut(ctx, r, c.PieceBytes)
 	reply := heldReply{to: c.ReturnAddress, response: *r, forFeed: forFeed}
 	switch {
-	case c.step: // it is never held for waiters, because a waiter may need the coordinator's next round
-		p.commands.steps--
+	case c.isStep: // it is never held for waiters, because a waiter may need the coordinator's next round
 		reply.response.Followed = p.feed.recording
 	case p.waitlist != nil:
 		reply.forWaiters = p.waitlist.Answered(ctx.Now(), c.turn, r)

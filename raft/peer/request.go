@@ -18,11 +18,21 @@ type client struct {
 	command []byte // as it was received, to propose it again
 	funds   funds
 
+	// mayTakeEffect is true from the moment that the request is added to the replica's input until the replica has
+	// rejected it or its entry is applied. See [Peer.respond].
+	mayTakeEffect bool
+
 	// These fields describe a command for a [Locking] machine.
-	step      bool
+	isStep    bool
 	metLock   bool
 	metLockAt time.Duration // when it first met a lock
 }
+
+// These responses have no body. Each says that the request had no effect.
+var (
+	notLeader  = message.Response{Outcome: message.NotLeader}
+	overloaded = message.Response{Outcome: message.Overloaded}
+)
 
 // clientAt returns the client of a request that can be neither relayed nor answered in pieces.
 func clientAt(ref actors.Ref, id uint64) client {
@@ -44,9 +54,9 @@ func (p *Peer) receiveRequest(ctx actors.Context, q message.Request, c client) {
 	case q.Reached > raft.MaxStamp:
 		p.respond(ctx, c, refusal("the session's position %d exceeds the limit of %d", q.Reached, raft.MaxStamp))
 	case p.pendingRequests() >= p.config.MaxPending && !release: // the pending requests may be waiting for the release
-		p.respond(ctx, c, message.Response{Outcome: message.Overloaded})
+		p.respond(ctx, c, overloaded)
 	case premature && p.leadingTerm() == 0:
-		p.respond(ctx, c, message.Response{Outcome: message.NotLeader})
+		p.respond(ctx, c, notLeader)
 	case premature:
 		p.respond(ctx, c, message.Response{Outcome: message.Overloaded, Body: []byte(message.Premature)})
 	case q.Read:
@@ -67,17 +77,18 @@ func refusal(format string, args ...any) message.Response {
 	return message.Response{Outcome: message.Refused, Body: fmt.Appendf(nil, format, args...)}
 }
 
-// failPending answers the requests of a replica that stops. Whatever the replica was given may be in the log.
+// failPending answers the requests of a replica that stops. The replica may stop in the middle of a turn, so even a
+// proposed command may be in its log, and [Peer.respond] answers it Unknown.
 func (p *Peer) failPending(ctx actors.Context) {
 	for _, c := range p.commands.proposed {
-		p.abandon(ctx, c)
+		p.respond(ctx, c, notLeader)
 	}
 	for _, c := range p.commands.logged {
-		p.abandon(ctx, c.client)
+		p.respond(ctx, c.client, notLeader)
 	}
 	for _, c := range []*client{p.admin.change, p.admin.transfer} {
 		if c != nil {
-			p.abandon(ctx, *c)
+			p.respond(ctx, *c, notLeader)
 		}
 	}
 	p.commands.proposed, p.commands.logged, p.admin = nil, nil, adminRequests{}
@@ -102,5 +113,5 @@ func (p *Peer) refuseRequest(ctx actors.Context, from actors.Ref, m actors.Messa
 	default:
 		return
 	}
-	p.respond(ctx, c, message.Response{Outcome: message.NotLeader})
+	p.respond(ctx, c, notLeader)
 }

@@ -150,7 +150,7 @@ func (p *Peer) pieceWritten(ctx actors.Context, m snapshot.Written) {
 	switch {
 	case c == nil || !m.Snapshot.Equal(c.snapshot) || m.Pieces != c.pieces: // the piece belongs to an aborted capture
 	case m.Err != nil: // the manager has logged it; the next attempt follows after the usual interval
-		p.release(ctx, c.bytes)
+		p.awaitRemovals(ctx, c.bytes)
 		p.endCapture()
 	case m.Done:
 		p.endCapture()
@@ -160,7 +160,7 @@ func (p *Peer) pieceWritten(ctx actors.Context, m snapshot.Written) {
 	case p.isObsolete(c):
 		ctx.Mark(markCaptureObsolete)
 		ctx.Send(p.config.Snapshots, snapshot.Abandon{Group: p.config.Group, Snapshot: c.snapshot})
-		p.release(ctx, c.bytes)
+		p.awaitRemovals(ctx, c.bytes)
 		p.endCapture()
 		p.snapshots.requested = true
 	default:
@@ -210,7 +210,7 @@ func (p *Peer) removeOldSnapshots(ctx actors.Context, saved uint64) {
 	if t := p.snapshots.truncation; t.save > 0 && t.save <= saved {
 		ctx.Send(p.config.Snapshots, snapshot.Keep{Group: p.config.Group, Index: t.snapshot.Index, Term: t.snapshot.Term})
 		p.snapshots.truncation = truncationPoint{}
-		p.release(ctx, p.space.replacedBytes)
+		p.awaitRemovals(ctx, p.space.replacedBytes)
 		p.space.replacedBytes = 0
 	}
 }
@@ -350,7 +350,7 @@ func (p *Peer) startRestored(ctx actors.Context, r *restore, err error) {
 func (p *Peer) install(ctx actors.Context, s *raft.Snapshot) {
 	r := p.snapshots.restoring
 	if r == nil || r.machine == nil {
-		assert(s.Index == 0, "snapshot %d is to be put in place; there is none", s.Index)
+		assert(s.Index == 0, "the replica installed snapshot %d, which was not restored", s.Index)
 		return
 	}
 	p.snapshots.restoring = nil
@@ -360,8 +360,8 @@ func (p *Peer) install(ctx actors.Context, s *raft.Snapshot) {
 		return
 	}
 	ctx.Mark(markRestored)
-	assert(s.Index == r.index && s.Index > p.applied, "snapshot %d is to be put in place of the state at %d", s.Index, p.applied)
-	assert(len(p.commands.logged) == 0, "entry %d was proposed by a leader that takes a snapshot of another", s.Index)
+	assert(s.Index == r.index && s.Index > p.applied, "the replica installed snapshot %d, which cannot replace the state at entry %d", s.Index, p.applied)
+	assert(len(p.commands.logged) == 0, "the replica installed snapshot %d while it had logged commands", s.Index)
 	p.abortCapture(ctx)
 	p.useRestored(ctx, r)
 }

@@ -135,8 +135,8 @@ func (p *Peer) followerNeedsSnapshot() bool {
 	return p.input.Lean && p.leadingTerm() != 0 && p.snapshots.appliedData() > max(p.estimateSnapshot()/8, leastUseStep)
 }
 
-// release records that files of the given total length are being removed.
-func (p *Peer) release(ctx actors.Context, bytes int) {
+// awaitRemovals counts files of the given total length as used space until they have been removed.
+func (p *Peer) awaitRemovals(ctx actors.Context, bytes int) {
 	if space := &p.space; space.reporting && bytes > 0 {
 		space.releasedBytes += bytes
 		ctx.Send(p.config.Snapshots, snapshot.AwaitRemovals{Group: p.config.Group})

@@ -107,9 +107,9 @@ func (p *Peer) dropOutdated() {
 	})
 }
 
-// releaseHeld sends the held messages for nodes that are now met, unless they are older than an election timeout. A
-// node that starts thus need not wait for the next round of messages.
-func (p *Peer) releaseHeld(ctx actors.Context, unmet []actors.NodeID) {
+// sendToMetNodes sends the held messages for nodes that are now met, unless they are older than an election timeout.
+// A node that starts thus need not wait for the next round of messages.
+func (p *Peer) sendToMetNodes(ctx actors.Context, unmet []actors.NodeID) {
 	p.outbox.unmet = unmet
 	p.outbox.held = slices.DeleteFunc(p.outbox.held, func(h heldMessage) bool {
 		if !isMet(actors.NodeID(h.message.To), p.outbox.members, unmet) {

@@ -16,7 +16,7 @@ func (p *Peer) receiveWait(ctx actors.Context, q message.Request, c client) {
 		p.respond(ctx, c, refusal("this group does not support blocking commands"))
 		return
 	case p.leadingTerm() == 0:
-		p.respond(ctx, c, message.Response{Outcome: message.NotLeader})
+		p.respond(ctx, c, notLeader)
 		return
 	case p.waitlist == nil:
 		p.waitlist = waitlist.New(p.awaitable, p.halfApplied, p.leadingTerm(), p.leadingSince)
@@ -31,7 +31,7 @@ func (p *Peer) proposeTurns(ctx actors.Context) {
 	}
 }
 
-// confirmWaiters is called when the waitlist's read may be served.
+// confirmWaiters runs the waitlist's read, which confirms to new waiters that their keys are empty.
 func (p *Peer) confirmWaiters(ctx actors.Context) {
 	if p.waitlist != nil {
 		p.serveWaitlist(ctx, p.waitlist.Confirm())
