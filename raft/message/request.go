@@ -1,6 +1,6 @@
-// Package message holds the requests to the replicas of a group and their answers, with the
-// bytes of it, so that a client needs nothing else of them. docs/internals/wire.md specifies the bytes;
-// decoders skip fields that they do not know, and what they return may alias their input.
+// Package message defines the requests to a group's replicas, their responses, and the encoding of both, so that clients
+// need not import the replica's code. docs/internals/wire.md specifies the encoding. Decoders skip unknown fields, and
+// their results may alias their input.
 package message
 
 import (
@@ -19,8 +19,8 @@ import (
 // A Request asks the replica that leads a group to do something. It is answered
 // with one [Response], or with none if either is lost.
 type Request struct {
-	// ID is of the client's choice and comes back in the Response. The peer does
-	// not compare it with others.
+	// ID is chosen by the client, and is returned in the Response. The peer does not
+	// rely on it to make a command run once.
 	ID uint64
 	// Read says that Body is a query, which changes nothing, and not a command.
 	Read bool
@@ -28,12 +28,12 @@ type Request struct {
 	Seen raft.Stamp
 	// Body is for the state machine.
 	Body []byte
-	// Relay asks a peer that does not lead to hand the request on to the one that it
-	// follows, and the answer back. It is for clients that do not reach the leader.
+	// Relay asks a follower to forward the request to its leader, and to pass the response
+	// back. It is for clients that cannot reach the leader.
 	Relay bool
-	// Client is the client of a request that was handed on, or nil.
+	// Client is the client of a relayed request, or nil.
 	Client *actors.Ref
-	// Wait is nil unless the request is about a waiter. Then it says how that is answered.
+	// Wait is nil unless the request is about a waiter. Such a request is answered as [Wait] describes.
 	Wait *Wait
 	// PieceBytes, unless zero, is the longest Body that the client wants in one Response. Such a client also
 	// understands [Working].
@@ -119,14 +119,14 @@ func (q Request) String() string {
 	return fmt.Sprintf("Request %d %s %d bytes seen=%d", q.ID, kind, len(q.Body), q.Seen)
 }
 
-// A Response says what came of a [Request].
+// A Response reports the outcome of a [Request].
 type Response struct {
 	ID      uint64
 	Outcome Outcome
-	// Leader is what the peer believes to be the leader of its group, or raft.None: a hint.
+	// Leader is the group's leader as far as the peer knows, or raft.None. It is only a hint.
 	Leader raft.ID
-	// Body is what the state machine answered, if Outcome is Done; if Outcome is
-	// Refused, or Overloaded, it is the reason, for people.
+	// Body is the state machine's result if Outcome is Done. If Outcome is Refused or
+	// Overloaded, it is the reason, such as [HandingOver].
 	Body []byte
 	// Stamp is the stamp of the command's entry, or for a query the stamp of the
 	// newest entry in the state it was answered from. Other outcomes carry the
@@ -134,10 +134,10 @@ type Response struct {
 	Stamp raft.Stamp
 	// Position is the index of the entry that Stamp belongs to.
 	Position raft.Index
-	// Client is that of the [Request].
+	// Client is copied from the [Request].
 	Client *actors.Ref
-	// Place is that of a waiter in its lines: the lowest is served first. Registration is a number
-	// that the leader has for all waiters of this client, until it drops them; zero if it has none.
+	// Place is a waiter's place in its lines, where the lowest is served first. Registration identifies
+	// all waiters of this client at the leader, until the leader drops them. It is zero if there are none.
 	Place, Registration uint64
 	// Download, unless zero, says that Body is only the piece at Offset of a longer body, and names that body
 	// for further requests. The first piece is Done and has the Length of the whole.
@@ -213,8 +213,8 @@ func (p Response) String() string {
 		p.ID, p.Outcome, p.Leader, p.Position, len(p.Body))
 }
 
-// An Outcome says what a client may believe about its request. A client takes an
-// outcome it does not know for Unknown.
+// An Outcome says what has happened to a request. A client treats an outcome that it
+// does not recognize as Unknown.
 type Outcome uint8
 
 const (
@@ -224,8 +224,8 @@ const (
 	// leader. If the request was sent more than once, also by the network, this says
 	// nothing about the other copies.
 	NotLeader
-	// Unknown: the command was proposed here and the peer will not learn its fate.
-	// It may have been applied, may be later, or never.
+	// Unknown: the command was proposed here and the peer will not learn its result.
+	// It may have been applied, may be applied later, or may never be applied.
 	Unknown
 	// Overloaded: as NotLeader, but ask again here, later.
 	Overloaded
@@ -233,7 +233,7 @@ const (
 	Refused
 	// Parked: the waiter stands in line, and this copy of the request had no other effect. See [Wait].
 	Parked
-	// Ready: the turn of the waiter has come. It is to take or to leave.
+	// Ready: the waiter's turn has come. Its client must send [Take] or [Leave].
 	Ready
 	// Working: the request waits for a long command, or is one. Its answer follows.
 	Working
@@ -271,8 +271,8 @@ func (o Outcome) String() string {
 	return fmt.Sprintf("Outcome(%d)", uint8(o))
 }
 
-// HandingOver is the reason of a leader that takes no commands for a moment although it has room. Either another replica
-// is about to lead, or the leader's clock has just jumped. Clients do not count it as overload.
+// HandingOver is the Body of an Overloaded response from a leader that has room but briefly accepts no commands. Either
+// another replica is about to lead, or the leader's clock has just jumped. Clients do not count it as overload.
 const HandingOver = "handing over"
 
 // DiskFull is the Body of an Overloaded response to a command that may need more disk space than a member has.
@@ -285,12 +285,10 @@ const Blocked = "a key is locked, or another partition is unreachable"
 // Premature is the Body of an Overloaded response to a request that the state machine is not upgraded for yet.
 const Premature = "the state machine is not upgraded yet"
 
-// A ChangeRequest asks the replica that leads a group to change its members: the
-// group shall consist of these. It is taken from nodes of the cluster only: a client
-// may write what it likes, and has no say in where that is kept. It is answered with a
-// [Response]: Done says that the first step is committed, or that nothing is to be
-// done, so that every later leader brings the change to its end; Overloaded,
-// with the reason, that it must wait; Refused, with the reason, that it makes no sense.
+// A ChangeRequest asks a group's leader to replace the members with the given voters and learners. Only nodes may send
+// it, because clients must not decide where data is stored. It is answered with a [Response]. Done means that the group
+// already has these members, or that the change's first entry is committed, so that any later leader completes the
+// change. Overloaded means that the change has to wait, and Refused that it is invalid. Both carry the reason.
 type ChangeRequest struct {
 	ID       uint64
 	Voters   []raft.ID
@@ -325,10 +323,9 @@ func DecodeChangeRequest(b []byte) (ChangeRequest, error) {
 	return q, d.Err("change request")
 }
 
-// A TransferRequest asks the replica that leads a group to hand it over to another
-// voter: to the most advanced one if To is raft.None. It is taken from nodes of the
-// cluster only. It is answered with a [Response]: Done says that the attempt has
-// begun, Refused that no other replica can lead.
+// A TransferRequest asks a group's leader to transfer the leadership to the voter To, or to the most advanced voter if To
+// is raft.None. Only nodes may send it. It is answered with a [Response]. Done means that the attempt has begun, and
+// Refused that there is no such voter.
 type TransferRequest struct {
 	ID uint64
 	To raft.ID
@@ -354,16 +351,16 @@ func DecodeTransferRequest(b []byte) (TransferRequest, error) {
 	return q, d.Err("transfer request")
 }
 
-// PeerName is what the peer of a group is called, on every node.
+// PeerName returns the actor name of a group's peer, which is the same on every node.
 func PeerName(g raft.GroupID) string { return fmt.Sprintf(prefix+"%d", uint64(g)) }
 
 const prefix = "peer/"
 
-// GroupOf returns the group of the peer with a name, and whether it is the name of one.
+// GroupOf is the inverse of [PeerName]. It reports false if the name is not a peer's name.
 func GroupOf(name string) (g raft.GroupID, isPeer bool) {
 	digits, isPeer := strings.CutPrefix(name, prefix)
 	if isPeer && len(digits) == 1 && digits[0] >= '0' && digits[0] <= '9' {
-		return raft.GroupID(digits[0] - '0'), true // as nearly always
+		return raft.GroupID(digits[0] - '0'), true // the fast path for one digit
 	}
 	number, err := strconv.ParseUint(digits, 10, 64)
 	return raft.GroupID(number), isPeer && err == nil
@@ -377,7 +374,7 @@ func appendRef(b []byte, n protowire.Number, r *actors.Ref) []byte {
 	return field.AppendBytes(field.AppendNumber(b, n, uint64(r.Node)), n+1, []byte(r.Name))
 }
 
-// readRef takes the current field of an address whose first field is n.
+// readRef decodes the current field of an address whose first field is n.
 func readRef(r **actors.Ref, d *field.Reader, n protowire.Number) {
 	if *r == nil {
 		*r = new(actors.Ref)

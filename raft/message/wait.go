@@ -7,24 +7,24 @@ import (
 	"github.com/understudy-kv/understudy/raft/field"
 )
 
-// A Wait makes a [Request] one about a waiter: a caller that stands in line at the leader until one of
-// its keys has an element. The leader tells how a waiter is by a [Response] under the number of the
-// waiter, [Parked] or [Ready], whenever it is asked or the turn comes. Any of these messages may be lost or
+// A Wait is the part of a [Request] that concerns a waiter, which is a caller that stands in line at the leader until
+// one of its keys has an element. The leader reports the waiter's state, [Parked] or [Ready], in a [Response] whose ID
+// is the waiter's number. It does so when it is asked and when the turn comes. Any of these messages may be lost or
 // repeated, since only commands take elements.
 type Wait struct {
 	Step WaitStep
-	// Waiter is the number that the client has given it.
+	// Waiter is the client's number for the waiter.
 	Waiter uint64
-	// Keys are waited for until they hold elements of Type, which is up to the state machine.
+	// Keys are waited for until they hold elements of Type. The state machine defines the types.
 	Keys []string
 	Type uint8
 	// Conditions, unless empty, has a text for each key by which the state machine knows which elements count.
 	Conditions []string
-	// Place is what this leader or an earlier one has told the waiter, or zero.
+	// Place is the place that this leader or an earlier leader has assigned to the waiter, or zero.
 	Place uint64
-	// Rank orders waiters that came at one moment, and so share a place: the lowest first.
+	// Rank orders waiters that arrived together and so share a place. The lowest rank comes first.
 	Rank uint64
-	// Waiters is how many the client has in this group, for Renew.
+	// Waiters is the number of the client's waiters in this group. Only Renew uses it.
 	Waiters int
 }
 
@@ -34,13 +34,13 @@ type WaitStep uint8
 const (
 	// Join puts the waiter in line, unless it is there.
 	Join WaitStep = iota + 1
-	// Take brings the command of a waiter that was told Ready.
+	// Take carries the command of a waiter that has received Ready.
 	Take
 	// Try is Join, and Take if the turn comes at once. Otherwise the request is answered Parked.
 	Try
 	// Leave takes the waiter out of line. It is not answered.
 	Leave
-	// Renew says that the client lives. It is answered Parked, with its registration.
+	// Renew says that the client is alive. It is answered Parked, with its registration.
 	Renew
 )
 
@@ -89,7 +89,7 @@ func (w *Wait) appendTo(b []byte) []byte {
 	return b
 }
 
-// read takes the current field of a request.
+// read decodes the current field of a request.
 func (w *Wait) read(d *field.Reader) {
 	switch d.Number {
 	case 8:

@@ -11,18 +11,18 @@ import (
 )
 
 // lines decide whose turn it is to take an element. There is a line for each key that is waited for.
-// Each element of the key is promised to one waiter, that with the lowest place first. A waiter stands in
-// the lines of all its keys until its turn comes, and in none during it.
+// Each element of the key is promised to one waiter, in the order of their places. A waiter stands in
+// the lines of all its keys until its turn comes, and in no line during its turn.
 type lines struct {
 	machine     Machine
 	halfApplied func() bool
 	byKey       map[lineKey]*line
-	conditional map[string][]*line // those of byKey that have a condition
+	conditional map[string][]*line // the lines in byKey that have a condition
 	nodes       *btree.FreeListG[*waiter]
-	stored      []string // keys that may have got elements since their lines were last served
-	locked      []*line  // that were not served because their keys are locked
-	open        bool     // turns are given
-	turns       []*Turn  // whose commands are not proposed yet; some may have ended
+	stored      []string // keys that may have gained elements since their lines were last served
+	locked      []*line  // lines that were not served because their keys are locked
+	open        bool     // the leader is no longer new, so turns may begin
+	turns       []*Turn  // turns whose commands are not proposed yet; some may have ended
 }
 
 type lineKey struct {
@@ -35,20 +35,20 @@ type line struct {
 	lineKey
 	standing *btree.BTreeG[*waiter]
 	members  int  // waiters with this key, also during their turn
-	promised int  // elements
+	promised int  // how many elements are promised to waiters
 	locked   bool // it is in lines.locked
 
-	// Of a line with a condition.
+	// These fields apply to a line with a condition.
 	position  int  // in lines.conditional
-	unordered bool // its waiters were last found to take nothing from each other
+	unordered bool // at the last check, its waiters did not compete for elements
 }
 
 type waiter struct {
 	owner      *registration
-	id         uint64 // as its client calls it
+	id         uint64 // the client's number for it
 	place      uint64
 	rank       uint64
-	arrival    uint64 // no two have the same
+	arrival    uint64 // unique in the list
 	bytes      int
 	lines      []*line // nil when it has left
 	turn       *Turn   // or nil
@@ -59,12 +59,12 @@ type waiter struct {
 type Turn struct {
 	waiter *waiter
 	line   *line
-	push   *Hold // that waits for its end, or nil
+	push   *Hold // the hold that waits for the end of this turn, or nil
 
-	called    bool                  // the waiter was told
-	command   *message.Request      // nil until it comes
-	sender    message.ReturnAddress // of command
-	heldUntil time.Duration         // when command is returned unless it has been proposed
+	called    bool                  // the waiter was sent Ready
+	command   *message.Request      // nil until it arrives
+	sender    message.ReturnAddress // the sender of command
+	heldUntil time.Duration         // when command is answered Parked, unless it has been proposed
 	proposed  bool
 }
 
@@ -96,8 +96,8 @@ func newLines(m Machine, halfApplied func() bool) lines {
 	}
 }
 
-// peek is [Machine.Peek], except that all keys look empty while an entry is half applied. The lines that
-// have looked are served when the entry is complete.
+// peek is [Machine.Peek], except that all keys look empty while an entry is half applied. Such a key's
+// lines are served when the entry is complete.
 func (ls *lines) peek(key string) (kind uint8, elements int) {
 	if !ls.halfApplied() {
 		return ls.machine.Peek(key)
@@ -140,7 +140,7 @@ func (ls *lines) join(w *waiter, q *message.Wait) {
 	ls.serve(nil, w.lines...)
 }
 
-// leave takes a waiter out of its lines. What it was promised and has not taken goes to the next.
+// leave takes a waiter out of its lines. An element that it was promised and has not taken goes to the next waiter.
 func (ls *lines) leave(w *waiter) {
 	push, left := w.endTurn(), w.lines
 	w.lines = nil
@@ -156,7 +156,7 @@ func (ls *lines) leave(w *waiter) {
 	ls.serve(push, left...)
 }
 
-// putBack ends the turn of a waiter that has got nothing. It keeps its place.
+// putBack ends the turn of a waiter whose command found no element. The waiter keeps its place.
 func (ls *lines) putBack(w *waiter) {
 	push := w.endTurn()
 	for _, l := range w.lines {
@@ -196,7 +196,7 @@ func (ls *lines) hasSpare(l *line) bool {
 	return kind == l.kind && elements > l.promised
 }
 
-// hasOtherType reports whether the key of a line holds something else than the line waits for.
+// hasOtherType reports whether the key of a line holds a different type than the line waits for.
 func (ls *lines) hasOtherType(l *line) bool {
 	kind, _ := ls.peek(l.key)
 	return kind != 0 && kind != l.kind && l.condition == ""
@@ -228,8 +228,8 @@ func (w *waiter) endTurn() *Hold {
 	return t.push
 }
 
-// takeDue returns the turns whose commands are to be proposed now, in order. A command stays behind
-// those of earlier waiters with a common key, whose elements it would take.
+// takeDue returns the turns whose commands are to be proposed now, in order. A command waits for the
+// commands of earlier waiters with a common key, because it would otherwise take their elements.
 func (ls *lines) takeDue() (due []*Turn) {
 	slices.SortStableFunc(ls.turns, func(a, b *Turn) int { return comparePlaces(a.waiter, b.waiter) })
 	stalled := map[*line]bool{}

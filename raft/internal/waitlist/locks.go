@@ -3,7 +3,7 @@ package waitlist
 import "slices"
 
 // A Locking [Machine] has keys whose content is not known while they are locked, because a change may be committed
-// and not made yet.
+// but not applied yet.
 type Locking interface {
 	IsLocked(key string) bool
 }
@@ -35,7 +35,7 @@ func (wl *List) Unlocked() Output {
 	return wl.takeOutput()
 }
 
-// awaitUnlock keeps a new waiter from being told that its keys are empty, if one of them is locked.
+// awaitUnlock delays the answer to a new waiter if one of its keys is locked, and reports whether it did.
 func (wl *List) awaitUnlock(w *waiter) bool {
 	if !slices.ContainsFunc(w.lines, wl.isLocked) {
 		return false

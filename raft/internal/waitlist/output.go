@@ -6,9 +6,9 @@ import "github.com/understudy-kv/understudy/raft/message"
 type Machine interface {
 	// Peek returns the type of a key's value, or zero if there is none, and its number of elements.
 	Peek(key string) (kind uint8, elements int)
-	// Observe has f called with each key that may have got elements from an entry. Nil ends that.
+	// Observe makes the machine call f with each key that may have gained elements. A nil f ends these calls.
 	Observe(f func(key string))
-	// Served reports whether the result of a waiter's command ends its waiting.
+	// Served reports whether the result of a waiter's command ends its wait.
 	Served(result []byte) bool
 }
 

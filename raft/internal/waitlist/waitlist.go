@@ -17,62 +17,62 @@ import (
 )
 
 const (
-	// holdTime is how long a push waits for the waiters that it serves, and how long the command of a waiter is
-	// held behind that of an earlier waiter before it is returned to be sent again.
+	// holdTime is how long a push waits for the waiters that it serves. It is also how long a waiter's command waits
+	// for an earlier waiter's command before its client is asked to send it again.
 	holdTime = 500 * time.Millisecond
-	// tieTime is how long newcomers share a place. The order in which a server reads commands that reach its
-	// connections so close together is chance, and often the reverse of that in which they were sent.
+	// tieTime is how long new waiters share a place. A server reads commands that reach its connections so close
+	// together in an arbitrary order, which is often the reverse of the order in which they were sent.
 	tieTime = time.Millisecond
-	// rejoinTime is how long a new leader gives no turns, so that the waiters of the last one can
+	// rejoinTime is how long a new leader gives no turns, so that the previous leader's waiters can
 	// take their places again.
 	rejoinTime = 500 * time.Millisecond
-	// A client keeps its places and turns until it has been silent for maxSilentSweeps sweeps. They are
-	// counted, so that a leader that was paused itself drops nobody.
+	// A client keeps its places and turns until it has been silent for maxSilentSweeps sweeps. Counting sweeps
+	// instead of time keeps a leader that was paused from dropping all its clients.
 	sweepInterval   = 500 * time.Millisecond
 	maxSilentSweeps = 6
-	// maxWaiterBytes limits the waiters of a group, as [message.WaiterBytes] counts them, with their lines.
+	// maxWaiterBytes limits the memory of a group's waiters and lines. [message.WaiterBytes] measures a waiter.
 	maxWaiterBytes = 2 << 30
-	// lineBytes is what a line takes.
+	// lineBytes is the memory that a line takes.
 	lineBytes = 256
 	// maxTurns is how many elements of one key are promised at a time.
 	maxTurns = 256
-	// maxStrays is how many waiters a registration may have beyond twice what its client knows of:
-	// a Leave can be lost.
+	// maxStrays is how many waiters a registration may have beyond twice the number that its client reports. Stray
+	// waiters remain when a Leave is lost.
 	maxStrays = 64
 	// keptKeys is the capacity of the longest list of stored keys that is reused.
 	keptKeys = 256
 )
 
-// A List holds the waiters of a leader, for one term: see [message.Wait]. Nothing of it is
+// A List holds the waiters of a leader, for one term: see [message.Wait]. It is not
 // replicated. Clients notice when it is lost, and join again with their places.
 type List struct {
 	lines
 	registrations []*registration
 	byClient      map[actors.Ref]*registration
 	bytes         int
-	// lastNumber is the newest arrival; places and registrations are such numbers. Its upper bits are
-	// the term, so that the places of earlier leaders come first.
+	// lastNumber numbers the newest arrival. Places and registrations use these numbers too. Its upper bits are
+	// the term, so that the places that earlier leaders assigned come first.
 	lastNumber uint64
-	place      uint64 // of newcomers
+	place      uint64 // the place that new waiters get until placeUntil
 	placeUntil time.Duration
 	nextSweep  time.Duration
 	opensAt    time.Duration // when the leader is no longer new
 
-	// A new waiter is told Parked when its place is given out no more, so that it is not overtaken
-	// afterwards, and after a linearizable read, since a deposed leader may lack elements.
-	// One read is under way for all.
+	// A new waiter is answered Parked only after two things. Its place must no longer be assigned to others, so that
+	// they cannot overtake it. A linearizable read must have confirmed the leader, because a deposed leader may lack
+	// elements. One read at a time confirms all the waiters in confirming.
 	unconfirmed, confirming []*waiter
-	behindLocks             []*waiter // are told when their keys are unlocked
+	behindLocks             []*waiter // these are answered when their keys are unlocked
 
 	out Output // collected during a call
 }
 
-// A registration is the waiters of one client. They are dropped together, so a dead client
-// holds up a line once, and a living one learns by one number whether all its waiters are known.
+// A registration holds the waiters of one client. They are dropped together, so a dead client delays a line only once,
+// and a live client can check with one number that the leader still has all its waiters.
 type registration struct {
 	number  uint64
 	client  message.ReturnAddress // of its last request
-	silence int                   // sweeps since then
+	silence int                   // sweeps since that request
 	waiters map[uint64]*waiter
 }
 
@@ -108,7 +108,7 @@ func New(m Machine, halfApplied func() bool, term raft.Term, leadingSince time.D
 	return wl
 }
 
-// Receive takes a request about a waiter.
+// Receive handles a request about a waiter.
 func (wl *List) Receive(now time.Duration, q message.Request, c message.ReturnAddress) Output {
 	wl.openLines(now)
 	var w *waiter
@@ -122,10 +122,10 @@ func (wl *List) Receive(now time.Duration, q message.Request, c message.ReturnAd
 	case message.Take:
 		if w != nil && w.turn != nil && w.turn.accepts(q) {
 			if w.turn.command != nil {
-				wl.reply(w.turn.sender, message.Response{Outcome: message.Parked}) // this copy replaces that one
+				wl.reply(w.turn.sender, message.Response{Outcome: message.Parked}) // this copy replaces the earlier copy
 			}
 			w.turn.accept(q, c, now)
-		} else { // proposed already, late, or called by an earlier leader: only the log can answer it
+		} else { // it is a copy of a proposed command, is late, or answers an earlier leader, so only the log can answer it
 			wl.propose(q, c, nil)
 		}
 	case message.Leave:
@@ -153,7 +153,7 @@ func (wl *List) openLines(now time.Duration) {
 	}
 }
 
-// joinLines takes a Join or a Try. The waiter is nil unless it is known.
+// joinLines handles a Join or a Try. The waiter is nil if it is new.
 func (wl *List) joinLines(now time.Duration, q message.Request, c message.ReturnAddress, w *waiter) {
 	if w == nil {
 		if w = wl.add(c, q.Wait, now); w == nil {
@@ -173,7 +173,7 @@ func (wl *List) joinLines(now time.Duration, q message.Request, c message.Return
 	case called:
 		wl.call(w.turn)
 	case q.Wait.Place != 0:
-		wl.tell(w, message.Parked)
+		wl.notify(w, message.Parked)
 	default:
 		wl.unconfirmed = append(wl.unconfirmed, w)
 	}
@@ -217,14 +217,14 @@ func (wl *List) drop(gone func(*registration) bool) {
 			return false
 		}
 		delete(wl.byClient, r.client.Origin())
-		for _, w := range slices.Backward(r.sorted()) { // so that they hand no turn to one another
+		for _, w := range slices.Backward(r.sorted()) { // in reverse, so that none of them passes its turn to another
 			wl.remove(w)
 		}
 		return true
 	})
 }
 
-// sorted returns the waiters by their places.
+// sorted returns the waiters in the order of their places.
 func (r *registration) sorted() (list []*waiter) {
 	for _, w := range r.waiters { // any order: sorted below
 		list = append(list, w)
@@ -233,8 +233,8 @@ func (r *registration) sorted() (list []*waiter) {
 	return list
 }
 
-// renew tells a client its registration, which may be nil, and repeats the calls that it may have missed.
-// The replica is not asked, so the group stays quiesced.
+// renew sends a client the number of its registration r, which may be nil, and repeats the calls that the client may have
+// missed. The replica is not involved, so the group stays quiescent.
 func (wl *List) renew(c message.ReturnAddress, r *registration, waiters int) {
 	answer := message.Response{Outcome: message.Parked}
 	switch {
@@ -252,13 +252,13 @@ func (wl *List) renew(c message.ReturnAddress, r *registration, waiters int) {
 	wl.reply(c, answer)
 }
 
-// call tells a waiter that its turn has come.
+// call notifies a waiter that its turn has come.
 func (wl *List) call(t *Turn) {
 	t.called = true
-	wl.tell(t.waiter, message.Ready)
+	wl.notify(t.waiter, message.Ready)
 }
 
-func (wl *List) tell(w *waiter, o message.Outcome) {
+func (wl *List) notify(w *waiter, o message.Outcome) {
 	c := w.owner.client
 	c.ID = w.id
 	wl.reply(c, message.Response{Outcome: o, Place: w.place, Registration: w.owner.number})
@@ -283,13 +283,13 @@ func (wl *List) BeforeStep(now time.Duration, ended []raft.ID) Output {
 		wl.propose(*t.command, t.sender, t)
 	}
 	for _, t := range wl.turns {
-		// The sender's call would time out behind a waiter that is this late. It keeps its turn, and is called again.
+		// The sender's call would time out if it kept waiting for an earlier waiter. It keeps its turn, and is called again.
 		if t.command != nil && now >= t.heldUntil {
 			wl.reply(t.sender, message.Response{Outcome: message.Parked})
 			t.command, t.called = nil, false
 		}
 	}
-	if len(wl.confirming) > 0 { // a read is under way
+	if len(wl.confirming) > 0 { // a read is in progress
 		return wl.takeOutput()
 	}
 	for len(wl.unconfirmed) > 0 && (wl.unconfirmed[0].place != wl.place || now >= wl.placeUntil) {
@@ -299,8 +299,8 @@ func (wl *List) BeforeStep(now time.Duration, ended []raft.ID) Output {
 	return wl.takeOutput()
 }
 
-// Confirm answers new waiters from a state that is known to be current. One that may yet be
-// promised a present element is not answered: it must not time out.
+// Confirm answers new waiters from a state that is known to be current. A waiter that may still get an
+// existing element is not answered, because it must not time out.
 func (wl *List) Confirm() Output {
 	wl.confirm(wl.confirming)
 	wl.confirming = nil
@@ -315,13 +315,13 @@ func (wl *List) confirm(waiters []*waiter) {
 		if i := slices.IndexFunc(w.lines, wl.hasOtherType); i >= 0 {
 			wl.beginTurn(w, w.lines[i], nil) // its command gets the error
 		} else {
-			wl.tell(w, message.Parked)
+			wl.notify(w, message.Parked)
 		}
 	}
 }
 
 // Answered is called with each response before it is sent. It ends the turn t whose command is answered, and serves the
-// lines to which a command has brought elements. It returns the hold on the response, or nil if there is none.
+// lines whose keys have gained elements. It returns the hold on the response, or nil if there is none.
 func (wl *List) Answered(now time.Duration, t *Turn, r *message.Response) *Hold {
 	switch {
 	case t != nil && !t.ended():
@@ -341,7 +341,7 @@ func (wl *List) Answered(now time.Duration, t *Turn, r *message.Response) *Hold 
 	return nil
 }
 
-// Applied serves the lines to which an entry has brought elements, if no response has done so.
+// Applied serves the lines whose keys have gained elements from an entry, if no response has done so.
 func (wl *List) Applied() { wl.serveStored(nil) }
 
 func (wl *List) serveStored(push *Hold) {
@@ -358,7 +358,7 @@ func (wl *List) serveStored(push *Hold) {
 }
 
 // AfterStep calls the waiters whose turns have begun.
-// It also returns when the list has something to do again though nothing happens.
+// It also returns the time of the list's next timeout.
 func (wl *List) AfterStep(now time.Duration) (_ Output, next time.Duration) {
 	next = raft.Never
 	for _, t := range wl.turns {
@@ -380,8 +380,8 @@ func (wl *List) AfterStep(now time.Duration) (_ Output, next time.Duration) {
 	return wl.takeOutput(), next
 }
 
-// Close forgets the waiters of a replica that does not lead any more. Their clients learn
-// of it when they renew. All holds are over.
+// Close forgets the waiters of a replica that no longer leads. Their clients notice
+// that when they renew. All holds are over.
 func (wl *List) Close() Output {
 	wl.machine.Observe(nil)
 	for _, t := range wl.turns {
