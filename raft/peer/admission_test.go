@@ -35,15 +35,25 @@ func TestWaitForDiskSpaceIsLimited(t *testing.T) {
 	expect(t, "once all have space", responses(s.take()), "1 Done "+write+"@2", "3 Done "+deletion+"@3", "4 Done "+write+"@4")
 }
 
+func TestCommandThatIsRejectedForSpaceNeverRuns(t *testing.T) {
+	m := &storedTape{}
+	s := startWith(t, raft.State{}, func(c *peer.Config) { c.Machine = m }, 1)
+	s.elect()
+	s.exchange("", post{node, peer.DiskLimits{Share: 1}}, command(1, strings.Repeat("+", 1000)))
+	s.exchange("1 Overloaded", post{node, peer.SpaceAnswer{Busy: true}})
+	s.exchange("", post{node, peer.SpaceAnswer{Granted: true}})
+	expect(t, "applied", m.words)
+}
+
 func TestCopiesOfCommandAreLoggedOnce(t *testing.T) {
 	s := startWith(t, raft.State{}, func(c *peer.Config) { c.Machine = &storedTape{} }, 1)
 	s.elect()
 	s.turn(post{node, peer.DiskLimits{Share: 1 << 20}})
 	write := strings.Repeat("+", 1000)
 	s.turn(command(1, write), command(1, write))
-	s.turn(command(1, write), command(2, write))
+	s.turn(command(1, write), command(2, write), post{operator, command(1, write)})
 	s.saved()
-	expect(t, "the responses", responses(s.take()), "1 Done "+write+"@2", "2 Done "+write+"@3")
+	expect(t, "the responses", responses(s.take()), "1 Done "+write+"@2", "2 Done "+write+"@3", "1 Done "+write+"@4")
 }
 
 func TestEntriesThatWaitedForSpaceDoNotDelayElections(t *testing.T) {

@@ -2,7 +2,9 @@ package peer_test
 
 import (
 	"slices"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/raft"
@@ -37,20 +39,19 @@ func TestReplyIsSentWhenItsLastHoldEnds(t *testing.T) {
 	leave := waiter(message.Leave, 1)
 	deposed := from(2, raft.Message{Kind: raft.Heartbeat, Term: 9, Round: 1})
 	tests := map[string][]event{
-		"feed_first":          {{delivered, ""}, {leave, "2 Done counted"}},
-		"waiter_first":        {{leave, ""}, {delivered, "2 Done counted"}},
-		"deposed_after_feed":  {{delivered, ""}, {deposed, "2 Done counted"}},
-		"deposed_before_feed": {{deposed, ""}, {delivered, "2 Done counted"}},
-		"repeated":            {{command(2, "x"), ""}, {delivered, ""}, {leave, "2 Done x@3"}},
-		"other_command":       {{command(3, "x"), "3 Done x@3"}, {leave, ""}, {delivered, "2 Done counted"}},
+		"feed_first":           {{delivered, ""}, {leave, "2 Done counted"}},
+		"waiter_first":         {{leave, ""}, {delivered, "2 Done counted"}},
+		"deposed_after_feed":   {{delivered, ""}, {deposed, "2 Done counted"}},
+		"deposed_before_feed":  {{deposed, ""}, {delivered, "2 Done counted"}},
+		"repeated":             {{command(2, "x"), ""}, {delivered, ""}, {leave, "2 Done x@3"}},
+		"repeated_and_refused": {{waiter(9, 2), "2 Refused WaitStep(9) is not supported"}, {leave, ""}, {delivered, "2 Done counted"}},
+		"other_client":         {{post{operator, command(2, "x")}, "2 Done x@3"}, {leave, ""}, {delivered, "2 Done counted"}},
+		"other_command":        {{command(3, "x"), "3 Done x@3"}, {leave, ""}, {delivered, "2 Done counted"}},
 	}
 	for name, events := range tests {
 		t.Run(name, func(t *testing.T) {
 			m := &publishingShelf{}
-			s := startWith(t, raft.State{}, func(c *peer.Config) { c.Machine = m }, 1, 2, 3)
-			s.elect()
-			s.pass(election / 2)
-			s.obey()
+			s := leadWithWaiters(t, m)
 			s.exchange("1 Parked", peer.FeedDemand{Followed: true}, waiter(message.Join, 1, "k"))
 			s.exchange("1 Ready", command(2, "k"))
 			for _, e := range events {
@@ -62,4 +63,42 @@ func TestReplyIsSentWhenItsLastHoldEnds(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestReplyWaitsHalfASecondForASilentWaiter(t *testing.T) {
+	s := leadShelf(t)
+	s.exchange("1 Parked", waiter(message.Join, 1, "k"))
+	s.exchange("1 Ready", command(2, "k"))
+	s.pass(490 * time.Millisecond)
+	s.exchange("")
+	s.pass(10 * time.Millisecond)
+	s.exchange("2 Done k@2")
+}
+
+// A publishingTape has an event for each entry.
+type publishingTape struct{ tape }
+
+func (*publishingTape) TakeEvents() any         { return "event" }
+func (*publishingTape) LastMessage() raft.Stamp { return 0 }
+func (*publishingTape) RecordChanges(bool)      {}
+
+func leadFollowed(t *testing.T) (*stage, *publishingTape) {
+	m := &publishingTape{}
+	s := startWith(t, raft.State{}, func(c *peer.Config) { c.Machine = m }, 1)
+	s.elect()
+	s.turn(peer.FeedDemand{Followed: true})
+	return s, m
+}
+
+func TestFeedReleasesTheReplyOfItsEntry(t *testing.T) {
+	s, m := leadFollowed(t)
+	s.exchange("", command(1, "a"), command(2, "b"))
+	s.exchange("2 Done second", peer.Delivered{Stamp: m.applied[2].Stamp, Result: []byte("second")})
+	s.exchange("1 Done first", peer.Delivered{Stamp: m.applied[1].Stamp, Result: []byte("first")})
+}
+
+// The feed would replace the first piece with the whole result.
+func TestDownloadIsNotHeldForFeed(t *testing.T) {
+	s, _ := leadFollowed(t)
+	s.exchange("1 Done "+strings.Repeat("x", 100), inPieces(command(1, strings.Repeat("x", 200))))
 }

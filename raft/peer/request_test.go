@@ -131,6 +131,13 @@ func TestFullLogIsOverloaded(t *testing.T) {
 	expect(t, "when there is room again", responses(s.take()), "4 Done d@3")
 }
 
+// Only the commands that the log has not taken may be rejected.
+func TestLogTakesSomeCommandsOfATurn(t *testing.T) {
+	s := startWith(t, raft.State{}, func(c *peer.Config) { c.Raft.UncommittedBytes = 500 }, 1)
+	s.elect()
+	s.exchange("3 Overloaded 1 Done a@2 2 Done b@3", command(1, "a"), command(2, "b"), command(3, strings.Repeat("c", 500)))
+}
+
 func TestMaxPending(t *testing.T) {
 	s := startWith(t, raft.State{}, func(c *peer.Config) { c.MaxPending = 3 }, 1, 2, 3)
 	s.elect()

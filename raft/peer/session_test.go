@@ -35,3 +35,51 @@ func TestFollowerAnswersSessionReads(t *testing.T) {
 		t.Errorf("counted %+v, want %+v", got, want)
 	}
 }
+
+func TestSessionReadWaitsForFollowersBacklog(t *testing.T) {
+	m := &directTape{}
+	s := startWith(t, raft.State{}, func(c *peer.Config) { c.Machine = m }, 1, 2, 3)
+	s.follow(1)
+	s.turn(from(2, raft.Message{Kind: raft.AppendEntries, Term: 1, Index: 1, LogTerm: 1, Commit: 2, Entries: []raft.Entry{word(2, 1, "long")}}))
+	s.saved()
+	s.turn(sessionQuery(1, 2))
+	s.expectResponses()
+	m.mayEnd = true
+	s.turn()
+	s.expectResponses("1 Done quick")
+}
+
+// An earlySessionTape knows session reads, but its log has not enabled them.
+type earlySessionTape struct{ sessionTape }
+
+func (*earlySessionTape) ServesSessions() bool { return false }
+
+func TestOnlyLeaderAnswersSessionReadsUntilTheyAreEnabled(t *testing.T) {
+	s := startWith(t, raft.State{}, func(c *peer.Config) { c.Machine = &earlySessionTape{} }, 1, 2, 3)
+	s.follow(1)
+	s.turn(sessionQuery(1, 1))
+	s.turn()
+	s.expectResponses("1 NotLeader ")
+}
+
+// A restorableTape is a directTape whose snapshots are restored as directTapes, in which jobs end at once.
+type restorableTape struct{ directTape }
+
+type directRestorer struct{ tapeRestorer }
+
+func (*restorableTape) Restore() peer.Restorer { return &directRestorer{} }
+
+func (r *directRestorer) Machine() (peer.StateMachine, error) {
+	m := &directTape{}
+	m.tape, m.mayEnd = r.tape, true
+	return m, nil
+}
+
+func TestLongReadRunsAgainOnRestoredMachine(t *testing.T) {
+	s := startWith(t, raft.State{}, func(c *peer.Config) { c.Machine = &restorableTape{} }, 1, 2, 3)
+	s.follow(1)
+	s.turn(message.Request{ID: 1, Read: true, Body: []byte("long"), Reached: 1})
+	s.expectResponses()
+	s.install(3)
+	s.expectResponses("1 Done w1,w2,w3")
+}

@@ -32,9 +32,11 @@ func (m *shelf) Peek(key string) (uint8, int) {
 func (m *shelf) Observe(f func(string)) { m.observer = f }
 func (m *shelf) Served([]byte) bool     { return true }
 
-// leadShelf returns a leader that is no longer new.
-func leadShelf(t *testing.T) *stage {
-	s := startWith(t, raft.State{}, func(c *peer.Config) { c.Machine = &shelf{} }, 1, 2, 3)
+func leadShelf(t *testing.T) *stage { return leadWithWaiters(t, &shelf{}) }
+
+// leadWithWaiters returns a leader that has led long enough to give turns to waiters.
+func leadWithWaiters(t *testing.T, m peer.StateMachine) *stage {
+	s := startWith(t, raft.State{}, func(c *peer.Config) { c.Machine = m }, 1, 2, 3)
 	s.elect()
 	s.pass(election / 2)
 	s.obey()
