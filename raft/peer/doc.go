@@ -6,8 +6,8 @@
 //
 // A request is a read, which needs no log entry, or a command. Both enter through Peer.receiveRequest. It answers
 // Refused if the request is invalid, and Overloaded if too many are pending or the feature level is too low for it.
-// A command whose entry was applied leaves through Peer.completeCommand. Every other command, and every read,
-// leaves through Peer.respond, which alone decides between "no effect" and "unknown".
+// A command that has run gets its result from Peer.completeCommand. Every other command, and every read, is answered
+// by Peer.respond, which alone decides between "no effect" and "unknown".
 //
 // # Reads
 //
@@ -56,7 +56,7 @@
 // These functions of Peer move a command:
 //
 //	Function         From      To
-//	receiveWait      (new)     waiting; as if new, if its turn is already over; Parked if it has none; NotLeader
+//	receiveWait      (new)     waiting; as if new, if its turn is over; Parked if it has no turn yet; NotLeader
 //	proposeTurns     waiting   as if new, when its turn has come; Parked if earlier waiters are late
 //	closeWaitlist    waiting   NotLeader, when the leader's term has ended
 //	receiveCommand   (new)     proposed; parked if it needs more disk space; Overloaded if there is none
