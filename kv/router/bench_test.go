@@ -2,6 +2,7 @@ package router
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -25,8 +26,12 @@ func BenchmarkActor(b *testing.B) {
 
 func benchmark(b *testing.B, stream uint64, op kv.Op) {
 	s := newHarness(b, ActorConfig{})
-	body := kv.Reply{Verdict: kv.Applied, Results: []kv.Result{{Code: kv.OK}}}.AppendTo(nil)
 	calls := make([]*Call, 64)
+	results := []kv.Result{{Code: kv.OK}}
+	if stream != 0 { // the calls share one batch
+		results = slices.Repeat(results, len(calls))
+	}
+	body := kv.Reply{Verdict: kv.Applied, Results: results}.AppendTo(nil)
 	for i := range calls {
 		op.Key = fmt.Appendf(nil, "key-%d", i)
 		calls[i] = &Call{Stream: stream, Ops: []kv.Op{op}}
@@ -47,5 +52,8 @@ func benchmark(b *testing.B, stream uint64, op kv.Op) {
 		}
 		s.Sent = s.Sent[:0]
 		s.actor.Flush(s)
+		if err := calls[0].Err; err != nil {
+			b.Fatal(err)
+		}
 	}
 }
