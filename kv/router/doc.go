@@ -15,7 +15,7 @@
 //	finished            its caller                        Call.begin                  routing
 //	routing             nothing                           Actor.route                 see below
 //	blocking            its waiter                        waiter.finish               finished
-//	awaitingStream      earlier calls of its stream       Actor.release               headOfStream, batched, (ready)
+//	awaitingStream      earlier calls of its stream       Actor.release               headOfStream, batched, or see below
 //	batched             the end of its batch              Actor.finishBatch           finished
 //	readingTwice        its part in each partition        doubleRead.end              finished
 //	awaitingMap         the first cluster map             Actor.resume                routing
@@ -35,15 +35,18 @@
 //	resendingToReplica  the choice of a replica           partition.sendSessionReads  atReplica
 //
 // A call is ready when it has a partition and waits for no other call of its stream. Then partition.enqueue moves it to
-// awaitingLevel, readingTwice, awaitingFreshness, queuedForReplica, queuedRead or queuedWrite. From routing, a call is
-// either ready or goes to awaitingMap, awaitingToken, awaitingLevel, blocking, awaitingStream or headOfStream.
-// Actor.startRuns may also put it in a batch.
+// awaitingLevel, readingTwice, awaitingFreshness, queuedForReplica, queuedRead or queuedWrite.
+//
+// Actor.route moves a call that is not ready to awaitingMap, awaitingToken, awaitingLevel, blocking or awaitingStream. It
+// moves the first call of an ordered stream to headOfStream. Later, Actor.startRuns makes that call ready or batched.
 //
 // The table leaves out these transitions:
 //
 //   - A call can fail in any stage: at its deadline, by [Cancel] or by [Shut].
-//   - Actor.restart returns a call to routing, without a request.
-//   - A silent or replaced leader moves a call from atLeader to resending. A silent replica does the same for atReplica.
+//   - Actor.endRequest returns a call to routing, without a request. Actor.finish then ends the call, and Actor.restart
+//     queues it again.
+//   - A call without a response moves from atLeader to resending after a timeout, or when the leader changes. A timeout
+//     likewise moves it from atReplica to resendingToReplica.
 //   - A late reply to an earlier copy counts in any stage, as long as the call has that request.
 //   - Actor.abandonRuns moves an unsent run from queuedWrite back to headOfStream if the coordinator is unreachable.
 //

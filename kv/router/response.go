@@ -205,7 +205,7 @@ func (p *partition) retryElsewhere(from actors.NodeID, c *Call, leader actors.No
 	p.redirect(from, leader)
 }
 
-// isWith reports whether c waits for a response from a node, which has received its last copy.
+// isWith reports whether c waits for a response from the node n, to which its last copy was sent.
 func (c *Call) isWith(n actors.NodeID) bool { return c.stage == atLeader && c.sentTo == n }
 
 // retry queues another copy of a call's request. The copy has the same serial.
