@@ -26,8 +26,7 @@ func (p *Peer) Answer(ctx actors.Context, question actors.Message) bool {
 	}
 	r.Stamp, r.Position = p.appliedStamp, p.applied
 	if inSession {
-		r.Observed = p.observed()
-		p.countSessionRead()
+		r.Observed = p.recordSessionRead()
 	}
 	return true
 }

@@ -104,31 +104,37 @@ func (p *Peer) serveUnlocked(ctx actors.Context) {
 	}
 }
 
-// endLockWaits answers the requests that cannot wait for a lock any longer. It returns when the next one is due.
+// endLockWaits answers the commands and reads that cannot wait for a lock any longer. It returns when the next one is due.
 func (p *Peer) endLockWaits(ctx actors.Context) (next time.Duration) {
 	next = raft.Never
+	if len(p.commands.locked) == 0 && !p.reads.waiting(forUnlock) {
+		return next
+	}
+	waitEnds := func(since time.Duration) (message.Response, bool) {
+		switch {
+		case !p.running() || p.leadingTerm() == 0:
+			return notLeader, true
+		case p.input.Now >= since+maxLockWait:
+			p.locks.counts.Timeouts++
+			return blocked, true
+		}
+		next = min(next, since+maxLockWait)
+		return message.Response{}, false
+	}
 	p.commands.locked = slices.DeleteFunc(p.commands.locked, func(c client) bool {
-		response, over := p.lockWaitOver(c.metLockAt)
+		response, over := waitEnds(c.metLockAt)
 		if over {
 			p.commands.lockedBytes -= len(c.command)
 			p.respond(ctx, c, response)
-		} else {
-			next = min(next, c.metLockAt+maxLockWait)
 		}
 		return over
 	})
-	return min(next, p.endReadLockWaits(ctx))
-}
-
-// lockWaitOver reports whether a request that met a lock at the given time has to be answered now, and with what. It
-// counts a timeout.
-func (p *Peer) lockWaitOver(since time.Duration) (_ message.Response, over bool) {
-	switch {
-	case !p.running() || p.leadingTerm() == 0:
-		return notLeader, true
-	case p.input.Now >= since+maxLockWait:
-		p.locks.counts.Timeouts++
-		return blocked, true
-	}
-	return message.Response{}, false
+	p.reads.removeIf(forUnlock, func(r *read) bool {
+		response, over := waitEnds(r.lockedAt)
+		if over {
+			p.answerRead(ctx, r, response)
+		}
+		return over
+	})
+	return next
 }

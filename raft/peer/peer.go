@@ -200,7 +200,7 @@ func (p *Peer) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 		p.requestSnapshot(m)
 		return
 	case journal.Removed:
-		p.removalDurable(ctx)
+		ctx.Send(p.config.Owner, Removed{Group: p.config.Group, Tombstone: *p.tombstone})
 		return
 	case FeedDemand:
 		p.receiveDemand(m)

@@ -84,13 +84,6 @@ type readTable struct {
 // read, but it has no client, is not in readTable.byNumber, and is never modified.
 var waitlistRead = &read{number: 0}
 
-// add gives a new read its number.
-func (t *readTable) add(r *read) {
-	t.lastNumber++
-	r.number = t.lastNumber
-	t.byNumber[r.number] = r
-}
-
 // find returns the read with a number that the replica has returned.
 func (t *readTable) find(number uint64) *read {
 	if number == waitlistRead.number {
@@ -123,11 +116,12 @@ func (t *readTable) all() (reads []*read) {
 
 // receiveRead accepts a query.
 func (p *Peer) receiveRead(q *message.Request, c client) {
-	r := &read{client: c, query: q.Body}
+	p.reads.lastNumber++
+	r := &read{number: p.reads.lastNumber, client: c, query: q.Body}
 	if p.sequential != nil {
 		r.reached = q.Reached
 	}
-	p.reads.add(r)
+	p.reads.byNumber[r.number] = r
 	p.moveRead(r, arrived)
 }
 
@@ -234,21 +228,6 @@ func (p *Peer) serveUnlockedReads(ctx actors.Context) {
 	}
 }
 
-// endReadLockWaits answers the reads that cannot wait for a lock any longer. It returns when the next one is due.
-func (p *Peer) endReadLockWaits(ctx actors.Context) (next time.Duration) {
-	next = raft.Never
-	p.reads.removeIf(forUnlock, func(r *read) bool {
-		response, over := p.lockWaitOver(r.lockedAt)
-		if over {
-			p.answerRead(ctx, r, response)
-		} else {
-			next = min(next, r.lockedAt+maxLockWait)
-		}
-		return over
-	})
-	return next
-}
-
 // retryExpiredReads moves the reads that have waited for a tick.
 func (p *Peer) retryExpiredReads() {
 	p.reads.removeIf(forExpiry, func(r *read) bool {
@@ -288,8 +267,7 @@ func (p *Peer) finishRead(ctx actors.Context, r *read, result []byte, ok bool) {
 	case ok && !p.locking.MetLock(result):
 		response := message.Response{Outcome: message.Done, Body: result}
 		if r.inSession() {
-			response.Observed = p.observed()
-			p.countSessionRead()
+			response.Observed = p.recordSessionRead()
 		}
 		p.answerRead(ctx, r, response)
 	case r.inSession() && p.leadingTerm() == 0:

@@ -32,10 +32,6 @@ func (p *Peer) removeReplica(ctx actors.Context, t raft.Tombstone) {
 	ctx.Send(p.config.Journal, journal.Remove{Group: p.config.Group, Tombstone: t})
 }
 
-func (p *Peer) removalDurable(ctx actors.Context) {
-	ctx.Send(p.config.Owner, Removed{Group: p.config.Group, Tombstone: *p.tombstone})
-}
-
 // A RemovedReplicaConfig describes a [RemovedReplica].
 type RemovedReplicaConfig struct {
 	Group raft.GroupID

@@ -26,14 +26,13 @@ func (p *Peer) hasReached(position raft.Stamp) bool {
 	return position <= max(p.sessions.closed, p.appliedStamp) && !p.status.Damaged
 }
 
-// observed returns the [message.Response.Observed] of the query that the state machine has just answered.
-func (p *Peer) observed() raft.Stamp { return max(p.sequential.Observed(), 1) }
-
-// countSessionRead counts a session read that this replica has answered.
-func (p *Peer) countSessionRead() {
+// recordSessionRead counts the session read that the state machine has just answered, and returns its
+// [message.Response.Observed].
+func (p *Peer) recordSessionRead() (observed raft.Stamp) {
 	if p.leadingTerm() == 0 {
 		p.sessions.counts.AsFollower++
 	} else {
 		p.sessions.counts.AsLeader++
 	}
+	return max(p.sequential.Observed(), 1)
 }
