@@ -10,11 +10,12 @@ DATA   ?= understudy-data
 
 # Much of a first `make test` is spent in the compiler. These flags omit debug information, and let the compiler, the
 # linker and vet collect garbage only at a memory limit. They are passed in GOFLAGS, so that every stage, and every test
-# that runs the go command, finds the same packages in the build cache. Without inlining (-l), a package compiles in about
-# 60% of the time, which pays for code that is large but barely runs. The last -gcflags that matches a package applies.
-TEST_GOFLAGS = -gcflags=all=-dwarf=false '-gcflags=github.com/redis/...=-dwarf=false -l' -ldflags=-w \
-	'-toolexec=env GOGC=off GOMEMLIMIT=1500MiB'
-RACE_FLAGS   = -gcflags='all=-dwarf=false -l' -gcflags=runtime=-dwarf=false
+# that runs the go command, finds the same packages in the build cache. Without inlining (-l) or optimization (-N), a
+# package compiles much faster, which pays for code that is large but barely runs. The last -gcflags that matches a package
+# applies.
+CLIENT_FLAGS = '-gcflags=github.com/redis/...=-dwarf=false -N -l'
+TEST_GOFLAGS = -gcflags=all=-dwarf=false $(CLIENT_FLAGS) -ldflags=-w '-toolexec=env GOGC=off GOMEMLIMIT=1500MiB'
+RACE_FLAGS   = -gcflags='all=-dwarf=false -l' -gcflags=runtime=-dwarf=false $(CLIENT_FLAGS)
 SCHEMA_FLAGS = -gcflags='all=-dwarf=false -N -l' -gcflags=std=-dwarf=false
 
 # `go tool` would ignore the compiler flags, and compile the standard library a second time.
@@ -48,7 +49,7 @@ foreground:
 	@MAKEFLAGS= $(MAKE) --no-print-directory -o build unit interop race sim CONCURRENT='$(SERVING)' SEED=2 SEEDS=1
 
 background:
-	@output=$$(MAKEFLAGS= nice -n 15 $(MAKE) --no-print-directory -o build vet static schemas fastmutants 2>&1); \
+	@output=$$(MAKEFLAGS= nice -n 15 $(MAKE) --no-print-directory -o build fastmutants schemas vet static 2>&1); \
 		status=$$?; printf '%s\n' "$$output"; exit $$status
 
 fmt: ## fail if a file is not formatted

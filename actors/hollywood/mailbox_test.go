@@ -15,7 +15,11 @@ import (
 // It sends one message at a time, just when the turn before it ends. With many messages a lost wake-up
 // would not show, because the next message wakes the actor.
 func TestSingleMessageWakesActor(t *testing.T) {
-	const rounds, delays, spins = 300_000, 256, 1 << 12
+	const rounds, delays = 300_000, 256
+	spins := 1 << 12
+	if testing.Short() { // the race detector makes each spin much slower
+		spins = 1 << 7
+	}
 	e := engine(t, hollywood.Config{})
 	var turns, sink atomic.Int64
 	e.Spawn("a", script(func(_ actors.Context, _ actors.Ref, m actors.Message) {

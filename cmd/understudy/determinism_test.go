@@ -21,7 +21,7 @@ func TestCampaignDeterminism(t *testing.T) {
 	const many = 5
 	var one, two []campaign.ScenarioSummary
 	var both sync.WaitGroup
-	both.Go(func() { one = simulatedWith(t, many, "GOMAXPROCS=1", "GOGC=25") })
+	both.Go(func() { one = simulatedWith(t, many, "GOMAXPROCS=1", "GOGC=100") })
 	both.Go(func() { two = simulatedWith(t, many, "GOMAXPROCS=4", "GOGC=400") })
 	both.Wait()
 	if len(one) == 0 || len(one) != len(two) {

@@ -134,9 +134,13 @@ func TestASlowReaderIsNotAStuckOne(t *testing.T) {
 
 // longValue is no repetition: a part in the wrong place would show.
 func longValue(size int) []byte {
-	b := make([]byte, 0, size+16)
+	var block []byte // formatting every byte of the value would take seconds under the race detector
+	for i := range 256 {
+		block = fmt.Appendf(block, "%x ", i)
+	}
+	b := make([]byte, 0, size+2*len(block))
 	for i := 0; len(b) < size; i++ {
-		b = fmt.Appendf(b, "%x ", i)
+		b = fmt.Appendf(b, "block %x: %s", i, block)
 	}
 	return b[:size]
 }
