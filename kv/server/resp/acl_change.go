@@ -134,6 +134,9 @@ func (r *request) commitUsers(ctx context.Context, edit userEdit) (m ring.Map, p
 			return m, problem
 		}
 		change.ID, change.Base = rand.Uint64(), users.stored.Version
+		if problem := s.checkRoomForUsers(ctx, m, users, change); problem != "" {
+			return m, problem
+		}
 		m, err = s.config.Directory.Admin(ctx, directory.Command{Kind: directory.ChangeUsers, Users: change})
 		switch refusal, refused := errors.AsType[*directory.Refusal](err); {
 		case err == nil:

@@ -21,6 +21,7 @@ type fakeDirectory struct {
 	mu    sync.Mutex
 	state directory.State
 	node  *Users
+	disk  wire.DiskState // of every node
 	// beforeChange, unless nil, runs once before the next change is applied.
 	beforeChange func()
 }
@@ -65,7 +66,9 @@ func (d *fakeDirectory) commit(name, rules string) {
 }
 
 func (d *fakeDirectory) Status(context.Context, actors.NodeID) (wire.NodeStatus, error) {
-	return wire.NodeStatus{UsersVersion: d.node.current.Load().stored.Version}, nil
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return wire.NodeStatus{UsersVersion: d.node.current.Load().stored.Version, Disk: wire.DiskStatus{State: d.disk}}, nil
 }
 
 const (
@@ -233,4 +236,36 @@ func TestRoleAndWaitAOF(t *testing.T) {
 		{"WAITAOF 0 -1 0", "-ERR value is out of range, must be positive\r\n", ""},
 		{"WAITAOF 0 0 -1", "-ERR timeout is negative\r\n", ""},
 	})
+}
+
+func TestAFullDiskAllowsOnlyRevocations(t *testing.T) {
+	d, address := startWithUsers(t, Config{})
+	admin := &talk{t: t, socket: dial(t, address)}
+	admin.expect("ACL SETUSER app on >pw ~* +@all", okReply)
+	d.mu.Lock()
+	d.disk = wire.DiskFull
+	d.mu.Unlock()
+	const full = "-MISCONF the disk of node 1 is full, so users cannot be added or extended; nothing happened: " +
+		"delete keys, or free space on the node's volume\r\n"
+	admin.expect("ACL SETUSER other on", full)
+	admin.expect("ACL SETUSER app resetkeys ~"+strings.Repeat("k", 1000), full)
+	admin.expect("ACL SETUSER app off -flushall >second", okReply)
+	admin.expect("ACL DELUSER app other", ":1\r\n")
+	admin.expect("ACL SETUSER default >pw", okReply)
+}
+
+func TestAChangeBeyondTheLimitIsNotLogged(t *testing.T) {
+	d, address := startWithUsers(t, Config{})
+	admin := &talk{t: t, socket: dial(t, address)}
+	pattern := strings.Repeat("k", 20_000)
+	fitting := directory.MaxUsersBytes / len(pattern)
+	for i := range fitting {
+		admin.expect(fmt.Sprintf("ACL SETUSER u%d ~%s", i, pattern), okReply)
+	}
+	d.mu.Lock()
+	d.beforeChange = func() { t.Error("the change was sent to the directory group") }
+	d.mu.Unlock()
+	if got := exchange(t, address, "ACL SETUSER last ~"+pattern+"\r\n"); !strings.HasPrefix(got, "-ERR the users would take") {
+		t.Errorf("got %q", got)
+	}
 }
