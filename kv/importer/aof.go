@@ -105,7 +105,7 @@ const aofAdvice = "only RDB data can be imported. If the Redis that wrote it is 
 
 // adviceForAOF says how to import a single append-only file. The path may be empty.
 func adviceForAOF(path string) string {
-	path = cmp.Or(path, filepath.Join("DIRECTORY", "FILE"))
+	path = cmp.Or(path, filepath.Join("DIRECTORY", "UNCOMPRESSED-FILE"))
 	return fmt.Sprintf(aofAdvice, "--dir "+shellWord(filepath.Dir(path))+" --appendfilename "+shellWord(filepath.Base(path)))
 }
 

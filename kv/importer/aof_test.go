@@ -56,3 +56,17 @@ func TestTheBaseOfAnAppendOnlyDirectory(t *testing.T) {
 		t.Errorf("after the advice %q, the key is %s", advice, got)
 	}
 }
+
+func TestRedisIsNotPointedAtACompressedFile(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "old.gz")
+	if err := os.WriteFile(path, zipped(append(manyStrings(t, 3), "*1\r\n$5\r\nMULTI\r\n"...)), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	file, err := os.Open(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer file.Close()
+	_, err = importFrom(t.Context(), file, importer.Options{})
+	requireError(t, err, "--appendfilename UNCOMPRESSED-FILE")
+}

@@ -243,7 +243,11 @@ func (im *Importer) readFile(ctx context.Context, f *File, l *loader) error {
 		im.tally.warn(fmt.Sprintf("%s is newer than %s. If Redis runs with appendonly yes, it loads that instead, and the import lacks "+
 			"the latest writes.", newer, f.name))
 	}
-	if err := l.readTrailer(in, end, f.path); ctx.Err() != nil && err != nil {
+	plainPath := f.path
+	if name != f.name { // Redis cannot load the compressed file, so no advice may name it
+		plainPath = ""
+	}
+	if err := l.readTrailer(in, end, plainPath); ctx.Err() != nil && err != nil {
 		return ErrInterrupted
 	} else if err != nil {
 		return fmt.Errorf("%s %w", name, err)
