@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"io"
@@ -73,7 +74,27 @@ func Write(ctx context.Context, cluster *router.Client, out *os.File, o Options)
 	if err != nil {
 		return Result{}, err
 	}
-	return writeCut(ctx, cut, began, spool, out, o.Progress)
+	newStore := func(int) *kv.Store { return kv.New() }
+	result, header, err := writeCut(ctx, cut, began, spool, newStore, &steadyWriter{file: out}, o.Progress)
+	if err != nil {
+		return Result{}, err
+	}
+	if _, err := out.WriteAt(header, 0); err != nil {
+		return Result{}, fmt.Errorf("cannot complete the file: %w", err)
+	}
+	return result, nil
+}
+
+// RDB returns the file that [Write] would make of the cut, for a backup that began at the given time. It is meant for
+// simulated clusters, whose data is small. The other arguments are as for [Cut.Replay].
+func (c Cut) RDB(began time.Time, spool io.ReaderAt, empty func(partition int) *kv.Store) ([]byte, error) {
+	var file bytes.Buffer
+	_, header, err := writeCut(context.Background(), c, began, spool, empty, &file, func(Progress) {})
+	if err != nil {
+		return nil, err
+	}
+	copy(file.Bytes(), header)
+	return file.Bytes(), nil
 }
 
 // copyCluster runs an [Actor] to its end.
@@ -102,20 +123,22 @@ const (
 	collectBytes = 32 << 20
 )
 
-// writeCut converts a cut to the RDB format.
-func writeCut(ctx context.Context, cut Cut, began time.Time, spool io.ReaderAt, out *os.File, progress func(Progress)) (Result, error) {
-	result := Result{Time: began, Partitions: len(cut.Partitions)}
-	file := &steadyWriter{file: out}
+// writeCut converts a cut to the RDB format. The caller must overwrite the start of the output with the header.
+func writeCut(
+	ctx context.Context, cut Cut, began time.Time, spool io.ReaderAt, newStore func(int) *kv.Store, out io.Writer, progress func(Progress),
+) (result Result, header []byte, err error) {
+	result = Result{Time: began, Partitions: len(cut.Partitions)}
+	file := &countingWriter{to: out}
 	w := rdb.NewWriter(file)
 	w.Aux("ctime", strconv.FormatInt(result.Time.Unix(), 10))
 	wasLarge := false
-	empty := func(int) *kv.Store {
+	empty := func(partition int) *kv.Store {
 		if wasLarge {
 			runtime.GC()
 		}
-		return kv.New()
+		return newStore(partition)
 	}
-	err := cut.Replay(cancelableReader{ctx, spool}, empty, func(partition int, s *kv.Store) error {
+	err = cut.Replay(cancelableReader{ctx, spool}, empty, func(partition int, s *kv.Store) error {
 		wasLarge = s.MemoryBytes() > collectBytes
 		for item := range s.Items() {
 			w.Key(item.DB, item.Key, item.ExpiresAt, rdb.Value{Chunks: item.Chunks, Collection: item.Collection})
@@ -136,17 +159,25 @@ func writeCut(ctx context.Context, cut Cut, began time.Time, spool io.ReaderAt, 
 		return w.Err()
 	})
 	if err != nil {
-		return Result{}, err
+		return Result{}, nil, err
 	}
-	header, err := w.Close()
-	if err == nil {
-		_, err = out.WriteAt(header, 0)
-	}
-	if err != nil {
-		return Result{}, fmt.Errorf("cannot complete the file: %w", err)
+	if header, err = w.Close(); err != nil {
+		return Result{}, nil, fmt.Errorf("cannot complete the file: %w", err)
 	}
 	result.Bytes, result.Version = file.bytes, w.Version()
-	return result, nil
+	return result, header, nil
+}
+
+// A countingWriter counts the bytes that it passes on.
+type countingWriter struct {
+	to    io.Writer
+	bytes int64
+}
+
+func (w *countingWriter) Write(b []byte) (int, error) {
+	n, err := w.to.Write(b)
+	w.bytes += int64(n)
+	return n, err
 }
 
 // A cancelableReader fails once its context has ended.

@@ -31,7 +31,8 @@ type server struct {
 
 	// The rest belongs to the world.
 	listening bool
-	conns     []*conn // its ends of them
+	conns     []*conn    // its ends of them
+	backups   actors.Ref // see backupClient
 }
 
 // superviseServers starts a Redis server for each life of a node.
@@ -98,6 +99,7 @@ func (s *server) serve(ctx context.Context) {
 	redis := resp.New(resp.Config{
 		Store: store, ReadDirect: store.DirectReads(s.asker), Self: uint64(s.node), Version: "simulated", Users: s.users, Directory: store,
 		PubSub: pubsub.NewHub(func(m actors.Message) { h.Send(actors.Ref{Node: s.node, Name: pubsub.Name}, m) }, c.driver.wake),
+		Backup: s.takeBackup,
 	})
 	c.running.Go(func() {
 		<-ctx.Done()
