@@ -22,7 +22,7 @@ SCHEMA_FLAGS = -gcflags='all=-dwarf=false -N -l' -gcflags=std=-dwarf=false
 TOOL        = $(GO) run -modfile=$(CURDIR)/go.mod
 STATICCHECK = $(TOOL) honnef.co/go/tools/cmd/staticcheck
 
-.PHONY: help build release dev test foreground background fmt vet static unit schemas interop race sim mutants fastmutants zoo fastzoo fuzz suite libraries apps record bench chart
+.PHONY: help build release dev test foreground background fmt vet static unit schemas interop race sim frontend mutants fastmutants zoo fastzoo fuzz suite libraries apps record bench chart
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z]+:.*## / {printf "  %-11s %s\n", $$1, $$2}' Makefile
@@ -88,6 +88,14 @@ race: ## the packages that have goroutines under the race detector, which needs 
 
 sim: build ## SEEDS seeds of every scenario; SEEDS=5000 make sim for a long run
 	bin/understudy sim run --seed $(SEED) --seeds $(SEEDS)
+
+# The strict build of simtest reaches into the Go runtime. The last -ldflags applies, so it repeats -w.
+STRICT   = -tags simtest_strict '-ldflags=-w -checklinkname=0' -vet=off
+FRONTEND = ./cmd/internal/blackbox/frontend
+
+frontend: ## SEEDS seeds of every scenario, or of SCENARIOS, with Redis clients and the real front end
+	$(GO) test -c $(STRICT) -o bin/frontend $(FRONTEND)
+	bin/frontend -campaign -seed $(SEED) -seeds $(SEEDS) -workloads '$(WORKLOADS)' $(FLAGS) $(SCENARIOS)
 
 mutants: build ## plant known bugs one by one and hunt each for BUDGET of CPU time
 	bin/understudy sim mutants --budget $(BUDGET)

@@ -1,0 +1,252 @@
+package blackbox
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/understudy-kv/understudy/cmd/internal/blackbox/listappend"
+	"github.com/understudy-kv/understudy/kv/reply"
+)
+
+// appends is the state of the list-append workload, whose transactions append unique numbers to lists and read whole
+// lists. Package listappend checks the history.
+type appends struct {
+	active  []*appendKey
+	all     []*appendKey
+	element int // the newest element
+	history []listappend.Transaction
+}
+
+// An appendKey holds a list, or a string that is used as one.
+type appendKey struct {
+	name     string
+	isString bool
+	appends  int
+}
+
+// appendsPerKey keeps the lists short. A key that has reached it is replaced by a new one.
+const appendsPerKey = 24
+
+func runAppends(w *workload) {
+	a := &appends{}
+	for _, name := range w.keys(2 + w.rand.IntN(5)) {
+		a.active = append(a.active, a.newKey(name, w.rand.IntN(2) == 0))
+	}
+	for range 3 + w.rand.IntN(3) {
+		w.spawn(options{}, func(c *client) {
+			for c.pause() {
+				a.operate(c)
+			}
+		})
+	}
+	w.join()
+	w.spawn(options{}, a.readAll)
+	w.join()
+	w.fail(listappend.Check(a.history)...)
+	committed := func(t listappend.Transaction) bool { return t.Outcome == listappend.Committed && t.Writes() }
+	w.require(slices.ContainsFunc(a.history, committed), "no append was acknowledged")
+}
+
+func (a *appends) newKey(name string, isString bool) *appendKey {
+	k := &appendKey{name: name, isString: isString}
+	a.all = append(a.all, k)
+	return k
+}
+
+// An appendStep is a command, together with the operations that it performs.
+type appendStep struct {
+	command
+	keys    []*appendKey
+	element int // zero for a read
+}
+
+func (a *appends) drawAppend(c *client) appendStep {
+	i := c.rand.IntN(len(a.active))
+	if old := a.active[i]; old.appends == appendsPerKey {
+		base, _, _ := strings.Cut(old.name, ".")
+		a.active[i] = a.newKey(fmt.Sprintf("%s.%d", base, len(a.all)), old.isString)
+	}
+	k := a.active[i]
+	k.appends++
+	a.element++
+	step := appendStep{command: write("RPUSH", k.name, a.element), keys: []*appendKey{k}, element: a.element}
+	if k.isString {
+		step.command = write("APPEND", k.name, fmt.Sprintf("%0*d", elementDigits, a.element))
+	}
+	return step
+}
+
+// elementDigits is the width of an element in a string.
+const elementDigits = 8
+
+func readOf(k *appendKey) appendStep {
+	if k.isString {
+		return appendStep{command: read("GET", k.name), keys: []*appendKey{k}}
+	}
+	return appendStep{command: read("LRANGE", k.name, 0, -1), keys: []*appendKey{k}}
+}
+
+// drawRead returns a read of one key, or an MGET of all strings.
+func (a *appends) drawRead(c *client) appendStep {
+	k := pick(c.rand, a.active)
+	if !k.isString || c.rand.IntN(2) == 0 {
+		return readOf(k)
+	}
+	step := appendStep{command: read("MGET")}
+	for _, k := range a.active {
+		if k.isString {
+			step.keys, step.words = append(step.keys, k), append(step.words, k.name)
+		}
+	}
+	return step
+}
+
+// operate runs one group of commands.
+func (a *appends) operate(c *client) {
+	readShare := pick(c.rand, []float64{0, 0.5, 0.5, 1})
+	steps := make([]appendStep, 1+c.rand.IntN(pick(c.rand, []int{1, 4, 4, 12})))
+	for i := range steps {
+		if c.rand.Float64() < readShare {
+			steps[i] = a.drawRead(c)
+		} else {
+			steps[i] = a.drawAppend(c)
+		}
+	}
+	switch w := c.drawWay(); {
+	case c.rand.IntN(6) == 0:
+		a.watch(c, steps)
+	case w == scripted && readShare == 0:
+		a.appendBlindly(c, steps)
+	case w.atomic():
+		a.record(c, string(w), steps, c.send(w, commandsOf(steps)...))
+	default:
+		a.recordEach(c, string(w), steps, c.send(w, commandsOf(steps)...))
+	}
+}
+
+func commandsOf(steps []appendStep) (commands []command) {
+	for _, s := range steps {
+		commands = append(commands, s.command)
+	}
+	return commands
+}
+
+// watch reads a watched key, and then runs a transaction. If that commits, the read is a part of it.
+func (a *appends) watch(c *client, steps []appendStep) {
+	watched := readOf(pick(c.rand, a.active))
+	before := c.pipeline(read("WATCH", watched.keys[0].name), watched.command)
+	if !before[0].ok() || !before[1].ok() {
+		c.disconnect()
+		return
+	}
+	results := c.transact(commandsOf(steps)...)
+	a.record(c, "plain", []appendStep{watched}, before[1:])
+	if results[0].ok() {
+		unchanged := results[0]
+		unchanged.Value = before[1].Value
+		steps, results = slices.Insert(steps, 0, watched), slices.Insert(results, 0, unchanged)
+	}
+	a.record(c, "WATCH", steps, results)
+}
+
+// blindScript discards the replies of its commands, which lets the coordinator send them without waiting.
+const blindScript = `for i, key in ipairs(KEYS) do redis.call(ARGV[2 * i - 1], key, ARGV[2 * i]) end return 1`
+
+func (a *appends) appendBlindly(c *client, steps []appendStep) {
+	var keys, arguments []string
+	for _, s := range steps {
+		keys, arguments = append(keys, s.words[1]), append(arguments, s.words[0], s.words[2])
+	}
+	c.connect()
+	r := c.eval(blindScript, write(len(keys), keys, arguments))
+	r.Value = reply.Value{}
+	a.record(c, "script", steps, slices.Repeat([]result{r}, len(steps)))
+}
+
+// recordEach records commands that are not atomic together, but take effect in order.
+func (a *appends) recordEach(c *client, how string, steps []appendStep, results []result) {
+	for i := range steps {
+		a.record(c, how, steps[i:i+1], results[i:i+1])
+		a.history[len(a.history)-1].Follows = i > 0
+	}
+}
+
+// record adds one transaction to the history.
+func (a *appends) record(c *client, how string, steps []appendStep, results []result) {
+	t := listappend.Transaction{Name: c.name + " " + how, Began: results[0].began, Ended: results[0].ended}
+	switch results[0].outcome {
+	case Succeeded:
+		t.Outcome = listappend.Committed
+	case Unknown:
+		t.Outcome = listappend.Unknown
+	default:
+		t.Outcome = listappend.Aborted
+	}
+	for i, s := range steps {
+		t.Ops = append(t.Ops, s.operations(c, results[i])...)
+	}
+	a.history = append(a.history, t)
+}
+
+// operations returns what a step did, according to its result.
+func (s appendStep) operations(c *client, r result) (ops []listappend.Op) {
+	if s.element > 0 {
+		op := listappend.Op{Key: s.keys[0].name, Append: s.element}
+		if r.ok() {
+			op.Length = int(number(r.Value))
+		}
+		if s.keys[0].isString {
+			op.Length /= elementDigits
+		}
+		return []listappend.Op{op}
+	}
+	if !r.ok() {
+		return nil
+	}
+	values := []reply.Value{r.Value}
+	if s.name() == "MGET" {
+		values = r.Items
+	}
+	if len(values) != len(s.keys) {
+		c.failf(RepliesWellFormed, "%s returned %s", s.command, show(r.Value))
+		return nil
+	}
+	for i, k := range s.keys {
+		ops = append(ops, listappend.Op{Key: k.name, Read: k.elements(values[i])})
+	}
+	return ops
+}
+
+// elements decodes the value of a key. An element that is not a number becomes zero, which nobody has appended.
+func (k *appendKey) elements(v reply.Value) (list []int) {
+	words := texts(v)
+	if k.isString {
+		words = nil
+		for digits := range slices.Chunk(v.Text, elementDigits) {
+			words = append(words, string(digits))
+		}
+	}
+	for _, word := range words {
+		n, _ := strconv.Atoi(word)
+		list = append(list, n)
+	}
+	return list
+}
+
+// readAll reads every key from the healed cluster, so that a lost append is noticed.
+func (a *appends) readAll(c *client) {
+	const keysPerPipeline = 64
+	for keys := range slices.Chunk(a.all, keysPerPipeline) {
+		var steps []appendStep
+		for _, k := range keys {
+			steps = append(steps, readOf(k))
+		}
+		results, ok := c.insist(commandsOf(steps)...)
+		if !ok {
+			return
+		}
+		a.recordEach(c, "final read", steps, results)
+	}
+}

@@ -1,0 +1,89 @@
+package blackbox
+
+import (
+	"cmp"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/understudy-kv/understudy/sim/plan"
+)
+
+// A workloadKind is a row in the table of workloads.
+type workloadKind struct {
+	name string
+	run  func(*workload)
+	// wanted, unless nil, reports whether a plan is about this workload, which then always runs.
+	wanted func(plan.Plan) bool
+	// possible, unless nil, reports whether the workload can run under some conditions.
+	possible func(Conditions) bool
+	// alone is set if the workload disturbs all others, for example by flushing their keys.
+	alone bool
+}
+
+// Workloads returns the names of all workloads.
+func Workloads() (names []string) {
+	for _, kind := range workloads {
+		names = append(names, kind.name)
+	}
+	return names
+}
+
+// Choose draws the workloads for a plan. It returns those that the plan is about, and a few others. Different subsets
+// find more bugs than all workloads at once, because each workload then gets more of a run.
+func Choose(p plan.Plan, conditions Conditions) (names []string) {
+	const (
+		others    = 3
+		aloneOdds = 12
+	)
+	r := rand.New(rand.NewPCG(uint64(p.Seed), scenarioNumber(p)))
+	drawn := 0
+	for _, i := range r.Perm(len(workloads)) {
+		switch kind := workloads[i]; {
+		case kind.possible != nil && !kind.possible(conditions):
+		case kind.alone:
+			if r.IntN(aloneOdds) == 0 {
+				return []string{kind.name}
+			}
+		case kind.wanted != nil && kind.wanted(p):
+			names = append(names, kind.name)
+		case drawn < others:
+			names = append(names, kind.name)
+			drawn++
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
+// scenarioNumber makes the scenarios draw differently from one seed.
+func scenarioNumber(p plan.Plan) uint64 { return hashOf(p.Scenario) }
+
+// ConditionsOf returns the conditions of a cluster that carries out all of a plan.
+func ConditionsOf(p plan.Plan) Conditions {
+	const productionPieceBytes = 2 << 20
+	changesClock := func(s plan.Strike) bool { return s.Kind == plan.JumpClock || s.Kind == plan.DriftClock }
+	return Conditions{
+		MemoryBytes: p.Limits.Memory,
+		VolumeBytes: p.Volume(),
+		WrongClocks: len(p.Clocks) > 0 || slices.ContainsFunc(p.Strikes, changesClock),
+		LargeBytes:  2 * cmp.Or(p.Limits.Message, productionPieceBytes),
+	}
+}
+
+// BurstsOf draws the bursts for a plan. Most are at the start or the end of a fault, so that the fault meets many
+// commands in flight.
+func BurstsOf(p plan.Plan) (bursts []time.Duration) {
+	const atFaults, atRandom = 8, 3
+	r := rand.New(rand.NewPCG(scenarioNumber(p), uint64(p.Seed)))
+	for _, s := range p.Strikes {
+		bursts = append(bursts, s.At, s.At+s.For)
+	}
+	r.Shuffle(len(bursts), func(i, j int) { bursts[i], bursts[j] = bursts[j], bursts[i] })
+	bursts = bursts[:min(len(bursts), atFaults)]
+	for range atRandom {
+		bursts = append(bursts, time.Duration(r.Int64N(int64(p.Duration))))
+	}
+	slices.Sort(bursts)
+	return bursts
+}

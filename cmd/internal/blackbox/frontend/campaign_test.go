@@ -1,0 +1,155 @@
+package frontend
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"iter"
+	"math"
+	"os"
+	"os/signal"
+	"runtime"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/understudy-kv/understudy/cmd/internal/blackbox"
+	"github.com/understudy-kv/understudy/sim/library"
+	"github.com/understudy-kv/understudy/sim/plan"
+	"github.com/understudy-kv/understudy/sim/simtest"
+)
+
+// The flags of a campaign mean what they mean for 'understudy sim run'.
+var (
+	campaignFlag  = flag.Bool("campaign", false, "run many seeds of the scenarios that the arguments name, or of all")
+	seedFlag      = flag.Uint64("seed", 1, "`number` of the first seed")
+	seedsFlag     = flag.Uint64("seeds", 0, "`number` of seeds per scenario; the default is 1, or unlimited with -for")
+	forFlag       = flag.Duration("for", 0, "`time` after which no new run starts")
+	workersFlag   = flag.Int("workers", runtime.GOMAXPROCS(0), "`number` of runs in parallel")
+	repeatFlag    = flag.Float64("repeat", 0.05, "`fraction` of runs to repeat as a determinism check")
+	stopAfterFlag = flag.Int("stop-after", 0, "`number` of failed runs after which to stop; 0 means no limit")
+	jsonFlag      = flag.Bool("json", false, "print the summary as JSON")
+	coverageFlag  = flag.String("coverage", "", "`directory` for the counters of a binary that was built with -cover")
+)
+
+// The exit codes are those of 'understudy sim run'.
+const (
+	exitFailed      = 1
+	exitUsage       = 2
+	exitVacuous     = 4
+	exitInterrupted = 130
+)
+
+func TestMain(m *testing.M) {
+	flag.Parse()
+	if *campaignFlag {
+		os.Exit(runCampaign(flag.Args()))
+	}
+	m.Run()
+}
+
+func runCampaign(scenarios []string) (exitCode int) {
+	if err := validate(scenarios); err != nil {
+		fmt.Fprintln(os.Stderr, "frontend:", err)
+		return exitUsage
+	}
+	if len(scenarios) == 0 {
+		scenarios = builtInScenarios()
+	}
+	interrupted, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	ctx, cancel := context.WithCancel(interrupted)
+	defer cancel()
+
+	t := newTally()
+	for o := range executeAll(ctx, jobs(scenarios)) {
+		t.add(o)
+		if t.failed == *stopAfterFlag && t.failed > 0 {
+			cancel()
+		}
+	}
+	t.print(os.Stdout)
+	switch {
+	case t.failed > 0:
+		return exitFailed
+	case interrupted.Err() != nil:
+		return exitInterrupted
+	case t.isVacuous():
+		return exitVacuous
+	}
+	return 0
+}
+
+func validate(scenarios []string) error {
+	if !simtest.Strict {
+		return errors.New("a campaign needs the strict build of simtest, which requires Go 1.26; run 'make frontend'")
+	}
+	if *workersFlag < 1 {
+		return fmt.Errorf("-workers must be at least 1, not %d", *workersFlag)
+	}
+	for name := range strings.SplitSeq(*workloadsFlag, ",") {
+		if known := blackbox.Workloads(); name != "" && !slices.Contains(known, name) {
+			return fmt.Errorf("unknown workload %q%s", name, plan.SuggestOrList(name, known))
+		}
+	}
+	for _, name := range scenarios {
+		if _, _, err := library.Load(name, 1, func(*plan.Scenario) {}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// jobs yields the runs of the campaign. The scenarios take turns.
+func jobs(scenarios []string) iter.Seq[job] {
+	seeds, end := *seedsFlag, time.Now().Add(*forFlag)
+	switch {
+	case seeds == 0 && *forFlag > 0:
+		seeds = math.MaxUint64
+	case seeds == 0:
+		seeds = 1
+	}
+	return func(yield func(job) bool) {
+		due := 0.0 // the repetitions that are due; the first run is repeated unless none is
+		for i := range seeds {
+			for _, scenario := range scenarios {
+				j := job{scenario: scenario, seed: *seedFlag + i}
+				due += *repeatFlag
+				if due > 0 {
+					j.repeated = true
+					due--
+				}
+				if (*forFlag > 0 && time.Now().After(end)) || !yield(j) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// executeAll runs jobs in parallel until ctx ends. It omits the outcomes of runs that were cut short.
+func executeAll(ctx context.Context, all iter.Seq[job]) <-chan outcome {
+	outcomes, slots := make(chan outcome), make(chan struct{}, *workersFlag)
+	go func() {
+		defer close(outcomes)
+		var running sync.WaitGroup
+		defer running.Wait()
+		for j := range all {
+			slots <- struct{}{}
+			if ctx.Err() != nil {
+				return
+			}
+			running.Go(func() {
+				defer func() { <-slots }()
+				if o := j.execute(ctx); ctx.Err() == nil {
+					outcomes <- o
+				}
+			})
+		}
+	}()
+	return outcomes
+}

@@ -1,0 +1,121 @@
+package frontend
+
+import (
+	"context"
+	"encoding/json"
+	"flag"
+	"fmt"
+	"hash/fnv"
+	"net"
+	"runtime/debug"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/understudy-kv/understudy/cmd/internal/blackbox"
+	"github.com/understudy-kv/understudy/sim"
+	"github.com/understudy-kv/understudy/sim/library"
+	"github.com/understudy-kv/understudy/sim/plan"
+	"github.com/understudy-kv/understudy/sim/simtest"
+)
+
+var (
+	workloadsFlag = flag.String("workloads", "", "comma-separated `names` of the workloads; by default each seed draws some")
+	fileFlag      = flag.String("file", "", "`path` of a scenario or plan file, which runs as the subtest 'file'")
+	callsFlag     = flag.Bool("calls", false, "print every command of the clients")
+)
+
+// operationsPerClient is how many operations a client begins outside the bursts of a run, on average.
+const operationsPerClient = 40
+
+// TestClients has one subtest for each scenario, which in turn has one for each seed.
+func TestClients(t *testing.T) {
+	if !simtest.Strict {
+		t.Skip("needs the strict build of simtest; run 'make frontend'")
+	}
+	defer debug.SetGCPercent(debug.SetGCPercent(400)) // as in sim run, because runs are small and make much garbage
+	if *fileFlag != "" {
+		t.Run("file", func(t *testing.T) { runScenario(t, *fileFlag) })
+		return
+	}
+	for _, name := range builtInScenarios() {
+		t.Run(name, func(t *testing.T) { runScenario(t, name) })
+	}
+}
+
+func runScenario(t *testing.T, scenario string) {
+	// With more than one seed, simtest does not fail a single run whose faults found nothing to strike.
+	simtest.Run(t, simtest.Config{Scenario: scenario, Seeds: 2}, func(t *testing.T, c *simtest.Cluster) {
+		_, digits, _ := strings.Cut(t.Name(), "/seed=")
+		seed, err := strconv.ParseUint(digits, 10, 64)
+		if err != nil {
+			t.Fatal(err)
+		}
+		// The clients follow the original plan, so they stay the same while simtest shrinks its faults.
+		p, _, err := library.Load(scenario, sim.Seed(seed), func(*plan.Scenario) {})
+		if err != nil {
+			t.Fatal(err)
+		}
+		runClients(t, c, p)
+	})
+}
+
+func runClients(t *testing.T, c *simtest.Cluster, p plan.Plan) {
+	healed := make(chan struct{})
+	go func() {
+		c.Faultless()
+		close(healed)
+	}()
+	trace := fnv.New64a()
+	config := blackbox.Config{
+		Cluster: simulated{c}, Seed: uint64(p.Seed), Duration: p.Duration, Healed: healed,
+		Pause: max(p.Duration, time.Second) / operationsPerClient, Bursts: blackbox.BurstsOf(p), Conditions: blackbox.ConditionsOf(p),
+		Observe: func(call blackbox.Call) {
+			fmt.Fprintln(trace, call.Client, call.Command, int64(call.Began), int64(call.Ended), uint8(call.Outcome))
+			if *callsFlag {
+				fmt.Fprintf(t.Output(), "%9.3fs  %s %s since %v: %v %s\n",
+					call.Ended.Seconds(), call.Client, call.Command, call.Began, call.Outcome, call.Error)
+			}
+		},
+	}
+	config.Workloads = blackbox.Choose(p, config.Conditions)
+	if *workloadsFlag != "" {
+		config.Workloads = strings.Split(*workloadsFlag, ",")
+	}
+	fmt.Fprintln(t.Output(), "workloads:", strings.Join(config.Workloads, ", "))
+	report := blackbox.Run(t.Context(), config)
+	for _, v := range report.Violations {
+		t.Error(v)
+	}
+	if *summaryFlag {
+		line, err := json.Marshal(summarize(config, report, trace.Sum64()))
+		if err != nil {
+			t.Fatal(err)
+		}
+		fmt.Printf("%s%s\n", summaryLabel, line)
+	}
+}
+
+// simulated is a simulated cluster as the clients see it.
+type simulated struct{ cluster *simtest.Cluster }
+
+func (s simulated) Nodes() (nodes []blackbox.Node) {
+	for _, n := range s.cluster.Nodes() {
+		nodes = append(nodes, blackbox.Node(n))
+	}
+	return nodes
+}
+
+func (s simulated) Dial(ctx context.Context, address string) (net.Conn, error) {
+	return s.cluster.Dial(ctx, "tcp", address)
+}
+
+func builtInScenarios() (names []string) {
+	for _, s := range library.All() {
+		if s.Name != library.Large {
+			names = append(names, s.Name)
+		}
+	}
+	return names
+}

@@ -1,0 +1,148 @@
+package frontend
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	"github.com/understudy-kv/understudy/cmd/internal/blackbox"
+	"github.com/understudy-kv/understudy/sim/campaign"
+)
+
+// A tally adds up the outcomes of a campaign.
+type tally struct {
+	began, reported time.Time
+	runs, repeated  int
+	failed, calls   int
+	failures        []*failure
+	// ran and vacuous count the runs of each workload.
+	ran, vacuous map[string]int
+	succeeded    map[string]int
+	met          map[string]map[string]int
+}
+
+// A failure stands for all runs that failed with one signature.
+type failure struct {
+	first outcome
+	runs  int
+}
+
+func newTally() *tally {
+	return &tally{
+		began: time.Now(), reported: time.Now(),
+		ran: map[string]int{}, vacuous: map[string]int{}, succeeded: map[string]int{}, met: map[string]map[string]int{},
+	}
+}
+
+func (t *tally) add(o outcome) {
+	const progressInterval = 10 * time.Second
+	t.runs++
+	t.calls += o.Calls
+	if o.repeated {
+		t.repeated++
+	}
+	for _, name := range o.Workloads {
+		t.ran[name]++
+		if slices.ContainsFunc(o.Vacuous, func(text string) bool { return strings.HasPrefix(text, name+": ") }) {
+			t.vacuous[name]++
+		}
+	}
+	for name, n := range o.Succeeded {
+		t.succeeded[name] += n
+	}
+	for condition, ways := range o.Met {
+		for way, n := range ways {
+			addMeeting(t.met, condition, way, n)
+		}
+	}
+	if o.kind != "" {
+		t.addFailure(o)
+	}
+	if *callsFlag && o.kind == "" {
+		fmt.Fprint(os.Stderr, o.output)
+	}
+	if time.Since(t.reported) >= progressInterval {
+		t.reported = time.Now()
+		fmt.Fprintf(os.Stderr, "frontend: %d runs, %d failed, %v\n", t.runs, t.failed, time.Since(t.began).Round(time.Second))
+	}
+}
+
+func (t *tally) addFailure(o outcome) {
+	t.failed++
+	i := slices.IndexFunc(t.failures, func(f *failure) bool { return f.first.signature == o.signature })
+	if i < 0 {
+		i, t.failures = len(t.failures), append(t.failures, &failure{first: o})
+		fmt.Fprintf(os.Stderr, "frontend: %s seed %d failed: %s\n", o.scenario, o.seed, o.signature)
+	}
+	t.failures[i].runs++
+}
+
+// isVacuous reports whether nothing ran, or some workload never did enough to be checked. A single run under harsh
+// faults may achieve nothing, so a workload is judged only after several.
+func (t *tally) isVacuous() bool {
+	const enoughRuns = 3
+	for name, runs := range t.ran {
+		if t.vacuous[name] == runs && runs >= min(enoughRuns, t.runs) {
+			return true
+		}
+	}
+	return t.runs == 0
+}
+
+func (t *tally) print(out io.Writer) {
+	if *jsonFlag {
+		t.printJSON(out)
+		return
+	}
+	for _, f := range t.failures {
+		fmt.Fprintf(out, "\n%s\n", strings.TrimRight(f.first.output, "\n"))
+	}
+	t.printMeetings(out)
+	fmt.Fprintf(out, "\n%d runs with %d commands in %v; %d repeated; %d failed\n",
+		t.runs, t.calls, time.Since(t.began).Round(time.Second), t.repeated, t.failed)
+	for _, f := range t.failures {
+		fmt.Fprintf(out, "\n%d× %s\n  replay: %s\n", f.runs, f.first.signature, f.first.replayCommand())
+	}
+}
+
+// printMeetings prints how often each way to write succeeded in each workload, and how often it met a full store.
+func (t *tally) printMeetings(out io.Writer) {
+	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', tabwriter.AlignRight)
+	defer table.Flush()
+	fmt.Fprintf(table, "\n\truns\tvacuous\t%s\t\n", strings.Join(blackbox.Ways(), "\t"))
+	for _, condition := range append(slices.Sorted(maps.Keys(t.ran)), "OOM", "MISCONF") {
+		fmt.Fprintf(table, "%s\t", condition)
+		if runs, isWorkload := t.ran[condition]; isWorkload {
+			fmt.Fprintf(table, "%d\t%d\t", runs, t.vacuous[condition])
+		} else {
+			fmt.Fprint(table, "\t\t")
+		}
+		for _, way := range blackbox.Ways() {
+			fmt.Fprintf(table, "%d\t", t.met[condition][way])
+		}
+		fmt.Fprintln(table)
+	}
+}
+
+// printJSON uses the field names of 'understudy sim run --json', so that the hunt for mutants can read both.
+func (t *tally) printJSON(out io.Writer) {
+	failures := []campaign.Failure{}
+	for _, f := range t.failures {
+		failures = append(failures, campaign.Failure{
+			Kind: f.first.kind, Signature: f.first.signature, Runs: f.runs, Scenario: f.first.scenario, Seed: f.first.seed,
+		})
+	}
+	encoder := json.NewEncoder(out)
+	encoder.SetIndent("", "  ")
+	if err := encoder.Encode(map[string]any{
+		"runs": t.runs, "failures": failures, "vacuous": t.vacuous, "succeeded": t.succeeded, "met": t.met,
+	}); err != nil {
+		fmt.Fprintln(os.Stderr, "frontend:", err)
+	}
+}
