@@ -4,6 +4,7 @@ import (
 	"math/rand"
 	"os"
 	"runtime"
+	"runtime/debug"
 	"strings"
 	"testing"
 	"testing/cryptotest"
@@ -22,7 +23,30 @@ func tame(t *testing.T, seed uint64) {
 		runtime.GOMAXPROCS(threads)
 		rand.Seed(time.Now().UnixNano()) //lint:ignore SA1019 other tests expect chance
 	})
+	if exact() {
+		avoidInterruptions(t)
+	}
 }
+
+// exact reports whether nothing that depends on real time may interrupt a run.
+func exact() bool { return Strict && os.Getenv(exactVariable) != "" }
+
+// avoidInterruptions turns off preemption, and garbage collection below a memory limit, while a test lasts. Either
+// would change the order in which goroutines run, at a moment that depends on the machine's load.
+func avoidInterruptions(t *testing.T) {
+	const memoryLimit = 1<<31 - 1
+	percent, limit := debug.SetGCPercent(-1), debug.SetMemoryLimit(memoryLimit)
+	runtime.GC() // it also finishes the work of the background goroutines
+	resume := suspendPreemption()
+	t.Cleanup(func() {
+		resume()
+		debug.SetMemoryLimit(limit)
+		debug.SetGCPercent(percent)
+	})
+}
+
+// suspendPreemption exists only in the strict build.
+var suspendPreemption func() (resume func())
 
 // addGoSetting adds a setting to GODEBUG while a test lasts. The runtime reads it again when it
 // changes.

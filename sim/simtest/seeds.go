@@ -26,6 +26,8 @@ const (
 	shrinkVariable = "SIMTEST_SHRINK"
 	// hashVariable has the hash of each run printed. Equal runs have equal ones.
 	hashVariable = "SIMTEST_HASH"
+	// exactVariable makes the strict build turn off preemption and garbage collection during each run.
+	exactVariable = "SIMTEST_EXACT"
 )
 
 var seedInFilter = regexp.MustCompile(`seed=(\d+)\$?$`)

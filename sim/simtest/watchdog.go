@@ -108,9 +108,19 @@ const (
 	maxBusy = 20
 )
 
+// undisturbed is how long the watchdog leaves an exact run alone.
+const undisturbed = time.Minute
+
 // watch returns when the run is over, with what it panicked with, or when it has to end, with the
 // reason.
 func (w *watchdog) watch(over <-chan any) (verdict string, failure any) {
+	if exact() { // even a look changes the order in which the goroutines of the run are scheduled
+		select {
+		case failure := <-over:
+			return "", failure
+		case <-time.After(undisturbed):
+		}
+	}
 	ticker := time.NewTicker(pause)
 	defer ticker.Stop()
 	var last uint64
