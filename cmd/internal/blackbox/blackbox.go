@@ -59,6 +59,10 @@ type Conditions struct {
 	VolumeBytes int
 	// WrongClocks is set if the wall clock of a node may differ from the clients' clock.
 	WrongClocks bool
+	// OldLevel is set if the cluster may be below the newest feature level.
+	OldLevel bool
+	// Calm is set if nothing fails or stalls. Only a simulation can guarantee that.
+	Calm bool
 	// LargeBytes is the size from which a command is sent to its partition in pieces.
 	LargeBytes int
 }

@@ -67,6 +67,7 @@ func ConditionsOf(p plan.Plan) Conditions {
 		MemoryBytes: p.Limits.Memory,
 		VolumeBytes: p.Volume(),
 		WrongClocks: len(p.Clocks) > 0 || slices.ContainsFunc(p.Strikes, changesClock),
+		OldLevel:    slices.ContainsFunc(p.Strikes, func(s plan.Strike) bool { return s.Kind == plan.RollBack }),
 		LargeBytes:  2 * cmp.Or(p.Limits.Message, productionPieceBytes),
 	}
 }

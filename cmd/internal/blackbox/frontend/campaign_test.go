@@ -123,7 +123,8 @@ func jobs(scenarios []string) iter.Seq[job] {
 					j.repeated = true
 					due--
 				}
-				if (*forFlag > 0 && time.Now().After(end)) || !yield(j) {
+				expired := *forFlag > 0 && time.Now().After(end)
+				if expired || !yield(j) {
 					return
 				}
 			}
@@ -145,7 +146,8 @@ func executeAll(ctx context.Context, all iter.Seq[job]) <-chan outcome {
 			}
 			running.Go(func() {
 				defer func() { <-slots }()
-				if o := j.execute(ctx); ctx.Err() == nil {
+				o := j.execute(ctx)
+				if ctx.Err() == nil {
 					outcomes <- o
 				}
 			})

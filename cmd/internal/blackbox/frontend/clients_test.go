@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"hash/fnv"
 	"net"
-	"runtime/debug"
 	"strconv"
 	"strings"
 	"testing"
@@ -34,7 +33,7 @@ func TestClients(t *testing.T) {
 	if !simtest.Strict {
 		t.Skip("needs the strict build of simtest; run 'make frontend'")
 	}
-	defer debug.SetGCPercent(debug.SetGCPercent(400)) // as in sim run, because runs are small and make much garbage
+	t.Setenv("SIMTEST_EXACT", "1")
 	if *fileFlag != "" {
 		t.Run("file", func(t *testing.T) { runScenario(t, *fileFlag) })
 		return
@@ -79,6 +78,7 @@ func runClients(t *testing.T, c *simtest.Cluster, p plan.Plan) {
 			}
 		},
 	}
+	config.Conditions.Calm = isCalm(p)
 	config.Workloads = blackbox.Choose(p, config.Conditions)
 	if *workloadsFlag != "" {
 		config.Workloads = strings.Split(*workloadsFlag, ",")
@@ -95,6 +95,12 @@ func runClients(t *testing.T, c *simtest.Cluster, p plan.Plan) {
 		}
 		fmt.Printf("%s%s\n", summaryLabel, line)
 	}
+}
+
+// isCalm reports whether nothing in a plan can delay a message for long.
+func isCalm(p plan.Plan) bool {
+	n := p.Network
+	return len(p.Strikes)+len(p.SlowLinks)+len(p.Machines) == 0 && n.Loss+n.Reorder+n.Tail == 0 && n.Late == 0 && p.Limits.Bandwidth == 0
 }
 
 // simulated is a simulated cluster as the clients see it.

@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"regexp"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox"
@@ -82,7 +83,7 @@ var (
 	// ownCheck matches a violation that the simulator has found inside the cluster.
 	ownCheck = regexp.MustCompile(`which is a bug in Understudy: (\S+) at \S+: (.*)`)
 	// complaint matches the first line about a panic, or about a run that the watchdog of simtest has ended.
-	complaint = regexp.MustCompile(`(?m)^\s*(panic: .*|fatal error: .*|TestClients/\S+: .*)$`)
+	complaint = regexp.MustCompile(`(?m)^\s*(panic: .*|fatal error: .*|SIGQUIT: .*|TestClients/\S+: .*)$`)
 )
 
 func (j job) execute(ctx context.Context) outcome {
@@ -98,7 +99,7 @@ func (j job) execute(ctx context.Context) outcome {
 }
 
 func (j job) executeOnce(ctx context.Context) outcome {
-	name, arguments := j.scenario, []string{"-summary", "-workloads=" + *workloadsFlag, "-test.timeout=" + processLimit.String()}
+	name, arguments := j.scenario, []string{"-summary", "-workloads=" + *workloadsFlag}
 	if strings.ContainsAny(name, "./") {
 		name, arguments = "file", append(arguments, "-file="+j.scenario)
 	}
@@ -109,8 +110,12 @@ func (j job) executeOnce(ctx context.Context) outcome {
 		arguments = append(arguments, "-calls")
 	}
 	arguments = append(arguments, fmt.Sprintf("-test.run=^TestClients$/^%s$/^seed=%d$", name, j.seed))
+	ctx, cancel := context.WithTimeout(ctx, processLimit)
+	defer cancel()
 	process := exec.CommandContext(ctx, os.Args[0], arguments...)
-	process.Env = append(os.Environ(), "SIMTEST_HASH=1")
+	process.Cancel = func() error { return process.Process.Signal(syscall.SIGQUIT) } // which prints the stacks
+	process.WaitDelay = time.Second
+	process.Env = append(os.Environ(), "SIMTEST_HASH=1", "GOMAXPROCS=1")
 	printed, err := process.CombinedOutput()
 
 	o := outcome{job: j}
