@@ -41,6 +41,9 @@ type Cluster struct {
 
 	HTTPPorts bool     // whether the nodes serve HTTP
 	HTTP      []string // the addresses of those ports
+
+	// Prepare, unless it is nil, may change the command of a node before it starts.
+	Prepare func(node int, cmd *exec.Cmd)
 }
 
 // Begin starts the nodes, three unless there is room for others, or ends them.
@@ -65,7 +68,7 @@ func (p *Cluster) Begin(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	ports, err := freePorts(4 * nodes)
+	ports, err := FreePorts(4 * nodes)
 	if err != nil {
 		return err
 	}
@@ -87,10 +90,10 @@ func (p *Cluster) Begin(ctx context.Context) (err error) {
 	return p.Ready(ctx)
 }
 
-// freePorts returns unused ports of the loopback interface. They lie below those that
+// FreePorts returns unused ports of the loopback interface. They lie below those that
 // systems give to outgoing connections: a node that is down for a while must find its port
 // free again.
-func freePorts(n int) (ports []int, err error) {
+func FreePorts(n int) (ports []int, err error) {
 	const first, count = 10_000, 20_000
 	for range 100 * n {
 		if len(ports) == n {
@@ -132,6 +135,9 @@ func (p *Cluster) StartWith(i int, member ...string) error {
 	}
 	cmd.Stderr = p.Errors
 	cmd.Env = append(withoutCredentials(os.Environ()), "UNDERSTUDY_HTTP=off") // no flag, which the first release would refuse
+	if p.Prepare != nil {
+		p.Prepare(i, cmd)
+	}
 	if err := cmd.Start(); err != nil {
 		return err
 	}

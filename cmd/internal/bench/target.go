@@ -53,7 +53,7 @@ type facts struct {
 // startRedis runs a Redis on the loopback interface that syncs each write, with its data in a
 // new directory in parent.
 func startRedis(ctx context.Context, program, parent string) (*target, error) {
-	ports, err := freePorts(1)
+	ports, err := FreePorts(1)
 	if err != nil {
 		return nil, err
 	}
