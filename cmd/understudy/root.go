@@ -130,7 +130,7 @@ additional exit codes; see 'understudy sim --help'.`,
 	return group(root, newDev(), newInit(), newServe(), newStatus(), newReady(),
 		newNode(), newSettings(), newUpgrade(), newImport(), newBackup(), newRecover(), newResetDefaultUser(),
 		newGet(), newPut(), newDel(), newIncr(), newCas(),
-		newSim(), newBench(), newGen(), newVersion())
+		newSim(), newChaos(), newBench(), newGen(), newVersion())
 }
 
 // flagError says what is wrong with a flag: which was probably meant where one is unknown,

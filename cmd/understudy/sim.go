@@ -125,6 +125,11 @@ func (f planFlags) plan(flags *pflag.FlagSet, name string) (p plan.Plan, drawn b
 
 // replayCommand returns what shows a run again: of a scenario and a seed, or of a plan.
 func (f planFlags) replayCommand(name string, drawn bool) string {
+	return campaign.Command(program, "replay", f.arguments(name, drawn)...)
+}
+
+// arguments returns the arguments and flags that select the plan.
+func (f planFlags) arguments(name string, drawn bool) []string {
 	arguments := []string{name}
 	if drawn {
 		arguments = append(arguments, "--seed", fmt.Sprint(f.seed))
@@ -135,7 +140,7 @@ func (f planFlags) replayCommand(name string, drawn bool) string {
 	for _, family := range f.without {
 		arguments = append(arguments, "--without", family)
 	}
-	return campaign.Command(program, "replay", arguments...)
+	return arguments
 }
 
 // A variation is what shall be otherwise in every plan of a scenario.

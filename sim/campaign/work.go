@@ -117,11 +117,16 @@ func ParseShard(text string) (Shard, error) {
 // Command returns a command of the simulator as a shell reads it. Program is how its user
 // calls it; if that is not known, it has its name.
 func Command(program, verb string, arguments ...string) string {
-	words := append([]string{cmp.Or(program, "understudy"), "sim", verb}, arguments...)
+	return ShellCommand(append([]string{cmp.Or(program, "understudy"), "sim", verb}, arguments...)...)
+}
+
+// ShellCommand joins the words of a command, and quotes them for a shell where necessary.
+func ShellCommand(words ...string) string {
+	quoted := make([]string, len(words))
 	for i, w := range words {
-		words[i] = shellQuote(w)
+		quoted[i] = shellQuote(w)
 	}
-	return strings.Join(words, " ")
+	return strings.Join(quoted, " ")
 }
 
 // Replay returns the command that shows a run again.

@@ -1,0 +1,206 @@
+package chaos
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/raft/message"
+	"github.com/understudy-kv/understudy/ring"
+	"github.com/understudy-kv/understudy/sim/check"
+	"github.com/understudy-kv/understudy/sim/plan"
+)
+
+// healLimit is how long a healed cluster may take for each step of its recovery.
+const healLimit = time.Minute
+
+// heal lifts all faults, and checks that the cluster recovers.
+func (r *run) heal() {
+	if r.ctx.Err() != nil {
+		return
+	}
+	r.activity = func() string { return "healing the cluster" }
+	r.healing = true
+	for _, lift := range r.lifts {
+		lift()
+	}
+	r.network.heal()
+	r.until(func() bool { return r.upgrades == 0 && r.requests == 0 }, forever)
+	for _, n := range r.nodes {
+		r.start(n)
+	}
+	r.result.Healed = r.now()
+	r.logf("all faults are lifted")
+	if r.require(check.Progress, r.findUnsettled) {
+		r.checkProgressWithoutAbsent()
+	}
+}
+
+// require waits until a problem is gone, and reports a violation if it stays.
+func (r *run) require(rule string, problem func() error) bool {
+	err := r.await(problem, healLimit)
+	if err != nil && r.ctx.Err() == nil {
+		r.violate(rule, "%v, after %v without faults", err, healLimit)
+	}
+	return err == nil
+}
+
+// findUnsettled returns an error unless every node in service is a working member, and every group has a leader.
+func (r *run) findUnsettled() error {
+	v := r.view
+	if !v.Bootstrapped() {
+		return errors.New("the directory group has not started")
+	}
+	for _, n := range r.nodes {
+		switch {
+		case n.fate == departed && !v.WasRemoved(n.id):
+			return fmt.Errorf("%v has exited, but is still a member", n)
+		case n.fate != inService:
+		case n.id == 0:
+			return errors.New("a new node has not joined")
+		case v.WasRemoved(n.id):
+			return fmt.Errorf("%v was removed, but is still running", n)
+		case !r.answers(n):
+			return fmt.Errorf("%v does not answer", n)
+		}
+	}
+	for p := range v.Groups() {
+		if v.Unavailable(p) {
+			return fmt.Errorf("%s has no leader or no majority", ring.GroupName(p))
+		}
+	}
+	if moves := v.ActiveMoves(); len(moves) > 0 {
+		return fmt.Errorf("a move has not ended: %v", moves[0])
+	}
+	return nil
+}
+
+// checkProgressWithoutAbsent takes the plan's absent nodes away, and checks that every partition accepts a write.
+func (r *run) checkProgressWithoutAbsent() {
+	var away []ring.NodeID
+	for _, a := range r.Plan.Absent {
+		f := &Fault{Strike: plan.Strike{Kind: absence}, Outcome: NoTarget, From: r.now(), Until: r.now()}
+		r.faults = append(r.faults, f)
+		n := r.nodeOf(ring.NodeID(a.Node))
+		if n == nil || n.fate != inService || !r.canSpare(append(away, n.id)) {
+			continue
+		}
+		away = append(away, n.id)
+		f.Outcome, f.Node, f.Subject = Injected, n.id, fmt.Sprintf("%v (%s)", n, a.Kind)
+		r.logf("inject %v", f)
+		back := r.separate(n, a.Kind)
+		defer func() {
+			back()
+			f.Until, r.result.Healed = r.now(), r.now()
+		}()
+	}
+	for p := range r.Plan.Cluster.Partitions {
+		if !r.require(check.Progress, r.probe(p)) {
+			return
+		}
+	}
+}
+
+// absence is the kind of [Fault] that stands for a node in [plan.Plan.Absent].
+const absence plan.FaultKind = "absence"
+
+// canSpare reports whether every group has a working majority without some nodes, and no membership change is pending.
+func (r *run) canSpare(away []ring.NodeID) bool {
+	v := r.view
+	for p := range v.Groups() {
+		staying := slices.DeleteFunc(ring.Without(v.OwnersOf(p), away), func(id ring.NodeID) bool { return !v.Works(id, p) })
+		if 2*len(staying) <= len(v.OwnersOf(p)) || !ring.SameNodes(v.OwnersOf(p), v.Goal.OwnersOf(p)) {
+			return false
+		}
+	}
+	return r.isWhole()
+}
+
+// separate makes a node unavailable, and returns the function that brings it back.
+func (r *run) separate(n *node, how plan.AbsenceKind) (back func()) {
+	id := n.id
+	switch how {
+	case plan.CutOff:
+		return r.network.cut(linksOf(id))
+	case plan.Deaf:
+		return r.network.cut(func(l link) bool { return l.to == id })
+	case plan.Mute:
+		return r.network.cut(func(l link) bool { return l.from == id })
+	}
+	return r.crash(nil, n)
+}
+
+// probe writes to a partition in the background. The returned function has an error until a write has succeeded. The
+// write is a deletion, which even a full node accepts.
+func (r *run) probe(partition int) (problem func() error) {
+	key := keyIn(r.view.Map, partition)
+	unwritten := fmt.Errorf("partition %d accepts no write", partition)
+	r.background.Go(func() {
+		for ; r.ctx.Err() == nil; sleep(r.ctx, observeEvery) {
+			if _, err := r.operator.Do(r.ctx, kv.Op{Kind: kv.Delete, Key: key}); err == nil {
+				r.post(func() { unwritten = nil })
+				return
+			}
+		}
+	})
+	return func() error { return unwritten }
+}
+
+// keyIn returns a key of a partition that never exists.
+func keyIn(m ring.Map, partition int) []byte {
+	for i := 0; ; i++ {
+		if key := fmt.Appendf(nil, "chaos-probe-%d", i); m.Locate(key) == partition {
+			return key
+		}
+	}
+}
+
+// checkConvergence checks that all replicas of each group reach the same state once the clients have stopped.
+func (r *run) checkConvergence() {
+	stalled := func(v check.Violation) bool { return v.Check == check.Progress }
+	if slices.ContainsFunc(r.result.Violations, stalled) {
+		return
+	}
+	r.activity = func() string { return "comparing the replicas" }
+	since := time.Now()
+	r.require(check.Convergence, func() error {
+		if r.view.asked.Before(since) {
+			return errNoAnswer
+		}
+		return errors.Join(r.findUnsettled(), r.findOldLevel(), r.findDisagreement())
+	})
+}
+
+// findDisagreement returns an error unless the replicas of each group on the nodes in service are intact and equal.
+func (r *run) findDisagreement() error {
+	for p := range r.view.Groups() {
+		var first message.Status
+		for _, n := range r.members() {
+			if !r.view.Owns(n.id, p) {
+				continue
+			}
+			replica, runs := r.view.Answers[n.id].Replica(p)
+			switch {
+			case !runs || replica.Raft.Damaged || replica.Stopped != "":
+				return fmt.Errorf("the replica of %s on %v is missing, damaged or stopped (%q)", ring.GroupName(p), n, replica.Stopped)
+			case first.Raft.ID == 0:
+				first = replica
+			case replica.Raft.Delivered != first.Raft.Delivered || replica.Summary != first.Summary:
+				return fmt.Errorf("the replicas of %s on nodes %d and %d are at entries %d and %d, with the states %v and %v",
+					ring.GroupName(p), first.Raft.ID, n.id, first.Raft.Delivered, replica.Raft.Delivered, first.Summary, replica.Summary)
+			}
+		}
+	}
+	return nil
+}
+
+// findOldLevel returns an error if an upgrade has not raised the feature level. A lost member holds the level back.
+func (r *run) findOldLevel() error {
+	v := r.view
+	if r.From != "" && len(v.Answers) == len(v.Members) && v.Level < kv.Level {
+		return fmt.Errorf("all nodes are upgraded, but the feature level is %d instead of %d", v.Level, kv.Level)
+	}
+	return nil
+}

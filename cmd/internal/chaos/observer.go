@@ -1,0 +1,100 @@
+package chaos
+
+import (
+	"context"
+	"log/slog"
+	"time"
+
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/client"
+	"github.com/understudy-kv/understudy/kv/server/status"
+	"github.com/understudy-kv/understudy/kv/wire"
+)
+
+const (
+	observeEvery = 100 * time.Millisecond
+	// statusTimeout is short, so that a node that is down does not keep the news of the others back for long.
+	statusTimeout = 300 * time.Millisecond
+)
+
+// A view is what the nodes have reported.
+type view struct {
+	status.View
+	asked time.Time // no answer is older
+}
+
+// connect connects the operator's client, and begins to observe the cluster.
+func (r *run) connect() error {
+	config := client.Config{Log: slog.New(slog.DiscardHandler)}
+	for _, m := range r.machines {
+		config.Addresses = append(config.Addresses, m.peer)
+	}
+	connected := make(chan *client.Client, 1)
+	r.background.Go(func() {
+		for ; r.ctx.Err() == nil; sleep(r.ctx, observeEvery) {
+			c, err := client.New(r.ctx, config)
+			if err == nil {
+				defer c.Close()
+				connected <- c
+				r.observe(c)
+				return
+			}
+		}
+	})
+	return r.awaitStart(func() error {
+		select {
+		case r.operator = <-connected:
+			return nil
+		default:
+			return errNoAnswer
+		}
+	})
+}
+
+// observe posts a new view again and again until the run ends.
+func (r *run) observe(c *client.Client) {
+	for ; r.ctx.Err() == nil; sleep(r.ctx, observeEvery) {
+		v := view{asked: time.Now()}
+		v.View = status.Observe(r.ctx, impatient{c})
+		r.post(func() { r.adopt(v) })
+	}
+}
+
+// impatient limits the wait for the status of a node.
+type impatient struct{ *client.Client }
+
+func (c impatient) Status(ctx context.Context, id actors.NodeID) (wire.NodeStatus, error) {
+	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
+	defer cancel()
+	return c.Client.Status(ctx, id)
+}
+
+// adopt learns the leaders, the IDs of new nodes, and which damage has been repaired.
+func (r *run) adopt(v view) {
+	r.view = v
+	for p := range v.Groups() {
+		if leader := v.Leader(p); leader != 0 && leader != r.leaders[p] {
+			r.leaders[p] = leader
+			r.logf("node %d leads %s", leader, status.GroupNames([]int{p}))
+		}
+	}
+	for _, m := range v.Members {
+		for _, n := range r.nodes {
+			if n.id == 0 && n.peer == m.Address && r.nodeOf(m.ID) == nil {
+				n.id = m.ID
+				r.logf("%v has joined; its data directory is %s", n, r.cluster.Dir(n.slot))
+			}
+		}
+	}
+	for _, n := range r.members() {
+		if !n.damagedAt.IsZero() && r.isIntact(n) {
+			n.damagedAt = time.Time{}
+		}
+	}
+	r.access.update(r.members())
+}
+
+// answers reports whether the current process of a node has loaded its data and answered in the newest view.
+func (r *run) answers(n *node) bool {
+	return n.process != nil && n.process.started.Before(r.view.asked) && r.view.Answers[n.id].Recovered
+}
