@@ -89,8 +89,8 @@ type scanEnd struct {
 
 // rememberScanEnd records the Next of a scan.
 func (s *Store) rememberScanEnd(key []byte) {
-	if len(s.scanEnds) == maxScanEnds {
-		s.scanEnds = slices.Delete(s.scanEnds, 0, maxScanEnds/4)
+	if len(s.scanEnds) == s.scale.Count(maxScanEnds) {
+		s.scanEnds = slices.Delete(s.scanEnds, 0, len(s.scanEnds)/4)
 	}
 	s.scanEnds = append(s.scanEnds, scanEnd{mixBytes(0, key), string(key), s.db, s.stamp})
 }

@@ -74,9 +74,9 @@ func (d *databases) firstDeadline() (first deadline, db uint8, some bool) {
 func (s *Store) advanceClock(e *entry) {
 	now := milliseconds(cmp.Or(e.time, s.stamp))
 	s.clock = max(s.clock, now)
-	limit := expiredPerEntry + len(e.Ops)
+	limit := s.scale.Count(expiredPerEntry) + len(e.Ops)
 	if len(e.Ops) == 0 {
-		limit = expiredPerEmptyEntry
+		limit = s.scale.Count(expiredPerEmptyEntry)
 	}
 	for limit > 0 {
 		first, db, some := s.firstDeadline()

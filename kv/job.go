@@ -41,7 +41,8 @@ func (s *Store) StartRead(query []byte, now uint64) *Job {
 	}
 	s.reads++
 	s.mustBeWhole()
-	view := &Store{keyspace: s.keyspace, reads: s.reads, scripts: s.scripts, place: s.place} // the same keys, with scratch space of its own
+	// The view has the same keys, and scratch space of its own.
+	view := &Store{keyspace: s.keyspace, reads: s.reads, scripts: s.scripts, place: s.place, scale: s.scale}
 	return view.start(query, func() ([]byte, bool) {
 		reply, ok := view.ReadAt(query, now)
 		s.observed = view.observed

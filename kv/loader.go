@@ -53,9 +53,10 @@ const (
 // NewLoader returns an empty loader. Its store will be configured like one from [New].
 func NewLoader() *Loader { return New().Loader() }
 
-// Loader returns an empty loader. Its store will have the same session TTL as s, but shares nothing else with s.
+// Loader returns an empty loader. Its store will have the same session TTL and scale as s, but shares nothing else with s.
 func (s *Store) Loader() *Loader {
 	store := NewWithTTL(s.sessions.ttl)
+	store.scale = s.scale
 	return &Loader{store: store, fill: filler{table: store.records}}
 }
 

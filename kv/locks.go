@@ -165,7 +165,7 @@ func (s *Store) removeIfExpired(key []byte) {
 
 func (s *Store) removeDueIn(db uint8, r *record) {
 	s.use(db)
-	done := s.removeDue(r, expiredPerEntry)
+	done := s.removeDue(r, s.scale.Count(expiredPerEntry))
 	s.use(0)
 	s.pace(done * stepsPerOperation)
 }

@@ -25,7 +25,7 @@ func (s *Store) run(c *Command, room int) Reply {
 // runWithin is run with a budget of steps, for a command whose declared keys are not locked.
 func (s *Store) runWithin(c *Command, steps, room int) Reply {
 	if len(c.Parts) > 0 {
-		steps = partsSteps
+		steps = s.scale.Count(partsSteps)
 	}
 	scripted := s.setBudget(c, steps, room)
 	s.results = slices.Grow(s.results[:0], len(c.Ops))
@@ -63,7 +63,7 @@ func (s *Store) setBudget(c *Command, steps, room int) (scripted bool) {
 	}
 	s.env.Crowded, s.env.Large, s.env.Pace = room < l.replyBytes, l == &largeLimits, s.pacer
 	if len(c.Parts) > 0 {
-		room = min(room, partsReplyBytes)
+		room = min(room, s.scale.Bytes(partsReplyBytes))
 	}
 	s.env.Keyspace, s.env.Undo, s.env.Steps = redisKeyspace{&s.keyspace}, &s.edits, steps
 	if s.level >= ApplicationLevel {
@@ -73,6 +73,9 @@ func (s *Store) setBudget(c *Command, steps, room int) (scripted bool) {
 	s.env.Level = s.level
 	s.env.ReplyBytes = min(room, l.replyBytes-len(c.Ops)*overhead)
 	s.padding, s.valueBytes = l.paddingBytes, l.valueBytes
+	if s.scale > 0 && s.reading.active && l == &usualLimits && s.level >= LargeLevel { // a router repeats the read as a large one
+		s.valueBytes = s.scale.Bytes(s.valueBytes)
+	}
 	return scripted
 }
 

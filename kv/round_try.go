@@ -43,13 +43,14 @@ func (s *Store) try(c *Command) {
 		s.results[0].Value = s.participant.fence.appendTo(nil)
 		return
 	}
-	t.scratch.setBudget(c, trySteps, MaxTryBytes)
+	steps := s.scale.Count(trySteps)
+	t.scratch.setBudget(c, steps, s.scale.Bytes(MaxTryBytes))
 	t.scratch.replies.Buf = t.scratch.replies.Buf[:0]
 	for i := range ops {
 		s.results = append(s.results, s.tryOne(&ops[i], h))
 	}
 	t.tried += int64(len(ops))
-	s.steps += uint64(trySteps - t.scratch.env.Steps)
+	s.steps += uint64(steps - t.scratch.env.Steps)
 }
 
 func (s *Store) newTrial(h StepHeader) *trial {
@@ -104,7 +105,7 @@ func (s *Store) tryOne(o *Op, h StepHeader) Result {
 func (s *Store) settleInTrial() {
 	t, pending := s.trial, s.participant.pending
 	t.settled = true
-	if pending == nil || len(pending) > MaxTryBytes {
+	if pending == nil || len(pending) > s.scale.Bytes(MaxTryBytes) {
 		return
 	}
 	c, _ := DecodeCommand(pending)

@@ -3,6 +3,7 @@ package kv
 import (
 	"strings"
 
+	"github.com/understudy-kv/understudy/internal/scale"
 	"github.com/understudy-kv/understudy/kv/redis"
 )
 
@@ -15,8 +16,9 @@ func (s *Store) scanRecords(o *Op, keys *keyspace, ascend func(from string, visi
 	w := scanner{
 		op:     o,
 		keys:   keys,
+		scale:  s.scale,
 		prefix: redis.MatchPrefix(o.Match),
-		limit:  MaxScanKeys,
+		limit:  s.scale.Count(MaxScanKeys),
 		result: Result{Code: OK},
 	}
 	if s.level < TypesLevel && !s.reading.active {
@@ -49,6 +51,7 @@ func (s *Store) randomKey() Result {
 
 // A scanner is the state of a running Scan.
 type scanner struct {
+	scale  scale.Percent
 	op     *Op
 	keys   *keyspace
 	prefix string
@@ -85,7 +88,7 @@ func (w *scanner) visit(r *record) bool {
 
 // isFull reports whether the scan must stop before the next key.
 func (w *scanner) isFull() bool {
-	return len(w.result.Keys) == w.limit || w.work >= MaxScanWork || w.bytes >= MaxScanBytes ||
+	return len(w.result.Keys) == w.limit || w.work >= w.scale.Bytes(MaxScanWork) || w.bytes >= w.scale.Bytes(MaxScanBytes) ||
 		w.result.Code == OnlyRanges
 }
 

@@ -78,8 +78,8 @@ func (s *Store) endScripts() {
 		}
 	}
 	s.running = commandScripts{}
-	s.scripts.attached.Trim(attachedScriptBytes)
-	s.scripts.compiled.Trim(compiledScriptBytes)
+	s.scripts.attached.Trim(s.scale.Bytes(attachedScriptBytes))
+	s.scripts.compiled.Trim(s.scale.Bytes(compiledScriptBytes))
 }
 
 // scriptText returns the text that has a hash.

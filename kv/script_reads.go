@@ -1,6 +1,9 @@
 package kv
 
-import "github.com/understudy-kv/understudy/kv/redis"
+import (
+	"github.com/understudy-kv/understudy/internal/scale"
+	"github.com/understudy-kv/understudy/kv/redis"
+)
 
 // maxListedBytes limits the keys that a script with [Op.ListReads] reports. [MaxScanKeys] limits their number.
 const maxListedBytes = 256 << 10
@@ -11,6 +14,7 @@ type readList struct {
 	seen     map[string]bool
 	bytes    int
 	overflow bool
+	scale    scale.Percent
 }
 
 // add notes the keys of one command. It does nothing if l is nil.
@@ -25,13 +29,13 @@ func (l *readList) add(row *redis.Command, args [][]byte) {
 		l.seen[string(key)] = true
 		l.keys = append(l.keys, append([]byte{}, key...))
 		l.bytes += len(key) + maxEntryBytes
-		l.overflow = len(l.keys) > MaxScanKeys || l.bytes > maxListedBytes
+		l.overflow = len(l.keys) > l.scale.Count(MaxScanKeys) || l.bytes > l.scale.Bytes(maxListedBytes)
 	}
 }
 
 // evalListingReads runs a script that has [Op.ListReads].
 func (s *Store) evalListingReads(o *Op) Result {
-	reads := &readList{seen: map[string]bool{}}
+	reads := &readList{seen: map[string]bool{}, scale: s.scale}
 	s.listedReads = reads
 	result := s.eval(o)
 	s.listedReads = nil

@@ -43,7 +43,7 @@ func (s *Store) ReadShort(r *ShortRead, now uint64) (ok bool) {
 	s.results, r.Results = r.Results, s.results
 	s.replies.Buf, r.replies.Buf = r.replies.Buf[:0], s.replies.Buf
 	s.beginRead(now)
-	s.runWithin(&c, shortSteps, MaxShortBytes)
+	s.runWithin(&c, s.scale.Count(shortSteps), s.scale.Bytes(MaxShortBytes))
 	ok = s.endRead()
 	s.results, r.Results = r.Results, s.results
 	s.replies.Buf, r.replies.Buf = r.replies.Buf, s.replies.Buf

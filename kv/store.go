@@ -16,6 +16,7 @@ import (
 	"math/bits"
 	"slices"
 
+	"github.com/understudy-kv/understudy/internal/scale"
 	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/kv/reply"
 	"github.com/understudy-kv/understudy/raft/field"
@@ -35,6 +36,7 @@ type Store struct {
 	halfApplied bool // a job is suspended, or was cancelled
 	scripts     *scriptState
 	place       placement
+	scale       scale.Percent
 	participant participant
 	decisions   decisions
 	trial       *trial   // or nil
@@ -68,6 +70,10 @@ func NewWithTTL(ttl uint64) *Store {
 	s.use(0)
 	return s
 }
+
+// SetScale reduces the store's page sizes and budgets, for simulations. Replies depend on them, so all replicas must set
+// the same value before their first entry.
+func (s *Store) SetScale(p scale.Percent) { s.scale = p }
 
 // Len returns how many keys the store holds in all databases.
 func (s *Store) Len() int {

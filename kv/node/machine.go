@@ -4,6 +4,7 @@ import (
 	"math"
 	"time"
 
+	"github.com/understudy-kv/understudy/internal/scale"
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
@@ -24,6 +25,9 @@ var _ peer.CompleteMachine = (*machine)(nil)
 func NewMachine(ttl time.Duration) peer.StateMachine {
 	return &machine{store: kv.NewWithTTL(uint64(ttl))}
 }
+
+// SetScale calls [kv.Store.SetScale] for a machine from [NewMachine].
+func SetScale(m peer.StateMachine, p scale.Percent) { m.(*machine).store.SetScale(p) }
 
 // ResetTerm calls [kv.Store.ResetTerm] for a machine from [NewMachine].
 func ResetTerm(m peer.StateMachine) { m.(*machine).store.ResetTerm() }

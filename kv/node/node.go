@@ -25,6 +25,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/internal/scale"
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/controller"
 	"github.com/understudy-kv/understudy/kv/directory"
@@ -98,6 +99,10 @@ type Config struct {
 	// Machine returns a new, empty state machine for a group. If nil, it is [NewMachine] with [kv.SessionTTL], or
 	// [NewDirectory].
 	Machine func(raft.GroupID) peer.StateMachine
+	// Scale reduces the batch sizes and buffers of replicas, feeds and subscriptions, and Headroom is
+	// [peer.Config.Headroom]. Both are for simulations. Router and Machine have their own scale.
+	Scale    scale.Percent
+	Headroom int
 }
 
 // Default returns the settings of a node in production.
@@ -304,8 +309,8 @@ func (n *Node) start(ctx actors.Context) {
 	if n.mayServe(ctx, n.config.Map) {
 		n.updateMembers()
 		ctx.Spawn(heartbeatsName, newHeartbeats(ctx.Self(), n.config))
-		ctx.Spawn(wire.FeedName, feed.New(cmp.Or(n.config.FeedBytes, feed.DefaultBytes)))
-		ctx.Spawn(pubsub.Name, pubsub.NewActor(pubsub.Config{Maps: ctx.Self(), TrackingBytes: n.config.TrackingBytes}))
+		ctx.Spawn(wire.FeedName, feed.New(cmp.Or(n.config.FeedBytes, feed.DefaultBytes), n.config.Scale))
+		ctx.Spawn(pubsub.Name, pubsub.NewActor(pubsub.Config{Maps: ctx.Self(), TrackingBytes: n.config.TrackingBytes, Scale: n.config.Scale}))
 		if partitions := n.config.Map.Partitions(); partitions > 1 {
 			ctx.Spawn(wire.CoordinatorName, coordinator.New(partitions, n.config.Router))
 		}
@@ -395,6 +400,8 @@ func (n *Node) spawn(ctx actors.Context, group raft.GroupID, s raft.State) {
 		Unmet:         n.unmet,
 		Members:       n.members,
 		MovedTo:       n.movedTo(n.config.Map, group),
+		Scale:         n.config.Scale,
+		Headroom:      n.config.Headroom,
 	}
 	if !n.recovered && s.Vote.Term > 0 {
 		c.Waited = ctx.Now() - n.startedAt

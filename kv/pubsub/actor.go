@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/internal/scale"
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft/message"
@@ -18,6 +19,8 @@ type Config struct {
 	Maps actors.Ref
 	// TrackingBytes limits the memory for tracked keys. The default is 128 MiB.
 	TrackingBytes int
+	// Scale reduces the table of recent changes. It is for simulations.
+	Scale scale.Percent
 }
 
 const (
@@ -251,7 +254,7 @@ func (a *Actor) carryOut(r *request) {
 		a.tracking.addPrefixes(r.conn, r.names)
 		r.conn.hub.announce()
 	case mark:
-		r.mark = a.recent.take()
+		r.mark = a.recent.take(a.config.Scale.Count(changeBuckets))
 	case trackSince:
 		a.trackSince(r.conn, r.mark, r.names)
 	case untrack:

@@ -29,17 +29,17 @@ type recentChanges struct {
 	buckets []Mark // nil until the first mark is taken
 }
 
-// take returns a mark that precedes all changes that are noted later.
-func (r *recentChanges) take() Mark {
+// take returns a mark that precedes all changes that are noted later. The number of buckets is a power of two.
+func (r *recentChanges) take(buckets int) Mark {
 	if r.buckets == nil {
-		r.buckets = make([]Mark, changeBuckets)
+		r.buckets = make([]Mark, buckets)
 	}
 	r.now++
 	return r.now - 1
 }
 
 func (r *recentChanges) bucket(key string) *Mark {
-	return &r.buckets[xxhash.Sum64String(key)%changeBuckets]
+	return &r.buckets[xxhash.Sum64String(key)&uint64(len(r.buckets)-1)]
 }
 
 // note takes a batch of changes. It reports false if they do not name all keys that have changed.

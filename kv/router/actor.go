@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/internal/scale"
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
@@ -53,6 +54,8 @@ type ActorConfig struct {
 	// PieceBytes is the longest piece of a reply. A write of more than twice that size is sent in pieces, too. The
 	// default is 2 MiB.
 	PieceBytes int
+	// Scale reduces the sizes of batches and windows, FlightBytes and PieceBytes. It is for simulations.
+	Scale scale.Percent
 	// OnMap is called with each map that is adopted.
 	OnMap func(wire.ClusterMap)
 	// OnSilence is called repeatedly while requests for the map stay unanswered, because all known nodes may have been
@@ -206,7 +209,9 @@ type timerFired struct{}
 
 // NewActor returns an actor with the given configuration.
 func NewActor(c ActorConfig) *Actor {
-	return &Actor{config: c.withDefaults(), silent: map[actors.NodeID]time.Duration{}}
+	c = c.withDefaults()
+	c.FlightBytes, c.PieceBytes = c.Scale.Bytes(c.FlightBytes), c.Scale.Bytes(c.PieceBytes)
+	return &Actor{config: c, silent: map[actors.NodeID]time.Duration{}}
 }
 
 // Receive handles one message. Calls are sent by Flush.

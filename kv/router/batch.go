@@ -99,7 +99,8 @@ func (b *batch) take(c *Call) {
 	b.members = append(b.members, batchMember{call: c, from: len(b.Ops), to: len(b.Ops) + len(c.Ops)})
 	b.Ops, b.bytes, b.args = append(b.Ops, c.Ops...), b.bytes+c.bytes, b.args+c.args
 	b.scripts.add(c)
-	manyReplies := b.write && b.args > 0 && len(b.Ops) > maxBatchOps // if they are errors, a store may be unable to remember them
+	// If many replies are errors, a store may be unable to remember them.
+	manyReplies := b.write && b.args > 0 && len(b.Ops) > b.actor.config.Scale.Count(maxBatchOps)
 	b.parted = b.parted || manyReplies || c.needsPart(b.write)
 }
 
@@ -127,7 +128,8 @@ func (c *Call) batchable(write bool) bool {
 	if c.Stream == 0 || c.alone || c.keyless() {
 		return false
 	}
-	if len(c.Ops) > maxBatchOps || c.bytes > maxPipelineBytes || c.scriptBytes() > maxBatchScriptBytes {
+	s := c.actor.config.Scale
+	if len(c.Ops) > s.Count(maxBatchOps) || c.bytes > s.Bytes(maxPipelineBytes) || c.scriptBytes() > s.Bytes(maxBatchScriptBytes) {
 		return false
 	}
 	return (write && c.Pipelined && c.actor.maps.current.Level >= kv.TypesLevel) || !c.needsPart(write)
@@ -145,20 +147,26 @@ func (c *Call) needsPart(write bool) bool {
 
 // fitsBehind reports whether a call that waits for c may share its command, and so its deadline.
 func (c *Call) fitsBehind(next *Call) bool {
-	if next.bounced && c.bytes+next.bytes > maxBatchBytes {
+	if next.bounced && c.bytes+next.bytes > c.actor.config.Scale.Bytes(maxBatchBytes) {
 		return false // a long call that keeps running out of room would be logged again each time
 	}
 	shareDeadline := c.Pipelined && next.Pipelined && next.deadline.tick <= c.deadline.tick
-	withinLimits := len(c.Ops)+len(next.Ops) <= maxPipelineOps && c.args+next.args <= maxPipelineArgs &&
-		c.bytes+next.bytes <= maxPipelineBytes
+	withinLimits := c.actor.fitsPipeline(len(c.Ops)+len(next.Ops), c.args+next.args, c.bytes+next.bytes)
 	return shareDeadline && withinLimits && next.batchable(c.write) && c.readsLike(next)
+}
+
+// fitsPipeline reports whether pipelined calls with these totals may share a command.
+func (a *Actor) fitsPipeline(ops, args, bytes int) bool {
+	s := a.config.Scale
+	return ops <= s.Count(maxPipelineOps) && args <= s.Count(maxPipelineArgs) && bytes <= s.Bytes(maxPipelineBytes)
 }
 
 // fits reports whether the next call may share a command with c. They must end at the same time. Two writes
 // must not share a key, which would get two values of one version, unless neither relies on that version.
 func (c *Call) fits(next *Call) bool {
 	endTogether := next.Pipelined == c.Pipelined && next.deadline.tick == c.deadline.tick
-	withinLimits := len(c.Ops)+len(next.Ops) <= maxBatchOps && c.bytes+next.bytes <= maxBatchBytes
+	s := c.actor.config.Scale
+	withinLimits := len(c.Ops)+len(next.Ops) <= s.Count(maxBatchOps) && c.bytes+next.bytes <= s.Bytes(maxBatchBytes)
 	if !endTogether || !withinLimits || !next.batchable(c.write) || !c.readsLike(next) {
 		return false
 	}

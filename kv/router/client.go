@@ -15,6 +15,7 @@ import (
 
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/actors/tcp"
+	"github.com/understudy-kv/understudy/internal/scale"
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/pubsub"
@@ -67,6 +68,7 @@ type Client struct {
 	first   actors.NodeID // through which New found the others
 	timeout time.Duration // of a call without a deadline
 	floors  []floor       // of the actor, once mapped is closed
+	scale   scale.Percent
 
 	subscribers     actors.Ref // the actor behind Hub, once that was called
 	subscribersOnce sync.Once
@@ -110,6 +112,7 @@ func On(ctx context.Context, h Host, c ActorConfig, notify func(func())) (*Clien
 // this node cannot reach it.
 func (c *Client) start(ctx context.Context, config ActorConfig) (*Client, error) {
 	c.mapped, c.timeout = make(chan struct{}), config.withDefaults().Timeout
+	c.scale = config.Scale
 	var actor *Actor
 	first := sync.OnceFunc(func() { close(c.mapped) })
 	learn := config.OnMap
@@ -167,7 +170,7 @@ func LoadTLS(cert, key, ca string) (*tls.Config, error) {
 func (c *Client) Submit(calls []*Call) {
 	partitions := c.newest.Load().Partitions()
 	for _, call := range calls {
-		call.prepareIfLong(partitions)
+		call.prepareIfLong(partitions, c.scale)
 	}
 	if c.notify != nil {
 		for _, call := range calls {

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/internal/scale"
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/raft/field"
 	"github.com/understudy-kv/understudy/raft/message"
@@ -22,6 +23,9 @@ const (
 	uploadWindow, uploadPieceBytes = 2, 256 << 10
 )
 
+// LargeBytes returns the size from which a value is uploaded and downloaded in pieces.
+func (c ActorConfig) LargeBytes() int { return 2 * c.Scale.Bytes(c.withDefaults().PieceBytes) }
+
 // A preparation holds the results of the work that takes time in proportion to the size of a call. [Client.Submit]
 // prepares a long call in the goroutine of its caller, so that the actor stays free for other calls.
 type preparation struct {
@@ -36,9 +40,9 @@ type preparation struct {
 // prepareBytes is the size from which a call is prepared.
 const prepareBytes = 4 << 20
 
-func (c *Call) prepareIfLong(partitions int) {
+func (c *Call) prepareIfLong(partitions int, s scale.Percent) {
 	c.prepared = nil
-	if bytes, _ := sizeOf(c.Ops); bytes+len(c.Ops)*opBytes > prepareBytes {
+	if bytes, _ := sizeOf(c.Ops); bytes+len(c.Ops)*opBytes > s.Bytes(prepareBytes) {
 		c.prepare(partitions)
 	}
 }
@@ -78,7 +82,8 @@ func (c *Call) isLarge() bool {
 			return true
 		}
 	}
-	return c.bounced || c.bytes > quickBytes || len(c.Ops) > maxBatchOps
+	s := c.actor.config.Scale
+	return c.bounced || c.bytes > s.Bytes(quickBytes) || len(c.Ops) > s.Count(maxBatchOps)
 }
 
 // advanced restarts the default timeout of a call that has made progress. The progress of a piece counts for its owner.
@@ -128,10 +133,11 @@ func (p *partition) beginUpload(ctx actors.Context, c *Call) {
 	if c.prepared == nil {
 		c.prepare(len(a.partitions))
 	}
+	usualBytes := min(a.config.PieceBytes, a.config.Scale.Bytes(uploadPieceBytes))
 	c.upload = &upload{
 		call:       c,
 		command:    c.prepared.command,
-		pieceBytes: max(min(a.config.PieceBytes, uploadPieceBytes), len(c.prepared.command)/(kv.MaxSessionWindow-2)+1),
+		pieceBytes: max(usualBytes, len(c.prepared.command)/(kv.MaxSessionWindow-2)+1),
 		session:    kv.Session{ID: max(ctx.Rand(), 1), Born: uint64(a.lastStamp)},
 	}
 	c.moveTo(uploading)

@@ -71,7 +71,7 @@ func (a *Actor) runFrom(first *Call) []*Call {
 	var ops, args, bytes int
 	for c := first; c != nil && a.mayJoinRun(first, c); c = c.next() {
 		ops, args, bytes = ops+len(c.Ops), args+c.args, bytes+c.bytes
-		if ops > maxPipelineOps || args > maxPipelineArgs || bytes > maxPipelineBytes {
+		if !a.fitsPipeline(ops, args, bytes) {
 			break
 		}
 		if len(run) > 0 && c.home != run[len(run)-1].home {

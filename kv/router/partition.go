@@ -227,7 +227,7 @@ func (p *partition) atLimit() bool {
 	lacksRoom := func(queue *list[*Call]) bool {
 		return queue.first != nil && !p.inFlightLoad.hasRoom(queue.first.value, config.Limit, config.FlightBytes)
 	}
-	sessionFull := p.queues[queuedWrite].count > 0 && p.session != nil && p.session.full()
+	sessionFull := p.queues[queuedWrite].count > 0 && p.session != nil && p.session.full(p.actor.config.Scale)
 	return sessionFull || lacksRoom(&p.queues[queuedRead]) || lacksRoom(&p.queues[queuedWrite])
 }
 

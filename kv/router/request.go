@@ -92,7 +92,7 @@ func (a *Actor) encode(c *Call) []byte {
 	if c.batch != nil && c.batch.parted {
 		command.Parts = c.batch.parts()
 	}
-	if c.bytes > copiedBytes {
+	if c.bytes > a.config.Scale.Bytes(copiedBytes) {
 		return command.AppendTo(make([]byte, 0, c.bytes+(1+len(c.Ops))*opBytes))
 	}
 	a.scratch = command.AppendTo(a.scratch[:0])

@@ -49,7 +49,7 @@ func (t *attachedTexts) hasRoomFor(c *Call) bool {
 			bytes += o.Script.Len()
 		}
 	}
-	return bytes <= maxBatchScriptBytes
+	return bytes <= c.actor.config.Scale.Bytes(maxBatchScriptBytes)
 }
 
 // add attaches the texts of c.

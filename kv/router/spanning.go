@@ -67,7 +67,7 @@ func (c *Call) needsCoordinator(results []kv.Result) bool {
 // moveToCoordinator makes the coordinator the home of a call that is in no queue.
 func (a *Actor) moveToCoordinator(c *Call) {
 	a.note(markScriptSpans)
-	if a.spanningScripts == nil || len(a.spanningScripts) >= maxSpanningScripts {
+	if a.spanningScripts == nil || len(a.spanningScripts) >= a.config.Scale.Count(maxSpanningScripts) {
 		a.spanningScripts = map[uint64]bool{}
 	}
 	a.spanningScripts[scriptsOf(c)] = true

@@ -61,9 +61,9 @@ const (
 	maxTickets = 1<<indexBits - 2*maxCalls
 )
 
-// A new waiter sends its pop without waiting for a turn only if fewer than maxTries pops are under way to the partition.
-// That leaves room for other calls when many waiters arrive at once.
-const maxTries = window / 4
+// A new waiter sends its pop without waiting for a turn only if the pops to its partition take less than one in
+// triesShare of the session's window. That leaves room for other calls when many waiters arrive at once.
+const triesShare = 4
 
 // block begins a call with Block, or reports false if its command cannot wait.
 func (a *Actor) block(c *Call) bool {
@@ -77,7 +77,7 @@ func (a *Actor) block(c *Call) bool {
 	}
 	p, err := a.locate(c)
 	spans := p == a.coordinator
-	switch split := err != nil || spans || len(wait.Keys) > message.MaxWaitKeys; {
+	switch split := err != nil || spans || len(wait.Keys) > a.config.Scale.Count(message.MaxWaitKeys); {
 	case len(wait.Keys) > maxWaiterKeys:
 		a.reject(c, errTooManyKeys)
 	case checkStreams(wait, err) != nil:
@@ -126,7 +126,7 @@ func (a *Actor) startWaiter(c *Call, tickets []ticket, timeout time.Duration, sp
 		t.line.retain()
 	}
 	p := tickets[0].line.partition
-	leaderIsFree := p.leader != 0 && p.tickets.unsent.count == 0 && p.tickets.pops < maxTries
+	leaderIsFree := p.leader != 0 && p.tickets.unsent.count == 0 && p.tickets.pops < a.config.Scale.Count(window)/triesShare
 	switch {
 	case a.waiting.bytes/waiterBytesShare > a.config.LimitBytes || a.waiting.tickets > maxTickets:
 		w.fail(Overloaded, errTooManyWaiters)

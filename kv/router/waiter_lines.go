@@ -88,8 +88,8 @@ func (l *line) release() {
 
 // admit sends the ticket of a new waiter to the leader, or holds it back.
 func (l *line) admit(t *ticket) {
-	load := &l.partition.actor.waiting
-	if l.held.count == 0 && (l.sent < ticketsPerTurn || load.sent < l.partition.actor.config.Limit) {
+	load, config := &l.partition.actor.waiting, &l.partition.actor.config
+	if l.held.count == 0 && (l.sent < config.Scale.Count(ticketsPerTurn) || load.sent < config.Scale.Count(config.Limit)) {
 		t.send()
 		return
 	}
@@ -165,7 +165,7 @@ func (l *line) standInCalled(t *ticket) {
 	if t == l.sentinel && l.joining > 0 {
 		return // the leader repeats its call
 	}
-	for i := 0; i < ticketsPerTurn && l.held.count > 0; i++ {
+	for i := 0; i < l.partition.actor.config.Scale.Count(ticketsPerTurn) && l.held.count > 0; i++ {
 		held := l.held.first.value
 		held.send()
 		if t == l.sentinel && held.place != 0 {

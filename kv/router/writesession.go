@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/internal/scale"
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/raft"
 )
@@ -40,7 +41,7 @@ func (p *partition) numberWrite(ctx actors.Context, c *Call) bool {
 		}
 		p.session = &writeSession{id: max(ctx.Rand(), 1), born: a.lastStamp, usedAt: a.now, usedStamp: a.lastStamp}
 	}
-	if p.session.full() {
+	if p.session.full(p.actor.config.Scale) {
 		return false
 	}
 	c.session, c.serial = p.session, p.session.begin()
@@ -118,7 +119,7 @@ func (c *Call) neverRanBefore(expired raft.Stamp) bool {
 }
 
 // full reports whether the next serial would be too far ahead.
-func (s *writeSession) full() bool { return s.last-s.acked >= window }
+func (s *writeSession) full(by scale.Percent) bool { return s.last-s.acked >= uint64(by.Count(window)) }
 
 // idle reports whether nothing is outstanding.
 func (s *writeSession) idle() bool { return s.last == s.acked }

@@ -15,11 +15,11 @@ func TestAcked(t *testing.T) {
 	s := &writeSession{}
 	outstanding := map[uint64]bool{}
 	for range 20000 {
-		if rng.IntN(2) == 0 && !s.full() {
+		if rng.IntN(2) == 0 && !s.full(0) {
 			outstanding[s.begin()] = true
 		}
 		for serial := range outstanding { // any order: all are as good
-			if rng.IntN(4) == 0 || s.full() {
+			if rng.IntN(4) == 0 || s.full(0) {
 				s.end(serial)
 				delete(outstanding, serial)
 			}

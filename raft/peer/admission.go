@@ -118,7 +118,7 @@ func (p *Peer) park(ctx actors.Context, w parked) bool {
 	for i := range s.parked {
 		waiting += s.parked[i].memoryBytes()
 	}
-	if waiting >= maxParkedBytes {
+	if waiting >= p.config.Scale.Bytes(maxParkedBytes) {
 		return false
 	}
 	ctx.Mark(markParked)

@@ -24,7 +24,7 @@ type backlog struct {
 
 // hasWork reports whether another turn would apply an entry, continue a job or run a read.
 func (p *Peer) hasWork() bool {
-	mayRead := p.reads.waiting(forBacklog) || (p.reads.waiting(forSlowTurn) && !p.downloads.full())
+	mayRead := p.reads.waiting(forBacklog) || (p.reads.waiting(forSlowTurn) && !p.downloadsFull())
 	return len(p.backlog.entries) > 0 || p.backlog.job.Job != nil || mayRead
 }
 

@@ -1,6 +1,8 @@
 package peer
 
 import (
+	"cmp"
+
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/raft/message"
 )
@@ -24,13 +26,13 @@ func (p *Peer) headroom() int {
 	if disks := p.disks(); disks.full {
 		return disks.headroom
 	}
-	return max(p.space.limits.Share, leastHeadroom)
+	return cmp.Or(p.config.Headroom, max(p.space.limits.Share, leastHeadroom))
 }
 
 // withCeiling returns what to propose for an admitted command, and records the ceiling in its client.
 func (p *Peer) withCeiling(command []byte, c *client) []byte {
 	s := &p.space
-	if p.stored == nil || (s.limits.Share == 0 && c.funds == funds{}) {
+	if p.stored == nil || (s.limits.Share == 0 && p.config.Headroom == 0 && c.funds == funds{}) {
 		return command
 	}
 	c.funds.ceiling = p.estimateSnapshot() + s.funded + p.headroom()

@@ -42,7 +42,7 @@ func DecodeChecksum(b []byte) (Checksum, error) {
 }
 
 const (
-	checksumInterval = 256 // entries from one checksum to the next
+	checksumInterval = 256 // entries from one checksum to the next; a power of two
 	keptChecksums    = 16  // for this replica, and for each other voter
 )
 
@@ -79,10 +79,12 @@ func (h checksumHistory) at(i raft.Index) (hash uint64, known bool) {
 	return 0, false
 }
 
+func (p *Peer) checksumEvery() raft.Index { return raft.Index(p.config.Scale.Count(checksumInterval)) }
+
 // takeChecksum computes a checksum of the state after entry i, if one is due, and sends it to the other members. By
 // now, each voter should have sent its checksum for the previous interval.
 func (p *Peer) takeChecksum(ctx actors.Context, i raft.Index) {
-	if i%checksumInterval != 0 {
+	if i&(p.checksumEvery()-1) != 0 {
 		return
 	}
 	own := Checksum{i, p.machine.Summary().Hash}
@@ -94,7 +96,7 @@ func (p *Peer) takeChecksum(ctx actors.Context, i raft.Index) {
 			}
 		}
 	}
-	p.compareChecksums(ctx, i-checksumInterval, true)
+	p.compareChecksums(ctx, i-p.checksumEvery(), true)
 	if p.running() {
 		p.compareChecksums(ctx, i, false)
 	}
@@ -104,7 +106,7 @@ func (p *Peer) takeChecksum(ctx actors.Context, i raft.Index) {
 // current configuration.
 func (p *Peer) receiveChecksum(ctx actors.Context, from actors.Ref, c Checksum) {
 	id := raft.ID(from.Node)
-	if from != p.address(ctx, id) || from == ctx.Self() || from.Node.IsClient() || c.Index%checksumInterval != 0 {
+	if from != p.address(ctx, id) || from == ctx.Self() || from.Node.IsClient() || c.Index%p.checksumEvery() != 0 {
 		p.ignore(ctx, from, c)
 		return
 	}

@@ -81,11 +81,11 @@ func (ds Downloads) deadline() time.Duration {
 	return next
 }
 
-// full reports whether the downloads take so much memory that slow reads have to wait.
-func (ds Downloads) full() bool {
+// downloadsFull reports whether the downloads take so much memory that slow reads have to wait.
+func (p *Peer) downloadsFull() bool {
 	bytes := 0
-	for _, d := range ds {
+	for _, d := range p.downloads {
 		bytes += len(d.body)
 	}
-	return bytes >= maxDownloadBytes
+	return bytes >= p.config.Scale.Bytes(maxDownloadBytes)
 }

@@ -62,7 +62,7 @@ func (p *Peer) awaitRelease(ctx actors.Context, c client) {
 		p.locks.counts.Waits++
 	}
 	ctx.Mark(markMetLock)
-	if len(p.commands.locked) >= p.config.MaxPending || p.commands.lockedBytes >= maxLockWaitBytes {
+	if len(p.commands.locked) >= p.config.MaxPending || p.commands.lockedBytes >= p.config.Scale.Bytes(maxLockWaitBytes) {
 		p.locks.counts.Timeouts++
 		p.respond(ctx, c, blocked)
 		return

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/internal/scale"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/internal/waitlist"
 	"github.com/understudy-kv/understudy/raft/journal"
@@ -61,6 +62,12 @@ type Config struct {
 	Full       FullNodes
 	// OnLongJob, unless nil, is called in each turn of a [Job] that has lasted for a while. It must not block.
 	OnLongJob func()
+	// Scale reduces the peer's page sizes, buffers and checksum interval. It is for simulations, and must be the same
+	// for all replicas.
+	Scale scale.Percent
+	// Headroom, unless zero, is how many bytes the entries in the log may add to the state without a grant, even if
+	// disk space is plentiful. It is for simulations.
+	Headroom int
 }
 
 // MemoryUse reports the [Metered.MemoryBytes] of a peer's state machine to the peer's owner.

@@ -196,7 +196,7 @@ func (p *Peer) serveQueue(ctx actors.Context, reason waitReason) {
 		if p.metered.Effort() >= enough {
 			break
 		}
-		onlyQuick := p.backlog.job.Job != nil || p.downloads.full()
+		onlyQuick := p.backlog.job.Job != nil || p.downloadsFull()
 		if onlyQuick && (reason == forSlowTurn || !p.metered.Quick(r.query)) {
 			break
 		}

@@ -36,9 +36,9 @@ func (p *Peer) sendLog(ctx actors.Context, from raft.Index, c client) {
 	switch {
 	case from > p.applied:
 	case from >= p.status.First:
-		page.Entries = firstPage(p.replica.Committed(from, p.applied))
+		page.Entries = p.firstPage(p.replica.Committed(from, p.applied))
 	case len(r.dropped) > 0 && from >= r.dropped[0].Index && from <= r.dropped[len(r.dropped)-1].Index:
-		page.Entries, r.keptUntil = firstPage(r.dropped[from-r.dropped[0].Index:]), r.activeUntil
+		page.Entries, r.keptUntil = p.firstPage(r.dropped[from-r.dropped[0].Index:]), r.activeUntil
 	default:
 		page.Compacted = from
 	}
@@ -51,10 +51,10 @@ func (p *Peer) sendLog(ctx actors.Context, from raft.Index, c client) {
 }
 
 // firstPage returns the entries that fit into a page, and at least one.
-func firstPage(entries []raft.Entry) []raft.Entry {
+func (p *Peer) firstPage(entries []raft.Entry) []raft.Entry {
 	bytes := 0
 	for i, e := range entries {
-		if bytes += len(e.Data) + raft.EntryOverhead; bytes > logPageBytes && i > 0 {
+		if bytes += len(e.Data) + raft.EntryOverhead; bytes > p.config.Scale.Bytes(logPageBytes) && i > 0 {
 			return entries[:i]
 		}
 	}

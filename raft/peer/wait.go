@@ -19,7 +19,7 @@ func (p *Peer) receiveWait(ctx actors.Context, q message.Request, c client) {
 		p.respond(ctx, c, notLeader)
 		return
 	case p.waitlist == nil:
-		p.waitlist = waitlist.New(p.awaitable, p.halfApplied, p.leadingTerm(), p.leadingSince)
+		p.waitlist = waitlist.New(p.awaitable, p.halfApplied, p.leadingTerm(), p.leadingSince, p.config.Scale)
 	}
 	p.serveWaitlist(ctx, p.waitlist.Receive(ctx.Now(), q, c.ReturnAddress))
 }

@@ -72,6 +72,7 @@ func (r *run) takeBackup(client actors.Ref) {
 // emptyStore returns the store of a partition before its first entry.
 func (r *run) emptyStore(partition int) *kv.Store {
 	s := kv.NewWithTTL(uint64(sessionTTL(r.plan)))
+	s.SetScale(scaleOf(r.plan))
 	if r.level > 0 {
 		s.Apply(1, kv.RaisePartition(r.level, partition, r.places.Partitions()))
 	}

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/kv"
-	"github.com/understudy-kv/understudy/kv/node"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/sim"
@@ -22,7 +21,7 @@ func (r *run) watchRounds() {
 		return
 	}
 	r.monitor.rounds = check.NewRounds(r.monitor.contract, r.places.Partitions(), func(partition int) check.Store {
-		return r.withFirstLevel(node.NewMachine(sessionTTL(r.plan)), partition).(check.Store)
+		return r.withFirstLevel(newMachine(r.plan), partition).(check.Store)
 	})
 	r.world.Observe(sim.KindsOf(sim.Marked), func(e *sim.Event) {
 		if e.Text == markCoordinatorBug {

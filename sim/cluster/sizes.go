@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv/node"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/peer"
 	"github.com/understudy-kv/understudy/sim"
@@ -26,7 +25,7 @@ func (r *run) watchSizes() {
 	}
 	r.privateReplicas = map[check.Group]*privateReplica{}
 	for p := range r.places.Partitions() {
-		r.privateReplicas[groupAt(p)] = &privateReplica{machine: r.withFirstLevel(node.NewMachine(sessionTTL(r.plan)), p)}
+		r.privateReplicas[groupAt(p)] = &privateReplica{machine: r.withFirstLevel(newMachine(r.plan), p)}
 	}
 	r.world.Observe(sim.KindsOf(sim.Shown), func(e *sim.Event) {
 		if m, is := e.Message.(Applied); is {

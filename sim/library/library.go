@@ -29,7 +29,8 @@ var order = []string{
 	"damaged-disks", "absent-and-damaged", "stale-disks", "failing-disks", "waking-groups", "idle-groups",
 	"all-types", "typed-pipelines", "large-commands", "full-memory", "tight-memory", "expiring-keys", "expiry-and-clocks", "blocking-pops",
 	"expiring-fields", "lua-scripts", "streams", "databases", "subscribers",
-	"sessions", "leaderless-reads", "contested-sessions", "transfers", "ordered-pipelines", "hot-queues", "uneven-memory", "drills", "everything", Combined,
+	"sessions", "leaderless-reads", "contested-sessions", "transfers", "ordered-pipelines", "hot-queues", "uneven-memory",
+	"small-thresholds", "tiny-ceilings", "drills", "everything", Combined,
 	"growing-clusters", "leaving-nodes", "lost-nodes", "lost-volumes", "replaced-nodes", "old-copies", "short-absences", "long-absences", "ailing-nodes", "split-witnesses",
 	"fallen-controllers", "fallen-coordinators", "backups", "changing-factors", "changing-users", "static-beginnings", "damaged-upgrades", "late-members", "rising-levels", "restored-keys", "late-old-members", "damaged-moves", "slow-moves", "crowded-moves", "elastic-drills", "elastic-everything", Large,
 }

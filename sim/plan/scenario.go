@@ -5,6 +5,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/understudy-kv/understudy/internal/scale"
 )
 
 // A Scenario is a family of runs: what they share, and the ranges from which each
@@ -201,6 +203,10 @@ type SizesOf[T any] struct {
 	Feed T `yaml:"feed,omitempty"`
 	// Tracked is what a server keeps of the keys that its connections cache.
 	Tracked T `yaml:"tracked,omitempty"`
+	// Scale reduces all built-in batch sizes and thresholds. It is the percentage that their logarithms lose.
+	Scale T `yaml:"scale,omitempty"`
+	// Headroom is how much the entries in a log may add to the state before the leader has to ask for disk space.
+	Headroom T `yaml:"headroom,omitempty"`
 }
 
 // Sizes are what a scenario says of the limits. What is left out is as in production,
@@ -268,6 +274,8 @@ func (z *SizesOf[T]) each(yield func(limit, *T) bool) {
 		{limit{"moves", 1, maxMoves}, &z.Moves},
 		{limit{"feed", 1, maxSize}, &z.Feed},
 		{limit{"tracked", 1, maxSize}, &z.Tracked},
+		{limit{"scale", 1, int(scale.Max)}, &z.Scale},
+		{limit{"headroom", 1, maxSize}, &z.Headroom},
 	} {
 		if !yield(l.limit, l.value) {
 			return

@@ -151,6 +151,10 @@ func (c *Cluster) Addresses() []string {
 // to one is a session, whose reads any replica may answer. The CLUSTER commands do not list these ports.
 func (c *Cluster) ReplicaAddresses() []string { return slices.Clone(c.replicas) }
 
+// LargeBytes returns the size from which a value travels between nodes in pieces. It is 4 MiB, unless the scenario or
+// [Config.Scaled] reduces it.
+func (c *Cluster) LargeBytes() int { return c.live.ClientConfig().LargeBytes() }
+
 // Leader returns a target for [Cluster.Strike]: the node that leads the key's partition at the
 // moment the fault is injected.
 func (c *Cluster) Leader(key string) plan.Target { return c.live.Leader([]byte(key)) }

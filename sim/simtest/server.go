@@ -100,10 +100,14 @@ func (s *server) serve(ctx context.Context) {
 		Store: store, ReadDirect: store.DirectReads(s.asker), Self: uint64(s.node), Version: "simulated", Users: s.users, Directory: store,
 		PubSub: pubsub.NewHub(func(m actors.Message) { h.Send(actors.Ref{Node: s.node, Name: pubsub.Name}, m) }, c.driver.wake),
 		Backup: s.takeBackup,
+		Scale:  config.Scale,
 	})
 	c.running.Go(func() {
 		<-ctx.Done()
 		redis.Close()
+		if held := redis.Stats().HeldBytes; held != 0 {
+			c.t.Errorf("node %v holds %d bytes for connections that have ended, which is a bug in Understudy", s.node, held)
+		}
 	})
 	c.driver.post(uint64(s.node), func() { s.listening = c.servers[s.node] == s })
 	c.running.Go(func() { redis.ServeReplica(s.replica) })

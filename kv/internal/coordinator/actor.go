@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/internal/scale"
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/kv/wire"
@@ -33,6 +34,7 @@ func (l Leadership) String() string {
 // An Actor is the coordinator of one node. Create one with [New] and spawn it under [wire.CoordinatorName].
 type Actor struct {
 	routerConfig router.ActorConfig
+	scale        scale.Percent
 	ctx          actors.Context // of the message or flush at hand
 	leadership   Leadership
 
@@ -65,9 +67,9 @@ type (
 const tickInterval = 100 * time.Millisecond
 
 // New returns the coordinator of a cluster with so many partitions. Its own calls go through a router with the given
-// settings, of which it fills in the nodes.
+// settings, of which it fills in the nodes. Their scale also applies to its rounds.
 func New(partitions int, c router.ActorConfig) *Actor {
-	return &Actor{routerConfig: c, partitions: make([]partition, partitions)}
+	return &Actor{routerConfig: c, scale: c.Scale, partitions: make([]partition, partitions)}
 }
 
 // Receive handles one message.

@@ -56,7 +56,7 @@ const (
 
 // runCalls runs an attempt. Calls that cannot be part of the round leave it.
 func (r *round) runCalls() {
-	r.attempt = attempt{emitted: r.emitted[:0], shares: shares{chargedUntil: r.ctx.Now()}}
+	r.attempt = attempt{emitted: r.emitted[:0], shares: shares{scale: r.scale, chargedUntil: r.ctx.Now()}}
 	r.work += attemptSteps
 	for _, s := range r.used {
 		s.rewind()
@@ -97,12 +97,12 @@ func (r *round) isHurried(c *call, part int) bool {
 		return false
 	case r.id.Attempt > 1 && !r.guessed: // the partitions may hold all its operations already
 		return false
-	case r.id.Attempt > sharedAttempts:
+	case r.id.Attempt > uint64(r.scale.Count(sharedAttempts)):
 		return true
 	case part == 0:
-		return r.shares.isSpent(c.shape, sliceTries)
+		return r.shares.isSpent(c.shape, r.scale.Count(sliceTries))
 	default:
-		return r.shares.isSpent(c.shape, pipelineTries)
+		return r.shares.isSpent(c.shape, r.scale.Count(pipelineTries))
 	}
 }
 
@@ -137,7 +137,7 @@ func (r *round) runCall(c *call) fate {
 		r.rollBack(before)
 		c.preset = tooLarge(&c.command, kv.ErrorText(kv.TooLarge))
 		c.reply = c.preset
-	case !first && r.replyBytes+len(c.reply) > maxRoundReplyBytes:
+	case !first && r.replyBytes+len(c.reply) > r.scale.Bytes(maxRoundReplyBytes):
 		r.rollBack(before)
 		return postponed
 	case !first:

@@ -77,13 +77,14 @@ func (a *Actor) runRound() {
 func (r *round) takeCalls() {
 	q, ops, bytes := &r.Actor.calls, 0, 0
 	for n, c := range r.slowShapes.choose(q.waiting) {
-		if n > 0 && (n == maxRoundCalls || ops+len(c.command.Ops) > maxRoundOps || bytes+c.bytes > maxRoundBytes) {
+		fits := ops+len(c.command.Ops) <= r.scale.Count(maxRoundOps) && bytes+c.bytes <= r.scale.Bytes(maxRoundBytes)
+		if n > 0 && (n == r.scale.Count(maxRoundCalls) || !fits) {
 			break
 		}
 		r.calls, ops, bytes = append(r.calls, c), ops+len(c.command.Ops), bytes+c.bytes
 		c.round, c.seed, c.parts = r.id, r.seed+uint64(n+1)*0x9e3779b97f4a7c15, max(len(c.command.Parts), 1)
 	}
-	r.long = bytes > longBytes
+	r.long = bytes > r.scale.Bytes(longBytes)
 	q.waiting = slices.DeleteFunc(q.waiting, func(c *call) bool { return c.round == r.id })
 }
 
@@ -117,7 +118,7 @@ func (r *round) sendSteps() {
 	for _, s := range r.used {
 		if s.needsSending() {
 			s.ops[0], s.id, s.results = r.header(s.partition).Op(kv.Step), r.id, nil
-			r.long = r.long || s.bytes > longBytes
+			r.long = r.long || s.bytes > r.scale.Bytes(longBytes)
 			r.work += s.bytes / bytesPerStep
 			requests = append(requests, r.submit(s.partition, s.ops...))
 		}
@@ -207,7 +208,7 @@ func (r *round) decision() (d kv.Decision, remembered []*call) {
 		}
 	}
 	for _, c := range r.calls {
-		r.long = r.long || len(c.reply) > longBytes
+		r.long = r.long || len(c.reply) > r.scale.Bytes(longBytes)
 		if c.command.Session.ID != 0 {
 			d.Answers, remembered = append(d.Answers, kv.Answer{Session: c.command.Session, Reply: c.reply}), append(remembered, c)
 		}

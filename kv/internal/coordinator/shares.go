@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/understudy-kv/understudy/internal/scale"
 	"github.com/understudy-kv/understudy/kv"
 )
 
@@ -61,6 +62,7 @@ type shares struct {
 	// The totals count at most one slice of each shape, so that one very slow call does not shut out all others.
 	scripts, commands share
 	chargedUntil      time.Duration
+	scale             scale.Percent
 }
 
 func (s *shares) total(of shape) *share {
@@ -82,14 +84,14 @@ func (s *shares) charge(of shape, now time.Duration, tries int) {
 	before := s.byShape[of]
 	after := share{before.time + elapsed, before.tries + tries}
 	s.byShape[of], s.chargedUntil = after, now
-	total := s.total(of)
+	total, sliceTries := s.total(of), s.scale.Count(sliceTries)
 	total.time += min(after.time, sliceTime) - min(before.time, sliceTime)
 	total.tries += min(after.tries, sliceTries) - min(before.tries, sliceTries)
 }
 
 // isSpent reports whether a shape has had its time or the given tries, or its total has had all slices.
 func (s *shares) isSpent(of shape, tries int) bool {
-	own, total := s.byShape[of], s.total(of)
+	own, total, sliceTries := s.byShape[of], s.total(of), s.scale.Count(sliceTries)
 	return own.time >= sliceTime || own.tries >= tries || total.time >= maxSlices*sliceTime || total.tries >= maxSlices*sliceTries
 }
 

@@ -137,7 +137,7 @@ func (r *round) mayTry(needed bool) bool {
 	if needed {
 		r.replies++
 	}
-	limit := maxSharedReplies
+	limit := r.scale.Count(maxSharedReplies)
 	if r.first {
 		limit = maxReplies
 	}
@@ -193,7 +193,7 @@ func (r *round) try(s *step) kv.Result {
 			if s.tried += len(q.Ops) - 1; s.tried < s.count {
 				continue
 			}
-			if isTooLongToTry(&s.ops[s.count-1]) {
+			if r.isTooLongToTry(&s.ops[s.count-1]) {
 				return overLimit
 			}
 			return q.Results[len(q.Ops)-1]
@@ -202,16 +202,16 @@ func (r *round) try(s *step) kv.Result {
 	return overLimit
 }
 
-func isTooLongToTry(o *kv.Op) bool { return o.Bytes() > kv.MaxTryBytes }
+func (r *round) isTooLongToTry(o *kv.Op) bool { return o.Bytes() > r.scale.Bytes(kv.MaxTryBytes) }
 
 // untried returns the next [kv.Try] of a step.
 func (r *round) untried(s *step) []kv.Op {
 	header := r.header(s.partition).Op(kv.Try)
 	header.Offset = int64(s.tried - 1)
-	rest := s.ops[s.tried:min(s.count, s.tried+maxTryOps)]
+	rest := s.ops[s.tried:min(s.count, s.tried+r.scale.Count(maxTryOps))]
 	ops, bytes := append(r.tryRequest.Ops[:0], header), 0
-	for i := 0; i < len(rest) && bytes < kv.MaxTryBytes; i++ {
-		if isTooLongToTry(&rest[i]) {
+	for i := 0; i < len(rest) && bytes < r.scale.Bytes(kv.MaxTryBytes); i++ {
+		if r.isTooLongToTry(&rest[i]) {
 			ops = append(ops, kv.Op{Kind: kv.Exists})
 		} else {
 			ops, bytes = append(ops, rest[i]), bytes+rest[i].Bytes()

@@ -86,7 +86,7 @@ func (a *Actor) pace(steps int) {
 		panic(cancelled{})
 	}
 	a.round.work += steps
-	if t.steps += steps; t.steps < sliceSteps {
+	if t.steps += steps; t.steps < a.scale.Count(sliceSteps) {
 		return
 	}
 	t.steps, t.rested, a.round.long = 0, false, true

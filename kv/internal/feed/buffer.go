@@ -4,6 +4,7 @@ import (
 	"sort"
 	"time"
 
+	"github.com/understudy-kv/understudy/internal/scale"
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
@@ -98,14 +99,14 @@ func (b *buffer) each(from wire.Cursor, f func(at wire.Cursor, e *kv.Event) bool
 }
 
 // fill completes a batch that begins at m.From.
-func (b *buffer) fill(m *wire.FeedBatch) {
+func (b *buffer) fill(m *wire.FeedBatch, s scale.Percent) {
 	if m.From.Before(b.floor) {
 		m.Gap, m.To = true, b.end()
 		return
 	}
 	var size sizer
 	m.To = b.each(m.From, func(at wire.Cursor, e *kv.Event) bool {
-		if size.bytes >= batchBytes || len(m.Events) == wire.MaxBatchEvents {
+		if size.bytes >= s.Bytes(batchBytes) || len(m.Events) == s.Count(wire.MaxBatchEvents) {
 			return false
 		}
 		if m.Events == nil {

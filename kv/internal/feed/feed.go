@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/internal/scale"
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
@@ -43,6 +44,7 @@ type Leads struct {
 
 // An Actor serves the feeds of a node. Spawn it under [wire.FeedName].
 type Actor struct {
+	scale        scale.Percent // of the batch size
 	limit, bytes int
 	partitions   []*partition // sorted by number
 	dirty        []*feed      // to be served in Flush
@@ -90,7 +92,7 @@ type heldResult struct {
 type tick struct{}
 
 // New returns an actor whose feeds share so many bytes.
-func New(limit int) *Actor { return &Actor{limit: limit} }
+func New(limit int, s scale.Percent) *Actor { return &Actor{limit: limit, scale: s} }
 
 // Receive handles one message. Batches are sent by Flush.
 func (a *Actor) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
@@ -114,7 +116,7 @@ func (a *Actor) Flush(ctx actors.Context) {
 	for _, f := range a.dirty {
 		f.dirty = false
 		a.sendDemand(ctx, f.partition) // first, so that it precedes the commands of a subscriber that is now confirmed
-		f.serve(ctx)
+		f.serve(ctx, a.scale)
 		f.partition.release(ctx)
 		if len(f.followers) > 0 || len(f.partition.held) > 0 {
 			a.tickWithin(ctx, busyTick)
@@ -267,14 +269,14 @@ func (p *partition) count(q wire.Follow) {
 }
 
 // serve sends a batch to each follower that can take one.
-func (f *feed) serve(ctx actors.Context) {
+func (f *feed) serve(ctx actors.Context, s scale.Percent) {
 	if !f.open {
 		return
 	}
 	for _, r := range f.followers {
 		if !r.sent && (r.renew || r.cursor.Before(f.end())) {
 			m := wire.FeedBatch{Feed: f.id, ID: r.id, From: r.cursor}
-			f.fill(&m)
+			f.fill(&m, s)
 			r.sent, r.renew = m.To != m.From, false
 			ctx.Send(r.ref, m)
 		}

@@ -131,8 +131,8 @@ func (w *replyWriter) keep(out output) (result sendResult, kept bool) {
 		w.encoder.Buf = out.buf[:0]
 		return sent, true
 	}
-	if len(out.buf) < flushBytes/2 {
-		out.buf = append(make([]byte, 0, flushBytes), out.buf...) // others will be appended
+	if len(out.buf) < w.server.sizes.flushBytes/2 {
+		out.buf = append(make([]byte, 0, w.server.sizes.flushBytes), out.buf...) // others will be appended
 	}
 	size := int64(cap(out.buf))
 	if !w.reserveUnread(size) {

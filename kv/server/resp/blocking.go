@@ -59,7 +59,7 @@ func (r *request) block(op kv.Op) {
 	}
 	// A blocked command must not hold memory that other connections wait for. The store limits the memory of all
 	// waiters.
-	r.bytes = min(op.Bytes(), ownBytes)
+	r.bytes = min(op.Bytes(), r.conn.server.sizes.ownBytes)
 	b, s := &blockedCall{command: r.spec, args: slices.Clone(r.args), answered: make(chan struct{})}, r.conn.server
 	b.Ops, b.Block = []kv.Op{op}, true
 	r.addCall(&b.Call)

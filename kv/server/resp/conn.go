@@ -84,12 +84,12 @@ func newConn(s *Server, socket net.Conn) *conn {
 		socket:  socket,
 		id:      s.lastID.Add(1),
 		created: time.Now(),
-		parser:  newParser(),
+		parser:  newParser(&s.sizes),
 	}
 	c.lastActive.Store(c.created.UnixNano())
 	c.queued.Store(-1)
 	c.remoteAddr = sync.OnceValue(func() string { return socket.RemoteAddr().String() })
-	c.queue.init(s.config, &s.inFlight)
+	c.queue.init(s)
 	c.throttle.init(s)
 	c.queue.onStuck = c.replies.handOver
 	c.replies.server, c.replies.socket, c.replies.queue, c.replies.throttle = s, socket, &c.queue, &c.throttle
@@ -150,7 +150,7 @@ func (c *conn) run() {
 			}
 			if c.readDirectly(spec, args) {
 				c.parser.giveBack()
-				if len(c.direct.out.Buf) >= flushBytes {
+				if len(c.direct.out.Buf) >= c.server.sizes.flushBytes {
 					c.submit()
 				}
 				c.waitIfFull()
@@ -208,9 +208,9 @@ func (c *conn) isBarrier(spec *command, args [][]byte) bool {
 // runsAlone reports whether a command submits more than manyArguments.
 func (c *conn) runsAlone(spec *command, args [][]byte) bool {
 	if c.tx != nil {
-		return c.tx.args+len(c.watch.keys) > manyArguments && spec != nil && spec.Name == "exec"
+		return c.tx.args+len(c.watch.keys) > c.server.sizes.manyArguments && spec != nil && spec.Name == "exec"
 	}
-	return len(args) > manyArguments
+	return len(args) > c.server.sizes.manyArguments
 }
 
 // receive reads once from the socket, whatever has arrived.
@@ -314,7 +314,7 @@ func (c *conn) closeWithError(text string) {
 func (c *conn) execute(spec *command, args [][]byte) {
 	c.queueDirectReplies()
 	r := newRequest(c, spec, args)
-	r.bytes = c.parser.commandBytes + argumentsBytes(len(args))
+	r.bytes = c.parser.commandBytes + c.server.sizes.argumentsBytes(len(args))
 	r.unordered = c.runsAlone(spec, args)
 	r.alone = c.parser.unparsedBytes() == 0
 	if problem := c.validate(r); problem != "" {
@@ -439,7 +439,7 @@ func (c *conn) reserveIncoming(total int) bool {
 func (c *conn) releaseIncoming(receiving int) {
 	keep := receiving
 	if c.tx != nil {
-		keep += c.tx.reservedBytes()
+		keep += c.transactionBytes()
 	}
 	if spare := c.incomingBytes - keep; spare > 0 {
 		c.server.incoming.release(int64(spare))

@@ -222,7 +222,7 @@ func (c *conn) takeDirectReplies() (replies []byte, count int) {
 	s.countLookups(d.hits, d.misses)
 	d.count, d.hits, d.misses = 0, 0, 0
 	d.out.Buf = replies[:0]
-	if cap(replies) > 2*flushBytes {
+	if cap(replies) > 2*s.sizes.flushBytes {
 		d.out.Buf = nil
 	}
 	return replies, count

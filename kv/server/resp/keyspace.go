@@ -243,7 +243,7 @@ func (l *keyList) collect(r *request, op kv.Op, partitions int) (problem string)
 	}
 	var calls []*router.Call
 	for unread := 0; unread < partitions || len(calls) > 0; {
-		for ; unread < partitions && len(calls) < keysPagesInFlight; unread++ {
+		for ; unread < partitions && len(calls) < c.server.sizes.keysPagesInFlight; unread++ {
 			calls = append(calls, scan(unread, nil))
 		}
 		if !c.awaitAll(calls) {
@@ -263,7 +263,7 @@ func (l *keyList) collect(r *request, op kv.Op, partitions int) (problem string)
 		if l.bytes > maxKeysBytes {
 			return fmt.Sprintf("ERR the reply of KEYS exceeds the limit of %d MiB: use SCAN, or a narrower pattern", maxKeysBytes>>20)
 		}
-		if more := l.bytes - ownResultBytes - reserved; more > 0 {
+		if more := l.bytes - c.server.sizes.ownResultBytes - reserved; more > 0 {
 			if !c.server.longValues.acquire(c.queue.abandoned, int64(more), longValueTimeout) {
 				return "OVERLOADED too many large replies are being read from this node: try again later, or use SCAN"
 			}

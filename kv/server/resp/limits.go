@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/understudy-kv/understudy/internal/scale"
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/redis"
 )
@@ -46,11 +47,6 @@ const (
 	sliceBytes    = 32
 )
 
-// argumentsBytes returns the memory overhead of n arguments while they are in flight.
-func argumentsBytes(n int) int {
-	return min(n, kv.MaxOps)*argumentBytes + max(n-kv.MaxOps, 0)*sliceBytes
-}
-
 // Buffers of a connection.
 const (
 	minChunkBytes  = 4 << 10
@@ -82,6 +78,41 @@ const (
 	maxBatchBytes  = 256 << 10
 	maxOpenBatches = 64 // open at a time, each for a different partition
 )
+
+// sizes holds the thresholds of the same names, reduced by [Config.Scale].
+type sizes struct {
+	partBytes, manyArguments                 int
+	minChunkBytes, maxChunkBytes, flushBytes int
+	ownBytes, argumentBytes                  int
+	stepsInFlight                            int64
+	longResultBytes, ownResultBytes          int
+	maxBatchOps, maxBatchBytes               int
+	maxOpenBatches, keysPagesInFlight        int
+}
+
+func scaledSizes(s scale.Percent) sizes {
+	return sizes{
+		partBytes:         s.Bytes(partBytes),
+		manyArguments:     s.Count(manyArguments),
+		minChunkBytes:     s.Bytes(minChunkBytes),
+		maxChunkBytes:     s.Bytes(maxChunkBytes),
+		flushBytes:        s.Bytes(flushBytes),
+		ownBytes:          s.Bytes(ownBytes),
+		argumentBytes:     s.Count(argumentBytes),
+		stepsInFlight:     int64(s.Count(stepsInFlight)),
+		longResultBytes:   s.Bytes(longResultBytes),
+		ownResultBytes:    s.Bytes(ownResultBytes),
+		maxBatchOps:       s.Count(maxBatchOps),
+		maxBatchBytes:     s.Bytes(maxBatchBytes),
+		maxOpenBatches:    s.Count(maxOpenBatches),
+		keysPagesInFlight: s.Count(keysPagesInFlight),
+	}
+}
+
+// argumentsBytes returns the memory overhead of n arguments while they are in flight.
+func (z *sizes) argumentsBytes(n int) int {
+	return min(n, kv.MaxOps)*z.argumentBytes + max(n-kv.MaxOps, 0)*sliceBytes
+}
 
 // A budget is memory, or turns, that many connections share. Requests are granted in order, and it is safe for
 // concurrent use.
@@ -130,6 +161,13 @@ func (b *budget) acquire(abandoned <-chan struct{}, bytes int64, timeout time.Du
 	b.waiting = slices.Delete(b.waiting, i, i+1)
 	b.grant() // it may have kept smaller requests waiting
 	return false
+}
+
+// available returns how much is free.
+func (b *budget) available() int64 {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.free
 }
 
 // contended reports whether anybody waits.

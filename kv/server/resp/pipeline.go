@@ -100,7 +100,7 @@ func (p *pipeline) addCall(r *request, partition int) {
 		p.open = p.open[:last]
 		break
 	}
-	if !batchable || len(p.open) == maxOpenBatches {
+	if !batchable || len(p.open) == r.conn.server.sizes.maxOpenBatches {
 		p.calls = append(p.calls, &r.call)
 		return
 	}
@@ -118,7 +118,7 @@ func (r *request) batchable() bool {
 		return false
 	}
 	op := &r.op[0]
-	return op.IsWrite() && op.Batchable() && r.bytes <= maxBatchBytes && op.Validate() == nil
+	return op.IsWrite() && op.Batchable() && r.bytes <= r.conn.server.sizes.maxBatchBytes && op.Validate() == nil
 }
 
 // A writeBatch combines one pipeline's writes to one partition into one call. Together they cost one log entry, and
@@ -144,7 +144,8 @@ func newWriteBatch(partition int, stream uint64) *writeBatch {
 }
 
 func (b *writeBatch) hasRoom(r *request) bool {
-	return len(b.requests) < maxBatchOps && b.bytes+r.bytes <= maxBatchBytes
+	z := &r.conn.server.sizes
+	return len(b.requests) < z.maxBatchOps && b.bytes+r.bytes <= z.maxBatchBytes
 }
 
 func (b *writeBatch) add(r *request) {

@@ -16,6 +16,7 @@ import (
 // Its memory is bounded by [MaxRequestBytes] and by twice what was received, so a length that is only announced takes
 // no memory.
 type parser struct {
+	sizes       *sizes
 	chunk       []byte // the bytes received; further bytes are appended, up to its capacity
 	pos         int    // in chunk, the first byte that is not parsed
 	chunkBytes  int    // capacity of the next chunk
@@ -39,7 +40,9 @@ type parser struct {
 // unknownLength is the length of an argument whose header has not been read.
 const unknownLength = -1
 
-func newParser() *parser { return &parser{chunkBytes: minChunkBytes, argBytes: unknownLength} }
+func newParser(z *sizes) *parser {
+	return &parser{sizes: z, chunkBytes: z.minChunkBytes, argBytes: unknownLength}
+}
 
 // buffer returns the buffer for the next read. The caller reports the bytes read to received.
 func (p *parser) buffer() []byte {
@@ -47,19 +50,19 @@ func (p *parser) buffer() []byte {
 	switch {
 	case p.lent == 0 && len(rest) == 0 && p.missingArgs == 0 && cap(p.chunk) == p.chunkBytes:
 		p.chunk, p.pos = p.chunk[:0], 0
-	case p.argBytes >= maxChunkBytes/2 && p.argBytes <= 2*p.provenBytes && len(rest) < whole:
+	case p.argBytes >= p.sizes.maxChunkBytes/2 && p.argBytes <= 2*p.provenBytes && len(rest) < whole:
 		// A connection that has sent long arguments before is trusted, and the next argument is read directly into its
 		// final buffer.
 		if cap(rest) < whole {
 			p.chunk, p.pos, p.lent = append(make([]byte, 0, whole), rest...), 0, 0
 		}
-	case cap(p.chunk)-len(p.chunk) < minChunkBytes/8:
+	case cap(p.chunk)-len(p.chunk) < p.sizes.minChunkBytes/8:
 		// For an incomplete argument, expect as many bytes as have already arrived, so that chunks double.
 		expected := 0
 		if p.argBytes != unknownLength {
 			expected = max(0, min(whole-len(rest), len(rest)))
 		}
-		chunk := make([]byte, 0, max(p.chunkBytes, len(rest)+max(expected, minChunkBytes/2)))
+		chunk := make([]byte, 0, max(p.chunkBytes, len(rest)+max(expected, p.sizes.minChunkBytes/2)))
 		p.chunk, p.pos, p.lent = field.AppendLong(chunk, rest, nil), 0, 0
 	}
 	return p.chunk[len(p.chunk):cap(p.chunk)]
@@ -71,12 +74,12 @@ func (p *parser) received(n int) {
 	full := len(p.chunk)+n == cap(p.chunk)
 	p.chunk = p.chunk[:len(p.chunk)+n]
 	switch {
-	case p.argBytes >= maxChunkBytes/2:
-		p.chunkBytes = minChunkBytes // bytes of another long argument that land in the next chunk have to be copied
+	case p.argBytes >= p.sizes.maxChunkBytes/2:
+		p.chunkBytes = p.sizes.minChunkBytes // bytes of another long argument that land in the next chunk have to be copied
 	case full && n >= p.chunkBytes/2:
-		p.chunkBytes = min(2*p.chunkBytes, maxChunkBytes)
+		p.chunkBytes = min(2*p.chunkBytes, p.sizes.maxChunkBytes)
 	case n < p.chunkBytes/8:
-		p.chunkBytes = max(p.chunkBytes/2, minChunkBytes)
+		p.chunkBytes = max(p.chunkBytes/2, p.sizes.minChunkBytes)
 	}
 }
 
@@ -126,9 +129,9 @@ func (p *parser) giveBack() { p.lent-- }
 // sharedBytes returns what the next argument needs beyond the memory that each connection has to itself.
 func (p *parser) sharedBytes() int {
 	switch {
-	case len(p.args) >= manyArguments:
+	case len(p.args) >= p.sizes.manyArguments:
 		return p.argBytes + sliceBytes
-	case p.commandBytes+p.argBytes > ownBytes:
+	case p.commandBytes+p.argBytes > p.sizes.ownBytes:
 		return p.argBytes
 	}
 	return 0
@@ -157,7 +160,7 @@ func (p *parser) reserved() int {
 // parseHeader reads the header of a command, or a whole command if it is inline. It reports
 // false if that has not arrived in full.
 func (p *parser) parseHeader() (bool, error) {
-	if cap(p.args) > minChunkBytes {
+	if cap(p.args) > p.sizes.minChunkBytes {
 		p.args = nil // one long command must not hold memory forever
 	}
 	p.args, p.commandBytes = p.args[:0], 0
@@ -236,7 +239,7 @@ func (p *parser) parseArgument() (bool, error) {
 	if p.chunk[end] != '\r' || p.chunk[end+1] != '\n' {
 		return false, protocolError("expected CRLF after a bulk string")
 	}
-	if refused := p.tooLarge != "" || p.noMemory; !refused || len(p.args) < manyArguments {
+	if refused := p.tooLarge != "" || p.noMemory; !refused || len(p.args) < p.sizes.manyArguments {
 		p.args = field.Push(p.args, p.chunk[p.pos:end:end], nil)
 	}
 	p.provenBytes = max(p.provenBytes, p.argBytes)

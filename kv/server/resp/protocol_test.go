@@ -58,7 +58,7 @@ func TestCommandsAreCutTheSameHoweverTheyArrive(t *testing.T) {
 		fmt.Sprintf("[%q %q]", "GET", long),
 	}, slices.Repeat([]string{`["GET" "k"]`}, 100)...)
 	for _, piece := range []int{1, 2, 3, 7, 64, 1000, 4096, 1 << 20} {
-		got, err := feed(newParser(), []byte(input), piece)
+		got, err := feed(newParser(new(scaledSizes(0))), []byte(input), piece)
 		if err != nil || !slices.Equal(got, want) {
 			t.Errorf("in pieces of %d: %d commands, %v", piece, len(got), err)
 		}
@@ -83,7 +83,7 @@ func TestWhatIsNotTheProtocolIsRefusedAsRedisDoes(t *testing.T) {
 		"*1\r\n$" + strings.Repeat("1", 80): "too big bulk count string",
 		strings.Repeat("a", MaxInlineBytes): "too big inline request",
 	} {
-		_, err := feed(newParser(), []byte(input), 1<<20)
+		_, err := feed(newParser(new(scaledSizes(0))), []byte(input), 1<<20)
 		if err == nil || err.Error() != "Protocol error: "+want {
 			t.Errorf("%.40q: %v, want %s", input, err, want)
 		}
@@ -104,7 +104,7 @@ func TestCommandsBeyondALimitAreDropped(t *testing.T) {
 		{"*3\r\n" + long(1) + long(maxChunkBytes) + long(3), MaxRequestBytes - maxChunkBytes + 1, "exceed the limit of 512 MiB"},
 		{fmt.Sprintf("*%d\r\n", MaxArguments+1) + strings.Repeat(long(1), MaxArguments+1), 0, "the limit is 4194304"},
 	} {
-		p := newParser()
+		p := newParser(new(scaledSizes(0)))
 		header := strings.Index(c.input, "\n") + 1
 		feed(p, []byte(c.input[:header]), 1<<20)
 		p.commandBytes = c.begun
@@ -123,7 +123,7 @@ func TestCommandsBeyondALimitAreDropped(t *testing.T) {
 
 // A client that got no memory for one argument may send more of them, of any length.
 func TestArgumentsWithoutMemoryAreDropped(t *testing.T) {
-	p := newParser()
+	p := newParser(new(scaledSizes(0)))
 	argument := func(n int) string { return fmt.Sprintf("$%d\r\n%s\r\n", n, strings.Repeat("a", n)) }
 	input := "*6\r\n" + argument(1) + argument(ownBytes) + argument(ownBytes+1) + argument(MaxBulkBytes+1) + argument(0) + argument(2)
 	var asked []int
@@ -144,7 +144,7 @@ func TestArgumentsWithoutMemoryAreDropped(t *testing.T) {
 }
 
 func TestAnnouncedLengthsReserveNothing(t *testing.T) {
-	p := newParser()
+	p := newParser(new(scaledSizes(0)))
 	if _, err := feed(p, []byte("*60000\r\n$16777216\r\nabc"), 1<<20); err != nil {
 		t.Fatal(err)
 	}
@@ -155,7 +155,7 @@ func TestAnnouncedLengthsReserveNothing(t *testing.T) {
 
 func TestLongArgumentIsReadIntoItsPlace(t *testing.T) {
 	const n = 1 << 20
-	p, value := newParser(), strings.Repeat("abcd", n/4)
+	p, value := newParser(new(scaledSizes(0))), strings.Repeat("abcd", n/4)
 	head := fmt.Sprintf("*1\r\n$%d\r\n", n)
 	feed(p, []byte(head+value+"\r\n"+head+value[:3]), 1000)
 	if room := len(p.buffer()); room != n-3+len("\r\n") {
@@ -171,7 +171,7 @@ func TestLongArgumentIsReadIntoItsPlace(t *testing.T) {
 }
 
 func TestArgumentsStayWhatTheyAre(t *testing.T) {
-	p := newParser()
+	p := newParser(new(scaledSizes(0)))
 	var kept [][]byte
 	for i := range 10_000 {
 		p.received(copy(p.buffer(), fmt.Sprintf("*1\r\n$5\r\n%05d\r\n", i)))
@@ -192,7 +192,7 @@ func TestArgumentsStayWhatTheyAre(t *testing.T) {
 }
 
 func TestSteadyTrafficAllocatesChunksOnly(t *testing.T) {
-	p := newParser()
+	p := newParser(new(scaledSizes(0)))
 	input := []byte("*3\r\n$3\r\nSET\r\n$3\r\nkey\r\n$5\r\nvalue\r\n")
 	allocs := testing.AllocsPerRun(10_000, func() {
 		p.received(copy(p.buffer(), input))
@@ -213,8 +213,8 @@ func FuzzParser(f *testing.F) {
 		if piece < 1 {
 			return
 		}
-		whole, wholeErr := feed(newParser(), input, len(input)+1)
-		parts, partsErr := feed(newParser(), input, piece)
+		whole, wholeErr := feed(newParser(new(scaledSizes(0))), input, len(input)+1)
+		parts, partsErr := feed(newParser(new(scaledSizes(0))), input, piece)
 		if !slices.Equal(whole, parts) || fmt.Sprint(wholeErr) != fmt.Sprint(partsErr) {
 			t.Errorf("whole %v %v, in pieces of %d %v %v", whole, wholeErr, piece, parts, partsErr)
 		}
@@ -234,7 +234,7 @@ func FuzzCommands(f *testing.F) {
 		for _, arg := range args {
 			w.Bulk(arg)
 		}
-		got, err := feed(newParser(), w.Buf, 13)
+		got, err := feed(newParser(new(scaledSizes(0))), w.Buf, 13)
 		if err != nil || len(got) != 1 || got[0] != fmt.Sprintf("%q", args) {
 			t.Errorf("%q came back as %v, %v", args, got, err)
 		}
@@ -265,7 +265,7 @@ func TestWordsAreCutAsRedisCutsThem(t *testing.T) {
 }
 
 func TestParserReusesOnlyWhatWasGivenBack(t *testing.T) {
-	p := newParser()
+	p := newParser(new(scaledSizes(0)))
 	receive := func(text string) [][]byte {
 		p.received(copy(p.buffer(), text))
 		args, _, _ := p.next()

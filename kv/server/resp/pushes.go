@@ -180,7 +180,7 @@ func (c *conn) isTooFarBehind(size int) bool {
 	switch {
 	case behind > 0 && behind+size > maxPushBytes:
 		return true
-	case behind <= ownPushBytes || s.pushBytes.Load() <= int64(s.config.MaxTotalUnreadBytes):
+	case behind <= s.config.Scale.Bytes(ownPushBytes) || s.pushBytes.Load() <= int64(s.config.MaxTotalUnreadBytes):
 		q.strained = time.Time{}
 		return false
 	case q.strained.IsZero():

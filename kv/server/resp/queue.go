@@ -11,6 +11,7 @@ import (
 type queue struct {
 	maxCount, maxBytes int
 	shared             *budget // the budget of all connections, for bytes beyond ownBytes
+	ownBytes           int
 	maxSharedBytes     int
 
 	// pushedCount and pushedBytes are count and bytes after the last push. Both can only have fallen since. They belong
@@ -40,9 +41,9 @@ type queue struct {
 	readerWaits atomic.Bool
 }
 
-func (q *queue) init(c Config, shared *budget) {
-	q.maxCount, q.maxBytes = c.MaxInFlight, c.MaxInFlightBytes
-	q.shared, q.maxSharedBytes = shared, c.MaxTotalInFlightBytes
+func (q *queue) init(s *Server) {
+	q.maxCount, q.maxBytes = s.config.MaxInFlight, s.config.MaxInFlightBytes
+	q.shared, q.ownBytes, q.maxSharedBytes = &s.inFlight, s.sizes.ownBytes, s.config.MaxTotalInFlightBytes
 	q.abandoned = make(chan struct{})
 	q.room.L = &q.mu
 	q.wake = make(chan struct{}, 1)
@@ -75,7 +76,7 @@ func (q *queue) reserve(bytes int) bool {
 
 // needShared returns how much must be taken from the shared budget. That is never more than the whole budget, or it
 // would never be granted.
-func (q *queue) needShared() int { return min(max(q.bytes-ownBytes, 0), q.maxSharedBytes) }
+func (q *queue) needShared() int { return min(max(q.bytes-q.ownBytes, 0), q.maxSharedBytes) }
 
 // push adds requests whose bytes have been reserved. If the writer sleeps it is woken when the first of them is done,
 // which may be now.

@@ -87,7 +87,7 @@ func (w *replyWriter) run() {
 // reports false after the last reply of the connection.
 func (w *replyWriter) encodeReplies() (out output, more bool) {
 	hits, misses, pushes := 0, 0, &w.queue.pushes
-	for more = true; more && len(w.encoder.Buf) < flushBytes; {
+	for more = true; more && len(w.encoder.Buf) < w.server.sizes.flushBytes; {
 		if pushes.due() {
 			out.pushBytes += pushes.encodeDue(&w.encoder)
 			continue
@@ -197,7 +197,7 @@ func (w *replyWriter) send(out output) sendResult {
 	}
 	w.sending = output{}
 	w.release(out)
-	if cap(out.buf) <= 2*flushBytes {
+	if cap(out.buf) <= 2*w.server.sizes.flushBytes {
 		w.encoder.Buf = out.buf[:0]
 	}
 	if !ok {
@@ -301,6 +301,7 @@ func (w *replyWriter) encodeLongValue(r *request) (taken int64) {
 	}
 	value := reply.Writer{Buf: make([]byte, 0, to-from+maxHeaderBytes)}
 	value.Header('$', to-from)
+	partBytes := int64(w.server.sizes.partBytes)
 	for at := from; at < to; at += partBytes {
 		part, err := w.readPart(&r.call.Ops[0], at, min(at+partBytes, to))
 		if err == nil && (part.Code != kv.OK || part.Version != r.result().Version || w.queue.broken.Load()) {

@@ -75,6 +75,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors/socket"
+	"github.com/understudy-kv/understudy/internal/scale"
 	"github.com/understudy-kv/understudy/kv/pubsub"
 	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/kv/wire"
@@ -168,6 +169,9 @@ type Config struct {
 	// WriteTimeout closes a connection that does not read 256 KiB of replies within this time: 30 seconds by default.
 	WriteTimeout time.Duration
 
+	// Scale reduces the sizes of buffers and batches, MaxInFlight and MaxInFlightBytes. It is for simulations.
+	Scale scale.Percent
+
 	openHub      func(pubsub.Receiver) hubConn // PubSub.Open, except in tests
 	levelTimeout time.Duration                 // how long a connection waits for the feature level that the hub and users need
 }
@@ -213,6 +217,7 @@ func orDefault[T int | time.Duration](v *T, otherwise T) {
 // A Server answers Redis clients. It is safe for concurrent use.
 type Server struct {
 	config     Config
+	sizes      sizes
 	started    time.Time
 	cursors    cursorKeys
 	scripts    knownScripts
@@ -267,8 +272,10 @@ type Server struct {
 // New returns a server that has no listener yet.
 func New(c Config) *Server {
 	c = c.withDefaults()
+	c.MaxInFlight, c.MaxInFlightBytes = c.Scale.Count(c.MaxInFlight), c.Scale.Bytes(c.MaxInFlightBytes)
 	s := &Server{
 		config:          c,
+		sizes:           scaledSizes(c.Scale),
 		started:         time.Now(),
 		users:           c.Users,
 		userChanges:     budget{free: 1},
@@ -443,7 +450,9 @@ type Stats struct {
 	DirectReads uint64 // commands that a replica of this node answered without a message
 	Denied      uint64 // commands and logins that the users' rules or passwords did not permit
 	Failures    Failures
-	Pushes      PushStats
+	// HeldBytes is the shared memory that commands, replies and pushes hold. It is zero after [Server.Close].
+	HeldBytes int64
+	Pushes    PushStats
 }
 
 // Stats returns what the server has done so far.
@@ -458,6 +467,13 @@ func (s *Server) Stats() Stats {
 		DirectReads: s.directReads.Load(),
 		Denied:      s.denials.count(),
 		Failures:    s.failures.load(),
+		HeldBytes:   s.heldBytes(),
 		Pushes:      s.pushStats(),
 	}
+}
+
+func (s *Server) heldBytes() int64 {
+	total := 2*int64(s.config.MaxTotalInFlightBytes) + int64(s.config.MaxTotalUnreadBytes) + maxLongBytes
+	free := s.incoming.available() + s.inFlight.available() + s.unreadReplies.available() + s.longValues.available()
+	return total - free + s.resultBytes.Load() + s.pushBytes.Load()
 }

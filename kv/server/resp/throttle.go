@@ -36,17 +36,17 @@ type throttle struct {
 
 func (t *throttle) init(s *Server) {
 	t.server = s
-	t.steps.Store(stepsInFlight / firstSlowCommands)
+	t.steps.Store(s.sizes.stepsInFlight / firstSlowCommands)
 }
 
 // weigh returns the weight of a request: the share of what may be in flight that it is expected to take.
 func (t *throttle) weigh(r *request) int {
-	config, weight := &t.server.config, int64(1)
-	if bytes := t.replyBytes.Load(); bytes >= longResultBytes {
+	config, z, weight := &t.server.config, &t.server.sizes, int64(1)
+	if bytes := t.replyBytes.Load(); bytes >= int64(z.longResultBytes) {
 		weight = max(weight, bytes*int64(config.MaxInFlight)/int64(config.MaxInFlightBytes))
 	}
 	if r.slow {
-		weight = max(weight, t.steps.Load()*int64(config.MaxInFlight)/stepsInFlight)
+		weight = max(weight, t.steps.Load()*int64(config.MaxInFlight)/z.stepsInFlight)
 	}
 	return int(weight)
 }
@@ -70,6 +70,7 @@ func (t *throttle) encoded(r *request) {
 		t.add(-r.resultBytes)
 		t.mu.Unlock()
 	}
+	stepsInFlight := t.server.sizes.stepsInFlight
 	if r.slow {
 		t.steps.Store(max(min(r.steps(), stepsInFlight), t.steps.Load()*31/32, stepsInFlight/maxSlowCommands))
 	}
@@ -136,15 +137,15 @@ func (r *request) limitResults(call *router.Call) {
 	for i := range call.Results {
 		bytes += len(call.Results[i].Value)
 	}
-	if bytes < longResultBytes {
+	if bytes < r.conn.server.sizes.longResultBytes {
 		return
 	}
-	write := kv.Command{Ops: call.Ops}.IsWrite()
-	if r.conn.throttle.hold(r, bytes, !write && bytes > kv.MaxReplyBytes) {
+	write, s := kv.Command{Ops: call.Ops}.IsWrite(), r.conn.server.config.Scale
+	if r.conn.throttle.hold(r, bytes, !write && bytes > s.Bytes(kv.MaxReplyBytes)) {
 		return
 	}
 	get := &call.Results[0]
-	if r.translation.MayBeLong && call.Ops[0].Kind == kv.Get && bytes > kv.MaxValueBytes {
+	if r.translation.MayBeLong && call.Ops[0].Kind == kv.Get && bytes > s.Bytes(kv.MaxValueBytes) {
 		*get = kv.Result{Code: kv.OnlyRanges, Number: int64(bytes), Version: get.Version} // the writer reads it in its turn
 		return
 	}
@@ -162,7 +163,7 @@ func (t *throttle) hold(r *request, bytes int, dispensable bool) bool {
 	defer t.mu.Unlock()
 	limit := t.server.config.MaxResultBytes
 	tooMany := t.resultBytes > limit/2 || t.server.resultBytes.Load() > int64(limit)
-	if t.closed || (tooMany && (t.resultBytes > ownResultBytes || dispensable)) {
+	if t.closed || (tooMany && (t.resultBytes > t.server.sizes.ownResultBytes || dispensable)) {
 		return false
 	}
 	r.resultBytes += bytes

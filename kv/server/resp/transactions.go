@@ -105,8 +105,8 @@ func (c *conn) forgetTransaction() {
 	c.queued.Store(-1)
 }
 
-// reservedBytes returns the memory that must be reserved for the transaction, beyond the connection's own allowance.
-func (t *transaction) reservedBytes() int { return max(t.bytes-ownBytes, 0) }
+// transactionBytes returns the memory that must be reserved for the transaction, beyond the connection's own allowance.
+func (c *conn) transactionBytes() int { return max(c.tx.bytes-c.server.sizes.ownBytes, 0) }
 
 // release recycles all commands.
 func (t *transaction) release() {
@@ -182,7 +182,7 @@ func (c *conn) addToTransaction(r *request) (problem string) {
 	switch {
 	case t.ops > maxTransactionOps || t.args > MaxArguments || t.size > MaxRequestBytes:
 		return transactionTooLarge
-	case !c.reserveIncoming(t.reservedBytes()):
+	case !c.reserveIncoming(c.transactionBytes()):
 		return noMemory
 	}
 	return ""

@@ -7,6 +7,7 @@ import (
 
 	"github.com/google/btree"
 
+	"github.com/understudy-kv/understudy/internal/scale"
 	"github.com/understudy-kv/understudy/raft/message"
 )
 
@@ -16,6 +17,7 @@ import (
 type lines struct {
 	machine     Machine
 	halfApplied func() bool
+	scale       scale.Percent
 	byKey       map[lineKey]*line
 	conditional map[string][]*line // the lines in byKey that have a condition
 	nodes       *btree.FreeListG[*waiter]
@@ -89,9 +91,9 @@ func comparePlaces(a, b *waiter) int {
 	return cmp.Or(cmp.Compare(a.place, b.place), cmp.Compare(a.rank, b.rank), cmp.Compare(a.arrival, b.arrival))
 }
 
-func newLines(m Machine, halfApplied func() bool) lines {
+func newLines(m Machine, halfApplied func() bool, s scale.Percent) lines {
 	return lines{
-		machine: m, halfApplied: halfApplied, conditional: map[string][]*line{},
+		machine: m, halfApplied: halfApplied, scale: s, conditional: map[string][]*line{},
 		byKey: map[lineKey]*line{}, nodes: btree.NewFreeListG[*waiter](btree.DefaultFreeListSize),
 	}
 }
@@ -177,7 +179,7 @@ func (ls *lines) serveKey(push *Hold, key string) {
 // serve promises the spare elements of some lines. Push, unless nil, waits for these turns.
 func (ls *lines) serve(push *Hold, some ...*line) {
 	for _, l := range some {
-		for ls.open && l.standing.Len() > 0 && l.promised < maxTurns && ls.hasSpare(l) {
+		for ls.open && l.standing.Len() > 0 && l.promised < ls.scale.Count(maxTurns) && ls.hasSpare(l) {
 			first, _ := l.standing.Min()
 			ls.beginTurn(first, l, push)
 		}

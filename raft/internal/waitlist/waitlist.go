@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/internal/scale"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
 )
@@ -92,10 +93,10 @@ func (h *Hold) Deadline() time.Duration { return h.deadline }
 
 // New returns the empty list of a replica that has led a term since leadingSince. halfApplied reports
 // whether the machine is in the middle of an entry, and so must not be read.
-func New(m Machine, halfApplied func() bool, term raft.Term, leadingSince time.Duration) *List {
+func New(m Machine, halfApplied func() bool, term raft.Term, leadingSince time.Duration, s scale.Percent) *List {
 	const termShift = 40
 	wl := &List{
-		lines: newLines(m, halfApplied), byClient: map[actors.Ref]*registration{},
+		lines: newLines(m, halfApplied, s), byClient: map[actors.Ref]*registration{},
 		lastNumber: uint64(term) << termShift, opensAt: leadingSince + rejoinTime,
 	}
 	m.Observe(func(key string) {
@@ -239,7 +240,7 @@ func (wl *List) renew(c message.ReturnAddress, r *registration, waiters int) {
 	answer := message.Response{Outcome: message.Parked}
 	switch {
 	case r == nil:
-	case len(r.waiters) > 2*waiters+maxStrays:
+	case len(r.waiters) > 2*waiters+wl.scale.Count(maxStrays):
 		wl.drop(func(other *registration) bool { return other == r })
 	default:
 		answer.Registration = r.number
