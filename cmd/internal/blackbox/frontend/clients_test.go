@@ -45,7 +45,7 @@ func TestClients(t *testing.T) {
 
 func runScenario(t *testing.T, scenario string) {
 	// With more than one seed, simtest does not fail a single run whose faults found nothing to strike.
-	simtest.Run(t, simtest.Config{Scenario: scenario, Seeds: 2}, func(t *testing.T, c *simtest.Cluster) {
+	simtest.Run(t, simtest.Config{Scenario: scenario, Seeds: 2, Scaled: true}, func(t *testing.T, c *simtest.Cluster) {
 		_, digits, _ := strings.Cut(t.Name(), "/seed=")
 		seed, err := strconv.ParseUint(digits, 10, 64)
 		if err != nil {
@@ -79,6 +79,7 @@ func runClients(t *testing.T, c *simtest.Cluster, p plan.Plan) {
 		},
 	}
 	config.Conditions.Calm = isCalm(p)
+	config.Conditions.LargeBytes = c.LargeBytes()
 	config.Workloads = blackbox.Choose(p, config.Conditions)
 	if *workloadsFlag != "" {
 		config.Workloads = strings.Split(*workloadsFlag, ",")
