@@ -121,15 +121,12 @@ type run struct {
 // Run runs the workloads until the cluster is healed, and checks what they saw. If ctx ends first, Run returns soon,
 // and the report has only the violations that were found until then.
 func Run(ctx context.Context, config Config) Report {
-	r := &run{
-		Config: config, ctx: ctx, start: time.Now(), stopped: make(chan struct{}),
-		report: Report{Calls: map[Outcome]int{}, Succeeded: map[string]int{}, Met: map[Meeting]int{}},
-	}
+	r := newRun(ctx, config)
 	var running sync.WaitGroup
 	r.turn.Lock()
 	for _, kind := range workloads {
 		if slices.Contains(config.Workloads, kind.name) {
-			w := &workload{run: r, name: kind.name, rand: r.generator(kind.name)}
+			w := r.newWorkload(kind.name)
 			r.goIn(&running, func() { kind.run(w) })
 		}
 	}
@@ -145,6 +142,13 @@ func Run(ctx context.Context, config Config) Report {
 	r.turn.Unlock()
 	running.Wait()
 	return r.report
+}
+
+func newRun(ctx context.Context, config Config) *run {
+	return &run{
+		Config: config, ctx: ctx, start: time.Now(), stopped: make(chan struct{}),
+		report: Report{Calls: map[Outcome]int{}, Succeeded: map[string]int{}, Met: map[Meeting]int{}},
+	}
 }
 
 // generator returns the random numbers for one purpose, which do not depend on what is drawn for other purposes.

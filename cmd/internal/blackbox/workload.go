@@ -19,6 +19,10 @@ type workload struct {
 	running sync.WaitGroup
 }
 
+func (r *run) newWorkload(name string) *workload {
+	return &workload{run: r, name: name, rand: r.generator(name)}
+}
+
 // spawn runs f in a new goroutine with a new client, whose connection is closed when f returns.
 func (w *workload) spawn(o options, f func(*client)) {
 	c := w.newClient(o)
