@@ -18,7 +18,7 @@ func TestEachRuleNamesWhatChecksIt(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	checkNames, tests := read(t, "../sim/check/check.go"), testNames(t)
+	checkNames, tests := read(t, "../sim/check/check.go")+clientSources(t, false), testNames(t)
 	table := strings.Split(strings.TrimSpace(section(t, "internals/checks.md", "| topic |", "\n\n")), "\n")[2:]
 	if len(table) < 80 {
 		t.Fatalf("the table has %d rows", len(table))
@@ -49,6 +49,42 @@ func TestEachRuleNamesWhatChecksIt(t *testing.T) {
 			}
 		}
 	}
+}
+
+// Each check of the Redis clients is documented, and some test expects it to fail.
+func TestEachClientCheckIsDocumentedAndTested(t *testing.T) {
+	declared := regexp.MustCompile(`(?m)^(?:\t|const )([A-Z]\w+) += "([a-z]+(?:-[a-z]+)+)"`).FindAllStringSubmatch(clientSources(t, false), -1)
+	tests := clientSources(t, true)
+	var documented []string
+	for _, row := range regexp.MustCompile("(?m)^\\| `([a-z-]+)` \\|").FindAllStringSubmatch(section(t, "client-checks.md", "| Check |", "\n\n"), -1) {
+		documented = append(documented, row[1])
+	}
+	for _, match := range declared {
+		if !slices.Contains(documented, match[2]) {
+			t.Errorf("client-checks.md has no row for %s", match[2])
+		}
+		if !regexp.MustCompile(`\b` + match[1] + `\b`).MatchString(tests) {
+			t.Errorf("no test shows that %s can fail", match[2])
+		}
+	}
+	if len(declared) != len(documented) {
+		t.Errorf("the code has %d checks, but client-checks.md has %d", len(declared), len(documented))
+	}
+}
+
+// clientSources returns the text of package blackbox and its subpackages: either their tests, or everything else.
+func clientSources(t *testing.T, tests bool) string {
+	var text strings.Builder
+	err := filepath.WalkDir("../cmd/internal/blackbox", func(path string, _ fs.DirEntry, err error) error {
+		if err == nil && strings.HasSuffix(path, ".go") && strings.HasSuffix(path, "_test.go") == tests {
+			text.WriteString(read(t, path))
+		}
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return text.String()
 }
 
 // inCode returns the words of a text that are set as code.

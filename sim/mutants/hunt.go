@@ -99,6 +99,9 @@ func (h Hunt) one(ctx context.Context, m Mutant) (f Find, err error) {
 	if m.Package != "" && h.Scenario == "" {
 		return m.test(ctx, dir)
 	}
+	if m.FrontEnd && len(h.Without) > 0 {
+		return f, fmt.Errorf("mutant %s is hunted through the Redis front end, where --without is not supported", m.ID)
+	}
 	program, err := m.build(ctx, dir)
 	if err != nil {
 		return f, err
@@ -132,7 +135,14 @@ func (m Mutant) build(ctx context.Context, dir string) (program string, err erro
 		return "", err
 	}
 	program = filepath.Join(dir, "understudy")
-	cmd := exec.CommandContext(ctx, "go", "build", "-ldflags=-s -w", "-overlay", overlay, "-o", program, "./cmd/understudy")
+	args := []string{"build", "-ldflags=-s -w", "-overlay", overlay, "-o", program, "./cmd/understudy"}
+	if m.FrontEnd {
+		args = []string{
+			"test", "-c", "-vet=off", "-tags", "simtest_strict", "-ldflags=-s -w -checklinkname=0",
+			"-overlay", overlay, "-o", program, "./cmd/internal/blackbox/frontend",
+		}
+	}
+	cmd := exec.CommandContext(ctx, "go", args...)
 	cmd.Dir = m.root
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("go build of mutant %s: %w\n%s", m.ID, err, out)
@@ -145,9 +155,11 @@ func (h Hunt) arguments(m Mutant, dir string, seed uint64, limit time.Duration) 
 	if slices.Contains(m.Checks, campaign.Nondeterminism) {
 		repeat = "1"
 	}
-	args := append([]string{"sim", "run"}, m.Scenarios...)
-	args = append(args, "--json", "--stop-after", "1", "--workers", "1", "--seed", fmt.Sprint(seed),
-		"--for", limit.String(), "--repeat", repeat, "--save-plans", filepath.Join(dir, "found"))
+	args := []string{"--json", "--stop-after", "1", "--workers", "1", "--seed", fmt.Sprint(seed), "--for", limit.String(), "--repeat", repeat}
+	if m.FrontEnd {
+		return slices.Concat([]string{"--campaign"}, args, m.Scenarios)
+	}
+	args = slices.Concat([]string{"sim", "run"}, m.Scenarios, args, []string{"--save-plans", filepath.Join(dir, "found")})
 	for _, f := range h.Without {
 		args = append(args, "--without", string(f))
 	}

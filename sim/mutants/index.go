@@ -35,7 +35,10 @@ type Mutant struct {
 	// Package, unless empty, is the folder of a Go package, and Checks are tests in it. That is for rules that
 	// 'sim run' does not reach. Scenarios then names the one in which package simtest runs the tests, if any.
 	Package string `yaml:"package"`
-	Fast    bool   `yaml:"fast"` // it is caught soon, and hunted by make test
+	// FrontEnd is set if Redis clients hunt the mutant through the real front end, as in 'make frontend'. Checks may then
+	// also name the checks of those clients.
+	FrontEnd bool `yaml:"frontend"`
+	Fast     bool `yaml:"fast"` // it is caught soon, and hunted by make test
 
 	root string // of the source tree
 }

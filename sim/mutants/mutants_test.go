@@ -48,6 +48,7 @@ func TestIndex(t *testing.T) {
 		t.Fatal(err)
 	}
 	checks := read(t, "../../sim/check/check.go") + `"nondeterminism"`
+	clientChecks := read(t, "../../docs/client-checks.md") + "`crash`"
 	for _, m := range ours(t) {
 		patches = slices.DeleteFunc(patches, func(p string) bool { return p == m.ID+".patch" })
 		for _, s := range m.Scenarios {
@@ -56,7 +57,8 @@ func TestIndex(t *testing.T) {
 			}
 		}
 		for _, c := range m.Checks {
-			if m.Package == "" && !strings.Contains(checks, `"`+c+`"`) { // docs/checks_test.go looks for the tests
+			exists := strings.Contains(checks, `"`+c+`"`) || (m.FrontEnd && strings.Contains(clientChecks, "`"+c+"`"))
+			if m.Package == "" && !exists { // docs/checks_test.go looks for the tests
 				t.Errorf("mutant %s: there is no check %q", m.ID, c)
 			}
 		}
