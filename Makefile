@@ -7,6 +7,7 @@ TIME   ?= 60s
 NODES  ?= 3
 PORT   ?= 7000
 DATA   ?= understudy-data
+MODULE  = github.com/understudy-kv/understudy
 
 # Much of a first `make test` is spent in the compiler. These flags omit debug information, and let the compiler, the
 # linker and vet collect garbage only at a memory limit. They are passed in GOFLAGS, so that every stage, and every test
@@ -22,7 +23,7 @@ SCHEMA_FLAGS = -gcflags='all=-dwarf=false -N -l' -gcflags=std=-dwarf=false
 TOOL        = $(GO) run -modfile=$(CURDIR)/go.mod
 STATICCHECK = $(TOOL) honnef.co/go/tools/cmd/staticcheck
 
-.PHONY: help build release dev test foreground background fmt vet static unit schemas interop race sim frontend mutants fastmutants zoo fastzoo fuzz suite libraries apps record bench chart
+.PHONY: help build release dev test foreground background fmt vet static unit schemas interop race sim frontend coverage mutants fastmutants zoo fastzoo fuzz suite libraries apps record bench chart
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z]+:.*## / {printf "  %-11s %s\n", $$1, $$2}' Makefile
@@ -96,6 +97,22 @@ FRONTEND = ./cmd/internal/blackbox/frontend
 frontend: ## SEEDS seeds of every scenario, or of SCENARIOS, with Redis clients and the real front end
 	$(GO) test -c $(STRICT) -o bin/frontend $(FRONTEND)
 	bin/frontend -campaign -seed $(SEED) -seeds $(SEEDS) -workloads '$(WORKLOADS)' $(FLAGS) $(SCENARIOS)
+
+# The counters of both campaigns are merged. Only the packages that a node runs are instrumented.
+SERVER_PACKAGES = ./kv,./kv/collection,./kv/controller,./kv/directory,./kv/internal/...,./kv/node,./kv/pubsub,./kv/redis,./kv/router,./kv/server/resp,./raft/...
+COUNTERS        = bin/coverage/counters
+
+coverage: ## report which statements of the server SEEDS seeds of both campaigns execute
+	rm -rf bin/coverage && mkdir -p $(COUNTERS)
+	$(GO) build -cover -coverpkg=./cmd/understudy,$(SERVER_PACKAGES) -o bin/coverage/understudy ./cmd/understudy
+	$(GO) test -c $(STRICT) -cover -coverpkg=$(SERVER_PACKAGES) -o bin/coverage/frontend $(FRONTEND)
+	GOCOVERDIR=$(COUNTERS) bin/coverage/understudy sim run --repeat 0 --seed $(SEED) --seeds $(SEEDS) $(SCENARIOS) >bin/coverage/sim.txt
+	bin/coverage/frontend -campaign -coverage $(COUNTERS) -repeat 0 -seed $(SEED) -seeds $(SEEDS) $(SCENARIOS) >bin/coverage/frontend.txt
+	$(GO) tool covdata textfmt -i=$(COUNTERS) -pkg=$(MODULE)/kv/...,$(MODULE)/raft/... -o bin/coverage/profile.txt
+	$(GO) tool cover -html=bin/coverage/profile.txt -o bin/coverage/coverage.html
+	@$(GO) tool covdata percent -i=$(COUNTERS) -pkg=$(MODULE)/kv/...,$(MODULE)/raft/... | \
+		awk '{sub("$(MODULE)/", "", $$1); printf "%-28s %7s\n", $$1, $$3}'
+	@echo "bin/coverage/coverage.html shows the statements that were missed"
 
 mutants: build ## plant known bugs one by one and hunt each for BUDGET of CPU time
 	bin/understudy sim mutants --budget $(BUDGET)
