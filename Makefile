@@ -106,8 +106,8 @@ coverage: ## report which statements of the server SEEDS seeds of both campaigns
 	rm -rf bin/coverage && mkdir -p $(COUNTERS)
 	$(GO) build -cover -coverpkg=./cmd/understudy,$(SERVER_PACKAGES) -o bin/coverage/understudy ./cmd/understudy
 	$(GO) test -c $(STRICT) -cover -coverpkg=$(SERVER_PACKAGES) -o bin/coverage/frontend $(FRONTEND)
-	GOCOVERDIR=$(COUNTERS) bin/coverage/understudy sim run --repeat 0 --seed $(SEED) --seeds $(SEEDS) $(SCENARIOS) >bin/coverage/sim.txt
-	bin/coverage/frontend -campaign -coverage $(COUNTERS) -repeat 0 -seed $(SEED) -seeds $(SEEDS) $(SCENARIOS) >bin/coverage/frontend.txt
+	GOCOVERDIR=$(COUNTERS) bin/coverage/understudy sim run --repeat 0 --seed $(SEED) --seeds $(SEEDS) $(SCENARIOS)
+	GOCOVERDIR=$(COUNTERS) bin/coverage/frontend -campaign -repeat 0 -seed $(SEED) -seeds $(SEEDS) $(SCENARIOS)
 	$(GO) tool covdata textfmt -i=$(COUNTERS) -pkg=$(MODULE)/kv/...,$(MODULE)/raft/... -o bin/coverage/profile.txt
 	$(GO) tool cover -html=bin/coverage/profile.txt -o bin/coverage/coverage.html
 	@$(GO) tool covdata percent -i=$(COUNTERS) -pkg=$(MODULE)/kv/...,$(MODULE)/raft/... | \

@@ -33,7 +33,6 @@ var (
 	repeatFlag    = flag.Float64("repeat", 0.05, "`fraction` of runs to repeat as a determinism check")
 	stopAfterFlag = flag.Int("stop-after", 0, "`number` of failed runs after which to stop; 0 means no limit")
 	jsonFlag      = flag.Bool("json", false, "print the summary as JSON")
-	coverageFlag  = flag.String("coverage", "", "`directory` for the counters of a binary that was built with -cover")
 )
 
 // The exit codes are those of 'understudy sim run'.

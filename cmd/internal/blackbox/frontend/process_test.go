@@ -103,8 +103,8 @@ func (j job) executeOnce(ctx context.Context) outcome {
 	if strings.ContainsAny(name, "./") {
 		name, arguments = "file", append(arguments, "-file="+j.scenario)
 	}
-	if *coverageFlag != "" {
-		arguments = append(arguments, "-test.gocoverdir="+*coverageFlag)
+	if directory := os.Getenv("GOCOVERDIR"); directory != "" {
+		arguments = append(arguments, "-test.gocoverdir="+directory)
 	}
 	if *callsFlag {
 		arguments = append(arguments, "-calls")
