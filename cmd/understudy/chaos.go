@@ -190,6 +190,9 @@ func findOldBinary(ctx context.Context, name string) (string, error) {
 			return "", fmt.Errorf("the binary %s does not exist", name)
 		}
 	}
+	if _, err := exec.LookPath(path); err != nil {
+		return "", fmt.Errorf("%s is not an executable file", name)
+	}
 	return path, chaos.CheckOldBinary(ctx, path)
 }
 

@@ -4,47 +4,40 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"sync"
 	"syscall"
 	"testing"
 	"time"
 
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/client"
+	"github.com/understudy-kv/understudy/cmd/internal/blackbox"
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/ring"
-	"github.com/understudy-kv/understudy/sim/check"
+	"github.com/understudy-kv/understudy/sim/plan"
 )
 
 // TestElasticProcesses moves the data of the released program to wholly other processes while
-// clients of both kinds work. No call of the Go client may fail, and all answers must have an order.
-// A [bank] works across partitions meanwhile.
+// clients of both kinds work. No call of the Go client may fail, and the Redis clients check their transactions.
 func TestElasticProcesses(t *testing.T) {
 	if testing.Short() {
 		t.Skip("short: starts processes and moves replicas for half a minute")
 	}
 	t.Parallel()
 	r := releasedCluster(t, 6)
-	working, rest := context.WithCancel(t.Context())
-	var clients sync.WaitGroup
-	defer clients.Wait()
-	defer rest()
-	mustAnswer := func(ctx context.Context, op kv.Op) (kv.Result, error) {
-		result, err := r.askClient(ctx, op)
-		if err != nil {
-			t.Errorf("after %v a call of the Go client failed: %v", time.Since(r.began), err)
-		}
-		return result, err
-	}
-	for i := range 2 {
-		clients.Go(func() { r.work(working, i, mustAnswer) })
-		clients.Go(func() { r.work(working, 2+i, r.redisUser(i)) })
-	}
-	b := openBank(working, t, "bank", r.client.Map().Map, r.Redis)
-	clients.Go(func() { b.work(working, 0, r.Redis, r.Redis) })
+	r.command(1, "upgrade", "--wait", "1m")
+	r.writers = startPacedWriters(t, r.localCluster, 1, 5*time.Millisecond)
+	defer r.writers.stop()
+	healed, reports := make(chan struct{}), make(chan blackbox.Report, 1)
+	go func() {
+		reports <- blackbox.Run(t.Context(), blackbox.Config{
+			Cluster: r, Workloads: []string{"appends"}, Healed: healed, Pause: 50 * time.Millisecond,
+			Conditions: blackbox.ConditionsOf(plan.Plan{}),
+		})
+	}()
 
 	r.join(4)
 	r.join(5)
@@ -61,14 +54,20 @@ func TestElasticProcesses(t *testing.T) {
 	}
 
 	for _, id := range members {
-		r.terminate(int(id - 1))
+		r.End(int(id-1), syscall.SIGTERM)
 		r.serve(id) // with nothing but its data directory
 	}
 	r.settle("restarted each", members...)
 
-	rest()
-	clients.Wait()
-	r.demandAgreement(t.Context())
+	r.writers.stop()
+	close(healed)
+	if report := <-reports; len(report.Violations)+len(report.Vacuous) > 0 {
+		t.Errorf("the Redis clients found %v, and missed %q", report.Violations, report.Vacuous)
+	}
+	if len(r.writers.failed) > 0 {
+		t.Errorf("calls of the Go client failed: %v", r.writers.failed)
+	}
+	waitUntil(t, r.localCluster, "all replicas agree", whole)
 	r.kill(1)
 	r.kill(3)
 	for key, want := range releasedValues() {
@@ -76,25 +75,33 @@ func TestElasticProcesses(t *testing.T) {
 			t.Fatalf("%q has %d bytes, want %d: %v", key, len(got), len(want), err)
 		}
 	}
-	if transfers, moves := b.close(t.Context(), r.Redis); min(transfers, moves, int(b.audits.Load())) < 5 {
-		t.Errorf("only %d transfers, %d moves and %d audits were answered: this shows nothing", transfers, moves, b.audits.Load())
-	}
-	r.readAll(t.Context())
-	if judgement := r.history.Check(time.Minute); judgement.Verdict != check.Pass {
-		misfit, _ := judgement.Unexplained()
-		t.Errorf("the history is %v at %q: %v", judgement.Verdict, judgement.Key, misfit)
-	}
+	r.writers.readBack(t)
 }
 
-// An elasticRound is a round in which members change. Node N is process N-1.
-type elasticRound struct {
-	*round
+// An elasticCluster is a cluster whose members change. Node N is process N-1.
+type elasticCluster struct {
+	*localCluster
+	t         *testing.T
+	client    *client.Client
 	addresses []string
-	answered  int // calls until the last step
+	writers   *writers
+}
+
+// Nodes implements [blackbox.Cluster]. It includes the nodes that have not joined yet, which refuse connections.
+func (r *elasticCluster) Nodes() (nodes []blackbox.Node) {
+	for _, address := range r.Redis {
+		nodes = append(nodes, blackbox.Node{Address: address, ReplicaAddress: address})
+	}
+	return nodes
+}
+
+// Dial implements [blackbox.Cluster].
+func (r *elasticCluster) Dial(ctx context.Context, address string) (net.Conn, error) {
+	return new(net.Dialer).DialContext(ctx, "tcp", address)
 }
 
 // releasedCluster starts the three nodes of the released data, with room for so many in all.
-func releasedCluster(t *testing.T, nodes int) *elasticRound {
+func releasedCluster(t *testing.T, nodes int) *elasticCluster {
 	logs, err := os.Create(filepath.Join(t.TempDir(), "logs"))
 	if err != nil {
 		t.Fatal(err)
@@ -114,7 +121,7 @@ func releasedCluster(t *testing.T, nodes int) *elasticRound {
 	if p.Program, err = os.Executable(); err != nil {
 		t.Fatal(err)
 	}
-	r := &elasticRound{round: &round{t: t, localCluster: p, began: time.Now()}}
+	r := &elasticCluster{localCluster: p, t: t}
 	for range nodes {
 		r.addresses, p.Redis = append(r.addresses, unusedAddress(t)), append(p.Redis, unusedAddress(t))
 	}
@@ -138,15 +145,15 @@ func releasedCluster(t *testing.T, nodes int) *elasticRound {
 	return r
 }
 
-func (r *elasticRound) join(id ring.NodeID, flags ...string) {
+func (r *elasticCluster) join(id ring.NodeID, flags ...string) {
 	r.t.Helper()
 	r.serve(id, append(flags, "--join", strings.Join(r.addresses[:3], ","), "--advertise", r.addresses[id-1], "--advertise-redis", r.Redis[id-1])...)
 }
 
-func (r *elasticRound) kill(id ring.NodeID) { r.End(int(id-1), syscall.SIGKILL) }
+func (r *elasticCluster) kill(id ring.NodeID) { r.End(int(id-1), syscall.SIGKILL) }
 
 // serve starts a node, and waits until it is ready.
-func (r *elasticRound) serve(id ring.NodeID, flags ...string) {
+func (r *elasticCluster) serve(id ring.NodeID, flags ...string) {
 	r.t.Helper()
 	if err := r.StartWith(int(id-1), flags...); err != nil {
 		r.t.Fatal(err)
@@ -155,7 +162,7 @@ func (r *elasticRound) serve(id ring.NodeID, flags ...string) {
 }
 
 // command runs a verb against a node.
-func (r *elasticRound) command(id ring.NodeID, args ...string) {
+func (r *elasticCluster) command(id ring.NodeID, args ...string) {
 	r.t.Helper()
 	ctx, cancel := context.WithTimeout(r.t.Context(), 2*time.Minute)
 	defer cancel()
@@ -166,7 +173,7 @@ func (r *elasticRound) command(id ring.NodeID, args ...string) {
 }
 
 // settle ends a step: the cluster has these members, no replica has to move, and clients were served.
-func (r *elasticRound) settle(step string, members ...ring.NodeID) (m ring.Map) {
+func (r *elasticCluster) settle(step string, members ...ring.NodeID) (m ring.Map) {
 	r.t.Helper()
 	var err error
 	for end := time.Now().Add(time.Minute); !isSettled(m, members); time.Sleep(100 * time.Millisecond) {
@@ -175,13 +182,6 @@ func (r *elasticRound) settle(step string, members ...ring.NodeID) (m ring.Map) 
 			r.t.Fatalf("%s: the cluster does not settle: %+v, %v", step, m, err)
 		}
 	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	calls := r.history.Answered() - r.answered
-	r.answered += calls
-	r.t.Logf("%s after %v: epoch %d, %d calls answered", step, time.Since(r.began).Round(time.Second), m.Epoch, calls)
-	if calls < 20 {
-		r.t.Errorf("%s: so few calls show nothing", step)
-	}
+	r.writers.waitFor(r.t, 20)
 	return m
 }

@@ -64,6 +64,12 @@ type writers struct {
 
 func startWriters(t *testing.T, p *localCluster, n int) *writers {
 	t.Helper()
+	return startPacedWriters(t, p, n, 0)
+}
+
+// startPacedWriters starts writers that pause after each write.
+func startPacedWriters(t *testing.T, p *localCluster, n int, pause time.Duration) *writers {
+	t.Helper()
 	var addresses []string
 	for _, m := range p.Members {
 		member, err := parseMember(m)
@@ -80,15 +86,16 @@ func startWriters(t *testing.T, p *localCluster, n int) *writers {
 	ctx, cancel := context.WithCancel(t.Context())
 	w := &writers{client: c, cancel: cancel, acked: make([]int, n)}
 	for i := range n {
-		w.wait.Go(func() { w.write(ctx, i) })
+		w.wait.Go(func() { w.write(ctx, i, pause) })
 	}
 	return w
 }
 
 func key(writer int) string { return fmt.Sprintf("writer-%d", writer) }
 
-func (w *writers) write(ctx context.Context, writer int) {
+func (w *writers) write(ctx context.Context, writer int, pause time.Duration) {
 	for number := 1; ctx.Err() == nil; number++ {
+		time.Sleep(pause)
 		err := w.client.Put(ctx, key(writer), fmt.Append(nil, number))
 		if err != nil && ctx.Err() != nil {
 			return

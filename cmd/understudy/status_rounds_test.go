@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/understudy-kv/understudy/cmd/internal/bench"
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/server/status"
 	"github.com/understudy-kv/understudy/kv/wire"
@@ -79,11 +80,14 @@ func TestLocksOfKilledCoordinator(t *testing.T) {
 	loading, stopLoad := context.WithCancel(ctx)
 	defer stopLoad()
 	for _, command := range []string{"MSET a 1 b 1 c 1 d 1", "GET a"} {
+		conn, err := bench.Dial(loading, p.Redis[1], nil)
+		if err != nil {
+			t.Fatal(err)
+		}
 		load.Go(func() {
-			conn := &roamingConn{addresses: p.Redis}
-			defer conn.hangUp()
+			defer conn.Close()
 			for ; loading.Err() == nil; sleep(loading, time.Millisecond) {
-				_, _ = conn.send(loading, strings.Fields(command)) // the status shows whether any succeeds
+				_, _ = conn.Ask(command) // the status shows whether any succeeds
 			}
 		})
 	}
