@@ -161,7 +161,7 @@ func (r *run) injectFaults() {
 // missingFaults makes a run vacuous if its plan has faults, and none of them happened.
 func (r *run) missingFaults() []string {
 	for _, f := range withOutcome(r.faults, Injected) {
-		if f.Kind != newBinary {
+		if f.Kind != newBinary && f.Kind != absence {
 			return nil
 		}
 	}

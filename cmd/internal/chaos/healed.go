@@ -1,6 +1,7 @@
 package chaos
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -169,8 +170,12 @@ func (r *run) checkConvergence() {
 		if r.view.asked.Before(since) {
 			return errNoAnswer
 		}
-		return errors.Join(r.findUnsettled(), r.findOldLevel(), r.findDisagreement())
+		return r.findUnconverged()
 	})
+}
+
+func (r *run) findUnconverged() error {
+	return cmp.Or(r.findUnsettled(), r.findOldLevel(), r.findDisagreement())
 }
 
 // findDisagreement returns an error unless the replicas of each group on the nodes in service are intact and equal.
