@@ -158,14 +158,14 @@ func (r *run) injectFaults() {
 	r.until(never, r.Plan.Duration-r.now())
 }
 
-// missingFaults makes a run vacuous if its plan has faults, and none of them happened.
+// missingFaults makes a run vacuous if its plan has faults or a drill, and none of them happened.
 func (r *run) missingFaults() []string {
 	for _, f := range withOutcome(r.faults, Injected) {
 		if f.Kind != newBinary && f.Kind != absence {
 			return nil
 		}
 	}
-	if len(r.Plan.Strikes) == 0 {
+	if len(r.Plan.Strikes) == 0 && r.Plan.Drill == "" {
 		return nil
 	}
 	return []string{"an injected fault: none of the plan's faults could be injected"}

@@ -45,6 +45,7 @@ func (a *access) Dial(ctx context.Context, address string) (net.Conn, error) {
 func (r *run) startClients(healed <-chan struct{}) (done func() bool) {
 	p := r.carriedOut()
 	conditions := blackbox.ConditionsOf(p)
+	conditions.OldLevel = r.From != ""
 	r.result.Workloads = blackbox.Choose(r.Plan, conditions)
 	config := blackbox.Config{
 		Cluster: r.access, Seed: uint64(p.Seed), Workloads: r.result.Workloads, Duration: p.Duration, Healed: healed,

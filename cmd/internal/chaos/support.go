@@ -17,10 +17,15 @@ const MaxNodes = 16
 
 // Check returns an error if the plan cannot run on real processes.
 func (c Config) Check() error {
-	if n := c.Plan.Servers(); n > MaxNodes {
-		return fmt.Errorf("the plan needs %d nodes, but at most %d can run on one machine; use --nodes to make the cluster smaller", n, MaxNodes)
+	p := c.Plan
+	if p.Servers() <= MaxNodes {
+		return nil
 	}
-	return nil
+	needed := fmt.Sprint(p.Cluster.Nodes, " nodes")
+	if p.Elastic.Spare > 0 {
+		needed += fmt.Sprintf(" and %d spare nodes", p.Elastic.Spare)
+	}
+	return fmt.Errorf("the plan needs %s, but at most %d can run on one machine; choose fewer with --nodes, or edit the file", needed, MaxNodes)
 }
 
 // CheckOldBinary returns an error unless a run can upgrade from the binary at path.
