@@ -141,6 +141,12 @@ func Run(ctx context.Context, config Config) Report {
 	close(r.stopped)
 	r.turn.Unlock()
 	running.Wait()
+	for _, kind := range workloads {
+		if kind.last != nil && slices.Contains(config.Workloads, kind.name) {
+			r.goIn(&running, func() { kind.last(&workload{run: r, name: kind.name, rand: r.generator(kind.name)}) })
+			running.Wait()
+		}
+	}
 	return r.report
 }
 

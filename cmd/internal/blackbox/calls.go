@@ -100,7 +100,7 @@ func (r *run) record(call Call) {
 // count notes a command that has run successfully.
 func (r *run) count(one command, of result) {
 	if of.ok() && string(of.Text) != "QUEUED" {
-		r.report.Succeeded[one.name()]++
+		r.report.Succeeded[one.fullName()]++
 	}
 }
 

@@ -19,6 +19,8 @@ type workloadKind struct {
 	possible func(Conditions) bool
 	// alone is set if the workload disturbs all others, for example by flushing their keys.
 	alone bool
+	// last, unless nil, runs after all workloads have finished.
+	last func(*workload)
 }
 
 // Workloads returns the names of all workloads.

@@ -2,6 +2,7 @@ package blackbox
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -54,6 +55,17 @@ func (c command) blocking(d time.Duration) command {
 }
 
 func (c command) name() string { return strings.ToUpper(c.words[0]) }
+
+// containers are the commands that have subcommands.
+var containers = strings.Fields("ACL CLIENT CLUSTER COMMAND CONFIG FUNCTION LATENCY MEMORY OBJECT PUBSUB SCRIPT SLOWLOG XGROUP XINFO")
+
+// fullName includes the subcommand, as in "CLIENT LIST".
+func (c command) fullName() string {
+	if len(c.words) > 1 && slices.Contains(containers, c.name()) {
+		return c.name() + " " + strings.ToUpper(c.words[1])
+	}
+	return c.name()
+}
 
 // String returns the start of the command, for the text of a violation.
 func (c command) String() string { return shorten(strings.Join(c.words, " ")) }
