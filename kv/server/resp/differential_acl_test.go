@@ -23,8 +23,8 @@ func TestDifferentialACL(t *testing.T) {
 	}
 	var rows []string // that Redis 7.0 has too
 	for _, row := range readRows(ours.do("COMMAND", "DOCS")) {
-		if redis.do("COMMAND", "INFO", row.name).items[0].items != nil {
-			rows = append(rows, row.name)
+		if redis.do("COMMAND", "INFO", row.Name).items[0].items != nil {
+			rows = append(rows, row.Name)
 		}
 	}
 

@@ -3,19 +3,17 @@ package resp_test
 import (
 	"slices"
 	"strings"
+
+	"github.com/understudy-kv/understudy/internal/draw"
 )
 
 // drawnDatabases are the valid databases that sequences name.
 var drawnDatabases = []string{"0", "1", "15"}
 
-func (g *generator) database() string {
-	return g.mostly(oneOf(g, drawnDatabases...), "16", "-1", "x", "", "01", "2147483648", "9223372036854775808")
-}
-
 // rowsBetweenDatabases returns the commands that every fifth sequence draws often, and nothing for the others.
-func rowsBetweenDatabases(seed uint64, rows []tableRow) []tableRow {
+func rowsBetweenDatabases(seed uint64, rows []draw.Row) []draw.Row {
 	names := strings.Fields("select move copy swapdb dbsize")
-	return slices.DeleteFunc(slices.Clone(rows), func(r tableRow) bool { return seed%5 != 0 || !slices.Contains(names, r.name) })
+	return slices.DeleteFunc(slices.Clone(rows), func(r draw.Row) bool { return seed%5 != 0 || !slices.Contains(names, r.Name) })
 }
 
 // withoutWatchedSwaps keeps either WATCH or SWAPDB in a sequence. Redis's SWAPDB spares the watch of a key that

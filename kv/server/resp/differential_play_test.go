@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/understudy-kv/understudy/internal/draw"
 	"github.com/understudy-kv/understudy/kv/reply"
 )
 
@@ -320,7 +321,7 @@ func (v respValue) equal(want respValue, elapsed time.Duration) bool {
 		a, _ := strconv.ParseInt(v.text, 10, 64)
 		b, _ := strconv.ParseInt(want.text, 10, 64)
 		seconds := b / int64(time.Second/v.unit)
-		if given := seconds >= firstDeadline && seconds <= firstDeadline+deadlineSpan; a > 0 && b > 0 && !given {
+		if given := seconds >= draw.FirstDeadline && seconds <= draw.FirstDeadline+draw.DeadlineSpan; a > 0 && b > 0 && !given {
 			return max(a-b, b-a) <= int64(elapsed/v.unit)+1
 		}
 	}

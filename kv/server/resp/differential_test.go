@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/understudy-kv/understudy/internal/draw"
 	"github.com/understudy-kv/understudy/kv/internal/servertest"
 )
 
@@ -61,37 +62,37 @@ func TestDifferential(t *testing.T) {
 	defer redis.Close()
 	ours.do("FLUSHALL") // waits for a leader
 	rows := readRows(ours.do("COMMAND", "DOCS"))
-	drawn := slices.DeleteFunc(slices.Clone(rows), func(r tableRow) bool {
-		return slices.Contains(notDrawn, r.words()[0]) || slices.Contains(notDrawn, r.name)
+	drawn := slices.DeleteFunc(slices.Clone(rows), func(r draw.Row) bool {
+		return slices.Contains(notDrawn, r.Words()[0]) || slices.Contains(notDrawn, r.Name)
 	})
 
 	t.Run("table", func(t *testing.T) {
 		for _, r := range rows {
-			if got, want := commandInfo(ours, r.name), commandInfo(redis, r.name); got != want && !slices.Contains(otherInfo, r.name) {
-				t.Errorf("%s has %s; in Redis %s", r.name, got, want)
+			if got, want := commandInfo(ours, r.Name), commandInfo(redis, r.Name); got != want && !slices.Contains(otherInfo, r.Name) {
+				t.Errorf("%s has %s; in Redis %s", r.Name, got, want)
 			}
 		}
 		for _, r := range drawn {
 			for seed := range uint64(4) {
-				ask := append([]string{"COMMAND", "GETKEYS"}, outline(seed, r)...)
-				if r.name == "pfmerge" {
+				ask := append([]string{"COMMAND", "GETKEYS"}, newGenerator(seed).Outline(r)...)
+				if r.Name == "pfmerge" {
 					ask = append(ask, "source") // without one, Redis 7.0 finds no key
 				}
 				if got, want := ours.do(ask...), redis.do(ask...); len(ask) > 3 && !got.equal(want, 0) {
 					t.Errorf("%v: %v; in Redis %v", ask, got, want)
 				}
 			}
-			for _, option := range options(redis.do("COMMAND", "DOCS", r.name)) {
-				refused := strings.HasPrefix(r.name, "sort") && option == "GET" // as by a Redis cluster
-				if !refused && !slices.Contains(usageToken.FindAllString(r.usage, -1), option) {
-					t.Errorf("the usage of %s lacks %s, so that is never drawn", r.name, option)
+			for _, option := range options(redis.do("COMMAND", "DOCS", r.Name)) {
+				refused := strings.HasPrefix(r.Name, "sort") && option == "GET" // as by a Redis cluster
+				if !refused && !slices.Contains(r.Tokens(), option) {
+					t.Errorf("the usage of %s lacks %s, so that is never drawn", r.Name, option)
 				}
 			}
 		}
 	})
 
 	t.Run("sequences", func(t *testing.T) {
-		drawn := slices.DeleteFunc(slices.Clone(drawn), func(r tableRow) bool { return slices.Contains(drawnApart, r.group) })
+		drawn := slices.DeleteFunc(slices.Clone(drawn), func(r draw.Row) bool { return slices.Contains(drawnApart, r.Group) })
 		n := sequenceCount()
 		compared, succeeded := 0, map[string]bool{}
 		for seed := *firstSeed; seed < *firstSeed+n; seed++ {
@@ -109,8 +110,8 @@ func TestDifferential(t *testing.T) {
 		}
 		t.Logf("%d replies to %d commands were the same", compared, len(drawn))
 		for _, r := range drawn {
-			if n >= defaultSequences && !succeeded[r.name] {
-				t.Errorf("%s never had a reply but an error, a null or an empty one", r.name)
+			if n >= defaultSequences && !succeeded[r.Name] {
+				t.Errorf("%s never had a reply but an error, a null or an empty one", r.Name)
 			}
 		}
 	})
@@ -137,22 +138,17 @@ func startNode(t *testing.T, partitions int) net.Addr {
 	return must(net.ResolveTCPAddr("tcp", startLocal(t, 1, partitions).RedisAddrs()[0]))(t)
 }
 
-// A tableRow is a command, or a subcommand such as "object|encoding".
-type tableRow struct{ name, group, usage string }
-
-func (r tableRow) words() []string { return strings.Split(r.name, "|") }
-
 // readRows returns the rows in our reply to COMMAND DOCS that Redis has too.
-func readRows(docs respValue) (rows []tableRow) {
+func readRows(docs respValue) (rows []draw.Row) {
 	commands := docs.fields()
 	for _, name := range slices.Sorted(maps.Keys(commands)) {
 		doc := commands[name].fields()
 		if subcommands, ok := doc["subcommands"]; ok {
 			rows = append(rows, readRows(subcommands)...)
 		} else if !slices.Contains(notInRedis, name) {
-			row := tableRow{name: name, group: doc["group"].text}
+			row := draw.Row{Name: name, Group: doc["group"].text}
 			if arguments, ok := doc["arguments"]; ok {
-				row.usage = withoutNewerOptions.Replace(arguments.items[0].fields()["name"].text)
+				row.Usage = withoutNewerOptions.Replace(arguments.items[0].fields()["name"].text)
 			}
 			rows = append(rows, row)
 		}

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/understudy-kv/understudy/internal/draw"
 	"github.com/understudy-kv/understudy/kv/collection"
 	"github.com/understudy-kv/understudy/kv/internal/rdb"
 	"github.com/understudy-kv/understudy/kv/internal/servertest"
@@ -16,16 +17,16 @@ import (
 // payload draws an argument for RESTORE, which is sometimes damaged.
 func (g *generator) payload() string {
 	list, set, hash, sorted := new(collection.List), new(collection.Set), new(collection.Hash), new(collection.SortedSet)
-	for range 1 + g.IntN(g.size+1) {
-		element := []byte(g.element())
+	for range 1 + g.IntN(g.Size+1) {
+		element := []byte(g.Element())
 		list.Insert(0, element)
 		set.Add(element)
-		hash.Set(element, []byte(g.value()))
+		hash.Set(element, []byte(g.Value()))
 		sorted.Set(element, float64(g.IntN(9))/4)
 	}
-	found := oneOf[collection.Collection](g, nil, list, set, hash, sorted)
-	p := string(rdb.Payload(rdb.Value{Chunks: [][]byte{[]byte(g.value())}, Collection: found}))
-	return g.mostly(p, "", p[1:], p[:len(p)-1], string(rdb.Payload(rdb.Value{Collection: new(collection.Set)})))
+	found := draw.OneOf[collection.Collection](g.Generator, nil, list, set, hash, sorted)
+	p := string(rdb.Payload(rdb.Value{Chunks: [][]byte{[]byte(g.Value())}, Collection: found}))
+	return g.Mostly(p, "", p[1:], p[:len(p)-1], string(rdb.Payload(rdb.Value{Collection: new(collection.Set)})))
 }
 
 // canonicalPayload returns a payload in our encoding, which depends only on the value. Other text stays as it is.
