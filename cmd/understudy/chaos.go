@@ -277,40 +277,40 @@ func (c *chaosCampaign) runOne(ctx context.Context, run campaign.Run) error {
 	began := time.Now()
 	result, failed := chaos.Run(ctx, config)
 	c.line.clear()
-	verdict := result.Verdict()
+	verdict, took := result.Verdict(), time.Since(began)
 	if verdict != check.Inconclusive {
-		c.summary.Add(run, result, time.Since(began))
-	} else if failed == nil && !c.keep {
-		return os.RemoveAll(dir) // interrupted
+		c.summary.Add(run, result, took)
 	}
-
 	out := c.out
 	if c.json {
 		out = io.Discard
 	}
-	fmt.Fprintf(out, "%s %s (%v)\n", strings.ToUpper(verdict.String()), title, time.Since(began).Round(time.Second))
+	fmt.Fprintf(out, "%s %s (%v)\n", strings.ToUpper(verdict.String()), title, took.Round(time.Second))
 	result.PrintProblems(out)
-	kept := chaos.Kept{
-		Scenario: name, Seed: uint64(p.Seed), Verdict: verdict.String(), Directory: dir, Page: filepath.Join(dir, "run.html"),
-		Replay: c.replay(name, p, saved),
+
+	replay := c.replay(name, p, saved)
+	interrupted := verdict == check.Inconclusive && failed == nil
+	if c.html != "" && (c.shown == nil || (!interrupted && verdict > c.shown.Verdict())) {
+		c.shown = result
+		failed = errors.Join(failed, writeChaosPage(c.html, result, replay))
 	}
-	return errors.Join(failed, c.store(out, result, kept))
+	if !c.keep && (verdict == check.Pass || interrupted) {
+		return errors.Join(failed, os.RemoveAll(dir))
+	}
+	page := filepath.Join(dir, "run.html")
+	c.summary.Kept = append(c.summary.Kept, chaos.Kept{
+		Scenario: name, Seed: uint64(p.Seed), Verdict: verdict.String(), Directory: dir, Page: page, Replay: replay,
+	})
+	fmt.Fprintf(out, "  files:  %s\n  page:   %s\n  replay: %s\n", dir, page, replay)
+	return errors.Join(failed, writeChaosPage(page, result, replay))
 }
 
-// store writes the page of a run, and keeps or removes its files.
-func (c *chaosCampaign) store(out io.Writer, result *chaos.Result, kept chaos.Kept) error {
+func writeChaosPage(path string, result *chaos.Result, replay string) error {
 	var page bytes.Buffer
-	err := result.WritePage(&page, kept.Replay)
-	if c.html != "" && (c.shown == nil || result.Verdict() > c.shown.Verdict()) {
-		c.shown = result
-		err = errors.Join(err, os.WriteFile(c.html, page.Bytes(), 0o644))
+	if err := result.WritePage(&page, replay); err != nil {
+		return err
 	}
-	if result.Verdict() == check.Pass && !c.keep {
-		return errors.Join(err, os.RemoveAll(kept.Directory))
-	}
-	c.summary.Kept = append(c.summary.Kept, kept)
-	fmt.Fprintf(out, "  files:  %s\n  page:   %s\n  replay: %s\n", kept.Directory, kept.Page, kept.Replay)
-	return errors.Join(err, os.WriteFile(kept.Page, page.Bytes(), 0o644))
+	return os.WriteFile(path, page.Bytes(), 0o644)
 }
 
 // progress returns the function that shows what a run is doing.

@@ -8,7 +8,6 @@ package chaos
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -179,5 +178,3 @@ func withOutcome(faults []*Fault, o Outcome) (found []*Fault) {
 	}
 	return found
 }
-
-var errNoAnswer = errors.New("no node answers")

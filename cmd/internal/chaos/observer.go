@@ -2,6 +2,7 @@ package chaos
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"time"
 
@@ -16,6 +17,8 @@ const (
 	// statusTimeout is short, so that a node that is down does not keep the news of the others back for long.
 	statusTimeout = 300 * time.Millisecond
 )
+
+var errNoAnswer = errors.New("no node answers")
 
 // A view is what the nodes have reported.
 type view struct {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"path/filepath"
 	"slices"
 	"strings"
 	"text/tabwriter"
@@ -89,8 +90,8 @@ func (s *Summary) Finish(took time.Duration, end campaign.End) {
 		f := &s.Failures[i]
 		f.Shrink = ""
 		for _, kept := range s.Kept {
-			if kept.Scenario == f.Scenario && kept.Seed == f.Seed {
-				f.Replay, f.Plan = kept.Replay, kept.Directory+"/"+PlanFile
+			if kept.Scenario == f.Scenario && kept.Seed == f.Seed && kept.Verdict == f.Kind {
+				f.Replay, f.Plan = kept.Replay, filepath.Join(kept.Directory, PlanFile)
 			}
 		}
 	}
@@ -183,7 +184,7 @@ func (r *Result) PrintProblems(out io.Writer) {
 			fmt.Fprintf(out, "  %s\n", campaign.OneLine(v))
 		}
 	}
-	if len(r.Violations) == 0 && len(r.Missing) > 0 {
+	if r.Verdict() == check.Vacuous {
 		fmt.Fprintf(out, "  missing %s\n", strings.Join(r.Missing, "\n  missing "))
 	}
 }

@@ -109,6 +109,7 @@ func (c Config) Omissions() (list []Omission) {
 	for _, s := range p.Strikes {
 		add(c.whyNot(s.Kind) != "", string(s.Kind), c.whyNot(s.Kind))
 		add(s.Target.Phase != "", "the coordinator's phase", needsInside)
+		add(s.Kind == plan.Crash && s.At == 0, "the late start of an initial member", "faults begin once the cluster has formed")
 		add(s.Kind == plan.LoseVolume && s.Reverts, "the return of a lost volume", needsDisk)
 	}
 	add(p.Drill != "", "drill "+string(p.Drill), needsInside)

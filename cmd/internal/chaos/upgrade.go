@@ -27,12 +27,13 @@ func (r *run) scheduleUpgrade() {
 
 // upgrade shuts a node down gracefully and starts it on the new binary. It first waits for a fault that holds the node.
 func (r *run) upgrade(n *node) {
-	if n.fate != inService {
-		r.countUpgrade()
+	if n.held {
+		r.after(observeEvery, func() { r.upgrade(n) })
 		return
 	}
-	if n.held || n.process == nil {
-		r.after(observeEvery, func() { r.upgrade(n) })
+	if n.fate != inService || n.process == nil {
+		n.program = r.Program
+		r.countUpgrade()
 		return
 	}
 	f := &Fault{Strike: plan.Strike{Kind: newBinary}, Node: n.id, Subject: n.String(), Outcome: Injected, From: r.now(), Until: r.now()}
