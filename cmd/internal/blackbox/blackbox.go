@@ -61,6 +61,8 @@ type Conditions struct {
 	WrongClocks bool
 	// OldLevel is set if the cluster may be below the newest feature level.
 	OldLevel bool
+	// Static is set if the cluster has no directory group, and so cannot have users.
+	Static bool
 	// Calm is set if nothing fails or stalls. Only a simulation can guarantee that.
 	Calm bool
 	// LargeBytes is the size from which a command is sent to its partition in pieces.
