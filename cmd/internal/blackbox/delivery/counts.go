@@ -1,0 +1,79 @@
+package delivery
+
+import "time"
+
+// checkReceivers checks the replies of PUBLISH and SPUBLISH. Without faults, a message also reaches all nodes before its
+// publisher gets the reply, so a subscription that is canceled after the reply has received it.
+func (c *checker) checkReceivers(inboxes []*inbox) {
+	for _, command := range c.Commands {
+		if command.Outcome != Committed {
+			continue
+		}
+		for _, p := range command.published() {
+			c.checkReceiversOf(p, inboxes)
+		}
+	}
+}
+
+func (c *checker) checkReceiversOf(p published, inboxes []*inbox) {
+	certain, possible, ended := 0, 0, p.command.Ended
+	for _, in := range inboxes {
+		for _, s := range in.Subscriptions {
+			if !s.Matches(p.Target) || s.Requested > ended {
+				continue
+			}
+			received := in.receipts[receipt{s.Topic, p.ID}]
+			switch {
+			case received > s.Confirmed && (s.Ended == 0 || received < s.Ended):
+				possible++
+				if s.Confirmed < p.command.Began {
+					certain++
+				}
+			case s.Ended != 0:
+				if c.Calm && s.covers(p.command.Began, ended) {
+					c.fail(Complete, s.Ended, "%s unsubscribed from %v after %v was acknowledged, but never received it", in.Name, s.Topic, p)
+				}
+			case c.mayLinger(in.Subscriber, p.command.Began):
+				possible++
+			}
+		}
+	}
+	switch {
+	case !p.Counted:
+	case p.Receivers > possible:
+		c.fail(Counted, ended, "%v reported %d receivers, but had at most %d", p, p.Receivers, possible)
+	case c.Calm && p.Receivers < certain:
+		c.fail(Counted, ended, "%v reported %d receivers without a fault, but had at least %d", p, p.Receivers, certain)
+	}
+}
+
+// mayLinger reports whether a node may still have the subscriptions of a connection. Without faults, a node notices
+// within a second that a client has closed its connection.
+func (c *checker) mayLinger(s *Subscriber, at time.Duration) bool {
+	return !c.Calm || at < s.Closed+time.Second
+}
+
+func (c *checker) checkCounts() {
+	for _, count := range c.Counts {
+		certain, possible := 0, 0
+		for _, subscriber := range c.Subscribers {
+			for _, s := range subscriber.Subscriptions {
+				isOver := (s.Ended != 0 && s.Ended < count.Began) || !c.mayLinger(subscriber, count.Began)
+				if s.Topic != count.Topic || s.Requested > count.Ended || isOver {
+					continue
+				}
+				possible++
+				if s.covers(count.Began, count.Ended) && subscriber.Closed > count.Ended {
+					certain++
+				}
+			}
+		}
+		if count.AtMostOne {
+			certain, possible = min(certain, 1), min(possible, 1)
+		}
+		if count.Subscribers > possible || (c.Calm && count.Subscribers < certain) {
+			c.fail(Counted, count.Ended, "PUBSUB reported %d subscribers of %v, which had %d to %d",
+				count.Subscribers, count.Topic, certain, possible)
+		}
+	}
+}

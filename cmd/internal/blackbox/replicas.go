@@ -1,0 +1,263 @@
+package blackbox
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/understudy-kv/understudy/cmd/internal/blackbox/listappend"
+	"github.com/understudy-kv/understudy/cmd/internal/blackbox/session"
+	"github.com/understudy-kv/understudy/kv/reply"
+)
+
+// replicas is the state of the workload that runs list-append transactions at replica ports. Some appends are announced
+// by a message or an invalidation, to which listeners react with a read. Package session checks the history.
+type replicas struct {
+	lists   appends
+	notes   []replicaNote
+	history session.History
+}
+
+// A replicaNote describes the command that causes an announcement. The announcement carries the note's index.
+type replicaNote struct {
+	sent    time.Duration
+	key     *appendKey
+	element int
+	atomic  bool // the command also appends the element
+	follows bool // the append succeeded before the command on the same connection
+}
+
+// The channel of the messages, and the prefix of the keys whose invalidations are announcements.
+const replicaNotes = "replicas:note:"
+
+// A replicaClient records the transactions of each of its connections.
+type replicaClient struct {
+	*client
+	*replicas
+	connection *session.Connection
+}
+
+func runReplicas(w *workload) {
+	r := &replicas{history: session.History{Calm: w.Conditions.Calm}}
+	for _, name := range w.keys(2 + w.rand.IntN(4)) {
+		r.lists.active = append(r.lists.active, r.lists.newKey(name, w.rand.IntN(2) == 0))
+	}
+	for range 2 + w.rand.IntN(2) {
+		r.spawn(w, options{replicaPort: true}, (*replicaClient).work)
+	}
+	r.spawn(w, options{}, (*replicaClient).writeAndRead)
+	// An announcement makes all reads of its node fresh, which would hide stale reads. So half of the runs have none.
+	var heard []replicaHearing
+	if w.rand.IntN(2) == 0 {
+		r.spawn(w, options{replicaPort: w.rand.IntN(2) == 0}, (*replicaClient).announce)
+		for range 2 {
+			r.spawn(w, options{replicaPort: true, steady: true}, func(c *replicaClient) { heard = append(heard, c.react()...) })
+		}
+	}
+	w.join()
+	for _, h := range heard {
+		r.history.Announcements = append(r.history.Announcements, h.announcement(r.notes))
+	}
+	w.spawn(options{}, r.lists.readAll)
+	w.join()
+	r.history.Final = r.lists.history
+	w.fail(session.Check(&r.history)...)
+	w.require(slices.ContainsFunc(r.history.Connections, readsAnElement), "no replica port returned an element")
+}
+
+func readsAnElement(c *session.Connection) bool {
+	return slices.ContainsFunc(c.Transactions, func(t listappend.Transaction) bool {
+		return slices.ContainsFunc(t.Ops, func(op listappend.Op) bool { return len(op.Read) > 0 })
+	})
+}
+
+func (r *replicas) spawn(w *workload, o options, f func(*replicaClient)) {
+	w.spawn(o, func(c *client) { f(&replicaClient{client: c, replicas: r}) })
+}
+
+// nodeOf returns the node that has an address. For a node that has left the cluster, it knows only that address.
+func (c *client) nodeOf(address string) Node {
+	for _, n := range c.nodes() {
+		if n.Address == address || n.ReplicaAddress == address {
+			return n
+		}
+	}
+	return Node{address, address}
+}
+
+// open connects if necessary, and reports whether the client has a connection.
+func (c *replicaClient) open() bool {
+	if c.conn == nil && c.connect() {
+		node := c.nodeOf(c.connectedTo).ReplicaAddress
+		c.connection = &session.Connection{Node: node, Opened: c.now(), Session: c.replicaPort}
+		c.history.Connections = append(c.history.Connections, c.connection)
+	}
+	return c.conn != nil
+}
+
+// collect moves the transactions that the list-append workload has just recorded to the client's connection.
+func (c *replicaClient) collect() {
+	c.connection.Transactions = append(c.connection.Transactions, c.lists.history...)
+	c.lists.history = nil
+}
+
+// run sends steps on the open connection.
+func (c *replicaClient) run(w way, steps ...appendStep) {
+	results := c.send(w, commandsOf(steps)...)
+	if w.atomic() {
+		c.lists.record(c.client, string(w), steps, results)
+	} else {
+		c.lists.recordEach(c.client, string(w), steps, results)
+	}
+	c.collect()
+}
+
+// work runs the operations of the list-append workload, between bursts of reads that any replica may answer.
+func (c *replicaClient) work() {
+	for c.pause() {
+		switch {
+		case !c.open():
+		case c.rand.IntN(2) == 0:
+			c.lists.operate(c.client)
+			c.collect()
+		default:
+			c.readSome()
+		}
+	}
+}
+
+func (c *replicaClient) readSome() {
+	steps := make([]appendStep, 1+c.rand.IntN(4))
+	for i := range steps {
+		steps[i] = c.lists.drawRead(c.client)
+	}
+	c.run(pick(c.rand, []way{plain, plain, pipelined, transaction, scripted}), steps...)
+}
+
+// companion returns a client of the replica port at the node to which c is connected.
+func (c *replicaClient) companion() *replicaClient {
+	o := options{replicaPort: true, steady: true, address: func() string { return c.connection.Node }}
+	return &replicaClient{client: c.newClient(o), replicas: c.replicas}
+}
+
+// writeAndRead uses its node as a pool does. It writes at the Redis port, and at once reads on another connection.
+func (c *replicaClient) writeAndRead() {
+	reader := c.companion()
+	defer reader.disconnect()
+	for c.pause() {
+		if !c.open() {
+			continue
+		}
+		if reader.connectedTo != c.connection.Node || c.rand.IntN(10) == 0 {
+			reader.disconnect()
+		}
+		steps := []appendStep{c.lists.drawAppend(c.client), c.lists.drawAppend(c.client)}[:1+c.rand.IntN(2)]
+		c.run(c.drawWay(), steps...)
+		if reader.open() {
+			reader.run(pick(c.rand, []way{plain, transaction, scripted}), readOf(pick(c.rand, steps).keys[0]))
+		}
+	}
+}
+
+// announce appends to a list, and publishes a message or sets a key together with the append or after it.
+func (c *replicaClient) announce() {
+	for c.pause() {
+		if !c.open() {
+			continue
+		}
+		w, step, index := c.drawWay(), c.lists.drawAppend(c.client), len(c.notes)
+		note := pick(c.rand, []command{
+			write("PUBLISH", replicaNotes, index), write("SPUBLISH", replicaNotes, index),
+			write("SET", fmt.Sprint(replicaNotes, index), 1),
+		})
+		c.notes = append(c.notes, replicaNote{sent: c.now(), key: step.keys[0], element: step.element, atomic: w.atomic()})
+		results := c.send(w, step.command, note)
+		c.notes[index].follows = results[0].ok()
+		c.lists.record(c.client, string(w), []appendStep{step}, results)
+		c.collect()
+	}
+}
+
+// A replicaHearing is the arrival of a note, or the confirmation of a subscription if note is negative.
+type replicaHearing struct {
+	session.Announcement
+	note int
+}
+
+// announcement completes a hearing, once the outcome of the note's append is known.
+func (h replicaHearing) announcement(notes []replicaNote) session.Announcement {
+	if h.note >= 0 {
+		note := notes[h.note]
+		h.Caused = note.sent
+		if note.atomic || note.follows {
+			h.Element = note.element
+		}
+	}
+	return h.Announcement
+}
+
+// react listens on a second connection to its node, and reads whatever is announced there.
+func (c *replicaClient) react() (heard []replicaHearing) {
+	hear := func(note int, caused time.Duration) {
+		heard = append(heard, replicaHearing{session.Announcement{Node: c.connection.Node, Caused: caused, Received: c.now()}, note})
+	}
+	listener := c.newClient(options{protocol: 3, steady: true, address: func() string { return c.connection.Node }})
+	defer listener.disconnect()
+	var announced []appendStep
+	handle := func(v reply.Value) bool {
+		for _, index := range notesIn(v, len(c.notes)) {
+			hear(index, 0)
+			announced = append(announced, readOf(c.notes[index].key))
+		}
+		return true
+	}
+	for c.working() {
+		if c.conn == nil || c.rand.IntN(40) == 0 {
+			listener.disconnect()
+		}
+		if !c.open() {
+			continue
+		}
+		if listener.conn == nil {
+			began := c.now()
+			if !listener.connect() || !listener.converse(handle, pick(c.rand, replicaSubscriptions)) {
+				c.disconnect()
+				continue
+			}
+			hear(-1, began)
+			announced = append(announced, c.lists.drawRead(c.client))
+		}
+		if len(announced) > 0 {
+			c.run(pick(c.rand, []way{plain, pipelined, transaction, scripted}), announced...)
+			announced = nil
+		}
+		listener.listen(time.Second, handle)
+	}
+	return heard
+}
+
+var replicaSubscriptions = []command{
+	read("SUBSCRIBE", replicaNotes), read("PSUBSCRIBE", replicaNotes+"*"), read("SSUBSCRIBE", replicaNotes),
+	read("CLIENT", "TRACKING", "ON", "BCAST", "PREFIX", replicaNotes),
+}
+
+// notesIn returns the indexes in a message or an invalidation that are below a limit.
+func notesIn(v reply.Value, limit int) (indexes []int) {
+	words := texts(v)
+	switch {
+	case len(words) == 2 && words[0] == "invalidate":
+		words = texts(v.Items[1])
+	case len(words) >= 3 && strings.HasSuffix(words[0], "message"):
+		words = words[len(words)-1:]
+	default:
+		return nil
+	}
+	for _, word := range words {
+		if index, err := strconv.Atoi(strings.TrimPrefix(word, replicaNotes)); err == nil && index < limit {
+			indexes = append(indexes, index)
+		}
+	}
+	return indexes
+}
