@@ -1,5 +1,7 @@
 package blackbox
 
+import "github.com/understudy-kv/understudy/sim/plan"
+
 // workloads lists every workload, in the order of docs/client-checks.md.
 var workloads = []workloadKind{
 	{name: "appends", run: runAppends},
@@ -9,4 +11,8 @@ var workloads = []workloadKind{
 	{name: "connections", run: runConnections},
 	{name: "operator", run: runOperator},
 	{name: "fills", run: runFills, wanted: planLimitsSpace, possible: limitsSpace, last: emptyAndWrite},
+	{name: "pubsub", run: runPubSub, possible: atNewestLevel, wanted: func(p plan.Plan) bool { return p.Work.Publishing >= 0.5 }},
+	{name: "caches", run: runCaches, possible: atNewestLevel, wanted: func(p plan.Plan) bool { return p.Work.Tracking >= 0.5 }},
+	{name: "replicas", run: runReplicas, possible: atNewestLevel, wanted: func(p plan.Plan) bool { return p.Work.Sessions >= 0.5 }},
+	{name: "users", run: runUsers, possible: mayHaveUsers, wanted: func(plan.Plan) bool { return true }},
 }
