@@ -17,6 +17,7 @@ type appends struct {
 	all     []*appendKey
 	element int // the newest element
 	history []listappend.Transaction
+	nulls   []nullExec
 }
 
 // An appendKey holds a list, or a string that is used as one.
@@ -45,6 +46,7 @@ func runAppends(w *workload) {
 	w.spawn(options{}, a.readAll)
 	w.join()
 	w.fail(listappend.Check(a.history)...)
+	w.fail(checkNullExecs(a.nulls, a.history)...)
 	committed := func(t listappend.Transaction) bool { return t.Outcome == listappend.Committed && t.Writes() }
 	w.require(slices.ContainsFunc(a.history, committed), "no append was acknowledged")
 }
@@ -103,10 +105,8 @@ func (a *appends) drawRead(c *client) appendStep {
 	return step
 }
 
-// operate runs one group of commands.
-func (a *appends) operate(c *client) {
-	readShare := pick(c.rand, []float64{0, 0.5, 0.5, 1})
-	steps := make([]appendStep, 1+c.rand.IntN(pick(c.rand, []int{1, 4, 4, 12})))
+func (a *appends) drawSteps(c *client, most int, readShare float64) []appendStep {
+	steps := make([]appendStep, 1+c.rand.IntN(most))
 	for i := range steps {
 		if c.rand.Float64() < readShare {
 			steps[i] = a.drawRead(c)
@@ -114,16 +114,93 @@ func (a *appends) operate(c *client) {
 			steps[i] = a.drawAppend(c)
 		}
 	}
+	return steps
+}
+
+// operate runs one group of commands.
+func (a *appends) operate(c *client) {
+	readShare := pick(c.rand, []float64{0, 0.5, 0.5, 1})
+	if c.rand.IntN(8) == 0 {
+		a.mixInPipeline(c, readShare)
+		return
+	}
+	steps := a.drawSteps(c, pick(c.rand, []int{1, 1, 4, 4, 4, 4, 12, 40}), readShare)
 	switch w := c.drawWay(); {
-	case c.rand.IntN(6) == 0:
+	case c.rand.IntN(5) == 0:
 		a.watch(c, steps)
+	case c.rand.IntN(20) == 0:
+		a.abandon(c, steps)
 	case w == scripted && readShare == 0:
 		a.appendBlindly(c, steps)
 	case w.atomic():
-		a.record(c, string(w), steps, c.send(w, commandsOf(steps)...))
+		results := c.send(w, commandsOf(steps)...)
+		a.record(c, string(w), steps, results)
+		if w != scripted {
+			a.noteNull(nil, results[0].began, results[0])
+		}
 	default:
 		a.recordEach(c, string(w), steps, c.send(w, commandsOf(steps)...))
 	}
+}
+
+// mixInPipeline sends single commands, transactions and scripts at once. They must take effect in that order.
+func (a *appends) mixInPipeline(c *client, readShare float64) {
+	type part struct {
+		way   way
+		steps []appendStep
+		sent  []command
+	}
+	var parts []part
+	var all []command
+	for range 2 + c.rand.IntN(8) {
+		p := part{way: pick(c.rand, []way{plain, plain, transaction, scripted}), steps: a.drawSteps(c, 3, readShare)}
+		switch p.way {
+		case plain:
+			p.steps = p.steps[:1]
+			p.sent = commandsOf(p.steps)
+		case transaction:
+			p.sent = inTransaction(commandsOf(p.steps))
+		case scripted:
+			call := c.groupArguments(commandsOf(p.steps))
+			p.sent = []command{write("EVAL", groupScript, call.words)}
+		}
+		parts, all = append(parts, p), append(all, p.sent...)
+	}
+	replies := c.pipeline(all...)
+	for i, p := range parts {
+		results := replies[:len(p.sent)]
+		replies = replies[len(p.sent):]
+		switch p.way {
+		case transaction:
+			results = c.unpackTransaction(p.sent, results)
+		case scripted:
+			results = c.unpack(commandsOf(p.steps), results[0])
+		}
+		a.record(c, string(p.way)+" in a pipeline", p.steps, results)
+		a.history[len(a.history)-1].Follows = i > 0
+	}
+}
+
+// abandon queues commands in a transaction that must not run, because it is discarded or has an invalid command.
+func (a *appends) abandon(c *client, steps []appendStep) {
+	all := inTransaction(commandsOf(steps))
+	last := len(all) - 1
+	if c.rand.IntN(2) == 0 {
+		all[last] = read("DISCARD")
+	} else {
+		all[last] = read("EXEC").mayFail()
+		all = slices.Insert(all, 1+c.rand.IntN(last), pick(c.rand, []command{read("GET"), read("NOSUCHCOMMAND")}).mayFail())
+	}
+	if c.rand.IntN(2) == 0 { // either ending also ends a watch
+		all = slices.Insert(all, 0, read("WATCH", pick(c.rand, a.active).name))
+	}
+	replies := c.pipeline(all...)
+	end := replies[len(replies)-1]
+	if !end.ok() && end.outcome != Rejected { // the connection may still be in the transaction
+		c.disconnect()
+	}
+	end.outcome = Refused
+	a.record(c, "abandoned transaction", steps, slices.Repeat([]result{end}, len(steps)))
 }
 
 func commandsOf(steps []appendStep) (commands []command) {
@@ -131,24 +208,6 @@ func commandsOf(steps []appendStep) (commands []command) {
 		commands = append(commands, s.command)
 	}
 	return commands
-}
-
-// watch reads a watched key, and then runs a transaction. If that commits, the read is a part of it.
-func (a *appends) watch(c *client, steps []appendStep) {
-	watched := readOf(pick(c.rand, a.active))
-	before := c.pipeline(read("WATCH", watched.keys[0].name), watched.command)
-	if !before[0].ok() || !before[1].ok() {
-		c.disconnect()
-		return
-	}
-	results := c.transact(commandsOf(steps)...)
-	a.record(c, "plain", []appendStep{watched}, before[1:])
-	if results[0].ok() {
-		unchanged := results[0]
-		unchanged.Value = before[1].Value
-		steps, results = slices.Insert(steps, 0, watched), slices.Insert(results, 0, unchanged)
-	}
-	a.record(c, "WATCH", steps, results)
 }
 
 // blindScript discards the replies of its commands, which lets the coordinator send them without waiting.

@@ -24,13 +24,18 @@ func (c *client) pipeline(commands ...command) []result {
 
 // exchange is like pipeline, but never connects. Use it for commands that depend on the state of the connection.
 func (c *client) exchange(commands ...command) []result {
-	// A longer pipeline may arrive in parts, and then the node cannot know that further commands follow the first.
+	// If a pipeline arrives in parts, the node cannot know that further commands follow the first.
 	const segmentBytes = 1400
 
 	began, encoded := c.now(), encode(commands)
 	results := make([]result, len(commands))
-	sent := c.conn != nil
-	if sent {
+	sent, inParts := c.conn != nil, len(encoded) > segmentBytes
+	switch {
+	case !sent:
+	case c.sluggish && len(encoded) > 0 && c.rand.IntN(4) == 0:
+		inParts = true
+		c.transmitSluggishly(encoded)
+	default:
 		c.transmit(encoded)
 	}
 	for i, one := range commands {
@@ -53,7 +58,7 @@ func (c *client) exchange(commands ...command) []result {
 		c.count(one, r)
 		results[i] = r
 	}
-	if problem := resentTwice(commands, results); problem != "" && len(encoded) <= segmentBytes {
+	if problem := resentTwice(commands, results); problem != "" && !inParts {
 		c.failf(ErrorsDocumented, "%s", problem)
 	}
 	return results

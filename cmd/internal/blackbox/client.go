@@ -42,6 +42,8 @@ type client struct {
 	rand *rand.Rand
 	// timeout, unless zero, is how long the client waits for a reply before it closes its connection.
 	timeout time.Duration
+	// sluggish makes the client occasionally split what it sends, and wait before it reads.
+	sluggish bool
 
 	conn        net.Conn // nil between connections
 	in          *bufio.Reader
@@ -59,6 +61,7 @@ func (w *workload) newClient(o options) *client {
 	if !o.steady && c.rand.IntN(4) == 0 {
 		c.timeout = pick(c.rand, []time.Duration{200 * time.Millisecond, time.Second, 3 * time.Second})
 	}
+	c.sluggish = !o.steady && c.rand.IntN(3) == 0
 	return c
 }
 
@@ -175,6 +178,19 @@ func (c *client) transmit(bytes []byte) bool {
 		c.disconnect()
 	}
 	return err == nil
+}
+
+// transmitSluggishly sends bytes in two parts, and may then leave the replies unread for a while.
+func (c *client) transmitSluggishly(bytes []byte) {
+	const maxGap, maxDelay = 3 * time.Millisecond, 100 * time.Millisecond
+	split := c.rand.IntN(len(bytes))
+	if !c.transmit(bytes[:split]) {
+		return
+	}
+	c.sleep(time.Duration(c.rand.Int64N(int64(maxGap))))
+	if c.conn != nil && c.transmit(bytes[split:]) && c.rand.IntN(2) == 0 {
+		c.sleep(time.Duration(c.rand.Int64N(int64(maxDelay))))
+	}
 }
 
 // errSilent is returned by receive if nothing has arrived. The connection stays open.

@@ -115,27 +115,38 @@ func together(commands []command, words ...any) command {
 // transact runs commands in a transaction on the open connection. If a watched key has changed, the commands are
 // refused and their replies are null.
 func (c *client) transact(commands ...command) []result {
-	queued := []command{read("MULTI")}
+	all := inTransaction(commands)
+	split := len(all)
+	if c.rand.IntN(4) == 0 { // most libraries send a transaction at once, but some wait before EXEC
+		split--
+	}
+	replies := c.exchange(all[:split]...)
+	if split < len(all) {
+		replies = append(replies, c.exchange(all[split:]...)...)
+	}
+	return c.unpackTransaction(all, replies)
+}
+
+// inTransaction puts commands between MULTI and EXEC.
+func inTransaction(commands []command) []command {
+	all := []command{read("MULTI")}
 	for _, one := range commands {
 		one.blocks = 0
-		queued = append(queued, one)
+		all = append(all, one)
 	}
-	exec := together(commands, "EXEC")
-	var replies []result
-	if c.rand.IntN(4) == 0 { // most libraries send a transaction at once, but some wait before EXEC
-		replies = c.exchange(queued...)
-		replies = append(replies, c.exchange(exec)...)
-	} else {
-		replies = c.exchange(append(queued, exec)...)
-	}
-	last := replies[len(queued)]
+	return append(all, together(commands, "EXEC"))
+}
+
+// unpackTransaction takes the commands and replies from MULTI to EXEC, and returns the results of the commands between.
+func (c *client) unpackTransaction(all []command, replies []result) []result {
+	queued, exec := all[:len(all)-1], replies[len(all)-1]
 	if problem := queuedProperly(queued, replies); problem != "" {
 		c.failf(RepliesWellFormed, "%s", problem)
 	}
-	if last.Null {
-		last.outcome = Refused
+	if exec.Null {
+		exec.outcome = Refused
 	}
-	return c.unpack(commands, last)
+	return c.unpack(queued[1:], exec)
 }
 
 // queuedProperly checks the replies from MULTI to EXEC. No command may run before EXEC, and EXEC must fail if a command
@@ -190,8 +201,13 @@ while i <= #ARGV do
 end
 return replies`
 
-// callFromScript runs commands from a script, which may or may not declare the first key.
+// callFromScript runs commands from a script.
 func (c *client) callFromScript(commands []command) []result {
+	return c.unpack(commands, c.eval(groupScript, c.groupArguments(commands)))
+}
+
+// groupArguments returns the arguments of groupScript, which may or may not declare the first key.
+func (c *client) groupArguments(commands []command) command {
 	var keys []string
 	if c.rand.IntN(4) > 0 {
 		keys = []string{firstKey(commands[0])}
@@ -200,7 +216,7 @@ func (c *client) callFromScript(commands []command) []result {
 	for _, one := range commands {
 		arguments.words = append(arguments.words, write(len(one.words), one.words).words...)
 	}
-	return c.unpack(commands, c.eval(groupScript, arguments))
+	return arguments
 }
 
 // eval runs a script on the open connection. The words of arguments begin with the number of keys. Like a library, eval
