@@ -2,6 +2,7 @@ package blackbox
 
 import (
 	"bufio"
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -206,7 +207,7 @@ func (c *client) receive(timeout time.Duration) (v reply.Value, err error) {
 			err = errSilent
 		} else if err == nil {
 			_ = conn.SetReadDeadline(time.Now().Add(patience))
-			v, err = reply.Read(in)
+			v, err = readReply(in)
 		}
 	})
 	if errors.Is(err, reply.ErrMalformed) {
@@ -216,6 +217,22 @@ func (c *client) receive(timeout time.Duration) (v reply.Value, err error) {
 		c.disconnect()
 	}
 	return v, err
+}
+
+// readReply is [reply.Read] without a limit for simple strings. MONITOR sends a whole command as one such string.
+func readReply(in *bufio.Reader) (reply.Value, error) {
+	if kind, err := in.Peek(1); err != nil || kind[0] != '+' {
+		return reply.Read(in)
+	}
+	line, err := in.ReadBytes('\n')
+	if err != nil {
+		return reply.Value{}, err
+	}
+	text, ends := bytes.CutSuffix(line[1:], []byte("\r\n"))
+	if !ends {
+		return reply.Value{}, fmt.Errorf("%w: a line does not end with CRLF", reply.ErrMalformed)
+	}
+	return reply.Value{Kind: '+', Text: text}, nil
 }
 
 // patience returns how long the client waits for the reply to a command that may block for some time. Without a
