@@ -46,6 +46,7 @@ func (r *run) startClients(healed <-chan struct{}) (done func() bool) {
 	p := r.carriedOut()
 	conditions := blackbox.ConditionsOf(p)
 	conditions.OldLevel = r.From != ""
+	conditions.Static = false // every real cluster has a directory group
 	r.result.Workloads = blackbox.Choose(r.Plan, conditions)
 	config := blackbox.Config{
 		Cluster: r.access, Seed: uint64(p.Seed), Workloads: r.result.Workloads, Duration: p.Duration, Healed: healed,
