@@ -1,0 +1,171 @@
+package blackbox
+
+import (
+	"bufio"
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/understudy-kv/understudy/cmd/internal/blackbox/rdbfile"
+	"github.com/understudy-kv/understudy/kv/reply"
+)
+
+// runBackups takes backups as 'redis-cli --rdb' does. The tellers of a bank work in a hurry during each backup, so that
+// its cut falls among writes in flight.
+func runBackups(w *workload) {
+	c := w.newClient(options{steady: true, protocol: 2})
+	defer c.disconnect()
+	b := openBank(c)
+	if b == nil {
+		w.require(false, "the bank could not be opened")
+		return
+	}
+	tellers := []*teller{b.newTeller(w, false), b.newTeller(w, false), b.newTeller(w, false), b.newTeller(w, true)}
+	var copying sync.WaitGroup
+	copiers := 0
+	for c.pause() {
+		// A second backup is refused if it reaches the same node.
+		if copiers < 2 && c.rand.IntN(2) == 0 {
+			copiers++
+			copier := w.newClient(options{steady: true, protocol: 2})
+			w.goIn(&copying, func() {
+				b.takeBackup(copier, copier.rand.IntN(8) == 0)
+				copiers--
+			})
+		}
+		for _, t := range tellers {
+			t.hurry(func() bool { return copiers > 0 })
+		}
+		c.sleepUnless(w.Pause, w.stopped)
+	}
+	w.wait(copying.Wait)
+	w.join()
+	for _, t := range tellers {
+		t.disconnect()
+	}
+	if !c.eventually(func() bool { return b.takeBackup(c, false) }) {
+		c.failf(BackupsSucceed, "the healed cluster delivers no backup")
+	}
+	final, ok := b.readBooks(c)
+	if !ok {
+		return
+	}
+	b.final = final
+	w.fail(b.check()...)
+	w.require(len(b.backups) > 1 && len(final.journals[0]) > 0, "no backup was taken while money was transferred")
+}
+
+// hurry starts one operation, and a few more for as long as a condition holds, unless the teller is still busy.
+func (t *teller) hurry(condition func() bool) {
+	const maxOperations = 4
+	if t.busy {
+		return
+	}
+	t.busy = true
+	t.goIn(&t.running, func() {
+		for i := 0; i == 0 || (i < maxOperations && condition()); i++ {
+			t.sleep(time.Duration(t.rand.Int64N(int64(time.Millisecond) << t.rand.IntN(6))))
+			t.operate()
+		}
+		t.busy = false
+	})
+}
+
+// takeBackup asks a node for a backup, and adds it to the history. An impatient client leaves early. It reports whether
+// the node has sent a file, or has given a reason that a later attempt would get too.
+func (b *bank) takeBackup(c *client, impatient bool) bool {
+	c.disconnect()
+	defer c.disconnect()
+	if !c.do(read("REPLCONF", "rdb-only", 1)).ok() {
+		return false
+	}
+	call := Call{Workload: c.workload.name, Client: c.name, Command: "SYNC", Began: c.now(), Outcome: Refused, Error: connectionLost}
+	defer func() {
+		call.Ended = c.now()
+		c.record(call)
+	}()
+	if !c.transmit(encode([]command{read("SYNC")})) {
+		return false
+	}
+	patience := c.patience(0)
+	if impatient {
+		patience = time.Duration(c.rand.Int64N(int64(20 * time.Millisecond)))
+	}
+	var file []byte
+	var refusal string
+	var err error
+	c.wait(func() {
+		_ = c.conn.SetReadDeadline(time.Now().Add(patience)) // a closed connection fails the read as well
+		file, refusal, err = receiveBackup(c.in)
+	})
+	switch {
+	case err != nil:
+		if !impatient && errors.Is(err, os.ErrDeadlineExceeded) {
+			c.failf(BackupsSucceed, "%s has not sent a backup, although the cluster is healed", c.connectedTo)
+		}
+		return false
+	case refusal != "":
+		call.Error = errorCode(reply.Value{Text: []byte(refusal)})
+		if !isBackupRefusal(refusal, c.now()-call.Began) {
+			c.failf(BackupsSucceed, "SYNC returned %s", shorten(refusal))
+		}
+		return strings.Contains(refusal, noRoomForBackup)
+	}
+	call.Outcome, call.Error = Succeeded, ""
+	c.report.Succeeded[call.Command]++
+	b.addBackup(c, file, timing{outcome: Succeeded, began: call.Began, ended: c.now()})
+	return true
+}
+
+// receiveBackup reads the answer to SYNC. Empty lines keep the connection alive until a file or an error follows.
+func receiveBackup(in *bufio.Reader) (file []byte, refusal string, err error) {
+	line := "\n"
+	for line == "\n" && err == nil {
+		line, err = in.ReadString('\n')
+	}
+	if err != nil {
+		return nil, "", err
+	}
+	digits, isFile := strings.CutPrefix(strings.TrimSpace(line), "$")
+	length, err := strconv.ParseInt(digits, 10, 64)
+	if !isFile || err != nil {
+		return nil, strings.TrimPrefix(strings.TrimSuffix(line, "\n"), "-"), nil
+	}
+	var received bytes.Buffer
+	_, err = io.CopyN(&received, in, length)
+	return received.Bytes(), "", err
+}
+
+const noRoomForBackup = "but this node can spare only"
+
+// isBackupRefusal reports whether docs/backup.md allows an error after some time.
+func isBackupRefusal(text string, after time.Duration) bool {
+	const shortestStall = 45 * time.Second                                                                         // a minute, by a fast clock
+	for _, allowed := range []string{"already sending a backup", noRoomForBackup, "LOADING", "context canceled"} { // the last at a shutdown
+		if strings.Contains(text, allowed) {
+			return true
+		}
+	}
+	return strings.Contains(text, "made no progress") && after > shortestStall
+}
+
+func (b *bank) addBackup(c *client, file []byte, at timing) {
+	name := fmt.Sprintf("the backup that began at %v", at.began)
+	keys, err := rdbfile.Decode(file)
+	if err != nil {
+		c.failf(BackupsAreCuts, "%s is not a valid file: %v", name, err)
+		return
+	}
+	books := b.books(name, at, func(key string) []string { return keys[rdbfile.Key{Name: key}].Words })
+	books.fixtures = map[rdbfile.Key]rdbfile.Value{}
+	for key := range b.fixtures {
+		books.fixtures[key] = keys[key]
+	}
+	b.backups = append(b.backups, books)
+}

@@ -1,0 +1,93 @@
+package blackbox
+
+import (
+	"math"
+	"time"
+
+	"github.com/understudy-kv/understudy/sim/check"
+)
+
+// The checks of expiry. The rules are in the section "Expiry" of docs/guarantees.md.
+const (
+	// ExpiredStaysAbsent requires that a key or field does not return once a client has seen it expire.
+	ExpiredStaysAbsent = "expired-stays-absent"
+	// ExpiryIsPunctual requires that keys and fields expire at their deadline, unless clocks are wrong.
+	ExpiryIsPunctual = "expiry-is-punctual"
+)
+
+// never is a deadline to which a tolerance can still be added.
+const never = time.Duration(math.MaxInt64 / 2)
+
+// An expiryDeadline bounds a deadline, in the time of the run.
+type expiryDeadline struct{ earliest, latest time.Duration }
+
+// An expiryHistory is the life of a key or field after its acknowledged creation.
+type expiryHistory struct {
+	key      string
+	deadline expiryDeadline
+	// extension is the command that has tried to replace the deadline with extended, if there was one. It is rejected if it
+	// came too late.
+	extension timing
+	extended  expiryDeadline
+	sightings []expirySighting
+}
+
+// An expirySighting is a command that has found the key or field present or absent.
+type expirySighting struct {
+	timing
+	text    string
+	present bool
+	// inSession is set if the command may have missed recent writes (docs/guarantees.md#sessions).
+	inSession bool
+	hasTTL    bool
+	ttl       time.Duration // negative for none
+}
+
+func (h *expiryHistory) check(wrongClocks bool) (violations []check.Violation) {
+	for _, s := range h.sightings {
+		for _, earlier := range h.sightings {
+			if s.present && !earlier.present && !s.inSession && !earlier.inSession && earlier.precedes(s.timing) {
+				return []check.Violation{violation(ExpiredStaysAbsent, s.ended,
+					"%s found %s present, although %s had found it expired at %v", s.text, h.key, earlier.text, earlier.ended)}
+			}
+		}
+	}
+	for _, s := range h.sightings {
+		if problem := h.problemOf(s); problem != "" && !wrongClocks {
+			d := h.deadlineFor(s)
+			return []check.Violation{violation(ExpiryIsPunctual, s.ended,
+				"%s, which began at %v, found %s %s; its deadline was between %v and %v", s.text, s.began, h.key, problem, d.earliest, d.latest)}
+		}
+	}
+	return nil
+}
+
+// deadlineFor bounds the deadline that decides what a sighting finds.
+func (h *expiryHistory) deadlineFor(s expirySighting) expiryDeadline {
+	switch {
+	case !h.extension.mayHaveRun() || s.timing == h.extension || s.precedes(h.extension):
+		return h.deadline
+	case h.extension.outcome == Unknown:
+		return expiryDeadline{min(h.deadline.earliest, h.extended.earliest), never}
+	}
+	// The extension has found the key, so it was present until then.
+	return expiryDeadline{h.extended.earliest, max(h.deadline.latest, h.extended.latest)}
+}
+
+func (h *expiryHistory) problemOf(s expirySighting) string {
+	const tolerance = time.Millisecond // keys expire "to the millisecond"
+	d := h.deadlineFor(s)
+	d.earliest, d.latest = d.earliest-tolerance, d.latest+tolerance
+	showsDeadline := s.hasTTL && !h.extension.mayHaveRun() && !s.inSession
+	switch {
+	case s.present && s.began > d.latest && !s.inSession:
+		return "present"
+	case s.present && s.began > d.latest:
+		return "present in a session"
+	case !s.present && s.ended < d.earliest && !s.inSession:
+		return "absent"
+	case showsDeadline && (s.ttl < 0 || s.began+s.ttl > d.latest+tolerance || s.ended+s.ttl < d.earliest-tolerance):
+		return "with a TTL of " + s.ttl.String()
+	}
+	return ""
+}

@@ -1,0 +1,97 @@
+package blackbox
+
+import (
+	"math"
+	"strings"
+	"testing"
+	"time"
+)
+
+func TestQueueHistories(t *testing.T) {
+	const ms = time.Millisecond
+	// An element's queue is its first letter.
+	items := func(elements string) (list []queueItem) {
+		for element := range strings.FieldsSeq(elements) {
+			list = append(list, queueItem{element[:1], element})
+		}
+		return list
+	}
+	push := func(at time.Duration, outcome Outcome, element string) *queuePush {
+		return &queuePush{timing: during(at, at+1, outcome), queueItem: items(element)[0]}
+	}
+	pop := func(began, ended time.Duration, outcome Outcome, taken string, changes ...func(*queuePop)) *queuePop {
+		p := &queuePop{timing: during(began, ended, outcome), keys: []string{"a", "b"}, count: 1, taken: items(taken)}
+		for _, change := range changes {
+			change(p)
+		}
+		return p
+	}
+	rest := func(taken string) *queuePop {
+		return pop(100_000, 100_001, Succeeded, taken, func(p *queuePop) { p.count = math.MaxInt })
+	}
+	two := func(p *queuePop) { p.count = 2 }
+	moves := func(p *queuePop) { p.moves = true }
+	waits := func(timeout time.Duration) func(*queuePop) {
+		return func(p *queuePop) { p.waits, p.timeout = true, timeout*ms }
+	}
+	parked := func(p *queuePop) { p.waits, p.parkedAt = true, p.began+ms }
+	released := func(at time.Duration) func(*queuePop) {
+		return func(p *queuePop) { p.releasedAt = at * ms }
+	}
+	unblocked := func(withError bool) func(*queuePop) {
+		return func(p *queuePop) { p.unblock, p.unblockWithError = during(4, 5, Succeeded), withError }
+	}
+	a1, a2, b1 := push(10, Succeeded, "a1"), push(20, Succeeded, "a2"), push(10, Succeeded, "b1")
+	low, high := push(20, Succeeded, "a1"), push(10, Succeeded, "a2")
+	low.priority, high.priority = 1, 2
+	type pushes = []*queuePush
+	type pops = []*queuePop
+	for _, test := range []struct {
+		name   string
+		pushes pushes
+		pops   pops
+		moved  string
+		want   string
+	}{
+		{"in order", pushes{a1, a2}, pops{pop(30, 31, Succeeded, "a1"), rest("a2")}, "", ""},
+		{"never pushed", nil, pops{rest("a1")}, "", QueuesDeliverOnce},
+		{"refused push", pushes{push(1, Refused, "a1")}, pops{rest("a1")}, "", QueuesDeliverOnce},
+		{"popped before its push", pushes{a1}, pops{pop(1, 2, Succeeded, "a1")}, "", QueuesDeliverOnce},
+		{"duplicated", pushes{a1}, pops{pop(30, 31, Succeeded, "a1"), rest("a1")}, "", QueuesDeliverOnce},
+		{"too many", pushes{a1, a2}, pops{pop(30, 31, Succeeded, "a1 a2")}, "", QueuesDeliverOnce},
+		{"unknown push is absent", pushes{push(1, Unknown, "a1")}, pops{rest("")}, "", ""},
+		{"lost", pushes{a1}, nil, "", QueuesDeliverOnce},
+		{"lost with a reply", pushes{a1}, pops{pop(1, 2, Unknown, ""), rest("")}, "", ""},
+		{"two lost with one reply", pushes{a1, a2}, pops{pop(1, 2, Unknown, ""), rest("")}, "", QueuesDeliverOnce},
+		{"lost by a move", pushes{a1}, pops{pop(1, 2, Unknown, "", moves), rest("")}, "", QueuesDeliverOnce},
+		{"lost to a closed client", pushes{a1}, pops{pop(1, 3, Unknown, "", parked, released(5))}, "", QueuesDeliverOnce},
+		{"moved without a reply", pushes{a1}, pops{pop(1, 2, Unknown, "", moves), rest("")}, "a1", ""},
+		{"moved twice", pushes{a1}, pops{pop(30, 31, Succeeded, "a1", moves)}, "a1 a1", QueuesDeliverOnce},
+		{"move does not arrive", pushes{a1}, pops{pop(30, 31, Succeeded, "a1", moves)}, "", QueuesDeliverOnce},
+		{"reordered", pushes{a1, a2}, pops{pop(15, 31, Succeeded, "a2"), rest("a1")}, "", QueuesKeepOrder},
+		{"concurrent pops", pushes{a1, a2}, pops{pop(30, 33, Succeeded, "a2"), pop(32, 34, Succeeded, "a1")}, "", ""},
+		{"reordered in a reply", pushes{a1, a2}, pops{rest("a2 a1")}, "", QueuesKeepOrder},
+		{"higher score first", pushes{low, high}, pops{pop(30, 31, Succeeded, "a2"), rest("a1")}, "", QueuesKeepOrder},
+		{"lower score arrives later", pushes{low, high}, pops{pop(15, 31, Succeeded, "a2"), rest("a1")}, "", ""},
+		{"later key first", pushes{a1, b1}, pops{pop(30, 31, Succeeded, "b1"), rest("a1")}, "", QueuesKeepOrder},
+		{"too few", pushes{a1, a2}, pops{pop(30, 31, Succeeded, "a1", two), rest("a2")}, "", QueuesKeepOrder},
+		{"timeout beside an element", pushes{a1}, pops{pop(30, 40, Succeeded, "", waits(10)), rest("a1")}, "", QueuesKeepOrder},
+		{"timeout during a push", pushes{a1}, pops{pop(5, 15, Succeeded, "", waits(10)), rest("a1")}, "", ""},
+		{"early timeout", nil, pops{pop(1, 9, Succeeded, "", waits(10))}, "", WaitsEnd},
+		{"unblocked", nil, pops{pop(1, 9, Succeeded, "", parked, unblocked(false))}, "", ""},
+		{"unblocked without the error", nil, pops{pop(1, 9, Succeeded, "", parked, unblocked(true))}, "", WaitsEnd},
+		{"unblocked with an error", nil, pops{pop(1, 9, Rejected, "", parked, unblocked(false))}, "", WaitsEnd},
+		{"served after its release", pushes{a1}, pops{pop(1, 12, Succeeded, "a1", parked, released(5))}, "", WaitsEnd},
+		{"served during its release", pushes{a1}, pops{pop(1, 12, Succeeded, "a1", parked, released(11))}, "", ""},
+		{"stuck", pushes{a1}, pops{pop(1, 70_000, Unknown, "", parked), rest("a1")}, "", WaitsEnd},
+		{"overtaken", pushes{a1, a2}, pops{pop(1, 22, Succeeded, "a2", parked), pop(3, 12, Succeeded, "a1", parked)}, "", WaitersKeepOrder},
+		{
+			"overtaken under a new leader", pushes{push(600, Succeeded, "a1"), push(700, Succeeded, "a2")},
+			pops{pop(1, 702, Succeeded, "a2", parked), pop(3, 602, Succeeded, "a1", parked)}, "", "",
+		},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			expectOnly(t, test.want, (&queueHistory{pushes: test.pushes, pops: test.pops, moved: strings.Fields(test.moved)}).check())
+		})
+	}
+}
