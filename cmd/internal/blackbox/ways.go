@@ -69,6 +69,7 @@ func (c *client) send(w way, commands ...command) (results []result) {
 		results = c.callFromScript(commands)
 	case large:
 		padding := read("LPOS", firstKey(commands[0])+":padding", strings.Repeat("p", c.Conditions.LargeBytes+1))
+		padding.expectsErrors = commands[0].expectsErrors
 		results = c.transact(append(slices.Clip(commands), padding)...)[:len(commands)]
 	}
 	c.countWays(w, commands, results)
