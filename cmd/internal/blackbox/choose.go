@@ -38,7 +38,7 @@ func Choose(p plan.Plan, conditions Conditions) (names []string) {
 		others    = 3
 		aloneOdds = 12
 	)
-	r := rand.New(rand.NewPCG(uint64(p.Seed), scenarioNumber(p)))
+	r := rand.New(rand.NewPCG(SeedOf(p), hashOf("workloads")))
 	drawn := 0
 	for _, i := range r.Perm(len(workloads)) {
 		switch kind := workloads[i]; {
@@ -58,8 +58,9 @@ func Choose(p plan.Plan, conditions Conditions) (names []string) {
 	return names
 }
 
-// scenarioNumber makes the scenarios draw differently from one seed.
-func scenarioNumber(p plan.Plan) uint64 { return hashOf(p.Scenario) }
+// SeedOf returns the clients' seed for a plan. It depends on the scenario, so that one seed of every scenario tries many
+// different clients.
+func SeedOf(p plan.Plan) uint64 { return hashOf(p.Scenario) + uint64(p.Seed) }
 
 // ConditionsOf returns the conditions of a cluster that carries out all of a plan.
 func ConditionsOf(p plan.Plan) Conditions {
@@ -79,7 +80,7 @@ func ConditionsOf(p plan.Plan) Conditions {
 // commands in flight.
 func BurstsOf(p plan.Plan) (bursts []time.Duration) {
 	const atFaults, atRandom = 8, 3
-	r := rand.New(rand.NewPCG(scenarioNumber(p), uint64(p.Seed)))
+	r := rand.New(rand.NewPCG(SeedOf(p), hashOf("bursts")))
 	for _, s := range p.Strikes {
 		bursts = append(bursts, s.At, s.At+s.For)
 	}

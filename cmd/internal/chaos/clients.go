@@ -49,7 +49,7 @@ func (r *run) startClients(healed <-chan struct{}) (done func() bool) {
 	conditions.Static = false // every real cluster has a directory group
 	r.result.Workloads = blackbox.Choose(r.Plan, conditions)
 	config := blackbox.Config{
-		Cluster: r.access, Seed: uint64(p.Seed), Workloads: r.result.Workloads, Duration: p.Duration, Healed: healed,
+		Cluster: r.access, Seed: blackbox.SeedOf(p), Workloads: r.result.Workloads, Duration: p.Duration, Healed: healed,
 		Pause: p.Work.Pause, Bursts: blackbox.BurstsOf(p), Conditions: conditions, Observe: r.result.timeline.add,
 	}
 	finished := false

@@ -68,7 +68,7 @@ func runClients(t *testing.T, c *simtest.Cluster, p plan.Plan) {
 	}()
 	trace := fnv.New64a()
 	config := blackbox.Config{
-		Cluster: simulated{c}, Seed: uint64(p.Seed), Duration: p.Duration, Healed: healed,
+		Cluster: simulated{c}, Seed: blackbox.SeedOf(p), Duration: p.Duration, Healed: healed,
 		Pause: max(p.Duration, time.Second) / operationsPerClient, Bursts: blackbox.BurstsOf(p), Conditions: blackbox.ConditionsOf(p),
 		Observe: func(call blackbox.Call) {
 			fmt.Fprintln(trace, call.Client, call.Command, int64(call.Began), int64(call.Ended), uint8(call.Outcome))
