@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/understudy-kv/understudy/internal/draw"
+	"github.com/understudy-kv/understudy/kv/redis/draw"
 	"github.com/understudy-kv/understudy/kv/reply"
 )
 
@@ -40,7 +40,7 @@ type twinFamily struct {
 }
 
 const (
-	twinPlaceholder = "<twin>"
+	twinPlaceholder = "twin/"
 	// maxRetiredTwins is how many families wait for their audit, so that they live through crashes, snapshots and moves.
 	maxRetiredTwins = 3
 )
@@ -100,7 +100,7 @@ func (t *twins) beginFamily() {
 	if roomy := c.Conditions.MemoryBytes == 0 && c.Conditions.VolumeBytes == 0; roomy && g.OneIn(10) {
 		g.Size = 700
 	}
-	g.Lifetime = func() int { return twinLifetime * (1 + g.IntN(2)) }
+	g.Lifetime = func() int64 { return twinLifetime * (1 + g.Int64N(2)) }
 	g.Payload = func() string { return pick(c.rand, t.payloads) }
 	if c.Conditions.WrongClocks {
 		g.Streams.MinIdle = 2 * twinLifetime * 1000
@@ -162,6 +162,11 @@ func (c twinCommand) has(option string) bool {
 	return slices.ContainsFunc(c.words, func(word string) bool { return strings.EqualFold(word, option) })
 }
 
+// The widened commands sometimes repeat their arguments, because a command with more than wideKeys keys takes another path.
+var widened = []string{"mget", "mset", "del", "unlink", "exists", "touch"}
+
+const wideKeys = 4096
+
 // drawCommands returns a few commands, or the commands that fill some keys.
 func (t *twins) drawCommands(fills int) (commands []twinCommand) {
 	g := t.generator
@@ -176,6 +181,9 @@ func (t *twins) drawCommands(fills int) (commands []twinCommand) {
 		row := draw.OneOf(g, t.rows...)
 		drawn := g.Command(row.Row)
 		c := twinCommand{row: row, words: drawn.Args}
+		if slices.Contains(widened, row.Name) && row.accepts(c.words) && g.OneIn(30) {
+			c.words = append(c.words, slices.Repeat(c.words[1:], g.IntN(3)*wideKeys/(len(c.words)-1))...)
+		}
 		comparesTTLs := strings.HasSuffix(row.Name, "expire") && (c.has("GT") || c.has("LT"))
 		if dependsOnTiming := drawn.Expires || comparesTTLs; !dependsOnTiming && !(onlyReads && row.is("write")) {
 			commands = append(commands, c)
@@ -252,11 +260,12 @@ func (t *twins) runGroup(commands []twinCommand) bool {
 
 // mayBeSent reports whether a command has the same reply in a way as it has plainly, apart from the types of the reply.
 func (c twinCommand) mayBeSent(w way) bool {
+	const maxUnpacked = 8000 // docs/scripts.md
 	switch {
 	case w == guessing && c.row.Name == "spop": // the reference needs its reply, which an error of the script would hide
 		return false
 	case w == scripted || w == guessing:
-		return c.row.accepts(c.words) && !c.row.is("noscript") && !c.has("BLOCK")
+		return c.row.accepts(c.words) && !c.row.is("noscript") && !c.has("BLOCK") && len(c.words) < maxUnpacked
 	}
 	return true
 }

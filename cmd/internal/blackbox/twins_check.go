@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/understudy-kv/understudy/internal/draw"
+	"github.com/understudy-kv/understudy/kv/redis/draw"
 	"github.com/understudy-kv/understudy/kv/reply"
 	"github.com/understudy-kv/understudy/sim/check"
 )
@@ -169,7 +169,8 @@ func leafTexts(v reply.Value) (list []string) {
 // asFromScript removes what a value loses on its way through Lua, and the position that a raised error gains.
 func asFromScript(v reply.Value) reply.Value {
 	const exactInDoubles = 1 << 53
-	switch n := number(v); {
+	n := number(v)
+	switch {
 	case v.Null:
 		v.Kind = '_'
 	case v.IsError():
@@ -199,7 +200,9 @@ func roughTTL(v reply.Value, perSecond int64) reply.Value {
 func roughDeadline(v reply.Value, perSecond int64) reply.Value {
 	const now = 1_400_000_000 // within 15 years of both the simulated time and the real time
 	return mapLeaves(v, func(leaf reply.Value) reply.Value {
-		if n := number(leaf); n > 0 && n/perSecond < draw.FirstDeadline {
+		n := number(leaf)
+		drawn := n/perSecond >= draw.FirstDeadline && n/perSecond <= draw.FirstDeadline+draw.DeadlineSpan
+		if n > 0 && !drawn {
 			leaf.Text = inLifetimes(n/perSecond - now)
 		}
 		return leaf

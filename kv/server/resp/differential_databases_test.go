@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/understudy-kv/understudy/internal/draw"
+	"github.com/understudy-kv/understudy/kv/redis/draw"
 )
 
 // drawnDatabases are the valid databases that sequences name.

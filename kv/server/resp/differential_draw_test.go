@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/understudy-kv/understudy/internal/draw"
+	"github.com/understudy-kv/understudy/kv/redis/draw"
 )
 
 // A sequence is what two connections send to an empty server.

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/understudy-kv/understudy/internal/draw"
+	"github.com/understudy-kv/understudy/kv/redis/draw"
 )
 
 // TestDifferentialStreams is like TestDifferential for streams, whose commands rarely succeed unless their IDs, groups

@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/understudy-kv/understudy/internal/draw"
 	"github.com/understudy-kv/understudy/kv/internal/servertest"
+	"github.com/understudy-kv/understudy/kv/redis/draw"
 )
 
 const defaultSequences = 200

@@ -8,10 +8,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/understudy-kv/understudy/internal/draw"
 	"github.com/understudy-kv/understudy/kv/collection"
 	"github.com/understudy-kv/understudy/kv/internal/rdb"
 	"github.com/understudy-kv/understudy/kv/internal/servertest"
+	"github.com/understudy-kv/understudy/kv/redis/draw"
 )
 
 // payload draws an argument for RESTORE, which is sometimes damaged.

@@ -2,7 +2,8 @@
 // meet the data of earlier commands. The others have values at the edges of what Redis parses, or are damaged.
 //
 // The differential tests send these commands to Understudy and to Redis. The black-box clients send them to two families
-// of keys in one cluster.
+// of keys in one cluster. The package is only for these tests, and its API may change. It cannot be internal, because they
+// are in different top-level folders.
 package draw
 
 import (
@@ -30,12 +31,12 @@ type Generator struct {
 	Size int
 	// Groups are the groups of commands that have keys of their own. The keys are named after them, as in "list0".
 	Groups []string
-	// Prefix is put before every key that a command may write.
+	// Prefix is put before every key that a command may write. It must not contain spaces, brackets or bars.
 	Prefix string
 	// Databases are the valid databases that commands name.
 	Databases []string
 	// Lifetime returns a TTL in seconds.
-	Lifetime func() int
+	Lifetime func() int64
 	// Payload returns an argument for RESTORE.
 	Payload func() string
 	// Streams holds the options and the state for stream commands.
@@ -61,7 +62,7 @@ func New(random *rand.Rand) *Generator {
 	}
 	// These TTLs outlast a test, and are minutes apart from each other. Which of two deadlines is later then does not
 	// depend on the speed of a server.
-	g.Lifetime = func() int { return 100 * (1000*g.IntN(10) + g.drawn) }
+	g.Lifetime = func() int64 { return 100 * int64(1000*g.IntN(10)+g.drawn) }
 	return g
 }
 

@@ -14,7 +14,7 @@ type Streams struct {
 	// Approximate makes commands trim only with ~, and keeps entries small.
 	Approximate bool
 	// MinIdle is an idle time in milliseconds that no entry reaches by waiting.
-	MinIdle int
+	MinIdle int64
 
 	time int // the first part of the newest ID so far
 }
