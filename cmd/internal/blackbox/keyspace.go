@@ -83,7 +83,12 @@ func (c *keyspaceClient) operate() {
 		}
 		steps, commands = append(steps, step), append(commands, one)
 	}
-	results := c.send(w, commands...)
+	var results []result
+	if w == scripted && c.rand.IntN(2) == 0 {
+		results = c.callScanning(commands)
+	} else {
+		results = c.send(w, commands...)
+	}
 	for i := range steps {
 		steps[i].reply = c.describe(steps[i], results[i].Value)
 		if w != scripted {
@@ -99,6 +104,34 @@ func (c *keyspaceClient) operate() {
 	}
 }
 
+// scanningScript is like groupScript, but answers KEYS by following the cursor of SCAN, which must see the script's writes.
+var scanningScript = `
+local function call(name, ...)
+	if name ~= 'KEYS' then
+		return redis.pcall(name, ...)
+	end
+	local cursor, keys, seen = '0', {}, {}
+	repeat
+		local page = redis.call('SCAN', cursor, 'MATCH', ..., 'COUNT', 1 + #ARGV % 3)
+		for _, key in ipairs(page[2]) do
+			if not seen[key] then
+				keys[#keys + 1], seen[key] = key, true
+			end
+		end
+		cursor = page[1]
+	until cursor == '0'
+	return keys
+end` + strings.Replace(groupScript, "redis.pcall", "call", 1)
+
+func (c *keyspaceClient) callScanning(commands []command) []result {
+	arguments := together(commands, 0)
+	for _, one := range commands {
+		arguments.words = append(arguments.words, write(len(one.words), one.words).words...)
+	}
+	c.connect()
+	return c.unpack(commands, c.eval(scanningScript, arguments))
+}
+
 // drawStep returns a command that may be sent in a way, for a connection that is in a database.
 func (c *keyspaceClient) drawStep(db int, w way) (keyspaceStep, command) {
 	names := []string{"SET", "SET", "SET", "MSET", "MSET", "DEL", "GET", "MGET", "MOVE", "COPY", "DBSIZE", "DBSIZE", "FLUSHDB"}
@@ -106,7 +139,7 @@ func (c *keyspaceClient) drawStep(db int, w way) (keyspaceStep, command) {
 		names = append(names, "SELECT", "SELECT")
 	}
 	if w == scripted {
-		names = append(names, "KEYS", "KEYS")
+		names = append(names, "KEYS", "KEYS", "KEYS", "KEYS")
 	} else {
 		names = append(names, "SWAPDB")
 	}
@@ -142,9 +175,14 @@ func (c *keyspaceClient) drawStep(db int, w way) (keyspaceStep, command) {
 	case "DBSIZE":
 		return s, read("DBSIZE")
 	case "KEYS":
-		return s, read("KEYS", "*")
+		return s, read("KEYS", c.pattern())
 	}
 	return s, write(s.name, pick(c.rand, [][]string{nil, {"SYNC"}, {"ASYNC"}}))
+}
+
+// pattern returns a pattern that matches all keys. If they have a hash tag, the pattern may have it too.
+func (c *keyspaceClient) pattern() string {
+	return pick(c.rand, []string{"*", "*[0-9]", strings.TrimSuffix(c.keyspace.keys[0], "0") + "*"})
 }
 
 // describe returns a reply in the notation of [keyspaceState.apply].
@@ -199,7 +237,7 @@ func (c *keyspaceClient) list() {
 }
 
 func (c *keyspaceClient) listKeys() (found []string, complete bool) {
-	r := c.do(read("KEYS", pick(c.rand, []string{"*", c.workload.name + "*", "*[0-9]"})))
+	r := c.do(read("KEYS", c.pattern()))
 	return texts(r.Value), r.ok()
 }
 
@@ -214,7 +252,7 @@ func (c *keyspaceClient) randomKey() (found []string, complete bool) {
 // scan follows a cursor to its end. A cursor is valid on every node, and inside and outside scripts (docs/redis.md).
 func (c *keyspaceClient) scan() (found []string, complete bool) {
 	const maxPages = 10_000
-	options := pick(c.rand, [][]string{nil, {"COUNT", "1"}, {"COUNT", "2", "MATCH", c.workload.name + "*"}, {"TYPE", "string", "COUNT", "1"}})
+	options := pick(c.rand, [][]string{nil, {"COUNT", "1"}, {"COUNT", "2", "MATCH", c.pattern()}, {"TYPE", "string", "COUNT", "1"}})
 	cursor := "0"
 	for range maxPages {
 		if c.rand.IntN(8) == 0 {
@@ -250,7 +288,8 @@ func (c *keyspaceClient) readAll() {
 		step.reply = c.describe(step, results[0].Value)
 		c.add([]keyspaceStep{step}, results[0])
 		_, counts, listed := strings.Cut(string(results[1].Text), "db"+name+":keys=")
-		if count, _, _ := strings.Cut(counts, ","); listed && c.unknown == 0 {
+		count, _, _ := strings.Cut(counts, ",")
+		if listed && c.unknown == 0 {
 			c.add([]keyspaceStep{{name: "DBSIZE", db: db, reply: count}}, results[1])
 		}
 	}

@@ -25,23 +25,24 @@ func TestCheckKeyspace(t *testing.T) {
 	for _, test := range []struct {
 		name    string
 		history []keyspaceGroup
-		bad     bool
+		want    string
 	}{
-		{"concurrent flush", []keyspaceGroup{at(1, 4, set), at(2, 3, flush), at(5, 6, size("2"))}, false},
-		{"key survives a flush", []keyspaceGroup{at(1, 2, set), at(3, 4, flush), at(5, 6, size("2"))}, true},
-		{"half of a write is counted", []keyspaceGroup{at(1, 4, set), at(2, 3, size("1"))}, true},
-		{"half of a write is listed", []keyspaceGroup{at(1, 4, set), at(2, 3, listed(0, "true")), at(2, 3, listed(1, "false"))}, false},
-		{"scan misses a key", []keyspaceGroup{at(1, 2, set), at(3, 4, listed(1, "false"))}, true},
-		{"swap", []keyspaceGroup{at(1, 2, set, swap), at(3, 4, keyspaceStep{name: "MGET", db: 1, reply: "7,7,,,"})}, false},
-		{"flush overtakes its pipeline", []keyspaceGroup{nth(1, at(1, 4, set)), nth(2, at(1, 5, flush)), at(6, 7, size("2"))}, true},
-		{"late swap", []keyspaceGroup{unknown(at(1, 2, swap)), at(3, 4, set), at(5, 6, size("2")), at(7, 8, size("0"))}, false},
-		{"repeated swap", []keyspaceGroup{unknown(at(1, 2, swap)), at(3, 4, set), at(5, 6, size("0")), at(7, 8, size("2"))}, true},
+		{"concurrent flush", []keyspaceGroup{at(1, 4, set), at(2, 3, flush), at(5, 6, size("2"))}, ""},
+		{"key survives a flush", []keyspaceGroup{at(1, 2, set), at(3, 4, flush), at(5, 6, size("2"))}, KeyspaceLinearizable},
+		{"half of a write is counted", []keyspaceGroup{at(1, 4, set), at(2, 3, size("1"))}, KeyspaceLinearizable},
+		{"half of a write is listed", []keyspaceGroup{at(1, 4, set), at(2, 3, listed(0, "true")), at(2, 3, listed(1, "false"))}, ""},
+		{"scan misses a key", []keyspaceGroup{at(1, 2, set), at(3, 4, listed(1, "false"))}, KeyspaceLinearizable},
+		{"swap", []keyspaceGroup{at(1, 2, set, swap), at(3, 4, keyspaceStep{name: "MGET", db: 1, reply: "7,7,,,"})}, ""},
+		{"flush overtakes its pipeline", []keyspaceGroup{nth(1, at(1, 4, set)), nth(2, at(1, 5, flush)), at(6, 7, size("2"))}, KeyspaceLinearizable},
+		{"late swap", []keyspaceGroup{unknown(at(1, 2, swap)), at(3, 4, set), at(5, 6, size("2")), at(7, 8, size("0"))}, ""},
+		{"repeated swap", []keyspaceGroup{unknown(at(1, 2, swap)), at(3, 4, set), at(5, 6, size("0")), at(7, 8, size("2"))}, KeyspaceLinearizable},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			violations, decided := checkKeyspace(test.history)
-			if !decided || (len(violations) > 0) != test.bad {
-				t.Errorf("got the violations %v, decided: %t", violations, decided)
+			if !decided {
+				t.Error("the search gave up")
 			}
+			expectOnly(t, test.want, violations)
 		})
 	}
 }
