@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// runConnections is the workload for commands about one connection. Its clients send them in pipelines, typed or encoded,
+// runConnections is the workload for commands about one connection. One client sends them in pipelines, typed or encoded,
 // in packets that end anywhere. A model of the connection predicts every reply.
 func runConnections(w *workload) {
 	var history []dialogue
@@ -26,9 +26,11 @@ func runConnections(w *workload) {
 			}
 		}
 	})
+	var o operator
+	o.start(w)
 	w.join()
 	answered := false
-	for _, d := range history {
+	for _, d := range append(history, o.seen) {
 		w.fail(d.check()...)
 		answered = answered || len(d.replies) > 0
 	}
@@ -44,6 +46,9 @@ func converse(c *client, key string, stored bool) (d dialogue) {
 			line := drawLine(c)
 			if stored && !model.inMulti && c.rand.IntN(5) == 0 {
 				line = "GET " + key
+			}
+			if !model.inMulti && c.rand.IntN(10) == 0 {
+				line = pick(c.rand, storeReplies).line
 			}
 			d.expect(line, model.reply(line))
 			encoded = append(encoded, encodeLine(c, line)...)
@@ -92,7 +97,9 @@ func encodeLine(c *client, line string) string {
 		return string(encode([]command{read(words)}))
 	}
 	for i, word := range words {
-		if word != `""` {
+		if strings.Contains(word, "'") {
+			words[i] = pick(c.rand, []string{`"` + word + `"`, `'` + strings.ReplaceAll(word, `'`, `\'`) + `'`})
+		} else if word != `""` {
 			words[i] = pick(c.rand, []string{word, word, `'` + word + `'`, `"` + word + `"`, fmt.Sprintf(`"\x%02x%s"`, word[0], word[1:])})
 		}
 	}

@@ -1,6 +1,7 @@
 package blackbox
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -51,14 +52,16 @@ func (d *dialogue) listen(c *client) bool {
 	return true
 }
 
-// mayBeRefused are the commands of a dialogue that depend on the state of the cluster.
-var mayBeRefused = []string{"GET", "PING"}
+// mayBeRefused reports whether the reply to a command depends on the state of the cluster.
+func mayBeRefused(line string) bool {
+	name, _, _ := strings.Cut(line, " ")
+	return name == "GET" || name == "PING" || patternOf(storeReplies, line) != ""
+}
 
 func (d *dialogue) check() []check.Violation {
 	for i, r := range d.replies {
 		want := d.expected[i]
-		name, _, _ := strings.Cut(want.line, " ")
-		if matchesPattern(r.text, want.pattern) || (r.refused && slices.Contains(mayBeRefused, name)) {
+		if matchesPattern(r.text, want.pattern) || (r.refused && mayBeRefused(want.line)) {
 			continue
 		}
 		var before []string
@@ -105,7 +108,7 @@ func (m *connectionModel) reply(line string) string {
 		pattern = m.run(line)
 	case strings.HasPrefix(line, "CLIENT REPLY"), strings.HasPrefix(line, "INFO"):
 		m.aborted, pattern = true, "-ERR Command not allowed inside a transaction"
-	case strings.Contains(fixedReply(line), rejected):
+	case strings.Contains(patternOf(fixedReplies, line), rejected):
 		m.aborted, pattern = true, m.run(line)
 	default:
 		m.queued, pattern = append(m.queued, line), "+QUEUED"
@@ -119,7 +122,7 @@ func (m *connectionModel) reply(line string) string {
 
 // run returns the reply in the version of the protocol that applies after the command.
 func (m *connectionModel) run(line string) string {
-	pattern := fixedReply(line)
+	pattern := cmp.Or(patternOf(fixedReplies, line), patternOf(storeReplies, line))
 	if pattern == "" {
 		pattern = m.change(strings.Fields(line))
 	}
@@ -219,9 +222,9 @@ func (m *connectionModel) transact(name string) (pattern string) {
 	return "*[" + strings.Join(replies, " ") + "]"
 }
 
-func fixedReply(line string) (pattern string) {
-	if i := slices.IndexFunc(fixedReplies, func(e expectation) bool { return e.line == line }); i >= 0 {
-		return fixedReplies[i].pattern
+func patternOf(table []expectation, line string) string {
+	if i := slices.IndexFunc(table, func(e expectation) bool { return e.line == line }); i >= 0 {
+		return table[i].pattern
 	}
 	return ""
 }

@@ -110,10 +110,37 @@ var fixedReplies = []expectation{
 	{"SCAN", rejected + "-ERR wrong number of arguments for 'scan' command"},
 }
 
+// storeReplies are like fixedReplies, but are not sent in transactions, and the state of the cluster may refuse them.
+var storeReplies = []expectation{
+	{"SCAN x", "-ERR invalid cursor"},
+	{"SCAN 0 COUNT", "-ERR syntax error"},
+	{"SCAN 0 COUNT 0", "-ERR syntax error"},
+	{"SCAN 0 COUNT x", "-ERR value is not an integer or out of range"},
+	{"SCAN 0 junk 1", "-ERR syntax error"},
+	{`SCAN 0 MATCH ""`, "*[$0 *[]]"},
+	{"STRLEN " + strings.Repeat("k", 16<<10+1), "-ERR …16384…"},
+	{"KEYS " + strings.Repeat("k", 1<<10+1), "-ERR …1024…"},
+	{"EVAL_RO return(1) -1", "-ERR Number of keys can't be negative"},
+	{"EVAL_RO return(1) 1", "-ERR Number of keys can't be greater than number of args"},
+	{"EVAL_RO return(1) x", "-ERR value is not an integer or out of range"},
+	{"EVAL_RO return(redis.call('junk')) 0", "-ERR Unknown Redis command called from script…"},
+	{"EVAL_RO return(redis.call('get')) 0", "-ERR Wrong number of args calling Redis command from script…"},
+	{"EVAL_RO return(redis.call('multi')) 0", "-ERR This Redis command is not allowed from script…"},
+	{"EVAL_RO return(redis.call('del','junk')) 0", "-ERR Write commands are not allowed from read-only scripts…"},
+	{"EVAL_RO return(redis.call('xread','block',0,'streams','junk',0)) 0", "-ERR xread command is not allowed with BLOCK option…"},
+	{"EVAL_RO return(redis.call('scan','x')) 0", "-ERR invalid cursor…"},
+	{"EVAL_RO return(redis.call('scan',0,'count',0)) 0", "-ERR syntax error…"},
+	{"EVAL_RO return(redis.call('info')) 0", "$…redis_version:7.4…"},
+	{"EVAL_RO return(math.random(1,1)) 0", ":1"},
+	{"EVAL_RO return(redis.acl_check_cmd('get','junk'))and(1) 0", ":1"},
+	{"EVAL_RO redis.setresp(3)return(redis.call('hgetall','junk')) 0", "<map>[]"},
+}
+
 // connectionEndings are inputs after which a node replies once more, and closes the connection.
 var connectionEndings = []struct{ bytes, pattern string }{
 	{"QUIT\r\n", "+OK"},
 	{"QUIT\r\n", "+OK"},
+	{"USTY\r\n", "-ERR Protocol error: this is the Redis port…"},
 	{"POST / HTTP/1.1\r\n", "-ERR unknown command …"},
 	{"*x\r\n", "-ERR Protocol error: invalid multibulk length"},
 	{"*1\r\n$-1\r\n", "-ERR Protocol error: invalid bulk length"},

@@ -5,7 +5,8 @@ import (
 	"strings"
 )
 
-// operator is the state of the workload for commands that inspect or change a node. For each inspection, the operator
+// An operator is a client of the connections workload that inspects and changes nodes.
+// For each inspection, the operator
 // connects first, and then a target connects to the same address. As long as both are answered, they share a process.
 type operator struct {
 	*client
@@ -18,8 +19,7 @@ type operator struct {
 	flushPending bool
 }
 
-func runOperator(w *workload) {
-	o := &operator{}
+func (o *operator) start(w *workload) {
 	w.spawn(options{steady: true, protocol: 2}, func(c *client) {
 		o.client = c
 		o.target = w.newClient(options{steady: true, protocol: 2, address: func() string { return c.connectedTo }})
@@ -34,9 +34,6 @@ func runOperator(w *workload) {
 			o.target.disconnect()
 		}
 	})
-	w.join()
-	w.fail(o.seen.check()...)
-	w.require(len(o.seen.replies) > 0, "no node was inspected")
 }
 
 // note records a text that must match a pattern.
