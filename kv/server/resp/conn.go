@@ -112,6 +112,7 @@ func (c *conn) serve() {
 	c.replies.releaseBacklog()
 	c.queue.releaseShared()
 	c.throttle.close()
+	c.endTransaction()
 	c.releaseIncoming(0)
 }
 
