@@ -24,6 +24,10 @@ type release struct {
 	header kv.StepHeader
 	due    bool
 	held   *heldAnswers // that wait for it, or nil
+
+	// The next round's step may overtake the release, and then settles the committed step in its place.
+	nextStep  *request // nil until that step is sent
+	overtaken bool     // the release was refused, and the answers wait for nextStep
 }
 
 // release has a partition settle its step of the last round, and unlock its keys.
@@ -40,14 +44,13 @@ func (a *Actor) release(number int, held *heldAnswers) {
 func (a *Actor) sendRelease(number int, r *release) {
 	p := &a.partitions[number]
 	done := func(c *router.Call) {
-		if h := r.held; h != nil {
-			if c.Err == nil {
-				h.countReceivers(number, c.Results[0].Values)
-			}
-			r.held, h.releases = nil, h.releases-1
-			if h.releases == 0 {
-				a.deliver(h)
-			}
+		switch {
+		case c.Err != nil:
+			a.stopHolding(number, r, nil)
+		case c.Results[0].Code == kv.Mismatch && r.nextStep != nil && !r.nextStep.done:
+			r.overtaken = true
+		default:
+			a.stopHolding(number, r, c.Results[0].Values)
 		}
 		if p.release == r && c.Err == nil {
 			p.release = nil
@@ -57,6 +60,37 @@ func (a *Actor) sendRelease(number int, r *release) {
 	}
 	call := &router.Call{Ops: []kv.Op{r.header.Op(kv.Step)}, Partition: number, Done: done}
 	a.toRouter(a.ctx.Self(), router.Submit{Calls: []*router.Call{call}})
+}
+
+// stopHolding ends the wait of a round's answers for one partition, which has counted the receivers of its messages.
+func (a *Actor) stopHolding(number int, r *release, counts [][]byte) {
+	h := r.held
+	if h == nil {
+		return
+	}
+	h.countReceivers(number, counts)
+	r.held, h.releases = nil, h.releases-1
+	if h.releases == 0 {
+		a.deliver(h)
+	}
+}
+
+// submitStep sends a step to the leader of a partition, for the task.
+func (a *Actor) submitStep(number int, ops []kv.Op) *request {
+	q := &request{Call: router.Call{Ops: ops, Partition: number}}
+	if r := a.partitions[number].release; r != nil && r.held != nil && r.nextStep == nil {
+		r.nextStep = q
+		q.Done = func(c *router.Call) {
+			q.done = true
+			if c.Err == nil && c.Results[0].Code == kv.Aborted { // it has settled the committed step
+				a.stopHolding(number, r, c.Results[0].Values)
+			} else if r.overtaken {
+				a.stopHolding(number, r, nil)
+			}
+		}
+	}
+	a.send(q)
+	return q
 }
 
 // repeatReleases sends the releases again that have failed.

@@ -120,7 +120,7 @@ func (r *round) sendSteps() {
 			s.ops[0], s.id, s.results = r.header(s.partition).Op(kv.Step), r.id, nil
 			r.long = r.long || s.bytes > r.scale.Bytes(longBytes)
 			r.work += s.bytes / bytesPerStep
-			requests = append(requests, r.submit(s.partition, s.ops...))
+			requests = append(requests, r.submitStep(s.partition, s.ops))
 		}
 	}
 	r.awaitOrGiveUp(requests...)
