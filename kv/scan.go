@@ -3,8 +3,8 @@ package kv
 import (
 	"strings"
 
-	"github.com/understudy-kv/understudy/internal/scale"
 	"github.com/understudy-kv/understudy/kv/redis"
+	"github.com/understudy-kv/understudy/raft/scale"
 )
 
 // scan runs a Scan.

@@ -1,8 +1,8 @@
 package kv
 
 import (
-	"github.com/understudy-kv/understudy/internal/scale"
 	"github.com/understudy-kv/understudy/kv/redis"
+	"github.com/understudy-kv/understudy/raft/scale"
 )
 
 // maxListedBytes limits the keys that a script with [Op.ListReads] reports. [MaxScanKeys] limits their number.

@@ -16,10 +16,10 @@ import (
 	"math/bits"
 	"slices"
 
-	"github.com/understudy-kv/understudy/internal/scale"
 	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/kv/reply"
 	"github.com/understudy-kv/understudy/raft/field"
+	"github.com/understudy-kv/understudy/raft/scale"
 )
 
 // A Store is the state of one partition. It is not safe for concurrent use.

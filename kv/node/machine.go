@@ -4,11 +4,11 @@ import (
 	"math"
 	"time"
 
-	"github.com/understudy-kv/understudy/internal/scale"
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/raft/peer"
+	"github.com/understudy-kv/understudy/raft/scale"
 )
 
 // A machine adapts a [kv.Store] to a Raft group's state machine interface.

@@ -25,7 +25,6 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/internal/scale"
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/controller"
 	"github.com/understudy-kv/understudy/kv/directory"
@@ -39,6 +38,7 @@ import (
 	"github.com/understudy-kv/understudy/raft/journal"
 	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/raft/peer"
+	"github.com/understudy-kv/understudy/raft/scale"
 	"github.com/understudy-kv/understudy/raft/snapshot"
 	"github.com/understudy-kv/understudy/ring"
 )

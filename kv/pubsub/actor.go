@@ -6,10 +6,10 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/internal/scale"
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft/message"
+	"github.com/understudy-kv/understudy/raft/scale"
 	"github.com/understudy-kv/understudy/ring"
 )
 

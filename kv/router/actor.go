@@ -7,11 +7,11 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/internal/scale"
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
+	"github.com/understudy-kv/understudy/raft/scale"
 )
 
 // An ActorConfig configures an [Actor]. Zero durations and limits select the defaults.

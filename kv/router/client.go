@@ -15,11 +15,11 @@ import (
 
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/actors/tcp"
-	"github.com/understudy-kv/understudy/internal/scale"
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/pubsub"
 	"github.com/understudy-kv/understudy/kv/wire"
+	"github.com/understudy-kv/understudy/raft/scale"
 	"github.com/understudy-kv/understudy/ring"
 )
 

@@ -5,10 +5,10 @@ import (
 	"slices"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/internal/scale"
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/raft/field"
 	"github.com/understudy-kv/understudy/raft/message"
+	"github.com/understudy-kv/understudy/raft/scale"
 )
 
 // From [kv.LargeLevel] on, no call makes a message much longer than ActorConfig.PieceBytes, except for the

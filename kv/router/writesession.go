@@ -4,9 +4,9 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/internal/scale"
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/raft"
+	"github.com/understudy-kv/understudy/raft/scale"
 )
 
 // A writeSession numbers the writes of this client to one partition, so that the store can distinguish a copy from a

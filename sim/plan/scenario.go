@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/understudy-kv/understudy/internal/scale"
+	"github.com/understudy-kv/understudy/raft/scale"
 )
 
 // A Scenario is a family of runs: what they share, and the ranges from which each

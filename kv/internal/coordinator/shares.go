@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/understudy-kv/understudy/internal/scale"
 	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/raft/scale"
 )
 
 // All calls of a round wait for each other, and the queue waits for the round. So a round limits the time that it gives to

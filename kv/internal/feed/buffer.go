@@ -4,10 +4,10 @@ import (
 	"sort"
 	"time"
 
-	"github.com/understudy-kv/understudy/internal/scale"
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
+	"github.com/understudy-kv/understudy/raft/scale"
 )
 
 // batchBytes ends a batch. The event that crosses it is included.

@@ -6,9 +6,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/understudy-kv/understudy/internal/scale"
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/redis"
+	"github.com/understudy-kv/understudy/raft/scale"
 )
 
 // The limits of one connection. A command beyond a limit is read to its end and answered with an error. The connection

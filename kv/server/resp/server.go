@@ -75,10 +75,10 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors/socket"
-	"github.com/understudy-kv/understudy/internal/scale"
 	"github.com/understudy-kv/understudy/kv/pubsub"
 	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/kv/wire"
+	"github.com/understudy-kv/understudy/raft/scale"
 )
 
 // A Store runs the server's calls. *router.Client implements it.

@@ -7,8 +7,8 @@ import (
 
 	"github.com/google/btree"
 
-	"github.com/understudy-kv/understudy/internal/scale"
 	"github.com/understudy-kv/understudy/raft/message"
+	"github.com/understudy-kv/understudy/raft/scale"
 )
 
 // lines decide whose turn it is to take an element. There is a line for each key that is waited for.

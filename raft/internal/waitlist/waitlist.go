@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/internal/scale"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
+	"github.com/understudy-kv/understudy/raft/scale"
 )
 
 const (

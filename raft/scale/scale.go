@@ -1,5 +1,5 @@
 // Package scale reduces batch sizes, buffer sizes and other thresholds for simulations, so that a short run with small
-// values reaches the code on both sides of each threshold.
+// values reaches the code on both sides of each threshold. Other programs have no use for it.
 //
 // Only thresholds that choose between two ways to do the same work are scaled. Limits that refuse a command are not.
 package scale
