@@ -428,15 +428,15 @@ func (s *Server) Close() error {
 	return nil
 }
 
-// stop closes the listeners and calls end for every connection.
+// stop closes the listeners and calls end for every connection. The order is fixed, so that a simulation repeats.
 func (s *Server) stop(end func(*conn)) {
 	s.mu.Lock()
-	defer s.mu.Unlock()
 	s.closed = true
 	for l := range s.listeners {
 		_ = l.Close()
 	}
-	for c := range s.conns {
+	s.mu.Unlock()
+	for _, c := range s.findClients(func(*conn) bool { return true }) {
 		end(c)
 	}
 }

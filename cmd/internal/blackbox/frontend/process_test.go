@@ -82,8 +82,8 @@ var (
 	worldHash = regexp.MustCompile(`(?m)^hash \S+ (\w+)$`)
 	// ownCheck matches a violation that the simulator has found inside the cluster.
 	ownCheck = regexp.MustCompile(`which is a bug in Understudy: (\S+) at \S+: (.*)`)
-	// complaint matches the first line about a panic, or about a run that the watchdog of simtest has ended.
-	complaint = regexp.MustCompile(`(?m)^\s*(panic: .*|fatal error: .*|SIGQUIT: .*|TestClients/\S+: .*)$`)
+	// complaint matches the first line about a panic, a run that was stuck, or another error that simtest has logged.
+	complaint = regexp.MustCompile(`(?m)^\s*((?:panic|fatal error|SIGQUIT|TestClients/\S+|\w+\.go:\d+): .*)$`)
 )
 
 func (j job) execute(ctx context.Context) outcome {
