@@ -11,4 +11,4 @@ faults:
   - {kind: isolate, target: leader, every: 8s, for: 2s}
   - {kind: transfer, target: any, every: 2s, for: 1s}
   - {kind: cut-client, target: any, every: 6s, for: 1s}
-  - {kind: crash-client, target: any, every: 8s, for: 1s}
+  - {kind: close-client, target: any, every: 2s, for: 300ms}

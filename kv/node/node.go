@@ -99,7 +99,7 @@ type Config struct {
 	// Machine returns a new, empty state machine for a group. If nil, it is [NewMachine] with [kv.SessionTTL], or
 	// [NewDirectory].
 	Machine func(raft.GroupID) peer.StateMachine
-	// Scale reduces the batch sizes and buffers of replicas, feeds and subscriptions, and Headroom is
+	// Scale reduces the batch sizes and buffers of the journal, replicas, feeds and subscriptions, and Headroom is
 	// [peer.Config.Headroom]. Both are for simulations. Router and Machine have their own scale.
 	Scale    scale.Percent
 	Headroom int
@@ -215,6 +215,7 @@ func (n *Node) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 		ctx.Spawn(snapshot.Name, snapshot.New(snapshots))
 		ctx.Spawn(journal.Name, journal.New(journal.Config{
 			Owner: ctx.Self(), GenerationBytes: n.config.GenerationBytes, CopyBytes: n.config.PieceBytes, ReportSize: true,
+			Scale: n.config.Scale,
 		}))
 		if first := n.config.Map; first.Elastic() {
 			ctx.Spawn(mapWriterName, &mapWriter{owner: ctx.Self(), first: first.Epoch, newest: directory.State{Map: first, Users: n.config.Users}})

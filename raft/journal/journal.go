@@ -11,6 +11,7 @@ import (
 
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/raft"
+	"github.com/understudy-kv/understudy/raft/scale"
 )
 
 // Name is what the journal of a node is called.
@@ -96,6 +97,8 @@ type Config struct {
 	CopyBytes int
 	// ReportSize has the owner sent [Size].
 	ReportSize bool
+	// Scale reduces the length of a record. It is for simulations.
+	Scale scale.Percent
 }
 
 // The defaults of [Config].
@@ -151,7 +154,7 @@ type reply struct {
 
 // New returns a journal that opens its log when it is started.
 func New(c Config) *Journal {
-	return &Journal{config: c.withDefaults(), recovery: &recovery{}, batcher: batcher{limit: MaxBatchBytes}}
+	return &Journal{config: c.withDefaults(), recovery: &recovery{}, batcher: batcher{limit: c.Scale.Bytes(MaxBatchBytes)}}
 }
 
 // Receive collects appends; [Journal.Flush] writes them.

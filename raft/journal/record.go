@@ -186,7 +186,7 @@ func (b *batcher) add(c Change) {
 	if b.size+size > b.limit-1 {
 		b.seal()
 	}
-	for size > b.limit-1 {
+	for size > b.limit-1 && len(c.Save.Entries) > 1 {
 		head, rest := split(c, b.limit-1)
 		b.put(head, sizeOf(head))
 		b.seal()
@@ -216,6 +216,7 @@ func (b *batcher) seal() {
 	if len(b.batch) == 0 {
 		return
 	}
+	assert(b.size < MaxBatchBytes, "an entry does not fit into a batch")
 	record := append(make([]byte, 0, 1+b.size), batchRecord)
 	for _, c := range b.batch {
 		record = appendChange(record, c)
@@ -226,12 +227,12 @@ func (b *batcher) seal() {
 	b.batch, b.size = b.batch[:0], 0
 }
 
-// fitting returns how many entries, from the first on, fit into room bytes. At least one must.
+// fitting returns how many entries, from the first on, fit into room bytes. It returns at least one,
+// because an entry may exceed a limit that was scaled down.
 func fitting(entries []raft.Entry, room int) int {
 	for i, e := range entries {
 		if room -= sizeOfEntry(e); room < 0 {
-			assert(i > 0, "an entry does not fit into a batch")
-			return i
+			return max(i, 1)
 		}
 	}
 	return len(entries)

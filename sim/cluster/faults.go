@@ -8,6 +8,7 @@ import (
 
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/kv/node"
+	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/sim/check"
 	"github.com/understudy-kv/understudy/sim/disk"
@@ -61,6 +62,7 @@ var injectors = map[plan.FaultKind]func(r *run, s *plan.Strike, n actors.NodeID)
 	plan.Stall:           (*run).stall,
 	plan.SlowNode:        (*run).slowNode,
 	plan.CrashClient:     (*run).crashClient,
+	plan.CloseClient:     (*run).closeClient,
 	plan.Isolate:         (*run).isolate,
 	plan.Split:           (*run).split,
 	plan.CutLink:         (*run).cutLink,
@@ -302,6 +304,40 @@ func (r *run) crashClient(_ *plan.Strike, c actors.NodeID) func() {
 		}
 	}
 	return func() { r.world.Restart(c) }
+}
+
+// closeClient asks a client to shut down, and ends its process when it has. By then it must have ended every call that it
+// had received. Calls that the lanes submit meanwhile are lost with the process.
+func (r *run) closeClient(s *plan.Strike, c actors.NodeID) func() {
+	var open []*operation
+	for _, l := range r.lanes {
+		if l.client.Node == c {
+			open = append(open, l.running...)
+		}
+	}
+	for _, e := range open {
+		e.cancelled = true
+		e.contract.Cancelled()
+	}
+	ended := false
+	end := func() {
+		if !ended {
+			ended = true
+			r.crashClient(s, c)
+		}
+	}
+	r.world.Send(actors.Ref{Node: c, Name: clientName}, router.Shut{Done: func() {
+		for _, l := range r.lanes {
+			if i := slices.IndexFunc(l.running, func(e *operation) bool { return slices.Contains(open, e) }); i >= 0 {
+				r.failf(check.Progress, "client %d was closed without ending a call\nrequest: %v", clientOf(c), l.running[i].call)
+			}
+		}
+		r.world.After(0, end)
+	}})
+	return func() {
+		end() // in case a full mailbox has dropped the message
+		r.world.Restart(c)
+	}
 }
 
 // jumpClock shifts a node's wall clock, perhaps only temporarily.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/kv/node"
+	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/sim"
 	"github.com/understudy-kv/understudy/sim/check"
@@ -39,6 +40,7 @@ var effects = map[plan.FaultKind]effect{
 	plan.Stall:       {seen: inTurn(kindOf(sim.Paused)(), kindOf(sim.Resumed)(), lostBy("stall")())},
 	plan.SlowNode:    {seen: slowTurn},
 	plan.CrashClient: {strike: plan.Strike{Target: plan.OnClient(1)}, seen: replaced},
+	plan.CloseClient: {strike: plan.Strike{Target: plan.OnClient(1)}, seen: closed},
 	plan.Isolate:     {seen: lostBy("isolate")},
 	plan.Split:       {strike: plan.Strike{Sides: [][]int{{1}, {2, 3}}}, seen: lostBy("split")},
 	plan.CutLink:     {strike: plan.Strike{To: 2}, seen: lostBy("cut-link")},
@@ -204,6 +206,16 @@ func replaced() func(*sim.Event) bool {
 		first := e.Node == actors.ClientBit|1
 		crashed = crashed || (first && e.Kind == sim.Crashed)
 		return crashed && first && e.Kind == sim.Restarted
+	}
+}
+
+// closed waits for a client that is replaced after it was asked to shut down.
+func closed() func(*sim.Event) bool {
+	asked, isReplaced := false, replaced()
+	return func(e *sim.Event) bool {
+		_, shuts := e.Message.(router.Shut)
+		asked = asked || shuts
+		return asked && isReplaced(e)
 	}
 }
 

@@ -4,8 +4,10 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/journal"
@@ -105,6 +107,29 @@ func (r *run) checkStatus() {
 	}
 	if !r.waitFor(func() bool { return answers == asked }, healLimit) {
 		r.failf(check.StatusTrue, "only %d of %d status requests were answered within %v", answers, asked, healLimit)
+	}
+	r.checkInquiries()
+}
+
+// checkInquiries asks for the status of every server through a client, as the status command does. Each inquiry must
+// end with the status of its own server, or with an error if that server is down.
+func (r *run) checkInquiries() {
+	const downTimeout = time.Second
+	for _, n := range r.servers {
+		up, ended := r.world.Up(n), false
+		q := &router.Inquiry{Node: n, Timeout: downTimeout, Done: func(q *router.Inquiry) {
+			ended = true
+			if answered := q.Err == nil; answered != up || (answered && q.Status.ID != n) {
+				r.failf(check.StatusTrue, "a client asked node %v (running: %v) and got the status of node %v, with error %v", n, up, q.Status.ID, q.Err)
+			}
+		}}
+		if up {
+			q.Timeout = healLimit
+		}
+		r.world.Send(r.clients[0], q)
+		if !r.waitFor(func() bool { return ended }, 2*healLimit) {
+			r.failf(check.StatusTrue, "a client's request for the status of node %v did not end", n)
+		}
 	}
 }
 

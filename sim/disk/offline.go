@@ -11,6 +11,19 @@ func (d *Disk) Offline() Offline { return Offline{d} }
 // List returns the names of the sealed files.
 func (o Offline) List() ([]string, error) { return o.disk.Files(), nil }
 
+// Logs returns the names of the logs.
+func (o Offline) Logs() []string { return o.disk.Logs() }
+
+// ReadLog returns what opening a log would return, and changes nothing. The log must exist.
+func (o Offline) ReadLog(name string) actors.LogOpened {
+	records, holes := o.disk.logs[name].intact()
+	m := actors.LogOpened{Log: name, Records: records, Holes: holes}
+	if len(holes) > 0 {
+		m.Err = failed(name, actors.ErrCorrupt)
+	}
+	return m
+}
+
 // Read returns a piece of a sealed file. It leaves the failure of [Disk.FailRead] to the actors.
 func (o Offline) Read(name string, piece int) actors.FileRead {
 	d := o.disk

@@ -26,7 +26,7 @@ var order = []string{
 	"fallen-leaders", "crowded-leaders", "hand-overs", "dead-successors", "moving-members",
 	"quick-returns", "early-hosts", "slow-joiners", "dying-members", "crashing-leavers",
 	"full-disks",
-	"damaged-disks", "absent-and-damaged", "stale-disks", "failing-disks", "waking-groups", "idle-groups",
+	"damaged-disks", "rotten-snapshots", "absent-and-damaged", "stale-disks", "failing-disks", "waking-groups", "idle-groups",
 	"all-types", "typed-pipelines", "large-commands", "full-memory", "tight-memory", "expiring-keys", "expiry-and-clocks", "blocking-pops",
 	"expiring-fields", "lua-scripts", "streams", "databases", "subscribers",
 	"sessions", "leaderless-reads", "contested-sessions", "transfers", "ordered-pipelines", "hot-queues", "uneven-memory",

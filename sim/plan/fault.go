@@ -91,6 +91,8 @@ const (
 	// CrashClient ends the process of a client. What it had asked stays open for ever; a
 	// new process with new sessions takes its place.
 	CrashClient FaultKind = "crash-client"
+	// CloseClient closes a client, which fails its calls, and then ends its process.
+	CloseClient FaultKind = "close-client"
 	// SlowDisk makes the syncs of a node a hundred times slower.
 	SlowDisk FaultKind = "slow-disk"
 	// FailSync makes the next sync of a node fail. The node must stop.
@@ -181,7 +183,7 @@ const (
 
 // kinds lists the kinds in the order in which they are explained.
 var kinds = []FaultKind{
-	Crash, Stop, Pause, Stall, SlowNode, CrashClient, Isolate, Split, CutLink, CutPair, CutClient, Swizzle, Clog, ClogLink,
+	Crash, Stop, Pause, Stall, SlowNode, CrashClient, CloseClient, Isolate, Split, CutLink, CutPair, CutClient, Swizzle, Clog, ClogLink,
 	SlowDisk, StickDisk, ExhaustFiles, FailSync, FailAppend, FailFile, FailRead, FillDisk, CrowdDisk, Corrupt, CorruptSnapshot, RotSnapshot,
 	Misdirect, LoseLog, LoseSnapshot, Wipe, StaleDisk, JumpClock, DriftClock, Transfer, ChangeMembers,
 	Join, Drain, Remove, Keep, Replace, LoseNode, LoseVolume, ChangeFactor, Upgrade, RollBack, ChangeUsers,
@@ -232,7 +234,7 @@ func (k FaultKind) hasPeer() bool {
 }
 
 // OfClient reports whether a fault strikes a client, whatever its aim.
-func (k FaultKind) OfClient() bool { return k == CrashClient || k == CutClient }
+func (k FaultKind) OfClient() bool { return k == CrashClient || k == CloseClient || k == CutClient }
 
 // OfPartition reports whether a fault concerns the leader of a partition, whatever
 // its aim.
@@ -401,7 +403,7 @@ var families = []struct {
 	{name: Growth, kinds: []FaultKind{Join, Drain, Remove, Keep, Replace, LoseNode, LoseVolume, ChangeFactor, Upgrade, RollBack, ChangeUsers}},
 	{name: SmallSizes, conditions: "limits smaller than the production defaults",
 		off: func(p *Plan) { p.Limits = Limits{Bandwidth: p.Limits.Bandwidth, Queue: p.Limits.Queue} }},
-	{name: LostClients, kinds: []FaultKind{CrashClient}},
+	{name: LostClients, kinds: []FaultKind{CrashClient, CloseClient}},
 	{name: FileDisks, conditions: "disks backed by real files", off: func(p *Plan) { p.Disk.Files = ModelFiles }},
 	{name: Absences, conditions: "nodes that stay unavailable after all other faults end", off: func(p *Plan) { p.Absent = nil }},
 }

@@ -456,7 +456,8 @@ func (p Plan) validateStrike(path string, s Strike) error {
 	case max(s.For, s.Grace, s.By, -s.By) > maxOffset:
 		return badField(path, "has a time greater than %v", maxOffset)
 	case s.Kind.OfClient() != (s.Target.Client != 0):
-		return badField(path+".target", "must be a client, such as %q, if and only if the kind is %s or %s", OnClient(1), CrashClient, CutClient)
+		return badField(path+".target", "must be a client, such as %q, if and only if the kind is %s, %s or %s",
+			OnClient(1), CloseClient, CrashClient, CutClient)
 	case s.Target.Client > p.Work.Clients:
 		return badField(path+".target", "must be a client in the range 1..%d, not %d", p.Work.Clients, s.Target.Client)
 	case s.Target.Node == 0 && s.Target.LeaderOf >= p.Cluster.Partitions:

@@ -21,6 +21,7 @@ var faultTexts = map[plan.FaultKind]func(plan.Strike) string{
 	plan.CrashClient: nil,
 	plan.Stop:        faultText("%s began a graceful shutdown"),
 	plan.Isolate:     tellIsolation,
+	plan.CloseClient: func(s plan.Strike) string { return fmt.Sprintf("client %d was closed", s.Target.Client) },
 	plan.Split: func(s plan.Strike) string {
 		return fmt.Sprintf("the network was partitioned into %v%s", s.Sides, during(s))
 	},
