@@ -98,7 +98,7 @@ func (s *server) serve(ctx context.Context) {
 	}
 	redis := resp.New(resp.Config{
 		Store: store, ReadDirect: store.DirectReads(s.asker), Self: uint64(s.node), Version: "simulated", Users: s.users, Directory: store,
-		PubSub: pubsub.NewHub(func(m actors.Message) { h.Send(actors.Ref{Node: s.node, Name: pubsub.Name}, m) }, c.driver.wake),
+		PubSub: pubsub.NewHub(s.sendToHub, c.driver.wake),
 		Backup: s.takeBackup,
 		Scale:  config.Scale,
 	})
@@ -112,6 +112,17 @@ func (s *server) serve(ctx context.Context) {
 	c.driver.post(uint64(s.node), func() { s.listening = c.servers[s.node] == s })
 	c.running.Go(func() { redis.ServeReplica(s.replica) })
 	redis.Serve(s.redis)
+}
+
+// sendToHub passes a request to the node's pub/sub actor. The connections of a crashed server still close afterwards,
+// which the actor of the next life must not learn.
+func (s *server) sendToHub(m actors.Message) {
+	c := s.cluster
+	c.driver.post(uint64(s.node), func() {
+		if c.servers[s.node] == s {
+			c.driver.world.Send(actors.Ref{Node: s.node, Name: pubsub.Name}, m)
+		}
+	})
 }
 
 // asker returns the function by which a connection has an actor of its node answer a question.
