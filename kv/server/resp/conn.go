@@ -227,14 +227,15 @@ func (c *conn) receive() error {
 			return net.ErrClosed
 		}
 		n, err := c.read()
+		admitted := c.decideLogin()
 		if n > 0 {
 			return err
 		}
 		waitsForReply := !c.queue.empty() && c.incomingBytes == 0 && !c.unauthenticated
-		if !errors.Is(err, os.ErrDeadlineExceeded) || !waitsForReply {
+		if !errors.Is(err, os.ErrDeadlineExceeded) || !(waitsForReply || admitted) {
 			return err
 		}
-		// A client that waits for replies is not idle.
+		// A client that waits for replies is not idle, and one that needs no login has not missed its deadline.
 	}
 }
 
@@ -284,7 +285,7 @@ func (c *conn) setReadDeadline() error {
 func (c *conn) receiveError(err error) {
 	late := errors.Is(err, os.ErrDeadlineExceeded) || errors.Is(err, net.ErrClosed)
 	switch {
-	case !c.unauthenticated || !late || c.closing:
+	case !c.unauthenticated || !late || c.closing || c.loginUndecided():
 	case c.evicted.Load():
 		c.closeWithError(tooManyLogins)
 	case !c.replies.shuttingDown.Load():
@@ -297,6 +298,10 @@ func (c *conn) receiveError(err error) {
 func (c *conn) protocolError(err error) {
 	if err == errTLS {
 		c.server.warnTLS(c.socket.RemoteAddr())
+	}
+	if c.loginUndecided() && (err == errLoginArguments || err == errLoginBulkBytes) {
+		c.closeWithError(usersUnconfirmed)
+		return
 	}
 	c.closeWithError("ERR " + err.Error())
 }

@@ -22,6 +22,12 @@ const (
 	minLogins      = 16
 )
 
+// The errors of a command that exceeds those limits.
+var (
+	errLoginArguments error = protocolError("unauthenticated multibulk length")
+	errLoginBulkBytes error = protocolError("unauthenticated bulk length")
+)
+
 const (
 	noPassword = "ERR AUTH <password> called without any password configured for the default user. " +
 		"Are you sure your configuration is correct?"
@@ -82,6 +88,15 @@ func (c *conn) startLogin() error {
 		c.finishLogin()
 	}
 	return nil
+}
+
+// loginUndecided reports whether c began while the node's users were unconfirmed, and has not seen them since. Such a
+// connection is unauthenticated, but its client may need no login, and so must not be blamed for a missing one.
+func (c *conn) loginUndecided() bool { return c.access.user == nil }
+
+// decideLogin lets c see the users if it has not yet. It reports whether that has made a login unnecessary.
+func (c *conn) decideLogin() bool {
+	return c.loginUndecided() && c.refreshUser() == "" && !c.unauthenticated
 }
 
 // requireLogin makes c unauthenticated. If there are too many such connections the oldest is closed.

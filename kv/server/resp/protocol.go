@@ -183,7 +183,7 @@ func (p *parser) parseHeader() (bool, error) {
 		p.tooLarge = fmt.Sprintf("ERR the command has %d arguments; the limit is %d", count, MaxArguments)
 	}
 	if p.unauthenticated && count > loginArguments {
-		return false, protocolError("unauthenticated multibulk length")
+		return false, errLoginArguments
 	}
 	p.missingArgs = int(max(count, 0))
 	return true, nil
@@ -206,7 +206,7 @@ func (p *parser) parseLength() (bool, error) {
 		return false, protocolError("invalid bulk length")
 	}
 	if p.unauthenticated && n > loginBulkBytes {
-		return false, protocolError("unauthenticated bulk length")
+		return false, errLoginBulkBytes
 	}
 	p.argBytes = int(n)
 	switch {

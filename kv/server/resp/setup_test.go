@@ -70,3 +70,33 @@ func TestSetupCommandsWaitForTheUsers(t *testing.T) {
 	time.AfterFunc(50*time.Millisecond, func() { users.Set(directory.Users{}, directory.Admitted) })
 	c.expect("SELECT 1", okReply)
 }
+
+func TestAConnectionFromBeforeTheUsersNeedsNoLogin(t *testing.T) {
+	const loginTimeout, long = 250 * time.Millisecond, "*11\r\n$6\r\nEXISTS\r\n"
+	keys := strings.Repeat("$1\r\nk\r\n", 10)
+	users := NewUsers()
+	users.Set(directory.Users{}, directory.Refused)
+	_, address := start(t, Config{Users: users, LoginTimeout: loginTimeout})
+	open := func() talk {
+		c := talk{t: t, socket: dial(t, address)}
+		c.expect("GET k", "-"+usersUnconfirmed+"\r\n")
+		return c
+	}
+	send := func(c talk, want string) {
+		t.Helper()
+		io.WriteString(c.socket, long+keys)
+		if got := c.hear(); got != want {
+			t.Errorf("a long command got %q, want %q", got, want)
+		}
+	}
+	if got, _ := io.ReadAll(open().socket); len(got) > 0 {
+		t.Errorf("an idle connection got %q, want to be closed without a reply", got)
+	}
+	send(open(), "-"+usersUnconfirmed+"\r\n")
+
+	busy, idle := open(), open()
+	users.Set(directory.Users{}, directory.Admitted)
+	send(busy, ":0\r\n")
+	time.Sleep(2 * loginTimeout)
+	send(idle, ":0\r\n")
+}
