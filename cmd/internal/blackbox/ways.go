@@ -130,7 +130,8 @@ func (c *client) transact(commands ...command) []result {
 
 // inTransaction puts commands between MULTI and EXEC.
 func inTransaction(commands []command) []command {
-	all := []command{read("MULTI")}
+	all := []command{together(commands, "MULTI")}
+	all[0].readOnly = true
 	for _, one := range commands {
 		one.blocks = 0
 		all = append(all, one)
