@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -35,7 +36,7 @@ func runBackups(w *workload) {
 			copiers++
 			copier := w.newClient(options{steady: true, protocol: 2})
 			w.goIn(&copying, func() {
-				b.takeBackup(copier, copier.rand.IntN(8) == 0)
+				b.takeBackup(copier, copier.rand.IntN(4) == 0)
 				copiers--
 			})
 		}
@@ -49,9 +50,7 @@ func runBackups(w *workload) {
 	for _, t := range tellers {
 		t.disconnect()
 	}
-	if !c.eventually(func() bool { return b.takeBackup(c, false) }) {
-		c.failf(BackupsSucceed, "the healed cluster delivers no backup")
-	}
+	b.takeLastBackups(c)
 	final, ok := b.readBooks(c)
 	if !ok {
 		return
@@ -59,6 +58,22 @@ func runBackups(w *workload) {
 	b.final = final
 	w.fail(b.check()...)
 	w.require(len(b.backups) > 1 && len(final.journals[0]) > 0, "no backup was taken while money was transferred")
+}
+
+// takeLastBackups requires a backup from the healed cluster, and from each running node that has claimed to be busy.
+func (b *bank) takeLastBackups(c *client) {
+	if !c.eventually(func() bool { return b.takeBackup(c, false) }) {
+		c.failf(BackupsSucceed, "the healed cluster delivers no backup")
+	}
+	for _, node := range c.nodes() {
+		if !slices.Contains(b.busyNodes, node.Address) {
+			continue
+		}
+		copier := c.newClient(options{steady: true, protocol: 2, address: func() string { return node.Address }})
+		if !c.eventually(func() bool { return b.takeBackup(copier, false) || copier.failures > 0 }) {
+			c.failf(BackupsSucceed, "%s delivers no backup, although the cluster is healed", node.Address)
+		}
+	}
 }
 
 // hurry starts one operation, and a few more for as long as a condition holds, unless the teller is still busy.
@@ -115,6 +130,9 @@ func (b *bank) takeBackup(c *client, impatient bool) bool {
 		if !isBackupRefusal(refusal, c.now()-call.Began) {
 			c.failf(BackupsSucceed, "SYNC returned %s", shorten(refusal))
 		}
+		if strings.Contains(refusal, busyWithBackup) {
+			b.busyNodes = append(b.busyNodes, c.connectedTo)
+		}
 		return strings.Contains(refusal, noRoomForBackup)
 	}
 	call.Outcome, call.Error = Succeeded, ""
@@ -142,12 +160,17 @@ func receiveBackup(in *bufio.Reader) (file []byte, refusal string, err error) {
 	return received.Bytes(), "", err
 }
 
-const noRoomForBackup = "but this node can spare only"
+// These are parts of the errors with which a node refuses a backup.
+const (
+	busyWithBackup  = "already sending a backup"
+	noRoomForBackup = "but this node can spare only"
+	stoppedBackup   = "context canceled" // the node is shutting down
+)
 
 // isBackupRefusal reports whether docs/backup.md allows an error after some time.
 func isBackupRefusal(text string, after time.Duration) bool {
-	const shortestStall = 45 * time.Second                                                                         // a minute, by a fast clock
-	for _, allowed := range []string{"already sending a backup", noRoomForBackup, "LOADING", "context canceled"} { // the last at a shutdown
+	const shortestStall = 45 * time.Second // a minute, by a fast clock
+	for _, allowed := range []string{busyWithBackup, noRoomForBackup, stoppedBackup, "LOADING"} {
 		if strings.Contains(text, allowed) {
 			return true
 		}

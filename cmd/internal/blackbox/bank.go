@@ -17,6 +17,7 @@ type bank struct {
 	accounts      []string
 	journals      []string // lists of unique lines; the first is the ledger
 	waiting, done string   // lists of jobs
+	busyNodes     []string // have refused a backup because they were sending another
 }
 
 const (

@@ -18,6 +18,8 @@ type queues struct {
 	all      []*queueSet
 	created  int // sets, including those that could not be prepared
 	elements int
+	// pushTime is about how long the director's last push took. The pop of a waiter runs within that time.
+	pushTime time.Duration
 }
 
 // A queueKind is the type of a key that serves as a queue.

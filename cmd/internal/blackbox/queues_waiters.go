@@ -111,19 +111,20 @@ func (r *waiterRound) serve(rush bool) bool {
 		n = len(blocked)
 	}
 	var racing sync.WaitGroup
-	if first := blocked[0]; c.rand.IntN(4) == 0 && first.seen.unblock.outcome == 0 {
+	if first := blocked[0]; c.rand.IntN(2) == 0 && first.seen.unblock.outcome == 0 {
 		c.goIn(&racing, func() {
-			// The delays span several orders of magnitude, as the latencies of clusters do.
-			c.sleep(time.Duration(first.rand.Int64N(int64(200*time.Microsecond) << first.rand.IntN(8))))
+			c.sleep(time.Duration(first.rand.Int64N(int64(r.pushTime) + 1)))
 			first.unblock()
 		})
 	}
 	step := r.drawPush(c, r.set, r.key, n)
+	began := c.now()
 	if r.set.kind != streamQueue && len(step.pushes) == 1 && c.rand.IntN(3) == 0 {
 		r.pushIndirectly(step)
 	} else {
 		r.set.send(c, c.drawWay(), step)
 	}
+	r.pushTime = min(c.now()-began, 2*r.pushTime+10*time.Millisecond) // a fault should not delay the next race
 	c.wait(racing.Wait)
 	left := max(len(blocked)-len(step.pushes), 0)
 	return step.pushes[0].ok() && c.eventually(func() bool { return len(r.blockedWaiters()) <= left })
