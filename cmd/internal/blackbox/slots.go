@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/listappend"
 	"github.com/understudy-kv/understudy/ring"
@@ -226,38 +225,52 @@ func (s *slots) checkAll(c *client) {
 // surveySlots asks each running node for its maps, and where it sends commands on some keys.
 func surveySlots(surveyor *client, keys []string) (views []slotView) {
 	for _, node := range surveyor.nodes() {
-		c := surveyor.newClient(options{steady: true, address: func() string { return node.Address }})
-		if view, answered := viewSlots(c, keys); answered {
+		master := surveyor.newClient(options{steady: true, address: func() string { return node.Address }})
+		replica := surveyor.newClient(options{steady: true, address: func() string { return node.ReplicaAddress }})
+		view := slotView{Node: node, redirects: map[string][]string{}}
+		if view.readMaps(master) && view.readMaps(replica) {
+			view.readRedirects(master, replica, keys)
 			views = append(views, view)
 		}
-		c.disconnect()
+		master.disconnect()
+		replica.disconnect()
 	}
 	return views
 }
 
-func viewSlots(c *client, keys []string) (view slotView, answered bool) {
-	for _, subcommand := range slotMapCommands {
-		m := readSlotMap(c, subcommand)
-		if m == nil {
-			return view, false
-		}
-		view.maps = append(view.maps, m)
+// readMaps adds what one port says about the cluster and about itself. It reports whether the port has answered.
+func (v *slotView) readMaps(c *client) bool {
+	results := c.pipeline(
+		read("CLUSTER", "SLOTS"), read("CLUSTER", "SHARDS"), read("CLUSTER", "NODES"),
+		read("CLUSTER", "INFO"), read("CLUSTER", "MYID"), read("CLUSTER", "MYSHARDID"))
+	if slices.ContainsFunc(results, func(r result) bool { return !r.ok() }) {
+		return false
 	}
-	view.address, view.redirects = c.connectedTo, map[string][]string{}
+	for i, subcommand := range slotMapCommands {
+		v.maps = append(v.maps, parseSlotMap(subcommand, results[i].Value))
+	}
+	v.replicas = append(v.replicas, replicasInSlots(results[0].Value), replicasInShards(results[1].Value))
+	v.ports = append(v.ports, slotPort{
+		nodes: string(results[2].Text), info: string(results[3].Text), id: string(results[4].Text), shard: string(results[5].Text),
+	})
+	return true
+}
+
+// readRedirects sends commands on cluster connections to both ports.
+func (v *slotView) readRedirects(master, replica *client, keys []string) {
 	for _, key := range keys {
-		// None of these has an exemption from redirects.
+		// Neither READONLY nor ASKING exempts any of these from redirects.
 		look, change := read("EXISTS", key+":absent").mayFail(), write("DEL", key+":absent").mayFail()
-		results := c.exchange(
-			look, read("READONLY"), change, read("READWRITE"), look, read("ASKING"), read("PING"), change, read("CLUSTER", "INFO"))
+		results := master.exchange(look, read("READONLY"), change, read("READWRITE"), look, read("ASKING"), read("PING"), change)
 		for _, i := range []int{0, 2, 4, 7} {
-			target := c.connectedTo
+			target := v.Address
 			if !results[i].ok() {
-				target, _ = parseRedirect(string(results[i].Text), int(ring.Slot([]byte(key))), c.connectedTo)
+				target, _ = parseRedirect(string(results[i].Text), int(ring.Slot([]byte(key))), v.Address)
 			}
-			view.redirects[key] = append(view.redirects[key], target)
+			v.redirects[key] = append(v.redirects[key], target)
 		}
-		info := string(results[8].Text)
-		view.isHealthy = strings.Contains(info, "cluster_state:ok") && strings.Contains(info, "cluster_slots_pfail:0\r")
+		if r := replica.exchange(change)[0]; r.outcome == Rejected {
+			replica.failf(RedirectsCorrect, "%s returned %s at a replica port", change, show(r.Value))
+		}
 	}
-	return view, true
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"net"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -76,12 +77,15 @@ func valueNamed(v reply.Value, name string) reply.Value {
 	return reply.Value{}
 }
 
+func shardAddress(node reply.Value) string {
+	return fmt.Sprintf("%s:%s", valueNamed(node, "endpoint").Text, valueNamed(node, "port").Text)
+}
+
 func rangesOfShard(shard reply.Value) (ranges []slotRange) {
 	bounds := numbersIn(texts(valueNamed(shard, "slots")))
 	for _, node := range valueNamed(shard, "nodes").Items {
-		address := fmt.Sprintf("%s:%s", valueNamed(node, "endpoint").Text, valueNamed(node, "port").Text)
 		for i := 0; i+1 < len(bounds) && string(valueNamed(node, "role").Text) == "master"; i += 2 {
-			ranges = append(ranges, slotRange{bounds[i], bounds[i+1], address})
+			ranges = append(ranges, slotRange{bounds[i], bounds[i+1], shardAddress(node)})
 		}
 	}
 	return ranges
@@ -151,11 +155,49 @@ func parseRedirect(text string, slot int, node string) (address, problem string)
 
 // A slotView is what one node says about the slots.
 type slotView struct {
-	address string
-	maps    []slotMap
+	Node
+	maps []slotMap
+	// replicas has the listed replica ports, once for each reply of CLUSTER SLOTS and SHARDS.
+	replicas [][]slotReplica
+	ports    []slotPort // the Redis port and the replica port
 	// redirects has for each key the nodes to which some commands were sent. That is the node itself if it has run them.
 	redirects map[string][]string
-	isHealthy bool // by CLUSTER INFO
+}
+
+// A slotPort has the replies of one port to CLUSTER NODES, INFO, MYID and MYSHARDID.
+type slotPort struct{ nodes, info, id, shard string }
+
+// A slotReplica is a replica port that holds some slots of a master.
+type slotReplica struct{ master, replica string }
+
+func sortedReplicas(list []slotReplica) []slotReplica {
+	slices.SortFunc(list, func(a, b slotReplica) int {
+		return cmp.Or(cmp.Compare(a.master, b.master), cmp.Compare(a.replica, b.replica))
+	})
+	return slices.Compact(list)
+}
+
+func replicasInSlots(v reply.Value) (list []slotReplica) {
+	const master = 2
+	address := func(node reply.Value) string { return strings.Join(texts(node)[:min(len(node.Items), 2)], ":") }
+	for _, item := range v.Items {
+		for i := master + 1; i < len(item.Items); i++ {
+			list = append(list, slotReplica{address(item.Items[master]), address(item.Items[i])})
+		}
+	}
+	return sortedReplicas(list)
+}
+
+func replicasInShards(v reply.Value) (list []slotReplica) {
+	for _, shard := range v.Items {
+		nodes := valueNamed(shard, "nodes").Items
+		for _, node := range nodes {
+			if string(valueNamed(node, "role").Text) == "replica" {
+				list = append(list, slotReplica{shardAddress(nodes[0]), shardAddress(node)})
+			}
+		}
+	}
+	return sortedReplicas(list)
 }
 
 func checkSlotViews(views []slotView, keys []string, at time.Duration) []check.Violation {
@@ -170,25 +212,59 @@ func slotDisagreement(views []slotView, keys []string) string {
 	if len(views) == 0 {
 		return "no node has a map"
 	}
-	agreed := views[0].maps[0]
-	for _, r := range agreed {
-		if !slices.ContainsFunc(views, func(v slotView) bool { return v.address == r.master }) {
+	first := views[0]
+	for _, r := range first.maps[0] {
+		if !slices.ContainsFunc(views, func(v slotView) bool { return v.Address == r.master }) {
 			return fmt.Sprintf("the master %s does not answer", r.master)
 		}
 	}
+	for _, r := range first.replicas[0] {
+		if !slices.ContainsFunc(views, func(v slotView) bool { return v.ReplicaAddress == r.replica && v.Address != r.master }) {
+			return fmt.Sprintf("the replica %s of %s is not the replica port of another running node", r.replica, r.master)
+		}
+	}
 	for _, view := range views {
-		for _, m := range view.maps {
-			if !slices.Equal(m, agreed) {
-				return fmt.Sprintf("%s has the map %v, but %s has %v", view.address, m, views[0].address, agreed)
-			}
+		if problem := cmp.Or(view.differenceTo(first, keys), view.problemOfPorts(len(first.replicas[0]) > 0)); problem != "" {
+			return view.Address + " " + problem
 		}
-		for _, key := range keys {
-			if master := agreed.masterOf(key); slices.ContainsFunc(view.redirects[key], func(to string) bool { return to != master }) {
-				return fmt.Sprintf("%s sends commands on %s to %q, but the master is %s", view.address, key, view.redirects[key], master)
-			}
+	}
+	return ""
+}
+
+func (v slotView) differenceTo(first slotView, keys []string) string {
+	for _, m := range v.maps {
+		if !slices.Equal(m, first.maps[0]) {
+			return fmt.Sprintf("has the map %v, but %s has %v", m, first.Address, first.maps[0])
 		}
-		if !view.isHealthy {
-			return fmt.Sprintf("CLUSTER INFO at %s reports failing slots", view.address)
+	}
+	for _, list := range v.replicas {
+		if !slices.Equal(list, first.replicas[0]) {
+			return fmt.Sprintf("lists the replicas %v, but %s lists %v", list, first.Address, first.replicas[0])
+		}
+	}
+	for _, key := range keys {
+		if master := v.maps[0].masterOf(key); slices.ContainsFunc(v.redirects[key], func(to string) bool { return to != master }) {
+			return fmt.Sprintf("sends commands on %s to %q, but the master is %s", key, v.redirects[key], master)
+		}
+	}
+	return ""
+}
+
+// problemOfPorts checks how the ports describe themselves. A cluster need not list its replica ports.
+func (v slotView) problemOfPorts(listsReplicas bool) string {
+	for i, port := range v.ports {
+		address, role := v.Address, "master -"
+		if i > 0 {
+			address, role = v.ReplicaAddress, "slave 0" // the ID of its master follows
+		}
+		ownLine := regexp.MustCompile(`(?m)^` + regexp.QuoteMeta(port.id+" "+address) + `@\d+ myself,` + role)
+		switch {
+		case !strings.Contains(port.info, "cluster_state:ok") || !strings.Contains(port.info, "cluster_slots_pfail:0\r"):
+			return "reports failing slots in CLUSTER INFO"
+		case port.shard != v.ports[0].id:
+			return fmt.Sprintf("has the ID %s, but the shard ID %s", v.ports[0].id, port.shard)
+		case (i == 0 || listsReplicas) && !ownLine.MatchString(port.nodes):
+			return fmt.Sprintf("does not list its port %s with the ID %s as itself: %q", address, port.id, port.nodes)
 		}
 	}
 	return ""

@@ -49,22 +49,37 @@ func TestRedirectsAreChecked(t *testing.T) {
 }
 
 func TestSlotViewsAreChecked(t *testing.T) {
-	view := func(address, master, redirect string, isHealthy bool) slotView {
-		return slotView{address, []slotMap{{{0, 16383, master}}}, map[string][]string{"foo": {redirect}}, isHealthy}
+	view := func(name string) slotView {
+		const info = "cluster_state:ok\r\ncluster_slots_pfail:0\r\n"
+		return slotView{
+			Node: Node{name + ":1", name + ":2"}, maps: []slotMap{{{0, 16383, "a:1"}}}, replicas: [][]slotReplica{{{"a:1", "b:2"}}},
+			redirects: map[string][]string{"foo": {"a:1"}},
+			ports: []slotPort{
+				{"01 " + name + ":1@3 myself,master - 0", info, "01", "01"},
+				{"11 " + name + ":2@3 myself,slave 02 0", info, "11", "01"},
+			},
+		}
 	}
-	settled := view("a", "a", "a", true)
 	for _, test := range []struct {
-		name  string
-		views []slotView
-		want  string
+		name   string
+		change func(a, b *slotView)
+		want   string
 	}{
-		{"settled", []slotView{settled, view("b", "a", "a", true)}, ""},
-		{"no map", nil, SlotsConverge},
-		{"dead master", []slotView{view("b", "a", "a", true)}, SlotsConverge},
-		{"different maps", []slotView{settled, view("b", "b", "a", true)}, SlotsConverge},
-		{"no redirect", []slotView{settled, view("b", "a", "b", true)}, SlotsConverge},
-		{"failing slots", []slotView{settled, view("b", "a", "a", false)}, SlotsConverge},
+		{"settled", func(_, _ *slotView) {}, ""},
+		{"dead master", func(a, b *slotView) { *a = *b }, SlotsConverge},
+		{"dead replica", func(a, b *slotView) { *b = *a }, SlotsConverge},
+		{"different masters", func(_, b *slotView) { b.maps[0][0].master = "b:1" }, SlotsConverge},
+		{"different replicas", func(_, b *slotView) { b.replicas[0] = nil }, SlotsConverge},
+		{"no redirect", func(_, b *slotView) { b.redirects["foo"][0] = "b:1" }, SlotsConverge},
+		{"failing slots", func(_, b *slotView) { b.ports[0].info = "cluster_state:fail" }, SlotsConverge},
+		{"another shard", func(_, b *slotView) { b.ports[1].shard = "11" }, SlotsConverge},
+		{"replica port with its node's ID", func(_, b *slotView) { b.ports[1].id = "01" }, SlotsConverge},
 	} {
-		t.Run(test.name, func(t *testing.T) { expectOnly(t, test.want, checkSlotViews(test.views, []string{"foo"}, 0)) })
+		t.Run(test.name, func(t *testing.T) {
+			a, b := view("a"), view("b")
+			test.change(&a, &b)
+			expectOnly(t, test.want, checkSlotViews([]slotView{a, b}, []string{"foo"}, 0))
+		})
 	}
+	expectOnly(t, SlotsConverge, checkSlotViews(nil, nil, 0))
 }
