@@ -43,16 +43,17 @@ func (m *testMachine) converse(commands ...string) (replies string) {
 	return replies
 }
 
-// answers demands the error codes or other first words of the replies. It tries again while the node replies LOADING.
+// answers demands the error codes or other first words of the replies. It tries again while the users are unconfirmed.
 func (m *testMachine) answers(want string, commands ...string) {
 	m.t.Helper()
 	var got []string
 	m.await("the users", func() bool {
 		got = nil
-		for line := range strings.Lines(m.converse(commands...)) {
+		replies := m.converse(commands...)
+		for line := range strings.Lines(replies) {
 			got = append(got, strings.Fields(line)[0])
 		}
-		return got[0] != "-LOADING"
+		return !strings.Contains(replies, "waiting for the directory group")
 	})
 	if strings.Join(got, " ") != want {
 		m.t.Errorf("%q: %q, want %s", commands, got, want)

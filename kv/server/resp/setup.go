@@ -2,6 +2,7 @@ package resp
 
 import (
 	"context"
+	"strings"
 
 	"github.com/understudy-kv/understudy/kv/directory"
 )
@@ -16,9 +17,14 @@ const hangUp = "hang up"
 
 // refuse answers a command with an error, or closes its connection if the problem is hangUp.
 func (r *request) refuse(problem string) {
-	if problem == hangUp {
+	isPing := r.spec != nil && r.spec.Name == "ping" // with which clients ask whether the node is loading
+	switch {
+	case problem == hangUp:
 		r.closeAfter = true
-	} else {
+	case problem == usersUnconfirmed && !r.alone && !isPing:
+		// After LOADING, libraries would resend the whole pipeline, although its later commands may run.
+		r.fail("ERR " + strings.TrimPrefix(problem, "LOADING ") + "; nothing happened, so it may be tried again")
+	default:
 		r.fail(problem)
 	}
 }

@@ -196,13 +196,27 @@ func TestUsersWaitForTheirFeatureLevel(t *testing.T) {
 	})
 }
 
+// Libraries resend a pipeline whose first reply is LOADING, and so would repeat its later writes.
+func TestNoLoadingInsideAPipeline(t *testing.T) {
+	unconfirmed := NewUsers()
+	unconfirmed.Set(directory.Users{}, directory.Refused)
+	_, address := start(t, Config{Users: unconfirmed})
+	c := talk{t: t, socket: dial(t, address)}
+	first, last := c.say("INCR n\r\nINCR n"), c.hear()
+	if !strings.HasPrefix(first, "-ERR ") || !strings.HasSuffix(first, "may be tried again\r\n") || last != "-"+usersUnconfirmed+"\r\n" {
+		t.Errorf("the replies are %q and %q", first, last)
+	}
+}
+
 func TestNothingRunsUntilTheUsersAreAdmitted(t *testing.T) {
 	users := NewUsers()
 	_, address := start(t, Config{Users: users})
 	early := talk{t: t, socket: dial(t, address)}
 	io.WriteString(early.socket, "SET a 1\r\n")
 	users.Set(directory.Users{}, directory.Refused)
-	early.expect("PING", "-"+usersUnconfirmed+"\r\n") // the reply to SET
+	if got := early.say("PING"); !strings.Contains(got, "waiting for the directory group") { // the reply to SET
+		t.Errorf("SET got %q", got)
+	}
 	early.hear()
 	users.Set(directory.Users{Version: 1, List: []directory.User{{Name: "default", Rules: "on\n+@all\n~*"}}}, directory.Admitted)
 	early.expect("GET a", "-"+noLogin+"\r\n")
