@@ -142,7 +142,7 @@ func (r *run) injectFaults() {
 		return text
 	}
 	if r.From != "" {
-		r.scheduleUpgrade()
+		r.startUpgrade()
 	}
 	if r.needsBallast() {
 		r.background.Go(r.writeBallast)

@@ -22,9 +22,9 @@ func TestSizesAndOmissions(t *testing.T) {
 	c := Config{Plan: plan.Plan{
 		Limits:  plan.Limits{Snapshot: 2000, Generation: mib + 1, Memory: 5000, Batch: 100},
 		Network: plan.Network{Loss: 0.1, Reorder: 0.1},
-		Strikes: []plan.Strike{{Kind: plan.Crash}, {Kind: plan.JumpClock}, {Kind: plan.RollBack}, {Kind: plan.JumpClock}},
+		Strikes: []plan.Strike{{Kind: plan.Crash, At: 1}, {Kind: plan.JumpClock}, {Kind: plan.RollBack}, {Kind: plan.JumpClock}},
 	}}
-	const flags = "--leases=false --snapshot-every 1 --journal-generation 2 --max-memory 5000"
+	const flags = "--leases=false --snapshot-every 1 --journal-generation 2 --max-memory 1"
 	if got := strings.Join(serveFlags(c.Plan), " "); !strings.HasSuffix(got, flags) {
 		t.Errorf("the flags are %s", got)
 	}
@@ -35,8 +35,8 @@ func TestSizesAndOmissions(t *testing.T) {
 	if want := []string{"jump-clock", "roll-back", "network.reorder", "sizes.batch"}; !slices.Equal(names, want) {
 		t.Errorf("the omissions are %q, want %q", names, want)
 	}
-	if blackbox.ConditionsOf(c.carriedOut()).WrongClocks {
-		t.Error("the clients allow for a fault that is not injected")
+	if got := blackbox.ConditionsOf(c.carriedOut()); got.WrongClocks || got.MemoryBytes != mib {
+		t.Errorf("the clients expect %+v", got)
 	}
 }
 

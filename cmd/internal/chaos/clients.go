@@ -89,7 +89,7 @@ func (r *run) writeBallast() {
 func (c Config) carriedOut() plan.Plan {
 	p := c.Plan
 	p.Clocks, p.Machines, p.Strikes = nil, nil, nil
-	p.Limits = plan.Limits{Memory: p.Limits.Memory}
+	p.Limits = plan.Limits{Memory: wholeMiB(p.Limits.Memory) * mib}
 	for _, s := range c.Plan.Strikes {
 		if c.whyNot(s.Kind) == "" {
 			p.Strikes = append(p.Strikes, s)

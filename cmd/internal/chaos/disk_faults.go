@@ -189,22 +189,19 @@ func (r *run) staleDisk(f *Fault, n *node) func() {
 	release := r.hold(n)
 
 	over, switched := false, false
-	var switchDisks func()
-	switchDisks = func() {
-		switch {
-		case over:
-		case !r.canLose(n) || !r.isWellKnown(n):
-			r.after(observeEvery, switchDisks)
-		default:
-			switched = true
-			r.kill(n)
-			n.damagedAt = time.Now()
-			r.abort(errors.Join(os.Rename(dir, newest), os.Rename(old, dir)))
-			r.logf("%v switches to an old copy of its disk", n)
-			r.startOnWrongDisk(n)
+	due := r.now() + f.For/2
+	maySwitch := func() bool { return r.now() >= due && r.canLose(n) && r.isWellKnown(n) }
+	r.when(func() bool { return over || maySwitch() }, forever, func() {
+		if over {
+			return
 		}
-	}
-	r.after(f.For/2, switchDisks)
+		switched = true
+		r.kill(n)
+		n.damagedAt = time.Now()
+		r.abort(errors.Join(os.Rename(dir, newest), os.Rename(old, dir)))
+		r.logf("%v switches to an old copy of its disk", n)
+		r.startOnWrongDisk(n)
+	})
 	return func() {
 		over = true
 		if switched {

@@ -28,7 +28,7 @@ func (r *run) heal() {
 		lift()
 	}
 	r.network.heal()
-	r.until(func() bool { return r.upgrades == 0 && r.requests == 0 }, forever)
+	r.until(func() bool { return !r.upgrading && r.requests == 0 }, forever)
 	for _, n := range r.nodes {
 		r.start(n)
 	}

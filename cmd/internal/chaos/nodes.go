@@ -74,6 +74,7 @@ type process struct {
 	started time.Time
 	// stopping means that it was sent SIGTERM. mayFail means that a fault gives it a reason to exit with an error.
 	stopping, mayFail bool
+	rolledBack        bool // it runs the old binary, although its node was upgraded
 
 	exited chan struct{} // closed when its output has ended
 	reason string        // the line of its output that best explains an exit; valid once it has exited
@@ -191,11 +192,12 @@ const (
 	exitPanic   = 2
 )
 
-// reap ends the process of a node, and checks how it exited. The proxy closes first, because other nodes fail over
-// sooner when their connections are refused.
+// reap ends the process of a node, and checks how it exited. The proxy closes without waiting for the exit, because
+// other nodes fail over sooner when their connections are refused.
 func (r *run) reap(n *node, killed bool) {
 	p := n.process
 	n.process = nil
+	p.signal(syscall.SIGKILL)
 	p.proxy.Close()
 	r.cluster.End(n.slot, os.Kill)
 	<-p.exited
@@ -203,10 +205,11 @@ func (r *run) reap(n *node, killed bool) {
 	r.logf("%v has ended: %v", n, state)
 
 	signal := state.Sys().(syscall.WaitStatus).Signal()
+	mayFail := p.mayFail || (p.rolledBack && r.levelMayHaveRisen())
 	switch {
 	case killed && signal == syscall.SIGKILL:
 	case p.stopping && (state.Success() || signal == syscall.SIGTERM): // SIGTERM kills a process that has only just started
-	case p.mayFail && state.ExitCode() == exitFailure:
+	case mayFail && state.ExitCode() == exitFailure:
 	case n.unwanted && state.ExitCode() == exitFailure:
 		n.fate = departed // findUnsettled checks that it was removed
 	case !bench.IsFree(n.listenPort) || !bench.IsFree(n.clientPorts[0]) || !bench.IsFree(n.clientPorts[1]):

@@ -44,15 +44,14 @@ type run struct {
 	view     view
 	leaders  map[int]ring.NodeID // the last known leader of each group
 
-	faults     []*Fault
-	lifts      []func()
-	healing    bool
-	wiped      bool       // a disk was wiped
-	added      int        // nodes that faults have added
-	minFactor  int        // the lowest replication factor that was ever requested
-	requests   int        // commands of the operator that are not answered yet
-	upgrades   int        // nodes that have yet to be upgraded
-	rolledBack []*process // that were started on the old binary after an upgrade
+	faults    []*Fault
+	lifts     []func()
+	healing   bool
+	wiped     bool // a disk was wiped
+	added     int  // nodes that faults have added
+	minFactor int  // the lowest replication factor that was ever requested
+	requests  int  // commands of the operator that are not answered yet
+	upgrading bool // the rolling upgrade has not ended
 }
 
 func newRun(ctx context.Context, c Config) *run {
@@ -109,6 +108,16 @@ func (r *run) post(f func()) {
 
 // after has the run's goroutine call f after d.
 func (r *run) after(d time.Duration, f func()) { time.AfterFunc(d, func() { r.post(f) }) }
+
+// when has the run's goroutine call f once done returns true, or after the limit.
+func (r *run) when(done func() bool, limit time.Duration, f func()) {
+	const pollEvery = 20 * time.Millisecond
+	if done() || limit <= 0 {
+		f()
+		return
+	}
+	r.after(pollEvery, func() { r.when(done, limit-pollEvery, f) })
+}
 
 const (
 	forever       time.Duration = math.MaxInt64

@@ -50,18 +50,21 @@ func CheckOldBinary(ctx context.Context, path string) error {
 
 const mib = 1 << 20
 
-// serveFlags returns the flags for the plan's settings. Sizes are rounded up to the unit of their flag.
+// wholeMiB rounds bytes up to the unit of serve's flags.
+func wholeMiB(bytes int) int { return (bytes + mib - 1) / mib }
+
+// serveFlags returns the flags for the plan's settings.
 func serveFlags(p plan.Plan) []string {
 	flags := []string{"--log-level", "info", fmt.Sprint("--leases=", p.Cluster.Leases)}
-	add := func(flag string, size, unit int) {
+	add := func(flag string, size int) {
 		if size > 0 {
-			flags = append(flags, flag, fmt.Sprint((size+unit-1)/unit))
+			flags = append(flags, flag, fmt.Sprint(wholeMiB(size)))
 		}
 	}
-	add("--snapshot-every", p.Limits.Snapshot, mib)
-	add("--journal-generation", p.Limits.Generation, mib)
-	add("--snapshot-rate", p.Limits.Pace, mib)
-	add("--max-memory", p.Limits.Memory, 1)
+	add("--snapshot-every", p.Limits.Snapshot)
+	add("--journal-generation", p.Limits.Generation)
+	add("--snapshot-rate", p.Limits.Pace)
+	add("--max-memory", p.Limits.Memory)
 	return flags
 }
 

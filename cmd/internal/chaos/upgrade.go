@@ -1,6 +1,7 @@
 package chaos
 
 import (
+	"slices"
 	"time"
 
 	"github.com/understudy-kv/understudy/sim/check"
@@ -14,58 +15,58 @@ const newBinary plan.FaultKind = "new-binary"
 // shutdownLimit is how long docs/operations.md allows a node for a graceful shutdown.
 const shutdownLimit = 30 * time.Second
 
-// scheduleUpgrade spreads a rolling upgrade over the first two thirds of the run. The last third is left for the
-// new feature level.
-func (r *run) scheduleUpgrade() {
-	step := r.Plan.Duration * 2 / 3 / time.Duration(r.Plan.Cluster.Nodes)
+// returnLimit is how long an upgrade waits for a restarted node, before it goes on to the next node.
+const returnLimit = 5 * time.Second
+
+// startUpgrade begins a rolling upgrade of the first nodes.
+func (r *run) startUpgrade() {
 	r.program = r.Program // for the nodes that join
-	for i, n := range r.nodes {
-		r.upgrades++
-		r.after(time.Duration(i+1)*step, func() { r.upgrade(n) })
-	}
+	r.upgrading = true
+	r.upgradeFrom(0)
 }
 
-// upgrade shuts a node down gracefully and starts it on the new binary. It first waits for a fault that holds the node.
-func (r *run) upgrade(n *node) {
-	if n.held {
-		r.after(observeEvery, func() { r.upgrade(n) })
+// upgradeFrom upgrades node i and the following nodes, one at a time. It spreads them over the first two thirds of the
+// run, which leaves the last third for the new feature level.
+func (r *run) upgradeFrom(i int) {
+	if i == r.Plan.Cluster.Nodes {
+		r.upgrading = false
 		return
 	}
-	if n.fate != inService || n.process == nil {
-		n.program = r.Program
-		r.countUpgrade()
-		return
-	}
-	f := &Fault{Strike: plan.Strike{Kind: newBinary}, Node: n.id, Subject: n.String(), Outcome: Injected, From: r.now(), Until: r.now()}
-	r.faults = append(r.faults, f)
-	r.logf("inject %v", f)
+	n := r.nodes[i]
+	due := r.Plan.Duration * 2 / 3 * time.Duration(i+1) / time.Duration(r.Plan.Cluster.Nodes)
+	r.when(func() bool { return r.now() >= due && !n.held }, forever, func() {
+		r.upgrade(n, func() {
+			returned := func() bool { return n.fate != inService || r.answers(n) }
+			r.when(returned, returnLimit, func() { r.upgradeFrom(i + 1) })
+		})
+	})
+}
+
+// upgrade shuts a node down gracefully, starts it on the new binary, and then calls done.
+func (r *run) upgrade(n *node, done func()) {
 	p, release := n.process, r.hold(n)
-	p.terminate()
-	var restart func()
-	restart = func() {
-		if n.process == p && r.now()-f.From < shutdownLimit {
-			r.after(10*time.Millisecond, restart)
-			return
-		}
-		if n.process == p {
+	f := &Fault{Strike: plan.Strike{Kind: newBinary}, Node: n.id, Subject: n.String(), Outcome: Injected, From: r.now(), Until: r.now()}
+	if p != nil {
+		r.faults = append(r.faults, f)
+		r.logf("inject %v", f)
+		p.terminate()
+	}
+	r.when(func() bool { return p == nil || n.process != p }, shutdownLimit, func() {
+		if p != nil && n.process == p {
 			r.violate(check.Progress, "%v did not exit within %v of SIGTERM", n, shutdownLimit)
 			r.kill(n)
 		}
 		f.Until = r.now()
 		n.program = r.Program
-		r.countUpgrade()
 		release()
-	}
-	restart()
+		done()
+	})
 }
 
-// countUpgrade notes that one node no longer waits for its upgrade. After the last upgrade, the feature level may rise,
-// and the old binary then refuses the data. See docs/upgrading.md.
-func (r *run) countUpgrade() {
-	r.upgrades--
-	for _, p := range r.rolledBack {
-		p.mayFail = r.upgrades == 0
-	}
+// levelMayHaveRisen reports whether every node has run the new binary. The old binary then refuses the data. See
+// docs/upgrading.md.
+func (r *run) levelMayHaveRisen() bool {
+	return !slices.ContainsFunc(r.members(), func(n *node) bool { return n.program == r.From })
 }
 
 // rollBack restarts an upgraded node on the old binary for a while.
@@ -79,8 +80,7 @@ func (r *run) rollBack(_ *Fault, n *node) func() {
 	p, release := n.process, r.hold(n)
 	n.program = r.Program
 	if p != nil {
-		p.mayFail = r.upgrades == 0
-		r.rolledBack = append(r.rolledBack, p)
+		p.rolledBack = true
 	}
 	return func() {
 		r.kill(n)
