@@ -12,6 +12,8 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox"
@@ -59,7 +61,9 @@ type Result struct {
 	Complete   bool
 	Violations []check.Violation
 	// Missing lists what the run needed to prove anything, but did not happen.
-	Missing   []string
+	Missing []string
+	// Unchecked says which workloads did too little to be checked, as "workload: reason".
+	Unchecked []string
 	Faults    []*Fault
 	Workloads []string
 	Calls     map[blackbox.Outcome]int
@@ -80,6 +84,13 @@ func (r *Result) Verdict() check.Verdict {
 		return check.Vacuous
 	}
 	return check.Pass
+}
+
+// checkedWorkloads returns the workloads that did enough to be checked.
+func (r *Result) checkedWorkloads() []string {
+	return slices.DeleteFunc(slices.Clone(r.Workloads), func(name string) bool {
+		return slices.ContainsFunc(r.Unchecked, func(text string) bool { return strings.HasPrefix(text, name+": ") })
+	})
 }
 
 // Files in [Config.Dir], beside a numbered data directory and log for each node.
@@ -128,7 +139,7 @@ func (r *run) execute() (err error) {
 	r.until(clientsDone, forever)
 	r.checkConvergence()
 	r.result.Complete = r.ctx.Err() == nil
-	r.result.Missing = append(r.result.Missing, r.missingFaults()...)
+	r.result.Missing = r.missingFaults()
 	return nil
 }
 

@@ -156,6 +156,7 @@ func TestPage(t *testing.T) {
 		Config:     Config{Plan: plan.Plan{Scenario: text, Duration: 10 * time.Second, Disk: plan.Disk{Torn: 1}}, From: text},
 		Violations: []check.Violation{{Check: text, Text: text}},
 		Missing:    []string{text},
+		Unchecked:  []string{text},
 		Faults:     []*Fault{{Strike: plan.Strike{Kind: plan.Isolate}, Outcome: Injected, Node: 2, Subject: text, Until: time.Second}},
 		timeline:   newTimeline(10 * time.Second),
 	}

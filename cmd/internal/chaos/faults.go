@@ -21,6 +21,7 @@ var injectors = map[plan.FaultKind]injector{
 	plan.Stall:           (*run).stall,
 	plan.SlowNode:        (*run).slowNode,
 	plan.CrashClient:     (*run).crashClient,
+	plan.CloseClient:     (*run).crashClient,
 	plan.Isolate:         (*run).isolate,
 	plan.Split:           (*run).split,
 	plan.CutLink:         (*run).cutLink,
@@ -193,7 +194,7 @@ func (r *run) slowNode(f *Fault, n *node) func() {
 	}
 }
 
-// crashClient closes the connections of a client, which is all that nodes see of its death.
+// crashClient closes the connections of a client, which is all that nodes see of its end.
 func (r *run) crashClient(f *Fault, _ *node) func() {
 	if !r.network.disconnect(f.Target.Client) {
 		return nil

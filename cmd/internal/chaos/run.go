@@ -82,7 +82,12 @@ func (r *run) close() {
 	if r.clients != nil {
 		result.Calls = r.clients.Calls
 		result.Violations = append(result.Violations, r.clients.Violations...)
-		result.Missing = append(result.Missing, r.clients.Vacuous...)
+	}
+	if result.Complete {
+		result.Unchecked = r.clients.Vacuous
+		if len(result.checkedWorkloads()) == 0 {
+			result.Missing = append(result.Missing, "a workload that did enough to be checked")
+		}
 	}
 	for i := range result.Violations {
 		result.Violations[i].At = result.Violations[i].At.Round(time.Millisecond)

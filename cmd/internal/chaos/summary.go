@@ -23,8 +23,9 @@ type Summary struct {
 	*campaign.Summary
 	NotInjected []Omission `json:"notInjected"`
 	// NoTarget counts the faults that had nothing to act on, by kind.
-	NoTarget  map[string]int `json:"faultsWithoutTarget"`
-	Workloads []string       `json:"workloads"`
+	NoTarget map[string]int `json:"faultsWithoutTarget"`
+	// Workloads counts the runs that have checked each workload.
+	Workloads map[string]int `json:"workloads"`
 	Kept      []Kept         `json:"kept"`
 
 	planned map[plan.FaultKind]bool
@@ -43,7 +44,7 @@ type Kept struct {
 // NewSummary returns the summary of work of which nothing has been done.
 func NewSummary(w campaign.Work) *Summary {
 	return &Summary{
-		Summary: campaign.NewSummary(w), NotInjected: []Omission{}, NoTarget: map[string]int{}, Workloads: []string{}, Kept: []Kept{},
+		Summary: campaign.NewSummary(w), NotInjected: []Omission{}, NoTarget: map[string]int{}, Workloads: map[string]int{}, Kept: []Kept{},
 		planned: map[plan.FaultKind]bool{},
 	}
 }
@@ -75,7 +76,9 @@ func (s *Summary) Add(run campaign.Run, r *Result, took time.Duration) {
 		}
 	}
 	s.Summary.Add(campaign.NewOutcome(run, report, took))
-	s.Workloads = slices.Compact(slices.Sorted(slices.Values(append(s.Workloads, r.Workloads...))))
+	for _, name := range r.checkedWorkloads() {
+		s.Workloads[name]++
+	}
 }
 
 // Finish completes the summary.
@@ -128,7 +131,7 @@ func (s *Summary) Print(out io.Writer) {
 		faults = []string{"none"}
 	}
 	row("verdicts", verdicts)
-	row("workloads", s.Workloads)
+	row("workloads", slices.Sorted(maps.Keys(s.Workloads)))
 	row("commands", []string{fmt.Sprintf("%d answered, %d failed, %d unknown", s.Answered, s.Failed, s.Unknown)})
 	row("faults", faults)
 	row("no target", counts(s.NoTarget))
@@ -176,7 +179,7 @@ func groupOmissions(omissions []Omission) (groups []Omission) {
 	return groups
 }
 
-// PrintProblems writes why a run did not pass. Of violations with the same cause, it writes only the first.
+// PrintProblems writes why a run did not pass, and what it left unchecked. Of violations with the same cause, it writes only the first.
 func (r *Result) PrintProblems(out io.Writer) {
 	same := func(a, b check.Violation) bool { return a.Signature() == b.Signature() }
 	for i, v := range r.Violations {
@@ -186,5 +189,8 @@ func (r *Result) PrintProblems(out io.Writer) {
 	}
 	if r.Verdict() == check.Vacuous {
 		fmt.Fprintf(out, "  missing %s\n", strings.Join(r.Missing, "\n  missing "))
+	}
+	for _, text := range r.Unchecked {
+		fmt.Fprintf(out, "  too little to check in %s\n", text)
 	}
 }
