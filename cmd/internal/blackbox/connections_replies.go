@@ -101,6 +101,11 @@ var fixedReplies = []expectation{
 	{"SWAPDB 0 16", "-ERR DB index is out of range"},
 	{"SWAPDB x 0", "-ERR invalid first DB index"},
 	{"EVALSHA junk 0", "-NOSCRIPT …"},
+	{"CLIENT UNBLOCK 0", ":0"},
+	{"CLIENT UNBLOCK x", "-ERR value is not an integer or out of range"},
+	{"CLIENT UNBLOCK 0 junk", "-ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR"},
+	{"CLIENT UNBLOCK 0 ERROR junk", "-ERR unknown subcommand or wrong number of arguments for 'UNBLOCK'…"},
+	{"CLUSTER KEYSLOT {foo}bar", ":12182"},
 
 	{"JUNK a b", rejected + "-ERR unknown command '…', with args beginning with: 'a' 'b' "},
 	{"SAVE", rejected + "-ERR unknown command '…': every write is on disk …"},
@@ -110,8 +115,12 @@ var fixedReplies = []expectation{
 	{"SCAN", rejected + "-ERR wrong number of arguments for 'scan' command"},
 }
 
-// storeReplies are like fixedReplies, but are not sent in transactions, and the state of the cluster may refuse them.
+// storeReplies are like fixedReplies, but are not sent in transactions, which they would make depend on the partitions.
 var storeReplies = []expectation{
+	{"BLPOP queue -1", "-ERR timeout is negative"},
+	{"REPLCONF capa", "-ERR syntax error"},
+	{"REPLCONF listening-port 1", "-ERR a Redis server cannot replicate this cluster…"},
+	{"SYNC", "-ERR a Redis server cannot replicate this cluster…"},
 	{"SCAN x", "-ERR invalid cursor"},
 	{"SCAN 0 COUNT", "-ERR syntax error"},
 	{"SCAN 0 COUNT 0", "-ERR syntax error"},
