@@ -50,6 +50,9 @@ func converse(c *client, key string, stored bool) (d dialogue) {
 			if !model.inMulti && c.rand.IntN(10) == 0 {
 				line = pick(c.rand, storeReplies).line
 			}
+			if line == "MULTI" && model.silent { // the model could not learn that a queued command was refused
+				line = "CLIENT REPLY ON"
+			}
 			d.expect(line, model.reply(line))
 			encoded = append(encoded, encodeLine(c, line)...)
 		}

@@ -52,16 +52,20 @@ func (d *dialogue) listen(c *client) bool {
 	return true
 }
 
-// mayBeRefused reports whether the reply to a command depends on the state of the cluster.
-func mayBeRefused(line string) bool {
-	name, _, _ := strings.Cut(line, " ")
-	return name == "GET" || name == "PING" || patternOf(storeReplies, line) != ""
+// isSetup reports whether libraries send a command once per connection. The state of the cluster never causes an error for
+// such a command (docs/redis.md). Others may return LOADING, as in Redis.
+func isSetup(line string) bool {
+	begins := func(name string) bool { return strings.HasPrefix(line, name) }
+	return slices.ContainsFunc([]string{"HELLO", "SELECT", "RESET", "CLIENT SET"}, begins)
 }
 
 func (d *dialogue) check() []check.Violation {
 	for i, r := range d.replies {
 		want := d.expected[i]
-		if matchesPattern(r.text, want.pattern) || (r.refused && mayBeRefused(want.line)) {
+		if r.refused && !isSetup(want.line) {
+			return nil // the model does not know that this may have aborted a transaction
+		}
+		if matchesPattern(r.text, want.pattern) {
 			continue
 		}
 		var before []string
@@ -213,7 +217,7 @@ func (m *connectionModel) transact(name string) (pattern string) {
 	}
 	var replies []string
 	for _, line := range queued {
-		if line == "PING" || strings.HasPrefix(line, "PING ") { // it may return LOADING
+		if strings.HasPrefix(line, "PING") { // it may return LOADING
 			replies = append(replies, "…")
 		} else {
 			replies = append(replies, m.run(line))

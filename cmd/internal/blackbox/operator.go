@@ -2,6 +2,7 @@ package blackbox
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -52,9 +53,9 @@ func (o *operator) ask(pattern string, words ...any) {
 
 func (o *operator) targetAnswers() bool { return o.target.exchange(read("ECHO", "alive"))[0].Kind != 0 }
 
-// tell sends commands from the target, and reports whether they were all answered.
+// tell sends commands from the target, and reports whether they have all run.
 func (o *operator) tell(commands ...command) bool {
-	return o.target.exchange(commands...)[len(commands)-1].Kind != 0
+	return !slices.ContainsFunc(o.target.exchange(commands...), func(r result) bool { return r.outcome == Refused })
 }
 
 func (o *operator) listAndKill() {

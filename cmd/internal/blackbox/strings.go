@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -115,9 +116,12 @@ func (s *longString) read(c *client, size int) {
 		got.end = got.start + c.rand.IntN(size)
 		one = read("GETRANGE", s.key, got.start, got.end)
 	}
-	if r := c.do(one); r.ok() {
-		got.value, got.began, got.ended = r.Text, r.began, r.ended
-		s.reads = append(s.reads, got)
+	// A node reads a value in parts if the replies before it take too much memory.
+	for _, r := range c.pipeline(slices.Repeat([]command{one}, 1+c.rand.IntN(4))...) {
+		if r.ok() {
+			got.value, got.began, got.ended = r.Text, r.began, r.ended
+			s.reads = append(s.reads, got)
+		}
 	}
 }
 

@@ -112,13 +112,22 @@ func (t *twins) beginFamily() {
 		referencePrefix: name + fmt.Sprintf("{%05dr}", g.IntN(1000)),
 		generator:       g,
 	}
+	// Commands with several keys have the most code of their own across partitions, much of it for errors. Half of the
+	// families concentrate on them.
+	emphasis := 3
+	if g.OneIn(2) {
+		emphasis, g.StrayOdds = 24, 2
+	}
 	for _, row := range t.table {
-		t.rows = append(t.rows, slices.Repeat([]tableRow{row}, twinWeight(row, g.Groups))...)
+		weight := twinWeight(row, g.Groups)
+		if row.severalKeys {
+			weight *= emphasis
+		}
+		t.rows = append(t.rows, slices.Repeat([]tableRow{row}, weight)...)
 	}
 }
 
-// twinWeight returns how often a row is drawn for keys of some groups. Commands with several keys have the most code
-// of their own across partitions.
+// twinWeight returns how often a row is drawn for keys of some groups.
 func twinWeight(row tableRow, groups []string) int {
 	anyType := row.Group == "generic" || row.Name == "memory|usage" || row.Name == "restore-asking"
 	switch {
@@ -126,16 +135,12 @@ func twinWeight(row tableRow, groups []string) int {
 		return 1
 	case !strings.Contains(row.Usage, "key") && !row.severalKeys:
 		return 0
-	case anyType && row.severalKeys:
-		return 3
 	case anyType:
 		return 1
 	case !slices.Contains(groups, strings.Replace(row.Group, "bitmap", "string", 1)):
 		return 0
-	case row.severalKeys:
-		return 6
 	}
-	return 2
+	return 3
 }
 
 // A twinCommand is a drawn command, whose keys begin with twinPlaceholder.
@@ -246,9 +251,12 @@ func (t *twins) runGroup(commands []twinCommand) bool {
 
 	finishWatch := t.watch(commands)
 	var results []result
-	if w == guessing {
+	switch {
+	case w == guessing:
 		results = t.sendGuessing(commands)
-	} else {
+	case w == transaction && g.OneIn(8):
+		results = t.sendDoomed(commands)
+	default:
 		results = c.send(w, twinCommandsOn(commands, t.subjectPrefix)...)
 	}
 	for i := 0; i < len(commands) && !inScript; i++ {
@@ -409,37 +417,4 @@ func (t *twins) persistAll(commands ...command) (results []result, ok bool) {
 		c.sleep(retryPause)
 	}
 	return results, false
-}
-
-// watch sometimes watches a key of the subject. The returned function checks that the watch has noticed any change.
-func (t *twins) watch(commands []twinCommand) (finish func()) {
-	var keys []string
-	for _, c := range twinCommandsOn(commands, t.subjectPrefix) {
-		for _, word := range c.words {
-			if !c.readOnly && strings.HasPrefix(word, t.subjectPrefix) {
-				keys = append(keys, word)
-			}
-		}
-	}
-	if len(keys) == 0 || !t.generator.OneIn(4) {
-		return func() {}
-	}
-	key := draw.OneOf(t.generator, keys...)
-	reads := []command{read("DUMP", key), read("PEXPIRETIME", key)}
-	before := t.watcher.pipeline(append([]command{read("SELECT", t.subject.db), read("WATCH", key)}, reads...)...)
-	if slices.ContainsFunc(before, func(r result) bool { return !r.ok() }) {
-		t.watcher.disconnect()
-		return func() {}
-	}
-	return func() {
-		after := t.watcher.transact(reads...)
-		if !after[0].ok() {
-			return
-		}
-		t.history.watches = append(t.history.watches, twinWatch{
-			key: key, commands: commands, at: after[0].ended,
-			before: spell(before[2].Value) + spell(before[3].Value),
-			after:  spell(after[0].Value) + spell(after[1].Value),
-		})
-	}
 }

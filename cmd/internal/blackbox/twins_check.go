@@ -49,7 +49,7 @@ type twinAudit struct {
 // A twinWatch holds the state of a key at WATCH, and in a transaction that has run afterwards.
 type twinWatch struct {
 	key           string
-	commands      []twinCommand
+	commands      []command // that ran in between
 	at            time.Duration
 	before, after string
 }
@@ -71,8 +71,7 @@ func (h *twinHistory) check() (violations []check.Violation) {
 	}
 	for _, w := range h.watches {
 		if w.before != w.after {
-			violations = append(violations, violation(WatchSeesWrites, w.at, "EXEC ran although the watched key %s was changed by one of %v",
-				w.key, twinCommandsOn(w.commands, "")))
+			violations = append(violations, violation(WatchSeesWrites, w.at, "EXEC ran although the watched key %s was changed by %v", w.key, w.commands))
 		}
 	}
 	return violations

@@ -114,7 +114,7 @@ func (g *Generator) argument(word string, words []string) string {
 // key is mostly one that was filled for the group of the command.
 func (g *Generator) key() string {
 	group := strings.Replace(g.row.Group, "bitmap", "string", 1)
-	if !slices.Contains(g.Groups, group) || g.OneIn(12) {
+	if !slices.Contains(g.Groups, group) || g.OneIn(g.StrayOdds) {
 		group = OneOf(g, g.Groups...)
 	}
 	return fmt.Sprint(g.Prefix, group, g.IntN(KeysPerGroup))

@@ -31,6 +31,8 @@ type Generator struct {
 	Size int
 	// Groups are the groups of commands that have keys of their own. The keys are named after them, as in "list0".
 	Groups []string
+	// StrayOdds is how rarely a command names a key of any group instead of its own: once in so many times.
+	StrayOdds int
 	// Prefix is put before every key that a command may write. It must not contain spaces, brackets or bars.
 	Prefix string
 	// Databases are the valid databases that commands name.
@@ -57,6 +59,7 @@ func New(random *rand.Rand) *Generator {
 	g := &Generator{
 		Rand:      random,
 		Groups:    []string{"string", "list", "set", "hash", "sorted-set"},
+		StrayOdds: 12,
 		Databases: []string{"0", "1", "15"},
 		Streams:   Streams{MinIdle: 3_600_000},
 	}
