@@ -73,11 +73,16 @@ func (c *Conn) Read(b []byte) (int, error) {
 }
 
 // TryWrite writes as much of b as c takes at once, whatever its deadline, and returns the rest. That is all of
-// b unless c is a [*Conn]. If the connection has failed, a Write of the rest says so. It does not wait
-// for a Write that is under way.
+// b unless c is a [*Conn], or a simulated connection with a TryWrite method. If the connection has failed, a Write
+// of the rest says so. It does not wait for a Write that is under way.
 func TryWrite(c net.Conn, b []byte) (rest []byte) {
-	s, ok := c.(*Conn)
-	if !ok || len(b) == 0 {
+	s, isSocket := c.(*Conn)
+	if !isSocket {
+		if simulated, ok := c.(interface{ TryWrite([]byte) []byte }); ok {
+			return simulated.TryWrite(b)
+		}
+	}
+	if !isSocket || len(b) == 0 {
 		return b
 	}
 	s.writing.mu.Lock()

@@ -20,6 +20,7 @@ import (
 // Cluster is a simulated cluster. Its methods are safe for concurrent use by the test's goroutines.
 type Cluster struct {
 	t         *testing.T
+	settings  Settings
 	live      *cluster.Live
 	driver    *driver
 	running   sync.WaitGroup // goroutines of servers
@@ -44,7 +45,7 @@ type Cluster struct {
 
 // open starts the cluster of a plan in the bubble of a test.
 func open(t *testing.T, r *run, rec *recording) *Cluster {
-	c := &Cluster{t: t, servers: map[actors.NodeID]*server{}, recording: rec}
+	c := &Cluster{t: t, settings: r.settings, servers: map[actors.NodeID]*server{}, recording: rec}
 	c.live = cluster.OpenAt(time.Now(), r.plan, c.tellFaults, rec.observe)
 	for _, n := range c.live.Servers() {
 		c.addresses = append(c.addresses, cluster.RedisAddress(ring.NodeID(n)))

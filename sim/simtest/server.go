@@ -92,15 +92,17 @@ func (s *server) serve(ctx context.Context) {
 	}}
 	config := c.live.ClientConfig()
 	config.Contacts, config.Home = []actors.NodeID{s.node}, s.node
+	config.Timeout = c.settings.Timeout
 	store, err := router.On(ctx, h, config, c.driver.wake)
 	if err != nil {
 		return // the node has crashed
 	}
 	redis := resp.New(resp.Config{
 		Store: store, ReadDirect: store.DirectReads(s.asker), Self: uint64(s.node), Version: "simulated", Users: s.users, Directory: store,
-		PubSub: pubsub.NewHub(s.sendToHub, c.driver.wake),
-		Backup: s.takeBackup,
-		Scale:  config.Scale,
+		PubSub:   pubsub.NewHub(s.sendToHub, c.driver.wake),
+		Backup:   s.takeBackup,
+		KeyOrder: c.settings.KeyOrder,
+		Scale:    config.Scale,
 	})
 	c.running.Go(func() {
 		<-ctx.Done()
