@@ -42,6 +42,7 @@ func runAppends(w *workload) {
 			}
 		})
 	}
+	w.spawn(options{}, spoilWatches)
 	w.join()
 	w.spawn(options{}, a.readAll)
 	w.join()
@@ -150,10 +151,14 @@ func (a *appends) mixInPipeline(c *client, readShare float64) {
 		steps []appendStep
 		sent  []command
 	}
+	ways := []way{plain, plain, transaction, scripted}
+	if c.Conditions.KeyOrder { // nothing orders a script by the keys that it has not declared
+		ways = ways[:3]
+	}
 	var parts []part
 	var all []command
 	for range 2 + c.rand.IntN(8) {
-		p := part{way: pick(c.rand, []way{plain, plain, transaction, scripted}), steps: a.drawSteps(c, 3, readShare)}
+		p := part{way: pick(c.rand, ways), steps: a.drawSteps(c, 3, readShare)}
 		switch p.way {
 		case plain:
 			p.steps = p.steps[:1]
@@ -235,6 +240,7 @@ func (a *appends) recordEach(c *client, how string, steps []appendStep, results 
 // record adds one transaction to the history.
 func (a *appends) record(c *client, how string, steps []appendStep, results []result) {
 	t := listappend.Transaction{Name: c.name + " " + how, Began: results[0].began, Ended: results[0].ended}
+	t.ByKey = c.Conditions.KeyOrder
 	switch results[0].outcome {
 	case Succeeded:
 		t.Outcome = listappend.Committed

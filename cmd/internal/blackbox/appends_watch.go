@@ -1,6 +1,7 @@
 package blackbox
 
 import (
+	"fmt"
 	"slices"
 	"time"
 
@@ -8,8 +9,13 @@ import (
 	"github.com/understudy-kv/understudy/sim/check"
 )
 
-// WatchNeedsChange requires that EXEC returns null only if a watched key may have changed.
-const WatchNeedsChange = "watch-needs-change"
+// The checks of WATCH.
+const (
+	// WatchNeedsChange requires that EXEC returns null only if a watched key may have changed.
+	WatchNeedsChange = "watch-needs-change"
+	// WatchSeesChange requires that a transaction has no effect if a watched key has changed, or if its WATCH failed.
+	WatchSeesChange = "watch-sees-change"
+)
 
 // watch watches and reads some keys, and then runs a transaction. If that commits, the reads are a part of it.
 func (a *appends) watch(c *client, steps []appendStep) {
@@ -20,9 +26,6 @@ func (a *appends) watch(c *client, steps []appendStep) {
 		reads, keys = append(reads, readOf(k)), append(keys, k.name)
 	}
 	commands := append([]command{read("WATCH", keys)}, commandsOf(reads)...)
-	if c.rand.IntN(4) == 0 { // a second WATCH of a key must not forget a change
-		commands = append(commands, read("WATCH", keys[0]))
-	}
 	before := c.pipeline(commands...)
 	values := before[1 : 1+len(reads)]
 	a.recordEach(c, "watched read", reads, values)
@@ -49,6 +52,62 @@ func (a *appends) watch(c *client, steps []appendStep) {
 		}
 	}
 	a.record(c, "WATCH", steps, results)
+}
+
+// spoilWatches runs transactions whose watched key has certainly changed. They include the changes that appends do not
+// make, such as creating a key and deleting it again.
+func spoilWatches(c *client) {
+	other := c.newClient(options{})
+	defer other.disconnect()
+	for n := 0; c.pause(); n++ {
+		spoilWatch(c, other, fmt.Sprintf("%s:watched:%d", c.workload.name, n))
+	}
+}
+
+func spoilWatch(c, other *client, key string) {
+	failed := func(r result) bool { return !r.ok() }
+	set, remove, watch := write("SET", key, "same"), write("DEL", key), read("WATCH", key)
+	// An earlier watch of the key, however it has ended, must not disturb the next one.
+	prepare := pick(c.rand, [][]command{{read("PING")}, {watch, read("UNWATCH")}, {watch, read("MULTI"), read("DISCARD")}})
+	changes := [][]command{{set}, {set, remove}}
+	if c.rand.IntN(2) == 0 {
+		prepare = append(prepare, set)
+		changes = append(changes, []command{remove}, []command{remove, set}, []command{write("PEXPIRE", key, 1_000_000)})
+	}
+	if slices.ContainsFunc(c.pipeline(prepare...), failed) {
+		c.disconnect()
+		return
+	}
+	cause := "its WATCH had failed"
+	if c.exchange(watch)[0].ok() {
+		change := pick(c.rand, changes)
+		cause = fmt.Sprintf("%v had changed the watched key", change)
+		if slices.ContainsFunc(other.send(other.drawWay(), change...), failed) {
+			c.disconnect()
+			return
+		}
+		if c.rand.IntN(3) == 0 {
+			c.exchange(watch)
+		}
+	}
+	commands := []command{write("SET", key+":guarded", "x").mayFail()}
+	if c.rand.IntN(2) == 0 {
+		commands = append(commands, read("CLIENT", "SETNAME", key))
+	}
+	c.runSpoiled(key, cause, commands...)
+	other.do(remove)
+}
+
+// runSpoiled runs a transaction that must have no effect, also not on the name of the connection.
+func (c *client) runSpoiled(key, cause string, commands ...command) {
+	exec := c.transact(commands...)[0]
+	name := c.exchange(read("CLIENT", "GETNAME"))[0]
+	if exec.ok() || string(name.Text) == key {
+		c.failf(WatchSeesChange, "a transaction took effect, although %s", cause)
+	}
+	if !exec.Null {
+		c.disconnect()
+	}
 }
 
 // A nullExec is a transaction whose EXEC returned null.

@@ -28,3 +28,20 @@ func TestNullExecNeedsCause(t *testing.T) {
 		}
 	}
 }
+
+func TestTransactionAfterSpoiledWatch(t *testing.T) {
+	for _, test := range []struct{ name, exec, clientName, want string }{
+		{"EXEC returns null", "*-1", "$-1", ""},
+		{"EXEC runs", "*1\n+OK", "$-1", WatchSeesChange},
+		{"EXEC returns null but names the client", "*-1", "+key", WatchSeesChange},
+	} {
+		replies := cannedCluster{"EXEC": test.exec, "CLIENT": test.clientName, "MULTI": "+OK", "SET": "+QUEUED"}
+		got := againstCanned(t, replies, Conditions{}, func(c *client) {
+			c.connect()
+			c.runSpoiled("key", "the key had changed", write("SET", "guarded", "x"))
+		})
+		if got != test.want {
+			t.Errorf("%s: got the violation %q, want %q", test.name, got, test.want)
+		}
+	}
+}

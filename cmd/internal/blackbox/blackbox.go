@@ -63,6 +63,8 @@ type Conditions struct {
 	OldLevel bool
 	// Static is set if the cluster has no directory group, and so cannot have users.
 	Static bool
+	// KeyOrder is set if pipelined commands keep their order only if they share a key.
+	KeyOrder bool
 	// Calm is set if nothing fails or stalls. Only a simulation can guarantee that.
 	Calm bool
 	// LargeBytes is the size from which a command is sent to its partition in pieces.

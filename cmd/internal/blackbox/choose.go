@@ -17,6 +17,8 @@ type workloadKind struct {
 	wanted func(plan.Plan) bool
 	// possible, unless nil, reports whether the workload can run under some conditions.
 	possible func(Conditions) bool
+	// allowsKeyOrder is set if the workload does not rely on the order of pipelined commands across keys.
+	allowsKeyOrder bool
 	// alone is set if the workload disturbs all others, for example by flushing their keys.
 	alone bool
 	// last, unless nil, runs after all workloads have finished.
@@ -35,7 +37,7 @@ func Workloads() (names []string) {
 // find more bugs than all workloads at once, because each workload then gets more of a run.
 func Choose(p plan.Plan, conditions Conditions) (names []string) {
 	const (
-		others    = 3
+		others    = 4
 		aloneOdds = 12
 	)
 	r := rand.New(rand.NewPCG(SeedOf(p), hashOf("workloads")))
@@ -43,6 +45,7 @@ func Choose(p plan.Plan, conditions Conditions) (names []string) {
 	for _, i := range r.Perm(len(workloads)) {
 		switch kind := workloads[i]; {
 		case kind.possible != nil && !kind.possible(conditions):
+		case conditions.KeyOrder && !kind.allowsKeyOrder:
 		case kind.alone:
 			if r.IntN(aloneOdds) == 0 {
 				return []string{kind.name}

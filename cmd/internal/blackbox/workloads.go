@@ -4,7 +4,7 @@ import "github.com/understudy-kv/understudy/sim/plan"
 
 // workloads lists every workload, in the order of docs/client-checks.md.
 var workloads = []workloadKind{
-	{name: "appends", run: runAppends},
+	{name: "appends", run: runAppends, allowsKeyOrder: true},
 	{name: "twins", run: runTwins},
 	{name: "keyspace", run: runKeyspace},
 	{name: "flushes", run: runFlushes, alone: true},
@@ -20,5 +20,5 @@ var workloads = []workloadKind{
 	{name: "backups", run: runBackups, wanted: func(p plan.Plan) bool { return p.Work.Backups > 0 }},
 	{name: "streams", run: runStreams, wanted: func(p plan.Plan) bool { return p.Work.Streams > 0 }},
 	{name: "expiry", run: runExpiry, wanted: func(p plan.Plan) bool { return p.Work.Expiring+p.Work.Extended > 0 }},
-	{name: "slots", run: runSlots},
+	{name: "slots", run: runSlots, allowsKeyOrder: true},
 }

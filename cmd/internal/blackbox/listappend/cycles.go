@@ -97,16 +97,25 @@ func (c *checker) addDependencies(g graph) {
 // addConnectionOrder orders the commands of a pipeline. A write whose outcome is unknown may take effect after later
 // commands (docs/guarantees.md), so it precedes nothing.
 func (c *checker) addConnectionOrder(g graph) {
-	previous := -1
+	previous := map[string]int{} // the last committed transaction of the pipeline, by key or under the empty key
 	for t, transaction := range c.history {
 		if !transaction.Follows {
-			previous = -1
+			clear(previous)
 		}
-		if previous >= 0 && c.tookEffect(t) {
-			g.add(previous, t, connectionOrder)
+		keys := []string{""}
+		if transaction.ByKey {
+			keys = nil
+			for _, op := range transaction.Ops {
+				keys = append(keys, op.Key)
+			}
 		}
-		if transaction.Outcome == Committed {
-			previous = t
+		for _, key := range keys {
+			if p, found := previous[key]; found && c.tookEffect(t) {
+				g.add(p, t, connectionOrder)
+			}
+			if transaction.Outcome == Committed {
+				previous[key] = t
+			}
 		}
 	}
 }

@@ -55,6 +55,8 @@ type Transaction struct {
 	Ops          []Op
 	// Follows is set if the transaction was sent behind the previous one in the history, on the same connection.
 	Follows bool
+	// ByKey is set if the connection keeps the order only of transactions that share a key.
+	ByKey bool
 }
 
 // Writes reports whether t has an append.

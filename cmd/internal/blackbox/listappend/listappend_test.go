@@ -29,6 +29,13 @@ func behind(t Transaction) Transaction {
 	return t
 }
 
+func byKey(history ...Transaction) []Transaction {
+	for i := range history {
+		history[i].ByKey = true
+	}
+	return history
+}
+
 func TestHistories(t *testing.T) {
 	type history = []Transaction
 	for _, test := range []struct {
@@ -84,6 +91,15 @@ func TestHistories(t *testing.T) {
 			name:    "stale read",
 			history: history{during(1, 2, add("x", 1)), during(3, 4, see("x")), during(5, 6, see("x", 1))},
 			check:   NoCycles, reasons: "read-write, real time",
+		},
+		{
+			name:    "pipeline in order by key",
+			history: byKey(anytime(add("x", 1)), behind(anytime(add("y", 2))), anytime(see("x"), see("y", 2))),
+		},
+		{
+			name:    "pipeline out of order by key",
+			history: byKey(anytime(add("x", 1)), behind(anytime(add("y", 2))), behind(anytime(see("x")))),
+			check:   NoCycles, reasons: "connection order, read-write",
 		},
 		{
 			name:    "pipeline out of order",
