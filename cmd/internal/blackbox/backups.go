@@ -17,6 +17,9 @@ import (
 	"github.com/understudy-kv/understudy/kv/reply"
 )
 
+// The history keeps the bank of every backup, so a run takes only so many, spread over its duration.
+const backupsPerRun, backupsInAdvance = 50, 10
+
 // runBackups takes backups as 'redis-cli --rdb' does. The tellers of a bank work in a hurry during each backup, so that
 // its cut falls among writes in flight.
 func runBackups(w *workload) {
@@ -31,8 +34,9 @@ func runBackups(w *workload) {
 	var copying sync.WaitGroup
 	copiers := 0
 	for c.pause() {
+		isDue := c.now() >= w.Duration*time.Duration(len(b.backups)-backupsInAdvance)/backupsPerRun
 		// A second backup is refused if it reaches the same node.
-		if copiers < 2 && c.rand.IntN(2) == 0 {
+		if isDue && copiers < 2 && c.rand.IntN(2) == 0 {
 			copiers++
 			copier := w.newClient(options{steady: true, protocol: 2})
 			w.goIn(&copying, func() {
@@ -162,15 +166,16 @@ func receiveBackup(in *bufio.Reader) (file []byte, refusal string, err error) {
 
 // These are parts of the errors with which a node refuses a backup.
 const (
-	busyWithBackup  = "already sending a backup"
-	noRoomForBackup = "but this node can spare only"
-	stoppedBackup   = "context canceled" // the node is shutting down
+	busyWithBackup     = "already sending a backup"
+	noRoomForBackup    = "but this node can spare only"
+	stoppedBackup      = "context canceled" // the node is shutting down
+	disconnectedBackup = "client: no node"  // the node cannot reach its own peer port, or has no map yet
 )
 
 // isBackupRefusal reports whether docs/backup.md allows an error after some time.
 func isBackupRefusal(text string, after time.Duration) bool {
 	const shortestStall = 45 * time.Second // a minute, by a fast clock
-	for _, allowed := range []string{busyWithBackup, noRoomForBackup, stoppedBackup, "LOADING"} {
+	for _, allowed := range []string{busyWithBackup, noRoomForBackup, stoppedBackup, disconnectedBackup, "LOADING"} {
 		if strings.Contains(text, allowed) {
 			return true
 		}

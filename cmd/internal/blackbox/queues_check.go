@@ -13,8 +13,8 @@ const (
 	QueuesDeliverOnce = "queues-deliver-once"
 	// QueuesKeepOrder requires that a pop takes the first elements of the first queue that has any.
 	QueuesKeepOrder = "queues-keep-order"
-	// WaitersKeepOrder requires that blocked clients are served in the order of their arrival.
-	WaitersKeepOrder = "waiters-keep-order"
+	// WaitersServedInOrder requires that blocked clients are served in the order of their arrival.
+	WaitersServedInOrder = "waiters-served-in-order"
 	// WaitsEnd requires that a wait ends at an element, a timeout, CLIENT UNBLOCK or a closed connection, and only then.
 	WaitsEnd = "waits-end"
 )
@@ -276,7 +276,7 @@ func (c *queueCheck) checkOvertaken(first *queuePop) {
 		}
 		item := pop.taken[0]
 		if pop.parkedAt > 0 && pop.parkedAt < c.pushOf[item].began && slices.Contains(first.keys, item.key) {
-			c.failf(WaitersKeepOrder, pop.ended, "%s received %s, although %s had blocked earlier", pop.text, item.element, first.text)
+			c.failf(WaitersServedInOrder, pop.ended, "%s received %s, although %s had blocked earlier", pop.text, item.element, first.text)
 		}
 	}
 }

@@ -84,7 +84,7 @@ func TestQueueHistories(t *testing.T) {
 		{"served after its release", pushes{a1}, pops{pop(1, 12, Succeeded, "a1", parked, released(5))}, "", WaitsEnd},
 		{"served during its release", pushes{a1}, pops{pop(1, 12, Succeeded, "a1", parked, released(11))}, "", ""},
 		{"stuck", pushes{a1}, pops{pop(1, 70_000, Unknown, "", parked), rest("a1")}, "", WaitsEnd},
-		{"overtaken", pushes{a1, a2}, pops{pop(1, 22, Succeeded, "a2", parked), pop(3, 12, Succeeded, "a1", parked)}, "", WaitersKeepOrder},
+		{"overtaken", pushes{a1, a2}, pops{pop(1, 22, Succeeded, "a2", parked), pop(3, 12, Succeeded, "a1", parked)}, "", WaitersServedInOrder},
 		{
 			"overtaken under a new leader", pushes{push(600, Succeeded, "a1"), push(700, Succeeded, "a2")},
 			pops{pop(1, 702, Succeeded, "a2", parked), pop(3, 602, Succeeded, "a1", parked)}, "", "",
