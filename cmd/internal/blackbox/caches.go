@@ -55,15 +55,17 @@ func (t *cacheType) addTo(c *client, key string) command {
 
 func runCaches(w *workload) {
 	s := &caches{history: coherence.History{Final: map[string]string{}, Calm: w.Conditions.Calm}, finished: make(chan struct{})}
-	for range 2 + w.rand.IntN(3) {
+	for range 3 + w.rand.IntN(2) {
 		s.spawnTracker(w)
 	}
-	if w.rand.IntN(5) == 0 { // a flush hides earlier lost invalidations, so most runs have none
+	if w.rand.IntN(4) == 0 { // a flush hides earlier lost invalidations, so most runs have none
 		w.spawn(options{setup: selectCacheDatabase}, s.flush)
 	}
 	w.spawn(options{setup: selectCacheDatabase, replicaPort: w.rand.IntN(4) == 0}, func(c *client) {
 		for c.pause() {
-			s.changeFreshKeys(c)
+			for range 1 + c.rand.IntN(3) {
+				s.changeFreshKeys(c)
+			}
 		}
 		s.readFinalReplies(c)
 	})
@@ -115,7 +117,7 @@ func (s *caches) changeFreshKeys(c *client) {
 		s.offer(c, pair)
 		s.changeAgain(c, pair)
 	}
-	if c.rand.IntN(3) == 0 {
+	if c.rand.IntN(2) == 0 {
 		s.offer(c, pair)
 	}
 }
@@ -178,7 +180,8 @@ func (s *caches) expire(c *client, pair cachePair) {
 	r := c.send(c.drawWay(), one)[0]
 	s.offer(c, pair)
 	if r.ok() && number(r.Value) == 1 && !c.Conditions.WrongClocks {
-		change := coherence.Change{Key: key, Cause: "expiry", Began: r.began + ttl - time.Millisecond, Ended: r.ended + ttl + removalTime}
+		earliest, latest := r.began+ttl-time.Millisecond, r.ended+ttl+removalTime
+		change := coherence.Change{Key: key, Cause: "expiry", Began: earliest, Ended: latest, Expiry: true}
 		s.history.Changes = append(s.history.Changes, change)
 	}
 }

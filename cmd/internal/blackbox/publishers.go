@@ -37,7 +37,7 @@ func runPubSub(w *workload) {
 			}
 		})
 	}
-	for range 2 + w.rand.IntN(3) {
+	for range 3 + w.rand.IntN(3) {
 		p.spawnSubscriber(w)
 	}
 	w.join()

@@ -51,7 +51,11 @@ func runReplicas(w *workload) {
 	// An announcement makes all reads of its node fresh, which would hide stale reads. So half of the runs have none.
 	var heard []replicaHearing
 	if w.rand.IntN(2) == 0 {
-		r.spawn(w, options{replicaPort: w.rand.IntN(2) == 0}, (*replicaClient).announce)
+		announcer := options{replicaPort: w.rand.IntN(3) > 0}
+		if announcer.replicaPort && w.rand.IntN(2) == 0 { // a cluster connection, which this port never redirects
+			announcer.setup = func() []command { return []command{read("CLIENT", "CAPA", "redirect")} }
+		}
+		r.spawn(w, announcer, (*replicaClient).announce)
 		for range 2 {
 			r.spawn(w, options{replicaPort: true, steady: true}, func(c *replicaClient) { heard = append(heard, c.react()...) })
 		}
@@ -91,16 +95,26 @@ func (c *client) nodeOf(address string) Node {
 func (c *replicaClient) open() bool {
 	if c.conn == nil && c.connect() {
 		node := c.nodeOf(c.connectedTo).ReplicaAddress
-		c.connection = &session.Connection{Node: node, Opened: c.now(), Session: c.replicaPort}
+		c.connection = &session.Connection{Node: node, Opened: c.now(), Session: c.replicaPort && !c.isClusterConnection()}
 		c.history.Connections = append(c.history.Connections, c.connection)
 	}
 	return c.conn != nil
 }
 
-// collect moves the transactions that the list-append workload has just recorded to the client's connection.
+// isClusterConnection reports whether the client's pipelines keep their order only per key.
+func (c *replicaClient) isClusterConnection() bool { return c.setup != nil }
+
+// collect moves the transactions that the list-append workload has recorded for the client to its connection.
 func (c *replicaClient) collect() {
-	c.connection.Transactions = append(c.connection.Transactions, c.lists.history...)
-	c.lists.history = nil
+	var others []listappend.Transaction
+	for _, t := range c.lists.history {
+		if strings.HasPrefix(t.Name, c.name+" ") {
+			c.connection.Transactions = append(c.connection.Transactions, t)
+		} else {
+			others = append(others, t)
+		}
+	}
+	c.lists.history = others
 }
 
 // run sends steps on the open connection.
@@ -168,12 +182,13 @@ func (c *replicaClient) announce() {
 			continue
 		}
 		w, step, index := c.drawWay(), c.lists.drawAppend(c.client), len(c.notes)
-		note := pick(c.rand, []command{
-			write("PUBLISH", replicaNotes, index), write("SPUBLISH", replicaNotes, index),
-			write("SET", fmt.Sprint(replicaNotes, index), 1),
-		})
+		publish := write(pick(c.rand, []string{"PUBLISH", "PUBLISH", "SPUBLISH"}), replicaNotes, index)
+		note := []command{pick(c.rand, []command{publish, publish, write("SET", fmt.Sprint(replicaNotes, index), 1)})}
+		if c.isClusterConnection() { // even there, a message waits for the earlier writes (docs/pubsub.md)
+			w, note = pipelined, pick(c.rand, [][]command{{publish}, {read("MULTI"), publish, write("EXEC")}})
+		}
 		c.notes = append(c.notes, replicaNote{sent: c.now(), key: step.keys[0], element: step.element, atomic: w.atomic()})
-		results := c.send(w, step.command, note)
+		results := c.send(w, slices.Insert(note, 0, step.command)...)
 		c.notes[index].follows = results[0].ok()
 		c.lists.record(c.client, string(w), []appendStep{step}, results)
 		c.collect()

@@ -38,7 +38,8 @@ func (p *pubsub) spawnSubscriber(w *workload) {
 		s.choices = slices.DeleteFunc(slices.Clone(p.topics), func(t delivery.Topic) bool { return t.Kind != delivery.Shard })
 	}
 	o := options{replicaPort: w.rand.IntN(4) == 0, steady: true, onClose: s.closed, onPush: func(v reply.Value) { s.handle(v) }}
-	pause := w.Pause * pick(w.rand, []time.Duration{1, 3, 20})
+	// A request can make a node notice that it has lost messages, so some subscribers send none for the whole run.
+	pause := w.Pause * pick(w.rand, []time.Duration{1, 3, 20, 1000})
 	w.spawn(o, func(c *client) {
 		s.client = c
 		for c.working() {
@@ -257,7 +258,7 @@ func (s *subscriber) settle() {
 	defer publisher.disconnect()
 	defer s.leave()
 	for deadline := s.now() + recoveryTime; !s.canceled() && s.now() < deadline; s.sleep(poll) {
-		if !s.open() || !s.request(s.subscribe(pick(s.rand, s.choices))) {
+		if !s.open() || (len(s.wanted) == 0 && !s.request(s.subscribe(pick(s.rand, s.choices)))) {
 			continue
 		}
 		last := s.newPublication(publisher, nil, s.targets...)

@@ -26,9 +26,9 @@ func (s *caches) spawnTracker(w *workload) {
 	t := &tracker{history: &s.history, offers: make(chan cachePair, 1), queries: map[string]command{}}
 	s.trackers = append(s.trackers, t)
 	s.reading++
-	o := options{replicaPort: w.rand.IntN(3) == 0, protocol: 3, steady: true, setup: selectCacheDatabase, onClose: t.forget}
+	o := options{replicaPort: w.rand.IntN(2) == 0, protocol: 3, steady: true, setup: selectCacheDatabase, onClose: t.forget}
 	o.onPush = func(v reply.Value) { t.handle(v) }
-	if w.rand.IntN(4) == 0 {
+	if w.rand.IntN(3) == 0 {
 		o.protocol = 0
 		t.target = w.newClient(options{protocol: 2, steady: true, onClose: t.forget, address: func() string { return t.connectedTo }})
 	}
@@ -139,6 +139,7 @@ func (t *tracker) start() bool {
 	if slices.ContainsFunc(t.exchange(commands...), func(r result) bool { return !r.ok() }) {
 		t.closeAll()
 	}
+	cache.Started = t.now()
 	return t.cache != nil
 }
 
@@ -210,9 +211,11 @@ func (t *tracker) drawStep(pair cachePair) cacheStep {
 	switch n := t.rand.IntN(12); {
 	case n == 0:
 		return cacheStep{command: pair.addTo(t.client, key)}
-	case n < 3 && pair.cacheType == cacheStrings:
+	case n == 1: // a transaction with a command without keys takes another path
+		return cacheStep{command: read("ECHO", "keyless")}
+	case n < 4 && pair.cacheType == cacheStrings:
 		return cacheStep{command: read("MGET", pair.keys[:]), parts: []command{read("GET", pair.keys[0]), read("GET", pair.keys[1])}, isArray: true}
-	case n < 6:
+	case n < 7:
 		parts := []command{query(pair.keys[0]), query(pair.keys[1])}[:1+t.rand.IntN(2)]
 		if t.rand.IntN(4) == 0 {
 			parts = slices.Insert(parts, t.rand.IntN(2), pair.addTo(t.client, key))
@@ -237,7 +240,7 @@ func (t *tracker) drawCaching() (tracked bool, commands []command) {
 
 // readPair sends a pipeline or a transaction, and caches the results.
 func (t *tracker) readPair(pair cachePair) {
-	cache, inTransaction := t.cache, t.rand.IntN(4) == 0
+	cache, inTransaction := t.cache, t.rand.IntN(3) == 0
 	var steps []cacheStep
 	var commands []command
 	for range 1 + t.rand.IntN(3) {
@@ -291,14 +294,14 @@ func (t *tracker) keep(cache *coherence.Cache, step cacheStep, r result) {
 	}
 }
 
-// settle waits for the invalidations of all stale entries, and then makes sure that the connections are still open.
+// settle waits for the invalidations that the cache is owed, and then makes sure that the connections are still open.
 func (t *tracker) settle() {
 	const poll = 200 * time.Millisecond
 	receiver := t.client
 	if t.target != nil {
 		receiver = t.target
 	}
-	for deadline := t.now() + recoveryTime; t.cache != nil && len(t.history.Stale(t.cache)) > 0 && t.now() < deadline; {
+	for deadline := t.now() + recoveryTime; t.cache != nil && t.history.Awaits(t.cache) && t.now() < deadline; {
 		receiver.listen(poll, t.handle)
 	}
 	if t.cache != nil && receiver.converse(t.handle, read("PING")) && t.exchange(read("ECHO", "open"))[0].ok() && t.cache != nil {

@@ -54,10 +54,7 @@ func runUsers(w *workload) {
 			a.work()
 		})
 		w.spawn(options{replicaPort: w.rand.IntN(3) == 0}, func(c *client) {
-			m := &member{client: c, users: u}
-			for c.pause() {
-				m.try(a.account, pick(c.rand, userAreas))
-			}
+			(&member{client: c, users: u}).accompany(a)
 		})
 	}
 	w.spawn(options{protocol: 2, steady: true}, u.overhear)
@@ -110,15 +107,15 @@ func (a *administrator) work() {
 		case a.account.rules.incarnation == 0:
 			a.change(area, "")
 			a.member.try(a.account, area)
-		case n < 2:
-			a.changeDuringWait(area)
 		case n < 3:
-			a.member.tryAcrossChange(a.account, area, func(command string) { a.change(area, command) })
+			a.changeDuringWait(area)
 		case n < 4:
+			a.member.tryAcrossChange(a.account, area, func(command string) { a.change(area, command) })
+		case n < 6:
 			a.member.try(a.account, area)
-			a.change(area, pick(a.rand, []string{"get", "rpush", "mset", "publish", "eval"}))
+			a.change(area, pick(a.rand, []string{"", "", "", "get", "rpush", "mset", "publish", "eval"}))
 			a.member.try(a.account, area)
-		case n < 5:
+		case n < 7:
 			a.inspect(area)
 		default:
 			a.member.try(a.account, area)
@@ -127,11 +124,12 @@ func (a *administrator) work() {
 }
 
 // newMember returns a client that mostly connects to the administrator's node, which enforces each change at once.
+// Without faults, every node does.
 func (a *administrator) newMember(protocol int) *member {
 	m := &member{users: a.users}
 	m.client = a.newClient(options{steady: true, protocol: protocol, address: func() string {
 		node := a.nodeOf(a.connectedTo)
-		if m.rand.IntN(4) == 0 {
+		if m.rand.IntN(4) == 0 || a.Conditions.Calm {
 			node = pick(m.rand, m.nodes())
 		}
 		return pick(m.rand, []string{node.Address, node.ReplicaAddress})
@@ -139,10 +137,17 @@ func (a *administrator) newMember(protocol int) *member {
 	return m
 }
 
-// change sends the next version of the user, which is likely to differ in an area or a command.
+// change sends the next version of the user, which is likely to differ in an area. If a command is given, the change
+// often revokes that command or the area.
 func (a *administrator) change(area, command string) {
 	account, h := a.account, &a.account.history
-	rules, one := account.rules.next(account.name, func(u *userRules) { u.drawEdit(a.rand, area, command) })
+	rules, one := account.rules.next(account.name, func(u *userRules) {
+		if u.incarnation != 0 && command != "" && a.rand.IntN(2) == 0 {
+			u.revoke(area, pick(a.rand, []string{command, "", ""}))
+		} else {
+			u.drawEdit(a.rand, area)
+		}
+	})
 	h.Versions = append(h.Versions, permission.Version{Command: one.String(), Sent: a.now(), Selectors: rules.selectors()})
 	r := a.exchange(one.mayFail())[0]
 	switch {

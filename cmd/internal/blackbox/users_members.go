@@ -120,6 +120,21 @@ func (m *member) try(account *account, area string) {
 	m.recordSteps(w, began, steps, m.send(w, commands...))
 }
 
+// accompany keeps using an administrator's user at any node. A second connection finds out which version that node has.
+func (m *member) accompany(a *administrator) {
+	observer := m.newClient(options{steady: true, address: func() string { return m.connectedTo }})
+	defer observer.disconnect()
+	for m.pause() {
+		if m.conn != nil && m.rand.IntN(2) == 0 {
+			if observer.connectedTo != m.connectedTo {
+				observer.disconnect()
+			}
+			m.account.sight(observer)
+		}
+		m.try(a.account, pick(m.rand, userAreas))
+	}
+}
+
 // tryAcrossChange queues a transaction, calls change with one of its commands, and then sends EXEC.
 func (m *member) tryAcrossChange(account *account, area string, change func(command string)) {
 	if !m.logIn(account) {
@@ -197,6 +212,7 @@ func drawWait(c *client, area, token string) userWait {
 		{pop, pop.needs, write("RPUSH", key, token), true},
 		{monitor, monitor.needs, read("ECHO", token), true},
 		{tracking, permission.Rights{maySee(area)}, write("SET", key, 1), false},
+		{tracking, permission.Rights{maySee(area)}, write("MSET", key, 1, pick(c.rand, userAreas)+"secret", 1), false},
 	})
 }
 

@@ -142,8 +142,17 @@ func (u userRules) patterns() []string {
 	return words
 }
 
-// drawEdit changes something about an area or a command, or about the user as a whole. It creates a missing user.
-func (u *userRules) drawEdit(r *rand.Rand, area, command string) {
+// revoke takes away a command, if rules can name it, or else everything in an area.
+func (u *userRules) revoke(area, command string) {
+	if userCommands[command] != nil {
+		u.denied[command] = true
+		return
+	}
+	u.keys[area], u.channels[area], u.unrestricted, u.selector = "", false, false, ""
+}
+
+// drawEdit changes something about an area, or about the user as a whole. It creates a missing user.
+func (u *userRules) drawEdit(r *rand.Rand, area string) {
 	if u.incarnation == 0 {
 		u.incarnation, u.password = u.version, u.version
 		u.keys, u.channels, u.denied = map[string]string{}, map[string]bool{}, map[string]bool{}
@@ -166,11 +175,11 @@ func (u *userRules) drawEdit(r *rand.Rand, area, command string) {
 		u.selector = pick(r, []string{"", area})
 	case n < 9:
 		clear(u.denied)
-	case n < 12 && userCommands[command] != nil:
-		u.denied[command] = true
-	case u.keys[area] == "~" || u.channels[area]:
-		u.keys[area], u.channels[area] = pick(r, keyPrefixes[:3]), false
+	case n < 12:
+		u.keys[area], u.channels[area] = pick(r, keyPrefixes), r.IntN(2) == 0
 	default:
-		u.keys[area], u.channels[area] = "~", true
+		for _, area := range []string{area, pick(r, userAreas)} {
+			u.keys[area], u.channels[area] = "~", true
+		}
 	}
 }

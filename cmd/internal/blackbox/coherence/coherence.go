@@ -42,7 +42,8 @@ type Probe struct{ Began, Ended time.Duration }
 
 // A Cache lasts from CLIENT TRACKING ON until tracking or a connection ends. Its lists are in the order of time.
 type Cache struct {
-	Name string
+	Name    string
+	Started time.Duration // when tracking was confirmed
 	// Prefixes is not empty in BCAST mode.
 	Prefixes []string
 	// Redirected is set if invalidations arrive on another connection, where they may overtake replies.
@@ -59,6 +60,8 @@ type Change struct {
 	Key          string
 	Cause        string
 	Began, Ended time.Duration
+	// Expiry is set if the times come from a TTL. A flush may have removed the key earlier.
+	Expiry bool
 }
 
 // A History is what the caches and the writers saw. No two of its times are equal.
@@ -78,9 +81,13 @@ func Check(h *History) (violations []check.Violation) {
 	}
 	for _, c := range h.Caches {
 		if c.Settled {
-			for _, r := range h.Stale(c) {
+			for _, r := range h.stale(c) {
 				fail(Invalidated, r.Ended, "%s still caches %s from %s, which it sent at %v, but the store has %s",
 					c.Name, r.Reply, r.Query, r.Began, h.Final[r.Query])
+			}
+			for _, change := range h.unreported(c) {
+				fail(Invalidated, change.Ended, "%s received no invalidation of %q, which %s changed between %v and %v",
+					c.Name, change.Key, change.Cause, change.Began, change.Ended)
 			}
 		}
 		if h.Calm {
@@ -95,12 +102,16 @@ type failFunc func(rule string, at time.Duration, format string, args ...any)
 
 // evictedAt returns when the result of a read was invalidated, or zero if it never was.
 func (c *Cache) evictedAt(r Read) time.Duration {
-	since := r.Ended
 	if c.Redirected {
-		since = r.Began
+		return c.invalidatedAt(r.Key, r.Began)
 	}
+	return c.invalidatedAt(r.Key, r.Ended)
+}
+
+// invalidatedAt returns the time of the first invalidation of a key after a given time, or zero.
+func (c *Cache) invalidatedAt(key string, since time.Duration) time.Duration {
 	for _, i := range c.Invalidations {
-		if i.At > since && (i.Keys == nil || slices.Contains(i.Keys, r.Key)) {
+		if i.At > since && (i.Keys == nil || slices.Contains(i.Keys, key)) {
 			return i.At
 		}
 	}
@@ -112,8 +123,19 @@ func (c *Cache) Entries() []Read {
 	return slices.DeleteFunc(slices.Clone(c.Reads), func(r Read) bool { return r.Query == "" || c.evictedAt(r) != 0 })
 }
 
-// Stale returns the entries of a cache that differ from the final replies.
-func (h *History) Stale(c *Cache) []Read {
+// Awaits reports whether a cache has yet to receive an invalidation.
+func (h *History) Awaits(c *Cache) bool { return len(h.stale(c))+len(h.unreported(c)) > 0 }
+
+// unreported returns the changes that a cache in BCAST mode was not notified of, whether or not it has read their keys.
+func (h *History) unreported(c *Cache) []Change {
+	return slices.DeleteFunc(slices.Clone(h.Changes), func(change Change) bool {
+		isOwed := c.HasPrefixOf(change.Key) && c.Started < change.Began && !change.Expiry
+		return !isOwed || c.invalidatedAt(change.Key, change.Began) != 0
+	})
+}
+
+// stale returns the entries of a cache that differ from the final replies.
+func (h *History) stale(c *Cache) []Read {
 	return slices.DeleteFunc(c.Entries(), func(r Read) bool {
 		final, known := h.Final[r.Query]
 		return !known || final == r.Reply

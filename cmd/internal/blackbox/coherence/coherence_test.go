@@ -34,6 +34,7 @@ func TestCheck(t *testing.T) {
 		{"lost", Invalidated, func(_ *History, c *Cache) { c.Invalidations = nil }},
 		{"before the reply", Invalidated, func(_ *History, c *Cache) { c.Invalidations[0].At = 15 }},
 		{"broadcast of another key", Invalidated, func(_ *History, c *Cache) { c.Prefixes, c.Invalidations[0].Keys = []string{"k"}, []string{"k2"} }},
+		{"broadcast without a read", Invalidated, func(_ *History, c *Cache) { c.Prefixes, c.Reads, c.Invalidations = []string{"k"}, nil, nil }},
 		{"late without a fault", Prompt, func(h *History, c *Cache) { c.Invalidations[0].At, h.Calm = 70, true }},
 		{"key that was not read", Requested, func(_ *History, c *Cache) { c.Invalidations[0].Keys = []string{"k", "other"} }},
 		{"twice for one read", Requested, func(_ *History, c *Cache) { c.Invalidations = slices.Repeat(c.Invalidations, 2) }},
