@@ -10,6 +10,7 @@ import (
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft/field"
 	"github.com/understudy-kv/understudy/raft/peer"
+	"github.com/understudy-kv/understudy/raft/scale"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -89,6 +90,7 @@ type heartbeats struct {
 	interval time.Duration // between two heartbeats
 	timeout  time.Duration // after which a member counts as silent
 	maxLevel uint64        // see [Config.MaxLevel]
+	scale    scale.Percent
 
 	disks     disks
 	idDurable bool       // this node's disk ID is durable
@@ -166,7 +168,7 @@ type process struct{ id, latest uint64 }
 // newHeartbeats returns an actor that does nothing before it is started. Its owner sends it each map
 // that is newer than c.Map.
 func newHeartbeats(owner actors.Ref, c Config) *heartbeats {
-	h := &heartbeats{owner: owner, interval: c.Raft.HeartbeatInterval, timeout: c.Raft.ElectionTimeout, maxLevel: c.MaxLevel}
+	h := &heartbeats{owner: owner, interval: c.Raft.HeartbeatInterval, timeout: c.Raft.ElectionTimeout, maxLevel: c.MaxLevel, scale: c.Scale}
 	h.adopt(c.Map, 0)
 	return h
 }

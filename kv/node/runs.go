@@ -103,7 +103,7 @@ func (h *heartbeats) beginRun(ctx actors.Context) {
 	maps.DeleteFunc(history.met, func(id actors.NodeID, _ runID) bool { return h.cluster.WasRemoved(ring.NodeID(id)) })
 	history.current = runID(randomID(ctx))
 	history.add(self, []nodeRuns{history.of(self, history.current)})
-	if len(history.old) == 1 && !history.old[0].damaged && len(history.old[0].records) < maxRunRecords {
+	if len(history.old) == 1 && !history.old[0].damaged && len(history.old[0].records) < h.scale.Count(maxRunRecords) {
 		history.log, history.old = history.old[0].name(), nil
 		h.writeRuns(ctx, history.latest(self), 2)
 		return

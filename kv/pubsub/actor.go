@@ -19,7 +19,7 @@ type Config struct {
 	Maps actors.Ref
 	// TrackingBytes limits the memory for tracked keys. The default is 128 MiB.
 	TrackingBytes int
-	// Scale reduces the table of recent changes. It is for simulations.
+	// Scale reduces the table of recent changes, and the size from which sets are indexed. It is for simulations.
 	Scale scale.Percent
 }
 
@@ -77,7 +77,7 @@ type Shut struct{}
 // NewActor returns an actor without subscribers.
 func NewActor(c Config) *Actor {
 	c.TrackingBytes = cmp.Or(c.TrackingBytes, 128<<20)
-	return &Actor{config: c}
+	return &Actor{config: c, tracking: tracking{scale: c.Scale}}
 }
 
 // Receive handles one message.

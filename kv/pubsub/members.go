@@ -1,6 +1,10 @@
 package pubsub
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/understudy-kv/understudy/raft/scale"
+)
 
 // members is a set whose operations take constant time, and whose order is the same in every run.
 type members[T comparable] struct {
@@ -25,11 +29,11 @@ func (m *members[T]) find(member T) int {
 func (m *members[T]) has(member T) bool { return m.find(member) >= 0 }
 
 // add appends a member, which must be new.
-func (m *members[T]) add(member T) {
+func (m *members[T]) add(member T, s scale.Percent) {
 	m.list = append(m.list, member)
 	if m.index != nil {
 		m.index[member] = len(m.list) - 1
-	} else if len(m.list) > fewMembers {
+	} else if len(m.list) > s.Count(fewMembers) {
 		m.index = make(map[T]int, len(m.list))
 		for i, each := range m.list {
 			m.index[each] = i

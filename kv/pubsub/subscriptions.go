@@ -5,6 +5,7 @@ import (
 
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/redis"
+	"github.com/understudy-kv/understudy/raft/scale"
 )
 
 // subscriptions maps names to connections, and lists both in an order that is the same in every run.
@@ -21,7 +22,7 @@ type subscription struct {
 }
 
 // add reports whether c is the first subscriber of the name. It must not be one already.
-func (s *subscriptions) add(name string, c *Conn) (first bool) {
+func (s *subscriptions) add(name string, c *Conn, by scale.Percent) (first bool) {
 	sub := s.byName[name]
 	if sub == nil {
 		if s.byName == nil {
@@ -30,7 +31,7 @@ func (s *subscriptions) add(name string, c *Conn) (first bool) {
 		sub = &subscription{name: name, bytes: []byte(name), index: len(s.list)}
 		s.byName[name], s.list = sub, append(s.list, sub)
 	}
-	sub.conns.add(c)
+	sub.conns.add(c, by)
 	return len(sub.conns.list) == 1
 }
 
@@ -64,7 +65,7 @@ func (a *Actor) subscribe(c *Conn, k Kind, name string) {
 		c.names[k] = map[string]struct{}{}
 	}
 	c.names[k][name] = struct{}{}
-	if a.subscriptions[k].add(name, c) && k == Shard {
+	if a.subscriptions[k].add(name, c, a.config.Scale) && k == Shard {
 		a.shardChannels[a.partitionOf(name)]++
 	}
 }

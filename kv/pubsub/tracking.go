@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/raft/scale"
 )
 
 // What a tracked key, and each connection that tracks it, count towards [Config.TrackingBytes].
@@ -18,6 +19,7 @@ type tracking struct {
 	conns              members[*Conn] // that have a tracker
 	keys, items, bytes int
 	maxKeys            int // or zero
+	scale              scale.Percent
 }
 
 // A tracker stands for a connection until that stops tracking. Its keys are not searched for then: they are dropped
@@ -46,7 +48,7 @@ func (t *tracking) follows(partition int) bool {
 func (t *tracking) trackerOf(c *Conn) *tracker {
 	if c.tracker == nil {
 		c.tracker = &tracker{conn: c, prefixes: map[string]struct{}{}}
-		t.conns.add(c)
+		t.conns.add(c, t.scale)
 	}
 	return c.tracker
 }
@@ -71,7 +73,7 @@ func (t *tracking) add(c *Conn, partition int, key string) {
 	if before >= 2*k.swept { // so that each addition pays for a constant share of the sweeps
 		k.sweep()
 	}
-	k.trackers.add(r)
+	k.trackers.add(r, t.scale)
 	t.countItems(len(k.trackers.list) - before)
 }
 
@@ -92,7 +94,7 @@ func (t *tracking) addPrefixes(c *Conn, prefixes []string) {
 	for _, prefix := range prefixes {
 		if _, known := r.prefixes[prefix]; !known {
 			r.prefixes[prefix] = struct{}{}
-			t.prefixes.add(prefix, c)
+			t.prefixes.add(prefix, c, t.scale)
 		}
 	}
 }

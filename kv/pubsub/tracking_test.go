@@ -18,7 +18,7 @@ func TestMembersAgreeWithAMap(t *testing.T) {
 			m.remove(n)
 			delete(model, n)
 		} else {
-			m.add(n)
+			m.add(n, 0)
 			model[n] = true
 		}
 	}

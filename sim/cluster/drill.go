@@ -52,7 +52,7 @@ func (r *run) regular() bool {
 	p, l := &r.plan, &r.plan.Limits
 	drifts := func(n actors.NodeID) bool { d := r.world.Clock(n).Drift(); return max(d, -d) > drift }
 	isFast := max(p.Network.Latency, p.Disk.Sync) <= fast && len(p.SlowLinks)+len(p.Machines) == 0
-	hasUsualLimits := l.Mailbox+l.Session+l.Memory+l.Apply+l.Inflight+l.Flight+l.Uncommitted+l.Scale+l.Headroom == 0
+	hasUsualLimits := l.Mailbox+l.Session+l.Memory+l.Apply+l.Inflight+l.Flight+l.Uncommitted+l.Scale+l.Headroom+l.Load == 0
 	serversAreSound := !slices.ContainsFunc(r.servers, drifts) && len(r.disksHit.wiped) == 0
 	return p.Work.Clients > 1 && isFast && hasUsualLimits && serversAreSound
 }

@@ -34,7 +34,7 @@ func (r *run) watchOverload() {
 
 // failed is called for each call that ends without effect.
 func (w *overloadWatch) failed(client actors.NodeID, c *router.Call) {
-	hasSmallWindows := w.clientLimit > 0 || w.plan.Limits.Scale > 0 // the client's own limits, which need no refusal
+	hasSmallWindows := w.clientLimit > 0 || w.plan.Limits.Scale+w.plan.Limits.Load > 0 // the client's own limits, which need no refusal
 	if !failedWith(c, router.Overloaded) || errors.Is(c.Err, router.ErrDiskFull) || hasSmallWindows {
 		return
 	}

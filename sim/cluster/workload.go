@@ -444,7 +444,8 @@ func (l *lane) done(e *operation, c *router.Call) {
 		l.monitor.overload.failed(l.client.Node, c)
 		diskFull := errors.Is(c.Err, router.ErrDiskFull) && l.plan.Volume() > 0
 		cannotSpanYet := e.confined && e.spans() && failedWith(c, router.Invalid)
-		if diskFull || cannotSpanYet {
+		atLoadLimit := l.plan.Limits.Load > 0 && failedWith(c, router.Overloaded) // a full client refuses calls at once
+		if diskFull || cannotSpanYet || atLoadLimit {
 			e.contract.Refused()
 		} else {
 			e.contract.Failed()

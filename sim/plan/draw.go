@@ -127,6 +127,7 @@ func (d *drawing) leaveOut(clock *Clock, machines *Hardware) {
 		{"tracked", func() { l.Tracked = 0 }},
 		{"scale", func() { l.Scale = 0 }},
 		{"headroom", func() { l.Headroom = 0 }},
+		{"load", func() { l.Load = 0 }},
 		{"ahead", func() { d.plan.Work.Ahead = 0 }},
 	}
 	leftOut := func(name string) bool { return d.seed.Stream("swarm " + name).Chance(0.5) }

@@ -207,6 +207,8 @@ type SizesOf[T any] struct {
 	Scale T `yaml:"scale,omitempty"`
 	// Headroom is how much the entries in a log may add to the state before the leader has to ask for disk space.
 	Headroom T `yaml:"headroom,omitempty"`
+	// Load is the memory that a client or a Redis front end has for commands in flight, and for their replies.
+	Load T `yaml:"load,omitempty"`
 }
 
 // Sizes are what a scenario says of the limits. What is left out is as in production,
@@ -238,6 +240,7 @@ const (
 	maxEffort       = 100_000 // at which each command ends its turn
 	minVolume       = 100_000 // for the keys of the workload
 	maxVolume       = 4 << 20 // which a check fills
+	minLoad         = 1000    // for a few commands
 	minMemory       = 1000    // for the keys of checks
 	maxMemory       = 1 << 20 // which a check fills with one write
 )
@@ -276,6 +279,7 @@ func (z *SizesOf[T]) each(yield func(limit, *T) bool) {
 		{limit{"tracked", 1, maxSize}, &z.Tracked},
 		{limit{"scale", 1, int(scale.Max)}, &z.Scale},
 		{limit{"headroom", 1, maxSize}, &z.Headroom},
+		{limit{"load", minLoad, maxSize}, &z.Load},
 	} {
 		if !yield(l.limit, l.value) {
 			return

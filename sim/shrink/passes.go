@@ -174,6 +174,7 @@ var simplifications = []func(*plan.Plan){
 	func(p *plan.Plan) { p.Limits.Message = 0 },
 	func(p *plan.Plan) { p.Limits.Scale = 0 },
 	func(p *plan.Plan) { p.Limits.Headroom = 0 },
+	func(p *plan.Plan) { p.Limits.Load = 0 },
 	func(p *plan.Plan) { p.Limits.Bandwidth, p.Limits.Queue = 0, 0 },
 	func(p *plan.Plan) { p.Limits.Run = 0 },
 	func(p *plan.Plan) { p.Limits.Mailbox = 0 },

@@ -103,6 +103,8 @@ func (s *server) serve(ctx context.Context) {
 		Backup:   s.takeBackup,
 		KeyOrder: c.settings.KeyOrder,
 		Scale:    config.Scale,
+		// These are zero, which selects the defaults, unless the plan limits the load.
+		MaxTotalInFlightBytes: config.LimitBytes, MaxTotalUnreadBytes: config.LimitBytes, MaxResultBytes: config.LimitBytes,
 	})
 	c.running.Go(func() {
 		<-ctx.Done()

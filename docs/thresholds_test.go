@@ -1,0 +1,137 @@
+package docs_test
+
+import (
+	"go/ast"
+	"go/token"
+	"maps"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// serverPackages are the packages whose thresholds a simulation must reach.
+var serverPackages = []string{
+	"kv", "kv/router", "kv/node", "kv/pubsub", "kv/server/resp", "kv/internal/coordinator", "kv/internal/feed", "kv/internal/space",
+	"raft", "raft/field", "raft/journal", "raft/message", "raft/peer", "raft/snapshot", "raft/internal/waitlist",
+}
+
+// unscaled lists the thresholds that raft/scale does not reduce, by reason.
+var unscaled = map[string]string{
+	"commands or connections beyond it are refused": `
+		kv.MaxCommandBytes kv.MaxKeyBytes kv.MaxLargeArgs kv.MaxLargeCommandBytes kv.MaxLargeOps kv.MaxLargeReplyBytes
+		kv.MaxLargeValueBytes kv.MaxOps kv.MaxPatternBytes kv.MaxSessionWindow kv.MaxSessions kv.maxAttachedBytes
+		kv.maxScriptRoundBytes kv.maxScriptWriteBytes kv.shortScriptBytes coordinator.maxCalls coordinator.maxQueueBytes
+		coordinator.maxRoundSteps coordinator.minAttempts coordinator.maxUploadBytes node.maxAskers peer.MaxBodyBytes
+		resp.MaxInlineBytes resp.MaxNameBytes resp.MaxSkippedBytes resp.loginArguments resp.loginBulkBytes
+		resp.maxBlockingBytes resp.maxKeysBytes resp.maxPrefixes resp.maxPushBytes resp.maxSubscriptionBytes
+		resp.maxSubscriptions router.maxAdminCalls router.maxCalls router.maxConditionBytes router.maxWaiterKeys
+		snapshot.maxUploads snapshot.maxUploadsPerNode waitlist.maxWaiterBytes`,
+	"a smaller value would weaken a documented guarantee": `
+		kv.MaxTimeLead pubsub.MaxCensusBytes router.maxPublished`,
+	"it is part of a format or of the protocol": `
+		kv.FirstLevel kv.TypesLevel kv.LargeLevel kv.SessionLevel kv.ApplicationLevel kv.KeyspaceLevel kv.CorrectionLevel
+		kv.maxSerial kv.minHashBits kv.removalBuckets kv.stateSumBytes kv.stepIDBytes message.maxListed
+		message.maxNameBytes raft.maxMembers raft.maxMessageEntries resp.maxCommandName resp.maxHeaderBytes
+		snapshot.maxPieces`,
+	"it is small already, or workloads with long values and small volumes reach it": `
+		kv.MaxShortOps kv.chunkBytes kv.keysPerStem kv.tiesPerStem kv.tries peer.keptChecksums peer.tinyBytes
+		resp.lingerReads router.silentRequests router.uploadWindow snapshot.maxRequests snapshot.maxWindow space.idleAfter
+		space.passSnapshots space.plentyBytes space.restedAfter waitlist.maxSilentSweeps`,
+	"it only decides which memory is kept, or how it is copied": `
+		coordinator.keptOps coordinator.maxSlowShapes field.longBytes field.longItems kv.fillBatch kv.keptBytes kv.keptLocks
+		peer.maxReused resp.keptOps resp.maxPooled router.maxSpareBatches router.maxSparePartOps router.maxSpareParts
+		waitlist.keptKeys`,
+	"it only affects logs and error texts": `
+		kv.shown resp.maxShownBytes resp.maxSlowLogArgs resp.microseconds router.longest`,
+	"it applies only while leaders run an older release": `
+		resp.maxCursorBytes resp.maxCursors`,
+}
+
+// A threshold is a numeric constant that a condition compares with something. Simulations have small values and few
+// clients, so they never cross a large threshold unless it is scaled down.
+func TestThresholdsAreScaledOrListed(t *testing.T) {
+	numeric, compared, scaled := map[string]bool{}, map[string]bool{}, map[string]bool{}
+	for _, dir := range serverPackages {
+		files, _ := filepath.Glob("../" + dir + "/*.go")
+		for _, file := range files {
+			if !strings.HasSuffix(file, "_test.go") {
+				findThresholds(parseFile(t, file), path.Base(dir), numeric, compared, scaled)
+			}
+		}
+	}
+	if !scaled["router.maxBatchOps"] || !compared["kv.MaxKeyBytes"] {
+		t.Fatal("the search misses known thresholds")
+	}
+	listed := strings.Fields(strings.Join(slices.Collect(maps.Values(unscaled)), " "))
+	for _, name := range slices.Sorted(maps.Keys(compared)) {
+		if numeric[name] && !scaled[name] && !slices.Contains(listed, name) {
+			t.Errorf("%s is a threshold: pass it through a scale.Percent, or list it with the reason why not", name)
+		}
+	}
+	for _, name := range listed {
+		if !numeric[name] || !compared[name] || scaled[name] {
+			t.Errorf("%s is listed, but it is scaled or is not a threshold", name)
+		}
+	}
+}
+
+// findThresholds notes the numeric constants that a file declares, and the names that it compares or scales.
+func findThresholds(file *ast.File, pkg string, numeric, compared, scaled map[string]bool) {
+	nameOf := func(e ast.Expr) string {
+		switch e := e.(type) {
+		case *ast.Ident:
+			return pkg + "." + e.Name
+		case *ast.SelectorExpr:
+			if other, is := e.X.(*ast.Ident); is {
+				return other.Name + "." + e.Sel.Name
+			}
+		}
+		return ""
+	}
+	ast.Inspect(file, func(n ast.Node) bool {
+		switch n := n.(type) {
+		case *ast.GenDecl:
+			for _, name := range numericConstants(n) {
+				numeric[nameOf(name)] = true
+			}
+		case *ast.BinaryExpr:
+			_, countsItems := n.X.(*ast.CallExpr) // as in len(list) == limit
+			if slices.Contains([]token.Token{token.LSS, token.LEQ, token.GTR, token.GEQ}, n.Op) || (n.Op == token.EQL && countsItems) {
+				compared[nameOf(n.X)], compared[nameOf(n.Y)] = true, true
+			}
+		case *ast.CallExpr:
+			if method, is := n.Fun.(*ast.SelectorExpr); is && len(n.Args) == 1 && (method.Sel.Name == "Count" || method.Sel.Name == "Bytes") {
+				scaled[nameOf(n.Args[0])] = true
+			}
+		}
+		return true
+	})
+}
+
+// numericConstants returns the untyped constants of a declaration that are computed from integer literals alone.
+func numericConstants(d *ast.GenDecl) (names []*ast.Ident) {
+	for _, spec := range d.Specs {
+		s, is := spec.(*ast.ValueSpec)
+		if !is || d.Tok != token.CONST || s.Type != nil {
+			continue
+		}
+		for i, value := range s.Values {
+			if isInteger(value) {
+				names = append(names, s.Names[i])
+			}
+		}
+	}
+	return names
+}
+
+func isInteger(e ast.Expr) bool {
+	switch e := e.(type) {
+	case *ast.BasicLit:
+		return e.Kind == token.INT
+	case *ast.BinaryExpr:
+		return isInteger(e.X) && isInteger(e.Y)
+	}
+	return false
+}
