@@ -182,9 +182,7 @@ func (r *run) announce(n actors.NodeID) {
 		return
 	}
 	self, life := ring.Member{ID: ring.NodeID(n), Address: r.fleet.addresses[n]}, r.world.Incarnation(n)
-	if r.redisAddress != nil {
-		self.Redis = r.redisAddress(self.ID)
-	}
+	r.addRedisAddresses(&self)
 	lives := func() bool { return r.world.Up(n) && r.world.Incarnation(n) == life }
 	r.command(directory.Command{Kind: directory.Announce, Member: self}, lives, func(_ ring.Map, no *directory.Refusal) {
 		if no != nil && no.Code == directory.NodeRemoved {

@@ -149,7 +149,8 @@ func (c *Cluster) Addresses() []string {
 }
 
 // ReplicaAddresses returns the replica ports of the initial nodes, in the order of [Cluster.Addresses]. A connection
-// to one is a session, whose reads any replica may answer. The CLUSTER commands do not list these ports.
+// to one is a session, whose reads any replica may answer. The CLUSTER commands list these ports only in the
+// seeds that [Config.Scaled] reduces.
 func (c *Cluster) ReplicaAddresses() []string { return slices.Clone(c.replicas) }
 
 // LargeBytes returns the size from which a value travels between nodes in pieces. It is 4 MiB, unless the scenario or
