@@ -105,6 +105,7 @@ func (s *server) serve(ctx context.Context) {
 		Scale:    config.Scale,
 		// These are zero, which selects the defaults, unless the plan limits the load.
 		MaxTotalInFlightBytes: config.LimitBytes, MaxTotalUnreadBytes: config.LimitBytes, MaxResultBytes: config.LimitBytes,
+		LongValueBytes: config.LimitBytes / 64,
 	})
 	c.running.Go(func() {
 		<-ctx.Done()

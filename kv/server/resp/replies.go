@@ -1,6 +1,7 @@
 package resp
 
 import (
+	"cmp"
 	"errors"
 	"net"
 	"runtime"
@@ -301,7 +302,7 @@ func (w *replyWriter) encodeLongValue(r *request) (taken int64) {
 	}
 	value := reply.Writer{Buf: make([]byte, 0, to-from+maxHeaderBytes)}
 	value.Header('$', to-from)
-	partBytes := int64(w.server.sizes.partBytes)
+	partBytes := int64(cmp.Or(w.server.config.LongValueBytes, w.server.sizes.partBytes))
 	for at := from; at < to; at += partBytes {
 		part, err := w.readPart(&r.call.Ops[0], at, min(at+partBytes, to))
 		if err == nil && (part.Code != kv.OK || part.Version != r.result().Version || w.queue.broken.Load()) {

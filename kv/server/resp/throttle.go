@@ -137,6 +137,9 @@ func (r *request) limitResults(call *router.Call) {
 	for i := range call.Results {
 		bytes += len(call.Results[i].Value)
 	}
+	if limit := r.conn.server.config.LongValueBytes; limit > 0 && bytes > limit && r.deferValue(call) {
+		return
+	}
 	if bytes < r.conn.server.sizes.longResultBytes {
 		return
 	}
@@ -144,9 +147,7 @@ func (r *request) limitResults(call *router.Call) {
 	if r.conn.throttle.hold(r, bytes, !write && bytes > s.Bytes(kv.MaxReplyBytes)) {
 		return
 	}
-	get := &call.Results[0]
-	if r.translation.MayBeLong && call.Ops[0].Kind == kv.Get && bytes > s.Bytes(kv.MaxValueBytes) {
-		*get = kv.Result{Code: kv.OnlyRanges, Number: int64(bytes), Version: get.Version} // the writer reads it in its turn
+	if bytes > s.Bytes(kv.MaxValueBytes) && r.deferValue(call) {
 		return
 	}
 	failure := &router.Error{Code: router.Overloaded, Err: errUnread}
@@ -154,6 +155,16 @@ func (r *request) limitResults(call *router.Call) {
 		failure.Code = router.Unknown
 	}
 	call.Results, call.Err = nil, failure
+}
+
+// deferValue drops the value of a GET, which the writer then reads in parts in its turn. It reports false for other calls.
+func (r *request) deferValue(call *router.Call) bool {
+	if !r.translation.MayBeLong || call.Ops[0].Kind != kv.Get {
+		return false
+	}
+	get := &call.Results[0]
+	*get = kv.Result{Code: kv.OnlyRanges, Number: int64(len(get.Value)), Version: get.Version}
+	return true
 }
 
 // hold accounts for the results of r until they are encoded, and reports false if they exceed the limit. Even then a
