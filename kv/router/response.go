@@ -76,13 +76,22 @@ func (p *partition) handleResponse(ctx actors.Context, from actors.NodeID, c *Ca
 			a.finish(c, errParked)
 		}
 	case locked:
-		p.retryBlocked(from, c)
+		if c.isPieceOfStep() {
+			// A piece meets a lock only if a full leader has replaced it by the marker of its refusal. An earlier step of
+			// the same round may hold that lock, which would then never be released.
+			c.Results = []kv.Result{{Code: kv.OutOfMemory}}
+			a.finish(c, nil)
+		} else {
+			p.retryBlocked(from, c)
+		}
 	case overloaded, diskFull, premature, handingOver:
 		p.handleOverload(ctx, from, c, answer)
 	case notLeader, inDoubt:
 		p.retryElsewhere(from, c, actors.NodeID(r.Leader))
 	}
 }
+
+func (c *Call) isPieceOfStep() bool { return c.owner != nil && c.owner.Ops[0].Kind == kv.Step }
 
 // handleOverload retries a call that the leader cannot take now, or fails it if waiting would not help.
 func (p *partition) handleOverload(ctx actors.Context, from actors.NodeID, c *Call, refusal answer) {
