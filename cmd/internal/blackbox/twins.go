@@ -25,6 +25,7 @@ type twins struct {
 
 	*twinFamily
 	families int
+	groups   int
 	retired  []*twinFamily
 	payloads []string // for RESTORE
 }
@@ -43,13 +44,16 @@ const (
 	twinPlaceholder = "twin/"
 	// maxRetiredTwins is how many families wait for their audit, so that they live through crashes, snapshots and moves.
 	maxRetiredTwins = 3
+	twinClients     = 3
+	// minTwinGroups is how many groups of commands a client sends. If faults hold it up, it continues after they have ended.
+	minTwinGroups = 80
 )
 
 var twinDatabases = []string{"0", "1"}
 
 func runTwins(w *workload) {
 	var history twinHistory
-	for range 2 {
+	for range twinClients {
 		w.spawn(options{protocol: 2}, func(c *client) {
 			t := &twins{
 				subject:   newSelector(c, "0"),
@@ -70,7 +74,7 @@ func runTwins(w *workload) {
 }
 
 func (t *twins) run() {
-	for t.subject.working() {
+	for t.table != nil && t.continues() {
 		t.beginFamily()
 		if t.exercise() {
 			t.retired = append(t.retired, t.twinFamily)
@@ -86,6 +90,10 @@ func (t *twins) run() {
 	for _, f := range t.retired {
 		t.audit(f)
 	}
+}
+
+func (t *twins) continues() bool {
+	return t.subject.working() || (t.groups < minTwinGroups && !t.subject.canceled())
 }
 
 // beginFamily chooses new keys, and a few types for them so that the commands meet each other's data.
@@ -204,9 +212,10 @@ func (t *twins) exercise() bool {
 		if g.OneIn(4) {
 			t.subject.pause()
 		}
-		if !t.subject.working() {
+		if !t.continues() {
 			break
 		}
+		t.groups++
 		if g.OneIn(5) {
 			fills++
 		}
