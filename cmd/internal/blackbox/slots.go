@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/listappend"
 	"github.com/understudy-kv/understudy/ring"
@@ -251,7 +252,8 @@ func (v *slotView) readMaps(c *client) bool {
 	}
 	v.replicas = append(v.replicas, replicasInSlots(results[0].Value), replicasInShards(results[1].Value))
 	v.ports = append(v.ports, slotPort{
-		nodes: string(results[2].Text), info: string(results[3].Text), id: string(results[4].Text), shard: string(results[5].Text),
+		nodes: strings.TrimPrefix(string(results[2].Text), "txt:"), // RESP3 names the format
+		info:  string(results[3].Text), id: string(results[4].Text), shard: string(results[5].Text),
 	})
 	return true
 }
