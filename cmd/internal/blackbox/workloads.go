@@ -16,9 +16,9 @@ var workloads = []workloadKind{
 	{name: "caches", run: runCaches, possible: atNewestLevel, wanted: func(p plan.Plan) bool { return p.Work.Tracking >= 0.5 }},
 	{name: "replicas", run: runReplicas, possible: atNewestLevel, wanted: func(p plan.Plan) bool { return p.Work.Sessions >= 0.5 }},
 	{name: "users", run: runUsers, possible: mayHaveUsers, wanted: func(plan.Plan) bool { return true }},
-	{name: "queues", run: runQueues, wanted: func(p plan.Plan) bool { return p.Work.Blocking+p.Work.Queues > 0 }},
+	{name: "queues", run: runQueues, allowsKeyOrder: true, wanted: func(p plan.Plan) bool { return p.Work.Blocking+p.Work.Queues > 0 }},
 	{name: "backups", run: runBackups, wanted: func(p plan.Plan) bool { return p.Work.Backups > 0 }},
-	{name: "streams", run: runStreams, wanted: func(p plan.Plan) bool { return p.Work.Streams > 0 }},
-	{name: "expiry", run: runExpiry, wanted: func(p plan.Plan) bool { return p.Work.Expiring+p.Work.Extended > 0 }},
+	{name: "streams", run: runStreams, allowsKeyOrder: true, wanted: func(p plan.Plan) bool { return p.Work.Streams > 0 }},
+	{name: "expiry", run: runExpiry, allowsKeyOrder: true, wanted: func(p plan.Plan) bool { return p.Work.Expiring+p.Work.Extended > 0 }},
 	{name: "slots", run: runSlots, allowsKeyOrder: true},
 }
