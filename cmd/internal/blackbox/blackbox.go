@@ -91,6 +91,10 @@ type Report struct {
 	Calls map[Outcome]int
 	// Succeeded counts the successful commands by name, including those in transactions and scripts.
 	Succeeded map[string]int
+	// Rejected counts, in the same way, the commands that caused an error themselves.
+	Rejected map[string]int
+	// Table names the commands that the cluster has, if a workload has asked for them.
+	Table []string
 	// Met counts how often a way to write met a workload or an error code.
 	Met map[Meeting]int
 }
@@ -157,7 +161,7 @@ func Run(ctx context.Context, config Config) Report {
 func newRun(ctx context.Context, config Config) *run {
 	return &run{
 		Config: config, ctx: ctx, start: time.Now(), stopped: make(chan struct{}),
-		report: Report{Calls: map[Outcome]int{}, Succeeded: map[string]int{}, Met: map[Meeting]int{}},
+		report: Report{Calls: map[Outcome]int{}, Succeeded: map[string]int{}, Rejected: map[string]int{}, Met: map[Meeting]int{}},
 	}
 }
 

@@ -102,10 +102,12 @@ func (r *run) record(call Call) {
 	}
 }
 
-// count notes a command that has run successfully.
+// count notes a command that has run.
 func (r *run) count(one command, of result) {
 	if of.ok() && string(of.Text) != "QUEUED" {
 		r.report.Succeeded[one.fullName()]++
+	} else if of.outcome == Rejected {
+		r.report.Rejected[one.fullName()]++
 	}
 }
 

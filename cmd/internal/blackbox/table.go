@@ -30,7 +30,12 @@ func (c *client) readTable() []tableRow {
 	for c.working() {
 		results := c.pipeline(read("COMMAND"), read("COMMAND", "DOCS"))
 		if results[0].ok() && results[1].ok() {
-			return tableRows(results[0].Value, results[1].Value)
+			rows := tableRows(results[0].Value, results[1].Value)
+			c.report.Table = nil
+			for _, row := range rows {
+				c.report.Table = append(c.report.Table, write(row.Words()).fullName())
+			}
+			return rows
 		}
 		c.pause()
 	}

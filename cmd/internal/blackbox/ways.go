@@ -180,7 +180,9 @@ func (c *client) unpack(commands []command, whole result) []result {
 		}
 		results[i].Value = whole.Items[i]
 		results[i].outcome = c.judge(one, whole.Items[i])
-		if results[i].outcome == Refused || results[i].outcome == Unknown {
+		// A script in a transaction may catch a refusal with pcall, and return it as its own error.
+		caught := results[i].outcome == Refused && strings.HasPrefix(one.name(), "EVAL")
+		if (results[i].outcome == Refused && !caught) || results[i].outcome == Unknown {
 			c.failf(ErrorsDocumented, "%s returned %s inside an atomic group that took effect", one, show(whole.Items[i]))
 		}
 		c.count(one, results[i])

@@ -32,6 +32,7 @@ var (
 	workersFlag   = flag.Int("workers", runtime.GOMAXPROCS(0), "`number` of runs in parallel")
 	repeatFlag    = flag.Float64("repeat", 0.05, "`fraction` of runs to repeat as a determinism check")
 	stopAfterFlag = flag.Int("stop-after", 0, "`number` of failed runs after which to stop; 0 means no limit")
+	completeFlag  = flag.Bool("complete", false, "stop when every command and every combination of features was tried, and fail if one was not")
 	jsonFlag      = flag.Bool("json", false, "print the summary as JSON")
 )
 
@@ -67,7 +68,7 @@ func runCampaign(scenarios []string) (exitCode int) {
 	t := newTally()
 	for o := range executeAll(ctx, jobs(scenarios)) {
 		t.add(o)
-		if t.failed == *stopAfterFlag && t.failed > 0 {
+		if (t.failed == *stopAfterFlag && t.failed > 0) || (*completeFlag && len(t.gaps()) == 0) {
 			cancel()
 		}
 	}
@@ -77,7 +78,7 @@ func runCampaign(scenarios []string) (exitCode int) {
 		return exitFailed
 	case interrupted.Err() != nil:
 		return exitInterrupted
-	case t.isVacuous():
+	case t.isVacuous(), *completeFlag && len(t.gaps()) > 0:
 		return exitVacuous
 	}
 	return 0
@@ -146,7 +147,7 @@ func executeAll(ctx context.Context, all iter.Seq[job]) <-chan outcome {
 			running.Go(func() {
 				defer func() { <-slots }()
 				o := j.execute(ctx)
-				if ctx.Err() == nil {
+				if ctx.Err() == nil && !o.interrupted {
 					outcomes <- o
 				}
 			})

@@ -28,6 +28,8 @@ type summary struct {
 	Vacuous   []string
 	Calls     int
 	Succeeded map[string]int
+	Rejected  map[string]int
+	Table     []string
 	Met       map[string]map[string]int // by condition and way
 	Trace     uint64                    // a hash of all calls, with their times and outcomes
 	Violation *check.Violation          // the first
@@ -35,8 +37,8 @@ type summary struct {
 
 func summarize(config blackbox.Config, report blackbox.Report, trace uint64) summary {
 	s := summary{
-		Workloads: config.Workloads, Vacuous: report.Vacuous, Succeeded: report.Succeeded,
-		Met: map[string]map[string]int{}, Trace: trace,
+		Workloads: config.Workloads, Vacuous: report.Vacuous, Succeeded: report.Succeeded, Rejected: report.Rejected,
+		Table: report.Table, Met: map[string]map[string]int{}, Trace: trace,
 	}
 	for _, n := range report.Calls {
 		s.Calls += n
@@ -73,6 +75,8 @@ type outcome struct {
 	signature string
 	output    string
 	world     string // the hash of the simulator's trace
+	// interrupted is set if a signal for the whole campaign has ended the process.
+	interrupted bool
 }
 
 // processLimit ends the process of a run that is stuck in real time.
@@ -92,7 +96,7 @@ func (j job) execute(ctx context.Context) outcome {
 		return first
 	}
 	second := j.executeOnce(ctx)
-	if second.Trace != first.Trace || second.world != first.world {
+	if !second.interrupted && (second.Trace != first.Trace || second.world != first.world) {
 		first.kind, first.signature = campaign.Nondeterminism, campaign.Nondeterminism+": two runs of one seed had different traces"
 	}
 	return first
@@ -119,6 +123,10 @@ func (j job) executeOnce(ctx context.Context) outcome {
 	printed, err := process.CombinedOutput()
 
 	o := outcome{job: j}
+	if process.ProcessState != nil {
+		status, _ := process.ProcessState.Sys().(syscall.WaitStatus)
+		o.interrupted = status.Signal() == syscall.SIGINT || status.Signal() == syscall.SIGTERM
+	}
 	var rest strings.Builder
 	for line := range bytes.Lines(printed) {
 		if text, isSummary := bytes.CutPrefix(line, []byte(summaryLabel)); isSummary && json.Unmarshal(text, &o.summary) == nil {

@@ -23,8 +23,10 @@ type tally struct {
 	failures        []*failure
 	// ran and vacuous count the runs of each workload.
 	ran, vacuous map[string]int
-	succeeded    map[string]int
-	met          map[string]map[string]int
+	// succeeded and rejected count the commands by name, and table names all commands.
+	succeeded, rejected map[string]int
+	table               []string
+	met                 map[string]map[string]int
 }
 
 // A failure stands for all runs that failed with one signature.
@@ -36,7 +38,8 @@ type failure struct {
 func newTally() *tally {
 	return &tally{
 		began: time.Now(), reported: time.Now(),
-		ran: map[string]int{}, vacuous: map[string]int{}, succeeded: map[string]int{}, met: map[string]map[string]int{},
+		ran: map[string]int{}, vacuous: map[string]int{},
+		succeeded: map[string]int{}, rejected: map[string]int{}, met: map[string]map[string]int{},
 	}
 }
 
@@ -55,6 +58,12 @@ func (t *tally) add(o outcome) {
 	}
 	for name, n := range o.Succeeded {
 		t.succeeded[name] += n
+	}
+	for name, n := range o.Rejected {
+		t.rejected[name] += n
+	}
+	if o.Table != nil {
+		t.table = o.Table
 	}
 	for condition, ways := range o.Met {
 		for way, n := range ways {
@@ -106,6 +115,11 @@ func (t *tally) print(out io.Writer) {
 	t.printMeetings(out)
 	fmt.Fprintf(out, "\n%d runs with %d commands in %v; %d repeated; %d failed\n",
 		t.runs, t.calls, time.Since(t.began).Round(time.Second), t.repeated, t.failed)
+	if *completeFlag {
+		for _, gap := range t.gaps() {
+			fmt.Fprintln(out, gap)
+		}
+	}
 	for _, f := range t.failures {
 		fmt.Fprintf(out, "\n%d× %s\n  replay: %s\n", f.runs, f.first.signature, f.first.replayCommand())
 	}

@@ -1,0 +1,63 @@
+package frontend
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/understudy-kv/understudy/cmd/internal/blackbox"
+)
+
+// conditions are the workloads and errors that every way to write must meet.
+var conditions = []string{"pubsub", "caches", "expiry", "replicas", "users", "OOM", "MISCONF"}
+
+// alwaysRejected are the commands that have no successful reply (docs/redis.md).
+var alwaysRejected = []string{"ACL LOAD", "ACL SAVE", "OBJECT FREQ", "OBJECT IDLETIME", "SCRIPT KILL"}
+
+// gaps describes the commands that have never succeeded, and the combinations of features that were never tried.
+func (t *tally) gaps() (gaps []string) {
+	if t.table == nil {
+		gaps = append(gaps, "no run has read the command table")
+	}
+	var missing []string
+	for _, name := range t.table {
+		rejectedAsExpected := slices.Contains(alwaysRejected, name) && t.rejected[name] > 0
+		if t.succeeded[name] == 0 && !rejectedAsExpected {
+			missing = append(missing, name)
+		}
+	}
+	if missing != nil {
+		gaps = append(gaps, "these commands never succeeded: "+strings.Join(missing, ", "))
+	}
+	for _, condition := range conditions {
+		ways := slices.DeleteFunc(blackbox.Ways(), func(way string) bool { return t.met[condition][way] > 0 })
+		if len(ways) > 0 {
+			gaps = append(gaps, fmt.Sprintf("these ways to write never met %s: %s", condition, strings.Join(ways, ", ")))
+		}
+	}
+	return gaps
+}
+
+func TestGapsAreNamed(t *testing.T) {
+	all := newTally()
+	run := summary{
+		Table: []string{"GET", "SET", "SCRIPT KILL"}, Succeeded: map[string]int{"GET": 1},
+		Rejected: map[string]int{"SET": 1, "SCRIPT KILL": 1}, Met: map[string]map[string]int{},
+	}
+	for _, condition := range conditions {
+		for _, way := range blackbox.Ways() {
+			addMeeting(run.Met, condition, way, 1)
+		}
+	}
+	delete(run.Met["OOM"], "script")
+	all.add(outcome{summary: run})
+	want := []string{"these commands never succeeded: SET", "these ways to write never met OOM: script"}
+	if got := all.gaps(); !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+	all.add(outcome{summary: summary{Succeeded: map[string]int{"SET": 1}, Met: map[string]map[string]int{"OOM": {"script": 1}}}})
+	if got := all.gaps(); got != nil {
+		t.Errorf("a complete campaign has the gaps %q", got)
+	}
+}
