@@ -278,12 +278,13 @@ func (p *partition) expire(ctx actors.Context) {
 		p.startSearch(ctx)
 	}
 	// A leader that answers other calls may have lost this request or its response, or may only be slow. So the wait
-	// doubles with each send.
+	// doubles with each unanswered send.
 	for k := p.queues[atLeader].first; k != nil && k.value.sentAt+a.config.Resend <= a.now; {
 		c := k.value
 		k = k.next
+		unanswered := c.sends - c.fetches - c.refusals
 		// A pop may have been sent many times while it waited behind others.
-		if c.ticket != nil || c.sentAt+a.config.Resend<<min(max(c.sends-c.fetches-1, 0), 10) <= a.now {
+		if c.ticket != nil || c.sentAt+a.config.Resend<<min(max(unanswered-1, 0), 10) <= a.now {
 			a.note(markResent)
 			p.retry(c)
 		}
