@@ -212,6 +212,34 @@ var waitingScripts = map[string]func(w *queueWorld){
 		w.start(eve, "rpush b x")
 		w.expect(moment, next, "b x")
 	},
+	"no timeout beside an element that an earlier waiter leaves": func(w *queueWorld) {
+		gone := w.do(ann, "blpop b 0", "parked")
+		lift := w.cut(1, ann)
+		w.start(eve, "rpush b x")
+		w.Run(moment)
+		next := w.start(bob, "blpop b 0.01")
+		w.Run(2 * moment)
+		w.tell(ann, router.Unblock{Call: &gone.Call})
+		w.expect(moment, next, "b x")
+		lift()
+	},
+	"a timeout although the key is never empty": func(w *queueWorld) {
+		w.net.Add("far", network.Only{From: []actors.NodeID{ann}, To: servers, Rule: network.Delay{Floor: moment}})
+		for range 20 {
+			w.do(ann, "blpop b 0", "parked")
+		}
+		var last *redisCall
+		for i := range 20 {
+			w.start(eve, "rpush b x")
+			w.Run(moment / 2)
+			switch i {
+			case 1:
+				last = w.start(bob, "blpop b 0.01")
+			case 10:
+				w.expect(0, last, "nil")
+			}
+		}
+	},
 	"a lost Ready costs no place": func(w *queueWorld) {
 		first := w.do(ann, "blpop b 0", "parked")
 		w.do(bob, "blpop b 1", "parked")

@@ -21,10 +21,11 @@ type lines struct {
 	byKey       map[lineKey]*line
 	conditional map[string][]*line // the lines in byKey that have a condition
 	nodes       *btree.FreeListG[*waiter]
-	stored      []string // keys that may have gained elements since their lines were last served
-	locked      []*line  // lines that were not served because their keys are locked
-	open        bool     // the leader is no longer new, so turns may begin
-	turns       []*Turn  // turns whose commands are not proposed yet; some may have ended
+	stored      []string  // keys that may have gained elements since their lines were last served
+	locked      []*line   // lines that were not served because their keys are locked
+	open        bool      // the leader is no longer new, so turns may begin
+	turns       []*Turn   // turns whose commands are not proposed yet; some may have ended
+	drained     []*waiter // new waiters that no longer wait for promised elements
 }
 
 type lineKey struct {
@@ -39,6 +40,7 @@ type line struct {
 	members  int  // waiters with this key, also during their turn
 	promised int  // how many elements are promised to waiters
 	locked   bool // it is in lines.locked
+	drain    drain
 
 	// These fields apply to a line with a condition.
 	position  int  // in lines.conditional
@@ -55,6 +57,7 @@ type waiter struct {
 	lines      []*line // nil when it has left
 	turn       *Turn   // or nil
 	behindLock bool    // it is in List.behindLocks
+	drains     int     // how many drains it waits for
 }
 
 // A Turn lasts from the promise of an element until the command that takes it is answered.
@@ -183,19 +186,24 @@ func (ls *lines) serve(push *Hold, some ...*line) {
 			first, _ := l.standing.Min()
 			ls.beginTurn(first, l, push)
 		}
+		if len(l.drain.waiters) > 0 {
+			ls.updateDrain(l)
+		}
 	}
 }
 
 // hasSpare reports whether the key of a line has elements that are not promised.
-func (ls *lines) hasSpare(l *line) bool {
-	if ls.isLocked(l) {
-		return false
-	}
+func (ls *lines) hasSpare(l *line) bool { return !ls.isLocked(l) && ls.length(l) > l.promised }
+
+// length returns how many elements the key of a line has for its waiters.
+func (ls *lines) length(l *line) int {
 	if l.condition != "" {
-		return ls.available(l) > l.promised
+		return ls.available(l)
 	}
-	kind, elements := ls.peek(l.key)
-	return kind == l.kind && elements > l.promised
+	if kind, elements := ls.peek(l.key); kind == l.kind {
+		return elements
+	}
+	return 0
 }
 
 // hasOtherType reports whether the key of a line holds a different type than the line waits for.

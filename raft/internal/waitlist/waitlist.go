@@ -315,7 +315,7 @@ func (wl *List) confirm(waiters []*waiter) {
 		}
 		if i := slices.IndexFunc(w.lines, wl.hasOtherType); i >= 0 {
 			wl.beginTurn(w, w.lines[i], nil) // its command gets the error
-		} else {
+		} else if !wl.awaitPromised(w) {
 			wl.notify(w, message.Parked)
 		}
 	}
@@ -362,6 +362,7 @@ func (wl *List) serveStored(push *Hold) {
 // It also returns the time of the list's next timeout.
 func (wl *List) AfterStep(now time.Duration) (_ Output, next time.Duration) {
 	next = raft.Never
+	wl.answerDrained()
 	for _, t := range wl.turns {
 		switch {
 		case t.awaitsCommand() && !t.called:
