@@ -264,12 +264,12 @@ func (c *Cluster) request(address string, retry time.Duration, answer func(*conn
 
 // resolve finds the node that an address means.
 func (c *Cluster) resolve(address string) actors.NodeID {
-	nodes := c.live.Servers()
-	for _, n := range nodes {
-		if address == cluster.RedisAddress(ring.NodeID(n)) || address == cluster.ReplicaAddress(ring.NodeID(n)) {
+	for _, n := range c.driver.world.Nodes() { // including those that are gone for good
+		if !n.IsClient() && (address == cluster.RedisAddress(ring.NodeID(n)) || address == cluster.ReplicaAddress(ring.NodeID(n))) {
 			return n
 		}
 	}
+	nodes := c.live.Servers()
 	for range nodes {
 		c.balanced++
 		n := nodes[c.balanced%len(nodes)]
