@@ -3,6 +3,7 @@ package blackbox
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/listappend"
@@ -77,6 +78,10 @@ func spoilWatch(c, other *client, key string) {
 	if slices.ContainsFunc(c.pipeline(prepare...), failed) {
 		c.disconnect()
 		return
+	}
+	if c.rand.IntN(10) == 0 {
+		const maxKeyBytes = 16 << 10
+		watch = read("WATCH", strings.Repeat("k", maxKeyBytes+1)).mayFail()
 	}
 	cause := "its WATCH had failed"
 	if c.exchange(watch)[0].ok() {
