@@ -115,10 +115,11 @@ func (r *run) checkStatus() {
 // end with the status of its own server, or with an error if that server is down.
 func (r *run) checkInquiries() {
 	const downTimeout = time.Second
+	open := len(r.servers)
 	for _, n := range r.servers {
-		up, ended := r.world.Up(n), false
+		up := r.world.Up(n)
 		q := &router.Inquiry{Node: n, Timeout: downTimeout, Done: func(q *router.Inquiry) {
-			ended = true
+			open--
 			if answered := q.Err == nil; answered != up || (answered && q.Status.ID != n) {
 				r.failf(check.StatusTrue, "a client asked node %v (running: %v) and got the status of node %v, with error %v", n, up, q.Status.ID, q.Err)
 			}
@@ -127,9 +128,9 @@ func (r *run) checkInquiries() {
 			q.Timeout = healLimit
 		}
 		r.world.Send(r.clients[0], q)
-		if !r.waitFor(func() bool { return ended }, 2*healLimit) {
-			r.failf(check.StatusTrue, "a client's request for the status of node %v did not end", n)
-		}
+	}
+	if !r.waitFor(func() bool { return open == 0 }, 2*healLimit) {
+		r.failf(check.StatusTrue, "%d of a client's status requests did not end", open)
 	}
 }
 
