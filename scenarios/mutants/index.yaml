@@ -1664,3 +1664,17 @@
   bug: the coordinator restarts a partition at a cursor that it has not issued
   checks: [TestCursorIsValidEverywhere]
   package: kv/internal/coordinator
+
+# Thresholds, closed clients and offline reads
+- id: SZ01
+  bug: an offline read does not report that a journal has lost records at an earlier start
+  scenarios: [damaged-disks]
+  checks: [recovery]
+- id: SZ02
+  bug: a client that is closed reports that its writes in flight had no effect
+  scenarios: [small-thresholds]
+  checks: [definite-failure-stays-invisible, linearizability]
+- id: SZ03
+  bug: the second record of a long save names the wrong previous term
+  scenarios: [small-thresholds]
+  checks: [recovery]
