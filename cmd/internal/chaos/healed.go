@@ -57,7 +57,7 @@ func (r *run) findUnsettled() error {
 	for _, n := range r.nodes {
 		switch {
 		case n.fate == departed && !v.WasRemoved(n.id):
-			return fmt.Errorf("%v has exited, but is still a member", n)
+			return fmt.Errorf("%v has exited, but is still a member: %s", n, n.lastWords)
 		case n.fate != inService:
 		case n.id == 0:
 			return errors.New("a new node has not joined")

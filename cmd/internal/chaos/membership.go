@@ -56,7 +56,7 @@ func (r *run) drain(f *Fault, n *node) func() {
 }
 
 func (r *run) remove(f *Fault, n *node) func() {
-	n.unwanted = true
+	n.removable = true
 	return r.request(f, directory.Command{Kind: directory.Remove, Nodes: []ring.NodeID{n.id}, Lost: n.fate == lost})
 }
 
@@ -105,7 +105,7 @@ func (r *run) startJoining(m *machine, old *node) *node {
 	}
 	member := []string{"--advertise", m.peer, "--advertise-redis", m.redis, "--join", strings.Join(seeds, ",")}
 	if old != nil {
-		old.unwanted = true
+		old.removable = true
 		member = append(member, "--replace", fmt.Sprint(old.id))
 	}
 	n := r.addNode(m, r.program, member...)
@@ -125,7 +125,7 @@ func (r *run) replace(f *Fault, n *node) func() {
 	if !r.takeSpare() {
 		return nil
 	}
-	r.startJoining(r.unusedMachine(), n)
+	r.startJoining(r.unusedMachine(), n).removable = true
 	return func() { f.Until = f.From }
 }
 
@@ -166,5 +166,5 @@ func (r *run) loseVolume(_ *Fault, n *node) func() {
 		return nil
 	}
 	r.lose(n)
-	return func() { r.startJoining(n.machine, nil) }
+	return func() { r.startJoining(n.machine, nil).removable = true }
 }

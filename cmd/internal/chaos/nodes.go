@@ -50,9 +50,12 @@ type node struct {
 	program string
 	process *process // nil while it is down
 
-	held     bool // a fault is in control of its process
-	unwanted bool // the operator has asked to remove or replace it
-	fate     fate
+	held bool // a fault is in control of its process
+	// removable means that the operator has asked to remove or replace it, or that a fault has added it. The controller
+	// removes a new node that is down for the grace period before it has taken over. See docs/internals/membership.md.
+	removable bool
+	lastWords string // why its last process exited
+	fate      fate
 	// damagedAt is when its disk was damaged. It is zero again once the node has been seen intact.
 	damagedAt time.Time
 	rotten    string // a damaged file that the node may not have read yet
@@ -64,7 +67,7 @@ type fate int
 const (
 	inService fate = iota
 	lost           // its disk is gone
-	departed       // it exited after the operator had asked to remove it
+	departed       // it was removable, and has exited
 )
 
 // A process is one run of serve.
@@ -161,7 +164,7 @@ func (p *process) copyOutput(output io.ReadCloser, log io.WriteCloser) {
 		_, _ = io.WriteString(log, line) // a full disk must not stop the node here
 		if line != "" && !panicked {
 			p.reason = strings.TrimSpace(line)
-			panicked = strings.HasPrefix(line, "panic: ") || strings.HasPrefix(line, "fatal error: ")
+			panicked = strings.HasPrefix(line, "panic: ") || strings.HasPrefix(line, "fatal error: ") || strings.HasPrefix(line, "SIG")
 		}
 		if err != nil {
 			return
@@ -210,8 +213,8 @@ func (r *run) reap(n *node, killed bool) {
 	case killed && signal == syscall.SIGKILL:
 	case p.stopping && (state.Success() || signal == syscall.SIGTERM): // SIGTERM kills a process that has only just started
 	case mayFail && state.ExitCode() == exitFailure:
-	case n.unwanted && state.ExitCode() == exitFailure:
-		n.fate = departed // findUnsettled checks that it was removed
+	case n.removable && state.ExitCode() == exitFailure:
+		n.fate, n.lastWords = departed, p.reason // findUnsettled checks that it was removed
 	case !bench.IsFree(n.listenPort) || !bench.IsFree(n.clientPorts[0]) || !bench.IsFree(n.clientPorts[1]):
 		r.abort(fmt.Errorf("another program has taken a port of %v: %s", n, p.reason))
 	default:
