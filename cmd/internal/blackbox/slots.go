@@ -228,7 +228,7 @@ func surveySlots(surveyor *client, keys []string) (views []slotView) {
 	for _, node := range surveyor.nodes() {
 		master := surveyor.newClient(options{steady: true, address: func() string { return node.Address }})
 		replica := surveyor.newClient(options{steady: true, address: func() string { return node.ReplicaAddress }})
-		view := slotView{Node: node, redirects: map[string][]string{}}
+		view := slotView{Node: node, isStatic: surveyor.Conditions.Static, redirects: map[string][]string{}}
 		if view.readMaps(master) && view.readMaps(replica) {
 			view.readRedirects(master, replica, keys)
 			views = append(views, view)

@@ -156,7 +156,9 @@ func parseRedirect(text string, slot int, node string) (address, problem string)
 // A slotView is what one node says about the slots.
 type slotView struct {
 	Node
-	maps []slotMap
+	// isStatic is set in a simulated cluster without a directory group, whose nodes need not learn of new replicas.
+	isStatic bool
+	maps     []slotMap
 	// replicas has the listed replica ports, once for each reply of CLUSTER SLOTS and SHARDS.
 	replicas [][]slotReplica
 	ports    []slotPort // the Redis port and the replica port
@@ -237,9 +239,13 @@ func (v slotView) differenceTo(first slotView, keys []string) string {
 			return fmt.Sprintf("has the map %v, but %s has %v", m, first.Address, first.maps[0])
 		}
 	}
-	for _, list := range v.replicas {
-		if !slices.Equal(list, first.replicas[0]) {
-			return fmt.Sprintf("lists the replicas %v, but %s lists %v", list, first.Address, first.replicas[0])
+	for i, list := range v.replicas {
+		want := first.replicas[0]
+		if v.isStatic {
+			want = v.replicas[i-i%2] // CLUSTER SLOTS at the same port
+		}
+		if !slices.Equal(list, want) {
+			return fmt.Sprintf("lists the replicas %v, but another reply lists %v", list, want)
 		}
 	}
 	for _, key := range keys {
