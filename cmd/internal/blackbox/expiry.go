@@ -216,6 +216,10 @@ func (s *expirySubject) drawProbe(c *client) expiryProbe {
 	case expiringList:
 		probes = append(probes, expiryProbe{read("LINDEX", s.key, 0), s, hasValue})
 		writing = expiryProbe{write("RPUSHX", s.key, "value"), s, atLeast(1)}
+		if !s.watched {
+			rotation := write("BLMOVE", s.key, s.key, "LEFT", "RIGHT", "0.002").blocking(2 * time.Millisecond)
+			probes = append(probes, expiryProbe{rotation, s, hasValue})
+		}
 	default:
 		probes = []expiryProbe{
 			{read("HGET", s.key, "field"), s, hasValue},
@@ -251,11 +255,15 @@ func (p expiryProbe) record(c *client, r result, position int) bool {
 func probeExpiry(c *client, subjects ...*expirySubject) {
 	var probes []expiryProbe
 	var commands []command
+	w := c.drawWay()
 	for _, s := range subjects {
 		probe := s.drawProbe(c)
 		probes, commands = append(probes, probe), append(commands, probe.command)
+		if probe.blocks > 0 && w == scripted { // a script cannot call a blocking command
+			w = plain
+		}
 	}
-	for i, r := range c.send(c.drawWay(), commands...) {
+	for i, r := range c.send(w, commands...) {
 		probes[i].record(c, r, i)
 	}
 }
