@@ -14,6 +14,9 @@ type caches struct {
 	trackers []*tracker
 	keys     int // how many were created
 	history  coherence.History
+	// eagerness is the chance that a pair is offered before a change. An invalidation makes its node's replicas catch up,
+	// which hides stale reads, so some runs have few.
+	eagerness float64
 	// reading counts the trackers that still read, and finished is closed when the final replies are known.
 	reading  int
 	finished chan struct{}
@@ -55,6 +58,7 @@ func (t *cacheType) addTo(c *client, key string) command {
 
 func runCaches(w *workload) {
 	s := &caches{history: coherence.History{Final: map[string]string{}, Calm: w.Conditions.Calm}, finished: make(chan struct{})}
+	s.eagerness = pick(w.rand, []float64{1, 1, 1, 0.15})
 	for range 3 + w.rand.IntN(2) {
 		s.spawnTracker(w)
 	}
@@ -105,19 +109,21 @@ func (s *caches) changeFreshKeys(c *client) {
 	for i := range pair.keys {
 		pair.keys[i] = fmt.Sprintf(format, pick(c.rand, cacheGroups), s.keys, i)
 	}
-	if c.rand.IntN(3) == 0 {
+	if c.rand.Float64() < s.eagerness/3 {
 		s.offer(c, pair)
 	}
 	s.change(c, pair, c.drawWay(), pair.addTo(c, pair.keys[0]), pair.addTo(c, pair.keys[1]))
-	if c.rand.IntN(4) == 0 {
+	if c.rand.Float64() < s.eagerness/4 {
 		s.expire(c, pair)
 		return
 	}
 	for range c.rand.IntN(3) {
-		s.offer(c, pair)
+		if c.rand.Float64() < s.eagerness {
+			s.offer(c, pair)
+		}
 		s.changeAgain(c, pair)
 	}
-	if c.rand.IntN(2) == 0 {
+	if c.rand.Float64() > s.eagerness/2 {
 		s.offer(c, pair)
 	}
 }

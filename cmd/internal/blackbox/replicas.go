@@ -131,15 +131,24 @@ func (c *replicaClient) run(w way, steps ...appendStep) {
 // work runs the operations of the list-append workload, between bursts of reads that any replica may answer.
 func (c *replicaClient) work() {
 	for c.pause() {
-		switch {
+		switch n := c.rand.IntN(3); {
 		case !c.open():
-		case c.rand.IntN(2) == 0:
+		case n == 0:
 			c.lists.operate(c.client)
 			c.collect()
+		case n == 1: // two sessions that do this at once must not both miss the other's append
+			c.run(pick(c.rand, []way{plain, pipelined}), slices.Insert(c.readsOfAll(), 0, c.lists.drawAppend(c.client))...)
 		default:
 			c.readSome()
 		}
 	}
+}
+
+func (c *replicaClient) readsOfAll() (steps []appendStep) {
+	for _, i := range c.rand.Perm(len(c.lists.active)) {
+		steps = append(steps, readOf(c.lists.active[i]))
+	}
+	return steps
 }
 
 func (c *replicaClient) readSome() {
@@ -229,8 +238,9 @@ func (c *replicaClient) react() (heard []replicaHearing) {
 		return true
 	}
 	for c.working() {
-		if c.conn == nil || c.rand.IntN(40) == 0 {
+		if c.conn == nil || c.rand.IntN(6) == 0 {
 			listener.disconnect()
+			c.pause() // meanwhile the node falls behind again
 		}
 		if !c.open() {
 			continue
@@ -242,7 +252,7 @@ func (c *replicaClient) react() (heard []replicaHearing) {
 				continue
 			}
 			hear(-1, began)
-			announced = append(announced, c.lists.drawRead(c.client))
+			announced = append(announced, c.readsOfAll()...)
 		}
 		if len(announced) > 0 {
 			c.run(pick(c.rand, []way{plain, pipelined, transaction, scripted}), announced...)

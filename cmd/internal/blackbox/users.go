@@ -39,6 +39,8 @@ type administrator struct {
 	*users
 	account *account
 	member  *member
+	// outage is set if the last change was slow, so that some node has probably missed it.
+	outage bool
 }
 
 // mayHaveUsers holds for few plans, so the workload runs in all of them.
@@ -142,14 +144,18 @@ func (a *administrator) newMember(protocol int) *member {
 func (a *administrator) change(area, command string) {
 	account, h := a.account, &a.account.history
 	rules, one := account.rules.next(account.name, func(u *userRules) {
-		if u.incarnation != 0 && command != "" && a.rand.IntN(2) == 0 {
+		switch {
+		case u.incarnation != 0 && a.outage && a.rand.IntN(2) == 0: // that node may see only the next user of this name
+			u.incarnation = 0
+		case u.incarnation != 0 && command != "" && a.rand.IntN(2) == 0:
 			u.revoke(area, pick(a.rand, []string{command, "", ""}))
-		} else {
+		default:
 			u.drawEdit(a.rand, area)
 		}
 	})
 	h.Versions = append(h.Versions, permission.Version{Command: one.String(), Sent: a.now(), Selectors: rules.selectors()})
 	r := a.exchange(one.mayFail())[0]
+	a.outage = r.ended-r.began > 150*time.Millisecond
 	switch {
 	case r.ok():
 		// The reply waits for every reachable node, and a node can always reach itself.
