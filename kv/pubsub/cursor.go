@@ -63,7 +63,7 @@ type cursorState uint8
 const (
 	idle       cursorState = iota
 	starting               // it has no position
-	guessed                // it has no leader, and the position of a replica, which may be too early
+	guessed                // no leader has sent a batch, and it has the position of a replica, which may be too early
 	confirming             // it has the leader's position, and the feed has not answered yet
 	following
 )
@@ -199,7 +199,7 @@ func (a *Actor) receiveSearch(ctx actors.Context, from actors.Ref, r message.Res
 	case starting:
 		c.state, c.at = confirming, wire.CursorAfter(r.Stamp)
 	case guessed:
-		c.state, c.doubtful = following, r.Stamp
+		c.doubtful = r.Stamp // the first batch shows whether the guess has missed a message
 	}
 	c.leader, c.searching = from.Node, false
 	a.follow(ctx, c, true)
@@ -243,8 +243,8 @@ func (a *Actor) receiveBatch(ctx actors.Context, from actors.NodeID, m wire.Feed
 	case m.From != c.at:
 		return // a repeat
 	}
-	confirmed := c.state == following
-	a.progress = a.progress || !confirmed || a.silent(c)
+	confirmed := c.state == following || c.state == guessed
+	a.progress = a.progress || c.state != following || a.silent(c)
 	c.state, c.at, c.heardAt, c.asked, c.searching = following, m.To, a.now, false, false
 	if c.feed.Changes {
 		a.receiveChanges(ctx, c, m, confirmed)

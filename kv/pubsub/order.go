@@ -61,7 +61,7 @@ func (a *Actor) blocker(c *cursor) *cursor {
 		return nil
 	}
 	for _, at := range e.Order.After {
-		if other := a.relevant(c, at.Partition); other != nil && other.delivered < raft.Stamp(at.Stamp) {
+		if other := a.relevant(c, at.Partition); other != nil && !other.hasDelivered(raft.Stamp(at.Stamp)) {
 			return other
 		}
 	}
@@ -78,14 +78,25 @@ func (a *Actor) relevant(c *cursor, partition int) *cursor {
 	if partition == c.feed.Partition || partition >= len(a.messages) || !a.needsMessages(partition) {
 		return nil
 	}
-	if other := &a.messages[partition]; other.state == following {
+	if other := &a.messages[partition]; other.state == following || other.state == guessed {
 		return other
 	}
 	return nil
 }
 
+// hasDelivered reports whether c owes the subscribers no message up to a stamp. A guess was made before they subscribed.
+func (c *cursor) hasDelivered(stamp raft.Stamp) bool {
+	if c.state == guessed {
+		return stamp < c.at.Stamp
+	}
+	return stamp <= c.delivered
+}
+
 // hasReached reports whether c has delivered everything that precedes a message of a round.
 func (c *cursor) hasReached(round kv.StepID, rank uint32) bool {
+	if c.state == guessed {
+		return false
+	}
 	if round.Compare(c.nextRound) < 0 {
 		return true
 	}

@@ -42,3 +42,34 @@ func TestARoundThatIsOverIsNotAwaited(t *testing.T) {
 		}
 	}
 }
+
+// The subscription begins while partition 1 has no leader. Its replica has applied everything up to the stamp 10.
+func TestAMessageWaitsForAPartitionWithoutALeader(t *testing.T) {
+	after := func(stamp uint64) *kv.MessageOrder {
+		return &kv.MessageOrder{After: []kv.MessagePosition{{Partition: 1, Stamp: stamp}}}
+	}
+	for _, test := range []struct {
+		name     string
+		order    *kv.MessageOrder
+		returns  bool // a leader appears, which has a message at the stamp 20
+		received int
+	}{
+		{"after a message from before the subscription", after(10), false, 1},
+		{"after a later message", after(20), false, 0},
+		{"after a message that the new leader has", after(20), true, 0},
+		{"in a round with that partition", &kv.MessageOrder{Round: kv.StepID{Epoch: 1, Round: 5}, Partitions: []int{0, 1}}, false, 0},
+	} {
+		s := newScriptedCluster()
+		s.leaderless[1] = true
+		s.subscribe(4 * time.Second)
+		s.published[0], s.order[0] = 30, test.order
+		s.run(time.Second)
+		if test.returns {
+			s.leaderless[1], s.applied[1], s.published[1] = false, 20, 20
+		}
+		s.run(10 * time.Second)
+		if s.received != test.received || errors.Is(s.lost, ErrLost) != (test.received == 0) {
+			t.Errorf("%s: received %d messages, and ended with %v", test.name, s.received, s.lost)
+		}
+	}
+}
