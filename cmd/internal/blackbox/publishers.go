@@ -70,10 +70,9 @@ func (p *pubsub) newPublication(c *client, lists []string, targets ...delivery.T
 		one.steps = append(one.steps, write(subscriptionVerbs[target.Kind].publish, target.Name, payload))
 	}
 	// A script that publishes before a refused write has sent its message, so there the writes come first.
-	mayBeFull := c.Conditions.MemoryBytes > 0 || c.Conditions.VolumeBytes > 0
 	for _, key := range lists {
 		at := c.rand.IntN(len(one.steps) + 1)
-		if mayBeFull {
+		if limitsSpace(c.Conditions) {
 			at = 0
 		}
 		one.steps = slices.Insert(one.steps, at, write("RPUSH", key, one.Messages[0].ID))

@@ -133,6 +133,8 @@ func (c *replicaClient) work() {
 	for c.pause() {
 		switch n := c.rand.IntN(3); {
 		case !c.open():
+		case c.rand.IntN(8) == 0:
+			c.popAndRead()
 		case n == 0:
 			c.lists.operate(c.client)
 			c.collect()
@@ -141,6 +143,18 @@ func (c *replicaClient) work() {
 		default:
 			c.readSome()
 		}
+	}
+}
+
+// popAndRead takes the only element of a fresh list with a blocking command. The session must then find the list empty.
+func (c *replicaClient) popAndRead() {
+	key := fmt.Sprint("replicas:queue:", int64(c.now()))
+	pop := write("BLPOP", []string{key + ":empty", key}[c.rand.IntN(2):], "0.01").blocking(10 * time.Millisecond)
+	results := c.send(pick(c.rand, []way{plain, pipelined}), write("RPUSH", key, 1), read("LLEN", key), pop, read("LLEN", key))
+	push, popped, length := results[0], results[2], results[3]
+	if push.ok() && popped.ok() && (popped.Null || (length.ok() && number(length.Value) != 0)) {
+		c.failf(session.Sequential, "after a push of one element, %s returned %s, and the list then had the length %s",
+			pop, show(popped.Value), show(length.Value))
 	}
 }
 

@@ -94,12 +94,24 @@ func (s *subscriber) act() {
 		s.request(s.reset())
 	case n < 6 && s.resp3: // it may send any command, whose reply then competes with the messages
 		s.publishSeries(s.client, pipelined)
+	case n == 6 && s.resp3:
+		s.countOwnPatterns()
 	default:
 		commands := make([]command, 1+s.rand.IntN(3))
 		for i := range commands {
 			commands[i] = s.drawRequest()
 		}
 		s.request(commands...)
+	}
+}
+
+// countOwnPatterns checks that the node's statistics include the patterns of this connection.
+func (s *subscriber) countOwnPatterns() {
+	results := s.exchange(read("PUBSUB", "NUMPAT"), read("INFO", "stats"))
+	hasPattern := slices.ContainsFunc(s.active, func(one *delivery.Subscription) bool { return one.Kind == delivery.Pattern })
+	countsNone := (results[0].ok() && number(results[0].Value) == 0) || mentions(results[1].Value, "pubsub_patterns:0")
+	if hasPattern && countsNone && s.Conditions.Calm {
+		s.failf(delivery.Counted, "%s subscribes to a pattern, but PUBSUB NUMPAT or INFO reported none", s.name)
 	}
 }
 

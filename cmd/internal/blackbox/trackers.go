@@ -113,13 +113,14 @@ func (t *tracker) start() bool {
 	}
 	t.mode = pick(t.rand, []string{"", "", "OPTIN", "OPTOUT", "BCAST"})
 	cache := &coherence.Cache{Name: fmt.Sprintf("%s at %s in mode %q", t.name, t.connectedTo, t.mode), Redirected: t.target != nil}
-	on := read("CLIENT", "TRACKING", "ON")
+	on, redirect := read("CLIENT", "TRACKING", "ON"), int64(0)
 	if t.target != nil {
 		results := t.target.pipeline(read("CLIENT", "ID"), read("SUBSCRIBE", "__redis__:invalidate"))
 		if !results[1].ok() {
 			return false
 		}
-		on = read(on.words, "REDIRECT", number(results[0].Value))
+		redirect = number(results[0].Value)
+		on = read(on.words, "REDIRECT", redirect)
 	}
 	commands := []command{on}
 	if t.mode != "" {
@@ -136,8 +137,11 @@ func (t *tracker) start() bool {
 		commands = append(commands, read("CONFIG", "SET", "tracking-table-max-keys", pick(t.rand, []int{0, 1, 20})))
 	}
 	t.cache, t.history.Caches = cache, append(t.history.Caches, cache)
-	if slices.ContainsFunc(t.exchange(commands...), func(r result) bool { return !r.ok() }) {
+	results := t.exchange(append(commands, read("CLIENT", "GETREDIR"))...)
+	if slices.ContainsFunc(results, func(r result) bool { return !r.ok() }) {
 		t.closeAll()
+	} else if got := number(results[len(commands)].Value); got != redirect {
+		t.failf(RepliesAsDocumented, "CLIENT GETREDIR returned %d instead of %d", got, redirect)
 	}
 	cache.Started = t.now()
 	return t.cache != nil
@@ -186,7 +190,7 @@ func (t *tracker) misconfigure() {
 	results := t.exchange(info, one, info)
 	before, after := show(results[0].Value), show(results[2].Value)
 	if results[0].ok() && results[2].ok() && (results[1].ok() || before != after) && !mentions(results[2].Value, "broken_redirect") {
-		t.failf(RepliesWellFormed, "the invalid command %s returned %s, and changed the tracking from %s to %s",
+		t.failf(RepliesAsDocumented, "the invalid command %s returned %s, and changed the tracking from %s to %s",
 			one, show(results[1].Value), before, after)
 	}
 }

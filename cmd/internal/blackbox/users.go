@@ -193,12 +193,15 @@ func (account *account) sight(c *client) int {
 	return 0
 }
 
-// inspect learns the version at the administrator's node, and has that node judge a command without running it.
+// inspect asks the administrator's node about the user, if it has the last version, and has it judge a command without
+// running it.
 func (a *administrator) inspect(area string) {
 	account := a.account
-	if account.sight(a.client) <= 0 {
+	if account.sight(a.client) != account.rules.version {
 		return
 	}
+	a.ask()
+	a.findInLog()
 	step := a.member.drawStep(area)
 	r := a.exchange(read("ACL", "DRYRUN", account.name, step.words).mayFail())[0]
 	if !r.ok() {
