@@ -1678,3 +1678,18 @@
   bug: the second record of a long save names the wrong previous term
   scenarios: [small-thresholds]
   checks: [recovery]
+- id: PS23
+  bug: a closed connection keeps its subscriptions, and still counts as a receiver
+  scenarios: [calm-features]
+  checks: [subscribers-counted]
+  frontend: true
+- id: TR18
+  bug: a transaction with a command without keys registers its tracked keys after it has run
+  scenarios: [calm-features]
+  checks: [caches-invalidated, invalidations-prompt]
+  frontend: true
+- id: AC11
+  bug: an idle connection in BCAST mode learns the keys that its user's old rules permitted
+  scenarios: [calm-features]
+  checks: [permissions-enforced]
+  frontend: true
