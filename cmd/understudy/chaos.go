@@ -12,6 +12,7 @@ import (
 	"os/exec"
 	"os/signal"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -19,6 +20,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/understudy-kv/understudy/cmd/internal/blackbox"
 	"github.com/understudy-kv/understudy/cmd/internal/chaos"
 	"github.com/understudy-kv/understudy/sim"
 	"github.com/understudy-kv/understudy/sim/campaign"
@@ -33,6 +35,7 @@ type chaosFlags struct {
 	seeds     int
 	budget    time.Duration
 	stopAfter int
+	workloads []string
 	from      string
 	data      string
 	keep      bool
@@ -91,6 +94,9 @@ Exit codes (the worst run determines the code):
 	flags.DurationVar(&f.budget, "for", 0, "`time` after which no new run starts, such as 1h; 0 means no limit")
 	flags.IntVar(&f.stopAfter, "stop-after", 0, "`number` of failed runs after which to stop; 0 means no limit")
 	f.variation.declare(cmd)
+	flags.StringSliceVar(&f.workloads, "workloads", nil,
+		"`workloads` to run instead of those that the seed draws: "+strings.Join(blackbox.Workloads(), ", "))
+	complete(cmd, "workloads", blackbox.Workloads())
 	flags.StringVar(&f.from, "from", "", "`binary` of an earlier release to start the nodes on; they are upgraded during the run")
 	flags.StringVar(&f.data, "data-dir", "", "`directory` in which each run gets a subdirectory for data and logs (default: the temporary directory)")
 	notFromEnvironment(flags, "data-dir") // UNDERSTUDY_DATA_DIR may name the directory of a real node
@@ -126,6 +132,11 @@ func (c *chaosCampaign) prepare(ctx context.Context, flags *pflag.FlagSet, names
 		return fmt.Errorf("--seeds %d: must be at least 1; to run for a fixed time instead, use --for 10m", c.seeds)
 	case c.seeds > maxSeeds || c.seed > math.MaxUint64-uint64(c.seeds):
 		return fmt.Errorf("--seeds %d with --seed %d: at most %d seeds are allowed, and all must be below %d", c.seeds, c.seed, maxSeeds, uint64(math.MaxUint64))
+	}
+	for _, name := range c.workloads {
+		if !slices.Contains(blackbox.Workloads(), name) {
+			return fmt.Errorf("--workloads: %q is not a workload%s", name, plan.SuggestOrList(name, blackbox.Workloads()))
+		}
 	}
 	c.work = campaign.Work{First: sim.Seed(c.seed), Seeds: c.seeds, Shard: campaign.Shard{Of: 1}, Program: program}
 	c.saved = map[int]plan.Plan{}
@@ -271,7 +282,7 @@ func (c *chaosCampaign) runOne(ctx context.Context, run campaign.Run) error {
 	}
 	name := c.work.Scenarios[run.Scenario].Name
 	title := fmt.Sprintf("%s seed %d", name, p.Seed)
-	config := chaos.Config{Plan: p, Program: c.binary, From: c.from, Dir: dir, Progress: c.progress(title)}
+	config := chaos.Config{Plan: p, Program: c.binary, From: c.from, Only: c.workloads, Dir: dir, Progress: c.progress(title)}
 	chaos.PrintOmissions(c.errs, c.summary.Note(config.Omissions()))
 
 	began := time.Now()
@@ -333,6 +344,9 @@ func (c *chaosCampaign) replay(name string, p plan.Plan, saved bool) string {
 	f := c.planFlags
 	f.seed = uint64(p.Seed)
 	words := append([]string{program, "chaos"}, f.arguments(name, !saved)...)
+	if len(c.workloads) > 0 {
+		words = append(words, "--workloads", strings.Join(c.workloads, ","))
+	}
 	if c.from != "" {
 		words = append(words, "--from", c.from)
 	}

@@ -51,7 +51,7 @@ func TestChaos(t *testing.T) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		code, out, errs = understudy(t, "chaos", plan, "--data-dir", data, "--json")
+		code, out, errs = understudy(t, "chaos", plan, "--data-dir", data, "--workloads", "appends", "--json")
 	}()
 	awaitChaosLog(t, data, "inject clog")
 	if err := syscall.Kill(chaosProcess(t, data, 3), syscall.SIGKILL); err != nil {
@@ -147,6 +147,7 @@ func TestChaosWrongUse(t *testing.T) {
 		"./nosuch does not exist":     {"calm", "--from", "./nosuch"},
 		"is not an executable file":   {"calm", "--from", plan},
 		"is not an Understudy binary": {"calm", "--from", "true"},
+		`did you mean "appends"`:      {"calm", "--workloads", "apends"},
 		"--html: ":                    {"calm", "--html", data},
 		"cannot create a directory":   {"calm", "--data-dir", plan},
 	} {

@@ -27,6 +27,8 @@ type Config struct {
 	Plan plan.Plan
 	// Program is the binary that the nodes run. If From is not empty, they start on that binary and are upgraded.
 	Program, From string
+	// Only, unless it is empty, names the workloads to run instead of those that the seed draws.
+	Only []string
 	// Dir is an empty directory for the data and the logs.
 	Dir string
 	// Progress is called a few times per second with a description of what the run is doing.

@@ -47,7 +47,10 @@ func (r *run) startClients(healed <-chan struct{}) (done func() bool) {
 	conditions := blackbox.ConditionsOf(p)
 	conditions.OldLevel = r.From != ""
 	conditions.Static = false // every real cluster has a directory group
-	r.result.Workloads = blackbox.Choose(r.Plan, conditions)
+	r.result.Workloads = r.Only
+	if len(r.Only) == 0 {
+		r.result.Workloads = blackbox.Choose(r.Plan, conditions)
+	}
 	config := blackbox.Config{
 		Cluster: r.access, Seed: blackbox.SeedOf(p), Workloads: r.result.Workloads, Duration: p.Duration, Healed: healed,
 		Pause: p.Work.Pause, Bursts: blackbox.BurstsOf(p), Conditions: conditions, Observe: r.result.timeline.add,

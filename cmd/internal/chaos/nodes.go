@@ -52,7 +52,7 @@ type node struct {
 
 	held bool // a fault is in control of its process
 	// removable means that the operator has asked to remove or replace it, or that a fault has added it. The controller
-	// removes a new node that is down for the grace period before it has taken over. See docs/internals/membership.md.
+	// removes a new node that is down for the grace period before it has taken over. See docs/cluster.md.
 	removable bool
 	lastWords string // why its last process exited
 	fate      fate
