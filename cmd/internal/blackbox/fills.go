@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/understudy-kv/understudy/sim/plan"
 )
@@ -15,7 +16,9 @@ type fills struct {
 	*client
 	capacity int // of a node, in bytes
 	tags     []string
-	history  fillHistory
+	// list holds one small element for BLMOVE. It is not freed, because a full store could not create it again.
+	list    *fillKey
+	history fillHistory
 }
 
 func limitsSpace(c Conditions) bool { return c.MemoryBytes > 0 || c.VolumeBytes > 0 }
@@ -27,11 +30,15 @@ func runFills(w *workload) {
 	f.history.memoryBytes = w.Conditions.MemoryBytes
 	w.spawn(options{steady: true}, func(c *client) {
 		f.client = c
-		for f.capacity > 0 && f.rest(12) {
+		for f.capacity > 0 && f.working() {
+			f.createList()
+			f.rest(12)
 			from := len(f.history.keys)
 			f.fill()
 			for _, key := range f.history.keys[from:] {
-				f.free(key)
+				if key != f.list {
+					f.free(key)
+				}
 			}
 		}
 		f.readAll()
@@ -41,40 +48,85 @@ func runFills(w *workload) {
 	w.require(slices.ContainsFunc(f.history.keys, func(k *fillKey) bool { return isFull(k.write) }), "no write met a full store")
 }
 
-// rest pauses up to n times, and reports whether the client should continue.
-func (f *fills) rest(n int) bool {
+// rest pauses up to n times.
+func (f *fills) rest(n int) {
 	for range 1 + f.rand.IntN(n) {
 		f.pause()
 	}
-	return f.working()
 }
 
-// fill writes in one way until the store is full, and then tries all ways for a while.
+func (f *fills) createList() {
+	if f.list == nil || !f.list.write.ok() {
+		f.list = f.newKey("list", "RPUSH", 1)
+		f.list.write = f.do(write("RPUSH", f.list.name, "f"))
+	}
+}
+
+// fill writes in one way until the store is full. It then tries every way, and keeps the store full for a while.
 func (f *fills) fill() {
 	f.tags = nil
 	for range 1 + f.rand.IntN(2) {
 		f.tags = append(f.tags, fmt.Sprint(f.rand.IntN(100)))
 	}
-	form, written := f.drawForm(), 0
-	for f.working() {
-		keys := f.write(form)
-		if slices.ContainsFunc(keys, func(k *fillKey) bool { return !k.write.ok() }) {
-			break
-		}
-		written += len(keys) * keys[0].bytes
-		if written > 2*f.capacity*len(f.tags) { // all nodes should know by now, or will know soon
-			f.sleep(fullnessDelay)
+	if !f.writeUntilFull(f.drawForm()) {
+		return
+	}
+	f.move()
+	for _, w := range []way{plain, pipelined, transaction, scripted, large} {
+		form := f.drawForm()
+		form.way, form.preamble = w, ""
+		if w != large || f.Conditions.LargeBytes < 64<<10 { // at their production size, large commands are too expensive
 			f.write(form)
-			break
 		}
-		f.sleep(f.Pause / 10)
 	}
 	for range f.rand.IntN(8) {
 		if f.pause() {
+			f.move()
 			f.look(pick(f.rand, f.write(f.drawForm())))
 			f.look(pick(f.rand, f.history.keys))
 		}
 	}
+}
+
+// writeUntilFull reports whether a write was refused because the store is full.
+func (f *fills) writeUntilFull(form fillForm) bool {
+	refused := func(k *fillKey) bool { return isFull(k.write) }
+	for written := 0; f.working(); f.sleep(f.Pause / 10) {
+		keys := f.write(form)
+		if slices.ContainsFunc(keys, refused) {
+			return true
+		}
+		if keys[0].write.ok() {
+			written += len(keys) * keys[0].bytes
+		}
+		if written > 2*f.capacity*len(f.tags) { // all nodes should know by now, or will know soon
+			f.sleep(fullnessDelay)
+			return slices.ContainsFunc(f.write(form), refused)
+		}
+	}
+	return false
+}
+
+// move tries to move the element of the list to a new key with a blocking command. If that is refused, the element must
+// stay.
+func (f *fills) move() {
+	const timeout = 10 * time.Millisecond
+	source, target := f.list, f.newKey(pick(f.rand, f.tags), "RPUSH", 1)
+	r := f.send(plain, write("BLMOVE", source.name, target.name, "LEFT", "LEFT", timeout.Seconds()).blocking(timeout))[0]
+	if r.mayHaveRun() {
+		source.visits = append(source.visits, fillVisit{command: "BLMOVE", deletes: true, result: r})
+		f.list = target
+	}
+	if r.Null {
+		r.outcome = Refused
+	}
+	target.write = r
+}
+
+func (f *fills) newKey(tag, kind string, bytes int) *fillKey {
+	key := &fillKey{name: fmt.Sprintf("%s:{%s}%d", f.workload.name, tag, len(f.history.keys)), tag: tag, kind: kind, bytes: bytes}
+	f.history.keys = append(f.history.keys, key)
+	return key
 }
 
 // A fillForm is a way to write, with a command that creates a key.
@@ -100,18 +152,16 @@ func (f *fills) drawForm() fillForm {
 	return form
 }
 
-// write creates up to three keys.
+// write creates a few keys, at least one for each hash tag.
 func (f *fills) write(form fillForm) (keys []*fillKey) {
 	value := strings.Repeat("f", f.capacity/pick(f.rand, []int{6, 12, 24}))
 	var commands []command
 	var names []string
-	for range 1 + f.rand.IntN(3) {
-		key := &fillKey{tag: pick(f.rand, f.tags), bytes: len(value), kind: form.words[0]}
-		key.name = fmt.Sprintf("%s:{%s}%d", f.workload.name, key.tag, len(f.history.keys))
+	for i := range len(f.tags) + f.rand.IntN(2) {
+		key := f.newKey(f.tags[i%len(f.tags)], form.words[0], len(value))
 		words := slices.Clone(form.words)
 		words[1], words[slices.Index(words, "VALUE")] = key.name, value
 		keys, names, commands = append(keys, key), append(names, key.name), append(commands, write(words))
-		f.history.keys = append(f.history.keys, key)
 	}
 	var results []result
 	if form.preamble == "" {

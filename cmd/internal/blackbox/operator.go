@@ -189,9 +189,9 @@ func (o *operator) scripts() {
 	}
 }
 
-// pfSelfTest is rare, because it takes much CPU time.
+// pfSelfTest runs about once in a run, because it adds a million elements.
 func (o *operator) pfSelfTest() {
-	if o.rand.IntN(200) == 0 {
+	if o.rand.IntN(5) == 0 {
 		o.ask("+OK", "PFSELFTEST")
 	}
 }

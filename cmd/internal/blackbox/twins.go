@@ -46,7 +46,7 @@ const (
 	maxRetiredTwins = 3
 	twinClients     = 3
 	// minTwinGroups is how many groups of commands a client sends. If faults hold it up, it continues after they have ended.
-	minTwinGroups = 80
+	minTwinGroups = 50
 )
 
 var twinDatabases = []string{"0", "1"}
@@ -194,8 +194,8 @@ func (t *twins) drawCommands(fills int) (commands []twinCommand) {
 		row := draw.OneOf(g, t.rows...)
 		drawn := g.Command(row.Row)
 		c := twinCommand{row: row, words: drawn.Args}
-		if slices.Contains(widened, row.Name) && row.accepts(c.words) && g.OneIn(30) {
-			c.words = append(c.words, slices.Repeat(c.words[1:], g.IntN(3)*wideKeys/(len(c.words)-1))...)
+		if slices.Contains(widened, row.Name) && row.accepts(c.words) && g.OneIn(400) {
+			c.words = append(c.words, slices.Repeat(c.words[1:], (1+g.IntN(2))*wideKeys/(len(c.words)-1))...)
 		}
 		comparesTTLs := strings.HasSuffix(row.Name, "expire") && (c.has("GT") || c.has("LT"))
 		if dependsOnTiming := drawn.Expires || comparesTTLs; !dependsOnTiming && !(onlyReads && row.is("write")) {

@@ -48,7 +48,8 @@ func (t *twins) sendDoomed(commands []twinCommand) []result {
 	if !changed[0].ok() || !changed[1].ok() {
 		c.disconnect()
 	}
-	results := c.transact(twinCommandsOn(commands, t.subjectPrefix)...)
+	elsewhere := read("SELECT", len(twinDatabases))
+	results := c.transact(append(twinCommandsOn(commands, t.subjectPrefix), elsewhere)...)[:len(commands)]
 	if results[0].ok() {
 		t.history.watches = append(t.history.watches, twinWatch{
 			key: key, commands: change[1:], at: results[0].ended, before: "absent", after: "written",
