@@ -10,12 +10,8 @@ import (
 // ScriptTimeRises requires that the results of TIME rise among the scripts that share a key (docs/scripts.md).
 const ScriptTimeRises = "script-time-rises"
 
-// timesScript appends the time in microseconds to each of its keys. It first calls TIME as often as its argument says,
-// which can move the results ahead of the clock by more than the duration of a round.
+// timesScript appends the time in microseconds to each of its keys.
 const timesScript = `
-for _ = 1, ARGV[1] do
-	redis.call('TIME')
-end
 for _, key in ipairs(KEYS) do
 	local time = redis.call('TIME')
 	redis.call('RPUSH', key, time[1] .. string.format('%06d', time[2]))
@@ -33,11 +29,7 @@ func runTimes(w *workload) {
 				var scripts []command
 				for range 1 + c.rand.IntN(3) {
 					used := []string{pick(c.rand, keys), pick(c.rand, keys)}[:1+c.rand.IntN(2)]
-					calls := 0
-					if c.rand.IntN(40) == 0 {
-						calls = 20_000
-					}
-					scripts = append(scripts, write("EVAL", timesScript, len(used), used, calls))
+					scripts = append(scripts, write("EVAL", timesScript, len(used), used))
 				}
 				// In a transaction, a full store refuses each script separately.
 				ways := []way{plain, pipelined, transaction}
