@@ -16,6 +16,7 @@ type Program struct {
 	partitions   int
 	lastTime     int64 // scriptState.lastTime when the round began
 	scans        programScans
+	attempts     int // of the round so far
 
 	ops int // the number of operations in the current call
 
@@ -24,6 +25,7 @@ type Program struct {
 	spans     bool   // it has used several partitions
 	writes    int    // the number of writes that have succeeded
 	undone    bool   // its changes must not take effect
+	refused   bool   // a full partition has refused one of its operations
 	torn      Result // has a code if one command has failed after it had written something
 
 	// The state of the current command.
@@ -88,8 +90,9 @@ func MaySpan(ops []Op) bool {
 func (p *Program) BeginAttempt(time int64, first bool) {
 	s := p.store
 	if first {
-		p.lastTime, p.scans = s.scripts.lastTime, programScans{}
+		p.lastTime, p.scans, p.attempts = s.scripts.lastTime, programScans{}, 0
 	}
+	p.attempts++
 	s.clock, s.env.Now, s.scripts.lastTime = time, time, p.lastTime
 }
 
@@ -106,17 +109,23 @@ func (p *Program) BeginCall(c *Command, seed uint64) {
 type PartOutcome struct {
 	// Limited means that the part has met a limit. It may get further if it has a round to itself.
 	Limited bool
-	// Undone means that the part has failed as a whole after some of its writes. These must not be committed.
+	// Undone means that the part has failed as a whole after some of its writes, or after repeated refusals. Its
+	// operations must not be committed.
 	Undone bool
 	// LacksScript means that the part has not run, and will be sent again with the texts of its scripts.
 	LacksScript bool
 }
 
+// attemptsForRefusals is the number of attempts after which a refusal is final. A nearly full partition can refuse all
+// writes of a step, and then accept the shorter step of the part that has stopped at the first refusal. The attempts
+// would alternate between the two steps.
+const attemptsForRefusals = 4
+
 // RunPart runs the operations of one caller: the next of the command's [Command.Parts], or all of them.
 func (p *Program) RunPart(ops []Op) PartOutcome {
 	s, from := p.store, len(p.store.results)
 	p.partition, p.spans, p.writes, p.undone, p.torn = -1, false, 0, false, Result{}
-	p.scans.ahead = readAhead{}
+	p.refused, p.scans.ahead = false, readAhead{}
 	s.runOps(ops, true)
 	results := s.results[from:]
 	refused := slices.IndexFunc(results, func(r Result) bool { return r.Code == OutOfMemory })
@@ -130,9 +139,10 @@ func (p *Program) RunPart(ops []Op) PartOutcome {
 		p.fail(ops, results, results[refused])
 	}
 	limited := func(r Result) bool { return r.Code == TooLarge || r.Code == OnlyRanges }
+	refusedForGood := p.refused && p.attempts >= attemptsForRefusals
 	return PartOutcome{
 		Limited:     slices.ContainsFunc(results, limited),
-		Undone:      p.undone && p.writes > 0,
+		Undone:      p.undone && (p.writes > 0 || refusedForGood),
 		LacksScript: len(results) > 0 && results[0].Code == MissingScript,
 	}
 }
@@ -213,6 +223,7 @@ func (p *Program) send(partition int, o *Op, need Need) Result {
 	if result.Code == DiskFull { // restore the form that a store produces before the reply is decoded
 		result.Code, result.Number = OutOfMemory, onDisk
 	}
+	p.refused = p.refused || result.Code == OutOfMemory
 	if (result.Code == OK || result.Code == Absent) && isWrite(o.Kind, o.Args) {
 		p.writes++
 		p.scans.ahead.noteWrite(partition, o)
