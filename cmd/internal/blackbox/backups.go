@@ -20,6 +20,9 @@ import (
 // The history keeps the bank of every backup, so a run takes only so many, spread over its duration.
 const backupsPerRun, backupsInAdvance = 50, 10
 
+// abandonWithin is about as long as the shortest backups take.
+const abandonWithin = 20 * time.Millisecond
+
 // runBackups takes backups as 'redis-cli --rdb' does. The tellers of a bank work in a hurry during each backup, so that
 // its cut falls among writes in flight.
 func runBackups(w *workload) {
@@ -38,9 +41,9 @@ func runBackups(w *workload) {
 		// A second backup is refused if it reaches the same node.
 		if isDue && copiers < 2 && c.rand.IntN(2) == 0 {
 			copiers++
-			copier := w.newClient(options{steady: true, protocol: 2})
+			copier := w.newWaiter(options{protocol: 2})
 			w.goIn(&copying, func() {
-				b.takeBackup(copier, copier.rand.IntN(4) == 0)
+				b.takeOrAbandonBackup(copier)
 				copiers--
 			})
 		}
@@ -62,6 +65,24 @@ func runBackups(w *workload) {
 	b.final = final
 	w.fail(b.check()...)
 	w.require(len(b.backups) > 1 && len(final.journals[0]) > 0, "no backup was taken while money was transferred")
+}
+
+// takeOrAbandonBackup takes a backup, unless the client leaves or is killed first. Only a kill ends the node's work at once.
+func (b *bank) takeOrAbandonBackup(copier *waiter) {
+	defer copier.close()
+	if !copier.identify() {
+		return
+	}
+	var killing sync.WaitGroup
+	control, choice := copier.control, copier.rand.IntN(6)
+	if choice == 0 {
+		control.goIn(&killing, func() {
+			control.sleep(time.Duration(control.rand.Int64N(int64(abandonWithin))))
+			control.exchange(write("CLIENT", "KILL", "ID", copier.id))
+		})
+	}
+	b.takeBackup(copier.client, choice == 1)
+	copier.wait(killing.Wait)
 }
 
 // takeLastBackups requires a backup from the healed cluster, and from each running node that has claimed to be busy.
@@ -99,7 +120,6 @@ func (t *teller) hurry(condition func() bool) {
 // takeBackup asks a node for a backup, and adds it to the history. An impatient client leaves early. It reports whether
 // the node has sent a file, or has given a reason that a later attempt would get too.
 func (b *bank) takeBackup(c *client, impatient bool) bool {
-	c.disconnect()
 	defer c.disconnect()
 	if !c.do(read("REPLCONF", "rdb-only", 1)).ok() {
 		return false
@@ -114,7 +134,7 @@ func (b *bank) takeBackup(c *client, impatient bool) bool {
 	}
 	patience := c.patience(0)
 	if impatient {
-		patience = time.Duration(c.rand.Int64N(int64(20 * time.Millisecond)))
+		patience = time.Duration(c.rand.Int64N(int64(abandonWithin)))
 	}
 	var file []byte
 	var refusal string
