@@ -1693,3 +1693,24 @@
   scenarios: [calm-features]
   checks: [permissions-enforced]
   frontend: true
+
+# Blocking commands, backups and cluster connections in the front end
+- id: BQ01
+  bug: CLIENT UNBLOCK drops the element of a pop that is already running
+  scenarios: [hot-queues, blocking-pops]
+  checks: [queues-deliver-once, queues-keep-order]
+  frontend: true
+- id: BQ02
+  bug: a node stays busy after a backup for SYNC has failed
+  scenarios: [backups]
+  checks: [backups-succeed]
+  frontend: true
+- id: BQ03
+  bug: READONLY also stops the redirects of writes
+  scenarios: [leader-crash]
+  checks: [slots-converge]
+  frontend: true
+- id: BQ04
+  bug: a new waiter times out beside an element that is promised to an earlier waiter
+  checks: [TestWaiting]
+  package: kv/router
