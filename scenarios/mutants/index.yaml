@@ -1714,3 +1714,18 @@
   bug: a new waiter times out beside an element that is promised to an earlier waiter
   checks: [TestWaiting]
   package: kv/router
+- id: DB08
+  bug: RESET keeps the selected database
+  scenarios: [small-thresholds]
+  checks: [replies-as-documented]
+  frontend: true
+- id: DB09
+  bug: DBSIZE counts each partition at a different moment
+  scenarios: [uneven-memory]
+  checks: [keyspace-linearizable]
+  frontend: true
+- id: KS23
+  bug: a value that is copied across partitions loses its TTL
+  scenarios: [transfers]
+  checks: [twins-hold-alike, twins-reply-alike]
+  frontend: true
