@@ -19,7 +19,7 @@
 //     replica still leads. If it does not, the answer is NotLeader.
 //   - forBacklog: the read may run as soon as no committed entry is waiting and the turn has effort left.
 //   - forSlowTurn: as forBacklog, but the read also waits for a running job and for memory for downloads. Quick reads
-//     overtake it.
+//     overtake it. The answer is Overloaded if that memory was held by a download that nobody fetched.
 //   - forUnlock: the read runs again when no lock is left. The answer is Overloaded after maxLockWait, and NotLeader if
 //     the replica stops leading.
 //   - forExpiry: the read waits for a tick, which is an empty command that deletes expired keys. It runs again when the

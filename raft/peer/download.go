@@ -72,6 +72,24 @@ func (ds *Downloads) Expire(now time.Duration) {
 	*ds = slices.DeleteFunc(*ds, func(d download) bool { return d.expires <= now })
 }
 
+// expireDownloads drops the downloads that nobody fetches. If slow reads have waited for that memory, their clients may
+// be gone too, and each such read would hold up the others for another timeout. So they are all refused, and the clients
+// that still wait repeat them.
+func (p *Peer) expireDownloads(ctx actors.Context) {
+	if p.downloads.deadline() > p.input.Now {
+		return
+	}
+	if p.downloadsFull() {
+		p.reads.removeIf(forSlowTurn, func(r *read) bool {
+			if r != waitlistRead {
+				p.answerRead(ctx, r, overloaded)
+			}
+			return r != waitlistRead
+		})
+	}
+	p.downloads.Expire(p.input.Now)
+}
+
 // deadline returns when the next download expires.
 func (ds Downloads) deadline() time.Duration {
 	next := raft.Never

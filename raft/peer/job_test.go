@@ -9,6 +9,7 @@ import (
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/raft/peer"
+	"github.com/understudy-kv/understudy/raft/scale"
 )
 
 // A slicedTape runs the entry and the query "long" as jobs, which last until the test lets them end.
@@ -121,5 +122,28 @@ func TestDownloadExpires(t *testing.T) {
 	s.pass(4 * time.Second)
 	if late := exchange(fetch); len(first.Body) != 100 || first.Length != 350 || len(second.Body) != 100 || len(late.Body) > 0 {
 		t.Errorf("the responses are %v, %v and %v", first, second, late)
+	}
+}
+
+// The clients of all three reads are gone. If each read ran, it would hold up the next client for three more seconds.
+func TestAbandonedReadsDoNotHoldUpLaterReads(t *testing.T) {
+	s := startWith(t, raft.State{}, func(c *peer.Config) { c.Machine, c.Scale = &slowTape{}, scale.Max }, 1)
+	s.elect()
+	read := func(id uint64) (outcomes []message.Outcome) {
+		s.turn(inPieces(query(id, strings.Repeat("x", 3000))))
+		s.pass(1100 * time.Millisecond)
+		for _, sent := range s.take() {
+			if response, is := sent.Message.(message.Response); is && response.Outcome != message.Working {
+				outcomes = append(outcomes, response.Outcome)
+			}
+		}
+		return outcomes
+	}
+	abandoned := slices.Concat(read(1), read(2), read(3))
+	if want := []message.Outcome{message.Done, message.Overloaded, message.Overloaded}; !slices.Equal(abandoned, want) {
+		t.Errorf("the abandoned reads had the outcomes %v, want %v", abandoned, want)
+	}
+	if later := read(4); !slices.Equal(later, []message.Outcome{message.Done}) {
+		t.Errorf("the next read had the outcomes %v", later)
 	}
 }

@@ -356,7 +356,7 @@ func (p *Peer) Flush(ctx actors.Context) {
 	}
 	p.abandonCommands(ctx)
 	if len(p.downloads) > 0 {
-		p.downloads.Expire(p.input.Now)
+		p.expireDownloads(ctx)
 	}
 	p.releaseSessionReads(ctx, out.Closed)
 	p.serveReads(ctx, out.Reads)
