@@ -9,7 +9,7 @@ var workloads = []workloadKind{
 	{name: "keyspace", run: runKeyspace},
 	{name: "flushes", run: runFlushes, alone: true},
 	{name: "connections", run: runConnections},
-	{name: "times", run: runTimes, possible: hasRightClocks},
+	{name: "times", run: runTimes, possible: func(c Conditions) bool { return hasRightClocks(c) && atNewestLevel(c) }},
 	{name: "strings", run: runStrings},
 	{name: "fills", run: runFills, wanted: planLimitsSpace, possible: limitsSpace, last: emptyAndWrite},
 	{name: "pubsub", run: runPubSub, possible: atNewestLevel, wanted: func(p plan.Plan) bool { return p.Work.Publishing >= 0.5 }},
