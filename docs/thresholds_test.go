@@ -36,7 +36,8 @@ var unscaled = map[string]string{
 		message.maxNameBytes raft.maxMembers raft.maxMessageEntries resp.maxCommandName resp.maxHeaderBytes
 		snapshot.maxPieces`,
 	"it is small already, or workloads with long values and small volumes reach it": `
-		kv.MaxShortOps kv.chunkBytes kv.keysPerStem kv.tiesPerStem kv.tries peer.keptChecksums peer.tinyBytes
+		kv.MaxShortOps kv.attemptsForRefusals kv.chunkBytes kv.keysPerStem kv.tiesPerStem kv.tries
+		peer.keptChecksums peer.tinyBytes
 		resp.lingerReads router.silentRequests router.uploadWindow snapshot.maxRequests snapshot.maxWindow space.idleAfter
 		space.passSnapshots space.plentyBytes space.restedAfter waitlist.maxSilentSweeps`,
 	"it only decides which memory is kept, or how it is copied": `
