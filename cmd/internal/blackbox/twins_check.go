@@ -254,7 +254,8 @@ func (c twinCommand) population() *twinCommand {
 	if len(c.words) < 2 {
 		return nil
 	}
-	switch key := c.words[1]; c.row.Name {
+	key := c.words[1]
+	switch c.row.Name {
 	case "spop", "srandmember":
 		return &twinCommand{words: []string{"SMEMBERS", key}}
 	case "hrandfield":
