@@ -39,7 +39,7 @@ func quit(r *request) {
 func ping(r *request) {
 	switch n := len(r.args); {
 	case n <= 2 && r.conn.server.config.Loading():
-		r.fail(stillLoading)
+		r.failLoading(stillLoading)
 	case n <= 2 && r.conn.inSubscriberMode():
 		writeTexts(&r.out, "pong", string(bytes.Join(r.args[1:], nil)))
 	case n == 1:

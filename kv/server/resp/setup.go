@@ -17,16 +17,23 @@ const hangUp = "hang up"
 
 // refuse answers a command with an error, or closes its connection if the problem is hangUp.
 func (r *request) refuse(problem string) {
-	isPing := r.spec != nil && r.spec.Name == "ping" // with which clients ask whether the node is loading
-	switch {
-	case problem == hangUp:
+	switch problem {
+	case hangUp:
 		r.closeAfter = true
-	case problem == usersUnconfirmed && !r.alone && !isPing:
-		// After LOADING, libraries would resend the whole pipeline, although its later commands may run.
-		r.fail("ERR " + strings.TrimPrefix(problem, "LOADING ") + "; nothing happened, so it may be tried again")
+	case usersUnconfirmed:
+		r.failLoading(problem)
 	default:
 		r.fail(problem)
 	}
+}
+
+// failLoading answers with a LOADING error. Libraries would then resend a whole pipeline, although its later commands may
+// run, so the code becomes ERR if more commands follow.
+func (r *request) failLoading(problem string) {
+	if !r.alone {
+		problem = "ERR " + strings.TrimPrefix(problem, "LOADING ") + "; nothing happened, so it may be tried again"
+	}
+	r.fail(problem)
 }
 
 // awaitUsers is called for a command that arrives while the node's users are unconfirmed. It returns the command's

@@ -202,9 +202,11 @@ func TestNoLoadingInsideAPipeline(t *testing.T) {
 	unconfirmed.Set(directory.Users{}, directory.Refused)
 	_, address := start(t, Config{Users: unconfirmed})
 	c := talk{t: t, socket: dial(t, address)}
-	first, last := c.say("INCR n\r\nINCR n"), c.hear()
-	if !strings.HasPrefix(first, "-ERR ") || !strings.HasSuffix(first, "may be tried again\r\n") || last != "-"+usersUnconfirmed+"\r\n" {
-		t.Errorf("the replies are %q and %q", first, last)
+	for _, pipeline := range []string{"INCR n\r\nINCR n", "PING\r\nINCR n"} {
+		first, last := c.say(pipeline), c.hear()
+		if !strings.HasPrefix(first, "-ERR ") || !strings.HasSuffix(first, "may be tried again\r\n") || last != "-"+usersUnconfirmed+"\r\n" {
+			t.Errorf("the replies to %q are %q and %q", pipeline, first, last)
+		}
 	}
 }
 
