@@ -86,7 +86,11 @@ func (c *checker) checkLogs(in *inbox) {
 // checkPair reports whether a subscriber that has received a later message was not owed an earlier one at that moment.
 func (c *checker) checkPair(in *inbox, earlier, later published, shared string) bool {
 	at := in.arrivals[later.ID]
-	if in.arrivals[earlier.ID] > at {
+	// A subscription may receive an older message that was still on its way when it began (docs/pubsub.md).
+	wasOpen := func(s *Subscription) bool {
+		return s.Matches(earlier.Target) && s.Confirmed != 0 && s.Confirmed < at && (s.Ended == 0 || at < s.Ended)
+	}
+	if in.arrivals[earlier.ID] > at && slices.ContainsFunc(in.Subscriptions, wasOpen) {
 		c.fail(InOrder, at, "%s received %v before %v, although they share %s", in.Name, later, earlier, shared)
 		return false
 	}
