@@ -25,7 +25,7 @@ const (
 	openingBalance = 100
 	bankJobs       = 200
 	// distantDeadline, in milliseconds of Unix time, is beyond the reach of wrong clocks.
-	distantDeadline int64 = 1 << 45
+	distantDeadline uint64 = 1 << 45
 )
 
 const (
