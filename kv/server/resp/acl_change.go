@@ -161,13 +161,16 @@ func (r *request) reauthorizeChange() (problem string) {
 }
 
 // awaitNodes waits until every member that answers has saved the users of m, and returns an error if a member fails to.
-// This node never counts as unreachable.
+// This node never counts as unreachable, and it is checked even if it has just been removed.
 func (s *Server) awaitNodes(ctx context.Context, m ring.Map) (problem string) {
 	var behind []ring.NodeID
 	for _, member := range m.Members {
-		if s.staysBehind(ctx, member, m.UsersVersion) || (member.ID == s.config.Self && s.users.current.Load().stored.Version < m.UsersVersion) {
+		if s.staysBehind(ctx, member, m.UsersVersion) {
 			behind = append(behind, member.ID)
 		}
+	}
+	if s.users.current.Load().stored.Version < m.UsersVersion && !slices.Contains(behind, s.config.Self) {
+		behind = append(behind, s.config.Self)
 	}
 	if len(behind) == 0 {
 		return ""

@@ -285,3 +285,12 @@ func TestAChangeBeyondTheLimitIsNotLogged(t *testing.T) {
 		t.Errorf("got %q", got)
 	}
 }
+
+// A removed node still serves its clients until it learns of its removal.
+func TestRemovedNodeReportsThatItHasOldUsers(t *testing.T) {
+	s, _ := start(t, Config{Self: 1, Users: NewUsers()})
+	problem := s.awaitNodes(t.Context(), ring.Map{UsersVersion: 1})
+	if !strings.HasPrefix(problem, "ERR the change is committed, but node 1 ") {
+		t.Errorf("the change ends with %q", problem)
+	}
+}
