@@ -34,6 +34,9 @@ const (
 	maxUnrecorded = 2 * time.Second
 )
 
+// unrecorded is maxUnrecorded for any grace period. A controller records downtime in steps of a thirtieth of that period.
+func unrecorded(grace time.Duration) time.Duration { return max(maxUnrecorded, grace/30+time.Second) }
+
 // NewDetector returns checks that take the maps from d, and from p which processes run.
 func NewDetector(d *Directory, p *Protocol) *Detector {
 	return &Detector{directory: d, protocol: p, unfit: map[Node]time.Duration{}, baselines: map[Node]baseline{}}
@@ -70,7 +73,7 @@ func (d *Detector) StepsProposed(s directory.Steps) {
 		n := Node(next.ID)
 		old, _ := m.Member(next.ID)
 		base := d.baselines[n]
-		most := base.downtime + time.Duration(maxRate*float64(now-base.at)) + maxUnrecorded
+		most := base.downtime + time.Duration(maxRate*float64(now-base.at)) + unrecorded(m.Settings.Grace)
 		switch {
 		case next.Down && !old.Down && !d.suspect(n):
 			d.directory.violate(WitnessesNeeded, n, "node %d was marked down although it has been serving for %v and at most one node could not reach it", n, memory)
