@@ -14,6 +14,7 @@ import (
 	"github.com/understudy-kv/understudy/kv/pubsub"
 	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/kv/server/resp"
+	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/ring"
 	"github.com/understudy-kv/understudy/sim"
 	"github.com/understudy-kv/understudy/sim/cluster"
@@ -101,6 +102,7 @@ func (s *server) serve(ctx context.Context) {
 		Store: store, ReadDirect: store.DirectReads(s.asker), Self: uint64(s.node), Version: "simulated", Users: s.users, Directory: store,
 		PubSub:   pubsub.NewHub(s.sendToHub, c.driver.wake),
 		Backup:   s.takeBackup,
+		Hearings: func() []wire.Hearing { return s.hearings(ctx, store) },
 		KeyOrder: c.settings.KeyOrder,
 		Scale:    config.Scale,
 		// These are zero, which selects the defaults, unless the plan limits the load.
@@ -128,6 +130,14 @@ func (s *server) sendToHub(m actors.Message) {
 			c.driver.world.Send(actors.Ref{Node: s.node, Name: pubsub.Name}, m)
 		}
 	})
+}
+
+// hearings asks the server's node which other nodes it hears. A node that does not answer knows of none.
+func (s *server) hearings(ctx context.Context, store *router.Client) []wire.Hearing {
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	status, _ := store.Status(ctx, s.node)
+	return status.Hearings
 }
 
 // asker returns the function by which a connection has an actor of its node answer a question.
