@@ -129,7 +129,7 @@ func (e *expiry) own(c *client) {
 	if slices.ContainsFunc(results, func(r result) bool { return !r.ok() }) {
 		return
 	}
-	s.deadline = t.deadline(c, results[len(results)-1])
+	s.deadline, s.createdInSteps = t.deadline(c, results[len(results)-1]), !w.atomic() && len(commands) > 1
 	e.subjects = append(e.subjects, s)
 	switch {
 	case s.watched:

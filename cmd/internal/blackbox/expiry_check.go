@@ -25,6 +25,8 @@ type expiryDeadline struct{ earliest, latest time.Duration }
 type expiryHistory struct {
 	key      string
 	deadline expiryDeadline
+	// createdInSteps is set if the subject existed without a TTL at first, which a session may still see.
+	createdInSteps bool
 	// extension is the command that has tried to replace the deadline with extended, if there was one. It is rejected if it
 	// came too late.
 	extension timing
@@ -79,10 +81,11 @@ func (h *expiryHistory) problemOf(s expirySighting) string {
 	d := h.deadlineFor(s)
 	d.earliest, d.latest = d.earliest-tolerance, d.latest+tolerance
 	showsDeadline := s.hasTTL && !h.extension.mayHaveRun() && !s.inSession
+	mayPrecedeTTL := h.createdInSteps && (!s.hasTTL || s.ttl < 0)
 	switch {
 	case s.present && s.began > d.latest && !s.inSession:
 		return "present"
-	case s.present && s.began > d.latest:
+	case s.present && s.began > d.latest && !mayPrecedeTTL:
 		return "present in a session"
 	case !s.present && s.ended < d.earliest && !s.inSession:
 		return "absent"

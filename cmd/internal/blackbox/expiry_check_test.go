@@ -51,3 +51,12 @@ func TestExpiryHistories(t *testing.T) {
 		})
 	}
 }
+
+func TestSessionMaySeeKeyBeforeItsTTL(t *testing.T) {
+	late := expirySighting{timing: during(112, 113, Succeeded), present: true, inSession: true, hasTTL: true}
+	for ttl, want := range map[time.Duration]string{-time.Millisecond: "", time.Millisecond: ExpiryIsPunctual} {
+		late.ttl = ttl
+		h := &expiryHistory{createdInSteps: true, sightings: []expirySighting{late}}
+		expectOnly(t, want, h.check(false))
+	}
+}
