@@ -100,7 +100,7 @@ func TestBundlesAreNotTooLong(t *testing.T) {
 }
 
 func TestWithoutAMapOnlyOneSlotTravelsTogether(t *testing.T) {
-	c := &conn{id: 1}
+	c := &conn{id: 1, server: &Server{sizes: scaledSizes(0)}}
 	calls := func(partitions int, keys ...string) []*router.Call {
 		var p pipeline
 		for _, key := range keys {
