@@ -32,6 +32,8 @@ func TestSetupCommandsCloseTheConnectionInsteadOfFailing(t *testing.T) {
 	newCluster.nodes.DirectoryOwners = []ring.NodeID{1, 2, 3}
 	unconfirmed := NewUsers()
 	unconfirmed.Set(directory.Users{}, directory.Refused)
+	const notReady = "-ERR this node is waiting for the directory group to confirm that its users are current; " +
+		"nothing happened, so it may be tried again" // instead of LOADING, because more commands follow
 	for name, test := range map[string]struct {
 		hub      *scriptedHub
 		config   Config
@@ -41,7 +43,7 @@ func TestSetupCommandsCloseTheConnectionInsteadOfFailing(t *testing.T) {
 		"no leader":     {&scriptedHub{refusal: pubsub.ErrUnavailable}, Config{}, "+PONG", subscriptions},
 		"lost messages": {&scriptedHub{refusal: pubsub.ErrLost}, Config{}, "+PONG", subscriptions},
 		"new cluster":   {&scriptedHub{}, Config{Store: newCluster}, "+PONG", append(subscriptions, "CLIENT TRACKING ON")},
-		"unconfirmed users": {&scriptedHub{}, Config{Users: unconfirmed}, "-" + usersUnconfirmed, append(subscriptions,
+		"unconfirmed users": {&scriptedHub{}, Config{Users: unconfirmed}, notReady, append(subscriptions,
 			"AUTH secret", "HELLO 3", "SELECT 1", "CLIENT SETNAME n", "CLIENT TRACKING ON", "READONLY", "MONITOR", "INFO")},
 	} {
 		test.config.levelTimeout = time.Millisecond
