@@ -88,7 +88,9 @@ func (v adminVerb) run(ctx context.Context, r adminRun, nodes []string) error {
 			return v.do(ctx, r, nodes) // --timeout is for each step
 		})
 		refusal, refused := errors.AsType[*tcp.Refusal](err)
-		if r.cluster != nil || !refused || refusal.Verdict != tcp.Waiting || time.Since(began) >= time.Duration(r.wait) {
+		// A node that has been waiting closes its port for a moment when it joins.
+		joining := (refused && refusal.Verdict == tcp.Waiting) || (!refused && !first)
+		if r.cluster != nil || !joining || time.Since(began) >= time.Duration(r.wait) {
 			return err
 		}
 		if first {
