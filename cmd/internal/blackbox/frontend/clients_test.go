@@ -45,7 +45,7 @@ func TestClients(t *testing.T) {
 
 func runScenario(t *testing.T, scenario string) {
 	// With more than one seed, simtest does not fail a single run whose faults found nothing to strike.
-	config := simtest.Config{Scenario: scenario, Seeds: 2, Scaled: true, Settings: drawSettings}
+	config := simtest.Config{Scenario: scenario, Seeds: 2, Scaled: true, Tuner: tuner{}}
 	simtest.Run(t, config, func(t *testing.T, c *simtest.Cluster) {
 		_, digits, _ := strings.Cut(t.Name(), "/seed=")
 		seed, err := strconv.ParseUint(digits, 10, 64)
@@ -80,7 +80,7 @@ func runClients(t *testing.T, c *simtest.Cluster, p plan.Plan) {
 		},
 	}
 	config.Conditions.Calm = isCalm(p)
-	config.Conditions.KeyOrder = drawSettings(p).KeyOrder
+	config.Conditions.KeyOrder = tuner{}.Settings(p).KeyOrder
 	config.Conditions.LargeBytes = c.LargeBytes()
 	config.Workloads = blackbox.Choose(p, config.Conditions)
 	if *workloadsFlag != "" {
@@ -100,9 +100,11 @@ func runClients(t *testing.T, c *simtest.Cluster, p plan.Plan) {
 	}
 }
 
-// drawSettings gives some runs the weaker pipeline order. In half of the runs on a fast network, commands time out
+type tuner struct{}
+
+// Settings gives some runs the weaker pipeline order. In half of the runs on a fast network, commands time out
 // before a failover ends, so that the clients meet every kind of error.
-func drawSettings(p plan.Plan) (s simtest.Settings) {
+func (tuner) Settings(p plan.Plan) (s simtest.Settings) {
 	r := p.Seed.Stream("settings of " + p.Scenario)
 	s.KeyOrder = r.IntN(12) == 0 && *workloadsFlag == ""
 	isFast := len(p.SlowLinks)+len(p.Machines)+p.Limits.Bandwidth == 0 && p.Network.Latency+p.Disk.Sync < 10*time.Millisecond
