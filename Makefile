@@ -47,12 +47,11 @@ test: fmt build ## everything CI checks
 # print their output when they end. Emptying MAKEFLAGS keeps the stages of each group in sequence.
 # The simulation starts at seed 2, because TestCampaignDeterminism has already checked seed 1 of every scenario.
 foreground:
-	@MAKEFLAGS= $(MAKE) --no-print-directory -o build unit interop race sim CONCURRENT='$(SERVING)' SEED=2 SEEDS=1
-	@MAKEFLAGS= $(MAKE) --no-print-directory frontend SEEDS=1 FLAGS='-repeat 0.5' \
+	@MAKEFLAGS= $(MAKE) --no-print-directory -o build unit frontend race CONCURRENT='$(SERVING)' SEEDS=1 FLAGS='-repeat 0.5' \
 		SCENARIOS='leader-crash calm-features fallen-coordinators full-memory lost-nodes full-disks'
 
 background:
-	@output=$$(MAKEFLAGS= nice -n 15 $(MAKE) --no-print-directory -o build fastmutants schemas vet static 2>&1); \
+	@output=$$(MAKEFLAGS= nice -n 15 $(MAKE) --no-print-directory -o build fastmutants schemas vet static interop sim SEED=2 SEEDS=1 2>&1); \
 		status=$$?; printf '%s\n' "$$output"; exit $$status
 
 fmt: ## fail if a file is not formatted
