@@ -45,13 +45,14 @@ test: fmt build ## everything CI checks
 
 # Many tests wait for timers. The stages without deadlines use that idle time, at a low priority, and
 # print their output when they end. Emptying MAKEFLAGS keeps the stages of each group in sequence.
-# The simulation starts at seed 2, because TestCampaignDeterminism has already checked seed 1 of every scenario.
+# There is no stage for sim, because TestCampaignDeterminism checks seed 1 of every scenario.
 foreground:
-	@MAKEFLAGS= $(MAKE) --no-print-directory -o build unit frontend race CONCURRENT='$(SERVING)' SEEDS=1 FLAGS='-repeat 0.5' \
+	@MAKEFLAGS= $(MAKE) --no-print-directory -o build unit frontend race CONCURRENT='$(SERVING)' RACE_SKIP='$(SEQUENTIAL)' \
+		SEEDS=1 FLAGS='-repeat 0.5' \
 		SCENARIOS='leader-crash calm-features fallen-coordinators full-memory lost-nodes full-disks'
 
 background:
-	@output=$$(MAKEFLAGS= nice -n 15 $(MAKE) --no-print-directory -o build fastmutants schemas vet static interop sim SEED=2 SEEDS=1 2>&1); \
+	@output=$$(MAKEFLAGS= nice -n 15 $(MAKE) --no-print-directory -o build fastmutants schemas vet static interop 2>&1); \
 		status=$$?; printf '%s\n' "$$output"; exit $$status
 
 fmt: ## fail if a file is not formatted
@@ -82,10 +83,12 @@ interop: ## simulate other Raft libraries, and groups that mix them with ours
 # CI has time only for the packages of a server, whose tests also use the router and the client.
 # The detector multiplies the memory that a heap needs, so garbage is collected at the default rate.
 SERVING    = ./actors/... ./kv/server/...
+# It also skips the slow tests that simulate a cluster on one thread, or that compare replies with Redis one at a time.
+SEQUENTIAL = Simulated|WhileLeadersChange|Differential
 CONCURRENT = $(SERVING) ./client/... ./kv/router/... ./cmd/...
 
 race: ## the packages that have goroutines under the race detector, which needs a C compiler
-	@if [ "$$($(GO) env CGO_ENABLED)" = 1 ]; then GOGC=100 $(TESTSUM) -race -short $(RACE_FLAGS) $(CONCURRENT); \
+	@if [ "$$($(GO) env CGO_ENABLED)" = 1 ]; then GOGC=100 $(TESTSUM) -race -short -skip '$(RACE_SKIP)' $(RACE_FLAGS) $(CONCURRENT); \
 	else echo "race: skipped, because the race detector needs a C compiler and there is none"; fi
 
 sim: build ## SEEDS seeds of every scenario; SEEDS=5000 make sim for a long run
