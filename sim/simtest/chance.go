@@ -37,6 +37,7 @@ func avoidInterruptions(t *testing.T) {
 	const memoryLimit = 1<<31 - 1
 	percent, limit := debug.SetGCPercent(-1), debug.SetMemoryLimit(memoryLimit)
 	runtime.GC() // it also finishes the work of the background goroutines
+	enlargeStacks()
 	resume := suspendPreemption()
 	t.Cleanup(func() {
 		resume()
@@ -47,6 +48,10 @@ func avoidInterruptions(t *testing.T) {
 
 // suspendPreemption exists only in the strict build.
 var suspendPreemption func() (resume func())
+
+// enlargeStacks saves new goroutines from growing their stacks. The runtime would adapt their size when it collects
+// garbage. This function exists only in the strict build.
+var enlargeStacks func()
 
 // addGoSetting adds a setting to GODEBUG while a test lasts. The runtime reads it again when it
 // changes.
