@@ -33,11 +33,11 @@ func Workloads() (names []string) {
 	return names
 }
 
-// Choose draws the workloads for a plan. It returns those that the plan is about, and a few others. Different subsets
-// find more bugs than all workloads at once, because each workload then gets more of a run.
+// Choose draws the workloads for a plan. It returns those that the plan is about, and about half of the others. They
+// share the cost of the cluster, and different subsets load it in different ways.
 func Choose(p plan.Plan, conditions Conditions) (names []string) {
 	const (
-		others    = 4
+		others    = 7
 		aloneOdds = 12
 	)
 	r := rand.New(rand.NewPCG(SeedOf(p), hashOf("workloads")))

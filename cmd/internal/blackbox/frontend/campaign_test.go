@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox"
+	"github.com/understudy-kv/understudy/sim"
 	"github.com/understudy-kv/understudy/sim/library"
 	"github.com/understudy-kv/understudy/sim/plan"
 	"github.com/understudy-kv/understudy/sim/simtest"
@@ -58,7 +59,7 @@ func runCampaign(scenarios []string) (exitCode int) {
 		return exitUsage
 	}
 	if len(scenarios) == 0 {
-		scenarios = builtInScenarios()
+		scenarios = mixedScenarios(sim.Seed(*seedFlag))
 	}
 	interrupted, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()

@@ -28,12 +28,16 @@ var (
 // operationsPerClient is how many operations a client begins outside the bursts of a run, on average.
 const operationsPerClient = 40
 
+// useHugePages is replaced on systems that have them.
+var useHugePages = func() {}
+
 // TestClients has one subtest for each scenario, which in turn has one for each seed.
 func TestClients(t *testing.T) {
 	if !simtest.Strict {
 		t.Skip("needs the strict build of simtest; run 'make frontend'")
 	}
 	t.Setenv("SIMTEST_EXACT", "1")
+	useHugePages()
 	if *fileFlag != "" {
 		t.Run("file", func(t *testing.T) { runScenario(t, *fileFlag) })
 		return
@@ -132,13 +136,4 @@ func (s simulated) Nodes() (nodes []blackbox.Node) {
 
 func (s simulated) Dial(ctx context.Context, address string) (net.Conn, error) {
 	return s.cluster.Dial(ctx, "tcp", address)
-}
-
-func builtInScenarios() (names []string) {
-	for _, s := range library.All() {
-		if s.Name != library.Large {
-			names = append(names, s.Name)
-		}
-	}
-	return names
 }
