@@ -2,6 +2,7 @@ package blackbox
 
 import (
 	"cmp"
+	"fmt"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -17,6 +18,8 @@ type workloadKind struct {
 	wanted func(plan.Plan) bool
 	// possible, unless nil, reports whether the workload can run under some conditions.
 	possible func(Conditions) bool
+	// needs describes those conditions.
+	needs string
 	// allowsKeyOrder is set if the workload does not rely on the order of pipelined commands across keys.
 	allowsKeyOrder bool
 	// alone is set if the workload disturbs all others, for example by flushing their keys.
@@ -59,6 +62,22 @@ func Choose(p plan.Plan, conditions Conditions) (names []string) {
 	}
 	slices.Sort(names)
 	return names
+}
+
+// CheckChoice returns an error if the named workloads would report violations in a correct cluster, or could not work.
+// A name that is not in [Workloads] stands for other clients of the cluster.
+func CheckChoice(names []string, conditions Conditions) error {
+	for _, kind := range workloads {
+		isOther := func(name string) bool { return name != kind.name }
+		switch {
+		case !slices.Contains(names, kind.name):
+		case kind.alone && slices.ContainsFunc(names, isOther):
+			return fmt.Errorf("the workload %s deletes the keys of other workloads, so it must run alone", kind.name)
+		case kind.possible != nil && !kind.possible(conditions):
+			return fmt.Errorf("the workload %s needs %s", kind.name, kind.needs)
+		}
+	}
+	return nil
 }
 
 // SeedOf returns the clients' seed for a plan. It depends on the scenario, so that one seed of every scenario tries many

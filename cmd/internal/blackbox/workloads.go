@@ -2,6 +2,8 @@ package blackbox
 
 import "github.com/understudy-kv/understudy/sim/plan"
 
+const newestLevel = "the newest feature level from the start"
+
 // workloads lists every workload, in the order of docs/client-checks.md.
 var workloads = []workloadKind{
 	{name: "appends", run: runAppends, allowsKeyOrder: true},
@@ -9,13 +11,16 @@ var workloads = []workloadKind{
 	{name: "keyspace", run: runKeyspace},
 	{name: "flushes", run: runFlushes, alone: true},
 	{name: "connections", run: runConnections},
-	{name: "times", run: runTimes, possible: func(c Conditions) bool { return hasRightClocks(c) && atNewestLevel(c) }},
+	{
+		name: "times", run: runTimes,
+		possible: func(c Conditions) bool { return hasRightClocks(c) && atNewestLevel(c) }, needs: "correct clocks and " + newestLevel,
+	},
 	{name: "strings", run: runStrings},
-	{name: "fills", run: runFills, wanted: planLimitsSpace, possible: limitsSpace, last: emptyAndWrite},
-	{name: "pubsub", run: runPubSub, possible: atNewestLevel, wanted: func(p plan.Plan) bool { return p.Work.Publishing >= 0.5 }},
-	{name: "caches", run: runCaches, possible: atNewestLevel, wanted: func(p plan.Plan) bool { return p.Work.Tracking >= 0.5 }},
-	{name: "replicas", run: runReplicas, possible: atNewestLevel, wanted: func(p plan.Plan) bool { return p.Work.Sessions >= 0.5 }},
-	{name: "users", run: runUsers, possible: mayHaveUsers, wanted: func(plan.Plan) bool { return true }},
+	{name: "fills", run: runFills, wanted: planLimitsSpace, possible: limitsSpace, needs: "a memory or volume limit", last: emptyAndWrite},
+	{name: "pubsub", run: runPubSub, possible: atNewestLevel, needs: newestLevel, wanted: func(p plan.Plan) bool { return p.Work.Publishing >= 0.5 }},
+	{name: "caches", run: runCaches, possible: atNewestLevel, needs: newestLevel, wanted: func(p plan.Plan) bool { return p.Work.Tracking >= 0.5 }},
+	{name: "replicas", run: runReplicas, possible: atNewestLevel, needs: newestLevel, wanted: func(p plan.Plan) bool { return p.Work.Sessions >= 0.5 }},
+	{name: "users", run: runUsers, possible: mayHaveUsers, needs: "a directory group and " + newestLevel, wanted: func(plan.Plan) bool { return true }},
 	{name: "queues", run: runQueues, allowsKeyOrder: true, wanted: func(p plan.Plan) bool { return p.Work.Blocking+p.Work.Queues > 0 }},
 	{name: "backups", run: runBackups, wanted: func(p plan.Plan) bool { return p.Work.Backups > 0 }},
 	{name: "streams", run: runStreams, allowsKeyOrder: true, wanted: func(p plan.Plan) bool { return p.Work.Streams > 0 }},
