@@ -20,7 +20,6 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/understudy-kv/understudy/cmd/internal/blackbox"
 	"github.com/understudy-kv/understudy/cmd/internal/chaos"
 	"github.com/understudy-kv/understudy/sim"
 	"github.com/understudy-kv/understudy/sim/campaign"
@@ -50,8 +49,9 @@ func newChaos() *cobra.Command {
 		Short: "Inject a scenario's faults into real processes on this machine",
 		Long: `Chaos starts a cluster of serve processes on the loopback interface, and injects the faults
 that 'understudy sim run' draws for the same scenario and seed. It kills, pauses and restarts
-nodes, cuts and slows links, damages files and changes membership. Meanwhile, Redis clients
-check the cluster's guarantees. It needs no privileges and touches no other cluster.
+nodes, cuts and slows links, damages files and changes membership. Meanwhile, Redis clients,
+Go clients and backups check the cluster's guarantees. It needs no privileges and touches no
+other cluster.
 
 SCENARIO is a name from 'understudy sim list', a scenario file or a saved plan. A run takes
 about as long as the scenario's duration. It repeats the plan, but not the exact timing, so a
@@ -95,8 +95,8 @@ Exit codes (the worst run determines the code):
 	flags.IntVar(&f.stopAfter, "stop-after", 0, "`number` of failed runs after which to stop; 0 means no limit")
 	f.variation.declare(cmd)
 	flags.StringSliceVar(&f.workloads, "workloads", nil,
-		"`workloads` to run instead of those that the seed draws: "+strings.Join(blackbox.Workloads(), ", "))
-	complete(cmd, "workloads", blackbox.Workloads())
+		"`workloads` to run instead of those that the seed draws: "+strings.Join(chaos.Workloads(), ", "))
+	complete(cmd, "workloads", chaos.Workloads())
 	flags.StringVar(&f.from, "from", "", "`binary` of an earlier release to start the nodes on; they are upgraded during the run")
 	flags.StringVar(&f.data, "data-dir", "", "`directory` in which each run gets a subdirectory for data and logs (default: the temporary directory)")
 	notFromEnvironment(flags, "data-dir") // UNDERSTUDY_DATA_DIR may name the directory of a real node
@@ -134,8 +134,8 @@ func (c *chaosCampaign) prepare(ctx context.Context, flags *pflag.FlagSet, names
 		return fmt.Errorf("--seeds %d with --seed %d: at most %d seeds are allowed, and all must be below %d", c.seeds, c.seed, maxSeeds, uint64(math.MaxUint64))
 	}
 	for _, name := range c.workloads {
-		if !slices.Contains(blackbox.Workloads(), name) {
-			return fmt.Errorf("--workloads: %q is not a workload%s", name, plan.SuggestOrList(name, blackbox.Workloads()))
+		if !slices.Contains(chaos.Workloads(), name) {
+			return fmt.Errorf("--workloads: %q is not a workload%s", name, plan.SuggestOrList(name, chaos.Workloads()))
 		}
 	}
 	c.work = campaign.Work{First: sim.Seed(c.seed), Seeds: c.seeds, Shard: campaign.Shard{Of: 1}, Program: program}
@@ -184,7 +184,7 @@ func (c *chaosCampaign) load(flags *pflag.FlagSet, name string) error {
 		c.saved[len(c.work.Scenarios)] = p
 	}
 	c.work.Scenarios = append(c.work.Scenarios, s)
-	if err := (chaos.Config{Plan: p}).Check(); err != nil {
+	if err := (chaos.Config{Plan: p, From: c.from, Only: c.workloads}).Check(); err != nil {
 		return fmt.Errorf("%s: %w", name, err)
 	}
 	return nil

@@ -51,7 +51,7 @@ func TestChaos(t *testing.T) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		code, out, errs = understudy(t, "chaos", plan, "--data-dir", data, "--workloads", "appends", "--json")
+		code, out, errs = understudy(t, "chaos", plan, "--data-dir", data, "--workloads", "appends,go-clients", "--json")
 	}()
 	awaitChaosLog(t, data, "inject clog")
 	if err := syscall.Kill(chaosProcess(t, data, 3), syscall.SIGKILL); err != nil {
@@ -70,6 +70,9 @@ func TestChaos(t *testing.T) {
 	}
 	if len(s.Faults) != 5 || s.Answered < 50 || len(s.NeverStruck) != 1 || !strings.HasPrefix(errs, "cannot inject slow-disk") {
 		t.Errorf("the summary is %s%s", out, errs)
+	}
+	if log := chaosFile(data, chaos.LogFile); !strings.Contains(log, "has ended (exit status 0): ") {
+		t.Errorf("no backup has succeeded:\n%s", log)
 	}
 	if page, err := os.ReadFile(s.Kept[0].Page); !strings.Contains(string(page), exit) {
 		t.Errorf("the page does not show the violation (%v)", err)
@@ -148,6 +151,7 @@ func TestChaosWrongUse(t *testing.T) {
 		"is not an executable file":   {"calm", "--from", plan},
 		"is not an Understudy binary": {"calm", "--from", "true"},
 		`did you mean "appends"`:      {"calm", "--workloads", "apends"},
+		"so it must run alone":        {"calm", "--workloads", "flushes,go-clients"},
 		"--html: ":                    {"calm", "--html", data},
 		"cannot create a directory":   {"calm", "--data-dir", plan},
 	} {

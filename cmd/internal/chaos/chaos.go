@@ -35,7 +35,7 @@ type Config struct {
 	Progress func(activity string)
 }
 
-// An Outcome says what became of a fault.
+// An Outcome says whether a fault was injected.
 type Outcome string
 
 // The outcomes of a fault.
@@ -56,7 +56,7 @@ type Fault struct {
 
 func (f *Fault) String() string { return fmt.Sprintf("%s %s", f.Kind, f.Subject) }
 
-// A Result is what a run has shown.
+// A Result is the outcome of a run.
 type Result struct {
 	Config
 	// Complete is false if the run was interrupted or could not continue.
@@ -75,7 +75,7 @@ type Result struct {
 	timeline *timeline
 }
 
-// Verdict returns what the run is worth.
+// Verdict returns whether the run has passed, or why not.
 func (r *Result) Verdict() check.Verdict {
 	switch {
 	case len(r.Violations) > 0:
@@ -108,7 +108,7 @@ func Run(ctx context.Context, c Config) (*Result, error) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		runtime.LockOSThread() // for good: the nodes end with this thread
+		runtime.LockOSThread() // never unlocked, because the nodes end with this thread
 		prepareThread()
 		defer r.close()
 		r.abort(r.execute())
@@ -131,15 +131,16 @@ func (r *run) execute() (err error) {
 
 	r.began = time.Now()
 	r.logf("the clients start")
-	healed := make(chan struct{})
-	clientsDone := r.startClients(healed)
+	faults, healed := context.WithCancel(r.ctx)
+	clientsDone := r.startClients(faults)
 	r.injectFaults()
 	r.heal()
-	close(healed)
+	healed()
 
 	r.activity = func() string { return "checking what the clients saw" }
 	r.until(clientsDone, forever)
 	r.checkConvergence()
+	r.checkShutdown()
 	r.result.Complete = r.ctx.Err() == nil
 	r.result.Missing = r.missingFaults()
 	return nil
@@ -165,6 +166,7 @@ func (r *run) injectFaults() {
 		if r.ctx.Err() != nil {
 			return
 		}
+		r.hangUp()
 		r.inject(s)
 	}
 	r.until(never, r.Plan.Duration-r.now())

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -41,24 +42,54 @@ func (a *access) Dial(ctx context.Context, address string) (net.Conn, error) {
 	return nil, fmt.Errorf("%s is not a Redis address of this cluster", address)
 }
 
-// startClients runs the clients in the background. The returned function reports whether they have finished.
-func (r *run) startClients(healed <-chan struct{}) (done func() bool) {
-	p := r.carriedOut()
-	conditions := blackbox.ConditionsOf(p)
-	conditions.OldLevel = r.From != ""
+// Workloads returns the names that [Config.Only] may have.
+func Workloads() []string { return append(blackbox.Workloads(), goWorkloadName) }
+
+// conditions returns what the clients may expect of the cluster.
+func (c Config) conditions() blackbox.Conditions {
+	conditions := blackbox.ConditionsOf(c.carriedOut())
+	conditions.OldLevel = c.From != ""
 	conditions.Static = false // every real cluster has a directory group
-	r.result.Workloads = r.Only
-	if len(r.Only) == 0 {
-		r.result.Workloads = blackbox.Choose(r.Plan, conditions)
+	return conditions
+}
+
+// workloads returns the workloads of the run. The Go clients join those that the seed draws, unless one must run alone.
+func (c Config) workloads() []string {
+	if len(c.Only) > 0 {
+		return c.Only
 	}
+	drawn := blackbox.Choose(c.Plan, c.conditions())
+	if all := append(drawn, goWorkloadName); blackbox.CheckChoice(all, c.conditions()) == nil {
+		return slices.Sorted(slices.Values(all))
+	}
+	return drawn
+}
+
+// startClients runs the clients in the background. They finish some time after faults has ended, which the returned
+// function reports.
+func (r *run) startClients(faults context.Context) (done func() bool) {
+	p := r.carriedOut()
+	r.result.Workloads = r.workloads()
+	// The Redis clients finish last, because the workload fills ends with FLUSHALL.
+	goFinished := make(chan struct{})
 	config := blackbox.Config{
-		Cluster: r.access, Seed: blackbox.SeedOf(p), Workloads: r.result.Workloads, Duration: p.Duration, Healed: healed,
-		Pause: p.Work.Pause, Bursts: blackbox.BurstsOf(p), Conditions: conditions, Observe: r.result.timeline.add,
+		Cluster: r.access, Seed: blackbox.SeedOf(p), Workloads: r.result.Workloads, Duration: p.Duration, Healed: goFinished,
+		Pause: p.Work.Pause, Bursts: blackbox.BurstsOf(p), Conditions: r.conditions(), Observe: r.result.timeline.add,
 	}
+	r.background.Go(func() {
+		defer close(goFinished)
+		if slices.Contains(config.Workloads, goWorkloadName) {
+			w := &goWorkload{
+				Config: r.Config, ctx: r.ctx, faults: faults, addresses: r.peerAddresses(), began: r.began,
+				observe: config.Observe, logf: r.logf,
+			}
+			r.goReport = w.run()
+		}
+		<-faults.Done()
+	})
 	finished := false
 	r.background.Go(func() {
-		report := blackbox.Run(r.ctx, config)
-		r.clients = &report // read only after all goroutines have ended
+		r.redisReport = blackbox.Run(r.ctx, config)
 		r.post(func() { finished = true })
 	})
 	return func() bool { return finished }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -155,7 +156,7 @@ func removeSegments(log string) error {
 	return err
 }
 
-// wipe restarts an initial member on an empty disk. It must never take part again.
+// wipe restarts an initial member on an empty disk. It must refuse that disk, and never runs again.
 func (r *run) wipe(_ *Fault, n *node) func() {
 	knowsOwnID := slices.Contains(n.member, "--node")
 	if r.wiped || !knowsOwnID || !r.canLose(n) || !r.isWellKnown(n) {
@@ -164,19 +165,38 @@ func (r *run) wipe(_ *Fault, n *node) func() {
 	r.wiped = true
 	r.lose(n)
 	r.abort(os.Rename(r.cluster.Dir(n.slot), r.cluster.Dir(n.slot)+".wiped"))
-	return func() { r.startOnWrongDisk(n) }
+	return func() { r.startOnWrongDisk(n, "an empty disk", func() {}) }
 }
 
-// startOnWrongDisk starts a node that is expected to refuse its data directory.
-func (r *run) startOnWrongDisk(n *node) {
-	r.abort(r.launch(n))
-	if n.process != nil {
-		n.process.mayFail = true
+// startOnWrongDisk starts a well-known node on a data directory that it must refuse, and calls done when it has exited.
+// The node can notice only when it meets a node that knew it, so faults may delay its exit. See "Failures that are not
+// tolerated" in docs/guarantees.md.
+func (r *run) startOnWrongDisk(n *node, disk string, done func()) {
+	r.logf("%v switches to %s", n, disk)
+	if err := r.launch(n); err != nil {
+		r.abort(err)
+		return
 	}
+	p := n.process
+	p.mayFail = true
+	// The wrong disk may have no address of a node that joined later.
+	hasWitness := func() bool {
+		return slices.ContainsFunc(r.nodes[:r.Plan.Cluster.Nodes], func(other *node) bool { return other != n && other.fate == inService })
+	}
+	overdue := func() bool { return r.now() > r.Plan.Duration+healLimit }
+	r.unfinished++
+	r.when(func() bool { return n.process != p || !hasWitness() || overdue() }, forever, func() {
+		if hasWitness() {
+			r.requireExit(n, p, fmt.Sprintf("on %s, after %v without faults", disk, healLimit))
+		}
+		r.kill(n)
+		r.unfinished--
+		done()
+	})
 }
 
 // staleDisk stops a node, copies its disk and restarts it. In the second half of the fault, the node runs on the copy,
-// where it must not take part. Then it returns to its newest disk.
+// which it must refuse. It returns to its newest disk when it has done so and the fault is over.
 func (r *run) staleDisk(f *Fault, n *node) func() {
 	if !r.canLose(n) {
 		return nil
@@ -188,31 +208,33 @@ func (r *run) staleDisk(f *Fault, n *node) func() {
 	r.start(n)
 	release := r.hold(n)
 
-	over, switched := false, false
+	over := false
+	isOver := func() bool { return over }
+	finish := func() {
+		r.abort(os.RemoveAll(old))
+		f.Until = r.now()
+		release()
+		r.unfinished--
+	}
+	switchBack := func() {
+		r.abort(errors.Join(os.Rename(dir, old), os.Rename(newest, dir)))
+		finish()
+	}
 	due := r.now() + f.For/2
 	maySwitch := func() bool { return r.now() >= due && r.canLose(n) && r.isWellKnown(n) }
+	r.unfinished++
 	r.when(func() bool { return over || maySwitch() }, forever, func() {
 		if over {
+			f.Outcome = NoTarget
+			finish()
 			return
 		}
-		switched = true
 		r.kill(n)
 		n.damagedAt = time.Now()
 		r.abort(errors.Join(os.Rename(dir, newest), os.Rename(old, dir)))
-		r.logf("%v switches to an old copy of its disk", n)
-		r.startOnWrongDisk(n)
+		r.startOnWrongDisk(n, "an old copy of its disk", func() { r.when(isOver, forever, switchBack) })
 	})
-	return func() {
-		over = true
-		if switched {
-			r.kill(n)
-			r.abort(errors.Join(os.Rename(dir, old), os.Rename(newest, dir)))
-		} else {
-			f.Outcome = NoTarget
-		}
-		r.abort(os.RemoveAll(old))
-		release()
-	}
+	return func() { over = true }
 }
 
 // copyDisk copies a data directory without its reserve, which is large and holds no data.
@@ -265,7 +287,7 @@ func (r *run) canLose(n *node) bool {
 	if r.minFactor < safeFactor || !v.Bootstrapped() || !r.isWhole() {
 		return false
 	}
-	bearsLoss := func(voters []uint64) bool {
+	toleratesLoss := func(voters []uint64) bool {
 		staying := 0
 		for _, id := range voters {
 			if m, _ := v.Member(id); id != n.id && !m.Down {
@@ -276,7 +298,7 @@ func (r *run) canLose(n *node) bool {
 	}
 	for p := range v.Groups() {
 		move, moves := v.Move(p)
-		if !bearsLoss(v.OwnersOf(p)) || (moves && (!bearsLoss(move.To) || len(move.Via) > 0)) {
+		if !toleratesLoss(v.OwnersOf(p)) || (moves && (!toleratesLoss(move.To) || len(move.Via) > 0)) {
 			return false
 		}
 	}

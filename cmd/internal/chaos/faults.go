@@ -77,8 +77,8 @@ func (r *run) inject(s plan.Strike) {
 	f.Node, f.Subject = 0, ""
 }
 
-// targets returns the candidates for a fault, of which the first that it affects is hit. A target that is down, or in
-// the hands of another fault, gives way to the next node. Membership changes also apply to such nodes.
+// targets returns the candidates for a fault, of which the first that it affects is hit. If the target is down, or
+// another fault controls it, the next node takes its place. Membership changes also apply to such nodes.
 func (r *run) targets(s plan.Strike) (candidates []*node) {
 	members := r.members()
 	if len(members) == 0 {
@@ -100,7 +100,7 @@ func (r *run) targets(s plan.Strike) (candidates []*node) {
 	return candidates[:min(len(candidates), 1)]
 }
 
-// position returns the index of a node among the members. The ID of a node that is not there counts round them.
+// position returns the index of a node among the members. An ID that no member has is taken modulo their number.
 func position(members []*node, id ring.NodeID) int {
 	if i := slices.IndexFunc(members, func(n *node) bool { return n.id == id }); i >= 0 {
 		return i
@@ -144,7 +144,7 @@ func (r *run) stop(f *Fault, n *node) func() {
 			r.kill(n)
 		}
 	}
-	p.terminate()
+	r.terminate(n)
 	r.after(f.Grace, kill)
 	return func() {
 		kill()
@@ -173,7 +173,7 @@ const (
 	slowPeriod = 100 * time.Millisecond
 )
 
-// slowNode throttles a process by pausing it again and again.
+// slowNode throttles a process by pausing it repeatedly.
 func (r *run) slowNode(f *Fault, n *node) func() {
 	p, resume := n.process, r.pause(f, n)
 	over := false
@@ -194,7 +194,7 @@ func (r *run) slowNode(f *Fault, n *node) func() {
 	}
 }
 
-// crashClient closes the connections of a client, which is all that nodes see of its end.
+// crashClient closes the connections of a client, which is all that nodes see of its exit.
 func (r *run) crashClient(f *Fault, _ *node) func() {
 	if !r.network.disconnect(f.Target.Client) {
 		return nil

@@ -28,7 +28,7 @@ func (r *run) heal() {
 		lift()
 	}
 	r.network.heal()
-	r.until(func() bool { return !r.upgrading && r.requests == 0 }, forever)
+	r.until(func() bool { return r.unfinished == 0 }, forever)
 	for _, n := range r.nodes {
 		r.start(n)
 	}
@@ -57,7 +57,7 @@ func (r *run) findUnsettled() error {
 	for _, n := range r.nodes {
 		switch {
 		case n.fate == departed && !v.WasRemoved(n.id):
-			return fmt.Errorf("%v has exited, but is still a member: %s", n, n.lastWords)
+			return fmt.Errorf("%v has exited, but is still a member: %s", n, n.exitReason)
 		case n.fate != inService:
 		case n.id == 0:
 			return errors.New("a new node has not joined")
@@ -172,6 +172,21 @@ func (r *run) checkConvergence() {
 		}
 		return r.findUnconverged()
 	})
+}
+
+// checkShutdown stops all nodes gracefully. They must exit although no node stays to take over their leaderships.
+func (r *run) checkShutdown() {
+	if r.ctx.Err() != nil {
+		return
+	}
+	r.activity = func() string { return "stopping the cluster" }
+	for _, n := range r.nodes {
+		if r.answers(n) {
+			r.terminate(n)
+		}
+	}
+	isStopping := func(n *node) bool { return n.process != nil && n.process.stopping }
+	r.until(func() bool { return !slices.ContainsFunc(r.nodes, isStopping) }, forever)
 }
 
 func (r *run) findUnconverged() error {

@@ -35,13 +35,13 @@ func (r *run) command(ctx context.Context, c directory.Command) error {
 // request sends a command in the background. The operator gives up when the faults end, and accepts a refusal. The fault
 // counts as injected only if the cluster accepts the command.
 func (r *run) request(f *Fault, c directory.Command) (lift func()) {
-	r.requests++
+	r.unfinished++
 	ctx, cancel := context.WithDeadline(r.ctx, r.began.Add(r.Plan.Duration))
 	r.background.Go(func() {
 		defer cancel()
 		err := r.command(ctx, c)
 		r.post(func() {
-			r.requests--
+			r.unfinished--
 			if err != nil {
 				f.Outcome = NoTarget
 				r.logf("the request to %v %v has failed: %v", c.Kind, c.Nodes, err)
@@ -129,7 +129,7 @@ func (r *run) replace(f *Fault, n *node) func() {
 	return func() { f.Until = f.From }
 }
 
-// lose ends a node for good.
+// lose takes a node out of service permanently.
 func (r *run) lose(n *node) {
 	r.kill(n)
 	n.fate = lost
@@ -160,7 +160,7 @@ func (r *run) followUp(kind plan.FaultKind, n *node) {
 	}
 }
 
-// loseVolume ends a node for good, and later starts a new node at its addresses.
+// loseVolume loses a node, and later starts a new node at its addresses.
 func (r *run) loseVolume(_ *Fault, n *node) func() {
 	if !r.canLose(n) || !r.takeSpare() {
 		return nil

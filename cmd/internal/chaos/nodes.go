@@ -18,7 +18,7 @@ import (
 	"github.com/understudy-kv/understudy/sim/check"
 )
 
-// A machine is the addresses of a node. A node that takes over from a lost volume has its predecessor's machine.
+// A machine holds the addresses of a node. A node that takes over from a lost volume has its predecessor's machine.
 type machine struct {
 	peer           string // advertised, and served by a proxy
 	redis, replica string
@@ -53,9 +53,9 @@ type node struct {
 	held bool // a fault is in control of its process
 	// removable means that the operator has asked to remove or replace it, or that a fault has added it. The controller
 	// removes a new node that is down for the grace period before it has taken over. See docs/cluster.md.
-	removable bool
-	lastWords string // why its last process exited
-	fate      fate
+	removable  bool
+	exitReason string // why its last process exited
+	fate       fate
 	// damagedAt is when its disk was damaged. It is zero again once the node has been seen intact.
 	damagedAt time.Time
 	rotten    string // a damaged file that the node may not have read yet
@@ -176,10 +176,34 @@ func (p *process) signal(s syscall.Signal) {
 	_ = p.cmd.Process.Signal(s) // it may have exited, which reap reports
 }
 
-// terminate asks a process to shut down gracefully.
-func (p *process) terminate() {
+// shutdownLimit is how long a graceful shutdown may take. The timeouts of its steps add up to less than 15 seconds, and
+// docs/operations.md has operators send SIGKILL after 30 seconds.
+const shutdownLimit = 20 * time.Second
+
+// terminate asks the process of a node to shut down gracefully, and kills it if it does not exit in time.
+func (r *run) terminate(n *node) {
+	p := n.process
 	p.stopping = true
 	p.signal(syscall.SIGTERM)
+	r.after(r.shutdownLimit, func() { r.requireExit(n, p, fmt.Sprint(r.shutdownLimit, " after SIGTERM")) })
+}
+
+// requireExit reports a violation and kills a process of a node, if that process is still running.
+func (r *run) requireExit(n *node, p *process, when string) {
+	if n.process == p {
+		r.violate(check.Progress, "%v is still running %s\nIts log is %s.", n, when, filepath.Base(r.logPath(n)))
+		r.kill(n)
+	}
+}
+
+// hangUp sends SIGHUP, which nodes must ignore. It spares processes that may be starting or exiting, because they do not
+// handle the signal.
+func (r *run) hangUp() {
+	for _, n := range r.members() {
+		if r.answers(n) && !n.held && !n.removable {
+			n.process.signal(syscall.SIGHUP)
+		}
+	}
 }
 
 // kill ends the process of a node, if it has one.
@@ -214,7 +238,7 @@ func (r *run) reap(n *node, killed bool) {
 	case p.stopping && (state.Success() || signal == syscall.SIGTERM): // SIGTERM kills a process that has only just started
 	case mayFail && state.ExitCode() == exitFailure:
 	case n.removable && state.ExitCode() == exitFailure:
-		n.fate, n.lastWords = departed, p.reason // findUnsettled checks that it was removed
+		n.fate, n.exitReason = departed, p.reason // findUnsettled checks that it was removed
 	case !bench.IsFree(n.listenPort) || !bench.IsFree(n.clientPorts[0]) || !bench.IsFree(n.clientPorts[1]):
 		r.abort(fmt.Errorf("another program has taken a port of %v: %s", n, p.reason))
 	default:

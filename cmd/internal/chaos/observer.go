@@ -14,7 +14,7 @@ import (
 
 const (
 	observeEvery = 100 * time.Millisecond
-	// statusTimeout is short, so that a node that is down does not keep the news of the others back for long.
+	// statusTimeout is short, so that a node that is down does not delay the status of the others for long.
 	statusTimeout = 300 * time.Millisecond
 )
 
@@ -26,22 +26,32 @@ type view struct {
 	asked time.Time // no answer is older
 }
 
+// peerAddresses returns the advertised peer addresses of all machines, including those without a node.
+func (r *run) peerAddresses() (addresses []string) {
+	for _, m := range r.machines {
+		addresses = append(addresses, m.peer)
+	}
+	return addresses
+}
+
+// dial returns a Go client once a node answers, or nil if ctx ends first.
+func dial(ctx context.Context, addresses []string) *client.Client {
+	for ; ctx.Err() == nil; sleep(ctx, observeEvery) {
+		if c, err := client.New(ctx, client.Config{Addresses: addresses, Log: slog.New(slog.DiscardHandler)}); err == nil {
+			return c
+		}
+	}
+	return nil
+}
+
 // connect connects the operator's client, and begins to observe the cluster.
 func (r *run) connect() error {
-	config := client.Config{Log: slog.New(slog.DiscardHandler)}
-	for _, m := range r.machines {
-		config.Addresses = append(config.Addresses, m.peer)
-	}
 	connected := make(chan *client.Client, 1)
 	r.background.Go(func() {
-		for ; r.ctx.Err() == nil; sleep(r.ctx, observeEvery) {
-			c, err := client.New(r.ctx, config)
-			if err == nil {
-				defer c.Close()
-				connected <- c
-				r.observe(c)
-				return
-			}
+		if c := dial(r.ctx, r.peerAddresses()); c != nil {
+			defer c.Close()
+			connected <- c
+			r.observe(c)
 		}
 	})
 	return r.awaitStart(func() error {
@@ -54,7 +64,7 @@ func (r *run) connect() error {
 	})
 }
 
-// observe posts a new view again and again until the run ends.
+// observe posts new views until the run ends.
 func (r *run) observe(c *client.Client) {
 	for ; r.ctx.Err() == nil; sleep(r.ctx, observeEvery) {
 		v := view{asked: time.Now()}

@@ -38,7 +38,11 @@ type run struct {
 	nodes    []*node
 	program  string // the binary of a new node
 	access   *access
-	clients  *blackbox.Report // nil until the clients have finished
+
+	shutdownLimit time.Duration // shorter in tests
+
+	// The clients' goroutines write these reports, so they may be read only after all goroutines have ended.
+	redisReport, goReport blackbox.Report
 
 	operator *client.Client
 	view     view
@@ -50,14 +54,15 @@ type run struct {
 	wiped     bool // a disk was wiped
 	added     int  // nodes that faults have added
 	minFactor int  // the lowest replication factor that was ever requested
-	requests  int  // commands of the operator that are not answered yet
-	upgrading bool // the rolling upgrade has not ended
+	// unfinished counts what must end before the cluster is healed: unanswered commands of the operator, the rolling
+	// upgrade, and nodes on a wrong disk.
+	unfinished int
 }
 
 func newRun(ctx context.Context, c Config) *run {
 	r := &run{
 		Config: c, events: make(chan func()), program: cmp.Or(c.From, c.Program),
-		leaders: map[int]ring.NodeID{}, minFactor: c.Plan.Cluster.Replication,
+		leaders: map[int]ring.NodeID{}, minFactor: c.Plan.Cluster.Replication, shutdownLimit: shutdownLimit,
 		result: &Result{Config: c, timeline: newTimeline(c.Plan.Duration)},
 	}
 	r.ctx, r.cancel = context.WithCancel(ctx)
@@ -79,12 +84,10 @@ func (r *run) close() {
 
 	result := r.result
 	result.Faults = r.faults
-	if r.clients != nil {
-		result.Calls = r.clients.Calls
-		result.Violations = append(result.Violations, r.clients.Violations...)
-	}
+	result.Calls = result.timeline.calls
+	result.Violations = slices.Concat(result.Violations, r.redisReport.Violations, r.goReport.Violations)
 	if result.Complete {
-		result.Unchecked = r.clients.Vacuous
+		result.Unchecked = slices.Concat(r.redisReport.Vacuous, r.goReport.Vacuous)
 		if len(result.checkedWorkloads()) == 0 {
 			result.Missing = append(result.Missing, "a workload that did enough to be checked")
 		}

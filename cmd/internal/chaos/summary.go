@@ -41,7 +41,7 @@ type Kept struct {
 	Replay    string `json:"replay"` // the command that runs the plan again
 }
 
-// NewSummary returns the summary of work of which nothing has been done.
+// NewSummary returns an empty summary for some work.
 func NewSummary(w campaign.Work) *Summary {
 	return &Summary{
 		Summary: campaign.NewSummary(w), NotInjected: []Omission{}, NoTarget: map[string]int{}, Workloads: map[string]int{}, Kept: []Kept{},
@@ -50,14 +50,14 @@ func NewSummary(w campaign.Work) *Summary {
 }
 
 // Note records the omissions of a plan, and returns those that no earlier plan had.
-func (s *Summary) Note(omissions []Omission) (news []Omission) {
+func (s *Summary) Note(omissions []Omission) (added []Omission) {
 	for _, o := range omissions {
 		if !slices.Contains(s.NotInjected, o) {
-			news = append(news, o)
+			added = append(added, o)
 		}
 	}
-	s.NotInjected = append(s.NotInjected, news...)
-	return news
+	s.NotInjected = append(s.NotInjected, added...)
+	return added
 }
 
 // Add counts a run that is complete or has found a violation.

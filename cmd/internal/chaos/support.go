@@ -9,14 +9,18 @@ import (
 	"strings"
 	"time"
 
+	"github.com/understudy-kv/understudy/cmd/internal/blackbox"
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 
 // MaxNodes is how many nodes a run may have, including those that faults add.
 const MaxNodes = 16
 
-// Check returns an error if the plan cannot run on real processes.
+// Check returns an error if the plan cannot run on real processes, or not with the named workloads.
 func (c Config) Check() error {
+	if err := blackbox.CheckChoice(c.Only, c.conditions()); err != nil {
+		return fmt.Errorf("--workloads: %w", err)
+	}
 	p := c.Plan
 	if p.Servers() <= MaxNodes {
 		return nil

@@ -2,14 +2,18 @@ package chaos
 
 import (
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox"
 )
 
-// A timeline sums up the clients' calls by the interval in which they ended.
+// A timeline sums up the clients' calls by the interval in which they ended. Its method add is safe for concurrent use.
 type timeline struct {
-	step      time.Duration
+	step time.Duration
+
+	mu        sync.Mutex
+	calls     map[blackbox.Outcome]int
 	intervals []interval
 	errors    map[failedCall]int
 }
@@ -28,13 +32,16 @@ type failedCall struct {
 // newTimeline returns a timeline that divides a plan's duration into about 120 intervals.
 func newTimeline(duration time.Duration) *timeline {
 	const unit = 50 * time.Millisecond
-	return &timeline{step: max((duration / 120).Round(unit), unit), errors: map[failedCall]int{}}
+	return &timeline{step: max((duration / 120).Round(unit), unit), calls: map[blackbox.Outcome]int{}, errors: map[failedCall]int{}}
 }
 
 // blocking are the commands whose latency is mostly the wait for data.
 var blocking = []string{"BLPOP", "BRPOP", "BLMOVE", "BRPOPLPUSH", "BLMPOP", "BZPOPMIN", "BZPOPMAX", "BZMPOP", "XREAD", "XREADGROUP"}
 
 func (t *timeline) add(c blackbox.Call) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.calls[c.Outcome]++
 	i := int(c.Ended / t.step)
 	for len(t.intervals) <= i {
 		t.intervals = append(t.intervals, interval{})

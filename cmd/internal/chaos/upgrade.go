@@ -4,7 +4,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/understudy-kv/understudy/sim/check"
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 
@@ -12,16 +11,13 @@ import (
 // have it: their upgrade turns a static cluster into an elastic cluster.
 const newBinary plan.FaultKind = "new-binary"
 
-// shutdownLimit is how long docs/operations.md allows a node for a graceful shutdown.
-const shutdownLimit = 30 * time.Second
-
-// returnLimit is how long an upgrade waits for a restarted node, before it goes on to the next node.
+// returnLimit is how long an upgrade waits for a restarted node, before it continues with the next node.
 const returnLimit = 5 * time.Second
 
 // startUpgrade begins a rolling upgrade of the first nodes.
 func (r *run) startUpgrade() {
 	r.program = r.Program // for the nodes that join
-	r.upgrading = true
+	r.unfinished++
 	r.upgradeFrom(0)
 }
 
@@ -29,7 +25,7 @@ func (r *run) startUpgrade() {
 // run, which leaves the last third for the new feature level.
 func (r *run) upgradeFrom(i int) {
 	if i == r.Plan.Cluster.Nodes {
-		r.upgrading = false
+		r.unfinished--
 		return
 	}
 	n := r.nodes[i]
@@ -49,13 +45,9 @@ func (r *run) upgrade(n *node, done func()) {
 	if p != nil {
 		r.faults = append(r.faults, f)
 		r.logf("inject %v", f)
-		p.terminate()
+		r.terminate(n)
 	}
-	r.when(func() bool { return p == nil || n.process != p }, shutdownLimit, func() {
-		if p != nil && n.process == p {
-			r.violate(check.Progress, "%v did not exit within %v of SIGTERM", n, shutdownLimit)
-			r.kill(n)
-		}
+	r.when(func() bool { return p == nil || n.process != p }, forever, func() {
 		f.Until = r.now()
 		n.program = r.Program
 		release()
