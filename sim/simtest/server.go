@@ -1,6 +1,7 @@
 package simtest
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net"
@@ -107,7 +108,7 @@ func (s *server) serve(ctx context.Context) {
 		Scale:    config.Scale,
 		// These are zero, which selects the defaults, unless the plan limits the load.
 		MaxTotalInFlightBytes: config.LimitBytes, MaxTotalUnreadBytes: config.LimitBytes, MaxResultBytes: config.LimitBytes,
-		LongValueBytes: config.LimitBytes / 64,
+		LongValueBytes: cmp.Or(c.settings.LongValueBytes, config.LimitBytes/64),
 	})
 	c.running.Go(func() {
 		<-ctx.Done()
