@@ -133,6 +133,8 @@ func (a *appends) operate(c *client) {
 		a.abandon(c, steps)
 	case w == scripted && readShare == 0:
 		a.appendBlindly(c, steps)
+	case w == large && c.rand.IntN(2) == 0:
+		a.record(c, "transaction with a long reply", steps, c.transactWithLongReply(commandsOf(steps)))
 	case w.atomic():
 		results := c.send(w, commandsOf(steps)...)
 		a.record(c, string(w), steps, results)

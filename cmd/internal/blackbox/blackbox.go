@@ -69,6 +69,8 @@ type Conditions struct {
 	Calm bool
 	// LargeBytes is the size from which a command is sent to its partition in pieces.
 	LargeBytes int
+	// PartBytes is the length above which GET reads a string in parts, or zero if that is not known.
+	PartBytes int
 }
 
 // A Call is one command as its client saw it. Times are relative to the start of the run.

@@ -60,7 +60,12 @@ func runCaches(w *workload) {
 	s := &caches{history: coherence.History{Final: map[string]string{}, Calm: w.Conditions.Calm}, finished: make(chan struct{})}
 	s.eagerness = pick(w.rand, []float64{1, 1, 1, 0.15})
 	for range 3 + w.rand.IntN(2) {
-		s.spawnTracker(w)
+		s.spawnTracker(w, false)
+	}
+	if !w.Conditions.Calm && w.rand.IntN(2) == 0 { // their nodes follow all partitions, which hides races with the first read
+		for range 3 {
+			s.spawnTracker(w, true)
+		}
 	}
 	if w.rand.IntN(4) == 0 { // a flush hides earlier lost invalidations, so most runs have none
 		w.spawn(options{setup: selectCacheDatabase}, s.flush)
@@ -159,10 +164,13 @@ func (s *caches) change(c *client, pair cachePair, w way, commands ...command) {
 		one := commands[i]
 		deleted := one.name() == "DEL" && number(r.Value) == 1
 		if r.ok() && (one.name() == pair.add[0] || deleted) {
-			change := coherence.Change{Key: firstKey(one), Cause: fmt.Sprint(w, " ", one), Began: r.began, Ended: r.ended}
-			s.history.Changes = append(s.history.Changes, change)
+			s.history.Changes = append(s.history.Changes, changeBy(w, one, r))
 		}
 	}
+}
+
+func changeBy(w way, one command, r result) coherence.Change {
+	return coherence.Change{Key: firstKey(one), Cause: fmt.Sprint(w, " ", one), Began: r.began, Ended: r.ended}
 }
 
 // serveWaiter changes a list through a blocked client, which a push to another list wakes.

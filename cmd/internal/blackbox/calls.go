@@ -32,6 +32,9 @@ func (c *client) exchange(commands ...command) []result {
 	sent, inParts := c.conn != nil, len(encoded) > segmentBytes
 	switch {
 	case !sent:
+	case c.trickles && len(commands) <= maxTrickled && c.rand.IntN(2) == 0:
+		inParts = true
+		c.trickle(commands)
 	case c.sluggish && len(encoded) > 0 && c.rand.IntN(4) == 0:
 		inParts = true
 		c.transmitSluggishly(encoded)
@@ -112,16 +115,21 @@ func (r *run) count(one command, of result) {
 }
 
 // insist repeats a pipeline on the healed cluster until no command is refused or has an unknown outcome. The commands
-// must be safe to repeat. If the cluster does not recover in time, insist reports a violation and returns false.
+// must be safe to repeat. After OVERLOADED, they are sent one by one. If the cluster does not recover in time,
+// insist reports a violation and returns false.
 func (c *client) insist(commands ...command) ([]result, bool) {
 	const retryPause = 200 * time.Millisecond
 	undecided := func(r result) bool { return r.outcome == Refused || r.outcome == Unknown }
 	c.timeout = 0
+	w := pipelined
 	for deadline := c.now() + recoveryTime; !c.canceled(); c.sleep(retryPause) {
-		results := c.pipeline(commands...)
+		results := c.sendUncounted(w, commands)
 		i := slices.IndexFunc(results, undecided)
 		if i < 0 {
 			return results, true
+		}
+		if errorCode(results[i].Value) == "OVERLOADED" { // it asks for less load (docs/guarantees.md)
+			w = plain
 		}
 		if c.now() > deadline {
 			c.failf(ServiceResumes, "%s still failed %v after the faults had ended, with the reply %s",

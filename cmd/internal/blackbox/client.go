@@ -45,6 +45,8 @@ type client struct {
 	timeout time.Duration
 	// sluggish makes the client occasionally split what it sends, and wait before it reads.
 	sluggish bool
+	// trickles makes the client send half of its pipelines command by command, without waiting for the replies.
+	trickles bool
 
 	conn        net.Conn // nil between connections
 	in          *bufio.Reader
@@ -63,6 +65,7 @@ func (w *workload) newClient(o options) *client {
 		c.timeout = pick(c.rand, []time.Duration{200 * time.Millisecond, time.Second, 3 * time.Second})
 	}
 	c.sluggish = !o.steady && c.rand.IntN(3) == 0
+	c.trickles = !o.steady && c.rand.IntN(4) == 0
 	return c
 }
 
@@ -75,6 +78,15 @@ const (
 // pause waits before the next operation, and reports whether the client should continue. Occasionally the client also
 // drops its connection, as a pool does.
 func (c *client) pause() bool {
+	c.sleepUnless(c.drawPause(), c.stopped)
+	if !c.steady && c.rand.IntN(50) == 0 {
+		c.disconnect()
+	}
+	return c.working()
+}
+
+// drawPause returns a pause that ends soon after the next burst has begun, at the latest.
+func (c *client) drawPause() time.Duration {
 	now, mean := c.now(), c.Pause
 	next, _ := slices.BinarySearch(c.Bursts, now-burstRadius)
 	limit := time.Hour
@@ -85,11 +97,7 @@ func (c *client) pause() bool {
 		mean, limit = burstPause, time.Hour
 	}
 	jitter := time.Duration(c.rand.Int64N(int64(burstPause)))
-	c.sleepUnless(min(time.Duration(c.rand.ExpFloat64()*float64(mean)), limit+jitter), c.stopped)
-	if !c.steady && c.rand.IntN(50) == 0 {
-		c.disconnect()
-	}
-	return c.working()
+	return min(time.Duration(c.rand.ExpFloat64()*float64(mean)), limit+jitter)
 }
 
 // connect makes one attempt to open a connection, unless the client has one. It reports whether the client has one now.
@@ -191,6 +199,22 @@ func (c *client) transmitSluggishly(bytes []byte) {
 	c.sleep(time.Duration(c.rand.Int64N(int64(maxGap))))
 	if c.conn != nil && c.transmit(bytes[split:]) && c.rand.IntN(2) == 0 {
 		c.sleep(time.Duration(c.rand.Int64N(int64(maxDelay))))
+	}
+}
+
+// maxTrickled is the longest pipeline that is sent command by command.
+const maxTrickled = 12
+
+// trickle sends each command in a packet of its own, which arrives while earlier commands are in flight.
+func (c *client) trickle(commands []command) {
+	const maxGap = 500 * time.Microsecond
+	for i := range commands {
+		if i > 0 {
+			c.sleep(time.Duration(c.rand.Int64N(int64(maxGap))))
+		}
+		if c.conn == nil || !c.transmit(encode(commands[i:i+1])) {
+			return
+		}
 	}
 }
 

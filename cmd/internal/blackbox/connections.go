@@ -13,6 +13,7 @@ func runConnections(w *workload) {
 	key := w.keys(1)[0]
 	w.spawn(options{steady: true, protocol: 2}, func(c *client) {
 		stored := false
+		fixed, store := &deck[expectation]{all: fixedReplies}, &deck[expectation]{all: storeReplies}
 		for c.pause() {
 			// Each database holds its number, so that a read shows which database the connection uses.
 			if !stored {
@@ -20,8 +21,8 @@ func runConnections(w *workload) {
 				stored = c.transact(write("SET", key, 0), read("SELECT", 1), write("SET", key, 1))[0].ok()
 				c.disconnect()
 			}
-			if c.rand.IntN(3) == 0 && c.connect() {
-				history = append(history, converse(c, key, stored))
+			if c.connect() {
+				history = append(history, converse(c, key, stored, fixed, store))
 				c.disconnect()
 			}
 		}
@@ -38,17 +39,21 @@ func runConnections(w *workload) {
 }
 
 // converse sends a few pipelines on a new connection.
-func converse(c *client, key string, stored bool) (d dialogue) {
+func converse(c *client, key string, stored bool, fixed, store *deck[expectation]) (d dialogue) {
 	model := connectionModel{protocol: 2}
 	for range 1 + c.rand.IntN(4) {
 		var encoded []byte
 		for range 1 + c.rand.IntN(12) {
-			line := drawLine(c)
-			if stored && !model.inMulti && c.rand.IntN(5) == 0 {
+			var line string
+			switch {
+			case !model.inMulti && c.rand.IntN(15) == 0:
+				line = store.deal(c.rand).line
+			case stored && !model.inMulti && c.rand.IntN(5) == 0:
 				line = "GET " + key
-			}
-			if !model.inMulti && c.rand.IntN(10) == 0 {
-				line = pick(c.rand, storeReplies).line
+			case c.rand.IntN(3) == 0:
+				line = fixed.deal(c.rand).line
+			default:
+				line = drawLine(c)
 			}
 			if line == "MULTI" && model.silent { // the model could not learn that a queued command was refused
 				line = "CLIENT REPLY ON"
@@ -73,9 +78,6 @@ func converse(c *client, key string, stored bool) (d dialogue) {
 
 // drawLine returns a command whose words have no spaces. The word "" stands for the empty string.
 func drawLine(c *client) string {
-	if c.rand.IntN(3) == 0 {
-		return pick(c.rand, fixedReplies).line
-	}
 	name := pick(c.rand, []string{"a", "b", `""`, "\x7f"})
 	return pick(c.rand, []string{
 		"CLIENT INFO", "CLIENT INFO", "CLIENT INFO", "CLIENT GETNAME", "CLIENT SETNAME " + name,

@@ -75,7 +75,7 @@ func (f *fills) fill() {
 	for _, w := range []way{plain, pipelined, transaction, scripted, large} {
 		form := f.drawForm()
 		form.way, form.preamble = w, ""
-		if w != large || f.Conditions.LargeBytes < 64<<10 { // at their production size, large commands are too expensive
+		if w != large || f.Conditions.LargeBytes < cheapLargeBytes {
 			f.write(form)
 		}
 	}

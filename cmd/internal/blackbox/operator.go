@@ -29,7 +29,7 @@ func (o *operator) start(w *workload) {
 			o.inspections++
 			o.label = fmt.Sprint(w.name, ":", o.inspections)
 			if c.rand.IntN(2) == 0 && c.connect() && o.target.connect() {
-				pick(c.rand, []func(){o.listAndKill, o.monitor, o.slowLog, o.statistics, o.scripts, o.pfSelfTest})()
+				pick(c.rand, []func(){o.listAndKill, o.monitor, o.slowLog, o.statistics, o.scripts, o.scanAndDelete, o.pfSelfTest})()
 			}
 			c.disconnect()
 			o.target.disconnect()
@@ -186,6 +186,34 @@ func (o *operator) scripts() {
 	}
 	if r := o.exchange(read("SCRIPT", "EXISTS", hash))[0]; r.ok() {
 		o.note("SCRIPT EXISTS after SCRIPT FLUSH", spell(r.Value), "*[:0]")
+	}
+}
+
+// deletingScript creates keys, and deletes them after some pages of a scan. It returns the keys that later pages list.
+const deletingScript = `
+redis.call('SELECT', 4)
+local keys, late, cursor, pages = {}, {}, '0', tonumber(ARGV[2])
+for i = 1, 12 do
+	keys[i] = ARGV[1] .. i
+	redis.call('SET', keys[i], 1)
+end
+for _ = 1, pages do
+	cursor = redis.call('SCAN', cursor, 'COUNT', 1)[1]
+end
+redis.call('DEL', unpack(keys))
+repeat
+	local page = redis.call('SCAN', cursor, 'COUNT', 1)
+	for _, key in ipairs(page[2]) do
+		late[#late + 1] = key
+	end
+	cursor = page[1]
+until cursor == '0'
+return late`
+
+// scanAndDelete checks that a script's scan sees the writes between its pages. No other workload uses its database.
+func (o *operator) scanAndDelete() {
+	if r := o.eval(deletingScript, write(0, o.label+":", 1+o.rand.IntN(6))); r.ok() {
+		o.note("SCAN in a script that has deleted all keys", spell(r.Value), "*[]")
 	}
 }
 

@@ -52,7 +52,7 @@ func runReplicas(w *workload) {
 	var heard []replicaHearing
 	if w.rand.IntN(2) == 0 {
 		announcer := options{replicaPort: w.rand.IntN(3) > 0}
-		if announcer.replicaPort && w.rand.IntN(2) == 0 { // a cluster connection, which this port never redirects
+		if announcer.replicaPort && w.rand.IntN(3) > 0 { // a cluster connection, which this port never redirects
 			announcer.setup = func() []command { return []command{read("CLIENT", "CAPA", "redirect")} }
 		}
 		r.spawn(w, announcer, (*replicaClient).announce)
@@ -207,11 +207,15 @@ func (c *replicaClient) announce() {
 		w, step, index := c.drawWay(), c.lists.drawAppend(c.client), len(c.notes)
 		publish := write(pick(c.rand, []string{"PUBLISH", "PUBLISH", "SPUBLISH"}), replicaNotes, index)
 		note := []command{pick(c.rand, []command{publish, publish, write("SET", fmt.Sprint(replicaNotes, index), 1)})}
+		var before []command
 		if c.isClusterConnection() { // even there, a message waits for the earlier writes (docs/pubsub.md)
+			if w == large || (c.Conditions.LargeBytes < cheapLargeBytes && c.rand.IntN(2) == 0) { // this delays the append
+				before = []command{write("LREM", step.keys[0].name, 0, strings.Repeat("p", c.Conditions.LargeBytes+1)).mayFail()}
+			}
 			w, note = pipelined, pick(c.rand, [][]command{{publish}, {read("MULTI"), publish, write("EXEC")}})
 		}
 		c.notes = append(c.notes, replicaNote{sent: c.now(), key: step.keys[0], element: step.element, atomic: w.atomic()})
-		results := c.send(w, slices.Insert(note, 0, step.command)...)
+		results := c.send(w, slices.Concat(before, []command{step.command}, note)...)[len(before):]
 		c.notes[index].follows = results[0].ok()
 		c.lists.record(c.client, string(w), []appendStep{step}, results)
 		c.collect()

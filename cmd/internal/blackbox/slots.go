@@ -59,6 +59,7 @@ func (l *slotLibrary) connectionTo(address string) *client {
 		l.clients[address] = l.newClient(options{address: func() string { return address }, setup: func() []command {
 			return []command{pick(l.rand, []command{read("CLUSTER", pick(l.rand, slotMapCommands)), read("CLIENT", "CAPA", "redirect")})}
 		}})
+		l.clients[address].trickles = true // only on a cluster connection can a read finish before an earlier write
 	}
 	return l.clients[address]
 }

@@ -67,24 +67,14 @@ func parseSlotMap(subcommand string, v reply.Value) (m slotMap) {
 	return m
 }
 
-// valueNamed returns a value of a map, which RESP2 writes as an array.
-func valueNamed(v reply.Value, name string) reply.Value {
-	for i := 0; i+1 < len(v.Items); i += 2 {
-		if string(v.Items[i].Text) == name {
-			return v.Items[i+1]
-		}
-	}
-	return reply.Value{}
-}
-
 func shardAddress(node reply.Value) string {
-	return fmt.Sprintf("%s:%s", valueNamed(node, "endpoint").Text, valueNamed(node, "port").Text)
+	return fmt.Sprintf("%s:%s", mapValue(node, "endpoint").Text, mapValue(node, "port").Text)
 }
 
 func rangesOfShard(shard reply.Value) (ranges []slotRange) {
-	bounds := numbersIn(texts(valueNamed(shard, "slots")))
-	for _, node := range valueNamed(shard, "nodes").Items {
-		for i := 0; i+1 < len(bounds) && string(valueNamed(node, "role").Text) == "master"; i += 2 {
+	bounds := numbersIn(texts(mapValue(shard, "slots")))
+	for _, node := range mapValue(shard, "nodes").Items {
+		for i := 0; i+1 < len(bounds) && string(mapValue(node, "role").Text) == "master"; i += 2 {
 			ranges = append(ranges, slotRange{bounds[i], bounds[i+1], shardAddress(node)})
 		}
 	}
@@ -192,9 +182,9 @@ func replicasInSlots(v reply.Value) (list []slotReplica) {
 
 func replicasInShards(v reply.Value) (list []slotReplica) {
 	for _, shard := range v.Items {
-		nodes := valueNamed(shard, "nodes").Items
+		nodes := mapValue(shard, "nodes").Items
 		for _, node := range nodes {
-			if string(valueNamed(node, "role").Text) == "replica" {
+			if string(mapValue(node, "role").Text) == "replica" {
 				list = append(list, slotReplica{shardAddress(nodes[0]), shardAddress(node)})
 			}
 		}

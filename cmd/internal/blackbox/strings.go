@@ -44,6 +44,9 @@ func runStrings(w *workload) {
 	if limitsSpace(w.Conditions) {
 		size = 200
 	}
+	if part := w.Conditions.PartBytes; part > 0 {
+		size = 4 * part
+	}
 	var all []*longString
 	begin := func() *longString {
 		all = append(all, &longString{key: fmt.Sprint(w.name, ":", len(all)), versions: make([]stringVersion, 1)})

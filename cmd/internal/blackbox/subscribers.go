@@ -23,6 +23,8 @@ type subscriber struct {
 	*client
 	*pubsub
 	choices []delivery.Topic
+	// restless makes the client take part in the bursts, so that its requests race with messages.
+	restless bool
 
 	// The state of the open connection.
 	record   *delivery.Subscriber
@@ -40,11 +42,16 @@ func (p *pubsub) spawnSubscriber(w *workload) {
 	o := options{replicaPort: w.rand.IntN(4) == 0, steady: true, onClose: s.closed, onPush: func(v reply.Value) { s.handle(v) }}
 	// A request can make a node notice that it has lost messages, so some subscribers send none for the whole run.
 	pause := w.Pause * pick(w.rand, []time.Duration{1, 3, 20, 1000})
+	s.restless = pause == w.Pause
 	w.spawn(o, func(c *client) {
 		s.client = c
 		for c.working() {
 			s.act()
-			s.listenFor(min(time.Duration(c.rand.ExpFloat64()*float64(pause)), 10*pause))
+			if s.restless {
+				s.listenFor(c.drawPause())
+			} else {
+				s.listenFor(min(time.Duration(c.rand.ExpFloat64()*float64(pause)), 10*pause))
+			}
 		}
 		s.settle()
 	})
@@ -96,6 +103,8 @@ func (s *subscriber) act() {
 		s.publishSeries(s.client, pipelined)
 	case n == 6 && s.resp3:
 		s.countOwnPatterns()
+	case n > 15 && s.restless:
+		s.flap(pick(s.rand, s.wanted).Topic)
 	default:
 		commands := make([]command, 1+s.rand.IntN(3))
 		for i := range commands {
@@ -103,6 +112,15 @@ func (s *subscriber) act() {
 		}
 		s.request(commands...)
 	}
+}
+
+// flap ends and renews a subscription many times in one pipeline. No message may arrive while it is ended.
+func (s *subscriber) flap(topic delivery.Topic) {
+	var commands []command
+	for range 8 {
+		commands = append(commands, s.unsubscribe(topic), s.subscribe(topic))
+	}
+	s.request(commands...)
 }
 
 // countOwnPatterns checks that the node's statistics include the patterns of this connection.

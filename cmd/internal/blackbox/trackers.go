@@ -1,6 +1,7 @@
 package blackbox
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -17,13 +18,18 @@ type tracker struct {
 	queries map[string]command // by their text
 	// target, unless nil, is the RESP2 connection to which the invalidations are redirected.
 	target *client
+	// writer changes the tracker's own keys, at any node.
+	writer *client
+	// passive makes the client only listen in BCAST mode, so that its cache lasts as long as its connection.
+	passive bool
 
 	cache *coherence.Cache // nil while tracking is off
 	mode  string           // the option of CLIENT TRACKING, or empty
 }
 
-func (s *caches) spawnTracker(w *workload) {
-	t := &tracker{history: &s.history, offers: make(chan cachePair, 1), queries: map[string]command{}}
+func (s *caches) spawnTracker(w *workload, passive bool) {
+	t := &tracker{history: &s.history, offers: make(chan cachePair, 1), queries: map[string]command{}, passive: passive}
+	t.writer = w.newClient(options{setup: selectCacheDatabase})
 	s.trackers = append(s.trackers, t)
 	s.reading++
 	o := options{replicaPort: w.rand.IntN(2) == 0, protocol: 3, steady: true, setup: selectCacheDatabase, onClose: t.forget}
@@ -35,6 +41,7 @@ func (s *caches) spawnTracker(w *workload) {
 	w.spawn(o, func(c *client) {
 		t.client = c
 		defer t.closeAll()
+		defer t.writer.disconnect()
 		for pair, ok := t.awaitOffer(); ok; pair, ok = t.awaitOffer() {
 			t.consider(pair)
 		}
@@ -56,6 +63,9 @@ func (t *tracker) awaitOffer() (pair cachePair, ok bool) {
 
 // forget empties the cache, as a library does when one of its connections ends.
 func (t *tracker) forget() { t.cache = nil }
+
+// receiver returns the client at which the invalidations arrive.
+func (t *tracker) receiver() *client { return cmp.Or(t.target, t.client) }
 
 func (t *tracker) closeAll() {
 	t.disconnect()
@@ -112,6 +122,9 @@ func (t *tracker) start() bool {
 		return false
 	}
 	t.mode = pick(t.rand, []string{"", "", "OPTIN", "OPTOUT", "BCAST"})
+	if t.passive {
+		t.mode = "BCAST"
+	}
 	cache := &coherence.Cache{Name: fmt.Sprintf("%s at %s in mode %q", t.name, t.connectedTo, t.mode), Redirected: t.target != nil}
 	on, redirect := read("CLIENT", "TRACKING", "ON"), int64(0)
 	if t.target != nil {
@@ -149,15 +162,21 @@ func (t *tracker) start() bool {
 
 // consider reacts to an offer.
 func (t *tracker) consider(pair cachePair) {
-	if (t.cache == nil && !t.start()) || t.rand.IntN(4) == 0 {
+	if t.cache == nil && t.start() && !t.passive {
+		// The first read in each partition makes the node follow that partition's changes.
+		for range 3 {
+			t.changeOwnKey()
+		}
+	}
+	if t.cache == nil || t.rand.IntN(4) == 0 {
 		return
 	}
 	t.sleep(drawRaceDelay(t.client))
-	if t.target != nil {
-		t.target.listen(10*time.Microsecond, t.handle)
+	if t.target != nil || t.passive {
+		t.receiver().listen(10*time.Microsecond, t.handle)
 	}
 	switch n := t.rand.IntN(150); {
-	case t.cache == nil:
+	case t.cache == nil || t.passive:
 	case n == 0:
 		t.closeAll()
 	case n == 1:
@@ -165,6 +184,8 @@ func (t *tracker) consider(pair cachePair) {
 		t.forget()
 	case n < 6:
 		t.misconfigure()
+	case n < 16:
+		t.changeOwnKey()
 	default:
 		t.readPair(pair)
 	}
@@ -274,8 +295,37 @@ func (t *tracker) readPair(pair cachePair) {
 	for i, step := range steps {
 		t.keep(cache, step, results[i])
 	}
-	if r := results[0]; r.ok() && !cache.Redirected {
+	noteProbe(cache, results[0])
+}
+
+func noteProbe(cache *coherence.Cache, r result) {
+	if r.ok() && !cache.Redirected {
 		cache.Probes = append(cache.Probes, coherence.Probe{Began: r.began, Ended: r.ended})
+	}
+}
+
+// changeOwnKey reads a fresh key and changes it once, as early as possible. The change follows in the same pipeline, or
+// comes from another connection. In that case, the tracker looks for the invalidation as soon as it is acknowledged.
+func (t *tracker) changeOwnKey() {
+	cache := t.cache
+	if cache == nil {
+		return
+	}
+	key := fmt.Sprintf("%s:own:%d", pick(t.rand, cacheGroups), int64(t.now()))
+	query, change, inPipeline := read("GET", key), cacheStrings.addTo(t.client, key), t.rand.IntN(2) == 0
+	tracked, caching := t.drawCaching()
+	commands := append(caching, query)
+	if inPipeline {
+		commands = append(commands, change)
+	}
+	t.keep(cache, cacheStep{parts: []command{query}, tracked: tracked}, t.exchange(commands...)[len(caching)])
+	if inPipeline {
+		return
+	}
+	w := t.writer.drawWay()
+	if r := t.writer.send(w, change)[0]; r.ok() {
+		t.history.Changes = append(t.history.Changes, changeBy(w, change, r))
+		noteProbe(cache, t.exchange(read("PING"))[0])
 	}
 }
 
@@ -301,10 +351,7 @@ func (t *tracker) keep(cache *coherence.Cache, step cacheStep, r result) {
 // settle waits for the invalidations that the cache is owed, and then makes sure that the connections are still open.
 func (t *tracker) settle() {
 	const poll = 200 * time.Millisecond
-	receiver := t.client
-	if t.target != nil {
-		receiver = t.target
-	}
+	receiver := t.receiver()
 	for deadline := t.now() + recoveryTime; t.cache != nil && t.history.Awaits(t.cache) && t.now() < deadline; {
 		receiver.listen(poll, t.handle)
 	}

@@ -113,9 +113,13 @@ func (a *administrator) work() {
 			a.changeDuringWait(area)
 		case n < 4:
 			a.member.tryAcrossChange(a.account, area, func(command string) { a.change(area, command) })
+			a.member.survey(a.account, area)
 		case n < 6:
 			a.member.try(a.account, area)
-			a.change(area, pick(a.rand, []string{"", "", "", "get", "rpush", "mset", "publish", "eval"}))
+			a.change(area, pick(a.rand, []string{"", "other", "other", "get", "rpush", "mset", "publish", "eval"}))
+			if a.rand.IntN(2) == 0 {
+				a.member.survey(a.account, area)
+			}
 			a.member.try(a.account, area)
 		case n < 7:
 			a.inspect(area)

@@ -120,6 +120,21 @@ func (m *member) try(account *account, area string) {
 	m.recordSteps(w, began, steps, m.send(w, commands...))
 }
 
+// survey reads from every area, beginning with a given one. A node may answer such short reads on a path of their own.
+func (m *member) survey(account *account, first string) {
+	if !m.logIn(account) {
+		return
+	}
+	var steps []userStep
+	var commands []command
+	for i := range userAreas {
+		area := userAreas[(slices.Index(userAreas, first)+i)%len(userAreas)]
+		step := userStep{command: read("GET", area+"secret").mayFail(), area: area, needs: permission.Rights{mayRun("get"), mayRead(area)}}
+		steps, commands = append(steps, step), append(commands, step.command)
+	}
+	m.recordSteps(pipelined, m.now(), steps, m.exchange(commands...))
+}
+
 // accompany keeps using an administrator's user at any node. A second connection finds out which version that node has.
 func (m *member) accompany(a *administrator) {
 	observer := m.newClient(options{steady: true, address: func() string { return m.connectedTo }})

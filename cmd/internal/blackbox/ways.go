@@ -34,6 +34,9 @@ func Ways() []string {
 // atomic reports whether the commands of a group take effect together or not at all.
 func (w way) atomic() bool { return w != plain && w != pipelined }
 
+// cheapLargeBytes is the size up to which a workload may send large commands often.
+const cheapLargeBytes = 64 << 10
+
 // drawWay returns any way. Large commands are expensive at their production size, and so are rare there.
 func (c *client) drawWay() way {
 	const bytesPerOperation = 4 << 10
@@ -54,7 +57,13 @@ func (c *client) drawAtomicWay() way {
 
 // send runs commands in some way, and returns one result for each. In an atomic way, they all share their times, and
 // either all or none are refused or unknown. In the other ways, they take effect in order unless an outcome is unknown.
-func (c *client) send(w way, commands ...command) (results []result) {
+func (c *client) send(w way, commands ...command) []result {
+	results := c.sendUncounted(w, commands)
+	c.countWays(w, commands, results)
+	return results
+}
+
+func (c *client) sendUncounted(w way, commands []command) (results []result) {
 	c.connect()
 	switch w {
 	case plain:
@@ -72,7 +81,6 @@ func (c *client) send(w way, commands ...command) (results []result) {
 		padding.expectsErrors = commands[0].expectsErrors
 		results = c.transact(append(slices.Clip(commands), padding)...)[:len(commands)]
 	}
-	c.countWays(w, commands, results)
 	return results
 }
 
@@ -126,6 +134,14 @@ func (c *client) transact(commands ...command) []result {
 		replies = append(replies, c.exchange(all[split:]...)...)
 	}
 	return c.unpackTransaction(all, replies)
+}
+
+// transactWithLongReply pads the reply of a transaction. It then exceeds the limits on results that are batched or kept.
+func (c *client) transactWithLongReply(commands []command) []result {
+	const maxPadding = 256 << 10
+	padding := read("EVAL_RO", "return string.rep('p', ARGV[1])", 1, firstKey(commands[0]), min(2*c.Conditions.LargeBytes, maxPadding))
+	c.connect()
+	return c.transact(append(slices.Clip(commands), padding)...)[:len(commands)]
 }
 
 // inTransaction puts commands between MULTI and EXEC.

@@ -75,3 +75,18 @@ func violation(rule string, at time.Duration, format string, args ...any) check.
 
 // pick returns a random element.
 func pick[T any](r *rand.Rand, from []T) T { return from[r.IntN(len(from))] }
+
+// A deck deals all its elements in a random order before it repeats one.
+type deck[T any] struct {
+	all  []T
+	left []int
+}
+
+func (d *deck[T]) deal(r *rand.Rand) T {
+	if len(d.left) == 0 {
+		d.left = r.Perm(len(d.all))
+	}
+	next := d.all[d.left[0]]
+	d.left = d.left[1:]
+	return next
+}

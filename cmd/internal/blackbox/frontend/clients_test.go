@@ -84,7 +84,8 @@ func runClients(t *testing.T, c *simtest.Cluster, p plan.Plan) {
 		},
 	}
 	config.Conditions.Calm = isCalm(p)
-	config.Conditions.KeyOrder = tuner{}.Settings(p).KeyOrder
+	settings := tuner{}.Settings(p)
+	config.Conditions.KeyOrder, config.Conditions.PartBytes = settings.KeyOrder, settings.LongValueBytes
 	config.Conditions.LargeBytes = c.LargeBytes()
 	config.Workloads = blackbox.Choose(p, config.Conditions)
 	if *workloadsFlag != "" {
@@ -114,6 +115,11 @@ func (tuner) Settings(p plan.Plan) (s simtest.Settings) {
 	isFast := len(p.SlowLinks)+len(p.Machines)+p.Limits.Bandwidth == 0 && p.Network.Latency+p.Disk.Sync < 10*time.Millisecond
 	if r.IntN(2) == 0 && isFast {
 		s.Timeout = r.Between(300*time.Millisecond, time.Second)
+	}
+	// Only plans without faults guarantee that all nodes have heard of a command before its reply.
+	s.NearClients = r.IntN(4) == 0 || (isCalm(p) && r.IntN(2) == 0)
+	if r.IntN(3) == 0 {
+		s.LongValueBytes = 300
 	}
 	return s
 }
