@@ -23,7 +23,7 @@ SCHEMA_FLAGS = -gcflags='all=-dwarf=false -N -l' -gcflags=std=-dwarf=false
 TOOL        = $(GO) run -modfile=$(CURDIR)/go.mod
 STATICCHECK = $(TOOL) honnef.co/go/tools/cmd/staticcheck
 
-.PHONY: help build release dev test foreground background fmt vet static unit schemas interop race sim frontend coverage mutants fastmutants zoo fastzoo fuzz suite libraries apps record bench chart
+.PHONY: help build release dev test foreground background fmt vet static unit schemas interop race sim frontend commands coverage mutants fastmutants zoo fastzoo fuzz suite libraries apps record bench chart
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z]+:.*## / {printf "  %-11s %s\n", $$1, $$2}' Makefile
@@ -47,7 +47,7 @@ test: fmt build ## everything CI checks
 # print their output when they end. Emptying MAKEFLAGS keeps the stages of each group in sequence.
 # There is no stage for sim, because TestCampaignDeterminism checks seed 1 of every scenario.
 foreground:
-	@MAKEFLAGS= $(MAKE) --no-print-directory -o build unit frontend race CONCURRENT='$(SERVING)' RACE_SKIP='$(SEQUENTIAL)' \
+	@MAKEFLAGS= $(MAKE) --no-print-directory -o build unit frontend commands race CONCURRENT='$(SERVING)' RACE_SKIP='$(SEQUENTIAL)' \
 		SEEDS=1 FLAGS='-repeat 0.5' \
 		SCENARIOS='leader-crash calm-features fallen-coordinators full-memory lost-nodes full-disks'
 
@@ -101,6 +101,9 @@ FRONTEND = ./cmd/internal/blackbox/frontend
 frontend: ## SEEDS seeds of every scenario, or of SCENARIOS, with Redis clients and the real front end
 	$(GO) test -c $(STRICT) -o bin/frontend $(FRONTEND)
 	bin/frontend -campaign -seed $(SEED) -seeds $(SEEDS) -workloads '$(WORKLOADS)' $(FLAGS) $(SCENARIOS)
+
+commands: ## fail if the Redis clients never send some command of the table
+	$(GO) test -count=1 $(STRICT) -run TestEveryCommandIsSent $(FRONTEND)
 
 # The counters of both campaigns are merged. Only the packages that a node runs are instrumented.
 SERVER_PACKAGES = ./kv,./kv/collection,./kv/controller,./kv/directory,./kv/internal/...,./kv/node,./kv/pubsub,./kv/redis,./kv/router,./kv/server/resp,./raft/...

@@ -31,6 +31,7 @@ var fixedReplies = []expectation{
 	{"WAITAOF 0 0 x", "-ERR timeout is not an integer or out of range"},
 	{"WAITAOF 0 0 -1", "-ERR timeout is negative"},
 
+	{"ACL USERS", "*[…$default…]"},
 	{"CLIENT ID", ":…"},
 	{"CLIENT CAPA other", "+OK"},
 	{"CLIENT NO-EVICT ON", "+OK"},

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox"
+	"github.com/understudy-kv/understudy/sim/simtest"
 )
 
 // conditions are the workloads and errors that every way to write must meet.
@@ -20,14 +21,7 @@ func (t *tally) gaps() (gaps []string) {
 	if t.table == nil {
 		gaps = append(gaps, "no run has read the command table")
 	}
-	var missing []string
-	for _, name := range t.table {
-		rejectedAsExpected := slices.Contains(alwaysRejected, name) && t.rejected[name] > 0
-		if t.succeeded[name] == 0 && !rejectedAsExpected {
-			missing = append(missing, name)
-		}
-	}
-	if missing != nil {
+	if missing := t.missingCommands(); missing != nil {
 		gaps = append(gaps, "these commands never succeeded: "+strings.Join(missing, ", "))
 	}
 	for _, condition := range conditions {
@@ -37,6 +31,45 @@ func (t *tally) gaps() (gaps []string) {
 		}
 	}
 	return gaps
+}
+
+// missingCommands returns the commands of the table that have never succeeded.
+func (t *tally) missingCommands() (missing []string) {
+	for _, name := range t.table {
+		rejectedAsExpected := slices.Contains(alwaysRejected, name) && t.rejected[name] > 0
+		if t.succeeded[name] == 0 && !rejectedAsExpected {
+			missing = append(missing, name)
+		}
+	}
+	return missing
+}
+
+// TestEveryCommandIsSent runs the workloads on a small cluster until they have sent every command of the table.
+func TestEveryCommandIsSent(t *testing.T) {
+	const maxSeeds = 10
+	if !simtest.Strict {
+		t.Skip("needs the strict build of simtest; run 'make commands'")
+	}
+	defer func(workloads string) { *workloadsFlag = workloads }(*workloadsFlag)
+	all := newTally()
+	run := func(workloads string, seed uint64) {
+		*workloadsFlag = workloads
+		o := job{scenario: "testdata/one-node.yaml", seed: seed}.execute(t.Context())
+		if o.kind != "" {
+			t.Fatal(o.output)
+		}
+		all.add(o)
+	}
+	run("flushes", 1)
+	for seed := uint64(1); seed <= maxSeeds; seed++ {
+		run("twins,keyspace,connections,pubsub,caches,users,backups,slots", seed)
+		missing := slices.DeleteFunc(all.missingCommands(), func(name string) bool { return all.rejected[name] > 0 })
+		if all.table != nil && len(missing) == 0 {
+			return
+		}
+		t.Logf("not sent after seed %d: %s", seed, strings.Join(missing, ", "))
+	}
+	t.Errorf("some commands were not sent in %d seeds", maxSeeds)
 }
 
 func TestGapsAreNamed(t *testing.T) {
