@@ -1,6 +1,7 @@
 package check
 
 import (
+	"bytes"
 	"encoding/binary"
 	"fmt"
 	"slices"
@@ -79,10 +80,14 @@ func targetDatabase(op kv.Op) uint8 {
 	var number []byte
 	switch {
 	case op.Kind != kv.Do:
-	case string(op.Args[0]) == "MOVE" && len(op.Args) == 3:
+	case bytes.EqualFold(op.Args[0], []byte("MOVE")) && len(op.Args) == 3:
 		number = op.Args[2]
-	case string(op.Args[0]) == "COPY" && len(op.Args) >= 5 && string(op.Args[3]) == "DB":
-		number = op.Args[4]
+	case bytes.EqualFold(op.Args[0], []byte("COPY")):
+		for i := 3; i+1 < len(op.Args); i++ {
+			if bytes.EqualFold(op.Args[i], []byte("DB")) {
+				number = op.Args[i+1]
+			}
+		}
 	}
 	if db, err := strconv.ParseUint(string(number), 10, 8); err == nil && db < kv.Databases {
 		return uint8(db)
