@@ -208,6 +208,7 @@ func (g *group) nextPiece(id raft.GroupID, generation uint64, room int) Change {
 	}
 	if g.copiedTo != generation {
 		g.copiedTo, g.copied, g.copiedFloor = generation, g.state.Snapshot.Index, g.state.Floor
+		g.copiedBytes = 0
 	}
 	c := Change{Append: Append{Group: id, Save: raft.Save{
 		Vote: g.state.Vote, Snapshot: g.state.Snapshot, Damaged: g.state.Damaged,
@@ -220,6 +221,9 @@ func (g *group) nextPiece(id raft.GroupID, generation uint64, room int) Change {
 		}
 		c.Save.Entries, c.before = rest[:n], g.termAt(g.copied)
 		g.copied += raft.Index(n)
+		for _, e := range c.Save.Entries {
+			g.copiedBytes += entryBytes(e)
+		}
 	}
 	g.fullyCopied = g.copied == g.last()
 	c.Save.Floor = g.floorOfCopy()

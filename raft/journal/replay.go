@@ -129,6 +129,7 @@ type group struct {
 	// Of the copy in the next generation.
 	copiedTo    uint64     // number of the generation
 	copied      raft.Index // last entry there
+	copiedBytes int        // the part of bytes that the entries up to copied take
 	copiedFloor raft.Floor // of its first piece
 	fullyCopied bool
 }
@@ -299,6 +300,9 @@ func entryBytes(e raft.Entry) int { return len(e.Data) + 32 }
 func (g *group) drop(from, to int) {
 	for _, e := range g.state.Entries[from:to] {
 		g.bytes -= entryBytes(e)
+		if e.Index <= g.copied {
+			g.copiedBytes -= entryBytes(e)
+		}
 	}
 	g.state.Entries = slices.Delete(g.state.Entries, from, to)
 }

@@ -42,10 +42,21 @@ func (j *Journal) shouldBegin(ctx actors.Context, appended int) bool {
 	return (due || worthwhile) && fits(ctx, 2*s.copyBytes)
 }
 
-// restFits reports whether the volume, which others may be filling, has space for the rest of the copy.
+// restFits reports whether the volume, which others may be filling, has space for the rest of the copy. The rest grows
+// with every append to a group that is not fully copied. A piece that finds no space would stop the journal, because its
+// sync waits for the space that only the end of the copy can free.
 func (j *Journal) restFits(ctx actors.Context) bool {
-	all := j.space.copyBytes
-	return fits(ctx, max(all-j.next.bytes, 0)+min(all/2, 2*j.config.CopyBytes))
+	rest := 0
+	for _, id := range j.next.todo {
+		switch g := j.replay.groups[id]; {
+		case g == nil || j.next.holds(g):
+		case g.copiedTo == j.next.number:
+			rest += g.bytes - g.copiedBytes
+		default:
+			rest += g.bytes
+		}
+	}
+	return fits(ctx, rest+min(j.space.copyBytes/2, 2*j.config.CopyBytes))
 }
 
 func fits(ctx actors.Context, bytes int) bool {

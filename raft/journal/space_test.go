@@ -65,3 +65,30 @@ func TestRenewalNeedsSpace(t *testing.T) {
 		})
 	}
 }
+
+// A copy that fills the volume waits for ever, and all appends wait behind it.
+func TestRenewalCountsWhatIsAppendedMeanwhile(t *testing.T) {
+	for free, want := range map[int64]string{50_000: "journal-2", 30_000: "journal-1"} {
+		w := withGarbage(free)
+		w.turn(journal.Renew{})
+		long := raft.Entry{Index: 21, Term: 1, Stamp: 21, Kind: raft.Command, Data: make([]byte, 30_000)}
+		w.turn(journal.Append{Group: 1, Save: raft.Save{Number: 3, Vote: raft.Vote{Term: 1}, Entries: []raft.Entry{long}}})
+		w.settle()
+		if !slices.Equal(w.names(), []string{want}) {
+			t.Errorf("with %d free bytes there are the logs %v, want %s", free, w.names(), want)
+		}
+	}
+}
+
+func TestRenewalNeedsNoSpaceForWhatIsCopied(t *testing.T) {
+	w := withGarbage(30_000)
+	w.turn(journal.Renew{})
+	for range 5 {
+		w.synced(nil)
+	}
+	w.space.Free = 8000
+	w.settle()
+	if !slices.Equal(w.names(), []string{"journal-2"}) {
+		t.Errorf("there are the logs %v, although the second half of the copy fits", w.names())
+	}
+}
