@@ -185,8 +185,9 @@ func (a *Actor) describeStall() string {
 	var fetching, unanswered []int
 	for _, p := range a.parts {
 		awaitsCut := a.cut != 0 && p.stage != completeStage
+		lacksSnapshot := p.fetch != nil || (p.next == 0 && len(p.missing) > 0)
 		switch {
-		case p.fetch != nil && p.silences == 0:
+		case lacksSnapshot && p.silences == 0:
 			fetching = append(fetching, p.number)
 		case p.stage == unconfirmedStage, p.stage == copyingStage, awaitsCut:
 			unanswered = append(unanswered, p.number)

@@ -1,8 +1,19 @@
 package backup
 
 import (
+	"errors"
+	"io"
+	"slices"
 	"strings"
 	"testing"
+	"time"
+
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/actors/actorstest"
+	"github.com/understudy-kv/understudy/kv/wire"
+	"github.com/understudy-kv/understudy/raft/message"
+	"github.com/understudy-kv/understudy/raft/snapshot"
+	"github.com/understudy-kv/understudy/ring"
 )
 
 func TestAStallIsBlamedOnWhatIsMissing(t *testing.T) {
@@ -22,3 +33,62 @@ func TestAStallIsBlamedOnWhatIsMissing(t *testing.T) {
 		}
 	}
 }
+
+func TestADamagedSnapshotIsFetchedFromAnotherReplica(t *testing.T) {
+	for _, c := range []struct {
+		damaged []actors.NodeID
+		want    error
+	}{
+		{[]actors.NodeID{1}, nil},
+		{[]actors.NodeID{1, 2}, nil},
+		{[]actors.NodeID{1, 2, 3}, ErrStalled},
+	} {
+		err := backUpIdlePartition(c.damaged)
+		if !errors.Is(err, c.want) || (err != nil && !strings.Contains(err.Error(), "snapshots of partitions [0] do not arrive")) {
+			t.Errorf("with damaged snapshots on nodes %v: got %v, want %v", c.damaged, err, c.want)
+		}
+	}
+}
+
+// backUpIdlePartition runs a backup against three replicas that all name the same snapshot. Node 1 leads.
+func backUpIdlePartition(damaged []actors.NodeID) error {
+	const index = 5
+	ctx := &testContext{actorstest.Context{Time: time.Hour}}
+	result := errors.New("the backup has not ended")
+	a := NewActor(ActorConfig{Spool: io.Discard, StallTimeout: 10 * time.Second, Done: func(_ Cut, err error) { result = err }})
+	answer := func(node actors.NodeID, m actors.Message) actors.Message {
+		switch q := m.(type) {
+		case wire.MapRequest:
+			return wire.ClusterMap{Map: ring.Map{Owners: [][]ring.NodeID{{1, 2, 3}}}}
+		case message.Request:
+			r := message.Response{ID: q.ID, Outcome: message.Done, Leader: 1, Stamp: 1, Observed: 1, Position: index}
+			if q.LogFrom != 0 {
+				r.Outcome, r.Body = message.Log, message.LogPage{SnapshotIndex: index}.AppendTo(nil)
+			}
+			return r
+		case snapshot.PieceRequest:
+			piece := snapshot.Piece{Group: q.Group, Index: index, Number: q.Number, Answer: snapshot.Sent, Pieces: 2, Data: []byte{1}}
+			if slices.Contains(damaged, node) {
+				piece.Answer = snapshot.Gone
+			}
+			return piece
+		}
+		return nil
+	}
+	receive := func(m actors.Message) {
+		a.Receive(ctx, actors.Ref{}, m)
+		for len(ctx.Sent) > 0 {
+			sent := ctx.Sent[0]
+			ctx.Sent = ctx.Sent[1:]
+			a.Receive(ctx, sent.To, answer(sent.To.Node, sent.Message))
+		}
+	}
+	receive(actors.Started{})
+	ctx.Pass(time.Minute, receive)
+	return result
+}
+
+type testContext struct{ actorstest.Context }
+
+func (*testContext) Rand() uint64    { return 1 }
+func (*testContext) Stop(actors.Ref) {}

@@ -38,7 +38,19 @@ type part struct {
 	dueAt    time.Duration // when to ask again
 	silences int           // in a row
 	outrun   int           // how often the entries or the snapshot were gone
+
+	missing map[actors.NodeID]missingSnapshot // the last snapshot that each node could not send
 }
+
+// A missingSnapshot is a snapshot that a node could not send. If its file is damaged, the replica keeps naming it until
+// it has written a new one.
+type missingSnapshot struct {
+	index   raft.Index
+	retryAt time.Duration
+}
+
+// missingPause is how long a node is not asked for a missing snapshot.
+const missingPause = time.Second
 
 // receivePage takes a part of a replica's log.
 func (a *Actor) receivePage(p *part, from actors.NodeID, r message.Response) {
@@ -51,6 +63,11 @@ func (a *Actor) receivePage(p *part, from actors.NodeID, r message.Response) {
 	switch n := len(page.Entries); {
 	case p.stage < copyingStage:
 		return
+	case p.next == 0 && page.SnapshotIndex == p.missing[from].index && a.now < p.missing[from].retryAt:
+		p.target = from
+		a.tryNext(p)
+		p.waiting, p.dueAt = false, a.now+tickInterval
+		return
 	case p.next == 0:
 		p.next, p.goal = page.SnapshotIndex+1, r.Position
 		if page.SnapshotIndex > 0 {
@@ -60,7 +77,8 @@ func (a *Actor) receivePage(p *part, from actors.NodeID, r message.Response) {
 		a.outrun(p)
 		return
 	case n > 0 && page.Entries[0].Index == p.next:
-		if p.next <= p.goal {
+		awaitsSnapshot := p.fetch != nil && p.fetch.pieces == 0
+		if p.next <= p.goal && !awaitsSnapshot {
 			a.progressedAt = a.now
 		}
 		p.next, p.copy.Log = page.Entries[n-1].Index+1, append(p.copy.Log, a.spool(r.Body))
@@ -147,7 +165,7 @@ func (a *Actor) receivePiece(p *part, from actors.NodeID, m snapshot.Piece) {
 	f.heardAt = a.now
 	switch {
 	case m.Answer == snapshot.Gone:
-		a.outrun(p)
+		a.snapshotMissing(p, from, m.Index)
 		return
 	case m.Answer != snapshot.Sent || len(m.Data) == 0 || m.Number < f.next || m.Number >= f.asked:
 		return
@@ -170,6 +188,21 @@ func (a *Actor) receivePiece(p *part, from actors.NodeID, m snapshot.Piece) {
 	default:
 		a.endFetch(p)
 		a.review(p)
+	}
+}
+
+// snapshotMissing starts a partition again, because a node cannot send its snapshot. Clients cannot have outrun the
+// backup a second time if the node still names the same snapshot.
+func (a *Actor) snapshotMissing(p *part, from actors.NodeID, index raft.Index) {
+	if p.missing == nil {
+		p.missing = map[actors.NodeID]missingSnapshot{}
+	}
+	again := p.missing[from].index == index
+	p.missing[from] = missingSnapshot{index: index, retryAt: a.now + missingPause}
+	if again {
+		a.restart(p)
+	} else {
+		a.outrun(p)
 	}
 }
 
