@@ -23,7 +23,7 @@ import (
 // A connection whose client keeps up with its replies does not use its backlog.
 type backlog struct {
 	active  atomic.Bool   // a goroutine is sending the backlog
-	written atomic.Uint64 // the number of buffers written
+	written atomic.Uint64 // counts the buffers, and the pieces of long ones, that were written
 	space   chan struct{} // signals that a buffer was written
 
 	mu      sync.Mutex
@@ -193,6 +193,7 @@ func (w *replyWriter) reserveUnread(bytes int64) bool {
 		} else {
 			select {
 			case <-b.space:
+				continue // the signal may be older than this wait, so it does not end the client's time to read
 			case <-w.queue.abandoned:
 			case <-time.After(c.MemoryTimeout):
 			}

@@ -232,6 +232,7 @@ func (w *replyWriter) write(b []byte, now time.Time) bool {
 		}
 		if b = b[n:]; len(b) > 0 {
 			now = time.Now()
+			w.backlog.written.Add(1) // the client is reading
 		}
 	}
 	return true

@@ -5,8 +5,10 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"net"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/redis/go-redis/v9"
@@ -130,6 +132,30 @@ func TestASlowReaderIsNotAStuckOne(t *testing.T) {
 	if want := 5 + 60*(len(value)+len("$1000000\r\n\r\n")) + 5; total != want {
 		t.Errorf("%d bytes, want %d", total, want)
 	}
+}
+
+// Each reply takes much longer than the server waits for memory.
+func TestAClientThatReadsALongReplyIsNotAStuckOne(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := New(Config{Store: newFake(), MaxInFlight: 1, MaxUnreadBytes: 1 << 20})
+		defer s.Close()
+		near, far := net.Pipe()
+		s.accept(far, false)
+		const gets = 5
+		value := strings.Repeat("v", 2<<20)
+		set := fmt.Sprintf("*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$%d\r\n%s\r\n", len(value), value)
+		go func() {
+			_, _ = io.WriteString(near, set+strings.Repeat("GET k\r\n", gets)+"QUIT\r\n")
+		}()
+		var got bytes.Buffer
+		for err := error(nil); err == nil; time.Sleep(time.Second) {
+			_, err = io.CopyN(&got, near, 256<<10)
+		}
+		want := "+OK\r\n" + strings.Repeat(fmt.Sprintf("$%d\r\n%s\r\n", len(value), value), gets) + "+OK\r\n"
+		if got.String() != want {
+			t.Errorf("got %d bytes that end with %q, want %d bytes", got.Len(), got.Bytes()[got.Len()-200:], len(want))
+		}
+	})
 }
 
 // longValue is no repetition: a part in the wrong place would show.
