@@ -1,6 +1,7 @@
 package simtest
 
 import (
+	"flag"
 	"math/rand"
 	"os"
 	"runtime"
@@ -23,9 +24,24 @@ func tame(t *testing.T, seed uint64) {
 		runtime.GOMAXPROCS(threads)
 		rand.Seed(time.Now().UnixNano()) //lint:ignore SA1019 other tests expect chance
 	})
+	if Strict {
+		suspendMemoryProfile(t)
+	}
 	if exact() {
 		avoidInterruptions(t)
 	}
+}
+
+// suspendMemoryProfile stops the sampling of allocations while a test lasts, unless a profile was requested. Each sample
+// draws from the generator that also orders the cases of a select and timers with equal deadlines. Which allocations are
+// sampled differs between runs.
+func suspendMemoryProfile(t *testing.T) {
+	if f := flag.Lookup("test.memprofile"); f != nil && f.Value.String() != "" {
+		return
+	}
+	rate := runtime.MemProfileRate
+	runtime.MemProfileRate = 0
+	t.Cleanup(func() { runtime.MemProfileRate = rate })
 }
 
 // exact reports whether nothing that depends on real time may interrupt a run.

@@ -11,6 +11,33 @@ import (
 	"github.com/understudy-kv/understudy/sim/simtest"
 )
 
+var garbage []byte
+
+// TestSelectIsTheSameAgain allocates enough between its choices for the memory profiler to take samples.
+func TestSelectIsTheSameAgain(t *testing.T) {
+	t.Setenv("SIMTEST_EXACT", "1")
+	var chosen [2]string
+	for i := range chosen {
+		simtest.Run(t, simtest.Config{}, func(t *testing.T, c *simtest.Cluster) {
+			c.Nodes() // the driver seeds the runtime when it answers
+			ready := make(chan struct{})
+			close(ready)
+			for range 200 {
+				garbage = make([]byte, 64<<10)
+				select {
+				case <-ready:
+					chosen[i] += "a"
+				case <-ready:
+					chosen[i] += "b"
+				}
+			}
+		})
+	}
+	if chosen[0] != chosen[1] {
+		t.Errorf("two runs of a seed chose\n%s\n%s", chosen[0], chosen[1])
+	}
+}
+
 // TestChanceIsTheSameAgain draws in a program that blocks threads, so that its goroutines change
 // from one to another.
 func TestChanceIsTheSameAgain(t *testing.T) {
