@@ -59,6 +59,8 @@ type Conditions struct {
 	VolumeBytes int
 	// WrongClocks is set if the wall clock of a node may differ from the clients' clock.
 	WrongClocks bool
+	// Refusals are the periods in which the cluster's nodes may find their connections to a running node refused.
+	Refusals []Period
 	// OldLevel is set if the cluster may be below the newest feature level.
 	OldLevel bool
 	// Static is set if the cluster has no directory group, and so cannot have users.
@@ -72,6 +74,9 @@ type Conditions struct {
 	// PartBytes is the length above which GET reads a string in parts, or zero if that is not known.
 	PartBytes int
 }
+
+// A Period is a span of time, relative to the start of the run.
+type Period struct{ From, To time.Duration }
 
 // A Call is one command as its client saw it. Times are relative to the start of the run.
 type Call struct {

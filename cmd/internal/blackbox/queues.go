@@ -283,6 +283,7 @@ func (q *queues) checkAll(c *client) {
 			return
 		}
 		s.healedAt, s.wrongClocks = c.healedAt, c.Conditions.WrongClocks
+		s.refusals = c.Conditions.Refusals
 		c.fail(s.check()...)
 	}
 	c.require(served, "no blocking command received an element")

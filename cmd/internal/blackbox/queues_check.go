@@ -27,6 +27,7 @@ type queueHistory struct {
 	// crowded is set if commands wait on so many keys that the order of waiters is approximate.
 	crowded     bool
 	wrongClocks bool
+	refusals    []Period
 	healedAt    time.Duration
 }
 
@@ -254,8 +255,8 @@ func (c *queueCheck) checkStuck(pop *queuePop) {
 	}
 }
 
-// strictOrderTime is a time within which no exception to the order of waiters applies. The shortest exception is that a
-// new leader waits 500 ms for blocked clients to return, by a clock that may be 20% fast.
+// strictOrderTime is a time within which no timeout ends the order of waiters. The shortest is that a new leader waits
+// 500 ms for blocked clients to return, by a clock that may be 20% fast.
 const strictOrderTime = 400 * time.Millisecond
 
 // checkOvertaken requires that no client that blocked after first was served while first was still waiting.
@@ -272,6 +273,11 @@ func (c *queueCheck) checkOvertaken(first *queuePop) {
 	}
 	for _, pop := range c.pops {
 		if len(pop.taken) == 0 || pop.began < first.parkedAt || pop.ended > min(waitedUntil, first.began+strictOrderTime) {
+			continue
+		}
+		// A leader skips the clients of a node that seems to have exited (docs/redis.md, "Blocking").
+		duringWait := func(p Period) bool { return p.From < pop.ended && first.began < p.To }
+		if slices.ContainsFunc(c.refusals, duringWait) {
 			continue
 		}
 		item := pop.taken[0]

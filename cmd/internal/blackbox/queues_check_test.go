@@ -94,4 +94,19 @@ func TestQueueHistories(t *testing.T) {
 			expectOnly(t, test.want, (&queueHistory{pushes: test.pushes, pops: test.pops, moved: strings.Fields(test.moved)}).check())
 		})
 	}
+	overtaken := queueHistory{pushes: pushes{a1, a2}, pops: pops{pop(2, 22, Succeeded, "a2", parked), pop(4, 12, Succeeded, "a1", parked)}}
+	for _, test := range []struct {
+		name    string
+		refusal Period
+		want    string
+	}{
+		{"overtaken after a refused connection", Period{8 * ms, 9 * ms}, ""},
+		{"connection refused before the wait", Period{0, ms}, WaitersServedInOrder},
+		{"connection refused too late", Period{13 * ms, 20 * ms}, WaitersServedInOrder},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			overtaken.refusals = []Period{test.refusal}
+			expectOnly(t, test.want, overtaken.check())
+		})
+	}
 }
