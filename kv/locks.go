@@ -62,6 +62,10 @@ func (s *Store) meetsLock(c *Command) bool {
 	if !s.locks.any() || c.isOfRound() {
 		return false
 	}
+	// A refused piece of a step must not wait for its own round, and only its result names the cause of the refusal.
+	if s.level >= CorrectionLevel && c.only(withheld) {
+		return false
+	}
 	for i := range c.Ops {
 		if c.Ops[i].isAboutAllKeys() || (c.Ops[i].Publishes() && s.mustWaitToPublish()) {
 			return true

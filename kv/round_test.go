@@ -161,6 +161,16 @@ func TestCommandThatMetALockRunsOnceLater(t *testing.T) {
 	}
 }
 
+func TestRefusalDoesNotWaitForLocks(t *testing.T) {
+	for level, want := range map[uint64]string{MigrationLevel: "locked", CorrectionLevel: "disk-full"} {
+		c := newParticipant(t)
+		c.raise(level)
+		c.logs("ok ok", append(stepOps(stepID(1, 1), StepID{}), Op{Kind: Size})...)
+		c.logs(want, markFor(DiskFull))
+		c.logs("locked", markFor(DiskFull), lineOp("del k"))
+	}
+}
+
 func TestLockedKeysDoNotExpire(t *testing.T) {
 	c := newParticipant(t)
 	c.logAt(roundTime, lineOp("set k 1 px 10"), lineOp("set other 1 px 20"), lineOp("hset h f 1"), lineOp("hpexpire h 15 fields 1 f"))

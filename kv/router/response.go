@@ -77,8 +77,8 @@ func (p *partition) handleResponse(ctx actors.Context, from actors.NodeID, c *Ca
 		}
 	case locked:
 		if c.isPieceOfStep() {
-			// A piece meets a lock only if a full leader has replaced it by the marker of its refusal. An earlier step of
-			// the same round may hold that lock, which would then never be released.
+			// A piece meets a lock only below [kv.CorrectionLevel], if a full leader has replaced it by the marker of its
+			// refusal. An earlier step of the same round may hold that lock, which would then never be released.
 			c.Results = []kv.Result{{Code: kv.OutOfMemory}}
 			a.finish(c, nil)
 		} else {

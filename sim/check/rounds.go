@@ -99,6 +99,7 @@ func (r *Rounds) EntryCommitted(g Group, e raft.Entry, reply []byte) {
 		if results[0].Code == kv.OK {
 			r.decided(p, e, d)
 		}
+	case len(ops) == 1 && withheld(ops[0]) && !ops[0].IsScript(): // the marker of a refusal has no key and no effect
 	case p.isLocked():
 		if i := slices.IndexFunc(ops, p.meetsLock); i >= 0 {
 			r.violate(LocksKept, p, e, "ran although round %v held a lock on its key\n%v", p.fence, ops[i])
