@@ -17,15 +17,15 @@ type capacity struct {
 
 // capacityOf returns the capacity that a heartbeat reports.
 func capacityOf(id actors.NodeID, b Heartbeat) capacity {
-	disk := space.Capacity{State: b.Disk, Credit: b.DiskCredit, Slack: b.DiskSlack}
+	disk := space.Capacity{State: b.Disk, Credit: b.DiskCredit, Slack: b.DiskSlack, Reclaiming: b.DiskReclaiming}
 	return capacity{Node: id, MemoryFull: b.Full && b.Disk == wire.DiskOK, Disk: disk}
 }
 
 // setCapacity records this node's capacity. The other members are informed immediately if the disk has changed its
-// state or has less credit.
+// state, has less credit, or has begun to reclaim space.
 func (h *heartbeats) setCapacity(ctx actors.Context, c capacity) {
 	old := h.capacity.Disk
-	urgent := c.Disk.State != old.State || c.Disk.Credit < old.Credit
+	urgent := c.Disk.State != old.State || c.Disk.Credit < old.Credit || (c.Disk.Reclaiming && !old.Reclaiming)
 	h.capacity = c
 	for i := 0; urgent && h.started && i < len(h.members); i++ {
 		h.send(ctx, h.members[i].id)

@@ -53,6 +53,8 @@ type Heartbeat struct {
 	// DiskSlack is how much the disk keeps for writes that are in flight when it becomes full; zero if it has plenty of
 	// space.
 	DiskSlack uint64
+	// DiskReclaiming reports that a running compaction is about to raise DiskCredit.
+	DiskReclaiming bool
 	// Level is the highest feature level that the sender's binary supports. Zero: an older release.
 	Level uint64
 	// Introduction holds the encoded runs that the sender has recorded of other members. It is sent while the
@@ -318,6 +320,7 @@ func (h *heartbeats) send(ctx actors.Context, to actors.NodeID) {
 	revisions := h.runs.revisions
 	b.Revision, b.PastRevision, b.KnownRevision = revisions[runID(b.RunID)], revisions[runID(b.PastRun)], revisions[runID(b.KnownRun)]
 	b.DiskCredit, b.DiskSlack, b.Introduction = h.capacity.Disk.Credit, h.capacity.Disk.Slack, h.introduction(m)
+	b.DiskReclaiming = h.capacity.Disk.Reclaiming
 	if h.cluster.Elastic() {
 		b.Epoch, b.Deaf, b.Level = h.cluster.Epoch, m.hearing.Silent, h.maxLevel
 	}
@@ -445,6 +448,7 @@ func (b Heartbeat) AppendTo(buf []byte) []byte {
 	buf = field.AppendNumber(buf, 20, uint64(b.Disk))
 	buf = field.AppendNumber(buf, 21, b.DiskCredit)
 	buf = field.AppendNumber(buf, 22, b.DiskSlack)
+	buf = field.AppendBool(buf, 23, b.DiskReclaiming)
 	buf = field.AppendNumber(buf, 15, b.Level)
 	buf = field.AppendNumber(buf, 16, b.Revision)
 	buf = field.AppendNumber(buf, 17, b.PastRevision)
@@ -488,6 +492,8 @@ func DecodeHeartbeat(buf []byte) (Heartbeat, error) {
 			b.DiskCredit = d.Uint()
 		case 22:
 			b.DiskSlack = d.Uint()
+		case 23:
+			b.DiskReclaiming = d.Bool()
 		case 15:
 			b.Level = d.Uint()
 		case 16:

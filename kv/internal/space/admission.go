@@ -86,10 +86,14 @@ func (p *Planner) judge(q *request, late bool) verdict {
 	if late {
 		waitOrPostpone = postponed
 	}
+	unconfirmed := 0
+	if q.For == peer.NewGrowth {
+		unconfirmed = p.cluster.unconfirmed[0] + p.cluster.unconfirmed[1]
+	}
 	switch {
-	case p.exceedsFollower(q, 0), q.For == peer.NewGrowth && p.isFull():
+	case p.exceedsFollower(q, 0, false), q.For == peer.NewGrowth && p.isFull():
 		return denied
-	case q.For == peer.NewGrowth && p.exceedsFollower(q, p.cluster.unconfirmed[0]+p.cluster.unconfirmed[1]):
+	case p.exceedsFollower(q, unconfirmed, true):
 		return waitOrPostpone
 	case l.Capacity == 0:
 		return granted
@@ -98,7 +102,7 @@ func (p *Planner) judge(q *request, late bool) verdict {
 	}
 
 	bytes, cost := l.pending+int64(q.Bytes), p.costOfGrowth(q)
-	curable := l.reclaimable() > l.slack()/2
+	curable := l.curable()
 	journalCanTake := bytes <= l.Available()-min(l.base(), l.Available())/2
 	var fits bool
 	switch {

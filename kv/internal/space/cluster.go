@@ -21,6 +21,8 @@ type Capacity struct {
 	Credit uint64
 	// Slack is the size of the slack, or zero if the node runs a release that does not report it.
 	Slack uint64
+	// Reclaiming means that the disk is not full, and that a running compaction is about to raise the credit.
+	Reclaiming bool
 }
 
 func (c Capacity) isFull() bool { return c.State >= wire.DiskFull }
@@ -71,7 +73,7 @@ func (p *Planner) capacity() Capacity {
 	}
 	// The journal cannot use the space of temporary files before they are gone.
 	if credit := min(l.credit(), l.Available()-l.base()); l.Capacity > 0 && credit < plentyBytes {
-		return Capacity{Credit: uint64(roundDown(max(credit, 1))), Slack: uint64(l.slack())}
+		return Capacity{Credit: uint64(roundDown(max(credit, 1))), Slack: uint64(l.slack()), Reclaiming: l.curable() && p.reclaiming()}
 	}
 	return Capacity{}
 }
@@ -130,7 +132,8 @@ func (p *Planner) shareSpace() {
 
 // exceedsFollower reports whether a command, together with so many earlier bytes, is too long for the node of another
 // replica. A leader cannot take an entry back, so an entry that its followers cannot store would block all commands behind it.
-func (p *Planner) exceedsFollower(q *request, earlier int) bool {
+// Nodes that are reclaiming space count only if reclaimingToo is set.
+func (p *Planner) exceedsFollower(q *request, earlier int, reclaimingToo bool) bool {
 	if q.Members == nil {
 		return false
 	}
@@ -138,6 +141,8 @@ func (p *Planner) exceedsFollower(q *request, earlier int) bool {
 	return slices.ContainsFunc(p.cluster.short, func(m member) bool {
 		slack := cmp.Or(m.Slack, uint64(p.ledger.slack()))
 		switch {
+		case m.Reclaiming && !reclaimingToo:
+			return false
 		case m.State >= wire.DiskBlocked || m.id == p.config.Self || !slices.Contains(members, raft.ID(m.id)):
 			return false
 		case !m.isFull():

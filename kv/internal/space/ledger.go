@@ -129,6 +129,9 @@ func (l *ledger) settledRoom() int64 { return l.room() + l.reclaimable() }
 // once.
 func (l *ledger) credit() int64 { return l.room() + min(l.reclaimable(), l.slack()/2) }
 
+// curable reports whether reclaiming would raise the credit.
+func (l *ledger) curable() bool { return l.reclaimable() > l.slack()/2 }
+
 // pendingCost returns how much room is gone if everything that is pending adds as much data as it may. Data counts
 // for the journal and for a snapshot, and once more if its replica is or becomes the largest.
 func (l *ledger) pendingCost() int64 { return 2*l.pending + l.unclaimed + l.largestAhead - l.largest }

@@ -218,10 +218,10 @@ func (p *Planner) measure(now time.Duration, volume actors.Space) {
 }
 
 func (p *Planner) decide() {
-	p.plan.Capacity = p.capacity()
-	p.cluster.set(p.config.Self, p.plan.Capacity)
 	p.sizeReserve()
 	p.reclaimIfShort()
+	p.plan.Capacity = p.capacity()
+	p.cluster.set(p.config.Self, p.plan.Capacity)
 	p.advancePass()
 	p.answerRequests()
 	p.shareSpace()

@@ -109,6 +109,8 @@ func TestAnswers(t *testing.T) {
 	crowded := situation{available: 100 * mb, replica: data}
 	fullFollower := situation{available: 1100 * mb, replica: data, follower: Capacity{State: wire.DiskFull, Credit: 16 * mb}}
 	smallFollower := situation{available: 1100 * mb, replica: data, follower: Capacity{Credit: 8 * mb, Slack: mb}}
+	reclaimingFollower := smallFollower
+	reclaimingFollower.follower.Reclaiming = true
 	for _, c := range []struct {
 		name string
 		situation
@@ -133,6 +135,8 @@ func TestAnswers(t *testing.T) {
 		{"entries that the group needs", crowded, peer.Essential, 10 * mb, peer.SpaceAnswer{Granted: true}},
 		{"a write for a full follower", fullFollower, peer.NewGrowth, 1, peer.SpaceAnswer{}},
 		{"a write for a follower with a small volume", smallFollower, peer.NewGrowth, 10 * mb, peer.SpaceAnswer{}},
+		{"a write for a follower that is compacting", reclaimingFollower, peer.NewGrowth, 10 * mb, peer.SpaceAnswer{Busy: true}},
+		{"a long deletion for a follower that is compacting", reclaimingFollower, peer.Deletion, 10 * mb, peer.SpaceAnswer{Busy: true}},
 		{"a short command for a full follower", fullFollower, peer.NoGrowth, mb, peer.SpaceAnswer{Granted: true}},
 		{"a long command for a full follower", fullFollower, peer.NoGrowth, 50 * mb, peer.SpaceAnswer{}},
 	} {
@@ -140,6 +144,15 @@ func TestAnswers(t *testing.T) {
 		p.Request(0, peer.SpaceRequest{Group: 1, Bytes: c.bytes, For: c.purpose, Members: &raft.Configuration{Voters: []raft.ID{1, 2}}})
 		if got := p.Plan(maxWait, c.volume()).Answers; len(got) != 1 || got[0].SpaceAnswer != c.want {
 			t.Errorf("%s: the answers are %+v, want %+v", c.name, got, c.want)
+		}
+	}
+}
+
+func TestCapacityShowsThatCreditIsBeingReclaimed(t *testing.T) {
+	for journal, want := range map[int]bool{0: false, 200 * mb: true} {
+		s := situation{available: 650 * mb, replica: peer.DiskUse{Next: 500 * mb, Log: journal}, journal: journal}
+		if got := s.planner().Plan(0, s.volume()).Capacity; got.Reclaiming != want {
+			t.Errorf("with a journal of %d bytes, the capacity is %+v", journal, got)
 		}
 	}
 }
