@@ -81,6 +81,7 @@ type callState struct {
 	args      int // the number of arguments in its Redis commands
 	deadline  timer
 	readyAt   time.Duration // when it last became ready, or began to wait for its token
+	blockedAt time.Duration // when the coordinator first returned it, or zero
 	obstacle  answer        // why a leader last could not take it, or noAnswer; this explains a timeout
 
 	// announcements is the count of [Session.CatchUp] that a session read has to cover.

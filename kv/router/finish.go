@@ -51,6 +51,9 @@ func (a *Actor) failWith(c *Call, code Code, cause error) {
 
 // finish ends a call, and releases the calls of its stream that have waited for it. The error is nil or an [*Error].
 func (a *Actor) finish(c *Call, err error) {
+	if err == nil && c.stage == atLeader {
+		c.partition.noteAnswered(c)
+	}
 	c.deadline.remove()
 	a.endRequest(c)
 	if c.twice != nil {

@@ -24,7 +24,8 @@ type partition struct {
 	lastHeard    time.Duration // when the leader last responded, or was found
 	redirects    int           // how often the leader changed since it last answered
 	search       leaderSearch
-	searchedLong bool          // the last search found no leader within ActorConfig.Silence
+	searchedLong bool          // the last search found no leader within [partition.searchPatience]
+	searchTime   time.Duration // how long the last search took; zero once the leader has answered a call quickly
 	wantedUntil  time.Duration // until then, the search for a leader continues without calls
 
 	queues       stageQueues
@@ -106,7 +107,7 @@ func (p *partition) askOwners(ctx actors.Context) {
 		p.endSearch()
 		return
 	}
-	if p.leader == 0 && a.now-p.search.startedAt >= a.config.Silence {
+	if p.leader == 0 && a.now-p.search.startedAt >= p.searchPatience() {
 		p.searchedLong = true
 		if p == a.coordinator {
 			a.abandonRuns()
@@ -124,6 +125,20 @@ func (p *partition) askOwners(ctx actors.Context) {
 	p.search.rounds++
 	for _, owner := range p.owners {
 		p.askNode(ctx, actors.NodeID(owner))
+	}
+}
+
+// searchPatience returns how long a search may take before the partition counts as unreachable. A distant leader is
+// silent for too long after every call, so the search has to allow for the time that the last one took.
+func (p *partition) searchPatience() time.Duration {
+	config := &p.actor.config
+	return max(config.Silence, 2*min(p.searchTime, config.Resend))
+}
+
+// noteAnswered resets the patience of searches if the leader has answered a call quickly.
+func (p *partition) noteAnswered(c *Call) {
+	if c.sentTo == p.leader && p.actor.now-c.sentAt < p.actor.config.Silence {
+		p.searchTime = 0
 	}
 }
 
@@ -164,6 +179,7 @@ func (p *partition) handleSearchResponse(ctx actors.Context, from actors.NodeID,
 // setLeader ends a search with a leader, or with a node that relays to the leader. Calls in flight to other nodes are
 // resent. So are the calls in flight to a node that now only relays, because it may have restarted.
 func (p *partition) setLeader(leader actors.NodeID, relayed bool) {
+	p.searchTime = p.actor.now - p.search.startedAt
 	p.endSearch()
 	p.leader, p.relayed, p.lastHeard, p.searchedLong = leader, relayed, p.actor.now, false
 	for k := p.queues[atLeader].first; k != nil; {

@@ -97,8 +97,14 @@ func (p *partition) retryBlocked(from actors.NodeID, c *Call) {
 	a := p.actor
 	a.note(markBlocked)
 	c.obstacle = locked
+	if p == a.coordinator && c.blockedAt == 0 {
+		c.blockedAt = a.now
+	}
 	switch {
 	case !c.isWith(from):
+	case c.batch == nil && c.isBlockedTooLong():
+		c.moveTo(expiring)
+		a.timers.set(&c.deadline, c, a.now)
 	case c.batch == nil && p.wouldEndInDoubt(c):
 		c.moveTo(expiring)
 	case c.batch == nil:
@@ -112,6 +118,13 @@ func (p *partition) retryBlocked(from actors.NodeID, c *Call) {
 		c.void()
 		p.retry(c)
 	}
+}
+
+// isBlockedTooLong reports whether the coordinator has been returning a call for the whole default timeout. The deadline
+// does not show that, because it moves whenever the call waits for a round that makes progress.
+func (c *Call) isBlockedTooLong() bool {
+	hasDefaultTimeout := c.Timeout <= 0 && c.ticket == nil && c.deadline.list != nil
+	return hasDefaultTimeout && c.blockedAt != 0 && c.actor.now-c.blockedAt >= c.actor.config.Timeout
 }
 
 // wouldEndInDoubt reports whether a write that keeps meeting a lock would still be waiting at the leader at its deadline.

@@ -1,0 +1,36 @@
+package coordinator_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/sim/network"
+)
+
+// The round trip to partition 3 is longer than a router waits for a silent leader and then for its search.
+func TestRoundsReachADistantPartition(t *testing.T) {
+	w := newWorld(t)
+	for near := range actors.NodeID(3) {
+		for far := range actors.NodeID(3) {
+			w.net.Add("distance", network.Slow{A: near + 1, B: far + 4, Wait: 250 * time.Millisecond})
+		}
+	}
+	w.do("MSET a 1 b 2", "[OK]")
+	w.within(2*time.Second, "MSET a 3 b 4", "[OK]")
+	w.do("lua return redis.call('incrby', 'b', redis.call('get', 'a'))", "[7]")
+}
+
+// The call waits behind slow rounds each time that it is sent, which must not extend its timeout again and again.
+func TestACallThatNeedsAnUnreachablePartitionTimesOutBehindSlowRounds(t *testing.T) {
+	w := newWorld(t)
+	w.net.Add("cut", network.Cut{From: []actors.NodeID{4, 5, 6}, To: []actors.NodeID{1, 2, 3}})
+	w.net.Add("distance", network.Delay{Floor: 40 * time.Millisecond})
+	c := w.start("MSET a 1 b 1")[0]
+	for end := w.Now() + 10*time.Second; c.reply == "" && w.Now() < end; w.Run(100 * time.Millisecond) {
+		w.start("MSET c 1 d 1")
+	}
+	if c.reply != "[Unavailable]" {
+		t.Errorf("the reply is %q, want [Unavailable]", c.reply)
+	}
+}
