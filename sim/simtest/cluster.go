@@ -157,6 +157,10 @@ func (c *Cluster) ReplicaAddresses() []string { return slices.Clone(c.replicas) 
 // [Config.Scaled] reduces it.
 func (c *Cluster) LargeBytes() int { return c.live.ClientConfig().LargeBytes() }
 
+// UnreadBytes returns a node's limit for the unread replies of all clients, or zero if it has the default. Only the
+// scenario or [Config.Scaled] reduces it.
+func (c *Cluster) UnreadBytes() int { return c.live.ClientConfig().LimitBytes }
+
 // Leader returns a target for [Cluster.Strike]: the node that leads the key's partition at the
 // moment the fault is injected.
 func (c *Cluster) Leader(key string) plan.Target { return c.live.Leader([]byte(key)) }

@@ -132,7 +132,7 @@ func (b *bank) takeBackup(c *client, impatient bool) bool {
 	if !c.transmit(encode([]command{read("SYNC")})) {
 		return false
 	}
-	patience := c.patience(0)
+	patience := c.patience(copyTime(c.Conditions))
 	if impatient {
 		patience = time.Duration(c.rand.Int64N(int64(abandonWithin)))
 	}
@@ -163,6 +163,16 @@ func (b *bank) takeBackup(c *client, impatient bool) bool {
 	c.report.Succeeded[call.Command]++
 	b.addBackup(c, file, timing{outcome: Succeeded, began: call.Began, ended: c.now()})
 	return true
+}
+
+// copyTime returns how much longer a backup may take because snapshots travel in small pieces. A backup has no time
+// limit while it makes progress (docs/backup.md), and the workloads store a few hundred KiB.
+func copyTime(conditions Conditions) time.Duration {
+	const dataBytes, timePerPiece = 512 << 10, 50 * time.Millisecond
+	if conditions.SnapshotPieceBytes == 0 {
+		return 0
+	}
+	return time.Duration(dataBytes/conditions.SnapshotPieceBytes) * timePerPiece
 }
 
 // receiveBackup reads the answer to SYNC. Empty lines keep the connection alive until a file or an error follows.

@@ -73,6 +73,10 @@ type Conditions struct {
 	LargeBytes int
 	// PartBytes is the length above which GET reads a string in parts, or zero if that is not known.
 	PartBytes int
+	// SnapshotPieceBytes is the size of the pieces in which snapshots travel, or zero for the default.
+	SnapshotPieceBytes int
+	// UnreadBytes is a node's limit for the unread replies of all clients, or zero for the default.
+	UnreadBytes int
 }
 
 // A Period is a span of time, relative to the start of the run.

@@ -218,6 +218,9 @@ func (c *client) trickle(commands []command) {
 	}
 }
 
+// tooManyUnread is part of the error with which a node closes a connection at the limit for unread replies.
+const tooManyUnread = "too many replies are unread"
+
 // errSilent is returned by receive if nothing has arrived. The connection stays open.
 var errSilent = errors.New("timeout")
 
@@ -236,6 +239,11 @@ func (c *client) receive(timeout time.Duration) (v reply.Value, err error) {
 	})
 	if errors.Is(err, reply.ErrMalformed) {
 		c.failf(RepliesWellFormed, "client %s received a %v", c.name, err)
+	}
+	// With a small limit, the replies of one client can exhaust it while the network delays those of another client.
+	// The node then closes that connection, and the outcome of its commands is unknown (docs/redis.md).
+	if err == nil && c.Conditions.UnreadBytes > 0 && v.IsError() && bytes.Contains(v.Text, []byte(tooManyUnread)) {
+		err = net.ErrClosed
 	}
 	if err != nil && err != errSilent {
 		c.disconnect()

@@ -75,6 +75,7 @@ func TestClientJudgesReplies(t *testing.T) {
 	queueing := func(exec string) cannedCluster {
 		return cannedCluster{"MULTI": "+OK", "GET": "+QUEUED", "SET": "+QUEUED", "EXEC": exec}
 	}
+	unread := cannedCluster{"SET": "-ERR closing the connection because too many replies are unread"}
 	insist := func(c *client) Outcome {
 		if _, ok := c.insist(get); !ok {
 			return Refused
@@ -100,6 +101,8 @@ func TestClientJudgesReplies(t *testing.T) {
 		{name: "OOM without a limit", replies: cannedCluster{"SET": "-OOM full"}, call: do(set), want: Refused, check: ErrorsDocumented},
 		{name: "MISCONF with space", replies: cannedCluster{"SET": "-MISCONF full"}, call: do(set), want: Refused, check: ErrorsDocumented},
 		{name: "valid command rejected", replies: cannedCluster{"SET": "-ERR syntax"}, call: do(set), want: Rejected, check: ErrorsDocumented},
+		{name: "unread replies at a small limit", replies: unread, conditions: Conditions{UnreadBytes: 1}, call: do(set), want: Unknown},
+		{name: "unread replies at the default limit", replies: unread, call: do(set), want: Rejected, check: ErrorsDocumented},
 		{name: "expected error", replies: cannedCluster{"SET": "-ERR syntax"}, call: do(set.mayFail()), want: Rejected},
 		{name: "silence", replies: cannedCluster{}, call: do(set), want: Unknown, check: RepliesArrive},
 		{name: "garbage", replies: cannedCluster{"SET": "?what"}, call: do(set), want: Unknown, check: RepliesWellFormed},
