@@ -151,7 +151,8 @@ func (b *bank) takeBackup(c *client, impatient bool) bool {
 		return false
 	case refusal != "":
 		call.Error = errorCode(reply.Value{Text: []byte(refusal)})
-		if !isBackupRefusal(refusal, c.now()-call.Began) {
+		hitByFault := c.Conditions.FailingFiles && strings.Contains(refusal, spoolFile)
+		if !hitByFault && !isBackupRefusal(refusal, c.now()-call.Began) {
 			c.failf(BackupsSucceed, "SYNC returned %s", shorten(refusal))
 		}
 		if strings.Contains(refusal, busyWithBackup) {
@@ -187,7 +188,7 @@ func receiveBackup(in *bufio.Reader) (file []byte, refusal string, err error) {
 	digits, isFile := strings.CutPrefix(strings.TrimSpace(line), "$")
 	length, err := strconv.ParseInt(digits, 10, 64)
 	if !isFile || err != nil {
-		return nil, strings.TrimPrefix(strings.TrimSuffix(line, "\n"), "-"), nil
+		return nil, strings.TrimPrefix(strings.TrimRight(line, "\r\n"), "-"), nil
 	}
 	var received bytes.Buffer
 	_, err = io.CopyN(&received, in, length)
@@ -198,6 +199,7 @@ func receiveBackup(in *bufio.Reader) (file []byte, refusal string, err error) {
 const (
 	busyWithBackup     = "already sending a backup"
 	noRoomForBackup    = "but this node can spare only"
+	spoolFile          = ".understudy-spool-"
 	stoppedBackup      = "context canceled" // the node is shutting down
 	disconnectedBackup = "client: no node"  // the node cannot reach its own peer port, or has no map yet
 )

@@ -61,6 +61,8 @@ type Conditions struct {
 	WrongClocks bool
 	// Refusals are the periods in which the cluster's nodes may find their connections to a running node refused.
 	Refusals []Period
+	// FailingFiles is set if a fault may keep a node from creating or extending the temporary files of a backup.
+	FailingFiles bool
 	// OldLevel is set if the cluster may be below the newest feature level.
 	OldLevel bool
 	// Static is set if the cluster has no directory group, and so cannot have users.

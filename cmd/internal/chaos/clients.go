@@ -48,6 +48,8 @@ func Workloads() []string { return append(blackbox.Workloads(), goWorkloadName) 
 // conditions returns what the clients may expect of the cluster.
 func (c Config) conditions() blackbox.Conditions {
 	conditions := blackbox.ConditionsOf(c.carriedOut())
+	limitsFiles := func(s plan.Strike) bool { return s.Kind == plan.FailAppend || s.Kind == plan.ExhaustFiles }
+	conditions.FailingFiles = slices.ContainsFunc(c.Plan.Strikes, limitsFiles)
 	conditions.OldLevel = c.From != ""
 	conditions.Static = false // every real cluster has a directory group
 	return conditions
