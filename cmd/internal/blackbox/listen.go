@@ -12,7 +12,8 @@ import (
 // ends. It reports whether handle returned true.
 func (c *client) listen(d time.Duration, handle func(reply.Value) (done bool)) bool {
 	for deadline := c.now() + d; c.conn != nil; {
-		v, err := c.receive(deadline - c.now())
+		// Clients that begin together keep their different deadlines, because Go fires equal timers in a random order.
+		v, err := c.receive(time.Until(c.start.Add(deadline)))
 		if err != nil {
 			return false
 		}
