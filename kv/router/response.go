@@ -99,7 +99,12 @@ func (p *partition) handleOverload(ctx actors.Context, from actors.NodeID, c *Ca
 	c.obstacle = refusal
 	switch refusal {
 	case diskFull:
-		if c.failureCode() == Unavailable {
+		if c.owner != nil { // another copy of the piece may be stored, but has no effect without a Join
+			a.failWith(c, Overloaded, ErrDiskFull)
+			return
+		}
+		isLongStep := c.bytes > quickBytes && len(c.Ops) > 0 && c.Ops[0].Kind == kv.Step // harmless unless it is decided
+		if c.failureCode() == Unavailable || isLongStep {
 			a.failOverloaded(c, ErrDiskFull)
 			return
 		}

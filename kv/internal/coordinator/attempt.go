@@ -66,7 +66,10 @@ func (r *round) runCalls() {
 	for i := 0; i < len(r.calls) && !r.void; {
 		c := r.calls[i]
 		r.first = i == 0
-		switch r.runCall(c) {
+		before := r.stepBytes()
+		fate := r.runCall(c)
+		c.stepBytes = r.stepBytes() - before
+		switch fate {
 		case stays:
 			i++
 		case postponed:
@@ -87,6 +90,14 @@ func (r *round) runCalls() {
 		r.ctx.Mark(markBug)
 		r.ctx.Log().Error("a command across partitions failed because of a bug and had no effect; please report this", "error", err)
 	}
+}
+
+// stepBytes returns the length of all operations that the attempt has produced.
+func (r *round) stepBytes() (bytes int) {
+	for _, s := range r.used {
+		bytes += s.bytes
+	}
+	return bytes
 }
 
 // isHurried reports whether a part of a call may run only if it needs neither a script nor a try. A part that is not the

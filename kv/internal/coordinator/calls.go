@@ -23,11 +23,12 @@ type call struct {
 	preset  []byte        // its reply, if that does not depend on any data
 
 	// Of its round.
-	round   kv.StepID
-	seed    uint64
-	parts   int       // of its command that still run in this round
-	reply   []byte    // of the last attempt
-	counted *kv.Reply // nil, or that reply with the numbers of receivers of its messages
+	round     kv.StepID
+	seed      uint64
+	parts     int       // of its command that still run in this round
+	reply     []byte    // of the last attempt
+	stepBytes int       // how much it has added to the steps of the last attempt
+	counted   *kv.Reply // nil, or that reply with the numbers of receivers of its messages
 }
 
 // A callKey recognizes the copies of a call: by its session and serial, or by its sender if it only reads.

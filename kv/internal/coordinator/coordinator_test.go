@@ -74,6 +74,25 @@ func TestLongValuesCrossPartitions(t *testing.T) {
 	w.do("lua return {redis.call('get', 'b'), redis.call('get', 'c')}", "[y "+long+"]")
 }
 
+func TestCallThatExceedsTheDisksDoesNotStopOthers(t *testing.T) {
+	for _, script := range []string{
+		"redis.call('del', 'a') redis.call('srem', '{b}s', string.rep('x', 1e6))",
+		"redis.call('del', 'a') redis.call('srem', '{b}s', string.rep('x', 6e6))",
+		"redis.call('del', 'a', 'b') return string.rep('x', 6e6)",
+	} {
+		w := newWorld(t)
+		for _, d := range w.disks {
+			d.Resize(200 << 10)
+		}
+		w.Run(time.Second)
+		w.do("MSET a 1 b 2", "[OK]")
+		long := w.start("lua " + script)
+		w.within(time.Second, "MSET {a}x 1 {b}x 2", "[OK]")
+		w.expect(long, "[Overloaded]")
+		w.do("MGET a b", "[1 2]")
+	}
+}
+
 // onCommand calls f with each command that is sent to a replica.
 func (w *world) onCommand(f func(kv.Command)) {
 	w.Observe(sim.KindsOf(sim.Sent), func(e *sim.Event) {

@@ -2,6 +2,7 @@ package coordinator
 
 import (
 	"cmp"
+	"errors"
 	"slices"
 	"time"
 
@@ -124,9 +125,12 @@ func (r *round) sendSteps() {
 		}
 	}
 	r.awaitOrGiveUp(requests...)
+	lacksSpace := func(q *request) bool { return errors.Is(q.Err, router.ErrDiskFull) }
+	shortened := slices.ContainsFunc(requests, lacksSpace) && r.refuseLongest(r.calls, func(c *call) int { return c.stepBytes })
 	for _, q := range requests {
 		s, p := r.steps[q.Partition], &r.partitions[q.Partition]
 		switch {
+		case shortened && lacksSpace(q):
 		case q.Err != nil:
 			p.failedUntil = r.ctx.Now() + failurePause
 		case q.Results[0].Code == kv.Mismatch: // another coordinator has been there
@@ -165,6 +169,11 @@ func (r *round) decide() {
 	q := r.submit(0, d.Op())
 	r.deciding = true
 	r.await(q.isDone)
+	hadNoEffect := errors.Is(q.Err, router.ErrOverloaded)
+	if hadNoEffect && errors.Is(q.Err, router.ErrDiskFull) && r.refuseLongest(remembered, func(c *call) int { return len(c.reply) }) {
+		r.deciding = false
+		return
+	}
 	if q.Err != nil {
 		r.doubt()
 		return
@@ -214,6 +223,28 @@ func (r *round) decision() (d kv.Decision, remembered []*call) {
 		}
 	}
 	return d, remembered
+}
+
+// shortCallBytes is the length up to which a call is not blamed for a step or a decision that finds no disk space.
+const shortCallBytes = 4 << 10
+
+// refuseLongest refuses the call that adds most to a step or a decision that has found no disk space. That call would
+// otherwise return with every later round, and make all of them fail. It reports false if all calls are short.
+func (r *round) refuseLongest(calls []*call, length func(*call) int) bool {
+	if len(calls) == 0 {
+		return false
+	}
+	c := slices.MaxFunc(calls, func(a, b *call) int { return cmp.Compare(length(a), length(b)) })
+	switch {
+	case length(c) <= shortCallBytes:
+		return false
+	case len(c.command.Parts) > 0 && c.parts > 0: // the router sends the parts of the batch again
+		c.parts = 0
+	default:
+		r.remove(c)
+		r.answer(c, message.Response{Outcome: message.Overloaded, Body: []byte(message.DiskFull)})
+	}
+	return true
 }
 
 // doubt gives up a round that may have been committed. Only a new epoch can find that out, and release the partitions.

@@ -27,8 +27,9 @@ import (
 // The keys b, c, d and a, and keys with these hash tags, lie in the partitions 0 to 3.
 type world struct {
 	*sim.World
-	t   *testing.T
-	net *network.Network
+	t     *testing.T
+	net   *network.Network
+	disks []*disk.Disk
 }
 
 var client = actors.Ref{Node: actors.ClientBit | 1, Name: "client"}
@@ -40,7 +41,9 @@ func newWorld(t *testing.T) *world {
 	w.World = sim.New(sim.Config{Seed: seed, Network: w.net, Codec: node.Codec{},
 		NewDisk: func(n actors.NodeID, after func(time.Duration, func())) sim.Disk {
 			chance := seed.Stream("disk", uint64(n))
-			return disk.New(disk.Config{After: after, LatencyStream: chance, CrashStream: chance, Sync: disk.Latency{Floor: time.Millisecond}})
+			d := disk.New(disk.Config{After: after, LatencyStream: chance, CrashStream: chance, Sync: disk.Latency{Floor: time.Millisecond}})
+			w.disks = append(w.disks, d)
+			return d
 		}})
 	m := ring.Map{Cluster: 1, Epoch: 1, Level: kv.Level, Owners: [][]ring.NodeID{{1, 2, 3}, {2, 3, 1}, {3, 1, 2}, {4, 5, 6}}}
 	for id := range ring.NodeID(6) {
