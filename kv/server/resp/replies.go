@@ -125,7 +125,7 @@ func (w *replyWriter) encodeReplies() (out output, more bool) {
 			break // it is sent by itself
 		}
 		w.next++
-		r.alone = r.alone && w.next == len(w.taken) && w.queue.noneWaiting()
+		r.alone = r.alone && w.next == len(w.taken) && !w.mayBeFollowed(r)
 		begin := len(w.encoder.Buf)
 		if long {
 			out.longBytes = w.encodeLongValue(r)
@@ -365,4 +365,11 @@ func (w *replyWriter) encodeLongError(r *request, cause error) {
 		cause = &router.Error{Code: router.Unavailable, Op: op.Kind.String(), Key: string(op.Key), Err: cause}
 	}
 	w.encoder.Error(r.explain(cause))
+}
+
+// mayBeFollowed reports whether the client may have sent more after the last request that the writer has taken. A reader
+// that waits cannot see such commands, or has yet to queue them. It always waits behind a barrier, so that says nothing.
+func (w *replyWriter) mayBeFollowed(r *request) bool {
+	isBarrier := r.spec != nil && r.spec.Is(barrier)
+	return !w.queue.noneWaiting() || (w.queue.readerWaits.Load() && !isBarrier)
 }

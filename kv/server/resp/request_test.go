@@ -2,6 +2,7 @@ package resp
 
 import (
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 
@@ -132,4 +133,20 @@ func TestAWriteThatIsDoneInPartIsUnknown(t *testing.T) {
 			t.Errorf("%s: %q, want %q", command, got, want)
 		}
 	}
+}
+
+// A connection at its limit does not read, so the rest of a pipeline may be in the socket. After CLUSTERDOWN, a library
+// would send that again.
+func TestFailureWhileTheConnectionDoesNotRead(t *testing.T) {
+	f, submitted := newFake(), make(chan []*router.Call, 1)
+	f.verdict = failing(kv.Put, router.Unavailable)
+	f.late = func(calls []*router.Call) { submitted <- slices.Clone(calls) }
+	s, address := start(t, Config{Store: f, MaxInFlight: 1})
+	go func() {
+		calls := <-submitted
+		eventually(func() bool { return len(s.findClients(func(c *conn) bool { return c.queue.readerWaits.Load() })) > 0 })
+		finish(calls)
+	}()
+	c := talk{t: t, socket: dial(t, address)}
+	c.expect("SET k v", "-ERR SET \"k\": cause; nothing happened, so it may be tried again\r\n")
 }
