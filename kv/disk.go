@@ -15,6 +15,9 @@ func (s *Store) SnapshotBytes() int {
 	return bytes + sessions + round
 }
 
+// RememberedBytes is the part of [Store.SnapshotBytes] that holds the replies that sessions remember.
+func (s *Store) RememberedBytes() int { return s.sessions.bytes }
+
 // storedBytes is the part of [Store.SnapshotBytes] that clients have stored: keys, values and loaded scripts. It
 // leaves out the deadlines of keys, so that EXPIRE works on a full disk.
 func (s *Store) storedBytes() int {

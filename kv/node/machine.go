@@ -152,6 +152,9 @@ func (m *machine) Deletes(command []byte) bool { return kv.Deletes(command) }
 // Excess implements [peer.Capped].
 func (m *machine) Excess(result []byte) int { return kv.Excess(result) }
 
+// ReplyBytes implements [peer.Capped].
+func (m *machine) ReplyBytes() int { return m.store.RememberedBytes() }
+
 // Bug implements [peer.Metered].
 func (m *machine) Bug() error { return m.store.Bug() }
 

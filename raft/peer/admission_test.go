@@ -85,6 +85,7 @@ func (m *cappedTape) WithCeiling(command []byte, bytes int, _ bool) []byte {
 }
 
 func (*cappedTape) WithoutExcess(c []byte, _ int) []byte { return c }
+func (*cappedTape) ReplyBytes() int                      { return 0 }
 func (*cappedTape) Deletes([]byte) bool                  { return false }
 
 func (*cappedTape) Excess(result []byte) int {
@@ -121,5 +122,38 @@ func TestLongEntryDoesNotHideWhatItsCeilingPermits(t *testing.T) {
 	}
 	if last.Pending != share/2 || last.Unclaimed != share {
 		t.Errorf("the replica reported %d pending and %d unclaimed bytes, want %d and %d", last.Pending, last.Unclaimed, share/2, share)
+	}
+}
+
+// A rememberingTape holds nothing but replies.
+type rememberingTape struct {
+	cappedTape
+	replies int
+}
+
+func (m *rememberingTape) SnapshotBytes() int { return m.replies }
+func (m *rememberingTape) ReplyBytes() int    { return m.replies }
+
+func TestSnapshotWaitsForLongRepliesWhileSpaceIsShort(t *testing.T) {
+	start := func(share int) (*stage, *rememberingTape) {
+		m := &rememberingTape{replies: 1 << 20}
+		s := startWith(t, raft.State{}, func(c *peer.Config) { c.Machine, c.SnapshotBytes = m, 2*64 }, 1, 2, 3)
+		s.blank = true
+		s.turn(post{node, peer.DiskLimits{Share: share}})
+		s.follow(2)
+		return s, m
+	}
+	s, _ := start(0)
+	if len(writes(s.take())) == 0 {
+		t.Error("no snapshot began although there is plenty of space")
+	}
+	s, m := start(1000)
+	if len(writes(s.take())) > 0 {
+		t.Error("a snapshot of the replies began although space is short")
+	}
+	m.replies = 0
+	s.follow(3)
+	if len(writes(s.take())) == 0 {
+		t.Error("no snapshot began after the replies were dropped")
 	}
 }

@@ -106,6 +106,7 @@ func (defaults) WithCeiling(command []byte, _ int, _ bool) []byte { return comma
 func (defaults) WithoutExcess(command []byte, _ int) []byte       { return command }
 func (defaults) Deletes([]byte) bool                              { return true }
 func (defaults) Excess([]byte) int                                { return 0 }
+func (defaults) ReplyBytes() int                                  { return 0 }
 
 // Emitting: there are no events.
 

@@ -103,6 +103,9 @@ func (p *Peer) maybeCapture(ctx actors.Context) {
 	if s.appliedBytes < enough && !s.requested && !p.followerNeedsSnapshot() {
 		return
 	}
+	if !s.requested && p.repliesOutweighLog() {
+		return
+	}
 	next := p.replica.NextSnapshot()
 	if len(next.Configuration.Voters) == 0 {
 		return // the members are not known here yet

@@ -32,6 +32,8 @@ type Capped interface {
 	Deletes(command []byte) bool
 	// Excess returns how many bytes a command would have added if its result reports an excess, and otherwise zero.
 	Excess(result []byte) int
+	// ReplyBytes returns the part of SnapshotBytes that holds replies until clients have fetched them. No ceiling limits it.
+	ReplyBytes() int
 }
 
 // DiskLimits sets how much a peer may write, and starts its reports of [DiskUse].
@@ -133,6 +135,13 @@ func (p *Peer) logBytes() int { return p.space.olderLogBytes + p.snapshots.appli
 // the follower's space than a snapshot does, and may hold data that has since been deleted.
 func (p *Peer) followerNeedsSnapshot() bool {
 	return p.input.Lean && p.leadingTerm() != 0 && p.snapshots.appliedData() > max(p.estimateSnapshot()/8, leastUseStep)
+}
+
+// repliesOutweighLog reports whether disk space is short and a snapshot would add more bytes of replies than the log has.
+// The replies are about to be dropped, but the volume may have no space to replace a snapshot that holds them.
+func (p *Peer) repliesOutweighLog() bool {
+	growth := p.estimateSnapshot() - p.space.capturedBytes
+	return p.space.limits.Share > 0 && min(p.capped.ReplyBytes(), growth) > p.logBytes()
 }
 
 // awaitRemovals counts files of the given total length as used space until they have been removed.

@@ -152,6 +152,12 @@ func (l *ledger) journalRoom() int64 {
 // canCompact reports whether the invariant of the package holds.
 func (l *ledger) canCompact() bool { return l.available() >= l.largest+l.debt+l.base()/2 }
 
+// losesSpace reports whether the invariant is broken and a replica's snapshot would take more space than copying its log.
+// The growth may be temporary, like a long reply that a session remembers, but no space would be left to replace the snapshot.
+func (l *ledger) losesSpace(u *peer.DiskUse) bool {
+	return l.Capacity > 0 && !l.canCompact() && u.Growth > 2*u.Log
+}
+
 // spare returns the part of the slack that a full node still lets data take. Commands that drain a queue or a stream
 // may need a little. The rest of the slack is left to the journal.
 func (l *ledger) spare() int64 { return max(min(l.settledRoom(), 0)+l.slack()*3/4, 0) }

@@ -210,3 +210,22 @@ func TestBurstWaitsForTheReportOfASmallFollower(t *testing.T) {
 		t.Errorf("the second write is answered %+v", got)
 	}
 }
+
+func TestPassSkipsSnapshotThatCouldNotBeReplaced(t *testing.T) {
+	grown := peer.DiskUse{Next: 700 * mb, Growth: 200 * mb, Debt: 200 * mb, Log: 50 * mb}
+	written := grown
+	written.Log = 190 * mb
+	for _, c := range []struct {
+		name string
+		situation
+		want int
+	}{
+		{"the snapshot could be replaced", situation{available: 950 * mb, replica: grown, journal: 90 * mb}, 1},
+		{"the snapshot could not be replaced", situation{available: 800 * mb, replica: grown, journal: 90 * mb}, 0},
+		{"the log holds the new data", situation{available: 800 * mb, replica: written, journal: 200 * mb}, 1},
+	} {
+		if plan := c.planner().Plan(0, c.volume()); plan.Began != Short || len(plan.Snapshots) != c.want {
+			t.Errorf("%s: the plan is %+v, want %d snapshots", c.name, plan, c.want)
+		}
+	}
+}

@@ -123,6 +123,9 @@ func (p *Planner) advancePass() {
 		if u == nil || u.Log == 0 { // it would keep the request, and take a snapshot at an unplanned time
 			continue
 		}
+		if l.losesSpace(u) {
+			continue
+		}
 		bytes, kept := int64(u.Next), l.base()+l.slack()+l.pending
 		alone := len(pass.running) == 0 && l.capturing == 0
 		if alone { // only a snapshot by itself may use the reserve
