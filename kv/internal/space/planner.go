@@ -204,6 +204,7 @@ func (p *Planner) measure(now time.Duration, volume actors.Space) {
 	} else {
 		l.reconcile(&p.quiet)
 	}
+	p.reclaimer.noteLedger(l)
 	p.plan = Plan{Reserve: old.Reserve, KeepFree: old.KeepFree, Limits: old.Limits, Answers: old.Answers[:0], Snapshots: old.Snapshots[:0]}
 
 	status := wire.DiskStatus{Capacity: uint64(l.Capacity), Free: uint64(l.Free)}

@@ -229,3 +229,19 @@ func TestPassSkipsSnapshotThatCouldNotBeReplaced(t *testing.T) {
 		}
 	}
 }
+
+func TestEntriesWaitOnceSnapshotFitsAgain(t *testing.T) {
+	s := situation{available: 490 * mb, replica: peer.DiskUse{Group: 1, Next: 500 * mb, Log: 50 * mb}, journal: 50 * mb}
+	p := s.planner()
+	p.Plan(0, s.volume())
+	p.ReportJournal(0, journal.Size{Bytes: s.journal, Renewed: true})
+	if plan := p.Plan(0, s.volume()); plan.Began != 0 {
+		t.Error("the pass was repeated without a change")
+	}
+	s.replica.Next, s.replica.Growth = 480*mb, -20*mb
+	p.ReportReplica(0, s.volume(), s.replica)
+	p.Request(0, peer.SpaceRequest{Group: 1, Bytes: 20 * mb, For: peer.Essential})
+	if plan := p.Plan(0, s.volume()); len(plan.Snapshots) != 1 || len(plan.Answers) != 0 {
+		t.Errorf("the plan for the smaller state is %+v", plan)
+	}
+}

@@ -36,6 +36,7 @@ type reclaimer struct {
 	pausedUntil time.Duration
 	pausedWith  ledger // clearly more space or longer logs end the pause
 	failed      bool   // the last pass was fair, and achieved nothing
+	tooLarge    int64  // the length of the largest snapshot when it last did not fit, or zero
 }
 
 type pass struct {
@@ -141,6 +142,18 @@ func (p *Planner) advancePass() {
 	}
 	if len(pass.todo)+len(pass.running) == 0 {
 		pass.renewing, p.plan.Renew = true, true
+	}
+}
+
+// noteLedger ends the pause after a failed pass once the largest snapshot has shrunk enough to fit. Writes then wait for the
+// next pass. Otherwise they would take its space during the pause.
+func (r *reclaimer) noteLedger(l *ledger) {
+	switch {
+	case l.Capacity == 0:
+	case l.largest > l.available()-l.forLogs():
+		r.tooLarge = l.largest
+	case r.pass == nil && l.largest < r.tooLarge:
+		r.pausedUntil, r.failed, r.tooLarge = 0, false, 0
 	}
 }
 
