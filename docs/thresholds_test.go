@@ -36,7 +36,7 @@ var unscaled = map[string]string{
 		message.maxNameBytes raft.maxMembers raft.maxMessageEntries resp.maxCommandName resp.maxHeaderBytes
 		snapshot.maxPieces`,
 	"it is small already, or workloads with long values and small volumes reach it": `
-		kv.MaxShortOps kv.attemptsForRefusals kv.chunkBytes kv.keysPerStem kv.tiesPerStem kv.tries
+		coordinator.shortCallBytes kv.MaxShortOps kv.attemptsForRefusals kv.chunkBytes kv.keysPerStem kv.tiesPerStem kv.tries
 		peer.keptChecksums peer.tinyBytes
 		resp.lingerReads router.silentRequests router.uploadWindow snapshot.maxRequests snapshot.maxWindow space.idleAfter
 		space.passSnapshots space.plentyBytes space.restedAfter waitlist.maxSilentSweeps`,
