@@ -2,7 +2,9 @@ package chaos
 
 import (
 	"os"
+	"os/signal"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -13,6 +15,9 @@ import (
 
 // TestChecksOfProcesses uses a node that ignores SIGTERM, does not ignore SIGHUP, and accepts any disk.
 func TestChecksOfProcesses(t *testing.T) {
+	hangups := make(chan os.Signal, 1)
+	signal.Notify(hangups, syscall.SIGHUP) // under nohup, the node would otherwise inherit that the signal is ignored
+	defer signal.Stop(hangups)
 	program := script(t, "trap '' TERM; echo ready; exec sleep 60")
 	for want, act := range map[string]func(*run, *node){
 		"exited unexpectedly (signal: hangup)": func(r *run, _ *node) { r.hangUp() },
