@@ -68,9 +68,12 @@ func (w *replyWriter) handOver() {
 // sendBacklog writes the backlog until it is empty.
 func (w *replyWriter) sendBacklog() {
 	for {
-		buf := w.backlog.next()
+		buf, closes, linger := w.backlog.next()
+		if closes {
+			w.closeSocket(linger)
+		}
 		if buf == nil {
-			break
+			return
 		}
 		ok := w.write(buf, time.Now())
 		w.releaseUnread(int64(cap(buf)))
@@ -78,23 +81,21 @@ func (w *replyWriter) sendBacklog() {
 			w.backlog.abandon()
 		}
 	}
-	if b := &w.backlog; b.broken || b.closed { // neither changes any more
-		w.closeSocket(b.linger && !b.broken)
-	}
 }
 
-// next returns the next buffer to be written, or nil if the caller is done.
-func (b *backlog) next() []byte {
+// next returns the next buffer to be written, or nil if the caller is done. In that case it also reports whether the
+// caller must close the connection. That cannot be looked up later, when another goroutine may be sending the backlog.
+func (b *backlog) next() (buf []byte, closes, linger bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.broken || len(b.buffers) == 0 {
 		b.active.Store(false)
-		return nil
+		return nil, b.broken || b.closed, b.linger && !b.broken
 	}
-	buf := b.buffers[0]
+	buf = b.buffers[0]
 	b.buffers[0] = nil
 	b.buffers = b.buffers[1:]
-	return buf
+	return buf, false, false
 }
 
 // size returns how much memory the backlog holds.
