@@ -108,3 +108,20 @@ func TestBackupChecks(t *testing.T) {
 		}
 	}
 }
+
+func TestFindMissing(t *testing.T) {
+	for name, test := range map[string]struct {
+		read  []int
+		stale bool
+	}{
+		"an empty list":     {stale: true},
+		"an older list":     {read: []int{1}, stale: true},
+		"the known list":    {read: []int{1, 2}},
+		"a still newer one": {read: []int{1, 2, 3}},
+	} {
+		read := listappend.Transaction{Ops: []listappend.Op{{Key: "a", Read: test.read}}}
+		if problem := findMissing(read, map[string]int{"a": 2, "b": 5}); (problem != "") != test.stale {
+			t.Errorf("%s: got %q", name, problem)
+		}
+	}
+}
