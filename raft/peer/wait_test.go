@@ -90,6 +90,22 @@ func TestDeposedLeaderAnswersWhatItHolds(t *testing.T) {
 	s.exchange("5 NotLeader", waiter(message.Renew, 5))
 }
 
+// A client whose command takes too long gives it up and joins again. The late response must not end its wait.
+func TestWaiterThatRejoinsDuringItsCommandIsCalledAgain(t *testing.T) {
+	s := leadShelf(t)
+	s.exchange("1 Parked", waiter(message.Join, 1, "k"))
+	s.exchange("1 Ready", command(2, "k"))
+	take, join := waiter(message.Take, 1), waiter(message.Join, 1, "k")
+	take.ID, take.Body, join.Wait.Place = 3, []byte("x"), 1
+	s.turn(take)
+	s.turn(join)
+	s.saved()
+	s.obey()
+	if got := responses(s.take()); !slices.Contains(got, "3 Done x@3") || !slices.Contains(got, "1 Ready ") {
+		t.Errorf("responses %q, want the command's result and another call", got)
+	}
+}
+
 func TestWaitersEndWithTheirNode(t *testing.T) {
 	s := leadShelf(t)
 	s.exchange("1 Parked 2 Parked", post{operator, waiter(message.Join, 1, "k")}, waiter(message.Join, 2, "k"))

@@ -71,11 +71,14 @@ type Turn struct {
 	sender    message.ReturnAddress // the sender of command
 	heldUntil time.Duration         // when command is answered Parked, unless it has been proposed
 	proposed  bool
+	// rejoined means that the waiter has sent Join since its command arrived. Its client may have given up on the command,
+	// and then ignores the response.
+	rejoined bool
 }
 
 func (t *Turn) accept(command message.Request, sender message.ReturnAddress, now time.Duration) {
 	if t.command == nil {
-		t.heldUntil = now + holdTime
+		t.heldUntil, t.rejoined = now+holdTime, false
 	}
 	t.command, t.sender = &command, sender
 }

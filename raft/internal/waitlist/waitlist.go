@@ -169,6 +169,8 @@ func (wl *List) joinLines(now time.Duration, q message.Request, c message.Return
 			return
 		}
 		wl.reply(c, message.Response{Outcome: message.Parked})
+	} else if w.turn != nil {
+		w.turn.rejoined = true
 	}
 	switch {
 	case called:
@@ -326,7 +328,8 @@ func (wl *List) confirm(waiters []*waiter) {
 func (wl *List) Answered(now time.Duration, t *Turn, r *message.Response) *Hold {
 	switch {
 	case t != nil && !t.ended():
-		if r.Outcome == message.Done && (r.Download != 0 || wl.machine.Served(r.Body)) {
+		served := r.Outcome == message.Done && (r.Download != 0 || wl.machine.Served(r.Body))
+		if served && !t.rejoined {
 			wl.remove(t.waiter)
 		} else {
 			wl.putBack(t.waiter)
