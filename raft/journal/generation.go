@@ -76,6 +76,7 @@ func generations(logs []string) []generation {
 type nextGeneration struct {
 	generation
 	open          bool
+	outgrown      bool           // it has missed an append for lack of space, and is removed once no sync of it runs
 	syncing       bool           // a sync of a piece runs
 	lastSync      uint64         // number of the newest one
 	todo          []raft.GroupID // all groups that are not fully copied, and perhaps others
@@ -83,7 +84,7 @@ type nextGeneration struct {
 }
 
 // isOpen reports whether n exists and can be written to.
-func (n *nextGeneration) isOpen() bool { return n != nil && n.open }
+func (n *nextGeneration) isOpen() bool { return n != nil && n.open && !n.outgrown }
 
 // holds reports whether g has been fully copied to n.
 func (n *nextGeneration) holds(g *group) bool {

@@ -196,6 +196,9 @@ func (j *Journal) Flush(ctx actors.Context) {
 			j.stall.begin(ctx, j.lastSync)
 		}
 	}
+	if n := j.next; n != nil && n.outgrown && !n.syncing {
+		j.abandonNext(ctx)
+	}
 	defer j.reportSize(ctx)
 	if len(j.pending) > 0 {
 		return
@@ -266,6 +269,9 @@ func (j *Journal) skipCopy(g *group) {
 // of its appends.
 func (j *Journal) write(ctx actors.Context) {
 	j.lastSync++
+	if j.next.isOpen() && !j.pendingFitsTwice(ctx) {
+		j.next.outgrown = true
+	}
 	for _, c := range j.pending {
 		j.batcher.add(c.Change)
 	}

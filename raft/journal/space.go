@@ -59,6 +59,20 @@ func (j *Journal) restFits(ctx actors.Context) bool {
 	return fits(ctx, rest+min(j.space.copyBytes/2, 2*j.config.CopyBytes))
 }
 
+// pendingFitsTwice reports whether the volume has space to write the pending changes to the next generation too, as far as
+// it needs them. The node has granted their space only once, so the second copy must leave as much again for other grants.
+func (j *Journal) pendingFitsTwice(ctx actors.Context) bool {
+	first, second := 0, 0
+	for _, c := range j.pending {
+		bytes := sizeOf(c.Change)
+		first += bytes
+		if c.both {
+			second += bytes
+		}
+	}
+	return second == 0 || fits(ctx, first+2*second)
+}
+
 func fits(ctx actors.Context, bytes int) bool {
 	s := actors.SpaceOf(ctx.Disk())
 	return s.Capacity == 0 || s.Available() >= int64(bytes)

@@ -92,3 +92,25 @@ func TestRenewalNeedsNoSpaceForWhatIsCopied(t *testing.T) {
 		t.Errorf("there are the logs %v, although the second half of the copy fits", w.names())
 	}
 }
+
+// An append to a group that is already copied goes to both generations, but the node has granted its space only once.
+func TestRenewalEndsIfAnAppendDoesNotFitTwice(t *testing.T) {
+	const lastPiece = 9
+	for free, want := range map[int64]string{100_000: "journal-2", 50_000: "journal-1"} {
+		w := withGarbage(free)
+		w.turn(journal.Renew{})
+		for range lastPiece {
+			w.synced(nil)
+		}
+		copied := len(w.logs["journal-2"].records)
+		long := raft.Entry{Index: 21, Term: 1, Stamp: 21, Kind: raft.Command, Data: make([]byte, 30_000)}
+		w.turn(journal.Append{Group: 1, Save: raft.Save{Number: 3, Vote: raft.Vote{Term: 1}, Entries: []raft.Entry{long}}})
+		if twice := len(w.logs["journal-2"].records) > copied; twice != (want == "journal-2") {
+			t.Errorf("with %d free bytes, the entry was written to both generations: %t", free, twice)
+		}
+		w.settle()
+		if !slices.Equal(w.names(), []string{want}) {
+			t.Errorf("with %d free bytes there are the logs %v, want %s", free, w.names(), want)
+		}
+	}
+}
