@@ -92,3 +92,19 @@ type testContext struct{ actorstest.Context }
 
 func (*testContext) Rand() uint64    { return 1 }
 func (*testContext) Stop(actors.Ref) {}
+
+// A node that gets no request for its idle timeout removes an obsolete snapshot, and the backup has to start again.
+func TestALostPieceIsRequestedAgainWhileTheNodeKeepsTheSnapshot(t *testing.T) {
+	for _, fetchTimeout := range []time.Duration{time.Second, snapshot.DefaultFetchTimeout} {
+		idleTimeout := fetchTimeout / (snapshot.DefaultFetchTimeout / snapshot.DefaultIdleTimeout)
+		ctx, p := &testContext{}, &part{}
+		a := NewActor(ActorConfig{FetchTimeout: fetchTimeout})
+		a.ctx = ctx
+		a.beginFetch(p, 1, message.LogPage{SnapshotIndex: 5})
+		a.now = idleTimeout / 2
+		a.checkFetch(p)
+		if len(ctx.Sent) != 2 {
+			t.Errorf("with a fetch timeout of %v, %d requests were sent within %v, want 2", fetchTimeout, len(ctx.Sent), a.now)
+		}
+	}
+}

@@ -136,13 +136,21 @@ func (a *Actor) beginFetch(p *part, from actors.NodeID, page message.LogPage) {
 
 // requestPieces asks for the missing pieces of the window, from one piece on.
 func (a *Actor) requestPieces(f *fetch, from int) {
-	f.asked, f.retryAt = min(f.next+fetchWindow, max(f.pieces, 1)), a.now+answerTimeout
+	f.asked, f.retryAt = min(f.next+fetchWindow, max(f.pieces, 1)), a.now+a.pieceTimeout()
 	for q := f.request; from < f.asked; from++ {
 		q.Number = from
 		if f.early[from] == nil {
 			a.ctx.Send(actors.Ref{Node: f.node, Name: snapshot.Name}, q)
 		}
 	}
+}
+
+// pieceTimeout returns how long a request for a piece waits for its answer. A node lets go of a snapshot for which no
+// request comes, and its timeout for that is proportional to the fetch timeout. The backup must repeat a lost request
+// earlier, as other nodes do.
+func (a *Actor) pieceTimeout() time.Duration {
+	const retriesPerFetchTimeout = snapshot.DefaultFetchTimeout / snapshot.DefaultRetryInterval
+	return min(answerTimeout, a.config.FetchTimeout/retriesPerFetchTimeout)
 }
 
 // checkFetch repeats the requests that are overdue, or gives the fetch up.
