@@ -98,6 +98,14 @@ func (r *Replica) Committed(first, last Index) []Entry {
 	return r.log.slice(first, last)
 }
 
+// BytesAfter returns the size of the log's entries after an index, committed or not.
+func (r *Replica) BytesAfter(i Index) int {
+	if i >= r.log.last() {
+		return 0
+	}
+	return sizeOf(r.log.slice(max(i+1, r.log.first()), r.log.last()))
+}
+
 // snapshotCaptured handles that the state s is in durable storage. It compacts the log up to there, but
 // keeps some of the last entries, so that slow followers need no snapshot. It ignores s if there is a
 // newer snapshot.

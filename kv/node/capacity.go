@@ -18,6 +18,7 @@ type capacity struct {
 // capacityOf returns the capacity that a heartbeat reports.
 func capacityOf(id actors.NodeID, b Heartbeat) capacity {
 	disk := space.Capacity{State: b.Disk, Credit: b.DiskCredit, Slack: b.DiskSlack, Reclaiming: b.DiskReclaiming}
+	disk.DeletionsOnly = b.DiskDeletionsOnly
 	return capacity{Node: id, MemoryFull: b.Full && b.Disk == wire.DiskOK, Disk: disk}
 }
 
@@ -25,7 +26,8 @@ func capacityOf(id actors.NodeID, b Heartbeat) capacity {
 // state, has less credit, or has begun to reclaim space.
 func (h *heartbeats) setCapacity(ctx actors.Context, c capacity) {
 	old := h.capacity.Disk
-	urgent := c.Disk.State != old.State || c.Disk.Credit < old.Credit || (c.Disk.Reclaiming && !old.Reclaiming)
+	stateChanged := c.Disk.State != old.State || c.Disk.DeletionsOnly != old.DeletionsOnly
+	urgent := stateChanged || c.Disk.Credit < old.Credit || (c.Disk.Reclaiming && !old.Reclaiming)
 	h.capacity = c
 	for i := 0; urgent && h.started && i < len(h.members); i++ {
 		h.send(ctx, h.members[i].id)

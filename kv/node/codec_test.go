@@ -147,6 +147,7 @@ var pinned = []struct {
 	},
 	{node.Heartbeat{DiskID: 300, RunID: 2, KnownDisk: 3, WasNew: true, Sequence: 5}, "0a" + "08ac02" + "1002" + "1803" + "2001" + "2805"},
 	{node.Heartbeat{DiskID: 1, RunID: 2, Sequence: 5, DiskReclaiming: true}, "0a" + "0801" + "1002" + "2805" + "b80101"},
+	{node.Heartbeat{DiskID: 1, RunID: 2, Sequence: 5, DiskDeletionsOnly: true}, "0a" + "0801" + "1002" + "2805" + "c00101"},
 	{node.Heartbeat{DiskID: 300, RunID: 2, Sequence: 5, PastRun: 6, KnownRun: 7}, "0a" + "08ac02" + "1002" + "2805" + "3006" + "3807"},
 	{
 		snapshot.PieceRequest{Group: 300, Index: 2, Term: 3, Number: 4, Copy: 5, Done: true},

@@ -55,6 +55,8 @@ type Heartbeat struct {
 	DiskSlack uint64
 	// DiskReclaiming reports that a running compaction is about to raise DiskCredit.
 	DiskReclaiming bool
+	// DiskDeletionsOnly reports that the disk has only the space left that it keeps for deletions.
+	DiskDeletionsOnly bool
 	// Level is the highest feature level that the sender's binary supports. Zero: an older release.
 	Level uint64
 	// Introduction holds the encoded runs that the sender has recorded of other members. It is sent while the
@@ -320,7 +322,7 @@ func (h *heartbeats) send(ctx actors.Context, to actors.NodeID) {
 	revisions := h.runs.revisions
 	b.Revision, b.PastRevision, b.KnownRevision = revisions[runID(b.RunID)], revisions[runID(b.PastRun)], revisions[runID(b.KnownRun)]
 	b.DiskCredit, b.DiskSlack, b.Introduction = h.capacity.Disk.Credit, h.capacity.Disk.Slack, h.introduction(m)
-	b.DiskReclaiming = h.capacity.Disk.Reclaiming
+	b.DiskReclaiming, b.DiskDeletionsOnly = h.capacity.Disk.Reclaiming, h.capacity.Disk.DeletionsOnly
 	if h.cluster.Elastic() {
 		b.Epoch, b.Deaf, b.Level = h.cluster.Epoch, m.hearing.Silent, h.maxLevel
 	}
@@ -449,6 +451,7 @@ func (b Heartbeat) AppendTo(buf []byte) []byte {
 	buf = field.AppendNumber(buf, 21, b.DiskCredit)
 	buf = field.AppendNumber(buf, 22, b.DiskSlack)
 	buf = field.AppendBool(buf, 23, b.DiskReclaiming)
+	buf = field.AppendBool(buf, 24, b.DiskDeletionsOnly)
 	buf = field.AppendNumber(buf, 15, b.Level)
 	buf = field.AppendNumber(buf, 16, b.Revision)
 	buf = field.AppendNumber(buf, 17, b.PastRevision)
@@ -494,6 +497,8 @@ func DecodeHeartbeat(buf []byte) (Heartbeat, error) {
 			b.DiskSlack = d.Uint()
 		case 23:
 			b.DiskReclaiming = d.Bool()
+		case 24:
+			b.DiskDeletionsOnly = d.Bool()
 		case 15:
 			b.Level = d.Uint()
 		case 16:

@@ -35,6 +35,7 @@ const (
 	NoGrowth                      // a command that adds no data, such as a pop
 	Deletion                      // a command that only deletes, and may use the last free space
 	Upload                        // a piece of a command that adds no data, which is stored until the command is complete
+	Backlog                       // committed entries that add no data and do not only delete, which a snapshot can replace
 )
 
 // SpaceAnswer answers a [SpaceRequest].
@@ -195,16 +196,32 @@ func (p *Peer) admitEntries(ctx actors.Context, from actors.Ref, m raft.Message)
 		s.pending += size
 		return true
 	}
-	request := SpaceRequest{Bytes: size, For: AcceptedGrowth}
-	if stuck := s.dropped && m.Commit <= m.Index; stuck || !slices.ContainsFunc(m.Entries, p.grows) {
-		request.For = Essential
-	}
+	request := SpaceRequest{Bytes: size, For: p.purposeOfEntries(&m)}
 	p.park(ctx, parked{space: request, client: clientAt(from, 0), entries: new(m)})
 	if m.Term > p.status.Vote.Term || p.status.Leader == raft.None { // the replica must learn of the new leader at once
 		m.Entries = nil
 		p.receiveRaft(ctx, from, m)
 	}
 	return false
+}
+
+// purposeOfEntries returns the purpose under which a follower requests the space for its leader's entries.
+func (p *Peer) purposeOfEntries(m *raft.Message) Purpose {
+	committed := m.Commit >= m.Entries[len(m.Entries)-1].Index
+	switch {
+	case p.space.dropped && m.Commit <= m.Index: // the group may be unable to continue without them
+		return Essential
+	case slices.ContainsFunc(m.Entries, p.grows):
+		return AcceptedGrowth
+	case committed && slices.ContainsFunc(m.Entries, p.doesMoreThanDelete):
+		return Backlog
+	}
+	return Essential
+}
+
+// doesMoreThanDelete reports whether a leader would have refused e if only the space for deletions had been left.
+func (p *Peer) doesMoreThanDelete(e raft.Entry) bool {
+	return p.stored != nil && e.Kind == raft.Command && !p.capped.Deletes(e.Data)
 }
 
 // grows reports whether a leader with a full disk would have refused a part of e.
@@ -214,8 +231,8 @@ func (p *Peer) grows(e raft.Entry) bool {
 
 // A groupDisks summarizes the disks of a group's members.
 type groupDisks struct {
-	full, exhausted bool
-	headroom        int // the smallest headroom among the full disks
+	full, exhausted, deletionsOnly bool
+	headroom                       int // the smallest headroom among the full disks
 }
 
 // disks returns the state of the members' disks. Another node that cannot write at all counts as failed instead of
@@ -233,6 +250,7 @@ func (p *Peer) disks() (g groupDisks) {
 				g.headroom = d.Headroom
 			}
 			g.full, g.exhausted = true, g.exhausted || d.Exhausted
+			g.deletionsOnly = g.deletionsOnly || d.DeletionsOnly
 		}
 	}
 	if blocked > 0 && 2*blocked >= len(c.Voters) {
@@ -259,7 +277,8 @@ func (p *Peer) admitToDisk(ctx actors.Context, q *message.Request, c *client) bo
 		return false
 	}
 	denied := answered != nil && !answered.granted
-	if denied && answered.For != NewGrowth {
+	takesLastSpace := disks.deletionsOnly && !p.capped.Deletes(q.Body)
+	if takesLastSpace || (denied && answered.For != NewGrowth) {
 		p.refuseUnlogged(ctx, *c)
 		return false
 	}
@@ -275,7 +294,7 @@ func (p *Peer) admitToDisk(ctx actors.Context, q *message.Request, c *client) bo
 	}
 	// What remains of a denied command may still be too long, so it needs another request.
 	mayPark := (answered == nil || denied) && q.Wait == nil && c.turn == nil
-	if mayPark && !s.withinShare(len(q.Body)) {
+	if mayPark && (disks.exhausted || !s.withinShare(len(q.Body))) {
 		purpose := NoGrowth
 		if !c.funds.final && m.Grows(q.Body) {
 			purpose = NewGrowth

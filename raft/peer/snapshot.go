@@ -238,7 +238,8 @@ func (p *Peer) fetch(ctx actors.Context, o raft.SnapshotOffer) {
 	if o.Index > 0 && p.snapshots.restoring == nil {
 		m := snapshot.Fetch{Group: p.config.Group, Index: o.Index, Term: o.Term, From: actors.NodeID(o.From)}
 		if p.space.reporting {
-			m.Replaces = p.snapshots.newestBytes + p.logBytes()
+			// A restarted replica may have applied nothing, because it does not know what is committed.
+			m.Replaces = p.snapshots.newestBytes + p.logBytes() + p.replica.BytesAfter(p.applied)
 		}
 		ctx.Send(p.config.Snapshots, m)
 	}

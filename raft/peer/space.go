@@ -53,8 +53,10 @@ type FullDisk struct {
 	Node actors.NodeID
 	// Starved says that the node's replicas have no space to catch up.
 	Starved bool
-	// Exhausted says that the remaining space is reserved for deletions, so not even refusals are logged.
+	// Exhausted says that the node is using up its reserve, so not even refusals are logged.
 	Exhausted bool
+	// DeletionsOnly says that the node's last space is left, so its groups log nothing but deletions.
+	DeletionsOnly bool
 	// Blocked says that the node cannot write at all.
 	Blocked bool
 	// Headroom is how much data a replica's entries may still add. Commands that drain a queue may need it.

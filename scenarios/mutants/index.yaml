@@ -342,6 +342,22 @@
   bug: under a ceiling, the dry run of a step brings back an expired key
   package: kv
   checks: [TestStepUnderCeilingMeetsExpiredKey]
+- id: D17
+  bug: a leader ignores that a follower has only the space for deletions left
+  package: sim/cluster
+  checks: [TestFollowersKeepSpaceForDeletions]
+- id: D18
+  bug: short commands for an exhausted follower do not wait for each other
+  package: sim/cluster
+  checks: [TestFollowersKeepSpaceForDeletions]
+- id: D19
+  bug: a follower that catches up uses the space for deletions
+  package: sim/cluster
+  checks: [TestFollowersKeepSpaceForDeletions]
+- id: D20
+  bug: a restarted follower does not count the unapplied log that a snapshot replaces
+  package: sim/cluster
+  checks: [TestFollowersKeepSpaceForDeletions]
 - id: RT01
   bug: a response that leaves a write in doubt counts as a refusal
   package: kv/router

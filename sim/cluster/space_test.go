@@ -156,3 +156,79 @@ func deleteOnFullVolumes(t *testing.T, p plan.Plan) {
 		t.Errorf("%.200v", v)
 	}
 }
+
+// The followers have too little space for a snapshot, so their journals only grow. They must still be able to store the
+// deletion that lets them compact, however many other commands the clients send first.
+func TestFollowersKeepSpaceForDeletions(t *testing.T) {
+	for _, c := range []struct {
+		name                 string
+		followers, dataBytes int
+		burst, messageBytes  int
+		absent               bool // while the messages are published
+	}{
+		{name: "one follower", followers: 1, dataBytes: 100_000, burst: 8, messageBytes: 50},
+		{name: "short messages for a majority", followers: 2, dataBytes: 100_000, burst: 40, messageBytes: 50},
+		{name: "long messages for a majority", followers: 2, dataBytes: 100_000, burst: 8, messageBytes: 1000},
+		// The leader replaces a log that exceeds an eighth of the data by a snapshot.
+		{name: "a follower returns to a snapshot", followers: 1, dataBytes: 500_000, burst: 8, messageBytes: 50, absent: true},
+		{name: "a follower returns to entries", followers: 1, dataBytes: 900_000, burst: 8, messageBytes: 50, absent: true},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			p := plan.Draw(leaderCrashes, 1)
+			p.Strikes, p.Duration = nil, time.Millisecond
+			p.Limits = plan.Limits{Volume: 1 << 33, Batch: 100, Snapshot: 1 << 20, Trailing: 1 << 20}
+			f := &filling{run: newRun(p)}
+			f.build(nil)
+			defer f.world.Close()
+			f.world.RunUntil(f.over, 5*time.Second)
+			f.put(ways[:1], c.dataBytes, f.keyIn(0))
+			f.waitFor(f.converged, healLimit)
+			leads := func(n actors.NodeID) bool { return check.Node(n) == f.leaderOf(0) }
+			small := slices.DeleteFunc(f.running(), leads)[:c.followers]
+			freeBytes := int64(max(c.dataBytes/25, 20_000)) // more than a node keeps for deletions
+			for _, n := range small {
+				f.disks[n].Resize(f.disks[n].Used() + freeBytes)
+			}
+			f.world.RunUntil(f.over, time.Second)
+
+			if c.absent {
+				f.world.Crash(small[0])
+			}
+			refused := publishFor(f, time.Second, c.burst, c.messageBytes)
+			if c.absent {
+				f.restart(small[0])
+				f.world.RunUntil(f.over, 2*time.Second)
+			} else if refused == 0 {
+				t.Error("no message was refused")
+			}
+
+			f.clearStores(check.DiskLimited)
+			f.demandGrowth("all keys were deleted")
+			if !f.waitFor(f.converged, healLimit) {
+				t.Error("the followers have not caught up")
+			}
+			f.checkNoLogWaited()
+			for _, v := range f.violations {
+				t.Errorf("%.200v", v)
+			}
+		})
+	}
+}
+
+// publishFor publishes bursts of messages, and returns how many were refused for lack of space.
+func publishFor(f *filling, d time.Duration, burst, messageBytes int) (refused int) {
+	publish := kv.Op{Kind: kv.Do, Args: [][]byte{[]byte("PUBLISH"), []byte("channel"), make([]byte, messageBytes)}}
+	done := func(c *router.Call) {
+		if errors.Is(c.Err, router.ErrDiskFull) {
+			refused++
+		}
+	}
+	for end := f.world.Now() + d; f.world.Now() < end; {
+		for i := range burst {
+			call := &router.Call{Ops: []kv.Op{publish}, Done: done}
+			f.world.Send(f.clients[i%len(f.clients)], router.Submit{Calls: []*router.Call{call}})
+		}
+		f.world.RunUntil(f.over, 20*time.Millisecond)
+	}
+	return refused
+}

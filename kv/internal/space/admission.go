@@ -56,17 +56,25 @@ func (p *Planner) answerRequests() {
 			led += int64(u.Pending)
 		}
 	}
+	exhausted := slices.ContainsFunc(p.cluster.short, member.isExhausted)
 	p.requests = slices.DeleteFunc(p.requests, func(q request) bool {
 		late, bytes := p.now-q.at >= maxWait, int64(q.Bytes)
 		v := p.judge(&q, late)
-		if v == granted && q.For == peer.NewGrowth {
-			if window > 0 && led >= bytes && led+bytes > window && !late {
+		overWindow := window > 0 && led > 0 && led+bytes > window && !late
+		switch {
+		case v == granted && q.For == peer.NewGrowth:
+			if overWindow && led >= bytes {
 				return false
 			}
 			led += bytes
 			p.cluster.unconfirmed[0] += q.Bytes
+		case v == granted && q.For == peer.NoGrowth && exhausted:
+			if overWindow {
+				return false
+			}
+			led += bytes
 		}
-		switch isEntries := q.For == peer.AcceptedGrowth || q.For == peer.Essential; {
+		switch isEntries := q.For == peer.AcceptedGrowth || q.For == peer.Essential || q.For == peer.Backlog; {
 		case v == waiting:
 			return false
 		case v == granted:
@@ -110,8 +118,10 @@ func (p *Planner) judge(q *request, late bool) verdict {
 		fits = true
 	case q.For == peer.Essential:
 		fits = journalCanTake
+	case q.For == peer.Backlog:
+		fits = journalCanTake && bytes <= l.Available()-l.forDeletions()/2
 	case q.For == peer.NoGrowth, q.For == peer.Deletion: // where compaction cannot help, only deletions can
-		leavesDeletions := q.For == peer.Deletion || bytes <= l.Available()-l.base()/2
+		leavesDeletions := q.For == peer.Deletion || bytes <= l.Available()-l.forDeletions()
 		fits = journalCanTake && leavesDeletions && int64(q.Bytes) <= max(l.journalRoom(), l.shortBytes())
 	case curable && p.reclaiming():
 		return waitOrPostpone

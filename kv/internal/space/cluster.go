@@ -23,9 +23,14 @@ type Capacity struct {
 	Slack uint64
 	// Reclaiming means that the disk is not full, and that a running compaction is about to raise the credit.
 	Reclaiming bool
+	// DeletionsOnly means that the node has reached the space that it keeps for deletions.
+	DeletionsOnly bool
 }
 
 func (c Capacity) isFull() bool { return c.State >= wire.DiskFull }
+
+// isExhausted reports whether the node uses up its reserve, but can still write.
+func (c Capacity) isExhausted() bool { return c.State == wire.DiskExhausted }
 
 // plentyBytes is a credit that the writes under way cannot use up.
 const plentyBytes = 4 << 30
@@ -69,7 +74,11 @@ func (c *cluster) set(id actors.NodeID, capacity Capacity) {
 func (p *Planner) capacity() Capacity {
 	l := &p.ledger
 	if p.isFull() {
-		return Capacity{State: p.plan.Status.State, Credit: uint64(roundDown(l.spare())), Slack: uint64(l.slack())}
+		left := l.available() - l.pending - p.requested()
+		return Capacity{
+			State: p.plan.Status.State, Credit: uint64(roundDown(l.spare())), Slack: uint64(l.slack()),
+			DeletionsOnly: p.plan.Status.State >= wire.DiskExhausted && left < l.forDeletions(),
+		}
 	}
 	// The journal cannot use the space of temporary files before they are gone.
 	if credit := min(l.credit(), l.Available()-l.base()); l.Capacity > 0 && credit < plentyBytes {
@@ -92,8 +101,11 @@ func roundDown(n int64) int64 {
 func (c *cluster) window() int64 {
 	least := uint64(plentyBytes)
 	for _, m := range c.short {
-		if !m.isFull() {
+		switch {
+		case !m.isFull():
 			least = min(least, m.Credit)
+		case m.isExhausted() && m.Slack > 0: // the entries under way must not use up what it keeps for deletions
+			least = min(least, m.Slack/2, maxBase/2)
 		}
 	}
 	if least == plentyBytes {
@@ -120,7 +132,7 @@ func (p *Planner) shareSpace() {
 			spare := min(int64(min(m.Credit, plentyBytes)), maxBase/2)
 			full = append(full, peer.FullDisk{
 				Node: m.id, Starved: m.State >= wire.DiskStarved, Exhausted: m.State >= wire.DiskExhausted,
-				Blocked: m.State >= wire.DiskBlocked, Headroom: int(spare / 4 / partitions),
+				DeletionsOnly: m.DeletionsOnly, Blocked: m.State >= wire.DiskBlocked, Headroom: int(spare / 4 / partitions),
 			})
 		}
 	}

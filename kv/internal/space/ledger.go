@@ -93,6 +93,9 @@ func (l *ledger) forLogs() int64 {
 	return l.base() / 8
 }
 
+// forDeletions returns the last space, which leaders give only to deletions. A follower that catches up may use half of it.
+func (l *ledger) forDeletions() int64 { return l.base() / 2 }
+
 // shortBytes is the length of the longest command that is granted whenever the journal can take it. Logs that are
 // shorter together are not worth a compaction.
 func (l *ledger) shortBytes() int64 { return l.base() / 8 }

@@ -133,6 +133,8 @@ func TestAnswers(t *testing.T) {
 		{"a short command while a snapshot barely fits", barelyCompacting, peer.Deletion, 100, peer.SpaceAnswer{Busy: true}},
 		{"a long command where compaction cannot help", crowded, peer.NoGrowth, 10 * mb, peer.SpaceAnswer{}},
 		{"entries that the group needs", crowded, peer.Essential, 10 * mb, peer.SpaceAnswer{Granted: true}},
+		{"a backlog that fits", nearlyBlocked, peer.Backlog, mb, peer.SpaceAnswer{Granted: true}},
+		{"a backlog that would use the last quarter of the base", situation{available: 4 * mb, replica: data}, peer.Backlog, 100, peer.SpaceAnswer{}},
 		{"a write for a full follower", fullFollower, peer.NewGrowth, 1, peer.SpaceAnswer{}},
 		{"a write for a follower with a small volume", smallFollower, peer.NewGrowth, 10 * mb, peer.SpaceAnswer{}},
 		{"a write for a follower that is compacting", reclaimingFollower, peer.NewGrowth, 10 * mb, peer.SpaceAnswer{Busy: true}},
