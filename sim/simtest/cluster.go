@@ -27,9 +27,10 @@ type Cluster struct {
 	addresses []string       // of the first nodes
 	replicas  []string       // their replica ports
 
-	mu       sync.Mutex
-	clients  []*client.Client
-	machines []actors.NodeID // of the clients
+	mu          sync.Mutex
+	clients     []*client.Client
+	machines    []actors.NodeID // of the clients
+	preemptions *sim.Stream
 
 	// The rest belongs to the world.
 	user     actors.NodeID // the machine of the test
@@ -46,6 +47,7 @@ type Cluster struct {
 // open starts the cluster of a plan in the bubble of a test.
 func open(t *testing.T, r *run, rec *recording) *Cluster {
 	c := &Cluster{t: t, settings: r.settings, servers: map[actors.NodeID]*server{}, recording: rec}
+	c.preemptions = r.plan.Seed.Stream("simtest preemptions of " + r.plan.Scenario)
 	c.live = cluster.OpenAt(time.Now(), r.plan, c.tellFaults, rec.observe)
 	for _, n := range c.live.Servers() {
 		c.addresses = append(c.addresses, cluster.RedisAddress(ring.NodeID(n)))

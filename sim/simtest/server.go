@@ -100,7 +100,7 @@ func (s *server) serve(ctx context.Context) {
 		return // the node has crashed
 	}
 	redis := resp.New(resp.Config{
-		Store: store, ReadDirect: store.DirectReads(s.asker), Self: uint64(s.node), Version: "simulated", Users: s.users, Directory: store,
+		Store: preemptedStore{store, c}, ReadDirect: store.DirectReads(s.asker), Self: uint64(s.node), Version: "simulated", Users: s.users, Directory: store,
 		PubSub:   pubsub.NewHub(s.sendToHub, c.driver.wake),
 		Backup:   s.takeBackup,
 		Hearings: func() []wire.Hearing { return s.hearings(ctx, store) },
@@ -126,6 +126,7 @@ func (s *server) serve(ctx context.Context) {
 // which the actor of the next life must not learn.
 func (s *server) sendToHub(m actors.Message) {
 	c := s.cluster
+	c.preempt()
 	c.driver.post(uint64(s.node), func() {
 		if c.servers[s.node] == s {
 			c.driver.world.Send(actors.Ref{Node: s.node, Name: pubsub.Name}, m)
@@ -145,6 +146,7 @@ func (s *server) hearings(ctx context.Context, store *router.Client) []wire.Hear
 func (s *server) asker(name string) func(actors.Message) bool {
 	c := s.cluster
 	return func(question actors.Message) bool {
+		c.preempt()
 		answered := false
 		ask := func() {
 			answered = c.servers[s.node] == s && c.live.Ask(actors.Ref{Node: s.node, Name: name}, question)
