@@ -58,5 +58,9 @@ func attach(ctx context.Context, h router.Host, self actors.NodeID, c Config) (*
 }
 
 func on(ctx context.Context, h router.Host, c router.ActorConfig, notify func(func())) (*Client, error) {
-	return wrap(router.On(ctx, h, c, notify))
+	client, err := wrap(router.On(ctx, h, c, notify))
+	if err == nil {
+		client.scale = c.Scale
+	}
+	return client, err
 }

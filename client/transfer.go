@@ -16,8 +16,9 @@ const pieceBytes = 4 << 20
 // error wraps [ErrChanged], and w has received a prefix of the old value.
 func (c *Client) Download(ctx context.Context, key string, w io.Writer) (size int64, found bool, err error) {
 	var version uint64
-	for at := int64(0); at < size || !found; at += pieceBytes {
-		op := kv.Op{Kind: kv.Range, Key: []byte(key), Offset: at, Until: at + pieceBytes}
+	step := int64(c.scale.Bytes(pieceBytes))
+	for at := int64(0); at < size || !found; at += step {
+		op := kv.Op{Kind: kv.Range, Key: []byte(key), Offset: at, Until: at + step}
 		part, err := c.one(ctx, op)
 		switch {
 		case err != nil:
@@ -42,7 +43,7 @@ func (c *Client) Upload(ctx context.Context, key string, r io.Reader) (size int6
 	op := kv.Op{Kind: kv.Put, Key: []byte(key)}
 	for {
 		// Each piece has memory of its own: a call that was given up may still hold it.
-		piece := make([]byte, pieceBytes)
+		piece := make([]byte, c.scale.Bytes(pieceBytes))
 		n, err := io.ReadFull(r, piece)
 		last := errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
 		if err != nil && !last {
