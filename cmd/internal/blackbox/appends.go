@@ -65,8 +65,10 @@ type appendStep struct {
 	element int // zero for a read
 }
 
-func (a *appends) drawAppend(c *client) appendStep {
-	i := c.rand.IntN(len(a.active))
+func (a *appends) drawAppend(c *client) appendStep { return a.appendTo(c.rand.IntN(len(a.active))) }
+
+// appendTo returns an append to the active key with an index.
+func (a *appends) appendTo(i int) appendStep {
 	if old := a.active[i]; old.appends == appendsPerKey {
 		base, _, _ := strings.Cut(old.name, ".")
 		a.active[i] = a.newKey(fmt.Sprintf("%s.%d", base, len(a.all)), old.isString)
@@ -121,7 +123,7 @@ func (a *appends) drawSteps(c *client, most int, readShare float64) []appendStep
 // operate runs one group of commands.
 func (a *appends) operate(c *client) {
 	readShare := pick(c.rand, []float64{0, 0.5, 0.5, 1})
-	if c.rand.IntN(8) == 0 {
+	if c.rand.IntN(5) == 0 {
 		a.mixInPipeline(c, readShare)
 		return
 	}
@@ -147,6 +149,7 @@ func (a *appends) operate(c *client) {
 }
 
 // mixInPipeline sends single commands, transactions and scripts at once. They must take effect in that order.
+// Only parts that conflict can show another order, so most begin with one hot key.
 func (a *appends) mixInPipeline(c *client, readShare float64) {
 	type part struct {
 		way   way
@@ -154,13 +157,22 @@ func (a *appends) mixInPipeline(c *client, readShare float64) {
 		sent  []command
 	}
 	ways := []way{plain, plain, transaction, scripted}
-	if c.Conditions.KeyOrder { // nothing orders a script by the keys that it has not declared
+	// Scripts end write batches, so some pipelines have none. Key order ignores the keys that a script has not declared.
+	if c.Conditions.KeyOrder || c.rand.IntN(2) == 0 {
 		ways = ways[:3]
 	}
 	var parts []part
 	var all []command
-	for range 2 + c.rand.IntN(8) {
+	hot := c.rand.IntN(len(a.active))
+	for range 2 + c.rand.IntN(12) {
 		p := part{way: pick(c.rand, ways), steps: a.drawSteps(c, 3, readShare)}
+		switch {
+		case c.rand.IntN(6) == 0:
+		case p.steps[0].readOnly:
+			p.steps[0] = readOf(a.active[hot])
+		default:
+			p.steps[0] = a.appendTo(hot)
+		}
 		switch p.way {
 		case plain:
 			p.steps = p.steps[:1]

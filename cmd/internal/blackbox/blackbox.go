@@ -18,6 +18,7 @@ import (
 	"sync"
 	"time"
 
+	goclient "github.com/understudy-kv/understudy/client"
 	"github.com/understudy-kv/understudy/sim/check"
 )
 
@@ -35,7 +36,9 @@ type Node struct{ Address, ReplicaAddress string }
 // Config describes one run of the clients.
 type Config struct {
 	Cluster Cluster
-	Seed    uint64
+	// GoClient, unless nil, returns a new Go client when it has reached the cluster. The caller of [Run] closes it.
+	GoClient func() *goclient.Client
+	Seed     uint64
 	// Workloads names the workloads that run side by side. See [Choose].
 	Workloads []string
 	// Duration is how long the faults are expected to last.

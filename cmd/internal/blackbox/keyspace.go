@@ -20,6 +20,8 @@ type keyspace struct {
 	clients   int
 	history   []keyspaceGroup
 	unknown   int // the groups whose outcome is unknown
+	// writes announces the database of each write that is about to be sent, unless the observer is busy.
+	writes chan int
 }
 
 // maxUnknownGroups ends the writes, because each unknown outcome can double the time of the check.
@@ -35,7 +37,8 @@ func runFlushes(w *workload) {
 }
 
 func (k *keyspace) run(w *workload) {
-	k.keys = w.keys(keyspaceKeys)
+	k.keys, k.writes = w.keys(keyspaceKeys), make(chan int)
+	w.spawn(options{steady: true}, k.observe)
 	for range keyspaceClients {
 		w.spawn(options{steady: true}, func(c *client) {
 			kc := &keyspaceClient{keyspace: k, selector: newSelector(c, k.databases[0]), index: k.clients}
@@ -51,6 +54,30 @@ func (k *keyspace) run(w *workload) {
 	w.fail(violations...)
 	w.require(decided, "the search for an order took too long")
 	w.require(len(k.history) > k.unknown, "no command was answered")
+}
+
+// observe reads a whole database while another client writes to it. Clients that pause independently rarely meet.
+func (k *keyspace) observe(c *client) {
+	observer := newSelector(c, k.databases[0])
+	for c.working() {
+		db := 0
+		c.wait(func() {
+			select {
+			case db = <-k.writes:
+			case <-c.stopped:
+			}
+		})
+		observer.use(k.databases[db])
+		step, one := keyspaceStep{name: "DBSIZE", db: db}, read("DBSIZE")
+		if c.rand.IntN(4) == 0 {
+			step.name, one = "MGET", read("MGET", k.keys)
+		}
+		c.sleep(drawRaceDelay(c) / 4)
+		if r := c.do(one); r.ok() {
+			step.reply = k.describe(step, r.Value)
+			k.history = append(k.history, keyspaceGroup{steps: []keyspaceStep{step}, began: r.began, ended: r.ended})
+		}
+	}
 }
 
 type keyspaceClient struct {
@@ -82,6 +109,12 @@ func (c *keyspaceClient) operate() {
 			db = step.otherDB
 		}
 		steps, commands = append(steps, step), append(commands, one)
+	}
+	if !together(commands).readOnly {
+		select {
+		case c.writes <- c.current():
+		default:
+		}
 	}
 	var results []result
 	if w == scripted && c.rand.IntN(2) == 0 {
@@ -124,12 +157,8 @@ local function call(name, ...)
 end` + strings.Replace(groupScript, "redis.pcall", "call", 1)
 
 func (c *keyspaceClient) callScanning(commands []command) []result {
-	arguments := together(commands, 0)
-	for _, one := range commands {
-		arguments.words = append(arguments.words, write(len(one.words), one.words).words...)
-	}
 	c.connect()
-	return c.unpack(commands, c.eval(scanningScript, arguments))
+	return c.unpack(commands, c.eval(scanningScript, scriptArguments(nil, commands)))
 }
 
 // drawStep returns a command that may be sent in a way, for a connection that is in a database.
@@ -186,14 +215,14 @@ func (c *keyspaceClient) pattern() string {
 }
 
 // describe returns a reply in the notation of [keyspaceState.apply].
-func (c *keyspaceClient) describe(s keyspaceStep, v reply.Value) string {
+func (k *keyspace) describe(s keyspaceStep, v reply.Value) string {
 	if !v.IsAggregate() {
 		return string(v.Text)
 	}
 	items := texts(v)
 	if s.name == "KEYS" {
 		for i, key := range items {
-			items[i] = strconv.Itoa(slices.Index(c.keyspace.keys, key))
+			items[i] = strconv.Itoa(slices.Index(k.keys, key))
 		}
 		slices.Sort(items)
 	}

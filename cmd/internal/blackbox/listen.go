@@ -55,17 +55,5 @@ func mentions(v reply.Value, text string) bool {
 	return strings.Contains(string(v.Text), text) || slices.ContainsFunc(v.Items, inItem)
 }
 
-// asScript returns one command that runs others with groupScript, for use inside a pipeline or a transaction.
-func asScript(declared []string, commands ...command) command {
-	script := together(commands, "EVAL", groupScript, len(declared), declared)
-	if script.readOnly {
-		script.words[0] = "EVAL_RO"
-	}
-	for _, one := range commands {
-		script.words = append(script.words, write(len(one.words), one.words).words...)
-	}
-	return script
-}
-
 // atNewestLevel reports whether the cluster certainly has the feature level that the manual describes.
 func atNewestLevel(c Conditions) bool { return !c.OldLevel }

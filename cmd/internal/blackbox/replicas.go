@@ -48,17 +48,16 @@ func runReplicas(w *workload) {
 		r.spawn(w, options{replicaPort: true}, (*replicaClient).work)
 	}
 	r.spawn(w, options{}, (*replicaClient).writeAndRead)
-	// An announcement makes all reads of its node fresh, which would hide stale reads. So half of the runs have none.
+	// An announcement makes all reads of its node fresh, which would hide stale reads. So in half of the runs they begin late.
+	quietTime := pick(w.rand, []time.Duration{0, w.Duration * 3 / 4})
+	w.sleepUnless(quietTime, w.stopped)
+	r.spawn(w, options{replicaPort: w.rand.IntN(2) == 0}, (*replicaClient).announce)
+	// A replica port never redirects a cluster connection.
+	asCluster := func() []command { return []command{read("CLIENT", "CAPA", "redirect")} }
+	r.spawn(w, options{replicaPort: true, setup: asCluster}, (*replicaClient).announce)
 	var heard []replicaHearing
-	if w.rand.IntN(2) == 0 {
-		announcer := options{replicaPort: w.rand.IntN(3) > 0}
-		if announcer.replicaPort && w.rand.IntN(3) > 0 { // a cluster connection, which this port never redirects
-			announcer.setup = func() []command { return []command{read("CLIENT", "CAPA", "redirect")} }
-		}
-		r.spawn(w, announcer, (*replicaClient).announce)
-		for range 2 {
-			r.spawn(w, options{replicaPort: true, steady: true}, func(c *replicaClient) { heard = append(heard, c.react()...) })
-		}
+	for range 2 {
+		r.spawn(w, options{replicaPort: true, steady: true}, func(c *replicaClient) { heard = append(heard, c.react()...) })
 	}
 	w.join()
 	for _, h := range heard {

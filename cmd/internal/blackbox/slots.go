@@ -81,9 +81,9 @@ func (l *slotLibrary) operate() {
 	switch l.rand.IntN(8) {
 	case 0:
 		l.crossSlots(c)
-	case 1, 2:
+	case 1, 2, 3:
 		l.interleave(c)
-	case 3:
+	case 4:
 		l.avoidRedirect(c, a)
 	default:
 		if next := l.send(c, a); next != "" {
@@ -133,12 +133,18 @@ func (s *slots) redirectIn(c *client, one command, r result) string {
 	return address
 }
 
-// interleave sends a pipeline on all slots, which keeps its order only within each slot.
+// interleave sends a pipeline on all slots, which keeps its order only within each slot. A node leads few of
+// the slots, so some commands follow ASKING. They are forwarded, and later commands may finish before them.
 func (l *slotLibrary) interleave(c *client) {
-	steps, tags := make([]appendStep, 2+c.rand.IntN(8)), map[int]*appends{}
-	for i := range steps {
-		tags[i] = pick(c.rand, l.tags)
-		steps[i] = drawSlotStep(c, tags[i])
+	var steps []appendStep
+	tags := map[int]*appends{} // by the index of a step
+	for range 2 + c.rand.IntN(7) {
+		if c.rand.IntN(3) == 0 {
+			steps = append(steps, appendStep{command: read("ASKING")})
+		}
+		a := pick(c.rand, l.tags)
+		tags[len(steps)] = a
+		steps = append(steps, drawSlotStep(c, a))
 	}
 	results := c.send(pipelined, commandsOf(steps)...)
 	for _, a := range l.tags {

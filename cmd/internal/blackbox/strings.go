@@ -32,6 +32,7 @@ type stringVersion struct {
 
 // A stringRead is the reply to a read of the bytes from start to end, inclusive.
 type stringRead struct {
+	how          string
 	start, end   int
 	value        []byte
 	began, ended time.Duration
@@ -41,6 +42,9 @@ func runStrings(w *workload) {
 	const writesPerKey, readers = 8, 2
 	// The size is above the threshold of a simulation that scales it down, and sometimes above a chunk of the store.
 	size := pick(w.rand, []int{200, 2000, 20_000, 140_000})
+	if large := w.Conditions.LargeBytes; w.GoClient != nil && large < cheapLargeBytes { // a download then has several parts
+		size = max(size, 2*large)
+	}
 	if limitsSpace(w.Conditions) {
 		size = 200
 	}
@@ -53,6 +57,10 @@ func runStrings(w *workload) {
 		return all[len(all)-1]
 	}
 	current := begin()
+	var d downloader
+	if w.GoClient != nil {
+		w.spawn(options{}, d.connect)
+	}
 	w.spawn(options{}, func(c *client) {
 		for c.pause() {
 			// The readers start with the write, so that they meet it.
@@ -60,11 +68,18 @@ func runStrings(w *workload) {
 			for range c.rand.IntN(readers + 1) {
 				w.spawn(options{}, func(c *client) {
 					c.sleep(time.Duration(c.rand.Int64N(int64(4 * burstPause))))
-					s.read(c, size)
+					if d.isConnected() && c.rand.IntN(3) == 0 {
+						d.read(c, s)
+					} else {
+						s.read(c, size)
+					}
 				})
 			}
 			if !s.write(c, size) || len(s.versions) > writesPerKey {
 				current = begin()
+			}
+			if d.isConnected() { // followers have yet to learn that the write is committed
+				w.spawn(options{}, func(c *client) { d.read(c, s) })
 			}
 		}
 	})
@@ -113,7 +128,7 @@ func (s *longString) write(c *client, size int) bool {
 }
 
 func (s *longString) read(c *client, size int) {
-	got, one := stringRead{end: math.MaxInt32}, read("GET", s.key)
+	got, one := stringRead{how: "a read", end: math.MaxInt32}, read("GET", s.key)
 	if c.rand.IntN(2) == 0 {
 		got.start = c.rand.IntN(size / 2)
 		got.end = got.start + c.rand.IntN(size)
@@ -137,8 +152,8 @@ func (s *longString) check() (violations []check.Violation) {
 			explained = explained || (v.began < r.ended && !replaced && bytes.Equal(part, r.value))
 		}
 		if !explained {
-			violations = append(violations, violation(StringsReadWhole, r.ended, "a read of %s from byte %d returned %s, which is from no value that the key had then",
-				s.key, r.start, shorten(string(r.value))))
+			violations = append(violations, violation(StringsReadWhole, r.ended, "%s of %s from byte %d returned %s, which is from no value that the key had then",
+				r.how, s.key, r.start, shorten(string(r.value))))
 		}
 	}
 	return violations

@@ -9,12 +9,12 @@ func TestLongStringHistories(t *testing.T) {
 		read stringRead
 		want string
 	}{
-		{"old value during a write", stringRead{0, 9, []byte("aaaa"), 6, 7}, ""},
-		{"new range during a write", stringRead{1, 2, []byte("bb"), 6, 7}, ""},
-		{"two versions", stringRead{0, 9, []byte("aabb"), 6, 7}, StringsReadWhole},
-		{"short range", stringRead{1, 2, []byte("b"), 6, 7}, StringsReadWhole},
-		{"stale value", stringRead{0, 9, []byte("aaaa"), 9, 10}, StringsReadWhole},
-		{"future value", stringRead{0, 9, []byte("bbbb"), 3, 4}, StringsReadWhole},
+		{"old value during a write", stringRead{"GET", 0, 9, []byte("aaaa"), 6, 7}, ""},
+		{"new range during a write", stringRead{"GETRANGE", 1, 2, []byte("bb"), 6, 7}, ""},
+		{"two versions", stringRead{"GET", 0, 9, []byte("aabb"), 6, 7}, StringsReadWhole},
+		{"short range", stringRead{"GETRANGE", 1, 2, []byte("b"), 6, 7}, StringsReadWhole},
+		{"stale value", stringRead{"GET", 0, 9, []byte("aaaa"), 9, 10}, StringsReadWhole},
+		{"future value", stringRead{"GET", 0, 9, []byte("bbbb"), 3, 4}, StringsReadWhole},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			expectOnly(t, test.want, (&longString{versions: versions, reads: []stringRead{test.read}}).check())

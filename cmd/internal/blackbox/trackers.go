@@ -305,7 +305,7 @@ func noteProbe(cache *coherence.Cache, r result) {
 }
 
 // changeOwnKey reads a fresh key and changes it once, as early as possible. The change follows in the same pipeline, or
-// comes from another connection. In that case, the tracker looks for the invalidation as soon as it is acknowledged.
+// comes from another connection. The tracker looks for the invalidation as soon as it is acknowledged.
 func (t *tracker) changeOwnKey() {
 	cache := t.cache
 	if cache == nil {
@@ -318,12 +318,14 @@ func (t *tracker) changeOwnKey() {
 	if inPipeline {
 		commands = append(commands, change)
 	}
-	t.keep(cache, cacheStep{parts: []command{query}, tracked: tracked}, t.exchange(commands...)[len(caching)])
-	if inPipeline {
-		return
+	results := t.exchange(commands...)[len(caching):]
+	t.keep(cache, cacheStep{parts: []command{query}, tracked: tracked}, results[0])
+	w, r := pipelined, results[len(results)-1]
+	if !inPipeline {
+		w = t.writer.drawWay()
+		r = t.writer.send(w, change)[0]
 	}
-	w := t.writer.drawWay()
-	if r := t.writer.send(w, change)[0]; r.ok() {
+	if r.ok() {
 		t.history.Changes = append(t.history.Changes, changeBy(w, change, r))
 		noteProbe(cache, t.exchange(read("PING"))[0])
 	}

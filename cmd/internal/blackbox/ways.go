@@ -232,11 +232,27 @@ func (c *client) groupArguments(commands []command) command {
 	if c.rand.IntN(4) > 0 {
 		keys = []string{firstKey(commands[0])}
 	}
-	arguments := together(commands, len(keys), keys)
+	return scriptArguments(keys, commands)
+}
+
+// scriptArguments returns the number of declared keys, those keys, and the commands as groupScript expects them.
+func scriptArguments(declared []string, commands []command) command {
+	arguments := together(commands, len(declared), declared)
 	for _, one := range commands {
 		arguments.words = append(arguments.words, write(len(one.words), one.words).words...)
 	}
 	return arguments
+}
+
+// asScript returns one command that runs others with groupScript, for use inside a pipeline or a transaction.
+func asScript(declared []string, commands ...command) command {
+	script := scriptArguments(declared, commands)
+	name := "EVAL"
+	if script.readOnly {
+		name = "EVAL_RO"
+	}
+	script.words = append([]string{name, groupScript}, script.words...)
+	return script
 }
 
 // eval runs a script on the open connection. The words of arguments begin with the number of keys. Like a library, eval

@@ -64,7 +64,8 @@ type Change struct {
 	Expiry bool
 }
 
-// A History is what the caches and the writers saw. No two of its times are equal.
+// A History is what the caches and the writers saw. No two of its times are equal, except that the commands of a
+// pipeline begin together.
 type History struct {
 	Caches  []*Cache
 	Changes []Change
@@ -150,7 +151,8 @@ func (h *History) checkPromptness(c *Cache, fail failFunc) {
 		}
 		probe := c.Probes[i]
 		for _, r := range c.Reads {
-			if r.Key != change.Key || r.Query == "" || r.Ended > change.Began {
+			precedesChange := r.Ended < change.Began || (r.Began == change.Began && r.Ended < change.Ended)
+			if r.Key != change.Key || r.Query == "" || !precedesChange {
 				continue
 			}
 			if at := c.evictedAt(r); at == 0 || at > probe.Ended {

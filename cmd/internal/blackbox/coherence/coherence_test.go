@@ -36,6 +36,10 @@ func TestCheck(t *testing.T) {
 		{"broadcast of another key", Invalidated, func(_ *History, c *Cache) { c.Prefixes, c.Invalidations[0].Keys = []string{"k"}, []string{"k2"} }},
 		{"broadcast without a read", Invalidated, func(_ *History, c *Cache) { c.Prefixes, c.Reads, c.Invalidations = []string{"k"}, nil, nil }},
 		{"late without a fault", Prompt, func(h *History, c *Cache) { c.Invalidations[0].At, h.Calm = 70, true }},
+		{"late after a write behind the read", Prompt, func(h *History, c *Cache) { c.Invalidations[0].At, h.Changes[0].Began, h.Calm = 70, 10, true }},
+		{"write before the read in a pipeline", "", func(h *History, c *Cache) {
+			c.Invalidations[0].At, h.Changes[0].Began, h.Changes[0].Ended, h.Calm = 70, 10, 15, true
+		}},
 		{"key that was not read", Requested, func(_ *History, c *Cache) { c.Invalidations[0].Keys = []string{"k", "other"} }},
 		{"twice for one read", Requested, func(_ *History, c *Cache) { c.Invalidations = slices.Repeat(c.Invalidations, 2) }},
 		{"outside the prefixes", Requested, func(_ *History, c *Cache) { c.Prefixes = []string{"other"} }},

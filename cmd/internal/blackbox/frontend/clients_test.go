@@ -73,7 +73,7 @@ func runClients(t *testing.T, c *simtest.Cluster, p plan.Plan) {
 	}()
 	trace := fnv.New64a()
 	config := blackbox.Config{
-		Cluster: simulated{c}, Seed: blackbox.SeedOf(p), Duration: p.Duration, Healed: healed,
+		Cluster: simulated{c}, GoClient: c.Client, Seed: blackbox.SeedOf(p), Duration: p.Duration, Healed: healed,
 		Pause: max(p.Duration, time.Second) / operationsPerClient, Bursts: blackbox.BurstsOf(p), Conditions: blackbox.ConditionsOf(p),
 		Observe: func(call blackbox.Call) {
 			fmt.Fprintln(trace, call.Client, call.Command, int64(call.Began), int64(call.Ended), uint8(call.Outcome))
@@ -121,6 +121,9 @@ func (tuner) Settings(p plan.Plan) (s simtest.Settings) {
 	s.NearClients = r.IntN(4) == 0 || (isCalm(p) && r.IntN(2) == 0)
 	if r.IntN(3) == 0 {
 		s.LongValueBytes = 300
+	}
+	if r.IntN(2) == 0 {
+		s.Preemption = 50 * time.Millisecond
 	}
 	return s
 }
