@@ -184,7 +184,8 @@ func (j *Journal) copyPiece(ctx actors.Context) {
 			n.todo = n.todo[1:]
 			continue
 		}
-		c := g.nextPiece(n.todo[0], n.number, room)
+		// A piece must fit into one record, because its floor is right only after its last entry.
+		c := g.nextPiece(n.todo[0], n.number, min(room, entryRoom(g.state.Snapshot, j.batcher.limit-1)))
 		if !g.fullyCopied {
 			ctx.Mark(markGroupCopiedInPieces)
 		}

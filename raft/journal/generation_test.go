@@ -11,6 +11,7 @@ import (
 	"github.com/understudy-kv/understudy/actors/actorstest"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/journal"
+	"github.com/understudy-kv/understudy/raft/scale"
 )
 
 // small is a journal that changes generations soon.
@@ -177,7 +178,14 @@ func TestGroupChangesDuringCopy(t *testing.T) {
 
 // The pieces that are still to be copied are of a log that has not come as far yet.
 func TestFloorEndsDuringCopy(t *testing.T) {
-	w := begin(t, small)
+	t.Run("short pieces", func(t *testing.T) { endFloorDuringCopy(t, small) })
+	t.Run("pieces longer than a record", func(t *testing.T) {
+		endFloorDuringCopy(t, journal.Config{GenerationBytes: 10000, CopyBytes: 4000, Scale: scale.Max})
+	})
+}
+
+func endFloorDuringCopy(t *testing.T, config journal.Config) {
+	w := begin(t, config)
 	floor := raft.Floor{Index: 1000, Term: 1}
 	last := raft.Index(0)
 	for was := w.newest; w.newest == was; {

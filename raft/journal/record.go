@@ -198,13 +198,16 @@ func (b *batcher) add(c Change) {
 // split cuts c so that head fits into limit bytes. Both parts hold the vote. Only head holds the
 // snapshot and says that a group is lost, because these replace what came before.
 func split(c Change, limit int) (head, rest Change) {
-	n := fitting(c.Save.Entries, limit-maxChangeBytes-sizeOfSnapshot(c.Save.Snapshot))
+	n := fitting(c.Save.Entries, entryRoom(c.Save.Snapshot, limit))
 	head, rest = c, c
 	head.Save.Entries, rest.Save.Entries = c.Save.Entries[:n], c.Save.Entries[n:]
 	rest.before = head.Save.Entries[n-1].Term
 	rest.Save.Snapshot, rest.Lost = raft.Snapshot{}, false
 	return head, rest
 }
+
+// entryRoom returns how much of limit is left for the entries of a change with a snapshot, which may be empty.
+func entryRoom(s raft.Snapshot, limit int) int { return limit - maxChangeBytes - sizeOfSnapshot(s) }
 
 func (b *batcher) put(c Change, size int) {
 	b.batch = append(b.batch, c)
