@@ -1737,7 +1737,7 @@
   frontend: true
 - id: DB09
   bug: DBSIZE counts each partition at a different moment
-  scenarios: [uneven-memory]
+  scenarios: [transfers]
   checks: [keyspace-linearizable]
   frontend: true
 - id: KS23
