@@ -64,6 +64,7 @@ func (n *Node) adopt(ctx actors.Context, m ring.Map) {
 		ctx.Send(n.local(controller.Name), m)
 	}
 	newMembers := n.updateMembers()
+	n.updateGate(ctx)
 	tell := func(g raft.GroupID) {
 		if movedTo := n.movedTo(m, g); newMembers || !slices.Equal(movedTo, n.movedTo(old, g)) {
 			ctx.Send(n.local(message.PeerName(g)), peer.MapChanged{Members: n.members, Unmet: n.unmet, MovedTo: movedTo})

@@ -1,16 +1,21 @@
 package node
 
 import (
+	"slices"
+
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/internal/coordinator"
 	"github.com/understudy-kv/understudy/kv/wire"
+	"github.com/understudy-kv/understudy/raft/peer"
 )
 
 // coordination holds the leader of partition 0, both as this node knows it and as last reported to its coordinator.
 type coordination struct {
 	known, told coordinator.Leadership
 	hasLed      bool
+	alone       bool      // partition 0 has only one voter
+	gate        peer.Gate // as last reported
 	// status is the coordinator's last answer. A survey does not wait for it, since a round may keep the coordinator busy.
 	status wire.CoordinatorStatus
 }
@@ -20,7 +25,21 @@ func (n *Node) informCoordinator(ctx actors.Context) {
 	c, m := &n.coordination, &n.config.Map
 	if c.known != c.told && m.Level >= kv.KeyspaceLevel && m.Partitions() > 1 {
 		c.told, c.hasLed = c.known, c.hasLed || c.known.Leader == n.self
+		n.updateGate(ctx) // before it serves anybody
 		ctx.Send(n.local(wire.CoordinatorName), c.told)
+	}
+}
+
+// updateGate makes the coordinator serve the same nodes as the replica of partition 0.
+func (n *Node) updateGate(ctx actors.Context) {
+	c := &n.coordination
+	var gate peer.Gate
+	if c.alone && c.hasLed {
+		gate = peer.Gate{Members: n.members, Unmet: n.unmet}
+	}
+	if !slices.Equal(gate.Members, c.gate.Members) || !slices.Equal(gate.Unmet, c.gate.Unmet) {
+		c.gate = gate
+		ctx.Send(n.local(wire.CoordinatorName), gate)
 	}
 }
 

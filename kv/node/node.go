@@ -400,6 +400,7 @@ func (n *Node) spawn(ctx actors.Context, group raft.GroupID, s raft.State) {
 		Full:          n.full,
 		Unmet:         n.unmet,
 		Members:       n.members,
+		Gated:         group != wire.DirectoryGroup, // a node with a new address must announce that before it can be met
 		MovedTo:       n.movedTo(n.config.Map, group),
 		Scale:         n.config.Scale,
 		Headroom:      n.config.Headroom,
@@ -461,6 +462,7 @@ func (n *Node) forwardLiveness(ctx actors.Context, m peer.NodeLiveness) {
 		ctx.Send(n.local(controller.Name), controller.Liveness{Node: ring.NodeID(m.Node), Silent: m.Silent})
 	}
 	m.Unmet = n.unmet
+	n.updateGate(ctx)
 	for _, p := range n.peers {
 		ctx.Send(p.ref, m)
 	}
@@ -485,6 +487,8 @@ func (n *Node) leaderChanged(ctx actors.Context, m peer.LeaderInfo) {
 	}
 	if p == 0 {
 		n.coordination.known = coordinator.Leadership{Leader: actors.NodeID(m.Leader), Term: m.Term}
+		n.coordination.alone = len(m.Voters) == 1
+		n.updateGate(ctx)
 		n.informCoordinator(ctx)
 	}
 	n.leaders = slices.Clone(n.leaders)

@@ -44,6 +44,8 @@ type Config struct {
 	Unmet []actors.NodeID
 	// Members are the nodes of the cluster, sorted. Any other node is unmet, unless the list is nil.
 	Members []actors.NodeID
+	// Gated makes the replica apply a [Gate] while it is the only voter.
+	Gated bool
 	// MovedTo is as in [raft.Input].
 	MovedTo []raft.ID
 	// Label names the group in logs. The default is the group's number.
@@ -247,6 +249,8 @@ func (p *Peer) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 		c := client{ReturnAddress: message.ReturnAddressOf(from, &m)}
 		switch {
 		case message.Relay(ctx, from, &m, p.status.Leader):
+		case !p.admits(ctx, from):
+			c.Send(ctx, notLeader)
 		case m.Download != 0:
 			p.nextPiece(ctx, m, c)
 		case m.LogFrom != 0:

@@ -21,6 +21,22 @@ func isMet(node actors.NodeID, members, unmet []actors.NodeID) bool {
 	return (member || members == nil) && !slices.Contains(unmet, node)
 }
 
+// A Gate says whose requests the only voter of a group serves. Such a replica leads without meeting anybody, even on an
+// older copy of its disk. Another node must therefore meet this process before its clients may rely on it. The fields are
+// as in [Config], and the zero value admits all nodes.
+type Gate struct{ Members, Unmet []actors.NodeID }
+
+// Admits reports whether the node self may serve a request from a node or client.
+func (g Gate) Admits(self, from actors.NodeID) bool {
+	return from.IsClient() || from == 0 || from == self || isMet(from, g.Members, g.Unmet)
+}
+
+// admits reports whether a request may be served, as far as its sender is concerned.
+func (p *Peer) admits(ctx actors.Context, from actors.Ref) bool {
+	isAlone := len(p.status.Configuration.Voters) == 1
+	return !isAlone || !p.config.Gated || Gate{p.outbox.members, p.outbox.unmet}.Admits(ctx.Self().Node, from.Node)
+}
+
 // A heldMessage waits until its receiver is met. It is dropped when the replica sends or receives another message or
 // changes its role, because it may then be outdated. Only refusals are kept longer.
 type heldMessage struct {

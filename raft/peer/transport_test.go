@@ -72,3 +72,11 @@ func TestMessagesToUnknownNodes(t *testing.T) {
 		t.Errorf("when it was met node 3 was sent %v", got)
 	}
 }
+
+func TestOnlyVoterServesMetNodesAndClients(t *testing.T) {
+	s := startWith(t, raft.State{}, func(c *peer.Config) { c.Gated, c.Unmet = true, []actors.NodeID{operator.Node} }, 1)
+	s.elect()
+	s.take()
+	s.exchange("1 NotLeader 2 Done y@2", post{operator, command(1, "x")}, command(2, "y"))
+	s.exchange("3 Done x@3", peer.NodeLiveness{Node: operator.Node}, post{operator, command(3, "x")})
+}

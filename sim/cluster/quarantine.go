@@ -44,10 +44,6 @@ func (r *run) quarantine(n actors.NodeID, newest uint64) (release func()) {
 	r.world.Hide(n)
 	r.monitor.hidden = n
 	q.cutOff(append(r.clientNodes(), Operator))
-	if isLive := r.redisAddress != nil; isLive {
-		// Redis clients also reach the server through other servers. Those can still contact it, but receive nothing from it.
-		q.lifts = append(q.lifts, r.network.Add("quarantine", network.Only{From: []actors.NodeID{n}, Rule: network.Loss{Chance: 1}}))
-	}
 	r.world.Observe(sim.AllKinds, q.observe)
 	q.read()
 	return func() {

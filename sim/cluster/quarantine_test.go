@@ -14,9 +14,8 @@ import (
 )
 
 // The first server returns to a copy from when it was alone, and an isolation gives it time to elect itself. The other
-// servers would pass its answers on to their Redis clients, so they must receive nothing from it. It must still learn
-// that it is outdated.
-func TestLiveQuarantineHidesCopyFromServers(t *testing.T) {
+// servers would pass its answers on to their Redis clients, so it must refuse them until it learns that it is outdated.
+func TestOldCopyServesNoOtherServer(t *testing.T) {
 	p, _, err := library.Load("old-copies", 44000, func(*plan.Scenario) {})
 	if err != nil {
 		t.Fatal(err)
@@ -47,8 +46,10 @@ func TestLiveQuarantineHidesCopyFromServers(t *testing.T) {
 type forwarder struct{ answers int }
 
 func (f *forwarder) Receive(ctx actors.Context, _ actors.Ref, m actors.Message) {
-	if _, isAnswer := m.(message.Response); isAnswer {
-		f.answers++
+	if r, isResponse := m.(message.Response); isResponse {
+		if r.Outcome != message.NotLeader {
+			f.answers++
+		}
 		return
 	}
 	ctx.Send(actors.Ref{Node: 1, Name: message.PeerName(wire.Group(0))}, message.Request{ID: 1, Read: true})

@@ -37,6 +37,7 @@ type Actor struct {
 	scale        scale.Percent
 	ctx          actors.Context // of the message or flush at hand
 	leadership   Leadership
+	gate         peer.Gate
 
 	router     *router.Actor // nil until this node first leads
 	program    *kv.Program
@@ -79,6 +80,8 @@ func (a *Actor) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 	case actors.Started:
 	case Leadership:
 		a.setLeadership(m)
+	case peer.Gate:
+		a.gate = m
 	case message.Request:
 		a.receiveRequest(from, m)
 	case message.Response:

@@ -65,6 +65,8 @@ func (a *Actor) receiveRequest(from actors.Ref, q message.Request) {
 	}
 	c := message.ReturnAddressOf(from, &q)
 	switch {
+	case !a.gate.Admits(a.ctx.Self().Node, from.Node):
+		c.Send(a.ctx, message.Response{Outcome: message.NotLeader})
 	case q.Download != 0:
 		a.respond(c, a.downloads.Fetch(q, a.ctx.Now()))
 	case !a.leads():
