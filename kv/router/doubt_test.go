@@ -1,6 +1,7 @@
 package router
 
 import (
+	"bytes"
 	"errors"
 	"testing"
 	"time"
@@ -169,4 +170,15 @@ func TestWriteKeepsItsSerialWhenItsDownloadIsLost(t *testing.T) {
 	s.respond(fetch, message.Response{Outcome: message.Piece, Download: 8, Offset: 1, Body: tail})
 	s.expectCode(0, c)
 	s.holdsNothing()
+}
+
+func TestFullDiskEndsABlockingCall(t *testing.T) {
+	s, _ := newScriptHarness(t, true)
+	s.apply(s.request())
+	c := &Call{Ops: []kv.Op{{Kind: kv.Do, Key: []byte("a"), Args: bytes.Fields([]byte("blmove a a left right 1"))}}, Block: true}
+	s.submit(c)
+	s.respond(s.request(), refusal(message.DiskFull))
+	if !errors.Is(c.Err, ErrDiskFull) {
+		t.Errorf("the call ends with %v", c.Err)
+	}
 }

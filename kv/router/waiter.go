@@ -310,7 +310,7 @@ func (t *ticket) popDone(pop *Call) {
 		if !t.ready && t.link.list == nil {
 			t.moveTo(&p.tickets.sent)
 		}
-	case failure != nil && !errors.Is(failure, ErrUnavailable):
+	case failure != nil && (!errors.Is(failure, ErrUnavailable) || errors.Is(failure, ErrDiskFull)):
 		w.finish(nil, failure)
 		return
 	default:
