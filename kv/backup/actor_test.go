@@ -108,3 +108,16 @@ func TestALostPieceIsRequestedAgainWhileTheNodeKeepsTheSnapshot(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyALongBurstOutrunsABackup(t *testing.T) {
+	var result error
+	ctx := &testContext{}
+	a := NewActor(ActorConfig{StallTimeout: time.Minute, Done: func(_ Cut, err error) { result = err }})
+	a.ctx, a.cancelTick = ctx, func() {}
+	for p := new(part); result == nil && a.now < time.Hour; a.now += 100 * time.Millisecond {
+		a.outrun(p)
+	}
+	if !errors.Is(result, ErrOutrun) || a.now.Round(time.Second) != time.Minute {
+		t.Errorf("the backup ends after %v with %v", a.now, result)
+	}
+}

@@ -38,6 +38,7 @@ type part struct {
 	dueAt    time.Duration // when to ask again
 	silences int           // in a row
 	outrun   int           // how often the entries or the snapshot were gone
+	outrunAt time.Duration // when that first happened
 
 	missing map[actors.NodeID]missingSnapshot // the last snapshot that each node could not send
 }
@@ -99,9 +100,14 @@ func (a *Actor) receivePage(p *part, from actors.NodeID, r message.Response) {
 	}
 }
 
-// outrun starts a partition again, because a replica no longer has what its copy needs.
+// outrun starts a partition again, because a replica no longer has what its copy needs. The backup outlasts a burst of
+// writes that is shorter than the stall timeout.
 func (a *Actor) outrun(p *part) {
-	if p.outrun++; p.outrun > maxRestarts && a.config.StallTimeout > 0 {
+	p.outrun++
+	if p.outrun == 1 {
+		p.outrunAt = a.now
+	}
+	if limit := a.config.StallTimeout; limit > 0 && p.outrun > maxRestarts && a.now-p.outrunAt > limit {
 		a.end(Cut{}, fmt.Errorf("partition %d: %w", p.number, ErrOutrun))
 		return
 	}
