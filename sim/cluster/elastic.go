@@ -166,6 +166,10 @@ func (r *run) prepare(n actors.NodeID, c node.Config) node.Config {
 		r.monitor.directory.Started(check.Node(n), c.Map)
 	}
 	c.OnMap = func(m ring.Map) {
+		before, _ := process.m.Member(ring.NodeID(n))
+		if now, isMember := m.Member(ring.NodeID(n)); isMember && now.Address == "" && before.Address != "" {
+			r.world.After(0, func() { r.announce(n) }) // a late command of another node has taken the address
+		}
 		process.m = m
 		if judged {
 			r.monitor.directory.MapAdopted(check.Node(n), m)
