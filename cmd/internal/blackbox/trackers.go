@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/coherence"
@@ -146,11 +147,20 @@ func (t *tracker) start() bool {
 			commands = append(commands, read(on.words, "BCAST", "PREFIX", prefix))
 		}
 	}
+	tracking := len(commands)
+	for i := 0; i < tracking && t.target != nil; i++ {
+		commands[i] = commands[i].mayFail()
+	}
 	if t.rand.IntN(12) == 0 {
 		commands = append(commands, read("CONFIG", "SET", "tracking-table-max-keys", pick(t.rand, []int{0, 1, 20})))
 	}
 	t.cache, t.history.Caches = cache, append(t.history.Caches, cache)
 	results := t.exchange(append(commands, read("CLIENT", "GETREDIR"))...)
+	for i, r := range results[:tracking] {
+		if t.target != nil && r.outcome == Rejected && !t.hasLostTarget(r) {
+			t.failf(ErrorsDocumented, "%s returned %s, but the command is valid", commands[i], show(r.Value))
+		}
+	}
 	if slices.ContainsFunc(results, func(r result) bool { return !r.ok() }) {
 		t.closeAll()
 	} else if got := number(results[len(commands)].Value); got != redirect {
@@ -158,6 +168,16 @@ func (t *tracker) start() bool {
 	}
 	cache.Started = t.now()
 	return t.cache != nil
+}
+
+// hasLostTarget reports whether a redirect was rejected because the node has closed the target's connection. It does that
+// to a subscriber while it cannot reach a leader (docs/pubsub.md).
+func (t *tracker) hasLostTarget(rejected result) bool {
+	if !strings.Contains(string(rejected.Text), "redirect to does not exist") {
+		return false
+	}
+	t.target.listen(t.patience(0), func(reply.Value) bool { return false })
+	return t.target.conn == nil
 }
 
 // consider reacts to an offer.
