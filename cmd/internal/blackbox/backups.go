@@ -166,14 +166,18 @@ func (b *bank) takeBackup(c *client, impatient bool) bool {
 	return true
 }
 
-// copyTime returns how much longer a backup may take because snapshots travel in small pieces. A backup has no time
-// limit while it makes progress (docs/backup.md), and the workloads store a few hundred KiB.
-func copyTime(conditions Conditions) time.Duration {
+// copyTime returns how much longer a backup may take because snapshots travel in small pieces or at a low rate. A backup
+// has no time limit while it makes progress (docs/backup.md), and the workloads store a few hundred KiB.
+func copyTime(conditions Conditions) (extra time.Duration) {
 	const dataBytes, timePerPiece = 512 << 10, 50 * time.Millisecond
-	if conditions.SnapshotPieceBytes == 0 {
-		return 0
+	const sharedBytes = 2 << 20 // long values add to the data, and other transfers share the rate
+	if conditions.SnapshotPieceBytes > 0 {
+		extra += time.Duration(dataBytes/conditions.SnapshotPieceBytes) * timePerPiece
 	}
-	return time.Duration(dataBytes/conditions.SnapshotPieceBytes) * timePerPiece
+	if conditions.SnapshotRate > 0 {
+		extra += time.Duration(sharedBytes/conditions.SnapshotRate) * time.Second
+	}
+	return extra
 }
 
 // receiveBackup reads the answer to SYNC. Empty lines keep the connection alive until a file or an error follows.

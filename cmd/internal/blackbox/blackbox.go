@@ -80,6 +80,8 @@ type Conditions struct {
 	PartBytes int
 	// SnapshotPieceBytes is the size of the pieces in which snapshots travel, or zero for the default.
 	SnapshotPieceBytes int
+	// SnapshotRate is how many bytes of snapshots a node sends in a second, or zero for the default.
+	SnapshotRate int
 	// UnreadBytes is a node's limit for the unread replies of all clients, or zero for the default.
 	UnreadBytes int
 }

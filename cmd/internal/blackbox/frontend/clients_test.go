@@ -88,6 +88,7 @@ func runClients(t *testing.T, c *simtest.Cluster, p plan.Plan) {
 	config.Conditions.KeyOrder, config.Conditions.PartBytes = settings.KeyOrder, settings.LongValueBytes
 	config.Conditions.LargeBytes = c.LargeBytes()
 	config.Conditions.UnreadBytes, config.Conditions.SnapshotPieceBytes = c.UnreadBytes(), p.Limits.Piece
+	config.Conditions.SnapshotRate = p.Limits.Pace
 	config.Workloads = blackbox.Choose(p, config.Conditions)
 	if *workloadsFlag != "" {
 		config.Workloads = strings.Split(*workloadsFlag, ",")
