@@ -401,6 +401,7 @@ func (n *Node) spawn(ctx actors.Context, group raft.GroupID, s raft.State) {
 		Unmet:         n.unmet,
 		Members:       n.members,
 		Gated:         group != wire.DirectoryGroup, // a node with a new address must announce that before it can be met
+		LevelUnknown:  n.config.Map.Elastic() && n.config.Map.Level <= kv.FirstLevel,
 		MovedTo:       n.movedTo(n.config.Map, group),
 		Scale:         n.config.Scale,
 		Headroom:      n.config.Headroom,

@@ -46,6 +46,9 @@ type Config struct {
 	Members []actors.NodeID
 	// Gated makes the replica apply a [Gate] while it is the only voter.
 	Gated bool
+	// LevelUnknown says that the node's disk does not tell whether its binary can read the group's log. Only a node that has
+	// met this process has checked that, so the replica takes committed state from no other node.
+	LevelUnknown bool
 	// MovedTo is as in [raft.Input].
 	MovedTo []raft.ID
 	// Label names the group in logs. The default is the group's number.

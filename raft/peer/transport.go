@@ -50,6 +50,10 @@ func (p *Peer) receiveRaft(ctx actors.Context, from actors.Ref, m raft.Message) 
 		p.ignore(ctx, from, m)
 		return
 	}
+	commits := m.Commit > 0 || m.Kind == raft.OfferSnapshot
+	if p.config.LevelUnknown && commits && !isMet(from.Node, p.outbox.members, p.outbox.unmet) {
+		return // the leader repeats it
+	}
 	p.dropOutdated()
 	p.input.Messages = append(p.input.Messages, m)
 }

@@ -80,3 +80,16 @@ func TestOnlyVoterServesMetNodesAndClients(t *testing.T) {
 	s.exchange("1 NotLeader 2 Done y@2", post{operator, command(1, "x")}, command(2, "y"))
 	s.exchange("3 Done x@3", peer.NodeLiveness{Node: operator.Node}, post{operator, command(3, "x")})
 }
+
+func TestUnknownLevelAppliesEntriesOnlyFromMetNodes(t *testing.T) {
+	s := startWith(t, raft.State{}, func(c *peer.Config) { c.LevelUnknown, c.Unmet = true, []actors.NodeID{2} }, 1, 2, 3)
+	entries := from(2, raft.Message{Kind: raft.AppendEntries, Term: 1, Entries: []raft.Entry{word(1, 1, "w1")}, Commit: 1})
+	s.turn(entries)
+	s.saved()
+	before := s.raft().Delivered
+	s.turn(peer.NodeLiveness{Node: 2}, entries)
+	s.saved()
+	if after := s.raft().Delivered; before != 0 || after != 1 {
+		t.Errorf("applied %d entries while the leader was unmet, and %d afterwards", before, after)
+	}
+}
