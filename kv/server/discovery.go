@@ -305,9 +305,13 @@ func (d *discovery) Receive(ctx actors.Context, from actors.Ref, m actors.Messag
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	answer := d.current
-	if _, member := d.current.Member(command.Member.ID); member {
+	switch _, member := d.current.Member(command.Member.ID); {
+	case member:
 		d.hint(command.Member)
 		answer = withAddresses(answer, func(id ring.NodeID) ring.Member { return ring.Member{Address: d.dialled[id]} })
+	case !d.current.Bootstrapped() && command.Member.ID >= d.current.NextID:
+		// This node has fallen back to its initial map, and may know no other node from which to fetch a newer one.
+		d.hint(command.Member)
 	}
 	ctx.Send(from, message.Response{ID: request.ID, Outcome: message.Done, Body: directory.Reply{Map: answer}.AppendTo(nil)})
 }
