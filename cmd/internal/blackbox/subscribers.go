@@ -202,13 +202,21 @@ func (s *subscriber) reset() command {
 	return read("RESET")
 }
 
+const pingToken = "token"
+
 func (s *subscriber) ping() command {
 	if len(s.wanted) > 0 && !s.resp3 {
-		s.expected = append(s.expected, "pong token")
+		s.expected = append(s.expected, "pong "+pingToken)
 	} else {
-		s.expected = append(s.expected, "token")
+		s.expected = append(s.expected, pingToken)
 	}
-	return read("PING", "token")
+	return read("PING", pingToken)
+}
+
+// isRefusedPing reports whether a reply is the error that PING returns while the node reads its journal, as in Redis.
+func (s *subscriber) isRefusedPing(v reply.Value) bool {
+	awaitsPing := len(s.expected) > 0 && strings.HasSuffix(s.expected[0], pingToken)
+	return awaitsPing && v.IsError() && mentions(v, "is loading the dataset")
 }
 
 // handle takes a message, a confirmation or another reply. It reports whether no further reply is expected.
@@ -226,14 +234,15 @@ func (s *subscriber) handle(v reply.Value) (done bool) {
 			return false
 		}
 	}
-	if len(s.expected) == 0 || !strings.HasPrefix(strings.Join(words, " "), s.expected[0]) || !s.confirm(words) {
+	isExpected := len(s.expected) > 0 && strings.HasPrefix(strings.Join(words, " "), s.expected[0]) && s.confirm(words)
+	if !isExpected && !s.isRefusedPing(v) {
 		return s.giveUp(v)
 	}
 	s.expected = s.expected[1:]
 	return len(s.expected) == 0
 }
 
-// giveUp reports an unexpected reply. That includes every error, because libraries do not repeat SUBSCRIBE after one.
+// giveUp reports an unexpected reply. That includes every error of SUBSCRIBE, because libraries do not repeat it.
 func (s *subscriber) giveUp(v reply.Value) (done bool) {
 	s.failf(RepliesWellFormed, "%s received %c%s, but had %d subscriptions and expected the replies %q",
 		s.name, v.Kind, show(v), len(s.active), s.expected)
