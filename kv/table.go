@@ -338,6 +338,9 @@ func (t *table) walk(order *btree.BTreeG[orderItem], from string, visit func(*re
 			more = more && visit(t.at(id))
 		}
 		waiting = room[:0]
+		// The tree compares with the pivot in every node that it enters. If visit has suspended its job, a snapshot may have
+		// walked the table meanwhile.
+		t.at(pivot).key = from
 	}
 	order.AscendGreaterOrEqual(t.item(pivot), func(item orderItem) bool {
 		waiting = append(waiting, item.id)

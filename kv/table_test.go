@@ -95,3 +95,22 @@ func TestBytesPerSmallCollection(t *testing.T) {
 		}
 	}
 }
+
+// A job may be suspended in the middle of a walk, and a snapshot then walks the same table.
+func TestAWalkIsNotDisturbedByAnother(t *testing.T) {
+	const keys = 5000
+	records := newTable()
+	for i := range keys {
+		records.insert(fmt.Appendf(nil, "%0120d", i)) // longer than any stem, so that comparisons read the keys
+	}
+	records.freeze()
+	visited := 0
+	records.ascend(fmt.Sprintf("%0120d", 0), func(*record) bool {
+		visited++
+		records.ascendFrozen(fmt.Sprintf("%0120d", keys-1), func(*record) bool { return false })
+		return true
+	})
+	if visited != keys {
+		t.Errorf("the walk visited %d of %d keys", visited, keys)
+	}
+}
