@@ -29,14 +29,16 @@ const (
 	MigrationLevel = 8
 	// CorrectionLevel corrects results of scripts and rounds. Entries of lower levels replay with their old results.
 	CorrectionLevel = 9
+	// LayoutLevel lets the partition count change. Stores answer only for the keys that their [ring.Layout] gives them.
+	LayoutLevel = 10
 	// Level is the highest level that this release supports.
-	Level = CorrectionLevel
+	Level = LayoutLevel
 )
 
 // lastKind is the last kind of operations of each level.
 var lastKind = [Level + 1]Kind{
 	1: Overwrite, 2: Overwrite, TypesLevel: withheld, LargeLevel: Join, SessionLevel: Join, ApplicationLevel: FindScript,
-	KeyspaceLevel: Import, MigrationLevel: Import, CorrectionLevel: ReserveTime,
+	KeyspaceLevel: Import, MigrationLevel: Import, CorrectionLevel: ReserveTime, LayoutLevel: ReserveTime,
 }
 
 // lastType returns the last type of collections that a level has.
@@ -64,7 +66,7 @@ func (s *Store) raise(command []byte) bool {
 		s.level = max(s.level, uint64(r.Int(Level)))
 	}
 	if !r.Failed() && s.level >= ApplicationLevel && r.Next() && r.Number == placementField {
-		if place, valid := placementOf(r.Uint()); valid {
+		if place, valid := placementOf(r.Uint(), s.level); valid {
 			s.place = place
 		}
 	}
@@ -101,7 +103,7 @@ func (c Command) Level() uint64 {
 		}
 	}
 	if level >= ApplicationLevel && c.hasLongScript() {
-		level = CorrectionLevel
+		level = max(level, CorrectionLevel)
 	}
 	if level < LargeLevel && c.checkSize(&usualLimits) != nil {
 		level = LargeLevel

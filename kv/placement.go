@@ -13,7 +13,8 @@ type placement struct{ partition, partitions int }
 const placementField = 9
 
 // RaisePartition is [RaiseCommand] for one partition of a cluster. From [ApplicationLevel] on, the store records which
-// partition it is.
+// partition it is. The count is the cluster's initial one. From [LayoutLevel] on, a partition may lie beyond that count,
+// and then owns no key until it is given a layout.
 func RaisePartition(level uint64, partition, partitions int) []byte {
 	if level < ApplicationLevel {
 		return RaiseCommand(level)
@@ -27,9 +28,9 @@ const maxPlacement = ring.Slots*ring.Slots + ring.Slots - 1
 func (p placement) number() uint64 { return uint64(p.partitions*ring.Slots + p.partition) }
 
 // placementOf is the inverse of [placement.number].
-func placementOf(number uint64) (p placement, valid bool) {
+func placementOf(number, level uint64) (p placement, valid bool) {
 	p = placement{int(number % ring.Slots), int(number / ring.Slots)}
-	return p, number <= maxPlacement && p.partition < p.partitions
+	return p, number <= maxPlacement && p.partitions > 0 && (p.partition < p.partitions || level >= LayoutLevel)
 }
 
 func (p placement) owns(key []byte) bool {

@@ -77,7 +77,7 @@ func (l *Loader) takeScript(r *stateReader) {
 
 // takePlacement reads the item of the placement section.
 func (l *Loader) takePlacement(r *stateReader) {
-	switch place, valid := placementOf(r.uvarint(maxPlacement)); {
+	switch place, valid := placementOf(r.uvarint(maxPlacement), l.store.level); {
 	case !r.whole():
 	case !valid || l.section == placementSection:
 		l.fail("its placement as partition %d of %d is invalid or repeated", place.partition, place.partitions)

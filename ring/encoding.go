@@ -31,9 +31,9 @@ const (
 // The longest encodings of what stands around texts and ids.
 const (
 	maxVarintBytes = 10
-	maxHeadBytes   = 12*(2+maxVarintBytes) + MaxTextBytes
+	maxHeadBytes   = 20*(2+maxVarintBytes) + MaxTextBytes + maxLayoutBytes
 	maxMemberBytes = 3 + 9*(1+maxVarintBytes) + 4*(3+MaxTextBytes)
-	maxOwnersBytes = 2 * (1 + 4)
+	maxOwnersBytes = 2 * (2 + 4)
 	maxMoveBytes   = 3*(1+maxVarintBytes) + 2*(3+MaxVoters*maxVarintBytes)
 )
 
@@ -52,21 +52,33 @@ func (m Map) AppendTo(b []byte) []byte {
 	for _, member := range m.Members {
 		b = field.AppendElement(b, 3, member.AppendTo(nil))
 	}
-	b = appendOwners(b, 4, m.Owners)
+	// Earlier releases take the number of owner lists for the partition count, so the other groups have fields of their own.
+	count := min(m.Partitions(), len(m.Owners))
 	m.omitFounders()
-	b = appendOwners(b, 5, m.Founders)
+	founded := min(count, len(m.Founders))
+	b = appendOwners(b, 4, m.Owners[:count])
+	b = appendOwners(b, 5, m.Founders[:founded])
+	b = appendOwners(b, 48, m.Owners[count:])
+	b = appendOwners(b, 49, m.Founders[founded:])
 	b = field.AppendBytes(b, 6, []byte(m.Name))
 	b = field.AppendUints(b, 7, m.DirectoryOwners)
 	b = field.AppendUints(b, 8, m.DirectoryFounders)
 	for _, move := range m.Moves {
-		b = field.AppendElement(b, 9, move.AppendTo(nil))
+		number := protowire.Number(9)
+		if move.Partition >= count && move.Partition < len(m.Owners) {
+			number = 50
+		}
+		b = field.AppendElement(b, number, move.AppendTo(nil))
 	}
 	b = field.AppendNumber(b, 10, m.NextID)
 	b = field.AppendNumber(b, 11, uint64(m.Replicas))
 	b = field.AppendBytes(b, 12, m.Settings.AppendTo(nil))
 	b = field.AppendNumber(b, 13, m.Level)
 	b = field.AppendNumber(b, 45, m.UsersVersion)
-	return field.AppendNumber(b, 47, m.LastBackup)
+	b = field.AppendNumber(b, 47, m.LastBackup)
+	b = field.AppendBytes(b, 51, m.Layout.AppendTo(nil))
+	b = field.AppendNumber(b, 52, uint64(m.Added))
+	return field.AppendBytes(b, 53, m.Resize.AppendTo(nil))
 }
 
 func appendOwners(b []byte, number protowire.Number, partitions [][]NodeID) []byte {
@@ -93,12 +105,12 @@ func DecodeMap(b []byte) (Map, error) {
 		case 3:
 			r.Check(len(m.Members) < MaxMembers)
 			m.Members = append(m.Members, ReadMember(&r))
-		case 4:
+		case 4, 48:
 			owners := decodeOwners(&r)
 			replicas += len(owners)
 			r.Check(len(m.Owners) < Slots && replicas <= MaxReplicas)
 			m.Owners = append(m.Owners, owners)
-		case 5:
+		case 5, 49:
 			first := decodeOwners(&r)
 			founders += len(first)
 			r.Check(len(m.Founders) < Slots && founders <= MaxReplicas)
@@ -109,7 +121,7 @@ func DecodeMap(b []byte) (Map, error) {
 			m.DirectoryOwners = r.Uints(MaxVoters)
 		case 8:
 			m.DirectoryFounders = r.Uints(MaxVoters)
-		case 9:
+		case 9, 50:
 			r.Check(len(m.Moves) < MaxMoves)
 			m.Moves = append(m.Moves, ReadMove(&r))
 		case 10:
@@ -124,6 +136,12 @@ func DecodeMap(b []byte) (Map, error) {
 			m.UsersVersion = r.Uint()
 		case 47:
 			m.LastBackup = r.Uint()
+		case 51:
+			m.Layout = ReadLayout(&r)
+		case 52:
+			m.Added = r.Int(Slots)
+		case 53:
+			m.Resize = ReadResize(&r)
 		}
 	}
 	if r.Failed() {

@@ -43,6 +43,14 @@ type Map struct {
 	UsersVersion uint64
 	// LastBackup is when the last successful backup was taken, in seconds of Unix time, or zero.
 	LastBackup uint64
+
+	// Layout is the result of the last complete change of the partition count, or zero. The stores hold the layout in
+	// force, and the map of a client has the newest one that the client has seen. See [Map.Placement].
+	Layout Layout
+	// Added is how many groups at the end of Owners were added after the cluster was created. Groups are never removed.
+	// A group beyond the partition count is spare: it holds no keys, and is used again when the count rises.
+	Added  int
+	Resize Resize
 }
 
 // Settings are what an operator has chosen for the whole cluster.
@@ -129,17 +137,21 @@ func (m Map) WasRemoved(id NodeID) bool {
 	return id != 0 && id < m.NextID && indexOf(m.Members, id) < 0
 }
 
-// Partitions returns how many partitions there are.
-func (m Map) Partitions() int { return len(m.Owners) }
+// Partitions returns the partition count. During a change, it is the count before that change. There may be more
+// groups than partitions: see [Map.Added].
+func (m Map) Partitions() int { return cmp.Or(m.Layout.Count, len(m.Owners)-m.Added) }
 
 // Partition returns the partition that slot belongs to.
-func (m Map) Partition(slot uint16) int { return Partition(slot, len(m.Owners)) }
+func (m Map) Partition(slot uint16) int { return Partition(slot, m.Partitions()) }
 
 // Locate returns the partition that key belongs to.
-func (m Map) Locate(key []byte) int { return m.Partition(Slot(key)) }
+func (m Map) Locate(key []byte) int {
+	l := m.Placement()
+	return l.Locate(key)
+}
 
 // SlotsOf returns the first and the last slot of partition p.
-func (m Map) SlotsOf(p int) (first, last uint16) { return SlotsOf(p, len(m.Owners)) }
+func (m Map) SlotsOf(p int) (first, last uint16) { return SlotsOf(p, m.Partitions()) }
 
 // Member returns the member with that id, if there is one.
 func (m Map) Member(id NodeID) (Member, bool) {
@@ -293,7 +305,7 @@ func (m Map) Validate() error {
 	if err := validateMembers(m.Members); err != nil {
 		return err
 	}
-	if err := validatePartitions(len(m.Owners)); err != nil {
+	if err := cmp.Or(validatePartitions(len(m.Owners)), m.validateLayout()); err != nil {
 		return err
 	}
 	if m.Founders != nil && len(m.Founders) != len(m.Owners) {

@@ -37,7 +37,7 @@ func (r *round) raiseLevel() {
 		case g.leader == 0:
 			r.watch()
 		case onDisk == r.m.Level || (first && onDiskIfNew == r.m.Level):
-			r.send(g.leader, p, message.Request{Body: kv.RaisePartition(r.m.Level, p, r.m.Partitions())})
+			r.send(g.leader, p, message.Request{Body: kv.RaisePartition(r.m.Level, p, r.m.InitialPartitions())})
 			r.watch()
 		case first && knownIfNew == r.m.Level: // nodes are storing the map, and are not ready until this is done
 			r.hurry()

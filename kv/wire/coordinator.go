@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/raft/field"
+	"github.com/understudy-kv/understudy/ring"
 )
 
 // A CoordinatorStatus describes the work across partitions that a node has coordinated since its process started.
@@ -19,6 +20,13 @@ type CoordinatorStatus struct {
 	Waiting uint64
 	// RoundAge is for how long the current round has been running, or zero.
 	RoundAge time.Duration
+
+	// Layout is the newest committed layout that the coordinator knows, or zero if no key has ever moved.
+	Layout ring.Layout
+	// KeysPerSecond is the recent rate at which [ring.Layout.Passed] changes, or zero if no keys are moving.
+	KeysPerSecond uint64
+	// Paused says why a change of the partition count makes no progress, or is empty.
+	Paused string
 }
 
 // AppendTo appends the encoding of s to b.
@@ -28,7 +36,10 @@ func (s CoordinatorStatus) AppendTo(b []byte) []byte {
 	b = field.AppendNumber(b, 3, s.Attempts)
 	b = field.AppendNumber(b, 4, s.Blocked)
 	b = field.AppendNumber(b, 5, s.Waiting)
-	return field.AppendNumber(b, 6, uint64(s.RoundAge))
+	b = field.AppendNumber(b, 6, uint64(s.RoundAge))
+	b = field.AppendBytes(b, 7, s.Layout.AppendTo(nil))
+	b = field.AppendNumber(b, 8, s.KeysPerSecond)
+	return field.AppendBytes(b, 9, []byte(s.Paused))
 }
 
 func readCoordinator(outer *field.Reader) (s CoordinatorStatus) {
@@ -47,6 +58,12 @@ func readCoordinator(outer *field.Reader) (s CoordinatorStatus) {
 			s.Waiting = d.Uint()
 		case 6:
 			s.RoundAge = time.Duration(min(d.Uint(), math.MaxInt64))
+		case 7:
+			s.Layout = ring.ReadLayout(&d)
+		case 8:
+			s.KeysPerSecond = d.Uint()
+		case 9:
+			s.Paused = d.Text(ring.MaxTextBytes)
 		}
 	}
 	outer.Check(!d.Failed())

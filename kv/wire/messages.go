@@ -40,7 +40,9 @@ type ClusterMap struct {
 // AppendTo appends the encoding of m to b.
 func (m ClusterMap) AppendTo(b []byte) []byte {
 	b = field.AppendElement(b, 1, m.Map.AppendTo(nil))
-	b = field.AppendUints(b, 2, m.Leaders)
+	count := min(m.Partitions(), len(m.Leaders)) // earlier releases do not see the other groups
+	b = field.AppendUints(b, 2, m.Leaders[:count])
+	b = field.AppendUints(b, 47, m.Leaders[count:])
 	b = field.AppendBytes(b, 45, m.Users.AppendTo(nil))
 	if m.UsersDelta != nil {
 		b = field.AppendElement(b, 46, m.UsersDelta.AppendTo(nil))
@@ -61,6 +63,8 @@ func DecodeClusterMap(b []byte) (ClusterMap, error) {
 			d.Check(err == nil)
 		case 2:
 			m.Leaders = d.Uints(ring.Slots)
+		case 47:
+			m.Leaders = append(m.Leaders, d.Uints(ring.Slots)...)
 		case 3:
 			m.Stamp = raft.Stamp(d.Uint())
 		case 45:

@@ -1,0 +1,149 @@
+package ring
+
+import (
+	"cmp"
+	"fmt"
+
+	"github.com/understudy-kv/understudy/raft/field"
+)
+
+// A Layout says which partition holds each key. While the partition count changes, one range of keys is placed by the
+// next count. A change extends the end of that range, and its reversal advances the beginning. The range applies to all
+// databases alike.
+type Layout struct {
+	// Number rises with each layout of a cluster. It is zero until the first keys have moved.
+	Number uint64
+	// Epoch is the [Resize.Epoch] of the change that has made the layout.
+	Epoch uint64
+	// Count is the number of partitions for the keys outside the range.
+	Count int
+
+	// Next is the number of partitions for the keys from From (inclusive) to Until (exclusive), in byte order. It is
+	// zero, like the fields after it, unless the count is changing.
+	Next        int
+	From, Until string
+	// Passed is about how many keys lie in the range.
+	Passed uint64
+}
+
+// MaxBoundBytes limits [Layout.From] and [Layout.Until]. A bound may follow the longest key.
+const MaxBoundBytes = 16<<10 + 1
+
+// maxLayoutBytes is the longest encoding of a layout.
+const maxLayoutBytes = 8*(2+maxVarintBytes) + 2*MaxBoundBytes
+
+// Changing reports whether keys are placed by two counts.
+func (l Layout) Changing() bool { return l.Next != 0 }
+
+// Span returns the number of partitions that may hold keys.
+func (l Layout) Span() int { return max(l.Count, l.Next) }
+
+// Locate returns the partition that holds a key.
+func (l *Layout) Locate(key []byte) int {
+	count := l.Count
+	if l.Next != 0 && string(key) >= l.From && string(key) < l.Until {
+		count = l.Next
+	}
+	if count <= 1 {
+		return 0
+	}
+	return Partition(Slot(key), count)
+}
+
+// String describes the layout in one line.
+func (l Layout) String() string {
+	if !l.Changing() {
+		return fmt.Sprintf("layout %d: %d partitions", l.Number, l.Count)
+	}
+	return fmt.Sprintf("layout %d: %d partitions, but %d from %.24q until %.24q", l.Number, l.Count, l.Next, l.From, l.Until)
+}
+
+// AppendTo appends the encoding of l to b.
+func (l Layout) AppendTo(b []byte) []byte {
+	b = field.AppendNumber(b, 1, l.Number)
+	b = field.AppendNumber(b, 2, l.Epoch)
+	b = field.AppendNumber(b, 3, uint64(l.Count))
+	b = field.AppendNumber(b, 4, uint64(l.Next))
+	b = field.AppendBytes(b, 5, []byte(l.From))
+	b = field.AppendBytes(b, 6, []byte(l.Until))
+	return field.AppendNumber(b, 7, l.Passed)
+}
+
+// DecodeLayout is the inverse of [Layout.AppendTo]. It reports false if the bytes are neither a valid layout nor empty.
+func DecodeLayout(b []byte) (l Layout, ok bool) {
+	r := field.NewReader(b)
+	for r.Next() {
+		switch r.Number {
+		case 1:
+			l.Number = r.Uint()
+		case 2:
+			l.Epoch = r.Uint()
+		case 3:
+			l.Count = r.Int(Slots)
+		case 4:
+			l.Next = r.Int(Slots)
+		case 5:
+			l.From = r.Text(MaxBoundBytes)
+		case 6:
+			l.Until = r.Text(MaxBoundBytes)
+		case 7:
+			l.Passed = r.Uint()
+		}
+	}
+	return l, !r.Failed() && (l == Layout{} || (l.Count > 0 && l.From <= l.Until))
+}
+
+// ReadLayout decodes the current field of outer.
+func ReadLayout(outer *field.Reader) Layout {
+	l, ok := DecodeLayout(outer.Bytes())
+	outer.Check(ok)
+	return l
+}
+
+// A Resize is the newest request for another partition count.
+type Resize struct {
+	// Partitions is the requested count, or zero if there has been no request.
+	Partitions int
+	// Epoch is the epoch of the map that has let keys move toward that count, or zero while the change is being prepared.
+	// The change is complete when a layout with this epoch is not changing.
+	Epoch uint64
+}
+
+// AppendTo appends the encoding of z to b.
+func (z Resize) AppendTo(b []byte) []byte {
+	b = field.AppendNumber(b, 1, uint64(z.Partitions))
+	return field.AppendNumber(b, 2, z.Epoch)
+}
+
+// ReadResize decodes the current field of outer.
+func ReadResize(outer *field.Reader) (z Resize) {
+	r := field.NewReader(outer.Bytes())
+	for r.Next() {
+		switch r.Number {
+		case 1:
+			z.Partitions = r.Int(Slots)
+		case 2:
+			z.Epoch = r.Uint()
+		}
+	}
+	outer.Check(!r.Failed())
+	return z
+}
+
+// InitialPartitions returns the partition count with which the cluster was created.
+func (m Map) InitialPartitions() int { return len(m.Owners) - m.Added }
+
+// Placement returns the layout of the map, which has a count even if no key has ever moved.
+func (m Map) Placement() Layout {
+	l := m.Layout
+	l.Count = cmp.Or(l.Count, m.InitialPartitions())
+	return l
+}
+
+// validateLayout checks that each partition that may hold keys has a group.
+func (m Map) validateLayout() error {
+	if m.Added < 0 || m.Added >= len(m.Owners) || m.Layout.Span() > len(m.Owners) {
+		return fmt.Errorf("ring: %d groups, of which %d were added, cannot hold %v", len(m.Owners), m.Added, m.Layout)
+	}
+	return nil
+}
