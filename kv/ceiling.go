@@ -108,7 +108,11 @@ func (s *Store) growthOverCeiling(before int) int {
 // runUnderCeiling runs a command without parts, and leaves its results or the excess in the store.
 func (s *Store) runUnderCeiling(ops []Op) {
 	if len(ops) > 0 && ops[0].Kind == LoadScript { // a load cannot be undone, so it is measured first
-		s.loadUnderCeiling(ops)
+		s.growUnderCeiling(ops, s.growthOfLoad(ops[0].Value))
+		return
+	}
+	if len(ops) > 0 && ops[0].Kind == KeepPiece { // nor can a piece
+		s.growUnderCeiling(ops, ops[0].Bytes())
 		return
 	}
 	callerOps := len(ops)
@@ -130,8 +134,9 @@ func (s *Store) runUnderCeiling(ops []Op) {
 	}
 }
 
-func (s *Store) loadUnderCeiling(ops []Op) {
-	switch growth := s.growthOfLoad(ops[0].Value); {
+// growUnderCeiling runs an operation whose growth is known beforehand.
+func (s *Store) growUnderCeiling(ops []Op, growth int) {
+	switch {
 	case growth == 0 || !s.exceedsCeiling(growth):
 		s.runOps(ops, false)
 	case s.ceiling.final:

@@ -7,6 +7,7 @@ import (
 
 	"github.com/understudy-kv/understudy/kv/collection"
 	"github.com/understudy-kv/understudy/kv/redis"
+	"github.com/understudy-kv/understudy/ring"
 )
 
 // A Command is a batch of operations on one store. The operations run in order, each sees the effects of the earlier
@@ -27,6 +28,9 @@ type Command struct {
 	Scripts [][]byte
 	// After makes subscribers receive the command's messages after the messages at some positions of other partitions.
 	After []MessagePosition
+	// Assumes, unless zero, is one more than the number of the layout on which the command relies, because it is about
+	// keys that it does not name. Under another layout the command is [Misplaced].
+	Assumes uint64
 }
 
 // A Session makes a command run only once, even if it appears in the log several times. A session is identified by its
@@ -115,7 +119,8 @@ type Op struct {
 	// Type, unless empty, limits a Scan to the keys that have this [TypeName]. Releases without [TypesLevel] ignore it.
 	Type string
 	// Cursor, unless zero, makes a Scan begin at the key that it stands for, if that is later than Key and the store
-	// can find it: see [Cursor]. Older releases and commands in the log ignore it.
+	// can find it: see [Cursor]. Older releases and commands in the log ignore it. From [LayoutLevel] on, the result
+	// has that key as its Value.
 	Cursor uint64
 }
 
@@ -207,8 +212,9 @@ const (
 	FindScript
 
 	// OpenEpoch begins the epoch of a new coordinator, at partition 0. Version is the term in which the coordinator's
-	// node leads that partition. It returns the epoch as Version, and the [Result.CommittedSteps]; or [Mismatch] if a
-	// later term has opened one. This kind and the following ones need [KeyspaceLevel], and only the coordinator uses
+	// node leads that partition. It returns the epoch as Version, the [Result.CommittedSteps] and the
+	// [Result.Layout]; or [Mismatch] if a later term has opened one.
+	// This kind and the following ones need [KeyspaceLevel], and only the coordinator uses
 	// them.
 	OpenEpoch
 	// Decide commits a round, at partition 0: see [Decision]. It is [Mismatch] if a later epoch is open. It is
@@ -221,7 +227,8 @@ const (
 	Step
 	// Try, as the first operation of a read, guesses the results that the other operations would have in a Step, after
 	// the Offset operations that were tried before. It is [Mismatch] if the replica has not tried exactly those. It
-	// returns the time in milliseconds of Unix time as Number. Without other operations, it also returns the [Result.Fence].
+	// returns the time in milliseconds of Unix time as Number. Without other operations, it also returns the [Result.Fence],
+	// the [Result.Layout], and as Version the number of [Store.CommittedSteps].
 	Try
 	// Export returns as Value the whole content of Key, or [Absent]. Import stores such a content, which is divided
 	// among its Args.
@@ -234,6 +241,24 @@ const (
 	OrderMessages
 	// ReserveTime makes Offset the last result of TIME in the partition, and returns the one before as Number.
 	ReserveTime
+
+	// ExportRange locks a range of keys for its round: see [KeyRange.Op]. It returns the [MovedKeys] that have to leave
+	// the partition as Value, and the number of all keys in the range as Number. If they exceed its limit, Next is the key
+	// before which it has stopped. This kind and the following ones need [LayoutLevel], and only the coordinator uses them.
+	ExportRange
+	// ImportKeys adds moved keys: see [ImportKeysOp]. It is [Mismatch] if the copy of a long value is incomplete.
+	ImportKeys
+	// SetLayout replaces the layout, and drops the keys of a range that have left: see [KeyRange.SetLayoutOp].
+	SetLayout
+	// MeasureRange is a read that returns the Next which an ExportRange would have. Each byte of its Value is a database in
+	// which the first key of the range has a long value that has to leave. This kind and the following ones run outside
+	// rounds, ignore locks, and are each the only operation of their command.
+	MeasureRange
+	// ExportPiece is a read that returns about Limit bytes of the encoded value of Key, from the position Offset on. Number
+	// is the position of the next piece, or zero after the last.
+	ExportPiece
+	// KeepPiece adds such a piece to an invisible copy: see [KeepPieceOp]. It is [Mismatch] unless the piece is the next.
+	KeepPiece
 )
 
 // A Condition decides whether a write happens. If it fails, the result is [Mismatch] with the key's current Version,
@@ -286,7 +311,7 @@ func (o *Op) Keyless() bool {
 	case Size, Scan, Clear, RandomKey, Piece, Join, LoadScript, FlushScripts, FindScript, Swap, OpenEpoch, Decide, Step, Try:
 		return true
 	}
-	return false
+	return o.Kind >= ExportRange
 }
 
 // Publishes reports whether o is a PUBLISH or an SPUBLISH.
@@ -299,7 +324,7 @@ func (o Op) IsWrite() bool { return isWrite(o.Kind, o.Args) }
 func isWrite(kind Kind, args [][]byte) bool {
 	switch kind {
 	case Put, Delete, Add, Append, Overwrite, PutExpiring, Clear, withheld, Piece, Join, Swap, Eval, LoadScript, FlushScripts,
-		OpenEpoch, Decide, Step, Import, OrderMessages, ReserveTime:
+		OpenEpoch, Decide, Step, Import, OrderMessages, ReserveTime, ImportKeys, SetLayout, KeepPiece:
 		return true
 	case Do:
 		return redis.Lookup(args).Is(redis.Write)
@@ -363,6 +388,8 @@ type Reply struct {
 	Results []Result
 	// Published says where the command has published messages, from [CorrectionLevel] on.
 	Published []MessagePosition
+	// Layout is the store's layout if Verdict is Misplaced.
+	Layout *ring.Layout
 }
 
 // A Verdict is the outcome of a command as a whole.
@@ -396,6 +423,9 @@ const (
 	// OverCeiling: it adds more data than its entry permits. Not final. A leader never returns it, but asks its node for
 	// the disk space and proposes the command again.
 	OverCeiling
+	// Misplaced: the store does not own one of its keys, or does not have the layout that it assumes. Final. Clients of
+	// earlier releases see Invalid.
+	Misplaced
 )
 
 // A Result answers one operation.

@@ -3,6 +3,8 @@ package kv
 import (
 	"math/bits"
 	"slices"
+
+	"github.com/understudy-kv/understudy/ring"
 )
 
 // A cursor stands for the key at which a Scan continues, for callers that can carry only a number. It is the low bits
@@ -35,12 +37,78 @@ func ScanCursor(partition, partitions int, key []byte) uint64 {
 	return scanCursor(longCursorBits, partition, partitions, key)
 }
 
-// scriptCursor is [ScanCursor] for scripts.
-func scriptCursor(partition, partitions int, key string) uint64 {
-	if hashBitsOf(shortCursorBits, partitions) < minHashBits {
-		return ScanCursor(partition, partitions, []byte(key))
+// Once keys have moved, a cursor has to say for which count it was issued. Such a cursor is one bit longer or shorter
+// than the two above, and has the count between the leading one and the partition. The cursor of a scan of
+// [AllPartitions] has only a hash. In both forms, a hash of zero stands for the first key.
+const (
+	longCountedBits, shortCountedBits = 51, 45
+	longMergedBits, shortMergedBits   = 50, 43
+	countBits                         = 7
+)
+
+// scansTogether reports whether a new scan has to read [AllPartitions] at once.
+func scansTogether(l ring.Layout) bool {
+	return l.Number > 0 && (l.Changing() || l.Count > 1<<countBits)
+}
+
+// LayoutCursor is [ScanCursor] for a cluster whose partition count may change. The partition may be [AllPartitions].
+func LayoutCursor(l ring.Layout, partition int, key []byte) uint64 {
+	return layoutCursor(l, partition, key, false)
+}
+
+// scriptCursor is [LayoutCursor] for scripts.
+func scriptCursor(l ring.Layout, partition int, key string) uint64 {
+	return layoutCursor(l, partition, []byte(key), true)
+}
+
+func layoutCursor(l ring.Layout, partition int, key []byte, short bool) uint64 {
+	length := func(longBits, shortBits, otherBits int) int {
+		if short && shortBits-otherBits >= minHashBits {
+			return shortBits
+		}
+		return longBits
 	}
-	return scanCursor(shortCursorBits, partition, partitions, []byte(key))
+	var hash uint64
+	if len(key) > 0 {
+		hash = mixBytes(0, key)
+	}
+	partitionBits := bits.Len(uint(l.Count - 1))
+	switch {
+	case partition == AllPartitions || scansTogether(l):
+		return cursorOf(hash, length(longMergedBits, shortMergedBits, 0))
+	case l.Number == 0:
+		return scanCursor(length(longCursorBits, shortCursorBits, partitionBits), partition, l.Count, key)
+	}
+	hashBits := length(longCountedBits, shortCountedBits, countBits+partitionBits) - countBits - partitionBits
+	head := uint64(1<<countBits|(l.Count-1))<<partitionBits | uint64(partition)
+	return head<<hashBits | hash&(1<<hashBits-1)
+}
+
+// ParseLayoutCursor is the inverse of [LayoutCursor]. A cursor that was issued for another count starts the scan again.
+func ParseLayoutCursor(cursor uint64, l ring.Layout) (partition int, position uint64) {
+	hashBits := bits.Len64(cursor) - 1
+	switch {
+	case hashBits == longMergedBits || hashBits == shortMergedBits:
+		partition = AllPartitions
+	case l.Number == 0:
+		return ParseScanCursor(cursor, l.Count)
+	case scansTogether(l):
+		return AllPartitions, 0
+	case hashBits == longCountedBits || hashBits == shortCountedBits:
+		partitionBits := bits.Len(uint(l.Count - 1))
+		hashBits -= countBits + partitionBits
+		head := int(cursor >> hashBits)
+		partition = head & (1<<partitionBits - 1)
+		if head>>partitionBits != 1<<countBits|(l.Count-1) || partition >= l.Count {
+			return 0, 0
+		}
+	default:
+		return 0, 0
+	}
+	if cursor&(1<<hashBits-1) == 0 {
+		return partition, 0
+	}
+	return partition, cursorOf(cursor, hashBits)
 }
 
 func scanCursor(cursorBits, partition, partitions int, key []byte) uint64 {
@@ -71,8 +139,7 @@ func ParseScanCursor(cursor uint64, partitions int) (partition int, position uin
 // mayResumeAt reports whether a script's cursor for a record leads back to it. It does not if the record is about to be
 // removed, or if a lower key has the same cursor, from which the scan could reach the record again and again.
 func (s *Store) mayResumeAt(r *record) bool {
-	partitions := max(s.place.partitions, 1)
-	_, position := ParseScanCursor(scriptCursor(0, partitions, r.key), partitions)
+	_, position := ParseLayoutCursor(scriptCursor(s.Layout(), 0, r.key), s.Layout())
 	return !s.expired(r) && s.findCursor(position) == r.key
 }
 

@@ -11,7 +11,7 @@ import (
 
 func TestScanCursors(t *testing.T) {
 	for _, partitions := range []int{1, 3, 64, 4096, ring.Slots} {
-		long, short := ScanCursor(partitions-1, partitions, []byte("key")), scriptCursor(partitions-1, partitions, "key")
+		long, short := ScanCursor(partitions-1, partitions, []byte("key")), scriptCursor(ring.Layout{Count: partitions}, partitions-1, "key")
 		if long >= 1<<53 || (short >= 1e14 && partitions < ring.Slots) {
 			t.Errorf("%d partitions: the cursors %d and %d are too long", partitions, long, short)
 		}
@@ -42,7 +42,7 @@ func TestScriptInOnePartitionAcceptsEveryCursor(t *testing.T) {
 	c := newScanClient(t, CorrectionLevel)
 	for cursor, want := range map[uint64]string{
 		0: "{c}1 {c}2 {c}3", 1: "{c}1 {c}2 {c}3", 2: "", ScanCursor(0, 4, []byte("b")): "{c}1 {c}2 {c}3",
-		ScanCursor(1, 4, []byte("{c}2")): "{c}2 {c}3", scriptCursor(1, 4, "{c}3"): "{c}3", ScanCursor(3, 4, []byte("a")): "",
+		ScanCursor(1, 4, []byte("{c}2")): "{c}2 {c}3", scriptCursor(ring.Layout{Count: 4}, 1, "{c}3"): "{c}3", ScanCursor(3, 4, []byte("a")): "",
 	} {
 		text := "return table.concat(redis.call('scan', ARGV[1], 'match', '{c}*')[2], ' ')"
 		c.logs(strings.TrimSpace(fmt.Sprintf("$%d %s", len(want), want)), script(text, strconv.FormatUint(cursor, 10)))
@@ -50,7 +50,7 @@ func TestScriptInOnePartitionAcceptsEveryCursor(t *testing.T) {
 }
 
 func TestCursorOfScriptDependsOnLevel(t *testing.T) {
-	for level, want := range map[uint64]uint64{CorrectionLevel - 1: Cursor([]byte("{c}2"), 45), CorrectionLevel: scriptCursor(1, 4, "{c}2")} {
+	for level, want := range map[uint64]uint64{CorrectionLevel - 1: Cursor([]byte("{c}2"), 45), CorrectionLevel: scriptCursor(ring.Layout{Count: 4}, 1, "{c}2")} {
 		newScanClient(t, level).logs(fmt.Sprint(":", want), script("return tonumber(redis.call('scan', 0, 'match', '{c}*', 'count', 1)[1])"))
 	}
 }
@@ -76,7 +76,7 @@ func TestScriptCursorAvoidsKeyWithCursorOfLowerKey(t *testing.T) {
 	var low, high string
 	for i := 0; low == ""; i++ {
 		high = fmt.Sprintf("{c}%07d", i)
-		cursor := scriptCursor(0, partitions, high)
+		cursor := scriptCursor(ring.Layout{Count: partitions}, 0, high)
 		low, seen[cursor] = seen[cursor], high
 	}
 	c := newClient(t)

@@ -21,7 +21,7 @@ func (s *Store) RememberedBytes() int { return s.sessions.bytes }
 // storedBytes is the part of [Store.SnapshotBytes] that clients have stored: keys, values and loaded scripts. It
 // leaves out the deadlines of keys, so that EXPIRE works on a full disk.
 func (s *Store) storedBytes() int {
-	bytes := s.scripts.loaded.Bytes()
+	bytes := s.scripts.loaded.Bytes() + s.staged.bytes
 	for _, t := range s.tables[:s.highest+1] {
 		if t != nil {
 			bytes += t.bytes - t.unstoredBytes

@@ -12,6 +12,7 @@ import (
 	"github.com/understudy-kv/understudy/kv/internal/acl"
 	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/raft/field"
+	"github.com/understudy-kv/understudy/ring"
 )
 
 // ErrCorrupt means that bytes are not the encoding of a command or a reply.
@@ -39,6 +40,7 @@ func (c Command) AppendTo(b []byte) []byte {
 		b = field.AppendElement(b, 8, text)
 	}
 	b = appendPositions(b, 10, c.After)
+	b = field.AppendNumber(b, 13, c.Assumes)
 	return field.AppendBytes(b, 5, c.Parts)
 }
 
@@ -94,7 +96,9 @@ func (o *Op) appendTo(b []byte) []byte {
 }
 
 // hasArgs reports whether an operation other than a Do has arguments.
-func (o *Op) hasArgs() bool { return o.IsScript() || o.Kind == Decide || o.Kind == Import }
+func (o *Op) hasArgs() bool {
+	return o.IsScript() || o.Kind == Decide || o.Kind == Import || o.Kind >= ExportRange
+}
 
 // DecodeCommand decodes a command. The result aliases b. It does not check the command's meaning; [Command.Validate]
 // does.
@@ -151,6 +155,8 @@ func (c *entry) decodePaced(b []byte, p pacer) error {
 			c.Scripts = append(c.Scripts, r.Bytes())
 		case 10:
 			c.After = readPosition(&r, c.After)
+		case 13:
+			c.Assumes = r.Uint()
 		}
 	}
 	return corrupt(&r)
@@ -272,6 +278,10 @@ func (c *entry) decodeOp(o *Op, outer *field.Reader, p pacer) {
 func (r Reply) AppendTo(b []byte) []byte { return r.appendPaced(b, nil) }
 
 func (r Reply) appendPaced(b []byte, p pacer) []byte {
+	if r.Verdict == Misplaced { // earlier clients know Invalid to mean that the command has had no effect
+		b = field.AppendNumber(b, 1, uint64(Invalid))
+		return field.AppendElement(b, 5, r.Layout.AppendTo(nil))
+	}
 	b = field.AppendNumber(b, 1, uint64(r.Verdict))
 	for i := range r.Results {
 		size := r.Results[i].bytes() + 16
@@ -354,8 +364,14 @@ func DecodeReply(b []byte) (Reply, error) {
 			reply.Results = append(reply.Results, decodeResult(&r))
 		case publishedField:
 			reply.Published = readPosition(&r, reply.Published)
+		case 5:
+			reply.Layout = new(ring.ReadLayout(&r))
 		}
 	}
+	if reply.Layout != nil {
+		reply = Reply{Verdict: Misplaced, Layout: reply.Layout}
+	}
+	r.Check(reply.Verdict != Misplaced || reply.Layout != nil)
 	return reply, corrupt(&r)
 }
 

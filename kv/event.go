@@ -36,6 +36,7 @@ const (
 	KeyChanged                          // a key was written, deleted or removed after it expired
 	Flushed                             // any key may have changed
 	OrderEnd                            // follows the partition's share of the messages of a round, which may be empty
+	Moved                               // keys have moved between partitions; the payload is the new layout
 )
 
 // Events are the events of one command. Operations that were undone have none, and neither has a repeated command.

@@ -35,6 +35,8 @@ type MessageOrder struct {
 	Round StepID
 	// Partitions are all partitions in which that round has an [OrderEnd].
 	Partitions []int
+	// Layout is set if the round has moved keys. All messages under earlier layouts precede its [OrderEnd].
+	Layout ring.Layout
 }
 
 // messageLock is the key of an [OrderMessages]. While it is locked, no other command publishes in the partition.
@@ -57,7 +59,8 @@ func (m *MessageOrder) AppendTo(b []byte) []byte {
 	for i, partition := range m.Partitions {
 		partitions[i] = uint64(partition)
 	}
-	return field.AppendUints(b, 4, partitions)
+	b = field.AppendUints(b, 4, partitions)
+	return field.AppendBytes(b, 6, m.Layout.AppendTo(nil))
 }
 
 // DecodeMessageOrder is the inverse of [MessageOrder.AppendTo].
@@ -85,13 +88,17 @@ func decodeOrder(b []byte) (m *MessageOrder, ranks []uint64, err error) {
 			}
 		case ranksField:
 			ranks = r.Uints(MaxLargeOps)
+		case 6:
+			m.Layout = ring.ReadLayout(&r)
 		}
 	}
 	return m, ranks, corrupt(&r)
 }
 
 // Bytes returns about how much memory m takes.
-func (m *MessageOrder) Bytes() int { return 72 + 16*len(m.After) + 8*len(m.Partitions) }
+func (m *MessageOrder) Bytes() int {
+	return 144 + 16*len(m.After) + 8*len(m.Partitions) + len(m.Layout.From) + len(m.Layout.Until)
+}
 
 // maxPositionBytes is the longest encoding of a [MessagePosition].
 const maxPositionBytes = 15

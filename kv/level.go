@@ -38,7 +38,7 @@ const (
 // lastKind is the last kind of operations of each level.
 var lastKind = [Level + 1]Kind{
 	1: Overwrite, 2: Overwrite, TypesLevel: withheld, LargeLevel: Join, SessionLevel: Join, ApplicationLevel: FindScript,
-	KeyspaceLevel: Import, MigrationLevel: Import, CorrectionLevel: ReserveTime, LayoutLevel: ReserveTime,
+	KeyspaceLevel: Import, MigrationLevel: Import, CorrectionLevel: ReserveTime, LayoutLevel: KeepPiece,
 }
 
 // lastType returns the last type of collections that a level has.
@@ -67,7 +67,7 @@ func (s *Store) raise(command []byte) bool {
 	}
 	if !r.Failed() && s.level >= ApplicationLevel && r.Next() && r.Number == placementField {
 		if place, valid := placementOf(r.Uint(), s.level); valid {
-			s.place = place
+			s.place.partition, s.place.partitions = place.partition, place.partitions
 		}
 	}
 	return !r.Failed()

@@ -143,7 +143,7 @@ func (c *Command) validate(p pacer) error {
 		if ofRound {
 			continue
 		}
-		if kind := c.Ops[i].Kind; kind >= OpenEpoch || c.Ops[i].Forced {
+		if kind := c.Ops[i].Kind; kind < MeasureRange && (kind >= OpenEpoch || c.Ops[i].Forced) {
 			return errRound
 		} else if c.Ops[i].mustBeAlone() && len(c.Ops) > 1 {
 			return fmt.Errorf("kv: a %v must be the only operation of its command", kind)
@@ -161,7 +161,7 @@ func (c *Command) validate(p pacer) error {
 // mustBeAlone reports whether o has to be the only operation of its command.
 func (o *Op) mustBeAlone() bool {
 	switch o.Kind {
-	case Scan, RandomKey, Piece, Join:
+	case Scan, RandomKey, Piece, Join, MeasureRange, ExportPiece, KeepPiece:
 		return true
 	}
 	return o.managesScripts()
@@ -269,6 +269,8 @@ func (o *Op) validate() error {
 		return fmt.Errorf("kv: %v does not support a condition or returning the old value", o.Kind)
 	case o.Kind == PutExpiring && (o.TTL > 0) == (o.ExpiresAt > 0):
 		return errors.New("kv: exactly one of TTL and ExpiresAt must be positive")
+	case (o.Kind == ExportRange || o.Kind == SetLayout || o.Kind == MeasureRange) && !o.hasValidRange():
+		return errRound
 	case o.Kind == Do:
 		return o.validateArgs()
 	case o.IsScript():

@@ -9,14 +9,20 @@ type locks struct {
 	all    bool
 	hashes map[uint64]struct{}
 	list   []byte // the same hashes, in the order of locking; only appended to, so that a snapshot can share it
+
+	// keyRange is the range of keys that the round moves, or nil.
+	keyRange *KeyRange
 	// overdue holds the locked keys, as a [QualifiedKey], whose deadlines have passed and are taken out of the order of
 	// expiry until the next step. It is not replicated: a store that lacks it finds the same keys again.
 	overdue []string
 }
 
-func (l *locks) any() bool { return l.all || len(l.list) > 0 }
+func (l *locks) any() bool { return l.all || len(l.list) > 0 || l.keyRange != nil }
 
 func (l *locks) holds(key []byte) bool {
+	if l.keyRange != nil && l.keyRange.Holds(key) {
+		return true
+	}
 	if len(l.list) == 0 {
 		return l.all
 	}
@@ -40,7 +46,7 @@ func (l *locks) add(hash uint64) bool {
 
 func (l *locks) clear() {
 	const keptLocks = 256
-	l.all, l.list = false, nil
+	l.all, l.list, l.keyRange = false, nil, nil
 	if len(l.hashes) > keptLocks {
 		l.hashes = nil
 	}
@@ -104,6 +110,10 @@ func (s *Store) lock(ops []Op, time int64) {
 	for i := 0; i < len(ops) && !s.locks.all; i++ {
 		if ops[i].isAboutAllKeys() {
 			s.locks.all = true
+			s.removeAllExpired()
+		}
+		if ops[i].Kind == ExportRange {
+			s.locks.keyRange = new(ops[i].keyRange())
 			s.removeAllExpired()
 		}
 		for key := range ops[i].Keys() {

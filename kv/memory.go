@@ -4,5 +4,5 @@ package kv
 // scripts do not count, or they could keep a node full after all its keys have been deleted.
 func (s *Store) MemoryBytes() int {
 	_, bytes := s.totals()
-	return bytes + s.scripts.loaded.Bytes()
+	return bytes + s.scripts.loaded.Bytes() + s.staged.bytes
 }

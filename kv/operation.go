@@ -14,6 +14,9 @@ func (s *Store) run(c *Command, room int) Reply {
 	if s.meetsLock(c) {
 		return Reply{Verdict: Locked}
 	}
+	if s.isMisplaced(c) {
+		return Reply{Verdict: Misplaced, Layout: new(s.Layout())}
+	}
 	reply := s.runWithin(c, s.limitsOf(c).steps, room)
 	if s.metLock {
 		s.metLock = false
@@ -214,6 +217,18 @@ func (s *Store) runOne(o *Op) Result {
 		return s.orderMessages(o)
 	case ReserveTime:
 		return s.reserveTime(o)
+	case ExportRange:
+		return s.exportRange(o)
+	case ImportKeys:
+		return s.importKeys(o)
+	case SetLayout:
+		return s.setLayout(o)
+	case MeasureRange:
+		return s.measureRange(o)
+	case ExportPiece:
+		return s.exportPiece(o)
+	case KeepPiece:
+		return s.stagePiece(o)
 	}
 	switch old := s.find(o.Key); {
 	case o.Kind == PutExpiring && o.TTL > math.MaxInt64-s.clock:
@@ -306,7 +321,8 @@ func (s *Store) changedSinceWatch(o *Op, r *record) bool {
 	if s.versionOf(r) != o.Version {
 		return true
 	}
-	return r == nil && o.Since != 0 && s.cameAndWent(o.Key, o.Since)
+	// Removals do not move with keys, so an absent key may have come and gone in another partition.
+	return r == nil && o.Since != 0 && (s.place.changedAt > o.Since || s.cameAndWent(o.Key, o.Since))
 }
 
 // readValue returns the value of r if it is within the value limit and still fits in the reply.

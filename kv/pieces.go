@@ -70,9 +70,9 @@ func (s *Store) join(pieces [][]byte) bool {
 	if size > MaxLargeCommandBytes {
 		return false
 	}
-	c, session, after := &s.command, s.command.Session, s.command.After
+	c, outer := &s.command, s.command.Command
 	err := c.decodePaced(joinChunks(pieces, s.pacer), s.pacer)
-	c.Session, c.After = session, after
+	c.Session, c.After, c.Assumes = outer.Session, outer.After, outer.Assumes
 	nestedUpload := c.only(Piece) || c.only(Join)
 	return err == nil && len(c.Ops) > 0 && s.mayLog(&c.Command) && !nestedUpload
 }

@@ -7,7 +7,12 @@ import (
 
 // A placement says which keys belong to a store. Scripts need it, because only the store sees their undeclared keys. A
 // store without a placement treats every key as its own.
-type placement struct{ partition, partitions int }
+type placement struct {
+	partition  int
+	partitions int         // the cluster's initial count
+	layout     ring.Layout // zero until the store takes part in a move
+	changedAt  uint64      // the stamp at which it got that layout
+}
 
 // placementField holds a placement in a [RaiseCommand].
 const placementField = 9
@@ -19,7 +24,7 @@ func RaisePartition(level uint64, partition, partitions int) []byte {
 	if level < ApplicationLevel {
 		return RaiseCommand(level)
 	}
-	return field.AppendNumber(RaiseCommand(level), placementField, placement{partition, partitions}.number())
+	return field.AppendNumber(RaiseCommand(level), placementField, placement{partition: partition, partitions: partitions}.number())
 }
 
 // maxPlacement is the highest number of a placement.
@@ -29,10 +34,100 @@ func (p placement) number() uint64 { return uint64(p.partitions*ring.Slots + p.p
 
 // placementOf is the inverse of [placement.number].
 func placementOf(number, level uint64) (p placement, valid bool) {
-	p = placement{int(number % ring.Slots), int(number / ring.Slots)}
+	p = placement{partition: int(number % ring.Slots), partitions: int(number / ring.Slots)}
 	return p, number <= maxPlacement && p.partitions > 0 && (p.partition < p.partitions || level >= LayoutLevel)
 }
 
-func (p placement) owns(key []byte) bool {
-	return p.partitions <= 1 || ring.Partition(ring.Slot(key), p.partitions) == p.partition
+// current returns the layout in force.
+func (p *placement) current() ring.Layout {
+	if p.layout.Number > 0 {
+		return p.layout
+	}
+	return ring.Layout{Count: max(p.partitions, 1)}
+}
+
+func (p *placement) owns(key []byte) bool {
+	l := p.current()
+	return l.Locate(key) == p.partition
+}
+
+// checksKeys reports whether a router may send the store a key of another partition.
+func (p *placement) checksKeys() bool {
+	return p.layout.Number > 0 || p.partition >= max(p.partitions, 1)
+}
+
+// Layout returns the layout in force. Its number is zero if the store has never taken part in a move.
+func (s *Store) Layout() ring.Layout { return s.place.current() }
+
+// Owns reports whether the store answers for a key.
+func (s *Store) Owns(key []byte) bool { return !s.place.checksKeys() || s.place.owns(key) }
+
+// isMisplaced reports whether a command was routed by another layout, and must not run here. Locks are checked first,
+// because a store whose layout is about to change has locked the keys that it gains or loses.
+func (s *Store) isMisplaced(c *Command) bool {
+	if c.Assumes != 0 && c.Assumes != s.place.layout.Number+1 && s.level >= LayoutLevel {
+		return true
+	}
+	if !s.place.checksKeys() || c.isOfRound() {
+		return false
+	}
+	for i := range c.Ops {
+		if kind := c.Ops[i].Kind; kind == Begin || kind == withheld {
+			continue
+		}
+		for key := range c.Ops[i].Keys() {
+			s.pace(1)
+			if !s.place.owns(key) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// encodedLayout returns the Next of a result that reports a layout.
+func encodedLayout(l ring.Layout) []byte {
+	if l.Number == 0 {
+		return nil
+	}
+	return l.AppendTo(nil)
+}
+
+// Layout decodes the result of an [OpenEpoch], or of a [Try] without operations. It is zero if no key has ever moved.
+func (r *Result) Layout() ring.Layout {
+	if l, ok := ring.DecodeLayout(r.Next); ok {
+		return l
+	}
+	return ring.Layout{}
+}
+
+// layoutParts returns the items of the layout and staging sections of a snapshot.
+func (s *Store) layoutParts() [][]byte {
+	locked := s.locks.keyRange
+	if s.place.layout.Number == 0 && locked == nil {
+		return s.staged.snapshotParts()
+	}
+	b := appendWords(appendSized([]byte{layoutSection}, s.place.layout.AppendTo(nil)), s.place.changedAt)
+	if locked == nil {
+		b = append(b, 0)
+	} else {
+		b = appendSized(appendSized(append(b, 1), []byte(locked.From)), []byte(locked.Until))
+	}
+	return append([][]byte{b}, s.staged.snapshotParts()...)
+}
+
+func (l *Loader) takeLayout(r *stateReader) {
+	layout, ok := ring.DecodeLayout(r.sized(3 * MaxKeyBytes))
+	changedAt := r.fixed64()
+	var locked *KeyRange
+	if r.uvarint(1) == 1 {
+		locked = &KeyRange{string(r.sized(MaxKeyBytes)), string(r.sized(MaxKeyBytes))}
+	}
+	switch s := l.store; {
+	case !r.whole():
+	case !ok || s.level < LayoutLevel || l.section == layoutSection || changedAt > s.stamp:
+		l.fail("its layout is invalid or repeated")
+	default:
+		s.place.layout, s.place.changedAt, s.locks.keyRange = layout, changedAt, locked
+	}
 }

@@ -13,7 +13,7 @@ import (
 type Program struct {
 	store        *Store // without keys; it runs transactions and scripts as a replica would
 	participants Participants
-	partitions   int
+	layout       ring.Layout
 	lastTime     int64 // scriptState.lastTime when the round began
 	scans        programScans
 	attempts     int // of the round so far
@@ -71,10 +71,13 @@ var guessedReply = []byte("+guess\r\n")
 // NewProgram returns a program for a cluster with the given number of partitions. It reports its work to pace, which
 // may suspend it or panic. After a panic the program must not be used again.
 func NewProgram(partitions int, participants Participants, pace func(steps int)) *Program {
-	p := &Program{store: newScratch(0), participants: participants, partitions: partitions}
+	p := &Program{store: newScratch(0), participants: participants, layout: ring.Layout{Count: partitions}}
 	p.store.program, p.store.pacer = p, pace
 	return p
 }
+
+// SetLayout says where the keys of the following rounds are.
+func (p *Program) SetLayout(l ring.Layout) { p.layout = l }
 
 // MaySpan reports whether a [Program] can run the operations of a valid command.
 func MaySpan(ops []Op) bool {
@@ -179,7 +182,7 @@ func (p *Program) Position() int { return len(p.store.results) }
 // Bug is [Store.Bug] for the calls of the program.
 func (p *Program) Bug() error { return p.store.Bug() }
 
-func (p *Program) partitionOf(key []byte) int { return ring.Partition(ring.Slot(key), p.partitions) }
+func (p *Program) partitionOf(key []byte) int { return p.layout.Locate(key) }
 
 // run replaces [Store.runOne] for everything but scripts.
 func (p *Program) run(o *Op) Result {
@@ -235,7 +238,7 @@ func (p *Program) send(partition int, o *Op, need Need) Result {
 // sendEverywhere runs a keyless operation in all partitions, and adds up their numbers.
 func (p *Program) sendEverywhere(o *Op) Result {
 	sum := Result{Code: OK}
-	for partition := range p.partitions {
+	for partition := range p.layout.Span() {
 		result := p.send(partition, o, p.need)
 		if result.Code != OK {
 			p.torn = result

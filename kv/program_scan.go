@@ -64,8 +64,8 @@ func (a *readAhead) continues(scan *Op, at scanPosition) bool {
 // partitionsMatching returns the first and the last partition that may hold a key which matches a pattern.
 func (p *Program) partitionsMatching(pattern []byte) (first, last int) {
 	prefix := []byte(redis.MatchPrefix(pattern))
-	if len(ring.Tag(prefix)) == len(prefix) {
-		return 0, p.partitions - 1
+	if p.layout.Changing() || len(ring.Tag(prefix)) == len(prefix) {
+		return 0, p.layout.Span() - 1
 	}
 	return p.partitionOf(prefix), p.partitionOf(prefix)
 }
@@ -88,7 +88,7 @@ func (p *Program) scan(r *scriptRun, f keyFilter, cursor uint64) (keys []string,
 	}
 	first, last := p.partitionsMatching(f.pattern)
 	at, size := p.locateCursor(cursorIn{r.db, cursor}), 0
-	if at.partition < first {
+	if at.partition < first && at.partition != AllPartitions {
 		at = scanPosition{partition: first}
 	}
 	for at.partition <= last && len(keys) < f.limit {
@@ -107,7 +107,7 @@ func (p *Program) scan(r *scriptRun, f keyFilter, cursor uint64) (keys []string,
 	if at.partition > last {
 		return keys, 0
 	}
-	next = scriptCursor(at.partition, p.partitions, at.key)
+	next = scriptCursor(p.layout, at.partition, at.key)
 	p.scans.remember(cursorIn{r.db, next}, at.key)
 	return keys, next
 }
@@ -122,9 +122,14 @@ func (s *programScans) remember(c cursorIn, key string) {
 // locateCursor returns the position that a cursor stands for. A step cannot look for its key, because only the leader
 // may remember a key that has been deleted. Any key up to the true one is a correct answer.
 func (p *Program) locateCursor(c cursorIn) scanPosition {
-	partition, position := ParseScanCursor(c.cursor, p.partitions)
+	partition, position := ParseLayoutCursor(c.cursor, p.layout)
 	key, known := p.scans.keys[c]
 	if position == 0 || known {
+		return scanPosition{partition, key}
+	}
+	if partition == AllPartitions {
+		key = string(LocatedKey(p.scanEverywhere(LocateCursorOp(c.db, position), Advisory)))
+		p.scans.remember(c, key)
 		return scanPosition{partition, key}
 	}
 	found := p.participants.Run(partition, &Op{Kind: Scan, DB: c.db, Cursor: position, Limit: 1}, Advisory)
@@ -141,6 +146,9 @@ func (p *Program) locateCursor(c cursorIn) scanPosition {
 // readKeys returns up to limit keys of one partition, and the position after them. While a script keeps continuing a
 // scan, each request to the partition is for twice as many keys.
 func (p *Program) readKeys(scan *Op, at scanPosition, limit int) (keys [][]byte, next scanPosition) {
+	if at.partition == AllPartitions {
+		return p.readMerged(*scan, at.key, limit)
+	}
 	a := &p.scans.ahead
 	if !a.continues(scan, at) {
 		*a = readAhead{scan: *scan}
@@ -166,4 +174,26 @@ func (p *Program) readKeys(scan *Op, at scanPosition, limit int) (keys [][]byte,
 		*a = readAhead{at: scanPosition{partition: at.partition + 1}}
 	}
 	return keys, a.at
+}
+
+// readMerged is readKeys for [AllPartitions]. It may return more keys than the limit.
+func (p *Program) readMerged(scan Op, from string, limit int) (keys [][]byte, next scanPosition) {
+	scan.Key, scan.Limit = []byte(from), min(limit, MaxScanKeys)
+	page := MergeScans(p.scanEverywhere(scan, Needed))
+	if page.Next == nil {
+		return page.Keys, scanPosition{partition: p.layout.Span()}
+	}
+	return page.Keys, scanPosition{AllPartitions, string(page.Next)}
+}
+
+// scanEverywhere returns the result of a [Scan] in each partition.
+func (p *Program) scanEverywhere(scan Op, need Need) []Result {
+	pages := make([]Result, p.layout.Span())
+	for partition := range pages {
+		pages[partition] = p.send(partition, &scan, need)
+		if pages[partition].Code != OK {
+			panic(scriptAbort{TooLarge, scriptCallTooLarge})
+		}
+	}
+	return pages
 }

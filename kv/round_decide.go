@@ -17,7 +17,11 @@ func (s *Store) openEpoch(term uint64) Result {
 		return Result{Code: Mismatch}
 	}
 	d.term, d.epoch = term, s.stamp
-	return Result{Code: OK, Version: d.epoch, Value: d.appendCommitted(nil)}
+	layout := s.place.layout
+	if pending := s.PendingLayout(); pending.Number > 0 && len(d.committed) > 0 && d.committed[0] == s.participant.fence {
+		layout = pending
+	}
+	return Result{Code: OK, Version: d.epoch, Value: d.appendCommitted(nil), Next: encodedLayout(layout)}
 }
 
 // ResetTerm is for a store whose state starts a new Raft group, as in a recovery. The terms of that group start at one,

@@ -40,7 +40,9 @@ func (s *Store) try(c *Command) {
 	}
 	s.results = append(s.results, Result{Code: OK, Number: s.env.Now})
 	if len(ops) == 0 {
-		s.results[0].Value = s.participant.fence.appendTo(nil)
+		result := &s.results[0]
+		result.Value, result.Next = s.participant.fence.appendTo(nil), encodedLayout(s.place.layout)
+		result.Version = uint64(len(s.decisions.committed))
 		return
 	}
 	steps := s.scale.Count(trySteps)
@@ -56,6 +58,7 @@ func (s *Store) try(c *Command) {
 func (s *Store) newTrial(h StepHeader) *trial {
 	scratch := newScratch(h.Time)
 	scratch.stamp, scratch.level = s.stamp+1<<40, s.level
+	scratch.place.changedAt = s.place.changedAt
 	t := &trial{id: h.ID, scratch: scratch, seeds: seeder{seed: h.Seed}, copied: map[string]bool{}}
 	for db := range uint8(Databases) {
 		t.sources[db].db = db
@@ -105,7 +108,7 @@ func (s *Store) tryOne(o *Op, h StepHeader) Result {
 func (s *Store) settleInTrial() {
 	t, pending := s.trial, s.participant.pending
 	t.settled = true
-	if pending == nil || len(pending) > s.scale.Bytes(MaxTryBytes) {
+	if pending == nil || len(pending) > s.scale.Bytes(MaxTryBytes) || s.locks.keyRange != nil {
 		return
 	}
 	c, _ := DecodeCommand(pending)

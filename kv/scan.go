@@ -29,7 +29,11 @@ func (s *Store) scanRecords(o *Op, keys *keyspace, ascend func(from string, visi
 	}
 	from := max(string(o.Key), w.prefix)
 	if s.reading.active && o.Cursor != 0 {
-		from = max(from, s.resolveCursor(o.Cursor))
+		located := s.resolveCursor(o.Cursor)
+		from = max(from, located)
+		if located != "" && s.level >= LayoutLevel {
+			w.result.Value = []byte(located)
+		}
 	}
 	ascend(from, w.visit)
 	if (s.reading.active || s.dry) && w.result.Next != nil {

@@ -98,7 +98,7 @@ func (r *scriptRun) flush(args [][]byte, w *reply.Writer) {
 // partition, or a hash tag before the first wildcard. An answer for one partition would silently miss keys.
 func (r *scriptRun) mustOwnMatches(pattern []byte) {
 	prefix := []byte(redis.MatchPrefix(pattern))
-	if r.store.place.partitions > 1 && len(ring.Tag(prefix)) == len(prefix) {
+	if l := r.store.Layout(); l.Changing() || (l.Count > 1 && len(ring.Tag(prefix)) == len(prefix)) {
 		panic(scriptAbort{Elsewhere, fmt.Sprintf(scriptElsewhere, "keys")})
 	}
 	r.mustOwn(prefix)
@@ -147,8 +147,12 @@ func (r *scriptRun) scan(args [][]byte, w *reply.Writer) {
 // scanPartition returns a page of a scan whose matches are all in this store, and the next cursor.
 func (r *scriptRun) scanPartition(f keyFilter, cursor uint64) (keys []string, next uint64) {
 	s, from := r.store, ""
-	partitions := max(s.place.partitions, 1)
-	partition, position := ParseScanCursor(cursor, partitions)
+	partition, position := ParseLayoutCursor(cursor, s.Layout())
+	if partition == AllPartitions && s.level < LayoutLevel { // to earlier releases it is an unknown cursor
+		partition, position = 0, 0
+	} else if partition == AllPartitions {
+		partition = s.place.partition
+	}
 	if partition > s.place.partition {
 		return nil, 0
 	}
@@ -161,7 +165,7 @@ func (r *scriptRun) scanPartition(f keyFilter, cursor uint64) (keys []string, ne
 		return keys, 0
 	}
 	s.rememberScanEnd([]byte(key))
-	return keys, scriptCursor(s.place.partition, partitions, key)
+	return keys, scriptCursor(s.Layout(), s.place.partition, key)
 }
 
 // scanWithOldCursors is scanPartition below [CorrectionLevel], where a cursor does not name its partition.

@@ -43,7 +43,7 @@ func (s *Store) scriptSections() (items []section) {
 	for _, text := range s.scripts.attached.All() {
 		items = append(items, &scriptItem{kind: attachedScriptItem, text: text})
 	}
-	if s.place != (placement{}) {
+	if s.place.partitions != 0 {
 		item := encodedSection(binary.AppendUvarint([]byte{placementSection}, s.place.number()))
 		items = append(items, &item)
 	}

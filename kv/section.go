@@ -11,7 +11,9 @@ const (
 	placementSection = 3
 	publishedSection = 4
 	roundSection     = 5
-	lastSection      = roundSection
+	layoutSection    = 6
+	stagingSection   = 7
+	lastSection      = stagingSection
 )
 
 // A section is a part of a [Snapshot]. It holds its state as it was when the snapshot began.
@@ -28,7 +30,7 @@ func (s *Store) sections() (all []section) {
 	all = append(all, s.databaseSections()...)
 	all = append(all, s.scriptSections()...)
 	all = append(all, s.publishedSections()...)
-	all = append(all, new(partsSection(s.roundState())))
+	all = append(all, new(partsSection(s.roundState())), new(partsSection(s.layoutParts())))
 	return append(all, &encodedSection{endOfSections})
 }
 
@@ -70,6 +72,10 @@ func (l *Loader) takeSection(r *stateReader) {
 		l.takePublished(r)
 	case tag == roundSection:
 		l.takeRound(r)
+	case tag == layoutSection:
+		l.takeLayout(r)
+	case tag == stagingSection:
+		l.takeStagedPiece(r)
 	default:
 		l.fail("unknown section %d", tag)
 	}

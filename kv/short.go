@@ -25,7 +25,7 @@ type ShortRead struct {
 }
 
 // ReadShort is [Store.ReadAt] for a short read. It also reports false if the operations exceed the budget, have no
-// key, run a script, are invalid, or meet a lock or a bug. ReadAt gives the answer in those cases.
+// key, run a script, are invalid or misplaced, or meet a lock or a bug. ReadAt gives the answer in those cases.
 func (s *Store) ReadShort(r *ShortRead, now uint64) (ok bool) {
 	s.mustBeWhole()
 	c := Command{Ops: r.Ops}
@@ -37,7 +37,7 @@ func (s *Store) ReadShort(r *ShortRead, now uint64) (ok bool) {
 			return false
 		}
 	}
-	if s.meetsLock(&c) {
+	if s.meetsLock(&c) || s.isMisplaced(&c) {
 		return false
 	}
 	s.results, r.Results = r.Results, s.results

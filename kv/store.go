@@ -36,6 +36,7 @@ type Store struct {
 	halfApplied bool // a job is suspended, or was cancelled
 	scripts     *scriptState
 	place       placement
+	staged      staging
 	scale       scale.Percent
 	participant participant
 	decisions   decisions
@@ -124,7 +125,7 @@ func (s *Store) Digest() uint64 {
 	if s.level >= ApplicationLevel {
 		h = s.scripts.digest(mix(h, s.place.number()))
 	}
-	for _, part := range s.roundState() {
+	for _, part := range append(s.roundState(), s.layoutParts()...) {
 		h = mixBytes(h, part)
 	}
 	return s.sessions.digest(s.databases.digest(h))

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/understudy-kv/understudy/kv/collection"
+	"github.com/understudy-kv/understudy/ring"
 )
 
 var kindNames = [...]string{
@@ -18,6 +19,8 @@ var kindNames = [...]string{
 	Eval: "eval", EvalReadOnly: "eval-read-only", LoadScript: "load-script", FlushScripts: "flush-scripts", FindScript: "find-script",
 	OpenEpoch: "open-epoch", Decide: "decide", Step: "step", Try: "try", Export: "export", Import: "import",
 	OrderMessages: "order-messages", ReserveTime: "reserve-time",
+	ExportRange: "export-range", ImportKeys: "import-keys", SetLayout: "set-layout",
+	MeasureRange: "measure-range", ExportPiece: "export-piece", KeepPiece: "keep-piece",
 }
 
 var conditionNames = [...]string{
@@ -36,6 +39,7 @@ var verdictNames = [...]string{
 	Applied: "applied", Invalid: "invalid", SessionExpired: "session-expired",
 	StaleSerial: "stale-serial", Forgotten: "forgotten", WindowFull: "window-full",
 	Crowded: "crowded", Early: "early", Locked: "locked", PiecesLost: "pieces-lost", OverCeiling: "over-ceiling",
+	Misplaced: "misplaced",
 }
 
 // String names k in lower case.
@@ -91,6 +95,13 @@ func (o Op) String() string {
 		o.stringScan(&b)
 	case Swap:
 		fmt.Fprintf(&b, " with=%d", o.OtherDB)
+	case ExportRange, MeasureRange:
+		o.stringArgs(&b)
+	case SetLayout:
+		l, _ := ring.DecodeLayout(o.Value)
+		fmt.Fprintf(&b, " %v", l)
+	case ExportPiece, KeepPiece:
+		fmt.Fprintf(&b, " %s [%d:]", cut(o.Key), o.Offset)
 	case OpenEpoch:
 		fmt.Fprintf(&b, " term=%d", o.Version)
 	case Decide:

@@ -3,7 +3,6 @@ package kv
 import (
 	"encoding/binary"
 	"math"
-	"slices"
 
 	"github.com/understudy-kv/understudy/kv/collection"
 	"github.com/understudy-kv/understudy/raft/field"
@@ -56,18 +55,12 @@ func encodeValue(r *record, limit int, p pacer) (b []byte, fits bool) {
 
 // importOp returns the [Import] of an encoded value.
 func importOp(db uint8, key, encoded []byte) Op {
-	return Op{Kind: Import, DB: db, Key: key, Args: slices.Collect(slices.Chunk(encoded, MaxValueBytes))}
+	return Op{Kind: Import, DB: db, Key: key, Args: chunksOf(encoded)}
 }
 
 // importValue runs an [Import] on the record at its key, which may be nil.
 func (s *Store) importValue(o *Op, old *record) Result {
-	var encoded []byte
-	if len(o.Args) == 1 {
-		encoded = o.Args[0]
-	} else {
-		encoded = joinChunks(o.Args, s.pacer)
-	}
-	v, expires, ok := decodeValue(encoded, s.pacer)
+	v, expires, ok := decodeValue(s.joinArgs(o), s.pacer)
 	if !ok {
 		return Result{Code: Internal}
 	}

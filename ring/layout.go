@@ -26,8 +26,8 @@ type Layout struct {
 	Passed uint64
 }
 
-// MaxBoundBytes limits [Layout.From] and [Layout.Until]. A bound may follow the longest key.
-const MaxBoundBytes = 16<<10 + 1
+// MaxBoundBytes limits [Layout.From] and [Layout.Until]. It is the length of the longest key.
+const MaxBoundBytes = 16 << 10
 
 // maxLayoutBytes is the longest encoding of a layout.
 const maxLayoutBytes = 8*(2+maxVarintBytes) + 2*MaxBoundBytes

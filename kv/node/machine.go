@@ -160,6 +160,9 @@ func (m *machine) Bug() error { return m.store.Bug() }
 
 // Peek implements [peer.Awaitable]. Strings get a type that no collection has.
 func (m *machine) Peek(key string) (kind uint8, elements int) {
+	if m.hasMoved(key) {
+		return message.MovedKey, math.MaxInt
+	}
 	switch c, present := m.store.Peek([]byte(key)); {
 	case c != nil:
 		return uint8(c.Type()), c.Len()
@@ -181,7 +184,16 @@ func (m *machine) Observe(f func(key string)) {
 
 // Available implements [peer.Conditional].
 func (m *machine) Available(key, condition string, limit int) int {
+	if m.hasMoved(key) {
+		return limit + 1
+	}
 	return m.store.Available([]byte(key), condition, limit)
+}
+
+// hasMoved reports whether the key of a waiter belongs to another partition.
+func (m *machine) hasMoved(qualified string) bool {
+	_, key := kv.SplitKey(qualified)
+	return !m.store.Owns([]byte(key))
 }
 
 // Served implements [peer.Awaitable].

@@ -56,6 +56,24 @@ func (s WaitStep) String() string {
 // name, that only causes needless work.
 const AllKeys = "\xff\xfeall keys"
 
+// MovedKey is the type that a state machine reports for a key that belongs to another group. All waiters of that key get
+// a turn, so that their commands find out. MaxWaitType is the highest [Wait.Type] for which that works.
+const MovedKey, MaxWaitType = 254, 15
+
+// PlaceTermShift is the position of a leader's term in the places that it assigns.
+const PlaceTermShift = 40
+
+// CarriedPlace returns the place for a waiter that follows its key to another group. Carried places keep their order, and
+// come before the places that any leader assigns.
+func CarriedPlace(place uint64) uint64 {
+	const termBits = 12
+	term, number := place>>PlaceTermShift, place&(1<<(PlaceTermShift-termBits)-1)
+	if term == 0 {
+		return place
+	}
+	return min(term, 1<<termBits-1)<<(PlaceTermShift-termBits) | number
+}
+
 // MaxWaitKeys is how many keys one waiter has at most.
 const MaxWaitKeys = 1024
 

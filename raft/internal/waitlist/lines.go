@@ -175,9 +175,15 @@ func (ls *lines) putBack(w *waiter) {
 
 // serveKey serves the lines that may wait for what a key holds now.
 func (ls *lines) serveKey(push *Hold, key string) {
-	kind, _ := ls.peek(key)
-	if l := ls.byKey[lineKey{key: key, kind: kind}]; l != nil {
-		ls.serve(push, l)
+	first, _ := ls.peek(key)
+	last := first
+	if first == message.MovedKey {
+		first, last = 0, message.MaxWaitType
+	}
+	for kind := int(first); kind <= int(last); kind++ {
+		if l := ls.byKey[lineKey{key: key, kind: uint8(kind)}]; l != nil {
+			ls.serve(push, l)
+		}
 	}
 	ls.serve(push, ls.conditional[key]...)
 }
@@ -203,7 +209,7 @@ func (ls *lines) length(l *line) int {
 	if l.condition != "" {
 		return ls.available(l)
 	}
-	if kind, elements := ls.peek(l.key); kind == l.kind {
+	if kind, elements := ls.peek(l.key); kind == l.kind || kind == message.MovedKey {
 		return elements
 	}
 	return 0

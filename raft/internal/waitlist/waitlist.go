@@ -94,10 +94,9 @@ func (h *Hold) Deadline() time.Duration { return h.deadline }
 // New returns the empty list of a replica that has led a term since leadingSince. halfApplied reports
 // whether the machine is in the middle of an entry, and so must not be read.
 func New(m Machine, halfApplied func() bool, term raft.Term, leadingSince time.Duration, s scale.Percent) *List {
-	const termShift = 40
 	wl := &List{
 		lines: newLines(m, halfApplied, s), byClient: map[actors.Ref]*registration{},
-		lastNumber: uint64(term) << termShift, opensAt: leadingSince + rejoinTime,
+		lastNumber: uint64(term) << message.PlaceTermShift, opensAt: leadingSince + rejoinTime,
 	}
 	m.Observe(func(key string) {
 		if key == message.AllKeys {
