@@ -12,6 +12,7 @@ import (
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/raft/scale"
+	"github.com/understudy-kv/understudy/ring"
 )
 
 // An ActorConfig configures an [Actor]. Zero durations and limits select the defaults.
@@ -178,10 +179,11 @@ type Actor struct {
 	queues          stageQueues // calls that no partition can take yet
 	unroutedLoad    load        // the calls in awaitingMap
 	maps            mapCache
-	partitions      []*partition                    // empty until there is a map
+	layout          ring.Layout                     // by which calls are routed
+	partitions      []*partition                    // one for each group; empty until there is a map
 	coordinator     *partition                      // nil until there is a map
 	spanningScripts map[uint64]bool                 // see hasSpannedBefore
-	floors          []floor                         // one for each partition
+	floors          []*floor                        // one for each partition; only appended to
 	published       []publication                   // the oldest first
 	silent          map[actors.NodeID]time.Duration // nodes that did not answer a session read, and when they were last probed
 	inquiries       list[*Inquiry]

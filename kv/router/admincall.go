@@ -145,7 +145,9 @@ func (c *AdminCall) handleResponse(ctx actors.Context, from actors.NodeID, r mes
 		ctx.Send(directoryAt(from), message.Request{ID: c.commandID, Body: c.Command.AppendTo(nil), Relay: true})
 	default:
 		if reply.Map.Epoch > a.maps.current.Epoch {
-			a.adoptMap(from, wire.ClusterMap{Map: reply.Map, Leaders: a.maps.current.Leaders})
+			leaders := make([]ring.NodeID, len(reply.Map.Owners))
+			copy(leaders, a.maps.current.Leaders)
+			a.adoptMap(from, wire.ClusterMap{Map: reply.Map, Leaders: leaders})
 		}
 		c.Users = reply.Users
 		c.finish(reply.Map, nil)

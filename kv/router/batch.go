@@ -18,7 +18,8 @@ type batch struct {
 	members  []batchMember // in the order of their streams
 	parted   bool          // the command needs [kv.Command.Parts]
 	scripts  attachedTexts
-	observed raft.Stamp // see [Call.observe]
+	observed raft.Stamp    // see [Call.observe]
+	refusal  restartReason // why a store has refused it as a whole, if it is misplaced
 }
 
 // A batchMember is a call and its part of the operations.
@@ -64,6 +65,7 @@ func (p *partition) newBatchFor(first *Call) *batch {
 	b := a.newBatch()
 	b.begin(a)
 	b.batch, b.partition, b.write, b.readyAt = b, p, first.write, first.readyAt
+	b.layout, b.needsLeader = first.layout, first.needsLeader
 	b.Pipelined, b.Timeout = first.Pipelined, first.Timeout
 	b.Session, b.Linearizable = first.Session, first.Linearizable
 	b.shareDeadline(first)
@@ -116,7 +118,11 @@ func (b *batch) parts() []uint8 {
 // unblocks reports whether c waits for nothing but members of b.
 func (b *batch) unblocks(c *Call) bool {
 	behindOther := func(at position) bool { return at.prev != nil && at.prev.call.batch != b }
-	if c.batch != nil || c.partition != b.partition || slices.ContainsFunc(c.positions, behindOther) || c.actor.isPremature(c) {
+	if c.batch != nil || slices.ContainsFunc(c.positions, behindOther) {
+		return false
+	}
+	c.actor.relocate(c)
+	if c.partition != b.partition || c.actor.isPremature(c) {
 		return false
 	}
 	return b.write || !c.actor.isSessionRead(c) || c.partition.freshEnough(c)
@@ -183,7 +189,7 @@ func (c *Call) fits(next *Call) bool {
 // readsLike reports whether the sessions of two calls let them share a command. Reads of different sessions stay
 // apart, because a session that is ahead of a replica would make the others wait or fail.
 func (c *Call) readsLike(next *Call) bool {
-	return c.write || (c.Session == next.Session && c.Linearizable == next.Linearizable)
+	return c.write || (c.Session == next.Session && c.Linearizable == next.Linearizable && c.needsLeader == next.needsLeader)
 }
 
 // shareVersion reports whether two operations share a key, and at least one of them is a typed operation, which returns
@@ -275,6 +281,7 @@ func (a *Actor) cancelMember(c *Call, cause error) {
 	m.call, m.cancelled = &Call{Ops: b.Ops[m.from:m.to]}, true
 	m.call.begin(a)
 	m.call.home, m.call.batch = c.home, b
+	m.call.Partition, m.call.layout = c.Partition, c.layout
 	m.call.moveTo(batched)
 	a.pending++
 	c.home.pending.add(m.call)

@@ -16,6 +16,9 @@ type Call struct {
 	Ops []kv.Op
 	// Partition is where the call goes if its first operation is [kv.Op.Keyless], such as a scan; or [Everywhere].
 	Partition int
+	// Assumes, unless zero, is one more than the number of the layout from which the caller has chosen Partition. If the
+	// partition has another layout, the results are [kv.Elsewhere], and [Client.Map] has a newer layout afterwards.
+	Assumes uint64
 	// Stream, if not zero, orders the call: calls of one stream that share a key take effect in the order in which
 	// they were submitted. If a call ends as [Unknown], the next one is still sent. Keyless calls are not ordered.
 	// A call without a stream never shares a log entry, so the version that it writes is unique.
@@ -76,6 +79,7 @@ type callState struct {
 	queue     link[*Call] // its place in the queue of its stage
 	home      *partition  // the partition of its keys, or the coordinator; nil until it is routed
 	partition *partition  // where it is sent: its home, or the coordinator for an ordered run
+	layout    uint64      // the number of the layout that has determined its home
 	write     bool
 	bytes     int // the size of its keys and values
 	args      int // the number of arguments in its Redis commands
@@ -106,6 +110,7 @@ type form struct {
 	bounced     bool // it has run out of room, so it is sent as a large command
 	withScripts bool // the texts of its scripts are sent along
 	inRound     bool // the coordinator reads for it, because reading twice has failed
+	needsLeader bool // it is a session read that has met a replica with an outdated layout
 }
 
 // submit begins a call.
@@ -176,7 +181,7 @@ func (a *Actor) route(c *Call) {
 		a.failOverloaded(c, errTooMany)
 		return
 	}
-	c.home, c.partition, c.readyAt = p, p, a.now
+	c.home, c.partition, c.readyAt, c.layout = p, p, a.now, a.layout.Number
 	c.write = (c.prepared != nil && c.prepared.write) || (c.prepared == nil && kv.Command{Ops: c.Ops}.IsWrite())
 	p.pending.add(c)
 	if c.Stream != 0 && !c.keyless() {
@@ -191,39 +196,39 @@ func (a *Actor) route(c *Call) {
 
 // locate returns the partition of a call, or why there is none.
 func (a *Actor) locate(c *Call) (*partition, error) {
-	number, err := c.locate(len(a.partitions))
+	number, err := c.locate(&a.layout, len(a.partitions))
 	switch {
 	case err != nil:
 		return nil, err
 	case number != Everywhere && !a.hasSpannedBefore(c):
 		return a.partitions[number], nil
-	case !MaySpan(a.maps.current):
+	case !MaySpan(a.maps.current) && !c.gathers():
 		return nil, errManyPartitions
 	}
 	return a.coordinator, nil
 }
 
 // locate returns the number of a call's partition, or [Everywhere].
-func (c *Call) locate(partitions int) (int, error) {
+func (c *Call) locate(l *ring.Layout, groups int) (int, error) {
 	switch {
-	case c.prepared != nil:
+	case c.prepared != nil && c.prepared.layout == l.Number:
 		return c.prepared.partition, nil
-	case c.Partition == Everywhere && partitions == 1:
+	case c.Partition == Everywhere && l.Span() == 1:
 		return 0, nil
 	case c.Partition == Everywhere:
 		return Everywhere, nil
-	case c.keyless() && (c.Partition < 0 || c.Partition >= partitions):
+	case c.keyless() && (c.Partition < 0 || c.Partition >= groups):
 		return 0, errNoPartition
 	case c.keyless():
 		return c.Partition, nil
 	}
-	if number := partitionOfAll(c.Ops, partitions); number != -1 {
+	if number := partitionOfAll(c.Ops, l); number != -1 {
 		return number, nil
 	}
 	return 0, nil // any partition can report a wrong number of keys
 }
 
-func (a *Actor) partitionOf(key []byte) int { return ring.Partition(ring.Slot(key), len(a.partitions)) }
+func (a *Actor) partitionOf(key []byte) int { return a.layout.Locate(key) }
 
 // keyless reports whether c is routed by [Call.Partition] instead of its keys.
 func (c *Call) keyless() bool { return len(c.Ops) == 0 || c.Ops[0].Keyless() }

@@ -63,11 +63,11 @@ type Client struct {
 	actor   actors.Ref
 	queue   submitQueue
 	newest  atomic.Pointer[wire.ClusterMap]
-	mapped  chan struct{} // closed once there is a map
-	close   func()        // ends what New began
-	first   actors.NodeID // through which New found the others
-	timeout time.Duration // of a call without a deadline
-	floors  []floor       // of the actor, once mapped is closed
+	mapped  chan struct{}            // closed once there is a map
+	close   func()                   // ends what New began
+	first   actors.NodeID            // through which New found the others
+	timeout time.Duration            // of a call without a deadline
+	floors  atomic.Pointer[[]*floor] // of the actor, once mapped is closed
 	scale   scale.Percent
 
 	subscribers     actors.Ref // the actor behind Hub, once that was called
@@ -117,9 +117,7 @@ func (c *Client) start(ctx context.Context, config ActorConfig) (*Client, error)
 	first := sync.OnceFunc(func() { close(c.mapped) })
 	learn := config.OnMap
 	config.OnMap = func(m wire.ClusterMap) {
-		if c.floors == nil {
-			c.floors = actor.floors
-		}
+		c.floors.Store(new(actor.floors))
 		c.newest.Store(&m)
 		if learn != nil {
 			learn(m)
@@ -168,9 +166,9 @@ func LoadTLS(cert, key, ca string) (*tls.Config, error) {
 // Submit begins calls in their order, and does not wait for them. It encodes calls of several MiB before it returns.
 // Each call's Done is called when the call has ended.
 func (c *Client) Submit(calls []*Call) {
-	partitions := c.newest.Load().Partitions()
+	m := &c.newest.Load().Map
 	for _, call := range calls {
-		call.prepareIfLong(partitions, c.scale)
+		call.prepareIfLong(m, c.scale)
 	}
 	if c.notify != nil {
 		for _, call := range calls {

@@ -15,14 +15,15 @@ import (
 // A mapCache holds the newest cluster map and asks for a newer one when it may be out of
 // date.
 type mapCache struct {
-	current     wire.ClusterMap
-	confirmedAt time.Duration // when a node last reported current
-	asking      bool
-	tries       int
-	unanswered  int // requests since the last map, also for calls that are done
-	retry       timer
-	survey      timer
-	upgrade     timer
+	current      wire.ClusterMap
+	confirmedAt  time.Duration // when a node last reported current
+	newestLayout ring.Layout   // that any node has reported; it may need groups that current lacks
+	asking       bool
+	tries        int
+	unanswered   int // requests since the last map, also for calls that are done
+	retry        timer
+	survey       timer
+	upgrade      timer
 
 	timeOfDay      raft.Stamp    // the wall-clock time that a node last reported
 	timeFreshUntil time.Duration // until when a session may be born at timeOfDay
@@ -124,7 +125,7 @@ func (s surveyTimer) expire(ctx actors.Context) {
 	a.timers.set(&a.maps.survey, s, a.now+a.config.Survey)
 	sendMapRequest(ctx, a.config.Home)
 	m := &a.maps.current
-	if len(m.PartitionsOf(ring.NodeID(a.config.Home))) < m.Partitions() {
+	if len(m.PartitionsOf(ring.NodeID(a.config.Home))) < len(m.Owners) {
 		a.askRandomMember(ctx)
 	}
 }
@@ -153,12 +154,12 @@ func (u upgradeTimer) expire(ctx actors.Context) { u.actor.askForMap(ctx) }
 func (a *Actor) adoptMap(from actors.NodeID, m wire.ClusterMap) {
 	t := &a.maps
 	old, known := &t.current, len(a.partitions) > 0
-	if known && (m.Cluster != old.Cluster || m.Partitions() != old.Partitions()) {
+	if known && (m.Cluster != old.Cluster || m.InitialPartitions() != old.InitialPartitions()) {
 		return
 	}
 	a.learnTime(m.Stamp)
 	if known {
-		if m.Epoch < old.Epoch {
+		if m.Epoch < old.Epoch || len(m.Owners) < len(old.Owners) {
 			return
 		}
 		m.Leaders = a.mergeLeaders(from, m)
@@ -169,13 +170,18 @@ func (a *Actor) adoptMap(from actors.NodeID, m wire.ClusterMap) {
 	changed := m.Elastic() && m.Epoch > t.current.Epoch
 	t.current, t.confirmedAt, t.asking, t.unanswered = m, a.now, false, 0
 	t.retry.remove()
-	if a.floors == nil {
-		a.floors = make([]floor, m.Partitions())
-	}
-	for i := len(a.partitions); i < m.Partitions(); i++ {
+	for i := len(a.partitions); i < len(m.Owners); i++ {
+		a.floors = append(a.floors, new(floor))
 		a.partitions = append(a.partitions, &partition{
-			actor: a, number: i, peer: message.PeerName(wire.Group(i)), maxInFlight: a.config.Limit, floor: &a.floors[i],
+			actor: a, number: i, peer: message.PeerName(wire.Group(i)), maxInFlight: a.config.Limit, floor: a.floors[i],
 		})
+	}
+	if !known {
+		a.layout = ring.Layout{Count: m.InitialPartitions()}
+	}
+	a.learnLayout(m.Layout)
+	if a.layout.Number > 0 {
+		t.current.Layout = a.layout
 	}
 	if a.coordinator == nil {
 		a.coordinator = &partition{actor: a, number: Everywhere, peer: wire.CoordinatorName, maxInFlight: a.config.Limit}
@@ -192,7 +198,7 @@ func (a *Actor) adoptMap(from actors.NodeID, m wire.ClusterMap) {
 		}
 	}
 	if a.config.OnMap != nil {
-		a.config.OnMap(m)
+		a.config.OnMap(t.current)
 	}
 	a.resume(awaitingLevel)
 	a.resume(awaitingMap)
@@ -219,7 +225,8 @@ func (a *Actor) mergeLeaders(from actors.NodeID, m wire.ClusterMap) []ring.NodeI
 	if home == 0 {
 		return m.Leaders
 	}
-	leaders := slices.Clone(a.maps.current.Leaders)
+	leaders := make([]ring.NodeID, len(m.Owners))
+	copy(leaders, a.maps.current.Leaders)
 	for p := range leaders {
 		if m.Owns(ring.NodeID(from), p) && (ring.NodeID(from) == home || !m.Owns(home, p)) {
 			leaders[p] = m.Leaders[p]

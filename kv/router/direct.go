@@ -32,13 +32,27 @@ type Observed struct {
 // whether the read has results. The argument returns the function that asks an actor of that node, as an engine of
 // actors/hollywood does.
 func (c *Client) DirectReads(asker func(name string) func(actors.Message) bool) func(partition int, r *DirectRead) bool {
-	replicas := make([]func(actors.Message) bool, len(c.floors))
-	for i := range replicas {
-		replicas[i] = asker(message.PeerName(wire.Group(i)))
+	type replica struct {
+		ask   func(actors.Message) bool
+		floor *floor
 	}
+	list := func() *[]replica {
+		var replicas []replica
+		for i, floor := range *c.floors.Load() {
+			replicas = append(replicas, replica{asker(message.PeerName(wire.Group(i))), floor})
+		}
+		return &replicas
+	}
+	var known shared[[]replica]
+	known.Store(list())
 	return func(partition int, r *DirectRead) bool {
-		r.floor = &c.floors[partition]
-		if !r.Try(replicas[partition]) {
+		replicas := known.Load()
+		if partition >= len(*replicas) { // groups have been added
+			replicas = list()
+			known.Store(replicas)
+		}
+		r.floor = (*replicas)[partition].floor
+		if !r.Try((*replicas)[partition].ask) {
 			return false
 		}
 		c.queue.observed.raise(r.request.Stamp)

@@ -9,6 +9,7 @@ import (
 	"github.com/understudy-kv/understudy/raft/field"
 	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/raft/scale"
+	"github.com/understudy-kv/understudy/ring"
 )
 
 // From [kv.LargeLevel] on, no call makes a message much longer than ActorConfig.PieceBytes, except for the
@@ -31,6 +32,7 @@ func (c ActorConfig) LargeBytes() int { return 2 * c.Scale.Bytes(c.withDefaults(
 type preparation struct {
 	invalid      error
 	partition    int
+	layout       uint64 // the number of the layout that has determined the partition
 	level        uint64
 	write, grows bool
 	command      []byte // encoded as large, without a session
@@ -40,17 +42,18 @@ type preparation struct {
 // prepareBytes is the size from which a call is prepared.
 const prepareBytes = 4 << 20
 
-func (c *Call) prepareIfLong(partitions int, s scale.Percent) {
+func (c *Call) prepareIfLong(m *ring.Map, s scale.Percent) {
 	c.prepared = nil
 	if bytes, _ := sizeOf(c.Ops); bytes+len(c.Ops)*opBytes > s.Bytes(prepareBytes) {
-		c.prepare(partitions)
+		c.prepare(m)
 	}
 }
 
-func (c *Call) prepare(partitions int) {
-	p := &preparation{invalid: c.validate()}
+func (c *Call) prepare(m *ring.Map) {
+	l := m.Placement()
+	p := &preparation{invalid: c.validate(), layout: l.Number}
 	if p.invalid == nil {
-		p.partition, p.invalid = c.locate(partitions)
+		p.partition, p.invalid = c.locate(&l, len(m.Owners))
 	}
 	if p.invalid == nil {
 		command := kv.Command{Ops: c.Ops, Large: true, Scripts: kv.ScriptTexts(c.Ops, true)}
@@ -72,7 +75,7 @@ func (c *Call) neededLevel() uint64 {
 // command costs the store a background job. A quick read that exceeds the usual limits is restarted as a large one.
 func (c *Call) isLarge() bool {
 	if len(c.Ops) > 0 && c.Ops[0].Kind >= kv.OpenEpoch {
-		return c.write // the step that releases a round's locks may be long
+		return c.write || c.Ops[0].Kind >= kv.MeasureRange // the step that releases a round's locks may be long
 	}
 	if c.batch != nil || c.actor.maps.current.Level < kv.LargeLevel || (len(c.Ops) == 1 && c.keyless()) {
 		return false
@@ -131,7 +134,7 @@ func (p *partition) beginUpload(ctx actors.Context, c *Call) {
 	a := p.actor
 	a.note(markUploaded)
 	if c.prepared == nil {
-		c.prepare(len(a.partitions))
+		c.prepare(&a.maps.current.Map)
 	}
 	usualBytes := min(a.config.PieceBytes, a.config.Scale.Bytes(uploadPieceBytes))
 	c.upload = &upload{
@@ -160,7 +163,7 @@ func (p *partition) continueUpload(c *Call) {
 	}
 	if len(u.open) == 0 {
 		join := kv.Command{Large: true, Session: u.header(u.sent+1, u.sent), Ops: []kv.Op{{Kind: kv.Join}}}
-		join.After = p.actor.publishedBefore(c)
+		join.After, join.Assumes = p.actor.publishedBefore(c), c.assumedLayout()
 		c.body = join.AppendTo(nil)
 		p.retry(c)
 	}

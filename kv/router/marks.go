@@ -21,6 +21,8 @@ const (
 	markReadChanged      = "client/changed-between-reads"
 	markBlocked          = "client/blocked"
 	markScriptAttached   = "client/script-attached"
+	markMisplaced        = "client/misplaced"
+	markWaiterMoved      = "client/waiter-moved"
 )
 
 // Marks returns the marks of a client.
@@ -34,6 +36,8 @@ func Marks() []actors.Mark {
 		{Name: markScriptAttached, Meaning: "a call was resent with the text of a script that its store lacked"},
 		{Name: markScriptSpans, Meaning: "a script was resent to the coordinator because it used a key of another partition"},
 		{Name: markReadChanged, Meaning: "a key changed between the two passes of a read across partitions"},
+		{Name: markMisplaced, Meaning: "a call reached a partition from which one of its keys had moved"},
+		{Name: markWaiterMoved, Meaning: "a blocked client followed its keys to other partitions"},
 		{Name: markBlocked, Meaning: "a call was returned because it waited for a lock or for another partition"},
 		{Name: markResent, Meaning: "a call was resent to a leader that was answering other calls"},
 		{Name: markElsewhere, Meaning: "pending calls were resent to another node that turned out to be the leader"},

@@ -45,7 +45,7 @@ type orderScope uint8
 const (
 	byKey    orderScope = iota // none
 	byTag                      // one for each hash tag, as if that were a key
-	byStream                   // one for all keys of the partition
+	byStream                   // also one for all keys of the partition; only the tags remain if the partition count changes
 )
 
 // messageQueue, plus a partition's number, stands for a key that all messages of that partition share.
@@ -57,7 +57,7 @@ func (a *Actor) orderScope(c *Call) orderScope {
 	switch {
 	case !c.Pipelined || a.maps.current.Level < kv.TypesLevel:
 		return byKey
-	case len(a.partitions) > 1 && !c.ByPartition:
+	case !a.hasOnePartition() && !c.ByPartition:
 		return byTag
 	}
 	return byStream
@@ -80,9 +80,10 @@ func (o *streamOrder) add(c *Call, scope orderScope) {
 		}
 		for key := range c.Ops[i].Keys() {
 			o.hashes = append(o.hashes, hash(key))
-			if tag := ring.Tag(key); scope == byTag && len(tag) < len(key) {
+			if tag := ring.Tag(key); scope >= byTag && len(tag) < len(key) {
 				o.hashes = append(o.hashes, hash(tag))
-			} else if scope == byStream && c.home == c.actor.coordinator {
+			}
+			if scope == byStream && c.home == c.actor.coordinator {
 				o.hashes = append(o.hashes, uint64(c.actor.partitionOf(key)))
 			}
 		}

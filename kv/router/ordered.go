@@ -14,13 +14,13 @@ const wholeStream = 1<<64 - 2
 
 // keepsOrder reports whether c is ordered with all others of its stream.
 func (a *Actor) keepsOrder(c *Call) bool {
-	return c.Ordered && c.Pipelined && len(a.partitions) > 1 && a.maps.current.Level >= kv.KeyspaceLevel
+	return c.Ordered && c.Pipelined && a.maps.current.Level >= kv.KeyspaceLevel
 }
 
 // release queues a call that no longer waits for another call of its stream. An ordered call waits for the next Flush,
 // when the calls that were submitted with it are known.
 func (a *Actor) release(c *Call) {
-	if len(c.positions) == 1 && c.positions[0].key.key == wholeStream {
+	if len(c.positions) == 1 && c.positions[0].key.key == wholeStream && !a.hasOnePartition() {
 		c.moveTo(headOfStream)
 	} else {
 		c.partition.enqueue(c)
@@ -41,6 +41,7 @@ func (a *Actor) startRuns() {
 		first := a.queues[headOfStream].first.value
 		first.moveTo(routing)
 		first.partition = first.home
+		a.relocate(first)
 		run := a.runFrom(first)
 		switch {
 		case len(run) == 0:
@@ -92,6 +93,7 @@ func (a *Actor) runFrom(first *Call) []*Call {
 
 // mayJoinRun reports whether c may be part of a run across partitions.
 func (a *Actor) mayJoinRun(first, c *Call) bool {
+	a.relocate(c)
 	switch {
 	case c.alone || c.deadline.tick > first.deadline.tick || c.home.isUnreachable():
 		return false

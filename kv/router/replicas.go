@@ -34,7 +34,7 @@ type readAttempt struct {
 
 // isSessionRead reports whether any replica may answer c.
 func (a *Actor) isSessionRead(c *Call) bool {
-	mayBeStale := c.Session != nil && !c.write && !c.Linearizable
+	mayBeStale := c.Session != nil && !c.write && !c.Linearizable && !c.needsLeader
 	return mayBeStale && c.partition != a.coordinator && !a.needsUpload(c)
 }
 

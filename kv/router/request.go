@@ -82,10 +82,11 @@ func (a *Actor) encode(c *Call) []byte {
 	// encoded in place, with room for the usual overhead of the session and of each operation.
 	const copiedBytes = 16 << 10
 	c.large = c.isLarge()
-	if c.large && c.prepared != nil && c.session == nil {
+	assumes := c.assumedLayout()
+	if c.large && c.prepared != nil && c.session == nil && assumes == 0 {
 		return c.prepared.command
 	}
-	command := kv.Command{Ops: c.Ops, Large: c.large, Scripts: c.scriptTexts(), After: a.publishedBefore(c)}
+	command := kv.Command{Ops: c.Ops, Large: c.large, Scripts: c.scriptTexts(), After: a.publishedBefore(c), Assumes: assumes}
 	if c.session != nil {
 		command.Session = c.session.header(c.serial)
 	}

@@ -145,6 +145,8 @@ func (p *partition) handleReply(ctx actors.Context, from actors.NodeID, c *Call,
 	case kv.SessionExpired:
 		c.refusals++
 		p.handleExpiredSession(c, r.Stamp)
+	case kv.Misplaced:
+		p.handleMisplaced(ctx, from, c, *reply.Layout)
 	case kv.PiecesLost:
 		a.restart(c, uploadFailed)
 	case kv.Forgotten:
@@ -174,7 +176,7 @@ func (p *partition) handleResults(c *Call, r message.Response, results []kv.Resu
 	remembered := r.Download != 0 && c.session != nil // the store keeps the long reply until it is acknowledged
 	c.Results, c.Stamp, c.Followed = results, uint64(r.Stamp), r.Followed
 	if c.write {
-		p.noteWritten(r.Stamp)
+		p.noteWritten(c, r.Stamp)
 	}
 	c.observe(cmp.Or(r.Observed, r.Stamp))
 	a.finish(c, nil)
@@ -184,14 +186,18 @@ func (p *partition) handleResults(c *Call, r message.Response, results []kv.Resu
 }
 
 // noteWritten records an acknowledged write, which pooled sessions have to see. The coordinator may have written to any
-// partition.
-func (p *partition) noteWritten(stamp raft.Stamp) {
-	if p != p.actor.coordinator {
+// partition, and the keys of a call that was routed by an earlier layout may be in any partition by now.
+func (p *partition) noteWritten(c *Call, stamp raft.Stamp) {
+	if a := p.actor; p == a.coordinator || c.layout != a.layout.Number {
+		a.raiseFloors(stamp)
+	} else {
 		p.floor.stamp.raise(stamp)
-		return
 	}
-	for i := range p.actor.floors {
-		p.actor.floors[i].stamp.raise(stamp)
+}
+
+func (a *Actor) raiseFloors(stamp raft.Stamp) {
+	for _, f := range a.floors {
+		f.stamp.raise(stamp)
 	}
 }
 

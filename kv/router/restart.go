@@ -1,6 +1,7 @@
 package router
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/understudy-kv/understudy/kv"
@@ -27,6 +28,12 @@ const (
 	sessionExpired
 	// uploadFailed: the pieces must be sent again or differently, and no Join of the old pieces can run.
 	uploadFailed
+	// misplaced: a store has answered [kv.Misplaced], which is the final outcome of the serial. The next two are special cases.
+	misplaced
+	// lacksGroups: the store's layout has partitions that the router's map lacks.
+	lacksGroups
+	// replicaBehind: the call is a session read, and the replica has yet to get the router's layout.
+	replicaBehind
 )
 
 // restart gives up the request of a call, and queues the call for a new one. The call keeps its deadline and its place
@@ -45,11 +52,15 @@ func (a *Actor) restart(c *Call, why restartReason) {
 		a.moveToCoordinator(c)
 	case keysChanged:
 		c.inRound = true
+	case replicaBehind:
+		c.needsLeader = true
 	}
 	switch {
 	case c.blockedBy > 0:
 		c.moveTo(awaitingStream)
-	case why == lacksScript || why == spansPartitions: // it may share a command with the calls behind it
+	case why == lacksGroups:
+		a.holdBack(c)
+	case why == lacksScript || why == spansPartitions || why == misplaced: // it may share a command with the calls behind it
 		a.release(c)
 	case why == sessionExpired: // it has waited longer than the writes that were never sent
 		c.moveToFront(queuedWrite)
@@ -92,7 +103,7 @@ func (c *Call) restartReason(results []kv.Result) restartReason {
 // restartReason returns why a batch that has succeeded has no outcome for one of its members, or noRestart.
 func (b *batch) restartReason(m batchMember) restartReason {
 	if m.to > len(b.Results) {
-		return needsRoom
+		return cmp.Or(b.refusal, needsRoom)
 	}
 	c, results := m.call, b.Results[m.from:m.to]
 	// A store stops at a script that spans partitions, unless its feature level is still too low.

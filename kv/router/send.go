@@ -7,8 +7,12 @@ import (
 
 // enqueue chooses the next stage of a call that is ready: it has a partition, and waits for no other call of its stream.
 func (p *partition) enqueue(c *Call) {
+	p.actor.relocate(c)
+	p = c.partition
 	c.readyAt = p.actor.now
 	switch {
+	case p == p.actor.coordinator && c.gathers():
+		p.actor.gather(c)
 	case p.actor.isPremature(c):
 		p.actor.holdBack(c)
 	case p == p.actor.coordinator && !c.inRound && c.mayReadTwice():

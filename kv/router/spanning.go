@@ -13,16 +13,17 @@ import (
 // lie in several partitions.
 
 // Everywhere, as [Call.Partition], runs the keyless operations of a call on all partitions together. That works for
-// [kv.Size], [kv.Clear] and [kv.Swap].
-const Everywhere = -2
+// [kv.Size], [kv.Clear] and [kv.Swap]. It also works for [kv.Scan] and [kv.RandomKey], which are then not atomic. Such a
+// scan returns the keys of all partitions in their order, and may continue under any layout.
+const Everywhere = kv.AllPartitions
 
 // partitionOfAll returns the partition of all keys of some operations: [Everywhere] if there are several, and -1 if
 // there are no keys.
-func partitionOfAll(ops []kv.Op, partitions int) int {
+func partitionOfAll(ops []kv.Op, l *ring.Layout) int {
 	number := -1
 	for i := range ops {
 		for key := range ops[i].Keys() {
-			of := ring.Partition(ring.Slot(key), partitions)
+			of := l.Locate(key)
 			if number >= 0 && of != number {
 				return Everywhere
 			}
@@ -53,7 +54,10 @@ func scriptsOf(c *Call) (id uint64) {
 // hasSpannedBefore reports whether the scripts of a call have needed the coordinator the last time. It is false for
 // calls whose order depends on their partition.
 func (a *Actor) hasSpannedBefore(c *Call) bool {
-	return len(a.spanningScripts) > 0 && (c.Ordered || !c.ByPartition) && kv.HasScript(c.Ops) && a.spanningScripts[scriptsOf(c)]
+	if len(a.spanningScripts) == 0 || a.hasOnePartition() {
+		return false
+	}
+	return (c.Ordered || !c.ByPartition) && kv.HasScript(c.Ops) && a.spanningScripts[scriptsOf(c)]
 }
 
 // needsCoordinator reports whether the results of a call say that its script was undone, because it used a key of
@@ -71,9 +75,8 @@ func (a *Actor) moveToCoordinator(c *Call) {
 		a.spanningScripts = map[uint64]bool{}
 	}
 	a.spanningScripts[scriptsOf(c)] = true
-	c.home.pending.remove(c)
-	c.home, c.partition = a.coordinator, a.coordinator
-	c.home.pending.add(c)
+	c.layout = a.layout.Number
+	c.moveHome(a.coordinator)
 }
 
 // Unreachable reports whether no leader of a partition has answered for a while. It keeps the search for a leader

@@ -81,7 +81,7 @@ func (a *Actor) verifyTokens() {
 		plausible = max(plausible, m.Stamp+raft.Stamp(a.now-a.maps.confirmedAt)+raft.TermStampGap)
 	}
 	surveyed := never // lastStamp covers every entry that was applied before this time
-	for _, p := range a.partitions {
+	for _, p := range a.partitions[:a.layout.Span()] {
 		surveyed = min(surveyed, p.fresh.before)
 	}
 	for k := unverified.first; k != nil; {
@@ -104,7 +104,7 @@ func (a *Actor) verifyTokens() {
 		a.route(c)
 	}
 	if last := unverified.last; last != nil {
-		for _, p := range a.partitions {
+		for _, p := range a.partitions[:a.layout.Span()] {
 			if p.fresh.before <= last.value.readyAt {
 				p.refresh()
 			}

@@ -10,10 +10,10 @@ import (
 // with their versions. When every partition has answered, it checks every version again. If none has changed, all
 // values were current between the two passes.
 type doubleRead struct {
-	call     *Call // a single call, or the batch of an ordered run
-	parts    []*readPart
-	open     int  // parts that are not done
-	checking bool // the second pass has begun
+	call  *Call // a single call, or the batch of an ordered run
+	parts []*readPart
+	open  int               // parts that are not done
+	next  func(*doubleRead) // continues when all parts are done
 }
 
 // A readPart is the call that reads the keys of one partition.
@@ -32,7 +32,7 @@ func (c *Call) mayReadTwice() bool {
 		return false
 	}
 	for i := 0; i < len(c.Ops) && c.home == c.actor.coordinator; i++ {
-		if o := &c.Ops[i]; o.Keyless() || (o.Kind == kv.Do && partitionOfAll(c.Ops[i:i+1], len(c.actor.partitions)) == Everywhere) {
+		if o := &c.Ops[i]; o.Keyless() || (o.Kind == kv.Do && partitionOfAll(c.Ops[i:i+1], &c.actor.layout) == Everywhere) {
 			return false
 		}
 	}
@@ -41,7 +41,7 @@ func (c *Call) mayReadTwice() bool {
 
 // readTwice begins the first pass.
 func (a *Actor) readTwice(c *Call) {
-	d := &doubleRead{call: c, parts: make([]*readPart, 0, min(len(c.Ops), len(a.partitions)))}
+	d := &doubleRead{call: c, parts: make([]*readPart, 0, min(len(c.Ops), a.layout.Span())), next: (*doubleRead).check}
 	c.twice, c.Results = d, make([]kv.Result, len(c.Ops))
 	c.moveTo(readingTwice)
 	c.deadline.remove() // the parts share the deadline, and their failure ends the call
@@ -52,7 +52,7 @@ func (a *Actor) readTwice(c *Call) {
 			c.Results[i].Code = kv.OK
 			continue
 		}
-		p := a.partitions[max(partitionOfAll(c.Ops[i:i+1], len(a.partitions)), 0)]
+		p := a.partitions[max(partitionOfAll(c.Ops[i:i+1], &a.layout), 0)]
 		if p.part == nil {
 			p.part = p.newReadPart(c)
 			p.part.Done = done
@@ -116,19 +116,16 @@ func (d *doubleRead) partDone(part *Call) {
 		c.actor.finish(c, c.newError(failure.Code, failure.Err))
 		return
 	}
-	switch d.open--; {
-	case d.open > 0:
-	case d.checking:
-		d.end()
-	default:
-		d.check()
+	d.open--
+	if d.open == 0 {
+		d.next(d)
 	}
 }
 
 // check keeps the results of the first pass, and begins the second.
 func (d *doubleRead) check() {
 	c := d.call
-	c.Stamp, d.checking = d.parts[0].Stamp, true
+	c.Stamp, d.next = d.parts[0].Stamp, (*doubleRead).end
 	for _, part := range d.parts {
 		c.Stamp = min(c.Stamp, part.Stamp)
 		for i, origin := range part.origins {

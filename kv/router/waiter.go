@@ -76,8 +76,7 @@ func (a *Actor) block(c *Call) bool {
 		return false
 	}
 	p, err := a.locate(c)
-	spans := p == a.coordinator
-	switch split := err != nil || spans || len(wait.Keys) > a.config.Scale.Count(message.MaxWaitKeys); {
+	switch {
 	case len(wait.Keys) > maxWaiterKeys:
 		a.reject(c, errTooManyKeys)
 	case checkStreams(wait, err) != nil:
@@ -86,45 +85,62 @@ func (a *Actor) block(c *Call) bool {
 		a.reject(c, err)
 	case a.isPremature(c):
 		a.holdBack(c)
-	case split:
-		tickets := make([]ticket, len(wait.Keys))
-		for i, key := range wait.Keys {
-			p, name := a.partitions[a.partitionOf(key)], kv.QualifiedKey(c.Ops[0].DB, string(key))
-			if wait.Type == collection.StreamType || len(wait.Keys) == 1 {
-				tickets[i].line = &line{partition: p, keys: []string{name}, kind: uint8(wait.Type)}
-			} else {
-				tickets[i].line = p.sharedLine(name, uint8(wait.Type))
-			}
-		}
-		a.startWaiter(c, tickets, wait.Timeout, spans)
 	default:
-		l := &line{partition: p, keys: make([]string, len(wait.Keys)), kind: uint8(wait.Type)}
-		for i, key := range wait.Keys {
-			l.keys[i] = kv.QualifiedKey(c.Ops[0].DB, string(key))
-		}
-		a.startWaiter(c, []ticket{{line: l}}, wait.Timeout, false)
+		a.startWaiter(c, wait, p)
 	}
 	return true
 }
 
-func (a *Actor) startWaiter(c *Call, tickets []ticket, timeout time.Duration, spans bool) {
-	w := &waiter{
-		call: c, tickets: tickets, placeless: len(tickets), spans: spans,
-		joinedAt: a.now, timeoutAt: never, failAt: a.deadlineAfter(c.Timeout),
+// takeTickets gives w a ticket for each line that it needs. The partition of its command is p, or nil if there is none.
+func (w *waiter) takeTickets(wait redis.Wait, p *partition) {
+	c, a := w.call, w.call.actor
+	c.layout, w.spans = a.layout.Number, p == a.coordinator
+	if p == nil || w.spans || len(wait.Keys) > a.config.Scale.Count(message.MaxWaitKeys) {
+		w.tickets = make([]ticket, len(wait.Keys))
+		for i, key := range wait.Keys {
+			p, name := a.partitions[a.partitionOf(key)], kv.QualifiedKey(c.Ops[0].DB, string(key))
+			if wait.Type == collection.StreamType || len(wait.Keys) == 1 {
+				w.tickets[i].line = &line{partition: p, keys: []string{name}, kind: uint8(wait.Type)}
+			} else {
+				w.tickets[i].line = p.sharedLine(name, uint8(wait.Type))
+			}
+		}
+	} else {
+		l := &line{partition: p, keys: make([]string, len(wait.Keys)), kind: uint8(wait.Type)}
+		for i, key := range wait.Keys {
+			l.keys[i] = kv.QualifiedKey(c.Ops[0].DB, string(key))
+		}
+		w.tickets = []ticket{{line: l}}
 	}
-	if timeout > 0 {
-		w.timeoutAt = a.now + min(timeout, never-a.now)
+	w.placeless = len(w.tickets)
+	a.waiting.bytes += w.bytes()
+	for i := range w.tickets {
+		t := &w.tickets[i]
+		t.waiter, t.link.value, t.rank = w, t, c.Stream
+		t.line.retain()
+	}
+}
+
+// dropTickets undoes takeTickets.
+func (w *waiter) dropTickets() {
+	for i := range w.tickets {
+		w.tickets[i].leave()
+		w.tickets[i].line.release()
+	}
+	w.call.actor.waiting.bytes -= w.bytes()
+}
+
+func (a *Actor) startWaiter(c *Call, wait redis.Wait, at *partition) {
+	w := &waiter{call: c, joinedAt: a.now, timeoutAt: never, failAt: a.deadlineAfter(c.Timeout)}
+	if wait.Timeout > 0 {
+		w.timeoutAt = a.now + min(wait.Timeout, never-a.now)
 	}
 	c.moveTo(blocking)
 	c.deadline.remove() // advance sets it from now on
 	c.waiter, w.link.value = w, w
 	a.waiters.pushBack(&w.link)
-	a.waiting.bytes += w.bytes()
-	for i := range tickets {
-		t := &tickets[i]
-		t.waiter, t.link.value, t.rank = w, t, c.Stream
-		t.line.retain()
-	}
+	w.takeTickets(wait, at)
+	tickets := w.tickets
 	p := tickets[0].line.partition
 	leaderIsFree := p.leader != 0 && p.tickets.unsent.count == 0 && p.tickets.pops < a.config.Scale.Count(window)/triesShare
 	switch {
@@ -133,7 +149,7 @@ func (a *Actor) startWaiter(c *Call, tickets []ticket, timeout time.Duration, sp
 	case tickets[0].line.isForStreams():
 		w.startFirstRead()
 	// Where messages may be repeated, a pop that was turned away could still run.
-	case a.config.Once && !spans && len(tickets) == 1 && leaderIsFree:
+	case a.config.Once && !w.spans && len(tickets) == 1 && leaderIsFree:
 		w.startPop(&tickets[0], message.Try)
 	default:
 		for i := range tickets {
@@ -174,6 +190,14 @@ func (w *waiter) popOp(l *line) kv.Op {
 
 // rejoin sends all tickets to their leaders again. They keep their places.
 func (w *waiter) rejoin() {
+	if w.hasMoved() {
+		w.follow()
+	} else {
+		w.sendTickets()
+	}
+}
+
+func (w *waiter) sendTickets() {
 	w.joinedAt = w.call.actor.now
 	for i := range w.tickets {
 		w.tickets[i].send()
@@ -224,6 +248,9 @@ func (w *waiter) advance() {
 		w.finish([]kv.Result{{Code: kv.Absent}}, nil)
 	case ready != nil && overtakes && a.now < patience:
 		a.timers.set(&w.call.deadline, w, patience)
+	case ready != nil && w.hasMoved():
+		w.follow()
+		w.advance()
 	case ready != nil:
 		w.startPop(ready, message.Take)
 	case a.now >= due:
@@ -353,11 +380,7 @@ func (w *waiter) fail(code Code, cause error) { w.finish(nil, w.call.newError(co
 
 func (w *waiter) finish(results []kv.Result, err error) {
 	a := w.call.actor
-	for i := range w.tickets {
-		w.tickets[i].leave()
-		w.tickets[i].line.release()
-	}
-	a.waiting.bytes -= w.bytes()
+	w.dropTickets()
 	w.link.remove()
 	w.call.Results = results
 	if err == nil { // even a timeout has observed that the keys were empty

@@ -53,15 +53,19 @@ func (w *waiter) firstReadDone(read *Call) {
 		args, resolved := w.call.Ops[0].Args, read.Results[0].Keys
 		w.resolved = slices.Concat(args[:len(args)-len(resolved)], resolved)
 		wait, _ := redis.Lookup(args).Wait(w.resolved)
-		w.joinedAt, w.failAt = a.now, a.deadlineAfter(w.call.Timeout)
-		for i := range w.tickets { // one for all keys, or one for each
-			t := &w.tickets[i]
-			t.line.conditions = wait.Conditions[i : i+len(t.line.keys)]
-			a.waiting.bytes += t.line.conditionBytes()
-			t.send()
-		}
+		w.failAt = a.deadlineAfter(w.call.Timeout)
+		w.setConditions(wait)
+		w.rejoin()
 	}
 	w.advance()
+}
+
+func (w *waiter) setConditions(wait redis.Wait) {
+	for i := range w.tickets { // one for all keys, or one for each
+		l := w.tickets[i].line
+		l.conditions = wait.Conditions[i : i+len(l.keys)]
+		w.call.actor.waiting.bytes += l.conditionBytes()
+	}
 }
 
 func (l *line) conditionBytes() int {

@@ -21,6 +21,9 @@ func (w *watermark) raise(stamp raft.Stamp) {
 // A counter is a number that an [Actor] shares with other goroutines, like a [watermark].
 type counter struct{ atomic.Uint64 }
 
+// A shared value is replaced as a whole, and read by any goroutine.
+type shared[T any] struct{ atomic.Pointer[T] }
+
 // A floor is what pooled sessions have to see in one partition.
 type floor struct {
 	// stamp is at least the stamp of the newest write that the router has acknowledged.

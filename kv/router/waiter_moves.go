@@ -1,0 +1,58 @@
+package router
+
+import (
+	"errors"
+
+	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/redis"
+	"github.com/understudy-kv/understudy/raft/message"
+)
+
+// When a key moves, its old leader gives all its waiters a turn. Their pops are misplaced, which teaches the router the
+// new layout. Each waiter then leaves its lines, and joins the lines of the new partitions.
+
+// errMoved ends a pop whose key has moved. The pop has had no effect, and no caller sees the error.
+var errMoved = errors.New("moved")
+
+// hasMoved reports whether w waits for some key at a partition that no longer holds it.
+func (w *waiter) hasMoved() bool {
+	a := w.call.actor
+	if w.call.layout == a.layout.Number {
+		return false
+	}
+	for i := range w.tickets {
+		l := w.tickets[i].line
+		for _, qualified := range l.keys {
+			if _, key := kv.SplitKey(qualified); a.partitionOf([]byte(key)) != l.partition.number {
+				return true
+			}
+		}
+	}
+	return w.spans != (partitionOfAll(w.call.Ops, &a.layout) == Everywhere) // the destination of a move may have moved
+}
+
+// follow replaces the tickets of a waiter without a pop by tickets for the router's layout.
+func (w *waiter) follow() {
+	a := w.call.actor
+	a.note(markWaiterMoved)
+	var place uint64
+	if w.parked {
+		place = message.CarriedPlace(w.tickets[0].place)
+	}
+	rank := w.tickets[0].rank
+	w.dropTickets()
+
+	op := w.wholeOp()
+	wait, _ := redis.Lookup(op.Args).Wait(op.Args)
+	p, _ := a.locate(w.call)
+	w.takeTickets(wait, p)
+	for i := range w.tickets {
+		w.tickets[i].rank = rank
+		w.tickets[i].setPlace(place)
+	}
+	if w.resolved != nil {
+		w.setConditions(wait)
+	}
+	w.failAt = a.deadlineAfter(w.call.Timeout)
+	w.sendTickets()
+}
