@@ -7,6 +7,7 @@
 package coordinator
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -18,6 +19,7 @@ import (
 	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/raft/peer"
 	"github.com/understudy-kv/understudy/raft/scale"
+	"github.com/understudy-kv/understudy/ring"
 )
 
 // Leadership tells the actor who leads partition 0. Leader is zero if that is not known, or if the cluster is below
@@ -41,9 +43,12 @@ type Actor struct {
 
 	router     *router.Actor // nil until this node first leads
 	program    *kv.Program
-	partitions []partition
-	epoch      uint64 // zero until it has been opened
-	rounds     uint64 // of the epoch
+	initial    int         // the partition count of a cluster in which no key has moved
+	layout     ring.Layout // in force while the epoch lasts
+	mover      mover
+	partitions []*partition // all groups that a round may have used
+	epoch      uint64       // zero until it has been opened
+	rounds     uint64       // of the epoch
 	openAfter  time.Duration
 
 	task        *task  // opens an epoch or runs a round; or nil
@@ -67,10 +72,10 @@ type (
 // tickInterval is half of the time after which a client looks for another coordinator.
 const tickInterval = 100 * time.Millisecond
 
-// New returns the coordinator of a cluster with so many partitions. Its own calls go through a router with the given
+// New returns the coordinator of a cluster with an initial partition count. Its own calls go through a router with the given
 // settings, of which it fills in the nodes. Their scale also applies to its rounds.
 func New(partitions int, c router.ActorConfig) *Actor {
-	return &Actor{routerConfig: c, scale: c.Scale, partitions: make([]partition, partitions)}
+	return &Actor{routerConfig: c, scale: c.Scale, initial: partitions}
 }
 
 // Receive handles one message.
@@ -97,6 +102,7 @@ func (a *Actor) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 		if a.task != nil {
 			a.task.rested = true
 		}
+	case nextMove: // Flush begins it
 	case wire.ClusterMap:
 		a.toRouter(from, m)
 	default:
@@ -134,7 +140,7 @@ func (a *Actor) setLeadership(l Leadership) {
 	}
 	a.leadership = l
 	a.cancelTask()
-	a.epoch, a.openAfter = 0, 0
+	a.epoch, a.openAfter, a.mover = 0, 0, mover{}
 	if !a.leads() {
 		a.refuseQueue(message.Response{Outcome: message.NotLeader}, a.ctx.Now())
 		a.uploads = uploads{}
@@ -171,6 +177,10 @@ func (a *Actor) advance() bool {
 		return false
 	case a.epoch == 0 && a.ctx.Now() >= a.openAfter:
 		a.startTask(a.openEpoch)
+	case a.epoch != 0 && len(a.partitions) < len(a.router.Map().Owners):
+		a.addPartitions(len(a.router.Map().Owners))
+	case a.epoch != 0 && a.isMoveDue():
+		a.startTask(a.runMove)
 	case a.epoch != 0 && len(a.calls.waiting) > 0:
 		a.startTask(a.runRound)
 	default:
@@ -189,13 +199,26 @@ func (a *Actor) openEpoch() {
 	}
 	a.ctx.Mark(markOpened)
 	a.epoch, a.rounds = open.Results[0].Version, 0
+	a.layout = open.Results[0].Layout()
+	a.layout.Count = cmp.Or(a.layout.Count, a.initial)
 	committed := open.Results[0].CommittedSteps()
-	for i := range a.partitions {
-		a.partitions[i].committed = (kv.StepID{})
+	for len(a.partitions) < max(len(committed), a.layout.Span()) {
+		a.partitions = append(a.partitions, new(partition))
+	}
+	for i, p := range a.partitions {
+		p.committed = kv.StepID{}
 		if i < len(committed) {
-			a.partitions[i].committed = committed[i]
+			p.committed = committed[i]
 		}
 		a.release(i, nil)
+	}
+}
+
+// addPartitions takes note of further groups. No round has committed there, but an earlier coordinator may have left locks.
+func (a *Actor) addPartitions(groups int) {
+	for len(a.partitions) < groups {
+		a.partitions = append(a.partitions, new(partition))
+		a.release(len(a.partitions)-1, nil)
 	}
 }
 

@@ -12,6 +12,11 @@ const (
 	markInDoubt     = "coordinator/decision-unknown"
 	markAborted     = "coordinator/call-undone"
 	markBug         = "coordinator/command-panicked"
+
+	markMoved         = "coordinator/keys-moved"
+	markMovePaused    = "coordinator/move-paused"
+	markCopyRestarted = "coordinator/copy-restarted"
+	markCopiedLocked  = "coordinator/copied-under-lock"
 )
 
 // Marks returns the marks of the coordinator.
@@ -25,5 +30,9 @@ func Marks() []actors.Mark {
 		{Name: markInDoubt, Meaning: "a coordinator did not learn whether its round was committed"},
 		{Name: markAborted, Meaning: "a round committed nothing because its only call failed after a write"},
 		{Name: markBug, Meaning: "a command across partitions panicked, which must never happen"},
+		{Name: markMoved, Meaning: "a round moved a range of keys and changed the layout"},
+		{Name: markMovePaused, Meaning: "keys could not move, because a partition had no room or no leader"},
+		{Name: markCopyRestarted, Meaning: "a long value changed while it was being copied to another partition"},
+		{Name: markCopiedLocked, Meaning: "a long value that kept changing was copied while its key was locked"},
 	}
 }

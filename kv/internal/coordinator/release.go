@@ -32,7 +32,7 @@ type release struct {
 
 // release has a partition settle its step of the last round, and unlock its keys.
 func (a *Actor) release(number int, held *heldAnswers) {
-	p := &a.partitions[number]
+	p := a.partitions[number]
 	header := kv.StepHeader{ID: kv.StepID{Epoch: a.epoch, Round: a.rounds + 1}, Committed: p.committed}
 	p.release = (&release{header: header, held: held})
 	if held != nil {
@@ -42,7 +42,7 @@ func (a *Actor) release(number int, held *heldAnswers) {
 }
 
 func (a *Actor) sendRelease(number int, r *release) {
-	p := &a.partitions[number]
+	p := a.partitions[number]
 	done := func(c *router.Call) {
 		switch {
 		case c.Err != nil:

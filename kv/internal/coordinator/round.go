@@ -53,11 +53,10 @@ const failurePause = 200 * time.Millisecond
 // runRound is the task of one round.
 func (a *Actor) runRound() {
 	if a.program == nil {
-		a.program = kv.NewProgram(len(a.partitions), participants{a}, a.pace)
+		a.program = kv.NewProgram(a.initial, participants{a}, a.pace)
 	}
-	a.rounds++
-	r := &round{Actor: a, id: kv.StepID{Epoch: a.epoch, Round: a.rounds}, seed: a.ctx.Rand(), steps: make([]*step, len(a.partitions))}
-	a.round, r.began = r, a.ctx.Now()
+	a.program.SetLayout(a.layout)
+	r := a.beginRound()
 	r.takeCalls()
 	if !r.readTime() {
 		r.answerAll(blocked)
@@ -72,6 +71,13 @@ func (a *Actor) runRound() {
 		}
 	}
 	r.end(nil)
+}
+
+func (a *Actor) beginRound() *round {
+	a.rounds++
+	r := &round{Actor: a, id: kv.StepID{Epoch: a.epoch, Round: a.rounds}, seed: a.ctx.Rand(), steps: make([]*step, len(a.partitions))}
+	a.round, r.began = r, a.ctx.Now()
+	return r
 }
 
 // takeCalls moves the oldest waiting calls into the round. After a slow round, the calls of other shapes come first.
@@ -115,7 +121,11 @@ func (r *round) sendSteps() {
 	if r.id.Attempt > 1 {
 		r.ctx.Mark(markWrongGuess)
 	}
-	var requests []*request
+	r.exchangeSteps()
+}
+
+// exchangeSteps sends the steps that the partitions do not hold yet, and returns their requests when all are done.
+func (r *round) exchangeSteps() (requests []*request) {
 	for _, s := range r.used {
 		if s.needsSending() {
 			s.ops[0], s.id, s.results = r.header(s.partition).Op(kv.Step), r.id, nil
@@ -128,7 +138,7 @@ func (r *round) sendSteps() {
 	lacksSpace := func(q *request) bool { return errors.Is(q.Err, router.ErrDiskFull) }
 	shortened := slices.ContainsFunc(requests, lacksSpace) && r.refuseLongest(r.calls, func(c *call) int { return c.stepBytes })
 	for _, q := range requests {
-		s, p := r.steps[q.Partition], &r.partitions[q.Partition]
+		s, p := r.steps[q.Partition], r.partitions[q.Partition]
 		switch {
 		case shortened && lacksSpace(q):
 		case q.Err != nil:
@@ -146,6 +156,7 @@ func (r *round) sendSteps() {
 	if !slices.ContainsFunc(requests, func(q *request) bool { return q.Err != nil }) {
 		r.noteProgress()
 	}
+	return requests
 }
 
 func (p *partition) readSession() *router.Session {
@@ -182,9 +193,7 @@ func (r *round) decide() {
 	r.noteProgress()
 	switch result := &q.Results[0]; result.Code {
 	case kv.OK:
-		for _, step := range d.Steps {
-			r.partitions[step.Partition].committed = step.ID
-		}
+		r.noteCommitted(d)
 		r.counts.Rounds, r.counts.Calls = r.counts.Rounds+1, r.counts.Calls+uint64(len(r.calls))
 		answers := &heldAnswers{calls: r.calls, stamp: raft.Stamp(q.Stamp), messages: r.messages}
 		for _, m := range r.messages {
@@ -205,6 +214,12 @@ func (r *round) decide() {
 		}
 	default:
 		r.epoch = 0
+	}
+}
+
+func (a *Actor) noteCommitted(d kv.Decision) {
+	for _, step := range d.Steps {
+		a.partitions[step.Partition].committed = step.ID
 	}
 }
 

@@ -59,6 +59,18 @@ func (s *step) takeBack() {
 	}
 }
 
+// stepOf returns the step of a partition, which is empty at its first use.
+func (r *round) stepOf(partition int) *step {
+	s := r.steps[partition]
+	if s == nil {
+		s = &step{partition: partition, ops: append(r.partitions[partition].spareOps, kv.Op{})}
+		r.partitions[partition].spareOps = nil
+		r.steps[partition], r.used = s, append(r.used, s)
+		s.rewind()
+	}
+	return s
+}
+
 // participants implements [kv.Participants] for the round at hand.
 type participants struct{ *Actor }
 
@@ -67,13 +79,7 @@ var overLimit = kv.Result{Code: kv.TooLarge}
 func (p participants) Run(partition int, o *kv.Op, need kv.Need) kv.Result {
 	r := p.round
 	p.pace(16)
-	s := r.steps[partition]
-	if s == nil {
-		s = &step{partition: partition, ops: append(r.partitions[partition].spareOps, kv.Op{})}
-		r.partitions[partition].spareOps = nil
-		r.steps[partition], r.used = s, append(r.used, s)
-		s.rewind()
-	}
+	s := r.stepOf(partition)
 	if r.unreachable = r.unreachable || r.isUnreachable(partition); r.unreachable {
 		return overLimit
 	}

@@ -1,0 +1,99 @@
+package coordinator
+
+import (
+	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/ring"
+)
+
+// A long value is always at the first key of a move. It is copied in pieces between rounds, while clients use it. If it
+// keeps changing, it is copied during its round instead, while it is locked.
+
+// A longCopy is the progress of copying the long values of one key.
+type longCopy struct {
+	key      string
+	layout   uint64 // the number of the layout under which it is copied
+	restarts int    // how often a value has changed
+	values   [kv.Databases]copiedValue
+}
+
+type copiedValue struct {
+	version  uint64
+	next     int64 // the position of the next piece
+	complete bool
+}
+
+// maxRestarts is how often the values of a key may change before they are copied under its lock.
+const maxRestarts = 2
+
+// prepare discards the progress of another key.
+func (c *longCopy) prepare(m move, l ring.Layout) {
+	if c.key != m.keys.From || c.layout != l.Number {
+		*c = longCopy{key: m.keys.From, layout: l.Number}
+	}
+}
+
+// forgetCopies is called when the destination may lack some pieces.
+func (c *longCopy) forgetCopies() { c.values = [kv.Databases]copiedValue{} }
+
+// nextToCopy returns the first of some databases whose value should be copied before the round.
+func (c *longCopy) nextToCopy(databases []byte) (db uint8, some bool) {
+	for _, db := range databases {
+		if c.restarts < maxRestarts && !c.values[db].complete {
+			return db, true
+		}
+	}
+	return 0, false
+}
+
+// copyPiece copies the next piece of a value, or notes that the copy has to begin again.
+func (a *Actor) copyPiece(m move, db uint8) error {
+	c, key := &a.mover.long, []byte(m.keys.From)
+	v := &c.values[db]
+	export := kv.Op{Kind: kv.ExportPiece, DB: db, Key: key, Offset: v.next, Limit: a.scale.Bytes(moveBytes)}
+	read := a.submit(a.layout.Locate(key), export)
+	a.awaitOrGiveUp(read)
+	if read.Err != nil {
+		return read.failure()
+	}
+	piece := &read.Results[0]
+	if piece.Code != kv.OK || (v.next != 0 && piece.Version != v.version) {
+		a.ctx.Mark(markCopyRestarted)
+		*v = copiedValue{}
+		c.restarts++
+		return read.failure()
+	}
+	destination := ring.Layout{Count: m.count}
+	write := a.submit(destination.Locate(key), m.force(kv.KeepPieceOp(&export, piece, a.layout.Number)))
+	a.awaitOrGiveUp(write)
+	if err := write.failure(); err != nil {
+		*v = copiedValue{}
+		return err
+	}
+	a.noteProgress()
+	*v = copiedValue{version: piece.Version, next: piece.Number, complete: piece.Number == 0}
+	return nil
+}
+
+// completeCopy makes sure that the destination has a long value that the round has locked. It gives up the round while
+// the value may still be copied without a lock.
+func (r *round) completeCopy(m move, moved kv.MovedKey) error {
+	c := &r.mover.long
+	v := &c.values[moved.DB]
+	if v.complete && v.version == moved.Version {
+		return nil
+	}
+	*v = copiedValue{}
+	if c.restarts < maxRestarts {
+		r.ctx.Mark(markCopyRestarted)
+		c.restarts++
+		return errInterrupted
+	}
+	r.ctx.Mark(markCopiedLocked)
+	r.long = true
+	for !v.complete {
+		if err := r.copyPiece(m, moved.DB); err != nil {
+			return err
+		}
+	}
+	return nil
+}

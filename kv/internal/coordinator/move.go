@@ -1,0 +1,331 @@
+package coordinator
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/ring"
+)
+
+// While the cluster map asks for another partition count, the coordinator moves one range of keys after the other, each
+// in a round of its own. The layout holds all progress, so any successor continues. docs/internals/partitions.md
+// explains the protocol.
+
+// A mover is what the coordinator knows about a change of the partition count beyond one round.
+type mover struct {
+	restUntil time.Duration
+	limit     int      // how many bytes one partition gives to a range; zero until the first range
+	long      longCopy // see longvalue.go
+	paused    string   // see [wire.CoordinatorStatus]
+
+	// The rate is measured from this time, at which the layout had passed this many keys.
+	since  time.Duration
+	passed uint64
+	rate   uint64
+}
+
+// nextMove is what the actor sends itself when the mover has rested.
+type nextMove struct{}
+
+const (
+	// moveBytes is about how much one round moves.
+	moveBytes = 1 << 20
+	// restFactor is how much longer than its last round the mover rests, so that clients keep most of the time.
+	restFactor = 2
+	maxRest    = time.Second
+	rateWindow = 2 * time.Second
+)
+
+// errInterrupted ends a move that will probably succeed the next time.
+var errInterrupted = errors.New("the move was interrupted")
+
+// A move places one range of keys by another partition count.
+type move struct {
+	keys     kv.KeyRange
+	count    int
+	reversal bool // the keys return to the count before the change
+	span     int  // the number of partitions that take part
+}
+
+// isMoveDue reports whether the next range should move now. A map that is older than the layout has no say.
+func (a *Actor) isMoveDue() bool {
+	m := a.router.Map()
+	wanted := m.Resize.Epoch > a.layout.Epoch || (m.Resize.Epoch == a.layout.Epoch && a.layout.Changing())
+	return wanted && a.ctx.Now() >= a.mover.restUntil && max(m.Resize.Partitions, a.layout.Span()) <= len(m.Owners)
+}
+
+// planMove returns the move of all keys that stand between a layout and a partition count. A reversal that has begun is
+// completed first.
+func planMove(l ring.Layout, goal int) move {
+	if !l.Changing() || (l.Next == goal && l.From == "") {
+		return move{keys: kv.KeyRange{From: l.Until}, count: goal, span: max(l.Span(), goal)}
+	}
+	return move{keys: kv.KeyRange{From: l.From, Until: l.Until}, count: l.Count, reversal: true, span: l.Span()}
+}
+
+// after returns the layout that follows a move, whose range holds the given number of keys.
+func (m move) after(l ring.Layout, goal ring.Resize, passed uint64) ring.Layout {
+	l.Number++
+	if m.count == goal.Partitions {
+		l.Epoch = goal.Epoch
+	}
+	switch {
+	case m.reversal && m.keys.Until != l.Until:
+		l.From, l.Passed = m.keys.Until, l.Passed-min(passed, l.Passed)
+	case !m.reversal && m.keys.Until != "" && m.count != l.Count:
+		l.Next, l.Until, l.Passed = m.count, m.keys.Until, l.Passed+passed
+	default:
+		return ring.Layout{Number: l.Number, Epoch: l.Epoch, Count: m.count}
+	}
+	return l
+}
+
+// endBefore shortens the range, unless next is nil.
+func (m *move) endBefore(next []byte) {
+	if next != nil && m.keys.Holds(next) {
+		m.keys.Until = string(next)
+	}
+}
+
+// force lets an operation of a reversal exceed the memory limit, which may be the reason for the reversal.
+func (m move) force(o kv.Op) kv.Op {
+	o.Forced, o.Grows = m.reversal, true
+	return o
+}
+
+// runMove is the task that moves the next range, or copies the next piece of a long value.
+func (a *Actor) runMove() {
+	began := a.ctx.Now()
+	err := a.moveNext(a.router.Map().Resize)
+	now := a.ctx.Now()
+	rest := min(restFactor*(now-began), maxRest)
+	switch {
+	case err == nil:
+		a.mover.paused = ""
+	case errors.Is(err, errInterrupted):
+		rest = max(rest, tickInterval)
+	default:
+		a.ctx.Mark(markMovePaused)
+		if a.mover.paused == "" {
+			a.ctx.Log().Warn("the change of the partition count is paused", "reason", err)
+		}
+		a.mover.paused, rest = err.Error(), maxRest
+	}
+	a.mover.measureRate(now, a.layout)
+	a.mover.restUntil = now + rest
+	a.ctx.After(rest, nextMove{})
+}
+
+func (m *mover) measureRate(now time.Duration, l ring.Layout) {
+	switch elapsed := now - m.since; {
+	case !l.Changing() || m.since == 0:
+		m.rate = 0
+	case elapsed >= rateWindow:
+		m.rate = uint64(float64(max(l.Passed, m.passed)-min(l.Passed, m.passed)) / elapsed.Seconds())
+	default:
+		return
+	}
+	m.since, m.passed = now, l.Passed
+	if !l.Changing() {
+		m.since = 0
+	}
+}
+
+func (a *Actor) moveNext(goal ring.Resize) error {
+	m := planMove(a.layout, goal.Partitions)
+	a.addPartitions(m.span)
+	long, err := a.measure(&m)
+	if err != nil {
+		return err
+	}
+	a.mover.long.prepare(m, a.layout)
+	if db, some := a.mover.long.nextToCopy(long); some {
+		return a.copyPiece(m, db)
+	}
+	r := a.beginRound()
+	err = r.move(m, goal)
+	r.end(nil)
+	return err
+}
+
+// measure shortens the range to the size of a round, without locking it. It returns the databases in which the first key
+// has a long value that has to move.
+func (a *Actor) measure(m *move) (long []byte, err error) {
+	if a.mover.limit == 0 {
+		a.mover.limit = max(a.scale.Bytes(moveBytes)/m.span, 1)
+	}
+	requests := make([]*request, m.span)
+	for p := range requests {
+		if a.isUnreachable(p) {
+			return nil, noLeader(p)
+		}
+	}
+	for p := range requests {
+		requests[p] = a.submit(p, m.keys.Op(kv.MeasureRange, m.count, a.mover.limit))
+	}
+	a.awaitOrGiveUp(requests...)
+	for _, q := range requests {
+		if err := q.failure(); err != nil {
+			return nil, err
+		}
+		m.endBefore(q.Results[0].Next)
+		long = append(long, q.Results[0].Value...)
+	}
+	return long, nil
+}
+
+// move runs the round of a move. The first steps lock the range and read the keys. The next steps add them to their
+// new partitions, and give all partitions the new layout.
+func (r *round) move(m move, goal ring.Resize) error {
+	if !r.readTime() {
+		return noLeader(0)
+	}
+	err := r.runEverywhere(m.span, func(int) []kv.Op {
+		return []kv.Op{m.keys.Op(kv.ExportRange, m.count, 2*r.mover.limit)}
+	})
+	if err != nil {
+		return err
+	}
+	var passed uint64
+	for _, s := range r.used {
+		m.endBefore(s.results[1].Next) // the range has grown since it was measured
+		passed += uint64(s.results[1].Number)
+	}
+	imports, err := r.distribute(m)
+	if err != nil {
+		return err
+	}
+	layout := m.after(r.layout, goal, passed)
+	order := kv.MessageOrder{Round: kv.StepID{Epoch: r.id.Epoch, Round: r.id.Round}, Layout: layout}
+	for p := range m.span {
+		order.Partitions = append(order.Partitions, p)
+	}
+	completion := []kv.Op{m.keys.SetLayoutOp(layout), order.Op(nil)}
+	err = r.runEverywhere(m.span, func(p int) []kv.Op {
+		if len(imports[p]) == 0 {
+			return completion
+		}
+		return append([]kv.Op{m.force(kv.ImportKeysOp(imports[p]))}, completion...)
+	})
+	if err != nil {
+		r.mover.long.forgetCopies()
+		return err
+	}
+	return r.commitLayout(layout)
+}
+
+// distribute returns the encoded keys that each partition gains. It adjusts the size of the next range.
+func (r *round) distribute(m move) (imports [][]byte, err error) {
+	imports = make([][]byte, m.span)
+	destination, bytes := ring.Layout{Count: m.count}, 0
+	for _, s := range r.used {
+		bytes += len(s.results[1].Value)
+		for moved := range kv.MovedKeys(s.results[1].Value) {
+			if !m.keys.Holds(moved.Key) {
+				continue
+			}
+			if len(moved.Value) == 0 {
+				if err := r.completeCopy(m, moved); err != nil {
+					return nil, err
+				}
+			}
+			p := destination.Locate(moved.Key)
+			imports[p] = moved.AppendTo(imports[p])
+		}
+	}
+	switch budget := r.scale.Bytes(moveBytes); {
+	case bytes < budget/2:
+		r.mover.limit = min(2*r.mover.limit, budget)
+	case bytes > budget:
+		r.mover.limit = max(r.mover.limit/2, budget/m.span, 1)
+	}
+	return imports, nil
+}
+
+// runEverywhere gives the first partitions a new step each, and fails unless all operations succeed.
+func (r *round) runEverywhere(span int, opsOf func(partition int) []kv.Op) error {
+	for p := range span {
+		s := r.stepOf(p)
+		s.rewind()
+		s.results = nil
+		for _, o := range opsOf(p) {
+			s.add(&o)
+		}
+	}
+	for slices.ContainsFunc(r.used, (*step).needsSending) { // a step that has settled an earlier round is sent again
+		r.id.Attempt++
+		for _, q := range r.exchangeSteps() {
+			if q.Err != nil {
+				return q.failure()
+			}
+		}
+		if r.epoch == 0 {
+			return errInterrupted
+		}
+	}
+	for _, s := range r.used {
+		if err := failureOf(s.partition, s.results); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// commitLayout decides the round of a move.
+func (r *round) commitLayout(l ring.Layout) error {
+	d, _ := r.decision()
+	q := r.submit(0, d.Op())
+	r.deciding = true
+	r.await(q.isDone)
+	if q.Err != nil {
+		r.doubt()
+		return errInterrupted
+	}
+	r.deciding = false
+	if q.Results[0].Code != kv.OK {
+		r.epoch = 0
+		return errInterrupted
+	}
+	r.ctx.Mark(markMoved)
+	r.noteCommitted(d)
+	r.layout = l
+	return nil
+}
+
+// failure returns why a request that is done has not helped a move, or nil.
+func (q *request) failure() error {
+	switch {
+	case errors.Is(q.Err, router.ErrDiskFull):
+		return failureOf(q.Partition, []kv.Result{{Code: kv.DiskFull}})
+	case errors.Is(q.Err, router.ErrOverloaded):
+		return errInterrupted
+	case q.Err != nil:
+		return noLeader(q.Partition)
+	}
+	return failureOf(q.Partition, q.Results)
+}
+
+func failureOf(partition int, results []kv.Result) error {
+	for i := range results {
+		switch code := results[i].Code; code {
+		case kv.OK:
+		case kv.OutOfMemory:
+			return fmt.Errorf("a node that holds partition %d has reached its memory limit", partition)
+		case kv.DiskFull:
+			return fmt.Errorf("the disk of a node that holds partition %d is full", partition)
+		case kv.Mismatch, kv.Absent:
+			return errInterrupted
+		default:
+			return fmt.Errorf("partition %d has refused to move keys: %v", partition, code)
+		}
+	}
+	return nil
+}
+
+func noLeader(partition int) error {
+	return fmt.Errorf("partition %d has no leader that answers", partition)
+}
