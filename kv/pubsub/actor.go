@@ -36,10 +36,11 @@ type Actor struct {
 	config     Config
 	now        time.Duration
 	clusterMap wire.ClusterMap
+	layout     ring.Layout // the newest that any feed or map has shown
 	nextMap    time.Duration
 	ticking    bool
 
-	messages, changes []cursor  // by partition; empty until there is a map
+	messages, changes []*cursor // by partition; empty until there is a map
 	waiting           []*Conn   // whose first request is not finished
 	progress          bool      // a waiting request may be able to finish
 	pending           []*cursor // that have messages to deliver
@@ -91,7 +92,7 @@ func (a *Actor) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 	case message.Response:
 		a.receiveSearch(ctx, from, m)
 	case wire.ClusterMap:
-		a.adopt(m)
+		a.adopt(ctx, m)
 		a.sendCensuses(ctx)
 	case *census:
 		a.beginCensus(ctx, m)
@@ -112,6 +113,10 @@ func (a *Actor) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 		a.shut(ctx)
 		return
 	}
+	if a.lacksGroups() {
+		a.askForMap(ctx, tickInterval)
+		a.setTimer(ctx)
+	}
 	if a.progress {
 		a.progress = false
 		a.waiting = slices.DeleteFunc(a.waiting, func(c *Conn) bool { return a.advance(ctx, c) })
@@ -130,8 +135,8 @@ func (a *Actor) setTimer(ctx actors.Context) {
 
 func (a *Actor) tick(ctx actors.Context) {
 	for p := range a.messages {
-		a.maintain(ctx, &a.messages[p], a.needsMessages(p))
-		a.maintain(ctx, &a.changes[p], a.tracking.follows(p))
+		a.maintain(ctx, a.messages[p], a.needsMessages(p))
+		a.maintain(ctx, a.changes[p], a.tracking.follows(p))
 	}
 	a.deliverPending(ctx) // the cursors that they have waited for may be gone
 	a.finishCensuses()
@@ -144,27 +149,19 @@ func (a *Actor) askForMap(ctx actors.Context, pause time.Duration) {
 	}
 }
 
-func (a *Actor) adopt(m wire.ClusterMap) {
+func (a *Actor) adopt(ctx actors.Context, m wire.ClusterMap) {
 	if m.Epoch < a.clusterMap.Epoch {
 		return
 	}
 	a.clusterMap, a.progress = m, true
-	n := m.Partitions()
-	if a.messages == nil {
-		a.messages, a.changes, a.shardChannels = make([]cursor, n), make([]cursor, n), make([]int, n)
-		a.tracking.partitions = make([]trackedKeys, n)
-		for p := range n {
-			a.messages[p].feed, a.changes[p].feed = wire.FeedID{Partition: p}, wire.FeedID{Partition: p, Changes: true}
-		}
-	}
+	a.learnLayout(m.Placement())
+	a.addGroups(ctx, len(m.Owners))
 }
 
 // enabled reports whether all nodes are known to understand the messages of this package.
 func (a *Actor) enabled() bool { return a.clusterMap.Level >= kv.ApplicationLevel }
 
-func (a *Actor) partitionOf(name string) int {
-	return ring.Partition(ring.Slot([]byte(name)), len(a.messages))
-}
+func (a *Actor) partitionOf(name string) int { return a.layout.Locate([]byte(name)) }
 
 func (a *Actor) submit(ctx actors.Context, r *request) {
 	c := r.conn
@@ -210,6 +207,9 @@ func (a *Actor) prepare(ctx actors.Context, r *request) bool {
 		a.askForMap(ctx, tickInterval)
 		return false
 	}
+	if a.lacksGroups() {
+		return false
+	}
 	if r.verb == mark {
 		return a.prepareMark(ctx)
 	}
@@ -219,15 +219,15 @@ func (a *Actor) prepare(ctx actors.Context, r *request) bool {
 	}
 	if r.verb == track || r.kind == Shard {
 		for _, name := range r.names {
-			c := &cursors[a.partitionOf(name)]
+			c := cursors[a.partitionOf(name)]
 			a.use(ctx, c)
-			ready = ready && c.state == following && !a.silent(c)
+			ready = ready && c.state == following && !a.silent(c) && c.layoutAfter == 0
 		}
 		return ready
 	}
 	// A transaction or a script can publish in any partition. One without a leader must not keep everybody out.
 	for p := range cursors {
-		c := &cursors[p]
+		c := cursors[p]
 		a.use(ctx, c)
 		ready = ready && (c.state == following || c.state == guessed)
 	}
@@ -293,8 +293,8 @@ func (a *Actor) shut(ctx actors.Context) {
 		a.advance(ctx, c)
 	}
 	for p := range a.messages {
-		a.stop(ctx, &a.messages[p])
-		a.stop(ctx, &a.changes[p])
+		a.stop(ctx, a.messages[p])
+		a.stop(ctx, a.changes[p])
 	}
 	ctx.Stop(ctx.Self())
 }

@@ -56,6 +56,9 @@ type cursor struct {
 
 	// Of a feed of changes: the first mark after which the cursor has named all changed keys.
 	namedSince Mark
+	// layoutAfter is the end of a gap in which the layout may have changed, until a later read has shown the layout.
+	layoutAfter raft.Stamp
+	late        bool // it has started after the prefixes that need it
 }
 
 type cursorState uint8
@@ -111,7 +114,7 @@ func (a *Actor) maintain(ctx actors.Context, c *cursor, needed bool) {
 		c.state = guessed
 	}
 	switch {
-	case c.searching || (c.asked && a.now-c.askedAt >= searchAfter):
+	case c.searching || c.layoutAfter != 0 || (c.asked && a.now-c.askedAt >= searchAfter):
 		a.askForMap(ctx, mapInterval)
 		a.search(ctx, c)
 	case !c.asked && a.now-c.heardAt >= renewAfter:
@@ -153,24 +156,24 @@ func (a *Actor) search(ctx actors.Context, c *cursor) {
 
 func (a *Actor) read(ctx actors.Context, c *cursor, node actors.NodeID) {
 	q := message.Request{ID: c.id, Read: true}
-	if !c.feed.Changes && a.clusterMap.Level >= kv.KeyspaceLevel {
+	if a.clusterMap.Level >= kv.KeyspaceLevel {
 		q.Body = fenceQuery
 	}
 	ctx.Send(actors.Ref{Node: node, Name: message.PeerName(wire.Group(c.feed.Partition))}, q)
 }
 
-// fenceQuery asks a store which rounds are over.
+// fenceQuery asks a store which rounds are over, and for its layout.
 var fenceQuery = kv.Command{Ops: []kv.Op{kv.StepHeader{}.Op(kv.Try)}}.AppendTo(nil)
 
-// firstOpenRound decodes the answer to [fenceQuery].
-func firstOpenRound(answer []byte) kv.StepID {
+// decodeFence returns the first round that is not over and the layout, from the answer to [fenceQuery].
+func decodeFence(answer []byte) (kv.StepID, ring.Layout) {
 	reply, err := kv.DecodeReply(answer)
 	if err != nil || len(reply.Results) == 0 {
-		return kv.StepID{}
+		return kv.StepID{}, ring.Layout{}
 	}
 	round := reply.Results[0].Fence()
 	round.Attempt = 0
-	return round
+	return round, reply.Results[0].Layout()
 }
 
 func (a *Actor) receiveSearch(ctx actors.Context, from actors.Ref, r message.Response) {
@@ -179,7 +182,7 @@ func (a *Actor) receiveSearch(ctx actors.Context, from actors.Ref, r message.Res
 	if c == nil {
 		c = a.find(wire.FeedID{Partition: wire.Partition(group), Changes: true}, r.ID)
 	}
-	if c == nil || !c.searching {
+	if c == nil || (!c.searching && c.layoutAfter == 0) {
 		return
 	}
 	if r.Outcome != message.Done {
@@ -192,8 +195,13 @@ func (a *Actor) receiveSearch(ctx actors.Context, from actors.Ref, r message.Res
 		}
 		return
 	}
+	round, layout := decodeFence(r.Body)
+	a.learnLayout(layout)
+	if c.layoutAfter != 0 && r.Stamp >= c.layoutAfter {
+		c.layoutAfter, a.progress = 0, true
+	}
 	if c.state == starting || c.state == guessed {
-		c.delivered, c.nextRound = r.Stamp, firstOpenRound(r.Body)
+		c.delivered, c.nextRound = r.Stamp, round
 	}
 	switch c.state {
 	case starting:
@@ -212,7 +220,7 @@ func (a *Actor) find(feed wire.FeedID, id uint64) *cursor {
 		cursors = a.changes
 	}
 	if p := feed.Partition; p >= 0 && p < len(cursors) && cursors[p].state != idle && cursors[p].id == id {
-		return &cursors[p]
+		return cursors[p]
 	}
 	return nil
 }
@@ -270,6 +278,15 @@ func (a *Actor) receiveMessages(ctx actors.Context, c *cursor, m wire.FeedBatch,
 func (a *Actor) receiveChanges(ctx actors.Context, c *cursor, m wire.FeedBatch, confirmed bool) {
 	if !a.recent.note(m.Events) || m.Gap || !confirmed {
 		c.namedSince = a.recent.now
+	}
+	a.learnMoves(m.Events)
+	if m.Gap && a.clusterMap.Level >= kv.LayoutLevel {
+		c.layoutAfter = m.To.Stamp - 1
+		a.search(ctx, c)
+	}
+	if c.late {
+		c.late = false
+		a.tracking.flushPrefixes()
 	}
 	p := c.feed.Partition
 	switch {

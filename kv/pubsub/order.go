@@ -29,7 +29,7 @@ func (a *Actor) deliverPending(ctx actors.Context) {
 	for moved := true; moved; {
 		moved = false
 		for _, c := range a.pending {
-			for len(c.pending) > 0 && a.blocker(c) == nil {
+			for len(c.pending) > 0 && !a.awaitsGroups(c) && a.blocker(c) == nil {
 				a.deliverNext(ctx, c)
 				moved = true
 			}
@@ -45,6 +45,9 @@ func (a *Actor) deliverNext(ctx actors.Context, c *cursor) {
 	} else if e.Order != nil {
 		c.nextRound = e.Order.Round
 		c.nextRound.Round++
+		if e.Order.Layout.Number > 0 {
+			a.noteMove(c.feed.Partition, e.Order.Layout)
+		}
 	}
 	c.delivered = max(c.delivered, raft.Stamp(e.Ends))
 	c.pending, c.pendingSince = c.pending[1:], a.now
@@ -52,6 +55,16 @@ func (a *Actor) deliverNext(ctx actors.Context, c *cursor) {
 		c.pending = nil
 		a.follow(ctx, c, false)
 	}
+}
+
+// awaitsGroups reports whether the next event of c has to wait for the feeds of groups that the map lacks.
+func (a *Actor) awaitsGroups(c *cursor) bool {
+	order := c.pending[0].Order
+	if order == nil || order.Layout.Number == 0 {
+		return false
+	}
+	a.learnLayout(order.Layout)
+	return order.Layout.Span() > len(a.messages)
 }
 
 // blocker returns a cursor that has yet to deliver something before the next event of c, or nil.
@@ -78,7 +91,7 @@ func (a *Actor) relevant(c *cursor, partition int) *cursor {
 	if partition == c.feed.Partition || partition >= len(a.messages) || !a.needsMessages(partition) {
 		return nil
 	}
-	if other := &a.messages[partition]; other.state == following || other.state == guessed {
+	if other := a.messages[partition]; other.state == following || other.state == guessed {
 		return other
 	}
 	return nil
@@ -111,6 +124,9 @@ func (c *cursor) hasReached(round kv.StepID, rank uint32) bool {
 // out of order.
 func (a *Actor) giveUpBlocker(ctx actors.Context, c *cursor) {
 	blocker := a.blocker(c)
+	if a.awaitsGroups(c) {
+		blocker = c
+	}
 	if blocker == nil {
 		return
 	}

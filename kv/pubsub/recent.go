@@ -60,9 +60,9 @@ func (r *recentChanges) note(events []kv.Event) (named bool) {
 func (a *Actor) prepareMark(ctx actors.Context) bool {
 	ready := true
 	for p := range a.changes {
-		c := &a.changes[p]
+		c := a.changes[p]
 		a.use(ctx, c)
-		if c.state != following && a.now-c.heardAt < markTimeout {
+		if (c.state != following || c.layoutAfter != 0) && a.now-c.heardAt < markTimeout {
 			ready = false
 		}
 	}
@@ -74,7 +74,7 @@ func (a *Actor) trackSince(c *Conn, mark Mark, keys []string) {
 	var changed [][]byte
 	for _, key := range keys {
 		p := a.partitionOf(key)
-		followed := a.changes[p].state == following && a.changes[p].namedSince <= mark
+		followed := p < len(a.changes) && a.changes[p].hasNamedSince(mark)
 		if followed && *a.recent.bucket(key) <= mark {
 			a.tracking.add(c, p, key)
 		} else {
@@ -85,4 +85,9 @@ func (a *Actor) trackSince(c *Conn, mark Mark, keys []string) {
 		a.tracking.tell(c, changed)
 	}
 	a.tracking.evict(a.config.TrackingBytes)
+}
+
+// hasNamedSince reports whether the cursor has named all keys of its partition that have changed since a mark.
+func (c *cursor) hasNamedSince(mark Mark) bool {
+	return c.state == following && c.layoutAfter == 0 && c.namedSince <= mark
 }

@@ -19,6 +19,10 @@ type subscription struct {
 	bytes []byte // of name
 	conns members[*Conn]
 	index int // in the list
+
+	// A shard channel has the partition that a layout with this number gave it.
+	partition int
+	layout    uint64
 }
 
 // add reports whether c is the first subscriber of the name. It must not be one already.
@@ -66,7 +70,9 @@ func (a *Actor) subscribe(c *Conn, k Kind, name string) {
 	}
 	c.names[k][name] = struct{}{}
 	if a.subscriptions[k].add(name, c, a.config.Scale) && k == Shard {
-		a.shardChannels[a.partitionOf(name)]++
+		sub := a.subscriptions[k].byName[name]
+		sub.partition, sub.layout = a.partitionOf(name), a.layout.Number
+		a.shardChannels[sub.partition]++
 	}
 }
 
@@ -75,8 +81,9 @@ func (a *Actor) unsubscribe(c *Conn, k Kind, name string) {
 		return
 	}
 	delete(c.names[k], name)
+	partition := a.subscriptions[k].byName[name].partition
 	if a.subscriptions[k].remove(name, c) && k == Shard {
-		a.shardChannels[a.partitionOf(name)]--
+		a.shardChannels[partition]--
 	}
 }
 
@@ -102,7 +109,7 @@ func (a *Actor) loseShardSubscribers(partition int, err error) {
 	}
 	var conns []*Conn
 	for _, sub := range a.subscriptions[Shard].list {
-		if a.partitionOf(sub.name) == partition {
+		if sub.partition == partition {
 			conns = append(conns, sub.conns.list...)
 		}
 	}

@@ -14,7 +14,7 @@ const trackedKeyBytes, trackedItemBytes = 160, 16
 
 // tracking maps keys and prefixes to the connections that cache them.
 type tracking struct {
-	partitions         []trackedKeys
+	partitions         []*trackedKeys
 	prefixes           subscriptions
 	conns              members[*Conn] // that have a tracker
 	keys, items, bytes int
@@ -54,7 +54,7 @@ func (t *tracking) trackerOf(c *Conn) *tracker {
 }
 
 func (t *tracking) add(c *Conn, partition int, key string) {
-	p, r := &t.partitions[partition], t.trackerOf(c)
+	p, r := t.partitions[partition], t.trackerOf(c)
 	e := p.byKey[key]
 	if e == nil {
 		if p.byKey == nil {
@@ -110,7 +110,9 @@ func (t *tracking) remove(c *Conn) {
 	c.tracker.conn, c.tracker = nil, nil
 	t.conns.remove(c)
 	if len(t.conns.list) == 0 {
-		clear(t.partitions)
+		for _, p := range t.partitions {
+			*p = trackedKeys{}
+		}
 		t.keys, t.items, t.bytes = 0, 0, 0
 	}
 }
@@ -118,9 +120,9 @@ func (t *tracking) remove(c *Conn) {
 // evict invalidates the least recently read keys of the fullest partitions, until the rest fits.
 func (t *tracking) evict(limit int) {
 	for t.bytes > limit || (t.maxKeys > 0 && t.keys > t.maxKeys) {
-		fullest := &t.partitions[0]
+		fullest := t.partitions[0]
 		for i := range t.partitions {
-			if p := &t.partitions[i]; p.order.Len() > fullest.order.Len() {
+			if p := t.partitions[i]; p.order.Len() > fullest.order.Len() {
 				fullest = p
 			}
 		}
@@ -149,7 +151,7 @@ func (t *tracking) invalidate(p *trackedKeys, e *list.Element) {
 
 // invalidatePartition invalidates all tracked keys of a partition whose changes are no longer known.
 func (t *tracking) invalidatePartition(partition int) {
-	for p := &t.partitions[partition]; p.order.Len() > 0; {
+	for p := t.partitions[partition]; p.order.Len() > 0; {
 		t.invalidate(p, p.order.Front())
 	}
 }
@@ -165,7 +167,7 @@ func (t *tracking) flushPrefixes() {
 
 // apply invalidates what a batch of changes in a partition affects.
 func (t *tracking) apply(partition int, events []kv.Event) {
-	p, from := &t.partitions[partition], 0
+	p, from := t.partitions[partition], 0
 	for i, event := range events {
 		if event.Kind == kv.KeyChanged {
 			if e := p.byKey[event.Name]; e != nil {
@@ -175,6 +177,10 @@ func (t *tracking) apply(partition int, events []kv.Event) {
 		}
 		t.broadcast(events[from:i])
 		from = i + 1
+		if event.Kind == kv.Moved { // later changes of its keys may be in other feeds
+			t.invalidatePartition(partition)
+			continue
+		}
 		for p.order.Len() > 0 {
 			t.forget(p, p.order.Front())
 		}

@@ -27,7 +27,7 @@ func TestMembersAgreeWithAMap(t *testing.T) {
 // Neither a search nor a sweep may visit all trackers of a key for each new one.
 func TestManyTrackersOfOneKey(t *testing.T) {
 	const conns = 1000
-	table := tracking{partitions: make([]trackedKeys, 1)}
+	table := tracking{partitions: []*trackedKeys{{}}}
 	table.add(new(Conn), 0, "key")
 	key := table.partitions[0].byKey["key"].Value.(*trackedKey)
 	swept := 0
@@ -55,7 +55,7 @@ func BenchmarkTrackOneKey(b *testing.B) {
 	for _, conns := range []int{1000, 10_000} {
 		b.Run(fmt.Sprint(conns), func(b *testing.B) {
 			for b.Loop() {
-				table := tracking{partitions: make([]trackedKeys, 1)}
+				table := tracking{partitions: []*trackedKeys{{}}}
 				for range conns {
 					table.add(new(Conn), 0, "key")
 				}

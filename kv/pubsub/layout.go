@@ -1,0 +1,71 @@
+package pubsub
+
+import (
+	"fmt"
+
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/wire"
+	"github.com/understudy-kv/understudy/ring"
+)
+
+// Shard channels and tracked keys depend on one partition, which changes when their keys move. A cursor learns its
+// partition's layout when it starts, and each later layout from its feed. So a connection that was given the wrong
+// partition by an outdated layout is always told.
+
+// learnLayout notes a committed layout.
+func (a *Actor) learnLayout(l ring.Layout) {
+	if l.Number > a.layout.Number || a.layout.Count == 0 {
+		a.layout, a.progress = l, true
+	}
+}
+
+// lacksGroups reports whether the map is older than the layout.
+func (a *Actor) lacksGroups() bool { return a.layout.Span() > len(a.messages) }
+
+// addGroups creates the cursors of groups that are new in the map. Those groups may have had events already, which the
+// connections that depend on all partitions must not miss.
+func (a *Actor) addGroups(ctx actors.Context, groups int) {
+	for p := len(a.messages); p < groups; p++ {
+		messages, changes := &cursor{feed: wire.FeedID{Partition: p}}, &cursor{feed: wire.FeedID{Partition: p, Changes: true}}
+		a.messages, a.changes = append(a.messages, messages), append(a.changes, changes)
+		a.shardChannels = append(a.shardChannels, 0)
+		a.tracking.partitions = append(a.tracking.partitions, new(trackedKeys))
+		if a.hasSubscribers() {
+			a.use(ctx, messages)
+			messages.state, messages.at = following, wire.CursorAfter(0) // from the beginning of the feed
+		}
+		if len(a.tracking.prefixes.list) > 0 {
+			a.use(ctx, changes)
+			changes.late = true
+		}
+	}
+}
+
+// noteMove handles the end of a round that has moved keys, in the messages of a partition. It closes the subscribers of
+// the shard channels that have left, as Redis does when a slot migrates.
+func (a *Actor) noteMove(partition int, l ring.Layout) {
+	a.learnLayout(l)
+	if a.shardChannels[partition] == 0 {
+		return
+	}
+	var conns []*Conn
+	for _, sub := range a.subscriptions[Shard].list {
+		if sub.partition == partition && sub.layout < l.Number && l.Locate(sub.bytes) != partition {
+			conns = append(conns, sub.conns.list...)
+		}
+	}
+	a.lose(conns, fmt.Errorf("%w: a shard channel has moved to another partition", ErrLost))
+}
+
+// learnMoves notes the layouts in a batch of changes.
+func (a *Actor) learnMoves(events []kv.Event) {
+	for i := range events {
+		if events[i].Kind != kv.Moved {
+			continue
+		}
+		if l, ok := ring.DecodeLayout(events[i].Payload); ok {
+			a.learnLayout(l)
+		}
+	}
+}
