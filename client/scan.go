@@ -5,6 +5,7 @@ import (
 	"iter"
 
 	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/router"
 )
 
 // A Range selects the keys for [Client.Scan]. The zero Range selects all keys.
@@ -28,32 +29,72 @@ type Entry struct {
 
 // Scan iterates over keys, one partition after another and in byte order within each. A key that exists throughout
 // the scan is returned exactly once. Keys that are created or deleted meanwhile may or may not be returned. The scan
-// ends after an error.
+// ends after an error. If the partition count changes, the remaining keys come from all partitions in byte order.
 func (c *Client) Scan(ctx context.Context, r Range) iter.Seq2[Entry, error] {
 	return func(yield func(Entry, error) bool) {
-		for p := range c.Map().Partitions() {
-			for next := []byte(r.From); next != nil; {
-				op := kv.Op{Kind: kv.Scan, Key: next, End: []byte(r.To), Match: []byte(r.Match), WithValues: r.Values}
-				results, err := c.run(ctx, &Call{Ops: []kv.Op{op}, Partition: p})
-				if err != nil {
-					yield(Entry{}, err)
-					return
-				}
-				found := results[0]
-				for i, key := range found.Keys {
-					e := Entry{Key: string(key)}
-					if i < len(found.Values) {
-						e.Value = found.Values[i]
-					}
-					if found.Code == kv.OnlyRanges {
-						e.Long = found.Number
-					}
-					if !yield(e, nil) {
-						return
-					}
-				}
-				next = found.Next
+		layout := c.Map().Placement()
+		var at scanPosition
+		for ; at.partition < layout.Count && !layout.Changing(); at.partition++ {
+			var end scanEnd
+			at.key, end = c.scanPartition(ctx, r, at.partition, layout.Number+1, yield)
+			if end == scanStopped {
+				return
+			} else if end == scanMoved {
+				break
 			}
 		}
+		if at.partition == layout.Count {
+			return
+		}
+		c.scanPartition(ctx, r, router.Everywhere, 0, func(e Entry, err error) bool {
+			p := layout.Locate([]byte(e.Key))
+			returned := !layout.Changing() && (p < at.partition || (p == at.partition && e.Key < at.key))
+			return (err == nil && returned) || yield(e, err)
+		})
 	}
+}
+
+// A scanPosition is the first key that a scan has not passed.
+type scanPosition struct {
+	partition int
+	key       string
+}
+
+// A scanEnd says why the scan of a partition has ended.
+type scanEnd uint8
+
+const (
+	scanComplete scanEnd = iota
+	scanStopped          // by an error or by the caller
+	scanMoved            // the partition has another layout
+)
+
+// scanPartition scans one partition, or all together. It returns the key at which a scan that has met a move would continue.
+func (c *Client) scanPartition(ctx context.Context, r Range, partition int, assumes uint64, yield func(Entry, error) bool) (string, scanEnd) {
+	for next := []byte(r.From); next != nil; {
+		op := kv.Op{Kind: kv.Scan, Key: next, End: []byte(r.To), Match: []byte(r.Match), WithValues: r.Values}
+		results, err := c.run(ctx, &Call{Ops: []kv.Op{op}, Partition: partition, Assumes: assumes})
+		if err != nil {
+			yield(Entry{}, err)
+			return "", scanStopped
+		}
+		found := results[0]
+		if found.Code == kv.Elsewhere {
+			return string(next), scanMoved
+		}
+		for i, key := range found.Keys {
+			e := Entry{Key: string(key)}
+			if i < len(found.Values) {
+				e.Value = found.Values[i]
+			}
+			if found.Code == kv.OnlyRanges {
+				e.Long = found.Number
+			}
+			if !yield(e, nil) {
+				return "", scanStopped
+			}
+		}
+		next = found.Next
+	}
+	return "", scanComplete
 }

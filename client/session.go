@@ -7,7 +7,6 @@ import (
 
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/router"
-	"github.com/understudy-kv/understudy/ring"
 )
 
 // A SessionConfig holds the options of a [Session]. The zero value starts a session that has seen nothing.
@@ -51,23 +50,27 @@ func (s *Session) Token() string { return s.session.Token() }
 // Sync makes the session see every write that was acknowledged before the call, in the partitions of the given keys, or
 // in all partitions if there are no keys. It needs the leaders of those partitions.
 func (s *Session) Sync(ctx context.Context, keys ...string) error {
-	m := s.Map()
-	var partitions []int
-	for _, key := range keys {
-		partitions = append(partitions, m.Partition(ring.Slot([]byte(key))))
-	}
-	for p := 0; len(keys) == 0 && p < m.Partitions(); p++ {
-		partitions = append(partitions, p)
-	}
-	slices.Sort(partitions)
-	var calls []*Call
-	for _, p := range slices.Compact(partitions) {
-		calls = append(calls, &Call{Ops: []kv.Op{{Kind: kv.Size}}, Partition: p, Linearizable: true})
-	}
-	s.runAll(ctx, calls)
-	for _, call := range calls {
-		if call.Err != nil {
-			return renamed(call.Err, "sync", "")
+	for moved := true; moved; {
+		layout := s.Map().Placement()
+		var partitions []int
+		for _, key := range keys {
+			partitions = append(partitions, layout.Locate([]byte(key)))
+		}
+		for p := 0; len(keys) == 0 && p < layout.Span(); p++ {
+			partitions = append(partitions, p)
+		}
+		slices.Sort(partitions)
+		var calls []*Call
+		for _, p := range slices.Compact(partitions) {
+			calls = append(calls, &Call{Ops: []kv.Op{{Kind: kv.Size}}, Partition: p, Assumes: layout.Number + 1, Linearizable: true})
+		}
+		s.runAll(ctx, calls)
+		moved = false
+		for _, call := range calls {
+			if call.Err != nil {
+				return renamed(call.Err, "sync", "")
+			}
+			moved = moved || call.Results[0].Code == kv.Elsewhere
 		}
 	}
 	return nil

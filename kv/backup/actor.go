@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
@@ -136,7 +137,10 @@ func (a *Actor) adopt(m ring.Map) {
 		return
 	}
 	a.m = m
-	for n := len(a.parts); n < m.Partitions(); n++ {
+	if len(m.Owners) > len(a.parts) {
+		a.abandonCut()
+	}
+	for n := len(a.parts); n < len(m.Owners); n++ {
 		a.parts = append(a.parts, &part{number: n, target: actors.NodeID(m.Holders(n)[0]), dueAt: a.now})
 		a.ask(a.parts[n])
 	}
@@ -243,6 +247,9 @@ func (a *Actor) ask(p *part) {
 		return
 	case p.stage == copiedStage && a.cut != 0:
 		q.ID, q.Relay, q.Reached = a.requestID(p, closeRequest), true, a.cut
+		if p.number == 0 && a.m.Level >= kv.KeyspaceLevel {
+			q.Body = usedGroupsQuery
+		}
 	case p.next == 0: // a page without entries, which names the snapshot
 		q.ID, q.LogFrom = a.requestID(p, logRequest), math.MaxInt64
 	default:
@@ -294,6 +301,9 @@ func (a *Actor) receiveResponse(from actors.NodeID, r message.Response) {
 		a.newest = max(a.newest, r.Stamp)
 		a.advance(p, confirmedStage)
 		a.ask(p)
+	case kind == closeRequest && a.lacksGroups(r.Body):
+		a.askForMap()
+		p.waiting, p.dueAt = false, a.now+answerTimeout
 	case kind == closeRequest && p.stage == copiedStage && a.cut != 0 && cuts == a.cuts:
 		p.goal = r.Position
 		a.advance(p, closedStage)
@@ -353,13 +363,29 @@ func (a *Actor) restart(p *part) {
 	a.copying = slices.DeleteFunc(a.copying, func(other *part) bool { return other == p })
 	p.stage, p.next, p.copy = confirmedStage, 0, Copy{}
 	p.waiting, p.dueAt = false, a.now+tickInterval
-	if a.cut != 0 {
-		a.ctx.Mark(markCutAbandoned)
-		a.cut = 0
-		for _, other := range a.parts {
-			other.stage = min(other.stage, copiedStage)
-		}
+	a.abandonCut()
+}
+
+// abandonCut lets the cut be chosen again, once all partitions are copied.
+func (a *Actor) abandonCut() {
+	if a.cut == 0 {
+		return
 	}
+	a.ctx.Mark(markCutAbandoned)
+	a.cut = 0
+	for _, p := range a.parts {
+		p.stage = min(p.stage, copiedStage)
+	}
+}
+
+// usedGroupsQuery asks partition 0 in how many groups rounds have committed steps. Keys may have moved to groups that an
+// outdated map lacks.
+var usedGroupsQuery = kv.Command{Ops: []kv.Op{kv.StepHeader{}.Op(kv.Try)}}.AppendTo(nil)
+
+// lacksGroups reports whether the answer to a close request names more groups than are being copied.
+func (a *Actor) lacksGroups(answer []byte) bool {
+	reply, err := kv.DecodeReply(answer)
+	return err == nil && len(reply.Results) == 1 && reply.Results[0].Version > uint64(len(a.parts))
 }
 
 // spool appends data, and returns where it is.

@@ -214,8 +214,13 @@ func (im *Importer) awaitLevel(ctx context.Context) error {
 	return nil
 }
 
+// onEachPartition returns calls that together cover all keys. If the partition count can change, that is a single call.
 func (im *Importer) onEachPartition(ops ...kv.Op) []*router.Call {
-	calls := make([]*router.Call, im.options.Cluster.Map().Partitions())
+	m := im.options.Cluster.Map()
+	if m.Level >= kv.LayoutLevel {
+		return []*router.Call{{Ops: ops, Partition: router.Everywhere}}
+	}
+	calls := make([]*router.Call, m.Partitions())
 	for p := range calls {
 		calls[p] = &router.Call{Ops: ops, Partition: p}
 	}

@@ -100,11 +100,11 @@ type leadersSeen struct {
 func (h *leaderHistory) isNew(m wire.ClusterMap, p int) bool {
 	seen, now := h.newest.Load(), time.Duration(m.Stamp)
 	before := seen
-	if seen == nil || seen.at != now || seen.leaders[p] != m.Leaders[p] {
+	if seen == nil || seen.at != now || len(seen.leaders) != len(m.Leaders) || seen.leaders[p] != m.Leaders[p] {
 		seen = &leadersSeen{now, m.Leaders, make([]time.Duration, len(m.Leaders))}
 		for i, leader := range m.Leaders {
 			switch {
-			case before == nil:
+			case before == nil || i >= len(before.leaders):
 			case before.leaders[i] == leader:
 				seen.changedAt[i] = before.changedAt[i]
 			default:
@@ -158,7 +158,7 @@ type slotRange struct {
 
 // slotRanges returns all slots that have a master. Only the given replica ports are listed as replicas.
 func slotRanges(m wire.ClusterMap, ports map[ring.NodeID]ring.Member) (list []slotRange) {
-	for p := range m.Owners {
+	for p := range m.Partitions() {
 		master, known := masterOf(m, p)
 		if !known {
 			continue
@@ -370,7 +370,7 @@ func portNumber(port string) int64 {
 func clusterInfo(r *request) {
 	m := r.conn.server.config.Store.Map()
 	led, leading := 0, map[ring.NodeID]bool{}
-	for p := range m.Owners {
+	for p := range m.Partitions() {
 		first, last := m.SlotsOf(p)
 		if leader, known := leaderOf(m, first); known {
 			led += int(last) - int(first) + 1

@@ -17,7 +17,8 @@ import (
 // Any command that cannot be answered this way takes the normal path, including every error that does not come from a
 // store.
 type directReader struct {
-	partitions  int // zero until the map is known
+	partitions  int         // by which pending divides the slots; zero until the map is known
+	layout      ring.Layout // when the commands arrived
 	read        router.DirectRead
 	translation kv.Translation
 
@@ -53,9 +54,11 @@ func (c *conn) beginBatch() {
 	d := &c.direct
 	d.logged = c.server.slowLog.isExhaustive()
 	d.timed = c.server.config.OnDirectRead == nil
-	if d.partitions == 0 && c.server.config.ReadDirect != nil {
-		d.partitions = c.server.config.Store.Map().Partitions()
-		d.pending = allPartitions
+	if c.server.config.ReadDirect != nil {
+		d.layout = c.server.config.Store.Map().Placement()
+	}
+	if d.partitions != d.layout.Count {
+		d.partitions, d.pending = d.layout.Count, allPartitions
 	}
 	if d.pending != 0 && len(c.pipeline.requests) == 0 && c.queue.empty() {
 		d.pending = 0
@@ -103,6 +106,9 @@ func (c *conn) readDirectly(spec *command, args [][]byte) bool {
 	}
 	kv.SetDB(t.Ops, c.options.db)
 	d.read.Ops, d.read.Session = t.Ops, c.session
+	if d.layout.Changing() {
+		partition = d.layout.Locate(t.Ops[0].Key)
+	}
 	if !config.ReadDirect(partition, &d.read) {
 		return false
 	}

@@ -3,7 +3,6 @@ package resp
 import (
 	"cmp"
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"strconv"
 	"strings"
@@ -12,6 +11,7 @@ import (
 	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/kv/reply"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/ring"
 )
 
 // The commands in this file apply to all keys of a database. DBSIZE and FLUSHALL are atomic across partitions. The
@@ -38,14 +38,9 @@ func (r *request) runEverywhere(op kv.Op, render func(*reply.Writer, *request)) 
 	}
 }
 
-// askAllPartitions answers the request with the results of an operation on its database in each partition.
-func (r *request) askAllPartitions(op kv.Op, render func(*reply.Writer, *request)) {
-	op.DB = r.db
-	r.askAllPartitionsFor([]kv.Op{op}, render)
-}
-
+// askAllPartitionsFor answers the request with the results of some operations in each partition.
 func (r *request) askAllPartitionsFor(ops []kv.Op, render func(*reply.Writer, *request)) {
-	partitions := r.conn.server.config.Store.Map().Partitions()
+	partitions := r.conn.server.config.Store.Map().Placement().Span()
 	if partitions == 0 {
 		r.fail(noMap)
 		return
@@ -79,26 +74,19 @@ func isFlushMode(args [][]byte) bool {
 }
 
 // RANDOMKEY
-//
-// Each partition offers a key, which is chosen with a probability equal to the partition's share of all keys.
 func randomKey(r *request) {
-	r.askAllPartitions(kv.Op{Kind: kv.RandomKey}, func(w *reply.Writer, r *request) {
-		random := rand.New(rand.NewPCG(r.conn.id, r.conn.server.commands.Load())) // the same in each run of a simulation
-		var key []byte
-		var keys int64
-		for _, call := range r.calls {
-			offer := &call.Results[0]
-			if keys += offer.Number; keys > 0 && random.Int64N(keys) < offer.Number {
-				key = offer.Value
-			}
-		}
-		w.Value(key)
-	})
+	if r.conn.server.config.Store.Map().Partitions() == 0 {
+		r.fail(noMap)
+		return
+	}
+	r.call.Partition = router.Everywhere
+	r.replyWith(kv.Op{Kind: kv.RandomKey}, func(w *reply.Writer, r *request) { w.Value(r.result().Value) })
 }
 
 // SCAN cursor [MATCH pattern] [COUNT count] [TYPE type]
 //
-// One call scans a part of one partition, so it may return a cursor without any keys.
+// One call scans a part of one partition, so it may return a cursor without any keys. A scan that meets a change of the
+// partition count starts again, and then reads all partitions together.
 func scanKeys(r *request) {
 	cursor, err := strconv.ParseUint(string(r.args[1]), 10, 64)
 	if err != nil {
@@ -118,8 +106,11 @@ func scanKeys(r *request) {
 		renderPage(&r.out, 0, nil)
 	default:
 		op.Key = s.cursors.get(cursor)
-		r.call.Partition, op.Cursor = kv.ParseScanCursor(cursor, m.Partitions())
-		r.replyWith(op, renderScan)
+		layout := m.Placement()
+		r.call.Partition, op.Cursor = kv.ParseLayoutCursor(cursor, layout)
+
+		r.call.Assumes = layout.Number + 1
+		r.replyWith(op, func(w *reply.Writer, r *request) { renderScan(w, r, layout) })
 	}
 }
 
@@ -161,15 +152,22 @@ func parseScanOptions(op *kv.Op, args [][]byte) (problem string) {
 
 // renderScan writes the keys found and the next cursor, which points into this partition or to the start of the next.
 // After the last partition the cursor is zero.
-func renderScan(w *reply.Writer, r *request) {
+func renderScan(w *reply.Writer, r *request, layout ring.Layout) {
 	s, partition, next := r.conn.server, r.call.Partition, r.result().Next
-	if next == nil {
+	switch {
+	case r.result().Code == kv.Elsewhere:
+		renderPage(w, kv.LayoutCursor(layout, kv.AllPartitions, nil), nil)
+		return
+	case next != nil:
+	case partition == kv.AllPartitions:
+		partition = layout.Count
+	default:
 		partition++
 	}
 	var cursor uint64
 	m, onlyEmptyKey := s.config.Store.Map(), r.call.Ops[0].End != nil // that key is in the first partition
-	if partition < m.Partitions() && !onlyEmptyKey {
-		cursor = kv.ScanCursor(partition, m.Partitions(), next)
+	if partition < layout.Count && !onlyEmptyKey {
+		cursor = kv.LayoutCursor(layout, partition, next)
 		if m.Level < kv.LargeLevel {
 			s.cursors.put(cursor, next)
 		}
@@ -201,15 +199,15 @@ const (
 //
 // It is a barrier, so it can wait for its pages.
 func listKeys(r *request) {
-	partitions := r.conn.server.config.Store.Map().Partitions()
-	if partitions == 0 {
+	layout := r.conn.server.config.Store.Map().Placement()
+	if layout.Count == 0 {
 		r.fail(noMap)
 		return
 	}
 	op := kv.Op{Kind: kv.Scan, DB: r.db}
 	setPattern(&op, r.args[1])
 	var list keyList
-	if problem := list.collect(r, op, partitions); problem != "" {
+	if problem := list.collect(r, op, layout); problem != "" {
 		r.fail(problem)
 		return
 	}
@@ -234,20 +232,31 @@ type keyList struct {
 
 // collect scans all partitions to their ends, or returns the error reply. Meanwhile a long list takes its memory
 // from the budget for long values, so that many connections cannot exhaust the node together.
-func (l *keyList) collect(r *request, op kv.Op, partitions int) (problem string) {
+func (l *keyList) collect(r *request, op kv.Op, layout ring.Layout) (problem string) {
 	c, reserved := r.conn, 0
 	defer func() { c.server.longValues.release(int64(reserved)) }()
 	scan := func(partition int, from []byte) *router.Call {
 		op.Key = from
-		return &router.Call{Ops: []kv.Op{op}, Partition: partition}
+		return &router.Call{Ops: []kv.Op{op}, Partition: partition, Assumes: layout.Number + 1}
 	}
 	var calls []*router.Call
-	for unread := 0; unread < partitions || len(calls) > 0; {
+	unread, partitions := 0, layout.Count
+	scanTogether := func() {
+		*l, calls, unread = keyList{}, []*router.Call{scan(router.Everywhere, nil)}, partitions
+	}
+	if layout.Changing() {
+		scanTogether()
+	}
+	for unread < partitions || len(calls) > 0 {
 		for ; unread < partitions && len(calls) < c.server.sizes.keysPagesInFlight; unread++ {
 			calls = append(calls, scan(unread, nil))
 		}
 		if !c.awaitAll(calls) {
 			return "ERR the connection is closed"
+		}
+		if slices.ContainsFunc(calls, func(call *router.Call) bool { return call.Err == nil && call.Results[0].Code == kv.Elsewhere }) {
+			scanTogether()
+			continue
 		}
 		var next []*router.Call
 		for _, call := range calls {

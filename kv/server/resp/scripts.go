@@ -202,7 +202,7 @@ func scriptFlush(r *request) {
 		r.fail("ERR SCRIPT FLUSH only support SYNC|ASYNC option")
 		return
 	}
-	partitions := make([]int, max(r.conn.server.config.Store.Map().Partitions(), 1))
+	partitions := make([]int, max(len(r.conn.server.config.Store.Map().Owners), 1))
 	for p := range partitions {
 		partitions[p] = p
 	}

@@ -279,7 +279,7 @@ func (c *conn) publishesBehindWrite(spec *command) bool {
 	case c.tx != nil && (spec.Name != "exec" || !slices.ContainsFunc(c.tx.commands, func(r *request) bool { return r.spec.publishes() })):
 		return false
 	}
-	return c.server.config.Store.Map().Partitions() != 1
+	return c.server.config.Store.Map().Placement().Span() != 1
 }
 
 func (c *command) publishes() bool { return c.Name == "publish" || c.Name == "spublish" }
