@@ -31,7 +31,7 @@ const (
 // The longest encodings of what stands around texts and ids.
 const (
 	maxVarintBytes = 10
-	maxHeadBytes   = 20*(2+maxVarintBytes) + MaxTextBytes + maxLayoutBytes
+	maxHeadBytes   = 24*(2+maxVarintBytes) + MaxTextBytes + maxLayoutBytes
 	maxMemberBytes = 3 + 9*(1+maxVarintBytes) + 4*(3+MaxTextBytes)
 	maxOwnersBytes = 2 * (2 + 4)
 	maxMoveBytes   = 3*(1+maxVarintBytes) + 2*(3+MaxVoters*maxVarintBytes)
@@ -78,7 +78,9 @@ func (m Map) AppendTo(b []byte) []byte {
 	b = field.AppendNumber(b, 47, m.LastBackup)
 	b = field.AppendBytes(b, 51, m.Layout.AppendTo(nil))
 	b = field.AppendNumber(b, 52, uint64(m.Added))
-	return field.AppendBytes(b, 53, m.Resize.AppendTo(nil))
+	b = field.AppendBytes(b, 53, m.Resize.AppendTo(nil))
+	b = field.AppendNumber(b, 54, uint64(m.Founding))
+	return field.AppendBool(b, 55, m.AutoGrow)
 }
 
 func appendOwners(b []byte, number protowire.Number, partitions [][]NodeID) []byte {
@@ -142,6 +144,10 @@ func DecodeMap(b []byte) (Map, error) {
 			m.Added = r.Int(Slots)
 		case 53:
 			m.Resize = ReadResize(&r)
+		case 54:
+			m.Founding = r.Int(Slots)
+		case 55:
+			m.AutoGrow = r.Bool()
 		}
 	}
 	if r.Failed() {

@@ -107,12 +107,18 @@ type Resize struct {
 	// Epoch is the epoch of the map that has let keys move toward that count, or zero while the change is being prepared.
 	// The change is complete when a layout with this epoch is not changing.
 	Epoch uint64
+	// From is the count that the request leaves. For a reversal, it is the count that was requested before.
+	From int
+	// Forced lets keys move although Go clients are connected that cannot follow the change.
+	Forced bool
 }
 
 // AppendTo appends the encoding of z to b.
 func (z Resize) AppendTo(b []byte) []byte {
 	b = field.AppendNumber(b, 1, uint64(z.Partitions))
-	return field.AppendNumber(b, 2, z.Epoch)
+	b = field.AppendNumber(b, 2, z.Epoch)
+	b = field.AppendNumber(b, 3, uint64(z.From))
+	return field.AppendBool(b, 4, z.Forced)
 }
 
 // ReadResize decodes the current field of outer.
@@ -124,6 +130,10 @@ func ReadResize(outer *field.Reader) (z Resize) {
 			z.Partitions = r.Int(Slots)
 		case 2:
 			z.Epoch = r.Uint()
+		case 3:
+			z.From = r.Int(Slots)
+		case 4:
+			z.Forced = r.Bool()
 		}
 	}
 	outer.Check(!r.Failed())
@@ -140,10 +150,35 @@ func (m Map) Placement() Layout {
 	return l
 }
 
+// Resizing reports whether a change of the partition count has been requested and is not complete.
+func (m Map) Resizing() bool {
+	return m.Resize.Partitions != 0 && (m.Resize.Epoch == 0 || m.Resize.Epoch > m.Layout.Epoch)
+}
+
+// Reversing reports whether keys are returning to the count that the cluster had before an unfinished change.
+func (m Map) Reversing() bool { return m.Resizing() && m.Resize.Partitions == m.Partitions() }
+
+// Span returns the number of partitions that may hold keys, in any layout that this map allows.
+func (m Map) Span() int {
+	if m.Resizing() && m.Resize.Epoch != 0 {
+		return max(m.Partitions(), m.Resize.Partitions, m.Resize.From)
+	}
+	return m.Partitions()
+}
+
+// Spare reports whether p is a group that holds no keys, because it lies beyond the [Map.Span].
+func (m Map) Spare(p int) bool { return p != Directory && p >= m.Span() }
+
+// IsFounding reports whether p is one of the [Map.Founding] groups.
+func (m Map) IsFounding(p int) bool { return p != Directory && p >= len(m.Owners)-m.Founding }
+
 // validateLayout checks that each partition that may hold keys has a group.
 func (m Map) validateLayout() error {
 	if m.Added < 0 || m.Added >= len(m.Owners) || m.Layout.Span() > len(m.Owners) {
 		return fmt.Errorf("ring: %d groups, of which %d were added, cannot hold %v", len(m.Owners), m.Added, m.Layout)
+	}
+	if m.Founding < 0 || m.Founding > m.Added || m.Span() > len(m.Owners)-m.Founding {
+		return fmt.Errorf("ring: %d groups, of which %d have not started, cannot hold %d partitions", len(m.Owners), m.Founding, m.Span())
 	}
 	return nil
 }

@@ -49,8 +49,12 @@ type Map struct {
 	Layout Layout
 	// Added is how many groups at the end of Owners were added after the cluster was created. Groups are never removed.
 	// A group beyond the partition count is spare: it holds no keys, and is used again when the count rises.
-	Added  int
-	Resize Resize
+	Added int
+	// Founding is how many of the added groups, at the end of Owners, are not known to have elected a first leader.
+	Founding int
+	Resize   Resize
+	// AutoGrow lets the controller raise the partition count when the cluster has more nodes than replicas.
+	AutoGrow bool
 }
 
 // Settings are what an operator has chosen for the whole cluster.

@@ -91,6 +91,7 @@ type Controller struct {
 	copying   map[int]time.Duration // by group: how long its new replica has been catching up
 	transfers map[int]time.Duration // by partition: when its leader was asked to hand over
 	waits     Waits
+	outgrew   time.Duration // for how long the cluster has had too many nodes for its partition count
 
 	// The ID of a status request is the time at which it was sent, plus this random number.
 	idOffset  uint64
@@ -233,6 +234,7 @@ func (c *Controller) decide(ctx actors.Context) {
 		r.moveReplicas()
 		r.balanceLeaders()
 		r.raiseLevel()
+		r.resize()
 	} else {
 		r.propose(directory.Command{Kind: directory.Bootstrap, Map: c.m})
 	}

@@ -91,7 +91,7 @@ const (
 
 // balanceLeaders lets the first owner of each partition lead it: the ring spreads these evenly.
 func (r *round) balanceLeaders() {
-	budget := 1 + (r.m.Partitions()-1)/transferShare
+	budget := 1 + (len(r.m.Owners)-1)/transferShare
 	for p, owners := range r.m.Owners {
 		g, preferred := r.group(p), r.nodes[owners[0]]
 		_, moves := r.m.Move(p)

@@ -36,6 +36,9 @@ func (r *round) raiseLevel() {
 		case level >= r.m.Level:
 		case g.leader == 0:
 			r.watch()
+		case first && p >= r.m.InitialPartitions(): // only a node that has stored a map of this level starts an added group
+			r.send(g.leader, p, message.Request{Body: kv.RaisePartition(kv.LayoutLevel, p, r.m.InitialPartitions())})
+			r.hurry()
 		case onDisk == r.m.Level || (first && onDiskIfNew == r.m.Level):
 			r.send(g.leader, p, message.Request{Body: kv.RaisePartition(r.m.Level, p, r.m.InitialPartitions())})
 			r.watch()

@@ -33,7 +33,7 @@ func weightOf(s wire.NodeStatus, p int) weight {
 
 // partitionWeights returns the weight of the largest replica of each partition.
 func partitionWeights(m ring.Map, status func(ring.NodeID) wire.NodeStatus) []weight {
-	weights := make([]weight, m.Partitions())
+	weights := make([]weight, len(m.Owners))
 	for p := range weights {
 		for _, id := range m.Holders(p) {
 			w := weightOf(status(id), p)

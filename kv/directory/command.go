@@ -20,6 +20,9 @@ type Command struct {
 	Steps    Steps
 	Users    UserChange
 	Time     uint64
+
+	Partitions int
+	Force      bool
 }
 
 // A Kind says what a command does.
@@ -55,13 +58,16 @@ const (
 	RecordBackup
 	// ExportUsers is a query, not a log entry. Its reply has the users with their password hashes, for a backup.
 	ExportUsers
+	// Resize requests the count Partitions, and turns [ring.Map.AutoGrow] off. During a change, the count before that
+	// change reverses it. Force sets [ring.Resize.Forced].
+	Resize
 )
 
 // String names the kind.
 func (k Kind) String() string {
 	names := [...]string{
 		"read", "bootstrap", "join", "announce", "drain", "remove", "keep", "configure", "reconcile", "upgrade", "change users",
-		"record backup", "export users",
+		"record backup", "export users", "resize",
 	}
 	if int(k) < len(names) {
 		return names[k]
@@ -77,6 +83,8 @@ func (k Kind) CheckLevel(level uint64) *Refusal {
 		return refuse(Rejected, "users need feature level %d, but the cluster is at level %d: upgrade all nodes", UsersLevel, level)
 	case k == RecordBackup && level < BackupLevel:
 		return refuse(Rejected, "recording a backup needs feature level %d, but the cluster is at level %d", BackupLevel, level)
+	case k == Resize && level < ResizeLevel:
+		return refuse(Rejected, "changing the partition count needs feature level %d, but the cluster is at level %d: upgrade all nodes", ResizeLevel, level)
 	}
 	return nil
 }
@@ -95,11 +103,13 @@ type Steps struct {
 	Forget []ring.NodeID
 	// Level, unless zero, is one that all members know.
 	Level uint64
+	// Resize advances a change of the partition count.
+	Resize ResizeStep
 }
 
 // Empty reports whether s asks for nothing.
 func (s Steps) Empty() bool {
-	return len(s.Members)+len(s.Moves)+len(s.Settle)+len(s.Forget) == 0 && s.Level == 0
+	return len(s.Members)+len(s.Moves)+len(s.Settle)+len(s.Forget) == 0 && s.Level == 0 && s.Resize.Kind == 0
 }
 
 // A Reply answers a command with the map after it, or with a refusal. The controller gets no map.
@@ -142,7 +152,9 @@ func (c Command) AppendTo(b []byte) []byte {
 	b = field.AppendBytes(b, 6, c.Settings.AppendTo(nil))
 	b = field.AppendBytes(b, 7, c.Steps.appendTo(nil))
 	b = field.AppendBytes(b, 8, c.Users.appendTo(nil))
-	return field.AppendNumber(b, 9, c.Time)
+	b = field.AppendNumber(b, 9, c.Time)
+	b = field.AppendNumber(b, 10, uint64(c.Partitions))
+	return field.AppendBool(b, 11, c.Force)
 }
 
 // DecodeCommand is the inverse of [Command.AppendTo].
@@ -168,6 +180,10 @@ func DecodeCommand(b []byte) (c Command, err error) {
 			c.Users = readUserChange(&r)
 		case 9:
 			c.Time = r.Uint()
+		case 10:
+			c.Partitions = int(int64(r.Uint())) // a count that is out of range gets a refusal
+		case 11:
+			c.Force = r.Bool()
 		}
 	}
 	return c, r.Err("directory command")
@@ -179,7 +195,8 @@ func (s Steps) appendTo(b []byte) []byte {
 	b = appendAll(b, 3, s.Moves)
 	b = appendAll(b, 4, s.Settle)
 	b = field.AppendUints(b, 5, s.Forget)
-	return field.AppendNumber(b, 6, s.Level)
+	b = field.AppendNumber(b, 6, s.Level)
+	return field.AppendBytes(b, 7, s.Resize.appendTo(nil))
 }
 
 func appendAll[T interface{ AppendTo([]byte) []byte }](b []byte, n protowire.Number, list []T) []byte {
@@ -208,6 +225,8 @@ func readSteps(outer *field.Reader) (s Steps) {
 			s.Forget = r.Uints(ring.MaxMembers)
 		case 6:
 			s.Level = r.Uint()
+		case 7:
+			s.Resize = readResizeStep(&r)
 		}
 	}
 	outer.Check(!r.Failed())

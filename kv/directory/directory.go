@@ -5,7 +5,8 @@
 //
 //  1. A command that has an effect adds one to the epoch. Commands name an end, not a step, so they
 //     may be repeated and need no sessions.
-//  2. Cluster, partitions and founders never change, the level never falls, and no id is given twice.
+//  2. The cluster ID and a group's initial voters never change, no group is removed, the feature level never falls,
+//     and no id is given twice.
 //  3. Each holder of a group is a member.
 //  4. No two members have the same address.
 //  5. There are at least as many active members as the replication factor in force.
@@ -100,6 +101,8 @@ func Apply(m ring.Map, c Command) (ring.Map, *Refusal) {
 		refusal = d.configure(c.Settings)
 	case Reconcile:
 		refusal = d.reconcile(c.Steps)
+	case Resize:
+		refusal = d.resize(c.Partitions, c.Force)
 	case RecordBackup:
 		d.LastBackup, refusal = c.Time, c.Kind.CheckLevel(d.Level)
 	default:
@@ -277,7 +280,7 @@ func (d *draft) configure(s ring.Settings) *Refusal {
 		}
 	}
 	d.Settings = s
-	return checkSettings(s, d.Partitions())
+	return checkSettings(s, max(len(d.Owners), d.Resize.Partitions))
 }
 
 func checkSettings(s ring.Settings, partitions int) *Refusal {
@@ -318,6 +321,9 @@ func (d *draft) reconcile(s Steps) *Refusal {
 	}
 	for _, id := range s.Forget {
 		d.forget(id)
+	}
+	if refusal := d.advanceResize(s.Resize); refusal != nil {
+		return refusal
 	}
 	d.Level = max(d.Level, s.Level)
 	if active, _ := activeMembers(d.Map); len(active) < d.Replicas {

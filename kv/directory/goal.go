@@ -29,7 +29,7 @@ func Goal(m ring.Map) (ring.Map, error) {
 		return m, fmt.Errorf("the replicas of dead %s are not rebuilt, because the data on the other nodes would grow by more than half: "+
 			"add nodes, or if the others have enough memory, run 'understudy node remove' for each dead node", NodeNames(replaced))
 	}
-	owners, err := place(members[:placed], m.Partitions(), m.Replicas)
+	owners, err := placeGroups(m, members[:placed])
 	if err != nil {
 		return m, err
 	}
@@ -37,6 +37,24 @@ func Goal(m ring.Map) (ring.Map, error) {
 	goal.Moves = nil
 	goal.DirectoryOwners, err = placeDirectory(members, alive)
 	return goal, err
+}
+
+// placeGroups returns the owners of all groups. Spare groups are placed separately, so that they do not count toward
+// any node's share of the data. Groups that a change is about to use are not spare here.
+func placeGroups(m ring.Map, members []ring.Member) ([][]ring.NodeID, error) {
+	used := m.Span()
+	if m.Resizing() && m.Resize.Partitions <= len(m.Owners) {
+		used = max(used, m.Resize.Partitions)
+	}
+	owners, err := place(members, used, m.Replicas)
+	if err != nil || used == len(m.Owners) {
+		return owners, err
+	}
+	all, err := place(members, len(m.Owners), m.Replicas)
+	if err != nil {
+		return nil, err
+	}
+	return append(owners, all[used:]...), nil
 }
 
 // activeMembers returns the active members, of which the first so many are not dead.

@@ -41,8 +41,8 @@ type directoryState struct {
 func (n *Node) adopt(ctx actors.Context, m ring.Map) {
 	old := n.config.Map
 	bothElastic := old.Elastic() && m.Elastic()
-	sameCluster := m.Cluster == old.Cluster && m.Partitions() == old.Partitions()
-	if !bothElastic || !sameCluster || m.Epoch <= old.Epoch {
+	sameCluster := m.Cluster == old.Cluster && m.InitialPartitions() == old.InitialPartitions()
+	if !bothElastic || !sameCluster || m.Epoch <= old.Epoch || len(m.Owners) < len(old.Owners) {
 		return
 	}
 	if !n.mayServe(ctx, m) {
@@ -53,11 +53,18 @@ func (n *Node) adopt(ctx actors.Context, m ring.Map) {
 		return
 	}
 	n.config.Map, n.owners = m, m.Owners
+	n.leaders = slices.Concat(n.leaders, make([]ring.NodeID, len(m.Owners)-len(n.leaders)))
+	n.space.planner.SetPartitions(m.Span())
+	if len(m.Owners) > 1 {
+		to := n.local(wire.CoordinatorName)
+		ctx.Send(to, n.clusterMap(ctx, to))
+	}
 	n.informCoordinator(ctx)
 	if n.config.OnMap != nil {
 		n.config.OnMap(m)
 	}
 	logMembers(ctx, old, m)
+	logResize(ctx, old, m)
 	ctx.Send(n.local(mapWriterName), directory.State{Map: m, Users: n.config.Users})
 	ctx.Send(n.local(heartbeatsName), m)
 	if n.directory.leads {
@@ -137,8 +144,11 @@ func (n *Node) updateMembers() bool {
 
 // movedTo returns the holders of a group according to the map m, unless this node is one of them.
 func (n *Node) movedTo(m ring.Map, g raft.GroupID) []raft.ID {
+	if !m.Bootstrapped() || !m.HasGroup(wire.Partition(g)) {
+		return nil
+	}
 	holders := m.Holders(wire.Partition(g))
-	if !m.Bootstrapped() || slices.Contains(holders, ring.NodeID(n.self)) {
+	if slices.Contains(holders, ring.NodeID(n.self)) {
 		return nil
 	}
 	return raftIDs(holders)
@@ -168,7 +178,7 @@ func (n *Node) hostByMap(ctx actors.Context) {
 		if p == ring.Directory {
 			holds = m.Bootstrapped() || (holds && n.allUpgraded())
 		}
-		if holds || (n.damaged && m.Bootstrapped()) {
+		if holds || (n.mayHaveLost(p) && m.Bootstrapped()) {
 			n.host(ctx, wire.Group(p))
 		}
 	}

@@ -23,7 +23,7 @@ type coordination struct {
 // informCoordinator passes on a change of that leadership, once the cluster has rounds.
 func (n *Node) informCoordinator(ctx actors.Context) {
 	c, m := &n.coordination, &n.config.Map
-	if c.known != c.told && m.Level >= kv.KeyspaceLevel && m.Partitions() > 1 {
+	if c.known != c.told && m.Level >= kv.KeyspaceLevel && len(m.Owners) > 1 {
 		c.told, c.hasLed = c.known, c.hasLed || c.known.Leader == n.self
 		n.updateGate(ctx) // before it serves anybody
 		ctx.Send(n.local(wire.CoordinatorName), c.told)

@@ -39,7 +39,8 @@ func (h *heartbeats) needsIntroductions() bool {
 	}
 	self := ring.NodeID(h.owner.Node)
 	hasWitnesses := h.cluster.Level >= kv.LargeLevel && len(h.cluster.DirectoryOwners) > 1
-	ownsReplica := h.cluster.Owns(self, ring.Directory) || len(h.cluster.PartitionsOf(self)) > 0
+	started := func(p int) bool { return !h.cluster.IsFounding(p) }
+	ownsReplica := h.cluster.Owns(self, ring.Directory) || slices.ContainsFunc(h.cluster.PartitionsOf(self), started)
 	return hasWitnesses && !ownsReplica
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/ring"
@@ -99,6 +100,7 @@ func (n *Node) raising(now time.Duration, replicas []message.Status) bool {
 		return false
 	}
 	return n.config.Map.Level == kv.FirstLevel || slices.ContainsFunc(replicas, func(s message.Status) bool {
-		return s.Summary.Level == 0 && s.Stopped == "" && s.Raft.Configuration.Votes(raft.ID(n.self))
+		initial := wire.Partition(s.Group) < n.config.Map.InitialPartitions()
+		return initial && s.Summary.Level == 0 && s.Stopped == "" && s.Raft.Configuration.Votes(raft.ID(n.self))
 	})
 }

@@ -115,7 +115,10 @@ const mapWriterName = "maps"
 const mapRetryPause = time.Second
 
 // mapStored notifies the node that a map with these values is durable.
-type mapStored struct{ Level, UsersVersion uint64 }
+type mapStored struct {
+	Level, UsersVersion uint64
+	Groups              int // not counting the directory group
+}
 
 // retryMap ends the pause after a failure.
 type retryMap struct{}
@@ -205,7 +208,7 @@ func (w *mapWriter) finish(ctx actors.Context, err error) {
 			ctx.Disk().RemoveFile(mapName(epoch))
 		}
 	}
-	ctx.Send(w.owner, mapStored{stored.Level, stored.UsersVersion})
+	ctx.Send(w.owner, mapStored{stored.Level, stored.UsersVersion, len(stored.Owners)})
 	if w.newest.Map.Epoch > stored.Epoch {
 		w.begin(ctx)
 	}

@@ -19,7 +19,7 @@ func (n *Node) memoryStep() int {
 	if n.config.MaxMemory == 0 {
 		return 0
 	}
-	return max(n.config.MaxMemory/100/n.config.Map.Partitions(), 1)
+	return max(n.config.MaxMemory/100/len(n.config.Map.Owners), 1)
 }
 
 func (n *Node) memoryChanged(ctx actors.Context, m peer.MemoryUse) {

@@ -148,6 +148,7 @@ type Node struct {
 	toHost       []raft.GroupID // groups to host once the journal was read
 	peers        []hostedPeer   // sorted by group
 	removed      []raft.GroupID // groups from which the replica here was removed
+	groups       addedGroups
 	// owners and leaders are newer than config.Map. Both are replaced, never changed in place, because replies refer to
 	// them.
 	owners  [][]ring.NodeID
@@ -194,7 +195,10 @@ func New(c Config) *Node {
 		}
 	}
 	c.MaxLevel = min(cmp.Or(c.MaxLevel, kv.Level), kv.Level)
-	return &Node{config: c, owners: c.Map.Owners, leaders: make([]ring.NodeID, c.Map.Partitions())}
+	groups := len(c.Map.Owners)
+	return &Node{
+		config: c, owners: c.Map.Owners, leaders: make([]ring.NodeID, groups), groups: addedGroups{atStart: groups, stored: groups},
+	}
 }
 
 // Receive handles one message.
@@ -268,6 +272,7 @@ func (n *Node) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 		n.tickUsers(ctx)
 	case mapStored:
 		n.directory.storedLevel, n.users.stored = m.Level, m.UsersVersion
+		n.groupsStored(ctx, m.Groups)
 	case upgraded:
 		n.directory.upgraded = m
 		n.hostByMap(ctx)
@@ -305,16 +310,14 @@ func (n *Node) start(ctx actors.Context) {
 	n.self, n.startedAt = ctx.Self().Node, ctx.Now()
 	n.capacity.Node = n.self
 	n.space.planner = space.New(space.Config{
-		Self: n.self, Partitions: n.config.Map.Partitions(), PieceBytes: n.config.PieceBytes, GenerationBytes: n.config.GenerationBytes,
+		Self: n.self, Partitions: n.config.Map.Span(), PieceBytes: n.config.PieceBytes, GenerationBytes: n.config.GenerationBytes,
 	})
 	if n.mayServe(ctx, n.config.Map) {
 		n.updateMembers()
 		ctx.Spawn(heartbeatsName, newHeartbeats(ctx.Self(), n.config))
 		ctx.Spawn(wire.FeedName, feed.New(cmp.Or(n.config.FeedBytes, feed.DefaultBytes), n.config.Scale))
 		ctx.Spawn(pubsub.Name, pubsub.NewActor(pubsub.Config{Maps: ctx.Self(), TrackingBytes: n.config.TrackingBytes, Scale: n.config.Scale}))
-		if partitions := n.config.Map.Partitions(); partitions > 1 {
-			ctx.Spawn(wire.CoordinatorName, coordinator.New(partitions, n.config.Router))
-		}
+		ctx.Spawn(wire.CoordinatorName, coordinator.New(n.config.Map.InitialPartitions(), n.config.Router))
 		n.receiveSpace(ctx, spaceTick{})
 		n.startUsers(ctx)
 	}
@@ -327,17 +330,18 @@ func (n *Node) startPeers(ctx actors.Context, m journal.Recovered) {
 	if !n.checkMap(ctx, m.States) {
 		return
 	}
-	for _, s := range m.States {
+	states := n.deferUnknown(ctx, m.States)
+	for _, s := range states {
 		if s.Tombstone != nil {
 			n.addTombstone(ctx, s.Group, *s.Tombstone)
 		}
 	}
 	for _, partition := range n.config.Map.PartitionsOf(ring.NodeID(ctx.Self().Node)) {
-		if group := wire.Group(partition); !n.wasRemoved(group) {
-			n.spawn(ctx, group, n.stateOf(m.States, group))
+		if group := wire.Group(partition); n.mayHost(group) && !n.wasRemoved(group) {
+			n.spawn(ctx, group, n.stateOf(states, group))
 		}
 	}
-	for _, s := range m.States {
+	for _, s := range states {
 		if s.Tombstone == nil && !n.hosts(s.Group) {
 			n.spawn(ctx, s.Group, s.State)
 		}
@@ -351,8 +355,11 @@ func (n *Node) startPeers(ctx actors.Context, m journal.Recovered) {
 	n.hostByMap(ctx)
 }
 
-// checkMap halts the node if its journal holds a group that its map does not have.
+// checkMap halts the node if its journal holds a group that its map does not have, and that no later map can add.
 func (n *Node) checkMap(ctx actors.Context, states []journal.GroupState) bool {
+	if n.config.Map.Elastic() && n.config.MaxLevel >= kv.LayoutLevel {
+		return true
+	}
 	for _, s := range states {
 		if !n.config.Map.HasGroup(wire.Partition(s.Group)) {
 			ctx.Halt(fmt.Errorf("node %v: the journal contains partition %d, but the cluster map has only %d partitions: start the node "+
@@ -367,11 +374,10 @@ func (n *Node) checkMap(ctx actors.Context, states []journal.GroupState) bool {
 // host starts an empty replica of a group unless this node has one. Until the journal has been read, the existing
 // replicas are unknown, so the group is queued.
 func (n *Node) host(ctx actors.Context, g raft.GroupID) {
-	known := n.config.Map.HasGroup(wire.Partition(g))
 	switch {
-	case !known || n.hosts(g) || n.wasRemoved(g):
+	case !n.mayHost(g) || n.hosts(g) || n.wasRemoved(g):
 	case n.recovered:
-		n.spawn(ctx, g, raft.State{Damaged: n.damaged})
+		n.spawn(ctx, g, raft.State{Damaged: n.mayHaveLost(wire.Partition(g))})
 	default:
 		ctx.Mark(markHostedEarly)
 		n.toHost = append(n.toHost, g)
@@ -379,7 +385,7 @@ func (n *Node) host(ctx actors.Context, g raft.GroupID) {
 }
 
 func (n *Node) spawn(ctx actors.Context, group raft.GroupID, s raft.State) {
-	if n.damaged && s.Vote.Term == 0 && len(s.Entries) == 0 && s.Snapshot.Index == 0 {
+	if n.mayHaveLost(wire.Partition(group)) && s.Vote.Term == 0 && len(s.Entries) == 0 && s.Snapshot.Index == 0 {
 		ctx.Mark(markHostedDamaged)
 	}
 	c := peer.Config{
@@ -426,7 +432,11 @@ func (n *Node) spawn(ctx actors.Context, group raft.GroupID, s raft.State) {
 // Founders, even if the owners have changed since. With different initial voters after a restart, two majorities of the
 // group might not overlap. The first owner of a partition is its preferred leader.
 func (n *Node) raftConfig(id raft.ID, partition int) raft.Config {
-	c := n.config.Logs.shareTrailing(n.config.Raft, n.config.Map.Partitions())
+	sharers := n.config.Map.Span()
+	if n.config.Map.Spare(partition) { // it keeps these settings when it is used
+		sharers = len(n.config.Map.Owners)
+	}
+	c := n.config.Logs.shareTrailing(n.config.Raft, sharers)
 	c.ID, c.Voters = id, nil
 	founders := raftIDs(n.config.Map.FoundersOf(partition))
 	if !slices.Contains(founders, id) {
@@ -445,7 +455,7 @@ func (n *Node) stateOf(states []journal.GroupState, g raft.GroupID) raft.State {
 		return cmp.Compare(s.Group, g)
 	})
 	if !found {
-		return raft.State{Damaged: n.damaged}
+		return raft.State{Damaged: n.mayHaveLost(wire.Partition(g))}
 	}
 	return states[i].State
 }

@@ -163,6 +163,7 @@ func (t *Tracker) groupProblems(m ring.Map, s wire.NodeStatus) (list []string) {
 		text := ""
 		replica, answered := s.Replica(p)
 		switch g := wire.Group(p); {
+		case m.Spare(p):
 		case !t.wasReady && t.awaited(m, p, ring.NodeID(s.ID)):
 			text = "under-replicated until this node has received its replica"
 		case p == ring.Directory && !m.Bootstrapped() && answered:

@@ -49,10 +49,10 @@ func (s *Server) takeBackup(ctx context.Context) (io.ReadCloser, int64, error) {
 // partitionSizes returns the memory that each partition takes on the nodes that answer.
 func (s *Server) partitionSizes(ctx context.Context) []uint64 {
 	view := status.Observe(ctx, s.router)
-	sizes := make([]uint64, view.Map.Partitions())
+	sizes := make([]uint64, len(view.Owners))
 	for _, answer := range view.Answers {
-		for _, replica := range answer.Replicas {
-			p := wire.Partition(replica.Group)
+		for p := range sizes {
+			replica, _ := answer.Replica(p)
 			sizes[p] = max(sizes[p], replica.Summary.MemoryBytes)
 		}
 	}

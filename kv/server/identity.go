@@ -66,7 +66,7 @@ func (c nodeConfig) founderMap() (ring.Map, error) {
 	}
 	stored, unreadable := node.LoadMap(disk.Sealed(c.dir))
 	want := disk.Identity{Cluster: first.Cluster, Node: actors.NodeID(c.self.ID)}
-	if self, _ := stored.Member(c.self.ID); self.Nonce != 0 && stored.Name == c.shape.Name && stored.Partitions() == c.shape.Partitions {
+	if self, _ := stored.Member(c.self.ID); self.Nonce != 0 && stored.Name == c.shape.Name && stored.InitialPartitions() == c.shape.Partitions {
 		want.Cluster = stored.Cluster // recover has given the cluster a new id
 	}
 	if err := id.Check(c.dir, want); err != nil {
@@ -127,8 +127,8 @@ func (c *nodeConfig) adopt(m ring.Map) error {
 	if c.shape.Name != "" && c.shape.Name != m.Name {
 		return fmt.Errorf("the cluster is named %q, not %q: correct --cluster, or check --join and --data-dir", m.Name, c.shape.Name)
 	}
-	if c.shape.Partitions != 0 && c.shape.Partitions != m.Partitions() {
-		c.log.Warn("--partitions has no effect: the partition count is fixed when a cluster is created", "partitions", m.Partitions())
+	if c.shape.Partitions != 0 && c.shape.Partitions != m.InitialPartitions() {
+		c.log.Warn("--partitions has no effect on an existing cluster: change the count with 'understudy partitions'", "partitions", m.Partitions())
 		c.shape.Partitions = 0
 	}
 	if !c.electionGiven {

@@ -41,7 +41,7 @@ func shareDescriptors(m ring.Map, nodes int) (descriptors, error) {
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit); err != nil {
 		return descriptors{}, fmt.Errorf("cannot read the open file limit: %w", err)
 	}
-	s := setup.Shape{Members: m.Members, Partitions: m.Partitions(), Replication: m.Replicas}
+	s := setup.Shape{Members: m.Members, Partitions: len(m.Owners), Replication: m.Replicas}
 	return descriptorsOf(s, int(min(limit.Cur, 1<<30))/max(nodes, 1)), nil
 }
 

@@ -172,6 +172,8 @@ type NodeStatus struct {
 	// Coordinator is zero if the node has never led partition 0.
 	Coordinator CoordinatorStatus
 	Process     ProcessStatus
+	// OldClients is the number of connected Go clients that cannot follow a change of the partition count.
+	OldClients uint64
 }
 
 // DataBytes estimates the memory of the keys and values of all replicas.
@@ -200,6 +202,8 @@ func (s NodeStatus) Replica(p int) (message.Status, bool) {
 type Wait struct {
 	Partition int // or ring.Directory, or WholeCluster
 	Reason    string
+	// Resize says that it is a change of the partition count that waits. Partition is then [WholeCluster].
+	Resize bool
 }
 
 const (
@@ -266,7 +270,7 @@ func (s NodeStatus) AppendTo(b []byte) []byte {
 	b = field.AppendBytes(b, 15, s.Directory.AppendTo(nil))
 	for _, w := range s.Waits {
 		group := field.AppendNumber(nil, 1, uint64(Group(w.Partition)))
-		b = field.AppendElement(b, 16, field.AppendBytes(group, 2, []byte(w.Reason)))
+		b = field.AppendElement(b, 16, field.AppendBool(field.AppendBytes(group, 2, []byte(w.Reason)), 3, w.Resize))
 	}
 	b = field.AppendNumber(b, 24, s.MaxMemory)
 	b = field.AppendBool(b, 25, s.Raising)
@@ -275,6 +279,7 @@ func (s NodeStatus) AppendTo(b []byte) []byte {
 	b = field.AppendBool(b, 47, s.UsersUnconfirmed)
 	b = field.AppendBytes(b, 48, s.Coordinator.AppendTo(nil))
 	b = field.AppendBytes(b, 49, s.Process.AppendTo(nil))
+	b = field.AppendNumber(b, 50, s.OldClients)
 	return field.AppendBool(b, 17, s.Full)
 }
 
@@ -343,6 +348,8 @@ func DecodeNodeStatus(b []byte) (NodeStatus, error) {
 			s.Coordinator = readCoordinator(&d)
 		case 49:
 			s.Process = readProcess(&d)
+		case 50:
+			s.OldClients = d.Uint()
 		}
 	}
 	return s, d.Err("node status")
@@ -363,6 +370,8 @@ func readWait(outer *field.Reader) Wait {
 			w.Partition = Partition(raft.GroupID(d.Int(int(DirectoryGroup))))
 		case 2:
 			w.Reason = string(d.Bytes())
+		case 3:
+			w.Resize = d.Bool()
 		}
 	}
 	outer.Check(!d.Failed())

@@ -55,6 +55,9 @@ func (p *Planner) SetMembers(ids []actors.NodeID) {
 	p.cluster.short = slices.DeleteFunc(p.cluster.short, func(m member) bool { return !slices.Contains(ids, m.id) })
 }
 
+// SetPartitions takes a new value of [Config.Partitions].
+func (p *Planner) SetPartitions(count int) { p.config.Partitions = count }
+
 // ReportMember takes the capacity of another node.
 func (p *Planner) ReportMember(id actors.NodeID, c Capacity) { p.cluster.set(id, c) }
 

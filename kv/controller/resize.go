@@ -1,0 +1,216 @@
+package controller
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/kv/wire"
+	"github.com/understudy-kv/understudy/ring"
+)
+
+// resize takes the next step of a change of the partition count. The controller prepares the change and records its
+// end. The coordinator moves the keys.
+func (r *round) resize() {
+	r.growByItself()
+	switch {
+	case r.m.Founding > 0 && len(r.unprepared(len(r.m.Owners)-r.m.Founding, len(r.m.Owners))) == 0:
+		r.steps.Resize.Kind = directory.GroupsStarted // also if the change was canceled
+	case !r.m.Resizing():
+	case r.m.Resize.Epoch == 0:
+		r.prepareResize()
+	default:
+		r.awaitLayout()
+	}
+}
+
+// growByItself requests more partitions once the cluster has had too many nodes for [Config.Stable]. Nodes that join
+// together then cause one change.
+func (r *round) growByItself() {
+	count := directory.GrowthDue(r.m)
+	switch {
+	case count == 0:
+		r.outgrew = 0
+		return
+	case r.outgrew >= r.config.Stable && !r.statesChange:
+		r.steps.Resize = directory.ResizeStep{Kind: directory.Grow, Partitions: count}
+	}
+	r.outgrew += min(r.elapsed, r.config.Interval)
+	r.watch()
+}
+
+// prepareResize adds the missing groups, and lets keys move when all groups are ready. Groups are never removed, so it
+// adds none while the change has to wait anyway.
+func (r *round) prepareResize() {
+	count, answers := r.m.Resize.Partitions, map[ring.NodeID]wire.NodeStatus{}
+	for _, member := range r.m.Members {
+		answers[member.ID] = r.nodes[member.ID].status
+	}
+	if old := OldClients(r.m, answers); old != "" && !r.m.Resize.Forced {
+		r.resizeWaits(fmt.Sprintf("%s: upgrade or stop those programs, or run 'understudy partitions %d --force'", old, count))
+		return
+	}
+	if short := ResizeShortages(r.m, count, answers); len(short) > 0 {
+		r.resizeWaits(fmt.Sprintf("node %d lacks memory or disk space: raise --max-memory, free disk space, or delete keys", short[0].Node))
+		return
+	}
+	if count > len(r.m.Owners) {
+		r.addGroups(count)
+		return
+	}
+	unprepared := r.unprepared(0, len(r.m.Owners))
+	if len(unprepared) == 0 {
+		r.steps.Resize.Kind = directory.MoveKeys
+		return
+	}
+	r.watch()
+	for _, g := range unprepared {
+		away := filter(r.m.Holders(g.p), func(id ring.NodeID) bool { return !r.nodes[id].serves() })
+		if g.leader == 0 && len(away) > 0 {
+			r.resizeWaits(fmt.Sprintf("%s has no leader without %s", ring.GroupName(g.p), directory.NodeNames(away)))
+			return
+		}
+	}
+	if away := filter(r.memberIDs(), func(id ring.NodeID) bool { return !r.nodes[id].serves() }); len(away) > 0 && r.m.Founding == 0 {
+		r.resizeWaits(fmt.Sprintf("%s is not ready without %s", ring.GroupName(unprepared[0].p), directory.NodeNames(away)))
+	} else if r.m.Founding > 0 {
+		r.hurry()
+	}
+}
+
+// addGroups chooses the initial voters of the new groups among the members that have answered in this round. A group
+// whose initial voters are mostly gone could never elect a leader, nor get other voters.
+func (r *round) addGroups(count int) {
+	var up []ring.Member
+	for _, member := range r.m.Members {
+		if n := r.nodes[member.ID]; n.State == ring.Active && !n.Down && n.available() && n.askedAt == r.askedAt {
+			up = append(up, member)
+		}
+	}
+	if len(up) < r.m.Replicas {
+		r.resizeWaits(fmt.Sprintf("new partitions need %d active nodes, but only %d are up: start or add nodes", r.m.Replicas, len(up)))
+		return
+	}
+	groups, err := directory.NewGroups(r.m, count, up)
+	switch {
+	case err != nil:
+		r.resizeWaits(err.Error())
+	case r.statesChange || len(r.steps.Forget) > 0:
+		r.watch()
+	default:
+		r.steps.Resize = directory.ResizeStep{Kind: directory.AddGroups, Groups: groups}
+	}
+}
+
+// unprepared returns the groups from first to end (exclusive) that lack a leader, or the feature level at which a store
+// knows which keys it owns.
+func (r *round) unprepared(first, end int) (groups []group) {
+	for p := first; p < end; p++ {
+		if g := r.group(p); g.leader == 0 || g.status.Summary.Level < kv.LayoutLevel {
+			groups = append(groups, g)
+		}
+	}
+	return groups
+}
+
+// awaitLayout ends the change when any node reports its last layout. Coordinators report only committed layouts.
+func (r *round) awaitLayout() {
+	r.watch()
+	for _, member := range r.m.Members {
+		if l := r.nodes[member.ID].status.Coordinator.Layout; directory.Completes(l, r.m.Resize) {
+			r.steps.Resize = directory.ResizeStep{Kind: directory.Finish, Layout: l}
+		}
+	}
+}
+
+func (r *round) memberIDs() (ids []ring.NodeID) {
+	for _, member := range r.m.Members {
+		ids = append(ids, member.ID)
+	}
+	return ids
+}
+
+// resizeWaits reports why no keys move yet. The reason comes first, so that the limit on waits never drops it.
+func (r *round) resizeWaits(reason string) {
+	text := fmt.Sprintf("the change to %s is waiting: %s", directory.CountName(r.m.Resize.Partitions), reason)
+	others := r.reasons[:min(len(r.reasons), wire.MaxWaits-1)]
+	r.reasons = slices.Insert(others, 0, wire.Wait{Partition: wire.WholeCluster, Reason: text, Resize: true})
+	r.watch()
+}
+
+// OldClients names the nodes with Go clients that cannot follow a change of the partition count, or returns "".
+func OldClients(m ring.Map, answers map[ring.NodeID]wire.NodeStatus) string {
+	var nodes []ring.NodeID
+	for _, member := range m.Members {
+		if answers[member.ID].OldClients > 0 {
+			nodes = append(nodes, member.ID)
+		}
+	}
+	if len(nodes) == 0 {
+		return ""
+	}
+	return "Go clients of an earlier release, which cannot follow the change, are connected to " + directory.NodeNames(nodes)
+}
+
+// ResizeShortages returns the nodes that lack the memory or disk space for a change to count partitions, judging by the
+// answers of the members. It assumes that keys are spread evenly. A node's data then grows or shrinks steadily during
+// the change, so only the end matters. A node that has not answered counts as unlimited.
+func ResizeShortages(m ring.Map, count int, answers map[ring.NodeID]wire.NodeStatus) (list []Shortage) {
+	var total weight
+	weights := partitionWeights(m, func(id ring.NodeID) wire.NodeStatus { return answers[id] })
+	for _, w := range weights {
+		total = total.plus(w)
+	}
+	before, after := sharesOf(m, m.Partitions()), sharesOf(m, count)
+	for _, member := range m.Members {
+		id, status := member.ID, answers[member.ID]
+		if after[id] == 0 {
+			continue
+		}
+		memory := uint64(float64(total.memory) * after[id])
+		// Each snapshot is written beside the one before it, so a larger partition needs its growth twice.
+		share := max(after[id]-before[id], 0) + max(1/float64(count)-1/float64(m.Partitions()), 0)
+		disk := uint64(float64(total.disk) * share)
+		var sizes string
+		switch {
+		case status.Full || status.Disk.State >= wire.DiskFull:
+			sizes = fmt.Sprintf("node %d is full, so its partitions cannot receive keys", id)
+		case status.MaxMemory > 0 && after[id] > before[id] && float64(memory) > rebalanceShare*float64(status.MaxMemory):
+			sizes = fmt.Sprintf("node %d would need %s, which is more than %.0f%% of its --max-memory of %s (it holds %s now)",
+				id, mebibytes(memory), 100*rebalanceShare, mebibytes(status.MaxMemory), mebibytes(status.DataBytes()))
+		case status.Disk.Capacity > 0 && disk > status.Disk.Room:
+			sizes = fmt.Sprintf("node %d would need %s more disk space, but its volume has room for only %s",
+				id, mebibytes(disk), mebibytes(status.Disk.Room))
+		default:
+			continue
+		}
+		list = append(list, Shortage{Node: id, Sizes: sizes})
+	}
+	return list
+}
+
+// sharesOf returns the part of all keys that each node holds with count partitions. Existing groups stay where they
+// are, and missing groups go to the active members that are up.
+func sharesOf(m ring.Map, count int) map[ring.NodeID]float64 {
+	held := map[ring.NodeID]int{}
+	for p := range min(count, len(m.Owners)) {
+		for _, id := range m.Holders(p) {
+			held[id]++
+		}
+	}
+	if count > len(m.Owners) {
+		up := slices.DeleteFunc(slices.Clone(m.Members), func(member ring.Member) bool { return member.State != ring.Active || member.Down })
+		groups, _ := directory.NewGroups(m, count, up) // with too few nodes, the change waits anyway
+		for _, g := range groups {
+			for _, id := range g.To {
+				held[id]++
+			}
+		}
+	}
+	shares := map[ring.NodeID]float64{}
+	for _, member := range m.Members {
+		shares[member.ID] = float64(held[member.ID]) / float64(count)
+	}
+	return shares
+}

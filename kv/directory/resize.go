@@ -1,0 +1,189 @@
+package directory
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/understudy-kv/understudy/raft/field"
+	"github.com/understudy-kv/understudy/ring"
+)
+
+// ResizeLevel is the feature level from which the partition count can change.
+const ResizeLevel = 10
+
+// The counts to which a cluster grows by itself. More partitions cost CPU for each write, and with fewer a joining node
+// moves more than its share.
+const (
+	smallCount = 16
+	largeCount = 64
+	// smallCluster is the most nodes for which smallCount is enough.
+	smallCluster = 8
+)
+
+// CountFor returns the default partition count of a cluster with so many nodes and replicas.
+func CountFor(nodes, replicas int) int {
+	switch {
+	case nodes <= replicas:
+		return 1
+	case nodes <= smallCluster:
+		return smallCount
+	}
+	return largeCount
+}
+
+// GrowthDue returns the count to which the cluster is about to grow by itself, or zero. It counts the active members
+// that are up. A replacement does not add to them, because the node that it replaces stops being active.
+func GrowthDue(m ring.Map) int {
+	if !m.AutoGrow || m.Level < ResizeLevel || m.Resizing() {
+		return 0
+	}
+	nodes := 0
+	for _, member := range m.Members {
+		if member.State == ring.Active && !member.Down {
+			nodes++
+		}
+	}
+	if count := CountFor(nodes, m.Settings.Replicas); count > m.Partitions() {
+		return count
+	}
+	return 0
+}
+
+// NewGroups returns the groups that m lacks for count partitions, each with its initial voters among the members.
+func NewGroups(m ring.Map, count int, members []ring.Member) (groups []ring.Move, err error) {
+	owners, err := place(members, count, m.Replicas)
+	for p := len(m.Owners); p < len(owners); p++ {
+		groups = append(groups, ring.Move{Partition: p, To: owners[p]})
+	}
+	return groups, err
+}
+
+// A ResizeStep is what the controller does next to change the partition count. Its Kind says which of the other
+// fields count. The zero value does nothing.
+type ResizeStep struct {
+	Kind       ResizeStepKind
+	Partitions int
+	Groups     []ring.Move
+	Layout     ring.Layout
+}
+
+// A ResizeStepKind says what a [ResizeStep] does.
+type ResizeStepKind uint8
+
+// The kinds, in the order in which a change takes them. Their numbers are part of the format.
+const (
+	// Grow requests the count Partitions for a cluster that grows by itself.
+	Grow ResizeStepKind = iota + 1
+	// AddGroups appends the Groups, as [NewGroups] returns them.
+	AddGroups
+	// GroupsStarted records that all groups have had a leader.
+	GroupsStarted
+	// MoveKeys sets [ring.Resize.Epoch], which lets the coordinator begin.
+	MoveKeys
+	// Finish records the Layout with which the coordinator has completed the change.
+	Finish
+)
+
+// resize handles an operator's request for a partition count.
+func (d *draft) resize(count int, force bool) *Refusal {
+	if refusal := Resize.CheckLevel(d.Level); refusal != nil {
+		return refusal
+	}
+	if most := min(ring.Slots, ring.MaxReplicas/d.Settings.Replicas); count < 1 || count > most {
+		return refuse(Rejected, "invalid partition count %d: choose 1 to %d", count, most)
+	}
+	d.AutoGrow = false
+	running := d.Resize
+	switch {
+	case !d.Resizing() && count == d.Partitions():
+	case !d.Resizing():
+		d.Resize = ring.Resize{Partitions: count, From: d.Partitions(), Forced: force}
+	case count == running.Partitions:
+		d.Resize.Forced = running.Forced || force
+	case d.Reversing():
+		return refuse(Rejected, "cannot change the partition count to %d while it is returning from %d to %d: wait with "+
+			"'understudy partitions --wait'", count, running.From, running.Partitions)
+	case count != d.Partitions():
+		return refuse(Rejected, "cannot change the partition count to %d while it is changing from %d to %d: wait with "+
+			"'understudy partitions --wait', or reverse the change with 'understudy partitions %[2]d'", count, running.From, running.Partitions)
+	case running.Epoch == 0: // no key has moved
+		d.Resize = ring.Resize{}
+	default: // a reversal waits for nothing, because it is the way out of a change that lacks room
+		d.Resize = ring.Resize{Partitions: count, Epoch: d.Epoch + 1, From: running.Partitions}
+	}
+	return nil
+}
+
+// advanceResize takes a step of the controller.
+func (d *draft) advanceResize(s ResizeStep) *Refusal {
+	preparing := d.Resizing() && d.Resize.Epoch == 0
+	switch {
+	case s.Kind == 0:
+	case d.Level < ResizeLevel:
+		return Resize.CheckLevel(d.Level)
+	case s.Kind == Grow && d.AutoGrow && !d.Resizing() && s.Partitions > d.Partitions():
+		d.Resize = ring.Resize{Partitions: s.Partitions, From: d.Partitions()}
+	case s.Kind == AddGroups && preparing && len(d.Owners)+len(s.Groups) == d.Resize.Partitions:
+		d.addGroups(s.Groups)
+	case s.Kind == GroupsStarted:
+		d.Founding = 0
+	case s.Kind == MoveKeys && preparing:
+		d.Resize.Epoch = d.Epoch + 1
+	case s.Kind == Finish && Completes(s.Layout, d.Resize):
+		d.Layout = s.Layout
+	default:
+		return refuse(Rejected, "step %d does not apply to the request %+v", s.Kind, d.Resize)
+	}
+	return nil
+}
+
+// Completes reports whether l is the last layout of the change z.
+func Completes(l ring.Layout, z ring.Resize) bool {
+	return z.Epoch != 0 && l.Epoch == z.Epoch && !l.Changing() && l.Count == z.Partitions
+}
+
+func (d *draft) addGroups(groups []ring.Move) {
+	d.Owners, d.Founders = slices.Clone(d.Owners), slices.Clone(d.Founders)
+	for _, g := range groups {
+		d.Owners = append(d.Owners, g.To)
+		if d.Founders != nil {
+			d.Founders = append(d.Founders, g.To)
+		}
+	}
+	d.Added += len(groups)
+	d.Founding += len(groups)
+}
+
+func (s ResizeStep) appendTo(b []byte) []byte {
+	b = field.AppendNumber(b, 1, uint64(s.Kind))
+	b = field.AppendNumber(b, 2, uint64(s.Partitions))
+	b = appendAll(b, 3, s.Groups)
+	return field.AppendBytes(b, 4, s.Layout.AppendTo(nil))
+}
+
+func readResizeStep(outer *field.Reader) (s ResizeStep) {
+	r := field.NewReader(outer.Bytes())
+	for r.Next() {
+		switch r.Number {
+		case 1:
+			s.Kind = ResizeStepKind(r.Byte())
+		case 2:
+			s.Partitions = r.Int(ring.Slots)
+		case 3:
+			r.Check(len(s.Groups) < ring.Slots)
+			s.Groups = append(s.Groups, ring.ReadMove(&r))
+		case 4:
+			s.Layout = ring.ReadLayout(&r)
+		}
+	}
+	outer.Check(!r.Failed())
+	return s
+}
+
+// CountName names a partition count for people: "1 partition", or "16 partitions".
+func CountName(count int) string {
+	if count == 1 {
+		return "1 partition"
+	}
+	return fmt.Sprintf("%d partitions", count)
+}
