@@ -276,6 +276,12 @@ func FuzzLoader(f *testing.F) {
 	typed.Apply(1, RaiseCommand(TypesLevel))
 	typed.Apply(2, everyType().AppendTo(nil))
 	f.Add(all(typed.Snapshot(), 1<<20), uint64(4), true)
+	moving := New()
+	moving.Apply(1, RaisePartition(LayoutLevel, 1, 1))
+	moving.Apply(2, Command{Session: Session{ID: 9, Serial: 1}, Ops: []Op{{Kind: KeepPiece, Key: []byte("k"), Args: [][]byte{{0, 0, 'v'}}}}}.AppendTo(nil))
+	lock := []Op{StepHeader{ID: stepID(1, 1)}.Op(Step), KeyRange{"a", "b"}.Op(ExportRange, 2, 1)}
+	moving.Apply(3, Command{Session: Session{ID: 9, Serial: 2}, Ops: lock}.AppendTo(nil))
+	f.Add(all(moving.Snapshot(), 1<<20), uint64(4), true)
 	typed.Apply(3, RaiseCommand(ApplicationLevel))
 	typed.Apply(4, Command{Session: Session{ID: 9, Serial: 1}, Ops: []Op{swapOp(0, 3), op(Put, "k", "v").in(5)}}.AppendTo(nil))
 	f.Add(all(typed.Snapshot(), 1<<20), uint64(5), true)
