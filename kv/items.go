@@ -30,13 +30,18 @@ func (s *Store) Items() iter.Seq[*Item] {
 				if s.expired(r) {
 					return true
 				}
-				*item = Item{DB: uint8(db), Key: r.key, ExpiresAt: r.expires, Collection: s.visibleCollection(r), Chunks: item.Chunks[:0]}
-				for i := 0; item.Collection == nil && i <= r.value.chunkCount(); i++ {
-					item.Chunks = append(item.Chunks, r.value.chunk(i))
-				}
+				s.describe(item, uint8(db), r)
 				more = yield(item)
 				return more
 			})
 		}
+	}
+}
+
+// describe overwrites an item with a record of a database.
+func (s *Store) describe(item *Item, db uint8, r *record) {
+	*item = Item{DB: db, Key: r.key, ExpiresAt: r.expires, Collection: s.visibleCollection(r), Chunks: item.Chunks[:0]}
+	for i := 0; item.Collection == nil && i <= r.value.chunkCount(); i++ {
+		item.Chunks = append(item.Chunks, r.value.chunk(i))
 	}
 }

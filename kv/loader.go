@@ -33,6 +33,8 @@ type Loader struct {
 
 	inSections bool   // the end of the sections has not arrived
 	section    uint64 // the tag of the last item
+
+	stream *itemStream // nil unless keys are passed on instead of stored
 }
 
 // A loadStep says which item comes next.
@@ -109,6 +111,9 @@ func (l *Loader) take(b []byte) (taken int) {
 		}
 		taken += n
 		l.step = l.next()
+		if l.stream != nil {
+			l.yieldRecord()
+		}
 	}
 	l.sum = crc32.Update(l.sum, castagnoli, b[:taken])
 	if l.step == loadSum {
@@ -266,7 +271,7 @@ func (l *Loader) takeRecord(r *stateReader) {
 			l.presize()
 		}
 		l.records--
-		l.record, l.missing = l.fill.add(key), int(size)
+		l.record, l.missing = l.addRecord(key), int(size)
 		l.record.version = version
 		l.store.records.update(l.record, value{}, expires)
 		if l.inCollection = kind != collection.None; l.inCollection {

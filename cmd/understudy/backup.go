@@ -44,8 +44,8 @@ saved as FILE.acl, and the cluster's settings as FILE.json.
 --keep removes the oldest backups in a directory. It spares a backup that has more than twice
 the keys or bytes of every later one, as after a mistaken FLUSHALL, and prints a warning.
 
-The command needs memory for the largest partition. Besides the file, it needs temporary
-disk space for up to twice the data.`,
+The command needs memory for the largest partition, or only for the largest key if the cluster
+has one partition. Besides the file, it needs temporary disk space for up to twice the data.`,
 		Example: `  understudy backup understudy.rdb
   understudy backup /var/backups/understudy --keep 14 --addr 10.0.0.1:7100
   understudy backup - | gzip > understudy.rdb.gz`,

@@ -2,7 +2,8 @@
 //
 // An [Actor] copies the newest snapshot of each partition, and the log that follows it, into a spool. When it has all of
 // them, it chooses a stamp and has every partition close it. [Cut.Replay] then replays one partition at a time up to that
-// stamp. Both are deterministic, and also run in the simulator. [Write] wraps them for a real cluster.
+// stamp. A cluster with one partition needs only a new snapshot, which [Cut.Stream] reads. All of these are deterministic,
+// and also run in the simulator. [Write] wraps them for a real cluster.
 // docs/internals/backup.md explains why the cut is consistent.
 package backup
 
@@ -11,7 +12,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math"
 	"slices"
 	"time"
 
@@ -251,7 +251,7 @@ func (a *Actor) ask(p *part) {
 			q.Body = usedGroupsQuery
 		}
 	case p.next == 0: // a page without entries, which names the snapshot
-		q.ID, q.LogFrom = a.requestID(p, logRequest), math.MaxInt64
+		q.ID, q.LogFrom, q.SnapshotFrom = a.requestID(p, logRequest), endOfLog, a.wantedSnapshot(p)
 	default:
 		q.ID, q.LogFrom = a.requestID(p, logRequest), p.next
 	}
@@ -298,7 +298,7 @@ func (a *Actor) receiveResponse(from actors.NodeID, r message.Response) {
 	case kind == logRequest, kind == closeRequest && r.Observed == 0: // it has skipped the fields that it does not know
 		a.end(Cut{}, fmt.Errorf("node %v: %w", from, ErrOldRelease))
 	case kind == confirmRequest && p.stage == unconfirmedStage:
-		a.newest = max(a.newest, r.Stamp)
+		a.newest, p.confirmed = max(a.newest, r.Stamp), r.Position
 		a.advance(p, confirmedStage)
 		a.ask(p)
 	case kind == closeRequest && a.lacksGroups(r.Body):
@@ -319,6 +319,10 @@ func (a *Actor) advance(p *part, to stage) {
 // review moves a partition to its next stage once its copy has reached the goal, and the backup after the last partition.
 func (a *Actor) review(p *part) {
 	if p.next <= p.goal || p.fetch != nil {
+		return
+	}
+	if p.wholeCut != 0 {
+		a.finishWholeCut(p)
 		return
 	}
 	switch p.stage {
@@ -361,7 +365,7 @@ func (a *Actor) restart(p *part) {
 	a.ctx.Mark(markRestarted)
 	a.endFetch(p)
 	a.copying = slices.DeleteFunc(a.copying, func(other *part) bool { return other == p })
-	p.stage, p.next, p.copy = confirmedStage, 0, Copy{}
+	p.stage, p.next, p.copy, p.wholeCut = confirmedStage, 0, Copy{}, 0
 	p.waiting, p.dueAt = false, a.now+tickInterval
 	a.abandonCut()
 }

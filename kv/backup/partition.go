@@ -33,6 +33,10 @@ type part struct {
 	goal   raft.Index
 	fetch  *fetch // nil unless the snapshot is under way
 
+	confirmed raft.Index // the position of the linearizable read
+	capturing uint64     // the last [message.LogPage.Capturing]
+	wholeCut  raft.Stamp // the stamp of the snapshot if that is the whole backup, and otherwise zero
+
 	target   actors.NodeID // that is asked
 	waiting  bool          // for an answer
 	dueAt    time.Duration // when to ask again
@@ -64,11 +68,16 @@ func (a *Actor) receivePage(p *part, from actors.NodeID, r message.Response) {
 	switch n := len(page.Entries); {
 	case p.stage < copyingStage:
 		return
+	case p.next == 0 && page.Capturing != 0:
+		a.awaitSnapshot(p, page)
+		return
 	case p.next == 0 && page.SnapshotIndex == p.missing[from].index && a.now < p.missing[from].retryAt:
 		p.target = from
 		a.tryNext(p)
 		p.waiting, p.dueAt = false, a.now+tickInterval
 		return
+	case p.next == 0 && a.isWholeCut(p, page):
+		a.fetchWholeCut(p, from, page)
 	case p.next == 0:
 		p.next, p.goal = page.SnapshotIndex+1, r.Position
 		if page.SnapshotIndex > 0 {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"iter"
 	"os"
 	"runtime"
 	"strconv"
@@ -138,9 +139,8 @@ func writeCut(
 		}
 		return newStore(partition)
 	}
-	err = cut.Replay(cancelableReader{ctx, spool}, empty, func(partition int, s *kv.Store) error {
-		wasLarge = s.MemoryBytes() > collectBytes
-		for item := range s.Items() {
+	write := func(partition int, items iter.Seq[*kv.Item]) error {
+		for item := range items {
 			w.Key(item.DB, item.Key, item.ExpiresAt, rdb.Value{Chunks: item.Chunks, Collection: item.Collection})
 			if item.ExpiresAt != 0 {
 				result.Expiring++
@@ -157,7 +157,15 @@ func writeCut(
 			return context.Cause(ctx)
 		}
 		return w.Err()
-	})
+	}
+	spool = cancelableReader{ctx, spool}
+	streamed, err := cut.Stream(spool, empty, write)
+	if err == nil && !streamed {
+		err = cut.Replay(spool, empty, func(partition int, s *kv.Store) error {
+			wasLarge = s.MemoryBytes() > collectBytes
+			return write(partition, s.Items())
+		})
+	}
 	if err != nil {
 		return Result{}, nil, err
 	}

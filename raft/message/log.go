@@ -16,6 +16,11 @@ type LogPage struct {
 	Compacted raft.Index
 	// Hash, unless zero, is the [Summary.Hash] of the state after the last of the entries.
 	Hash uint64
+	// SnapshotStamp is the stamp of the newest snapshot. It is set only in the answer to [Request.SnapshotFrom].
+	SnapshotStamp raft.Stamp
+	// Capturing is not zero while the replica works on the snapshot of [Request.SnapshotFrom], and changes as that work
+	// advances. It is zero if the newest snapshot suffices, or if the replica declines.
+	Capturing uint64
 }
 
 // AppendTo appends the encoding of p to b.
@@ -28,7 +33,9 @@ func (p LogPage) AppendTo(b []byte) []byte {
 		b = field.AppendElement(b, 3, encoded)
 	}
 	b = field.AppendNumber(b, 4, uint64(p.Compacted))
-	return field.AppendFixed64(b, 5, p.Hash)
+	b = field.AppendFixed64(b, 5, p.Hash)
+	b = field.AppendNumber(b, 6, uint64(p.SnapshotStamp))
+	return field.AppendNumber(b, 7, p.Capturing)
 }
 
 // DecodeLogPage is the inverse of [LogPage.AppendTo]. The entries alias b.
@@ -49,6 +56,10 @@ func DecodeLogPage(b []byte) (LogPage, error) {
 			p.Compacted = raft.Index(d.Uint())
 		case 5:
 			p.Hash = d.Fixed64()
+		case 6:
+			p.SnapshotStamp = raft.Stamp(d.Uint())
+		case 7:
+			p.Capturing = d.Uint()
 		}
 	}
 	return p, d.Err("log page")

@@ -47,6 +47,8 @@ type Request struct {
 	// LogFrom, unless zero, asks any replica for the entries that it has applied from this index on. The answer is a [Log].
 	// Read must be set, so that an earlier release takes the request for an empty query.
 	LogFrom raft.Index
+	// SnapshotFrom, unless zero, also asks that replica for a snapshot that includes this index: see [LogPage.Capturing].
+	SnapshotFrom raft.Index
 }
 
 // AppendTo appends the encoding of q to b.
@@ -61,6 +63,7 @@ func (q Request) AppendTo(b []byte) []byte {
 	b = field.AppendNumber(b, 22, uint64(q.Offset))
 	b = field.AppendNumber(b, 23, uint64(q.Reached))
 	b = field.AppendNumber(b, 24, uint64(q.LogFrom))
+	b = field.AppendNumber(b, 30, uint64(q.SnapshotFrom))
 	return q.Wait.appendTo(appendRef(b, 6, q.Client))
 }
 
@@ -97,6 +100,8 @@ func DecodeRequest(b []byte) (Request, error) {
 			q.Reached = raft.Stamp(d.Uint())
 		case 24:
 			q.LogFrom = raft.Index(d.Uint())
+		case 30:
+			q.SnapshotFrom = raft.Index(d.Uint())
 		}
 	}
 	return q, d.Err("request")

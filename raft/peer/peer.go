@@ -257,7 +257,7 @@ func (p *Peer) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 		case m.Download != 0:
 			p.nextPiece(ctx, m, c)
 		case m.LogFrom != 0:
-			p.sendLog(ctx, m.LogFrom, c)
+			p.sendLog(ctx, m, c)
 		case m.Wait != nil:
 			p.receiveWait(ctx, m, c)
 		default:

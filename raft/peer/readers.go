@@ -25,7 +25,7 @@ const (
 
 // sendLog answers a request with [message.Request.LogFrom]. Any replica can do so, because applied entries are
 // committed.
-func (p *Peer) sendLog(ctx actors.Context, from raft.Index, c client) {
+func (p *Peer) sendLog(ctx actors.Context, q message.Request, c client) {
 	if p.status.Damaged {
 		p.respond(ctx, c, notLeader)
 		return
@@ -33,7 +33,13 @@ func (p *Peer) sendLog(ctx actors.Context, from raft.Index, c client) {
 	r, newest := &p.readers, p.replica.NewestSnapshot()
 	r.activeUntil = ctx.Now() + readerTimeout
 	page := message.LogPage{SnapshotIndex: newest.Index, SnapshotTerm: newest.Term}
-	switch {
+	if q.SnapshotFrom != 0 {
+		page.SnapshotStamp = newest.Stamp
+	}
+	if q.SnapshotFrom > newest.Index {
+		page.Capturing = p.captureForReader(q.SnapshotFrom)
+	}
+	switch from := q.LogFrom; {
 	case from > p.applied:
 	case from >= p.status.First:
 		page.Entries = p.firstPage(p.replica.Committed(from, p.applied))
@@ -48,6 +54,23 @@ func (p *Peer) sendLog(ctx actors.Context, from raft.Index, c client) {
 	c.Send(ctx, message.Response{
 		Outcome: message.Log, Leader: p.status.Leader, Body: page.AppendTo(nil), Stamp: p.appliedStamp, Position: p.applied,
 	})
+}
+
+// captureForReader arranges for a snapshot that includes an index, and returns the [message.LogPage.Capturing]. It
+// declines after a failed snapshot, because the reader would otherwise cause one failure after another.
+func (p *Peer) captureForReader(wanted raft.Index) uint64 {
+	s := &p.snapshots
+	underWay := s.newestIndex >= wanted || (s.capturing != nil && s.capturing.snapshot.Index >= wanted)
+	if !underWay {
+		if wanted > p.applied || s.failed || p.repliesOutweighLog() {
+			return 0
+		}
+		s.requested = true
+	}
+	if s.capturing == nil {
+		return 1
+	}
+	return 1 + uint64(s.capturing.pieces)
 }
 
 // firstPage returns the entries that fit into a page, and at least one.

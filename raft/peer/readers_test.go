@@ -1,6 +1,7 @@
 package peer_test
 
 import (
+	"errors"
 	"fmt"
 	"testing"
 	"time"
@@ -52,4 +53,38 @@ func TestCompactedEntriesStayForAReader(t *testing.T) {
 	expect(t, "with a reader", s.readLog(2), "snapshot 4, 3 entries, compacted 0, applied 4")
 	s.pass(6 * time.Second)
 	expect(t, "when the reader has been silent", s.readLog(2), "snapshot 4, 0 entries, compacted 2, applied 4")
+}
+
+// wantSnapshot asks for a snapshot that includes an index. It describes the answer, and lists the pieces that were written.
+func (s *stage) wantSnapshot(from raft.Index) (answer []string) {
+	s.t.Helper()
+	s.turn(message.Request{ID: 1, Read: true, LogFrom: 1 << 40, SnapshotFrom: from})
+	for _, e := range s.Sent {
+		if r, is := e.Message.(message.Response); is && r.Outcome == message.Log {
+			page, _ := message.DecodeLogPage(r.Body)
+			answer = []string{fmt.Sprintf("stamp %d, capturing %d", page.SnapshotStamp, page.Capturing)}
+		}
+	}
+	return append(answer, asked(s.Sent)...)
+}
+
+func TestReaderGetsANewSnapshot(t *testing.T) {
+	s := few(t, 1000)
+	s.follow(3)
+	expect(t, "beyond the applied entries", s.wantSnapshot(4), "stamp 0, capturing 0")
+	expect(t, "at first", s.wantSnapshot(3), "stamp 0, capturing 1", "write 3@1 #0 last=false")
+	s.follow(5)
+	expect(t, "meanwhile", s.wantSnapshot(3), "stamp 0, capturing 2", "write 3@1 #0 last=false")
+	s.keep()
+	expect(t, "afterwards", s.wantSnapshot(3), "stamp 3, capturing 0")
+}
+
+func TestReaderDoesNotRepeatAFailedSnapshot(t *testing.T) {
+	s := few(t, 1000)
+	s.follow(3)
+	s.wantSnapshot(3)
+	failed := wrote(writes(s.take())[0])
+	failed.Err = errors.New("the disk is full")
+	s.turn(failed)
+	expect(t, "after the failure", s.wantSnapshot(3), "stamp 0, capturing 0")
 }

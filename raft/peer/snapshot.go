@@ -27,6 +27,7 @@ type snapshotState struct {
 	capturedWork uint64     // countedWork when the last capture began
 	reported     LogSize    // as last sent to the owner
 	requested    bool       // begin a snapshot before it is due
+	failed       bool       // a capture has failed since the newest snapshot
 	truncation   truncationPoint
 	capturing    *capture // or nil
 	restoring    *restore // or nil
@@ -153,6 +154,7 @@ func (p *Peer) pieceWritten(ctx actors.Context, m snapshot.Written) {
 	switch {
 	case c == nil || !m.Snapshot.Equal(c.snapshot) || m.Pieces != c.pieces: // the piece belongs to an aborted capture
 	case m.Err != nil: // the manager has logged it; the next attempt follows after the usual interval
+		p.snapshots.failed = true
 		p.awaitRemovals(ctx, c.bytes)
 		p.endCapture()
 	case m.Done:
@@ -188,7 +190,7 @@ func (p *Peer) replaceNewest(index raft.Index, bytes, estimate int) {
 	s := &p.snapshots
 	p.space.replacedBytes += s.newestBytes
 	p.space.capturedBytes, p.space.olderLogBytes, p.space.restingAt = estimate, 0, 0
-	s.newestIndex, s.newestBytes = index, bytes
+	s.newestIndex, s.newestBytes, s.failed = index, bytes, false
 }
 
 func (p *Peer) endCapture() {

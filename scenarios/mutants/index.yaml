@@ -1636,6 +1636,14 @@
   bug: a backup replays the last page of the log beyond its cut
   scenarios: [backups]
   checks: [backups-are-consistent]
+- id: FN01
+  bug: a backup of a single partition takes any snapshot for the whole cut
+  scenarios: [single-backups]
+  checks: [backups-are-complete]
+- id: FN02
+  bug: a streamed snapshot yields a collection before its elements have arrived
+  scenarios: [single-backups]
+  checks: [backups-are-consistent]
 
 # DUMP and RESTORE
 - id: DR01

@@ -3,6 +3,7 @@ package cluster
 import (
 	"bytes"
 	"errors"
+	"iter"
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
@@ -49,12 +50,7 @@ func (r *run) takeBackup(client actors.Ref) {
 	done := func(cut backup.Cut, err error) {
 		r.backups.running = 0
 		if err == nil {
-			err = cut.Replay(bytes.NewReader(spool.Bytes()), r.emptyStore, func(_ int, s *kv.Store) error {
-				for item := range s.Items() {
-					checked.Add(item)
-				}
-				return nil
-			})
+			err = r.readCut(cut, bytes.NewReader(spool.Bytes()), checked.Add)
 		}
 		switch {
 		case errors.Is(err, backup.ErrDiverged):
@@ -67,6 +63,20 @@ func (r *run) takeBackup(client actors.Ref) {
 	}
 	config := backup.ActorConfig{Maps: client, Spool: spool, FetchTimeout: r.settings().Snapshots.FetchTimeout, Done: done}
 	r.world.Spawn(client.Node, backup.ActorName, backup.NewActor(config))
+}
+
+// readCut passes on the keys of a cut, which it reads in the same way as a real backup does.
+func (r *run) readCut(cut backup.Cut, spool *bytes.Reader, add func(*kv.Item)) error {
+	use := func(_ int, items iter.Seq[*kv.Item]) error {
+		for item := range items {
+			add(item)
+		}
+		return nil
+	}
+	if streamed, err := cut.Stream(spool, r.emptyStore, use); streamed || err != nil {
+		return err
+	}
+	return cut.Replay(spool, r.emptyStore, func(p int, s *kv.Store) error { return use(p, s.Items()) })
 }
 
 // emptyStore returns the store of a partition before its first entry.

@@ -1,0 +1,122 @@
+package backup
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"iter"
+	"testing"
+	"time"
+
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/wire"
+	"github.com/understudy-kv/understudy/raft"
+	"github.com/understudy-kv/understudy/raft/message"
+	"github.com/understudy-kv/understudy/raft/snapshot"
+	"github.com/understudy-kv/understudy/ring"
+)
+
+// The replica has applied entry 6, and its snapshot is at entry 5 until it has written a new one.
+func TestASinglePartitionIsCopiedFromANewSnapshot(t *testing.T) {
+	old, fresh := message.LogPage{SnapshotIndex: 5, SnapshotStamp: 50}, message.LogPage{SnapshotIndex: 6, SnapshotStamp: 60}
+	capturing := func(progress time.Duration) message.LogPage {
+		return message.LogPage{SnapshotIndex: 5, SnapshotStamp: 50, Capturing: 1 + uint64(progress)}
+	}
+	for _, c := range []struct {
+		name     string
+		page     func(now time.Duration) message.LogPage
+		logPages int
+		want     error
+	}{
+		{"the snapshot is new", func(time.Duration) message.LogPage { return fresh }, 0, nil},
+		{"the capture outlasts the stall timeout", func(now time.Duration) message.LogPage {
+			if now < 30*time.Second {
+				return capturing(now)
+			}
+			return fresh
+		}, 0, nil},
+		{"the capture is stuck", func(time.Duration) message.LogPage { return capturing(0) }, 0, ErrStalled},
+		{"the replica declines", func(time.Duration) message.LogPage { return old }, 1, nil},
+		{"an earlier release", func(time.Duration) message.LogPage { return message.LogPage{SnapshotIndex: 5} }, 1, nil},
+	} {
+		cut, err := backUpSinglePartition(t, c.page)
+		if !errors.Is(err, c.want) {
+			t.Errorf("%s: got %v, want %v", c.name, err, c.want)
+		} else if err == nil && (cut.Stamp != 60 || len(cut.Partitions[0].Snapshot) != 1 || len(cut.Partitions[0].Log) != c.logPages) {
+			t.Errorf("%s: got %+v, want a cut at 60 with %d pages of the log", c.name, cut, c.logPages)
+		}
+	}
+}
+
+func backUpSinglePartition(t *testing.T, page func(now time.Duration) message.LogPage) (cut Cut, err error) {
+	ctx := &testContext{}
+	err = errors.New("the backup has not ended")
+	a := NewActor(ActorConfig{Spool: io.Discard, StallTimeout: 10 * time.Second, Done: func(c Cut, failure error) { cut, err = c, failure }})
+	answer := func(m actors.Message) actors.Message {
+		switch q := m.(type) {
+		case wire.MapRequest:
+			return wire.ClusterMap{Map: ring.Map{Owners: [][]ring.NodeID{{1}}}}
+		case message.Request:
+			r := message.Response{ID: q.ID, Outcome: message.Done, Leader: 1, Stamp: 60, Observed: 1, Position: 6}
+			if q.LogFrom == 0 {
+				return r
+			}
+			p := page(ctx.Time)
+			if q.LogFrom == 6 {
+				p.Entries = []raft.Entry{{Index: 6, Term: 1, Stamp: 60, Kind: raft.Command}}
+			} else if p.Capturing != 0 && q.SnapshotFrom != 6 {
+				t.Errorf("the backup asks for a snapshot from entry %d", q.SnapshotFrom)
+			}
+			r.Outcome, r.Body = message.Log, p.AppendTo(nil)
+			return r
+		case snapshot.PieceRequest:
+			return snapshot.Piece{Group: q.Group, Index: q.Index, Number: q.Number, Answer: snapshot.Sent, Pieces: 2, Data: []byte{1}}
+		}
+		return nil
+	}
+	receive := func(m actors.Message) {
+		a.Receive(ctx, actors.Ref{}, m)
+		for len(ctx.Sent) > 0 {
+			sent := ctx.Sent[0]
+			ctx.Sent = ctx.Sent[1:]
+			a.Receive(ctx, sent.To, answer(sent.Message))
+		}
+	}
+	receive(actors.Started{})
+	ctx.Pass(time.Minute, receive)
+	return cut, err
+}
+
+func TestOnlyAnIntactSnapshotWithoutALogIsStreamed(t *testing.T) {
+	s := kv.New()
+	put := kv.Op{Kind: kv.Put, Key: []byte("key"), Value: []byte("value")}
+	s.Apply(2, kv.Command{Session: kv.Session{ID: 1, Born: 1, Serial: 1}, Ops: []kv.Op{put}}.AppendTo(nil))
+	intact, _ := s.Snapshot().Next(1 << 20)
+	damaged := bytes.Replace(intact, []byte("value"), []byte("vague"), 1)
+	whole := []Extent{{0, len(intact)}}
+	for _, c := range []struct {
+		name   string
+		spool  []byte
+		copies []Copy
+		keys   int
+		want   error
+	}{
+		{"a snapshot", intact, []Copy{{Snapshot: whole}}, 1, nil},
+		{"a damaged snapshot", damaged, []Copy{{Snapshot: whole}}, 0, kv.ErrState},
+		{"a log", intact, []Copy{{Snapshot: whole, Log: whole}}, 0, nil},
+		{"two partitions", intact, []Copy{{Snapshot: whole}, {Snapshot: whole}}, 0, nil},
+	} {
+		keys := 0
+		count := func(_ int, items iter.Seq[*kv.Item]) error {
+			for range items {
+				keys++
+			}
+			return nil
+		}
+		streamed, err := Cut{Partitions: c.copies}.Stream(bytes.NewReader(c.spool), func(int) *kv.Store { return kv.New() }, count)
+		if !errors.Is(err, c.want) || keys != c.keys || streamed != (keys > 0) {
+			t.Errorf("%s: got %d keys, streamed=%t, %v; want %d keys, %v", c.name, keys, streamed, err, c.keys, c.want)
+		}
+	}
+}
