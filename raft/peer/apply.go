@@ -40,7 +40,7 @@ func (p *Peer) scheduleTurn(ctx actors.Context, more bool) {
 		return
 	}
 	b.yielding = b.job.Job == nil && (more || len(b.entries) > 0)
-	mayDeliver := more || p.input.Busy
+	mayDeliver := (more || p.input.Busy) && p.hasState()
 	hasInput := p.reads.waiting(forLeadership) || p.mayProposeAgain()
 	if mayDeliver || p.hasWork() || hasInput {
 		ctx.After(0, nextTurn{})

@@ -11,6 +11,7 @@ const (
 	markSnapshotLost     = "peer/snapshot-lost"
 	markRestored         = "peer/restored"
 	markRestoredInVain   = "peer/restored-in-vain"
+	markStateDropped     = "peer/state-dropped"
 	markOverCeiling      = "peer/over-ceiling"
 	markCopyDropped      = "peer/copy-dropped"
 	markRefusedUnlogged  = "peer/refused-unlogged"
@@ -31,6 +32,9 @@ const (
 	markDownloadGone     = "peer/download-gone"
 )
 
+// MarkStateRebuilt is reached when a running replica returns to its own snapshot, and applies entries a second time.
+const MarkStateRebuilt = "peer/state-rebuilt"
+
 // Marks returns the marks of a peer, including its replica's marks: see [raft.Mark].
 func Marks() []actors.Mark {
 	return append([]actors.Mark{
@@ -38,6 +42,8 @@ func Marks() []actors.Mark {
 		{Name: markSnapshotLost, Meaning: "the snapshot that a replica needed at startup was lost"},
 		{Name: markRestored, Meaning: "a fetched snapshot replaced the state machine"},
 		{Name: markRestoredInVain, Meaning: "the log had overtaken a fetched snapshot by the time the snapshot was loaded"},
+		{Name: markStateDropped, Meaning: "a follower dropped its state before it loaded a fetched snapshot"},
+		{Name: MarkStateRebuilt, Meaning: "a follower rebuilt the state that it had dropped, because a fetched snapshot was not installed"},
 		{Name: markOverCeiling, Meaning: "a command added more data than its entry permitted, so the leader asked for disk space"},
 		{Name: markCopyDropped, Meaning: "a leader that was short of disk space did not log a second copy of a command"},
 		{Name: markRefusedUnlogged, Meaning: "a write was rejected without a log entry, because a disk had no space even for the entry"},

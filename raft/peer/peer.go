@@ -178,6 +178,7 @@ func New(c Config) *Peer {
 		input:      raft.Input{MovedTo: c.MovedTo},
 	}
 	p.setMachine(c.Machine)
+	p.config.Machine = nil // it must not stay in memory once a snapshot has replaced it
 	return p
 }
 
@@ -186,6 +187,7 @@ func (p *Peer) setMachine(m StateMachine) {
 	p.cancelJob()
 	p.machine, p.backlog.entries = m, nil
 	p.capabilities = capabilitiesOf(m)
+	p.input.WithTime = nil
 	if p.expiring != nil {
 		p.input.WithTime = p.expiring.WithTime
 	}
@@ -256,6 +258,8 @@ func (p *Peer) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 			c.Send(ctx, notLeader)
 		case m.Download != 0:
 			p.nextPiece(ctx, m, c)
+		case !p.hasState():
+			p.respond(ctx, c, notLeader)
 		case m.LogFrom != 0:
 			p.sendLog(ctx, m, c)
 		case m.Wait != nil:
@@ -350,6 +354,7 @@ func (p *Peer) Flush(ctx actors.Context) {
 	}
 	p.send(ctx, out.Messages)
 	p.install(ctx, &out.Restored)
+	p.maybeRebuild(ctx)
 	p.apply(ctx, out.Committed)
 	if !p.running() {
 		return // the state machine has diverged
@@ -389,7 +394,7 @@ func (p *Peer) step(ctx actors.Context) *raft.Output {
 		first := &p.input.Proposals[0]
 		first.After = max(first.After, p.limited.RoomAfter())
 	}
-	p.input.Busy = len(p.backlog.entries) > 0 || p.backlog.yielding
+	p.input.Busy = len(p.backlog.entries) > 0 || p.backlog.yielding || !p.hasState()
 	role, leading := p.status.Role, p.leadingTerm()
 	p.ctx = ctx
 	out := p.replica.Step(&p.input)
@@ -545,7 +550,7 @@ func (p *Peer) statusResponse(now time.Duration) message.Status {
 		s.Raft, s.Summary = p.status, p.machine.Summary()
 		s.Raft.Refused += p.ignored
 		s.SessionReads, s.Locks = p.sessions.counts, p.locks.status(now)
-		s.Raft.Delivered -= raft.Index(len(p.backlog.entries))
+		s.Raft.Delivered = p.applied
 	}
 	switch {
 	case p.stopReason != "":

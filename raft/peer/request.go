@@ -55,7 +55,7 @@ func (p *Peer) receiveRequest(ctx actors.Context, q message.Request, c client) {
 		p.respond(ctx, c, refusal("the session's position %d exceeds the limit of %d", q.Reached, raft.MaxStamp))
 	case p.pendingRequests() >= p.config.MaxPending && !release: // the pending requests may be waiting for the release
 		p.respond(ctx, c, overloaded)
-	case premature && p.leadingTerm() == 0:
+	case !p.hasState(), premature && p.leadingTerm() == 0:
 		p.respond(ctx, c, notLeader)
 	case premature:
 		p.respond(ctx, c, message.Response{Outcome: message.Overloaded, Body: []byte(message.Premature)})

@@ -22,6 +22,7 @@ type LogSize struct {
 type snapshotState struct {
 	newestIndex  raft.Index // the index of the newest snapshot that was captured or restored
 	newestBytes  int        // the length of that snapshot
+	damagedIndex raft.Index // the index of the last snapshot that was found damaged
 	appliedBytes int        // applied since the last capture began, with overhead
 	countedWork  uint64     // operations of the state machine that appliedBytes has counted
 	capturedWork uint64     // countedWork when the last capture began
@@ -69,6 +70,7 @@ func (p *Peer) requestSnapshot(m journal.Compact) {
 // leader, whose term begins with a no-op.
 func (p *Peer) snapshotDamaged(ctx actors.Context, m snapshot.Damaged) {
 	s := &p.snapshots
+	s.damagedIndex = max(s.damagedIndex, m.Index)
 	if m.Index != s.newestIndex || s.capturing != nil {
 		return // replaced already, or about to be
 	}
@@ -225,6 +227,7 @@ type restore struct {
 	index    raft.Index
 	term     raft.Term
 	restorer Restorer
+	own      bool          // it rebuilds a state that was dropped
 	bytes    int           // added so far
 	snapshot raft.Snapshot // from the file's header; set together with machine
 	machine  StateMachine  // nil before the last piece
@@ -257,9 +260,10 @@ func (p *Peer) fetched(ctx actors.Context, m snapshot.Fetched) {
 		if errors.Is(m.Err, snapshot.ErrNoSpace) {
 			s.starved, s.starvedAt, s.asked = true, p.applied, true
 		}
-	case p.snapshots.restoring != nil:
+	case p.snapshots.restoring != nil, !p.hasState():
 	case m.Snapshot.Index > p.applied:
 		p.beginRestore(ctx, m.Snapshot)
+		p.maybeDropState(ctx, m.Snapshot)
 	default:
 		p.discardFetched(ctx, m.Snapshot)
 	}
@@ -299,6 +303,9 @@ func (p *Peer) loaded(ctx actors.Context, m snapshot.Loaded) {
 	case p.replica == nil:
 		p.snapshots.restoring = nil
 		p.startRestored(ctx, r, err)
+	case r.own:
+		p.snapshots.restoring = nil
+		p.finishRebuild(ctx, r, err)
 	case err == nil:
 		p.input.Installed = r.snapshot
 	case errors.Is(err, errUnusable): // fetching the same bytes again would not help

@@ -54,6 +54,9 @@ func (p *Peer) receiveRaft(ctx actors.Context, from actors.Ref, m raft.Message) 
 	if p.config.LevelUnknown && commits && !isMet(from.Node, p.outbox.members, p.outbox.unmet) {
 		return // the leader repeats it
 	}
+	if len(m.Entries) > 0 && !p.hasState() {
+		return // the log must not overtake the snapshot that is being loaded
+	}
 	p.dropOutdated()
 	p.input.Messages = append(p.input.Messages, m)
 }

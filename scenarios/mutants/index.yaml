@@ -1644,6 +1644,10 @@
   bug: a streamed snapshot yields a collection before its elements have arrived
   scenarios: [single-backups]
   checks: [backups-are-consistent]
+- id: FN03
+  bug: a follower that has dropped its state does not rebuild it when the fetched snapshot is unreadable
+  scenarios: [dropped-states]
+  checks: [convergence, no-panic]
 
 # DUMP and RESTORE
 - id: DR01

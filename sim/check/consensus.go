@@ -319,6 +319,9 @@ func (c *Consensus) Restored(id Group, n Node, i raft.Index, state uint64) {
 	c.mustHaveState(g, n, i, state)
 }
 
+// Rebuilt is told when n has dropped its state and loaded its own snapshot again, without a restart.
+func (c *Consensus) Rebuilt(id Group, n Node) { c.groups[id].image(n).applied = 0 }
+
 func (c *Consensus) mustHaveState(g *group, n Node, i raft.Index, state uint64) {
 	if first := g.committed[i-1].stateHash; first != state {
 		c.violate(StateEquality, g, "node %d has state hash %016x after index %d, but the first replica to apply that entry had %016x",

@@ -90,6 +90,7 @@ func newMonitor(w *sim.World, snapshots snapshot.Config, report func(check.Viola
 	w.Observe(sim.KindsOf(sim.Delivered), o.delivered)
 	w.Observe(sim.KindsOf(sim.Restarted, sim.Halted, sim.Panicked), o.observe)
 	w.Observe(sim.KindsOf(sim.Crashed, sim.Halted, sim.Panicked, sim.Paused, sim.Restarted, sim.Resumed), o.nodeChanged)
+	w.Observe(sim.KindsOf(sim.Marked), o.marked)
 	o.watchNewWaiters()
 	o.pollChecks()
 	return o
@@ -106,6 +107,13 @@ func (o *monitor) pollChecks() {
 		o.decisions.controller.Tick()
 	}
 	o.world.After(electionTimeout/2, o.pollChecks)
+}
+
+// marked reports to the checks that a replica is about to apply entries a second time.
+func (o *monitor) marked(e *sim.Event) {
+	if e.Text == peer.MarkStateRebuilt {
+		o.consensus.Rebuilt(groupOf(e.From.Name), check.Node(e.Node))
+	}
 }
 
 // nodeChanged reports to the checks whether a server is running.
