@@ -1,6 +1,7 @@
 package node
 
 import (
+	"iter"
 	"math"
 	"time"
 
@@ -31,6 +32,9 @@ func SetScale(m peer.StateMachine, p scale.Percent) { m.(*machine).store.SetScal
 
 // ResetTerm calls [kv.Store.ResetTerm] for a machine from [NewMachine].
 func ResetTerm(m peer.StateMachine) { m.(*machine).store.ResetTerm() }
+
+// Items is [kv.Store.Items], for the checks of the simulator.
+func (m *machine) Items() iter.Seq[*kv.Item] { return m.store.Items() }
 
 // Apply ignores entries that Raft appends for itself.
 func (m *machine) Apply(e raft.Entry) []byte {

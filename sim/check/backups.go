@@ -28,16 +28,20 @@ type Backup struct {
 // BeginBackup is told when a backup begins.
 func (q *Sequential) BeginBackup() *Backup {
 	b := &Backup{check: q, began: q.now(), keys: map[string]cell{}}
-	for p := range q.Partitions {
-		b.committed = append(b.committed, q.partition(groupOfPartition(p)).newest())
+	for _, g := range q.allGroups() {
+		b.committed = append(b.committed, q.partition(g).newest())
 	}
 	return b
 }
 
 // Add is told each key of the backup.
 func (b *Backup) Add(item *kv.Item) {
-	if b.check.domains[Domain([]byte(item.Key))] != nil {
-		b.keys[cellName(item.DB, item.Key)] = cellOf(item)
+	name, domain := cellName(item.DB, item.Key), Domain([]byte(item.Key))
+	if _, twice := b.keys[name]; twice {
+		b.violate(BackupsConsistent, b.check.groupOfCell(name), domain, "has %q in two partitions", name)
+	}
+	if b.check.domains[domain] != nil {
+		b.keys[name] = cellOf(item)
 	}
 }
 

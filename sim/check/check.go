@@ -282,6 +282,12 @@ const (
 	ResultsDecided = "results-follow-decisions"
 	// RoundStampsAscend: a Decide is stamped above its steps, and below their real runs.
 	RoundStampsAscend = "round-stamps-ascend"
+	// OneOwner: every key has exactly one owner. All partitions commit each layout together, and run commands only on the
+	// keys that it gives them. After a move, each key is in its new partition and in no other.
+	OneOwner = "keys-have-one-owner"
+	// KeysIntact: a move keeps the value, the deadlines and the version of each key, and adds no key. A version may rise
+	// in a database that was swapped.
+	KeysIntact = "moved-keys-are-intact"
 	// LocksReleased: a healed cluster keeps no lock. The locks of a crashed coordinator are released within two seconds
 	// after the partitions have leaders again.
 	LocksReleased = "locks-are-released"
@@ -491,6 +497,8 @@ const (
 	// is down, no move is left, and the voters of each group are the owners that the ring gives it.
 	// All partitions have the newest level, unless a dead member holds it up.
 	MovesEnd = "moves-end"
+	// ResizesEnd: by then the map and the logs have the partition count that was last requested.
+	ResizesEnd = "partition-changes-end"
 	// LeadersSpread: by then each partition is led by the owner that the ring prefers.
 	LeadersSpread = "leaders-spread"
 	// ReadyMeansSafe: a node first becomes ready with all that its groups had committed when it started. When

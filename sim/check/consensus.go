@@ -25,16 +25,17 @@ type Consensus struct {
 	// Epoch is the true time of day at the start.
 	Epoch raft.Stamp
 
-	now    func() time.Duration
-	report func(Violation)
-	groups map[Group]*group
-	wiped  map[Node]bool
+	now     func() time.Duration
+	report  func(Violation)
+	groups  map[Group]*group
+	wiped   map[Node]bool
+	damaged map[Node]bool // by the harness, at any time
 }
 
 // NewConsensus returns checks that know nothing yet. Now is simulated time; report receives every
 // violation.
 func NewConsensus(now func() time.Duration, report func(Violation)) *Consensus {
-	return &Consensus{now: now, report: report, groups: map[Group]*group{}, wiped: map[Node]bool{}}
+	return &Consensus{now: now, report: report, groups: map[Group]*group{}, wiped: map[Node]bool{}, damaged: map[Node]bool{}}
 }
 
 // A group is what was seen of one Raft group.

@@ -250,6 +250,11 @@ func (c *Contract) EntryApplied(g Group, e raft.Entry, reply []byte) {
 			c.violate(ExactlyOnce, g, "the reply to command %v was discarded at index %d, although it may contain popped elements", id, e.Index)
 		}
 		cmd.forgotten = true
+	case kv.Misplaced:
+		if cmd.index != 0 {
+			c.violate(ExactlyOnce, g, "command %v ran at index %d, but was sent to another partition at %d", id, cmd.index, e.Index)
+		}
+		cmd.refused = answer.Verdict
 	case kv.SessionExpired, kv.StaleSerial:
 		cmd.refused = answer.Verdict
 	}
@@ -432,7 +437,9 @@ func (o *Operation) mustHaveRun(results []kv.Result) {
 		o.violate(SessionOrder, ran.index, "wrote with timestamp %d, but had already seen timestamp %d before the request\n%s", ran.stamp, o.newestStamp, story())
 	}
 	o.client.newestStamp = max(o.client.newestStamp, ran.stamp)
-	if c.Sequential != nil {
+	if c.Sequential != nil && c.Sequential.KeysMove {
+		c.Sequential.WriteAcknowledged(o.client.client, o.ops, ran.stamp)
+	} else if c.Sequential != nil {
 		for _, g := range append(c.Sequential.groupsOf(o.ops), group) {
 			c.Sequential.Acknowledged(o.client.client, g, ran.stamp)
 		}

@@ -10,7 +10,6 @@ import (
 	"github.com/anishathalye/porcupine"
 
 	"github.com/understudy-kv/understudy/kv"
-	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -54,7 +53,7 @@ func cellNames(op *kv.Op) (names []string) {
 }
 
 // changesDatabase reports whether an operation changes all keys of a database other than 0, in every domain of its
-// partition. Its Key must be any key of that partition.
+// partition. Its Key must be any key of that partition. If keys move, it concerns all partitions instead.
 func changesDatabase(op *kv.Op) bool {
 	return (op.Kind == kv.Swap || (op.Kind == kv.Clear && op.OnlyDB)) && !usesAllPartitions(*op)
 }
@@ -120,7 +119,8 @@ func (h *History) spreadOverDomains(history []porcupine.Operation) (spread []por
 			continue
 		}
 		for _, domain := range domains {
-			if all || (affected[domain] && partitionOf(domain) == partitionOf(string(whole.ops[0].Key))) {
+			reached := h.KeysMove || partitionOf(domain) == partitionOf(string(whole.ops[0].Key))
+			if all || (affected[domain] && reached) {
 				part := *whole
 				part.ops = slices.Clone(whole.ops)
 				part.ops[0].Key = []byte(domain)
@@ -132,10 +132,9 @@ func (h *History) spreadOverDomains(history []porcupine.Operation) (spread []por
 	return spread
 }
 
-// changeDatabase replays a swap or a flush on all keys that the partition has had.
-func (t *timeline) changeDatabase(stamp raft.Stamp, op kv.Op) {
-	var names []string
-	for _, name := range t.names {
+// swappableCells returns the sorted cells that a swap or a flush may change among some cells.
+func swappableCells(among []string) (names []string) {
+	for _, name := range among {
 		for _, db := range Databases[1:] {
 			if key, inside := strings.CutPrefix(name, cellName(db, "")); inside {
 				names = append(names, cellNames(&kv.Op{Kind: kv.Get, DB: db, Key: []byte(key)})...)
@@ -143,7 +142,7 @@ func (t *timeline) changeDatabase(stamp raft.Stamp, op kv.Op) {
 		}
 	}
 	slices.Sort(names)
-	t.write(stamp, op, kv.Result{Code: kv.OK}, slices.Compact(names))
+	return slices.Compact(names)
 }
 
 // moveToDatabase models MOVE.

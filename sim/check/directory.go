@@ -59,6 +59,13 @@ func (d *Directory) MapCommitted(m ring.Map) {
 		}
 		d.nonces[n] = member.Nonce
 	}
+	for p := len(before.Owners); p < len(m.Owners); p++ {
+		var voters []Node
+		for _, id := range m.OwnersOf(p) {
+			voters = append(voters, Node(id))
+		}
+		d.consensus.addLaterGroup(groupOfPartition(p), voters)
+	}
 	for p := range m.Groups() {
 		g := d.group(p)
 		if founders := g.configurations[0].configuration.Voters; !sameNodes(m.FoundersOf(p), founders) {

@@ -226,6 +226,7 @@ func (c *Consensus) mustBeFenced(g *group, n Node, m *image, term raft.Term) {
 // DiskDamaged is told when the harness damaged the disk of n, which is down. The disk counts as
 // damaged until a save says that it is whole.
 func (c *Consensus) DiskDamaged(n Node) {
+	c.damaged[n] = true
 	for _, g := range c.groups { // any order: each group is changed by itself
 		g.image(n).corrupted = true
 	}
@@ -273,8 +274,9 @@ func (c *Consensus) CopyDisk(n Node) DiskCopy {
 // that it has ever said to others. What it had acknowledged on the newest copy counts all the time.
 func (c *Consensus) DiskReplaced(n Node, disk DiskCopy) {
 	for id, g := range c.groups { // any order: each group is changed by itself
-		m, before := disk[id], g.image(n)
-		m = m.copy()
+		m, existed := disk[id]
+		m, before := m.copy(), g.image(n)
+		m.corrupted = m.corrupted || (!existed && c.damaged[n])
 		if before.newestCopy == nil {
 			m.newestCopy = before
 		}
@@ -360,4 +362,18 @@ func (c *Consensus) DiskExpendable(id Group, n Node) bool {
 		}
 	}
 	return !now.Has(n) || (now.Settled() && quorum(now, func(o Node) bool { return o != n }))
+}
+
+// addLaterGroup introduces a group that is created during the run. Each disk is in the state that it would have if the
+// group had existed from the start without saving anything.
+func (c *Consensus) addLaterGroup(id Group, voters []Node) {
+	c.AddGroup(id, voters)
+	g := c.groups[id]
+	for n, other := range c.groups[DirectoryGroup].images { // any order: each disk by itself
+		m := g.image(n)
+		m.corrupted = c.damaged[n]
+		if other.newestCopy != nil {
+			m.newestCopy = &image{corrupted: m.corrupted}
+		}
+	}
 }

@@ -13,9 +13,9 @@ import (
 // This file has the model of what spans partitions.
 
 // partitionsOf returns the sorted partitions of some keys.
-func partitionsOf(keys []string, partitions int) (list []int) {
+func partitionsOf(keys []string, layout ring.Layout) (list []int) {
 	for _, key := range keys {
-		list = append(list, ring.Partition(ring.Slot([]byte(key)), partitions))
+		list = append(list, layout.Locate([]byte(key)))
 	}
 	slices.Sort(list)
 	return slices.Compact(list)
@@ -35,9 +35,9 @@ func usedKeys(ops ...kv.Op) (keys []string) {
 	return keys
 }
 
-// spans reports whether operations use several of so many partitions.
-func spans(ops []kv.Op, partitions int) bool {
-	return partitions > 1 && (slices.ContainsFunc(ops, usesAllPartitions) || len(partitionsOf(usedKeys(ops...), partitions)) > 1)
+// spans reports whether operations use several partitions of a layout.
+func spans(ops []kv.Op, layout ring.Layout) bool {
+	return layout.Span() > 1 && (slices.ContainsFunc(ops, usesAllPartitions) || len(partitionsOf(usedKeys(ops...), layout)) > 1)
 }
 
 // usesAllPartitions reports whether op is about whole databases in all partitions. Its Key is then a family.

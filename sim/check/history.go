@@ -12,6 +12,7 @@ import (
 	"github.com/anishathalye/porcupine"
 
 	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/ring"
 )
 
 // A History is what the clients of a run asked and were told. Each call concerns one
@@ -24,9 +25,12 @@ type History struct {
 	LimitedMemory bool
 	// LimitedDisk is the same for [kv.DiskFull].
 	LimitedDisk bool
-	// Partitions is the number of partitions. It is needed only if clients swap or flush databases, or use families.
+	// Partitions is the first number of partitions. It is needed only if clients swap or flush databases, or use families.
 	Partitions int
+	// KeysMove says that the partition count may change.
+	KeysMove bool
 
+	layout    ring.Layout // zero until keys have moved
 	calls     []*call
 	clock     int64
 	processes int // numbers given so far
@@ -47,7 +51,8 @@ type call struct {
 	mayRefuse bool     // see History.LimitedMemory
 	mayBeFull bool     // see History.LimitedDisk
 	inRound   bool     // see Process.MayRunInRound
-	spans     bool     // it uses several partitions, so a limit refuses all of it or nothing
+	spans     bool     // it uses several partitions under all its layouts, so a limit refuses all of it or nothing
+	keysMove  bool     // see History.KeysMove
 	keys      []string // all of the domain, sorted, if that may have several
 	during    span     // holds the time that the store had for it
 }
@@ -70,9 +75,18 @@ func (h *History) NewProcess() *Process {
 // Invoke notes at simulated time now that the process asks for ops, all at once. They are of one
 // domain.
 func (p *Process) Invoke(now time.Duration, ops ...kv.Op) {
-	p.open = &call{process: p.number, ops: ops, called: p.history.tick(now), mayRefuse: p.history.LimitedMemory,
-		mayBeFull: p.history.LimitedDisk, spans: spans(ops, p.history.Partitions)}
-	p.history.calls = append(p.history.calls, p.open)
+	h := p.history
+	p.open = &call{process: p.number, ops: ops, called: h.tick(now), mayRefuse: h.LimitedMemory, mayBeFull: h.LimitedDisk,
+		spans: spans(ops, cmp.Or(h.layout, ring.Layout{Count: h.Partitions})), keysMove: h.KeysMove}
+	h.calls = append(h.calls, p.open)
+}
+
+// Moved is told each new layout. The calls that have no answer yet may run under it.
+func (h *History) Moved(layout ring.Layout) {
+	h.layout = layout
+	for _, c := range h.calls {
+		c.spans = c.spans && (c.answered() || spans(c.ops, layout))
+	}
 }
 
 // Follow notes that the running call takes effect after that of another process, of the same domain, if that
@@ -213,6 +227,9 @@ func (h *History) operations(clockError time.Duration) []porcupine.Operation {
 	}
 	list = h.spreadOverDomains(list)
 	listKeys(list)
+	if h.KeysMove {
+		return splitScans(list)
+	}
 	return list
 }
 

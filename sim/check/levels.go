@@ -117,6 +117,9 @@ func (l *Levels) EntryCommitted(g Group, e raft.Entry, reported uint64) {
 		return
 	}
 	level := max(l.stores[g], l.first)
+	if int(g) > l.directory.newest.InitialPartitions() { // a group that was added starts with an empty store
+		level = max(l.stores[g], kv.FirstLevel)
+	}
 	if raised := RaisedLevel(e); raised > 0 {
 		if raised > level {
 			l.stores[g] = raised

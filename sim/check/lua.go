@@ -91,8 +91,9 @@ func (c *call) applyScript(s cells, op *kv.Op, answer *kv.Result) (after states)
 		if answer == nil || (answer.Code == code && c.ops[0].Kind != kv.Begin) { // it must abort a transaction
 			after.add(s)
 		}
-		// In a round a script may use any partition, and at the newest level garbage is not counted.
-		if mayComplete := (ending == "stray" && c.inRound) || ending == "litter-early"; !mayComplete {
+		// In a round a script may use any partition, a move may bring it the other key, and at the newest level garbage
+		// is not counted.
+		if mayComplete := (ending == "stray" && (c.inRound || c.keysMove)) || ending == "litter-early"; !mayComplete {
 			return after
 		}
 	}

@@ -97,7 +97,8 @@ func (c *call) applyFrom(i int, s cells, after *states) {
 		return
 	}
 	op, answer := &c.ops[i], c.result(i)
-	if i == 0 && c.spans && c.refusedWhole() {
+	maySpan := c.spans || (c.keysMove && c.inRound)
+	if i == 0 && maySpan && c.refusedWhole() {
 		after.add(s)
 	}
 	if c.ops[0].Kind != kv.Begin && c.mayBeRefusal(answer) && (!c.spans || c.wroteNothing()) {
@@ -132,6 +133,10 @@ func (c *call) applyFrom(i int, s cells, after *states) {
 		}
 	default:
 		at := c.cellOf(cellName(op.DB, string(op.Key)))
+		if key := s.at(at); answer != nil && c.versionMayRise(op) && key.version != 0 && answer.Version > key.version {
+			key.version = answer.Version
+			s = s.with(at, key)
+		}
 		if c.inRound && answer != nil && answer.Version == 0 { // a round cannot tell the versions that it writes
 			told := *answer
 			told.Version, answer = expectedVersion(s.at(at), op, c.during), &told
@@ -144,6 +149,10 @@ func (c *call) applyFrom(i int, s cells, after *states) {
 		}
 	}
 }
+
+// versionMayRise reports whether the key of an operation may have a higher version than its last write gave it. A key
+// that moves gets at least the version of the last swap in its new partition. Clients never swap database 0.
+func (c *call) versionMayRise(op *kv.Op) bool { return c.keysMove && op.DB != 0 }
 
 // changedWatch returns the first operation whose key has changed since it was watched, or the number of all.
 // Such operations stand before the writes of their transaction.
@@ -167,7 +176,7 @@ func (c *call) mayAbort(changed int) bool {
 	case by < 0 || by > changed || slices.ContainsFunc(c.results[by+1:], hasResult):
 		return false
 	case c.results[by].Code == kv.Mismatch:
-		return by == changed || (c.ops[by].Version == 0 && c.ops[by].Since != 0)
+		return by == changed || (c.ops[by].Version == 0 && c.ops[by].Since != 0) || c.versionMayRise(&c.ops[by])
 	}
 	return c.mayBeRefusal(&c.results[by]) || undoneWith(&c.ops[by], c.results[by].Code)
 }

@@ -18,10 +18,11 @@ func (d *Directory) Settled() {
 	for p := range m.Groups() {
 		owners, want := m.OwnersOf(p), min(m.Settings.Replicas, living)
 		switch {
-		case p != ring.Directory:
+		case p < m.Partitions():
 			for _, id := range owners {
 				held[id]++
 			}
+		case p != ring.Directory: // a spare group holds no keys
 		case active >= largeDirectory:
 			want = min(largeDirectory, living)
 		default:

@@ -1,28 +1,36 @@
 package check
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/raft"
+	"github.com/understudy-kv/understudy/ring"
 )
 
 // Rounds holds the checks of two-phase commit across partitions. It follows the committed logs, so it finds a broken
 // rule even if no client happens to read the keys.
 type Rounds struct {
-	contract     *Contract
-	participants []*participant // by partition
-	term, epoch  uint64         // of the last OpenEpoch that was accepted
-	decisions    []raft.Stamp   // of all Decides that have run, ascending
-	longestWait  int
-	mostAttempts uint64
+	// Moved, unless nil, is called with each layout when its round is committed.
+	Moved func(ring.Layout)
+
+	newStore      func(partition int) Store
+	first, layout ring.Layout // the layout at the start, and the newest
+	contract      *Contract
+	participants  []*participant // by partition
+	term, epoch   uint64         // of the last OpenEpoch that was accepted
+	decisions     []raft.Stamp   // of all Decides that have run, ascending
+	longestWait   int
+	mostAttempts  uint64
 }
 
 // A participant is what the log of a partition says about its locks.
 type participant struct {
 	group Group
 	replay
+	holding
 	fence    kv.StepID
 	locks    map[string]bool
 	locksAll bool
@@ -41,18 +49,27 @@ type pendingStep struct {
 	keys      []location
 	// before has the contents of the keys when they were locked, and after the contents that the step gives them.
 	before, after contents
-	writesAll     bool // it changes keys that it does not name
+	writesAll     bool    // it changes keys that it does not name
+	move          keyMove // or zero
+	foreignKey    string  // a key of another partition that it uses, if there is any
 }
 
 // NewRounds returns checks that learn from c which commands have run. They replay logs on stores from newStore.
 func NewRounds(c *Contract, partitions int, newStore func(partition int) Store) *Rounds {
-	r := &Rounds{contract: c}
-	for i := range partitions {
+	first := ring.Layout{Count: partitions}
+	r := &Rounds{contract: c, newStore: newStore, first: first, layout: first}
+	r.AddGroups(partitions)
+	return r
+}
+
+// AddGroups is told the number of the partitions' groups when it has grown.
+func (r *Rounds) AddGroups(all int) {
+	for i := len(r.participants); i < all; i++ {
 		r.participants = append(r.participants, &participant{
-			group: groupOfPartition(i), replay: replay{store: newStore(i)}, locks: map[string]bool{}, waiting: map[commandID]int{},
+			group: groupOfPartition(i), replay: replay{store: r.newStore(i)}, holding: holding{layout: r.first},
+			locks: map[string]bool{}, waiting: map[commandID]int{},
 		})
 	}
-	return r
 }
 
 // Locked reports whether the log of a partition has left a key locked.
@@ -76,7 +93,9 @@ func (r *Rounds) TakeMostAttempts() (attempts uint64) {
 	return attempts
 }
 
-func (p *participant) isLocked() bool { return p.locksAll || len(p.locks) > 0 }
+func (p *participant) isLocked() bool { return p.locksAll || len(p.locks) > 0 || p.lockedRange != nil }
+
+func (p *participant) partition() int { return int(p.group) - 1 }
 
 // EntryCommitted is told each entry of a partition when it is first applied, after the [Contract].
 func (r *Rounds) EntryCommitted(g Group, e raft.Entry, reply []byte) {
@@ -85,11 +104,13 @@ func (r *Rounds) EntryCommitted(g Group, e raft.Entry, reply []byte) {
 	}
 	p := r.participants[g-1]
 	ops, results := r.firstRun(p, e, reply)
+	p.noteSwaps(ops)
 	if len(ops) > 0 && ops[0].Kind == kv.Step {
 		r.stepped(p, e, ops, results)
 		return
 	}
 	p.behind = append(p.behind, e)
+	r.mustOwn(p, e, ops, results)
 	switch {
 	case len(ops) == 0:
 	case ops[0].Kind == kv.OpenEpoch:
@@ -157,7 +178,7 @@ func isAboutAllKeys(op kv.Op) bool {
 
 func (p *participant) meetsLock(op kv.Op) bool {
 	for key := range op.Keys() {
-		if p.locksAll || p.locks[string(key)] {
+		if p.locksAll || p.locks[string(key)] || (p.lockedRange != nil && p.lockedRange.Holds(key)) {
 			return true
 		}
 	}
@@ -178,6 +199,7 @@ func (r *Rounds) decided(first *participant, e raft.Entry, d kv.Decision) {
 	if d.Epoch != r.epoch {
 		r.violate(CoordinatorsFenced, first, e, "commits a round of epoch %d, but epoch %d is open", d.Epoch, r.epoch)
 	}
+	var committed []*participant
 	for _, named := range d.Steps {
 		p := r.participants[named.Partition]
 		s := p.pending
@@ -188,8 +210,9 @@ func (r *Rounds) decided(first *participant, e raft.Entry, d kv.Decision) {
 		if e.Stamp <= s.stamp {
 			r.violate(RoundStampsAscend, first, e, "commits step %v of %v at timestamp %d, but the step has timestamp %d", s.id, p.group, e.Stamp, s.stamp)
 		}
-		s.decidedAt = e.Stamp
+		s.decidedAt, committed = e.Stamp, append(committed, p)
 	}
+	r.judgeOwners(first, e, committed)
 }
 
 // stepped judges a step or a release. It settles the step before it, if the store accepts it.
@@ -208,7 +231,7 @@ func (r *Rounds) stepped(p *participant, e raft.Entry, ops []kv.Op, results []kv
 		ops = nil
 	}
 	r.mostAttempts = max(r.mostAttempts, h.ID.Attempt)
-	next := &pendingStep{id: h.ID, stamp: e.Stamp, keys: locationsOf(ops)}
+	next := &pendingStep{id: h.ID, stamp: e.Stamp, keys: locationsOf(ops), move: moveIn(ops)}
 	watched := slices.Concat(next.keys, p.settled)
 	if p.pending != nil {
 		watched = append(watched, p.pending.keys...)
@@ -216,8 +239,12 @@ func (r *Rounds) stepped(p *participant, e raft.Entry, ops []kv.Op, results []kv
 
 	p.catchUp()
 	want, now := p.contentsOf(watched), max(p.clock(), h.Time)
+	last := p.pending
 	why := r.settle(p, e, h, want)
 	p.store.Apply(e)
+	if last != nil && last.decidedAt != 0 && last.move != (keyMove{}) {
+		r.judgeMove(p, e, last.move)
+	}
 	next.before = p.contentsOf(watched)
 	if key, differs := want.differFrom(next.before, watched, max(now, p.clock())); differs {
 		r.violate(StepsAtomic, p, e, "%s\nkey %v holds %q, want %q", why, key, next.before[key], want[key])
@@ -227,9 +254,19 @@ func (r *Rounds) stepped(p *participant, e raft.Entry, ops []kv.Op, results []kv
 	if len(ops) == 0 {
 		return
 	}
-	next.writesAll = slices.ContainsFunc(ops, func(op kv.Op) bool { return isAboutAllKeys(op) && op.IsWrite() })
-	next.after, p.pending = p.effectOf(h, ops, results[1:], next.keys), next
-	for _, key := range next.keys {
+	p.pending, next.foreignKey = next, string(p.foreignKey(r.layout, ops, results[1:]))
+	locked := next.keys
+	if keys := rangeLockedBy(ops); keys != nil {
+		p.lockedKeys = p.keysIn(*keys)
+		locked = p.lockedKeys.sorted()
+	}
+	if p.lockedRange == nil {
+		next.writesAll = slices.ContainsFunc(ops, func(op kv.Op) bool { return isAboutAllKeys(op) && op.IsWrite() })
+		next.after = p.effectOf(h, ops, results[1:], next.keys)
+	} else {
+		next.writesAll = next.move != keyMove{} // [Rounds.judgeMove] checks its effect
+	}
+	for _, key := range locked[:min(len(locked), maxLocations)] {
 		if p.answersReadOf(key) {
 			r.violate(LocksKept, p, e, "leaves a key readable that step %v has used\n%v", h.ID, key)
 			return
@@ -279,12 +316,13 @@ func (r *Rounds) settle(p *participant, e raft.Entry, h kv.StepHeader, c content
 func (p *participant) lock(id kv.StepID, ops []kv.Op) {
 	if !id.SameRound(p.fence) {
 		clear(p.locks)
-		p.locksAll = false
+		p.locksAll, p.lockedRange, p.lockedKeys = false, nil, nil
 	}
 	p.fence = id
 	if len(ops) > 0 && !p.isLocked() {
 		p.rounds++
 	}
+	p.lockedRange = cmp.Or(rangeLockedBy(ops), p.lockedRange)
 	for _, op := range ops {
 		p.locksAll = p.locksAll || isAboutAllKeys(op)
 		for key := range op.Keys() {

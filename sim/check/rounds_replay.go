@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"fmt"
+	"iter"
 	"slices"
 	"strconv"
 
@@ -17,6 +18,7 @@ type Store interface {
 	Apply(raft.Entry) []byte
 	Read(query []byte, now raft.Stamp) []byte
 	ReadDirect(query any, now raft.Stamp) bool
+	Items() iter.Seq[*kv.Item]
 }
 
 // A replay is a private replica of a partition, which the checks can examine without disturbing the run. It applies

@@ -7,6 +7,7 @@ import (
 
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/raft"
+	"github.com/understudy-kv/understudy/ring"
 )
 
 // Sequential checks that all writes and all reads in sessions have one order over all partitions, in which
@@ -22,9 +23,13 @@ type Sequential struct {
 	// ClockError, unless zero, is how far the wall clock of a server may be from the true time. Without it
 	// [ExpiryOnTime] is not demanded.
 	ClockError time.Duration
-	// Partitions is the number of partitions. It is needed only if calls span them.
+	// Partitions is the first number of partitions. It is needed only if calls span them.
 	Partitions int
+	// KeysMove says that the partition count may change.
+	KeysMove bool
 
+	layout        ring.Layout          // zero until keys have moved
+	written       map[Client]keyStamps // like acknowledged, if keys move
 	keys          keyHistories
 	aheadOfRounds []*SessionCall // reads at positions beyond the newest Decide
 	// diverged is set once a write had another result than in the model. Reads cannot be checked after that.
@@ -49,13 +54,13 @@ type partitionHistory struct {
 func NewSequential(now func() time.Duration, report func(Violation)) *Sequential {
 	return &Sequential{
 		now: now, report: report, keys: keyHistories{}, partitions: map[Group]*partitionHistory{}, domains: map[string][]string{},
-		acknowledged: map[Client]map[Group]raft.Stamp{},
+		acknowledged: map[Client]map[Group]raft.Stamp{}, written: map[Client]keyStamps{},
 	}
 }
 
 func (q *Sequential) partition(g Group) *partitionHistory {
 	if q.partitions[g] == nil {
-		q.partitions[g] = &partitionHistory{timeline: timeline{keys: q.keys}}
+		q.partitions[g] = &partitionHistory{timeline: timeline{keys: q.keys, now: q.now, keysMove: q.KeysMove}}
 	}
 	return q.partitions[g]
 }
@@ -93,14 +98,10 @@ func (q *Sequential) EntryApplied(g Group, e raft.Entry, ops []kv.Op, results []
 	}
 	for i, result := range results[:min(len(results), len(ops))] {
 		op := ops[i]
-		if result.Code == kv.OK && changesDatabase(&op) {
-			p.changeDatabase(e.Stamp, op)
+		if result.Code != kv.OK || !op.IsWrite() {
 			continue
 		}
-		if result.Code != kv.OK || !op.IsWrite() || q.domains[domainOfOp(&op)] == nil {
-			continue
-		}
-		if !p.write(e.Stamp, op, result, sortedKeys(ops[i:i+1])) {
+		if keys := q.cellsWrittenBy(op, p.names); keys != nil && !p.write(e.Stamp, op, result, keys) {
 			q.diverge(g, e, op, result)
 			return
 		}
@@ -133,7 +134,10 @@ func (q *Sequential) Acknowledged(client Client, g Group, stamp raft.Stamp) {
 }
 
 // ClientRestarted is told when the process of a client starts.
-func (q *Sequential) ClientRestarted(client Client) { delete(q.acknowledged, client) }
+func (q *Sequential) ClientRestarted(client Client) {
+	delete(q.acknowledged, client)
+	delete(q.written, client)
+}
 
 // Finish reports the writes whose results differed from the model, and then the backups that differ from it. They wait
 // until the end of a run because other checks name the cause better.
@@ -151,12 +155,13 @@ func (q *Sequential) Finish() {
 
 // A Session is a sequence of calls with sequentially consistent reads. Only calls that do not overlap are ordered.
 type Session struct {
-	check     *Sequential
-	name      string
-	options   SessionOptions
-	position  raft.Stamp           // the highest of its answered calls
-	reachedBy *SessionCall         // the call at that position, or nil
-	synced    map[Group]raft.Stamp // what was committed when the last successful Sync began
+	check      *Sequential
+	name       string
+	options    SessionOptions
+	position   raft.Stamp           // the highest of its answered calls
+	reachedBy  *SessionCall         // the call at that position, or nil
+	synced     map[Group]raft.Stamp // what was committed when the last successful Sync began
+	syncedKeys keyStamps            // the same, if keys move
 }
 
 // SessionOptions say what the reads of a session must see beside the session's own calls.
@@ -168,7 +173,7 @@ type SessionOptions struct {
 
 // NewSession returns a session. Violations refer to it by its name.
 func (q *Sequential) NewSession(name string, o SessionOptions) *Session {
-	s := &Session{check: q, name: name, options: o, synced: map[Group]raft.Stamp{}}
+	s := &Session{check: q, name: name, options: o, synced: map[Group]raft.Stamp{}, syncedKeys: keyStamps{}}
 	if o.After != nil {
 		s.position, s.reachedBy = o.After.position, o.After.reachedBy
 	}
@@ -191,6 +196,7 @@ type SessionCall struct {
 	after     *SessionCall // the call at that position, or nil
 	demands   []demand
 	committed []raft.Stamp // the newest entry of each group when it began
+	changed   keyStamps    // the last change of each of its keys by then, if keys move
 	follows   []*SessionCall
 
 	// Set by the answer.
@@ -209,6 +215,10 @@ func (s *Session) Begin(g Group, ops []kv.Op) *SessionCall {
 	if groups := q.groupsOf(ops); len(groups) > 0 {
 		c.groups = groups
 	}
+	if q.KeysMove {
+		c.demandByKey()
+		return c
+	}
 	c.demands = s.demandsIn(c.groups[0])
 	for _, g := range c.groups {
 		c.committed = append(c.committed, q.partition(g).newest())
@@ -222,15 +232,7 @@ func (s *Session) Begin(g Group, ops []kv.Op) *SessionCall {
 // demandsIn returns what a read that begins now must not miss in a partition.
 func (s *Session) demandsIn(g Group) []demand {
 	q := s.check
-	demands := []demand{
-		{s.synced[g], SyncCatchesUp, "its last Sync"},
-		{q.acknowledged[s.options.Pool][g], PoolsReadTheirWrites, "a write that its client had acknowledged"},
-	}
-	if d := s.options.MaxStaleness; d > 0 {
-		stamp := q.partition(g).stampBefore(q.now() - d)
-		demands = append(demands, demand{stamp, StalenessBounded, fmt.Sprintf("its MaxStaleness of %v allows", d)})
-	}
-	return demands
+	return s.demands(s.synced[g], q.acknowledged[s.options.Pool][g], q.partition(g).stampBefore(q.now()-s.options.MaxStaleness))
 }
 
 // Follow notes that c comes after an earlier call of its pipeline, although they overlap.
@@ -238,8 +240,12 @@ func (c *SessionCall) Follow(earlier *SessionCall) { c.follows = append(c.follow
 
 // Synced is told when the call was a Sync, and has succeeded.
 func (c *SessionCall) Synced() {
-	for i, g := range c.groups {
-		c.session.synced[g] = max(c.session.synced[g], c.committed[i])
+	s := c.session
+	for i, stamp := range c.committed {
+		s.synced[c.groups[i]] = max(s.synced[c.groups[i]], stamp)
+	}
+	for name, stamp := range c.changed { // any order: each key by itself
+		s.syncedKeys[name] = max(s.syncedKeys[name], stamp)
 	}
 }
 
@@ -262,6 +268,12 @@ func (c *SessionCall) Wrote(stamp raft.Stamp, results []kv.Result) {
 // between them. Entries are the sorted stamps of the entries in which it has these results; zero means none. There
 // are several if another call of the pipeline makes the same read.
 func (c *SessionCall) Read(results []kv.Result, entries ...raft.Stamp) {
+	if !c.session.check.KeysMove || !c.readInParts(results) {
+		c.read(results, entries)
+	}
+}
+
+func (c *SessionCall) read(results []kv.Result, entries []raft.Stamp) {
 	q := c.session.check
 	if q.diverged {
 		return
@@ -297,6 +309,9 @@ func (c *SessionCall) Read(results []kv.Result, entries ...raft.Stamp) {
 	c.place(position)
 	if position == ranAt { // it may have seen a state within that entry
 		return
+	}
+	if q.KeysMove {
+		c.groups = q.allGroups()
 	}
 	for _, g := range c.groups {
 		if p := q.partition(g); position > p.newest() {
@@ -360,7 +375,7 @@ func (c *SessionCall) explainedDuring(state cells, during span) bool {
 	var after states
 	if len(c.results) == len(c.ops) {
 		read := answeredCall(c.ops, c.results, c.keys, during)
-		read.inRound = c.logged
+		read.inRound, read.keysMove = c.logged, c.session.check.KeysMove
 		read.applyFrom(0, state, &after)
 	}
 	return len(after) > 0

@@ -14,8 +14,10 @@ import (
 // log on the model, so it shares no code with the store.
 type timeline struct {
 	keys     keyHistories // shared by all partitions
-	names    []string     // of this partition's keys among them
-	expiring []string     // the keys that have a TTL now, or fields with one
+	now      func() time.Duration
+	keysMove bool     // see [Sequential.KeysMove]
+	names    []string // of this partition's keys among them
+	expiring []string // the keys that have a TTL now, or fields with one
 	entries  []appliedEntry
 	round    roundState
 
@@ -28,8 +30,9 @@ type keyHistories map[string][]keyState
 
 // A keyState is the state of a key from a stamp until its next change.
 type keyState struct {
-	stamp raft.Stamp
-	cell  cell
+	stamp     raft.Stamp
+	cell      cell
+	committed time.Duration // in simulated time
 }
 
 // An appliedEntry says when the entry with a stamp was first applied.
@@ -76,7 +79,7 @@ func (t *timeline) set(key string, stamp raft.Stamp, c cell) {
 	if t.keys[key] == nil {
 		t.names = append(t.names, key)
 	}
-	t.keys[key] = append(t.keys[key], keyState{stamp, c})
+	t.keys[key] = append(t.keys[key], keyState{stamp, c, t.now()})
 	t.expiring = slices.DeleteFunc(t.expiring, func(other string) bool { return other == key })
 	if c.expires() || slices.ContainsFunc(c.elements, element.expires) {
 		t.expiring = append(t.expiring, key)
@@ -86,6 +89,7 @@ func (t *timeline) set(key string, stamp raft.Stamp, c cell) {
 // write replays an operation that has taken effect, and reports whether the model gives the same result.
 func (t *timeline) write(stamp raft.Stamp, op kv.Op, result kv.Result, keys []string) bool {
 	c := answeredCall([]kv.Op{op}, []kv.Result{result}, keys, span{t.clock, t.clock})
+	c.keysMove = t.keysMove
 	return t.keys.replay(stamp, c, func(key string, state cell) { t.set(key, stamp, state) })
 }
 

@@ -1,6 +1,7 @@
 package check
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"time"
@@ -16,14 +17,19 @@ import (
 
 // roundState is what a timeline knows about the round that its partition takes part in.
 type roundState struct {
-	step      kv.StepHeader // the newest that the store has accepted
-	locked    map[string]bool
-	lockedAll bool
-	written   []string // cells that the round has changed; the entry that changes them for real gives them their version
+	step        kv.StepHeader // the newest that the store has accepted
+	locked      map[string]bool
+	lockedAll   bool
+	lockedRange *kv.KeyRange
+	move        keyMove  // of that step, or zero
+	written     []string // cells that the round has changed; the entry that changes them for real gives them their version
 }
 
 // isLocked reports whether the key of a cell is locked, in which case it does not expire.
-func (r *roundState) isLocked(name string) bool { return r.lockedAll || r.locked[keyOfCell(name)] }
+func (r *roundState) isLocked(name string) bool {
+	key := keyOfCell(name)
+	return r.lockedAll || r.locked[key] || (r.lockedRange != nil && r.lockedRange.Holds([]byte(key)))
+}
 
 // stepApplied follows a step that the store has accepted. If it has acted only as a release, ops is empty.
 func (t *timeline) stepApplied(stamp raft.Stamp, h kv.StepHeader, ops []kv.Op) {
@@ -35,20 +41,25 @@ func (t *timeline) stepApplied(stamp raft.Stamp, h kv.StepHeader, ops []kv.Op) {
 	}
 	r.written = nil
 	if !h.ID.SameRound(r.step.ID) {
-		r.locked, r.lockedAll = map[string]bool{}, false
+		r.locked, r.lockedAll, r.lockedRange = map[string]bool{}, false, nil
 		t.expire(stamp, t.clock, func(string) bool { return true })
 	}
-	r.step = h
+	r.step, r.move = h, moveIn(ops)
 	keys, all := map[string]bool{}, false
 	for _, op := range ops {
-		all = all || op.Keyless()
+		all = all || isAboutAllKeys(op)
 		for key := range op.Keys() {
 			keys[string(key)] = true
 		}
 	}
-	t.expire(stamp, max(t.clock, time.Duration(h.Time)*time.Millisecond), func(name string) bool { return all || keys[keyOfCell(name)] })
+	keyRange := rangeLockedBy(ops)
+	if keyRange != nil { // it replaces the range of an earlier attempt
+		r.lockedRange = nil
+	}
+	expires := func(name string) bool { return all || keyRange != nil || keys[keyOfCell(name)] }
+	t.expire(stamp, max(t.clock, time.Duration(h.Time)*time.Millisecond), expires)
 	maps.Copy(r.locked, keys)
-	r.lockedAll = r.lockedAll || all
+	r.lockedAll, r.lockedRange = r.lockedAll || all, cmp.Or(keyRange, r.lockedRange)
 }
 
 // A DecidedCall is a command that has run in a round, as its client sent it.
@@ -62,7 +73,11 @@ func (q *Sequential) RoundDecided(e raft.Entry, d kv.Decision, calls []DecidedCa
 	if len(d.Steps) == 0 || q.diverged {
 		return
 	}
-	at := time.Duration(q.partition(groupOfPartition(d.Steps[0].Partition)).round.step.Time) * time.Millisecond
+	round := &q.partition(groupOfPartition(d.Steps[0].Partition)).round
+	if round.move != (keyMove{}) {
+		q.move(round.move.layout)
+	}
+	at := time.Duration(round.step.Time) * time.Millisecond
 	for _, c := range calls {
 		for i, result := range c.Results {
 			if op := c.Ops[i]; result.Code == kv.OK && op.IsWrite() && !q.writeInRound(e.Stamp, at, op, result) {
@@ -76,17 +91,16 @@ func (q *Sequential) RoundDecided(e raft.Entry, d kv.Decision, calls []DecidedCa
 
 // writeInRound replays an operation of a round that has run at a time of day. It reports whether the model gives the same result.
 func (q *Sequential) writeInRound(stamp raft.Stamp, at time.Duration, op kv.Op, result kv.Result) bool {
-	keys := sortedKeys([]kv.Op{op})
-	switch {
-	case flushesAll(&op):
-		keys = slices.Sorted(maps.Keys(q.keys)) // any order: they are sorted
-	case q.domains[domainOfOp(&op)] == nil:
+	var all []string
+	if op.Keyless() {
+		all = slices.Collect(maps.Keys(q.keys)) // any order: the result is sorted
+	}
+	keys := q.cellsWrittenBy(op, all)
+	if keys == nil {
 		return true
-	case op.Keyless():
-		keys = q.domains[domainOfOp(&op)]
 	}
 	c := answeredCall([]kv.Op{op}, []kv.Result{result}, keys, span{at, at})
-	c.inRound = true
+	c.inRound, c.keysMove = true, q.KeysMove
 	return q.keys.replay(stamp, c, func(name string, state cell) {
 		t := q.partition(q.groupOfCell(name))
 		t.set(name, stamp, state)
@@ -94,13 +108,39 @@ func (q *Sequential) writeInRound(stamp raft.Stamp, at time.Duration, op kv.Op, 
 	})
 }
 
+// cellsWrittenBy returns the sorted cells that a write may change, or nil if it changes none that the model knows.
+// The argument reached has the cells of the partitions in which it runs.
+func (q *Sequential) cellsWrittenBy(op kv.Op, reached []string) []string {
+	switch {
+	case flushesAll(&op):
+		return slices.Sorted(slices.Values(reached))
+	case changesDatabase(&op):
+		return swappableCells(reached)
+	case op.Kind == kv.KeepPiece || q.domains[domainOfOp(&op)] == nil:
+		return nil
+	case op.Keyless():
+		return q.domains[domainOfOp(&op)]
+	}
+	return sortedKeys([]kv.Op{op})
+}
+
 // groupsOf returns the partitions that operations use.
 func (q *Sequential) groupsOf(ops []kv.Op) (groups []Group) {
-	partitions := partitionsOf(usedKeys(ops...), max(q.Partitions, 1))
-	for p := range q.Partitions {
-		if slices.Contains(partitions, p) || slices.ContainsFunc(ops, usesAllPartitions) {
+	if slices.ContainsFunc(ops, usesAllPartitions) {
+		return q.allGroups()
+	}
+	for _, p := range partitionsOf(usedKeys(ops...), q.placement()) {
+		if q.Partitions > 0 {
 			groups = append(groups, groupOfPartition(p))
 		}
+	}
+	return groups
+}
+
+// allGroups returns the partitions that may hold keys.
+func (q *Sequential) allGroups() (groups []Group) {
+	for p := range q.placement().Span() {
+		groups = append(groups, groupOfPartition(p))
 	}
 	return groups
 }
@@ -108,5 +148,5 @@ func (q *Sequential) groupsOf(ops []kv.Op) (groups []Group) {
 func groupOfPartition(partition int) Group { return Group(wire.Group(partition)) }
 
 func (q *Sequential) groupOfCell(name string) Group {
-	return groupOfPartition(partitionsOf([]string{keyOfCell(name)}, max(q.Partitions, 1))[0])
+	return groupOfPartition(partitionsOf([]string{keyOfCell(name)}, q.placement())[0])
 }

@@ -83,7 +83,7 @@ func (r *run) readCut(cut backup.Cut, spool *bytes.Reader, add func(*kv.Item)) e
 func (r *run) emptyStore(partition int) *kv.Store {
 	s := kv.NewWithTTL(uint64(sessionTTL(r.plan)))
 	s.SetScale(scaleOf(r.plan))
-	if r.level > 0 {
+	if r.level > 0 && partition < r.places.Partitions() {
 		s.Apply(1, kv.RaisePartition(r.level, partition, r.places.Partitions()))
 	}
 	return s

@@ -182,7 +182,7 @@ func (l *lane) addTwin(e *operation, template string) {
 	twin := *e
 	twin.key = (e.key + len(queues)) % len(e.pool.slots)
 	twin.name = e.pool.use(twin.key)
-	if l.places.Locate(twin.name) != l.places.Locate(e.name) {
+	if l.locate(twin.name) != l.locate(e.name) {
 		twin.ops = []kv.Op{l.drawCommand(&twin, template)}
 		e.twin = &twin
 	}

@@ -175,7 +175,7 @@ func (r *run) plansOldCopies() bool {
 // mayBeAlone reports whether n is the only voter of a group, or may have become the only voter through a move.
 func (r *run) mayBeAlone(n actors.NodeID) bool {
 	only := func(voters []raft.ID) bool { return slices.Equal(voters, []raft.ID{raft.ID(n)}) }
-	for p := range r.places.Groups() {
+	for p := range r.groups() {
 		c := r.monitor.consensus.Configuration(groupAt(p))
 		if only(c.Voters) || only(c.Outgoing) {
 			return true

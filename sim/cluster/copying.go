@@ -50,7 +50,7 @@ func (r *run) copying() bool {
 // copyTime bounds how long it takes to bring all replicas up to date. Each server may need the largest snapshot
 // of each group and then its log, one piece or entry per round trip, and one server after the other.
 func (r *run) copyTime() (total time.Duration) {
-	for p := range r.places.Groups() {
+	for p := range r.groups() {
 		var longest time.Duration
 		for _, n := range r.servers {
 			for _, file := range r.disks[n].Files() {

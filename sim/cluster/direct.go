@@ -15,7 +15,7 @@ const directShare = 0.25
 // tryDirectly reports whether a replica has answered the only operation of a lane at once. The replicas are asked in
 // turn, starting at a random replica, so a leader that was replaced has the same chance as its successor.
 func (l *lane) tryDirectly(e *operation) bool {
-	needsRouter := e.blocks || e.spans() || e.syncs || !e.onlyReads()
+	needsRouter := e.blocks || e.spans() || (l.keysMove && e.ops[0].Keyless()) || e.syncs || !e.onlyReads()
 	if !l.direct || len(l.running) > 1 || needsRouter {
 		return false
 	}

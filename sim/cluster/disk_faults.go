@@ -146,7 +146,7 @@ func (r *run) canLose(n actors.NodeID) bool {
 	if len(r.disksHit.wiped) > 0 {
 		return false
 	}
-	for p := range r.plan.Cluster.Partitions {
+	for p := range r.partitions() {
 		if !r.monitor.consensus.DiskExpendable(groupAt(p), check.Node(n)) {
 			return false
 		}
@@ -253,7 +253,7 @@ func (r *run) wipe(_ *plan.Strike, n actors.NodeID) func() {
 	}
 	return func() {
 		r.restart(n)
-		for p := range r.plan.Cluster.Partitions {
+		for p := range r.partitions() {
 			r.replaceMember(n, p)
 		}
 	}

@@ -74,7 +74,7 @@ func (r *run) play(steps []step) {
 	})
 	for _, next := range steps {
 		d = &drill{run: r, name: next.name, tag: "{" + strings.ReplaceAll(next.name, " ", "-") + "}"}
-		d.partition = r.places.Locate([]byte(d.tag))
+		d.partition = r.locate([]byte(d.tag))
 		r.checkConvergence()
 		if r.over() || len(r.violations) > 0 {
 			return

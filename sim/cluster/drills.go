@@ -274,12 +274,12 @@ func (d *drill) readLongReplies() {
 // another client, and must time out on time.
 func (d *drill) blockManyWaiters() {
 	const places, waiters = 64, 72
-	if !d.needs(d.plan.Cluster.Partitions > 1, "two partitions") {
+	if !d.needs(d.partitions() > 1, "two partitions") {
 		return
 	}
 	d.clientLimit = places
 	d.crashClient(nil, d.clients[1].Node)()
-	other := "{" + string(d.keyIn((d.partition+1)%d.plan.Cluster.Partitions)) + "}list"
+	other := "{" + string(d.keyIn((d.partition+1)%d.partitions())) + "}list"
 	pop, known := "BLPOP $a "+other, map[uint64]bool{}
 	d.world.Observe(sim.KindsOf(sim.Sent), func(e *sim.Event) {
 		if q, is := e.Message.(message.Request); is && e.Node == d.clients[1].Node && q.Wait != nil {
@@ -326,7 +326,7 @@ func (d *drill) blockManyWaiters() {
 // answer.
 func (d *drill) popWithoutCoordinator() {
 	const rounds = 8
-	if !d.needs(d.plan.Cluster.Partitions > 1, "two partitions") {
+	if !d.needs(d.partitions() > 1, "two partitions") {
 		return
 	}
 	for i := 0; i < rounds && !d.ended; i++ {

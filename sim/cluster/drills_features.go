@@ -56,16 +56,16 @@ func (r *run) insist(rule string, partition int, op kv.Op, code kv.Code) {
 
 // clearStores deletes all keys.
 func (r *run) clearStores(rule string) {
-	for p := range r.plan.Cluster.Partitions {
+	for p := range r.partitions() {
 		r.insist(rule, p, kv.Op{Kind: kv.Clear}, kv.OK)
 	}
 }
 
 // peek reads from the replica that is furthest ahead. The cluster does not notice that. It finds nothing while
-// that replica is in the middle of an entry, or while a round has locked the key.
+// that replica is in the middle of an entry, while a round has locked the key, or if the key has moved.
 func (r *run) peek(partition int, op kv.Op) kv.Result {
 	if store := r.monitor.newest[groupAt(partition)]; store != nil && r.monitor.midEntry[groupAt(partition)] != store {
-		if reply, _ := kv.DecodeReply(store.Read(kv.Command{Ops: []kv.Op{op}}.AppendTo(nil), 0)); reply.Verdict != kv.Locked {
+		if reply, _ := kv.DecodeReply(store.Read(kv.Command{Ops: []kv.Op{op}}.AppendTo(nil), 0)); reply.Verdict != kv.Locked && reply.Verdict != kv.Misplaced {
 			return reply.Results[0]
 		}
 	}
@@ -76,7 +76,7 @@ func (r *run) peek(partition int, op kv.Op) kv.Result {
 // time out. It cancels the pops without a timeout.
 func (r *run) checkWaitersServed() {
 	hasElements := func(key string) bool {
-		exists := r.peek(r.places.Locate([]byte(key)), kv.Op{Kind: kv.Exists, Key: []byte(key)})
+		exists := r.peek(r.locate([]byte(key)), kv.Op{Kind: kv.Exists, Key: []byte(key)})
 		return exists.Type != 0 || exists.Code == 0 // it may have some while it is locked
 	}
 	canGoOn := func(e *operation) bool {
@@ -118,7 +118,7 @@ func (r *run) checkMemoryLimit() {
 	}
 	r.liftMemoryLimits(false)
 	r.clearStores(check.MemoryLimited)
-	for p := range r.plan.Cluster.Partitions {
+	for p := range r.partitions() {
 		key := r.keyIn(p)
 		fill, grow := kv.Op{Kind: kv.Overwrite, Key: key, Offset: int64(limit), Value: key}, kv.Op{Kind: kv.Append, Key: key}
 		r.insist(check.MemoryLimited, p, grow, kv.OK)
@@ -184,7 +184,7 @@ func (r *run) checkExpiredRemoved() {
 		return
 	}
 	putInEach := func(ttl time.Duration) {
-		for p := range r.plan.Cluster.Partitions {
+		for p := range r.partitions() {
 			for _, db := range r.databases() {
 				r.insist(check.ExpiredRemoved, p, kv.Op{Kind: kv.PutExpiring, DB: db, Key: r.keyIn(p), TTL: ttl.Milliseconds()}, kv.OK)
 			}
@@ -192,7 +192,7 @@ func (r *run) checkExpiredRemoved() {
 	}
 	putInEach(longestTTL)
 	limit := healLimit + 2*r.clockError()
-	for p := range r.plan.Cluster.Partitions {
+	for p := range r.partitions() {
 		hasExpiring := func(db uint8) bool { return r.peek(p, kv.Op{Kind: kv.Size, DB: db}).Expiring > 0 }
 		if r.eventually(limit, func() bool { return !slices.ContainsFunc(r.databases(), hasExpiring) }) {
 			continue
@@ -227,7 +227,7 @@ func (r *run) checkWaitersInOrder() {
 		return
 	}
 	l := &line{run: r, key: "line"}
-	g, consensus := groupAt(r.places.Locate([]byte(l.key))), r.monitor.consensus
+	g, consensus := groupAt(r.locate([]byte(l.key))), r.monitor.consensus
 	defer l.dismiss()
 	r.waitQuiet("before clients block")
 	term := consensus.NewestTerm(g)

@@ -47,7 +47,7 @@ func (r *run) roundDrills() []step {
 // counter returns an operation on the drill's counter in a partition.
 func (d *drill) counter(kind kv.Kind, partition int) kv.Op {
 	for i := 0; ; i++ {
-		if key := fmt.Appendf(nil, "%s %d", d.name, i); d.places.Locate(key) == partition {
+		if key := fmt.Appendf(nil, "%s %d", d.name, i); d.locate(key) == partition {
 			if kind == kv.Add {
 				return kv.Op{Kind: kind, Key: key, Delta: 1}
 			}
@@ -76,7 +76,7 @@ func (d *drill) follow(partition int) {
 // writeBetweenRounds writes a key that consecutive rounds keep locking.
 func (d *drill) writeBetweenRounds() {
 	const loadCalls, loadDepth = 48, 8
-	hot := 1 + d.plan.Seed.Stream("hot partition").IntN(d.places.Partitions()-1)
+	hot := 1 + d.plan.Seed.Stream("hot partition").IntN(d.partitions()-1)
 	d.follow(hot)
 	d.await(d.increment(d.clients[0], 0, hot))
 	d.await(d.increment(d.clients[1], hot))
@@ -103,7 +103,7 @@ func (d *drill) writeBetweenRounds() {
 
 // popRandomMember pops a member of a set in a round. The real run must remove the member that the dry run has returned.
 func (d *drill) popRandomMember() {
-	other := (d.partition + 1) % d.places.Partitions()
+	other := (d.partition + 1) % d.partitions()
 	results := d.do(d.op("SADD $set a b c d e f g h"), d.op("SPOP $set"), d.counter(kv.Add, other))
 	popped := strings.TrimSpace(strings.TrimPrefix(string(results[1].Value), "$1"))
 	left := d.do(d.op("SISMEMBER $set " + cmp.Or(popped, "none")))
@@ -182,7 +182,7 @@ func (d *drill) chooseLoss() (down []actors.NodeID, alive []int, lost int) {
 		for _, b := range d.servers[i:] {
 			down = slices.Compact([]actors.NodeID{a, b})
 			alive = d.partitionsWithout(down)
-			for lost = 1; len(alive) > 1 && alive[0] == 0 && lost < d.places.Partitions(); lost++ {
+			for lost = 1; len(alive) > 1 && alive[0] == 0 && lost < d.partitions(); lost++ {
 				if !slices.Contains(alive, lost) {
 					return down, alive, lost
 				}
@@ -194,7 +194,7 @@ func (d *drill) chooseLoss() (down []actors.NodeID, alive []int, lost int) {
 
 // partitionsWithout returns the partitions that keep a majority of healthy voters without some servers.
 func (d *drill) partitionsWithout(down []actors.NodeID) (alive []int) {
-	for p := range d.places.Partitions() {
+	for p := range d.partitions() {
 		c, healthy := d.monitor.consensus.Configuration(groupAt(p)), 0
 		for _, n := range c.Voters {
 			if id := actors.NodeID(n); d.world.Up(id) && !slices.Contains(down, id) && !d.monitor.consensus.Replica(groupAt(p), n).Damaged {

@@ -34,7 +34,7 @@ func evalOp(text string, keys ...string) kv.Op {
 
 // findPartition returns the first partition other than 0 that fits. It reports false if there is none.
 func (d *drill) findPartition(fits func(partition int) bool) (partition int, found bool) {
-	for p := 1; p < d.places.Partitions(); p++ {
+	for p := 1; p < d.partitions(); p++ {
 		if fits(p) {
 			return p, true
 		}

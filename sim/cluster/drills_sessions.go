@@ -59,7 +59,7 @@ func (d *drill) readAtLastReplica() {
 	}{
 		{writer, kv.Op{Kind: kv.Put, Key: get.Key, Value: []byte("written")}},
 		// This session is ahead of the partition's log, so only a closed stamp lets a follower answer it.
-		{traveler, kv.Op{Kind: kv.Put, Key: d.keyIn((d.partition + 1) % d.plan.Cluster.Partitions)}},
+		{traveler, kv.Op{Kind: kv.Put, Key: d.keyIn((d.partition + 1) % d.partitions())}},
 		{traveler, get},
 		{bounded, get},
 	} {

@@ -244,10 +244,10 @@ func (d *drill) expectPresentElement(command string) {
 
 // waitInTwoPartitions checks that the first key with an element is popped, and that any key ends the waiting.
 func (d *drill) waitInTwoPartitions() {
-	if d.plan.Cluster.Partitions < 2 {
+	if d.partitions() < 2 {
 		return
 	}
-	other := "{" + string(d.keyIn((d.partition+1)%d.plan.Cluster.Partitions)) + "}list"
+	other := "{" + string(d.keyIn((d.partition+1)%d.partitions())) + "}list"
 	for _, keys := range [][2]string{{"$a", other}, {other, "$a"}} {
 		pop := fmt.Sprintf("BLPOP %s %s 0", keys[0], keys[1])
 		d.do(d.op("RPUSH " + keys[0] + " job-1"))

@@ -61,6 +61,7 @@ func TestGrowthEffects(t *testing.T) {
 		{"wiped founder", plan.FromMembers, "{at: 1s, kind: wipe, target: 2}", "3 on 1, 2 active and dead, 3, 4"},
 		{"an older release", plan.FromMembers, "{at: 1ms, for: 5s, kind: roll-back, target: 2}", "3 on 1, 2, 3, 4"},
 		{"a user", plan.FromMembers, "{at: 1s, kind: change-users, target: 1}", "3 on 1, 2, 3, 4"},
+		{"partitions", plan.FromMembers, "{at: 2s, kind: change-partitions, target: 1, partitions: 6}", "3 on 1, 2, 3, 4"},
 		{"factor", plan.FromMembers, "{at: 1s, kind: change-factor, target: 1, factor: 1}", "1 on 1, 2, 3, 4"},
 	} {
 		r := elasticRun(t, c.start, c.faults)

@@ -133,7 +133,7 @@ type familyChoice struct {
 func (l *lane) chooseFamily() {
 	w, pools := &l.plan.Work, &l.keys.families
 	l.family, l.ordered = (familyChoice{}), false
-	if l.places.Partitions() == 1 || w.Families()+w.Ordered == 0 {
+	if l.plan.MostPartitions() == 1 || w.Families()+w.Ordered == 0 {
 		return
 	}
 	chance := l.world.Stream("family", uint64(l.client.Node), uint64(l.number), uint64(l.pipeline))
@@ -350,18 +350,18 @@ func (l *lane) shuffledKeys(e *operation) (keys []string) {
 // has all partitions.
 func (l *lane) partitionsOf(e *operation) (list []int) {
 	switch {
-	case !e.onFamily:
-		return []int{l.places.Locate(e.name)}
 	case e.everywhere():
-		for p := range l.places.Partitions() {
+		for p := range l.layout().Span() {
 			list = append(list, p)
 		}
 		return list
+	case !e.onFamily && (!l.keysMove || len(e.keys) == 0): // while keys move, a hash tag may lie in two partitions
+		return []int{l.locate(e.name)}
 	case len(e.keys) == 0:
 		return []int{0}
 	}
 	for _, key := range e.keys {
-		list = append(list, l.places.Locate([]byte(key)))
+		list = append(list, l.locate([]byte(key)))
 	}
 	slices.Sort(list)
 	return slices.Compact(list)
@@ -369,16 +369,22 @@ func (l *lane) partitionsOf(e *operation) (list []int) {
 
 // everywhere reports whether e is about whole databases in all partitions.
 func (e *operation) everywhere() bool {
-	return e.onFamily && slices.ContainsFunc(e.ops, func(op kv.Op) bool { return op.Keyless() })
+	return e.inAll || (e.onFamily && slices.ContainsFunc(e.ops, func(op kv.Op) bool { return op.Keyless() }))
 }
 
 // spans reports whether the declared keys of e lie in several partitions.
 func (e *operation) spans() bool { return len(e.partitions) > 1 }
 
+// maySpan reports whether they may do so when e runs, or in the layout that its client knows.
+func (l *lane) maySpan(e *operation) bool {
+	isOther := func(key string) bool { return key != e.keys[0] }
+	return e.spans() || (l.keysMove && (e.everywhere() || slices.ContainsFunc(e.keys, isOther)))
+}
+
 // mayRunInRound reports whether the coordinator may run e.
 func (l *lane) mayRunInRound(e *operation) bool {
-	mayLeavePartition := e.spans() || e.twin != nil || kv.HasScript(e.ops)
-	return l.places.Partitions() > 1 && (e.ordered || mayLeavePartition)
+	mayLeavePartition := l.maySpan(e) || e.twin != nil || kv.HasScript(e.ops)
+	return l.plan.MostPartitions() > 1 && (e.ordered || mayLeavePartition)
 }
 
 // follows reports whether two ordered calls of one pipeline must take effect in their order.

@@ -56,53 +56,54 @@ func newDisksHit() disksHit {
 // injectors inject a fault into a node. Each returns the function that lifts the fault, or nil if it finds nothing to
 // do.
 var injectors = map[plan.FaultKind]func(r *run, s *plan.Strike, n actors.NodeID) (lift func()){
-	plan.Crash:           (*run).crash,
-	plan.Stop:            (*run).stop,
-	plan.Pause:           (*run).pause,
-	plan.Stall:           (*run).stall,
-	plan.SlowNode:        (*run).slowNode,
-	plan.CrashClient:     (*run).crashClient,
-	plan.CloseClient:     (*run).closeClient,
-	plan.Isolate:         (*run).isolate,
-	plan.Split:           (*run).split,
-	plan.CutLink:         (*run).cutLink,
-	plan.CutPair:         (*run).cutPair,
-	plan.CutClient:       (*run).cutPair,
-	plan.Swizzle:         (*run).swizzle,
-	plan.Clog:            (*run).clog,
-	plan.ClogLink:        (*run).clogLink,
-	plan.SlowDisk:        (*run).slowDisk,
-	plan.StickDisk:       (*run).stickDisk,
-	plan.ExhaustFiles:    (*run).exhaustFiles,
-	plan.FailSync:        (*run).failSync,
-	plan.FailAppend:      (*run).failAppend,
-	plan.FailFile:        (*run).failFile,
-	plan.FailRead:        (*run).failRead,
-	plan.FillDisk:        (*run).fillDisk,
-	plan.CrowdDisk:       (*run).crowdDisk,
-	plan.Corrupt:         (*run).corrupt,
-	plan.CorruptSnapshot: (*run).corrupt,
-	plan.RotSnapshot:     (*run).rotSnapshot,
-	plan.Misdirect:       (*run).corrupt,
-	plan.LoseLog:         (*run).corrupt,
-	plan.LoseSnapshot:    (*run).corrupt,
-	plan.Wipe:            (*run).wipe,
-	plan.StaleDisk:       (*run).staleDisk,
-	plan.JumpClock:       (*run).jumpClock,
-	plan.DriftClock:      (*run).driftClock,
-	plan.Transfer:        (*run).transfer,
-	plan.ChangeMembers:   (*run).changeMembers,
-	plan.Join:            (*run).join,
-	plan.Drain:           (*run).drain,
-	plan.Remove:          (*run).remove,
-	plan.Keep:            (*run).keep,
-	plan.Replace:         (*run).replace,
-	plan.LoseNode:        (*run).loseNode,
-	plan.LoseVolume:      (*run).loseVolume,
-	plan.ChangeFactor:    (*run).changeFactor,
-	plan.ChangeUsers:     (*run).changeUsers,
-	plan.RollBack:        (*run).rollBack,
-	plan.Upgrade:         (*run).upgrade,
+	plan.Crash:            (*run).crash,
+	plan.Stop:             (*run).stop,
+	plan.Pause:            (*run).pause,
+	plan.Stall:            (*run).stall,
+	plan.SlowNode:         (*run).slowNode,
+	plan.CrashClient:      (*run).crashClient,
+	plan.CloseClient:      (*run).closeClient,
+	plan.Isolate:          (*run).isolate,
+	plan.Split:            (*run).split,
+	plan.CutLink:          (*run).cutLink,
+	plan.CutPair:          (*run).cutPair,
+	plan.CutClient:        (*run).cutPair,
+	plan.Swizzle:          (*run).swizzle,
+	plan.Clog:             (*run).clog,
+	plan.ClogLink:         (*run).clogLink,
+	plan.SlowDisk:         (*run).slowDisk,
+	plan.StickDisk:        (*run).stickDisk,
+	plan.ExhaustFiles:     (*run).exhaustFiles,
+	plan.FailSync:         (*run).failSync,
+	plan.FailAppend:       (*run).failAppend,
+	plan.FailFile:         (*run).failFile,
+	plan.FailRead:         (*run).failRead,
+	plan.FillDisk:         (*run).fillDisk,
+	plan.CrowdDisk:        (*run).crowdDisk,
+	plan.Corrupt:          (*run).corrupt,
+	plan.CorruptSnapshot:  (*run).corrupt,
+	plan.RotSnapshot:      (*run).rotSnapshot,
+	plan.Misdirect:        (*run).corrupt,
+	plan.LoseLog:          (*run).corrupt,
+	plan.LoseSnapshot:     (*run).corrupt,
+	plan.Wipe:             (*run).wipe,
+	plan.StaleDisk:        (*run).staleDisk,
+	plan.JumpClock:        (*run).jumpClock,
+	plan.DriftClock:       (*run).driftClock,
+	plan.Transfer:         (*run).transfer,
+	plan.ChangeMembers:    (*run).changeMembers,
+	plan.Join:             (*run).join,
+	plan.Drain:            (*run).drain,
+	plan.Remove:           (*run).remove,
+	plan.Keep:             (*run).keep,
+	plan.Replace:          (*run).replace,
+	plan.LoseNode:         (*run).loseNode,
+	plan.LoseVolume:       (*run).loseVolume,
+	plan.ChangeFactor:     (*run).changeFactor,
+	plan.ChangePartitions: (*run).changePartitions,
+	plan.ChangeUsers:      (*run).changeUsers,
+	plan.RollBack:         (*run).rollBack,
+	plan.Upgrade:          (*run).upgrade,
 }
 
 // inject carries out one strike of the plan, and records in the strike which node it hit.
@@ -129,7 +130,7 @@ func (r *run) targets(s *plan.Strike) (servers []actors.NodeID) {
 	}
 	n := actors.NodeID(s.Target.Node)
 	if n == 0 {
-		n = actors.NodeID(r.monitor.leaders[groupAt(s.Target.Group())])
+		n = actors.NodeID(r.monitor.leaders[groupAt(r.groupOfTarget(s.Target))])
 	}
 	first := r.position(n)
 	for i := range r.servers {
@@ -188,6 +189,8 @@ func (r *run) annotate(s *plan.Strike, n actors.NodeID) {
 		text = "add a user"
 	case plan.ChangeFactor:
 		text = fmt.Sprintf("%s to %d", s.Kind, s.Factor)
+	case plan.ChangePartitions:
+		text = fmt.Sprintf("%s to %d", s.Kind, s.Partitions)
 	case plan.Drain, plan.Remove, plan.Keep, plan.Replace, plan.LoseNode, plan.Upgrade:
 		text = fmt.Sprintf("%s node %v", s.Kind, n)
 	}

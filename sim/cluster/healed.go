@@ -38,7 +38,7 @@ func (r *run) checkProgress() {
 	if len(r.absent) > 0 {
 		limit += r.extraTime()
 	}
-	writable, partitions := map[int]bool{}, r.plan.Cluster.Partitions
+	writable, partitions := map[int]bool{}, r.partitions()
 	attempt := func() bool {
 		for p := range partitions {
 			if !writable[p] {
@@ -92,7 +92,7 @@ func (r *run) probe(partition int, until time.Duration, writable map[int]bool) {
 func (r *run) keyIn(partition int) []byte {
 	for i := 0; ; i++ {
 		key := fmt.Appendf(nil, "probe-%d", i)
-		if r.places.Locate(key) == partition {
+		if r.locate(key) == partition {
 			return key
 		}
 	}
@@ -102,7 +102,7 @@ func (r *run) keyIn(partition int) []byte {
 func (r *run) checkConvergence() {
 	var lagging error
 	converged := func() bool {
-		for p := range r.places.Groups() {
+		for p := range r.groups() {
 			if lagging = r.monitor.consensus.Converged(groupAt(p)); lagging != nil {
 				return false
 			}
@@ -122,7 +122,7 @@ func (r *run) extraTime() time.Duration {
 		return 0
 	}
 	lag := 0
-	for p := range r.places.Groups() {
+	for p := range r.groups() {
 		lag = max(lag, r.monitor.consensus.Lag(groupAt(p)))
 	}
 	return r.roundTrip() * time.Duration(lag/r.plan.Limits.Inflight)
@@ -138,7 +138,7 @@ func (r *run) checkRemovedMembers() {
 
 // findLeftover returns an error if a server holds data of a group of which it is not a member.
 func (r *run) findLeftover() error {
-	for p := range r.places.Groups() {
+	for p := range r.groups() {
 		g := groupAt(p)
 		members := r.monitor.consensus.Configuration(g)
 		for _, n := range r.servers {
@@ -204,10 +204,13 @@ func (r *run) audit(c actors.Ref, held *router.Holdings, until time.Duration) {
 
 // growWindow makes a client read from every partition, because each answer widens its window.
 func (r *run) growWindow(c actors.Ref) {
-	for p := range r.plan.Cluster.Partitions {
+	for p := range r.partitions() {
 		r.world.Send(c, router.Submit{Calls: []*router.Call{{
 			Ops: []kv.Op{{Kind: kv.Get, Key: r.keyIn(p)}}, Done: func(*router.Call) {},
 		}}})
+	}
+	for p := r.partitions(); p < len(r.groupMap().Owners); p++ { // a spare group has no key
+		r.world.Send(c, router.Submit{Calls: []*router.Call{{Ops: []kv.Op{{Kind: kv.Size}}, Partition: p, Done: func(*router.Call) {}}}})
 	}
 }
 
@@ -325,7 +328,7 @@ func (r *run) checkLeadersStay() {
 	if len(r.plan.Strikes)+len(r.plan.Conditions()) > 0 || (r.elastic() && r.plan.Elastic.Start != plan.FromMembers) {
 		return
 	}
-	for p := range r.plan.Cluster.Partitions {
+	for p := range r.partitions() {
 		if terms := r.monitor.consensus.Terms(groupAt(p)); terms > 1 {
 			r.failf(check.LeadersStay, "%v had leaders in %d terms although no fault disturbed the first leader", groupAt(p), terms)
 		}
@@ -358,7 +361,7 @@ func (r *run) waitQuiet(when string) {
 func (r *run) findActivity() error {
 	since := r.world.Now() - quietTime
 	for _, n := range r.servers {
-		for p := range r.places.Groups() {
+		for p := range r.groups() {
 			if said := r.last.sent[replicaID{groupAt(p), n}]; said.at > since {
 				return fmt.Errorf("%v is idle, but node %v still sends %v to node %d", groupAt(p), n, said.kind, said.partner)
 			}

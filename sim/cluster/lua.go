@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/ring"
 	"github.com/understudy-kv/understudy/sim/check"
 )
 
@@ -53,9 +54,10 @@ func (l *lane) drawTransfer(e *operation) kv.Op {
 	if l.chance.Chance(l.plan.Work.Reads) {
 		ending = "read"
 	}
-	for i := 0; ending == "stray" && (i == 0 || l.places.Locate([]byte(foreign)) == l.places.Locate(e.name)); i++ {
+	widest := ring.Layout{Count: l.plan.MostPartitions()}
+	for i := 0; ending == "stray" && (i == 0 || widest.Locate([]byte(foreign)) == widest.Locate(e.name)); i++ {
 		foreign = fmt.Sprint("foreign-", i)
-		if l.places.Partitions() == 1 {
+		if widest.Count == 1 {
 			ending = "return"
 		}
 	}

@@ -17,7 +17,8 @@ import (
 // transfer asks a leader to transfer its leadership, either to a given server, which may be down or not a member, or to
 // a server of its choice.
 func (r *run) transfer(s *plan.Strike, n actors.NodeID) func() {
-	r.world.Send(peerOf(n, s.Target.Group()), message.TransferRequest{ID: r.newAdminRequest(n, s.Target.Group()), To: raft.ID(s.To)})
+	p := r.groupOfTarget(s.Target)
+	r.world.Send(peerOf(n, p), message.TransferRequest{ID: r.newAdminRequest(n, p), To: raft.ID(s.To)})
 	return func() {}
 }
 
@@ -114,7 +115,7 @@ func (r *run) canSpare(n actors.NodeID) bool {
 		_, absent := r.absent[actors.NodeID(o)]
 		return !absent && actors.NodeID(o) != n
 	}
-	for p := range r.places.Groups() {
+	for p := range r.groups() {
 		if g := groupAt(p); r.monitor.protocol.AdminPending(g) || !r.monitor.consensus.CanCommit(g, present) {
 			return false
 		}

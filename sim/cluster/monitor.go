@@ -32,7 +32,7 @@ type monitor struct {
 	contract  *check.Contract
 	protocol  *check.Protocol
 	transfers *check.Transfers
-	rounds    *check.Rounds // nil if there is one partition
+	rounds    *check.Rounds // nil if there can be only one partition
 	report    func(check.Violation)
 	excused   map[actors.NodeID]bool // nodes that were given a reason to halt
 	onOldCopy actors.NodeID          // this node may also halt, as long as it runs on an older copy of its disk
@@ -457,6 +457,10 @@ func (o *monitor) mapCommitted(n check.Node, answer []byte) {
 	o.directory.MapCommitted(c.After)
 	if c.After.Epoch <= c.Before.Epoch {
 		return
+	}
+	o.rounds.AddGroups(len(c.After.Owners))
+	for p := len(c.Before.Owners); p < len(c.After.Owners); p++ {
+		o.leaders[groupAt(p)] = check.Node(c.After.Owners[p][0]) // until a leader is seen
 	}
 	o.world.Show(actors.NodeID(n), c)
 	for _, member := range c.Before.Members {

@@ -85,7 +85,7 @@ func (l *lane) drawWrite(key int, op kv.Op) kv.Op {
 	op.Kind = kv.Put
 	op.Value = strconv.AppendInt([]byte(l.stem), int64(l.turns), 10)
 	op.ReturnOld = l.chance.Chance(0.2)
-	if long := l.plan.Work.Long; long > 0 && key%3 != 2 && l.chance.Chance(long) {
+	if long := l.plan.Work.Long; long > 0 && key%3 != 2 && l.longValuesAreReadable() && l.chance.Chance(long) {
 		return l.overwriteFar(op)
 	}
 	switch l.chance.IntN(9) {

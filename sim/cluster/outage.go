@@ -15,11 +15,14 @@ func (r *run) checkWithoutDirectory() {
 	if !r.plan.Seed.Stream("outage").Chance(0.25) || len(r.violations) > 0 || !r.whole() || len(r.fleet.lost) > 0 {
 		return
 	}
-	for p, owners := range m.Owners {
+	for p, owners := range m.Owners[:m.Partitions()] {
 		others := ring.Without(m.DirectoryOwners, owners)
 		stopped := slices.Concat(others, ring.Without(m.DirectoryOwners, others))[:(len(m.DirectoryOwners)+1)/2]
 		if 2*len(ring.Without(owners, stopped)) <= len(owners) {
 			continue
+		}
+		if r.plan.Resizes() { // a write that an outdated layout sends to a group without a majority must wait for it
+			r.checkProgress()
 		}
 		r.world.Note("the directory loses its majority")
 		for _, id := range stopped {

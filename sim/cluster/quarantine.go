@@ -66,7 +66,7 @@ func (q *quarantine) read() {
 	}
 	if q.world.Up(q.node) && !q.world.Paused(q.node) {
 		q.round++
-		for p := range q.places.Groups() {
+		for p := range q.groups() {
 			q.world.Send(peerOf(q.node, p), message.Request{ID: q.round, Read: true})
 		}
 	}

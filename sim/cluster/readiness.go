@@ -59,7 +59,7 @@ func newProbes(r *run) *probes {
 // started records that a process of n starts with the map m.
 func (p *probes) started(n actors.NodeID, m ring.Map) *probed {
 	process := &probed{m: m, problems: []string{"the node is starting"}, committed: map[int]int{}, voted: map[int]bool{}}
-	for g := range p.places.Groups() {
+	for g := range p.groups() {
 		process.committed[g] = p.monitor.consensus.Committed(groupAt(g))
 		process.voted[g] = p.monitor.consensus.Configuration(groupAt(g)).Votes(raft.ID(n))
 	}
@@ -222,7 +222,7 @@ func (p *probes) findUnsafe() string {
 			healthy := slices.DeleteFunc(slices.Clone(voters), func(id raft.ID) bool {
 				return !slices.Contains(present, ring.NodeID(id)) || p.monitor.consensus.Replica(groupAt(g), id).Damaged
 			})
-			if p.tolerant[g] && len(voters) > 0 && 2*(len(healthy)-1) <= len(voters) {
+			if p.tolerant[g] && !m.Spare(g) && len(voters) > 0 && 2*(len(healthy)-1) <= len(voters) {
 				return fmt.Sprintf("all nodes report ready, but %v cannot tolerate a node failure: of voters %d, only %d are healthy", groupAt(g), voters, healthy)
 			}
 		}

@@ -76,7 +76,7 @@ func (r *run) judge() Report {
 		Faults:    r.faults(),
 		Marks:     r.marks(),
 	}
-	for p := range r.places.Groups() {
+	for p := range r.groups() {
 		report.Decided += r.monitor.consensus.Committed(groupAt(p))
 		report.Terms += r.monitor.consensus.Terms(groupAt(p))
 	}
@@ -292,7 +292,7 @@ func (r *run) faultsInForce() string {
 // describeGroups describes the groups that have not converged, or all groups if all have converged.
 func (r *run) describeGroups() []string {
 	var all, open []string
-	for p := range r.places.Groups() {
+	for p := range r.groups() {
 		report := r.describeGroup(p)
 		all = append(all, report...)
 		if r.monitor.consensus.Converged(groupAt(p)) != nil {

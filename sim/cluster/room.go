@@ -67,12 +67,12 @@ const (
 // additional member or as a replacement. It must receive one partition and no more, the controller must report
 // that the others wait, and they must follow when the values are deleted.
 func (r *run) checkMovesFit() {
-	value := make([]byte, r.plan.Limits.Memory/2/r.plan.Cluster.Partitions)
+	value := make([]byte, r.plan.Limits.Memory/2/r.partitions())
 	if len(value) < minDrillValue {
 		return
 	}
 	r.clearStores(check.MovesFit)
-	for p := range r.plan.Cluster.Partitions {
+	for p := range r.partitions() {
 		r.insist(check.MovesFit, p, kv.Op{Kind: kv.Put, Key: r.keyIn(p), Value: value}, kv.OK)
 	}
 	if r.over() {
@@ -87,7 +87,7 @@ func (r *run) checkMovesFit() {
 	r.joinAs(member, 0)
 
 	holds := func() (partitions, bytes int) {
-		for p := range r.plan.Cluster.Partitions {
+		for p := range r.partitions() {
 			if g := groupAt(p); r.monitor.consensus.Configuration(g).Votes(check.Node(small)) {
 				partitions, bytes = partitions+1, bytes+int(r.monitor.newest[g].Summary().MemoryBytes)
 			}
@@ -99,7 +99,7 @@ func (r *run) checkMovesFit() {
 		m := r.newestMap()
 		joined, is := m.Member(ring.NodeID(small))
 		goal, _ := directory.Goal(m)
-		share := len(goal.PartitionsOf(joined.ID))
+		share := len(slices.DeleteFunc(goal.PartitionsOf(joined.ID), m.Spare))
 		partitions, _ := holds()
 		active := is && joined.State == ring.Active
 		othersWait := share < 2 || r.movesWaitForRoom()

@@ -17,12 +17,13 @@ const markCoordinatorBug = "coordinator/command-panicked"
 
 // watchRounds adds the checks of work across partitions.
 func (r *run) watchRounds() {
-	if r.places.Partitions() == 1 {
+	if r.places.Partitions() == 1 && !r.elastic() {
 		return
 	}
 	r.monitor.rounds = check.NewRounds(r.monitor.contract, r.places.Partitions(), func(partition int) check.Store {
 		return r.withFirstLevel(newMachine(r.plan), partition).(check.Store)
 	})
+	r.monitor.rounds.Moved = r.history.Moved
 	r.world.Observe(sim.KindsOf(sim.Marked), func(e *sim.Event) {
 		if e.Text == markCoordinatorBug {
 			r.monitor.fail(check.NoPanic, check.Node(e.Node), "a command or script panicked in the coordinator")
@@ -35,7 +36,7 @@ func (r *run) watchRounds() {
 
 // lockedPartition returns a partition whose log has left a key locked, or -1.
 func (r *run) lockedPartition() int {
-	for p := 0; r.monitor.rounds != nil && p < r.places.Partitions(); p++ {
+	for p := 0; r.monitor.rounds != nil && p < len(r.groupMap().Owners); p++ {
 		if r.monitor.rounds.Locked(p) {
 			return p
 		}

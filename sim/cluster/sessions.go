@@ -46,6 +46,7 @@ func (r *run) watchSessions() {
 	}
 	q := check.NewSequential(r.world.Now, r.addViolation)
 	q.Epoch, q.ClockError, q.Partitions = raft.StampOf(r.world.Epoch()), r.clockError(), r.plan.Cluster.Partitions
+	q.KeysMove = r.plan.Resizes()
 	r.sessions, r.monitor.contract.Sequential = sessions{check: q, monitor: r.monitor, lanes: r.lanes}, q
 }
 

@@ -84,7 +84,7 @@ func (r *run) addMissingServer() {
 // unless the plan needs the level.
 func (r *run) lacksLevel() bool {
 	m := r.newestMap()
-	for p := range r.plan.Cluster.Partitions {
+	for p := range r.partitions() {
 		if store := r.monitor.newest[groupAt(p)]; store == nil || store.Summary().Level < r.newestLevel() {
 			return r.plan.NeedsTypes() || !slices.ContainsFunc(m.Members, m.Dead)
 		}
@@ -123,6 +123,9 @@ func (r *run) findWork() (rule string, err error) {
 		case runs && member.State == ring.Joining, member.State == ring.Removing, member.State == ring.Draining && held[member.ID] > 0:
 			return check.MovesEnd, fmt.Errorf("node %d is still %v", member.ID, member.State)
 		}
+	}
+	if err := r.findUnfinishedResize(); err != nil {
+		return check.ResizesEnd, err
 	}
 	goal, err := directory.Goal(m)
 	if err != nil {
@@ -184,6 +187,9 @@ func (r *run) describeMap() (lines []string) {
 	}
 	for _, move := range m.Moves {
 		lines = append(lines, fmt.Sprintf("  %s is moving from nodes %d to nodes %d since epoch %d", ring.GroupName(move.Partition), m.OwnersOf(move.Partition), move.To, move.Epoch))
+	}
+	if m.Resize.Partitions != 0 {
+		lines = append(lines, fmt.Sprintf("  %d partitions were requested, with epoch %d; the logs have %v", m.Resize.Partitions, m.Resize.Epoch, r.layout()))
 	}
 	for _, w := range r.monitor.waits {
 		lines = append(lines, "  the controller reports: "+w.Reason)

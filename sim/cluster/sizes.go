@@ -24,7 +24,7 @@ func (r *run) watchSizes() {
 		return
 	}
 	r.privateReplicas = map[check.Group]*privateReplica{}
-	for p := range r.places.Partitions() {
+	for p := range r.plan.MostPartitions() {
 		r.privateReplicas[groupAt(p)] = &privateReplica{machine: r.withFirstLevel(newMachine(r.plan), p)}
 	}
 	r.world.Observe(sim.KindsOf(sim.Shown), func(e *sim.Event) {
@@ -54,7 +54,7 @@ func (p *privateReplica) snapshotBytes() (bytes int) {
 // neededBytes returns how much disk space a server needs for the snapshots of its partitions, and for replacing the largest.
 func (r *run) neededBytes(n actors.NodeID) int64 {
 	sum, largest := 0, 0
-	for p := range r.places.Partitions() {
+	for p := range r.groupMap().Owners {
 		if g := groupAt(p); r.monitor.consensus.Configuration(g).Has(check.Node(n)) {
 			bytes := r.privateReplicas[g].snapshotBytes()
 			sum, largest = sum+bytes, max(largest, bytes)

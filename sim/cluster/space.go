@@ -112,7 +112,7 @@ func (f *filling) checkNoLogWaited() {
 }
 
 func (f *filling) converged() bool {
-	for p := range f.plan.Cluster.Partitions {
+	for p := range f.partitions() {
 		if f.monitor.consensus.Converged(groupAt(p)) != nil {
 			return false
 		}
@@ -151,7 +151,7 @@ func (f *filling) empty() {
 }
 
 func (f *filling) demandGrowth(after string) {
-	for p := range f.plan.Cluster.Partitions {
+	for p := range f.partitions() {
 		if !f.eventually(healLimit, func() bool { return f.putEmpty(f.keyIn(p)) }) {
 			f.failf(check.DiskLimited, "%v still rejects writes that add data %v after %s", groupAt(p), healLimit, after)
 		}

@@ -56,7 +56,7 @@ func (r *run) checkJournal(n actors.NodeID) {
 // asked for snapshots, which cover only what was applied by then, and it asks again only after growing by the same
 // amount.
 func (r *run) liveBytes(n check.Node) (bytes int) {
-	for p := range r.places.Groups() {
+	for p := range r.groups() {
 		f := r.monitor.consensus.Replica(groupAt(p), n)
 		largest := 0
 		for i := f.Snapshot + 1; i <= f.Last; i++ {
@@ -186,7 +186,7 @@ func (r *run) wrongAboutOthers(s wire.NodeStatus) (lies []string) {
 
 // wrongAboutMap returns what a node wrongly reports about the groups of which it is a member.
 func (r *run) wrongAboutMap(n actors.NodeID, m wire.ClusterMap) (lies []string) {
-	for p := range r.plan.Cluster.Partitions {
+	for p := range r.groupMap().Owners {
 		c := r.monitor.consensus.Configuration(groupAt(p))
 		if !c.Has(check.Node(n)) {
 			continue // it learns of such a group only when other nodes have something to send
@@ -219,7 +219,7 @@ func (r *run) leaderOf(partition int) check.Node {
 // compareReplicas passes the status of a node's replicas to the checks, and reports a violation for replicas without a
 // status.
 func (r *run) compareReplicas(n actors.NodeID, status wire.NodeStatus) {
-	for p := range r.places.Groups() {
+	for p := range r.groups() {
 		g := groupAt(p)
 		s, told := status.Replica(p)
 		switch {

@@ -72,7 +72,7 @@ func (l *lane) watchStreams(e *operation) {
 	e.unseen = -1
 	if e.blocks && bytes.HasSuffix(op.Key, []byte("b")) {
 		e.call.Parked = func() {
-			if length := l.peek(l.places.Locate(op.Key), doOp("XLEN", string(op.Key))); length.Code == kv.OK {
+			if length := l.peek(l.locate(op.Key), doOp("XLEN", string(op.Key))); length.Code == kv.OK {
 				e.unseen, _ = strconv.Atoi(strings.Trim(string(length.Value), ":\r\n"))
 			}
 		}
@@ -98,7 +98,7 @@ func (l *lane) watchStreams(e *operation) {
 // readerHasEntry reports whether a blocking read of a stream has no reason to wait.
 func (r *run) readerHasEntry(e *operation) bool {
 	op := e.ops[0]
-	partition, key, after := r.places.Locate(op.Key), string(op.Key), string(op.Args[len(op.Args)-1])
+	partition, key, after := r.locate(op.Key), string(op.Key), string(op.Args[len(op.Args)-1])
 	if exists := r.peek(partition, kv.Op{Kind: kv.Exists, Key: op.Key}); exists.Type != collection.StreamType {
 		return after == ">" && exists.Code == kv.OK
 	}

@@ -131,7 +131,7 @@ func (c *connection) readByScript(get kv.Op, submit func(*router.Call)) {
 func (r *run) writeCachedKey(chance *sim.Stream) {
 	op := r.drawCachedKey(chance, kv.Put)
 	op.Value = fmt.Append(nil, r.world.Now())
-	ops, partition := []kv.Op{op}, r.places.Locate(op.Key)
+	ops, partition := []kv.Op{op}, r.locate(op.Key)
 	switch n := chance.IntN(400); {
 	case n == 0:
 		ops[0] = kv.Op{Kind: kv.Clear, DB: op.DB, OnlyDB: true}
@@ -149,13 +149,16 @@ func (r *run) writeCachedKey(chance *sim.Stream) {
 	case n < 300:
 		ops = []kv.Op{{Kind: kv.Begin, Key: op.Key}, op}
 	}
+	if ops[0].Keyless() && r.plan.Resizes() {
+		partition = router.Everywhere
+	}
 	r.submitAnywhere(chance, &router.Call{Ops: ops, Partition: partition, Timeout: usualTimeout, Done: func(*router.Call) {}})
 }
 
 // findStale describes a cached value that differs from the store, or returns nil.
 func (c *connection) findStale() error {
 	for _, e := range c.cache.entries {
-		if stored := c.peek(c.places.Locate(e.read.Key), e.read); e.replied && !bytes.Equal(stored.Value, e.value) {
+		if stored := c.peek(c.locate(e.read.Key), e.read); e.replied && !bytes.Equal(stored.Value, e.value) {
 			return fmt.Errorf("%s still caches %q for %s in database %d, where the store has %q", c.name, e.value, e.read.Key, e.read.DB, stored.Value)
 		}
 	}

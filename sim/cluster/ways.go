@@ -76,7 +76,7 @@ var ways = []way{
 
 // usableWays returns the ways that the feature level of the cluster supports and limits.
 func (r *run) usableWays() []way {
-	for p := range r.places.Partitions() {
+	for p := range r.partitions() {
 		if store := r.monitor.newest[groupAt(p)]; store == nil || store.Summary().Level < kv.CorrectionLevel {
 			return ways[:1]
 		}
@@ -86,7 +86,7 @@ func (r *run) usableWays() []way {
 
 // write returns a call that stores about the given number of bytes at a key.
 func (r *run) write(w way, key []byte, bytes int) *router.Call {
-	home, partitions := r.places.Locate(key), r.places.Partitions()
+	home, partitions := r.locate(key), r.partitions()
 	target := writeTarget{key: string(key), bytes: bytes, near: r.absentKeyIn(home), far: r.absentKeyIn((home + 1) % partitions)}
 	return &router.Call{Ops: w.ops(target)}
 }
@@ -94,7 +94,7 @@ func (r *run) write(w way, key []byte, bytes int) *router.Call {
 // absentKeyIn returns a key of a partition that is never written.
 func (r *run) absentKeyIn(partition int) string {
 	for i := 0; ; i++ {
-		if key := fmt.Sprint("absent-", i); r.places.Locate([]byte(key)) == partition {
+		if key := fmt.Sprint("absent-", i); r.locate([]byte(key)) == partition {
 			return key
 		}
 	}

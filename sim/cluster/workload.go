@@ -21,7 +21,8 @@ import (
 // history.
 type lane struct {
 	world    *sim.World
-	places   ring.Map
+	layout   func() ring.Layout // the newest
+	keysMove bool               // the partition count may change
 	client   actors.Ref
 	number   int    // the lane's index among its client's lanes
 	stem     string // the prefix of the values that it writes
@@ -83,6 +84,8 @@ type operation struct {
 	pipelined bool          // see [router.Call.Pipelined]
 	ordered   bool          // it keeps its order with the other ordered calls of its pipeline
 	confined  bool          // the cluster may be below kv.KeyspaceLevel for it
+	inAll     bool          // it is a scan, a swap or a flush that goes to all partitions because keys move
+	assumes   uint64        // see [router.Call.Assumes]
 	onFamily  bool          // name is the name of a family
 	byTag     bool          // its hash tag counts as a key
 	watches   bool          // it is a WATCH
@@ -112,7 +115,8 @@ type outcomes struct {
 func (r *run) newLane(c actors.Ref, number int) *lane {
 	return &lane{
 		world:       r.world,
-		places:      r.places,
+		layout:      r.layout,
+		keysMove:    r.plan.Resizes(),
 		client:      c,
 		number:      number,
 		stem:        fmt.Sprintf("%v.%d:", c.Node, number),
@@ -149,6 +153,12 @@ func (l *lane) turn() {
 	}
 }
 
+// locate returns the partition that holds a key.
+func (l *lane) locate(key []byte) int {
+	layout := l.layout()
+	return layout.Locate(key)
+}
+
 // idle reports whether nothing is in flight.
 func (l *lane) idle() bool { return len(l.running) == 0 }
 
@@ -162,6 +172,7 @@ func (l *lane) begin() {
 		l.chance = l.world.Stream("operation", uint64(l.client.Node), uint64(l.number), uint64(l.turns))
 		if l.plan.Work.Selects(l.clientNumber(), l.number, l.turns) {
 			e := l.draw()
+			l.choosePartitions(e)
 			e.limits, e.keys, e.byTag = l.drawLimits(), keysOf(e.ops), e.pipelined && l.hasTypes && !e.onFamily
 			e.partitions, e.ordered = l.partitionsOf(e), l.ordered && e.pipelined && !e.everywhere()
 			e.confined = !l.hasKeyspace
@@ -197,7 +208,7 @@ func (l *lane) submit() {
 	var calls []*router.Call
 	for i, e := range l.running {
 		e.contract = l.contract.Begin(clientOf(l.client.Node), e.ops)
-		if e.onFamily && e.blocks && e.spans() && len(e.sources()) > 1 { // the first key is popped by itself
+		if e.blocks && e.twin == nil && l.maySpan(e) && len(e.sources()) > 1 { // the first key is popped by itself
 			op := e.ops[0]
 			op.Args = slices.Delete(slices.Clone(op.Args), 2, len(op.Args)-1)
 			e.contract.MayBeSentAs(op)
@@ -218,6 +229,7 @@ func (l *lane) submit() {
 		e.call = &router.Call{
 			Ops:       e.ops,
 			Partition: e.partitions[0],
+			Assumes:   e.assumes,
 			Stream:    l.stream(),
 			Pipelined: e.pipelined,
 			Ordered:   e.ordered && !l.unordered,
@@ -253,7 +265,7 @@ func (l *lane) orders(first, second *operation) bool {
 	if first.ordered || second.ordered {
 		return false
 	}
-	return second.sharesKey(first) || (second.byTag && first.byTag && l.places.Partitions() == 1)
+	return second.sharesKey(first) || (second.byTag && first.byTag && l.plan.MostPartitions() == 1)
 }
 
 // joinTwin makes a blocking pop share its call with its twin.
@@ -405,11 +417,11 @@ func (l *lane) recordInvocations() {
 func (l *lane) done(e *operation, c *router.Call) {
 	l.running = slices.DeleteFunc(l.running, func(o *operation) bool { return o == e })
 	strayed := c.Err == nil && slices.ContainsFunc(c.Results, func(r kv.Result) bool { return r.Code == kv.Elsewhere })
-	if strayed && !e.confined {
+	if strayed && !e.confined && e.assumes == 0 {
 		l.fail(check.Linearizability, fmt.Sprintf("client %d was refused a key of another partition\nrequest: %v", l.clientNumber(), c))
 	}
 	switch {
-	case strayed && e.onFamily:
+	case strayed && (e.onFamily || e.assumes != 0):
 		l.outcomes.answered++
 		e.contract.Answered(c.Results)
 		e.recordFailure()
@@ -443,9 +455,10 @@ func (l *lane) done(e *operation, c *router.Call) {
 		l.outcomes.unavailable++
 		l.monitor.overload.failed(l.client.Node, c)
 		diskFull := errors.Is(c.Err, router.ErrDiskFull) && l.plan.Volume() > 0
-		cannotSpanYet := e.confined && e.spans() && failedWith(c, router.Invalid)
-		atLoadLimit := l.plan.Limits.Load > 0 && failedWith(c, router.Overloaded) // a full client refuses calls at once
-		if diskFull || cannotSpanYet || atLoadLimit {
+		cannotSpanYet := e.confined && l.spansAtFirst(e) && failedWith(c, router.Invalid)
+		atLoadLimit := l.plan.Limits.Load > 0 && failedWith(c, router.Overloaded)                                 // a full client refuses calls at once
+		lacksGroup := e.assumes != 0 && c.Partition >= l.plan.Cluster.Partitions && failedWith(c, router.Invalid) // its map is older than the lane's layout
+		if diskFull || cannotSpanYet || lacksGroup || atLoadLimit {
 			e.contract.Refused()
 		} else {
 			e.contract.Failed()

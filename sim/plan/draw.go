@@ -59,6 +59,8 @@ type drawing struct {
 	seed  sim.Seed
 	plan  Plan
 	drift int // how far the rates of clocks may be off, in millionths
+	// counts are the partition counts that the cluster may have during the run.
+	counts Range
 }
 
 // size draws from a range.
@@ -73,6 +75,10 @@ func (d *drawing) drawSizes(s Scenario) {
 		Leases:     d.seed.Stream("leases").IntN(4) > 0,
 	}
 	d.plan.Cluster.Replication = min(d.size("replication", s.Cluster.Replication), d.plan.Cluster.Nodes)
+	d.counts = Range{d.plan.Cluster.Partitions, d.plan.Cluster.Partitions}
+	if slices.ContainsFunc(s.Faults, func(f Fault) bool { return f.Kind == ChangePartitions }) {
+		d.counts = s.Cluster.Partitions
+	}
 	d.drawLimits(s.Sizes)
 }
 
@@ -233,11 +239,12 @@ func (d *drawing) drawAbsences(share float64) {
 	}
 }
 
-// leavesOut reports whether a fault of the scenario has no part in the plan.
+// leavesOut reports whether a fault of the scenario has no part in the plan. A swarm keeps the changes of the partition
+// count, because other scenarios cover its faults without them.
 func (d *drawing) leavesOut(s Scenario, fault int) bool {
 	kind := s.Faults[fault].Kind
 	return (d.plan.Servers() == 1 && kind.needsPeers()) ||
-		(s.Swarm && d.seed.Stream("swarm fault", uint64(fault)).Chance(0.5)) ||
+		(s.Swarm && kind != ChangePartitions && d.seed.Stream("swarm fault", uint64(fault)).Chance(0.5)) ||
 		d.mustSpare(kind) || (kind == DriftClock && d.drift == 0)
 }
 
@@ -290,7 +297,7 @@ func (d *drawing) strikes(fault uint64, f Fault) (list []Strike) {
 
 // targets draws who is struck by the strike of that number.
 func (d *drawing) targets(f Fault, number uint64, s *sim.Stream) []Target {
-	nodes, partition := d.plan.Servers(), s.IntN(d.plan.Cluster.Partitions)
+	nodes, partition := d.plan.Servers(), s.IntN(d.counts.Max)
 	switch {
 	case f.Kind.OfClient():
 		return []Target{OnClient(1 + s.IntN(d.plan.Work.Clients))}
@@ -376,6 +383,8 @@ func (d *drawing) complete(s *Strike, from *sim.Stream) {
 		s.Then = followUps[from.IntN(len(followUps))]
 	case ChangeFactor:
 		s.Factor = d.factor(from)
+	case ChangePartitions:
+		s.Partitions, s.Reverts = d.counts.Min+from.IntN(d.counts.Max-d.counts.Min+1), sometimes
 	}
 }
 

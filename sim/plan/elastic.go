@@ -52,6 +52,20 @@ const (
 // Servers returns how many servers a plan has, with those that faults may add.
 func (p Plan) Servers() int { return p.Cluster.Nodes + p.Elastic.Spare }
 
+// Resizes reports whether the plan asks for another partition count.
+func (p Plan) Resizes() bool {
+	return slices.ContainsFunc(p.Strikes, func(s Strike) bool { return s.Kind == ChangePartitions })
+}
+
+// MostPartitions returns the highest partition count that the cluster starts with or is asked for.
+func (p Plan) MostPartitions() int {
+	most := p.Cluster.Partitions
+	for _, s := range p.Strikes {
+		most = max(most, s.Partitions)
+	}
+	return most
+}
+
 // drawElastic draws the start. A static cluster is upgraded in the first third of the run, and some
 // of its servers go back once before.
 func (d *drawing) drawElastic(e Elastic) {

@@ -52,10 +52,25 @@ func TestBadElasticPlans(t *testing.T) {
 		{"faults: [{kind: crash, target: controller}]", ":8: faults[0].target controller needs an elastic cluster"},
 		{elastic + "faults: [{kind: change-members, target: leader of 0, voters: [1]}]", ":9: faults[0].kind change-members cannot be used in"},
 		{elastic + "faults: [{kind: change-factor, target: 1}]", ":9: faults[0].factor is missing"},
+		{"faults: [{kind: change-partitions, target: 1, partitions: 2}]", ":8: faults[0].kind change-partitions needs an elastic cluster"},
+		{elastic + "faults: [{kind: change-partitions, target: 1}]", ":9: faults[0].partitions is missing"},
+		{elastic + "faults: [{kind: change-partitions, target: 1, partitions: 65}]", ":9: faults[0].partitions must be in the range 1..64"},
+		{elastic + "faults: [{kind: crash, target: 1, partitions: 2}]", ":9: faults[0].partitions applies only to the kind change-partitions"},
 		{elastic + "faults: [{kind: lose-node, target: 1, then: crash}]", ":9: faults[0].then must be remove, replace or omitted"},
 	} {
 		if _, err := plan.Parse("bad.yaml", []byte(head+c[0])); err == nil || !strings.Contains(err.Error(), c[1]) {
 			t.Errorf("%s: %v, want %q", c[0], err, c[1])
 		}
+	}
+}
+
+func TestPartitionCountsNeedARange(t *testing.T) {
+	s, err := library.Find("changing-partitions")
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.Cluster.Partitions = plan.Range{Min: 2, Max: 2}
+	if err := s.Validate(); err == nil || !strings.Contains(err.Error(), "draws its counts from cluster.partitions") {
+		t.Errorf("got %v", err)
 	}
 }

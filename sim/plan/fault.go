@@ -171,6 +171,9 @@ const (
 	LoseVolume FaultKind = "lose-volume"
 	// ChangeFactor asks the directory for another replication [Factor].
 	ChangeFactor FaultKind = "change-factor"
+	// ChangePartitions asks the directory for another number of [Partitions]. When it is lifted, the operator may ask
+	// for the earlier count again [Reverts], which reverses a change that has not ended.
+	ChangePartitions FaultKind = "change-partitions"
 	// Upgrade restarts a server of a static cluster with a map that has a directory. It may go
 	// back [Reverts] as long as another server has never had one.
 	Upgrade FaultKind = "upgrade"
@@ -186,7 +189,7 @@ var kinds = []FaultKind{
 	Crash, Stop, Pause, Stall, SlowNode, CrashClient, CloseClient, Isolate, Split, CutLink, CutPair, CutClient, Swizzle, Clog, ClogLink,
 	SlowDisk, StickDisk, ExhaustFiles, FailSync, FailAppend, FailFile, FailRead, FillDisk, CrowdDisk, Corrupt, CorruptSnapshot, RotSnapshot,
 	Misdirect, LoseLog, LoseSnapshot, Wipe, StaleDisk, JumpClock, DriftClock, Transfer, ChangeMembers,
-	Join, Drain, Remove, Keep, Replace, LoseNode, LoseVolume, ChangeFactor, Upgrade, RollBack, ChangeUsers,
+	Join, Drain, Remove, Keep, Replace, LoseNode, LoseVolume, ChangeFactor, ChangePartitions, Upgrade, RollBack, ChangeUsers,
 }
 
 // Kinds returns the kinds of fault in the order in which they are explained.
@@ -260,7 +263,8 @@ type Strike struct {
 	Voters      []int         `yaml:"voters,omitempty"`
 	Learners    []int         `yaml:"learners,omitempty"`
 	Factor      int           `yaml:"factor,omitempty"` // of replication
-	Then        FaultKind     `yaml:"then,omitempty"`   // Remove or Replace, of a node that is lost
+	Partitions  int           `yaml:"partitions,omitempty"`
+	Then        FaultKind     `yaml:"then,omitempty"` // Remove or Replace, of a node that is lost
 	// Pick says which of the things that are there is damaged, and how. What is there
 	// is known only when the time comes.
 	Pick uint64 `yaml:"pick,omitempty"`
@@ -400,7 +404,7 @@ var families = []struct {
 		off: func(p *Plan) { p.Clocks = nil }},
 	{name: Transfers, kinds: []FaultKind{Transfer}},
 	{name: Members, kinds: []FaultKind{ChangeMembers}},
-	{name: Growth, kinds: []FaultKind{Join, Drain, Remove, Keep, Replace, LoseNode, LoseVolume, ChangeFactor, Upgrade, RollBack, ChangeUsers}},
+	{name: Growth, kinds: []FaultKind{Join, Drain, Remove, Keep, Replace, LoseNode, LoseVolume, ChangeFactor, ChangePartitions, Upgrade, RollBack, ChangeUsers}},
 	{name: SmallSizes, conditions: "limits smaller than the production defaults",
 		off: func(p *Plan) { p.Limits = Limits{Bandwidth: p.Limits.Bandwidth, Queue: p.Limits.Queue} }},
 	{name: LostClients, kinds: []FaultKind{CrashClient, CloseClient}},

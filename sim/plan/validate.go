@@ -170,6 +170,9 @@ func (s Scenario) validateFaults() error {
 		if err := cmp.Or(f.validate(path), s.Elastic.validateFault(path, f.Kind, f.Target == Controller)); err != nil {
 			return err
 		}
+		if counts := s.Cluster.Partitions; f.Kind == ChangePartitions && counts.Min == counts.Max {
+			return badField(path+".kind", "%s draws its counts from cluster.partitions, which is %v; use a range such as 1..4", f.Kind, counts)
+		}
 	}
 	for i, f := range s.Without {
 		if _, err := ParseFamily(string(f)); err != nil {
@@ -448,6 +451,10 @@ func (p Plan) validateStrikes() error {
 }
 
 func (p Plan) validateStrike(path string, s Strike) error {
+	partitions := p.Cluster.Partitions
+	if p.Elastic.Enabled() { // a partition that does not exist at the time stands for another partition
+		partitions = maxPartitions
+	}
 	switch {
 	case !slices.Contains(kinds, s.Kind):
 		return unknownKind(path, s.Kind)
@@ -460,8 +467,8 @@ func (p Plan) validateStrike(path string, s Strike) error {
 			OnClient(1), CloseClient, CrashClient, CutClient)
 	case s.Target.Client > p.Work.Clients:
 		return badField(path+".target", "must be a client in the range 1..%d, not %d", p.Work.Clients, s.Target.Client)
-	case s.Target.Node == 0 && s.Target.LeaderOf >= p.Cluster.Partitions:
-		return badField(path+".target", "must be a partition in the range 0..%d, not %d", p.Cluster.Partitions-1, s.Target.LeaderOf)
+	case s.Target.Node == 0 && s.Target.LeaderOf >= partitions:
+		return badField(path+".target", "must be a partition in the range 0..%d, not %d", partitions-1, s.Target.LeaderOf)
 	case s.Kind.OfPartition() && s.Target.Node != 0:
 		return badField(path+".target", "must be the leader of a partition, such as %q", LeaderOf(0))
 	case s.Kind == ChangeMembers && len(s.Voters) == 0:
@@ -476,6 +483,10 @@ func (p Plan) validateStrike(path string, s Strike) error {
 		return badField(path+".to", "is missing")
 	case s.Kind == ChangeFactor && (s.Factor < 1 || s.Factor > maxReplication):
 		return badField(path+".factor", "must be in the range 1..%d, not %d", maxReplication, s.Factor)
+	case s.Kind == ChangePartitions && (s.Partitions < 1 || s.Partitions > maxPartitions):
+		return badField(path+".partitions", "must be in the range 1..%d, not %d", maxPartitions, s.Partitions)
+	case s.Kind != ChangePartitions && s.Partitions != 0:
+		return badField(path+".partitions", "applies only to the kind %s", ChangePartitions)
 	case !slices.Contains(followUps, s.Then):
 		return badField(path+".then", "must be %s, %s or omitted, not %q", Remove, Replace, s.Then)
 	}

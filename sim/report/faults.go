@@ -80,9 +80,18 @@ var faultTexts = map[plan.FaultKind]func(plan.Strike) string{
 	plan.ChangeFactor: func(s plan.Strike) string {
 		return fmt.Sprintf("an operator asked for a replication factor of %d", s.Factor)
 	},
-	plan.ChangeUsers: func(plan.Strike) string { return "an operator asked to add a user" },
-	plan.Upgrade:     tellUpgrade,
-	plan.RollBack:    func(s plan.Strike) string { return nodeName(s) + " ran an older release" + during(s) },
+	plan.ChangePartitions: tellResize,
+	plan.ChangeUsers:      func(plan.Strike) string { return "an operator asked to add a user" },
+	plan.Upgrade:          tellUpgrade,
+	plan.RollBack:         func(s plan.Strike) string { return nodeName(s) + " ran an older release" + during(s) },
+}
+
+func tellResize(s plan.Strike) string {
+	text := "an operator asked for " + countOf(s.Partitions, "partition")
+	if s.Reverts {
+		text += during(s)
+	}
+	return text
 }
 
 // faultLines tells the faults of a plan that struck.

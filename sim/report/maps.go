@@ -40,6 +40,15 @@ func tellMap(c cluster.MapChange) (news []string) {
 	if after.Replicas != before.Replicas {
 		say("the replication factor is %d", after.Replicas)
 	}
+	if added := len(after.Owners) - len(before.Owners); added > 0 {
+		say("the cluster has %s", countOf(added, "new group"))
+	}
+	if z := after.Resize; z.Epoch != before.Resize.Epoch && z.Epoch != 0 {
+		say("keys are moving to %s", countOf(z.Partitions, "partition"))
+	}
+	if after.Layout != before.Layout {
+		say("the cluster has %s", countOf(after.Partitions(), "partition"))
+	}
 	for p := range after.Groups() {
 		old, moved := before.Move(p)
 		switch move, moves := after.Move(p); {

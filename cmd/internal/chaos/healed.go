@@ -34,7 +34,7 @@ func (r *run) heal() {
 	}
 	r.result.Healed = r.now()
 	r.logf("all faults are lifted")
-	if r.require(check.Progress, r.findUnsettled) {
+	if r.require(check.Progress, r.findUnsettled) && r.require(check.ResizesEnd, r.findUnfinishedResize) {
 		r.checkProgressWithoutAbsent()
 	}
 }
@@ -78,6 +78,14 @@ func (r *run) findUnsettled() error {
 	return nil
 }
 
+// findUnfinishedResize returns an error while the partition count changes.
+func (r *run) findUnfinishedResize() error {
+	if m := r.view.Map; m.Resizing() {
+		return fmt.Errorf("the change to %d partitions has not ended", m.Resize.Partitions)
+	}
+	return nil
+}
+
 // checkProgressWithoutAbsent takes the plan's absent nodes away, and checks that every partition accepts a write.
 func (r *run) checkProgressWithoutAbsent() {
 	var away []ring.NodeID
@@ -97,7 +105,7 @@ func (r *run) checkProgressWithoutAbsent() {
 			f.Until, r.result.Healed = r.now(), r.now()
 		}()
 	}
-	for p := range r.Plan.Cluster.Partitions {
+	for p := range r.view.Partitions() {
 		if !r.require(check.Progress, r.probe(p)) {
 			return
 		}

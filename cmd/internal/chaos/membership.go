@@ -1,6 +1,7 @@
 package chaos
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -77,6 +78,26 @@ func (r *run) changeFactor(f *Fault, _ *node) func() {
 	r.minFactor = min(r.minFactor, f.Factor)
 	f.Node, f.Subject = 0, fmt.Sprint("to ", f.Factor)
 	return r.request(f, directory.Command{Kind: directory.Configure, Settings: ring.Settings{Replicas: f.Factor}})
+}
+
+// changePartitions asks for another partition count, and perhaps later for the present count again.
+func (r *run) changePartitions(f *Fault, _ *node) func() {
+	before := r.view.Partitions()
+	if f.Partitions == cmp.Or(r.view.Resize.Partitions, before) {
+		return nil
+	}
+	f.Node, f.Subject = 0, fmt.Sprint("to ", f.Partitions)
+	lift := r.request(f, directory.Command{Kind: directory.Resize, Partitions: f.Partitions})
+	return func() {
+		lift()
+		if f.Reverts && f.Outcome == Injected && !r.healing {
+			back := &Fault{Strike: plan.Strike{Kind: f.Kind, Partitions: before}, Outcome: Injected, From: r.now(), Until: r.now()}
+			if r.changePartitions(back, nil) != nil {
+				r.faults = append(r.faults, back)
+				r.logf("inject %v", back)
+			}
+		}
+	}
 }
 
 func (r *run) changeUsers(f *Fault, _ *node) func() {

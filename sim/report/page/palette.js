@@ -30,7 +30,8 @@ const faultGroups = {
   ],
   clock: ['jump-clock', 'drift-clock'],
   members: [
-    'transfer', 'change-members', 'join', 'drain', 'remove', 'keep', 'replace', 'lose-node', 'lose-volume', 'change-factor', 'upgrade', 'roll-back', 'change-users',
+    'transfer', 'change-members', 'join', 'drain', 'remove', 'keep', 'replace', 'lose-node', 'lose-volume', 'change-factor',
+    'change-partitions', 'upgrade', 'roll-back', 'change-users',
   ],
 }
 

@@ -1,0 +1,107 @@
+package cluster
+
+import (
+	"cmp"
+	"fmt"
+	"iter"
+	"slices"
+
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/ring"
+	"github.com/understudy-kv/understudy/sim/plan"
+)
+
+// The partition count of an elastic cluster can change. The harness then follows the layouts that the logs commit,
+// which are ahead of the layout in the map.
+
+// layout returns the newest layout.
+func (r *run) layout() ring.Layout {
+	if r.monitor.rounds == nil {
+		return r.places.Placement()
+	}
+	return r.monitor.rounds.Layout()
+}
+
+// locate returns the partition that holds a key, or is about to receive it.
+func (r *run) locate(key []byte) int {
+	layout := r.layout()
+	return layout.Locate(key)
+}
+
+// partitions returns the number of partitions that may hold keys.
+func (r *run) partitions() int { return r.layout().Span() }
+
+// groupMap returns a map that has all groups, including spare groups.
+func (r *run) groupMap() ring.Map {
+	if r.monitor.directory == nil {
+		return r.places
+	}
+	return r.newestMap()
+}
+
+// groups yields the directory group if there is one, and then the groups of all partitions.
+func (r *run) groups() iter.Seq[int] { return r.groupMap().Groups() }
+
+// groupOfTarget returns the group whose leader a strike hits. A partition that has no group yet stands for another.
+func (r *run) groupOfTarget(t plan.Target) int {
+	if t.Controller {
+		return ring.Directory
+	}
+	return t.LeaderOf % len(r.groupMap().Owners)
+}
+
+// changePartitions asks for another partition count, and perhaps later for the present count again.
+func (r *run) changePartitions(s *plan.Strike, _ actors.NodeID) func() {
+	before := r.newestMap().Partitions()
+	if s.Partitions == cmp.Or(r.newestMap().Resize.Partitions, before) {
+		return nil
+	}
+	r.request(directory.Command{Kind: directory.Resize, Partitions: s.Partitions})
+	return func() {
+		if s.Reverts {
+			r.request(directory.Command{Kind: directory.Resize, Partitions: before})
+		}
+	}
+}
+
+// findUnfinishedResize returns an error unless the map and the logs have the partition count that was last requested.
+func (r *run) findUnfinishedResize() error {
+	m, layout := r.newestMap(), r.layout()
+	switch want := cmp.Or(m.Resize.Partitions, m.Partitions()); {
+	case m.Resizing():
+		return fmt.Errorf("the change to %d partitions has not ended", want)
+	case m.Partitions() != want || layout.Changing() || layout.Count != want:
+		return fmt.Errorf("the cluster should have %d partitions, but the map has %d and the logs have %v", want, m.Partitions(), layout)
+	}
+	return nil
+}
+
+// choosePartitions adapts a scan, a swap or a flush of one partition to keys that move. It goes to all partitions
+// instead, except for some scans that name the layout on which they rely.
+func (l *lane) choosePartitions(e *operation) {
+	if !l.keysMove || e.onFamily || !e.ops[0].Keyless() {
+		return
+	}
+	if layout := l.layout(); e.ops[0].Kind == kv.Scan && layout.Number > 0 && !layout.Changing() && l.chance.Chance(0.5) {
+		e.assumes = layout.Number + 1
+		return
+	}
+	e.inAll = true
+}
+
+// spansAtFirst reports whether e uses several partitions of the first layout. Only then may a client refuse it for
+// lack of a feature level. A call that works must not fail because its keys move.
+func (l *lane) spansAtFirst(e *operation) bool {
+	first := ring.Layout{Count: l.plan.Cluster.Partitions}
+	isApart := func(key string) bool { return first.Locate([]byte(key)) != first.Locate([]byte(e.keys[0])) }
+	return first.Count > 1 && (e.everywhere() || slices.ContainsFunc(e.keys, isApart))
+}
+
+// longValuesAreReadable reports whether every client can read a long value. With scaled limits that takes a large
+// command, which a client sends only after it has learned that the cluster has left its first feature level.
+func (l *lane) longValuesAreReadable() bool {
+	isBehind := func(other *lane) bool { return !other.hasTypes }
+	return !l.plan.Elastic.Enabled() || l.plan.Limits.Scale == 0 || !slices.ContainsFunc(l.lanes(), isBehind)
+}
