@@ -152,7 +152,8 @@ func (m Map) Placement() Layout {
 
 // Resizing reports whether a change of the partition count has been requested and is not complete.
 func (m Map) Resizing() bool {
-	return m.Resize.Partitions != 0 && (m.Resize.Epoch == 0 || m.Resize.Epoch > m.Layout.Epoch)
+	halfway := m.Resize.Epoch == m.Layout.Epoch && m.Layout.Changing() // only in the map of a client
+	return m.Resize.Partitions != 0 && (m.Resize.Epoch == 0 || m.Resize.Epoch > m.Layout.Epoch || halfway)
 }
 
 // Reversing reports whether keys are returning to the count that the cluster had before an unfinished change.

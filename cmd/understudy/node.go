@@ -49,7 +49,8 @@ replicas it holds (REPLICAS), how many partitions it leads (LEADS), and how many
 have yet to move to it (IN) or away from it (OUT). One reachable node is enough.
 
 With --wait, the command waits until the cluster has settled: all replicas and leaders are
-on their assigned nodes, and every replica is up, intact and caught up.`,
+on their assigned nodes, every replica is up, intact and caught up, and the partition count
+is neither changing nor about to grow.`,
 		Example: `  understudy node list
   understudy node list --wait --expect 5   # after adding nodes 4 and 5`,
 	})

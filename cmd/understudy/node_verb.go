@@ -45,7 +45,8 @@ type adminVerb struct {
 	until      string // what --wait waits for
 	readOnly   bool   // it has no --dry-run
 	takesNodes bool
-	validate   func() error // of its own flags; may be nil
+	parse      func(args []string) error // reads arguments that are not nodes; may be nil
+	validate   func() error              // of its own flags; may be nil
 	do         func(ctx context.Context, r adminRun, nodes []string) error
 }
 
@@ -62,6 +63,8 @@ func (v adminVerb) command(cmd *cobra.Command) *cobra.Command {
 	}
 	cmd.Args = func(cmd *cobra.Command, args []string) error {
 		switch nodes = f.wait.takeFrom(args); {
+		case v.parse != nil:
+			return usage(v.parse(nodes))
 		case !v.takesNodes:
 			return exactly(0)(cmd, nodes)
 		case len(nodes) == 0:

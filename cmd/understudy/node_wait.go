@@ -212,7 +212,7 @@ func (v clusterView) untilComplete() backlog {
 
 // untilSettled returns what remains until the controller has nothing to do, and so many nodes are up.
 func (v clusterView) untilSettled(expected int) backlog {
-	if b := v.untilPlaced(); b != (backlog{}) {
+	if b := cmp.Or(v.untilPlaced(), v.untilResized()); b != (backlog{}) {
 		return b
 	}
 	held, up := v.Held(), 0

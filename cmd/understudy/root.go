@@ -128,7 +128,7 @@ additional exit codes; see 'understudy sim --help'.`,
 	})
 	fitHelp(root)
 	return group(root, newDev(), newInit(), newServe(), newStatus(), newReady(),
-		newNode(), newSettings(), newUpgrade(), newImport(), newBackup(), newRecover(), newResetDefaultUser(),
+		newNode(), newSettings(), newPartitions(), newUpgrade(), newImport(), newBackup(), newRecover(), newResetDefaultUser(),
 		newGet(), newPut(), newDel(), newIncr(), newCas(),
 		newSim(), newChaos(), newBench(), newGen(), newVersion())
 }

@@ -133,9 +133,8 @@ func (r *round) memberIDs() (ids []ring.NodeID) {
 
 // resizeWaits reports why no keys move yet. The reason comes first, so that the limit on waits never drops it.
 func (r *round) resizeWaits(reason string) {
-	text := fmt.Sprintf("the change to %s is waiting: %s", directory.CountName(r.m.Resize.Partitions), reason)
 	others := r.reasons[:min(len(r.reasons), wire.MaxWaits-1)]
-	r.reasons = slices.Insert(others, 0, wire.Wait{Partition: wire.WholeCluster, Reason: text, Resize: true})
+	r.reasons = slices.Insert(others, 0, wire.Wait{Partition: wire.WholeCluster, Reason: reason, Resize: true})
 	r.watch()
 }
 

@@ -154,7 +154,7 @@ func (o Obstacle) String() string {
 	return GroupNames(o.groups) + ": " + o.Reason
 }
 
-// Obstacles lists the groups without a majority, and why moves cannot begin.
+// Obstacles lists the groups without a majority, and why moves cannot begin or the partition count cannot change.
 func (v View) Obstacles() (list []Obstacle) {
 	stopped := v.GroupsWhere(v.LacksMajority)
 	var needed []ring.NodeID
@@ -165,7 +165,13 @@ func (v View) Obstacles() (list []Obstacle) {
 		list = append(list, Obstacle{stopped, "no majority without " + directory.NodeNames(needed) +
 			": start the missing nodes; if they are permanently lost, see 'understudy recover --help'"})
 	}
+	if reason := v.resizeObstacle(); reason != "" {
+		list = append(list, Obstacle{Reason: reason})
+	}
 	for _, w := range v.waits() {
+		if w.Resize {
+			continue
+		}
 		if w.Partition == wire.WholeCluster {
 			list = append(list, Obstacle{Reason: w.Reason})
 			continue

@@ -1,0 +1,170 @@
+package status
+
+import (
+	"fmt"
+	"math"
+
+	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/ring"
+)
+
+// The states of a [Resize].
+const (
+	// ResizePreparing means that groups are being added. No key has moved yet.
+	ResizePreparing = "preparing"
+	// ResizeWaiting means that no key can move until an obstacle is gone.
+	ResizeWaiting = "waiting"
+	// ResizeMoving means that keys are moving.
+	ResizeMoving = "moving"
+	// ResizePaused means that the move of keys has met an obstacle. It continues when the obstacle is gone.
+	ResizePaused = "paused"
+)
+
+// A Resize is a change of the partition count that is under way.
+type Resize struct {
+	From  int    `json:"from"`
+	To    int    `json:"to"`
+	State string `json:"state"`
+	// Reason describes the obstacle of a change that is waiting or paused.
+	Reason string `json:"reason,omitempty"`
+	// Automatic is set if the cluster grows by itself, and Reversal if keys return from an unfinished change.
+	Automatic bool `json:"automatic,omitempty"`
+	Reversal  bool `json:"reversal,omitempty"`
+	// Keys is the number of keys in the cluster, and KeysLeft about how many of them the change has yet to place.
+	Keys     uint64 `json:"keys"`
+	KeysLeft uint64 `json:"keysLeft"`
+	// KeysPerSecond is the recent rate, and Left the time that the change needs at that rate. Both are zero if unknown.
+	KeysPerSecond uint64  `json:"keysPerSecond"`
+	Left          Seconds `json:"secondsLeft,omitempty"`
+}
+
+// ActiveResize returns the change of the partition count that is under way, or nil.
+func (v View) ActiveResize() *Resize {
+	if !v.Resizing() {
+		return nil
+	}
+	z := &Resize{
+		From: v.Resize.From, To: v.Resize.Partitions, State: ResizePreparing,
+		Automatic: v.AutoGrow, Reversal: v.Reversing(), Keys: v.keyCount(),
+	}
+	z.KeysLeft = keysLeft(v.newestLayout(), z.To, z.Keys)
+	if v.Resize.Epoch == 0 {
+		if z.Reason = v.whyResizeWaits(); z.Reason != "" {
+			z.State = ResizeWaiting
+		}
+		return z
+	}
+	if z.Reason = v.whyResizePauses(); z.Reason != "" {
+		z.State = ResizePaused
+		return z
+	}
+	z.State, z.KeysPerSecond = ResizeMoving, v.Answers[v.Leader(0)].Coordinator.KeysPerSecond
+	if z.KeysPerSecond > 0 {
+		z.Left = Seconds(math.Ceil(float64(z.KeysLeft) / float64(z.KeysPerSecond)))
+	}
+	return z
+}
+
+// keyCount adds up the keys of each partition's most advanced replica, so that it needs no leaders.
+func (v View) keyCount() (total uint64) {
+	for p := range v.Span() {
+		var applied, keys uint64
+		for _, id := range v.Holders(p) {
+			if s, running := v.Answers[id].Replica(p); running && uint64(s.Raft.Delivered) >= applied {
+				applied, keys = uint64(s.Raft.Delivered), s.Summary.Items
+			}
+		}
+		total += keys
+	}
+	return total
+}
+
+// newestLayout returns the newest layout that the map or any coordinator has.
+func (v View) newestLayout() ring.Layout {
+	newest := v.Placement()
+	for _, answer := range v.Answers {
+		if l := answer.Coordinator.Layout; l.Number > newest.Number {
+			newest = l
+		}
+	}
+	return newest
+}
+
+// keysLeft returns how many of all keys the layout l does not place by the count goal.
+func keysLeft(l ring.Layout, goal int, keys uint64) uint64 {
+	passed := min(l.Passed, keys)
+	switch goal {
+	case l.Next:
+		return keys - passed
+	case l.Count:
+		return passed
+	}
+	return keys
+}
+
+// whyResizeWaits returns what keeps the controller from preparing the change, or "".
+func (v View) whyResizeWaits() string {
+	if v.Leader(ring.Directory) == 0 {
+		return "the directory group has no leader"
+	}
+	for _, w := range v.waits() {
+		if w.Resize {
+			return w.Reason
+		}
+	}
+	return ""
+}
+
+// whyResizePauses returns what keeps the coordinator from moving keys, or "".
+func (v View) whyResizePauses() string {
+	if v.Unavailable(0) {
+		return "partition 0 has no leader"
+	}
+	return v.Answers[v.Leader(0)].Coordinator.Paused
+}
+
+// resizeObstacle describes a change that is waiting or paused, with the way out. It returns "" for any other.
+func (v View) resizeObstacle() string {
+	z := v.ActiveResize()
+	switch {
+	case z == nil || z.Reason == "":
+		return ""
+	case z.State == ResizeWaiting:
+		return fmt.Sprintf("the change to %s is waiting: %s", directory.CountName(z.To), z.Reason)
+	}
+	text := fmt.Sprintf("the change to %s is paused, because %s: it continues once that is resolved", directory.CountName(z.To), z.Reason)
+	if !z.Reversal {
+		text += fmt.Sprintf(", or reverse it with 'understudy partitions %d'", z.From)
+	}
+	return text
+}
+
+// Title names the change: "changing from 1 to 16 partitions".
+func (z Resize) Title() string {
+	verb := "changing"
+	switch {
+	case z.Reversal:
+		verb = "returning"
+	case z.Automatic:
+		verb = "growing automatically"
+	}
+	return fmt.Sprintf("%s from %d to %s", verb, z.From, directory.CountName(z.To))
+}
+
+// Progress describes how far the change has come. It leaves out the Reason.
+func (z Resize) Progress() string {
+	if z.State == ResizePreparing || z.State == ResizeWaiting {
+		return z.State
+	}
+	text := fmt.Sprintf("%d of %d keys left", z.KeysLeft, z.Keys)
+	switch {
+	case z.State == ResizePaused:
+		return "paused with " + text
+	case z.Left > 0:
+		return fmt.Sprintf("%s, about %v", text, z.Left)
+	}
+	return text
+}
+
+// String describes the change and its progress in one line.
+func (z Resize) String() string { return z.Title() + ": " + z.Progress() }
