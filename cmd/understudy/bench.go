@@ -85,7 +85,7 @@ workloads.`,
 	f.common.addCommon(cmd)
 	f.given = flags.Changed
 	cmd.AddCommand(newCatchUp(), newRestart(), newRolling(), newFailover(), newReclaim(), newWriteCost(), newMemory(), newLarge(), newKeyspace(),
-		newMigration())
+		newMigration(), newBenchPartitions())
 	return cmd
 }
 

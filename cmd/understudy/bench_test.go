@@ -189,6 +189,24 @@ func TestBenchRestart(t *testing.T) {
 	}
 }
 
+func TestBenchPartitions(t *testing.T) {
+	out := benchmark(t, "partitions", "--partitions", "1", "--to", "3", "--keys", "5000", "--connections", "4", "--pause", "100ms", "--json")
+	var steps []string
+	for line := range strings.Lines(out) {
+		var row bench.ResizeRow
+		if err := json.Unmarshal([]byte(line), &row); err != nil {
+			t.Fatal(err)
+		}
+		if changes := strings.HasPrefix(row.Step, "to"); changes != (row.KeysPerSecond > 0) || (changes && row.OperationsPerSecond == 0) {
+			t.Errorf("unexpected row %s", line)
+		}
+		steps = append(steps, row.Step)
+	}
+	if got := strings.Join(steps, ", "); got != "at 1, to 3, at 3, to 1, at 1" {
+		t.Errorf("the steps are %s", got)
+	}
+}
+
 func TestBenchReclaim(t *testing.T) {
 	out := benchmark(t, "reclaim", "--generations", "4", "--journal-generation", "2", "--snapshot-every", "1",
 		"--partitions", "4", "--json")

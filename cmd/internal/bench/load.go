@@ -156,7 +156,7 @@ type openLoop struct {
 	addresses []string
 	keys      [][]byte
 	value     []byte
-	interval  time.Duration // between two commands of one connection
+	interval  time.Duration // between two commands of one connection; zero sends each when the last is answered
 	tls       *tls.Config
 
 	cancel context.CancelFunc
@@ -190,10 +190,14 @@ func (s *openLoop) stop() {
 // drive is one connection, and another one after each failure.
 func (s *openLoop) drive(ctx context.Context, number int, write bool) {
 	random := rand.New(rand.NewPCG(uint64(number), 0))
-	due := time.Now().Add(time.Duration(random.Int64N(int64(s.interval))))
+	due := time.Now().Add(time.Duration(random.Int64N(int64(s.interval) + 1)))
 	var c *Conn
 	for ; ctx.Err() == nil; due = due.Add(s.interval) {
-		sleep(ctx, time.Until(due))
+		if s.interval == 0 {
+			due = time.Now()
+		} else {
+			sleep(ctx, time.Until(due))
+		}
 		if ctx.Err() != nil {
 			break
 		}
