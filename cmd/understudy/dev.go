@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/server"
@@ -30,6 +31,8 @@ type devFlags struct {
 	tls         nodeTLSFlags
 	secret      secretFlags
 	log         logFlags
+
+	partitionsFlag *pflag.Flag
 }
 
 func newDev() *cobra.Command {
@@ -69,7 +72,9 @@ which must be valid for 127.0.0.1.`,
 	flags.StringVar(&f.data, "data-dir", "understudy-data", "directory that holds the data of all nodes")
 	setVariables(flags, "data-dir", "UNDERSTUDY_DATA", "UNDERSTUDY_DATA_DIR")
 	f.http.add(flags, `listen address for the first node's status page, health checks and metrics, or "off"`)
-	addShapeFlags(flags, &f.partitions, &f.replication)
+	flags.IntVar(&f.partitions, "partitions", 0, partitionsUsage)
+	f.partitionsFlag = flags.Lookup("partitions")
+	addReplicationFlag(flags, &f.replication)
 	f.settings.add(flags)
 	f.tls.add(flags)
 	f.secret.add(flags)
@@ -84,8 +89,10 @@ func (f devFlags) validate() error {
 		return errors.New("--nodes 0: choose 1 to 100")
 	case f.port == 0:
 		return errors.New("--port 0: choose a port between 1 and 65535")
+	case given(f.partitionsFlag) && f.partitions == 0:
+		return checkPartitions(f.partitions)
 	}
-	return cmp.Or(checkPartitions(f.partitions), f.http.validate(), f.settings.validate())
+	return cmp.Or(f.http.validate(), f.settings.validate())
 }
 
 func loopback(port int) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(port)) }
@@ -116,8 +123,8 @@ func dev(ctx context.Context, f devFlags, out, errs io.Writer) error {
 }
 
 func printDev(out io.Writer, f devFlags, cluster *server.Cluster) {
-	fmt.Fprintf(out, "understudy %s: %d nodes, %d partitions of %d replicas, data in %s\n\n",
-		version(), f.nodes, f.partitions, cmp.Or(f.replication, min(directory.DefaultReplicas, f.nodes)), f.data)
+	fmt.Fprintf(out, "understudy %s: %d nodes, %s of %d replicas, data in %s\n\n",
+		version(), f.nodes, directory.CountName(cluster.Partitions()), cmp.Or(f.replication, min(directory.DefaultReplicas, f.nodes)), f.data)
 	var health []string
 	for i, address := range cluster.Addrs() {
 		fmt.Fprintf(out, "  node %d   redis-cli -p %d   understudy get KEY --addr %s\n", i+1, f.port+i, address)

@@ -20,9 +20,6 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// initPartitions is the default of [server.InitConfig.Partitions].
-const initPartitions = 64
-
 // initFlags say what cluster to found.
 type initFlags struct {
 	memberFlags
@@ -45,6 +42,10 @@ same directory. All other nodes join with 'understudy serve --join'. The command
 same environment variables as serve. If root runs it, the new files belong to the owner of
 the data directory.
 
+Without --partitions, the cluster starts with one partition. It grows by itself when it has
+more nodes than replicas, so that every node takes a share of the data. See
+'understudy partitions --help'.
+
 With --join, init first checks that no cluster exists: --expect processes must respond at
 those addresses, and all of them must be waiting for a cluster. Set --expect to the total
 number of machines, because a machine that does not respond may already hold a cluster. If
@@ -53,7 +54,7 @@ two such commands run at the same time, one of them fails.`,
   understudy init --data-dir /var/lib/understudy --join nodes.example.com:7100 --expect 3`,
 		Args: exactly(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := f.validate(cmd.Flags().Changed("expect")); err != nil {
+			if err := f.validate(cmd.Flags().Changed); err != nil {
 				return usage(err)
 			}
 			return f.run(cmd.Context(), cmd.OutOrStdout())
@@ -61,7 +62,7 @@ two such commands run at the same time, one of them fails.`,
 	}
 	flags := cmd.Flags()
 	f.memberFlags.add(flags)
-	flags.IntVar(&f.partitions, "partitions", initPartitions, partitionsUsage)
+	flags.IntVar(&f.partitions, "partitions", 0, partitionsUsage)
 	flags.IntVar(&f.settings.Replicas, "replication-factor", directory.DefaultReplicas, "number of replicas of each partition, once there "+
 		"are enough nodes")
 	flags.DurationVar(&f.settings.Grace, "grace", directory.DefaultGrace, "time that a node may be down before its replicas are rebuilt on "+
@@ -75,9 +76,9 @@ two such commands run at the same time, one of them fails.`,
 }
 
 // validate refuses what [server.Init] would take for a default.
-func (f initFlags) validate(expects bool) error {
+func (f initFlags) validate(given func(flag string) bool) error {
 	switch {
-	case len(f.seeds) > 0 && !expects:
+	case len(f.seeds) > 0 && !given("expect"):
 		return errors.New("--expect is missing: specify how many serve processes are waiting at the --join addresses, or 0 if none has " +
 			"ever been started")
 	case f.timeout == 0:
@@ -86,8 +87,10 @@ func (f initFlags) validate(expects bool) error {
 		return fmt.Errorf("--grace 0s: choose %v or more", directory.MinGrace)
 	case f.settings.ElectionTimeout == 0:
 		return errors.New("--election-timeout 0s: choose at least twice the --heartbeat of the nodes")
+	case given("partitions"):
+		return checkPartitions(f.partitions)
 	}
-	return checkPartitions(f.partitions)
+	return nil
 }
 
 func (f initFlags) run(ctx context.Context, out io.Writer) error {

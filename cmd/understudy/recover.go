@@ -218,7 +218,7 @@ cluster map on disk. For their data, add the --members, --cluster, --partitions,
 	const asServe = "value that was passed to serve; needed only for data without a cluster map"
 	flags.Var(&list{items: &founded.members}, "members", asServe)
 	flags.StringVar(&founded.cluster, "cluster", "understudy", asServe)
-	flags.IntVar(&founded.partitions, "partitions", shapePartitions, asServe)
+	flags.IntVar(&founded.partitions, "partitions", membersPartitions, asServe)
 	flags.IntVar(&founded.replication, "replication-factor", 0, asServe)
 	flags.DurationVar(&founded.settings.election, "election-timeout", defaults().election, asServe)
 	return cmd

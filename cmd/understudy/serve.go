@@ -94,7 +94,9 @@ either way, but failover is slower. The node ignores SIGHUP and a closed standar
 	flags.StringVar(&f.replica, "listen-replica", "", "listen address for replica reads (default: the advertised replica address, or "+
 		"all interfaces if it is a host name)")
 	f.http.add(flags, `listen address for the status page, health checks and metrics, or "off"`)
-	addShapeFlags(flags, &f.partitions, &f.replication)
+	flags.IntVar(&f.partitions, "partitions", membersPartitions, "number of partitions that --members creates; keep this value when "+
+		"'understudy partitions' changes the count")
+	addReplicationFlag(flags, &f.replication)
 	f.settings.add(flags)
 	f.tls.add(flags)
 	f.secret.add(flags)
@@ -122,15 +124,14 @@ func (f *memberFlags) add(flags *pflag.FlagSet) {
 }
 
 const (
-	// shapePartitions is the default of --members and dev. It is part of the id of their clusters, so
-	// it can never change.
-	shapePartitions = 16
-	partitionsUsage = "number of partitions; cannot be changed after the cluster is created"
+	// membersPartitions is the default with --members. It is part of the ID of those clusters, so it can never change.
+	membersPartitions = 16
+	// partitionsUsage describes --partitions of init and dev.
+	partitionsUsage = "number of partitions in a new cluster (default: 1, and more once there are more nodes than replicas)"
 )
 
-// addShapeFlags adds what dev and serve have in common.
-func addShapeFlags(flags *pflag.FlagSet, partitions, replication *int) {
-	flags.IntVar(partitions, "partitions", shapePartitions, partitionsUsage)
+// addReplicationFlag adds the flag that dev and serve have in common.
+func addReplicationFlag(flags *pflag.FlagSet, replication *int) {
 	flags.IntVar(replication, "replication-factor", 0,
 		fmt.Sprintf("number of replicas of each partition in a new cluster (default %d, or the number of nodes if that is smaller)", directory.DefaultReplicas))
 }

@@ -68,7 +68,8 @@ type Config struct {
 	Members []Member
 	// ID selects this node from Members. Without Members, it makes Start refuse another node's data directory.
 	ID uint64
-	// Partitions is the number of partitions that Members create, 16 by default. It can never change.
+	// Partitions is the number of partitions that Members create, 16 by default. Keep this value when
+	// "understudy partitions" changes the count, because it is part of the cluster's ID.
 	Partitions int
 	// ReplicationFactor is the number of replicas of each partition that Members create. The default is 3, or the
 	// number of members if that is lower.
@@ -177,6 +178,7 @@ type nodeConfig struct {
 	log           *slog.Logger
 	process       *setup.Process
 	local         bool // all members of the shape run in this process
+	autoGrow      bool // a cluster that this node creates grows by itself
 	// failed stops the node with an error.
 	failed func(error)
 }

@@ -58,6 +58,7 @@ func (c nodeConfig) founderMap() (ring.Map, error) {
 	if err != nil {
 		return first, invalid(err)
 	}
+	first.AutoGrow = c.autoGrow
 	id, err := disk.Peek(c.dir)
 	if errors.Is(err, disk.ErrBlank) {
 		return first, nil
@@ -71,12 +72,13 @@ func (c nodeConfig) founderMap() (ring.Map, error) {
 	}
 	if err := id.Check(c.dir, want); err != nil {
 		return first, fmt.Errorf("%w. The cluster name, member IDs, partition count and replication factor must match the values that the "+
-			"data directory was created with; to add nodes, start them with --join", err)
+			"data directory was created with; to add nodes, start them with --join, and to change the count, use 'understudy partitions'", err)
 	}
 	if unreadable != nil && !errors.Is(unreadable, node.ErrNoMap) {
 		c.log.Error("the cluster map is damaged: starting with the initial map, and fetching a newer one from other nodes", "error", unreadable)
 	}
 	if !stored.Bootstrapped() {
+		first.AutoGrow = first.AutoGrow || stored.AutoGrow
 		return first, nil
 	}
 	return stored, nil
@@ -127,7 +129,7 @@ func (c *nodeConfig) adopt(m ring.Map) error {
 	if c.shape.Name != "" && c.shape.Name != m.Name {
 		return fmt.Errorf("the cluster is named %q, not %q: correct --cluster, or check --join and --data-dir", m.Name, c.shape.Name)
 	}
-	if c.shape.Partitions != 0 && c.shape.Partitions != m.InitialPartitions() {
+	if c.shape.Partitions != 0 && c.shape.Partitions != m.InitialPartitions() && c.shape.Partitions != m.Partitions() {
 		c.log.Warn("--partitions has no effect on an existing cluster: change the count with 'understudy partitions'", "partitions", m.Partitions())
 		c.shape.Partitions = 0
 	}

@@ -26,7 +26,9 @@ type InitConfig struct {
 	DataDir string
 	// ClusterName is the cluster's name, "understudy" by default.
 	ClusterName string
-	// Partitions is the number of partitions, 64 by default. It can never change.
+	// Partitions is the number of partitions, which "understudy partitions" can change later. By default, the cluster
+	// has one partition until it has more nodes than replicas. It then grows by itself to 16 partitions, or to 64 with
+	// more than eight nodes. If Expect is that high, the cluster starts with that count.
 	Partitions int
 	// ReplicationFactor is the number of replicas of each partition once the cluster has that many nodes. The
 	// default is 3.
@@ -51,10 +53,6 @@ type InitConfig struct {
 	// Process is set by the understudy binary. Other programs leave it nil.
 	Process *setup.Process
 }
-
-// initPartitions is the default of [InitConfig.Partitions]. More partitions cost CPU for each write, and with fewer
-// a joining node moves more than its share: docs/benchmarks.md has both figures.
-const initPartitions = 64
 
 // Init creates a cluster, and makes a data directory that of its node 1. It starts nothing: call [Start] with the
 // same directory. If the directory already belongs to a node, the error matches [io/fs.ErrExist].
@@ -90,11 +88,13 @@ func (c InitConfig) create(ctx context.Context) error {
 	}
 	c.Timeout = cmp.Or(c.Timeout, 30*time.Second)
 	self := ring.Member{ID: 1, Address: c.Addr, Redis: c.RedisAddr, Zone: c.Zone}
+	count := cmp.Or(c.Partitions, directory.CountFor(c.Expect, cmp.Or(c.ReplicationFactor, directory.DefaultReplicas)))
 	m, err := directory.FirstMap(max(rand.Uint64(), 1), clusterName(c.ClusterName, c.Process), []ring.Member{self},
-		cmp.Or(c.Partitions, initPartitions), ring.Settings{
+		count, ring.Settings{
 			Replicas: c.ReplicationFactor, Grace: c.GracePeriod,
 			ElectionTimeout: Tuning{ElectionTimeout: c.ElectionTimeout}.withDefaults().ElectionTimeout,
 		})
+	m.AutoGrow = c.Partitions == 0
 	secured, unusable := loadSecurity(c.Security, "", slog.New(slog.DiscardHandler))
 	if err := cmp.Or(err, unusable); err != nil {
 		return invalid(err)
@@ -110,7 +110,7 @@ func (c InitConfig) create(ctx context.Context) error {
 		return disk.Identity{Cluster: m.Cluster, Node: 1}, node.SaveMap(files, m)
 	})
 	if err == nil && c.Process != nil {
-		fmt.Fprintf(c.Process.Out, "created cluster %q (%016x) with %d partitions; %s is node 1\n", m.Name, m.Cluster, m.Partitions(), c.DataDir)
+		fmt.Fprintf(c.Process.Out, "created cluster %q (%016x) with %s; %s is node 1\n", m.Name, m.Cluster, directory.CountName(count), c.DataDir)
 	}
 	return err
 }

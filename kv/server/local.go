@@ -18,6 +18,8 @@ import (
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/actors/disk"
 	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/kv/node"
 	"github.com/understudy-kv/understudy/kv/server/admin"
 	"github.com/understudy-kv/understudy/kv/server/setup"
 	"github.com/understudy-kv/understudy/kv/wire"
@@ -30,12 +32,13 @@ import (
 type LocalConfig struct {
 	// Nodes is the number of nodes, 3 by default.
 	Nodes int
-	// Partitions is the number of partitions, 16 by default.
+	// Partitions is the number of partitions of a new cluster, 16 by default. One partition is faster for transactions,
+	// scripts and pipelines. A cluster that exists in DataDir keeps its count.
 	Partitions int
 	// ReplicationFactor is the number of replicas of each partition. The default is 3, or Nodes if that is lower.
 	ReplicationFactor int
-	// DataDir keeps the data after Shutdown. A later StartLocal or "understudy dev" opens it, given the same Nodes,
-	// Partitions and ReplicationFactor. The default is a temporary directory, which Shutdown removes.
+	// DataDir keeps the data after Shutdown. A later StartLocal or "understudy dev" opens it, given the same Nodes
+	// and ReplicationFactor. The default is a temporary directory, which Shutdown removes.
 	DataDir string
 	// Port is the Redis port of node 1. The other nodes use the following ports. Each node's port for Go clients
 	// is 100 higher, and its replica port is 300 higher unless that port is taken. By default, all ports are chosen by the system.
@@ -137,7 +140,7 @@ func (c *Cluster) configure(l LocalConfig) (err error) {
 	if err != nil {
 		return invalid(err)
 	}
-	shape := setup.Shape{Name: "dev", Partitions: cmp.Or(l.Partitions, defaultPartitions), Replication: l.ReplicationFactor}
+	shape := setup.Shape{Name: "dev", Replication: l.ReplicationFactor}
 	for i := range l.Nodes {
 		m := ring.Member{ID: ring.NodeID(i + 1), Address: loopback(0), Redis: loopback(0)}
 		if l.Port != 0 {
@@ -148,6 +151,8 @@ func (c *Cluster) configure(l LocalConfig) (err error) {
 		}
 		shape.Members = append(shape.Members, m)
 	}
+	var autoGrow bool
+	shape.Partitions, autoGrow = l.initialPartitions(shape)
 	if err := http.checkUnused(shape.Members, l.Nodes); err != nil {
 		return invalid(err)
 	}
@@ -157,8 +162,8 @@ func (c *Cluster) configure(l LocalConfig) (err error) {
 	log := localFields.logger(l.Process, cmp.Or(l.Logger, slog.New(slog.DiscardHandler)))
 	common := nodeConfig{
 		tuning: l.Tuning.withDefaults(), electionGiven: l.Tuning.ElectionTimeout != 0, maxMemory: l.MaxMemory,
-		keyOrder: l.PipelineOrder == keyOrder,
-		listen:   shape.Members[0].Address, redis: shape.Members[0].Redis, metrics: l.Metrics, log: log, process: l.Process, local: true,
+		keyOrder: l.PipelineOrder == keyOrder, autoGrow: autoGrow,
+		listen: shape.Members[0].Address, redis: shape.Members[0].Redis, metrics: l.Metrics, log: log, process: l.Process, local: true,
 	}
 	if l.Process != nil {
 		common.log = cmp.Or(l.Process.Warnings, log)
@@ -177,7 +182,7 @@ func (c *Cluster) configure(l LocalConfig) (err error) {
 	for i, m := range shape.Members {
 		n := common
 		n.shape, n.self, n.listen, n.redis, n.log = shape, m, m.Address, m.Redis, log.With("node", m.ID)
-		n.dir, n.http = filepath.Join(l.DataDir, fmt.Sprint("node-", m.ID)), http
+		n.dir, n.http = l.nodeDir(m.ID), http
 		if !freeHTTP {
 			n.http = http.of(shape.Members, i)
 		} else if err := c.reserved.choose(&n.http.address); err != nil {
@@ -186,6 +191,50 @@ func (c *Cluster) configure(l LocalConfig) (err error) {
 		c.configs, c.nodes = append(c.configs, n), append(c.nodes, nil)
 	}
 	return nil
+}
+
+func (l LocalConfig) nodeDir(id ring.NodeID) string {
+	return filepath.Join(l.DataDir, fmt.Sprint("node-", id))
+}
+
+// initialPartitions returns the count that is part of the cluster's ID, and whether a new cluster grows by itself.
+func (l LocalConfig) initialPartitions(shape setup.Shape) (count int, autoGrow bool) {
+	initial, current := l.storedPartitions(shape)
+	switch {
+	case initial != 0 && (l.Partitions == 0 || l.Partitions == current):
+		return initial, false
+	case l.Partitions == 0 && l.Process != nil:
+		return directory.CountFor(l.Nodes, shape.Replicas()), true
+	}
+	return cmp.Or(l.Partitions, defaultPartitions), false
+}
+
+// storedPartitions returns the initial and the current partition count of the cluster in DataDir, or zeros.
+func (l LocalConfig) storedPartitions(shape setup.Shape) (initial, current int) {
+	if l.DataDir == "" {
+		return 0, 0
+	}
+	var newest ring.Map
+	var cluster uint64
+	for _, member := range shape.Members {
+		dir := l.nodeDir(member.ID)
+		if id, err := disk.Peek(dir); err == nil {
+			cluster = id.Cluster
+		}
+		if m, err := node.LoadMap(disk.Sealed(dir)); err == nil && m.Epoch > newest.Epoch {
+			newest = m
+		}
+	}
+	if newest.Epoch > 0 || cluster == 0 {
+		return newest.InitialPartitions(), newest.Partitions()
+	}
+	// The first release stored no map, so only the cluster's ID records the count.
+	for shape.Partitions = 1; shape.Partitions <= ring.Slots; shape.Partitions++ {
+		if shape.ID() == cluster {
+			return shape.Partitions, shape.Partitions
+		}
+	}
+	return 0, 0
 }
 
 // chooseReplicaPorts gives each member a replica port. The user has not asked for these ports, so a free port
@@ -277,6 +326,26 @@ func (c *Cluster) ReplicaAddrs() (addresses []string) {
 	return addresses
 }
 
+// Partitions returns the partition count. During a change, it is the count before that change.
+func (c *Cluster) Partitions() int { return c.newestMap().Partitions() }
+
+// newestMap returns the newest map that any node has had.
+func (c *Cluster) newestMap() (newest ring.Map) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, s := range c.nodes {
+		if s == nil {
+			continue
+		}
+		for _, m := range []ring.Map{s.config.stored, s.router.Map().Map} {
+			if m.Epoch > newest.Epoch {
+				newest = m
+			}
+		}
+	}
+	return newest
+}
+
 // Node returns the latest run of a node, for example to stop it gracefully with [Server.Shutdown]. It returns nil if
 // the cluster has no such node.
 func (c *Cluster) Node(id int) *Server {
@@ -354,8 +423,7 @@ func (c *Cluster) Ready(ctx context.Context) error {
 
 // problem returns one reason why the cluster is not ready, or "".
 func (c *Cluster) problem(ctx context.Context) string {
-	partitions := c.configs[0].shape.Partitions
-	led, voters, running := make([]bool, partitions), make([]int, partitions), make([]int, partitions)
+	led, voters, running := map[int]bool{}, map[int]int{}, map[int]int{}
 	for _, s := range c.running() {
 		if state := s.monitor.State(); !state.Ready() {
 			return fmt.Sprintf("node %d: %s", s.ID(), state.Problems[0])
@@ -375,7 +443,7 @@ func (c *Cluster) problem(ctx context.Context) string {
 			}
 		}
 	}
-	for p := range partitions {
+	for p := range c.newestMap().Span() {
 		if !led[p] || 2*running[p] <= voters[p] { // a leader notices only later that it has lost its majority
 			return fmt.Sprintf("partition %d has no leader", p)
 		}
