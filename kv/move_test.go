@@ -107,6 +107,21 @@ func TestAMoveThatIsNotCommittedChangesNothing(t *testing.T) {
 	p.stores[1].reads("misplaced", "get a")
 }
 
+func TestATryReportsAPendingMove(t *testing.T) {
+	p := newPair(t, "set a 1")
+	isPending := func() bool {
+		c := p.stores[0]
+		return c.decode(c.store.Read(Command{Ops: []Op{StepHeader{}.Op(Try)}}.AppendTo(nil))).Results[0].HasPendingLayout()
+	}
+	before := isPending()
+	p.prepare(KeyRange{})
+	during := isPending()
+	p.release(true)
+	if after := isPending(); before || !during || after {
+		t.Errorf("a move is pending before its round: %t, during it: %t, after it: %t", before, during, after)
+	}
+}
+
 func TestASessionRemembersMisplaced(t *testing.T) {
 	p := newPair(t)
 	late := Command{Session: Session{ID: 7, Serial: 1}, Ops: []Op{lineOp("incr a")}}

@@ -101,6 +101,9 @@ func (r *Result) Layout() ring.Layout {
 	return ring.Layout{}
 }
 
+// HasPendingLayout reports whether the store that answered a [Try] without operations has a [Store.PendingLayout].
+func (r *Result) HasPendingLayout() bool { return len(r.Values) > 0 }
+
 // layoutParts returns the items of the layout and staging sections of a snapshot.
 func (s *Store) layoutParts() [][]byte {
 	locked := s.locks.keyRange

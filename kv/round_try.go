@@ -43,6 +43,9 @@ func (s *Store) try(c *Command) {
 		result := &s.results[0]
 		result.Value, result.Next = s.participant.fence.appendTo(nil), encodedLayout(s.place.layout)
 		result.Version = uint64(len(s.decisions.committed))
+		if pending := encodedLayout(s.PendingLayout()); pending != nil {
+			result.Values = [][]byte{pending}
+		}
 		return
 	}
 	steps := s.scale.Count(trySteps)

@@ -75,6 +75,7 @@ type Actor struct {
 	now     time.Duration
 	m       ring.Map
 	parts   []*part
+	single  bool // partition 0 holds all keys as far as is known, and is the only one that is copied
 	firstID uint64
 	silent  map[actors.NodeID]time.Duration // when a node last failed to answer, unless it has sent something since
 
@@ -136,12 +137,28 @@ func (a *Actor) adopt(m ring.Map) {
 	if m.Partitions() == 0 || m.Epoch < a.m.Epoch {
 		return
 	}
+	before := a.m
 	a.m = m
-	if len(m.Owners) > len(a.parts) {
+	switch {
+	case len(a.parts) == 0:
+		a.single = m.Span() == 1
+	case m.Span() > 1 || m.Layout.Number != before.Layout.Number:
+		a.copyAllGroups()
+	}
+	a.addParts()
+}
+
+// addParts begins the backup of the groups that it lacks.
+func (a *Actor) addParts() {
+	groups := len(a.m.Owners)
+	if a.single {
+		groups = 1
+	}
+	if groups > len(a.parts) {
 		a.abandonCut()
 	}
-	for n := len(a.parts); n < len(m.Owners); n++ {
-		a.parts = append(a.parts, &part{number: n, target: actors.NodeID(m.Holders(n)[0]), dueAt: a.now})
+	for n := len(a.parts); n < groups; n++ {
+		a.parts = append(a.parts, &part{number: n, target: actors.NodeID(a.m.Holders(n)[0]), dueAt: a.now})
 		a.ask(a.parts[n])
 	}
 }
@@ -248,7 +265,7 @@ func (a *Actor) ask(p *part) {
 	case p.stage == copiedStage && a.cut != 0:
 		q.ID, q.Relay, q.Reached = a.requestID(p, closeRequest), true, a.cut
 		if p.number == 0 && a.m.Level >= kv.KeyspaceLevel {
-			q.Body = usedGroupsQuery
+			q.Body = placementQuery
 		}
 	case p.next == 0: // a page without entries, which names the snapshot
 		q.ID, q.LogFrom, q.SnapshotFrom = a.requestID(p, logRequest), endOfLog, a.wantedSnapshot(p)
@@ -301,6 +318,10 @@ func (a *Actor) receiveResponse(from actors.NodeID, r message.Response) {
 		a.newest, p.confirmed = max(a.newest, r.Stamp), r.Position
 		a.advance(p, confirmedStage)
 		a.ask(p)
+	case kind == closeRequest && a.single:
+		if a.cut != 0 && cuts == a.cuts {
+			a.finishWholeCut(r.Body)
+		}
 	case kind == closeRequest && a.lacksGroups(r.Body):
 		a.askForMap()
 		p.waiting, p.dueAt = false, a.now+answerTimeout
@@ -322,7 +343,7 @@ func (a *Actor) review(p *part) {
 		return
 	}
 	if p.wholeCut != 0 {
-		a.finishWholeCut(p)
+		a.closeWholeCut(p)
 		return
 	}
 	switch p.stage {
@@ -382,9 +403,9 @@ func (a *Actor) abandonCut() {
 	}
 }
 
-// usedGroupsQuery asks partition 0 in how many groups rounds have committed steps. Keys may have moved to groups that an
-// outdated map lacks.
-var usedGroupsQuery = kv.Command{Ops: []kv.Op{kv.StepHeader{}.Op(kv.Try)}}.AppendTo(nil)
+// placementQuery asks partition 0 for its layout, and in how many groups rounds have committed steps. Keys may have moved
+// to groups that an outdated map lacks.
+var placementQuery = kv.Command{Ops: []kv.Op{kv.StepHeader{}.Op(kv.Try)}}.AppendTo(nil)
 
 // lacksGroups reports whether the answer to a close request names more groups than are being copied.
 func (a *Actor) lacksGroups(answer []byte) bool {

@@ -79,6 +79,7 @@ func (a *Actor) receivePage(p *part, from actors.NodeID, r message.Response) {
 	case p.next == 0 && a.isWholeCut(p, page):
 		a.fetchWholeCut(p, from, page)
 	case p.next == 0:
+		a.copyAllGroups()
 		p.next, p.goal = page.SnapshotIndex+1, r.Position
 		if page.SnapshotIndex > 0 {
 			a.beginFetch(p, from, page)

@@ -4,20 +4,22 @@ import (
 	"math"
 
 	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
 )
 
 // The only partition of a cluster needs no common cut. Any snapshot that includes the linearizable read is a backup, and
 // [Cut.Stream] converts it without building a store. The actor therefore asks a replica for such a snapshot. If the
-// replica declines, or runs an earlier release, the actor copies the log as it does for several partitions.
+// replica declines, or runs an earlier release, the actor copies the log as it does for several partitions. It also does
+// so if keys begin to move meanwhile, which the map may not show.
 
 // endOfLog is an index that no log reaches. A page from there has no entries.
 const endOfLog raft.Index = math.MaxInt64
 
 // wantedSnapshot returns the [message.Request.SnapshotFrom] for a partition whose copy has not begun.
 func (a *Actor) wantedSnapshot(p *part) raft.Index {
-	if len(a.parts) > 1 {
+	if !a.single {
 		return 0
 	}
 	return p.confirmed
@@ -42,13 +44,39 @@ func (a *Actor) fetchWholeCut(p *part, from actors.NodeID, page message.LogPage)
 	a.beginFetch(p, from, page)
 }
 
-// finishWholeCut ends the backup with the snapshot that has arrived, unless the cluster has gained partitions meanwhile.
-func (a *Actor) finishWholeCut(p *part) {
-	if len(a.parts) > 1 {
-		a.restart(p)
+// closeWholeCut takes the stamp of the snapshot that has arrived as the cut, and asks for the layout in force there or later.
+func (a *Actor) closeWholeCut(p *part) {
+	if p.stage != copyingStage {
 		return
 	}
+	a.advance(p, copiedStage)
+	a.copying = nil
+	a.cut, a.cuts = p.wholeCut, a.cuts+1
+	a.ask(p)
+}
+
+// finishWholeCut takes the answer to [placementQuery], and ends the backup unless keys may have moved since it began.
+// A pending move counts, because its keys may already be in use in their new partitions.
+func (a *Actor) finishWholeCut(answer []byte) {
+	if reply, err := kv.DecodeReply(answer); err == nil && len(reply.Results) == 1 {
+		if r := &reply.Results[0]; r.Layout().Number != a.m.Layout.Number || r.HasPendingLayout() {
+			a.ctx.Mark(markKeysMoved)
+			a.copyAllGroups()
+			return
+		}
+	}
 	a.ctx.Mark(markOnlySnapshot)
-	a.cut = p.wholeCut
 	a.succeed()
+}
+
+// copyAllGroups gives up a backup from one snapshot, if that was the plan. A common cut needs the spare groups too.
+func (a *Actor) copyAllGroups() {
+	if !a.single {
+		return
+	}
+	a.single = false
+	if p := a.parts[0]; p.wholeCut != 0 {
+		a.restart(p)
+	}
+	a.addParts()
 }

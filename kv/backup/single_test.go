@@ -40,7 +40,7 @@ func TestASinglePartitionIsCopiedFromANewSnapshot(t *testing.T) {
 		{"the replica declines", func(time.Duration) message.LogPage { return old }, 1, nil},
 		{"an earlier release", func(time.Duration) message.LogPage { return message.LogPage{SnapshotIndex: 5} }, 1, nil},
 	} {
-		cut, err := backUpSinglePartition(t, c.page)
+		cut, err := backUpSinglePartition(t, ring.Map{Owners: [][]ring.NodeID{{1}}}, kv.Result{Code: kv.OK}, c.page)
 		if !errors.Is(err, c.want) {
 			t.Errorf("%s: got %v, want %v", c.name, err, c.want)
 		} else if err == nil && (cut.Stamp != 60 || len(cut.Partitions[0].Snapshot) != 1 || len(cut.Partitions[0].Log) != c.logPages) {
@@ -49,16 +49,46 @@ func TestASinglePartitionIsCopiedFromANewSnapshot(t *testing.T) {
 	}
 }
 
-func backUpSinglePartition(t *testing.T, page func(now time.Duration) message.LogPage) (cut Cut, err error) {
+// The map shows a cluster that has gone from three partitions down to one.
+func TestSpareGroupsAreCopiedOnlyForACommonCut(t *testing.T) {
+	m := ring.Map{Owners: [][]ring.NodeID{{1}, {1}, {1}}, Level: kv.LayoutLevel, Layout: ring.Layout{Number: 4, Epoch: 1, Count: 1}}
+	same, next := m.Layout.AppendTo(nil), ring.Layout{Number: 5, Epoch: 2, Count: 3}.AppendTo(nil)
+	for _, c := range []struct {
+		name      string
+		snapshot  raft.Index
+		placement kv.Result
+		groups    int
+	}{
+		{"nothing moves", 6, kv.Result{Code: kv.OK, Version: 3, Next: same}, 1},
+		{"the replica declines", 5, kv.Result{Code: kv.OK, Version: 3, Next: same}, 3},
+		{"keys have moved", 6, kv.Result{Code: kv.OK, Version: 3, Next: next}, 3},
+		{"a move is pending", 6, kv.Result{Code: kv.OK, Version: 3, Next: same, Values: [][]byte{next}}, 3},
+	} {
+		page := func(time.Duration) message.LogPage {
+			return message.LogPage{SnapshotIndex: c.snapshot, SnapshotStamp: 60}
+		}
+		if cut, err := backUpSinglePartition(t, m, c.placement, page); err != nil || len(cut.Partitions) != c.groups {
+			t.Errorf("%s: got %+v, %v; want %d groups", c.name, cut, err, c.groups)
+		}
+	}
+}
+
+// backUpSinglePartition runs a backup whose map never changes. Partition 0 answers [placementQuery] with placement.
+func backUpSinglePartition(
+	t *testing.T, m ring.Map, placement kv.Result, page func(now time.Duration) message.LogPage,
+) (cut Cut, err error) {
 	ctx := &testContext{}
 	err = errors.New("the backup has not ended")
 	a := NewActor(ActorConfig{Spool: io.Discard, StallTimeout: 10 * time.Second, Done: func(c Cut, failure error) { cut, err = c, failure }})
-	answer := func(m actors.Message) actors.Message {
-		switch q := m.(type) {
+	answer := func(request actors.Message) actors.Message {
+		switch q := request.(type) {
 		case wire.MapRequest:
-			return wire.ClusterMap{Map: ring.Map{Owners: [][]ring.NodeID{{1}}}}
+			return wire.ClusterMap{Map: m}
 		case message.Request:
 			r := message.Response{ID: q.ID, Outcome: message.Done, Leader: 1, Stamp: 60, Observed: 1, Position: 6}
+			if len(q.Body) > 0 {
+				r.Body = kv.Reply{Verdict: kv.Applied, Results: []kv.Result{placement}}.AppendTo(nil)
+			}
 			if q.LogFrom == 0 {
 				return r
 			}
