@@ -267,9 +267,7 @@ func (l *Loader) takeRecord(r *stateReader) {
 	case version == 0 || version > l.store.stamp:
 		l.fail("key %s was written at %d, but the state's timestamp is %d", cut(key), version, l.store.stamp)
 	default:
-		if l.store.records.last == provenRecords {
-			l.presize()
-		}
+		l.maybePresize()
 		l.records--
 		l.record, l.missing = l.addRecord(key), int(size)
 		l.record.version = version
@@ -304,15 +302,21 @@ func (l *Loader) endCollection() {
 	l.inCollection = false
 }
 
-// The record count in a header is trusted once provenRecords records have arrived. The index is then sized for all
-// records at once, up to maxPresized, which takes 18 MiB. Growing the map gradually makes loading 50% slower.
+// The record count in a header is trusted up to trustFactor times the records that have arrived. The index is sized for
+// that many after fewProven records, which takes at most 18 MiB, and again after manyProven records if it is still too
+// small. Growing the map gradually makes loading 50% slower.
 const (
-	provenRecords = 1 << 14
-	maxPresized   = 1 << 20
+	fewProven, manyProven = 1 << 14, 1 << 18
+	trustFactor           = 64
 )
 
-func (l *Loader) presize() {
-	byHash := make(map[uint32]recordID, min(provenRecords+l.records, maxPresized))
+func (l *Loader) maybePresize() {
+	arrived := uint64(l.store.records.last)
+	isTooSmall := arrived == fewProven || (arrived == manyProven && arrived+l.records > trustFactor*fewProven)
+	if !isTooSmall {
+		return
+	}
+	byHash := make(map[uint32]recordID, min(arrived+l.records, trustFactor*arrived))
 	maps.Copy(byHash, l.store.records.byHash)
 	l.store.records.byHash = byHash
 }

@@ -234,11 +234,11 @@ func TestLoadAllocatesWhatArrives(t *testing.T) {
 	huge := stated(9, MaxSessions, 1<<60)
 	huge = huge[:len(huge)-stateSumBytes]
 	var proven []byte
-	for i := range provenRecords + 1 {
+	for i := range fewProven + 1 {
 		proven = fmt.Appendf(append(proven, 6), "%06d", i)
 		proven = append(proven, 1, 0, 0, 0, 0, 0, 0, 0, 0)
 	}
-	many := stated(9, 0, 4*maxPresized, proven...)
+	many := stated(9, 0, 4*trustFactor*fewProven, proven...)
 	value := stated(9, 0, 1<<60, append([]byte{1, 'k', 1, 0, 0, 0, 0, 0, 0, 0}, 0x80, 0x80, 0x80, 4, 'x')...)
 	for _, promise := range []struct {
 		name  string
