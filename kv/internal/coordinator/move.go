@@ -18,7 +18,8 @@ import (
 // A mover is what the coordinator knows about a change of the partition count beyond one round.
 type mover struct {
 	restUntil time.Duration
-	limit     int      // how many bytes one partition gives to a range; zero until the first range
+	lastRound uint64   // the number of the newest round when the last move ended
+	limit     int      // how many bytes one partition gives to a range; zero until the first range of a change
 	long      longCopy // see longvalue.go
 	paused    string   // see [wire.CoordinatorStatus]
 
@@ -33,9 +34,9 @@ type nextMove struct{}
 
 const (
 	// moveBytes is about how much one round moves.
-	moveBytes = 1 << 20
-	// restFactor is how much longer than its last round the mover rests, so that clients keep most of the time.
-	restFactor = 2
+	moveBytes = 2 << 20
+	// keyBytes is what each key of a range counts beside its value, because a round of many small keys is slow.
+	keyBytes = 1 << 10
 	maxRest    = time.Second
 	rateWindow = 2 * time.Second
 )
@@ -99,10 +100,15 @@ func (m move) force(o kv.Op) kv.Op {
 
 // runMove is the task that moves the next range, or copies the next piece of a long value.
 func (a *Actor) runMove() {
-	began := a.ctx.Now()
+	began, othersRan := a.ctx.Now(), a.rounds != a.mover.lastRound
 	err := a.moveNext(a.router.Map().Resize)
 	now := a.ctx.Now()
-	rest := min(restFactor*(now-began), maxRest)
+	// Moves take half of the time. Other rounds wait for each move, so they get two thirds.
+	rest := now - began
+	if othersRan {
+		rest *= 2
+	}
+	rest = min(rest, maxRest)
 	switch {
 	case err == nil:
 		a.mover.paused = ""
@@ -116,7 +122,7 @@ func (a *Actor) runMove() {
 		a.mover.paused, rest = err.Error(), maxRest
 	}
 	a.mover.measureRate(now, a.layout)
-	a.mover.restUntil = now + rest
+	a.mover.restUntil, a.mover.lastRound = now+rest, a.rounds
 	a.ctx.After(rest, nextMove{})
 }
 
@@ -223,7 +229,7 @@ func (r *round) distribute(m move) (imports [][]byte, err error) {
 	imports = make([][]byte, m.span)
 	destination, bytes := ring.Layout{Count: m.count}, 0
 	for _, s := range r.used {
-		bytes += len(s.results[1].Value)
+		bytes += len(s.results[1].Value) + r.scale.Bytes(keyBytes)*int(s.results[1].Number)
 		for moved := range kv.MovedKeys(s.results[1].Value) {
 			if !m.keys.Holds(moved.Key) {
 				continue
@@ -237,12 +243,9 @@ func (r *round) distribute(m move) (imports [][]byte, err error) {
 			imports[p] = moved.AppendTo(imports[p])
 		}
 	}
-	switch budget := r.scale.Bytes(moveBytes); {
-	case bytes < budget/2:
-		r.mover.limit = min(2*r.mover.limit, budget)
-	case bytes > budget:
-		r.mover.limit = max(r.mover.limit/2, budget/m.span, 1)
-	}
+	budget := r.scale.Bytes(moveBytes)
+	fitting := r.mover.limit * budget / max(bytes, 1)
+	r.mover.limit = max(min(fitting, 2*r.mover.limit, budget), 1)
 	return imports, nil
 }
 
@@ -293,6 +296,9 @@ func (r *round) commitLayout(l ring.Layout) error {
 	r.ctx.Mark(markMoved)
 	r.noteCommitted(d)
 	r.layout = l
+	if !l.Changing() {
+		r.mover.limit = 0 // the next change may take keys from more partitions
+	}
 	return nil
 }
 
