@@ -55,12 +55,13 @@ func (r *round) prepareResize() {
 		r.resizeWaits(fmt.Sprintf("node %d lacks memory or disk space: raise --max-memory, free disk space, or delete keys", short[0].Node))
 		return
 	}
-	if count > len(r.m.Owners) {
+	unprepared := r.unprepared(0, len(r.m.Owners))
+	switch {
+	case len(unprepared) > 0:
+	case count > len(r.m.Owners):
 		r.addGroups(count)
 		return
-	}
-	unprepared := r.unprepared(0, len(r.m.Owners))
-	if len(unprepared) == 0 {
+	default:
 		r.steps.Resize.Kind = directory.MoveKeys
 		return
 	}
