@@ -320,6 +320,14 @@ func (c *Consensus) Restored(id Group, n Node, i raft.Index, state uint64) {
 	c.mustHaveState(g, n, i, state)
 }
 
+// SnapshotKept is told when n reports that its state includes its snapshot of index i. Without this report, a replica that
+// starts from a snapshot of its whole log would seem to be empty until it applies another entry.
+func (c *Consensus) SnapshotKept(id Group, n Node, i raft.Index) {
+	if m := c.groups[id].image(n); !m.started && i == m.base {
+		m.applied = max(m.applied, i)
+	}
+}
+
 // Rebuilt is told when n has dropped its state and loaded its own snapshot again, without a restart.
 func (c *Consensus) Rebuilt(id Group, n Node) { c.groups[id].image(n).applied = 0 }
 

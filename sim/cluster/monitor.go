@@ -227,6 +227,8 @@ func (o *monitor) sent(e *sim.Event) {
 		if g, isPeer := message.GroupOf(e.To.Name); isPeer {
 			o.protocol.HintReceived(check.Group(g), check.Node(e.Node), check.Node(m.Node))
 		}
+	case snapshot.Keep:
+		o.consensus.SnapshotKept(check.Group(m.Group), check.Node(e.Node), m.Index)
 	case node.Left:
 		o.protocol.LeadershipHandedOver(check.Node(e.Node), m.Kept)
 	case snapshot.PieceRequest, snapshot.Piece:

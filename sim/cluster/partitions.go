@@ -105,3 +105,9 @@ func (l *lane) longValuesAreReadable() bool {
 	isBehind := func(other *lane) bool { return !other.hasTypes }
 	return !l.plan.Elastic.Enabled() || l.plan.Limits.Scale == 0 || !slices.ContainsFunc(l.lanes(), isBehind)
 }
+
+// neededCoordinator reports whether the answer to e, which spans partitions now, shows that its client can use the
+// coordinator. A client gathers a scan by itself, and may have sent e before the keys moved apart.
+func (l *lane) neededCoordinator(e *operation) bool {
+	return !e.blocks && !e.inAll && (l.plan.Cluster.Partitions == 1 || l.spansAtFirst(e))
+}

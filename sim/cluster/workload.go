@@ -445,7 +445,7 @@ func (l *lane) done(e *operation, c *router.Call) {
 		e.recordAnswer(l.world.Now(), c.Results)
 		l.remember(c)
 		l.hasTypes = l.hasTypes || c.Ops[0].Kind == kv.Do || c.Ops[0].IsScript()
-		l.hasKeyspace = l.hasKeyspace || (e.spans() && !e.blocks)
+		l.hasKeyspace = l.hasKeyspace || (e.spans() && l.neededCoordinator(e))
 	case outcomeUnknown(c):
 		if !slices.ContainsFunc(e.ops, kv.Op.IsWrite) {
 			l.fail(check.DefiniteFailure, fmt.Sprintf("client %d received an unknown outcome for a read\nrequest: %v", l.clientNumber(), c))
