@@ -41,7 +41,7 @@ const stepSeparator = "=== next step ===\n"
 // The commands of getting-started.md, from the installation on, work in one shell and print what the page shows.
 func TestGettingStarted(t *testing.T) {
 	if testing.Short() {
-		t.Skip("short: builds the binary and starts three processes")
+		t.Skip("short: builds the binary and starts four processes")
 	}
 	for _, program := range []string{"bash", "redis-cli"} {
 		if _, err := exec.LookPath(program); err != nil {

@@ -25,7 +25,7 @@ func TestManualListsFlags(t *testing.T) {
 	}
 	root, known := newRoot(), []string{}
 	for _, verb := range []string{"init", "serve", "dev", "status", "ready", "get", "put", "del", "incr", "cas",
-		"node list", "node drain", "node remove", "node keep", "settings", "upgrade", "backup",
+		"node list", "node drain", "node remove", "node keep", "settings", "partitions", "upgrade", "backup",
 		"recover inspect", "recover plan", "recover apply", "recover undo"} {
 		cmd, _, err := root.Find(strings.Fields(verb))
 		if err != nil {

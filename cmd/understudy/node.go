@@ -278,6 +278,9 @@ func (v clusterView) members() []memberStatus {
 		list[i].Node, byID[m.ID] = v.Node(m), &list[i]
 	}
 	for p, owners := range v.Owners {
+		if v.Spare(p) {
+			continue
+		}
 		for _, id := range owners {
 			byID[id].Replicas++
 		}

@@ -69,7 +69,7 @@ func (shown replicaColumn) cell(text string) string {
 // printStatus writes the tables of status, optionally with a line for each replica.
 func printStatus(out io.Writer, s status.Cluster, replicas bool) error {
 	printWarnings(out, s.Warnings)
-	printRemarks(out, "NOTE", s.UpgradeNotes())
+	printRemarks(out, "NOTE", slices.Concat(s.UpgradeNotes(), s.PartitionNotes()))
 	printWarnings(out, s.BypassWarnings())
 	printRemarks(out, "NOTE", s.OpenPortNotes())
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)

@@ -27,6 +27,8 @@ type CoordinatorStatus struct {
 	KeysPerSecond uint64
 	// Paused says why a change of the partition count makes no progress, or is empty.
 	Paused string
+	// BusyPercent is the share of the recent time in which a round with calls was running.
+	BusyPercent uint64
 }
 
 // AppendTo appends the encoding of s to b.
@@ -39,7 +41,8 @@ func (s CoordinatorStatus) AppendTo(b []byte) []byte {
 	b = field.AppendNumber(b, 6, uint64(s.RoundAge))
 	b = field.AppendBytes(b, 7, s.Layout.AppendTo(nil))
 	b = field.AppendNumber(b, 8, s.KeysPerSecond)
-	return field.AppendBytes(b, 9, []byte(s.Paused))
+	b = field.AppendBytes(b, 9, []byte(s.Paused))
+	return field.AppendNumber(b, 10, s.BusyPercent)
 }
 
 func readCoordinator(outer *field.Reader) (s CoordinatorStatus) {
@@ -64,6 +67,8 @@ func readCoordinator(outer *field.Reader) (s CoordinatorStatus) {
 			s.KeysPerSecond = d.Uint()
 		case 9:
 			s.Paused = d.Text(ring.MaxTextBytes)
+		case 10:
+			s.BusyPercent = d.Uint()
 		}
 	}
 	outer.Check(!d.Failed())

@@ -61,6 +61,7 @@ type Actor struct {
 	progressed  bool // since the last tick
 	releasesDue bool // some have failed, and are sent again at the next tick
 	counts      wire.CoordinatorStatus
+	load        load
 }
 
 // tick is what the actor sends itself while it has calls, and nextTurn while its task is suspended for other actors.

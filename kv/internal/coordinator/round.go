@@ -303,6 +303,9 @@ func (r *round) end(answers *heldAnswers) {
 		q.waiting = append(returned, q.waiting...)
 		slices.SortFunc(q.waiting, func(a, b *call) int { return cmp.Compare(a.number, b.number) })
 	}
+	if len(r.calls) > 0 {
+		r.load.add(r.began, r.ctx.Now())
+	}
 	r.round, r.calls = nil, nil
 }
 

@@ -67,7 +67,7 @@ func (m *Monitor) observeOnDemand(ctx context.Context, nodes Nodes, self actors.
 			return
 		}
 		o := &Observation{View: view, At: time.Now(), Summary: status.Summarize(view), replaced: make(chan struct{})}
-		cost := time.Duration(len(view.Members))*lifePerMember + time.Duration(view.Partitions())*lifePerPartition
+		cost := time.Duration(len(view.Members))*lifePerMember + time.Duration(len(view.Owners))*lifePerPartition
 		o.expires = o.At.Add(max(minObservationLife, cost))
 		o.page = sync.OnceValue(func() []byte { return encodePage(o, self) })
 		m.observation.Store(o)

@@ -69,8 +69,9 @@ func encodePage(o *Observation, self actors.NodeID) []byte {
 	v, s := o.View, o.Summary
 	d := pageData{
 		Name: v.Name, Self: ring.NodeID(self), At: o.At.UnixMilli(), LastBackup: v.LastBackup, Level: s.Level.Level,
-		Warnings: slices.Concat(s.Warnings, s.BypassWarnings()), Notes: slices.Concat(s.UpgradeNotes(), s.OpenPortNotes(), moveNotes(v)),
-		Nodes: []pageNode{}, Partitions: []pagePartition{},
+		Warnings: slices.Concat(s.Warnings, s.BypassWarnings()),
+		Notes:    slices.Concat(s.UpgradeNotes(), s.PartitionNotes(), s.OpenPortNotes(), moveNotes(v)),
+		Nodes:    []pageNode{}, Partitions: []pagePartition{},
 	}
 	for _, n := range s.Nodes {
 		a, answered := v.Answers[n.ID]
@@ -101,11 +102,11 @@ func encodePage(o *Observation, self actors.NodeID) []byte {
 
 // moveNotes reports the partitions that are not on their assigned nodes. The matrix shows only the few that move right now.
 func moveNotes(v status.View) []string {
-	misplaced := v.GroupsWhere(func(p int) bool { return p != ring.Directory && !ring.SameNodes(v.Owners[p], v.Goal.Owners[p]) })
+	misplaced := v.GroupsWhere(func(p int) bool { return p < v.Span() && !ring.SameNodes(v.Owners[p], v.Goal.Owners[p]) })
 	if len(misplaced) == 0 {
 		return nil
 	}
-	return []string{fmt.Sprintf("%d of %d partitions have yet to move", len(misplaced), v.Partitions())}
+	return []string{fmt.Sprintf("%d of %d partitions have yet to move", len(misplaced), v.Span())}
 }
 
 func newPagePartition(v status.View, group status.Partition, moves map[int]status.Move) pagePartition {

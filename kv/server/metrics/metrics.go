@@ -102,6 +102,10 @@ func newDesc(name, help string, labels ...string) *prometheus.Desc {
 // The metrics. docs/monitoring.md has the same table.
 var (
 	buildInfo       = newDesc("build_info", "Always 1, labeled with the version of the binary.", "version")
+	partitionCount  = newDesc("partition_count", "Number of partitions; during a change, the number before that change.")
+	partitionTarget = newDesc("partition_count_target", "Number of partitions when the change that is under way, if any, is complete.")
+	changeKeysLeft  = newDesc("partition_change_keys_left", "Keys that a change of the partition count has yet to place.")
+	changePaused    = newDesc("partition_change_paused", "Whether a change of the partition count is waiting or paused.")
 	readyNow        = newDesc("ready", "Whether the node is ready, as reported by /readyz.")
 	warning         = newDesc("warning", "Whether a warning is active, by warning code.", "code")
 	replicas        = newDesc("replicas", "Number of replicas on this node, by state.", "state")
@@ -298,7 +302,7 @@ func (c collector) collectCluster(s *admin.State, gauge func(*prometheus.Desc, f
 		}
 	}
 	short := 0
-	for p, owners := range m.Owners {
+	for p, owners := range m.Owners[:min(m.Span(), len(m.Owners))] {
 		copies := ring.Without(owners, down)
 		if r, _ := s.Replica(p); r.Raft.Damaged || r.Stopped != "" {
 			copies = ring.Without(copies, []ring.NodeID{ring.NodeID(s.ID)})
@@ -309,9 +313,15 @@ func (c collector) collectCluster(s *admin.State, gauge func(*prometheus.Desc, f
 	}
 	cannotBegin := func(w wire.Wait) bool {
 		_, begun := m.Move(w.Partition)
-		return !begun
+		return !begun && !w.Resize
 	}
 	gauge(mapEpoch, float64(m.Epoch))
+	gauge(partitionCount, float64(m.Partitions()))
+	if m.Resizing() {
+		gauge(partitionTarget, float64(m.Resize.Partitions))
+	} else {
+		gauge(partitionTarget, float64(m.Partitions()))
+	}
 	gauge(lastBackup, float64(m.LastBackup))
 	gauge(moves, float64(len(m.Moves)))
 	gauge(underReplicated, float64(short))

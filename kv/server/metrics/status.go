@@ -1,6 +1,7 @@
 package metrics
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -8,6 +9,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/understudy-kv/understudy/kv/server/admin"
+	"github.com/understudy-kv/understudy/kv/server/status"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -26,9 +28,12 @@ func (c collector) collectStatus(s *admin.State, gauge func(*prometheus.Desc, fl
 	if o.At.IsZero() {
 		return
 	}
-	partitions := o.View.GroupsWhere(func(p int) bool { return p != ring.Directory && o.View.Unavailable(p) })
+	partitions := o.View.GroupsWhere(func(p int) bool { return p < o.View.Span() && o.View.Unavailable(p) })
 	gauge(statusWarnings, float64(len(o.Summary.Warnings)))
 	gauge(unavailable, float64(len(partitions)))
+	change := cmp.Or(o.Summary.Resize, new(status.Resize))
+	gauge(changeKeysLeft, float64(change.KeysLeft))
+	gauge(changePaused, boolValue(change.Reason != ""))
 }
 
 // memoryCapacity returns the memory of the machine, or the limit of the container if that is lower.

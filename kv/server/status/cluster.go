@@ -24,6 +24,11 @@ type Cluster struct {
 	Moves      []Move      `json:"moves"`
 	Level      Level       `json:"featureLevel"`
 	Rounds     *Rounds     `json:"rounds,omitempty"`
+	// Resize is the change of the partition count that is under way. Partitions then lists all groups that take part.
+	Resize          *Resize `json:"partitionChange,omitempty"`
+	AutomaticGrowth bool    `json:"automaticGrowth"`
+	// GrowthCost describes the work across partitions if automatic growth has made it heavy.
+	GrowthCost string `json:"growthCost,omitempty"`
 }
 
 // A Directory describes the directory group.
@@ -87,7 +92,8 @@ type Node struct {
 	DeadIn     Seconds `json:"deadInSeconds,omitempty"`
 }
 
-// A Partition describes a partition and those of its replicas that answered.
+// A Partition describes a partition and those of its replicas that answered. While the count changes, the slots are
+// those under the higher count.
 type Partition struct {
 	Partition int       `json:"partition"`
 	FirstSlot uint16    `json:"firstSlot"`
@@ -127,6 +133,7 @@ type Replica struct {
 // Summarize arranges a view by node and partition, and finds what needs attention.
 func Summarize(v View) Cluster {
 	s := Cluster{Cluster: v.Cluster, Epoch: v.Epoch, Moves: v.ActiveMoves(), Level: v.levelStatus(), Rounds: v.roundsStatus()}
+	s.Resize, s.AutomaticGrowth, s.GrowthCost = v.ActiveResize(), v.AutoGrow, v.growthCost()
 	replicas := map[int][]Replica{}
 	for _, m := range v.Members {
 		s.Nodes = append(s.Nodes, v.Node(m))
@@ -137,8 +144,8 @@ func Summarize(v View) Cluster {
 			}
 		}
 	}
-	for p := range v.Partitions() {
-		first, last := v.SlotsOf(p)
+	for p := range v.Span() {
+		first, last := ring.SlotsOf(p, v.Span())
 		s.Partitions = append(s.Partitions, newPartitionStatus(p, first, last, replicas[p]))
 	}
 	if v.Bootstrapped() {

@@ -168,3 +168,14 @@ func (z Resize) Progress() string {
 
 // String describes the change and its progress in one line.
 func (z Resize) String() string { return z.Title() + ": " + z.Progress() }
+
+// PartitionNotes describes a change of the partition count, and the cost of automatic growth.
+func (s Cluster) PartitionNotes() (notes []string) {
+	if s.Resize != nil {
+		notes = append(notes, s.Resize.String())
+	}
+	if s.GrowthCost != "" {
+		notes = append(notes, s.GrowthCost)
+	}
+	return notes
+}

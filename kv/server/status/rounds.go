@@ -31,7 +31,7 @@ type Rounds struct {
 
 // roundsStatus returns nil for a cluster that has no rounds.
 func (v View) roundsStatus() *Rounds {
-	if v.Level < kv.KeyspaceLevel || v.Partitions() == 1 {
+	if v.Level < kv.KeyspaceLevel || v.Span() == 1 {
 		return nil
 	}
 	s := &Rounds{Coordinator: v.Leader(0)}
@@ -44,10 +44,24 @@ func (v View) roundsStatus() *Rounds {
 		}
 	}
 	s.RoundAge = Seconds(v.Answers[s.Coordinator].Coordinator.RoundAge.Seconds())
-	for p := range v.Partitions() {
+	for p := range v.Span() {
 		s.LockAge = max(s.LockAge, Seconds(v.lockAge(p).Seconds()))
 	}
 	return s
+}
+
+// Work across partitions is heavy if the coordinator has been busy for this share of the recent time.
+const heavyPercent = 25
+
+// growthCost describes heavy work across partitions in a cluster that has grown by itself, or returns "".
+func (v View) growthCost() string {
+	busy := v.Answers[v.Leader(0)].Coordinator.BusyPercent
+	if !v.AutoGrow || v.Layout.Number == 0 || v.Resizing() || busy < heavyPercent {
+		return ""
+	}
+	return fmt.Sprintf("the cluster has grown by itself to %d partitions, and work across partitions keeps the coordinator busy %d%% of "+
+		"the time. Such transactions, scripts and pipelines are several times slower than within one partition: give related keys one "+
+		"hash tag, or run 'understudy partitions 1' if the data fits on one node", v.Partitions(), busy)
 }
 
 // lockAge returns the age of the locks at a partition's leader. A follower may just not have learned of the release.

@@ -157,13 +157,20 @@ func (o Obstacle) String() string {
 // Obstacles lists the groups without a majority, and why moves cannot begin or the partition count cannot change.
 func (v View) Obstacles() (list []Obstacle) {
 	stopped := v.GroupsWhere(v.LacksMajority)
-	var needed []ring.NodeID
-	for _, p := range stopped {
-		needed = append(needed, ring.Without(v.absent(v.Holders(p)), needed)...)
-	}
-	if len(stopped) > 0 {
-		list = append(list, Obstacle{stopped, "no majority without " + directory.NodeNames(needed) +
-			": start the missing nodes; if they are permanently lost, see 'understudy recover --help'"})
+	for _, spare := range []bool{false, true} {
+		groups := slices.DeleteFunc(slices.Clone(stopped), func(p int) bool { return v.Spare(p) != spare })
+		var needed []ring.NodeID
+		for _, p := range groups {
+			needed = append(needed, ring.Without(v.absent(v.Holders(p)), needed)...)
+		}
+		reason := "no majority without " + directory.NodeNames(needed) +
+			": start the missing nodes; if they are permanently lost, see 'understudy recover --help'"
+		if spare {
+			reason = "spare and without keys, but " + reason
+		}
+		if len(groups) > 0 {
+			list = append(list, Obstacle{groups, reason})
+		}
 	}
 	if reason := v.resizeObstacle(); reason != "" {
 		list = append(list, Obstacle{Reason: reason})
@@ -218,7 +225,7 @@ func (v View) copyWarnings() (list []string) {
 	}
 	for up := factor - 1; up > 0; up-- {
 		short := v.GroupsWhere(func(p int) bool {
-			return p != ring.Directory && !v.LacksMajority(p) && len(v.Owners[p])-len(v.absent(v.Owners[p])) == up
+			return p != ring.Directory && !v.Spare(p) && !v.LacksMajority(p) && len(v.Owners[p])-len(v.absent(v.Owners[p])) == up
 		})
 		if len(short) > 0 {
 			list = append(list, fmt.Sprintf("%s: only %d of %d replicas up%s", GroupNames(short), up, factor, advice))
