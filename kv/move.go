@@ -228,6 +228,23 @@ func (s *Store) setLayout(o *Op) Result {
 	return Result{Code: OK}
 }
 
+// AdoptLayout is for a store whose state starts a new Raft group, as in a recovery. It gives the store a committed layout
+// that is at least as new as its own, and removes the keys that it then no longer owns. A pending move is completed if it
+// has made that layout, and is dropped otherwise.
+func (s *Store) AdoptLayout(l ring.Layout) {
+	if s.locks.keyRange != nil {
+		if s.PendingLayout() == l {
+			s.Settle(s.participant.fence)
+		}
+		s.participant.pending = nil
+		s.resumeDeadlines()
+		s.locks.clear()
+	}
+	if l.Number > s.place.layout.Number {
+		s.setLayout(new(KeyRange{}.SetLayoutOp(l)))
+	}
+}
+
 // dropForeign removes the keys of a range that the store no longer owns.
 func (s *Store) dropForeign(t *table, keys KeyRange) {
 	var foreign [][]byte

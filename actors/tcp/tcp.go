@@ -263,6 +263,9 @@ func classOf(messageBytes int) class {
 	return small
 }
 
+// Connected reports whether a client has a connection to this server.
+func (t *Transport) Connected(client actors.NodeID) bool { return t.route(client, small) != nil }
+
 // route returns the queue for messages of a class to a node, or nil.
 func (t *Transport) route(to actors.NodeID, c class) *queue {
 	t.mu.RLock()

@@ -259,7 +259,10 @@ func printRecoveryPlan(out io.Writer, p recovery.Plan, file string) {
 	fmt.Fprintf(out, "surviving:\t%s\npermanently excluded:\t%s\n", directory.NodeNames(survivors), directory.NodeNames(p.Lost))
 	fmt.Fprintln(out, "\nPARTITION\tSLOTS\tOUTCOME\tCOPIES ON\tMISSING\tKEYS\tLAST ENTRY")
 	for i, partition := range p.Partitions {
-		first, last := p.Map.SlotsOf(i)
+		if partition.Spare {
+			continue
+		}
+		first, last := ring.SlotsOf(i, p.Map.Span())
 		fmt.Fprintf(out, "%d\t%d-%d\t%s\t%s\t%s\t%d\t%s\n", i, first, last, partition.Outcome,
 			cmp.Or(status.Ranges(partition.Copies), "-"), cmp.Or(status.Ranges(partition.Missing), "-"), partition.Keys, timeOfEntry(partition.Last))
 	}
@@ -288,7 +291,14 @@ func describeLoss(p recovery.Plan) (text string) {
 	line(recovery.Complete, "every acknowledged write is kept")
 	line(recovery.MayLose, "acknowledged writes MAY BE LOST")
 	line(recovery.Empty, "no replica survives, ALL KEYS ARE LOST")
-	if p.Map.Level >= kv.KeyspaceLevel && len(p.Partitions) > 1 && len(p.With(recovery.Complete)) < len(p.Partitions) {
+	complete := len(p.With(recovery.Complete)) == p.Map.Span()
+	if z := p.Map.Resize; p.Map.Resizing() {
+		text += fmt.Sprintf("the change from %d to %s was under way, and continues after the recovery\n", z.From, directory.CountName(z.Partitions))
+	}
+	if len(p.Layout) > 0 && !complete {
+		text += "keys that a change of the partition count has moved to a partition that is not complete MAY BE LOST, however old they are\n"
+	}
+	if p.Map.Level >= kv.KeyspaceLevel && p.Map.Span() > 1 && !complete {
 		text += "commands, transactions and scripts across partitions MAY BE TORN: kept in one partition and lost in another\n"
 		if p.Partitions[0].Outcome != recovery.Complete {
 			text += "partition 0 records their outcomes, so even a complete partition may lose its share of the last ones\n"

@@ -33,6 +33,9 @@ func SetScale(m peer.StateMachine, p scale.Percent) { m.(*machine).store.SetScal
 // ResetTerm calls [kv.Store.ResetTerm] for a machine from [NewMachine].
 func ResetTerm(m peer.StateMachine) { m.(*machine).store.ResetTerm() }
 
+// StoreOf returns the store of a machine that [NewMachine] has made.
+func StoreOf(m peer.StateMachine) *kv.Store { return m.(*machine).store }
+
 // Items is [kv.Store.Items], for the checks of the simulator.
 func (m *machine) Items() iter.Seq[*kv.Item] { return m.store.Items() }
 

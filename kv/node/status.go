@@ -129,6 +129,9 @@ func (n *Node) status() wire.NodeStatus {
 	s.PeerPortOpen, s.RedisPortOpen = n.config.PeerPortOpen, n.config.RedisPortOpen && DefaultUserIsOpen(n.config.Users)
 	s.Users, s.UsersVersion = uint64(len(n.config.Users.List)), n.usersVersion()
 	s.Coordinator = n.coordination.status
+	if n.config.OldClients != nil {
+		s.OldClients = n.config.OldClients()
+	}
 	if n.config.Process != nil {
 		s.Process = n.config.Process()
 	}

@@ -68,6 +68,7 @@ func (s *source) write(ctx context.Context, to *disk.Directory, plan Plan, repor
 			}
 			machine = replayed
 			node.ResetTerm(machine)
+			plan.adoptLayout(machine, p)
 		}
 		members := raft.Configuration{Voters: convert[raft.ID](m.OwnersOf(p)), Epoch: m.Epoch}
 		slices.Sort(members.Voters)

@@ -60,6 +60,8 @@ type Replica struct {
 	Outgoing []raft.ID `json:"outgoing,omitempty"`
 	Keys     uint64    `json:"keys"`
 	Hash     ID        `json:"hash"` // of all commands and replies so far
+	// Layout is the encoded [ring.Layout] of a store that has taken part in a move of keys.
+	Layout []byte `json:"layout,omitempty"`
 }
 
 // A Position is an entry of a log. The zero Position is before the first.
@@ -189,6 +191,11 @@ func (s *source) replay(ctx context.Context, p int) (Replica, peer.StateMachine,
 	summary := machine.Summary()
 	r.Removed = saved.Tombstone != nil || !log.Floor.ReachedBy(r.Logged.Index, r.Logged.Term)
 	r.Voters, r.Outgoing, r.Keys, r.Hash = members.Voters, members.Outgoing, summary.Items, ID(summary.Hash)
+	if p != ring.Directory {
+		if l := node.StoreOf(machine).Layout(); l.Number > 0 {
+			r.Layout = l.AppendTo(nil)
+		}
+	}
 	return r, machine, nil
 }
 

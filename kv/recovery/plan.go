@@ -47,6 +47,8 @@ type Plan struct {
 	Map Map `json:"map"`
 	// Users are the first users of the new cluster.
 	Users Users `json:"users,omitzero"`
+	// Layout, unless empty, is the encoded [ring.Layout] that all stores adopt.
+	Layout []byte `json:"layout,omitempty"`
 }
 
 // A Survivor is a node with a report.
@@ -67,6 +69,8 @@ type Partition struct {
 	Keys   uint64        `json:"keys"`
 	// Missing are the voters that are no witnesses.
 	Missing []ring.NodeID `json:"missing"`
+	// Spare is set for a group beyond the partition count. It has no keys to lose.
+	Spare bool `json:"spare,omitzero"`
 }
 
 // An Outcome says whether a group loses acknowledged writes.
@@ -112,22 +116,29 @@ func NewPlan(reports []Report, first ring.Map) (Plan, error) {
 			p.Partitions = append(p.Partitions, verdict)
 		}
 	}
-	m, err := s.newMap(p.Partitions)
+	layout := s.commonLayout()
+	m, err := s.newMap(p.Partitions, layout)
 	if err != nil {
 		return Plan{}, err
 	}
 	p.Users = Users{s.newestUsers()}
 	m.UsersVersion = p.Users.Version
 	p.Map = Map{m}
+	for i := range p.Partitions {
+		p.Partitions[i].Spare = m.Spare(i)
+	}
+	if p.needsLayout(layout) {
+		p.Layout = layout.AppendTo(nil)
+	}
 	p.Growth = float64(m.Replicas*len(s.old.Held())) / float64(s.old.Replicas*len(m.Members))
 	p.NewCluster = p.id()
 	return p, nil
 }
 
-// With returns the partitions that have an outcome.
+// With returns the partitions that have an outcome, without spare groups.
 func (p Plan) With(o Outcome) (partitions []int) {
 	for _, partition := range p.Partitions {
-		if partition.Outcome == o {
+		if partition.Outcome == o && !partition.Spare {
 			partitions = append(partitions, partition.Partition)
 		}
 	}
@@ -136,7 +147,7 @@ func (p Plan) With(o Outcome) (partitions []int) {
 
 // Lossless reports whether all acknowledged writes, and all changes of the map, are kept.
 func (p Plan) Lossless() bool {
-	return p.Directory == Complete && len(p.With(Complete)) == len(p.Partitions)
+	return p.Directory == Complete && len(p.With(MayLose))+len(p.With(Empty)) == 0
 }
 
 func (p Plan) id() ID {
@@ -264,9 +275,14 @@ func (s survey) judge(p int, movesKnown bool) (verdict Partition, elects bool) {
 func margin(nodes, voters []ring.NodeID) int { return len(voters) - 2*len(ring.Without(voters, nodes)) }
 
 // newMap returns a map of the survivors, all active, in which each partition is where its copies are.
-func (s survey) newMap(partitions []Partition) (ring.Map, error) {
+func (s survey) newMap(partitions []Partition, layout ring.Layout) (ring.Map, error) {
 	m := s.old
 	m.Epoch += epochGap
+	if layout.Span() > len(m.Owners) {
+		return ring.Map{}, fmt.Errorf("keys have moved to %d partitions, but the newest surviving cluster map has only %d: add the report "+
+			"of another node, or restore a backup", layout.Span(), len(m.Owners))
+	}
+	m = withLayout(m, layout)
 	m.Members, m.Moves, m.Replicas = nil, nil, min(m.Settings.Replicas, len(s.reports))
 	for _, r := range s.reports {
 		m.Members = append(m.Members, s.member(r))

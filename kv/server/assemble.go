@@ -141,13 +141,19 @@ func (s *Server) assemble(c nodeConfig, peers net.Listener, limits tcp.Limits, u
 		return err
 	}
 	s.store.SetVisit(s.engine.Visit)
-	if err := s.connect(c, peers, limits); err != nil {
+	old := &oldClients{log: c.log, clients: map[actors.NodeID]*oldClient{}}
+	old.setMap(c.stored)
+	if err := s.connect(c, peers, limits, old); err != nil {
 		return err
 	}
 	config := c.tuning.apply(node.Default(c.startMap()))
 	config.MaxMemory = int(c.maxMemory)
 	config.PeerPortOpen, config.RedisPortOpen = c.security.openPorts()
-	config.OnMap = s.discovery.setMap
+	config.OnMap = func(m ring.Map) {
+		old.setMap(m)
+		s.discovery.setMap(m)
+	}
+	config.OldClients = old.connected
 	version, started := c.version(), time.Now()
 	reuse := secretReuse{secret: c.security.peers.Secret}
 	password, optional := c.security.redisLogin()
@@ -193,11 +199,13 @@ func (c nodeConfig) transportConfig(t tcp.Config) tcp.Config {
 }
 
 // connect gives the engine its network.
-func (s *Server) connect(c nodeConfig, peers net.Listener, limits tcp.Limits) (err error) {
+func (s *Server) connect(c nodeConfig, peers net.Listener, limits tcp.Limits, old *oldClients) (err error) {
 	addresses := map[actors.NodeID]string{} // at once, since certificates are checked against them
 	for _, m := range withAddresses(c.stored, c.shape.Listed).Members {
 		addresses[actors.NodeID(m.ID)] = m.Address
 	}
+	old.mu.Lock() // messages arrive before old has its network
+	defer old.mu.Unlock()
 	s.transport, err = tcp.New(c.transportConfig(tcp.Config{
 		Node:        actors.NodeID(c.self.ID),
 		Cluster:     c.network(),
@@ -207,13 +215,18 @@ func (s *Server) connect(c nodeConfig, peers net.Listener, limits tcp.Limits) (e
 		Limits:      limits,
 		Peers:       addresses,
 		Codec:       node.Codec{},
-		Deliver:     s.engine.Deliver,
-		Visit:       s.engine.Visit,
+		Deliver: func(from, to actors.Ref, m actors.Message) {
+			if old.admit(from, to, m) {
+				s.engine.Deliver(from, to, m)
+			}
+		},
+		Visit: s.engine.Visit,
 		OnRefused: func(id actors.NodeID) {
 			s.engine.Send(actors.Ref{Node: actors.NodeID(c.self.ID), Name: wire.Name}, peer.NodeEnded{Node: id})
 		},
 	}))
 	if err == nil {
+		old.network = s.transport
 		s.engine.SetTransport(s.transport)
 		s.discovery = newDiscovery(c, s.transport, func(m actors.Message) {
 			s.engine.Send(actors.Ref{Node: actors.NodeID(c.self.ID), Name: wire.Name}, m)

@@ -20,7 +20,10 @@ const Name = "node"
 const CoordinatorName = "coordinator"
 
 // A MapRequest asks a node for its [ClusterMap].
-type MapRequest struct{}
+type MapRequest struct {
+	// FollowsCount is set by Go clients that follow a change of the partition count. Earlier releases never set it.
+	FollowsCount bool
+}
 
 // A ClusterMap is the map of the cluster, and what one node knows beside it.
 type ClusterMap struct {

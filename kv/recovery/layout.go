@@ -1,0 +1,67 @@
+package recovery
+
+import (
+	"slices"
+
+	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/node"
+	"github.com/understudy-kv/understudy/raft"
+	"github.com/understudy-kv/understudy/raft/peer"
+	"github.com/understudy-kv/understudy/ring"
+)
+
+// A group that has lost entries may have an older layout than the others, or none. Some keys would then have two owners,
+// and others none. So if any group is not complete, all stores adopt the newest layout that any of them has. Stores get
+// only committed layouts, so no key has been written under a later one, except in lost groups.
+
+// commonLayout returns the newest layout of the map and of the states that are kept.
+func (s survey) commonLayout() ring.Layout {
+	newest := s.old.Placement()
+	for p := range s.old.Owners {
+		if l, _ := ring.DecodeLayout(s.best(p).replica(p).Layout); l.Number > newest.Number {
+			newest = l
+		}
+	}
+	return newest
+}
+
+// withLayout returns m with the change that has made the layout l, if the directory group has lost that change.
+func withLayout(m ring.Map, l ring.Layout) ring.Map {
+	if l.Epoch <= max(m.Resize.Epoch, m.Layout.Epoch) {
+		return m
+	}
+	m.Founding = min(m.Founding, max(len(m.Owners)-l.Span(), 0))
+	if !l.Changing() {
+		m.Layout, m.Resize = l, ring.Resize{}
+		return m
+	}
+	if m.Partitions() != l.Count {
+		m.Layout = ring.Layout{Number: m.Layout.Number + 1, Epoch: m.Layout.Epoch, Count: l.Count}
+	}
+	m.Resize = ring.Resize{Partitions: l.Next, From: l.Count, Epoch: m.Epoch}
+	if l.From != "" {
+		m.Resize.Partitions, m.Resize.From = l.Count, l.Next
+	}
+	return m
+}
+
+// needsLayout reports whether the stores may disagree about the layout. If all groups are complete, the coordinator
+// settles a half-finished move like any other round.
+func (p Plan) needsLayout(l ring.Layout) bool {
+	incomplete := func(partition Partition) bool { return partition.Outcome != Complete }
+	mayHaveMoved := l.Number > 0 || p.Map.Resizing()
+	return mayHaveMoved && (p.Directory != Complete || slices.ContainsFunc(p.Partitions, incomplete))
+}
+
+// adoptLayout gives the store of a partition the layout of the plan, if there is one.
+func (p Plan) adoptLayout(machine peer.StateMachine, partition int) {
+	l, _ := ring.DecodeLayout(p.Layout)
+	if l.Count == 0 {
+		return
+	}
+	if l.Number > 0 && machine.Summary().Level < kv.LayoutLevel {
+		raise := kv.RaisePartition(kv.LayoutLevel, partition, p.Map.InitialPartitions())
+		machine.Apply(raft.Entry{Kind: raft.Command, Stamp: p.Stamp, Data: raise})
+	}
+	node.StoreOf(machine).AdoptLayout(l)
+}
