@@ -16,6 +16,10 @@ type LogLimits struct {
 	Operations, Bytes int
 }
 
+// operationWeight is how many additional bytes each operation of the longest log counts. With short values, the peak of a
+// single log would otherwise take much more memory and replay time than several logs that take turns.
+const operationWeight = 192
+
 // logGrew records the size of a log, and asks for a snapshot if the logs are too long in total.
 //
 // It asks the replica whose log is longest in relation to its state, and keeps the logs at about half the size of the
@@ -44,7 +48,7 @@ func (n *Node) logGrew(ctx actors.Context, m peer.LogSize) {
 	}
 	beyondLimits := operations > limits.Operations || bytes > limits.Bytes
 	// The chosen log counts half, as it does on average over time. That matters on a node with few replicas.
-	worthwhile := 2*bytes-best.log.Bytes > stateBytes
+	worthwhile := 2*bytes-best.log.Bytes+best.log.Operations*operationWeight > stateBytes
 	// Logs are held in memory, so under a memory limit they are replaced even if that costs more.
 	crowded := n.config.MaxMemory > 0 && bytes > max(limits.Bytes, n.config.MaxMemory/2)
 	if (beyondLimits && worthwhile) || crowded {
