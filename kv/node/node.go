@@ -91,8 +91,8 @@ type Config struct {
 	StatusTimeout time.Duration
 	// PeerPortOpen and RedisPortOpen are reported in [wire.NodeStatus].
 	PeerPortOpen, RedisPortOpen bool
-	// OldClients, unless nil, returns the [wire.NodeStatus.OldClients]. It must not block.
-	OldClients func() uint64
+	// OldClients, unless nil, returns the [wire.NodeStatus.OldClients] and StaleClients. It must not block.
+	OldClients func() (connected uint64, stale []uint64)
 	// Process, unless nil, returns the [wire.NodeStatus.Process]. It must not block.
 	Process func() wire.ProcessStatus
 	// MaxLevel is the highest feature level that the node supports. Zero selects [kv.Level]. The simulator sets a

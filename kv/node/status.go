@@ -130,7 +130,7 @@ func (n *Node) status() wire.NodeStatus {
 	s.Users, s.UsersVersion = uint64(len(n.config.Users.List)), n.usersVersion()
 	s.Coordinator = n.coordination.status
 	if n.config.OldClients != nil {
-		s.OldClients = n.config.OldClients()
+		s.OldClients, s.StaleClients = n.config.OldClients()
 	}
 	if n.config.Process != nil {
 		s.Process = n.config.Process()

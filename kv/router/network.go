@@ -43,9 +43,8 @@ func connect(ctx context.Context, c Config) (*network, error) {
 	if c.Codec == nil {
 		c.Codec = wire.Codec{}
 	}
-	c.Codec = clientCodec{c.Codec}
 	n := &network{config: c, first: first, addresses: map[actors.NodeID]string{}}
-	self := actors.ClientBit | actors.NodeID(random())
+	self := wire.ClientID(random())
 	if n.engine, err = hollywood.New(hollywood.Config{Node: self, Log: c.Log}); err != nil {
 		return nil, err
 	}
@@ -145,14 +144,4 @@ func (n *network) close() {
 	n.probes.Wait()
 	n.engine.Stop()
 	n.transport.Close() // its error concerns the listener, and it has none
-}
-
-// A clientCodec marks requests for the map, by which nodes distinguish this client from those of earlier releases.
-type clientCodec struct{ tcp.Codec }
-
-func (c clientCodec) Append(b []byte, m actors.Message) ([]byte, error) {
-	if _, asksForMap := m.(wire.MapRequest); asksForMap {
-		m = wire.MapRequest{FollowsCount: true}
-	}
-	return c.Codec.Append(b, m)
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/kv/server/admin"
 	"github.com/understudy-kv/understudy/kv/server/resp"
+	"github.com/understudy-kv/understudy/kv/server/status"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft/peer"
 	"github.com/understudy-kv/understudy/ring"
@@ -56,6 +57,7 @@ func (s *Server) open(ctx context.Context) (err error) {
 	if s.router.Client, err = router.Attach(ctx, s.router, self, router.Config{Timeout: c.tuning.RedisTimeout}); err != nil {
 		return err
 	}
+	s.oldClients.setSurvey(func() map[ring.NodeID]wire.NodeStatus { return status.Observe(s.life, s.router).Answers })
 	s.monitor = admin.StartMonitor(s.router, self, func() { s.engine.Send(actors.Ref{Node: self, Name: wire.Name}, node.CaughtUp{}) })
 	s.running.Go(func() { s.discovery.watch(s.life, s.monitor) })
 	s.running.Go(func() { s.discovery.patrol(s.life) })
@@ -141,8 +143,8 @@ func (s *Server) assemble(c nodeConfig, peers net.Listener, limits tcp.Limits, u
 		return err
 	}
 	s.store.SetVisit(s.engine.Visit)
-	old := &oldClients{log: c.log, clients: map[actors.NodeID]*oldClient{}}
-	old.setMap(c.stored)
+	old := newOldClients(c.stored, c.log)
+	s.oldClients = old
 	if err := s.connect(c, peers, limits, old); err != nil {
 		return err
 	}
@@ -153,7 +155,7 @@ func (s *Server) assemble(c nodeConfig, peers net.Listener, limits tcp.Limits, u
 		old.setMap(m)
 		s.discovery.setMap(m)
 	}
-	config.OldClients = old.connected
+	config.OldClients = old.report
 	version, started := c.version(), time.Now()
 	reuse := secretReuse{secret: c.security.peers.Secret}
 	password, optional := c.security.redisLogin()

@@ -327,7 +327,7 @@ func askDiscovery(ctx context.Context, with tcp.Answer, secured tcp.Credentials,
 	ctx, cancel := context.WithTimeout(ctx, seedTimeout)
 	defer cancel()
 	answers := make(chan actors.Message, 1)
-	from := actors.Ref{Node: actors.ClientBit | actors.NodeID(rand.Uint64()), Name: discoveryName}
+	from := actors.Ref{Node: wire.ClientID(rand.Uint64()), Name: discoveryName}
 	transport, err := tcp.New(tcp.Config{
 		Node: from.Node, Cluster: with.Cluster, Peers: map[actors.NodeID]string{with.Node: with.Address},
 		Codec: wire.Codec{}, TLS: secured.TLS, Secret: secured.Secret, SecretOptional: secured.SecretOptional, Log: slog.New(slog.DiscardHandler),

@@ -5,7 +5,6 @@ import (
 	"maps"
 	"slices"
 	"sync"
-	"sync/atomic"
 
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/kv"
@@ -15,17 +14,17 @@ import (
 )
 
 // oldClients tracks the Go clients of earlier releases, which keep the partition count of their first map. Stores refuse
-// the keys that such a client sends to the wrong partition. They cannot tell that a command about all keys was sent to
-// too few partitions, so the node refuses those commands.
+// the keys that such a client sends to the wrong partition. They cannot detect that a command about all keys was sent to
+// too few partitions, so the node refuses those commands if the client is stale: some node has seen it under another count.
 type oldClients struct {
-	network clientNetwork
-	log     *slog.Logger
-
-	anyStale atomic.Bool // lets all other messages pass without the mutex
+	log *slog.Logger
 
 	mu      sync.Mutex
-	count   int  // the partition count in the node's map
-	moving  bool // keys may be moving
+	network clientNetwork
+	survey  func() map[ring.NodeID]wire.NodeStatus // asks all members; nil until the node can do that
+	count   int                                    // the partition count in the node's map
+	moving  bool                                   // keys may be moving
+	moved   bool                                   // the count has changed before
 	clients map[actors.NodeID]*oldClient
 }
 
@@ -36,108 +35,152 @@ type clientNetwork interface {
 }
 
 type oldClient struct {
-	count  int // the partition count when it first asked for the map
+	count  int // the partition count at its first message
+	stage  clientStage
 	warned bool
 }
 
+// A clientStage says whether an old client has started before this node has first seen it, under another count.
+type clientStage uint8
+
+const (
+	unchecked clientStage = iota
+	checking              // the other nodes are being asked
+	notStaleElsewhere
+	staleElsewhere
+)
+
 // maxOldClients is the number of clients above which those without a connection are forgotten.
 const maxOldClients = 1 << 15
+
+var directoryPeer = message.PeerName(wire.DirectoryGroup)
+
+func newOldClients(m ring.Map, log *slog.Logger) *oldClients {
+	o := &oldClients{log: log, clients: map[actors.NodeID]*oldClient{}}
+	o.setMap(m)
+	return o
+}
 
 // setMap takes the node's newest map. A forced change counts from its request, because the map with which keys begin to
 // move may arrive after the first move.
 func (o *oldClients) setMap(m ring.Map) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.count, o.moving = m.Partitions(), m.Resizing() && (m.Resize.Epoch != 0 || m.Resize.Forced)
-	stale := false
-	for _, c := range o.clients {
-		stale = stale || o.isStale(c)
-	}
-	o.anyStale.Store(stale)
+	o.count, o.moved = m.Partitions(), m.Layout.Number > 0
+	o.moving = m.Resizing() && (m.Resize.Epoch != 0 || m.Resize.Forced)
 }
 
-func (o *oldClients) isStale(c *oldClient) bool { return o.moving || c.count != o.count }
-
-// connected returns the [wire.NodeStatus.OldClients].
-func (o *oldClients) connected() (n uint64) {
+func (o *oldClients) setSurvey(survey func() map[ring.NodeID]wire.NodeStatus) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	for id := range o.clients {
+	o.survey = survey
+}
+
+// report returns the [wire.NodeStatus.OldClients] and [wire.NodeStatus.StaleClients]. Of too many stale clients, it
+// prefers the connected ones.
+func (o *oldClients) report() (connected uint64, stale []uint64) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	var gone []uint64
+	for id, c := range o.clients {
+		list := &gone
 		if o.network.Connected(id) {
-			n++
+			connected, list = connected+1, &stale
+		}
+		if c.count != o.count || c.stage == staleElsewhere {
+			*list = append(*list, uint64(id))
 		}
 	}
-	return n
+	stale = append(stale, gone[:min(len(gone), maxGoneClients)]...)
+	return connected, stale[:min(len(stale), wire.MaxStaleClients)]
 }
+
+// maxGoneClients is how many stale clients without a connection a status lists. Most of them have exited.
+const maxGoneClients = 128
 
 // admit reports whether a message from the network may be delivered.
 func (o *oldClients) admit(from, to actors.Ref, m actors.Message) bool {
-	if !from.Node.IsClient() {
+	if !wire.IsOldClient(from.Node) {
 		return true
 	}
-	switch m := m.(type) {
-	case wire.MapRequest:
-		if !m.FollowsCount {
-			o.add(from.Node)
+	outcome := o.judge(from.Node, needsCount(to, m))
+	// A refused write gets no answer, because an earlier copy of it may have taken effect.
+	if q, isRequest := m.(message.Request); isRequest && (outcome == message.Overloaded || (outcome == message.Refused && q.Read)) {
+		response := message.Response{ID: q.ID, Outcome: outcome}
+		if outcome == message.Refused {
+			response.Body = []byte("the cluster's partition count has changed: restart or upgrade this program")
 		}
-	case wire.Follow: // it would miss the messages of other partitions without noticing
-		return !o.refuses(from.Node)
-	case message.Request:
-		toStore := to.Name != wire.CoordinatorName && to.Name != directoryPeer
-		return !toStore || !o.refuses(from.Node) || o.admitStale(from, to, m)
+		o.network.Send(to, from, response)
 	}
-	return true
+	return outcome == message.Done
 }
 
-var directoryPeer = message.PeerName(wire.DirectoryGroup)
-
-// admitStale judges a request of a client with an outdated count. A refused write gets no answer, because an earlier
-// copy of it may have taken effect.
-func (o *oldClients) admitStale(from, to actors.Ref, q message.Request) bool {
-	c, err := kv.DecodeCommand(q.Body)
-	if err != nil || !slices.ContainsFunc(c.Ops, isAboutAllKeys) {
+// needsCount reports whether a message has the right effect only if its sender has the current partition count.
+func needsCount(to actors.Ref, m actors.Message) bool {
+	switch m := m.(type) {
+	case wire.Follow:
 		return true
-	}
-	if !c.IsWrite() {
-		o.network.Send(to, from, message.Response{ID: q.ID, Outcome: message.Refused})
+	case message.Request:
+		if to.Name == wire.CoordinatorName || to.Name == directoryPeer {
+			return false
+		}
+		c, _ := kv.DecodeCommand(m.Body)
+		return slices.ContainsFunc(c.Ops, func(o kv.Op) bool {
+			return o.Kind == kv.Size || o.Kind == kv.Scan || o.Kind == kv.Clear || o.Kind == kv.RandomKey || o.Kind == kv.Swap
+		})
 	}
 	return false
 }
 
-func isAboutAllKeys(o kv.Op) bool {
-	return o.Kind == kv.Size || o.Kind == kv.Scan || o.Kind == kv.Clear || o.Kind == kv.RandomKey || o.Kind == kv.Swap
-}
-
-func (o *oldClients) add(id actors.NodeID) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	if o.clients[id] != nil {
-		return
-	}
-	if len(o.clients) >= maxOldClients {
-		maps.DeleteFunc(o.clients, func(id actors.NodeID, _ *oldClient) bool { return !o.network.Connected(id) })
-	}
-	o.clients[id] = &oldClient{count: o.count}
-	if o.moving {
-		o.anyStale.Store(true)
-	}
-}
-
-// refuses reports whether a client has an outdated count, and logs that once.
-func (o *oldClients) refuses(id actors.NodeID) bool {
-	if !o.anyStale.Load() {
-		return false
-	}
+// judge notes a client. It returns Done if its message may be delivered, Refused if the client is stale, and Overloaded
+// while that is unknown.
+func (o *oldClients) judge(id actors.NodeID, needsCount bool) message.Outcome {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	c := o.clients[id]
-	if c == nil || !o.isStale(c) {
-		return false
+	if c == nil {
+		c = o.add(id)
 	}
-	if !c.warned {
-		c.warned = true
-		o.log.Warn("a Go client of an earlier release cannot follow the change of the partition count: restart or upgrade that program",
-			"client", id)
+	switch {
+	case !needsCount:
+		return message.Done
+	case o.moving || c.count != o.count || c.stage == staleElsewhere:
+		if !c.warned {
+			c.warned = true
+			o.log.Warn("a Go client of an earlier release cannot follow the change of the partition count: restart or upgrade that program",
+				"client", id)
+		}
+		return message.Refused
+	case c.stage == notStaleElsewhere:
+		return message.Done
+	case c.stage == unchecked && o.survey != nil:
+		c.stage = checking
+		go o.check(id, c, o.survey)
 	}
-	return true
+	return message.Overloaded
+}
+
+func (o *oldClients) add(id actors.NodeID) *oldClient {
+	if len(o.clients) >= maxOldClients {
+		maps.DeleteFunc(o.clients, func(id actors.NodeID, _ *oldClient) bool { return !o.network.Connected(id) })
+	}
+	c := &oldClient{count: o.count}
+	if !o.moved {
+		c.stage = notStaleElsewhere
+	}
+	o.clients[id] = c
+	return c
+}
+
+// check asks the other nodes whether they have seen a client under another count.
+func (o *oldClients) check(id actors.NodeID, c *oldClient, survey func() map[ring.NodeID]wire.NodeStatus) {
+	stage := notStaleElsewhere
+	for _, answer := range survey() {
+		if slices.Contains(answer.StaleClients, uint64(id)) {
+			stage = staleElsewhere
+		}
+	}
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	c.stage = stage
 }

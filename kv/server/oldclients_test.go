@@ -2,6 +2,7 @@ package server
 
 import (
 	"log/slog"
+	"runtime"
 	"testing"
 
 	"github.com/understudy-kv/understudy/actors"
@@ -17,22 +18,31 @@ func (allConnected) Connected(actors.NodeID) bool           { return true }
 func (allConnected) Send(_, _ actors.Ref, _ actors.Message) {}
 
 func TestOldClientsAreRefusedOnlyWithAnOutdatedCount(t *testing.T) {
-	o := &oldClients{network: allConnected{}, log: slog.New(slog.DiscardHandler), clients: map[actors.NodeID]*oldClient{}}
-	early, late, current := actors.Ref{Node: actors.ClientBit | 1}, actors.Ref{Node: actors.ClientBit | 2}, actors.Ref{Node: actors.ClientBit | 3}
+	o := newOldClients(ring.Map{Layout: ring.Layout{Count: 1}}, slog.New(slog.DiscardHandler))
+	o.network = allConnected{}
+	early, late, current := actors.Ref{Node: actors.ClientBit | 1}, actors.Ref{Node: actors.ClientBit | 2}, actors.Ref{Node: wire.ClientID(3)}
+	stranger := actors.Ref{Node: actors.ClientBit | 4} // only another node has seen it before the change
+	o.setSurvey(func() map[ring.NodeID]wire.NodeStatus {
+		return map[ring.NodeID]wire.NodeStatus{2: {StaleClients: []uint64{uint64(stranger.Node)}}}
+	})
 	store := actors.Ref{Node: 1, Name: message.PeerName(wire.Group(0))}
-	o.setMap(ring.Map{Layout: ring.Layout{Count: 1}})
 	o.admit(early, store, wire.MapRequest{})
-	o.admit(current, store, wire.MapRequest{FollowsCount: true})
-	o.setMap(ring.Map{Layout: ring.Layout{Count: 4}})
+	o.admit(current, store, wire.MapRequest{})
+	o.setMap(ring.Map{Layout: ring.Layout{Number: 1, Count: 4}})
 	o.admit(early, store, wire.MapRequest{})
 	o.admit(late, store, wire.MapRequest{})
-	if n := o.connected(); n != 2 {
-		t.Errorf("%d old clients are connected, want 2", n)
+	if n, stale := o.report(); n != 2 || len(stale) != 1 {
+		t.Errorf("%d old clients are connected and %v are stale, want 2 and one", n, stale)
 	}
-	for _, from := range []actors.Ref{early, late, current} {
+	for _, from := range []actors.Ref{late, stranger} {
+		for o.judge(from.Node, true) == message.Overloaded {
+			runtime.Gosched()
+		}
+	}
+	for _, from := range []actors.Ref{early, late, current, stranger} {
 		for _, kind := range []kv.Kind{kv.Get, kv.Scan, kv.Size, kv.Clear} {
 			q := message.Request{Body: kv.Command{Ops: []kv.Op{{Kind: kind}}}.AppendTo(nil)}
-			if got, want := o.admit(from, store, q), from != early || kind == kv.Get; got != want {
+			if got, want := o.admit(from, store, q), from == late || from == current || kind == kv.Get; got != want {
 				t.Errorf("%v of client %v is admitted: %v, want %v", kind, from.Node, got, want)
 			}
 		}

@@ -20,10 +20,7 @@ const Name = "node"
 const CoordinatorName = "coordinator"
 
 // A MapRequest asks a node for its [ClusterMap].
-type MapRequest struct {
-	// FollowsCount is set by Go clients that follow a change of the partition count. Earlier releases never set it.
-	FollowsCount bool
-}
+type MapRequest struct{}
 
 // A ClusterMap is the map of the cluster, and what one node knows beside it.
 type ClusterMap struct {
@@ -177,6 +174,8 @@ type NodeStatus struct {
 	Process     ProcessStatus
 	// OldClients is the number of connected Go clients that cannot follow a change of the partition count.
 	OldClients uint64
+	// StaleClients are the IDs of such clients that the node has seen under another count.
+	StaleClients []uint64
 }
 
 // DataBytes estimates the memory of the keys and values of all replicas.
@@ -283,6 +282,7 @@ func (s NodeStatus) AppendTo(b []byte) []byte {
 	b = field.AppendBytes(b, 48, s.Coordinator.AppendTo(nil))
 	b = field.AppendBytes(b, 49, s.Process.AppendTo(nil))
 	b = field.AppendNumber(b, 50, s.OldClients)
+	b = field.AppendUints(b, 51, s.StaleClients)
 	return field.AppendBool(b, 17, s.Full)
 }
 
@@ -353,6 +353,8 @@ func DecodeNodeStatus(b []byte) (NodeStatus, error) {
 			s.Process = readProcess(&d)
 		case 50:
 			s.OldClients = d.Uint()
+		case 51:
+			s.StaleClients = d.Uints(MaxStaleClients)
 		}
 	}
 	return s, d.Err("node status")

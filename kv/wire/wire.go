@@ -7,7 +7,6 @@ import (
 	"fmt"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/raft/field"
 	"github.com/understudy-kv/understudy/raft/message"
 )
 
@@ -54,7 +53,7 @@ func (Codec) Append(b []byte, m actors.Message) ([]byte, error) {
 	case message.Status:
 		return m.AppendTo(append(b, tagPeerStatus)), nil
 	case MapRequest:
-		return field.AppendBool(append(b, tagMapRequest), 1, m.FollowsCount), nil
+		return append(b, tagMapRequest), nil
 	case ClusterMap:
 		return m.AppendTo(append(b, tagClusterMap)), nil
 	case StatusRequest:
@@ -94,7 +93,7 @@ func (Codec) Decode(b []byte) (actors.Message, error) {
 	case tagPeerStatus:
 		return Checked(message.DecodeStatus(body))
 	case tagMapRequest:
-		return decodeMapRequest(body), nil
+		return MapRequest{}, nil
 	case tagClusterMap:
 		return Checked(DecodeClusterMap(body))
 	case tagNodeStatusReq:
@@ -123,15 +122,4 @@ func Checked[M any](m M, err error) (actors.Message, error) {
 		return nil, fmt.Errorf("wire: %w", err)
 	}
 	return m, nil
-}
-
-// decodeMapRequest never fails, because earlier releases ignore the body.
-func decodeMapRequest(b []byte) (q MapRequest) {
-	d := field.NewReader(b)
-	for d.Next() {
-		if d.Number == 1 {
-			q.FollowsCount = d.Bool()
-		}
-	}
-	return q
 }

@@ -102,8 +102,8 @@ func newDesc(name, help string, labels ...string) *prometheus.Desc {
 // The metrics. docs/monitoring.md has the same table.
 var (
 	buildInfo       = newDesc("build_info", "Always 1, labeled with the version of the binary.", "version")
-	partitionCount  = newDesc("partition_count", "Number of partitions; during a change, the number before that change.")
-	partitionTarget = newDesc("partition_count_target", "Number of partitions when the change that is under way, if any, is complete.")
+	partitionCount  = newDesc("cluster_partitions", "Number of partitions; during a change, the number before that change.")
+	partitionTarget = newDesc("cluster_partitions_target", "Number of partitions when the change that is under way, if any, is complete.")
 	changeKeysLeft  = newDesc("partition_change_keys_left", "Keys that a change of the partition count has yet to place.")
 	changePaused    = newDesc("partition_change_paused", "Whether a change of the partition count is waiting or paused.")
 	readyNow        = newDesc("ready", "Whether the node is ready, as reported by /readyz.")
