@@ -1757,3 +1757,62 @@
   scenarios: [transfers]
   checks: [twins-hold-alike, twins-reply-alike]
   frontend: true
+
+# Changes of the partition count
+- id: PC01
+  bug: a session does not remember that a write was misplaced
+  scenarios: [changing-partitions]
+  checks: [exactly-once]
+- id: PC02
+  bug: a store does not check that it owns the keys of a command
+  scenarios: [changing-partitions]
+  checks: [keys-have-one-owner, linearizability]
+  fast: true
+- id: PC03
+  bug: WATCH of an absent key passes although the key came and went in another partition
+  scenarios: [moving-keys]
+  checks: [linearizability]
+- id: PC04
+  bug: a moved key loses its version
+  scenarios: [changing-partitions]
+  checks: [moved-keys-are-intact]
+- id: PC05
+  bug: a waiter stays at the old partition of its key
+  scenarios: [moving-keys]
+  checks: [waiters-are-served]
+- id: PC06
+  bug: a group forgets its sessions with its last key, as if it were removed while a retry is still possible
+  scenarios: [changing-partitions]
+  checks: [exactly-once]
+- id: PC07
+  bug: a moved key loses its TTL
+  scenarios: [moving-keys]
+  checks: [moved-keys-are-intact]
+- id: PC08
+  bug: a moved key also stays in its old partition
+  scenarios: [changing-partitions]
+  checks: [keys-have-one-owner]
+- id: PC09
+  bug: the range of a move is not locked
+  scenarios: [changing-partitions]
+  checks: [locks-are-kept]
+- id: PC10
+  bug: a long value arrives as it was when its copy began
+  scenarios: [moving-values]
+  checks: [moved-keys-are-intact]
+- id: PC11
+  bug: a node follows the messages of an added group from the present instead of the beginning
+  scenarios: [moving-channels]
+  checks: [messages-have-no-gaps]
+- id: PC12
+  bug: the subscribers of a shard channel stay connected when it moves
+  scenarios: [moving-channels]
+  checks: [messages-have-no-gaps]
+- id: PC13
+  bug: a move does not invalidate tracked keys
+  scenarios: [moving-channels]
+  checks: [caches-are-coherent]
+- id: PC14
+  bug: a backup does not notice groups that its map lacks
+  scenarios: [resized-backups]
+  checks: [backups-are-consistent]
