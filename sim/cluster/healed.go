@@ -202,7 +202,7 @@ func (r *run) audit(c actors.Ref, held *router.Holdings, until time.Duration) {
 	}})
 }
 
-// growWindow makes a client read from every partition, because each answer widens its window.
+// growWindow makes a client use every partition and the coordinator, because each answer widens its window.
 func (r *run) growWindow(c actors.Ref) {
 	for p := range r.partitions() {
 		r.world.Send(c, router.Submit{Calls: []*router.Call{{
@@ -212,6 +212,13 @@ func (r *run) growWindow(c actors.Ref) {
 	for p := r.partitions(); p < len(r.groupMap().Owners); p++ { // a spare group has no key
 		r.world.Send(c, router.Submit{Calls: []*router.Call{{Ops: []kv.Op{{Kind: kv.Size}}, Partition: p, Done: func(*router.Call) {}}}})
 	}
+	if r.partitions() > 1 { // only a write across partitions is sure to go to the coordinator
+		r.world.Send(c, router.Submit{Calls: []*router.Call{{
+			Ops:  []kv.Op{{Kind: kv.Delete, Key: r.keyIn(0)}, {Kind: kv.Delete, Key: r.keyIn(1)}},
+			Done: func(*router.Call) {},
+		}}})
+	}
+
 }
 
 const (

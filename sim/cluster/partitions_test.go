@@ -2,8 +2,12 @@ package cluster
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/sim/check"
 	"github.com/understudy-kv/understudy/sim/plan"
 )
@@ -22,6 +26,66 @@ func TestPartitionCounts(t *testing.T) {
 		report := r.execute(nil)
 		if got := fmt.Sprint(r.partitions(), " of ", len(r.newestMap().Owners)); report.Verdict != check.Pass || got != c.want {
 			t.Errorf("%s: %s groups hold keys, want %s; %v", c.name, got, c.want, report)
+		}
+	}
+}
+
+// tamperMoves is a codec that replaces each key that a partition exports by the keys that change returns.
+func tamperMoves(change func(kv.MovedKey) []kv.MovedKey) tamper {
+	return func(m actors.Message) actors.Message {
+		response, is := m.(message.Response)
+		if !is {
+			return m
+		}
+		reply, err := kv.DecodeReply(response.Body)
+		if err != nil || len(reply.Results) != 2 {
+			return m
+		}
+		var changed []byte
+		exported := slices.Collect(kv.MovedKeys(reply.Results[1].Value))
+		for _, key := range exported {
+			for _, replacement := range change(key) {
+				changed = replacement.AppendTo(changed)
+			}
+		}
+		if len(exported) == 0 {
+			return m
+		}
+		reply.Results[1].Value = changed
+		response.Body = reply.AppendTo(nil)
+		return response
+	}
+}
+
+// garbleMeasurements empties the request with which each move begins.
+func garbleMeasurements(m actors.Message) actors.Message {
+	request, is := m.(message.Request)
+	if !is {
+		return m
+	}
+	command, err := kv.DecodeCommand(request.Body)
+	if err == nil && len(command.Ops) > 0 && command.Ops[0].Kind == kv.MeasureRange {
+		request.Body = nil
+	}
+	return request
+
+}
+
+func TestFaultyMovesAreFound(t *testing.T) {
+	loseKey := func(kv.MovedKey) []kv.MovedKey { return nil }
+	lowerVersion := func(key kv.MovedKey) []kv.MovedKey {
+		key.Version--
+		return []kv.MovedKey{key}
+	}
+	for rule, codec := range map[string]tamper{
+		check.OneOwner:   tamperMoves(loseKey),
+		check.KeysIntact: tamperMoves(lowerVersion),
+		check.ResizesEnd: garbleMeasurements,
+	} {
+		r := elasticRun(t, plan.FromMembers, "{at: 4s, partitions: 1, kind: change-partitions, target: 1}")
+		r.parts.codec, r.goal.firstOnly = codec, true
+		if found := r.execute(nil).Violations; len(found) == 0 || found[0].Check != rule {
+			t.Errorf("found %v, want a violation of %s", found, rule)
 		}
 	}
 }

@@ -45,6 +45,13 @@ func (c *longCopy) nextToCopy(databases []byte) (db uint8, some bool) {
 	return 0, false
 }
 
+// restartCopy discards the pieces of a value that has changed.
+func (a *Actor) restartCopy(db uint8) {
+	a.ctx.Mark(markCopyRestarted)
+	a.mover.long.values[db] = copiedValue{}
+	a.mover.long.restarts++
+}
+
 // copyPiece copies the next piece of a value, or notes that the copy has to begin again.
 func (a *Actor) copyPiece(m move, db uint8) error {
 	c, key := &a.mover.long, []byte(m.keys.From)
@@ -57,9 +64,8 @@ func (a *Actor) copyPiece(m move, db uint8) error {
 	}
 	piece := &read.Results[0]
 	if piece.Code != kv.OK || (v.next != 0 && piece.Version != v.version) {
-		a.ctx.Mark(markCopyRestarted)
-		*v = copiedValue{}
-		c.restarts++
+				a.restartCopy(db)
+
 		return read.failure()
 	}
 	destination := ring.Layout{Count: m.count}
@@ -82,12 +88,12 @@ func (r *round) completeCopy(m move, moved kv.MovedKey) error {
 	if v.complete && v.version == moved.Version {
 		return nil
 	}
-	*v = copiedValue{}
-	if c.restarts < maxRestarts {
-		r.ctx.Mark(markCopyRestarted)
-		c.restarts++
+		if c.restarts < maxRestarts {
+		r.restartCopy(moved.DB)
 		return errInterrupted
 	}
+	*v = copiedValue{}
+
 	r.ctx.Mark(markCopiedLocked)
 	r.long = true
 	for !v.complete {
