@@ -289,17 +289,20 @@ func (p *Peer) load(ctx actors.Context, piece int) {
 	})
 }
 
-// loaded adds a piece and asks for the next one. When the initial restore ends or fails, it starts the replica. When a
+// loaded asks for the next piece and adds this one. When the initial restore ends or fails, it starts the replica. When a
 // fetched snapshot is complete, it informs the replica that the snapshot can be installed.
 func (p *Peer) loaded(ctx actors.Context, m snapshot.Loaded) {
 	r := p.snapshots.restoring
 	if r == nil || m.Snapshot.Index != r.index || m.Snapshot.Term != r.term {
 		return
 	}
+		if m.Err == nil && !m.Last {
+		p.load(ctx, m.Piece+1) // the disk reads it while this piece is decoded
+	}
 	err := r.add(m)
 	switch {
 	case err == nil && !m.Last:
-		p.load(ctx, m.Piece+1)
+
 	case p.replica == nil:
 		p.snapshots.restoring = nil
 		p.startRestored(ctx, r, err)
