@@ -113,7 +113,9 @@ func (s *Store) measureRange(o *Op) Result {
 // exportRange runs an [ExportRange].
 func (s *Store) exportRange(o *Op) Result {
 	records, next := s.limitRange(o)
-	result := Result{Code: OK, Next: next, Number: int64(len(records))}
+		result := Result{Code: OK, Next: next, Number: int64(len(records))}
+	result.Value = slices.Grow(result.Value, s.estimateExport(records))
+
 	for _, r := range records {
 		if !r.leaves {
 			continue
@@ -130,6 +132,16 @@ func (s *Store) exportRange(o *Op) Result {
 		return Result{Code: TooLarge}
 	}
 	return result
+}
+
+// estimateExport returns about how long the encoding of the records that leave will be.
+func (s *Store) estimateExport(records []dbRecord) (bytes int) {
+	for _, r := range records {
+		if r.leaves && !s.isLong(r.record) {
+			bytes += r.memoryBytes()
+		}
+	}
+	return bytes
 }
 
 // A MovedKey is a key on its way to another partition.

@@ -64,7 +64,7 @@ func (a *Actor) copyPiece(m move, db uint8) error {
 	}
 	piece := &read.Results[0]
 	if piece.Code != kv.OK || (v.next != 0 && piece.Version != v.version) {
-				a.restartCopy(db)
+		a.restartCopy(db)
 
 		return read.failure()
 	}
@@ -88,7 +88,7 @@ func (r *round) completeCopy(m move, moved kv.MovedKey) error {
 	if v.complete && v.version == moved.Version {
 		return nil
 	}
-		if c.restarts < maxRestarts {
+	if c.restarts < maxRestarts {
 		r.restartCopy(moved.DB)
 		return errInterrupted
 	}

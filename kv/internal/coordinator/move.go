@@ -35,8 +35,11 @@ type nextMove struct{}
 const (
 	// moveBytes is about how much one round moves.
 	moveBytes = 2 << 20
-	// keyBytes is what each key of a range counts beside its value, because a round of many small keys is slow.
-	keyBytes = 1 << 10
+	// keyBytes is the least that a key counts on average, because a round of many small keys is slow.
+	keyBytes = 1536
+	// moveInterval is the time from one move to the next beyond which the mover shortens its rest.
+	moveInterval = 150 * time.Millisecond
+
 	maxRest    = time.Second
 	rateWindow = 2 * time.Second
 )
@@ -103,12 +106,8 @@ func (a *Actor) runMove() {
 	began, othersRan := a.ctx.Now(), a.rounds != a.mover.lastRound
 	err := a.moveNext(a.router.Map().Resize)
 	now := a.ctx.Now()
-	// Moves take half of the time. Other rounds wait for each move, so they get two thirds.
-	rest := now - began
-	if othersRan {
-		rest *= 2
-	}
-	rest = min(rest, maxRest)
+	rest := restAfter(now-began, othersRan)
+
 	switch {
 	case err == nil:
 		a.mover.paused = ""
@@ -124,6 +123,15 @@ func (a *Actor) runMove() {
 	a.mover.measureRate(now, a.layout)
 	a.mover.restUntil, a.mover.lastRound = now+rest, a.rounds
 	a.ctx.After(rest, nextMove{})
+}
+
+// restAfter returns how long the mover rests after a move. Other rounds wait for each move, so they get two thirds of the
+// time. Other commands only compete with it, so they get half, or less if the change would become too slow.
+func restAfter(move time.Duration, othersRan bool) time.Duration {
+	if othersRan {
+		return min(2*move, maxRest)
+	}
+	return min(max(moveInterval-move, move/16), move, maxRest)
 }
 
 func (m *mover) measureRate(now time.Duration, l ring.Layout) {
@@ -229,7 +237,7 @@ func (r *round) distribute(m move) (imports [][]byte, err error) {
 	imports = make([][]byte, m.span)
 	destination, bytes := ring.Layout{Count: m.count}, 0
 	for _, s := range r.used {
-		bytes += len(s.results[1].Value) + r.scale.Bytes(keyBytes)*int(s.results[1].Number)
+		bytes += max(len(s.results[1].Value), r.scale.Bytes(keyBytes)*int(s.results[1].Number))
 		for moved := range kv.MovedKeys(s.results[1].Value) {
 			if !m.keys.Holds(moved.Key) {
 				continue
