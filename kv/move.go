@@ -113,7 +113,7 @@ func (s *Store) measureRange(o *Op) Result {
 // exportRange runs an [ExportRange].
 func (s *Store) exportRange(o *Op) Result {
 	records, next := s.limitRange(o)
-		result := Result{Code: OK, Next: next, Number: int64(len(records))}
+	result := Result{Code: OK, Next: next, Number: int64(len(records))}
 	result.Value = slices.Grow(result.Value, s.estimateExport(records))
 
 	for _, r := range records {

@@ -387,7 +387,7 @@ func (a *Actor) holdings() Holdings {
 	for _, p := range a.destinations() {
 		queued.calls, queued.bytes = queued.calls+p.pending.calls, queued.bytes+p.pending.bytes
 		sent.calls, sent.bytes = sent.calls+p.inFlightLoad.calls, sent.bytes+p.inFlightLoad.bytes
-				if p != a.coordinator || a.layout.Span() > 1 { // a single partition needs no coordinator
+		if p != a.coordinator || a.layout.Span() > 1 { // a single partition needs no coordinator
 			h.Room = min(h.Room, p.maxInFlight)
 		}
 

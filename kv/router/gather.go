@@ -50,7 +50,7 @@ func (d *doubleRead) askAll(op kv.Op, then func([]kv.Result)) {
 		for i, part := range d.parts {
 			results[i] = part.Results[0]
 		}
-				if slices.ContainsFunc(results, func(r kv.Result) bool { return r.Code == kv.Elsewhere }) {
+		if slices.ContainsFunc(results, func(r kv.Result) bool { return r.Code == kv.Elsewhere }) {
 			c := d.call
 
 			c.twice = nil

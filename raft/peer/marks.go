@@ -29,12 +29,11 @@ const (
 	markRemoved          = "peer/left"
 	markReAdded          = "peer/recalled"
 	markSliced           = "peer/job-suspended"
-		markDownloadGone     = "peer/download-gone"
+	markDownloadGone     = "peer/download-gone"
 
 	// MarkStateRebuilt is reached when a running replica returns to its own snapshot, and applies entries a second time.
 	MarkStateRebuilt = "peer/state-rebuilt"
 )
-
 
 // Marks returns the marks of a peer, including its replica's marks: see [raft.Mark].
 func Marks() []actors.Mark {

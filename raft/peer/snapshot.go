@@ -296,7 +296,7 @@ func (p *Peer) loaded(ctx actors.Context, m snapshot.Loaded) {
 	if r == nil || m.Snapshot.Index != r.index || m.Snapshot.Term != r.term {
 		return
 	}
-		if m.Err == nil && !m.Last {
+	if m.Err == nil && !m.Last {
 		p.load(ctx, m.Piece+1) // the disk reads it while this piece is decoded
 	}
 	err := r.add(m)

@@ -23,6 +23,8 @@ type mover struct {
 	long      longCopy // see longvalue.go
 	paused    string   // see [wire.CoordinatorStatus]
 
+	goal ring.Resize // of the last move; the pause and the rate say nothing about another goal
+
 	// The rate is measured from this time, at which the layout had passed this many keys.
 	since  time.Duration
 	passed uint64
@@ -104,7 +106,11 @@ func (m move) force(o kv.Op) kv.Op {
 // runMove is the task that moves the next range, or copies the next piece of a long value.
 func (a *Actor) runMove() {
 	began, othersRan := a.ctx.Now(), a.rounds != a.mover.lastRound
-	err := a.moveNext(a.router.Map().Resize)
+	if goal := a.router.Map().Resize; goal != a.mover.goal {
+		a.mover.goal, a.mover.paused, a.mover.since = goal, "", 0
+	}
+	err := a.moveNext(a.mover.goal)
+
 	now := a.ctx.Now()
 	rest := restAfter(now-began, othersRan)
 
@@ -119,6 +125,8 @@ func (a *Actor) runMove() {
 			a.ctx.Log().Warn("the change of the partition count is paused", "reason", err)
 		}
 		a.mover.paused, rest = err.Error(), maxRest
+		a.mover.since = 0
+
 	}
 	a.mover.measureRate(now, a.layout)
 	a.mover.restUntil, a.mover.lastRound = now+rest, a.rounds

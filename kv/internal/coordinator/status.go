@@ -15,7 +15,9 @@ func (a *Actor) status() wire.CoordinatorStatus {
 	if a.layout.Number > 0 {
 		s.Layout = a.layout
 	}
-	s.KeysPerSecond, s.Paused = a.mover.rate, a.mover.paused
+	if a.router != nil && a.mover.goal == a.router.Map().Resize {
+		s.KeysPerSecond, s.Paused = a.mover.rate, a.mover.paused
+	}
 	s.BusyPercent = a.load.percent(a.ctx.Now())
 	if a.round != nil {
 		s.RoundAge = a.ctx.Now() - a.round.began
