@@ -246,6 +246,9 @@ func (f *follower) applyAndRecord(ctx context.Context, units []unit) error {
 
 // apply runs units in the cluster, each of them atomically, and marks the commands that fail. If every unit stays
 // within a partition, the partitions work in parallel. Otherwise all units form one transaction across partitions.
+//
+// The partition count may be outdated or changing. That costs only speed: groups share no key under any count, and the
+// router sends each group to wherever its keys are.
 func (f *follower) apply(units []unit) error {
 	partitions := f.options.Cluster.Map().Partitions()
 	groups := map[int][]unit{}

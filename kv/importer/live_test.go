@@ -12,6 +12,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/importer"
 	"github.com/understudy-kv/understudy/kv/internal/servertest"
 	"github.com/understudy-kv/understudy/kv/router"
@@ -127,6 +128,29 @@ func TestFollowingRandomWrites(t *testing.T) {
 			t.Logf("%+v", followed)
 		})
 	}
+}
+
+// The import's map has an outdated count after each change.
+func TestFollowingWhileThePartitionCountChanges(t *testing.T) {
+	t.Parallel()
+	from, to := startRedis(t), startTarget(t, server.LocalConfig{Partitions: 1})
+	w := newWorkload(t, 6)
+	w.run(from.endpoint, 1000)
+	l := follow(t, from.source(), to)
+	l.awaitSnapshot()
+	for _, count := range []int{4, 3, 1} {
+		if _, err := to.client.Admin(t.Context(), directory.Command{Kind: directory.Resize, Partitions: count}); err != nil {
+			t.Fatal(err)
+		}
+		await(t, "the change", func() bool {
+			w.run(from.endpoint, 50)
+			m, err := to.client.Admin(t.Context(), directory.Command{})
+			return err == nil && !m.Resizing()
+		})
+	}
+	w.run(from.endpoint, 200)
+	l.switchOver()
+	requireSame(t, contents(t, testDatabases, to.endpoint), contents(t, testDatabases, from.endpoint))
 }
 
 func TestARejectedCommandCopiesItsKeysAgain(t *testing.T) {
