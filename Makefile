@@ -136,7 +136,7 @@ fuzz: ## run every fuzz target for TIME
 			echo "$$package $$target"; \
 			$(GO) test -run '^$$' -fuzz "^$$target$$" -fuzztime $(TIME) $$package || exit 1; done; done
 
-suite: build ## the test suite of Redis in the directory SUITE, or UNITS of it, against three nodes on PORT
+suite: build ## the test suite of Redis in the directory SUITE, or UNITS of it, against three nodes on PORT with PARTITIONS (1 and 16)
 	@kv/server/resp/suite.sh bin/understudy "$(SUITE)" $(PORT) bin/suite $(UNITS)
 
 libraries: build ## client libraries against three processes whose leader is killed; needs redis-cli and npm
@@ -146,7 +146,8 @@ libraries: build ## client libraries against three processes whose leader is kil
 apps: build ## real applications, or only APP, against three processes whose leader is killed; see docs/applications.md
 	kv/server/resp/apps/install.sh
 	cd kv/server/resp/apps && $(GO) vet ./... && $(STATICCHECK) ./... && \
-		$(GO) build -o $(CURDIR)/bin/apps/driver ./drivers && $(GO) test -count=1 -timeout 60m -v -run 'TestApps/$(APP)' .
+		$(GO) build -o $(CURDIR)/bin/apps/driver ./drivers && \
+		$(GO) test -count=1 -timeout 90m -v -run 'TestApps/$(APP)' . $(if $(PARTITIONS),-partitions '$(PARTITIONS)')
 
 record: ## record golden traces and summaries anew; read the diff before committing
 	$(GO) test ./raft ./sim/campaign -rewrite

@@ -9,10 +9,11 @@ import (
 	"testing"
 )
 
-// A Node is a process of the understudy binary, with its addresses for Redis clients.
+// A Node is a process of the understudy binary, with its addresses.
 type Node struct {
 	Process *os.Process
-	Address string
+	Peer    string // for other nodes and the command line
+	Address string // for Redis clients
 	Replica string // the replica port's address, if the cluster has replica ports
 }
 
@@ -28,11 +29,11 @@ func StartCluster(t *testing.T, c ClusterConfig) []Node {
 	t.Helper()
 	freeAddress := func() string { return "127.0.0.1:" + FreePort(t) }
 	nodes := make([]Node, 3)
-	var peers, members []string
+	var members []string
 	for i := range nodes {
 		nodes[i].Address = freeAddress()
-		peers = append(peers, freeAddress())
-		members = append(members, fmt.Sprintf("%d=%s/%s", i+1, peers[i], nodes[i].Address))
+		nodes[i].Peer = freeAddress()
+		members = append(members, fmt.Sprintf("%d=%s/%s", i+1, nodes[i].Peer, nodes[i].Address))
 	}
 	for i := range nodes {
 		serve := exec.CommandContext(t.Context(), c.Program, "serve", "--node", strconv.Itoa(i+1),
@@ -46,7 +47,7 @@ func StartCluster(t *testing.T, c ClusterConfig) []Node {
 		nodes[i].Process = serve.Process
 	}
 	Await(t, "the cluster to settle", func() bool {
-		return exec.Command(c.Program, "node", "list", "--addr", peers[0], "--wait", "30s").Run() == nil
+		return exec.Command(c.Program, "node", "list", "--addr", nodes[0].Peer, "--wait", "30s").Run() == nil
 	})
 	return nodes
 }

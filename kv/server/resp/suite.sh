@@ -3,8 +3,8 @@
 #
 #   suite.sh PROGRAM SUITE PORT LOGS [UNIT...]
 #
-# It uses the ports PORT to PORT+302, and clusters with PARTITIONS partitions (16) and their data below TMPDIR.
-# Each unit has LIMIT seconds (1200). See docs/internals/testing.md.
+# It uses the ports PORT to PORT+302, and keeps the clusters' data below TMPDIR. Each unit runs once for each partition
+# count in PARTITIONS ("1 16"), and has LIMIT seconds (1200). See docs/internals/testing.md.
 set -euo pipefail
 
 if [[ $# -lt 4 || ! -f $2/tests/test_helper.tcl ]] || ! command -v tclsh >/dev/null; then
@@ -23,7 +23,7 @@ profile=(
 
 # A test that fails leaves keys and settings behind, so each unit has a cluster of its own.
 start_cluster() {
-	"$program" dev --partitions "${PARTITIONS:-16}" --port "$port" --data "$work/data" --http off >"$1" 2>&1 &
+	"$program" dev --partitions "$partitions" --port "$port" --data "$work/data" --http off >"$1" 2>&1 &
 	cluster=$!
 	until grep -qs Ctrl-C "$1"; do
 		kill -0 "$cluster" 2>/dev/null || { cat "$1" >&2; exit 2; }
@@ -47,26 +47,36 @@ trap 'stop_cluster; rm -rf "$work"' EXIT
 cp -R "$suite/tests" "$work" # the suite writes below its own directory
 # The scripting unit runs once with FUNCTION, which is not supported, and once with EVAL.
 sed 's/^foreach is_eval {0 1}/foreach is_eval {1}/' "$suite/tests/unit/scripting.tcl" >"$work/tests/unit/scripting.tcl"
-mkdir -p "$logs"
 
-row unit passed failed skipped seconds
-passed=0 failed=0 skipped=0
-for unit; do
-	name=$logs/${unit##*/} began=$SECONDS status=0
-	rm -f "$name.cluster.log"
-	start_cluster "$name.cluster.log"
-	(cd "$work" && TERM=dumb timeout --foreground "${LIMIT:-1200}" tclsh tests/test_helper.tcl "${profile[@]}" \
-		--host 127.0.0.1 --port "$port" --baseport $((port + 299)) --single "unit/$unit") >"$name.log" 2>&1 </dev/null || status=$?
-	stop_cluster
-	grep -q 'The End' "$name.log" || echo "[err]: the unit did not finish: exit code $status" >>"$name.log"
+# run_units prints a table of results for one partition count.
+run_units() {
+	local passed=0 failed=0 skipped=0 first=$SECONDS
+	mkdir -p "$logs/$partitions"
+	printf '\npartitions: %s\n' "$partitions"
+	row unit passed failed skipped seconds
+	for unit; do
+		name=$logs/$partitions/${unit##*/} began=$SECONDS status=0
+		rm -f "$name.cluster.log"
+		start_cluster "$name.cluster.log"
+		(cd "$work" && TERM=dumb timeout --foreground "${LIMIT:-1200}" tclsh tests/test_helper.tcl "${profile[@]}" \
+			--host 127.0.0.1 --port "$port" --baseport $((port + 299)) --single "unit/$unit") >"$name.log" 2>&1 </dev/null || status=$?
+		stop_cluster
+		grep -q 'The End' "$name.log" || echo "[err]: the unit did not finish: exit code $status" >>"$name.log"
 
-	ok=$(results "$name.log" ok | wc -l)
-	err=$(results "$name.log" err | wc -l)
-	skip=$(results "$name.log" 'ignore|skip' | wc -l)
-	row "$unit" $ok $err $skip $((SECONDS - began))
-	results "$name.log" err | sed 's/^/    /'
-	passed=$((passed + ok)) failed=$((failed + err)) skipped=$((skipped + skip))
+		ok=$(results "$name.log" ok | wc -l)
+		err=$(results "$name.log" err | wc -l)
+		skip=$(results "$name.log" 'ignore|skip' | wc -l)
+		row "$unit" $ok $err $skip $((SECONDS - began))
+		results "$name.log" err | sed 's/^/    /'
+		passed=$((passed + ok)) failed=$((failed + err)) skipped=$((skipped + skip))
+	done
+	row total $passed $failed $skipped $((SECONDS - first))
+	failures=$((failures + failed))
+}
+
+failures=0
+for partitions in ${PARTITIONS:-1 16}; do
+	run_units "$@"
 done
-row total $passed $failed $skipped $SECONDS
 echo "logs are in $logs"
-[[ $failed -eq 0 ]]
+[[ $failures -eq 0 ]]

@@ -1,6 +1,7 @@
 // Package apps_test runs unmodified Redis applications against three server processes, first undisturbed and then
-// while the leader of partition 0, which is also the coordinator, is killed. It is a separate module so that the product
-// does not depend on them. Run it with make apps.
+// while the leader of partition 0, which is also the coordinator, is killed. It does both with fixed partition counts,
+// and while the count changes. It is a separate module so that the product does not depend on the applications. Run it
+// with make apps.
 package apps_test
 
 import (
@@ -12,19 +13,22 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
 )
 
 var (
-	partitions = flag.Int("partitions", 16, "number of partitions of each cluster; the default is that of make dev")
+	partitions = flag.String("partitions", "1 16 "+changing, "partition counts to test, separated by spaces")
 	onRedis    = flag.Bool("redis", false, "test the drivers themselves against redis-server")
 )
 
 const (
 	// steps is how many steps an application completes before the leader is killed, and again afterwards.
 	steps = 30
+	// changes is how many changes of the partition count must also end in each of those halves, if the count changes.
+	changes = 3
 	// patience limits each run.
 	patience = 3 * time.Minute
 )
@@ -59,32 +63,48 @@ func TestApps(t *testing.T) {
 		for _, app := range d.apps {
 			command := append(slices.Clone(d.command), app)
 			if *onRedis {
-				t.Run(app+"/redis", func(t *testing.T) { drive(t, command, startRedis(t), func() {}) })
+				t.Run(app+"/redis", func(t *testing.T) { drive(t, command, startRedis(t), nil, func() {}) })
 				continue
 			}
-			t.Run(app+"/calm", func(t *testing.T) { drive(t, command, startCluster(t)[0].Address, func() {}) })
-			t.Run(app+"/failover", func(t *testing.T) {
-				nodes := startCluster(t)
-				leader, follower := roles(t, nodes)
-				drive(t, command, follower.Address, func() {
-					if now, _ := roles(t, nodes); now != leader {
-						t.Fatal("the leader changed before it was killed")
-					}
-					check(t, leader.Process.Kill())
-				})
-			})
+			for count := range strings.FieldsSeq(*partitions) {
+				t.Run(app+"/"+count+"/calm", func(t *testing.T) { testApp(t, command, count, false) })
+				t.Run(app+"/"+count+"/failover", func(t *testing.T) { testApp(t, command, count, true) })
+			}
 		}
 	}
 }
 
-// drive runs a driver against an address, and calls disturb in the middle of its work.
-func drive(t *testing.T, command []string, address string, disturb func()) {
+func testApp(t *testing.T, command []string, count string, failover bool) {
+	nodes := startCluster(t, count)
+	leader, follower := roles(t, nodes)
+	var r *resizer
+	if count == changing {
+		r = startResizer(t, follower)
+		defer r.stop()
+	}
+	drive(t, command, follower.Address, r, func() {
+		if !failover {
+			return
+		}
+		if now, _ := roles(t, nodes); now != leader {
+			t.Fatal("the leader changed before it was killed")
+		}
+		check(t, leader.Process.Kill())
+	})
+}
+
+// drive runs a driver against an address, and calls disturb in the middle of its work. The resizer is nil if the
+// partition count is fixed.
+func drive(t *testing.T, command []string, address string, r *resizer, disturb func()) {
 	_, port, err := net.SplitHostPort(address)
 	check(t, err)
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, command[0], append(command[1:], port)...)
 	cmd.Env, cmd.Stderr = append(os.Environ(), "PYTHONDONTWRITEBYTECODE=1"), t.Output()
+	if r != nil {
+		cmd.Env = append(cmd.Env, "PARTITION_COUNT_CHANGES=1")
+	}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // some drivers start workers
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
 	cmd.WaitDelay = time.Second
@@ -95,20 +115,26 @@ func drive(t *testing.T, command []string, address string, disturb func()) {
 	check(t, cmd.Start())
 	defer cmd.Cancel()
 
-	done := 0
+	endsOfHalves := []func(){disturb, func() { input.Close() }}
+	var done, doneBefore, changesBefore int
 	for lines := bufio.NewScanner(output); lines.Scan(); {
 		if lines.Text() != "step" {
 			t.Log(lines.Text())
 			continue
 		}
-		switch done++; done {
-		case steps:
-			disturb()
-		case 2 * steps:
-			input.Close()
+		done++
+		if done == 1 {
+			changesBefore = r.completed()
+		}
+		hasChanged := r == nil || r.completed() >= changesBefore+changes
+		if len(endsOfHalves) > 0 && done >= doneBefore+steps && hasChanged {
+			endsOfHalves[0]()
+			endsOfHalves = endsOfHalves[1:]
+			doneBefore, changesBefore = done, r.completed()
 		}
 	}
-	if err := cmd.Wait(); err != nil || done < 2*steps {
-		t.Fatalf("the driver exited after %d steps: %v", done, err)
+	if err := cmd.Wait(); err != nil || len(endsOfHalves) > 0 {
+		t.Fatalf("the driver exited after %d steps and %d changes of the partition count: %v", done, r.completed(), err)
 	}
+	t.Logf("%d steps, %d changes of the partition count", done, r.completed())
 }

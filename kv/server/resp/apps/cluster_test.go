@@ -3,7 +3,6 @@ package apps_test
 import (
 	"regexp"
 	"slices"
-	"strconv"
 	"testing"
 
 	"github.com/redis/go-redis/v9"
@@ -11,8 +10,11 @@ import (
 	"github.com/understudy-kv/understudy/kv/internal/servertest"
 )
 
-func startCluster(t *testing.T) []servertest.Node {
-	return servertest.StartCluster(t, servertest.ClusterConfig{Program: built("understudy"), Flags: []string{"--partitions", strconv.Itoa(*partitions)}})
+func startCluster(t *testing.T, count string) []servertest.Node {
+	if count == changing {
+		count = "1"
+	}
+	return servertest.StartCluster(t, servertest.ClusterConfig{Program: built("understudy"), Flags: []string{"--partitions", count}})
 }
 
 func startRedis(t *testing.T) string {

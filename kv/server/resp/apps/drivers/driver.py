@@ -2,6 +2,7 @@
 
 import asyncio
 import os
+import re
 import select
 import subprocess
 import sys
@@ -150,9 +151,12 @@ def redis_cli(url: str) -> None:
         commands = "".join(f"SET key:{keys + n} value\r\n" for n in range(100))
         assert "errors: 0, replies: 100" in run_tool("redis-cli", "-u", url, "--pipe", text=commands)
         keys += 100
-    assert len(set(run_tool("redis-cli", "-u", url, "--scan").split())) == keys
+    assert set(run_tool("redis-cli", "-u", url, "--scan").split()) == {f"key:{n}" for n in range(keys)}
     for option in "--bigkeys", "--memkeys":
-        assert f"Sampled {keys} keys" in run_tool("redis-cli", "-u", url, option)
+        sampled = int(re.findall(r"Sampled (\d+) keys", run_tool("redis-cli", "-u", url, option))[0])
+        print(f"{option} sampled {sampled} of {keys} keys", flush=True)
+        # These options count a key again if SCAN repeats it, which it may while the partition count changes.
+        assert sampled == keys or (sampled > keys and "PARTITION_COUNT_CHANGES" in os.environ)
 
 
 def redis_benchmark(url: str) -> None:
