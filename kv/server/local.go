@@ -153,6 +153,11 @@ func (c *Cluster) configure(l LocalConfig) (err error) {
 	}
 	var autoGrow bool
 	shape.Partitions, autoGrow = l.initialPartitions(shape)
+	if l.Process != nil && shape.Partitions == 1 && shape.Replicas() == l.Nodes {
+		if err := preferFirstMember(shape.Members); err != nil {
+			return invalid(err)
+		}
+	}
 	if err := http.checkUnused(shape.Members, l.Nodes); err != nil {
 		return invalid(err)
 	}
@@ -190,6 +195,18 @@ func (c *Cluster) configure(l LocalConfig) (err error) {
 		}
 		c.configs, c.nodes = append(c.configs, n), append(c.nodes, nil)
 	}
+	return nil
+}
+
+// preferFirstMember makes the first member the preferred leader of a single partition, by giving it that leader's place
+// on the ring. The default ports belong to the first member, and only a leader reports the partition's metrics.
+func preferFirstMember(members []ring.Member) error {
+	owners, err := ring.Place(ring.Config{Members: members, Partitions: 1, Replicas: len(members)})
+	if err != nil {
+		return err
+	}
+	first, leader := &members[0], &members[owners[0][0]-1]
+	first.Token, leader.Token = uint64(leader.ID), uint64(first.ID)
 	return nil
 }
 
