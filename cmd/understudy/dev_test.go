@@ -121,6 +121,25 @@ func TestDevRestart(t *testing.T) {
 	}
 }
 
+// Scripts rely on the metrics of the first node, and on status fields that earlier releases had with 16 partitions.
+func TestDefaultDevCluster(t *testing.T) {
+	f := devFlags{nodes: 3, port: devPort(t), data: t.TempDir(), settings: defaults()}
+	err := devClusterOf(t, f, func(c *client.Client, address string) {
+		if m := c.Map(); m.Partitions() != 1 || m.Owners[0][0] != 1 {
+			t.Errorf("the owners are %v, want one partition that node 1 leads", m.Owners)
+		}
+		if code, _, errs := understudy(t, "upgrade", "--wait", "30s", "--addr", address); code != exitOK {
+			t.Error(errs)
+		}
+		if _, out, errs := understudy(t, "status", "--json", "--addr", address); !strings.Contains(out, `"lockWaits"`) {
+			t.Errorf("the status has no rounds: %s%s", out, errs)
+		}
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
 func TestDevRefusesForeignDirectory(t *testing.T) {
 	data := t.TempDir()
 	if err := devCluster(t, data, func(*client.Client) {}); err != nil {

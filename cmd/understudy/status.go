@@ -86,7 +86,9 @@ func printStatus(out io.Writer, s status.Cluster, replicas bool) error {
 		}
 		fmt.Fprintf(w, "%s\t%s\t%s\n", groupCell(p.Partition), slots, partitionColumns(p))
 	}
-	printRounds(w, s.Rounds)
+	if len(s.Partitions) > 1 {
+		printRounds(w, s.Rounds)
+	}
 	printMoves(w, s.Moves)
 	if replicas {
 		fmt.Fprintf(w, "\nPARTITION\tNODE\tROLE\tTERM\tAPPLIED\tSNAPSHOT\tLOG BYTES\tKEYS\tHASH\tREMARKS\n")

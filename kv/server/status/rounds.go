@@ -29,9 +29,9 @@ type Rounds struct {
 	LockAge  Seconds `json:"lockAgeSeconds"`
 }
 
-// roundsStatus returns nil for a cluster that has no rounds.
+// roundsStatus returns nil if the feature level is too low for rounds.
 func (v View) roundsStatus() *Rounds {
-	if v.Level < kv.KeyspaceLevel || v.Span() == 1 {
+	if v.Level < kv.KeyspaceLevel {
 		return nil
 	}
 	s := &Rounds{Coordinator: v.Leader(0)}
