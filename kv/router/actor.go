@@ -305,7 +305,7 @@ func (a *Actor) Flush(ctx actors.Context) {
 	a.now = ctx.Now()
 	a.timers.advance(ctx, a.now)
 	a.refreshMap(ctx)
-	a.verifyTokens()
+	a.verifyTokens(ctx)
 	a.startRuns()
 	for i := 0; i < len(a.dirty); i++ { // it may grow meanwhile
 		a.dirty[i].dirty = false

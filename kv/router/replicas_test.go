@@ -10,6 +10,7 @@ import (
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
+	"github.com/understudy-kv/understudy/ring"
 )
 
 // newSessionHarness returns a harness whose actor prefers node 3, a follower.
@@ -119,6 +120,26 @@ func TestTokenAheadOfTheClockIsVerified(t *testing.T) {
 				t.Errorf("a forged token gave %v", c.Err)
 			}
 		}
+	}
+}
+
+func TestTokenMayComeFromAnAddedGroup(t *testing.T) {
+	const position = 200 * day
+	s, m := newHarnessWithoutMap(t, ActorConfig{}), testMap()
+	m.Level = kv.LayoutLevel
+	s.deliver(1, m)
+	c := s.submitIn(NewSession(SessionConfig{After: token{7, position}.String()}), get("a"))
+	s.verdict(s.request(), position-1, kv.Reply{Verdict: kv.Applied})
+	s.pass(time.Millisecond)
+	m.Epoch, m.Added = 2, 1
+	m.Owners, m.Leaders = append(m.Owners, m.Owners[0]), []ring.NodeID{1, 2}
+	s.deliver(1, m)
+	if c.Err != nil {
+		t.Fatalf("the token was rejected before all groups were asked: %v", c.Err)
+	}
+	s.verdict(s.request(), position, kv.Reply{Verdict: kv.Applied})
+	if read := s.request(); read.Reached != position {
+		t.Errorf("sent %v, want a read at the token's position", read.Request)
 	}
 }
 

@@ -6,12 +6,15 @@ import (
 	"fmt"
 	"hash/crc32"
 
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/raft"
 )
 
 // A token may have passed through a cookie, so its position is only a claim. A leader would append an entry above any
 // position that a read asks for, and stamps never go back. The router therefore accepts a position only if it is not
-// ahead of the cluster's time, or if some partition has reached it. A real position is the stamp of an applied entry.
+// ahead of the cluster's time, or if some group has reached it. A real position is the stamp of an applied entry,
+// perhaps in a group that holds no keys under the router's layout.
 
 // A token is the position of a session in a cluster.
 type token struct {
@@ -70,7 +73,7 @@ func (a *Actor) joinSession(c *Call) bool {
 }
 
 // verifyTokens routes the calls whose tokens can be accepted or rejected now, in their order.
-func (a *Actor) verifyTokens() {
+func (a *Actor) verifyTokens(ctx actors.Context) {
 	unverified := &a.queues[awaitingToken]
 	if unverified.count == 0 {
 		return
@@ -81,7 +84,7 @@ func (a *Actor) verifyTokens() {
 		plausible = max(plausible, m.Stamp+raft.Stamp(a.now-a.maps.confirmedAt)+raft.TermStampGap)
 	}
 	surveyed := never // lastStamp covers every entry that was applied before this time
-	for _, p := range a.partitions[:a.layout.Span()] {
+	for _, p := range a.partitions {
 		surveyed = min(surveyed, p.fresh.before)
 	}
 	for k := unverified.first; k != nil; {
@@ -95,16 +98,20 @@ func (a *Actor) verifyTokens() {
 			s.position.raise(s.claim.position)
 			s.cluster.raise(raft.Stamp(m.Cluster)) // last, since it admits direct reads
 			s.claim = token{}
-		case c.readyAt < surveyed:
-			s.claim, s.err = token{}, errTokenAhead
-		default:
+		case c.readyAt >= surveyed:
 			continue
+		case m.Level >= kv.LayoutLevel && a.maps.confirmedAt <= c.readyAt: // the position may be from a group that was added
+			a.askForMap(ctx)
+			continue
+		default:
+			s.claim, s.err = token{}, errTokenAhead
+
 		}
 		c.moveTo(routing)
 		a.route(c)
 	}
 	if last := unverified.last; last != nil {
-		for _, p := range a.partitions[:a.layout.Span()] {
+		for _, p := range a.partitions {
 			if p.fresh.before <= last.value.readyAt {
 				p.refresh()
 			}

@@ -147,6 +147,9 @@ func RaisedLevel(e raft.Entry) uint64 {
 
 // mustBeOnDisks judges a partition that gets a level. Members that joined later started with such a map.
 func (l *Levels) mustBeOnDisks(g Group, level uint64) {
+	if level <= l.first { // a group that was added catches up with the first map
+		return
+	}
 	d := l.directory
 	for _, rise := range l.rises {
 		if rise.Level < level {

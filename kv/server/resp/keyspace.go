@@ -107,9 +107,13 @@ func scanKeys(r *request) {
 	default:
 		op.Key = s.cursors.get(cursor)
 		layout := m.Placement()
-		r.call.Partition, op.Cursor = kv.ParseLayoutCursor(cursor, layout)
+		if cursor == 0 && op.End != nil { // every layout places the empty key in the first partition
+			r.call.Partition = 0
+		} else {
+			r.call.Partition, op.Cursor = kv.ParseLayoutCursor(cursor, layout)
+			r.call.Assumes = layout.Number + 1
+		}
 
-		r.call.Assumes = layout.Number + 1
 		r.replyWith(op, func(w *reply.Writer, r *request) { renderScan(w, r, layout) })
 	}
 }
