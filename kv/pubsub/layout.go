@@ -17,6 +17,8 @@ import (
 func (a *Actor) learnLayout(l ring.Layout) {
 	if l.Number > a.layout.Number || a.layout.Count == 0 {
 		a.layout, a.progress = l, true
+		a.loseMovedChannels(l)
+
 	}
 }
 
@@ -42,16 +44,19 @@ func (a *Actor) addGroups(ctx actors.Context, groups int) {
 	}
 }
 
-// noteMove handles the end of a round that has moved keys, in the messages of a partition. It closes the subscribers of
-// the shard channels that have left, as Redis does when a slot migrates.
-func (a *Actor) noteMove(partition int, l ring.Layout) {
+// noteMove handles the end of a round that has moved keys, in the messages of a partition. The layout may be older than
+// the newest one, under which a channel may have returned.
+func (a *Actor) noteMove(l ring.Layout) {
 	a.learnLayout(l)
-	if a.shardChannels[partition] == 0 {
-		return
-	}
+	a.loseMovedChannels(l)
+}
+
+// loseMovedChannels closes the subscribers of the shard channels that a layout has moved, as Redis does when a slot
+// migrates. It does not wait for the old partition's feed, because the new partition's messages would have gaps meanwhile.
+func (a *Actor) loseMovedChannels(l ring.Layout) {
 	var conns []*Conn
 	for _, sub := range a.subscriptions[Shard].list {
-		if sub.partition == partition && sub.layout < l.Number && l.Locate(sub.bytes) != partition {
+		if sub.layout < l.Number && l.Locate(sub.bytes) != sub.partition {
 			conns = append(conns, sub.conns.list...)
 		}
 	}
