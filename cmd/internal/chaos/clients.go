@@ -113,7 +113,8 @@ func (r *run) needsBallast() bool {
 func (r *run) writeBallast() {
 	ctx, value := r.network.impaired, make([]byte, ballastBytes)
 	for i := 0; ctx.Err() == nil; i++ {
-		key := keyIn(r.operator.Map().Map, i%r.Plan.Cluster.Partitions)
+		m := r.operator.Map().Map
+		key := keyIn(m, i%m.Partitions())
 		attempt, cancel := context.WithTimeout(ctx, time.Second)
 		_, _ = r.operator.Do(attempt, kv.Op{Kind: kv.Put, Key: key, Value: value, If: kv.IfPresent}) // faults make some fail
 		cancel()

@@ -157,10 +157,11 @@ func (r *run) probe(partition int) (problem func() error) {
 	return func() error { return unwritten }
 }
 
-// keyIn returns a key of a partition that never exists.
+// keyIn returns a key of a partition that never exists. It ignores a change of the partition count that is under way,
+// during which a partition may own no such key.
 func keyIn(m ring.Map, partition int) []byte {
 	for i := 0; ; i++ {
-		if key := fmt.Appendf(nil, "chaos-probe-%d", i); m.Locate(key) == partition {
+		if key := fmt.Appendf(nil, "chaos-probe-%d", i); m.Partition(ring.Slot(key)) == partition {
 			return key
 		}
 	}
