@@ -56,6 +56,14 @@ func (q *queue) init(s *Server) {
 // always end.
 func (q *queue) reserve(bytes int) bool {
 	q.mu.Lock()
+	if q.bytes+bytes-q.ownBytes > q.maxSharedBytes {
+		// The connection will need the whole budget, so the calls that end would return none of it. Two connections that
+		// each kept a part would wait for each other.
+		q.mu.Unlock()
+		q.waitUntilEmpty()
+		q.mu.Lock()
+	}
+
 	q.bytes += bytes
 	need := q.needShared() - q.sharedBytes
 	q.sharedBytes = q.needShared()
