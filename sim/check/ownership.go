@@ -77,7 +77,7 @@ func (r *Rounds) Layout() ring.Layout { return r.layout }
 // keysIn returns the keys of a range that have not expired.
 func (r *replay) keysIn(keys kv.KeyRange) storedKeys {
 	found := storedKeys{}
-	for item := range r.store.Items() {
+	for item := range r.items() {
 		if keys.Holds([]byte(item.Key)) {
 			found[location{item.DB, item.Key}] = storedKeyOf(item)
 		}
@@ -204,7 +204,7 @@ func (p *participant) isReadyFor(move keyMove) bool {
 func (r *Rounds) judgeMove(p *participant, e raft.Entry, move keyMove) {
 	due := p.due
 	p.layout, p.due, p.settled = move.layout, nil, nil
-	for item := range p.store.Items() {
+	for item := range p.items() {
 		if owner := p.layout.Locate([]byte(item.Key)); owner != p.partition() {
 			r.violate(OneOwner, p, e, "leaves the partition with a key of partition %d\nkey %v under %v", owner, location{item.DB, item.Key}, p.layout)
 			return

@@ -18,6 +18,10 @@ type Store interface {
 	Apply(raft.Entry) []byte
 	Read(query []byte, now raft.Stamp) []byte
 	ReadDirect(query any, now raft.Stamp) bool
+}
+
+// A listingStore is a [Store] that lists its keys. A cluster whose partition count changes needs such stores.
+type listingStore interface {
 	Items() iter.Seq[*kv.Item]
 }
 
@@ -27,6 +31,8 @@ type replay struct {
 	store  Store
 	behind []raft.Entry
 }
+
+func (r *replay) items() iter.Seq[*kv.Item] { return r.store.(listingStore).Items() }
 
 func (r *replay) catchUp() {
 	for _, e := range r.behind {

@@ -10,6 +10,7 @@ import (
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/journal"
 	"github.com/understudy-kv/understudy/raft/peer"
+	"github.com/understudy-kv/understudy/ring"
 	"github.com/understudy-kv/understudy/sim/check"
 	"github.com/understudy-kv/understudy/sim/disk"
 )
@@ -310,9 +311,17 @@ func (p diskObserver) rewritten(past *journal.Replay) {
 	}
 	for _, g := range p.consensus.Groups() {
 		s, held := states[g]
-		s.Damaged = s.Damaged || (!held && past.Lossy())
+		s.Damaged = s.Damaged || (!held && past.Lossy() && !p.isNewTo(g))
+
 		p.consensus.JournalRewritten(g, p.node, s)
 	}
+}
+
+// isNewTo reports whether a group was added to the cluster, and the node has never saved anything for it. The node then
+// has nothing of that group to lose.
+func (p diskObserver) isNewTo(g check.Group) bool {
+	added := p.directory != nil && g != groupAt(ring.Directory) && g >= groupAt(p.directory.Map().InitialPartitions())
+	return added && p.consensus.Replica(g, p.node) == check.ReplicaState{}
 }
 
 // save reports the saves in one record.
