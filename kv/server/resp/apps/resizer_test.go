@@ -41,7 +41,8 @@ func startResizer(t *testing.T, node servertest.Node) *resizer {
 	ctx, cancel := context.WithCancel(t.Context())
 	r := &resizer{node: node, cancel: cancel}
 	r.running.Go(func() {
-		if err := r.run(ctx); ctx.Err() == nil {
+		err := r.run(ctx)
+		if ctx.Err() == nil {
 			t.Error(err)
 		}
 	})
