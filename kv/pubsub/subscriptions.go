@@ -116,15 +116,13 @@ func (a *Actor) loseShardSubscribers(partition int, err error) {
 	a.lose(conns, err)
 }
 
-// deliver passes a message of a partition to its subscribers, and returns their number. The subscribers of a shard
-// channel get only the messages of the partition that they rely on. If the channel has moved, they may have missed the
-// first messages of its new partition, and are about to be closed.
-func (a *Actor) deliver(partition int, e *kv.Event) (receivers uint64) {
+// deliver passes a message to its subscribers, and returns their number.
+func (a *Actor) deliver(e *kv.Event) (receivers uint64) {
 	kind := Channel
 	if e.Kind == kv.ShardPublished {
 		kind = Shard
 	}
-	if sub := a.subscriptions[kind].byName[e.Name]; sub != nil && (kind != Shard || sub.partition == partition) {
+	if sub := a.subscriptions[kind].byName[e.Name]; sub != nil {
 		receivers += sub.deliver(Message{Kind: kind, Channel: sub.bytes, Payload: e.Payload})
 	}
 	if kind == Shard {
