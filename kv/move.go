@@ -115,7 +115,6 @@ func (s *Store) exportRange(o *Op) Result {
 	records, next := s.limitRange(o)
 	result := Result{Code: OK, Next: next, Number: int64(len(records))}
 	result.Value = slices.Grow(result.Value, s.estimateExport(records))
-
 	for _, r := range records {
 		if !r.leaves {
 			continue

@@ -18,7 +18,6 @@ func (a *Actor) learnLayout(l ring.Layout) {
 	if l.Number > a.layout.Number || a.layout.Count == 0 {
 		a.layout, a.progress = l, true
 		a.loseMovedChannels(l)
-
 	}
 }
 

@@ -138,7 +138,8 @@ type Holdings struct {
 	Serials   int // serials that write sessions have given out and cannot acknowledge yet
 	Lines     int // keys of streams with calls that are not done
 	Waiters   int // calls that block
-	// Room is how many calls may be in flight to one leader. It is the minimum over all partitions.
+	// Room is how many calls may be in flight to one leader. It is the minimum over all partitions, and over the
+	// coordinator if there are several.
 	Room int
 }
 
@@ -390,7 +391,6 @@ func (a *Actor) holdings() Holdings {
 		if p != a.coordinator || a.layout.Span() > 1 { // a single partition needs no coordinator
 			h.Room = min(h.Room, p.maxInFlight)
 		}
-
 		if p.session != nil {
 			h.Serials += int(p.session.last - p.session.acked)
 		}

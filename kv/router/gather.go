@@ -52,7 +52,6 @@ func (d *doubleRead) askAll(op kv.Op, then func([]kv.Result)) {
 		}
 		if slices.ContainsFunc(results, func(r kv.Result) bool { return r.Code == kv.Elsewhere }) {
 			c := d.call
-
 			c.twice = nil
 			c.shareDeadline(c) // gather has stopped the timer
 			c.actor.restart(c, misplaced)

@@ -105,7 +105,6 @@ func (a *Actor) verifyTokens(ctx actors.Context) {
 			continue
 		default:
 			s.claim, s.err = token{}, errTokenAhead
-
 		}
 		c.moveTo(routing)
 		a.route(c)

@@ -301,8 +301,7 @@ func (p *Peer) loaded(ctx actors.Context, m snapshot.Loaded) {
 	}
 	err := r.add(m)
 	switch {
-	case err == nil && !m.Last:
-
+	case err == nil && !m.Last: // more pieces follow
 	case p.replica == nil:
 		p.snapshots.restoring = nil
 		p.startRestored(ctx, r, err)

@@ -218,7 +218,6 @@ func (r *run) growWindow(c actors.Ref) {
 			Done: func(*router.Call) {},
 		}}})
 	}
-
 }
 
 const (

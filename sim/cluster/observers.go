@@ -312,7 +312,6 @@ func (p diskObserver) rewritten(past *journal.Replay) {
 	for _, g := range p.consensus.Groups() {
 		s, held := states[g]
 		s.Damaged = s.Damaged || (!held && past.Lossy() && !p.isNewTo(g))
-
 		p.consensus.JournalRewritten(g, p.node, s)
 	}
 }

@@ -41,15 +41,15 @@ func tamperMoves(change func(kv.MovedKey) []kv.MovedKey) tamper {
 		if err != nil || len(reply.Results) != 2 {
 			return m
 		}
-		var changed []byte
 		exported := slices.Collect(kv.MovedKeys(reply.Results[1].Value))
+		if len(exported) == 0 {
+			return m
+		}
+		var changed []byte
 		for _, key := range exported {
 			for _, replacement := range change(key) {
 				changed = replacement.AppendTo(changed)
 			}
-		}
-		if len(exported) == 0 {
-			return m
 		}
 		reply.Results[1].Value = changed
 		response.Body = reply.AppendTo(nil)
@@ -68,7 +68,6 @@ func garbleMeasurements(m actors.Message) actors.Message {
 		request.Body = nil
 	}
 	return request
-
 }
 
 func TestFaultyMovesAreFound(t *testing.T) {

@@ -65,7 +65,6 @@ func (a *Actor) copyPiece(m move, db uint8) error {
 	piece := &read.Results[0]
 	if piece.Code != kv.OK || (v.next != 0 && piece.Version != v.version) {
 		a.restartCopy(db)
-
 		return read.failure()
 	}
 	destination := ring.Layout{Count: m.count}
@@ -93,7 +92,6 @@ func (r *round) completeCopy(m move, moved kv.MovedKey) error {
 		return errInterrupted
 	}
 	*v = copiedValue{}
-
 	r.ctx.Mark(markCopiedLocked)
 	r.long = true
 	for !v.complete {

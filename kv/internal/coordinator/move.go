@@ -110,10 +110,8 @@ func (a *Actor) runMove() {
 		a.mover.goal, a.mover.paused, a.mover.since = goal, "", 0
 	}
 	err := a.moveNext(a.mover.goal)
-
 	now := a.ctx.Now()
 	rest := restAfter(now-began, othersRan)
-
 	switch {
 	case err == nil:
 		a.mover.paused = ""
@@ -126,7 +124,6 @@ func (a *Actor) runMove() {
 		}
 		a.mover.paused, rest = err.Error(), maxRest
 		a.mover.since = 0
-
 	}
 	a.mover.measureRate(now, a.layout)
 	a.mover.restUntil, a.mover.lastRound = now+rest, a.rounds
