@@ -29,7 +29,9 @@ func (replies cannedCluster) Dial(context.Context, string) (net.Conn, error) {
 			if err != nil {
 				return
 			}
-			pending <- replies[string(v.Items[0].Text)]
+			if len(v.Items) > 0 { // Redis ignores an empty array
+				pending <- replies[string(v.Items[0].Text)]
+			}
 		}
 	}()
 	go func() {
