@@ -264,8 +264,8 @@ func (a *Actor) ask(p *part) {
 		return
 	case p.stage == copiedStage && a.cut != 0:
 		q.ID, q.Relay, q.Reached = a.requestID(p, closeRequest), true, a.cut
-		if p.number == 0 && a.m.Level >= kv.KeyspaceLevel {
-			q.Body = placementQuery
+		if p.number == 0 {
+			q.Body = a.layoutQuery()
 		}
 	case p.next == 0: // a page without entries, which names the snapshot
 		q.ID, q.LogFrom, q.SnapshotFrom = a.requestID(p, logRequest), endOfLog, a.wantedSnapshot(p)
@@ -318,13 +318,13 @@ func (a *Actor) receiveResponse(from actors.NodeID, r message.Response) {
 		a.newest, p.confirmed = max(a.newest, r.Stamp), r.Position
 		a.advance(p, confirmedStage)
 		a.ask(p)
+	case kind == closeRequest && a.needsNewerMap(r.Body):
+		a.askForMap()
+		p.waiting, p.dueAt = false, a.now+answerTimeout
 	case kind == closeRequest && a.single:
 		if a.cut != 0 && cuts == a.cuts {
 			a.finishWholeCut(r.Body)
 		}
-	case kind == closeRequest && a.lacksGroups(r.Body):
-		a.askForMap()
-		p.waiting, p.dueAt = false, a.now+answerTimeout
 	case kind == closeRequest && p.stage == copiedStage && a.cut != 0 && cuts == a.cuts:
 		p.goal = r.Position
 		a.advance(p, closedStage)
@@ -407,10 +407,28 @@ func (a *Actor) abandonCut() {
 // to groups that an outdated map lacks.
 var placementQuery = kv.Command{Ops: []kv.Op{kv.StepHeader{}.Op(kv.Try)}}.AppendTo(nil)
 
-// lacksGroups reports whether the answer to a close request names more groups than are being copied.
-func (a *Actor) lacksGroups(answer []byte) bool {
+// firstLayoutQuery is valid at every feature level. It is locked during the first move of keys, and misplaced after it.
+var firstLayoutQuery = kv.Command{Ops: []kv.Op{{Kind: kv.Size}}, Assumes: 1}.AppendTo(nil)
+
+// layoutQuery returns the query of a close request to partition 0. Keys may have moved even if the map's feature level
+// does not allow that, because the map may be outdated.
+func (a *Actor) layoutQuery() []byte {
+	if a.m.Level < kv.KeyspaceLevel {
+		return firstLayoutQuery
+	}
+	return placementQuery
+}
+
+// needsNewerMap reports whether the answer to a close request shows that the map may lack groups that hold keys.
+func (a *Actor) needsNewerMap(answer []byte) bool {
 	reply, err := kv.DecodeReply(answer)
-	return err == nil && len(reply.Results) == 1 && reply.Results[0].Version > uint64(len(a.parts))
+	if err != nil {
+		return false
+	}
+	if reply.Verdict == kv.Locked || reply.Verdict == kv.Misplaced {
+		return true
+	}
+	return !a.single && len(reply.Results) == 1 && reply.Results[0].Version > uint64(len(a.parts))
 }
 
 // spool appends data, and returns where it is.

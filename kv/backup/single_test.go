@@ -73,6 +73,15 @@ func TestSpareGroupsAreCopiedOnlyForACommonCut(t *testing.T) {
 	}
 }
 
+func TestAMapWithAnOldFeatureLevelDoesNotHideMovedKeys(t *testing.T) {
+	m := ring.Map{Owners: [][]ring.NodeID{{1}}, Level: kv.FirstLevel}
+	moved := kv.Result{Code: kv.OK, Version: 2, Next: ring.Layout{Number: 1, Epoch: 1, Count: 2}.AppendTo(nil)}
+	page := func(time.Duration) message.LogPage { return message.LogPage{SnapshotIndex: 6, SnapshotStamp: 60} }
+	if cut, err := backUpSinglePartition(t, m, moved, page); !errors.Is(err, ErrStalled) {
+		t.Errorf("got %+v, %v; want the backup to wait for a newer map", cut, err)
+	}
+}
+
 // backUpSinglePartition runs a backup whose map never changes. Partition 0 answers [placementQuery] with placement.
 func backUpSinglePartition(
 	t *testing.T, m ring.Map, placement kv.Result, page func(now time.Duration) message.LogPage,
@@ -86,7 +95,9 @@ func backUpSinglePartition(
 			return wire.ClusterMap{Map: m}
 		case message.Request:
 			r := message.Response{ID: q.ID, Outcome: message.Done, Leader: 1, Stamp: 60, Observed: 1, Position: 6}
-			if len(q.Body) > 0 {
+			if query, _ := kv.DecodeCommand(q.Body); query.Assumes != 0 && placement.Next != nil {
+				r.Body = kv.Reply{Verdict: kv.Misplaced, Layout: new(placement.Layout())}.AppendTo(nil)
+			} else if len(q.Body) > 0 {
 				r.Body = kv.Reply{Verdict: kv.Applied, Results: []kv.Result{placement}}.AppendTo(nil)
 			}
 			if q.LogFrom == 0 {
