@@ -146,6 +146,20 @@ func TestACommandThatAssumesAnotherLayoutIsMisplaced(t *testing.T) {
 	}
 }
 
+func TestAReplicaBeforeTheFirstMoveDoesNotReadForeignKeys(t *testing.T) {
+	c := newClient(t)
+	c.store.Apply(c.stamp+1, RaisePartition(MigrationLevel, 0, 2))
+	for key, want := range map[string]Verdict{leavingKey: Misplaced, "b": Applied} {
+		ops := []Op{{Kind: Get, Key: []byte(key)}}
+		if got := c.decode(c.store.Read(Command{Ops: ops}.AppendTo(nil))).Verdict; got != want {
+			t.Errorf("a read of %q is %v, want %v", key, got, want)
+		}
+		if answered := c.store.ReadShort(&ShortRead{Ops: ops}, 0); answered != (want == Applied) {
+			t.Errorf("a short read of %q returns %t", key, answered)
+		}
+	}
+}
+
 func TestWatchOfAnAbsentKeyFailsAfterAMove(t *testing.T) {
 	p := newPair(t)
 	since := p.stores[0].stamp

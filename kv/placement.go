@@ -51,7 +51,7 @@ func (p *placement) owns(key []byte) bool {
 	return l.Locate(key) == p.partition
 }
 
-// checksKeys reports whether a router may send the store a key of another partition.
+// checksKeys reports whether a router with an outdated layout may send the store a key of another partition.
 func (p *placement) checksKeys() bool {
 	return p.layout.Number > 0 || p.partition >= max(p.partitions, 1)
 }
@@ -68,7 +68,9 @@ func (s *Store) isMisplaced(c *Command) bool {
 	if c.Assumes != 0 && c.Assumes != s.place.layout.Number+1 && s.level >= LayoutLevel {
 		return true
 	}
-	if !s.place.checksKeys() || c.isOfRound() {
+	// A session read may reach a replica that has yet to apply the first move, by which the router has placed the key.
+	mayBeAhead := s.reading.active && s.place.partitions > 1
+	if !(s.place.checksKeys() || mayBeAhead) || c.isOfRound() {
 		return false
 	}
 	for i := range c.Ops {

@@ -37,12 +37,13 @@ func (s *Store) ReadShort(r *ShortRead, now uint64) (ok bool) {
 			return false
 		}
 	}
+	s.beginRead(now)
 	if s.meetsLock(&c) || s.isMisplaced(&c) {
+		s.endRead()
 		return false
 	}
 	s.results, r.Results = r.Results, s.results
 	s.replies.Buf, r.replies.Buf = r.replies.Buf[:0], s.replies.Buf
-	s.beginRead(now)
 	s.runWithin(&c, s.scale.Count(shortSteps), s.scale.Bytes(MaxShortBytes))
 	ok = s.endRead()
 	s.results, r.Results = r.Results, s.results
