@@ -23,6 +23,8 @@ type Left struct {
 	Moved int
 	// Kept counts the partitions for which it found no successor.
 	Kept int
+	// KeptDirectory reports that it found no successor in the directory group.
+	KeptDirectory bool
 }
 
 // leaveElections is how long a node tries to hand over, in election timeouts: one
@@ -91,7 +93,8 @@ func (f *handover) answer(ctx actors.Context) {
 		for _, g := range f.led {
 			f.done[g] = false
 		}
-		ctx.Send(f.asker, Left{Moved: f.count(true), Kept: f.count(false)})
+		moved, led := f.done[wire.DirectoryGroup]
+		ctx.Send(f.asker, Left{Moved: f.count(true), Kept: f.count(false), KeptDirectory: led && !moved})
 	}
 }
 

@@ -153,3 +153,12 @@ func TestLeaveCountsGroupsOnce(t *testing.T) {
 		}
 	}
 }
+
+func TestLeaveReportsADirectoryGroupWithoutASuccessor(t *testing.T) {
+	c := newElastic(t, 1)
+	d := departure{c.cluster, &inbox{}}
+	c.world.Spawn(1, "neighbour", d.neighbour)
+	if left, _ := d.leave(); left != (node.Left{Kept: 8, KeptDirectory: true}) {
+		t.Errorf("left with %+v", left)
+	}
+}

@@ -224,6 +224,8 @@ func describeTransfers(l node.Left) string {
 	case l.Kept > 0:
 		return fmt.Sprintf("transferred leadership of %d of %d partitions; no other node can lead the rest right now",
 			l.Moved, l.Moved+l.Kept)
+	case l.KeptDirectory:
+		return fmt.Sprintf("transferred leadership of %d partitions; no other node can lead the directory group right now", l.Moved)
 	case l.Moved == 0:
 		return "this node was not leading any partition"
 	}

@@ -230,7 +230,11 @@ func (o *monitor) sent(e *sim.Event) {
 	case snapshot.Keep:
 		o.consensus.SnapshotKept(check.Group(m.Group), check.Node(e.Node), m.Index)
 	case node.Left:
-		o.protocol.LeadershipHandedOver(check.Node(e.Node), m.Kept)
+		kept := m.Kept
+		if m.KeptDirectory {
+			kept++
+		}
+		o.protocol.LeadershipHandedOver(check.Node(e.Node), kept)
 	case snapshot.PieceRequest, snapshot.Piece:
 		o.snapshotMessage(e)
 	}
