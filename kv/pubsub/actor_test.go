@@ -28,6 +28,7 @@ type scriptedCluster struct {
 	published  [2]raft.Stamp       // of the only message, or zero
 	order      [2]*kv.MessageOrder // of that message
 	fence      [2]kv.StepID
+	layout     [2]ring.Layout
 
 	sent, received int
 	lost           error
@@ -61,7 +62,8 @@ func (s *scriptedCluster) Send(to actors.Ref, m actors.Message) {
 		if len(m.Body) > 0 {
 			fence := s.fence[wire.Partition(group)]
 			encoded := kv.StepHeader{ID: fence}.Op(kv.Try).Value[:3*8]
-			r.Body = kv.Reply{Verdict: kv.Applied, Results: []kv.Result{{Code: kv.OK, Value: encoded}}}.AppendTo(nil)
+			layout := s.layout[wire.Partition(group)].AppendTo(nil)
+			r.Body = kv.Reply{Verdict: kv.Applied, Results: []kv.Result{{Code: kv.OK, Value: encoded, Next: layout}}}.AppendTo(nil)
 		}
 		if s.leaderless[wire.Partition(group)] {
 			r.Outcome = message.NotLeader

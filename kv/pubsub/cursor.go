@@ -53,6 +53,7 @@ type cursor struct {
 	pendingSince time.Duration // since when its first event has waited
 	delivered    raft.Stamp    // no message up to this stamp is still to be delivered
 	nextRound    kv.StepID     // and no message of an earlier round
+	layout       uint64        // the number of the layout under which its next message was published
 
 	// Of a feed of changes: the first mark after which the cursor has named all changed keys.
 	namedSince Mark
@@ -202,6 +203,7 @@ func (a *Actor) receiveSearch(ctx actors.Context, from actors.Ref, r message.Res
 	}
 	if c.state == starting || c.state == guessed {
 		c.delivered, c.nextRound = r.Stamp, round
+		a.reachLayout(c, layout)
 	}
 	switch c.state {
 	case starting:

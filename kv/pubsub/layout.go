@@ -43,11 +43,14 @@ func (a *Actor) addGroups(ctx actors.Context, groups int) {
 	}
 }
 
-// noteMove handles the end of a round that has moved keys, in the messages of a partition. The layout may be older than
-// the newest one, under which a channel may have returned.
-func (a *Actor) noteMove(l ring.Layout) {
-	a.learnLayout(l)
-	a.loseMovedChannels(l)
+// reachLayout notes the layout under which the next messages of a cursor were published. It may be older than the newest
+// layout, under which a channel may have returned.
+func (a *Actor) reachLayout(c *cursor, l ring.Layout) {
+	if l.Number > c.layout {
+		c.layout = l.Number
+		a.learnLayout(l)
+		a.loseMovedChannels(l)
+	}
 }
 
 // loseMovedChannels closes the subscribers of the shard channels that a layout has moved, as Redis does when a slot

@@ -41,13 +41,11 @@ func (a *Actor) deliverPending(ctx actors.Context) {
 func (a *Actor) deliverNext(ctx actors.Context, c *cursor) {
 	e := &c.pending[0]
 	if e.Kind != kv.OrderEnd {
-		c.receivers = append(c.receivers, a.deliver(e))
+		c.receivers = append(c.receivers, a.deliver(e, c.layout))
 	} else if e.Order != nil {
 		c.nextRound = e.Order.Round
 		c.nextRound.Round++
-		if e.Order.Layout.Number > 0 {
-			a.noteMove(e.Order.Layout)
-		}
+		a.reachLayout(c, e.Order.Layout)
 	}
 	c.delivered = max(c.delivered, raft.Stamp(e.Ends))
 	c.pending, c.pendingSince = c.pending[1:], a.now

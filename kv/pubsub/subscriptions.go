@@ -116,13 +116,14 @@ func (a *Actor) loseShardSubscribers(partition int, err error) {
 	a.lose(conns, err)
 }
 
-// deliver passes a message to its subscribers, and returns their number.
-func (a *Actor) deliver(e *kv.Event) (receivers uint64) {
+// deliver passes a message to its subscribers, and returns their number. A shard message from an earlier layout than the
+// subscription's is older than the subscription. It is skipped, because its successors may be in a feed that is not followed.
+func (a *Actor) deliver(e *kv.Event, layout uint64) (receivers uint64) {
 	kind := Channel
 	if e.Kind == kv.ShardPublished {
 		kind = Shard
 	}
-	if sub := a.subscriptions[kind].byName[e.Name]; sub != nil {
+	if sub := a.subscriptions[kind].byName[e.Name]; sub != nil && sub.layout <= layout {
 		receivers += sub.deliver(Message{Kind: kind, Channel: sub.bytes, Payload: e.Payload})
 	}
 	if kind == Shard {

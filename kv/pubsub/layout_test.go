@@ -1,0 +1,45 @@
+package pubsub
+
+import (
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/ring"
+)
+
+// The shard channel "a" starts in partition 1, moves to partition 0, and returns.
+var (
+	movedAway = ring.Layout{Number: 1, Epoch: 1, Count: 1}
+	movedBack = ring.Layout{Number: 2, Epoch: 2, Count: 2}
+)
+
+func TestALaggingFeedDeliversNoShardMessageFromBeforeAMove(t *testing.T) {
+	s := newScriptedCluster()
+	s.level = kv.LayoutLevel
+	c, _ := s.subscribe(time.Second)
+	s.actor.learnLayout(movedBack)
+	c.Subscribe(Shard, []string{"a"}, nil)
+	s.run(time.Second)
+
+	message := kv.Event{Kind: kv.ShardPublished, Name: "a"}
+	mark := func(l ring.Layout) kv.Event { return kv.Event{Kind: kv.OrderEnd, Order: &kv.MessageOrder{Layout: l}} }
+	s.actor.accept(s, s.actor.messages[1], []kv.Event{message, message, mark(movedAway), mark(movedBack), message})
+	if s.received != 1 || s.lost != nil {
+		t.Errorf("received %d messages and ended with %v, want only the last message", s.received, s.lost)
+	}
+}
+
+func TestACursorThatStartsBetweenTwoMovesClosesShardSubscribers(t *testing.T) {
+	s := newScriptedCluster()
+	s.level = kv.LayoutLevel
+	s.hub.Open(s).Subscribe(Shard, []string{"a"}, nil)
+	s.run(time.Second)
+	s.actor.learnLayout(movedBack)
+	s.layout[0] = movedAway
+	s.subscribe(time.Second)
+	if !errors.Is(s.lost, ErrLost) {
+		t.Errorf("the subscriber has ended with %v, although it may have missed messages of partition 0", s.lost)
+	}
+}
