@@ -113,8 +113,7 @@ func (r *run) needsBallast() bool {
 func (r *run) writeBallast() {
 	ctx, value := r.network.impaired, make([]byte, ballastBytes)
 	for i := 0; ctx.Err() == nil; i++ {
-		m := r.operator.Map().Map
-		key := keyIn(m, i%m.Partitions())
+		key := keyIn(r.operator.Map().Map, i)
 		attempt, cancel := context.WithTimeout(ctx, time.Second)
 		_, _ = r.operator.Do(attempt, kv.Op{Kind: kv.Put, Key: key, Value: value, If: kv.IfPresent}) // faults make some fail
 		cancel()

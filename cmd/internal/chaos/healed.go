@@ -158,10 +158,10 @@ func (r *run) probe(partition int) (problem func() error) {
 }
 
 // keyIn returns a key of a partition that never exists. It ignores a change of the partition count that is under way,
-// during which a partition may own no such key.
+// during which a partition may own no such key. Numbers beyond the present count wrap around.
 func keyIn(m ring.Map, partition int) []byte {
 	for i := 0; ; i++ {
-		if key := fmt.Appendf(nil, "chaos-probe-%d", i); m.Partition(ring.Slot(key)) == partition {
+		if key := fmt.Appendf(nil, "chaos-probe-%d", i); m.Partition(ring.Slot(key)) == partition%m.Partitions() {
 			return key
 		}
 	}
