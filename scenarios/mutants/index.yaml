@@ -1816,3 +1816,15 @@
   bug: a backup does not notice groups that its map lacks
   scenarios: [resized-backups]
   checks: [backups-are-consistent]
+- id: PC15
+  bug: a backup trusts an outdated map whose feature level allows no moves
+  package: kv/backup
+  checks: [TestAMapWithAnOldFeatureLevelDoesNotHideMovedKeys]
+- id: PC16
+  bug: a replica that lags behind the first move reads an arriving key as absent
+  package: kv
+  checks: [TestAReplicaBeforeTheFirstMoveDoesNotReadForeignKeys]
+- id: PC17
+  bug: a shard subscriber receives messages from before its channel moved away and back
+  package: kv/pubsub
+  checks: [TestALaggingFeedDeliversNoShardMessageFromBeforeAMove]
