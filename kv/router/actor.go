@@ -181,6 +181,7 @@ type Actor struct {
 	unroutedLoad    load        // the calls in awaitingMap
 	maps            mapCache
 	layout          ring.Layout                     // by which calls are routed
+	sample          *keySample                      // nil unless the layout is changing
 	partitions      []*partition                    // one for each group; empty until there is a map
 	coordinator     *partition                      // nil until there is a map
 	spanningScripts map[uint64]bool                 // see hasSpannedBefore

@@ -8,6 +8,7 @@ import (
 // enqueue chooses the next stage of a call that is ready: it has a partition, and waits for no other call of its stream.
 func (p *partition) enqueue(c *Call) {
 	p.actor.relocate(c)
+	p.actor.isolateIfMoving(c)
 	p = c.partition
 	c.readyAt = p.actor.now
 	switch {
