@@ -114,7 +114,8 @@ func (s *Store) measureRange(o *Op) Result {
 func (s *Store) exportRange(o *Op) Result {
 	records, next := s.limitRange(o)
 	result := Result{Code: OK, Next: next, Number: int64(len(records))}
-	result.Value = slices.Grow(result.Value, s.estimateExport(records))
+	result.Value = field.GrowLong(result.Value, s.estimateExport(records), nil)
+	var buffer []byte
 	for _, r := range records {
 		if !r.leaves {
 			continue
@@ -122,7 +123,8 @@ func (s *Store) exportRange(o *Op) Result {
 		s.use(r.db)
 		moved := MovedKey{DB: r.db, Key: []byte(r.key), Version: s.versionOf(r.record)}
 		if !s.isLong(r.record) {
-			moved.Value, _ = encodeValue(r.record, math.MaxInt, s.pacer)
+			buffer, _ = encodeValueIn(buffer, r.record, math.MaxInt, s.pacer)
+			moved.Value = buffer
 		}
 		s.copied(8*bytesPerStep + len(moved.Value))
 		result.Value = moved.AppendTo(result.Value)

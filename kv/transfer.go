@@ -25,7 +25,12 @@ func (s *Store) export(r *record) Result {
 
 // encodeValue returns the value of r with its expiry, unless that takes more than limit bytes.
 func encodeValue(r *record, limit int, p pacer) (b []byte, fits bool) {
-	b = binary.AppendUvarint(nil, uint64(r.expires))
+	return encodeValueIn(nil, r, limit, p)
+}
+
+// encodeValueIn is encodeValue, but reuses the memory of a buffer.
+func encodeValueIn(buffer []byte, r *record, limit int, p pacer) (b []byte, fits bool) {
+	b = binary.AppendUvarint(buffer[:0], uint64(r.expires))
 	c := collection.Encoded(r.value.collection())
 	if c == nil {
 		if len(b)+1+r.value.len() > limit {

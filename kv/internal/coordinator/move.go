@@ -8,6 +8,7 @@ import (
 
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/raft/field"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -241,6 +242,13 @@ func (r *round) move(m move, goal ring.Resize) error {
 func (r *round) distribute(m move) (imports [][]byte, err error) {
 	imports = make([][]byte, m.span)
 	destination, bytes := ring.Layout{Count: m.count}, 0
+	exported := 0
+	for _, s := range r.used {
+		exported += len(s.results[1].Value)
+	}
+	for p := range m.count {
+		imports[p] = field.MakeLong(exported / m.count)
+	}
 	for _, s := range r.used {
 		bytes += max(len(s.results[1].Value), r.scale.Bytes(keyBytes)*int(s.results[1].Number))
 		for moved := range kv.MovedKeys(s.results[1].Value) {
