@@ -31,14 +31,18 @@ const (
 	CorrectionLevel = 9
 	// LayoutLevel lets the partition count change. Stores answer only for the keys that their [ring.Layout] gives them.
 	LayoutLevel = 10
+	// StandaloneLevel closes gaps to a standalone Redis. It has keyspace notifications, the order of small hashes and
+	// integer sets, and more commands. The directory group records standalone ports.
+	StandaloneLevel = 11
 	// Level is the highest level that this release supports.
-	Level = LayoutLevel
+	Level = StandaloneLevel
 )
 
 // lastKind is the last kind of operations of each level.
 var lastKind = [Level + 1]Kind{
 	1: Overwrite, 2: Overwrite, TypesLevel: withheld, LargeLevel: Join, SessionLevel: Join, ApplicationLevel: FindScript,
 	KeyspaceLevel: Import, MigrationLevel: Import, CorrectionLevel: ReserveTime, LayoutLevel: KeepPiece,
+	StandaloneLevel: KeepPiece,
 }
 
 // lastType returns the last type of collections that a level has.

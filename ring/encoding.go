@@ -24,6 +24,8 @@ const (
 	MaxMoves = 64
 	// MaxTextBytes is the longest name, zone or address.
 	MaxTextBytes = 512
+	// maxStandaloneBytes is the longest [Member.Standalone]. It holds any DNS name with a port.
+	maxStandaloneBytes = 260
 	// MaxMapBytes is the longest encoded map.
 	MaxMapBytes = 8 << 20
 )
@@ -31,8 +33,8 @@ const (
 // The longest encodings of what stands around texts and ids.
 const (
 	maxVarintBytes = 10
-	maxHeadBytes   = 24*(2+maxVarintBytes) + MaxTextBytes + maxLayoutBytes
-	maxMemberBytes = 3 + 9*(1+maxVarintBytes) + 4*(3+MaxTextBytes)
+	maxHeadBytes   = 26*(2+maxVarintBytes) + 2*MaxTextBytes + maxLayoutBytes
+	maxMemberBytes = 3 + 9*(1+maxVarintBytes) + 4*(3+MaxTextBytes) + 3 + maxStandaloneBytes
 	maxOwnersBytes = 2 * (2 + 4)
 	maxMoveBytes   = 3*(1+maxVarintBytes) + 2*(3+MaxVoters*maxVarintBytes)
 )
@@ -80,7 +82,8 @@ func (m Map) AppendTo(b []byte) []byte {
 	b = field.AppendNumber(b, 52, uint64(m.Added))
 	b = field.AppendBytes(b, 53, m.Resize.AppendTo(nil))
 	b = field.AppendNumber(b, 54, uint64(m.Founding))
-	return field.AppendBool(b, 55, m.AutoGrow)
+	b = field.AppendBool(b, 55, m.AutoGrow)
+	return field.AppendNumber(b, 56, m.SentinelMaster)
 }
 
 func appendOwners(b []byte, number protowire.Number, partitions [][]NodeID) []byte {
@@ -148,6 +151,8 @@ func DecodeMap(b []byte) (Map, error) {
 			m.Founding = r.Int(Slots)
 		case 55:
 			m.AutoGrow = r.Bool()
+		case 56:
+			m.SentinelMaster = r.Uint()
 		}
 	}
 	if r.Failed() {
@@ -185,7 +190,8 @@ func (m Member) AppendTo(b []byte) []byte {
 	b = field.AppendNumber(b, 10, uint64(m.Downtime))
 	b = field.AppendBool(b, 11, m.Displaced)
 	b = field.AppendNumber(b, 12, uint64(m.Prior))
-	return field.AppendBytes(b, 13, []byte(m.Replica))
+	b = field.AppendBytes(b, 13, []byte(m.Replica))
+	return field.AppendBytes(b, 14, []byte(m.Standalone))
 }
 
 // ReadMember decodes the current field of outer.
@@ -219,6 +225,8 @@ func ReadMember(outer *field.Reader) (m Member) {
 			m.Prior = State(r.Byte())
 		case 13:
 			m.Replica = r.Text(MaxTextBytes)
+		case 14:
+			m.Standalone = r.Text(maxStandaloneBytes)
 		}
 	}
 	outer.Check(!r.Failed())
@@ -256,7 +264,8 @@ func ReadMove(outer *field.Reader) (m Move) {
 func (s Settings) AppendTo(b []byte) []byte {
 	b = field.AppendNumber(b, 1, uint64(s.Replicas))
 	b = field.AppendNumber(b, 2, uint64(s.Grace))
-	return field.AppendNumber(b, 3, uint64(s.ElectionTimeout))
+	b = field.AppendNumber(b, 3, uint64(s.ElectionTimeout))
+	return field.AppendBytes(b, 4, []byte(s.SentinelNames))
 }
 
 // ReadSettings decodes the current field of outer.
@@ -270,6 +279,8 @@ func ReadSettings(outer *field.Reader) (s Settings) {
 			s.Grace = readDuration(&r)
 		case 3:
 			s.ElectionTimeout = readDuration(&r)
+		case 4:
+			s.SentinelNames = r.Text(MaxTextBytes)
 		}
 	}
 	outer.Check(!r.Failed())

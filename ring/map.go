@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"iter"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -55,6 +56,8 @@ type Map struct {
 	Resize   Resize
 	// AutoGrow lets the controller raise the partition count when the cluster has more nodes than replicas.
 	AutoGrow bool
+	// SentinelMaster is the node that standalone ports name to Sentinel clients. It is zero until such a client has asked.
+	SentinelMaster NodeID
 }
 
 // Settings are what an operator has chosen for the whole cluster.
@@ -64,6 +67,16 @@ type Settings struct {
 	Grace time.Duration
 	// ElectionTimeout is the one that nodes start with unless they are told another.
 	ElectionTimeout time.Duration
+	// SentinelNames holds the [Settings.MasterNames], separated by commas.
+	SentinelNames string
+}
+
+// MasterNames returns the names under which Sentinel clients find the cluster.
+func (s Settings) MasterNames() []string {
+	if s.SentinelNames == "" {
+		return []string{"mymaster"}
+	}
+	return strings.Split(s.SentinelNames, ",")
 }
 
 // A Move is a change of the voters of one group.
@@ -88,6 +101,9 @@ type Member struct {
 	// Replica is the host:port at which Redis clients read from any replica. It is empty if the member has
 	// no such port, and below feature level 5.
 	Replica string
+	// Standalone is the host:port at which the member looks like a standalone Redis. It is empty if the member has no
+	// such port, and below feature level 11.
+	Standalone string
 
 	// Nonce is the random number by which a node that joins recognises its member. It is
 	// zero for the members of the first map.

@@ -32,7 +32,8 @@ if [ -n "$upgrade" ]; then
 	END
 else
 	cat <<-END
-		Understudy is installed, but not started. To run a single node on 127.0.0.1:7000:
+		Understudy is installed, but not started. To run a single node for applications on 127.0.0.1:6379:
+		  sudo sed -i '/^#UNDERSTUDY_ADVERTISE_STANDALONE/s/#//' /etc/understudy/understudy.env
 		  sudo -u understudy understudy init --data-dir /var/lib/understudy --replication-factor 1
 		  sudo systemctl enable --now understudy
 		Do not run init on a machine that is to join a cluster, or that already has data.

@@ -23,6 +23,7 @@ import (
 type devFlags struct {
 	nodes       int
 	port        int
+	standalone  int
 	data        string
 	partitions  int
 	replication int
@@ -44,7 +45,8 @@ func newDev() *cobra.Command {
 The first node serves Redis clients on --port, and the others use the following ports.
 Each node's peer port, for Go clients and subcommands, is 100 above its Redis port.
 Its replica port, where Redis clients read from any replica, is 300 above its Redis port.
-If that port is taken, the node uses a free one.
+Its standalone port, which looks like a single Redis server and answers Sentinel clients,
+is 400 above. If one of these two ports is taken, the node uses a free port instead.
 
 Press Ctrl-C to stop the cluster. Closing the terminal also stops it, unless you started
 it with nohup. The data is kept for the next start with the same --data-dir.
@@ -52,6 +54,7 @@ it with nohup. The data is kept for the next start with the same --data-dir.
 With --tls-cert, --tls-key and --tls-ca, all nodes use TLS with the same certificate,
 which must be valid for 127.0.0.1.`,
 		Example: `  understudy dev
+  understudy dev --standalone-port 6379   # where applications look for Redis by default
   understudy dev --nodes 5 --port 8000 --data-dir five-nodes`,
 		Args: exactly(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -69,6 +72,7 @@ which must be valid for 127.0.0.1.`,
 	flags := cmd.Flags()
 	flags.IntVar(&f.nodes, "nodes", 3, "number of nodes")
 	flags.IntVar(&f.port, "port", 7000, "Redis port of the first node")
+	flags.IntVar(&f.standalone, "standalone-port", 0, "standalone port of the first node (default: 400 above --port)")
 	flags.StringVar(&f.data, "data-dir", "understudy-data", "directory that holds the data of all nodes")
 	setVariables(flags, "data-dir", "UNDERSTUDY_DATA", "UNDERSTUDY_DATA_DIR")
 	f.http.add(flags, `listen address for the first node's status page, health checks and metrics, or "off"`)
@@ -109,8 +113,8 @@ func dev(ctx context.Context, f devFlags, out, errs io.Writer) error {
 	cluster, err := server.StartLocal(ctx, server.LocalConfig{
 		Nodes: f.nodes, Partitions: f.partitions, ReplicationFactor: f.replication, DataDir: cmp.Or(f.data, "."),
 		Port: f.port, HTTPAddr: f.http.value(), Metrics: metrics.New, MaxMemory: int64(f.settings.maxMemory),
-		PipelineOrder: f.settings.order,
-		Security:      securityOf(f.secret, f.settings.password, f.tls), Tuning: f.settings.tuning(), Logger: log, Process: process,
+		PipelineOrder: f.settings.order, StandalonePort: f.standalone,
+		Security: securityOf(f.secret, f.settings.password, f.tls), Tuning: f.settings.tuning(), Logger: log, Process: process,
 	})
 	if err != nil {
 		return serverExit(err, errs)
@@ -132,7 +136,10 @@ func printDev(out io.Writer, f devFlags, cluster *server.Cluster) {
 			health = append(health, "http://"+s.HTTPAddr())
 		}
 	}
-	fmt.Fprintf(out, "\nreplica reads: %s\n", strings.Join(cluster.ReplicaAddrs(), " "))
+	standalone := cluster.StandaloneAddrs()
+	fmt.Fprintf(out, "\nRedis address for applications: %s\n", standalone[0])
+	fmt.Fprintf(out, "standalone and Sentinel ports: %s\n", strings.Join(standalone, " "))
+	fmt.Fprintf(out, "replica reads: %s\n", strings.Join(cluster.ReplicaAddrs(), " "))
 	if len(health) > 0 {
 		fmt.Fprintf(out, "health and metrics: %s\n", strings.Join(health, " "))
 		fmt.Fprintf(out, "status page: %s/\n", health[0])

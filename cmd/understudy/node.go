@@ -124,7 +124,7 @@ func resolveNodes(m ring.Map, names []string) (ids []ring.NodeID, _ error) {
 		var found []ring.NodeID
 		isNamed := func(address string) bool { return setup.Canonical(address) == setup.Canonical(name) }
 		for _, member := range m.Members {
-			if slices.ContainsFunc([]string{member.Address, member.Redis, member.Replica}, isNamed) {
+			if slices.ContainsFunc([]string{member.Address, member.Redis, member.Replica, member.Standalone}, isNamed) {
 				found = append(found, member.ID)
 			}
 		}
@@ -306,11 +306,12 @@ func (v clusterView) members() []memberStatus {
 func (s membership) print(out io.Writer) error {
 	printWarnings(out, s.Warnings)
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	ports := replicaColumn(slices.ContainsFunc(s.Nodes, memberStatus.HasReplicaPort))
-	fmt.Fprintln(w, "NODE\tADDRESS\tZONE\tREPLICAS\tLEADS\tIN\tOUT\tDIRECTORY\tSTATE"+ports.cell(replicaHeading))
+	ports := portColumns{slices.ContainsFunc(s.Nodes, memberStatus.HasReplicaPort), slices.ContainsFunc(s.Nodes, memberStatus.HasStandalonePort)}
+	fmt.Fprintln(w, "NODE\tADDRESS\tZONE\tREPLICAS\tLEADS\tIN\tOUT\tDIRECTORY\tSTATE"+ports.headings())
 	for _, n := range s.Nodes {
 		fmt.Fprintf(w, "%d\t%s\t%s\t%d\t%d\t%d\t%d\t%s\t%s%s\n", n.ID, textCell(n.Address), textCell(n.Zone),
-			n.Replicas, n.Leads, n.Incoming, n.Outgoing, textCell(n.Directory), n.Describe(), ports.cell(n.ReplicaAddress))
+			n.Replicas, n.Leads, n.Incoming, n.Outgoing, textCell(n.Directory), n.Describe(),
+			ports.cells(n.ReplicaAddress, n.StandaloneAddress))
 	}
 	printMoves(w, s.Moves)
 	return w.Flush()

@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"regexp"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -13,24 +15,28 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
+var masterNames = regexp.MustCompile(`^[\w.:-]+(,[\w.:-]+)*$`)
+
 func newSettings() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "settings",
-		Short: "Show or change the replication factor and the grace period",
-		Long: `Show the cluster-wide settings, or change them with --replication-factor and --grace. The
-cluster then adds or drops replicas in the background. It is safe to interrupt or repeat
-the command.
+		Short: "Show or change the cluster-wide settings",
+		Long: `Show the cluster-wide settings, or change them with flags. After a change of the
+replication factor, the cluster adds or drops replicas in the background. It is safe to
+interrupt or repeat the command.
 
 Only command-line flags change settings. Their environment variables are ignored here.`,
 		Example: `  understudy settings
   understudy settings --replication-factor 5 --wait
-  understudy settings --grace 2h   # before long maintenance on a machine`,
+  understudy settings --grace 2h   # before long maintenance on a machine
+  understudy settings --sentinel-names mymaster,gitlab-redis`,
 	}
 	var s ring.Settings
 	flags := cmd.Flags()
 	flags.IntVar(&s.Replicas, "replication-factor", 0, "number of replicas of each partition; 3 tolerate one node failure, and 5 tolerate two")
 	flags.DurationVar(&s.Grace, "grace", 0, "time that a node may be down before its replicas are rebuilt on other nodes")
-	notFromEnvironment(flags, "replication-factor", "grace")
+	flags.StringVar(&s.SentinelNames, "sentinel-names", "", "master `names` under which Sentinel clients find the cluster, separated by commas")
+	notFromEnvironment(flags, "replication-factor", "grace", "sentinel-names")
 	return adminVerb{
 		until: "all replicas are on their assigned nodes",
 		validate: func() error {
@@ -39,12 +45,20 @@ Only command-line flags change settings. Their environment variables are ignored
 				return fmt.Errorf("--replication-factor %d: choose 1 to %d", s.Replicas, ring.MaxVoters)
 			case flags.Changed("grace") && s.Grace < directory.MinGrace:
 				return fmt.Errorf("--grace %v: choose %v or more", s.Grace, directory.MinGrace)
+			case flags.Changed("sentinel-names") && (!masterNames.MatchString(s.SentinelNames) || len(s.SentinelNames) > ring.MaxTextBytes):
+				return fmt.Errorf("--sentinel-names %q: use letters, digits and the characters ._:- with commas between names, up to %d bytes",
+					s.SentinelNames, ring.MaxTextBytes)
 			}
 			return nil
 		},
 		do: func(ctx context.Context, r adminRun, _ []string) error {
 			if s == (ring.Settings{}) {
 				return r.showSettings(ctx)
+			}
+			if s.SentinelNames != "" {
+				if refusal := directory.SwitchMaster.CheckLevel(r.cluster.Map().Level); refusal != nil {
+					return refusal
+				}
 			}
 			return r.change(ctx, directory.Command{Kind: directory.Configure, Settings: s}, nil)
 		},
@@ -70,13 +84,17 @@ type settingsStatus struct {
 	// InForce is less than the ReplicationFactor until the cluster has had as many nodes.
 	InForce int            `json:"replicationFactorInForce"`
 	Grace   status.Seconds `json:"graceSeconds"`
+
+	SentinelNames []string `json:"sentinelNames,omitempty"`
 }
 
 func newSettingsStatus(m ring.Map) settingsStatus {
 	if !m.Elastic() {
 		return settingsStatus{}
 	}
-	return settingsStatus{m.Name, m.Partitions(), m.Settings.Replicas, m.Replicas, status.Seconds(m.Settings.Grace.Seconds())}
+	return settingsStatus{
+		m.Name, m.Partitions(), m.Settings.Replicas, m.Replicas, status.Seconds(m.Settings.Grace.Seconds()), m.Settings.MasterNames(),
+	}
 }
 
 // String has a line for each setting.
@@ -91,6 +109,6 @@ func (s settingsStatus) String() string {
 	case s.InForce%2 == 0:
 		factor += fmt.Sprintf(" (tolerates no more failures than %d)", s.InForce-1)
 	}
-	return fmt.Sprintf("cluster             %s\npartitions          %d\nreplication factor  %s\ngrace period        %v\n",
-		textCell(s.Name), s.Partitions, factor, s.Grace)
+	return fmt.Sprintf("cluster             %s\npartitions          %d\nreplication factor  %s\ngrace period        %v\nSentinel names      %s\n",
+		textCell(s.Name), s.Partitions, factor, s.Grace, textCell(strings.Join(s.SentinelNames, ",")))
 }

@@ -19,6 +19,7 @@ type serveFlags struct {
 	listen      string
 	redis       string
 	replica     string
+	standalone  string
 	partitions  int
 	replication int
 	http        httpFlags
@@ -49,7 +50,10 @@ You can also create a cluster without init. Give every node the same --cluster, 
 is written as ID=ADDRESS/REDIS: its ID, the host:port for nodes and Go clients, and the
 host:port for Redis clients.
 
-With --advertise-replica, the node opens a second port for Redis clients. Reads at that
+With --advertise-standalone, the node opens a port that looks like a single Redis server
+and also answers Sentinel clients. Use it for applications that do not expect a cluster.
+
+With --advertise-replica, the node opens another port for Redis clients. Reads at that
 port are answered by any replica, even without a leader. A connection reads its own writes
 and never goes back in time, but may miss recent writes of others. The port is protected
 like the Redis port.
@@ -93,6 +97,10 @@ either way, but failover is slower. The node ignores SIGHUP and a closed standar
 		"(default: the previous value, or off)")
 	flags.StringVar(&f.replica, "listen-replica", "", "listen address for replica reads (default: the advertised replica address, or "+
 		"all interfaces if it is a host name)")
+	flags.StringVar(&f.self.Standalone, "advertise-standalone", "", `host:port for standalone Redis clients and Sentinel clients, or "off" `+
+		"(default: the previous value, or off)")
+	flags.StringVar(&f.standalone, "listen-standalone", "", "listen address of the standalone port (default: its advertised address, or "+
+		"all interfaces if that is a host name)")
 	f.http.add(flags, `listen address for the status page, health checks and metrics, or "off"`)
 	flags.IntVar(&f.partitions, "partitions", membersPartitions, "number of partitions that --members creates; keep this value when "+
 		"'understudy partitions' changes the count")

@@ -46,6 +46,7 @@ func (f serveFlags) config() (server.Config, error) {
 	c := server.Config{
 		DataDir: f.data, Addr: f.self.Address, RedisAddr: f.self.Redis, ListenAddr: f.listen, RedisListenAddr: f.redis,
 		ReplicaAddr: f.self.Replica, ReplicaListenAddr: f.replica,
+		StandaloneAddr: f.self.Standalone, StandaloneListenAddr: f.standalone,
 		HTTPAddr: f.http.value(), Metrics: metrics.New, Zone: f.self.Zone, Join: f.seeds, Replace: f.self.Replaces,
 		ID: f.self.ID, ReplicationFactor: f.replication, MaxMemory: int64(f.settings.maxMemory),
 		PipelineOrder: f.settings.order,

@@ -53,17 +53,20 @@ single node, use 'understudy ready'.`,
 	return cmd
 }
 
-// A replicaColumn says whether a table of nodes has a column for replica ports. It is the last column, so that
-// scripts find the others in the same place either way.
-type replicaColumn bool
+// portColumns says which optional ports a table of nodes shows. They are the last columns, so that scripts find the
+// others in the same place either way.
+type portColumns struct{ replica, standalone bool }
 
-const replicaHeading = "REPLICA-PORT"
+func (shown portColumns) headings() string { return shown.cells("REPLICA-PORT", "STANDALONE-PORT") }
 
-func (shown replicaColumn) cell(text string) string {
-	if !shown {
-		return ""
+func (shown portColumns) cells(replica, standalone string) (text string) {
+	if shown.replica {
+		text += "\t" + textCell(replica)
 	}
-	return "\t" + textCell(text)
+	if shown.standalone {
+		text += "\t" + textCell(standalone)
+	}
+	return text
 }
 
 // printStatus writes the tables of status, optionally with a line for each replica.
@@ -73,10 +76,11 @@ func printStatus(out io.Writer, s status.Cluster, replicas bool) error {
 	printWarnings(out, s.BypassWarnings())
 	printRemarks(out, "NOTE", s.OpenPortNotes())
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	ports := replicaColumn(slices.ContainsFunc(s.Nodes, status.Node.HasReplicaPort))
-	fmt.Fprintf(w, "NODE\tADDRESS\tREDIS\tSTATE%s\n", ports.cell(replicaHeading))
+	ports := portColumns{slices.ContainsFunc(s.Nodes, status.Node.HasReplicaPort), slices.ContainsFunc(s.Nodes, status.Node.HasStandalonePort)}
+	fmt.Fprintf(w, "NODE\tADDRESS\tREDIS\tSTATE%s\n", ports.headings())
 	for _, n := range s.Nodes {
-		fmt.Fprintf(w, "%d\t%s\t%s\t%s%s\n", n.ID, textCell(n.Address), textCell(n.Redis), n.Describe(), ports.cell(n.ReplicaAddress))
+		fmt.Fprintf(w, "%d\t%s\t%s\t%s%s\n", n.ID, textCell(n.Address), textCell(n.Redis), n.Describe(),
+			ports.cells(n.ReplicaAddress, n.StandaloneAddress))
 	}
 	fmt.Fprintf(w, "\nPARTITION\tSLOTS\tLEADER\tTERM\tCOMMIT\tKEYS\tREPLICAS\n")
 	for _, p := range s.Groups() {

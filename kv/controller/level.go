@@ -36,12 +36,16 @@ func (r *round) raiseLevel() {
 		case level >= r.m.Level:
 		case g.leader == 0:
 			r.watch()
-		case first && p >= r.m.InitialPartitions(): // only a node that has stored a map of this level starts an added group
+		case first && p >= r.m.InitialPartitions() && onDisk < r.m.Level:
+			// Only a node that has stored a map of this level starts an added group.
 			r.send(g.leader, p, message.Request{Body: kv.RaisePartition(kv.LayoutLevel, p, r.m.InitialPartitions())})
 			r.hurry()
 		case onDisk == r.m.Level || (first && onDiskIfNew == r.m.Level):
 			r.send(g.leader, p, message.Request{Body: kv.RaisePartition(r.m.Level, p, r.m.InitialPartitions())})
 			r.watch()
+			if p >= r.m.InitialPartitions() {
+				r.hurry()
+			}
 		case first && knownIfNew == r.m.Level: // nodes are storing the map, and are not ready until this is done
 			r.hurry()
 		case known == r.m.Level:

@@ -61,13 +61,15 @@ const (
 	// Resize requests the count Partitions, and turns [ring.Map.AutoGrow] off. During a change, the count before that
 	// change reverses it. Force sets [ring.Resize.Forced].
 	Resize
+	// SwitchMaster sets [ring.Map.SentinelMaster] to the second of Nodes, provided that it is still the first.
+	SwitchMaster
 )
 
 // String names the kind.
 func (k Kind) String() string {
 	names := [...]string{
 		"read", "bootstrap", "join", "announce", "drain", "remove", "keep", "configure", "reconcile", "upgrade", "change users",
-		"record backup", "export users", "resize",
+		"record backup", "export users", "resize", "switch master",
 	}
 	if int(k) < len(names) {
 		return names[k]
@@ -85,6 +87,8 @@ func (k Kind) CheckLevel(level uint64) *Refusal {
 		return refuse(Rejected, "recording a backup needs feature level %d, but the cluster is at level %d", BackupLevel, level)
 	case k == Resize && level < ResizeLevel:
 		return refuse(Rejected, "changing the partition count needs feature level %d, but the cluster is at level %d: upgrade all nodes", ResizeLevel, level)
+	case k == SwitchMaster && level < StandaloneLevel:
+		return refuse(Rejected, "Sentinel failover needs feature level %d, but the cluster is at level %d: upgrade all nodes", StandaloneLevel, level)
 	}
 	return nil
 }

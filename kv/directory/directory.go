@@ -103,6 +103,8 @@ func Apply(m ring.Map, c Command) (ring.Map, *Refusal) {
 		refusal = d.reconcile(c.Steps)
 	case Resize:
 		refusal = d.resize(c.Partitions, c.Force)
+	case SwitchMaster:
+		refusal = d.switchMaster(c.Nodes)
 	case RecordBackup:
 		d.LastBackup, refusal = c.Time, c.Kind.CheckLevel(d.Level)
 	default:
@@ -111,9 +113,7 @@ func Apply(m ring.Map, c Command) (ring.Map, *Refusal) {
 	if refusal != nil {
 		return m, refusal
 	}
-	if d.Level < ReplicaPortLevel {
-		d.dropReplicaPorts()
-	}
+	d.dropNewerFields()
 	_, alive := activeMembers(d.Map)
 	d.Replicas = min(max(d.Replicas, alive), d.Settings.Replicas)
 	encoded := d.AppendTo(nil)
@@ -131,10 +131,17 @@ func Apply(m ring.Map, c Command) (ring.Map, *Refusal) {
 // A draft is a map whose members and moves are copies, and may be changed.
 type draft struct{ ring.Map }
 
-// dropReplicaPorts makes the map equal to the map of an older release, which skips that field in commands.
-func (d *draft) dropReplicaPorts() {
+// dropNewerFields makes the map equal to the map of an older release, which skips these fields in commands.
+func (d *draft) dropNewerFields() {
+	if d.Level >= StandaloneLevel {
+		return
+	}
+	d.Settings.SentinelNames = ""
 	for i := range d.Members {
-		d.Members[i].Replica = ""
+		d.Members[i].Standalone = ""
+		if d.Level < ReplicaPortLevel {
+			d.Members[i].Replica = ""
+		}
 	}
 }
 
@@ -166,7 +173,7 @@ func (d *draft) join(node ring.Member) *Refusal {
 		if !old.Down {
 			return refuse(TryAgain, "address %q belongs to node %d, which is not down: stop that node, or advertise a different address", node.Address, old.ID)
 		}
-		old.Address, old.Redis, old.Replica = "", "", ""
+		setAddresses(old, ring.Member{})
 		if old.State == ring.Joining { // an earlier attempt of the same machine
 			node.Replaces = cmp.Or(node.Replaces, old.Replaces)
 			d.forget(old.ID)
@@ -177,9 +184,8 @@ func (d *draft) join(node ring.Member) *Refusal {
 			}
 		}
 	}
-	added := ring.Member{
-		ID: d.NextID, Zone: node.Zone, Address: node.Address, Redis: node.Redis, Replica: node.Replica, Nonce: node.Nonce, State: ring.Joining,
-	}
+	added := ring.Member{ID: d.NextID, Zone: node.Zone, Nonce: node.Nonce, State: ring.Joining}
+	setAddresses(&added, node)
 	if node.Replaces != 0 {
 		old, refusal := d.find(node.Replaces)
 		if refusal != nil {
@@ -203,10 +209,15 @@ func (d *draft) announce(node ring.Member) *Refusal {
 		return refusal
 	}
 	if old := d.at(node.Address); old != nil {
-		old.Address, old.Redis, old.Replica = "", "", ""
+		setAddresses(old, ring.Member{})
 	}
-	m.Zone, m.Address, m.Redis, m.Replica = node.Zone, node.Address, node.Redis, node.Replica
+	m.Zone = node.Zone
+	setAddresses(m, node)
 	return nil
+}
+
+func setAddresses(m *ring.Member, from ring.Member) {
+	m.Address, m.Redis, m.Replica, m.Standalone = from.Address, from.Redis, from.Replica, from.Standalone
 }
 
 // vacate puts nodes into a state without replicas, unless that could never be reached.
@@ -271,6 +282,7 @@ func (d *draft) keep(nodes []ring.NodeID) *Refusal {
 func (d *draft) configure(s ring.Settings) *Refusal {
 	s.Replicas, s.Grace = cmp.Or(s.Replicas, d.Settings.Replicas), cmp.Or(s.Grace, d.Settings.Grace)
 	s.ElectionTimeout = cmp.Or(s.ElectionTimeout, d.Settings.ElectionTimeout)
+	s.SentinelNames = cmp.Or(s.SentinelNames, d.Settings.SentinelNames)
 	if _, alive := activeMembers(d.Map); s.Replicas > max(alive, d.Settings.Replicas) {
 		return refuse(Rejected, "replication factor %d exceeds the number of available nodes (%d): add nodes first", s.Replicas, alive)
 	}

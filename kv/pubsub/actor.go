@@ -103,6 +103,8 @@ func (a *Actor) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 	case statsRequest:
 		s, t := &a.subscriptions, &a.tracking
 		m.done(Stats{len(s[Channel].list), len(s[Pattern].list), len(s[Shard].list), t.keys, t.items, len(t.prefixes.list)})
+	case localMessage:
+		a.deliverToChannel(m.channel, Message{Payload: m.payload, Local: true})
 	case trackingLimit:
 		a.tracking.maxKeys = int(m)
 		a.tracking.evict(a.config.TrackingBytes)

@@ -43,6 +43,8 @@ type Message struct {
 	Kind             Kind
 	Pattern          string // that has matched, if Kind is Pattern
 	Channel, Payload []byte
+	// Local marks a message from [Hub.PublishLocally], which no client can have sent.
+	Local bool
 }
 
 // A Receiver takes what arrives for one [Conn]. Its methods and the done functions of the Conn's requests are called
@@ -192,6 +194,14 @@ func (h *Hub) Stats(done func(Stats)) {
 func (h *Hub) LimitTracking(keys int) { h.send(trackingLimit(keys)) }
 
 type trackingLimit int
+
+// PublishLocally delivers a message to the subscribers of this hub only. It passes through no log.
+func (h *Hub) PublishLocally(channel string, payload []byte) { h.send(localMessage{channel, payload}) }
+
+type localMessage struct {
+	channel string
+	payload []byte
+}
 
 type statsRequest struct{ done func(Stats) }
 

@@ -119,19 +119,25 @@ func (a *Actor) loseShardSubscribers(partition int, err error) {
 // deliver passes a message to its subscribers, and returns their number. A shard message from an earlier layout than the
 // subscription's is older than the subscription. It is skipped, because its successors may be in a feed that is not followed.
 func (a *Actor) deliver(e *kv.Event, layout uint64) (receivers uint64) {
-	kind := Channel
-	if e.Kind == kv.ShardPublished {
-		kind = Shard
+	if e.Kind != kv.ShardPublished {
+		return a.deliverToChannel(e.Name, Message{Payload: e.Payload})
 	}
-	if sub := a.subscriptions[kind].byName[e.Name]; sub != nil && sub.layout <= layout {
-		receivers += sub.deliver(Message{Kind: kind, Channel: sub.bytes, Payload: e.Payload})
+	if sub := a.subscriptions[Shard].byName[e.Name]; sub != nil && sub.layout <= layout {
+		return sub.deliver(Message{Kind: Shard, Channel: sub.bytes, Payload: e.Payload})
 	}
-	if kind == Shard {
-		return receivers
+	return 0
+}
+
+// deliverToChannel completes a message for each subscription of its channel and of the patterns that match.
+func (a *Actor) deliverToChannel(channel string, m Message) (receivers uint64) {
+	if sub := a.subscriptions[Channel].byName[channel]; sub != nil {
+		m.Kind, m.Channel = Channel, sub.bytes
+		receivers += sub.deliver(m)
 	}
 	for _, sub := range a.subscriptions[Pattern].list {
-		if redis.Match(sub.bytes, e.Name) {
-			receivers += sub.deliver(Message{Kind: Pattern, Pattern: sub.name, Channel: []byte(e.Name), Payload: e.Payload})
+		if redis.Match(sub.bytes, channel) {
+			m.Kind, m.Pattern, m.Channel = Pattern, sub.name, []byte(channel)
+			receivers += sub.deliver(m)
 		}
 	}
 	return receivers

@@ -307,7 +307,7 @@ func (s survey) newMap(partitions []Partition, layout ring.Layout) (ring.Map, er
 func (s survey) member(r Report) ring.Member {
 	old, _ := s.old.Member(r.Node)
 	return ring.Member{
-		ID: r.Node, Zone: old.Zone, Address: old.Address, Redis: old.Redis, Replica: old.Replica,
+		ID: r.Node, Zone: old.Zone, Address: old.Address, Redis: old.Redis, Replica: old.Replica, Standalone: old.Standalone,
 		Token: old.Token, Nonce: uint64(r.fingerprint()),
 	}
 }

@@ -85,6 +85,9 @@ func (s *Server) open(ctx context.Context) (err error) {
 	if s.ports.replica != nil {
 		s.serveRedis(s.ports.replica, s.redis.ServeReplica)
 	}
+	if s.ports.standalone != nil {
+		s.serveRedis(s.ports.standalone, s.redis.ServeStandalone)
+	}
 	return nil
 }
 

@@ -44,6 +44,12 @@ type Config struct {
 	ReplicaAddr string
 	// ReplicaListenAddr is the address to bind, if it differs from ReplicaAddr.
 	ReplicaListenAddr string
+	// StandaloneAddr is where Redis clients reach this node's standalone port, which looks like a single Redis server and
+	// answers Sentinel clients. The default is the address of the previous start, or no standalone port. The value "off"
+	// closes the port. See docs/standalone.md.
+	StandaloneAddr string
+	// StandaloneListenAddr is the address to bind, if it differs from StandaloneAddr.
+	StandaloneListenAddr string
 	// HTTPAddr is where the node serves its status page and the health checks /readyz and /livez. By default, it serves no HTTP.
 	HTTPAddr string
 	// Metrics adds /metrics to HTTPAddr. For Prometheus, set it to the function New of package
@@ -109,7 +115,7 @@ type Security struct {
 	// SecretStrict refuses nodes and clients of releases that know only the old proof of the secret, for which the
 	// secret's SHA-256 hash is enough.
 	SecretStrict bool
-	// PasswordFile holds a separate password for Redis clients. By itself it protects only the Redis and replica ports.
+	// PasswordFile holds a separate password for Redis clients. By itself it protects only their ports.
 	PasswordFile string
 	// CertFile, KeyFile and CAFile are PEM files that enable mutual TLS on the ports for nodes and clients. The
 	// certificate must name the host of the node's address. Any certificate from the CA grants full access.
@@ -149,8 +155,6 @@ const (
 	defaultPartitions = 16
 	minHeartbeat      = time.Millisecond
 	mib               = 1 << 20
-	// noReplicaPort is the value of [Config.ReplicaAddr] that closes the port.
-	noReplicaPort = "off"
 	// keyOrder is the value of [Config.PipelineOrder] that is not the default.
 	keyOrder = "key"
 )
@@ -170,8 +174,8 @@ type nodeConfig struct {
 	dir           string
 	listen        string // for nodes and Go clients
 	redis         string
-	replica       string // empty for no replica port
-	replicaOff    bool   // the replica port of the previous start is not opened again
+	replica       optionalPort
+	standalone    optionalPort
 	http          httpAddress
 	metrics       func() admin.Exporter
 	security      security
@@ -219,16 +223,16 @@ func (c Config) resolve(reserved *reservedPorts) (n nodeConfig, err error) {
 			return n, err
 		}
 	}
-	replicaOff := c.ReplicaAddr == noReplicaPort
-	if replicaOff {
-		c.ReplicaAddr = ""
-	}
+	replica, standalone := c.optionalPorts()
 	n = nodeConfig{
 		tuning: c.Tuning.withDefaults(), electionGiven: c.Tuning.ElectionTimeout != 0, maxMemory: c.MaxMemory,
 		keyOrder: c.PipelineOrder == keyOrder,
-		self:     ring.Member{ID: c.ID, Replaces: c.Replace, Address: c.Addr, Redis: c.RedisAddr, Replica: c.ReplicaAddr, Zone: c.Zone},
-		seeds:    slices.Clone(c.Join), dir: c.DataDir, listen: c.ListenAddr, redis: c.RedisListenAddr,
-		replica: c.ReplicaListenAddr, replicaOff: replicaOff,
+		self: ring.Member{
+			ID: c.ID, Replaces: c.Replace, Zone: c.Zone,
+			Address: c.Addr, Redis: c.RedisAddr, Replica: c.ReplicaAddr, Standalone: c.StandaloneAddr,
+		},
+		seeds: slices.Clone(c.Join), dir: c.DataDir, listen: c.ListenAddr, redis: c.RedisListenAddr,
+		replica: replica, standalone: standalone,
 		http: httpAddress{c.HTTPAddr, c.Process != nil && c.Process.DefaultHTTP}, metrics: c.Metrics,
 		log: configFields.logger(c.Process, c.Logger), process: c.Process,
 	}
@@ -262,13 +266,18 @@ func (c Config) checkApplicable() error {
 		return invalid(errors.New("an address with port 0 is used for listening too: remove --listen or --listen-redis, or choose a port"))
 	case hasPortZero(c.ReplicaListenAddr) || (hasPortZero(c.ReplicaAddr) && c.ReplicaListenAddr != ""):
 		return invalid(errors.New("for a free replica port, use port 0 in --advertise-replica and remove --listen-replica"))
+	case hasPortZero(c.StandaloneListenAddr) || (hasPortZero(c.StandaloneAddr) && c.StandaloneListenAddr != ""):
+		return invalid(errors.New("for a free standalone port, use port 0 in --advertise-standalone and remove --listen-standalone"))
 	}
 	return nil
 }
 
 // choosePorts replaces port 0 with free ports.
 func (c *Config) choosePorts(reserved *reservedPorts) error {
-	for flag, address := range map[string]string{"advertise": c.Addr, "advertise-redis": c.RedisAddr, "advertise-replica": c.ReplicaAddr} {
+	advertised := map[string]string{
+		"advertise": c.Addr, "advertise-redis": c.RedisAddr, "advertise-replica": c.ReplicaAddr, "advertise-standalone": c.StandaloneAddr,
+	}
+	for flag, address := range advertised {
 		if hasPortZero(address) && setup.IsUnspecified(address) {
 			return invalid(fmt.Errorf("--%s %s is a wildcard address: use an address that clients can reach, such as 127.0.0.1:0", flag, address))
 		}
@@ -276,7 +285,7 @@ func (c *Config) choosePorts(reserved *reservedPorts) error {
 	if hasPortZero(c.Addr) && c.RedisListenAddr == "" {
 		c.RedisAddr = cmp.Or(c.RedisAddr, c.Addr)
 	}
-	return invalid(reserved.choose(&c.Addr, &c.RedisAddr, &c.ReplicaAddr, &c.HTTPAddr))
+	return invalid(reserved.choose(&c.Addr, &c.RedisAddr, &c.ReplicaAddr, &c.StandaloneAddr, &c.HTTPAddr))
 }
 
 // shape returns what c says about the cluster. Without Members, no defaults apply.
@@ -346,9 +355,11 @@ func (c Config) checkNode() error {
 		checkAdvertised("advertise", setup.PeerPort, c.Addr),
 		checkAdvertised("advertise-redis", setup.RedisPort, c.RedisAddr),
 		checkAdvertised("advertise-replica", setup.ReplicaPort, c.ReplicaAddr),
+		checkAdvertised("advertise-standalone", setup.StandalonePort, c.StandaloneAddr),
 		checkOptional("listen", setup.PeerPort, c.ListenAddr),
 		checkOptional("listen-redis", setup.RedisPort, c.RedisListenAddr),
 		checkOptional("listen-replica", setup.ReplicaPort, c.ReplicaListenAddr),
+		checkOptional("listen-standalone", setup.StandalonePort, c.StandaloneListenAddr),
 	)
 }
 

@@ -379,7 +379,8 @@ func (c nodeConfig) correction(m ring.Map) directory.Command {
 		return directory.Command{Kind: directory.Configure, Settings: ring.Settings{ElectionTimeout: c.tuning.ElectionTimeout}}
 	case setup.IsUnspecified(c.self.Address): // in --members; it tells others nothing
 	case known.Address != c.self.Address || known.Redis != c.self.Redis || known.Zone != c.self.Zone,
-		known.Replica != c.self.Replica && m.Level >= directory.ReplicaPortLevel:
+		known.Replica != c.self.Replica && m.Level >= directory.ReplicaPortLevel,
+		known.Standalone != c.self.Standalone && m.Level >= directory.StandaloneLevel:
 		return directory.Command{Kind: directory.Announce, Member: c.self}
 	}
 	return directory.Command{}

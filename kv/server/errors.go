@@ -51,6 +51,7 @@ var (
 		"--data-dir": "DataDir", "--advertise": "Addr", "--advertise-redis": "RedisAddr", "--listen": "ListenAddr",
 		"--listen-redis": "RedisListenAddr", "--http": "HTTPAddr", "--zone": "Zone", "--join": "Join", "--replace": "Replace",
 		"--advertise-replica": "ReplicaAddr", "--listen-replica": "ReplicaListenAddr",
+		"--advertise-standalone": "StandaloneAddr", "--listen-standalone": "StandaloneListenAddr", "--standalone-port": "StandalonePort",
 		"--cluster": "ClusterName", "--members": "Members", "--node": "ID", "--partitions": "Partitions",
 		"--replication-factor": "ReplicationFactor", "--max-memory": "MaxMemory", "--pipeline-order": "PipelineOrder",
 		"--expect": "Expect", "--timeout": "Timeout", "--grace": "GracePeriod", "--nodes": "Nodes", "--port": "Port",

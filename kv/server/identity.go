@@ -162,7 +162,7 @@ func (c *nodeConfig) completeAddresses(known ring.Member) error {
 	if setup.Canonical(self.Address) == setup.Canonical(self.Redis) {
 		return invalid(fmt.Errorf("%s is both the peer address and the Redis address: give --advertise and --advertise-redis different ports", self.Redis))
 	}
-	if err := c.completeReplicaAddress(known); err != nil {
+	if err := c.completeOptionalPorts(known); err != nil {
 		return invalid(err)
 	}
 	if err := c.security.loadCertificate(self.Address, c.log); err != nil { // the host is certain only now
@@ -170,32 +170,8 @@ func (c *nodeConfig) completeAddresses(known ring.Member) error {
 	}
 	c.listen, c.redis = cmp.Or(c.listen, setup.ListenAt(self.Address)), cmp.Or(c.redis, setup.ListenAt(self.Redis))
 	c.http = c.http.of(append(c.startMap().Members, *self), 0)
-	return invalid(c.http.checkUnused([]ring.Member{*self, {ID: self.ID, Address: c.listen, Redis: c.redis, Replica: c.replica}}, 1))
-}
-
-// completeReplicaAddress fills in the addresses of the replica port, if the node has one. An address that was not
-// given follows the host of the Redis address.
-func (c *nodeConfig) completeReplicaAddress(known ring.Member) error {
-	self := &c.self
-	switch {
-	case c.replicaOff && c.replica != "":
-		return errors.New("--listen-replica does not apply when --advertise-replica is off: remove one of them")
-	case c.replicaOff || cmp.Or(self.Replica, c.replica, known.Replica) == "":
-		return nil
-	case self.Redis == known.Redis:
-		self.Replica = cmp.Or(self.Replica, known.Replica)
-	}
-	host, _, _ := net.SplitHostPort(self.Redis)
-	_, port, _ := net.SplitHostPort(cmp.Or(c.replica, known.Replica))
-	self.Replica = cmp.Or(self.Replica, net.JoinHostPort(host, port))
-	for _, m := range append([]ring.Member{*self}, c.shape.Members...) {
-		if own := setup.Canonical(self.Replica); own == setup.Canonical(m.Address) || own == setup.Canonical(m.Redis) {
-			return fmt.Errorf("the replica address %s is also a peer or Redis address: give --advertise-replica a port of its own, such as %s",
-				self.Replica, setup.ReplicaPort)
-		}
-	}
-	c.replica = cmp.Or(c.replica, setup.ListenAt(self.Replica))
-	return nil
+	bound := ring.Member{ID: self.ID, Address: c.listen, Redis: c.redis, Replica: c.replica.listen, Standalone: c.standalone.listen}
+	return invalid(c.http.checkUnused([]ring.Member{*self, bound}, 1))
 }
 
 // startMap returns the stored map with the addresses that the nodes of this process have now.
@@ -219,6 +195,7 @@ func withAddresses(m ring.Map, of func(ring.NodeID) ring.Member) ring.Map {
 		now := of(old.ID)
 		m.Members[i].Address, m.Members[i].Redis = cmp.Or(now.Address, old.Address), cmp.Or(now.Redis, old.Redis)
 		m.Members[i].Replica = cmp.Or(now.Replica, old.Replica)
+		m.Members[i].Standalone = cmp.Or(now.Standalone, old.Standalone)
 	}
 	return m
 }

@@ -76,10 +76,7 @@ func answerAsWaiting(c nodeConfig) (stop func(), err error) {
 	if err != nil {
 		return nil, err
 	}
-	ports.redis.Close()
-	if ports.replica != nil {
-		ports.replica.Close()
-	}
+	closeListeners(ports.redis, ports.replica, ports.standalone)
 	transport, err := tcp.NewWaiting(c.transportConfig(tcp.Config{Listener: ports.peers}))
 	if err != nil {
 		ports.close()

@@ -43,6 +43,9 @@ type LocalConfig struct {
 	// Port is the Redis port of node 1. The other nodes use the following ports. Each node's port for Go clients
 	// is 100 higher, and its replica port is 300 higher unless that port is taken. By default, all ports are chosen by the system.
 	Port int
+	// StandalonePort is the standalone port of node 1, which must be free. The other nodes use the following ports, or
+	// free ports if those are taken. By default, each standalone port is 400 above its Redis port, or a free port.
+	StandalonePort int
 	// HTTPAddr is the [Config.HTTPAddr] of node 1. The other nodes use the following ports, or free ports if the
 	// port is 0.
 	HTTPAddr string
@@ -63,9 +66,6 @@ type LocalConfig struct {
 
 // peerPortOffset is how far the ports for nodes are above the ports for Redis clients.
 const peerPortOffset = 100
-
-// replicaPortOffset is the same distance for the replica ports. It skips the default HTTP ports.
-const replicaPortOffset = 300
 
 // A Cluster is a set of nodes that run in this process. Their IDs count from 1. Its methods are safe for concurrent
 // use.
@@ -119,6 +119,9 @@ func (l LocalConfig) validate() error {
 	if last := l.Port + peerPortOffset + l.Nodes - 1; l.Port < 0 || last > 65535 {
 		return fmt.Errorf("--port %d: ports %d to %d must be between 1 and 65535", l.Port, l.Port, last)
 	}
+	if l.StandalonePort < 0 || l.StandalonePort > 65535 {
+		return fmt.Errorf("--standalone-port %d: choose a port between 1 and 65535", l.StandalonePort)
+	}
 	if l.Process == nil && l.Metrics != nil && l.HTTPAddr == "" {
 		return errors.New("LocalConfig.Metrics applies only with --http")
 	}
@@ -161,7 +164,7 @@ func (c *Cluster) configure(l LocalConfig) (err error) {
 	if err := http.checkUnused(shape.Members, l.Nodes); err != nil {
 		return invalid(err)
 	}
-	if err := c.chooseReplicaPorts(l, shape.Members, http); err != nil {
+	if err := c.chooseOptionalPorts(l, shape.Members, http); err != nil {
 		return err
 	}
 	log := localFields.logger(l.Process, cmp.Or(l.Logger, slog.New(slog.DiscardHandler)))
@@ -170,6 +173,7 @@ func (c *Cluster) configure(l LocalConfig) (err error) {
 		keyOrder: l.PipelineOrder == keyOrder, autoGrow: autoGrow,
 		listen: shape.Members[0].Address, redis: shape.Members[0].Redis, metrics: l.Metrics, log: log, process: l.Process, local: true,
 	}
+	common.replica, common.standalone = new(Config).optionalPorts()
 	if l.Process != nil {
 		common.log = cmp.Or(l.Process.Warnings, log)
 	}
@@ -254,27 +258,6 @@ func (l LocalConfig) storedPartitions(shape setup.Shape) (initial, current int) 
 	return 0, 0
 }
 
-// chooseReplicaPorts gives each member a replica port. The user has not asked for these ports, so a free port
-// replaces any that is taken or is meant for HTTP.
-func (c *Cluster) chooseReplicaPorts(l LocalConfig, members []ring.Member, http httpAddress) error {
-	forHTTP := map[string]bool{}
-	for i := range members {
-		_, port, _ := net.SplitHostPort(http.of(members, i).address)
-		forHTTP[port] = true
-	}
-	for i := range members {
-		port := l.Port + replicaPortOffset + i
-		if l.Port == 0 || forHTTP[strconv.Itoa(port)] || !c.reserved.tryReserve(loopback(port)) {
-			port = 0
-		}
-		members[i].Replica = loopback(port)
-		if err := c.reserved.choose(&members[i].Replica); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
 func loopback(port int) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(port)) }
 
 // supervise stops all nodes and releases everything once the cluster has failed or is shut down.
@@ -339,6 +322,15 @@ func (c *Cluster) RedisAddrs() (addresses []string) {
 func (c *Cluster) ReplicaAddrs() (addresses []string) {
 	for _, n := range c.configs {
 		addresses = append(addresses, n.self.Replica)
+	}
+	return addresses
+}
+
+// StandaloneAddrs returns the addresses of the nodes' standalone ports, in the order of their IDs. They never change. See
+// [Config.StandaloneAddr].
+func (c *Cluster) StandaloneAddrs() (addresses []string) {
+	for _, n := range c.configs {
+		addresses = append(addresses, n.self.Standalone)
 	}
 	return addresses
 }

@@ -41,7 +41,7 @@ func TestReplicaAddressDefaults(t *testing.T) {
 		if err == nil {
 			err = n.completeAddresses(test.known)
 		}
-		got := fmt.Sprintf("at %s, on %s.", n.self.Replica, n.replica)
+		got := fmt.Sprintf("at %s, on %s.", n.self.Replica, n.replica.listen)
 		if errors.Is(err, ErrInvalidConfig) {
 			got = err.Error()
 		}
@@ -64,20 +64,30 @@ func TestReplicaAddressWaitsForItsLevel(t *testing.T) {
 	}
 }
 
-func TestReplicaPortIsOpenedKeptMovedAndClosed(t *testing.T) {
+func TestOptionalPortsAreOpenedKeptMovedAndClosed(t *testing.T) {
+	t.Run("replica", func(t *testing.T) {
+		testOptionalPort(t, func(c *Config) *string { return &c.ReplicaAddr }, (*Server).ReplicaAddr)
+	})
+	t.Run("standalone", func(t *testing.T) {
+		testOptionalPort(t, func(c *Config) *string { return &c.StandaloneAddr }, (*Server).StandaloneAddr)
+	})
+}
+
+func testOptionalPort(t *testing.T, option func(*Config) *string, address func(*Server) string) {
+	recorded := func(m ring.Map) string { return m.Members[0].Replica + m.Members[0].Standalone }
 	var reserved reservedPorts
 	defer reserved.release()
 	peer, redis, first, second := loopback(0), loopback(0), loopback(0), loopback(0)
 	must(0, reserved.choose(&peer, &redis, &first, &second))
 	config := Config{DataDir: t.TempDir(), ID: 1, Members: []Member{{1, peer, redis}}, Partitions: 1, Logger: quiet}
 	for _, step := range []struct{ given, want string }{{"", ""}, {first, first}, {"", first}, {second, second}, {"off", ""}, {"", ""}} {
-		config.ReplicaAddr = step.given
+		*option(&config) = step.given
 		s, ctx := must(Start(soon(t), config)), soon(t)
-		if s.ReplicaAddr() != step.want {
-			t.Errorf("%+v: the address is %q", step, s.ReplicaAddr())
+		if address(s) != step.want {
+			t.Errorf("%+v: the address is %q", step, address(s))
 		}
 		must(0, s.Ready(ctx))
-		for stored := s.config.stored; stored.Level < directory.ReplicaPortLevel || stored.Members[0].Replica != step.want; time.Sleep(readyPause) {
+		for stored := s.config.stored; stored.Level < directory.StandaloneLevel || recorded(stored) != step.want; time.Sleep(readyPause) {
 			stored, _ = node.LoadMap(disk.Sealed(config.DataDir))
 			if ctx.Err() != nil {
 				t.Fatalf("%+v: the map on disk is %+v", step, stored)
@@ -110,21 +120,42 @@ func TestLocalReplicaPortsYield(t *testing.T) {
 	}
 }
 
-func TestReplicaPortHasTLSAndTheSecret(t *testing.T) {
+func TestOptionalPortsHaveTLSTheSecretAndTheUsers(t *testing.T) {
 	files := certified(t, tcptest.NewAuthority(t))
 	c := local(t, LocalConfig{Nodes: 1, Partitions: 1, Security: Security{
 		SecretFile: fileWith(t, secret), CertFile: files.Cert, KeyFile: files.Key, CAFile: files.CA,
 	}})
-	plain := dialRedis(t, c.ReplicaAddrs()[0])
-	plain.send("AUTH", secret)
-	if got, _ := plain.replies.ReadString('\n'); !strings.Contains(got, "TLS") {
-		t.Errorf("without TLS: %q", got)
+	for _, address := range []string{c.ReplicaAddrs()[0], c.StandaloneAddrs()[0]} {
+		plain := dialRedis(t, address)
+		plain.send("AUTH", secret)
+		if got, _ := plain.replies.ReadString('\n'); !strings.Contains(got, "TLS") {
+			t.Errorf("without TLS: %q", got)
+		}
+		mine := must(setup.LoadTLS(files, nil))
+		secured := dialRedis(t, address)
+		secured.Conn = tls.Client(secured.Conn, &tls.Config{RootCAs: mine.RootCAs, Certificates: mine.Certificates, ServerName: "127.0.0.1"})
+		secured.replies.Reset(secured.Conn)
+		secured.expect(t, "GET k", "-NOAUTH Authentication required.")
+		secured.expect(t, "AUTH "+secret, "+OK")
+		secured.expect(t, "GET k", "$-1")
+		secured.expect(t, "ACL SETUSER reader on >password ~* +get", "+OK")
+		secured.expect(t, "AUTH reader password", "+OK")
+		secured.expect(t, "SET k v", "-NOPERM this user has no permissions to run the 'set' command")
 	}
-	mine := must(setup.LoadTLS(files, nil))
-	secured := dialRedis(t, c.ReplicaAddrs()[0])
-	secured.Conn = tls.Client(secured.Conn, &tls.Config{RootCAs: mine.RootCAs, Certificates: mine.Certificates, ServerName: "127.0.0.1"})
-	secured.replies.Reset(secured.Conn)
-	secured.expect(t, "GET k", "-NOAUTH Authentication required.")
-	secured.expect(t, "AUTH "+secret, "+OK")
-	secured.expect(t, "GET k", "$-1")
+}
+
+func TestLocalStandalonePortYieldsUnlessItIsGiven(t *testing.T) {
+	taken := must(net.Listen("tcp", loopback(0)))
+	defer taken.Close()
+	port := taken.Addr().(*net.TCPAddr).Port
+	var byDefault, given Cluster
+	defer byDefault.reserved.release()
+	defer given.reserved.release()
+	must(0, byDefault.configure(LocalConfig{Nodes: 1, DataDir: t.TempDir(), Port: port - standalonePortOffset}))
+	if address := byDefault.StandaloneAddrs()[0]; address == loopback(port) || hasPortZero(address) {
+		t.Errorf("the standalone address is %s", address)
+	}
+	if err := given.configure(LocalConfig{Nodes: 1, DataDir: t.TempDir(), StandalonePort: port}); !strings.Contains(fmt.Sprint(err), "not available") {
+		t.Errorf("with a port that is taken: %v", err)
+	}
 }

@@ -17,6 +17,7 @@ import (
 type ports struct {
 	peers, redis net.Listener
 	replica      net.Listener // nil for none
+	standalone   net.Listener // nil for none
 	health       net.Listener // nil for none
 }
 
@@ -24,8 +25,11 @@ func (c nodeConfig) openPorts() (p ports, err error) {
 	if p.peers, err = listenOn("listen", c.listen); err == nil {
 		p.redis, err = listenOn("listen-redis", c.redis)
 	}
-	if err == nil && c.replica != "" {
-		p.replica, err = listenOn("listen-replica", c.replica)
+	if err == nil {
+		p.replica, err = c.replica.open()
+	}
+	if err == nil {
+		p.standalone, err = c.standalone.open()
 	}
 	if err == nil {
 		p.health, err = c.http.listen(c.log)
@@ -37,8 +41,10 @@ func (c nodeConfig) openPorts() (p ports, err error) {
 }
 
 // close closes all listeners. To close one twice does no harm.
-func (p ports) close() {
-	for _, l := range []net.Listener{p.peers, p.redis, p.replica, p.health} {
+func (p ports) close() { closeListeners(p.peers, p.redis, p.replica, p.standalone, p.health) }
+
+func closeListeners(listeners ...net.Listener) {
+	for _, l := range listeners {
 		if l != nil {
 			l.Close()
 		}
@@ -132,6 +138,9 @@ func (f httpAddress) checkUnused(members []ring.Member, nodes int) error {
 			if setup.Canonical(own) == setup.Canonical(m.Address) || setup.Canonical(own) == setup.Canonical(m.Redis) {
 				return fmt.Errorf("--http %s: node %d already uses %s as its peer or Redis address: choose another port", f.address, m.ID, own)
 			}
+			if m.Standalone != "" && setup.Canonical(own) == setup.Canonical(m.Standalone) {
+				return fmt.Errorf("--http %s: node %d already uses %s as its standalone address: choose another port", f.address, m.ID, own)
+			}
 			if m.Replica != "" && setup.Canonical(own) == setup.Canonical(m.Replica) {
 				return fmt.Errorf("--http %s: node %d already uses %s as its replica address: choose another port", f.address, m.ID, own)
 			}
@@ -150,7 +159,7 @@ func (f httpAddress) of(members []ring.Member, i int) httpAddress {
 	}
 	taken := map[string]bool{}
 	for _, m := range members {
-		for _, address := range []string{m.Address, m.Redis, m.Replica} {
+		for _, address := range []string{m.Address, m.Redis, m.Replica, m.Standalone} {
 			_, port, _ := net.SplitHostPort(address)
 			taken[port] = true
 		}

@@ -82,14 +82,10 @@ func (c nodeConfig) warnIfOpen() {
 	if peer && (protected || !setup.IsLoopback(c.listen)) {
 		names, addresses = append(names, "peer"), append(addresses, setup.Shown(c.listen))
 	}
-	if redis && (protected || !setup.IsLoopback(c.redis)) {
-		names, addresses = append(names, "redis"), append(addresses, setup.Shown(c.redis))
-	}
-	if redis && c.replica != "" && (protected || !setup.IsLoopback(c.replica)) {
-		if !slices.Contains(names, "redis") {
-			names = append(names, "redis")
+	for _, address := range []string{c.redis, c.replica.listen, c.standalone.listen} {
+		if redis && address != "" && (protected || !setup.IsLoopback(address)) {
+			names, addresses = slices.Compact(append(names, "redis")), append(addresses, setup.Shown(address))
 		}
-		addresses = append(addresses, setup.Shown(c.replica))
 	}
 	if len(names) == 0 {
 		return
@@ -107,7 +103,8 @@ func (c nodeConfig) warnIfOpen() {
 func (c nodeConfig) warnOfRedisHost() {
 	redis, _, _ := net.SplitHostPort(c.self.Redis)
 	replica, _, _ := net.SplitHostPort(cmp.Or(c.self.Replica, c.self.Redis))
-	for _, host := range slices.Compact([]string{redis, replica}) {
+	standalone, _, _ := net.SplitHostPort(cmp.Or(c.self.Standalone, c.self.Redis))
+	for _, host := range slices.Compact([]string{standalone, redis, replica}) {
 		if c.security.peers.TLS != nil && c.security.certificate().VerifyHostname(host) != nil {
 			c.log.Warn("the certificate is not valid for the host advertised to Redis clients, so clients that verify it will fail; add the "+
 				"host as a subjectAltName", "host", host, "certificate", c.security.files.CertFile)

@@ -67,8 +67,11 @@ func Start(ctx context.Context, c Config) (*Server, error) {
 	n = s.config
 	n.report("understudy %s: node %d of %d, Redis clients at %s, nodes and Go clients at %s",
 		n.version(), n.self.ID, len(n.stored.Members), setup.Shown(n.redis), setup.Shown(n.listen))
-	if n.replica != "" {
-		n.report("replica reads at %s", setup.Shown(n.replica))
+	if n.standalone.listen != "" {
+		n.report("standalone Redis and Sentinel clients at %s", setup.Shown(n.standalone.listen))
+	}
+	if n.replica.listen != "" {
+		n.report("replica reads at %s", setup.Shown(n.replica.listen))
 	}
 	if s.httpAddr != "" {
 		n.report("health and metrics at http://%s", s.httpAddr)
@@ -123,6 +126,9 @@ func (s *Server) RedisAddr() string { return s.config.self.Redis }
 
 // ReplicaAddr returns the address of the replica port, or "" if the node has none. See [Config.ReplicaAddr].
 func (s *Server) ReplicaAddr() string { return s.config.self.Replica }
+
+// StandaloneAddr returns the address of the standalone port, or "" if the node has none. See [Config.StandaloneAddr].
+func (s *Server) StandaloneAddr() string { return s.config.self.Standalone }
 
 // HTTPAddr returns the address of the health checks, or "" if the node serves no HTTP.
 func (s *Server) HTTPAddr() string { return s.httpAddr }

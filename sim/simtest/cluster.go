@@ -19,13 +19,14 @@ import (
 
 // Cluster is a simulated cluster. Its methods are safe for concurrent use by the test's goroutines.
 type Cluster struct {
-	t         *testing.T
-	settings  Settings
-	live      *cluster.Live
-	driver    *driver
-	running   sync.WaitGroup // goroutines of servers
-	addresses []string       // of the first nodes
-	replicas  []string       // their replica ports
+	t          *testing.T
+	settings   Settings
+	live       *cluster.Live
+	driver     *driver
+	running    sync.WaitGroup // goroutines of servers
+	addresses  []string       // of the first nodes
+	replicas   []string       // their replica ports
+	standalone []string       // their standalone ports
 
 	mu          sync.Mutex
 	clients     []*client.Client
@@ -52,6 +53,7 @@ func open(t *testing.T, r *run, rec *recording) *Cluster {
 	for _, n := range c.live.Servers() {
 		c.addresses = append(c.addresses, cluster.RedisAddress(ring.NodeID(n)))
 		c.replicas = append(c.replicas, cluster.ReplicaAddress(ring.NodeID(n)))
+		c.standalone = append(c.standalone, cluster.StandaloneAddress(ring.NodeID(n)))
 	}
 	rec.follow(c.live.World())
 	c.driver = startDriver(c.live.World(), &r.watchdog.pulse, r.plan.Seed)
@@ -154,6 +156,10 @@ func (c *Cluster) Addresses() []string {
 // to one is a session, whose reads any replica may answer. The CLUSTER commands list these ports only in the
 // seeds that [Config.Scaled] reduces.
 func (c *Cluster) ReplicaAddresses() []string { return slices.Clone(c.replicas) }
+
+// StandaloneAddresses returns the standalone ports of the initial nodes, in the order of [Cluster.Addresses]. Each looks
+// like a single Redis server, and is also a Sentinel for the master name "mymaster".
+func (c *Cluster) StandaloneAddresses() []string { return slices.Clone(c.standalone) }
 
 // LargeBytes returns the size from which a value travels between nodes in pieces. It is 4 MiB, unless the scenario or
 // [Config.Scaled] reduces it.

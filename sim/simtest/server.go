@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"slices"
 	"sync"
 	"syscall"
 	"time"
@@ -29,6 +30,7 @@ type server struct {
 	life           uint64
 	cancel         context.CancelFunc
 	redis, replica *listener
+	standalone     *listener
 	users          *resp.Users
 
 	// The rest belongs to the world.
@@ -75,6 +77,7 @@ func (c *Cluster) startServer(n actors.NodeID, life uint64) {
 	s := &server{
 		cluster: c, node: n, life: life, cancel: cancel, users: resp.NewUsers(),
 		redis: listen(cluster.RedisAddress(ring.NodeID(n))), replica: listen(cluster.ReplicaAddress(ring.NodeID(n))),
+		standalone: listen(cluster.StandaloneAddress(ring.NodeID(n))),
 	}
 	c.servers[n] = s
 	c.driver.wake(func() { c.running.Go(func() { s.serve(ctx) }) })
@@ -119,6 +122,7 @@ func (s *server) serve(ctx context.Context) {
 	})
 	c.driver.post(uint64(s.node), func() { s.listening = c.servers[s.node] == s })
 	c.running.Go(func() { redis.ServeReplica(s.replica) })
+	c.running.Go(func() { redis.ServeStandalone(s.standalone) })
 	redis.Serve(s.redis)
 }
 
@@ -216,7 +220,7 @@ func (l *listener) Close() error {
 func (l *listener) Addr() net.Addr { return l.address }
 
 // Dial opens a simulated connection to a Redis server. Pass it to your Redis library as the dialer.
-// An address from [Cluster.Addresses] or [Cluster.ReplicaAddresses] reaches that node. Any other address
+// The address of a node's Redis port, replica port or standalone port reaches that node. Any other address
 // reaches a load balancer, which chooses a running node.
 func (c *Cluster) Dial(ctx context.Context, network, address string) (net.Conn, error) {
 	answer := make(chan *conn, 1)
@@ -265,8 +269,11 @@ func (c *Cluster) request(address string, retry time.Duration, answer func(*conn
 			return
 		}
 		port := s.redis
-		if address == cluster.ReplicaAddress(ring.NodeID(to)) {
+		switch address {
+		case cluster.ReplicaAddress(ring.NodeID(to)):
 			port = s.replica
+		case cluster.StandaloneAddress(ring.NodeID(to)):
+			port = s.standalone
 		}
 		near, far := c.connect(to, port.address)
 		s.conns = append(s.conns, far)
@@ -278,7 +285,9 @@ func (c *Cluster) request(address string, retry time.Duration, answer func(*conn
 // resolve finds the node that an address means.
 func (c *Cluster) resolve(address string) actors.NodeID {
 	for _, n := range c.driver.world.Nodes() { // including those that are gone for good
-		if !n.IsClient() && (address == cluster.RedisAddress(ring.NodeID(n)) || address == cluster.ReplicaAddress(ring.NodeID(n))) {
+		id := ring.NodeID(n)
+		ports := []string{cluster.RedisAddress(id), cluster.ReplicaAddress(id), cluster.StandaloneAddress(id)}
+		if !n.IsClient() && slices.Contains(ports, address) {
 			return n
 		}
 	}

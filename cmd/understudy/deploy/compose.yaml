@@ -2,7 +2,7 @@
 #
 #   docker compose up -d
 #   docker compose exec node1 understudy init --expect 3    # only the first time
-#   redis-cli -p 7000 set greeting hello
+#   redis-cli set greeting hello
 #
 # The nodes wait for init and never create a cluster themselves. A node that has lost its volume therefore rejoins
 # the others instead of starting a second, empty cluster.
@@ -26,6 +26,7 @@ x-node: &node
 x-environment: &environment
   UNDERSTUDY_DATA_DIR: /var/lib/understudy
   UNDERSTUDY_JOIN: node1:7100,node2:7100,node3:7100
+  UNDERSTUDY_LISTEN_STANDALONE: 0.0.0.0:6379
   UNDERSTUDY_HTTP: 0.0.0.0:7200
   UNDERSTUDY_MAX_MEMORY: 1GiB # keys and values only; keep below half of mem_limit
 
@@ -35,21 +36,21 @@ services:
     environment:
       <<: *environment
       UNDERSTUDY_ADVERTISE: node1:7100
-    ports: ["127.0.0.1:7000:7000", "127.0.0.1:7200:7200"]
+    ports: ["127.0.0.1:6379:6379", "127.0.0.1:7000:7000", "127.0.0.1:7200:7200"]
     volumes: ["node1:/var/lib/understudy"]
   node2:
     <<: *node
     environment:
       <<: *environment
       UNDERSTUDY_ADVERTISE: node2:7100
-    ports: ["127.0.0.1:7001:7000", "127.0.0.1:7201:7200"]
+    ports: ["127.0.0.1:6380:6379", "127.0.0.1:7001:7000", "127.0.0.1:7201:7200"]
     volumes: ["node2:/var/lib/understudy"]
   node3:
     <<: *node
     environment:
       <<: *environment
       UNDERSTUDY_ADVERTISE: node3:7100
-    ports: ["127.0.0.1:7002:7000", "127.0.0.1:7202:7200"]
+    ports: ["127.0.0.1:6381:6379", "127.0.0.1:7002:7000", "127.0.0.1:7202:7200"]
     volumes: ["node3:/var/lib/understudy"]
 
 volumes:

@@ -20,7 +20,8 @@ metadata:
 spec:
   selector: {app.kubernetes.io/name: understudy}
   ports:
-    - {name: redis, port: 7000, targetPort: redis}
+    - {name: standalone, port: 6379, targetPort: standalone}
+    - {name: redis, port: 7000, targetPort: redis} # for cluster clients
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
@@ -77,11 +78,13 @@ spec:
             - {name: UNDERSTUDY_JOIN, value: "understudy-nodes.$(NAMESPACE).svc:7100"}
             - {name: UNDERSTUDY_ADVERTISE, value: "$(POD).understudy-nodes.$(NAMESPACE).svc:7100"}
             - {name: UNDERSTUDY_ADVERTISE_REDIS, value: "$(POD).understudy-nodes.$(NAMESPACE).svc:7000"}
+            - {name: UNDERSTUDY_ADVERTISE_STANDALONE, value: "$(POD).understudy-nodes.$(NAMESPACE).svc:6379"}
             - {name: UNDERSTUDY_HTTP, value: "0.0.0.0:7200"}
             - {name: UNDERSTUDY_DATA_DIR, value: /var/lib/understudy}
             - {name: UNDERSTUDY_SECRET_FILE, value: /etc/understudy/secret}
             - {name: UNDERSTUDY_MAX_MEMORY, value: 1536MiB} # keys and values only; keep below half of limits.memory
           ports:
+            - {name: standalone, containerPort: 6379}
             - {name: redis, containerPort: 7000}
             - {name: nodes, containerPort: 7100}
             - {name: http, containerPort: 7200}

@@ -88,7 +88,7 @@ func TestBlockedIsNotIdle(t *testing.T) {
 		defer s.Close()
 		connect := func() *talk {
 			near, far := net.Pipe()
-			s.accept(far, false)
+			s.accept(far, redisPort)
 			return &talk{t: t, socket: near}
 		}
 		waiter := connect()

@@ -391,7 +391,7 @@ func clientSwitch(r *request) {
 // CLIENT CAPA capability [capability ...]
 func clientCapa(r *request) {
 	for _, capability := range r.args[2:] {
-		if redis.EqualFold(capability, "redirect") {
+		if redis.EqualFold(capability, "redirect") && r.conn.port != standalonePort {
 			r.conn.options.clusterAware = true
 		}
 	}

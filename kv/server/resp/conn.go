@@ -19,6 +19,7 @@ import (
 type conn struct {
 	server   *Server
 	socket   net.Conn
+	port     portKind
 	id       uint64
 	created  time.Time
 	parser   *parser
@@ -370,14 +371,14 @@ func (c *conn) validate(r *request) string {
 	if c.parser.noMemory {
 		return noMemory
 	}
-	if r.spec == nil {
+	if r.spec == nil || !c.offers(r.spec) {
 		r.closeAfter = isBrowser(r.args[0])
 		return unknownCommand(r.args)
 	}
 	if !r.spec.Accepts(len(r.args)) {
 		return r.spec.arityError()
 	}
-	if problem := r.spec.unknownSubcommandError(r.args); problem != "" {
+	if problem := cmp.Or(c.checkPort(r), r.spec.unknownSubcommandError(r.args)); problem != "" {
 		return problem
 	}
 	if problem := cmp.Or(c.authorize(r.spec, r.args), c.checkMode(r.spec)); problem != "" || r.spec.subs != nil {

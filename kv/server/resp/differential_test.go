@@ -38,6 +38,7 @@ var notDrawn = strings.Fields(`acl asking auth client cluster command config fun
 
 // notInRedis are the rows that Redis 7.0 does not have.
 var notInRedis = strings.Fields(`cas client|capa client|no-touch client|setinfo cluster|myshardid waitaof
+	sentinel|get-master-addr-by-name sentinel|master sentinel|masters sentinel|replicas sentinel|sentinels sentinel|slaves
 	hexpire hexpireat hexpiretime hpersist hpexpire hpexpireat hpexpiretime hpttl httl`)
 
 // withoutNewerOptions removes from a usage the options that Redis 7.0 does not have.

@@ -28,7 +28,13 @@ type hubConn interface {
 type receiver struct{ conn *conn }
 
 // Message implements [pubsub.Receiver].
-func (r receiver) Message(m pubsub.Message) { r.conn.push(push{kind: messagePush, message: m}) }
+func (r receiver) Message(m pubsub.Message) {
+	// Sentinel clients obey this channel, so only a node may write to them there.
+	forSentinels := r.conn.port == standalonePort && m.Kind != pubsub.Shard && string(m.Channel) == switchChannel
+	if m.Local == forSentinels {
+		r.conn.push(push{kind: messagePush, message: m})
+	}
+}
 
 // Invalidate implements [pubsub.Receiver].
 func (r receiver) Invalidate(keys [][]byte) { r.conn.invalidate(keys) }

@@ -94,7 +94,7 @@ func infoServer(b *strings.Builder, c *conn) {
 	uptime := int64(time.Since(s.started).Seconds())
 	_, port, _ := net.SplitHostPort(c.socket.LocalAddr().String())
 	fmt.Fprintf(b, "redis_version:%s\r\n", redisVersion)
-	fmt.Fprintf(b, "redis_mode:cluster\r\n")
+	fmt.Fprintf(b, "redis_mode:%s\r\n", c.mode())
 	fmt.Fprintf(b, "server_name:understudy\r\n")
 	fmt.Fprintf(b, "understudy_version:%s\r\n", s.config.Version)
 	fmt.Fprintf(b, "os:%s %s\r\n", runtime.GOOS, runtime.GOARCH)
@@ -154,10 +154,15 @@ func infoReplication(b *strings.Builder, c *conn) {
 	fmt.Fprintf(b, "connected_slaves:0\r\n")
 }
 
-func infoCluster(b *strings.Builder, _ *conn) { fmt.Fprintf(b, "cluster_enabled:1\r\n") }
+func infoCluster(b *strings.Builder, c *conn) {
+	enabled := 1
+	if c.port == standalonePort {
+		enabled = 0
+	}
+	fmt.Fprintf(b, "cluster_enabled:%d\r\n", enabled)
+}
 
 // infoMemory reports the memory of the process, which covers several nodes if they run in one process.
-
 func infoMemory(b *strings.Builder, c *conn) {
 	used := heapInUse()
 	fmt.Fprintf(b, "used_memory:%d\r\n", used)

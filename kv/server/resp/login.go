@@ -236,7 +236,7 @@ func (r *request) encodeHello(version int64) {
 	w.Text("id")
 	w.Integer(int64(r.conn.id))
 	w.Text("mode")
-	w.Text("cluster")
+	w.Text(r.conn.mode())
 	w.Text("role")
 	if r.conn.atReplicaPort() {
 		w.Text("replica")

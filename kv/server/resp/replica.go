@@ -17,7 +17,7 @@ import (
 // ServeReplica is [Server.Serve] for a replica port. Each of its connections is a session: reads are sequentially
 // consistent, and any replica may answer them. Writes are forwarded to the leader, and no command is redirected.
 // All ports of a server share its password and its limits.
-func (s *Server) ServeReplica(l net.Listener) error { return s.serve(l, true) }
+func (s *Server) ServeReplica(l net.Listener) error { return s.serve(l, replicaPort) }
 
 // startSession makes a new connection a session. Its reads also wait for the writes that this node has acknowledged
 // to other connections, because a pool sends a write and the next read on different connections.

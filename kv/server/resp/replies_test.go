@@ -140,7 +140,7 @@ func TestAClientThatReadsALongReplyIsNotAStuckOne(t *testing.T) {
 		s := New(Config{Store: newFake(), MaxInFlight: 1, MaxUnreadBytes: 1 << 20})
 		defer s.Close()
 		near, far := net.Pipe()
-		s.accept(far, false)
+		s.accept(far, redisPort)
 		const gets = 5
 		value := strings.Repeat("v", 2<<20)
 		set := fmt.Sprintf("*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$%d\r\n%s\r\n", len(value), value)

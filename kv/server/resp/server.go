@@ -18,6 +18,11 @@
 // A connection that [Server.ServeReplica] accepts is a session of the client, so any replica
 // answers its reads. The cluster commands list these ports as replicas (see replica.go).
 //
+// # The standalone port
+//
+// A connection that [Server.ServeStandalone] accepts sees a single Redis server, which is also a Sentinel (see
+// standalone.go and sentinel.go).
+//
 // # Pipelines
 //
 // A connection has two goroutines. The reader parses everything that has arrived, turns it into calls and submits them
@@ -226,6 +231,7 @@ type Server struct {
 	scripts    knownScripts
 	settings   settings
 	leaders    leaderHistory
+	sentinel   sentinel
 	tlsWarning sync.Once
 
 	users       *Users
@@ -290,6 +296,7 @@ func New(c Config) *Server {
 		conns:           map[*conn]struct{}{},
 		unauthenticated: loginList{max: max(c.MaxConnections/loginShare, minLogins)},
 	}
+	s.sentinel.init(&s.config)
 	s.users.server.Store(s)
 	tunables := s.slowLog.init()
 	if c.PubSub != nil {
@@ -308,9 +315,18 @@ var ErrClosed = fmt.Errorf("resp: the server is closed: %w", net.ErrClosed)
 
 // Serve answers the clients that connect to l until the server or l is closed. It closes l.
 // It may run for several listeners at once.
-func (s *Server) Serve(l net.Listener) error { return s.serve(l, false) }
+func (s *Server) Serve(l net.Listener) error { return s.serve(l, redisPort) }
 
-func (s *Server) serve(l net.Listener, replicaPort bool) error {
+// A portKind says how a port presents the cluster.
+type portKind uint8
+
+const (
+	redisPort portKind = iota
+	replicaPort
+	standalonePort
+)
+
+func (s *Server) serve(l net.Listener, port portKind) error {
 	defer l.Close()
 	if !s.addListener(l) {
 		return ErrClosed
@@ -321,7 +337,7 @@ func (s *Server) serve(l net.Listener, replicaPort bool) error {
 		switch {
 		case err == nil:
 			wait = 0
-			s.accept(socket.Wrap(accepted), replicaPort)
+			s.accept(socket.Wrap(accepted), port)
 		case s.isClosed():
 			return ErrClosed
 		case errors.Is(err, net.ErrClosed):
@@ -357,9 +373,10 @@ func (s *Server) isClosed() bool {
 
 // accept starts a connection, or refuses it as Redis does. A connection that arrives during shutdown is closed
 // without a reply, so that the client tries another node.
-func (s *Server) accept(socket net.Conn, replicaPort bool) {
+func (s *Server) accept(socket net.Conn, port portKind) {
 	c := newConn(s, socket)
-	if replicaPort {
+	c.port = port
+	if port == replicaPort {
 		c.startSession()
 	}
 	s.mu.Lock()
@@ -409,6 +426,7 @@ func (s *Server) warnTLS(client net.Addr) {
 // It returns when all connections have ended, or when ctx ends. In that case, call [Server.Close] to end the remaining
 // connections.
 func (s *Server) Shutdown(ctx context.Context) error {
+	s.sentinel.resign(ctx)
 	s.stop((*conn).shutdown)
 	ended := make(chan struct{})
 	go func() {
@@ -433,6 +451,7 @@ func (s *Server) Close() error {
 
 // stop closes the listeners and calls end for every connection. The order is fixed, so that a simulation repeats.
 func (s *Server) stop(end func(*conn)) {
+	s.sentinel.stop()
 	s.mu.Lock()
 	s.closed = true
 	for l := range s.listeners {

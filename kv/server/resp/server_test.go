@@ -92,6 +92,24 @@ func TestTooManyConnectionsAreTurnedAway(t *testing.T) {
 	}
 }
 
+func TestTheStandalonePortSharesTheLoginAndTheConnectionLimit(t *testing.T) {
+	s, address := start(t, Config{MaxConnections: 2, Password: func([]byte) bool { return false }})
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	go s.ServeStandalone(l) // until start's cleanup closes the server
+	for _, port := range []string{address, l.Addr().String()} {
+		c := talk{t: t, socket: dial(t, port)}
+		if got := c.say("SENTINEL MASTERS"); !strings.Contains(got, "NOAUTH") {
+			t.Errorf("without a login: %q", got)
+		}
+	}
+	if reply, err := io.ReadAll(dial(t, l.Addr().String())); string(reply) != "-ERR max number of clients reached\r\n" {
+		t.Errorf("%q, %v", reply, err)
+	}
+}
+
 func TestCloseLeavesNobodyWaiting(t *testing.T) {
 	f := newFake()
 	f.late = func([]*router.Call) {} // nothing is ever done

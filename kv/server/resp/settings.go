@@ -106,6 +106,9 @@ func (s setting) names() []string {
 func configGet(r *request) {
 	var found []string
 	for _, s := range r.conn.server.settings.all() {
+		if s.name == "cluster-enabled" && r.conn.port == standalonePort {
+			s.value = "no"
+		}
 		for _, name := range s.names() {
 			if matchesAny(r.args[2:], name) {
 				found = append(found, name, s.value)

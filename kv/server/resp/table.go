@@ -25,6 +25,7 @@ func ownCommands() []*command {
 				"Checks this node's implementation of HyperLogLogs."),
 		),
 		clusterCommands(),
+		sentinelCommands(),
 		scriptCommands(),
 		inGroup("scripting",
 			define("function|flush [ASYNC | SYNC]", -2, noscript, noKeys, functionFlush,

@@ -15,9 +15,10 @@ import (
 
 // The ports that addresses have in examples.
 const (
-	PeerPort    = "7100"
-	RedisPort   = "7000"
-	ReplicaPort = "7300"
+	PeerPort       = "7100"
+	RedisPort      = "7000"
+	ReplicaPort    = "7300"
+	StandalonePort = "6379"
 )
 
 // schemes are what URLs have before an address.

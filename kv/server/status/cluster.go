@@ -60,7 +60,9 @@ type Node struct {
 	Redis   string `json:"redis"`
 	// ReplicaAddress is the address of its replica port, if it has one.
 	ReplicaAddress string `json:"replicaAddress,omitempty"`
-	State          string `json:"state"` // up, leaving, recovering, waiting, or no answer
+	// StandaloneAddress is the address of its standalone port, if it has one.
+	StandaloneAddress string `json:"standaloneAddress,omitempty"`
+	State             string `json:"state"` // up, leaving, recovering, waiting, or no answer
 	// OpenPorts accept clients without any credentials: peer, redis, or both.
 	OpenPorts []string `json:"openPorts,omitempty"`
 	// UsersBypassed says that the cluster has Redis users while the node's peer port is open.
@@ -162,7 +164,7 @@ const NoAnswer = "no answer"
 // Node describes one member.
 func (v View) Node(m ring.Member) Node {
 	n := Node{
-		ID: m.ID, Address: m.Address, Redis: m.Redis, ReplicaAddress: m.Replica, State: "up",
+		ID: m.ID, Address: m.Address, Redis: m.Redis, ReplicaAddress: m.Replica, StandaloneAddress: m.Standalone, State: "up",
 		Zone: m.Zone, Membership: m.State.String(), Replaces: m.Replaces, Down: m.Down, Dead: v.Dead(m),
 	}
 	if n.Down && !n.Dead {
@@ -257,3 +259,6 @@ func (s Seconds) String() string { return (time.Duration(s*1000) * time.Millisec
 
 // HasReplicaPort reports whether the node serves replica reads.
 func (n Node) HasReplicaPort() bool { return n.ReplicaAddress != "" }
+
+// HasStandalonePort reports whether the node has a port that looks like a standalone Redis.
+func (n Node) HasStandalonePort() bool { return n.StandaloneAddress != "" }

@@ -1,0 +1,21 @@
+package directory
+
+import "github.com/understudy-kv/understudy/ring"
+
+// StandaloneLevel is the feature level from which the map records standalone ports, and what Sentinel clients are told.
+const StandaloneLevel = 11
+
+// switchMaster runs a [SwitchMaster]. If several nodes replace one master, the first wins, so clients switch only once.
+func (d *draft) switchMaster(nodes []ring.NodeID) *Refusal {
+	if refusal := SwitchMaster.CheckLevel(d.Level); refusal != nil {
+		return refusal
+	}
+	if len(nodes) != 2 {
+		return refuse(Rejected, "a switch of the master names 2 nodes, not %d", len(nodes))
+	}
+	_, refusal := d.find(nodes[1])
+	if refusal == nil && d.SentinelMaster == nodes[0] {
+		d.SentinelMaster = nodes[1]
+	}
+	return refusal
+}

@@ -1,0 +1,193 @@
+package resp
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/kv/wire"
+	"github.com/understudy-kv/understudy/ring"
+)
+
+// Every node is a correct master, so the choice only decides where Sentinel clients connect. A switch is not free: some
+// libraries close busy connections and repeat their commands. All nodes therefore name the master that the cluster map
+// records, and replace it only when it is down or stopping. The leader of partition 0 is preferred, which saves a hop.
+
+const (
+	switchChannel = "+switch-master"
+	// watchInterval is how often the master is checked for the subscribers of switchChannel.
+	watchInterval = 100 * time.Millisecond
+	// switchTimeout is how long a client waits for the directory group. Libraries give Sentinels little time.
+	switchTimeout = 200 * time.Millisecond
+)
+
+// A sentinel chooses the master for Sentinel clients. It is safe for concurrent use.
+type sentinel struct {
+	config   *Config
+	life     context.Context
+	stop     context.CancelFunc
+	watching sync.Once
+
+	mu     sync.Mutex
+	epoch  uint64      // of the newest map seen
+	master ring.Member // as last announced; zero until a client has asked some node
+
+	heard   []wire.Hearing
+	heardAt time.Time
+}
+
+func (s *sentinel) init(c *Config) {
+	s.config = c
+	s.life, s.stop = context.WithCancel(context.Background())
+}
+
+// A sentinelView is the cluster as one node sees it.
+type sentinelView struct {
+	wire.ClusterMap
+	silent map[ring.NodeID]bool
+	master ring.Member
+}
+
+func (s *sentinel) view() sentinelView {
+	v := sentinelView{ClusterMap: s.config.Store.Map(), silent: map[ring.NodeID]bool{}}
+	for _, h := range s.hearings() {
+		v.silent[ring.NodeID(h.Node)] = h.Silent
+	}
+	v.master = s.adopt(v.Map)
+	return v
+}
+
+// hearings returns which nodes this node hears. [Config.Hearings] may be seconds old, which would delay a failover.
+func (s *sentinel) hearings() []wire.Hearing {
+	s.mu.Lock()
+	heard, fresh := s.heard, time.Since(s.heardAt) < 2*watchInterval
+	s.mu.Unlock()
+	if fresh {
+		return heard
+	}
+	if s.config.Directory == nil {
+		return s.config.Hearings()
+	}
+	ctx, cancel := context.WithTimeout(s.life, watchInterval)
+	defer cancel()
+	status, err := s.config.Directory.Status(ctx, actors.NodeID(s.config.Self))
+	if err != nil {
+		return s.config.Hearings()
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.heard, s.heardAt = status.Hearings, time.Now()
+	return s.heard
+}
+
+// serves reports whether clients can be sent to a node.
+func (v sentinelView) serves(id ring.NodeID) bool {
+	member, _ := v.Member(id)
+	return member.Standalone != "" && !member.Down && !v.silent[id]
+}
+
+// isCutOff reports whether this node hears too few replicas of partition 0 to judge the master.
+func (v sentinelView) isCutOff() bool {
+	if len(v.Owners) == 0 {
+		return true
+	}
+	heard := slices.DeleteFunc(slices.Clone(v.Owners[0]), func(id ring.NodeID) bool { return v.silent[id] })
+	return 2*len(heard) <= len(v.Owners[0])
+}
+
+// successor returns the node that should replace the master. It reports false while partition 0 elects a leader.
+func (v sentinelView) successor() (ring.Member, bool) {
+	leader, known := leaderOf(v.ClusterMap, 0)
+	if !known || v.silent[leader.ID] || v.isCutOff() {
+		return ring.Member{}, false
+	}
+	for _, member := range append([]ring.Member{leader}, v.Members...) {
+		if member.ID != v.master.ID && v.serves(member.ID) {
+			return member, true
+		}
+	}
+	return ring.Member{}, false
+}
+
+// resolve returns the present view, after it has tried to replace a master that is down.
+func (s *sentinel) resolve() sentinelView {
+	v := s.view()
+	if !v.serves(v.master.ID) {
+		ctx, cancel := context.WithTimeout(s.life, switchTimeout)
+		defer cancel()
+		v.master = s.replace(ctx, v)
+	}
+	return v
+}
+
+// replace switches to a successor if there is one, and returns the master.
+func (s *sentinel) replace(ctx context.Context, v sentinelView) ring.Member {
+	next, found := v.successor()
+	if !found {
+		return v.master
+	}
+	if !v.Elastic() || v.Level < directory.StandaloneLevel || s.config.Directory == nil { // each node has to choose for itself
+		v.SentinelMaster = next.ID
+		return s.adopt(v.Map)
+	}
+	m, err := s.config.Directory.Admin(ctx, directory.Command{Kind: directory.SwitchMaster, Nodes: []ring.NodeID{v.SentinelMaster, next.ID}})
+	switch {
+	case err == nil:
+		return s.adopt(m)
+	case v.master.ID == 0:
+		return next
+	}
+	return v.master
+}
+
+// adopt takes the master from a map unless that is outdated, announces a change, and returns the master.
+func (s *sentinel) adopt(m ring.Map) ring.Member {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	next, _ := m.Member(m.SentinelMaster)
+	if m.Epoch < s.epoch || next.Standalone == "" {
+		return s.master
+	}
+	if old := s.master.Standalone; old != "" && old != next.Standalone && s.config.PubSub != nil {
+		s.config.Log.Info("Sentinel clients are sent to another node", "from", old, "to", next.Standalone)
+		oldHost, oldPort, _ := net.SplitHostPort(old)
+		host, port, _ := net.SplitHostPort(next.Standalone)
+		for _, name := range m.Settings.MasterNames() {
+			s.config.PubSub.PublishLocally(switchChannel, fmt.Appendf(nil, "%s %s %s %s %s", name, oldHost, oldPort, host, port))
+		}
+	}
+	s.epoch, s.master = m.Epoch, next
+	return next
+}
+
+// startWatching makes the node notice a failed master although no client asks, until the server stops.
+func (s *sentinel) startWatching(running *sync.WaitGroup) {
+	s.watching.Do(func() { running.Go(s.watch) })
+}
+
+func (s *sentinel) watch() {
+	for {
+		if s.adopt(s.config.Store.Map().Map).ID != 0 {
+			s.resolve()
+		}
+		select {
+		case <-s.life.Done():
+			return
+		case <-time.After(watchInterval):
+		}
+	}
+}
+
+// resign names another master if this node is the master. It is called before the node closes its ports.
+func (s *sentinel) resign(ctx context.Context) {
+	if master := s.adopt(s.config.Store.Map().Map); master.ID != 0 && master.ID == s.config.Self {
+		ctx, cancel := context.WithTimeout(ctx, time.Second)
+		defer cancel()
+		s.replace(ctx, s.view())
+	}
+}

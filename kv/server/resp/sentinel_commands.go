@@ -1,0 +1,119 @@
+package resp
+
+import (
+	"maps"
+	"slices"
+	"strconv"
+
+	"github.com/understudy-kv/understudy/kv/redis"
+	"github.com/understudy-kv/understudy/ring"
+)
+
+const sentinelGroup = "sentinel"
+
+// sentinelCommands lists what clients ask of a Sentinel. Only the standalone port has these commands.
+func sentinelCommands() []*command {
+	const flags = loading | stale | redis.NoScript
+	var noKeys redis.KeySpec
+	return inGroup(sentinelGroup,
+		define("sentinel|get-master-addr-by-name name", 3, flags, noKeys, masterAddress,
+			"Returns the standalone port that clients should use."),
+		define("sentinel|master name", 3, flags, noKeys, withMasterName(describeMaster),
+			"Describes the standalone port that clients should use."),
+		define("sentinel|masters", 2, flags, noKeys, describeMasters,
+			"Describes that port once for each of the cluster's master names."),
+		define("sentinel|replicas name", 3, flags, noKeys, withMasterName(describeReplicas),
+			"Lists the replica ports."),
+		define("sentinel|slaves name", 3, flags, noKeys, withMasterName(describeReplicas),
+			"Is an alias of SENTINEL REPLICAS."),
+		define("sentinel|sentinels name", 3, flags, noKeys, withMasterName(describeSentinels),
+			"Lists the standalone ports of the other nodes."),
+	)
+}
+
+// withMasterName returns a subcommand whose argument must be one of the cluster's master names.
+func withMasterName(describe func(r *request, v sentinelView, name string)) func(*request) {
+	return func(r *request) {
+		v, name := r.conn.server.sentinel.resolve(), string(r.args[2])
+		if v.master.ID == 0 || !slices.Contains(v.Settings.MasterNames(), name) {
+			r.fail("ERR No such master with that name")
+			return
+		}
+		describe(r, v, name)
+	}
+}
+
+// SENTINEL GET-MASTER-ADDR-BY-NAME name
+//
+// A node that is cut off replies null, so that the client asks the next Sentinel.
+func masterAddress(r *request) {
+	v := r.conn.server.sentinel.resolve()
+	if v.master.ID == 0 || v.isCutOff() || !slices.Contains(v.Settings.MasterNames(), string(r.args[2])) {
+		r.out.NullArray()
+		return
+	}
+	host, port := r.conn.endpoint(v.master.ID, v.master.Standalone)
+	writeTexts(&r.out, host, port)
+}
+
+// SENTINEL MASTERS
+func describeMasters(r *request) {
+	v := r.conn.server.sentinel.resolve()
+	if v.master.ID == 0 {
+		r.out.Array(0)
+		return
+	}
+	r.out.Array(len(v.Settings.MasterNames()))
+	for _, name := range v.Settings.MasterNames() {
+		describeMaster(r, v, name)
+	}
+}
+
+func describeMaster(r *request, v sentinelView, name string) {
+	s := r.conn.server
+	r.describeInstance(v.master.ID, v.master.Standalone, name,
+		"runid", nodeName(v.master.ID), "flags", instanceFlags("master", v.serves(v.master.ID) && !v.isCutOff()),
+		"role-reported", "master", "config-epoch", strconv.FormatUint(v.Epoch, 10),
+		"num-slaves", strconv.Itoa(len(s.replicaPorts(v.ClusterMap))),
+		"num-other-sentinels", strconv.Itoa(len(v.otherSentinels(s.config.Self))),
+		"quorum", strconv.Itoa(len(v.DirectoryOwners)/2+1))
+}
+
+func describeReplicas(r *request, v sentinelView, _ string) {
+	ports := r.conn.server.replicaPorts(v.ClusterMap)
+	host, port := r.conn.endpoint(v.master.ID, v.master.Standalone)
+	r.out.Array(len(ports))
+	for _, id := range slices.Sorted(maps.Keys(ports)) {
+		r.describeInstance(id, ports[id].Replica, ports[id].Replica, "runid", replicaName(id), "flags", "slave",
+			"role-reported", "slave", "master-link-status", "ok", "master-host", host, "master-port", port)
+	}
+}
+
+func describeSentinels(r *request, v sentinelView, _ string) {
+	others := v.otherSentinels(r.conn.server.config.Self)
+	r.out.Array(len(others))
+	for _, m := range others {
+		r.describeInstance(m.ID, m.Standalone, nodeName(m.ID), "runid", nodeName(m.ID), "flags", instanceFlags("sentinel", v.serves(m.ID)))
+	}
+}
+
+func (v sentinelView) otherSentinels(self ring.NodeID) []ring.Member {
+	return slices.DeleteFunc(slices.Clone(v.Members), func(m ring.Member) bool { return m.ID == self || m.Standalone == "" })
+}
+
+func instanceFlags(role string, up bool) string {
+	if up {
+		return role
+	}
+	return "s_down," + role + ",disconnected"
+}
+
+// describeInstance writes the map that describes one port, with further pairs of a field and its value.
+func (r *request) describeInstance(id ring.NodeID, address, name string, more ...string) {
+	host, port := r.conn.endpoint(id, address)
+	fields := append([]string{"name", name, "ip", host, "port", port}, more...)
+	r.out.Map(len(fields) / 2)
+	for _, text := range fields {
+		r.out.Text(text)
+	}
+}

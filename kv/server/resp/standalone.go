@@ -1,0 +1,35 @@
+package resp
+
+import "net"
+
+// Libraries probe for a cluster, and then refuse commands with several keys or choose other key names. Cluster clients
+// need the same probes to succeed, so one port cannot serve both.
+
+// ServeStandalone is [Server.Serve] for a standalone port. It answers every probe as a single Redis server does, never
+// redirects, and also answers Sentinel clients. All ports of a server share its password and its limits.
+func (s *Server) ServeStandalone(l net.Listener) error { return s.serve(l, standalonePort) }
+
+// mode returns what HELLO and INFO call the server.
+func (c *conn) mode() string {
+	if c.port == standalonePort {
+		return "standalone"
+	}
+	return "cluster"
+}
+
+// offers reports whether the connection's port knows a command.
+func (c *conn) offers(spec *command) bool {
+	return c.port == standalonePort || spec.Group != sentinelGroup
+}
+
+// checkPort returns the error if the connection's port refuses a command.
+func (c *conn) checkPort(r *request) (problem string) {
+	switch {
+	case c.port != standalonePort:
+	case r.spec.Group == "cluster":
+		return "ERR This instance has cluster support disabled"
+	case r.spec.Name == "publish" && string(r.args[1]) == switchChannel:
+		return "ERR only nodes may publish to " + switchChannel
+	}
+	return ""
+}

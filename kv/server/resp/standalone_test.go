@@ -1,0 +1,123 @@
+package resp_test
+
+import (
+	"net"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/understudy-kv/understudy/client"
+	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/kv/internal/servertest"
+	"github.com/understudy-kv/understudy/ring"
+	"github.com/understudy-kv/understudy/sim/simtest"
+)
+
+func dialAddress(t *testing.T, address string) *endpoint {
+	e := dialEndpoint(t, must(net.ResolveTCPAddr("tcp", address))(t))
+	t.Cleanup(func() { e.Close() })
+	return e
+}
+
+// expect sends each command, whose words are separated by spaces, and checks that its reply contains the next text.
+func (e *endpoint) expect(commandsAndReplies ...string) {
+	e.t.Helper()
+	for pair := range slices.Chunk(commandsAndReplies, 2) {
+		if got := e.do(strings.Fields(pair[0])...).String(); !strings.Contains(got, pair[1]) {
+			e.t.Errorf("%s: got %s, want %s", pair[0], got, pair[1])
+		}
+	}
+}
+
+// next returns the next push.
+func (e *endpoint) next() respValue {
+	_ = e.SetDeadline(time.Now().Add(patience))
+	return must(readValue(e.in))(e.t)
+}
+
+func TestOnlyTheStandalonePortHidesTheCluster(t *testing.T) {
+	c := startLocal(t, 3, 4)
+	standalone, clustered := dialAddress(t, c.StandaloneAddrs()[0]), dialAddress(t, c.RedisAddrs()[0])
+	const disabled = "cluster support disabled"
+	for _, probe := range [][3]string{
+		{"INFO server", "redis_mode:standalone", "redis_mode:cluster"},
+		{"INFO cluster", "cluster_enabled:0", "cluster_enabled:1"},
+		{"HELLO 2", `"standalone"`, `"cluster"`},
+		{"CONFIG GET cluster-enabled", `"no"`, `"yes"`},
+		{"CLUSTER INFO", disabled, "cluster_state:ok"},
+		{"CLUSTER SLOTS", disabled, "16383"},
+		{"CLUSTER NODES", disabled, "myself"},
+		{"READONLY", disabled, "OK"},
+		{"CLIENT CAPA redirect", "OK", "OK"},
+		{"MSET a 1 b 2 c 3", "OK", "CROSSSLOT"},
+		{"SENTINEL MASTERS", "mymaster", "unknown command"},
+		{"SENTINEL MASTER other", "No such master", "unknown command"},
+		{"SENTINEL REPLICAS mymaster", c.ReplicaAddrs()[1], "unknown command"},
+		{"PUBLISH +switch-master x", "only nodes", `:"0"`},
+	} {
+		standalone.expect(probe[0], probe[1])
+		clustered.expect(probe[0], probe[2])
+	}
+}
+
+func TestSentinelsAgreeOnAMasterUntilItStops(t *testing.T) {
+	c := startLocal(t, 3, 1)
+	addresses := c.StandaloneAddrs()
+	admin := must(client.New(t.Context(), client.Config{Addresses: c.Addrs()}))(t)
+	defer admin.Close()
+	must(admin.Admin(t.Context(), directory.Command{Kind: directory.Configure, Settings: ring.Settings{SentinelNames: "jobs,cache"}}))(t)
+	masterAt := func(node int) int {
+		e := dialAddress(t, addresses[node])
+		var reply respValue
+		servertest.Await(t, "a master", func() bool {
+			reply = e.do("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "cache")
+			return len(reply.items) == 2
+		})
+		return slices.Index(addresses, net.JoinHostPort(reply.items[0].text, reply.items[1].text))
+	}
+	crash := func(node int) error { return c.StopNode(node + 1) }
+	shutDown := func(node int) error { return c.Node(node + 1).Shutdown(t.Context()) }
+	for _, stop := range []func(node int) error{crash, shutDown} {
+		old := masterAt(0)
+		witness := (old + 1) % 3
+		if other := masterAt(witness); other != old {
+			t.Fatalf("the Sentinels name nodes %d and %d", old+1, other+1)
+		}
+		subscriber := dialAddress(t, addresses[witness])
+		subscriber.expect("SUBSCRIBE +switch-master", "subscribe")
+		must(admin.Publish(t.Context(), "+switch-master", "from a client"))(t)
+		must(0, stop(old))(t)
+		first, second := subscriber.next().items[2].text, subscriber.next().items[2].text
+		next := masterAt(witness)
+		if want := strings.ReplaceAll(addresses[old]+" "+addresses[next], ":", " "); first != "jobs "+want || second != "cache "+want {
+			t.Errorf("the announcements are %q and %q, want %q for both names", first, second, want)
+		}
+		must(0, c.StartNode(t.Context(), old+1))(t)
+		must(0, c.Ready(t.Context()))(t)
+		servertest.Await(t, "the returning node to name its successor", func() bool { return masterAt(old) == next })
+	}
+}
+
+// The client is given nothing but the Sentinels. Every acknowledged write must be there, and no outage may last.
+func TestSimulatedSentinelClientFailsOver(t *testing.T) {
+	simtest.Run(t, simtest.Config{Scenario: "fallen-coordinators", Seeds: 2}, func(t *testing.T, c *simtest.Cluster) {
+		rdb := redis.NewFailoverClient(&redis.FailoverOptions{MasterName: "mymaster", SentinelAddrs: c.StandaloneAddresses(), Dialer: c.Dial})
+		defer rdb.Close()
+		var acknowledged []any
+		for i := range 100 {
+			if rdb.SAdd(t.Context(), "set", i).Err() == nil {
+				acknowledged = append(acknowledged, i)
+			}
+			time.Sleep(200 * time.Millisecond)
+		}
+		c.Heal()
+		time.Sleep(10 * time.Second)
+		present, err := rdb.SMIsMember(t.Context(), "set", acknowledged...).Result()
+		if err != nil || len(present) < 50 || slices.Contains(present, false) {
+			t.Errorf("of the acknowledged writes, these are present: %v, %v", present, err)
+		}
+	})
+}
