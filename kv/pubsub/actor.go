@@ -55,9 +55,9 @@ type Actor struct {
 // A connState is the part of a [Conn] that belongs to the actor.
 type connState struct {
 	requests []*request
-	names    [Shard + 1]map[string]struct{}
-	tracker  *tracker // or nil
-	err      error    // why it has ended
+	names    [Shard + 1]map[string]uint64 // each with the number of the layout at its subscription
+	tracker  *tracker                     // or nil
+	err      error                        // why it has ended
 }
 
 type request struct {
@@ -301,7 +301,7 @@ func (a *Actor) shut(ctx actors.Context) {
 	ctx.Stop(ctx.Self())
 }
 
-func sorted(set map[string]struct{}) []string {
+func sorted[V any](set map[string]V) []string {
 	names := make([]string, 0, len(set))
 	for name := range set { // any order: sorted below
 		names = append(names, name)

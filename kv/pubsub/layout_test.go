@@ -31,6 +31,20 @@ func TestALaggingFeedDeliversNoShardMessageFromBeforeAMove(t *testing.T) {
 	}
 }
 
+func TestASharedShardChannelSkipsOldMessagesForItsLaterSubscriber(t *testing.T) {
+	s := newScriptedCluster()
+	s.level = kv.LayoutLevel
+	for range 2 {
+		s.hub.Open(s).Subscribe(Shard, []string{"a"}, nil)
+		s.run(time.Second)
+		s.actor.learnLayout(movedBack)
+	}
+	s.actor.accept(s, s.actor.messages[1], []kv.Event{{Kind: kv.ShardPublished, Name: "a"}})
+	if s.received != 1 {
+		t.Errorf("%d subscribers received the message, want only the earlier subscriber", s.received)
+	}
+}
+
 func TestACursorThatStartsBetweenTwoMovesClosesShardSubscribers(t *testing.T) {
 	s := newScriptedCluster()
 	s.level = kv.LayoutLevel

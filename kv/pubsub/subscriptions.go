@@ -66,9 +66,9 @@ func (a *Actor) subscribe(c *Conn, k Kind, name string) {
 		return
 	}
 	if c.names[k] == nil {
-		c.names[k] = map[string]struct{}{}
+		c.names[k] = map[string]uint64{}
 	}
-	c.names[k][name] = struct{}{}
+	c.names[k][name] = a.layout.Number
 	if a.subscriptions[k].add(name, c, a.config.Scale) && k == Shard {
 		sub := a.subscriptions[k].byName[name]
 		sub.partition, sub.layout = a.partitionOf(name), a.layout.Number
@@ -122,10 +122,17 @@ func (a *Actor) deliver(e *kv.Event, layout uint64) (receivers uint64) {
 	if e.Kind != kv.ShardPublished {
 		return a.deliverToChannel(e.Name, Message{Payload: e.Payload})
 	}
-	if sub := a.subscriptions[Shard].byName[e.Name]; sub != nil && sub.layout <= layout {
-		return sub.deliver(Message{Kind: Shard, Channel: sub.bytes, Payload: e.Payload})
+	sub := a.subscriptions[Shard].byName[e.Name]
+	if sub == nil {
+		return 0
 	}
-	return 0
+	for _, conn := range sub.conns.list {
+		if conn.names[Shard][e.Name] <= layout {
+			conn.deliver(Message{Kind: Shard, Channel: sub.bytes, Payload: e.Payload})
+			receivers++
+		}
+	}
+	return receivers
 }
 
 // deliverToChannel completes a message for each subscription of its channel and of the patterns that match.
@@ -145,14 +152,18 @@ func (a *Actor) deliverToChannel(channel string, m Message) (receivers uint64) {
 
 func (s *subscription) deliver(m Message) uint64 {
 	for _, c := range s.conns.list {
-		c.hub.announce()
-		if c.hub.notify == nil {
-			c.receiver.Message(m) // without the cost of a closure
-		} else {
-			c.notifyMessage(m)
-		}
+		c.deliver(m)
 	}
 	return uint64(len(s.conns.list))
+}
+
+func (c *Conn) deliver(m Message) {
+	c.hub.announce()
+	if c.hub.notify == nil {
+		c.receiver.Message(m) // without the cost of a closure
+	} else {
+		c.notifyMessage(m)
+	}
 }
 
 func (c *Conn) notifyMessage(m Message) { c.hub.notify(func() { c.receiver.Message(m) }) }
