@@ -88,11 +88,12 @@ func (r *run) probe(partition int, until time.Duration, writable map[int]bool) {
 	}}})
 }
 
-// keyIn returns a key of a partition that no client of the workload uses.
+// keyIn returns a key of a partition that no client of the workload uses. After a failed [check.ResizesEnd], the
+// partition may have lost all its keys meanwhile, and any key is returned.
 func (r *run) keyIn(partition int) []byte {
 	for i := 0; ; i++ {
 		key := fmt.Appendf(nil, "probe-%d", i)
-		if r.locate(key) == partition {
+		if r.locate(key) == partition || partition >= r.layout().Count {
 			return key
 		}
 	}

@@ -35,10 +35,14 @@ func (r *run) movesWaitForRoom() bool {
 	return slices.ContainsFunc(r.monitor.waits, func(w wire.Wait) bool { return strings.HasPrefix(w.Reason, "waiting for room") })
 }
 
-// makeRoom does what the operator of a healed cluster must do if the workload has filled it so far that moves
-// wait: it restarts the servers without a memory limit. [run.checkMemoryLimit] restores the limit.
+func (r *run) resizeWaitsForRoom() bool {
+	return slices.ContainsFunc(r.monitor.waits, func(w wire.Wait) bool { return w.Resize && strings.Contains(w.Reason, "raise --max-memory") })
+}
+
+// makeRoom does what the operator of a healed cluster must do if the workload has filled it so far that replicas or keys
+// cannot move: it restarts the servers without a memory limit. [run.checkMemoryLimit] restores the limit.
 func (r *run) makeRoom() {
-	if r.memory.small == 0 && r.movesWaitForRoom() {
+	if r.memory.small == 0 && (r.movesWaitForRoom() || r.resizeWaitsForRoom()) {
 		r.liftMemoryLimits(true)
 	}
 }
