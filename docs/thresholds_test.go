@@ -32,7 +32,7 @@ var unscaled = map[string]string{
 		kv.MaxTimeLead pubsub.MaxCensusBytes router.maxPublished`,
 	"it is part of a format or of the protocol": `
 		kv.FirstLevel kv.TypesLevel kv.LargeLevel kv.SessionLevel kv.ApplicationLevel kv.KeyspaceLevel kv.CorrectionLevel
-		kv.LayoutLevel kv.databaseSection kv.maxSerial kv.minHashBits kv.removalBuckets kv.stateSumBytes kv.stepIDBytes
+		kv.LayoutLevel kv.StandaloneLevel kv.databaseSection kv.maxSerial kv.minHashBits kv.removalBuckets kv.stateSumBytes kv.stepIDBytes
 		message.maxListed message.maxNameBytes raft.maxMembers raft.maxMessageEntries resp.maxCommandName resp.maxHeaderBytes
 		snapshot.maxPieces`,
 	"it is small already, or workloads with long values and small volumes reach it": `

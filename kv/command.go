@@ -117,6 +117,7 @@ type Op struct {
 	End   []byte
 	Match []byte
 	// Type, unless empty, limits a Scan to the keys that have this [TypeName]. Releases without [TypesLevel] ignore it.
+	// In a Delete or an Import, it is the event of the keyspace notification.
 	Type string
 	// Cursor, unless zero, makes a Scan begin at the key that it stands for, if that is later than Key and the store
 	// can find it: see [Cursor]. Older releases and commands in the log ignore it. From [LayoutLevel] on, the result
@@ -244,11 +245,13 @@ const (
 
 	// ExportRange locks a range of keys for its round: see [KeyRange.Op]. It returns the [MovedKeys] that have to leave
 	// the partition as Value, and the number of all keys in the range as Number. If they exceed its limit, Next is the key
-	// before which it has stopped. This kind and the following ones need [LayoutLevel], and only the coordinator uses them.
+	// before which it has stopped. Version is as for [GetNotifications].
+	// This kind and the following ones need [LayoutLevel], and only the coordinator uses them.
 	ExportRange
 	// ImportKeys adds moved keys: see [ImportKeysOp]. It is [Mismatch] if the copy of a long value is incomplete.
 	ImportKeys
 	// SetLayout replaces the layout, and drops the keys of a range that have left: see [KeyRange.SetLayoutOp].
+	// Its Version, unless zero, is one more than the flags of the keyspace notifications.
 	SetLayout
 	// MeasureRange is a read that returns the Next which an ExportRange would have. Each byte of its Value is a database in
 	// which the first key of the range has a long value that has to leave. This kind and the following ones run outside
@@ -259,6 +262,11 @@ const (
 	ExportPiece
 	// KeepPiece adds such a piece to an invisible copy: see [KeepPieceOp]. It is [Mismatch] unless the piece is the next.
 	KeepPiece
+
+	// SetNotifications makes Version the flags of the keyspace notifications, and GetNotifications returns them as Version.
+	// Each is the only operation of its caller. They need [StandaloneLevel].
+	SetNotifications
+	GetNotifications
 )
 
 // A Condition decides whether a write happens. If it fails, the result is [Mismatch] with the key's current Version,
@@ -324,7 +332,7 @@ func (o Op) IsWrite() bool { return isWrite(o.Kind, o.Args) }
 func isWrite(kind Kind, args [][]byte) bool {
 	switch kind {
 	case Put, Delete, Add, Append, Overwrite, PutExpiring, Clear, withheld, Piece, Join, Swap, Eval, LoadScript, FlushScripts,
-		OpenEpoch, Decide, Step, Import, OrderMessages, ReserveTime, ImportKeys, SetLayout, KeepPiece:
+		OpenEpoch, Decide, Step, Import, OrderMessages, ReserveTime, ImportKeys, SetLayout, KeepPiece, SetNotifications:
 		return true
 	case Do:
 		return redis.Lookup(args).Is(redis.Write)

@@ -200,5 +200,9 @@ func (k redisKeyspace) CopyTo(from []byte, db uint8, to []byte) {
 	v, expires := source.value.clone(), source.expires
 	defer k.use(k.db)
 	k.use(db)
-	k.set(to, k.find(to), v, expires)
+	old := k.find(to)
+	if old != nil {
+		k.notify("new", to) // Redis deletes the key first
+	}
+	k.set(to, old, v, expires)
 }

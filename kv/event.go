@@ -17,14 +17,20 @@ type Event struct {
 	Payload []byte
 	// Order, unless nil, makes a message wait for messages of other partitions.
 	Order *MessageOrder
-	// Ends is set by a feed. In the last event of an entry, it is the stamp of that entry.
+	// Ends is set by a feed. In the last event of an entry that has ordered events, it is the stamp of that entry.
 	Ends uint64
 
-	countFor int // one more than the index of the operation whose reply is the number of receivers; zero; or inRound
+	countFor int // one more than the index of the operation whose reply is the number of receivers; zero; inRound; or notification
 }
 
 // inRound marks a message of a committed step. The reply to the release lists the receivers of such messages.
 const inRound = -1
+
+// notification marks a keyspace notification.
+const notification = -2
+
+// IsOrdered reports whether a [MessageOrder] covers an event that a store has made. That excludes keyspace notifications.
+func (e Event) IsOrdered() bool { return e.countFor != notification }
 
 // An EventKind says what an [Event] reports.
 type EventKind uint8
@@ -50,7 +56,7 @@ type Events struct {
 // have received its message. There is one count for each of the command's messages. A release returns those replies as
 // the Values of its result.
 func WithReceivers(encoded []byte, messages []Event, counts []uint64) []byte {
-	if !slices.ContainsFunc(counts, func(n uint64) bool { return n > 0 }) {
+	if !slices.ContainsFunc(counts, func(n uint64) bool { return n > 0 }) || !slices.ContainsFunc(messages, Event.IsOrdered) {
 		return encoded
 	}
 	r, err := DecodeReply(encoded)
@@ -61,7 +67,7 @@ func WithReceivers(encoded []byte, messages []Event, counts []uint64) []byte {
 	for i, m := range messages {
 		start := len(w.Buf)
 		switch {
-		case m.countFor == inRound && len(r.Results) > 0 && i < MaxScanKeys:
+		case m.countFor == inRound && len(r.Results) > 0 && len(r.Results[0].Values) < MaxScanKeys:
 			w.Integer(int64(counts[i]))
 			r.Results[0].Values = append(r.Results[0].Values, w.Buf[start:])
 		case counts[i] > 0 && m.countFor > 0 && m.countFor <= len(r.Results):

@@ -148,11 +148,12 @@ func MergePositions(positions []MessagePosition) []MessagePosition {
 
 // placeMessages orders the messages that a command has just published, and returns its [Reply.Published].
 func (s *Store) placeMessages(c *Command) []MessagePosition {
-	if s.level < CorrectionLevel || s.reading.active || c.isOfRound() {
+	first := slices.IndexFunc(s.events.Messages, Event.IsOrdered)
+	if first < 0 || s.level < CorrectionLevel || s.reading.active || c.isOfRound() {
 		return nil
 	}
 	if len(c.After) > 0 {
-		s.events.Messages[0].Order = &MessageOrder{After: c.After}
+		s.events.Messages[first].Order = &MessageOrder{After: c.After}
 	}
 	return []MessagePosition{{s.place.partition, s.stamp}}
 }
@@ -170,10 +171,13 @@ func (s *Store) orderMessages(o *Op) Result {
 	}
 	s.mustWrite()
 	messages := s.events.Messages
-	for i := range min(len(ranks), len(messages)) {
+	for i := 0; i < len(messages) && len(ranks) > 0; i++ {
 		s.pace(1)
-		messages[i].Order = order
-		messages[i].Rank = uint32(min(ranks[i], lastRank-1))
+		if messages[i].IsOrdered() {
+			messages[i].Order = order
+			messages[i].Rank = uint32(min(ranks[0], lastRank-1))
+			ranks = ranks[1:]
+		}
 	}
 	end := Event{Kind: OrderEnd, Order: order, Rank: lastRank}
 	s.events.Messages = field.Push(messages, end, s.pacer)

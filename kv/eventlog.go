@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"slices"
 
+	"github.com/understudy-kv/understudy/kv/notify"
 	"github.com/understudy-kv/understudy/raft/field"
 )
 
@@ -14,6 +15,9 @@ type eventLog struct {
 	committed     int    // how many of Messages can no longer be undone
 	recording     bool   // whether Changes are recorded
 	lastPublished uint64 // the stamp of the newest command with a message; this field is replicated
+
+	flags     notify.Flags // which keyspace notifications are published; this field is replicated
+	replacing bool         // the running Redis command has deleted a key, and has not announced that
 }
 
 // RecordChanges turns the recording of [Events.Changes] on or off. It must not be called while a job is suspended.

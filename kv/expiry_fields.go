@@ -74,13 +74,14 @@ func (k *keyspace) visibleCollection(r *record) collection.Collection {
 // returns an amount of work, counted in removals of keys.
 func (k *keyspace) removeDue(r *record, allowed int) (done int) {
 	if k.expired(r) {
-		k.remove(r)
+		k.removeExpired(r)
 		return 1
 	}
 	view := r.value.expiringHash().AsOf(k.clock)
 	n := min(max(allowed/keysPerField, 1), view.Expired())
 	rest := collectionValue(view.WithoutExpired(n))
 	k.set([]byte(r.key), r, rest, r.expires)
+	k.notify("hexpired", []byte(r.key))
 	if k.trimmed == nil {
 		k.trimmed = map[*body]bool{}
 	}

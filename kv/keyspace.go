@@ -60,7 +60,7 @@ func (k *keyspace) find(key []byte) *record {
 	k.observed = k.stamp // any command may have removed the key
 	if r != nil && !k.reading.active {
 		k.removals.note(k.db, r) // recorded immediately, because undo never restores an expired key
-		k.remove(r)
+		k.removeExpired(r)
 	}
 	return nil
 }
@@ -71,6 +71,7 @@ func (k *keyspace) writable(key []byte, old *record) *record {
 	k.mustWrite()
 	if old == nil {
 		old = k.records.insert(key)
+		k.notifyCreated(key)
 	} else if k.records.snapshot != nil {
 		k.records.snapshot.keep(old)
 	}
@@ -287,5 +288,6 @@ func (k redisKeyspace) Copy(from, to []byte) { k.CopyTo(from, k.db, to) }
 func (k redisKeyspace) Delete(key []byte) {
 	if r := k.find(key); r != nil {
 		k.remove(r)
+		k.events.replacing = true
 	}
 }

@@ -42,7 +42,7 @@ const (
 var lastKind = [Level + 1]Kind{
 	1: Overwrite, 2: Overwrite, TypesLevel: withheld, LargeLevel: Join, SessionLevel: Join, ApplicationLevel: FindScript,
 	KeyspaceLevel: Import, MigrationLevel: Import, CorrectionLevel: ReserveTime, LayoutLevel: KeepPiece,
-	StandaloneLevel: KeepPiece,
+	StandaloneLevel: GetNotifications,
 }
 
 // lastType returns the last type of collections that a level has.

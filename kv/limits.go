@@ -161,7 +161,7 @@ func (c *Command) validate(p pacer) error {
 // mustBeAlone reports whether o has to be the only operation of its command.
 func (o *Op) mustBeAlone() bool {
 	switch o.Kind {
-	case Scan, RandomKey, Piece, Join, MeasureRange, ExportPiece, KeepPiece:
+	case Scan, RandomKey, Piece, Join, MeasureRange, ExportPiece, KeepPiece, SetNotifications, GetNotifications:
 		return true
 	}
 	return o.managesScripts()

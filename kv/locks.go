@@ -56,7 +56,7 @@ func (l *locks) clear() {
 // isAboutAllKeys reports whether o reads or changes keys that it does not name.
 func (o *Op) isAboutAllKeys() bool {
 	switch o.Kind {
-	case Size, Scan, RandomKey, Clear, Swap:
+	case Size, Scan, RandomKey, Clear, Swap, SetNotifications, GetNotifications:
 		return true
 	}
 	return false

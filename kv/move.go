@@ -113,7 +113,7 @@ func (s *Store) measureRange(o *Op) Result {
 // exportRange runs an [ExportRange].
 func (s *Store) exportRange(o *Op) Result {
 	records, next := s.limitRange(o)
-	result := Result{Code: OK, Next: next, Number: int64(len(records))}
+	result := Result{Code: OK, Next: next, Number: int64(len(records)), Version: uint64(s.events.flags)}
 	result.Value = field.GrowLong(result.Value, s.estimateExport(records), nil)
 	var buffer []byte
 	for _, r := range records {
@@ -227,6 +227,9 @@ func (s *Store) setLayout(o *Op) Result {
 	s.place.layout, _ = ring.DecodeLayout(o.Value)
 	s.place.changedAt = s.stamp
 	s.staged = staging{}
+	if o.Version != 0 {
+		s.setNotifications(o.Version - 1)
+	}
 	for _, t := range &s.tables {
 		if t != nil {
 			s.dropForeign(t, o.keyRange())

@@ -72,7 +72,7 @@ func (s *Store) setBudget(c *Command, steps, room int) (scripted bool) {
 	if s.level >= ApplicationLevel {
 		s.env.Databases = redisKeyspace{&s.keyspace}
 	}
-	s.env.Publisher = publisher{s}
+	s.env.Publisher, s.env.Notifier = publisher{s}, redisKeyspace{&s.keyspace}
 	s.env.Level = s.level
 	s.env.ReplyBytes = min(room, l.replyBytes-len(c.Ops)*overhead)
 	s.padding, s.valueBytes = l.paddingBytes, l.valueBytes
@@ -229,6 +229,10 @@ func (s *Store) runOne(o *Op) Result {
 		return s.exportPiece(o)
 	case KeepPiece:
 		return s.stagePiece(o)
+	case SetNotifications:
+		return s.setNotifications(o.Version)
+	case GetNotifications:
+		return Result{Code: OK, Version: uint64(s.events.flags)}
 	}
 	switch old := s.find(o.Key); {
 	case o.Kind == PutExpiring && o.TTL > math.MaxInt64-s.clock:
@@ -271,6 +275,7 @@ func (s *Store) evaluate(command *redis.Command, o *Op) Result {
 	s.replies.RESP3 = o.RESP3
 	steps := s.env.Steps
 	outcome, bug := command.Run(&s.env, o.Args, &s.replies)
+	s.events.replacing = false
 	if outcome >= redis.Failed {
 		s.pace(0) // Run mistakes a job's cancellation for a bug; this resumes the cancellation
 		s.undo(before)
@@ -391,6 +396,8 @@ func (s *Store) write(o *Op, old *record) Result {
 	}
 	if result.Code != OK {
 		result.Version = was.Version
+	} else if s.events.flags != 0 && (old != nil || o.Kind != Delete) {
+		s.notifyWrite(o)
 	}
 	result.Value = was.Value
 	return result

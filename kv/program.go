@@ -82,7 +82,7 @@ func (p *Program) SetLayout(l ring.Layout) { p.layout = l }
 // MaySpan reports whether a [Program] can run the operations of a valid command.
 func MaySpan(ops []Op) bool {
 	for i := range ops {
-		if o := &ops[i]; o.Keyless() && o.Kind != Size && o.Kind != Clear && o.Kind != Swap {
+		if o := &ops[i]; o.Keyless() && o.Kind != Size && o.Kind != Clear && o.Kind != Swap && o.Kind != SetNotifications {
 			return false
 		}
 	}
@@ -193,7 +193,7 @@ func (p *Program) run(o *Op) Result {
 		return p.store.refusalOf(o)
 	case Require:
 		return p.send(p.partitionOf(o.Key), o, Doubtful)
-	case Size, Clear, Swap:
+	case Size, Clear, Swap, SetNotifications:
 		return p.sendEverywhere(o)
 	}
 	partition := -1

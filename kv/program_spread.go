@@ -19,7 +19,8 @@ type spreadCommand struct {
 	scratch       *Store
 	known         map[string]bool // qualified keys that need not be fetched; true if they have changed
 	changed       []string
-	stop          Result // has a code if an operation has met a limit, or was refused
+	events        map[string]string // of the changed keys, as in [Op.Type]
+	stop          Result            // has a code if an operation has met a limit, or was refused
 }
 
 // errStopped unwinds a command, which treats it as a bug.
@@ -32,7 +33,7 @@ func (p *Program) spread(o *Op) (result Result) {
 	if row := redis.Lookup(o.Args); row.Is(redis.Splittable) {
 		result = p.split(row, o)
 	} else {
-		c := spreadCommand{program: p, op: o, scratch: newScratch(p.store.clock), known: map[string]bool{}}
+		c := spreadCommand{program: p, op: o, scratch: newScratch(p.store.clock), known: map[string]bool{}, events: map[string]string{}}
 		result = c.run()
 	}
 	p.forced = forced
@@ -69,7 +70,7 @@ func (c *spreadCommand) run() Result {
 	s.pacer, c.redisKeyspace = outer.pacer, redisKeyspace{&s.keyspace}
 	s.setBudget(&Command{Large: true}, outer.env.Steps, MaxLargeReplyBytes)
 	s.env.Keyspace, s.env.Databases, s.env.Remote, s.env.Random = c, c, c, outer.env.Random
-	s.undoable = true
+	s.env.Notifier, s.undoable = c, true
 	s.use(c.op.DB)
 	result := s.evaluate(redis.Lookup(c.op.Args), c.op)
 	outer.env.Steps = max(outer.env.Steps-int(result.Steps), 0)
@@ -93,14 +94,16 @@ func (c *spreadCommand) writeBack() Result {
 		db, key := SplitKey(qualified)
 		r := c.peek(qualified)
 		if r == nil {
-			deletions = append(deletions, Op{Kind: Delete, DB: db, Key: []byte(key)})
+			deletions = append(deletions, Op{Kind: Delete, DB: db, Key: []byte(key), Type: c.events[qualified]})
 			continue
 		}
 		encoded, fits := encodeValue(r, MaxLargeCommandBytes, c.pacer)
 		if !fits {
 			return Result{Code: TooLarge}
 		}
-		ops = append(ops, importOp(db, []byte(key), encoded))
+		op := importOp(db, []byte(key), encoded)
+		op.Type = c.events[qualified]
+		ops = append(ops, op)
 	}
 	for _, o := range append(ops, deletions...) {
 		if result := c.program.send(c.program.partitionOf(o.Key), &o, Unneeded); result.Code != OK {
@@ -188,6 +191,11 @@ func (c *spreadCommand) CopyTo(from []byte, db uint8, to []byte) {
 func (c *spreadCommand) Delete(key []byte) {
 	c.replace(c.db, key)
 	c.redisKeyspace.Delete(key)
+}
+
+// Notify implements [redis.Notifier]. The key's partition publishes the event when the value is written back.
+func (c *spreadCommand) Notify(db uint8, event string, key []byte) {
+	c.events[QualifiedKey(db, string(key))] = event
 }
 
 // Partition implements [redis.Remote].

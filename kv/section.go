@@ -5,15 +5,16 @@ import "encoding/binary"
 // From [ApplicationLevel] on, the records of database 0 are followed by the sections of a snapshot. A section is a
 // series of items that each begin with its tag. Tags never descend, and an empty section has no item.
 const (
-	endOfSections    = 0
-	databaseSection  = 1
-	scriptSection    = 2
-	placementSection = 3
-	publishedSection = 4
-	roundSection     = 5
-	layoutSection    = 6
-	stagingSection   = 7
-	lastSection      = stagingSection
+	endOfSections        = 0
+	databaseSection      = 1
+	scriptSection        = 2
+	placementSection     = 3
+	publishedSection     = 4
+	roundSection         = 5
+	layoutSection        = 6
+	stagingSection       = 7
+	notificationsSection = 8
+	lastSection          = notificationsSection
 )
 
 // A section is a part of a [Snapshot]. It holds its state as it was when the snapshot began.
@@ -31,7 +32,7 @@ func (s *Store) sections() (all []section) {
 	all = append(all, s.scriptSections()...)
 	all = append(all, s.publishedSections()...)
 	all = append(all, new(partsSection(s.roundState())), new(partsSection(s.layoutParts())))
-	return append(all, &encodedSection{endOfSections})
+	return append(all, new(s.notificationSection()), &encodedSection{endOfSections})
 }
 
 // An encodedSection is short enough to be encoded when the snapshot begins.
@@ -76,6 +77,8 @@ func (l *Loader) takeSection(r *stateReader) {
 		l.takeLayout(r)
 	case tag == stagingSection:
 		l.takeStagedPiece(r)
+	case tag == notificationsSection:
+		l.takeNotifications(r)
 	default:
 		l.fail("unknown section %d", tag)
 	}

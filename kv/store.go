@@ -122,6 +122,9 @@ func (s *Store) Digest() uint64 {
 	if s.events.lastPublished != 0 {
 		h = mix(h, s.events.lastPublished)
 	}
+	if s.events.flags != 0 {
+		h = mix(h, uint64(s.events.flags))
+	}
 	if s.level >= ApplicationLevel {
 		h = s.scripts.digest(mix(h, s.place.number()))
 	}

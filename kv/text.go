@@ -21,6 +21,7 @@ var kindNames = [...]string{
 	OrderMessages: "order-messages", ReserveTime: "reserve-time",
 	ExportRange: "export-range", ImportKeys: "import-keys", SetLayout: "set-layout",
 	MeasureRange: "measure-range", ExportPiece: "export-piece", KeepPiece: "keep-piece",
+	SetNotifications: "set-notifications", GetNotifications: "get-notifications",
 }
 
 var conditionNames = [...]string{

@@ -70,6 +70,10 @@ func (s *Store) importValue(o *Op, old *record) Result {
 		return Result{Code: Internal}
 	}
 	s.set(o.Key, old, v, expires)
+	if old != nil && (o.Type == "rename_to" || o.Type == "copy_to") { // as in [redisKeyspace.CopyTo]
+		s.notify("new", o.Key)
+	}
+	s.notify(o.Type, o.Key)
 	return Result{Code: OK, Version: s.stamp}
 }
 

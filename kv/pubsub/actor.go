@@ -33,12 +33,13 @@ const (
 
 // An Actor serves the requests of a [Hub]. It sets no timer and sends nothing while it has no subscribers.
 type Actor struct {
-	config     Config
-	now        time.Duration
-	clusterMap wire.ClusterMap
-	layout     ring.Layout // the newest that any feed or map has shown
-	nextMap    time.Duration
-	ticking    bool
+	config      Config
+	now         time.Duration
+	clusterMap  wire.ClusterMap
+	layout      ring.Layout // the newest that any feed or map has shown
+	firstLayout ring.Layout // what layout was when the first channel or pattern was subscribed to
+	nextMap     time.Duration
+	ticking     bool
 
 	messages, changes []*cursor // by partition; empty until there is a map
 	waiting           []*Conn   // whose first request is not finished

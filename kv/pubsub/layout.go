@@ -5,6 +5,7 @@ import (
 
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/notify"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/ring"
 )
@@ -63,6 +64,18 @@ func (a *Actor) loseMovedChannels(l ring.Layout) {
 		}
 	}
 	a.lose(conns, fmt.Errorf("%w: a shard channel has moved to another partition", ErrLost))
+}
+
+// isStaleNotification reports whether a keyspace notification precedes a move that is older than all subscriptions. The
+// feeds did not wait for each other at that move, so later events of the key may already have been delivered.
+func (a *Actor) isStaleNotification(c *cursor, e *kv.Event) bool {
+	l := &a.firstLayout
+	if c.layout >= l.Number || e.Kind != kv.Published {
+		return false
+	}
+	// Until a partition has released a move, the keys that stay there still have events under the layout before it.
+	key, ok := notify.KeyOf(e.Name, e.Payload)
+	return ok && (c.layout+1 < l.Number || l.Locate(key) != c.feed.Partition)
 }
 
 // learnMoves notes the layouts in a batch of changes.

@@ -57,3 +57,16 @@ func TestACursorThatStartsBetweenTwoMovesClosesShardSubscribers(t *testing.T) {
 		t.Errorf("the subscriber has ended with %v, although it may have missed messages of partition 0", s.lost)
 	}
 }
+
+func TestANewSubscriberGetsNoEventFromBeforeItsKeyMoved(t *testing.T) {
+	for key, want := range map[string]int{"a": 0, "b": 1} {
+		s := newScriptedCluster()
+		s.level, s.layout = kv.StandaloneLevel, [2]ring.Layout{movedAway, movedBack}
+		s.hub.Open(s).Subscribe(Pattern, []string{"*"}, nil)
+		s.run(time.Second)
+		s.actor.accept(s, s.actor.messages[0], []kv.Event{{Kind: kv.Published, Name: "__keyspace@0__:" + key}})
+		if s.received != want {
+			t.Errorf("received %d events of %q from the lagging partition, want %d", s.received, key, want)
+		}
+	}
+}

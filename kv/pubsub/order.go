@@ -41,7 +41,7 @@ func (a *Actor) deliverPending(ctx actors.Context) {
 func (a *Actor) deliverNext(ctx actors.Context, c *cursor) {
 	e := &c.pending[0]
 	if e.Kind != kv.OrderEnd {
-		c.receivers = append(c.receivers, a.deliver(e, c.layout))
+		c.receivers = append(c.receivers, a.deliver(c, e))
 	} else if e.Order != nil {
 		c.nextRound = e.Order.Round
 		c.nextRound.Round++

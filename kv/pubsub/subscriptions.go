@@ -69,6 +69,9 @@ func (a *Actor) subscribe(c *Conn, k Kind, name string) {
 		c.names[k] = map[string]uint64{}
 	}
 	c.names[k][name] = a.layout.Number
+	if !a.hasSubscribers() {
+		a.firstLayout = a.layout
+	}
 	if a.subscriptions[k].add(name, c, a.config.Scale) && k == Shard {
 		sub := a.subscriptions[k].byName[name]
 		sub.partition, sub.layout = a.partitionOf(name), a.layout.Number
@@ -118,7 +121,10 @@ func (a *Actor) loseShardSubscribers(partition int, err error) {
 
 // deliver passes a message to its subscribers, and returns their number. A shard message from an earlier layout than the
 // subscription's is older than the subscription. It is skipped, because its successors may be in a feed that is not followed.
-func (a *Actor) deliver(e *kv.Event, layout uint64) (receivers uint64) {
+func (a *Actor) deliver(c *cursor, e *kv.Event) (receivers uint64) {
+	if a.isStaleNotification(c, e) {
+		return 0
+	}
 	if e.Kind != kv.ShardPublished {
 		return a.deliverToChannel(e.Name, Message{Payload: e.Payload})
 	}
@@ -127,7 +133,7 @@ func (a *Actor) deliver(e *kv.Event, layout uint64) (receivers uint64) {
 		return 0
 	}
 	for _, conn := range sub.conns.list {
-		if conn.names[Shard][e.Name] <= layout {
+		if conn.names[Shard][e.Name] <= c.layout {
 			conn.deliver(Message{Kind: Shard, Channel: sub.bytes, Payload: e.Payload})
 			receivers++
 		}

@@ -98,6 +98,10 @@ func (f bitField) set(c *call, n int64) {
 		c.overBudget(gapTooLong, largeGapLimit)
 	}
 	c.chargeUpdate(max(at-length, 0))
+	if !c.setBits {
+		c.setBits = true
+		c.notify("setbit", c.args[1])
+	}
 }
 
 // wrap cuts n to the width of the field.
@@ -319,9 +323,9 @@ func bitop(c *call) {
 		}
 	}
 	if longest == 0 {
-		c.keys.Delete(destination)
+		c.remove(destination)
 	} else {
-		c.replaceString(destination, result)
+		c.replaceString(destination, result, "set")
 	}
 	c.out.Count(longest)
 }

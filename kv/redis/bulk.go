@@ -8,6 +8,7 @@ func del(c *call) {
 		if c.lookup(key).Present {
 			c.charge(updateSteps)
 			c.keys.Delete(key)
+			c.notify("del", key)
 			deleted++
 		}
 	}

@@ -50,6 +50,8 @@ type Env struct {
 	Undo *collection.Undo
 	// Publisher takes the messages of PUBLISH and SPUBLISH.
 	Publisher Publisher
+	// Notifier, unless nil, takes the keyspace notifications.
+	Notifier Notifier
 	// Remote is nil unless the command's keys lie in several partitions.
 	Remote Remote
 	// Level is the feature level of the store. An option that a command has gained is unknown below its level.
@@ -148,6 +150,7 @@ type call struct {
 	replyEnd   int  // the length that out may reach
 	uncached   bool // see cachedElements
 	wouldBlock bool // set by a blocking command that has found nothing
+	setBits    bool // it has changed a bitmap, which is announced only once
 }
 
 // An abort ends a call early. It travels as a panic, which has to be recovered for bugs anyway.
@@ -262,10 +265,4 @@ func (c *call) findString(key []byte) Value {
 	v := c.keys.Lookup(key)
 	c.require(v.Collection == nil, WrongType)
 	return v
-}
-
-// replace stores the result of a command such as SUNIONSTORE, without the expiry of what was there.
-func (c *call) replace(key []byte, result collection.Collection) {
-	c.keys.Delete(key)
-	c.keys.SetCollection(key, result)
 }

@@ -64,6 +64,8 @@ func move(c *call) {
 	moved := c.copyValue(db, key, false)
 	if moved {
 		c.keys.Delete(key)
+		c.notify("move_from", key)
+		c.notifyIn(db, "move_to", key)
 	}
 	c.out.Boolean(moved)
 }

@@ -73,16 +73,21 @@ func restore(c *call) {
 		value.Collection = c.withoutExpired(hash)
 	}
 	c.chargeUpdate(len(key))
+	expired := (at != 0 && at <= c.env.Now) || (value.Collection != nil && value.Collection.Len() == 0)
+	if !expired && c.keys.Lookup(key).Present {
+		c.notify("new", key) // Redis deletes the key first
+	}
 	switch {
-	case at != 0 && at <= c.env.Now:
-		c.keys.Delete(key)
+	case expired:
+		c.remove(key)
 	case value.Collection != nil:
-		c.replace(key, value.Collection)
+		c.replace(key, value.Collection, "restore")
 	default:
-		c.replaceString(key, value.Chunks[0])
+		c.replaceString(key, value.Chunks[0], "restore")
 	}
 	if at != 0 && c.lookup(key).Present {
-		c.expireAt(key, at)
+		c.charge(updateSteps)
+		c.keys.SetExpiry(key, at)
 	}
 	c.out.OK()
 }

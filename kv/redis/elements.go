@@ -79,7 +79,7 @@ func deleteNames[T any, P named[T]](c *call) {
 		}
 	}
 	if rest.Len() < old.Len() {
-		c.keys.SetCollection(c.args[1], rest)
+		c.update(c.args[1], rest, c.command.Name)
 	}
 	c.out.Count(old.Len() - rest.Len())
 }

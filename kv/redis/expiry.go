@@ -95,9 +95,10 @@ func (f timeFormat) expire(c *call) {
 func (c *call) expireAt(key []byte, at int64) {
 	c.charge(updateSteps)
 	if at <= c.env.Now {
-		c.keys.Delete(key)
+		c.remove(key)
 	} else {
 		c.keys.SetExpiry(key, at)
+		c.notify("expire", key)
 	}
 }
 
@@ -121,5 +122,6 @@ func (c *call) removeExpiry(key []byte) bool {
 	}
 	c.charge(updateSteps)
 	c.keys.SetExpiry(key, 0)
+	c.notify("persist", key)
 	return true
 }

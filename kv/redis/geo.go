@@ -114,7 +114,7 @@ func geoadd(c *call) {
 		}
 	}
 	if changed > 0 {
-		c.keys.SetCollection(c.args[1], index)
+		c.update(c.args[1], index, "zadd")
 	}
 	if !ch {
 		changed = index.Len() - before.Len()

@@ -270,7 +270,11 @@ func (s *geoSearch) storeMatches(c *call, matches []geoMatch) {
 			}
 		}
 	})
-	c.replace(s.destination, result)
+	event := "georadiusstore"
+	if c.command.Name == "geosearchstore" {
+		event = c.command.Name
+	}
+	c.replace(s.destination, result, event)
 	c.out.Count(result.Len())
 }
 

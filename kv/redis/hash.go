@@ -65,7 +65,7 @@ func (c *call) setFields(pairs ...[]byte) (added int) {
 			added++
 		}
 	}
-	c.keys.SetCollection(c.args[1], hash)
+	c.update(c.args[1], hash, "hset")
 	return added
 }
 
@@ -74,7 +74,7 @@ func (c *call) updateField(value []byte) {
 	hash := collection.Edit(find[collection.Hash](c, c.args[1]), c.env.Undo)
 	c.chargeUpdate(len(c.args[2]) + len(value))
 	hash.Update(c.args[2], value)
-	c.keys.SetCollection(c.args[1], hash)
+	c.update(c.args[1], hash, c.command.Name)
 }
 
 func hset(c *call) { c.out.Count(c.setFields(c.args[2:]...)) }

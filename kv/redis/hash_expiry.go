@@ -110,8 +110,16 @@ func (f timeFormat) expireFields(c *call) {
 		}
 	}
 	if changed {
-		c.keys.SetCollection(c.args[1], hash)
+		c.update(c.args[1], hash, c.fieldExpiryEvent(at))
 	}
+}
+
+// fieldExpiryEvent returns the event of a command that has given fields a deadline.
+func (c *call) fieldExpiryEvent(at int64) string {
+	if at <= c.env.Now {
+		return "hdel"
+	}
+	return "hexpire"
 }
 
 // fieldTTLs rounds up, unlike the commands for keys.
@@ -138,7 +146,7 @@ func hpersist(c *call) {
 		c.out.Integer(result)
 	}
 	if changed {
-		c.keys.SetCollection(c.args[1], hash)
+		c.update(c.args[1], hash, "hpersist")
 	}
 }
 

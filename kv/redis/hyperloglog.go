@@ -66,6 +66,9 @@ func pfadd(c *call) {
 			c.storeSketch(c.args[1], s.Encode())
 		}
 	}
+	if changed {
+		c.notify("pfadd", c.args[1])
+	}
 	c.out.Boolean(changed)
 }
 
@@ -93,6 +96,7 @@ func pfmerge(c *call) {
 	}
 	c.charge(estimateSteps)
 	c.storeSketch(c.args[1], union.Encode())
+	c.notify("pfadd", c.args[1])
 	c.out.OK()
 }
 

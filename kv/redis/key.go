@@ -51,6 +51,8 @@ func (c *call) moveValue(replace bool) bool {
 		return false
 	}
 	c.keys.Delete(c.args[1])
+	c.notify("rename_from", c.args[1])
+	c.notify("rename_to", c.args[2])
 	return true
 }
 
@@ -71,6 +73,7 @@ func copyKey(c *call) {
 	if copied {
 		// The copy shares its memory here, but a snapshot and a replica that loads one hold it in full.
 		c.charge(c.lookupIn(db, c.args[2]).MemoryBytes / bytesPerStep)
+		c.notifyIn(db, "copy_to", c.args[2])
 	}
 	c.out.Boolean(copied)
 }

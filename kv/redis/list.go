@@ -101,7 +101,7 @@ func (s side) add(c *call, key []byte, elements ...[]byte) int {
 		c.chargeUpdate(len(element))
 		list.Insert(s.start(list, 0), element)
 	}
-	c.keys.SetCollection(key, list)
+	c.update(key, list, s.choose("lpush", "rpush"))
 	return list.Len()
 }
 
@@ -120,7 +120,7 @@ func (s side) take(c *call, key []byte, list *collection.List, n int) {
 	}
 	rest := collection.Edit(list, c.env.Undo)
 	rest.RemoveRange(from, from+n)
-	c.keys.SetCollection(key, rest)
+	c.update(key, rest, s.choose("lpop", "rpop"))
 }
 
 // takeArray is take for an array of up to count elements.
@@ -230,6 +230,14 @@ func lindex(c *call) {
 	c.out.Text(element)
 }
 
+// choose returns the event for this end of a list.
+func (s side) choose(atLeft, atRight string) string {
+	if s == left {
+		return atLeft
+	}
+	return atRight
+}
+
 func lset(c *call) {
 	list := collection.Edit(find[collection.List](c, c.args[1]), c.env.Undo)
 	c.require(list.Len() > 0, NoSuchKey)
@@ -237,7 +245,7 @@ func lset(c *call) {
 	c.require(ok, badIndex)
 	c.chargeUpdate(len(c.args[3]))
 	list.Set(i, c.args[3])
-	c.keys.SetCollection(c.args[1], list)
+	c.update(c.args[1], list, "lset")
 	c.out.OK()
 }
 
@@ -264,10 +272,12 @@ func lrange(c *call) {
 func ltrim(c *call) {
 	list, from, to := c.listRange()
 	c.charge(2 * updateSteps)
-	list = collection.Edit(list, c.env.Undo)
-	list.RemoveRange(to, list.Len())
-	list.RemoveRange(0, from)
-	c.keys.SetCollection(c.args[1], list) // a change for WATCH even if nothing is removed
+	if list.Len() > 0 {
+		list = collection.Edit(list, c.env.Undo)
+		list.RemoveRange(to, list.Len())
+		list.RemoveRange(0, from)
+		c.update(c.args[1], list, "ltrim") // a change for WATCH even if nothing is removed
+	}
 	c.out.OK()
 }
 
@@ -298,7 +308,7 @@ func linsert(c *call) {
 		c.chargeUpdate(len(c.args[4]))
 		longer := list.Clone()
 		longer.Insert(i, c.args[4])
-		c.keys.SetCollection(c.args[1], longer)
+		c.update(c.args[1], longer, "linsert")
 		c.out.Count(longer.Len())
 		return
 	}
@@ -320,7 +330,7 @@ func lrem(c *call) {
 		}
 	}
 	if removed > 0 {
-		c.keys.SetCollection(c.args[1], rest)
+		c.update(c.args[1], rest, "lrem")
 	}
 	c.out.Count(removed)
 }

@@ -59,7 +59,7 @@ func (c *call) addMembers(key []byte, members ...[]byte) (added int) {
 		}
 	}
 	if added > 0 {
-		c.keys.SetCollection(key, set)
+		c.update(key, set, "sadd")
 	}
 	return added
 }
@@ -75,7 +75,7 @@ func smove(c *call) {
 	c.chargeUpdate(len(member))
 	found := set.Delete(member)
 	if found && !bytes.Equal(source, destination) {
-		c.keys.SetCollection(source, set)
+		c.update(source, set, "srem")
 		c.addMembers(destination, member)
 	}
 	c.out.Boolean(found)
@@ -104,7 +104,9 @@ func spop(c *call) {
 	switch {
 	case counted && count >= set.Len():
 		smembers(c)
-		c.keys.Delete(key)
+		if set.Len() > 0 {
+			c.update(key, new(collection.Set), "spop")
+		}
 		return
 	case set.Len() == 0:
 		c.out.Null()
@@ -121,7 +123,7 @@ func spop(c *call) {
 		set.RemoveRange(i, i+1)
 	}
 	if count > 0 {
-		c.keys.SetCollection(key, set)
+		c.update(key, set, "spop")
 	}
 }
 
@@ -146,7 +148,7 @@ func (operator setOperator) store(c *call) {
 			}
 		}
 	})
-	c.replace(c.args[1], result)
+	c.replace(c.args[1], result, c.command.Name)
 	c.out.Count(result.Len())
 }
 

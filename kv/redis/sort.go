@@ -86,7 +86,7 @@ func sortKey(c *call) {
 		c.chargeUpdate(len(item.name))
 		list.Insert(i, []byte(item.name))
 	}
-	c.replace(s.destination, list)
+	c.replace(s.destination, list, "sortstore")
 	c.out.Count(list.Len())
 }
 

@@ -155,7 +155,11 @@ func zadd(c *call) {
 		}
 	}
 	if changed > 0 {
-		c.keys.SetCollection(c.args[1], z)
+		event := "zadd"
+		if a.incr {
+			event = "zincr"
+		}
+		c.update(c.args[1], z, event)
 	}
 	switch {
 	case a.incr && allowed:
@@ -229,7 +233,11 @@ func (d direction) take(c *call, key []byte, z *collection.SortedSet, count int)
 	} else {
 		z.Freeze()
 	}
-	c.removeWindow(key, taken)
+	event := "zpopmax"
+	if d == ascending {
+		event = "zpopmin"
+	}
+	c.removeWindow(key, taken, event)
 	return taken.len(), members
 }
 

@@ -84,7 +84,7 @@ func (c *call) newSortedSet(parts ...iter.Seq[scored]) *collection.SortedSet {
 // storeMembers replaces the value of the command's first key, and replies how many they are.
 func (c *call) storeMembers(members iter.Seq[scored]) {
 	z := c.newSortedSet(members)
-	c.replace(c.args[1], z)
+	c.replace(c.args[1], z, c.command.Name)
 	c.out.Count(z.Len())
 }
 
@@ -119,7 +119,7 @@ func (w window) members(yield func(scored) bool) {
 
 // removeWindow removes members from the sorted set at key in the cheapest of three ways: one by one, by a pass
 // over all, or by copying those that stay. It may overwrite w.set.
-func (c *call) removeWindow(key []byte, w window) {
+func (c *call) removeWindow(key []byte, w window, event string) {
 	if w.len() == 0 {
 		return
 	}
@@ -129,10 +129,10 @@ func (c *call) removeWindow(key []byte, w window) {
 	switch copying := (n - w.len()) * 2 * collectSteps(memberBytes); {
 	case copying < min(oneByOne, pass):
 		below, above := window{w.set, 0, w.from, ascending}, window{w.set, w.to, n, ascending}
-		c.keys.SetCollection(key, c.newSortedSet(below.members, above.members))
+		c.update(key, c.newSortedSet(below.members, above.members), event)
 	case pass < oneByOne:
 		c.charge(pass)
-		c.keys.SetCollection(key, c.pacer().Without(w.set, w.from, w.to))
+		c.update(key, c.pacer().Without(w.set, w.from, w.to), event)
 	default:
 		for m := range w.members {
 			c.chargeUpdate(len(m.member))
@@ -144,7 +144,7 @@ func (c *call) removeWindow(key []byte, w window) {
 			rest.RemoveRange(from, to)
 			c.env.pace((to - from) * updateSteps)
 		}
-		c.keys.SetCollection(key, rest)
+		c.update(key, rest, event)
 	}
 }
 
@@ -162,7 +162,7 @@ func (by rangeKind) count(c *call) { c.out.Count(c.findWindow(c.args[1:], by, as
 
 func (by rangeKind) remove(c *call) {
 	w := c.findWindow(c.args[1:], by, ascending)
-	c.removeWindow(c.args[1], w)
+	c.removeWindow(c.args[1], w, c.command.Name)
 	c.out.Count(w.len())
 }
 

@@ -263,7 +263,7 @@ func xtrim(c *call) {
 	if s := c.findStream(c.args[1]); s != nil {
 		s = collection.Edit(s, c.env.Undo)
 		if removed = c.trim(s, t); removed > 0 {
-			c.keys.SetCollection(c.args[1], s)
+			c.update(c.args[1], s, "xtrim")
 		}
 	}
 	c.out.Count(removed)
@@ -331,10 +331,11 @@ func xadd(c *call) {
 	c.require(size <= maxEntryBytes, entryTooLarge)
 	c.charge(rewriteSteps + 2*size/bytesPerStep)
 	s.Add(id, o)
-	if t.hasStrategy {
-		c.trim(s, t)
+	trimmed := t.hasStrategy && c.trim(s, t) > 0
+	c.update(c.args[1], s, "xadd")
+	if trimmed {
+		c.notify("xtrim", c.args[1])
 	}
-	c.keys.SetCollection(c.args[1], s)
 	c.replyID(id)
 }
 
@@ -349,7 +350,7 @@ func xdel(c *call) {
 			}
 		}
 		if deleted > 0 {
-			c.keys.SetCollection(c.args[1], s)
+			c.update(c.args[1], s, "xdel")
 		}
 	}
 	c.out.Count(deleted)
@@ -385,6 +386,6 @@ func xsetid(c *call) {
 	}
 	s = collection.Edit(s, c.env.Undo)
 	s.SetHeader(h)
-	c.keys.SetCollection(c.args[1], s)
+	c.update(c.args[1], s, "xsetid")
 	c.out.OK()
 }

@@ -133,7 +133,7 @@ func xgroupCreate(c *call) {
 	_, found := c.findGroup(s, c.args[3])
 	c.require(!found, groupExists)
 	s.SetGroup(collection.Group{Name: string(c.args[3]), LastID: id, Read: read})
-	c.keys.SetCollection(c.args[2], s)
+	c.update(c.args[2], s, "xgroup-create")
 	c.out.OK()
 }
 
@@ -147,7 +147,7 @@ func xgroupSetID(c *call) {
 		g.LastID = c.streamPosition(c.args[4], 0)
 	}
 	s.SetGroup(g)
-	c.keys.SetCollection(c.args[2], s)
+	c.update(c.args[2], s, "xgroup-setid")
 	c.out.OK()
 }
 
@@ -157,7 +157,7 @@ func xgroupDestroy(c *call) {
 	if found {
 		c.charge(4 * ownSteps)
 		s.DeleteGroup(g)
-		c.keys.SetCollection(c.args[2], s)
+		c.update(c.args[2], s, "xgroup-destroy")
 	}
 	c.out.Boolean(found)
 }
@@ -180,7 +180,7 @@ func xgroupDelConsumer(c *call) {
 		owned = s.OwnedCount(g, consumer)
 		c.chargeEach(owned+2, updateSteps)
 		s.DeleteConsumer(g, consumer, func(int) { c.env.pace(updateSteps) })
-		c.keys.SetCollection(c.args[2], s)
+		c.update(c.args[2], s, "xgroup-delconsumer")
 	}
 	c.out.Count(owned)
 }
@@ -221,6 +221,7 @@ func (c *call) member(key []byte, s *stream, g collection.Group, name []byte) *m
 	if !found {
 		m.consumer.ActiveAt = -1
 		m.stream.SetConsumer(g, &m.consumer)
+		c.notify("xgroup-createconsumer", key)
 	}
 	m.consumer.SeenAt = c.env.Now
 	return m

@@ -37,11 +37,12 @@ func (c *call) replyString(key []byte, length int) {
 }
 
 // replaceString stores a string without the expiry of what was there.
-func (c *call) replaceString(key, value []byte) {
+func (c *call) replaceString(key, value []byte, event string) {
 	c.charge(updateSteps)
 	c.keys.Delete(key)
 	c.chargeUpdate(len(key) + len(value))
 	c.keys.SetString(key, value)
+	c.notify(event, key)
 }
 
 func getex(c *call) {
@@ -89,6 +90,7 @@ func incrbyfloat(c *call) {
 	sum := c.addLongDoubles(c.longDouble(value, NotAFloat), c.longDouble(string(c.args[2]), NotAFloat))
 	c.chargeUpdate(len(sum))
 	c.keys.SetString(key, sum)
+	c.notify("incrbyfloat", key)
 	c.out.Bulk(sum)
 }
 
@@ -100,7 +102,7 @@ func (c *call) pairs() iter.Seq[[][]byte] {
 
 func mset(c *call) {
 	for pair := range c.pairs() {
-		c.replaceString(pair[0], pair[1])
+		c.replaceString(pair[0], pair[1], "set")
 	}
 	c.out.OK()
 }
@@ -113,7 +115,7 @@ func msetnx(c *call) {
 		}
 	}
 	for pair := range c.pairs() {
-		c.replaceString(pair[0], pair[1])
+		c.replaceString(pair[0], pair[1], "set")
 	}
 	c.out.Boolean(true)
 }

@@ -6,6 +6,7 @@ import (
 	"math"
 
 	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/notify"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/field"
 	"github.com/understudy-kv/understudy/ring"
@@ -167,7 +168,7 @@ func DecodeFeedBatch(b []byte) (m FeedBatch, err error) {
 func readEventField(d *field.Reader, e *kv.Event, lastOrder **kv.MessageOrder) {
 	switch d.Number {
 	case 12:
-		e.Name = d.Text(kv.MaxKeyBytes)
+		e.Name = d.Text(notify.MaxPrefixBytes + kv.MaxKeyBytes)
 	case 13:
 		e.Payload = d.Bytes()
 	case 15:

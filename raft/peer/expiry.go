@@ -19,6 +19,8 @@ const (
 	// expiryLag is how long an expired item stays if no read asks for it. Any entry deletes expired items, so a busy
 	// group needs no ticks, and an idle group needs at most one tick in this time.
 	expiryLag = time.Second
+	// followedExpiryLag replaces it while subscribers or tracking clients may wait for an item to expire.
+	followedExpiryLag = 100 * time.Millisecond
 	// longestExpiryWait is the longest time until a leader notices that its wall clock was changed.
 	longestExpiryWait = time.Minute
 )
@@ -36,7 +38,11 @@ func (p *Peer) maybeTick(ctx actors.Context) (deadline time.Duration) {
 		return raft.Never
 	default:
 		wait := time.Duration(min(m.Due(), raft.MaxStamp)) - time.Duration(p.replica.TimeOfDay())
-		deadline = now + min(wait, longestExpiryWait) + expiryLag
+		lag := expiryLag
+		if p.feed.demand.Followed {
+			lag = followedExpiryLag
+		}
+		deadline = now + min(wait, longestExpiryWait) + lag
 	}
 	if deadline = max(deadline, e.notBefore); deadline > now {
 		return deadline

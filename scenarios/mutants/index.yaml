@@ -1828,3 +1828,27 @@
   bug: a shard subscriber receives messages from before its channel moved away and back
   package: kv/pubsub
   checks: [TestALaggingFeedDeliversNoShardMessageFromBeforeAMove]
+- id: KN01
+  bug: a snapshot loses the setting of keyspace notifications
+  scenarios: [key-events]
+  checks: [key-events-in-order, subscribers-catch-up, expiry-is-announced]
+- id: KN02
+  bug: an added partition does not get the setting of keyspace notifications
+  scenarios: [moving-events]
+  checks: [key-events-in-order, subscribers-catch-up, expiry-is-announced]
+- id: KN03
+  bug: a transaction that is undone keeps its events
+  scenarios: [key-events]
+  checks: [key-events-in-order]
+- id: KN04
+  bug: an expired key has no event
+  scenarios: [key-events]
+  checks: [subscribers-catch-up, expiry-is-announced]
+- id: KN05
+  bug: a leader with subscribers is in no hurry to remove expired keys
+  scenarios: [key-events]
+  checks: [expiry-is-announced]
+- id: KN06
+  bug: a new subscriber receives events from before its key moved
+  package: kv/pubsub
+  checks: [TestANewSubscriberGetsNoEventFromBeforeItsKeyMoved]

@@ -269,6 +269,11 @@ const (
 	// CachesCoherent: after healing, the cache of every tracking connection matches the store. Without faults, an
 	// invalidation precedes the response to the write.
 	CachesCoherent = "caches-are-coherent"
+	// KeyEventsInOrder: a subscriber of keyspace notifications receives each key's committed events once, in order and
+	// without a gap.
+	KeyEventsInOrder = "key-events-in-order"
+	// ExpiryAnnounced: without faults, the expiry of a key that nobody reads is announced within a second.
+	ExpiryAnnounced = "expiry-is-announced"
 	// StepsAtomic: a Decide names only steps that their partitions hold. Such a step runs for real once, with the
 	// effect of its dry run. No other step changes a key, except that locking may remove what has expired.
 	StepsAtomic = "steps-run-if-decided"

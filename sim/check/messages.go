@@ -24,6 +24,9 @@ type Messages struct {
 	inboxes  []*Inbox
 	readings map[string][]reading // by sequence
 	flushes  int
+
+	// See notifications.go.
+	keyEvents map[string][]string
 }
 
 // ranDry is a step of a round. Its messages are published if it is committed.
@@ -45,7 +48,7 @@ type published struct {
 func NewMessages(now func() time.Duration, report func(Violation)) *Messages {
 	return &Messages{
 		now: now, report: report, logs: map[Group][]*published{}, byPayload: map[string]*published{}, steps: map[Group]ranDry{},
-		placed: map[string]placed{}, readings: map[string][]reading{},
+		placed: map[string]placed{}, readings: map[string][]reading{}, keyEvents: map[string][]string{},
 	}
 }
 
@@ -75,6 +78,9 @@ func (m *Messages) publish(g Group, ops []kv.Op, results []kv.Result) {
 	for i, op := range ops {
 		if op.Kind == kv.Eval {
 			op.Kind, op.Args = kv.Do, op.Args[op.Limit:]
+		}
+		if i < len(results) && results[i].Code == kv.OK {
+			m.noteKeyEvents(op, results[i])
 		}
 		if op.Kind != kv.Do || len(op.Args) != 3 || i >= len(results) || results[i].Code != kv.OK {
 			continue

@@ -173,7 +173,8 @@ func (r *Rounds) firstRun(p *participant, e raft.Entry, reply []byte) ([]kv.Op, 
 }
 
 func isAboutAllKeys(op kv.Op) bool {
-	return op.Kind == kv.Size || op.Kind == kv.Scan || op.Kind == kv.Clear || op.Kind == kv.Swap
+	return op.Kind == kv.Size || op.Kind == kv.Scan || op.Kind == kv.Clear || op.Kind == kv.Swap ||
+		op.Kind == kv.SetNotifications
 }
 
 func (p *participant) meetsLock(op kv.Op) bool {

@@ -26,6 +26,8 @@ type pushes struct {
 	connections []*connection // the open connections
 	opened      int
 	published   int
+	notifying   bool // keyspace notifications are on
+	expiring    int  // watched keys with a TTL so far
 	announcers
 }
 
@@ -41,6 +43,7 @@ type connection struct {
 
 	subscriber *check.Subscriber // nil unless it has a subscription
 	shards     *check.Subscriber // nil unless it has subscribed to shard channels as well
+	watcher    *check.KeyWatcher // nil unless it has subscribed to keyspace notifications
 	inbox      *check.Inbox
 	received   int
 	counted    uint64 // how many of the hub's announcements announcers.delivered includes
@@ -87,6 +90,10 @@ func (c *connection) end() {
 // Message checks a message, also while the connection's Close is on its way.
 func (c *connection) Message(m pubsub.Message) {
 	c.received++
+	if c.watcher != nil && !c.lost {
+		c.watcher.Received(strings.TrimPrefix(string(m.Channel), keyChannelPrefix), string(m.Payload))
+		return
+	}
 	if c.subscriber == nil || c.lost {
 		c.failf(check.MessagesGapless, "%s received %q without a confirmed subscription", c.name, m.Payload)
 		return
@@ -113,7 +120,7 @@ func (c *connection) Lost(err error) {
 // startPushes starts the workloads that the plan has.
 func (r *run) startPushes() {
 	w := &r.plan.Work
-	if w.Publishing+w.Tracking == 0 {
+	if w.Publishing+w.Tracking+w.Notifications == 0 {
 		return
 	}
 	r.world.Observe(sim.KindsOf(sim.Crashed, sim.Halted, sim.Panicked), func(e *sim.Event) {
@@ -123,8 +130,14 @@ func (r *run) startPushes() {
 			}
 		}
 	})
-	if w.Publishing > 0 {
+	if w.Publishing+w.Notifications > 0 {
 		r.watchMessages()
+	}
+	if w.Notifications > 0 {
+		r.keepConnected("watcher", (*connection).watchKeys)
+		r.repeat("watched write", w.Notifications, r.writeWatchedKeys)
+	}
+	if w.Publishing > 0 {
 		r.keepConnected("subscriber", (*connection).subscribeAtRandom)
 		r.repeat("publisher", w.Publishing, r.publishAtRandom)
 		r.startAnnouncers()
@@ -291,6 +304,9 @@ func (r *run) checkPushes() {
 					rule, behind = check.SubscribersCatchUp, s.Missing()
 				}
 			}
+			if c.watcher != nil && behind == nil {
+				rule, behind = check.SubscribersCatchUp, c.watcher.Missing()
+			}
 			if c.cache != nil && behind == nil {
 				rule, behind = check.CachesCoherent, c.findStale()
 			}
@@ -299,6 +315,9 @@ func (r *run) checkPushes() {
 	}
 	if r.plan.Work.Tracking > 0 {
 		r.world.RunUntil(r.over, longestCachedTTL)
+	}
+	if r.pushes.expiring > 0 {
+		r.world.RunUntil(r.over, longestWatchedTTL*time.Millisecond)
 	}
 	if limit := healLimit + r.extraTime(); !r.eventually(limit, caughtUp) {
 		r.failf(rule, "%v, %v after healing", behind, limit)
@@ -309,7 +328,7 @@ func (r *run) checkPushes() {
 	if r.pushes.messages != nil {
 		r.pushes.messages.CheckOrder()
 	}
-	if r.plan.Work.Tracking > 0 { // a leader removes an expired key that nobody reads up to a second late
+	if r.plan.Work.Tracking > 0 || r.pushes.expiring > 0 { // a leader removes an expired key that nobody reads up to a second late
 		r.world.RunUntil(r.over, time.Second)
 	}
 }
@@ -326,6 +345,9 @@ func (r *run) checkPushDrills() {
 	}
 	if r.plan.Work.Tracking > 0 {
 		steps = append(steps, step{"invalidations", (*drill).invalidations})
+	}
+	if r.pushes.notifying {
+		steps = append(steps, step{"announced expiry", (*drill).announcedExpiry})
 	}
 	if steps != nil {
 		r.world.RunUntil(r.over, settlePushes)

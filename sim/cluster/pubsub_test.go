@@ -18,6 +18,12 @@ func TestPushChecksNoticeSpoiledBatches(t *testing.T) {
 		d.publish()
 		d.checkPushes()
 	}
+	expire := func(d *drill) {
+		for p := range d.partitions() {
+			d.insist(check.Progress, p, enableNotifications, kv.OK)
+		}
+		d.announcedExpiry()
+	}
 	for _, c := range []struct {
 		rule  string
 		spoil func(*wire.FeedBatch)
@@ -28,6 +34,8 @@ func TestPushChecksNoticeSpoiledBatches(t *testing.T) {
 		}, (*drill).countedReceivers},
 		{check.MessagesGapless, func(b *wire.FeedBatch) { b.Events = slices.Repeat(b.Events, 2) }, (*drill).countedReceivers},
 		{check.SubscribersStay, func(b *wire.FeedBatch) { b.Gap = true }, (*drill).subscribedFailover},
+		{check.KeyEventsInOrder, func(b *wire.FeedBatch) { b.Events = slices.Repeat(b.Events, 2) }, expire},
+		{check.ExpiryAnnounced, drop, expire},
 		{check.ReceiversCounted, drop, (*drill).countedReceivers},
 		{check.SubscribersCatchUp, drop, catchUp},
 		{check.CachesCoherent, drop, func(d *drill) { d.invalidationsAt(d.followers()[0]) }},

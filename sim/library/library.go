@@ -28,13 +28,13 @@ var order = []string{
 	"full-disks",
 	"damaged-disks", "rotten-snapshots", "absent-and-damaged", "stale-disks", "failing-disks", "waking-groups", "idle-groups",
 	"all-types", "typed-pipelines", "large-commands", "full-memory", "tight-memory", "expiring-keys", "expiry-and-clocks", "blocking-pops",
-	"expiring-fields", "lua-scripts", "streams", "databases", "subscribers",
+	"expiring-fields", "lua-scripts", "streams", "databases", "subscribers", "key-events",
 	"sessions", "leaderless-reads", "contested-sessions", "transfers", "ordered-pipelines", "hot-queues", "uneven-memory",
 	"small-thresholds", "tiny-ceilings", "overloaded-clients", "drills", "everything", Combined,
 	"calm-features", "long-outages", "single-backups", "dropped-states", "resized-backups",
 	"growing-clusters", "leaving-nodes", "lost-nodes", "lost-volumes", "replaced-nodes", "old-copies", "short-absences", "long-absences", "ailing-nodes", "split-witnesses",
 	"fallen-controllers", "fallen-coordinators", "backups", "changing-factors", "changing-users", "static-beginnings", "damaged-upgrades", "late-members", "rising-levels", "restored-keys", "late-old-members", "damaged-moves", "slow-moves", "crowded-moves", "elastic-drills", "elastic-everything",
-	"changing-partitions", "moving-keys", "moving-values", "moving-channels", "crowded-resizes", "damaged-resizes", "resizing-everything", Large,
+	"changing-partitions", "moving-keys", "moving-values", "moving-channels", "moving-events", "crowded-resizes", "damaged-resizes", "resizing-everything", Large,
 }
 
 // Combined is the scenario that joins the others whose map is fixed.

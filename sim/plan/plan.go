@@ -41,7 +41,7 @@ type Plan struct {
 // NeedsTypes reports whether p uses what stores know only from the level on that has types.
 func (p Plan) NeedsTypes() bool {
 	w := &p.Work
-	return w.Typed()+w.Extended+w.Streams+w.Databases+w.Publishing+w.Tracking+w.Families()+w.Ordered > 0 ||
+	return w.Typed()+w.Extended+w.Streams+w.Databases+w.Publishing+w.Tracking+w.Notifications+w.Families()+w.Ordered > 0 ||
 		p.Limits.Memory > 0 || p.Volume() > 0 || p.Drill.needsTypes()
 }
 
@@ -101,6 +101,8 @@ type Work struct {
 	Publishing float64 `yaml:"publishing,omitempty"`
 	// Tracking is how often keys are written that connections on all servers cache, as a share of the other commands.
 	Tracking float64 `yaml:"tracking,omitempty"`
+	// Notifications is how often keys are written whose events connections on all servers watch, as a share of the other commands.
+	Notifications float64 `yaml:"notifications,omitempty"`
 	// Spanning is the share of pipelines on families of keys in several partitions, with commands on several keys.
 	Spanning float64 `yaml:"spanning,omitempty"`
 	// Transfers is the share of pipelines on accounts in several partitions, with transactions and scripts.
@@ -122,7 +124,7 @@ func (w *Work) shares(yield func(string, *float64) bool) {
 		yield("types", &w.Types) && yield("expiring", &w.Expiring) && yield("blocking", &w.Blocking) &&
 		yield("streams", &w.Streams) && yield("dumps", &w.Dumps) &&
 		yield("scripts", &w.Scripts) && yield("sessions", &w.Sessions) && yield("databases", &w.Databases) &&
-		yield("publishing", &w.Publishing) && yield("tracking", &w.Tracking) &&
+		yield("publishing", &w.Publishing) && yield("tracking", &w.Tracking) && yield("notifications", &w.Notifications) &&
 		yield("spanning", &w.Spanning) && yield("transfers", &w.Transfers) && yield("queues", &w.Queues) && yield("ordered", &w.Ordered) &&
 		yield("backups", &w.Backups)
 }

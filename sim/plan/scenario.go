@@ -92,6 +92,8 @@ type Workload struct {
 	Publishing float64 `yaml:"publishing"`
 	// Tracking is how often keys are written that connections on all servers cache, as a share of the other commands.
 	Tracking float64 `yaml:"tracking"`
+	// Notifications is how often keys are written whose events connections on all servers watch, as a share of the other commands.
+	Notifications float64 `yaml:"notifications"`
 	// Spanning is the share of pipelines on families of keys in several partitions, with commands on several keys.
 	Spanning float64 `yaml:"spanning"`
 	// Transfers is the share of pipelines on accounts in several partitions, with transactions and scripts.
@@ -110,7 +112,7 @@ func (w Workload) work() Work {
 		Pause: w.Pause, Reads: w.Reads, Together: w.Together, Ahead: w.Ahead, Cancel: w.Cancel, Long: w.Long, Extended: w.Extended,
 		Streams: w.Streams, Dumps: w.Dumps,
 		Types: w.Types, Expiring: w.Expiring, Blocking: w.Blocking, Scripts: w.Scripts, Sessions: w.Sessions, Databases: w.Databases,
-		Publishing: w.Publishing, Tracking: w.Tracking,
+		Publishing: w.Publishing, Tracking: w.Tracking, Notifications: w.Notifications,
 		Spanning: w.Spanning, Transfers: w.Transfers, Queues: w.Queues, Ordered: w.Ordered, Backups: w.Backups,
 	}
 }

@@ -225,6 +225,7 @@ func (r *round) move(m move, goal ring.Resize) error {
 		order.Partitions = append(order.Partitions, p)
 	}
 	completion := []kv.Op{m.keys.SetLayoutOp(layout), order.Op(nil)}
+	completion[0].Version = 1 + r.stepOf(0).results[1].Version // a spare or new group lacks the setting of the notifications
 	err = r.runEverywhere(m.span, func(p int) []kv.Op {
 		if len(imports[p]) == 0 {
 			return completion

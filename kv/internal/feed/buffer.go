@@ -1,6 +1,7 @@
 package feed
 
 import (
+	"slices"
 	"sort"
 	"time"
 
@@ -61,7 +62,9 @@ func (b *buffer) add(stamp raft.Stamp, events []kv.Event, now time.Duration) (by
 	for i := range events {
 		size.add(&events[i])
 	}
-	events[len(events)-1].Ends = uint64(stamp)
+	if slices.ContainsFunc(events, kv.Event.IsOrdered) {
+		events[len(events)-1].Ends = uint64(stamp)
+	}
 	b.entries = append(b.entries, entry{stamp, events, size.bytes, now})
 	b.bytes += size.bytes
 	return size.bytes

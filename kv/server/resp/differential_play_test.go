@@ -22,7 +22,7 @@ type observation struct {
 
 // play empties a server, sends it a sequence, and reads all that it holds then. Consecutive steps of a
 // connection are one pipeline.
-func play(t *testing.T, server net.Addr, s sequence) (seen []observation) {
+func play(t *testing.T, server net.Addr, s sequence, eventsByKey bool) (seen []observation) {
 	var conns [3]*endpoint // the last is never in a transaction
 	for i := range conns {
 		conns[i] = dialEndpoint(t, server)
@@ -34,6 +34,7 @@ func play(t *testing.T, server net.Addr, s sequence) (seen []observation) {
 	}
 	e := conns[2]
 	e.do("FLUSHALL")
+	events := recordEvents(t, server, s)
 	for _, step := range s.steps {
 		observe := observerOf(step)
 		if e != conns[step.conn] || observe != nil {
@@ -46,7 +47,7 @@ func play(t *testing.T, server net.Addr, s sequence) (seen []observation) {
 			seen = append(seen, observation{step, observe(e, step)})
 		}
 	}
-	return slices.Concat(seen, e.drain(), conns[2].dumpDatabases())
+	return slices.Concat(seen, e.drain(), conns[2].dumpDatabases(), events(conns[2], eventsByKey))
 }
 
 // An observer carries out a step that takes further commands or a pause. Transactions go without these.

@@ -219,7 +219,7 @@ func (d *difference) String() string {
 // compare plays a sequence on both servers, and returns the replies before the first difference.
 func (p serverPair) compare(t *testing.T, s sequence) ([]observation, *difference) {
 	began := time.Now()
-	ours, redis := play(t, p.ours, s), play(t, p.redis, s)
+	ours, redis := play(t, p.ours, s, p.partitions > 1), play(t, p.redis, s, p.partitions > 1)
 	elapsed := time.Since(began)
 	for i := range redis { // the lengths differ only after the replies to KEYS have
 		if !ours[i].reply.equal(redis[i].reply, elapsed) {

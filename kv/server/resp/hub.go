@@ -61,7 +61,7 @@ func (c *conn) openHub(feature string) (problem string) {
 	case c.hub != nil:
 	case config.PubSub == nil:
 		return "ERR " + feature + " is not enabled on this server"
-	case c.awaitApplicationLevel() || config.Store.Map().Partitions() == 0:
+	case c.awaitLevel(kv.ApplicationLevel) || config.Store.Map().Partitions() == 0:
 		c.hub = config.openHub(receiver{c})
 	case router.MaySpan(config.Store.Map()):
 		return c.hubProblem(errNewCluster)
@@ -71,12 +71,11 @@ func (c *conn) openHub(feature string) (problem string) {
 	return ""
 }
 
-// awaitApplicationLevel reports whether the cluster has the feature level that the hub and users need, or reaches it
-// soon. A new cluster does so just after it starts. Until then, turning tracking on or creating a user would otherwise
-// fail.
-func (c *conn) awaitApplicationLevel() bool {
+// awaitLevel reports whether the cluster has a feature level, or reaches it soon. A new cluster does so just after it
+// starts. Until then, turning tracking on or creating a user would otherwise fail.
+func (c *conn) awaitLevel(level uint64) bool {
 	config := &c.server.config
-	for began := time.Now(); config.Store.Map().Level < kv.ApplicationLevel; {
+	for began := time.Now(); config.Store.Map().Level < level; {
 		if time.Since(began) > config.levelTimeout || c.replies.shuttingDown.Load() || c.queue.broken.Load() {
 			return false
 		}

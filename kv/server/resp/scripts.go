@@ -131,7 +131,7 @@ func (r *request) findScript(hash []byte) (s *kv.Script, problem string) {
 	if p := ring.Partition(r.slot, server.config.Store.Map().Partitions()); r.keyed && p != 0 {
 		partitions = append(partitions, p)
 	}
-	calls, problem := r.manageScripts(kv.Op{Kind: kv.FindScript, Value: hash}, partitions...)
+	calls, problem := r.runInPartitions(kv.Op{Kind: kv.FindScript, Value: hash}, partitions...)
 	for _, call := range calls {
 		if call.Err == nil && call.Results[0].Code == kv.OK {
 			return server.scripts.learn(call.Results[0].Value)
@@ -143,8 +143,8 @@ func (r *request) findScript(hash []byte) (s *kv.Script, problem string) {
 	return nil, problem
 }
 
-// manageScripts runs an operation in some partitions and waits for it. It returns the first error.
-func (r *request) manageScripts(op kv.Op, partitions ...int) (calls []*router.Call, problem string) {
+// runInPartitions runs an operation in some partitions and waits for it. It returns the first error.
+func (r *request) runInPartitions(op kv.Op, partitions ...int) (calls []*router.Call, problem string) {
 	for _, p := range partitions {
 		calls = append(calls, &router.Call{Ops: []kv.Op{op}, Partition: p, Linearizable: true})
 	}
@@ -166,7 +166,7 @@ func (r *request) manageScripts(op kv.Op, partitions ...int) (calls []*router.Ca
 func scriptLoad(r *request) {
 	s, problem := r.conn.server.scripts.learn(r.args[2])
 	if problem == "" {
-		_, problem = r.manageScripts(kv.Op{Kind: kv.LoadScript, Value: r.args[2]}, 0)
+		_, problem = r.runInPartitions(kv.Op{Kind: kv.LoadScript, Value: r.args[2]}, 0)
 	}
 	if problem != "" {
 		r.fail(problem)
@@ -206,7 +206,7 @@ func scriptFlush(r *request) {
 	for p := range partitions {
 		partitions[p] = p
 	}
-	_, problem := r.manageScripts(kv.Op{Kind: kv.FlushScripts}, partitions...)
+	_, problem := r.runInPartitions(kv.Op{Kind: kv.FlushScripts}, partitions...)
 	r.conn.server.scripts.flush()
 	r.okUnless(problem)
 }

@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 
 	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/notify"
 	"github.com/understudy-kv/understudy/kv/redis"
 )
 
@@ -28,6 +29,8 @@ type settings struct {
 	mu       sync.Mutex
 	list     []setting          // replaced, never changed
 	tunables map[string]tunable // never changed
+
+	notifications atomic.Uint64 // see notifySetting
 }
 
 // A tunable is a numeric setting that takes effect.
@@ -71,7 +74,7 @@ func defaultSettings(c Config) []setting {
 		{"maxclients", strconv.Itoa(c.MaxConnections), immutable},
 		{"maxmemory", strconv.FormatInt(c.MaxMemory, 10), "start the node with --max-memory"},
 		{"maxmemory-policy", "noeviction", "keys are never evicted"},
-		{"notify-keyspace-events", "", "keyspace notifications are not supported"},
+		{name: notifySetting},
 		{"proto-max-bulk-len", strconv.Itoa(MaxBulkBytes), immutable},
 		{"save", "", noFiles},
 		{"timeout", strconv.Itoa(int(c.IdleTimeout.Seconds())), immutable},
@@ -106,12 +109,9 @@ func (s setting) names() []string {
 func configGet(r *request) {
 	var found []string
 	for _, s := range r.conn.server.settings.all() {
-		if s.name == "cluster-enabled" && r.conn.port == standalonePort {
-			s.value = "no"
-		}
 		for _, name := range s.names() {
 			if matchesAny(r.args[2:], name) {
-				found = append(found, name, s.value)
+				found = append(found, name, r.conn.valueOf(s))
 			}
 		}
 	}
@@ -119,6 +119,17 @@ func configGet(r *request) {
 	for _, text := range found {
 		r.out.Text(text)
 	}
+}
+
+// valueOf returns the value that a setting has for this connection.
+func (c *conn) valueOf(s setting) string {
+	switch {
+	case s.name == "cluster-enabled" && c.port == standalonePort:
+		return "no"
+	case s.name == notifySetting:
+		return c.readNotifications()
+	}
+	return s.value
 }
 
 func (s *settings) all() []setting {
@@ -134,35 +145,61 @@ func matchesAny(patterns [][]byte, name string) bool {
 }
 
 // CONFIG SET parameter value [parameter value ...]
-func configSet(r *request) { r.okUnless(r.conn.server.settings.change(r.args[2:])) }
-
-// change sets all parameters, or none and returns the error.
-func (s *settings) change(pairs [][]byte) (problem string) {
-	if len(pairs)%2 != 0 {
-		return redis.SyntaxError
+//
+// It sets all parameters or none.
+func configSet(r *request) {
+	s := &r.conn.server.settings
+	values, problem := s.parse(r.args[2:])
+	if value, given := values[notifySetting]; given {
+		problem = r.setNotifications(value)
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	list := slices.Clone(s.list)
+	if problem == "" {
+		s.change(values)
+	}
+	r.okUnless(problem)
+}
+
+// parse returns the new values by the names of their settings, or the error.
+func (s *settings) parse(pairs [][]byte) (values map[string]string, problem string) {
+	if len(pairs)%2 != 0 {
+		return nil, redis.SyntaxError
+	}
+	list, values := s.all(), map[string]string{}
 	for pair := range slices.Chunk(pairs, 2) {
 		name, value := strings.ToLower(truncate(pair[0])), strings.ToLower(truncate(pair[1]))
 		i := slices.IndexFunc(list, func(s setting) bool { return slices.Contains(s.names(), name) })
 		if i < 0 {
-			return "ERR Unknown option or number of arguments for CONFIG SET - '" + truncate(pair[0]) + "'"
+			return nil, "ERR Unknown option or number of arguments for CONFIG SET - '" + truncate(pair[0]) + "'"
 		}
-		if reason := cmp.Or(list[i].check(value), s.checkRange(name, value)); reason != "" {
-			return "ERR CONFIG SET failed (possibly related to argument '" + name + "') - " + reason
+		reason := cmp.Or(list[i].check(value), s.checkRange(name, value))
+		if name == notifySetting {
+			value = string(pair[1])
+			_, reason = notify.Parse(value)
 		}
-		list[i].value = value
+		if reason != "" {
+			return nil, "ERR CONFIG SET failed (possibly related to argument '" + name + "') - " + reason
+		}
+		values[list[i].name] = value
 	}
-	for i, changed := range list {
-		if t, ok := s.tunables[changed.name]; ok && changed.value != s.list[i].value {
-			n, _ := redis.ParseInt([]byte(changed.value))
+	return values, ""
+}
+
+// change applies the result of parse to this node.
+func (s *settings) change(values map[string]string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.list = slices.Clone(s.list)
+	for i, old := range s.list {
+		value, given := values[old.name]
+		if !given || value == old.value || old.name == notifySetting {
+			continue
+		}
+		s.list[i].value = value
+		if t, ok := s.tunables[old.name]; ok {
+			n, _ := redis.ParseInt([]byte(value))
 			t.apply(n)
 		}
 	}
-	s.list = list
-	return ""
 }
 
 // check returns why s cannot have a value, or nothing if it can.

@@ -1,0 +1,114 @@
+package kv
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/binary"
+
+	"github.com/understudy-kv/understudy/kv/notify"
+	"github.com/understudy-kv/understudy/raft/field"
+)
+
+// Keyspace notifications are messages that every replica derives from the log, so a subscriber can continue at a new
+// leader. Their setting is therefore replicated state. It changes in all partitions at once, and a move of keys copies it
+// from partition 0.
+//
+// A notification never waits for another partition: the marks of a move already order the events of each key.
+
+// notify publishes an event of a key in the selected database.
+func (k *keyspace) notify(event string, key []byte) {
+	if k.events.flags != 0 {
+		k.notifyIn(k.db, event, key)
+	}
+}
+
+func (k *keyspace) notifyIn(db uint8, event string, key []byte) {
+	l := &k.events
+	l.replacing = false
+	if k.dry || !l.flags.Selects(event) {
+		return
+	}
+	add := func(channel string, payload []byte) {
+		l.Messages = field.Push(l.Messages, Event{Kind: Published, Name: channel, Payload: payload, countFor: notification}, k.pacer)
+	}
+	if l.flags&notify.Keyspace != 0 {
+		add(notify.KeyChannel(db, string(key)), []byte(event))
+	}
+	if l.flags&notify.Keyevent != 0 {
+		add(notify.EventChannel(db, event), bytes.Clone(key))
+	}
+	if !k.undoable {
+		l.commit(k.stamp)
+	}
+}
+
+// notifyCreated announces a key that was absent, unless its command has only just deleted it to replace its value.
+func (k *keyspace) notifyCreated(key []byte) {
+	if !k.events.replacing {
+		k.notify("new", key)
+	}
+}
+
+// notifyWrite announces a typed operation that has changed its key.
+func (k *keyspace) notifyWrite(o *Op) {
+	switch o.Kind {
+	case Put:
+		k.notify("set", o.Key)
+	case PutExpiring:
+		k.notify("set", o.Key)
+		k.notify("expire", o.Key)
+	case Delete:
+		k.notify(cmp.Or(o.Type, "del"), o.Key)
+	case Add:
+		k.notify("incrby", o.Key)
+	case Append:
+		k.notify("append", o.Key)
+	case Overwrite:
+		k.notify("setrange", o.Key)
+	}
+}
+
+// removeExpired removes a key whose deadline has passed, or whose last fields have expired.
+func (k *keyspace) removeExpired(r *record) {
+	key := []byte(r.key)
+	if r.expires == r.lastPresent() {
+		k.notify("expired", key)
+	} else {
+		k.notify("hexpired", key)
+		k.notify("del", key)
+	}
+	k.remove(r)
+}
+
+// Notify implements [redis.Notifier].
+func (k redisKeyspace) Notify(db uint8, event string, key []byte) {
+	if k.events.flags != 0 {
+		k.notifyIn(db, event, key)
+	}
+}
+
+// setNotifications runs a [SetNotifications]. It cannot fail, so a dry run does nothing.
+func (s *Store) setNotifications(flags uint64) Result {
+	if !s.dry {
+		s.events.flags = notify.Flags(flags) & notify.All
+	}
+	return Result{Code: OK}
+}
+
+// notificationSection returns the snapshot section with the setting, which is empty if that is zero.
+func (s *Store) notificationSection() encodedSection {
+	if s.events.flags == 0 {
+		return nil
+	}
+	return binary.AppendUvarint([]byte{notificationsSection}, uint64(s.events.flags))
+}
+
+func (l *Loader) takeNotifications(r *stateReader) {
+	switch flags := r.uvarint(uint64(notify.All)); {
+	case !r.whole():
+	case flags == 0 || l.section == notificationsSection:
+		l.fail("its setting of keyspace notifications is empty or repeated")
+	default:
+		l.store.events.flags = notify.Flags(flags)
+	}
+}

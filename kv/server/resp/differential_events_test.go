@@ -1,0 +1,42 @@
+package resp_test
+
+import (
+	"net"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/understudy-kv/understudy/kv/notify"
+)
+
+// recordEvents turns all keyspace notifications on. The function that it returns ends the recording, with the help of
+// another connection, and returns the events. Several partitions order only the events of each key, so byKey groups them.
+func recordEvents(t *testing.T, server net.Addr, s sequence) (finish func(other *endpoint, byKey bool) []observation) {
+	// When Redis removes an expired key is open, and a flush may come first.
+	ignored := []string{"expired"}
+	if slices.ContainsFunc(s.steps, func(step drawnStep) bool { return strings.HasSuffix(step.row, inRedis70) }) {
+		ignored = append(ignored, "createconsumer", "delconsumer") // Redis 7.0 waits until it has entries for the consumer
+	}
+	e := dialEndpoint(t, server)
+	e.expect("CONFIG SET notify-keyspace-events KEAn", "OK", "PSUBSCRIBE *", "psubscribe")
+	return func(other *endpoint, byKey bool) (seen []observation) {
+		defer e.Close()
+		other.do("PUBLISH", "end", "")
+		for {
+			m := e.next()
+			channel, payload := m.items[2].text, m.items[3].text
+			key, isEvent := notify.KeyOf(channel, []byte(payload))
+			if !isEvent {
+				break
+			}
+			is := func(event string) bool { return strings.HasSuffix(channel, event) || strings.HasSuffix(payload, event) }
+			if !slices.ContainsFunc(ignored, is) {
+				seen = append(seen, observation{drawnStep{args: []string{"(event of)", string(key)}}, m})
+			}
+		}
+		if byKey {
+			slices.SortStableFunc(seen, func(a, b observation) int { return slices.Compare(a.step.args, b.step.args) })
+		}
+		return append(seen, observation{drawnStep{args: []string{"(end of events)"}}, respValue{kind: '_'}})
+	}
+}

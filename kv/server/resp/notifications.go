@@ -1,0 +1,44 @@
+package resp
+
+import (
+	"fmt"
+
+	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/notify"
+	"github.com/understudy-kv/understudy/kv/router"
+)
+
+// notifySetting belongs to the cluster. The stores hold it, and a node only remembers the value that it has seen last.
+const notifySetting = "notify-keyspace-events"
+
+// readNotifications returns the value of the setting. Libraries and tools read all settings when they connect, so if
+// partition 0 does not answer soon, it returns the last value that this node knows.
+func (c *conn) readNotifications() string {
+	known := &c.server.settings.notifications
+	if c.server.config.Store.Map().Level >= kv.StandaloneLevel {
+		call := &router.Call{Ops: []kv.Op{{Kind: kv.GetNotifications}}, Linearizable: true, Timeout: infoTimeout}
+		if c.awaitAll([]*router.Call{call}) && call.Err == nil {
+			known.Store(call.Results[0].Version)
+		}
+	}
+	return notify.Flags(known.Load()).String()
+}
+
+// setNotifications changes the setting in all partitions at once, or returns the error. The value is valid.
+func (r *request) setNotifications(value string) (problem string) {
+	s := r.conn.server
+	flags, _ := notify.Parse(value)
+	if m := s.config.Store.Map(); m.Level < kv.StandaloneLevel {
+		if flags == 0 {
+			return ""
+		}
+		if !r.conn.awaitLevel(kv.StandaloneLevel) {
+			return fmt.Sprintf("ERR keyspace notifications need feature level %d: upgrade all nodes of the cluster", kv.StandaloneLevel)
+		}
+	}
+	_, problem = r.runInPartitions(kv.Op{Kind: kv.SetNotifications, Version: uint64(flags)}, router.Everywhere)
+	if problem == "" {
+		s.settings.notifications.Store(uint64(flags))
+	}
+	return problem
+}

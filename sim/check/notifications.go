@@ -1,0 +1,98 @@
+package check
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/understudy-kv/understudy/kv"
+)
+
+// WatchedPrefix begins the keys whose keyspace notifications are checked. Their events are derived from the committed
+// operations, so each key has one history, whichever partitions have held it. A key with a TTL is written only once.
+const WatchedPrefix = "watched-"
+
+// noteKeyEvents is told each operation that has taken effect. For a script, that is the command that it calls.
+func (m *Messages) noteKeyEvents(op kv.Op, result kv.Result) {
+	key := string(op.Key)
+	if !strings.HasPrefix(key, WatchedPrefix) {
+		return
+	}
+	var events []string
+	switch {
+	case op.Kind == kv.Put:
+		events = []string{"set"}
+	case op.Kind == kv.PutExpiring:
+		events = []string{"set", "expire", "expired"}
+	case op.Kind == kv.Append, op.Kind == kv.Do && string(op.Args[0]) == "APPEND":
+		events = []string{"append"}
+	case op.Kind == kv.Overwrite:
+		events = []string{"setrange"}
+	case op.Kind == kv.Delete && result.Number == 1:
+		events = []string{"del"}
+	}
+	m.keyEvents[key] = append(m.keyEvents[key], events...)
+}
+
+// A KeyWatcher is one subscription to the events of all watched keys, from its confirmation on.
+type KeyWatcher struct {
+	messages *Messages
+	name     string
+	// next has the positions in each key's history at which the watcher may stand. There are several, because events
+	// are not unique and the first ones may be older than the subscription. A key without an entry stands at zero.
+	next map[string][]int
+}
+
+// Watching is told when a subscription is confirmed.
+func (m *Messages) Watching(name string) *KeyWatcher {
+	w := &KeyWatcher{m, name, map[string][]int{}}
+	for key, history := range m.keyEvents { // any order: each key by itself
+		for position := range len(history) + 1 {
+			w.next[key] = append(w.next[key], position)
+		}
+	}
+	return w
+}
+
+func (w *KeyWatcher) positions(key string) []int {
+	if w.next[key] == nil {
+		return []int{0}
+	}
+	return w.next[key]
+}
+
+// Received is told each event.
+func (w *KeyWatcher) Received(key, event string) {
+	history := w.messages.keyEvents[key]
+	var next []int
+	for _, position := range w.positions(key) {
+		if position < len(history) && history[position] == event {
+			next = append(next, position+1)
+		}
+	}
+	if next == nil {
+		w.messages.violate(KeyEventsInOrder, "%s received %q of %q, whose next events are %q", w.name, event, key, w.owed(key))
+		return
+	}
+	w.next[key] = next
+}
+
+func (w *KeyWatcher) owed(key string) []string {
+	return w.messages.keyEvents[key][slices.Max(w.positions(key)):]
+}
+
+// Missing describes an event that the watcher has yet to receive, or returns nil.
+func (w *KeyWatcher) Missing() error {
+	var keys []string
+	for key := range w.messages.keyEvents { // any order: they are sorted
+		keys = append(keys, key)
+	}
+	slices.Sort(keys)
+	for _, key := range keys {
+		// As in Redis, a flush has no event, so its keys never expire.
+		if owed := w.owed(key); len(owed) > 0 && (owed[0] != "expired" || w.messages.flushes == 0) {
+			return fmt.Errorf("%s has not received %q of %q", w.name, owed, key)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,89 @@
+package cluster
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/notify"
+	"github.com/understudy-kv/understudy/kv/pubsub"
+	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/sim"
+	"github.com/understudy-kv/understudy/sim/check"
+	"github.com/understudy-kv/understudy/sim/plan"
+)
+
+const (
+	keyChannelPrefix  = "__keyspace@0__:"
+	watchedKeys       = 6
+	longestWatchedTTL = 2000 // in milliseconds
+)
+
+var enableNotifications = kv.Op{Kind: kv.SetNotifications, Version: uint64(notify.Keyspace | notify.Usual)}
+
+// watchKeys subscribes to the events of the watched keys.
+func (c *connection) watchKeys(*sim.Stream) {
+	c.Subscribe(pubsub.Pattern, []string{keyChannelPrefix + check.WatchedPrefix + "*"}, func(err error) {
+		if err != nil {
+			c.refused(err)
+			return
+		}
+		c.watcher = c.pushes.messages.Watching(c.name)
+	})
+}
+
+// writeWatchedKeys changes keys alone, in a script, or in a transaction that may span partitions or be undone. Until
+// notifications are known to be on, it turns them on instead.
+func (r *run) writeWatchedKeys(chance *sim.Stream) {
+	call := &router.Call{Timeout: usualTimeout, Done: func(*router.Call) {}}
+	defer r.submitAnywhere(chance, call)
+	if !r.pushes.notifying {
+		call.Ops, call.Partition = []kv.Op{enableNotifications}, router.Everywhere
+		call.Done = func(c *router.Call) {
+			r.pushes.notifying = r.pushes.notifying || (c.Err == nil && c.Results[0].Code == kv.OK)
+		}
+		return
+	}
+	write := func() kv.Op {
+		kinds := []kv.Kind{kv.Put, kv.Append, kv.Overwrite, kv.Delete}
+		key := fmt.Append(nil, check.WatchedPrefix, chance.IntN(watchedKeys))
+		return kv.Op{Kind: kinds[chance.IntN(len(kinds))], Key: key, Value: []byte("x")}
+	}
+	first := write()
+	call.Ops = []kv.Op{{Kind: kv.Begin, Key: first.Key}, first, write()}
+	switch choice := chance.IntN(8); {
+	case choice == 0:
+	case choice == 1:
+		call.Ops = append(call.Ops, kv.Op{Kind: kv.Require, Key: first.Key, Version: 1})
+	case choice == 2:
+		call.Ops = append(call.Ops, r.newMessage("PUBLISH", channels[0]))
+	case choice == 3:
+		call.Ops = []kv.Op{publishScript.Op([][]byte{first.Key, []byte("APPEND"), first.Key, first.Value}, 1, false)}
+	case choice == 4 && !r.clocksJump():
+		call.Ops = []kv.Op{r.expiringWatchedKey("", 1+chance.IntN(longestWatchedTTL))}
+	default:
+		call.Ops = []kv.Op{first}
+	}
+}
+
+// clocksJump reports whether a deadline may come to lie beyond the end of the run.
+func (r *run) clocksJump() bool {
+	return slices.ContainsFunc(r.plan.Strikes, func(s plan.Strike) bool { return s.Kind == plan.JumpClock })
+}
+
+func (r *run) expiringWatchedKey(tag string, milliseconds int) kv.Op {
+	r.pushes.expiring++
+	key := fmt.Append(nil, check.WatchedPrefix, tag, "expiring-", r.pushes.expiring)
+	return kv.Op{Kind: kv.PutExpiring, Key: key, Value: []byte("x"), TTL: int64(milliseconds)}
+}
+
+func (d *drill) announcedExpiry() {
+	const ttl = 300
+	c := d.open(slices.Concat(d.followers(), d.servers)[0])
+	c.watchKeys(nil)
+	d.expect(d.waitFor(func() bool { return c.watcher != nil }, healLimit), check.SubscribersStay, "%s could not subscribe", c.name)
+	d.do(d.expiringWatchedKey(d.tag, ttl))
+	announced := d.waitFor(func() bool { return c.received >= 3 }, ttl*time.Millisecond+time.Second*9/10)
+	d.expect(announced, check.ExpiryAnnounced, "%s received %d of the 3 events of a key that has expired", c.name, c.received)
+}
