@@ -103,13 +103,16 @@ type Op struct {
 	// Rules are the ACL rules of a script's user, one per line. Without them the script may call anything.
 	Rules string
 
+	// Writer, unless zero, identifies a client that does not want invalidations for its own writes: see [Event.Writer].
+	Writer uint64
+
 	Delta  int64 // for Add
 	Offset int64 // for Range and Overwrite
 	Until  int64 // for Range
 	// TTL and ExpiresAt are for PutExpiring, in milliseconds. Exactly one of them is positive.
 	TTL, ExpiresAt int64
 
-	Expected []byte // for IfValue
+	Expected []byte // for IfValue, and for scripts: see [Op.SetCensus]
 	Version  uint64 // for IfVersion and Require
 	Since    uint64 // for Require
 
@@ -384,7 +387,7 @@ func (o *Op) Equal(other *Op) bool {
 		o.RESP3 == other.RESP3 && o.Grows == other.Grows && o.Forced == other.Forced && o.Refusal == other.Refusal &&
 		o.Delta == other.Delta && o.Offset == other.Offset && o.Until == other.Until && o.TTL == other.TTL &&
 		o.ExpiresAt == other.ExpiresAt && o.Version == other.Version && o.Since == other.Since && o.Limit == other.Limit &&
-		o.ListReads == other.ListReads && o.Cursor == other.Cursor && o.Rules == other.Rules && o.Type == other.Type &&
+		o.Writer == other.Writer && o.ListReads == other.ListReads && o.Cursor == other.Cursor && o.Rules == other.Rules && o.Type == other.Type &&
 		bytes.Equal(o.Key, other.Key) && bytes.Equal(o.Value, other.Value) && bytes.Equal(o.Expected, other.Expected) &&
 		bytes.Equal(o.End, other.End) && bytes.Equal(o.Match, other.Match) && slices.EqualFunc(o.Args, other.Args, bytes.Equal)
 }

@@ -129,7 +129,7 @@ func (k *keyspace) swapIn(db uint8, t *table) {
 func (k *keyspace) replaceTable(db uint8, t *table) {
 	k.mustWrite()
 	k.setTable(db, t)
-	k.noteChange(Flushed, "")
+	k.noteChange(Flushed, "", 0)
 	if k.observeAll != nil && !k.dry {
 		k.observeAll()
 	}

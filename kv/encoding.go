@@ -55,6 +55,7 @@ func (o *Op) appendTo(b []byte) []byte {
 	b = field.AppendNumber(b, 1, uint64(o.Kind))
 	b = field.AppendNumber(b, 24, uint64(o.DB))
 	b = field.AppendBool(b, 40, o.Forced)
+	b = field.AppendFixed64(b, 42, o.Writer)
 	b = field.AppendBool(b, 23, o.Grows && o.Kind == Do)
 	if o.Kind == Do {
 		for _, arg := range o.Args {
@@ -260,6 +261,8 @@ func (c *entry) decodeOp(o *Op, outer *field.Reader, p pacer) {
 			o.Forced = r.Bool()
 		case 41:
 			o.ListReads = r.Bool()
+		case 42:
+			o.Writer = r.Fixed64()
 		case 39:
 			o.OnlyDB = r.Bool()
 		}

@@ -1,6 +1,7 @@
 package kv
 
 import (
+	"encoding/binary"
 	"slices"
 
 	"github.com/understudy-kv/understudy/kv/reply"
@@ -31,6 +32,14 @@ const notification = -2
 
 // IsOrdered reports whether a [MessageOrder] covers an event that a store has made. That excludes keyspace notifications.
 func (e Event) IsOrdered() bool { return e.countFor != notification }
+
+// Writer returns the [Op.Writer] of the operation that has caused a [KeyChanged].
+func (e Event) Writer() uint64 {
+	if len(e.Payload) != 8 {
+		return 0
+	}
+	return binary.LittleEndian.Uint64(e.Payload)
+}
 
 // An EventKind says what an [Event] reports.
 type EventKind uint8

@@ -18,6 +18,7 @@ type eventLog struct {
 
 	flags     notify.Flags // which keyspace notifications are published; this field is replicated
 	replacing bool         // the running Redis command has deleted a key, and has not announced that
+	expired   uint64       // see [Store.ExpiredKeys]
 }
 
 // RecordChanges turns the recording of [Events.Changes] on or off. It must not be called while a job is suspended.
@@ -73,22 +74,27 @@ func (l *eventLog) commit(stamp uint64) {
 }
 
 // noteChange records a change, unless that can still be undone: then it is recorded when it is committed.
-func (k *keyspace) noteChange(kind EventKind, key string) {
+func (k *keyspace) noteChange(kind EventKind, key string, writer uint64) {
 	l := &k.events
 	if !l.recording || k.undoable {
 		return
 	}
-	if n := len(l.Changes); n == 0 || l.Changes[n-1].Kind != kind || l.Changes[n-1].Name != key {
-		l.Changes = field.Push(l.Changes, Event{Kind: kind, Name: key}, k.pacer)
+	if n := len(l.Changes); n > 0 && l.Changes[n-1].Kind == kind && l.Changes[n-1].Name == key && l.Changes[n-1].Writer() == writer {
+		return
 	}
+	e := Event{Kind: kind, Name: key}
+	if writer != 0 {
+		e.Payload = binary.LittleEndian.AppendUint64(nil, writer)
+	}
+	l.Changes = field.Push(l.Changes, e, k.pacer)
 }
 
 // noteChanged records what a change that is being committed has affected.
 func (k *keyspace) noteChanged(c *change) {
 	if c.table != nil {
-		k.noteChange(Flushed, "")
+		k.noteChange(Flushed, "", 0)
 	} else {
-		k.noteChange(KeyChanged, c.was.key)
+		k.noteChange(KeyChanged, c.was.key, c.writer)
 	}
 }
 

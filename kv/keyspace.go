@@ -26,6 +26,7 @@ type keyspace struct {
 	// The state of the current command.
 	pacer
 	reading    reading
+	writer     uint64 // of the running operation
 	observed   uint64 // see [Store.Observed]
 	valueBytes int    // the longest value that it may return
 	padding    int    // bytes of zeros that it may still write
@@ -42,6 +43,7 @@ type change struct {
 	table   *table // the previous table, if the database was cleared or swapped; was.version then holds the previous swap
 	db      uint8
 	removed bool
+	writer  uint64 // see [Op.Writer]
 }
 
 // find returns the record of a key, or nil. A command of the log removes one that has expired.
@@ -76,9 +78,9 @@ func (k *keyspace) writable(key []byte, old *record) *record {
 		k.records.snapshot.keep(old)
 	}
 	if k.undoable {
-		k.changes = field.Push(k.changes, change{was: *old, db: k.db}, k.pacer)
+		k.changes = field.Push(k.changes, change{was: *old, db: k.db, writer: k.writer}, k.pacer)
 	}
-	k.noteChange(KeyChanged, old.key)
+	k.noteChange(KeyChanged, old.key, k.writer)
 	old.version = k.stamp
 	return old
 }
@@ -124,8 +126,8 @@ func (k *keyspace) remove(r *record) {
 	if r.value.isStream() {
 		k.observe(r.key)
 	}
-	k.noteRemoval(change{was: *r, db: k.db, removed: true})
-	k.noteChange(KeyChanged, r.key)
+	k.noteRemoval(change{was: *r, db: k.db, removed: true, writer: k.writer})
+	k.noteChange(KeyChanged, r.key, k.writer)
 	k.records.delete([]byte(r.key))
 }
 
@@ -205,7 +207,7 @@ func (k *keyspace) forgetIntermediate(n int) {
 
 // commit makes the changes of the current command final.
 func (k *keyspace) commit() {
-	k.undoable, k.trimmed = false, nil
+	k.undoable, k.trimmed, k.writer = false, nil, 0
 	k.use(0)
 	k.edits.Commit()
 	k.events.commit(k.stamp)

@@ -93,6 +93,9 @@ func (c Command) Level() uint64 {
 		if c.Ops[i].DB != 0 {
 			level = max(level, ApplicationLevel)
 		}
+		if c.Ops[i].Writer != 0 {
+			level = max(level, StandaloneLevel)
+		}
 		if c.Ops[i].ListReads {
 			level = max(level, CorrectionLevel)
 		}

@@ -73,12 +73,16 @@ func (k *keyspace) removeExpired(r *record) {
 	key := []byte(r.key)
 	if r.expires == r.lastPresent() {
 		k.notify("expired", key)
+		k.events.expired++
 	} else {
 		k.notify("hexpired", key)
 		k.notify("del", key)
 	}
 	k.remove(r)
 }
+
+// ExpiredKeys returns about how many keys have expired since the store was created or loaded.
+func (s *Store) ExpiredKeys() uint64 { return s.events.expired }
 
 // Notify implements [redis.Notifier].
 func (k redisKeyspace) Notify(db uint8, event string, key []byte) {

@@ -175,6 +175,7 @@ func aborts(o *Op, code Code) bool {
 }
 
 func (s *Store) runOne(o *Op) Result {
+	s.writer = o.Writer
 	if s.program != nil && !o.IsScript() {
 		return s.program.run(o)
 	}

@@ -196,6 +196,9 @@ func (p *Program) run(o *Op) Result {
 	case Size, Clear, Swap, SetNotifications:
 		return p.sendEverywhere(o)
 	}
+	if p.store.env.AnyKey {
+		return p.spread(o)
+	}
 	partition := -1
 	for key := range o.Keys() {
 		of := p.partitionOf(key)
@@ -219,6 +222,7 @@ func (p *Program) send(partition int, o *Op, need Need) Result {
 		p.partition = partition
 	}
 	o.Forced, o.Grows = p.forced, p.whole && isWrite(o.Kind, o.Args)
+	o.Writer = s.writer
 	result := p.participants.Run(partition, o, need)
 	if o.Kind == Do && bytes.Equal(result.Value, guessedReply) {
 		p.guessed = true

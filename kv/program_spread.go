@@ -70,7 +70,7 @@ func (c *spreadCommand) run() Result {
 	s.pacer, c.redisKeyspace = outer.pacer, redisKeyspace{&s.keyspace}
 	s.setBudget(&Command{Large: true}, outer.env.Steps, MaxLargeReplyBytes)
 	s.env.Keyspace, s.env.Databases, s.env.Remote, s.env.Random = c, c, c, outer.env.Random
-	s.env.Notifier, s.undoable = c, true
+	s.env.Notifier, s.env.AnyKey, s.undoable = c, outer.env.AnyKey, true
 	s.use(c.op.DB)
 	result := s.evaluate(redis.Lookup(c.op.Args), c.op)
 	outer.env.Steps = max(outer.env.Steps-int(result.Steps), 0)
@@ -126,7 +126,7 @@ func (c *spreadCommand) send(o *Op, need Need) Result {
 // fetch copies a value into the scratch store, unless that already has the key's present state.
 func (c *spreadCommand) fetch(db uint8, key []byte) {
 	qualified := QualifiedKey(db, string(key))
-	if _, known := c.known[qualified]; known {
+	if _, known := c.known[qualified]; known || len(key) > MaxKeyBytes { // a pattern of SORT can name any length
 		return
 	}
 	c.known[qualified] = false

@@ -34,12 +34,17 @@ const scriptHashBytes = 40
 type Script struct {
 	text, hash []byte
 	readOnly   bool // it declares the flag no-writes
+
+	countsSubscribers bool
 }
 
 // NewScript returns the script with a copy of the text. A syntax error is reported when the script runs.
 func NewScript(text []byte) *Script {
 	flags, _ := lua.ParseFlags(text)
-	return &Script{text: bytes.Clone(text), hash: []byte(lua.Hash(text)), readOnly: flags&lua.NoWrites != 0}
+	return &Script{
+		text: bytes.Clone(text), hash: []byte(lua.Hash(text)), readOnly: flags&lua.NoWrites != 0,
+		countsSubscribers: bytes.Contains(bytes.ToLower(text), []byte("numsub")),
+	}
 }
 
 // Hash returns the SHA-1 hash of the text, in lowercase hexadecimal digits.

@@ -133,7 +133,10 @@ func scriptEdition(level uint64) lua.Edition {
 	if level < CorrectionLevel {
 		return lua.FirstEdition
 	}
-	return lua.SecondEdition
+	if level < StandaloneLevel {
+		return lua.SecondEdition
+	}
+	return lua.ThirdEdition
 }
 
 // growthOfLoad returns about how many bytes a [LoadScript] of a text adds.

@@ -37,7 +37,15 @@ func (r *scriptRun) Call(args [][]byte, resp3 bool) []byte {
 		own.run(r, args, w)
 		return w.Buf
 	}
+	if s.level >= StandaloneLevel && row.UsesAnyKey(args) {
+		if problem := r.reachAnyKey(row, args); problem != "" {
+			w.Error(problem)
+			return w.Buf
+		}
+		defer func() { s.env.AnyKey = false }()
+	}
 	t := &r.room.translation
+	t.withoutIfEq = s.level < StandaloneLevel
 	if problem := t.Translate(row, args, resp3); problem != "" {
 		w.Error(problem)
 		return w.Buf
@@ -51,6 +59,19 @@ func (r *scriptRun) Call(args [][]byte, resp3 bool) []byte {
 	}
 	t.Render(w, r.room.results)
 	return w.Buf
+}
+
+// reachAnyKey prepares for a SORT with patterns, or returns the error.
+func (r *scriptRun) reachAnyKey(row *redis.Command, args [][]byte) (problem string) {
+	if r.op.Rules != "" && !r.room.rules.decode(r.op.Rules).AllowsAnyKey(row, args) {
+		return "ERR BY and GET options of SORT denied due to insufficient ACL permissions: they need access to all keys"
+	}
+	if slices.ContainsFunc(args, func(arg []byte) bool { return len(arg) > MaxKeyBytes }) {
+		return fmt.Sprintf("ERR key exceeds the limit of %d bytes", MaxKeyBytes)
+	}
+	r.mustOwnMatches(nil)
+	r.store.env.AnyKey = true
+	return ""
 }
 
 // prepareRemote prepares the [Program] for the command that its script calls. It returns a copy of the arguments,
@@ -87,7 +108,7 @@ func (r *scriptRun) lookup(args [][]byte) (*redis.Command, *scriptCommand) {
 		return row, nil
 	}
 	for _, own := range scriptCommands {
-		if redis.EqualFold(args[0], own.Name) {
+		if redis.EqualFold(args[0], own.Name) && own.Level <= r.store.level {
 			return &own.Command, own
 		}
 	}
@@ -194,6 +215,7 @@ func (r *scriptRun) runOps(ops []Op) (problem string) {
 // still there, because undo refers to them.
 func (r *scriptRun) runOp(o *Op) Result {
 	s := r.store
+	o.Writer = r.op.Writer
 	if !o.IsWrite() {
 		return s.runOne(o)
 	}

@@ -35,6 +35,8 @@ func init() {
 	define("flushdb", -1, redis.Write, "server", (*scriptRun).flush)
 	define("flushall", -1, redis.Write, "server", (*scriptRun).flush)
 	define("info", -1, 0, "server", (*scriptRun).info)
+	define("pubsub", -2, 0, "server", (*scriptRun).pubsub)
+	scriptCommands[len(scriptCommands)-1].Level = StandaloneLevel
 }
 
 // notInScripts names the other commands of the Redis port. RANDOMKEY depends on the layout of a replica's memory.
@@ -73,9 +75,13 @@ func (r *scriptRun) selectDB(args [][]byte, w *reply.Writer) {
 	}
 }
 
-// info answers INFO with the only field that is equal on all replicas, and that scripts commonly look for.
+// info answers INFO with the fields that are equal on all replicas, and that scripts commonly look for.
 func (r *scriptRun) info(_ [][]byte, w *reply.Writer) {
-	w.Verbatim("# Server\r\nredis_version:7.4.0\r\n")
+	text := "# Server\r\nredis_version:7.4.0\r\n"
+	if r.store.level >= StandaloneLevel {
+		text += "\r\n# Replication\r\nrole:master\r\n"
+	}
+	w.Verbatim(text)
 }
 
 func (r *scriptRun) dbsize(_ [][]byte, w *reply.Writer) {

@@ -21,6 +21,8 @@ type Translation struct {
 	command *redis.Command
 	render  renderer
 	partOf  []uint16 // after Split, the part of each key
+
+	withoutIfEq bool // for scripts below [StandaloneLevel], whose SET did not know that option
 }
 
 // A renderer writes the reply to a command.
@@ -30,7 +32,7 @@ type renderer func(w *reply.Writer, t *Translation, results []Result)
 // reply if the arguments are invalid. The operations use the memory of t.Ops if it is large enough, and refer to the
 // bytes of the arguments but not to the slice args. The reply will be in version 3 of the protocol if resp3 is set.
 func (t *Translation) Translate(c *redis.Command, args [][]byte, resp3 bool) (problem string) {
-	*t = Translation{Ops: t.Ops[:0], command: c}
+	*t = Translation{Ops: t.Ops[:0], command: c, withoutIfEq: t.withoutIfEq}
 	if !c.Is(redis.Typed) {
 		t.evaluate("", args, resp3)
 		return ""
@@ -156,10 +158,12 @@ func (t *Translation) set(op Op, options [][]byte) (problem string) {
 	var unit, amount []byte
 	for rest := options; len(rest) > 0; rest = rest[1:] {
 		switch option := rest[0]; {
-		case redis.EqualFold(option, "nx") && op.If != IfPresent:
+		case redis.EqualFold(option, "nx") && (op.If == Always || op.If == IfAbsent):
 			op.If = IfAbsent
-		case redis.EqualFold(option, "xx") && op.If != IfAbsent:
+		case redis.EqualFold(option, "xx") && (op.If == Always || op.If == IfPresent):
 			op.If = IfPresent
+		case redis.EqualFold(option, "ifeq") && (op.If == Always || op.If == IfValue) && len(rest) > 1 && !t.withoutIfEq:
+			op.If, op.Expected, rest = IfValue, rest[1], rest[1:]
 		case redis.EqualFold(option, "get"):
 			op.ReturnOld = true
 		case redis.EqualFold(option, "keepttl") && unit == nil:

@@ -43,7 +43,7 @@ func (p Pacer) CollectSortedSet(members iter.Seq2[string, float64]) *SortedSet {
 	var elements []element
 	for member, score := range members {
 		score = storedScore(score)
-		elements = field.Push(elements, element{scoreKey(score), member, string(encodeScore(score))}, p)
+		elements = field.Push(elements, element{key: scoreKey(score), name: member, value: string(encodeScore(score))}, p)
 	}
 	z := &SortedSet{tree: p.buildSorted(builder{scored: true}, elements)}
 	if z.needsIndex() {
@@ -116,7 +116,7 @@ type builder struct {
 	scored bool   // the keys follow from the values
 }
 
-func (b *builder) add(e element) { addElement(b, e.key, e.name, e.value) }
+func (b *builder) add(e element) { addElement(b, e.packedKey(), e.name, e.value) }
 
 func addElement[S string | []byte](b *builder, key uint64, name, value S) {
 	full := len(b.open)

@@ -231,7 +231,6 @@ func TestLoadRefuses(t *testing.T) {
 		"repeated member":      {SetType, low, low},
 		"members out of order": {SetType, high, low},
 		"repeated field":       {HashType, pair{"a", "1"}, pair{"a", "2"}},
-		"fields out of order":  {HashType, high, low},
 		"two scores":           {SortedSetType, pair{"a", one}, pair{"a", two}},
 		"scores out of order":  {SortedSetType, pair{"a", two}, pair{"b", one}},
 		"ties out of order":    {SortedSetType, pair{"b", one}, pair{"a", one}},

@@ -49,9 +49,9 @@ func (c *Collector) AddScored(member []byte, score float64) {
 	c.AddField(member, encodeScore(storedScore(score)))
 }
 
-// AddField adds a field to a hash.
+// AddField adds a field to a hash. A small hash keeps the order of its fields.
 func (c *Collector) AddField(name, value []byte) {
-	c.elements = field.Push(c.elements, element{hashOf(name), c.keep(name), c.keep(value)}, c.pace)
+	c.elements = field.Push(c.elements, element{key: hashOf(name), name: c.keep(name), value: c.keep(value)}, c.pace)
 }
 
 // ExpireLast gives the field that was added last a deadline, which must be positive. It returns the length of the
@@ -65,6 +65,9 @@ func (c *Collector) ExpireLast(at int64) (nameBytes int) {
 
 // Distinct reports whether all names differ. No element may be added afterwards.
 func (c *Collector) Distinct() bool {
+	if c.typ == HashType && len(c.elements) <= MaxOrderedFields {
+		rankInOrder(c.elements)
+	}
 	slices.SortFunc(c.elements, func(a, b element) int {
 		c.pace.step()
 		return a.compare(b)

@@ -6,7 +6,8 @@ import (
 	"github.com/cespare/xxhash/v2"
 )
 
-// A Hash maps fields to values. Its order is that of the hashes of the fields.
+// A Hash maps fields to values. Its positions and cursors follow the hashes of the fields. A small hash also remembers
+// an order of insertion, which [Hash.Elements] follows.
 type Hash struct {
 	table
 	deadlines *deadlines // nil unless a field expires
@@ -51,14 +52,32 @@ func (h *Hash) Has(field []byte) bool { return !h.deadlines.hides(field) && h.ta
 
 // Set gives a field a value without a deadline, and reports whether the field is new.
 func (h *Hash) Set(field, value []byte) (added bool) {
-	_, found := h.put(hashOf(field), field, value)
-	return !found || h.removeDeadline(field)
+	return h.Put(field, value, PutOptions{})
 }
 
 // Update is Set, but a field that is present keeps its deadline.
 func (h *Hash) Update(field, value []byte) (added bool) {
-	_, found := h.put(hashOf(field), field, value)
-	return !found || (h.deadlines.hides(field) && h.removeDeadline(field))
+	return h.Put(field, value, PutOptions{KeepDeadline: true})
+}
+
+// PutOptions modify [Hash.Put].
+type PutOptions struct {
+	KeepDeadline bool // of a field that is present
+	// InOrder makes a new field the last of a small hash.
+	InOrder bool
+}
+
+// Put gives a field a value, and reports whether the field is new.
+func (h *Hash) Put(field, value []byte, o PutOptions) (added bool) {
+	if h.deadlines.hides(field) {
+		h.table.Delete(field)
+		h.removeDeadline(field)
+	}
+	added = h.putRanked(field, value, o.InOrder)
+	if !added && !o.KeepDeadline {
+		h.removeDeadline(field)
+	}
+	return added
 }
 
 // Delete removes a field and reports whether there was one.
@@ -72,6 +91,14 @@ func (h *Hash) Delete(field []byte) bool {
 
 // Scan is like that of a [Set]. Hidden fields count, but are not visited.
 func (h *Hash) Scan(cursor uint64, count int, visit func(field, value string)) (next uint64) {
+	if cursor == 0 && h.table.Len() <= min(count, MaxOrderedFields) {
+		for field, value := range h.Elements(0) {
+			if h.Expired() == 0 || !h.deadlines.hides([]byte(field)) {
+				visit(field, value)
+			}
+		}
+		return 0
+	}
 	if h.Expired() == 0 {
 		return h.table.Scan(cursor, count, visit)
 	}
@@ -86,7 +113,12 @@ func (h *Hash) Scan(cursor uint64, count int, visit func(field, value string)) (
 const maxHiddenScan = 1024
 
 // Load implements [Collection].
-func (h *Hash) Load(field, value []byte) bool { return h.load(field, value) }
+func (h *Hash) Load(field, value []byte) bool {
+	if h.lastRank() == 0 && h.load(field, value) {
+		return true
+	}
+	return h.table.Len() < MaxOrderedFields && !h.table.Has(field) && h.putRanked(field, value, true)
+}
 
 // A Set holds distinct members. Its order is that of their hashes.
 type Set struct{ table }
@@ -112,7 +144,7 @@ type table struct{ tree }
 
 // hashOf is part of the format of snapshots. It has 53 bits because some clients keep a
 // cursor in a float64.
-func hashOf(name []byte) uint64 { return xxhash.Sum64(name) >> (64 - 53) }
+func hashOf(name []byte) uint64 { return xxhash.Sum64(name) >> (64 - keyBits) }
 
 func (t *table) get(name []byte) (value string, found bool) {
 	_, value, found = t.find(hashOf(name), name)

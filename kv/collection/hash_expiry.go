@@ -109,7 +109,7 @@ func (h *Hash) FinalDeadline() int64 {
 func (h *Hash) Deadline(field []byte) int64 { return h.deadlines.of(field) }
 
 // SetDeadline changes the deadline of a field that is present. Zero removes the deadline. Any other must not be
-// before the time of a view.
+// before the time of a view, and must be below 2^53.
 func (h *Hash) SetDeadline(field []byte, at int64) {
 	h.removeDeadline(field)
 	if at == 0 {
@@ -229,7 +229,7 @@ func (h encodedHash) Elements(from int) iter.Seq2[string, string] {
 	return func(yield func(name, value string) bool) {
 		fields := h.table.Len()
 		_ = (from > 0 || yield("", string(encodeNumber(int64(fields))))) &&
-			h.root.ascend(min(max(from-1, 0), fields), func(e element) bool { return yield(e.name, e.value) }) &&
+			h.each(min(max(from-1, 0), fields), yield) &&
 			h.deadlines.byTime.root.ascend(max(from-1-fields, 0), func(e element) bool {
 				return yield(e.name, string(encodeNumber(int64(e.key))))
 			})
@@ -248,10 +248,11 @@ func (l *hashLoader) add(name, value []byte) bool {
 	case l.missing > 0:
 		ok := l.fields.Add(name, value)
 		if l.missing--; l.missing == 0 {
-			l.hash = l.fields.End().(*Hash)
+			l.hash, _ = l.fields.End().(*Hash)
+			return ok && l.hash != nil
 		}
 		return ok
-	case len(value) != deadlineBytes || decodeNumber(value) <= 0:
+	case len(value) != deadlineBytes || decodeNumber(value) <= 0 || decodeNumber(value) >= 1<<keyBits:
 		return false
 	case l.hash == nil:
 		l.fields.Begin(HashType)

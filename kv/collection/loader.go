@@ -12,11 +12,15 @@ type Loader struct {
 	name    []byte  // of the last element
 	byName  table   // of a sorted set
 	stream  *Stream // without its tree; nil until its header has come
+
+	// A small hash whose fields are not sorted has an order of insertion, and is built by unsorted.
+	isUnsorted bool
+	unsorted   *Collector
 }
 
 // Begin starts a collection of the given type, which must not be [None].
 func (l *Loader) Begin(t Type) {
-	*l = Loader{typ: t, builder: builder{open: l.builder.open[:0], scored: t == SortedSetType}, name: l.name[:0]}
+	*l = Loader{typ: t, builder: builder{open: l.builder.open[:0], scored: t == SortedSetType}, name: l.name[:0], unsorted: l.unsorted}
 	if t == ExpiringHashType {
 		l.hash = new(hashLoader)
 	}
@@ -48,6 +52,9 @@ func (l *Loader) Add(name, value []byte) bool {
 	}
 	if l.typ != ListType {
 		ok = ok && (l.builder.count == 0 || key > l.key || (key == l.key && string(name) > string(l.name)))
+		if l.typ == HashType && (!ok || l.isUnsorted) {
+			return l.addUnsorted(name, value)
+		}
 		l.key, l.name = key, append(l.name[:0], name...)
 	}
 	if ok {
@@ -56,10 +63,34 @@ func (l *Loader) Add(name, value []byte) bool {
 	return ok
 }
 
-// End returns the collection, or nil if it is incomplete.
+// addUnsorted adds a field to a small hash. End finds the fields that are repeated.
+func (l *Loader) addUnsorted(name, value []byte) bool {
+	if !l.isUnsorted {
+		sorted := &Hash{table: table{l.builder.finish()}}
+		if sorted.Len() >= MaxOrderedFields || sorted.Has(name) {
+			return false
+		}
+		l.isUnsorted = true
+		if l.unsorted == nil {
+			l.unsorted = new(Collector)
+		}
+		l.unsorted.Begin(HashType, nil)
+		l.unsorted.elements = sorted.appendInOrder(l.unsorted.elements)
+	}
+	l.unsorted.AddField(name, value)
+	return len(l.unsorted.elements) <= MaxOrderedFields
+}
+
+// End returns the collection, or nil if it is incomplete or invalid.
 func (l *Loader) End() Collection {
 	if l.hash != nil {
 		return l.hash.end()
+	}
+	if l.isUnsorted {
+		if !l.unsorted.Distinct() {
+			return nil
+		}
+		return l.unsorted.End()
 	}
 	t := l.builder.finish()
 	switch {

@@ -9,13 +9,14 @@ import (
 type element struct {
 	key         uint64
 	name, value string
+	rank        uint16 // of a field in a small hash: see hash_order.go
 }
 
 // A page is elements packed one after the other, each as:
 //
 //	uvarint  length of the name << 2 | hasValue | hasKey
 //	uvarint  length of the value, unless it is empty
-//	8 bytes  key, unless it is 0
+//	8 bytes  rank << keyBits | key, unless that is 0
 //	name, value
 //
 // In the order of a sorted set the key follows from the value, which is a score. Such an element has hasValue with a
@@ -31,7 +32,10 @@ const (
 	flagBits = iota
 )
 
-const keyBytes = 8
+const keyBytes, keyBits = 8, 53
+
+// packedKey returns the key as a page holds it.
+func (e element) packedKey() uint64 { return uint64(e.rank)<<keyBits | e.key }
 
 // pack returns a page of one element.
 func pack(key uint64, name, value []byte) page {
@@ -85,9 +89,10 @@ func (p page) next(e *element) page {
 			return p[nameEnd+scoreBytes:]
 		}
 	}
-	e.key = 0
+	e.key, e.rank = 0, 0
 	if head&hasKey != 0 {
-		e.key = binary.LittleEndian.Uint64([]byte(p[at : at+keyBytes]))
+		packed := binary.LittleEndian.Uint64([]byte(p[at : at+keyBytes]))
+		e.key, e.rank = packed&(1<<keyBits-1), uint16(packed>>keyBits)
 		at += keyBytes
 	}
 	nameEnd := at + head>>flagBits

@@ -58,6 +58,7 @@ type connState struct {
 	requests []*request
 	names    [Shard + 1]map[string]uint64 // each with the number of the layout at its subscription
 	tracker  *tracker                     // or nil
+	ignored  uint64                       // see [Conn.IgnoreWriter]
 	err      error                        // why it has ended
 }
 
@@ -106,6 +107,8 @@ func (a *Actor) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 		m.done(Stats{len(s[Channel].list), len(s[Pattern].list), len(s[Shard].list), t.keys, t.items, len(t.prefixes.list)})
 	case localMessage:
 		a.deliverToChannel(m.channel, Message{Payload: m.payload, Local: true})
+	case ignoredWriter:
+		m.conn.ignored = m.writer
 	case trackingLimit:
 		a.tracking.maxKeys = int(m)
 		a.tracking.evict(a.config.TrackingBytes)

@@ -125,6 +125,16 @@ func (c *Conn) Broadcast(prefixes []string, done func(error)) {
 	c.hub.send(&request{conn: c, verb: broadcast, names: prefixes, done: done})
 }
 
+// IgnoreWriter suppresses the invalidations for operations with this [kv.Op.Writer]. Zero suppresses none.
+func (c *Conn) IgnoreWriter(writer uint64) { c.hub.send(ignoredWriter{c, writer}) }
+
+type ignoredWriter struct {
+	conn   *Conn
+	writer uint64
+}
+
+func (ignoredWriter) String() string { return "IgnoreWriter" }
+
 // Untrack forgets all keys and prefixes.
 func (c *Conn) Untrack(done func(error)) { c.hub.send(&request{conn: c, verb: untrack, done: done}) }
 

@@ -149,6 +149,24 @@ func (t *tracking) invalidate(p *trackedKeys, e *list.Element) {
 	}
 }
 
+// invalidateForOthers is invalidate, but a connection that ignores the writer keeps tracking the key, because it may
+// cache the value that it has written.
+func (t *tracking) invalidateForOthers(partition int, e *list.Element, writer uint64) {
+	k := e.Value.(*trackedKey)
+	i := slices.IndexFunc(k.trackers.list, func(r *tracker) bool { return r.conn != nil && r.conn.ignores(writer) })
+	if i < 0 {
+		t.invalidate(t.partitions[partition], e)
+		return
+	}
+	own := k.trackers.list[i]
+	k.trackers.remove(own)
+	t.countItems(-1)
+	t.invalidate(t.partitions[partition], e)
+	t.add(own.conn, partition, k.key)
+}
+
+func (c *Conn) ignores(writer uint64) bool { return writer != 0 && writer == c.ignored }
+
 // invalidatePartition invalidates all tracked keys of a partition whose changes are no longer known.
 func (t *tracking) invalidatePartition(partition int) {
 	for p := t.partitions[partition]; p.order.Len() > 0; {
@@ -171,7 +189,7 @@ func (t *tracking) apply(partition int, events []kv.Event) {
 	for i, event := range events {
 		if event.Kind == kv.KeyChanged {
 			if e := p.byKey[event.Name]; e != nil {
-				t.invalidate(p, e)
+				t.invalidateForOthers(partition, e, event.Writer())
 			}
 			continue
 		}
@@ -194,20 +212,31 @@ func (t *tracking) apply(partition int, events []kv.Event) {
 // broadcast sends one list of changed keys for each prefix that has any.
 func (t *tracking) broadcast(changes []kv.Event) {
 	for _, prefix := range t.prefixes.list {
-		var keys [][]byte
-		seen := map[string]bool{}
-		for _, e := range changes {
-			if strings.HasPrefix(e.Name, prefix.name) && !seen[e.Name] {
-				keys, seen[e.Name] = append(keys, []byte(e.Name)), true
-			}
-		}
-		if keys == nil {
+		all := changedKeys(changes, prefix.name, 0)
+		if all == nil {
 			continue
 		}
 		for _, c := range prefix.conns.list {
-			t.tell(c, keys)
+			keys := all
+			if c.ignored != 0 {
+				keys = changedKeys(changes, prefix.name, c.ignored)
+			}
+			if keys != nil {
+				t.tell(c, keys)
+			}
 		}
 	}
+}
+
+// changedKeys returns the distinct keys with a prefix, without those that only the ignored writer has changed.
+func changedKeys(changes []kv.Event, prefix string, ignored uint64) (keys [][]byte) {
+	seen := map[string]bool{}
+	for _, e := range changes {
+		if strings.HasPrefix(e.Name, prefix) && !seen[e.Name] && (ignored == 0 || e.Writer() != ignored) {
+			keys, seen[e.Name] = append(keys, []byte(e.Name)), true
+		}
+	}
+	return keys
 }
 
 // tell passes an invalidation to a connection.

@@ -54,6 +54,8 @@ type Env struct {
 	Notifier Notifier
 	// Remote is nil unless the command's keys lie in several partitions.
 	Remote Remote
+	// AnyKey lets SORT read the keys that its patterns name, although it has not declared them.
+	AnyKey bool
 	// Level is the feature level of the store. An option that a command has gained is unknown below its level.
 	Level uint64
 	// Now is the time in milliseconds of Unix time.

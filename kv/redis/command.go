@@ -72,6 +72,8 @@ type KeySpec struct {
 	First, Last, Step int
 	// CountAt, unless zero, is an argument that says how many keys follow it.
 	CountAt int
+	// Pairs says that a value follows each of those keys.
+	Pairs bool
 	// Store says that the option STORE of SORT or GEORADIUS may name one more.
 	Store bool
 	// Streams says that the keys are the first half of what follows the option STREAMS.
@@ -97,8 +99,8 @@ func (k KeySpec) In(args [][]byte) iter.Seq[[]byte] {
 				return
 			}
 		}
-		for _, key := range k.counted(args) {
-			if !yield(key) {
+		for counted := k.counted(args); len(counted) > 0; counted = counted[k.CountedStep():] {
+			if !yield(counted[0]) {
 				return
 			}
 		}
@@ -127,10 +129,19 @@ func (k KeySpec) counted(args [][]byte) [][]byte {
 		return nil
 	}
 	rest := args[k.CountAt+1:]
-	if n, ok := ParseInt(args[k.CountAt]); ok && n > 0 && n <= int64(len(rest)) {
-		return rest[:n]
+	n, ok := ParseInt(args[k.CountAt])
+	if !ok || n <= 0 || n > int64(len(rest)/k.CountedStep()) {
+		return nil
 	}
-	return nil
+	return rest[:int(n)*k.CountedStep()]
+}
+
+// CountedStep returns the distance between the keys that follow CountAt.
+func (k KeySpec) CountedStep() int {
+	if k.Pairs {
+		return 2
+	}
+	return 1
 }
 
 // table holds every data command. A new command belongs to the feature level that introduces it.
@@ -154,7 +165,11 @@ var table = slices.Concat(
 	fromLevel(6, hyperLogLogCommands, geoCommands, geoSearchCommands, hashExpiryCommands),
 	fromLevel(6, streamCommands, streamReadCommands, streamGroupCommands, streamInfoCommands),
 	fromLevel(8, dumpCommands),
+	fromLevel(standaloneLevel, hashAccessCommands, conditionalCommands),
 )
+
+// standaloneLevel is the feature level from which small hashes and integer sets have Redis's order.
+const standaloneLevel = 11
 
 var (
 	byName    = index(table)

@@ -70,6 +70,9 @@ func restore(c *call) {
 		at = format.parse(c, c.args[2], 1)
 	}
 	if hash, ok := value.Collection.(*collection.Hash); ok {
+		if c.env.Level < standaloneLevel {
+			hash.ForgetOrder()
+		}
 		value.Collection = c.withoutExpired(hash)
 	}
 	c.chargeUpdate(len(key))

@@ -87,7 +87,7 @@ func TestRestoreAcceptsRealPayloads(t *testing.T) {
 
 // The payloads and the steps of level 8 are part of the format of the log.
 func TestLevel8ReplaysAsReleased(t *testing.T) {
-	r := newReplica(t)
+	r := newReplicaAt(t, kv.MigrationLevel)
 	for _, command := range []string{
 		"MSET string value", "RPUSH list a b", "SADD set a b c", "ZADD zset 1.5 a -inf b", "HSET hash a 1 b 2", "HSET fields a 1 b 2",
 		"HEXPIRE fields 100 FIELDS 1 a", "XADD stream 1-1 a b", "XADD stream 2-1 c d", "XGROUP CREATE stream g 0",

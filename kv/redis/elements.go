@@ -114,7 +114,7 @@ func scanElements[T any, P named[T]](writeValue valueWriter) func(*call) {
 			count = math.MaxInt
 		}
 		start, replies := len(c.out.Buf), 0
-		cursor = found.Scan(cursor, count, func(name, value string) {
+		visit := func(name, value string) {
 			c.env.pace(1)
 			if !c.matches(pattern, name) {
 				return
@@ -125,7 +125,14 @@ func scanElements[T any, P named[T]](writeValue valueWriter) func(*call) {
 				writeValue(c, value)
 				replies++
 			}
-		})
+		}
+		if found.Type() == collection.SetType && cursor == 0 && count >= found.Len() {
+			for member := range c.names(found) {
+				visit(member, "")
+			}
+		} else {
+			cursor = found.Scan(cursor, count, visit)
+		}
 		c.replyBefore(start, func() {
 			c.out.Array(2)
 			c.out.Text(strconv.FormatUint(cursor, 10))

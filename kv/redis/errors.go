@@ -65,6 +65,19 @@ const (
 	lcsLengthAndIndexes  = "ERR If you want both the length and indexes, please just use IDX."
 )
 
+// Errors of the commands that Redis 8 has added.
+const (
+	fieldConditionConflict = "ERR Only one of FXX or FNX arguments can be specified"
+	fieldExpiryConflict    = "ERR Only one of EX, PX, EXAT, PXAT or %s arguments can be specified"
+	unknownArgument        = "ERR unknown argument: %s"
+	badFieldCount          = "ERR invalid number of fields"
+	tooFewFields           = "ERR wrong number of arguments"
+	badKeyCount            = "ERR invalid numkeys value"
+	tooFewPairs            = "ERR wrong number of key-value pairs"
+	badCondition           = "ERR Invalid condition. Use IFEQ or IFNE"
+	conditionOnCollection  = "ERR Key should be of string type if conditions are specified"
+)
+
 // Redis's errors for hash fields.
 const (
 	fieldsMissing          = "ERR Mandatory argument FIELDS is missing or not at the right position"

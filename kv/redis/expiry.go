@@ -41,6 +41,26 @@ var (
 	unixMilliseconds = timeFormat{unit: 1}
 )
 
+// expiryUsage lists the options that [options.takeExpiry] reads.
+const expiryUsage = "EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT unix-time-milliseconds"
+
+// takeExpiry reads the next option if it gives a time. The amount follows.
+func (o *options) takeExpiry(format *timeFormat) bool {
+	switch {
+	case o.take("ex", 1):
+		*format = inSeconds
+	case o.take("px", 1):
+		*format = inMilliseconds
+	case o.take("exat", 1):
+		*format = unixSeconds
+	case o.take("pxat", 1):
+		*format = unixMilliseconds
+	default:
+		return false
+	}
+	return true
+}
+
 func (f timeFormat) origin(c *call) int64 {
 	if f.relative {
 		return c.env.Now

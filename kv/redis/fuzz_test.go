@@ -78,7 +78,8 @@ func applyChecked(r *replica, op kv.Op) (reply []byte, steps uint64) {
 	if (result.Code == kv.Absent) != (null && row.Blocks(op.Args)) {
 		r.t.Fatalf("%q ended %v with %s", op.Args, result.Code, text)
 	}
-	if row.Is(redis.Blocking) {
+	// Wait has no clock, so it may pass over a deadline that overflows, and find a later error.
+	if row.Is(redis.Blocking) && text != "-ERR timeout is out of range" {
 		if _, problem := row.Wait(op.Args); problem != "" && text != "-"+problem {
 			r.t.Fatalf("%q: %s, but Wait says %s", op.Args, text, problem)
 		}

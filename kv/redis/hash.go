@@ -55,13 +55,18 @@ func (c *call) field(absent string) (value string, found bool) {
 	return value, found
 }
 
+// putField gives a field a value, and reports whether the field is new.
+func (c *call) putField(hash *collection.Hash, field, value []byte, keepTTL bool) (added bool) {
+	return hash.Put(field, value, collection.PutOptions{KeepDeadline: keepTTL, InOrder: c.env.Level >= standaloneLevel})
+}
+
 // setFields stores pairs of a field and a value at the command's key, and counts the new fields.
 func (c *call) setFields(pairs ...[]byte) (added int) {
 	c.requireArity(len(pairs)%2 == 0)
 	hash := collection.Edit(find[collection.Hash](c, c.args[1]), c.env.Undo)
 	for pair := range slices.Chunk(pairs, 2) {
 		c.chargeUpdate(len(pair[0]) + len(pair[1]))
-		if hash.Set(pair[0], pair[1]) {
+		if c.putField(hash, pair[0], pair[1], false) {
 			added++
 		}
 	}
@@ -73,7 +78,7 @@ func (c *call) setFields(pairs ...[]byte) (added int) {
 func (c *call) updateField(value []byte) {
 	hash := collection.Edit(find[collection.Hash](c, c.args[1]), c.env.Undo)
 	c.chargeUpdate(len(c.args[2]) + len(value))
-	hash.Update(c.args[2], value)
+	c.putField(hash, c.args[2], value, true)
 	c.update(c.args[1], hash, c.command.Name)
 }
 
@@ -95,13 +100,20 @@ func hsetnx(c *call) {
 func hget(c *call) {
 	hash := find[collection.Hash](c, c.args[1])
 	for _, field := range c.args[2:] {
-		c.chargeLookup(len(field))
-		if value, found := hash.Get(field); found {
-			c.out.Text(value)
-		} else {
-			c.out.Null()
-		}
+		c.replyField(hash, field)
 	}
+}
+
+// replyField replies with the value of a field or with null, and reports whether the field is present.
+func (c *call) replyField(hash *collection.Hash, field []byte) bool {
+	c.chargeLookup(len(field))
+	value, found := hash.Get(field)
+	if found {
+		c.out.Text(value)
+	} else {
+		c.out.Null()
+	}
+	return found
 }
 
 func hmget(c *call) {

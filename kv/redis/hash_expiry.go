@@ -72,14 +72,19 @@ func (c *call) chargeDeadline(field []byte) {
 	}
 }
 
-func (f timeFormat) expireFields(c *call) {
-	before := find[collection.Hash](c, c.args[1])
-	n := c.integer(c.args[2])
+// parseForField reads a number of units, and returns the deadline of a field.
+func (f timeFormat) parseForField(c *call, arg []byte) int64 {
+	n := c.integer(arg)
 	c.require(n >= 0, negativeFieldExpiry)
 	if n > (maxFieldDeadline-f.origin(c))/f.unit {
 		c.failWith(invalidExpiry, c.command.Name)
 	}
-	at, o := f.origin(c)+n*f.unit, options(c.args[3:])
+	return f.origin(c) + n*f.unit
+}
+
+func (f timeFormat) expireFields(c *call) {
+	before := find[collection.Hash](c, c.args[1])
+	at, o := f.parseForField(c, c.args[2]), options(c.args[3:])
 	allows := func(int64) bool { return true }
 	switch { // no TTL counts as later than every time
 	case o.take("nx", 0):

@@ -127,6 +127,17 @@ var loggedErrors = []loggedError{
 	{badFooter, "ERR DUMP payload version or checksum are wrong"},
 	{badPayload, "ERR Bad data format"},
 	{unsupportedPayload, "ERR Bad data format: the payload holds an unsupported value: %s"},
+
+	// Level 11.
+	{fieldConditionConflict, "ERR Only one of FXX or FNX arguments can be specified"},
+	{fieldExpiryConflict, "ERR Only one of EX, PX, EXAT, PXAT or %s arguments can be specified"},
+	{unknownArgument, "ERR unknown argument: %s"},
+	{badFieldCount, "ERR invalid number of fields"},
+	{tooFewFields, "ERR wrong number of arguments"},
+	{badKeyCount, "ERR invalid numkeys value"},
+	{tooFewPairs, "ERR wrong number of key-value pairs"},
+	{badCondition, "ERR Invalid condition. Use IFEQ or IFNE"},
+	{conditionOnCollection, "ERR Key should be of string type if conditions are specified"},
 }
 
 type loggedError struct{ wording, logged string }

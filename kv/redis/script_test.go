@@ -70,9 +70,11 @@ type replica struct {
 
 const startTime = 1_800_000_000 * uint64(time.Second)
 
-func newReplica(t testing.TB) *replica {
+func newReplica(t testing.TB) *replica { return newReplicaAt(t, kv.Level) }
+
+func newReplicaAt(t testing.TB, level uint64) *replica {
 	r := &replica{t: t, store: kv.New(), stamp: startTime}
-	r.store.Apply(r.stamp, kv.RaiseCommand(kv.Level))
+	r.store.Apply(r.stamp, kv.RaiseCommand(level))
 	return r
 }
 

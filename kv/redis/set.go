@@ -89,7 +89,7 @@ func smismember(c *call) {
 func smembers(c *call) {
 	set := find[collection.Set](c, c.args[1])
 	c.out.Set(set.Len())
-	for member := range set.Elements(0) {
+	for member := range c.names(set) {
 		c.replyElement(member)
 	}
 }
@@ -132,7 +132,7 @@ type setOperator func(c *call, sets []*collection.Set) iter.Seq[string]
 
 func (operator setOperator) reply(c *call) {
 	start, n := len(c.out.Buf), 0
-	for member := range operator(c, c.findSets(c.args[1:])) {
+	for member := range c.inSetOrder(operator(c, c.findSets(c.args[1:]))) {
 		c.replyElement(member)
 		n++
 	}

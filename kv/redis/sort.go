@@ -10,14 +10,14 @@ import (
 	"github.com/understudy-kv/understudy/kv/collection"
 )
 
-// Patterns of BY and GET name keys that may lie in any partition. They are refused, as in Redis Cluster.
+// Patterns of BY and GET name keys that may lie in any partition. They are refused without [Env.AnyKey].
 var sortCommands = []*Command{
 	{Name: "sort", Arity: -2, Flags: Write | DenyOOM, Keys: KeySpec{First: 1, Last: 1, Step: 1, Store: true}, Group: "generic",
 		run:     sortKey,
-		Usage:   "key [BY nosort] [LIMIT offset count] [ASC | DESC] [ALPHA] [STORE destination]",
+		Usage:   "key [BY by-pattern] [LIMIT offset count] [GET get-pattern [GET get-pattern ...]] [ASC | DESC] [ALPHA] [STORE destination]",
 		Summary: "Returns or stores the elements of a list, set or sorted set in order."},
 	{Name: "sort_ro", Arity: -2, Flags: ReadOnly, Keys: oneKey, Group: "generic", run: sortKey,
-		Usage:   "key [BY nosort] [LIMIT offset count] [ASC | DESC] [ALPHA]",
+		Usage:   "key [BY by-pattern] [LIMIT offset count] [GET get-pattern [GET get-pattern ...]] [ASC | DESC] [ALPHA]",
 		Summary: "Returns the elements of a list, set or sorted set in order."},
 }
 
@@ -25,9 +25,11 @@ type sortOptions struct {
 	descending, alpha, unsorted, store bool
 	offset, count                      int64
 	destination                        []byte
+	by                                 []byte // a pattern with a star, or nil
+	get                                [][]byte
 }
 
-func parseSort(c *call) sortOptions {
+func parseSort(c *call, anyKey bool) sortOptions {
 	s := sortOptions{count: -1}
 	for o := options(c.args[2:]); len(o) > 0; {
 		switch {
@@ -38,10 +40,15 @@ func parseSort(c *call) sortOptions {
 		case !c.command.Is(ReadOnly) && o.take("store", 1):
 			s.store, s.destination = true, o.next()
 		case o.take("by", 1):
-			c.require(!bytes.ContainsRune(o.next(), '*'), sortByDenied)
-			s.unsorted = true
+			if pattern := o.next(); bytes.ContainsRune(pattern, '*') {
+				c.require(anyKey, sortByDenied)
+				s.by = pattern
+			} else {
+				s.unsorted = true
+			}
 		case o.take("get", 1):
-			c.fail(sortGetDenied)
+			c.require(anyKey, sortGetDenied)
+			s.get = append(s.get, o.next())
 		default:
 			s.descending = c.either(o.next(), "asc", "desc")
 		}
@@ -49,20 +56,77 @@ func parseSort(c *call) sortOptions {
 	return s
 }
 
-// sortDestination returns the key that a SORT stores at. One with wrong options has none.
+// sortDestination returns the key that a SORT stores at. One with wrong options has none. Neither has one with patterns,
+// which earlier releases have logged and refused.
 func sortDestination(args [][]byte) (key []byte, ok bool) {
 	var s sortOptions
-	attempt(&call{command: new(Command), args: args}, func(c *call) { s = parseSort(c) })
+	attempt(&call{command: new(Command), args: args}, func(c *call) { s = parseSort(c, false) })
 	return s.destination, s.store
 }
 
+// UsesAnyKey reports whether a command needs [Env.AnyKey] with these arguments.
+func (c *Command) UsesAnyKey(args [][]byte) bool {
+	if c.Name != "sort" && c.Name != "sort_ro" {
+		return false
+	}
+	for o := options(args[2:]); len(o) > 0; o.next() {
+		if o.take("get", 1) || (o.take("by", 1) && bytes.ContainsRune(o[0], '*')) {
+			return true
+		}
+		o.take("store", 1)
+	}
+	return false
+}
+
+// NamedKeys is [KeySpec.In], but includes the destination of a SORT with patterns.
+func (c *Command) NamedKeys(args [][]byte) [][]byte {
+	keys := slices.Collect(c.Keys.In(args))
+	if c.UsesAnyKey(args) {
+		attempt(&call{command: c, args: args}, func(c *call) {
+			if s := parseSort(c, true); s.store {
+				keys = append(keys, s.destination)
+			}
+		})
+	}
+	return keys
+}
+
+// lookupPattern returns what a pattern of BY or GET names for an element: the element itself for "#", the string at
+// "prefix*suffix", or the hash field at "prefix*suffix->field".
+func (c *call) lookupPattern(pattern []byte, element string) (value string, found bool) {
+	prefix, rest, hasStar := bytes.Cut(pattern, []byte("*"))
+	if !hasStar {
+		if string(pattern) == "#" {
+			return element, true
+		}
+		return "", false
+	}
+	suffix, field, _ := bytes.Cut(rest, []byte("->"))
+	if len(field) == 0 {
+		suffix = rest
+	}
+	key := slices.Concat(prefix, []byte(element), suffix)
+	v := c.lookup(key)
+	if hash, isHash := v.Collection.(*collection.Hash); isHash && len(field) > 0 {
+		value, found = hash.Get(field)
+		c.chargeLookup(len(field) + len(value))
+		return value, found
+	}
+	if !v.Present || v.Collection != nil || len(field) > 0 {
+		return "", false
+	}
+	c.chargeLookup(v.Length)
+	return string(c.keys.Bytes(key, 0, v.Length)), true
+}
+
 type sortItem struct {
-	number float64 // zero with ALPHA
+	number float64 // with ALPHA, only a missing weight is not zero
 	name   string
+	text   string // what ALPHA compares
 }
 
 func sortKey(c *call) {
-	s := parseSort(c)
+	s := parseSort(c, c.env.AnyKey)
 	var items []sortItem
 	if v := c.lookup(c.args[1]); v.Present {
 		c.require(v.Collection != nil, WrongType)
@@ -74,17 +138,29 @@ func sortKey(c *call) {
 	if s.count >= 0 {
 		items = items[:min(s.count, int64(len(items)))]
 	}
+	if s.get == nil {
+		s.get = [][]byte{[]byte("#")}
+	}
 	if !s.store {
-		c.out.Array(len(items))
-		for _, item := range items {
-			c.replyElement(item.name)
-		}
-		return
+		c.out.Array(len(items) * len(s.get))
 	}
 	list := new(collection.List)
-	for i, item := range items {
-		c.chargeUpdate(len(item.name))
-		list.Insert(i, []byte(item.name))
+	for _, item := range items {
+		for _, pattern := range s.get {
+			switch value, found := c.lookupPattern(pattern, item.name); {
+			case s.store:
+				c.chargeUpdate(len(value))
+				list.Insert(list.Len(), []byte(value))
+			case found:
+				c.replyElement(value)
+			default:
+				c.charge(1)
+				c.out.Null()
+			}
+		}
+	}
+	if !s.store {
+		return
 	}
 	c.replace(s.destination, list, "sortstore")
 	c.out.Count(list.Len())
@@ -93,23 +169,33 @@ func sortKey(c *call) {
 // order returns all elements in the order that the options ask for.
 func (s sortOptions) order(c *call, source collection.Collection) []sortItem {
 	if s.unsorted && s.store && source.Type() == collection.SetType {
-		s.unsorted, s.alpha = false, true // a set has no order to keep
+		s.unsorted, s.alpha, s.by = false, true, nil // a set has no order to keep
 	}
 	// The charge is not by comparison, since their number may differ between releases of Go.
 	c.chargeEach(source.Len()+source.Bytes()/bytesPerStep, 1+bits.Len(uint(source.Len())))
 	items := make([]sortItem, 0, source.Len())
-	for name := range source.Elements(0) {
+	for name := range c.names(source) {
 		c.env.pace(filterSteps)
 		item := sortItem{name: name}
-		if !s.unsorted && !s.alpha {
-			item.number = c.sortNumber(name)
+		weight, found := name, true
+		if s.by != nil && !s.unsorted {
+			weight, found = c.lookupPattern(s.by, name)
+		}
+		switch {
+		case s.unsorted:
+		case s.alpha && !found:
+			item.number = -1
+		case s.alpha:
+			item.text = weight
+		case found:
+			item.number = c.sortNumber(weight)
 		}
 		items = append(items, item)
 	}
 	if !s.unsorted {
 		slices.SortFunc(items, func(a, b sortItem) int {
 			c.env.pace(1)
-			return cmp.Or(cmp.Compare(a.number, b.number), strings.Compare(a.name, b.name))
+			return cmp.Or(cmp.Compare(a.number, b.number), strings.Compare(a.text, b.text), strings.Compare(a.name, b.name))
 		})
 	}
 	if s.descending {

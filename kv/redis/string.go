@@ -51,16 +51,9 @@ func getex(c *call) {
 	var amount []byte
 	for o := options(c.args[2:]); len(o) > 0; {
 		c.require(bytes.EqualFold(o[0], c.args[2]), SyntaxError) // one option, which may be repeated
-		switch {
-		case o.take("ex", 1):
-			format, amount = inSeconds, o.next()
-		case o.take("px", 1):
-			format, amount = inMilliseconds, o.next()
-		case o.take("exat", 1):
-			format, amount = unixSeconds, o.next()
-		case o.take("pxat", 1):
-			format, amount = unixMilliseconds, o.next()
-		default:
+		if o.takeExpiry(&format) {
+			amount = o.next()
+		} else {
 			c.require(o.take("persist", 0), SyntaxError)
 		}
 	}

@@ -6,9 +6,9 @@ var typedCommands = []*Command{
 	{Name: "get", Arity: 2, Flags: Typed | ReadOnly | Fast, Keys: oneKey, Group: "string",
 		Usage: "key", Summary: "Returns the value of a key."},
 	{Name: "set", Arity: -3, Flags: Typed | Write | DenyOOM, Keys: oneKey, Group: "string",
-		Usage: "key value [NX | XX] [GET] " +
+		Usage: "key value [NX | XX | IFEQ value] [GET] " +
 			"[EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT unix-time-milliseconds | KEEPTTL]",
-		Summary: "Sets the value of a key. NX requires that the key is absent, and XX that it exists."},
+		Summary: "Sets the value of a key. NX requires that the key is absent, XX that it exists, and IFEQ that it has a value."},
 	{Name: "setnx", Arity: 3, Flags: Typed | Write | DenyOOM | Fast, Keys: oneKey, Group: "string",
 		Usage: "key value", Summary: "Sets the value of a key only if it is absent."},
 	{Name: "getset", Arity: 3, Flags: Typed | Write | DenyOOM | Fast, Keys: oneKey, Group: "string",

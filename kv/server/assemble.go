@@ -74,10 +74,11 @@ func (s *Server) open(ctx context.Context) (err error) {
 		ReadDirect: s.router.DirectReads(s.engine.Asker), OnDirectRead: onDirectRead,
 		PubSub:   pubsub.NewHub(func(m actors.Message) { s.engine.Send(actors.Ref{Node: self, Name: pubsub.Name}, m) }, nil),
 		Password: password, PasswordOptional: optional, MaxMemory: c.maxMemory, Users: users, Directory: s.router.Client,
-		Backup:    s.takeBackup,
-		DataBytes: func() uint64 { return s.monitor.State().DataBytes() },
-		Loading:   func() bool { return s.monitor.State().Loading() },
-		Hearings:  func() []wire.Hearing { return s.monitor.State().Hearings },
+		Backup:      s.takeBackup,
+		DataBytes:   func() uint64 { return s.monitor.State().DataBytes() },
+		ExpiredKeys: func() uint64 { return s.monitor.State().ExpiredKeys() },
+		Loading:     func() bool { return s.monitor.State().Loading() },
+		Hearings:    func() []wire.Hearing { return s.monitor.State().Hearings },
 	})
 	s.counted.Store(s.redis)
 	s.serveHTTP(*c, s.ports.health, files.http)

@@ -178,6 +178,14 @@ type NodeStatus struct {
 	StaleClients []uint64
 }
 
+// ExpiredKeys counts the keys that have expired in all replicas since they were loaded.
+func (s NodeStatus) ExpiredKeys() (n uint64) {
+	for _, r := range s.Replicas {
+		n += r.Summary.Expired
+	}
+	return n
+}
+
 // DataBytes estimates the memory of the keys and values of all replicas.
 func (s NodeStatus) DataBytes() (n uint64) {
 	for _, r := range s.Replicas {

@@ -52,6 +52,8 @@ type Summary struct {
 	Level uint64
 	// MemoryBytes estimates what its items take.
 	MemoryBytes uint64
+	// Expired counts the items that have expired since this replica was loaded.
+	Expired uint64
 }
 
 // AppendTo appends the encoding of s to b.
@@ -85,6 +87,7 @@ func (s Status) AppendTo(b []byte) []byte {
 	b = field.AppendNumber(b, 28, uint64(s.Locks.Age))
 	b = field.AppendNumber(b, 29, s.Locks.Waits)
 	b = field.AppendNumber(b, 30, s.Locks.Timeouts)
+	b = field.AppendNumber(b, 31, s.Summary.Expired)
 	return field.AppendNumber(b, 27, s.SessionReads.Redirected)
 }
 
@@ -144,6 +147,8 @@ func DecodeStatus(b []byte) (Status, error) {
 			s.Summary.Level = d.Uint()
 		case 24:
 			s.Summary.MemoryBytes = d.Uint()
+		case 31:
+			s.Summary.Expired = d.Uint()
 		case 25:
 			s.SessionReads.AsFollower = d.Uint()
 		case 26:

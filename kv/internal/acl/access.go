@@ -25,7 +25,7 @@ type keyUse struct{ first, others Access }
 var keyUses = byCommand(map[keyUse]string{
 	{0, 0}: "exists touch type strlen hlen llen scard zcard xlen hexists hstrlen sismember watch memory|usage " +
 		"object|encoding object|freq object|idletime object|refcount",
-	{Write, Write}: "set setnx setex psetex mset msetnx append setrange del unlink restore restore-asking " +
+	{Write, Write}: "set setnx setex psetex mset msetnx msetex hsetex delex delifeq append setrange del unlink restore restore-asking " +
 		"expire pexpire expireat pexpireat persist " +
 		"lpush rpush lpushx rpushx linsert lset lrem ltrim sadd srem hset hmset hsetnx hdel " +
 		"hexpire hpexpire hexpireat hpexpireat hpersist zadd zrem zremrangebylex zremrangebyrank zremrangebyscore pfadd geoadd " +

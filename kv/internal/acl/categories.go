@@ -55,7 +55,7 @@ var extraCategories = byCommand(map[Categories]string{
 	Category("admin") | Category("dangerous"): "acl|deluser acl|dryrun acl|getuser acl|list acl|load acl|log acl|save acl|setuser " +
 		"acl|users client|kill client|list client|no-evict client|unblock config|get config|resetstat config|set " +
 		"latency|histogram latency|history latency|latest latency|reset monitor role slowlog|get slowlog|len slowlog|reset " +
-		"pfdebug pfselftest replconf sync",
+		"client|pause client|unpause lastsave module|list pfdebug pfselftest replconf sync",
 	Category("dangerous"):                        "info keys restore",
 	Category("keyspace"):                         "dbsize",
 	Category("keyspace") | Category("dangerous"): "flushall flushdb swapdb restore-asking",

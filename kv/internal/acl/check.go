@@ -185,3 +185,8 @@ func (r Rules) MatchWork(c *redis.Command, args [][]byte) (work int64) {
 
 // maxMatchWork is beyond every budget.
 const maxMatchWork = 1 << 32
+
+// AllowsAnyKey reports whether a command may run with whatever keys it comes to use.
+func (r Rules) AllowsAnyKey(c *redis.Command, args [][]byte) bool {
+	return slices.ContainsFunc(r, func(s Selector) bool { return s.allKeys && s.allowsCommand(c, args) })
+}

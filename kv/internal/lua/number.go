@@ -1,6 +1,7 @@
 package lua
 
 import (
+	"fmt"
 	"math"
 	"strconv"
 	"strings"
@@ -53,6 +54,27 @@ func (m *Machine) appendNumber(dst []byte, n float64, precision int) []byte {
 	}
 	m.step(20)
 	return strconv.AppendFloat(dst, n, 'g', precision, 64)
+}
+
+// appendArgument appends n as the argument of a command.
+func (m *Machine) appendArgument(dst []byte, n float64) []byte {
+	if m.edition < ThirdEdition || nonFinite(n) != "" {
+		return m.appendNumber(dst, n, 17)
+	}
+	if i := toInt64(n); float64(i) == n && max(n, -n) <= 1<<62 {
+		m.step(4)
+		return strconv.AppendInt(dst, i, 10)
+	}
+	m.step(20)
+	mantissa, power, _ := strings.Cut(strconv.FormatFloat(n, 'e', -1, 64), "e")
+	exponent, _ := strconv.Atoi(power)
+	_, fraction, _ := strings.Cut(mantissa, ".")
+	// Redis uses an exponent for more than seven trailing zeros, and for more than six decimals unless the number is near 1.
+	zeros := exponent - len(fraction)
+	if (zeros >= -6 && zeros <= 7) || max(exponent, -exponent) < 4 {
+		return strconv.AppendFloat(dst, n, 'f', -1, 64)
+	}
+	return fmt.Appendf(dst, "%se%+d", mantissa, exponent)
 }
 
 // nonFinite returns the name of an infinity or NaN, and "" for other numbers.

@@ -56,7 +56,7 @@ func (c call) command() (args [][]byte, problem string) {
 			c.allocate(len(s))
 			bytes = c.appendString(bytes, s)
 		case v.isNumber():
-			bytes = c.appendNumber(bytes, v.n, 17)
+			bytes = c.appendArgument(bytes, v.n)
 			c.allocate(len(bytes) - start)
 		default:
 			return nil, "Lua redis lib command arguments must be strings or integers"

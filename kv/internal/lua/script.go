@@ -41,6 +41,8 @@ const (
 	FirstEdition Edition = iota
 	// SecondEdition counts only the memory that is in use.
 	SecondEdition
+	// ThirdEdition passes numbers to commands with the fewest digits that identify them, as Redis 7.4 does.
+	ThirdEdition
 )
 
 // MaxTextBytes returns the length of the longest script.

@@ -99,6 +99,13 @@ func (g *Generator) argument(word string, words []string) string {
 		return g.Mostly(0, "x", "1.5", " 0", "18446744073709551616")
 	case "pattern":
 		return g.Mostly(OneOf(g, "*", "*1", "?", "m?", "[hm]*", "[^s]*[0-2]", "s*t*"), oddPatterns...)
+	case "by-pattern":
+		if slices.Contains(words, "ALPHA") { // Redis leaves the order of equal weights open
+			return "nosort"
+		}
+		return OneOf(g, "nosort", g.Prefix+"string*", g.Prefix+"hash*->0")
+	case "get-pattern":
+		return OneOf(g, "#", "x", g.Prefix+"string*", g.Prefix+"hash*->0", g.Prefix+"hash*->", g.Prefix+"list*")
 	case "type":
 		return OneOf(g, "string", "list", "set", "hash", "zset", "ZSET", "stream", "none")
 	case "longitude", "latitude":

@@ -22,6 +22,8 @@ type command struct {
 	subs []*command
 	// shortRead means that the command is tried as a direct read first.
 	shortRead bool
+	// number is its index among all commands and subcommands.
+	number int
 }
 
 // Flags that only the server needs, in the bits above package redis's flags. The first four are Redis's own flags.
@@ -66,6 +68,7 @@ func init() {
 
 // register adds a command to the table, or a subcommand to its container.
 func register(c *command) {
+	c.number = len(byName)
 	byName[c.Name] = c
 	name, _, isSub := strings.Cut(c.Name, "|")
 	if !isSub {
@@ -146,12 +149,17 @@ func runData(r *request) {
 			keys, kv.MaxOps, kv.LargeLevel))
 		return
 	}
+	if r.spec.UsesAnyKey(r.args) {
+		r.runAsScript(callScript, r.args)
+		return
+	}
 	t.Ops = r.op[:0]
 	if problem := t.Translate(&r.spec.Command, r.args, r.out.RESP3); problem != "" {
 		r.fail(problem)
 		return
 	}
 	kv.SetDB(t.Ops, r.db)
+	r.conn.markOwnWrites(t.Ops)
 	if r.conn.tx == nil && r.spec.Blocks(r.args) {
 		r.block(t.Ops[0])
 		return

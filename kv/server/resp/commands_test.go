@@ -131,7 +131,7 @@ func TestOtherTypes(t *testing.T) {
 		{"HGETALL h", "*2\r\n$1\r\nf\r\n$1\r\nv\r\n", "%1\r\n$1\r\nf\r\n$1\r\nv\r\n"},
 		{"TYPE h", "+hash\r\n", ""},
 		{"SET {h}s 1", "+OK\r\n", ""},
-		{"SCAN 2 TYPE HASH", "*2\r\n$1\r\n3\r\n*1\r\n$1\r\nh\r\n", ""},
+		{"SCAN 2 TYPE HASH", "*2\r\n$1\r\n0\r\n*1\r\n$1\r\nh\r\n", ""},
 		{"GET h", "-" + redis.WrongType + "\r\n", ""},
 		{"SET h 1 GET", "-" + redis.WrongType + "\r\n", ""},
 		{"INCR h", "-" + redis.WrongType + "\r\n", ""},
@@ -274,8 +274,6 @@ func TestConnectionCommands(t *testing.T) {
 		{"CLIENT LIST WHAT", "-ERR syntax error\r\n", ""},
 		{"CLIENT REPLY maybe", "-ERR syntax error\r\n", ""},
 		{"CLIENT TRACKING ON OPTIN", "-ERR client tracking is not enabled on this server\r\n", ""},
-		{"CLIENT TRACKING ON NOLOOP", "-ERR NOLOOP is not supported: " +
-			"omit it, and the client also receives invalidations for its own writes\r\n", ""},
 		{"CLIENT TRACKING OFF", "+OK\r\n", ""},
 		{"CLIENT", "-ERR wrong number of arguments for 'client' command\r\n", ""},
 		{"CLIENT SETNAME", "-ERR wrong number of arguments for 'client|setname' command\r\n", ""},

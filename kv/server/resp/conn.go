@@ -144,6 +144,7 @@ func (c *conn) run() {
 				break
 			}
 			spec := lookup(args)
+			c.awaitPause(spec)
 			if c.ordered != c.wantsOrder() && spec != nil && (spec.usesStore() || c.tx != nil) {
 				c.switchOrder()
 				if !c.isOpen() {

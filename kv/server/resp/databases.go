@@ -1,9 +1,7 @@
 package resp
 
 import (
-	"fmt"
 	"math"
-	"strings"
 
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/redis"
@@ -68,15 +66,4 @@ func sizeOps(level uint64) []kv.Op {
 		ops = append(ops, kv.Op{Kind: kv.Size, DB: db})
 	}
 	return ops
-}
-
-// describeDatabases returns the keyspace section of INFO from the results of [sizeOps].
-func (r *request) describeDatabases() string {
-	var b strings.Builder
-	for db := range r.call.Ops {
-		if keys, expiring := r.countKeys(db); keys > 0 {
-			fmt.Fprintf(&b, "db%d:keys=%d,expires=%d,avg_ttl=0\r\n", db, keys, expiring)
-		}
-	}
-	return b.String()
 }

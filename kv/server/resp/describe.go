@@ -102,7 +102,7 @@ func (r *request) listKeysOf(item func(key []byte, access acl.Access)) {
 	case !c.Accepts(len(args)):
 		r.fail("ERR Invalid number of arguments specified for command")
 	default:
-		if keys := slices.Collect(c.Keys.In(args)); len(keys) > 0 {
+		if keys := c.NamedKeys(args); len(keys) > 0 {
 			r.out.Array(len(keys))
 			access, others := acl.KeyAccess(&c.Command, args)
 			for _, key := range keys {
@@ -219,7 +219,7 @@ func (r *request) encodeKeySpecs(c *command) {
 	}
 	if keys.CountAt > 0 {
 		begin("index", []string{"index"}, keys.CountAt)
-		r.encodeKeySpec("keynum", []string{"keynumidx", "firstkey", "keystep"}, []int{0, 1, 1})
+		r.encodeKeySpec("keynum", []string{"keynumidx", "firstkey", "keystep"}, []int{0, 1, keys.CountedStep()})
 	}
 	if keys.Streams {
 		w.Map(3)

@@ -15,6 +15,7 @@ type sequence struct {
 	protocol int
 	steps    []drawnStep
 	scripted bool // each data command is called by a script
+	anyError bool // errors are equal whatever their texts
 }
 
 // A drawnStep is one command.

@@ -177,9 +177,13 @@ func normalize(step drawnStep, v respValue) respValue {
 		return normalizeStream(step, v)
 	}
 	switch step.row {
-	case "keys", "smembers", "sinter", "sunion", "sdiff", "hkeys", "hvals":
+	case "keys", "smembers", "sinter", "sunion", "sdiff":
 		v.items = sortGroups(v.items, 1)
-	case "hgetall":
+	case "hkeys", "hvals":
+		if len(v.items) > 400 { // it may have been too large for an order
+			v.items = sortGroups(v.items, 1)
+		}
+	case "hgetall": // a script returns a map in any order
 		v.items = sortGroups(v.items, 2)
 	case "dump":
 		v.text = canonicalPayload(v.text)

@@ -33,16 +33,16 @@ func sequenceCount() uint64 {
 // notDrawn are the commands whose replies describe the server or the connection, and not the data.
 // Every other row of the table is drawn.
 var notDrawn = strings.Fields(`acl asking auth client cluster command config function hello eval eval_ro evalsha evalsha_ro script info latency
-	memory|stats object|freq object|idletime quit readonly readwrite reset role slowlog time wait
+	memory|stats object|freq object|idletime quit readonly readwrite reset role slowlog time wait lastsave module
 	replconf sync monitor publish spublish pubsub subscribe psubscribe ssubscribe unsubscribe punsubscribe sunsubscribe`)
 
 // notInRedis are the rows that Redis 7.0 does not have.
 var notInRedis = strings.Fields(`cas client|capa client|no-touch client|setinfo cluster|myshardid waitaof
 	sentinel|get-master-addr-by-name sentinel|master sentinel|masters sentinel|replicas sentinel|sentinels sentinel|slaves
-	hexpire hexpireat hexpiretime hpersist hpexpire hpexpireat hpexpiretime hpttl httl`)
+	hexpire hexpireat hexpiretime hpersist hpexpire hpexpireat hpexpiretime hpttl httl delex delifeq hgetdel hgetex hsetex msetex`)
 
 // withoutNewerOptions removes from a usage the options that Redis 7.0 does not have.
-var withoutNewerOptions = strings.NewReplacer(" [WITHSCORE]", "", " [NOVALUES]", "")
+var withoutNewerOptions = strings.NewReplacer(" [WITHSCORE]", "", " [NOVALUES]", "", " | IFEQ value", "")
 
 // otherInfo are the rows that are described differently on purpose.
 var otherInfo = []string{
@@ -52,7 +52,7 @@ var otherInfo = []string{
 	"function|flush",             // writes nothing
 	"ssubscribe", "sunsubscribe", // have no keys, because every node serves every shard channel
 	"publish", "spublish", // are writes, because messages go through the log
-	"sort_ro", // has no patterns that name further keys
+	"sort_ro", // declares no keys for its patterns
 }
 
 // TestDifferential sends the same commands to a node and to Redis. See docs/internals/testing.md.
@@ -84,8 +84,7 @@ func TestDifferential(t *testing.T) {
 				}
 			}
 			for _, option := range options(redis.do("COMMAND", "DOCS", r.Name)) {
-				refused := strings.HasPrefix(r.Name, "sort") && option == "GET" // as by a Redis cluster
-				if !refused && !slices.Contains(r.Tokens(), option) {
+				if !slices.Contains(r.Tokens(), option) {
 					t.Errorf("the usage of %s lacks %s, so that is never drawn", r.Name, option)
 				}
 			}
@@ -118,6 +117,32 @@ func TestDifferential(t *testing.T) {
 	})
 }
 
+// TestDifferentialRedis8 draws the commands that Redis 7.0 lacks. Redis 8 words many errors differently.
+func TestDifferentialRedis8(t *testing.T) {
+	if _, version := servertest.RedisVersion(t, "redis-server"); version != 8.8 {
+		t.Skipf("needs redis-server 8.8, and found %.1f", version)
+	}
+	pairs := startPairs(t, "8.8")
+	docs := dialAddress(t, pairs[0].ours.String()).do("COMMAND", "DOCS").fields()
+	var rows []draw.Row
+	for name := range strings.FieldsSeq("set delex msetex hsetex hgetex hgetdel hgetall hpersist") {
+		doc := docs[name].fields()
+		rows = append(rows, draw.Row{Name: name, Group: doc["group"].text, Usage: doc["arguments"].items[0].fields()["name"].text})
+	}
+	for seed := *firstSeed; seed < *firstSeed+sequenceCount(); seed++ {
+		s, servers := drawSequence(seed, rows), pairs.of(seed)
+		s.anyError = true
+		s.steps = slices.DeleteFunc(s.steps, func(step drawnStep) bool {
+			// Like Valkey, we refuse two conditions in any order.
+			return step.expires || (step.has("IFEQ") && (step.has("NX") || step.has("XX")))
+		})
+		if _, d := servers.compare(t, s); d != nil {
+			s, d = servers.shrink(t, s, d)
+			t.Fatalf("-seed %d -sequences 1 -partitions %d differs. Shrunk:\n%v%v", seed, servers.partitions, s, d)
+		}
+	}
+}
+
 // startRedis runs Redis until the test ends, or skips the test. It accepts version 7.0, and others such as "7.4".
 func startRedis(t *testing.T, others ...string) net.Addr { return startRedisWith(t, nil, others...) }
 
@@ -130,6 +155,8 @@ func startRedisWith(t *testing.T, settings []string, others ...string) net.Addr 
 		"hz 500", // blocking commands time out at the next tick
 		// Redis stores a score of -0 as 0, as we do, only in this encoding.
 		"zset-max-listpack-entries 10000", "zset-max-listpack-value 10000",
+		// Our small hashes keep their order, however long their values are.
+		"hash-max-listpack-entries 512", "hash-max-listpack-value 10000",
 	}, settings...)})
 	return address
 }
@@ -222,6 +249,9 @@ func (p serverPair) compare(t *testing.T, s sequence) ([]observation, *differenc
 	ours, redis := play(t, p.ours, s, p.partitions > 1), play(t, p.redis, s, p.partitions > 1)
 	elapsed := time.Since(began)
 	for i := range redis { // the lengths differ only after the replies to KEYS have
+		if s.anyError {
+			ours[i].reply, redis[i].reply = withoutErrorTexts(ours[i].reply), withoutErrorTexts(redis[i].reply)
+		}
 		if !ours[i].reply.equal(redis[i].reply, elapsed) {
 			return redis[:i], &difference{ours[i], redis[i]}
 		}
@@ -229,10 +259,21 @@ func (p serverPair) compare(t *testing.T, s sequence) ([]observation, *differenc
 	return redis, nil
 }
 
+func withoutErrorTexts(v respValue) respValue {
+	if v.kind == '-' {
+		v.text = ""
+	}
+	for i := range v.items {
+		v.items[i] = withoutErrorTexts(v.items[i])
+	}
+	return v
+}
+
 // shrink removes steps, then elements that fill a collection, for as long as the servers differ.
 func (p serverPair) shrink(t *testing.T, s sequence, d *difference) (sequence, *difference) {
+	t.Logf("shrinking a sequence that differs\n%v", d)
 	differs := func(steps []drawnStep) bool {
-		candidate := sequence{s.protocol, steps, s.scripted}
+		candidate := sequence{s.protocol, steps, s.scripted, s.anyError}
 		_, found := p.compare(t, candidate)
 		if found != nil {
 			s, d = candidate, found

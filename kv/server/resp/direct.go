@@ -33,6 +33,11 @@ type directReader struct {
 	hits, misses int
 	logged       bool // each read is measured for the slow log
 	timed        bool // one of the commands that arrived together has been measured
+
+	// A series of reads with one command is added to the statistics at once.
+	counting *command
+	calls    uint64
+	took     time.Duration // of the last read that was measured, which stands for the others
 }
 
 // A valueGap is the position of a value that has not been copied into its reply yet. A value is rarely in the CPU's
@@ -79,7 +84,7 @@ func (d *directReader) notePending(r *request) {
 // readDirectly answers a command if it is a short read that a replica of this node can answer at once.
 func (c *conn) readDirectly(spec *command, args [][]byte) bool {
 	d, config := &c.direct, &c.server.config
-	isShortRead := spec != nil && spec.shortRead && len(args) <= kv.MaxShortOps && spec.Accepts(len(args))
+	isShortRead := spec != nil && spec.shortRead && len(args) <= kv.MaxShortOps && spec.Accepts(len(args)) && !spec.UsesAnyKey(args)
 	if !isShortRead || d.partitions == 0 || !c.isPlain() {
 		return false
 	}
@@ -114,7 +119,8 @@ func (c *conn) readDirectly(spec *command, args [][]byte) bool {
 	}
 	if !d.timed {
 		d.timed = true
-		config.OnDirectRead(time.Since(began))
+		d.took = time.Since(began)
+		config.OnDirectRead(d.took)
 	}
 	if d.logged {
 		c.logDirectRead(spec, args, time.Since(began))
@@ -125,10 +131,17 @@ func (c *conn) readDirectly(spec *command, args [][]byte) bool {
 	if first := &d.read.Results[0]; spec.Name == "get" && first.Code == kv.OK {
 		d.renderWithGap(first.Value)
 	} else {
+		begin := len(d.out.Buf)
 		t.Render(&d.out, d.read.Results)
+		c.server.stats.countError(spec, true, d.out.Buf[begin:])
 	}
 	hits := countHits(d.read.Results)
 	d.count, d.hits, d.misses = d.count+1, d.hits+hits, d.misses+len(d.read.Results)-hits
+	if spec != d.counting {
+		c.countDirectCalls()
+		d.counting = spec
+	}
+	d.calls++
 	if c.lastCommand.Load() != spec {
 		c.lastCommand.Store(spec)
 	}
@@ -222,6 +235,7 @@ func (c *conn) addAnswered(replies []byte, count int) {
 func (c *conn) takeDirectReplies() (replies []byte, count int) {
 	d, s := &c.direct, c.server
 	d.fillGaps()
+	c.countDirectCalls()
 	replies, count = d.out.Buf, d.count
 	s.commands.Add(uint64(count))
 	s.directReads.Add(uint64(count))

@@ -20,6 +20,7 @@ type hubConn interface {
 	Mark(done func(pubsub.Mark, error))
 	TrackSince(m pubsub.Mark, keys []string)
 	Broadcast(prefixes []string, done func(error))
+	IgnoreWriter(writer uint64)
 	Untrack(done func(error))
 	Close()
 }

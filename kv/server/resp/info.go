@@ -13,12 +13,13 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/understudy-kv/understudy/kv/reply"
+	"github.com/understudy-kv/understudy/kv/router"
 )
 
 // INFO [section [section ...]]
+//
+// It is a barrier, so it can wait for the partitions.
 func info(r *request) {
-	text := &infoReply{}
 	var b strings.Builder
 	for _, section := range infoSections {
 		if !wanted(r.args[1:], section.name) {
@@ -28,29 +29,9 @@ func info(r *request) {
 			b.WriteString("\r\n")
 		}
 		b.WriteString("# " + section.title + "\r\n")
-		if section.write == nil {
-			text.keyspace, text.before = true, b.String()
-			b.Reset()
-			continue
-		}
 		section.write(&b, r.conn)
 	}
-	text.after = b.String()
-	if !text.keyspace || r.conn.server.config.Store.Map().Partitions() == 0 {
-		r.out.Verbatim(text.before + text.after)
-		return
-	}
-	r.askAllPartitionsFor(sizeOps(r.conn.server.config.Store.Map().Level), renderInfo)
-	for _, call := range r.calls {
-		call.Timeout = infoTimeout
-	}
-	r.info = text
-}
-
-// infoReply is the reply to INFO, with a gap for the key counts.
-type infoReply struct {
-	before, after string
-	keyspace      bool
+	r.out.Verbatim(b.String())
 }
 
 // infoSections lists the sections of INFO in order.
@@ -65,8 +46,10 @@ var infoSections = []struct {
 	{"stats", "Stats", infoStats},
 	{"replication", "Replication", infoReplication},
 	{"cpu", "CPU", infoCPU},
+	{"commandstats", "Commandstats", infoCommandStats},
+	{"errorstats", "Errorstats", infoErrorStats},
 	{"cluster", "Cluster", infoCluster},
-	{"keyspace", "Keyspace", nil},
+	{"keyspace", "Keyspace", infoKeyspace},
 }
 
 // infoTimeout is how long INFO waits for partitions to count their keys. Libraries
@@ -76,17 +59,27 @@ const infoTimeout = 500 * time.Millisecond
 
 // wanted reports whether a section is requested, either by name or as part of all sections.
 func wanted(asked [][]byte, name string) bool {
-	return len(asked) == 0 ||
-		slices.ContainsFunc(asked, func(arg []byte) bool { return isOneOf(arg, name, "default", "all", "everything") })
+	isDefault := name != "commandstats"
+	return (len(asked) == 0 && isDefault) || slices.ContainsFunc(asked, func(arg []byte) bool {
+		return isOneOf(arg, name, "all", "everything") || (isDefault && isOneOf(arg, "default"))
+	})
 }
 
-// renderInfo writes the reply to INFO. It omits the keyspace if a partition did not answer.
-func renderInfo(w *reply.Writer, r *request) {
-	keyspace := ""
-	if r.err() == nil {
-		keyspace = r.describeDatabases()
+// infoKeyspace counts the keys of each database. It writes nothing if a partition does not answer.
+func infoKeyspace(b *strings.Builder, c *conn) {
+	m := c.server.config.Store.Map()
+	ops, calls := sizeOps(m.Level), make([]*router.Call, m.Placement().Span())
+	for p := range calls {
+		calls[p] = &router.Call{Ops: ops, Partition: p, Timeout: infoTimeout}
 	}
-	w.Verbatim(r.info.before + keyspace + r.info.after)
+	if len(calls) == 0 || !c.awaitAll(calls) || slices.ContainsFunc(calls, func(call *router.Call) bool { return call.Err != nil }) {
+		return
+	}
+	for db := range ops {
+		if keys, expiring := countKeys(calls, db); keys > 0 {
+			fmt.Fprintf(b, "db%d:keys=%d,expires=%d,avg_ttl=0\r\n", db, keys, expiring)
+		}
+	}
 }
 
 func infoServer(b *strings.Builder, c *conn) {
@@ -121,6 +114,9 @@ func infoPersistence(b *strings.Builder, c *conn) {
 		loading = 1
 	}
 	fmt.Fprintf(b, "loading:%d\r\n", loading)
+	fmt.Fprintf(b, "rdb_changes_since_last_save:0\r\n") // every write is on disk
+	fmt.Fprintf(b, "rdb_bgsave_in_progress:0\r\n")
+	fmt.Fprintf(b, "rdb_last_save_time:%d\r\n", time.Now().Unix())
 	fmt.Fprintf(b, "aof_enabled:1\r\n")
 }
 
@@ -136,6 +132,7 @@ func infoStats(b *strings.Builder, c *conn) {
 	fmt.Fprintf(b, "keyspace_hits:%d\r\n", s.hits.sinceReset())
 	fmt.Fprintf(b, "keyspace_misses:%d\r\n", s.misses.sinceReset())
 	fmt.Fprintf(b, "client_output_buffer_limit_disconnections:%d\r\n", s.slowClients.sinceReset())
+	infoTotals(b, c)
 	infoHub(b, c)
 }
 

@@ -20,7 +20,7 @@ import (
 // DBSIZE
 func dbsize(r *request) {
 	r.runEverywhere(kv.Op{Kind: kv.Size, DB: r.db}, func(w *reply.Writer, r *request) {
-		keys, _ := r.countKeys(0)
+		keys, _ := countKeys(r.calls, 0)
 		w.Integer(keys)
 	})
 }
@@ -52,8 +52,8 @@ func (r *request) askAllPartitionsFor(ops []kv.Op, render func(*reply.Writer, *r
 }
 
 // countKeys adds up the partitions' results for one of the operations.
-func (r *request) countKeys(op int) (keys, expiring int64) {
-	for _, call := range r.calls {
+func countKeys(calls []*router.Call, op int) (keys, expiring int64) {
+	for _, call := range calls {
 		keys += call.Results[op].Number
 		expiring += call.Results[op].Expiring
 	}
@@ -75,6 +75,10 @@ func isFlushMode(args [][]byte) bool {
 
 // RANDOMKEY
 func randomKey(r *request) {
+	if r.conn.tx != nil {
+		r.runAsScript(randomKeyScript, nil)
+		return
+	}
 	if r.conn.server.config.Store.Map().Partitions() == 0 {
 		r.fail(noMap)
 		return
@@ -85,9 +89,13 @@ func randomKey(r *request) {
 
 // SCAN cursor [MATCH pattern] [COUNT count] [TYPE type]
 //
-// One call scans a part of one partition, so it may return a cursor without any keys. A scan that meets a change of the
-// partition count starts again, and then reads all partitions together.
+// It reads one partition after the other until it has COUNT keys. It is a barrier, so it can wait for them. A scan that
+// meets a change of the partition count starts again, and then reads all partitions together.
 func scanKeys(r *request) {
+	if r.conn.tx != nil {
+		r.runAsScript(callScript, r.args)
+		return
+	}
 	cursor, err := strconv.ParseUint(string(r.args[1]), 10, 64)
 	if err != nil {
 		r.fail("ERR invalid cursor")
@@ -98,24 +106,50 @@ func scanKeys(r *request) {
 		r.fail(problem)
 		return
 	}
-	s := r.conn.server
-	switch m := s.config.Store.Map(); {
+	switch m := r.conn.server.config.Store.Map(); {
 	case m.Partitions() == 0:
 		r.fail(noMap)
 	case m.Level < kv.TypesLevel && op.Type != "" && op.Type != "string": // stores would ignore the type
 		renderPage(&r.out, 0, nil)
 	default:
-		op.Key = s.cursors.get(cursor)
-		layout := m.Placement()
-		if cursor == 0 && op.End != nil { // every layout places the empty key in the first partition
-			r.call.Partition = 0
-		} else {
-			r.call.Partition, op.Cursor = kv.ParseLayoutCursor(cursor, layout)
-			r.call.Assumes = layout.Number + 1
-		}
-
-		r.replyWith(op, func(w *reply.Writer, r *request) { renderScan(w, r, layout) })
+		op.DB = r.db
+		r.scanPages(op, cursor, m.Placement())
 	}
+}
+
+// maxScanPages limits the partitions that one SCAN reads.
+const maxScanPages = 64
+
+// scanPages replies with the keys from a cursor on. It stops early if a partition has used up its budget of work.
+func (r *request) scanPages(op kv.Op, cursor uint64, layout ring.Layout) {
+	s, count := r.conn.server, op.Limit
+	var list keyList
+	for page := range maxScanPages {
+		call := &router.Call{Linearizable: r.conn.tracksReads()}
+		op.Key, op.Limit = s.cursors.get(cursor), count-list.count
+		if cursor != 0 || op.End == nil { // every layout places the empty key in the first partition
+			call.Partition, op.Cursor = kv.ParseLayoutCursor(cursor, layout)
+			call.Assumes = layout.Number + 1
+		}
+		call.Ops = []kv.Op{op}
+		if !r.conn.awaitAll([]*router.Call{call}) {
+			return
+		}
+		if call.Err != nil && page == 0 {
+			r.fail(r.explain(call.Err))
+			return
+		}
+		if call.Err != nil {
+			break
+		}
+		result := &call.Results[0]
+		list.add(result.Keys)
+		cursor = s.nextCursor(call, layout)
+		if cursor == 0 || result.Next != nil || result.Code != kv.OK || list.count >= count {
+			break
+		}
+	}
+	renderPage(&r.out, cursor, slices.Concat(list.pages...))
 }
 
 // setPattern limits a scan to the keys that match. An empty pattern matches only the empty key. A store treats it as no
@@ -154,14 +188,13 @@ func parseScanOptions(op *kv.Op, args [][]byte) (problem string) {
 	return ""
 }
 
-// renderScan writes the keys found and the next cursor, which points into this partition or to the start of the next.
+// nextCursor returns the cursor after a page, which points into its partition or to the start of the next.
 // After the last partition the cursor is zero.
-func renderScan(w *reply.Writer, r *request, layout ring.Layout) {
-	s, partition, next := r.conn.server, r.call.Partition, r.result().Next
+func (s *Server) nextCursor(page *router.Call, layout ring.Layout) uint64 {
+	partition, next := page.Partition, page.Results[0].Next
 	switch {
-	case r.result().Code == kv.Elsewhere:
-		renderPage(w, kv.LayoutCursor(layout, kv.AllPartitions, nil), nil)
-		return
+	case page.Results[0].Code == kv.Elsewhere:
+		return kv.LayoutCursor(layout, kv.AllPartitions, nil)
 	case next != nil:
 	case partition == kv.AllPartitions:
 		partition = layout.Count
@@ -169,14 +202,14 @@ func renderScan(w *reply.Writer, r *request, layout ring.Layout) {
 		partition++
 	}
 	var cursor uint64
-	m, onlyEmptyKey := s.config.Store.Map(), r.call.Ops[0].End != nil // that key is in the first partition
+	m, onlyEmptyKey := s.config.Store.Map(), page.Ops[0].End != nil // that key is in the first partition
 	if partition < layout.Count && !onlyEmptyKey {
 		cursor = kv.LayoutCursor(layout, partition, next)
 		if m.Level < kv.LargeLevel {
 			s.cursors.put(cursor, next)
 		}
 	}
-	renderPage(w, cursor, r.result().Keys)
+	return cursor
 }
 
 func renderPage(w *reply.Writer, cursor uint64, keys [][]byte) {
@@ -203,6 +236,10 @@ const (
 //
 // It is a barrier, so it can wait for its pages.
 func listKeys(r *request) {
+	if r.conn.tx != nil {
+		r.runAsScript(callScript, r.args)
+		return
+	}
 	layout := r.conn.server.config.Store.Map().Placement()
 	if layout.Count == 0 {
 		r.fail(noMap)

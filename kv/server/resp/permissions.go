@@ -178,9 +178,10 @@ func (c *conn) reauthorize(t *transaction) {
 // operations.
 var refusedCommand = &command{Command: redis.Command{Flags: redis.ReadOnly}}
 
-// attachRules makes a script carry the current rules of the connection's user. It ignores other requests.
+// attachRules makes a script carry the current rules of the connection's user. It ignores other requests, and the script
+// of RANDOMKEY, whose user need not be allowed to scan.
 func (c *conn) attachRules(r *request) {
-	if ops := r.call.Ops; len(ops) == 1 && ops[0].IsScript() {
+	if ops := r.call.Ops; len(ops) == 1 && ops[0].IsScript() && ops[0].Script != randomKeyScript {
 		r.caller, ops[0].Rules = c.access.user, c.access.user.scriptRules
 	}
 }

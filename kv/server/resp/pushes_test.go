@@ -94,6 +94,7 @@ func (c scriptedConn) TrackSince(_ pubsub.Mark, keys []string) {
 }
 
 func (c scriptedConn) Broadcast(_ []string, done func(error)) { done(c.refusal) }
+func (c scriptedConn) IgnoreWriter(uint64)                    {}
 func (c scriptedConn) Untrack(done func(error))               { done(nil) }
 func (c scriptedConn) Close()                                 {}
 

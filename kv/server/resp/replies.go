@@ -133,6 +133,7 @@ func (w *replyWriter) encodeReplies() (out output, more bool) {
 			r.encodeReply(&w.encoder)
 		}
 		w.server.failures.count(w.encoder.Buf[begin:])
+		r.countCall(w.encoder.Buf[begin:])
 		if r.keyed && r.spec.Is(redis.ReadOnly) {
 			found := countHits(r.call.Results)
 			hits, misses = hits+found, misses+len(r.call.Results)-found

@@ -35,7 +35,6 @@ type request struct {
 	// render writes the reply from the results of the calls.
 	render      func(w *reply.Writer, r *request)
 	translation kv.Translation // for a data command
-	info        *infoReply     // for renderInfo
 
 	bytes       int  // the size of the arguments and of out
 	weight      int  // how many commands in flight it counts as
@@ -161,9 +160,7 @@ func (r *request) addCall(call *router.Call) {
 // command as soon as its last call is done.
 func (r *request) callDone(now time.Duration) {
 	c := r.conn
-	if waited := now - r.timing.submitted; c.server.slowLog.isSlow(r.timing.running + waited) {
-		r.timing.waiting.Store(int64(waited))
-	}
+	r.timing.waiting.Store(int64(now - r.timing.submitted))
 	if r.turn != nil {
 		r.turn.release(1)
 	}
@@ -182,7 +179,7 @@ func (r *request) encodeReply(w *reply.Writer) {
 		return
 	}
 	w.RESP3 = r.out.RESP3
-	if err := r.err(); err != nil && r.info == nil {
+	if err := r.err(); err != nil {
 		w.Error(r.explain(err))
 		return
 	}

@@ -98,16 +98,26 @@ func runScript(r *request) {
 	} else {
 		s, problem = r.conn.server.scripts.learn(r.args[1])
 	}
-	t := &r.translation
-	t.Ops = r.op[:0]
-	if problem == "" {
-		problem = t.TranslateScript(s, r.args[2:], r.spec.Is(redis.ReadOnly), r.out.RESP3)
-	}
 	if problem != "" {
 		r.fail(problem)
 		return
 	}
+	r.submitScript(s, r.args[2:])
+}
+
+// submitScript answers a request with the reply of a script. The arguments begin with the number of keys.
+func (r *request) submitScript(s *kv.Script, args [][]byte) {
+	t := &r.translation
+	t.Ops = r.op[:0]
+	if problem := t.TranslateScript(s, args, r.spec.Is(redis.ReadOnly), r.out.RESP3); problem != "" {
+		r.fail(problem)
+		return
+	}
 	kv.SetDB(t.Ops, r.db)
+	r.conn.markOwnWrites(t.Ops)
+	if s.MayCountSubscribers() {
+		r.conn.addCensus(&t.Ops[0])
+	}
 	r.slow = true
 	r.replyWithAll(t.Ops, renderScript)
 	r.conn.attachRules(r)

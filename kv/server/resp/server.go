@@ -116,6 +116,8 @@ type Config struct {
 	MaxMemory int64
 	// DataBytes returns what counts towards that limit. It may be nil.
 	DataBytes func() uint64
+	// ExpiredKeys returns how many keys have expired in this node's replicas. It may be nil.
+	ExpiredKeys func() uint64
 	// Log may be nil.
 	Log *slog.Logger
 	// Loading reports whether the node is still reading its data from disk. If it is nil, the node is never loading.
@@ -249,6 +251,7 @@ type Server struct {
 
 	lastID atomic.Uint64 // the last connection ID
 
+	pause         atomic.Pointer[clientPause] // or nil
 	sendingBackup atomic.Bool
 	blocked       atomic.Int64 // connections that wait for an element
 	accepted      counter
@@ -261,6 +264,7 @@ type Server struct {
 
 	directReads counter
 	failures    failureCounters
+	stats       commandStats
 
 	slowLog     slowLog
 	monitors    monitorList
@@ -296,6 +300,7 @@ func New(c Config) *Server {
 		conns:           map[*conn]struct{}{},
 		unauthenticated: loginList{max: max(c.MaxConnections/loginShare, minLogins)},
 	}
+	s.stats.init()
 	s.sentinel.init(&s.config)
 	s.users.server.Store(s)
 	tunables := s.slowLog.init()
@@ -452,6 +457,7 @@ func (s *Server) Close() error {
 // stop closes the listeners and calls end for every connection. The order is fixed, so that a simulation repeats.
 func (s *Server) stop(end func(*conn)) {
 	s.sentinel.stop()
+	s.unpause()
 	s.mu.Lock()
 	s.closed = true
 	for l := range s.listeners {

@@ -236,5 +236,6 @@ func configResetStat(r *request) {
 		&s.slowClients} {
 		c.atReset.Store(c.Load())
 	}
+	s.stats.reset(s.expiredKeys())
 	r.out.OK()
 }

@@ -138,13 +138,18 @@ func (c *conn) logDirectRead(spec *command, args [][]byte, took time.Duration) {
 	}
 }
 
+// took returns the duration of a request that is ready, without the time for which it was blocked.
+func (r *request) took() time.Duration {
+	if r.blocked != nil {
+		return r.timing.running
+	}
+	return r.timing.running + time.Duration(r.timing.waiting.Load())
+}
+
 // logIfSlow is called by the writer for a request that is ready.
 func (w *replyWriter) logIfSlow(r *request) {
 	t, l := &r.timing, &w.server.slowLog
-	took := t.running
-	if r.blocked == nil {
-		took += time.Duration(t.waiting.Load())
-	}
+	took := r.took()
 	if !l.isSlow(took) || len(t.args) == 0 {
 		return
 	}

@@ -343,6 +343,25 @@ func (r *request) askHub(question pubsub.Question) (answer pubsub.Answer, ok boo
 		return answer, false
 	}
 	question.Local = c.options.clusterAware
+	return c.awaitAnswer(question)
+}
+
+// addCensus gives a script the subscribers of all channels. Without that, its PUBSUB NUMSUB returns an error.
+func (c *conn) addCensus(script *kv.Op) {
+	if config := &c.server.config; config.PubSub == nil || config.Store.Map().Level < kv.StandaloneLevel {
+		return
+	}
+	channels, ok := c.awaitAnswer(pubsub.Question{About: pubsub.Names})
+	if !ok || len(channels.Names) > wire.MaxCensusNames {
+		return
+	}
+	if subscribers, ok := c.awaitAnswer(pubsub.Question{About: pubsub.Counts, Names: channels.Names}); ok {
+		script.SetCensus(channels.Names, subscribers.Counts)
+	}
+}
+
+// awaitAnswer reports false if the connection ends first.
+func (c *conn) awaitAnswer(question pubsub.Question) (answer pubsub.Answer, ok bool) {
 	answers := make(chan pubsub.Answer, 1)
 	c.server.config.PubSub.Ask(question, func(a pubsub.Answer) { answers <- a })
 	select {

@@ -3,6 +3,7 @@ package resp
 import (
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/understudy-kv/understudy/kv/redis"
 )
@@ -39,15 +40,15 @@ func genericCommands() []*command {
 	const readonly, noscript = redis.ReadOnly, redis.NoScript
 	noKeys := redis.KeySpec{}
 	return inGroup("generic",
-		define("keys pattern", 2, readonly|barrier|nomulti, noKeys, listKeys,
+		define("keys pattern", 2, readonly|barrier, noKeys, listKeys,
 			"Returns the keys in the database that match a pattern."),
-		define("scan cursor [MATCH pattern] [COUNT count] [TYPE type]", -2, readonly|barrier|nomulti, noKeys, scanKeys,
+		define("scan cursor [MATCH pattern] [COUNT count] [TYPE type]", -2, readonly|barrier, noKeys, scanKeys,
 			"Iterates over the keys in the database."),
 		define("wait numreplicas timeout", 3, 0, noKeys, wait,
 			"Returns the minimum number of replicas that hold the connection's writes."),
 		define("waitaof numlocal numreplicas timeout", 4, noscript, noKeys, waitAOF,
 			"Returns 1, and the minimum number of other replicas that have synced the connection's writes."),
-		define("randomkey", 1, readonly|barrier|nomulti, noKeys, randomKey,
+		define("randomkey", 1, readonly|barrier, noKeys, randomKey,
 			"Returns a random key from the database."),
 	)
 }
@@ -90,6 +91,10 @@ func connectionCommands() []*command {
 			"Has no effect, because connections are never evicted."),
 		define("client|no-touch ON | OFF", 3, loading|stale|noscript, noKeys, clientSwitch,
 			"Has no effect, because keys are never evicted."),
+		define("client|pause timeout [WRITE | ALL]", -3, loading|stale|noscript, noKeys, clientPauseCommand,
+			"Delays the commands that this node receives, or only the writes."),
+		define("client|unpause", 2, loading|stale|noscript, noKeys, clientUnpause,
+			"Ends CLIENT PAUSE."),
 		define("client|reply ON | OFF | SKIP", 3, loading|stale|noscript|nomulti, noKeys, clientReply,
 			"Turns replies on or off."),
 		define("client|setinfo LIB-NAME name | LIB-VER version", 4, loading|stale|noscript, noKeys, clientSetInfo,
@@ -126,7 +131,7 @@ func serverCommands() []*command {
 	return inGroup("server",
 		define("command", -1, loading|stale, noKeys, commandRoot,
 			"Describes all commands."),
-		define("info [section [section ...]]", -1, loading|stale|barrier|nomulti, noKeys, info,
+		define("info [section [section ...]]", -1, loading|stale|barrier, noKeys, info,
 			"Returns information and statistics about this node."),
 		define("dbsize", 1, readonly|fast|barrier, noKeys, dbsize,
 			"Returns the number of keys in the database."),
@@ -138,6 +143,10 @@ func serverCommands() []*command {
 			"Exchanges the keys of two databases."),
 		define("role", 1, fast|loading|stale|noscript, noKeys, role,
 			"Returns master on the Redis port, and slave on the replica port."),
+		define("lastsave", 1, fast|loading|stale, noKeys, func(r *request) { r.out.Integer(time.Now().Unix()) },
+			"Returns the current time, because every write is on disk before it is acknowledged."),
+		define("module|list", 2, noscript, noKeys, emptyList,
+			"Returns an empty list, because modules are not supported."),
 		define("time", 1, fast|loading|stale, noKeys, timeOfDay,
 			"Returns this node's current time."),
 		define("command|count", 2, loading|stale, noKeys, commandCount,
@@ -240,9 +249,8 @@ var refusals = []struct{ reason, names string }{
 	{"functions and modules are not supported; use EVAL", "fcall fcall_ro function module"},
 	{"scripts cannot be debugged", "script|debug"},
 	{"a node does not connect to other servers; use DUMP and RESTORE, or understudy backup", "migrate"},
-	{noFiles, "save bgsave bgrewriteaof lastsave"},
+	{noFiles, "save bgsave bgrewriteaof"},
 	{"use the understudy binary to manage nodes and replicas", "shutdown failover replicaof slaveof psync " +
 		"config|rewrite cluster|meet cluster|forget cluster|failover cluster|replicate cluster|reset cluster|setslot"},
-	{"this Redis command is not supported", "debug lolwut " +
-		"client|pause client|unpause memory|doctor memory|malloc-stats"},
+	{"this Redis command is not supported", "debug lolwut memory|doctor memory|malloc-stats"},
 }

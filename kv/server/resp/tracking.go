@@ -1,9 +1,12 @@
 package resp
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"sync/atomic"
+
+	"github.com/cespare/xxhash/v2"
 
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/redis"
@@ -27,7 +30,7 @@ func trackingCommands() []*command {
 			"Decides whether the keys of the next command or transaction are tracked."),
 		define("client|getredir", 2, flags, noKeys, func(r *request) { r.out.Integer(r.conn.tracking.mode.Load().redirectID()) },
 			"Returns the ID of the connection that receives this connection's invalidations."),
-		define("client|tracking ON | OFF [REDIRECT id] [PREFIX prefix [PREFIX prefix ...]] [BCAST] [OPTIN] [OPTOUT]",
+		define("client|tracking ON | OFF [REDIRECT id] [PREFIX prefix [PREFIX prefix ...]] [BCAST] [OPTIN] [OPTOUT] [NOLOOP]",
 			-3, flags|nomulti|barrier, noKeys, clientTracking,
 			"Turns invalidations for client-side caching on or off."),
 		define("client|trackinginfo", 2, flags, noKeys, clientTrackingInfo,
@@ -46,6 +49,7 @@ type tracking struct {
 // A trackingMode holds the options of CLIENT TRACKING ON. They never change.
 type trackingMode struct {
 	broadcast, optIn, optOut bool
+	noLoop                   bool
 	prefixes                 []string
 	redirect                 int64       // the ID of target, or zero without REDIRECT
 	target                   *conn       // receives the invalidations
@@ -68,6 +72,21 @@ func (c *conn) setTrackingMode(mode *trackingMode) {
 		c.server.trackers.Add(1)
 	} else if old != nil && mode == nil {
 		c.server.trackers.Add(-1)
+	}
+}
+
+// writerID identifies the connection among all connections of all nodes and their restarts.
+func (c *conn) writerID() uint64 {
+	return xxhash.Sum64(fmt.Appendf(nil, "%d %d %d", c.server.config.Self, c.created.UnixNano(), c.id)) | 1
+}
+
+// markOwnWrites lets the hub recognize the changes that a connection with NOLOOP makes.
+func (c *conn) markOwnWrites(ops []kv.Op) {
+	if mode := c.tracking.mode.Load(); mode != nil && mode.noLoop {
+		writer := c.writerID()
+		for i := range ops {
+			ops[i].Writer = writer
+		}
 	}
 }
 
@@ -180,7 +199,7 @@ func encodeInvalidation(w *reply.Writer, keys [][]byte) {
 	}
 }
 
-// CLIENT TRACKING ON|OFF [REDIRECT id] [PREFIX prefix ...] [BCAST] [OPTIN] [OPTOUT]
+// CLIENT TRACKING ON|OFF [REDIRECT id] [PREFIX prefix ...] [BCAST] [OPTIN] [OPTOUT] [NOLOOP]
 func clientTracking(r *request) {
 	c := r.conn
 	mode := &trackingMode{target: c}
@@ -211,7 +230,7 @@ func (m *trackingMode) parse(s *Server, options [][]byte) (problem string) {
 		case redis.EqualFold(option, "optout"):
 			m.optOut = true
 		case redis.EqualFold(option, "noloop"):
-			return "ERR NOLOOP is not supported: omit it, and the client also receives invalidations for its own writes"
+			m.noLoop = true
 		case redis.EqualFold(option, "prefix") && len(options) > 1:
 			options = options[1:]
 			if problem = checkLengths("prefix", options[:1], kv.MaxKeyBytes); problem != "" {
@@ -292,6 +311,12 @@ func (c *conn) startTracking(r *request, mode *trackingMode) (problem string) {
 	if problem = c.openHub("client tracking"); problem != "" {
 		return problem
 	}
+	if mode.noLoop {
+		if !c.awaitLevel(kv.StandaloneLevel) {
+			return fmt.Sprintf("ERR NOLOOP needs feature level %d: upgrade all nodes of the cluster", kv.StandaloneLevel)
+		}
+		c.hub.IgnoreWriter(c.writerID())
+	}
 	added := mode.prefixes
 	if mode.broadcast && len(added) == 0 {
 		added = []string{""}
@@ -353,7 +378,8 @@ func clientTrackingInfo(r *request) {
 			set  bool
 		}{
 			{"bcast", mode.broadcast}, {"optin", mode.optIn}, {"caching-yes", mode.optIn && caching},
-			{"optout", mode.optOut}, {"caching-no", mode.optOut && caching}, {"broken_redirect", mode.broken.Load()},
+			{"optout", mode.optOut}, {"caching-no", mode.optOut && caching}, {"noloop", mode.noLoop},
+			{"broken_redirect", mode.broken.Load()},
 		} {
 			if flag.set {
 				flags = append(flags, flag.name)

@@ -337,7 +337,9 @@ func renderExec(w *reply.Writer, r *request) {
 		for _, part := range r.tx.commands {
 			n := len(part.call.Ops)
 			part.call.Results, results = results[:n:n], results[n:]
+			begin := len(w.Buf)
 			part.encodeReply(w)
+			part.countQueuedCall(w.Buf[begin:])
 		}
 	}
 }

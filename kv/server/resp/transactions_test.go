@@ -70,7 +70,6 @@ func TestErrorsThatAbortATransaction(t *testing.T) {
 		"FLUSHALL":              notInMulti,
 		"CLIENT WHAT":           "ERR unknown subcommand 'WHAT'. Try CLIENT HELP.",
 		"DBSIZE":                notInMulti,
-		"INFO":                  notInMulti,
 		"CLIENT REPLY OFF":      notInMulti,
 		"GET {t}" + long(16384): fmt.Sprintf("ERR GET %q… (16387 bytes): kv: key of 16387 bytes exceeds the limit of 16384", "{t}"+long(61)),
 	} {

@@ -1,0 +1,122 @@
+package collection
+
+import (
+	"iter"
+	"slices"
+)
+
+// Redis returns the fields of a small hash in the order of their insertion, and programs rely on that. Here each such
+// field has a rank, in the bits of its key that the hash of its name leaves free, so the order takes no memory. Fields of
+// rank zero come first, in the order of the tree. Only the order is content: a snapshot lists the fields in that order,
+// and replicas may differ in their ranks.
+
+// MaxOrderedFields is the size up to which a hash remembers the order of its fields. A larger hash has no ranks.
+const MaxOrderedFields = 512
+
+const maxRank = 1<<(64-keyBits) - 1
+
+// Elements implements [Collection].
+func (h *Hash) Elements(from int) iter.Seq2[string, string] {
+	return func(yield func(field, value string) bool) { h.each(from, yield) }
+}
+
+// each is Elements. It reports whether yield has always returned true.
+func (h *Hash) each(from int, yield func(field, value string) bool) bool {
+	h.checkRange(from, h.table.Len())
+	if h.table.Len() > MaxOrderedFields {
+		return h.root.ascend(from, func(e element) bool { return yield(e.name, e.value) })
+	}
+	var few [16]element
+	for _, e := range h.appendInOrder(few[:0])[from:] {
+		if !yield(e.name, e.value) {
+			return false
+		}
+	}
+	return true
+}
+
+// appendInOrder appends the fields of a small hash to an empty list.
+func (h *Hash) appendInOrder(list []element) []element {
+	list = slices.Grow(list, h.table.Len())
+	h.root.ascend(0, func(e element) bool {
+		list = append(list, e)
+		return true
+	})
+	slices.SortFunc(list, func(a, b element) int {
+		if a.rank != b.rank {
+			return int(a.rank) - int(b.rank)
+		}
+		return a.compare(b)
+	})
+	return list
+}
+
+func (h *Hash) lastRank() (last uint16) {
+	if h.table.Len() <= MaxOrderedFields {
+		h.root.ascend(0, func(e element) bool {
+			last = max(last, e.rank)
+			return true
+		})
+	}
+	return last
+}
+
+// putRanked adds a field, or replaces its value and keeps its rank. It reports whether the field is new.
+func (h *Hash) putRanked(field, value []byte, inOrder bool) (added bool) {
+	e := element{key: hashOf(field)}
+	i, old, found := h.find(e.key, field)
+	switch n := h.table.Len(); {
+	case found && old == string(value):
+		return false
+	case n > MaxOrderedFields:
+	case found:
+		e.rank = h.pageFrom(i).first().rank
+	case n == MaxOrderedFields:
+		h.ForgetOrder()
+	case inOrder:
+		e.rank = h.nextRank()
+	default: // where an unranked field went among ranked ones would depend on the ranks
+		h.ForgetOrder()
+	}
+	end := i
+	if found {
+		end++
+	}
+	h.splice(i, end, pack(e.packedKey(), field, value))
+	return !found
+}
+
+// nextRank returns a rank above all others. If there is none, it first closes the gaps that deleted fields have left.
+func (h *Hash) nextRank() uint16 {
+	if last := h.lastRank(); last < maxRank {
+		return last + 1
+	}
+	h.rebuild(rankInOrder(h.appendInOrder(nil)))
+	return uint16(h.table.Len() + 1)
+}
+
+// ForgetOrder puts the fields into the order of their hashes.
+func (h *Hash) ForgetOrder() {
+	if h.lastRank() == 0 {
+		return
+	}
+	fields := h.appendInOrder(nil)
+	for i := range fields {
+		fields[i].rank = 0
+	}
+	h.rebuild(fields)
+}
+
+func (h *Hash) rebuild(fields []element) {
+	if h.frozen {
+		panic("collection: a frozen collection is changed")
+	}
+	h.tree = Pacer(nil).buildSorted(builder{}, fields)
+}
+
+func rankInOrder(fields []element) []element {
+	for i := range fields {
+		fields[i].rank = uint16(i + 1)
+	}
+	return fields
+}

@@ -1,0 +1,61 @@
+package kv
+
+import (
+	"bytes"
+	"encoding/binary"
+	"math"
+
+	"github.com/understudy-kv/understudy/kv/redis"
+	"github.com/understudy-kv/understudy/kv/reply"
+)
+
+// Replicas do not know the subscribers. The front end therefore counts them just before it submits a script that may ask,
+// and the counts travel with the script through the log.
+
+// MaxCensusBytes limits the counts that one script carries.
+const MaxCensusBytes = 64 << 10
+
+// MayCountSubscribers reports whether the script's text names PUBSUB NUMSUB.
+func (s *Script) MayCountSubscribers() bool { return s.countsSubscribers }
+
+// SetCensus gives a script's operation the number of subscribers of all channels that have any, unless they exceed
+// [MaxCensusBytes].
+func (o *Op) SetCensus(channels []string, counts []int) {
+	b := binary.AppendUvarint(nil, uint64(len(channels)))
+	for i, channel := range channels {
+		b = binary.AppendUvarint(appendSized(b, []byte(channel)), uint64(counts[i]))
+		if len(b) > MaxCensusBytes {
+			return
+		}
+	}
+	o.Expected = b
+}
+
+// pubsub answers PUBSUB NUMSUB.
+func (r *scriptRun) pubsub(args [][]byte, w *reply.Writer) {
+	census := r.op.Expected
+	switch {
+	case !redis.EqualFold(args[1], "numsub"):
+		w.Error("ERR This Redis command is not allowed from script")
+	case len(census) == 0:
+		w.Error("ERR PUBSUB NUMSUB needs a script from a Redis client that has NUMSUB in its text, and at most 64 KiB of subscribed channel names")
+	default:
+		w.Array(2 * len(args[2:]))
+		for _, channel := range args[2:] {
+			r.charge(1 + (len(census)+len(channel))/8)
+			w.Bulk(channel)
+			w.Integer(subscribersIn(census, channel))
+		}
+	}
+}
+
+func subscribersIn(census, channel []byte) int64 {
+	r := stateReader{rest: census}
+	for n := r.uvarint(MaxCensusBytes); n > 0 && r.whole(); n-- {
+		name, count := r.sized(MaxCensusBytes), r.uvarint(math.MaxInt32)
+		if r.whole() && bytes.Equal(name, channel) {
+			return int64(count)
+		}
+	}
+	return 0
+}
