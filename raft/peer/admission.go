@@ -207,9 +207,9 @@ func (p *Peer) admitEntries(ctx actors.Context, from actors.Ref, m raft.Message)
 
 // purposeOfEntries returns the purpose under which a follower requests the space for its leader's entries.
 func (p *Peer) purposeOfEntries(m *raft.Message) Purpose {
-	committed := m.Commit >= m.Entries[len(m.Entries)-1].Index
+	committed := m.Commit > m.Index // the group has continued without this replica
 	switch {
-	case p.space.dropped && m.Commit <= m.Index: // the group may be unable to continue without them
+	case p.space.dropped && !committed: // the group may be unable to continue without them
 		return Essential
 	case slices.ContainsFunc(m.Entries, p.grows):
 		return AcceptedGrowth

@@ -119,7 +119,8 @@ func (p *Planner) judge(q *request, late bool) verdict {
 	case q.For == peer.Essential:
 		fits = journalCanTake
 	case q.For == peer.Backlog:
-		fits = journalCanTake && bytes <= l.Available()-l.forDeletions()/2
+		breaksInvariant := l.canCompact() && int64(q.Bytes) > max(l.journalRoom(), l.shortBytes())
+		fits = journalCanTake && !breaksInvariant && bytes <= l.Available()-l.forDeletions()/2
 	case q.For == peer.NoGrowth, q.For == peer.Deletion: // where compaction cannot help, only deletions can
 		leavesDeletions := q.For == peer.Deletion || bytes <= l.Available()-l.forDeletions()
 		fits = journalCanTake && leavesDeletions && int64(q.Bytes) <= max(l.journalRoom(), l.shortBytes())

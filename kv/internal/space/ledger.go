@@ -94,7 +94,8 @@ func (l *ledger) forLogs() int64 {
 }
 
 // forDeletions returns the last space, which leaders give only to deletions. A follower that catches up may use half of it.
-func (l *ledger) forDeletions() int64 { return l.base() / 2 }
+// It must also take the snapshot that is left after the deletions, or they would free nothing.
+func (l *ledger) forDeletions() int64 { return max(l.base(), min(l.largest, maxSnapshotReserve)) / 2 }
 
 // shortBytes is the length of the longest command that is granted whenever the journal can take it. Logs that are
 // shorter together are not worth a compaction.

@@ -106,7 +106,7 @@ func TestAnswers(t *testing.T) {
 	compacting := situation{available: 512 * mb, replica: peer.DiskUse{Next: 500 * mb, Log: 90 * mb}, journal: 90 * mb}
 	barelyCompacting := situation{available: 504 * mb, replica: compacting.replica, journal: 90 * mb}
 	nearlyBlocked := situation{available: 8 * mb, replica: data}
-	crowded := situation{available: 100 * mb, replica: data}
+	crowded := situation{available: 200 * mb, replica: data}
 	fullFollower := situation{available: 1100 * mb, replica: data, follower: Capacity{State: wire.DiskFull, Credit: 16 * mb}}
 	smallFollower := situation{available: 1100 * mb, replica: data, follower: Capacity{Credit: 8 * mb, Slack: mb}}
 	reclaimingFollower := smallFollower
@@ -133,7 +133,9 @@ func TestAnswers(t *testing.T) {
 		{"a short command while a snapshot barely fits", barelyCompacting, peer.Deletion, 100, peer.SpaceAnswer{Busy: true}},
 		{"a long command where compaction cannot help", crowded, peer.NoGrowth, 10 * mb, peer.SpaceAnswer{}},
 		{"entries that the group needs", crowded, peer.Essential, 10 * mb, peer.SpaceAnswer{Granted: true}},
-		{"a backlog that fits", nearlyBlocked, peer.Backlog, mb, peer.SpaceAnswer{Granted: true}},
+		{"a pop that would use the space of a shrunken snapshot", situation{available: 100 * mb, replica: data}, peer.NoGrowth, 100, peer.SpaceAnswer{}},
+		{"a backlog that would take the space of a snapshot", full, peer.Backlog, 200 * mb, peer.SpaceAnswer{}},
+		{"a backlog that fits", crowded, peer.Backlog, mb, peer.SpaceAnswer{Granted: true}},
 		{"a backlog that would use the last quarter of the base", situation{available: 4 * mb, replica: data}, peer.Backlog, 100, peer.SpaceAnswer{}},
 		{"a write for a full follower", fullFollower, peer.NewGrowth, 1, peer.SpaceAnswer{}},
 		{"a write for a follower with a small volume", smallFollower, peer.NewGrowth, 10 * mb, peer.SpaceAnswer{}},
