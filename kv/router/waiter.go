@@ -341,6 +341,9 @@ func (t *ticket) popDone(pop *Call) {
 		w.finish(nil, failure)
 		return
 	default:
+		if pop.ticket == nil {
+			t.line.verifyLayout()
+		}
 		w.rejoin()
 	}
 	w.advance()

@@ -31,6 +31,13 @@ func (w *waiter) hasMoved() bool {
 	return w.spans != (partitionOfAll(w.call.Ops, &a.layout) == Everywhere) // the destination of a move may have moved
 }
 
+// verifyLayout reads a key of the line, which is misplaced if the key has moved. A pop that has gone through the
+// coordinator does not show that, and the old leader would give its waiter one futile turn after the other.
+func (l *line) verifyLayout() {
+	db, key := kv.SplitKey(l.keys[0])
+	l.partition.actor.submit(&Call{Ops: []kv.Op{{Kind: kv.Exists, DB: db, Key: []byte(key)}}, Linearizable: true, Done: func(*Call) {}})
+}
+
 // follow replaces the tickets of a waiter without a pop by tickets for the router's layout.
 func (w *waiter) follow() {
 	a := w.call.actor
