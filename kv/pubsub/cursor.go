@@ -38,6 +38,7 @@ type cursor struct {
 	searching bool
 	askedAt   time.Duration // when the leader was asked for a batch, if asked is set
 	asked     bool
+	roundTrip time.Duration // of the last answer; a distant leader must not be searched for again and again
 	heardAt   time.Duration // of the last batch, or when the cursor started
 	usedAt    time.Duration
 
@@ -115,7 +116,7 @@ func (a *Actor) maintain(ctx actors.Context, c *cursor, needed bool) {
 		c.state = guessed
 	}
 	switch {
-	case c.searching || c.layoutAfter != 0 || (c.asked && a.now-c.askedAt >= searchAfter):
+	case c.searching || c.layoutAfter != 0 || (c.asked && a.now-c.askedAt >= searchAfter+c.roundTrip):
 		a.askForMap(ctx, mapInterval)
 		a.search(ctx, c)
 	case !c.asked && a.now-c.heardAt >= renewAfter:
@@ -252,6 +253,9 @@ func (a *Actor) receiveBatch(ctx actors.Context, from actors.NodeID, m wire.Feed
 		return
 	case m.From != c.at:
 		return // a repeat
+	}
+	if c.asked {
+		c.roundTrip = min(a.now-c.askedAt, time.Second)
 	}
 	confirmed := c.state == following || c.state == guessed
 	a.progress = a.progress || c.state != following || a.silent(c)
