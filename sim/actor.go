@@ -53,8 +53,10 @@ func (n *node) spawn(from *address, name string, code actors.Actor) actors.Ref {
 	if r, holds := code.(actors.Releaser); holds {
 		n.releasers = append(n.releasers, r)
 	}
-	a.context = context{actor: a, self: self,
-		rand: n.world.Stream("rand", uint64(n.id), n.incarnation, mixString(0, name))}
+	if n.random[name] == nil {
+		n.random[name] = n.world.Stream("rand", uint64(n.id), n.incarnation, mixString(0, name))
+	}
+	a.context = context{actor: a, self: self, rand: n.random[name]}
 	n.actors[name] = a
 	n.order = append(n.order, a)
 	n.world.recordActor(Spawned, a)

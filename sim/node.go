@@ -29,12 +29,13 @@ type node struct {
 
 	// The rest is of one incarnation.
 	actors   map[string]*actor
-	recent   [recentMax]*actor // of these some that packets came for, by their hash
-	order    []*actor          // by when they were spawned
-	ready    []*actor          // those with mail, except current
-	current  *actor            // whose run it is
-	runLeft  int               // messages that remain of the run
-	received bool              // whether the run handed over any
+	random   map[string]*Stream // by name, so that an actor does not repeat the numbers of its predecessor
+	recent   [recentMax]*actor  // of these some that packets came for, by their hash
+	order    []*actor           // by when they were spawned
+	ready    []*actor           // those with mail, except current
+	current  *actor             // whose run it is
+	runLeft  int                // messages that remain of the run
+	received bool               // whether the run handed over any
 	schedule *Stream
 	stepSeq  uint64 // of the queue's item that is the next step, or 0
 	free     time.Duration
@@ -209,6 +210,7 @@ func (n *node) start() {
 	n.up = true
 	n.incarnation++
 	n.actors = make(map[string]*actor)
+	n.random = make(map[string]*Stream)
 	n.schedule = w.Stream("schedule", uint64(n.id), n.incarnation)
 	n.clock.restart(w.Stream("clock", uint64(n.id), n.incarnation).Between(0, clockStartMax))
 	w.recordNode(Restarted, n, n.incarnation)
