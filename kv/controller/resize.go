@@ -74,7 +74,8 @@ func (r *round) prepareResize() {
 		}
 	}
 	if away := filter(r.memberIDs(), func(id ring.NodeID) bool { return !r.nodes[id].serves() }); len(away) > 0 && r.m.Founding == 0 {
-		r.resizeWaits(fmt.Sprintf("%s is not ready without %s", ring.GroupName(unprepared[0].p), directory.NodeNames(away)))
+		r.resizeWaits(fmt.Sprintf("%s is not ready without %s, which must return or be removed",
+			ring.GroupName(unprepared[0].p), directory.NodeNames(away)))
 	} else if r.m.Founding > 0 {
 		r.hurry()
 	}

@@ -62,6 +62,7 @@ type monitor struct {
 	detector  *check.Detector
 	decisions *decisions
 	waits     []wire.Wait // the waits that a controller last reported
+	paused    string      // why a coordinator has last paused a change of the partition count
 	// forgotten is called for each node that ceases to be a member.
 	forgotten func(actors.NodeID)
 	// tooLate reports whether an initial member can no longer be admitted.
@@ -433,6 +434,9 @@ func (o *monitor) observeElastic(e *sim.Event) {
 		}
 		if m.Directory.Raft.Role == raft.Leader {
 			o.waits = m.Waits
+		}
+		if m.Coordinator.Paused != "" {
+			o.paused = m.Coordinator.Paused
 		}
 	case message.Request:
 		if e.Packet == 0 && e.To == peerOf(e.Node, ring.Directory) {

@@ -36,7 +36,8 @@ func (r *run) movesWaitForRoom() bool {
 }
 
 func (r *run) resizeWaitsForRoom() bool {
-	return slices.ContainsFunc(r.monitor.waits, func(w wire.Wait) bool { return w.Resize && strings.Contains(w.Reason, "raise --max-memory") })
+	lacksMemory := func(w wire.Wait) bool { return w.Resize && strings.Contains(w.Reason, "raise --max-memory") }
+	return r.newestMap().Resizing() && (slices.ContainsFunc(r.monitor.waits, lacksMemory) || strings.Contains(r.monitor.paused, "memory limit"))
 }
 
 // makeRoom does what the operator of a healed cluster must do if the workload has filled it so far that replicas or keys

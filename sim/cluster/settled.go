@@ -81,12 +81,12 @@ func (r *run) addMissingServer() {
 }
 
 // lacksLevel reports whether a partition has not been raised to the newest level. A dead member excuses that,
-// unless the plan needs the level.
+// unless the plan or a change of the partition count needs the level.
 func (r *run) lacksLevel() bool {
 	m := r.newestMap()
 	for p := range r.partitions() {
 		if store := r.monitor.newest[groupAt(p)]; store == nil || store.Summary().Level < r.newestLevel() {
-			return r.plan.NeedsTypes() || !slices.ContainsFunc(m.Members, m.Dead)
+			return r.plan.NeedsTypes() || m.Resizing() || !slices.ContainsFunc(m.Members, m.Dead)
 		}
 	}
 	return false
