@@ -141,7 +141,7 @@ func (a *Actor) adopt(m ring.Map) {
 	a.m = m
 	switch {
 	case len(a.parts) == 0:
-		a.single = m.Span() == 1
+		a.single = m.Span() == 1 && !m.Layout.Changing() // a router may learn of a change from a store, before its map has it
 	case m.Span() > 1 || m.Layout.Number != before.Layout.Number:
 		a.copyAllGroups()
 	}

@@ -49,6 +49,16 @@ func TestASinglePartitionIsCopiedFromANewSnapshot(t *testing.T) {
 	}
 }
 
+func TestAChangeThatOnlyTheLayoutShowsNeedsACommonCut(t *testing.T) {
+	layout := ring.Layout{Number: 5, Epoch: 2, Count: 1, Next: 3, Until: "m"}
+	m := ring.Map{Owners: [][]ring.NodeID{{1}, {1}, {1}}, Level: kv.LayoutLevel, Layout: layout}
+	page := func(time.Duration) message.LogPage { return message.LogPage{SnapshotIndex: 6, SnapshotStamp: 60} }
+	cut, err := backUpSinglePartition(t, m, kv.Result{Code: kv.OK, Version: 3, Next: layout.AppendTo(nil)}, page)
+	if err != nil || len(cut.Partitions) != 3 {
+		t.Errorf("copied %d of 3 partitions: %v", len(cut.Partitions), err)
+	}
+}
+
 // The map shows a cluster that has gone from three partitions down to one.
 func TestSpareGroupsAreCopiedOnlyForACommonCut(t *testing.T) {
 	m := ring.Map{Owners: [][]ring.NodeID{{1}, {1}, {1}}, Level: kv.LayoutLevel, Layout: ring.Layout{Number: 4, Epoch: 1, Count: 1}}
