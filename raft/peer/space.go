@@ -73,6 +73,8 @@ type DiskUse struct {
 	Pending int
 	// Unclaimed is how much data the ceilings of the pending entries permit beyond what the node has granted for them.
 	Unclaimed int
+	// Asking means that the replica awaits a [SpaceAnswer], so Pending lacks a grant that may be on its way.
+	Asking bool
 	// Next is the length of the next snapshot, and Growth is how much that exceeds the newest snapshot. Growth is
 	// negative after deletions.
 	Next, Growth int
@@ -195,6 +197,7 @@ func (p *Peer) reportDiskUse(ctx actors.Context) {
 		u.Busy, u.Extra = true, u.Extra+space.releasedBytes
 	}
 	u.Leads, u.Unclaimed = p.leadingTerm() != 0, max(p.highestCeiling()-estimate-space.funded, 0)
+	u.Asking = space.asking
 	u.Starved = space.starved && p.applied == space.starvedAt
 	old := &space.reported
 	step := max(min(old.Log/8, cmp.Or(space.limits.Share, 4*mostUseStep)/4, mostUseStep), leastUseStep)

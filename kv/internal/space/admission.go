@@ -32,6 +32,7 @@ const (
 
 // Request takes the request of a replica. This or a later plan answers it.
 func (p *Planner) Request(now time.Duration, q peer.SpaceRequest) {
+	delete(p.granted, q.Group)
 	if p.replica(q.Group) != nil {
 		p.requests = append(p.requests, request{q, now})
 	}
@@ -79,6 +80,7 @@ func (p *Planner) answerRequests() {
 			return false
 		case v == granted:
 			p.ledger.admit(p.replica(q.Group), q.Bytes)
+			p.granted[q.Group] = q.Bytes
 		case v == denied && isEntries:
 			p.starvedUntil = p.now + starvedTime
 		}

@@ -60,9 +60,10 @@ type Planner struct {
 	cluster      cluster
 	changedBytes int64 // of logs, states and snapshots, since the last plan
 
-	requests     []request     // that wait, the oldest first
-	starvedUntil time.Duration // see starvedTime
-	fetchFailed  time.Duration // for lack of space, the last time
+	requests     []request            // that wait, the oldest first
+	granted      map[raft.GroupID]int // the bytes of each grant that its replica may not have received yet
+	starvedUntil time.Duration        // see starvedTime
+	fetchFailed  time.Duration        // for lack of space, the last time
 	reclaimer    reclaimer
 	idleness     idleness
 
@@ -100,7 +101,7 @@ type Answer struct {
 func New(c Config) *Planner {
 	c.PieceBytes = cmp.Or(c.PieceBytes, snapshot.PieceBytes)
 	c.GenerationBytes = cmp.Or(c.GenerationBytes, journal.DefaultGenerationBytes)
-	return &Planner{config: c}
+	return &Planner{config: c, granted: map[raft.GroupID]int{}}
 }
 
 // Recovered reports that the node has read its journal and started its replicas. No space is reclaimed earlier.
@@ -139,6 +140,9 @@ func (p *Planner) ReportReplica(now time.Duration, volume actors.Space, u peer.D
 	known := p.replica(u.Group)
 	if known == nil {
 		return false
+	}
+	if u.Asking {
+		u.Pending += p.granted[u.Group]
 	}
 	old := *known
 	*known = u

@@ -152,6 +152,18 @@ func TestAnswers(t *testing.T) {
 	}
 }
 
+func TestAReportThatCrossesAGrantDoesNotFreeItsSpace(t *testing.T) {
+	s := situation{available: 1100 * mb, replica: peer.DiskUse{Group: 1, Next: 500 * mb, Asking: true}}
+	p := s.planner()
+	for _, want := range []bool{true, false} {
+		p.Request(0, peer.SpaceRequest{Group: 1, Bytes: 150 * mb, For: peer.NewGrowth})
+		if got := p.Plan(maxWait, s.volume()).Answers; len(got) != 1 || got[0].Granted != want {
+			t.Fatalf("the answers are %+v, want a grant: %v", got, want)
+		}
+		p.ReportReplica(maxWait, s.volume(), s.replica)
+	}
+}
+
 func TestCapacityShowsThatCreditIsBeingReclaimed(t *testing.T) {
 	for journal, want := range map[int]bool{0: false, 200 * mb: true} {
 		s := situation{available: 650 * mb, replica: peer.DiskUse{Next: 500 * mb, Log: journal}, journal: journal}
