@@ -57,7 +57,8 @@ func (c command) blocking(d time.Duration) command {
 func (c command) name() string { return strings.ToUpper(c.words[0]) }
 
 // containers are the commands that have subcommands.
-var containers = strings.Fields("ACL CLIENT CLUSTER COMMAND CONFIG FUNCTION LATENCY MEMORY OBJECT PUBSUB SCRIPT SLOWLOG XGROUP XINFO")
+var containers = strings.Fields(`ACL CLIENT CLUSTER COMMAND CONFIG FUNCTION LATENCY MEMORY MODULE OBJECT PUBSUB SCRIPT SLOWLOG
+	XGROUP XINFO`)
 
 // fullName includes the subcommand, as in "CLIENT LIST".
 func (c command) fullName() string {

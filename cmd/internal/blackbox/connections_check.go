@@ -110,7 +110,7 @@ func (m *connectionModel) reply(line string) string {
 	switch {
 	case !m.inMulti || direct:
 		pattern = m.run(line)
-	case strings.HasPrefix(line, "CLIENT REPLY"), strings.HasPrefix(line, "INFO"):
+	case strings.HasPrefix(line, "CLIENT REPLY"):
 		m.aborted, pattern = true, "-ERR Command not allowed inside a transaction"
 	case strings.Contains(patternOf(fixedReplies, line), rejected):
 		m.aborted, pattern = true, m.run(line)

@@ -114,6 +114,7 @@ var fixedReplies = []expectation{
 
 	{"JUNK a b", rejected + "-ERR unknown command '…', with args beginning with: 'a' 'b' "},
 	{"SAVE", rejected + "-ERR unknown command '…': every write is on disk …"},
+	{"SENTINEL MASTERS", rejected + "-ERR …"},
 	{"CLIENT junk", rejected + "-ERR unknown subcommand 'junk'. Try CLIENT HELP."},
 	{"MEMORY DOCTOR", rejected + "-ERR unknown subcommand 'DOCTOR': this Redis command is not supported"},
 	{"ECHO", rejected + "-ERR wrong number of arguments for 'echo' command"},

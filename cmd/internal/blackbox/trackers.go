@@ -215,7 +215,7 @@ func (t *tracker) consider(pair cachePair) {
 func (t *tracker) misconfigure() {
 	on := []string{"CLIENT", "TRACKING", "ON"}
 	invalid := []command{
-		read(on, "NOLOOP"), read(on, "PREFIX", "caches:"), read(on, "OPTIN", "OPTOUT"), read(on, "BCAST", "OPTIN"),
+		read(on, "PREFIX", "caches:"), read(on, "OPTIN", "OPTOUT"), read(on, "BCAST", "OPTIN"),
 		read(on, "REDIRECT", 1<<30), read(on, "REDIRECT", "me"), read(on, "BCAST", "PREFIX", "caches:", "PREFIX", "caches:a"),
 		read(on, "LATER"), read("CLIENT", "TRACKING", "LATER"), read("CLIENT", "CACHING", "LATER"),
 	}

@@ -13,8 +13,8 @@ import (
 // conditions are the workloads and errors that every way to write must meet.
 var conditions = []string{"pubsub", "caches", "expiry", "replicas", "users", "OOM", "MISCONF"}
 
-// alwaysRejected are the commands that have no successful reply (docs/redis.md).
-var alwaysRejected = []string{"ACL LOAD", "ACL SAVE", "OBJECT FREQ", "OBJECT IDLETIME", "SCRIPT KILL"}
+// alwaysRejected are the commands that have no successful reply at the Redis port (docs/redis.md).
+var alwaysRejected = []string{"ACL LOAD", "ACL SAVE", "OBJECT FREQ", "OBJECT IDLETIME", "SCRIPT KILL", "SENTINEL"}
 
 // gaps describes the commands that have never succeeded, and the combinations of features that were never tried.
 func (t *tally) gaps() (gaps []string) {
