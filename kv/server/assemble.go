@@ -229,6 +229,9 @@ func (s *Server) connect(c nodeConfig, peers net.Listener, limits tcp.Limits, ol
 		Visit: s.engine.Visit,
 		OnRefused: func(id actors.NodeID) {
 			s.engine.Send(actors.Ref{Node: actors.NodeID(c.self.ID), Name: wire.Name}, peer.NodeEnded{Node: id})
+			if redis := s.counted.Load(); redis != nil {
+				redis.NodeRefused(ring.NodeID(id))
+			}
 		},
 	}))
 	if err == nil {

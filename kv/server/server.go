@@ -40,7 +40,7 @@ type Server struct {
 	oldClients *oldClients
 	router     *nodeRouter
 	redis      *resp.Server
-	counted    atomic.Pointer[resp.Server] // redis, for the node's actor, which starts earlier
+	counted    atomic.Pointer[resp.Server] // redis, for the node's actor and the transport, which start earlier
 	exporter   admin.Exporter              // may be nil
 	monitor    *admin.Monitor
 	http       *admin.Server

@@ -24,6 +24,8 @@ const (
 	watchInterval = 100 * time.Millisecond
 	// switchTimeout is how long a client waits for the directory group. Libraries give Sentinels little time.
 	switchTimeout = 200 * time.Millisecond
+	// failoverTimeout is how long a client waits for a master that answers.
+	failoverTimeout = 2 * time.Second
 )
 
 // A sentinel chooses the master for Sentinel clients. It is safe for concurrent use.
@@ -39,6 +41,18 @@ type sentinel struct {
 
 	heard   []wire.Hearing
 	heardAt time.Time
+
+	refused   ring.NodeID // the last master that has refused a connection
+	refusedAt time.Time
+}
+
+// NodeRefused reports that another node has refused a connection. If it is the Sentinel master, it counts as down at once.
+func (s *Server) NodeRefused(id ring.NodeID) {
+	s.sentinel.mu.Lock()
+	defer s.sentinel.mu.Unlock()
+	if id == s.sentinel.master.ID {
+		s.sentinel.refused, s.sentinel.refusedAt = id, time.Now()
+	}
 }
 
 func (s *sentinel) init(c *Config) {
@@ -59,6 +73,11 @@ func (s *sentinel) view() sentinelView {
 		v.silent[ring.NodeID(h.Node)] = h.Silent
 	}
 	v.master = s.adopt(v.Map)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.refused == v.master.ID && time.Since(s.refusedAt) < time.Second {
+		v.silent[s.refused] = true
+	}
 	return v
 }
 
@@ -123,6 +142,35 @@ func (s *sentinel) resolve() sentinelView {
 		v.master = s.replace(ctx, v)
 	}
 	return v
+}
+
+// awaitMaster is resolve, but waits through a failover. Clients ask just after their master has died, before it counts as
+// down. If they are sent to it again, some pause for seconds, and others return an error.
+func (s *sentinel) awaitMaster() sentinelView {
+	ctx, cancel := context.WithTimeout(s.life, failoverTimeout)
+	defer cancel()
+	for {
+		v := s.resolve()
+		if v.isCutOff() || (v.serves(v.master.ID) && s.answers(ctx, v.master.ID)) {
+			return v
+		}
+		select {
+		case <-ctx.Done():
+			return v
+		case <-time.After(watchInterval / 2):
+		}
+	}
+}
+
+// answers reports whether a node answers now.
+func (s *sentinel) answers(ctx context.Context, id ring.NodeID) bool {
+	if id == s.config.Self || s.config.Directory == nil {
+		return true
+	}
+	ctx, cancel := context.WithTimeout(ctx, failoverTimeout/4)
+	defer cancel()
+	_, err := s.config.Directory.Status(ctx, actors.NodeID(id))
+	return err == nil
 }
 
 // replace switches to a successor if there is one, and returns the master.

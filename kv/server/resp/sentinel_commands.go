@@ -47,7 +47,7 @@ func withMasterName(describe func(r *request, v sentinelView, name string)) func
 //
 // A node that is cut off replies null, so that the client asks the next Sentinel.
 func masterAddress(r *request) {
-	v := r.conn.server.sentinel.resolve()
+	v := r.conn.server.sentinel.awaitMaster()
 	if v.master.ID == 0 || v.isCutOff() || !slices.Contains(v.Settings.MasterNames(), string(r.args[2])) {
 		r.out.NullArray()
 		return
@@ -58,7 +58,7 @@ func masterAddress(r *request) {
 
 // SENTINEL MASTERS
 func describeMasters(r *request) {
-	v := r.conn.server.sentinel.resolve()
+	v := r.conn.server.sentinel.awaitMaster()
 	if v.master.ID == 0 {
 		r.out.Array(0)
 		return
