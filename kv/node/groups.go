@@ -69,6 +69,16 @@ func (n *Node) mayHaveLost(p int) bool {
 	return n.damaged
 }
 
+// expectAddedGroups makes new damage durable for the groups that are just starting. The next process would otherwise
+// take it for old damage, and might vote twice in a term.
+func (n *Node) expectAddedGroups(j *journal.Journal, self ring.NodeID) {
+	for _, p := range n.config.Map.PartitionsOf(self) {
+		if n.config.Map.IsFounding(p) {
+			j.Expect(wire.Group(p))
+		}
+	}
+}
+
 // logResize logs how a change of the partition count has advanced between two maps.
 func logResize(ctx actors.Context, old, m ring.Map) {
 	switch {

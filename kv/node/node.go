@@ -219,10 +219,12 @@ func (n *Node) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 		snapshots := n.config.Snapshots
 		snapshots.Owner = ctx.Self()
 		ctx.Spawn(snapshot.Name, snapshot.New(snapshots))
-		ctx.Spawn(journal.Name, journal.New(journal.Config{
+		j := journal.New(journal.Config{
 			Owner: ctx.Self(), GenerationBytes: n.config.GenerationBytes, CopyBytes: n.config.PieceBytes, ReportSize: true,
 			Scale: n.config.Scale,
-		}))
+		})
+		n.expectAddedGroups(j, ring.NodeID(ctx.Self().Node))
+		ctx.Spawn(journal.Name, j)
 		if first := n.config.Map; first.Elastic() {
 			ctx.Spawn(mapWriterName, &mapWriter{owner: ctx.Self(), first: first.Epoch, newest: directory.State{Map: first, Users: n.config.Users}})
 		}

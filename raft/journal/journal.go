@@ -120,8 +120,9 @@ func (c Config) withDefaults() Config {
 // A Journal is the actor that writes the log. Create one with [New].
 type Journal struct {
 	config       Config
-	recovery     *recovery // nil once the journal takes appends
-	replay       *Replay   // the state of all groups, with what is not durable yet
+	recovery     *recovery      // nil once the journal takes appends
+	expected     []raft.GroupID // see [Journal.Expect]
+	replay       *Replay        // the state of all groups, with what is not durable yet
 	current      generation
 	next         *nextGeneration // or nil
 	highest      uint64          // number of a generation ever begun: none is used twice

@@ -158,8 +158,17 @@ func (j *Journal) salvage(ctx actors.Context) {
 			}
 		}
 	}
+	for _, id := range j.expected {
+		if j.replay.groups[id] == nil {
+			j.replay.group(id).state.Damaged = true
+		}
+	}
 	j.openNext(ctx.Disk()) // step 6
 }
+
+// Expect names a group that is recorded as damaged if the journal finds damage at this start, even if nothing of the group
+// is left. It must be called before the journal starts.
+func (j *Journal) Expect(g raft.GroupID) { j.expected = append(j.expected, g) }
 
 // finishRecovery tells the owner what was found.
 func (j *Journal) finishRecovery(ctx actors.Context) {

@@ -106,6 +106,19 @@ func TestDamageIsRemembered(t *testing.T) {
 	}
 }
 
+func TestAnExpectedGroupStaysDamagedAfterARestart(t *testing.T) {
+	w := create(journal.Config{})
+	w.journal.Expect(7)
+	w.damaged("journal-1", 0)
+	w.repaired(t)
+	next := create(journal.Config{})
+	next.put(w.newest, w.records()...)
+	next.turn(actors.Started{})
+	if states := next.recovered(t); len(states) != 1 || states[0].Group != 7 || !states[0].State.Damaged {
+		t.Errorf("recovered %+v, want the damaged group 7", states)
+	}
+}
+
 func TestEmptyDamagedJournalIsNotNew(t *testing.T) {
 	for _, name := range []string{"journal-1", "journal-9"} {
 		w := create(journal.Config{})

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/journal"
 	"github.com/understudy-kv/understudy/raft/snapshot"
 	"github.com/understudy-kv/understudy/sim"
@@ -24,11 +25,23 @@ func (r *run) watchOfflineReads() {
 		if !is {
 			return
 		}
-		if offline, read := r.offlineReads[e.Node]; read && !reflect.DeepEqual(offline, online) {
+		if offline, read := r.offlineReads[e.Node]; read && !reflect.DeepEqual(withoutLostGroups(offline), withoutLostGroups(online)) {
 			r.failf(check.Recovery, "node %v recovered something other than an offline read of its journal\noffline: %+v\nrecovered: %+v",
 				e.Node, offline, online)
 		}
 	})
+}
+
+// withoutLostGroups drops the groups of which new damage has left nothing. Only a running node knows to record them.
+func withoutLostGroups(r journal.Recovered) journal.Recovered {
+	all := r.States
+	r.States = nil
+	for _, s := range all {
+		if !r.NewlyDamaged || !reflect.DeepEqual(s.State, raft.State{Damaged: true}) {
+			r.States = append(r.States, s)
+		}
+	}
+	return r
 }
 
 // readOffline reads the journal and the snapshots of a server that is about to start.
