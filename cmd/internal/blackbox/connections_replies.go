@@ -87,6 +87,8 @@ var fixedReplies = []expectation{
 	{"LATENCY HISTORY event", "*[]"},
 	{"LATENCY HISTOGRAM", "<map>[]"},
 	{"LATENCY RESET", ":0"},
+	{"LOLWUT", "<text>Understudy …"},
+	{"MEMORY MALLOC-STATS", "<text>Stats …"},
 	{"LASTSAVE", ":…"},
 	{"MODULE LIST", "*[]"},
 	{"CLIENT PAUSE 1", "+OK"},

@@ -80,16 +80,6 @@ func commandDocs(r *request) {
 // COMMAND GETKEYS command [arg ...]
 func commandGetKeys(r *request) { r.listKeysOf(func(key []byte, _ acl.Access) { r.out.Bulk(key) }) }
 
-// COMMAND GETKEYSANDFLAGS command [arg ...]
-func commandGetKeysAndFlags(r *request) {
-	flags := [...][]string{0: {"RO"}, acl.Read: {"RO", "access"}, acl.Write: {"RW", "update"}, acl.ReadWrite: {"RW", "access", "update"}}
-	r.listKeysOf(func(key []byte, access acl.Access) {
-		r.out.Array(2)
-		r.out.Bulk(key)
-		r.encodeNames(flags[access])
-	})
-}
-
 // listKeysOf replies with an item for each key of the command that follows the subcommand.
 func (r *request) listKeysOf(item func(key []byte, access acl.Access)) {
 	args := r.args[2:]

@@ -145,6 +145,10 @@ func serverCommands() []*command {
 			"Returns master on the Redis port, and slave on the replica port."),
 		define("lastsave", 1, fast|loading|stale, noKeys, func(r *request) { r.out.Integer(time.Now().Unix()) },
 			"Returns the current time, because every write is on disk before it is acknowledged."),
+		define("lolwut [VERSION version]", -1, readonly|fast, noKeys, func(r *request) { r.out.Verbatim("Understudy for Redis ver. 7.4.0\n") },
+			"Returns the version of Redis that the node reports."),
+		define("memory|malloc-stats", 2, 0, noKeys, func(r *request) { r.out.Verbatim("Stats not supported for the current allocator") },
+			"Returns what Redis returns without jemalloc."),
 		define("module|list", 2, noscript, noKeys, emptyList,
 			"Returns an empty list, because modules are not supported."),
 		define("time", 1, fast|loading|stale, noKeys, timeOfDay,
@@ -252,5 +256,5 @@ var refusals = []struct{ reason, names string }{
 	{noFiles, "save bgsave bgrewriteaof"},
 	{"use the understudy binary to manage nodes and replicas", "shutdown failover replicaof slaveof psync " +
 		"config|rewrite cluster|meet cluster|forget cluster|failover cluster|replicate cluster|reset cluster|setslot"},
-	{"this Redis command is not supported", "debug lolwut memory|doctor memory|malloc-stats"},
+	{"this Redis command is not supported", "debug memory|doctor"},
 }

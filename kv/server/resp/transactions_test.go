@@ -212,7 +212,7 @@ func TestGoRedisRunsTransactions(t *testing.T) {
 	}
 	_, err = c.TxPipelined(ctx, func(p redis.Pipeliner) error {
 		p.Incr(ctx, "k")
-		p.Do(ctx, "lolwut")
+		p.Do(ctx, "debug")
 		return nil
 	})
 	if n, _ := c.Get(ctx, "k").Int(); n != 2 || err == nil {
