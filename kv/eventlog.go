@@ -2,6 +2,7 @@ package kv
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"slices"
 
@@ -17,6 +18,7 @@ type eventLog struct {
 	lastPublished uint64 // the stamp of the newest command with a message; this field is replicated
 
 	flags     notify.Flags // which keyspace notifications are published; this field is replicated
+	expected  int          // the number of messages of the last entry, as a guess for the next
 	replacing bool         // the running Redis command has deleted a key, and has not announced that
 	expired   uint64       // see [Store.ExpiredKeys]
 }
@@ -39,7 +41,10 @@ func (s *Store) TakeEvents() *Events {
 // seen this command misses nothing when its replica starts from a snapshot.
 func (s *Store) LastPublished() uint64 { return s.events.lastPublished }
 
-func (l *eventLog) reset() { l.Events, l.committed = Events{}, 0 }
+func (l *eventLog) reset() {
+	l.expected = cmp.Or(len(l.Messages), l.expected)
+	l.Events, l.committed = Events{}, 0
+}
 
 // A publisher implements [redis.Publisher].
 type publisher struct{ *Store }

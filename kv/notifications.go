@@ -25,17 +25,21 @@ func (k *keyspace) notify(event string, key []byte) {
 func (k *keyspace) notifyIn(db uint8, event string, key []byte) {
 	l := &k.events
 	l.replacing = false
-	if k.dry || !l.flags.Selects(event) {
+	e := l.flags.Select(event)
+	if k.dry || e == nil {
 		return
+	}
+	if l.Messages == nil {
+		l.Messages = make([]Event, 0, min(l.expected, 1024))
 	}
 	add := func(channel string, payload []byte) {
 		l.Messages = field.Push(l.Messages, Event{Kind: Published, Name: channel, Payload: payload, countFor: notification}, k.pacer)
 	}
 	if l.flags&notify.Keyspace != 0 {
-		add(notify.KeyChannel(db, string(key)), []byte(event))
+		add(notify.KeyChannel(db, string(key)), e.Name)
 	}
 	if l.flags&notify.Keyevent != 0 {
-		add(notify.EventChannel(db, event), bytes.Clone(key))
+		add(e.Channels[db], bytes.Clone(key))
 	}
 	if !k.undoable {
 		l.commit(k.stamp)

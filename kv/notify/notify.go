@@ -70,10 +70,23 @@ func (f Flags) String() string {
 // HasClass reports whether any class of events is selected.
 func (f Flags) HasClass() bool { return f&^(Keyspace|Keyevent) != 0 }
 
-// Selects reports whether the flags have the class of an event.
-func (f Flags) Selects(event string) bool { return f&classOf[event] != 0 }
+// An Event holds the parts of its messages that are equal for all keys. It must not be changed.
+type Event struct {
+	Name []byte
+	// Channels has, for each database, the channel whose messages are the event's keys.
+	Channels [16]string
+	class    Flags
+}
 
-var classOf = byEvent(map[Flags]string{
+// Select returns the event of that name, or nil if the flags lack its class.
+func (f Flags) Select(name string) *Event {
+	if e := events[name]; e != nil && f&e.class != 0 {
+		return e
+	}
+	return nil
+}
+
+var events = byName(map[Flags]string{
 	generic:     "del expire persist rename_from rename_to move_from move_to copy_to restore",
 	strs:        "set setrange incrby incrbyfloat append setbit pfadd",
 	lists:       "lpush rpush lpop rpop linsert lset lrem ltrim sortstore",
@@ -86,14 +99,18 @@ var classOf = byEvent(map[Flags]string{
 	streams: "xadd xtrim xdel xsetid xgroup-create xgroup-setid xgroup-destroy xgroup-createconsumer xgroup-delconsumer",
 })
 
-func byEvent(lists map[Flags]string) map[string]Flags {
-	classes := map[string]Flags{}
-	for class, events := range lists { // any order: no event is listed twice
-		for event := range strings.FieldsSeq(events) {
-			classes[event] = class
+func byName(classes map[Flags]string) map[string]*Event {
+	all := map[string]*Event{}
+	for class, names := range classes { // any order: no event is listed twice
+		for name := range strings.FieldsSeq(names) {
+			e := &Event{Name: []byte(name), class: class}
+			for db := range e.Channels {
+				e.Channels[db] = "__keyevent@" + strconv.Itoa(db) + "__:" + name
+			}
+			all[name] = e
 		}
 	}
-	return classes
+	return all
 }
 
 // MaxPrefixBytes is the most by which the name of a key's channel is longer than the key.
@@ -102,11 +119,6 @@ const MaxPrefixBytes = len("__keyspace@15__:")
 // KeyChannel returns the channel that has the events of a key.
 func KeyChannel(db uint8, key string) string {
 	return "__keyspace@" + strconv.Itoa(int(db)) + "__:" + key
-}
-
-// EventChannel returns the channel that has the keys of an event.
-func EventChannel(db uint8, event string) string {
-	return "__keyevent@" + strconv.Itoa(int(db)) + "__:" + event
 }
 
 // KeyOf returns the key that a message is about. It reports false if the channel is not one of the two kinds.
