@@ -11,17 +11,19 @@ import (
 
 // A Node is a process of the understudy binary, with its addresses.
 type Node struct {
-	Process *os.Process
-	Peer    string // for other nodes and the command line
-	Address string // for Redis clients
-	Replica string // the replica port's address, if the cluster has replica ports
+	Process    *os.Process
+	Peer       string // for other nodes and the command line
+	Address    string // for Redis clients
+	Replica    string // the replica port's address, if the cluster has replica ports
+	Standalone string // likewise
 }
 
 // A ClusterConfig describes a cluster of three processes.
 type ClusterConfig struct {
-	Program      string // the path of the understudy binary
-	ReplicaPorts bool
-	Flags        []string // further flags of serve
+	Program         string // the path of the understudy binary
+	ReplicaPorts    bool
+	StandalonePorts bool
+	Flags           []string // further flags of serve
 }
 
 // StartCluster returns once the cluster has settled.
@@ -42,6 +44,10 @@ func StartCluster(t *testing.T, c ClusterConfig) []Node {
 		if c.ReplicaPorts {
 			nodes[i].Replica = freeAddress()
 			serve.Args = append(serve.Args, "--advertise-replica", nodes[i].Replica)
+		}
+		if c.StandalonePorts {
+			nodes[i].Standalone = freeAddress()
+			serve.Args = append(serve.Args, "--advertise-standalone", nodes[i].Standalone)
 		}
 		Start(t, serve)
 		nodes[i].Process = serve.Process

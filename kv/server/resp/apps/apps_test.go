@@ -46,14 +46,17 @@ var drivers = []struct {
 	{[]string{"/usr/bin/python3", "drivers/driver.py"}, []string{"channels-redis"}},
 	{
 		[]string{built("apps/python/bin/python"), "drivers/driver.py"},
-		[]string{"celery", "rq", "django-cache", "django-redis", "redis-py", "redis-py-cache", "redis-cli", "redis-benchmark"},
+		[]string{"celery", "rq", "django-cache", "django-redis", "redis-py", "redis-py-cache", "redis-cli", "redis-benchmark", "traefik", "exporter"},
 	},
 	{
 		[]string{"node", "drivers/driver.js"},
-		[]string{"bullmq", "socket.io", "connect-redis", "rate-limiter-flexible", "redlock", "keyv", "node-redis-cache"},
+		[]string{"bullmq", "bee-queue", "socket.io", "connect-redis", "rate-limiter-flexible", "redlock", "keyv", "node-redis-cache"},
 	},
 	{[]string{built("apps/driver")}, []string{"asynq", "redsync", "rueidis", "go-redis-groups"}},
 }
+
+// atStandalonePort are the applications that use the standalone port. The others show that the Redis port serves them too.
+var atStandalonePort = []string{"traefik", "exporter", "bee-queue"}
 
 // built returns the path of something that make apps has put into bin.
 func built(name string) string { return filepath.Join("../../../../bin", name) }
@@ -82,7 +85,11 @@ func testApp(t *testing.T, command []string, count string, failover bool) {
 		r = startResizer(t, follower)
 		defer r.stop()
 	}
-	drive(t, command, follower.Address, r, func() {
+	address := follower.Address
+	if slices.Contains(atStandalonePort, command[len(command)-1]) {
+		address = follower.Standalone
+	}
+	drive(t, command, address, r, func() {
 		if !failover {
 			return
 		}
@@ -94,8 +101,8 @@ func testApp(t *testing.T, command []string, count string, failover bool) {
 }
 
 // drive runs a driver against an address, and calls disturb in the middle of its work. The resizer is nil if the
-// partition count is fixed.
-func drive(t *testing.T, command []string, address string, r *resizer, disturb func()) {
+// partition count is fixed. It returns the longest time between two steps after the disturbance.
+func drive(t *testing.T, command []string, address string, r *resizer, disturb func()) (pause time.Duration) {
 	_, port, err := net.SplitHostPort(address)
 	check(t, err)
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
@@ -117,12 +124,17 @@ func drive(t *testing.T, command []string, address string, r *resizer, disturb f
 
 	endsOfHalves := []func(){disturb, func() { input.Close() }}
 	var done, doneBefore, changesBefore int
+	var lastStep time.Time
 	for lines := bufio.NewScanner(output); lines.Scan(); {
 		if lines.Text() != "step" {
 			t.Log(lines.Text())
 			continue
 		}
 		done++
+		if doneBefore > 0 {
+			pause = max(pause, time.Since(lastStep))
+		}
+		lastStep = time.Now()
 		if done == 1 {
 			changesBefore = r.completed()
 		}
@@ -137,4 +149,5 @@ func drive(t *testing.T, command []string, address string, r *resizer, disturb f
 		t.Fatalf("the driver exited after %d steps and %d changes of the partition count: %v", done, r.completed(), err)
 	}
 	t.Logf("%d steps, %d changes of the partition count", done, r.completed())
+	return pause
 }

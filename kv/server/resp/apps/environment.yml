@@ -6,3 +6,4 @@ dependencies:
   - django-redis=6.0.0
   - redis-py=7.4.0
   - rq=2.4.1
+  - traefik=3.7.1

@@ -6,6 +6,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 
 import KeyvRedis from "@keyv/redis";
 import { createAdapter } from "@socket.io/redis-adapter";
+import BeeQueue from "bee-queue";
 import { FlowProducer, Queue, QueueEvents, Worker } from "bullmq";
 import { RedisStore } from "connect-redis";
 import Redis from "ioredis";
@@ -63,6 +64,29 @@ const apps = {
     await waitUntil("all jobs have completed", () => completed.length >= jobs + 2);
     assert.deepEqual(completed.sort((a, b) => a - b), [...Array(jobs + 2).keys()]);
     assert.equal(await queue.getCompletedCount(), jobs + 2);
+  },
+
+  async "bee-queue"() {
+    const queue = new BeeQueue("jobs", { redis: connection, activateDelayedJobs: true }).on("error", assert.ifError);
+    const results = [];
+    queue.on("job succeeded", (_, result) => results.push(result));
+    queue.process(4, async (job) => job.data.number);
+    const jobs = await repeat((i) => queue.createJob({ number: i }).delayUntil(Date.now() + 200 * (i % 2)).save());
+    await waitUntil("all jobs have succeeded", () => results.length >= jobs);
+    assert.deepEqual(results.sort((a, b) => a - b), [...Array(jobs).keys()]);
+    assert.equal((await queue.checkHealth()).succeeded, jobs);
+    if (jobs <= 512) { // their IDs are a small set of integers
+      assert.deepEqual((await queue.getJobs("succeeded", { size: jobs })).map((job) => job.data.number), results);
+    }
+  },
+
+  async "sentinel-ioredis"() {
+    const sentinels = process.env.SENTINELS.split(" ").map((port) => ({ host: connection.host, port: Number(port) }));
+    const password = process.env.PASSWORD;
+    const client = new Redis({ sentinels, name: "mymaster", password, sentinelPassword: password });
+    client.on("error", (error) => console.log(error.message));
+    const writes = await repeat((i) => client.set(String(i), i));
+    assert.equal(await client.dbsize(), writes);
   },
 
   async "socket.io"() {

@@ -4,11 +4,13 @@ import asyncio
 import os
 import re
 import select
+import socket
 import subprocess
 import sys
 import time
+import urllib.request
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import AbstractContextManager, contextmanager
 from typing import Any
 
 HERE = os.path.dirname(os.path.abspath(__file__))
@@ -30,12 +32,16 @@ def wait_until(what: str, done: Callable[[], object]) -> None:
         time.sleep(0.01)
 
 
+def worker(*args: str) -> AbstractContextManager[None]:
+    return running(sys.executable, "-m", *args)
+
+
 @contextmanager
-def worker(*args: str) -> Iterator[None]:
-    process = subprocess.Popen([sys.executable, "-m", *args], cwd=HERE, stdin=subprocess.DEVNULL, stdout=sys.stderr)
+def running(*args: str) -> Iterator[None]:
+    process = subprocess.Popen(args, cwd=HERE, stdin=subprocess.DEVNULL, stdout=sys.stderr)
     try:
         yield
-        assert process.poll() is None, "the worker has exited"
+        assert process.poll() is None, f"{args} has exited"
     finally:
         process.terminate()
         process.wait()
@@ -164,6 +170,95 @@ def redis_benchmark(url: str) -> None:
         assert "MSET" in run_tool("redis-benchmark", "-u", url, "-n", "20", "-c", "4", "-r", "1000", "--csv")
 
 
+def free_address() -> str:
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        return f"127.0.0.1:{listener.getsockname()[1]}"
+
+
+def http_get(address: str, path: str) -> str:
+    """Returns the body of a page, or the error."""
+    try:
+        return urllib.request.urlopen(f"http://{address}{path}").read().decode()
+    except OSError as error:
+        return str(error)
+
+
+def traefik(url: str) -> None:
+    from redis import Redis
+
+    def route(i: int) -> dict[str, str]:
+        return {f"traefik/http/routers/r{i}/rule": f"Path(`/{i}`)", f"traefik/http/routers/r{i}/service": "ping@internal"}
+
+    client, address = Redis.from_url(url), free_address()
+    client.config_set("notify-keyspace-events", "KEA")  # as Traefik's manual demands
+    client.mset(route(0))
+    with running(
+        os.path.join(os.path.dirname(sys.executable), "traefik"),
+        "--global.checknewversion=false",
+        "--ping.manualrouting",
+        f"--entrypoints.web.address={address}",
+        f"--providers.redis.endpoints={url.removeprefix('redis://')}",
+        "--providers.providersthrottleduration=10ms",  # only to shorten the test
+    ):
+        wait_until("the first route is served", lambda: http_get(address, "/0") == "OK")
+        for i in steps():
+            client.mset(route(i + 1))
+            wait_until("the new route is served", lambda: http_get(address, f"/{i + 1}") == "OK")
+            client.delete(*route(i))
+            wait_until("the old route is gone", lambda: "404" in http_get(address, f"/{i}"))
+
+
+def exporter(url: str) -> None:
+    from redis import Redis
+
+    def reports(*lines: str) -> bool:
+        return set(lines) <= set(http_get(address, "/metrics").splitlines())
+
+    client, address = Redis.from_url(url), free_address()
+    with running("prometheus-redis-exporter", "-redis.addr", url, "-web.listen-address", address):
+        wait_until("the exporter has started", lambda: reports("redis_up 1"))
+        for i in steps():
+            client.pipeline(transaction=False).psetex(f"key{i}", 10, "x").lpush("list", i).get("list").execute(raise_on_error=False)
+            assert reports(f'redis_commands_total{{cmd="lpush"}} {i + 1}', f'redis_errors_total{{err="WRONGTYPE"}} {i + 1}')
+        wait_until("all keys count as expired", lambda: reports(f"redis_expired_keys_total {i + 1}", 'redis_db_keys{db="db0"} 1'))
+
+
+def repeat_until_connected(call: Callable[[], Any]) -> Any:
+    from kombu.exceptions import OperationalError
+    from redis import ConnectionError
+
+    while True:
+        try:
+            return call()
+        except (ConnectionError, OperationalError):
+            time.sleep(0.01)
+
+
+def sentinel_redis_py(_: str) -> None:
+    from redis import Sentinel
+
+    login = {"password": os.environ["PASSWORD"]}
+    sentinels = [("127.0.0.1", int(port)) for port in os.environ["SENTINELS"].split()]
+    client = Sentinel(sentinels, sentinel_kwargs={**login, "retry": None}).master_for("mymaster", **login)
+    writes = [repeat_until_connected(lambda: client.set(i, i)) for i in steps()]
+    assert client.dbsize() == len(writes), "a write is lost"
+
+
+def sentinel_celery(_: str) -> None:
+    ports = os.environ["SENTINELS"].split()
+    os.environ["REDIS_URL"] = ";".join(f"sentinel://:{os.environ['PASSWORD']}@127.0.0.1:{port}" for port in ports)
+    from celery_tasks import add, app
+
+    with worker("celery", "--quiet", "--app", "celery_tasks", "worker", "--concurrency", "2"):
+        wait_until("the worker answers a broadcast", app.control.ping)
+        results = []
+        for i in steps():  # a step ends with its result, so the pause includes the worker's failover
+            results.append(repeat_until_connected(lambda: add.delay(i, 1)))
+            wait_until(f"task {i} is done", lambda: repeat_until_connected(results[i].ready))
+        assert [app.AsyncResult(r.id).get(timeout=90) for r in results] == list(range(1, len(results) + 1))
+
+
 if __name__ == "__main__":
     APPS = celery, rq, django_cache, django_redis, redis_py, redis_py_cache, channels_redis, redis_cli, redis_benchmark
+    APPS += traefik, exporter, sentinel_redis_py, sentinel_celery
     {app.__name__.replace("_", "-"): app for app in APPS}[sys.argv[1]](f"redis://127.0.0.1:{sys.argv[2]}")
