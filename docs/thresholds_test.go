@@ -29,7 +29,7 @@ var unscaled = map[string]string{
 		resp.maxSubscriptions router.maxAdminCalls router.maxCalls router.maxConditionBytes router.maxWaiterKeys
 		snapshot.maxUploads snapshot.maxUploadsPerNode waitlist.maxWaiterBytes`,
 	"a smaller value would weaken a documented guarantee": `
-		kv.MaxTimeLead pubsub.MaxCensusBytes router.maxPublished`,
+		kv.MaxCensusBytes kv.MaxTimeLead pubsub.MaxCensusBytes router.maxPublished`,
 	"it is part of a format or of the protocol": `
 		kv.FirstLevel kv.TypesLevel kv.LargeLevel kv.SessionLevel kv.ApplicationLevel kv.KeyspaceLevel kv.CorrectionLevel
 		kv.LayoutLevel kv.StandaloneLevel kv.databaseSection kv.maxSerial kv.minHashBits kv.removalBuckets kv.stateSumBytes kv.stepIDBytes
@@ -45,7 +45,7 @@ var unscaled = map[string]string{
 		peer.maxReused resp.keptOps resp.maxPooled router.maxSpareBatches router.maxSparePartOps router.maxSpareParts
 		waitlist.keptKeys`,
 	"it only affects logs and error texts": `
-		kv.shown resp.maxShownBytes resp.maxSlowLogArgs resp.microseconds router.longest`,
+		kv.shown resp.maxErrorCodes resp.maxShownBytes resp.maxSlowLogArgs resp.microseconds router.longest`,
 	"it applies only while leaders run an older release": `
 		resp.maxCursorBytes resp.maxCursors`,
 }

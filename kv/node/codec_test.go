@@ -241,7 +241,7 @@ func TestDecodePrefixes(t *testing.T) {
 }
 
 func TestUnknownFields(t *testing.T) {
-	const field = "fa010474657374" // number 31, four bytes
+	const field = "fa070474657374" // number 127, four bytes
 	extra, _ := hex.DecodeString(field)
 	for _, c := range pinned {
 		b, _ := codec.Append(nil, c.message)

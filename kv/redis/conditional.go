@@ -31,7 +31,8 @@ func parseMsetex(c *call) (m multiSet) {
 	var format timeFormat
 	var amount []byte
 	for o := options(c.args[2+2*n:]); len(o) > 0; {
-		switch earlier := format; {
+		earlier := format
+		switch {
 		case !m.xx && o.take("nx", 0):
 			m.nx = true
 		case !m.nx && o.take("xx", 0):

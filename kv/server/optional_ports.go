@@ -33,6 +33,8 @@ func (c *Config) optionalPorts() (replica, standalone optionalPort) {
 		port("standalone", setup.StandalonePort, &c.StandaloneAddr, c.StandaloneListenAddr)
 }
 
+func (p optionalPort) flag(verb string) string { return "--" + verb + "-" + p.name }
+
 // open returns nil if the port is closed.
 func (p optionalPort) open() (net.Listener, error) {
 	if p.listen == "" {
@@ -59,7 +61,7 @@ func (c *nodeConfig) completeOptionalPorts(known ring.Member) error {
 func (c *nodeConfig) completePort(p *optionalPort, advertised *string, previous string, sameHost bool) error {
 	switch {
 	case p.off && p.listen != "":
-		return fmt.Errorf("--listen-%s does not apply when --advertise-%[1]s is off: remove one of them", p.name)
+		return fmt.Errorf("%s does not apply when %s is off: remove one of them", p.flag("listen"), p.flag("advertise"))
 	case p.off || cmp.Or(*advertised, p.listen, previous) == "":
 		return nil
 	case sameHost:
@@ -70,8 +72,8 @@ func (c *nodeConfig) completePort(p *optionalPort, advertised *string, previous 
 	*advertised = cmp.Or(*advertised, net.JoinHostPort(host, port))
 	for _, m := range append([]ring.Member{c.self}, c.shape.Members...) {
 		if own := setup.Canonical(*advertised); own == setup.Canonical(m.Address) || own == setup.Canonical(m.Redis) {
-			return fmt.Errorf("the %s address %s is also a peer or Redis address: give --advertise-%[1]s a port of its own, such as %[3]s",
-				p.name, *advertised, p.example)
+			return fmt.Errorf("the %s address %s is also a peer or Redis address: give %s a port of its own, such as %s",
+				p.name, *advertised, p.flag("advertise"), p.example)
 		}
 	}
 	p.listen = cmp.Or(p.listen, setup.ListenAt(*advertised))

@@ -30,6 +30,11 @@ func recordEvents(t *testing.T, server net.Addr, s sequence) (finish func(other 
 				break
 			}
 			is := func(event string) bool { return strings.HasSuffix(channel, event) || strings.HasSuffix(payload, event) }
+			// Redis deletes a key at once if its TTL of one millisecond ends during the command.
+			isBrief := func(step drawnStep) bool { return step.expires && slices.Contains(step.args, string(key)) }
+			if (is("expire") || is("del")) && slices.ContainsFunc(s.steps, isBrief) {
+				m = respValue{kind: '+', text: "expire or del"}
+			}
 			if !slices.ContainsFunc(ignored, is) {
 				seen = append(seen, observation{drawnStep{args: []string{"(event of)", string(key)}}, m})
 			}
