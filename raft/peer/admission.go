@@ -35,7 +35,7 @@ const (
 	NoGrowth                      // a command that adds no data, such as a pop
 	Deletion                      // a command that only deletes, and may use the last free space
 	Upload                        // a piece of a command that adds no data, which is stored until the command is complete
-	Backlog                       // committed entries that add no data and do not only delete, which a snapshot can replace
+	Backlog                       // entries that add no data and that the group can commit without this replica, which a snapshot can replace
 )
 
 // SpaceAnswer answers a [SpaceRequest].
@@ -214,6 +214,9 @@ func (p *Peer) purposeOfEntries(m *raft.Message) Purpose {
 	case slices.ContainsFunc(m.Entries, p.grows):
 		return AcceptedGrowth
 	case committed && slices.ContainsFunc(m.Entries, p.doesMoreThanDelete):
+		return Backlog
+	case p.disks().deletionsOnly && len(p.status.Configuration.Voters) > 2:
+		// Deletions of absent keys and the steps of refused rounds free nothing, and there may be any number of them.
 		return Backlog
 	}
 	return Essential
