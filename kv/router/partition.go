@@ -24,6 +24,7 @@ type partition struct {
 	lastHeard    time.Duration // when the leader last responded, or was found
 	redirects    int           // how often the leader changed since it last answered
 	search       leaderSearch
+	givenUp      actors.NodeID // the silent leader that has caused the search, or zero
 	searchedLong bool          // the last search found no leader within [partition.searchPatience]
 	searchTime   time.Duration // how long the last search took; zero once the leader has answered a call quickly
 	wantedUntil  time.Duration // until then, the search for a leader continues without calls
@@ -179,6 +180,10 @@ func (p *partition) handleSearchResponse(ctx actors.Context, from actors.NodeID,
 // setLeader ends a search with a leader, or with a node that relays to the leader. Calls in flight to other nodes are
 // resent. So are the calls in flight to a node that now only relays, because it may have restarted.
 func (p *partition) setLeader(leader actors.NodeID, relayed bool) {
+	if p.givenUp != 0 && p.givenUp != leader && !relayed {
+		p.actor.forgetLeader(p.givenUp)
+	}
+	p.givenUp = 0
 	p.searchTime = p.actor.now - p.search.startedAt
 	p.endSearch()
 	p.leader, p.relayed, p.lastHeard, p.searchedLong = leader, relayed, p.actor.now, false
@@ -191,6 +196,16 @@ func (p *partition) setLeader(leader actors.NodeID, relayed bool) {
 		}
 	}
 	p.markDirty()
+}
+
+// forgetLeader is called for a node that has probably failed. Otherwise each idle partition that it has led would make
+// its next call wait for the node's silence.
+func (a *Actor) forgetLeader(n actors.NodeID) {
+	for _, p := range a.destinations() {
+		if p.leader == n && p.idle() {
+			p.dropLeader()
+		}
+	}
 }
 
 func (p *partition) endSearch() {
@@ -290,6 +305,7 @@ func (p *partition) expire(ctx actors.Context) {
 	}
 	if p.queues[atLeader].count > 0 && p.silentAt() <= a.now {
 		a.note(markSilentLeader)
+		p.givenUp = p.leader
 		p.dropLeader()
 		p.startSearch(ctx)
 	}
