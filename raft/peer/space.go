@@ -138,7 +138,12 @@ func (p *Peer) logBytes() int { return p.space.olderLogBytes + p.snapshots.appli
 // followerNeedsSnapshot reports whether to compact a long log for the sake of a starved follower. Entries take more of
 // the follower's space than a snapshot does, and may hold data that has since been deleted.
 func (p *Peer) followerNeedsSnapshot() bool {
-	return p.input.Lean && p.leadingTerm() != 0 && p.snapshots.appliedData() > max(p.estimateSnapshot()/8, leastUseStep)
+	if !p.input.Lean || p.leadingTerm() == 0 {
+		return false
+	}
+	size := p.estimateSnapshot()
+	deleted := max(p.space.capturedBytes-size, 0) // one short entry may have deleted everything
+	return p.snapshots.appliedData()+deleted > max(size/8, leastUseStep)
 }
 
 // repliesOutweighLog reports whether disk space is short and a snapshot would add more bytes of replies than the log has.
