@@ -352,8 +352,8 @@
   checks: [TestFollowersKeepSpaceForDeletions]
 - id: D19
   bug: a follower that catches up uses the space for deletions
-  package: sim/cluster
-  checks: [TestFollowersKeepSpaceForDeletions]
+  package: kv/internal/space
+  checks: [TestAnswers]
 - id: D20
   bug: a restarted follower does not count the unapplied log that a snapshot replaces
   package: sim/cluster

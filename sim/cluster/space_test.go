@@ -167,7 +167,7 @@ func TestFollowersKeepSpaceForDeletions(t *testing.T) {
 		absent               bool // while the messages are published
 	}{
 		{name: "one follower", followers: 1, dataBytes: 100_000, burst: 8, messageBytes: 50},
-		{name: "short messages for a majority", followers: 2, dataBytes: 100_000, burst: 40, messageBytes: 50},
+		{name: "short messages for a majority", followers: 2, dataBytes: 20_000, burst: 150, messageBytes: 50},
 		{name: "long messages for a majority", followers: 2, dataBytes: 100_000, burst: 8, messageBytes: 1000},
 		// The leader replaces a log that exceeds an eighth of the data by a snapshot.
 		{name: "a follower returns to a snapshot", followers: 1, dataBytes: 500_000, burst: 8, messageBytes: 50, absent: true},
@@ -185,15 +185,16 @@ func TestFollowersKeepSpaceForDeletions(t *testing.T) {
 			f.waitFor(f.converged, healLimit)
 			leads := func(n actors.NodeID) bool { return check.Node(n) == f.leaderOf(0) }
 			small := slices.DeleteFunc(f.running(), leads)[:c.followers]
-			freeBytes := int64(max(c.dataBytes/25, 20_000)) // more than a node keeps for deletions
+			freeBytes := int64(c.dataBytes * 6 / 10) // more than a node keeps for deletions
+			if c.absent {
+				f.world.Crash(small[0])
+				freeBytes = int64(c.dataBytes / 25)
+			}
 			for _, n := range small {
 				f.disks[n].Resize(f.disks[n].Used() + freeBytes)
 			}
 			f.world.RunUntil(f.over, time.Second)
 
-			if c.absent {
-				f.world.Crash(small[0])
-			}
 			refused := publishFor(f, time.Second, c.burst, c.messageBytes)
 			if c.absent {
 				f.restart(small[0])
