@@ -116,6 +116,9 @@ func (l *ledger) total() int64 { return l.available() + l.journal + l.data - l.g
 // reached the disk, and after it has been removed. Its space would then count twice, and the total would rise.
 func (l *ledger) reconcile(quiet *ledger) {
 	if quiet.Capacity > 0 {
+		if gained := l.total() - l.temporary() - quiet.total(); gained > l.slack() { // another program has freed space
+			quiet.Free += gained
+		}
 		l.overstated = min(max(l.total()-(quiet.total()-quiet.pending), 0), l.temporary())
 	}
 }
