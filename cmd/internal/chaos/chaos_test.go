@@ -98,7 +98,7 @@ func soundRun() *run {
 func TestChecksOfHealedCluster(t *testing.T) {
 	replica := func(r *run, id ring.NodeID) *message.Status { return &r.view.Answers[id].Replicas[0] }
 	for want, change := range map[string]func(*run){
-		"":                       func(*run) {},
+		"":                       func(r *run) { replica(r, 2).Summary.Expired++ },
 		"node 2 does not answer": func(r *run) { delete(r.view.Answers, 2) },
 		"has no leader":          func(r *run) { replica(r, 1).Raft.Role = raft.Follower },
 		"is still a member":      func(r *run) { r.nodes[2].fate = departed },
