@@ -16,7 +16,7 @@ func (r Row) Tokens() []string { return usageToken.FindAllString(r.Usage, -1) }
 
 var usageToken = regexp.MustCompile(`[\[\]<>|]|[^\[\]<>| ]+`)
 
-func isKeyword(word string) bool { return word == strings.ToUpper(word) || word == "nosort" }
+func isKeyword(word string) bool { return word == strings.ToUpper(word) }
 
 // A usageTerm is a word, or a choice between lists of terms: <a | b c>, [a | b c] or [a b ...].
 type usageTerm struct {
