@@ -268,9 +268,9 @@ func (c *entry) decodeOp(o *Op, outer *field.Reader, p pacer) {
 		}
 	}
 	if o.Kind == Do {
-		db, forced, grows := o.DB, o.Forced, o.Grows
+		db, forced, grows, writer := o.DB, o.Forced, o.Grows, o.Writer
 		*o = DoOp(slices.Clip(c.args[first:]))
-		o.DB, o.RESP3, o.Forced, o.Grows = db, resp3, forced, grows
+		o.DB, o.RESP3, o.Forced, o.Grows, o.Writer = db, resp3, forced, grows, writer
 	} else if o.hasArgs() {
 		o.Args, o.RESP3 = slices.Clip(c.args[first:]), resp3
 	}

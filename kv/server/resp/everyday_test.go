@@ -80,7 +80,8 @@ func TestNoLoopHidesOnlyOwnWrites(t *testing.T) {
 	onStandalonePorts(t, func(t *testing.T, e, other *endpoint) {
 		e.do("HELLO", "3")
 		for _, mode := range []string{"", "BCAST"} {
-			e.expect("CLIENT TRACKING OFF", "OK", "CLIENT TRACKING ON NOLOOP "+mode, "OK", "MGET {a}own b a", "*[",
+			e.expect("CLIENT TRACKING OFF", "OK", "CLIENT TRACKING ON NOLOOP "+mode, "OK", "MGET {a}own b a l", "*[",
+				"LPUSH l x", "1", "LPOP l", "x",
 				"SET {a}own 1", "OK", "MSET {a}own 2 b 2 a 2", "OK", "EVAL return(redis.call('incr','{a}own')) 0", "3")
 			other.expect("SET a 5", "OK")
 			if push := e.next().String(); !strings.Contains(push, `[$"a"]`) {
