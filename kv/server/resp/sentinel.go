@@ -6,6 +6,7 @@ import (
 	"net"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
@@ -44,6 +45,10 @@ type sentinel struct {
 
 	refused   ring.NodeID // the last master that has refused a connection
 	refusedAt time.Time
+
+	// listedFirst says that a client has asked this node in the way of redis-py. That library asks its Sentinels in a fixed
+	// order, and retries a dead one for seconds. So this node should not be the master, or both would fail together.
+	listedFirst atomic.Bool
 }
 
 // NodeRefused reports that another node has refused a connection. If it is the Sentinel master, it counts as down at once.
@@ -63,8 +68,9 @@ func (s *sentinel) init(c *Config) {
 // A sentinelView is the cluster as one node sees it.
 type sentinelView struct {
 	wire.ClusterMap
-	silent map[ring.NodeID]bool
-	master ring.Member
+	silent  map[ring.NodeID]bool
+	master  ring.Member
+	avoided ring.NodeID // becomes the master only if no other node can
 }
 
 func (s *sentinel) view() sentinelView {
@@ -73,6 +79,9 @@ func (s *sentinel) view() sentinelView {
 		v.silent[ring.NodeID(h.Node)] = h.Silent
 	}
 	v.master = s.adopt(v.Map)
+	if s.listedFirst.Load() {
+		v.avoided = s.config.Self
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.refused == v.master.ID && time.Since(s.refusedAt) < time.Second {
@@ -125,12 +134,14 @@ func (v sentinelView) successor() (ring.Member, bool) {
 	if !known || v.silent[leader.ID] || v.isCutOff() {
 		return ring.Member{}, false
 	}
+	var next ring.Member
 	for _, member := range append([]ring.Member{leader}, v.Members...) {
-		if member.ID != v.master.ID && v.serves(member.ID) {
-			return member, true
+		isBetter := next.ID == 0 || next.ID == v.avoided
+		if isBetter && member.ID != v.master.ID && v.serves(member.ID) {
+			next = member
 		}
 	}
-	return ring.Member{}, false
+	return next, next.ID != 0
 }
 
 // resolve returns the present view, after it has tried to replace a master that is down.

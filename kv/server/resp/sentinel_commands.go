@@ -4,6 +4,8 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"strings"
+	"time"
 
 	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/ring"
@@ -54,10 +56,22 @@ func masterAddress(r *request) {
 	}
 	host, port := r.conn.endpoint(v.master.ID, v.master.Standalone)
 	writeTexts(&r.out, host, port)
+	if v.master.ID == r.conn.server.config.Self && r.conn.racesSentinels() {
+		time.Sleep(watchInterval)
+	}
+}
+
+// racesSentinels reports whether the client is asking all Sentinels at once, to keep the first that answers. The master
+// should lose that race, because go-redis retries a dead Sentinel for over three seconds.
+func (c *conn) racesSentinels() bool {
+	c.info.Lock()
+	defer c.info.Unlock()
+	return strings.HasPrefix(c.info.library, "go-redis") && time.Since(c.created) < failoverTimeout
 }
 
 // SENTINEL MASTERS
 func describeMasters(r *request) {
+	r.conn.server.sentinel.listedFirst.Store(true)
 	v := r.conn.server.sentinel.awaitMaster()
 	if v.master.ID == 0 {
 		r.out.Array(0)

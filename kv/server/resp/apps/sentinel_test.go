@@ -5,6 +5,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -41,24 +42,28 @@ func testSentinelClient(t *testing.T, command []string, count string) {
 	password, file := rand.Text(), filepath.Join(t.TempDir(), "password")
 	check(t, os.WriteFile(file, []byte(password), 0o600))
 	nodes := startCluster(t, count, "--password-file", file)
-	sentinel := redis.NewSentinelClient(&redis.Options{Addr: nodes[0].Standalone, Password: password})
-	defer sentinel.Close()
-	address, err := sentinel.GetMasterAddrByName(t.Context(), "mymaster").Result()
+	client := redis.NewClient(&redis.Options{Addr: nodes[0].Address, Password: password})
+	defer client.Close()
+	slots, err := client.ClusterSlots(t.Context()).Result()
 	check(t, err)
 
-	// The master comes first, so that the client also loses its Sentinel.
-	var master servertest.Node
-	ports := []string{address[1]}
+	// The leader comes first, so that a client whose master is the leader also loses its Sentinel.
+	leader := slices.IndexFunc(nodes, func(n servertest.Node) bool { return n.Address == slots[0].Nodes[0].Addr })
+	nodes = slices.Concat(nodes[leader:], nodes[:leader])
+	var ports []string
 	for _, n := range nodes {
-		if _, port, _ := net.SplitHostPort(n.Standalone); port == address[1] {
-			master = n
-		} else {
-			ports = append(ports, port)
-		}
+		_, port, _ := net.SplitHostPort(n.Standalone)
+		ports = append(ports, port)
 	}
 	t.Setenv("SENTINELS", strings.Join(ports, " "))
 	t.Setenv("PASSWORD", password)
-	pause := drive(t, command, master.Standalone, nil, func() { check(t, master.Process.Kill()) })
+	pause := drive(t, command, nodes[0].Standalone, nil, func() {
+		sentinel := redis.NewSentinelClient(&redis.Options{Addr: nodes[0].Standalone, Password: password})
+		defer sentinel.Close()
+		master, err := sentinel.GetMasterAddrByName(t.Context(), "mymaster").Result()
+		check(t, err)
+		check(t, nodes[slices.Index(ports, master[1])].Process.Kill())
+	})
 	t.Logf("the longest pause was %v", pause.Round(time.Millisecond))
 	if pause > maxSentinelPause {
 		t.Errorf("the pause exceeds %v", maxSentinelPause)

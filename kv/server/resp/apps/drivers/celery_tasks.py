@@ -6,7 +6,7 @@ from celery import Celery
 
 app = Celery("celery_tasks", broker=os.environ["REDIS_URL"], backend=os.environ["REDIS_URL"])
 if "SENTINELS" in os.environ:
-    options = {"master_name": "mymaster", "sentinel_kwargs": {"password": os.environ["PASSWORD"], "retry": None}}
+    options = {"master_name": "mymaster", "sentinel_kwargs": {"password": os.environ["PASSWORD"]}}
     app.conf.update(broker_transport_options=options, result_backend_transport_options=options)
 
 

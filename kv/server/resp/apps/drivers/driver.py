@@ -239,7 +239,7 @@ def sentinel_redis_py(_: str) -> None:
 
     login = {"password": os.environ["PASSWORD"]}
     sentinels = [("127.0.0.1", int(port)) for port in os.environ["SENTINELS"].split()]
-    client = Sentinel(sentinels, sentinel_kwargs={**login, "retry": None}).master_for("mymaster", **login)
+    client = Sentinel(sentinels, sentinel_kwargs=login).master_for("mymaster", **login)
     writes = [repeat_until_connected(lambda: client.set(i, i)) for i in steps()]
     assert client.dbsize() == len(writes), "a write is lost"
 
