@@ -133,6 +133,10 @@ func TestDifferentialRedis8(t *testing.T) {
 		s, servers := drawSequence(seed, rows), pairs.of(seed)
 		s.anyError = true
 		s.steps = slices.DeleteFunc(s.steps, func(step drawnStep) bool {
+			// For a deadline in the past, SET announces the events of Redis 7.4, which we report. Redis 8.8 omits most of them.
+			if step.row == "set" && (step.has("EXAT") || step.has("PXAT")) {
+				return true
+			}
 			// Like Valkey, we refuse two conditions in any order.
 			return step.expires || (step.has("IFEQ") && (step.has("NX") || step.has("XX")))
 		})
