@@ -89,6 +89,8 @@ type Op struct {
 	Grows bool
 	// ListReads makes a script report the keys that it reads: see [Result.ListedReads]. It needs [CorrectionLevel].
 	ListReads bool
+	// ListCalls makes a script report the commands that it calls: see [Result.ListedCalls]. It needs [StandaloneLevel].
+	ListCalls bool
 	// Forced lets an operation of a [Step] run while memory or a disk is full, because its script or command has begun.
 	// Together with Grows, it lifts only the memory limit.
 	Forced bool
@@ -387,7 +389,8 @@ func (o *Op) Equal(other *Op) bool {
 		o.RESP3 == other.RESP3 && o.Grows == other.Grows && o.Forced == other.Forced && o.Refusal == other.Refusal &&
 		o.Delta == other.Delta && o.Offset == other.Offset && o.Until == other.Until && o.TTL == other.TTL &&
 		o.ExpiresAt == other.ExpiresAt && o.Version == other.Version && o.Since == other.Since && o.Limit == other.Limit &&
-		o.Writer == other.Writer && o.ListReads == other.ListReads && o.Cursor == other.Cursor && o.Rules == other.Rules && o.Type == other.Type &&
+		o.Writer == other.Writer && o.ListReads == other.ListReads && o.ListCalls == other.ListCalls &&
+		o.Cursor == other.Cursor && o.Rules == other.Rules && o.Type == other.Type &&
 		bytes.Equal(o.Key, other.Key) && bytes.Equal(o.Value, other.Value) && bytes.Equal(o.Expected, other.Expected) &&
 		bytes.Equal(o.End, other.End) && bytes.Equal(o.Match, other.Match) && slices.EqualFunc(o.Args, other.Args, bytes.Equal)
 }

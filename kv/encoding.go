@@ -70,6 +70,7 @@ func (o *Op) appendTo(b []byte) []byte {
 		b = field.AppendNumber(field.AppendBool(b, 17, o.RESP3), 26, uint64(o.Refusal))
 		b = field.AppendBytes(b, 36, []byte(o.Rules))
 		b = field.AppendBool(b, 41, o.ListReads)
+		b = field.AppendBool(b, 43, o.ListCalls)
 	}
 	b = field.AppendBytes(b, 2, o.Key)
 	b = field.AppendBytes(b, 3, o.Value)
@@ -263,6 +264,8 @@ func (c *entry) decodeOp(o *Op, outer *field.Reader, p pacer) {
 			o.ListReads = r.Bool()
 		case 42:
 			o.Writer = r.Fixed64()
+		case 43:
+			o.ListCalls = r.Bool()
 		case 39:
 			o.OnlyDB = r.Bool()
 		}

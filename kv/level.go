@@ -93,7 +93,7 @@ func (c Command) Level() uint64 {
 		if c.Ops[i].DB != 0 {
 			level = max(level, ApplicationLevel)
 		}
-		if c.Ops[i].Writer != 0 {
+		if c.Ops[i].Writer != 0 || c.Ops[i].ListCalls {
 			level = max(level, StandaloneLevel)
 		}
 		if c.Ops[i].ListReads {

@@ -200,10 +200,7 @@ func (s *Store) runOne(o *Op) Result {
 	case Do:
 		return s.do(o)
 	case Eval, EvalReadOnly:
-		if o.ListReads {
-			return s.evalListingReads(o)
-		}
-		return s.eval(o)
+		return s.evalListingCalls(o)
 	case LoadScript, FlushScripts, FindScript:
 		return s.manageScripts(o)
 	case Begin:

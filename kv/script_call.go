@@ -33,6 +33,7 @@ func (r *scriptRun) Call(args [][]byte, resp3 bool) []byte {
 		r.awaitRelease()
 	}
 	s.listedReads.add(row, args)
+	s.listedCalls.add(r.db, args)
 	if own != nil {
 		own.run(r, args, w)
 		return w.Buf

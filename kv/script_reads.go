@@ -33,8 +33,11 @@ func (l *readList) add(row *redis.Command, args [][]byte) {
 	}
 }
 
-// evalListingReads runs a script that has [Op.ListReads].
+// evalListingReads runs a script, and lists its reads if it has [Op.ListReads].
 func (s *Store) evalListingReads(o *Op) Result {
+	if !o.ListReads {
+		return s.eval(o)
+	}
 	reads := &readList{seen: map[string]bool{}, scale: s.scale}
 	s.listedReads = reads
 	result := s.eval(o)

@@ -56,6 +56,7 @@ type Store struct {
 	metLock     bool        // one of its scripts has met a lock, and was undone
 	scriptRoom  *scriptRoom // nil until the first script
 	listedReads *readList   // nil unless a script with [Op.ListReads] is running
+	listedCalls *callList   // likewise for [Op.ListCalls]
 
 	inspected entry // a buffer for a request that is only inspected, perhaps while a job is suspended
 }

@@ -91,6 +91,19 @@ func TestNoLoopHidesOnlyOwnWrites(t *testing.T) {
 	})
 }
 
+func TestMonitorShowsTheCallsOfScripts(t *testing.T) {
+	onStandalonePorts(t, func(t *testing.T, e, monitor *endpoint) {
+		monitor.expect("MONITOR", "OK")
+		e.do("EVAL", "redis.call('incr', 'a') redis.call('select', 2) redis.call('get', 'b')", "0")
+		e.do("PING")
+		for _, want := range []string{`"EVAL"`, `[0 lua] "incr" "a"`, `"select"`, `[2 lua] "get" "b"`, `"PING"`} {
+			if line := monitor.next().text; !strings.Contains(line, want) {
+				t.Fatalf("got %s, want %s", line, want)
+			}
+		}
+	})
+}
+
 func TestClientPauseDelaysWrites(t *testing.T) {
 	onStandalonePorts(t, func(t *testing.T, e, writer *endpoint) {
 		e.expect("CLIENT PAUSE 600000 WRITE", "OK")

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/internal/acl"
 	"github.com/understudy-kv/understudy/kv/redis"
 )
@@ -69,12 +70,37 @@ func (c *conn) showToMonitors(spec *command, args [][]byte) {
 	if len(monitors) == 0 || spec.categories()&acl.Category("admin") != 0 {
 		return
 	}
-	now, db := time.Now(), c.options.db
+	db := c.options.db
 	if c.tx != nil {
 		db = c.tx.db
 	}
-	line := fmt.Appendf(nil, "+%d.%06d [%d %s]", now.Unix(), now.Nanosecond()/1000, db, c.socket.RemoteAddr())
-	for i, arg := range redact(spec, args) {
+	line := monitorLine(db, c.remoteAddr(), redact(spec, args))
+	for _, m := range monitors {
+		if m != c || spec.Name != "reset" { // RESET ends monitoring
+			m.push(line)
+		}
+	}
+}
+
+// monitorsScripts reports whether scripts should list their calls.
+func (s *Server) monitorsScripts() bool {
+	return len(s.monitors.all()) > 0 && s.config.Store.Map().Level >= kv.StandaloneLevel
+}
+
+// showCalls reports the commands that a finished script has called.
+func (l *monitorList) showCalls(script *kv.Result) {
+	for db, args := range script.ListedCalls() {
+		line := monitorLine(db, "lua", args)
+		for _, m := range l.all() {
+			m.push(line)
+		}
+	}
+}
+
+func monitorLine(db uint8, client string, args [][]byte) push {
+	now := time.Now()
+	line := fmt.Appendf(nil, "+%d.%06d [%d %s]", now.Unix(), now.Nanosecond()/1000, db, client)
+	for i, arg := range args {
 		room := maxMonitoredBytes - len(line)
 		if room <= 0 {
 			line = appendEscaped(append(line, ' '), appendOmittedArguments(nil, len(args)-i))
@@ -85,12 +111,7 @@ func (c *conn) showToMonitors(spec *command, args [][]byte) {
 		}
 		line = appendEscaped(append(line, ' '), arg)
 	}
-	p := push{kind: monitorPush, encoded: append(line, '\r', '\n')}
-	for _, m := range monitors {
-		if m != c || spec.Name != "reset" { // RESET ends monitoring
-			m.push(p)
-		}
-	}
+	return push{kind: monitorPush, encoded: append(line, '\r', '\n')}
 }
 
 // appendEscaped appends an argument in the notation of redis-cli.
