@@ -71,6 +71,10 @@ const (
 	TellDamage
 	// AcceptQuiesce says that From has quiesced. Round comes from the Quiesce.
 	AcceptQuiesce
+	// AskCommit asks the leader what the reads of the follower From must see. Round is the number of the question.
+	AskCommit
+	// TellCommit answers it with Commit, and with the leader's [Replica.TimeOfDay] in Clock.
+	TellCommit
 )
 
 var kindNames = [...]string{
@@ -93,6 +97,8 @@ var kindNames = [...]string{
 	TellDamage:      "TellDamage",
 	Quiesce:         "Quiesce",
 	AcceptQuiesce:   "AcceptQuiesce",
+	AskCommit:       "AskCommit",
+	TellCommit:      "TellCommit",
 }
 
 // known reports whether k is a kind that this version knows.
@@ -166,7 +172,9 @@ func (m Message) String() string {
 	case TellTerm, TellDamage:
 		c, _ := DecodeConfiguration(m.Data)
 		return s + fmt.Sprintf(" round=%d last=%d at=%d@%d %v", m.Round, m.Index, m.Commit, m.LogTerm, c)
-	case AskTerm:
+	case TellCommit:
+		return s + fmt.Sprintf(" round=%d commit=%d", m.Round, m.Commit)
+	case AskTerm, AskCommit:
 		return s + fmt.Sprintf(" round=%d", m.Round)
 	case OfferSnapshot:
 		return s + fmt.Sprintf(" snapshot=%d@%d", m.Index, m.LogTerm)

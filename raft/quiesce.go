@@ -160,7 +160,7 @@ func (r *Replica) wakeFor(m *Message) {
 			r.wakeLeader(role)
 		}
 	case *follower:
-		if !role.quiesced || m.Kind == Quiesce {
+		if !role.quiesced || m.Kind == Quiesce || m.Kind == TellCommit {
 			return
 		}
 		if m.From == role.leaderID && m.Term == r.vote.Term &&

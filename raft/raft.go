@@ -227,6 +227,9 @@ type Input struct {
 	// Reads are linearizable reads that start now, each under a number of the
 	// caller's choice.
 	Reads []uint64
+	// FollowerReads are like Reads, but a follower serves them too: see read_follower.go. Earlier releases do not
+	// answer the question that it asks for them.
+	FollowerReads []uint64
 	// Closing lets a leader close stamps beyond its log: see close.go. It must not be set before every replica that
 	// may ever lead the group keeps [TermStampGap].
 	Closing bool
@@ -246,7 +249,7 @@ type Input struct {
 
 // hasWork reports whether in asks a leader for something.
 func (in *Input) hasWork() bool {
-	return len(in.Proposals) > 0 || in.NoOp || len(in.Reads) > 0 || in.ReadDirectly || in.Close > 0 ||
+	return len(in.Proposals) > 0 || in.NoOp || len(in.Reads)+len(in.FollowerReads) > 0 || in.ReadDirectly || in.Close > 0 ||
 		in.Change != nil || in.Transfer != None
 }
 
@@ -461,6 +464,7 @@ func (r *Replica) Step(in *Input) *Output {
 	}
 	r.propose(in)
 	r.startReads(in.Reads)
+	r.startFollowerReads(in.FollowerReads)
 	if in.Change != nil || in.Transfer != None {
 		r.changeMembers(in.Change)
 		r.transfer(in.Transfer)
@@ -481,7 +485,11 @@ func (r *Replica) Step(in *Input) *Output {
 		r.closeUpTo(l, in.Close)
 		r.confirmReads(l)
 		r.replicate(l)
+		r.answerQuestions(l)
 		r.sendTimeoutNow(l)
+	}
+	if f, following := r.role.(*follower); following {
+		r.commitAnswered(f)
 	}
 	r.finishRepair()
 	r.leaveIfRemoved()
@@ -492,6 +500,9 @@ func (r *Replica) Step(in *Input) *Output {
 	r.out.Closed = r.updateClosed()
 	if l, leading := r.role.(*leader); leading {
 		r.out.Reads = l.reads.serve(r.out.Reads, r.delivered)
+	}
+	if f, following := r.role.(*follower); following {
+		r.serveFollowerReads(&f.reads)
 	}
 	assert(r.log.base.Index <= r.snapshot.Index && r.snapshot.Index <= r.delivered,
 		"the newest snapshot is %v; the log follows %v", &r.snapshot, [2]Index{r.log.base.Index, r.delivered})
@@ -507,6 +518,9 @@ const Never time.Duration = 1 << 61
 func (r *Replica) Deadline() time.Duration {
 	if r.damaged() {
 		return min(r.repair.nextAsk, r.role.deadline(r))
+	}
+	if f, following := r.role.(*follower); following {
+		return min(f.deadline(r), f.reads.deadline())
 	}
 	return r.role.deadline(r)
 }
@@ -586,6 +600,10 @@ func (r *Replica) dispatch(m Message) {
 		r.receiveQuiesce(m)
 	case AcceptQuiesce:
 		r.receiveAcceptQuiesce(m)
+	case AskCommit:
+		r.receiveAskCommit(m)
+	case TellCommit:
+		r.receiveTellCommit(m)
 	}
 	// The others only bring a term.
 }

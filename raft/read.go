@@ -6,11 +6,13 @@ import "time"
 // in the next one (§6.4 of the dissertation), and is served when the state is new enough. There is
 // no limit here: all reads end, since a leader without contact to a majority steps down.
 type reads struct {
-	waiting   []uint64
-	inRounds  []uint64 // in the order of the rounds
-	rounds    []round  // not answered by a majority yet
-	lastRound uint64
-	confirmed []confirmed
+	waiting        []uint64
+	inRounds       []uint64 // in the order of the rounds
+	rounds         []round  // not answered by a majority yet
+	lastRound      uint64
+	confirmedRound uint64 // the newest round that a majority has answered
+	confirmed      []confirmed
+	questions      []question // see read_follower.go
 	// lease is the time until which no other leader can be elected.
 	lease time.Duration
 }
@@ -77,7 +79,7 @@ func (r *Replica) confirmReads(l *leader) {
 	if len(l.reads.rounds) > 0 {
 		r.endRounds(l)
 	}
-	if len(l.reads.waiting) > 0 && len(l.reads.rounds) == 0 {
+	if (len(l.reads.waiting) > 0 || r.questionsNeedRound(l)) && len(l.reads.rounds) == 0 {
 		r.startRound(l)
 		r.endRounds(l)
 	}
@@ -170,6 +172,7 @@ func (r *Replica) endRounds(l *leader) {
 	for done < len(s.rounds) && s.rounds[done].number <= answered {
 		o := s.rounds[done]
 		s.lease = o.sent + length
+		s.confirmedRound = o.number
 		s.confirm(s.inRounds[:o.reads], o.index)
 		s.inRounds = append(s.inRounds[:0], s.inRounds[o.reads:]...)
 		done++
@@ -208,7 +211,9 @@ func (s *reads) refuse(out []uint64) []uint64 {
 }
 
 // idle reports whether no read waits.
-func (s *reads) idle() bool { return len(s.waiting)+len(s.inRounds)+len(s.confirmed) == 0 }
+func (s *reads) idle() bool {
+	return len(s.waiting)+len(s.inRounds)+len(s.confirmed)+len(s.questions) == 0
+}
 
 // A healthLease is what a leader knows about whether a follower would vote. A damaged follower
 // abstains, and so does one that was added again and does not hold its old log yet. An answer may be

@@ -25,6 +25,7 @@ type follower struct {
 	quiesced    bool
 	yielded     bool          // it has put off a quick round for another replica
 	clockOffset time.Duration // Status.ClockOffset, from the leader; zero: unknown
+	reads       followerReads
 }
 
 // A preCandidate asks whether it would be elected, without disturbing the group.
@@ -106,11 +107,14 @@ func (l *leader) majorityContact(r *Replica) time.Duration {
 	})
 }
 
-// become replaces the role. A replica that leads no more refuses the reads that wait.
+// become replaces the role. The reads that wait in the old role are refused.
 func (r *Replica) become(next role) {
 	if l, led := r.role.(*leader); led {
 		r.noteIf(!l.reads.idle(), readsAbandoned)
 		r.out.Refused = l.reads.refuse(r.out.Refused)
+	}
+	if f, followed := r.role.(*follower); followed {
+		r.out.Refused = f.reads.refuse(r.out.Refused)
 	}
 	r.role = next
 }

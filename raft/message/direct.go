@@ -9,6 +9,11 @@ type DirectRead struct {
 	Query any
 	// Reached is as in a [Request].
 	Reached raft.Stamp
+	// Confirmed, unless zero, is the Stamp of this replica's response to a linearizable query that was sent after the
+	// read began. The read then needs no lease, and gets an Observed.
+	Confirmed raft.Stamp
+	// NeedsConfirmation is set if the replica declines because it has neither a lease nor Confirmed.
+	NeedsConfirmation bool
 	// Stamp, Observed and Position are set as in a [Response].
 	Stamp, Observed raft.Stamp
 	Position        raft.Index

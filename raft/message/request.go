@@ -44,6 +44,8 @@ type Request struct {
 	// Reached, unless zero, makes a query a session read. Any replica may answer it whose state is closed up to this
 	// stamp: see [raft.Output.Closed]. Until the group's log enables that, only the leader answers.
 	Reached raft.Stamp
+	// AtFollower lets a follower answer a linearizable query from its own state: see [raft.Input.FollowerReads].
+	AtFollower bool
 	// LogFrom, unless zero, asks any replica for the entries that it has applied from this index on. The answer is a [Log].
 	// Read must be set, so that an earlier release takes the request for an empty query.
 	LogFrom raft.Index
@@ -64,6 +66,7 @@ func (q Request) AppendTo(b []byte) []byte {
 	b = field.AppendNumber(b, 23, uint64(q.Reached))
 	b = field.AppendNumber(b, 24, uint64(q.LogFrom))
 	b = field.AppendNumber(b, 30, uint64(q.SnapshotFrom))
+	b = field.AppendBool(b, 31, q.AtFollower)
 	return q.Wait.appendTo(appendRef(b, 6, q.Client))
 }
 
@@ -102,6 +105,8 @@ func DecodeRequest(b []byte) (Request, error) {
 			q.LogFrom = raft.Index(d.Uint())
 		case 30:
 			q.SnapshotFrom = raft.Index(d.Uint())
+		case 31:
+			q.AtFollower = d.Bool()
 		}
 	}
 	return q, d.Err("request")
@@ -116,6 +121,8 @@ func (q Request) String() string {
 		kind = fmt.Sprintf("log from=%d", q.LogFrom)
 	} else if q.Read && q.Reached != 0 {
 		kind = fmt.Sprintf("query reached=%d", q.Reached)
+	} else if q.AtFollower {
+		kind = "follower query"
 	} else if q.Read {
 		kind = "query"
 	} else if q.Wait != nil {

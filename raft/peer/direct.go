@@ -14,11 +14,22 @@ func (p *Peer) Answer(ctx actors.Context, question actors.Message) bool {
 		return false
 	}
 	inSession := r.Reached != 0 && p.servesSessions()
-	if (inSession && !p.mayReadInSession(r.Reached)) || (!inSession && !p.mayReadLinearizably(ctx)) {
+	switch {
+	case inSession:
+		ok = p.mayReadInSession(r.Reached)
+	case r.Confirmed != 0:
+		ok = p.mayReadConfirmed(r.Confirmed)
+	default:
+		ok = p.mayReadLinearizably(ctx)
+		r.NeedsConfirmation = !ok && p.status.Leader != raft.None
+	}
+	if !ok {
 		return false
 	}
-	var now raft.Stamp // the wall clock matters only if something expires
-	if p.expiring.Due() != 0 {
+	var now raft.Stamp
+	if !inSession && p.leadingTerm() == 0 {
+		now = p.replica.LeaderTime()
+	} else if p.expiring.Due() != 0 { // the wall clock matters only if something expires
 		now = p.replica.TimeOfDayAt(ctx.Now(), raft.StampOf(ctx.Wall()))
 	}
 	if !p.direct.ReadDirect(r.Query, now) {
@@ -27,6 +38,8 @@ func (p *Peer) Answer(ctx actors.Context, question actors.Message) bool {
 	r.Stamp, r.Position = p.appliedStamp, p.applied
 	if inSession {
 		r.Observed = p.recordSessionRead()
+	} else if r.Confirmed != 0 {
+		r.Observed = p.sequential.Observed()
 	}
 	return true
 }
@@ -34,6 +47,12 @@ func (p *Peer) Answer(ctx actors.Context, question actors.Message) bool {
 // mayReadInSession declines if the replica knows no leader, so that the router looks for a replica with newer data.
 func (p *Peer) mayReadInSession(position raft.Stamp) bool {
 	return p.status.Leader != raft.None && p.hasReached(position)
+}
+
+// mayReadConfirmed declines if the state has been rebuilt since the confirmation, or if no leader's clock is at hand.
+func (p *Peer) mayReadConfirmed(stamp raft.Stamp) bool {
+	knowsTime := p.leadingTerm() != 0 || p.replica.LeaderTime() != 0
+	return p.appliedStamp >= stamp && knowsTime && p.sequential != nil
 }
 
 func (p *Peer) mayReadLinearizably(ctx actors.Context) bool {

@@ -16,7 +16,8 @@
 //   - forClosedStamp: a session read waits until the applied state is closed up to its session's position. A follower
 //     that has nothing left to apply answers NotLeader instead.
 //   - forLeadership: the next step takes the read and confirms, by its lease or by a round of heartbeats, that this
-//     replica still leads. If it does not, the answer is NotLeader.
+//     replica still leads. If it does not, the answer is NotLeader. For a read with [message.Request.AtFollower], a
+//     follower instead asks its leader for the commit index, and waits until that is delivered.
 //   - forBacklog: the read may run as soon as no committed entry is waiting and the turn has effort left.
 //   - forSlowTurn: as forBacklog, but the read also waits for a running job and for memory for downloads. Quick reads
 //     overtake it. The answer is Overloaded if that memory was held by a download that nobody fetched.
@@ -38,7 +39,7 @@
 //	tickAnswered         forExpiry                     forBacklog
 //
 // Peer.runRead runs a read from forBacklog, forSlowTurn or forUnlock. A long read runs as a [Job], over several turns.
-// The answer is NotLeader if a session read meets a lock or an expired key at a follower, if a linearizable read needs
+// The answer is NotLeader if a read meets a lock or an expired key at a follower, if a linearizable read needs
 // the clock of a replica that no longer leads, or if the replica stops. The outcome of a read is never Unknown.
 //
 // A direct read, which [Peer.Answer] serves between two turns, has no stages: it is answered at once or declined.

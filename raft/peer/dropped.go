@@ -42,6 +42,7 @@ func (p *Peer) maybeDropState(ctx actors.Context, fetched raft.Snapshot) {
 	ctx.Mark(markStateDropped)
 	p.abortCapture(ctx)
 	p.setMachine(&droppedState{p.machine.Summary(), p.machine.Restore()})
+	p.replica.CancelFollowerReads()
 	p.refuseAllReads(ctx)
 }
 

@@ -22,6 +22,7 @@ const (
 	markSnapshotDamaged  = "peer/snapshot-damaged"
 	markCaptureGivenUp   = "peer/capture-given-up"
 	markCaptureObsolete  = "peer/capture-obsolete"
+	markFollowerRead     = "peer/follower-read"
 	markMetLock          = "peer/met-lock"
 	markAbandoned        = "peer/commands-abandoned"
 	markRefusedRestoring = "peer/turned-away"
@@ -44,6 +45,7 @@ func Marks() []actors.Mark {
 		{Name: markRestoredInVain, Meaning: "the log had overtaken a fetched snapshot by the time the snapshot was loaded"},
 		{Name: markStateDropped, Meaning: "a follower dropped its state before it loaded a fetched snapshot"},
 		{Name: MarkStateRebuilt, Meaning: "a follower rebuilt the state that it had dropped, because a fetched snapshot was not installed"},
+		{Name: markFollowerRead, Meaning: "a follower answered a linearizable read from its own state"},
 		{Name: markOverCeiling, Meaning: "a command added more data than its entry permitted, so the leader asked for disk space"},
 		{Name: markCopyDropped, Meaning: "a leader that was short of disk space did not log a second copy of a command"},
 		{Name: markRefusedUnlogged, Meaning: "a write was rejected without a log entry, because a disk had no space even for the entry"},

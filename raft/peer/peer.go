@@ -422,7 +422,7 @@ func resetInput(in *raft.Input) {
 	}
 	in.Messages, in.Proposals, in.Reads = reuse(in.Messages), reuse(in.Proposals), reuse(in.Reads)
 	in.NoOp, in.Close, in.Change, in.Transfer, in.Liveness, in.Ended = false, 0, nil, raft.None, nil, nil
-	in.ReadDirectly = false
+	in.FollowerReads, in.ReadDirectly = reuse(in.FollowerReads), false
 }
 
 // maxReused is the capacity of the longest list that is kept for the next turn.

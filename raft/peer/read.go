@@ -12,12 +12,13 @@ import (
 
 // A read is a query that has not been answered yet. The package comment lists its stages.
 type read struct {
-	number   uint64 // identifies it in [raft.Input.Reads]
-	client   client
-	query    []byte
-	reached  raft.Stamp    // the session's position, or zero for a linearizable read
-	at       raft.Stamp    // the wall clock at its first attempt, or zero
-	lockedAt time.Duration // when it last met a lock
+	number     uint64 // identifies it in [raft.Input.Reads]
+	client     client
+	query      []byte
+	atFollower bool          // see [message.Request.AtFollower]
+	reached    raft.Stamp    // the session's position, or zero for a linearizable read
+	at         raft.Stamp    // the wall clock at its first attempt, or zero
+	lockedAt   time.Duration // when it last met a lock
 }
 
 func (r *read) inSession() bool { return r.reached != 0 }
@@ -27,7 +28,7 @@ type waitReason int
 
 const (
 	forClosedStamp waitReason = iota // the applied state is not closed up to the session's position
-	forLeadership                    // Raft has not confirmed that this replica leads
+	forLeadership                    // Raft has not confirmed that the state is current
 	forBacklog                       // committed entries or earlier reads come first
 	forSlowTurn                      // the read is slow, so quick reads may overtake it
 	forUnlock                        // a key is locked
@@ -117,7 +118,7 @@ func (t *readTable) all() (reads []*read) {
 // receiveRead accepts a query.
 func (p *Peer) receiveRead(q *message.Request, c client) {
 	p.reads.lastNumber++
-	r := &read{number: p.reads.lastNumber, client: c, query: q.Body}
+	r := &read{number: p.reads.lastNumber, client: c, query: q.Body, atFollower: q.AtFollower}
 	if p.sequential != nil {
 		r.reached = q.Reached
 	}
@@ -134,7 +135,11 @@ func (p *Peer) submitReads() {
 		}
 	}
 	p.reads.removeIf(forLeadership, func(r *read) bool {
-		p.input.Reads = append(p.input.Reads, r.number)
+		if r.atFollower {
+			p.input.FollowerReads = append(p.input.FollowerReads, r.number)
+		} else {
+			p.input.Reads = append(p.input.Reads, r.number)
+		}
 		return true
 	})
 }
@@ -238,16 +243,21 @@ func (p *Peer) retryExpiredReads() {
 
 // runRead passes a read to the state machine.
 func (p *Peer) runRead(ctx actors.Context, r *read) {
+	now, mayDecide := p.replica.TimeOfDay(), p.leadingTerm() != 0 || r.inSession()
+	if !mayDecide && r.atFollower {
+		now = p.replica.LeaderTime()
+		mayDecide = now != 0
+	}
 	switch {
 	case r == waitlistRead:
 		p.confirmWaiters(ctx)
 	case p.expiring == nil:
 		p.finishRead(ctx, r, p.machine.Read(r.query, p.appliedStamp), true)
-	case p.leadingTerm() == 0 && !r.inSession(): // only a leader's clock may decide what has expired
+	case !mayDecide: // only a leader's clock may decide what has expired
 		p.refuseRead(ctx, r)
 	default:
 		// A read keeps the time of its first attempt. Otherwise, keys that keep expiring would starve it.
-		if now := p.replica.TimeOfDay(); r.at == 0 || now < r.at {
+		if r.at == 0 || now < r.at {
 			r.at = now
 		}
 		if j := p.sliced.StartRead(r.query, r.at); j != nil {
@@ -269,10 +279,15 @@ func (p *Peer) finishRead(ctx actors.Context, r *read, result []byte, ok bool) {
 		if r.inSession() {
 			response.Observed = p.recordSessionRead()
 		}
+		if r.atFollower && p.leadingTerm() == 0 {
+			ctx.Mark(markFollowerRead)
+		}
 		p.answerRead(ctx, r, response)
 	case r.inSession() && p.leadingTerm() == 0:
 		// Only the leader can propose a tick, and it learns of a release sooner.
 		p.redirectSessionRead(ctx, r)
+	case r.atFollower && p.leadingTerm() == 0:
+		p.refuseRead(ctx, r)
 	case ok:
 		p.locks.counts.Waits++
 		r.lockedAt = p.input.Now
@@ -300,7 +315,7 @@ func (p *Peer) redirectSessionRead(ctx actors.Context, r *read) {
 	p.refuseRead(ctx, r)
 }
 
-// refuseUnconfirmedReads answers the reads that the replica could not confirm because it does not lead.
+// refuseUnconfirmedReads answers the reads that the replica could not confirm.
 func (p *Peer) refuseUnconfirmedReads(ctx actors.Context, numbers []uint64) {
 	for _, number := range numbers {
 		if r := p.reads.find(number); r != waitlistRead {
