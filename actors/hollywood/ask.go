@@ -13,7 +13,16 @@ import (
 func (e *Engine) Asker(name string) func(question actors.Message) (answered bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	return e.answererOf(name).ask
+	a := e.answererOf(name)
+	return func(question actors.Message) bool { return a.ask(question, false) }
+}
+
+// WaitingAsker is [Engine.Asker], but its function waits for the end of a turn, as a message would have to.
+func (e *Engine) WaitingAsker(name string) func(question actors.Message) (answered bool) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	a := e.answererOf(name)
+	return func(question actors.Message) bool { return a.ask(question, true) }
 }
 
 // An answerer leads to the process that has a name at present, so that a question needs no lookup.
@@ -29,9 +38,9 @@ func (e *Engine) answererOf(name string) *answerer {
 	return a
 }
 
-func (a *answerer) ask(question actors.Message) (answered bool) {
+func (a *answerer) ask(question actors.Message, wait bool) (answered bool) {
 	p := a.process.Load()
-	if p == nil || !p.turns.beginAnswer() {
+	if p == nil || !p.turns.beginAnswer(wait) {
 		return false
 	}
 	defer p.turns.endAnswer()
@@ -46,13 +55,16 @@ func (a *answerer) ask(question actors.Message) (answered bool) {
 }
 
 // A turnLock keeps the answers of an actor apart from its turns and from each other. Answers are short, so they
-// wait for each other. A turn may take milliseconds, so a question that finds one under way is declined.
+// wait for each other. A turn may take milliseconds, so a question that finds one under way is declined, or
+// waits at the gate.
 type turnLock struct {
 	mu     sync.Mutex
-	inTurn atomic.Bool // set before the lock is taken, so that a stream of questions cannot delay the turn
+	gate   sync.RWMutex // locked while inTurn is set
+	inTurn atomic.Bool  // set before the lock is taken, so that a stream of questions cannot delay the turn
 }
 
 func (l *turnLock) beginTurn() {
+	l.gate.Lock()
 	l.inTurn.Store(true)
 	l.mu.Lock()
 }
@@ -60,12 +72,17 @@ func (l *turnLock) beginTurn() {
 func (l *turnLock) endTurn() {
 	l.inTurn.Store(false)
 	l.mu.Unlock()
+	l.gate.Unlock()
 }
 
-// beginAnswer waits for a turn only if that begins at the same moment.
-func (l *turnLock) beginAnswer() bool {
+// beginAnswer waits for a turn only on request, or if that begins at the same moment.
+func (l *turnLock) beginAnswer(wait bool) bool {
 	if l.inTurn.Load() {
-		return false
+		if !wait {
+			return false
+		}
+		l.gate.RLock()
+		defer l.gate.RUnlock()
 	}
 	l.mu.Lock()
 	return true

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/actors/hollywood"
@@ -60,6 +61,20 @@ func TestAskFollowsTheName(t *testing.T) {
 		e.Stop()
 		expect("after the engine has stopped", false)
 	})
+}
+
+func TestWaitingAskerOutlastsATurn(t *testing.T) {
+	e := engine(t, hollywood.Config{})
+	begun, ended := make(chan struct{}), false
+	e.Send(e.Spawn("a", answerer{}), func(actors.Context) {
+		close(begun)
+		time.Sleep(10 * time.Millisecond)
+		ended = true
+	})
+	<-begun
+	if !e.WaitingAsker("a")(func() bool { return ended }) {
+		t.Error("the question was declined, or answered during the turn")
+	}
 }
 
 // The counters have no lock of their own, so the race detector checks this as well.
