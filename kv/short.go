@@ -13,12 +13,16 @@ const (
 	// MaxShortOps limits its operations.
 	MaxShortOps = 128
 	shortSteps  = redis.MaxSteps >> 10
+	// combinedBudgets is how many budgets of bytes and steps a [ShortRead.Combined] has.
+	combinedBudgets = 4
 )
 
 // A ShortRead is a read by a caller in the same process, for which nothing is encoded. It is meant to be reused, since
 // it keeps the memory of its results.
 type ShortRead struct {
 	Ops []Op
+	// Combined says that the operations are those of several reads, which have a larger budget together.
+	Combined bool
 	// Results are valid until the next use, also while the store changes. Their bytes must not be changed.
 	Results []Result
 	replies reply.Writer
@@ -44,7 +48,11 @@ func (s *Store) ReadShort(r *ShortRead, now uint64) (ok bool) {
 	}
 	s.results, r.Results = r.Results, s.results
 	s.replies.Buf, r.replies.Buf = r.replies.Buf[:0], s.replies.Buf
-	s.runWithin(&c, s.scale.Count(shortSteps), s.scale.Bytes(MaxShortBytes))
+	budgets := 1
+	if r.Combined {
+		budgets = combinedBudgets
+	}
+	s.runWithin(&c, budgets*s.scale.Count(shortSteps), budgets*s.scale.Bytes(MaxShortBytes))
 	ok = s.endRead()
 	s.results, r.Results = r.Results, s.results
 	s.replies.Buf, r.replies.Buf = r.replies.Buf, s.replies.Buf

@@ -23,6 +23,8 @@ type ActorConfig struct {
 	// Home is the node that this client runs on, if any. That node knows at once who leads its partitions. It is asked
 	// for the map every Survey, even without calls, which keeps [Client.Map] current.
 	Home actors.NodeID
+	// ReadsAt, unless zero, is the node whose replicas answer linearizable reads even as followers. It is usually Home.
+	ReadsAt actors.NodeID
 	// Zone is where session reads go if Home holds no replica. The default is the zone of Home.
 	Zone string
 	// Survey is the interval at which Home is asked. The default is 500 ms.
@@ -238,6 +240,8 @@ func (a *Actor) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 		}
 	case message.Response:
 		a.receive(ctx, from, m)
+	case *Confirmation:
+		a.submitConfirmation(m)
 	case Unblock:
 		a.unblock(m.Call)
 	case Cancel:
@@ -361,6 +365,9 @@ func (a *Actor) shut(ctx actors.Context, m Shut) {
 	a.closed = true
 	for a.waiters.first != nil {
 		a.waiters.first.value.cancel(ErrClosed)
+	}
+	for _, p := range a.partitions {
+		p.queueConfirmations()
 	}
 	for a.failQueued(ErrClosed) {
 	}

@@ -42,7 +42,7 @@ type Call struct {
 	// Session, unless nil, orders the call after the calls of that session that are done, and lets any replica answer
 	// it if it only reads. Nil means that a read is linearizable.
 	Session *Session
-	// Linearizable sends a read of a session to the leader, as if it had no session. The session's later reads see
+	// Linearizable sends a read to the leader, despite a session or [ActorConfig.ReadsAt]. The session's later reads see
 	// nothing older than the state that this read observed.
 	Linearizable bool
 	// Done is called once, when Results and Err are set. It must not block.
@@ -110,7 +110,7 @@ type form struct {
 	bounced     bool // it has run out of room, so it is sent as a large command
 	withScripts bool // the texts of its scripts are sent along
 	inRound     bool // the coordinator reads for it, because reading twice has failed
-	needsLeader bool // it is a session read that has met a replica with an outdated layout
+	needsLeader bool // it is a read that a follower has declined, or that has met a replica with an outdated layout
 }
 
 // submit begins a call.

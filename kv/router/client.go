@@ -98,7 +98,7 @@ func New(ctx context.Context, c Config) (*Client, error) {
 // Attach returns a client that runs on the host of the cluster's node self. It returns once that node has sent the
 // cluster map, and ignores the addresses in c. Close the client before stopping the host.
 func Attach(ctx context.Context, h Host, self actors.NodeID, c Config) (*Client, error) {
-	return On(ctx, h, ActorConfig{Contacts: []actors.NodeID{self}, Home: self, Once: true, Timeout: c.Timeout, Zone: c.Zone}, nil)
+	return On(ctx, h, ActorConfig{Contacts: []actors.NodeID{self}, Home: self, ReadsAt: self, Once: true, Timeout: c.Timeout, Zone: c.Zone}, nil)
 }
 
 // On returns a client whose actor runs on a host with the configuration c. It returns once a node has sent the cluster

@@ -16,6 +16,10 @@ type DirectRead struct {
 	kv.ShortRead
 	// Session is as in a [Call].
 	Session *Session
+	// Confirmation, unless nil, is done and covers this read.
+	Confirmation *Confirmation
+	// Partition is where the keys are. [Client.DirectReads] sets it.
+	Partition int
 
 	request message.DirectRead
 	floor   *floor // of the partition, for a pooled session
@@ -51,7 +55,7 @@ func (c *Client) DirectReads(asker func(name string) func(actors.Message) bool) 
 			replicas = list()
 			known.Store(replicas)
 		}
-		r.floor = (*replicas)[partition].floor
+		r.Partition, r.floor = partition, (*replicas)[partition].floor
 		if !r.Try((*replicas)[partition].ask) {
 			return false
 		}
@@ -73,15 +77,20 @@ func (r *DirectRead) Try(ask func(question actors.Message) bool) bool {
 		}
 		reached = s.reached(r.floor)
 	}
-	r.request = message.DirectRead{Query: &r.ShortRead, Reached: reached}
+	g := r.Confirmation.grantFor(r.Partition)
+	r.request = message.DirectRead{Query: &r.ShortRead, Reached: reached, Confirmed: g.confirmed}
 	if !ask(&r.request) {
 		return false
 	}
+	r.Confirmation.noteRead(r.Partition, g, r.request.Observed)
 	if s != nil {
 		s.Observe(cmp.Or(r.request.Observed, r.request.Stamp))
 	}
 	return true
 }
+
+// NeedsConfirmation reports whether a read without results might succeed with a new [Confirmation].
+func (r *DirectRead) NeedsConfirmation() bool { return r.Session == nil && r.request.NeedsConfirmation }
 
 // Stamp returns the timestamp of the state that the read observed.
 func (r *DirectRead) Stamp() uint64 { return uint64(r.request.Stamp) }

@@ -47,12 +47,13 @@
 //     queues it again.
 //   - A call without a response moves from atLeader to resending after a timeout, or when the leader changes. A timeout
 //     likewise moves it from atReplica to resendingToReplica.
+//   - A linearizable read that a follower does not answer moves from atReplica to resending: see follower.go.
 //   - A late reply to an earlier copy counts in any stage, as long as the call has that request.
 //   - Actor.abandonRuns moves an unsent run from queuedWrite back to headOfStream if the coordinator is unreachable.
 //
 // The router makes calls of its own, which pass through the same stages: batches, the parts of a double read, the pops of
-// a waiter, the reads of partition.refresh, and the pieces and acknowledgements of an upload. A piece has its serial from
-// the start, so it goes from routing straight to resending.
+// a waiter, the reads of partition.refresh and of confirmations, and the pieces and acknowledgements of an upload. A piece
+// has its serial from the start, so it goes from routing straight to resending.
 //
 // # Why a write runs at most once
 //

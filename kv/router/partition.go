@@ -38,6 +38,9 @@ type partition struct {
 	fresh    freshness
 	floor    *floor // in Actor.floors
 
+	followerPausedUntil time.Duration // until then, linearizable reads go to the leader
+	confirmations       confirmations
+
 	tickets tickets
 	part    *readPart // scratch space for readTwice
 	session *writeSession

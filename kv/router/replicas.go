@@ -58,6 +58,10 @@ func (p *partition) sendSessionReads(ctx actors.Context) {
 	}
 	for retries.first != nil {
 		c := retries.first.value
+		if c.Session == nil {
+			p.sendFollowerRead(ctx, c)
+			continue
+		}
 		t, to := c.attempt, c.sentTo
 		if c.download == nil {
 			to = p.nextReplica(ctx, t)
@@ -179,6 +183,10 @@ func (p *partition) screenSessionResponse(from actors.NodeID, c *Call, answer an
 
 // tryNextReplica sends a read elsewhere because a node has not answered it. That node may have named the leader.
 func (p *partition) tryNextReplica(from actors.NodeID, c *Call, leader actors.NodeID) {
+	if c.Session == nil {
+		p.leaveFollower(c)
+		return
+	}
 	if t := c.attempt; c.stage == atReplica && c.sentTo == from && !t.pausing {
 		t.tried, t.leader, c.download = append(t.tried, from), leader, nil
 		p.retry(c)

@@ -73,6 +73,9 @@ func (a *Actor) restart(c *Call, why restartReason) {
 // the next command of the write session tells the store never to run the serial.
 func (a *Actor) endRequest(c *Call) {
 	c.moveTo(routing)
+	if c.partition != nil {
+		c.partition.confirmations.pacer.ended(c)
+	}
 	if c.request.id != 0 {
 		a.requests.remove(c.request.id)
 	}

@@ -20,6 +20,8 @@ func (p *partition) enqueue(c *Call) {
 		p.actor.readTwice(c)
 	case p.actor.isSessionRead(c):
 		p.enqueueSessionRead(c)
+	case p.isFollowerRead(c):
+		c.moveTo(queuedForReplica)
 	case c.write:
 		c.moveTo(queuedWrite)
 	default:
@@ -31,6 +33,7 @@ func (p *partition) enqueue(c *Call) {
 // sendQueued sends as many queued calls as the leader has room for, or searches for the leader.
 func (p *partition) sendQueued(ctx actors.Context) {
 	a := p.actor
+	p.queueConfirmations()
 	p.sendSessionReads(ctx)
 	if p.relayed && p.queued() > 0 {
 		p.startSearch(ctx)

@@ -71,7 +71,7 @@ func (s *Server) open(ctx context.Context) (err error) {
 	}
 	s.redis = resp.New(resp.Config{
 		Store: store, Self: c.self.ID, Version: c.version(), Log: c.log, MaxConnections: files.redis, KeyOrder: c.keyOrder,
-		ReadDirect: s.router.DirectReads(s.engine.Asker), OnDirectRead: onDirectRead,
+		ReadDirect: s.router.DirectReads(s.engine.WaitingAsker), Confirm: s.router.Confirm, OnDirectRead: onDirectRead,
 		PubSub:   pubsub.NewHub(func(m actors.Message) { s.engine.Send(actors.Ref{Node: self, Name: pubsub.Name}, m) }, nil),
 		Password: password, PasswordOptional: optional, MaxMemory: c.maxMemory, Users: users, Directory: s.router.Client,
 		Backup:      s.takeBackup,

@@ -15,6 +15,9 @@ func (r *replica) startWaiting(now time.Duration) {
 
 // noteReceived notes what m tells a replica of the others, by its kind alone.
 func (r *replica) noteReceived(m *raft.Message, now time.Duration) {
+	if m.Kind == raft.TellCommit { // it neither wakes a follower nor delays an election
+		return
+	}
 	r.followerContact = now
 	r.noteStale(m)
 	if r.quiesced && m.Kind != raft.Quiesce && !(r.stale && m.From == r.lastLeader) {

@@ -46,7 +46,11 @@ func (o *monitor) ask(replica actors.Ref, question actors.Message) bool {
 	}
 	o.directReads++
 	g, q := groupOf(replica.Name), check.ReadID{Number: o.directReads, Node: check.Node(replica.Node)}
-	if r := question.(*message.DirectRead); r.Observed != 0 {
+	r := question.(*message.DirectRead)
+	if r.Confirmed != 0 { // its confirmation was checked as a read, and only its client knows when it began
+		return true
+	}
+	if r.Observed != 0 {
 		o.consensus.SessionReadRequested(g, q, r.Reached)
 		o.consensus.SessionReadAnswered(g, q, r.Position)
 		o.countSessionAnswer(g, r.Position)

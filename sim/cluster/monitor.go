@@ -44,7 +44,8 @@ type monitor struct {
 	overload  *overloadWatch
 	jobs      []*observedJob // the jobs that have not ended
 	// relayed counts the answers without a leader that a follower has received and has yet to pass on.
-	relayed map[check.ReadID]int
+	atFollower map[check.ReadID]bool // the reads with [message.Request.AtFollower]
+	relayed    map[check.ReadID]int
 	// midEntry has the machine in newest that last began a job for an entry, until that job ends.
 	midEntry      map[check.Group]peer.StateMachine
 	answersBehind int    // answers to session reads from a state that lacked a committed entry
@@ -81,6 +82,7 @@ func newMonitor(w *sim.World, snapshots snapshot.Config, report func(check.Viola
 		refusedLevel: map[actors.NodeID]bool{},
 		newest:       map[check.Group]peer.StateMachine{},
 		midEntry:     map[check.Group]peer.StateMachine{},
+		atFollower:   map[check.ReadID]bool{},
 		relayed:      map[check.ReadID]int{},
 		leaders:      map[check.Group]check.Node{},
 	}
@@ -263,6 +265,11 @@ func (o *monitor) sentRaft(g check.Group, m *raft.Message) {
 		o.consensus.Voted(g, m.From, m.Term, m.From)
 	case raft.GrantVote:
 		o.consensus.Voted(g, m.From, m.Term, m.To)
+	case raft.AskCommit:
+		o.consensus.ReadRequested(g, check.QuestionOf(m))
+	case raft.TellCommit:
+		o.consensus.QuestionAnswered(g, m)
+		o.protocol.ReadAnswered(g, check.QuestionOf(m))
 	case raft.AcceptEntries:
 		o.consensus.Acknowledged(g, m.From, m.Term, m.Index)
 	}
@@ -274,6 +281,9 @@ func (o *monitor) asked(e *sim.Event, q message.Request) {
 	if q.Read {
 		read := question(actors.Ref{Node: e.Node}, e.To.Node, q.ID, q.Client)
 		o.consensus.ReadRequested(g, read)
+		if q.AtFollower {
+			o.atFollower[read] = true
+		}
 		if q.Reached != 0 {
 			o.consensus.SessionReadRequested(g, read, q.Reached)
 		}
@@ -296,6 +306,8 @@ func (o *monitor) answered(e *sim.Event, r message.Response) {
 	switch {
 	case r.Observed != 0 && o.consensus.SessionReadAnswered(g, q, r.Position):
 		o.countSessionAnswer(g, r.Position)
+	case r.Outcome == message.Done && r.Leader != n && o.atFollower[q]:
+		o.consensus.FollowerReadAnswered(g, q, r.Position)
 	case r.Client == nil && r.Leader != raft.None && r.Leader != n && r.Outcome != message.NotLeader:
 		// A follower relays its leader's answer.
 	case r.Client == nil && r.Leader == raft.None && o.relayed[q] > 0:
@@ -332,6 +344,9 @@ func (o *monitor) delivered(e *sim.Event) {
 		o.copies.gotHeartbeat(e.Node, e.From.Node, &m)
 	case raft.Message:
 		o.protocol.MessageReceived(groupOf(e.To.Name), m)
+		if m.Kind == raft.AskCommit {
+			o.protocol.ReadReceived(check.QuestionOf(&m))
+		}
 		if (m.Kind == raft.TellTerm || m.Kind == raft.TellDamage) && m.Round > 0 {
 			o.consensus.TermReceived(groupOf(e.To.Name), m.To, m.From)
 		}

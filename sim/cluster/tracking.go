@@ -89,7 +89,7 @@ func (c *connection) read(get kv.Op, submit func(*router.Call)) *cached {
 			return
 		}
 		c.cache.entries = append(c.cache.entries, e)
-		submit(&router.Call{Ops: []kv.Op{get}, Timeout: usualTimeout, Done: func(call *router.Call) {
+		submit(&router.Call{Ops: []kv.Op{get}, Linearizable: true, Timeout: usualTimeout, Done: func(call *router.Call) {
 			if e.replied = call.Err == nil; e.replied {
 				e.value = call.Results[0].Value
 			}

@@ -96,7 +96,7 @@ func (s *server) serve(ctx context.Context) {
 		return c.driver.world.Spawn(s.node, fmt.Sprintf("client/%d", s.life), a)
 	}}
 	config := c.live.ClientConfig()
-	config.Contacts, config.Home = []actors.NodeID{s.node}, s.node
+	config.Contacts, config.Home, config.ReadsAt = []actors.NodeID{s.node}, s.node, s.node
 	config.Timeout = c.settings.Timeout
 	store, err := router.On(ctx, h, config, c.driver.wake)
 	if err != nil {
@@ -104,6 +104,7 @@ func (s *server) serve(ctx context.Context) {
 	}
 	redis := resp.New(resp.Config{
 		Store: preemptedStore{store, c}, ReadDirect: store.DirectReads(s.asker), Self: uint64(s.node), Version: "simulated", Users: s.users, Directory: store,
+		Confirm:  store.Confirm,
 		PubSub:   pubsub.NewHub(s.sendToHub, c.driver.wake),
 		Backup:   s.takeBackup,
 		Hearings: func() []wire.Hearing { return s.hearings(ctx, store) },

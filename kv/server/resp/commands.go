@@ -82,6 +82,14 @@ func register(c *command) {
 	byName[name].subs = append(byName[name].subs, c)
 }
 
+// lookupAfter is lookup for a command that probably has the same name as the command before it.
+func lookupAfter(before *command, beforeArgs, args [][]byte) *command {
+	if before.Is(redis.Typed) && bytes.Equal(args[0], beforeArgs[0]) { // typed commands have no subcommands
+		return before
+	}
+	return lookup(args)
+}
+
 // lookup returns the command that args name, or nil. If a subcommand is missing or unknown, it returns the container.
 func lookup(args [][]byte) *command {
 	var room [2*maxCommandName + 1]byte

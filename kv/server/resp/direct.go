@@ -2,6 +2,7 @@ package resp
 
 import (
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/understudy-kv/understudy/actors/socket"
@@ -17,18 +18,17 @@ import (
 // Any command that cannot be answered this way takes the normal path, including every error that does not come from a
 // store.
 type directReader struct {
-	partitions  int         // by which pending divides the slots; zero until the map is known
-	layout      ring.Layout // when the commands arrived
-	read        router.DirectRead
-	translation kv.Translation
+	partitions int         // by which pending divides the slots; zero until the map is known
+	layout     ring.Layout // when the commands arrived
+	*readRoom              // nil between two batches
+	confirmer  confirmer
+	combines   bool // a read may take along the reads that follow it
 
 	// pending holds the partitions in which an earlier command of the connection may not have run yet. A read must not
 	// overtake that command. On an ordered connection it must not overtake any command.
 	pending partitionSet
 
 	// The reads that were answered since the last command that took the normal path.
-	out          reply.Writer
-	gaps         []valueGap // in out
 	count        int
 	hits, misses int
 	logged       bool // each read is measured for the slow log
@@ -39,6 +39,27 @@ type directReader struct {
 	calls    uint64
 	took     time.Duration // of the last read that was measured, which stands for the others
 }
+
+// A readRoom is the memory for direct reads. Connections take turns with a few rooms, which therefore stay in the CPU's cache.
+type readRoom struct {
+	read     router.DirectRead
+	commands []shortRead // of read
+	args     [][]byte    // of all commands but the first
+	out      reply.Writer
+	gaps     []valueGap // in out
+}
+
+var readRooms = sync.Pool{New: func() any { return new(readRoom) }}
+
+// A shortRead is one command of a direct read.
+type shortRead struct {
+	spec        *command
+	args        [][]byte
+	translation kv.Translation
+}
+
+// maxCombinedReads is how many reads of a pipeline share one visit to the replica, in which their cache misses overlap.
+const maxCombinedReads = 16
 
 // A valueGap is the position of a value that has not been copied into its reply yet. A value is rarely in the CPU's
 // cache. When the values of a pipeline are copied in one loop, the CPU waits for several of them at a time.
@@ -60,8 +81,11 @@ func (c *conn) beginBatch() {
 	d.logged = c.server.slowLog.isExhaustive()
 	d.timed = c.server.config.OnDirectRead == nil
 	if c.server.config.ReadDirect != nil {
-		d.layout = c.server.config.Store.Map().Placement()
+		m := c.server.config.Store.Map()
+		d.layout = m.Placement()
+		d.confirmer.beginBatch(c.server.config.Confirm != nil && m.Level >= kv.StandaloneLevel)
 	}
+	d.combines = d.layout.Span() == 1 && !d.logged
 	if d.partitions != d.layout.Count {
 		d.partitions, d.pending = d.layout.Count, allPartitions
 	}
@@ -72,6 +96,7 @@ func (c *conn) beginBatch() {
 
 // notePending keeps later reads from overtaking a request.
 func (d *directReader) notePending(r *request) {
+	d.confirmer.cancel() // the request may see newer data than was confirmed
 	switch {
 	case len(r.calls) == 0:
 	case r.keyed && !r.spans && !r.conn.ordered:
@@ -81,71 +106,151 @@ func (d *directReader) notePending(r *request) {
 	}
 }
 
-// readDirectly answers a command if it is a short read that a replica of this node can answer at once.
-func (c *conn) readDirectly(spec *command, args [][]byte) bool {
-	d, config := &c.direct, &c.server.config
+// locateShortRead returns the partition of a command if it is a short read that may run now.
+func (c *conn) locateShortRead(spec *command, args [][]byte) (partition int, ok bool) {
+	d := &c.direct
 	isShortRead := spec != nil && spec.shortRead && len(args) <= kv.MaxShortOps && spec.Accepts(len(args)) && !spec.UsesAnyKey(args)
-	if !isShortRead || d.partitions == 0 || !c.isPlain() {
-		return false
+	if !isShortRead || d.partitions == 0 {
+		return 0, false
 	}
 	if !c.skipsChecks() && (c.access.users != c.server.users.current.Load() || c.access.user.check(spec, args).Reason != 0) {
-		return false
+		return 0, false
+	}
+	if d.combines && !c.options.clusterAware && spec.Keys.First > 0 { // slots do not matter
+		return 0, d.pending == 0
 	}
 	var at location
+	var lastKey []byte
 	for key := range spec.Keys.In(args) {
 		if c.include(&at, ring.Slot(key)) != "" || at.spans {
-			return false
+			return 0, false
 		}
+		lastKey = key
 	}
-	partition := ring.Partition(at.slot, d.partitions)
+	partition = ring.Partition(at.slot, d.partitions)
 	if !at.keyed || d.pending&onlyPartition(partition) != 0 || c.redirect(at.slot, spec) != "" {
+		return 0, false
+	}
+	if d.layout.Changing() {
+		partition = d.layout.Locate(lastKey)
+	}
+	return partition, true
+}
+
+// readDirectly answers a command if it is a short read that a replica of this node can answer. It may also consume and
+// answer the reads that follow the command.
+func (c *conn) readDirectly(spec *command, args [][]byte) bool {
+	d, config := &c.direct, &c.server.config
+	if !c.isPlain() {
+		return false
+	}
+	partition, ok := c.locateShortRead(spec, args)
+	if !ok {
+		return false
+	}
+	if d.confirmer.isExpected() && !c.confirm(partition) {
+		return false
+	}
+	if d.readRoom == nil {
+		d.readRoom = readRooms.Get().(*readRoom)
+	}
+	d.commands, d.read.Ops, d.read.Session = d.commands[:0], d.read.Ops[:0], c.session
+	if !c.addShortRead(spec, args) {
 		return false
 	}
 	var began time.Time
 	if !d.timed || d.logged {
 		began = time.Now()
 	}
-	t := &d.translation
-	if t.Translate(&spec.Command, args, c.options.resp3) != "" {
-		return false
-	}
-	kv.SetDB(t.Ops, c.options.db)
-	d.read.Ops, d.read.Session = t.Ops, c.session
-	if d.layout.Changing() {
-		partition = d.layout.Locate(t.Ops[0].Key)
-	}
+	end := c.addFollowingReads()
+	d.read.Combined = end > 0
+	d.read.Confirmation = d.confirmer.current
 	if !config.ReadDirect(partition, &d.read) {
-		return false
+		if d.read.NeedsConfirmation() {
+			return c.confirm(partition) && c.readDirectly(spec, args)
+		}
+		d.combines = false
+		return d.read.Combined && c.readDirectly(spec, args)
 	}
+	c.parser.skip(end)
+	d.confirmer.served += len(d.commands)
 	if !d.timed {
 		d.timed = true
-		d.took = time.Since(began)
+		d.took = time.Since(began) + d.confirmer.waited
 		config.OnDirectRead(d.took)
 	}
 	if d.logged {
 		c.logDirectRead(spec, args, time.Since(began))
 	}
-	c.showToMonitors(spec, args)
+	results := d.read.Results
+	for i := range d.commands {
+		n := len(d.commands[i].translation.Ops)
+		c.renderShortRead(&d.commands[i], results[:n])
+		results = results[n:]
+	}
+	return true
+}
+
+// addShortRead adds a command to the next direct read. It reports false if the arguments are invalid.
+func (c *conn) addShortRead(spec *command, args [][]byte) bool {
+	d := &c.direct
+	ops := slices.Grow(d.read.Ops, len(args)-1)
+	d.commands = append(d.commands, shortRead{spec: spec, args: args})
+	t := &d.commands[len(d.commands)-1].translation
+	t.Ops = ops[len(ops):]
+	if t.Translate(&spec.Command, args, c.options.resp3) != "" {
+		d.commands = d.commands[:len(d.commands)-1]
+		return false
+	}
+	kv.SetDB(t.Ops, c.options.db)
+	d.read.Ops = append(ops, t.Ops...) // they are usually in place
+	return true
+}
+
+// addFollowingReads adds the short reads at the start of the unparsed input, and returns where the last of them ends.
+func (c *conn) addFollowingReads() (end int) {
+	d := &c.direct
+	d.args = d.args[:0]
+	// CLIENT CACHING applies to one command.
+	for d.combines && !c.tracking.caching && len(d.commands) < maxCombinedReads {
+		all, next := c.parser.peek(d.args, end)
+		args := all[len(d.args):]
+		if next == 0 || len(d.read.Ops)+len(args) > kv.MaxShortOps {
+			break
+		}
+		last := &d.commands[len(d.commands)-1]
+		spec := lookupAfter(last.spec, last.args, args)
+		if _, ok := c.locateShortRead(spec, args); !ok || !c.addShortRead(spec, args) {
+			break
+		}
+		d.args, end = all, next
+	}
+	return end
+}
+
+// renderShortRead appends the reply to a command, and counts it.
+func (c *conn) renderShortRead(r *shortRead, results []kv.Result) {
+	d := &c.direct
+	c.showToMonitors(r.spec, r.args)
 	c.tracking.caching = false
 	d.out.RESP3 = c.options.resp3
-	if first := &d.read.Results[0]; spec.Name == "get" && first.Code == kv.OK {
+	if first := &results[0]; r.spec.Name == "get" && first.Code == kv.OK {
 		d.renderWithGap(first.Value)
 	} else {
 		begin := len(d.out.Buf)
-		t.Render(&d.out, d.read.Results)
-		c.server.stats.countError(spec, true, d.out.Buf[begin:])
+		r.translation.Render(&d.out, results)
+		c.server.stats.countError(r.spec, true, d.out.Buf[begin:])
 	}
-	hits := countHits(d.read.Results)
-	d.count, d.hits, d.misses = d.count+1, d.hits+hits, d.misses+len(d.read.Results)-hits
-	if spec != d.counting {
+	hits := countHits(results)
+	d.count, d.hits, d.misses = d.count+1, d.hits+hits, d.misses+len(results)-hits
+	if r.spec != d.counting {
 		c.countDirectCalls()
-		d.counting = spec
+		d.counting = r.spec
 	}
 	d.calls++
-	if c.lastCommand.Load() != spec {
-		c.lastCommand.Store(spec)
+	if c.lastCommand.Load() != r.spec {
+		c.lastCommand.Store(r.spec)
 	}
-	return true
 }
 
 // renderWithGap appends a bulk string whose bytes fillGaps copies later.
@@ -174,16 +279,12 @@ func (c *conn) isPlain() bool {
 	return complete && runsNow && wantsReply && !involvesPushes
 }
 
-// release drops the references to the arguments and values of the last reads, and the buffers that a long read needed.
+// release gives up the room, whose replies have been taken. It may refer to the arguments and values of short reads
+// until it is used again, or the pool drops it.
 func (d *directReader) release() {
-	const keptOps = 16
-	ops, results := d.translation.Ops, d.read.Results
-	if cap(ops) > keptOps {
-		d.translation, d.read = kv.Translation{}, router.DirectRead{}
-	} else if len(ops) > 0 {
-		clear(ops[:cap(ops)])
-		clear(results[:cap(results)])
-		d.translation.Ops = ops[:0]
+	if d.readRoom != nil {
+		readRooms.Put(d.readRoom)
+		d.readRoom = nil
 	}
 }
 
@@ -191,7 +292,7 @@ func (d *directReader) release() {
 // the socket does not accept is left to the connection's writer.
 func (c *conn) sendDirectReplies() {
 	d, w := &c.direct, &c.replies
-	d.release()
+	defer d.release()
 	if d.count == 0 {
 		return
 	}

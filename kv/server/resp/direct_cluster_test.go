@@ -3,6 +3,7 @@ package resp_test
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -12,6 +13,7 @@ import (
 	"github.com/redis/go-redis/v9"
 	"github.com/redis/go-redis/v9/maintnotifications"
 
+	"github.com/understudy-kv/understudy/ring"
 	"github.com/understudy-kv/understudy/sim/plan"
 	"github.com/understudy-kv/understudy/sim/simtest"
 )
@@ -94,8 +96,8 @@ func TestDirectReadsWhileLeadersChange(t *testing.T) {
 	awaitDirectReads()
 }
 
-// atLeader runs a test on a simulated cluster without faults. It passes a connection to the leader of the key k, on
-// which reads of k are direct, and one to another node.
+// atLeader runs a test on a simulated cluster without faults. It passes a connection to the leader of the key k, and
+// one to a follower.
 func atLeader(t *testing.T, test func(t *testing.T, c *simtest.Cluster, leader, other *redis.Client)) {
 	simtest.Run(t, simtest.Config{Scenario: "calm", Seeds: 2}, func(t *testing.T, c *simtest.Cluster) {
 		time.Sleep(5 * time.Second)
@@ -109,14 +111,19 @@ func atLeader(t *testing.T, test func(t *testing.T, c *simtest.Cluster, leader, 
 			for range 3 {
 				rdb.Get(t.Context(), "k")
 			}
-			if directReads(t.Context(), rdb) > 0 {
+			if directReads(t.Context(), rdb) == 0 {
+				t.Fatalf("%s does not answer directly", address)
+			}
+			slot := int(ring.Slot([]byte("k")))
+			leads := func(s redis.ClusterSlot) bool { return s.Start <= slot && slot <= s.End && s.Nodes[0].Addr == address }
+			if slices.ContainsFunc(rdb.ClusterSlots(t.Context()).Val(), leads) {
 				leader = rdb
 			} else {
 				other = rdb
 			}
 		}
 		if leader == nil || other == nil {
-			t.Fatal("no node, or every node, answers directly")
+			t.Fatal("no node, or every node, leads")
 		}
 		test(t, c, leader, other)
 	})
@@ -147,13 +154,14 @@ func TestSimulatedDirectReadsEndWithTheLease(t *testing.T) {
 }
 
 func TestSimulatedDirectReadsSeeExpiry(t *testing.T) {
-	atLeader(t, func(t *testing.T, _ *simtest.Cluster, leader, _ *redis.Client) {
+	atLeader(t, func(t *testing.T, _ *simtest.Cluster, leader, follower *redis.Client) {
 		for ttl := 5 * time.Millisecond; ttl < 200*time.Millisecond; ttl *= 2 {
 			must(leader.Set(t.Context(), "k", "v", ttl).Result())(t)
 			time.Sleep(ttl + 2*time.Millisecond)
 			if got, err := leader.Get(t.Context(), "k").Result(); err != redis.Nil {
 				t.Errorf("after its TTL of %v the key has the value %q, %v", ttl, got, err)
 			}
+			leader, follower = follower, leader
 		}
 	})
 }

@@ -157,7 +157,7 @@ func (p *parser) reserved() int {
 	return p.reservedBytes
 }
 
-// parseHeader reads the header of a command, or a whole command if it is inline. It reports
+// parseHeader reads the header of a command, or a whole command if it is inline or short. It reports
 // false if that has not arrived in full.
 func (p *parser) parseHeader() (bool, error) {
 	if cap(p.args) > p.sizes.minChunkBytes {
@@ -170,6 +170,14 @@ func (p *parser) parseHeader() (bool, error) {
 	p.tooLarge, p.reservedBytes, p.noMemory = "", 0, false
 	if p.chunk[p.pos] != '*' {
 		return p.parseInline()
+	}
+	if args, end := p.peek(p.args, 0); end > 0 {
+		p.args = args
+		p.skip(end)
+		for _, arg := range args {
+			p.commandBytes += len(arg)
+		}
+		return true, nil
 	}
 	line, err := p.parseLine("too big mbulk count string")
 	if line == nil {

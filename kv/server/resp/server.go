@@ -102,6 +102,8 @@ type Config struct {
 	// ReadDirect tries a read at this node's replica of a partition: see [router.Client.DirectReads]. If it is nil, all
 	// reads are submitted to the store.
 	ReadDirect func(partition int, r *router.DirectRead) bool
+	// Confirm is [router.Client.Confirm]. If it is nil, linearizable direct reads need a leader with a lease.
+	Confirm func(*router.Confirmation)
 	// PubSub serves subscriptions and client tracking. If it is nil, their commands are refused.
 	PubSub *pubsub.Hub
 	// OnDirectRead, unless nil, is called with the time that the first direct read of each batch of commands took.

@@ -1,0 +1,62 @@
+package router
+
+import (
+	"slices"
+
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/ring"
+)
+
+// A linearizable read first goes to the replica on [ActorConfig.ReadsAt], even if that is a follower. It passes through
+// the stages of a session read, but has no session. If the follower declines it or takes too long, the same request goes
+// to the leader.
+
+// mayReadAtFollower reports whether the partition has a replica on ReadsAt that is worth asking.
+func (p *partition) mayReadAtFollower() bool {
+	a := p.actor
+	return a.maps.current.Level >= kv.StandaloneLevel && a.now >= p.followerPausedUntil && !a.closed &&
+		slices.Contains(p.owners, ring.NodeID(a.config.ReadsAt))
+}
+
+// isFollowerRead reports whether c should be tried at a follower. Scans stay at the leader, which remembers their cursors.
+func (p *partition) isFollowerRead(c *Call) bool {
+	a := p.actor
+	needsLeader := c.write || c.Session != nil || c.Linearizable || c.needsLeader || c.ticket != nil || c.keyless()
+	return !needsLeader && p != a.coordinator && p.leader != a.config.ReadsAt && p.mayReadAtFollower() && !a.needsUpload(c)
+}
+
+func (p *partition) sendFollowerRead(ctx actors.Context, c *Call) {
+	a := p.actor
+	c.moveTo(atReplica)
+	if q, ok := p.nextCopy(c, a.config.ReadsAt); ok {
+		q.AtFollower = true
+		a.timers.set(&c.attempt.timer, followerTimer{c}, a.now+a.config.Silence)
+		ctx.Send(actors.Ref{Node: a.config.ReadsAt, Name: p.peer}, q)
+	}
+}
+
+// leaveFollower sends a read to the leader. A read for confirmations fails instead, because it is about the follower.
+func (p *partition) leaveFollower(c *Call) {
+	if len(c.Ops) == 0 {
+		p.actor.finish(c, c.newError(Unavailable, errNoReplica))
+		return
+	}
+	c.moveTo(resending)
+	c.attempt, c.download, c.needsLeader = nil, nil, true
+	p.markDirty()
+}
+
+// A followerTimer gives up on a follower that has not answered a read.
+type followerTimer struct{ call *Call }
+
+func (t followerTimer) expire(actors.Context) {
+	c := t.call
+	a, p := c.actor, c.partition
+	if due := c.sentAt + a.config.Silence; due > a.now { // it is working on a long read
+		a.timers.set(&c.attempt.timer, t, due)
+		return
+	}
+	p.followerPausedUntil = a.now + 2*a.config.Resend
+	p.leaveFollower(c)
+}
