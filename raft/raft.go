@@ -285,6 +285,8 @@ type Output struct {
 	// Accepted says which of Input.Proposals are in the log now: the first
 	// Accepted.Count of them, from Accepted.First on. The others had no effect.
 	Accepted Accepted
+	// LogFull says that those others were rejected because of Config.UncommittedBytes.
+	LogFull bool
 	// Reads may be served now from the state after Committed.
 	Reads []uint64
 	// Refused reads must be tried elsewhere: this replica cannot answer them.
@@ -315,6 +317,7 @@ func (o *Output) reset() {
 	clear(o.Messages)
 	o.Messages, o.Reads, o.Refused = o.Messages[:0], o.Reads[:0], o.Refused[:0]
 	o.Committed, o.Closed, o.More, o.Accepted = nil, 0, false, Accepted{}
+	o.LogFull = false
 	o.Fetch, o.Change, o.Removed, o.Marks = SnapshotOffer{}, ChangeResult{}, nil, 0
 }
 

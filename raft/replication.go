@@ -113,7 +113,8 @@ func (r *Replica) propose(in *Input) {
 	for _, p := range in.Proposals {
 		if !r.accepts(l, p) {
 			r.noteIf(l.transfer.to != None, transferRefusesProposals)
-			r.noteIf(l.transfer.to == None && p.After <= MaxStamp, uncommittedLimitRefuses)
+			r.out.LogFull = l.transfer.to == None && p.After <= MaxStamp
+			r.noteIf(r.out.LogFull, uncommittedLimitRefuses)
 			break
 		}
 		if in.WithTime != nil {

@@ -73,7 +73,7 @@ func (p *Peer) memoryFull() bool {
 // trackAccepted records which proposals are in the log now, and answers the others. An entry is never accepted and
 // committed in the same step, because it is not durable here until a later [raft.Input.Saved]. Each command is
 // therefore recorded before it is applied.
-func (p *Peer) trackAccepted(ctx actors.Context, a raft.Accepted) {
+func (p *Peer) trackAccepted(ctx actors.Context, a raft.Accepted, logFull bool) {
 	assert(a.Count == 0 || a.First > p.applied, "an entry is accepted and applied in one step")
 	assert(len(p.input.Proposals) == 0, "a command was proposed after the step, so the step cannot have rejected it")
 	for i, c := range p.commands.proposed {
@@ -83,9 +83,9 @@ func (p *Peer) trackAccepted(ctx actors.Context, a raft.Accepted) {
 			p.commands.logged = append(p.commands.logged, loggedCommand{a.First + raft.Index(i), a.Term, c})
 		case p.leadingTerm() == 0:
 			p.respond(ctx, c, notLeader)
-		case p.status.TransferTarget != raft.None, p.status.AwaitsClocks:
+		case !logFull: // a transfer was under way, or the time was unknown
 			p.respond(ctx, c, message.Response{Outcome: message.Overloaded, Body: []byte(message.HandingOver)})
-		default: // the log has no room
+		default:
 			p.respond(ctx, c, overloaded)
 		}
 	}

@@ -361,7 +361,7 @@ func (p *Peer) Flush(ctx actors.Context) {
 	}
 	p.startRecording(ctx)
 	if len(p.commands.proposed) > 0 {
-		p.trackAccepted(ctx, out.Accepted)
+		p.trackAccepted(ctx, out.Accepted, out.LogFull)
 	}
 	if a := &p.admin; a.change != nil || a.transfer != nil {
 		p.respondAdmin(ctx, out.Change)
