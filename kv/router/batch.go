@@ -16,6 +16,7 @@ import (
 type batch struct {
 	Call
 	members  []batchMember // in the order of their streams
+	streams  int           // how often the stream changes among the members
 	parted   bool          // the command needs [kv.Command.Parts]
 	scripts  attachedTexts
 	observed raft.Stamp    // see [Call.observe]
@@ -98,6 +99,9 @@ func (b *batch) take(c *Call) {
 	c.moveTo(batched)
 	c.deadline.remove()
 	c.batch = b
+	if n := len(b.members); n == 0 || b.members[n-1].call.Stream != c.Stream {
+		b.streams++
+	}
 	b.members = append(b.members, batchMember{call: c, from: len(b.Ops), to: len(b.Ops) + len(c.Ops)})
 	b.Ops, b.bytes, b.args = append(b.Ops, c.Ops...), b.bytes+c.bytes, b.args+c.args
 	b.scripts.add(c)

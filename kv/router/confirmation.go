@@ -69,7 +69,8 @@ func (f *Confirmation) partDone() {
 
 // Confirm submits a confirmation.
 func (c *Client) Confirm(f *Confirmation) {
-	if done := f.Done; c.notify != nil {
+	if c.notify != nil {
+		done := f.Done
 		f.Done = func() {
 			f.Done = done // its owner may use it again
 			c.notify(done)

@@ -15,7 +15,7 @@ type pacer struct {
 }
 
 // maxGatherTime is rounded up to the next tick if nothing else happens.
-const maxGatherTime = 4 * time.Millisecond
+const maxGatherTime = 8 * time.Millisecond
 
 // waits reports whether the next request should wait. The partition is then visited again in time.
 func (g *pacer) waits(p *partition) bool {
@@ -41,3 +41,45 @@ func (g *pacer) ended(c *Call) {
 type gatherTimer struct{ partition *partition }
 
 func (t gatherTimer) expire(actors.Context) { t.partition.markDirty() }
+
+// A writePacer gathers the writes of many Redis connections. Waiting pays only while the nodes are short of CPU or disk
+// time, which shows in a latency well above the lowest that the leader has had.
+type writePacer struct {
+	pacer
+	leader       actors.NodeID
+	last, lowest time.Duration // latencies at that leader
+}
+
+// leastGathered is the number of calls in flight below which no write waits.
+const leastGathered = 4
+
+func (g *writePacer) answered(c *Call) {
+	g.last = c.actor.now - c.sentAt
+	if g.leader != c.sentTo || g.last < g.lowest {
+		g.leader, g.lowest = c.sentTo, g.last
+	}
+}
+
+// gathersWrites reports whether the queued writes should wait for more. They wait until they are as many as the calls
+// in flight. Clients that got their replies together thus stay in one batch, and two batches can overlap.
+func (p *partition) gathersWrites() bool {
+	g, queued, sent := &p.writePacer, p.queues[queuedWrite].count, 0
+	// A reply may be held until a pop has run.
+	if queued == 0 || p.tickets.pops > 0 || g.last <= g.lowest*3/2 {
+		return false
+	}
+	for k, n := p.queues[atLeader].first, 0; k != nil && n < maxBatchOps; k, n = k.next, n+1 {
+		if c := k.value; c.write && c.Pipelined {
+			sent += c.streamCount()
+		}
+	}
+	return sent >= leastGathered && queued < sent && g.waits(p)
+}
+
+// streamCount returns about how many streams have calls in c.
+func (c *Call) streamCount() int {
+	if c.batch != nil {
+		return c.batch.streams
+	}
+	return 1
+}

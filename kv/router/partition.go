@@ -40,6 +40,7 @@ type partition struct {
 
 	followerPausedUntil time.Duration // until then, linearizable reads go to the leader
 	confirmations       confirmations
+	writePacer          writePacer
 
 	tickets tickets
 	part    *readPart // scratch space for readTwice
@@ -139,8 +140,11 @@ func (p *partition) searchPatience() time.Duration {
 	return max(config.Silence, 2*min(p.searchTime, config.Resend))
 }
 
-// noteAnswered resets the patience of searches if the leader has answered a call quickly.
+// noteAnswered resets the patience of searches if the leader has answered a call quickly, and notes the latency.
 func (p *partition) noteAnswered(c *Call) {
+	if c.write && c.sends == 1 {
+		p.writePacer.answered(c)
+	}
 	if c.sentTo == p.leader && p.actor.now-c.sentAt < p.actor.config.Silence {
 		p.searchTime = 0
 	}

@@ -75,6 +75,7 @@ func (a *Actor) endRequest(c *Call) {
 	c.moveTo(routing)
 	if c.partition != nil {
 		c.partition.confirmations.pacer.ended(c)
+		c.partition.writePacer.ended(c)
 	}
 	if c.request.id != 0 {
 		a.requests.remove(c.request.id)

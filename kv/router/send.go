@@ -45,7 +45,9 @@ func (p *partition) sendQueued(ctx actors.Context) {
 	case a.now >= p.pausedUntil:
 		p.sendFrom(ctx, resending)
 		p.sendFrom(ctx, queuedRead)
-		p.sendFrom(ctx, queuedWrite)
+		if !p.gathersWrites() {
+			p.sendFrom(ctx, queuedWrite)
+		}
 	}
 	p.sendTickets(ctx)
 	p.setTimer()
@@ -76,6 +78,9 @@ func (p *partition) sendFrom(ctx actors.Context, s stage) {
 		}
 		if s == queuedWrite && !p.numberWrite(ctx, c) {
 			return
+		}
+		if s == queuedWrite {
+			p.writePacer.sent(c)
 		}
 		p.send(ctx, c)
 	}
