@@ -82,7 +82,8 @@ func (c *conn) confirm(partition int) bool {
 // partitionsAhead adds the partitions of the short reads at the start of the unparsed input to a set.
 func (c *conn) partitionsAhead(partitions []int) []int {
 	var args [][]byte
-	for n, end := 0, 0; n < maxConfirmedAhead && len(partitions) < c.direct.layout.Span(); n++ {
+	limit := c.server.config.Scale.Count(maxConfirmedAhead)
+	for n, end := 0, 0; n < limit && len(partitions) < c.direct.layout.Span(); n++ {
 		args, end = c.parser.peek(args[:0], end)
 		if end == 0 {
 			break

@@ -339,9 +339,10 @@ func (c *conn) execute(spec *command, args [][]byte) {
 		}
 	}
 	c.orderPushes(r)
+	c.takeSeries(r)
 	r.args = nil
 	r.bytes += len(r.out.Buf) + r.paddingBytes()
-	r.weight = c.throttle.weigh(r)
+	r.weight = max(c.throttle.weigh(r), r.commands())
 	o := &c.options
 	r.noReply = o.noReplies || o.skipReplies > 0
 	o.skipReplies = max(0, o.skipReplies-1)

@@ -22,7 +22,7 @@ type directReader struct {
 	layout     ring.Layout // when the commands arrived
 	*readRoom              // nil between two batches
 	confirmer  confirmer
-	combines   bool // a read may take along the reads that follow it
+	combines   bool // a command may take along the commands that follow it
 
 	// pending holds the partitions in which an earlier command of the connection may not have run yet. A read must not
 	// overtake that command. On an ordered connection it must not overtake any command.

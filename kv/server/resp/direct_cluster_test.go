@@ -116,7 +116,9 @@ func atLeader(t *testing.T, test func(t *testing.T, c *simtest.Cluster, leader, 
 			}
 			slot := int(ring.Slot([]byte("k")))
 			leads := func(s redis.ClusterSlot) bool { return s.Start <= slot && slot <= s.End && s.Nodes[0].Addr == address }
-			if slices.ContainsFunc(rdb.ClusterSlots(t.Context()).Val(), leads) {
+			probe := redis.NewClient(new(*rdb.Options())) // a connection that has asked for the slots is redirected
+			defer probe.Close()
+			if slices.ContainsFunc(probe.ClusterSlots(t.Context()).Val(), leads) {
 				leader = rdb
 			} else {
 				other = rdb

@@ -26,7 +26,7 @@ func (p *pipeline) add(r *request) {
 	p.weight += r.weight
 	p.callCount += len(r.calls)
 	if r.directReads == 0 {
-		p.uncounted++
+		p.uncounted += r.commands()
 	}
 }
 
@@ -41,8 +41,8 @@ func (p *pipeline) clear() {
 func (p *pipeline) storeCalls(partitions int, level uint64) []*router.Call {
 	clear(p.calls)
 	p.calls = p.calls[:0]
-	for _, r := range p.requests {
-		standsAlone := !r.keyed || r.spans || r.blocked != nil
+	for i, r := range p.requests {
+		standsAlone := !r.keyed || r.spans || r.blocked != nil || p.hasNoCompany(i, partitions)
 		switch {
 		case len(r.calls) == 0:
 		case standsAlone || (level < kv.Level && r.needsMoreThan(level)):
@@ -58,6 +58,20 @@ func (p *pipeline) storeCalls(partitions int, level uint64) []*router.Call {
 	}
 	p.sealBatches()
 	return p.calls
+}
+
+// hasNoCompany reports whether a request would be the only member of its batch, as far as that is easy to tell.
+func (p *pipeline) hasNoCompany(i, partitions int) bool {
+	if len(p.requests) == 1 {
+		return true
+	}
+	r := p.requests[i]
+	if partitions == 0 || !r.conn.ordered || i+1 == len(p.requests) {
+		return false
+	}
+	own, next := ring.Partition(r.slot, partitions), p.requests[i+1]
+	joinsEarlier := len(p.open) > 0 && p.open[0].partition == own
+	return !joinsEarlier && next.keyed && ring.Partition(next.slot, partitions) != own
 }
 
 // needsMoreThan reports whether a request has to wait for a higher level. Other requests must not share its call, or

@@ -126,6 +126,9 @@ func (w *replyWriter) encodeReplies() (out output, more bool) {
 		}
 		w.next++
 		r.alone = r.alone && w.next == len(w.taken) && !w.mayBeFollowed(r)
+		if r.series != nil {
+			w.encodeSeries(r)
+		}
 		begin := len(w.encoder.Buf)
 		if long {
 			out.longBytes = w.encodeLongValue(r)
@@ -141,7 +144,7 @@ func (w *replyWriter) encodeReplies() (out output, more bool) {
 		w.throttle.encoded(r)
 		w.logIfSlow(r)
 		pushes.answered, pushes.resp3 = max(pushes.answered, r.number), r.resp3After
-		out.commands += max(r.directReads, 1)
+		out.commands += r.commands()
 		out.weight += r.weight
 		out.bytes += r.bytes
 		if r.closeAfter {

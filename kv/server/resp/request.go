@@ -51,8 +51,9 @@ type request struct {
 	caller      *user        // for a script
 	queuedArgs  [][]byte     // for a command in a transaction, to check it again at EXEC
 	blocked     *blockedCall
-	number      uint64 // see pushQueue; zero if pushes do not wait for it
-	resp3After  bool   // the connection's protocol once the command has run
+	series      *series // or nil
+	number      uint64  // see pushQueue; zero if pushes do not wait for it
+	resp3After  bool    // the connection's protocol once the command has run
 
 	call   router.Call // the only call of most commands
 	op     [1]kv.Op
@@ -96,6 +97,9 @@ func (r *request) recycle() {
 	clear(calls)
 	if r.tx != nil {
 		r.tx.release()
+	}
+	if r.series != nil {
+		r.series.recycle()
 	}
 	onDone, logged := r.onDone, r.timing.args
 	clear(logged)
