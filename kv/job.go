@@ -82,9 +82,19 @@ func (s *Store) start(command []byte, work func() ([]byte, bool)) *Job {
 			}
 			s.halfApplied = false
 		}
+		growStack(0)
 		j.reply, j.ok = work()
 	})
 	return j
+}
+
+// growStack gives a new coroutine the stack that a command needs. That is cheap while there are few frames to move.
+//
+//go:noinline
+func growStack(i int) byte {
+	var frame [8 << 10]byte
+	frame[i] = 1
+	return frame[0]
 }
 
 // Run continues the job for about the given number of steps, and reports whether it has ended. A step takes some tens

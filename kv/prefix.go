@@ -23,7 +23,7 @@ const (
 func (p prefix) stem() int { return int(p >> tailBits) }
 
 // stems holds the stems of one table. A stem is a prefix that turned out to be too common to distinguish keys. Keys
-// that are added later get a longer prefix, and earlier keys keep theirs, so stems are never removed. They affect only
+// that are added later get a longer prefix, and earlier keys may keep theirs, so stems are never removed. They affect only
 // speed, and may differ between replicas.
 type stems struct {
 	numbers  map[prefix]uint16
@@ -48,15 +48,16 @@ func (s *stems) prefixOf(key string) (p prefix, extensible bool) {
 }
 
 // add makes an extensible prefix a stem, unless there are enough stems for a table with that many keys.
-func (s *stems) add(p prefix, keys int) {
+func (s *stems) add(p prefix, keys int) (added bool) {
 	if len(s.prefixes) >= min(keys/keysPerStem, maxStems) {
-		return
+		return false
 	}
 	if s.numbers == nil {
 		s.numbers = map[prefix]uint16{}
 	}
 	s.prefixes = append(s.prefixes, p)
 	s.numbers[p] = uint16(len(s.prefixes))
+	return true
 }
 
 // align shortens two prefixes until they have the same stem. If they differ then, they are in the order of their keys.

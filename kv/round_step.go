@@ -170,6 +170,9 @@ func (s *Store) runForReal(pending []byte) (steps uint64) {
 	s.setBudget(&e.Command, largeLimits.steps, MaxLargeReplyBytes)
 	seeds := seeder{seed: h.Seed}
 	for i := 1; i < len(e.Ops); i++ {
+		if i%prefetchKeys == 1 {
+			s.records.prefetch(e.Ops[i:])
+		}
 		o := &e.Ops[i]
 		s.pace(stepsPerOperation)
 		s.undoable, s.env.Random, s.replies.Buf = o.Kind == Do, seeds.next(o), s.replies.Buf[:0]

@@ -157,7 +157,7 @@ func (t *table) prefetch(ops []Op) (sum byte) {
 }
 
 // tiesPerStem is how many ties a search meets among about keysPerStem keys with its own prefix.
-const tiesPerStem = 6
+const tiesPerStem = 4
 
 // insert returns an empty record for a key that is absent.
 func (t *table) insert(key []byte) *record {
@@ -167,9 +167,31 @@ func (t *table) insert(key []byte) *record {
 	before := t.ties
 	t.order.ReplaceOrInsert(newOrderItem(id, p))
 	if extensible && t.ties-before >= tiesPerStem {
-		t.stems.add(p, t.len())
+		t.addStem(newOrderItem(id, p))
 	}
 	return r
+}
+
+// addStem makes the prefix of an item a stem, and gives its neighbors their longer prefixes. Most later searches in the
+// stem would otherwise have to read some of their keys.
+func (t *table) addStem(at orderItem) {
+	if !t.stems.add(at.prefix(), t.len()) {
+		return
+	}
+	ids := make([]recordID, 0, 4*keysPerStem)
+	collect := func(item orderItem) bool {
+		shares := item.prefix() == at.prefix() && len(ids) < cap(ids)
+		if shares {
+			ids = append(ids, item.id)
+		}
+		return shares
+	}
+	t.order.DescendLessOrEqual(at, collect)
+	t.order.AscendGreaterOrEqual(at, collect)
+	t.prefetchRecords(ids)
+	for _, id := range ids {
+		t.order.ReplaceOrInsert(t.item(id))
+	}
 }
 
 // create returns an empty record that is in neither index yet.

@@ -58,7 +58,21 @@ var crcTable = func() (table [256]uint16) {
 	return table
 }()
 
+// crcAhead[n] is crcTable for a byte that n+1 zero bytes follow. It lets four lookups run at once.
+var crcAhead = func() (tables [3][256]uint16) {
+	for b, crc := range crcTable {
+		for n := range tables {
+			crc = crc<<8 ^ crcTable[crc>>8]
+			tables[n][b] = crc
+		}
+	}
+	return tables
+}()
+
 func crc16(b []byte) (crc uint16) {
+	for ; len(b) >= 4; b = b[4:] {
+		crc = crcAhead[2][byte(crc>>8)^b[0]] ^ crcAhead[1][byte(crc)^b[1]] ^ crcAhead[0][b[2]] ^ crcTable[b[3]]
+	}
 	for _, c := range b {
 		crc = crc<<8 ^ crcTable[byte(crc>>8)^c]
 	}
