@@ -27,7 +27,7 @@ var unscaled = map[string]string{
 		resp.MaxInlineBytes resp.MaxNameBytes resp.MaxSkippedBytes resp.loginArguments resp.loginBulkBytes
 		resp.maxBlockingBytes resp.maxKeysBytes resp.maxPrefixes resp.maxPushBytes resp.maxSubscriptionBytes
 		resp.maxSubscriptions router.maxAdminCalls router.maxCalls router.maxConditionBytes router.maxWaiterKeys
-		snapshot.maxUploads snapshot.maxUploadsPerNode waitlist.maxWaiterBytes`,
+		raft.maxQuestions snapshot.maxUploads snapshot.maxUploadsPerNode waitlist.maxWaiterBytes`,
 	"a smaller value would weaken a documented guarantee": `
 		kv.MaxCensusBytes kv.MaxTimeLead pubsub.MaxCensusBytes router.maxPublished`,
 	"it is part of a format or of the protocol": `
@@ -37,12 +37,12 @@ var unscaled = map[string]string{
 		snapshot.maxPieces`,
 	"it is small already, or workloads with long values and small volumes reach it": `
 		coordinator.shortCallBytes kv.MaxShortOps kv.attemptsForRefusals kv.chunkBytes kv.keysPerStem kv.tiesPerStem kv.tries
-		coordinator.maxRestarts peer.keptChecksums peer.tinyBytes
+		coordinator.maxRestarts peer.keptChecksums peer.tinyBytes resp.maxCombinedReads router.leastGathered
 		resp.lingerReads router.closestKeys router.silentRequests router.uploadWindow snapshot.maxRequests snapshot.maxWindow space.idleAfter
 		space.passSnapshots space.plentyBytes space.restedAfter waitlist.maxSilentSweeps`,
 	"it only decides which memory is kept, or how it is copied": `
 		coordinator.keptOps coordinator.maxSlowShapes field.longBytes field.longItems kv.fillBatch kv.keptBytes kv.keptLocks
-		peer.maxReused resp.keptOps resp.maxPooled router.maxSpareBatches router.maxSparePartOps router.maxSpareParts
+		peer.maxReused journal.maxReusedBytes resp.maxPooled router.maxSpareBatches router.maxSparePartOps router.maxSpareParts
 		waitlist.keptKeys`,
 	"it only affects logs and error texts": `
 		kv.shown resp.maxErrorCodes resp.maxShownBytes resp.maxSlowLogArgs resp.microseconds router.longest`,

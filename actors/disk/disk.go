@@ -187,6 +187,9 @@ func (v *view) AppendLog(name string, record []byte) {
 	v.log(name).ask(request{kind: toAppend, record: record})
 }
 
+// CopiesRecords declares that a record's memory is no longer used once the next sync of its log has been answered.
+func (v *view) CopiesRecords() {}
+
 // SyncLog asks for durability of what was appended.
 func (v *view) SyncLog(name string, mark uint64) {
 	if !v.log(name).ask(request{kind: toSync, mark: mark, post: v.post}) {

@@ -2,6 +2,7 @@ package disk
 
 import (
 	"reflect"
+	"sync"
 
 	"github.com/tidwall/wal"
 )
@@ -43,7 +44,7 @@ func (w recyclingWAL) WriteBatch(b *wal.Batch) error {
 
 // lastSegmentBuffer returns the address of the library's buffer for its last segment, or nil.
 func lastSegmentBuffer(l *wal.Log) *[]byte {
-	segments := reflect.ValueOf(l).Elem().FieldByName("segments")
+	segments := namedField(reflect.ValueOf(l).Elem(), "segments")
 	if segments.Kind() != reflect.Slice || segments.Len() == 0 {
 		return nil
 	}
@@ -60,9 +61,25 @@ func segmentLimit(l *wal.Log) *int {
 
 // fieldOf returns the address of a struct's field, or nil if it has no field of that name and type.
 func fieldOf[T any](v reflect.Value, name string) *T {
-	field := v.FieldByName(name)
+	field := namedField(v, name)
 	if !field.IsValid() || field.Type() != reflect.TypeFor[T]() {
 		return nil
 	}
 	return (*T)(field.Addr().UnsafePointer())
+}
+
+// fieldIndexes remembers the results of [namedField] by name, which is unique among the fields of this file.
+var fieldIndexes sync.Map
+
+// namedField is [reflect.Value.FieldByName] without its search.
+func namedField(v reflect.Value, name string) reflect.Value {
+	index, known := fieldIndexes.Load(name)
+	if !known {
+		field, found := v.Type().FieldByName(name)
+		if !found {
+			return reflect.Value{}
+		}
+		index, _ = fieldIndexes.LoadOrStore(name, field.Index)
+	}
+	return v.FieldByIndex(index.([]int))
 }

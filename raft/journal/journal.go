@@ -132,12 +132,19 @@ type Journal struct {
 
 	pending  []pendingChange // not written yet, in the order received
 	batcher  batcher         // empty between two turns
+	reusable []byte          // the memory of the last record, for use after its sync; or nil
 	replies  []reply         // to send after the running sync
 	syncing  bool            // a sync of the current generation runs
 	lastSync uint64          // number of the newest sync
 	stall    stallWatch
 	failed   bool // nothing is written after a failure of the disk
 }
+
+// A copyingDisk does not use the memory of a record after the next sync of its log.
+type copyingDisk interface{ CopiesRecords() }
+
+// maxReusedBytes is the size of the longest record whose memory is kept.
+const maxReusedBytes = 1 << 20
 
 // A pendingChange waits for the next batch.
 type pendingChange struct {
@@ -270,13 +277,19 @@ func (j *Journal) skipCopy(g *group) {
 // of its appends.
 func (j *Journal) write(ctx actors.Context) {
 	j.lastSync++
+	j.batcher.spare = j.reusable
 	if j.next.isOpen() && !j.pendingFitsTwice(ctx) {
 		j.next.outgrown = true
 	}
 	for _, c := range j.pending {
 		j.batcher.add(c.Change)
 	}
-	written := j.current.write(ctx.Disk(), j.batcher.finish())
+	records := j.batcher.finish()
+	j.reusable = nil
+	if _, copies := ctx.Disk().(copyingDisk); copies && len(records) == 1 && cap(records[0]) <= maxReusedBytes {
+		j.reusable = records[0]
+	}
+	written := j.current.write(ctx.Disk(), records)
 	j.sinceCompact += written
 	if n := j.next; n.isOpen() {
 		for _, c := range j.pending {
