@@ -41,6 +41,8 @@ var (
 	relaxed   atomic.Bool  // a long command has run since the last collection
 	starting  atomic.Bool  // the node is loading its data
 	longTurns atomic.Int64 // of all long commands
+
+	collected = make(chan struct{}, 1) // signals the end of a collection
 )
 
 // tuneCollector sets the garbage collector up for a node, and has it keep below the limit of the
@@ -49,6 +51,7 @@ func tuneCollector(log *slog.Logger) {
 	if os.Getenv("GOGC") == "" && os.Getenv("GOMEMLIMIT") == "" {
 		pacing.Do(func() {
 			paced.Store(true)
+			go mergePages(collected)
 			paceCollector(&pacer{percent: defaultGCPercent})
 		})
 	}
@@ -110,6 +113,10 @@ func paceCollector(p *pacer) {
 	} else if percent != p.percent {
 		p.percent = percent
 		debug.SetGCPercent(percent)
+	}
+	select {
+	case collected <- struct{}{}:
+	default:
 	}
 	runtime.AddCleanup(new(*byte), paceCollector, p) // garbage at once
 }
