@@ -29,6 +29,7 @@ func (r *round) raiseLevel() {
 		r.steps.Level = known
 		return
 	}
+	added := r.addedLevel()
 	for p := range r.m.Owners {
 		g := r.group(p)
 		level := max(g.status.Summary.Level, kv.FirstLevel)
@@ -36,9 +37,8 @@ func (r *round) raiseLevel() {
 		case level >= r.m.Level:
 		case g.leader == 0:
 			r.watch()
-		case first && p >= r.m.InitialPartitions() && onDisk < r.m.Level:
-			// Only a node that has stored a map of this level starts an added group.
-			r.send(g.leader, p, message.Request{Body: kv.RaisePartition(kv.LayoutLevel, p, r.m.InitialPartitions())})
+		case level < added && p >= r.m.InitialPartitions() && onDisk < r.m.Level:
+			r.send(g.leader, p, message.Request{Body: kv.RaisePartition(added, p, r.m.InitialPartitions())})
 			r.hurry()
 		case onDisk == r.m.Level || (first && onDiskIfNew == r.m.Level):
 			r.send(g.leader, p, message.Request{Body: kv.RaisePartition(r.m.Level, p, r.m.InitialPartitions())})
@@ -52,6 +52,16 @@ func (r *round) raiseLevel() {
 			r.watch()
 		}
 	}
+}
+
+// addedLevel returns the level that an added group needs, and may get although a member is silent. Only a node that has
+// stored a map of [kv.LayoutLevel] starts such a group, and a level that any partition has is on all disks.
+func (r *round) addedLevel() uint64 {
+	level := uint64(kv.LayoutLevel)
+	for p := range r.m.Owners {
+		level = max(level, r.group(p).status.Summary.Level)
+	}
+	return level
 }
 
 // neverStarted reports whether all initial members that run attest that they have never recorded the disk of a

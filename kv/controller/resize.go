@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/ring"
@@ -105,11 +104,11 @@ func (r *round) addGroups(count int) {
 	}
 }
 
-// unprepared returns the groups from first to end (exclusive) that lack a leader, or the feature level at which a store
-// knows which keys it owns.
+// unprepared returns the groups from first to end (exclusive) that lack a leader, or the feature level of the others.
 func (r *round) unprepared(first, end int) (groups []group) {
+	level := r.addedLevel()
 	for p := first; p < end; p++ {
-		if g := r.group(p); g.leader == 0 || g.status.Summary.Level < kv.LayoutLevel {
+		if g := r.group(p); g.leader == 0 || g.status.Summary.Level < level {
 			groups = append(groups, g)
 		}
 	}
