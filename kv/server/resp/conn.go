@@ -254,6 +254,17 @@ func (c *conn) read() (int, error) {
 	return n, err
 }
 
+// receivesMore reports whether more of a pipeline has arrived while the reader waited for a command.
+func (c *conn) receivesMore() bool {
+	c.hasDeadline = true
+	_ = c.socket.SetReadDeadline(time.Now().Add(time.Millisecond)) // if it fails, so does the read
+	n, _ := c.read()                                               // the next read meets the same error
+	if n > 0 && c.atReplicaPort() {
+		c.observeAnnounced()
+	}
+	return n > 0
+}
+
 // interruptRead makes reads of a socket fail, including a read in progress, until the next deadline is set.
 func interruptRead(socket net.Conn) { _ = socket.SetReadDeadline(time.Unix(1, 0)) }
 
