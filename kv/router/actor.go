@@ -25,6 +25,8 @@ type ActorConfig struct {
 	Home actors.NodeID
 	// ReadsAt, unless zero, is the node whose replicas answer linearizable reads even as followers. It is usually Home.
 	ReadsAt actors.NodeID
+	// ReadsAtAnyLevel applies ReadsAt below [kv.StandaloneLevel]. It is for simulations, where no leader is an earlier release.
+	ReadsAtAnyLevel bool
 	// Zone is where session reads go if Home holds no replica. The default is the zone of Home.
 	Zone string
 	// Survey is the interval at which Home is asked. The default is 500 ms.

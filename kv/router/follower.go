@@ -15,8 +15,8 @@ import (
 // mayReadAtFollower reports whether the partition has a replica on ReadsAt that is worth asking.
 func (p *partition) mayReadAtFollower() bool {
 	a := p.actor
-	return a.maps.current.Level >= kv.StandaloneLevel && a.now >= p.followerPausedUntil && !a.closed &&
-		slices.Contains(p.owners, ring.NodeID(a.config.ReadsAt))
+	supported := a.maps.current.Level >= kv.StandaloneLevel || a.config.ReadsAtAnyLevel
+	return supported && a.now >= p.followerPausedUntil && !a.closed && slices.Contains(p.owners, ring.NodeID(a.config.ReadsAt))
 }
 
 // isFollowerRead reports whether c should be tried at a follower. Scans stay at the leader, which remembers their cursors.

@@ -1852,3 +1852,43 @@
   bug: a new subscriber receives events from before its key moved
   package: kv/pubsub
   checks: [TestANewSubscriberGetsNoEventFromBeforeItsKeyMoved]
+
+# Linearizable reads at followers
+- id: FR01
+  bug: a leader answers a follower before it has committed in its term
+  scenarios: [hand-overs]
+  checks: [reads-are-fresh]
+- id: FR02
+  bug: a leader answers a follower although its lease has ended
+  scenarios: [slewed-clocks, hand-overs]
+  checks: [leases-rest-on-loyalty, reads-are-fresh]
+- id: FR03
+  bug: a round of heartbeats confirms a question that arrived after it began
+  scenarios: [hand-overs, everything]
+  checks: [leases-rest-on-loyalty, reads-are-fresh]
+- id: FR04
+  bug: an answer serves reads that arrived after its question was sent
+  scenarios: [lossy-network]
+  checks: [reads-are-fresh]
+- id: FR05
+  bug: a follower reads before it has applied the index of the answer
+  scenarios: [lossy-network, stalled-disks]
+  checks: [reads-are-fresh]
+- id: FR06
+  bug: a follower ignores the time of its leader, and returns expired keys
+  scenarios: [expiring-keys]
+  checks: [keys-expire-on-time]
+- id: FR07
+  bug: a confirmation covers commands that arrive later
+  scenarios: [calm-features]
+  frontend: true
+  checks: [no-dependency-cycles, keyspace-linearizable, expiry-is-punctual]
+- id: FR08
+  bug: pipelined reads at followers of several partitions take effect out of order
+  scenarios: [calm-features]
+  frontend: true
+  checks: [no-dependency-cycles]
+- id: FR09
+  bug: a follower answers tracked reads
+  package: kv/router
+  checks: [TestWhichReadsStayAtTheLeader]

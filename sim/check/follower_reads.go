@@ -1,6 +1,10 @@
 package check
 
-import "github.com/understudy-kv/understudy/raft"
+import (
+	"slices"
+
+	"github.com/understudy-kv/understudy/raft"
+)
 
 // FollowerReadAnswered is told when a follower answered a linearizable read from its state at an index.
 func (c *Consensus) FollowerReadAnswered(id Group, q ReadID, at raft.Index) {
@@ -30,5 +34,38 @@ func (c *Consensus) QuestionAnswered(id Group, m *raft.Message) {
 	case m.Commit == 0 || (int(m.Commit) <= len(g.committed) && g.committed[m.Commit-1].term != m.Term):
 		c.violate(FreshReads, g, "node %d let follower %d read at index %d before it had committed an entry of its term %d",
 			m.From, m.To, m.Commit, m.Term)
+	}
+}
+
+// questionRounds is what a leader has sent and received of heartbeat rounds, for [Protocol.WithoutLeases].
+type questionRounds struct {
+	term     raft.Term
+	sent     uint64
+	answered map[Node]uint64
+	before   map[ReadID]uint64 // the newest round when each question first arrived
+}
+
+// noteRounds follows a message that r has sent or received. Without leases, a leader may answer a question only after a
+// majority has answered a round that began later.
+func (p *Protocol) noteRounds(r *replica, m *raft.Message) {
+	s, sent := &r.rounds, m.From == r.id
+	if p.WithoutLeases && sent && fromLeader(m) && m.Term > s.term {
+		*s = questionRounds{term: m.Term, answered: map[Node]uint64{}, before: map[ReadID]uint64{}}
+	}
+	switch {
+	case s.term == 0 || m.Term != s.term:
+	case sent && m.Kind == raft.Heartbeat:
+		s.sent = max(s.sent, m.Round)
+	case !sent && m.Kind == raft.AcceptHeartbeat:
+		s.answered[m.From] = max(s.answered[m.From], m.Round)
+	case !sent && m.Kind == raft.AskCommit:
+		if _, repeated := s.before[QuestionOf(m)]; !repeated {
+			s.before[QuestionOf(m)] = s.sent
+		}
+	case sent && m.Kind == raft.TellCommit:
+		unheard := func(n Node) bool { return n != r.id && s.answered[n] <= s.before[QuestionOf(m)] }
+		if !slices.ContainsFunc(r.configurations(), func(c raft.Configuration) bool { return !majority(c.Voters, unheard) }) {
+			p.violate(LeasesKept, r, "answered a question of follower %d without a round of heartbeats, although leases are off", m.To)
+		}
 	}
 }

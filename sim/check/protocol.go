@@ -16,6 +16,9 @@ import (
 // prove nothing about a node that computes or writes slowly, or whose clocks run oddly: such a
 // node is exempt from what is measured in time.
 type Protocol struct {
+	// WithoutLeases says that leaders must not rely on leases.
+	WithoutLeases bool
+
 	// MayNotSend reports whether n may not send anything to another node yet, because that has
 	// not shown that it has noted the present start of n. If it is nil all may talk.
 	MayNotSend func(n, other Node) bool
@@ -85,6 +88,8 @@ type replica struct {
 	probe           probe
 	refusals        refusals
 	saving          time.Duration // since when its stuck disk has had something to write
+
+	rounds questionRounds
 }
 
 // Bounds on what clocks may do to an election timeout, and on how long a node that is not
@@ -116,6 +121,7 @@ func NewProtocol(c *Consensus, election time.Duration) *Protocol {
 func (p *Protocol) MessageReceived(id Group, m raft.Message) {
 	r, now := p.replica(id, m.To), p.now()
 	r.noteReceived(&m, now)
+	p.noteRounds(r, &m)
 	switch m.Kind {
 	case raft.RequestPreVote, raft.RequestVote:
 		r.noteVoteRequest(m, now)
@@ -151,6 +157,7 @@ func (p *Protocol) MessageSent(id Group, m raft.Message) {
 	}
 	r.forgetStaleSenders(&m)
 	r.noteSent(&m, p.now())
+	p.noteRounds(r, &m)
 	if told, leaves := p.leaving[r.id]; leaves && fromLeader(&m) {
 		p.noteHandover(r, &m, told)
 	}

@@ -42,6 +42,8 @@ func runAppends(w *workload) {
 			}
 		})
 	}
+	w.spawn(options{}, func(c *client) { a.race(c, true) })
+	w.spawn(options{}, func(c *client) { a.race(c, false) })
 	w.spawn(options{}, spoilWatches)
 	w.join()
 	w.spawn(options{}, a.readAll)
@@ -145,6 +147,23 @@ func (a *appends) operate(c *client) {
 		}
 	default:
 		a.recordEach(c, string(w), steps, c.send(w, commandsOf(steps)...))
+	}
+}
+
+// race has one client append to the keys in turn, while another reads them backwards in pipelines. Neither pauses. A
+// pipeline that sees an append must also see the append before it, although another replica answers that read.
+func (a *appends) race(c *client, writes bool) {
+	const turns = 40
+	for i := 0; i < turns && c.working(); i++ {
+		var steps []appendStep
+		if writes {
+			steps = append(steps, a.appendTo(i%len(a.active)))
+		} else {
+			for _, k := range slices.Backward(slices.Repeat(a.active, 2)) {
+				steps = append(steps, readOf(k))
+			}
+		}
+		a.recordEach(c, "race", steps, c.pipeline(commandsOf(steps)...))
 	}
 }
 
