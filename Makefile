@@ -23,7 +23,7 @@ SCHEMA_FLAGS = -gcflags='all=-dwarf=false -N -l' -gcflags=std=-dwarf=false
 TOOL        = $(GO) run -modfile=$(CURDIR)/go.mod
 STATICCHECK = $(TOOL) honnef.co/go/tools/cmd/staticcheck
 
-.PHONY: help build release dev test foreground background fmt vet static unit schemas interop race sim frontend commands coverage mutants fastmutants zoo fastzoo fuzz suite libraries apps record bench chart
+.PHONY: cross-check help build release dev test foreground background fmt vet static unit schemas interop race sim frontend commands coverage mutants fastmutants zoo fastzoo fuzz suite libraries apps record bench chart
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z]+:.*## / {printf "  %-11s %s\n", $$1, $$2}' Makefile
@@ -157,9 +157,21 @@ record: ## record golden traces and summaries anew; read the diff before committ
 	$(GO) test ./raft ./sim/campaign -rewrite
 
 BESIDE_REDIS = $(if $(shell command -v redis-server),--redis-server redis-server)
+FILL = --mix fill --keys 3000000 --connections 16 --pipeline 64 --value-bytes 200 --rounds 1
+FACTORS = 1,3,5
+BY_REDIS_BENCHMARK = bin/understudy bench --redis-server redis-server --redis-benchmark redis-benchmark $(FLAGS)
+
+cross-check: build ## measure GET and SET with redis-benchmark, for the replication factors FACTORS
+	for cluster in '1 --routing leader,follower' '16 --routing any'; do for load in '1,64' '50 --pipeline 16'; do \
+		$(BY_REDIS_BENCHMARK) --replication-factor $(FACTORS) --partitions $$cluster --connections $$load \
+			--mix get,put --keys 20000 --duration 4s || exit; done; done
+	$(BY_REDIS_BENCHMARK) --partitions 1 --routing leader $(FILL)
 
 bench: build ## drive clusters of three processes, in turns with redis-server if there is one
-	bin/understudy bench --partitions 16,64 $(BESIDE_REDIS)
+	bin/understudy bench --partitions 1,16 --routing any,leader,follower,replica $(BESIDE_REDIS)
+	bin/understudy bench --partitions 1,16 --routing leader --mix put,worker --connections 1 $(BESIDE_REDIS)
+	bin/understudy bench --partitions 1 --routing leader $(FILL) $(BESIDE_REDIS)
+	$(if $(BESIDE_REDIS),$(MAKE) cross-check FACTORS=3)
 	bin/understudy bench --partitions 1 --mix script,xadd,publish --connections 64 --value-bytes 16 $(BESIDE_REDIS)
 	bin/understudy bench keyspace
 	$(if $(BESIDE_REDIS),bin/understudy bench migration)

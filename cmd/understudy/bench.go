@@ -40,7 +40,9 @@ does not delete those keys afterwards. The mixes hset, lpush and xadd write and 
 {key:0}:bench, and publish sends to a channel of that name. The mix script runs a rate
 limiter on {key:N}:limit, which expires after a minute. Three mixes span partitions: mset
 sets two keys, lmove moves from {key:0}:bench to key:N:moved, and job runs a job queue's
-script of 25 calls on key:job and key:job:*. The last two delete their keys.
+script of 25 calls on key:job and key:job:*. The last two delete their keys. In the mix
+worker, each connection takes, reads and finishes the jobs of a queue at {key:0}:bench*. The
+mix fill writes --keys new keys in each turn, and empties the servers before and afterwards.
 
 Absolute figures depend on the machine, so the command can also compare servers. Use
 --against for a running server, --redis-server to start Redis, or give several values of
@@ -66,21 +68,22 @@ workloads.`,
 	flags.StringVar(&f.Against, "against", "", "`host:port` of a server or cluster node to compare with")
 	flags.Var(&f.againstPassword, "against-password-file", "file containing the password of the server at --against")
 	flags.StringVar(&f.RedisServer, "redis-server", "", "Redis `binary` to start with appendfsync always and compare with")
+	flags.StringVar(&f.RedisBenchmark, "redis-benchmark", "", "redis-benchmark `binary` that generates the load instead, at one node of each server")
 	flags.IntSliceVar(&f.PartitionCounts, "partitions", []int{16}, "partition counts; one cluster is started for each")
 	flags.IntSliceVar(&f.Factors, "replication-factor", []int{3}, "replication factors; one cluster is started for each")
 	flags.IntVar(&f.Nodes, "nodes", 0, "number of nodes in each cluster (default: the replication factor)")
-	flags.StringSliceVar(&f.Routings, "routing", nil, "node that clients send commands to: any, the key's leader, or the replica port of "+
+	flags.StringSliceVar(&f.Routings, "routing", nil, "node that clients send commands to: any, the key's leader, a follower, or the replica port of "+
 		"any node (default: any; in a comparison any,leader,replica)")
 	flags.IntSliceVar(&f.Connections, "connections", []int{1, 16, 64, 256}, "connection counts; one workload is run for each")
 	flags.StringSliceVar(&f.Mixes, "mix", []string{"put", "get", "95/5"}, "operation mixes: put, get, hset, lpush, xadd, publish, script, mset, lmove, job, "+
-		"or percentages of gets and puts such as 95/5")
+		"worker, fill, or percentages of gets and puts such as 95/5")
 	flags.IntVar(&f.Pipeline, "pipeline", 1, "number of commands that a connection sends before it waits for replies")
 	flags.IntVar(&f.Keys, "keys", 100_000, "number of keys; the default is reduced if the data would exceed 64 MiB")
 	flags.IntVar(&f.ValueBytes, "value-bytes", 256, "value size in bytes")
 	flags.DurationVar(&f.Duration, "duration", 5*time.Second, "measurement time for each row of the report")
 	flags.IntVar(&f.Rounds, "rounds", 4, "number of turns that a comparison divides --duration into")
 	flags.StringVar(&f.Chart, "chart", "", "SVG `file` to write a chart of a comparison to")
-	notFromEnvironment(flags, "chart", "against", "redis-server", "nodes")
+	notFromEnvironment(flags, "chart", "against", "redis-server", "redis-benchmark", "nodes")
 	f.common.addProgram(cmd)
 	f.common.addCommon(cmd)
 	f.given = flags.Changed
@@ -112,8 +115,8 @@ func (f *benchFlags) validate() error {
 		}
 	}
 	for _, r := range f.Routings {
-		if r != bench.AnyNode && r != bench.LeaderKnown && r != bench.ReplicaPort {
-			return fmt.Errorf("--routing %q: choose any, leader or replica, or several of them", r)
+		if r != bench.AnyNode && r != bench.LeaderKnown && r != bench.Follower && r != bench.ReplicaPort {
+			return fmt.Errorf("--routing %q: choose any, leader, follower or replica, or several of them", r)
 		}
 	}
 	if f.given("against") {
@@ -123,6 +126,7 @@ func (f *benchFlags) validate() error {
 	}
 	replicas := slices.Max(f.Factors)
 	return cmp.Or(
+		f.validateLoad(),
 		checkNumbers("pipeline", 1, unlimited, f.Pipeline),
 		checkNumbers("keys", 1, unlimited, f.Keys),
 		checkNumbers("value-bytes", 1, mib, f.ValueBytes),
@@ -133,6 +137,27 @@ func (f *benchFlags) validate() error {
 		checkNumbers("nodes", replicas, 9, cmp.Or(f.Nodes, replicas)),
 		checkAddresses("addr", exampleRedisPort, f.Addresses...),
 	)
+}
+
+// validateLoad rejects the loads that cannot run on the chosen servers or with the chosen generator.
+func (f *benchFlags) validateLoad() error {
+	running := len(f.Addresses) > 0 || f.Against != ""
+	unknown := func(mix string) bool { return bench.RedisBenchmarkTests[mix] == "" }
+	byKey := slices.Contains(f.Routings, bench.LeaderKnown) || slices.Contains(f.Routings, bench.Follower)
+	switch {
+	case running && slices.Contains(f.Mixes, bench.FillMix):
+		return errors.New("--mix fill deletes all keys, so it cannot be used with --addr or --against")
+	case running && slices.Contains(f.Routings, bench.Follower):
+		return errors.New("--routing follower cannot be used with --addr or --against: give a follower's address instead")
+	case f.RedisBenchmark == "":
+	case running || len(f.common.tls.arguments()) > 0:
+		return errors.New("--redis-benchmark cannot be used with --addr, --against or TLS: run redis-benchmark yourself")
+	case f.given("mix") && slices.ContainsFunc(f.Mixes, unknown):
+		return errors.New("--redis-benchmark supports only the mixes get, put and fill")
+	case byKey && slices.Max(f.PartitionCounts) > 1:
+		return errors.New("--redis-benchmark drives one node, so --routing leader and follower need --partitions 1")
+	}
+	return nil
 }
 
 func (f *benchFlags) measure(ctx context.Context, out, progress io.Writer) (err error) {

@@ -64,6 +64,29 @@ func TestBenchClusters(t *testing.T) {
 	}
 }
 
+func TestBenchWorkerFillAndRedisBenchmark(t *testing.T) {
+	t.Setenv("UNDERSTUDY_ELECTION_TIMEOUT", "300ms")
+	loads := []string{"--mix worker,fill"}
+	if _, err := exec.LookPath("redis-benchmark"); err == nil {
+		loads = append(loads, "--mix get,fill --redis-benchmark redis-benchmark")
+	}
+	for _, load := range loads {
+		out := benchmark(t, strings.Fields(load+" --partitions 1 --routing follower --connections 2 --keys 50 --duration 20ms --json")...)
+		cells := jsonLines[bench.Cell](t, out)
+		if len(cells) != 2 || cells[1].Operations != 50 {
+			t.Fatalf("%s measured %+v", load, cells)
+		}
+		for _, c := range cells {
+			if total := 10 * c.CPU; c.P99 <= 0 || c.BusiestCPU < total/3 || c.BusiestCPU >= total {
+				t.Errorf("%s measured %+v", load, c)
+			}
+		}
+	}
+	if code, _, errs := understudy(t, "bench", "--mix", "fill", "--addr", "127.0.0.1:1"); code == exitOK || !strings.Contains(errs, "deletes all keys") {
+		t.Errorf("a fill of a running server exits with %d: %s", code, errs)
+	}
+}
+
 func TestBenchCollectionsAndChart(t *testing.T) {
 	var commands []string
 	address := benchtest.MockRedis(t, func(words []string) string {

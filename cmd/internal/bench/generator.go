@@ -1,6 +1,7 @@
 package bench
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha1"
 	"fmt"
@@ -17,6 +18,8 @@ type workload struct {
 	Pipeline    int    `json:"pipeline"`
 	ValueBytes  int    `json:"valueBytes"`
 	Keys        int    `json:"keys"`
+
+	redisBenchmark string // the binary that generates the load, or empty for the built-in generator
 }
 
 func (w workload) String() string {
@@ -36,8 +39,11 @@ const (
 const collectionKey = "{key:0}:bench"
 
 func (w workload) writesCollection() bool {
-	return w.Mix == hashMix || w.Mix == listMix || w.Mix == streamMix || w.Mix == publishMix
+	return w.Mix == hashMix || w.Mix == listMix || w.Mix == streamMix || w.Mix == publishMix || w.Mix == workerMix
 }
+
+// FillMix writes each key once, in random order, to an empty server. Its turns last until that is done.
+const FillMix = "fill"
 
 // scriptMix runs limiterScript, a rate limiter with a fixed window, on the key {key:N}:limit.
 const scriptMix = "script"
@@ -51,14 +57,14 @@ var limiterCall = fmt.Sprintf("*6\r\n$7\r\nEVALSHA\r\n$40\r\n%x\r\n$1\r\n1\r\n",
 // ReadShare returns the share of reads, in percent, of a mix.
 func ReadShare(mix string) (int, error) {
 	switch mix {
-	case "put", hashMix, listMix, streamMix, publishMix, scriptMix, msetMix, moveMix, jobMix:
+	case "put", hashMix, listMix, streamMix, publishMix, scriptMix, msetMix, moveMix, jobMix, workerMix, FillMix:
 		return 0, nil
 	case "get":
 		return 100, nil
 	}
 	var reads, writes int
 	if _, err := fmt.Sscanf(mix, "%d/%d", &reads, &writes); err != nil || reads+writes != 100 || reads < 0 || writes < 0 {
-		return 0, fmt.Errorf("--mix %q: choose put, get, hset, lpush, xadd, publish, script, mset, lmove, job, "+
+		return 0, fmt.Errorf("--mix %q: choose put, get, hset, lpush, xadd, publish, script, mset, lmove, job, worker, fill, "+
 			"or two percentages that add up to 100, such as 95/5", mix)
 	}
 	return reads, nil
@@ -94,8 +100,50 @@ func newGenerator(ctx context.Context, t *target, routes []route, w workload) (g
 		if w.Mix == moveMix {
 			g[i].mover = newMover(i, w.Pipeline)
 		}
+		if w.Mix == workerMix {
+			g[i].mover = newWorker(w)
+		}
 	}
 	return g, nil
+}
+
+// prepareGenerator opens and warms up the connections for a turn of about d, and returns the function that runs it.
+func prepareGenerator(ctx context.Context, t *target, routes []route, w workload, d time.Duration) (func() (turn, error), error) {
+	g, err := newGenerator(ctx, t, routes, w)
+	switch {
+	case err != nil:
+	case w.Mix == FillMix:
+		g.dealKeys(w.Keys)
+		err = t.flush(ctx)
+	default:
+		_, _, err = g.run(min(warmUp, d))
+	}
+	return func() (turn, error) {
+		latencies, took, err := g.run(d)
+		return turn{operations: len(latencies) * w.Pipeline, took: took, latencies: latencies}, err
+	}, err
+}
+
+// dealKeys divides the keys of each route among the connections that share it.
+func (g generator) dealKeys(keys int) {
+	sharing := map[string][]*loadConn{}
+	for _, c := range g {
+		name := ""
+		if c.route.keys != nil {
+			name = c.route.address
+		}
+		sharing[name] = append(sharing[name], c)
+	}
+	for _, conns := range sharing {
+		numbers := conns[0].route.keys
+		for i, n := range rand.Perm(cmp.Or(len(numbers), keys)) {
+			if numbers != nil {
+				n = numbers[n]
+			}
+			c := conns[i%len(conns)]
+			c.unwritten = append(c.unwritten, n)
+		}
+	}
 }
 
 // randomValue returns bytes that no server can compress.
@@ -138,11 +186,12 @@ func (g generator) close() {
 // A loadConn is one connection of a generator.
 type loadConn struct {
 	workload
-	conn  *Conn
-	route route
-	reads int    // percent
-	value []byte // encoded, and shared by all connections
-	mover *mover // only in the mix lmove
+	conn      *Conn
+	route     route
+	reads     int    // percent
+	value     []byte // encoded, and shared by all connections
+	mover     *mover // only in the mixes lmove and worker
+	unwritten []int  // the keys that are left in the mix fill
 
 	text          []byte      // the commands of a pipeline, without large values
 	parts, unsent net.Buffers // pieces of text, and large values between them
@@ -168,7 +217,9 @@ func (c *loadConn) run(began time.Time, d time.Duration) error {
 		}
 		now := time.Since(began)
 		c.latencies = append(c.latencies, now-sent)
-		if now >= d {
+		if len(c.unwritten) > 0 {
+			_ = c.conn.SetDeadline(began.Add(now + replyTimeout))
+		} else if now >= d || c.Mix == FillMix {
 			return nil
 		}
 	}
@@ -210,7 +261,7 @@ func (c *loadConn) encode() {
 			text = appendBulk(append(text, "*5\r\n$4\r\nMSET\r\n"...), key)
 			addValue()
 			text = appendBulk(text, appendKey(room[:0], c.nextKey()))
-		case moveMix:
+		case moveMix, workerMix:
 			text = append(text, c.mover.move...)
 			continue
 		case jobMix:
@@ -227,6 +278,11 @@ func (c *loadConn) encode() {
 }
 
 func (c *loadConn) nextKey() int {
+	if len(c.unwritten) > 0 {
+		next := c.unwritten[0]
+		c.unwritten = c.unwritten[1:]
+		return next
+	}
 	if keys := c.route.keys; keys != nil {
 		return keys[rand.N(len(keys))]
 	}
@@ -234,6 +290,9 @@ func (c *loadConn) nextKey() int {
 }
 
 func (c *loadConn) exchange() error {
+	if c.Mix == workerMix {
+		return c.work()
+	}
 	if len(c.parts) == 1 {
 		return c.conn.Do(c.parts[0], c.Pipeline)
 	}

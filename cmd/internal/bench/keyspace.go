@@ -81,10 +81,11 @@ func (f *Keyspace) Measure(ctx context.Context, out, progress io.Writer) error {
 	if err := b.fill(ctx, single); err != nil {
 		return err
 	}
-	const line = "%-17s %7s %7s %7s  %-14s %7s %7s %17v %19v\n"
+	const line = "%-17s %7s %7s %7s  %-14s %7s %7s %17v %19v %8s\n"
 	if !f.JSON {
 		fmt.Fprintln(out, "CPU is in seconds per 100,000 operations. Ratios are over all rounds (lowest-highest round).")
-		fmt.Fprintf(out, line, "load", "op/s", "p99 ms", "CPU", "baseline", "op/s", "CPU", "ratio", "CPU ratio")
+		fmt.Fprintln(out, "The last column is the CPU time of the busiest node, in microseconds per operation.")
+		fmt.Fprintf(out, line, "load", "op/s", "p99 ms", "CPU", "baseline", "op/s", "CPU", "ratio", "CPU ratio", "busiest")
 	}
 	for _, p := range pairs {
 		load := single
@@ -104,7 +105,7 @@ func (f *Keyspace) Measure(ctx context.Context, out, progress io.Writer) error {
 			continue
 		}
 		fmt.Fprintf(out, line, p.load, figure("%.0f", m.PerSecond), figure("%.2f", m.P99), figure("%.2f", m.CPU),
-			p.against, figure("%.0f", base.PerSecond), figure("%.2f", base.CPU), m.Ratio, m.CPURatio)
+			p.against, figure("%.0f", base.PerSecond), figure("%.2f", base.CPU), m.Ratio, m.CPURatio, figure("%.2f", m.BusiestCPU))
 	}
 	return nil
 }

@@ -29,6 +29,9 @@ type Cell struct {
 	// Ratio and CPURatio are PerSecond and CPU divided by those of the baseline.
 	Ratio    ratio `json:"ratio,omitzero"`
 	CPURatio ratio `json:"cpuRatio,omitzero"`
+	// BusiestCPU is the microseconds that the busiest process used for one operation. It limits a cluster whose nodes
+	// have their own machines.
+	BusiestCPU float64 `json:"busiestCpuMicrosPerOp,omitempty"`
 	// BusyTurns counts the turns after which the server did not become idle.
 	BusyTurns int `json:"busyTurns,omitempty"`
 }
@@ -88,6 +91,10 @@ func (s contender) cell(turns []turn) Cell {
 	c.Operations, c.PerSecond = all.operations, all.perSecond()
 	c.CPU, c.GeneratorCPU = all.per100k(all.cpu), all.per100k(all.generatorCPU)
 	c.P50, c.P99 = quantile(all.latencies, 0.50), quantile(all.latencies, 0.99)
+	if s.load.redisBenchmark != "" { // it reports only quantiles, so these are means over the rounds
+		c.P50, c.P99 = all.p50/float64(len(turns)), all.p99/float64(len(turns))
+	}
+	c.BusiestCPU = all.busiestCPU / float64(all.operations) * 1e6
 	if len(all.latencies) >= 1000 {
 		c.P999 = quantile(all.latencies, 0.999)
 	}
@@ -100,6 +107,9 @@ func sumTurns(turns []turn) (all turn) {
 		all.operations += t.operations
 		all.took += t.took
 		all.cpu += t.cpu
+		all.busiestCPU += t.busiestCPU
+		all.p50 += t.p50
+		all.p99 += t.p99
 		all.generatorCPU += t.generatorCPU
 	}
 	return all
@@ -216,7 +226,7 @@ func (t *benchTable) begin(c Conditions) {
 	case t.compares:
 		t.printConditions(c)
 	case !t.json:
-		printLine(t.out, 12, "mix", "connections", "op/s", "p50 ms", "p99 ms", "CPU s/100k", "p99.9 ms")
+		printLine(t.out, 12, "mix", "connections", "op/s", "p50 ms", "p99 ms", "CPU s/100k", "p99.9 ms", "busiest µs")
 	}
 }
 
@@ -230,6 +240,7 @@ func (t *benchTable) printConditions(c Conditions) {
 	fmt.Fprintf(t.out, "\nFair:\n  %s\nCaveats:\n  %s\n\n", strings.Join(c.Fair, "\n  "), strings.Join(c.Caveats, "\n  "))
 	fmt.Fprintf(t.out, "Ratios are relative to %s, over all rounds (lowest-highest round). Rounds: %d, with turns of %.3g s.\n", c.Servers[0].Name, c.Rounds, c.TurnSeconds)
 	fmt.Fprintln(t.out, "CPU is in seconds per 100,000 operations, for all of a server's processes and for the generator.")
+	fmt.Fprintln(t.out, "The last column is the CPU time of the server's busiest process, in microseconds per operation.")
 }
 
 // rows prints the cells of one workload.
@@ -245,18 +256,18 @@ func (t *benchTable) rows(cells []Cell) {
 		t.printComparison(cells)
 	default:
 		printLine(t.out, 12, c.Mix, c.Connections, figure("%.0f", c.PerSecond), figure("%.2f", c.P50), figure("%.2f", c.P99),
-			figure("%.1f", c.CPU), figure("%.2f", c.P999))
+			figure("%.1f", c.CPU), figure("%.2f", c.P999), figure("%.2f", c.BusiestCPU))
 	}
 }
 
 func (t *benchTable) printComparison(cells []Cell) {
-	const line = "  %-*s  %-7s %7s %17v %7s %7s %8s %8s %19v %9s\n"
+	const line = "  %-*s  %-8s %7s %17v %7s %7s %8s %8s %19v %9s %8s\n"
 	fmt.Fprintf(t.out, "\n%v\n", cells[0].workload)
-	fmt.Fprintf(t.out, line, t.nameWidth, "server", "routing", "op/s", "ratio", "p50 ms", "p99 ms", "p99.9 ms", "CPU", "CPU ratio", "generator")
+	fmt.Fprintf(t.out, line, t.nameWidth, "server", "routing", "op/s", "ratio", "p50 ms", "p99 ms", "p99.9 ms", "CPU", "CPU ratio", "generator", "busiest")
 	for _, c := range cells {
 		fmt.Fprintf(t.out, line, t.nameWidth, c.Server, c.Routing, figure("%.0f", c.PerSecond), c.Ratio,
 			figure("%.2f", c.P50), figure("%.2f", c.P99), figure("%.2f", c.P999),
-			figure("%.2f", c.CPU), c.CPURatio, figure("%.2f", c.GeneratorCPU))
+			figure("%.2f", c.CPU), c.CPURatio, figure("%.2f", c.GeneratorCPU), figure("%.2f", c.BusiestCPU))
 	}
 	for _, c := range cells {
 		if c.CPU > 0 && c.GeneratorCPU > c.CPU {

@@ -64,7 +64,7 @@ func commandOf(words ...string) []byte {
 	return appendWords(appendHeader(nil, '*', len(words)), words...)
 }
 
-// A mover is a connection of the mix lmove. It adds as many elements to the shared list as it takes, so the list is
+// A mover is a connection of the mix lmove or worker. It adds as many elements to the shared list as it takes, so the list is
 // never empty. The time for this counts toward the turn, but the commands do not count as operations.
 type mover struct {
 	move, refill []byte // encoded
@@ -97,6 +97,8 @@ func (w workload) temporaryKeys() (keys []string) {
 	switch {
 	case w.Mix == jobMix:
 		return jobKeys
+	case w.Mix == workerMix:
+		keys = []string{activeKey, jobDataKey}
 	case w.Mix == moveMix:
 		for i := range w.Connections {
 			keys = append(keys, movedKey(i))

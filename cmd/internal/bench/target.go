@@ -31,9 +31,12 @@ type target struct {
 	cluster   *Cluster // if it is one of our own
 	stop      func()   // nil unless it was started for the benchmark
 
-	sharded   bool    // it tells which node leads a slot
-	forwards  bool    // any node answers for any key
-	processes []*Conn // for INFO: a connection to each process that answers it
+	sharded   bool      // it tells which node leads a slot
+	forwards  bool      // any node answers for any key
+	processes []*Conn   // for INFO: a connection to each process that answers it
+	used      []float64 // the CPU seconds of each of those, at the last call of activity
+
+	benchmarkValueBytes int // the size of the values that redis-benchmark has filled it with, or zero
 }
 
 // facts are what decides whether a comparison with a target is fair. Zero is unknown.
@@ -164,7 +167,8 @@ func (t *target) watch(ctx context.Context) {
 // activity returns the CPU seconds that the target has used, those of ended children included, and
 // whether it is rewriting its log or writing a snapshot.
 func (t *target) activity() (cpu float64, background bool, err error) {
-	for _, c := range t.processes {
+	t.used = make([]float64, len(t.processes))
+	for i, c := range t.processes {
 		persistence, err := c.Ask("INFO persistence") // first: a child that has ended by now is counted below
 		if err != nil {
 			return 0, false, err
@@ -179,6 +183,7 @@ func (t *target) activity() (cpu float64, background bool, err error) {
 		for _, name := range []string{"used_cpu_user", "used_cpu_sys", "used_cpu_user_children", "used_cpu_sys_children"} {
 			used, _ := time.ParseDuration(InfoField(info, name) + "s") // zero if it is absent
 			cpu += used.Seconds()
+			t.used[i] += used.Seconds()
 		}
 	}
 	return cpu, background || (t.cluster != nil && t.cluster.writesSnapshot()), nil
@@ -283,6 +288,29 @@ func (t *target) leaderRoutes(ctx context.Context, keys int) (routes []route, er
 		routes[i].keys = append(routes[i].keys, n)
 	}
 	return routes, nil
+}
+
+// follower returns the node that comes after a leader, which is a follower if all nodes hold all partitions.
+func (t *target) follower(leader string) string {
+	return t.addresses[(slices.Index(t.addresses, leader)+1)%len(t.addresses)]
+}
+
+// flush deletes all keys of a target that was started for the benchmark.
+func (t *target) flush(ctx context.Context) error {
+	if t.stop == nil {
+		return errors.New("only a server that the benchmark has started may be emptied")
+	}
+	c, err := DialAs(ctx, t.addresses[0], t.tls, t.password)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	t.benchmarkValueBytes = 0
+	if err := c.Do(commandOf("FLUSHALL"), 1); err != nil {
+		return err
+	}
+	_, _, err = t.awaitIdle(ctx, idleTimeout)
+	return err
 }
 
 // delete deletes keys. If the target does not forward commands, they must be in the slot of key:0.

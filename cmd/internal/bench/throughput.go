@@ -18,6 +18,7 @@ type Throughput struct {
 	Against         string
 	AgainstPassword []byte
 	RedisServer     string
+	RedisBenchmark  string
 	PartitionCounts []int
 	Factors         []int
 	Nodes           int
@@ -74,8 +75,11 @@ func (f *Throughput) workloads() (all []workload) {
 			}
 		}
 	}
+	if f.RedisBenchmark != "" {
+		all = slices.DeleteFunc(all, func(w workload) bool { return RedisBenchmarkTests[w.Mix] == "" })
+	}
 	for i, w := range all {
-		all[i].Keys = f.Keys
+		all[i].Keys, all[i].redisBenchmark = f.Keys, f.RedisBenchmark
 		if !f.KeysGiven || w.ValueBytes > f.ValueBytes { // --keys is not meant for the large standard loads
 			all[i].Keys = min(f.Keys, maxDataBytes/w.ValueBytes)
 		}
@@ -111,7 +115,7 @@ func (f *Throughput) routings() []string {
 	switch {
 	case len(f.Routings) > 0:
 		return f.Routings
-	case !f.Compares():
+	case !f.Compares() || f.RedisBenchmark != "":
 		return []string{AnyNode}
 	case f.Program != "": // another release may have no replica port
 		return []string{AnyNode, LeaderKnown}

@@ -16,6 +16,7 @@ import (
 const (
 	AnyNode     = "any"
 	LeaderKnown = "leader"
+	Follower    = "follower"
 	ReplicaPort = "replica" // of any node
 )
 
@@ -49,7 +50,8 @@ func (b *benchRun) add(ctx context.Context, t *target, routings []string) error 
 		routings = []string{LeaderKnown}
 	}
 	for _, r := range routings {
-		if r != ReplicaPort || len(t.replicas) > 0 {
+		lacksIt := (r == ReplicaPort && len(t.replicas) == 0) || (r == Follower && len(t.addresses) == 1)
+		if !lacksIt {
 			b.sides = append(b.sides, side{t, r})
 		}
 	}
@@ -90,7 +92,9 @@ func (b *benchRun) run(ctx context.Context, workloads []workload, table *benchTa
 	table.begin(b.conditions())
 	filled := 0 // the size of the values in the servers
 	for i, w := range workloads {
-		if w.ValueBytes != filled && w.temporaryKeys() == nil && w.Mix != scriptMix {
+		if w.Mix == FillMix || w.redisBenchmark != "" {
+			filled = 0
+		} else if w.ValueBytes != filled && w.temporaryKeys() == nil && w.Mix != scriptMix {
 			if err := b.fill(ctx, w); err != nil {
 				return err
 			}
@@ -158,7 +162,9 @@ type turn struct {
 	operations   int
 	took         time.Duration
 	latencies    []time.Duration
+	p50, p99     float64 // in milliseconds, if redis-benchmark has measured the latencies
 	cpu          float64 // seconds of the target, with the background work that followed
+	busiestCPU   float64 // the share of the process that used most
 	generatorCPU float64
 	idle         bool // whether that work ended before the next turn
 }
@@ -178,25 +184,31 @@ func (s side) turn(ctx context.Context, w workload, d time.Duration) (t turn, er
 	if err != nil {
 		return t, err
 	}
-	g, err := newGenerator(ctx, s.target, routes, w)
-	if err != nil {
-		return t, err
+	prepare := prepareGenerator
+	if w.redisBenchmark != "" {
+		prepare = prepareRedisBenchmark
 	}
-	defer g.close()
-	if _, _, err := g.run(min(warmUp, d)); err != nil {
+	drive, err := prepare(ctx, s.target, routes, w, d)
+	if err != nil {
 		return t, err
 	}
 	before, _, err := s.activity()
 	if err != nil {
 		return t, err
 	}
-	own := ownCPU()
-	if t.latencies, t.took, err = g.run(d); err != nil {
+	used, own := s.used, ownCPU()
+	if t, err = drive(); err != nil {
 		return t, err
 	}
-	t.operations, t.generatorCPU = len(t.latencies)*w.Pipeline, ownCPU()-own
+	t.generatorCPU = ownCPU() - own
 	after, idle, err := s.awaitIdle(ctx, idleTimeout)
 	t.cpu, t.idle = after-before, idle
+	for i := range used {
+		t.busiestCPU = max(t.busiestCPU, s.used[i]-used[i])
+	}
+	if err == nil && w.Mix == FillMix {
+		err = s.flush(ctx)
+	}
 	if keys := w.temporaryKeys(); err == nil && len(keys) > 0 {
 		if err = s.delete(ctx, keys); err == nil {
 			_, _, err = s.awaitIdle(ctx, idleTimeout)
@@ -208,6 +220,13 @@ func (s side) turn(ctx context.Context, w workload, d time.Duration) (t turn, er
 // routes returns one for each connection. If leaders are known, a connection uses only keys that its
 // node leads, as in redis-benchmark --cluster, and each node gets connections by its share of the keys.
 func (s side) routes(ctx context.Context, w workload) (routes []route, err error) {
+	if s.routing == Follower {
+		routes, err = side{s.target, LeaderKnown}.routes(ctx, w)
+		for i := range routes {
+			routes[i].address = s.follower(routes[i].address)
+		}
+		return routes, err
+	}
 	addresses := s.addresses
 	if s.routing == ReplicaPort {
 		addresses = s.replicas
@@ -248,9 +267,12 @@ func busyCores(ctx context.Context) float64 {
 	return float64(used()-before) / float64(time.Since(began))
 }
 
-// ownCPU returns the seconds that this process has used.
-func ownCPU() float64 {
-	var used syscall.Rusage
-	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &used) // zero if the system does not tell
-	return time.Duration(used.Utime.Nano() + used.Stime.Nano()).Seconds()
+// ownCPU returns the seconds that this process and its ended children have used.
+func ownCPU() (seconds float64) {
+	for _, who := range []int{syscall.RUSAGE_SELF, syscall.RUSAGE_CHILDREN} {
+		var used syscall.Rusage
+		_ = syscall.Getrusage(who, &used) // zero if the system does not tell
+		seconds += time.Duration(used.Utime.Nano() + used.Stime.Nano()).Seconds()
+	}
+	return seconds
 }

@@ -1,0 +1,60 @@
+package bench
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"math"
+	"net"
+	"os/exec"
+	"strings"
+	"time"
+)
+
+// RedisBenchmarkTests names the test of redis-benchmark for each mix that it can generate.
+var RedisBenchmarkTests = map[string]string{"get": "get", "put": "set", FillMix: "set"}
+
+// fillKeyspace is how many keys redis-benchmark chooses from for each key of a fill, so that nearly all are new.
+const fillKeyspace = 32
+
+// prepareRedisBenchmark is [prepareGenerator] for redis-benchmark, which drives only the node of the first route. It
+// takes a number of requests, so a short run finds out how many fit into the turn.
+func prepareRedisBenchmark(ctx context.Context, t *target, routes []route, w workload, d time.Duration) (func() (turn, error), error) {
+	address, requests := routes[0].address, w.Keys
+	drive := func() (turn, error) { return runRedisBenchmark(ctx, address, w, requests) }
+	if w.Mix == FillMix {
+		w.Keys = fillKeyspace * min(w.Keys, math.MaxInt32/fillKeyspace)
+		return drive, t.flush(ctx)
+	}
+	if t.benchmarkValueBytes != w.ValueBytes { // it has its own key names, and writes them at random
+		fill := w
+		fill.Mix, fill.Connections, fill.Pipeline = "put", fillConnections, max(1, min(fillBatch, mib/w.ValueBytes))
+		if _, err := runRedisBenchmark(ctx, address, fill, 6*w.Keys); err != nil {
+			return nil, err
+		}
+		t.benchmarkValueBytes = w.ValueBytes
+	}
+	inFlight := w.Connections * w.Pipeline
+	trial, err := runRedisBenchmark(ctx, address, w, max(200, 20*inFlight))
+	requests = max(inFlight, int(trial.perSecond()*d.Seconds()))
+	return drive, err
+}
+
+func runRedisBenchmark(ctx context.Context, address string, w workload, requests int) (turn, error) {
+	host, port, _ := net.SplitHostPort(address)
+	args := fmt.Sprintf("--csv -h %s -p %s -t %s -c %d -P %d -d %d -r %d -n %d",
+		host, port, RedisBenchmarkTests[w.Mix], w.Connections, w.Pipeline, w.ValueBytes, w.Keys, requests)
+	out, err := exec.CommandContext(ctx, w.redisBenchmark, strings.Fields(args)...).CombinedOutput()
+	out = bytes.TrimSpace(out)
+	t := turn{operations: requests}
+	var rate, other float64
+	if err == nil {
+		_, row, _ := bytes.Cut(out[bytes.LastIndexByte(out, '\n')+1:], []byte(","))
+		_, err = fmt.Sscanf(string(row), `"%f","%f","%f","%f","%f","%f"`, &rate, &other, &other, &t.p50, &other, &t.p99)
+	}
+	if err != nil {
+		return t, fmt.Errorf("%s %s: %w; it printed %.300q", w.redisBenchmark, args, err, out)
+	}
+	t.took = max(time.Millisecond, time.Duration(float64(requests)/rate*float64(time.Second))) // it counts whole milliseconds
+	return t, nil
+}
