@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"bytes"
 	"fmt"
 	"slices"
 	"strings"
@@ -33,6 +34,7 @@ type model struct {
 	alter     func(*wire.NodeStatus) // each answer
 
 	rounds, copies, transfers int
+	raises                    [][]byte // the commands that were sent to partitions
 }
 
 func (*model) Rand() uint64 { return 1 << 63 }
@@ -69,6 +71,10 @@ func (w *model) deliver(m actors.Message) {
 		case wire.StatusRequest:
 			w.controller.Receive(w, sent.To, w.status(sent.To.Node, m))
 		case message.Request:
+			if wire.Partition(group) != ring.Directory {
+				w.raises = append(w.raises, m.Body)
+				continue
+			}
 			c, _ := directory.DecodeCommand(m.Body)
 			w.command(c)
 		case message.ChangeRequest:
@@ -320,5 +326,22 @@ func TestRoundsOfNewCluster(t *testing.T) {
 	early, _, late := roundsIn(50*time.Millisecond), roundsIn(time.Second), roundsIn(time.Second)
 	if early < 4 || late > busyRounds+1 {
 		t.Errorf("%d rounds in the first 50 ms, and %d in a later second", early, late)
+	}
+}
+
+func TestAddedGroupGetsTheLevelOfTheOthersWithoutAllMembers(t *testing.T) {
+	w := newModel(t, "", "", "")
+	w.m.Added = 1
+	added := len(w.m.Owners) - 1
+	w.alter = func(s *wire.NodeStatus) {
+		s.DiskLevel = 0 // as for a silent member
+		s.Replicas[added].Summary.Level = 0
+	}
+	w.controller.stopTimer()
+	w.controller = New(Default(), w.m)
+	w.deliver(actors.Started{})
+	w.run(time.Second)
+	if want := kv.RaisePartition(kv.Level, added, added); len(w.raises) == 0 || !bytes.Equal(w.raises[0], want) {
+		t.Errorf("the group got the commands %x, want %x", w.raises, want)
 	}
 }
