@@ -64,8 +64,8 @@ func (g *writePacer) answered(c *Call) {
 // in flight. Clients that got their replies together thus stay in one batch, and two batches can overlap.
 func (p *partition) gathersWrites() bool {
 	g, queued, sent := &p.writePacer, p.queues[queuedWrite].count, 0
-	// A reply may be held until a pop has run.
-	if queued == 0 || p.tickets.pops > 0 || g.last <= g.lowest*3/2 {
+	// A reply may be held until a pop has run. The coordinator gathers calls itself.
+	if queued == 0 || p.tickets.pops > 0 || p == p.actor.coordinator || g.last <= g.lowest*3/2 {
 		return false
 	}
 	for k, n := p.queues[atLeader].first, 0; k != nil && n < maxBatchOps; k, n = k.next, n+1 {
