@@ -1885,9 +1885,8 @@
   checks: [no-dependency-cycles, keyspace-linearizable, expiry-is-punctual]
 - id: FR08
   bug: pipelined reads at followers of several partitions take effect out of order
-  scenarios: [calm-features]
-  frontend: true
-  checks: [no-dependency-cycles]
+  package: kv/router
+  checks: [TestANewValueEndsTheConfirmationOfOtherPartitions]
 - id: FR09
   bug: a follower answers tracked reads
   package: kv/router
