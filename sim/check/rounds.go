@@ -232,7 +232,7 @@ func (r *Rounds) stepped(p *participant, e raft.Entry, ops []kv.Op, results []kv
 		ops = nil
 	}
 	r.mostAttempts = max(r.mostAttempts, h.ID.Attempt)
-	next := &pendingStep{id: h.ID, stamp: e.Stamp, keys: locationsOf(ops), move: moveIn(ops)}
+	next := &pendingStep{id: h.ID, stamp: e.Stamp, keys: locationsOf(ops, p.settled...), move: moveIn(ops)}
 	watched := slices.Concat(next.keys, p.settled)
 	if p.pending != nil {
 		watched = append(watched, p.pending.keys...)

@@ -70,11 +70,14 @@ func (l location) String() string { return fmt.Sprintf("%q of database %d", l.ke
 // maxLocations limits how many keys of one step are examined.
 const maxLocations = 64
 
-func locationsOf(ops []kv.Op) (keys []location) {
+// locationsOf returns the first keys of some operations. Beyond the limit it returns those that are watched anyway,
+// because their changes have to be explained.
+func locationsOf(ops []kv.Op, watched ...location) (keys []location) {
 	for _, op := range ops {
 		for key := range op.Keys() {
 			for _, db := range []uint8{op.DB, targetDatabase(op)} {
-				if l := (location{db, string(key)}); len(keys) < maxLocations && !slices.Contains(keys, l) {
+				l := location{db, string(key)}
+				if (len(keys) < maxLocations || slices.Contains(watched, l)) && !slices.Contains(keys, l) {
 					keys = append(keys, l)
 				}
 			}
