@@ -12,6 +12,8 @@ import (
 // keys within a transaction. Scripts can do that across partitions, so these commands run as scripts.
 var (
 	callScript = kv.NewScript([]byte("return redis.pcall(unpack(ARGV))"))
+	// Its first line makes a full partition refuse the whole transaction, as for any command that adds data.
+	growingCallScript = kv.NewScript([]byte("#!lua\nreturn redis.pcall(unpack(ARGV))"))
 	// A replica's own choice of a key would depend on the layout of its memory.
 	randomKeyScript = kv.NewScript([]byte(`local keys = redis.call('scan', 0, 'count', 1000)[2]
 return #keys > 0 and keys[math.random(#keys)]`))

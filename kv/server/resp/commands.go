@@ -158,7 +158,11 @@ func runData(r *request) {
 		return
 	}
 	if r.spec.UsesAnyKey(r.args) {
-		r.runAsScript(callScript, r.args)
+		s := callScript
+		if r.spec.Is(redis.DenyOOM) {
+			s = growingCallScript
+		}
+		r.runAsScript(s, r.args)
 		return
 	}
 	t.Ops = r.op[:0]
