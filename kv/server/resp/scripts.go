@@ -115,7 +115,7 @@ func (r *request) submitScript(s *kv.Script, args [][]byte) {
 	}
 	kv.SetDB(t.Ops, r.db)
 	r.conn.markOwnWrites(t.Ops)
-	t.Ops[0].ListCalls = r.conn.server.monitorsScripts()
+	t.Ops[0].ListCalls = r.spec.Is(script) && r.conn.server.monitorsScripts()
 	if s.MayCountSubscribers() {
 		r.conn.addCensus(&t.Ops[0])
 	}
