@@ -17,7 +17,7 @@ type confirmer struct {
 	allowed bool          // the current batch may ask for a confirmation
 	asked   int           // confirmations of the current batch
 	served  int           // direct reads of the current batch
-	waited  time.Duration // for the last confirmation of the current batch
+	waited  time.Duration // for the last confirmation, until a read has accounted for it
 	// expected is the number of further batches that ask for a confirmation without first trying a read, which would fail.
 	expected int
 	// paused is the number of further batches that ask for none, because confirmations have not paid off.

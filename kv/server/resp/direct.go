@@ -180,8 +180,11 @@ func (c *conn) readDirectly(spec *command, args [][]byte) bool {
 		config.OnDirectRead(d.took)
 	}
 	if d.logged {
-		c.logDirectRead(spec, args, time.Since(began))
+		c.logDirectRead(spec, args, time.Since(began)+d.confirmer.waited)
+	} else if d.confirmer.waited > 0 {
+		c.logDirectRead(spec, args, d.confirmer.waited)
 	}
+	d.confirmer.waited = 0
 	results := d.read.Results
 	for i := range d.commands {
 		n := len(d.commands[i].translation.Ops)

@@ -13,7 +13,6 @@ import (
 	"github.com/redis/go-redis/v9"
 	"github.com/redis/go-redis/v9/maintnotifications"
 
-	"github.com/understudy-kv/understudy/ring"
 	"github.com/understudy-kv/understudy/sim/plan"
 	"github.com/understudy-kv/understudy/sim/simtest"
 )
@@ -114,11 +113,12 @@ func atLeader(t *testing.T, test func(t *testing.T, c *simtest.Cluster, leader, 
 			if directReads(t.Context(), rdb) == 0 {
 				t.Fatalf("%s does not answer directly", address)
 			}
-			slot := int(ring.Slot([]byte("k")))
-			leads := func(s redis.ClusterSlot) bool { return s.Start <= slot && slot <= s.End && s.Nodes[0].Addr == address }
-			probe := redis.NewClient(new(*rdb.Options())) // a connection that has asked for the slots is redirected
+			probe := redis.NewClient(new(*rdb.Options()))
 			defer probe.Close()
-			if slices.ContainsFunc(probe.ClusterSlots(t.Context()).Val(), leads) {
+			must(probe.Do(t.Context(), "CLIENT", "CAPA", "redirect").Result())(t)
+			probe.Get(t.Context(), "k") // a node redirects only to a leader that it has known for a second
+			time.Sleep(1500 * time.Millisecond)
+			if probe.Get(t.Context(), "k").Err() == redis.Nil {
 				leader = rdb
 			} else {
 				other = rdb
@@ -172,6 +172,10 @@ func TestSimulatedDirectReadsSeeExpiry(t *testing.T) {
 func TestSimulatedDirectReadsKeepTheLease(t *testing.T) {
 	atLeader(t, func(t *testing.T, _ *simtest.Cluster, leader, _ *redis.Client) {
 		const reads = 100
+		leader.Get(t.Context(), "k") // wakes the group
+		time.Sleep(150 * time.Millisecond)
+		// A read without a lease is direct too, but the slow log shows its wait for a confirmation.
+		must(leader.ConfigSet(t.Context(), "slowlog-log-slower-than", "100").Result())(t)
 		before := directReads(t.Context(), leader)
 		for range reads {
 			leader.Get(t.Context(), "k")
@@ -179,6 +183,26 @@ func TestSimulatedDirectReadsKeepTheLease(t *testing.T) {
 		}
 		if n := directReads(t.Context(), leader) - before; n < reads-1 {
 			t.Errorf("%d of %d reads were direct", n, reads)
+		}
+		for _, e := range must(leader.SlowLogGet(t.Context(), -1).Result())(t) {
+			if e.Args[0] == "get" {
+				t.Errorf("a read has waited for %v", e.Duration)
+			}
+		}
+	})
+}
+
+func TestSimulatedSlowLogHasTheWaitOfAFollower(t *testing.T) {
+	atLeader(t, func(t *testing.T, c *simtest.Cluster, _, follower *redis.Client) {
+		ctx := t.Context()
+		must(follower.Do(ctx, "SLOWLOG", "RESET").Result())(t)
+		before := directReads(ctx, follower)
+		c.Strike(plan.Strike{Kind: plan.Pause, Target: c.Leader("k"), For: 80 * time.Millisecond})
+		follower.Get(ctx, "k")
+		entries := follower.SlowLogGet(ctx, -1).Val()
+		logged := slices.ContainsFunc(entries, func(e redis.SlowLog) bool { return e.Args[0] == "get" })
+		if direct := directReads(ctx, follower) - before; !logged || direct != 1 {
+			t.Errorf("after %d direct reads, the slow log has %v", direct, entries)
 		}
 	})
 }
