@@ -16,6 +16,7 @@ type ticket struct {
 
 	// id identifies the ticket at the leader. It is zero while the ticket is held or has left, and is never reused.
 	id           uint64
+	formerID     uint64 // or zero: see endTurn
 	place, rank  uint64
 	sentAt       time.Duration
 	registration uint64 // the leader's registration under which it is parked
@@ -106,6 +107,7 @@ func (t *ticket) unanswered() bool {
 // leave takes t out of line. It keeps its place for the next Join.
 func (t *ticket) leave() {
 	p, held := t.line.partition, t.held()
+	t.leaveFormer()
 	if t.joined {
 		p.tickets.leaving = append(p.tickets.leaving, t.id)
 		p.markDirty()
@@ -121,6 +123,26 @@ func (t *ticket) leave() {
 		t.line.updateStandIns()
 	}
 	t.line.arrived(t)
+}
+
+// endTurn ends a turn whose pop the leader has not seen. The ticket joins with a new ID, and the former ID leaves when the
+// leader has answered. If it left first, a later waiter could get an element that has arrived during the turn.
+func (t *ticket) endTurn() {
+	id := t.id
+	t.joined = false
+	t.leave()
+	t.formerID = id
+	if t.place == 0 { // it has no place to lose, and its answer may wait for the end of the turn
+		t.leaveFormer()
+	}
+}
+
+func (t *ticket) leaveFormer() {
+	if t.formerID != 0 {
+		p := t.line.partition
+		p.tickets.leaving, t.formerID = append(p.tickets.leaving, t.formerID), 0
+		p.markDirty()
+	}
 }
 
 // request returns the message for a step of t. The receiver must not change its keys.
@@ -187,6 +209,7 @@ func (t *ticket) handleResponse(from actors.NodeID, r message.Response) {
 		}
 		return
 	}
+	t.leaveFormer()
 	if t.place == 0 && r.Place != 0 {
 		p.tickets.progressAt = p.actor.now
 	}

@@ -323,13 +323,11 @@ func (t *ticket) popDone(pop *Call) {
 	w.pop = nil
 	if pop.ticket != nil {
 		p.tickets.pops--
-	} else {
-		t.leave() // the leader has not seen the pop, so only this ends the turn
 	}
 	failure, _ := pop.Err.(*Error)
 	switch {
 	case len(pop.Results) == 1 && pop.Results[0].Code != kv.Absent:
-		t.joined = false // the leader has seen the result
+		t.joined = pop.ticket == nil // otherwise the leader has seen the result, and needs no Leave
 		w.finish(w.afterWaiting(pop.Results), nil)
 		return
 	case pop.Err == errParked && w.step == message.Try: // it has served as a Join
@@ -343,6 +341,9 @@ func (t *ticket) popDone(pop *Call) {
 	default:
 		if pop.ticket == nil {
 			t.line.verifyLayout()
+			if failure == nil { // a pop that has not run keeps its turn
+				t.endTurn()
+			}
 		}
 		w.rejoin()
 	}
