@@ -172,16 +172,16 @@ func missingLine(s step, output string) string {
 }
 
 // withFreePorts replaces the ports of a page. The new ones are below the ephemeral range, so that no outgoing
-// connection takes the port of a node while it is down.
+// connection takes the port of a node while it is down. They are above the ports that other packages' tests reserve.
 func withFreePorts(t *testing.T, page string) string {
 	t.Helper()
-	chosen, next := map[string]string{}, 25_000+rand.IntN(800)
+	chosen, next := map[string]string{}, 31_000+rand.IntN(800)
 	return regexp.MustCompile(`\b7[01]0\d\b`).ReplaceAllStringFunc(page, func(port string) string {
 		for ; chosen[port] == ""; next++ {
 			if listener, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", next)); err == nil {
 				listener.Close()
 				chosen[port] = strconv.Itoa(next)
-			} else if next >= 25_999 {
+			} else if next >= 31_999 {
 				t.Fatalf("no free port: %v", err)
 			}
 		}

@@ -25,6 +25,9 @@ const peerPortOffset = 100
 // replicaPortOffset is the same distance for its replica ports.
 const replicaPortOffset = 300
 
+// standalonePortOffset is the distance from a node's Redis port to its standalone port.
+const standalonePortOffset = 400
+
 // nodeDir is where a node of a dev cluster keeps its data.
 func nodeDir(data string, id ring.NodeID) string { return filepath.Join(data, fmt.Sprint("node-", id)) }
 
@@ -84,7 +87,7 @@ func devClusterOf(t *testing.T, f devFlags, do func(c *client.Client, address st
 func devPort(t *testing.T) int {
 	t.Helper()
 	for range 100 {
-		if port := 10_000 + rand.IntN(20_000); hasRoom(port) {
+		if port := 10_000 + rand.IntN(20_000); reserveDevPorts(port) {
 			return port
 		}
 	}
@@ -92,10 +95,12 @@ func devPort(t *testing.T) int {
 	return 0
 }
 
-func hasRoom(port int) bool {
-	for i := range 3 {
-		if !bench.IsFree(port+i) || !bench.IsFree(port+peerPortOffset+i) || !bench.IsFree(port+replicaPortOffset+i) {
-			return false
+func reserveDevPorts(first int) bool {
+	for _, offset := range []int{0, peerPortOffset, replicaPortOffset, standalonePortOffset} {
+		for i := range 3 {
+			if !bench.Reserve(first + offset + i) {
+				return false
+			}
 		}
 	}
 	return true

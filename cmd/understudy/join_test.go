@@ -43,16 +43,13 @@ func newMachine(t *testing.T) *testMachine {
 	return m
 }
 
-// takenPorts were given to a machine, which may not listen at present.
-var takenPorts sync.Map
-
 func unusedAddress(t *testing.T) string {
-	for {
-		port := devPort(t)
-		if _, taken := takenPorts.LoadOrStore(port, true); !taken {
-			return loopback(port)
-		}
+	t.Helper()
+	ports, err := bench.FreePorts(1)
+	if err != nil {
+		t.Fatal(err)
 	}
+	return loopback(ports[0])
 }
 
 func (m *testMachine) changePorts() { m.address, m.redis = unusedAddress(m.t), unusedAddress(m.t) }

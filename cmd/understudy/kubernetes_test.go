@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"fmt"
-	"math/rand/v2"
 	"net/http"
 	"os"
 	"os/exec"
@@ -17,7 +16,6 @@ import (
 	"github.com/goccy/go-yaml"
 
 	"github.com/understudy-kv/understudy/actors/disk"
-	"github.com/understudy-kv/understudy/cmd/internal/bench"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -102,15 +100,15 @@ func newPods(t *testing.T, n int) (pods []*pod) {
 	c, service := readStatefulSet(t)
 	var records []string
 	for range n {
-		m := &testMachine{t: t, dir: t.TempDir(), address: podAddress(), redis: podAddress(), log: filepath.Join(t.TempDir(), "log")}
-		pods, records = append(pods, &pod{testMachine: m, container: c, http: podAddress()}), append(records, m.address)
+		m := &testMachine{t: t, dir: t.TempDir(), address: unusedAddress(t), redis: unusedAddress(t), log: filepath.Join(t.TempDir(), "log")}
+		pods, records = append(pods, &pod{testMachine: m, container: c, http: unusedAddress(t)}), append(records, m.address)
 	}
 	domain, secret := service+".$(NAMESPACE).svc", secretFile(t, oldSecret)
 	for _, p := range pods {
 		local := map[string]string{
 			domain + ":7100": strings.Join(records[:3], ","), "$(POD)." + domain + ":7100": p.address,
 			"$(POD)." + domain + ":7000": p.redis, "0.0.0.0:7200": p.http, c.Mounts[0].Path: p.dir,
-			c.Mounts[1].Path + "/secret": secret, "1536MiB": "1536MiB", "$(POD)." + domain + ":6379": podAddress(),
+			c.Mounts[1].Path + "/secret": secret, "1536MiB": "1536MiB", "$(POD)." + domain + ":6379": unusedAddress(t),
 		}
 		for _, v := range c.Env {
 			if v.Value != "" && local[v.Value] == "" {
@@ -121,15 +119,6 @@ func newPods(t *testing.T, n int) (pods []*pod) {
 		t.Cleanup(func() { p.end(os.Kill) })
 	}
 	return pods
-}
-
-func podAddress() string {
-	for {
-		port := 23000 + rand.N(1000)
-		if _, taken := takenPorts.LoadOrStore(port, true); !taken && bench.IsFree(port) {
-			return loopback(port)
-		}
-	}
 }
 
 func (p *pod) command(args ...string) *exec.Cmd {

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
-	"math/rand/v2"
 	"net"
 	"os"
 	"os/exec"
@@ -88,28 +87,6 @@ func (p *Cluster) Begin(ctx context.Context) (err error) {
 		}
 	}
 	return p.Ready(ctx)
-}
-
-// FreePorts returns unused ports of the loopback interface. They lie below those that
-// systems give to outgoing connections: a node that is down for a while must find its port
-// free again.
-func FreePorts(n int) (ports []int, err error) {
-	const first, count = 10_000, 20_000
-	for range 100 * n {
-		if len(ports) == n {
-			return ports, nil
-		}
-		port := first + rand.IntN(count)
-		if IsFree(port) && !slices.Contains(ports, port) {
-			ports = append(ports, port)
-		}
-	}
-	return nil, fmt.Errorf("cannot find %d free ports between %d and %d", n, first, first+count)
-}
-
-func IsFree(port int) bool {
-	l, err := net.Listen("tcp", loopback(port))
-	return err == nil && l.Close() == nil
 }
 
 // Dir is where node i keeps its data.
