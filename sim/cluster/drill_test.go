@@ -33,9 +33,10 @@ func (s hidesByTime) ReadAt(query []byte, now raft.Stamp) ([]byte, bool) {
 	return kv.Reply{Verdict: kv.Applied, Results: []kv.Result{{Code: kv.OK}}}.AppendTo(nil), true
 }
 
-func drillRun(plant func(*parts)) *run {
+func drillRun(sync time.Duration, plant func(*parts)) *run {
 	p := plan.Draw(leaderCrashes, 1)
 	p.Duration, p.Strikes, p.Cluster.Partitions, p.Work.Expiring = 100*time.Millisecond, nil, 2, 0.5
+	p.Disk.Sync = sync
 	r := newRun(p)
 	plant(&r.parts)
 	r.build(nil)
@@ -45,7 +46,7 @@ func drillRun(plant func(*parts)) *run {
 
 // A drill that is void, or ends early without a violation, checks nothing.
 func TestDrillsReachTheirEnd(t *testing.T) {
-	r := drillRun(func(*parts) {})
+	r := drillRun(time.Millisecond, func(*parts) {})
 	if !r.runsDrills() {
 		t.Fatal("the cluster runs no drills")
 	}
@@ -82,7 +83,7 @@ func TestFeatureDrillsNoticePlantedBugs(t *testing.T) {
 		{check.ExpiredFieldsStayAbsent, plantStore(func(s storeMachine) storeMachine { return findsFields{s} }), (*drill).meetExpiredFields},
 		{check.MajorityTime, hideClocks, (*drill).followWrongly},
 	} {
-		r := drillRun(c.plant)
+		r := drillRun(10*time.Millisecond, c.plant) // two reads are then faster than the tick that removes an expired key
 		r.play([]step{{"planted", c.play}})
 		if len(r.violations) == 0 || r.violations[0].Check != c.rule {
 			t.Errorf("found %v, want %s", r.violations, c.rule)

@@ -3,6 +3,7 @@ package cluster
 import (
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/kv"
@@ -40,7 +41,7 @@ func TestPushChecksNoticeSpoiledBatches(t *testing.T) {
 		{check.SubscribersCatchUp, drop, catchUp},
 		{check.CachesCoherent, drop, func(d *drill) { d.invalidationsAt(d.followers()[0]) }},
 	} {
-		r := drillRun(func(p *parts) {
+		r := drillRun(time.Millisecond, func(p *parts) {
 			p.codec = tamper(func(m actors.Message) actors.Message {
 				if b, is := m.(wire.FeedBatch); is && len(b.Events) > 0 {
 					c.spoil(&b)
@@ -58,7 +59,7 @@ func TestPushChecksNoticeSpoiledBatches(t *testing.T) {
 }
 
 func TestAnnouncedWritesCheckNoticesStaleSessionRead(t *testing.T) {
-	r := drillRun(func(p *parts) {
+	r := drillRun(time.Millisecond, func(p *parts) {
 		p.codec = tamper(func(m actors.Message) actors.Message {
 			if answer, is := m.(message.Response); is && answer.Observed != 0 && answer.Outcome == message.Done {
 				answer.Body = kv.Reply{Verdict: kv.Applied, Results: []kv.Result{{Code: kv.OK, Value: []byte("stale")}}}.AppendTo(nil)
