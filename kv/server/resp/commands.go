@@ -39,6 +39,8 @@ const (
 	barrier
 	// script commands run a Lua script, which may write although they lack the write flag.
 	script
+	// local commands read no data, although Redis gives them the readonly flag.
+	local
 )
 
 // maxCommandName is longer than every name in the table.
@@ -129,7 +131,7 @@ func appendLower(b, name []byte) ([]byte, bool) {
 func (c *command) displayName() string { return strings.ToUpper(strings.ReplaceAll(c.Name, "|", " ")) }
 
 // usesStore reports whether the command consists of operations. The server answers other commands by itself.
-func (c *command) usesStore() bool { return c.Is(redis.Write | redis.ReadOnly | script) }
+func (c *command) usesStore() bool { return c.Is(redis.Write|redis.ReadOnly|script) && !c.Is(local) }
 
 // canSplit reports whether the keys of the command may lie in several partitions below
 // [kv.KeyspaceLevel]. The store's client splits the blocking commands that pop from one of many keys.

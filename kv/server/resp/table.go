@@ -145,7 +145,7 @@ func serverCommands() []*command {
 			"Returns master on the Redis port, and slave on the replica port."),
 		define("lastsave", 1, fast|loading|stale, noKeys, func(r *request) { r.out.Integer(time.Now().Unix()) },
 			"Returns the current time, because every write is on disk before it is acknowledged."),
-		define("lolwut [VERSION version]", -1, fast, noKeys, func(r *request) { r.out.Verbatim("Understudy for Redis ver. 7.4.0\n") },
+		define("lolwut [VERSION version]", -1, readonly|fast|local, noKeys, func(r *request) { r.out.Verbatim("Understudy for Redis ver. 7.4.0\n") },
 			"Returns the version of Redis that the node reports."),
 		define("memory|malloc-stats", 2, 0, noKeys, func(r *request) { r.out.Verbatim("Stats not supported for the current allocator") },
 			"Returns what Redis returns without jemalloc."),
