@@ -43,25 +43,30 @@ type sentinel struct {
 	heard   []wire.Hearing
 	heardAt time.Time
 
-	refused   ring.NodeID // the last master that has refused a connection
-	refusedAt time.Time
+	refusedAt map[ring.NodeID]time.Time // when a node last refused a connection
 
 	// listedFirst says that a client has asked this node in the way of redis-py. That library asks its Sentinels in a fixed
 	// order, and retries a dead one for seconds. So this node should not be the master, or both would fail together.
 	listedFirst atomic.Bool
+	lastDeputy  atomic.Uint64
 }
 
 // NodeRefused reports that another node has refused a connection. If it is the Sentinel master, it counts as down at once.
 func (s *Server) NodeRefused(id ring.NodeID) {
 	s.sentinel.mu.Lock()
 	defer s.sentinel.mu.Unlock()
-	if id == s.sentinel.master.ID {
-		s.sentinel.refused, s.sentinel.refusedAt = id, time.Now()
-	}
+	s.sentinel.refusedAt[id] = time.Now()
+}
+
+// hasRefused reports whether a node has refused a connection within the last second.
+func (s *sentinel) hasRefused(id ring.NodeID) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return time.Since(s.refusedAt[id]) < time.Second
 }
 
 func (s *sentinel) init(c *Config) {
-	s.config = c
+	s.config, s.refusedAt = c, map[ring.NodeID]time.Time{}
 	s.life, s.stop = context.WithCancel(context.Background())
 }
 
@@ -82,10 +87,8 @@ func (s *sentinel) view() sentinelView {
 	if s.listedFirst.Load() {
 		v.avoided = s.config.Self
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.refused == v.master.ID && time.Since(s.refusedAt) < time.Second {
-		v.silent[s.refused] = true
+	if s.hasRefused(v.master.ID) {
+		v.silent[v.master.ID] = true
 	}
 	return v
 }
@@ -173,6 +176,23 @@ func (s *sentinel) awaitMaster() sentinelView {
 	}
 }
 
+// deputy returns the node that the master names to clients that must not lose their master and their Sentinel together. It
+// stays the same while it answers. If no other node answers, it is the master.
+func (s *sentinel) deputy(v sentinelView) ring.Member {
+	last, _ := v.Member(ring.NodeID(s.lastDeputy.Load()))
+	for _, member := range append([]ring.Member{last}, v.Members...) {
+		if member.ID == v.master.ID || !v.serves(member.ID) {
+			continue
+		}
+		if s.answers(s.life, member.ID) {
+			s.lastDeputy.Store(uint64(member.ID))
+			return member
+		}
+		v.silent[member.ID] = true
+	}
+	return v.master
+}
+
 // answers reports whether a node answers now.
 func (s *sentinel) answers(ctx context.Context, id ring.NodeID) bool {
 	if id == s.config.Self || s.config.Directory == nil {
@@ -180,8 +200,17 @@ func (s *sentinel) answers(ctx context.Context, id ring.NodeID) bool {
 	}
 	ctx, cancel := context.WithTimeout(ctx, failoverTimeout/4)
 	defer cancel()
-	_, err := s.config.Directory.Status(ctx, actors.NodeID(id))
-	return err == nil
+	asked := time.Now()
+	for ctx.Err() == nil {
+		attempt, cancel := context.WithTimeout(ctx, watchInterval+time.Since(asked))
+		_, err := s.config.Directory.Status(attempt, actors.NodeID(id))
+		timedOut := attempt.Err() != nil
+		cancel()
+		if !timedOut || s.hasRefused(id) {
+			return err == nil
+		}
+	}
+	return false
 }
 
 // replace switches to a successor if there is one, and returns the master.
@@ -219,6 +248,9 @@ func (s *sentinel) adopt(m ring.Map) ring.Member {
 		for _, name := range m.Settings.MasterNames() {
 			s.config.PubSub.PublishLocally(switchChannel, fmt.Appendf(nil, "%s %s %s %s %s", name, oldHost, oldPort, host, port))
 		}
+	}
+	if next.ID != s.master.ID {
+		delete(s.refusedAt, next.ID) // it has started since then
 	}
 	s.epoch, s.master = m.Epoch, next
 	return next

@@ -69,6 +69,16 @@ func (c *conn) racesSentinels() bool {
 	return strings.HasPrefix(c.info.library, "go-redis") && time.Since(c.created) < failoverTimeout
 }
 
+// retriesFirstSentinel reports whether the client would spend seconds on this node after its failure, before it asks the
+// next Sentinel. That is the default since redis-py 6.
+func (c *conn) retriesFirstSentinel() bool {
+	c.info.Lock()
+	defer c.info.Unlock()
+	major, _, _ := strings.Cut(c.info.version, ".")
+	version, err := strconv.Atoi(major)
+	return strings.HasPrefix(c.info.library, "redis-py") && err == nil && version >= 6
+}
+
 // SENTINEL MASTERS
 func describeMasters(r *request) {
 	r.conn.server.sentinel.listedFirst.Store(true)
@@ -76,6 +86,9 @@ func describeMasters(r *request) {
 	if v.master.ID == 0 {
 		r.out.Array(0)
 		return
+	}
+	if v.master.ID == r.conn.server.config.Self && r.conn.retriesFirstSentinel() {
+		v.master = r.conn.server.sentinel.deputy(v)
 	}
 	r.out.Array(len(v.Settings.MasterNames()))
 	for _, name := range v.Settings.MasterNames() {

@@ -31,25 +31,31 @@ const maxSentinelPause = 3 * time.Second
 func TestAppsWithSentinel(t *testing.T) {
 	for _, command := range sentinelDrivers {
 		for count := range strings.FieldsSeq(*partitions) {
-			if count != changing && !*onRedis {
-				t.Run(command[len(command)-1]+"/"+count, func(t *testing.T) { testSentinelClient(t, command, count) })
+			if count == changing || *onRedis {
+				continue
+			}
+			name := command[len(command)-1] + "/" + count
+			t.Run(name, func(t *testing.T) { testSentinelClient(t, command, count, false) })
+			if slices.Contains(command, "drivers/driver.py") {
+				t.Run(name+"/deputy", func(t *testing.T) { testSentinelClient(t, command, count, true) })
 			}
 		}
 	}
 }
 
-func testSentinelClient(t *testing.T, command []string, count string) {
+func testSentinelClient(t *testing.T, command []string, count string, killsDeputy bool) {
 	password, file := rand.Text(), filepath.Join(t.TempDir(), "password")
 	check(t, os.WriteFile(file, []byte(password), 0o600))
 	nodes := startCluster(t, count, "--password-file", file)
-	client := redis.NewClient(&redis.Options{Addr: nodes[0].Address, Password: password})
-	defer client.Close()
-	slots, err := client.ClusterSlots(t.Context()).Result()
+	sentinel := redis.NewSentinelClient(&redis.Options{Addr: nodes[0].Standalone, Password: password})
+	defer sentinel.Close()
+	servertest.Await(t, "all standalone ports", func() bool { return len(sentinel.Sentinels(t.Context(), "mymaster").Val()) == len(nodes)-1 })
+	address, err := sentinel.GetMasterAddrByName(t.Context(), "mymaster").Result()
 	check(t, err)
 
-	// The leader comes first, so that a client whose master is the leader also loses its Sentinel.
-	leader := slices.IndexFunc(nodes, func(n servertest.Node) bool { return n.Address == slots[0].Nodes[0].Addr })
-	nodes = slices.Concat(nodes[leader:], nodes[:leader])
+	// The master comes first, so that the client also loses its first Sentinel.
+	master := slices.IndexFunc(nodes, func(n servertest.Node) bool { return n.Standalone == net.JoinHostPort(address[0], address[1]) })
+	nodes = slices.Concat(nodes[master:], nodes[:master])
 	var ports []string
 	for _, n := range nodes {
 		_, port, _ := net.SplitHostPort(n.Standalone)
@@ -57,15 +63,29 @@ func testSentinelClient(t *testing.T, command []string, count string) {
 	}
 	t.Setenv("SENTINELS", strings.Join(ports, " "))
 	t.Setenv("PASSWORD", password)
+	if !killsDeputy {
+		t.Setenv("LOSES_FIRST_SENTINEL", "1")
+	}
 	pause := drive(t, command, nodes[0].Standalone, nil, func() {
-		sentinel := redis.NewSentinelClient(&redis.Options{Addr: nodes[0].Standalone, Password: password})
-		defer sentinel.Close()
-		master, err := sentinel.GetMasterAddrByName(t.Context(), "mymaster").Result()
-		check(t, err)
-		check(t, nodes[slices.Index(ports, master[1])].Process.Kill())
+		victim := nodes[0]
+		if killsDeputy {
+			victim = nodes[slices.Index(ports, deputyPort(t, victim, password))]
+		}
+		check(t, victim.Process.Kill())
 	})
 	t.Logf("the longest pause was %v", pause.Round(time.Millisecond))
 	if pause > maxSentinelPause {
 		t.Errorf("the pause exceeds %v", maxSentinelPause)
 	}
+}
+
+// deputyPort returns the port to which the master sends redis-py.
+func deputyPort(t *testing.T, master servertest.Node, password string) string {
+	c := redis.NewClient(&redis.Options{Addr: master.Standalone, Password: password, PoolSize: 1})
+	defer c.Close()
+	check(t, c.Do(t.Context(), "CLIENT", "SETINFO", "LIB-NAME", "redis-py").Err())
+	check(t, c.Do(t.Context(), "CLIENT", "SETINFO", "LIB-VER", "7.4.0").Err())
+	masters, err := c.Do(t.Context(), "SENTINEL", "MASTERS").Slice()
+	check(t, err)
+	return masters[0].(map[any]any)["port"].(string)
 }

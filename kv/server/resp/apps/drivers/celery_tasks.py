@@ -6,7 +6,10 @@ from celery import Celery
 
 app = Celery("celery_tasks", broker=os.environ["REDIS_URL"], backend=os.environ["REDIS_URL"])
 if "SENTINELS" in os.environ:
-    options = {"master_name": "mymaster", "sentinel_kwargs": {"password": os.environ["PASSWORD"]}}
+    sentinel_kwargs: dict[str, str | None] = {"password": os.environ["PASSWORD"]}
+    if "LOSES_FIRST_SENTINEL" in os.environ:  # each new connection would retry the dead node: see docs/standalone.md
+        sentinel_kwargs["retry"] = None
+    options = {"master_name": "mymaster", "sentinel_kwargs": sentinel_kwargs}
     app.conf.update(broker_transport_options=options, result_backend_transport_options=options)
 
 
