@@ -143,6 +143,9 @@ type Config struct {
 	// LaggingBytes is how much a leader keeps instead, at most, if that spares a follower the
 	// snapshot.
 	LaggingBytes int
+	// SpareInterval is the least time between two batches of entries for a follower that the majority does not need. It is
+	// also the most that this adds to a commit when another follower stalls. Zero sends all entries at once.
+	SpareInterval time.Duration
 }
 
 // Validate says what is wrong with c, if anything.
@@ -233,6 +236,8 @@ type Input struct {
 	// Closing lets a leader close stamps beyond its log: see close.go. It must not be set before every replica that
 	// may ever lead the group keeps [TermStampGap].
 	Closing bool
+	// SharesJournal turns [Config.SpareInterval] off, because the followers sync for other groups anyway.
+	SharesJournal bool
 	// Close asks a leader to close its state up to this stamp, unless it is zero. The caller repeats it in each step
 	// until Output.Closed or a committed entry has reached the stamp.
 	Close Stamp
@@ -487,6 +492,7 @@ func (r *Replica) Step(in *Input) *Output {
 		r.dropRemoved(l)
 		r.closeUpTo(l, in.Close)
 		r.confirmReads(l)
+		r.postponeSpares(l, in.SharesJournal)
 		r.replicate(l)
 		r.answerQuestions(l)
 		r.sendTimeoutNow(l)
@@ -524,6 +530,9 @@ func (r *Replica) Deadline() time.Duration {
 	}
 	if f, following := r.role.(*follower); following {
 		return min(f.deadline(r), f.reads.deadline())
+	}
+	if l, leading := r.role.(*leader); leading {
+		return min(l.deadline(r), l.nextBatch())
 	}
 	return r.role.deadline(r)
 }

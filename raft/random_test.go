@@ -133,7 +133,7 @@ func (w *world) config(i int) Config {
 		ID: ID(i + 1), ElectionTimeout: testElection, HeartbeatInterval: testHeartbeat, ClockDrift: 0.1,
 		Leases: w.leases, Preferred: i == 0, FastFailover: w.fast>>i&1 == 1,
 		BatchBytes: 1000, InflightMessages: 8, InflightBytes: 4000, UncommittedBytes: 10000,
-		TrailingBytes: w.trailing, LaggingBytes: 2 * w.trailing, QuiesceAfter: w.rest,
+		TrailingBytes: w.trailing, LaggingBytes: 2 * w.trailing, QuiesceAfter: w.rest, SpareInterval: time.Duration(i%2) * testHeartbeat / 2,
 	}
 	if w.tiny {
 		c.BatchBytes, c.InflightMessages, c.InflightBytes, c.UncommittedBytes = 1, 2, 100, 300

@@ -63,8 +63,9 @@ func (r *Replica) startFollowerReads(numbers []uint64) {
 }
 
 func (r *Replica) receiveAskCommit(m Message) {
-	if l, _ := r.answeredBy(m); l != nil && len(l.reads.questions) < maxQuestions {
+	if l, p := r.answeredBy(m); l != nil && len(l.reads.questions) < maxQuestions {
 		r.wakeLeader(l)
+		p.readsUntil = r.now + r.config.ElectionTimeout
 		l.reads.questions = append(l.reads.questions, question{m.From, m.Round, l.reads.lastRound + 1})
 	}
 }

@@ -25,6 +25,7 @@ type progress struct {
 	answeredRound uint64        // the latest round of heartbeats it answered
 	quiesceRound  uint64        // the latest offer to quiesce that it accepted
 	clockReadings
+	pace
 	health  healthLease
 	catchUp catchUp       // used while it is to become a voter
 	removal removalNotice // used after it was removed
@@ -160,6 +161,9 @@ func (r *Replica) replicate(l *leader) {
 	for i := range l.followers {
 		p := &l.followers[i]
 		assert(p.next > p.match, "follower holds up to %d; next to send is %d", p.match, p.next)
+		if p.postponed {
+			continue
+		}
 		if r.needsSnapshot(p) {
 			if p.replicating || !p.probed {
 				r.offerSnapshot(p)
@@ -176,7 +180,7 @@ func (r *Replica) replicate(l *leader) {
 			last := entries[len(entries)-1].Index
 			p.inflight = append(p.inflight, inflight{last, bytes})
 			p.inflightBytes += bytes
-			p.next = last + 1
+			p.next, p.restsUntil = last+1, r.now+r.config.SpareInterval
 		}
 		r.noteIf(p.replicating && p.next <= r.log.last(), windowFull)
 	}
@@ -321,7 +325,7 @@ func (r *Replica) receiveAcceptEntries(m Message) {
 	}
 	p.unanswered = false
 	if m.Index > p.acknowledged {
-		p.acknowledged, p.lastContact = m.Index, r.now
+		p.acknowledged, p.lastContact, p.matchedAt = m.Index, r.now, r.now
 	}
 	p.accept(m.Index)
 }

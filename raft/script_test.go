@@ -164,6 +164,7 @@ func (s *scriptRun) commands() map[string]func(args) {
 		"read":     s.read,     // N NUMBER...
 		"close":    s.close,    // N STAMP: ask it to close that stamp
 		"closed":   s.closed,   // [N]: up to where its state is closed
+		"due":      s.due,      // [N]: how long until it needs a turn
 		"change":   s.change,   // N VOTER... [learners=4,5] [epoch=7]: ask N for these members
 		"transfer": s.transfer, // N TO, or N anyone: ask N to hand over
 		"liveness": s.liveness, // N ABOUT [silent=1]: N is told of the process of ABOUT
@@ -282,6 +283,7 @@ func (s *scriptRun) group(a args) {
 		BatchBytes: 1 << 20, InflightMessages: 100, InflightBytes: 1 << 20, UncommittedBytes: 1 << 20,
 		Leases: a.get("leases") == 1, QuiesceAfter: int(a.get("quiesce")),
 	}
+	s.config.SpareInterval = time.Duration(a.get("spare-interval")) * time.Millisecond
 	s.closing = a.get("closing") == 1
 	a.set("batch", &s.config.BatchBytes)
 	a.set("inflight", &s.config.InflightMessages)
@@ -381,6 +383,12 @@ func (s *scriptRun) propose(a args) {
 func (s *scriptRun) noOp(a args) { s.step(a.id(0), Input{NoOp: true}) }
 
 func (s *scriptRun) close(a args) { s.step(a.id(0), Input{Close: Stamp(a.number(1))}) }
+
+func (s *scriptRun) due(a args) {
+	for _, id := range s.chosenHosts(a) {
+		s.say("%d due in %v", id, s.hosts[id].replica.Deadline()-s.now)
+	}
+}
 
 func (s *scriptRun) closed(a args) {
 	for _, id := range s.chosenHosts(a) {

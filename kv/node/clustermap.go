@@ -73,8 +73,9 @@ func (n *Node) adopt(ctx actors.Context, m ring.Map) {
 	newMembers := n.updateMembers()
 	n.updateGate(ctx)
 	tell := func(g raft.GroupID) {
-		if movedTo := n.movedTo(m, g); newMembers || !slices.Equal(movedTo, n.movedTo(old, g)) {
-			ctx.Send(n.local(message.PeerName(g)), peer.MapChanged{Members: n.members, Unmet: n.unmet, MovedTo: movedTo})
+		movedTo, shares := n.movedTo(m, g), sharesJournal(m, g)
+		if newMembers || shares != sharesJournal(old, g) || !slices.Equal(movedTo, n.movedTo(old, g)) {
+			ctx.Send(n.local(message.PeerName(g)), peer.MapChanged{Members: n.members, Unmet: n.unmet, MovedTo: movedTo, SharesJournal: shares})
 		}
 	}
 	for _, p := range n.peers {
@@ -249,4 +250,9 @@ func (n *Node) clusterTime(ctx actors.Context) raft.Stamp {
 		return 0
 	}
 	return raft.Stamp(max(ctx.Now()+n.clock.Ahead, 0))
+}
+
+// sharesJournal returns [raft.Input.SharesJournal] for a group. It is false only for the sole partition of a cluster.
+func sharesJournal(m ring.Map, g raft.GroupID) bool {
+	return g == wire.DirectoryGroup || m.Partitions() > 1
 }

@@ -119,15 +119,16 @@ func Default(m ring.Map) Config {
 			ClockDrift:        0.2, // NTP may slew one clock by up to a twelfth, and another clock the other way
 			Leases:            true,
 			FastFailover:      true,
+			SpareInterval:     10 * time.Millisecond,
 			BatchBytes:        1 << 20,
 			InflightMessages:  64,
 			InflightBytes:     16 << 20,
 			UncommittedBytes:  64 << 20,
-			ApplyBytes:        64 << 10,
+			ApplyBytes:        128 << 10,
 			TrailingBytes:     4 << 20,
 		},
 		MaxPending:      1 << 14,
-		SnapshotBytes:   16 << 20,
+		SnapshotBytes:   32 << 20,
 		GenerationBytes: journal.DefaultGenerationBytes,
 		Logs:            LogLimits{Operations: 128 << 10, Bytes: 64 << 20},
 		Snapshots:       snapshot.Config{BytesPerSecond: 64 << 20},
@@ -413,6 +414,7 @@ func (n *Node) spawn(ctx actors.Context, group raft.GroupID, s raft.State) {
 		Gated:         group != wire.DirectoryGroup, // a node with a new address must announce that before it can be met
 		LevelUnknown:  n.config.Map.Elastic() && n.config.Map.Level <= kv.FirstLevel,
 		MovedTo:       n.movedTo(n.config.Map, group),
+		SharesJournal: sharesJournal(n.config.Map, group),
 		Scale:         n.config.Scale,
 		Headroom:      n.config.Headroom,
 	}

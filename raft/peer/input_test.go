@@ -10,12 +10,12 @@ import (
 // The replica would process a field again if it were not reset.
 func TestInputIsReset(t *testing.T) {
 	stays := map[string]bool{"Now": true, "Wall": true, "Saved": true, "MovedTo": true, "WithTime": true, "Busy": true, "Lean": true,
-		"Closing": true}
+		"Closing": true, "SharesJournal": true}
 	in := raft.Input{
 		Now: 1, Wall: 1, Saved: 1, Captured: raft.Snapshot{Index: 1, Term: 1}, Installed: raft.Snapshot{Index: 1, Term: 1},
 		Messages: make([]raft.Message, 1), Proposals: make([]raft.Proposal, 1), NoOp: true, Reads: make([]uint64, 1),
 		Change: new(raft.Change), Transfer: raft.Anyone, Liveness: make([]raft.Liveness, 1), MovedTo: make([]raft.ID, 1),
-		Closing: true, Close: 1, FollowerReads: make([]uint64, 1), ReadDirectly: true,
+		Closing: true, Close: 1, FollowerReads: make([]uint64, 1), ReadDirectly: true, SharesJournal: true,
 		Ended: make([]raft.ID, 1), Busy: true, Lean: true, WithTime: func([]byte, raft.Stamp, raft.Stamp) []byte { return nil },
 	}
 	for i := range reflect.TypeOf(in).NumField() {

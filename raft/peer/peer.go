@@ -49,8 +49,9 @@ type Config struct {
 	// LevelUnknown says that the node's disk does not tell whether its binary can read the group's log. Only a node that has
 	// met this process has checked that, so the replica takes committed state from no other node.
 	LevelUnknown bool
-	// MovedTo is as in [raft.Input].
-	MovedTo []raft.ID
+	// MovedTo and SharesJournal are as in [raft.Input].
+	MovedTo       []raft.ID
+	SharesJournal bool
 	// Label names the group in logs. The default is the group's number.
 	Label slog.Attr
 	// Machine must be new and empty.
@@ -115,6 +116,7 @@ type NodeEnded struct{ Node actors.NodeID }
 type MapChanged struct {
 	Members, Unmet []actors.NodeID
 	MovedTo        []raft.ID
+	SharesJournal  bool
 }
 
 // A Peer is the actor that drives one replica. Create one with [New].
@@ -175,7 +177,7 @@ func New(c Config) *Peer {
 		config: c, reads: readTable{byNumber: map[uint64]*read{}},
 		leaderInfo: LeaderInfo{Group: c.Group, Voters: slices.Sorted(slices.Values(c.Raft.Voters))},
 		outbox:     outbox{members: c.Members, unmet: c.Unmet},
-		input:      raft.Input{MovedTo: c.MovedTo},
+		input:      raft.Input{MovedTo: c.MovedTo, SharesJournal: c.SharesJournal},
 	}
 	p.setMachine(c.Machine)
 	p.config.Machine = nil // it must not stay in memory once a snapshot has replaced it
@@ -233,6 +235,7 @@ func (p *Peer) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 		return
 	case MapChanged:
 		p.outbox.members, p.outbox.unmet, p.input.MovedTo = m.Members, m.Unmet, m.MovedTo
+		p.input.SharesJournal = m.SharesJournal
 		return
 	case NodeLiveness:
 		p.sendToMetNodes(ctx, m.Unmet)

@@ -1891,3 +1891,11 @@
   bug: a follower answers tracked reads
   package: kv/router
   checks: [TestWhichReadsStayAtTheLeader]
+- id: SF01
+  bug: a leader forgets when the next batch of a spare follower is due
+  package: raft
+  checks: [TestScripts]
+- id: SF02
+  bug: a follower that serves reads waits for entries as a spare
+  package: raft
+  checks: [TestScripts]

@@ -1,0 +1,55 @@
+package raft
+
+import (
+	"cmp"
+	"time"
+)
+
+// A commit needs only the fastest followers. The other voters are spare, and get at most one batch of entries in each
+// [Config.SpareInterval]. That saves most of their messages and syncs, and delays nothing while writes are further apart.
+// If a needed follower stalls, a spare follower overtakes it with its next batch, and takes its place.
+
+// A pace is what decides when a follower gets entries.
+type pace struct {
+	matchedAt  time.Duration // when it last acknowledged new entries
+	restsUntil time.Duration // as a spare, it gets no entries before then
+	readsUntil time.Duration // it serves linearizable reads, which must not wait for entries
+	postponed  bool          // entries wait for restsUntil
+}
+
+// postponeSpares decides which followers get no entries in this step.
+func (r *Replica) postponeSpares(l *leader, sharesJournal bool) {
+	for i := range l.followers {
+		p := &l.followers[i]
+		p.postponed = !sharesJournal && p.next <= r.log.last() && r.mayPostpone(l, p)
+	}
+}
+
+// mayPostpone reports whether the entries that a follower lacks can wait.
+func (r *Replica) mayPostpone(l *leader, p *progress) bool {
+	if r.now >= p.restsUntil || r.now < p.readsUntil || !p.replicating {
+		return false
+	}
+	c := r.configuration()
+	isStable := c.Settled() && r.commit >= r.members.lastChange() && l.transfer.to == None
+	// A follower that lagged behind the retained log would need a snapshot.
+	lacksLittle := p.next > r.snapshot.Index && r.log.limit(p.next, r.log.last(), r.config.BatchBytes) == r.log.last()
+	isFaster := func(id ID) bool { return id == r.config.ID || l.voter(id).isAheadOf(p) }
+	return isStable && lacksLittle && c.Votes(p.id) && hasQuorum(c, isFaster)
+}
+
+// isAheadOf reports whether p has acknowledged more entries than q, or the same entries earlier.
+func (p *progress) isAheadOf(q *progress) bool {
+	return p.replicating && cmp.Or(cmp.Compare(q.match, p.match), cmp.Compare(p.matchedAt, q.matchedAt), cmp.Compare(p.id, q.id)) < 0
+}
+
+// nextBatch returns when postponed entries are due.
+func (l *leader) nextBatch() time.Duration {
+	first := Never
+	for i := range l.followers {
+		if p := &l.followers[i]; p.postponed {
+			first = min(first, p.restsUntil)
+		}
+	}
+	return first
+}
