@@ -172,7 +172,7 @@ func (t *Transport) judgeHello(conn net.Conn, theirs hello, proved *proof, faile
 // addLink is called with the mutex held.
 func (t *Transport) addLink(conn net.Conn, theirs hello) *link {
 	var q *queue
-	if theirs.Node.IsClient() {
+	if theirs.Node.IsClient() || t.sharesConnection(theirs.Node, theirs.class) {
 		q = t.newQueue(theirs.class)
 	}
 	l := newLink(conn, theirs.Identity, theirs.class, q)

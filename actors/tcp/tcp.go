@@ -276,10 +276,24 @@ func (t *Transport) route(to actors.NodeID, c class) *queue {
 	if to.IsClient() {
 		return t.connections.route(to, c)
 	}
-	if p := t.peers[to]; p != nil {
-		return p.lanes[c].open()
+	p := t.peers[to]
+	if p == nil {
+		return nil
 	}
-	return nil
+	if t.sharesConnection(to, c) {
+		// The lane's own connection shows which process is at the node's address, and notices when it exits.
+		own, accepted := p.lanes[c].connected(), t.connections.links[linkKey{to, c}]
+		if own != nil && accepted != nil && own.peer == accepted.peer {
+			return accepted.queue
+		}
+	}
+	return p.lanes[c].open()
+}
+
+// sharesConnection reports whether this process prefers to send to a node on the connection that the node has opened. A
+// reply then carries the TCP acknowledgement of its request, which halves the number of packets.
+func (t *Transport) sharesConnection(node actors.NodeID, c class) bool {
+	return c == small && node < t.config.Node && !t.config.Node.IsClient()
 }
 
 func (t *Transport) newQueue(c class) *queue {

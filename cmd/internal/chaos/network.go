@@ -10,13 +10,18 @@ import (
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 
-// A link is the way from one node to another, or between a client and a machine in both directions. A node sends only
-// on connections that it has opened, so the connections of a link between nodes carry messages in one direction.
+// A link is the way from one node to another, or between a client and a machine in both directions. A connection between
+// two nodes belongs to the dialer's link, and its frames in the other direction use the reversed link.
 type link struct {
 	from, to ring.NodeID // zero on a client's link
 
 	client  int // numbered from 1; zero between nodes
 	machine *machine
+}
+
+func (l link) reversed() link {
+	l.from, l.to = l.to, l.from
+	return l
 }
 
 // A blockage stops the traffic on some links.

@@ -93,15 +93,15 @@ func TestLinkFaults(t *testing.T) {
 		kind          plan.FaultKind
 		target        *node
 		strike        plan.Strike
-		from1, from3  string // what becomes of their frames to node 2 after the fault, or "" if it spares them
+		from1, from3  string // what becomes of their frames to node 2 and back after the fault, or "" if it spares them
 		fromTheClient string
 	}{
 		{kind: plan.CutLink, target: node1, strike: plan.Strike{To: 2}, from1: closed},
-		{kind: plan.CutLink, target: node2, strike: plan.Strike{To: 1}},
+		{kind: plan.CutLink, target: node2, strike: plan.Strike{To: 1}, from1: closed},
 		{kind: plan.CutPair, target: node2, strike: plan.Strike{To: 1}, from1: closed},
 		{kind: plan.ClogLink, target: node3, strike: plan.Strike{To: 2}, from3: arrives},
 		{kind: plan.Clog, target: node2, from1: arrives, from3: arrives},
-		{kind: plan.Clog, target: node1},
+		{kind: plan.Clog, target: node1, from1: arrives},
 		{kind: plan.Split, strike: plan.Strike{Sides: [][]int{{1, 2}, {3}}}, from3: closed},
 		{kind: plan.Isolate, target: node2, from1: closed, from3: closed},
 		{kind: plan.Isolate, target: node2, strike: plan.Strike{Clients: true}, from1: closed, from3: closed, fromTheClient: closed},
@@ -132,6 +132,22 @@ func TestLinkFaults(t *testing.T) {
 				expect(t, c, fate)
 			}
 		})
+	}
+}
+
+func TestOneWayCutSparesTheOtherDirection(t *testing.T) {
+	for _, cut := range []link{{from: 1, to: 2}, {from: 2, to: 1}} {
+		n := newNetwork(t.Context(), plan.Plan{})
+		t.Cleanup(n.running.Wait)
+		dialer, near := net.Pipe()
+		far, acceptor := net.Pipe()
+		n.running.Go(func() { n.carry(link{from: 1, to: 2}, near, far, n.frames) })
+		n.cut(func(l link) bool { return l == cut })
+		dialer.Write(testFrame)
+		acceptor.Write(testFrame)
+		ends := []net.Conn{1: dialer, 2: acceptor}
+		expect(t, ends[cut.to], silent)
+		expect(t, ends[cut.from], arrives)
 	}
 }
 

@@ -62,7 +62,10 @@ func (n *network) forward(near net.Conn, address string) {
 		return
 	}
 	if fromNode {
-		n.carry(l, near, far, n.frames(near))
+		defer context.AfterFunc(n.ctx, func() { far.Close() })()
+		if _, err := io.CopyN(near, far, helloBytes); err == nil {
+			n.carry(l, near, far, n.frames)
+		}
 		return
 	}
 	// Probes and Go clients act for the operator, whom no fault cuts off.
@@ -82,7 +85,7 @@ func (n *network) dial(ctx context.Context, m *machine, address string) (net.Con
 		return nil, err
 	}
 	client, near := net.Pipe()
-	n.running.Go(func() { n.carry(l, near, far, chunks(near)) })
+	n.running.Go(func() { n.carry(l, near, far, chunks) })
 	return client, nil
 }
 
@@ -97,15 +100,15 @@ type connection struct {
 type source func() ([]byte, error)
 
 // carry passes data in both directions until either side closes its end, or data is lost in a cut.
-func (n *network) carry(l link, near, far net.Conn, fromNear source) {
+func (n *network) carry(l link, near, far net.Conn, read func(io.Reader) source) {
 	c := &connection{link: l}
 	c.ctx, c.close = context.WithCancel(n.ctx)
 	n.mu.Lock()
 	n.conns[c] = true
 	n.mu.Unlock()
 
-	n.running.Go(func() { n.deliver(c, n.receive(c, fromNear), far) })
-	n.running.Go(func() { n.deliver(c, n.receive(c, chunks(far)), near) })
+	n.running.Go(func() { n.deliver(c, l, n.receive(c, read(near)), far) })
+	n.running.Go(func() { n.deliver(c, l.reversed(), n.receive(c, read(far)), near) })
 	<-c.ctx.Done()
 	near.Close()
 	far.Close()
@@ -150,16 +153,16 @@ func (n *network) receive(c *connection, next source) <-chan packet {
 }
 
 // deliver writes packets in order when they are due, and then closes the connection.
-func (n *network) deliver(c *connection, packets <-chan packet, to net.Conn) {
+func (n *network) deliver(c *connection, l link, packets <-chan packet, to net.Conn) {
 	defer c.close()
 	for p := range packets {
 		sleep(n.impaired, time.Until(p.due))
-		if !n.pass(c.ctx, c.link) {
+		if !n.pass(c.ctx, l) {
 			return
 		}
 		_, _ = to.Write(p.data) // if that side has closed, the other direction first delivers what it sent
 	}
-	n.pass(c.ctx, c.link) // the end of a connection does not cross a blocked link either
+	n.pass(c.ctx, l) // the end of a connection does not cross a blocked link either
 }
 
 // chunks returns data as it arrives.
