@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"math/bits"
 	"path/filepath"
 
 	"github.com/tidwall/wal"
@@ -30,6 +31,8 @@ const (
 	marginBytes = 256 << 10
 	// marginSyncs is how many syncs a margin must last to be worth writing each byte twice.
 	marginSyncs = 4
+	// leastMarginPiece is the shortest write of zeros.
+	leastMarginPiece = 8 << 10
 )
 
 // uncacheBytes is the unit in which a log with long syncs leaves the memory of the system. Only a start
@@ -249,7 +252,7 @@ func (w *writer) syncTail() error {
 	}
 	if w.size >= marginFrom && !w.longSyncs() && !nearlyFull(w.volume) {
 		w.end = min(w.size+marginBytes, w.segmentBytes)
-		_, err := w.tail.WriteAt(zeros[:w.end-w.size], int64(w.size))
+		err := w.writeMargin()
 		if noSpace(err) {
 			err = w.cutMargin()
 		}
@@ -262,6 +265,20 @@ func (w *writer) syncTail() error {
 	}
 	if w.size >= uncacheBytes && w.longSyncs() {
 		w.tail.Uncache(int64(w.size - w.size%uncacheBytes))
+	}
+	return nil
+}
+
+// writeMargin writes zeros in pieces of about the length of a sync. Linux caches the pages of one write as a unit, and
+// each later write or sync visits all blocks of the units that it touches.
+func (w *writer) writeMargin() error {
+	piece := max(leastMarginPiece, 2<<bits.Len(uint(w.bytesPerSync)))
+	for from := w.size; from < w.end; {
+		to := min(from-from%piece+piece, w.end)
+		if _, err := w.tail.WriteAt(zeros[:to-from], int64(from)); err != nil {
+			return err
+		}
+		from = to
 	}
 	return nil
 }
