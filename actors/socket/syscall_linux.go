@@ -5,6 +5,8 @@ package socket
 import (
 	"syscall"
 	"unsafe"
+
+	"golang.org/x/sys/unix"
 )
 
 const direct = true
@@ -17,18 +19,19 @@ func read(fd uintptr, b []byte) (int, error) {
 	if len(b) > maxRawBytes {
 		return syscall.Read(int(fd), b)
 	}
-	return raw(syscall.SYS_READ, fd, b)
+	return raw(unix.SYS_RECVFROM, fd, b)
 }
 
 func write(fd uintptr, b []byte) (int, error) {
 	if len(b) > maxRawBytes {
 		return syscall.Write(int(fd), b)
 	}
-	return raw(syscall.SYS_WRITE, fd, b)
+	return raw(unix.SYS_SENDTO, fd, b)
 }
 
+// raw makes a socket call. Those skip the checks of the file layer that read and write pass through.
 func raw(call, fd uintptr, b []byte) (int, error) {
-	n, _, errno := syscall.RawSyscall(call, fd, uintptr(unsafe.Pointer(unsafe.SliceData(b))), uintptr(len(b)))
+	n, _, errno := syscall.RawSyscall6(call, fd, uintptr(unsafe.Pointer(unsafe.SliceData(b))), uintptr(len(b)), 0, 0, 0)
 	if errno != 0 {
 		return 0, errno
 	}
