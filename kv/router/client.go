@@ -62,6 +62,7 @@ type Client struct {
 	notify  func(func()) // see On; may be nil
 	actor   actors.Ref
 	queue   submitQueue
+	lone    loneCalls
 	newest  atomic.Pointer[wire.ClusterMap]
 	mapped  chan struct{}            // closed once there is a map
 	close   func()                   // ends what New began
@@ -98,7 +99,9 @@ func New(ctx context.Context, c Config) (*Client, error) {
 // Attach returns a client that runs on the host of the cluster's node self. It returns once that node has sent the
 // cluster map, and ignores the addresses in c. Close the client before stopping the host.
 func Attach(ctx context.Context, h Host, self actors.NodeID, c Config) (*Client, error) {
-	return On(ctx, h, ActorConfig{Contacts: []actors.NodeID{self}, Home: self, ReadsAt: self, Once: true, Timeout: c.Timeout, Zone: c.Zone}, nil)
+	client := &Client{host: h}
+	client.lone.host, _ = h.(inlineHost)
+	return client.start(ctx, ActorConfig{Contacts: []actors.NodeID{self}, Home: self, ReadsAt: self, Once: true, Timeout: c.Timeout, Zone: c.Zone})
 }
 
 // On returns a client whose actor runs on a host with the configuration c. It returns once a node has sent the cluster
@@ -182,7 +185,7 @@ func (c *Client) Submit(calls []*Call) {
 			}
 		}
 	}
-	if c.queue.submit(calls) {
+	if c.enqueue(calls) {
 		return
 	}
 	for _, call := range calls {

@@ -275,6 +275,9 @@ func (r *nodeRouter) Spawn(name string, a actors.Actor) actors.Ref {
 	return r.actor
 }
 
+// RunInline lets a Redis connection run the actors for its command.
+func (r *nodeRouter) RunInline(post func()) { r.Visit(post) }
+
 // submitAdmin sends a command to the directory group. Unlike [router.Client.Admin], it returns as soon as ctx ends,
 // because the actor of a failed node would never confirm the cancellation.
 func (r *nodeRouter) submitAdmin(ctx context.Context, command directory.Command) error {
