@@ -3,7 +3,7 @@ package kv
 import "github.com/google/btree"
 
 const (
-	degree      = 32  // half the fan-out of the tree
+	degree      = 64  // half the fan-out of the tree
 	pageRecords = 146 // this many records fill 8 KiB, one of Go's size classes
 	fewRecords  = 127 // a table this small is not worth shrinking; this affects which key RANDOMKEY picks
 )
