@@ -139,7 +139,7 @@ type Tuning struct {
 	// RedisTimeout is how long the node retries a Redis client's command before it answers with an error. The
 	// default is 5 s.
 	RedisTimeout time.Duration
-	// SnapshotBytes is how many bytes are written to a partition between two snapshots. The default is 16 MiB, or
+	// SnapshotBytes is how many bytes are written to a partition between two snapshots. The default is 32 MiB, or
 	// less when the logs of all partitions together are long.
 	SnapshotBytes int
 	// SnapshotRate limits the snapshots that are sent to other nodes, in bytes per second. The default is 64 MiB.
