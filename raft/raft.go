@@ -492,7 +492,7 @@ func (r *Replica) Step(in *Input) *Output {
 		r.dropRemoved(l)
 		r.closeUpTo(l, in.Close)
 		r.confirmReads(l)
-		r.postponeSpares(l, in.SharesJournal)
+		r.postponeSpares(l, !in.SharesJournal && !in.Lean)
 		r.replicate(l)
 		r.answerQuestions(l)
 		r.sendTimeoutNow(l)

@@ -18,10 +18,10 @@ type pace struct {
 }
 
 // postponeSpares decides which followers get no entries in this step.
-func (r *Replica) postponeSpares(l *leader, sharesJournal bool) {
+func (r *Replica) postponeSpares(l *leader, allowed bool) {
 	for i := range l.followers {
 		p := &l.followers[i]
-		p.postponed = !sharesJournal && p.next <= r.log.last() && r.mayPostpone(l, p)
+		p.postponed = allowed && p.next <= r.log.last() && r.mayPostpone(l, p)
 	}
 }
 
@@ -32,10 +32,19 @@ func (r *Replica) mayPostpone(l *leader, p *progress) bool {
 	}
 	c := r.configuration()
 	isStable := c.Settled() && r.commit >= r.members.lastChange() && l.transfer.to == None
-	// A follower that lagged behind the retained log would need a snapshot.
-	lacksLittle := p.next > r.snapshot.Index && r.log.limit(p.next, r.log.last(), r.config.BatchBytes) == r.log.last()
 	isFaster := func(id ID) bool { return id == r.config.ID || l.voter(id).isAheadOf(p) }
-	return isStable && lacksLittle && c.Votes(p.id) && hasQuorum(c, isFaster)
+	return isStable && c.Votes(p.id) && hasQuorum(c, isFaster) && r.lacksLittle(p)
+}
+
+// lacksLittle reports whether a follower is well within the part of the log that a compaction keeps. Being spare must not
+// make it need a snapshot.
+func (r *Replica) lacksLittle(p *progress) bool {
+	if p.match < r.log.base.Index {
+		return false
+	}
+	limit := max(r.config.TrailingBytes/4, 1)
+	entries, bytes := r.log.batch(p.match+1, limit)
+	return bytes <= limit && p.match+Index(len(entries)) == r.log.last()
 }
 
 // isAheadOf reports whether p has acknowledged more entries than q, or the same entries earlier.
