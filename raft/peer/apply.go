@@ -119,6 +119,7 @@ func (p *Peer) apply(ctx actors.Context, committed []raft.Entry) {
 			p.waitlist.Applied()
 		}
 		p.serveUnlocked(ctx)
+		p.reportMemory(ctx) // the turn may end in the middle of the next entry
 	}
 	work := p.counter.Work()
 	p.snapshots.appliedBytes += int(work-p.snapshots.countedWork) * operationOverhead

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/understudy-kv/understudy/actors/actorstest"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/raft/peer"
@@ -16,7 +17,10 @@ import (
 type slicedTape struct {
 	slowTape
 	mayEnd bool
+	bytes  int
 }
+
+func (m *slicedTape) MemoryBytes() int { return m.bytes }
 
 type tapeJob struct {
 	tape *slicedTape
@@ -145,5 +149,27 @@ func TestAbandonedReadsDoNotHoldUpLaterReads(t *testing.T) {
 	}
 	if later := read(4); !slices.Equal(later, []message.Outcome{message.Done}) {
 		t.Errorf("the next read had the outcomes %v", later)
+	}
+}
+
+// An entry that exceeds its ceiling is rolled back and proposed again. It must not be refused for the memory that its
+// first attempt used.
+func TestMemoryIsReportedOnlyBetweenEntries(t *testing.T) {
+	m := &slicedTape{}
+	s := startWith(t, raft.State{}, func(c *peer.Config) { c.Machine, c.MemoryStep = m, 1 }, 1, 2, 3)
+	s.elect()
+	s.turn(command(1, "long"))
+	s.work(50 * time.Millisecond)
+	m.bytes = 1000
+	for _, ended := range []bool{false, true} {
+		m.mayEnd = ended
+		s.turn()
+		reported := slices.ContainsFunc(s.take(), func(sent actorstest.Sent) bool {
+			_, ok := sent.Message.(peer.MemoryUse)
+			return ok
+		})
+		if reported != ended {
+			t.Errorf("the entry has ended: %t; its memory was reported: %t", ended, reported)
+		}
 	}
 }

@@ -441,6 +441,18 @@ func reuse[T any](list []T) []T {
 	return list[:0]
 }
 
+// reportMemory sends the owner a change of the memory use. A half-applied entry does not count, because it may be
+// rolled back.
+func (p *Peer) reportMemory(ctx actors.Context) {
+	if p.config.MemoryStep == 0 || p.halfApplied() {
+		return
+	}
+	if n := p.metered.MemoryBytes(); max(n-p.memoryBytes, p.memoryBytes-n) >= p.config.MemoryStep {
+		p.memoryBytes = n
+		ctx.Send(p.config.Owner, MemoryUse{p.config.Group, n})
+	}
+}
+
 // clockTolerance is how far the clock offset may move before it is reported to the owner.
 const clockTolerance = 10 * time.Second
 
@@ -450,12 +462,7 @@ func (p *Peer) notifyOwner(ctx actors.Context) {
 	if news := p.publisher.Publish(); news != nil {
 		ctx.Send(p.config.Owner, news)
 	}
-	if p.config.MemoryStep > 0 {
-		if n := p.metered.MemoryBytes(); max(n-p.memoryBytes, p.memoryBytes-n) >= p.config.MemoryStep {
-			p.memoryBytes = n
-			ctx.Send(p.config.Owner, MemoryUse{p.config.Group, n})
-		}
-	}
+	p.reportMemory(ctx)
 	s := &p.status
 	if s.ClockOffset != 0 && (s.ClockOffset-p.clockOffset.Ahead).Abs() > clockTolerance {
 		p.clockOffset.Ahead = s.ClockOffset
