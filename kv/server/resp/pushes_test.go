@@ -221,6 +221,35 @@ func TestAGapClosesASubscriberBehindItsMessages(t *testing.T) {
 	}
 }
 
+// A hubWithGap reports a gap just before it subscribes to the channel "gap", or ends any subscription.
+type hubWithGap struct{ scriptedConn }
+
+func (h hubWithGap) Subscribe(_ pubsub.Kind, names []string, done func(error)) {
+	if names[0] == "gap" {
+		h.Lost(errors.New("gap"))
+	}
+	done(nil)
+}
+
+func (h hubWithGap) Unsubscribe(_ pubsub.Kind, _ []string, done func(error)) {
+	h.Lost(errors.New("gap"))
+	done(nil)
+}
+
+// The client would take the reply to PING for the confirmation.
+func TestNoReplyFollowsADroppedConfirmation(t *testing.T) {
+	config := (&scriptedHub{}).serve(Config{})
+	config.openHub = func(r pubsub.Receiver) hubConn { return hubWithGap{scriptedConn{Receiver: r}} }
+	_, address := start(t, config)
+	for _, command := range []string{"SUBSCRIBE gap", "UNSUBSCRIBE c"} {
+		c := resp3(t, address, "SUBSCRIBE c")
+		if _, err := io.WriteString(c.socket, command+"\r\nPING\r\n"); err != nil {
+			t.Fatal(err)
+		}
+		c.expectRest("")
+	}
+}
+
 // Long names would keep the hub busy, or make a question too large for the other nodes.
 func TestNamesForTheHubAreLimited(t *testing.T) {
 	_, address := start(t, (&scriptedHub{}).serve(Config{}))

@@ -3,6 +3,7 @@ package resp
 import (
 	"fmt"
 	"maps"
+	"net"
 	"slices"
 	"sync"
 
@@ -166,8 +167,8 @@ func subscribe(r *request, kind pubsub.Kind) {
 func (c *conn) join(kind pubsub.Kind, names []string, confirmations []byte) (problem string) {
 	err := c.awaitHub(func(done func(error)) {
 		c.hub.Subscribe(kind, names, func(err error) {
-			if err == nil {
-				c.push(push{kind: subscribedPush, encoded: confirmations})
+			if err == nil && !c.push(push{kind: subscribedPush, encoded: confirmations}) {
+				err = net.ErrClosed
 			}
 			done(err)
 		})
@@ -221,7 +222,9 @@ func unsubscribe(r *request, kind pubsub.Kind) {
 		s.confirm(&confirmations, r.spec, kind, nil)
 	}
 	c.leave(kind, removed)
-	c.confirmLeaving(confirmations.Buf)
+	if !c.confirmLeaving(confirmations.Buf) {
+		r.refuse(hangUp) // the client would take the next reply for the confirmation
+	}
 }
 
 // unsubscribeSilently ends all subscriptions without a confirmation.
@@ -247,13 +250,14 @@ func (c *conn) leave(kind pubsub.Kind, names []string) {
 	}
 }
 
-func (c *conn) confirmLeaving(confirmations []byte) {
+// confirmLeaving pushes the confirmations. It reports false if they were dropped because the connection is closing.
+func (c *conn) confirmLeaving(confirmations []byte) bool {
 	p := push{kind: unsubscribedPush, encoded: confirmations}
 	c.setSubscribed(c.subscriptions.total() > 0)
 	if c.subscriptions.active {
 		p.kind = subscribedPush
 	}
-	c.push(p)
+	return c.push(p)
 }
 
 func encodeMessage(w *reply.Writer, m *pubsub.Message) {
