@@ -132,28 +132,28 @@ func (t *table) get(key []byte) *record {
 // prefetchKeys is how many keys are prefetched at a time.
 const prefetchKeys = 16
 
-// prefetch loads what get will read for some operations into the CPU's cache. A lookup misses the cache three times in a
-// row: in the index, the record and the key. When each of these steps is taken for all keys in one loop, the CPU waits
-// for several of them at a time. The result only keeps the compiler from removing the loads.
-//
-//go:noinline
-func (t *table) prefetch(ops []Op) (sum byte) {
-	var room [prefetchKeys]uint32
-	found := room[:0]
+// The first prefetchBytes of a value are prefetched. The CPU notices by itself when a copy continues beyond them.
+const cacheLineBytes, prefetchBytes = 64, 256
+
+// prefetch loads what some operations will read into the CPU's cache. A lookup misses the cache three times in a row: in
+// the index, the record and the key. When each of these steps is taken for all keys in one loop, the CPU waits for
+// several of them at a time.
+func (t *table) prefetch(ops []Op) {
+	hashes := make([]uint32, 0, prefetchKeys)
 	for i := range ops[:min(len(ops), prefetchKeys)] {
 		if key := ops[i].Key; len(key) > 0 {
-			found = append(found, hashKey(key))
+			hashes = append(hashes, hashKey(key))
 		}
 	}
-	for i, hash := range found {
-		found[i] = uint32(t.byHash[hash])
+	ids := make([]recordID, 0, prefetchKeys)
+	for _, hash := range hashes {
+		ids = append(ids, t.byHash[hash])
 	}
-	for _, id := range found {
-		if key := t.at(recordID(id)).key; len(key) > 0 {
-			sum += key[0]
-		}
+	valueBytes := 0
+	if ops[0].Kind == Get {
+		valueBytes = prefetchBytes
 	}
-	return sum
+	t.prefetchRecords(ids, valueBytes)
 }
 
 // tiesPerStem is how many ties a search meets among about keysPerStem keys with its own prefix.
@@ -188,7 +188,7 @@ func (t *table) addStem(at orderItem) {
 	}
 	t.order.DescendLessOrEqual(at, collect)
 	t.order.AscendGreaterOrEqual(at, collect)
-	t.prefetchRecords(ids)
+	t.prefetchRecords(ids, 0)
 	for _, id := range ids {
 		t.order.ReplaceOrInsert(t.item(id))
 	}
@@ -355,7 +355,7 @@ func (t *table) walk(order *btree.BTreeG[orderItem], from string, visit func(*re
 	var room [prefetchKeys]recordID
 	waiting, more := room[:0], true
 	visitWaiting := func() {
-		t.prefetchRecords(waiting)
+		t.prefetchRecords(waiting, prefetchBytes)
 		for _, id := range waiting {
 			more = more && visit(t.at(id))
 		}
@@ -374,11 +374,11 @@ func (t *table) walk(order *btree.BTreeG[orderItem], from string, visit func(*re
 	visitWaiting()
 }
 
-// prefetchRecords is [table.prefetch] for records with their keys and values. Neighbors in the order of keys are
-// rarely neighbors in memory.
+// prefetchRecords is [table.prefetch] for records with their keys and the first bytes of their values. The result only
+// keeps the compiler from removing the loads.
 //
 //go:noinline
-func (t *table) prefetchRecords(ids []recordID) (sum byte) {
+func (t *table) prefetchRecords(ids []recordID, valueBytes int) (sum byte) {
 	for _, id := range ids {
 		r := t.at(id)
 		sum += byte(len(r.key) + r.value.last.Len()) // most records lie in two cache lines
@@ -388,8 +388,9 @@ func (t *table) prefetchRecords(ids []recordID) (sum byte) {
 		if len(r.key) > 0 {
 			sum += r.key[0]
 		}
-		if last := r.value.last.Slice(); len(last) > 0 {
-			sum += last[0]
+		last := r.value.last.Slice()
+		for i := 0; i < min(len(last), valueBytes); i += cacheLineBytes {
+			sum += last[i]
 		}
 	}
 	return sum
