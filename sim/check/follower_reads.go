@@ -1,6 +1,7 @@
 package check
 
 import (
+	"math"
 	"slices"
 
 	"github.com/understudy-kv/understudy/raft"
@@ -64,7 +65,12 @@ func (p *Protocol) noteRounds(r *replica, m *raft.Message) {
 		}
 	case sent && m.Kind == raft.TellCommit:
 		unheard := func(n Node) bool { return n != r.id && s.answered[n] <= s.before[QuestionOf(m)] }
-		if !slices.ContainsFunc(r.configurations(), func(c raft.Configuration) bool { return !majority(c.Voters, unheard) }) {
+		configurations := r.configurations()
+		if l := p.leaderships[leadershipID{r.group.id, m.Term}]; l != nil {
+			// A leader uses a new configuration before its own disk has it.
+			configurations = append(configurations, r.configurationBefore(l, math.MaxUint64))
+		}
+		if !slices.ContainsFunc(configurations, func(c raft.Configuration) bool { return !majority(c.Voters, unheard) }) {
 			p.violate(LeasesKept, r, "answered a question of follower %d without a round of heartbeats, although leases are off", m.To)
 		}
 	}
