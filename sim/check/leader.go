@@ -417,6 +417,17 @@ const maxRefusalElections = 5
 type refusals struct {
 	since, last  time.Duration
 	acknowledged raft.Index // the newest entry that another replica acknowledged, which begins them anew
+	snapshot     raft.Index // the newest snapshot of which another replica received a piece
+	piece        int        // the highest such piece
+}
+
+// PieceDelivered is told when a piece of n's snapshot reached another node. The commits of a leader may depend on that
+// transfer, so a new piece is work in progress.
+func (p *Protocol) PieceDelivered(id Group, n Node, snapshot raft.Index, piece int) {
+	f := &p.replica(id, n).refusals
+	if snapshot > f.snapshot || (snapshot == f.snapshot && piece > f.piece) {
+		f.snapshot, f.piece, f.since = snapshot, piece, p.now()
+	}
 }
 
 // CommandRefused is told when the leader n asked a client to come back later: it has too much to

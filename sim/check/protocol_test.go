@@ -563,6 +563,16 @@ var protocolCases = []struct {
 		d.asked = 2
 		d.refuseCommands(20*time.Second, func() {})
 	}},
+	{check.LeadersWork, false, func(d *protocolTest) { // a follower fetches a snapshot
+		piece := 0
+		d.refuseCommands(20*time.Second, func() {
+			piece++
+			d.PieceDelivered(1, 1, 9, piece)
+		})
+	}},
+	{check.LeadersWork, true, func(d *protocolTest) { // the transfer makes no progress
+		d.refuseCommands(7*time.Second, func() { d.PieceDelivered(1, 1, 9, 3) })
+	}},
 	{check.LeadersWork, false, func(d *protocolTest) { // with so much to do
 		held := raft.Index(0)
 		d.refuseCommands(20*time.Second, func() {

@@ -405,6 +405,9 @@ func (o *monitor) pieceResponse(kind sim.Kind, sender, by check.Node, m snapshot
 	switch {
 	case kind == sim.Delivered:
 		o.transfers.AnswerReceived(sender, by, file)
+		if m.Answer == snapshot.Sent && o.consensus.Configuration(check.Group(m.Group)).Has(by) {
+			o.protocol.PieceDelivered(check.Group(m.Group), sender, m.Index, m.Number)
+		}
 	case m.Answer == snapshot.Sent:
 		o.transfers.PieceSent(sender, by, file)
 		o.transfers.BytesSent(sender, len(m.Data))
