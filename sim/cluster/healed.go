@@ -47,9 +47,21 @@ func (r *run) checkProgress() {
 		}
 		return r.waitFor(func() bool { return len(writable) == partitions }, limit)
 	}
-	if !r.whileCopying(attempt) {
-		r.failf(check.Progress, "only %d of %d partitions accepted a write within %v of healing", len(writable), partitions, limit)
+	if r.whileCopying(attempt) {
+		return
 	}
+	// A follower cannot catch up with data that does not fit its volume, so a majority then needs the absent servers.
+	if len(r.absent) > 0 && slices.ContainsFunc(r.servers, r.isOutgrown) {
+		r.returnAbsent()
+		r.checkProgress()
+		return
+	}
+	r.failf(check.Progress, "only %d of %d partitions accepted a write within %v of healing", len(writable), partitions, limit)
+}
+
+// isOutgrown reports whether a server is present, and the data of its partitions needs more than its whole volume.
+func (r *run) isOutgrown(n actors.NodeID) bool {
+	return r.absent[n] == nil && r.mayBeFull(n) && r.neededBytes(n) > r.volumeOf(n)
 }
 
 // probeAgain is the delay before a failed probe is repeated.
