@@ -276,6 +276,12 @@ const undeliveredScript = `return redis.call('XRANGE', KEYS[1], '(' .. redis.cal
 
 // checkAll reads what is left in each set, and checks its history.
 func (q *queues) checkAll(c *client) {
+	var waiterMoves []time.Duration
+	if c.WaiterMoves != nil {
+		for _, at := range c.WaiterMoves() {
+			waiterMoves = append(waiterMoves, at.Sub(c.start))
+		}
+	}
 	served := false
 	for _, s := range q.all {
 		served = served || slices.ContainsFunc(s.pops, func(p *queuePop) bool { return p.waits && len(p.taken) > 0 })
@@ -283,7 +289,7 @@ func (q *queues) checkAll(c *client) {
 			return
 		}
 		s.healedAt, s.wrongClocks = c.healedAt, c.Conditions.WrongClocks
-		s.refusals = c.Conditions.Refusals
+		s.refusals, s.waiterMoves = c.Conditions.Refusals, waiterMoves
 		c.fail(s.check()...)
 	}
 	c.require(served, "no blocking command received an element")

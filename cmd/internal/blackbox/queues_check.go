@@ -28,6 +28,7 @@ type queueHistory struct {
 	crowded     bool
 	wrongClocks bool
 	refusals    []Period
+	waiterMoves []time.Duration
 	healedAt    time.Duration
 }
 
@@ -262,6 +263,10 @@ const strictOrderTime = 400 * time.Millisecond
 // checkOvertaken requires that no client that blocked after first was served while first was still waiting.
 func (c *queueCheck) checkOvertaken(first *queuePop) {
 	if first.parkedAt == 0 || c.crowded || (first.outcome != Succeeded && first.outcome != Rejected) {
+		return
+	}
+	// The order across a move is best effort (docs/partitions.md).
+	if slices.ContainsFunc(c.waiterMoves, func(at time.Duration) bool { return first.began < at && at < first.ended }) {
 		return
 	}
 	waitedUntil := first.unblock.began

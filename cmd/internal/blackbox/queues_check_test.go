@@ -1,6 +1,7 @@
 package blackbox
 
 import (
+	"fmt"
 	"math"
 	"strings"
 	"testing"
@@ -107,6 +108,13 @@ func TestQueueHistories(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			overtaken.refusals = []Period{test.refusal}
 			expectOnly(t, test.want, overtaken.check())
+		})
+	}
+	overtaken.refusals = nil
+	for at, want := range map[time.Duration]string{ms: WaitersServedInOrder, 8 * ms: "", 23 * ms: WaitersServedInOrder} {
+		t.Run(fmt.Sprint("waiters move at ", at), func(t *testing.T) {
+			overtaken.waiterMoves = []time.Duration{at}
+			expectOnly(t, want, overtaken.check())
 		})
 	}
 }
