@@ -90,6 +90,22 @@ const (
 	wholeScanBytes    = 32 << 10
 )
 
+// wholeHashBytes has room for the largest hash that Redis keeps in order, whose fields and values have 64 bytes.
+const wholeHashBytes = 96 << 10
+
+// scansWhole reports whether a scan ignores COUNT. Redis does that for all collections that it keeps in order.
+func (c *call) scansWhole(of collection.Collection) bool {
+	switch {
+	case of.Len() <= wholeScanElements && of.Bytes() <= wholeScanBytes:
+		return true
+	case c.env.Level < standaloneLevel:
+		return false
+	case of.Type() == collection.HashType:
+		return of.Len() <= collection.MaxOrderedFields && of.Bytes() <= wholeHashBytes
+	}
+	return of.Type() == collection.SetType && isSmallIntegerSet(of)
+}
+
 // scanElements returns HSCAN, SSCAN or ZSCAN.
 func scanElements[T any, P named[T]](writeValue valueWriter) func(*call) {
 	return func(c *call) {
@@ -110,7 +126,7 @@ func scanElements[T any, P named[T]](writeValue valueWriter) func(*call) {
 				c.fail(SyntaxError)
 			}
 		}
-		if found.Len() <= wholeScanElements && found.Bytes() <= wholeScanBytes {
+		if c.scansWhole(found) {
 			count = math.MaxInt
 		}
 		start, replies := len(c.out.Buf), 0

@@ -28,6 +28,19 @@ func TestScanReturnsWhatStays(t *testing.T) {
 	}
 }
 
+func TestScanReturnsAnOrderedCollectionWhole(t *testing.T) {
+	r := newReplica(t)
+	for i := range 513 {
+		r.do(fmt.Sprint("SADD set ", -i))
+		r.do(fmt.Sprintf("HSET hash %064d %064d", -i, i))
+		for scan, all := range map[string]string{"SSCAN set 0": "SMEMBERS set", "HSCAN hash 0 NOVALUES": "HKEYS hash"} {
+			if isWhole := r.do(scan) == "[0 "+r.do(all)+"]"; isWhole != (i < 512) {
+				t.Fatalf("%s returned all %d elements in order: %t", scan, i+1, isWhole)
+			}
+		}
+	}
+}
+
 func TestRandomPicksAreFair(t *testing.T) {
 	for command, outcomes := range map[string]int{
 		"SRANDMEMBER s": 4, "SRANDMEMBER s 3": 4 * 3 * 2, "SRANDMEMBER s -2": 4 * 4, "SPOP s": 4, "SPOP s 2": 4 * 3,

@@ -11,6 +11,18 @@ import (
 // maxOrderedIntegers is the size up to which Redis returns a set of integers in ascending order.
 const maxOrderedIntegers = 512
 
+func isSmallIntegerSet(set collection.Collection) bool {
+	if set.Len() > maxOrderedIntegers {
+		return false
+	}
+	for member := range set.Elements(0) {
+		if _, isInteger := ParseInt(member); !isInteger {
+			return false
+		}
+	}
+	return true
+}
+
 // inSetOrder yields members in ascending order if they are a small set of integers, and otherwise as they come.
 func (c *call) inSetOrder(members iter.Seq[string]) iter.Seq[string] {
 	if c.env.Level < standaloneLevel {
