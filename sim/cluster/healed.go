@@ -225,10 +225,9 @@ func (r *run) growWindow(c actors.Ref) {
 	for p := r.partitions(); p < len(r.groupMap().Owners); p++ { // a spare group has no key
 		r.world.Send(c, router.Submit{Calls: []*router.Call{{Ops: []kv.Op{{Kind: kv.Size}}, Partition: p, Done: func(*router.Call) {}}}})
 	}
-	// Only a write across partitions is sure to go to the coordinator. A cluster that lost an initial member at its
-	// first feature level has no coordinator yet.
-	lacksCoordinator := r.monitor.directory != nil && r.newestMap().Level == kv.FirstLevel
-	if r.partitions() > 1 && !lacksCoordinator {
+	// Only a write across partitions is sure to go to the coordinator. A dead member may hold the feature level too low
+	// for that, which checkSettled judges.
+	if r.partitions() > 1 && r.allPartitionsHave(kv.KeyspaceLevel) {
 		r.world.Send(c, router.Submit{Calls: []*router.Call{{
 			Ops:  []kv.Op{{Kind: kv.Delete, Key: r.keyIn(0)}, {Kind: kv.Delete, Key: r.keyIn(1)}},
 			Done: func(*router.Call) {},

@@ -84,12 +84,18 @@ func (r *run) addMissingServer() {
 // unless the plan or a change of the partition count needs the level.
 func (r *run) lacksLevel() bool {
 	m := r.newestMap()
+	isRequired := r.plan.NeedsTypes() || m.Resizing() || !slices.ContainsFunc(m.Members, m.Dead)
+	return isRequired && !r.allPartitionsHave(r.newestLevel())
+}
+
+// allPartitionsHave reports whether every partition has been raised to a feature level.
+func (r *run) allPartitionsHave(level uint64) bool {
 	for p := range r.partitions() {
-		if store := r.monitor.newest[groupAt(p)]; store == nil || store.Summary().Level < r.newestLevel() {
-			return r.plan.NeedsTypes() || m.Resizing() || !slices.ContainsFunc(m.Members, m.Dead)
+		if store := r.monitor.newest[groupAt(p)]; store == nil || store.Summary().Level < level {
+			return false
 		}
 	}
-	return false
+	return true
 }
 
 // removeDeadForLevel makes the operator remove a member that is gone, if that blocks the feature level.

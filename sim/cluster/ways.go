@@ -76,10 +76,8 @@ var ways = []way{
 
 // usableWays returns the ways that the feature level of the cluster supports and limits.
 func (r *run) usableWays() []way {
-	for p := range r.partitions() {
-		if store := r.monitor.newest[groupAt(p)]; store == nil || store.Summary().Level < kv.CorrectionLevel {
-			return ways[:1]
-		}
+	if !r.allPartitionsHave(kv.CorrectionLevel) {
+		return ways[:1]
 	}
 	return ways
 }
