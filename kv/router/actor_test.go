@@ -159,6 +159,17 @@ func TestRestartedLeaderRelays(t *testing.T) {
 	}
 }
 
+func TestReelectedLeaderGetsLostCallsAtOnce(t *testing.T) {
+	s := newHarness(t, ActorConfig{})
+	s.submit(put("k"))
+	lost := s.request()
+	s.pass(250 * time.Millisecond)
+	search := s.requests()
+	s.deliver(lost.to, message.Response{ID: search[0].ID, Outcome: message.NotLeader})
+	s.lead(search, lost.to)
+	s.expectSameSerial(lost, s.request())
+}
+
 func TestLateRefusalOfOldLeader(t *testing.T) {
 	s := newHarness(t, ActorConfig{})
 	s.submit(put("k"))

@@ -67,6 +67,7 @@ type leaderSearch struct {
 	startedAt time.Duration
 	nextRound time.Duration
 	nextMap   time.Duration // from then on, the next round also asks for the map
+	deposed   actors.NodeID // the silent leader, once it has denied that it leads
 }
 
 // An election may end at any moment. So the pause between two rounds of a search is at most this share of
@@ -174,6 +175,9 @@ func (p *partition) handleSearchResponse(ctx actors.Context, from actors.NodeID,
 		}
 		p.slowDown(ctx, from, 0)
 	case notLeader, inDoubt:
+		if from == p.givenUp {
+			p.search.deposed = from
+		}
 		if leader == 0 || slices.Contains(p.owners, ring.NodeID(leader)) || !p.actor.isMember(leader) {
 			return // there is no leader, or it has been asked already
 		}
@@ -185,11 +189,12 @@ func (p *partition) handleSearchResponse(ctx actors.Context, from actors.NodeID,
 }
 
 // setLeader ends a search with a leader, or with a node that relays to the leader. Calls in flight to other nodes are
-// resent. So are the calls in flight to a node that now only relays, because it may have restarted.
+// resent. So are the calls in flight to a node that now only relays or was elected again, because it may have restarted.
 func (p *partition) setLeader(leader actors.NodeID, relayed bool) {
 	if p.givenUp != 0 && p.givenUp != leader && !relayed {
 		p.actor.forgetLeader(p.givenUp)
 	}
+	reelected := leader == p.search.deposed
 	p.givenUp = 0
 	p.searchTime = p.actor.now - p.search.startedAt
 	p.endSearch()
@@ -197,7 +202,7 @@ func (p *partition) setLeader(leader actors.NodeID, relayed bool) {
 	for k := p.queues[atLeader].first; k != nil; {
 		c := k.value
 		k = k.next
-		if c.sentTo != leader || relayed {
+		if c.sentTo != leader || relayed || reelected {
 			p.actor.note(markElsewhere)
 			p.retry(c)
 		}
