@@ -17,6 +17,9 @@ func (p *Peer) Answer(ctx actors.Context, question actors.Message) bool {
 	switch {
 	case inSession:
 		ok = p.mayReadInSession(r.Reached)
+	case r.Reached != 0 && !p.hasReached(r.Reached):
+		// Before the log enables session reads, they are linearizable. A later entry must still be stamped above the session.
+		return false
 	case r.Confirmed != 0:
 		ok = p.mayReadConfirmed(r.Confirmed)
 	default:

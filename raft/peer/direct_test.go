@@ -58,3 +58,20 @@ func TestDirectReadWaitsForTheEntriesOfAClosedStamp(t *testing.T) {
 		})
 	}
 }
+
+// An oldTape is at a feature level without session reads.
+type oldTape struct{ directTape }
+
+func (m *oldTape) ServesSessions() bool { return false }
+
+// The leader's next entry could be stamped below the position of the session, which would then have missed it.
+func TestDirectReadRespectsASessionAtAnOldLevel(t *testing.T) {
+	s := startWith(t, raft.State{}, func(c *peer.Config) { c.Machine, c.Raft.Leases = &oldTape{}, true }, 1, 2, 3)
+	s.elect()
+	s.work(election / 2)
+	for reached, want := range map[raft.Stamp]bool{0: true, 1: true, raft.MaxStamp: false} {
+		if got := s.peer.Answer(s, &message.DirectRead{Reached: reached}); got != want {
+			t.Errorf("a read at position %d is answered: %t", reached, got)
+		}
+	}
+}
