@@ -180,7 +180,7 @@ func (r *run) clockError() time.Duration {
 // expiring keys are removed without being read. After that, a key that expires much later must not keep the group from
 // quiescing.
 func (r *run) checkExpiredRemoved() {
-	if r.plan.Work.Expiring == 0 && r.plan.Work.Databases == 0 {
+	if w := r.plan.Work; w.Expiring == 0 && w.Databases == 0 && w.Tracking == 0 {
 		return
 	}
 	putInEach := func(ttl time.Duration) {
