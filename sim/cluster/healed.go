@@ -179,8 +179,6 @@ const (
 	// idleWindow is the window that an idle client must have with each leader. An overload cuts the window to half of
 	// the calls in flight, which usually leaves less than this.
 	idleWindow = 8
-	// probeRoundTrips is the time for one write across partitions, which widens a window by one call.
-	probeRoundTrips = 12
 	// auditPause is the delay before a client that is not idle is audited again.
 	auditPause = 100 * time.Millisecond
 )
@@ -188,14 +186,13 @@ const (
 // checkClientsIdle waits until no client holds state from its earlier calls, and each client's window has recovered
 // from overloads.
 func (r *run) checkClientsIdle() {
-	limit := healLimit + idleWindow*probeRoundTrips*r.roundTrip()
 	held := make([]router.Holdings, len(r.clients))
 	for i, c := range r.clients {
-		r.audit(c, &held[i], r.world.Now()+limit)
+		r.audit(c, &held[i], r.world.Now()+healLimit)
 	}
-	if !r.waitFor(func() bool { return !slices.ContainsFunc(held, busyClient) }, limit) {
+	if !r.waitFor(func() bool { return !slices.ContainsFunc(held, busyClient) }, healLimit) {
 		i := slices.IndexFunc(held, busyClient)
-		r.failf(check.ClientsRest, "client %d has been idle for %v, but still holds %+v", clientOf(r.clients[i].Node), limit, held[i])
+		r.failf(check.ClientsRest, "client %d has been idle for %v, but still holds %+v", clientOf(r.clients[i].Node), healLimit, held[i])
 	}
 }
 
