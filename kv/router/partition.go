@@ -27,6 +27,7 @@ type partition struct {
 	givenUp      actors.NodeID // the silent leader that has caused the search, or zero
 	searchedLong bool          // the last search found no leader within [partition.searchPatience]
 	searchTime   time.Duration // how long the last search took; zero once the leader has answered a call quickly
+	writeTime    time.Duration // how long the leader took to answer the last write
 	wantedUntil  time.Duration // until then, the search for a leader continues without calls
 
 	queues       stageQueues
@@ -135,16 +136,18 @@ func (p *partition) askOwners(ctx actors.Context) {
 }
 
 // searchPatience returns how long a search may take before the partition counts as unreachable. A distant leader is
-// silent for too long after every call, so the search has to allow for the time that the last one took.
+// silent for too long after every call, so the search has to allow for the time that the last one took. If the leader's
+// lease has run out since, it first has to hear from a majority, which takes as long as a write.
 func (p *partition) searchPatience() time.Duration {
 	config := &p.actor.config
-	return max(config.Silence, 2*min(p.searchTime, config.Resend))
+	return max(config.Silence, min(max(2*p.searchTime, p.writeTime), 2*config.Resend))
 }
 
 // noteAnswered resets the patience of searches if the leader has answered a call quickly, and notes the latency.
 func (p *partition) noteAnswered(c *Call) {
 	if c.write && c.sends == 1 {
 		p.writePacer.answered(c)
+		p.writeTime = p.actor.now - c.sentAt
 	}
 	if c.sentTo == p.leader && p.actor.now-c.sentAt < p.actor.config.Silence {
 		p.searchTime = 0
@@ -208,6 +211,14 @@ func (p *partition) setLeader(leader actors.NodeID, relayed bool) {
 		}
 	}
 	p.markDirty()
+}
+
+// reinstate ends the search if the silent leader that has caused it has applied a write after all, and still leads.
+func (p *partition) reinstate(from actors.NodeID, r *message.Response) {
+	searching := p.leader == 0 && p.search.requestID != 0
+	if searching && from == p.givenUp && from != p.search.deposed && from == actors.NodeID(r.Leader) {
+		p.setLeader(from, false)
+	}
 }
 
 // forgetLeader is called for a node that has probably failed. Otherwise each idle partition that it has led would make

@@ -135,6 +135,9 @@ func (p *partition) handleReply(ctx actors.Context, from actors.NodeID, c *Call,
 		if fromLeader {
 			p.redirects, p.overloads, p.searchedLong = 0, 0, false
 		}
+		if c.write {
+			p.reinstate(from, &r)
+		}
 		a.notePublished(reply.Published)
 		p.handleResults(c, r, reply.Results)
 	case kv.Invalid:

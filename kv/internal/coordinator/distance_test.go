@@ -34,3 +34,17 @@ func TestACallThatNeedsAnUnreachablePartitionTimesOutBehindSlowRounds(t *testing
 		t.Errorf("the reply is %q, want [Unavailable]", c.reply)
 	}
 }
+
+// A search finds such a leader at once while it has a lease, and only after a round trip otherwise.
+func TestRoundsWaitForLeadersWithDistantFollowers(t *testing.T) {
+	for _, distance := range []time.Duration{150 * time.Millisecond, 180 * time.Millisecond, 220 * time.Millisecond} {
+		w := newWorld(t)
+		for a := range actors.NodeID(3) {
+			w.net.Add("distance", network.Slow{A: a + 1, B: (a+1)%3 + 1, Wait: distance})
+		}
+		w.do("MSET b 0 c 0", "[OK]")
+		for range 20 {
+			w.within(11*distance, "MSET b 1 c 1", "[OK]")
+		}
+	}
+}
