@@ -51,12 +51,22 @@ func (r *run) checkProgress() {
 		return
 	}
 	// A follower cannot catch up with data that does not fit its volume, so a majority then needs the absent servers.
-	if len(r.absent) > 0 && slices.ContainsFunc(r.servers, r.isOutgrown) {
+	explained := len(r.absent) > 0
+	for p := range partitions {
+		explained = explained && (writable[p] || slices.ContainsFunc(r.holdersOf(p), r.isOutgrown))
+	}
+	if explained {
 		r.returnAbsent()
 		r.checkProgress()
 		return
 	}
 	r.failf(check.Progress, "only %d of %d partitions accepted a write within %v of healing", len(writable), partitions, limit)
+}
+
+// holdersOf returns the servers that are members of a partition's group.
+func (r *run) holdersOf(partition int) []actors.NodeID {
+	members := r.monitor.consensus.Configuration(groupAt(partition))
+	return slices.DeleteFunc(slices.Clone(r.servers), func(n actors.NodeID) bool { return !members.Has(check.Node(n)) })
 }
 
 // isOutgrown reports whether a server is present, and the data of its partitions needs more than its whole volume.
@@ -75,10 +85,7 @@ func (r *run) probe(partition int, until time.Duration, writable map[int]bool) {
 		return
 	}
 	op := kv.Op{Kind: kv.Put, Key: r.keyIn(partition), Value: []byte("alive")}
-	holds := func(n actors.NodeID) bool {
-		return r.monitor.consensus.Configuration(groupAt(partition)).Has(check.Node(n))
-	}
-	if slices.ContainsFunc(r.servers, func(n actors.NodeID) bool { return holds(n) && r.mayBeFull(n) }) { // such a node may refuse data, but never a deletion
+	if slices.ContainsFunc(r.holdersOf(partition), r.mayBeFull) { // such a node may refuse data, but never a deletion
 		op = kv.Op{Kind: kv.Delete, Key: op.Key}
 	}
 	r.world.Send(r.clients[0], router.Submit{Calls: []*router.Call{{
