@@ -32,7 +32,7 @@ type Cluster struct {
 	clients     []*client.Client
 	machines    []actors.NodeID // of the clients
 	preemptions *sim.Stream
-	waiterMoves []time.Time
+	layouts     []layoutPeriod
 
 	// The rest belongs to the world.
 	user     actors.NodeID // the machine of the test
@@ -50,7 +50,7 @@ type Cluster struct {
 func open(t *testing.T, r *run, rec *recording) *Cluster {
 	c := &Cluster{t: t, settings: r.settings, servers: map[actors.NodeID]*server{}, recording: rec}
 	c.preemptions = r.plan.Seed.Stream("simtest preemptions of " + r.plan.Scenario)
-	c.live = cluster.OpenAt(time.Now(), r.plan, c.tellFaults, c.recordWaiterMove, rec.observe)
+	c.live = cluster.OpenAt(time.Now(), r.plan, c.tellFaults, c.recordMoves, rec.observe)
 	for _, n := range c.live.Servers() {
 		c.addresses = append(c.addresses, cluster.RedisAddress(ring.NodeID(n)))
 		c.replicas = append(c.replicas, cluster.ReplicaAddress(ring.NodeID(n)))
@@ -120,22 +120,6 @@ func (c *Cluster) close() {
 		near.reset()
 	}
 	time.Sleep(time.Minute)
-}
-
-// WaiterMoves returns the times at which a blocked command has followed its key to another partition. The order of
-// blocked clients is not guaranteed across such a move.
-func (c *Cluster) WaiterMoves() []time.Time {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return slices.Clone(c.waiterMoves)
-}
-
-func (c *Cluster) recordWaiterMove(e *sim.Event) {
-	if e.Kind == sim.Marked && e.Text == "client/waiter-moved" {
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		c.waiterMoves = append(c.waiterMoves, time.Now())
-	}
 }
 
 // Client returns a new Go client that runs on its own simulated machine. The client is closed

@@ -50,8 +50,8 @@ type Config struct {
 	// Bursts are the times, in ascending order, around which all clients work with almost no pause.
 	Bursts     []time.Duration
 	Conditions Conditions
-	// WaiterMoves, unless nil, returns the times at which a blocked command has followed its key to another partition.
-	WaiterMoves func() []time.Time
+	// WaiterMoves, unless nil, returns the times at which a blocked command may have followed a key to another partition.
+	WaiterMoves func(key string) []time.Time
 	// Observe, unless nil, receives every call when it ends. It is not called concurrently, and must not block.
 	Observe func(Call)
 }

@@ -276,12 +276,6 @@ const undeliveredScript = `return redis.call('XRANGE', KEYS[1], '(' .. redis.cal
 
 // checkAll reads what is left in each set, and checks its history.
 func (q *queues) checkAll(c *client) {
-	var waiterMoves []time.Duration
-	if c.WaiterMoves != nil {
-		for _, at := range c.WaiterMoves() {
-			waiterMoves = append(waiterMoves, at.Sub(c.start))
-		}
-	}
 	served := false
 	for _, s := range q.all {
 		served = served || slices.ContainsFunc(s.pops, func(p *queuePop) bool { return p.waits && len(p.taken) > 0 })
@@ -289,10 +283,23 @@ func (q *queues) checkAll(c *client) {
 			return
 		}
 		s.healedAt, s.wrongClocks = c.healedAt, c.Conditions.WrongClocks
-		s.refusals, s.waiterMoves = c.Conditions.Refusals, waiterMoves
+		s.refusals, s.waiterMoves = c.Conditions.Refusals, s.readWaiterMoves(c)
 		c.fail(s.check()...)
 	}
 	c.require(served, "no blocking command received an element")
+}
+
+func (s *queueSet) readWaiterMoves(c *client) map[string][]time.Duration {
+	if c.WaiterMoves == nil {
+		return nil
+	}
+	moves := map[string][]time.Duration{}
+	for _, key := range s.keys {
+		for _, at := range slices.Concat(c.WaiterMoves(key), c.WaiterMoves(s.destination)) {
+			moves[key] = append(moves[key], at.Sub(c.start))
+		}
+	}
+	return moves
 }
 
 // readRest records the final content of each queue as if it had been popped.

@@ -28,7 +28,7 @@ type queueHistory struct {
 	crowded     bool
 	wrongClocks bool
 	refusals    []Period
-	waiterMoves []time.Duration
+	waiterMoves map[string][]time.Duration // by the key that they waited for
 	healedAt    time.Duration
 }
 
@@ -266,8 +266,10 @@ func (c *queueCheck) checkOvertaken(first *queuePop) {
 		return
 	}
 	// The order across a move is best effort (docs/partitions.md).
-	if slices.ContainsFunc(c.waiterMoves, func(at time.Duration) bool { return first.began < at && at < first.ended }) {
-		return
+	for _, key := range first.keys {
+		if slices.ContainsFunc(c.waiterMoves[key], func(at time.Duration) bool { return first.began < at && at < first.ended }) {
+			return
+		}
 	}
 	waitedUntil := first.unblock.began
 	if len(first.taken) > 0 {

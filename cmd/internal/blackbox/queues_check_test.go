@@ -113,7 +113,7 @@ func TestQueueHistories(t *testing.T) {
 	overtaken.refusals = nil
 	for at, want := range map[time.Duration]string{ms: WaitersServedInOrder, 8 * ms: "", 23 * ms: WaitersServedInOrder} {
 		t.Run(fmt.Sprint("waiters move at ", at), func(t *testing.T) {
-			overtaken.waiterMoves = []time.Duration{at}
+			overtaken.waiterMoves = map[string][]time.Duration{overtaken.pushes[0].key: {at}, "other": {8 * ms}}
 			expectOnly(t, want, overtaken.check())
 		})
 	}
