@@ -193,8 +193,11 @@ func (r *run) checkExpiredRemoved() {
 	putInEach(longestTTL)
 	limit := healLimit + 2*r.clockError()
 	for p := range r.partitions() {
-		hasExpiring := func(db uint8) bool { return r.peek(p, kv.Op{Kind: kv.Size, DB: db}).Expiring > 0 }
-		if r.eventually(limit, func() bool { return !slices.ContainsFunc(r.databases(), hasExpiring) }) {
+		mayHaveExpiring := func(db uint8) bool {
+			size := r.peek(p, kv.Op{Kind: kv.Size, DB: db})
+			return size.Code != kv.OK || size.Expiring > 0
+		}
+		if r.eventually(limit, func() bool { return !slices.ContainsFunc(r.databases(), mayHaveExpiring) }) {
 			continue
 		}
 		if r.clockError() > 0 {
