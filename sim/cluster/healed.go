@@ -216,7 +216,9 @@ func (r *run) audit(c actors.Ref, held *router.Holdings, until time.Duration) {
 			return
 		}
 		if h.Calls == 0 && h.Room < idleWindow {
-			r.growWindow(c)
+			for range min(h.Room, idleWindow-h.Room) { // a full window doubles with each round trip
+				r.growWindow(c)
+			}
 		}
 		r.world.After(auditPause, func() { r.audit(c, held, until) })
 	}})
