@@ -206,7 +206,7 @@ func (m *machine) hasMoved(qualified string) bool {
 // Served implements [peer.Awaitable].
 func (m *machine) Served(result []byte) bool {
 	reply, err := kv.DecodeReply(result)
-	return err == nil && len(reply.Results) == 1 && reply.Results[0].Code != kv.Absent
+	return err == nil && len(reply.Results) > 0 && reply.Results[0].Code != kv.Absent
 }
 
 // TakeEvents implements [peer.Emitting] with a [*kv.Events].

@@ -56,6 +56,9 @@ type Call struct {
 	Block bool
 	// Parked, if not nil, is called at most once, before Done, when a blocking call starts to wait. It must not block.
 	Parked func()
+	// Repeats is how many copies of a blocking command directly follow it in its pipeline. Those that need not wait may run
+	// with it. Repeated then says how many copies have a result after the command's own, or share its unknown outcome.
+	Repeats, Repeated int
 
 	// Results holds a result for each operation if Err is nil. Its bytes must not be changed.
 	Results []kv.Result
@@ -117,7 +120,7 @@ type form struct {
 func (a *Actor) submit(c *Call) {
 	c.begin(a)
 	c.bytes, c.args = sizeOf(c.Ops)
-	c.Results, c.Err = nil, nil
+	c.Results, c.Err, c.Repeated = nil, nil, 0
 	a.pending++
 	if err := c.validate(); err != nil {
 		a.reject(c, err)

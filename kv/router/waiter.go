@@ -2,6 +2,7 @@ package router
 
 import (
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
@@ -304,6 +305,9 @@ func (w *waiter) startPop(t *ticket, step message.WaitStep) {
 		t.line.partition.tickets.pops++
 		w.pop = &Call{Ops: []kv.Op{w.popOp(t.line)}, Timeout: w.call.Timeout, Done: t.popDone, ticket: t}
 	}
+	if step == message.Try && w.repeats() > 0 {
+		w.pop.Ops = slices.Repeat(w.pop.Ops, 1+w.repeats())
+	}
 	w.call.actor.submit(w.pop)
 }
 
@@ -326,9 +330,11 @@ func (t *ticket) popDone(pop *Call) {
 	}
 	failure, _ := pop.Err.(*Error)
 	switch {
-	case len(pop.Results) == 1 && pop.Results[0].Code != kv.Absent:
+	case len(pop.Results) > 0 && pop.Results[0].Code != kv.Absent:
 		t.joined = pop.ticket == nil // otherwise the leader has seen the result, and needs no Leave
-		w.finish(w.afterWaiting(pop.Results), nil)
+		results := servedResults(pop.Results)
+		w.call.Repeated = len(results) - 1
+		w.finish(w.afterWaiting(results), nil)
 		return
 	case pop.Err == errParked && w.step == message.Try: // it has served as a Join
 		t.sentAt = p.actor.now
@@ -336,6 +342,7 @@ func (t *ticket) popDone(pop *Call) {
 			t.moveTo(&p.tickets.sent)
 		}
 	case failure != nil && (!errors.Is(failure, ErrUnavailable) || errors.Is(failure, ErrDiskFull)):
+		w.noteFailedPop(pop, failure.Code)
 		w.finish(nil, failure)
 		return
 	default:
@@ -371,6 +378,7 @@ func (a *Actor) unblock(c *Call) {
 func (w *waiter) cancel(cause error) {
 	code := w.call.failureCode()
 	if pop := w.pop; pop != nil {
+		w.noteFailedPop(pop, code)
 		pop.Done = nil
 		if pop.ticket != nil {
 			pop.ticket.line.partition.tickets.pops--

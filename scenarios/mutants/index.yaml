@@ -1742,6 +1742,24 @@
   bug: a new waiter times out beside an element that is promised to an earlier waiter
   checks: [TestWaiting]
   package: kv/router
+- id: BQ05
+  bug: pipelined pops that have run with the first one run again
+  checks: [TestPipelinedPopsGetOneReplyEach]
+  package: kv/server/resp
+- id: BQ06
+  bug: the elements of pipelined pops that have run with the first one are dropped
+  scenarios: [hot-queues, blocking-pops]
+  checks: [queues-deliver-once, queues-keep-order]
+  frontend: true
+- id: BQ07
+  bug: the pipelined pops of a client that has waited overtake the next waiter
+  checks: [TestRepeatedPops]
+  package: kv/router
+- id: BQ08
+  bug: a pipelined pop that finds its queue empty does not wait
+  scenarios: [hot-queues, blocking-pops]
+  checks: [waits-end]
+  frontend: true
 - id: DB08
   bug: RESET keeps the selected database
   scenarios: [small-thresholds]

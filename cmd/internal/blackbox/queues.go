@@ -130,6 +130,12 @@ func (q *queues) operate(c *client, pushShare float64) {
 			steps[i] = s.drawBlockingPop(c, s.drawKeys(c), 1+c.rand.IntN(maxBatch), timeout)
 		}
 	}
+	// A worker with several free slots sends copies of its pop.
+	if last := steps[len(steps)-1]; last.pop != nil && last.pop.waits && c.rand.IntN(3) == 0 {
+		for range 1 + c.rand.IntN(maxBatch) {
+			steps = append(steps, queueStep{command: last.command, pop: new(*last.pop)})
+		}
+	}
 	s.send(c, w, steps...)
 }
 

@@ -33,6 +33,8 @@ type blockedCall struct {
 	reason   atomic.Int32 // the first unblockReason that was set
 	mu       sync.Mutex   // makes closing answered and interrupting the reader one atomic step
 	answered chan struct{}
+
+	repeatBytes int // the length of each copy that Repeats counts
 }
 
 // An unblockReason determines the reply of a command that is unblocked before its timeout.
@@ -62,6 +64,7 @@ func (r *request) block(op kv.Op) {
 	r.bytes = min(op.Bytes(), r.conn.server.sizes.ownBytes)
 	b, s := &blockedCall{command: r.spec, args: slices.Clone(r.args), answered: make(chan struct{})}, r.conn.server
 	b.Ops, b.Block = []kv.Op{op}, true
+	r.conn.offerRepeats(b)
 	r.addCall(&b.Call)
 	b.Parked = func() {
 		b.parked.Store(true)
@@ -80,7 +83,7 @@ func (r *request) block(op kv.Op) {
 // renderBlocked writes the popped element, even if the command was unblocked in the meantime, or the reason why nothing
 // was popped.
 func renderBlocked(w *reply.Writer, r *request) {
-	r.call.Results = r.blocked.Results
+	r.call.Results = r.blocked.Results[:1]
 	switch reason := unblockReason(r.blocked.reason.Load()); {
 	case r.result().Code != kv.Absent:
 		renderData(w, r)
@@ -139,6 +142,7 @@ func (c *conn) receiveBlocked(b *blockedCall) error {
 	if unblockReason(b.reason.Load()) == asClosed {
 		return net.ErrClosed // the client would mistake the next reply for this command's reply
 	}
+	c.skipRepeats(b)
 	c.blocked.Store(nil)
 	return nil
 }

@@ -128,6 +128,8 @@ func (w *replyWriter) encodeReplies() (out output, more bool) {
 		r.alone = r.alone && w.next == len(w.taken) && !w.mayBeFollowed(r)
 		if r.series != nil {
 			w.encodeSeries(r)
+		} else if r.blocked != nil {
+			w.encodeRepeats(r)
 		}
 		begin := len(w.encoder.Buf)
 		if long {
@@ -161,6 +163,14 @@ func (w *replyWriter) encodeReplies() (out output, more bool) {
 	}
 	out.buf, w.encoder.Buf = w.encoder.Buf, nil
 	return out, more
+}
+
+// encodeEarlierReply encodes a reply other than the last of a request that stands for several commands.
+func (w *replyWriter) encodeEarlierReply(r *request) {
+	begin := len(w.encoder.Buf)
+	r.encodeReply(&w.encoder)
+	w.server.failures.count(w.encoder.Buf[begin:])
+	w.server.stats.countError(r.spec, true, w.encoder.Buf[begin:])
 }
 
 // countHits returns how many results of a read have found their key.

@@ -77,10 +77,7 @@ func (r *request) commands() int {
 func (w *replyWriter) encodeSeries(r *request) {
 	w.server.stats.countCalls(r.spec, uint64(len(r.call.Ops)-1), r.took())
 	for len(r.call.Ops) > 1 {
-		begin := len(w.encoder.Buf)
-		r.encodeReply(&w.encoder)
-		w.server.failures.count(w.encoder.Buf[begin:])
-		w.server.stats.countError(r.spec, true, w.encoder.Buf[begin:])
+		w.encodeEarlierReply(r)
 		r.call.Ops = r.call.Ops[1:]
 		if r.call.Err == nil {
 			r.call.Results = r.call.Results[1:]
