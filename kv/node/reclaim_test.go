@@ -59,6 +59,26 @@ func TestIdleNodeReleasesLogsAndGarbage(t *testing.T) {
 	}
 }
 
+func TestShortPauseReturnsOnlyTheMemoryOfDeletedData(t *testing.T) {
+	returned := 0
+	c, write := newLoadedNode(t, func() { returned++ })
+	const keys = 8
+	for i := range 4 * keys {
+		write(i%keys, 1<<20)
+	}
+	c.world.Run(10 * time.Second)
+	if snapshot := c.status(1).Replicas[0].Raft.Snapshot; snapshot == 0 || returned > 0 {
+		t.Errorf("after overwrites, the snapshot is %d, and memory was returned %d times", snapshot, returned)
+	}
+	for key := range keys {
+		write(key, 0)
+	}
+	c.world.Run(10 * time.Second)
+	if returned == 0 {
+		t.Error("the memory of the emptied values was not returned")
+	}
+}
+
 // The load is small in relation to the log, as any load is on a node that is large enough.
 func TestSteadyLoadIsNotIdle(t *testing.T) {
 	c, write := newLoadedNode(t, nil)

@@ -13,6 +13,8 @@ type idleness struct {
 	// Since the last plan with Shrunk.
 	peakBytes  int64 // of logs and states
 	churnBytes int64 // the sum of tickBytes
+
+	peakDataBytes int64 // of states alone, since the node was last rested
 }
 
 const (
@@ -36,6 +38,7 @@ func (p *Planner) reclaimIfIdle() {
 	idle, l := &p.idleness, &p.ledger
 	held := l.data + l.log
 	idle.peakBytes = max(idle.peakBytes, held)
+	idle.peakDataBytes = max(idle.peakDataBytes, l.data)
 	idle.churnBytes += idle.tickBytes
 	obsolete, unused := l.reclaimable()-l.grown, max(idle.peakBytes-held, idle.churnBytes)
 	idle.ticks++
@@ -52,8 +55,10 @@ func (p *Planner) reclaimIfIdle() {
 		least = min(least, l.Capacity/16)
 	}
 	rested := idle.ticks >= restedAfter
-	if !rested {
-		unused = idle.peakBytes - held
+	if rested {
+		idle.peakDataBytes = l.data
+	} else { // a log that a snapshot has shortened grows again with the next writes
+		unused = min(idle.peakBytes-held, idle.peakDataBytes-l.data)
 	}
 	if unused >= max(least, idle.peakBytes/8) {
 		idle.peakBytes, idle.churnBytes, p.plan.Shrunk = held, 0, true
