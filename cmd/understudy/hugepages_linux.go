@@ -24,27 +24,39 @@ func mergePages(collected <-chan struct{}) {
 	if !bytes.Contains(mode, []byte("[madvise]")) || strings.Contains(os.Getenv("GODEBUG"), "disablethp=1") {
 		return
 	}
+	merged := mergeTimes{}
 	for range collected {
 		began := time.Now()
 		maps, _ := os.ReadFile("/proc/self/maps")
 		for line := range strings.Lines(string(maps)) {
 			var from, to uintptr
 			if _, err := fmt.Sscanf(line, "%x-%x rw-p 00000000 00:00 0", &from, &to); err == nil {
-				mergeResident(from, to)
+				merged.mergeResident(from, to)
 			}
 		}
 		time.Sleep(max(time.Second, 20*time.Since(began)))
 	}
 }
 
+// mergeTimes holds when the huge page at each address was last merged.
+type mergeTimes map[uintptr]time.Time
+
+// mergeInterval is the shortest time between two merges of one page. The runtime keeps returning parts of the pages that
+// hold logs and buffers to the system, which splits those pages again.
+const mergeInterval = time.Minute
+
 // mergeResident merges each huge page in an address range whose small pages are nearly all resident. Linux before 6.1 declines,
 // as does a kernel without a free huge page.
-func mergeResident(from, to uintptr) {
+func (m mergeTimes) mergeResident(from, to uintptr) {
 	resident := make([]byte, hugePageBytes/os.Getpagesize())
 	for at := (from + hugePageBytes - 1) &^ (hugePageBytes - 1); at+hugePageBytes <= to; at += hugePageBytes {
+		if time.Since(m[at]) < mergeInterval {
+			continue
+		}
 		_, _, errno := unix.Syscall(unix.SYS_MINCORE, at, hugePageBytes, uintptr(unsafe.Pointer(&resident[0])))
 		if errno == 0 && bytes.Count(resident, []byte{0}) <= len(resident)/16 {
 			unix.Syscall(unix.SYS_MADVISE, at, hugePageBytes, unix.MADV_COLLAPSE)
+			m[at] = time.Now()
 		}
 	}
 }
