@@ -150,9 +150,11 @@ func (s *Store) Apply(stamp uint64, command []byte) []byte {
 	s.sessions.expire(stamp)
 	steps := s.steps
 	s.results, s.env.Sum = s.results[:0], 0
+	// Hashing comes first, because it loads the command into the CPU's cache faster than decoding does.
+	hash := mixBytes(mix(s.hash, stamp), command)
 	reply := s.execute(command)
 	s.work += uint64(len(s.command.Ops)) + (s.steps-steps)/stepsPerOperation
-	s.hash = mixBytes(mix(s.hash, stamp), command)
+	s.hash = hash
 	if s.level < LargeLevel {
 		s.hash = mixBytes(s.hash, reply)
 	} else {
