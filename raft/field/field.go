@@ -149,7 +149,7 @@ func (r *Reader) Next() bool {
 	r.Number, r.kind = protowire.Number(tag>>3), protowire.Type(tag&7)
 	value, size := rest[tagSize:], 0 // the size is set for numbers of the common lengths
 	switch {
-	case r.kind != protowire.VarintType:
+	case r.kind != protowire.VarintType && r.kind != protowire.BytesType:
 	case value[0] < 1<<7:
 		r.number, size = uint64(value[0]), 1
 	case len(value) > 1 && value[1] < 1<<7:
@@ -169,6 +169,13 @@ func (r *Reader) Next() bool {
 	}
 	if size == 0 {
 		return r.take(rest, tagSize) || r.fail()
+	}
+	if r.kind == protowire.BytesType { // the number is the length
+		if r.number > uint64(len(value)-size) {
+			return r.fail()
+		}
+		r.bytes = value[size:][:r.number]
+		size += len(r.bytes)
 	}
 	r.next += tagSize + size
 	return true
