@@ -8,13 +8,10 @@ import (
 // Copies of a blocking command that directly follow it in a pipeline may run with it: see [router.Call.Repeats]. They stay
 // unparsed until the store has reported how many of them have run.
 
-// maxRepeats bounds the reply of one blocking call.
-const maxRepeats = 31
-
 // offerRepeats counts the copies that follow a blocking command.
 func (c *conn) offerRepeats(b *blockedCall) {
 	var room [maxPeekedArgs][]byte
-	for offset := 0; b.Repeats < maxRepeats && c.isPlain(); {
+	for offset := 0; b.Repeats < c.server.sizes.maxRepeats && c.isPlain(); {
 		args, end := c.parser.peek(room[:0], offset)
 		if end == 0 || !slices.EqualFunc(args, b.args, bytes.Equal) {
 			return

@@ -77,6 +77,7 @@ const (
 	maxBatchOps    = 128
 	maxBatchBytes  = 256 << 10
 	maxOpenBatches = 64 // open at a time, each for a different partition
+	maxRepeats     = 31 // copies of a blocking command that share its call
 )
 
 // sizes holds the thresholds of the same names, reduced by [Config.Scale].
@@ -87,6 +88,7 @@ type sizes struct {
 	stepsInFlight                            int64
 	longResultBytes, ownResultBytes          int
 	maxBatchOps, maxBatchBytes               int
+	maxRepeats                               int
 	maxOpenBatches, keysPagesInFlight        int
 }
 
@@ -105,6 +107,7 @@ func scaledSizes(s scale.Percent) sizes {
 		maxBatchOps:       s.Count(maxBatchOps),
 		maxBatchBytes:     s.Bytes(maxBatchBytes),
 		maxOpenBatches:    s.Count(maxOpenBatches),
+		maxRepeats:        s.Count(maxRepeats),
 		keysPagesInFlight: s.Count(keysPagesInFlight),
 	}
 }
