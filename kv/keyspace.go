@@ -31,6 +31,7 @@ type keyspace struct {
 	valueBytes int    // the longest value that it may return
 	padding    int    // bytes of zeros that it may still write
 	dry        bool   // all its changes will be undone, so they are not observed
+	bulk       bool   // the current command has at least bulkOps operations
 	undoable   bool   // changes are recorded for undo
 	changes    []change
 	edits      collection.Undo // the undo log of the collections in changes
@@ -67,12 +68,20 @@ func (k *keyspace) find(key []byte) *record {
 	return nil
 }
 
+// insert returns an empty record for a key that is absent.
+func (k *keyspace) insert(key []byte) *record {
+	if k.bulk {
+		return k.records.insertInBulk(key)
+	}
+	return k.records.insert(key)
+}
+
 // writable returns the record that the current command may change. That is old, after its content has been saved for
 // the snapshot and for undo as needed, or a new record if old is nil.
 func (k *keyspace) writable(key []byte, old *record) *record {
 	k.mustWrite()
 	if old == nil {
-		old = k.records.insert(key)
+		old = k.insert(key)
 		k.notifyCreated(key)
 	} else if k.records.snapshot != nil {
 		k.records.snapshot.keep(old)

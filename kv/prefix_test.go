@@ -44,7 +44,7 @@ func insertAll(t *table, keys []string) {
 func TestInsertReadsFewOtherKeys(t *testing.T) {
 	const old, added = 8000, 1000
 	for shape, name := range keyShapes {
-		for way, fill := range map[string]func(*table, []string){"inserted": insertAll, "loaded": fillSorted} {
+		for way, fill := range map[string]func(*table, []string){"inserted": insertAll, "bulk": insertAllInBulk, "loaded": fillSorted} {
 			table, read := newTable(), map[recordID]bool{}
 			table.order = btree.NewG(degree, func(a, b orderItem) bool {
 				if p, q := table.stems.align(a.prefix(), b.prefix()); p == q {

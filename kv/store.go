@@ -190,6 +190,7 @@ func (s *Store) execute(command []byte) []byte {
 		s.advanceClock(c)
 	}
 	s.setCeiling(c.ceiling)
+	s.bulk = len(c.Ops) >= s.scale.Count(bulkOps)
 	s.env.Now, s.env.Random, s.env.Summing = s.clock, mix(s.hash, s.stamp), s.level >= LargeLevel
 	if s.level >= LargeLevel {
 		s.env.Random = mix(c.Session.ID, s.stamp)

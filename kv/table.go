@@ -75,6 +75,7 @@ type table struct {
 	frozen   *btree.BTreeG[orderItem] // order as it was at the call of freeze, or nil
 	snapshot *recordSnapshot          // the snapshot for which the table is frozen, or nil
 
+	unordered []newKey // see [table.insertInBulk]
 	stems     stems
 	ties      int  // comparisons so far in which both items had the same prefix
 	ascending bool // a filler is at work, so IDs are in the order of their keys
@@ -112,7 +113,7 @@ func (t *table) item(id recordID) orderItem {
 	return newOrderItem(id, p)
 }
 
-func (t *table) len() int { return t.order.Len() }
+func (t *table) len() int { return t.order.Len() + len(t.unordered) }
 
 func (t *table) at(id recordID) *record { return &t.pages[id/pageRecords][id%pageRecords] }
 
@@ -163,13 +164,21 @@ const tiesPerStem = 4
 func (t *table) insert(key []byte) *record {
 	id, r := t.create(key)
 	t.index(id, hashKey(key))
-	p, extensible := t.stems.prefixOf(r.key)
-	before := t.ties
-	t.order.ReplaceOrInsert(newOrderItem(id, p))
-	if extensible && t.ties-before >= tiesPerStem {
-		t.addStem(newOrderItem(id, p))
-	}
+	t.addToOrder(t.newKey(id))
 	return r
+}
+
+func (t *table) newKey(id recordID) newKey {
+	p, extensible := t.stems.prefixOf(t.at(id).key)
+	return newKey{newOrderItem(id, p), extensible}
+}
+
+func (t *table) addToOrder(k newKey) {
+	before := t.ties
+	t.order.ReplaceOrInsert(k.orderItem)
+	if k.extensible && t.ties-before >= tiesPerStem {
+		t.addStem(k.orderItem)
+	}
 }
 
 // addStem makes the prefix of an item a stem, and gives its neighbors their longer prefixes. Most later searches in the
@@ -293,6 +302,7 @@ func (t *table) pick(seed uint64) *record {
 			return r
 		}
 	}
+	t.completeOrder()
 	first, _ := t.order.Min()
 	return t.at(first.id)
 }
@@ -313,6 +323,7 @@ func (t *table) allocate() (id recordID) {
 
 // delete removes a key that is present.
 func (t *table) delete(key []byte) {
+	t.completeOrder()
 	id, collided := t.collided[string(key)]
 	if collided {
 		delete(t.collided, string(key))
@@ -345,7 +356,10 @@ func (t *table) release(id recordID) {
 
 // ascend visits the records from a key on, until visit returns false. visit may call get, but no other method of the
 // table.
-func (t *table) ascend(from string, visit func(*record) bool) { t.walk(t.order, from, visit) }
+func (t *table) ascend(from string, visit func(*record) bool) {
+	t.completeOrder()
+	t.walk(t.order, from, visit)
+}
 
 // ascendFrozen is ascend for the records that existed when freeze was called.
 func (t *table) ascendFrozen(from string, visit func(*record) bool) { t.walk(t.frozen, from, visit) }
@@ -398,7 +412,10 @@ func (t *table) prefetchRecords(ids []recordID, valueBytes int) (sum byte) {
 
 // freeze captures the current set of records in constant time. Until thaw they keep their addresses, even if they are
 // deleted.
-func (t *table) freeze() { t.frozen = t.order.Clone() }
+func (t *table) freeze() {
+	t.completeOrder()
+	t.frozen = t.order.Clone()
+}
 
 func (t *table) thaw() {
 	for _, id := range t.held {
