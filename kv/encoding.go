@@ -130,7 +130,9 @@ func (c *entry) decodePaced(b []byte, p pacer) error {
 	if len(b) > l.commandBytes {
 		return fmt.Errorf("%w: command of %d bytes", ErrCorrupt, len(b))
 	}
-	if c.Large {
+	if c.Large && cap(c.Ops) > 0 && len(b) <= maxBriefBytes {
+		prefetchAll(b)
+	} else if c.Large {
 		c.Ops = slices.Grow(c.Ops, min(countFields(b, 2), l.ops))
 	}
 	r := field.NewReader(b)
@@ -162,6 +164,17 @@ func (c *entry) decodePaced(b []byte, p pacer) error {
 		}
 	}
 	return corrupt(&r)
+}
+
+// prefetchAll loads b into the CPU's cache. A decoder skips over values, and would wait for one cache line after another.
+// The result only keeps the compiler from removing the loads.
+//
+//go:noinline
+func prefetchAll(b []byte) (sum byte) {
+	for i := 0; i < len(b); i += cacheLineBytes {
+		sum += b[i]
+	}
+	return sum
 }
 
 // countFields returns how often a message has a field.

@@ -26,11 +26,14 @@ type cancelled struct{}
 // bytesPerStep converts bytes that are copied or hashed into steps.
 const bytesPerStep = 32
 
-// StartApply returns the job that does what [Store.Apply] does, or nil if the command is not large. Until the job has
-// ended, the store holds a part of the command's effect: it must not be read or changed, and no snapshot may begin. A
-// snapshot that is in progress may continue. Cancelling the job leaves the store unusable.
+// StartApply returns the job that does what [Store.Apply] does, or nil if the command is not large or is known to be
+// brief. Until the job has ended, the store holds a part of the command's effect: it must not be read or changed, and no
+// snapshot may begin. A snapshot that is in progress may continue. Cancelling the job leaves the store unusable.
 func (s *Store) StartApply(stamp uint64, command []byte) *Job {
-	return s.start(command, func() ([]byte, bool) { return s.Apply(stamp, command), true })
+	if !isLarge(command) || s.isBriefStep(stamp, command) {
+		return nil
+	}
+	return s.start(func() ([]byte, bool) { return s.Apply(stamp, command), true })
 }
 
 // StartRead returns the job that does what [Store.ReadAt] does, or nil if the query is not large. Until the job
@@ -43,7 +46,7 @@ func (s *Store) StartRead(query []byte, now uint64) *Job {
 	s.mustBeWhole()
 	// The view has the same keys, and scratch space of its own.
 	view := &Store{keyspace: s.keyspace, reads: s.reads, scripts: s.scripts, place: s.place, scale: s.scale}
-	return view.start(query, func() ([]byte, bool) {
+	return view.start(func() ([]byte, bool) {
 		reply, ok := view.ReadAt(query, now)
 		s.observed = view.observed
 		s.steps += view.steps
@@ -60,10 +63,7 @@ func isLarge(command []byte) bool {
 	return r.Next() && r.Number == largeField
 }
 
-func (s *Store) start(command []byte, work func() ([]byte, bool)) *Job {
-	if !isLarge(command) {
-		return nil
-	}
+func (s *Store) start(work func() ([]byte, bool)) *Job {
 	j := new(Job)
 	j.resume, j.stop = iter.Pull(func(yield func(struct{}) bool) {
 		defer func() {
