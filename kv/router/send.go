@@ -98,6 +98,9 @@ func (p *partition) send(ctx actors.Context, c *Call) {
 		return
 	}
 	q.Relay = p.relayed
+	if q.Read && c.Session != nil {
+		q.Close = c.Session.Position()
+	}
 	c.moveTo(atLeader)
 	ctx.Send(actors.Ref{Node: p.leader, Name: p.peer}, q)
 }

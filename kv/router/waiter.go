@@ -287,6 +287,12 @@ func (w *waiter) lastProgress() time.Duration {
 
 func (w *waiter) expire(actors.Context) { w.advance() }
 
+// newPop returns a call that runs the waiter's command once. Even in a session, only the leader may answer it.
+func (w *waiter) newPop(op kv.Op, done func(*Call)) *Call {
+	s := w.call.Session
+	return &Call{Ops: []kv.Op{op}, Timeout: w.call.Timeout, Session: s, Linearizable: s != nil, Done: done}
+}
+
 // startPop sends the command of a ticket. The others leave their lines meanwhile, which they would hold up.
 func (w *waiter) startPop(t *ticket, step message.WaitStep) {
 	for i := range w.tickets {
@@ -300,10 +306,11 @@ func (w *waiter) startPop(t *ticket, step message.WaitStep) {
 	t.joined, w.step = true, step
 	// Only the first key of a command such as BLPOP can be popped without looking at any other key.
 	if w.spans && (!t.line.shared || t != &w.tickets[0]) {
-		w.pop = &Call{Ops: []kv.Op{w.wholeOp()}, Timeout: w.call.Timeout, Done: t.popDone}
+		w.pop = w.newPop(w.wholeOp(), t.popDone)
 	} else {
 		t.line.partition.tickets.pops++
-		w.pop = &Call{Ops: []kv.Op{w.popOp(t.line)}, Timeout: w.call.Timeout, Done: t.popDone, ticket: t}
+		w.pop = w.newPop(w.popOp(t.line), t.popDone)
+		w.pop.ticket = t
 	}
 	if step == message.Try && w.repeats() > 0 {
 		w.pop.Ops = slices.Repeat(w.pop.Ops, 1+w.repeats())

@@ -38,7 +38,7 @@ func (l *line) isForStreams() bool { return l.kind == uint8(collection.StreamTyp
 
 // startFirstRead sends the command of a waiter that has no place yet. It counts as the waiter's pop.
 func (w *waiter) startFirstRead() {
-	w.pop = &Call{Ops: w.call.Ops, Timeout: w.call.Timeout, Done: w.firstReadDone}
+	w.pop = w.newPop(w.call.Ops[0], w.firstReadDone)
 	w.call.actor.submit(w.pop)
 }
 

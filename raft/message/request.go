@@ -44,6 +44,9 @@ type Request struct {
 	// Reached, unless zero, makes a query a session read. Any replica may answer it whose state is closed up to this
 	// stamp: see [raft.Output.Closed]. Until the group's log enables that, only the leader answers.
 	Reached raft.Stamp
+	// Close, unless zero, makes a linearizable query also wait until the state is closed up to this stamp. A session needs
+	// that, or a write that the query has missed could be stamped below the session's position.
+	Close raft.Stamp
 	// AtFollower lets a follower answer a linearizable query from its own state: see [raft.Input.FollowerReads].
 	AtFollower bool
 	// LogFrom, unless zero, asks any replica for the entries that it has applied from this index on. The answer is a [Log].
@@ -67,6 +70,7 @@ func (q Request) AppendTo(b []byte) []byte {
 	b = field.AppendNumber(b, 24, uint64(q.LogFrom))
 	b = field.AppendNumber(b, 30, uint64(q.SnapshotFrom))
 	b = field.AppendBool(b, 31, q.AtFollower)
+	b = field.AppendNumber(b, 32, uint64(q.Close))
 	return q.Wait.appendTo(appendRef(b, 6, q.Client))
 }
 
@@ -107,6 +111,8 @@ func DecodeRequest(b []byte) (Request, error) {
 			q.SnapshotFrom = raft.Index(d.Uint())
 		case 31:
 			q.AtFollower = d.Bool()
+		case 32:
+			q.Close = raft.Stamp(d.Uint())
 		}
 	}
 	return q, d.Err("request")

@@ -14,7 +14,7 @@
 // The readTable in read.go owns all reads, and has one queue for each waitReason:
 //
 //   - forClosedStamp: a session read waits until the applied state is closed up to its session's position. A follower
-//     that has nothing left to apply answers NotLeader instead.
+//     that has nothing left to apply answers NotLeader instead. A read with [message.Request.Close] waits here too.
 //   - forLeadership: the next step takes the read and confirms, by its lease or by a round of heartbeats, that this
 //     replica still leads. If it does not, the answer is NotLeader. For a read with [message.Request.AtFollower], a
 //     follower instead asks its leader for the commit index, and waits until that is delivered.
@@ -29,8 +29,8 @@
 // A readEvent moves a read to another queue, and Peer.moveRead chooses the queue:
 //
 //	Event                From                          To
-//	arrived              (new)                         forClosedStamp for a session read, else forLeadership
-//	stampClosed          forClosedStamp                forBacklog; forLeadership until the log enables session reads
+//	arrived              (new)                         forClosedStamp for a read with a position, else forLeadership
+//	stampClosed          forClosedStamp                forBacklog; forLeadership if the read has to be linearizable
 //	leadershipConfirmed  forLeadership, then the step  forBacklog
 //	foundSlow            forBacklog                    forSlowTurn
 //	jobCancelled         (running)                     forSlowTurn

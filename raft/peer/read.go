@@ -12,16 +12,18 @@ import (
 
 // A read is a query that has not been answered yet. The package comment lists its stages.
 type read struct {
-	number     uint64 // identifies it in [raft.Input.Reads]
-	client     client
-	query      []byte
-	atFollower bool          // see [message.Request.AtFollower]
-	reached    raft.Stamp    // the session's position, or zero for a linearizable read
-	at         raft.Stamp    // the wall clock at its first attempt, or zero
-	lockedAt   time.Duration // when it last met a lock
+	number       uint64 // identifies it in [raft.Input.Reads]
+	client       client
+	query        []byte
+	atFollower   bool       // see [message.Request.AtFollower]
+	reached      raft.Stamp // the session's position, or zero
+	linearizable bool
+	at           raft.Stamp    // the wall clock at its first attempt, or zero
+	lockedAt     time.Duration // when it last met a lock
 }
 
-func (r *read) inSession() bool { return r.reached != 0 }
+// inSession reports whether r is a session read, which any replica may answer.
+func (r *read) inSession() bool { return r.reached != 0 && !r.linearizable }
 
 // A waitReason says why a read cannot be answered yet.
 type waitReason int
@@ -55,9 +57,9 @@ const (
 func (p *Peer) moveRead(r *read, e readEvent) {
 	var reason waitReason
 	switch {
-	case e == arrived && r.inSession():
+	case e == arrived && (r.inSession() || r.reached > max(p.sessions.closed, p.appliedStamp)):
 		reason = forClosedStamp
-	case e == arrived, e == stampClosed && !p.servesSessions():
+	case e == arrived, e == stampClosed && (r.linearizable || !p.servesSessions()):
 		reason = forLeadership
 	case e == stampClosed, e == leadershipConfirmed, e == tickAnswered:
 		reason = forBacklog
@@ -120,7 +122,7 @@ func (p *Peer) receiveRead(q *message.Request, c client) {
 	p.reads.lastNumber++
 	r := &read{number: p.reads.lastNumber, client: c, query: q.Body, atFollower: q.AtFollower}
 	if p.sequential != nil {
-		r.reached = q.Reached
+		r.reached, r.linearizable = max(q.Reached, q.Close), q.Reached == 0
 	}
 	p.reads.byNumber[r.number] = r
 	p.moveRead(r, arrived)

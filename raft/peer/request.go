@@ -51,8 +51,8 @@ func (p *Peer) receiveRequest(ctx actors.Context, q message.Request, c client) {
 		p.respond(ctx, c, refusal("a request of %d bytes exceeds the limit of %d bytes", len(q.Body), MaxBodyBytes))
 	case !q.Read && q.Seen > raft.MaxStamp: // no stamp is left above it
 		p.respond(ctx, c, refusal("the request's timestamp %d exceeds the limit of %d", q.Seen, raft.MaxStamp))
-	case q.Reached > raft.MaxStamp:
-		p.respond(ctx, c, refusal("the session's position %d exceeds the limit of %d", q.Reached, raft.MaxStamp))
+	case max(q.Reached, q.Close) > raft.MaxStamp:
+		p.respond(ctx, c, refusal("the session's position %d exceeds the limit of %d", max(q.Reached, q.Close), raft.MaxStamp))
 	case p.pendingRequests() >= p.config.MaxPending && !release: // the pending requests may be waiting for the release
 		p.respond(ctx, c, overloaded)
 	case !p.hasState(), premature && p.leadingTerm() == 0:

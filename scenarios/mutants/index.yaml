@@ -1760,6 +1760,10 @@
   scenarios: [hot-queues, blocking-pops]
   checks: [waits-end]
   frontend: true
+- id: BQ09
+  bug: a blocking read in a session misses a write that is then stamped below the session's position
+  checks: [TestWriteIsOrderedAfterASessionsLinearizableRead]
+  package: kv/router
 - id: DB08
   bug: RESET keeps the selected database
   scenarios: [small-thresholds]
