@@ -27,22 +27,23 @@ import (
 type monitor struct {
 	limitedDisks bool // volumes can fill up
 
-	world     *sim.World
-	consensus *check.Consensus
-	contract  *check.Contract
-	protocol  *check.Protocol
-	transfers *check.Transfers
-	rounds    *check.Rounds // nil if there can be only one partition
-	report    func(check.Violation)
-	excused   map[actors.NodeID]bool // nodes that were given a reason to halt
-	onOldCopy actors.NodeID          // this node may also halt, as long as it runs on an older copy of its disk
-	hidden    actors.NodeID          // the node in [quarantine]
-	leaders   map[check.Group]check.Node
-	newest    map[check.Group]peer.StateMachine // the machine that was the first to apply the last entry
-	copies    *diskCopies                       // is notified of each heartbeat
-	copied    []byte                            // the current command, as the state machine gets it
-	overload  *overloadWatch
-	jobs      []*observedJob // the jobs that have not ended
+	world       *sim.World
+	consensus   *check.Consensus
+	contract    *check.Contract
+	protocol    *check.Protocol
+	transfers   *check.Transfers
+	rounds      *check.Rounds // nil if there can be only one partition
+	report      func(check.Violation)
+	excused     map[actors.NodeID]bool // nodes that were given a reason to halt
+	onOldCopy   actors.NodeID          // this node may also halt, as long as it runs on an older copy of its disk
+	hidden      actors.NodeID          // the node in [quarantine]
+	leaders     map[check.Group]check.Node
+	leaderLives map[check.Group]uint64            // the incarnation in which each of those leaders was last heard
+	newest      map[check.Group]peer.StateMachine // the machine that was the first to apply the last entry
+	copies      *diskCopies                       // is notified of each heartbeat
+	copied      []byte                            // the current command, as the state machine gets it
+	overload    *overloadWatch
+	jobs        []*observedJob // the jobs that have not ended
 	// relayed counts the answers without a leader that a follower has received and has yet to pass on.
 	atFollower map[check.ReadID]bool // the reads with [message.Request.AtFollower]
 	relayed    map[check.ReadID]int
@@ -85,6 +86,7 @@ func newMonitor(w *sim.World, snapshots snapshot.Config, report func(check.Viola
 		atFollower:   map[check.ReadID]bool{},
 		relayed:      map[check.ReadID]int{},
 		leaders:      map[check.Group]check.Node{},
+		leaderLives:  map[check.Group]uint64{},
 	}
 	o.consensus.Epoch = raft.StampOf(w.Epoch())
 	o.consensus.Clock = func(n check.Node) raft.Stamp { return raft.StampOf(w.Clock(actors.NodeID(n)).Wall()) }
@@ -248,7 +250,7 @@ func (o *monitor) sentRaft(g check.Group, m *raft.Message) {
 	o.consensus.MessageSent(g, m.From)
 	switch m.Kind {
 	case raft.AppendEntries, raft.Heartbeat, raft.Quiesce:
-		o.leaders[g] = m.From
+		o.leaders[g], o.leaderLives[g] = m.From, o.world.Incarnation(actors.NodeID(m.From))
 		o.consensus.Led(g, m.From, m.Term)
 		if m.Kind != raft.Quiesce { // a Quiesce carries the end of the log instead
 			o.consensus.CommitIndexSent(g, *m)

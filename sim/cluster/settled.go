@@ -160,6 +160,9 @@ func (r *run) findWork() (rule string, err error) {
 		if leader := r.leaderOf(p); ring.NodeID(leader) != owners[0] {
 			return check.LeadersSpread, fmt.Errorf("node %d leads partition %d, but the ring prefers node %d", leader, p, owners[0])
 		}
+		if len(owners) > 1 && r.monitor.leaderLives[groupAt(p)] != r.world.Incarnation(actors.NodeID(owners[0])) {
+			return check.LeadersSpread, fmt.Errorf("node %d has not led partition %d since its restart", owners[0], p)
+		}
 	}
 	if r.lacksLevel() {
 		return check.MovesEnd, fmt.Errorf("not all partitions have reached feature level %d", r.newestLevel())
