@@ -116,7 +116,8 @@ type entry struct {
 	time uint64   // see WithTime; zero means the time of the entry's stamp
 	args [][]byte // the arguments of all its operations
 
-	ceiling ceiling // see WithCeiling
+	ceiling     ceiling // see WithCeiling
+	dryRunLevel uint64  // of a pending step, if the feature level has risen since
 
 	busyFor int // how many more short commands may follow before the buffers of a long batch are dropped
 }
@@ -161,6 +162,8 @@ func (c *entry) decodePaced(b []byte, p pacer) error {
 			c.After = readPosition(&r, c.After)
 		case 13:
 			c.Assumes = r.Uint()
+		case dryRunLevelField:
+			c.dryRunLevel = r.Uint()
 		}
 	}
 	return corrupt(&r)

@@ -67,7 +67,11 @@ func RaiseCommand(level uint64) []byte { return field.AppendNumber(nil, raiseFie
 func (s *Store) raise(command []byte) bool {
 	r := field.NewReader(command)
 	if r.Next() && r.Number == raiseField {
-		s.level = max(s.level, uint64(r.Int(Level)))
+		level := uint64(r.Int(Level))
+		if s.level < level && level >= StandaloneLevel {
+			s.participant.keepLevel(s.level)
+		}
+		s.level = max(s.level, level)
 	}
 	if !r.Failed() && s.level >= ApplicationLevel && r.Next() && r.Number == placementField {
 		if place, valid := placementOf(r.Uint(), s.level); valid {

@@ -1,6 +1,11 @@
 package kv
 
-import "github.com/understudy-kv/understudy/raft/field"
+import (
+	"cmp"
+	"slices"
+
+	"github.com/understudy-kv/understudy/raft/field"
+)
 
 // A participant is what a store knows about the round that it takes part in.
 type participant struct {
@@ -8,6 +13,17 @@ type participant struct {
 	// pending is nil, or the encoded command that makes the changes of that step: its header and its writes.
 	pending []byte
 	brief   bool // pending is known to be little work; this is not replicated
+}
+
+// dryRunLevelField holds [entry.dryRunLevel].
+const dryRunLevelField = 14
+
+// keepLevel is called before the feature level rises. The pending step must still run as it did in its dry run, whose
+// results its callers get.
+func (p *participant) keepLevel(level uint64) {
+	if p.pending != nil && countFields(p.pending, dryRunLevelField) == 0 {
+		p.pending = field.AppendNumber(slices.Clip(p.pending), dryRunLevelField, level)
+	}
 }
 
 // step runs a [Step].
@@ -169,6 +185,7 @@ func (s *Store) runForReal(pending []byte) (steps uint64) {
 	defer s.setTime(h.Time)()
 	left := s.env.Steps
 	s.setBudget(&e.Command, largeLimits.steps, MaxLargeReplyBytes)
+	s.env.Level = cmp.Or(e.dryRunLevel, s.level)
 	seeds := seeder{seed: h.Seed}
 	for i := 1; i < len(e.Ops); i++ {
 		if i%prefetchKeys == 1 {
@@ -185,6 +202,7 @@ func (s *Store) runForReal(pending []byte) (steps uint64) {
 			s.removeIfExpired(o.Key)
 		}
 	}
+	s.env.Level = s.level
 	s.work += uint64(len(e.Ops))
 	steps, s.env.Steps = uint64(largeLimits.steps-s.env.Steps), left
 	return steps

@@ -234,6 +234,19 @@ func TestSnapshotKeepsAPendingStep(t *testing.T) {
 	}
 }
 
+func TestPendingStepRunsAtTheLevelOfItsDryRun(t *testing.T) {
+	const before, inOrder = "*2 $1 b $1 a", "*2 $1 a $1 b"
+	c := newParticipant(t)
+	c.logs("ok :2 "+before, stepOps(stepID(1, 1), StepID{}, "hset h a 1 b 1", "hkeys h")...)
+	c.raise(StandaloneLevel)
+	c.store = loaded(t, c.store, all(c.store.Snapshot(), 7))
+	c.logs("ok", stepOps(stepID(2, 0), stepID(1, 1))...)
+	c.reads(before, "hkeys h")
+	c.logs("ok :2", stepOps(stepID(2, 1), stepID(1, 1), "hset later a 1 b 1")...)
+	c.logs("ok", stepOps(stepID(3, 0), stepID(2, 1))...)
+	c.reads(inOrder, "hkeys later")
+}
+
 func TestDecide(t *testing.T) {
 	c := newParticipant(t)
 	open := func(term uint64) Result { return c.logAt(roundTime, Op{Kind: OpenEpoch, Version: term}).Results[0] }
