@@ -30,7 +30,7 @@ type Purpose uint8
 // The purposes.
 const (
 	NewGrowth      Purpose = iota // a command that may need more space
-	AcceptedGrowth                // a leader's entries that hold such commands
+	AcceptedGrowth                // a leader's entries that hold such commands, or that a starved node can do without
 	Essential                     // entries that add no data, or without which the group cannot continue
 	NoGrowth                      // a command that adds no data, such as a pop
 	Deletion                      // a command that only deletes, and may use the last free space
@@ -213,6 +213,8 @@ func (p *Peer) purposeOfEntries(m *raft.Message) Purpose {
 		return Essential
 	case slices.ContainsFunc(m.Entries, p.grows):
 		return AcceptedGrowth
+	case p.savesSpaceForSnapshots() && slices.ContainsFunc(m.Entries, p.doesMoreThanDelete):
+		return AcceptedGrowth
 	case committed && slices.ContainsFunc(m.Entries, p.doesMoreThanDelete):
 		return Backlog
 	case p.disks().deletionsOnly && len(p.status.Configuration.Voters) > 2:
@@ -220,6 +222,20 @@ func (p *Peer) purposeOfEntries(m *raft.Message) Purpose {
 		return Backlog
 	}
 	return Essential
+}
+
+// savesSpaceForSnapshots reports whether this node is exhausted and already lacks the space to catch up, while the group
+// can do without it. Every entry that it stored would raise how much has to be deleted before a snapshot fits.
+func (p *Peer) savesSpaceForSnapshots() bool {
+	voters, starved := p.status.Configuration.Voters, false
+	for _, d := range p.space.limits.Full {
+		if raft.ID(d.Node) == p.config.Raft.ID {
+			starved = d.Starved && d.Exhausted
+		} else if d.Exhausted && slices.Contains(voters, raft.ID(d.Node)) {
+			return false
+		}
+	}
+	return starved && len(voters) > 2
 }
 
 // doesMoreThanDelete reports whether a leader would have refused e if only the space for deletions had been left.

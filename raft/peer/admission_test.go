@@ -71,6 +71,32 @@ func TestEntriesThatWaitedForSpaceDoNotDelayElections(t *testing.T) {
 	}
 }
 
+func TestStarvedFollowerSavesItsSpaceForSnapshots(t *testing.T) {
+	starved := peer.FullDisk{Node: 1, Starved: true, Exhausted: true}
+	for name, test := range map[string]struct {
+		full []peer.FullDisk
+		want peer.Purpose
+	}{
+		"the others have space":      {[]peer.FullDisk{starved}, peer.AcceptedGrowth},
+		"another voter is exhausted": {[]peer.FullDisk{starved, {Node: 3, Exhausted: true}}, peer.Essential},
+		"it waits for no snapshot":   {[]peer.FullDisk{{Node: 1, Exhausted: true}}, peer.Essential},
+	} {
+		s := startWith(t, raft.State{}, func(c *peer.Config) { c.Machine = &cappedTape{} }, 1, 2, 3)
+		s.follow(1)
+		s.turn(post{node, peer.DiskLimits{Share: 1, Hold: true, Full: test.full}})
+		s.turn(from(2, raft.Message{Kind: raft.AppendEntries, Term: 1, Index: 1, LogTerm: 1, Entries: []raft.Entry{word(2, 1, "pop")}}))
+		var got []peer.Purpose
+		for _, sent := range s.take() {
+			if q, is := sent.Message.(peer.SpaceRequest); is {
+				got = append(got, q.For)
+			}
+		}
+		if len(got) != 1 || got[0] != test.want {
+			t.Errorf("%s: it requested space for %v, want %v", name, got, test.want)
+		}
+	}
+}
+
 // A cappedTape undoes commands whose ceiling is below what it needs, and then reports an excess of 100 bytes.
 type cappedTape struct {
 	storedTape
