@@ -94,7 +94,8 @@ type Op struct {
 	// Forced lets an operation of a [Step] run while memory or a disk is full, because its script or command has begun.
 	// Together with Grows, it lifts only the memory limit.
 	Forced bool
-	// Refusal, unless zero, is set by the leader in an Eval that is logged while memory or a disk is full.
+	// Refusal, unless zero, is set by the leader in an Eval that is logged while memory or a disk is full. In a Piece,
+	// it is DiskFull if a full disk refuses the command although the memory limit does not.
 	Refusal Code
 
 	Key   []byte

@@ -71,6 +71,8 @@ func (o *Op) appendTo(b []byte) []byte {
 		b = field.AppendBytes(b, 36, []byte(o.Rules))
 		b = field.AppendBool(b, 41, o.ListReads)
 		b = field.AppendBool(b, 43, o.ListCalls)
+	} else if o.Kind == Piece {
+		b = field.AppendNumber(b, 26, uint64(o.Refusal))
 	}
 	b = field.AppendBytes(b, 2, o.Key)
 	b = field.AppendBytes(b, 3, o.Value)

@@ -204,3 +204,17 @@ func TestPiecesAreRefusedOnlyIfTheirCommandGrows(t *testing.T) {
 		}
 	}
 }
+
+func TestPiecesThatPassTheMemoryLimitAreRefusedOnAFullDisk(t *testing.T) {
+	c := newLargeClient(Level)
+	piece := Op{Kind: Piece, Value: []byte("x"), Refusal: DiskFull}
+	stamp, command := c.entry(piece)
+	if r := decoded(t, c.store.Apply(stamp, c.store.WithoutGrowth(command))); r.Results[0].Code != OK {
+		t.Errorf("with full memory: %v", r)
+	}
+	stamp, command = c.entry(piece)
+	reduced, _ := c.store.WithoutDiskGrowth(command)
+	if r := decoded(t, c.store.Apply(stamp, reduced)); r.Results[0].Code != DiskFull {
+		t.Errorf("with a full disk: %v", r)
+	}
+}

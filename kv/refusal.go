@@ -105,6 +105,9 @@ func (c Command) Grows() bool {
 
 // refusedFor reports whether a leader refuses o while memory or a disk is full.
 func (o *Op) refusedFor(why Code) bool {
+	if o.Kind == Piece && o.Refusal == why {
+		return true
+	}
 	if o.Grows { // all of its command or script is refused
 		return !o.Forced || why == DiskFull
 	}

@@ -35,8 +35,9 @@ type preparation struct {
 	layout       uint64 // the number of the layout that has determined the partition
 	level        uint64
 	write, grows bool
-	command      []byte // encoded as large, without a session
-	whole        bool   // the call is not uploaded in pieces; see [partition.sendWhole]
+	refusal      kv.Code // see [kv.Op.Refusal]
+	command      []byte  // encoded as large, without a session
+	whole        bool    // the call is not uploaded in pieces; see [partition.sendWhole]
 }
 
 // prepareBytes is the size from which a call is prepared.
@@ -59,9 +60,20 @@ func (c *Call) prepare(m *ring.Map) {
 		command := kv.Command{Ops: c.Ops, Large: true, Scripts: kv.ScriptTexts(c.Ops, true)}
 		bytes, _ := sizeOf(c.Ops)
 		p.level, p.write, p.grows = command.Level(), command.IsWrite(), command.Grows()
+		p.refusal = refusalOfPieces(c.Ops)
 		p.command = command.AppendTo(field.MakeLong(bytes + len(c.Ops)*opBytes))
 	}
 	c.prepared = p
+}
+
+// refusalOfPieces returns the [kv.Op.Refusal] for the pieces of a command.
+func refusalOfPieces(ops []kv.Op) kv.Code {
+	for i := range ops {
+		if ops[i].Forced && ops[i].Grows {
+			return kv.DiskFull
+		}
+	}
+	return 0
 }
 
 func (c *Call) neededLevel() uint64 {
@@ -153,7 +165,7 @@ func (p *partition) continueUpload(c *Call) {
 	for len(u.open) < uploadWindow && u.sent < u.pieces() {
 		rest := u.command[u.sent*u.pieceBytes:]
 		u.sent++
-		op := kv.Op{Kind: kv.Piece, Value: rest[:min(len(rest), u.pieceBytes)], Grows: c.prepared.grows}
+		op := kv.Op{Kind: kv.Piece, Value: rest[:min(len(rest), u.pieceBytes)], Grows: c.prepared.grows, Refusal: c.prepared.refusal}
 		if c.prepared.level > kv.LargeLevel {
 			op.Limit = int(c.prepared.level)
 		}
@@ -221,6 +233,7 @@ func (u *upload) pieceDone(piece *Call) {
 	case piece.Results[0].Code != kv.OK: // there is no space, but operations that need none still run
 		reduced := kv.Command{Ops: c.Ops, Large: true, Scripts: kv.ScriptTexts(c.Ops, true)}.Refusing(piece.Results[0].Code)
 		c.prepared.command, c.prepared.grows = reduced.AppendTo(nil), false
+		c.prepared.refusal = refusalOfPieces(reduced.Ops)
 		a.restart(c, uploadFailed)
 	default:
 		c.obstacle = noAnswer
