@@ -106,8 +106,8 @@ frontend: ## SEEDS seeds of every scenario, or of SCENARIOS, with Redis clients 
 	$(GO) test -c $(STRICT) -o bin/frontend $(FRONTEND)
 	bin/frontend -campaign -seed $(SEED) -seeds $(SEEDS) -workloads '$(WORKLOADS)' $(FLAGS) $(SCENARIOS)
 
-commands: ## fail if the Redis clients never send some command of the table
-	$(GO) test -count=1 $(STRICT) -run TestEveryCommandIsSent $(FRONTEND)
+commands: ## fail if the Redis clients never send some command of the table, or a Sentinel client does not fail over
+	$(GO) test -count=1 $(STRICT) -run 'TestEveryCommandIsSent|TestSimulatedSentinel' $(FRONTEND)
 
 # The counters of both campaigns are merged. Only the packages that a node runs are instrumented.
 SERVER_PACKAGES = ./kv,./kv/collection,./kv/controller,./kv/directory,./kv/internal/...,./kv/node,./kv/pubsub,./kv/redis,./kv/router,./kv/server/resp,./raft/...

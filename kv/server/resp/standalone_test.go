@@ -7,13 +7,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/redis/go-redis/v9"
-
 	"github.com/understudy-kv/understudy/client"
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/internal/servertest"
 	"github.com/understudy-kv/understudy/ring"
-	"github.com/understudy-kv/understudy/sim/simtest"
 )
 
 func dialAddress(t *testing.T, address string) *endpoint {
@@ -128,25 +125,4 @@ func TestMasterSendsRedisPyToAnotherNode(t *testing.T) {
 	if namedTo("7.4.0") == deputy {
 		t.Error("redis-py is sent to a node that has stopped")
 	}
-}
-
-// The client is given nothing but the Sentinels. Every acknowledged write must be there, and no outage may last.
-func TestSimulatedSentinelClientFailsOver(t *testing.T) {
-	simtest.Run(t, simtest.Config{Scenario: "fallen-coordinators", Seeds: 2}, func(t *testing.T, c *simtest.Cluster) {
-		rdb := redis.NewFailoverClient(&redis.FailoverOptions{MasterName: "mymaster", SentinelAddrs: c.StandaloneAddresses(), Dialer: c.Dial})
-		defer rdb.Close()
-		var acknowledged []any
-		for i := range 100 {
-			if rdb.SAdd(t.Context(), "set", i).Err() == nil {
-				acknowledged = append(acknowledged, i)
-			}
-			time.Sleep(200 * time.Millisecond)
-		}
-		c.Heal()
-		time.Sleep(10 * time.Second)
-		present, err := rdb.SMIsMember(t.Context(), "set", acknowledged...).Result()
-		if err != nil || len(present) < 50 || slices.Contains(present, false) {
-			t.Errorf("of the acknowledged writes, these are present: %v, %v", present, err)
-		}
-	})
 }
