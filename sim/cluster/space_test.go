@@ -199,6 +199,10 @@ func TestFollowersKeepSpaceForDeletions(t *testing.T) {
 			if c.absent {
 				f.restart(small[0])
 				f.world.RunUntil(f.over, 2*time.Second)
+			} else if c.followers == 1 { // the group can do without it
+				if refused > 0 || f.waitFor(f.converged, time.Second) {
+					t.Errorf("want the follower to drop messages, and none to be refused; %d were refused", refused)
+				}
 			} else if refused == 0 {
 				t.Error("no message was refused")
 			}
