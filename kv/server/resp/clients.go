@@ -213,7 +213,9 @@ func clientList(r *request) {
 	var b strings.Builder
 	now := time.Now()
 	for _, c := range r.conn.server.findClients(keep) {
-		b.WriteString(c.infoLine(now))
+		if !c.queue.broken.Load() { // a killed client is gone at once, although its goroutines may still run
+			b.WriteString(c.infoLine(now))
+		}
 	}
 	r.out.Verbatim(b.String())
 }
