@@ -144,6 +144,7 @@ func (p *Planner) ReportReplica(now time.Duration, volume actors.Space, u peer.D
 	if u.Asking {
 		u.Pending += p.granted[u.Group]
 	}
+	u = p.withIndexes(u)
 	old := *known
 	*known = u
 	if u.Starved {
@@ -163,6 +164,22 @@ func (p *Planner) ReportReplica(now time.Duration, volume actors.Space, u peer.D
 	return p.ledger.Capacity > 0 && taken+p.changedBytes > abs(p.ledger.credit())/16
 }
 
+// indexEntryBytes is what the index of a file adds to each piece.
+const indexEntryBytes = 8
+
+// fileBytes returns the disk space that so many bytes of a snapshot take. Without the index, the room would shrink while a
+// snapshot is written.
+func (p *Planner) fileBytes(bytes int) int { return bytes + bytes/p.config.PieceBytes*indexEntryBytes }
+
+// withIndexes converts the snapshot lengths of a report to disk space.
+func (p *Planner) withIndexes(u peer.DiskUse) peer.DiskUse {
+	newest := p.fileBytes(u.Next - u.Growth)
+	u.Next = p.fileBytes(u.Next)
+	u.Growth = u.Next - newest
+	u.Debt, u.Extra = p.fileBytes(u.Debt), p.fileBytes(u.Extra)
+	return u
+}
+
 // ReportJournal takes the size of the journal.
 func (p *Planner) ReportJournal(now time.Duration, size journal.Size) {
 	p.journal = size
@@ -173,6 +190,10 @@ func (p *Planner) ReportJournal(now time.Duration, size journal.Size) {
 
 // ReportTransfers takes the space that snapshot transfers use.
 func (p *Planner) ReportTransfers(t snapshot.Transfers) {
+	t.Obsolete = p.fileBytes(t.Obsolete)
+	for i := range t.Fetched {
+		t.Fetched[i].Bytes = p.fileBytes(t.Fetched[i].Bytes)
+	}
 	p.transfers = t
 	if pass := p.reclaimer.pass; pass != nil {
 		pass.fair = false
