@@ -60,7 +60,7 @@ func (p *Planner) answerRequests() {
 	exhausted := slices.ContainsFunc(p.cluster.short, member.isExhausted)
 	p.requests = slices.DeleteFunc(p.requests, func(q request) bool {
 		late, bytes := p.now-q.at >= maxWait, int64(q.Bytes)
-		v := p.judge(&q, late)
+		v := p.judge(&q, led, late)
 		overWindow := window > 0 && led > 0 && led+bytes > window && !late
 		switch {
 		case v == granted && q.For == peer.NewGrowth:
@@ -89,8 +89,9 @@ func (p *Planner) answerRequests() {
 	})
 }
 
-// judge decides about a request. A late request does not wait any longer.
-func (p *Planner) judge(q *request, late bool) verdict {
+// judge decides about a request. The partitions that this node leads have led bytes pending. A late request does not wait
+// any longer.
+func (p *Planner) judge(q *request, led int64, late bool) verdict {
 	l := &p.ledger
 	waitOrPostpone := waiting
 	if late {
@@ -98,7 +99,8 @@ func (p *Planner) judge(q *request, late bool) verdict {
 	}
 	unconfirmed := 0
 	if q.For == peer.NewGrowth {
-		unconfirmed = p.cluster.unconfirmed[0] + p.cluster.unconfirmed[1]
+		// Entries stay pending for as long as a follower that the group needs makes them wait for space.
+		unconfirmed = max(p.cluster.unconfirmed[0]+p.cluster.unconfirmed[1], int(led))
 	}
 	switch {
 	case p.exceedsFollower(q, 0, false), q.For == peer.NewGrowth && p.isFull():

@@ -32,6 +32,9 @@ func (c Capacity) isFull() bool { return c.State >= wire.DiskFull }
 // isExhausted reports whether the node uses up its reserve, but can still write.
 func (c Capacity) isExhausted() bool { return c.State == wire.DiskExhausted }
 
+// noCredit is what a node without credit reports, because zero would mean plenty.
+const noCredit = 1
+
 // plentyBytes is a credit that the writes under way cannot use up.
 const plentyBytes = 4 << 30
 
@@ -85,7 +88,7 @@ func (p *Planner) capacity() Capacity {
 	}
 	// The journal cannot use the space of temporary files before they are gone.
 	if credit := min(l.credit(), l.Available()-l.base()); l.Capacity > 0 && credit < plentyBytes {
-		return Capacity{Credit: uint64(roundDown(max(credit, 1))), Slack: uint64(l.slack()), Reclaiming: l.curable() && p.reclaiming()}
+		return Capacity{Credit: uint64(roundDown(max(credit, noCredit))), Slack: uint64(l.slack()), Reclaiming: l.curable() && p.reclaiming()}
 	}
 	return Capacity{}
 }
@@ -160,6 +163,8 @@ func (p *Planner) exceedsFollower(q *request, earlier int, reclaimingToo bool) b
 			return false
 		case m.State >= wire.DiskBlocked || m.id == p.config.Self || !slices.Contains(members, raft.ID(m.id)):
 			return false
+		case m.Reclaiming && m.Credit <= noCredit && q.For == peer.NewGrowth: // its journal has taken much of the slack
+			return true
 		case !m.isFull():
 			return 2*bytes > m.Credit+slack
 		case q.For == peer.NewGrowth:

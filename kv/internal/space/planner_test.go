@@ -127,6 +127,10 @@ func TestAnswers(t *testing.T) {
 	smallFollower := situation{available: 1100 * mb, replica: data, follower: Capacity{Credit: 8 * mb, Slack: mb}}
 	reclaimingFollower := smallFollower
 	reclaimingFollower.follower.Reclaiming = true
+	spentFollower := reclaimingFollower
+	spentFollower.follower.Credit = noCredit
+	stalledFollower := smallFollower
+	stalledFollower.replica.Leads, stalledFollower.replica.Pending = true, 4*mb
 	for _, c := range []struct {
 		name string
 		situation
@@ -156,6 +160,9 @@ func TestAnswers(t *testing.T) {
 		{"a write for a full follower", fullFollower, peer.NewGrowth, 1, peer.SpaceAnswer{}},
 		{"a write for a follower with a small volume", smallFollower, peer.NewGrowth, 10 * mb, peer.SpaceAnswer{}},
 		{"a write for a follower that is compacting", reclaimingFollower, peer.NewGrowth, 10 * mb, peer.SpaceAnswer{Busy: true}},
+		{"a write for a compacting follower without credit", spentFollower, peer.NewGrowth, 1000, peer.SpaceAnswer{Busy: true}},
+		{"a write that a small follower has credit for", smallFollower, peer.NewGrowth, mb, peer.SpaceAnswer{Granted: true}},
+		{"a write behind uncommitted entries that need this credit", stalledFollower, peer.NewGrowth, mb, peer.SpaceAnswer{Busy: true}},
 		{"a long deletion for a follower that is compacting", reclaimingFollower, peer.Deletion, 10 * mb, peer.SpaceAnswer{Busy: true}},
 		{"a short command for a full follower", fullFollower, peer.NoGrowth, mb, peer.SpaceAnswer{Granted: true}},
 		{"a long command for a full follower", fullFollower, peer.NoGrowth, 50 * mb, peer.SpaceAnswer{}},
