@@ -213,8 +213,13 @@ func (f *fetch) accept(ctx actors.Context, p *requestedPiece, m Piece) {
 
 // fits counts a piece, and reports whether the disk has space for it.
 func (f *fetch) fits(ctx actors.Context, bytes int) bool {
-	space := actors.SpaceOf(ctx.Disk())
-	if space.Capacity == 0 || space.Free-f.manager.keepFree >= int64(bytes) {
+	space, keep := actors.SpaceOf(ctx.Disk()), f.manager.keepFree
+	switch {
+	case space.Capacity == 0:
+		return true
+	case space.Available()-int64(bytes) < keep.ForCaptures:
+		return false
+	case space.Free-int64(bytes) >= keep.Bytes:
 		return true
 	}
 	f.allowed -= bytes

@@ -64,7 +64,7 @@ type Manager struct {
 	fetches  []*fetch // in the order they were asked for; the first of them run, the others wait
 	backoffs map[raft.GroupID]backoff
 	reported Transfers
-	keepFree int64 // see [KeepFree]
+	keepFree KeepFree
 	timer    timer
 	ignored  uint64 // messages that no manager sends
 }
@@ -149,7 +149,7 @@ func (mgr *Manager) handle(ctx actors.Context, from actors.Ref, m actors.Message
 	case AwaitRemovals:
 		mgr.awaiting = append(mgr.awaiting, envelope{from, m})
 	case KeepFree:
-		mgr.keepFree = m.Bytes
+		mgr.keepFree = m
 	case Trim:
 		mgr.trim(ctx, m)
 	case Fetch:

@@ -173,7 +173,12 @@ type FetchedFile struct {
 
 // KeepFree tells a manager how many bytes of the volume's free space fetches must leave, because the node needs them
 // for compaction. It has no answer.
-type KeepFree struct{ Bytes int64 }
+type KeepFree struct {
+	Bytes int64
+	// ForCaptures is what the running captures have yet to write. It counts against the free space and the reserve together,
+	// and also holds for a fetch that replaces data. Otherwise a capture and a fetch could make each other fail forever.
+	ForCaptures int64
+}
 
 // Damaged tells the peer that said [Keep] that the snapshot is damaged: after a crash
 // this node could not restore from it, and no other node can fetch it now. It is said

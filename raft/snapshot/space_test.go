@@ -54,3 +54,20 @@ func TestFetchLeavesTheSpaceForCompaction(t *testing.T) {
 		t.Errorf("fetching gave %+v", f)
 	}
 }
+
+func TestFetchYieldsToARunningCapture(t *testing.T) {
+	const volume = 1 << 20
+	s := long(1, 7)
+	for forCaptures, want := range map[int]error{volume / 2: nil, volume - len(s.bytes())/2: snapshot.ErrNoSpace} {
+		l := newLab(t, 1, 2, slow)
+		l.capture(1, s)
+		l.disks[2].Resize(volume)
+		l.order(2, snapshot.KeepFree{ForCaptures: int64(forCaptures)})
+		fetch := s.fetch(1)
+		fetch.Replaces = volume
+		l.order(2, fetch)
+		if f := await[snapshot.Fetched](l, 2); !errors.Is(f.Err, want) {
+			t.Errorf("with %d bytes kept for captures, the fetch ended with %v, want %v", forCaptures, f.Err, want)
+		}
+	}
+}

@@ -279,6 +279,10 @@ func (p *Planner) sizeReserve() {
 	if abs(keep-p.plan.KeepFree.Bytes) > l.base()/8 || keep == 0 {
 		p.plan.KeepFree.Bytes = keep
 	}
+	p.plan.KeepFree.ForCaptures = 0
+	if unwritten := l.captureTotal - l.capturing; unwritten > 0 && p.transfers.UseSpace {
+		p.plan.KeepFree.ForCaptures = unwritten + l.base()
+	}
 }
 
 func abs[N int | int64](n N) N { return max(n, -n) }
