@@ -94,6 +94,9 @@ const (
 	// a client sends the command again. Without it, the queue fills with copies and with commands whose sessions have
 	// expired, and these use all the space that compaction frees.
 	maxParkedTime = 500 * time.Millisecond
+	// restartGrace is how long a restarted follower waits for other voters before it stores data that it has no room for.
+	// After a restart of the whole cluster, the first leader does not know which entries are committed.
+	restartGrace = 10 * time.Second
 )
 
 // retire subtracts the applied bytes from the pending bytes. Bytes that never reached the log are forgotten once the
@@ -196,7 +199,7 @@ func (p *Peer) admitEntries(ctx actors.Context, from actors.Ref, m raft.Message)
 		s.pending += size
 		return true
 	}
-	request := SpaceRequest{Bytes: size, For: p.purposeOfEntries(&m)}
+	request := SpaceRequest{Bytes: size, For: p.purposeOfEntries(ctx.Now(), &m)}
 	p.park(ctx, parked{space: request, client: clientAt(from, 0), entries: new(m)})
 	if m.Term > p.status.Vote.Term || p.status.Leader == raft.None { // the replica must learn of the new leader at once
 		m.Entries = nil
@@ -206,12 +209,14 @@ func (p *Peer) admitEntries(ctx actors.Context, from actors.Ref, m raft.Message)
 }
 
 // purposeOfEntries returns the purpose under which a follower requests the space for its leader's entries.
-func (p *Peer) purposeOfEntries(m *raft.Message) Purpose {
+func (p *Peer) purposeOfEntries(now time.Duration, m *raft.Message) Purpose {
 	committed := m.Commit > m.Index // the group has continued without this replica
+	grows := slices.ContainsFunc(m.Entries, p.grows)
+	awaitsOthers := grows && len(p.status.Configuration.Voters) > 2 && now-p.startedAt < restartGrace
 	switch {
-	case p.space.dropped && !committed: // the group may be unable to continue without them
+	case p.space.dropped && !committed && !awaitsOthers: // the group may be unable to continue without them
 		return Essential
-	case slices.ContainsFunc(m.Entries, p.grows):
+	case grows:
 		return AcceptedGrowth
 	case p.savesSpaceForSnapshots() && slices.ContainsFunc(m.Entries, p.doesMoreThanDelete):
 		return AcceptedGrowth

@@ -1,6 +1,7 @@
 package peer_test
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -181,5 +182,26 @@ func TestSnapshotWaitsForLongRepliesWhileSpaceIsShort(t *testing.T) {
 	s.follow(3)
 	if len(writes(s.take())) == 0 {
 		t.Error("no snapshot began after the replies were dropped")
+	}
+}
+
+func TestRestartedFollowerWaitsBeforeItOverfillsItsDisk(t *testing.T) {
+	s := startWith(t, raft.State{}, func(c *peer.Config) { c.Machine = &cappedTape{} }, 1, 2, 3)
+	s.follow(1)
+	s.turn(post{node, peer.DiskLimits{Share: 1}})
+	var got []peer.Purpose
+	for _, pause := range []time.Duration{0, 0, 10 * time.Second} {
+		s.pass(pause)
+		entries := []raft.Entry{word(2, 1, strings.Repeat("+", 1000))}
+		s.turn(from(2, raft.Message{Kind: raft.AppendEntries, Term: 1, Index: 1, LogTerm: 1, Entries: entries}))
+		for _, sent := range s.take() {
+			if q, is := sent.Message.(peer.SpaceRequest); is {
+				got = append(got, q.For)
+			}
+		}
+		s.turn(post{node, peer.SpaceAnswer{}})
+	}
+	if want := []peer.Purpose{peer.AcceptedGrowth, peer.AcceptedGrowth, peer.Essential}; !slices.Equal(got, want) {
+		t.Errorf("it requested space for %v, want %v", got, want)
 	}
 }
