@@ -135,7 +135,9 @@ func (f *filling) worstState() (worst wire.DiskState) {
 
 // empty deletes everything, and checks that the space comes back without further writes.
 func (f *filling) empty() {
-	f.clearStores(check.DiskLimited)
+	for p := range f.partitions() {
+		f.insistAfterCopying(p, kv.Op{Kind: kv.Clear})
+	}
 	f.stored = nil
 	for _, n := range f.running() {
 		limit := f.volumeOf(n) / 3
@@ -152,7 +154,9 @@ func (f *filling) empty() {
 
 func (f *filling) demandGrowth(after string) {
 	for p := range f.partitions() {
-		if !f.eventually(healLimit, func() bool { return f.putEmpty(f.keyIn(p)) }) {
+		accepted := func() bool { return f.putEmpty(f.keyIn(p)) }
+		// A starved follower learns of the deletions only from a snapshot.
+		if !f.whileCopying(func() bool { return f.eventually(healLimit, accepted) }) {
 			f.failf(check.DiskLimited, "%v still rejects writes that add data %v after %s", groupAt(p), healLimit, after)
 		}
 	}
@@ -222,7 +226,10 @@ func (f *filling) fillUntilWarned() {
 }
 
 func (f *filling) fillUntilRefused() {
-	for f.refused == 0 && f.fill(burstWrites) {
+	for stored := len(f.stored); f.refused == 0 && f.fill(burstWrites); stored = len(f.stored) {
+		if f.refused == 0 && len(f.stored) == stored { // the writes have timed out while they waited for a compaction
+			f.waitHealed(func() bool { return f.world.Now()-f.copiedAt > time.Second }, healLimit)
+		}
 	}
 }
 
@@ -263,17 +270,22 @@ func (f *filling) restartAll() {
 		f.restart(n)
 	}
 	for _, key := range f.stored {
-		exists := kv.Op{Kind: kv.Exists, Key: key}
-		if !f.whileCopying(func() bool { return f.ask(0, exists).Code == kv.OK }) { // snapshots may load slowly
-			f.insist(check.DiskLimited, 0, exists, kv.OK)
-		}
+		f.insistAfterCopying(0, kv.Op{Kind: kv.Exists, Key: key})
+	}
+}
+
+// insistAfterCopying requires an operation to succeed. It may have to wait for a slow snapshot, because a restarted node
+// must load its snapshots, and a full node holds all writes until its compaction has ended.
+func (f *filling) insistAfterCopying(partition int, op kv.Op) {
+	if !f.whileCopying(func() bool { return f.ask(partition, op).Code == kv.OK }) {
+		f.insist(check.DiskLimited, partition, op, kv.OK)
 	}
 }
 
 // deleteHalf leaves half of what was there at the first warning. Large nodes may have taken much more since.
 func (f *filling) deleteHalf() {
 	for i := f.keysAtWarning / 2; i < f.keys; i++ {
-		f.insist(check.DiskLimited, 0, kv.Op{Kind: kv.Delete, Key: fillingKey(i)}, kv.OK)
+		f.insistAfterCopying(0, kv.Op{Kind: kv.Delete, Key: fillingKey(i)})
 	}
 	f.demandGrowth("half of the data was deleted")
 }
