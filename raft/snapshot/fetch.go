@@ -1,6 +1,7 @@
 package snapshot
 
 import (
+	"errors"
 	"fmt"
 	"math/bits"
 	"slices"
@@ -192,7 +193,7 @@ func (f *fetch) accept(ctx actors.Context, p *requestedPiece, m Piece) {
 		return
 	}
 	if !f.fits(ctx, len(m.Data)) {
-		f.giveUp(ctx, ErrNoSpace)
+		f.giveUp(ctx, f.manager.spaceError())
 		return
 	}
 	p.data = m.Data
@@ -225,6 +226,16 @@ func (f *fetch) fits(ctx actors.Context, bytes int) bool {
 	f.allowed -= bytes
 	return f.allowed >= -int(space.Reserved/64) // even the snapshot of an empty state has some length
 }
+
+// spaceError returns why a piece did not fit. While captures use space, that does not show that the node needs more.
+func (mgr *Manager) spaceError() error {
+	if mgr.keepFree.ForCaptures > 0 {
+		return errCapturesFirst
+	}
+	return ErrNoSpace
+}
+
+var errCapturesFirst = errors.New("this node's own snapshots need the free disk space first")
 
 // progressed starts all timeouts anew.
 func (f *fetch) progressed(ctx actors.Context) {

@@ -58,7 +58,7 @@ func TestFetchLeavesTheSpaceForCompaction(t *testing.T) {
 func TestFetchYieldsToARunningCapture(t *testing.T) {
 	const volume = 1 << 20
 	s := long(1, 7)
-	for forCaptures, want := range map[int]error{volume / 2: nil, volume - len(s.bytes())/2: snapshot.ErrNoSpace} {
+	for forCaptures, fits := range map[int]bool{volume / 2: true, volume - len(s.bytes())/2: false} {
 		l := newLab(t, 1, 2, slow)
 		l.capture(1, s)
 		l.disks[2].Resize(volume)
@@ -66,8 +66,8 @@ func TestFetchYieldsToARunningCapture(t *testing.T) {
 		fetch := s.fetch(1)
 		fetch.Replaces = volume
 		l.order(2, fetch)
-		if f := await[snapshot.Fetched](l, 2); !errors.Is(f.Err, want) {
-			t.Errorf("with %d bytes kept for captures, the fetch ended with %v, want %v", forCaptures, f.Err, want)
+		if f := await[snapshot.Fetched](l, 2); (f.Err == nil) != fits || errors.Is(f.Err, snapshot.ErrNoSpace) {
+			t.Errorf("with %d bytes kept for captures, the fetch ended with %v", forCaptures, f.Err)
 		}
 	}
 }

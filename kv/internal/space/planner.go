@@ -280,8 +280,8 @@ func (p *Planner) sizeReserve() {
 		p.plan.KeepFree.Bytes = keep
 	}
 	p.plan.KeepFree.ForCaptures = 0
-	if unwritten := l.captureTotal - l.capturing; unwritten > 0 && p.transfers.UseSpace {
-		p.plan.KeepFree.ForCaptures = unwritten + l.base()
+	if l.capturing > 0 {
+		p.plan.KeepFree.ForCaptures = l.captureTotal - l.capturing + l.base()
 	}
 }
 
