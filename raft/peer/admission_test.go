@@ -1,12 +1,14 @@
 package peer_test
 
 import (
+	"errors"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/understudy-kv/understudy/raft"
+	"github.com/understudy-kv/understudy/raft/journal"
 	"github.com/understudy-kv/understudy/raft/peer"
 )
 
@@ -203,5 +205,31 @@ func TestRestartedFollowerWaitsBeforeItOverfillsItsDisk(t *testing.T) {
 	}
 	if want := []peer.Purpose{peer.AcceptedGrowth, peer.AcceptedGrowth, peer.Essential}; !slices.Equal(got, want) {
 		t.Errorf("it requested space for %v, want %v", got, want)
+	}
+}
+
+func TestFailedSnapshotForAStarvedFollowerIsNotRepeatedAtOnce(t *testing.T) {
+	machine := &sizedTape{bytes: 100_000}
+	s := startWith(t, raft.State{}, func(c *peer.Config) { c.Machine = machine }, 1, 2, 3)
+	s.elect()
+	s.turn(post{node, journal.Compact{Group: group}})
+	done := wrote(writes(s.take())[0])
+	done.Done = true
+	s.turn(done)
+
+	machine.bytes /= 2
+	s.turn(command(1, "delete"))
+	s.saved()
+	s.obey()
+	s.turn(post{node, peer.DiskLimits{Full: []peer.FullDisk{{Node: 2, Starved: true}}}})
+	begun := writes(s.take())
+	if len(begun) != 1 {
+		t.Fatalf("%d captures began after the deletion", len(begun))
+	}
+	failed := wrote(begun[0])
+	failed.Err = errors.New("the disk is full")
+	s.turn(failed)
+	if again := writes(s.take()); len(again) > 0 {
+		t.Errorf("the capture began again: %v", again)
 	}
 }

@@ -143,6 +143,10 @@ func (p *Peer) followerNeedsSnapshot() bool {
 	}
 	size := p.estimateSnapshot()
 	deleted := max(p.space.capturedBytes-size, 0) // one short entry may have deleted everything
+	if p.snapshots.failed {
+		// Leaders that retried at once would take each other's space forever. The node schedules them one at a time.
+		deleted = 0
+	}
 	return p.snapshots.appliedData()+deleted > max(size/8, leastUseStep)
 }
 

@@ -284,7 +284,7 @@ func (f *filling) insistAfterCopying(partition int, op kv.Op) {
 
 // deleteHalf leaves half of what was there at the first warning. Large nodes may have taken much more since.
 func (f *filling) deleteHalf() {
-	for i := f.keysAtWarning / 2; i < f.keys; i++ {
+	for i := f.keysAtWarning / 2; i < f.keys && len(f.violations) == 0; i++ {
 		f.insistAfterCopying(0, kv.Op{Kind: kv.Delete, Key: fillingKey(i)})
 	}
 	f.demandGrowth("half of the data was deleted")
