@@ -34,7 +34,7 @@ var unscaled = map[string]string{
 		kv.FirstLevel kv.TypesLevel kv.LargeLevel kv.SessionLevel kv.ApplicationLevel kv.KeyspaceLevel kv.CorrectionLevel
 		kv.LayoutLevel kv.StandaloneLevel kv.databaseSection kv.maxSerial kv.minHashBits kv.removalBuckets kv.stateSumBytes kv.stepIDBytes
 		message.maxListed message.maxNameBytes raft.maxMembers raft.maxMessageEntries resp.maxCommandName resp.maxHeaderBytes
-		snapshot.maxPieces`,
+		snapshot.maxPieces space.noCredit`,
 	"it is small already, or workloads with long values and small volumes reach it": `
 		coordinator.shortCallBytes kv.MaxShortOps kv.attemptsForRefusals kv.chunkBytes kv.keysPerStem kv.tiesPerStem kv.tries
 		coordinator.maxRestarts peer.keptChecksums peer.tinyBytes resp.maxCombinedReads router.leastGathered

@@ -55,6 +55,7 @@ type Actor struct {
 	round       *round // or nil
 	calls       callQueue
 	slowShapes  slowShapes
+	gathering   gathering
 	uploads     uploads
 	downloads   peer.Downloads
 	ticking     bool
@@ -103,7 +104,7 @@ func (a *Actor) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 		if a.task != nil {
 			a.task.rested = true
 		}
-	case nextMove: // Flush begins it
+	case nextMove, gatheringEnds: // Flush begins the move or the round
 	case wire.ClusterMap:
 		a.toRouter(from, m)
 	default:
@@ -182,7 +183,7 @@ func (a *Actor) advance() bool {
 		a.addPartitions(len(a.router.Map().Owners))
 	case a.epoch != 0 && a.isMoveDue():
 		a.startTask(a.runMove)
-	case a.epoch != 0 && len(a.calls.waiting) > 0:
+	case a.epoch != 0 && len(a.calls.waiting) > 0 && !a.gathering.waits(a.ctx.Now()):
 		a.startTask(a.runRound)
 	default:
 		return false

@@ -57,6 +57,10 @@ func (a *Actor) runRound() {
 	}
 	a.program.SetLayout(a.layout)
 	r := a.beginRound()
+	a.gathering.end()
+	if a.gathering.waited {
+		a.load.add(a.gathering.since, r.began)
+	}
 	r.takeCalls()
 	if !r.readTime() {
 		r.answerAll(blocked)
@@ -194,6 +198,7 @@ func (r *round) decide() {
 	switch result := &q.Results[0]; result.Code {
 	case kv.OK:
 		r.noteCommitted(d)
+		r.expectCallers()
 		r.counts.Rounds, r.counts.Calls = r.counts.Rounds+1, r.counts.Calls+uint64(len(r.calls))
 		answers := &heldAnswers{calls: r.calls, stamp: raft.Stamp(q.Stamp), messages: r.messages}
 		for _, m := range r.messages {
@@ -303,7 +308,7 @@ func (r *round) end(answers *heldAnswers) {
 		q.waiting = append(returned, q.waiting...)
 		slices.SortFunc(q.waiting, func(a, b *call) int { return cmp.Compare(a.number, b.number) })
 	}
-	if len(r.calls) > 0 {
+	if len(r.calls) > 0 || answers != nil {
 		r.load.add(r.began, r.ctx.Now())
 	}
 	r.round, r.calls = nil, nil
