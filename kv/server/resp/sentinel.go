@@ -36,9 +36,10 @@ type sentinel struct {
 	stop     context.CancelFunc
 	watching sync.Once
 
-	mu     sync.Mutex
-	epoch  uint64      // of the newest map seen
-	master ring.Member // as last announced; zero until a client has asked some node
+	mu      sync.Mutex
+	epoch   uint64        // of the newest map seen
+	members []ring.Member // of that map
+	master  ring.Member   // as last announced; zero until a client has asked some node
 
 	heard   []wire.Hearing
 	heardAt time.Time
@@ -84,6 +85,7 @@ func (s *sentinel) view() sentinelView {
 		v.silent[ring.NodeID(h.Node)] = h.Silent
 	}
 	v.master = s.adopt(v.Map)
+	s.updateMembers(&v)
 	if s.listedFirst.Load() {
 		v.avoided = s.config.Self
 	}
@@ -91,6 +93,16 @@ func (s *sentinel) view() sentinelView {
 		v.silent[v.master.ID] = true
 	}
 	return v
+}
+
+// updateMembers gives a view the members of the newest map. The reply to a switch may be newer than the router's map, which
+// in a new cluster still lacks the standalone ports of other nodes.
+func (s *sentinel) updateMembers(v *sentinelView) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.epoch > v.Epoch {
+		v.Members = s.members
+	}
 }
 
 // hearings returns which nodes this node hears. [Config.Hearings] may be seconds old, which would delay a failover.
@@ -154,6 +166,7 @@ func (s *sentinel) resolve() sentinelView {
 		ctx, cancel := context.WithTimeout(s.life, switchTimeout)
 		defer cancel()
 		v.master = s.replace(ctx, v)
+		s.updateMembers(&v)
 	}
 	return v
 }
@@ -252,7 +265,7 @@ func (s *sentinel) adopt(m ring.Map) ring.Member {
 	if next.ID != s.master.ID {
 		delete(s.refusedAt, next.ID) // it has started since then
 	}
-	s.epoch, s.master = m.Epoch, next
+	s.epoch, s.members, s.master = m.Epoch, m.Members, next
 	return next
 }
 
