@@ -113,7 +113,7 @@ func (a *Actor) receiveCommand(from message.ReturnAddress, body []byte) {
 		q.byKey = map[callKey]*call{}
 	}
 	q.count++
-	a.gathering.arrived += max(len(c.command.Parts), 1)
+	a.gathering.arrive(c.arrived, max(len(c.command.Parts), 1))
 	c.number, c.shape = q.count, shapeOf(c.command.Ops)
 	q.waiting, q.byKey[c.key], q.bytes = append(q.waiting, c), c, q.bytes+c.bytes
 }

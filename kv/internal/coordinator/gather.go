@@ -6,7 +6,7 @@ import "time"
 // groups that take turns, so each call waits for two rounds. After a large round, the coordinator therefore waits for the
 // next calls of the clients that it has just answered, while the partitions run the releases.
 //
-// That only adds latency if calls arrive independently of replies. So a wait counts as failed if the callers did not
+// If calls arrive independently of replies, waiting gains nothing. So a wait counts as failed if the callers did not
 // return, or if many more arrived during the next round. Each failure lengthens the pause before the next wait.
 
 // A gathering decides whether a round waits for more callers. A batch has one caller for each part.
@@ -62,6 +62,13 @@ func (g *gathering) begin(callers int, now, wait time.Duration) bool {
 	g.expected, g.arrived = callers-callers/16, 0
 	g.since, g.until = now, now+wait
 	return true
+}
+
+// arrive counts callers, unless they have missed the wait for them.
+func (g *gathering) arrive(now time.Duration, callers int) {
+	if g.expected == 0 || now < g.until {
+		g.arrived += callers
+	}
 }
 
 func (g *gathering) pause() {

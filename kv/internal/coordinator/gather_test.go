@@ -23,15 +23,25 @@ func TestRoundsWaitOnlyForCallersThatReturn(t *testing.T) {
 			if g.waits(0) {
 				waited++
 			}
-			g.arrived += c.duringWait
+			g.arrive(0, c.duringWait)
 			if g.waits(time.Millisecond) || (c.duringWait == callers && g.waits(0)) {
 				t.Fatalf("%s: the wait does not end: %+v", c.name, g)
 			}
 			g.end()
-			g.arrived += c.duringRound
+			g.arrive(time.Millisecond, c.duringRound)
 		}
 		if waited < c.least || waited > c.most {
 			t.Errorf("%s: %d rounds waited, want %d to %d", c.name, waited, c.least, c.most)
 		}
+	}
+}
+
+func TestCallersThatReturnLateDoNotCompleteAWait(t *testing.T) {
+	var g gathering
+	g.begin(64, 0, time.Millisecond)
+	g.arrive(time.Hour, 64)
+	g.end()
+	if g.waited || g.skipRounds == 0 {
+		t.Errorf("an idle hour counts as a successful wait: %+v", g)
 	}
 }
