@@ -154,9 +154,7 @@ func (f *filling) empty() {
 
 func (f *filling) demandGrowth(after string) {
 	for p := range f.partitions() {
-		accepted := func() bool { return f.putEmpty(f.keyIn(p)) }
-		// A starved follower learns of the deletions only from a snapshot.
-		if !f.whileCopying(func() bool { return f.eventually(healLimit, accepted) }) {
+		if !f.eventually(healLimit, func() bool { return f.putEmpty(f.keyIn(p)) }) {
 			f.failf(check.DiskLimited, "%v still rejects writes that add data %v after %s", groupAt(p), healLimit, after)
 		}
 	}
@@ -287,6 +285,7 @@ func (f *filling) deleteHalf() {
 	for i := f.keysAtWarning / 2; i < f.keys && len(f.violations) == 0; i++ {
 		f.insistAfterCopying(0, kv.Op{Kind: kv.Delete, Key: fillingKey(i)})
 	}
+	f.waitHealed(f.converged, time.Second) // a starved follower learns of the deletions only from a snapshot
 	f.demandGrowth("half of the data was deleted")
 }
 
