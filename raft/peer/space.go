@@ -144,7 +144,7 @@ func (p *Peer) followerNeedsSnapshot() bool {
 	size := p.estimateSnapshot()
 	deleted := max(p.space.capturedBytes-size, 0) // one short entry may have deleted everything
 	if p.snapshots.failed {
-		// Leaders that retried at once would take each other's space forever. The node schedules them one at a time.
+		// Leaders that retried at once would take each other's space forever. The node schedules them as they fit.
 		deleted = 0
 	}
 	return p.snapshots.appliedData()+deleted > max(size/8, leastUseStep)
