@@ -163,8 +163,9 @@ func (p *Planner) exceedsFollower(q *request, earlier int, reclaimingToo bool) b
 			return false
 		case m.State >= wire.DiskBlocked || m.id == p.config.Self || !slices.Contains(members, raft.ID(m.id)):
 			return false
-		case m.Reclaiming && m.Credit <= noCredit && q.For == peer.NewGrowth: // its journal has taken much of the slack
-			return true
+		case m.Reclaiming && q.For == peer.NewGrowth:
+			// This credit already includes half of the slack. Without credit, the journal has taken more than that half.
+			return m.Credit <= noCredit || 3*bytes > m.Credit+slack/2
 		case !m.isFull():
 			return 2*bytes > m.Credit+slack
 		case q.For == peer.NewGrowth:

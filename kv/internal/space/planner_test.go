@@ -129,6 +129,8 @@ func TestAnswers(t *testing.T) {
 	reclaimingFollower.follower.Reclaiming = true
 	spentFollower := reclaimingFollower
 	spentFollower.follower.Credit = noCredit
+	nearlySpentFollower := reclaimingFollower
+	nearlySpentFollower.follower.Credit = 128
 	stalledFollower := smallFollower
 	stalledFollower.replica.Leads, stalledFollower.replica.Pending = true, 4*mb
 	for _, c := range []struct {
@@ -140,6 +142,7 @@ func TestAnswers(t *testing.T) {
 	}{
 		{"a write that fits", roomy, peer.NewGrowth, 100 * mb, peer.SpaceAnswer{Granted: true}},
 		{"a write whose snapshot would not fit", roomy, peer.NewGrowth, 250 * mb, peer.SpaceAnswer{}},
+		{"a write for which a follower's slack would count twice", nearlySpentFollower, peer.NewGrowth, mb / 3, peer.SpaceAnswer{Busy: true}},
 		{"a write to a full disk", full, peer.NewGrowth, 1, peer.SpaceAnswer{}},
 		{"a write that the leader has accepted", full, peer.AcceptedGrowth, 10 * mb, peer.SpaceAnswer{Granted: true}},
 		{"a long deletion", full, peer.NoGrowth, 50 * mb, peer.SpaceAnswer{Granted: true}},
