@@ -86,6 +86,9 @@ type pacer struct {
 	percent int         // that is in force
 	total   allocations // at the last collection
 	recent  allocations // in which older collections count less
+
+	peakGoal uint64 // the highest recent heap goal that nextPercent has chosen, in bytes
+	peakAt   time.Time
 }
 
 // nextPercent returns GOGC for the time until the next collection.
@@ -105,9 +108,25 @@ func (p *pacer) nextPercent(heap heapSample, starting bool) int {
 	return int(min(max(100*headroom/max(heap.liveBytes, 1), leastGCPercent), defaultGCPercent))
 }
 
+// peakTime is how long the highest heap goal is kept.
+const peakTime = 10 * time.Second
+
+// keepPeak raises GOGC so that the heap may reach its recent peak again, within headroomBytes. Each snapshot frees the
+// log of a busy node. A lower goal would make the runtime collect more often, and return pages to the system that the
+// next log needs a moment later.
+func (p *pacer) keepPeak(now time.Time, liveBytes uint64, percent int) int {
+	goal := liveBytes + liveBytes*uint64(percent)/100
+	if goal >= p.peakGoal || now.Sub(p.peakAt) > peakTime {
+		p.peakGoal, p.peakAt = goal, now
+	}
+	headroom := min(p.peakGoal-liveBytes, headroomBytes)
+	return max(percent, int(100*headroom/max(liveBytes, mib)))
+}
+
 // paceCollector sets GOGC, now and after each collection.
 func paceCollector(p *pacer) {
-	percent := p.nextPercent(sampleHeap(), starting.Load())
+	heap := sampleHeap()
+	percent := p.keepPeak(time.Now(), heap.liveBytes, p.nextPercent(heap, starting.Load()))
 	if relaxed.Swap(false) {
 		p.percent = defaultGCPercent
 	} else if percent != p.percent {

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"testing"
+	"time"
 )
 
 // A steadyHeap feeds a pacer with collections of a heap whose size does not change.
@@ -70,5 +71,27 @@ func TestCollectorIsRelaxedDuringStart(t *testing.T) {
 	})
 	if percent() != leastGCPercent {
 		t.Errorf("after the start, GOGC is %d, want %d", percent(), leastGCPercent)
+	}
+}
+
+func TestHeapMayReturnToItsRecentPeak(t *testing.T) {
+	var p pacer
+	now := time.Now()
+	for _, step := range []struct {
+		name    string
+		after   time.Duration
+		liveMiB uint64
+		want    int
+	}{
+		{"a long log", 0, 40, 50},
+		{"after a snapshot", time.Second, 15, 300},
+		{"the peak is old", peakTime, 15, 50},
+		{"much data", time.Second, 2000, 50},
+		{"half of it is deleted", time.Second, 1000, 50},
+	} {
+		now = now.Add(step.after)
+		if got := p.keepPeak(now, step.liveMiB*mib, 50); got != step.want {
+			t.Errorf("%s: GOGC is %d, want %d", step.name, got, step.want)
+		}
 	}
 }
