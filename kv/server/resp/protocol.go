@@ -20,6 +20,7 @@ type parser struct {
 	chunk       []byte // the bytes received; further bytes are appended, up to its capacity
 	pos         int    // in chunk, the first byte that is not parsed
 	chunkBytes  int    // capacity of the next chunk
+	burstBytes  int    // length of the last read
 	provenBytes int    // length of the longest argument that has arrived in full
 	lent        int    // commands that end in chunk and have not been given back
 
@@ -64,19 +65,22 @@ func (p *parser) buffer() []byte {
 		}
 		chunk := make([]byte, 0, max(p.chunkBytes, len(rest)+max(expected, p.sizes.minChunkBytes/2)))
 		p.chunk, p.pos, p.lent = field.AppendLong(chunk, rest, nil), 0, 0
+	case len(rest) == 0 && p.missingArgs == 0 && cap(p.chunk)-len(p.chunk) <= p.burstBytes:
+		// The next pipeline is probably as long as the last. If it were read in two parts, the second part might have to
+		// wait for the commit of the first.
+		p.chunk, p.pos, p.lent = make([]byte, 0, p.chunkBytes), 0, 0
 	}
 	return p.chunk[len(p.chunk):cap(p.chunk)]
 }
 
-// received records that the first n bytes of buffer have been read. Chunks grow while single reads fill them, and
+// received records that the first n bytes of buffer have been read. Chunks grow until they hold three reads, and
 // shrink while reads are short.
 func (p *parser) received(n int) {
-	full := len(p.chunk)+n == cap(p.chunk)
-	p.chunk = p.chunk[:len(p.chunk)+n]
+	p.chunk, p.burstBytes = p.chunk[:len(p.chunk)+n], n
 	switch {
 	case p.argBytes >= p.sizes.maxChunkBytes/2:
 		p.chunkBytes = p.sizes.minChunkBytes // bytes of another long argument that land in the next chunk have to be copied
-	case full && n >= p.chunkBytes/2:
+	case n > p.chunkBytes/3:
 		p.chunkBytes = min(2*p.chunkBytes, p.sizes.maxChunkBytes)
 	case n < p.chunkBytes/8:
 		p.chunkBytes = max(p.chunkBytes/2, p.sizes.minChunkBytes)

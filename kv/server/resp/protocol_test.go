@@ -288,3 +288,23 @@ func TestParserReusesOnlyWhatWasGivenBack(t *testing.T) {
 		t.Errorf("the command that was kept has become %q %q", name, key)
 	}
 }
+
+func TestRepeatedPipelineIsReadAtOnce(t *testing.T) {
+	for _, commands := range []int{3, 16, 100} {
+		pipeline := strings.Repeat("ECHO "+strings.Repeat("v", 300)+"\r\n", commands)
+		p := newParser(new(scaledSizes(0)))
+		for round := range 50 {
+			for rest := pipeline; rest != ""; {
+				n := copy(p.buffer(), rest)
+				if round > 5 && n < len(pipeline) {
+					t.Fatalf("round %d read %d of %d bytes", round, n, len(pipeline))
+				}
+				p.received(n)
+				rest = rest[n:]
+				for args, _, _ := p.next(); args != nil; {
+					args, _, _ = p.next()
+				}
+			}
+		}
+	}
+}
