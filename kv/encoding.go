@@ -135,7 +135,7 @@ func (c *entry) decodePaced(b []byte, p pacer) error {
 	}
 	if c.Large && cap(c.Ops) > 0 && len(b) <= maxBriefBytes {
 		prefetchAll(b)
-	} else if c.Large {
+	} else if c.Large || (cap(c.Ops) == 0 && len(b) > keptBytes) {
 		c.Ops = slices.Grow(c.Ops, min(countFields(b, 2), l.ops))
 	}
 	r := field.NewReader(b)

@@ -295,6 +295,8 @@ func (a *Actor) cancel(c *Call, cause error) {
 		c.waiter.cancel(cause)
 	case c.stage == batched:
 		a.cancelMember(c, cause)
+	case c.stage == divided:
+		a.cancelSingles(c, cause)
 	default:
 		a.giveUp(c, cause)
 	}

@@ -27,6 +27,7 @@ type batch struct {
 type batchMember struct {
 	call      *Call
 	from, to  int
+	series    bool // each of its operations is a part
 	cancelled bool // call is a placeholder for a canceled call
 }
 
@@ -49,6 +50,7 @@ func (p *partition) batchFirst(queue *list[*Call]) {
 	first := queue.first.value
 	followed := func(at position) bool { return at.next != nil && first.fitsBehind(at.next.call) }
 	several := (queue.count > 1 && first.fits(queue.first.next.value)) || slices.ContainsFunc(first.positions, followed)
+	several = several || first.isSpanningSeries()
 	if !several || !first.batchable(first.write) {
 		return
 	}
@@ -102,7 +104,7 @@ func (b *batch) take(c *Call) {
 	if n := len(b.members); n == 0 || b.members[n-1].call.Stream != c.Stream {
 		b.streams++
 	}
-	b.members = append(b.members, batchMember{call: c, from: len(b.Ops), to: len(b.Ops) + len(c.Ops)})
+	b.members = append(b.members, batchMember{call: c, from: len(b.Ops), to: len(b.Ops) + len(c.Ops), series: c.isSpanningSeries()})
 	b.Ops, b.bytes, b.args = append(b.Ops, c.Ops...), b.bytes+c.bytes, b.args+c.args
 	b.scripts.add(c)
 	// If many replies are errors, a store may be unable to remember them.
@@ -112,9 +114,15 @@ func (b *batch) take(c *Call) {
 
 // parts returns the [kv.Command.Parts] of b.
 func (b *batch) parts() []uint8 {
-	parts := make([]uint8, len(b.members))
-	for i, m := range b.members {
-		parts[i] = uint8(m.to - m.from)
+	parts := make([]uint8, 0, len(b.Ops))
+	for _, m := range b.members {
+		if !m.series {
+			parts = append(parts, uint8(m.to-m.from))
+			continue
+		}
+		for range m.to - m.from {
+			parts = append(parts, 1)
+		}
 	}
 	return parts
 }
@@ -239,6 +247,11 @@ func (a *Actor) finishBatch(b *batch, err error) {
 			c.Results, c.Stamp = b.Results[m.from:m.to:m.to], b.Stamp
 			c.observe(b.observed)
 			a.finish(c, nil)
+		case len(b.appliedOf(m)) > 0:
+			c.Stamp, c.alone = b.Stamp, true
+			c.observe(b.observed)
+			c.shareDeadline(&b.Call)
+			a.divide(c, b.appliedOf(m))
 		default:
 			if why == needsRoom {
 				a.note(markNoRoom)

@@ -33,6 +33,9 @@ type Call struct {
 	// Ordered orders a pipelined call with all others of its stream that have Ordered, whatever their keys and
 	// partitions. Below [kv.KeyspaceLevel] it is ignored.
 	Ordered bool
+	// Series says that the operations are independent commands, which need not take effect together. Each must be a
+	// [kv.Put] or [kv.PutExpiring]. A series costs less than an ordered call for each operation. See Errs.
+	Series bool
 	// ByPartition also orders a pipelined call with the calls of its stream and partition that have it, whatever
 	// their keys. A stream with scripts needs that, because their undeclared keys are not known.
 	ByPartition bool
@@ -69,6 +72,9 @@ type Call struct {
 	Followed bool
 	// Err is nil or an [*Error].
 	Err error
+	// Errs is nil unless the operations of a series had to run separately. Err is then nil, and Errs holds nil or an [*Error]
+	// for each operation.
+	Errs []error
 
 	callState
 	ticket   *ticket      // set if the call is the pop of a waiter
@@ -99,11 +105,12 @@ type callState struct {
 	request
 
 	// These are nil for a plain call.
-	batch  *batch      // the batch that the call is, or is a member of
-	twice  *doubleRead // set in readingTwice
-	waiter *waiter     // set in blocking
-	upload *upload     // set from uploading until the Join has ended
-	owner  *Call       // set for a piece: the call that is being uploaded
+	batch   *batch      // the batch that the call is, or is a member of
+	twice   *doubleRead // set in readingTwice
+	waiter  *waiter     // set in blocking
+	upload  *upload     // set from uploading until the Join has ended
+	owner   *Call       // set for a piece: the call that is being uploaded
+	singles []*Call     // set in divided
 }
 
 // A form is what earlier requests of a call have shown about how to send it. Restarts change it, and it lasts until the
@@ -120,7 +127,7 @@ type form struct {
 func (a *Actor) submit(c *Call) {
 	c.begin(a)
 	c.bytes, c.args = sizeOf(c.Ops)
-	c.Results, c.Err, c.Repeated = nil, nil, 0
+	c.Results, c.Err, c.Errs, c.Repeated = nil, nil, nil, 0
 	a.pending++
 	if err := c.validate(); err != nil {
 		a.reject(c, err)
@@ -156,6 +163,11 @@ func (c *Call) validate() error {
 	}
 	if kind := c.Ops[0].Kind; kind == kv.Piece || kind == kv.Join {
 		return errInvalid
+	}
+	for i := 0; c.Series && i < len(c.Ops); i++ {
+		if kind := c.Ops[i].Kind; kind != kv.Put && kind != kv.PutExpiring {
+			return errInvalid
+		}
 	}
 	command := kv.Command{Ops: c.Ops, Large: true, Session: kv.Session{ID: 1, Serial: 1}}
 	return command.Validate()

@@ -18,6 +18,7 @@
 //	awaitingStream      earlier calls of its stream       Actor.release               headOfStream, batched, or see below
 //	batched             the end of its batch              Actor.finishBatch           finished
 //	readingTwice        its part in each partition        doubleRead.end              finished
+//	divided             a call for each operation         Actor.divide                finished
 //	awaitingMap         the first cluster map             Actor.resume                routing
 //	awaitingToken       the check of its session token    Actor.verifyTokens          routing
 //	awaitingLevel       a higher feature level            Actor.resume                routing
@@ -35,7 +36,7 @@
 //	resendingToReplica  the choice of a replica           partition.sendSessionReads  atReplica
 //
 // A call is ready when it has a partition and waits for no other call of its stream. Then partition.enqueue moves it to
-// awaitingLevel, readingTwice, awaitingFreshness, queuedForReplica, queuedRead or queuedWrite.
+// awaitingLevel, readingTwice, divided, awaitingFreshness, queuedForReplica, queuedRead or queuedWrite.
 //
 // Actor.route moves a call that is not ready to awaitingMap, awaitingToken, awaitingLevel, blocking or awaitingStream. It
 // moves the first call of an ordered stream to headOfStream. Later, Actor.startRuns makes that call ready or batched.
@@ -49,6 +50,7 @@
 //     likewise moves it from atReplica to resendingToReplica.
 //   - A linearizable read that a follower does not answer moves from atReplica to resending: see follower.go.
 //   - A late reply to an earlier copy counts in any stage, as long as the call has that request.
+//   - A series moves from batched to divided if the coordinator has run only its first operations: see series.go.
 //   - Actor.abandonRuns moves an unsent run from queuedWrite back to headOfStream if the coordinator is unreachable.
 //
 // The router makes calls of its own, which pass through the same stages: batches, the parts of a double read, the pops of

@@ -158,6 +158,19 @@ func (o *streamOrder) replace(c, other *Call) {
 	}
 }
 
+// replaceHead gives the only position of c, which is the first of its queue, to several calls in their order.
+func (o *streamOrder) replaceHead(c *Call, calls []*Call) {
+	head := calls[len(calls)-1]
+	o.replace(c, head)
+	for _, earlier := range slices.Backward(calls[:len(calls)-1]) {
+		next := &head.positions[0]
+		earlier.positions = append(earlier.fewPositions[:0], position{key: next.key, call: earlier, next: next})
+		next.prev = &earlier.positions[0]
+		head.blockedBy++
+		head = earlier
+	}
+}
+
 // outlastedBy returns a call or batch that a pipelined call waits for and that has a later deadline, or nil.
 func (c *Call) outlastedBy() *Call {
 	for _, at := range c.positions {

@@ -12,15 +12,23 @@ import "github.com/understudy-kv/understudy/kv"
 // wholeStream stands for a key that all ordered calls of a stream share.
 const wholeStream = 1<<64 - 2
 
+// leastRunChanges is how often the partition must change for a run across partitions to pay.
+const leastRunChanges = 2
+
 // keepsOrder reports whether c is ordered with all others of its stream.
 func (a *Actor) keepsOrder(c *Call) bool {
 	return c.Ordered && c.Pipelined && a.maps.current.Level >= kv.KeyspaceLevel
 }
 
+// isOnlyOrdered reports whether c stands in the queue of its whole stream, and in no other.
+func (c *Call) isOnlyOrdered() bool {
+	return len(c.positions) == 1 && c.positions[0].key.key == wholeStream
+}
+
 // release queues a call that no longer waits for another call of its stream. An ordered call waits for the next Flush,
 // when the calls that were submitted with it are known.
 func (a *Actor) release(c *Call) {
-	if len(c.positions) == 1 && c.positions[0].key.key == wholeStream && !a.hasOnePartition() {
+	if c.isOnlyOrdered() && !a.hasOnePartition() {
 		c.moveTo(headOfStream)
 	} else {
 		c.partition.enqueue(c)
@@ -81,10 +89,13 @@ func (a *Actor) runFrom(first *Call) []*Call {
 				break
 			}
 		}
+		if c.isSpanningSeries() {
+			changes++ // at least once within the series
+		}
 		c.partition, run = c.home, append(run, c)
 	}
 	a.run = run
-	if len(run) < 2 || (changes < 2 && first.home != a.coordinator) {
+	if len(run) < 2 || (changes < leastRunChanges && first.home != a.coordinator) {
 		clear(run)
 		return nil
 	}
@@ -118,7 +129,7 @@ func (a *Actor) abandonRuns() {
 	for k := a.coordinator.queues[queuedWrite].first; k != nil; {
 		c := k.value
 		k = k.next
-		if c.batch == nil && c.home != a.coordinator {
+		if c.batch == nil && (c.home != a.coordinator || c.isSpanningSeries()) {
 			c.moveTo(headOfStream)
 		}
 	}

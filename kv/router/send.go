@@ -12,6 +12,8 @@ func (p *partition) enqueue(c *Call) {
 	p = c.partition
 	c.readyAt = p.actor.now
 	switch {
+	case c.isSpanningSeries() && !p.actor.suitsRound(c):
+		p.actor.divide(c, nil)
 	case p == p.actor.coordinator && c.gathers():
 		p.actor.gather(c)
 	case p.actor.isPremature(c):

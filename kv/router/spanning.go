@@ -85,8 +85,11 @@ func (a *Actor) Unreachable(partition int) bool {
 	return partition < len(a.partitions) && a.partitions[partition].isUnreachable()
 }
 
+// lacksLeader is [partition.isUnreachable] without the search.
+func (p *partition) lacksLeader() bool { return p.leader == 0 && p.searchedLong }
+
 func (p *partition) isUnreachable() bool {
-	if p.leader != 0 || !p.searchedLong {
+	if !p.lacksLeader() {
 		return false
 	}
 	p.wantedUntil = p.actor.now + p.actor.config.Resend

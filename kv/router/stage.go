@@ -12,6 +12,7 @@ const (
 	awaitingStream
 	batched
 	readingTwice
+	divided
 
 	// Each of these stages has a queue in the actor.
 	awaitingMap

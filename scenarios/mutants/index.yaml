@@ -1921,3 +1921,14 @@
   bug: a follower that serves reads waits for entries as a spare
   package: raft
   checks: [TestScripts]
+
+# Series of SET commands
+- id: SE01
+  bug: a series runs again from its start after the coordinator has stopped in its middle
+  package: kv/router
+  checks: [TestSeriesContinuesWhereTheCoordinatorStopped]
+- id: SE02
+  bug: the commands of a divided series run in reverse order
+  scenarios: [calm-features]
+  checks: [loads-apply-once]
+  frontend: true

@@ -16,6 +16,7 @@ var workloads = []workloadKind{
 		possible: func(c Conditions) bool { return hasRightClocks(c) && atNewestLevel(c) }, needs: "correct clocks and " + newestLevel,
 	},
 	{name: "strings", run: runStrings},
+	{name: "loads", run: runLoads, allowsKeyOrder: true},
 	{name: "fills", run: runFills, wanted: planLimitsSpace, possible: limitsSpace, needs: "a memory or volume limit", last: emptyAndWrite},
 	{name: "pubsub", run: runPubSub, possible: atNewestLevel, needs: newestLevel, wanted: func(p plan.Plan) bool { return p.Work.Publishing >= 0.5 }},
 	{name: "caches", run: runCaches, possible: atNewestLevel, needs: newestLevel, wanted: func(p plan.Plan) bool { return p.Work.Tracking >= 0.5 }},

@@ -8,8 +8,8 @@ import (
 	"github.com/understudy-kv/understudy/kv"
 )
 
-// A series is the operations of consecutive SET commands that share one request, if there is one partition. It has the
-// same effect as a [writeBatch], but a bulk load then touches a fraction of the memory.
+// A series is the operations of consecutive SET commands that share one request and one call. It has the same effect
+// as separate requests, but a bulk load then touches a fraction of the memory.
 type series struct {
 	ops []kv.Op
 
@@ -24,7 +24,7 @@ var seriesPool = sync.Pool{New: func() any { return new(series) }}
 // checks, so this applies only where those cannot depend on the arguments.
 func (c *conn) takeSeries(r *request) {
 	isSet := len(r.calls) == 1 && r.spec.Name == "set" && r.batchable()
-	ignoresKeys := c.direct.combines && c.ordered && c.skipsChecks() && c.tracking.mode.Load() == nil
+	ignoresKeys := !c.direct.logged && c.ordered && c.skipsChecks() && c.tracking.mode.Load() == nil
 	if !isSet || !ignoresKeys || !c.isPlain() || r.alone {
 		return
 	}
@@ -43,7 +43,7 @@ func (c *conn) takeSeries(r *request) {
 		s.recycle()
 		return
 	}
-	r.series, r.call.Ops = s, s.ops
+	r.series, r.call.Ops, r.call.Series = s, s.ops, true
 }
 
 // add appends the operation of a command, unless it is invalid or returns a value.
@@ -76,11 +76,17 @@ func (r *request) commands() int {
 // encodeSeries encodes and counts the replies of a series, except for the last. The request then stands for that command.
 func (w *replyWriter) encodeSeries(r *request) {
 	w.server.stats.countCalls(r.spec, uint64(len(r.call.Ops)-1), r.took())
-	for len(r.call.Ops) > 1 {
-		w.encodeEarlierReply(r)
-		r.call.Ops = r.call.Ops[1:]
+	ops, results := r.call.Ops, r.call.Results
+	for i := range ops {
+		r.call.Ops = ops[i:]
+		if r.call.Errs != nil {
+			r.call.Err = r.call.Errs[i]
+		}
 		if r.call.Err == nil {
-			r.call.Results = r.call.Results[1:]
+			r.call.Results = results[i:]
+		}
+		if i < len(ops)-1 {
+			w.encodeEarlierReply(r)
 		}
 	}
 }

@@ -1,0 +1,93 @@
+package router
+
+import (
+	"slices"
+
+	"github.com/understudy-kv/understudy/kv"
+)
+
+// A call with [Call.Series] stands for one ordered call for each of its operations. If its keys span partitions, the
+// coordinator gets each operation as a part of its own, just as it would get those calls. The router creates the calls
+// only when their outcomes may differ, so that an unreachable partition does not fail the writes to other partitions.
+
+// isSpanningSeries reports whether c is an ordered series with keys in several partitions.
+func (c *Call) isSpanningSeries() bool {
+	return c.Series && c.write && c.home == c.actor.coordinator && c.isOnlyOrdered()
+}
+
+// suitsRound reports whether the calls of a series would form a run for the coordinator.
+func (a *Actor) suitsRound(c *Call) bool {
+	if !c.batchable(true) || a.coordinator.isUnreachable() || slices.ContainsFunc(a.partitions, (*partition).lacksLeader) {
+		return false
+	}
+	last, changes := a.partitionOf(c.Ops[0].Key), 0
+	for i := 1; i < len(c.Ops) && changes < leastRunChanges; i++ {
+		if next := a.partitionOf(c.Ops[i].Key); next != last {
+			last, changes = next, changes+1
+		}
+	}
+	return changes == leastRunChanges
+}
+
+// appliedOf returns the results of the first operations of a series, if the coordinator has stopped in its middle.
+func (b *batch) appliedOf(m batchMember) []kv.Result {
+	if !m.series || m.to > len(b.Results) {
+		return nil
+	}
+	results := b.Results[m.from:m.to]
+	return results[:max(slices.IndexFunc(results, b.actor.needsMoreRoom), 0)]
+}
+
+// divide replaces a series by a call for each operation after those that were applied. The series is the first of its
+// stream and has no request. The calls take its place and its deadline, and it ends with the last of them.
+func (a *Actor) divide(c *Call, applied []kv.Result) {
+	c.Results, c.Errs = make([]kv.Result, len(c.Ops)), make([]error, len(c.Ops))
+	copy(c.Results, applied)
+	left := len(c.Ops) - len(applied)
+	for i := len(applied); i < len(c.Ops); i++ {
+		single := a.newSingle(c, i)
+		single.Done = func(*Call) {
+			copy(c.Results[i:], single.Results)
+			c.Errs[i], c.Stamp = single.Err, max(c.Stamp, single.Stamp)
+			left--
+			if left == 0 {
+				a.finish(c, nil)
+			}
+		}
+		c.singles = append(c.singles, single)
+	}
+	a.streams.replaceHead(c, c.singles)
+	c.moveTo(divided)
+	c.deadline.remove()
+	c.home.pending.remove(c)
+	c.home, c.partition = nil, nil
+	first := c.singles[0]
+	first.alone = c.alone
+	a.release(first)
+}
+
+// newSingle returns the routed call for one operation of a series.
+func (a *Actor) newSingle(series *Call, i int) *Call {
+	c := &Call{
+		Ops: series.Ops[i : i+1], Stream: series.Stream, Pipelined: true, Ordered: true,
+		Timeout: series.Timeout, Session: series.Session,
+	}
+	c.begin(a)
+	c.bytes, c.args = sizeOf(c.Ops)
+	p := a.partitions[a.partitionOf(c.Ops[0].Key)]
+	c.home, c.partition, c.layout, c.write = p, p, a.layout.Number, true
+	a.pending++
+	p.pending.add(c)
+	c.shareDeadline(series)
+	c.moveTo(awaitingStream)
+	return c
+}
+
+// cancelSingles cancels a divided series. It begins at the end, because canceling a call releases the next.
+func (a *Actor) cancelSingles(c *Call, cause error) {
+	for _, single := range slices.Backward(c.singles) {
+		if single.stage != finished {
+			a.cancel(single, cause)
+		}
+	}
+}
