@@ -136,6 +136,18 @@ func (r *Replica) trailingBytes(i Index) int {
 	return keep
 }
 
+// Backlog returns the size of the delivered entries that a leader has and a follower is known to lack. It visits those entries.
+func (r *Replica) Backlog(of ID) int {
+	if l, leading := r.role.(*leader); leading {
+		for _, p := range l.followers {
+			if after := max(p.match, r.log.base.Index); p.id == of && p.match > 0 && after < r.delivered {
+				return r.log.sizeBetween(after, r.delivered)
+			}
+		}
+	}
+	return 0
+}
+
 // setSnapshot makes s the newest snapshot. It is in the next Save, and the entries up to
 // there need not be.
 func (r *Replica) setSnapshot(s Snapshot) {

@@ -399,6 +399,9 @@ func (p *Peer) step(ctx actors.Context) *raft.Output {
 		first.After = max(first.After, p.limited.RoomAfter())
 	}
 	p.input.Busy = len(p.backlog.entries) > 0 || p.backlog.yielding || !p.hasState()
+	if len(p.space.limits.Full) > 0 && p.input.Now >= p.space.leanDue {
+		p.chooseLean(ctx)
+	}
 	role, leading := p.status.Role, p.leadingTerm()
 	p.ctx = ctx
 	out := p.replica.Step(&p.input)

@@ -3,6 +3,7 @@ package peer
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/raft"
@@ -105,6 +106,7 @@ type spaceState struct {
 	// restingAt is the applied index at which the disk use was last computed, if nothing was in progress then.
 	// Otherwise it is zero.
 	restingAt raft.Index
+	leanDue   time.Duration // when to call chooseLean again, if any disk is full
 
 	estimate      int // Stored.SnapshotBytes after the last entry
 	capturedBytes int // Stored.SnapshotBytes of the state in the newest snapshot
@@ -135,7 +137,28 @@ func (s *snapshotState) appliedData() int {
 // logBytes returns the length of what was applied after the newest snapshot.
 func (p *Peer) logBytes() int { return p.space.olderLogBytes + p.snapshots.appliedData() }
 
-// followerNeedsSnapshot reports whether to compact a long log for the sake of a starved follower. Entries take more of
+const (
+	// leanInterval is how often a leader measures the backlogs of full followers.
+	leanInterval = 250 * time.Millisecond
+	// leastBacklog is the length up to which a backlog is not worth a snapshot.
+	leastBacklog = 16 << 10
+)
+
+// chooseLean decides whether followers catch up from a snapshot instead of the log. A starved follower would never reach
+// the deletions behind old entries. A full follower would compact many times on the way, and its group rejects new data
+// meanwhile, so it gets the snapshot if that is shorter.
+func (p *Peer) chooseLean(ctx actors.Context) {
+	p.space.leanDue = ctx.Now() + leanInterval
+	p.input.Lean = slices.ContainsFunc(p.space.limits.Full, func(d FullDisk) bool {
+		id := raft.ID(d.Node)
+		if d.Node == ctx.Self().Node || !slices.Contains(p.status.Configuration.Members(), id) {
+			return false
+		}
+		return d.Starved || (p.running() && p.replica.Backlog(id) > max(p.estimateSnapshot(), leastBacklog))
+	})
+}
+
+// followerNeedsSnapshot reports whether to compact a long log for the sake of such a follower. Entries take more of
 // the follower's space than a snapshot does, and may hold data that has since been deleted.
 func (p *Peer) followerNeedsSnapshot() bool {
 	if !p.input.Lean || p.leadingTerm() == 0 {
@@ -229,10 +252,7 @@ func (p *Peer) receiveSpace(ctx actors.Context, m actors.Message) {
 	switch m := m.(type) {
 	case DiskLimits:
 		space.limits, space.reporting, space.restingAt = m, true, 0
-		// A follower without space for old entries would never reach the deletions behind them.
-		p.input.Lean = slices.ContainsFunc(m.Full, func(d FullDisk) bool {
-			return d.Starved && d.Node != ctx.Self().Node && slices.Contains(p.status.Configuration.Members(), raft.ID(d.Node))
-		})
+		p.chooseLean(ctx)
 	case snapshot.RemovalsDone:
 		space.releasedBytes = 0
 	case SpaceAnswer:

@@ -358,6 +358,10 @@
   bug: a restarted follower does not count the unapplied log that a snapshot replaces
   package: sim/cluster
   checks: [TestFollowersKeepSpaceForDeletions]
+- id: D21
+  bug: a full follower has to replay a backlog that is longer than the snapshot
+  package: sim/cluster
+  checks: [TestShortCommandsLeaveSpaceForSnapshots]
 - id: RT01
   bug: a response that leaves a write in doubt counts as a refusal
   package: kv/router
