@@ -27,6 +27,9 @@ type ActorConfig struct {
 	ReadsAt actors.NodeID
 	// ReadsAtAnyLevel applies ReadsAt below [kv.StandaloneLevel]. It is for simulations, where no leader is an earlier release.
 	ReadsAtAnyLevel bool
+	// MapForClients, unless nil, returns a copy of a map with the addresses that Home advertises. It is applied to the
+	// replies of the directory group, which may not have recorded those addresses yet.
+	MapForClients func(ring.Map) ring.Map
 	// Zone is where session reads go if Home holds no replica. The default is the zone of Home.
 	Zone string
 	// Survey is the interval at which Home is asked. The default is 500 ms.

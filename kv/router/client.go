@@ -101,7 +101,16 @@ func New(ctx context.Context, c Config) (*Client, error) {
 func Attach(ctx context.Context, h Host, self actors.NodeID, c Config) (*Client, error) {
 	client := &Client{host: h}
 	client.lone.host, _ = h.(inlineHost)
-	return client.start(ctx, ActorConfig{Contacts: []actors.NodeID{self}, Home: self, ReadsAt: self, Once: true, Timeout: c.Timeout, Zone: c.Zone})
+	config := ActorConfig{Contacts: []actors.NodeID{self}, Home: self, ReadsAt: self, Once: true, Timeout: c.Timeout, Zone: c.Zone}
+	if h, ok := h.(advertisingHost); ok {
+		config.MapForClients = h.MapForClients
+	}
+	return client.start(ctx, config)
+}
+
+// An advertisingHost is a [Host] that provides [ActorConfig.MapForClients].
+type advertisingHost interface {
+	MapForClients(ring.Map) ring.Map
 }
 
 // On returns a client whose actor runs on a host with the configuration c. It returns once a node has sent the cluster

@@ -53,7 +53,7 @@ func (s *Server) open(ctx context.Context) (err error) {
 		return err
 	}
 	self := actors.NodeID(c.self.ID)
-	s.router = &nodeRouter{Engine: s.engine}
+	s.router = &nodeRouter{Engine: s.engine, mapForClients: c.mapForClients}
 	if s.router.Client, err = router.Attach(ctx, s.router, self, router.Config{Timeout: c.tuning.RedisTimeout}); err != nil {
 		return err
 	}
@@ -186,12 +186,19 @@ func (s *Server) assemble(c nodeConfig, peers net.Listener, limits tcp.Limits, u
 	if !c.embedded() {
 		config.OnShrunk = c.process.OnShrunk
 	}
-	if c.local { // another dev cluster, which has the same id, may be at the ports that this one had before
-		config.MapForClients = func(m ring.Map) ring.Map { return withAddresses(m, c.shape.Listed) }
-	}
+	config.MapForClients = c.mapForClients
 	s.engine.Spawn(wire.Name, node.New(config))
 	s.engine.Spawn(discoveryName, s.discovery)
 	return nil
+}
+
+// mapForClients returns m with the addresses that clients should use. A local cluster knows them before the directory
+// group does. Another local cluster, which has the same id, may be at the ports that this one had before.
+func (c nodeConfig) mapForClients(m ring.Map) ring.Map {
+	if !c.local {
+		return m
+	}
+	return withAddresses(m, c.shape.Listed)
 }
 
 // strayRedis is what a Redis client reads at the port for nodes.
@@ -266,7 +273,8 @@ func (s *Server) serveHTTP(c nodeConfig, l net.Listener, connections int) {
 type nodeRouter struct {
 	*router.Client
 	*hollywood.Engine
-	actor actors.Ref
+	actor         actors.Ref
+	mapForClients func(ring.Map) ring.Map
 }
 
 // Spawn implements [router.Host].
@@ -277,6 +285,9 @@ func (r *nodeRouter) Spawn(name string, a actors.Actor) actors.Ref {
 
 // RunInline lets a Redis connection run the actors for its command.
 func (r *nodeRouter) RunInline(post func()) { r.Visit(post) }
+
+// MapForClients gives the replies of the directory group the same addresses as the maps that the node sends.
+func (r *nodeRouter) MapForClients(m ring.Map) ring.Map { return r.mapForClients(m) }
 
 // submitAdmin sends a command to the directory group. Unlike [router.Client.Admin], it returns as soon as ctx ends,
 // because the actor of a failed node would never confirm the cancellation.
