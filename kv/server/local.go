@@ -457,6 +457,11 @@ func (c *Cluster) problem(ctx context.Context) string {
 			return fmt.Sprintf("partition %d has no leader", p)
 		}
 	}
+	for _, s := range c.running() { // cluster clients give up on a node that reports cluster_state:fail
+		if !slices.ContainsFunc(s.router.Map().Leaders, func(id ring.NodeID) bool { return id != 0 }) {
+			return fmt.Sprintf("node %d knows no leader", s.ID())
+		}
+	}
 	return ""
 }
 
