@@ -15,10 +15,10 @@ import (
 // It sends one message at a time, just when the turn before it ends. With many messages a lost wake-up
 // would not show, because the next message wakes the actor.
 func TestSingleMessageWakesActor(t *testing.T) {
-	const rounds, delays = 300_000, 256
-	spins := 1 << 12
-	if testing.Short() { // the race detector makes each spin much slower
-		spins = 1 << 7
+	const delays = 256
+	rounds, spins := 300_000, 1<<12
+	if testing.Short() { // the race detector makes each round and each spin much slower
+		rounds, spins = 30_000, 1<<7
 	}
 	e := engine(t, hollywood.Config{})
 	var turns, sink atomic.Int64
