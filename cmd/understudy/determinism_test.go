@@ -21,8 +21,8 @@ func TestCampaignDeterminism(t *testing.T) {
 	const many = 5
 	var one, two []campaign.ScenarioSummary
 	var both sync.WaitGroup
-	both.Go(func() { one = simulatedWith(t, many, "GOMAXPROCS=1", "GOGC=100") })
-	both.Go(func() { two = simulatedWith(t, many, "GOMAXPROCS=4", "GOGC=400") })
+	both.Go(func() { one = simulatedWith(t, many, "GOMAXPROCS=1", "GOGC=300") })
+	both.Go(func() { two = simulatedWith(t, many, "GOMAXPROCS=4", "GOGC=700") })
 	both.Wait()
 	if len(one) == 0 || len(one) != len(two) {
 		t.Fatalf("%d and %d scenarios were run", len(one), len(two))
