@@ -27,8 +27,8 @@ type ActorConfig struct {
 	ReadsAt actors.NodeID
 	// ReadsAtAnyLevel applies ReadsAt below [kv.StandaloneLevel]. It is for simulations, where no leader is an earlier release.
 	ReadsAtAnyLevel bool
-	// MapForClients, unless nil, returns a copy of a map with the addresses that Home advertises. It is applied to the
-	// replies of the directory group, which may not have recorded those addresses yet.
+	// MapForClients, unless nil, returns a copy of a map with the addresses that Home advertises. It is applied to every
+	// map that arrives, because the directory group may not have recorded those addresses yet.
 	MapForClients func(ring.Map) ring.Map
 	// Zone is where session reads go if Home holds no replica. The default is the zone of Home.
 	Zone string
@@ -259,6 +259,7 @@ func (a *Actor) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 		a.cancel(m.Call, m.Err)
 	case wire.ClusterMap:
 		delete(a.silent, from.Node)
+		m.Map = a.withAdvertisedAddresses(m.Map)
 		a.adoptMap(from.Node, m)
 	case wire.MapRequest: // from the client's subscriptions
 		ctx.Send(from, a.maps.current)

@@ -144,9 +144,7 @@ func (c *AdminCall) handleResponse(ctx actors.Context, from actors.NodeID, r mes
 		a.timers.set(&c.retry, adminTimer{c}, a.now+a.config.Resend)
 		ctx.Send(directoryAt(from), message.Request{ID: c.commandID, Body: c.Command.AppendTo(nil), Relay: true})
 	default:
-		if a.config.MapForClients != nil {
-			reply.Map = a.config.MapForClients(reply.Map)
-		}
+		reply.Map = a.withAdvertisedAddresses(reply.Map)
 		if reply.Map.Epoch > a.maps.current.Epoch {
 			leaders := make([]ring.NodeID, len(reply.Map.Owners))
 			copy(leaders, a.maps.current.Leaders)

@@ -149,6 +149,14 @@ type upgradeTimer struct{ actor *Actor }
 
 func (u upgradeTimer) expire(ctx actors.Context) { u.actor.askForMap(ctx) }
 
+// withAdvertisedAddresses applies [ActorConfig.MapForClients].
+func (a *Actor) withAdvertisedAddresses(m ring.Map) ring.Map {
+	if a.config.MapForClients == nil {
+		return m
+	}
+	return a.config.MapForClients(m)
+}
+
 // adoptMap accepts a map from a node, unless it is outdated or from another cluster. It updates the partitions, and
 // routes the calls that have waited for a map.
 func (a *Actor) adoptMap(from actors.NodeID, m wire.ClusterMap) {

@@ -235,3 +235,24 @@ func TestChangingMembers(t *testing.T) {
 		}
 	})
 }
+
+// Other nodes send their maps as the directory group has recorded them.
+func TestMapOfAnotherNodeKeepsAdvertisedAddresses(t *testing.T) {
+	const address = "127.0.0.1:7401"
+	var latest wire.ClusterMap
+	s := newHarness(t, ActorConfig{
+		Home:  1,
+		OnMap: func(m wire.ClusterMap) { latest = m },
+		MapForClients: func(m ring.Map) ring.Map {
+			m.Members = slices.Clone(m.Members)
+			m.Members[1].Standalone = address
+			return m
+		},
+	})
+	m := testMap()
+	m.Epoch = 2
+	s.deliver(3, m)
+	if got := latest.Members[1].Standalone; latest.Epoch != 2 || got != address {
+		t.Errorf("map %d has the address %q, want map 2 with %q", latest.Epoch, got, address)
+	}
+}

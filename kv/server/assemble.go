@@ -286,7 +286,7 @@ func (r *nodeRouter) Spawn(name string, a actors.Actor) actors.Ref {
 // RunInline lets a Redis connection run the actors for its command.
 func (r *nodeRouter) RunInline(post func()) { r.Visit(post) }
 
-// MapForClients gives the replies of the directory group the same addresses as the maps that the node sends.
+// MapForClients gives the maps from other nodes the same addresses as the maps that this node sends.
 func (r *nodeRouter) MapForClients(m ring.Map) ring.Map { return r.mapForClients(m) }
 
 // submitAdmin sends a command to the directory group. Unlike [router.Client.Admin], it returns as soon as ctx ends,
