@@ -46,6 +46,9 @@ const ReplicaPortLevel = 5
 // BackupLevel is the feature level from which the map records [ring.Map.LastBackup].
 const BackupLevel = 8
 
+// AvailabilityLevel is the feature level from which the map records which members should not lead.
+const AvailabilityLevel = 12
+
 // FirstMap returns the map with which the members found a cluster. Settings that are zero stand for
 // their defaults.
 func FirstMap(cluster uint64, name string, members []ring.Member, partitions int, s ring.Settings) (ring.Map, error) {
