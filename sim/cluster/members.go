@@ -1,16 +1,13 @@
 package cluster
 
 import (
-	"fmt"
 	"slices"
-	"time"
 
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/sim/check"
-	"github.com/understudy-kv/understudy/sim/network"
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 
@@ -82,77 +79,4 @@ func raftIDs(servers []int) (ids []raft.ID) {
 		ids = append(ids, raft.ID(n))
 	}
 	return ids
-}
-
-// settleTime is how long before everything is healed the last change of members must have been
-// requested, if servers are to stay away: the change may need them.
-const settleTime = 3 * time.Second
-
-// keepAway lets servers stay away as the plan says, provided that every group can still commit without them.
-func (r *run) keepAway() {
-	if r.mayNeedAll() {
-		return
-	}
-	for i := range r.plan.Absent {
-		if a := &r.plan.Absent[i]; r.canSpare(actors.NodeID(a.Node)) {
-			a.From = r.world.Now()
-			r.absent[actors.NodeID(a.Node)] = r.separate(a)
-			r.world.Note(fmt.Sprintf("node %d stays away: %s", a.Node, a.Kind))
-		}
-	}
-}
-
-// mayNeedAll reports whether all servers may be needed, whatever the groups' current members are. A server may be asked
-// to become a member, or to record a disk ID.
-func (r *run) mayNeedAll() bool {
-	changed := func(s plan.Strike) bool { return s.Kind == plan.ChangeMembers && s.At > r.plan.Duration-settleTime }
-	return slices.ContainsFunc(r.plan.Strikes, changed) || r.joining() || len(r.disksHit.identity)+len(r.disksHit.wiped) > 0
-}
-
-// canSpare reports whether n is a server, and every group can still commit if n also stays away.
-func (r *run) canSpare(n actors.NodeID) bool {
-	present := func(o check.Node) bool {
-		_, absent := r.absent[actors.NodeID(o)]
-		return !absent && actors.NodeID(o) != n
-	}
-	for p := range r.groups() {
-		if g := groupAt(p); r.monitor.protocol.AdminPending(g) || !r.monitor.consensus.CanCommit(g, present) {
-			return false
-		}
-	}
-	return slices.Contains(r.servers, n)
-}
-
-// separate isolates a server from the others, and returns the function that brings it back.
-func (r *run) separate(a *plan.Absence) (back func()) {
-	n := actors.NodeID(a.Node)
-	name, others := "absent, "+string(a.Kind), r.others(n)
-	switch a.Kind {
-	case plan.CutOff:
-		return r.network.Add(name, network.Partition{{n}, others})
-	case plan.Deaf:
-		return r.network.Add(name, network.Cut{From: others, To: []actors.NodeID{n}})
-	case plan.Mute:
-		return r.network.Add(name, network.Cut{From: []actors.NodeID{n}, To: others})
-	}
-	r.world.Crash(n)
-	return func() { r.boot(n) }
-}
-
-// returnAbsent brings back the servers that stayed away.
-func (r *run) returnAbsent() {
-	for i := range r.plan.Absent {
-		a := &r.plan.Absent[i]
-		n := actors.NodeID(a.Node)
-		back, absent := r.absent[n]
-		if !absent {
-			continue
-		}
-		back()
-		delete(r.absent, n)
-		a.To = r.world.Now()
-		r.returned++
-		r.world.Note(fmt.Sprintf("node %d is back", a.Node))
-	}
-	r.repeatHostRequests()
 }

@@ -39,7 +39,7 @@ func Draw(s Scenario, seed sim.Seed) Plan {
 	}
 	d.drawClocks(s.Clock)
 	d.drawHardware(s.Hardware)
-	d.drawAbsences(s.Absent)
+	d.drawAbsences(s.Absent, s.Lasting)
 	for i, f := range s.Faults {
 		if d.leavesOut(s, i) {
 			continue
@@ -48,6 +48,7 @@ func Draw(s Scenario, seed sim.Seed) Plan {
 		d.plan.Strikes = append(d.plan.Strikes, d.strikes(uint64(i), f)...)
 	}
 	slices.SortStableFunc(d.plan.Strikes, func(a, b Strike) int { return cmp.Compare(a.At, b.At) })
+	d.clearLastingPeriod()
 	for _, f := range s.Without {
 		f.leaveOut(&d.plan)
 	}
@@ -221,22 +222,6 @@ func (d *drawing) distance(far time.Duration) time.Duration {
 		return far / messages
 	}
 	return far
-}
-
-// drawAbsences draws who stays away, in a share of the plans: fewer than half of the
-// servers, and each in a manner of its own.
-func (d *drawing) drawAbsences(share float64) {
-	s := d.seed.Stream("absent")
-	if !s.Chance(share) {
-		return
-	}
-	for range (d.plan.Cluster.Nodes - 1) / 2 {
-		n := 1 + s.IntN(d.plan.Servers())
-		how := absenceKinds[s.IntN(len(absenceKinds))]
-		if !slices.ContainsFunc(d.plan.Absent, func(a Absence) bool { return a.Node == n }) {
-			d.plan.Absent = append(d.plan.Absent, Absence{Node: n, Kind: how})
-		}
-	}
 }
 
 // leavesOut reports whether a fault of the scenario has no part in the plan. A swarm keeps the changes of the partition
@@ -452,7 +437,7 @@ func (s Scenario) join(seed sim.Seed) Scenario {
 	whole := parts[0]
 	whole.Name, whole.Claim, whole.Duration = s.Name, s.Claim, s.Duration
 	whole.NodesOverride, whole.Without = s.NodesOverride, s.Without
-	whole.Faults = nil
+	whole.Faults, whole.Lasting = nil, Period{}
 	names := make([]string, len(parts))
 	for i, p := range parts {
 		names[i] = p.Name

@@ -409,7 +409,7 @@ var families = []struct {
 		off: func(p *Plan) { p.Limits = Limits{Bandwidth: p.Limits.Bandwidth, Queue: p.Limits.Queue} }},
 	{name: LostClients, kinds: []FaultKind{CrashClient, CloseClient}},
 	{name: FileDisks, conditions: "disks backed by real files", off: func(p *Plan) { p.Disk.Files = ModelFiles }},
-	{name: Absences, conditions: "nodes that stay unavailable after all other faults end", off: func(p *Plan) { p.Absent = nil }},
+	{name: Absences, conditions: "lasting faults of a minority of the nodes", off: func(p *Plan) { p.Absent = nil }},
 }
 
 // Families returns all of them, in the order in which they are explained.

@@ -34,8 +34,9 @@ type Plan struct {
 	Machines  []Machine     `yaml:"machines"`
 	Limits    Limits        `yaml:"sizes"`
 	Absent    []Absence     `yaml:"absent"`
-	Strikes   []Strike      `yaml:"faults"` // in order of time
-	Drill     Drill         `yaml:"drill"`  // at the end of the run, unless empty
+	Lasting   Period        `yaml:"lasting"` // when the absences are in force, and no strike is; zero: after healing
+	Strikes   []Strike      `yaml:"faults"`  // in order of time
+	Drill     Drill         `yaml:"drill"`   // at the end of the run, unless empty
 }
 
 // NeedsTypes reports whether p uses what stores know only from the level on that has types.
@@ -200,34 +201,6 @@ type Machine struct {
 	Cost time.Duration `yaml:"cost"` // of a call of an actor, on average
 }
 
-// An Absence is a server that stays away when everything else is healed, until the others
-// have shown that they can work without it: a majority must be able to.
-type Absence struct {
-	Node int         `yaml:"node"`
-	Kind AbsenceKind `yaml:"how"`
-	// From and To say when it was away, once the plan was carried out. Both are zero if
-	// the others could not have done without it.
-	From time.Duration `yaml:"-"`
-	To   time.Duration `yaml:"-"`
-}
-
-// An AbsenceKind is a way to stay away.
-type AbsenceKind string
-
-// The manners. Clients reach a server that is not down.
-const (
-	// Down: its process does not run.
-	Down AbsenceKind = "down"
-	// CutOff: no packet passes between it and other servers.
-	CutOff AbsenceKind = "cut-off"
-	// Deaf: no packet of another server reaches it. Its own reach them, so it can disturb.
-	Deaf AbsenceKind = "deaf"
-	// Mute: no packet of it reaches another server. It follows what they do.
-	Mute AbsenceKind = "mute"
-)
-
-var absenceKinds = []AbsenceKind{Down, CutOff, Deaf, Mute}
-
 // Conditions tells what holds in a plan all the time and is not harmless, each as the field
 // of the plan and its value.
 func (p Plan) Conditions() (list []string) {
@@ -275,7 +248,7 @@ func (p Plan) perNodeConditions() (list []string) {
 		list = append(list, fmt.Sprintf("nodes %d and %d have %v of extra latency", l.A, l.B, l.Wait))
 	}
 	for _, a := range p.Absent {
-		list = append(list, fmt.Sprintf("node %d stays unavailable: %s", a.Node, a.Kind))
+		list = append(list, fmt.Sprintf("node %d stays unavailable: %s", a.Node, a.How()))
 	}
 	return list
 }

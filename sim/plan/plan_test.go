@@ -182,7 +182,7 @@ func TestAbsences(t *testing.T) {
 			absent++
 		}
 	}
-	if absent < 100 || absent > 200 || len(ways) != 4 {
+	if absent < 100 || absent > 200 || len(ways) != 9 {
 		t.Errorf("in %d of 400 plans a server stays away, in the manners %v", absent, ways)
 	}
 }

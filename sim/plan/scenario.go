@@ -30,9 +30,11 @@ type Scenario struct {
 	Clock    Clock       `yaml:"clock"`
 	Hardware Hardware    `yaml:"hardware"`
 	Sizes    Sizes       `yaml:"sizes"`
-	// Absent is the share of plans in which servers stay away when all else is healed.
+	// Absent is the share of plans in which a minority of the servers has lasting faults; see [Absence].
 	Absent float64 `yaml:"absent"`
-	Faults []Fault `yaml:"faults"`
+	// Lasting is when those faults are in force, instead of all other faults. Zero: after healing.
+	Lasting Period  `yaml:"lasting"`
+	Faults  []Fault `yaml:"faults"`
 	// Drills take turns: each seed ends with one of them.
 	Drills []Drill `yaml:"drills"`
 	// Without lists families that are taken out of every plan. All else is drawn as if

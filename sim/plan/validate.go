@@ -71,6 +71,7 @@ func (s Scenario) Validate() error {
 		validateRates(s.Workload.work(), s.Network, Disk{Sync: s.Disk.Sync, Open: s.Disk.Open, Torn: s.Disk.Torn}),
 		validateShare("disk.real", s.Disk.Real),
 		validateShare("absent", s.Absent),
+		s.validateLasting(),
 		s.Clock.validate(),
 		s.Hardware.validate(),
 		s.validateFaults(),
@@ -313,6 +314,7 @@ func (p Plan) Validate() error {
 		p.validateMachines(),
 		p.validateAbsences(),
 		p.validateStrikes(),
+		p.validateLasting(),
 		validateCost(p.Duration, p.Work.Clients, p.Work, p.Network),
 	)
 }
@@ -405,23 +407,6 @@ func (p Plan) validateMachines() error {
 		}
 		if m.Cost <= 0 || m.Cost > maxSlow*maxCost {
 			return badField(path+".cost", "must be greater than 0 and at most %v, not %v", maxSlow*maxCost, m.Cost)
-		}
-	}
-	return nil
-}
-
-// validateAbsences checks the servers that stay away.
-func (p Plan) validateAbsences() error {
-	for i, a := range p.Absent {
-		path := fmt.Sprintf("absent[%d]", i)
-		if err := p.server(path+".node", a.Node); err != nil {
-			return err
-		}
-		if !slices.Contains(absenceKinds, a.Kind) {
-			return badField(path+".how", "%q is not one of %v", a.Kind, absenceKinds)
-		}
-		if slices.ContainsFunc(p.Absent[:i], func(b Absence) bool { return b.Node == a.Node }) {
-			return badField(path+".node", "%d is already listed as absent", a.Node)
 		}
 	}
 	return nil

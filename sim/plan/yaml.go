@@ -438,6 +438,9 @@ func (p Plan) Encode() []byte {
 	encodeList(&b, "machines", p.Machines)
 	line("sizes", p.Limits)
 	encodeList(&b, "absent", p.Absent)
+	if p.Lasting.Enabled() {
+		line("lasting", p.Lasting)
+	}
 	encodeList(&b, "faults", p.Strikes)
 	if p.Drill != "" {
 		fmt.Fprintf(&b, "drill: %s\n", p.Drill)

@@ -277,12 +277,12 @@ func (r *Recorder) allBands(p plan.Plan) []band {
 		list = append(list, b)
 	}
 	for _, a := range p.Absent {
-		if a.From == 0 || a.Kind == plan.Down {
+		if a.From == 0 || a.Kind == plan.Down || a.Kind == plan.Paused {
 			continue // it was needed, or the record shows it anyway
 		}
 		list = append(list, band{
 			Lanes: []int{r.lanes.of(actors.NodeID(a.Node))}, From: a.From, To: cmp.Or(a.To, r.end),
-			Kind: "absent", Text: "stays unavailable: " + string(a.Kind),
+			Kind: "absent", Text: "stays unavailable: " + a.How(),
 		})
 	}
 	return list

@@ -124,7 +124,7 @@ func withNodes(p *plan.Plan, n int) {
 	gone := func(server int) bool { return server > n && !p.Elastic.Enabled() }
 	p.Clocks = slices.DeleteFunc(slices.Clone(p.Clocks), func(c plan.ClockSkew) bool { return gone(c.Node) })
 	p.Machines = slices.DeleteFunc(slices.Clone(p.Machines), func(m plan.Machine) bool { return gone(m.Node) })
-	p.Absent = slices.DeleteFunc(slices.Clone(p.Absent), func(a plan.Absence) bool { return gone(a.Node) })
+	p.Absent = slices.DeleteFunc(slices.Clone(p.Absent), func(a plan.Absence) bool { return gone(a.Node) || gone(a.Peer) })
 	p.SlowLinks = slices.DeleteFunc(slices.Clone(p.SlowLinks), func(q plan.SlowLink) bool { return gone(q.A) || gone(q.B) })
 	var strikes []plan.Strike
 	for _, f := range p.Strikes {

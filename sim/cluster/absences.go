@@ -1,0 +1,142 @@
+package cluster
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/sim/check"
+	"github.com/understudy-kv/understudy/sim/network"
+	"github.com/understudy-kv/understudy/sim/plan"
+)
+
+// scheduleLasting schedules the absences of a plan that has a lasting period.
+func (r *run) scheduleLasting() {
+	if period := r.plan.Lasting; period.Enabled() {
+		r.world.At(period.From, func() {
+			if !r.monitor.healed {
+				r.keepAway()
+			}
+		})
+		r.world.At(period.To, r.returnAbsent)
+	}
+}
+
+// keepAwayAfterHealing begins the absences of a plan that has no lasting period.
+func (r *run) keepAwayAfterHealing() {
+	if !r.plan.Lasting.Enabled() {
+		r.keepAway()
+	}
+}
+
+// keepAway lets servers stay away as the plan says, provided that every group can still commit without them.
+func (r *run) keepAway() {
+	if r.mayNeedAll() {
+		return
+	}
+	for i := range r.plan.Absent {
+		if a := &r.plan.Absent[i]; r.canSpare(actors.NodeID(a.Node)) {
+			a.From = r.world.Now()
+			r.absent[actors.NodeID(a.Node)] = r.separate(*a)
+			r.world.Note(fmt.Sprintf("node %d stays away: %s", a.Node, a.How()))
+		}
+	}
+}
+
+// settleTime is how long before the absences the last change of members must have been requested, because the change
+// may need the absent servers.
+const settleTime = 3 * time.Second
+
+// mayNeedAll reports whether all servers may be needed, whatever the groups' current members are. A server may be asked
+// to become a member, or to record a disk ID.
+func (r *run) mayNeedAll() bool {
+	now := min(r.world.Now(), r.plan.Duration)
+	changed := func(s plan.Strike) bool { return s.Kind == plan.ChangeMembers && s.At > now-settleTime && s.At <= now }
+	moving := r.elastic() && (!r.newestMap().Bootstrapped() || len(r.newestMap().Moves) > 0)
+	return slices.ContainsFunc(r.plan.Strikes, changed) || moving || r.joining() || len(r.disksHit.identity)+len(r.disksHit.wiped) > 0
+}
+
+// canSpare reports whether n is a server, and every group can still commit if n also stays away.
+func (r *run) canSpare(n actors.NodeID) bool {
+	present := func(o check.Node) bool { return actors.NodeID(o) != n && slices.Contains(r.core(), actors.NodeID(o)) }
+	for p := range r.groups() {
+		if g := groupAt(p); r.monitor.protocol.AdminPending(g) || !r.monitor.consensus.CanCommit(g, present) {
+			return false
+		}
+	}
+	return slices.Contains(r.servers, n)
+}
+
+// core returns the servers that are not absent.
+func (r *run) core() []actors.NodeID {
+	return slices.DeleteFunc(slices.Clone(r.servers), func(n actors.NodeID) bool { return r.absent[n] != nil })
+}
+
+// separate injects the fault of an absence, and returns the function that lifts it.
+func (r *run) separate(a plan.Absence) (back func()) {
+	n := actors.NodeID(a.Node)
+	switch a.Kind {
+	case plan.Down:
+		r.world.Crash(n)
+		return func() { r.boot(n) }
+	case plan.Paused:
+		return r.pause(nil, n)
+	case plan.SlowSyncs:
+		r.monitor.inexact(check.Node(n))
+		return r.disks[n].Slow(slowFactor)
+	case plan.FrozenDisk:
+		return r.stickDisk(nil, n)
+	}
+	r.monitor.protocol.FaultInjected()
+	return r.network.Add("absent, "+string(a.Kind), absentLinks{a, network.NewBandwidth(plan.DistantBandwidth, distantQueue)})
+}
+
+// distantQueue is how many bytes may wait for a link of a distant server.
+const distantQueue = 4 * plan.DistantBandwidth
+
+// absentLinks is the network rule of an absence. It also covers servers and clients that start later.
+type absentLinks struct {
+	absence   plan.Absence
+	bandwidth *network.Bandwidth
+}
+
+// Judge implements [network.Rule].
+func (l absentLinks) Judge(p network.Packet, s network.Stream) network.Decision {
+	if p.From.IsClient() || p.To.IsClient() {
+		n := actors.NodeID(l.absence.Node)
+		return network.Decision{Lost: l.absence.Kind == plan.Silent && (p.From == n || p.To == n)}
+	}
+	switch {
+	case !l.absence.Affects(int(p.From), int(p.To)):
+		return network.Decision{}
+	case l.absence.Kind != plan.Distant:
+		return network.Decision{Lost: true}
+	}
+	d := l.bandwidth.Judge(p, s)
+	d.Wait += plan.DistantDelay
+	return d
+}
+
+// String describes the rule in reports.
+func (l absentLinks) String() string {
+	return fmt.Sprintf("node %d is %s", l.absence.Node, l.absence.How())
+}
+
+// returnAbsent brings back the servers that stayed away.
+func (r *run) returnAbsent() {
+	for i := range r.plan.Absent {
+		a := &r.plan.Absent[i]
+		n := actors.NodeID(a.Node)
+		back, absent := r.absent[n]
+		if !absent {
+			continue
+		}
+		back()
+		delete(r.absent, n)
+		a.To = r.world.Now()
+		r.returned++
+		r.world.Note(fmt.Sprintf("node %d is back", a.Node))
+	}
+	r.repeatHostRequests()
+}

@@ -1,0 +1,189 @@
+package plan
+
+import (
+	"fmt"
+	"slices"
+	"time"
+)
+
+// An Absence is a lasting fault of one server. The servers without an absence are the healthy core of the cluster,
+// which must serve all clients by itself. Absences last for the [Plan.Lasting] period. If the plan has no such period,
+// they begin when all other faults are healed, and last until the core has shown that it can work.
+type Absence struct {
+	Node int         `yaml:"node"`
+	Kind AbsenceKind `yaml:"how"`
+	// Peer, unless zero, limits a fault of the links between servers to the link with that server. Both ends still
+	// reach all other servers.
+	Peer int `yaml:"peer,omitempty"`
+	// From and To say when it was away, once the plan was carried out. Both are zero if
+	// the others could not have done without it.
+	From time.Duration `yaml:"-"`
+	To   time.Duration `yaml:"-"`
+}
+
+// An AbsenceKind is a way to stay away.
+type AbsenceKind string
+
+// The kinds of absence. Packets still pass between the server and the clients, unless it is down or silent.
+const (
+	// Down: its process does not run.
+	Down AbsenceKind = "down"
+	// CutOff: no packet passes between it and other servers.
+	CutOff AbsenceKind = "cut-off"
+	// Deaf: no packet of another server reaches it. Its own reach them, so it can disturb.
+	Deaf AbsenceKind = "deaf"
+	// Mute: no packet of it reaches another server. It follows what they do.
+	Mute AbsenceKind = "mute"
+	// Distant: packets between it and other servers take [DistantDelay] longer, on links with [DistantBandwidth].
+	Distant AbsenceKind = "distant"
+	// Silent: no packet passes between it and any server or client, and no connection is refused.
+	Silent AbsenceKind = "silent"
+	// Paused: its process is suspended.
+	Paused AbsenceKind = "paused"
+	// SlowSyncs: its disk is slow, as with [SlowDisk].
+	SlowSyncs AbsenceKind = "slow-disk"
+	// FrozenDisk: its disk completes no operation, as with [StickDisk].
+	FrozenDisk AbsenceKind = "frozen-disk"
+)
+
+var absenceKinds = []AbsenceKind{Down, CutOff, Deaf, Mute, Distant, Silent, Paused, SlowSyncs, FrozenDisk}
+
+// The properties of each direction of a link to a [Distant] server.
+const (
+	DistantDelay     = 150 * time.Millisecond
+	DistantBandwidth = 1_000_000 // bytes per second
+)
+
+// ofLinks reports whether the fault is only in the links between servers, so that it may have a peer.
+func (k AbsenceKind) ofLinks() bool { return k == CutOff || k == Deaf || k == Mute || k == Distant }
+
+// Affects reports whether the absence cuts or slows the packets from one server to another.
+func (a Absence) Affects(from, to int) bool {
+	outbound := from == a.Node && (a.Peer == 0 || to == a.Peer)
+	inbound := to == a.Node && (a.Peer == 0 || from == a.Peer)
+	switch a.Kind {
+	case Deaf:
+		return inbound
+	case Mute:
+		return outbound
+	case CutOff, Distant, Silent:
+		return inbound || outbound
+	}
+	return false
+}
+
+// How describes the fault, such as "deaf" or "deaf (only the link to node 2)".
+func (a Absence) How() string {
+	if a.Peer == 0 {
+		return string(a.Kind)
+	}
+	return fmt.Sprintf("%s (only the link to node %d)", a.Kind, a.Peer)
+}
+
+// A Period is a part of the time in which the clients work. The zero value stands for no period.
+type Period struct {
+	From time.Duration `yaml:"from"`
+	To   time.Duration `yaml:"to"`
+}
+
+// Enabled reports whether there is a period.
+func (p Period) Enabled() bool { return p != Period{} }
+
+// overlaps reports whether a strike is in force at some time of the period. A strike that waits for a phase of the
+// coordinator may be in force at any later time.
+func (p Period) overlaps(s Strike) bool {
+	return s.At <= p.To && (s.At+max(s.For, s.Grace) >= p.From || s.Target.Phase != "")
+}
+
+// drawAbsences draws the absences, in a share of the plans. They concern fewer than half of the servers. In a lasting
+// period, they also concern fewer than half of the replicas of any partition.
+func (d *drawing) drawAbsences(share float64, lasting Period) {
+	s := d.seed.Stream("absent")
+	if !s.Chance(share) {
+		return
+	}
+	size, servers := d.plan.Cluster.Nodes, d.plan.Servers()
+	if lasting.Enabled() {
+		size, servers = d.plan.Cluster.Replication, d.plan.Cluster.Nodes
+	}
+	for range (size - 1) / 2 {
+		a := Absence{Node: 1 + s.IntN(servers), Kind: absenceKinds[s.IntN(len(absenceKinds))]}
+		if a.Kind.ofLinks() && s.Chance(0.5) {
+			a.Peer = 1 + (a.Node+s.IntN(servers-1))%servers
+		}
+		if !slices.ContainsFunc(d.plan.Absent, func(other Absence) bool { return other.Node == a.Node }) {
+			d.plan.Absent = append(d.plan.Absent, a)
+		}
+	}
+	d.plan.Lasting = lasting
+}
+
+// clearLastingPeriod ends the strikes before the lasting period in time, and removes the strikes within it.
+func (d *drawing) clearLastingPeriod() {
+	const margin = time.Millisecond // so that the core is whole when the period begins
+	period := d.plan.Lasting
+	if !period.Enabled() {
+		return
+	}
+	for i := range d.plan.Strikes {
+		s := &d.plan.Strikes[i]
+		if left := period.From - margin - s.At; left > 0 {
+			s.For, s.Grace = min(s.For, left), min(s.Grace, left/2)
+		}
+	}
+	d.plan.Strikes = slices.DeleteFunc(d.plan.Strikes, period.overlaps)
+}
+
+// validate checks the lasting period of a run.
+func (p Period) validate(duration time.Duration) error {
+	switch {
+	case !p.Enabled():
+	case p.From <= 0 || p.From >= duration:
+		return badField("lasting.from", "must be greater than 0 and less than the duration (%v), not %v", duration, p.From)
+	case p.To <= p.From || p.To > duration:
+		return badField("lasting.to", "must be later than lasting.from (%v) and at most the duration (%v), not %v", p.From, duration, p.To)
+	}
+	return nil
+}
+
+// validateLasting checks the lasting period of a scenario.
+func (s Scenario) validateLasting() error {
+	if s.Lasting.Enabled() && s.Absent == 0 {
+		return badField("lasting", "has no effect without absent nodes; add a line such as absent: 1")
+	}
+	return s.Lasting.validate(s.Duration)
+}
+
+// validateLasting checks that only the absences are in force during the lasting period of a plan.
+func (p Plan) validateLasting() error {
+	if err := p.Lasting.validate(p.Duration); err != nil || !p.Lasting.Enabled() {
+		return err
+	}
+	if i := slices.IndexFunc(p.Strikes, p.Lasting.overlaps); i >= 0 {
+		return badField(fmt.Sprintf("faults[%d]", i), "may be in force during the lasting period; it must end before %v or begin after %v",
+			p.Lasting.From, p.Lasting.To)
+	}
+	return nil
+}
+
+// validateAbsences checks the servers that stay away.
+func (p Plan) validateAbsences() error {
+	for i, a := range p.Absent {
+		path := fmt.Sprintf("absent[%d]", i)
+		if err := p.server(path+".node", a.Node); err != nil {
+			return err
+		}
+		switch {
+		case !slices.Contains(absenceKinds, a.Kind):
+			return badField(path+".how", "%q is not one of %v", a.Kind, absenceKinds)
+		case slices.ContainsFunc(p.Absent[:i], func(b Absence) bool { return b.Node == a.Node }):
+			return badField(path+".node", "%d is already listed as absent", a.Node)
+		case a.Peer == 0:
+		case !a.Kind.ofLinks():
+			return badField(path+".peer", "applies only to %s, %s, %s and %s", CutOff, Deaf, Mute, Distant)
+		case a.Peer == a.Node || p.server(path+".peer", a.Peer) != nil:
+			return badField(path+".peer", "must be another node in the range 1..%d, not %d", p.Servers(), a.Peer)
+		}
+	}
+	return nil
+}
