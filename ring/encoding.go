@@ -191,7 +191,9 @@ func (m Member) AppendTo(b []byte) []byte {
 	b = field.AppendBool(b, 11, m.Displaced)
 	b = field.AppendNumber(b, 12, uint64(m.Prior))
 	b = field.AppendBytes(b, 13, []byte(m.Replica))
-	return field.AppendBytes(b, 14, []byte(m.Standalone))
+	b = field.AppendBytes(b, 14, []byte(m.Standalone))
+	b = field.AppendBool(b, 15, m.Avoided)
+	return field.AppendBool(b, 16, m.SlowDisk)
 }
 
 // ReadMember decodes the current field of outer.
@@ -227,6 +229,10 @@ func ReadMember(outer *field.Reader) (m Member) {
 			m.Replica = r.Text(MaxTextBytes)
 		case 14:
 			m.Standalone = r.Text(maxStandaloneBytes)
+		case 15:
+			m.Avoided = r.Bool()
+		case 16:
+			m.SlowDisk = r.Bool()
 		}
 	}
 	outer.Check(!r.Failed())

@@ -121,7 +121,13 @@ type Member struct {
 	// it returns, it goes back to the state Prior. Both are zero below feature level 4.
 	Displaced bool
 	Prior     State
+	// Avoided says that an operator keeps leadership and the Sentinel master away from the member. SlowDisk says that the
+	// controller does so, because the member's syncs stay far slower than a majority's. Both are false below feature level 12.
+	Avoided, SlowDisk bool
 }
+
+// LeadsLast reports whether m should lead a group, or be the Sentinel master, only if no other node can.
+func (m Member) LeadsLast() bool { return m.Avoided || m.SlowDisk }
 
 // A State says whether a member is to hold replicas.
 type State uint8

@@ -9,6 +9,7 @@ import (
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
+	"github.com/understudy-kv/understudy/ring"
 )
 
 // maxAskers limits how many actors wait for a status. Further requests get no answer.
@@ -129,6 +130,8 @@ func (n *Node) status() wire.NodeStatus {
 	s.PeerPortOpen, s.RedisPortOpen = n.config.PeerPortOpen, n.config.RedisPortOpen && DefaultUserIsOpen(n.config.Users)
 	s.Users, s.UsersVersion = uint64(len(n.config.Users.List)), n.usersVersion()
 	s.Coordinator = n.coordination.status
+	self, _ := n.config.Map.Member(ring.NodeID(n.self))
+	s.SlowDisk = self.SlowDisk
 	if n.config.OldClients != nil {
 		s.OldClients, s.StaleClients = n.config.OldClients()
 	}

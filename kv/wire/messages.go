@@ -2,6 +2,7 @@ package wire
 
 import (
 	"cmp"
+	"math"
 	"slices"
 	"time"
 
@@ -176,6 +177,12 @@ type NodeStatus struct {
 	OldClients uint64
 	// StaleClients are the IDs of such clients that the node has seen under another count.
 	StaleClients []uint64
+	// SyncLatency is the typical duration of the journal's recent syncs, or zero if it is unknown. SyncStalls counts how
+	// often a sync has taken far longer in the last two minutes.
+	SyncLatency time.Duration
+	SyncStalls  int
+	// SlowDisk says that these are persistently far worse than a majority's: see [ring.Member.SlowDisk].
+	SlowDisk bool
 }
 
 // ExpiredKeys counts the keys that have expired in all replicas since they were loaded.
@@ -291,6 +298,9 @@ func (s NodeStatus) AppendTo(b []byte) []byte {
 	b = field.AppendBytes(b, 49, s.Process.AppendTo(nil))
 	b = field.AppendNumber(b, 50, s.OldClients)
 	b = field.AppendUints(b, 51, s.StaleClients)
+	b = field.AppendNumber(b, 60, uint64(s.SyncLatency))
+	b = field.AppendNumber(b, 61, uint64(s.SyncStalls))
+	b = field.AppendBool(b, 62, s.SlowDisk)
 	return field.AppendBool(b, 17, s.Full)
 }
 
@@ -363,6 +373,12 @@ func DecodeNodeStatus(b []byte) (NodeStatus, error) {
 			s.OldClients = d.Uint()
 		case 51:
 			s.StaleClients = d.Uints(MaxStaleClients)
+		case 60:
+			s.SyncLatency = time.Duration(min(d.Uint(), math.MaxInt64))
+		case 61:
+			s.SyncStalls = d.Int(math.MaxInt32)
+		case 62:
+			s.SlowDisk = d.Bool()
 		}
 	}
 	return s, d.Err("node status")
