@@ -4,7 +4,7 @@ duration: 30s
 swarm: true
 cluster: {nodes: 2..7, partitions: 1..3, replication: 2..7}
 workload: {clients: 2..6, keys: 3..9, pause: 10ms, reads: 0.5}
-network: {latency: 2ms, loss: 0.02, duplicate: 0.1, reorder: 0.1, tail: 0.005, late: 8s}
+network: {latency: 2ms, loss: 0.02, duplicate: 0.1, reorder: 0.1, tail: 0.005, late: 8s, lanes: 0.3}
 disk: {sync: 1ms, torn: 0.5}
 clock: {drift: 0.02, offset: 2s, beyond: 0.4}
 hardware: {far: 250ms, cost: 40us, slow: 50}

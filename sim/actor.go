@@ -155,6 +155,14 @@ func (c *context) Wall() time.Time { return c.actor.node.clock.Wall() }
 // Rand implements [actors.Context].
 func (c *context) Rand() uint64 { return c.rand.Uint64() }
 
+// BulkLane implements [actors.LaneMeter].
+func (c *context) BulkLane(to actors.NodeID) actors.Lane {
+	if lanes := c.actor.node.world.lanes; lanes != nil {
+		return lanes.BulkLane(c.self.Node, to)
+	}
+	return actors.Lane{}
+}
+
 // Send implements [actors.Context].
 func (c *context) Send(to actors.Ref, m actors.Message) {
 	if !c.effect() {

@@ -41,11 +41,19 @@ func (a *actor) sendRemote(receiver *node, to actors.Ref, m actors.Message) {
 	p.sender, p.receiver, p.to.ref, p.to.hash = a, receiver, to, hashRef(to)
 	p.incarnation, p.left, p.bytes, p.sum, p.number = n.incarnation, n.free, b, mixBytes(0, b), w.stats.Sent
 	delays, blame := w.judge(p)
+	queued := w.lanes != nil && len(delays) > 0 && receiver.up
+	if queued {
+		delays = delays[:1]
+	}
 	p.copied = len(delays) > 1
 	w.recordPacket(Sent, n.id, p, m, len(delays), "")
 	if len(delays) == 0 {
 		w.lose(p, blame)
 		w.packets.put(slot)
+		return
+	}
+	if queued {
+		w.enterLane(slot, m, max(delays[0], 0))
 		return
 	}
 	w.stats.Duplicated += uint64(len(delays) - 1)
@@ -55,6 +63,20 @@ func (a *actor) sendRemote(receiver *node, to actors.Ref, m actors.Message) {
 		*q = *w.packets.at(slot)
 		w.schedule(q.left+max(d, 0), packetArrives, again)
 	}
+}
+
+// enterLane passes a packet to the lanes, which decide when it arrives.
+func (w *World) enterLane(slot uint32, m actors.Message, travel time.Duration) {
+	p := w.packets.at(slot)
+	travel += max(p.left-w.now, 0)
+	w.lanes.Carry(p.sender.ref.Node, p.to.ref.Node, m, len(p.bytes), travel, func(arrival time.Duration, lost string) {
+		if lost == "" {
+			w.schedule(max(arrival, w.now), packetArrives, slot)
+			return
+		}
+		w.lose(w.packets.at(slot), lost)
+		w.packets.put(slot)
+	})
 }
 
 // encode returns m as its codec writes it, in memory of its own.

@@ -159,6 +159,9 @@ func (r *run) ambientFaults() (list []Count) {
 			list = append(list, Count{t.Name, int(t.Lost)})
 		}
 	}
+	if r.queues != nil && r.plan.Limits.Bandwidth > 0 {
+		list = append(list, Count{narrowLink, int(r.queues.Dropped())})
+	}
 	list = append(list, Count{"full mailbox", int(r.world.Stats().Refused)}, Count{"absence", r.returned})
 	torn, lost, recovered := 0, 0, 0
 	for _, n := range slices.Concat(r.servers, r.fleet.retired) {

@@ -26,6 +26,7 @@ func Draw(s Scenario, seed sim.Seed) Plan {
 	if len(s.Drills) > 0 {
 		d.plan.Drill = s.Drills[uint64(seed)%uint64(len(s.Drills))]
 	}
+	d.drawLanes()
 	d.drawSizes(s)
 	d.drawElastic(s.Elastic)
 	d.plan.Work = s.Workload.work()
@@ -67,6 +68,16 @@ type drawing struct {
 // size draws from a range.
 func (d *drawing) size(purpose string, r Range) int {
 	return r.Min + d.seed.Stream(purpose).IntN(r.Max-r.Min+1)
+}
+
+// drawLanes decides whether the links have ordered lanes.
+func (d *drawing) drawLanes() {
+	n := &d.plan.Network
+	if !d.seed.Stream("lanes").Chance(n.Lanes) {
+		n.Lanes = 0
+		return
+	}
+	n.Lanes, n.Reorder, n.Duplicate, n.Late = 1, 0, 0, 0
 }
 
 func (d *drawing) drawSizes(s Scenario) {
@@ -471,6 +482,7 @@ func (s *Scenario) add(o Scenario) {
 	w.Queues, w.Ordered = max(w.Queues, o.Workload.Queues), max(w.Ordered, o.Workload.Ordered)
 	n.Loss, n.Duplicate, n.Late = max(n.Loss, o.Network.Loss), max(n.Duplicate, o.Network.Duplicate), max(n.Late, o.Network.Late)
 	n.Reorder, n.Tail = max(n.Reorder, o.Network.Reorder), max(n.Tail, o.Network.Tail)
+	n.Lanes = max(n.Lanes, o.Network.Lanes)
 	d.Open, d.Torn, d.Real = max(d.Open, o.Disk.Open), max(d.Torn, o.Disk.Torn), max(d.Real, o.Disk.Real)
 	c.Drift, c.Offset, c.Beyond = max(c.Drift, o.Clock.Drift), max(c.Offset, o.Clock.Offset), max(c.Beyond, o.Clock.Beyond)
 	h.Far, h.Cost, h.Slow = max(h.Far, o.Hardware.Far), max(h.Cost, o.Hardware.Cost), max(h.Slow, o.Hardware.Slow)

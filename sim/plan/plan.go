@@ -213,6 +213,7 @@ func (p Plan) Conditions() (list []string) {
 		{"network.duplicate", p.Network.Duplicate, 0.0},
 		{"network.reorder", p.Network.Reorder, 0.0},
 		{"network.tail", p.Network.Tail, 0.0},
+		{"network.lanes", p.Network.Lanes, 0.0},
 		{"network.late", p.Network.Late.String(), "0s"},
 		{"disk.open", p.Disk.Open.String(), "0s"},
 		{"disk.torn", p.Disk.Torn, 0.0},

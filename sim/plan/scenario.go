@@ -129,6 +129,9 @@ type Network struct {
 	// Late is how much later the other copy of a packet arrives, on average. Zero: 200
 	// latencies.
 	Late time.Duration `yaml:"late,omitempty"`
+	// Lanes is the share of plans whose links have the two ordered lanes of the real transport. Such plans neither
+	// reorder nor duplicate packets. In a plan, it is 0 or 1.
+	Lanes float64 `yaml:"lanes,omitempty"`
 }
 
 // Disks say how the disks fare at all times.

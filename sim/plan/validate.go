@@ -237,6 +237,7 @@ func validateRates(w Work, n Network, d Disk) error {
 		{"network.duplicate", n.Duplicate, 0.9},
 		{"network.reorder", n.Reorder, 1},
 		{"network.tail", n.Tail, 0.5},
+		{"network.lanes", n.Lanes, 1},
 		{"disk.torn", d.Torn, 1},
 	}
 	for _, c := range chances {

@@ -150,6 +150,7 @@ var simplifications = []func(*plan.Plan){
 	func(p *plan.Plan) { p.Network.Duplicate = 0 },
 	func(p *plan.Plan) { p.Network.Reorder = 0 },
 	func(p *plan.Plan) { p.Network.Tail = 0 },
+	func(p *plan.Plan) { p.Network.Lanes = 0 },
 	func(p *plan.Plan) { p.Disk.Files = plan.ModelFiles },
 	func(p *plan.Plan) { p.Disk.Open = 0 },
 	func(p *plan.Plan) { p.Disk.Torn = 0 },
