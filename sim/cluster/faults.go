@@ -30,6 +30,7 @@ type injected struct {
 	absent   map[actors.NodeID]func()
 	returned int // servers that stayed away
 	bands    []check.Annotation
+	struck   []*plan.Strike // see [Live.Injected]
 }
 
 func newInjected() injected {
@@ -176,7 +177,13 @@ func (r *run) recordInjection(s *plan.Strike, n actors.NodeID, lift func()) {
 	if failures := failuresOf[s.Kind]; failures != nil {
 		lift = r.countIfUsed(s.Kind, n, failures, lift)
 	}
-	r.liftAfter(s.For, lift)
+	actual := *s
+	actual.At = r.world.Now()
+	r.struck = append(r.struck, &actual)
+	r.liftAfter(s.For, func() {
+		actual.For = r.world.Now() - actual.At
+		lift()
+	})
 }
 
 // annotate records a strike in the trace, and as a band for the visualization.

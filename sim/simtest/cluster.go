@@ -188,6 +188,14 @@ func (c *Cluster) Strike(s plan.Strike) {
 	c.driver.call(0, func() { c.live.Strike(s) })
 }
 
+// Injected returns the faults that have hit a target so far, so that a test can relate its outages to them. The fields
+// At, For and Struck of a strike say when it began, how long it lasted and which node it hit. The absences are the
+// scenario's lasting faults.
+func (c *Cluster) Injected() (strikes []plan.Strike, absences []plan.Absence) {
+	c.driver.call(0, func() { strikes, absences = c.live.Injected(), c.live.Absences() })
+	return strikes, absences
+}
+
 // Heal ends all active faults. The scenario's later faults are still injected.
 func (c *Cluster) Heal() { c.driver.call(0, c.live.Heal) }
 

@@ -5,15 +5,16 @@ import (
 	"github.com/understudy-kv/understudy/sim/cluster"
 )
 
-// A Node has the addresses of one node's Redis port and replica port.
-type Node struct{ Address, ReplicaAddress string }
+// A Node has the addresses of one node's Redis port, replica port and standalone port.
+type Node struct{ Address, ReplicaAddress, StandaloneAddress string }
 
 // Nodes returns the current nodes, whether or not they are running. Unlike [Cluster.Addresses], it includes nodes that
 // have joined, and omits nodes that are gone for good.
 func (c *Cluster) Nodes() (nodes []Node) {
 	c.driver.call(0, func() {
 		for _, n := range c.live.Servers() {
-			nodes = append(nodes, Node{cluster.RedisAddress(ring.NodeID(n)), cluster.ReplicaAddress(ring.NodeID(n))})
+			id := ring.NodeID(n)
+			nodes = append(nodes, Node{cluster.RedisAddress(id), cluster.ReplicaAddress(id), cluster.StandaloneAddress(id)})
 		}
 	})
 	return nodes

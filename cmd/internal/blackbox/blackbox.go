@@ -30,8 +30,13 @@ type Cluster interface {
 	Dial(ctx context.Context, address string) (net.Conn, error)
 }
 
-// A Node has the addresses of one node's Redis port and replica port.
-type Node struct{ Address, ReplicaAddress string }
+// A Node has the addresses of one node's ports.
+type Node struct {
+	// Address is the Redis port, which also names the node.
+	Address, ReplicaAddress, StandaloneAddress string
+	// HealthAddress is the HTTP port, or empty. Without it, no application uses a load balancer.
+	HealthAddress string
+}
 
 // Config describes one run of the clients.
 type Config struct {
@@ -50,6 +55,9 @@ type Config struct {
 	// Bursts are the times, in ascending order, around which all clients work with almost no pause.
 	Bursts     []time.Duration
 	Conditions Conditions
+	// Faults, unless nil, returns what was done to the cluster. It is called after Healed is closed. Without it, the
+	// pauses of applications are measured but not checked.
+	Faults func() Faults
 	// WaiterMoves, unless nil, returns the times at which a blocked command may have followed a key to another partition.
 	WaiterMoves func(key string) []time.Time
 	// Observe, unless nil, receives every call when it ends. It is not called concurrently, and must not block.
@@ -76,6 +84,8 @@ type Conditions struct {
 	KeyOrder bool
 	// Calm is set if nothing fails or stalls. Only a simulation can guarantee that.
 	Calm bool
+	// ShortTimeout is set if nodes give up on a command so soon that a lost packet can cause an error.
+	ShortTimeout bool
 	// LargeBytes is the size from which a command is sent to its partition in pieces.
 	LargeBytes int
 	// PartBytes is the length above which GET reads a string in parts, or zero if that is not known.
@@ -117,6 +127,8 @@ type Report struct {
 	Table []string
 	// Met counts how often a way to write met a workload or an error code.
 	Met map[Meeting]int
+	// Pauses are zero unless the workload [ApplicationsWorkload] has run.
+	Pauses Pauses
 }
 
 // A Meeting is a way to write, such as "script", together with the name of a workload or with an error code.

@@ -49,6 +49,7 @@ func Choose(p plan.Plan, conditions Conditions) (names []string) {
 		switch kind := workloads[i]; {
 		case kind.possible != nil && !kind.possible(conditions):
 		case conditions.KeyOrder && !kind.allowsKeyOrder:
+		case kind.name == ApplicationsWorkload: // it runs only on request
 		case kind.alone:
 			if r.IntN(aloneOdds) == 0 {
 				return []string{kind.name}

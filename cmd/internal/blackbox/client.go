@@ -3,6 +3,7 @@ package blackbox
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -19,8 +20,10 @@ import (
 type options struct {
 	// replicaPort makes the client connect to replica ports.
 	replicaPort bool
-	// address, unless nil, chooses the address of each connection.
+	// address, unless nil, chooses the address of each connection. If it returns "", the attempt to connect fails.
 	address func() string
+	// dialTimeout, unless zero, replaces the default.
+	dialTimeout time.Duration
 	// protocol is 2 or 3. If it is zero, each connection draws its version.
 	protocol int
 	// setup, unless nil, returns the commands that begin each connection. The client uses a connection only if they all
@@ -32,6 +35,8 @@ type options struct {
 	onPush func(reply.Value)
 	// onClose, unless nil, is called when a connection ends.
 	onClose func()
+	// onBreak, unless nil, is called when the client finds that the node has closed or reset the connection.
+	onBreak func()
 }
 
 // A client has at most one connection. Like a library whose retries are disabled, it reconnects for the next command
@@ -111,7 +116,10 @@ func (c *client) connect() bool {
 	}
 	c.failures++
 	address := c.chooseAddress()
-	ctx, cancel := context.WithTimeout(c.ctx, dialTimeout)
+	if address == "" {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(c.ctx, cmp.Or(c.dialTimeout, dialTimeout))
 	defer cancel()
 	var conn net.Conn
 	var err error
@@ -184,9 +192,17 @@ func (c *client) transmit(bytes []byte) bool {
 		}
 	})
 	if err != nil {
-		c.disconnect()
+		c.abandon(err)
 	}
 	return err == nil
+}
+
+// abandon disconnects the client after an error of its connection, unless another goroutine has done so.
+func (c *client) abandon(err error) {
+	if c.onBreak != nil && c.conn != nil && !errors.Is(err, os.ErrDeadlineExceeded) {
+		c.onBreak()
+	}
+	c.disconnect()
 }
 
 // transmitSluggishly sends bytes in two parts, and may then leave the replies unread for a while.
@@ -246,7 +262,7 @@ func (c *client) receive(timeout time.Duration) (v reply.Value, err error) {
 		err = net.ErrClosed
 	}
 	if err != nil && err != errSilent {
-		c.disconnect()
+		c.abandon(err)
 	}
 	return v, err
 }

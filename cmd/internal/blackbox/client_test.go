@@ -17,7 +17,7 @@ import (
 // connection if the reply is "close".
 type cannedCluster map[string]string
 
-func (cannedCluster) Nodes() []Node { return []Node{{"node", "replica"}} }
+func (cannedCluster) Nodes() []Node { return []Node{{Address: "node", ReplicaAddress: "replica"}} }
 
 func (replies cannedCluster) Dial(context.Context, string) (net.Conn, error) {
 	near, far := net.Pipe()

@@ -83,11 +83,11 @@ func (r *replicas) spawn(w *workload, o options, f func(*replicaClient)) {
 // nodeOf returns the node that has an address. For a node that has left the cluster, it knows only that address.
 func (c *client) nodeOf(address string) Node {
 	for _, n := range c.nodes() {
-		if n.Address == address || n.ReplicaAddress == address {
+		if n.Address == address || n.ReplicaAddress == address || n.StandaloneAddress == address {
 			return n
 		}
 	}
-	return Node{address, address}
+	return Node{Address: address, ReplicaAddress: address}
 }
 
 // open connects if necessary, and reports whether the client has a connection.

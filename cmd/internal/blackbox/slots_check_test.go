@@ -52,7 +52,8 @@ func TestSlotViewsAreChecked(t *testing.T) {
 	view := func(name string) slotView {
 		const info = "cluster_state:ok\r\ncluster_slots_pfail:0\r\n"
 		return slotView{
-			Node: Node{name + ":1", name + ":2"}, maps: []slotMap{{{0, 16383, "a:1"}}}, replicas: [][]slotReplica{{{"a:1", "b:2"}}},
+			Node: Node{Address: name + ":1", ReplicaAddress: name + ":2"},
+			maps: []slotMap{{{0, 16383, "a:1"}}}, replicas: [][]slotReplica{{{"a:1", "b:2"}}},
 			redirects: map[string][]string{"foo": {"a:1"}},
 			ports: []slotPort{
 				{"01 " + name + ":1@3 myself,master - 0", info, "01", "01"},

@@ -27,4 +27,8 @@ var workloads = []workloadKind{
 	{name: "streams", run: runStreams, allowsKeyOrder: true, wanted: func(p plan.Plan) bool { return p.Work.Streams > 0 }},
 	{name: "expiry", run: runExpiry, allowsKeyOrder: true, wanted: func(p plan.Plan) bool { return p.Work.Expiring+p.Work.Extended > 0 }},
 	{name: "slots", run: runSlots, allowsKeyOrder: true},
+	{
+		name: ApplicationsWorkload, run: runApplications, allowsKeyOrder: true,
+		possible: mayRunApplications, needs: "no memory or volume limit, and " + newestLevel,
+	},
 }

@@ -52,6 +52,8 @@ type Fault struct {
 	From, Until time.Duration // since the clients started
 	Node        ring.NodeID   // zero unless it hit one node
 	Subject     string        // what it hit, such as "node 2"
+
+	absence plan.Absence // if that is its kind
 }
 
 func (f *Fault) String() string { return fmt.Sprintf("%s %s", f.Kind, f.Subject) }
@@ -69,6 +71,7 @@ type Result struct {
 	Faults    []*Fault
 	Workloads []string
 	Calls     map[blackbox.Outcome]int
+	Pauses    blackbox.Pauses
 	// Healed is when all faults had been lifted, and Ended when the run ended, both since the clients started.
 	Healed, Ended time.Duration
 
@@ -135,6 +138,7 @@ func (r *run) execute() (err error) {
 	clientsDone := r.startClients(faults)
 	r.injectFaults()
 	r.heal()
+	r.injected = r.describeFaults()
 	healed()
 
 	r.activity = func() string { return "checking what the clients saw" }
@@ -161,6 +165,9 @@ func (r *run) injectFaults() {
 	if r.needsBallast() {
 		r.background.Go(r.writeBallast)
 	}
+	if r.Plan.Lasting.Enabled() {
+		r.injectLastingFaults()
+	}
 	for _, s := range r.Plan.Strikes {
 		r.until(never, s.At-r.now())
 		if r.ctx.Err() != nil {
@@ -174,12 +181,13 @@ func (r *run) injectFaults() {
 
 // missingFaults makes a run vacuous if its plan has faults or a drill, and none of them happened.
 func (r *run) missingFaults() []string {
+	lasts := r.Plan.Lasting.Enabled()
 	for _, f := range withOutcome(r.faults, Injected) {
-		if f.Kind != newBinary && f.Kind != absence {
+		if f.Kind != newBinary && (f.Kind != absence || lasts) {
 			return nil
 		}
 	}
-	if len(r.Plan.Strikes) == 0 && r.Plan.Drill == "" {
+	if len(r.Plan.Strikes) == 0 && r.Plan.Drill == "" && !lasts {
 		return nil
 	}
 	return []string{"an injected fault: none of the plan's faults could be injected"}

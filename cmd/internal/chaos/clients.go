@@ -10,6 +10,7 @@ import (
 
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox"
 	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/ring"
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 
@@ -23,7 +24,7 @@ type access struct {
 func (a *access) update(members []*node) {
 	var nodes []blackbox.Node
 	for _, n := range members {
-		nodes = append(nodes, blackbox.Node{Address: n.redis, ReplicaAddress: n.replica})
+		nodes = append(nodes, blackbox.Node{Address: n.redis, ReplicaAddress: n.replica, StandaloneAddress: n.standalone})
 	}
 	if len(nodes) > 0 {
 		a.nodes.Store(&nodes)
@@ -35,11 +36,11 @@ func (a *access) Nodes() []blackbox.Node { return *a.nodes.Load() }
 // Dial refuses addresses outside the run, wherever a redirect may point.
 func (a *access) Dial(ctx context.Context, address string) (net.Conn, error) {
 	for _, m := range a.machines {
-		if address == m.redis || address == m.replica {
+		if slices.Contains([]string{m.redis, m.replica, m.standalone, m.health}, address) {
 			return a.network.dial(ctx, m, address)
 		}
 	}
-	return nil, fmt.Errorf("%s is not a Redis address of this cluster", address)
+	return nil, fmt.Errorf("%s is not a client address of this cluster", address)
 }
 
 // Workloads returns the names that [Config.Only] may have.
@@ -77,6 +78,7 @@ func (r *run) startClients(faults context.Context) (done func() bool) {
 	config := blackbox.Config{
 		Cluster: r.access, Seed: blackbox.SeedOf(p), Workloads: r.result.Workloads, Duration: p.Duration, Healed: goFinished,
 		Pause: p.Work.Pause, Bursts: blackbox.BurstsOf(p), Conditions: r.conditions(), Observe: r.result.timeline.add,
+		Faults: func() blackbox.Faults { return r.injected },
 	}
 	r.background.Go(func() {
 		defer close(goFinished)
@@ -95,6 +97,29 @@ func (r *run) startClients(faults context.Context) (done func() bool) {
 		r.post(func() { finished = true })
 	})
 	return func() bool { return finished }
+}
+
+// describeFaults returns the faults that were injected, for the checks of availability.
+func (r *run) describeFaults() blackbox.Faults {
+	p := r.carriedOut()
+	p.Strikes, p.Absent = nil, nil
+	for _, f := range withOutcome(r.faults, Injected) {
+		if f.Kind == absence {
+			a := f.absence
+			a.From, a.To = f.From, f.Until
+			p.Absent = append(p.Absent, a)
+			continue
+		}
+		s := f.Strike
+		s.At, s.For, s.Struck = f.From, f.Until-f.From, int(f.Node)
+		p.Strikes = append(p.Strikes, s)
+	}
+	return blackbox.FaultsOf(p, func(id int) string {
+		if n := r.nodeOf(ring.NodeID(id)); n != nil {
+			return n.redis
+		}
+		return fmt.Sprint("node ", id) // a split may name a node that has not joined
+	})
 }
 
 // Real nodes take a snapshot or compact their journal after 1 MiB at the earliest, which is more than the clients write
@@ -125,7 +150,8 @@ func (r *run) writeBallast() {
 func (c Config) carriedOut() plan.Plan {
 	p := c.Plan
 	p.Clocks, p.Machines, p.Strikes = nil, nil, nil
-	p.Limits = plan.Limits{Memory: wholeMiB(p.Limits.Memory) * mib}
+	p.Limits = plan.Limits{Memory: wholeMiB(p.Limits.Memory) * mib, Bandwidth: p.Limits.Bandwidth}
+	p.Disk = plan.Disk{}
 	for _, s := range c.Plan.Strikes {
 		if c.whyNot(s.Kind) == "" {
 			p.Strikes = append(p.Strikes, s)

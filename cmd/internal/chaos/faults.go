@@ -245,6 +245,7 @@ func (r *run) otherEnd(f *Fault, n *node) ring.NodeID {
 		i = (i + 1) % len(members)
 	}
 	f.Subject = fmt.Sprintf("%v to %v", n, members[i])
+	f.To = int(members[i].id)
 	return members[i].id
 }
 

@@ -11,7 +11,6 @@ import (
 	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/ring"
 	"github.com/understudy-kv/understudy/sim/check"
-	"github.com/understudy-kv/understudy/sim/plan"
 )
 
 // healLimit is how long a healed cluster may take for each step of its recovery.
@@ -86,23 +85,14 @@ func (r *run) findUnfinishedResize() error {
 	return nil
 }
 
-// checkProgressWithoutAbsent takes the plan's absent nodes away, and checks that every partition accepts a write.
+// checkProgressWithoutAbsent checks that every partition accepts a write. The plan's absent nodes are away meanwhile,
+// unless they have had their lasting period.
 func (r *run) checkProgressWithoutAbsent() {
-	var away []ring.NodeID
-	for _, a := range r.Plan.Absent {
-		f := &Fault{Strike: plan.Strike{Kind: absence}, Outcome: NoTarget, From: r.now(), Until: r.now()}
-		r.faults = append(r.faults, f)
-		n := r.nodeOf(ring.NodeID(a.Node))
-		if n == nil || n.fate != inService || !r.canSpare(append(away, n.id)) {
-			continue
-		}
-		away = append(away, n.id)
-		f.Outcome, f.Node, f.Subject = Injected, n.id, fmt.Sprintf("%v (%s)", n, a.Kind)
-		r.logf("inject %v", f)
-		back := r.separate(n, a.Kind)
+	if !r.Plan.Lasting.Enabled() && len(r.Plan.Absent) > 0 {
+		back := r.keepAway()
 		defer func() {
 			back()
-			f.Until, r.result.Healed = r.now(), r.now()
+			r.result.Healed = r.now()
 		}()
 	}
 	for p := range r.view.Partitions() {
@@ -110,35 +100,6 @@ func (r *run) checkProgressWithoutAbsent() {
 			return
 		}
 	}
-}
-
-// absence is the kind of [Fault] that stands for a node in [plan.Plan.Absent].
-const absence plan.FaultKind = "absence"
-
-// canSpare reports whether every group has a working majority without some nodes, and no membership change is pending.
-func (r *run) canSpare(away []ring.NodeID) bool {
-	v := r.view
-	for p := range v.Groups() {
-		staying := slices.DeleteFunc(ring.Without(v.OwnersOf(p), away), func(id ring.NodeID) bool { return !v.Works(id, p) })
-		if 2*len(staying) <= len(v.OwnersOf(p)) || !ring.SameNodes(v.OwnersOf(p), v.Goal.OwnersOf(p)) {
-			return false
-		}
-	}
-	return r.isWhole()
-}
-
-// separate makes a node unavailable, and returns the function that brings it back.
-func (r *run) separate(n *node, how plan.AbsenceKind) (back func()) {
-	id := n.id
-	switch how {
-	case plan.CutOff:
-		return r.network.cut(linksOf(id))
-	case plan.Deaf:
-		return r.network.cut(func(l link) bool { return l.to == id })
-	case plan.Mute:
-		return r.network.cut(func(l link) bool { return l.from == id })
-	}
-	return r.crash(nil, n)
 }
 
 // probe writes to a partition in the background. The returned function has an error until a write has succeeded. The

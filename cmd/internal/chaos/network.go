@@ -32,6 +32,9 @@ type blockage struct {
 	lifted chan struct{}
 }
 
+// A distance gives some links the delay and bandwidth of a [plan.Distant] node.
+type distance struct{ covers func(link) bool }
+
 // A network carries all traffic between the nodes, and between clients and nodes. Its methods are safe for concurrent use.
 type network struct {
 	ctx     context.Context // ends all connections
@@ -43,12 +46,13 @@ type network struct {
 
 	mu        sync.Mutex
 	blockages map[*blockage]bool
+	distances map[*distance]bool
 	conns     map[*connection]bool
 	dialed    int // connections of clients so far
 }
 
 func newNetwork(ctx context.Context, p plan.Plan) *network {
-	n := &network{ctx: ctx, plan: p, blockages: map[*blockage]bool{}, conns: map[*connection]bool{}}
+	n := &network{ctx: ctx, plan: p, blockages: map[*blockage]bool{}, distances: map[*distance]bool{}, conns: map[*connection]bool{}}
 	n.impaired, n.heal = context.WithCancel(ctx)
 	return n
 }
@@ -74,6 +78,30 @@ func (n *network) block(b *blockage) (lift func()) {
 		delete(n.blockages, b)
 		close(b.lifted)
 	}
+}
+
+// lengthen makes some links distant until lift is called.
+func (n *network) lengthen(covers func(link) bool) (lift func()) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	d := &distance{covers}
+	n.distances[d] = true
+	return func() {
+		n.mu.Lock()
+		defer n.mu.Unlock()
+		delete(n.distances, d)
+	}
+}
+
+func (n *network) isDistant(l link) bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for d := range n.distances {
+		if d.covers(l) {
+			return true
+		}
+	}
+	return false
 }
 
 // pass waits until a link is open, and reports whether the waiting data has survived.
@@ -128,6 +156,12 @@ const tailFactor = 100
 
 // delay draws the time that one packet needs on a link.
 func (n *network) delay(l link) time.Duration {
+	if n.isDistant(l) {
+		return plan.DistantDelay
+	}
+	if n.impaired.Err() != nil {
+		return 0
+	}
 	mean := n.plan.Network.Latency
 	d := mean/2 + time.Duration(rand.ExpFloat64()*float64(mean/2))
 	if rand.Float64() < n.plan.Network.Tail {
@@ -144,8 +178,12 @@ func (n *network) delay(l link) time.Duration {
 
 // transmission returns how long a packet occupies a link.
 func (n *network) transmission(l link, bytes int) time.Duration {
-	if l.client != 0 || n.plan.Limits.Bandwidth == 0 {
+	bandwidth := n.plan.Limits.Bandwidth
+	switch {
+	case n.isDistant(l):
+		bandwidth = plan.DistantBandwidth
+	case l.client != 0 || bandwidth == 0 || n.impaired.Err() != nil:
 		return 0
 	}
-	return time.Duration(bytes) * time.Second / time.Duration(n.plan.Limits.Bandwidth)
+	return time.Duration(bytes) * time.Second / time.Duration(bandwidth)
 }

@@ -20,23 +20,29 @@ import (
 
 // A machine holds the addresses of a node. A node that takes over from a lost volume has its predecessor's machine.
 type machine struct {
-	peer           string // advertised, and served by a proxy
-	redis, replica string
-	listenPort     int // behind the proxy
-	clientPorts    [2]int
+	peer                               string // advertised, and served by a proxy
+	redis, replica, standalone, health string
+	listenPort                         int // behind the proxy
+	clientPorts                        []int
 }
 
-const portsPerMachine = 4
+const portsPerMachine = 6
 
 func newMachines(count int) ([]*machine, error) {
 	ports, err := bench.FreePorts(portsPerMachine * count)
 	var machines []*machine
 	for p := range slices.Chunk(ports, portsPerMachine) {
 		machines = append(machines, &machine{
-			peer: loopback(p[0]), listenPort: p[1], redis: loopback(p[2]), replica: loopback(p[3]), clientPorts: [2]int(p[2:]),
+			peer: loopback(p[0]), listenPort: p[1], clientPorts: p[2:],
+			redis: loopback(p[2]), replica: loopback(p[3]), standalone: loopback(p[4]), health: loopback(p[5]),
 		})
 	}
 	return machines, err
+}
+
+// hasLostPort reports whether some port of a machine is in use, although its node is not running.
+func (m *machine) hasLostPort() bool {
+	return !bench.IsFree(m.listenPort) || slices.ContainsFunc(m.clientPorts, func(port int) bool { return !bench.IsFree(port) })
 }
 
 func loopback(port int) string { return fmt.Sprint("127.0.0.1:", port) }
@@ -131,6 +137,9 @@ func (r *run) launch(n *node) error {
 	}
 	r.cluster.Program, r.cluster.Output, r.cluster.Errors = n.program, input, input
 	addresses := []string{"--listen", loopback(n.listenPort), "--advertise-replica", n.replica}
+	if r.From == "" { // an old binary may have no standalone port
+		addresses = append(addresses, "--advertise-standalone", n.standalone, "--http", n.health)
+	}
 	if err := r.cluster.StartWith(n.slot, slices.Concat(n.member, addresses)...); err != nil {
 		p.proxy.Close()
 		return err
@@ -239,7 +248,7 @@ func (r *run) reap(n *node, killed bool) {
 	case mayFail && state.ExitCode() == exitFailure:
 	case n.removable && state.ExitCode() == exitFailure:
 		n.fate, n.exitReason = departed, p.reason // findUnsettled checks that it was removed
-	case !bench.IsFree(n.listenPort) || !bench.IsFree(n.clientPorts[0]) || !bench.IsFree(n.clientPorts[1]):
+	case n.hasLostPort():
 		r.abort(fmt.Errorf("another program has taken a port of %v: %s", n, p.reason))
 	default:
 		rule := check.Recovery

@@ -122,6 +122,8 @@ func (n *network) carry(l link, near, far net.Conn, read func(io.Reader) source)
 type packet struct {
 	data []byte
 	due  time.Time
+	// impaired is set if the packet was sent before the network was healed, which then ends its delay.
+	impaired bool
 }
 
 // packetsInFlight is how many packets one direction of a connection holds before the sender must wait.
@@ -143,7 +145,7 @@ func (n *network) receive(c *connection, next source) <-chan packet {
 			}
 			sent = sent.Add(n.transmission(c.link, len(data)))
 			select {
-			case packets <- packet{data, sent.Add(n.delay(c.link))}:
+			case packets <- packet{data, sent.Add(n.delay(c.link)), n.impaired.Err() == nil}:
 			case <-c.ctx.Done():
 				return
 			}
@@ -156,7 +158,11 @@ func (n *network) receive(c *connection, next source) <-chan packet {
 func (n *network) deliver(c *connection, l link, packets <-chan packet, to net.Conn) {
 	defer c.close()
 	for p := range packets {
-		sleep(n.impaired, time.Until(p.due))
+		delays := c.ctx
+		if p.impaired {
+			delays = n.impaired
+		}
+		sleep(delays, time.Until(p.due))
 		if !n.pass(c.ctx, l) {
 			return
 		}

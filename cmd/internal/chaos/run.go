@@ -48,6 +48,9 @@ type run struct {
 	view     view
 	leaders  map[int]ring.NodeID // the last known leader of each group
 
+	// injected is written once, before the clients learn that the faults have ended.
+	injected blackbox.Faults
+
 	faults    []*Fault
 	lifts     []func()
 	healing   bool
@@ -84,7 +87,7 @@ func (r *run) close() {
 
 	result := r.result
 	result.Faults = r.faults
-	result.Calls = result.timeline.calls
+	result.Calls, result.Pauses = result.timeline.calls, r.redisReport.Pauses
 	result.Violations = slices.Concat(result.Violations, r.redisReport.Violations, r.goReport.Violations)
 	if result.Complete {
 		result.Unchecked = slices.Concat(r.redisReport.Vacuous, r.goReport.Vacuous)

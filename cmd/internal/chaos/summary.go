@@ -27,7 +27,11 @@ type Summary struct {
 	// Workloads counts the runs that have checked each workload.
 	Workloads map[string]int `json:"workloads"`
 	Kept      []Kept         `json:"kept"`
+	// LongestPause and LongestPauseWithMajority are the [blackbox.Pauses] of all runs.
+	LongestPause             float64 `json:"longestPauseSeconds"`
+	LongestPauseWithMajority float64 `json:"longestPauseWithMajoritySeconds"`
 
+	pauses  blackbox.Pauses
 	planned map[plan.FaultKind]bool
 }
 
@@ -76,6 +80,8 @@ func (s *Summary) Add(run campaign.Run, r *Result, took time.Duration) {
 		}
 	}
 	s.Summary.Add(campaign.NewOutcome(run, report, took))
+	s.pauses = s.pauses.Max(r.Pauses)
+	s.LongestPause, s.LongestPauseWithMajority = s.pauses.Longest.Seconds(), s.pauses.WithMajority.Seconds()
 	for _, name := range r.checkedWorkloads() {
 		s.Workloads[name]++
 	}
@@ -133,6 +139,9 @@ func (s *Summary) Print(out io.Writer) {
 	row("verdicts", verdicts)
 	row("workloads", slices.Sorted(maps.Keys(s.Workloads)))
 	row("commands", []string{fmt.Sprintf("%d answered, %d failed, %d unknown", s.Answered, s.Failed, s.Unknown)})
+	if s.pauses.Longest > 0 {
+		row("longest pause", []string{s.pauses.String()})
+	}
 	row("faults", faults)
 	row("no target", counts(s.NoTarget))
 	row("not injected", omitted)

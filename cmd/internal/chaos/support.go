@@ -119,6 +119,9 @@ func (c Config) Omissions() (list []Omission) {
 		add(s.Kind == plan.Crash && s.At == 0, "the late start of an initial member", "faults begin once the cluster has formed")
 		add(s.Kind == plan.LoseVolume && s.Reverts, "the return of a lost volume", needsDisk)
 	}
+	for _, a := range p.Absent {
+		add(needsSimulatedDisk(a), "absent: "+string(a.Kind), needsDisk)
+	}
 	add(p.Drill != "", "drill "+string(p.Drill), needsInside)
 	add(p.Network.Duplicate > 0, "network.duplicate", "TCP delivers data once and in order")
 	add(p.Network.Reorder > 0, "network.reorder", "TCP delivers data once and in order")

@@ -13,7 +13,9 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox"
+	"github.com/understudy-kv/understudy/ring"
 	"github.com/understudy-kv/understudy/sim"
+	"github.com/understudy-kv/understudy/sim/cluster"
 	"github.com/understudy-kv/understudy/sim/library"
 	"github.com/understudy-kv/understudy/sim/plan"
 	"github.com/understudy-kv/understudy/sim/simtest"
@@ -75,7 +77,7 @@ func runClients(t *testing.T, c *simtest.Cluster, p plan.Plan) {
 	config := blackbox.Config{
 		Cluster: simulated{c}, GoClient: c.Client, Seed: blackbox.SeedOf(p), Duration: p.Duration, Healed: healed,
 		Pause: max(p.Duration, time.Second) / operationsPerClient, Bursts: blackbox.BurstsOf(p), Conditions: blackbox.ConditionsOf(p),
-		WaiterMoves: c.WaiterMoves,
+		WaiterMoves: c.WaiterMoves, Faults: func() blackbox.Faults { return faultsOf(c, p) },
 		Observe: func(call blackbox.Call) {
 			fmt.Fprintln(trace, call.Client, call.Command, int64(call.Began), int64(call.Ended), uint8(call.Outcome))
 			if *callsFlag {
@@ -87,7 +89,7 @@ func runClients(t *testing.T, c *simtest.Cluster, p plan.Plan) {
 	config.Conditions.Calm = isCalm(p)
 	settings := tuner{}.Settings(p)
 	config.Conditions.KeyOrder, config.Conditions.PartBytes = settings.KeyOrder, settings.LongValueBytes
-	config.Conditions.LargeBytes = c.LargeBytes()
+	config.Conditions.LargeBytes, config.Conditions.ShortTimeout = c.LargeBytes(), settings.Timeout > 0
 	config.Conditions.UnreadBytes, config.Conditions.SnapshotPieceBytes = c.UnreadBytes(), p.Limits.Piece
 	config.Conditions.SnapshotRate = p.Limits.Pace
 	config.Workloads = blackbox.Choose(p, config.Conditions)
@@ -106,6 +108,13 @@ func runClients(t *testing.T, c *simtest.Cluster, p plan.Plan) {
 		}
 		fmt.Printf("%s%s\n", summaryLabel, line)
 	}
+}
+
+// faultsOf returns what has been done to a cluster.
+func faultsOf(c *simtest.Cluster, p plan.Plan) blackbox.Faults {
+	p.Limits.Load, p.Limits.Session = c.UnreadBytes(), 0 // simtest replaces these limits
+	p.Strikes, p.Absent = c.Injected()
+	return blackbox.FaultsOf(p, func(node int) string { return cluster.RedisAddress(ring.NodeID(node)) })
 }
 
 type tuner struct{}
@@ -141,7 +150,7 @@ type simulated struct{ cluster *simtest.Cluster }
 
 func (s simulated) Nodes() (nodes []blackbox.Node) {
 	for _, n := range s.cluster.Nodes() {
-		nodes = append(nodes, blackbox.Node(n))
+		nodes = append(nodes, blackbox.Node{Address: n.Address, ReplicaAddress: n.ReplicaAddress, StandaloneAddress: n.StandaloneAddress})
 	}
 	return nodes
 }

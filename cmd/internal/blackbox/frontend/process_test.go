@@ -31,14 +31,15 @@ type summary struct {
 	Rejected  map[string]int
 	Table     []string
 	Met       map[string]map[string]int // by condition and way
-	Trace     uint64                    // a hash of all calls, with their times and outcomes
-	Violation *check.Violation          // the first
+	Pauses    blackbox.Pauses
+	Trace     uint64           // a hash of all calls, with their times and outcomes
+	Violation *check.Violation // the first
 }
 
 func summarize(config blackbox.Config, report blackbox.Report, trace uint64) summary {
 	s := summary{
 		Workloads: config.Workloads, Vacuous: report.Vacuous, Succeeded: report.Succeeded, Rejected: report.Rejected,
-		Table: report.Table, Met: map[string]map[string]int{}, Trace: trace,
+		Table: report.Table, Met: map[string]map[string]int{}, Pauses: report.Pauses, Trace: trace,
 	}
 	for _, n := range report.Calls {
 		s.Calls += n
@@ -111,7 +112,7 @@ func (j job) executeOnce(ctx context.Context) outcome {
 		arguments = append(arguments, "-test.gocoverdir="+directory)
 	}
 	if *callsFlag {
-		arguments = append(arguments, "-calls")
+		arguments = append(arguments, "-calls", "-test.v") // otherwise a run that passes prints nothing
 	}
 	arguments = append(arguments, fmt.Sprintf("-test.run=^TestClients$/^%s$/^seed=%d$", name, j.seed))
 	ctx, cancel := context.WithTimeout(ctx, processLimit)

@@ -27,6 +27,9 @@ type tally struct {
 	succeeded, rejected map[string]int
 	table               []string
 	met                 map[string]map[string]int
+	pauses              blackbox.Pauses
+	// paused is the run with the longest pause beside a healthy majority.
+	paused job
 }
 
 // A failure stands for all runs that failed with one signature.
@@ -62,6 +65,10 @@ func (t *tally) add(o outcome) {
 	for name, n := range o.Rejected {
 		t.rejected[name] += n
 	}
+	if o.Pauses.WithMajority > t.pauses.WithMajority {
+		t.paused = o.job
+	}
+	t.pauses = t.pauses.Max(o.Pauses)
 	if o.Table != nil {
 		t.table = o.Table
 	}
@@ -115,6 +122,12 @@ func (t *tally) print(out io.Writer) {
 	t.printMeetings(out)
 	fmt.Fprintf(out, "\n%d runs with %d commands in %v; %d repeated; %d failed\n",
 		t.runs, t.calls, time.Since(t.began).Round(time.Second), t.repeated, t.failed)
+	if t.pauses.Longest > 0 {
+		fmt.Fprintf(out, "longest pause %v\n", t.pauses)
+	}
+	if t.pauses.WithMajority > 0 {
+		fmt.Fprintf(out, "  replay: %s\n", t.paused.replayCommand())
+	}
 	if *completeFlag {
 		for _, gap := range t.gaps() {
 			fmt.Fprintln(out, gap)
@@ -156,6 +169,7 @@ func (t *tally) printJSON(out io.Writer) {
 	encoder.SetIndent("", "  ")
 	if err := encoder.Encode(map[string]any{
 		"runs": t.runs, "failures": failures, "vacuous": t.vacuous, "succeeded": t.succeeded, "met": t.met,
+		"longestPauseSeconds": t.pauses.Longest.Seconds(), "longestPauseWithMajoritySeconds": t.pauses.WithMajority.Seconds(),
 	}); err != nil {
 		fmt.Fprintln(os.Stderr, "frontend:", err)
 	}

@@ -1,0 +1,257 @@
+package blackbox
+
+import (
+	"slices"
+	"time"
+
+	"github.com/understudy-kv/understudy/sim/check"
+)
+
+// The checks of availability. The rules are in the section "Availability" of docs/guarantees.md.
+const (
+	// ApplicationsServed requires that every application is served again soon after a fault that leaves a healthy
+	// majority, and then keeps being served.
+	ApplicationsServed = "applications-served"
+	// ConnectionsKept requires that a healthy node closes no connection because of one election or one fault elsewhere.
+	ConnectionsKept = "connections-kept"
+	// MasterKept requires that Sentinels keep naming a healthy master.
+	MasterKept = "master-kept"
+	// StaleWaitersDropped requires that a node that cannot serve disconnects its blocked clients, and never pops for them.
+	StaleWaitersDropped = "stale-waiters-dropped"
+)
+
+const (
+	// serviceTime is the guarantee: how soon after a fault every application is served again.
+	serviceTime = 10 * time.Second
+	// steadyPause is the longest pause of an application that keeps being served. It allows for two silent Sentinels.
+	steadyPause = 4 * time.Second
+	// staleTime is how long a node must have been cut off before it has certainly given up its blocked clients.
+	staleTime = 6 * time.Second
+	// startTime is how long a new cluster may take until its nodes know each other and their master.
+	startTime = 6 * time.Second
+	// parkTime is how long a node may take from reading a blocking command until it has found the queue empty.
+	parkTime = 500 * time.Millisecond
+)
+
+// A serviceHistory is what the applications of a run have seen, together with the faults.
+type serviceHistory struct {
+	faults Faults
+	end    time.Duration
+	// shortTimeout is [Conditions.ShortTimeout].
+	shortTimeout bool
+
+	tracks  []*serviceTrack
+	breaks  []brokenConnection
+	answers []sentinelAnswer // in the order of their arrival
+	waits   []idleWait
+}
+
+// A serviceTrack is the history of one connection of an application.
+type serviceTrack struct {
+	name    string
+	timeout time.Duration
+	began   time.Duration
+	// served has the times at which a request succeeded, or a job or a message arrived.
+	served   []time.Duration
+	failures []serviceFailure
+}
+
+// A serviceFailure is a request that has failed.
+type serviceFailure struct {
+	Period
+	text    string
+	isReply bool // the node has returned an error
+}
+
+// A brokenConnection is one that its client has not closed. Nodes are named by [Node.Address], here and below.
+type brokenConnection struct {
+	who, node string
+	at        time.Duration
+}
+
+// A sentinelAnswer names a master.
+type sentinelAnswer struct {
+	Period
+	sentinel, master string
+}
+
+// An idleWait is a blocking command without a timeout, and the push of the only job for it.
+type idleWait struct {
+	node, text string
+	// arrived is when its node was seen to have the command and to serve, or zero.
+	arrived, ended time.Duration
+	push           timing
+	received       bool // its reply has the job
+	vanished       bool // the job was looked for at the end, and was not in its queue
+}
+
+func (h *serviceHistory) check() (violations []check.Violation) {
+	for _, period := range h.faults.stablePeriods(h.end) {
+		for _, track := range h.tracks {
+			violations = append(violations, h.checkServed(track, period)...)
+		}
+	}
+	return slices.Concat(violations, h.checkWaits(), h.checkBreaks(), h.checkMasters())
+}
+
+// pauses returns the periods in which a connection was not served.
+func (t *serviceTrack) pauses(end time.Duration) (pauses []Period) {
+	last := t.began
+	for _, at := range append(slices.Clip(t.served), end) {
+		pauses, last = append(pauses, Period{last, at}), at
+	}
+	return pauses
+}
+
+// checkServed returns the first violation of the guarantee for one connection in a stable period.
+func (h *serviceHistory) checkServed(t *serviceTrack, stable Period) []check.Violation {
+	allowed := serviceTime
+	isSilent := func(f Fault) bool { return f.Silent }
+	if slices.ContainsFunc(h.faults.during(Period{stable.From, stable.From}), isSilent) {
+		allowed += t.timeout
+	}
+	due := stable.From + allowed
+	for _, pause := range t.pauses(h.end) {
+		if pause = pause.within(stable); pause.To > due && pause.length() > steadyPause {
+			return []check.Violation{violation(ApplicationsServed, pause.To,
+				"%s was not served for %v, although a healthy majority existed and no fault had begun since %v%s",
+				t.name, rounded(pause.length()), rounded(stable.From), t.lastFailure(pause))}
+		}
+	}
+	for _, f := range t.failures {
+		if f.From > due && f.To < stable.To && !(f.isReply && h.shortTimeout) {
+			return []check.Violation{violation(ApplicationsServed, f.To,
+				"a request of %s failed, although a healthy majority existed and no fault had begun since %v: %s",
+				t.name, rounded(stable.From), f.text)}
+		}
+	}
+	return nil
+}
+
+// lastFailure returns a clause about the last failure in a period, if there is one.
+func (t *serviceTrack) lastFailure(p Period) string {
+	for _, f := range slices.Backward(t.failures) {
+		if p.contains(f.To) {
+			return "; in the end, " + f.text
+		}
+	}
+	return ""
+}
+
+func rounded(d time.Duration) time.Duration { return d.Round(time.Millisecond) }
+
+// checkBreaks requires a reason for each connection that a node has closed. The start of the run is one, because the
+// cluster may be new. So are two faults in quick succession, whose elections add up.
+func (h *serviceHistory) checkBreaks() (violations []check.Violation) {
+	for _, b := range h.breaks {
+		recent := Period{b.at - serviceTime, b.at}
+		var beginnings []time.Duration
+		for _, f := range h.faults.List {
+			if recent.contains(f.From) && !slices.Contains(beginnings, f.From) {
+				beginnings = append(beginnings, f.From)
+			}
+		}
+		if b.at > startTime && len(beginnings) <= 1 && h.faults.spare(b.node, recent) {
+			violations = append(violations, violation(ConnectionsKept, b.at,
+				"%s closed the connection of %s, although that node and a majority were healthy", b.node, b.who))
+		}
+	}
+	return violations
+}
+
+// checkMasters requires a reason whenever a Sentinel changes its answer. A switch may become known some time after its
+// cause, and a Sentinel that was not healthy may have named an outdated master.
+func (h *serviceHistory) checkMasters() (violations []check.Violation) {
+	previous := map[string]sentinelAnswer{}
+	for _, next := range h.answers {
+		old, known := previous[next.sentinel]
+		previous[next.sentinel] = next
+		if !known || old.master == next.master {
+			continue
+		}
+		before := Period{old.From - serviceTime, old.To}
+		if old.From > startTime && h.faults.spare(old.sentinel, before) && h.faults.spare(old.master, Period{before.From, next.To}) {
+			violations = append(violations, violation(MasterKept, next.To,
+				"the Sentinel %s replaced the master %s with %s, although that master and a majority were healthy",
+				next.sentinel, old.master, next.master))
+		}
+	}
+	return violations
+}
+
+// cutOff returns the faults that have kept the node of a wait from serving for at least staleTime, after it had parked.
+func (h *serviceHistory) cutOff(w idleWait) []Fault {
+	return slices.DeleteFunc(slices.Clone(h.faults.List), func(f Fault) bool {
+		isLongCut := f.Effect == CutOff && f.Node == w.node && f.length() >= staleTime
+		return !isLongCut || w.arrived == 0 || f.From < w.arrived+parkTime
+	})
+}
+
+// staleAfter returns when the node of a wait was cut off, if that was well before the job was pushed.
+func (h *serviceHistory) staleAfter(w idleWait) (cutAt time.Duration, isStale bool) {
+	for _, f := range h.cutOff(w) {
+		if w.push.mayHaveRun() && w.push.began >= f.From+staleTime {
+			return f.From, true
+		}
+	}
+	return 0, false
+}
+
+func (h *serviceHistory) checkWaits() (violations []check.Violation) {
+	for _, w := range h.waits {
+		if cutAt, isStale := h.staleAfter(w); isStale && (w.received || w.vanished) {
+			violations = append(violations, violation(StaleWaitersDropped, w.push.ended,
+				"a job that was pushed %v after %s had been cut off was popped for its earlier waiter %s",
+				rounded(w.push.began-cutAt), w.node, w.text))
+			continue
+		}
+		for _, f := range h.cutOff(w) {
+			due := f.From + serviceTime
+			isSilent := func(other Fault) bool { return other.Silent || other.Effect == Unbounded }
+			if w.ended > due && f.To > due && !slices.ContainsFunc(h.faults.during(Period{f.From, due}), isSilent) {
+				violations = append(violations, violation(StaleWaitersDropped, due,
+					"a client was still blocked %v after %s had been cut off, in %s", serviceTime, w.node, w.text))
+			}
+		}
+	}
+	return violations
+}
+
+// Pauses are the longest times for which a connection of an application was not served.
+type Pauses struct {
+	Longest time.Duration
+	// WithMajority counts only the time in which the guarantee applied: a healthy majority existed, and no further fault began.
+	WithMajority time.Duration
+}
+
+// Max returns the longer pause of each kind.
+func (p Pauses) Max(other Pauses) Pauses {
+	return Pauses{max(p.Longest, other.Longest), max(p.WithMajority, other.WithMajority)}
+}
+
+// String describes the pauses for a summary.
+func (p Pauses) String() string {
+	const unit = 100 * time.Millisecond
+	text := p.Longest.Round(unit).String()
+	if p.WithMajority > 0 {
+		text += " (" + p.WithMajority.Round(unit).String() + " after one fault with a healthy majority)"
+	}
+	return text
+}
+
+func (h *serviceHistory) longestPauses() (longest Pauses) {
+	stable := h.faults.stablePeriods(h.end)
+	for _, t := range h.tracks {
+		pauses := t.pauses(h.end)
+		if len(pauses) > 1 { // the wait for the first service includes the start of the cluster
+			pauses = pauses[1:]
+		}
+		for _, pause := range pauses {
+			longest.Longest = max(longest.Longest, pause.length())
+			for _, period := range stable {
+				longest.WithMajority = max(longest.WithMajority, pause.within(period).length())
+			}
+		}
+	}
+	return longest
+}

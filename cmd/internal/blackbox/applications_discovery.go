@@ -1,0 +1,160 @@
+package blackbox
+
+import (
+	"bufio"
+	"context"
+	"io"
+	"math"
+	"net"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/understudy-kv/understudy/kv/reply"
+)
+
+// A sentinelStyle is the way in which a library asks its Sentinels.
+type sentinelStyle uint8
+
+const (
+	// asking sends GET-MASTER-ADDR-BY-NAME to its Sentinels in a fixed order, until one names a master, as ioredis does.
+	asking sentinelStyle = iota
+	// listing sends MASTERS, skips a master that is flagged as down, and next time begins with the Sentinel that has
+	// answered, as redis-py does.
+	listing
+	// trusting is like asking, but takes a null reply to mean that the name is wrong, and gives up, as Predis does. It
+	// begins with another Sentinel each time, and so stands for programs that list their Sentinels in any order.
+	trusting
+)
+
+const (
+	masterName = "mymaster"
+	// sentinelTimeout lets TCP repeat the first packet of a connection once.
+	sentinelTimeout = 1500 * time.Millisecond
+)
+
+// throughSentinels returns a function that asks the Sentinels for the master.
+func (a *applications) throughSentinels(w *workload, style sentinelStyle) func(*client) string {
+	first := w.rand.IntN(math.MaxInt16) // modulo the number of nodes
+	return func(c *client) string {
+		nodes := c.nodes()
+		if style == trusting {
+			first++
+		}
+		start := first
+		for i := range nodes {
+			master, isNull := a.askSentinel(c, nodes[(start+i)%len(nodes)], style)
+			if master != "" && style == listing {
+				first = start + i
+			}
+			if master != "" || (isNull && style == trusting) {
+				return master
+			}
+		}
+		return ""
+	}
+}
+
+// askSentinel returns the address of the master, or "" if the node names none.
+func (a *applications) askSentinel(asker *client, node Node, style sentinelStyle) (master string, isNull bool) {
+	o := options{steady: true, dialTimeout: sentinelTimeout, address: func() string { return node.StandaloneAddress }}
+	c := &client{workload: asker.workload, options: o, name: asker.name, rand: asker.rand, timeout: sentinelTimeout}
+	defer c.disconnect()
+	question := read("SENTINEL", "GET-MASTER-ADDR-BY-NAME", masterName)
+	if style == listing {
+		question = read("SENTINEL", "MASTERS")
+	}
+	r := c.do(question.mayFail())
+	switch {
+	case !r.ok() || len(r.Items) == 0:
+		return "", r.Null
+	case style == listing:
+		master = listedMaster(r.Items[0])
+	case len(r.Items) == 2:
+		master = net.JoinHostPort(string(r.Items[0].Text), string(r.Items[1].Text))
+	default:
+		c.failf(RepliesWellFormed, "%s returned %s", question, show(r.Value))
+	}
+	if master != "" {
+		answer := sentinelAnswer{Period: Period{r.began, r.ended}, sentinel: node.Address, master: c.nodeOf(master).Address}
+		a.answers = append(a.answers, answer)
+	}
+	return master, false
+}
+
+// listedMaster returns the address in an entry of SENTINEL MASTERS, unless that master is down.
+func listedMaster(entry reply.Value) string {
+	fields := map[string]string{}
+	for pair := range slices.Chunk(texts(entry), 2) {
+		fields[pair[0]] = pair[len(pair)-1]
+	}
+	if fields["name"] != masterName || fields["flags"] != "master" {
+		return ""
+	}
+	return net.JoinHostPort(fields["ip"], fields["port"])
+}
+
+// A balancer stands for a load balancer in front of the standalone ports. It gives each new connection to the next node
+// whose health check passes, and leaves established connections alone.
+type balancer struct {
+	healthy []string // standalone addresses
+	turn    int
+}
+
+const (
+	healthPath     = "/servez"
+	healthInterval = time.Second
+	// healthStreak is how many checks in a row must agree before the balancer changes its mind about a node.
+	healthStreak = 2
+)
+
+// pollHealth checks a node for a balancer. As in HAProxy, a new node counts as healthy.
+func (a *applications) pollHealth(c *client, b *balancer, node Node) {
+	b.healthy = append(b.healthy, node.StandaloneAddress)
+	for streak := 0; a.continues(c); c.sleepAbout(healthInterval) {
+		streak = b.update(node.StandaloneAddress, c.passesHealthCheck(node), streak)
+	}
+}
+
+// update takes the result of a health check. The streak counts the checks in a row that contradict the balancer.
+func (b *balancer) update(address string, passed bool, streak int) (newStreak int) {
+	i := slices.Index(b.healthy, address)
+	switch {
+	case passed == (i >= 0):
+	case streak+1 < healthStreak:
+		return streak + 1
+	case passed:
+		b.healthy = append(b.healthy, address)
+	default:
+		b.healthy = slices.Delete(b.healthy, i, i+1)
+	}
+	return 0
+}
+
+func (b *balancer) next(*client) string {
+	if len(b.healthy) == 0 {
+		return ""
+	}
+	b.turn++
+	return b.healthy[b.turn%len(b.healthy)]
+}
+
+// passesHealthCheck reports whether a node answers its health path with status 200 in time.
+func (c *client) passesHealthCheck(node Node) (passed bool) {
+	c.wait(func() {
+		ctx, cancel := context.WithTimeout(c.ctx, sentinelTimeout)
+		defer cancel()
+		conn, err := c.Cluster.Dial(ctx, node.HealthAddress)
+		if err != nil {
+			return
+		}
+		defer conn.Close()
+		deadline, _ := ctx.Deadline()
+		_ = conn.SetDeadline(deadline) // a closed connection fails the request as well
+		if _, err := io.WriteString(conn, "GET "+healthPath+" HTTP/1.0\r\n\r\n"); err == nil {
+			status, _ := bufio.NewReader(conn).ReadString('\n')
+			passed = strings.Contains(status, " 200 ")
+		}
+	})
+	return passed
+}

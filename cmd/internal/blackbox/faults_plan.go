@@ -1,0 +1,99 @@
+package blackbox
+
+import (
+	"slices"
+	"time"
+
+	"github.com/understudy-kv/understudy/sim/plan"
+)
+
+// formationTime is how long a cluster that begins with one node may take to replicate its partitions.
+const formationTime = 3 * time.Second
+
+// FaultsOf describes what a plan has done to its cluster. Its strikes and absences must be those that were injected, with
+// their actual times and targets. The function address returns the [Node.Address] of a node.
+func FaultsOf(p plan.Plan, address func(node int) string) Faults {
+	// The directory group has three replicas, or five in a cluster of at least five nodes.
+	const replicasForTwo = 5
+	faults := Faults{Tolerated: (min(p.Cluster.Replication, replicasForTwo) - 1) / 2}
+	isEarly := func(s plan.Strike) bool { return s.At < formationTime }
+	if !isHealthy(p) || (p.Elastic.Start == plan.FromInit && slices.ContainsFunc(p.Strikes, isEarly)) {
+		faults.List = append(faults.List, Fault{Period: Period{0, endless}, Effect: Unbounded})
+	}
+	for _, s := range p.Strikes {
+		faults.List = append(faults.List, effectsOf(s, address)...)
+	}
+	for _, a := range p.Absent {
+		faults.List = append(faults.List, effectOfAbsence(a, address))
+	}
+	return faults
+}
+
+// isHealthy reports whether the nodes and links of a plan work about as well as in production while no fault hits them.
+func isHealthy(p plan.Plan) bool {
+	const maxLoss, maxDelay, maxOpen = 0.01, 50 * time.Millisecond, 500 * time.Millisecond
+	limits := p.Limits // these limits make work more frequent, but do not hold it up
+	limits.Snapshot, limits.Trailing, limits.Generation, limits.Segment, limits.Scale, limits.Headroom = 0, 0, 0, 0, 0, 0
+	isDistant := func(l plan.SlowLink) bool { return l.Wait > maxDelay }
+	healthyLinks := p.Network.Loss <= maxLoss && p.Network.Latency <= maxDelay && !slices.ContainsFunc(p.SlowLinks, isDistant)
+	healthyNodes := p.Disk.Sync <= maxDelay && p.Disk.Open <= maxOpen && len(p.Machines) == 0
+	return healthyLinks && healthyNodes && limits == plan.Limits{}
+}
+
+func effectsOf(s plan.Strike, address func(node int) string) []Fault {
+	f := Fault{Period: Period{s.At, s.At + s.For}}
+	onNode := func(effect Effect, silent bool) []Fault {
+		f.Effect, f.Node, f.Silent = effect, address(s.Struck), silent
+		return []Fault{f}
+	}
+	switch s.Kind {
+	case plan.Transfer, plan.ChangeUsers:
+		f.Effect, f.To = Election, f.From
+	case plan.Crash, plan.Stop:
+		return onNode(Down, false)
+	case plan.Pause, plan.Stall:
+		return onNode(CutOff, true)
+	case plan.Isolate, plan.Clog:
+		return onNode(CutOff, s.Clients)
+	case plan.SlowNode, plan.SlowDisk, plan.StickDisk:
+		return onNode(Impaired, s.Kind == plan.SlowNode)
+	case plan.CutLink, plan.CutPair, plan.ClogLink:
+		f.Effect, f.Node, f.Peer = BrokenLink, address(s.Struck), address(s.To)
+	case plan.Split:
+		return brokenLinksOf(s, address)
+	case plan.Swizzle, plan.CutClient, plan.CrashClient, plan.CloseClient:
+		f.Effect = Unbounded
+	default: // a client cannot know when the cluster has repaired a replica or changed its members
+		f.Effect, f.To = Unbounded, endless
+	}
+	return []Fault{f}
+}
+
+func effectOfAbsence(a plan.Absence, address func(node int) string) Fault {
+	f := Fault{Period: Period{a.From, a.To}, Effect: CutOff, Node: address(a.Node)}
+	switch {
+	case a.Peer != 0:
+		f.Effect, f.Peer = BrokenLink, address(a.Peer)
+	case a.Kind == plan.Down:
+		f.Effect = Down
+	case a.Kind == plan.Silent || a.Kind == plan.Paused:
+		f.Silent = true
+	case a.Kind == plan.Distant || a.Kind == plan.SlowSyncs || a.Kind == plan.FrozenDisk:
+		f.Effect = Impaired
+	}
+	return f
+}
+
+// brokenLinksOf returns the links between the sides of a split.
+func brokenLinksOf(s plan.Strike, address func(node int) string) (faults []Fault) {
+	nodes := slices.Compact(slices.Sorted(slices.Values(slices.Concat(s.Sides...))))
+	for i, a := range nodes {
+		for _, b := range nodes[i+1:] {
+			hasBoth := func(side []int) bool { return slices.Contains(side, a) && slices.Contains(side, b) }
+			if !slices.ContainsFunc(s.Sides, hasBoth) {
+				faults = append(faults, Fault{Period: Period{s.At, s.At + s.For}, Effect: BrokenLink, Node: address(a), Peer: address(b)})
+			}
+		}
+	}
+	return faults
+}
