@@ -18,6 +18,11 @@ const (
 	renewAfter = 500 * time.Millisecond
 	// searchAfter is how long a leader may leave that unanswered before all replicas are asked who leads.
 	searchAfter = 200 * time.Millisecond
+	// relayAfter is how long a cursor goes without a batch before it lets replicas relay its search. The link to the leader
+	// may be cut for this node alone.
+	relayAfter = time.Second
+	// directInterval is how often a relayed cursor tries to reach its leader directly.
+	directInterval = 2 * time.Second
 	// guessAfter is how long the first subscription waits for a partition other than 0. It is longer than a failover.
 	guessAfter = 3500 * time.Millisecond
 	// maxSilence is how long connections are kept without news from a partition that they depend on.
@@ -35,6 +40,8 @@ type cursor struct {
 	at    wire.Cursor
 
 	leader    actors.NodeID // that last answered a read, or zero
+	relayTo   actors.NodeID // the real leader if that node only relays, and otherwise zero
+	triedAt   time.Duration // when the real leader was last tried
 	searching bool
 	askedAt   time.Duration // when the leader was asked for a batch, if asked is set
 	asked     bool
@@ -84,11 +91,16 @@ func (a *Actor) use(ctx actors.Context, c *cursor) {
 }
 
 func (a *Actor) stop(ctx actors.Context, c *cursor) {
-	if c.leader != 0 {
-		ctx.Send(actors.Ref{Node: c.leader, Name: wire.FeedName}, wire.Follow{Feed: c.feed, ID: c.id, Leave: true})
-	}
+	c.leave(ctx)
 	*c = cursor{feed: c.feed}
 	a.pending = slices.DeleteFunc(a.pending, func(other *cursor) bool { return other == c })
+}
+
+// leave ends the following at the cursor's leader, so that no publisher waits for it there.
+func (c *cursor) leave(ctx actors.Context) {
+	if c.leader != 0 {
+		ctx.Send(actors.Ref{Node: c.leader, Name: wire.FeedName}, wire.Follow{Feed: c.feed, ID: c.id, Leave: true, RelayTo: c.relayTo})
+	}
 }
 
 func (a *Actor) silent(c *cursor) bool { return a.now-c.heardAt > maxSilence }
@@ -121,6 +133,10 @@ func (a *Actor) maintain(ctx actors.Context, c *cursor, needed bool) {
 		a.search(ctx, c)
 	case !c.asked && a.now-c.heardAt >= renewAfter:
 		a.follow(ctx, c, true)
+	}
+	if c.relayTo != 0 && a.now-c.triedAt >= directInterval {
+		c.triedAt = a.now
+		a.read(ctx, c, c.relayTo)
 	}
 }
 
@@ -157,7 +173,7 @@ func (a *Actor) search(ctx actors.Context, c *cursor) {
 }
 
 func (a *Actor) read(ctx actors.Context, c *cursor, node actors.NodeID) {
-	q := message.Request{ID: c.id, Read: true}
+	q := message.Request{ID: c.id, Read: true, Relay: c.searching && a.now-c.heardAt >= relayAfter}
 	if a.clusterMap.Level >= kv.KeyspaceLevel {
 		q.Body = fenceQuery
 	}
@@ -184,7 +200,12 @@ func (a *Actor) receiveSearch(ctx actors.Context, from actors.Ref, r message.Res
 	if c == nil {
 		c = a.find(wire.FeedID{Partition: wire.Partition(group), Changes: true}, r.ID)
 	}
-	if c == nil || (!c.searching && c.layoutAfter == 0) {
+	if c == nil {
+		return
+	}
+	relayed := r.Leader != 0 && actors.NodeID(r.Leader) != from.Node // a leader names itself
+	isShortcut := from.Node == c.relayTo && r.Outcome == message.Done && !relayed
+	if !c.searching && c.layoutAfter == 0 && !isShortcut {
 		return
 	}
 	if r.Outcome != message.Done {
@@ -212,7 +233,13 @@ func (a *Actor) receiveSearch(ctx actors.Context, from actors.Ref, r message.Res
 	case guessed:
 		c.doubtful = r.Stamp // the first batch shows whether the guess has missed a message
 	}
-	c.leader, c.searching = from.Node, false
+	if c.relayTo != 0 && from.Node != c.leader {
+		c.leave(ctx)
+	}
+	c.leader, c.relayTo, c.searching = from.Node, 0, false
+	if relayed {
+		c.relayTo, c.triedAt = actors.NodeID(r.Leader), a.now
+	}
 	a.follow(ctx, c, true)
 }
 
@@ -236,7 +263,7 @@ func (a *Actor) follow(ctx actors.Context, c *cursor, renew bool) {
 	}
 	c.asked, c.askedAt = renew, a.now
 	ctx.Send(actors.Ref{Node: c.leader, Name: wire.FeedName},
-		wire.Follow{Feed: c.feed, ID: c.id, Cursor: c.at, Renew: renew, Counted: c.counted, Receivers: c.receivers})
+		wire.Follow{Feed: c.feed, ID: c.id, Cursor: c.at, Renew: renew, Counted: c.counted, Receivers: c.receivers, RelayTo: c.relayTo})
 }
 
 func (a *Actor) receiveBatch(ctx actors.Context, from actors.NodeID, m wire.FeedBatch) {
@@ -245,7 +272,7 @@ func (a *Actor) receiveBatch(ctx actors.Context, from actors.NodeID, m wire.Feed
 	case c == nil || from != c.leader:
 		return
 	case m.NotLeader:
-		c.leader = 0
+		c.leader, c.relayTo = 0, 0
 		if !c.asked { // otherwise at the next tick, or the two could ask each other without pause
 			a.search(ctx, c)
 		}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 
+	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/notify"
 	"github.com/understudy-kv/understudy/raft"
@@ -62,6 +63,9 @@ type Follow struct {
 	// Receivers has a number of subscribers for each message of the last batch, which began at Counted.
 	Counted   Cursor
 	Receivers []uint64
+	// RelayTo, unless zero, is the leader, which the follower cannot reach. The receiver passes the request on to that
+	// node, and passes the batches back. An earlier release answers that it does not lead.
+	RelayTo actors.NodeID
 }
 
 // AppendTo appends the encoding of q to b.
@@ -69,6 +73,7 @@ func (q Follow) AppendTo(b []byte) []byte {
 	b = appendFeedHead(b, q.Feed, q.ID, q.Counted, q.Cursor)
 	b = field.AppendBool(b, 8, q.Renew)
 	b = field.AppendBool(b, 9, q.Leave)
+	b = field.AppendNumber(b, 30, uint64(q.RelayTo))
 	return field.AppendUints(b, 10, q.Receivers)
 }
 
@@ -83,6 +88,8 @@ func DecodeFollow(b []byte) (q Follow, err error) {
 			q.Leave = d.Bool()
 		case 10:
 			q.Receivers = d.Uints(MaxBatchEvents)
+		case 30:
+			q.RelayTo = actors.NodeID(d.Uint())
 		default:
 			readFeedHead(&d, &q.Feed, &q.ID, &q.Counted, &q.Cursor)
 		}

@@ -48,6 +48,7 @@ type Actor struct {
 	limit, bytes int
 	partitions   []*partition // sorted by number
 	dirty        []*feed      // to be served in Flush
+	relays       map[relayKey]relay
 	tickAt       time.Duration
 	stopTick     func() // nil unless a tick is due
 }
@@ -92,7 +93,9 @@ type heldResult struct {
 type tick struct{}
 
 // New returns an actor whose feeds share so many bytes.
-func New(limit int, s scale.Percent) *Actor { return &Actor{limit: limit, scale: s} }
+func New(limit int, s scale.Percent) *Actor {
+	return &Actor{limit: limit, scale: s, relays: map[relayKey]relay{}}
+}
 
 // Receive handles one message. Batches are sent by Flush.
 func (a *Actor) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
@@ -104,7 +107,13 @@ func (a *Actor) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 	case Leads:
 		a.setLeading(ctx, a.partition(m.Partition), m.Leading)
 	case wire.Follow:
-		a.follow(ctx, from, m)
+		if m.RelayTo == 0 || m.RelayTo == ctx.Self().Node {
+			a.follow(ctx, from, m)
+		} else {
+			a.relayFollow(ctx, from, m)
+		}
+	case wire.FeedBatch:
+		a.relayBatch(ctx, from, m)
 	case tick:
 		a.stopTick = nil
 		a.expire(ctx.Now())
@@ -126,7 +135,7 @@ func (a *Actor) Flush(ctx actors.Context) {
 	for a.bytes > a.limit {
 		a.bytes -= a.largest().dropOldest()
 	}
-	if a.bytes > 0 {
+	if a.bytes > 0 || len(a.relays) > 0 {
 		a.tickWithin(ctx, idleTick)
 	}
 }
@@ -338,6 +347,7 @@ func (a *Actor) largest() (largest *feed) {
 
 // expire forgets silent followers and old events.
 func (a *Actor) expire(now time.Duration) {
+	a.expireRelays(now)
 	for _, p := range a.partitions {
 		for _, f := range p.feeds() {
 			if len(f.followers) > 0 || len(p.held) > 0 {
