@@ -1,0 +1,50 @@
+package tcp
+
+import (
+	"crypto/tls"
+	"net"
+
+	"github.com/understudy-kv/understudy/actors"
+)
+
+// Discard drops the messages that wait for a server, including those that the kernel keeps sending on a failed link.
+// They would otherwise arrive when the link is repaired, however late that is. Later messages use new connections.
+func (t *Transport) Discard(id actors.NodeID) {
+	t.mu.RLock()
+	p, accepted := t.peers[id], t.connections.links[linkKey{id, small}]
+	t.mu.RUnlock()
+	if accepted != nil && t.sharesConnection(id, small) {
+		accepted.reset()
+	}
+	if p == nil {
+		return
+	}
+	for _, l := range p.lanes[small:] {
+		unsent := l.queue.exchange(batch{})
+		if n := unsent.count(); n > 0 {
+			l.queue.dropped(n)
+		}
+		if k := l.connected(); k != nil {
+			k.reset()
+		}
+	}
+}
+
+// reset is close, but the kernel forgets the bytes that the other side has not acknowledged.
+func (l *link) reset() {
+	conn := l.conn
+	if encrypted, ok := conn.(*tls.Conn); ok {
+		conn = encrypted.NetConn()
+	}
+	if socket, ok := conn.(lingering); ok {
+		_ = socket.SetLinger(0) // it fails only if the connection is closed
+		_ = socket.Close()      // TLS would first wait to send an alert
+	}
+	l.close()
+}
+
+// A lingering connection is a [net.TCPConn], or wraps one.
+type lingering interface {
+	net.Conn
+	SetLinger(seconds int) error
+}
