@@ -18,6 +18,7 @@ var generated = []struct{ name, file, what string }{
 	{"compose", "compose.yaml", "a Docker Compose file for three nodes"},
 	{"kubernetes", "kubernetes.yaml", "Kubernetes manifests for three nodes"},
 	{"cronjob", "cronjob.yaml", "a Kubernetes CronJob for daily backups"},
+	{"haproxy", "haproxy.cfg", "an HAProxy configuration for the standalone ports of three nodes"},
 	{"alerts", "alerts.yml", "Prometheus alert rules"},
 	{"dashboard", "dashboard.json", "a Grafana dashboard"},
 }

@@ -91,6 +91,7 @@ func (b Heartbeat) String() string {
 // know; only then does it send [joined] to its owner.
 type heartbeats struct {
 	owner    actors.Ref
+	watcher  actors.Ref    // see [wire.WatchReach]
 	interval time.Duration // between two heartbeats
 	timeout  time.Duration // after which a member counts as silent
 	maxLevel uint64        // see [Config.MaxLevel]
@@ -230,6 +231,9 @@ func (h *heartbeats) Receive(ctx actors.Context, from actors.Ref, m actors.Messa
 		}
 	case tick:
 		h.tick(ctx)
+	case watchReach:
+		h.watcher = m.watcher
+		h.reportReach(ctx)
 	case hearingsRequest:
 		ctx.Send(from, h.hearings())
 	}
@@ -281,6 +285,7 @@ func (h *heartbeats) tick(ctx actors.Context) {
 		if !m.hearing.Silent && now-m.heard >= h.timeout {
 			ctx.Mark(markMemberSilent)
 			m.hearing.Silent = true
+			h.reportReach(ctx)
 			h.noteCapacity(ctx, m, Heartbeat{})
 			ctx.Send(h.owner, peer.NodeLiveness{Node: m.id, Silent: true})
 		}
@@ -379,7 +384,10 @@ func (h *heartbeats) recordContact(ctx actors.Context, m *member, b Heartbeat) {
 		return
 	}
 	m.heard = ctx.Now()
-	m.hearing.Deaf = b.Deaf
+	if m.hearing.Deaf != b.Deaf {
+		m.hearing.Deaf = b.Deaf
+		h.reportReach(ctx)
+	}
 	m.upgraded = b.Epoch > 0
 	h.reportUpgraded(ctx)
 	h.noteCapacity(ctx, m, b)
@@ -399,6 +407,7 @@ func (h *heartbeats) recordContact(ctx actors.Context, m *member, b Heartbeat) {
 	}
 	m.run = b.RunID
 	m.hearing.Silent = false
+	h.reportReach(ctx)
 	ctx.Send(h.owner, peer.NodeLiveness{Node: m.id})
 }
 

@@ -291,6 +291,8 @@ func (n *Node) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 		n.receiveStatus(ctx, from, m)
 	case wire.CoordinatorStatus:
 		n.coordination.status = m
+	case wire.WatchReach:
+		ctx.Send(n.local(heartbeatsName), watchReach{from})
 	case hearings:
 		n.receiveHearings(ctx, m)
 	case surveyTimeout:

@@ -199,6 +199,7 @@ type Actor struct {
 	adminCalls      list[*AdminCall]
 	waiters         list[*waiter]
 	waiting         waitingLoad
+	service         serviceState
 
 	requests  requestTable
 	streams   streamOrder
@@ -264,6 +265,10 @@ func (a *Actor) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 	case wire.MapRequest: // from the client's subscriptions
 		ctx.Send(from, a.maps.current)
 		a.askForMap(ctx)
+	case WatchService:
+		a.watchService(ctx, m)
+	case wire.Reach:
+		a.checkService(m.Unreachable)
 	case Contact:
 		sendMapRequest(ctx, m.Node)
 	case *Inquiry:

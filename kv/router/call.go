@@ -48,6 +48,8 @@ type Call struct {
 	// Linearizable sends a read to the leader, despite a session or [ActorConfig.ReadsAt]. The session's later reads see
 	// nothing older than the state that this read observed.
 	Linearizable bool
+	// NeedsService makes the call fail at once while its node is [Service.OutOfService]. Block implies that.
+	NeedsService bool
 	// Done is called once, when Results and Err are set. It must not block.
 	Done func(*Call)
 
@@ -86,6 +88,7 @@ type callState struct {
 	actor     *Actor
 	stage     stage
 	queue     link[*Call] // its place in the queue of its stage
+	dependent link[*Call] // its place in serviceState.dependents
 	home      *partition  // the partition of its keys, or the coordinator; nil until it is routed
 	partition *partition  // where it is sent: its home, or the coordinator for an ordered run
 	layout    uint64      // the number of the layout that has determined its home
@@ -140,6 +143,12 @@ func (a *Actor) submit(c *Call) {
 	case a.pending > maxCalls:
 		a.failOverloaded(c, errTooMany)
 		return
+	case c.dependsOnService() && a.service.OutOfService:
+		a.fail(c, ErrOutOfService)
+		return
+	case c.dependsOnService():
+		c.dependent.value = c
+		a.service.dependents.pushBack(&c.dependent)
 	}
 	a.timers.set(&c.deadline, c, a.deadlineAfter(c.Timeout))
 	a.route(c)

@@ -43,7 +43,7 @@
 //
 // The table leaves out these transitions:
 //
-//   - A call can fail in any stage: at its deadline, by [Cancel] or by [Shut].
+//   - A call can fail in any stage: at its deadline, by [Cancel], by [Shut] or when its node goes out of [Service].
 //   - Actor.endRequest returns a call to routing, without a request. Actor.finish then ends the call, and Actor.restart
 //     queues it again.
 //   - A call without a response moves from atLeader to resending after a timeout, or when the leader changes. A timeout

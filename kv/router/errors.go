@@ -51,6 +51,9 @@ var ErrNotUpgraded = errors.New("the cluster's feature level is too low for this
 // ErrToken reports that [SessionConfig.After] is not a token of this cluster. The code is [Invalid].
 var ErrToken = errors.New("invalid session token")
 
+// ErrOutOfService reports that the router's own node cannot serve: see [Service].
+var ErrOutOfService = errors.New("this node is out of service, because it is cut off from most replicas or was paused")
+
 // ErrClosed reports that the client was closed before the call ended.
 var ErrClosed = errors.New("the client is closed")
 

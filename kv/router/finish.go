@@ -64,6 +64,7 @@ func (a *Actor) finish(c *Call, err error) {
 		return
 	}
 	a.pending--
+	c.dependent.remove()
 	if c.home != nil {
 		c.home.pending.remove(c)
 	}

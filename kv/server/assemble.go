@@ -74,11 +74,12 @@ func (s *Server) open(ctx context.Context) (err error) {
 		ReadDirect: s.router.DirectReads(s.engine.WaitingAsker), Confirm: s.router.Confirm, OnDirectRead: onDirectRead,
 		PubSub:   pubsub.NewHub(func(m actors.Message) { s.engine.Send(actors.Ref{Node: self, Name: pubsub.Name}, m) }, nil),
 		Password: password, PasswordOptional: optional, MaxMemory: c.maxMemory, Users: users, Directory: s.router.Client,
-		Backup:      s.takeBackup,
-		DataBytes:   func() uint64 { return s.monitor.State().DataBytes() },
-		ExpiredKeys: func() uint64 { return s.monitor.State().ExpiredKeys() },
-		Loading:     func() bool { return s.monitor.State().Loading() },
-		Hearings:    func() []wire.Hearing { return s.monitor.State().Hearings },
+		Backup:       s.takeBackup,
+		WatchService: s.watchService,
+		DataBytes:    func() uint64 { return s.monitor.State().DataBytes() },
+		ExpiredKeys:  func() uint64 { return s.monitor.State().ExpiredKeys() },
+		Loading:      func() bool { return s.monitor.State().Loading() },
+		Hearings:     func() []wire.Hearing { return s.monitor.State().Hearings },
 	})
 	s.counted.Store(s.redis)
 	s.serveHTTP(*c, s.ports.health, files.http)
@@ -169,6 +170,7 @@ func (s *Server) assemble(c nodeConfig, peers net.Listener, limits tcp.Limits, u
 		}
 		if redis := s.counted.Load(); redis != nil {
 			p.Commands, p.Failures = redis.Totals()
+			p.OutOfService = redis.OutOfService()
 		}
 		return p
 	}
@@ -257,6 +259,7 @@ func (s *Server) serveHTTP(c nodeConfig, l net.Listener, connections int) {
 		return
 	}
 	config := admin.Config{Monitor: s.monitor, Password: c.security.profileLogin(), Connections: connections, Log: c.log}
+	config.OutOfService = s.redis.OutOfService
 	if s.exporter != nil {
 		config.Metrics = s.exporter.Handler(admin.Node{
 			Version: c.version(), Directory: c.dir, Monitor: s.monitor, Redis: s.redis.Stats, Peers: s.transport.Stats,

@@ -50,7 +50,8 @@ type Config struct {
 	StandaloneAddr string
 	// StandaloneListenAddr is the address to bind, if it differs from StandaloneAddr.
 	StandaloneListenAddr string
-	// HTTPAddr is where the node serves its status page and the health checks /readyz and /livez. By default, it serves no HTTP.
+	// HTTPAddr is where the node serves its status page and the health checks /readyz, /servez and /livez. By default, it
+	// serves no HTTP.
 	HTTPAddr string
 	// Metrics adds /metrics to HTTPAddr. For Prometheus, set it to the function New of package
 	// [github.com/understudy-kv/understudy/kv/server/metrics].

@@ -18,6 +18,8 @@ type ProcessStatus struct {
 	SecretUser string
 	// NoPasswordFile says that no file of the node makes Redis clients give a password for the default user.
 	NoPasswordFile bool
+	// OutOfService says that the node turns away standalone clients, because it is cut off or was paused.
+	OutOfService bool
 }
 
 // AppendTo appends the encoding of s to b.
@@ -27,6 +29,7 @@ func (s ProcessStatus) AppendTo(b []byte) []byte {
 	b = field.AppendNumber(b, 3, s.Commands)
 	b = field.AppendNumber(b, 4, s.Failures)
 	b = field.AppendBytes(b, 5, []byte(s.SecretUser))
+	b = field.AppendBool(b, 20, s.OutOfService)
 	return field.AppendBool(b, 6, s.NoPasswordFile)
 }
 
@@ -46,6 +49,8 @@ func readProcess(outer *field.Reader) (s ProcessStatus) {
 			s.SecretUser = string(d.Bytes())
 		case 6:
 			s.NoPasswordFile = d.Bool()
+		case 20:
+			s.OutOfService = d.Bool()
 		}
 	}
 	outer.Check(!d.Failed())

@@ -88,9 +88,10 @@ spec:
             - {name: redis, containerPort: 7000}
             - {name: nodes, containerPort: 7100}
             - {name: http, containerPort: 7200}
-          readinessProbe:
-            httpGet: {path: /readyz, port: http}
-            periodSeconds: 2
+          readinessProbe: # the node is ready, and is not cut off from the others
+            httpGet: {path: /servez, port: http}
+            periodSeconds: 1
+            failureThreshold: 2
           livenessProbe:
             httpGet: {path: /livez, port: http}
             timeoutSeconds: 5

@@ -7,9 +7,11 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
+	"slices"
 	"time"
 
 	"github.com/understudy-kv/understudy/actors/tcp"
+	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/kv/server/resp"
 )
 
@@ -25,6 +27,8 @@ type Config struct {
 	// Monitor is nil for a process that belongs to no cluster yet. Such a process is alive but not ready,
 	// and has neither metrics nor profiles.
 	Monitor *Monitor
+	// OutOfService, unless nil, is [resp.Server.OutOfService]. It makes /servez fail.
+	OutOfService func() bool
 	// Metrics serves /metrics, and Profiles serves /debug/pprof/. Either may be nil. This package imports neither
 	// Prometheus nor net/http/pprof, because both add handlers to [http.DefaultServeMux].
 	Metrics, Profiles http.Handler
@@ -103,6 +107,13 @@ func (c Config) handler() http.Handler {
 	}
 	handlePage(mux, m)
 	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, r *http.Request) { writeReadiness(w, r, m.State()) })
+	mux.HandleFunc("GET /servez", func(w http.ResponseWriter, r *http.Request) {
+		s := *m.State()
+		if c.OutOfService != nil && c.OutOfService() {
+			s.Problems = append(slices.Clip(s.Problems), router.ErrOutOfService.Error())
+		}
+		writeReadiness(w, r, &s)
+	})
 	mux.HandleFunc("GET /livez", func(w http.ResponseWriter, _ *http.Request) {
 		if silence := time.Since(m.State().LastAnswer); silence > livenessTimeout {
 			http.Error(w, fmt.Sprintf("the node has not responded for %v", silence.Round(time.Second)), http.StatusServiceUnavailable)

@@ -78,6 +78,8 @@ func TestAnswersByHTTP(t *testing.T) {
 		{"HEAD", ready + "/readyz", 200, ""},
 		{"GET", ready + "/readyz?verbose", 200, "3 replicas"},
 		{"POST", ready + "/readyz", 405, ""},
+		{"GET", ready + "/servez", 200, "ok"},
+		{"GET", loading + "/servez", 503, "not ready"},
 		{"GET", ready + "/livez", 200, "ok"},
 		{"GET", ready + "/metrics", 200, "understudy_ready 1\n"},
 		{"GET", ready + "/debug/pprof/goroutine?debug=1", 200, "goroutine profile"},
@@ -90,6 +92,21 @@ func TestAnswersByHTTP(t *testing.T) {
 	} {
 		if status, body := ask(t, c.method, c.url); status != c.status || !strings.Contains(body, c.says) {
 			t.Errorf("%s %s: %d %s; want %d and %q", c.method, c.url, status, body, c.status, c.says)
+		}
+	}
+}
+
+func TestNodeWithoutServiceFailsOnlyServez(t *testing.T) {
+	_, s := serve(t, sound())
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	server := admin.Config{Monitor: s.Monitor, OutOfService: func() bool { return true }, Log: slog.New(slog.DiscardHandler)}.Serve(l)
+	defer server.Close()
+	for path, want := range map[string]int{"/servez": 503, "/readyz": 200, "/livez": 200} {
+		if status, body := ask(t, "GET", "http://"+l.Addr().String()+path); status != want {
+			t.Errorf("%s: %d %s; want %d", path, status, body, want)
 		}
 	}
 }

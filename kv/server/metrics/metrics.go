@@ -107,6 +107,7 @@ var (
 	changeKeysLeft  = newDesc("partition_change_keys_left", "Keys that a change of the partition count has yet to place.")
 	changePaused    = newDesc("partition_change_paused", "Whether a change of the partition count is waiting or paused.")
 	readyNow        = newDesc("ready", "Whether the node is ready, as reported by /readyz.")
+	outOfService    = newDesc("out_of_service", "Whether the node turns away clients because it is cut off or was paused.")
 	warning         = newDesc("warning", "Whether a warning is active, by warning code.", "code")
 	replicas        = newDesc("replicas", "Number of replicas on this node, by state.", "state")
 	replicaLag      = newDesc("replica_lag_entries", "Largest number of committed but unapplied entries of any replica on this node.")
@@ -150,7 +151,7 @@ var (
 	statusWarnings  = newDesc("status_warnings", "Number of warnings of understudy status. Only the directory group's members report it.")
 	unavailable     = newDesc("partitions_unavailable", "Number of partitions without a leader or a majority. Only the directory group's "+
 		"members report it.")
-	allMetrics = []*prometheus.Desc{buildInfo, readyNow, warning, replicas, replicaLag, leaderChanges, dataBytes, partitionKeys,
+	allMetrics = []*prometheus.Desc{buildInfo, readyNow, outOfService, warning, replicas, replicaLag, leaderChanges, dataBytes, partitionKeys,
 		partitionLog, commands, connections, refused, dropped, deadLetters, sentBytes, receivedBytes, peerUp, diskFree, diskSize, expiry,
 		sessionReads, directReads, denied, mapEpoch, lastBackup, members, moves, underReplicated, pushConnections, pushUnsent, pushClosed,
 		rounds, roundAttempts, roundCalls, roundWaiting, lockWaits, lockTimeouts, lockAge,
@@ -209,6 +210,7 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 		}
 	}
 	redis, peers := c.Redis(), c.Peers()
+	gauge(outOfService, boolValue(redis.OutOfService))
 	counter(commands, redis.Commands)
 	counter(directReads, redis.DirectReads)
 	counter(denied, redis.Denied)

@@ -73,6 +73,7 @@ func (r *request) block(op kv.Op) {
 	b.Done = func(*router.Call) {
 		if b.parked.Swap(false) {
 			s.blocked.Add(-1)
+			r.disconnectIfOutOfService()
 		}
 		r.callDone(s.uptime())
 	}

@@ -412,12 +412,11 @@ func (c *conn) submit() {
 		c.releaseIncoming(c.parser.reserved())
 		c.server.commands.Add(uint64(p.uncounted))
 		if p.callCount > 0 {
-			store := c.server.config.Store
-			m := store.Map()
+			m := c.server.config.Store.Map()
 			p.stampSubmission(c.server.uptime())
 			c.registerTrackedKeys()
 			c.throttle.awaitTurn(p.requests, m.Partitions(), c.queue.abandoned)
-			store.Submit(p.storeCalls(m.Partitions(), m.Level))
+			c.submitCalls(p.storeCalls(m.Partitions(), m.Level))
 		}
 		c.queue.push(p.requests, p.weight)
 	}

@@ -341,7 +341,7 @@ func (c *conn) awaitAll(calls []*router.Call) bool {
 	for _, call := range calls {
 		call.Session, call.Done = c.session, func(*router.Call) { done <- struct{}{} }
 	}
-	c.server.config.Store.Submit(slices.Clone(calls))
+	c.submitCalls(slices.Clone(calls))
 	for range calls {
 		select {
 		case <-done:

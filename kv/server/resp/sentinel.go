@@ -4,20 +4,20 @@ import (
 	"context"
 	"fmt"
 	"net"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/ring"
 )
 
 // Every node is a correct master, so the choice only decides where Sentinel clients connect. A switch is not free: some
 // libraries close busy connections and repeat their commands. All nodes therefore name the master that the cluster map
-// records, and replace it only when it is down or stopping. The leader of partition 0 is preferred, which saves a hop.
+// records, and replace it only when it cannot serve or is stopping. The leader of partition 0 is preferred, which saves a hop.
 
 const (
 	switchChannel = "+switch-master"
@@ -27,6 +27,8 @@ const (
 	switchTimeout = 200 * time.Millisecond
 	// failoverTimeout is how long a client waits for a master that answers.
 	failoverTimeout = 2 * time.Second
+	// leaderPatience is how long the successor of an unreachable master is not chosen, while this node knows no leader.
+	leaderPatience = 3 * time.Second
 )
 
 // A sentinel chooses the master for Sentinel clients. It is safe for concurrent use.
@@ -41,8 +43,9 @@ type sentinel struct {
 	members []ring.Member // of that map
 	master  ring.Member   // as last announced; zero until a client has asked some node
 
-	heard   []wire.Hearing
-	heardAt time.Time
+	cutOff        bool                      // see [router.Service.CutOff]
+	unreachableAt map[ring.NodeID]time.Time // since when a node is unreachable; replaced, never changed in place
+	inquest       inquest
 
 	refusedAt map[ring.NodeID]time.Time // when a node last refused a connection
 
@@ -75,24 +78,56 @@ func (s *sentinel) init(c *Config) {
 type sentinelView struct {
 	wire.ClusterMap
 	silent  map[ring.NodeID]bool
+	cutOff  bool // this node reaches too few replicas to judge the master
 	master  ring.Member
 	avoided ring.NodeID // becomes the master only if no other node can
+
+	// These fields are set if this node cannot reach the master.
+	unreachableFor time.Duration
+	verdict        verdict
 }
 
 func (s *sentinel) view() sentinelView {
 	v := sentinelView{ClusterMap: s.config.Store.Map(), silent: map[ring.NodeID]bool{}}
-	for _, h := range s.hearings() {
-		v.silent[ring.NodeID(h.Node)] = h.Silent
-	}
 	v.master = s.adopt(v.Map)
+	s.mu.Lock()
+	unreachableAt := s.unreachableAt
+	v.cutOff = s.cutOff || len(v.Owners) == 0
+	s.mu.Unlock()
+	for id := range unreachableAt {
+		v.silent[id] = true
+	}
 	s.updateMembers(&v)
 	if s.listedFirst.Load() {
 		v.avoided = s.config.Self
 	}
-	if s.hasRefused(v.master.ID) {
-		v.silent[v.master.ID] = true
+	since, unreachable := unreachableAt[v.master.ID]
+	if unreachable {
+		v.unreachableFor = time.Since(since)
+	}
+	switch {
+	case s.hasRefused(v.master.ID):
+		v.silent[v.master.ID], v.verdict = true, masterLost
+	case unreachable && !v.cutOff:
+		v.verdict = s.judgeMaster(v)
+		v.silent[v.master.ID] = v.verdict != masterReached || v.unreachableFor < witnessLag
 	}
 	return v
+}
+
+// setService records which nodes this node reaches.
+func (s *sentinel) setService(service router.Service) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	unreachableAt := map[ring.NodeID]time.Time{}
+	for _, node := range service.Unreachable {
+		since, known := s.unreachableAt[ring.NodeID(node)]
+		if !known {
+			since = time.Now()
+		}
+		unreachableAt[ring.NodeID(node)] = since
+	}
+	s.cutOff, s.unreachableAt = service.CutOff, unreachableAt
 }
 
 // updateMembers gives a view the members of the newest map. The reply to a switch may be newer than the router's map, which
@@ -105,48 +140,23 @@ func (s *sentinel) updateMembers(v *sentinelView) {
 	}
 }
 
-// hearings returns which nodes this node hears. [Config.Hearings] may be seconds old, which would delay a failover.
-func (s *sentinel) hearings() []wire.Hearing {
-	s.mu.Lock()
-	heard, fresh := s.heard, time.Since(s.heardAt) < 2*watchInterval
-	s.mu.Unlock()
-	if fresh {
-		return heard
-	}
-	if s.config.Directory == nil {
-		return s.config.Hearings()
-	}
-	ctx, cancel := context.WithTimeout(s.life, watchInterval)
-	defer cancel()
-	status, err := s.config.Directory.Status(ctx, actors.NodeID(s.config.Self))
-	if err != nil {
-		return s.config.Hearings()
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.heard, s.heardAt = status.Hearings, time.Now()
-	return s.heard
-}
-
 // serves reports whether clients can be sent to a node.
 func (v sentinelView) serves(id ring.NodeID) bool {
 	member, _ := v.Member(id)
 	return member.Standalone != "" && !member.Down && !v.silent[id]
 }
 
-// isCutOff reports whether this node hears too few replicas of partition 0 to judge the master.
-func (v sentinelView) isCutOff() bool {
-	if len(v.Owners) == 0 {
-		return true
-	}
-	heard := slices.DeleteFunc(slices.Clone(v.Owners[0]), func(id ring.NodeID) bool { return v.silent[id] })
-	return 2*len(heard) <= len(v.Owners[0])
+// needsNewMaster reports whether the master is known not to serve. It is not enough that this node cannot reach it.
+func (v sentinelView) needsNewMaster() bool {
+	master, _ := v.Member(v.master.ID)
+	return master.Standalone == "" || master.Down || v.verdict == masterLost
 }
 
 // successor returns the node that should replace the master. It reports false while partition 0 elects a leader.
 func (v sentinelView) successor() (ring.Member, bool) {
 	leader, known := leaderOf(v.ClusterMap, 0)
-	if !known || v.silent[leader.ID] || v.isCutOff() {
+	electing := !known || v.silent[leader.ID]
+	if v.cutOff || (electing && v.unreachableFor < leaderPatience) {
 		return ring.Member{}, false
 	}
 	var next ring.Member
@@ -162,7 +172,7 @@ func (v sentinelView) successor() (ring.Member, bool) {
 // resolve returns the present view, after it has tried to replace a master that is down.
 func (s *sentinel) resolve() sentinelView {
 	v := s.view()
-	if !v.serves(v.master.ID) {
+	if v.needsNewMaster() {
 		ctx, cancel := context.WithTimeout(s.life, switchTimeout)
 		defer cancel()
 		v.master = s.replace(ctx, v)
@@ -178,7 +188,7 @@ func (s *sentinel) awaitMaster() sentinelView {
 	defer cancel()
 	for {
 		v := s.resolve()
-		if v.isCutOff() || (v.serves(v.master.ID) && s.answers(ctx, v.master.ID)) {
+		if v.cutOff || (v.serves(v.master.ID) && (v.verdict == masterReached || s.answers(ctx, v.master.ID))) {
 			return v
 		}
 		select {

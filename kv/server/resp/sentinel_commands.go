@@ -37,20 +37,28 @@ func sentinelCommands() []*command {
 func withMasterName(describe func(r *request, v sentinelView, name string)) func(*request) {
 	return func(r *request) {
 		v, name := r.conn.server.sentinel.resolve(), string(r.args[2])
-		if v.master.ID == 0 || !slices.Contains(v.Settings.MasterNames(), name) {
+		switch {
+		case !slices.Contains(v.Settings.MasterNames(), name):
 			r.fail("ERR No such master with that name")
-			return
+		case v.master.ID == 0:
+			r.refuse(hangUp)
+		default:
+			describe(r, v, name)
 		}
-		describe(r, v, name)
 	}
 }
 
 // SENTINEL GET-MASTER-ADDR-BY-NAME name
 //
-// A node that is cut off replies null, so that the client asks the next Sentinel.
+// A node that cannot name a master closes the connection, so that the client asks the next Sentinel. Null means that the
+// name is unknown, and makes some libraries give up.
 func masterAddress(r *request) {
 	v := r.conn.server.sentinel.awaitMaster()
-	if v.master.ID == 0 || v.isCutOff() || !slices.Contains(v.Settings.MasterNames(), string(r.args[2])) {
+	switch {
+	case v.cutOff || v.master.ID == 0:
+		r.refuse(hangUp)
+		return
+	case !slices.Contains(v.Settings.MasterNames(), string(r.args[2])):
 		r.out.NullArray()
 		return
 	}
@@ -99,7 +107,7 @@ func describeMasters(r *request) {
 func describeMaster(r *request, v sentinelView, name string) {
 	s := r.conn.server
 	r.describeInstance(v.master.ID, v.master.Standalone, name,
-		"runid", nodeName(v.master.ID), "flags", instanceFlags("master", v.serves(v.master.ID) && !v.isCutOff()),
+		"runid", nodeName(v.master.ID), "flags", instanceFlags("master", v.serves(v.master.ID) && !v.cutOff),
 		"role-reported", "master", "config-epoch", strconv.FormatUint(v.Epoch, 10),
 		"num-slaves", strconv.Itoa(len(s.replicaPorts(v.ClusterMap))),
 		"num-other-sentinels", strconv.Itoa(len(v.otherSentinels(s.config.Self))),

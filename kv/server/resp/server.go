@@ -21,7 +21,7 @@
 // # The standalone port
 //
 // A connection that [Server.ServeStandalone] accepts sees a single Redis server, which is also a Sentinel (see
-// standalone.go and sentinel.go).
+// standalone.go and sentinel.go). The port turns its clients away while the node cannot serve them (see service.go).
 //
 // # Pipelines
 //
@@ -104,6 +104,8 @@ type Config struct {
 	ReadDirect func(partition int, r *router.DirectRead) bool
 	// Confirm is [router.Client.Confirm]. If it is nil, linearizable direct reads need a leader with a lease.
 	Confirm func(*router.Confirmation)
+	// WatchService is [router.Client.WatchService]. If it is nil, the node always counts as in service.
+	WatchService func(changed func(router.Service))
 	// PubSub serves subscriptions and client tracking. If it is nil, their commands are refused.
 	PubSub *pubsub.Hub
 	// OnDirectRead, unless nil, is called with the time that the first direct read of each batch of commands took.
@@ -254,6 +256,7 @@ type Server struct {
 	lastID atomic.Uint64 // the last connection ID
 
 	pause         atomic.Pointer[clientPause] // or nil
+	outOfService  atomic.Bool
 	sendingBackup atomic.Bool
 	blocked       atomic.Int64 // connections that wait for an element
 	accepted      counter
@@ -312,6 +315,9 @@ func New(c Config) *Server {
 	s.settings.init(c, tunables)
 	for i := range s.heavyTurns {
 		s.heavyTurns[i].free = maxHeavyWrites
+	}
+	if c.WatchService != nil {
+		c.WatchService(s.serviceChanged)
 	}
 	return s
 }
@@ -378,8 +384,8 @@ func (s *Server) isClosed() bool {
 	return s.closed
 }
 
-// accept starts a connection, or refuses it as Redis does. A connection that arrives during shutdown is closed
-// without a reply, so that the client tries another node.
+// accept starts a connection, or refuses it as Redis does. During shutdown a connection is closed without a reply,
+// so that the client tries another node. So is a standalone connection while the node is out of service.
 func (s *Server) accept(socket net.Conn, port portKind) {
 	c := newConn(s, socket)
 	c.port = port
@@ -387,7 +393,7 @@ func (s *Server) accept(socket net.Conn, port portKind) {
 		c.startSession()
 	}
 	s.mu.Lock()
-	if s.closed {
+	if s.closed || (port == standalonePort && s.OutOfService()) {
 		s.mu.Unlock()
 		_ = socket.Close()
 		return
@@ -483,6 +489,8 @@ type Stats struct {
 	// HeldBytes is the shared memory that commands, replies and pushes hold. It is zero after [Server.Close].
 	HeldBytes int64
 	Pushes    PushStats
+	// OutOfService is [Server.OutOfService].
+	OutOfService bool
 }
 
 // Stats returns what the server has done so far.
@@ -499,6 +507,8 @@ func (s *Server) Stats() Stats {
 		Failures:    s.failures.load(),
 		HeldBytes:   s.heldBytes(),
 		Pushes:      s.pushStats(),
+
+		OutOfService: s.OutOfService(),
 	}
 }
 

@@ -1,0 +1,129 @@
+package router
+
+import (
+	"slices"
+	"time"
+
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/kv/wire"
+	"github.com/understudy-kv/understudy/ring"
+)
+
+// A router that runs on a node decides whether that node can serve. It judges by links and not by leaders, so an election
+// changes nothing. That is sufficient: if a partition has a working majority, every other majority overlaps with it, and
+// so contains a replica that leads or can relay to the leader.
+
+// A Service says whether the node of a router can serve its clients.
+type Service struct {
+	// Unreachable lists the members with which the node cannot exchange messages in both directions. It must not be changed.
+	Unreachable []actors.NodeID
+	// CutOff says that the node lacks a majority of the replicas in more than half of the partitions. With fewer, no other
+	// node need do better.
+	CutOff bool
+	// OutOfService says that the node has been cut off or paused for so long that its clients should use another node, or
+	// may have left already. Calls with [Call.Block] or [Call.NeedsService] fail with [ErrOutOfService] meanwhile.
+	OutOfService bool
+}
+
+// WatchService asks an [Actor] with an [ActorConfig.Home] to keep track of its [Service]. Until then, the node always
+// counts as in service.
+type WatchService struct {
+	// Changed is called by the actor after each change. It must not block.
+	Changed func(Service)
+}
+
+const (
+	// maxCutTime is how long a node may be cut off and stay in service. Heartbeats need another election timeout to notice
+	// the cut. Time without a cut is subtracted, so a link that fails most of the time also reaches the limit.
+	maxCutTime = 3 * time.Second
+	// maxPause is the corresponding limit for a process that does not run.
+	maxPause = 4 * time.Second
+	// wakeTime is how long a node stays out of service after such a pause. It reads and rejects what its clients have sent
+	// during the pause.
+	wakeTime = time.Second
+	// serviceInterval is the time between two checks.
+	serviceInterval = 250 * time.Millisecond
+)
+
+type serviceState struct {
+	Service
+	changed     func(Service) // nil unless the service is watched
+	dependents  list[*Call]   // the calls that fail when the service ends, the oldest first
+	checkedAt   time.Duration
+	cutTime     time.Duration
+	wakingUntil time.Duration
+	timer       timer
+}
+
+// WatchService makes the client of a node call changed with each change of its [Service]. The function must not block.
+func (c *Client) WatchService(changed func(Service)) {
+	c.queue.sendNow(WatchService{Changed: func(s Service) { c.wake(func() { changed(s) }) }})
+}
+
+func (a *Actor) watchService(ctx actors.Context, m WatchService) {
+	a.service.changed, a.service.checkedAt = m.Changed, a.now
+	ctx.Send(actors.Ref{Node: a.config.Home, Name: wire.Name}, wire.WatchReach{})
+}
+
+// A serviceTimer repeats the check. Timers expire before Flush sends anything, so a router that wakes from a long pause
+// ends its waiters before it could send their pops.
+type serviceTimer struct{ actor *Actor }
+
+func (t serviceTimer) expire(actors.Context) { t.actor.checkService(t.actor.service.Unreachable) }
+
+// checkService updates the service, and fails the calls that depend on it if it has ended.
+func (a *Actor) checkService(unreachable []actors.NodeID) {
+	s := &a.service
+	elapsed := a.now - s.checkedAt
+	s.checkedAt = a.now
+	a.timers.set(&s.timer, serviceTimer{a}, a.now+serviceInterval)
+	if elapsed >= maxPause && len(a.maps.current.Members) > 1 { // the clients of a single node have nowhere to go
+		s.wakingUntil = a.now + wakeTime
+	}
+	if s.CutOff {
+		s.cutTime = min(s.cutTime+elapsed, maxCutTime)
+	} else {
+		s.cutTime = max(s.cutTime-elapsed, 0)
+	}
+
+	next := Service{Unreachable: unreachable, CutOff: a.isCutOff(unreachable)}
+	next.OutOfService = (next.CutOff && s.cutTime == maxCutTime) || a.now < s.wakingUntil
+	if next.CutOff == s.CutOff && next.OutOfService == s.OutOfService && slices.Equal(unreachable, s.Unreachable) {
+		return
+	}
+	s.Service = next
+	s.changed(next)
+	// The newest call fails first, because the end of an earlier call would release the later calls of its stream.
+	for s.OutOfService && s.dependents.last != nil {
+		a.cancel(s.dependents.last.value, ErrOutOfService)
+	}
+}
+
+// isCutOff computes [Service.CutOff].
+func (a *Actor) isCutOff(unreachable []actors.NodeID) bool {
+	if len(unreachable) == 0 {
+		return false
+	}
+	m := &a.maps.current
+	partitions, lost := min(a.layout.Span(), len(m.Owners)), 0
+	for p := range partitions {
+		move, _ := m.Move(p) // the group may have completed it
+		if !reachesMajority(m.Owners[p], unreachable) && !reachesMajority(move.To, unreachable) {
+			lost++
+		}
+	}
+	return 2*lost > partitions
+}
+
+func reachesMajority(replicas []ring.NodeID, unreachable []actors.NodeID) bool {
+	reached := 0
+	for _, id := range replicas {
+		if !slices.Contains(unreachable, actors.NodeID(id)) {
+			reached++
+		}
+	}
+	return 2*reached > len(replicas)
+}
+
+// dependsOnService reports whether c fails while the node is out of service.
+func (c *Call) dependsOnService() bool { return c.Block || c.NeedsService }

@@ -1,0 +1,100 @@
+package resp
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/kv/wire"
+	"github.com/understudy-kv/understudy/ring"
+)
+
+// A node that cannot reach the master does not know which of the two has the fault. Its own network may be about to fail,
+// or may be recovering one link at a time. So it asks the replicas of partition 0 whether they reach the master.
+
+// A verdict is what the witnesses report about a master that this node cannot reach.
+type verdict uint8
+
+const (
+	undecided     verdict = iota
+	masterLost            // it cannot have a majority of partition 0
+	masterReached         // it may have a majority, and some witness reaches it
+)
+
+// An inquest is a verdict, which clients and the watcher share for a short time.
+type inquest struct {
+	master  ring.NodeID
+	verdict verdict
+	at      time.Time
+}
+
+// witnessLag is how much later than this node a witness may notice that the master has failed.
+const witnessLag = time.Second
+
+// judgeMaster returns the verdict on the master of a view.
+func (s *sentinel) judgeMaster(v sentinelView) verdict {
+	if s.config.Directory == nil {
+		return masterLost
+	}
+	s.mu.Lock()
+	last := s.inquest
+	s.mu.Unlock()
+	if last.master == v.master.ID && time.Since(last.at) < watchInterval {
+		return last.verdict
+	}
+	found := v.weigh(s.config.Self, s.askWitnesses(v))
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.inquest = inquest{v.master.ID, found, time.Now()}
+	return found
+}
+
+// askWitnesses returns the hearings of those replicas of partition 0 that answer.
+func (s *sentinel) askWitnesses(v sentinelView) map[ring.NodeID][]wire.Hearing {
+	reports := map[ring.NodeID][]wire.Hearing{}
+	for _, id := range v.OwnersOf(0) {
+		if id == s.config.Self || v.silent[id] {
+			continue
+		}
+		ctx, cancel := context.WithTimeout(s.life, failoverTimeout/4)
+		status, err := s.config.Directory.Status(ctx, actors.NodeID(id))
+		cancel()
+		if err == nil && len(status.Hearings) > 0 {
+			reports[id] = status.Hearings
+		}
+	}
+	return reports
+}
+
+// weigh turns the reports of witnesses into a verdict. A replica without a report is assumed to reach the master, unless
+// it is dead: neither this node nor any witness reaches it.
+func (v sentinelView) weigh(self ring.NodeID, reports map[ring.NodeID][]wire.Hearing) verdict {
+	owners := v.OwnersOf(0)
+	isWitnessed := func(id ring.NodeID) bool {
+		return slices.ContainsFunc(owners, func(witness ring.NodeID) bool { return reaches(reports[witness], id) })
+	}
+	supporters := 0
+	for _, id := range owners {
+		report, answered := reports[id]
+		switch {
+		case id == self:
+		case id == v.master.ID, reaches(report, v.master.ID):
+			supporters++
+		case !answered && (!v.silent[id] || isWitnessed(id)):
+			supporters++
+		}
+	}
+	switch {
+	case 2*supporters <= len(owners):
+		return masterLost
+	case isWitnessed(v.master.ID):
+		return masterReached
+	}
+	return undecided
+}
+
+// reaches reports whether the node with these hearings exchanges heartbeats with another node.
+func reaches(hearings []wire.Hearing, id ring.NodeID) bool {
+	return slices.ContainsFunc(hearings, func(h wire.Hearing) bool { return ring.NodeID(h.Node) == id && !h.Broken() })
+}

@@ -1,0 +1,46 @@
+package resp
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/kv/wire"
+	"github.com/understudy-kv/understudy/ring"
+)
+
+// Node 1 judges, and node 2 is the master.
+func TestVerdictOnAnUnreachableMaster(t *testing.T) {
+	type nodes = []ring.NodeID
+	three, five := nodes{1, 2, 3}, nodes{1, 2, 3, 4, 5}
+	for _, test := range []struct {
+		name           string
+		owners, silent nodes
+		unreachable    map[ring.NodeID]nodes // by each witness that answers
+		want           verdict
+	}{
+		{"the master is dead", three, nodes{2}, map[ring.NodeID]nodes{3: {2}}, masterLost},
+		{"one link is cut", three, nodes{2}, map[ring.NodeID]nodes{3: {}}, masterReached},
+		{"this node is losing its network", three, nodes{2}, nil, undecided},
+		{"this node is returning", nodes{1, 3, 4}, nodes{2, 4}, map[ring.NodeID]nodes{3: {}}, masterReached},
+		{"the master reaches only a minority", five, nodes{2}, map[ring.NodeID]nodes{3: {}, 4: {2}, 5: {2}}, masterLost},
+		{"its majority needs a dead node", five, nodes{2, 5}, map[ring.NodeID]nodes{3: {5}, 4: {2, 5}}, masterLost},
+	} {
+		v := sentinelView{master: ring.Member{ID: 2}, silent: map[ring.NodeID]bool{}}
+		v.Owners = [][]ring.NodeID{test.owners}
+		for _, id := range test.silent {
+			v.silent[id] = true
+		}
+		reports := map[ring.NodeID][]wire.Hearing{}
+		for witness, unreachable := range test.unreachable {
+			for _, id := range five {
+				if id != witness {
+					reports[witness] = append(reports[witness], wire.Hearing{Node: actors.NodeID(id), Deaf: slices.Contains(unreachable, id)})
+				}
+			}
+		}
+		if got := v.weigh(1, reports); got != test.want {
+			t.Errorf("%s: the verdict is %d, want %d", test.name, got, test.want)
+		}
+	}
+}

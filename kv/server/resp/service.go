@@ -1,0 +1,56 @@
+package resp
+
+import (
+	"errors"
+
+	"github.com/understudy-kv/understudy/kv/router"
+)
+
+// Libraries ask a Sentinel or a load balancer for another node only when their connection breaks. A node that is out of
+// service therefore closes its standalone connections, and closes new ones at once. It first answers the commands that
+// it has read, because libraries repeat a command that got no reply. The other ports stay open, so that operators can
+// get errors that name the cause, and so that session reads continue.
+
+// serviceChanged is called by the store, and must not block.
+func (s *Server) serviceChanged(next router.Service) {
+	s.sentinel.setService(next)
+	if s.outOfService.Swap(next.OutOfService) == next.OutOfService {
+		return
+	}
+	go func() {
+		if !next.OutOfService {
+			s.config.Log.Info("this node is back in service")
+			return
+		}
+		reason := "its process was paused"
+		if next.CutOff {
+			reason = "it cannot reach a majority of the replicas"
+		}
+		s.config.Log.Warn("this node is out of service: it disconnects standalone clients and blocked clients",
+			"reason", reason, "unreachable", next.Unreachable)
+		for _, c := range s.findClients(func(c *conn) bool { return c.port == standalonePort }) {
+			c.shutdown()
+		}
+	}()
+}
+
+// OutOfService reports whether the server turns away standalone clients: see [router.Service].
+func (s *Server) OutOfService() bool { return s.outOfService.Load() }
+
+// submitCalls passes the calls of a connection to the store.
+func (c *conn) submitCalls(calls []*router.Call) {
+	for _, call := range calls {
+		call.NeedsService = c.port == standalonePort
+	}
+	c.server.config.Store.Submit(calls)
+}
+
+// disconnectIfOutOfService is called when a blocking command that has waited is done. If the node has given it up, the
+// connection ends, so that the client waits at another node. It gets a reply only if its pop may have taken an element.
+func (r *request) disconnectIfOutOfService() {
+	if b := r.blocked; errors.Is(b.Err, router.ErrOutOfService) {
+		b.reason.Store(int32(asClosed))
+		r.closeAfter = true
+		r.noReply = r.noReply || errors.Is(b.Err, router.ErrUnavailable)
+	}
+}
