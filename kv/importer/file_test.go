@@ -138,6 +138,7 @@ func TestWhatIsNotAnRDBFileIsNamed(t *testing.T) {
 		"second RDB file at offset":     slices.Concat(valid, valid),
 		`at offset 0 it has "\x1b[2J{"`: []byte("\x1b[2J{"),
 		"the gzip data is truncated":    zipped(valid)[:len(zipped(valid))-3],
+		"opcode 33 of RDB version 16":   []byte("REDIS0016\x21"),
 		"RDB version 99":                []byte("REDIS0099\xff"),
 	} {
 		_, err := importFrom(t.Context(), onDisk(t, data), importer.Options{})
@@ -158,6 +159,16 @@ func TestWhatIsNotAnRDBFileIsNamed(t *testing.T) {
 	mark := strings.Repeat("0f", 20) // as "redis-cli --rdb -" leaves it
 	if r := mustImport(t, zipped(append(valid, mark...)), importer.Options{}); r.Keys != 3 || len(r.Warnings) > 0 {
 		t.Errorf("a compressed file with a mark gave %+v", r)
+	}
+}
+
+func TestDataOfNewerRedis(t *testing.T) {
+	const body = "\xf2\x00\x01\x01f" + "\x20\x01h\x00\x01v" + "\x00\x01s\x01v" + "\xff\x00\x00\x00\x00\x00\x00\x00\x00"
+	for header, warns := range map[string]bool{"REDIS0015": false, "REDIS0016": true} {
+		r := mustImport(t, []byte(header+body), importer.Options{})
+		if r.Keys != 2 || strings.Contains(fmt.Sprint(r.Warnings), "RDB version") != warns {
+			t.Errorf("%s gave %+v", header, r)
+		}
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"sync/atomic"
 	"time"
@@ -46,6 +47,10 @@ func (l *loader) readRDB(ctx context.Context, in *bufio.Reader) (end int64, err 
 		if it, err = r.Next(); err == nil {
 			err = l.load(it)
 		}
+	}
+	if r.IsNewer() && err == io.EOF {
+		l.tally.warn(fmt.Sprintf("The data has RDB version %d, but this release knows only the versions up to %d. It was read because "+
+			"it uses no newer encoding.", r.Version(), rdb.NewestVersion))
 	}
 	switch {
 	case err == io.EOF && !r.Checksummed():

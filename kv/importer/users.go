@@ -144,7 +144,7 @@ func mayBePassword(rules []string, i int) bool {
 	return !slices.ContainsFunc(rules, func(rule string) bool { return startsWith(rule, ">#") || strings.EqualFold(rule, "nopass") })
 }
 
-// redisCommandList has every command and subcommand of Redis 6.2 to 8.8, Valkey 9.1 and Understudy.
+// redisCommandList has every command and subcommand of Redis 6.2 to 8.10, Valkey 9.1 and Understudy.
 //
 //go:embed commands.txt
 var redisCommandList string

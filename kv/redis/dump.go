@@ -127,6 +127,9 @@ var restoreSteps = [...]int{
 	collection.HashType: updateSteps, collection.SortedSetType: 2 * updateSteps, collection.StreamType: rewriteSteps,
 }
 
+// templateLevel is the feature level from which RESTORE accepts the payloads of Redis 8.10.
+const templateLevel = 12
+
 // readPayload decodes a payload within the budget.
 //
 // Compression, and field names that the entries of a stream share, let a short payload stand for a huge value. So
@@ -141,6 +144,11 @@ func (c *call) readPayload(payload []byte) rdb.Value {
 		c.charge(steps + 2*bytes/bytesPerStep + excess)
 	}
 	c.charge(2 * len(payload) / bytesPerStep)
+	newest := rdb.TemplateVersion
+	if c.env.Level < templateLevel {
+		newest = rdb.ArrayVersion
+	}
+	c.require(!rdb.PayloadIsAfter(payload, newest), badFooter)
 	item, err := rdb.ReadPayload(payload, rdb.Meter{
 		Expand:  func(bytes int) { yield(0, bytes) },
 		Element: func(t collection.Type, bytes int) { yield(restoreSteps[t], bytes) },

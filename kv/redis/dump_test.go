@@ -105,6 +105,33 @@ func TestLevel8ReplaysAsReleased(t *testing.T) {
 	}
 }
 
+// A payload that an earlier release has refused must still be refused when its entry is replayed.
+func TestPayloadsOfRedis810NeedTheirLevel(t *testing.T) {
+	const text, hashWithTemplate = "\x00\x01v", "\x1f\x01\x02\x01a\x02bb\x01x\x01y"
+	for _, c := range []struct {
+		level   uint64
+		value   string
+		version byte
+		want    string
+	}{
+		{kv.StandaloneLevel, text, 14, "+OK"},
+		{kv.StandaloneLevel, text, 15, "version or checksum"},
+		{kv.StandaloneLevel, hashWithTemplate, 14, "Bad data format"},
+		{kv.AvailabilityLevel, text, 15, "+OK"},
+		{kv.AvailabilityLevel, hashWithTemplate, 15, "+OK"},
+		{kv.AvailabilityLevel, text, 16, "version or checksum"},
+	} {
+		r := newReplicaAt(t, c.level)
+		got := r.run(restoreOp("k", withChecksum(append([]byte(c.value), c.version, 0))))
+		if !strings.Contains(string(got.Value), c.want) {
+			t.Errorf("%q of version %d at level %d: %q, want %s", c.value, c.version, c.level, got.Value, c.want)
+		}
+		if c.value == hashWithTemplate && got.Code == kv.OK && r.do("HGETALL k") != "[a x bb y]" {
+			t.Errorf("the hash is %s", r.do("HGETALL k"))
+		}
+	}
+}
+
 func TestDumpAndRestoreLeaveOutExpiredFields(t *testing.T) {
 	r := newReplica(t)
 	fields, names := "", ""

@@ -54,7 +54,7 @@ func shorten(description string) string {
 }
 
 // describe returns all that a key holds as text.
-func describe(it *Item) string { return describeAs(it, newestVersion, true) }
+func describe(it *Item) string { return describeAs(it, NewestVersion, true) }
 
 // describeAs leaves out what a server that writes a version of the format cannot say about a stream.
 func describeAs(it *Item, version int, fullInfo bool) string {

@@ -1,7 +1,8 @@
 // Package rdb reads and writes the snapshot files of Redis and Valkey, and the payloads of DUMP and RESTORE.
 //
 // It writes the lowest version that holds the data, in the plain encodings. It reads every encoding of versions 1
-// to 14 (Redis 8.8) and of version 80 (Valkey 9).
+// to 15 (Redis 8.10) and of version 80 (Valkey 9). Redis gives each new encoding a new type number, so the data of a
+// later Redis is read too, up to the first unknown type.
 //
 // Replicas call [AppendPayload] and [ReadPayload] while they apply the log. The bytes that the first writes, the
 // payloads that the second accepts, and what both charge to a [Meter] are therefore part of the format of the log.
@@ -26,9 +27,16 @@ const (
 	plainVersion       = 9  // Redis 5
 	streamVersion      = 10 // Redis 7.0
 	fieldExpiryVersion = 12 // Redis 7.4
-	newestVersion      = 14 // Redis 8.8
+	ArrayVersion       = 14 // Redis 8.8
+	TemplateVersion    = 15 // Redis 8.10
 	valkeyVersion      = 80 // Valkey 9
+
+	// NewestVersion is the last version of Redis whose encodings are all known.
+	NewestVersion = TemplateVersion
 )
+
+// isAfter reports whether a version belongs to Redis, and is later than another one.
+func isAfter(version, other int) bool { return version > other && version < valkeyVersion }
 
 const (
 	headerBytes   = 9
@@ -67,6 +75,11 @@ const (
 	typeStream5            = 27 // adds the entries that XNACK has released
 	typeArray              = 28
 
+	typeHashTemplateListpack    = 29
+	typeHashTemplateListpackRef = 30
+	typeHashTemplateArray       = 31
+	typeHashTemplateArrayRef    = 32
+
 	// Valkey numbers its types independently from here on.
 	typeValkeyHashExpiry = 22
 )
@@ -75,6 +88,7 @@ const (
 const (
 	opEnterpriseIdle   = 107 // of Redis Enterprise, like the next
 	opEnterpriseSlot   = 121
+	opHashTemplate     = 242
 	opKeyMetadata      = 243
 	opValkeySlotImport = 243
 	opSlotInfo         = 244

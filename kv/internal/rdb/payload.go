@@ -87,6 +87,13 @@ type UnsupportedError struct {
 
 func (e *UnsupportedError) Error() string { return "the payload holds an unsupported value: " + e.What }
 
+// PayloadIsAfter reports whether a payload has a version of Redis that is later than the given one. [ReadPayload] accepts
+// all of these versions, so a replica must first refuse those that its feature level does not have.
+func PayloadIsAfter(payload []byte, version int) bool {
+	end := len(payload) - footerBytes
+	return end >= 0 && isAfter(int(binary.LittleEndian.Uint16(payload[end:])), version)
+}
+
 // ReadPayload decodes what DUMP has returned. The item has the kind [Key], but no key, database or deadline. A string
 // may share the memory of the payload.
 func ReadPayload(payload []byte, m Meter) (it Item, err error) {
@@ -95,7 +102,7 @@ func ReadPayload(payload []byte, m Meter) (it Item, err error) {
 		return Item{}, ErrFooter
 	}
 	version := int(binary.LittleEndian.Uint16(payload[end:]))
-	if (version > newestVersion && version != valkeyVersion) || m.checksum(payload[:end+2]) != littleEndian(payload[end+2:]) {
+	if version > valkeyVersion || m.checksum(payload[:end+2]) != littleEndian(payload[end+2:]) {
 		return Item{}, ErrFooter
 	}
 	defer catch(&err)

@@ -93,6 +93,9 @@ func NewReader(r io.Reader) *Reader {
 // Version returns the version of the file, which is known after the first call of Next. Valkey 9 writes version 80.
 func (r *Reader) Version() int { return r.d.version }
 
+// IsNewer reports whether the file comes from a release of Redis that has encodings which the reader does not know.
+func (r *Reader) IsNewer() bool { return isAfter(r.d.version, NewestVersion) }
+
 // Offset returns the number of bytes that have been read.
 func (r *Reader) Offset() int64 { return r.d.offset() }
 
@@ -147,6 +150,12 @@ func (r *Reader) next() (err error) {
 			}
 			d.skip("unfinished slot import")
 			return nil
+		case opHashTemplate:
+			if !isAfter(d.version, ArrayVersion) {
+				fail("unknown type or opcode %d", op)
+			}
+			d.defineTemplate()
+			it.Offset = d.offset()
 		case opSelect:
 			db := d.length()
 			if db >= 1<<31 {
@@ -198,8 +207,8 @@ func (r *Reader) header() {
 	switch {
 	case (!isRedis && !isValkey) || err != nil || version == 0:
 		fail("this is not an RDB file: it begins with %q instead of REDIS or VALKEY and a version", h)
-	case isRedis && version > newestVersion:
-		fail("RDB version %d is not supported; the newest supported version is %d, which Redis 8.8 writes", version, newestVersion)
+	case isRedis && version >= valkeyVersion:
+		fail("RDB version %d is not supported; the newest known version is %d, which Redis 8.10 writes", version, NewestVersion)
 	case isValkey && version != valkeyVersion:
 		fail("Valkey's RDB version %d is not supported; the supported version is %d, which Valkey 9 writes", version, valkeyVersion)
 	}

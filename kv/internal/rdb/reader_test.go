@@ -79,13 +79,17 @@ const (
 	ziplistA7  = "\x10\x10\x00\x00\x00\x0d\x00\x00\x00\x02\x00\x00\x01a\x03\xf8\xff"
 	jsonModule = "\x81\x45\xe2\x52\x38\xdf\x91\x2c\x03"
 	moduleData = "\x01\x05\x02\x06\x03fl32\x04double64\x05\x02hi\x00"
+
+	templateNames = "\x02\xc0\x07\x02bb"
+	templates     = "\xf2\x00\x01\x01z" + "\xf2\x41\x2c" + templateNames // with the IDs 0 and 300
+	fromTemplate  = `hash until 0: "7" "x" 0, "bb" "5" 0`
 )
 
 func rawID(time byte) string {
 	return string(append(make([]byte, 7, idBytes), time, 0, 0, 0, 0, 0, 0, 0, 0))
 }
 
-// The encodings that the servers of the fixtures no longer write, or write only in special settings.
+// The encodings that the servers of the fixtures do not write, or write only in special settings.
 func TestRareEncodings(t *testing.T) {
 	for name, c := range map[string]struct{ header, body, want string }{
 		"linked list":     {"REDIS0006", "\x01" + key + "\x02\x01a\xc0\x07", `list until 0: "a", "7"`},
@@ -99,7 +103,15 @@ func TestRareEncodings(t *testing.T) {
 		"early listpack":  {"REDIS0012", "\x17" + key + listpackOf("a", "x", 9, "b", 5, 0), `hash until 0: "a" "x" 9, "b" "5" 0`},
 		"Valkey's latest deadline": {"VALKEY080", "\x16" + key + "\x01\x01a\x01x\xff\xff\xff\xff\xff\xff\xff\x7f",
 			fmt.Sprintf(`hash until 0: "a" "x" %d`, maxFieldDeadline)},
-		"Redis Enterprise": {"REDIS0012", "\x79\x05\x6b\x07\x00" + key + "\x01v", `string until 0: "v"`},
+		"a string of Redis 8.10": {"REDIS0015", "\x00" + key + "\x01v", `string until 0: "v"`},
+		"a later Redis":          {"REDIS0017", "\x00" + key + "\x01v", `string until 0: "v"`},
+		"template and listpack":  {"REDIS0015", templates + "\x1e" + key + listpackOf(300, "x", 5), fromTemplate},
+		"template and array":     {"REDIS0015", templates + "\x20" + key + "\x41\x2c\x01x\xc0\x05", fromTemplate},
+		"packed names, listpack": {"REDIS0015", "\x1d" + key + "\x00" + listpackOf(7, "bb") + listpackOf(9, "x", 5), fromTemplate},
+		"plain names, listpack":  {"REDIS0015", "\x1d" + key + "\x01" + templateNames + listpackOf(9, "x", 5), fromTemplate},
+		"packed names, array":    {"REDIS0015", "\x1f" + key + "\x00" + listpackOf(7, "bb") + "\x01x\xc0\x05", fromTemplate},
+		"plain names, array":     {"REDIS0015", "\x1f" + key + "\x01" + templateNames + "\x01x\xc0\x05", fromTemplate},
+		"Redis Enterprise":       {"REDIS0012", "\x79\x05\x6b\x07\x00" + key + "\x01v", `string until 0: "v"`},
 		"a wrong length": {"REDIS0009", "\x0f" + key + "\x01" + sized(rawID(1)) + listpackOf(1, 0, 1, "f", 0, 2, 0, 0, "x", 4) + "\x03\x01\x00\x00",
 			`stream until 0: 1-0 ["f" "x"], last 1-0, deleted 0-0 added 1`},
 		"groups without counters": {"REDIS0009", "\x0f" + key + "\x01" + sized(rawID(1)) +
@@ -108,7 +120,8 @@ func TestRareEncodings(t *testing.T) {
 			`stream until 0: 1-0 ["f" "x"], 2-0 ["f" "y"], 3-0 ["f" "z"], last 3-0, deleted 0-0 added 3, ` +
 				`group "a" at 0-0, read 0, group "b" at 1-0, read 1, group "c" at 2-0, read -1, group "d" at 3-0, read 3`},
 	} {
-		items, err := readAll(NewReader(bytes.NewReader(fileOf(c.header, c.body))))
+		// Reading byte by byte reuses the buffers, which shows any name or value that was not copied in time.
+		items, err := readAll(NewReader(iotest.OneByteReader(bytes.NewReader(fileOf(c.header, c.body)))))
 		if err != nil || len(items) != 1 || describe(&items[0]) != c.want {
 			t.Errorf("%s: %d items, %v", name, len(items), err)
 			for _, it := range items {
@@ -142,7 +155,19 @@ func TestMalformedFiles(t *testing.T) {
 	oneEntry, pending := node(1, 0, 1, "f", 0, 2, 0, 0, "x", 4), rawID(1)+"delivery\x01"
 	group := oneEntry + "\x01\x01\x00\x01\x01g\x00\x00"
 	for _, c := range []struct{ header, body, want string }{
-		{"REDIS0015", "", "RDB version 15 is not supported"},
+		{"REDIS0080", "", "RDB version 80 is not supported"},
+		{"REDIS0016", "\x21", "the type or opcode 33 of RDB version 16 is not supported"},
+		{"REDIS0015", "\x21", "unknown type or opcode 33"},
+		{"REDIS0014", "\x1d", "unknown type or opcode 29"},
+		{"REDIS0014", templates, "unknown type or opcode 242"},
+		{"REDIS0015", templates + templates, "hash template 0 occurs twice"},
+		{"REDIS0015", "\xf2\x00\x00", "hash template 0 has no fields"},
+		{"REDIS0015", "\xf2\x00\x80\x3f\xff\xff\xff", "unknown encoding"},
+		{"REDIS0015", templates + "\x20" + key + "\x01", "hash template 1 is not defined"},
+		{"REDIS0015", templates + "\x1e" + key + listpackOf(300, "x"), "in the middle of an element"},
+		{"REDIS0015", templates + "\x1e" + key + listpackOf(0, "x", "y"), "more values than its template has fields"},
+		{"REDIS0015", "\x1f" + key + "\x02", "unknown format 2"},
+		{"REDIS0015", "\x1f" + key + "\x00" + listpackOf("a", "a") + "\x01x\x01y", "occurs twice in a hash"},
 		{"VALKEY081", "", "Valkey's RDB version 81 is not supported"},
 		{"*2\r\n$6\r\nS", "", "at offset 9: this is not an RDB file"},
 		{"", "\x08", "at offset 10: unknown type or opcode 8"},
@@ -224,9 +249,10 @@ func TestDamageIsFound(t *testing.T) {
 func FuzzReader(f *testing.F) {
 	f.Add(must(os.ReadFile(unsupportedFixture)))
 	f.Add(fileOf("REDIS0013", "\xf3\x01name", moduleData, "\x0a", key, ziplistA7))
+	f.Add(fileOf("REDIS0015", templates, "\x1e", key, listpackOf(300, "x", 5), "\x1f\x01l\x01", templateNames, "\x01x\x01y"))
 	forEachSeed(func(payload []byte) {
 		end := len(payload) - footerBytes
-		header := string(header(newestVersion))
+		header := string(header(NewestVersion))
 		if payload[end] == valkeyVersion {
 			header = "VALKEY080"
 		}

@@ -16,6 +16,7 @@ type decoder struct {
 	version   int
 	checkOnly bool
 	item      Item
+	templates map[uint64]template // of a file, by ID
 
 	chunk     [1][]byte
 	name      []byte // of the element whose value is being read
@@ -48,9 +49,22 @@ func (d *decoder) checkType(typ byte) {
 	switch {
 	case typ == typeModulePreGA:
 		fail("the module format of the release candidates of Redis 4.0 is not supported")
-	case typ == 8 || typ > typeArray || (d.version == valkeyVersion && typ > typeValkeyHashExpiry):
+	case typ > d.lastType() && isAfter(d.version, NewestVersion):
+		fail("the type or opcode %d of RDB version %d is not supported; the newest version that is fully supported is %d, "+
+			"which Redis 8.10 writes", typ, d.version, NewestVersion)
+	case typ == 8 || typ > d.lastType():
 		fail("unknown type or opcode %d", typ)
 	}
+}
+
+func (d *decoder) lastType() byte {
+	switch {
+	case d.version == valkeyVersion:
+		return typeValkeyHashExpiry
+	case d.version < TemplateVersion:
+		return typeArray
+	}
+	return typeHashTemplateArrayRef
 }
 
 func (d *decoder) value(typ byte) {
@@ -72,6 +86,8 @@ func (d *decoder) value(typ byte) {
 		d.skip("module type " + name)
 	case typeArray:
 		d.skipArray()
+	case typeHashTemplateListpack, typeHashTemplateListpackRef, typeHashTemplateArray, typeHashTemplateArrayRef:
+		d.collect(collection.HashType, typ, (*decoder).templateFields)
 	default:
 		d.collect(collection.HashType, typ, (*decoder).hashFields)
 	}
