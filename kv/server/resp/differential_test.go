@@ -1,10 +1,12 @@
 package resp_test
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
 	"maps"
 	"net"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -119,17 +121,20 @@ func TestDifferential(t *testing.T) {
 
 // TestDifferentialRedis8 draws the commands that Redis 7.0 lacks. Redis 8 words many errors differently.
 func TestDifferentialRedis8(t *testing.T) {
-	if _, version := servertest.RedisVersion(t, "redis-server"); version != 8.8 {
-		t.Skipf("needs redis-server 8.8, and found %.1f", version)
+	program := cmp.Or(os.Getenv("UNDERSTUDY_TEST_REDIS8"), "redis-server")
+	if _, version := servertest.RedisVersion(t, program); version != 8.8 {
+		t.Skipf("needs Redis 8.8 as redis-server or in UNDERSTUDY_TEST_REDIS8, and found %.1f", version)
 	}
-	pairs := startPairs(t, "8.8")
+	redis, _ := servertest.StartRedis(t, servertest.RedisConfig{Program: program, Settings: comparableSettings})
+	pairs := pairWith(t, redis)
 	docs := dialAddress(t, pairs[0].ours.String()).do("COMMAND", "DOCS").fields()
 	var rows []draw.Row
 	for name := range strings.FieldsSeq("set delex msetex hsetex hgetex hgetdel hgetall hpersist") {
 		doc := docs[name].fields()
 		rows = append(rows, draw.Row{Name: name, Group: doc["group"].text, Usage: doc["arguments"].items[0].fields()["name"].text})
 	}
-	for seed := *firstSeed; seed < *firstSeed+sequenceCount(); seed++ {
+	n, succeeded := (sequenceCount()+4)/5, map[string]int{} // there are far fewer commands than in TestDifferential
+	for seed := *firstSeed; seed < *firstSeed+n; seed++ {
 		s, servers := drawSequence(seed, rows), pairs.of(seed)
 		s.anyError = true
 		s.steps = slices.DeleteFunc(s.steps, func(step drawnStep) bool {
@@ -140,11 +145,32 @@ func TestDifferentialRedis8(t *testing.T) {
 			// Like Valkey, we refuse two conditions in any order.
 			return step.expires || (step.has("IFEQ") && (step.has("NX") || step.has("XX")))
 		})
-		if _, d := servers.compare(t, s); d != nil {
+		same, d := servers.compare(t, s)
+		if d != nil {
 			s, d = servers.shrink(t, s, d)
 			t.Fatalf("-seed %d -sequences 1 -partitions %d differs. Shrunk:\n%v%v", seed, servers.partitions, s, d)
 		}
+		for _, o := range same {
+			if o.reply.succeeded() {
+				succeeded[o.step.row]++
+			}
+		}
 	}
+	for _, r := range rows {
+		t.Logf("%s succeeded %d times", r.Name, succeeded[r.Name])
+		if sequenceCount() >= defaultSequences && succeeded[r.Name] == 0 {
+			t.Errorf("%s never had a reply but an error, a null or an empty one", r.Name)
+		}
+	}
+}
+
+// comparableSettings remove the differences that depend on how Redis is configured.
+var comparableSettings = []string{
+	"hz 500", // blocking commands time out at the next tick
+	// Redis stores a score of -0 as 0, as we do, only in this encoding.
+	"zset-max-listpack-entries 10000", "zset-max-listpack-value 10000",
+	// Our small hashes keep their order, however long their values are.
+	"hash-max-listpack-entries 512", "hash-max-listpack-value 10000",
 }
 
 // startRedis runs Redis until the test ends, or skips the test. It accepts version 7.0, and others such as "7.4".
@@ -155,13 +181,7 @@ func startRedisWith(t *testing.T, settings []string, others ...string) net.Addr 
 	if _, version := servertest.RedisVersion(t, "redis-server"); !slices.Contains(append(others, "7.0"), fmt.Sprintf("%.1f", version)) {
 		t.Skipf("needs redis-server 7.0, and found %.1f", version)
 	}
-	address, _ := servertest.StartRedis(t, servertest.RedisConfig{Settings: append([]string{
-		"hz 500", // blocking commands time out at the next tick
-		// Redis stores a score of -0 as 0, as we do, only in this encoding.
-		"zset-max-listpack-entries 10000", "zset-max-listpack-value 10000",
-		// Our small hashes keep their order, however long their values are.
-		"hash-max-listpack-entries 512", "hash-max-listpack-value 10000",
-	}, settings...)})
+	address, _ := servertest.StartRedis(t, servertest.RedisConfig{Settings: slices.Concat(comparableSettings, settings)})
 	return address
 }
 
@@ -221,8 +241,12 @@ type serverPair struct {
 type serverPairs []serverPair
 
 // startPairs accepts the versions that [startRedis] does.
-func startPairs(t *testing.T, versions ...string) (pairs serverPairs) {
-	redis, counts := startRedis(t, versions...), []int{1, 16}
+func startPairs(t *testing.T, versions ...string) serverPairs {
+	return pairWith(t, startRedis(t, versions...))
+}
+
+func pairWith(t *testing.T, redis net.Addr) (pairs serverPairs) {
+	counts := []int{1, 16}
 	if *partitions != 0 {
 		counts = []int{*partitions}
 	}
