@@ -8,6 +8,7 @@ import (
 	"io"
 	"log/slog"
 	"os"
+	"slices"
 	"strings"
 	"unicode"
 
@@ -71,7 +72,10 @@ func fileError(flag string, err error) error {
 // MaxPasswordBytes is the longest password that a client can send before it has logged in.
 const MaxPasswordBytes = 16 << 10
 
-// ReadPassword returns the password in a file: all of it but one line end, and the mark that
+// maxPasswordFileBytes leaves room for blank lines around the longest password.
+const maxPasswordFileBytes = 2 * MaxPasswordBytes
+
+// ReadPassword returns the only line of a file that is not blank, without its line end and without the mark that
 // Windows puts at the beginning.
 func ReadPassword(path string) ([]byte, error) {
 	f, err := os.Open(path)
@@ -79,31 +83,34 @@ func ReadPassword(path string) ([]byte, error) {
 		return nil, fileError("password-file", err)
 	}
 	defer f.Close()
-	text, err := io.ReadAll(io.LimitReader(f, MaxPasswordBytes+16))
+	text, err := io.ReadAll(io.LimitReader(f, maxPasswordFileBytes+1))
 	if err != nil {
 		return nil, fmt.Errorf("--password-file: %w", err)
 	}
-	password := bytes.TrimPrefix(text, []byte("\ufeff"))
-	password = bytes.TrimSuffix(bytes.TrimSuffix(password, []byte("\n")), []byte("\r"))
+	isLineEnd := func(r rune) bool { return r == '\r' || r == '\n' }
+	isBlank := func(line []byte) bool { return len(bytes.TrimFunc(line, IsInvisible)) == 0 }
+	lines := bytes.FieldsFunc(bytes.TrimPrefix(text, []byte("\ufeff")), isLineEnd)
+	isEmpty := len(lines) == 0
+	lines = slices.DeleteFunc(lines, isBlank)
 	problem := ""
 	switch {
-	case len(password) == 0:
+	case isEmpty:
 		problem = "is empty"
 	case bytes.HasPrefix(text, []byte("\xff\xfe")), bytes.HasPrefix(text, []byte("\xfe\xff")):
 		problem = "is UTF-16: save it as UTF-8"
-	case bytes.ContainsRune(password, 0):
+	case bytes.ContainsRune(text, 0):
 		problem = "contains NUL bytes, as UTF-16 does: save it as UTF-8"
-	case len(bytes.TrimFunc(password, IsInvisible)) == 0:
+	case len(lines) == 0:
 		problem = "contains only whitespace"
-	case bytes.ContainsAny(password, "\r\n"):
+	case len(lines) > 1:
 		problem = "has more than one line: it must contain only the password"
-	case len(password) > MaxPasswordBytes:
+	case len(lines[0]) > MaxPasswordBytes || len(text) > maxPasswordFileBytes:
 		problem = fmt.Sprintf("has more than %d bytes", MaxPasswordBytes)
 	}
 	if problem != "" {
 		return nil, fmt.Errorf("--password-file: %s %s", path, problem)
 	}
-	return password, nil
+	return lines[0], nil
 }
 
 // IsInvisible reports whether r is whitespace or cannot be printed.
