@@ -135,6 +135,12 @@ func (s *Server) assemble(c nodeConfig, peers net.Listener, limits tcp.Limits, u
 	if s.store, err = disk.Open(c.dir, disk.Identity{Cluster: c.stored.Cluster, Node: actors.NodeID(c.self.ID)}); err != nil {
 		return err
 	}
+	if !c.embedded() && c.process.OnOpen != nil {
+		if err := c.process.OnOpen(s.store); err != nil {
+			return err
+		}
+	}
+	c.recordAddresses(s.store)
 	if c.metrics != nil {
 		s.exporter = c.metrics()
 		s.store.Observe(s.exporter.ObserveSync)

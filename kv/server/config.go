@@ -22,7 +22,8 @@ import (
 )
 
 // A Config describes one node for [Start]. The first start needs DataDir and Addr, and either Join, Members, or a
-// data directory prepared by [Init]. Later starts need only DataDir.
+// data directory prepared by [Init]. Later starts find the node's identity, addresses and zone in DataDir. All other
+// fields apply to one start, so always set Security and MaxMemory.
 //
 // Addresses have the form host:port. Port 0 selects a free port, except in Join and Members.
 type Config struct {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"hash/fnv"
 	"net"
+	"net/netip"
 	"slices"
 	"time"
 
@@ -14,6 +15,7 @@ import (
 	"github.com/understudy-kv/understudy/actors/disk"
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/node"
+	"github.com/understudy-kv/understudy/kv/server/admin"
 	"github.com/understudy-kv/understudy/kv/server/setup"
 	"github.com/understudy-kv/understudy/ring"
 )
@@ -48,7 +50,7 @@ func (c *nodeConfig) identify(ctx context.Context) (err error) {
 	if !member {
 		return node.RemovedError(c.self.ID)
 	}
-	return cmp.Or(c.adopt(c.stored), c.completeAddresses(known))
+	return cmp.Or(c.adopt(c.stored), c.completeAddresses(c.lastAddresses(known)))
 }
 
 // founderMap returns the map of a node that is given all founders.
@@ -206,7 +208,42 @@ const rivalTimeout = time.Second
 // checkRivals refuses to start if this node runs already or was removed, or if another process has its
 // address. It is called before the node listens or dials: its first connection would displace those of
 // the original.
+//
+// After machines have changed their addresses, stale DNS records can lead this node's name to another node.
+// That ends by itself, so the node waits. It passes liveness probes meanwhile.
 func (c nodeConfig) checkRivals(ctx context.Context) error {
+	err := c.findRivals(ctx)
+	if !errors.As(err, new(notYet)) {
+		return err
+	}
+	health, unavailable := c.http.listen(c.log)
+	if unavailable != nil {
+		return unavailable
+	}
+	if health != nil {
+		defer health.Close()
+		defer admin.Config{Log: c.log}.Serve(health).Close()
+	}
+	for waits := (waitLog{log: c.log}); errors.As(err, new(notYet)); err = c.findRivals(ctx) {
+		waits.note(err)
+		sleep(ctx, rivalTimeout)
+	}
+	return cmp.Or(err, ctx.Err())
+}
+
+// mayBeStaleName reports whether DNS could be the reason that another process answers at this node's address. It is
+// not if the address is an IP address, or if that process has the port on this machine.
+func (c nodeConfig) mayBeStaleName() bool {
+	host, _, _ := net.SplitHostPort(c.self.Address)
+	if _, err := netip.ParseAddr(host); err == nil {
+		return false
+	}
+	l, err := net.Listen("tcp", c.listen)
+	return err == nil && l.Close() == nil
+}
+
+// findRivals makes one attempt for [nodeConfig.checkRivals].
+func (c nodeConfig) findRivals(ctx context.Context) error {
 	newest := c.mapOfOthers(ctx)
 	if newest.Bootstrapped() && newest.WasRemoved(c.self.ID) {
 		if newest.Epoch > c.stored.Epoch {
@@ -231,9 +268,14 @@ func (c nodeConfig) checkRivals(ctx context.Context) error {
 					"first. To add a node, use --join with an empty data directory, not a copy", c.self.ID, address)
 			}
 		}
-		if address == c.self.Address && len(found.nodes)+len(found.waiting) > 0 {
-			return fmt.Errorf("another process is answering at this node's address (%v): stop it, or advertise a different address", found)
+		if address != c.self.Address || len(found.nodes)+len(found.waiting) == 0 {
+			continue
 		}
+		if c.mayBeStaleName() {
+			return notYet{fmt.Errorf("this node's name leads to another process: waiting for DNS to change. If %s is not the name of "+
+				"this machine, correct --advertise (%v)", address, found)}
+		}
+		return fmt.Errorf("another process is answering at this node's address (%v): stop it, or advertise a different address", found)
 	}
 	return nil
 }

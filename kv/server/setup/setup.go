@@ -8,6 +8,8 @@ import (
 	"io"
 	"log/slog"
 	"net/http"
+
+	"github.com/understudy-kv/understudy/actors/disk"
 )
 
 // HTTPPort is the default port for health checks and metrics.
@@ -32,6 +34,9 @@ type Process struct {
 	Profiles http.Handler
 	// Unnamed makes an empty cluster name count as the name, instead of selecting the default.
 	Unnamed bool
+	// OnOpen, unless nil, is called when the node has locked its data directory, before it answers anyone. An error
+	// ends the start.
+	OnOpen func(*disk.Store) error
 	// OnShrunk is called when an idle node has freed much memory, and OnLongJob while a long command runs. They
 	// may be nil, and must not block.
 	OnShrunk, OnLongJob func()
