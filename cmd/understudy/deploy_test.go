@@ -93,7 +93,7 @@ func TestBackupUnit(t *testing.T) {
 	if !slices.Contains(strings.Fields(unit["ExecStart"]), "/var/lib/"+unit["StateDirectory"]) {
 		t.Errorf("%q does not write to the unit's only writable directory", unit["ExecStart"])
 	}
-	shared := regexp.MustCompile(`^(User|Group|Environment|UMask|Capability|Lock|Memory|NoNew|Private|Protect|Restrict|SystemCall)`)
+	shared := regexp.MustCompile(`^(User|Group|EnvironmentFile|UMask|Capability|Lock|Memory|NoNew|Private|Protect|Restrict|SystemCall)`)
 	for name, want := range node {
 		if got, set := unit[name]; shared.MatchString(name) && (!set || got != want) {
 			t.Errorf("%s is %q for the node, but %q for the backup", name, want, got)

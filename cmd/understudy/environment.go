@@ -72,7 +72,8 @@ func checkVariables(cmd *cobra.Command) error {
 			continue
 		}
 		problem := fmt.Errorf("%s is not a setting%s", name, suggestVariable(setting, known))
-		protected := cmd.Flags().Changed(strings.ToLower(setting) + "-file") // the variable may be meant for clients
+		file := cmd.Flags().Lookup(strings.ToLower(setting) + "-file")
+		protected := given(file) && file.Value.String() != "" // the variable may be meant for clients
 		switch security := isSecurityName(setting); {
 		case security && isServer && !protected:
 			failures = append(failures, problem)

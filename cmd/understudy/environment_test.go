@@ -55,6 +55,10 @@ func TestPasswordVariableBesideItsFileOnlyWarns(t *testing.T) {
 	if errs, passed := withoutStart(t); !passed || !strings.Contains(errs, "warning: UNDERSTUDY_PASSWORD is not a setting") {
 		t.Error(errs)
 	}
+	t.Setenv("UNDERSTUDY_PASSWORD_FILE", "off")
+	if errs, passed := withoutStart(t); passed {
+		t.Errorf("without a password file: %s", errs)
+	}
 }
 
 func TestEmptyVariables(t *testing.T) {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"os"
 
 	"github.com/spf13/pflag"
 
@@ -15,8 +16,10 @@ import (
 )
 
 // A securityPath is a flag that names a secret, password or certificate file. It cannot be empty: an
-// unset shell variable must not turn the protection off.
+// unset shell variable must not turn the protection off. Only [noFile] does that, and leaves the path empty.
 type securityPath string
+
+const noFile = "off"
 
 func (p *securityPath) String() string { return string(*p) }
 
@@ -24,7 +27,13 @@ func (p *securityPath) Type() string { return "file" }
 
 func (p *securityPath) Set(path string) error {
 	if path == "" {
-		return errors.New("the file name is empty; specify a file, or omit the flag to run without this protection")
+		return errors.New("the file name is empty; specify a file, or \"off\" to run without this protection")
+	}
+	if path == noFile {
+		if info, err := os.Stat(path); err == nil && !info.IsDir() {
+			return errors.New("this value turns the protection off, but a file has the same name; write ./off to use the file")
+		}
+		path = ""
 	}
 	*p = securityPath(path)
 	return nil
@@ -42,7 +51,7 @@ func (f *secretFlags) add(flags *pflag.FlagSet) {
 	flags.BoolVar(&f.optional, "secret-optional", false, "also accept nodes and clients without the secret; use this while adding a secret "+
 		"to a running cluster")
 	flags.BoolVar(&f.strict, "secret-strict", false, "refuse the old proof of the secret, for which the secret's SHA-256 hash is enough; "+
-		"use this once all nodes and Go clients are upgraded")
+		"use this in a new cluster, or once all nodes and Go clients are upgraded")
 }
 
 // explain says what clients need to reach a dev cluster with these flags.

@@ -27,6 +27,7 @@ type serveFlags struct {
 	tls         nodeTLSFlags
 	secret      secretFlags
 	log         logFlags
+	retiredExit uint8
 	given       func(flag string) bool
 }
 
@@ -39,8 +40,12 @@ func newServe() *cobra.Command {
 
 A node with an empty data directory joins the cluster at --join and receives its share of
 the data. If no cluster exists yet, the node waits until you run 'understudy init' on one
-machine. A restart needs only --data-dir, although --join helps the node find members
-whose addresses have changed.
+machine.
+
+The node remembers its advertised addresses, its zone, its memory limit, and the paths of
+its secret, password and TLS files. It refuses to start if such a file is missing. To drop
+a file or the limit, set its flag to "off". All other flags apply to one start, and --join
+helps the node find members whose addresses have changed.
 
 A new node that advertises the address of a member that is down replaces that member. To
 replace a member from a different address, use --replace.
@@ -83,7 +88,11 @@ either way, but failover is slower. The node ignores SIGHUP and a closed standar
 			})
 		},
 	}
-	flags := cmd.Flags()
+	f.add(cmd.Flags())
+	return cmd
+}
+
+func (f *serveFlags) add(flags *pflag.FlagSet) {
 	f.given = flags.Changed
 	f.memberFlags.add(flags)
 	flags.Uint64Var(&f.self.Replaces, "replace", 0, "ID of the member that this node replaces when it joins; that member is removed")
@@ -109,7 +118,8 @@ either way, but failover is slower. The node ignores SIGHUP and a closed standar
 	f.tls.add(flags)
 	f.secret.add(flags)
 	f.log.add(flags, "info")
-	return cmd
+	flags.Uint8Var(&f.retiredExit, "retired-exit-code", exitFailure, "exit code of a node that was removed or whose data is an outdated "+
+		"copy, so that a service manager can stop restarting it")
 }
 
 // memberFlags are what init and serve have in common, so that both run with the same environment.

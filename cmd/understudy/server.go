@@ -14,6 +14,8 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"github.com/understudy-kv/understudy/actors/disk"
+	"github.com/understudy-kv/understudy/kv/node"
 	"github.com/understudy-kv/understudy/kv/server"
 	"github.com/understudy-kv/understudy/kv/server/metrics"
 	"github.com/understudy-kv/understudy/kv/server/setup"
@@ -21,23 +23,37 @@ import (
 
 // serve runs one node until it fails or ctx ends.
 func serve(ctx context.Context, f serveFlags, out, errs io.Writer) error {
+	log, err := f.log.logger(errs)
+	if err != nil {
+		return usage(err)
+	}
+	record, err := f.recall(log)
+	if err != nil {
+		return err
+	}
 	c, err := f.config()
 	if err != nil {
 		return usage(err)
 	}
-	if c.Logger, err = f.log.logger(errs); err != nil {
-		return usage(err)
-	}
+	c.Logger = log
 	slog.SetDefault(c.Logger) // for packages that are not given one
 	c.Process = newProcess(out, f.http, c.Logger)
-	c.Process.Unnamed = f.given("cluster")
+	c.Process.Unnamed, c.Process.OnOpen = f.given("cluster"), record
 	s, err := server.Start(ctx, c)
 	if err == nil {
 		defer context.AfterFunc(ctx, func() { _ = s.Shutdown(context.Background()) })() // Wait returns the error
 		relaxCollectorUntil(ctx, s.Ready)
 		err = s.Wait()
 	}
+	if f.given("retired-exit-code") && isRetired(err, f.data) {
+		return &exitError{code: int(f.retiredExit), cause: err}
+	}
 	return serverExit(err, errs)
+}
+
+// isRetired reports whether a node that has failed can never run on its data directory again.
+func isRetired(err error, dir string) bool {
+	return errors.Is(err, server.ErrRemoved) || (err != nil && node.CheckUsable(disk.Sealed(dir), 0) != nil)
 }
 
 // config returns the configuration that the flags describe. Without --members, their defaults say nothing about the

@@ -92,6 +92,9 @@ var memoryUnits = map[string]float64{"": mib, "k": 1 << 10, "m": mib, "g": 1 << 
 
 func (m *memorySize) Set(text string) error {
 	text = strings.ToLower(strings.TrimSpace(text))
+	if text == "off" {
+		text = "0"
+	}
 	number := strings.TrimRight(text, "kmgtib")
 	unit := text[len(number):]
 	if len(unit) > 1 {

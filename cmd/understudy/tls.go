@@ -64,9 +64,11 @@ type nodeTLSFlags struct {
 	clients string
 }
 
+const defaultClientAuth = "yes"
+
 func (f *nodeTLSFlags) add(flags *pflag.FlagSet) {
 	f.tlsFlags.add(flags, "of this node")
-	flags.StringVar(&f.clients, "tls-auth-clients", "yes",
+	flags.StringVar(&f.clients, "tls-auth-clients", defaultClientAuth,
 		"whether Redis clients must present a certificate: yes, optional or no; nodes and Go clients always must")
 }
 

@@ -47,6 +47,7 @@ spec:
                   valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
                 - {name: UNDERSTUDY_ADDR, value: "understudy-nodes.$(NAMESPACE).svc:7100"}
                 - {name: UNDERSTUDY_SECRET_FILE, value: /etc/understudy/secret}
+                - {name: UNDERSTUDY_SECRET_STRICT, value: "true"}
               resources:
                 requests: {cpu: 500m, memory: 1Gi}
                 limits: {memory: 1Gi} # must hold the largest partition

@@ -82,6 +82,7 @@ spec:
             - {name: UNDERSTUDY_HTTP, value: "0.0.0.0:7200"}
             - {name: UNDERSTUDY_DATA_DIR, value: /var/lib/understudy}
             - {name: UNDERSTUDY_SECRET_FILE, value: /etc/understudy/secret}
+            - {name: UNDERSTUDY_SECRET_STRICT, value: "true"}
             - {name: UNDERSTUDY_MAX_MEMORY, value: 1536MiB} # keys and values only; keep below half of limits.memory
           ports:
             - {name: standalone, containerPort: 6379}
