@@ -11,6 +11,8 @@ import (
 // Events are not part of the state, but all replicas derive the same events from a command, in the same order.
 type Event struct {
 	Kind EventKind
+	// Notification marks a message that is a keyspace notification.
+	Notification bool
 	// Rank is the place of a message among all messages of its round.
 	Rank uint32
 	// Name is the channel or the key. It does not identify a key's database.
@@ -18,20 +20,17 @@ type Event struct {
 	Payload []byte
 	// Order, unless nil, makes a message wait for messages of other partitions.
 	Order *MessageOrder
-	// Ends is set by a feed. In the last event of an entry that has ordered events, it is the stamp of that entry.
+	// Ends is set by a feed. In the last ordered event of an entry, it is the stamp of that entry.
 	Ends uint64
 
-	countFor int // one more than the index of the operation whose reply is the number of receivers; zero; inRound; or notification
+	countFor int // one more than the index of the operation whose reply is the number of receivers; zero; or inRound
 }
 
 // inRound marks a message of a committed step. The reply to the release lists the receivers of such messages.
 const inRound = -1
 
-// notification marks a keyspace notification.
-const notification = -2
-
 // IsOrdered reports whether a [MessageOrder] covers an event that a store has made. That excludes keyspace notifications.
-func (e Event) IsOrdered() bool { return e.countFor != notification }
+func (e Event) IsOrdered() bool { return !e.Notification }
 
 // Writer returns the [Op.Writer] of the operation that has caused a [KeyChanged].
 func (e Event) Writer() uint64 {

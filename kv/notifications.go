@@ -33,7 +33,7 @@ func (k *keyspace) notifyIn(db uint8, event string, key []byte) {
 		l.Messages = make([]Event, 0, min(l.expected, 1024))
 	}
 	add := func(channel string, payload []byte) {
-		l.Messages = field.Push(l.Messages, Event{Kind: Published, Name: channel, Payload: payload, countFor: notification}, k.pacer)
+		l.Messages = field.Push(l.Messages, Event{Kind: Published, Name: channel, Payload: payload, Notification: true}, k.pacer)
 	}
 	if l.flags&notify.Keyspace != 0 {
 		add(notify.KeyChannel(db, string(key)), e.Name)

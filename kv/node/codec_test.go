@@ -184,6 +184,11 @@ var pinned = []struct {
 		"29" + "5801" + "800101" + "8a011c" + "0a0b" + "0801" + "110200000000000000" + "110400000000000000" + "1805" + "22020001" +
 			"7005" + "790300000000000000" + "800102" + "900101",
 	},
+	{wire.Follow{Selection: wire.Selection{Version: 2, Patterns: [][]byte{[]byte("*")}}}, "28" + "5802" + "62012a"},
+	{
+		wire.FeedBatch{NotificationsLost: true, Selection: 2, Events: []kv.Event{{Kind: kv.Published, Notification: true}}},
+		"29" + "a00101" + "a80102" + "5801" + "980101",
+	},
 	{wire.CensusRequest{ID: 1, Names: []string{"a", ""}, Kind: 2, Pattern: "*"}, "2a" + "0801" + "120161" + "1200" + "1802" + "22012a"},
 	{wire.Census{ID: 1, Names: []string{"a"}, Counts: []uint64{0, 2}}, "2b" + "0801" + "120161" + "1a020002"},
 }

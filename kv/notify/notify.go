@@ -121,6 +121,16 @@ func KeyChannel(db uint8, key string) string {
 	return "__keyspace@" + strconv.Itoa(int(db)) + "__:" + key
 }
 
+// IsChannel reports whether a name begins like the channels of notifications.
+func IsChannel(name string) bool {
+	return strings.HasPrefix(name, "__keyspace@") || strings.HasPrefix(name, "__keyevent@")
+}
+
+// BeginsChannel reports whether all channels of one of the two kinds begin with prefix.
+func BeginsChannel(prefix string) bool {
+	return strings.HasPrefix("__keyspace@", prefix) || strings.HasPrefix("__keyevent@", prefix)
+}
+
 // KeyOf returns the key that a message is about. It reports false if the channel is not one of the two kinds.
 func KeyOf(channel string, payload []byte) (key []byte, ok bool) {
 	prefix, name, _ := strings.Cut(channel, "__:")

@@ -48,6 +48,8 @@ type Actor struct {
 
 	subscriptions [Shard + 1]subscriptions
 	shardChannels []int // how many each partition has
+	selection     wire.Selection
+	narrowAt      time.Duration // when the selection may shrink again
 	tracking      tracking
 	recent        recentChanges
 	censuses      []*census
@@ -80,7 +82,7 @@ type Shut struct{}
 // NewActor returns an actor without subscribers.
 func NewActor(c Config) *Actor {
 	c.TrackingBytes = cmp.Or(c.TrackingBytes, 128<<20)
-	return &Actor{config: c, tracking: tracking{scale: c.Scale}}
+	return &Actor{config: c, selection: wire.Selection{Version: 1}, tracking: tracking{scale: c.Scale}}
 }
 
 // Receive handles one message.
@@ -146,6 +148,7 @@ func (a *Actor) tick(ctx actors.Context) {
 	}
 	a.deliverPending(ctx) // the cursors that they have waited for may be gone
 	a.finishCensuses()
+	a.narrowSelection()
 }
 
 func (a *Actor) askForMap(ctx actors.Context, pause time.Duration) {
@@ -221,7 +224,7 @@ func (a *Actor) prepare(ctx actors.Context, r *request) bool {
 	}
 	cursors, ready := a.changes, true
 	if r.verb == subscribe {
-		cursors = a.messages
+		cursors, ready = a.messages, a.widenSelection(ctx, r)
 	}
 	if r.verb == track || r.kind == Shard {
 		for _, name := range r.names {

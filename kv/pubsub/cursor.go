@@ -59,6 +59,7 @@ type cursor struct {
 	// Of a feed of messages: see order.go.
 	pending      []kv.Event    // the rest of the last batch
 	pendingSince time.Duration // since when its first event has waited
+	selection    uint64        // the [wire.FeedBatch.Selection] of that batch
 	delivered    raft.Stamp    // no message up to this stamp is still to be delivered
 	nextRound    kv.StepID     // and no message of an earlier round
 	layout       uint64        // the number of the layout under which its next message was published
@@ -262,8 +263,11 @@ func (a *Actor) follow(ctx actors.Context, c *cursor, renew bool) {
 		return
 	}
 	c.asked, c.askedAt = renew, a.now
-	ctx.Send(actors.Ref{Node: c.leader, Name: wire.FeedName},
-		wire.Follow{Feed: c.feed, ID: c.id, Cursor: c.at, Renew: renew, Counted: c.counted, Receivers: c.receivers, RelayTo: c.relayTo})
+	q := wire.Follow{Feed: c.feed, ID: c.id, Cursor: c.at, Renew: renew, Counted: c.counted, Receivers: c.receivers, RelayTo: c.relayTo}
+	if !c.feed.Changes {
+		q.Selection = a.selection
+	}
+	ctx.Send(actors.Ref{Node: c.leader, Name: wire.FeedName}, q)
 }
 
 func (a *Actor) receiveBatch(ctx actors.Context, from actors.NodeID, m wire.FeedBatch) {
@@ -280,6 +284,10 @@ func (a *Actor) receiveBatch(ctx actors.Context, from actors.NodeID, m wire.Feed
 		return
 	case m.From != c.at:
 		return // a repeat
+	case a.isOutdated(m.Selection):
+		c.heardAt = a.now
+		a.follow(ctx, c, true)
+		return
 	}
 	if c.asked {
 		c.roundTrip = min(a.now-c.askedAt, time.Second)
@@ -303,7 +311,10 @@ func (a *Actor) receiveMessages(ctx actors.Context, c *cursor, m wire.FeedBatch,
 	case m.Gap || (len(m.Events) > 0 && m.First <= c.doubtful):
 		a.abandon(ctx, c, fmt.Errorf("%w: partition %d cannot continue where the subscriber left off", ErrLost, c.feed.Partition))
 	case m.To != m.From:
-		c.counted = m.From
+		if m.NotificationsLost {
+			a.loseNotifications(c.feed.Partition)
+		}
+		c.counted, c.selection = m.From, m.Selection
 		a.accept(ctx, c, m.Events)
 	}
 }

@@ -40,9 +40,12 @@ func (a *Actor) deliverPending(ctx actors.Context) {
 
 func (a *Actor) deliverNext(ctx actors.Context, c *cursor) {
 	e := &c.pending[0]
-	if e.Kind != kv.OrderEnd {
+	switch {
+	case e.Notification:
+		a.deliver(c, e)
+	case e.Kind != kv.OrderEnd:
 		c.receivers = append(c.receivers, a.deliver(c, e))
-	} else if e.Order != nil {
+	case e.Order != nil:
 		c.nextRound = e.Order.Round
 		c.nextRound.Round++
 		a.reachLayout(c, e.Order.Layout)

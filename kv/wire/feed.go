@@ -49,6 +49,27 @@ func (f FeedID) String() string {
 // MaxBatchEvents is how many events a [FeedBatch] holds at most.
 const MaxBatchEvents = 4096
 
+// A Selection says which keyspace notifications a follower wants. It always gets all other events.
+type Selection struct {
+	// Version rises whenever the patterns match more channels than before. It is zero for a follower of an earlier
+	// release, which wants all notifications.
+	Version uint64
+	// Patterns are glob patterns for the channels.
+	Patterns [][]byte
+}
+
+// The limits of a [Selection].
+const maxSelectionPatterns, maxSelectionBytes = 32, 2 << 10
+
+// Fits reports whether s is short enough for a [Follow].
+func (s Selection) Fits() bool {
+	bytes := 0
+	for _, pattern := range s.Patterns {
+		bytes += len(pattern)
+	}
+	return len(s.Patterns) <= maxSelectionPatterns && bytes <= maxSelectionBytes
+}
+
 // A Follow asks the leader of a partition for the events from a cursor on. The leader sends one [FeedBatch] as soon as
 // it has any. The next Follow acknowledges that batch.
 type Follow struct {
@@ -60,12 +81,15 @@ type Follow struct {
 	Renew bool
 	// Leave ends the following. It is not answered.
 	Leave bool
-	// Receivers has a number of subscribers for each message of the last batch, which began at Counted.
+	// Receivers has a number of subscribers for each message of the last batch, which began at Counted. It leaves out
+	// the messages that are marked as notifications.
 	Counted   Cursor
 	Receivers []uint64
 	// RelayTo, unless zero, is the leader, which the follower cannot reach. The receiver passes the request on to that
 	// node, and passes the batches back. An earlier release answers that it does not lead.
 	RelayTo actors.NodeID
+	// Selection applies to a feed of messages.
+	Selection Selection
 }
 
 // AppendTo appends the encoding of q to b.
@@ -74,7 +98,12 @@ func (q Follow) AppendTo(b []byte) []byte {
 	b = field.AppendBool(b, 8, q.Renew)
 	b = field.AppendBool(b, 9, q.Leave)
 	b = field.AppendNumber(b, 30, uint64(q.RelayTo))
-	return field.AppendUints(b, 10, q.Receivers)
+	b = field.AppendUints(b, 10, q.Receivers)
+	b = field.AppendNumber(b, 11, q.Selection.Version)
+	for _, pattern := range q.Selection.Patterns {
+		b = field.AppendElement(b, 12, pattern)
+	}
+	return b
 }
 
 // DecodeFollow is the inverse of [Follow.AppendTo].
@@ -90,6 +119,11 @@ func DecodeFollow(b []byte) (q Follow, err error) {
 			q.Receivers = d.Uints(MaxBatchEvents)
 		case 30:
 			q.RelayTo = actors.NodeID(d.Uint())
+		case 11:
+			q.Selection.Version = d.Uint()
+		case 12:
+			q.Selection.Patterns = append(q.Selection.Patterns, []byte(d.Text(maxSelectionBytes)))
+			d.Check(q.Selection.Fits())
 		default:
 			readFeedHead(&d, &q.Feed, &q.ID, &q.Counted, &q.Cursor)
 		}
@@ -101,7 +135,7 @@ func (q Follow) String() string {
 	return fmt.Sprintf("Follow %v at=%v renew=%t leave=%t", q.Feed, q.Cursor, q.Renew, q.Leave)
 }
 
-// A FeedBatch answers a [Follow] with all events from From up to To.
+// A FeedBatch answers a [Follow] with the selected events from From up to To.
 type FeedBatch struct {
 	Feed     FeedID
 	ID       uint64
@@ -110,6 +144,10 @@ type FeedBatch struct {
 	Gap bool
 	// NotLeader reports that the follower has to find another node. The batch is then empty.
 	NotLeader bool
+	// NotificationsLost reports that keyspace notifications after From are no longer known. No other event is missing.
+	NotificationsLost bool
+	// Selection is the [Selection.Version] that the leader has applied, or zero if it has left nothing out.
+	Selection uint64
 	// First is the stamp of the first event.
 	First  raft.Stamp
 	Events []kv.Event
@@ -121,6 +159,8 @@ func (m FeedBatch) AppendTo(b []byte) []byte {
 	b = field.AppendBool(b, 8, m.Gap)
 	b = field.AppendBool(b, 9, m.NotLeader)
 	b = field.AppendNumber(b, 10, uint64(m.First))
+	b = field.AppendBool(b, 20, m.NotificationsLost)
+	b = field.AppendNumber(b, 21, m.Selection)
 	var order *kv.MessageOrder // the last that was written
 	for _, e := range m.Events {
 		if e.Kind == kv.OrderEnd { // earlier releases would take an unknown kind for a message, but they skip this field
@@ -132,6 +172,7 @@ func (m FeedBatch) AppendTo(b []byte) []byte {
 		b = field.AppendBytes(b, 13, e.Payload)
 		b = field.AppendFixed64(b, 15, e.Ends)
 		b = field.AppendNumber(b, 16, uint64(e.Rank))
+		b = field.AppendBool(b, 19, e.Notification)
 		switch {
 		case e.Order == nil:
 		case e.Order == order:
@@ -159,7 +200,11 @@ func DecodeFeedBatch(b []byte) (m FeedBatch, err error) {
 		case 11, 14:
 			d.Check(len(m.Events) < MaxBatchEvents)
 			m.Events = append(m.Events, kv.Event{Kind: kv.EventKind(d.Byte())})
-		case 12, 13, 15, 16, 17, 18:
+		case 20:
+			m.NotificationsLost = d.Bool()
+		case 21:
+			m.Selection = d.Uint()
+		case 12, 13, 15, 16, 17, 18, 19:
 			d.Check(len(m.Events) > 0)
 			if !d.Failed() {
 				readEventField(&d, &m.Events[len(m.Events)-1], &order)
@@ -190,6 +235,8 @@ func readEventField(d *field.Reader, e *kv.Event, lastOrder **kv.MessageOrder) {
 		e.Order, *lastOrder = order, order
 	case 18:
 		e.Order = *lastOrder
+	case 19:
+		e.Notification = d.Bool()
 	}
 }
 

@@ -1878,6 +1878,22 @@
   bug: a new subscriber receives events from before its key moved
   package: kv/pubsub
   checks: [TestANewSubscriberGetsNoEventFromBeforeItsKeyMoved]
+- id: KN07
+  bug: a full feed drops published messages together with a burst of notifications
+  scenarios: [key-events]
+  checks: [subscribers-stay]
+- id: KN08
+  bug: a feed drops a large entry that a follower is still fetching
+  scenarios: [key-events]
+  checks: [subscribers-stay]
+- id: KN09
+  bug: a subscriber stays connected although the leader has lost its notifications
+  scenarios: [key-events]
+  checks: [key-events-in-order, subscribers-catch-up]
+- id: KN10
+  bug: a batch that was selected before a subscription skips its notifications
+  package: kv/pubsub
+  checks: [TestBatchOfAnEarlierSelectionIsDiscarded]
 
 # Linearizable reads at followers
 - id: FR01

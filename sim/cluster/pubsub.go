@@ -136,6 +136,7 @@ func (r *run) startPushes() {
 	if w.Notifications > 0 {
 		r.keepConnected("watcher", (*connection).watchKeys)
 		r.repeat("watched write", w.Notifications, r.writeWatchedKeys)
+		r.repeat("burst", burstShare*w.Notifications, r.writeBurst)
 	}
 	if w.Publishing > 0 {
 		r.keepConnected("subscriber", (*connection).subscribeAtRandom)
@@ -347,7 +348,7 @@ func (r *run) checkPushDrills() {
 		steps = append(steps, step{"invalidations", (*drill).invalidations})
 	}
 	if r.pushes.notifying {
-		steps = append(steps, step{"announced expiry", (*drill).announcedExpiry})
+		steps = append(steps, step{"announced expiry", (*drill).announcedExpiry}, step{"outlasted burst", (*drill).outlastedBurst})
 	}
 	if steps != nil {
 		r.world.RunUntil(r.over, settlePushes)

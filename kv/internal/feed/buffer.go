@@ -6,38 +6,87 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/scale"
 )
 
-// batchBytes ends a batch. The event that crosses it is included.
-const batchBytes = 1 << 20
+const (
+	// batchBytes ends a batch. The event that crosses it is included.
+	batchBytes = 1 << 20
+	// batchSteps ends a batch that leaves many events out. Each event is a step, and so is each pattern for it.
+	batchSteps = 1 << 17
+)
 
-// A buffer holds all events of a feed from its floor on.
+// A buffer holds the events of a feed from its floor on. Its oldest entries may have lost their keyspace notifications,
+// so that a burst of notifications displaces no other message.
 type buffer struct {
-	floor   wire.Cursor
-	entries []entry
-	bytes   int
+	floor wire.Cursor
+	// completeFrom is the position from which no notification is missing either. It is never before the floor.
+	completeFrom wire.Cursor
+	thinned      []entry // before completeFrom
+	complete     []entry // from there on
+
+	bytes             int
+	notificationBytes int // a part of bytes
+
+	// The largest complete entry, unless a larger one has been removed since it was added.
+	burstStamp raft.Stamp
+	burstBytes int
 }
 
 // An entry holds the events of one log entry. There is at least one.
 type entry struct {
-	stamp  raft.Stamp
-	events []kv.Event
-	bytes  int
-	added  time.Duration
+	stamp             raft.Stamp
+	events            []kv.Event
+	ordinals          []int // of the events, if others have been removed
+	bytes             int
+	notificationBytes int
+	added             time.Duration
+}
+
+// position returns the position of an event, or the position after the entry if i is the number of events.
+func (e *entry) position(i int) wire.Cursor {
+	switch {
+	case i == len(e.events):
+		return wire.CursorAfter(e.stamp)
+	case e.ordinals != nil:
+		return wire.Cursor{Stamp: e.stamp, Ordinal: e.ordinals[i]}
+	}
+	return wire.Cursor{Stamp: e.stamp, Ordinal: i}
+}
+
+// withoutNotifications returns a copy of a complete entry, which may have no events left.
+func (e entry) withoutNotifications() entry {
+	if e.notificationBytes == 0 {
+		return e
+	}
+	rest := entry{stamp: e.stamp, bytes: e.bytes - e.notificationBytes, added: e.added}
+	for i := 0; i < len(e.events) && rest.bytes > 0; i++ {
+		if !e.events[i].Notification {
+			rest.events = append(rest.events, e.events[i])
+			rest.ordinals = append(rest.ordinals, i)
+		}
+	}
+	return rest
 }
 
 // sizer adds up the sizes of consecutive events. Those of one entry share their order.
 type sizer struct {
-	bytes int
-	order *kv.MessageOrder // of the last event
+	bytes             int
+	notificationBytes int
+	order             *kv.MessageOrder // of the last event that is not a notification
 }
 
 func (s *sizer) add(e *kv.Event) {
 	const overhead = 96
-	s.bytes += overhead + len(e.Name) + len(e.Payload)
+	bytes := overhead + len(e.Name) + len(e.Payload)
+	s.bytes += bytes
+	if e.Notification {
+		s.notificationBytes += bytes
+		return
+	}
 	if e.Order != nil && e.Order != s.order {
 		s.bytes += e.Order.Bytes()
 	}
@@ -46,10 +95,10 @@ func (s *sizer) add(e *kv.Event) {
 
 // end returns the position after the newest event.
 func (b *buffer) end() wire.Cursor {
-	if len(b.entries) == 0 {
-		return b.floor
+	if len(b.complete) == 0 {
+		return b.completeFrom
 	}
-	return wire.CursorAfter(b.entries[len(b.entries)-1].stamp)
+	return wire.CursorAfter(b.complete[len(b.complete)-1].stamp)
 }
 
 // add appends the events of an entry and returns their size. It ignores an entry that is not new: a replica that was
@@ -59,58 +108,118 @@ func (b *buffer) add(stamp raft.Stamp, events []kv.Event, now time.Duration) (by
 		return 0
 	}
 	var size sizer
+	lastOrdered := -1
 	for i := range events {
 		size.add(&events[i])
+		if events[i].IsOrdered() {
+			lastOrdered = i
+		}
 	}
-	if slices.ContainsFunc(events, kv.Event.IsOrdered) {
-		events[len(events)-1].Ends = uint64(stamp)
+	if lastOrdered >= 0 {
+		events[lastOrdered].Ends = uint64(stamp)
 	}
-	b.entries = append(b.entries, entry{stamp, events, size.bytes, now})
+	b.complete = append(b.complete, entry{stamp: stamp, events: events, bytes: size.bytes, notificationBytes: size.notificationBytes, added: now})
 	b.bytes += size.bytes
+	b.notificationBytes += size.notificationBytes
+	if size.bytes > b.burstBytes {
+		b.burstStamp, b.burstBytes = stamp, size.bytes
+	}
 	return size.bytes
+}
+
+// oldest returns the oldest entry, or nil.
+func (b *buffer) oldest() *entry {
+	switch {
+	case len(b.thinned) > 0:
+		return &b.thinned[0]
+	case len(b.complete) > 0:
+		return &b.complete[0]
+	}
+	return nil
 }
 
 // dropOldest removes one entry and returns its size.
 func (b *buffer) dropOldest() (bytes int) {
-	bytes, b.floor = b.entries[0].bytes, wire.CursorAfter(b.entries[0].stamp)
-	b.entries[0] = entry{}
-	b.entries, b.bytes = b.entries[1:], b.bytes-bytes
-	if len(b.entries) == 0 {
-		b.entries = nil
+	var e entry
+	if len(b.thinned) > 0 {
+		e = takeFirst(&b.thinned)
+	} else {
+		e = b.takeComplete()
 	}
-	return bytes
+	b.floor = wire.CursorAfter(e.stamp)
+	b.bytes -= e.bytes
+	return e.bytes
+}
+
+// thinOldest removes the notifications of the oldest complete entry, and returns their size.
+func (b *buffer) thinOldest() (bytes int) {
+	e := b.takeComplete()
+	if rest := e.withoutNotifications(); len(rest.events) > 0 {
+		b.thinned = append(b.thinned, rest)
+	}
+	b.bytes -= e.notificationBytes
+	return e.notificationBytes
+}
+
+func (b *buffer) takeComplete() entry {
+	e := takeFirst(&b.complete)
+	b.completeFrom = wire.CursorAfter(e.stamp)
+	b.notificationBytes -= e.notificationBytes
+	if e.stamp == b.burstStamp {
+		b.burstBytes = 0
+	}
+	return e
+}
+
+func takeFirst(entries *[]entry) entry {
+	first := (*entries)[0]
+	(*entries)[0] = entry{}
+	*entries = (*entries)[1:]
+	if len(*entries) == 0 {
+		*entries = nil
+	}
+	return first
 }
 
 // each calls f with the events from a position on, until f returns false. It also passes the position of each event.
-// It returns the position after the last event for which f returned true.
+// It returns the position from which to continue.
 func (b *buffer) each(from wire.Cursor, f func(at wire.Cursor, e *kv.Event) bool) wire.Cursor {
-	first := sort.Search(len(b.entries), func(i int) bool { return b.entries[i].stamp >= from.Stamp })
-	for _, e := range b.entries[first:] {
-		at := wire.Cursor{Stamp: e.stamp}
-		if e.stamp == from.Stamp {
-			at = from
-		}
-		for ; at.Ordinal < len(e.events); at.Ordinal++ {
-			if !f(at, &e.events[at.Ordinal]) {
-				return from
+	for _, entries := range [][]entry{b.thinned, b.complete} {
+		first := sort.Search(len(entries), func(i int) bool { return entries[i].stamp >= from.Stamp })
+		for _, e := range entries[first:] {
+			start := sort.Search(len(e.events), func(i int) bool { return !e.position(i).Before(from) })
+			for i := start; i < len(e.events); i++ {
+				if !f(e.position(i), &e.events[i]) {
+					return from
+				}
+				from = e.position(i + 1)
 			}
-			from = wire.Cursor{Stamp: e.stamp, Ordinal: at.Ordinal + 1}
 		}
-		from = wire.CursorAfter(e.stamp)
+	}
+	if from.Before(b.end()) {
+		return b.end()
 	}
 	return from
 }
 
 // fill completes a batch that begins at m.From.
-func (b *buffer) fill(m *wire.FeedBatch, s scale.Percent) {
-	if m.From.Before(b.floor) {
+func (b *buffer) fill(m *wire.FeedBatch, selection wire.Selection, s scale.Percent) {
+	m.Selection = selection.Version
+	incomplete := m.From.Before(b.completeFrom)
+	if m.From.Before(b.floor) || (incomplete && selection.Version == 0) {
 		m.Gap, m.To = true, b.end()
 		return
 	}
+	m.NotificationsLost = incomplete
 	var size sizer
+	steps := 0
 	m.To = b.each(m.From, func(at wire.Cursor, e *kv.Event) bool {
-		if size.bytes >= s.Bytes(batchBytes) || len(m.Events) == s.Count(wire.MaxBatchEvents) {
+		if size.bytes >= s.Bytes(batchBytes) || len(m.Events) == s.Count(wire.MaxBatchEvents) || steps >= s.Count(batchSteps) {
 			return false
+		}
+		steps += 1 + len(selection.Patterns)
+		if e.Notification && !selects(selection, e.Name) {
+			return true
 		}
 		if m.Events == nil {
 			m.First = at.Stamp
@@ -119,4 +228,9 @@ func (b *buffer) fill(m *wire.FeedBatch, s scale.Percent) {
 		size.add(e)
 		return true
 	})
+}
+
+// selects reports whether a follower wants the notifications of a channel.
+func selects(s wire.Selection, channel string) bool {
+	return s.Version == 0 || slices.ContainsFunc(s.Patterns, func(pattern []byte) bool { return redis.Match(pattern, channel) })
 }

@@ -22,7 +22,7 @@ import (
 	"github.com/understudy-kv/understudy/raft/scale"
 )
 
-// DefaultBytes is how much memory the feeds of a node share.
+// DefaultBytes is how much memory the feeds of a node share, apart from events that are still on their way.
 const DefaultBytes = 64 << 20
 
 const (
@@ -78,6 +78,8 @@ type follower struct {
 	sent    bool // a batch from cursor on is on its way
 	renew   bool // it waits for a batch, even an empty one
 	late    bool // it has made a client wait in vain, and has not caught up since
+
+	selection wire.Selection
 }
 
 // A heldResult is the result of an entry with events. It waits until all followers have acknowledged them, so that a
@@ -132,9 +134,7 @@ func (a *Actor) Flush(ctx actors.Context) {
 		}
 	}
 	a.dirty = a.dirty[:0]
-	for a.bytes > a.limit {
-		a.bytes -= a.largest().dropOldest()
-	}
+	a.makeRoom()
 	if a.bytes > 0 || len(a.relays) > 0 {
 		a.tickWithin(ctx, idleTick)
 	}
@@ -203,7 +203,7 @@ func (a *Actor) skip(m peer.FeedSkips) {
 
 func (a *Actor) restart(f *feed, floor wire.Cursor) {
 	a.bytes -= f.bytes
-	f.buffer = buffer{floor: floor}
+	f.buffer = buffer{floor: floor, completeFrom: floor}
 }
 
 // setLeading sends the followers away when the node stops leading.
@@ -243,6 +243,9 @@ func (a *Actor) follow(ctx actors.Context, from actors.Ref, q wire.Follow) {
 		i, f.followers = len(f.followers), append(f.followers, &follower{ref: from, id: q.ID, cursor: q.Cursor})
 	}
 	r := f.followers[i]
+	if q.Selection.Version >= r.selection.Version {
+		r.selection = q.Selection
+	}
 	if q.Cursor.Before(r.cursor) || (q.Cursor == r.cursor && r.sent && !q.Renew) {
 		return // overtaken or repeated
 	}
@@ -255,13 +258,14 @@ func (a *Actor) follow(ctx actors.Context, from actors.Ref, q wire.Follow) {
 
 // count adds a follower's receivers to the results that wait for them.
 func (p *partition) count(q wire.Follow) {
-	if q.Counted.Before(p.messages.floor) {
+	countsNotifications := q.Selection.Version == 0
+	if q.Counted.Before(p.messages.floor) || (countsNotifications && q.Counted.Before(p.messages.completeFrom)) {
 		return // the counts can no longer be matched with their messages
 	}
 	held, counts := p.held, q.Receivers
 	p.messages.each(q.Counted, func(at wire.Cursor, e *kv.Event) bool {
-		if e.Kind == kv.OrderEnd { // it has no count
-			return true
+		if e.Kind == kv.OrderEnd || (e.Notification && !countsNotifications) { // it has no count
+			return len(counts) > 0
 		}
 		for len(held) > 0 && held[0].stamp < at.Stamp {
 			held = held[1:]
@@ -285,7 +289,7 @@ func (f *feed) serve(ctx actors.Context, s scale.Percent) {
 	for _, r := range f.followers {
 		if !r.sent && (r.renew || r.cursor.Before(f.end())) {
 			m := wire.FeedBatch{Feed: f.id, ID: r.id, From: r.cursor}
-			f.fill(&m, s)
+			f.fill(&m, r.selection, s)
 			r.sent, r.renew = m.To != m.From, false
 			ctx.Send(r.ref, m)
 		}
@@ -333,18 +337,6 @@ func (a *Actor) sendDemand(ctx actors.Context, p *partition) {
 	ctx.Send(p.peer(ctx), d)
 }
 
-// largest returns the feed that holds most. A busy partition therefore cannot displace the events of a quiet one.
-func (a *Actor) largest() (largest *feed) {
-	for _, p := range a.partitions {
-		for _, f := range p.feeds() {
-			if largest == nil || f.bytes > largest.bytes {
-				largest = f
-			}
-		}
-	}
-	return largest
-}
-
 // expire forgets silent followers and old events.
 func (a *Actor) expire(now time.Duration) {
 	a.expireRelays(now)
@@ -354,7 +346,7 @@ func (a *Actor) expire(now time.Duration) {
 				f.followers = slices.DeleteFunc(f.followers, func(r *follower) bool { return now-r.heardAt > followerTimeout })
 				a.touch(f)
 			}
-			for len(f.entries) > 0 && now-f.entries[0].added > retention {
+			for f.oldest() != nil && now-f.oldest().added > retention {
 				a.bytes -= f.dropOldest()
 			}
 		}

@@ -1,0 +1,159 @@
+package feed
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/wire"
+	"github.com/understudy-kv/understudy/raft"
+	"github.com/understudy-kv/understudy/raft/peer"
+)
+
+const testLimit = 100_000
+
+// A leader plays the node of a feed actor that leads partition 0, and one follower.
+type leader struct {
+	actors.Context
+	actor *Actor
+	stamp raft.Stamp
+
+	follow  wire.Follow
+	batches []wire.FeedBatch // that the follower has yet to read
+}
+
+func newLeader(selection wire.Selection) *leader {
+	l := &leader{actor: New(testLimit, 0), follow: wire.Follow{ID: 1, Cursor: wire.CursorAfter(0), Selection: selection}}
+	l.deliver(Leads{Leading: true})
+	l.deliver(l.follow)
+	return l
+}
+
+func (*leader) Now() time.Duration                         { return 0 }
+func (*leader) Self() actors.Ref                           { return actors.Ref{} }
+func (*leader) After(time.Duration, actors.Message) func() { return func() {} }
+
+func (l *leader) Send(_ actors.Ref, m actors.Message) {
+	if batch, is := m.(wire.FeedBatch); is {
+		l.batches = append(l.batches, batch)
+	}
+}
+
+func (l *leader) deliver(m actors.Message) {
+	l.actor.Receive(l, actors.Ref{}, m)
+	l.actor.Flush(l)
+}
+
+func (l *leader) emit(events ...kv.Event) {
+	l.stamp++
+	l.deliver(peer.Emitted{Group: wire.Group(0), Stamp: l.stamp, Events: &kv.Events{Messages: events}})
+}
+
+// catchUp reads all batches. It describes what has arrived.
+func (l *leader) catchUp() string {
+	var messages []string
+	notifications, lost, gap := 0, false, false
+	for ; len(l.batches) > 0; l.batches = l.batches[1:] {
+		m := l.batches[0]
+		lost, gap = lost || m.NotificationsLost, gap || m.Gap
+		for _, e := range m.Events {
+			if e.Notification {
+				notifications++
+			} else {
+				messages = append(messages, string(e.Payload))
+			}
+		}
+		l.follow.Cursor = m.To
+		l.deliver(l.follow)
+	}
+	return fmt.Sprintf("%v %d lost=%t gap=%t", messages, notifications, lost, gap)
+}
+
+func published(text string) kv.Event {
+	return kv.Event{Kind: kv.Published, Name: "chat", Payload: []byte(text)}
+}
+
+func notifications(key string, n int) []kv.Event {
+	return slices.Repeat([]kv.Event{{Kind: kv.Published, Notification: true, Name: "__keyspace@0__:" + key}}, n)
+}
+
+func selecting(patterns ...string) wire.Selection {
+	s := wire.Selection{Version: 1}
+	for _, pattern := range patterns {
+		s.Patterns = append(s.Patterns, []byte(pattern))
+	}
+	return s
+}
+
+func TestBurstsOfNotifications(t *testing.T) {
+	oneEntry := func(l *leader) {
+		l.emit(slices.Concat(notifications("session", 100_000), []kv.Event{published("b")}, notifications("config", 1))...)
+	}
+	manyEntries := func(l *leader) {
+		for i := range 100 {
+			l.emit(notifications("session", 100)...)
+			if i == 50 {
+				l.emit(append(notifications("session", 1), published("b"))...)
+			}
+		}
+	}
+	for _, test := range []struct {
+		name      string
+		burst     func(*leader)
+		selection wire.Selection
+		want      string
+	}{
+		{"one entry, no notifications", oneEntry, selecting(), "[a b c] 0 lost=true gap=false"},
+		{"one entry, another key", oneEntry, selecting("__keyspace@*:config"), "[a b c] 1 lost=false gap=false"},
+		{"one entry, all keys", oneEntry, selecting("*"), "[a b c] 100001 lost=false gap=false"},
+		{"one entry, earlier release", oneEntry, wire.Selection{}, "[a b c] 100001 lost=false gap=false"},
+		{"too many entries, no notifications", manyEntries, selecting(), "[a b c] 0 lost=true gap=false"},
+		{"too many entries, all keys", manyEntries, selecting("*"), "[a b c] 2600 lost=true gap=false"},
+		{"too many entries, earlier release", manyEntries, wire.Selection{}, "[a] 0 lost=false gap=true"},
+	} {
+		l := newLeader(test.selection)
+		l.emit(published("a"))
+		test.burst(l)
+		l.emit(published("c"))
+		if most := overdraft*testLimit + l.actor.partition(0).messages.burstBytes; l.actor.bytes > most {
+			t.Errorf("%s: the feed holds %d bytes, want at most %d", test.name, l.actor.bytes, most)
+		}
+		if got := l.catchUp(); got != test.want {
+			t.Errorf("%s: got %s, want %s", test.name, got, test.want)
+		}
+		if l.actor.bytes > testLimit {
+			t.Errorf("%s: the feed still holds %d bytes after its follower has caught up", test.name, l.actor.bytes)
+		}
+	}
+}
+
+// A follower may have stopped in the middle of an entry, at another leader.
+func TestPositionsSurviveTheLossOfNotifications(t *testing.T) {
+	for ordinal, want := range map[int]string{0: "[a b]", 1000: "[a b]", 1001: "[b]", 2001: "[b]", 2002: "[]"} {
+		l := newLeader(selecting())
+		many := notifications("session", 1000)
+		l.emit(slices.Concat(many, []kv.Event{published("a")}, many, []kv.Event{published("b")}, many)...)
+		l.batches, l.follow.ID, l.follow.Cursor = nil, 2, wire.Cursor{Stamp: 1, Ordinal: ordinal}
+		l.deliver(l.follow)
+		if got := l.catchUp(); got != want+" 0 lost=true gap=false" {
+			t.Errorf("from event %d: got %s, want %s", ordinal, got, want)
+		}
+	}
+}
+
+func TestManyMessagesDoNotDisplaceARecentNotification(t *testing.T) {
+	l := newLeader(selecting("*"))
+	for range 2000 {
+		l.emit(published("a"))
+		l.catchUp()
+	}
+	l.emit(notifications("config", 1)...)
+	l.batches, l.follow.ID = nil, 2
+	l.deliver(l.follow)
+	if got, want := l.catchUp(), "[] 1 lost=false gap=false"; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}

@@ -1,0 +1,68 @@
+package feed
+
+import "slices"
+
+// overdraft is how many times their limit the feeds may hold while followers have yet to receive the events. One large
+// entry comes on top of that, because the replica has had to hold all its events at once anyway.
+const overdraft = 3
+
+// makeRoom keeps the feeds within their memory. It always takes from the largest feed that it may take from, so a busy
+// partition cannot displace the events of a quiet one.
+func (a *Actor) makeRoom() {
+	for a.bytes > a.limit {
+		f, bytes := a.largest(func(f *feed) bool { return !f.isAwaited() })
+		if bytes <= a.limit {
+			break
+		}
+		a.bytes -= f.shrink()
+	}
+	for a.bytes > overdraft*a.limit {
+		f, _ := a.largest(func(*feed) bool { return true })
+		if a.bytes-f.burstBytes <= overdraft*a.limit {
+			break
+		}
+		a.bytes -= f.shrink()
+	}
+}
+
+// largest returns the feed that holds most among some feeds, and what they hold together.
+func (a *Actor) largest(among func(*feed) bool) (largest *feed, bytes int) {
+	for _, p := range a.partitions {
+		for _, f := range p.feeds() {
+			if f.bytes == 0 || !among(f) {
+				continue
+			}
+			bytes += f.bytes
+			if largest == nil || f.bytes > largest.bytes {
+				largest = f
+			}
+		}
+	}
+	return largest, bytes
+}
+
+// thinsFirst reports whether the feed gives up notifications rather than its oldest entry.
+func (f *feed) thinsFirst() bool { return f.notificationBytes > f.bytes-f.notificationBytes }
+
+// shrink removes some of the oldest events, and returns their size.
+func (f *feed) shrink() (bytes int) {
+	if f.thinsFirst() {
+		return f.thinOldest()
+	}
+	return f.dropOldest()
+}
+
+// isAwaited reports whether a follower may need what [feed.shrink] would remove. Changed keys are not worth more memory,
+// because a gap among them only invalidates more keys.
+func (f *feed) isAwaited() bool {
+	switch {
+	case f.id.Changes:
+		return false
+	case f.thinsFirst():
+		return slices.ContainsFunc(f.followers, func(r *follower) bool {
+			wantsNotifications := r.selection.Version == 0 || len(r.selection.Patterns) > 0
+			return wantsNotifications && r.cursor.Stamp <= f.complete[0].stamp
+		})
+	}
+	return slices.ContainsFunc(f.followers, func(r *follower) bool { return r.cursor.Stamp <= f.oldest().stamp })
+}

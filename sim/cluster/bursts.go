@@ -1,0 +1,77 @@
+package cluster
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/sim"
+	"github.com/understudy-kv/understudy/sim/check"
+)
+
+// A burst is one command with many keyspace notifications that nobody has subscribed to.
+
+const (
+	burstKeyBytes = 500
+	// burstShare is the number of bursts for each write of a watched key.
+	burstShare = 0.02
+	// largestBurst is the size of the largest burst's notifications.
+	largestBurst = 40_000
+)
+
+// burst returns a transaction whose notifications take more than the given memory.
+func burst(tag string, size int) []kv.Op {
+	key := append([]byte(tag), bytes.Repeat([]byte("b"), burstKeyBytes)...)
+	writes := slices.Repeat([]kv.Op{{Kind: kv.Put, Key: key}}, 1+size/burstKeyBytes)
+	return slices.Concat([]kv.Op{{Kind: kv.Begin, Key: key}}, writes, []kv.Op{{Kind: kv.Delete, Key: key}})
+}
+
+// writeBurst may also publish a message in the middle of the burst.
+func (r *run) writeBurst(chance *sim.Stream) {
+	ops := burst(channels[chance.IntN(len(channels))], chance.IntN(largestBurst/4))
+	if chance.Chance(0.5) {
+		ops = slices.Insert(ops, 1+chance.IntN(len(ops)), r.newMessage("PUBLISH", channels[0]))
+	}
+	r.submitAnywhere(chance, &router.Call{Ops: ops, Timeout: usualTimeout, Done: r.checkCounts})
+}
+
+// outlastedBurst checks that a burst beyond the memory of the feeds closes no subscriber of another channel, even if that
+// is a channel of notifications.
+func (d *drill) outlastedBurst() {
+	if d.plan.Limits.Feed == 0 || 4*d.plan.Limits.Feed > largestBurst || len(d.followers()) < 2 {
+		return
+	}
+	late := d.followers()[0]
+	subscribers := d.subscribeEverywhere()
+	d.burstAheadOf(late, d.newMessage("PUBLISH", d.tag))
+	for _, c := range subscribers {
+		d.expectAfterBurst(c, 2)
+	}
+	watcher := d.open(late)
+	watcher.watchKeys(nil)
+	d.expect(d.waitFor(func() bool { return watcher.watcher != nil }, healLimit), check.SubscribersStay, "%s could not subscribe", watcher.name)
+	d.sleep(promptly) // until the leader knows what the watcher wants
+	d.burstAheadOf(late, kv.Op{Kind: kv.Put, Key: []byte(check.WatchedPrefix + d.tag)})
+	d.expectAfterBurst(watcher, 1)
+}
+
+// burstAheadOf publishes a message, and commits a burst with a further operation before a node has acknowledged that.
+func (d *drill) burstAheadOf(late actors.NodeID, last kv.Op) {
+	d.world.Pause(late)
+	first := d.newRequest(kv.Op{Kind: kv.Begin, Key: d.key("")}, d.newMessage("PUBLISH", d.tag))
+	second := d.newRequest(append(burst(d.tag, 4*d.plan.Limits.Feed), last)...)
+	d.submit(d.clients[0], first)
+	d.sleep(slowSync)
+	d.submit(d.clients[1], second)
+	d.sleep(slowSync)
+	d.world.Resume(late)
+	d.await(first)
+	d.await(second)
+}
+
+func (d *drill) expectAfterBurst(c *connection, messages int) {
+	d.waitFor(func() bool { return c.received == messages || c.ended }, healLimit)
+	d.expect(c.received == messages && !c.lost, check.SubscribersStay, "%s received %d of %d messages around a burst of notifications", c.name, c.received, messages)
+}
