@@ -25,12 +25,19 @@ type databases struct {
 	tables  [Databases]*table // nil until first used
 	// swapped holds the stamp of each database's last Swap, which counts as a write to all its keys.
 	swapped [Databases]uint64
+	placing KeyRange // the range of each table's tally
+}
+
+func (d *databases) emptyTable() *table {
+	t := newTable()
+	t.placed.keys = d.placing
+	return t
 }
 
 // use selects a database.
 func (d *databases) use(db uint8) {
 	if d.tables[db] == nil {
-		d.tables[db], d.highest = newTable(), max(d.highest, db)
+		d.tables[db], d.highest = d.emptyTable(), max(d.highest, db)
 	}
 	d.db, d.records = db, d.tables[db]
 }
@@ -99,7 +106,7 @@ func (k *keyspace) clear(o *Op) {
 	for db := range uint8(Databases) {
 		if old := k.tables[db]; old != nil && (db == o.DB || !o.OnlyDB) {
 			k.noteRemoval(change{db: db, table: old, removed: true})
-			k.replaceTable(db, newTable())
+			k.replaceTable(db, k.emptyTable())
 		}
 	}
 }

@@ -121,12 +121,16 @@ func (k *keyspace) overwrite(key []byte, old *record, offset int64, b []byte, li
 		return 0, false
 	}
 	k.padding -= int(padding)
-	v := &k.writable(key, old).value
+	r := k.writable(key, old)
+	v := &r.value
 	if k.undoable {
 		v.detach(int(offset))
 	}
 	v.overwrite(int(offset), b)
 	k.records.bytes += size - before
+	if k.records.placed.covers(r) {
+		k.records.placed.bytes += size - before
+	}
 	return size, true
 }
 

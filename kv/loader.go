@@ -335,6 +335,7 @@ func (l *Loader) takeSum(b []byte) int {
 	}
 	l.fill.flush()
 	l.store.use(0)
+	l.store.tallyLoaded()
 	if sum := binary.LittleEndian.Uint32(b); sum != l.sum {
 		l.fail("its stored checksum is %08x, but the computed checksum is %08x", sum, l.sum)
 	}

@@ -101,7 +101,8 @@ func (s *Store) limitRange(o *Op) (records []dbRecord, next []byte) {
 // measureRange runs a [MeasureRange].
 func (s *Store) measureRange(o *Op) Result {
 	records, next := s.limitRange(o)
-	result := Result{Code: OK, Next: next}
+	keys, bytes := s.measureRest(o.keyRange())
+	result := Result{Code: OK, Next: next, Number: 1 + int64(keys), Version: uint64(bytes)}
 	for _, r := range records {
 		if r.leaves && s.isLong(r.record) {
 			result.Value = append(result.Value, r.db)
@@ -235,6 +236,7 @@ func (s *Store) setLayout(o *Op) Result {
 			s.dropForeign(t, o.keyRange())
 		}
 	}
+	s.advanceTallies()
 	if s.events.recording {
 		s.events.Changes = append(s.events.Changes, Event{Kind: Moved, Payload: slices.Clone(o.Value)})
 	}

@@ -24,6 +24,7 @@ func (t *table) shrunk() *table {
 		return t
 	}
 	small := newTable()
+	small.placed.keys = t.placed.keys
 	fill := filler{table: small}
 	t.ascend("", func(old *record) bool {
 		r := fill.add([]byte(old.key))

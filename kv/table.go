@@ -84,6 +84,7 @@ type table struct {
 	expiring      int                     // records with an expiry
 	bytes         int                     // memoryBytes of all records
 	unstoredBytes int                     // the sum over all records
+	placed        tally                   // see move_tally.go
 }
 
 func newTable() *table {
@@ -292,6 +293,9 @@ func (t *table) update(r *record, v value, expires int64) {
 func (t *table) count(r *record, sign int) {
 	t.bytes += sign * r.memoryBytes()
 	t.unstoredBytes += sign * r.unstoredBytes()
+	if t.placed.keys.Until != "" && t.placed.covers(r) {
+		t.placed.count(r, sign)
+	}
 }
 
 // pick returns a random record of a table that is not empty. If nearly all slots are free, it may fall back to the

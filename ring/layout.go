@@ -22,7 +22,7 @@ type Layout struct {
 	// zero, like the fields after it, unless the count is changing.
 	Next        int
 	From, Until string
-	// Passed is about how many keys lie in the range.
+	// Passed is about how many keys the moves have found in the range. It ignores later writes.
 	Passed uint64
 }
 

@@ -262,7 +262,7 @@ func (m *machine) Digest() uint64 { return m.store.Digest() }
 // Summary returns the number of keys, their hash and memory, and the level.
 func (m *machine) Summary() message.Summary {
 	s := message.Summary{Items: uint64(m.store.Len()), Hash: m.store.Hash(), MemoryBytes: uint64(m.store.MemoryBytes())}
-	s.Expired = m.store.ExpiredKeys()
+	s.Expired, s.Placed = m.store.ExpiredKeys(), uint64(m.store.PlacedKeys())
 	if level := m.store.Level(); level > kv.FirstLevel {
 		s.Level = level
 	}

@@ -23,7 +23,7 @@ type CoordinatorStatus struct {
 
 	// Layout is the newest committed layout that the coordinator knows, or zero if no key has ever moved.
 	Layout ring.Layout
-	// KeysPerSecond is the recent rate at which [ring.Layout.Passed] changes, or zero if no keys are moving.
+	// KeysPerSecond is the recent rate at which the keys that have yet to move become fewer, or zero if they do not.
 	KeysPerSecond uint64
 	// Paused says why a change of the partition count makes no progress, or is empty.
 	Paused string

@@ -54,6 +54,8 @@ type Summary struct {
 	MemoryBytes uint64
 	// Expired counts the items that have expired since this replica was loaded.
 	Expired uint64
+	// Placed counts the items in the range that a change of the partition count has passed.
+	Placed uint64
 }
 
 // AppendTo appends the encoding of s to b.
@@ -88,6 +90,7 @@ func (s Status) AppendTo(b []byte) []byte {
 	b = field.AppendNumber(b, 29, s.Locks.Waits)
 	b = field.AppendNumber(b, 30, s.Locks.Timeouts)
 	b = field.AppendNumber(b, 31, s.Summary.Expired)
+	b = field.AppendNumber(b, 32, s.Summary.Placed)
 	return field.AppendNumber(b, 27, s.SessionReads.Redirected)
 }
 
@@ -149,6 +152,8 @@ func DecodeStatus(b []byte) (Status, error) {
 			s.Summary.MemoryBytes = d.Uint()
 		case 31:
 			s.Summary.Expired = d.Uint()
+		case 32:
+			s.Summary.Placed = d.Uint()
 		case 25:
 			s.SessionReads.AsFollower = d.Uint()
 		case 26:

@@ -1854,6 +1854,14 @@
   bug: a shard subscriber receives messages from before its channel moved away and back
   package: kv/pubsub
   checks: [TestALaggingFeedDeliversNoShardMessageFromBeforeAMove]
+- id: PC18
+  bug: a change of the partition count keeps its pace while writers outrun it
+  scenarios: [rising-keys]
+  checks: [partition-changes-end]
+- id: PC19
+  bug: the progress of a change ignores the keys that clients write and delete behind it
+  package: kv
+  checks: [TestStoresCountWhatAChangeHasYetToPass]
 - id: KN01
   bug: a snapshot loses the setting of keyspace notifications
   scenarios: [key-events]

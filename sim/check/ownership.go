@@ -32,9 +32,9 @@ func moveIn(ops []kv.Op) keyMove {
 	return keyMove{}
 }
 
-// rangeLockedBy returns the range of keys that a step locks, or nil.
+// rangeLockedBy returns the range of keys that a step locks, or nil. Of several ranges, that is the last.
 func rangeLockedBy(ops []kv.Op) *kv.KeyRange {
-	for i := range ops {
+	for i := range slices.Backward(ops) {
 		if ops[i].Kind == kv.ExportRange {
 			return new(rangeOf(&ops[i]))
 		}

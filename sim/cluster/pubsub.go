@@ -27,7 +27,7 @@ type pushes struct {
 	opened      int
 	published   int
 	notifying   bool // keyspace notifications are on
-	expiring    int  // watched keys with a TTL so far
+	expiring    int  // writes of watched or rising keys with a TTL so far
 	announcers
 }
 

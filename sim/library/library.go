@@ -35,7 +35,8 @@ var order = []string{
 	"growing-clusters", "leaving-nodes", "lost-nodes", "lost-volumes", "replaced-nodes", "old-copies", "short-absences", "long-absences", "ailing-nodes", "split-witnesses",
 	"lasting-faults", "healthy-cores",
 	"fallen-controllers", "fallen-coordinators", "backups", "changing-factors", "changing-users", "static-beginnings", "damaged-upgrades", "late-members", "rising-levels", "restored-keys", "late-old-members", "damaged-moves", "slow-moves", "crowded-moves", "elastic-drills", "elastic-everything",
-	"changing-partitions", "moving-keys", "moving-values", "moving-channels", "moving-events", "crowded-resizes", "damaged-resizes", "resizing-everything", Large,
+	"changing-partitions", "moving-keys", "moving-values", "moving-channels", "moving-events", "rising-keys",
+	"crowded-resizes", "damaged-resizes", "resizing-everything", Large,
 }
 
 // Combined is the scenario that joins the others whose map is fixed.

@@ -42,7 +42,7 @@ type Plan struct {
 // NeedsTypes reports whether p uses what stores know only from the level on that has types.
 func (p Plan) NeedsTypes() bool {
 	w := &p.Work
-	return w.Typed()+w.Extended+w.Streams+w.Databases+w.Publishing+w.Tracking+w.Notifications+w.Families()+w.Ordered > 0 ||
+	return w.Typed()+w.Extended+w.Streams+w.Databases+w.Publishing+w.Tracking+w.Notifications+w.Rising+w.Families()+w.Ordered > 0 ||
 		p.Limits.Memory > 0 || p.Volume() > 0 || p.Drill.needsTypes()
 }
 
@@ -104,6 +104,8 @@ type Work struct {
 	Tracking float64 `yaml:"tracking,omitempty"`
 	// Notifications is how often keys are written whose events connections on all servers watch, as a share of the other commands.
 	Notifications float64 `yaml:"notifications,omitempty"`
+	// Rising is how fast new keys are written in rising order, as a share of 2,000 keys per second. It needs an elastic cluster.
+	Rising float64 `yaml:"rising,omitempty"`
 	// Spanning is the share of pipelines on families of keys in several partitions, with commands on several keys.
 	Spanning float64 `yaml:"spanning,omitempty"`
 	// Transfers is the share of pipelines on accounts in several partitions, with transactions and scripts.
@@ -127,7 +129,7 @@ func (w *Work) shares(yield func(string, *float64) bool) {
 		yield("scripts", &w.Scripts) && yield("sessions", &w.Sessions) && yield("databases", &w.Databases) &&
 		yield("publishing", &w.Publishing) && yield("tracking", &w.Tracking) && yield("notifications", &w.Notifications) &&
 		yield("spanning", &w.Spanning) && yield("transfers", &w.Transfers) && yield("queues", &w.Queues) && yield("ordered", &w.Ordered) &&
-		yield("backups", &w.Backups)
+		yield("backups", &w.Backups) && yield("rising", &w.Rising)
 }
 
 // Typed returns the sum of the shares of commands that need more than strings.

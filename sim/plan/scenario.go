@@ -96,6 +96,8 @@ type Workload struct {
 	Tracking float64 `yaml:"tracking"`
 	// Notifications is how often keys are written whose events connections on all servers watch, as a share of the other commands.
 	Notifications float64 `yaml:"notifications"`
+	// Rising is how fast new keys are written in rising order, as a share of 2,000 keys per second. It needs an elastic cluster.
+	Rising float64 `yaml:"rising"`
 	// Spanning is the share of pipelines on families of keys in several partitions, with commands on several keys.
 	Spanning float64 `yaml:"spanning"`
 	// Transfers is the share of pipelines on accounts in several partitions, with transactions and scripts.
@@ -114,7 +116,7 @@ func (w Workload) work() Work {
 		Pause: w.Pause, Reads: w.Reads, Together: w.Together, Ahead: w.Ahead, Cancel: w.Cancel, Long: w.Long, Extended: w.Extended,
 		Streams: w.Streams, Dumps: w.Dumps,
 		Types: w.Types, Expiring: w.Expiring, Blocking: w.Blocking, Scripts: w.Scripts, Sessions: w.Sessions, Databases: w.Databases,
-		Publishing: w.Publishing, Tracking: w.Tracking, Notifications: w.Notifications,
+		Publishing: w.Publishing, Tracking: w.Tracking, Notifications: w.Notifications, Rising: w.Rising,
 		Spanning: w.Spanning, Transfers: w.Transfers, Queues: w.Queues, Ordered: w.Ordered, Backups: w.Backups,
 	}
 }

@@ -196,6 +196,7 @@ var simplifications = []func(*plan.Plan){
 	func(p *plan.Plan) { p.Work.Publishing = 0 },
 	func(p *plan.Plan) { p.Work.Tracking = 0 },
 	func(p *plan.Plan) { p.Work.Notifications = 0 },
+	func(p *plan.Plan) { p.Work.Rising = 0 },
 	func(p *plan.Plan) { p.Work.Spanning = 0 },
 	func(p *plan.Plan) { p.Work.Transfers = 0 },
 	func(p *plan.Plan) { p.Work.Queues = 0 },
@@ -240,11 +241,11 @@ func unchanged(p plan.Plan, change func(*plan.Plan)) bool {
 }
 
 // traits are what can be made harmless.
-func traits(p plan.Plan) [26]any {
+func traits(p plan.Plan) [27]any {
 	w := p.Work
 	return [...]any{p.Network, p.Disk, p.Limits, p.Cluster, p.Elastic, w.Together, w.Ahead, w.Cancel, w.Long, w.Types, w.Expiring, w.Blocking, w.Scripts, w.Streams, w.Sessions,
 		w.Databases, w.Publishing, w.Tracking, w.Extended, w.Spanning, w.Transfers, w.Queues, w.Ordered, w.Backups, w.Dumps,
-		w.Notifications}
+		w.Notifications, w.Rising}
 }
 
 // An operation is one of a lane.

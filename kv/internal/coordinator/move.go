@@ -24,28 +24,12 @@ type mover struct {
 	long      longCopy // see longvalue.go
 	paused    string   // see [wire.CoordinatorStatus]
 
-	goal ring.Resize // of the last move; the pause and the rate say nothing about another goal
-
-	// The rate is measured from this time, at which the layout had passed this many keys.
-	since  time.Duration
-	passed uint64
-	rate   uint64
+	goal ring.Resize // of the last move; the pause and the pace say nothing about another goal
+	pace pace
 }
 
 // nextMove is what the actor sends itself when the mover has rested.
 type nextMove struct{}
-
-const (
-	// moveBytes is about how much one round moves.
-	moveBytes = 2 << 20
-	// keyBytes is the least that a key counts on average, because a round of many small keys is slow.
-	keyBytes = 1536
-	// moveInterval is the time from one move to the next beyond which the mover shortens its rest.
-	moveInterval = 150 * time.Millisecond
-
-	maxRest    = time.Second
-	rateWindow = 2 * time.Second
-)
 
 // errInterrupted ends a move that will probably succeed the next time.
 var errInterrupted = errors.New("the move was interrupted")
@@ -53,6 +37,7 @@ var errInterrupted = errors.New("the move was interrupted")
 // A move places one range of keys by another partition count.
 type move struct {
 	keys     kv.KeyRange
+	backlog  kv.KeyRange // begins like keys, and ends where the change ends
 	count    int
 	reversal bool // the keys return to the count before the change
 	span     int  // the number of partitions that take part
@@ -108,11 +93,12 @@ func (m move) force(o kv.Op) kv.Op {
 func (a *Actor) runMove() {
 	began, othersRan := a.ctx.Now(), a.rounds != a.mover.lastRound
 	if goal := a.router.Map().Resize; goal != a.mover.goal {
-		a.mover.goal, a.mover.paused, a.mover.since = goal, "", 0
+		a.mover.goal, a.mover.paused = goal, ""
+		a.mover.slowDown()
 	}
 	err := a.moveNext(a.mover.goal)
 	now := a.ctx.Now()
-	rest := restAfter(now-began, othersRan)
+	rest := a.mover.pace.restAfter(now-began, othersRan)
 	switch {
 	case err == nil:
 		a.mover.paused = ""
@@ -124,39 +110,23 @@ func (a *Actor) runMove() {
 			a.ctx.Log().Warn("the change of the partition count is paused", "reason", err)
 		}
 		a.mover.paused, rest = err.Error(), maxRest
-		a.mover.since = 0
+		a.mover.slowDown() // a smaller round may find room
 	}
-	a.mover.measureRate(now, a.layout)
 	a.mover.restUntil, a.mover.lastRound = now+rest, a.rounds
 	a.ctx.After(rest, nextMove{})
 }
 
-// restAfter returns how long the mover rests after a move. Other rounds wait for each move, so they get two thirds of the
-// time. Other commands only compete with it, so they get half, or less if the change would become too slow.
-func restAfter(move time.Duration, othersRan bool) time.Duration {
-	if othersRan {
-		return min(2*move, maxRest)
+// slowDown returns to the usual pace.
+func (m *mover) slowDown() {
+	if m.pace.growth > 0 {
+		m.limit = 0
 	}
-	return min(max(moveInterval-move, move/16), move, maxRest)
-}
-
-func (m *mover) measureRate(now time.Duration, l ring.Layout) {
-	switch elapsed := now - m.since; {
-	case !l.Changing() || m.since == 0:
-		m.rate = 0
-	case elapsed >= rateWindow:
-		m.rate = uint64(float64(max(l.Passed, m.passed)-min(l.Passed, m.passed)) / elapsed.Seconds())
-	default:
-		return
-	}
-	m.since, m.passed = now, l.Passed
-	if !l.Changing() {
-		m.since = 0
-	}
+	m.pace = pace{}
 }
 
 func (a *Actor) moveNext(goal ring.Resize) error {
 	m := planMove(a.layout, goal.Partitions)
+	m.backlog = m.keys
 	a.addPartitions(m.span)
 	long, err := a.measure(&m)
 	if err != nil {
@@ -185,18 +155,33 @@ func (a *Actor) measure(m *move) (long []byte, err error) {
 		}
 	}
 	for p := range requests {
-		requests[p] = a.submit(p, m.keys.Op(kv.MeasureRange, m.count, a.mover.limit))
+		requests[p] = a.submit(p, m.backlog.Op(kv.MeasureRange, m.count, a.mover.limit))
 	}
 	a.awaitOrGiveUp(requests...)
+	var left backlog
+	counted := true // a leader of an earlier release does not count
 	for _, q := range requests {
 		if err := q.failure(); err != nil {
 			return nil, err
 		}
-		m.endBefore(q.Results[0].Next)
-		long = append(long, q.Results[0].Value...)
+		result := &q.Results[0]
+		m.endBefore(result.Next)
+		long = append(long, result.Value...)
+		keys := int(result.Number) - 1
+		counted = counted && keys >= 0
+		left.keys += keys
+		left.work += a.workOf(keys, int(result.Version))
+	}
+	if counted {
+		a.mover.pace.noteBacklog(a.ctx.Now(), left)
+	} else {
+		a.mover.slowDown()
 	}
 	return long, nil
 }
+
+// workOf returns what it takes to move keys of that size, in the unit of a [backlog].
+func (a *Actor) workOf(keys, bytes int) int { return bytes + keys*a.scale.Bytes(keyBytes) }
 
 // move runs the round of a move. The first steps lock the range and read the keys. The next steps add them to their
 // new partitions, and give all partitions the new layout.
@@ -204,16 +189,21 @@ func (r *round) move(m move, goal ring.Resize) error {
 	if !r.readTime() {
 		return noLeader(0)
 	}
-	err := r.runEverywhere(m.span, func(int) []kv.Op {
-		return []kv.Op{m.keys.Op(kv.ExportRange, m.count, 2*r.mover.limit)}
-	})
+	export := []kv.Op{m.keys.Op(kv.ExportRange, m.count, 2*r.mover.limit)}
+	if r.mover.pace.holdsWriters() {
+		r.ctx.Mark(markWritersHeld)
+		export = append(export, m.backlog.Op(kv.ExportRange, m.count, 0)) // a step locks its last range
+	}
+	err := r.runEverywhere(m.span, func(int) []kv.Op { return export })
 	if err != nil {
 		return err
 	}
 	var passed uint64
+	work := 0
 	for _, s := range r.used {
 		m.endBefore(s.results[1].Next) // the range has grown since it was measured
 		passed += uint64(s.results[1].Number)
+		work += r.workOf(int(s.results[1].Number), len(s.results[1].Value))
 	}
 	imports, err := r.distribute(m)
 	if err != nil {
@@ -236,7 +226,7 @@ func (r *round) move(m move, goal ring.Resize) error {
 		r.mover.long.forgetCopies()
 		return err
 	}
-	return r.commitLayout(layout)
+	return r.commitLayout(layout, work)
 }
 
 // distribute returns the encoded keys that each partition gains. It adjusts the size of the next range.
@@ -250,8 +240,11 @@ func (r *round) distribute(m move) (imports [][]byte, err error) {
 	for p := range m.count {
 		imports[p] = field.MakeLong(exported / m.count)
 	}
+	grown := r.scale.Bytes(moveBytes) << r.mover.pace.growth
+	budget := min(grown, r.scale.Bytes(maxMoveBytes))
+	perKey := r.scale.Bytes(keyBytes) * budget / grown
 	for _, s := range r.used {
-		bytes += max(len(s.results[1].Value), r.scale.Bytes(keyBytes)*int(s.results[1].Number))
+		bytes += max(len(s.results[1].Value), perKey*int(s.results[1].Number))
 		for moved := range kv.MovedKeys(s.results[1].Value) {
 			if !m.keys.Holds(moved.Key) {
 				continue
@@ -265,7 +258,6 @@ func (r *round) distribute(m move) (imports [][]byte, err error) {
 			imports[p] = moved.AppendTo(imports[p])
 		}
 	}
-	budget := r.scale.Bytes(moveBytes)
 	fitting := r.mover.limit * budget / max(bytes, 1)
 	r.mover.limit = max(min(fitting, 2*r.mover.limit, budget), 1)
 	return imports, nil
@@ -301,7 +293,7 @@ func (r *round) runEverywhere(span int, opsOf func(partition int) []kv.Op) error
 }
 
 // commitLayout decides the round of a move.
-func (r *round) commitLayout(l ring.Layout) error {
+func (r *round) commitLayout(l ring.Layout, work int) error {
 	d, _ := r.decision()
 	q := r.submit(0, d.Op())
 	r.deciding = true
@@ -318,8 +310,9 @@ func (r *round) commitLayout(l ring.Layout) error {
 	r.ctx.Mark(markMoved)
 	r.noteCommitted(d)
 	r.layout = l
+	r.mover.pace.noteMove(work, r.ctx.Now()-r.began)
 	if !l.Changing() {
-		r.mover.limit = 0 // the next change may take keys from more partitions
+		r.mover.limit, r.mover.pace = 0, pace{} // the next change may take keys from more partitions
 	}
 	return nil
 }

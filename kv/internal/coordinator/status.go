@@ -16,7 +16,7 @@ func (a *Actor) status() wire.CoordinatorStatus {
 		s.Layout = a.layout
 	}
 	if a.router != nil && a.mover.goal == a.router.Map().Resize {
-		s.KeysPerSecond, s.Paused = a.mover.rate, a.mover.paused
+		s.KeysPerSecond, s.Paused = a.mover.pace.rate, a.mover.paused
 	}
 	s.BusyPercent = a.load.percent(a.ctx.Now())
 	if a.round != nil {

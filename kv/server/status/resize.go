@@ -4,7 +4,9 @@ import (
 	"fmt"
 	"math"
 
+	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -30,10 +32,11 @@ type Resize struct {
 	// Automatic is set if the cluster grows by itself, and Reversal if keys return from an unfinished change.
 	Automatic bool `json:"automatic,omitempty"`
 	Reversal  bool `json:"reversal,omitempty"`
-	// Keys is the number of keys in the cluster, and KeysLeft about how many of them the change has yet to place.
+	// Keys is the number of keys in the cluster, and KeysLeft how many of them the change has yet to place.
 	Keys     uint64 `json:"keys"`
 	KeysLeft uint64 `json:"keysLeft"`
-	// KeysPerSecond is the recent rate, and Left the time that the change needs at that rate. Both are zero if unknown.
+	// KeysPerSecond is the recent rate at which KeysLeft falls, and Left the time that the change needs at that rate. Both
+	// are zero if the rate is unknown, or if clients add keys as fast as the change places them.
 	KeysPerSecond uint64  `json:"keysPerSecond"`
 	Left          Seconds `json:"secondsLeft,omitempty"`
 }
@@ -45,9 +48,9 @@ func (v View) ActiveResize() *Resize {
 	}
 	z := &Resize{
 		From: v.Resize.From, To: v.Resize.Partitions, State: ResizePreparing,
-		Automatic: v.AutoGrow, Reversal: v.Reversing(), Keys: v.keyCount(),
+		Automatic: v.AutoGrow, Reversal: v.Reversing(),
 	}
-	z.KeysLeft = keysLeft(v.newestLayout(), z.To, z.Keys)
+	z.Keys, z.KeysLeft = v.countKeys(z.To)
 	if v.Resize.Epoch == 0 {
 		if z.Reason = v.whyResizeWaits(); z.Reason != "" {
 			z.State = ResizeWaiting
@@ -65,18 +68,25 @@ func (v View) ActiveResize() *Resize {
 	return z
 }
 
-// keyCount adds up the keys of each partition's most advanced replica, so that it needs no leaders.
-func (v View) keyCount() (total uint64) {
+// countKeys returns the number of all keys, and of the keys that are not yet placed by the count goal. It reads each
+// partition's most advanced replica, so that it needs no leaders.
+func (v View) countKeys(goal int) (keys, left uint64) {
+	var placed uint64
 	for p := range v.Span() {
-		var applied, keys uint64
+		var applied uint64
+		var newest message.Summary
 		for _, id := range v.Holders(p) {
 			if s, running := v.Answers[id].Replica(p); running && uint64(s.Raft.Delivered) >= applied {
-				applied, keys = uint64(s.Raft.Delivered), s.Summary.Items
+				applied, newest = uint64(s.Raft.Delivered), s.Summary
 			}
 		}
-		total += keys
+		keys, placed = keys+newest.Items, placed+newest.Placed
 	}
-	return total
+	l := v.newestLayout()
+	if v.Level < kv.AvailabilityLevel { // earlier releases do not count
+		placed = l.Passed
+	}
+	return keys, keysLeft(l, goal, keys, min(placed, keys))
 }
 
 // newestLayout returns the newest layout that the map or any coordinator has.
@@ -90,9 +100,8 @@ func (v View) newestLayout() ring.Layout {
 	return newest
 }
 
-// keysLeft returns how many of all keys the layout l does not place by the count goal.
-func keysLeft(l ring.Layout, goal int, keys uint64) uint64 {
-	passed := min(l.Passed, keys)
+// keysLeft returns how many of all keys the layout l does not place by the count goal, if its range holds passed keys.
+func keysLeft(l ring.Layout, goal int, keys, passed uint64) uint64 {
 	switch goal {
 	case l.Next:
 		return keys - passed

@@ -1,0 +1,104 @@
+package coordinator
+
+import "time"
+
+// A change of the partition count normally leaves most of the time to clients. But clients may add data in front of it
+// faster than it advances, as they do with keys in rising order. The change then rests less and moves more in each round.
+// If that is not enough, each round also locks all keys that have yet to move, which slows their writers down.
+
+const (
+	// moveBytes is about how much one round moves, and maxMoveBytes is how much it moves at most when it has to gain.
+	moveBytes, maxMoveBytes = 2 << 20, 32 << 20
+	// keyBytes is the least that a key counts on average, because a round of many small keys is slow.
+	keyBytes = 1536
+	// moveInterval is the time from one move to the next beyond which the mover shortens its rest.
+	moveInterval = 150 * time.Millisecond
+	maxRest      = time.Second
+
+	// paceWindow is the shortest time over which progress is judged.
+	paceWindow = time.Second
+	// maxHurry is how often the rest is halved before writers are held back, and maxGrowth how often rounds are doubled.
+	maxHurry, maxGrowth = 3, 8
+	// Rounds grow while they take less than briefMove, or hold writers back. The latter should not exceed longMove.
+	briefMove, longMove = 250 * time.Millisecond, time.Second
+)
+
+// A backlog is what a change has yet to pass.
+type backlog struct {
+	keys int
+	work int // the memory of those keys, and keyBytes for each
+}
+
+// A pace decides how hard a change works. It makes the backlog fall by at least a quarter of the work that is done.
+type pace struct {
+	hurry  int // the rest is halved this often
+	growth int // rounds are doubled this often
+	// debt is the work by which the backlog has to fall beyond that quarter before writers are no longer held back.
+	debt int
+	rate uint64 // at which the keys of the backlog have recently become fewer, per second
+
+	// The current window.
+	open    bool
+	began   time.Duration
+	before  backlog
+	done    int // work
+	slowest time.Duration
+}
+
+// holdsWriters reports whether rounds lock the whole backlog.
+func (p *pace) holdsWriters() bool { return p.debt > 0 }
+
+// noteMove is told each round that has been committed.
+func (p *pace) noteMove(work int, took time.Duration) {
+	p.done += work
+	p.slowest = max(p.slowest, took)
+}
+
+// noteBacklog is told the backlog before each round.
+func (p *pace) noteBacklog(now time.Duration, b backlog) {
+	if p.open && (now-p.began < paceWindow || p.done == 0) {
+		return
+	}
+	if p.open {
+		p.adjust(p.before.work - b.work)
+		p.measureRate(p.before.keys-b.keys, now-p.began)
+	}
+	p.open, p.began, p.before, p.done, p.slowest = true, now, b, 0, 0
+}
+
+// adjust ends a window in which the backlog has fallen by gain.
+func (p *pace) adjust(gain int) {
+	shortfall, held := p.done/4-gain, p.holdsWriters()
+	if held || p.hurry == maxHurry {
+		p.debt = max(p.debt+shortfall, 0)
+	}
+	switch {
+	case shortfall > 0:
+		p.hurry = min(p.hurry+1, maxHurry)
+		if held || p.slowest < briefMove {
+			p.growth = min(p.growth+1, maxGrowth)
+		}
+	case 4*gain <= 3*p.done: // half the speed might not be enough
+	case !held:
+		p.hurry, p.growth = max(p.hurry-1, 0), max(p.growth-1, 0)
+	case p.slowest > longMove:
+		p.growth = max(p.growth-1, 0)
+	}
+}
+
+func (p *pace) measureRate(gainedKeys int, elapsed time.Duration) {
+	rate := uint64(float64(max(gainedKeys, 0)) / elapsed.Seconds())
+	if rate > 0 && p.rate > 0 {
+		rate = (rate + p.rate) / 2
+	}
+	p.rate = rate
+}
+
+// restAfter returns how long the mover rests after a move. Other rounds wait for each move, so they get two thirds of the
+// time. Other commands only compete with it, so they get half, or less if the change would become too slow.
+func (p *pace) restAfter(move time.Duration, othersRan bool) time.Duration {
+	if othersRan {
+		return min(2*move, maxRest) >> p.hurry
+	}
+	return min(max(moveInterval-move, move/16), move, maxRest) >> p.hurry
+}

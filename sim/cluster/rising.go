@@ -1,0 +1,62 @@
+package cluster
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/router"
+)
+
+const (
+	// risingBatch is the most new keys that are written in risingPause, if the workload's share is 1.
+	risingBatch = 40
+	risingPause = 20 * time.Millisecond
+	// risingWindow is how many batches may be unanswered.
+	risingWindow = 3
+)
+
+// startRisingWriter writes new keys with a TTL, in one or several rising series. A change of the partition count has to
+// overtake them, so the writer continues after healing for as long as a change lasts.
+func (r *run) startRisingWriter() {
+	if r.plan.Work.Rising == 0 || !r.elastic() {
+		return
+	}
+	chance := r.world.Stream("rising keys")
+	batch, series := 1+chance.IntN(1+int(r.plan.Work.Rising*risingBatch)), 1+chance.IntN(3)
+	written := 0
+	// Each slot is busy until its batch is answered, or until a crash of its client must have lost the batch.
+	var busyUntil [risingWindow]time.Duration
+	write := func(slot int) {
+		calls, unanswered := make([]*router.Call, batch), batch
+		done := func(*router.Call) {
+			unanswered--
+			if unanswered == 0 {
+				busyUntil[slot] = 0
+			}
+		}
+		for i := range calls {
+			written++
+			key := fmt.Appendf(nil, "rising-%d-%08d", written%series, written)
+			op := kv.Op{Kind: kv.PutExpiring, Key: key, Value: []byte("x"), TTL: longestWatchedTTL}
+			calls[i] = &router.Call{Ops: []kv.Op{op}, Timeout: usualTimeout, Done: done}
+		}
+		r.pushes.expiring++
+		busyUntil[slot] = r.world.Now() + 2*usualTimeout
+		r.submitAnywhere(chance, calls...)
+	}
+	var turn func()
+	turn = func() {
+		if r.world.Now() >= r.plan.Duration && !r.newestMap().Resizing() {
+			return
+		}
+		for slot, until := range busyUntil {
+			if r.world.Now() >= until && r.allPartitionsHave(kv.TypesLevel) {
+				write(slot)
+				break
+			}
+		}
+		r.world.After(risingPause, turn)
+	}
+	turn()
+}
