@@ -2,6 +2,7 @@ name: changing-users
 claim: Nodes that restart or join serve only with current users, and every node gets every change.
 duration: 20s
 cluster: {nodes: 3..6, partitions: 1..2, replication: 3}
+init: true
 elastic: {start: members, grace: 6s, spare: 3}
 workload: {clients: 1, keys: 4, pause: 300ms, reads: 0.4}
 network: {latency: 2ms, loss: 0.03, duplicate: 0.1, reorder: 0.05, late: 4s}

@@ -3,6 +3,7 @@ claim: A change of the partition count loses nothing when memory and disks are f
 duration: 12s
 swarm: true
 cluster: {nodes: 3..4, partitions: 1..4, replication: 2..3}
+init: true
 elastic: {start: members, grace: 5s}
 workload: {clients: 3, keys: 4..10, pause: 50ms, reads: 0.25, together: 0.2, types: 0.3, expiring: 0.15, databases: 0.1, spanning: 0.15, transfers: 0.15, notifications: 0.15, backups: 1}
 network: {latency: 1ms, loss: 0.01, duplicate: 0.05}

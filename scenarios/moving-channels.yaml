@@ -2,6 +2,7 @@ name: moving-channels
 claim: While the partition count changes, subscribers miss no message and caches are invalidated, or their connections are closed.
 duration: 12s
 cluster: {nodes: 3..5, partitions: 1..4, replication: 3}
+init: true
 elastic: {start: members, grace: 5s}
 workload: {clients: 2, keys: 3, pause: 100ms, reads: 0.4, ahead: 2, publishing: 0.8, tracking: 0.8}
 network: {latency: 2ms, loss: 0.02, duplicate: 0.05, reorder: 0.1, tail: 0.005}

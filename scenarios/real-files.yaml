@@ -3,6 +3,7 @@ claim: Nodes that use real files keep all acknowledged data when crashes damage 
 duration: 15s
 swarm: true
 cluster: {nodes: 1..4, partitions: 1..2, replication: 1..4}
+init: true
 workload: {clients: 2..4, keys: 4..10, pause: 20ms, reads: 0.3}
 network: {latency: 1ms}
 disk: {sync: 3ms, torn: 0.5, real: 1}

@@ -3,6 +3,7 @@ claim: A former leader with a longer log discards its conflicting entries when i
 duration: 30s
 swarm: true
 cluster: {nodes: 3..5, partitions: 1..2, replication: 3..5}
+init: true
 workload: {clients: 10..20, keys: 40..60, pause: 100ms, reads: 0.1}
 network: {latency: 3ms, loss: 0.01, duplicate: 0.03, reorder: 0.1, tail: 0.02}
 disk: {sync: 2ms, torn: 0.5}

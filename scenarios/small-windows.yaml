@@ -3,6 +3,7 @@ claim: Constant log compaction, journal compaction and snapshot transfers lose n
 duration: 30s
 swarm: true
 cluster: {nodes: 3..5, partitions: 1..3, replication: 3..5}
+init: true
 workload: {clients: 3..6, keys: 3..12, pause: 10ms, reads: 0.2}
 network: {latency: 2ms, loss: 0.03, duplicate: 0.03, reorder: 0.1, tail: 0.005}
 disk: {sync: 1ms, torn: 0.5}

@@ -3,6 +3,7 @@ claim: Slow nodes, high latency, limited bandwidth and very old packets cause de
 duration: 30s
 swarm: true
 cluster: {nodes: 2..7, partitions: 1..3, replication: 2..7}
+init: true
 workload: {clients: 2..6, keys: 3..9, pause: 10ms, reads: 0.5}
 network: {latency: 2ms, loss: 0.02, duplicate: 0.1, reorder: 0.1, tail: 0.005, late: 8s, lanes: 0.3}
 disk: {sync: 1ms, torn: 0.5}

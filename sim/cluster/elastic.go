@@ -76,9 +76,11 @@ func (r *run) found(members []ring.Member) (ring.Map, error) {
 		members[i].Address = r.newAddress()
 		r.fleet.addresses[n], r.fleet.static[n] = members[i].Address, p.Elastic.Start == plan.FromStatic
 	}
-	return directory.FirstMap(1, "simulated", members, p.Cluster.Partitions, ring.Settings{
+	first, err := directory.FirstMap(1, "simulated", members, p.Cluster.Partitions, ring.Settings{
 		Replicas: p.Cluster.Replication, Grace: p.Elastic.Grace, ElectionTimeout: electionTimeout,
 	})
+	first.AutoGrow = p.Cluster.Auto
+	return first, err
 }
 
 func (r *run) newAddress() string {

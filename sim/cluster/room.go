@@ -73,7 +73,7 @@ const (
 // that the others wait, and they must follow when the values are deleted.
 func (r *run) checkMovesFit() {
 	value := make([]byte, r.plan.Limits.Memory/2/r.partitions())
-	if len(value) < minDrillValue {
+	if len(value) < minDrillValue || r.plan.Cluster.Auto { // one more server would change an automatic partition count
 		return
 	}
 	r.clearStores(check.MovesFit)

@@ -28,6 +28,10 @@ func Draw(s Scenario, seed sim.Seed) Plan {
 	}
 	d.drawLanes()
 	d.drawSizes(s)
+	if s.drawsInit(seed) {
+		d.useInitCluster(s)
+		s.Elastic = s.initElastic()
+	}
 	d.drawElastic(s.Elastic)
 	d.plan.Work = s.Workload.work()
 	d.plan.Work.Clients, d.plan.Work.Keys = d.size("clients", s.Workload.Clients), d.size("keys", s.Workload.Keys)
@@ -241,7 +245,7 @@ func (d *drawing) leavesOut(s Scenario, fault int) bool {
 	kind := s.Faults[fault].Kind
 	return (d.plan.Servers() == 1 && kind.needsPeers()) ||
 		(s.Swarm && kind != ChangePartitions && d.seed.Stream("swarm fault", uint64(fault)).Chance(0.5)) ||
-		d.mustSpare(kind) || (kind == DriftClock && d.drift == 0)
+		d.mustSpare(kind) || (kind == DriftClock && d.drift == 0) || (kind == ChangeMembers && d.plan.Elastic.Enabled())
 }
 
 // mustSpare reports whether a fault is left out of a plan because it would take more
@@ -447,7 +451,7 @@ func (s Scenario) join(seed sim.Seed) Scenario {
 
 	whole := parts[0]
 	whole.Name, whole.Claim, whole.Duration = s.Name, s.Claim, s.Duration
-	whole.NodesOverride, whole.Without = s.NodesOverride, s.Without
+	whole.NodesOverride, whole.Without, whole.Init = s.NodesOverride, s.Without, s.Init
 	whole.Faults, whole.Lasting = nil, Period{}
 	names := make([]string, len(parts))
 	for i, p := range parts {

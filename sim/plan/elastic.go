@@ -52,14 +52,14 @@ const (
 // Servers returns how many servers a plan has, with those that faults may add.
 func (p Plan) Servers() int { return p.Cluster.Nodes + p.Elastic.Spare }
 
-// Resizes reports whether the plan asks for another partition count.
+// Resizes reports whether the plan asks for another partition count, or the cluster may choose one.
 func (p Plan) Resizes() bool {
-	return slices.ContainsFunc(p.Strikes, func(s Strike) bool { return s.Kind == ChangePartitions })
+	return p.automaticCount() > p.Cluster.Partitions || slices.ContainsFunc(p.Strikes, func(s Strike) bool { return s.Kind == ChangePartitions })
 }
 
-// MostPartitions returns the highest partition count that the cluster starts with or is asked for.
+// MostPartitions returns the highest partition count that the cluster starts with, is asked for, or may choose.
 func (p Plan) MostPartitions() int {
-	most := p.Cluster.Partitions
+	most := max(p.Cluster.Partitions, p.automaticCount())
 	for _, s := range p.Strikes {
 		most = max(most, s.Partitions)
 	}

@@ -21,7 +21,10 @@ type Scenario struct {
 	// Swarm lets each seed leave out each of the faults, the network's and the disks'
 	// among them, with even odds: a run with everything turned on hides the bugs that
 	// need something turned off.
-	Swarm    bool        `yaml:"swarm"`
+	Swarm bool `yaml:"swarm"`
+	// Init gives two of every five seeds the cluster that `understudy init` creates with three nodes, instead of the
+	// cluster that Cluster and Elastic describe.
+	Init     bool        `yaml:"init"`
 	Cluster  ClusterSize `yaml:"cluster"`
 	Elastic  Elastic     `yaml:"elastic"`
 	Workload Workload    `yaml:"workload"`

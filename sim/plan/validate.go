@@ -64,6 +64,7 @@ func (s Scenario) Validate() error {
 	}
 	return cmp.Or(
 		s.validateRanges(),
+		s.validateInit(),
 		s.Elastic.validate(append(slices.Clip(starts), FromAny, FromIncomplete)),
 		s.Elastic.validateDrills("drills", s.Drills...),
 		validateSizes(s.Sizes),
@@ -86,9 +87,9 @@ func (s Scenario) validateJoin() error {
 	if s.Join.Min < 1 || s.Join.Max > most {
 		return badField("join", "must be in the range 1..%d, not %d..%d", most, s.Join.Min, s.Join.Max)
 	}
-	own := Scenario{Name: s.Name, Claim: s.Claim, Duration: s.Duration, Join: s.Join, Without: s.Without}
+	own := Scenario{Name: s.Name, Claim: s.Claim, Duration: s.Duration, Join: s.Join, Init: s.Init, Without: s.Without}
 	if !reflect.DeepEqual(s, own) {
-		return badField("join", "can be combined only with name, claim, duration and without; all other fields come from the joined scenarios")
+		return badField("join", "can be combined only with name, claim, duration, init and without; all other fields come from the joined scenarios")
 	}
 	return cmp.Or(validateDuration(s.Duration), s.validateFaults())
 }
@@ -306,6 +307,7 @@ func (p Plan) Validate() error {
 	return cmp.Or(
 		p.validateNumbers(),
 		p.Elastic.validate(starts),
+		p.validateAuto(),
 		p.Elastic.validateDrills("drill", p.Drill),
 		validateLimits(p.Limits),
 		validateDuration(p.Duration),

@@ -30,7 +30,10 @@ func (s *shrinker) end() {
 // until returns the plan of a run that ends at a time. Faults that would strike after it
 // go.
 func until(p plan.Plan, end time.Duration) plan.Plan {
-	p.Duration = end
+	p.Duration, p.Lasting.To = end, min(p.Lasting.To, end)
+	if p.Lasting.From >= end {
+		p.Lasting, p.Absent = plan.Period{}, nil
+	}
 	if after := slices.IndexFunc(p.Strikes, func(f plan.Strike) bool { return f.At >= end }); after >= 0 {
 		p.Strikes = p.Strikes[:after]
 	}
@@ -39,7 +42,7 @@ func until(p plan.Plan, end time.Duration) plan.Plan {
 
 // since returns the plan of a run that begins at a time. Faults before it go.
 func since(p plan.Plan, begin time.Duration) plan.Plan {
-	p.Duration -= begin
+	p.Duration, p.Lasting = p.Duration-begin, periodSooner(p.Lasting, 0, begin)
 	var strikes []plan.Strike
 	for _, f := range p.Strikes {
 		if f.At -= begin; f.At >= 0 {
@@ -73,12 +76,20 @@ func (s *shrinker) gaps() {
 
 // sooner lets a fault, and all that comes after it, come sooner.
 func sooner(p plan.Plan, first int, by time.Duration) plan.Plan {
-	p.Duration -= by
+	p.Duration, p.Lasting = p.Duration-by, periodSooner(p.Lasting, p.Strikes[first].At, by)
 	p.Strikes = slices.Clone(p.Strikes)
 	for i := first; i < len(p.Strikes); i++ {
 		p.Strikes[i].At -= by
 	}
 	return p
+}
+
+// periodSooner lets a lasting period come sooner, if it begins after a time.
+func periodSooner(p plan.Period, after, by time.Duration) plan.Period {
+	if p.From <= after {
+		return p
+	}
+	return plan.Period{From: p.From - by, To: p.To - by}
 }
 
 // clients leaves out the operations of whole lanes, and then clients behind the last
