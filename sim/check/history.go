@@ -31,6 +31,7 @@ type History struct {
 	KeysMove bool
 
 	layout    ring.Layout // zero until keys have moved
+	layouts   []layoutChange
 	calls     []*call
 	clock     int64
 	processes int // numbers given so far
@@ -55,6 +56,8 @@ type call struct {
 	keysMove  bool     // see History.KeysMove
 	keys      []string // all of the domain, sorted, if that may have several
 	during    span     // holds the time that the store had for it
+
+	keptVersions []bool // for each operation; see [History.markKeptVersions]
 }
 
 func (c *call) answered() bool { return c.returned != 0 }
@@ -83,7 +86,7 @@ func (p *Process) Invoke(now time.Duration, ops ...kv.Op) {
 
 // Moved is told each new layout. The calls that have no answer yet may run under it.
 func (h *History) Moved(layout ring.Layout) {
-	h.layout = layout
+	h.layout, h.layouts = layout, append(h.layouts, layoutChange{h.clock, layout})
 	for _, c := range h.calls {
 		c.spans = c.spans && (c.answered() || spans(c.ops, layout))
 	}
@@ -213,6 +216,9 @@ func (j HistoryResult) Visualize(w io.Writer, annotations []Annotation) error {
 // operations returns the history in Porcupine's form, in which a call is both input and output. It
 // leaves out calls that failed for certain, and reads without an answer, which constrain nothing.
 func (h *History) operations(clockError time.Duration) []porcupine.Operation {
+	if h.KeysMove {
+		h.markKeptVersions()
+	}
 	list := make([]porcupine.Operation, 0, len(h.calls))
 	for _, c := range h.calls {
 		if c.failed || (!c.answered() && !c.writes()) {

@@ -27,6 +27,8 @@ type Messages struct {
 
 	// See notifications.go.
 	keyEvents map[string][]string
+	flushed   map[string]bool // keys that were written before a flush
+	expired   map[string]bool // keys whose expiry some watcher has received
 }
 
 // ranDry is a step of a round. Its messages are published if it is committed.
@@ -49,6 +51,7 @@ func NewMessages(now func() time.Duration, report func(Violation)) *Messages {
 	return &Messages{
 		now: now, report: report, logs: map[Group][]*published{}, byPayload: map[string]*published{}, steps: map[Group]ranDry{},
 		placed: map[string]placed{}, readings: map[string][]reading{}, keyEvents: map[string][]string{},
+		flushed: map[string]bool{}, expired: map[string]bool{},
 	}
 }
 

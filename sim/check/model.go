@@ -133,7 +133,7 @@ func (c *call) applyFrom(i int, s cells, after *states) {
 		}
 	default:
 		at := c.cellOf(cellName(op.DB, string(op.Key)))
-		if key := s.at(at); answer != nil && c.versionMayRise(op) && key.version != 0 && answer.Version > key.version {
+		if key := s.at(at); answer != nil && c.versionMayRise(i) && key.version != 0 && answer.Version > key.version {
 			key.version = answer.Version
 			s = s.with(at, key)
 		}
@@ -149,10 +149,6 @@ func (c *call) applyFrom(i int, s cells, after *states) {
 		}
 	}
 }
-
-// versionMayRise reports whether the key of an operation may have a higher version than its last write gave it. A key
-// that moves gets at least the version of the last swap in its new partition. Clients never swap database 0.
-func (c *call) versionMayRise(op *kv.Op) bool { return c.keysMove && op.DB != 0 }
 
 // changedWatch returns the first operation whose key has changed since it was watched, or the number of all.
 // Such operations stand before the writes of their transaction.
@@ -176,7 +172,7 @@ func (c *call) mayAbort(changed int) bool {
 	case by < 0 || by > changed || slices.ContainsFunc(c.results[by+1:], hasResult):
 		return false
 	case c.results[by].Code == kv.Mismatch:
-		return by == changed || (c.ops[by].Version == 0 && c.ops[by].Since != 0) || c.versionMayRise(&c.ops[by])
+		return by == changed || (c.ops[by].Version == 0 && c.ops[by].Since != 0) || c.versionMayRise(by)
 	}
 	return c.mayBeRefusal(&c.results[by]) || undoneWith(&c.ops[by], c.results[by].Code)
 }

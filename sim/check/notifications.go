@@ -14,6 +14,10 @@ const WatchedPrefix = "watched-"
 
 // noteKeyEvents is told each operation that has taken effect. For a script, that is the command that it calls.
 func (m *Messages) noteKeyEvents(op kv.Op, result kv.Result) {
+	if op.Kind == kv.Clear && (!op.OnlyDB || op.DB == 0) {
+		m.noteFlush()
+		return
+	}
 	key := string(op.Key)
 	if !strings.HasPrefix(key, WatchedPrefix) {
 		return
@@ -32,6 +36,13 @@ func (m *Messages) noteKeyEvents(op kv.Op, result kv.Result) {
 		events = []string{"del"}
 	}
 	m.keyEvents[key] = append(m.keyEvents[key], events...)
+}
+
+// noteFlush records the keys that a flush may have removed before they expired. As in Redis, a flush has no event.
+func (m *Messages) noteFlush() {
+	for key := range m.keyEvents { // any order: each key by itself
+		m.flushed[key] = true
+	}
 }
 
 // A KeyWatcher is one subscription to the events of all watched keys, from its confirmation on.
@@ -75,6 +86,9 @@ func (w *KeyWatcher) Received(key, event string) {
 		return
 	}
 	w.next[key] = next
+	if event == "expired" {
+		w.messages.expired[key] = true
+	}
 }
 
 func (w *KeyWatcher) owed(key string) []string {
@@ -89,8 +103,8 @@ func (w *KeyWatcher) Missing() error {
 	}
 	slices.Sort(keys)
 	for _, key := range keys {
-		// As in Redis, a flush has no event, so its keys never expire.
-		if owed := w.owed(key); len(owed) > 0 && (owed[0] != "expired" || w.messages.flushes == 0) {
+		neverExpired := w.messages.flushed[key] && !w.messages.expired[key]
+		if owed := w.owed(key); len(owed) > 0 && (owed[0] != "expired" || !neverExpired) {
 			return fmt.Errorf("%s has not received %q of %q", w.name, owed, key)
 		}
 	}

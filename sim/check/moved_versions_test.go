@@ -1,0 +1,58 @@
+package check_test
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/ring"
+	"github.com/understudy-kv/understudy/sim/check"
+)
+
+// A transaction fails although nobody has written the key that it watched. Only a move after a swap explains that.
+func TestWatchFailsOnlyAfterSwapAndMove(t *testing.T) {
+	db, split := check.Databases[1], ring.Layout{Number: 1, Count: 2}
+	keyIn := func(partition int) []byte {
+		key := []byte("{t}")
+		for split.Locate(key) != partition {
+			key = append([]byte("{t"), key[1:]...)
+		}
+		return key
+	}
+	for _, c := range []struct {
+		steps     string
+		partition int // of the key after the move
+		want      check.Verdict
+	}{
+		{"swap put watch move", 1, check.Pass},
+		{"swap put watch", 1, check.Violated},
+		{"put watch move", 1, check.Violated},
+		{"swap put watch move", 0, check.Violated},
+		{"swap put move watch", 1, check.Violated},
+		{"move swap put watch", 1, check.Violated},
+	} {
+		h, key := &check.History{KeysMove: true, Partitions: 1}, keyIn(c.partition)
+		p := h.NewProcess()
+		for step := range strings.FieldsSeq(c.steps) {
+			switch step {
+			case "swap":
+				p.Invoke(0, kv.Op{Kind: kv.Swap, Key: key, DB: db, OtherDB: check.Databases[2]})
+				p.Answer(0, done)
+			case "put":
+				p.Invoke(0, kv.Op{Kind: kv.Put, Key: key, DB: db, Value: []byte("v")})
+				p.Answer(0, kv.Result{Code: kv.OK, Version: 7})
+			case "watch":
+				p.Invoke(0, kv.Op{Kind: kv.Get, Key: key, DB: db})
+				p.Answer(0, kv.Result{Code: kv.OK, Version: 7, Value: []byte("v")})
+			case "move":
+				h.Moved(split)
+			}
+		}
+		p.Invoke(0, kv.Op{Kind: kv.Begin, Key: key}, kv.Op{Kind: kv.Require, Key: key, DB: db, Version: 7})
+		p.Answer(0, kv.Result{Code: kv.Aborted}, kv.Result{Code: kv.Mismatch})
+		if got := h.Check(time.Minute).Verdict; got != c.want {
+			t.Errorf("%s, with a key of partition %d: got %v, want %v", c.steps, c.partition, got, c.want)
+		}
+	}
+}
