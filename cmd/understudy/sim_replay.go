@@ -172,6 +172,7 @@ func printReport(out io.Writer, r cluster.Report) {
 	}
 	fmt.Fprintf(out, "operations: %d answered, %d failed, %d unknown; %d entries committed in %d terms\n",
 		r.Answered, r.Failed, r.Unknown, r.Decided, r.Terms)
+	fmt.Fprintf(out, "longest pause: %v\n", r.Pauses)
 	for _, v := range r.Violations {
 		fmt.Fprintf(out, "violation: %v\n", v)
 	}

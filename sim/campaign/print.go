@@ -71,6 +71,7 @@ func (s *Summary) printTotals(out io.Writer) {
 	fmt.Fprintf(w, "simulated\t%v in %.1fs: %.0f times real time\n", seconds(s.Simulated), s.Real, s.SpeedUp)
 	fmt.Fprintf(w, "events\t%d\n", s.Events)
 	fmt.Fprintf(w, "operations\t%d answered, %d failed, %d unknown\n", s.Answered, s.Failed, s.Unknown)
+	fmt.Fprintf(w, "longest pause\t%s\n", s.longestPause())
 	fmt.Fprintf(w, "committed\t%d entries in %d terms\n", s.Decided, s.Terms)
 	fmt.Fprintf(w, "faults\t%s\n", s.faults())
 	if len(s.NeverStruck) > 0 {
@@ -78,6 +79,15 @@ func (s *Summary) printTotals(out io.Writer) {
 	}
 	s.printReached(w)
 	fmt.Fprintf(w, "fingerprint\t%s\n", s.Fingerprint)
+}
+
+// longestPause describes the pauses of the clients, and names the run that came closest to breaking the guarantee.
+func (s *Summary) longestPause() string {
+	text := fmt.Sprintf("%v under any faults", s.pauses.Longest.Round(time.Millisecond))
+	if pause := s.pauses.WithMajority; pause > 0 {
+		text += fmt.Sprintf(",\n\t%v with a healthy majority (%s seed %d)", pause.Round(time.Millisecond), s.Scenarios[s.paused.Scenario].Scenario, s.paused.Seed)
+	}
+	return text
 }
 
 // unfinished says how much was not run, and why.

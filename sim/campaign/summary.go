@@ -69,10 +69,15 @@ type Totals struct {
 	Unknown     int            `json:"operationsUnknown"`
 	Decided     int            `json:"entriesDecided"`
 	Terms       int            `json:"terms"`
-	Faults      map[string]int `json:"faults"`
-	Marks       Marks          `json:"marks"`
-	faultNames  []string       // in the order first seen
-	traces      hash.Hash64
+	// LongestPause and LongestPauseWithMajority are the [cluster.Pauses] of all runs.
+	LongestPause             float64        `json:"longestPauseSeconds"`
+	LongestPauseWithMajority float64        `json:"longestPauseWithMajoritySeconds"`
+	Faults                   map[string]int `json:"faults"`
+	Marks                    Marks          `json:"marks"`
+	faultNames               []string       // in the order first seen
+	traces                   hash.Hash64
+	pauses                   cluster.Pauses
+	paused                   Run // the run with the longest pause beside a healthy majority
 }
 
 func newTotals() Totals {
@@ -95,6 +100,7 @@ func (t *Totals) add(o Outcome) {
 	t.Unknown += r.Unknown
 	t.Decided += r.Decided
 	t.Terms += r.Terms
+	t.addPauses(o)
 	t.Marks.add(r)
 	for _, f := range r.Faults {
 		if !slices.Contains(t.faultNames, f.Name) {
@@ -102,6 +108,15 @@ func (t *Totals) add(o Outcome) {
 		}
 		t.Faults[f.Name] += f.Count
 	}
+}
+
+func (t *Totals) addPauses(o Outcome) {
+	p := o.Report.Pauses
+	if p.WithMajority > t.pauses.WithMajority {
+		t.pauses.WithMajority, t.paused = p.WithMajority, o.Run
+	}
+	t.pauses.Longest = max(t.pauses.Longest, p.Longest)
+	t.LongestPause, t.LongestPauseWithMajority = t.pauses.Longest.Seconds(), t.pauses.WithMajority.Seconds()
 }
 
 // Operations returns how many operations of clients ended.

@@ -321,6 +321,10 @@ const (
 	// Progress: operations end by their deadline, and a healed cluster accepts writes in every
 	// partition, also while a minority stays away, or while the directory has no majority.
 	Progress = "progress"
+	// Availability: while a minority has lasting faults, every client is served again within 10 s, in each partition
+	// and with each feature of the workload. After that, no call fails or waits for as long as an election takes,
+	// unless the plan makes calls slow; then no client waits for more than 10 s.
+	Availability = "availability"
 	// Convergence: in a healed cluster every member applies everything that is committed,
 	// unless its disk was wiped.
 	Convergence = "convergence"

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/kv/wire"
+	"github.com/understudy-kv/understudy/sim"
 	"github.com/understudy-kv/understudy/sim/check"
 	"github.com/understudy-kv/understudy/sim/network"
 	"github.com/understudy-kv/understudy/sim/plan"
@@ -17,16 +19,24 @@ func (r *run) scheduleLasting() {
 		r.world.At(period.From, func() {
 			if !r.monitor.healed {
 				r.keepAway()
+				r.watchService()
 			}
 		})
-		r.world.At(period.To, r.returnAbsent)
+		r.world.At(period.To, func() {
+			r.endService()
+			r.returnAbsent()
+		})
 	}
 }
 
 // keepAwayAfterHealing begins the absences of a plan that has no lasting period.
 func (r *run) keepAwayAfterHealing() {
-	if !r.plan.Lasting.Enabled() {
-		r.keepAway()
+	if r.plan.Lasting.Enabled() {
+		return
+	}
+	r.keepAway()
+	if !r.isThrottled() { // otherwise see checkServiceWithoutAbsent
+		r.watchService()
 	}
 }
 
@@ -59,18 +69,65 @@ func (r *run) mayNeedAll() bool {
 
 // canSpare reports whether n is a server, and every group can still commit if n also stays away.
 func (r *run) canSpare(n actors.NodeID) bool {
-	present := func(o check.Node) bool { return actors.NodeID(o) != n && slices.Contains(r.core(), actors.NodeID(o)) }
+	healthy := slices.DeleteFunc(r.core(), func(o actors.NodeID) bool { return o == n || r.isStarved(o) })
+	isHealthy := func(o check.Node) bool { return slices.Contains(healthy, actors.NodeID(o)) }
 	for p := range r.groups() {
-		if g := groupAt(p); r.monitor.protocol.AdminPending(g) || !r.monitor.consensus.CanCommit(g, present) {
+		if g := groupAt(p); r.monitor.protocol.AdminPending(g) || !r.monitor.consensus.CanCommit(g, isHealthy) {
 			return false
 		}
 	}
 	return slices.Contains(r.servers, n)
 }
 
+// isStarved reports whether a server lacks committed entries, and its partitions need more than its whole volume. It
+// cannot catch up then, so it is not part of a healthy core.
+func (r *run) isStarved(n actors.NodeID) bool {
+	if !r.mayBeFull(n) || r.neededBytes(n) <= r.volumeOf(n) {
+		return false
+	}
+	for p := range r.groupMap().Owners {
+		g, consensus := groupAt(p), r.monitor.consensus
+		if consensus.Configuration(g).Has(check.Node(n)) && int(consensus.Replica(g, check.Node(n)).Last) < consensus.Committed(g) {
+			return true
+		}
+	}
+	return false
+}
+
+// checkStarvedReport checks that a starved server reports its full disk, because operators could otherwise take it for
+// part of a healthy majority.
+func (r *run) checkStarvedReport() {
+	for _, n := range r.servers {
+		if !r.world.Up(n) || r.absent[n] != nil || !r.isStarved(n) {
+			continue
+		}
+		state := wire.DiskOK
+		r.world.Observe(sim.KindsOf(sim.Sent), func(e *sim.Event) {
+			if status, is := e.Message.(wire.NodeStatus); is && e.Node == n {
+				state = status.Disk.State
+			}
+		})
+		reported := r.eventually(healLimit, func() bool {
+			r.world.Send(actors.Ref{Node: n, Name: wire.Name}, wire.StatusRequest{})
+			return state >= wire.DiskFull || !r.isStarved(n)
+		})
+		if !reported {
+			r.failf(check.DiskLimited, "node %v cannot catch up with data that exceeds its volume, but reports its disk as %v", n, state)
+		}
+	}
+}
+
 // core returns the servers that are not absent.
 func (r *run) core() []actors.NodeID {
 	return slices.DeleteFunc(slices.Clone(r.servers), func(n actors.NodeID) bool { return r.absent[n] != nil })
+}
+
+// reachableServers returns the servers that react to a client. A client needs a timeout of its own to leave the others.
+func (r *run) reachableServers() []actors.NodeID {
+	return slices.DeleteFunc(slices.Clone(r.servers), func(n actors.NodeID) bool {
+		isSilent := func(a plan.Absence) bool { return a.Node == int(n) && a.Kind == plan.Silent }
+		return !r.world.Up(n) || r.world.Paused(n) || (r.absent[n] != nil && slices.ContainsFunc(r.plan.Absent, isSilent))
+	})
 }
 
 // separate injects the fault of an absence, and returns the function that lifts it.

@@ -15,13 +15,6 @@ import (
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 
-// checkProgressWithoutAbsent checks progress without the servers that stay away, if there are any.
-func (r *run) checkProgressWithoutAbsent() {
-	if len(r.absent) > 0 {
-		r.checkProgress()
-	}
-}
-
 // checkQuiescedWithoutAbsent checks that the other servers quiesce without the absent servers, if those are merely
 // down. A node that is cut off keeps asking for votes.
 func (r *run) checkQuiescedWithoutAbsent() {
@@ -47,31 +40,15 @@ func (r *run) checkProgress() {
 		}
 		return r.waitFor(func() bool { return len(writable) == partitions }, limit)
 	}
-	if r.whileCopying(attempt) {
-		return
+	if !r.whileCopying(attempt) {
+		r.failf(check.Progress, "only %d of %d partitions accepted a write within %v of healing", len(writable), partitions, limit)
 	}
-	// A follower cannot catch up with data that does not fit its volume, so a majority then needs the absent servers.
-	explained := len(r.absent) > 0
-	for p := range partitions {
-		explained = explained && (writable[p] || slices.ContainsFunc(r.holdersOf(p), r.isOutgrown))
-	}
-	if explained {
-		r.returnAbsent()
-		r.checkProgress()
-		return
-	}
-	r.failf(check.Progress, "only %d of %d partitions accepted a write within %v of healing", len(writable), partitions, limit)
 }
 
 // holdersOf returns the servers that are members of a partition's group.
 func (r *run) holdersOf(partition int) []actors.NodeID {
 	members := r.monitor.consensus.Configuration(groupAt(partition))
 	return slices.DeleteFunc(slices.Clone(r.servers), func(n actors.NodeID) bool { return !members.Has(check.Node(n)) })
-}
-
-// isOutgrown reports whether a server is present, and the data of its partitions needs more than its whole volume.
-func (r *run) isOutgrown(n actors.NodeID) bool {
-	return r.absent[n] == nil && r.mayBeFull(n) && r.neededBytes(n) > r.volumeOf(n)
 }
 
 // probeAgain is the delay before a failed probe is repeated.

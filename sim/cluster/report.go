@@ -35,6 +35,7 @@ type Report struct {
 	Unknown   int              // operations whose outcome is unknown
 	Decided   int              // committed entries of all groups
 	Terms     int              // terms with a leader, of all groups
+	Pauses    Pauses
 	Faults    []Count
 	Marks     []Count // rare branches that were reached, in the order of [Marks]
 	Stats     sim.Stats
@@ -70,6 +71,7 @@ func (r *run) judge() Report {
 		Answered:  r.outcomes.answered,
 		Failed:    r.outcomes.unavailable,
 		Unknown:   r.outcomes.unknown,
+		Pauses:    r.service.pauses,
 		Stats:     r.world.Stats(),
 		Judgement: r.judgement(),
 		Bands:     r.bands,

@@ -55,6 +55,7 @@ type lane struct {
 	running     []*operation         // in the order of submission
 	until       time.Duration
 	outcomes    *outcomes
+	wait        *wait
 	peek        func(partition int, op kv.Op) kv.Result
 	fail        func(rule, text string)
 }
@@ -138,6 +139,7 @@ func (r *run) newLane(c actors.Ref, number int) *lane {
 		scans:       map[string]kv.Op{},
 		until:       r.plan.Duration,
 		outcomes:    &r.outcomes,
+		wait:        r.service.newLaneWait(c, number),
 		peek:        r.peek,
 		fail:        r.fail,
 	}
@@ -254,6 +256,7 @@ func (l *lane) submit() {
 	}
 	l.joinSessions()
 	l.recordInvocations()
+	l.updateWait()
 	if len(calls) > 0 && !l.tryDirectly(l.running[0]) {
 		l.world.Send(l.client, router.Submit{Calls: calls})
 	}
@@ -416,6 +419,7 @@ func (l *lane) recordInvocations() {
 // done reports a call's outcome to the checks.
 func (l *lane) done(e *operation, c *router.Call) {
 	l.running = slices.DeleteFunc(l.running, func(o *operation) bool { return o == e })
+	l.noteOutcome(e, c)
 	strayed := c.Err == nil && slices.ContainsFunc(c.Results, func(r kv.Result) bool { return r.Code == kv.Elsewhere })
 	if strayed && !e.confined && e.assumes == 0 {
 		l.fail(check.Linearizability, fmt.Sprintf("client %d was refused a key of another partition\nrequest: %v", l.clientNumber(), c))
@@ -523,5 +527,6 @@ func (l *lane) abandon() {
 		l.lose(e)
 	}
 	l.running, l.hasTypes, l.hasKeyspace = nil, false, l.firstLevel >= kv.KeyspaceLevel
+	l.wait.served() // the next process is a new client
 	l.resumeSession()
 }

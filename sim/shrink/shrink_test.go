@@ -22,7 +22,7 @@ func big(t *testing.T) plan.Plan {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.Swarm = false
+	s.Swarm, s.Init = false, false
 	for seed := sim.Seed(1); ; seed++ {
 		p := plan.Draw(s, seed)
 		if p.Cluster.Nodes == 7 && p.Work.Clients > 3 && p.Cluster.Partitions == 4 {

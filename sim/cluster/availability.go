@@ -1,0 +1,236 @@
+package cluster
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/sim/check"
+	"github.com/understudy-kv/understudy/sim/plan"
+)
+
+// While servers are absent, the healthy core must serve every client. The check follows each lane of the workload, and
+// adds callers that use every partition and feature all the time (see callers.go). Each of them has a [wait].
+
+const (
+	// serviceLimit is the guarantee: how soon after a fault each client is served again.
+	serviceLimit = 10 * time.Second
+	// steadyPause is the longest pause after that time, in addition to some round trips. It is shorter than an election,
+	// so the faulty servers must not cause any more elections.
+	steadyPause = 900 * time.Millisecond
+	// steadyRoundTrips allows for a call across partitions that waits for another, and for a few slow syncs.
+	steadyRoundTrips = 60
+	// steadyTime is how long the absences after healing outlast serviceLimit.
+	steadyTime = 5 * time.Second
+	// servicePoll is how often the check looks for waits that are overdue.
+	servicePoll = 100 * time.Millisecond
+)
+
+// availability is the state of the check.
+type availability struct {
+	now   func() time.Duration
+	waits []*wait
+	// period is nil unless the guarantee applies.
+	period *servicePeriod
+	pauses Pauses
+	stops  []func() // see [run.stopCallers]
+}
+
+// A servicePeriod is a time in which absences are the only faults.
+type servicePeriod struct {
+	from time.Duration
+	// steady is the longest pause after serviceLimit.
+	steady time.Duration
+	// belowLevel is set if a new cluster has not reached its feature level yet, which needs all its members. Its
+	// workload then has commands that the cluster does not offer, so only the callers are checked.
+	belowLevel bool
+}
+
+// Pauses are the longest times for which a client waited without being served.
+type Pauses struct {
+	// Longest is the longest pause under any faults, even without a majority.
+	Longest time.Duration
+	// WithMajority is the longest pause while lasting faults left a healthy majority, or zero if there were none.
+	WithMajority time.Duration
+}
+
+// String describes the pauses for a summary.
+func (p Pauses) String() string {
+	text := p.Longest.Round(time.Millisecond).String()
+	if p.WithMajority > 0 {
+		text += fmt.Sprintf(" (%v with a healthy majority)", p.WithMajority.Round(time.Millisecond))
+	}
+	return text
+}
+
+// A wait measures for how long one caller has not been served.
+type wait struct {
+	*availability
+	name    string
+	ofLane  bool
+	waiting bool
+	since   time.Duration // when it began to wait, or was last served
+	// earlier is how long it has waited for calls that failed since it was last served.
+	earlier time.Duration
+}
+
+func (a *availability) newWait(format string, args ...any) *wait {
+	w := &wait{availability: a, name: fmt.Sprintf(format, args...)}
+	a.waits = append(a.waits, w)
+	return w
+}
+
+// guaranteed reports whether the caller is waiting, and the guarantee applies to it.
+func (w *wait) guaranteed() bool {
+	return w.waiting && w.period != nil && !(w.ofLane && w.period.belowLevel)
+}
+
+// begin starts the wait, unless it has started.
+func (w *wait) begin() {
+	if !w.waiting {
+		w.waiting, w.since = true, w.now()
+	}
+}
+
+// measure records the pause so far, and returns it.
+func (w *wait) measure() time.Duration {
+	pause := w.earlier
+	if w.waiting {
+		pause += w.now() - w.since
+	}
+	w.pauses.Longest = max(w.pauses.Longest, pause)
+	if w.guaranteed() {
+		w.pauses.WithMajority = max(w.pauses.WithMajority, min(pause, w.now()-w.period.from))
+	}
+	return pause
+}
+
+// suspend ends the wait without service. The pause continues with the next call.
+func (w *wait) suspend() { w.earlier, w.waiting = w.measure(), false }
+
+// served ends the wait and the pause.
+func (w *wait) served() {
+	w.measure()
+	w.earlier, w.waiting = 0, false
+}
+
+// watchService begins the period in which the guarantee applies.
+func (r *run) watchService() {
+	if len(r.absent) == 0 || len(r.lanes) == 0 { // the clients of a live cluster are checked by their program
+		return
+	}
+	period := &servicePeriod{from: r.world.Now(), steady: r.steadyLimit(), belowLevel: r.elastic() && !r.allPartitionsHave(kv.Level)}
+	r.service.period = period
+	r.startCallers()
+	var poll func()
+	poll = func() {
+		if r.service.period == period && !r.reportOverdue() {
+			r.world.After(servicePoll, poll)
+		}
+	}
+	r.world.After(serviceLimit, poll)
+}
+
+// endService ends the period in which the guarantee applies.
+func (r *run) endService() {
+	for _, w := range r.service.waits {
+		w.measure()
+	}
+	r.service.period = nil
+	r.stopCallers()
+}
+
+// steadyLimit returns the longest pause of a client that keeps being served. That is serviceLimit itself if calls may
+// be slow without an outage: packets are lost, or the leader may be on a slow server.
+func (r *run) steadyLimit() time.Duration {
+	p := &r.plan
+	isSlow := func(a plan.Absence) bool { return a.Kind == plan.Distant || a.Kind == plan.SlowSyncs }
+	losesPackets := !r.monitor.healed && p.Network.Loss > 0
+	if r.isThrottled() || losesPackets || p.Network.Tail > 0 || len(p.Machines) > 0 || slices.ContainsFunc(p.Absent, isSlow) {
+		return serviceLimit
+	}
+	return min(steadyPause+steadyRoundTrips*r.roundTrip(), serviceLimit)
+}
+
+// isThrottled reports whether the plan makes servers start, copy or apply data more slowly than in production, or makes
+// them refuse work. A replica that lags may then need a long time to become healthy.
+func (r *run) isThrottled() bool {
+	l := r.plan.Limits
+	harmless := plan.Limits{Snapshot: l.Snapshot, Trailing: l.Trailing, Generation: l.Generation, Segment: l.Segment, Run: l.Run}
+	return l != harmless || r.plan.Volume() > 0 || r.plan.Disk.Open > 0
+}
+
+// reportOverdue reports a violation if a caller has waited for too long, and returns whether one has.
+func (r *run) reportOverdue() bool {
+	period, now := r.service.period, r.world.Now()
+	for _, w := range r.service.waits {
+		switch {
+		case !w.guaranteed() || now-w.since <= period.steady:
+			continue
+		case w.since < period.from+serviceLimit-period.steady:
+			r.failService("a client was not served within %v of a lasting fault\n%s has waited since %v", serviceLimit, w.name, w.since)
+		default:
+			r.failService("a client was not served for %v, long after a lasting fault began\n%s has waited since %v", period.steady, w.name, w.since)
+		}
+		return true
+	}
+	return false
+}
+
+// failService reports a violation of the guarantee, with the absences.
+func (r *run) failService(format string, args ...any) {
+	var faults []string
+	for _, a := range r.plan.Absent {
+		if a.From > 0 {
+			faults = append(faults, fmt.Sprintf("node %d is %s since %v", a.Node, a.How(), a.From))
+		}
+	}
+	r.failf(check.Availability, "%s; %s", fmt.Sprintf(format, args...), strings.Join(faults, ", "))
+}
+
+// checkServiceWithoutAbsent checks progress and the guarantee while servers stay away after healing. In a throttled
+// plan, the core counts as healthy only once its replicas have caught up far enough to accept a write.
+func (r *run) checkServiceWithoutAbsent() {
+	if len(r.absent) == 0 {
+		return
+	}
+	r.checkProgress()
+	if r.isThrottled() {
+		r.watchService()
+	}
+	r.world.RunUntil(r.over, max(r.service.period.from+serviceLimit+steadyTime-r.world.Now(), 0))
+	r.endService()
+}
+
+func (a *availability) newLaneWait(client actors.Ref, lane int) *wait {
+	w := a.newWait("client %d, in lane %d of the workload,", clientOf(client.Node), lane)
+	w.ofLane = true
+	return w
+}
+
+// updateWait makes a lane wait while it has operations in flight, unless one of them blocks.
+func (l *lane) updateWait() {
+	if l.idle() || slices.ContainsFunc(l.running, func(e *operation) bool { return e.blocks }) {
+		l.wait.suspend()
+	} else {
+		l.wait.begin()
+	}
+}
+
+// noteOutcome records whether an operation that has ended was served. A failure ends the wait too, so it must not
+// happen once service is steady.
+func (l *lane) noteOutcome(e *operation, c *router.Call) {
+	period := l.wait.period
+	switch {
+	case e.blocks || e.cancelled:
+	case c.Err == nil || failedWith(c, router.Invalid):
+		l.wait.served()
+	case l.wait.guaranteed() && period.steady < serviceLimit && l.wait.since > period.from+serviceLimit:
+		l.fail(check.Availability, fmt.Sprintf("a call of client %d failed long after a lasting fault began\nrequest: %v", l.clientNumber(), c))
+	}
+	l.updateWait()
+}

@@ -1,0 +1,229 @@
+package cluster
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/pubsub"
+	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/sim"
+)
+
+// A caller is a part of an application that needs one service again and again while servers are absent. It repeats a
+// call that fails. Its keys and channels are not those of the workload.
+type caller struct {
+	*run
+	wait   *wait
+	client actors.Ref
+	chance *sim.Stream
+	think  time.Duration // the longest time between two uses of the service
+}
+
+const (
+	// busyThink is the think time of most callers.
+	busyThink = 600 * time.Millisecond
+	// idleThink is the think time in a quarter of the plans. It lets groups quiesce between calls.
+	idleThink = 4 * time.Second
+	// callerTimeout leaves the retries to the router for as long as the guarantee allows.
+	callerTimeout = serviceLimit + time.Second
+	// callerPrefix begins the keys and channels of the callers.
+	callerPrefix = "caller-"
+)
+
+// startCallers lets every client use each partition, and each feature that the workload uses.
+func (r *run) startCallers() {
+	w := &r.plan.Work
+	hasFeatures := r.allPartitionsHave(kv.Level)
+	mayRefuseData := r.plan.Limits.Memory+r.plan.Volume() > 0
+	for _, client := range r.clients {
+		for p := range r.partitions() {
+			key := r.keyIn(p)
+			r.newCaller(client, fmt.Sprint("writing and reading partition ", p)).useKey(key, nil)
+			if w.Sessions > 0 {
+				r.newCaller(client, fmt.Sprint("using a session in partition ", p)).useKey(key, router.NewSession(router.SessionConfig{}))
+			}
+		}
+		if hasFeatures && r.partitions() > 1 {
+			r.newCaller(client, "writing across partitions").writeAcross()
+		}
+		if hasFeatures && w.Blocking > 0 && !mayRefuseData {
+			r.newCaller(client, "waiting for a job").consume()
+		}
+		if hasFeatures && w.Publishing > 0 && !mayRefuseData {
+			r.newCaller(client, "waiting for a message").listen()
+		}
+	}
+}
+
+func (r *run) newCaller(client actors.Ref, activity string) *caller {
+	c := &caller{
+		run: r, client: client, think: busyThink,
+		wait:   r.service.newWait("client %d, %s,", clientOf(client.Node), activity),
+		chance: r.world.Stream("caller", uint64(len(r.service.waits))),
+	}
+	if r.plan.Seed.Stream("idle callers").Chance(0.25) {
+		c.think = idleThink
+	}
+	return c
+}
+
+// stopCallers ends the blocking calls and subscriptions of the callers. Their other calls end by themselves.
+func (r *run) stopCallers() {
+	for _, stop := range r.service.stops {
+		stop()
+	}
+	r.service.stops = nil
+}
+
+func (c *caller) stopped() bool { return c.service.period == nil }
+
+// later calls f after the think time, unless the callers have stopped by then.
+func (c *caller) later(f func()) {
+	c.world.After(c.chance.Between(0, c.think), func() {
+		if !c.stopped() {
+			f()
+		}
+	})
+}
+
+// insist repeats a call until it is answered or the callers stop.
+func (c *caller) insist(client actors.Ref, session *router.Session, ops []kv.Op, answered func()) {
+	if c.stopped() {
+		return
+	}
+	done := func(call *router.Call) {
+		if call.Err == nil && call.Results[0].Code != kv.DiskFull {
+			answered()
+		} else {
+			c.world.After(probeAgain, func() { c.insist(client, session, ops, answered) })
+		}
+	}
+	c.world.Send(client, router.Submit{Calls: []*router.Call{{Ops: ops, Session: session, Timeout: callerTimeout, Done: done}}})
+}
+
+// use makes one call after the think time, and measures the wait for its answer.
+func (c *caller) use(session *router.Session, ops []kv.Op, next func()) {
+	c.later(func() {
+		c.wait.begin()
+		c.insist(c.client, session, ops, func() {
+			c.wait.served()
+			next()
+		})
+	})
+}
+
+// useKey writes and reads a key in turn. The write is a deletion, which even a full node accepts.
+func (c *caller) useKey(key []byte, session *router.Session) {
+	c.use(session, []kv.Op{{Kind: kv.Delete, Key: key}}, func() {
+		c.use(session, []kv.Op{{Kind: kv.Get, Key: key}}, func() { c.useKey(key, session) })
+	})
+}
+
+// writeAcross writes to two partitions at once, which needs the coordinator.
+func (c *caller) writeAcross() {
+	first := c.chance.IntN(c.partitions())
+	second := (first + 1) % c.partitions()
+	c.use(nil, []kv.Op{{Kind: kv.Delete, Key: c.keyIn(first)}, {Kind: kv.Delete, Key: c.keyIn(second)}}, c.writeAcross)
+}
+
+// partner returns the client that sends this caller its jobs and messages.
+func (c *caller) partner() actors.Ref {
+	return c.clients[(slices.Index(c.clients, c.client)+1)%len(c.clients)]
+}
+
+// consume blocks on a queue, and lets another client push a job later. The wait lasts from the push to the pop. A pop
+// that fails may have taken its job, so the next pop gets a new job.
+func (c *caller) consume() {
+	queue := fmt.Sprint(callerPrefix, clientOf(c.client.Node))
+	var pop *router.Call
+	var block func()
+	block = func() {
+		if c.stopped() {
+			return
+		}
+		pushed, popped := false, false
+		pop = &router.Call{Ops: []kv.Op{doOp("BLPOP", queue, "0")}, Block: true, Timeout: callerTimeout}
+		pop.Done = func(call *router.Call) {
+			popped = true
+			if call.Err == nil && pushed {
+				c.wait.served()
+			}
+			c.world.After(probeAgain, block)
+		}
+		c.world.Send(c.client, router.Submit{Calls: []*router.Call{pop}})
+		c.later(func() {
+			if pushed = !popped; pushed {
+				c.wait.begin()
+				c.insist(c.partner(), nil, []kv.Op{doOp("RPUSH", queue, "job")}, func() {})
+			}
+		})
+	}
+	block()
+	c.service.stops = append(c.service.stops, func() { c.world.Send(c.client, router.Unblock{Call: pop}) })
+}
+
+// A listener is a caller that subscribes on one server. Like a client behind a load balancer, it moves to the next server
+// only when its connection is closed. It implements [pubsub.Receiver].
+type listener struct {
+	*caller
+	channel string
+	servers []actors.NodeID
+	next    int // the index of the next server
+	conn    *pubsub.Conn
+}
+
+// listen subscribes, and lets another client publish. The wait lasts from a message until any message arrives.
+func (c *caller) listen() {
+	l := &listener{caller: c, channel: fmt.Sprint(callerPrefix, clientOf(c.client.Node)), servers: c.reachableServers()}
+	l.next = c.chance.IntN(len(l.servers))
+	l.subscribe()
+	c.later(l.publish)
+	c.service.stops = append(c.service.stops, func() { l.conn.Close() })
+}
+
+func (l *listener) subscribe() {
+	if l.stopped() {
+		return
+	}
+	conn := l.newHub(l.servers[l.next%len(l.servers)]).Open(l)
+	l.conn, l.next = conn, l.next+1
+	conn.Subscribe(pubsub.Channel, []string{l.channel}, func(err error) {
+		if err != nil && l.conn == conn {
+			l.Lost(err)
+		}
+	})
+}
+
+// publish sends a message, and more of them for as long as none arrives, because a message is lost without a subscriber.
+func (l *listener) publish() {
+	l.wait.begin()
+	l.insist(l.partner(), nil, []kv.Op{l.newMessage("PUBLISH", l.channel)}, func() {
+		l.world.After(probeAgain, func() {
+			if l.wait.waiting {
+				l.publish()
+			} else {
+				l.later(l.publish)
+			}
+		})
+	})
+}
+
+// Message ends the wait.
+func (l *listener) Message(pubsub.Message) { l.wait.served() }
+
+// Invalidate is never called, because a listener tracks no keys.
+func (l *listener) Invalidate([][]byte) {}
+
+// Lost moves the listener to the next server.
+func (l *listener) Lost(error) {
+	lost := l.conn
+	l.world.After(probeAgain, func() {
+		if l.conn == lost && !l.stopped() {
+			lost.Close()
+			l.subscribe()
+		}
+	})
+}
