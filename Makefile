@@ -23,6 +23,17 @@ SCHEMA_FLAGS = -gcflags='all=-dwarf=false -N -l' -gcflags=std=-dwarf=false
 TOOL        = $(GO) run -modfile=$(CURDIR)/go.mod
 STATICCHECK = $(TOOL) honnef.co/go/tools/cmd/staticcheck
 
+# Some checks depend on the release of Go. With another release than they support, the go command downloads this one.
+# Staticcheck, vet and tests that read compiler output need the release of CI. The strict build of simtest knows two.
+CI_TOOLCHAIN = go1.26.8
+GO_VERSION  := $(shell $(GO) env GOVERSION)
+ifeq ($(filter go1.26%,$(GO_VERSION)),)
+test static interop libraries apps: export GOTOOLCHAIN = $(CI_TOOLCHAIN)
+endif
+ifeq ($(filter go1.26% go1.27%,$(GO_VERSION)),)
+frontend commands coverage mutants fastmutants: export GOTOOLCHAIN = $(CI_TOOLCHAIN)
+endif
+
 .PHONY: cross-check help build release dev test foreground background fmt vet static unit schemas interop race sim frontend commands coverage mutants fastmutants zoo fastzoo fuzz suite libraries apps record bench chart
 
 help: ## list the targets

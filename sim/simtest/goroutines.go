@@ -50,13 +50,17 @@ func goroutines() (list []*goroutine) {
 // thisBubble returns the number of the bubble that the caller is in, or "".
 func thisBubble() string {
 	var stack [1 << 10]byte
-	return parseGoroutine(string(stack[:runtime.Stack(stack[:], false)])).bubble
+	if g := parseGoroutine(string(stack[:runtime.Stack(stack[:], false)])); g != nil {
+		return g.bubble
+	}
+	return "" // a later Go may print stacks differently, which only makes the watchdog's reports less precise
 }
 
-// header is as in
+// header matches the first line of a stack up to the closing bracket. Go 1.26 and 1.27 print these lines:
 //
 //	goroutine 7 [select (durable), 2 minutes, synctest bubble 3 labels:{"a": "b"}]:
-var header = regexp.MustCompile(`^goroutine (\d+) [^\[]*\[([\w.]+(?: [\w.]+)*(?: \((?:nil chan|no cases|idle)\))?)( \(durable\))?[^"]*?(?:, synctest bubble (\d+))?(?: labels:.*)?\]:`)
+//	goroutine 7 [select (durable), 2 minutes, synctest bubble 3] {a: b}:
+var header = regexp.MustCompile(`^goroutine (\d+) [^\[]*\[([\w.]+(?: [\w.]+)*(?: \((?:nil chan|no cases|idle)\))?)( \(durable\))?[^"]*?(?:, synctest bubble (\d+))?(?: labels:.*)?\]`)
 
 // parseGoroutine reads a stack as the runtime prints it.
 func parseGoroutine(text string) *goroutine {

@@ -87,7 +87,7 @@ func runCampaign(scenarios []string) (exitCode int) {
 
 func validate(scenarios []string) error {
 	if !simtest.Strict {
-		return errors.New("a campaign needs the strict build of simtest, which requires Go 1.26; run 'make frontend'")
+		return errors.New("a campaign needs the strict build of simtest; run 'make frontend'")
 	}
 	if *workersFlag < 1 {
 		return fmt.Errorf("-workers must be at least 1, not %d", *workersFlag)
