@@ -15,6 +15,7 @@ import (
 // tame lets what programs draw from math/rand and crypto/rand depend on the seed, and goroutines
 // run one at a time. Map order, select and math/rand/v2 stay random without the strict build.
 func tame(t *testing.T, seed uint64) {
+	t.Cleanup(emptyPools)
 	cryptotest.SetGlobalRandom(t, seed)
 	addGoSetting(t, "randseednop=0")
 	addGoSetting(t, "tracebacklabels=1") // a panic names the run
@@ -30,6 +31,13 @@ func tame(t *testing.T, seed uint64) {
 	if exact() {
 		avoidInterruptions(t)
 	}
+}
+
+// emptyPools drops the content of every [sync.Pool], which takes two garbage collections. Libraries such as go-redis pool
+// timers, and using a timer of one run anywhere else ends the process.
+func emptyPools() {
+	runtime.GC()
+	runtime.GC()
 }
 
 // suspendMemoryProfile stops the sampling of allocations while a test lasts, unless a profile was requested. Each sample
