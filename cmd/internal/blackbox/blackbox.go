@@ -58,6 +58,9 @@ type Config struct {
 	// Faults, unless nil, returns what was done to the cluster. It is called after Healed is closed. Without it, the
 	// pauses of applications are measured but not checked.
 	Faults func() Faults
+	// Refusals, unless nil, returns the periods in which other nodes may have found their connections to a running node
+	// refused, by its [Node.Address]. It is called after Healed is closed.
+	Refusals func() map[string][]Period
 	// WaiterMoves, unless nil, returns the times at which a blocked command may have followed a key to another partition.
 	WaiterMoves func(key string) []time.Time
 	// Observe, unless nil, receives every call when it ends. It is not called concurrently, and must not block.
@@ -72,8 +75,6 @@ type Conditions struct {
 	VolumeBytes int
 	// WrongClocks is set if the wall clock of a node may differ from the clients' clock.
 	WrongClocks bool
-	// Refusals are the periods in which the cluster's nodes may find their connections to a running node refused.
-	Refusals []Period
 	// FailingFiles is set if a fault may keep a node from creating or extending the temporary files of a backup.
 	FailingFiles bool
 	// OldLevel is set if the cluster may be below the newest feature level.

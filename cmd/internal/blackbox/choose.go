@@ -93,27 +93,10 @@ func ConditionsOf(p plan.Plan) Conditions {
 		MemoryBytes: p.Limits.Memory,
 		VolumeBytes: p.Volume(),
 		WrongClocks: len(p.Clocks) > 0 || slices.ContainsFunc(p.Strikes, changesClock),
-		Refusals:    refusalsOf(p),
 		OldLevel:    slices.ContainsFunc(p.Strikes, func(s plan.Strike) bool { return s.Kind == plan.RollBack }),
 		Static:      !p.Elastic.Enabled(),
 		LargeBytes:  2 * cmp.Or(p.Limits.Message, productionPieceBytes),
 	}
-}
-
-// refusalsOf returns the beginnings of the network faults, at which the simulator may report refused connections.
-func refusalsOf(p plan.Plan) (periods []Period) {
-	const maxHintDelay = 200 * time.Millisecond // as in package cluster
-	for _, s := range p.Strikes {
-		if family := s.Kind.Family(); family != plan.Cuts && family != plan.Clogs {
-			continue
-		}
-		latest := s.At
-		if s.Target.Phase != "" { // the fault waits for the coordinator
-			latest = p.Duration
-		}
-		periods = append(periods, Period{s.At, latest + maxHintDelay})
-	}
-	return periods
 }
 
 // BurstsOf draws the bursts for a plan. Most are at the start or the end of a fault, so that the fault meets many

@@ -252,7 +252,8 @@ func (s *queueSet) record(c *client, step queueStep, r result, position int) {
 	if pop == nil {
 		return
 	}
-	pop.timing, pop.text = timingOf(r, position*maxBatch), step.String()
+	pop.timing, pop.text, pop.address = timingOf(r, position*maxBatch), step.String(), c.connectedTo
+	pop.readsEachKey = s.kind == streamQueue
 	s.pops = append(s.pops, pop)
 	if !r.ok() {
 		return
@@ -282,14 +283,18 @@ const undeliveredScript = `return redis.call('XRANGE', KEYS[1], '(' .. redis.cal
 
 // checkAll reads what is left in each set, and checks its history.
 func (q *queues) checkAll(c *client) {
+	var refusals map[string][]Period
+	if c.Refusals != nil {
+		c.wait(func() { refusals = c.Refusals() })
+	}
 	served := false
 	for _, s := range q.all {
 		served = served || slices.ContainsFunc(s.pops, func(p *queuePop) bool { return p.waits && len(p.taken) > 0 })
 		if !s.readRest(c) {
 			return
 		}
-		s.healedAt, s.wrongClocks = c.healedAt, c.Conditions.WrongClocks
-		s.refusals, s.waiterMoves = c.Conditions.Refusals, s.readWaiterMoves(c)
+		s.healedAt, s.wrongClocks, s.calm = c.healedAt, c.Conditions.WrongClocks, c.Conditions.Calm
+		s.refusals, s.waiterMoves = refusals, s.readWaiterMoves(c)
 		c.fail(s.check()...)
 	}
 	c.require(served, "no blocking command received an element")
@@ -326,7 +331,7 @@ func (s *queueSet) readRest(c *client) bool {
 		s.moved = append(s.moved, item.element)
 	}
 	for i, r := range contents[1:] {
-		rest := &queuePop{timing: timingOf(r, 0), text: "the final read", keys: s.keys[i : i+1], count: math.MaxInt}
+		rest := &queuePop{timing: timingOf(r, 0), text: "the final read", isFinal: true, keys: s.keys[i : i+1], count: math.MaxInt}
 		rest.taken = queueItems(r.Value, rest.keys)
 		if s.reversed && s.kind != streamQueue {
 			slices.Reverse(rest.taken)

@@ -27,7 +27,8 @@ type queueHistory struct {
 	// crowded is set if commands wait on so many keys that the order of waiters is approximate.
 	crowded     bool
 	wrongClocks bool
-	refusals    []Period
+	calm        bool
+	refusals    map[string][]Period        // see [Config.Refusals]
 	waiterMoves map[string][]time.Duration // by the key that they waited for
 	healedAt    time.Duration
 }
@@ -51,6 +52,12 @@ type queuePop struct {
 	count int
 	moves bool
 	taken []queueItem
+	// address is the port to which it was sent.
+	address string
+	// readsEachKey is set if it takes elements from all of its keys, and not only from the first that has any.
+	readsEachKey bool
+	// isFinal is set if it stands for the elements that were left at the end.
+	isFinal bool
 
 	waits   bool
 	timeout time.Duration // zero for none
@@ -78,6 +85,9 @@ func (h *queueHistory) check() []check.Violation {
 	}
 	c.checkMoved()
 	c.checkLost()
+	if len(c.violations) > 0 {
+		return c.violations
+	}
 	for _, pop := range h.pops {
 		c.checkOrder(pop)
 		if pop.waits {
@@ -110,20 +120,12 @@ func (c *queueCheck) checkTaken(pop *queuePop) {
 	}
 }
 
-// releasedInTime reports whether the wait of a pop was ended before any element could have arrived.
+// releasedInTime reports whether the wait of a pop was ended before any element could have arrived in one of its queues.
 func (c *queueCheck) releasedInTime(pop *queuePop) bool {
-	arrivedEarlier := func(push *queuePush) bool { return push.mayHaveRun() && push.began < pop.releasedAt }
-	return pop.releasedAt > 0 && !slices.ContainsFunc(c.pushes, arrivedEarlier)
-}
-
-// silentPops returns the pops that may have taken elements of a key without returning them.
-func (c *queueCheck) silentPops(key string) (pops []*queuePop) {
-	for _, pop := range c.pops {
-		if pop.outcome == Unknown && slices.Contains(pop.keys, key) && !c.releasedInTime(pop) {
-			pops = append(pops, pop)
-		}
+	arrivedEarlier := func(push *queuePush) bool {
+		return push.mayHaveRun() && push.began < pop.releasedAt && slices.Contains(pop.keys, push.key)
 	}
-	return pops
+	return pop.releasedAt > 0 && !slices.ContainsFunc(c.pushes, arrivedEarlier)
 }
 
 // checkMoved requires that the destination has exactly the elements that were moved.
@@ -142,39 +144,12 @@ func (c *queueCheck) checkMoved() {
 	}
 }
 
-// checkLost requires that an element leaves its queue unseen only through a pop whose outcome is unknown. The manual says
-// that "an element is lost if the client or its node dies between the pop and the reply", unless the pop moves it.
-func (c *queueCheck) checkLost() {
-	type exit struct {
-		key   string
-		moves bool
-	}
-	left := map[exit]int{}
-	for _, push := range c.pushes {
-		e := exit{push.key, slices.Contains(c.moved, push.element)}
-		if c.takerOf[push.queueItem] != nil || (!push.ok() && !e.moves) {
-			continue
-		}
-		left[e]++
-		capacity := 0
-		for _, pop := range c.silentPops(e.key) {
-			if pop.moves == e.moves {
-				capacity += pop.count
-			}
-		}
-		if left[e] > capacity {
-			c.failf(QueuesDeliverOnce, push.ended, "%s left %s, but no command returned it, and commands with an unknown outcome "+
-				"explain only %d such elements", push.element, push.key, capacity)
-		}
-	}
-}
-
 // possibleTakers returns the pop that has taken an element, or else all that may have.
 func (c *queueCheck) possibleTakers(push *queuePush) []*queuePop {
 	if taker := c.takerOf[push.queueItem]; taker != nil {
 		return []*queuePop{taker}
 	}
-	return c.silentPops(push.key)
+	return c.silentTakers(push)
 }
 
 // isAheadOf reports whether an element must be popped before another if their queue has both.
@@ -256,7 +231,7 @@ func (c *queueCheck) checkStuck(pop *queuePop) {
 	}
 }
 
-// strictOrderTime is a time within which no timeout ends the order of waiters. The shortest is that a new leader waits
+// strictOrderTime is a time within which no timeout after a fault ends the order of waiters. The shortest is that a new leader waits
 // 500 ms for blocked clients to return, by a clock that may be 20% fast.
 const strictOrderTime = 400 * time.Millisecond
 
@@ -278,13 +253,16 @@ func (c *queueCheck) checkOvertaken(first *queuePop) {
 			waitedUntil = min(waitedUntil, first.unblock.began)
 		}
 	}
+	if !c.calm {
+		waitedUntil = min(waitedUntil, first.began+strictOrderTime)
+	}
 	for _, pop := range c.pops {
-		if len(pop.taken) == 0 || pop.began < first.parkedAt || pop.ended > min(waitedUntil, first.began+strictOrderTime) {
+		if len(pop.taken) == 0 || pop.began < first.parkedAt || pop.ended > waitedUntil {
 			continue
 		}
 		// A leader skips the clients of a node that seems to have exited (docs/redis.md, "Blocking").
 		duringWait := func(p Period) bool { return p.From < pop.ended && first.began < p.To }
-		if slices.ContainsFunc(c.refusals, duringWait) {
+		if slices.ContainsFunc(c.refusals[first.address], duringWait) {
 			continue
 		}
 		item := pop.taken[0]

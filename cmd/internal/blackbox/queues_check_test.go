@@ -21,17 +21,19 @@ func TestQueueHistories(t *testing.T) {
 		return &queuePush{timing: during(at, at+1, outcome), queueItem: items(element)[0]}
 	}
 	pop := func(began, ended time.Duration, outcome Outcome, taken string, changes ...func(*queuePop)) *queuePop {
-		p := &queuePop{timing: during(began, ended, outcome), keys: []string{"a", "b"}, count: 1, taken: items(taken)}
+		p := &queuePop{timing: during(began, ended, outcome), keys: []string{"a", "b"}, count: 1, taken: items(taken), address: "node"}
 		for _, change := range changes {
 			change(p)
 		}
 		return p
 	}
 	rest := func(taken string) *queuePop {
-		return pop(100_000, 100_001, Succeeded, taken, func(p *queuePop) { p.count = math.MaxInt })
+		return pop(100_000, 100_001, Succeeded, taken, func(p *queuePop) { p.count, p.isFinal = math.MaxInt, true })
 	}
 	two := func(p *queuePop) { p.count = 2 }
 	moves := func(p *queuePop) { p.moves = true }
+	eachKey := func(p *queuePop) { p.readsEachKey = true }
+	onlyA := func(p *queuePop) { p.keys = []string{"a"} }
 	waits := func(timeout time.Duration) func(*queuePop) {
 		return func(p *queuePop) { p.waits, p.timeout = true, timeout*ms }
 	}
@@ -64,6 +66,15 @@ func TestQueueHistories(t *testing.T) {
 		{"lost", pushes{a1}, nil, "", QueuesDeliverOnce},
 		{"lost with a reply", pushes{a1}, pops{pop(1, 2, Unknown, ""), rest("")}, "", ""},
 		{"two lost with one reply", pushes{a1, a2}, pops{pop(1, 2, Unknown, ""), rest("")}, "", QueuesDeliverOnce},
+		{"lost from two queues with one reply", pushes{a1, b1}, pops{pop(1, 2, Unknown, ""), rest("")}, "", QueuesDeliverOnce},
+		{"lost from two streams", pushes{a1, b1}, pops{pop(1, 2, Unknown, "", eachKey), rest("")}, "", ""},
+		{"lost to the right pops", pushes{a1, b1}, pops{pop(1, 2, Unknown, ""), pop(1, 2, Unknown, "", onlyA), rest("")}, "", ""},
+		{"lost behind an element that stayed", pushes{a1, a2}, pops{pop(1, 2, Unknown, ""), rest("a1")}, "", QueuesDeliverOnce},
+		{"lost before the pop", pushes{a1}, pops{pop(30, 31, Succeeded, ""), pop(40, 41, Unknown, ""), rest("")}, "", QueuesDeliverOnce},
+		{
+			"lost to a closed client of other queues", pushes{a1, push(2, Unknown, "b1")},
+			pops{pop(1, 3, Unknown, "", parked, released(5), onlyA)}, "", QueuesDeliverOnce,
+		},
 		{"lost by a move", pushes{a1}, pops{pop(1, 2, Unknown, "", moves), rest("")}, "", QueuesDeliverOnce},
 		{"lost to a closed client", pushes{a1}, pops{pop(1, 3, Unknown, "", parked, released(5))}, "", QueuesDeliverOnce},
 		{"moved without a reply", pushes{a1}, pops{pop(1, 2, Unknown, "", moves), rest("")}, "a1", ""},
@@ -95,18 +106,28 @@ func TestQueueHistories(t *testing.T) {
 			expectOnly(t, test.want, (&queueHistory{pushes: test.pushes, pops: test.pops, moved: strings.Fields(test.moved)}).check())
 		})
 	}
+	t.Run("lost long after a pop, without faults", func(t *testing.T) {
+		h := queueHistory{pushes: pushes{push(2000, Succeeded, "a1")}, pops: pops{pop(1, 2, Unknown, ""), rest("")}, calm: true}
+		expectOnly(t, QueuesDeliverOnce, h.check())
+	})
+	t.Run("overtaken late, without faults", func(t *testing.T) {
+		h := queueHistory{pushes: pushes{push(600, Succeeded, "a1"), push(700, Succeeded, "a2")}, calm: true}
+		h.pops = pops{pop(1, 702, Succeeded, "a2", parked), pop(3, 602, Succeeded, "a1", parked)}
+		expectOnly(t, WaitersServedInOrder, h.check())
+	})
 	overtaken := queueHistory{pushes: pushes{a1, a2}, pops: pops{pop(2, 22, Succeeded, "a2", parked), pop(4, 12, Succeeded, "a1", parked)}}
 	for _, test := range []struct {
-		name    string
-		refusal Period
-		want    string
+		name, node string
+		refusal    Period
+		want       string
 	}{
-		{"overtaken after a refused connection", Period{8 * ms, 9 * ms}, ""},
-		{"connection refused before the wait", Period{0, ms}, WaitersServedInOrder},
-		{"connection refused too late", Period{13 * ms, 20 * ms}, WaitersServedInOrder},
+		{"overtaken after a refused connection", "node", Period{8 * ms, 9 * ms}, ""},
+		{"another node refuses connections", "other", Period{8 * ms, 9 * ms}, WaitersServedInOrder},
+		{"connection refused before the wait", "node", Period{0, ms}, WaitersServedInOrder},
+		{"connection refused too late", "node", Period{13 * ms, 20 * ms}, WaitersServedInOrder},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			overtaken.refusals = []Period{test.refusal}
+			overtaken.refusals = map[string][]Period{test.node: {test.refusal}}
 			expectOnly(t, test.want, overtaken.check())
 		})
 	}

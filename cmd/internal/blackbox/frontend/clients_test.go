@@ -78,6 +78,7 @@ func runClients(t *testing.T, c *simtest.Cluster, p plan.Plan) {
 		Cluster: simulated{c}, GoClient: c.Client, Seed: blackbox.SeedOf(p), Duration: p.Duration, Healed: healed,
 		Pause: max(p.Duration, time.Second) / operationsPerClient, Bursts: blackbox.BurstsOf(p), Conditions: blackbox.ConditionsOf(p),
 		WaiterMoves: c.WaiterMoves, Faults: func() blackbox.Faults { return faultsOf(c, p) },
+		Refusals: func() map[string][]blackbox.Period { return refusalsOf(c) },
 		Observe: func(call blackbox.Call) {
 			fmt.Fprintln(trace, call.Client, call.Command, int64(call.Began), int64(call.Ended), uint8(call.Outcome))
 			if *callsFlag {
@@ -114,7 +115,23 @@ func runClients(t *testing.T, c *simtest.Cluster, p plan.Plan) {
 func faultsOf(c *simtest.Cluster, p plan.Plan) blackbox.Faults {
 	p.Limits.Load, p.Limits.Session = c.UnreadBytes(), 0 // simtest replaces these limits
 	p.Strikes, p.Absent = c.Injected()
-	return blackbox.FaultsOf(p, func(node int) string { return cluster.RedisAddress(ring.NodeID(node)) })
+	return blackbox.FaultsOf(p, addressOf)
+}
+
+func addressOf(node int) string { return cluster.RedisAddress(ring.NodeID(node)) }
+
+// refusalsOf returns the beginning of each network fault, when the simulator may report that its target refuses connections.
+func refusalsOf(c *simtest.Cluster) map[string][]blackbox.Period {
+	const maxHintDelay = 200 * time.Millisecond // as in package cluster
+	refusals := map[string][]blackbox.Period{}
+	strikes, _ := c.Injected()
+	for _, s := range strikes {
+		if family := s.Kind.Family(); family == plan.Cuts || family == plan.Clogs {
+			node := addressOf(s.Struck)
+			refusals[node] = append(refusals[node], blackbox.Period{From: s.At, To: s.At + maxHintDelay})
+		}
+	}
+	return refusals
 }
 
 type tuner struct{}
