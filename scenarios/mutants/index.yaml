@@ -1725,6 +1725,26 @@
   scenarios: [calm-features]
   checks: [permissions-enforced]
   frontend: true
+- id: UF01
+  bug: only the first SET of a restricted user's series is checked
+  scenarios: [calm-features]
+  checks: [permissions-enforced]
+  frontend: true
+- id: UF02
+  bug: a restricted user's direct reads are not checked
+  scenarios: [calm-features]
+  checks: [permissions-enforced]
+  frontend: true
+- id: UF03
+  bug: only the first of a restricted user's combined direct reads is checked
+  scenarios: [calm-features]
+  checks: [permissions-enforced]
+  frontend: true
+- id: NF01
+  bug: CONFIG SET turns keyspace notifications on only in partition 0
+  scenarios: [key-events]
+  checks: [events-complete, events-exact]
+  frontend: true
 
 # Blocking commands, backups and cluster connections in the front end
 - id: BQ01

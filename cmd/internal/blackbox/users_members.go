@@ -120,19 +120,27 @@ func (m *member) try(account *account, area string) {
 	m.recordSteps(w, began, steps, m.send(w, commands...))
 }
 
-// survey reads from every area, beginning with a given one. A node may answer such short reads on a path of their own.
+// survey reads from every area and then writes to every area, beginning with a given one. A node may answer such short reads
+// on a path of their own, several at a time, and may handle consecutive SET commands as one request.
 func (m *member) survey(account *account, first string) {
 	if !m.logIn(account) {
 		return
 	}
-	var steps []userStep
-	var commands []command
+	var reads, writes []userStep
 	for i := range userAreas {
 		area := userAreas[(slices.Index(userAreas, first)+i)%len(userAreas)]
-		step := userStep{command: read("GET", area+"secret").mayFail(), area: area, needs: permission.Rights{mayRun("get"), mayRead(area)}}
-		steps, commands = append(steps, step), append(commands, step.command)
+		fresh := area + m.token()
+		reads = append(reads, userStep{command: read("GET", area+"secret"), area: area, needs: permission.Rights{mayRun("get"), mayRead(area)}})
+		writes = append(writes, userStep{command: write("SET", fresh, 1), area: area, needs: permission.Rights{mayRun("other"), mayWrite(area)}, effect: fresh})
 	}
-	m.recordSteps(pipelined, m.now(), steps, m.exchange(commands...))
+	// A denied read sends those behind it down the normal path, so the reads are also sent alone.
+	for _, steps := range append([][]userStep{reads, writes}, slices.Collect(slices.Chunk(reads, 1))...) {
+		var commands []command
+		for _, step := range steps {
+			commands = append(commands, step.mayFail())
+		}
+		m.recordSteps(pipelined, m.now(), steps, m.exchange(commands...))
+	}
 }
 
 // accompany keeps using an administrator's user at any node. A second connection finds out which version that node has.
@@ -146,7 +154,11 @@ func (m *member) accompany(a *administrator) {
 			}
 			m.account.sight(observer)
 		}
-		m.try(a.account, pick(m.rand, userAreas))
+		if m.rand.IntN(4) == 0 {
+			m.survey(a.account, pick(m.rand, userAreas))
+		} else {
+			m.try(a.account, pick(m.rand, userAreas))
+		}
 	}
 }
 

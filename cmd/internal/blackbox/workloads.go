@@ -19,6 +19,7 @@ var workloads = []workloadKind{
 	{name: "loads", run: runLoads, allowsKeyOrder: true},
 	{name: "fills", run: runFills, wanted: planLimitsSpace, possible: limitsSpace, needs: "a memory or volume limit", last: emptyAndWrite},
 	{name: "pubsub", run: runPubSub, possible: atNewestLevel, needs: newestLevel, wanted: func(p plan.Plan) bool { return p.Work.Publishing >= 0.5 }},
+	{name: "events", run: runEvents, possible: atNewestLevel, needs: newestLevel, wanted: func(p plan.Plan) bool { return p.Work.Notifications >= 0.5 }},
 	{name: "caches", run: runCaches, possible: atNewestLevel, needs: newestLevel, wanted: func(p plan.Plan) bool { return p.Work.Tracking >= 0.5 }},
 	{name: "replicas", run: runReplicas, possible: atNewestLevel, needs: newestLevel, wanted: func(p plan.Plan) bool { return p.Work.Sessions >= 0.5 }},
 	{name: "users", run: runUsers, possible: mayHaveUsers, needs: "a directory group and " + newestLevel, wanted: func(plan.Plan) bool { return true }},

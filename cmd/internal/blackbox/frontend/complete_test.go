@@ -11,7 +11,7 @@ import (
 )
 
 // conditions are the workloads and errors that every way to write must meet.
-var conditions = []string{"pubsub", "caches", "expiry", "replicas", "users", "OOM", "MISCONF"}
+var conditions = []string{"pubsub", "events", "caches", "expiry", "replicas", "users", "OOM", "MISCONF"}
 
 // alwaysRejected are the commands that have no successful reply at the Redis port (docs/redis.md).
 var alwaysRejected = []string{"ACL LOAD", "ACL SAVE", "OBJECT FREQ", "OBJECT IDLETIME", "SCRIPT KILL", "SENTINEL"}
