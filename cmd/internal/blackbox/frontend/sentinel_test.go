@@ -1,35 +1,87 @@
 package frontend
 
 import (
+	"net"
 	"slices"
 	"testing"
 	"time"
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/understudy-kv/understudy/sim/plan"
 	"github.com/understudy-kv/understudy/sim/simtest"
 )
 
-// The client is given nothing but the Sentinels. Every acknowledged write must be there, and no outage may last.
+// A real library is given nothing but the Sentinels, and its master suffers a lasting fault. Within the time that
+// docs/guarantees.md allows, its writes must succeed again. Afterwards none may fail or be slow, also when the node returns.
 func TestSimulatedSentinelClientFailsOver(t *testing.T) {
 	if !simtest.Strict { // go-redis holds a mutex while it reconnects to a Sentinel
 		t.Skip("needs the strict build of simtest; run 'make commands'")
 	}
-	simtest.Run(t, simtest.Config{Scenario: "fallen-coordinators", Seeds: 2}, func(t *testing.T, c *simtest.Cluster) {
-		rdb := redis.NewFailoverClient(&redis.FailoverOptions{MasterName: "mymaster", SentinelAddrs: c.StandaloneAddresses(), Dialer: c.Dial})
-		defer rdb.Close()
-		var acknowledged []any
-		for i := range 100 {
-			if rdb.SAdd(t.Context(), "set", i).Err() == nil {
-				acknowledged = append(acknowledged, i)
-			}
-			time.Sleep(200 * time.Millisecond)
+	const guarantee, timeout, lasts = 10 * time.Second, 6 * time.Second, 25 * time.Second
+	for _, test := range []struct {
+		name    string
+		strike  plan.Strike
+		allowed time.Duration
+	}{
+		{"crash", plan.Strike{Kind: plan.Crash}, guarantee},
+		{"cut from its peers", plan.Strike{Kind: plan.Isolate}, guarantee},
+		{"silent", plan.Strike{Kind: plan.Isolate, Clients: true}, guarantee + timeout},
+		{"paused", plan.Strike{Kind: plan.Pause}, guarantee + timeout},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			simtest.Run(t, simtest.Config{Scenario: "testdata/three-nodes.yaml", Seeds: 2}, func(t *testing.T, c *simtest.Cluster) {
+				rdb := redis.NewFailoverClient(&redis.FailoverOptions{
+					MasterName: "mymaster", SentinelAddrs: c.StandaloneAddresses(), Dialer: c.Dial,
+					DialTimeout: time.Second, ReadTimeout: timeout, MaxRetries: -1,
+				})
+				defer rdb.Close()
+				w := &setWriter{t: t, rdb: rdb}
+				w.write(5*time.Second, 5*time.Second)
+				strike := test.strike
+				strike.Target, strike.For = plan.On(findMaster(t, c)), lasts
+				c.Strike(strike)
+				w.write(lasts+5*time.Second, test.allowed)
+				present, err := rdb.SMIsMember(t.Context(), "set", w.acknowledged...).Result()
+				if err != nil || slices.Contains(present, false) {
+					t.Errorf("of the acknowledged writes, these are present: %v, %v", present, err)
+				}
+			})
+		})
+	}
+}
+
+// findMaster returns the number of the node that the first Sentinel names.
+func findMaster(t *testing.T, c *simtest.Cluster) int {
+	sentinel := redis.NewSentinelClient(&redis.Options{Addr: c.StandaloneAddresses()[0], Dialer: c.Dial})
+	defer sentinel.Close()
+	master, err := sentinel.GetMasterAddrByName(t.Context(), "mymaster").Result()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return 1 + slices.Index(c.StandaloneAddresses(), net.JoinHostPort(master[0], master[1]))
+}
+
+// A setWriter adds new members to a set.
+type setWriter struct {
+	t            *testing.T
+	rdb          *redis.Client
+	sent         int
+	acknowledged []any
+}
+
+// write works for some time. Only a write that ends within the grace period may fail or be slow.
+func (w *setWriter) write(d, grace time.Duration) {
+	const pause, slow = 200 * time.Millisecond, time.Second
+	for began := time.Now(); time.Since(began) < d; time.Sleep(pause) {
+		w.sent++
+		sent := time.Now()
+		err := w.rdb.SAdd(w.t.Context(), "set", w.sent).Err()
+		if err == nil {
+			w.acknowledged = append(w.acknowledged, w.sent)
 		}
-		c.Heal()
-		time.Sleep(10 * time.Second)
-		present, err := rdb.SMIsMember(t.Context(), "set", acknowledged...).Result()
-		if err != nil || len(present) < 50 || slices.Contains(present, false) {
-			t.Errorf("of the acknowledged writes, these are present: %v, %v", present, err)
+		if time.Since(began) > grace && (err != nil || time.Since(sent) > slow) {
+			w.t.Fatalf("a write took %v and ended after %v, with the error %v", time.Since(sent), time.Since(began), err)
 		}
-	})
+	}
 }
