@@ -64,7 +64,7 @@ test: fmt build ## everything CI checks
 foreground:
 	@MAKEFLAGS= $(MAKE) --no-print-directory -o build unit frontend commands race CONCURRENT='$(SERVING)' RACE_SKIP='$(SEQUENTIAL)' \
 		SEEDS=1 FLAGS='-repeat 0.5' \
-		SCENARIOS='leader-crash calm-features fallen-coordinators full-memory lost-nodes full-disks'
+		SCENARIOS='leader-crash calm-features fallen-coordinators full-memory lost-nodes full-disks lasting-faults'
 
 background:
 	@output=$$(MAKEFLAGS= nice -n 15 $(MAKE) --no-print-directory -o build fastmutants schemas vet static interop 2>&1); \

@@ -79,20 +79,15 @@ func (a *applications) deploy(c *client) {
 	w, b := c.workload, &balancer{}
 	anyTimeout := func() time.Duration { return pick(c.rand, []time.Duration{impatient, patient, patient}) }
 	a.start(w, &application{name: "sentinel-per-request", timeout: anyTimeout(), locate: a.throughSentinels(w, trusting), reconnects: true})
-	balanced := c.nodes()[0].HealthAddress != ""
-	if balanced {
-		a.start(w, &application{name: "balanced", timeout: patient, locate: b.next})
-		a.start(w, &application{name: "balanced-per-request", timeout: anyTimeout(), locate: b.next, reconnects: true})
-	}
+	a.start(w, &application{name: "balanced", timeout: patient, locate: b.next})
+	a.start(w, &application{name: "balanced-per-request", timeout: anyTimeout(), locate: b.next, reconnects: true})
 	for known := map[Node]bool{}; a.continues(c); c.sleepAbout(time.Second) {
 		for _, node := range c.nodes() {
 			if known[node] {
 				continue
 			}
 			known[node] = true
-			if balanced {
-				w.spawn(options{steady: true}, func(c *client) { a.pollHealth(c, b, node) })
-			}
+			w.spawn(options{steady: true}, func(c *client) { a.pollHealth(c, b, node) })
 			if len(known) <= maxNodes {
 				locate := a.throughSentinels(w, pick(c.rand, []sentinelStyle{asking, listing}))
 				a.start(w, &application{name: fmt.Sprint("sentinel-", len(known)), timeout: anyTimeout(), first: node.StandaloneAddress, locate: locate})

@@ -12,7 +12,8 @@ const (
 	// ApplicationsServed requires that every application is served again soon after a fault that leaves a healthy
 	// majority, and then keeps being served.
 	ApplicationsServed = "applications-served"
-	// ConnectionsKept requires that a healthy node closes no connection because of one election or one fault elsewhere.
+	// ConnectionsKept requires that a healthy node closes no connection because of an election, one broken link or a
+	// fault of another node.
 	ConnectionsKept = "connections-kept"
 	// MasterKept requires that Sentinels keep naming a healthy master.
 	MasterKept = "master-kept"
@@ -141,7 +142,7 @@ func (t *serviceTrack) lastFailure(p Period) string {
 func rounded(d time.Duration) time.Duration { return d.Round(time.Millisecond) }
 
 // checkBreaks requires a reason for each connection that a node has closed. The start of the run is one, because the
-// cluster may be new. So are two faults in quick succession, whose elections add up.
+// cluster may be new. So are two faults in quick succession, whose elections add up. One broken link is none.
 func (h *serviceHistory) checkBreaks() (violations []check.Violation) {
 	for _, b := range h.breaks {
 		recent := Period{b.at - serviceTime, b.at}
@@ -151,7 +152,9 @@ func (h *serviceHistory) checkBreaks() (violations []check.Violation) {
 				beginnings = append(beginnings, f.From)
 			}
 		}
-		if b.at > startTime && len(beginnings) <= 1 && h.faults.spare(b.node, recent) {
+		own := h.faults.of(b.node, recent)
+		isHealthy := len(own) == 0 || (len(own) == 1 && own[0].Effect == BrokenLink)
+		if b.at > startTime && len(beginnings) <= 1 && isHealthy && h.faults.keepMajority(recent) {
 			violations = append(violations, violation(ConnectionsKept, b.at,
 				"%s closed the connection of %s, although that node and a majority were healthy", b.node, b.who))
 		}
@@ -169,8 +172,9 @@ func (h *serviceHistory) checkMasters() (violations []check.Violation) {
 		if !known || old.master == next.master {
 			continue
 		}
-		before := Period{old.From - serviceTime, old.To}
-		if old.From > startTime && h.faults.spare(old.sentinel, before) && h.faults.spare(old.master, Period{before.From, next.To}) {
+		before, whole := Period{old.From - serviceTime, old.To}, Period{old.From - serviceTime, next.To}
+		wereHealthy := len(h.faults.of(old.sentinel, before)) == 0 && len(h.faults.of(old.master, whole)) == 0
+		if old.From > startTime && wereHealthy && h.faults.keepMajority(whole) {
 			violations = append(violations, violation(MasterKept, next.To,
 				"the Sentinel %s replaced the master %s with %s, although that master and a majority were healthy",
 				next.sentinel, old.master, next.master))
@@ -180,9 +184,10 @@ func (h *serviceHistory) checkMasters() (violations []check.Violation) {
 }
 
 // cutOff returns the faults that have kept the node of a wait from serving for at least staleTime, after it had parked.
+// Without a majority elsewhere, the node may keep its clients, who have nowhere to go.
 func (h *serviceHistory) cutOff(w idleWait) []Fault {
 	return slices.DeleteFunc(slices.Clone(h.faults.List), func(f Fault) bool {
-		isLongCut := f.Effect == CutOff && f.Node == w.node && f.length() >= staleTime
+		isLongCut := f.Effect == CutOff && f.Node == w.node && f.length() >= staleTime && h.faults.leaveMajority(f.From)
 		return !isLongCut || w.arrived == 0 || f.From < w.arrived+parkTime
 	})
 }

@@ -29,8 +29,8 @@ const (
 
 const (
 	masterName = "mymaster"
-	// sentinelTimeout lets TCP repeat the first packet of a connection once.
-	sentinelTimeout = 1500 * time.Millisecond
+	// questionTimeout is the timeout for Sentinels and health checks. It lets TCP repeat the first packet of a connection once.
+	questionTimeout = 1500 * time.Millisecond
 )
 
 // throughSentinels returns a function that asks the Sentinels for the master.
@@ -55,10 +55,15 @@ func (a *applications) throughSentinels(w *workload, style sentinelStyle) func(*
 	}
 }
 
+// visitor returns a client for one question to the standalone port of a node.
+func (c *client) visitor(node Node) *client {
+	o := options{steady: true, dialTimeout: questionTimeout, address: func() string { return node.StandaloneAddress }}
+	return &client{workload: c.workload, options: o, name: c.name, rand: c.rand, timeout: questionTimeout}
+}
+
 // askSentinel returns the address of the master, or "" if the node names none.
 func (a *applications) askSentinel(asker *client, node Node, style sentinelStyle) (master string, isNull bool) {
-	o := options{steady: true, dialTimeout: sentinelTimeout, address: func() string { return node.StandaloneAddress }}
-	c := &client{workload: asker.workload, options: o, name: asker.name, rand: asker.rand, timeout: sentinelTimeout}
+	c := asker.visitor(node)
 	defer c.disconnect()
 	question := read("SENTINEL", "GET-MASTER-ADDR-BY-NAME", masterName)
 	if style == listing {
@@ -139,10 +144,15 @@ func (b *balancer) next(*client) string {
 	return b.healthy[b.turn%len(b.healthy)]
 }
 
-// passesHealthCheck reports whether a node answers its health path with status 200 in time.
+// passesHealthCheck reports whether a node answers its health path with status 200 in time, or PING if it has no such path.
 func (c *client) passesHealthCheck(node Node) (passed bool) {
+	if node.HealthAddress == "" {
+		visitor := c.visitor(node)
+		defer visitor.disconnect()
+		return visitor.do(read("PING")).ok()
+	}
 	c.wait(func() {
-		ctx, cancel := context.WithTimeout(c.ctx, sentinelTimeout)
+		ctx, cancel := context.WithTimeout(c.ctx, questionTimeout)
 		defer cancel()
 		conn, err := c.Cluster.Dial(ctx, node.HealthAddress)
 		if err != nil {

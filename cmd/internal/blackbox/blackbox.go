@@ -34,7 +34,7 @@ type Cluster interface {
 type Node struct {
 	// Address is the Redis port, which also names the node.
 	Address, ReplicaAddress, StandaloneAddress string
-	// HealthAddress is the HTTP port, or empty. Without it, no application uses a load balancer.
+	// HealthAddress is the HTTP port. If it is empty, load balancers send PING to the standalone port instead.
 	HealthAddress string
 }
 

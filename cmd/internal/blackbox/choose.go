@@ -49,9 +49,8 @@ func Choose(p plan.Plan, conditions Conditions) (names []string) {
 		switch kind := workloads[i]; {
 		case kind.possible != nil && !kind.possible(conditions):
 		case conditions.KeyOrder && !kind.allowsKeyOrder:
-		case kind.name == ApplicationsWorkload: // it runs only on request
 		case kind.alone:
-			if r.IntN(aloneOdds) == 0 {
+			if r.IntN(aloneOdds) == 0 && !p.Lasting.Enabled() { // lasting faults need the applications
 				return []string{kind.name}
 			}
 		case kind.wanted != nil && kind.wanted(p):

@@ -57,14 +57,17 @@ func (f Faults) during(p Period) []Fault {
 	return slices.DeleteFunc(slices.Clone(f.List), func(one Fault) bool { return !one.overlaps(p) })
 }
 
-// spare reports whether a node is healthy throughout a period, and a healthy majority exists.
-func (f Faults) spare(node string, p Period) bool {
-	hits := func(one Fault) bool { return one.Node == node || one.Peer == node }
-	if slices.ContainsFunc(f.during(p), hits) || !f.leaveMajority(p.From) {
-		return false
-	}
+func (f Fault) hits(node string) bool { return f.Node == node || f.Peer == node }
+
+// of returns the faults of a node and of its links in a period.
+func (f Faults) of(node string, p Period) []Fault {
+	return slices.DeleteFunc(f.during(p), func(one Fault) bool { return !one.hits(node) })
+}
+
+// keepMajority reports whether a healthy majority exists throughout a period.
+func (f Faults) keepMajority(p Period) bool {
 	losesMajority := func(one Fault) bool { return p.contains(one.From) && !f.leaveMajority(one.From) }
-	return !slices.ContainsFunc(f.List, losesMajority)
+	return f.leaveMajority(p.From) && !slices.ContainsFunc(f.List, losesMajority)
 }
 
 // leaveMajority reports whether every group has a majority of healthy replicas that can reach each other at some time.
@@ -82,7 +85,7 @@ func confined(faults []Fault, n int) bool {
 		return false
 	}
 	for _, node := range []string{faults[0].Node, faults[0].Peer} {
-		hits := func(one Fault) bool { return one.Node == node || one.Peer == node }
+		hits := func(one Fault) bool { return one.hits(node) }
 		if node != "" && confined(slices.DeleteFunc(slices.Clone(faults), hits), n-1) {
 			return true
 		}

@@ -31,5 +31,6 @@ var workloads = []workloadKind{
 	{
 		name: ApplicationsWorkload, run: runApplications, allowsKeyOrder: true,
 		possible: mayRunApplications, needs: "no memory or volume limit, and " + newestLevel,
+		wanted: func(p plan.Plan) bool { return p.Lasting.Enabled() },
 	},
 }

@@ -24,7 +24,7 @@ type access struct {
 func (a *access) update(members []*node) {
 	var nodes []blackbox.Node
 	for _, n := range members {
-		nodes = append(nodes, blackbox.Node{Address: n.redis, ReplicaAddress: n.replica, StandaloneAddress: n.standalone})
+		nodes = append(nodes, blackbox.Node{Address: n.redis, ReplicaAddress: n.replica, StandaloneAddress: n.standalone, HealthAddress: n.health})
 	}
 	if len(nodes) > 0 {
 		a.nodes.Store(&nodes)
@@ -56,16 +56,18 @@ func (c Config) conditions() blackbox.Conditions {
 	return conditions
 }
 
-// workloads returns the workloads of the run. The Go clients join those that the seed draws, unless one must run alone.
+// workloads returns the workloads of the run. The Go clients and the applications join those that the seed draws, if they can.
 func (c Config) workloads() []string {
 	if len(c.Only) > 0 {
 		return c.Only
 	}
-	drawn := blackbox.Choose(c.Plan, c.conditions())
-	if all := append(drawn, goWorkloadName); blackbox.CheckChoice(all, c.conditions()) == nil {
-		return slices.Sorted(slices.Values(all))
+	names := blackbox.Choose(c.Plan, c.conditions())
+	for _, name := range []string{goWorkloadName, blackbox.ApplicationsWorkload} {
+		if more := append(slices.Clip(names), name); blackbox.CheckChoice(more, c.conditions()) == nil {
+			names = more
+		}
 	}
-	return drawn
+	return slices.Compact(slices.Sorted(slices.Values(names)))
 }
 
 // startClients runs the clients in the background. They finish some time after faults has ended, which the returned

@@ -142,7 +142,7 @@ func (tuner) Settings(p plan.Plan) (s simtest.Settings) {
 	r := p.Seed.Stream("settings of " + p.Scenario)
 	s.KeyOrder = r.IntN(12) == 0 && *workloadsFlag == ""
 	isFast := len(p.SlowLinks)+len(p.Machines)+p.Limits.Bandwidth == 0 && p.Network.Latency+p.Disk.Sync < 10*time.Millisecond
-	if r.IntN(2) == 0 && isFast {
+	if r.IntN(2) == 0 && isFast && !p.Lasting.Enabled() { // a distant node needs the default timeout
 		s.Timeout = r.Between(300*time.Millisecond, time.Second)
 	}
 	// Only plans without faults guarantee that all nodes have heard of a command before its reply.
@@ -159,7 +159,8 @@ func (tuner) Settings(p plan.Plan) (s simtest.Settings) {
 // isCalm reports whether nothing in a plan can delay a message for long.
 func isCalm(p plan.Plan) bool {
 	n := p.Network
-	return len(p.Strikes)+len(p.SlowLinks)+len(p.Machines) == 0 && n.Loss+n.Reorder+n.Tail == 0 && n.Late == 0 && p.Limits.Bandwidth == 0
+	hasFaults := len(p.Strikes) > 0 || p.Lasting.Enabled()
+	return !hasFaults && len(p.SlowLinks)+len(p.Machines) == 0 && n.Loss+n.Reorder+n.Tail == 0 && n.Late == 0 && p.Limits.Bandwidth == 0
 }
 
 // simulated is a simulated cluster as the clients see it.
