@@ -27,9 +27,6 @@ type Summary struct {
 	// Workloads counts the runs that have checked each workload.
 	Workloads map[string]int `json:"workloads"`
 	Kept      []Kept         `json:"kept"`
-	// LongestPause and LongestPauseWithMajority are the [blackbox.Pauses] of all runs.
-	LongestPause             float64 `json:"longestPauseSeconds"`
-	LongestPauseWithMajority float64 `json:"longestPauseWithMajoritySeconds"`
 
 	pauses  blackbox.Pauses
 	planned map[plan.FaultKind]bool
@@ -67,7 +64,7 @@ func (s *Summary) Note(omissions []Omission) (added []Omission) {
 // Add counts a run that is complete or has found a violation.
 func (s *Summary) Add(run campaign.Run, r *Result, took time.Duration) {
 	report := cluster.Report{
-		Plan: r.Plan, Verdict: r.Verdict(), Violations: r.Violations, Missing: r.Missing, Simulated: r.Ended,
+		Plan: r.Plan, Verdict: r.Verdict(), Violations: r.Violations, Missing: r.Missing, Simulated: r.Ended, Pauses: cluster.Pauses(r.Pauses),
 		Answered: r.Calls[blackbox.Succeeded] + r.Calls[blackbox.Rejected], Failed: r.Calls[blackbox.Refused], Unknown: r.Calls[blackbox.Unknown],
 	}
 	for _, f := range r.Faults {
@@ -81,7 +78,6 @@ func (s *Summary) Add(run campaign.Run, r *Result, took time.Duration) {
 	}
 	s.Summary.Add(campaign.NewOutcome(run, report, took))
 	s.pauses = s.pauses.Max(r.Pauses)
-	s.LongestPause, s.LongestPauseWithMajority = s.pauses.Longest.Seconds(), s.pauses.WithMajority.Seconds()
 	for _, name := range r.checkedWorkloads() {
 		s.Workloads[name]++
 	}
