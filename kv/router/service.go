@@ -51,6 +51,7 @@ type serviceState struct {
 	dependents  list[*Call]   // the calls that fail when the service ends, the oldest first
 	checkedAt   time.Duration
 	cutTime     time.Duration
+	outages     int // how often cuts have ended the service since cutTime was last zero
 	wakingUntil time.Duration
 	timer       timer
 }
@@ -87,7 +88,15 @@ func (a *Actor) checkService(unreachable []actors.NodeID) {
 	}
 
 	next := Service{Unreachable: unreachable, CutOff: a.isCutOff(unreachable)}
-	next.OutOfService = (next.CutOff && s.cutTime == maxCutTime) || a.now < s.wakingUntil
+	atLimit := next.CutOff && s.cutTime == maxCutTime
+	switch {
+	case s.cutTime == 0:
+		s.outages = 0
+	case atLimit && !s.OutOfService:
+		s.outages++
+	}
+	// A node returns as soon as its links work. If they fail again at once, it waits until they have proved stable.
+	next.OutOfService = atLimit || s.outages > 1 || a.now < s.wakingUntil
 	if next.CutOff == s.CutOff && next.OutOfService == s.OutOfService && slices.Equal(unreachable, s.Unreachable) {
 		return
 	}

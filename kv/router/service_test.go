@@ -78,13 +78,27 @@ func TestRepeatedCutsAddUp(t *testing.T) {
 			s.pass(test.cut)
 			wasOut = wasOut || service.OutOfService
 			s.unreachable()
-			if service.OutOfService {
-				t.Error("the node is out of service although its links work")
-			}
 			s.pass(test.working)
 		}
 		if wasOut != test.want {
 			t.Errorf("%+v: out of service: %t", test, wasOut)
 		}
+	}
+}
+
+func TestNodeThatFailsAgainWaitsForStableLinks(t *testing.T) {
+	s, service := watchedHarness(t, []ring.NodeID{1, 2, 3})
+	for outage, wantAtOnce := range []bool{true, false} {
+		s.unreachable(2, 3)
+		s.pass(maxCutTime + serviceInterval)
+		s.unreachable()
+		if service.OutOfService == wantAtOnce {
+			t.Errorf("just after outage %d: %+v", outage+1, *service)
+		}
+		s.pass(time.Second)
+	}
+	s.pass(maxCutTime)
+	if service.OutOfService {
+		t.Error("the node is still out of service")
 	}
 }
