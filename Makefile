@@ -34,7 +34,7 @@ ifeq ($(filter go1.26% go1.27%,$(GO_VERSION)),)
 frontend commands coverage mutants fastmutants: export GOTOOLCHAIN = $(CI_TOOLCHAIN)
 endif
 
-.PHONY: cross-check help build release dev test foreground background fmt vet static unit schemas interop race sim frontend commands coverage mutants fastmutants zoo fastzoo fuzz suite libraries apps record bench chart
+.PHONY: cross-check help build release dev test foreground background fmt vet static unit schemas interop race sim frontend commands coverage mutants fastmutants zoo fastzoo fuzz suite hosts libraries apps record bench chart
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z]+:.*## / {printf "  %-11s %s\n", $$1, $$2}' Makefile
@@ -153,6 +153,10 @@ fuzz: ## run every fuzz target for TIME
 
 suite: build ## the test suite of Redis in the directory SUITE, or UNITS of it, against three nodes on PORT with PARTITIONS (1 and 16)
 	@kv/server/resp/suite.sh bin/understudy "$(SUITE)" $(PORT) bin/suite $(UNITS)
+
+hosts: build ## nodes in network namespaces, with cuts and limited links, or only the tests RUN; needs root, iproute2 and nftables
+	$(GO) test -c -o bin/hosts ./cmd/internal/hosts
+	bin/hosts -test.v -test.timeout 1h -test.run '$(RUN)' -program $(CURDIR)/bin/understudy -seed $(SEED) $(FLAGS)
 
 libraries: build ## client libraries against three processes whose leader is killed; needs redis-cli and npm
 	cd kv/server/resp/libraries && npm ci --ignore-scripts --no-audit --no-fund && $(GO) vet . && \

@@ -1,0 +1,194 @@
+package hosts
+
+import (
+	"io"
+	"slices"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/understudy-kv/understudy/cmd/internal/blackbox"
+)
+
+// The phases of a test. The guarantee allows ten seconds, so a fault lasts long enough to see what happens afterwards.
+const (
+	calmTime  = 8 * time.Second
+	faultTime = 22 * time.Second
+	afterTime = 8 * time.Second
+)
+
+// An outage is a fault that leaves a healthy majority.
+type outage struct {
+	name string
+	// flags, unless empty, are for init. They also make the cluster have five nodes.
+	flags string
+	// inject begins the fault, and describes it. The first host is the Sentinel master.
+	inject func(c *cluster, master host, others []host) []blackbox.Fault
+	// lift, unless nil, ends a fault that is not a rule of the firewall.
+	lift func(c *cluster, master host, others []host)
+	// harmless means that the cluster could tolerate another failure, so that 'status --check' may pass.
+	harmless bool
+}
+
+func fault(effect blackbox.Effect, h host) []blackbox.Fault {
+	return []blackbox.Fault{{Effect: effect, Node: h.address(redisPort)}}
+}
+
+func silence(h host) []blackbox.Fault {
+	return []blackbox.Fault{{Effect: blackbox.CutOff, Node: h.address(redisPort), Silent: true}}
+}
+
+func isolateMaster(c *cluster, master host, others []host) []blackbox.Fault {
+	c.cut(master, others...)
+	return fault(blackbox.CutOff, master)
+}
+
+var outages = []outage{
+	{name: "isolated-master", inject: isolateMaster},
+	{name: "isolated-master-of-five", flags: "--partitions 16", inject: isolateMaster},
+	{name: "isolated-follower", inject: func(c *cluster, master host, others []host) []blackbox.Fault {
+		c.cut(others[0], master, others[1])
+		return fault(blackbox.CutOff, others[0])
+	}},
+	{name: "silent-host", inject: func(c *cluster, master host, others []host) []blackbox.Fault {
+		c.cut(master, append(others, clientHost)...)
+		return silence(master)
+	}},
+	{name: "deaf-master", inject: func(c *cluster, master host, others []host) []blackbox.Fault {
+		for _, other := range others {
+			c.cutOneWay(other, master)
+		}
+		return fault(blackbox.CutOff, master)
+	}},
+	{name: "mute-master", inject: func(c *cluster, master host, others []host) []blackbox.Fault {
+		for _, other := range others {
+			c.cutOneWay(master, other)
+		}
+		return fault(blackbox.CutOff, master)
+	}},
+	{name: "one-link", inject: func(c *cluster, master host, others []host) []blackbox.Fault {
+		c.cut(master, others[0])
+		return []blackbox.Fault{{Effect: blackbox.BrokenLink, Node: master.address(redisPort), Peer: others[0].address(redisPort)}}
+	}},
+	{name: "large-packets-lost", inject: func(c *cluster, master host, others []host) []blackbox.Fault {
+		for _, other := range others {
+			c.drop(other, "meta length > 1400 ip saddr "+master.ip())
+			c.drop(master, "meta length > 1400 ip saddr "+other.ip())
+		}
+		return fault(blackbox.Impaired, master)
+	}},
+	{
+		name: "paused-master",
+		inject: func(c *cluster, master host, _ []host) []blackbox.Fault {
+			c.signal(master, syscall.SIGSTOP)
+			return silence(master)
+		},
+		lift: func(c *cluster, master host, _ []host) { c.signal(master, syscall.SIGCONT) },
+	},
+	{
+		name: "stopped-follower",
+		inject: func(c *cluster, _ host, others []host) []blackbox.Fault {
+			c.stop(others[0])
+			return fault(blackbox.Down, others[0])
+		},
+		lift: func(c *cluster, _ host, others []host) { c.start(others[0]) },
+	},
+	{name: "limited-follower", harmless: true, inject: func(c *cluster, _ host, others []host) []blackbox.Fault {
+		c.limit(others[0], 8)
+		c.delay(others[0], 100*time.Millisecond)
+		return fault(blackbox.Impaired, others[0])
+	}},
+	{name: "packet-loss", harmless: true, inject: func(c *cluster, _ host, _ []host) []blackbox.Fault {
+		for _, h := range append([]host{clientHost}, c.hosts...) {
+			c.drop(h, "numgen random mod 100 == 0")
+		}
+		return nil // the applications must notice nothing
+	}},
+}
+
+// TestApplications runs the clients of package blackbox and a client behind HAProxy through each outage.
+func TestApplications(t *testing.T) {
+	for _, o := range outages {
+		t.Run(o.name, func(t *testing.T) { isolate(t, o.run) })
+	}
+}
+
+func (o outage) run(n *network) {
+	t, nodes := n.t, 3
+	if o.flags != "" {
+		nodes = 5
+	}
+	c := startCluster(n, nodes, o.flags)
+	master, others := c.roles()
+	stopBalancedClient := c.startBalancedClient()
+
+	var faults []blackbox.Fault
+	var report blackbox.Report
+	var clients sync.WaitGroup
+	began, healed := time.Now(), make(chan struct{})
+	clients.Go(func() {
+		report = blackbox.Run(t.Context(), blackbox.Config{
+			Cluster: c, Seed: *seed, Workloads: []string{blackbox.ApplicationsWorkload, "appends", "pubsub", "queues"},
+			Duration: calmTime + faultTime + afterTime, Healed: healed, Pause: 200 * time.Millisecond,
+			Conditions: blackbox.Conditions{LargeBytes: 4 << 20},
+			Faults:     func() blackbox.Faults { return blackbox.Faults{Tolerated: 1, List: faults} },
+		})
+	})
+
+	time.Sleep(calmTime)
+	from := time.Since(began)
+	faults = o.inject(c, master, others)
+	time.Sleep(faultTime)
+	if output, passed := c.checkStatus(others[1]); passed && !o.harmless {
+		t.Errorf("status --check passes during the fault:\n%s", output)
+	}
+	c.heal()
+	if o.lift != nil {
+		o.lift(c, master, others)
+	}
+	for i := range faults {
+		faults[i].Period = blackbox.Period{From: from, To: time.Since(began)}
+	}
+	time.Sleep(afterTime)
+	close(healed)
+	clients.Wait()
+
+	stopBalancedClient()
+	t.Log("longest pause of an application:", report.Pauses.Longest.Round(100*time.Millisecond))
+	for _, v := range report.Violations {
+		t.Error(v)
+	}
+	for _, text := range report.Vacuous {
+		t.Log("not checked:", text)
+	}
+	if report.Pauses.Longest == 0 {
+		t.Error("no application was served")
+	}
+	if i := slices.IndexFunc(c.hosts, func(h host) bool { return !c.serves(h) }); i >= 0 {
+		t.Errorf("%v does not serve after the fault", c.hosts[i])
+	}
+}
+
+// The node sends the pop into a link that has just failed. TCP would deliver it after the repair.
+func TestUnsentPopTakesNoJob(t *testing.T) {
+	isolate(t, func(n *network) {
+		c := startCluster(n, 3, "")
+		master, others := c.roles()
+		for i, h := range others { // one of them sends on a connection that the master has opened, unless the master's ID is the highest
+			worker := c.connect(h)
+			c.ask(h, "DEL jobs")
+			c.cut(h, master, others[1-i])
+			_, _ = io.WriteString(worker, "BLPOP jobs 0\r\n")
+			if _, err := io.ReadAll(worker); err != nil {
+				t.Fatalf("the worker at %v is not disconnected: %v", h, err)
+			}
+			c.ask(master, "RPUSH jobs job")
+			c.heal()
+			time.Sleep(afterTime)
+			if left := c.ask(master, "LRANGE jobs 0 -1"); len(left.Items) != 1 {
+				t.Errorf("%v has popped a job for a worker that had left", h)
+			}
+		}
+	})
+}
