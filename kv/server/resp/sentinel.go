@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -159,14 +160,30 @@ func (v sentinelView) successor() (ring.Member, bool) {
 	if v.cutOff || (electing && v.unreachableFor < leaderPatience) {
 		return ring.Member{}, false
 	}
-	var next ring.Member
-	for _, member := range append([]ring.Member{leader}, v.Members...) {
-		isBetter := next.ID == 0 || next.ID == v.avoided
-		if isBetter && member.ID != v.master.ID && v.serves(member.ID) {
-			next = member
-		}
+	candidates := v.candidates(leader)
+	if len(candidates) == 0 {
+		return ring.Member{}, false
 	}
-	return next, next.ID != 0
+	return candidates[0], true
+}
+
+// candidates returns the nodes other than the master to which clients can be sent, the most suitable first. The preferred
+// node wins among equals.
+func (v sentinelView) candidates(preferred ring.Member) []ring.Member {
+	rank := func(m ring.Member) int {
+		switch {
+		case m.LeadsLast():
+			return 3
+		case m.ID == v.avoided:
+			return 2
+		case m.ID != preferred.ID:
+			return 1
+		}
+		return 0
+	}
+	list := slices.DeleteFunc(slices.Clone(v.Members), func(m ring.Member) bool { return m.ID == v.master.ID || !v.serves(m.ID) })
+	slices.SortStableFunc(list, func(a, b ring.Member) int { return rank(a) - rank(b) })
+	return list
 }
 
 // resolve returns the present view, after it has tried to replace a master that is down.
@@ -200,12 +217,12 @@ func (s *sentinel) awaitMaster() sentinelView {
 }
 
 // deputy returns the node that the master names to clients that must not lose their master and their Sentinel together. It
-// stays the same while it answers. If no other node answers, it is the master.
+// stays the same while it answers. If no other suitable node answers, it is the master.
 func (s *sentinel) deputy(v sentinelView) ring.Member {
 	last, _ := v.Member(ring.NodeID(s.lastDeputy.Load()))
-	for _, member := range append([]ring.Member{last}, v.Members...) {
-		if member.ID == v.master.ID || !v.serves(member.ID) {
-			continue
+	for _, member := range v.candidates(last) {
+		if member.LeadsLast() {
+			break
 		}
 		if s.answers(s.life, member.ID) {
 			s.lastDeputy.Store(uint64(member.ID))
