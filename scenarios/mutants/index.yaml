@@ -1923,6 +1923,32 @@
   package: kv/pubsub
   checks: [TestBatchOfAnEarlierSelectionIsDiscarded]
 
+# Nodes that cannot serve
+- id: OS01
+  bug: a node counts a member that does not hear it as reachable
+  package: kv/server/resp
+  checks: [TestSimulatedClientsLeaveANodeThatCannotServe]
+- id: OS02
+  bug: a node that wakes from a long pause stays in service
+  package: kv/server/resp
+  checks: [TestSimulatedReturningNodePopsNothingForEarlierWaiters]
+- id: OS03
+  bug: one cut link takes a node out of service
+  package: kv/server/resp
+  checks: [TestSimulatedSubscribersSurviveOneCutLink, TestSimulatedMildFaultsCloseNothing]
+- id: OS04
+  bug: a Sentinel replaces every master that it cannot reach
+  package: kv/server/resp
+  checks: [TestSimulatedSubscribersSurviveOneCutLink]
+- id: OS05
+  bug: a follower of a feed never asks for a relay
+  package: kv/server/resp
+  checks: [TestSimulatedSubscribersSurviveOneCutLink]
+- id: OS06
+  bug: a node whose links keep failing returns to service each time
+  package: kv/router
+  checks: [TestNodeThatFailsAgainWaitsForStableLinks]
+
 # Linearizable reads at followers
 - id: FR01
   bug: a leader answers a follower before it has committed in its term
