@@ -1746,6 +1746,43 @@
   checks: [events-complete, events-exact]
   frontend: true
 
+# Availability of applications
+- id: AP01
+  bug: a node that cannot serve keeps its standalone connections
+  scenarios: [lasting-faults]
+  checks: [applications-served]
+  frontend: true
+- id: AP02
+  bug: a node that cannot serve accepts new standalone connections
+  scenarios: [lasting-faults]
+  checks: [applications-served]
+  frontend: true
+- id: AP03
+  bug: a node that cannot serve keeps the blocked clients of its other ports
+  scenarios: [lasting-faults]
+  checks: [stale-waiters-dropped]
+  frontend: true
+- id: AP04
+  bug: a node that wakes from a long pause pops for its earlier waiters
+  scenarios: [lasting-faults]
+  checks: [stale-waiters-dropped]
+  frontend: true
+- id: AP05
+  bug: subscriptions are not relayed around a cut link to the leader
+  scenarios: [lasting-faults]
+  checks: [applications-served, connections-kept]
+  frontend: true
+- id: AP06
+  bug: a node that cannot reach the master replaces it without asking witnesses
+  scenarios: [lasting-faults]
+  checks: [master-kept]
+  frontend: true
+- id: AP07
+  bug: a node stops serving when it loses one of its two peers
+  scenarios: [lasting-faults]
+  checks: [applications-served, connections-kept]
+  frontend: true
+
 # Blocking commands, backups and cluster connections in the front end
 - id: BQ01
   bug: CLIENT UNBLOCK drops the element of a pop that is already running

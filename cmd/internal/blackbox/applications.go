@@ -125,8 +125,9 @@ func (a *applications) continues(c *client) bool { return !a.over && !c.canceled
 // A role is one connection of an application.
 type role struct {
 	*client
-	app   *application
-	track *serviceTrack
+	app        *application
+	track      *serviceTrack
+	subscribes bool
 }
 
 func (app *application) startRole(w *workload, name string, step func(*role)) {
@@ -136,7 +137,7 @@ func (app *application) startRole(w *workload, name string, step func(*role)) {
 	o := options{
 		steady:  true,
 		address: r.chooseNode,
-		onBreak: func() { app.noteBreak(r.client, r.track.name) },
+		onBreak: func() { app.noteBreak(r.client, brokenConnection{who: name, subscribes: r.subscribes}) },
 	}
 	w.spawn(o, func(c *client) {
 		r.client, c.timeout = c, app.timeout
@@ -156,9 +157,9 @@ func (r *role) chooseNode() string {
 }
 
 // noteBreak records that a node has closed the connection of a client.
-func (a *applications) noteBreak(c *client, who string) {
-	node := c.nodeOf(c.connectedTo).Address
-	a.breaks = append(a.breaks, brokenConnection{who: who, node: node, at: c.now()})
+func (a *applications) noteBreak(c *client, b brokenConnection) {
+	b.node, b.at = c.nodeOf(c.connectedTo).Address, c.now()
+	a.breaks = append(a.breaks, b)
 }
 
 func (app *application) queue() string   { return ApplicationsWorkload + ":jobs:" + app.name }
@@ -197,8 +198,8 @@ func (r *role) work() {
 
 // subscribe opens a subscription, and listens until its connection breaks or a PING is not answered.
 func (r *role) subscribe() {
+	r.subscribes = true
 	began := r.now()
-	// A subscription can only be refused by closing the connection.
 	handle := func(v reply.Value) (isReply bool) {
 		if len(v.Items) > 0 && string(v.Items[0].Text) == "message" {
 			r.noteService()

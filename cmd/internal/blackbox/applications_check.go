@@ -66,8 +66,9 @@ type serviceFailure struct {
 
 // A brokenConnection is one that its client has not closed. Nodes are named by [Node.Address], here and below.
 type brokenConnection struct {
-	who, node string
-	at        time.Duration
+	who, node  string
+	at         time.Duration
+	subscribes bool
 }
 
 // A sentinelAnswer names a master.
@@ -106,9 +107,11 @@ func (t *serviceTrack) pauses(end time.Duration) (pauses []Period) {
 
 // checkServed returns the first violation of the guarantee for one connection in a stable period.
 func (h *serviceHistory) checkServed(t *serviceTrack, stable Period) []check.Violation {
-	allowed := serviceTime
-	isSilent := func(f Fault) bool { return f.Silent }
-	if slices.ContainsFunc(h.faults.during(Period{stable.From, stable.From}), isSilent) {
+	allowed, faults := serviceTime, h.faults.during(Period{stable.From, stable.From})
+	if h.shortTimeout && slices.ContainsFunc(faults, func(f Fault) bool { return f.Effect == Impaired }) {
+		return nil // a slow node needs the default timeout
+	}
+	if slices.ContainsFunc(faults, func(f Fault) bool { return f.Silent }) {
 		allowed += t.timeout
 	}
 	due := stable.From + allowed
@@ -141,20 +144,13 @@ func (t *serviceTrack) lastFailure(p Period) string {
 
 func rounded(d time.Duration) time.Duration { return d.Round(time.Millisecond) }
 
-// checkBreaks requires a reason for each connection that a node has closed. The start of the run is one, because the
-// cluster may be new. So are two faults in quick succession, whose elections add up. One broken link is none.
+// checkBreaks requires a reason for each connection that a node has closed. A subscriber may also be disconnected after
+// two faults in quick succession, because their elections add up.
 func (h *serviceHistory) checkBreaks() (violations []check.Violation) {
 	for _, b := range h.breaks {
 		recent := Period{b.at - serviceTime, b.at}
-		var beginnings []time.Duration
-		for _, f := range h.faults.List {
-			if recent.contains(f.From) && !slices.Contains(beginnings, f.From) {
-				beginnings = append(beginnings, f.From)
-			}
-		}
-		own := h.faults.of(b.node, recent)
-		isHealthy := len(own) == 0 || (len(own) == 1 && own[0].Effect == BrokenLink)
-		if b.at > startTime && len(beginnings) <= 1 && isHealthy && h.faults.keepMajority(recent) {
+		isExcused := b.subscribes && h.faults.beginnings(recent) > 1
+		if b.at > startTime && !isExcused && h.faults.spare(b.node, recent) && h.faults.keepMajority(recent) {
 			violations = append(violations, violation(ConnectionsKept, b.at,
 				"%s closed the connection of %s, although that node and a majority were healthy", b.node, b.who))
 		}
@@ -173,7 +169,7 @@ func (h *serviceHistory) checkMasters() (violations []check.Violation) {
 			continue
 		}
 		before, whole := Period{old.From - serviceTime, old.To}, Period{old.From - serviceTime, next.To}
-		wereHealthy := len(h.faults.of(old.sentinel, before)) == 0 && len(h.faults.of(old.master, whole)) == 0
+		wereHealthy := len(h.faults.of(old.sentinel, before)) == 0 && h.faults.spare(old.master, whole)
 		if old.From > startTime && wereHealthy && h.faults.keepMajority(whole) {
 			violations = append(violations, violation(MasterKept, next.To,
 				"the Sentinel %s replaced the master %s with %s, although that master and a majority were healthy",

@@ -107,14 +107,14 @@ func TestHealthyNodesKeepConnectionsAndMaster(t *testing.T) {
 		{"two elections", []Fault{faultOn("c", Down, 26, 27), faultOn("c", Down, 28, 29)}, "", MasterKept},
 		{"the Sentinel is cut off", []Fault{faultOn("b", CutOff, 26, 29)}, ConnectionsKept, MasterKept},
 		{"the node is cut off", []Fault{faultOn("a", CutOff, 26, 50)}, "", ""},
-		{"the node has lost a link", []Fault{brokenLink("c", "a", 26, 50)}, ConnectionsKept, ""},
+		{"the node has lost a link", []Fault{brokenLink("c", "a", 26, 50)}, ConnectionsKept, MasterKept},
 		{"the node has lost both links", []Fault{brokenLink("c", "a", 26, 50), brokenLink("a", "b", 26, 50)}, "", ""},
 		{"the node had a fault long ago", []Fault{faultOn("a", Down, 1, 5)}, ConnectionsKept, MasterKept},
 		{"no majority", []Fault{faultOn("b", Down, 26, 50), faultOn("c", Down, 26, 50)}, "", ""},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			h := historyWith(test.faults...)
-			h.breaks = []brokenConnection{{node: "a", at: seconds(30)}}
+			h.breaks = []brokenConnection{{node: "a", at: seconds(30), subscribes: true}}
 			expectOnly(t, test.closed, h.check())
 			h.breaks = nil
 			h.answers = []sentinelAnswer{{between(25, 25), "b", "a"}, {between(30, 30), "b", "b"}}

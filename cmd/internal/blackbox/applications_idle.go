@@ -34,7 +34,7 @@ func (all *idleWorkers) employ(c *client) {
 		address := pick(c.rand, []string{node.Address, node.ReplicaAddress, node.StandaloneAddress})
 		worker := &idleWorker{idleWait: idleWait{node: node.Address}}
 		o := options{steady: true, address: func() string { return address }}
-		o.onBreak = func() { all.noteBreak(worker.client, "a blocked client") }
+		o.onBreak = func() { all.noteBreak(worker.client, brokenConnection{who: "a blocked client"}) }
 		c.spawn(o, func(c *client) {
 			worker.client = c
 			all.block(worker)

@@ -39,10 +39,11 @@ func Workloads() (names []string) {
 // Choose draws the workloads for a plan. It returns those that the plan is about, and about half of the others. They
 // share the cost of the cluster, and different subsets load it in different ways.
 func Choose(p plan.Plan, conditions Conditions) (names []string) {
-	const (
-		others    = 7
-		aloneOdds = 12
-	)
+	const aloneOdds = 12
+	others := 7
+	if p.Lasting.Enabled() { // these runs are long, and mainly for the applications
+		others = 3
+	}
 	r := rand.New(rand.NewPCG(SeedOf(p), hashOf("workloads")))
 	drawn := 0
 	for _, i := range r.Perm(len(workloads)) {

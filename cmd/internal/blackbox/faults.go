@@ -64,6 +64,23 @@ func (f Faults) of(node string, p Period) []Fault {
 	return slices.DeleteFunc(f.during(p), func(one Fault) bool { return !one.hits(node) })
 }
 
+// spare reports whether a node is healthy throughout a period, and has at most one broken link. Nodes relay around such a link.
+func (f Faults) spare(node string, p Period) bool {
+	own := f.of(node, p)
+	return len(own) == 0 || (len(own) == 1 && own[0].Effect == BrokenLink)
+}
+
+// beginnings counts the different times in a period at which faults begin.
+func (f Faults) beginnings(p Period) int {
+	times := map[time.Duration]bool{}
+	for _, one := range f.List {
+		if p.contains(one.From) {
+			times[one.From] = true
+		}
+	}
+	return len(times)
+}
+
 // keepMajority reports whether a healthy majority exists throughout a period.
 func (f Faults) keepMajority(p Period) bool {
 	losesMajority := func(one Fault) bool { return p.contains(one.From) && !f.leaveMajority(one.From) }

@@ -17,7 +17,8 @@ func FaultsOf(p plan.Plan, address func(node int) string) Faults {
 	const replicasForTwo = 5
 	faults := Faults{Tolerated: (min(p.Cluster.Replication, replicasForTwo) - 1) / 2}
 	isEarly := func(s plan.Strike) bool { return s.At < formationTime }
-	if !isHealthy(p) || (p.Elastic.Start == plan.FromInit && slices.ContainsFunc(p.Strikes, isEarly)) {
+	isUnformed := p.Elastic.Start == plan.FromInit && slices.ContainsFunc(p.Strikes, isEarly)
+	if !isHealthy(p) || isUnformed || (!p.Elastic.Enabled() && hasOneWayFault(p)) {
 		faults.List = append(faults.List, Fault{Period: Period{0, endless}, Effect: Unbounded})
 	}
 	for _, s := range p.Strikes {
@@ -38,6 +39,14 @@ func isHealthy(p plan.Plan) bool {
 	healthyLinks := p.Network.Loss <= maxLoss && p.Network.Latency <= maxDelay && !slices.ContainsFunc(p.SlowLinks, isDistant)
 	healthyNodes := p.Disk.Sync <= maxDelay && p.Disk.Open <= maxOpen && len(p.Machines) == 0
 	return healthyLinks && healthyNodes && limits == plan.Limits{}
+}
+
+// hasOneWayFault reports whether some link fails in only one direction. The sender cannot notice that in a static cluster,
+// whose heartbeats have the format of the first release. A real cluster is no longer static when it has Sentinels.
+func hasOneWayFault(p plan.Plan) bool {
+	isOneWay := func(s plan.Strike) bool { return s.Kind == plan.CutLink || s.Kind.Family() == plan.Clogs }
+	isDeafOrMute := func(a plan.Absence) bool { return a.Kind == plan.Deaf || a.Kind == plan.Mute }
+	return slices.ContainsFunc(p.Strikes, isOneWay) || slices.ContainsFunc(p.Absent, isDeafOrMute)
 }
 
 func effectsOf(s plan.Strike, address func(node int) string) []Fault {

@@ -105,6 +105,7 @@ func (r *run) startClients(faults context.Context) (done func() bool) {
 func (r *run) describeFaults() blackbox.Faults {
 	p := r.carriedOut()
 	p.Strikes, p.Absent = nil, nil
+	p.Elastic.Start = plan.FromMembers // a real cluster has a directory group, and is complete before the faults begin
 	for _, f := range withOutcome(r.faults, Injected) {
 		if f.Kind == absence {
 			a := f.absence
