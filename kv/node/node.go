@@ -168,6 +168,7 @@ type Node struct {
 	full            peer.FullNodes
 	nextFullWarning time.Duration
 	space           diskSpace
+	syncs           syncMeter
 	capacity        capacity // this node's capacity
 	// handover is nil unless this node is going to be stopped.
 	handover *handover
@@ -201,6 +202,7 @@ func New(c Config) *Node {
 	groups := len(c.Map.Owners)
 	return &Node{
 		config: c, owners: c.Map.Owners, leaders: make([]ring.NodeID, groups), groups: addedGroups{atStart: groups, stored: groups},
+		syncs: syncMeter{window: c.Controller.Stable / 2},
 	}
 }
 
@@ -222,7 +224,7 @@ func (n *Node) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 		ctx.Spawn(snapshot.Name, snapshot.New(snapshots))
 		j := journal.New(journal.Config{
 			Owner: ctx.Self(), GenerationBytes: n.config.GenerationBytes, CopyBytes: n.config.PieceBytes, ReportSize: true,
-			Scale: n.config.Scale,
+			SyncReportInterval: n.config.Controller.Interval, Scale: n.config.Scale,
 		})
 		n.expectAddedGroups(j, ring.NodeID(ctx.Self().Node))
 		ctx.Spawn(journal.Name, j)
@@ -233,6 +235,8 @@ func (n *Node) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 		n.startPeers(ctx, m)
 	case journal.DiskStall:
 		n.stuck = m.Stalled
+	case journal.SyncTimes:
+		n.syncs.add(ctx.Now(), m)
 	case journal.Compact:
 		ctx.Send(n.local(message.PeerName(m.Group)), m)
 	case wire.Host:

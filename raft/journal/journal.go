@@ -97,6 +97,8 @@ type Config struct {
 	CopyBytes int
 	// ReportSize has the owner sent [Size].
 	ReportSize bool
+	// SyncReportInterval, unless zero, has the owner sent [SyncTimes], at most once in that time.
+	SyncReportInterval time.Duration
 	// Scale reduces the length of a record. It is for simulations.
 	Scale scale.Percent
 }
@@ -137,6 +139,7 @@ type Journal struct {
 	syncing  bool            // a sync of the current generation runs
 	lastSync uint64          // number of the newest sync
 	stall    stallWatch
+	timer    syncTimer
 	failed   bool // nothing is written after a failure of the disk
 }
 
@@ -304,6 +307,7 @@ func (j *Journal) write(ctx actors.Context) {
 	}
 	ctx.Disk().SyncLog(j.current.log, j.lastSync)
 	j.syncing = true
+	j.timer.begunAt, j.timer.bytes = ctx.Now(), written
 	j.replies = make([]reply, 0, len(j.pending))
 	for _, c := range j.pending {
 		switch g := c.group; {
@@ -334,6 +338,7 @@ func (j *Journal) logSynced(ctx actors.Context, m actors.LogSynced) {
 	}
 	assert(j.syncing && m.Log == j.current.log && m.Mark == j.lastSync, "a sync is done that was not asked for")
 	j.syncing = false
+	j.timeSync(ctx)
 	j.stallEnded(ctx)
 	j.removeObsolete(ctx.Disk())
 	for _, r := range j.replies {
