@@ -56,7 +56,8 @@ type Map struct {
 	Resize   Resize
 	// AutoGrow lets the controller raise the partition count when the cluster has more nodes than replicas.
 	AutoGrow bool
-	// SentinelMaster is the node that standalone ports name to Sentinel clients. It is zero until such a client has asked.
+	// SentinelMaster is the node that standalone ports name to Sentinel clients. It is zero until such a client has asked,
+	// or an operator has chosen a leader. With one partition, leadership follows it.
 	SentinelMaster NodeID
 }
 

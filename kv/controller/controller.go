@@ -89,7 +89,7 @@ type Controller struct {
 
 	nodes     map[ring.NodeID]*node // one for each member
 	copying   map[int]time.Duration // by group: how long its new replica has been catching up
-	transfers map[int]time.Duration // by partition: when its leader was asked to hand over
+	transfers map[int]transfer      // by group
 	waits     Waits
 	outgrew   time.Duration // for how long the cluster has had too many nodes for its partition count
 
@@ -109,7 +109,7 @@ func New(c Config, m ring.Map) *Controller {
 	if c.MaxMoves <= 0 || c.MaxMoves > ring.MaxMoves {
 		c.MaxMoves = ring.MaxMoves
 	}
-	return &Controller{config: c, m: m, transfers: map[int]time.Duration{}, stopTimer: func() {}}
+	return &Controller{config: c, m: m, transfers: map[int]transfer{}, stopTimer: func() {}}
 }
 
 // Receive handles one message. Nothing depends on the answers to proposals and requests: the next
@@ -127,6 +127,7 @@ func (c *Controller) Receive(ctx actors.Context, from actors.Ref, m actors.Messa
 	case Liveness:
 		if n := c.nodes[m.Node]; n != nil {
 			n.silent, n.uptime, n.noLeadersUntil, n.status = m.Silent, 0, 0, wire.NodeStatus{}
+			n.silentAt = ctx.Now()
 			c.ask(ctx)
 		}
 	case wire.NodeStatus:
@@ -155,6 +156,9 @@ func (c *Controller) adopt(ctx actors.Context, m ring.Map) {
 		}
 		if n.Downtime != member.Downtime {
 			n.counted = member.Downtime
+		}
+		if n.SlowDisk != member.SlowDisk {
+			n.diskDoubted = false
 		}
 		n.Member, nodes[member.ID] = member, n
 	}
@@ -215,6 +219,8 @@ type round struct {
 	held    map[ring.NodeID]int
 	ledger  ledger
 
+	transferBudget int // how many more leaders may be asked to hand over
+
 	steps        directory.Steps
 	statesChange bool // of members, by these steps: the goal is out of date
 	reasons      Waits
@@ -230,9 +236,10 @@ func (c *Controller) decide(ctx actors.Context) {
 	r.elapsed = min(r.now-c.decidedAt, freshIntervals*c.config.Interval)
 	if c.m.Bootstrapped() {
 		r.observeNodes()
+		r.judgeDisks()
 		r.updateMembers()
 		r.moveReplicas()
-		r.balanceLeaders()
+		r.placeLeaders()
 		r.raiseLevel()
 		r.resize()
 	} else {

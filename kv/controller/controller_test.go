@@ -39,12 +39,14 @@ type model struct {
 
 func (*model) Rand() uint64 { return 1 << 63 }
 
-func newModel(t *testing.T, zones ...string) *model {
+func newModel(t *testing.T, zones ...string) *model { return newModelOf(t, 32, zones...) }
+
+func newModelOf(t *testing.T, partitions int, zones ...string) *model {
 	var members []ring.Member
 	for i, zone := range zones {
 		members = append(members, ring.Member{ID: ring.NodeID(i + 1), Zone: zone})
 	}
-	m, err := directory.FirstMap(1, "", members, 32, ring.Settings{Grace: grace})
+	m, err := directory.FirstMap(1, "", members, partitions, ring.Settings{Grace: grace})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,8 +1,6 @@
 package controller
 
 import (
-	"slices"
-
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
@@ -78,48 +76,4 @@ func (r *round) noLeader(g group) string {
 		return "it has no leader"
 	}
 	return "it has no leader without " + directory.NodeNames(away)
-}
-
-const (
-	// transferShare limits the leaders that hand over in one round: one for so many partitions.
-	// Each holds up the writes to its partition for a moment.
-	transferShare = 64
-	// failedTransferPause is how long a node that did not take over is not asked again, as a multiple
-	// of Config.Stable.
-	failedTransferPause = 6
-)
-
-// balanceLeaders lets the first owner of each partition lead it: the ring spreads these evenly.
-func (r *round) balanceLeaders() {
-	budget := 1 + (len(r.m.Owners)-1)/transferShare
-	for p, owners := range r.m.Owners {
-		g, preferred := r.group(p), r.nodes[owners[0]]
-		_, moves := r.m.Move(p)
-		askedAt, asked := r.transfers[p]
-		switch {
-		case g.leader == preferred.ID || moves || preferred.Down || !slices.Equal(owners, r.target(p)):
-			delete(r.transfers, p)
-		case asked && r.now-askedAt > freshIntervals*r.config.Interval:
-			delete(r.transfers, p)
-			r.ctx.Log().Warn("a node did not take over leadership; pausing transfers to it", "member", preferred.ID, "partition", p)
-			preferred.noLeadersUntil = r.now + failedTransferPause*r.config.Stable
-		case !asked && budget > 0 && r.canLead(g, preferred):
-			budget--
-			r.transfers[p] = r.now
-			r.send(g.leader, p, message.TransferRequest{To: raft.ID(preferred.ID)})
-			r.hurry()
-		default:
-			r.watch()
-		}
-	}
-}
-
-// canLead reports whether n would lead a group as well as its leader does.
-func (r *round) canLead(g group, n *node) bool {
-	cutOff := func(id ring.NodeID) bool {
-		reaches, _ := n.reaches(id)
-		return id != n.ID && !reaches
-	}
-	return n.uptime >= r.config.Stable && r.now >= n.noLeadersUntil &&
-		slices.Contains(g.healthy, n.ID) && !slices.ContainsFunc(g.healthy, cutOff)
 }

@@ -15,9 +15,10 @@ import (
 type node struct {
 	ring.Member
 	// status is its answer to the request of the time askedAt; zero if there is no recent one.
-	status  wire.NodeStatus
-	askedAt time.Duration
-	silent  bool // the node of the controller does not hear it
+	status   wire.NodeStatus
+	askedAt  time.Duration
+	silent   bool // the node of the controller does not hear it, since silentAt
+	silentAt time.Duration
 
 	absent  bool          // in the last round
 	absence time.Duration // for how long, since it last served
@@ -30,6 +31,11 @@ type node struct {
 	failedAt        time.Duration // the last of them
 	noReplicasUntil time.Duration
 	noLeadersUntil  time.Duration
+	failedTransfers int // of leadership to it, since one succeeded
+
+	// diskDoubted says that its sync times have contradicted its SlowDisk mark in every round since diskDoubtedAt.
+	diskDoubted   bool
+	diskDoubtedAt time.Duration
 }
 
 func (n *node) answers() bool { return n.status.ID != 0 }
@@ -64,7 +70,11 @@ func (r *round) observeNodes() {
 		n.absent = !n.serves() && (n.answers() || r.missed(n.ID))
 		switch {
 		case n.serves():
-			n.absence, n.uptime, n.counted = 0, n.uptime+r.elapsed, max(n.counted-r.elapsed, 0)
+			served := max(r.elapsed, time.Nanosecond)
+			if n.uptime > 0 { // a break during the pause between idle rounds would have come as a Liveness
+				served = min(r.now-r.decidedAt, idleIntervals*r.config.Interval)
+			}
+			n.absence, n.uptime, n.counted = 0, n.uptime+served, max(n.counted-r.elapsed, 0)
 			n.noteStopped(r.now)
 		case n.absent && wasAbsent:
 			n.absence, n.counted = n.absence+r.elapsed, min(n.counted+r.elapsed, r.m.Settings.Grace)
@@ -139,6 +149,7 @@ func (r *round) updateMembers() {
 	for _, member := range r.m.Members {
 		n := r.nodes[member.ID]
 		next := r.withDowntime(n)
+		next.SlowDisk = r.hasSlowDisk(n)
 		if state, changes := states[n.ID]; changes {
 			next.State = state
 		}

@@ -63,13 +63,20 @@ const (
 	Resize
 	// SwitchMaster sets [ring.Map.SentinelMaster] to the second of Nodes, provided that it is still the first.
 	SwitchMaster
+	// Lead sets [ring.Map.SentinelMaster] to the only one of Nodes, unless the map shows that it cannot lead. With one
+	// partition, the controller then moves leadership there. The sender checks that the node is caught up.
+	Lead
+	// Avoid sets [ring.Member.Avoided] for Nodes.
+	Avoid
+	// Allow clears it.
+	Allow
 )
 
 // String names the kind.
 func (k Kind) String() string {
 	names := [...]string{
 		"read", "bootstrap", "join", "announce", "drain", "remove", "keep", "configure", "reconcile", "upgrade", "change users",
-		"record backup", "export users", "resize", "switch master",
+		"record backup", "export users", "resize", "switch master", "lead", "avoid", "allow",
 	}
 	if int(k) < len(names) {
 		return names[k]
@@ -89,6 +96,8 @@ func (k Kind) CheckLevel(level uint64) *Refusal {
 		return refuse(Rejected, "changing the partition count needs feature level %d, but the cluster is at level %d: upgrade all nodes", ResizeLevel, level)
 	case k == SwitchMaster && level < StandaloneLevel:
 		return refuse(Rejected, "Sentinel failover needs feature level %d, but the cluster is at level %d: upgrade all nodes", StandaloneLevel, level)
+	case (k == Lead || k == Avoid || k == Allow) && level < AvailabilityLevel:
+		return refuse(Rejected, "choosing where leaders run needs feature level %d, but the cluster is at level %d: upgrade all nodes", AvailabilityLevel, level)
 	}
 	return nil
 }
@@ -97,7 +106,7 @@ func (k Kind) CheckLevel(level uint64) *Refusal {
 type Steps struct {
 	// Epoch is that of the map on which they were decided. Under any other they are refused.
 	Epoch uint64
-	// Members have another State, Down or Downtime, or are no longer Displaced.
+	// Members have another State, Down, Downtime or SlowDisk, or are no longer Displaced.
 	Members []ring.Member
 	// Moves begin, or get another To.
 	Moves []ring.Move

@@ -108,6 +108,10 @@ func Apply(m ring.Map, c Command) (ring.Map, *Refusal) {
 		refusal = d.resize(c.Partitions, c.Force)
 	case SwitchMaster:
 		refusal = d.switchMaster(c.Nodes)
+	case Lead:
+		refusal = d.lead(c.Nodes)
+	case Avoid, Allow:
+		refusal = d.avoid(c.Kind, c.Nodes)
 	case RecordBackup:
 		d.LastBackup, refusal = c.Time, c.Kind.CheckLevel(d.Level)
 	default:
@@ -321,6 +325,7 @@ func (d *draft) reconcile(s Steps) *Refusal {
 			d.cancelReplacement(m.ID) // one successor has failed, but there may be another
 		}
 		m.State, m.Down, m.Downtime = seen.State, seen.Down, seen.Downtime
+		m.SlowDisk = seen.SlowDisk && d.Level >= AvailabilityLevel
 		if m.Displaced && !seen.Displaced { // it has returned
 			clearDisplaced(m)
 			d.cancelReplacement(m.ID)

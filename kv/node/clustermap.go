@@ -118,6 +118,12 @@ func logMembers(ctx actors.Context, old, m ring.Map) {
 		case before.Down && !member.Down:
 			ctx.Log().Info("member is up again", "member", member.ID)
 		}
+		switch {
+		case member.SlowDisk && !before.SlowDisk:
+			ctx.Log().Warn("member has a persistently slow disk: it leads only if no other node can", "member", member.ID)
+		case before.SlowDisk && !member.SlowDisk:
+			ctx.Log().Info("member no longer has a slow disk", "member", member.ID)
+		}
 	}
 	for _, member := range old.Members {
 		if m.WasRemoved(member.ID) {

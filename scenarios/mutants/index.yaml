@@ -2033,6 +2033,52 @@
   package: raft
   checks: [TestScripts]
 
+# Placement of leaders
+- id: LP01
+  bug: the only partition returns to the first owner instead of the master
+  scenarios: [placed-leaders]
+  checks: [leaders-placed]
+- id: LP02
+  bug: leadership does not follow the Sentinel master
+  scenarios: [leader-drills]
+  checks: [leaders-placed]
+- id: LP03
+  bug: the master takes over although it is cut from a replica that the controller cannot hear
+  scenarios: [leader-drills]
+  checks: [leaders-placed]
+- id: LP04
+  bug: a controller that is cut from the leader leaves it where it is
+  scenarios: [leader-drills]
+  checks: [leaders-placed]
+- id: LP05
+  bug: an avoided or slow node stays the Sentinel master
+  scenarios: [placed-leaders]
+  checks: [leaders-placed]
+- id: LP06
+  bug: an avoided or slow node keeps its leadership
+  scenarios: [placed-leaders]
+  checks: [leaders-placed]
+- id: LP07
+  bug: a disk is slow only if it also stalls
+  scenarios: [leader-drills]
+  checks: [leaders-placed]
+- id: LP08
+  bug: a disk is marked as slow although the others are as slow
+  scenarios: [leader-drills]
+  checks: [leaders-placed]
+- id: LP09
+  bug: an idle cluster never measures a slow disk again
+  scenarios: [leader-drills]
+  checks: [leaders-placed]
+- id: LP10
+  bug: a node remembers only the last stall of its disk
+  scenarios: [leader-drills]
+  checks: [leaders-placed]
+- id: LP11
+  bug: a slow disk loses its mark as soon as it seems fast
+  package: kv/controller
+  checks: [TestSlowDisks]
+
 # Series of SET commands
 - id: SE01
   bug: a series runs again from its start after the coordinator has stopped in its middle

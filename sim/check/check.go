@@ -508,8 +508,11 @@ const (
 	MovesEnd = "moves-end"
 	// ResizesEnd: by then the map and the logs have the partition count that was last requested.
 	ResizesEnd = "partition-changes-end"
-	// LeadersSpread: by then each partition is led by the owner that the ring prefers.
+	// LeadersSpread: by then each of several partitions is led by the first of its owners that is not avoided.
 	LeadersSpread = "leaders-spread"
+	// LeadersPlaced: the only partition is led by the Sentinel master. Avoided nodes and nodes with a slow disk hand over
+	// both roles if another node can take them, and no role moves without such a reason.
+	LeadersPlaced = "leaders-placed"
 	// ReadyMeansSafe: a node first becomes ready with all that its groups had committed when it started. When
 	// all members are ready, or replaced by one that is, each group that has or had three voters keeps a
 	// healthy majority without any one of them, unless the operator has asked for fewer.

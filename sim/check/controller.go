@@ -38,6 +38,8 @@ type ControllerTimes struct {
 	Round time.Duration
 	// Retry is how long a node that has failed to become leader is left alone.
 	Retry time.Duration
+	// MasterRetry is the shortest such time for the only partition of a cluster.
+	MasterRetry time.Duration
 	// Move is how long a new replica may take to catch up, if no move to its node has failed.
 	Move time.Duration
 	// Backoff is how long a node gets no replica that another node could take, after a move to it took too long.
@@ -46,6 +48,7 @@ type ControllerTimes struct {
 
 // A view is what one controller was told.
 type view struct {
+	epoch     uint64                   // of its map, which may be older than its node's
 	request   uint64                   // of the newest round
 	latest    map[Node]wire.NodeStatus // the last answer of each member, of any round
 	answers   map[Node]wire.NodeStatus // in the newest round
@@ -101,10 +104,14 @@ func NewController(d *Directory, detector *Detector, times ControllerTimes) *Con
 // Started is told when a controller starts on n.
 func (c *Controller) Started(n Node) {
 	c.views[n] = &view{
+		epoch:  c.directory.running[n],
 		latest: map[Node]wire.NodeStatus{}, answers: map[Node]wire.NodeStatus{}, cases: map[Node]*suspicion{},
 		missedBy: map[Node]int{}, handOvers: map[int]handOver{}, copying: map[[2]uint64]time.Duration{},
 	}
 }
+
+// MapReceived is told each map that the controller on n receives.
+func (c *Controller) MapReceived(n Node, m ring.Map) { c.views[n].epoch = m.Epoch }
 
 // Asked is told each status request of the controller on n. Those of one round have the same ID.
 func (c *Controller) Asked(n Node, id uint64) {
@@ -485,10 +492,26 @@ func (c *Controller) TransferRequested(n Node, g Group, to Node) {
 	failed := v.handOvers[p]
 	v.handOvers[p] = handOver{to, c.now(), m.Epoch}
 	until, wasDown := c.downUntil[to]
+	retry, isOnly := c.times.Retry, p == 0 && m.Span() == 1
+	if isOnly {
+		retry = c.times.MasterRetry
+	}
+	leader, led := v.leader(m, p)
+	from, _ := m.Member(ring.NodeID(leader.ID))
+	unheard := func(o ring.Member) bool { return v.suspicion(Node(o.ID)).silent && !misses(v.latest[to], Node(o.ID)) }
+	hasReason := true // leaders of several partitions are spread
+	switch {
+	case isOnly:
+		hasReason = from.LeadsLast() || ring.NodeID(to) == m.SentinelMaster
+	case p == ring.Directory:
+		hasReason = from.LeadsLast() || slices.ContainsFunc(m.Members, unheard)
+	}
 	switch uptime := c.now() - until; {
+	case led && v.epoch == m.Epoch && !hasReason:
+		c.violate(LeadersPlaced, p, "leadership was transferred from node %d to node %d without a reason", from.ID, to)
 	case wasDown && c.responsive(n) && fastest(uptime) < c.times.Stable-c.times.Round:
 		c.violate(LeadersFit, p, "leadership was transferred to node %d, which was not running %v ago; a new leader must have been serving for %v", to, uptime, c.times.Stable)
-	case failed.to == to && failed.epoch == m.Epoch && fastest(c.now()-failed.at) < c.times.Retry:
+	case failed.to == to && failed.epoch == m.Epoch && fastest(c.now()-failed.at) < retry:
 		c.violate(LeadersFit, p, "leadership was transferred to node %d, although a transfer to that node failed %v ago", to, c.now()-failed.at)
 	case v.unhealthy(m, p, ring.NodeID(to)):
 		c.violate(LeadersFit, p, "leadership was transferred to node %d, whose replica is damaged or lagging", to)

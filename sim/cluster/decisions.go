@@ -8,6 +8,7 @@ import (
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
+	"github.com/understudy-kv/understudy/ring"
 	"github.com/understudy-kv/understudy/sim"
 	"github.com/understudy-kv/understudy/sim/check"
 )
@@ -31,7 +32,7 @@ var controllerTimes = func() controller.Config {
 // checks notice a default that has changed.
 var expectedTimes = check.ControllerTimes{
 	Down: 2 * time.Second / 2, Round: 2 * time.Second / 2, Debounce: 3 * time.Second / 6, Stable: 10 * time.Second / 5,
-	Retry: time.Minute / 5, Move: 5 * time.Minute / 15, Backoff: 15 * time.Minute / 90,
+	Retry: time.Minute / 5, MasterRetry: 5 * time.Second / 5, Move: 5 * time.Minute / 15, Backoff: 15 * time.Minute / 90,
 }
 
 func (o *monitor) watchDecisions() *decisions {
@@ -49,6 +50,7 @@ func (d *decisions) sent(e *sim.Event) {
 		d.levels.TakesPart(n)
 	case wire.NodeStatus:
 		d.levels.Supports(n, m.Level)
+		d.diskReports[e.Node] = diskReport{e.At, m.SyncStalls}
 	case wire.StatusRequest:
 		if byController {
 			d.controller.Asked(n, m.ID)
@@ -82,6 +84,8 @@ func (d *decisions) received(e *sim.Event) {
 	switch m := e.Message.(type) {
 	case wire.NodeStatus:
 		d.controller.Answered(n, m)
+	case ring.Map:
+		d.controller.MapReceived(n, m)
 	case controller.Liveness:
 		d.controller.LivenessChanged(n, check.Node(m.Node), m.Silent)
 	}

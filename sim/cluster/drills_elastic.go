@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/ring"
 	"github.com/understudy-kv/understudy/sim/check"
 	"github.com/understudy-kv/understudy/sim/network"
@@ -40,6 +41,10 @@ func (d *drill) failTransfer() {
 	preferred, followers := d.leader(), d.followers()
 	if !d.needs(len(followers) > 0, "two replicas") {
 		return
+	}
+	if d.partitions() == 1 { // its leadership returns only to the master
+		d.requestRole(directory.Lead, ring.NodeID(preferred))
+		d.eventually(settleLimit, func() bool { return d.master() == preferred })
 	}
 	d.changeLeader(followers[0])
 	d.waitFor(func() bool { return d.leader() == preferred }, settleLimit)

@@ -62,6 +62,8 @@ func TestGrowthEffects(t *testing.T) {
 		{"an older release", plan.FromMembers, "{at: 1ms, for: 5s, kind: roll-back, target: 2}", "3 on 1, 2, 3, 4"},
 		{"a user", plan.FromMembers, "{at: 1s, kind: change-users, target: 1}", "3 on 1, 2, 3, 4"},
 		{"partitions", plan.FromMembers, "{at: 2s, kind: change-partitions, target: 1, partitions: 6}", "3 on 1, 2, 3, 4"},
+		{"lead", plan.FromMembers, "{at: 1s, kind: change-partitions, target: 1, partitions: 1}, {at: 7s, kind: lead, target: 2}", "3 on 1, 2 master, 3, 4"},
+		{"avoid the master", plan.FromMembers, "{at: 1s, kind: switch-master, target: 2}, {at: 2s, kind: avoid, target: 2}", "3 on 1 master, 2 avoided, 3, 4"},
 		{"factor", plan.FromMembers, "{at: 1s, kind: change-factor, target: 1, factor: 1}", "1 on 1, 2, 3, 4"},
 	} {
 		r := elasticRun(t, c.start, c.faults)
@@ -88,6 +90,12 @@ func summarize(m ring.Map) string {
 		if member.Token != 0 {
 			text += fmt.Sprint(" for ", member.Token)
 		}
+		if member.Avoided {
+			text += " avoided"
+		}
+		if member.ID == m.SentinelMaster {
+			text += " master"
+		}
 		members = append(members, text)
 	}
 	return fmt.Sprintf("%d on %s", m.Replicas, strings.Join(members, ", "))
@@ -102,6 +110,7 @@ func TestNeverSettled(t *testing.T) {
 		{check.MovesEnd, "{at: 1s, kind: join, target: 1}", neverMoves},
 		{check.DeadReplaced, "{at: 1s, kind: lose-node, target: 2}", neverMoves},
 		{check.LeadersSpread, "{at: 1s, kind: transfer, target: leader of 0}", func(c *node.Config) { c.Controller.Stable = time.Hour }},
+		{check.LeadersPlaced, "{at: 1s, kind: avoid, target: controller}", func(c *node.Config) { c.Controller.Stable = time.Hour }},
 		{check.ControllerRests, "", func(c *node.Config) { c.Controller.Interval /= 10 }},
 	} {
 		t.Run(c.rule, func(t *testing.T) {

@@ -103,6 +103,9 @@ var injectors = map[plan.FaultKind]func(r *run, s *plan.Strike, n actors.NodeID)
 	plan.ChangeFactor:     (*run).changeFactor,
 	plan.ChangePartitions: (*run).changePartitions,
 	plan.ChangeUsers:      (*run).changeUsers,
+	plan.Lead:             (*run).lead,
+	plan.SwitchMaster:     (*run).switchMaster,
+	plan.Avoid:            (*run).avoid,
 	plan.RollBack:         (*run).rollBack,
 	plan.Upgrade:          (*run).upgrade,
 }
@@ -198,7 +201,7 @@ func (r *run) annotate(s *plan.Strike, n actors.NodeID) {
 		text = fmt.Sprintf("%s to %d", s.Kind, s.Factor)
 	case plan.ChangePartitions:
 		text = fmt.Sprintf("%s to %d", s.Kind, s.Partitions)
-	case plan.Drain, plan.Remove, plan.Keep, plan.Replace, plan.LoseNode, plan.Upgrade:
+	case plan.Drain, plan.Remove, plan.Keep, plan.Replace, plan.LoseNode, plan.Upgrade, plan.Lead, plan.SwitchMaster:
 		text = fmt.Sprintf("%s node %v", s.Kind, n)
 	}
 	r.world.Note(text)

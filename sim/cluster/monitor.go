@@ -38,6 +38,7 @@ type monitor struct {
 	onOldCopy   actors.NodeID          // this node may also halt, as long as it runs on an older copy of its disk
 	hidden      actors.NodeID          // the node in [quarantine]
 	leaders     map[check.Group]check.Node
+	diskReports map[actors.NodeID]diskReport
 	leaderLives map[check.Group]uint64            // the incarnation in which each of those leaders was last heard
 	newest      map[check.Group]peer.StateMachine // the machine that was the first to apply the last entry
 	copies      *diskCopies                       // is notified of each heartbeat
@@ -86,6 +87,7 @@ func newMonitor(w *sim.World, snapshots snapshot.Config, report func(check.Viola
 		atFollower:   map[check.ReadID]bool{},
 		relayed:      map[check.ReadID]int{},
 		leaders:      map[check.Group]check.Node{},
+		diskReports:  map[actors.NodeID]diskReport{},
 		leaderLives:  map[check.Group]uint64{},
 	}
 	o.consensus.Epoch = raft.StampOf(w.Epoch())

@@ -156,13 +156,11 @@ func (r *run) findWork() (rule string, err error) {
 			return check.UsersCurrent, err
 		}
 	}
-	for p, owners := range goal.Owners {
-		if leader := r.leaderOf(p); ring.NodeID(leader) != owners[0] {
-			return check.LeadersSpread, fmt.Errorf("node %d leads partition %d, but the ring prefers node %d", leader, p, owners[0])
-		}
-		if len(owners) > 1 && r.monitor.leaderLives[groupAt(p)] != r.world.Incarnation(actors.NodeID(owners[0])) {
-			return check.LeadersSpread, fmt.Errorf("node %d has not led partition %d since its restart", owners[0], p)
-		}
+	if err := r.findSlowDisk(m); err != nil {
+		return check.LeadersPlaced, err
+	}
+	if rule, err := r.findMisplacedLeader(goal); err != nil {
+		return rule, err
 	}
 	if r.lacksLevel() {
 		return check.MovesEnd, fmt.Errorf("not all partitions have reached feature level %d", r.newestLevel())

@@ -366,6 +366,8 @@ func (d *drawing) complete(s *Strike, from *sim.Stream) {
 		s.By = from.Between(0, 2*maxJump) - maxJump
 		s.By *= jumpFactors[from.IntN(len(jumpFactors))]
 		s.Reverts = sometimes
+	case Avoid:
+		s.Reverts = sometimes
 	case Transfer:
 		s.To = from.IntN(d.plan.Servers() + 1)
 	case ChangeMembers:

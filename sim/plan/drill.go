@@ -36,11 +36,17 @@ const (
 	EmptyMember Drill = "empty-member"
 	// JoinBesideCopy adds a node while a member runs on an old copy of its disk that only the new node reaches.
 	JoinBesideCopy Drill = "join-beside-copy"
+	// FollowMaster moves the Sentinel master, takes leadership from it with and without a cut link, and then avoids it.
+	FollowMaster Drill = "follow-master"
+	// SlowMaster slows all disks, then the master's disk briefly, and then the master's disk for a long time.
+	SlowMaster Drill = "slow-master"
+	// StallingMaster stalls the master's disk again and again.
+	StallingMaster Drill = "stalling-master"
 )
 
 var (
 	fixedDrills   = []Drill{Divergence, Panic, EarlyCommands, LongReplies, ManyWaiters, SplitPops, Restarts}
-	elasticDrills = []Drill{Divergence, FailedTransfer, FailedMoves, EmptyMember, JoinBesideCopy}
+	elasticDrills = []Drill{Divergence, FailedTransfer, FailedMoves, EmptyMember, JoinBesideCopy, FollowMaster, SlowMaster, StallingMaster}
 )
 
 func (d Drill) needsTypes() bool {

@@ -182,6 +182,12 @@ const (
 	RollBack FaultKind = "roll-back"
 	// ChangeUsers asks the directory to add a Redis user.
 	ChangeUsers FaultKind = "change-users"
+	// Lead asks the directory to make a server the leader and the Sentinel master.
+	Lead FaultKind = "lead"
+	// SwitchMaster makes a server the Sentinel master as a front end does, whether or not it is fit to lead.
+	SwitchMaster FaultKind = "switch-master"
+	// Avoid asks the directory to keep both roles away from a server. It may be allowed again when that is lifted [Reverts].
+	Avoid FaultKind = "avoid"
 )
 
 // kinds lists the kinds in the order in which they are explained.
@@ -190,6 +196,7 @@ var kinds = []FaultKind{
 	SlowDisk, StickDisk, ExhaustFiles, FailSync, FailAppend, FailFile, FailRead, FillDisk, CrowdDisk, Corrupt, CorruptSnapshot, RotSnapshot,
 	Misdirect, LoseLog, LoseSnapshot, Wipe, StaleDisk, JumpClock, DriftClock, Transfer, ChangeMembers,
 	Join, Drain, Remove, Keep, Replace, LoseNode, LoseVolume, ChangeFactor, ChangePartitions, Upgrade, RollBack, ChangeUsers,
+	Lead, SwitchMaster, Avoid,
 }
 
 // Kinds returns the kinds of fault in the order in which they are explained.
@@ -404,7 +411,10 @@ var families = []struct {
 		off: func(p *Plan) { p.Clocks = nil }},
 	{name: Transfers, kinds: []FaultKind{Transfer}},
 	{name: Members, kinds: []FaultKind{ChangeMembers}},
-	{name: Growth, kinds: []FaultKind{Join, Drain, Remove, Keep, Replace, LoseNode, LoseVolume, ChangeFactor, ChangePartitions, Upgrade, RollBack, ChangeUsers}},
+	{name: Growth, kinds: []FaultKind{
+		Join, Drain, Remove, Keep, Replace, LoseNode, LoseVolume, ChangeFactor, ChangePartitions, Upgrade, RollBack, ChangeUsers,
+		Lead, SwitchMaster, Avoid,
+	}},
 	{name: SmallSizes, conditions: "limits smaller than the production defaults",
 		off: func(p *Plan) { p.Limits = Limits{Bandwidth: p.Limits.Bandwidth, Queue: p.Limits.Queue} }},
 	{name: LostClients, kinds: []FaultKind{CrashClient, CloseClient}},

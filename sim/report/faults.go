@@ -70,13 +70,16 @@ var faultTexts = map[plan.FaultKind]func(plan.Strike) string{
 	plan.ChangeMembers: func(s plan.Strike) string {
 		return fmt.Sprintf("%s was asked to set voters %v and learners %v for partition %d", nodeName(s), s.Voters, s.Learners, s.Target.LeaderOf)
 	},
-	plan.Join:       func(plan.Strike) string { return "a new node asked to join" },
-	plan.Drain:      faultText("an operator asked to drain %s"),
-	plan.Remove:     faultText("an operator asked to remove %s"),
-	plan.Keep:       faultText("an operator asked to keep %s"),
-	plan.Replace:    faultText("a new node asked to replace %s"),
-	plan.LoseNode:   tellLoss,
-	plan.LoseVolume: faultText("%s lost its volume, and a new node was scheduled to join at its address"),
+	plan.Join:         func(plan.Strike) string { return "a new node asked to join" },
+	plan.Drain:        faultText("an operator asked to drain %s"),
+	plan.Remove:       faultText("an operator asked to remove %s"),
+	plan.Lead:         faultText("an operator asked %s to lead"),
+	plan.SwitchMaster: faultText("a front end made %s the Sentinel master"),
+	plan.Avoid:        faultText("an operator asked to avoid %s as a leader"),
+	plan.Keep:         faultText("an operator asked to keep %s"),
+	plan.Replace:      faultText("a new node asked to replace %s"),
+	plan.LoseNode:     tellLoss,
+	plan.LoseVolume:   faultText("%s lost its volume, and a new node was scheduled to join at its address"),
 	plan.ChangeFactor: func(s plan.Strike) string {
 		return fmt.Sprintf("an operator asked for a replication factor of %d", s.Factor)
 	},

@@ -233,7 +233,7 @@ func facts(r cluster.Report) []string {
 // afterwards are the checks that judge what has happened when it is over.
 var afterwards = []string{
 	check.Linearizability, check.Progress, check.Convergence, check.TermsAtRest, check.NothingPilesUp, check.NothingLeft,
-	check.StatusTrue, check.DeadReplaced, check.MovesEnd, check.LeadersSpread, check.ControllerRests,
+	check.StatusTrue, check.DeadReplaced, check.MovesEnd, check.LeadersSpread, check.LeadersPlaced, check.ControllerRests,
 	check.ExpiryOnTime, check.ExpiredRemoved, check.WaitersServed, check.WaitersInOrder, check.WaitingIsFree, check.MemoryLimited,
 	check.DiskLimited, check.SpaceReclaimed, check.SubscribersCatchUp, check.CachesCoherent,
 }

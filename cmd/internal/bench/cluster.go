@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/client"
+	"github.com/understudy-kv/understudy/kv/directory"
 )
 
 // Cluster is a cluster of serve processes on this machine, for measuring and for
@@ -146,11 +147,11 @@ func (p *Cluster) Ready(ctx context.Context) error {
 	return nil
 }
 
-// awaitLeaders waits until all nodes have caught up and each partition is led by its preferred
+// awaitLeaders waits until all nodes have caught up and each partition is led by its assigned
 // node. After that no leader changes without a failure.
 func (p *Cluster) awaitLeaders(ctx context.Context) error {
 	const timeout = time.Minute
-	ctx, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("the leaders were not on their preferred nodes within %v", timeout))
+	ctx, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("the leaders were not on their assigned nodes within %v", timeout))
 	defer cancel()
 	c, err := p.Dial(ctx)
 	if err != nil {
@@ -163,8 +164,10 @@ func (p *Cluster) awaitLeaders(ctx context.Context) error {
 		for i := range p.Commands {
 			settled = settled && v[i].CaughtUp
 		}
-		for partition, owners := range c.Map().Owners {
-			settled = settled && v.leader(partition)+1 == int(owners[0])
+		m := c.Map().Map
+		for partition := range m.Owners {
+			leader, assigned := v.leader(partition)+1, int(directory.AssignedLeader(m, partition))
+			settled = settled && leader > 0 && (assigned == 0 || leader == assigned)
 		}
 		if settled {
 			return nil

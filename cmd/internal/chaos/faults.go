@@ -50,6 +50,8 @@ var injectors = map[plan.FaultKind]injector{
 	plan.ChangeFactor:     (*run).changeFactor,
 	plan.ChangePartitions: (*run).changePartitions,
 	plan.ChangeUsers:      (*run).changeUsers,
+	plan.Lead:             (*run).lead,
+	plan.Avoid:            (*run).avoid,
 	plan.RollBack:         (*run).rollBack,
 }
 

@@ -69,6 +69,18 @@ func (r *run) keep(f *Fault, n *node) func() {
 	return r.request(f, directory.Command{Kind: directory.Keep, Nodes: []ring.NodeID{n.id}})
 }
 
+func (r *run) lead(f *Fault, n *node) func() {
+	return r.request(f, directory.Command{Kind: directory.Lead, Nodes: []ring.NodeID{n.id}})
+}
+
+func (r *run) avoid(f *Fault, n *node) func() {
+	lift := r.request(f, directory.Command{Kind: directory.Avoid, Nodes: []ring.NodeID{n.id}})
+	if !f.Reverts {
+		return lift
+	}
+	return func() { r.request(&Fault{}, directory.Command{Kind: directory.Allow, Nodes: []ring.NodeID{n.id}}) }
+}
+
 // changeFactor requests an unsafe factor only if the controller knows of every loss. It might otherwise keep only the
 // replicas that are gone.
 func (r *run) changeFactor(f *Fault, _ *node) func() {

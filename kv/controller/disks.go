@@ -1,0 +1,114 @@
+package controller
+
+import (
+	"slices"
+	"time"
+
+	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/kv/wire"
+	"github.com/understudy-kv/understudy/raft/message"
+	"github.com/understudy-kv/understudy/ring"
+)
+
+// A disk is slow if, in a partition of its node, a majority of the replicas have far faster disks. Only then would another
+// leader commit sooner, so nothing moves if most disks are slow.
+
+// A diskStandard says when one disk is far slower than another.
+type diskStandard struct {
+	// The slower disk's sync latency reaches latency, and latencyFactor times the other disk's.
+	latency       time.Duration
+	latencyFactor float64
+	// Or its number of stalls reaches stalls, and stallFactor times the other disk's.
+	stalls      int
+	stallFactor float64
+}
+
+// A disk is suspected and marked by the first standard. It stays suspected or marked by the second, so that a disk near a
+// limit does not alternate.
+var (
+	becomesSlow = diskStandard{latency: 25 * time.Millisecond, latencyFactor: 5, stalls: 3, stallFactor: 3}
+	staysSlow   = diskStandard{latency: 15 * time.Millisecond, latencyFactor: 2.5, stalls: 2, stallFactor: 2}
+)
+
+// recoveryPeriods is how long a marked disk must be fast again, as a multiple of Config.Stable. One period marks it.
+const recoveryPeriods = 3
+
+func (s diskStandard) slower(a, b *wire.NodeStatus) bool {
+	takesLonger := a.SyncLatency >= s.latency && float64(a.SyncLatency) >= s.latencyFactor*float64(b.SyncLatency)
+	stallsMore := a.SyncStalls >= s.stalls && float64(a.SyncStalls) >= s.stallFactor*float64(b.SyncStalls)
+	return takesLonger || stallsMore
+}
+
+// judgeDisks decides which members the map should mark as having a slow disk.
+func (r *round) judgeDisks() {
+	var probed []int
+	for _, member := range r.m.Members {
+		n := r.nodes[member.ID]
+		if r.m.Level < directory.AvailabilityLevel || !n.status.Recovered {
+			n.diskDoubted = false
+			continue
+		}
+		standard := becomesSlow
+		if n.SlowDisk || n.diskDoubted {
+			standard = staysSlow
+		}
+		p, slow := r.judgeDisk(n, standard)
+		if slow != n.SlowDisk && !n.diskDoubted {
+			n.diskDoubtedAt = r.now
+		}
+		n.diskDoubted = slow != n.SlowDisk
+		if !slow && !n.SlowDisk {
+			continue
+		}
+		r.watch()
+		if p >= 0 && !slices.Contains(probed, p) {
+			probed = append(probed, p)
+			r.probeDisks(p)
+		}
+	}
+}
+
+// judgeDisk reports whether the disk of n is slow now. It returns the partition that shows it, or else any partition of n,
+// or -1 if n has none. Missing measurements neither mark a disk nor clear it.
+func (r *round) judgeDisk(n *node, standard diskStandard) (p int, slow bool) {
+	if !n.SlowDisk && !standard.slower(&n.status, &wire.NodeStatus{}) {
+		return -1, false
+	}
+	faster := func(id ring.NodeID) bool {
+		other := &r.nodes[id].status
+		comparable := n.SlowDisk || (other.SyncLatency > 0 && !other.Stuck && !standard.slower(other, &n.status))
+		return id != n.ID && comparable && standard.slower(&n.status, other)
+	}
+	partitions := slices.DeleteFunc(r.m.PartitionsOf(n.ID), r.m.Spare)
+	for _, p := range partitions {
+		if owners := r.m.Owners[p]; 2*len(filter(owners, faster)) > len(owners) {
+			return p, true
+		}
+	}
+	if len(partitions) == 0 {
+		return -1, false
+	}
+	return partitions[0], n.SlowDisk && (n.status.SyncLatency == 0 || n.status.Stuck)
+}
+
+// probeDisks makes all replicas of a partition sync an entry without effect, so that an idle cluster has measurements too.
+func (r *round) probeDisks(p int) {
+	if leader := r.group(p).leader; leader != 0 {
+		r.send(leader, p, message.Request{Body: kv.RaiseCommand(kv.FirstLevel)})
+	}
+}
+
+// hasSlowDisk returns the mark that the map should have for n.
+func (r *round) hasSlowDisk(n *node) bool {
+	switch doubted := r.now - n.diskDoubtedAt; {
+	case !n.diskDoubted:
+		return n.SlowDisk
+	case n.SlowDisk:
+		return doubted < recoveryPeriods*r.config.Stable
+	case doubted < r.config.Stable:
+		return false
+	}
+	_, slow := r.judgeDisk(n, becomesSlow)
+	return slow
+}

@@ -1,0 +1,156 @@
+package controller
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/raft"
+	"github.com/understudy-kv/understudy/raft/message"
+	"github.com/understudy-kv/understudy/ring"
+)
+
+const (
+	// transferShare limits the leaders that hand over in one round: one for so many partitions.
+	// Each holds up the writes to its partition for a moment.
+	transferShare = 64
+	// failedTransferPause is how long a node that did not take over is not asked again, as a multiple
+	// of Config.Stable.
+	failedTransferPause = 6
+)
+
+// A transfer is a request to a leader to hand over, of which the controller has yet to see the result.
+type transfer struct {
+	to      ring.NodeID
+	askedAt time.Duration
+}
+
+// placeLeaders moves leadership and the Sentinel master to where they belong. The directory group comes last, because its
+// next leader starts a controller that has to watch the nodes for a while before it can move anything.
+func (r *round) placeLeaders() {
+	r.transferBudget = 1 + (len(r.m.Owners)-1)/transferShare
+	for p := range r.m.Owners {
+		r.placeLeader(r.group(p))
+	}
+	if !r.placeMaster() && len(r.transfers) == 0 {
+		r.placeLeader(r.group(ring.Directory))
+	} else if _, asked := r.transfers[ring.Directory]; asked {
+		r.awaitTransfer(r.group(ring.Directory))
+	}
+}
+
+func (r *round) placeLeader(g group) {
+	if r.awaitTransfer(g) {
+		return
+	}
+	wanted := r.betterLeaders(g)
+	if len(wanted) == 0 {
+		return
+	}
+	r.watch()
+	i := slices.IndexFunc(wanted, func(id ring.NodeID) bool { return r.canLead(g, r.nodes[id]) })
+	if i >= 0 && r.transferBudget > 0 {
+		r.transferBudget--
+		r.transfers[g.p] = transfer{wanted[i], r.now}
+		r.send(g.leader, g.p, message.TransferRequest{To: raft.ID(wanted[i])})
+		r.hurry()
+	}
+}
+
+// awaitTransfer reports whether a transfer of a group may still succeed. It forgets a transfer that has ended.
+func (r *round) awaitTransfer(g group) bool {
+	t, asked := r.transfers[g.p]
+	n := r.nodes[t.to]
+	switch {
+	case !asked:
+	case n == nil || n.Down || !r.m.Owns(n.ID, g.p):
+	case g.leader == n.ID:
+		n.failedTransfers = 0
+	case r.now-t.askedAt <= freshIntervals*r.config.Interval:
+		r.watch()
+		return true
+	default:
+		pause := failedTransferPause * r.config.Stable
+		if directory.FollowsMaster(r.m, g.p) { // clients pay for each second, so the first retries come sooner
+			pause = min(pause, r.config.Stable/2<<min(n.failedTransfers, failedTransferPause))
+		}
+		n.failedTransfers, n.noLeadersUntil = n.failedTransfers+1, r.now+pause
+		r.ctx.Log().Warn("a node did not take over leadership; pausing transfers to it", "member", n.ID, "group", ring.GroupName(g.p), "for", pause)
+	}
+	delete(r.transfers, g.p)
+	return false
+}
+
+// betterLeaders returns the nodes that should lead a group instead of its leader, the best first.
+func (r *round) betterLeaders(g group) []ring.NodeID {
+	assigned, candidates := directory.AssignedLeader(r.m, g.p), directory.Candidates(r.m, g.p)
+	move, moves := r.m.Move(g.p)
+	var wanted []ring.NodeID
+	switch {
+	case g.leader != 0 && r.nodes[g.leader].LeadsLast() && !slices.Contains(candidates, g.leader):
+		wanted = slices.Clone(candidates)
+		slices.SortStableFunc(wanted, func(a, b ring.NodeID) int {
+			return cmp.Or(prefer(a == assigned, b == assigned), prefer(r.nodes[a].Standalone != "", r.nodes[b].Standalone != ""))
+		})
+	case g.p == ring.Directory:
+		wanted = filter(candidates, r.followsUnheardLeader)
+	case assigned == 0 || assigned == g.leader:
+	case directory.FollowsMaster(r.m, g.p):
+		wanted = []ring.NodeID{assigned}
+	case !moves && slices.Equal(g.owners, r.target(g.p)): // otherwise the first owner is about to change
+		wanted = []ring.NodeID{assigned}
+	}
+	return filter(wanted, func(id ring.NodeID) bool { return !r.nodes[id].Down && (!moves || slices.Contains(move.To, id)) })
+}
+
+// followsUnheardLeader reports whether a node should take over the only partition from a leader that this controller
+// cannot reach. A controller on that node can ask for the transfer.
+func (r *round) followsUnheardLeader(id ring.NodeID) bool {
+	replica, _ := r.nodes[id].status.Replica(0)
+	leader := r.nodes[ring.NodeID(replica.Raft.Leader)]
+	if !directory.FollowsMaster(r.m, 0) || leader == nil || !leader.silent || r.now-leader.silentAt < downIntervals*r.config.Interval {
+		return false
+	}
+	reaches, _ := r.nodes[id].reaches(leader.ID)
+	isBetter := id == directory.AssignedLeader(r.m, 0) || (leader.LeadsLast() && !r.nodes[id].LeadsLast())
+	return reaches && isBetter
+}
+
+// canLead reports whether n would lead a group as well as its leader does.
+func (r *round) canLead(g group, n *node) bool {
+	cutOff := func(id ring.NodeID) bool {
+		reaches, _ := n.reaches(id)
+		leaderReaches, _ := r.nodes[g.leader].reaches(id) // even if the controller does not
+		return id != n.ID && !reaches && (leaderReaches || slices.Contains(g.healthy, id))
+	}
+	return n.uptime >= r.config.Stable && r.now >= n.noLeadersUntil &&
+		slices.Contains(g.healthy, n.ID) && !slices.ContainsFunc(r.m.Holders(g.p), cutOff)
+}
+
+// placeMaster replaces a Sentinel master that leads last, and reports whether it has proposed that. With one partition,
+// leadership moves first, so that clients switch only once, and to a node that has proved that it can lead.
+func (r *round) placeMaster() bool {
+	candidates := directory.MasterCandidates(r.m)
+	if len(candidates) == 0 {
+		return false
+	}
+	r.watch()
+	g := r.group(0)
+	if g.leader == 0 || (directory.FollowsMaster(r.m, 0) && r.nodes[g.leader].LeadsLast()) {
+		return false
+	}
+	fit := filter(candidates, func(id ring.NodeID) bool {
+		n := r.nodes[id]
+		reaches, _ := n.reaches(g.leader)
+		keepsUp := slices.Contains(g.healthy, id) || !r.m.Owns(id, 0)
+		return n.available() && keepsUp && (id == g.leader || (reaches && n.uptime >= r.config.Stable))
+	})
+	if len(fit) == 0 {
+		return false
+	}
+	next := fit[max(slices.Index(fit, g.leader), 0)]
+	r.ctx.Log().Info("moving the Sentinel master off a node that should not lead", "from", r.m.SentinelMaster, "to", next)
+	r.propose(directory.Command{Kind: directory.SwitchMaster, Nodes: []ring.NodeID{r.m.SentinelMaster, next}})
+	return true
+}

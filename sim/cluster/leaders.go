@@ -1,0 +1,107 @@
+package cluster
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/ring"
+	"github.com/understudy-kv/understudy/sim/check"
+	"github.com/understudy-kv/understudy/sim/plan"
+)
+
+// requestRole sends a command about leaders. The operator gives up when the faults end, and accepts a refusal.
+func (r *run) requestRole(kind directory.Kind, nodes ...ring.NodeID) {
+	again := func() bool { return r.world.Now() < r.plan.Duration }
+	r.command(directory.Command{Kind: kind, Nodes: nodes}, again, func(ring.Map, *directory.Refusal) {})
+}
+
+// lead skips the command line's check that the node is caught up, so the controller gets harder requests.
+func (r *run) lead(_ *plan.Strike, n actors.NodeID) func() {
+	r.requestRole(directory.Lead, ring.NodeID(n))
+	return func() {}
+}
+
+func (r *run) switchMaster(_ *plan.Strike, n actors.NodeID) func() {
+	r.requestRole(directory.SwitchMaster, r.newestMap().SentinelMaster, ring.NodeID(n))
+	return func() {}
+}
+
+func (r *run) avoid(s *plan.Strike, n actors.NodeID) func() {
+	r.requestRole(directory.Avoid, ring.NodeID(n))
+	return func() {
+		if s.Reverts {
+			r.requestRole(directory.Allow, ring.NodeID(n))
+		}
+	}
+}
+
+// A diskReport is what a server's last status said about the stalls of its disk.
+type diskReport struct {
+	at     time.Duration
+	stalls int
+}
+
+// findSlowDisk returns an error while a healed server is marked as slow, or may yet be marked for its earlier stalls.
+func (r *run) findSlowDisk(m ring.Map) error {
+	const suspectStalls = 2
+	mayHaveStalled := r.plan.Has(plan.SlowDisks) || r.plan.Has(plan.Pauses)
+	for _, n := range r.servers {
+		member, _ := m.Member(ring.NodeID(n))
+		switch report := r.monitor.diskReports[n]; {
+		case member.SlowDisk:
+			return fmt.Errorf("the disk of node %v is still marked as slow", n)
+		case report.stalls >= suspectStalls:
+			return fmt.Errorf("node %v still reports %d stalls of its disk", n, report.stalls)
+		case mayHaveStalled && report.at < r.plan.Duration:
+			return fmt.Errorf("node %v has not reported on its disk since healing", n)
+		}
+	}
+	return nil
+}
+
+// findMisplacedLeader returns an error if a role of a healed cluster is on the wrong node, and the check that requires it.
+// It states the rules without the functions that the controller uses.
+func (r *run) findMisplacedLeader(m ring.Map) (rule string, err error) {
+	unmarked := func(nodes []ring.NodeID) []ring.NodeID {
+		return slices.DeleteFunc(slices.Clone(nodes), func(id ring.NodeID) bool {
+			member, _ := m.Member(id)
+			return member.Avoided || member.SlowDisk || member.Down || member.State != ring.Active
+		})
+	}
+	for p := range m.Groups() {
+		g, owners, leader := groupAt(p), m.OwnersOf(p), ring.NodeID(r.leaderOf(p))
+		allowed := unmarked(owners)
+		if len(allowed) == 0 {
+			allowed = owners
+		}
+		rule, why := check.LeadersPlaced, "only nodes %d should"
+		switch {
+		case p == ring.Directory:
+		case p > 0 || m.Partitions() > 1:
+			rule, why, allowed = check.LeadersSpread, "the ring prefers node %d", allowed[:1]
+		case slices.Contains(allowed, m.SentinelMaster):
+			why, allowed = "the Sentinel master is node %d", []ring.NodeID{m.SentinelMaster}
+		}
+		switch {
+		case len(owners) == 1:
+		case !slices.Contains(allowed, leader):
+			return rule, fmt.Errorf("node %d leads %s, but "+why, leader, ring.GroupName(p), allowed)
+		case r.monitor.leaderLives[g] != r.world.Incarnation(actors.NodeID(leader)):
+			return rule, fmt.Errorf("node %d has not led %s since its restart", leader, ring.GroupName(p))
+		}
+	}
+	successors := m.Owners[0]
+	if m.Partitions() > 1 {
+		successors = nil
+		for _, member := range m.Members {
+			successors = append(successors, member.ID)
+		}
+	}
+	if master, _ := m.Member(m.SentinelMaster); (master.Avoided || master.SlowDisk) && len(unmarked(successors)) > 0 {
+		return check.LeadersPlaced, fmt.Errorf("node %d is still the Sentinel master, although it is avoided or slow", master.ID)
+	}
+	return "", nil
+}
