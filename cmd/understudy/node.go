@@ -21,13 +21,13 @@ import (
 func newNode() *cobra.Command {
 	return group(&cobra.Command{
 		Use:   "node",
-		Short: "List, drain and remove the nodes of a cluster",
+		Short: "List, drain and remove nodes, and choose which of them lead",
 		Long: `Manage the nodes of a cluster. These commands record the change that you want, and the
-cluster then moves replicas in the background. It is safe to interrupt or repeat them.
-Identify a node by its ID or its address.
+cluster then moves replicas or leaders in the background. It is safe to interrupt or
+repeat them. Identify a node by its ID or its address.
 
 To add a node, start it with 'understudy serve --join'. To replace a node, add --replace.`,
-	}, newNodeList(), newNodeDrain(), newNodeRemove(), newNodeKeep())
+	}, newNodeList(), newNodeDrain(), newNodeRemove(), newNodeKeep(), newNodeLead(), newNodeAvoid(), newNodeAllow())
 }
 
 func newNodeList() *cobra.Command {
@@ -46,7 +46,8 @@ func newNodeList() *cobra.Command {
 		Short: "List the nodes and their replica counts",
 		Long: `List the members of the cluster. For each node, the table shows its state, how many
 replicas it holds (REPLICAS), how many partitions it leads (LEADS), and how many replicas
-have yet to move to it (IN) or away from it (OUT). One reachable node is enough.
+have yet to move to it (IN) or away from it (OUT). ROLES shows the Sentinel master, and the
+nodes that are avoided as leaders or have a slow disk. One reachable node is enough.
 
 With --wait, the command waits until the cluster has settled: all replicas and leaders are
 on their assigned nodes, every replica is up, intact and caught up, and the partition count
@@ -157,7 +158,14 @@ func (r adminRun) change(ctx context.Context, c directory.Command, nodes []strin
 	if c.Nodes, err = resolveNodes(m, nodes); err != nil {
 		return err
 	}
-	if err := r.checkRoom(ctx, m, c); err != nil {
+	switch c.Kind {
+	case directory.Lead:
+		err = r.checkLeader(ctx, m, c)
+	case directory.Avoid, directory.Allow:
+	default:
+		err = r.checkRoom(ctx, m, c)
+	}
+	if err != nil {
 		return err
 	}
 	remains, outcome := endOf(m, c)
@@ -196,6 +204,9 @@ func (r adminRun) change(ctx context.Context, c directory.Command, nodes []strin
 // what to print then.
 func endOf(m ring.Map, c directory.Command) (remains func(clusterView) backlog, outcome string) {
 	next, _ := directory.Apply(m, c)
+	if changesRoles(c) {
+		return endOfRoleChange(next, c)
+	}
 	goal, _ := directory.Goal(next)
 	affected := func(p int) bool {
 		named := slices.Concat(m.Holders(p), goal.OwnersOf(p))
@@ -215,6 +226,9 @@ func endOf(m ring.Map, c directory.Command) (remains func(clusterView) backlog, 
 
 // describePlan says in lines what has to happen under the map m, which the command c has led to.
 func describePlan(m ring.Map, c directory.Command) string {
+	if changesRoles(c) {
+		return describeRoles(m, c)
+	}
 	var text strings.Builder
 	if c.Kind == directory.Configure {
 		text.WriteString(newSettingsStatus(m).String())
@@ -263,6 +277,10 @@ type memberStatus struct {
 	Incoming  int    `json:"incoming"`
 	Outgoing  int    `json:"outgoing"`
 	Directory string `json:"directory,omitempty"` // leader or replica
+	// SentinelMaster says that Sentinel clients are sent to the node. Avoided and SlowDisk are its marks in the map.
+	SentinelMaster bool `json:"sentinelMaster"`
+	Avoided        bool `json:"avoided"`
+	SlowDisk       bool `json:"slowDisk"`
 }
 
 func newMembership(v clusterView, b backlog) membership {
@@ -276,6 +294,7 @@ func (v clusterView) members() []memberStatus {
 	list, byID := make([]memberStatus, len(v.Members)), map[ring.NodeID]*memberStatus{}
 	for i, m := range v.Members {
 		list[i].Node, byID[m.ID] = v.Node(m), &list[i]
+		list[i].SentinelMaster, list[i].Avoided, list[i].SlowDisk = m.ID == v.SentinelMaster && m.Standalone != "", m.Avoided, m.SlowDisk
 	}
 	for p, owners := range v.Owners {
 		if v.Spare(p) {
@@ -307,11 +326,18 @@ func (s membership) print(out io.Writer) error {
 	printWarnings(out, s.Warnings)
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	ports := portColumns{slices.ContainsFunc(s.Nodes, memberStatus.HasReplicaPort), slices.ContainsFunc(s.Nodes, memberStatus.HasStandalonePort)}
-	fmt.Fprintln(w, "NODE\tADDRESS\tZONE\tREPLICAS\tLEADS\tIN\tOUT\tDIRECTORY\tSTATE"+ports.headings())
+	hasRoles := slices.ContainsFunc(s.Nodes, func(n memberStatus) bool { return n.roles() != "" })
+	rolesCell := func(text string) string {
+		if !hasRoles {
+			return ""
+		}
+		return "\t" + textCell(text)
+	}
+	fmt.Fprintln(w, "NODE\tADDRESS\tZONE\tREPLICAS\tLEADS\tIN\tOUT\tDIRECTORY\tSTATE"+ports.headings()+rolesCell("ROLES"))
 	for _, n := range s.Nodes {
 		fmt.Fprintf(w, "%d\t%s\t%s\t%d\t%d\t%d\t%d\t%s\t%s%s\n", n.ID, textCell(n.Address), textCell(n.Zone),
 			n.Replicas, n.Leads, n.Incoming, n.Outgoing, textCell(n.Directory), n.Describe(),
-			ports.cells(n.ReplicaAddress, n.StandaloneAddress))
+			ports.cells(n.ReplicaAddress, n.StandaloneAddress)+rolesCell(n.roles()))
 	}
 	printMoves(w, s.Moves)
 	return w.Flush()

@@ -28,6 +28,7 @@ type scriptedCluster struct {
 	m           ring.Map
 	silent, old []ring.NodeID
 	damaged     ring.NodeID
+	behind, cut ring.NodeID // cut hears no other node
 	waits       []wire.Wait
 	// later, unless nil, happens once at laterAt.
 	later   func(*scriptedCluster)
@@ -64,12 +65,20 @@ func (c *scriptedCluster) Status(_ context.Context, node actors.NodeID) (wire.No
 	if !slices.Contains(c.old, id) {
 		s.Level = kv.Level
 	}
+	for _, other := range c.m.Members {
+		if other.ID != id && (id == c.cut || other.ID == c.cut) {
+			s.Hearings = append(s.Hearings, wire.Hearing{Node: actors.NodeID(other.ID), Silent: true})
+		}
+	}
 	for p := range c.m.Groups() {
 		if !c.m.Owns(id, p) {
 			continue
 		}
 		r := message.Status{Group: wire.Group(p), Summary: message.Summary{Level: c.m.Level}}
 		r.Raft.Damaged = id == c.damaged
+		if c.behind != 0 && id != c.behind {
+			r.Raft.First, r.Raft.Last, r.Raft.Commit, r.Raft.Delivered = 5000, 5000, 5000, 5000
+		}
 		if ring.Without(c.m.OwnersOf(p), c.silent)[0] == id {
 			r.Raft.Role = raft.Leader
 		}
@@ -135,6 +144,19 @@ func TestAdminVerbs(t *testing.T) {
 	}
 	drain, remove := directory.Command{Kind: directory.Drain}, directory.Command{Kind: directory.Remove}
 	lost := directory.Command{Kind: directory.Remove, Lost: true}
+	lead, avoid, allow := directory.Command{Kind: directory.Lead}, directory.Command{Kind: directory.Avoid}, directory.Command{Kind: directory.Allow}
+	// single gives the cluster one partition, which the master, node 1, leads.
+	single := func(then script) script {
+		return func(c *scriptedCluster) {
+			c.m.Level, c.m.SentinelMaster, c.m.Owners, c.m.DirectoryOwners = kv.Level, 1, [][]ring.NodeID{{1, 2, 3}}, []ring.NodeID{3, 2, 1}
+			for i := range c.m.Members {
+				c.m.Members[i].Standalone = fmt.Sprintf("n%d:6379", i+1)
+			}
+			then(c)
+		}
+	}
+	healthy := single(func(*scriptedCluster) {})
+	handOver := func(c *scriptedCluster) { c.m.Owners[0], c.m.SentinelMaster = []ring.NodeID{2, 1, 3}, 2 }
 	reachGoal, loseNode4 := (*scriptedCluster).reachGoal, (*scriptedCluster).loseNode4
 	wait, dry := adminFlags{wait: waitLimit(10 * time.Second)}, adminFlags{dryRun: true, wait: forever}
 	for _, c := range []struct {
@@ -176,6 +198,26 @@ func TestAdminVerbs(t *testing.T) {
 				c.waits = []wire.Wait{{Reason: "slow"}, {Partition: ring.Directory, Reason: "full"}, {Partition: 1, Reason: "full"}}
 			}},
 		{name: "no directory", first: static(nil), do: change(drain, "4"), code: 1, says: "understudy upgrade…Nothing was changed"},
+
+		{name: "lead", first: healthy, do: change(lead, "n2:6379"), flags: wait, later: handOver, changes: true,
+			says: "moving leadership to node 2…node 2 is the leader and the Sentinel master"},
+		{name: "lead, dry", first: healthy, do: change(lead, "2"), flags: dry, says: "dry run…ROLES…n2:6379…master\n3"},
+		{name: "lead where it is", first: healthy, do: change(lead, "1"), says: "node 1 is the leader"},
+		{name: "lead, overtaken", first: healthy, do: change(lead, "3"), flags: wait, later: handOver, changes: true, code: 1, says: "canceled…node 2"},
+		{name: "lead on a silent node", first: single(func(c *scriptedCluster) { c.silent = []ring.NodeID{2} }), do: change(lead, "2"),
+			code: 1, says: "node 2 cannot lead, because it does not answer. Nothing was changed"},
+		{name: "lead behind", first: single(func(c *scriptedCluster) { c.behind = 2 }), do: change(lead, "2"), code: 1, says: "is behind"},
+		{name: "lead cut off", first: single(func(c *scriptedCluster) { c.cut = 2 }), do: change(lead, "2"), code: 1, says: "cannot reach nodes 1 and 3"},
+		{name: "lead before the upgrade", do: change(lead, "2"), code: 1, says: "needs feature level 12"},
+		{name: "lead with several partitions", first: func(c *scriptedCluster) { c.m.Level, c.m.Members[1].Standalone = kv.Level, "n2:6379" },
+			do: change(lead, "2"), changes: true, says: "node 2 is the Sentinel master; the leaders stay spread"},
+		{name: "avoid", first: healthy, do: change(avoid, "1"), flags: wait, later: handOver, changes: true,
+			says: "avoiding node 1…rebalancing leaders: partition 0…only if no other node can"},
+		{name: "avoid all", first: healthy, do: change(avoid, "1", "2", "3"), flags: wait, changes: true, says: "partition 0: the leader may stay"},
+		{name: "allow", first: single(func(c *scriptedCluster) { c.m.Members[1].Avoided = true }), do: change(allow, "2"), changes: true,
+			says: "node 2 may lead again"},
+		{name: "roles", first: single(func(c *scriptedCluster) { c.m.Members[1].Avoided, c.m.Members[2].SlowDisk = true, true }), do: list(0),
+			says: "ROLES…master\n2…avoided\n3…slow disk\n4"},
 
 		{name: "settled", do: list(4), flags: wait, says: "n4:7100"},
 		{name: "damaged", first: func(c *scriptedCluster) { c.damaged = 2 }, do: list(4), flags: wait, code: 1, says: "on node 2 is down, damaged"},
@@ -256,6 +298,7 @@ func TestAdminJSON(t *testing.T) {
 func TestAdminWrongUse(t *testing.T) {
 	for args, want := range map[string]string{
 		"node drain":                      "at least one node",
+		"node lead 1 2":                   "takes one node",
 		"node drain --wait 10m":           "at least one node",
 		"node remove four":                "neither a node ID nor an address",
 		"node keep 0":                     "neither a node ID",

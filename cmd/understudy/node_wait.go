@@ -232,8 +232,5 @@ func (v clusterView) untilSettled(expected int) backlog {
 	if up < expected {
 		return backlog{activity: fmt.Sprintf("%d of %d nodes are up", up, expected)}
 	}
-	if led := v.GroupsWhere(func(p int) bool { return p != ring.Directory && v.Leader(p) != v.Goal.Owners[p][0] }); len(led) > 0 {
-		return backlog{activity: "rebalancing leaders: " + status.GroupNames(led)}
-	}
-	return backlog{}
+	return v.withMap(v.Goal).untilLeadersPlaced(anyGroup)
 }
