@@ -10,6 +10,7 @@ import (
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/sim/check"
+	"github.com/understudy-kv/understudy/sim/network"
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 
@@ -19,8 +20,8 @@ import (
 const (
 	// serviceLimit is the guarantee: how soon after a fault each client is served again.
 	serviceLimit = 10 * time.Second
-	// steadyPause is the longest pause after that time, in addition to some round trips. It is shorter than an election,
-	// so the faulty servers must not cause any more elections.
+	// steadyPause is the longest pause after that time, in addition to some round trips. It is shorter than most elections,
+	// so the faulty servers must not keep causing them.
 	steadyPause = 900 * time.Millisecond
 	// steadyRoundTrips allows for a call across partitions that waits for another, and for a few slow syncs.
 	steadyRoundTrips = 60
@@ -37,7 +38,7 @@ type availability struct {
 	// period is nil unless the guarantee applies.
 	period *servicePeriod
 	pauses Pauses
-	stops  []func() // see [run.stopCallers]
+	stops  []func() // end the blocking calls, subscriptions and cuts of the period
 }
 
 // A servicePeriod is a time in which absences are the only faults.
@@ -125,6 +126,7 @@ func (r *run) watchService() {
 	}
 	period := &servicePeriod{from: r.world.Now(), steady: r.steadyLimit(), belowLevel: r.elastic() && !r.allPartitionsHave(kv.Level)}
 	r.service.period = period
+	r.confineClients()
 	r.startCallers()
 	var poll func()
 	poll = func() {
@@ -135,13 +137,28 @@ func (r *run) watchService() {
 	r.world.After(serviceLimit, poll)
 }
 
+// confineClients lets a third of the clients reach only the core, which is all that the guarantee asks of them. Their
+// calls must be relayed if a leader stays outside the core.
+func (r *run) confineClients() {
+	core := r.core()
+	outside := slices.DeleteFunc(slices.Clone(r.servers), func(n actors.NodeID) bool { return slices.Contains(core, n) })
+	for _, c := range r.clientNodes() {
+		if r.world.Stream("confined", uint64(c)).Chance(1.0 / 3) {
+			r.service.stops = append(r.service.stops, r.network.Add("confined client", network.Partition{{c}, outside}))
+		}
+	}
+}
+
 // endService ends the period in which the guarantee applies.
 func (r *run) endService() {
 	for _, w := range r.service.waits {
 		w.measure()
 	}
 	r.service.period = nil
-	r.stopCallers()
+	for _, stop := range r.service.stops {
+		stop()
+	}
+	r.service.stops = nil
 }
 
 // steadyLimit returns the longest pause of a client that keeps being served. That is serviceLimit itself if calls may

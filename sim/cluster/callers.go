@@ -13,11 +13,13 @@ import (
 )
 
 // A caller is a part of an application that needs one service again and again while servers are absent. It repeats a
-// call that fails. Its keys and channels are not those of the workload.
+// call that fails. Its keys and channels are not those of the workload. Half of the callers have their own router, so
+// that no other kind of call can find the new leader for them.
 type caller struct {
 	*run
 	wait   *wait
-	client actors.Ref
+	client actors.Ref // the client on whose machine it runs
+	router actors.Ref // the client's router, or its own
 	chance *sim.Stream
 	think  time.Duration // the longest time between two uses of the service
 }
@@ -40,10 +42,12 @@ func (r *run) startCallers() {
 	mayRefuseData := r.plan.Limits.Memory+r.plan.Volume() > 0
 	for _, client := range r.clients {
 		for p := range r.partitions() {
-			key := r.keyIn(p)
-			r.newCaller(client, fmt.Sprint("writing and reading partition ", p)).useKey(key, nil)
+			// The write is a deletion, which even a full node accepts.
+			write, read := kv.Op{Kind: kv.Delete, Key: r.keyIn(p)}, kv.Op{Kind: kv.Get, Key: r.keyIn(p)}
+			r.newCaller(client, fmt.Sprint("writing to partition ", p)).cycle(nil, write)
+			r.newCaller(client, fmt.Sprint("reading partition ", p)).cycle(nil, read)
 			if w.Sessions > 0 {
-				r.newCaller(client, fmt.Sprint("using a session in partition ", p)).useKey(key, router.NewSession(router.SessionConfig{}))
+				r.newCaller(client, fmt.Sprint("using a session in partition ", p)).cycle(router.NewSession(router.SessionConfig{}), read, write)
 			}
 		}
 		if hasFeatures && r.partitions() > 1 {
@@ -60,22 +64,17 @@ func (r *run) startCallers() {
 
 func (r *run) newCaller(client actors.Ref, activity string) *caller {
 	c := &caller{
-		run: r, client: client, think: busyThink,
+		run: r, client: client, router: client, think: busyThink,
 		wait:   r.service.newWait("client %d, %s,", clientOf(client.Node), activity),
 		chance: r.world.Stream("caller", uint64(len(r.service.waits))),
 	}
 	if r.plan.Seed.Stream("idle callers").Chance(0.25) {
 		c.think = idleThink
 	}
-	return c
-}
-
-// stopCallers ends the blocking calls and subscriptions of the callers. Their other calls end by themselves.
-func (r *run) stopCallers() {
-	for _, stop := range r.service.stops {
-		stop()
+	if c.chance.Chance(0.5) {
+		c.router = r.world.Spawn(client.Node, fmt.Sprint("client/caller-", len(r.service.waits)), router.NewActor(r.drawClientConfig(c.chance)))
 	}
-	r.service.stops = nil
+	return c
 }
 
 func (c *caller) stopped() bool { return c.service.period == nil }
@@ -108,18 +107,16 @@ func (c *caller) insist(client actors.Ref, session *router.Session, ops []kv.Op,
 func (c *caller) use(session *router.Session, ops []kv.Op, next func()) {
 	c.later(func() {
 		c.wait.begin()
-		c.insist(c.client, session, ops, func() {
+		c.insist(c.router, session, ops, func() {
 			c.wait.served()
 			next()
 		})
 	})
 }
 
-// useKey writes and reads a key in turn. The write is a deletion, which even a full node accepts.
-func (c *caller) useKey(key []byte, session *router.Session) {
-	c.use(session, []kv.Op{{Kind: kv.Delete, Key: key}}, func() {
-		c.use(session, []kv.Op{{Kind: kv.Get, Key: key}}, func() { c.useKey(key, session) })
-	})
+// cycle runs some operations in turn, again and again.
+func (c *caller) cycle(session *router.Session, ops ...kv.Op) {
+	c.use(session, []kv.Op{ops[0]}, func() { c.cycle(session, slices.Concat(ops[1:], ops[:1])...) })
 }
 
 // writeAcross writes to two partitions at once, which needs the coordinator.
@@ -153,7 +150,7 @@ func (c *caller) consume() {
 			}
 			c.world.After(probeAgain, block)
 		}
-		c.world.Send(c.client, router.Submit{Calls: []*router.Call{pop}})
+		c.world.Send(c.router, router.Submit{Calls: []*router.Call{pop}})
 		c.later(func() {
 			if pushed = !popped; pushed {
 				c.wait.begin()
@@ -162,7 +159,7 @@ func (c *caller) consume() {
 		})
 	}
 	block()
-	c.service.stops = append(c.service.stops, func() { c.world.Send(c.client, router.Unblock{Call: pop}) })
+	c.service.stops = append(c.service.stops, func() { c.world.Send(c.router, router.Unblock{Call: pop}) })
 }
 
 // A listener is a caller that subscribes on one server. Like a client behind a load balancer, it moves to the next server

@@ -33,7 +33,7 @@ var order = []string{
 	"small-thresholds", "tiny-ceilings", "overloaded-clients", "drills", "everything", Combined,
 	"calm-features", "long-outages", "single-backups", "dropped-states", "resized-backups",
 	"growing-clusters", "leaving-nodes", "lost-nodes", "lost-volumes", "replaced-nodes", "old-copies", "short-absences", "long-absences", "ailing-nodes", "split-witnesses",
-	"ordinary-failovers", "lasting-faults", "healthy-cores", "idle-cores",
+	"ordinary-failovers", "lasting-faults", "healthy-cores", "idle-cores", "loaded-cores",
 	"fallen-controllers", "fallen-coordinators", "backups", "changing-factors", "changing-users", "static-beginnings", "damaged-upgrades", "late-members", "rising-levels", "restored-keys", "late-old-members", "damaged-moves", "slow-moves", "crowded-moves", "elastic-drills", "placed-leaders", "leader-drills", "elastic-everything",
 	"changing-partitions", "moving-keys", "moving-values", "moving-channels", "moving-events", "rising-keys",
 	"crowded-resizes", "damaged-resizes", "resizing-everything", Large,
