@@ -2079,6 +2079,48 @@
   package: kv/controller
   checks: [TestSlowDisks]
 
+# Outages during lasting faults
+- id: AV01
+  bug: a leader steps down if any follower stays silent, so elections never end
+  scenarios: [lasting-faults]
+  checks: [availability]
+- id: AV02
+  bug: a heartbeat round for reads waits for the first follower instead of a majority
+  scenarios: [lasting-faults]
+  checks: [availability]
+- id: AV03
+  bug: a leader refuses writes once a silent follower is far behind
+  scenarios: [lasting-faults, loaded-cores]
+  checks: [availability]
+- id: AV04
+  bug: a client that cannot reach the leader never asks a follower to relay
+  scenarios: [lasting-faults]
+  checks: [availability]
+- id: AV05
+  bug: a read at a silent follower is repeated there instead of going to the leader
+  scenarios: [idle-cores]
+  checks: [availability]
+- id: AV06
+  bug: a session read never leaves a silent replica
+  scenarios: [idle-cores]
+  checks: [availability]
+- id: AV07
+  bug: a client that only waits in BLPOP does not notice that its leader is silent
+  scenarios: [lasting-faults]
+  checks: [availability]
+- id: AV08
+  bug: no node relays calls across partitions to a coordinator that the client cannot reach
+  scenarios: [idle-cores]
+  checks: [availability]
+- id: AV09
+  bug: a node that has lost its leader keeps its subscribers
+  scenarios: [lasting-faults]
+  checks: [availability]
+- id: AV10
+  bug: a client waits for a silent leader for longer than it waits before each resend, and so never leaves it
+  scenarios: [lasting-faults]
+  checks: [availability]
+
 # Series of SET commands
 - id: SE01
   bug: a series runs again from its start after the coordinator has stopped in its middle
