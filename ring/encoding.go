@@ -83,7 +83,8 @@ func (m Map) AppendTo(b []byte) []byte {
 	b = field.AppendBytes(b, 53, m.Resize.AppendTo(nil))
 	b = field.AppendNumber(b, 54, uint64(m.Founding))
 	b = field.AppendBool(b, 55, m.AutoGrow)
-	return field.AppendNumber(b, 56, m.SentinelMaster)
+	b = field.AppendNumber(b, 56, m.SentinelMaster)
+	return field.AppendBool(b, 57, m.AutoShrink)
 }
 
 func appendOwners(b []byte, number protowire.Number, partitions [][]NodeID) []byte {
@@ -153,6 +154,8 @@ func DecodeMap(b []byte) (Map, error) {
 			m.AutoGrow = r.Bool()
 		case 56:
 			m.SentinelMaster = r.Uint()
+		case 57:
+			m.AutoShrink = r.Bool()
 		}
 	}
 	if r.Failed() {

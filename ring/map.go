@@ -56,6 +56,9 @@ type Map struct {
 	Resize   Resize
 	// AutoGrow lets the controller raise the partition count when the cluster has more nodes than replicas.
 	AutoGrow bool
+	// AutoShrink lets the controller return to one partition, because an operator has left the cluster with no more nodes
+	// than replicas. It is false below feature level 12.
+	AutoShrink bool
 	// SentinelMaster is the node that standalone ports name to Sentinel clients. It is zero until such a client has asked,
 	// or an operator has chosen a leader. With one partition, leadership follows it.
 	SentinelMaster NodeID

@@ -51,7 +51,7 @@ nodes that are avoided as leaders or have a slow disk. One reachable node is eno
 
 With --wait, the command waits until the cluster has settled: all replicas and leaders are
 on their assigned nodes, every replica is up, intact and caught up, and the partition count
-is neither changing nor about to grow.`,
+is neither changing nor about to change.`,
 		Example: `  understudy node list
   understudy node list --wait --expect 5   # after adding nodes 4 and 5`,
 	})
@@ -252,6 +252,9 @@ func describePlan(m ring.Map, c directory.Command) string {
 	}
 	if v.NoGoal != nil {
 		fmt.Fprintf(&text, "no replicas can move yet: %v\n", v.NoGoal)
+	}
+	if m.AutoShrink {
+		fmt.Fprintf(&text, "%s; follow that with 'understudy partitions --wait'\n", status.PendingReturn)
 	}
 	return text.String()
 }

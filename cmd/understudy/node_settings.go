@@ -23,7 +23,8 @@ func newSettings() *cobra.Command {
 		Short: "Show or change the cluster-wide settings",
 		Long: `Show the cluster-wide settings, or change them with flags. After a change of the
 replication factor, the cluster adds or drops replicas in the background. It is safe to
-interrupt or repeat the command.
+interrupt or repeat the command. Raise the factor before you add the nodes for it, so that
+the cluster does not spread its data over more partitions first.
 
 Only command-line flags change settings. Their environment variables are ignored here.`,
 		Example: `  understudy settings
@@ -58,6 +59,11 @@ Only command-line flags change settings. Their environment variables are ignored
 			if s.SentinelNames != "" {
 				if refusal := directory.SwitchMaster.CheckLevel(r.cluster.Map().Level); refusal != nil {
 					return refusal
+				}
+			}
+			if s.Replicas > len(r.cluster.Map().Members) { // the directory group refuses this until a new cluster has its level
+				if _, _, err := r.awaitLevel(ctx, directory.AvailabilityLevel); err != nil {
+					return err
 				}
 			}
 			return r.change(ctx, directory.Command{Kind: directory.Configure, Settings: s}, nil)

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -21,7 +22,7 @@ import (
 func newPartitions() *cobra.Command {
 	c := directory.Command{Kind: directory.Resize}
 	cmd := &cobra.Command{
-		Use:   "partitions [COUNT]",
+		Use:   "partitions [COUNT | auto]",
 		Short: "Show or change the number of partitions",
 		Long: `Show the number of partitions, or change it to COUNT while clients keep working. One
 partition is fastest for transactions, scripts and pipelines. More partitions spread the
@@ -32,19 +33,29 @@ count. The cluster then moves the keys in the background. It is safe to interrup
 repeat the command. To reverse a change that is under way, give the count from before it.
 
 A cluster that was created without a count grows by itself when it has more nodes than
-replicas. Giving any COUNT, even the present one, turns that off.
+replicas. It returns to one partition when you remove nodes or raise the replication factor
+so that every node holds all the data. Giving any COUNT, even the present one, turns that
+off. 'auto' turns it on, and changes the count at once if it does not suit the nodes.
 
 A change waits while Go clients of a release without this command are connected. With
 --force it starts anyway, and their calls fail until those programs are restarted.`,
 		Example: `  understudy partitions
   understudy partitions 16 --wait
-  understudy partitions 1 --dry-run`,
+  understudy partitions 1 --dry-run
+  understudy partitions auto --wait`,
 	}
 	cmd.Flags().BoolVar(&c.Force, "force", false, "start the change even if Go clients of an earlier release are connected")
 	notFromEnvironment(cmd.Flags(), "force")
 	return adminVerb{
 		until: "the change is complete",
 		parse: func(args []string) (err error) {
+			c.Automatic = len(args) == 1 && strings.EqualFold(args[0], "auto")
+			if c.Automatic && c.Force {
+				return errors.New("--force does not apply to auto: specify a partition count")
+			}
+			if c.Automatic {
+				return nil
+			}
 			c.Partitions, err = parseCount(args)
 			if err == nil && c.Partitions == 0 && (c.Force || cmd.Flags().Changed("dry-run")) {
 				return errors.New("--force and --dry-run apply only to a change: specify a partition count")
@@ -52,7 +63,7 @@ A change waits while Go clients of a release without this command are connected.
 			return err
 		},
 		do: func(ctx context.Context, r adminRun, _ []string) error {
-			if c.Partitions == 0 {
+			if c.Partitions == 0 && !c.Automatic {
 				return r.showPartitions(ctx)
 			}
 			return r.resize(ctx, c)
@@ -70,7 +81,7 @@ func parseCount(args []string) (int, error) {
 	}
 	count, err := strconv.Atoi(args[0])
 	if err != nil || count < 1 || count > ring.Slots {
-		return 0, fmt.Errorf("invalid partition count %q: choose 1 to %d", args[0], ring.Slots)
+		return 0, fmt.Errorf("invalid partition count %q: choose 1 to %d, or auto", args[0], ring.Slots)
 	}
 	return count, nil
 }
@@ -83,7 +94,7 @@ func (r adminRun) showPartitions(ctx context.Context) error {
 
 // resize requests a partition count, and waits for it if asked to.
 func (r adminRun) resize(ctx context.Context, c directory.Command) error {
-	m, err := r.upgradedMap(ctx)
+	m, err := r.upgradedMap(ctx, c)
 	if err != nil {
 		return err
 	}
@@ -92,8 +103,8 @@ func (r adminRun) resize(ctx context.Context, c directory.Command) error {
 		return refusal
 	}
 	v := observe(ctx, r.cluster)
-	if next.Resizing() && !m.Resizing() {
-		if err := checkResizeRoom(m, c.Partitions, v); err != nil {
+	if count := requestedCount(next); count != m.Partitions() && !m.Resizing() {
+		if err := checkResizeRoom(m, count, v); err != nil {
 			return err
 		}
 	}
@@ -105,6 +116,9 @@ func (r adminRun) resize(ctx context.Context, c directory.Command) error {
 		fmt.Fprintf(r.errs, "understudy: %s. %s\n", old, consequence)
 	}
 	remains := func(v clusterView) backlog { return v.untilCount(c.Partitions) }
+	if c.Automatic {
+		remains = clusterView.untilResized
+	}
 	if r.dryRun {
 		result := newPartitionsStatus(v.withMap(next), remains(v.withMap(next)))
 		result.DryRun = true
@@ -131,17 +145,42 @@ func (r adminRun) resize(ctx context.Context, c directory.Command) error {
 	})
 }
 
-// upgradedMap returns the map of a cluster whose partition count can change. It waits for a feature level that is about
-// to rise, as in a new cluster.
-func (r adminRun) upgradedMap(ctx context.Context) (ring.Map, error) {
+// requestedCount returns the partition count that the cluster is going to have.
+func requestedCount(m ring.Map) int {
+	switch {
+	case m.AutoShrink:
+		return 1
+	case m.Resizing():
+		return m.Resize.Partitions
+	}
+	return cmp.Or(directory.GrowthDue(m), m.Partitions())
+}
+
+// upgradedMap returns the map of a cluster that supports the request c. It waits for a feature level that is about to
+// rise, as in a new cluster.
+func (r adminRun) upgradedMap(ctx context.Context, c directory.Command) (ring.Map, error) {
+	feature, level := "changing the partition count", uint64(directory.ResizeLevel)
+	if c.Automatic {
+		feature, level = "'partitions auto'", directory.AvailabilityLevel
+	}
+	m, reached, err := r.awaitLevel(ctx, level)
+	if err == nil && !reached {
+		err = fmt.Errorf("%s needs feature level %d, but the cluster is at level %d: upgrade all nodes. Nothing was changed; see "+
+			"'understudy upgrade'", feature, level, m.Level)
+	}
+	return m, err
+}
+
+// awaitLevel returns the map once it has a feature level, or once that level turns out not to be about to come.
+func (r adminRun) awaitLevel(ctx context.Context, level uint64) (m ring.Map, reached bool, err error) {
 	for end := time.Now().Add(r.timeout); ; {
-		m, err := r.send(ctx, directory.Command{})
-		if err != nil || m.Level >= directory.ResizeLevel {
-			return m, err
+		m, err = r.send(ctx, directory.Command{})
+		if err != nil || m.Level >= level {
+			return m, err == nil, err
 		}
-		old, silent := observe(ctx, r.cluster).Below(directory.ResizeLevel)
+		old, silent := observe(ctx, r.cluster).Below(level)
 		if len(old)+len(silent) > 0 || !pollPause(ctx, end) {
-			return m, fmt.Errorf("%w. Nothing was changed; see 'understudy upgrade'", directory.Resize.CheckLevel(m.Level))
+			return m, false, nil
 		}
 	}
 }
@@ -163,24 +202,32 @@ func checkResizeRoom(m ring.Map, count int, v clusterView) error {
 // describeResize has a line for each effect of a request that has turned the map m into next.
 func describeResize(m, next ring.Map) string {
 	var text strings.Builder
-	if m.AutoGrow {
+	switch {
+	case m.AutoGrow && !next.AutoGrow:
 		text.WriteString("turning automatic growth off\n")
+	case next.AutoGrow && !m.AutoGrow:
+		text.WriteString("turning automatic growth on\n")
 	}
 	if z := (status.View{Map: next}).ActiveResize(); z != nil {
 		fmt.Fprintln(&text, z.Title())
 	} else if m.Resizing() && next.Resize.Partitions == 0 {
 		fmt.Fprintf(&text, "canceling the change to %s, which has not moved any keys\n", directory.CountName(m.Resize.Partitions))
+	} else if pending := (clusterView{status.View{Map: next}}).untilResized(); pending.activity != "" {
+		fmt.Fprintln(&text, pending.activity)
 	}
 	return text.String()
 }
 
-// untilResized returns what remains until the partition count is neither changing nor about to grow.
+// untilResized returns what remains until the partition count is neither changing nor about to change.
 func (v clusterView) untilResized() backlog {
 	if z := v.ActiveResize(); z != nil {
 		return backlog{activity: z.String()}
 	}
 	if count := directory.GrowthDue(v.Map); count != 0 {
 		return backlog{activity: "the cluster is about to grow to " + directory.CountName(count)}
+	}
+	if v.AutoShrink {
+		return backlog{activity: status.PendingReturn}
 	}
 	return backlog{}
 }

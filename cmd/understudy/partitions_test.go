@@ -77,7 +77,12 @@ func TestPartitionCountChangesUnderLoad(t *testing.T) {
 	m.ask("partitions        2\nautomatic growth  off\n", "partitions")
 	m.ask("1          8192-16383", "status")
 
-	// The restarted cluster takes its initial count from the directory, and has three spare groups.
+	m.ask("run 'understudy partitions auto' to return to 1 partition", "status")
+	m.ask("turning automatic growth on\nthe cluster returns to 1 partition", "partitions", "auto", "--dry-run")
+	m.ask(`"done":true,"partitions":1,"automaticGrowth":true`, "partitions", "auto", "--wait", "1m", "--json")
+	m.ask("5, but 3 until more nodes join", "settings", "--replication-factor", "5", "--wait", "1m")
+
+	// The restarted cluster takes its initial count from the directory, and has four spare groups.
 	if err := cluster.Shutdown(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -95,6 +100,7 @@ func TestPartitionCountChangesUnderLoad(t *testing.T) {
 func TestPartitionsWrongUse(t *testing.T) {
 	for args, want := range map[string]string{
 		"0": "choose 1 to 16384", "16385": "choose 1 to 16384", "many": `count "many"`, "1 2": "at most 1", "--force": "specify a partition count",
+		"auto --force": "does not apply to auto", "auto 2": "at most 1",
 	} {
 		code, _, errs := understudy(t, append([]string{"partitions"}, strings.Fields(args)...)...)
 		if code != exitUsage || !strings.Contains(errs, want) {

@@ -12,8 +12,9 @@ import (
 // resize takes the next step of a change of the partition count. The controller prepares the change and records its
 // end. The coordinator moves the keys.
 func (r *round) resize() {
-	r.growByItself()
+	r.adjustCount()
 	switch {
+	case r.steps.Resize.Kind == directory.Return:
 	case r.m.Founding > 0 && len(r.unprepared(len(r.m.Owners)-r.m.Founding, len(r.m.Owners))) == 0:
 		r.steps.Resize.Kind = directory.GroupsStarted // also if the change was canceled
 	case !r.m.Resizing():
@@ -24,18 +25,23 @@ func (r *round) resize() {
 	}
 }
 
-// growByItself requests more partitions once the cluster has had too many nodes for [Config.Stable]. Nodes that join
-// together then cause one change.
-func (r *round) growByItself() {
-	count := directory.GrowthDue(r.m)
-	switch {
-	case count == 0:
+// adjustCount changes an automatic count. It requests more partitions once the cluster has had too many nodes for
+// [Config.Stable], so that nodes which join together cause one change.
+func (r *round) adjustCount() {
+	step := directory.ResizeStep{Kind: directory.Grow, Partitions: directory.GrowthDue(r.m)}
+	if count := directory.ReturnDue(r.m); count != 0 {
+		step = directory.ResizeStep{Kind: directory.Return, Partitions: count}
+	}
+	if step.Partitions == 0 {
 		r.outgrew = 0
 		return
-	case r.outgrew >= r.config.Stable && !r.statesChange:
-		r.steps.Resize = directory.ResizeStep{Kind: directory.Grow, Partitions: count}
 	}
-	r.outgrew += min(r.elapsed, r.config.Interval)
+	if (step.Partitions == 1 || r.outgrew >= r.config.Stable) && !r.statesChange {
+		r.steps.Resize = step
+	}
+	if step.Partitions > 1 {
+		r.outgrew += min(r.elapsed, r.config.Interval)
+	}
 	r.watch()
 }
 

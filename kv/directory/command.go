@@ -23,6 +23,7 @@ type Command struct {
 
 	Partitions int
 	Force      bool
+	Automatic  bool
 }
 
 // A Kind says what a command does.
@@ -59,7 +60,8 @@ const (
 	// ExportUsers is a query, not a log entry. Its reply has the users with their password hashes, for a backup.
 	ExportUsers
 	// Resize requests the count Partitions, and turns [ring.Map.AutoGrow] off. During a change, the count before that
-	// change reverses it. Force sets [ring.Resize.Forced].
+	// change reverses it. Force sets [ring.Resize.Forced]. From [AvailabilityLevel] on, Automatic turns AutoGrow on
+	// instead, and lets the count return to 1 if the nodes allow that.
 	Resize
 	// SwitchMaster sets [ring.Map.SentinelMaster] to the second of Nodes, provided that it is still the first.
 	SwitchMaster
@@ -167,7 +169,8 @@ func (c Command) AppendTo(b []byte) []byte {
 	b = field.AppendBytes(b, 8, c.Users.appendTo(nil))
 	b = field.AppendNumber(b, 9, c.Time)
 	b = field.AppendNumber(b, 10, uint64(c.Partitions))
-	return field.AppendBool(b, 11, c.Force)
+	b = field.AppendBool(b, 11, c.Force)
+	return field.AppendBool(b, 12, c.Automatic)
 }
 
 // DecodeCommand is the inverse of [Command.AppendTo].
@@ -197,6 +200,8 @@ func DecodeCommand(b []byte) (c Command, err error) {
 			c.Partitions = int(int64(r.Uint())) // a count that is out of range gets a refusal
 		case 11:
 			c.Force = r.Bool()
+		case 12:
+			c.Automatic = r.Bool()
 		}
 	}
 	return c, r.Err("directory command")

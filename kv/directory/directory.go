@@ -105,7 +105,7 @@ func Apply(m ring.Map, c Command) (ring.Map, *Refusal) {
 	case Reconcile:
 		refusal = d.reconcile(c.Steps)
 	case Resize:
-		refusal = d.resize(c.Partitions, c.Force)
+		refusal = d.resize(c)
 	case SwitchMaster:
 		refusal = d.switchMaster(c.Nodes)
 	case Lead:
@@ -121,6 +121,7 @@ func Apply(m ring.Map, c Command) (ring.Map, *Refusal) {
 		return m, refusal
 	}
 	d.dropNewerFields()
+	d.updateAutoShrink(m, c)
 	_, alive := activeMembers(d.Map)
 	d.Replicas = min(max(d.Replicas, alive), d.Settings.Replicas)
 	encoded := d.AppendTo(nil)
@@ -290,7 +291,7 @@ func (d *draft) configure(s ring.Settings) *Refusal {
 	s.Replicas, s.Grace = cmp.Or(s.Replicas, d.Settings.Replicas), cmp.Or(s.Grace, d.Settings.Grace)
 	s.ElectionTimeout = cmp.Or(s.ElectionTimeout, d.Settings.ElectionTimeout)
 	s.SentinelNames = cmp.Or(s.SentinelNames, d.Settings.SentinelNames)
-	if _, alive := activeMembers(d.Map); s.Replicas > max(alive, d.Settings.Replicas) {
+	if _, alive := activeMembers(d.Map); s.Replicas > max(alive, d.Settings.Replicas) && d.Level < AvailabilityLevel {
 		return refuse(Rejected, "replication factor %d exceeds the number of available nodes (%d): add nodes first", s.Replicas, alive)
 	}
 	for i, m := range d.Members {

@@ -11,44 +11,6 @@ import (
 // ResizeLevel is the feature level from which the partition count can change.
 const ResizeLevel = 10
 
-// The counts to which a cluster grows by itself. More partitions cost CPU for each write, and with fewer a joining node
-// moves more than its share.
-const (
-	smallCount = 16
-	largeCount = 64
-	// smallCluster is the most nodes for which smallCount is enough.
-	smallCluster = 8
-)
-
-// CountFor returns the default partition count of a cluster with so many nodes and replicas.
-func CountFor(nodes, replicas int) int {
-	switch {
-	case nodes <= replicas:
-		return 1
-	case nodes <= smallCluster:
-		return smallCount
-	}
-	return largeCount
-}
-
-// GrowthDue returns the count to which the cluster is about to grow by itself, or zero. It counts the active members
-// that are up. A replacement does not add to them, because the node that it replaces stops being active.
-func GrowthDue(m ring.Map) int {
-	if !m.AutoGrow || m.Level < ResizeLevel || m.Resizing() {
-		return 0
-	}
-	nodes := 0
-	for _, member := range m.Members {
-		if member.State == ring.Active && !member.Down {
-			nodes++
-		}
-	}
-	if count := CountFor(nodes, m.Settings.Replicas); count > m.Partitions() {
-		return count
-	}
-	return 0
-}
-
 // NewGroups returns the groups that m lacks for count partitions, each with its initial voters among the members.
 func NewGroups(m ring.Map, count int, members []ring.Member) (groups []ring.Move, err error) {
 	owners, err := place(members, count, m.Replicas)
@@ -82,17 +44,27 @@ const (
 	MoveKeys
 	// Finish records the Layout with which the coordinator has completed the change.
 	Finish
+	// Return requests the count Partitions that [ReturnDue] names. It needs [AvailabilityLevel].
+	Return
 )
 
 // resize handles an operator's request for a partition count.
-func (d *draft) resize(count int, force bool) *Refusal {
+func (d *draft) resize(c Command) *Refusal {
 	if refusal := Resize.CheckLevel(d.Level); refusal != nil {
 		return refusal
 	}
+	d.AutoGrow = c.Automatic && d.Level >= AvailabilityLevel
+	if d.AutoGrow {
+		return nil
+	}
+	return d.requestCount(c.Partitions, c.Force)
+}
+
+// requestCount starts, cancels or reverses a change.
+func (d *draft) requestCount(count int, force bool) *Refusal {
 	if most := min(ring.Slots, ring.MaxReplicas/d.Settings.Replicas); count < 1 || count > most {
 		return refuse(Rejected, "invalid partition count %d: choose 1 to %d", count, most)
 	}
-	d.AutoGrow = false
 	running := d.Resize
 	switch {
 	case !d.Resizing() && count == d.Partitions():
@@ -123,6 +95,8 @@ func (d *draft) advanceResize(s ResizeStep) *Refusal {
 		return Resize.CheckLevel(d.Level)
 	case s.Kind == Grow && d.AutoGrow && !d.Resizing() && s.Partitions > d.Partitions():
 		d.Resize = ring.Resize{Partitions: s.Partitions, From: d.Partitions()}
+	case s.Kind == Return && d.AutoGrow && d.Level >= AvailabilityLevel:
+		return d.requestCount(s.Partitions, false)
 	case s.Kind == AddGroups && preparing && len(d.Owners)+len(s.Groups) == d.Resize.Partitions:
 		d.addGroups(s.Groups)
 	case s.Kind == GroupsStarted:

@@ -1919,6 +1919,14 @@
   bug: the progress of a change ignores the keys that clients write and delete behind it
   package: kv
   checks: [TestStoresCountWhatAChangeHasYetToPass]
+- id: PC20
+  bug: an automatic count stays after a removal or a higher replication factor
+  scenarios: [automatic-counts]
+  checks: [partition-changes-end]
+- id: PC21
+  bug: an automatic count falls without a command of the operator
+  scenarios: [automatic-counts]
+  checks: [partition-count-is-kept]
 - id: KN01
   bug: a snapshot loses the setting of keyspace notifications
   scenarios: [key-events]

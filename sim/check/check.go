@@ -506,8 +506,11 @@ const (
 	// is down, no move is left, and the voters of each group are the owners that the ring gives it.
 	// All partitions have the newest level, unless a dead member holds it up.
 	MovesEnd = "moves-end"
-	// ResizesEnd: by then the map and the logs have the partition count that was last requested.
+	// ResizesEnd: by then the map and the logs have the partition count that was last requested, or an automatic count
+	// that suits the nodes.
 	ResizesEnd = "partition-changes-end"
+	// CountKept: the controller lowers the partition count only after an operator has left no more nodes than replicas.
+	CountKept = "partition-count-is-kept"
 	// LeadersSpread: by then each of several partitions is led by the first of its owners that is not avoided.
 	LeadersSpread = "leaders-spread"
 	// LeadersPlaced: the only partition is led by the Sentinel master. Avoided nodes and nodes with a slow disk hand over

@@ -18,6 +18,7 @@ type decisions struct {
 	*monitor
 	controller *check.Controller
 	levels     *check.Levels
+	counts     *check.Counts
 	command    directory.Command // the last command that the directory group has committed
 }
 
@@ -37,6 +38,7 @@ var expectedTimes = check.ControllerTimes{
 
 func (o *monitor) watchDecisions() *decisions {
 	d := &decisions{monitor: o, controller: check.NewController(o.directory, o.detector, expectedTimes), levels: check.NewLevels(o.directory)}
+	d.counts = check.NewCounts(o.directory)
 	o.world.Observe(sim.KindsOf(sim.Sent), d.sent)
 	o.world.Observe(sim.KindsOf(sim.Spawned, sim.Received), d.received)
 	o.world.Observe(sim.KindsOf(sim.Shown), d.shown)
@@ -96,6 +98,7 @@ func (d *decisions) shown(e *sim.Event) {
 	case MapChange:
 		d.controller.MapChanged(m.Before, m.After, d.command)
 		d.levels.MapChanged(m.Before, m.After)
+		d.counts.MapChanged(m.Before, m.After, d.command)
 	case Applied:
 		switch g := check.Group(m.Group); {
 		case int(m.Entry.Index) <= d.consensus.Committed(g):

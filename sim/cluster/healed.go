@@ -335,6 +335,9 @@ func (r *run) checkLeadersStay() {
 	if len(r.plan.Strikes)+len(r.plan.Conditions()) > 0 || (r.elastic() && r.plan.Elastic.Start != plan.FromMembers) {
 		return
 	}
+	if r.hasResizedByItself() {
+		return
+	}
 	for p := range r.partitions() {
 		if terms := r.monitor.consensus.Terms(groupAt(p)); terms > 1 {
 			r.failf(check.LeadersStay, "%v had leaders in %d terms although no fault disturbed the first leader", groupAt(p), terms)

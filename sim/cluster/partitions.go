@@ -52,18 +52,28 @@ func (r *run) groupOfTarget(t plan.Target) int {
 	return t.LeaderOf % len(r.groupMap().Owners)
 }
 
-// changePartitions asks for another partition count, and perhaps later for the present count again.
+// changePartitions asks for another partition count, and perhaps later for the present count again. An automatic
+// count then becomes automatic again.
 func (r *run) changePartitions(s *plan.Strike, _ actors.NodeID) func() {
-	before := r.newestMap().Partitions()
+	before, automatic := r.newestMap().Partitions(), r.newestMap().AutoGrow
 	if s.Partitions == cmp.Or(r.newestMap().Resize.Partitions, before) {
 		return nil
 	}
 	r.request(directory.Command{Kind: directory.Resize, Partitions: s.Partitions})
 	return func() {
-		if s.Reverts {
+		switch {
+		case s.Reverts && automatic:
+			r.request(directory.Command{Kind: directory.Resize, Automatic: true})
+		case s.Reverts:
 			r.request(directory.Command{Kind: directory.Resize, Partitions: before})
 		}
 	}
+}
+
+// hasResizedByItself reports whether an automatic count has changed. That moves leaders and shard channels, just as the
+// fault change-partitions does.
+func (r *run) hasResizedByItself() bool {
+	return r.plan.Cluster.Auto && r.newestMap().Resize.Partitions != 0
 }
 
 // findUnfinishedResize returns an error unless the map and the logs have the partition count that was last requested.
@@ -75,7 +85,7 @@ func (r *run) findUnfinishedResize() error {
 	case m.Partitions() != want || layout.Changing() || layout.Count != want:
 		return fmt.Errorf("the cluster should have %d partitions, but the map has %d and the logs have %v", want, m.Partitions(), layout)
 	}
-	return nil
+	return r.monitor.decisions.counts.Unsuited()
 }
 
 // choosePartitions adapts a scan, a swap or a flush of one partition to keys that move. It goes to all partitions

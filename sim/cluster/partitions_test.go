@@ -4,9 +4,11 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/sim/check"
 	"github.com/understudy-kv/understudy/sim/plan"
@@ -27,6 +29,48 @@ func TestPartitionCounts(t *testing.T) {
 		if got := fmt.Sprint(r.partitions(), " of ", len(r.newestMap().Owners)); report.Verdict != check.Pass || got != c.want {
 			t.Errorf("%s: %s groups hold keys, want %s; %v", c.name, got, c.want, report)
 		}
+	}
+}
+
+func TestAutomaticCounts(t *testing.T) {
+	for _, c := range []struct {
+		name, faults string
+		want         int
+	}{
+		{"more nodes than replicas", "", 16},
+		{"a node is lost", "{at: 6s, kind: lose-node, target: 2}", 16},
+		{"a removal", "{at: 6s, kind: remove, target: 2}", 1},
+		{"a higher factor, and then a node", "{at: 1s, kind: change-factor, factor: 5, target: 1}, {at: 2s, kind: join, target: 1}", 1},
+	} {
+		r := automaticRun(t, c.faults)
+		if report := r.execute(nil); report.Verdict != check.Pass || r.partitions() != c.want {
+			t.Errorf("%s: %d partitions, want %d; %v", c.name, r.partitions(), c.want, report)
+		}
+	}
+}
+
+func automaticRun(t *testing.T, faults string) *run {
+	p := elasticRun(t, plan.FromMembers, faults).plan
+	p.Cluster.Auto = true
+	return newRun(p)
+}
+
+func TestNeedlessReturnIsFound(t *testing.T) {
+	r := automaticRun(t, "")
+	r.goal.firstOnly = true
+	r.parts.codec = tamper(func(m actors.Message) actors.Message {
+		request, is := m.(message.Request)
+		c, err := directory.DecodeCommand(request.Body)
+		if !is || err != nil || c.Kind != directory.Announce || r.newestMap().Level < directory.AvailabilityLevel {
+			return m
+		}
+		step := directory.ResizeStep{Kind: directory.Return, Partitions: 1}
+		request.Body = directory.Command{Kind: directory.Reconcile, Steps: directory.Steps{Epoch: r.newestMap().Epoch, Resize: step}}.AppendTo(nil)
+		return request
+	})
+	r.plan.Strikes = []plan.Strike{{At: 6 * time.Second, For: time.Millisecond, Kind: plan.Crash, Target: plan.On(4)}}
+	if found := r.execute(nil).Violations; len(found) == 0 || found[0].Check != check.CountKept {
+		t.Errorf("found %v, want a violation of %s", found, check.CountKept)
 	}
 }
 

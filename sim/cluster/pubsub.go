@@ -110,7 +110,8 @@ func (c *connection) Message(m pubsub.Message) {
 // Lost ends every guarantee for the connection, so it must have a reason.
 func (c *connection) Lost(err error) {
 	p := &c.plan
-	if len(p.Strikes)+len(p.Absent)+len(p.Machines)+p.Limits.Feed+p.Limits.Mailbox+p.Limits.Bandwidth == 0 && p.Network.Loss == 0 {
+	isCalm := len(p.Strikes)+len(p.Absent)+len(p.Machines)+p.Limits.Feed+p.Limits.Mailbox+p.Limits.Bandwidth == 0 && p.Network.Loss == 0
+	if isCalm && !c.hasResizedByItself() {
 		c.failf(check.SubscribersStay, "%s was closed in a run without faults: %v", c.name, err)
 	}
 	c.lost = true

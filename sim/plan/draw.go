@@ -89,6 +89,7 @@ func (d *drawing) drawSizes(s Scenario) {
 		Nodes:      cmp.Or(s.NodesOverride, d.size("nodes", s.Cluster.Nodes)),
 		Partitions: d.size("partitions", s.Cluster.Partitions),
 		Leases:     d.seed.Stream("leases").IntN(4) > 0,
+		Auto:       s.Cluster.Auto,
 	}
 	d.plan.Cluster.Replication = min(d.size("replication", s.Cluster.Replication), d.plan.Cluster.Nodes)
 	d.counts = Range{d.plan.Cluster.Partitions, d.plan.Cluster.Partitions}

@@ -54,7 +54,8 @@ func (p Plan) Servers() int { return p.Cluster.Nodes + p.Elastic.Spare }
 
 // Resizes reports whether the plan asks for another partition count, or the cluster may choose one.
 func (p Plan) Resizes() bool {
-	return p.automaticCount() > p.Cluster.Partitions || slices.ContainsFunc(p.Strikes, func(s Strike) bool { return s.Kind == ChangePartitions })
+	mayChoose := p.Cluster.Auto && max(p.automaticCount(), p.Cluster.Partitions) > 1
+	return mayChoose || slices.ContainsFunc(p.Strikes, func(s Strike) bool { return s.Kind == ChangePartitions })
 }
 
 // MostPartitions returns the highest partition count that the cluster starts with, is asked for, or may choose.

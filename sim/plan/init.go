@@ -46,12 +46,12 @@ func (p Plan) automaticCount() int {
 	return directory.CountFor(p.Servers(), replicas)
 }
 
-// validateInit refuses drills that [initCluster] cannot run.
+// validateInit refuses drills that [initCluster] cannot run, and an automatic partition count without a controller.
 func (s Scenario) validateInit() error {
 	if s.Init && len(s.Drills) > 0 {
 		return badField("init", "cannot be combined with drills, which need the cluster that the scenario describes")
 	}
-	return nil
+	return Plan{Cluster: Cluster{Auto: s.Cluster.Auto}, Elastic: s.Elastic}.validateAuto()
 }
 
 // validateAuto refuses an automatic partition count without a controller.

@@ -57,6 +57,8 @@ type ClusterSize struct {
 	Nodes       Range `yaml:"nodes"`
 	Partitions  Range `yaml:"partitions"`
 	Replication Range `yaml:"replication"` // at most as many as there are nodes
+	// Auto lets the cluster choose its partition count from then on.
+	Auto bool `yaml:"auto"`
 }
 
 // A Workload says what the clients do.

@@ -29,6 +29,8 @@ type Cluster struct {
 	AutomaticGrowth bool    `json:"automaticGrowth"`
 	// GrowthCost describes the work across partitions if automatic growth has made it heavy.
 	GrowthCost string `json:"growthCost,omitempty"`
+	// CountAdvice describes a partition count that does not suit the nodes.
+	CountAdvice string `json:"partitionCountAdvice,omitempty"`
 }
 
 // A Directory describes the directory group.
@@ -136,6 +138,7 @@ type Replica struct {
 func Summarize(v View) Cluster {
 	s := Cluster{Cluster: v.Cluster, Epoch: v.Epoch, Moves: v.ActiveMoves(), Level: v.levelStatus(), Rounds: v.roundsStatus()}
 	s.Resize, s.AutomaticGrowth, s.GrowthCost = v.ActiveResize(), v.AutoGrow, v.growthCost()
+	s.CountAdvice = v.countAdvice()
 	replicas := map[int][]Replica{}
 	for _, m := range v.Members {
 		s.Nodes = append(s.Nodes, v.Node(m))

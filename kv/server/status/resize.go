@@ -29,7 +29,7 @@ type Resize struct {
 	State string `json:"state"`
 	// Reason describes the obstacle of a change that is waiting or paused.
 	Reason string `json:"reason,omitempty"`
-	// Automatic is set if the cluster grows by itself, and Reversal if keys return from an unfinished change.
+	// Automatic is set if the cluster chooses its count, and Reversal if keys return from an unfinished change.
 	Automatic bool `json:"automatic,omitempty"`
 	Reversal  bool `json:"reversal,omitempty"`
 	// Keys is the number of keys in the cluster, and KeysLeft how many of them the change has yet to place.
@@ -154,6 +154,8 @@ func (z Resize) Title() string {
 	switch {
 	case z.Reversal:
 		verb = "returning"
+	case z.Automatic && z.To < z.From:
+		verb = "shrinking automatically"
 	case z.Automatic:
 		verb = "growing automatically"
 	}
@@ -178,10 +180,14 @@ func (z Resize) Progress() string {
 // String describes the change and its progress in one line.
 func (z Resize) String() string { return z.Title() + ": " + z.Progress() }
 
-// PartitionNotes describes a change of the partition count, and the cost of automatic growth.
+// PartitionNotes describes a change of the partition count, a count that does not suit the nodes, and the cost of
+// automatic growth.
 func (s Cluster) PartitionNotes() (notes []string) {
 	if s.Resize != nil {
 		notes = append(notes, s.Resize.String())
+	}
+	if s.CountAdvice != "" {
+		notes = append(notes, s.CountAdvice)
 	}
 	if s.GrowthCost != "" {
 		notes = append(notes, s.GrowthCost)

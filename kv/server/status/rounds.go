@@ -56,7 +56,7 @@ const heavyPercent = 25
 // growthCost describes heavy work across partitions in a cluster that has grown by itself, or returns "".
 func (v View) growthCost() string {
 	busy := v.Answers[v.Leader(0)].Coordinator.BusyPercent
-	if !v.AutoGrow || v.Layout.Number == 0 || v.Resizing() || busy < heavyPercent {
+	if !v.AutoGrow || v.Layout.Count <= 1 || v.Resizing() || busy < heavyPercent {
 		return ""
 	}
 	return fmt.Sprintf("the cluster has grown by itself to %d partitions, and work across partitions keeps the coordinator busy %d%% of "+
