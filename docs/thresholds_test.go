@@ -39,7 +39,7 @@ var unscaled = map[string]string{
 		coordinator.shortCallBytes kv.MaxShortOps kv.attemptsForRefusals kv.chunkBytes kv.keysPerStem kv.tiesPerStem kv.tries
 		coordinator.maxRestarts peer.keptChecksums peer.tinyBytes resp.maxCombinedReads router.leastGathered router.leastRunChanges
 		resp.lingerReads router.closestKeys router.silentRequests router.uploadWindow snapshot.maxRequests snapshot.maxWindow space.idleAfter
-		space.passSnapshots space.plentyBytes space.restedAfter waitlist.maxSilentSweeps`,
+		node.roundTripSamples node.unstableLapses space.passSnapshots space.plentyBytes space.restedAfter waitlist.maxSilentSweeps`,
 	"it only decides which memory is kept, or how it is copied": `
 		coordinator.keptOps coordinator.maxSlowShapes field.longBytes field.longItems kv.fillBatch kv.keptBytes kv.keptLocks
 		peer.maxReused journal.maxReusedBytes resp.maxPooled router.maxSpareBatches router.maxSparePartOps router.maxSpareParts

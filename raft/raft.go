@@ -386,7 +386,9 @@ type Replica struct {
 	query       membershipQuery
 	silent      []ID // from Input.Liveness; sorted
 	refused     uint64
-	out         Output
+
+	leaderCommit Index // see [Status.LeaderCommit]
+	out          Output
 }
 
 // New returns a replica that continues from the state s at the time now. The function rand returns

@@ -124,6 +124,7 @@ func (r *Replica) receiveHeartbeat(m Message) {
 	if f == nil {
 		return
 	}
+	r.leaderCommit = max(r.leaderCommit, m.Commit)
 	if r.log.matches(m.Index, m.LogTerm) {
 		r.recordMatch(f, m.Index, m.Commit)
 	}

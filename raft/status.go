@@ -62,6 +62,9 @@ type Status struct {
 	// AwaitsClocks says that this leader's clock has jumped, and that a majority has yet to report its clocks. Until then
 	// the leader accepts no proposal that needs the time of day.
 	AwaitsClocks bool
+	// LeaderCommit is the highest commit index that a leader's heartbeat has reported. It exceeds Commit while this replica
+	// lacks committed entries.
+	LeaderCommit Index
 	// Refused counts messages that no correct member can have sent here.
 	Refused uint64
 }
@@ -80,7 +83,7 @@ func (r *Replica) FillStatus(s *Status) {
 	s.Damaged, s.Refused = r.damagedOnDisk(), r.refused
 	s.Configuration, s.Configured = r.configuration(), r.members.lastChange()
 	s.Quiesced, s.ClockOffset, s.TransferTarget = r.quiesced(), r.clockOffset(), None
-	s.AwaitsClocks = false
+	s.AwaitsClocks, s.LeaderCommit = false, r.leaderCommit
 	if l, leading := r.role.(*leader); leading {
 		s.TransferTarget, s.AwaitsClocks = l.transfer.to, r.awaitsClocks(l)
 	}

@@ -125,6 +125,10 @@ func (t *Transport) serverHandshake(conn net.Conn) (*link, error) {
 		closeGracefully(conn)
 		return nil, refusal(answer.verdict, theirs, answer)
 	}
+	if theirs.class == probe && theirs.Node != 0 {
+		readPadding(conn)
+		return nil, nil
+	}
 	if err := conn.SetDeadline(time.Time{}); err != nil {
 		t.removeLinkIfAny(l)
 		return nil, err

@@ -146,6 +146,7 @@ var pinned = []struct {
 			"3a0e" + "0802" + "1001" + "1a06" + "ac0203020100" + "2001" + "4001" + "4801",
 	},
 	{node.Heartbeat{DiskID: 300, RunID: 2, KnownDisk: 3, WasNew: true, Sequence: 5}, "0a" + "08ac02" + "1002" + "1803" + "2001" + "2805"},
+	{node.Heartbeat{DiskID: 1, RunID: 2, Sequence: 5, Clock: 6, Echo: 7}, "0a" + "0801" + "1002" + "2805" + "f00106" + "f80107"},
 	{node.Heartbeat{DiskID: 1, RunID: 2, Sequence: 5, DiskReclaiming: true}, "0a" + "0801" + "1002" + "2805" + "b80101"},
 	{node.Heartbeat{DiskID: 1, RunID: 2, Sequence: 5, DiskDeletionsOnly: true}, "0a" + "0801" + "1002" + "2805" + "c00101"},
 	{node.Heartbeat{DiskID: 300, RunID: 2, Sequence: 5, PastRun: 6, KnownRun: 7}, "0a" + "08ac02" + "1002" + "2805" + "3006" + "3807"},

@@ -3,6 +3,7 @@ package node
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"slices"
 	"time"
 
@@ -62,6 +63,9 @@ type Heartbeat struct {
 	// Introduction holds the encoded runs that the sender has recorded of other members. It is sent while the
 	// receiver has recorded no run of the sender: see introductions.go.
 	Introduction string
+	// Clock is the sender's monotonic time. Echo is the Clock of the receiver's last heartbeat plus the time since that
+	// arrived, or zero. The receiver subtracts Echo from its own time to get the round trip.
+	Clock, Echo time.Duration
 }
 
 // String prints the numbers as they appear in logs.
@@ -153,6 +157,7 @@ type member struct {
 	heard         time.Duration // the time of the last contact, or when this process last resumed from a suspension
 	lastHeartbeat time.Duration
 	hearing       wire.Hearing
+	link          linkMeter
 	upgraded      bool   // its last heartbeat had an epoch
 	level         uint64 // the feature level that its binary supports
 	capacity      capacity
@@ -235,7 +240,7 @@ func (h *heartbeats) Receive(ctx actors.Context, from actors.Ref, m actors.Messa
 		h.watcher = m.watcher
 		h.reportReach(ctx)
 	case hearingsRequest:
-		ctx.Send(from, h.hearings())
+		ctx.Send(from, h.hearings(ctx.Now()))
 	}
 }
 
@@ -328,6 +333,10 @@ func (h *heartbeats) send(ctx actors.Context, to actors.NodeID) {
 	b.Revision, b.PastRevision, b.KnownRevision = revisions[runID(b.RunID)], revisions[runID(b.PastRun)], revisions[runID(b.KnownRun)]
 	b.DiskCredit, b.DiskSlack, b.Introduction = h.capacity.Disk.Credit, h.capacity.Disk.Slack, h.introduction(m)
 	b.DiskReclaiming, b.DiskDeletionsOnly = h.capacity.Disk.Reclaiming, h.capacity.Disk.DeletionsOnly
+	b.Clock = ctx.Now()
+	if m.run == b.KnownRun { // otherwise the clock is another process's
+		b.Echo = m.link.echo(ctx.Now())
+	}
 	if h.cluster.Elastic() {
 		b.Epoch, b.Deaf, b.Level = h.cluster.Epoch, m.hearing.Silent, h.maxLevel
 	}
@@ -393,7 +402,10 @@ func (h *heartbeats) recordContact(ctx actors.Context, m *member, b Heartbeat) {
 	h.noteCapacity(ctx, m, b)
 	if m.run == b.RunID {
 		m.hearing.Count(m.heard-m.lastHeartbeat, h.interval)
+	} else {
+		m.link = linkMeter{}
 	}
+	m.link.receive(b, m.heard, m.hearing.Silent && m.run == b.RunID)
 	m.lastHeartbeat = m.heard
 	switch {
 	case m.hearing.Silent && m.run != 0:
@@ -434,12 +446,15 @@ func (h *heartbeats) member(id actors.NodeID) *member {
 	return &h.members[i]
 }
 
-func (h *heartbeats) hearings() hearings {
+func (h *heartbeats) hearings(now time.Duration) hearings {
 	all := hearings{make([]wire.Hearing, 0, len(h.members)), h.disks.incomplete, h.cluster.Level, h.levelBlocked()}
 	for _, m := range h.members {
 		_, known := h.disks.met[m.id]
 		m.hearing.Forgotten = h.disks.incomplete && !known
 		m.hearing.NeverMet = h.neverMet(m.id)
+		if !m.hearing.Silent {
+			h.describeLink(&m.hearing, &m, now)
+		}
 		all.list = append(all.list, m.hearing)
 	}
 	return all
@@ -465,6 +480,8 @@ func (b Heartbeat) AppendTo(buf []byte) []byte {
 	buf = field.AppendNumber(buf, 16, b.Revision)
 	buf = field.AppendNumber(buf, 17, b.PastRevision)
 	buf = field.AppendNumber(buf, 18, b.KnownRevision)
+	buf = field.AppendNumber(buf, 30, uint64(b.Clock))
+	buf = field.AppendNumber(buf, 31, uint64(b.Echo))
 	if b.Introduction != "" {
 		buf = field.AppendElement(buf, 19, []byte(b.Introduction))
 	}
@@ -518,6 +535,10 @@ func DecodeHeartbeat(buf []byte) (Heartbeat, error) {
 			b.KnownRevision = d.Uint()
 		case 19:
 			b.Introduction = string(d.Bytes())
+		case 30:
+			b.Clock = time.Duration(min(d.Uint(), math.MaxInt64))
+		case 31:
+			b.Echo = time.Duration(min(d.Uint(), math.MaxInt64))
 		}
 	}
 	d.Check(b.DiskID != 0 && b.RunID != 0 && b.Sequence != 0)

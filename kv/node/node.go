@@ -95,6 +95,10 @@ type Config struct {
 	OldClients func() (connected uint64, stale []uint64)
 	// Process, unless nil, returns the [wire.NodeStatus.Process]. It must not block.
 	Process func() wire.ProcessStatus
+	// DiskStalled, unless nil, reports a stall that the journal cannot notice because it is idle. It must not block.
+	DiskStalled func() bool
+	// TestLink, unless nil, adds the results of the transport's link tests to a hearing. It must not block.
+	TestLink func(*wire.Hearing)
 	// MaxLevel is the highest feature level that the node supports. Zero selects [kv.Level]. The simulator sets a
 	// lower one to run a node as an older release.
 	MaxLevel uint64
@@ -250,7 +254,7 @@ func (n *Node) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 	case capacity:
 		n.setFull(ctx, m)
 		n.receiveSpace(ctx, m)
-	case spaceTick, peer.DiskUse, peer.SpaceRequest, journal.Size, snapshot.Transfers:
+	case spaceTick, DiskLost, peer.DiskUse, peer.SpaceRequest, journal.Size, snapshot.Transfers:
 		n.receiveSpace(ctx, m)
 	case peer.ClockOffset:
 		n.clock = m

@@ -18,6 +18,10 @@ import (
 // spaceTick fires every [space.TickInterval].
 type spaceTick struct{}
 
+// DiskLost notifies a node that its data directory is gone. Its partitions then reject new data as if its disk were full,
+// and the node starts no compaction for the sake of disk space, because that would fail and stop it.
+type DiskLost struct{}
+
 // diskSpace holds the node's planner, and the parts of its plans that the node has already sent.
 type diskSpace struct {
 	planner  *space.Planner
@@ -45,6 +49,8 @@ func (n *Node) receiveSpace(ctx actors.Context, m actors.Message) {
 		planner.ReportJournal(now, m)
 	case snapshot.Transfers:
 		planner.ReportTransfers(m)
+	case DiskLost:
+		planner.ReportLoss()
 	case peer.SpaceRequest:
 		planner.Request(now, m)
 	case capacity:

@@ -64,6 +64,11 @@ func (n *Node) beginSurvey(ctx actors.Context) {
 
 // receiveHearings handles the heartbeats' answer.
 func (n *Node) receiveHearings(ctx actors.Context, h hearings) {
+	if n.config.TestLink != nil {
+		for i := range h.list {
+			n.config.TestLink(&h.list[i])
+		}
+	}
 	if len(n.survey.askers) > 0 {
 		n.survey.heard = &h
 		n.reportIfComplete(ctx)
@@ -122,7 +127,7 @@ func (n *Node) status() wire.NodeStatus {
 		Waiting:   !n.joined,
 		Damaged:   n.newlyDamaged,
 		Leaving:   n.handover != nil,
-		Stuck:     n.stuck,
+		Stuck:     n.stuck || (n.config.DiskStalled != nil && n.config.DiskStalled()),
 		Full:      slices.Contains(n.full, n.self),
 		Disk:      n.space.planner.Current().Status,
 		CaughtUp:  n.caughtUp,

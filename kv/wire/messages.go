@@ -246,6 +246,21 @@ type Hearing struct {
 	Deaf bool
 	// NeverMet says that both nodes are initial members, and this node has never recorded the other's disk.
 	NeverMet bool
+
+	// The other fields are zero if the node runs an older release.
+
+	// RoundTrip is the shortest recent round trip of heartbeats, or zero if it is unknown.
+	RoundTrip time.Duration
+	// TooSlow reports that RoundTrip has reached half of the election timeout.
+	TooSlow bool
+	// Overdue reports that several heartbeats are missing, although the other node is not yet Silent.
+	Overdue bool
+	// Unstable reports that the same process has recently fallen silent several times.
+	Unstable bool
+	// ConnectError is why this node cannot open a new connection to the other node, although it has older connections.
+	ConnectError string
+	// LosesLargePackets reports that this node's small packets reach the other node, and its full-sized packets do not.
+	LosesLargePackets bool
 }
 
 // Lateness is the bounds that [Hearing] counts by, in heartbeats: a heartbeat in time comes
@@ -414,6 +429,12 @@ func (h Hearing) AppendTo(b []byte) []byte {
 	b = field.AppendUints(b, 3, h.Late[:])
 	b = field.AppendBool(b, 4, h.Forgotten)
 	b = field.AppendBool(b, 9, h.NeverMet)
+	b = field.AppendNumber(b, 10, uint64(h.RoundTrip))
+	b = field.AppendBool(b, 11, h.TooSlow)
+	b = field.AppendBool(b, 12, h.Overdue)
+	b = field.AppendBool(b, 13, h.Unstable)
+	b = field.AppendBytes(b, 14, []byte(h.ConnectError))
+	b = field.AppendBool(b, 15, h.LosesLargePackets)
 	return field.AppendBool(b, 5, h.Deaf)
 }
 
@@ -435,6 +456,18 @@ func DecodeHearing(b []byte) (Hearing, error) {
 			h.Deaf = d.Bool()
 		case 9:
 			h.NeverMet = d.Bool()
+		case 10:
+			h.RoundTrip = time.Duration(min(d.Uint(), math.MaxInt64))
+		case 11:
+			h.TooSlow = d.Bool()
+		case 12:
+			h.Overdue = d.Bool()
+		case 13:
+			h.Unstable = d.Bool()
+		case 14:
+			h.ConnectError = string(d.Bytes())
+		case 15:
+			h.LosesLargePackets = d.Bool()
 		}
 	}
 	d.Check(h.Node != 0)

@@ -20,6 +20,22 @@ type ProcessStatus struct {
 	NoPasswordFile bool
 	// OutOfService says that the node turns away standalone clients, because it is cut off or was paused.
 	OutOfService bool
+	// DirectoryDeleted reports that the node's logs were deleted or moved, so that its writes are not durable.
+	DirectoryDeleted bool
+	// MissingFile is the path of a file that was deleted from the data directory, and that the next start would need.
+	MissingFile string
+	Credentials Credentials
+}
+
+// Credentials describes the certificates, secret and password of a node.
+type Credentials struct {
+	// Rejected is why the node cannot load one of their files. It keeps what it has loaded before.
+	Rejected string
+	// CertificateExpiry and CAExpiry are in seconds of Unix time, or zero without TLS. The CA is the root or intermediate
+	// certificate that limits the life of the node's certificate.
+	CertificateExpiry, CAExpiry uint64
+	// CertificateExpiring and CAExpiring report that the certificate should have been renewed by now.
+	CertificateExpiring, CAExpiring bool
 }
 
 // AppendTo appends the encoding of s to b.
@@ -30,6 +46,13 @@ func (s ProcessStatus) AppendTo(b []byte) []byte {
 	b = field.AppendNumber(b, 4, s.Failures)
 	b = field.AppendBytes(b, 5, []byte(s.SecretUser))
 	b = field.AppendBool(b, 20, s.OutOfService)
+	b = field.AppendBytes(b, 10, []byte(s.MissingFile))
+	b = field.AppendBytes(b, 11, []byte(s.Credentials.Rejected))
+	b = field.AppendNumber(b, 12, s.Credentials.CertificateExpiry)
+	b = field.AppendNumber(b, 13, s.Credentials.CAExpiry)
+	b = field.AppendBool(b, 14, s.Credentials.CertificateExpiring)
+	b = field.AppendBool(b, 15, s.Credentials.CAExpiring)
+	b = field.AppendBool(b, 16, s.DirectoryDeleted)
 	return field.AppendBool(b, 6, s.NoPasswordFile)
 }
 
@@ -51,6 +74,20 @@ func readProcess(outer *field.Reader) (s ProcessStatus) {
 			s.NoPasswordFile = d.Bool()
 		case 20:
 			s.OutOfService = d.Bool()
+		case 10:
+			s.MissingFile = string(d.Bytes())
+		case 11:
+			s.Credentials.Rejected = string(d.Bytes())
+		case 12:
+			s.Credentials.CertificateExpiry = d.Uint()
+		case 13:
+			s.Credentials.CAExpiry = d.Uint()
+		case 14:
+			s.Credentials.CertificateExpiring = d.Bool()
+		case 15:
+			s.Credentials.CAExpiring = d.Bool()
+		case 16:
+			s.DirectoryDeleted = d.Bool()
 		}
 	}
 	outer.Check(!d.Failed())

@@ -91,6 +91,7 @@ func (s Status) AppendTo(b []byte) []byte {
 	b = field.AppendNumber(b, 30, s.Locks.Timeouts)
 	b = field.AppendNumber(b, 31, s.Summary.Expired)
 	b = field.AppendNumber(b, 32, s.Summary.Placed)
+	b = field.AppendNumber(b, 40, uint64(s.Raft.LeaderCommit))
 	return field.AppendNumber(b, 27, s.SessionReads.Redirected)
 }
 
@@ -166,6 +167,8 @@ func DecodeStatus(b []byte) (Status, error) {
 			s.Locks.Waits = d.Uint()
 		case 30:
 			s.Locks.Timeouts = d.Uint()
+		case 40:
+			s.Raft.LeaderCommit = raft.Index(d.Uint())
 		}
 	}
 	return s, d.Err("status")

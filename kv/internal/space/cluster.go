@@ -79,6 +79,9 @@ func (c *cluster) set(id actors.NodeID, capacity Capacity) {
 // capacity returns the capacity of this node.
 func (p *Planner) capacity() Capacity {
 	l := &p.ledger
+	if p.lost {
+		return Capacity{State: wire.DiskFull}
+	}
 	if p.isFull() {
 		left := l.available() - l.pending - p.requested()
 		return Capacity{

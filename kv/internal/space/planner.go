@@ -52,6 +52,7 @@ type Config struct {
 type Planner struct {
 	config    Config
 	recovered bool
+	lost      bool // see ReportLoss
 
 	// The latest measurements.
 	replicas     []peer.DiskUse // sorted by group
@@ -216,6 +217,9 @@ func (p *Planner) Tick(now time.Duration, volume actors.Space) *Plan {
 	return &p.plan
 }
 
+// ReportLoss reports that the data directory is gone. From then on the node counts as full, and nothing is compacted.
+func (p *Planner) ReportLoss() { p.lost = true }
+
 // Current returns the last plan.
 func (p *Planner) Current() *Plan { return &p.plan }
 
@@ -251,6 +255,9 @@ func (p *Planner) decide() {
 	p.advancePass()
 	p.answerRequests()
 	p.shareSpace()
+	if p.lost {
+		p.plan.Snapshots, p.plan.Renew = p.plan.Snapshots[:0], false
+	}
 }
 
 func (p *Planner) isFull() bool { return p.plan.Status.State >= wire.DiskFull }

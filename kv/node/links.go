@@ -1,0 +1,73 @@
+package node
+
+import (
+	"slices"
+	"time"
+
+	"github.com/understudy-kv/understudy/kv/wire"
+)
+
+const (
+	// roundTripSamples is how many recent round trips are kept. The shortest is reported, because the longer ones measure
+	// how busy the two processes were.
+	roundTripSamples = 20
+	// overdueIntervals is how many heartbeat intervals may pass before a heartbeat is overdue.
+	overdueIntervals = 5
+	// A link is unstable if it has failed unstableLapses times within lapseWindow election timeouts. It is stable again
+	// when it has not failed for calmTimeouts election timeouts.
+	unstableLapses = 3
+	lapseWindow    = 30
+	calmTimeouts   = 10
+)
+
+// A linkMeter measures the link to one process of another member.
+type linkMeter struct {
+	// clock is the Clock of a heartbeat that has yet to be echoed, or zero. That heartbeat arrived at arrived.
+	clock, arrived time.Duration
+	roundTrips     []time.Duration // oldest first
+	lapses         []time.Duration // when the member was heard again after a silence, oldest first
+}
+
+// receive measures a heartbeat. wasSilent reports that it ends a silence.
+func (l *linkMeter) receive(b Heartbeat, now time.Duration, wasSilent bool) {
+	if wasSilent {
+		l.roundTrips = nil
+		l.lapses = appendRecent(l.lapses, now, unstableLapses)
+	}
+	l.clock, l.arrived = b.Clock, now
+	if b.Echo != 0 {
+		l.roundTrips = appendRecent(l.roundTrips, max(now-b.Echo, time.Microsecond), roundTripSamples)
+	}
+}
+
+// appendRecent appends to a list, and drops its oldest element if it would exceed the limit.
+func appendRecent(list []time.Duration, d time.Duration, limit int) []time.Duration {
+	if len(list) == limit {
+		list = slices.Delete(list, 0, 1)
+	}
+	return append(list, d)
+}
+
+// echo returns the [Heartbeat.Echo] of the next heartbeat. Each clock reading is echoed once, so that the difference
+// between the two clocks' rates stays insignificant.
+func (l *linkMeter) echo(now time.Duration) time.Duration {
+	if l.clock == 0 {
+		return 0
+	}
+	echo := l.clock + now - l.arrived
+	l.clock = 0
+	return echo
+}
+
+// describeLink adds the measurements of the link to a member that is not silent to its hearing.
+func (h *heartbeats) describeLink(hearing *wire.Hearing, m *member, now time.Duration) {
+	hearing.Overdue = m.run == 0 || now-m.lastHeartbeat > overdueIntervals*h.interval
+	if samples := m.link.roundTrips; len(samples) > 0 && !hearing.Deaf {
+		hearing.RoundTrip = slices.Min(samples)
+		hearing.TooSlow = len(samples) == roundTripSamples && hearing.RoundTrip >= h.timeout/2
+	}
+	if lapses := m.link.lapses; len(lapses) == unstableLapses {
+		first, last := lapses[0], lapses[len(lapses)-1]
+		hearing.Unstable = last-first <= lapseWindow*h.timeout && now-last <= calmTimeouts*h.timeout
+	}
+}
