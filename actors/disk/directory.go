@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"time"
 )
@@ -33,6 +34,8 @@ type Directory struct {
 	registry     *registry
 	segmentBytes int
 	synced       func(time.Duration) // nil for none
+	inventory    *inventory
+	busy         atomic.Bool // a log was synced since the watch last looked
 }
 
 // OpenDirectory opens the data directory of the node id on a volume, as [Open] does. A
@@ -63,8 +66,10 @@ func openDirectory(v Volume, path string, id Identity, segmentBytes int) (*Direc
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("data directory %s: %w", path, err), lock.Close())
 	}
+	files.inventory.add(registry.path)
 	return &Directory{
 		Files: files, volume: v, path: path, lock: lock, reserve: reserve, registry: registry, segmentBytes: segmentBytes,
+		inventory: files.inventory,
 	}, nil
 }
 
@@ -219,6 +224,8 @@ func sign(f *os.File) error {
 	if err := f.Truncate(0); err != nil {
 		return err
 	}
-	_, err := f.WriteAt(fmt.Appendf(nil, "pid %d\n", os.Getpid()), 0)
+	_, err := f.WriteAt(signature(), 0)
 	return err
 }
+
+func signature() []byte { return fmt.Appendf(nil, "pid %d\n", os.Getpid()) }

@@ -45,6 +45,7 @@ type Store struct {
 	changes   *worker // writes, seals and removes files
 	reads     *worker // reads files, so that neither holds up a log
 	visit     func(post func())
+	watch     watch
 
 	mu     sync.Mutex
 	logs   map[string]*logWorker
@@ -66,7 +67,7 @@ func Open(dir string, id Identity) (*Store, error) {
 func NewStore(d *Directory) *Store {
 	return &Store{
 		directory: d, changes: newWorker(), reads: newWorker(), logs: map[string]*logWorker{},
-		visit: func(post func()) { post() },
+		visit: func(post func()) { post() }, watch: watch{stopped: make(chan struct{})},
 	}
 }
 
@@ -105,6 +106,8 @@ func (s *Store) Close() error {
 	s.closed = true
 	logs := slices.Collect(maps.Values(s.logs))
 	s.mu.Unlock()
+	close(s.watch.stopped)
+	s.watch.running.Wait()
 	s.directory.reserve.close() // a log that waits for space fails
 	var errs []error
 	for _, l := range logs {

@@ -19,9 +19,10 @@ const filesDirectory = "files"
 
 // Files are the files of a [Directory]. Reading and changing them may go on at the same time.
 type Files struct {
-	volume   Volume
-	dir      string
-	unsealed map[string]*unsealed
+	volume    Volume
+	dir       string
+	unsealed  map[string]*unsealed
+	inventory *inventory
 
 	reading sync.Mutex // held to read, and to forget what is open
 	open    handles
@@ -41,7 +42,12 @@ func openFiles(v Volume, dir string) (*Files, error) {
 	if err := v.SyncDirectory(dir); err != nil {
 		return nil, err
 	}
-	return &Files{volume: v, dir: dir, unsealed: map[string]*unsealed{}}, nil
+	f := &Files{volume: v, dir: dir, unsealed: map[string]*unsealed{}, inventory: newInventory()}
+	names, err := f.List()
+	for _, name := range names {
+		f.inventory.add(f.path(name))
+	}
+	return f, err
 }
 
 // close abandons the files that are not sealed.
@@ -107,6 +113,7 @@ func (f *Files) Seal(name string) (pieces int, err error) {
 	}
 	if err = d.seal(name); err == nil {
 		delete(f.unsealed, name)
+		f.inventory.add(f.path(name))
 	}
 	return len(d.index.entries), err
 }
@@ -116,6 +123,7 @@ func (f *Files) Remove(name string) error {
 	if err := actors.CheckName(name); err != nil {
 		return err
 	}
+	f.inventory.forget(f.path(name))
 	f.reading.Lock()
 	f.open.drop(name) // it would keep the space taken
 	f.reading.Unlock()

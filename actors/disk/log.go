@@ -17,6 +17,7 @@ type Log struct {
 	path      string
 	writer    *writer // nil before the log was opened
 	err       error   // the first failure
+	listed    uint64  // the first frame of the last segment in the directory's inventory, or zero
 }
 
 // Log returns the log of that name, which begins closed. Only one of the same name may be in
@@ -33,6 +34,7 @@ func (l *Log) Open() actors.LogOpened {
 	if l.err == nil {
 		found, err := l.recover()
 		if err == nil {
+			l.listSegments()
 			return actors.LogOpened{Log: l.name, Records: found.records, Repaired: found.repaired}
 		}
 		l.fail(err)
@@ -93,11 +95,21 @@ func (l *Log) Sync() error {
 	if l.err == nil {
 		began := time.Now()
 		l.fail(l.writer.sync())
+		l.directory.busy.Store(true)
+		l.listSegments()
 		if l.directory.synced != nil {
 			l.directory.synced(time.Since(began))
 		}
 	}
 	return l.err
+}
+
+// listSegments updates the inventory if the log has a new segment.
+func (l *Log) listSegments() {
+	if l.err == nil && l.listed != l.writer.first {
+		l.listed = l.writer.first
+		l.directory.inventory.addLog(l.path, l.listed)
+	}
 }
 
 // Seal leaves a proof in the log of what has been synced. It is called when nothing else is
@@ -127,6 +139,8 @@ func (l *Log) Remove() error {
 // release gives the files back in order. After a failure they are abandoned instead:
 // to close them would sync again.
 func (l *Log) release() {
+	l.listed = 0
+	l.directory.inventory.forgetLog(l.path)
 	if l.err == nil && l.writer != nil {
 		l.fail(l.writer.close())
 	}
