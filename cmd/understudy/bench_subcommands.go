@@ -126,7 +126,8 @@ func newRolling() *cobra.Command {
 	common := clusterFlags{Options: &f.Options}
 	f.AwaitReady = func(ctx context.Context, address string) error {
 		ready := clientFlags{addresses: []string{address}, timeout: 3 * time.Second, tls: common.tls}
-		return ready.awaitReady(ctx, time.Now().Add(time.Minute))
+		_, err := ready.awaitReady(ctx, time.Now().Add(time.Minute))
+		return err
 	}
 	cmd := &cobra.Command{
 		Use:   "rolling",

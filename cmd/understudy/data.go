@@ -15,6 +15,7 @@ import (
 
 	"github.com/understudy-kv/understudy/client"
 	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/router"
 )
 
 // clientFlags say how to reach a cluster.
@@ -87,6 +88,26 @@ func (f *clientFlags) with(ctx context.Context, errs io.Writer, do func(context.
 	ctx, cancel := context.WithTimeout(ctx, f.timeout)
 	defer cancel()
 	c, err := client.New(ctx, config)
+	if err != nil {
+		return explainConnect(err)
+	}
+	defer c.Close()
+	return do(ctx, c)
+}
+
+// withObserver is like with, for a subcommand that only asks nodes for their status. The node at --addr is asked at that
+// address, which may be a mapped port.
+func (f *clientFlags) withObserver(ctx context.Context, errs io.Writer, do func(context.Context, *router.Client) error) error {
+	config, err := f.config(errs)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, f.timeout)
+	defer cancel()
+	c, err := router.New(ctx, router.Config{
+		Addresses: config.Addresses, TLS: config.TLS, Secret: config.Secret, SecretOptional: config.SecretOptional,
+		Timeout: config.Timeout, Log: config.Log, KeepFirstAddress: true,
+	})
 	if err != nil {
 		return explainConnect(err)
 	}

@@ -50,8 +50,8 @@ have yet to move to it (IN) or away from it (OUT). ROLES shows the Sentinel mast
 nodes that are avoided as leaders or have a slow disk. One reachable node is enough.
 
 With --wait, the command waits until the cluster has settled: all replicas and leaders are
-on their assigned nodes, every replica is up, intact and caught up, and the partition count
-is neither changing nor about to change.`,
+on their assigned nodes, every replica is up, intact and caught up, all links between the
+nodes work, and the partition count is neither changing nor about to change.`,
 		Example: `  understudy node list
   understudy node list --wait --expect 5   # after adding nodes 4 and 5`,
 	})
@@ -288,7 +288,7 @@ type memberStatus struct {
 
 func newMembership(v clusterView, b backlog) membership {
 	return membership{
-		Epoch: v.Epoch, Done: b == backlog{}, Pending: b.activity, Warnings: v.PlacementWarnings(),
+		Epoch: v.Epoch, Done: b == backlog{}, Pending: b.activity, Warnings: append(v.PlacementWarnings(), v.Hazards()...),
 		Settings: newSettingsStatus(v.Map), Nodes: v.members(), Moves: v.ActiveMoves(),
 	}
 }

@@ -63,7 +63,7 @@ func (w *waitLimit) takeFrom(args []string) []string {
 type clusterView struct{ status.View }
 
 func observe(ctx context.Context, nodes status.Nodes) clusterView {
-	return clusterView{status.Observe(ctx, nodes)}
+	return clusterView{status.Examine(ctx, nodes)}
 }
 
 func (v clusterView) withMap(m ring.Map) clusterView { return clusterView{v.WithMap(m)} }
@@ -225,6 +225,9 @@ func (v clusterView) untilSettled(expected int) backlog {
 		case held[m.ID] > 0 || n.State != status.NoAnswer:
 			return backlog{activity: fmt.Sprintf("node %d: %s", m.ID, n.Describe())}
 		}
+	}
+	if hazards := v.Hazards(); len(hazards) > 0 {
+		return backlog{activity: hazards[0]}
 	}
 	if b := v.untilReplicated(anyGroup); b != (backlog{}) {
 		return b

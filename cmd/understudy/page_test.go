@@ -24,6 +24,7 @@ func TestStatusPageInBrowser(t *testing.T) {
 	b := startBrowser(t)
 	watchNodeFail(t, b)
 	viewLargeCluster(t, b)
+	viewLinks(t, b)
 }
 
 func watchNodeFail(t *testing.T, b *browser) {
@@ -32,6 +33,7 @@ func watchNodeFail(t *testing.T, b *browser) {
 	b.open(p.HTTP[1], 1280, "light") // node 2 serves the page, and node 1 has the load
 	b.sees(`text('.healthy b')`, "Healthy")
 	b.sees(`[all('#matrix .leader').length, all('#matrix .follower').length]`, "5,10") // with the directory group
+	b.sees(`all('#network .link text').map((e) => e.textContent.endsWith(' ms'))`, "true,true,true")
 	b.sees(`all('#nodes tbody tr').map((row) => parseFloat(row.cells[5].textContent) > 0)`, "true,false,false")
 	b.sees(`/Commits per second[1-9].*Keys[1-9].*Last backupNever/.test(text('#totals'))`, true)
 	b.sees(`all('#nodes tbody tr').every((row) => row.textContent.includes(' of 64 MiB'))`, true)

@@ -12,15 +12,15 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/understudy-kv/understudy/client"
 	"github.com/understudy-kv/understudy/cmd/internal/terminal"
+	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/kv/server/status"
 	"github.com/understudy-kv/understudy/ring"
 )
 
 func newStatus() *cobra.Command {
 	var f clientFlags
-	var asJSON, replicas, check bool
+	var asJSON, replicas, links, check bool
 	cmd := &cobra.Command{
 		Use:   "status",
 		Short: "Show the state of the cluster's nodes, partitions and replicas",
@@ -29,13 +29,19 @@ nodes, the partitions, the work across partitions and any replica moves in progr
 REPLICAS column shows each replica as NODE:ROLE@INDEX, where INDEX is the last log entry
 that it has applied.
 
-With --check, the exit code is 1 if there is a warning or a node is not up. To check a
-single node, use 'understudy ready'.`,
+With --check, the exit code is 1 if there is a warning or a node is not up. That includes
+nodes that cannot hear each other, lagging replicas and stalled disks, so run it before you
+stop a node. To check a single node, use 'understudy ready'.`,
 		Args: exactly(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return f.with(cmd.Context(), cmd.ErrOrStderr(), func(ctx context.Context, c *client.Client) error {
-				s := status.Summarize(status.Observe(ctx, c))
-				print := func() error { return printStatus(cmd.OutOrStdout(), s, replicas) }
+			return f.withObserver(cmd.Context(), cmd.ErrOrStderr(), func(ctx context.Context, c *router.Client) error {
+				s := status.Summarize(status.Examine(ctx, c))
+				print := func() error {
+					if err := printStatus(cmd.OutOrStdout(), s, replicas); err != nil || !links {
+						return err
+					}
+					return printLinks(cmd.OutOrStdout(), s.Links)
+				}
 				if asJSON {
 					print = func() error { return json.NewEncoder(cmd.OutOrStdout()).Encode(s) }
 				}
@@ -49,6 +55,7 @@ single node, use 'understudy ready'.`,
 	f.add(cmd.Flags())
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print the result as JSON")
 	cmd.Flags().BoolVar(&replicas, "replicas", false, "also print one line per replica")
+	cmd.Flags().BoolVar(&links, "links", false, "also print the state and round trip of each link between two nodes")
 	cmd.Flags().BoolVar(&check, "check", false, "exit with code 1 if there is a warning or a node is not up")
 	return cmd
 }
@@ -72,7 +79,7 @@ func (shown portColumns) cells(replica, standalone string) (text string) {
 // printStatus writes the tables of status, optionally with a line for each replica.
 func printStatus(out io.Writer, s status.Cluster, replicas bool) error {
 	printWarnings(out, s.Warnings)
-	printRemarks(out, "NOTE", slices.Concat(s.UpgradeNotes(), s.PartitionNotes()))
+	printRemarks(out, "NOTE", slices.Concat(s.LinkNotes(), s.UpgradeNotes(), s.PartitionNotes()))
 	printWarnings(out, s.BypassWarnings())
 	printRemarks(out, "NOTE", s.OpenPortNotes())
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
@@ -82,6 +89,7 @@ func printStatus(out io.Writer, s status.Cluster, replicas bool) error {
 		fmt.Fprintf(w, "%d\t%s\t%s\t%s%s\n", n.ID, textCell(n.Address), textCell(n.Redis), n.Describe(),
 			ports.cells(n.ReplicaAddress, n.StandaloneAddress))
 	}
+	printMaster(w, s, ports.standalone)
 	fmt.Fprintf(w, "\nPARTITION\tSLOTS\tLEADER\tTERM\tCOMMIT\tKEYS\tREPLICAS\n")
 	for _, p := range s.Groups() {
 		slots := fmt.Sprintf("%d-%d", p.FirstSlot, p.LastSlot)
@@ -150,6 +158,9 @@ func partitionColumns(p status.Partition) string {
 	if p.Leader != 0 {
 		name = fmt.Sprint(p.Leader)
 	}
+	if p.Leader != 0 && leader.Node == 0 { // it is unreachable from here
+		return fmt.Sprintf("%s\t-\t-\t-\t%s", name, strings.Join(replicas, " "))
+	}
 	return fmt.Sprintf("%s\t%d\t%d\t%d\t%s", name, leader.Term, leader.Commit, leader.Keys, strings.Join(replicas, " "))
 }
 
@@ -157,6 +168,8 @@ func replicaCell(r status.Replica) string {
 	text := fmt.Sprintf("%d:%s@%d", r.Node, r.Role, r.Applied)
 	if r.Damaged {
 		text += "(damaged)"
+	} else if r.Lagging {
+		text += "(lagging)"
 	}
 	return text
 }
@@ -171,6 +184,9 @@ func replicaRemarks(r status.Replica) string {
 	var list []string
 	if r.Damaged {
 		list = append(list, "damaged")
+	}
+	if r.Lagging {
+		list = append(list, fmt.Sprintf("lagging by %d entries", r.Lag))
 	}
 	if r.HandingOver != 0 {
 		list = append(list, fmt.Sprintf("transferring leadership to node %d", r.HandingOver))

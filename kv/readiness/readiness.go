@@ -77,6 +77,8 @@ func (t *Tracker) Problems(m ring.Map, s wire.NodeStatus, leaders []wire.NodeSta
 		return []string{"the node is waiting for other nodes to confirm that it has not used a different disk before"}
 	case !s.Recovered:
 		return []string{"the node is reading its journal"}
+	case s.Process.DirectoryDeleted:
+		problems = append(problems, "the data directory was deleted or moved")
 	case s.Stuck:
 		problems = append(problems, "the disk is not responding")
 	}

@@ -43,6 +43,9 @@ type Config struct {
 	Log *slog.Logger
 	// Zone makes session reads prefer the replicas in this zone.
 	Zone string
+	// KeepFirstAddress makes the client keep using the address at which the first node has answered, even if that node
+	// advertises another. It is for short-lived tools that may reach a cluster through a mapped port.
+	KeepFirstAddress bool
 	// Codec is for actors from [Client.Spawn] that need more messages than [wire.Codec] has. It may be nil.
 	Codec tcp.Codec
 }

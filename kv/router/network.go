@@ -98,7 +98,8 @@ func (n *network) learn(m wire.ClusterMap) {
 		}
 		id := actors.NodeID(member.ID)
 		n.addresses[id] = member.Address
-		if previous[id] != member.Address {
+		kept := n.config.KeepFirstAddress && id == n.first.Node
+		if previous[id] != member.Address && !kept {
 			n.transport.Learn(id, member.Address)
 		}
 		delete(previous, id)

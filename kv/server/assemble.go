@@ -62,7 +62,9 @@ func (s *Server) open(ctx context.Context) (err error) {
 	s.running.Go(func() { s.discovery.watch(s.life, s.monitor) })
 	s.running.Go(func() { s.discovery.patrol(s.life) })
 	s.running.Go(func() { s.discovery.announce(s.life, s.router, s.monitor) })
-	s.running.Go(func() { c.security.watch(s.life) })
+	s.running.Go(func() { s.credentials.run(s.life) })
+	s.running.Go(func() { s.links.Run(s.life) })
+	s.store.Watch(s.diskFailed)
 	password, optional := c.security.redisLogin()
 	var store resp.Store = s.router.Client
 	var onDirectRead func(time.Duration)
@@ -167,12 +169,15 @@ func (s *Server) assemble(c nodeConfig, peers net.Listener, limits tcp.Limits, u
 		s.discovery.setMap(m)
 	}
 	config.OldClients = old.report
+	s.links, s.credentials = tcp.NewLinkWatch(s.transport), newCredentialWatch(c)
+	config.TestLink, config.DiskStalled = s.addLinkFault, s.store.Stalled
 	version, started := c.version(), time.Now()
 	reuse := secretReuse{secret: c.security.peers.Secret}
 	password, optional := c.security.redisLogin()
 	config.Process = func() wire.ProcessStatus {
 		p := wire.ProcessStatus{
 			Version: version, Uptime: time.Since(started), SecretUser: reuse.user(), NoPasswordFile: password == nil || optional,
+			DirectoryDeleted: s.store.Deleted(), MissingFile: s.store.MissingFile(), Credentials: s.credentials.status(),
 		}
 		if redis := s.counted.Load(); redis != nil {
 			p.Commands, p.Failures = redis.Totals()
@@ -198,6 +203,15 @@ func (s *Server) assemble(c nodeConfig, peers net.Listener, limits tcp.Limits, u
 	s.engine.Spawn(wire.Name, node.New(config))
 	s.engine.Spawn(discoveryName, s.discovery)
 	return nil
+}
+
+// addLinkFault adds the result of the tests of a link to its hearing.
+func (s *Server) addLinkFault(h *wire.Hearing) {
+	if err := s.links.Fault(h.Node); errors.Is(err, tcp.ErrLargePacketsLost) {
+		h.LosesLargePackets = true
+	} else if err != nil {
+		h.ConnectError = err.Error()
+	}
 }
 
 // mapForClients returns m with the addresses that clients should use. A local cluster knows them before the directory

@@ -2,7 +2,6 @@ package server
 
 import (
 	"cmp"
-	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
@@ -22,6 +21,7 @@ import (
 type security struct {
 	peers tcp.Credentials // for nodes and Go clients
 	files Security
+	host  string      // that the certificate must name
 	redis *tls.Config // for Redis clients
 	auth  tls.ClientAuthType
 	// password checks the content of --password-file. It is nil without that flag.
@@ -134,7 +134,7 @@ func (s *security) loadCertificate(address string, log *slog.Logger) error {
 		}
 		return err
 	}
-	s.peers.TLS, s.auth = peers, auth
+	s.peers.TLS, s.auth, s.host = peers, auth, host
 	s.redis = &tls.Config{GetConfigForClient: func(h *tls.ClientHelloInfo) (*tls.Config, error) {
 		c, err := peers.GetConfigForClient(h)
 		if err == nil {
@@ -169,15 +169,4 @@ func (s security) listener(l net.Listener, log *slog.Logger) net.Listener {
 		return l
 	}
 	return tcp.Secure(l, s.redis, plainRedis, log.With("for", "Redis clients"))
-}
-
-// watchInterval is how often the files of certificates are looked at while no client
-// connects, so that the log soon tells what becomes of a change.
-const watchInterval = 5 * time.Second
-
-func (s security) watch(ctx context.Context) {
-	for s.peers.TLS != nil && ctx.Err() == nil {
-		s.certificate()
-		sleep(ctx, watchInterval)
-	}
 }

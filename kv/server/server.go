@@ -32,20 +32,22 @@ type Server struct {
 	stopped  chan struct{}
 	err      error // set before stopped is closed
 
-	ports      ports
-	store      *disk.Store
-	engine     *hollywood.Engine
-	transport  *tcp.Transport
-	discovery  *discovery
-	oldClients *oldClients
-	router     *nodeRouter
-	redis      *resp.Server
-	counted    atomic.Pointer[resp.Server] // redis, for the node's actor and the transport, which start earlier
-	exporter   admin.Exporter              // may be nil
-	monitor    *admin.Monitor
-	http       *admin.Server
-	httpAddr   string
-	running    sync.WaitGroup
+	ports       ports
+	store       *disk.Store
+	engine      *hollywood.Engine
+	transport   *tcp.Transport
+	links       *tcp.LinkWatch
+	credentials *credentialWatch
+	discovery   *discovery
+	oldClients  *oldClients
+	router      *nodeRouter
+	redis       *resp.Server
+	counted     atomic.Pointer[resp.Server] // redis, for the node's actor and the transport, which start earlier
+	exporter    admin.Exporter              // may be nil
+	monitor     *admin.Monitor
+	http        *admin.Server
+	httpAddr    string
+	running     sync.WaitGroup
 }
 
 // Start runs a node until [Server.Shutdown] or a failure. It returns once the node accepts connections, and

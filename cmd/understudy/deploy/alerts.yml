@@ -38,6 +38,25 @@ groups:
           summary: Other nodes cannot reach a member.
           description: "Node {{ $labels.node }} of {{ $labels.job }} is silent for {{ $value }} of its peers. Start it, or repair the network."
 
+      - alert: UnderstudyLinkFaulty
+        # A link that is silent all the time raises UnderstudyNodeUnreachable instead.
+        expr: avg_over_time(understudy_peer_link_healthy[5m]) < 0.5 and max_over_time(understudy_peer_up[1m]) == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: The link between two running nodes is faulty.
+          description: "The link between {{ $labels.instance }} and node {{ $labels.node }} is faulty. `understudy status` names the fault. Stop no node meanwhile."
+
+      - alert: UnderstudyNodeLagging
+        expr: max by (job, node) (understudy_node_lagging) == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: A node does not keep up with its leaders.
+          description: "Node {{ $labels.node }} of {{ $labels.job }} is lagging. Check its links and its disk, and stop no other node meanwhile."
+
       - alert: UnderstudyNodeNotReady
         expr: understudy_ready == 0
         for: 15m
@@ -82,6 +101,15 @@ groups:
         annotations:
           summary: A full node rejects writes.
           description: "{{ $labels.instance }} reports {{ $labels.code }}, so its partitions cannot grow. Delete keys, or add capacity."
+
+      - alert: UnderstudyDataFileMissing
+        expr: understudy_warning{code="file_missing"} == 1
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: A file was deleted from a data directory.
+          description: "{{ $labels.instance }} could not restart with all its data. Take a backup now, and find out what deletes the files."
 
       - alert: UnderstudyDiskNearlyFull
         expr: |
@@ -193,3 +221,21 @@ groups:
         annotations:
           summary: A certificate expires within two days, or has expired.
           description: "Renew {{ $labels.file }} on {{ $labels.instance }} now. Nodes and clients refuse an expired certificate."
+
+      - alert: UnderstudyCAExpiresSoon
+        expr: understudy_ca_expiry_timestamp_seconds - time() and on (job, instance) understudy_warning{code="ca_expiring"} == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: The CA of a certificate expires soon.
+          description: "The CA of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}. Add a new CA everywhere, and then renew the certificates."
+
+      - alert: UnderstudyCredentialsRejected
+        expr: understudy_warning{code="credentials_rejected"} == 1
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: A node cannot load its certificate, secret or password.
+          description: "{{ $labels.instance }} keeps its previous credentials, and could not restart. `understudy status` names the file."

@@ -67,6 +67,76 @@ tests:
               summary: Other nodes cannot reach a member.
               description: "Node 3 of understudy is silent for 2 of its peers. Start it, or repair the network."
 
+  - name: one link flaps, one is silent, and one fails briefly
+    interval: 1m
+    input_series:
+      - {series: 'understudy_peer_link_healthy{job="understudy", instance="a", node="2"}', values: 0 0 0 1 0 0 0 1 0}
+      - {series: 'understudy_peer_up{job="understudy", instance="a", node="2"}', values: 1x8}
+      - {series: 'understudy_peer_link_healthy{job="understudy", instance="a", node="3"}', values: 0x8}
+      - {series: 'understudy_peer_up{job="understudy", instance="a", node="3"}', values: 0x8}
+      - {series: 'understudy_peer_link_healthy{job="understudy", instance="a", node="4"}', values: 1 0 0 1x5}
+      - {series: 'understudy_peer_up{job="understudy", instance="a", node="4"}', values: 1x8}
+    alert_rule_test:
+      - {alertname: UnderstudyLinkFaulty, eval_time: 4m, exp_alerts: []}
+      - alertname: UnderstudyLinkFaulty
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: understudy, instance: a, node: "2"}
+            exp_annotations:
+              summary: The link between two running nodes is faulty.
+              description: "The link between a and node 2 is faulty. `understudy status` names the fault. Stop no node meanwhile."
+
+  - name: one node keeps lagging, and another catches up
+    interval: 1m
+    input_series:
+      - {series: 'understudy_node_lagging{job="understudy", instance="a", node="2"}', values: 1x8}
+      - {series: 'understudy_node_lagging{job="understudy", instance="b", node="2"}', values: 0x8}
+      - {series: 'understudy_node_lagging{job="understudy", instance="a", node="3"}', values: 1x3 0x4}
+    alert_rule_test:
+      - {alertname: UnderstudyNodeLagging, eval_time: 4m, exp_alerts: []}
+      - alertname: UnderstudyNodeLagging
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: understudy, node: "2"}
+            exp_annotations:
+              summary: A node does not keep up with its leaders.
+              description: "Node 2 of understudy is lagging. Check its links and its disk, and stop no other node meanwhile."
+
+  - name: a file is deleted, a renewal is rejected, and a CA expires
+    interval: 1m
+    input_series:
+      - {series: 'understudy_warning{job="understudy", instance="a", code="file_missing"}', values: 0 1x7}
+      - {series: 'understudy_warning{job="understudy", instance="b", code="credentials_rejected"}', values: 0 1x7}
+      - {series: 'understudy_warning{job="understudy", instance="a", code="ca_expiring"}', values: 1x8}
+      - {series: 'understudy_ca_expiry_timestamp_seconds{job="understudy", instance="a"}', values: 86760x8}
+      - {series: 'understudy_warning{job="understudy", instance="b", code="ca_expiring"}', values: 0x8}
+      - {series: 'understudy_ca_expiry_timestamp_seconds{job="understudy", instance="b"}', values: 86760x8}
+    alert_rule_test:
+      - {alertname: UnderstudyDataFileMissing, eval_time: 1m, exp_alerts: []}
+      - alertname: UnderstudyDataFileMissing
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: understudy, instance: a, code: file_missing}
+            exp_annotations:
+              summary: A file was deleted from a data directory.
+              description: "a could not restart with all its data. Take a backup now, and find out what deletes the files."
+      - {alertname: UnderstudyCredentialsRejected, eval_time: 1m, exp_alerts: []}
+      - alertname: UnderstudyCredentialsRejected
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: understudy, instance: b, code: credentials_rejected}
+            exp_annotations:
+              summary: A node cannot load its certificate, secret or password.
+              description: "b keeps its previous credentials, and could not restart. `understudy status` names the file."
+      - {alertname: UnderstudyCAExpiresSoon, eval_time: 4m, exp_alerts: []}
+      - alertname: UnderstudyCAExpiresSoon
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: understudy, instance: a}
+            exp_annotations:
+              summary: The CA of a certificate expires soon.
+              description: "The CA of a expires in 1d 0h 0m 0s. Add a new CA everywhere, and then renew the certificates."
+
   - name: a node does not become ready
     interval: 1m
     input_series:

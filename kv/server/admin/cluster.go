@@ -28,6 +28,8 @@ const (
 	minObservationLife = time.Second
 	lifePerMember      = 20 * time.Millisecond
 	lifePerPartition   = 500 * time.Microsecond
+	// maxStaleness is for how long after its expiry an observation counts as recent.
+	maxStaleness = 5 * time.Second
 	// silentTimeout is how long a node may take to answer if it has already missed its heartbeats.
 	silentTimeout = 200 * time.Millisecond
 )
@@ -50,6 +52,22 @@ func (m *Monitor) Cluster(ctx context.Context) *Observation {
 	return m.observation.Load()
 }
 
+// RecentCluster is [Monitor.Cluster] with a time limit of wait. If that leaves only an observation that expired several
+// seconds ago, it waits for up to longer more.
+func (m *Monitor) RecentCluster(ctx context.Context, wait, longer time.Duration) (o *Observation) {
+	for _, limit := range []time.Duration{wait, longer} {
+		limited, cancel := context.WithTimeout(ctx, limit)
+		o = m.Cluster(limited)
+		cancel()
+		if o.isRecent() {
+			break
+		}
+	}
+	return o
+}
+
+func (o *Observation) isRecent() bool { return time.Since(o.expires) <= maxStaleness }
+
 // observeOnDemand serves [Monitor.Cluster] until ctx ends.
 func (m *Monitor) observeOnDemand(ctx context.Context, nodes Nodes, self actors.NodeID) {
 	for {
@@ -62,7 +80,7 @@ func (m *Monitor) observeOnDemand(ctx context.Context, nodes Nodes, self actors.
 		if time.Now().Before(last.expires) {
 			continue
 		}
-		view := status.Observe(ctx, impatientNodes{nodes, m.State().Hearings})
+		view := status.Examine(ctx, impatientNodes{nodes, m.State().Hearings})
 		if ctx.Err() != nil { // the missing answers say nothing about the other nodes
 			return
 		}

@@ -1,7 +1,6 @@
 package admin
 
 import (
-	"context"
 	"embed"
 	"net/http"
 	"time"
@@ -15,11 +14,10 @@ const pagePolicy = "default-src 'none'; script-src 'self'; style-src 'self'; img
 	"form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'"
 
 const (
-	// A request waits for refreshWait, and then gets the previous observation. If that had expired more than maxStaleness
-	// ago, because nobody was watching, the request waits for up to firstWait more. The page gives up after five seconds.
-	refreshWait  = 300 * time.Millisecond
-	maxStaleness = 5 * time.Second
-	firstWait    = 4 * time.Second
+	// A request waits for refreshWait, and then gets the previous observation. If that is no longer recent,
+	// because nobody was watching, the request waits for up to firstWait more. The page gives up after five seconds.
+	refreshWait = 300 * time.Millisecond
+	firstWait   = 4 * time.Second
 )
 
 // handlePage adds the status page, its files and its data to mux.
@@ -28,6 +26,8 @@ func handlePage(mux *http.ServeMux, m *Monitor) {
 		{"/{$}", "index.html", "text/html; charset=utf-8"},
 		{"/page.css", "page.css", "text/css; charset=utf-8"},
 		{"/page.js", "page.js", "text/javascript; charset=utf-8"},
+		{"/dom.js", "dom.js", "text/javascript; charset=utf-8"},
+		{"/links.js", "links.js", "text/javascript; charset=utf-8"},
 		{"/icon.svg", "icon.svg", "image/svg+xml"},
 	} {
 		content, err := pageFiles.ReadFile("page/" + f.name)
@@ -37,14 +37,9 @@ func handlePage(mux *http.ServeMux, m *Monitor) {
 		mux.HandleFunc("GET "+f.path, func(w http.ResponseWriter, _ *http.Request) { writePagePart(w, f.contentType, content) })
 	}
 	mux.HandleFunc("GET /page.json", func(w http.ResponseWriter, r *http.Request) {
-		for _, wait := range []time.Duration{refreshWait, firstWait} {
-			ctx, cancel := context.WithTimeout(r.Context(), wait)
-			o := m.Cluster(ctx)
-			cancel()
-			if time.Since(o.expires) <= maxStaleness {
-				writePagePart(w, "application/json", o.page())
-				return
-			}
+		if o := m.RecentCluster(r.Context(), refreshWait, firstWait); o.isRecent() {
+			writePagePart(w, "application/json", o.page())
+			return
 		}
 		http.Error(w, "the node could not collect the state of the cluster in time", http.StatusServiceUnavailable)
 	})

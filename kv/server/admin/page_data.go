@@ -12,7 +12,7 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// pageData is what the status page shows. Only page/page.js reads it, and describes the same types.
+// pageData is what the status page shows. Only the scripts in page/ read it, and they describe the same types.
 type pageData struct {
 	Name       string          `json:"name"`
 	Self       ring.NodeID     `json:"self"`
@@ -24,6 +24,18 @@ type pageData struct {
 	Nodes      []pageNode      `json:"nodes"`
 	Partitions []pagePartition `json:"partitions"`
 	Directory  *pagePartition  `json:"directory,omitempty"`
+	Master     ring.NodeID     `json:"master,omitempty"`
+	Links      []pageLink      `json:"links"`
+}
+
+type pageLink struct {
+	From      ring.NodeID      `json:"from"`
+	To        ring.NodeID      `json:"to"`
+	State     status.LinkState `json:"state"`
+	RoundTrip status.Seconds   `json:"roundTrip,omitempty"`
+	Faulty    bool             `json:"faulty,omitempty"`
+	Directed  bool             `json:"directed,omitempty"`
+	Text      string           `json:"text"`
 }
 
 type pageNode struct {
@@ -44,6 +56,10 @@ type pageNode struct {
 	MaxMemory uint64 `json:"maxMemory"`
 	DiskFree  uint64 `json:"diskFree"`
 	DiskSize  uint64 `json:"diskSize"`
+
+	SyncLatency status.Seconds `json:"syncLatency"`
+	SlowDisk    bool           `json:"slowDisk"`
+	Lagging     bool           `json:"lagging"`
 }
 
 type pagePartition struct {
@@ -70,8 +86,11 @@ func encodePage(o *Observation, self actors.NodeID) []byte {
 	d := pageData{
 		Name: v.Name, Self: ring.NodeID(self), At: o.At.UnixMilli(), LastBackup: v.LastBackup, Level: s.Level.Level,
 		Warnings: slices.Concat(s.Warnings, s.BypassWarnings()),
-		Notes:    slices.Concat(s.UpgradeNotes(), s.PartitionNotes(), s.OpenPortNotes(), moveNotes(v)),
-		Nodes:    []pageNode{}, Partitions: []pagePartition{},
+		Notes:    slices.Concat(s.LinkNotes(), s.UpgradeNotes(), s.PartitionNotes(), s.OpenPortNotes(), moveNotes(v)),
+		Nodes:    []pageNode{}, Partitions: []pagePartition{}, Master: s.SentinelMaster, Links: []pageLink{},
+	}
+	for _, l := range s.Links {
+		d.Links = append(d.Links, pageLink{l.From, l.To, l.State, l.RoundTrip, l.Faulty(), l.Directed(), l.Describe()})
 	}
 	for _, n := range s.Nodes {
 		a, answered := v.Answers[n.ID]
@@ -79,6 +98,7 @@ func encodePage(o *Observation, self actors.NodeID) []byte {
 			ID: n.ID, Address: n.Address, Redis: n.Redis, Zone: n.Zone, State: n.Describe(), Answered: answered, Up: n.State == "up",
 			Version: a.Process.Version, Uptime: a.Process.Uptime.Seconds(), Commands: a.Process.Commands, Failures: a.Process.Failures,
 			DataBytes: a.DataBytes(), MaxMemory: a.MaxMemory, DiskFree: a.Disk.Free, DiskSize: a.Disk.Capacity,
+			SyncLatency: n.SyncLatency, SlowDisk: n.SlowDisk, Lagging: n.Lagging,
 		})
 	}
 	moves := map[int]status.Move{}
@@ -155,9 +175,9 @@ func replicaState(v status.View, node ring.NodeID, p int) string {
 		return "learner"
 	case !running || s.Stopped != "":
 		return "starting"
-	case leader == 0 || s.Raft.Role != raft.Follower:
+	case v.Unavailable(p) && leader == 0, s.Raft.Role != raft.Follower:
 		return "candidate"
-	case !v.Works(node, p):
+	case leader != 0 && !v.Works(node, p):
 		return "lagging"
 	}
 	return "follower"

@@ -110,7 +110,7 @@ var (
 	outOfService    = newDesc("out_of_service", "Whether the node turns away clients because it is cut off or was paused.")
 	warning         = newDesc("warning", "Whether a warning is active, by warning code.", "code")
 	replicas        = newDesc("replicas", "Number of replicas on this node, by state.", "state")
-	replicaLag      = newDesc("replica_lag_entries", "Largest number of committed but unapplied entries of any replica on this node.")
+	replicaLag      = newDesc("replica_lag_entries", "Largest number of entries that a leader has committed and its replica on this node has not applied.")
 	leaderChanges   = newDesc("leader_changes_total", "Number of leader changes observed by the replicas on this node.")
 	sessionReads    = newDesc("session_reads_total", "Number of session read requests to the replicas on this node, by outcome.", "outcome")
 	dataBytes       = newDesc("data_bytes", "Estimated memory used by the keys and values on this node.")
@@ -167,7 +167,7 @@ func Metrics(s Sources) *prometheus.Registry {
 
 // Describe implements prometheus.Collector.
 func (c collector) Describe(to chan<- *prometheus.Desc) {
-	for _, d := range allMetrics {
+	for _, d := range slices.Concat(allMetrics, healthMetrics) {
 		to <- d
 	}
 }
@@ -197,6 +197,7 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 	c.collectReplicas(s, gauge)
 	c.collectCluster(s, gauge)
 	c.collectStatus(s, gauge)
+	collectHealth(s, gauge)
 	gauge(maxMemory, float64(s.MaxMemory))
 	if bytes, known := memoryCapacity(); known {
 		gauge(capacity, float64(bytes))
@@ -246,7 +247,8 @@ func (c collector) collectReplicas(s *admin.State, gauge func(*prometheus.Desc, 
 	leaderless, lag, locked := 0, raft.Index(0), time.Duration(0)
 	for _, r := range s.Replicas {
 		states[stateOf(r.Stopped != "", r.Raft)]++
-		lag = max(lag, r.Raft.Commit-min(r.Raft.Delivered, r.Raft.Commit))
+		commit := max(r.Raft.Commit, r.Raft.LeaderCommit)
+		lag = max(lag, commit-min(r.Raft.Delivered, commit))
 		if r.Raft.Leader == raft.None && readiness.CountsOn(s.Map, wire.Partition(r.Group), s.NodeStatus) {
 			leaderless++
 		}

@@ -3,6 +3,7 @@ package metrics
 import (
 	"cmp"
 	"context"
+	"strconv"
 	"time"
 
 	"github.com/KimMachineGun/automemlimit/memlimit"
@@ -13,8 +14,12 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// observationWait is how long a scrape waits for the other nodes. After that, it reports the previous observation.
-const observationWait = 500 * time.Millisecond
+// A scrape waits for the other nodes for observationWait, and for staleWait more if the previous observation is not recent.
+// After that, it reports the previous observation. The sum leaves time to find a lagging replica.
+const (
+	observationWait = 500 * time.Millisecond
+	staleWait       = 1300 * time.Millisecond
+)
 
 // collectStatus reports what the status subcommand would find. That takes a request to every node, so only the few
 // members of the directory group do it. In a cluster without that group, every node does.
@@ -22,15 +27,16 @@ func (c collector) collectStatus(s *admin.State, gauge func(*prometheus.Desc, fl
 	if s.Map.Elastic() && !s.Map.Owns(ring.NodeID(s.ID), ring.Directory) {
 		return
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), observationWait)
-	defer cancel()
-	o := c.Monitor.Cluster(ctx)
+	o := c.Monitor.RecentCluster(context.Background(), observationWait, staleWait)
 	if o.At.IsZero() {
 		return
 	}
 	partitions := o.View.GroupsWhere(func(p int) bool { return p < o.View.Span() && o.View.Unavailable(p) })
 	gauge(statusWarnings, float64(len(o.Summary.Warnings)))
 	gauge(unavailable, float64(len(partitions)))
+	for _, n := range o.Summary.Nodes {
+		gauge(nodeLagging, boolValue(n.Lagging), strconv.FormatUint(n.ID, 10))
+	}
 	change := cmp.Or(o.Summary.Resize, new(status.Resize))
 	gauge(changeKeysLeft, float64(change.KeysLeft))
 	gauge(changePaused, boolValue(change.Reason != ""))

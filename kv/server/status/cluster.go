@@ -31,6 +31,10 @@ type Cluster struct {
 	GrowthCost string `json:"growthCost,omitempty"`
 	// CountAdvice describes a partition count that does not suit the nodes.
 	CountAdvice string `json:"partitionCountAdvice,omitempty"`
+	// SentinelMaster is the node to which Sentinel clients are sent. It is zero until a client has asked.
+	SentinelMaster uint64 `json:"sentinelMaster,omitempty"`
+	// Links has the link between each pair of nodes. With more than 64 nodes, it has only the faulty and slow links.
+	Links []Link `json:"links"`
 }
 
 // A Directory describes the directory group.
@@ -65,6 +69,22 @@ type Node struct {
 	// StandaloneAddress is the address of its standalone port, if it has one.
 	StandaloneAddress string `json:"standaloneAddress,omitempty"`
 	State             string `json:"state"` // up, leaving, recovering, waiting, or no answer
+	// Unreachable reports that the node gave no answer although other nodes hear it.
+	Unreachable bool `json:"unreachable,omitempty"`
+	// Lagging reports that one of its replicas does not keep up with its leader.
+	Lagging bool `json:"lagging,omitempty"`
+	// Distant reports that its links to most other nodes are slow.
+	Distant bool `json:"distant,omitempty"`
+	// SlowDisk reports that its syncs stay far slower than a majority's. SyncLatency is their typical duration.
+	SlowDisk    bool    `json:"slowDisk,omitempty"`
+	SyncLatency Seconds `json:"syncLatencySeconds,omitempty"`
+	// OutOfService reports that it turns away standalone clients, because it is cut off or was paused.
+	OutOfService bool `json:"outOfService,omitempty"`
+	// DirectoryDeleted reports that its data directory is gone, so that it holds its data only in memory.
+	DirectoryDeleted bool `json:"directoryDeleted,omitempty"`
+	// MissingFile is a file that was deleted from its data directory.
+	MissingFile string      `json:"missingFile,omitempty"`
+	Credentials Credentials `json:"credentials,omitzero"`
 	// OpenPorts accept clients without any credentials: peer, redis, or both.
 	OpenPorts []string `json:"openPorts,omitempty"`
 	// UsersBypassed says that the cluster has Redis users while the node's peer port is open.
@@ -94,6 +114,8 @@ type Node struct {
 	Down       bool    `json:"down,omitempty"`
 	Dead       bool    `json:"dead,omitempty"`
 	DeadIn     Seconds `json:"deadInSeconds,omitempty"`
+	// Avoided reports that an operator keeps leadership and the Sentinel master away from it.
+	Avoided bool `json:"avoided,omitempty"`
 }
 
 // A Partition describes a partition and those of its replicas that answered. While the count changes, the slots are
@@ -102,9 +124,11 @@ type Partition struct {
 	Partition int       `json:"partition"`
 	FirstSlot uint16    `json:"firstSlot"`
 	LastSlot  uint16    `json:"lastSlot"`
-	Leader    uint64    `json:"leader"` // zero if no replica that answered leads
+	Leader    uint64    `json:"leader"` // zero if none is known
 	Term      uint64    `json:"term"`
 	Replicas  []Replica `json:"replicas"`
+
+	leaderUnknown bool // all its running replicas are unreachable
 }
 
 // A Replica is what one replica said of itself.
@@ -116,6 +140,10 @@ type Replica struct {
 	Applied uint64 `json:"applied"`
 	Keys    uint64 `json:"keys"`
 	Hash    string `json:"hash"`
+	// Lag counts the entries that the leader has committed and this replica has not applied. A busy cluster always shows some,
+	// because the nodes answer at different moments. Lagging reports that the replica does not keep up.
+	Lag     uint64 `json:"lag,omitempty"`
+	Lagging bool   `json:"lagging,omitempty"`
 	// Snapshot is the index of the newest, zero if there is none; LogBytes is what the
 	// log weighs that is kept in memory.
 	Snapshot uint64 `json:"snapshot"`
@@ -145,19 +173,25 @@ func Summarize(v View) Cluster {
 		answer := v.Answers[m.ID]
 		for _, r := range append(slices.Clip(answer.Replicas), answer.Directory) {
 			if p := wire.Partition(r.Group); v.HasGroup(p) {
-				replicas[p] = append(replicas[p], newReplicaStatus(m.ID, r, v.OwnersOf(p)))
+				replica := newReplicaStatus(m.ID, r, v.OwnersOf(p))
+				replica.Lag, replica.Lagging = uint64(v.Lag(m.ID, p)), v.lags(m.ID, p)
+				replicas[p] = append(replicas[p], replica)
 			}
 		}
 	}
 	for p := range v.Span() {
 		first, last := ring.SlotsOf(p, v.Span())
-		s.Partitions = append(s.Partitions, newPartitionStatus(p, first, last, replicas[p]))
+		s.Partitions = append(s.Partitions, v.newPartitionStatus(p, first, last, replicas[p]))
 	}
 	if v.Bootstrapped() {
-		d := newPartitionStatus(ring.Directory, 0, 0, replicas[ring.Directory])
+		d := v.newPartitionStatus(ring.Directory, 0, 0, replicas[ring.Directory])
 		s.Directory = &Directory{d.Leader, d.Term, d.Replicas}
 	}
-	s.Warnings = append(append(v.PlacementWarnings(), slices.Concat(v.levelWarnings(), v.lockWarnings())...), s.warnings()...)
+	links := v.links()
+	s.addLinks(links)
+	s.SentinelMaster = v.SentinelMaster
+	more := slices.Concat(linkWarnings(links), v.levelWarnings(), v.lockWarnings(), s.warnings(), v.lagWarnings())
+	s.Warnings = append(v.PlacementWarnings(), more...)
 	return s
 }
 
@@ -168,7 +202,7 @@ const NoAnswer = "no answer"
 func (v View) Node(m ring.Member) Node {
 	n := Node{
 		ID: m.ID, Address: m.Address, Redis: m.Redis, ReplicaAddress: m.Replica, StandaloneAddress: m.Standalone, State: "up",
-		Zone: m.Zone, Membership: m.State.String(), Replaces: m.Replaces, Down: m.Down, Dead: v.Dead(m),
+		Zone: m.Zone, Membership: m.State.String(), Replaces: m.Replaces, Down: m.Down, Dead: v.Dead(m), Avoided: m.Avoided,
 	}
 	if n.Down && !n.Dead {
 		n.DeadIn = Seconds(math.Ceil((v.Settings.Grace - m.Downtime).Seconds()))
@@ -187,6 +221,10 @@ func (v View) Node(m ring.Member) Node {
 		n.State = "leaving"
 	}
 	n.Damaged, n.Stuck, n.Full, n.Forgetful = answer.Damaged, answer.Stuck, answer.Full, answer.Forgetful
+	n.Unreachable, n.Lagging = v.isUnreachable(m.ID), len(v.lagging[m.ID]) > 0
+	n.SlowDisk, n.SyncLatency = m.SlowDisk || answer.SlowDisk, Seconds(answer.SyncLatency.Seconds())
+	n.OutOfService, n.DirectoryDeleted = answer.Process.OutOfService, answer.Process.DirectoryDeleted
+	n.MissingFile, n.Credentials = answer.Process.MissingFile, newCredentials(answer.Process.Credentials)
 	n.Disk = newDiskStatus(answer.Disk)
 	for _, h := range answer.Hearings {
 		if h.Forgotten {
@@ -199,6 +237,24 @@ func (v View) Node(m ring.Member) Node {
 // Describe says how a node is, and what is to become of it.
 func (n Node) Describe() string {
 	parts := []string{n.State}
+	if n.Unreachable {
+		parts[0] = "unreachable from here"
+	}
+	if n.OutOfService {
+		parts = append(parts, "out of service")
+	}
+	if n.Lagging {
+		parts = append(parts, "lagging")
+	}
+	if n.Distant {
+		parts = append(parts, "distant")
+	}
+	if n.SlowDisk {
+		parts = append(parts, "slow disk")
+	}
+	if n.Avoided {
+		parts = append(parts, "avoided")
+	}
 	switch {
 	case n.Dead:
 		parts = append(parts, "dead")
@@ -244,12 +300,15 @@ func strangers(c raft.Configuration, owners []ring.NodeID) string {
 
 // newPartitionStatus finds the leader: of those that say so, the one of the newest
 // term.
-func newPartitionStatus(p int, first, last uint16, replicas []Replica) Partition {
+func (v View) newPartitionStatus(p int, first, last uint16, replicas []Replica) Partition {
 	s := Partition{Partition: p, FirstSlot: first, LastSlot: last, Replicas: replicas}
 	for _, r := range replicas {
 		if r.Role == raft.Leader.String() && r.Term >= s.Term {
 			s.Leader, s.Term = r.Node, r.Term
 		}
+	}
+	if s.Leader == 0 {
+		s.Leader, s.leaderUnknown = v.reportedLeader(p), !v.lacksLeader(p)
 	}
 	return s
 }

@@ -75,7 +75,7 @@ func (s Cluster) UpgradeNotes() []string {
 // member that is up and runs an older release needs no attention: that is a rolling upgrade.
 func (v View) levelWarnings() (list []string) {
 	s := v.levelStatus()
-	if len(s.Silent) > 0 {
+	if len(ring.Without(s.Silent, v.unreachable())) > 0 {
 		list = append(list, s.String())
 	}
 	var limited []ring.NodeID

@@ -35,6 +35,9 @@ type View struct {
 	// Goal is where the groups belong. It is where they are if NoGoal says why there is none.
 	Goal   ring.Map
 	NoGoal error
+
+	// lagging holds the sorted groups in which each node does not keep up. It is nil unless the view is from [Examine].
+	lagging map[ring.NodeID][]int
 }
 
 // Observe asks the members, and then those that it has learnt of by their answers.
@@ -86,9 +89,9 @@ func (v View) WithMap(m ring.Map) View {
 	return v
 }
 
-// absent returns those of the nodes that do not answer, or have no replicas running yet.
+// absent returns those of the nodes that are not known to be running, or have no replicas running yet.
 func (v View) absent(nodes []ring.NodeID) []ring.NodeID {
-	return slices.DeleteFunc(slices.Clone(nodes), func(id ring.NodeID) bool { return v.Answers[id].Recovered })
+	return slices.DeleteFunc(slices.Clone(nodes), func(id ring.NodeID) bool { return v.Answers[id].Recovered || v.isUnreachable(id) })
 }
 
 // Leader returns the holder that leads the group p in the newest term, or zero.
@@ -107,16 +110,16 @@ func (v View) Leader(p int) (leader ring.NodeID) {
 func (v View) LacksMajority(p int) bool {
 	lacks := func(voters []ring.NodeID) bool { return 2*len(v.absent(voters)) >= len(voters) }
 	if move, moves := v.Move(p); moves {
-		return v.Leader(p) == 0 && (lacks(v.OwnersOf(p)) || lacks(move.To))
+		return v.reportedLeader(p) == 0 && (lacks(v.OwnersOf(p)) || lacks(move.To))
 	}
 	return lacks(v.OwnersOf(p))
 }
 
 // Unavailable reports whether the group p has no leader or no majority, so that it cannot serve requests.
-func (v View) Unavailable(p int) bool { return v.Leader(p) == 0 || v.LacksMajority(p) }
+func (v View) Unavailable(p int) bool { return v.lacksLeader(p) || v.LacksMajority(p) }
 
 // maxLag is how many entries a working replica may seem to be behind its leader, whose status is of
-// another moment.
+// another moment. It applies only to a view that is not from [Examine].
 const maxLag = 1024
 
 // Works reports whether the replica of the group p on a node is intact and close behind its leader.
@@ -124,6 +127,9 @@ func (v View) Works(id ring.NodeID, p int) bool {
 	s, running := v.Answers[id].Replica(p)
 	leader, led := v.Answers[v.Leader(p)].Replica(p)
 	near := s.Raft.Last+1 >= leader.Raft.First && s.Raft.Delivered+maxLag >= leader.Raft.Commit
+	if v.lagging != nil {
+		near = !v.lags(id, p)
+	}
 	return running && led && near && !s.Raft.Damaged && s.Stopped == "" && !v.Answers[id].Stuck
 }
 
@@ -156,6 +162,12 @@ func (o Obstacle) String() string {
 
 // Obstacles lists the groups without a majority, and why moves cannot begin or the partition count cannot change.
 func (v View) Obstacles() (list []Obstacle) {
+	if reason := v.reachWarning(); reason != "" {
+		list = append(list, Obstacle{Reason: reason})
+	}
+	if len(v.Answers) == 0 {
+		return list
+	}
 	stopped := v.GroupsWhere(v.LacksMajority)
 	for _, spare := range []bool{false, true} {
 		groups := slices.DeleteFunc(slices.Clone(stopped), func(p int) bool { return v.Spare(p) != spare })
@@ -195,6 +207,9 @@ func (v View) Obstacles() (list []Obstacle) {
 	return list
 }
 
+// safeVoters is the smallest group that tolerates the failure of one node.
+const safeVoters = 3
+
 // PlacementWarnings lists what needs attention about members and the placement of replicas.
 func (v View) PlacementWarnings() []string {
 	list := []string{}
@@ -205,7 +220,10 @@ func (v View) PlacementWarnings() []string {
 	if !v.Bootstrapped() {
 		return list
 	}
-	if v.Leader(ring.Directory) == 0 {
+	if have := len(v.DirectoryOwners); have < safeVoters && min(len(v.Goal.DirectoryOwners), v.Replicas) >= safeVoters {
+		list = append(list, fmt.Sprintf("the directory group has only %d of %d replicas so far", have, len(v.Goal.DirectoryOwners)))
+	}
+	if v.lacksLeader(ring.Directory) {
 		list = append(list, "the directory group has no leader: membership and settings cannot change, and lost replicas are not rebuilt")
 	}
 	held := v.Held()

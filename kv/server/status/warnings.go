@@ -25,7 +25,7 @@ func (s Cluster) warnings() []string {
 	}
 	concerns := map[warning][]int{}
 	for _, p := range s.Groups() {
-		if p.Leader == 0 && p.Partition != ring.Directory {
+		if p.Leader == 0 && !p.leaderUnknown && p.Partition != ring.Directory {
 			c := warning{0, "no leader among the reachable replicas"}
 			concerns[c] = append(concerns[c], p.Partition)
 		}
@@ -62,6 +62,23 @@ func (n Node) warnings() (list []string) {
 	}
 	if n.Stuck {
 		say(": its disk is not responding, so it cannot acknowledge writes: check the disk, or stop the node")
+	}
+	if n.SlowDisk && !n.Stuck && n.State != NoAnswer {
+		say(": its disk is far slower than the other nodes' disks (syncs now take %s), so it leads only if no other node can: check the disk",
+			n.SyncLatency.Milliseconds())
+	}
+	if n.OutOfService {
+		say(" is out of service and turns away standalone clients, because it is cut off from most replicas or was paused")
+	}
+	if n.DirectoryDeleted {
+		say(": its data directory was deleted or moved, so its data is only in memory and its partitions reject new data: run " +
+			"'understudy backup' now, and stop no node before that")
+	} else if n.MissingFile != "" {
+		say(": %s was deleted from its data directory, so it would restart with damaged data or not at all: take a backup, and replace "+
+			"the node", n.MissingFile)
+	}
+	for _, text := range n.Credentials.warnings() {
+		say(": %s", text)
 	}
 	if n.Full {
 		say(" has reached --max-memory, so its partitions reject writes that need more memory: delete keys, add nodes, or raise the limit")

@@ -1,16 +1,19 @@
 // @ts-check
 // The status page. It polls page.json, whose types are defined in page_data.go.
 
+import { el, find, update } from './dom.js'
+import { showLinks } from './links.js'
+
 /**
  * @typedef {{id: number, address: string, redis: string, zone: string, state: string, answered: boolean, up: boolean,
  *   version: string, uptime: number, commands: number, failures: number, dataBytes: number, maxMemory: number,
- *   diskFree: number, diskSize: number}} Member
+ *   diskFree: number, diskSize: number, syncLatency: number, slowDisk: boolean, lagging: boolean}} Member
  * @typedef {{node: number, state: string, lag?: number, moving?: 'in' | 'out'}} Replica
  * @typedef {{id: number, slots: [number, number], available: boolean, leader: number, keys: number, commit: number,
  *   move?: string, replicas: Replica[]}} Partition
  * @typedef {{name: string, self: number, at: number, lastBackup: number, level: number, warnings?: string[],
- *   notes?: string[], nodes: Member[], partitions: Partition[], directory?: Partition}} Cluster
- * @typedef {Node | string} Child
+ *   notes?: string[], nodes: Member[], partitions: Partition[], directory?: Partition, master?: number,
+ *   links: import('./links.js').Link[]}} Cluster
  */
 
 const POLL_MS = 1500
@@ -43,52 +46,7 @@ const view = {
   selected: undefined,
 }
 
-// ---- The document
-
-/** @param {string} selector */
-const find = (selector) => /** @type {HTMLElement} */ (document.querySelector(selector))
 const filter = /** @type {HTMLInputElement} */ (find('#filter'))
-
-/**
- * Creates an element. Strings become text nodes, never markup.
- * @param {string} tag
- * @param {Record<string, string | number | boolean>} attributes
- * @param {...Child} children
- */
-function el(tag, attributes, ...children) {
-  const e = document.createElement(tag)
-  for (const [name, value] of Object.entries(attributes)) e.setAttribute(name, String(value))
-  e.append(...children)
-  return e
-}
-
-/**
- * Gives parent the wanted children. It changes only what differs, which preserves focus, selection and tooltips.
- * @param {Element} parent
- * @param {Child[]} wanted
- */
-function update(parent, wanted) {
-  const present = [...parent.childNodes]
-  wanted.forEach((child, i) => {
-    const next = typeof child === 'string' ? document.createTextNode(child) : child
-    const old = present[i]
-    if (!old) {
-      parent.append(next)
-    } else if (old instanceof HTMLElement && next instanceof HTMLElement && old.tagName === next.tagName) {
-      for (const name of new Set([...old.getAttributeNames(), ...next.getAttributeNames()])) {
-        const value = next.getAttribute(name)
-        if (value === old.getAttribute(name)) continue
-        if (name === 'style') old.style.cssText = next.style.cssText // the security policy forbids setting the attribute
-        else if (value === null) old.removeAttribute(name)
-        else old.setAttribute(name, value)
-      }
-      update(old, [...next.childNodes])
-    } else if (!old.isEqualNode(next)) {
-      old.replaceWith(next)
-    }
-  })
-  for (const old of present.slice(wanted.length)) old.remove()
-}
 
 // ---- Numbers
 
@@ -227,10 +185,13 @@ function showNodes(c) {
   const text = (value) => el('td', { class: 'text', title: value }, value || '–')
   /** @param {number | undefined} value */
   const number = (value) => el('td', { class: 'number' }, formatNumber(value))
+  /** @param {Member} n */
+  const syncLatency = (n) => el('td', { class: n.slowDisk ? 'warn' : '' }, n.syncLatency ? `${formatNumber(n.syncLatency * 1000)} ms` : '–')
   /** @type {{title: string, numeric?: boolean, hidden?: boolean, cell: (n: Member) => HTMLElement}[]} */
   const all = [
     { title: 'Node', cell: (n) => el('th', { scope: 'row' }, String(n.id)) },
-    { title: 'State', cell: (n) => el('td', { class: n.up ? '' : n.answered ? 'warn' : 'bad' }, n.state) },
+    { title: 'State', cell: (n) => el('td', { class: !n.answered ? 'bad' : !n.up || n.lagging || n.slowDisk ? 'warn' : '' }, n.state) },
+    { title: 'Sentinel', hidden: !c.master, cell: (n) => text(n.id === c.master ? 'master' : '') },
     { title: 'Address', cell: (n) => el('td', { class: 'text', title: `${n.address}; Redis clients: ${n.redis}` }, n.address) },
     { title: 'Zone', hidden: !c.nodes.some((n) => n.zone), cell: (n) => text(n.zone) },
     { title: 'Replicas', numeric: true, cell: (n) => number(replicas.get(n.id)?.holds) },
@@ -239,6 +200,7 @@ function showNodes(c) {
     { title: 'Lag', numeric: true, cell: (n) => number(n.answered ? replicas.get(n.id)?.lag : undefined) },
     { title: 'Data in memory', cell: (n) => (n.answered ? usage(n.dataBytes, n.maxMemory, MEMORY_NEARLY_FULL) : text('')) },
     { title: 'Disk used', cell: (n) => (n.diskSize ? usage(n.diskSize - n.diskFree, n.diskSize, DISK_NEARLY_FULL) : text('')) },
+    { title: 'Sync', hidden: !c.nodes.some((n) => n.syncLatency), cell: syncLatency },
     { title: 'Uptime', cell: (n) => text(n.uptime ? formatAge(n.uptime) : '') },
     { title: 'Version', cell: (n) => text(n.version) },
   ]
@@ -335,6 +297,7 @@ function show(c) {
   update(find('#source'), [`Seen from node ${c.self} at ${new Date(view.answeredAt).toLocaleTimeString()}`])
   find('main').hidden = false // first, because the matrix measures its width
   showMessages(c)
+  showLinks(c) // before the matrix, whose width it decides
   showMatrix(c)
   showTotals(c)
   showNodes(c)
