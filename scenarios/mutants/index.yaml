@@ -2129,6 +2129,16 @@
   scenarios: [lasting-faults]
   checks: [availability]
 
+# Health reports
+- id: HE01
+  bug: status misses a link that is cut in one direction
+  scenarios: [calm]
+  checks: [status-is-true]
+- id: HE02
+  bug: status --check passes with a cut link
+  scenarios: [calm]
+  checks: [status-is-true]
+
 # Series of SET commands
 - id: SE01
   bug: a series runs again from its start after the coordinator has stopped in its middle

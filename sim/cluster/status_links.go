@@ -1,0 +1,67 @@
+package cluster
+
+import (
+	"slices"
+
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/kv/server/status"
+	"github.com/understudy-kv/understudy/kv/wire"
+	"github.com/understudy-kv/understudy/ring"
+	"github.com/understudy-kv/understudy/sim"
+	"github.com/understudy-kv/understudy/sim/check"
+	"github.com/understudy-kv/understudy/sim/network"
+)
+
+// linkReportChance is the share of runs that end with checkLinkReports.
+const linkReportChance = 0.25
+
+// checkLinkReports cuts one link of an idle cluster, in one or both directions. The status subcommand must then name
+// exactly that link, and its check must fail.
+func (r *run) checkLinkReports() {
+	m, chance := r.groupMap(), r.world.Stream("link reports")
+	up := slices.DeleteFunc(slices.Clone(r.servers), func(n actors.NodeID) bool {
+		_, member := m.Member(ring.NodeID(n))
+		return !member || !r.world.Up(n)
+	})
+	if r.plan.Drill != "" || len(up) < 2 || !chance.Chance(linkReportChance) {
+		return
+	}
+	i := chance.IntN(len(up))
+	from, to := up[i], up[(i+1+chance.IntN(len(up)-1))%len(up)]
+	want := status.Link{From: uint64(from), To: uint64(to), State: status.LinkOneWay}
+	cut := network.Cut{From: []actors.NodeID{from}, To: []actors.NodeID{to}}
+	if chance.Chance(0.5) {
+		want = status.Link{From: uint64(min(from, to)), To: uint64(max(from, to)), State: status.LinkCut}
+		cut = network.Cut{From: []actors.NodeID{from, to}, To: []actors.NodeID{from, to}}
+	}
+	r.world.Note("cut for the status check: " + want.Describe())
+	defer r.network.Add("reported link", cut)()
+	r.waitFor(func() bool { return false }, 2*r.settings().Raft.ElectionTimeout)
+
+	s := status.Summarize(status.View{Answers: r.collectStatus(up)}.WithMap(m))
+	if r.over() {
+		return
+	}
+	silent := slices.DeleteFunc(s.Links, func(l status.Link) bool { return l.State != status.LinkCut && l.State != status.LinkOneWay })
+	if !slices.Equal(silent, []status.Link{want}) || s.Sound() {
+		r.failf(check.StatusTrue, "%s, but status reports the links %v and the warnings %q", want.Describe(), silent, s.Warnings)
+	}
+}
+
+// collectStatus asks servers for their status, bypassing the network.
+func (r *run) collectStatus(servers []actors.NodeID) map[ring.NodeID]wire.NodeStatus {
+	answers, over := map[ring.NodeID]wire.NodeStatus{}, false
+	defer func() { over = true }()
+	r.world.Observe(sim.KindsOf(sim.Sent), func(e *sim.Event) {
+		if s, is := e.Message.(wire.NodeStatus); is && !over && e.To == (actors.Ref{}) {
+			answers[ring.NodeID(e.Node)] = s
+		}
+	})
+	for _, n := range servers {
+		r.world.Send(actors.Ref{Node: n, Name: wire.Name}, wire.StatusRequest{})
+	}
+	if !r.waitFor(func() bool { return len(answers) == len(servers) }, healLimit) {
+		r.failf(check.StatusTrue, "only %d of %d status requests were answered within %v", len(answers), len(servers), healLimit)
+	}
+	return answers
+}
