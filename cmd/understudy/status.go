@@ -86,7 +86,7 @@ func printStatus(out io.Writer, s status.Cluster, replicas bool) error {
 	ports := portColumns{slices.ContainsFunc(s.Nodes, status.Node.HasReplicaPort), slices.ContainsFunc(s.Nodes, status.Node.HasStandalonePort)}
 	fmt.Fprintf(w, "NODE\tADDRESS\tREDIS\tSTATE%s\n", ports.headings())
 	for _, n := range s.Nodes {
-		fmt.Fprintf(w, "%d\t%s\t%s\t%s%s\n", n.ID, textCell(n.Address), textCell(n.Redis), n.Describe(),
+		fmt.Fprintf(w, "%d\t%s\t%s\t%s%s\n", n.ID, textCell(n.Address), textCell(n.Redis), n.DescribeWithMarks(),
 			ports.cells(n.ReplicaAddress, n.StandaloneAddress))
 	}
 	printMaster(w, s, ports.standalone)

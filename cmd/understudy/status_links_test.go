@@ -64,11 +64,14 @@ func TestSubcommandsReportFaultyLinks(t *testing.T) {
 		t.Errorf("ready of node 1: %v, with the warnings %q", err, out.String())
 	}
 	out.Reset()
+	v.Members[2].SlowDisk, v.Members[2].Avoided = true, true
 	s := status.Summarize(v)
 	if err := errors.Join(printStatus(&out, s, false), printLinks(&out, s.Links)); err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{"WARNING  " + fault, "Sentinel master: node 1 at 10.0.0.1:6379\n", "1<->2  ok       0.3 ms\n", "3->2   one-way  -\n"} {
+	for _, want := range []string{
+		"WARNING  " + fault, "up, slow disk, avoided", "Sentinel master: node 1 at 10.0.0.1:6379\n", "1<->2  ok       0.3 ms\n", "3->2   one-way  -\n",
+	} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("status lacks %q:\n%s", want, out.String())
 		}

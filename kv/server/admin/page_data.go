@@ -95,7 +95,7 @@ func encodePage(o *Observation, self actors.NodeID) []byte {
 	for _, n := range s.Nodes {
 		a, answered := v.Answers[n.ID]
 		d.Nodes = append(d.Nodes, pageNode{
-			ID: n.ID, Address: n.Address, Redis: n.Redis, Zone: n.Zone, State: n.Describe(), Answered: answered, Up: n.State == "up",
+			ID: n.ID, Address: n.Address, Redis: n.Redis, Zone: n.Zone, State: n.DescribeWithMarks(), Answered: answered, Up: n.State == "up",
 			Version: a.Process.Version, Uptime: a.Process.Uptime.Seconds(), Commands: a.Process.Commands, Failures: a.Process.Failures,
 			DataBytes: a.DataBytes(), MaxMemory: a.MaxMemory, DiskFree: a.Disk.Free, DiskSize: a.Disk.Capacity,
 			SyncLatency: n.SyncLatency, SlowDisk: n.SlowDisk, Lagging: n.Lagging,

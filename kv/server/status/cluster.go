@@ -249,12 +249,6 @@ func (n Node) Describe() string {
 	if n.Distant {
 		parts = append(parts, "distant")
 	}
-	if n.SlowDisk {
-		parts = append(parts, "slow disk")
-	}
-	if n.Avoided {
-		parts = append(parts, "avoided")
-	}
 	switch {
 	case n.Dead:
 		parts = append(parts, "dead")
@@ -268,6 +262,18 @@ func (n Node) Describe() string {
 		parts = append(parts, fmt.Sprint("replaces ", n.Replaces))
 	}
 	return strings.Join(parts, ", ")
+}
+
+// DescribeWithMarks is [Node.Describe], followed by the marks that keep leadership away from the node.
+func (n Node) DescribeWithMarks() string {
+	text := n.Describe()
+	if n.SlowDisk {
+		text += ", slow disk"
+	}
+	if n.Avoided {
+		text += ", avoided"
+	}
+	return text
 }
 
 func newReplicaStatus(id uint64, s message.Status, owners []ring.NodeID) Replica {
