@@ -185,6 +185,15 @@ func (c *context) Send(to actors.Ref, m actors.Message) {
 	e.send(e.pids.of(to), m, c.process.pid)
 }
 
+// BulkLane implements [actors.LaneMeter], if the transport does.
+func (c *context) BulkLane(to actors.NodeID) actors.Lane {
+	meter, is := (*c.process.engine.remote.transport.Load()).(actors.LaneMeter)
+	if !is || to == c.process.self.Node {
+		return actors.Lane{}
+	}
+	return meter.BulkLane(to)
+}
+
 func (c *context) After(d time.Duration, m actors.Message) (cancel func()) {
 	return c.process.timers.add(c.Now(), d, m)
 }

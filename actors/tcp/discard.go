@@ -20,10 +20,7 @@ func (t *Transport) Discard(id actors.NodeID) {
 		return
 	}
 	for _, l := range p.lanes[small:] {
-		unsent := l.queue.exchange(batch{})
-		if n := unsent.count(); n > 0 {
-			l.queue.dropped(n)
-		}
+		l.queue.dropAll()
 		if k := l.connected(); k != nil {
 			k.reset()
 		}

@@ -59,6 +59,7 @@ func (t *Transport) write(l *link) {
 	l.close()
 	l.writing.Lock() // for good
 	t.drop(l.frameMessages + l.batch.count())
+	l.queue.lost.Add(int64(len(l.frame) + l.batch.bytes()))
 }
 
 // flush sends what the connection of q takes at once, and leaves the rest to its goroutine.
@@ -77,10 +78,8 @@ func (t *Transport) flush(q *queue) {
 // goes out in one write, up to the size of a frame. The caller holds l.writing.
 func (t *Transport) writeQueued(l *link, wait bool) bool {
 	for len(l.frame) > 0 || l.nextFrame() {
-		rest := socket.TryWrite(l.conn, l.frame)
-		t.counters.sentBytes.Add(uint64(len(l.frame) - len(rest)))
-		l.frame = rest
-		if len(rest) > 0 && !(wait && t.writeRest(l)) {
+		t.wrote(l, len(l.frame)-len(socket.TryWrite(l.conn, l.frame)))
+		if len(l.frame) > 0 && !(wait && t.writeRest(l)) {
 			return false
 		}
 		t.counters.sent.Add(uint64(l.frameMessages))
@@ -88,6 +87,13 @@ func (t *Transport) writeQueued(l *link, wait bool) bool {
 		l.frame, l.frameMessages = nil, 0
 	}
 	return true
+}
+
+// wrote takes the bytes that the connection has accepted off the frame.
+func (t *Transport) wrote(l *link, bytes int) {
+	l.frame = l.frame[bytes:]
+	l.queue.written.Add(int64(bytes))
+	t.counters.sentBytes.Add(uint64(bytes))
 }
 
 // nextFrame takes the next frame from the queue, and reports whether there is one. A link that has ended
@@ -104,21 +110,29 @@ func (l *link) nextFrame() bool {
 	before := l.batch.count()
 	l.frame = l.batch.next()
 	l.frameMessages = before - l.batch.count()
-	return l.frame != nil
-}
-
-// writeRest waits until the frame is written. If that fails the link ends.
-func (t *Transport) writeRest(l *link) bool {
-	err := l.conn.SetWriteDeadline(time.Now().Add(t.limits.WriteTime))
-	if err == nil {
-		_, err = l.conn.Write(l.frame)
-	}
-	if err != nil {
-		t.warnStuck(l, err)
-		l.close()
+	if l.frame == nil {
 		return false
 	}
-	t.counters.sentBytes.Add(uint64(len(l.frame)))
+	l.queue.written.Add(-headerBytes) // the meter counts only messages
+	return true
+}
+
+// writeRest waits until the frame is written. If that fails the link ends. Each part of a long frame has its own
+// deadline, because a slow link is not a stuck one.
+func (t *Transport) writeRest(l *link) bool {
+	for len(l.frame) > 0 {
+		part := l.frame[:min(len(l.frame), frameBytes+headerBytes)]
+		err := l.conn.SetWriteDeadline(time.Now().Add(t.limits.WriteTime))
+		if err == nil {
+			_, err = l.conn.Write(part)
+		}
+		if err != nil {
+			t.warnStuck(l, err)
+			l.close()
+			return false
+		}
+		t.wrote(l, len(part))
+	}
 	return true
 }
 

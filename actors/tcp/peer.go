@@ -115,6 +115,11 @@ func (l *lane) run() {
 		}
 		pause = min(max(2*pause, t.limits.BackoffMin), t.limits.BackoffMax)
 		sleep(l.dialling, pause+rand.N(pause), l.retryNow)
+		if l.class == bulk {
+			// These messages are outdated, or follow others that were lost. Their senders will repeat what is still needed,
+			// and a slow link must not carry it twice.
+			l.queue.dropAll()
+		}
 	}
 }
 
@@ -141,6 +146,9 @@ func (l *lane) connect() error {
 	}
 	t.warnings.forget(l.warningKey())
 	t.config.Log.Info("connected", "peer", describe(theirs.Identity), "class", l.class.String(), "address", addr, "version", theirs.version)
+	if l.class == small && t.config.Node.IsClient() {
+		t.dialBulk(l.node)
+	}
 	stop := context.AfterFunc(l.dialling, k.close)
 	defer stop()
 	if t.start(func() { t.read(k) }) {
@@ -148,6 +156,15 @@ func (l *lane) connect() error {
 	}
 	l.detach(k)
 	return nil
+}
+
+// dialBulk opens the bulk connection to a server. A server cannot dial a client, and without that connection its long
+// replies would hold up all others.
+func (t *Transport) dialBulk(node actors.NodeID) {
+	if q := t.route(node, bulk); q != nil {
+		q.wanted.Store(true)
+		q.signal()
+	}
 }
 
 // maxHints is how many refused dials are reported after a connection: more than one, since the first

@@ -15,6 +15,8 @@ type queue struct {
 	mu      sync.Mutex
 	waiting batch
 
+	meter
+	wanted    atomic.Bool          // a connection is wanted although nothing waits
 	wake      chan struct{}        // holds a token when the goroutine that dials or writes has work
 	link      atomic.Pointer[link] // that takes from the queue, or nil
 	unflushed atomic.Bool          // it is in the transport's list
@@ -32,12 +34,32 @@ func newQueue(maxMessages, maxBytes int, dropped func(int)) *queue {
 // push appends one packet, given in two parts, both of which it copies.
 func (q *queue) push(head, message []byte) {
 	q.mu.Lock()
-	n := q.waiting.makeRoom(q.maxMessages-1, q.maxBytes-len(head)-len(message))
+	n := q.makeRoom(q.maxMessages-1, q.maxBytes-len(head)-len(message))
 	q.waiting.add(head, message)
+	q.queued.Add(int64(len(head) + len(message)))
 	q.mu.Unlock()
 	if n > 0 {
 		q.dropped(n)
 	}
+}
+
+// dropAll drops the messages that wait.
+func (q *queue) dropAll() {
+	q.mu.Lock()
+	n := q.makeRoom(0, 0)
+	q.mu.Unlock()
+	if n > 0 {
+		q.dropped(n)
+	}
+}
+
+// makeRoom is [batch.makeRoom] for the messages that wait. The caller holds q.mu.
+func (q *queue) makeRoom(messages, bytes int) (dropped int) {
+	before := q.waiting.bytes()
+	if dropped = q.waiting.makeRoom(messages, bytes); dropped > 0 {
+		q.lost.Add(int64(before - q.waiting.bytes()))
+	}
+	return dropped
 }
 
 func (q *queue) signal() {
@@ -47,7 +69,7 @@ func (q *queue) signal() {
 	}
 }
 
-// ready waits until something waits, which it reports as true, or done is closed.
+// ready waits until something waits or a connection is wanted, which it reports as true, or done is closed.
 // Only one goroutine at a time may use it.
 func (q *queue) ready(done <-chan struct{}) bool {
 	for {
@@ -59,7 +81,7 @@ func (q *queue) ready(done <-chan struct{}) bool {
 		q.mu.Lock()
 		empty := q.waiting.count() == 0
 		q.mu.Unlock()
-		if !empty {
+		if q.wanted.Swap(false) || !empty {
 			return true
 		}
 		select {

@@ -2,6 +2,7 @@ package tcp
 
 import (
 	"net"
+	"syscall"
 
 	"golang.org/x/sys/unix"
 )
@@ -23,4 +24,13 @@ func setUserTimeout(c *net.TCPConn) error {
 		return err
 	}
 	return failed
+}
+
+// unacknowledged returns how many bytes the kernel holds for a connection because the other side has not acknowledged them.
+func unacknowledged(c syscall.Conn) (bytes int) {
+	if raw, err := c.SyscallConn(); err == nil {
+		// A connection that fails holds nothing that will arrive.
+		_ = raw.Control(func(fd uintptr) { bytes, _ = unix.IoctlGetInt(int(fd), unix.SIOCOUTQ) })
+	}
+	return bytes
 }

@@ -219,7 +219,7 @@ func (t *Transport) Queue(from, to actors.Ref, m actors.Message) {
 	message := len(b)
 	b = appendPacketHead(b, to.Name, from.Name, message)
 	*scratch = b
-	q := t.route(to.Node, classOf(message))
+	q := t.route(to.Node, t.classOf(to.Node, m, message))
 	if q == nil {
 		t.counters.unroutable.Add(1)
 		return
@@ -256,11 +256,23 @@ func sendable(from, to actors.Ref, messageBytes int) error {
 	return nil
 }
 
-func classOf(messageBytes int) class {
-	if messageBytes > BulkBytes {
+func (t *Transport) classOf(to actors.NodeID, m actors.Message, messageBytes int) class {
+	smallBacklog := func(bytes int) bool {
+		q := t.route(to, small)
+		return q != nil && q.backlogExceeds(bytes)
+	}
+	if actors.TakesBulkLane(m, messageBytes, smallBacklog) {
 		return bulk
 	}
 	return small
+}
+
+// BulkLane implements [actors.LaneMeter].
+func (t *Transport) BulkLane(to actors.NodeID) actors.Lane {
+	if q := t.route(to, bulk); q != nil {
+		return q.progress()
+	}
+	return actors.Lane{}
 }
 
 // Connected reports whether a client has a connection to this server.
@@ -338,7 +350,7 @@ const (
 	MaxMessageBytes = 32 << 20
 	// MaxNameBytes is the longest name of an actor.
 	MaxNameBytes = 255
-	// BulkBytes is the longest encoding that travels with the small messages.
+	// BulkBytes is the longest encoding that may travel with the small messages.
 	BulkBytes = 64 << 10
 
 	maxFrameBytes = MaxMessageBytes + 64<<10 // of a body
@@ -378,7 +390,7 @@ type Limits struct {
 	Connections    int           // accepted and open; 16,384
 	DialTimeout    time.Duration // after the name is resolved; 3 s
 	HandshakeTime  time.Duration // from connected to welcomed; 5 s
-	WriteTime      time.Duration // for the other side to take one write; 10 s
+	WriteTime      time.Duration // for the other side to take 256 KiB; 10 s
 	BackoffMin     time.Duration // between two dials; 50 ms
 	BackoffMax     time.Duration // 1 s
 }

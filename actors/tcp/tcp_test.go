@@ -223,7 +223,7 @@ func TestClientIsAnsweredOnItsConnection(t *testing.T) {
 	server.Learn(actors.ClientBit|5, "127.0.0.1:1") // a client is never dialled
 	server.talk(client, "answer")
 	long := strings.Repeat("x", 2*BulkBytes)
-	server.Send(server.ref("a"), client.ref("b"), long) // it has no bulk connection
+	server.Send(server.ref("a"), client.ref("b"), long) // it may have no bulk connection yet
 	for got := client.receive(); got.m != long; got = client.receive() {
 		if got.m != "answer" {
 			t.Fatalf("got %.20v", got.m)
@@ -377,7 +377,7 @@ func TestSendersShareConnection(t *testing.T) {
 	for round := range rounds {
 		each, padding := 1, ""
 		if round%200 == 1 {
-			each, padding = 50, string(make([]byte, BulkBytes-2))
+			each, padding = 2000, string(make([]byte, 1000)) // short enough to stay on one connection
 		}
 		for sender := range senders {
 			go func() {

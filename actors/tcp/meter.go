@@ -1,0 +1,47 @@
+package tcp
+
+import (
+	"net"
+	"sync/atomic"
+	"syscall"
+
+	"github.com/understudy-kv/understudy/actors"
+)
+
+// A meter counts the bytes of the messages that pass through a queue.
+type meter struct {
+	queued  atomic.Int64
+	written atomic.Int64 // taken by the kernel
+	lost    atomic.Int64 // dropped before that
+	settled atomic.Int64 // known to have arrived or been lost, as of the last call of progress
+}
+
+// progress returns how far the messages of q have come. It asks the kernel only if some may still be on their way.
+func (q *queue) progress() actors.Lane {
+	lost, arrived := q.lost.Load(), q.written.Load()
+	queued := q.queued.Load() // last, so that it includes the other two
+	if l := q.link.Load(); l != nil && q.settled.Load() < queued {
+		arrived -= int64(inKernel(l.conn))
+	}
+	arrived = max(arrived, 0)
+	q.settled.Store(arrived + lost)
+	return actors.Lane{Queued: uint64(queued), Pending: uint64(max(queued-arrived-lost, 0)), Carried: uint64(arrived)}
+}
+
+// backlogExceeds reports whether more than so many bytes are on their way.
+func (q *queue) backlogExceeds(bytes int) bool {
+	return q.queued.Load()-q.settled.Load() > int64(bytes) && q.progress().Pending > uint64(bytes)
+}
+
+// inKernel returns how many bytes were written to a connection and have not arrived, or zero if that is not known.
+func inKernel(c net.Conn) int {
+	switch c := c.(type) {
+	case syscall.Conn:
+		return unacknowledged(c)
+	case *limited:
+		return inKernel(c.Conn)
+	case interface{ NetConn() net.Conn }: // TLS
+		return inKernel(c.NetConn())
+	}
+	return 0
+}
