@@ -38,7 +38,7 @@ var unscaled = map[string]string{
 	"it is small already, or workloads with long values and small volumes reach it": `
 		coordinator.shortCallBytes kv.MaxShortOps kv.attemptsForRefusals kv.chunkBytes kv.keysPerStem kv.tiesPerStem kv.tries
 		coordinator.maxRestarts peer.keptChecksums peer.tinyBytes resp.maxCombinedReads router.leastGathered router.leastRunChanges
-		resp.lingerReads router.closestKeys router.silentRequests router.uploadWindow snapshot.maxRequests snapshot.maxWindow space.idleAfter
+		resp.lingerReads router.closestKeys router.silentRequests snapshot.maxRequests snapshot.maxWindow space.idleAfter
 		node.roundTripSamples node.unstableLapses space.passSnapshots space.plentyBytes space.restedAfter waitlist.maxSilentSweeps`,
 	"it only decides which memory is kept, or how it is copied": `
 		coordinator.keptOps coordinator.maxSlowShapes field.longBytes field.longItems kv.fillBatch kv.keptBytes kv.keptLocks

@@ -148,6 +148,8 @@ type Message struct {
 	// Delayed, in AppendEntries, says that the receiver has held the message back. It then does not count as contact
 	// with the leader, who may have failed since. The field is set by the receiver and is never sent.
 	Delayed bool
+	// Bulk, in AppendEntries, asks the transport for its bulk lane: see lane.go. The field is never sent.
+	Bulk bool
 }
 
 // String prints the message on one line, entries as their positions.

@@ -143,6 +143,11 @@ type Config struct {
 	// LaggingBytes is how much a leader keeps instead, at most, if that spares a follower the
 	// snapshot.
 	LaggingBytes int
+	// CatchUpBytes is how much a leader keeps, at most, for a follower that is still receiving these entries on the bulk lane.
+	CatchUpBytes int
+	// SmallLaneBytes is how much may be in flight to a follower on the transport's small lane. Zero is for a transport
+	// without lanes.
+	SmallLaneBytes int
 	// SpareInterval is the least time between two batches of entries for a follower that the majority does not need. It is
 	// also the most that this adds to a commit when another follower stalls. Zero sends all entries at once.
 	SpareInterval time.Duration
@@ -204,6 +209,8 @@ type Input struct {
 	// Captured is the [Replica.NextSnapshot] of a state that is in durable storage now.
 	// The log before it is dropped, except for Config.TrailingBytes.
 	Captured Snapshot
+	// CapturedBytes is the length of that state.
+	CapturedBytes int
 	// Lean has a leader keep no entries from before its snapshot, so that followers get the snapshot instead.
 	Lean bool
 	// Installed is a snapshot that was fetched after a [SnapshotOffer]. Its state is
@@ -388,6 +395,8 @@ type Replica struct {
 	refused     uint64
 
 	leaderCommit Index // see [Status.LeaderCommit]
+	// keepsBacklog says that the log holds entries from before the snapshot because of Config.CatchUpBytes.
+	keepsBacklog bool
 	out          Output
 }
 
@@ -451,7 +460,7 @@ func (r *Replica) Step(in *Input) *Output {
 	// What happened.
 	r.completeSaves(in.Saved)
 	if in.Captured.Index > 0 {
-		r.snapshotCaptured(in.Captured)
+		r.snapshotCaptured(in.Captured, in.CapturedBytes)
 	}
 	if _, leading := r.role.(*leader); leading && in.Lean {
 		r.log.compact(r.snapshot.Index, 0)
@@ -501,6 +510,9 @@ func (r *Replica) Step(in *Input) *Output {
 	}
 	if f, following := r.role.(*follower); following {
 		r.commitAnswered(f)
+	}
+	if r.keepsBacklog {
+		r.endCatchUp()
 	}
 	r.finishRepair()
 	r.leaveIfRemoved()

@@ -26,6 +26,7 @@ type progress struct {
 	quiesceRound  uint64        // the latest offer to quiesce that it accepted
 	clockReadings
 	pace
+	lane
 	health  healthLease
 	catchUp catchUp       // used while it is to become a voter
 	removal removalNotice // used after it was removed
@@ -33,8 +34,9 @@ type progress struct {
 
 // An inflight is a message with entries that has not been answered.
 type inflight struct {
-	last  Index
-	bytes int
+	last   Index
+	bytes  int
+	sentAt time.Duration
 }
 
 // voter is what l knows about a voter other than itself.
@@ -59,6 +61,7 @@ func (p *progress) probe(next Index) {
 	p.next = max(next, p.match+1)
 	p.replicating, p.probed, p.inflightBytes = false, false, 0
 	p.inflight = p.inflight[:0]
+	p.grownBytes = 0
 }
 
 // accept notes that the follower holds everything up to i, durably.
@@ -85,7 +88,7 @@ func (p *progress) full(c Config) bool {
 	if !p.replicating {
 		return p.probed
 	}
-	return len(p.inflight) >= c.InflightMessages-p.withheld || p.inflightBytes >= c.InflightBytes
+	return len(p.inflight) >= c.InflightMessages-p.withheld || p.inflightBytes >= p.windowBytes(c)
 }
 
 // leastWindow is the number of messages in flight that losses never take away.
@@ -170,15 +173,19 @@ func (r *Replica) replicate(l *leader) {
 			}
 			continue
 		}
+		r.leaveBulkLane(p)
 		for p.next <= r.log.last() && !p.full(r.config) {
 			entries, bytes := r.log.batch(p.next, r.config.BatchBytes)
+			if r.enterBulkLane(p, bytes) {
+				continue
+			}
 			r.sendEntries(l, p, entries)
 			if !p.replicating {
 				p.probed = true
 				break
 			}
 			last := entries[len(entries)-1].Index
-			p.inflight = append(p.inflight, inflight{last, bytes})
+			p.inflight = append(p.inflight, inflight{last, bytes, r.now})
 			p.inflightBytes += bytes
 			p.next, p.restsUntil = last+1, r.now+r.config.SpareInterval
 		}
@@ -195,12 +202,13 @@ func (r *Replica) sendEntries(l *leader, p *progress, entries []Entry) {
 		Commit:  r.commit,
 		Entries: entries,
 		Closed:  r.closeToNow(l),
+		Bulk:    p.bulk,
 	})
 }
 
 // probeUnanswered finds out whether entries were lost, if none were answered for a whole heartbeat
 // interval. It sends an empty probe after the last of them, which is accepted if only answers were
-// lost. The limits in flight do not matter: if everything in flight is lost, only this probe helps.
+// lost, or if the link is slow. The limits in flight do not matter: if everything in flight is lost, only this probe helps.
 func (r *Replica) probeUnanswered(l *leader) {
 	for i := range l.followers {
 		p := &l.followers[i]
@@ -327,6 +335,7 @@ func (r *Replica) receiveAcceptEntries(m Message) {
 	if m.Index > p.acknowledged {
 		p.acknowledged, p.lastContact, p.matchedAt = m.Index, r.now, r.now
 	}
+	r.adaptWindow(p, m.Index)
 	p.accept(m.Index)
 }
 

@@ -109,7 +109,7 @@ func (r *Replica) BytesAfter(i Index) int {
 // snapshotCaptured handles that the state s is in durable storage. It compacts the log up to there, but
 // keeps some of the last entries, so that slow followers need no snapshot. It ignores s if there is a
 // newer snapshot.
-func (r *Replica) snapshotCaptured(s Snapshot) {
+func (r *Replica) snapshotCaptured(s Snapshot, bytes int) {
 	if s.Index <= r.snapshot.Index {
 		return
 	}
@@ -117,7 +117,12 @@ func (r *Replica) snapshotCaptured(s Snapshot) {
 	assert(s.Equal(r.snapshotAt(s.Index)), "the state is %v; captured was %v", r.snapshotAt(s.Index), s)
 	r.members.compact(s.Index, s.Configuration)
 	r.setSnapshot(s)
-	r.log.compact(s.Index, r.trailingBytes(s.Index))
+	keep := r.trailingBytes(s.Index)
+	if l, leading := r.role.(*leader); leading {
+		backlog := r.catchUpBytes(l, s.Index, bytes)
+		r.keepsBacklog, keep = backlog > keep, max(keep, backlog)
+	}
+	r.log.compact(s.Index, keep)
 }
 
 // trailingBytes returns how much to keep of the log up to the entry i.

@@ -12,6 +12,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"slices"
 	"time"
 
@@ -271,6 +272,7 @@ func (a *Actor) ask(p *part) {
 		q.ID, q.LogFrom, q.SnapshotFrom = a.requestID(p, logRequest), endOfLog, a.wantedSnapshot(p)
 	default:
 		q.ID, q.LogFrom = a.requestID(p, logRequest), p.next
+		q.PieceBytes = math.MaxInt32 // asks for notices while a page is on its way
 	}
 	p.waiting, p.dueAt = true, a.now+answerTimeout<<min(p.silences, maxDoublings)
 	a.ctx.Send(actors.Ref{Node: p.target, Name: message.PeerName(wire.Group(p.number))}, q)
@@ -303,6 +305,10 @@ func (a *Actor) receiveResponse(from actors.NodeID, r message.Response) {
 		return // it is for an earlier backup
 	}
 	p := a.parts[number]
+	if r.Outcome == message.Working {
+		p.dueAt = max(p.dueAt, a.now+answerTimeout)
+		return
+	}
 	followed := a.follow(p, r.Leader)
 	switch {
 	case r.Outcome == message.Log:

@@ -67,3 +67,16 @@ func (l LogLimits) shareTrailing(c raft.Config, partitions int) raft.Config {
 	}
 	return c
 }
+
+// shareLinks returns c with one replica's share of the small lane, and of the memory for followers behind slow links.
+func (n *Node) shareLinks(c raft.Config, partitions int) raft.Config {
+	const busyPartitions = 8 // so many of them can use their whole share of the small lane without delaying heartbeats
+	if c.SmallLaneBytes > 0 {
+		c.SmallLaneBytes = n.config.Scale.Bytes(max(c.SmallLaneBytes*busyPartitions/max(partitions, busyPartitions), 1))
+	}
+	if n.config.MaxMemory > 0 {
+		c.CatchUpBytes = min(c.CatchUpBytes, n.config.MaxMemory/4)
+	}
+	c.CatchUpBytes /= partitions
+	return c
+}

@@ -130,6 +130,8 @@ func Default(m ring.Map) Config {
 			UncommittedBytes:  64 << 20,
 			ApplyBytes:        128 << 10,
 			TrailingBytes:     4 << 20,
+			CatchUpBytes:      256 << 20,
+			SmallLaneBytes:    32 << 10,
 		},
 		MaxPending:      1 << 14,
 		SnapshotBytes:   32 << 20,
@@ -452,7 +454,7 @@ func (n *Node) raftConfig(id raft.ID, partition int) raft.Config {
 	if n.config.Map.Spare(partition) { // it keeps these settings when it is used
 		sharers = len(n.config.Map.Owners)
 	}
-	c := n.config.Logs.shareTrailing(n.config.Raft, sharers)
+	c := n.config.Logs.shareTrailing(n.shareLinks(n.config.Raft, sharers), sharers)
 	c.ID, c.Voters = id, nil
 	founders := raftIDs(n.config.Map.FoundersOf(partition))
 	if !slices.Contains(founders, id) {

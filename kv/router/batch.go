@@ -36,7 +36,7 @@ const (
 	maxBatchOps   = 128 // the length of a part fits into a byte
 	maxBatchBytes = 32 << 10
 	// A batch may grow to these limits with pipelined calls that would otherwise wait for its reply. The limit on
-	// arguments bounds the work of a store.
+	// arguments bounds the work of a store. The limit on bytes depends on the link: see [partition.strideBytes].
 	maxPipelineOps, maxPipelineArgs, maxPipelineBytes = 1024, 4096, 1 << 20
 	// A store compiles the scripts of a batch without a pause.
 	maxBatchScriptBytes = 128 << 10
@@ -169,14 +169,15 @@ func (c *Call) fitsBehind(next *Call) bool {
 		return false // a long call that keeps running out of room would be logged again each time
 	}
 	shareDeadline := c.Pipelined && next.Pipelined && next.deadline.tick <= c.deadline.tick
-	withinLimits := c.actor.fitsPipeline(len(c.Ops)+len(next.Ops), c.args+next.args, c.bytes+next.bytes)
+	withinLimits := c.partition.fitsPipeline(len(c.Ops)+len(next.Ops), c.args+next.args, c.bytes+next.bytes)
 	return shareDeadline && withinLimits && next.batchable(c.write) && c.readsLike(next)
 }
 
 // fitsPipeline reports whether pipelined calls with these totals may share a command.
-func (a *Actor) fitsPipeline(ops, args, bytes int) bool {
-	s := a.config.Scale
-	return ops <= s.Count(maxPipelineOps) && args <= s.Count(maxPipelineArgs) && bytes <= s.Bytes(maxPipelineBytes)
+func (p *partition) fitsPipeline(ops, args, bytes int) bool {
+	s := p.actor.config.Scale
+	fitsBytes := bytes <= s.Bytes(maxBatchBytes) || bytes <= p.strideBytes(s.Bytes(maxPipelineBytes))
+	return ops <= s.Count(maxPipelineOps) && args <= s.Count(maxPipelineArgs) && fitsBytes
 }
 
 // fits reports whether the next call may share a command with c. They must end at the same time. Two writes

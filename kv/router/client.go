@@ -99,12 +99,17 @@ func New(ctx context.Context, c Config) (*Client, error) {
 	})
 }
 
+// attachedLimitBytes is above the memory that a Redis front end has for commands in flight. When writes wait for a slow
+// link, the front end therefore stops reading commands before the router rejects any.
+const attachedLimitBytes = 512 << 20
+
 // Attach returns a client that runs on the host of the cluster's node self. It returns once that node has sent the
 // cluster map, and ignores the addresses in c. Close the client before stopping the host.
 func Attach(ctx context.Context, h Host, self actors.NodeID, c Config) (*Client, error) {
 	client := &Client{host: h}
 	client.lone.host, _ = h.(inlineHost)
 	config := ActorConfig{Contacts: []actors.NodeID{self}, Home: self, ReadsAt: self, Once: true, Timeout: c.Timeout, Zone: c.Zone}
+	config.LimitBytes = attachedLimitBytes
 	if h, ok := h.(advertisingHost); ok {
 		config.MapForClients = h.MapForClients
 	}

@@ -53,7 +53,11 @@ type followerTimer struct{ call *Call }
 func (t followerTimer) expire(actors.Context) {
 	c := t.call
 	a, p := c.actor, c.partition
-	if due := c.sentAt + a.config.Silence; due > a.now { // it is working on a long read
+	patience := a.config.Silence
+	if c.sentAt > c.leftAt { // it is working on a long read, or sending its reply
+		patience = a.config.Resend
+	}
+	if due := c.sentAt + patience; due > a.now {
 		a.timers.set(&c.attempt.timer, t, due)
 		return
 	}

@@ -19,7 +19,7 @@ import (
 const (
 	// quickBytes is the size of the longest call that a store runs without pausing.
 	quickBytes = 32 << 10
-	// uploadWindow is how many pieces of a command are under way at a time, and uploadPieceBytes how long they are.
+	// uploadWindow is how many pieces of a command are under way to a leader nearby, and uploadPieceBytes how long they are.
 	// The writes of all other partitions wait behind that much in the journal.
 	uploadWindow, uploadPieceBytes = 2, 256 << 10
 )
@@ -134,6 +134,8 @@ func (a *Actor) needsUpload(c *Call) bool {
 		return false
 	case len(c.Ops) == 1 && c.Ops[0].Kind == kv.Step: // a leader must see that it releases locks, so it is never split
 		return false
+	case len(c.Ops) > 1 && c.Ops[0].Kind == kv.Step && c.partition.isFar(): // pieces would cost the round more round trips
+		return size > max(2*a.config.PieceBytes, a.config.Scale.Bytes(maxFarBytes))
 	case c.write:
 		return size > 2*a.config.PieceBytes
 	default:
@@ -162,7 +164,8 @@ func (p *partition) beginUpload(ctx actors.Context, c *Call) {
 // continueUpload sends the next pieces, or the Join after the last.
 func (p *partition) continueUpload(c *Call) {
 	u := c.upload
-	for len(u.open) < uploadWindow && u.sent < u.pieces() {
+	window := max(uploadWindow, p.strideBytes(0)/p.actor.config.Scale.Bytes(uploadPieceBytes)+1)
+	for len(u.open) < window && u.sent < u.pieces() {
 		rest := u.command[u.sent*u.pieceBytes:]
 		u.sent++
 		op := kv.Op{Kind: kv.Piece, Value: rest[:min(len(rest), u.pieceBytes)], Grows: c.prepared.grows, Refusal: c.prepared.refusal}
@@ -171,6 +174,7 @@ func (p *partition) continueUpload(c *Call) {
 		}
 		piece := p.ownCall(kv.Command{Session: u.header(u.sent, 0), Ops: []kv.Op{op}})
 		piece.owner, piece.Done = c, u.pieceDone
+		piece.moveTo(throttled)
 		u.open = append(u.open, piece)
 	}
 	if len(u.open) == 0 {

@@ -80,7 +80,7 @@ func (a *Actor) runFrom(first *Call) []*Call {
 	var ops, args, bytes int
 	for c := first; c != nil && a.mayJoinRun(first, c); c = c.next() {
 		ops, args, bytes = ops+len(c.Ops), args+c.args, bytes+c.bytes
-		if !a.fitsPipeline(ops, args, bytes) {
+		if !a.coordinator.fitsPipeline(ops, args, bytes) {
 			break
 		}
 		if len(run) > 0 && c.home != run[len(run)-1].home {
@@ -126,11 +126,13 @@ func (c *Call) publishes() bool {
 
 // abandonRuns takes back the runs that have not been sent to an unreachable coordinator.
 func (a *Actor) abandonRuns() {
-	for k := a.coordinator.queues[queuedWrite].first; k != nil; {
-		c := k.value
-		k = k.next
-		if c.batch == nil && (c.home != a.coordinator || c.isSpanningSeries()) {
-			c.moveTo(headOfStream)
+	for _, s := range [...]stage{throttled, queuedWrite} {
+		for k := a.coordinator.queues[s].first; k != nil; {
+			c := k.value
+			k = k.next
+			if c.batch == nil && (c.home != a.coordinator || c.isSpanningSeries()) {
+				c.moveTo(headOfStream)
+			}
 		}
 	}
 }

@@ -54,7 +54,7 @@ type writePacer struct {
 const leastGathered = 4
 
 func (g *writePacer) answered(c *Call) {
-	g.last = c.actor.now - c.sentAt
+	g.last = c.actor.now - c.leftAt
 	if g.leader != c.sentTo || g.last < g.lowest {
 		g.leader, g.lowest = c.sentTo, g.last
 	}

@@ -42,6 +42,7 @@ type partition struct {
 	followerPausedUntil time.Duration // until then, linearizable reads go to the leader
 	confirmations       confirmations
 	writePacer          writePacer
+	flow                flow
 
 	tickets tickets
 	part    *readPart // scratch space for readTwice
@@ -140,6 +141,9 @@ func (p *partition) askOwners(ctx actors.Context) {
 // lease has run out since, it first has to hear from a majority, which takes as long as a write.
 func (p *partition) searchPatience() time.Duration {
 	config := &p.actor.config
+	if p.search.startedAt < p.flow.slowUntil { // a full link delays the search, too
+		return 2 * config.Resend
+	}
 	return max(config.Silence, min(max(2*p.searchTime, p.writeTime), 2*config.Resend))
 }
 
@@ -147,7 +151,17 @@ func (p *partition) searchPatience() time.Duration {
 func (p *partition) noteAnswered(c *Call) {
 	if c.write && c.sends == 1 {
 		p.writePacer.answered(c)
-		p.writeTime = p.actor.now - c.sentAt
+		p.writeTime = p.actor.now - c.leftAt
+		p.adaptWindow(c)
+	}
+	if c.write {
+		p.flow.stalled = false
+	}
+	if p.queues[throttled].count > 0 {
+		p.markDirty()
+	}
+	if c.isLongWrite() {
+		p.extendThrottled()
 	}
 	if c.sentTo == p.leader && p.actor.now-c.sentAt < p.actor.config.Silence {
 		p.searchTime = 0
@@ -156,7 +170,8 @@ func (p *partition) noteAnswered(c *Call) {
 
 // askNode asks one node whether it leads.
 func (p *partition) askNode(ctx actors.Context, n actors.NodeID) {
-	late := p.actor.now-p.search.startedAt >= p.actor.config.Silence
+	// A detour would send all calls in flight again, so it is not tried while the direct link is known to work.
+	late := p.actor.now-p.search.startedAt >= p.actor.config.Silence && p.actor.now >= p.flow.slowUntil
 	ctx.Send(actors.Ref{Node: n, Name: p.peer},
 		message.Request{
 			ID: p.search.requestID, Read: true, Seen: p.actor.lastStamp, Relay: late && !p.relayed,
@@ -282,7 +297,7 @@ func (p *partition) atLimit() bool {
 		return queue.first != nil && !p.inFlightLoad.hasRoom(queue.first.value, config.Limit, config.FlightBytes)
 	}
 	sessionFull := p.queues[queuedWrite].count > 0 && p.session != nil && p.session.full(p.actor.config.Scale)
-	return sessionFull || lacksRoom(&p.queues[queuedRead]) || lacksRoom(&p.queues[queuedWrite])
+	return sessionFull || p.queues[throttled].count > 0 || lacksRoom(&p.queues[queuedRead]) || lacksRoom(&p.queues[queuedWrite])
 }
 
 // noteOverload records a lack of room. If the overload lasts, the next refusal follows within the longest
@@ -320,6 +335,7 @@ func (p *partition) silentAt() time.Duration {
 func (p *partition) expire(ctx actors.Context) {
 	a := p.actor
 	p.markDirty()
+	p.followRequests(ctx)
 	if p.search.requestID != 0 && (p.leader == 0 || p.search.nextRound <= a.now) {
 		p.askOwners(ctx)
 	}
@@ -337,10 +353,14 @@ func (p *partition) expire(ctx actors.Context) {
 	for k := p.queues[atLeader].first; k != nil && k.value.sentAt+a.config.Resend <= a.now; {
 		c := k.value
 		k = k.next
+		if a.now < c.noCopyUntil {
+			continue
+		}
 		unanswered := c.sends - c.fetches - c.refusals
 		// A pop may have been sent many times while it waited behind others.
 		if c.ticket != nil || c.sentAt+a.config.Resend<<min(max(unanswered-1, 0), 10) <= a.now {
 			a.note(markResent)
+			p.flow.stalled = p.flow.stalled || c.isLongWrite()
 			p.retry(c)
 		}
 	}

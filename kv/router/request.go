@@ -22,11 +22,15 @@ type request struct {
 	firstStamp raft.Stamp // the newest stamp that the router had seen at the first send
 
 	sentTo    actors.NodeID // where the last copy went
-	sentAt    time.Duration
-	sends     int // copies that were sent
-	fetches   int // copies that asked for a further piece of the reply
-	refusals  int // responses which say that the copy they answer had no effect
-	overloads int // refusals for lack of room
+	leftAt    time.Duration // when it was sent
+	sentAt    time.Duration // when it was sent, or last made progress
+	sends     int           // copies that were sent
+	fetches   int           // copies that asked for a further piece of the reply
+	refusals  int           // responses which say that the copy they answer had no effect
+	overloads int           // refusals for lack of room
+
+	transit     actors.Transit // of the last copy
+	noCopyUntil time.Duration  // until then, the last copy is not overdue, because it has waited for the link
 
 	attempt  *readAttempt      // set for a session read
 	download *message.Response // the beginning of a long reply, while the rest is being fetched
@@ -69,7 +73,7 @@ func (p *partition) nextCopy(c *Call, to actors.NodeID) (q message.Request, ok b
 		q.Read, q.Body = !c.write && c.upload == nil, c.body
 	}
 	c.sends++
-	c.sentTo, c.sentAt = to, a.now
+	c.sentTo, c.sentAt, c.leftAt = to, a.now, a.now
 	return q, true
 }
 

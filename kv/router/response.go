@@ -64,7 +64,7 @@ func (p *partition) handleResponse(ctx actors.Context, from actors.NodeID, c *Ca
 			p.handleReply(ctx, from, c, r, fromLeader)
 		}
 	case working:
-		c.advanced()
+		p.noteMoving(c)
 		if c.isWith(from) {
 			c.sentAt = a.now
 			c.moveTo(atLeader) // the queue is in the order of sentAt

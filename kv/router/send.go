@@ -47,6 +47,7 @@ func (p *partition) sendQueued(ctx actors.Context) {
 	case a.now >= p.pausedUntil:
 		p.sendFrom(ctx, resending)
 		p.sendFrom(ctx, queuedRead)
+		p.sendFrom(ctx, throttled)
 		if !p.gathersWrites() {
 			p.sendFrom(ctx, queuedWrite)
 		}
@@ -63,7 +64,15 @@ func (p *partition) sendFrom(ctx actors.Context, s stage) {
 			p.batchFirst(queue)
 		}
 		c := queue.first.value
-		if s != resending && c.batch == nil && a.needsUpload(c) {
+		isNewWrite := s == queuedWrite || s == throttled
+		if isNewWrite && p.mustThrottle(c, s) {
+			if s == throttled {
+				return
+			}
+			c.moveTo(throttled)
+			continue
+		}
+		if s != resending && c.batch == nil && c.owner == nil && a.needsUpload(c) {
 			if !p.mayBeginSession(ctx) {
 				return
 			}
@@ -78,10 +87,10 @@ func (p *partition) sendFrom(ctx actors.Context, s stage) {
 		if !p.inFlightLoad.hasRoom(c, window, a.config.FlightBytes) {
 			return
 		}
-		if s == queuedWrite && !p.numberWrite(ctx, c) {
+		if isNewWrite && c.owner == nil && !p.numberWrite(ctx, c) {
 			return
 		}
-		if s == queuedWrite {
+		if isNewWrite {
 			p.writePacer.sent(c)
 		}
 		p.send(ctx, c)
@@ -90,7 +99,7 @@ func (p *partition) sendFrom(ctx actors.Context, s stage) {
 
 // queued counts the calls that could be sent.
 func (p *partition) queued() int {
-	return p.queues[resending].count + p.queues[queuedRead].count + p.queues[queuedWrite].count
+	return p.queues[resending].count + p.queues[queuedRead].count + p.queues[queuedWrite].count + p.queues[throttled].count
 }
 
 // send sends a call to the leader, for the first time or again.
@@ -105,6 +114,7 @@ func (p *partition) send(ctx actors.Context, c *Call) {
 	}
 	c.moveTo(atLeader)
 	ctx.Send(actors.Ref{Node: p.leader, Name: p.peer}, q)
+	c.transit = actors.TransitOf(ctx, p.leader, len(q.Body))
 }
 
 // A load is a number of calls and the bytes of their keys and values.

@@ -23,6 +23,7 @@ const (
 	// Each of these stages has a queue in every partition.
 	queuedRead
 	queuedWrite
+	throttled
 	uploading
 	atLeader
 	resending

@@ -296,8 +296,7 @@ func (p *Peer) admitToDisk(ctx actors.Context, q *message.Request, c *client) bo
 		s.pending += len(q.Body)
 		return true
 	}
-	if len(q.Body) > tinyBytes && p.isInLog(c) {
-		ctx.Mark(markCopyDropped)
+	if len(q.Body) > tinyBytes && p.dropsCopy(ctx, c) {
 		return false
 	}
 	denied := answered != nil && !answered.granted
@@ -336,12 +335,16 @@ func (p *Peer) admitToDisk(ctx actors.Context, q *message.Request, c *client) bo
 	return true
 }
 
-// isInLog reports whether an earlier copy of a client's command is proposed and not applied yet. The reply to that copy
+// dropsCopy reports whether to drop a command because an earlier copy is proposed and not applied yet. The reply to that copy
 // answers both. A client repeats its command when replicas are slow, and every copy would take space on all of them.
-func (p *Peer) isInLog(c *client) bool {
-	return c.turn == nil && p.commands.anyPending(func(other *client) bool {
+func (p *Peer) dropsCopy(ctx actors.Context, c *client) bool {
+	isInLog := c.turn == nil && p.commands.anyPending(func(other *client) bool {
 		return other.ID == c.ID && other.Ref == c.Ref && bytes.Equal(other.command, c.command)
 	})
+	if isInLog {
+		ctx.Mark(markCopyDropped)
+	}
+	return isInLog
 }
 
 // parkCommand makes a command wait until the node has answered a request for the given number of bytes.

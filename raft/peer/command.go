@@ -2,6 +2,7 @@ package peer
 
 import (
 	"slices"
+	"time"
 
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/raft"
@@ -34,13 +35,21 @@ func (t *commandTable) anyPending(f func(*client) bool) bool {
 
 // A loggedCommand is in the log and has not been applied.
 type loggedCommand struct {
-	index  raft.Index
-	term   raft.Term
-	client client
+	index    raft.Index
+	term     raft.Term
+	client   client
+	since    time.Duration
+	noticeAt time.Duration // see [noticeRound.notify]
 }
+
+// longCommandBytes is the length from which a command is worth a search for an earlier copy, to spare the links another.
+const longCommandBytes = 16 << 10
 
 // receiveCommand proposes a command, unless it has to wait for disk space or is refused.
 func (p *Peer) receiveCommand(ctx actors.Context, q message.Request, c client, step, release bool) {
+	if len(q.Body) > p.config.Scale.Bytes(longCommandBytes) && p.leadingTerm() != 0 && p.dropsCopy(ctx, &c) {
+		return
+	}
 	if !p.admitToDisk(ctx, &q, &c) {
 		return
 	}
@@ -80,7 +89,7 @@ func (p *Peer) trackAccepted(ctx actors.Context, a raft.Accepted, logFull bool) 
 		c.mayTakeEffect = i < a.Count
 		switch {
 		case c.mayTakeEffect:
-			p.commands.logged = append(p.commands.logged, loggedCommand{a.First + raft.Index(i), a.Term, c})
+			p.commands.logged = append(p.commands.logged, loggedCommand{index: a.First + raft.Index(i), term: a.Term, client: c, since: p.input.Now})
 		case p.leadingTerm() == 0:
 			p.respond(ctx, c, notLeader)
 		case !logFull: // a transfer was under way, or the time was unknown

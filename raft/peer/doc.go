@@ -74,6 +74,7 @@
 // The stages waiting, parked and locked have memory limits, beyond which the answer is Overloaded. The outcome Parked is
 // for blocking commands, and has nothing to do with the stage parked. While disk space is limited, Peer.admitToDisk
 // drops a copy of a command that is already proposed or logged, because the reply to the first copy answers both.
+// Peer.receiveCommand always drops such a copy of a long command.
 //
 // A tick begins in the stage proposed. A membership change waits in adminRequests for the next step, and is then logged.
 //
@@ -85,6 +86,8 @@
 //     entry's events, and forWaiters, until the blocked clients that it woke are served. It is sent when its last hold
 //     ends. The reply to a copy of the command replaces a reply that is held forWaiters, and so waits too.
 //   - download: only the first piece of a long reply is sent. [Downloads] keeps the rest until the client fetches it.
+//
+// While a command or a reply is crossing a slow link, its client gets notices: see notices.go.
 //
 // # Why a write runs once
 //

@@ -65,6 +65,14 @@ func (p *Peer) nextPiece(ctx actors.Context, q message.Request, c client) {
 	}
 	r.Leader = p.status.Leader
 	c.Send(ctx, r)
+	p.slowReplies.Track(ctx, c.ReturnAddress, &r)
+}
+
+// keep restarts the timeout of a download, if there is one with that handle.
+func (ds Downloads) keep(handle uint64, now time.Duration) {
+	if i := slices.IndexFunc(ds, func(d download) bool { return d.handle == handle }); i >= 0 {
+		ds[i].expires = now + downloadTimeout
+	}
 }
 
 // Expire drops the downloads that nobody fetches.

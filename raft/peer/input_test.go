@@ -15,7 +15,7 @@ func TestInputIsReset(t *testing.T) {
 		Now: 1, Wall: 1, Saved: 1, Captured: raft.Snapshot{Index: 1, Term: 1}, Installed: raft.Snapshot{Index: 1, Term: 1},
 		Messages: make([]raft.Message, 1), Proposals: make([]raft.Proposal, 1), NoOp: true, Reads: make([]uint64, 1),
 		Change: new(raft.Change), Transfer: raft.Anyone, Liveness: make([]raft.Liveness, 1), MovedTo: make([]raft.ID, 1),
-		Closing: true, Close: 1, FollowerReads: make([]uint64, 1), ReadDirectly: true, SharesJournal: true,
+		CapturedBytes: 1, Closing: true, Close: 1, FollowerReads: make([]uint64, 1), ReadDirectly: true, SharesJournal: true,
 		Ended: make([]raft.ID, 1), Busy: true, Lean: true, WithTime: func([]byte, raft.Stamp, raft.Stamp) []byte { return nil },
 	}
 	for i := range reflect.TypeOf(in).NumField() {

@@ -47,7 +47,7 @@ func Marks() []actors.Mark {
 		{Name: MarkStateRebuilt, Meaning: "a follower rebuilt the state that it had dropped, because a fetched snapshot was not installed"},
 		{Name: markFollowerRead, Meaning: "a follower answered a linearizable read from its own state"},
 		{Name: markOverCeiling, Meaning: "a command added more data than its entry permitted, so the leader asked for disk space"},
-		{Name: markCopyDropped, Meaning: "a leader that was short of disk space did not log a second copy of a command"},
+		{Name: markCopyDropped, Meaning: "a leader did not log a second copy of a command, because it was long or disk space was short"},
 		{Name: markRefusedUnlogged, Meaning: "a write was rejected without a log entry, because a disk had no space even for the entry"},
 		{Name: markParked, Meaning: "a write waited until its node had granted disk space for it"},
 		{Name: markEntriesDropped, Meaning: "a follower ignored entries for which its disk had no space"},

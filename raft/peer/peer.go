@@ -142,6 +142,9 @@ type Peer struct {
 	held      heldReplies
 	downloads Downloads
 
+	slowCommands slowCommands
+	slowReplies  SlowReplies
+
 	outbox   outbox
 	backlog  backlog
 	expiry   expiry
@@ -371,6 +374,9 @@ func (p *Peer) Flush(ctx actors.Context) {
 		p.respondAdmin(ctx, out.Change)
 	}
 	p.abandonCommands(ctx)
+	if p.input.Now >= p.slowReplies.deadline() {
+		p.slowReplies.Notify(ctx, p.status.Leader, p.downloads)
+	}
 	if len(p.downloads) > 0 {
 		p.expireDownloads(ctx)
 	}
@@ -388,7 +394,8 @@ func (p *Peer) Flush(ctx actors.Context) {
 	nextTick := p.maybeTick(ctx)
 	nextCall := p.callWaiters(ctx)
 	logReadersEnd := p.readers.expire(p.input.Now)
-	p.timer.set(ctx, min(p.replica.Deadline(), p.downloads.deadline(), lockWaitEnds, nextTick, nextCall, logReadersEnd))
+	nextNotice := min(p.notifyOfCommands(ctx), p.slowReplies.deadline())
+	p.timer.set(ctx, min(p.replica.Deadline(), p.downloads.deadline(), lockWaitEnds, nextTick, nextCall, logReadersEnd, nextNotice))
 }
 
 // step passes the collected input to the replica, and returns the replica's output.
@@ -412,7 +419,7 @@ func (p *Peer) step(ctx actors.Context) *raft.Output {
 	}
 	if p.leadingTerm() != leading {
 		p.closeWaitlist(ctx)
-		p.leadingSince = p.input.Now
+		p.leadingSince, p.slowCommands.entries = p.input.Now, nil
 	}
 	resetInput(&p.input)
 	return out
@@ -422,7 +429,7 @@ func (p *Peer) step(ctx actors.Context) *raft.Output {
 // capacity. The snapshot fields are large and rarely set, so they are cleared only when they are set.
 func resetInput(in *raft.Input) {
 	if in.Captured.Index > 0 {
-		in.Captured = raft.Snapshot{}
+		in.Captured, in.CapturedBytes = raft.Snapshot{}, 0
 	}
 	if in.Installed.Index > 0 {
 		in.Installed = raft.Snapshot{}

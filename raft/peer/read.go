@@ -20,6 +20,7 @@ type read struct {
 	linearizable bool
 	at           raft.Stamp    // the wall clock at its first attempt, or zero
 	lockedAt     time.Duration // when it last met a lock
+	noticeAt     time.Duration // see [noticeRound.notify]
 }
 
 // inSession reports whether r is a session read, which any replica may answer.

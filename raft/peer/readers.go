@@ -51,9 +51,11 @@ func (p *Peer) sendLog(ctx actors.Context, q message.Request, c client) {
 	if n := len(page.Entries); n > 0 && page.Entries[n-1].Index == p.applied && !p.halfApplied() {
 		page.Hash = p.machine.Summary().Hash
 	}
-	c.Send(ctx, message.Response{
+	response := message.Response{
 		Outcome: message.Log, Leader: p.status.Leader, Body: page.AppendTo(nil), Stamp: p.appliedStamp, Position: p.applied,
-	})
+	}
+	c.Send(ctx, response)
+	p.slowReplies.Track(ctx, c.ReturnAddress, &response)
 }
 
 // captureForReader arranges for a snapshot that includes an index, and returns the [message.LogPage.Capturing]. It

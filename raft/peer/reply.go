@@ -59,6 +59,9 @@ func (p *Peer) respondOrHold(ctx actors.Context, c *client, r *message.Response,
 		reply.forWaiters = p.waitlist.Answered(ctx.Now(), c.turn, r)
 	}
 	p.held.sendOrHold(ctx, &reply)
+	if !reply.isHeld() {
+		p.slowReplies.Track(ctx, c.ReturnAddress, r)
+	}
 }
 
 // sendOrHold sends a reply that has no holds, and otherwise copies it into the table.

@@ -163,7 +163,7 @@ func (p *Peer) pieceWritten(ctx actors.Context, m snapshot.Written) {
 		p.endCapture()
 		p.replaceNewest(c.snapshot.Index, c.bytes, c.estimate)
 		p.keepForReaders(ctx.Now(), c.snapshot.Index)
-		p.input.Captured = c.snapshot
+		p.input.Captured, p.input.CapturedBytes = c.snapshot, c.bytes
 	case p.isObsolete(c):
 		ctx.Mark(markCaptureObsolete)
 		ctx.Send(p.config.Snapshots, snapshot.Abandon{Group: p.config.Group, Snapshot: c.snapshot})

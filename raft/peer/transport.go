@@ -58,6 +58,7 @@ func (p *Peer) receiveRaft(ctx actors.Context, from actors.Ref, m raft.Message) 
 		return // the log must not overtake the snapshot that is being loaded
 	}
 	p.dropOutdated()
+	p.slowCommands.noteAccepted(&m)
 	p.input.Messages = append(p.input.Messages, m)
 }
 
@@ -96,6 +97,7 @@ func (p *Peer) send(ctx actors.Context, messages []raft.Message) {
 			continue
 		}
 		ctx.Send(p.address(ctx, messages[i].To), messages[i])
+		p.trackEntries(ctx, &messages[i])
 	}
 }
 

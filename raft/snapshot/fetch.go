@@ -32,8 +32,8 @@ type fetch struct {
 }
 
 // maxWindow limits the pieces of a fetch that were requested and are not on the disk yet: enough
-// to keep a link busy, few enough for memory.
-const maxWindow = 4
+// to keep a link of 100 Mbit/s busy over round trips of 100 ms, few enough for memory.
+const maxWindow = 8
 
 type requestedPiece struct {
 	asked time.Duration
@@ -169,6 +169,9 @@ func (mgr *Manager) pieceReceived(ctx actors.Context, from actors.Ref, m Piece) 
 		ctx.Mark(markGone)
 		f.giveUp(ctx, fmt.Errorf("node %v: %w", f.from, ErrGone))
 	case m.Answer == Sent && m.valid():
+		for later := i + 1; later < len(f.window); later++ { // these pieces may have waited behind this one
+			f.window[later].asked = ctx.Now()
+		}
 		f.accept(ctx, &f.window[i], m)
 	default:
 		mgr.ignore(ctx, from, m)

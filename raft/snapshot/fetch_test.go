@@ -45,9 +45,27 @@ func TestLostPiecesAreSentAgain(t *testing.T) {
 				t.Errorf("%s: piece %d was sent again", name, g.Number)
 			}
 		}
-		if n := len(l.given); n > 21+4 {
+		if n := len(l.given); n > 21+8 {
 			t.Errorf("%s: 21 pieces were sent %d times in all", name, n)
 		}
+	}
+}
+
+// Each piece takes longer than the interval after which a request is repeated.
+func TestPiecesCrossASlowLinkOnce(t *testing.T) {
+	l := newLab(t, 1, 2, snapshot.Config{})
+	lanes := network.NewLanes(l.World, 8<<20, 64<<20)
+	lanes.Limit(func(_, _ actors.NodeID) int { return 40_000 })
+	l.UseLanes(lanes)
+	s := newState(1, 7, slices.Repeat([]int{100_000}, 12)...)
+	l.capture(1, s)
+	l.order(2, s.fetch(1))
+	if f := await[snapshot.Fetched](l, 2); f.Err != nil {
+		t.Fatalf("fetching gave %+v", f)
+	}
+	l.holds(2, s)
+	if n := len(l.given); n != 13 {
+		t.Errorf("13 pieces were sent %d times in all", n)
 	}
 }
 
@@ -215,8 +233,8 @@ func TestPieceRestartsTimeout(t *testing.T) {
 	s := long(1, 7)
 	l.capture(1, s)
 	l.order(2, s.fetch(1))
-	for n := range 3 {
-		l.untilGiven(4*n + 4)
+	for range 3 {
+		l.untilGiven(len(l.given) + 2)
 		heal := l.cut(1, 2)
 		l.Run(50 * time.Millisecond)
 		n := len(l.asked)
@@ -274,7 +292,7 @@ func TestSlowDiskLimitsRequests(t *testing.T) {
 	l.disks[2].Stick()
 	l.order(2, s.fetch(1))
 	l.Run(time.Minute)
-	if len(l.given) > 4 {
+	if len(l.given) > 8 {
 		t.Errorf("%d pieces were sent to a disk that is stuck", len(l.given))
 	}
 }

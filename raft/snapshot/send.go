@@ -33,6 +33,31 @@ type upload struct {
 	requests   []PieceRequest // not answered yet, in the order received
 	lastActive time.Duration  // when the last request came or the last piece was sent
 	lastTurn   uint64         // when the last piece was read
+	sent       []sentPiece    // the newest pieces, which may still be on the link
+}
+
+type sentPiece struct {
+	request PieceRequest
+	transit actors.Transit
+}
+
+// isOnLink reports whether the answer to a request has been sent and has not arrived yet. Another copy would only wait
+// behind it. If it is moving, the other node is asked to wait.
+func (up *upload) isOnLink(ctx actors.Context, m PieceRequest) bool {
+	i := slices.IndexFunc(up.sent, func(p sentPiece) bool { return p.request == m })
+	if i < 0 {
+		return false
+	}
+	if up.sent[i].transit.Moves(actors.BulkLane(ctx, up.node)) {
+		sendAnswer(ctx, up.node, m, Wait)
+	}
+	return !up.sent[i].transit.Ended()
+}
+
+// noteSent follows the answer to a request, which was just sent.
+func (up *upload) noteSent(ctx actors.Context, m PieceRequest, bytes int) {
+	up.sent = slices.DeleteFunc(up.sent, func(p sentPiece) bool { return p.request == m })
+	up.sent = append(up.sent[max(len(up.sent)-maxRequests+1, 0):], sentPiece{m, actors.TransitOf(ctx, up.node, bytes)})
 }
 
 // running returns the uploads that run, or may start.
@@ -91,7 +116,7 @@ func (mgr *Manager) pieceRequested(ctx actors.Context, from actors.Ref, m PieceR
 	}
 	if up != nil {
 		up.lastActive = ctx.Now()
-		if len(up.requests) < maxRequests && !slices.Contains(up.requests, m) {
+		if len(up.requests) < maxRequests && !slices.Contains(up.requests, m) && !up.isOnLink(ctx, m) {
 			up.requests = append(up.requests, m)
 		}
 	}
@@ -193,6 +218,7 @@ func (mgr *Manager) sendPiece(ctx actors.Context, up *upload, m PieceRequest, r 
 			Group: m.Group, Index: m.Index, Term: m.Term, Number: m.Number,
 			Copy: copy, Answer: Sent, Pieces: r.Pieces, Data: r.Data,
 		})
+		up.noteSent(ctx, m, len(r.Data))
 	}
 }
 

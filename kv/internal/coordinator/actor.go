@@ -58,6 +58,7 @@ type Actor struct {
 	gathering   gathering
 	uploads     uploads
 	downloads   peer.Downloads
+	slowReplies peer.SlowReplies
 	ticking     bool
 	progressed  bool // since the last tick
 	releasesDue bool // some have failed, and are sent again at the next tick
@@ -98,6 +99,7 @@ func (a *Actor) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 	case tick:
 		a.ticking = false
 		a.sendNotices()
+		a.slowReplies.Notify(ctx, a.leader(), a.downloads)
 		a.repeatReleases()
 		a.expire()
 	case nextTurn:
@@ -164,7 +166,7 @@ func (a *Actor) Flush(ctx actors.Context) {
 		a.router.Flush(ctx)
 	}
 	waits := a.task != nil || a.releasesDue || (a.leads() && a.epoch == 0) || len(a.uploads.bySession)+len(a.downloads) > 0
-	if waits && !a.ticking {
+	if (waits || !a.slowReplies.Idle()) && !a.ticking {
 		a.ticking = true
 		ctx.After(tickInterval, tick{})
 	}

@@ -145,6 +145,7 @@ func (a *Actor) respond(c message.ReturnAddress, r message.Response) {
 	r.Leader = a.leader()
 	a.downloads.Cut(a.ctx, &r, c.PieceBytes)
 	c.Send(a.ctx, r)
+	a.slowReplies.Track(a.ctx, c, &r)
 }
 
 // refuseQueue answers the waiting calls that had arrived by a time.

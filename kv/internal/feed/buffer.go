@@ -202,13 +202,13 @@ func (b *buffer) each(from wire.Cursor, f func(at wire.Cursor, e *kv.Event) bool
 	return from
 }
 
-// fill completes a batch that begins at m.From.
-func (b *buffer) fill(m *wire.FeedBatch, selection wire.Selection, s scale.Percent) {
+// fill completes a batch that begins at m.From, and returns its size.
+func (b *buffer) fill(m *wire.FeedBatch, selection wire.Selection, s scale.Percent) (bytes int) {
 	m.Selection = selection.Version
 	incomplete := m.From.Before(b.completeFrom)
 	if m.From.Before(b.floor) || (incomplete && selection.Version == 0) {
 		m.Gap, m.To = true, b.end()
-		return
+		return 0
 	}
 	m.NotificationsLost = incomplete
 	var size sizer
@@ -228,6 +228,7 @@ func (b *buffer) fill(m *wire.FeedBatch, selection wire.Selection, s scale.Perce
 		size.add(e)
 		return true
 	})
+	return size.bytes
 }
 
 // selects reports whether a follower wants the notifications of a channel.

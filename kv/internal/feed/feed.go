@@ -80,6 +80,7 @@ type follower struct {
 	late    bool // it has made a client wait in vain, and has not caught up since
 
 	selection wire.Selection
+	transit   actors.Transit // of the last batch
 }
 
 // A heldResult is the result of an entry with events. It waits until all followers have acknowledged them, so that a
@@ -249,11 +250,24 @@ func (a *Actor) follow(ctx actors.Context, from actors.Ref, q wire.Follow) {
 	if q.Cursor.Before(r.cursor) || (q.Cursor == r.cursor && r.sent && !q.Renew) {
 		return // overtaken or repeated
 	}
+	if q.Cursor == r.cursor && r.sent && r.awaitsBatch(ctx, f.id) {
+		return
+	}
 	if r.cursor == q.Counted && r.cursor != q.Cursor && !f.id.Changes {
 		f.partition.count(q)
 	}
 	r.cursor, r.heardAt, r.sent, r.renew = q.Cursor, ctx.Now(), false, r.renew || q.Renew
 	r.late = r.late && r.cursor.Before(f.end())
+}
+
+// awaitsBatch reports whether the last batch is still on the link, so that another copy would only wait behind it. If the
+// batch is moving, the follower gets an empty batch, which shows that the leader is there.
+func (r *follower) awaitsBatch(ctx actors.Context, id wire.FeedID) bool {
+	if r.transit.Moves(actors.BulkLane(ctx, r.ref.Node)) {
+		r.heardAt = ctx.Now()
+		ctx.Send(r.ref, wire.FeedBatch{Feed: id, ID: r.id, From: r.cursor, To: r.cursor, Selection: r.selection.Version})
+	}
+	return !r.transit.Ended()
 }
 
 // count adds a follower's receivers to the results that wait for them.
@@ -289,9 +303,10 @@ func (f *feed) serve(ctx actors.Context, s scale.Percent) {
 	for _, r := range f.followers {
 		if !r.sent && (r.renew || r.cursor.Before(f.end())) {
 			m := wire.FeedBatch{Feed: f.id, ID: r.id, From: r.cursor}
-			f.fill(&m, r.selection, s)
+			bytes := f.fill(&m, r.selection, s)
 			r.sent, r.renew = m.To != m.From, false
 			ctx.Send(r.ref, m)
+			r.transit = actors.TransitOf(ctx, r.ref.Node, bytes)
 		}
 	}
 }

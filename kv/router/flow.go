@@ -1,0 +1,149 @@
+package router
+
+import (
+	"time"
+
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/kv"
+)
+
+// Whatever a leader has accepted must cross the links to its followers before any later write can commit. A router therefore
+// holds long writes back in the stage throttled, where short writes overtake them. It keeps as much in flight as the
+// partition completes in about a second. The waiting writes keep their deadlines ahead of them while data moves.
+
+// A flow is the state of the long writes to one partition.
+type flow struct {
+	window     int           // long writes wait while this many bytes are in flight
+	fastest    time.Duration // the lowest latency of a write since the window was reset, or zero
+	usedAt     time.Duration // when the window was reset, or a long write was last answered
+	extendedAt time.Duration // when the deadlines of the throttled calls were last restarted
+	slowUntil  time.Duration // until then, a long call is known to be on its way
+	// stalled says that a long write is overdue, and that the leader has not reported progress with any write since. It
+	// then proves nothing that further requests reach the leader.
+	stalled bool
+}
+
+const (
+	// leastWindowBytes is the window after a pause, and on the slowest links.
+	leastWindowBytes = 256 << 10
+	// queueTime is how long a long write should take, beyond twice the time of the fastest write.
+	queueTime = 500 * time.Millisecond
+	// maxGrowth is how many times its own size the answers to one window may add to it.
+	maxGrowth = 3
+	// flowPause is the time without long writes after which the window starts again, because the link may have changed.
+	flowPause = time.Second
+	// farLatency is the latency from which a pipeline needs longer batches, and an upload more pieces, to fill the link.
+	farLatency = 20 * time.Millisecond
+	// maxFarBytes limits these batches and pieces.
+	maxFarBytes = 12 << 20
+)
+
+// isLongWrite reports whether the window applies to c. It does not apply to pops or to the steps of a round, for which the
+// calls in flight may be waiting.
+func (c *Call) isLongWrite() bool {
+	return c.owner != nil || (c.write && c.isLong() && c.ticket == nil && c.Ops[0].Kind < kv.OpenEpoch)
+}
+
+func (c *Call) isLong() bool { return c.bytes > c.actor.config.Scale.Bytes(quickBytes) }
+
+// window returns the number of bytes in flight at which long writes wait.
+func (p *partition) window() int {
+	a, f := p.actor, &p.flow
+	if f.window == 0 || (a.now-f.usedAt > flowPause && p.inFlightLoad.bytes < f.window/2) {
+		f.window, f.fastest, f.usedAt = a.config.Scale.Bytes(leastWindowBytes), 0, a.now
+	}
+	return f.window
+}
+
+// mustThrottle reports whether the first call of a stage has to wait for the window.
+func (p *partition) mustThrottle(c *Call, s stage) bool {
+	if !c.isLong() && c.owner == nil {
+		return false
+	}
+	isFull := p.inFlightLoad.bytes >= p.window() // also for a step, because its flow has to start again after a pause
+	return c.isLongWrite() && (isFull || (s != throttled && p.queues[throttled].count > 0))
+}
+
+func (p *partition) isFar() bool { return p.flow.fastest >= farLatency }
+
+// strideBytes returns how much one pipeline or upload may have in flight, if that is usualBytes at a leader nearby.
+func (p *partition) strideBytes(usualBytes int) int {
+	window := p.window()
+	if !p.isFar() {
+		return min(window, usualBytes)
+	}
+	return min(window, p.actor.config.Scale.Bytes(maxFarBytes))
+}
+
+// adaptWindow is called when a write that was sent once has been answered.
+func (p *partition) adaptWindow(c *Call) {
+	a, f := p.actor, &p.flow
+	window, latency := p.window(), a.now-c.leftAt
+	if f.fastest == 0 || latency < f.fastest {
+		f.fastest = latency
+	}
+	holdsBack := p.queues[throttled].count > 0
+	if !holdsBack && !c.isLong() {
+		return
+	}
+	f.usedAt = a.now
+	// The answers to one window together scale it by target/latency. A window that is not in use proves nothing by being quick.
+	target := queueTime + 2*min(f.fastest, queueTime)
+	change := int(time.Duration(c.bytes) * (target - latency) / max(latency, target/maxGrowth))
+	if change < 0 || holdsBack || p.inFlightLoad.bytes >= window/2 {
+		f.window = max(min(window+change, a.config.FlightBytes), a.config.Scale.Bytes(leastWindowBytes))
+	}
+}
+
+// noteMoving is called when the leader, or the link to it, has made progress with a call that is not answered yet.
+func (p *partition) noteMoving(c *Call) {
+	c.advanced()
+	if c.isLong() {
+		p.flow.slowUntil = p.actor.now + p.actor.config.Resend
+	}
+	if c.write {
+		p.flow.stalled = false
+		p.extendThrottled()
+	}
+}
+
+// extendThrottled restarts the timeouts of the throttled calls, because a call ahead of them has made progress.
+func (p *partition) extendThrottled() {
+	a, f := p.actor, &p.flow
+	if a.now-f.extendedAt < a.config.Silence/2 {
+		return
+	}
+	f.extendedAt = a.now
+	for k := p.queues[throttled].first; k != nil; k = k.next {
+		k.value.advanced()
+	}
+}
+
+// followRequests looks at the long requests that have not reached their node yet. Another copy would only wait behind
+// them. While they move, the leader does not count as silent.
+func (p *partition) followRequests(ctx actors.Context) {
+	a := p.actor
+	var to actors.NodeID
+	var lane actors.Lane
+	k := p.queues[atLeader].first
+	for range p.queues[atLeader].count {
+		c := k.value
+		k = k.next
+		if c.transit.Ended() {
+			continue
+		}
+		if c.sentTo != to {
+			to, lane = c.sentTo, actors.BulkLane(ctx, c.sentTo)
+		}
+		if c.transit.Moves(lane) {
+			if !p.flow.stalled {
+				p.noteMoving(c)
+			}
+			c.sentAt = a.now
+			c.moveTo(atLeader) // the queue is in the order of sentAt
+		}
+		if !c.transit.Ended() {
+			c.noCopyUntil = a.now + a.config.Resend
+		}
+	}
+}

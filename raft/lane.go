@@ -1,0 +1,107 @@
+package raft
+
+import "time"
+
+// The transport may have two ordered lanes: a small lane for short messages, and a bulk lane. If an AppendEntries message
+// overtook another on the other lane, the follower would reject it, and the leader would repeat all entries in flight. So
+// all these messages for one follower use one lane, probes included. That is the small lane as long as little is in flight,
+// because heartbeats must not wait there.
+
+// A lane is what decides how entries travel to a follower.
+type lane struct {
+	bulk      bool
+	bulkUntil time.Duration // it stays on the bulk lane at least until then
+	// grownBytes is how much the window of the bulk lane has grown since the leader entered that lane, or last probed.
+	grownBytes int
+}
+
+// Sequence implements actors.Sequenced.
+func (m Message) Sequence() (belongs, bulk bool) { return m.Kind == AppendEntries, m.Bulk }
+
+// enterBulkLane switches to the bulk lane if a batch of that size does not fit the small lane. The batch could then overtake
+// the few entries in flight, so they are sent again with it. enterBulkLane reports whether it has moved p.next back.
+func (r *Replica) enterBulkLane(p *progress, bytes int) (rewound bool) {
+	if limit := r.config.SmallLaneBytes; limit == 0 || p.inflightBytes+bytes <= limit {
+		return false
+	}
+	rewound = !p.bulk && len(p.inflight) > 0
+	p.bulk, p.bulkUntil = true, r.now+r.config.ElectionTimeout
+	if rewound {
+		p.next = max(p.match+1, r.log.first())
+		p.inflight, p.inflightBytes = p.inflight[:0], 0
+	}
+	return rewound
+}
+
+// leaveBulkLane returns to the small lane once the bulk lane holds nothing that could be overtaken.
+func (r *Replica) leaveBulkLane(p *progress) {
+	if p.bulk && p.replicating && len(p.inflight) == 0 && r.now >= p.bulkUntil {
+		p.lane = lane{}
+	}
+}
+
+// windowBytes returns how much may be in flight. Other groups and long replies wait behind these bytes on the bulk lane, so
+// the window begins small there, and grows only while the link keeps up.
+func (p *progress) windowBytes(c Config) int {
+	const firstShare = 8
+	if !p.bulk {
+		return c.InflightBytes
+	}
+	return min(max(c.InflightBytes/firstShare, c.SmallLaneBytes)+p.grownBytes, c.InflightBytes)
+}
+
+// adaptWindow is called before the entries up to i are accepted. Entries that were answered quickly widen a window that is
+// in use, and entries that have waited long narrow it.
+func (r *Replica) adaptWindow(p *progress, i Index) {
+	if !p.bulk {
+		return
+	}
+	window := p.windowBytes(r.config)
+	mayGrow := p.inflightBytes >= window/2 && window < r.config.InflightBytes
+	for _, m := range p.inflight {
+		switch {
+		case m.last > i:
+			return
+		case r.now-m.sentAt > r.config.ElectionTimeout/2:
+			p.grownBytes = max(p.grownBytes-m.bytes/2, 0)
+		case mayGrow:
+			p.grownBytes += m.bytes
+		}
+	}
+}
+
+// isCatchingUp reports whether a follower is receiving a backlog of entries from before the index i.
+func (r *Replica) isCatchingUp(p *progress, i Index) bool {
+	const patience = 30 // election timeouts, which is enough for the longest entry on a slow link
+	advances := r.recentlyActive(p) && r.now-p.matchedAt < patience*r.config.ElectionTimeout
+	return p.bulk && p.replicating && advances && p.match >= r.log.base.Index && p.match < i
+}
+
+// catchUpBytes returns how much of the log up to the entry i is needed by followers for which the entries that they still
+// lack are not much longer than a snapshot. Without these entries, such a follower would get its data twice.
+func (r *Replica) catchUpBytes(l *leader, i Index, snapshotBytes int) (keep int) {
+	for k := range l.followers {
+		p := &l.followers[k]
+		if !r.isCatchingUp(p, i) {
+			continue
+		}
+		lacks := r.log.sizeBetween(p.match, i)
+		if lacks <= r.config.CatchUpBytes && lacks-p.inflightBytes <= snapshotBytes+snapshotBytes/4 {
+			keep = max(keep, lacks)
+		}
+	}
+	return keep
+}
+
+// endCatchUp drops the entries that were kept for followers, when these have caught up or stopped.
+func (r *Replica) endCatchUp() {
+	if l, leading := r.role.(*leader); leading {
+		for k := range l.followers {
+			if r.isCatchingUp(&l.followers[k], r.snapshot.Index) {
+				return
+			}
+		}
+	}
+	r.keepsBacklog = false
+	r.log.compact(r.snapshot.Index, r.trailingBytes(r.snapshot.Index))
+}
