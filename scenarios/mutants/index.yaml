@@ -11,6 +11,56 @@
   scenarios: [calm]
   checks: [linearizability]
 
+# Slow links
+- id: LK01
+  bug: a probe overtakes the entries on the bulk lane
+  scenarios: [thin-links]
+  checks: [data-is-sent-once, links-are-used, slow-links-cause-no-errors]
+- id: LK02
+  bug: a leader drops the entries that a follower is still receiving
+  scenarios: [thin-links]
+  checks: [data-is-sent-once, links-are-used]
+- id: LK03
+  bug: a leader sends no notices while entries cross a slow link
+  scenarios: [thin-links]
+  checks: [slow-links-cause-no-errors, data-is-sent-once]
+- id: LK04
+  bug: a leader sends notices although nothing moves
+  scenarios: [thin-links]
+  checks: [stalled-calls-time-out]
+- id: LK05
+  bug: a client gets no notices while its reply crosses a slow link
+  scenarios: [thin-links]
+  checks: [data-is-sent-once, slow-links-cause-no-errors]
+- id: LK06
+  bug: a router sends all long writes at once
+  scenarios: [thin-links]
+  checks: [slow-links-cause-no-errors]
+- id: LK07
+  bug: throttled writes time out although the writes ahead of them advance
+  scenarios: [thin-links]
+  checks: [slow-links-cause-no-errors]
+- id: LK08
+  bug: a router repeats a request that is still on the link
+  scenarios: [thin-links]
+  checks: [data-is-sent-once, slow-links-cause-no-errors]
+- id: LK09
+  bug: pipelines and uploads do not grow to fill a long link
+  scenarios: [thin-links]
+  checks: [links-are-used]
+- id: LK10
+  bug: a feed repeats a batch that is still on the link
+  scenarios: [thin-links]
+  checks: [data-is-sent-once, links-are-used, slow-links-cause-no-errors]
+- id: LK11
+  bug: entries wait for a dead node, and cross its link twice when it returns
+  package: actors/tcp
+  checks: [TestBulkMessagesDoNotWaitForADeadPeer]
+- id: LK12
+  bug: a node repeats a piece of a snapshot that is still on the link
+  package: raft/snapshot
+  checks: [TestPiecesCrossASlowLinkOnce]
+
 # Elections
 - id: M02.a
   bug: a vote is sent before it is durable

@@ -445,6 +445,14 @@ const (
 	// SnapshotsPaced: no server sends more of snapshots than it may, to all others together,
 	// nor later what it did not send earlier.
 	SnapshotsPaced = "snapshots-are-paced"
+	// SentOnce: over links without loss, a burst or a catch-up sends at most 1.3 times its data.
+	SentOnce = "data-is-sent-once"
+	// LinksUsed: it takes at most 1.5 times as long as its links need, plus two seconds.
+	LinksUsed = "links-are-used"
+	// Backpressure: while data moves over slow links, no call fails, no subscriber is closed and no leader is replaced.
+	Backpressure = "slow-links-cause-no-errors"
+	// StallsTimeOut: calls whose data has stopped moving end at their deadlines.
+	StallsTimeOut = "stalled-calls-time-out"
 	// SilentSenders: a node that fetches a snapshot does not go on asking one of which nothing
 	// comes for twice its fetch timeout.
 	SilentSenders = "silent-senders-are-given-up"

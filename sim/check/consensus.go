@@ -434,6 +434,9 @@ func (c *Consensus) Converged(id Group) error {
 	return nil
 }
 
+// AppliedBy returns how many entries of a group the replica on n has applied.
+func (c *Consensus) AppliedBy(id Group, n Node) int { return int(c.groups[id].image(n).applied) }
+
 // Lag returns how many entries the member must still receive that is furthest behind. If it was removed
 // and added again meanwhile, it leaves when its log comes to its removal, and then needs the whole log.
 func (c *Consensus) Lag(id Group) (entries int) {

@@ -1,8 +1,6 @@
 package network
 
 import (
-	"maps"
-	"slices"
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
@@ -19,6 +17,7 @@ type Lanes struct {
 	queue     [laneCount]int // the most bytes that wait in a lane
 	bandwidth func(from, to actors.NodeID) int
 	links     map[link]*sharedLink
+	used      []*sharedLink // in the order of their first use
 	dropped   uint64
 }
 
@@ -73,7 +72,7 @@ func NewLanes(clock Clock, smallQueue, bulkQueue int) *Lanes {
 // Limit sets the bytes per second of each link. A result of zero, or a nil function, means no limit.
 func (n *Lanes) Limit(bandwidth func(from, to actors.NodeID) int) {
 	n.bandwidth = bandwidth
-	for _, l := range n.sorted() {
+	for _, l := range n.used {
 		n.advance(l)
 		l.perSecond = n.bandwidthOf(l.link)
 		n.advance(l)
@@ -92,7 +91,7 @@ func (n *Lanes) Dropped() uint64 { return n.dropped }
 
 // Disconnect loses all packets that wait on the links from and to a node, because its process has ended.
 func (n *Lanes) Disconnect(node actors.NodeID) {
-	for _, l := range n.sorted() {
+	for _, l := range n.used {
 		if l.from != node && l.to != node {
 			continue
 		}
@@ -105,19 +104,13 @@ func (n *Lanes) Disconnect(node actors.NodeID) {
 	}
 }
 
-func (n *Lanes) sorted() []*sharedLink {
-	return slices.SortedFunc(maps.Values(n.links), func(a, b *sharedLink) int {
-		return slices.Compare([]actors.NodeID{a.from, a.to}, []actors.NodeID{b.from, b.to})
-	})
-}
-
 // Carry queues a packet that needs the time travel once it has left. It calls done once: with the time of its arrival
 // when it has left, or with the reason why it was lost.
 func (n *Lanes) Carry(from, to actors.NodeID, m actors.Message, size int, travel time.Duration, done func(arrival time.Duration, lost string)) {
 	l := n.links[link{from, to}]
 	if l == nil {
 		l = &sharedLink{link: link{from, to}, perSecond: n.bandwidthOf(link{from, to})}
-		n.links[l.link] = l
+		n.links[l.link], n.used = l, append(n.used, l)
 	}
 	n.advance(l)
 	chosen := smallLane

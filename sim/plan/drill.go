@@ -25,6 +25,24 @@ const (
 	Restarts Drill = "restarts"
 )
 
+// The drills for clusters with a fixed map whose links have lanes. They move data over slow links.
+const (
+	// Burst sends one long pipeline of writes.
+	Burst Drill = "burst"
+	// ParallelBursts sends many pipelines of writes at once.
+	ParallelBursts Drill = "parallel-bursts"
+	// LongWrites writes values of several megabytes.
+	LongWrites Drill = "long-writes"
+	// CatchUp restarts a follower that has missed much data.
+	CatchUp Drill = "catch-up"
+	// SlowReads reads much data at once.
+	SlowReads Drill = "slow-reads"
+	// SlowMessages publishes long messages to a subscriber at a follower.
+	SlowMessages Drill = "slow-messages"
+	// StalledBurst stops a burst midway.
+	StalledBurst Drill = "stalled-burst"
+)
+
 // The drills that need an [Elastic] cluster.
 const (
 	// FailedTransfer takes a partition away from its preferred leader before the controller sees it lead.
@@ -45,12 +63,13 @@ const (
 )
 
 var (
-	fixedDrills   = []Drill{Divergence, Panic, EarlyCommands, LongReplies, ManyWaiters, SplitPops, Restarts}
+	linkDrills    = []Drill{Burst, ParallelBursts, LongWrites, CatchUp, SlowReads, SlowMessages, StalledBurst}
+	fixedDrills   = append([]Drill{Divergence, Panic, EarlyCommands, LongReplies, ManyWaiters, SplitPops, Restarts}, linkDrills...)
 	elasticDrills = []Drill{Divergence, FailedTransfer, FailedMoves, EmptyMember, JoinBesideCopy, FollowMaster, SlowMaster, StallingMaster}
 )
 
 func (d Drill) needsTypes() bool {
-	return d == Panic || d == LongReplies || d == ManyWaiters || d == SplitPops
+	return d == Panic || d == LongReplies || d == ManyWaiters || d == SplitPops || slices.Contains(linkDrills, d)
 }
 
 // validateDrills rejects drills that are unknown, or meant for the other kind of cluster.
