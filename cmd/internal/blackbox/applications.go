@@ -42,8 +42,8 @@ const (
 	// pollTime is how long a worker blocks, and how long a subscriber listens before it sends PING.
 	pollTime = time.Second
 	// An impatient application leaves a node that has no leader. A patient one outlasts the node's own timeout, receives an
-	// error and stays.
-	impatient, patient = 3 * time.Second, 6 * time.Second
+	// error and stays. Both let TCP repeat the first packet of a connection twice.
+	impatient, patient = 3500 * time.Millisecond, 6 * time.Second
 	// returnTime is how long the applications watch a node that has returned at the end of the faults.
 	returnTime = 4 * time.Second
 )
@@ -117,7 +117,8 @@ func (a *applications) awaitEnd(w *workload) {
 			w.sleep(f.To + returnTime - w.now())
 		}
 	}
-	a.over, a.end, a.shortTimeout = true, w.now(), w.Conditions.ShortTimeout
+	a.over, a.end = true, w.now()
+	a.shortTimeout, a.busy = w.Conditions.ShortTimeout, w.Conditions.Busy
 }
 
 func (a *applications) continues(c *client) bool { return !a.over && !c.canceled() }
@@ -135,9 +136,10 @@ func (app *application) startRole(w *workload, name string, step func(*role)) {
 	r := &role{app: app, track: &serviceTrack{name: name, timeout: app.timeout, began: w.now()}}
 	app.tracks = append(app.tracks, r.track)
 	o := options{
-		steady:  true,
-		address: r.chooseNode,
-		onBreak: func() { app.noteBreak(r.client, brokenConnection{who: name, subscribes: r.subscribes}) },
+		steady:      true,
+		dialTimeout: app.timeout,
+		address:     r.chooseNode,
+		onBreak:     func() { app.noteBreak(r.client, brokenConnection{who: name, subscribes: r.subscribes}) },
 	}
 	w.spawn(o, func(c *client) {
 		r.client, c.timeout = c, app.timeout

@@ -38,8 +38,8 @@ const (
 type serviceHistory struct {
 	faults Faults
 	end    time.Duration
-	// shortTimeout is [Conditions.ShortTimeout].
-	shortTimeout bool
+	// shortTimeout and busy are as in [Conditions].
+	shortTimeout, busy bool
 
 	tracks  []*serviceTrack
 	breaks  []brokenConnection
@@ -114,16 +114,19 @@ func (h *serviceHistory) checkServed(t *serviceTrack, stable Period) []check.Vio
 	if slices.ContainsFunc(faults, func(f Fault) bool { return f.Silent }) {
 		allowed += t.timeout
 	}
-	due := stable.From + allowed
+	due, longest := stable.From+allowed, steadyPause
+	if h.busy {
+		longest = allowed
+	}
 	for _, pause := range t.pauses(h.end) {
-		if pause = pause.within(stable); pause.To > due && pause.length() > steadyPause {
+		if pause = pause.within(stable); pause.To > due && pause.length() > longest {
 			return []check.Violation{violation(ApplicationsServed, pause.To,
 				"%s was not served for %v, although a healthy majority existed and no fault had begun since %v%s",
 				t.name, rounded(pause.length()), rounded(stable.From), t.lastFailure(pause))}
 		}
 	}
 	for _, f := range t.failures {
-		if f.From > due && f.To < stable.To && !(f.isReply && h.shortTimeout) {
+		if f.From > due && f.To < stable.To && !h.busy && !(f.isReply && h.shortTimeout) {
 			return []check.Violation{violation(ApplicationsServed, f.To,
 				"a request of %s failed, although a healthy majority existed and no fault had begun since %v: %s",
 				t.name, rounded(stable.From), f.text)}
@@ -164,6 +167,9 @@ func (h *serviceHistory) checkMasters() (violations []check.Violation) {
 	previous := map[string]sentinelAnswer{}
 	for _, next := range h.answers {
 		old, known := previous[next.sentinel]
+		if known && next.From < old.To { // concurrent answers have no order
+			continue
+		}
 		previous[next.sentinel] = next
 		if !known || old.master == next.master {
 			continue

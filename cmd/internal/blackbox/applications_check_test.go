@@ -155,3 +155,17 @@ func TestStaleWaitersAreDropped(t *testing.T) {
 		})
 	}
 }
+
+func TestConcurrentSentinelAnswersHaveNoOrder(t *testing.T) {
+	h := historyWith(faultOn("a", Down, 28, 29))
+	h.answers = []sentinelAnswer{{between(28.6, 29.3), "b", "c"}, {between(28.4, 29.4), "b", "a"}, {between(30, 30), "b", "c"}}
+	expectOnly(t, "", h.check())
+}
+
+func TestBusyClusterKeepsOnlyTheGuarantee(t *testing.T) {
+	for end, want := range map[float64]string{50: "", 50.5: ApplicationsServed} {
+		h := historyWith(faultOn("a", CutOff, 20, 55))
+		h.busy, h.tracks = true, []*serviceTrack{trackWith(between(40, end), serviceFailure{Period: between(40, 44)})}
+		expectOnly(t, want, h.check())
+	}
+}

@@ -87,6 +87,8 @@ type Conditions struct {
 	Calm bool
 	// ShortTimeout is set if nodes give up on a command so soon that a lost packet can cause an error.
 	ShortTimeout bool
+	// Busy is set if the clients may saturate the machine, so that commands take seconds without any fault.
+	Busy bool
 	// LargeBytes is the size from which a command is sent to its partition in pieces.
 	LargeBytes int
 	// PartBytes is the length above which GET reads a string in parts, or zero if that is not known.

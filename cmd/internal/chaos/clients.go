@@ -52,6 +52,7 @@ func (c Config) conditions() blackbox.Conditions {
 	limitsFiles := func(s plan.Strike) bool { return s.Kind == plan.FailAppend || s.Kind == plan.ExhaustFiles }
 	conditions.FailingFiles = slices.ContainsFunc(c.Plan.Strikes, limitsFiles)
 	conditions.OldLevel = c.From != ""
+	conditions.Busy = !c.Plan.Lasting.Enabled() && !slices.Equal(c.Only, []string{blackbox.ApplicationsWorkload})
 	conditions.Static = false // every real cluster has a directory group
 	return conditions
 }
