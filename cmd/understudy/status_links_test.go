@@ -101,19 +101,24 @@ func viewLinks(t *testing.T, b *browser) {
 	b.sees(`all('#network')[0].scrollWidth <= all('#network')[0].clientWidth`, true)
 }
 
-// The node advertises an address at which nothing listens, and then loses a file.
+// The node advertises an address at which nothing answers, and then loses a file.
 func TestMappedPortAndDeletedFile(t *testing.T) {
-	listen, dir := unusedAddress(t), filepath.Join(t.TempDir(), "data")
+	listen, advertised, dir := unusedAddress(t), unusedAddress(t), filepath.Join(t.TempDir(), "data")
 	if code, _, errs := understudy(t, "init", "--data-dir", dir, "--replication-factor", "1"); code != exitOK {
 		t.Fatal(errs)
 	}
 	node, err := server.Start(t.Context(), server.Config{
-		DataDir: dir, Addr: unusedAddress(t), ListenAddr: listen, RedisAddr: "127.0.0.1:0", Logger: slog.New(slog.DiscardHandler),
+		DataDir: dir, Addr: advertised, ListenAddr: listen, RedisAddr: "127.0.0.1:0", Logger: slog.New(slog.DiscardHandler),
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer node.Shutdown(t.Context())
+	silent, err := net.Listen("tcp", advertised)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer silent.Close()
 	check := func(want int, text string) {
 		t.Helper()
 		eventuallyNil(t, func() error {
@@ -123,7 +128,7 @@ func TestMappedPortAndDeletedFile(t *testing.T) {
 			return nil
 		})
 	}
-	check(exitOK, "1:leader@")
+	check(exitOK, advertised)
 	if err := os.Remove(filepath.Join(dir, "identity")); err != nil {
 		t.Fatal(err)
 	}
