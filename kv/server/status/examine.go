@@ -194,7 +194,7 @@ func (v View) reportedLeader(p int) ring.NodeID {
 
 // lacksLeader reports whether the group p is known to have no leader. That is unknown if no replica can be reached.
 func (v View) lacksLeader(p int) bool {
-	if v.reportedLeader(p) != 0 {
+	if v.reportedLeader(p) != 0 || len(v.Answers) == 0 {
 		return false
 	}
 	answers := func(id ring.NodeID) bool { return v.Answers[id].Recovered }

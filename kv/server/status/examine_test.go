@@ -155,6 +155,7 @@ func TestExamine(t *testing.T) {
 			name: "mapped port", script: func(s *scene) { s.silent = s.ID != 2 },
 			warnings: []string{"nodes 1,3 are running, but their advertised addresses are unreachable from here (10.0.0.1:7100, 10.0.0.3:7100)"},
 		},
+		{name: "no answers", script: func(s *scene) { s.silent = true }, warnings: []string{"no node answers"}},
 		{
 			name: "majority just killed", script: func(s *scene) {
 				s.silent = s.ID != 2
