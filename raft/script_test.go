@@ -124,6 +124,8 @@ type scriptRun struct {
 	mute    bool
 	closing bool  // Input.Closing
 	reached Marks // by all, seen or not
+
+	snapshotBytes int // the length of each captured state
 }
 
 func (s *scriptRun) say(format string, args ...any) {
@@ -291,6 +293,9 @@ func (s *scriptRun) group(a args) {
 	a.set("uncommitted", &s.config.UncommittedBytes)
 	a.set("lagging", &s.config.LaggingBytes)
 	a.set("trailing", &s.config.TrailingBytes)
+	a.set("catch-up", &s.config.CatchUpBytes)
+	a.set("small-lane", &s.config.SmallLaneBytes)
+	a.set("snapshot-bytes", &s.snapshotBytes)
 	for id := range ID(a.get("voters")) {
 		s.config.Voters = append(s.config.Voters, id+1)
 	}
@@ -462,7 +467,9 @@ func (s *scriptRun) mark(a args) {
 	s.say("%d captures %v", a.id(0), s.marks[a.id(0)])
 }
 
-func (s *scriptRun) marked(a args) { s.step(a.id(0), Input{Captured: s.marks[a.id(0)]}) }
+func (s *scriptRun) marked(a args) {
+	s.step(a.id(0), Input{Captured: s.marks[a.id(0)], CapturedBytes: s.snapshotBytes})
+}
 
 // snapshot is the one at i, where [entries] puts an entry of that term.
 func (s *scriptRun) snapshot(i Index, term Term) Snapshot {

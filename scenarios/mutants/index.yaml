@@ -18,8 +18,8 @@
   checks: [data-is-sent-once, links-are-used, slow-links-cause-no-errors]
 - id: LK02
   bug: a leader drops the entries that a follower is still receiving
-  scenarios: [thin-links]
-  checks: [data-is-sent-once, links-are-used]
+  package: raft
+  checks: [TestScripts]
 - id: LK03
   bug: a leader sends no notices while entries cross a slow link
   scenarios: [thin-links]
