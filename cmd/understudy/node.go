@@ -280,10 +280,8 @@ type memberStatus struct {
 	Incoming  int    `json:"incoming"`
 	Outgoing  int    `json:"outgoing"`
 	Directory string `json:"directory,omitempty"` // leader or replica
-	// SentinelMaster says that Sentinel clients are sent to the node. Avoided and SlowDisk are its marks in the map.
-	SentinelMaster bool `json:"sentinelMaster"`
-	Avoided        bool `json:"avoided"`
-	SlowDisk       bool `json:"slowDisk"`
+	// SentinelMaster says that Sentinel clients are sent to the node.
+	SentinelMaster bool `json:"sentinelMaster,omitempty"`
 }
 
 func newMembership(v clusterView, b backlog) membership {
@@ -297,7 +295,7 @@ func (v clusterView) members() []memberStatus {
 	list, byID := make([]memberStatus, len(v.Members)), map[ring.NodeID]*memberStatus{}
 	for i, m := range v.Members {
 		list[i].Node, byID[m.ID] = v.Node(m), &list[i]
-		list[i].SentinelMaster, list[i].Avoided, list[i].SlowDisk = m.ID == v.SentinelMaster && m.Standalone != "", m.Avoided, m.SlowDisk
+		list[i].SentinelMaster = m.ID == v.SentinelMaster && m.Standalone != ""
 	}
 	for p, owners := range v.Owners {
 		if v.Spare(p) {
