@@ -256,6 +256,7 @@ func (a *Actor) endUpload(c *Call) {
 	c.upload = nil
 	for _, piece := range u.open {
 		piece.Done = nil
+		piece.moveTo(routing) // an answered piece would restart the timeout of c, which may be ending
 		a.finish(piece, nil)
 	}
 	c.partition.acknowledge(u.header(u.pieces()+2, u.pieces()+1))

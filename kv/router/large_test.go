@@ -67,6 +67,22 @@ func TestUnfinishedUploadHasNoEffectAndIsFreed(t *testing.T) {
 	s.holdsNothing()
 }
 
+func TestAbandonedUploadLeavesNoTimer(t *testing.T) {
+	s, m := newHarnessWithoutMap(t, ActorConfig{Once: true}), testMap()
+	m.Level = kv.LargeLevel
+	s.deliver(1, m)
+	c := s.submit(longPut(8 << 20))[0]
+	if c.partition.queues[throttled].count == 0 || len(s.requests()) == 0 {
+		t.Fatal("the upload needs one piece in flight, and one that waits for the window")
+	}
+	s.pass(c.actor.config.Silence * 3 / 4)
+	s.deliver(self.Node, Cancel{Call: c})
+	s.pass(time.Minute) // the timer of a finished call would panic
+	if codeOf(t, c) != Unavailable {
+		t.Errorf("the call ends with %v", c.Err)
+	}
+}
+
 // applyUntil applies requests until one begins with an operation of some kind, and returns that request.
 func (s *harness) applyUntil(kind kv.Kind) sentRequest {
 	s.Helper()
