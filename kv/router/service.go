@@ -23,6 +23,13 @@ type Service struct {
 	// OutOfService says that the node has been cut off or paused for so long that its clients should use another node, or
 	// may have left already. Calls with [Call.Block] or [Call.NeedsService] fail with [ErrOutOfService] meanwhile.
 	OutOfService bool
+	// Troubled says that the node was recently cut off or paused, for long enough that others may have taken over its roles.
+	Troubled bool
+}
+
+func (s Service) equal(other Service) bool {
+	sameState := s.CutOff == other.CutOff && s.OutOfService == other.OutOfService && s.Troubled == other.Troubled
+	return sameState && slices.Equal(s.Unreachable, other.Unreachable)
 }
 
 // WatchService asks an [Actor] with an [ActorConfig.Home] to keep track of its [Service]. Until then, the node always
@@ -41,6 +48,8 @@ const (
 	// wakeTime is how long a node stays out of service after such a pause. It reads and rejects what its clients have sent
 	// during the pause.
 	wakeTime = time.Second
+	// minStall is the shortest pause that other nodes may notice, and troubleTime is how long a node stays troubled.
+	minStall, troubleTime = 800 * time.Millisecond, 10 * time.Second
 	// serviceInterval is the time between two checks.
 	serviceInterval = 250 * time.Millisecond
 )
@@ -53,6 +62,7 @@ type serviceState struct {
 	cutTime     time.Duration
 	outages     int // how often cuts have ended the service since cutTime was last zero
 	wakingUntil time.Duration
+	calmAt      time.Duration // when it is no longer troubled
 	timer       timer
 }
 
@@ -97,7 +107,11 @@ func (a *Actor) checkService(unreachable []actors.NodeID) {
 	}
 	// A node returns as soon as its links work. If they fail again at once, it waits until they have proved stable.
 	next.OutOfService = atLimit || s.outages > 1 || a.now < s.wakingUntil
-	if next.CutOff == s.CutOff && next.OutOfService == s.OutOfService && slices.Equal(unreachable, s.Unreachable) {
+	if next.CutOff || elapsed >= minStall {
+		s.calmAt = a.now + troubleTime
+	}
+	next.Troubled = a.now < s.calmAt
+	if next.equal(s.Service) {
 		return
 	}
 	s.Service = next

@@ -22,7 +22,7 @@ import (
 
 const (
 	switchChannel = "+switch-master"
-	// watchInterval is how often the master is checked for the subscribers of switchChannel.
+	// watchInterval is how often a node with standalone clients checks the master.
 	watchInterval = 100 * time.Millisecond
 	// switchTimeout is how long a client waits for the directory group. Libraries give Sentinels little time.
 	switchTimeout = 200 * time.Millisecond
@@ -294,24 +294,6 @@ func (s *sentinel) adopt(m ring.Map) ring.Member {
 	}
 	s.epoch, s.members, s.master = m.Epoch, m.Members, next
 	return next
-}
-
-// startWatching makes the node notice a failed master although no client asks, until the server stops.
-func (s *sentinel) startWatching(running *sync.WaitGroup) {
-	s.watching.Do(func() { running.Go(s.watch) })
-}
-
-func (s *sentinel) watch() {
-	for {
-		if s.adopt(s.config.Store.Map().Map).ID != 0 {
-			s.resolve()
-		}
-		select {
-		case <-s.life.Done():
-			return
-		case <-time.After(watchInterval):
-		}
-	}
 }
 
 // resign names another master if this node is the master. It is called before the node closes its ports.

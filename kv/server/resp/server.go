@@ -256,7 +256,8 @@ type Server struct {
 	lastID atomic.Uint64 // the last connection ID
 
 	pause         atomic.Pointer[clientPause] // or nil
-	outOfService  atomic.Bool
+	outOfService  atomic.Bool                 // this and the next are fields of [router.Service]
+	troubled      atomic.Bool
 	sendingBackup atomic.Bool
 	blocked       atomic.Int64 // connections that wait for an element
 	accepted      counter
@@ -402,6 +403,9 @@ func (s *Server) accept(socket net.Conn, port portKind) {
 		s.conns[c] = struct{}{}
 		s.running.Add(1)
 		s.accepted.Add(1)
+		if port == standalonePort {
+			s.sentinel.watching.Do(func() { s.running.Go(s.watchMaster) })
+		}
 		go c.serve()
 		s.mu.Unlock()
 		return

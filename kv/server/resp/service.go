@@ -14,6 +14,7 @@ import (
 // serviceChanged is called by the store, and must not block.
 func (s *Server) serviceChanged(next router.Service) {
 	s.sentinel.setService(next)
+	s.troubled.Store(next.Troubled)
 	if s.outOfService.Swap(next.OutOfService) == next.OutOfService {
 		return
 	}
@@ -28,10 +29,14 @@ func (s *Server) serviceChanged(next router.Service) {
 		}
 		s.config.Log.Warn("this node is out of service: it disconnects standalone clients and blocked clients",
 			"reason", reason, "unreachable", next.Unreachable)
-		for _, c := range s.findClients(func(c *conn) bool { return c.port == standalonePort }) {
+		for _, c := range s.standaloneClients() {
 			c.shutdown()
 		}
 	}()
+}
+
+func (s *Server) standaloneClients() []*conn {
+	return s.findClients(func(c *conn) bool { return c.port == standalonePort })
 }
 
 // OutOfService reports whether the server turns away standalone clients: see [router.Service].

@@ -213,3 +213,19 @@ func TestSimulatedSubscribersSurviveOneCutLink(t *testing.T) {
 		}
 	})
 }
+
+func TestSimulatedFormerMasterDismissesItsClients(t *testing.T) {
+	for _, kind := range []plan.FaultKind{plan.Lead, plan.Avoid} {
+		t.Run(string(kind), func(t *testing.T) {
+			runThreeNodes(t, func(t *testing.T, c *simtest.Cluster, master, second, _ int) {
+				atMaster, elsewhere := dialProbe(t, c, c.StandaloneAddresses()[master-1]), dialProbe(t, c, c.StandaloneAddresses()[second-1])
+				time.Sleep(time.Second)
+				target := map[plan.FaultKind]int{plan.Lead: second, plan.Avoid: master}[kind]
+				c.Strike(plan.Strike{Kind: kind, Target: plan.On(target), For: time.Minute})
+				atMaster.expect(5*time.Second, closed)
+				elsewhere.expect(time.Second, waiting)
+				dialProbe(t, c, c.StandaloneAddresses()[master-1]).expect(5*time.Second, waiting)
+			})
+		})
+	}
+}

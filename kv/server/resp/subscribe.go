@@ -176,9 +176,6 @@ func (c *conn) join(kind pubsub.Kind, names []string, confirmations []byte) (pro
 	if err != nil {
 		return c.hubProblem(err)
 	}
-	if c.port == standalonePort && slices.ContainsFunc(names, func(name string) bool { return redis.Match([]byte(name), switchChannel) }) {
-		c.server.sentinel.startWatching(&c.server.running)
-	}
 	return ""
 }
 

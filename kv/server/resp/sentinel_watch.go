@@ -1,0 +1,48 @@
+package resp
+
+import "time"
+
+// leaveTime is how long the clients of a former master have to obey switchChannel.
+const leaveTime = time.Second
+
+// watchMaster announces a new master and replaces a failed one although no client asks, until the server stops.
+//
+// If this node has handed over the role because of an operator or its slow disk, it also disconnects its standalone
+// clients, as a Sentinel does. Libraries that ignore switchChannel would otherwise stay for ever. After a failover it keeps
+// them, because the fault is over, and was too short to take the node out of service.
+func (s *Server) watchMaster() {
+	wasMaster := false
+	for s.sentinel.sleep(watchInterval) {
+		if s.sentinel.adopt(s.config.Store.Map().Map).ID == 0 {
+			continue
+		}
+		v := s.sentinel.resolve()
+		self, _ := v.Member(s.config.Self)
+		isMaster := v.master.ID == self.ID
+		if wasMaster && !isMaster {
+			clients := s.standaloneClients()
+			s.running.Go(func() { s.dismiss(clients, self.LeadsLast()) })
+		}
+		wasMaster = isMaster
+	}
+}
+
+// dismiss ends the connections of a former master, after their clients have had time to leave.
+func (s *Server) dismiss(clients []*conn, leadsLast bool) {
+	if !s.sentinel.sleep(leaveTime) || (s.troubled.Load() && !leadsLast) {
+		return
+	}
+	for _, c := range clients {
+		c.shutdown()
+	}
+}
+
+// sleep reports false if the server stops first.
+func (s *sentinel) sleep(d time.Duration) bool {
+	select {
+	case <-s.life.Done():
+		return false
+	case <-time.After(d):
+		return true
+	}
+}
