@@ -38,7 +38,7 @@ func (r *run) writeBurst(chance *sim.Stream) {
 }
 
 // outlastedBurst checks that a burst beyond the memory of the feeds closes no subscriber of another channel, even if that
-// is a channel of notifications.
+// is a channel of notifications. It must precede other drills with watchers, whose nodes still ask for notifications.
 func (d *drill) outlastedBurst() {
 	if d.plan.Limits.Feed == 0 || 4*d.plan.Limits.Feed > largestBurst || len(d.followers()) < 2 {
 		return

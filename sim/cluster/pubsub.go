@@ -349,7 +349,7 @@ func (r *run) checkPushDrills() {
 		steps = append(steps, step{"invalidations", (*drill).invalidations})
 	}
 	if r.pushes.notifying {
-		steps = append(steps, step{"announced expiry", (*drill).announcedExpiry}, step{"outlasted burst", (*drill).outlastedBurst})
+		steps = append(steps, step{"outlasted burst", (*drill).outlastedBurst}, step{"announced expiry", (*drill).announcedExpiry})
 	}
 	if steps != nil {
 		r.world.RunUntil(r.over, settlePushes)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/sim/check"
 )
 
 const (
@@ -14,6 +15,10 @@ const (
 	risingPause = 20 * time.Millisecond
 	// risingWindow is how many batches may be unanswered.
 	risingWindow = 3
+	// shortRisingTTL is in milliseconds.
+	shortRisingTTL = 300
+	// longestChase is for how long a change may keep moving keys after healing. It needs a few seconds to speed up.
+	longestChase = 15 * time.Second
 )
 
 // startRisingWriter writes new keys with a TTL, in one or several rising series. A change of the partition count has to
@@ -24,6 +29,10 @@ func (r *run) startRisingWriter() {
 	}
 	chance := r.world.Stream("rising keys")
 	batch, series := 1+chance.IntN(1+int(r.plan.Work.Rising*risingBatch)), 1+chance.IntN(3)
+	ttl := int64(shortRisingTTL)
+	if chance.Chance(0.5) { // a large backlog makes the change hold writers back, but is slow to check
+		ttl = longestWatchedTTL
+	}
 	written := 0
 	// Each slot is busy until its batch is answered, or until a crash of its client must have lost the batch.
 	var busyUntil [risingWindow]time.Duration
@@ -38,16 +47,26 @@ func (r *run) startRisingWriter() {
 		for i := range calls {
 			written++
 			key := fmt.Appendf(nil, "rising-%d-%08d", written%series, written)
-			op := kv.Op{Kind: kv.PutExpiring, Key: key, Value: []byte("x"), TTL: longestWatchedTTL}
+			op := kv.Op{Kind: kv.PutExpiring, Key: key, Value: []byte("x"), TTL: ttl}
 			calls[i] = &router.Call{Ops: []kv.Op{op}, Timeout: usualTimeout, Done: done}
 		}
 		r.pushes.expiring++
 		busyUntil[slot] = r.world.Now() + 2*usualTimeout
 		r.submitAnywhere(chance, calls...)
 	}
+	var chased time.Duration // the turns after healing in which a range has moved
+	var layout uint64
 	var turn func()
 	turn = func() {
 		if r.world.Now() >= r.plan.Duration && !r.newestMap().Resizing() {
+			return
+		}
+		if r.world.Now() >= r.plan.Duration && r.layout().Number != layout {
+			chased += risingPause
+		}
+		layout = r.layout().Number
+		if chased > longestChase {
+			r.failf(check.ResizesEnd, "the change has moved keys for %v after healing, and has not overtaken the writer at %v", longestChase, r.layout())
 			return
 		}
 		for slot, until := range busyUntil {

@@ -241,7 +241,7 @@ func (r *round) distribute(m move) (imports [][]byte, err error) {
 		imports[p] = field.MakeLong(exported / m.count)
 	}
 	grown := r.scale.Bytes(moveBytes) << r.mover.pace.growth
-	budget := min(grown, r.scale.Bytes(maxMoveBytes))
+	budget := min(grown, maxMoveBytes)
 	perKey := r.scale.Bytes(keyBytes) * budget / grown
 	for _, s := range r.used {
 		bytes += max(len(s.results[1].Value), perKey*int(s.results[1].Number))

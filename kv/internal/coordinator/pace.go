@@ -7,7 +7,8 @@ import "time"
 // If that is not enough, each round also locks all keys that have yet to move, which slows their writers down.
 
 const (
-	// moveBytes is about how much one round moves, and maxMoveBytes is how much it moves at most when it has to gain.
+	// moveBytes is about how much one round moves, and maxMoveBytes is how much it moves at most when it has to gain. The latter
+	// keeps steps below the limits on commands, so simulations do not scale it.
 	moveBytes, maxMoveBytes = 2 << 20, 32 << 20
 	// keyBytes is the least that a key counts on average, because a round of many small keys is slow.
 	keyBytes = 1536
