@@ -2152,7 +2152,7 @@
   checks: [availability]
 - id: AV04
   bug: a client that cannot reach the leader never asks a follower to relay
-  scenarios: [lasting-faults]
+  scenarios: [healthy-cores]
   checks: [availability]
 - id: AV05
   bug: a read at a silent follower is repeated there instead of going to the leader
