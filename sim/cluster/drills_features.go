@@ -8,6 +8,7 @@ import (
 
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/sim/check"
 )
 
@@ -233,7 +234,7 @@ func (r *run) checkWaitersInOrder() {
 	g, consensus := groupAt(r.locate([]byte(l.key))), r.monitor.consensus
 	defer l.dismiss()
 	r.waitQuiet("before clients block")
-	term := consensus.NewestTerm(g)
+	term, probes := consensus.NewestTerm(g), r.countDiskProbes(raft.GroupID(g))
 	fail := func(rule, format string, args ...any) {
 		if consensus.NewestTerm(g) == term && !r.over() {
 			r.failf(rule, "%v: %s", g, fmt.Sprintf(format, args...))
@@ -245,7 +246,7 @@ func (r *run) checkWaitersInOrder() {
 	r.waitForAnswers() // a first try whose answer is late costs an entry, also after its waiter was parked
 	entries := consensus.Committed(g)
 	r.world.RunUntil(r.over, idleTime)
-	if added := consensus.Committed(g) - entries; added > 0 {
+	if added := int(consensus.Committed(g)-entries) - *probes; added > 0 {
 		fail(check.WaitingIsFree, "%d entries were committed during %v in which clients were only waiting", added, idleTime)
 	}
 	for i := range 2 * lineLength {

@@ -1,13 +1,19 @@
 package cluster
 
 import (
+	"bytes"
 	"fmt"
 	"slices"
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/controller"
 	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/raft"
+	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/ring"
+	"github.com/understudy-kv/understudy/sim"
 	"github.com/understudy-kv/understudy/sim/check"
 	"github.com/understudy-kv/understudy/sim/plan"
 )
@@ -42,6 +48,19 @@ func (r *run) avoid(s *plan.Strike, n actors.NodeID) func() {
 type diskReport struct {
 	at     time.Duration
 	stalls int
+}
+
+// countDiskProbes counts from now on the entries with which the controller measures the disks of a group. It may still suspect
+// a disk after healing, because an idle node reports its last latency.
+func (r *run) countDiskProbes(g raft.GroupID) *int {
+	count, probe := new(int), kv.RaiseCommand(kv.FirstLevel)
+	r.world.Observe(sim.KindsOf(sim.Sent), func(e *sim.Event) {
+		q, isRequest := e.Message.(message.Request)
+		if isRequest && e.From.Name == controller.Name && e.To.Name == message.PeerName(g) && bytes.Equal(q.Body, probe) {
+			*count++
+		}
+	})
+	return count
 }
 
 // findSlowDisk returns an error while a healed server is marked as slow, or may yet be marked for its earlier stalls.
