@@ -3,6 +3,7 @@ package tcp
 import (
 	"crypto/tls"
 	"net"
+	"time"
 
 	"github.com/understudy-kv/understudy/actors"
 )
@@ -19,6 +20,7 @@ func (t *Transport) Discard(id actors.NodeID) {
 	if p == nil {
 		return
 	}
+	p.failedAt.Store(new(time.Now()))
 	for _, l := range p.lanes[small:] {
 		l.queue.dropAll()
 		if k := l.connected(); k != nil {

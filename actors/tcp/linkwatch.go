@@ -65,11 +65,12 @@ func (w *LinkWatch) Fault(id actors.NodeID) error {
 	return nil
 }
 
-// Run tests the links until ctx ends.
+// Run tests the links, and watches their bulk connections for stalls, until ctx ends.
 func (w *LinkWatch) Run(ctx context.Context) {
 	var tests sync.WaitGroup
 	defer tests.Wait()
 	for ; ctx.Err() == nil; sleep(ctx, w.interval/4, nil) {
+		w.transport.checkStalls(w.interval, w.losingLargePackets())
 		for _, l := range w.takeDue() {
 			tests.Go(func() {
 				began := time.Now()
@@ -77,6 +78,16 @@ func (w *LinkWatch) Run(ctx context.Context) {
 			})
 		}
 	}
+}
+
+func (w *LinkWatch) losingLargePackets() map[actors.NodeID]bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	lossy := map[actors.NodeID]bool{}
+	for id, l := range w.links {
+		lossy[id] = l.fault == ErrLargePacketsLost
+	}
+	return lossy
 }
 
 // takeDue forgets the processes that are no longer connected, and returns the links to test now.
@@ -91,10 +102,10 @@ func (w *LinkWatch) takeDue() (due []*watchedLink) {
 	interval := max(w.interval, time.Duration(len(ids))*w.interval/testsPerInterval)
 	for i, id := range ids {
 		l, process := w.links[id], t.latest(id)
+		if process.Node == 0 && l != nil && l.fault == ErrLargePacketsLost {
+			process = l.process // that fault breaks the connections, and only a test can show its end
+		}
 		if process.Node == 0 {
-			if l != nil && l.fault == ErrLargePacketsLost { // that fault breaks the connections again and again
-				links[id] = l
-			}
 			continue
 		}
 		if l == nil || l.process != process {

@@ -17,6 +17,10 @@ type peer struct {
 	id     actors.NodeID
 	lanes  [classes]*lane     // none for probes
 	forget context.CancelFunc // ends the lanes
+
+	stall    stall
+	failedAt atomic.Pointer[time.Time] // when it was last muted, or its messages were discarded
+	muted    atomic.Bool               // nothing is queued on the small lane: see stall.go
 }
 
 // A lane is a queue and the goroutine that keeps a connection for it, so that a

@@ -289,7 +289,7 @@ func (t *Transport) route(to actors.NodeID, c class) *queue {
 		return t.connections.route(to, c)
 	}
 	p := t.peers[to]
-	if p == nil {
+	if p == nil || (c == small && p.muted.Load()) {
 		return nil
 	}
 	if t.sharesConnection(to, c) {

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/understudy-kv/understudy/cmd/internal/bench"
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox"
 )
 
@@ -76,6 +77,14 @@ var outages = []outage{
 			c.drop(other, "meta length > 1400 ip saddr "+master.ip())
 			c.drop(master, "meta length > 1400 ip saddr "+other.ip())
 		}
+		return fault(blackbox.Impaired, master)
+	}},
+	{name: "long-write-stuck", inject: func(c *cluster, master host, others []host) []blackbox.Fault {
+		for _, other := range others {
+			c.drop(other, "meta length > 1400 ip saddr "+master.ip())
+		}
+		writer := c.connect(master)
+		go writer.Do(bench.AppendCommand(nil, []byte("SET"), []byte("long"), make([]byte, 200_000)), 1) // it may fail
 		return fault(blackbox.Impaired, master)
 	}},
 	{
