@@ -2043,6 +2043,14 @@
   bug: a node whose links keep failing returns to service each time
   package: kv/router
   checks: [TestNodeThatFailsAgainWaitsForStableLinks]
+- id: OS07
+  bug: a master that has handed over its role keeps its clients
+  package: kv/server/resp
+  checks: [TestSimulatedFormerMasterDismissesItsClients]
+- id: OS08
+  bug: heartbeats keep crossing a link whose bulk connection has stalled
+  package: actors/tcp
+  checks: [TestStalledBulkLaneMutesTheSmallLane]
 
 # Linearizable reads at followers
 - id: FR01
