@@ -45,6 +45,14 @@ func isolateMaster(c *cluster, master host, others []host) []blackbox.Fault {
 	return fault(blackbox.CutOff, master)
 }
 
+// losePackets describes no fault, because the applications must notice nothing.
+func losePackets(c *cluster, _ host, _ []host) []blackbox.Fault {
+	for _, h := range append([]host{clientHost}, c.hosts...) {
+		c.drop(h, "numgen random mod 100 == 0")
+	}
+	return nil
+}
+
 var outages = []outage{
 	{name: "isolated-master", inject: isolateMaster},
 	{name: "isolated-master-of-five", flags: "--partitions 16", inject: isolateMaster},
@@ -108,12 +116,8 @@ var outages = []outage{
 		c.delay(others[0], 100*time.Millisecond)
 		return fault(blackbox.Impaired, others[0])
 	}},
-	{name: "packet-loss", harmless: true, inject: func(c *cluster, _ host, _ []host) []blackbox.Fault {
-		for _, h := range append([]host{clientHost}, c.hosts...) {
-			c.drop(h, "numgen random mod 100 == 0")
-		}
-		return nil // the applications must notice nothing
-	}},
+	{name: "packet-loss", harmless: true, inject: losePackets},
+	{name: "packet-loss-of-five", flags: "--partitions 16", harmless: true, inject: losePackets},
 }
 
 // TestApplications runs the clients of package blackbox and a client behind HAProxy through each outage.
