@@ -85,9 +85,11 @@ type Conditions struct {
 	KeyOrder bool
 	// Calm is set if nothing fails or stalls. Only a simulation can guarantee that.
 	Calm bool
+	// SlowStart is set if the cluster may take seconds to serve its first commands, even if it is calm.
+	SlowStart bool
 	// ShortTimeout is set if nodes give up on a command so soon that a lost packet can cause an error.
 	ShortTimeout bool
-	// Busy is set if the clients may saturate the machine, so that commands take seconds without any fault.
+	// Busy is set if commands may take seconds without any fault, for example because the clients saturate the machine.
 	Busy bool
 	// LargeBytes is the size from which a command is sent to its partition in pieces.
 	LargeBytes int

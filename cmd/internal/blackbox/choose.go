@@ -94,6 +94,7 @@ func ConditionsOf(p plan.Plan) Conditions {
 		VolumeBytes: p.Volume(),
 		WrongClocks: len(p.Clocks) > 0 || slices.ContainsFunc(p.Strikes, changesClock),
 		OldLevel:    slices.ContainsFunc(p.Strikes, func(s plan.Strike) bool { return s.Kind == plan.RollBack }),
+		SlowStart:   p.Disk.Open > 0,
 		Static:      !p.Elastic.Enabled(),
 		LargeBytes:  2 * cmp.Or(p.Limits.Message, productionPieceBytes),
 	}

@@ -294,6 +294,7 @@ func (q *queues) checkAll(c *client) {
 			return
 		}
 		s.healedAt, s.wrongClocks, s.calm = c.healedAt, c.Conditions.WrongClocks, c.Conditions.Calm
+		s.slowStart = c.Conditions.SlowStart
 		s.refusals, s.waiterMoves = refusals, s.readWaiterMoves(c)
 		c.fail(s.check()...)
 	}

@@ -28,6 +28,7 @@ type queueHistory struct {
 	crowded     bool
 	wrongClocks bool
 	calm        bool
+	slowStart   bool
 	refusals    map[string][]Period        // see [Config.Refusals]
 	waiterMoves map[string][]time.Duration // by the key that they waited for
 	healedAt    time.Duration

@@ -67,7 +67,8 @@ func (c *queueCheck) silentTakers(push *queuePush) (pops []*queuePop) {
 	moved := slices.Contains(c.moved, push.element)
 	for _, pop := range c.pops {
 		isSilent := pop.outcome == Unknown && pop.moves == moved && slices.Contains(pop.keys, push.key)
-		if isSilent && !c.releasedInTime(pop) && !(c.calm && push.began > pop.ended+calmAfterlife) && !c.wasGoneBefore(push, pop) {
+		hasEnded := c.calm && !c.slowStart && push.began > pop.ended+calmAfterlife
+		if isSilent && !c.releasedInTime(pop) && !hasEnded && !c.wasGoneBefore(push, pop) {
 			pops = append(pops, pop)
 		}
 	}

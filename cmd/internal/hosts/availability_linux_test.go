@@ -142,7 +142,7 @@ func (o outage) run(n *network) {
 	began, healed := time.Now(), make(chan struct{})
 	clients.Go(func() {
 		report = blackbox.Run(t.Context(), blackbox.Config{
-			Cluster: c, Seed: *seed, Workloads: []string{blackbox.ApplicationsWorkload, "appends", "pubsub", "queues"},
+			Cluster: c, Seed: *seed, Workloads: []string{blackbox.ApplicationsWorkload, "appends", "events", "pubsub", "queues"},
 			Duration: calmTime + faultTime + afterTime, Healed: healed, Pause: 200 * time.Millisecond,
 			Conditions: blackbox.Conditions{LargeBytes: 4 << 20},
 			Faults:     func() blackbox.Faults { return blackbox.Faults{Tolerated: 1, List: faults} },

@@ -88,6 +88,9 @@ func runClients(t *testing.T, c *simtest.Cluster, p plan.Plan) {
 		},
 	}
 	config.Conditions.Calm = isCalm(p)
+	// Unlike TCP, the simulated network leaves a lost message to its sender, which may wait a second. Pipelines, and the
+	// replies that are held for a feed, add up several such waits.
+	config.Conditions.Busy = p.Network.Loss > 0
 	settings := tuner{}.Settings(p)
 	config.Conditions.KeyOrder, config.Conditions.PartBytes = settings.KeyOrder, settings.LongValueBytes
 	config.Conditions.LargeBytes, config.Conditions.ShortTimeout = c.LargeBytes(), settings.Timeout > 0
