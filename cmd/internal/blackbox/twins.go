@@ -197,6 +197,9 @@ func (t *twins) drawCommands(fills int) (commands []twinCommand) {
 		if slices.Contains(widened, row.Name) && row.accepts(c.words) && g.OneIn(400) {
 			c.words = append(c.words, slices.Repeat(c.words[1:], (1+g.IntN(2))*wideKeys/(len(c.words)-1))...)
 		}
+		if row.Name == "msetex" && slices.Contains(c.words, "junk") {
+			continue // it may create a key of that name, which all families would share
+		}
 		comparesTTLs := strings.HasSuffix(row.Name, "expire") && (c.has("GT") || c.has("LT"))
 		if dependsOnTiming := drawn.Expires || comparesTTLs; !dependsOnTiming && !(onlyReads && row.is("write")) {
 			commands = append(commands, c)
