@@ -119,6 +119,7 @@ func (a *applications) awaitEnd(w *workload) {
 	}
 	a.over, a.end = true, w.now()
 	a.shortTimeout, a.busy = w.Conditions.ShortTimeout, w.Conditions.Busy
+	a.static = w.Conditions.Static
 }
 
 func (a *applications) continues(c *client) bool { return !a.over && !c.canceled() }

@@ -38,8 +38,8 @@ const (
 type serviceHistory struct {
 	faults Faults
 	end    time.Duration
-	// shortTimeout and busy are as in [Conditions].
-	shortTimeout, busy bool
+	// shortTimeout, busy and static are as in [Conditions].
+	shortTimeout, busy, static bool
 
 	tracks  []*serviceTrack
 	breaks  []brokenConnection
@@ -175,6 +175,9 @@ func (h *serviceHistory) checkMasters() (violations []check.Violation) {
 			continue
 		}
 		before, whole := Period{old.From - serviceTime, old.To}, Period{old.From - serviceTime, next.To}
+		if h.static { // no directory group records the master, so a Sentinel that restarts chooses again
+			before = whole
+		}
 		wereHealthy := len(h.faults.of(old.sentinel, before)) == 0 && h.faults.spare(old.master, whole)
 		if old.From > startTime && wereHealthy && h.faults.keepMajority(whole) {
 			violations = append(violations, violation(MasterKept, next.To,
