@@ -29,7 +29,7 @@ type Directory struct {
 
 	volume       Volume
 	path         string
-	lock         *os.File
+	lock         *directoryLock
 	reserve      *reserve
 	registry     *registry
 	segmentBytes int
@@ -179,9 +179,18 @@ const lockFile = "LOCK"
 // ErrInUse is wrapped by the error for a directory that another process has locked.
 var ErrInUse = errors.New("in use by another process")
 
-// lockDirectory takes the directory for this process, until the file returned is
+// A directoryLock is the open lock file of a directory.
+type directoryLock struct{ *os.File }
+
+// Close releases the lock. Closing the file would not, while a child process that is starting has a copy of its descriptor.
+func (l *directoryLock) Close() error {
+	_ = syscall.Flock(int(l.Fd()), syscall.LOCK_UN) // if it fails, the lock ends with the last descriptor
+	return l.File.Close()
+}
+
+// lockDirectory takes the directory for this process, until the lock is
 // closed or the process ends.
-func lockDirectory(dir string) (*os.File, error) {
+func lockDirectory(dir string) (*directoryLock, error) {
 	path := filepath.Join(dir, lockFile)
 	f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE, fileMode)
 	if err != nil {
@@ -198,7 +207,7 @@ func lockDirectory(dir string) (*os.File, error) {
 	if err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
-	return f, nil
+	return &directoryLock{f}, nil
 }
 
 // CheckUnused returns an error that wraps [ErrInUse] while another process has locked the directory.

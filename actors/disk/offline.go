@@ -26,7 +26,7 @@ type Offline struct {
 
 	volume Volume
 	path   string
-	lock   *os.File
+	lock   *directoryLock
 	label  label
 }
 

@@ -171,7 +171,7 @@ func (s *Store) check(survey bool) error {
 func (d *Directory) testWrite() error {
 	_, err := d.lock.WriteAt(signature(), 0)
 	if err == nil {
-		err = datasync(d.lock)
+		err = datasync(d.lock.File)
 	}
 	if noSpace(err) {
 		return nil
