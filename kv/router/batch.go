@@ -20,7 +20,7 @@ type batch struct {
 	parted   bool          // the command needs [kv.Command.Parts]
 	scripts  attachedTexts
 	observed raft.Stamp    // see [Call.observe]
-	refusal  restartReason // why a store has refused it as a whole, if it is misplaced
+	refusal  restartReason // why a store has refused it as a whole, if it is misplaced or premature
 }
 
 // A batchMember is a call and its part of the operations.

@@ -130,25 +130,6 @@ func (s surveyTimer) expire(ctx actors.Context) {
 	}
 }
 
-// isPremature reports whether c needs a feature level that not all members are known to have. A leader of an older
-// release would log the command and reject it as invalid, and another copy could still run later.
-func (a *Actor) isPremature(c *Call) bool {
-	level := a.maps.current.Level
-	return level < kv.Level && (c.neededLevel() > max(level, kv.FirstLevel) || (c.partition == a.coordinator && level < kv.KeyspaceLevel))
-}
-
-// holdBack keeps a premature call until the next map, which is asked for soon.
-func (a *Actor) holdBack(c *Call) {
-	c.moveTo(awaitingLevel)
-	if a.maps.upgrade.list == nil {
-		a.timers.set(&a.maps.upgrade, upgradeTimer{a}, a.now+a.config.Silence/2)
-	}
-}
-
-type upgradeTimer struct{ actor *Actor }
-
-func (u upgradeTimer) expire(ctx actors.Context) { u.actor.askForMap(ctx) }
-
 // withAdvertisedAddresses applies [ActorConfig.MapForClients].
 func (a *Actor) withAdvertisedAddresses(m ring.Map) ring.Map {
 	if a.config.MapForClients == nil {

@@ -9,6 +9,7 @@ import (
 	"github.com/understudy-kv/understudy/actors/actorstest"
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/wire"
+	"github.com/understudy-kv/understudy/raft/message"
 )
 
 func TestCallsWaitForTheirLevel(t *testing.T) {
@@ -33,4 +34,59 @@ func TestCallsWaitForTheirLevel(t *testing.T) {
 	if q := s.request(); q.Ops[0].Kind != kv.PutExpiring {
 		t.Errorf("sent %v", q.Command)
 	}
+}
+
+// The map has a level before the partitions have it, for as long as one member cannot store the map.
+func TestPrematureCallsDelayNoOtherWrites(t *testing.T) {
+	for _, once := range []bool{true, false} {
+		s := newNewestHarness(t, 1)
+		s.actor.config.Once = once
+		store := kv.New()
+		refusals := 0
+		serve := func() {
+			for requests := s.requests(); len(requests) > 0; requests = s.requests() {
+				for _, q := range requests {
+					if store.Premature(q.Body) {
+						refusals++
+						s.respond(q, refusal(message.Premature))
+					} else {
+						s.apply(q)
+					}
+				}
+			}
+		}
+		early := script("a")
+		early.Timeout = time.Minute
+		sameBatch := streamed(2, "b")
+		sameBatch.Pipelined, sameBatch.Timeout = true, early.Timeout
+		s.submit(early, sameBatch)
+		serve()
+		s.expectCode(0, sameBatch)
+		for range 2 * window {
+			plain := streamed(3, "c")
+			s.submit(plain)
+			serve()
+			s.expectCode(0, plain)
+		}
+		if done(early) || refusals != 2 {
+			t.Fatalf("after %d refusals, the premature call is done: %v", refusals, done(early))
+		}
+
+		store.Apply(1, kv.RaiseCommand(kv.Level))
+		s.deliver(1, s.actor.maps.current)
+		serve()
+		s.expectCode(0, early)
+		s.holdsNothing()
+	}
+}
+
+func TestPrematureWriteInDoubtIsNotRestartedIfItHasRun(t *testing.T) {
+	s, c := newScriptHarness(t, true)
+	first := s.request()
+	s.respond(s.leaveInDoubt(first), refusal(message.Premature))
+	voided := s.request()
+	s.expectSameSerial(first, voided)
+	s.respond(voided, replyWith(kv.Applied, kv.Result{Code: kv.OK}))
+	s.expectCode(0, c)
+	s.holdsNothing()
 }

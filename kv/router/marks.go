@@ -23,6 +23,7 @@ const (
 	markScriptAttached   = "client/script-attached"
 	markMisplaced        = "client/misplaced"
 	markWaiterMoved      = "client/waiter-moved"
+	markPremature        = "client/partition-below-level"
 )
 
 // Marks returns the marks of a client.
@@ -39,6 +40,7 @@ func Marks() []actors.Mark {
 		{Name: markMisplaced, Meaning: "a call reached a partition from which one of its keys had moved"},
 		{Name: markWaiterMoved, Meaning: "a blocked client followed its keys to other partitions"},
 		{Name: markBlocked, Meaning: "a call was returned because it waited for a lock or for another partition"},
+		{Name: markPremature, Meaning: "a call was returned because its partition lacked a feature level that the map had"},
 		{Name: markResent, Meaning: "a call was resent to a leader that was answering other calls"},
 		{Name: markElsewhere, Meaning: "pending calls were resent to another node that turned out to be the leader"},
 		{Name: markLeaderOutsideMap, Meaning: "a hint named a leader that has no replica according to the cluster map"},

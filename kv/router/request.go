@@ -17,6 +17,7 @@ type request struct {
 	body       []byte        // the encoded command; nil until the first send, except in an upload
 	large      bool          // the body is a [kv.Command.Large]
 	voided     bool          // see [request.void]
+	belowLevel bool          // it was voided because the partition lacks its feature level
 	session    *writeSession // nil until the first send, and for reads and uploads
 	serial     uint64
 	firstStamp raft.Stamp // the newest stamp that the router had seen at the first send

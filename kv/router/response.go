@@ -84,7 +84,9 @@ func (p *partition) handleResponse(ctx actors.Context, from actors.NodeID, c *Ca
 		} else {
 			p.retryBlocked(from, c)
 		}
-	case overloaded, diskFull, premature, handingOver:
+	case premature:
+		p.handlePremature(from, c)
+	case overloaded, diskFull, handingOver:
 		p.handleOverload(ctx, from, c, answer)
 	case notLeader, inDoubt:
 		p.retryElsewhere(from, c, actors.NodeID(r.Leader))
@@ -112,10 +114,6 @@ func (p *partition) handleOverload(ctx actors.Context, from actors.NodeID, c *Ca
 	case overloaded:
 		c.overloads++
 		p.noteOverload()
-	case premature:
-		if c.owner != nil && p.sendWhole(c.owner) {
-			return
-		}
 	}
 	p.retryLater(ctx, from, c)
 }
@@ -164,6 +162,10 @@ func (p *partition) handleReply(ctx actors.Context, from actors.NodeID, c *Call,
 func (p *partition) handleResults(c *Call, r message.Response, results []kv.Result) {
 	a := p.actor
 	neverRan := c.voided && len(results) == 0
+	if neverRan && c.belowLevel {
+		a.restartPremature(c)
+		return
+	}
 	if neverRan && c.batch != nil {
 		a.disband(c.batch)
 		return

@@ -28,6 +28,10 @@ const (
 	sessionExpired
 	// uploadFailed: the pieces must be sent again or differently, and no Join of the old pieces can run.
 	uploadFailed
+	// lacksLevel: the partition lacks the call's feature level. It has refused every copy, or the serial was voided.
+	lacksLevel
+	// batchLacksLevel: that has happened to the call's batch.
+	batchLacksLevel
 	// misplaced: a store has answered [kv.Misplaced], which is the final outcome of the serial. The next two are special cases.
 	misplaced
 	// lacksGroups: the store's layout has partitions that the router's map lacks.
@@ -45,6 +49,8 @@ func (a *Actor) restart(c *Call, why restartReason) {
 	case needsRoom:
 		c.bounced = true
 		c.alone = c.alone || c.blockedBy == 0
+	case batchLacksLevel:
+		c.alone = c.alone || c.blockedBy == 0
 	case lacksScript:
 		a.note(markScriptAttached)
 		c.withScripts = true
@@ -58,7 +64,7 @@ func (a *Actor) restart(c *Call, why restartReason) {
 	switch {
 	case c.blockedBy > 0:
 		c.moveTo(awaitingStream)
-	case why == lacksGroups:
+	case why == lacksGroups || why == lacksLevel:
 		a.holdBack(c)
 	case why == lacksScript || why == spansPartitions || why == misplaced: // it may share a command with the calls behind it
 		a.release(c)

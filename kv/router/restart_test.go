@@ -49,7 +49,6 @@ var responses = map[string]struct {
 	"later release":   {message.Response{Outcome: 200, Leader: 2}, false, false},
 	"overloaded":      {refusal(""), false, true},
 	"locked":          {refusal(message.Blocked), false, true},
-	"premature":       {refusal(message.Premature), false, true},
 	"handing over":    {refusal(message.HandingOver), false, true},
 	"window full":     {replyWith(kv.WindowFull), false, true},
 	"crowded":         {replyWith(kv.Crowded), false, true},

@@ -114,10 +114,7 @@ func (p *partition) retryBlocked(from actors.NodeID, c *Call) {
 	case c.batch == nil && p.wouldEndInDoubt(c):
 		c.moveTo(expiring)
 	case c.batch == nil:
-		c.moveTo(awaitingLock)
-		if p.blockedPause.list == nil {
-			a.timers.set(&p.blockedPause, blockedTimer{p}, a.now+a.config.Silence/4)
-		}
+		p.retryAfterPause(c)
 	case !c.write:
 		a.disband(c.batch)
 	default:
@@ -142,6 +139,15 @@ func (p *partition) wouldEndInDoubt(c *Call) bool {
 	}
 	left := time.Duration(c.deadline.tick)*tick - a.now
 	return c.refusals > 1 && c.failureCode() == Unavailable && left < a.config.Resend*3/4
+}
+
+// retryAfterPause sends a call again after a pause, which delays no other call.
+func (p *partition) retryAfterPause(c *Call) {
+	a := p.actor
+	c.moveTo(awaitingLock)
+	if p.blockedPause.list == nil {
+		a.timers.set(&p.blockedPause, blockedTimer{p}, a.now+a.config.Silence/4)
+	}
 }
 
 type blockedTimer struct{ partition *partition }

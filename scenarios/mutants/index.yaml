@@ -2186,6 +2186,10 @@
   bug: a client waits for a silent leader for longer than it waits before each resend, and so never leaves it
   scenarios: [lasting-faults]
   checks: [availability]
+- id: AV11
+  bug: a write that waits for a feature level keeps its serial, and stops the later writes of its session
+  package: kv/router
+  checks: [TestPrematureCallsDelayNoOtherWrites]
 
 # Health reports
 - id: HE01

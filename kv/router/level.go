@@ -1,0 +1,64 @@
+package router
+
+import (
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/kv"
+)
+
+// A call waits in awaitingLevel while the cluster lacks its feature level. The map gets a new level first, and the
+// partitions get it only when the map is on the disks of all members. That takes as long as any member is down, so a
+// call that waits for the level must not delay other calls.
+
+// isPremature reports whether c needs a feature level that not all members are known to have. A leader of an older
+// release would log the command and reject it as invalid, and another copy could still run later.
+func (a *Actor) isPremature(c *Call) bool {
+	level := a.maps.current.Level
+	return level < kv.Level && (c.neededLevel() > max(level, kv.FirstLevel) || (c.partition == a.coordinator && level < kv.KeyspaceLevel))
+}
+
+// holdBack keeps a premature call until the next map, which is asked for soon.
+func (a *Actor) holdBack(c *Call) {
+	c.moveTo(awaitingLevel)
+	if a.maps.upgrade.list == nil {
+		a.timers.set(&a.maps.upgrade, upgradeTimer{a}, a.now+a.config.Silence/2)
+	}
+}
+
+type upgradeTimer struct{ actor *Actor }
+
+func (u upgradeTimer) expire(ctx actors.Context) { u.actor.askForMap(ctx) }
+
+// handlePremature handles the answer that the partition has yet to reach the feature level of a call. The call gives up
+// its serial before it waits, because an open serial soon stops all later writes of the write session.
+func (p *partition) handlePremature(from actors.NodeID, c *Call) {
+	a := p.actor
+	c.obstacle = premature
+	if c.owner != nil && p.sendWhole(c.owner) {
+		return
+	}
+	if !c.isWith(from) {
+		return
+	}
+	a.note(markPremature)
+	switch {
+	case c.owner != nil || c.upload != nil: // an upload has a write session of its own
+		p.retryAfterPause(c)
+	case c.failureCode() == Unavailable:
+		a.restartPremature(c)
+	default:
+		c.void()
+		c.belowLevel = true
+		p.retry(c)
+	}
+}
+
+// restartPremature restarts a premature call whose request can never run. A batch is split, because some of its members
+// may not need the level.
+func (a *Actor) restartPremature(c *Call) {
+	if b := c.batch; b != nil {
+		b.refusal = batchLacksLevel
+		a.disband(b)
+		return
+	}
+	a.restart(c, lacksLevel)
+}
