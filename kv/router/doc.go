@@ -49,7 +49,7 @@
 //     queues it again.
 //   - A call without a response moves from atLeader to resending after a timeout, or when the leader changes. A timeout
 //     likewise moves it from atReplica to resendingToReplica.
-//   - A piece or the Join of an upload also waits in awaitingLock while its partition lacks the feature level.
+//   - A write that keeps its serial while its partition lacks a feature level also waits in awaitingLock: see level.go.
 //   - A linearizable read that a follower does not answer moves from atReplica to resending: see follower.go.
 //   - A late reply to an earlier copy counts in any stage, as long as the call has that request.
 //   - A series moves from batched to divided if the coordinator has run only its first operations: see series.go.

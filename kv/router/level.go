@@ -29,7 +29,7 @@ type upgradeTimer struct{ actor *Actor }
 func (u upgradeTimer) expire(ctx actors.Context) { u.actor.askForMap(ctx) }
 
 // handlePremature handles the answer that the partition has yet to reach the feature level of a call. The call gives up
-// its serial before it waits, because an open serial soon stops all later writes of the write session.
+// its serial if it can or must, because an open serial eventually stops all later writes of the write session.
 func (p *partition) handlePremature(from actors.NodeID, c *Call) {
 	a := p.actor
 	c.obstacle = premature
@@ -45,6 +45,8 @@ func (p *partition) handlePremature(from actors.NodeID, c *Call) {
 		p.retryAfterPause(c)
 	case c.failureCode() == Unavailable:
 		a.restartPremature(c)
+	case c.batch == nil && !c.session.isHeldUpBy(c.serial, a.config.Scale): // voiding costs an entry of the log
+		p.retryAfterPause(c)
 	default:
 		c.void()
 		c.belowLevel = true

@@ -42,12 +42,10 @@ func TestPrematureCallsDelayNoOtherWrites(t *testing.T) {
 		s := newNewestHarness(t, 1)
 		s.actor.config.Once = once
 		store := kv.New()
-		refusals := 0
 		serve := func() {
 			for requests := s.requests(); len(requests) > 0; requests = s.requests() {
 				for _, q := range requests {
 					if store.Premature(q.Body) {
-						refusals++
 						s.respond(q, refusal(message.Premature))
 					} else {
 						s.apply(q)
@@ -67,26 +65,43 @@ func TestPrematureCallsDelayNoOtherWrites(t *testing.T) {
 			s.submit(plain)
 			serve()
 			s.expectCode(0, plain)
+			s.pass(time.Millisecond)
 		}
-		if done(early) || refusals != 2 {
-			t.Fatalf("after %d refusals, the premature call is done: %v", refusals, done(early))
+		if done(early) {
+			t.Fatalf("the premature call has ended with %v", early.Err)
 		}
 
 		store.Apply(1, kv.RaiseCommand(kv.Level))
 		s.deliver(1, s.actor.maps.current)
+		s.pass(s.actor.config.Silence)
 		serve()
 		s.expectCode(0, early)
 		s.holdsNothing()
 	}
 }
 
-func TestPrematureWriteInDoubtIsNotRestartedIfItHasRun(t *testing.T) {
-	s, c := newScriptHarness(t, true)
+// Only the reply to a voided copy shows whether an earlier copy has run.
+func TestPrematureBatchInDoubtIsNotRestartedIfItHasRun(t *testing.T) {
+	s := newNewestHarness(t, 1)
+	calls := s.submit(streamed(1, "a"), streamed(2, "b"))
 	first := s.request()
 	s.respond(s.leaveInDoubt(first), refusal(message.Premature))
 	voided := s.request()
 	s.expectSameSerial(first, voided)
-	s.respond(voided, replyWith(kv.Applied, kv.Result{Code: kv.OK}))
-	s.expectCode(0, c)
+	ok := kv.Result{Code: kv.OK}
+	s.respond(voided, replyWith(kv.Applied, ok, ok))
+	s.expectCode(0, calls...)
 	s.holdsNothing()
+}
+
+func TestPrematureWriteAddsNothingToAnIdleLog(t *testing.T) {
+	s, _ := newScriptHarness(t, false)
+	for range 10 {
+		q := s.request()
+		if len(q.Ops) == 0 {
+			t.Fatal("the write was voided although no other write waits")
+		}
+		s.respond(q, refusal(message.Premature))
+		s.pass(s.actor.config.Silence / 2)
+	}
 }

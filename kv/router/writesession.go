@@ -121,6 +121,11 @@ func (c *Call) neverRanBefore(expired raft.Stamp) bool {
 // full reports whether the next serial would be too far ahead.
 func (s *writeSession) full(by scale.Percent) bool { return s.last-s.acked >= uint64(by.Count(window)) }
 
+// isHeldUpBy reports whether an open serial has let half of the window fill.
+func (s *writeSession) isHeldUpBy(serial uint64, by scale.Percent) bool {
+	return s.last-serial >= uint64(by.Count(window)/2)
+}
+
 // idle reports whether nothing is outstanding.
 func (s *writeSession) idle() bool { return s.last == s.acked }
 
