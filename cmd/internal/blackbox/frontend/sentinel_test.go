@@ -14,6 +14,9 @@ import (
 
 // A real library is given nothing but the Sentinels, and its master suffers a lasting fault. Within the time that
 // docs/guarantees.md allows, its writes must succeed again. Afterwards none may fail or be slow, also when the node returns.
+//
+// go-redis subscribes to +switch-master at the first Sentinel that answers. If that is the master's own Sentinel, the
+// client hears of no failover, and leaves only because the node closes its connections.
 func TestSimulatedSentinelClientFailsOver(t *testing.T) {
 	if !simtest.Strict { // go-redis holds a mutex while it reconnects to a Sentinel
 		t.Skip("needs the strict build of simtest; run 'make commands'")
@@ -23,23 +26,31 @@ func TestSimulatedSentinelClientFailsOver(t *testing.T) {
 		name    string
 		strike  plan.Strike
 		allowed time.Duration
+		// onlyMaster gives the client only the master's Sentinel, from which it learns the others.
+		onlyMaster bool
 	}{
-		{"crash", plan.Strike{Kind: plan.Crash}, guarantee},
-		{"cut from its peers", plan.Strike{Kind: plan.Isolate}, guarantee},
-		{"silent", plan.Strike{Kind: plan.Isolate, Clients: true}, guarantee + timeout},
-		{"paused", plan.Strike{Kind: plan.Pause}, guarantee + timeout},
+		{"crash", plan.Strike{Kind: plan.Crash}, guarantee, false},
+		{"cut from its peers", plan.Strike{Kind: plan.Isolate}, guarantee, false},
+		{"cut together with its Sentinel", plan.Strike{Kind: plan.Isolate}, guarantee, true},
+		{"silent", plan.Strike{Kind: plan.Isolate, Clients: true}, guarantee + timeout, false},
+		{"paused", plan.Strike{Kind: plan.Pause}, guarantee + timeout, false},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			simtest.Run(t, simtest.Config{Scenario: "testdata/three-nodes.yaml", Seeds: 2}, func(t *testing.T, c *simtest.Cluster) {
+				time.Sleep(5 * time.Second)
+				master, sentinels := findMaster(t, c), c.StandaloneAddresses()
+				if test.onlyMaster {
+					sentinels = sentinels[master-1 : master]
+				}
 				rdb := redis.NewFailoverClient(&redis.FailoverOptions{
-					MasterName: "mymaster", SentinelAddrs: c.StandaloneAddresses(), Dialer: c.Dial,
+					MasterName: "mymaster", SentinelAddrs: sentinels, Dialer: c.Dial,
 					DialTimeout: time.Second, ReadTimeout: timeout, MaxRetries: -1,
 				})
 				defer rdb.Close()
 				w := &setWriter{t: t, rdb: rdb}
 				w.write(5*time.Second, 5*time.Second)
 				strike := test.strike
-				strike.Target, strike.For = plan.On(findMaster(t, c)), lasts
+				strike.Target, strike.For = plan.On(master), lasts
 				c.Strike(strike)
 				w.write(lasts+5*time.Second, test.allowed)
 				present, err := rdb.SMIsMember(t.Context(), "set", w.acknowledged...).Result()
