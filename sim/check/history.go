@@ -173,7 +173,7 @@ func (h *History) Check(limit time.Duration) HistoryResult {
 
 func (h *History) search(check string, clockError, limit time.Duration) HistoryResult {
 	j := HistoryResult{operations: h.operations(clockError), limit: limit}
-	switch porcupine.CheckOperationsTimeout(model, j.operations, limit) {
+	switch decide(j.operations, limit) {
 	case porcupine.Ok:
 		j.Verdict = Pass
 	case porcupine.Unknown:
@@ -188,6 +188,27 @@ func (h *History) search(check string, clockError, limit time.Duration) HistoryR
 		}
 	}
 	return j
+}
+
+// decide searches an order of the operations for at most limit.
+//
+// Porcupine tries the earliest call first. If many unanswered writes never took effect, it tries all their subsets and
+// orders before it leaves them for the end. A slow search therefore starts again without the domains that have an order
+// in which no unanswered call takes effect.
+func decide(operations []porcupine.Operation, limit time.Duration) porcupine.CheckResult {
+	attempt := limit / 10
+	if result := porcupine.CheckOperationsTimeout(model, operations, attempt); result != porcupine.Unknown {
+		return result
+	}
+	domains := byDomain(operations)
+	var open []porcupine.Operation
+	for _, domain := range domains {
+		answered := slices.DeleteFunc(slices.Clone(domain), func(o porcupine.Operation) bool { return !o.Output.(*call).answered() })
+		if porcupine.CheckOperationsTimeout(model, answered, attempt/time.Duration(len(domains))) != porcupine.Ok {
+			open = append(open, domain...)
+		}
+	}
+	return porcupine.CheckOperationsTimeout(model, open, limit-2*attempt)
 }
 
 // An Annotation is a stretch of time to be shown beside a history, such as a fault.

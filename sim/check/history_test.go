@@ -153,6 +153,27 @@ func TestLinearizability(t *testing.T) {
 	}
 }
 
+// The orders of these writes are too many to try. Another key needs its unanswered write.
+func TestManyUnansweredWritesWithoutEffect(t *testing.T) {
+	var lines []line
+	for client := range 20 {
+		lines = append(lines, line{client + 1, 1, 0, overwrite(int64(client), "x"), done, false})
+	}
+	lines = append(lines, line{0, 2, 3, get, absent, false})
+	putOther := kv.Op{Kind: kv.Put, Key: []byte("other"), Value: []byte("a")}
+	getOther := kv.Op{Kind: kv.Get, Key: []byte("other")}
+	lines = append(lines, line{21, 1, 0, putOther, done, false}, line{0, 4, 5, getOther, saw("a"), false})
+	if got := tell(lines).Check(10 * time.Second).Verdict; got != check.Pass {
+		t.Errorf("the verdict is %v", got)
+	}
+
+	// Only a search of all orders could show that none explains this read.
+	lines = append(lines, line{0, 6, 7, get, saw("y"), false})
+	if got := tell(lines).Check(200 * time.Millisecond).Verdict; got == check.Pass {
+		t.Error("a read of a value that nobody wrote has passed")
+	}
+}
+
 func tell(lines []line) *check.History {
 	batches := make([]batch, len(lines))
 	for i, l := range lines {
