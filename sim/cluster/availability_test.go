@@ -95,18 +95,8 @@ func TestStarvedFollowerIsNotHealthy(t *testing.T) {
 		wantAway  bool
 	}{{50_000, true}, {160_000, false}} {
 		t.Run(fmt.Sprint(c.dataBytes), func(t *testing.T) {
-			p := plan.Draw(leaderCrashes, 1)
-			p.Strikes, p.Duration, p.Limits.Volume = nil, time.Millisecond, 300_000
-			p.Absent = []plan.Absence{{Node: 3, Kind: plan.Down}}
-			for !p.Seed.Stream("unequal volumes").Chance(0.5) { // only node 1 has a small volume
-				p.Seed++
-			}
-			r := newRun(p)
-			r.build(nil)
+			r := runWithSmallFollower(c.dataBytes)
 			defer r.world.Close()
-			r.world.RunUntil(r.over, 5*time.Second)
-			r.world.Crash(1)
-			r.insist(check.DiskLimited, 0, kv.Op{Kind: kv.Put, Key: []byte("data"), Value: make([]byte, c.dataBytes)}, kv.OK)
 			r.heal()
 			r.checkServiceWithoutAbsent()
 			if away := len(r.absent) > 0; away != c.wantAway {
@@ -117,5 +107,35 @@ func TestStarvedFollowerIsNotHealthy(t *testing.T) {
 				t.Errorf("%.200v", v)
 			}
 		})
+	}
+}
+
+// runWithSmallFollower returns a run in which node 1 has a small volume, and was down while some data was written. Node 3
+// is planned to stay away.
+func runWithSmallFollower(dataBytes int) *run {
+	p := plan.Draw(leaderCrashes, 1)
+	p.Strikes, p.Duration, p.Limits.Volume = nil, time.Millisecond, 300_000
+	p.Absent = []plan.Absence{{Node: 3, Kind: plan.Down}}
+	for !p.Seed.Stream("unequal volumes").Chance(0.5) { // only node 1 has a small volume
+		p.Seed++
+	}
+	r := newRun(p)
+	r.build(nil)
+	r.world.RunUntil(r.over, 5*time.Second)
+	r.world.Crash(1)
+	r.insist(check.DiskLimited, 0, kv.Op{Kind: kv.Put, Key: []byte("data"), Value: make([]byte, dataBytes)}, kv.OK)
+	return r
+}
+
+// Whatever keeps the core from making progress, the check must not bring an absent server back to help.
+func TestProgressGetsNoHelpFromAbsentServers(t *testing.T) {
+	r := runWithSmallFollower(160_000)
+	defer r.world.Close()
+	r.heal()
+	r.world.Crash(1)
+	r.absent[3] = r.separate(r.plan.Absent[0])
+	r.checkProgress()
+	if len(r.violations) != 1 || r.violations[0].Check != check.Progress || len(r.absent) == 0 {
+		t.Errorf("%d servers are away, and the violations are %.200v", len(r.absent), r.violations)
 	}
 }
