@@ -20,7 +20,7 @@ import (
 
 func newStatus() *cobra.Command {
 	var f clientFlags
-	var asJSON, replicas, links, check bool
+	var report statusReport
 	cmd := &cobra.Command{
 		Use:   "status",
 		Short: "Show the state of the cluster's nodes, partitions and replicas",
@@ -35,29 +35,37 @@ stop a node. To check a single node, use 'understudy ready'.`,
 		Args: exactly(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return f.withObserver(cmd.Context(), cmd.ErrOrStderr(), func(ctx context.Context, c *router.Client) error {
-				s := status.Summarize(status.Examine(ctx, c))
-				print := func() error {
-					if err := printStatus(cmd.OutOrStdout(), s, replicas); err != nil || !links {
-						return err
-					}
-					return printLinks(cmd.OutOrStdout(), s.Links)
-				}
-				if asJSON {
-					print = func() error { return json.NewEncoder(cmd.OutOrStdout()).Encode(s) }
-				}
-				if err := print(); err != nil || !check || s.Sound() {
-					return err
-				}
-				return &exitError{code: exitFailure}
+				return report.run(ctx, cmd.OutOrStdout(), c)
 			})
 		},
 	}
 	f.add(cmd.Flags())
-	cmd.Flags().BoolVar(&asJSON, "json", false, "print the result as JSON")
-	cmd.Flags().BoolVar(&replicas, "replicas", false, "also print one line per replica")
-	cmd.Flags().BoolVar(&links, "links", false, "also print the state and round trip of each link between two nodes")
-	cmd.Flags().BoolVar(&check, "check", false, "exit with code 1 if there is a warning or a node is not up")
+	cmd.Flags().BoolVar(&report.asJSON, "json", false, "print the result as JSON")
+	cmd.Flags().BoolVar(&report.replicas, "replicas", false, "also print one line per replica")
+	cmd.Flags().BoolVar(&report.links, "links", false, "also print the state and round trip of each link between two nodes")
+	cmd.Flags().BoolVar(&report.check, "check", false, "exit with code 1 if there is a warning or a node is not up")
 	return cmd
+}
+
+// A statusReport holds the options of the status subcommand.
+type statusReport struct{ asJSON, replicas, links, check bool }
+
+func (r statusReport) run(ctx context.Context, out io.Writer, nodes status.Nodes) error {
+	s := status.Summarize(status.Examine(ctx, nodes))
+	if err := r.print(out, s); err != nil || !r.check || s.Sound() {
+		return err
+	}
+	return &exitError{code: exitFailure}
+}
+
+func (r statusReport) print(out io.Writer, s status.Cluster) error {
+	if r.asJSON {
+		return json.NewEncoder(out).Encode(s)
+	}
+	if err := printStatus(out, s, r.replicas); err != nil || !r.links {
+		return err
+	}
+	return printLinks(out, s.Links)
 }
 
 // portColumns says which optional ports a table of nodes shows. They are the last columns, so that scripts find the

@@ -33,10 +33,7 @@ func serve(t *testing.T, all admin.Nodes) (url string, s metrics.Sources) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s = metrics.Sources{
-		Version: "v1", Directory: t.TempDir(), Monitor: m, Syncs: metrics.NewSyncDurations(), Commands: metrics.NewTimedStore(nil),
-		Redis: func() resp.Stats { return resp.Stats{Commands: 7} }, Peers: func() tcp.Stats { return tcp.Stats{} },
-	}
+	s = sourcesOf(t, m)
 	server := admin.Config{
 		Monitor: m, Metrics: metrics.Handler(metrics.Metrics(s)), Profiles: http.HandlerFunc(pprof.Index), Log: slog.New(slog.DiscardHandler),
 	}.Serve(l)
@@ -45,6 +42,13 @@ func serve(t *testing.T, all admin.Nodes) (url string, s metrics.Sources) {
 		<-caughtUp
 	}
 	return "http://" + l.Addr().String(), s
+}
+
+func sourcesOf(t *testing.T, m *admin.Monitor) metrics.Sources {
+	return metrics.Sources{
+		Version: "v1", Directory: t.TempDir(), Monitor: m, Syncs: metrics.NewSyncDurations(), Commands: metrics.NewTimedStore(nil),
+		Redis: func() resp.Stats { return resp.Stats{Commands: 7} }, Peers: func() tcp.Stats { return tcp.Stats{} },
+	}
 }
 
 // ask sends a request and returns what is answered.

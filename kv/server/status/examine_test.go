@@ -187,6 +187,11 @@ func TestExamine(t *testing.T) {
 				if notes := strings.Join(s.LinkNotes(), "\n"); !strings.HasPrefix(notes, test.note) || (notes == "") != (test.note == "") {
 					t.Errorf("the notes are %q, want %q", notes, test.note)
 				}
+				for _, id := range MemberIDs(v.Map) {
+					if v.lags(id, 0) && v.Works(id, 0) {
+						t.Errorf("the replica on node %d lags, but counts as working", id)
+					}
+				}
 				unready := slices.DeleteFunc(MemberIDs(v.Map), func(id ring.NodeID) bool { return len(v.HazardsOf(id)) == 0 })
 				if !slices.Equal(unready, test.unready) {
 					t.Errorf("the hazards count against nodes %v, want %v", unready, test.unready)
