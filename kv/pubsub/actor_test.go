@@ -27,6 +27,7 @@ type scriptedCluster struct {
 	applied    [2]raft.Stamp
 	published  [2]raft.Stamp       // of the only message, or zero
 	order      [2]*kv.MessageOrder // of that message
+	burstUntil [2]time.Duration    // until then, each batch has only a notification
 	fence      [2]kv.StepID
 	layout     [2]ring.Layout
 
@@ -72,7 +73,10 @@ func (s *scriptedCluster) Send(to actors.Ref, m actors.Message) {
 	case wire.Follow:
 		p := m.Feed.Partition
 		b := wire.FeedBatch{Feed: m.Feed, ID: m.ID, From: m.Cursor, To: m.Cursor, NotLeader: s.leaderless[p]}
-		if at := s.published[p]; at >= m.Cursor.Stamp {
+		if s.now < s.burstUntil[p] {
+			b.To.Ordinal, b.First = b.To.Ordinal+1, b.From.Stamp
+			b.Events = []kv.Event{{Kind: kv.Published, Notification: true, Name: "__keyspace@0__:k"}}
+		} else if at := s.published[p]; at >= m.Cursor.Stamp {
 			b.To, b.First = wire.CursorAfter(at), at
 			b.Events = []kv.Event{{Kind: kv.Published, Name: "c", Order: s.order[p], Ends: uint64(at)}}
 		}

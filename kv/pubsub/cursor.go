@@ -27,6 +27,8 @@ const (
 	guessAfter = 3500 * time.Millisecond
 	// maxSilence is how long connections are kept without news from a partition that they depend on.
 	maxSilence = 5 * time.Second
+	// maxCatchUp is how long a message waits for a partition whose feed is behind, but advances. Feeds keep no event longer.
+	maxCatchUp = time.Minute
 	// linger is how long a feed is followed after its last use, so that short subscriptions are cheap.
 	linger = 10 * time.Second
 )
@@ -58,7 +60,7 @@ type cursor struct {
 
 	// Of a feed of messages: see order.go.
 	pending      []kv.Event    // the rest of the last batch
-	pendingSince time.Duration // since when its first event has waited
+	pendingSince time.Duration // when it last took a batch or delivered an event
 	selection    uint64        // the [wire.FeedBatch.Selection] of that batch
 	delivered    raft.Stamp    // no message up to this stamp is still to be delivered
 	nextRound    kv.StepID     // and no message of an earlier round
@@ -116,7 +118,7 @@ func (a *Actor) maintain(ctx actors.Context, c *cursor, needed bool) {
 	}
 	if len(c.pending) > 0 {
 		c.heardAt = a.now // the leader has nothing to say before the batch is acknowledged
-		if a.now-c.pendingSince > maxSilence {
+		if a.hasWaitedTooLong(c) {
 			a.giveUpBlocker(ctx, c)
 		}
 	}

@@ -3,6 +3,7 @@ package pubsub
 import (
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/kv"
@@ -121,6 +122,24 @@ func (c *cursor) hasReached(round kv.StepID, rank uint32) bool {
 	return next.Order != nil && next.Order.Round == round && next.Rank >= rank
 }
 
+// hasWaitedTooLong reports whether the next event of c should stop waiting. The earlier message may lie behind a burst
+// of notifications, so the wait continues while the feed that it ultimately depends on advances.
+func (a *Actor) hasWaitedTooLong(c *cursor) bool {
+	if waited := a.now - c.pendingSince; waited <= maxSilence || waited > maxCatchUp {
+		return waited > maxCatchUp
+	}
+	for range a.messages {
+		c = a.blocker(c)
+		if c == nil {
+			break
+		}
+		if len(c.pending) == 0 {
+			return a.now-c.pendingSince > maxSilence
+		}
+	}
+	return true
+}
+
 // giveUpBlocker ends a wait that has lasted too long. It closes the subscribers that would otherwise receive messages
 // out of order.
 func (a *Actor) giveUpBlocker(ctx actors.Context, c *cursor) {
@@ -131,8 +150,8 @@ func (a *Actor) giveUpBlocker(ctx actors.Context, c *cursor) {
 	if blocker == nil {
 		return
 	}
-	p := blocker.feed.Partition
-	err := fmt.Errorf("%w: a message has waited for %v for an earlier message of partition %d", ErrLost, maxSilence, p)
+	p, waited := blocker.feed.Partition, (a.now - c.pendingSince).Truncate(time.Second)
+	err := fmt.Errorf("%w: a message has waited for %v for an earlier message of partition %d", ErrLost, waited, p)
 	a.abandon(ctx, blocker, err)
 }
 

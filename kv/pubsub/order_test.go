@@ -28,6 +28,19 @@ func TestAMessageWaitsForAnEarlierOneOfAnotherPartition(t *testing.T) {
 	}
 }
 
+func TestAMessageWaitsForAnEarlierOneBehindABurst(t *testing.T) {
+	for burst, want := range map[time.Duration]int{30 * time.Second: 2, 2 * maxCatchUp: 0} {
+		s := newScriptedCluster()
+		s.subscribe(time.Second)
+		s.published[0], s.order[0] = 30, &kv.MessageOrder{After: []kv.MessagePosition{{Partition: 1, Stamp: 20}}}
+		s.published[1], s.burstUntil[1] = 20, burst
+		s.run(burst + time.Second)
+		if s.received != want || errors.Is(s.lost, ErrLost) != (want == 0) {
+			t.Errorf("with a burst of %v: received %d messages, and ended with %v", burst, s.received, s.lost)
+		}
+	}
+}
+
 // The subscription may begin after one partition has released a round, and before another has.
 func TestARoundThatIsOverIsNotAwaited(t *testing.T) {
 	round := kv.StepID{Epoch: 1, Round: 5}

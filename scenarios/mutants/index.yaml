@@ -2017,6 +2017,14 @@
   bug: a batch that was selected before a subscription skips its notifications
   package: kv/pubsub
   checks: [TestBatchOfAnEarlierSelectionIsDiscarded]
+- id: KN11
+  bug: a message that waits for an earlier one behind a burst of notifications closes all subscribers
+  package: kv/pubsub
+  checks: [TestAMessageWaitsForAnEarlierOneBehindABurst]
+- id: KN12
+  bug: messages expire while a node still fetches the notifications before them
+  package: kv/internal/feed
+  checks: [TestMessagesOutlastABurstThatAFollowerReadsSlowly]
 
 # Nodes that cannot serve
 - id: OS01

@@ -28,6 +28,8 @@ const DefaultBytes = 64 << 20
 const (
 	// retention is how long an event is kept if memory allows.
 	retention = time.Minute
+	// notificationRetention is shorter, so that a follower that lags behind a burst can skip it before other messages expire.
+	notificationRetention = 45 * time.Second
 	// followerTimeout is how long a follower may be silent before it is forgotten.
 	followerTimeout = 3 * time.Second
 	// holdTime is how long a response waits for the followers.
@@ -360,6 +362,9 @@ func (a *Actor) expire(now time.Duration) {
 			if len(f.followers) > 0 || len(p.held) > 0 {
 				f.followers = slices.DeleteFunc(f.followers, func(r *follower) bool { return now-r.heardAt > followerTimeout })
 				a.touch(f)
+			}
+			for f.notificationBytes > 0 && now-f.complete[0].added > notificationRetention {
+				a.bytes -= f.thinOldest()
 			}
 			for f.oldest() != nil && now-f.oldest().added > retention {
 				a.bytes -= f.dropOldest()

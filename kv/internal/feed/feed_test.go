@@ -20,6 +20,7 @@ type leader struct {
 	actors.Context
 	actor *Actor
 	stamp raft.Stamp
+	now   time.Duration
 
 	follow  wire.Follow
 	batches []wire.FeedBatch // that the follower has yet to read
@@ -32,7 +33,7 @@ func newLeader(selection wire.Selection) *leader {
 	return l
 }
 
-func (*leader) Now() time.Duration                         { return 0 }
+func (l *leader) Now() time.Duration                       { return l.now }
 func (*leader) Self() actors.Ref                           { return actors.Ref{} }
 func (*leader) After(time.Duration, actors.Message) func() { return func() {} }
 
@@ -155,5 +156,24 @@ func TestManyMessagesDoNotDisplaceARecentNotification(t *testing.T) {
 	l.deliver(l.follow)
 	if got, want := l.catchUp(), "[] 1 lost=false gap=false"; got != want {
 		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
+// The follower is behind a slow link, and would need 100 seconds for the burst.
+func TestMessagesOutlastABurstThatAFollowerReadsSlowly(t *testing.T) {
+	l := newLeader(selecting("*"))
+	l.actor.scale = 50
+	l.emit(notifications("session", 100*l.actor.scale.Count(wire.MaxBatchEvents))...)
+	l.emit(published("a"))
+	var last wire.FeedBatch
+	for len(l.batches) > 0 {
+		l.now += time.Second
+		l.deliver(tick{})
+		last, l.batches = l.batches[0], l.batches[1:]
+		l.follow.Cursor = last.To
+		l.deliver(l.follow)
+	}
+	if last.Gap || !last.NotificationsLost || len(last.Events) != 1 {
+		t.Errorf("after %v, the last batch has %d events, gap=%t and lost=%t", l.now, len(last.Events), last.Gap, last.NotificationsLost)
 	}
 }
