@@ -261,8 +261,9 @@ const (
 	SetLayout
 	// MeasureRange is a read that returns the Next which an ExportRange would have. Each byte of its Value is a database in
 	// which the first key of the range has a long value that has to leave. Number is one more than the number of keys in
-	// the whole range, and Version is their memory. This kind and the following ones run outside rounds, ignore locks,
-	// and are each the only operation of their command.
+	// the whole range, and Version is their memory. The operation's Since, unless zero, is the running total of the bytes
+	// that clients may add to the range: see [Store.Admit]. This kind and the following ones run outside rounds, ignore
+	// locks, and are each the only operation of their command.
 	MeasureRange
 	// ExportPiece is a read that returns about Limit bytes of the encoded value of Key, from the position Offset on. Number
 	// is the position of the next piece, or zero after the last.

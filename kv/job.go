@@ -46,10 +46,14 @@ func (s *Store) StartRead(query []byte, now uint64) *Job {
 	s.mustBeWhole()
 	// The view has the same keys, and scratch space of its own.
 	view := &Store{keyspace: s.keyspace, reads: s.reads, scripts: s.scripts, place: s.place, scale: s.scale}
+	view.throttle.credit = s.throttle.credit
 	return view.start(func() ([]byte, bool) {
 		reply, ok := view.ReadAt(query, now)
 		s.observed = view.observed
 		s.steps += view.steps
+		if t := view.throttle; t.renewed { // the read was a MeasureRange
+			s.throttle.grant(t.keys, t.granted)
+		}
 		if view.bug != nil {
 			s.bug = view.bug
 		}

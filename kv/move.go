@@ -103,6 +103,10 @@ func (s *Store) measureRange(o *Op) Result {
 	records, next := s.limitRange(o)
 	keys, bytes := s.measureRest(o.keyRange())
 	result := Result{Code: OK, Next: next, Number: 1 + int64(keys), Version: uint64(bytes)}
+	if o.Since != 0 && s.throttle.credit <= 0 {
+		result.Values = [][]byte{{1}}
+	}
+	s.throttle.grant(o.keyRange(), o.Since)
 	for _, r := range records {
 		if r.leaves && s.isLong(r.record) {
 			result.Value = append(result.Value, r.db)
@@ -228,6 +232,10 @@ func (s *Store) setLayout(o *Op) Result {
 	s.place.layout, _ = ring.DecodeLayout(o.Value)
 	s.place.changedAt = s.stamp
 	s.staged = staging{}
+	s.throttle.renewed = true
+	if !s.place.layout.Changing() {
+		s.throttle = throttle{}
+	}
 	if o.Version != 0 {
 		s.setNotifications(o.Version - 1)
 	}

@@ -37,6 +37,7 @@ type Store struct {
 	scripts     *scriptState
 	place       placement
 	staged      staging
+	throttle    throttle
 	scale       scale.Percent
 	participant participant
 	decisions   decisions

@@ -18,7 +18,10 @@ type machine struct {
 	told  uint64 // the store's count of repeated commands at the last call of Reached
 }
 
-var _ peer.CompleteMachine = (*machine)(nil)
+var (
+	_ peer.CompleteMachine = (*machine)(nil)
+	_ peer.Throttling      = (*machine)(nil)
+)
 
 // NewMachine returns the empty state machine of a partition. Its sessions expire after ttl, which
 // must be the same for all nodes and clients of a cluster; see [kv.NewWithTTL]. Production uses
@@ -234,6 +237,12 @@ func (m *machine) Locked() bool {
 	_, locked := m.store.LockedBy()
 	return locked
 }
+
+// Admit implements [peer.Throttling].
+func (m *machine) Admit(command []byte, now time.Duration) bool { return m.store.Admit(command, now) }
+
+// Throttles implements [peer.Throttling].
+func (m *machine) Throttles(now time.Duration) bool { return m.store.Throttles(now) }
 
 // IsLocked keeps waiters from treating a locked key as empty.
 func (m *machine) IsLocked(key string) bool { return m.store.IsLocked(key) }

@@ -61,7 +61,7 @@ func (p *Peer) scheduleTurn(ctx actors.Context, more bool) {
 	}
 	b.yielding = b.job.Job == nil && (more || len(b.entries) > 0)
 	mayDeliver := (more || p.input.Busy) && p.hasState()
-	hasInput := p.reads.waiting(forLeadership) || p.mayProposeAgain()
+	hasInput := p.reads.waiting(forLeadership) || p.mayProposeAgain(ctx.Now())
 	if mayDeliver || p.hasWork() || hasInput {
 		ctx.After(0, nextTurn{})
 	}

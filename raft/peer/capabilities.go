@@ -9,8 +9,8 @@ import (
 )
 
 // A CompleteMachine implements every optional interface that affects requests, which is all of them except
-// [Publisher]. A peer never asks for this interface. It exists for compile-time assertions, because a machine or a
-// wrapper that misses one method would silently lose a whole feature.
+// [Publisher] and [Throttling]. A peer never asks for this interface. It exists for compile-time assertions, because a
+// machine or a wrapper that misses one method would silently lose a whole feature.
 type CompleteMachine interface {
 	StateMachine
 	Marker
@@ -42,6 +42,7 @@ type capabilities struct {
 	capped    Capped
 	emitting  Emitting
 	locking   Locking
+	throttle  Throttling
 
 	// These are nil if the machine lacks them, because the peer then has to act differently.
 	expiring   Expiring     // without it, reads use Read, and the leader proposes no ticks
@@ -62,6 +63,7 @@ func capabilitiesOf(m StateMachine) capabilities {
 		capped:    orDefault[Capped](m),
 		emitting:  orDefault[Emitting](m),
 		locking:   orDefault[Locking](m),
+		throttle:  orDefault[Throttling](m),
 	}
 	c.expiring, _ = m.(Expiring)
 	c.stored, _ = m.(Stored)
@@ -119,3 +121,8 @@ func (defaults) RecordChanges(bool)      {}
 func (defaults) IsStep([]byte) (step, release bool) { return false, false }
 func (defaults) MetLock([]byte) bool                { return false }
 func (defaults) Locked() bool                       { return false }
+
+// Throttling: no command is delayed.
+
+func (defaults) Admit([]byte, time.Duration) bool { return true }
+func (defaults) Throttles(time.Duration) bool     { return false }

@@ -45,12 +45,12 @@ type loggedCommand struct {
 // longCommandBytes is the length from which a command is worth a search for an earlier copy, to spare the links another.
 const longCommandBytes = 16 << 10
 
-// receiveCommand proposes a command, unless it has to wait for disk space or is refused.
+// receiveCommand proposes a command, unless it has to wait for a throttle or for disk space, or is refused.
 func (p *Peer) receiveCommand(ctx actors.Context, q message.Request, c client, step, release bool) {
 	if len(q.Body) > p.config.Scale.Bytes(longCommandBytes) && p.leadingTerm() != 0 && p.dropsCopy(ctx, &c) {
 		return
 	}
-	if !p.admitToDisk(ctx, &q, &c) {
+	if !p.admitThrottled(ctx, &q, &c) || !p.admitToDisk(ctx, &q, &c) {
 		return
 	}
 	if p.memoryFull() {

@@ -52,7 +52,7 @@
 //   - parked: the command is in admission.parked until the node has answered its [SpaceRequest].
 //   - proposed: the command is in the input of the next step.
 //   - logged: the command's entry is in the log, and is not completely applied.
-//   - locked: the entry met a lock and had no effect. The command waits for a release.
+//   - locked: the entry met a lock and had no effect, or a [Throttling] machine has delayed the command. It waits for a release.
 //
 // These functions of Peer move a command:
 //
@@ -60,7 +60,7 @@
 //	receiveWait      (new)     waiting; as if new, if its turn is over; Parked if it has no turn yet; NotLeader
 //	proposeTurns     waiting   as if new, when its turn has come; Parked if earlier waiters are late
 //	closeWaitlist    waiting   NotLeader, when the leader's term has ended
-//	receiveCommand   (new)     proposed; parked if it needs more disk space; Overloaded if there is none
+//	receiveCommand   (new)     proposed; locked if it is throttled; parked if it needs more disk space; Overloaded if there is none
 //	resumeParked     parked    as if new, when the node has answered; Overloaded if the node is busy; NotLeader
 //	rejectOverdue    parked    Overloaded after maxParkedTime, if it adds data
 //	trackAccepted    proposed  logged; NotLeader or Overloaded if the log did not take it
@@ -69,7 +69,7 @@
 //	failPending      proposed  Unknown, when the replica stops
 //	failPending      logged    Unknown, when the replica stops
 //	proposeAgain     locked    as if new, behind a release or when no lock is left
-//	endLockWaits     locked    Overloaded after maxLockWait; NotLeader when the leader's term has ended
+//	endLockWaits     locked    Overloaded after maxLockWait or maxThrottleWait; NotLeader when the leader's term has ended
 //
 // The stages waiting, parked and locked have memory limits, beyond which the answer is Overloaded. The outcome Parked is
 // for blocking commands, and has nothing to do with the stage parked. While disk space is limited, Peer.admitToDisk

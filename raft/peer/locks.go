@@ -21,11 +21,22 @@ type Locking interface {
 	Locked() bool
 }
 
+// A Throttling [Locking] state machine can make its leader delay commands before they enter the log. They wait like
+// commands that have met a lock.
+type Throttling interface {
+	// Admit reports whether a command may be proposed now. It is not asked again about a request that it has admitted.
+	Admit(command []byte, now time.Duration) bool
+	// Throttles reports whether Admit may refuse a command now.
+	Throttles(now time.Duration) bool
+}
+
 // lockStatus is what a peer reports about locks.
 type lockStatus struct {
 	counts   message.Locks
 	locked   bool
 	lockedAt time.Duration
+
+	nextNotice time.Duration // about throttled commands
 }
 
 // status returns the counts and the age of the locks.
@@ -48,6 +59,8 @@ const (
 	// maxLockWait is how long a request waits for locks before its client is asked to send it again. It is shorter than
 	// the time after which the client would do that anyway.
 	maxLockWait = 500 * time.Millisecond
+	// maxThrottleWait is how long a throttled command keeps its place. Its client gets notices meanwhile, and so waits too.
+	maxThrottleWait = 20 * time.Second
 	// maxLockWaitBytes limits the memory of the locked commands.
 	maxLockWaitBytes = 64 << 20
 )
@@ -58,7 +71,7 @@ var blocked = message.Response{Outcome: message.Overloaded, Body: []byte(message
 // awaitRelease keeps a command that has met a lock.
 func (p *Peer) awaitRelease(ctx actors.Context, c client) {
 	if !c.metLock {
-		c.metLock, c.metLockAt = true, p.input.Now
+		c.metLock, c.metLockAt = true, ctx.Now()
 		p.locks.counts.Waits++
 	}
 	ctx.Mark(markMetLock)
@@ -69,6 +82,39 @@ func (p *Peer) awaitRelease(ctx actors.Context, c client) {
 	}
 	p.commands.locked = append(p.commands.locked, c)
 	p.commands.lockedBytes += len(c.command)
+}
+
+// admitThrottled reports whether to propose a command now. Otherwise the command waits. A blocking command has waited
+// for its turn already.
+func (p *Peer) admitThrottled(ctx actors.Context, q *message.Request, c *client) bool {
+	if c.admitted {
+		return true
+	}
+	isExempt := c.turn != nil || q.Wait != nil || p.leadingTerm() == 0
+	if isExempt || p.throttle.Admit(q.Body, ctx.Now()) {
+		c.admitted, c.metLock = true, false
+		return true
+	}
+	ctx.Mark(markThrottled)
+	p.awaitRelease(ctx, *c)
+	return false
+}
+
+// notifyThrottled keeps the clients of throttled commands waiting. It returns when it has to be called again.
+func (p *Peer) notifyThrottled(ctx actors.Context) time.Duration {
+	if !slices.ContainsFunc(p.commands.locked, func(c client) bool { return !c.admitted }) {
+		return raft.Never
+	}
+	if p.input.Now >= p.locks.nextNotice {
+		p.locks.nextNotice = p.input.Now + noticeInterval
+		round := newNoticeRound(ctx, p.status.Leader)
+		for i := range p.commands.locked {
+			if c := &p.commands.locked[i]; !c.admitted {
+				round.notify(c.ReturnAddress, &c.noticeAt)
+			}
+		}
+	}
+	return p.locks.nextNotice
 }
 
 // proposeAgain proposes the locked commands. If they directly follow a release, they are applied before the next step,
@@ -85,10 +131,13 @@ func (p *Peer) proposeAgain(ctx actors.Context) {
 func (p *Peer) isUnlocked() bool { return !p.halfApplied() && !p.locking.Locked() }
 
 // mayProposeAgain reports whether commands are waiting although no lock is left and no step is pending. A pending step
-// would lock them out again, and its release proposes them.
-func (p *Peer) mayProposeAgain() bool {
+// would lock them out again, and its release proposes them. Throttled commands also need a new allowance.
+func (p *Peer) mayProposeAgain(now time.Duration) bool {
 	isStep := func(c *client) bool { return c.isStep }
-	return len(p.commands.locked) > 0 && p.isUnlocked() && !p.commands.anyPending(isStep)
+	if len(p.commands.locked) == 0 || !p.isUnlocked() || p.commands.anyPending(isStep) {
+		return false
+	}
+	return !p.throttle.Throttles(now) || slices.ContainsFunc(p.commands.locked, func(c client) bool { return c.admitted })
 }
 
 // serveUnlocked serves the reads and the waiters that have met a lock, if no lock is left. It is called between two
@@ -110,19 +159,23 @@ func (p *Peer) endLockWaits(ctx actors.Context) (next time.Duration) {
 	if len(p.commands.locked) == 0 && !p.reads.waiting(forUnlock) {
 		return next
 	}
-	waitEnds := func(since time.Duration) (message.Response, bool) {
+	waitEnds := func(deadline time.Duration) (message.Response, bool) {
 		switch {
 		case !p.running() || p.leadingTerm() == 0:
 			return notLeader, true
-		case p.input.Now >= since+maxLockWait:
+		case p.input.Now >= deadline:
 			p.locks.counts.Timeouts++
 			return blocked, true
 		}
-		next = min(next, since+maxLockWait)
+		next = min(next, deadline)
 		return message.Response{}, false
 	}
 	p.commands.locked = slices.DeleteFunc(p.commands.locked, func(c client) bool {
-		response, over := waitEnds(c.metLockAt)
+		limit := maxLockWait
+		if !c.admitted {
+			limit = maxThrottleWait
+		}
+		response, over := waitEnds(c.metLockAt + limit)
 		if over {
 			p.commands.lockedBytes -= len(c.command)
 			p.respond(ctx, c, response)
@@ -130,11 +183,11 @@ func (p *Peer) endLockWaits(ctx actors.Context) (next time.Duration) {
 		return over
 	})
 	p.reads.removeIf(forUnlock, func(r *read) bool {
-		response, over := waitEnds(r.lockedAt)
+		response, over := waitEnds(r.lockedAt + maxLockWait)
 		if over {
 			p.answerRead(ctx, r, response)
 		}
 		return over
 	})
-	return next
+	return min(next, p.notifyThrottled(ctx))
 }

@@ -24,6 +24,7 @@ const (
 	markCaptureObsolete  = "peer/capture-obsolete"
 	markFollowerRead     = "peer/follower-read"
 	markMetLock          = "peer/met-lock"
+	markThrottled        = "peer/throttled"
 	markAbandoned        = "peer/commands-abandoned"
 	markRefusedRestoring = "peer/turned-away"
 	markChangeAnswered   = "peer/change-done-already"
@@ -46,6 +47,7 @@ func Marks() []actors.Mark {
 		{Name: markStateDropped, Meaning: "a follower dropped its state before it loaded a fetched snapshot"},
 		{Name: MarkStateRebuilt, Meaning: "a follower rebuilt the state that it had dropped, because a fetched snapshot was not installed"},
 		{Name: markFollowerRead, Meaning: "a follower answered a linearizable read from its own state"},
+		{Name: markThrottled, Meaning: "a leader delayed a command, because clients were outrunning a change of the partition count"},
 		{Name: markOverCeiling, Meaning: "a command added more data than its entry permitted, so the leader asked for disk space"},
 		{Name: markCopyDropped, Meaning: "a leader did not log a second copy of a command, because it was long or disk space was short"},
 		{Name: markRefusedUnlogged, Meaning: "a write was rejected without a log entry, because a disk had no space even for the entry"},

@@ -338,7 +338,7 @@ func (p *Peer) Flush(ctx actors.Context) {
 	if !p.running() {
 		return
 	}
-	if p.mayProposeAgain() {
+	if p.mayProposeAgain(ctx.Now()) {
 		p.proposeAgain(ctx)
 	}
 	p.proposeTurns(ctx)

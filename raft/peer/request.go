@@ -24,8 +24,10 @@ type client struct {
 
 	// These fields describe a command for a [Locking] machine.
 	isStep    bool
+	admitted  bool // it has passed the throttle
 	metLock   bool
-	metLockAt time.Duration // when it first met a lock
+	metLockAt time.Duration // when it first met a lock, or was throttled
+	noticeAt  time.Duration // while it is throttled: see [noticeRound.notify]
 }
 
 // These responses have no body. Each says that the request had no effect.

@@ -1977,6 +1977,14 @@
   bug: an automatic count falls without a command of the operator
   scenarios: [automatic-counts]
   checks: [partition-count-is-kept]
+- id: PC22
+  bug: writers of long values outrun a change of the partition count, because leaders do not throttle them
+  package: kv/internal/coordinator
+  checks: [TestChangeEndsAlthoughWritersAddLongValuesInFrontOfIt]
+- id: PC23
+  bug: calls across partitions outrun a change of the partition count
+  package: kv/internal/coordinator
+  checks: [TestChangeEndsAlthoughWritersAddLongValuesInFrontOfIt]
 - id: KN01
   bug: a snapshot loses the setting of keyspace notifications
   scenarios: [key-events]

@@ -39,6 +39,7 @@ type store interface {
 	peer.DirectReader
 	peer.Emitting
 	peer.Locking
+	peer.Throttling
 	IsLocked(key string) bool
 }
 
@@ -51,7 +52,10 @@ type observedStore struct {
 // The wrapper must hide none of the store's features, and the store must be recognized as one.
 var (
 	_ peer.CompleteMachine = observedStore{}
-	_ store                = peer.CompleteMachine(nil)
+	_ store                = (interface {
+		peer.CompleteMachine
+		peer.Throttling
+	})(nil)
 )
 
 // complete returns m with all the methods of the machine that it watches.

@@ -19,6 +19,7 @@ type longCopy struct {
 type copiedValue struct {
 	version  uint64
 	next     int64 // the position of the next piece
+	bytes    int   // of the pieces so far
 	complete bool
 }
 
@@ -30,6 +31,14 @@ func (c *longCopy) prepare(m move, l ring.Layout) {
 	if c.key != m.keys.From || c.layout != l.Number {
 		*c = longCopy{key: m.keys.From, layout: l.Number}
 	}
+}
+
+// bytes returns how much has been copied.
+func (c *longCopy) bytes() (bytes int) {
+	for _, v := range c.values {
+		bytes += v.bytes
+	}
+	return bytes
 }
 
 // forgetCopies is called when the destination may lack some pieces.
@@ -75,7 +84,8 @@ func (a *Actor) copyPiece(m move, db uint8) error {
 		return err
 	}
 	a.noteProgress()
-	*v = copiedValue{version: piece.Version, next: piece.Number, complete: piece.Number == 0}
+	a.mover.pace.earn(len(piece.Value))
+	*v = copiedValue{version: piece.Version, next: piece.Number, bytes: v.bytes + len(piece.Value), complete: piece.Number == 0}
 	return nil
 }
 

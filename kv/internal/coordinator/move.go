@@ -34,6 +34,8 @@ type nextMove struct{}
 // errInterrupted ends a move that will probably succeed the next time.
 var errInterrupted = errors.New("the move was interrupted")
 
+var errNoLeader = errors.New("no leader that answers")
+
 // A move places one range of keys by another partition count.
 type move struct {
 	keys     kv.KeyRange
@@ -110,7 +112,12 @@ func (a *Actor) runMove() {
 			a.ctx.Log().Warn("the change of the partition count is paused", "reason", err)
 		}
 		a.mover.paused, rest = err.Error(), maxRest
-		a.mover.slowDown() // a smaller round may find room
+		if errors.Is(err, errNoLeader) {
+			a.mover.limit = 0
+			a.mover.pace.interrupt()
+		} else {
+			a.mover.slowDown() // a smaller round may find room
+		}
 	}
 	a.mover.restUntil, a.mover.lastRound = now+rest, a.rounds
 	a.ctx.After(rest, nextMove{})
@@ -154,8 +161,11 @@ func (a *Actor) measure(m *move) (long []byte, err error) {
 			return nil, noLeader(p)
 		}
 	}
+	allowances := a.mover.pace.shareAllowance(m.span)
 	for p := range requests {
-		requests[p] = a.submit(p, m.backlog.Op(kv.MeasureRange, m.count, a.mover.limit))
+		query := m.backlog.Op(kv.MeasureRange, m.count, a.mover.limit)
+		query.Since = uint64(allowances[p].total)
+		requests[p] = a.submit(p, query)
 	}
 	a.awaitOrGiveUp(requests...)
 	var left backlog
@@ -165,6 +175,7 @@ func (a *Actor) measure(m *move) (long []byte, err error) {
 			return nil, err
 		}
 		result := &q.Results[0]
+		allowances[q.Partition].used = result.HasUsedAllowance()
 		m.endBefore(result.Next)
 		long = append(long, result.Value...)
 		keys := int(result.Number) - 1
@@ -178,6 +189,17 @@ func (a *Actor) measure(m *move) (long []byte, err error) {
 		a.mover.slowDown()
 	}
 	return long, nil
+}
+
+// chargeCalls notes what the calls of a committed round have added to the backlog, while writers are held back.
+func (r *round) chargeCalls() {
+	if !r.mover.pace.holdsWriters() {
+		return
+	}
+	backlog := planMove(r.layout, r.mover.goal.Partitions).keys
+	for _, c := range r.calls {
+		r.mover.pace.overdrawn += backlog.AddedBytes(c.command.Ops)
+	}
 }
 
 // workOf returns what it takes to move keys of that size, in the unit of a [backlog].
@@ -310,7 +332,8 @@ func (r *round) commitLayout(l ring.Layout, work int) error {
 	r.ctx.Mark(markMoved)
 	r.noteCommitted(d)
 	r.layout = l
-	r.mover.pace.noteMove(work, r.ctx.Now()-r.began)
+	r.mover.pace.earn(work)
+	r.mover.pace.noteMove(work+r.mover.long.bytes(), r.ctx.Now()-r.began)
 	if !l.Changing() {
 		r.mover.limit, r.mover.pace = 0, pace{} // the next change may take keys from more partitions
 	}
@@ -348,5 +371,5 @@ func failureOf(partition int, results []kv.Result) error {
 }
 
 func noLeader(partition int) error {
-	return fmt.Errorf("partition %d has no leader that answers", partition)
+	return fmt.Errorf("partition %d has %w", partition, errNoLeader)
 }

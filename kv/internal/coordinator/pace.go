@@ -4,7 +4,8 @@ import "time"
 
 // A change of the partition count normally leaves most of the time to clients. But clients may add data in front of it
 // faster than it advances, as they do with keys in rising order. The change then rests less and moves more in each round.
-// If that is not enough, each round also locks all keys that have yet to move, which slows their writers down.
+// If that is not enough, each round also locks all keys that have yet to move, and their writers get an allowance that
+// grows with the progress of the change.
 
 const (
 	// moveBytes is about how much one round moves, and maxMoveBytes is how much it moves at most when it has to gain. The latter
@@ -30,13 +31,26 @@ type backlog struct {
 	work int // the memory of those keys, and keyBytes for each
 }
 
+// An allowance is what commands may add to the backlog of one partition.
+type allowance struct {
+	total int  // bytes, since writers are held back
+	used  bool // nothing was left at the last measurement
+}
+
 // A pace decides how hard a change works. It makes the backlog fall by at least a quarter of the work that is done.
 type pace struct {
 	hurry  int // the rest is halved this often
 	growth int // rounds are doubled this often
-	// debt is the work by which the backlog has to fall beyond that quarter before writers are no longer held back.
-	debt int
-	rate uint64 // at which the keys of the backlog have recently become fewer, per second
+	// debt is the work by which the backlog has fallen short of that quarter, and has yet to make up for. Setbacks counts
+	// the windows that have added to it.
+	debt, setbacks int
+	rate           uint64 // at which the keys of the backlog have recently become fewer, per second
+
+	// While writers are held back, commands in one partition may add half of the work that is done, and calls across
+	// partitions a quarter.
+	unshared   int         // what the commands have earned since the last measurement
+	allowances []allowance // by partition
+	overdrawn  int         // what the calls have added beyond their share
 
 	// The current window.
 	open    bool
@@ -44,10 +58,11 @@ type pace struct {
 	before  backlog
 	done    int // work
 	slowest time.Duration
+	pressed bool // writers have used up their share, so they would gain again if they were let go
 }
 
-// holdsWriters reports whether rounds lock the whole backlog.
-func (p *pace) holdsWriters() bool { return p.debt > 0 }
+// holdsWriters reports whether rounds lock the whole backlog, and its writers are throttled.
+func (p *pace) holdsWriters() bool { return p.setbacks > maxHurry }
 
 // noteMove is told each round that has been committed.
 func (p *pace) noteMove(work int, took time.Duration) {
@@ -55,26 +70,72 @@ func (p *pace) noteMove(work int, took time.Duration) {
 	p.slowest = max(p.slowest, took)
 }
 
+// earn is told the work of each round, and of each piece of a long value.
+func (p *pace) earn(work int) {
+	if p.holdsWriters() {
+		p.unshared += work / 2
+		p.overdrawn = max(p.overdrawn-work/4, 0)
+	}
+}
+
+// shareAllowance returns the allowances of the partitions, which are zero unless writers are held back. What has been
+// earned goes to the partitions that have used up their allowance, because a hash tag can send all writers to one.
+func (p *pace) shareAllowance(partitions int) []allowance {
+	if !p.holdsWriters() || len(p.allowances) != partitions {
+		p.allowances = make([]allowance, partitions)
+	}
+	if !p.holdsWriters() {
+		return p.allowances
+	}
+	needy := 0
+	for _, a := range p.allowances {
+		if a.used {
+			needy++
+		}
+	}
+	p.pressed = p.pressed || needy > 0 || p.overdrawn > 0
+	for i := range p.allowances {
+		a := &p.allowances[i]
+		switch {
+		case needy == 0:
+			a.total += p.unshared / partitions
+		case a.used:
+			a.total += p.unshared / needy
+		}
+		if p.unshared > 0 || a.total == 0 {
+			a.total++ // a total that rises keeps the throttle in force
+		}
+	}
+	p.unshared = 0
+	return p.allowances
+}
+
+// interrupt is told that a partition has not answered. Writers may have overloaded it, so they stay held back.
+func (p *pace) interrupt() { p.growth, p.overdrawn, p.rate = 0, 0, 0 }
+
 // noteBacklog is told the backlog before each round.
 func (p *pace) noteBacklog(now time.Duration, b backlog) {
-	if p.open && (now-p.began < paceWindow || p.done == 0) {
+	isIdle := p.done == 0 && b.work <= p.before.work // writers that keep every round from committing still count
+	if p.open && (now-p.began < paceWindow || isIdle) {
 		return
 	}
 	if p.open {
 		p.adjust(p.before.work - b.work)
 		p.measureRate(p.before.keys-b.keys, now-p.began)
 	}
-	p.open, p.began, p.before, p.done, p.slowest = true, now, b, 0, 0
+	p.open, p.began, p.before, p.done, p.slowest, p.pressed = true, now, b, 0, 0, false
 }
 
 // adjust ends a window in which the backlog has fallen by gain.
 func (p *pace) adjust(gain int) {
 	shortfall, held := p.done/4-gain, p.holdsWriters()
-	if held || p.hurry == maxHurry {
-		p.debt = max(p.debt+shortfall, 0)
+	p.debt = max(p.debt+shortfall, 0)
+	if p.debt == 0 && !p.pressed {
+		p.setbacks, p.overdrawn = 0, 0
 	}
 	switch {
 	case shortfall > 0:
+		p.setbacks++
 		p.hurry = min(p.hurry+1, maxHurry)
 		if held || p.slowest < briefMove {
 			p.growth = min(p.growth+1, maxGrowth)
@@ -98,6 +159,9 @@ func (p *pace) measureRate(gainedKeys int, elapsed time.Duration) {
 // restAfter returns how long the mover rests after a move. Other rounds wait for each move, so they get two thirds of the
 // time. Other commands only compete with it, so they get half, or less if the change would become too slow.
 func (p *pace) restAfter(move time.Duration, othersRan bool) time.Duration {
+	if p.overdrawn > 0 { // the next move precedes all calls
+		return 0
+	}
 	if othersRan {
 		return min(2*move, maxRest) >> p.hurry
 	}

@@ -61,7 +61,7 @@ func TestChangeOutrunsItsWriters(t *testing.T) {
 }
 
 func TestPaceReturnsToNormal(t *testing.T) {
-	p := pace{hurry: maxHurry, growth: 4, debt: 1000}
+	p := pace{hurry: maxHurry, growth: 4, debt: 1000, setbacks: maxHurry + 1}
 	for second := range 10 {
 		left := 100_000 - 1000*second
 		p.noteBacklog(time.Duration(second)*time.Second, backlog{left, left})
@@ -73,5 +73,30 @@ func TestPaceReturnsToNormal(t *testing.T) {
 	p.noteBacklog(10*time.Second, backlog{200_000, 200_000})
 	if p.rate != 0 {
 		t.Errorf("a change that loses ground reports %d keys per second", p.rate)
+	}
+}
+
+// Keys that expire in bursts make every other window look good, although the backlog does not fall.
+func TestPaceSeesThroughAFluctuatingBacklog(t *testing.T) {
+	var p pace
+	for second := range 10 {
+		left := 100_000 + 5000*(second%2)
+		p.noteBacklog(time.Duration(second)*time.Second, backlog{left, left})
+		p.noteMove(1000, time.Millisecond)
+	}
+	p.interrupt()
+	if !p.holdsWriters() {
+		t.Errorf("writers are not held back: %+v", p)
+	}
+}
+
+func TestPaceHoldsWritersThatKeepRoundsFromCommitting(t *testing.T) {
+	var p pace
+	for second := range 5 {
+		p.noteBacklog(time.Duration(second)*time.Second, backlog{1000 * second, 1000 * second})
+		p.interrupt()
+	}
+	if !p.holdsWriters() {
+		t.Errorf("writers are not held back: %+v", p)
 	}
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/peer"
+	"github.com/understudy-kv/understudy/raft/scale"
 	"github.com/understudy-kv/understudy/ring"
 	"github.com/understudy-kv/understudy/sim"
 	"github.com/understudy-kv/understudy/sim/disk"
@@ -30,11 +31,15 @@ type world struct {
 	t     *testing.T
 	net   *network.Network
 	disks []*disk.Disk
+
+	clusterMap ring.Map
 }
 
 var client = actors.Ref{Node: actors.ClientBit | 1, Name: "client"}
 
-func newWorld(t *testing.T) *world {
+func newWorld(t *testing.T) *world { return newScaledWorld(t, 0) }
+
+func newScaledWorld(t *testing.T, s scale.Percent) *world {
 	const seed = sim.Seed(1)
 	w := &world{t: t, net: network.New(func(purpose string, keys ...uint64) network.Stream { return seed.Stream(purpose, keys...) })}
 	w.net.Add("delay", network.Delay{Floor: 100 * time.Microsecond})
@@ -49,9 +54,12 @@ func newWorld(t *testing.T) *world {
 	for id := range ring.NodeID(6) {
 		m.Members = append(m.Members, ring.Member{ID: id + 1})
 	}
+	w.clusterMap = m
 	config := node.Default(m)
+	config.Scale, config.Router.Scale = s, s
 	config.Machine = func(g raft.GroupID) peer.StateMachine {
 		machine := node.NewMachine(time.Duration(kv.SessionTTL))
+		node.SetScale(machine, s)
 		machine.Apply(raft.Entry{Kind: raft.Command, Stamp: 1, Data: kv.RaisePartition(kv.Level, wire.Partition(g), m.Partitions())})
 		return machine
 	}
@@ -60,7 +68,7 @@ func newWorld(t *testing.T) *world {
 	}
 	w.Run(2 * time.Second)
 	w.AddNode(client.Node, func(spawn func(string, actors.Actor) actors.Ref) {
-		spawn(client.Name, router.NewActor(router.ActorConfig{Contacts: []actors.NodeID{1, 2}, Once: true}))
+		spawn(client.Name, router.NewActor(router.ActorConfig{Contacts: []actors.NodeID{1, 2}, Once: true, Scale: s}))
 	})
 	w.Run(100 * time.Millisecond)
 	return w
