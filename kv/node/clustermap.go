@@ -250,12 +250,12 @@ func (n *Node) clusterMap(ctx actors.Context, to actors.Ref) wire.ClusterMap {
 }
 
 // clusterTime returns the wall-clock time according to this node's groups, or zero if none of them has had a leader
-// yet.
+// yet. It is not far below the stamps in their logs, because a write session that began earlier would have expired at once.
 func (n *Node) clusterTime(ctx actors.Context) raft.Stamp {
 	if n.clock == (peer.ClockOffset{}) {
 		return 0
 	}
-	return raft.Stamp(max(ctx.Now()+n.clock.Ahead, 0))
+	return max(raft.Stamp(max(ctx.Now()+n.clock.Ahead, 0)), n.clock.Applied)
 }
 
 // sharesJournal returns [raft.Input.SharesJournal] for a group. It is false only for the sole partition of a cluster.

@@ -162,7 +162,7 @@ type Node struct {
 	// them.
 	owners  [][]ring.NodeID
 	leaders []ring.NodeID
-	clock   peer.ClockOffset // the latest that a peer reported
+	clock   peer.ClockOffset // the latest offset and the highest stamp that a peer has reported
 	survey  survey
 	silent  []actors.NodeID // members that send no heartbeats
 	// members lists the map's members, sorted. unmet lists the members that have not recorded this node's current run.
@@ -259,7 +259,7 @@ func (n *Node) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 	case spaceTick, DiskLost, peer.DiskUse, peer.SpaceRequest, journal.Size, snapshot.Transfers:
 		n.receiveSpace(ctx, m)
 	case peer.ClockOffset:
-		n.clock = m
+		n.clock = peer.ClockOffset{Ahead: m.Ahead, Applied: max(m.Applied, n.clock.Applied)}
 	case peer.NodeLiveness:
 		n.forwardLiveness(ctx, m)
 	case peer.NodeEnded:

@@ -727,3 +727,24 @@ func TestStatusTellsStuckDisk(t *testing.T) {
 		t.Error("its disk answers again")
 	}
 }
+
+// A client begins its write sessions at the map's stamp. If the log were far ahead of it, they would be born expired.
+func TestMapIsNotStampedBelowTheLog(t *testing.T) {
+	c := newCluster(t, 3, []ring.NodeID{1, 2, 3})
+	for id := range actors.NodeID(3) {
+		c.boot(id+1, same)
+	}
+	c.world.Run(5 * time.Second)
+	m := c.clusterMap(1)
+	ahead := m.Stamp + raft.Stamp(time.Hour)
+	leader := actors.Ref{Node: actors.NodeID(m.Leaders[0]), Name: message.PeerName(wire.Group(0))}
+	if r := c.ask(leader, message.Request{ID: 1, Seen: ahead, Body: put(uint64(ahead), 1, "k")}).(message.Response); r.Stamp <= ahead {
+		t.Fatalf("the write got %v", r)
+	}
+	c.world.Run(time.Second)
+	for id := range actors.NodeID(3) {
+		if stamp := c.clusterMap(id + 1).Stamp; stamp < ahead {
+			t.Errorf("the map of node %d is %v behind the log", id+1, time.Duration(ahead-stamp))
+		}
+	}
+}

@@ -29,8 +29,8 @@ type ClusterMap struct {
 	// Leaders has the leader of each partition as far as this node knows, zero if it does
 	// not. It is a hint. Leaders may change while the Epoch of the map does not.
 	Leaders []ring.NodeID
-	// Stamp is the time of day, or zero if this node does not know it yet. A client that
-	// has seen no later stamp begins its sessions at this one.
+	// Stamp is the wall-clock time, or about the newest stamp in the node's logs if that is later. It is zero if this node does not
+	// know the time yet. A client that has seen no later stamp begins its sessions at this one.
 	Stamp raft.Stamp
 	// Users are sent only to the root actors of nodes, never to clients.
 	Users directory.Users

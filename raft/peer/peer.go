@@ -96,7 +96,11 @@ type LeaderInfo struct {
 
 // ClockOffset reports to a peer's owner how far the group leader's wall clock is ahead of this node's monotonic clock.
 // This machine's own wall clock may differ.
-type ClockOffset struct{ Ahead time.Duration }
+type ClockOffset struct {
+	Ahead time.Duration
+	// Applied is the stamp of the last applied entry. After a wrong clock, it may be far ahead of the leader's wall clock.
+	Applied raft.Stamp
+}
 
 // NodeLiveness informs a peer that another node has fallen silent, is heard again, or runs a new process. The peer's
 // own node sends it. A node that was never mentioned counts as alive.
@@ -466,6 +470,19 @@ func (p *Peer) reportMemory(ctx actors.Context) {
 // clockTolerance is how far the clock offset may move before it is reported to the owner.
 const clockTolerance = 10 * time.Second
 
+// reportClock sends a [ClockOffset] if the last report is outdated.
+func (p *Peer) reportClock(ctx actors.Context) {
+	offset, last := p.status.ClockOffset, p.clockOffset
+	if offset == 0 {
+		return
+	}
+	reported := max(raft.Stamp(max(ctx.Now()+last.Ahead, 0)), last.Applied)
+	if (offset-last.Ahead).Abs() > clockTolerance || p.appliedStamp > reported+raft.Stamp(clockTolerance) {
+		p.clockOffset = ClockOffset{Ahead: offset, Applied: p.appliedStamp}
+		ctx.Send(p.config.Owner, p.clockOffset)
+	}
+}
+
 // notifyOwner sends the owner what the state machine publishes, and any change of the memory use, the clock offset, the
 // leader or the voters. It also logs that a damaged replica has been repaired.
 func (p *Peer) notifyOwner(ctx actors.Context) {
@@ -474,10 +491,7 @@ func (p *Peer) notifyOwner(ctx actors.Context) {
 	}
 	p.reportMemory(ctx)
 	s := &p.status
-	if s.ClockOffset != 0 && (s.ClockOffset-p.clockOffset.Ahead).Abs() > clockTolerance {
-		p.clockOffset.Ahead = s.ClockOffset
-		ctx.Send(p.config.Owner, p.clockOffset)
-	}
+	p.reportClock(ctx)
 	if p.reportedDamage && !s.Damaged {
 		p.reportedDamage = false
 		ctx.Log().Warn("replica has been repaired and can vote again", p.config.Label)
