@@ -34,7 +34,7 @@ type Call struct {
 	// partitions. Below [kv.KeyspaceLevel] it is ignored.
 	Ordered bool
 	// Series says that the operations are independent commands, which need not take effect together. Each must be a
-	// [kv.Put] or [kv.PutExpiring]. A series costs less than an ordered call for each operation. See Errs.
+	// [kv.Op.Batchable] write of one key. A series costs less than an ordered call for each operation. See Errs.
 	Series bool
 	// ByPartition also orders a pipelined call with the calls of its stream and partition that have it, whatever
 	// their keys. A stream with scripts needs that, because their undeclared keys are not known.
@@ -174,7 +174,7 @@ func (c *Call) validate() error {
 		return errInvalid
 	}
 	for i := 0; c.Series && i < len(c.Ops); i++ {
-		if kind := c.Ops[i].Kind; kind != kv.Put && kind != kv.PutExpiring {
+		if !suitsSeries(&c.Ops[i]) {
 			return errInvalid
 		}
 	}

@@ -10,6 +10,21 @@ import (
 // coordinator gets each operation as a part of its own, just as it would get those calls. The router creates the calls
 // only when their outcomes may differ, so that an unreachable partition does not fail the writes to other partitions.
 
+// suitsSeries reports whether an operation is a short write of one key.
+func suitsSeries(o *kv.Op) bool {
+	if !o.IsWrite() || !o.Batchable() {
+		return false
+	}
+	if o.Kind != kv.Do {
+		return true
+	}
+	keys := 0
+	for range o.Keys() {
+		keys++
+	}
+	return keys == 1 && !o.Publishes()
+}
+
 // isSpanningSeries reports whether c is an ordered series with keys in several partitions.
 func (c *Call) isSpanningSeries() bool {
 	return c.Series && c.write && c.home == c.actor.coordinator && c.isOnlyOrdered()

@@ -1,6 +1,7 @@
 package router
 
 import (
+	"bytes"
 	"errors"
 	"slices"
 	"testing"
@@ -112,8 +113,10 @@ func TestDividedSeriesEnds(t *testing.T) {
 	}
 }
 
-func TestSeriesOnlyPuts(t *testing.T) {
-	s, c := newNewestHarness(t, 2), putEach("ab")
-	c.Ops[1].Kind = kv.Delete
-	s.expectCode(Invalid, s.submit(c)...)
+func TestSeriesHasOnlyShortWritesOfOneKey(t *testing.T) {
+	for _, command := range []string{"llen a", "lpop a", "smove a b x", "spublish a x"} {
+		s, c := newNewestHarness(t, 2), putEach("ab")
+		c.Ops[1] = kv.DoOp(bytes.Fields([]byte(command)))
+		s.expectCode(Invalid, s.submit(c)...)
+	}
 }

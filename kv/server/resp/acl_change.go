@@ -158,7 +158,7 @@ func (r *request) reauthorizeChange() (problem string) {
 	if problem = r.conn.refreshUser(); problem != "" {
 		return problem
 	}
-	return r.conn.authorize(r.spec, r.args)
+	return r.conn.checkAndLog(r.spec, r.args)
 }
 
 // awaitNodes waits until every member that answers has saved the users of m, and returns an error if a member fails to.

@@ -40,7 +40,7 @@ func BenchmarkPipeline(b *testing.B) {
 	} {
 		for _, depth := range []int{1, 16, 256} {
 			b.Run(fmt.Sprintf("%s/%d", row.name, depth), func(b *testing.B) {
-				store := &instant{testMap(), slices.Repeat([]kv.Result{{Code: kv.OK, Value: []byte(value)}}, maxBatchOps)}
+				store := &instant{testMap(), slices.Repeat([]kv.Result{{Code: kv.OK, Value: []byte(value)}}, maxSeriesOps)}
 				_, address := start(b, Config{Store: store})
 				socket := dial(b, address)
 				request := []byte(strings.Repeat(row.command, depth))

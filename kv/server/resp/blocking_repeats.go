@@ -11,9 +11,10 @@ import (
 // offerRepeats counts the copies that follow a blocking command.
 func (c *conn) offerRepeats(b *blockedCall) {
 	var room [maxPeekedArgs][]byte
-	for offset := 0; b.Repeats < c.server.sizes.maxRepeats && c.isPlain(); {
-		args, end := c.parser.peek(room[:0], offset)
-		if end == 0 || !slices.EqualFunc(args, b.args, bytes.Equal) {
+	first, ok := c.admit(b.command, b.args)
+	for offset := 0; ok && b.Repeats < c.server.sizes.maxRepeats; {
+		next, end := c.admitAhead(first, offset, room[:])
+		if end == 0 || !slices.EqualFunc(next.args, b.args, bytes.Equal) {
 			return
 		}
 		b.Repeats++

@@ -20,8 +20,8 @@ type command struct {
 	run func(*request)
 	// subs lists the subcommands. If there are any, run answers HELP.
 	subs []*command
-	// shortRead means that the command is tried as a direct read first.
-	shortRead bool
+	// shortRead means that the command is first tried as a direct read, and shortWrite as part of a series.
+	shortRead, shortWrite bool
 	// number is its index among all commands and subcommands.
 	number int
 }
@@ -59,7 +59,8 @@ func init() {
 		register(c)
 	}
 	for _, row := range redis.Table() {
-		register(&command{Command: *row, run: runData, shortRead: row.Is(redis.ReadOnly) && !row.Is(redis.Blocking)})
+		isShortRead := row.Is(redis.ReadOnly) && !row.Is(redis.Blocking)
+		register(&command{Command: *row, run: runData, shortRead: isShortRead, shortWrite: isShortWrite(row)})
 	}
 	for _, refusal := range refusals {
 		for name := range strings.FieldsSeq(refusal.names) {
@@ -85,9 +86,9 @@ func register(c *command) {
 }
 
 // lookupAfter is lookup for a command that probably has the same name as the command before it.
-func lookupAfter(before *command, beforeArgs, args [][]byte) *command {
-	if before.Is(redis.Typed) && bytes.Equal(args[0], beforeArgs[0]) { // typed commands have no subcommands
-		return before
+func lookupAfter(before admitted, args [][]byte) *command {
+	if before.spec.Is(redis.Typed) && bytes.Equal(args[0], before.args[0]) { // typed commands have no subcommands
+		return before.spec
 	}
 	return lookup(args)
 }

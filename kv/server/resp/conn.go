@@ -1,7 +1,6 @@
 package resp
 
 import (
-	"cmp"
 	"container/list"
 	"errors"
 	"net"
@@ -117,104 +116,8 @@ func (c *conn) serve() {
 	c.releaseIncoming(0)
 }
 
-// run is the connection's read loop. It receives, parses and submits commands until the connection ends. Replies are
-// written in the order in which commands are submitted.
-//
-// Commands that arrive together are submitted together, which makes pipelines fast. A pipeline is submitted before its
-// end only if the loop has to wait.
-func (c *conn) run() {
-	for c.isOpen() {
-		receiveErr := c.receive()
-		c.beginBatch()
-		if c.atReplicaPort() {
-			c.observeAnnounced()
-		}
-		for c.isOpen() && c.blocked.Load() == nil {
-			args, needBytes, err := c.parser.next()
-			if err != nil {
-				c.protocolError(err)
-				break
-			}
-			if needBytes > 0 { // a long argument follows
-				c.submit() // earlier commands must not wait for its memory, and may hold the memory that it needs
-				c.parser.reserve(c.reserveIncoming(c.incomingBytes + needBytes))
-				continue
-			}
-			if args == nil { // the next command has not arrived in full
-				break
-			}
-			spec := lookup(args)
-			c.awaitPause(spec)
-			if c.ordered != c.wantsOrder() && spec != nil && (spec.usesStore() || c.tx != nil) {
-				c.switchOrder()
-				if !c.isOpen() {
-					break
-				}
-			}
-			if c.readDirectly(spec, args) {
-				c.parser.giveBack()
-				if len(c.direct.out.Buf) >= c.server.sizes.flushBytes {
-					c.submit()
-				}
-				c.waitIfFull()
-				continue
-			}
-			if !c.ordered && !c.partitionOrder && spec != nil && spec.Is(script) {
-				c.orderByPartition()
-			}
-			alone := c.isBarrier(spec, args) || c.runsAlone(spec, args)
-			if alone || c.publishesBehindWrite(spec) {
-				c.drain()
-				if !c.isOpen() {
-					break
-				}
-			}
-			c.execute(spec, args)
-			switch {
-			case c.blocked.Load() != nil: // receive waits for it
-			case alone:
-				c.drain()
-			default:
-				c.waitIfFull()
-			}
-		}
-		if receiveErr != nil {
-			c.receiveError(receiveErr)
-		}
-		c.submit()
-	}
-}
-
-// waitIfFull submits the pipeline and waits for replies to be written if too much is in flight.
-func (c *conn) waitIfFull() {
-	if c.queue.full(c.pipeline.weight+c.direct.count, c.pipeline.bytes) {
-		c.submit()
-		c.queue.waitForRoom()
-	}
-}
-
 // isOpen reports whether commands are still accepted, and their replies written.
 func (c *conn) isOpen() bool { return !c.closing && !c.queue.broken.Load() }
-
-// isBarrier reports whether a command must wait until all earlier commands are answered, and must finish before later
-// commands run.
-func (c *conn) isBarrier(spec *command, args [][]byte) bool {
-	switch {
-	case spec == nil:
-		return false
-	case c.tx != nil:
-		return c.tx.barrier && spec.Name == "exec"
-	}
-	return spec.Is(barrier) || spec.Blocks(args)
-}
-
-// runsAlone reports whether a command submits more than manyArguments.
-func (c *conn) runsAlone(spec *command, args [][]byte) bool {
-	if c.tx != nil {
-		return c.tx.args+len(c.watch.keys) > c.server.sizes.manyArguments && spec != nil && spec.Name == "exec"
-	}
-	return len(args) > c.server.sizes.manyArguments
-}
 
 // receive reads once from the socket, whatever has arrived.
 func (c *conn) receive() error {
@@ -327,100 +230,6 @@ func (c *conn) closeWithError(text string) {
 	r.closeAfter = true
 	c.pipeline.add(r)
 	c.closing = true
-}
-
-// execute turns a command into its reply, or into calls for submit to send.
-func (c *conn) execute(spec *command, args [][]byte) {
-	c.queueDirectReplies()
-	r := newRequest(c, spec, args)
-	r.bytes = c.parser.commandBytes + c.server.sizes.argumentsBytes(len(args))
-	r.unordered = c.runsAlone(spec, args)
-	r.alone = c.parser.unparsedBytes() == 0
-	if problem := c.validate(r); problem != "" {
-		c.reject(r, problem)
-	} else if c.tx != nil && !spec.Is(direct) {
-		c.showToMonitors(spec, args)
-		c.queueCommand(r)
-	} else {
-		c.showToMonitors(spec, args)
-		c.lastCommand.Store(spec)
-		r.runTimed()
-		if !c.skipsChecks() {
-			c.refreshUser() // closes the connection if the command has begun to wait under rules that were just revoked
-		}
-	}
-	c.orderPushes(r)
-	c.takeSeries(r)
-	r.args = nil
-	r.bytes += len(r.out.Buf) + r.paddingBytes()
-	r.weight = max(c.throttle.weigh(r), r.commands())
-	o := &c.options
-	r.noReply = o.noReplies || o.skipReplies > 0
-	o.skipReplies = max(0, o.skipReplies-1)
-	o.asking = o.asking && spec != nil && spec.Name == "asking"
-	c.closing = c.closing || r.closeAfter
-	c.direct.notePending(r)
-	c.pipeline.add(r)
-}
-
-// validate returns the error that keeps a command from running, if there is one, and finds the
-// slot of its keys.
-func (c *conn) validate(r *request) string {
-	if problem := c.refreshUser(); problem != "" {
-		if problem == usersUnconfirmed {
-			problem = c.awaitUsers(r.spec)
-		}
-		if problem != "" {
-			return problem
-		}
-	}
-	if c.unauthenticated && (r.spec == nil || !r.spec.Is(noauth)) {
-		r.closeAfter = isBrowser(r.args[0])
-		return noLogin
-	}
-	if c.parser.tooLarge != "" {
-		return c.parser.tooLarge
-	}
-	if c.parser.noMemory {
-		return noMemory
-	}
-	if r.spec == nil || !c.offers(r.spec) {
-		r.closeAfter = isBrowser(r.args[0])
-		return unknownCommand(r.args)
-	}
-	if !r.spec.Accepts(len(r.args)) {
-		return r.spec.arityError()
-	}
-	if problem := cmp.Or(c.checkPort(r), r.spec.unknownSubcommandError(r.args)); problem != "" {
-		return problem
-	}
-	if problem := cmp.Or(c.authorize(r.spec, r.args), c.checkMode(r.spec)); problem != "" || r.spec.subs != nil {
-		return problem
-	}
-	return c.locate(r)
-}
-
-// submit passes the pipeline's calls to the store, with one call of Submit, and its requests to the queue from which
-// they are answered. It first waits for memory and for its turn.
-func (c *conn) submit() {
-	c.sendDirectReplies()
-	p := &c.pipeline
-	if len(p.requests) == 0 {
-		return
-	}
-	if c.queue.reserve(p.bytes) {
-		c.releaseIncoming(c.parser.reserved())
-		c.server.commands.Add(uint64(p.uncounted))
-		if p.callCount > 0 {
-			m := c.server.config.Store.Map()
-			p.stampSubmission(c.server.uptime())
-			c.registerTrackedKeys()
-			c.throttle.awaitTurn(p.requests, m.Partitions(), c.queue.abandoned)
-			c.submitCalls(p.storeCalls(m.Partitions(), m.Level))
-		}
-		c.queue.push(p.requests, p.weight)
-	}
-	p.clear()
 }
 
 // await runs the operations of a barrier immediately, for a command whose effect on the connection depends on their

@@ -15,7 +15,7 @@ import (
 // A directReader answers short reads in the goroutine that parses them, from the replicas of this node. If nothing
 // else is in flight, that goroutine also writes the replies. Such a read allocates nothing and wakes no goroutine.
 //
-// Any command that cannot be answered this way takes the normal path, including every error that does not come from a
+// Any command that cannot be answered this way takes the normal route, including every error that does not come from a
 // store.
 type directReader struct {
 	partitions int         // by which pending divides the slots; zero until the map is known
@@ -28,7 +28,7 @@ type directReader struct {
 	// overtake that command. On an ordered connection it must not overtake any command.
 	pending partitionSet
 
-	// The reads that were answered since the last command that took the normal path.
+	// The reads that were answered since the last command that took the normal route.
 	count        int
 	hits, misses int
 	logged       bool // each read is measured for the slow log
@@ -43,8 +43,8 @@ type directReader struct {
 // A readRoom is the memory for direct reads. Connections take turns with a few rooms, which therefore stay in the CPU's cache.
 type readRoom struct {
 	read     router.DirectRead
-	commands []shortRead // of read
-	args     [][]byte    // of all commands but the first
+	commands []shortRead                              // of read
+	args     [maxCombinedReads * maxPeekedArgs][]byte // of all commands but the first
 	out      reply.Writer
 	gaps     []valueGap // in out
 }
@@ -53,8 +53,7 @@ var readRooms = sync.Pool{New: func() any { return new(readRoom) }}
 
 // A shortRead is one command of a direct read.
 type shortRead struct {
-	spec        *command
-	args        [][]byte
+	admitted
 	translation kv.Translation
 }
 
@@ -107,13 +106,9 @@ func (d *directReader) notePending(r *request) {
 }
 
 // locateShortRead returns the partition of a command if it is a short read that may run now.
-func (c *conn) locateShortRead(spec *command, args [][]byte) (partition int, ok bool) {
-	d := &c.direct
-	isShortRead := spec != nil && spec.shortRead && len(args) <= kv.MaxShortOps && spec.Accepts(len(args)) && !spec.UsesAnyKey(args)
-	if !isShortRead || d.partitions == 0 {
-		return 0, false
-	}
-	if !c.skipsChecks() && (c.access.users != c.server.users.current.Load() || c.access.user.check(spec, args).Reason != 0) {
+func (c *conn) locateShortRead(cmd admitted) (partition int, ok bool) {
+	d, spec := &c.direct, cmd.spec
+	if !spec.shortRead || len(cmd.args) > kv.MaxShortOps || spec.UsesAnyKey(cmd.args) || d.partitions == 0 {
 		return 0, false
 	}
 	if d.combines && !c.options.clusterAware && spec.Keys.First > 0 { // slots do not matter
@@ -121,7 +116,7 @@ func (c *conn) locateShortRead(spec *command, args [][]byte) (partition int, ok 
 	}
 	var at location
 	var lastKey []byte
-	for key := range spec.Keys.In(args) {
+	for key := range spec.Keys.In(cmd.args) {
 		if c.include(&at, ring.Slot(key)) != "" || at.spans {
 			return 0, false
 		}
@@ -137,25 +132,19 @@ func (c *conn) locateShortRead(spec *command, args [][]byte) (partition int, ok 
 	return partition, true
 }
 
-// readDirectly answers a command if it is a short read that a replica of this node can answer. It may also consume and
+// readDirectly answers a short read from a replica of this node, and reports whether it could. It may also consume and
 // answer the reads that follow the command.
-func (c *conn) readDirectly(spec *command, args [][]byte) bool {
-	d, config := &c.direct, &c.server.config
-	if !c.isPlain() {
-		return false
-	}
-	partition, ok := c.locateShortRead(spec, args)
-	if !ok {
-		return false
-	}
-	if d.confirmer.isExpected() && !c.confirm(partition) {
+func (c *conn) readDirectly(cmd admitted) bool {
+	d := &c.direct
+	partition, ok := c.locateShortRead(cmd)
+	if !ok || (d.confirmer.isExpected() && !c.confirm(cmd, partition)) {
 		return false
 	}
 	if d.readRoom == nil {
 		d.readRoom = readRooms.Get().(*readRoom)
 	}
 	d.commands, d.read.Ops, d.read.Session = d.commands[:0], d.read.Ops[:0], c.session
-	if !c.addShortRead(spec, args) {
+	if !c.addShortRead(cmd) {
 		return false
 	}
 	var began time.Time
@@ -165,43 +154,55 @@ func (c *conn) readDirectly(spec *command, args [][]byte) bool {
 	end := c.addFollowingReads()
 	d.read.Combined = end > 0
 	d.read.Confirmation = d.confirmer.current
-	if !config.ReadDirect(partition, &d.read) {
+	if !c.server.config.ReadDirect(partition, &d.read) {
 		if d.read.NeedsConfirmation() {
-			return c.confirm(partition) && c.readDirectly(spec, args)
+			return c.confirm(cmd, partition) && c.readDirectly(cmd)
 		}
 		d.combines = false
-		return d.read.Combined && c.readDirectly(spec, args)
+		return d.read.Combined && c.readDirectly(cmd)
 	}
 	c.parser.skip(end)
 	d.confirmer.served += len(d.commands)
-	if !d.timed {
-		d.timed = true
-		d.took = time.Since(began) + d.confirmer.waited
-		config.OnDirectRead(d.took)
-	}
-	if d.logged {
-		c.logDirectRead(spec, args, time.Since(began)+d.confirmer.waited)
-	} else if d.confirmer.waited > 0 {
-		c.logDirectRead(spec, args, d.confirmer.waited)
-	}
-	d.confirmer.waited = 0
+	c.timeDirectRead(cmd, began)
 	results := d.read.Results
 	for i := range d.commands {
 		n := len(d.commands[i].translation.Ops)
 		c.renderShortRead(&d.commands[i], results[:n])
 		results = results[n:]
 	}
+	c.parser.giveBack()
+	if len(d.out.Buf) >= c.server.sizes.flushBytes {
+		c.submit()
+	}
 	return true
 }
 
-// addShortRead adds a command to the next direct read. It reports false if the arguments are invalid.
-func (c *conn) addShortRead(spec *command, args [][]byte) bool {
+// timeDirectRead reports the duration of a read to the metrics and the slow log, as far as they want it. The duration
+// includes the wait for a confirmation.
+func (c *conn) timeDirectRead(cmd admitted, began time.Time) {
 	d := &c.direct
-	ops := slices.Grow(d.read.Ops, len(args)-1)
-	d.commands = append(d.commands, shortRead{spec: spec, args: args})
+	waited := d.confirmer.waited
+	d.confirmer.waited = 0
+	if !d.timed {
+		d.timed = true
+		d.took = time.Since(began) + waited
+		c.server.config.OnDirectRead(d.took)
+	}
+	if d.logged {
+		c.logDirectRead(cmd.spec, cmd.args, time.Since(began)+waited)
+	} else if waited > 0 {
+		c.logDirectRead(cmd.spec, cmd.args, waited)
+	}
+}
+
+// addShortRead adds a command to the next direct read. It reports false if the arguments are invalid.
+func (c *conn) addShortRead(cmd admitted) bool {
+	d := &c.direct
+	ops := slices.Grow(d.read.Ops, len(cmd.args)-1)
+	d.commands = append(d.commands, shortRead{admitted: cmd})
 	t := &d.commands[len(d.commands)-1].translation
 	t.Ops = ops[len(ops):]
-	if t.Translate(&spec.Command, args, c.options.resp3) != "" {
+	if t.Translate(&cmd.spec.Command, cmd.args, c.options.resp3) != "" {
 		d.commands = d.commands[:len(d.commands)-1]
 		return false
 	}
@@ -213,20 +214,17 @@ func (c *conn) addShortRead(spec *command, args [][]byte) bool {
 // addFollowingReads adds the short reads at the start of the unparsed input, and returns where the last of them ends.
 func (c *conn) addFollowingReads() (end int) {
 	d := &c.direct
-	d.args = d.args[:0]
+	room := d.args[:]
 	// CLIENT CACHING applies to one command.
 	for d.combines && !c.tracking.caching && len(d.commands) < maxCombinedReads {
-		all, next := c.parser.peek(d.args, end)
-		args := all[len(d.args):]
-		if next == 0 || len(d.read.Ops)+len(args) > kv.MaxShortOps {
+		next, nextEnd := c.admitAhead(d.commands[len(d.commands)-1].admitted, end, room)
+		if nextEnd == 0 || len(d.read.Ops)+len(next.args) > kv.MaxShortOps {
 			break
 		}
-		last := &d.commands[len(d.commands)-1]
-		spec := lookupAfter(last.spec, last.args, args)
-		if _, ok := c.locateShortRead(spec, args); !ok || !c.addShortRead(spec, args) {
+		if _, ok := c.locateShortRead(next); !ok || !c.addShortRead(next) {
 			break
 		}
-		d.args, end = all, next
+		room, end = room[len(next.args):], nextEnd
 	}
 	return end
 }
@@ -251,9 +249,7 @@ func (c *conn) renderShortRead(r *shortRead, results []kv.Result) {
 		d.counting = r.spec
 	}
 	d.calls++
-	if c.lastCommand.Load() != r.spec {
-		c.lastCommand.Store(r.spec)
-	}
+	c.noteCommand(r.spec)
 }
 
 // renderWithGap appends a bulk string whose bytes fillGaps copies later.
@@ -270,16 +266,6 @@ func (d *directReader) fillGaps() {
 	}
 	clear(d.gaps)
 	d.gaps = d.gaps[:0]
-}
-
-// isPlain reports whether the current command is complete, runs now and is answered as usual.
-func (c *conn) isPlain() bool {
-	o := &c.options
-	complete := c.parser.tooLarge == "" && !c.parser.noMemory && c.incomingBytes == 0
-	runsNow := c.tx == nil && !c.unauthenticated && !o.asking
-	wantsReply := !o.noReplies && o.skipReplies == 0
-	involvesPushes := c.inSubscriberMode() || c.monitoring.Load() || c.tracksReads()
-	return complete && runsNow && wantsReply && !involvesPushes
 }
 
 // release gives up the room, whose replies have been taken. It may refer to the arguments and values of short reads

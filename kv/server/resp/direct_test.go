@@ -19,10 +19,11 @@ type leased struct {
 	*fake
 	submitted chan []*router.Call
 	asked     atomic.Int64
+	answered  atomic.Uint64        // operations
 	declines  func(nth int64) bool // may be nil
 }
 
-func startLeased(t *testing.T, c Config, declines func(nth int64) bool) (*Server, string) {
+func newLeased(t *testing.T, declines func(nth int64) bool) *leased {
 	l := &leased{fake: newFake(), submitted: make(chan []*router.Call, 1<<12), declines: declines}
 	go func() {
 		for calls := range l.submitted {
@@ -31,6 +32,11 @@ func startLeased(t *testing.T, c Config, declines func(nth int64) bool) (*Server
 		}
 	}()
 	t.Cleanup(func() { close(l.submitted) })
+	return l
+}
+
+func startLeased(t *testing.T, c Config, declines func(nth int64) bool) (*Server, string) {
+	l := newLeased(t, declines)
 	c.Store, c.ReadDirect = l, l.readDirect
 	return start(t, c)
 }
@@ -43,7 +49,11 @@ func (l *leased) readDirect(partition int, r *router.DirectRead) bool {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.stores[partition].ReadShort(&r.ShortRead, 0)
+	if !l.stores[partition].ReadShort(&r.ShortRead, 0) {
+		return false
+	}
+	l.answered.Add(uint64(len(r.Ops)))
+	return true
 }
 
 // The key b is in partition 0, which node 1 leads, and a is in partition 3.

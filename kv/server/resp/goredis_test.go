@@ -124,10 +124,11 @@ func TestGoRedisDoesNotRepeatAPipelineWhoseFirstCommandFailed(t *testing.T) {
 	_, address := start(t, Config{Store: f})
 	commands, _ := goRedis(t, address, 3).Pipelined(t.Context(), func(p redis.Pipeliner) error {
 		p.Set(t.Context(), "k", "v", 0)
+		p.Ping(t.Context()) // the two writes would otherwise share a call, and fail together
 		p.Incr(t.Context(), "n")
 		return nil
 	})
-	if n := commands[1].(*redis.IntCmd).Val(); n != 1 {
+	if n := commands[2].(*redis.IntCmd).Val(); n != 1 {
 		t.Errorf("one Incr counted to %d", n)
 	}
 }

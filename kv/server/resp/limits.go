@@ -72,11 +72,10 @@ const (
 	ownResultBytes  = 4 << 20  // the long results that a connection may hold regardless of other connections
 )
 
-// A write batch is one entry of the log, which should not be so long that others wait for it.
+// Commands that share a call are one entry of the log, which should not be so long that others wait for it.
 const (
-	maxBatchOps    = 128
-	maxBatchBytes  = 256 << 10
-	maxOpenBatches = 64 // open at a time, each for a different partition
+	maxSeriesOps   = 128
+	maxSeriesBytes = 256 << 10
 	maxRepeats     = 31 // copies of a blocking command that share its call
 )
 
@@ -87,9 +86,8 @@ type sizes struct {
 	ownBytes, argumentBytes                  int
 	stepsInFlight                            int64
 	longResultBytes, ownResultBytes          int
-	maxBatchOps, maxBatchBytes               int
-	maxRepeats                               int
-	maxOpenBatches, keysPagesInFlight        int
+	maxSeriesOps, maxSeriesBytes             int
+	maxRepeats, keysPagesInFlight            int
 }
 
 func scaledSizes(s scale.Percent) sizes {
@@ -104,9 +102,8 @@ func scaledSizes(s scale.Percent) sizes {
 		stepsInFlight:     int64(s.Count(stepsInFlight)),
 		longResultBytes:   s.Bytes(longResultBytes),
 		ownResultBytes:    s.Bytes(ownResultBytes),
-		maxBatchOps:       s.Count(maxBatchOps),
-		maxBatchBytes:     s.Bytes(maxBatchBytes),
-		maxOpenBatches:    s.Count(maxOpenBatches),
+		maxSeriesOps:      s.Count(maxSeriesOps),
+		maxSeriesBytes:    s.Bytes(maxSeriesBytes),
 		maxRepeats:        s.Count(maxRepeats),
 		keysPagesInFlight: s.Count(keysPagesInFlight),
 	}

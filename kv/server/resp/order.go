@@ -36,9 +36,3 @@ func (c *conn) orderByPartition() {
 	c.drain()
 	c.partitionOrder = true
 }
-
-// drain submits the pipeline, and waits until all commands are answered or the connection is broken.
-func (c *conn) drain() {
-	c.submit()
-	c.queue.waitUntilEmpty()
-}

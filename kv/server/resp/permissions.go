@@ -10,16 +10,14 @@ import (
 	"github.com/understudy-kv/understudy/kv/reply"
 )
 
-// A command is checked against its user's rules when it is read. Commands that outlast that moment are checked again
-// when the rules change: queued commands at EXEC, and blocked commands, subscriptions and monitors at once.
+// A command is checked against its user's rules when it is read, in [conn.check]. Commands that outlast that moment are
+// checked again when the rules change: queued commands at EXEC, and blocked commands, subscriptions and monitors at once.
 
 // An access holds the user that a connection is logged in as. Unless noted otherwise, the fields belong to its reader.
 type access struct {
 	// users is the set in which user was looked up. It is nil until the node's users are admitted.
 	users *userSet
 	user  *user
-	// unchecked is users if the user is unrestricted, and nil otherwise.
-	unchecked *userSet
 
 	shared   atomic.Pointer[user] // user, for other goroutines
 	changing atomic.Bool          // the connection is changing users, and closes itself if it deletes its own
@@ -32,17 +30,10 @@ const (
 		"This command is no longer allowed for the following reason: "
 )
 
-// skipsChecks reports whether the connection may run anything. This is the only check that an unrestricted user's
-// commands need.
-func (c *conn) skipsChecks() bool { return c.access.unchecked == c.server.users.current.Load() }
-
 // become makes u, who is in set, the connection's user.
 func (c *conn) become(set *userSet, u *user) {
 	a := &c.access
-	a.users, a.user, a.unchecked = set, u, nil
-	if u.unrestricted {
-		a.unchecked = set
-	}
+	a.users, a.user = set, u
 	a.shared.Store(u)
 }
 
@@ -131,17 +122,8 @@ func (u *user) check(spec *command, args [][]byte) acl.Denial {
 	return u.Rules.Check(&spec.Command, args)
 }
 
-// authorize returns the error if the connection's user may not run a command, and logs it.
-func (c *conn) authorize(spec *command, args [][]byte) (problem string) {
-	denial := c.access.user.check(spec, args)
-	if denial.Reason == 0 {
-		return ""
-	}
-	context := atTopLevel
-	if c.tx != nil && spec.Name != "exec" {
-		context = inMulti
-	}
-	c.logDenial(denial, context)
+// denialError returns the error reply for a command that a user's rules deny.
+func denialError(denial acl.Denial) string {
 	return "NOPERM this user has no permissions to " + [...]string{
 		acl.Command: "run the '" + denial.Object + "' command",
 		acl.Key:     "access one of the keys used as arguments",

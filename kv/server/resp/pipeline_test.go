@@ -9,6 +9,7 @@ import (
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/ring"
 )
 
 // callsOf runs commands that arrive together and returns the calls that came of
@@ -30,20 +31,23 @@ func callsOf(t *testing.T, config Config, request string) (calls []string) {
 	return calls
 }
 
-func TestWritesToOnePartitionTravelTogether(t *testing.T) {
+func TestConsecutiveShortWritesShareASeries(t *testing.T) {
 	here, there := keyOf(1), keyOf(2)
-	inKeyOrder := map[string]string{"partitions apart": "[put+add put+add]", "a read elsewhere": "[add+add get]"}
+	inKeyOrder := map[string]string{"partitions apart": "[put put add add]"}
 	for name, row := range map[string]struct{ request, want string }{
 		"one key":          {"INCR a\nINCR a\nSET a 1\nAPPEND a x\nDEL a\nCAS a 1 2\nSETNX a 1\n", "[add+add+put+append+delete+put+put]"},
-		"partitions apart": {"SET " + here + " 1\nSET " + there + " 1\nINCR " + here + "\nINCR " + there + "\n", "[put put add add]"},
+		"partitions apart": {"SET " + here + " 1\nSET " + there + " 1\nINCR " + here + "\nINCR " + there + "\n", "[put+put+add+add]"},
 		"a read between":   {"INCR a\nGET a\nINCR a\nINCR a\n", "[add get add+add]"},
 		"a read elsewhere": {"INCR " + here + "\nGET " + there + "\nINCR " + here + "\n", "[add get add]"},
+		"invalid between":  {"INCR a\nINCRBY a x\nINCR\nINCR a\nINCR a\n", "[add add+add]"},
+		"two keys":         {"SADD {t}a x\nSMOVE {t}a {t}b x\nSPUBLISH {t}c x\nSADD {t}a y\n", "[do do do do]"},
+		"a skipped reply":  {"CLIENT REPLY SKIP\nINCR a\nINCR a\nINCR a\n", "[add add+add]"},
 		"long answers":     {"SET a 1\nGETSET a 2\nSET a 3 GET\nGETDEL a\nSET a 4\n", "[put put put delete put]"},
 		"several keys":     {"SET {t}a 1\nMSET {t}a 1 {t}b 2\nDEL {t}a {t}b\nDEL {t}c\n", "[put put+put delete+delete delete]"},
 		"gaps":             {"SET a 1\nSETRANGE a 5000000 x\nSETRANGE a 5000000 y\nSET a 2\n", "[put overwrite overwrite put]"},
 		"collections":      {"RPUSH a x\nEXPIRE a 9\nSETEX {a}b 9 v\nLPOP a 5\n", "[do+do+put-expiring do]"},
 		"spanning between": {"INCR a\nDEL b a\nINCR a\n", "[add delete+delete add]"},
-		"local commands":   {"INCR a\nPING\nFOO\nINCR a\n", "[add+add]"},
+		"local commands":   {"INCR a\nPING\nFOO\nINCR a\n", "[add add]"},
 	} {
 		if got := fmt.Sprint(callsOf(t, Config{}, row.request)); got != row.want {
 			t.Errorf("%s: %s, want %s", name, got, row.want)
@@ -88,35 +92,25 @@ func TestWhichCallsAreOrdered(t *testing.T) {
 	}
 }
 
-func TestBundlesAreNotTooLong(t *testing.T) {
-	many := callsOf(t, Config{}, strings.Repeat("INCR a\n", maxBatchOps+1))
-	if len(many) != 2 || strings.Count(many[0], "add") != maxBatchOps {
+func TestSeriesIsNotTooLong(t *testing.T) {
+	many := callsOf(t, Config{}, strings.Repeat("INCR a\n", maxSeriesOps+1))
+	if len(many) != 2 || strings.Count(many[0], "add") != maxSeriesOps {
 		t.Errorf("%d calls, the first of %d operations", len(many), strings.Count(many[0], "add"))
 	}
-	long := fmt.Sprintf("*3\r\n$3\r\nSET\r\n$1\r\na\r\n$%d\r\n%s\r\n", maxBatchBytes*2/3, strings.Repeat("v", maxBatchBytes*2/3))
+	long := fmt.Sprintf("*3\r\n$3\r\nSET\r\n$1\r\na\r\n$%d\r\n%s\r\n", maxSeriesBytes*2/3, strings.Repeat("v", maxSeriesBytes*2/3))
 	if got := fmt.Sprint(callsOf(t, Config{}, long+long)); got != "[put put]" {
 		t.Errorf("two long values: %s", got)
 	}
 }
 
-func TestWithoutAMapOnlyOneSlotTravelsTogether(t *testing.T) {
-	c := &conn{id: 1, server: &Server{sizes: scaledSizes(0)}}
-	calls := func(partitions int, keys ...string) []*router.Call {
-		var p pipeline
-		for _, key := range keys {
-			spec := byName["incr"]
-			r := newRequest(c, spec, [][]byte{[]byte("incr"), []byte(key)})
-			c.locate(r)
-			spec.run(r)
-			p.add(r)
+func TestWithoutAMapOnlyOneSlotSharesASeries(t *testing.T) {
+	c := &conn{}
+	r := &request{location: location{keyed: true, slot: ring.Slot([]byte("a"))}, series: &series{}}
+	for key, want := range map[string]bool{"a": true, "{a}1": true, "b": false} {
+		incr := admitted{byName["incr"], [][]byte{[]byte("incr"), []byte(key)}}
+		if got := c.sharesDestination(r, incr); got != want {
+			t.Errorf("%s shares a series with a: %v", key, got)
 		}
-		return p.storeCalls(partitions, kv.Level)
-	}
-	if c := calls(0, "a", "b", "a", "{a}1"); len(c) != 3 || len(c[2].Ops) != 2 { // b may be of the same partition
-		t.Errorf("%d calls", len(c))
-	}
-	if c := calls(1, "a", "b", "a", "{a}1"); len(c) != 1 {
-		t.Errorf("%d calls in a cluster of one partition", len(c))
 	}
 }
 

@@ -173,6 +173,14 @@ func (r *request) callDone(now time.Duration) {
 	}
 }
 
+// commands returns how many commands a request answers.
+func (r *request) commands() int {
+	if r.series != nil {
+		return len(r.series.writes)
+	}
+	return max(r.directReads, 1)
+}
+
 // ready reports whether the reply can be written.
 func (r *request) ready() bool { return r.pending.Load() == 0 }
 

@@ -66,8 +66,8 @@ func TestAFailureAheadOfOtherCommandsIsNotRetriable(t *testing.T) {
 	f := newFake()
 	f.verdict = failing(kv.Put, router.Unavailable)
 	_, address := start(t, Config{Store: f})
-	got := exchange(t, address, "SET k v\r\nINCR n\r\n")
-	if want := "-ERR SET \"k\": cause; nothing happened, so it may be tried again\r\n:1\r\n"; got != want {
+	got := exchange(t, address, "SET k v\r\nPING\r\n")
+	if want := "-ERR SET \"k\": cause; nothing happened, so it may be tried again\r\n+PONG\r\n"; got != want {
 		t.Errorf("%q, want %q", got, want)
 	}
 }

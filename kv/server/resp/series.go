@@ -1,92 +1,154 @@
 package resp
 
 import (
-	"bytes"
 	"slices"
 	"sync"
 
 	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/redis"
+	"github.com/understudy-kv/understudy/ring"
 )
 
-// A series is the operations of consecutive SET commands that share one request and one call. It has the same effect
-// as separate requests, but a bulk load then touches a fraction of the memory.
+// A series is consecutive short writes of a pipeline that share one request and one call. The first write takes the normal
+// route, and the others are added to its request. They get the same replies as separate requests, and the router may
+// still put separate requests into one log entry. But a series costs a fraction of their memory and time.
 type series struct {
-	ops []kv.Op
+	writes []seriesWrite
+	ops    []kv.Op // one for each write
 
-	// Scratch space for one command.
-	args        [maxPeekedArgs][]byte
+	// These are from the cluster map.
+	level      uint64
+	partitions int
+}
+
+// A seriesWrite is what the reply to one command of a series needs.
+type seriesWrite struct {
+	spec        *command
 	translation kv.Translation
 }
 
 var seriesPool = sync.Pool{New: func() any { return new(series) }}
 
-// takeSeries consumes the SET commands that directly follow a request, and adds them to it. The request has passed all
-// checks, so this applies only where those cannot depend on the arguments.
-func (c *conn) takeSeries(r *request) {
-	isSet := len(r.calls) == 1 && r.spec.Name == "set" && r.batchable()
-	ignoresKeys := !c.direct.logged && c.ordered && c.skipsChecks() && c.tracking.mode.Load() == nil
-	if !isSet || !ignoresKeys || !c.isPlain() || r.alone {
-		return
-	}
-	z, s := &c.server.sizes, seriesPool.Get().(*series)
-	s.ops = append(s.ops, r.op[0])
-	for len(s.ops) < min(z.maxBatchOps, c.server.config.MaxInFlight) && r.bytes < z.maxBatchBytes {
-		args, end := c.parser.peek(s.args[:0], 0)
-		if end == 0 || !bytes.Equal(args[0], r.args[0]) || !r.spec.Accepts(len(args)) || !s.add(r, args) {
-			break
-		}
-		c.showToMonitors(r.spec, args)
-		c.parser.skip(end)
-		r.bytes += end
-	}
-	if len(s.ops) == 1 {
-		s.recycle()
-		return
-	}
-	r.series, r.call.Ops, r.call.Series = s, s.ops, true
+// isShortWrite reports whether a command of the table may be part of a series, if its arguments suit [series.suits].
+func isShortWrite(c *redis.Command) bool {
+	hasOneKey := c.Keys.First == 1 && c.Keys.Last == 1 && c.Name != "spublish"
+	return c.Is(redis.Write) && (c.Is(redis.Typed) || (c.Is(redis.Short) && hasOneKey))
 }
 
-// add appends the operation of a command, unless it is invalid or returns a value.
-func (s *series) add(first *request, args [][]byte) bool {
-	s.ops = slices.Grow(s.ops, 1)
-	t := &s.translation
-	t.Ops = s.ops[len(s.ops):]
-	if t.Translate(&first.spec.Command, args, first.out.RESP3) != "" || !t.Ops[0].Batchable() || len(args[1]) > kv.MaxKeyBytes {
+// extendSeries adds a short write to the last request of the pipeline, and reports whether it has.
+func (c *conn) extendSeries(cmd admitted) bool {
+	r := c.openSeries()
+	if r == nil {
 		return false
 	}
-	t.Ops[0].DB = first.db
-	s.ops = append(s.ops, t.Ops...)
+	s, z := r.series, &c.server.sizes
+	bytes := c.parser.commandBytes + z.argumentsBytes(len(cmd.args))
+	hasRoom := len(s.ops) < z.maxSeriesOps && r.bytes+bytes <= z.maxSeriesBytes
+	if !hasRoom || c.runsAlone(cmd.spec, cmd.args) || !c.sharesDestination(r, cmd) || !s.add(r, cmd) {
+		return false
+	}
+	c.showToMonitors(cmd.spec, cmd.args)
+	c.noteCommand(cmd.spec)
+	r.call.Ops, r.call.Series = s.ops, true
+	r.alone = c.parser.unparsedBytes() == 0
+	c.pipeline.grow(r, bytes)
 	return true
 }
 
-func (s *series) recycle() {
-	clear(s.ops)
-	*s = series{ops: s.ops[:0]}
-	seriesPool.Put(s)
+// openSeries returns the last request of the pipeline if the next write may join it. That request then has a series.
+func (c *conn) openSeries() *request {
+	requests := c.pipeline.requests
+	// Tracking and an exhaustive slow log record each command, and the reply to a direct read would have to come first.
+	if len(requests) == 0 || c.tracking.mode.Load() != nil || c.direct.logged || c.direct.count > 0 {
+		return nil
+	}
+	r := requests[len(requests)-1]
+	if r.series != nil {
+		return r
+	}
+	if len(r.calls) != 1 || !r.spec.shortWrite || r.split || r.unordered || r.noReply {
+		return nil
+	}
+	m := c.server.config.Store.Map()
+	s := seriesPool.Get().(*series)
+	s.level, s.partitions = m.Level, m.Partitions()
+	if !s.suits(r.spec, r.call.Ops) {
+		s.recycle()
+		return nil
+	}
+	s.writes, s.ops = append(s.writes, seriesWrite{r.spec, r.translation}), append(s.ops, r.call.Ops...)
+	r.series = s
+	return r
 }
 
-// commands returns how many commands a request answers.
-func (r *request) commands() int {
-	if r.series != nil {
-		return len(r.series.ops)
+// sharesDestination reports whether a write may go where the series of a request goes. The router keeps the order of an
+// ordered connection across partitions. For other connections, a series stays within one partition, or within one slot
+// while the number of partitions is unknown.
+func (c *conn) sharesDestination(r *request, cmd admitted) bool {
+	if c.ordered {
+		return true
 	}
-	return max(r.directReads, 1)
+	slot, partitions := ring.Slot(cmd.args[1]), r.series.partitions
+	samePartition := partitions > 0 && ring.Partition(slot, partitions) == ring.Partition(r.slot, partitions)
+	return (slot == r.slot || samePartition) && c.redirect(slot, cmd.spec) == ""
+}
+
+// add translates a command and appends it, unless it does not suit the series.
+func (s *series) add(first *request, cmd admitted) bool {
+	s.ops = slices.Grow(s.ops, 1)
+	s.writes = append(s.writes, seriesWrite{spec: cmd.spec})
+	t := &s.writes[len(s.writes)-1].translation
+	t.Ops = s.ops[len(s.ops):]
+	problem := t.Translate(&cmd.spec.Command, cmd.args, first.out.RESP3)
+	kv.SetDB(t.Ops, first.db)
+	if problem != "" || !s.suits(cmd.spec, t.Ops) {
+		s.writes = s.writes[:len(s.writes)-1]
+		return false
+	}
+	s.ops = s.ops[:len(s.ops)+1] // the operation is in place
+	return true
+}
+
+// suits reports whether a short write is one operation on one key, with a short reply. It must also be valid at the
+// cluster's feature level, because the other writes would fail or wait with it.
+func (s *series) suits(spec *command, ops []kv.Op) bool {
+	if len(ops) != 1 || !ops[0].Batchable() || ops[0].Validate() != nil {
+		return false
+	}
+	hasManyKeys := spec.Is(redis.Typed) && ops[0].Kind == kv.Do
+	isPremature := s.level < kv.Level && kv.Command{Ops: ops}.Level() > max(s.level, kv.FirstLevel)
+	return !hasManyKeys && !isPremature
+}
+
+func (s *series) recycle() {
+	clear(s.writes)
+	clear(s.ops)
+	*s = series{writes: s.writes[:0], ops: s.ops[:0]}
+	seriesPool.Put(s)
 }
 
 // encodeSeries encodes and counts the replies of a series, except for the last. The request then stands for that command.
 func (w *replyWriter) encodeSeries(r *request) {
-	w.server.stats.countCalls(r.spec, uint64(len(r.call.Ops)-1), r.took())
-	ops, results := r.call.Ops, r.call.Results
-	for i := range ops {
-		r.call.Ops = ops[i:]
+	s, results, lastIsAlone := r.series, r.call.Results, r.alone
+	uncounted := uint64(0) // earlier replies to the command r.spec
+	for i := range s.writes {
+		write, isLast := &s.writes[i], i == len(s.writes)-1
+		if isLast || write.spec != r.spec {
+			w.server.stats.countCalls(r.spec, uncounted, r.took())
+			uncounted = 0
+		}
+		r.spec, r.translation = write.spec, write.translation
+		r.call.Ops = s.ops[i : i+1]
+		r.alone = isLast && lastIsAlone
 		if r.call.Errs != nil {
 			r.call.Err = r.call.Errs[i]
 		}
 		if r.call.Err == nil {
-			r.call.Results = results[i:]
+			r.call.Results = results[i : i+1]
 		}
-		if i < len(ops)-1 {
+		if !isLast {
 			w.encodeEarlierReply(r)
+			uncounted++
 		}
 	}
 }

@@ -23,12 +23,12 @@ func (c *conn) offers(spec *command) bool {
 }
 
 // checkPort returns the error if the connection's port refuses a command.
-func (c *conn) checkPort(r *request) (problem string) {
+func (c *conn) checkPort(spec *command, args [][]byte) (problem string) {
 	switch {
 	case c.port != standalonePort:
-	case r.spec.Group == "cluster":
+	case spec.Group == "cluster":
 		return "ERR This instance has cluster support disabled"
-	case r.spec.Name == "publish" && string(r.args[1]) == switchChannel:
+	case spec.Name == "publish" && string(args[1]) == switchChannel:
 		return "ERR only nodes may publish to " + switchChannel
 	}
 	return ""

@@ -91,7 +91,7 @@ var errNoTurn = errors.New("too many expensive writes are waiting for this parti
 
 // awaitTurn waits until the last slow write among requests has its turn, if it is expected to be heavy. The turn ends
 // with its call. If no turn comes in time, the request is answered with an error instead of being submitted.
-func (t *throttle) awaitTurn(requests []*request, partitions int, abandoned <-chan struct{}) {
+func (t *throttle) awaitTurn(requests []*request, abandoned <-chan struct{}) {
 	if t.heavyWrites.Load() == 0 {
 		return
 	}
@@ -99,6 +99,7 @@ func (t *throttle) awaitTurn(requests []*request, partitions int, abandoned <-ch
 		if !r.isSlowWrite() {
 			continue
 		}
+		partitions := t.server.config.Store.Map().Partitions()
 		turns := &t.server.heavyTurns[ring.Partition(r.slot, partitions)%heavyQueues]
 		if r.spans {
 			turns = &t.server.heavyTurns[0] // there is one coordinator, at that partition

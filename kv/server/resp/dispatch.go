@@ -1,0 +1,155 @@
+package resp
+
+// This file chooses the route of each command. docs/internals/request-path.md follows the routes to the store and back.
+
+// run is the connection's read loop. It receives, parses and submits commands until the connection ends. Replies are
+// written in the order in which commands are submitted.
+//
+// Commands that arrive together are submitted together, which makes pipelines fast. A pipeline is submitted before its
+// end only if the loop has to wait.
+func (c *conn) run() {
+	for c.isOpen() {
+		receiveErr := c.receive()
+		c.beginBatch()
+		if c.atReplicaPort() {
+			c.observeAnnounced()
+		}
+		for c.isOpen() && c.blocked.Load() == nil {
+			args := c.nextCommand()
+			if args == nil {
+				break
+			}
+			c.dispatch(lookup(args), args)
+		}
+		if receiveErr != nil {
+			c.receiveError(receiveErr)
+		}
+		c.submit()
+	}
+}
+
+// nextCommand returns the arguments of the next command, or nil if it has not arrived in full or the connection ends.
+func (c *conn) nextCommand() [][]byte {
+	for c.isOpen() {
+		args, needBytes, err := c.parser.next()
+		if err != nil {
+			c.protocolError(err)
+			return nil
+		}
+		if needBytes == 0 {
+			return args
+		}
+		// A long argument follows. Earlier commands must not wait for its memory, and may hold the memory that it needs.
+		c.submit()
+		c.parser.reserve(c.reserveIncoming(c.incomingBytes + needBytes))
+	}
+	return nil
+}
+
+// dispatch runs one command on a fast path, or else on the normal route. The spec is nil if the command is unknown.
+func (c *conn) dispatch(spec *command, args [][]byte) {
+	c.awaitPause(spec)
+	if c.ordered != c.wantsOrder() && spec != nil && (spec.usesStore() || c.tx != nil) {
+		c.switchOrder()
+		if !c.isOpen() {
+			return
+		}
+	}
+	if c.tryFastPath(spec, args) {
+		c.waitIfFull()
+		return
+	}
+	if !c.ordered && !c.partitionOrder && spec != nil && spec.Is(script) {
+		c.orderByPartition()
+	}
+	alone := c.isBarrier(spec, args) || c.runsAlone(spec, args)
+	if alone || c.publishesBehindWrite(spec) {
+		c.drain()
+		if !c.isOpen() {
+			return
+		}
+	}
+	c.execute(spec, args)
+	switch {
+	case c.blocked.Load() != nil: // receive waits for it
+	case alone:
+		c.drain()
+	default:
+		c.waitIfFull()
+	}
+}
+
+// tryFastPath answers a short read directly, or adds a short write to a series. It reports false, and has changed
+// nothing that the client can see, if the command has to take the normal route.
+func (c *conn) tryFastPath(spec *command, args [][]byte) bool {
+	if spec == nil || !(spec.shortRead || spec.shortWrite) {
+		return false
+	}
+	cmd, ok := c.admit(spec, args)
+	switch {
+	case !ok:
+		return false
+	case spec.shortWrite:
+		return c.extendSeries(cmd)
+	default:
+		return c.readDirectly(cmd)
+	}
+}
+
+// isBarrier reports whether a command must wait until all earlier commands are answered, and must finish before later
+// commands run.
+func (c *conn) isBarrier(spec *command, args [][]byte) bool {
+	switch {
+	case spec == nil:
+		return false
+	case c.tx != nil:
+		return c.tx.barrier && spec.Name == "exec"
+	}
+	return spec.Is(barrier) || spec.Blocks(args)
+}
+
+// runsAlone reports whether a command submits more than manyArguments.
+func (c *conn) runsAlone(spec *command, args [][]byte) bool {
+	if c.tx != nil {
+		return c.tx.args+len(c.watch.keys) > c.server.sizes.manyArguments && spec != nil && spec.Name == "exec"
+	}
+	return len(args) > c.server.sizes.manyArguments
+}
+
+// execute is the normal route. It turns a command into a request, which holds either its reply or calls for submit to send.
+func (c *conn) execute(spec *command, args [][]byte) {
+	c.queueDirectReplies()
+	r := newRequest(c, spec, args)
+	r.bytes = c.parser.commandBytes + c.server.sizes.argumentsBytes(len(args))
+	r.unordered = c.runsAlone(spec, args)
+	r.alone = c.parser.unparsedBytes() == 0
+	if problem := c.validate(r); problem != "" {
+		c.reject(r, problem)
+	} else if c.tx != nil && !spec.Is(direct) {
+		c.showToMonitors(spec, args)
+		c.queueCommand(r)
+	} else {
+		c.showToMonitors(spec, args)
+		c.noteCommand(spec)
+		r.runTimed()
+		c.refreshUser() // closes the connection if the command has begun to wait under rules that were just revoked
+	}
+	c.orderPushes(r)
+	r.args = nil
+	r.bytes += len(r.out.Buf) + r.paddingBytes()
+	r.weight = c.throttle.weigh(r)
+	o := &c.options
+	r.noReply = o.noReplies || o.skipReplies > 0
+	o.skipReplies = max(0, o.skipReplies-1)
+	o.asking = o.asking && spec != nil && spec.Name == "asking"
+	c.closing = c.closing || r.closeAfter
+	c.direct.notePending(r)
+	c.pipeline.add(r)
+}
+
+// noteCommand records the connection's latest command for CLIENT LIST. An atomic store costs more than a load.
+func (c *conn) noteCommand(spec *command) {
+	if c.lastCommand.Load() != spec {
+		c.lastCommand.Store(spec)
+	}
+}
