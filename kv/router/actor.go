@@ -207,13 +207,13 @@ type Actor struct {
 	wakeAt    time.Duration // when the runtime's timer fires, if stopTimer is not nil
 	stopTimer func()
 
-	dirty        []*partition // partitions that the next Flush visits
-	unblocked    []*Call      // scratch space for finish
-	run          []*Call      // scratch space for runFrom
-	spareBatches []*batch
-	spareParts   []*readPart
-	scratch      []byte   // scratch space for encode
-	marks        []string // marks reached since the last Flush
+	dirty       []*partition // partitions that the next Flush visits
+	unblocked   []*Call      // scratch space for finish
+	run         []*Call      // scratch space for runFrom
+	freeBatches []*batch
+	freeParts   []*readPart
+	scratch     []byte   // scratch space for encode
+	marks       []string // marks reached since the last Flush
 }
 
 // timerFired is sent by the runtime's timer, which drives the actor's timer wheel.

@@ -40,8 +40,8 @@ const (
 	maxPipelineOps, maxPipelineArgs, maxPipelineBytes = 1024, 4096, 1 << 20
 	// A store compiles the scripts of a batch without a pause.
 	maxBatchScriptBytes = 128 << 10
-	// maxSpareBatches is how many finished batches are kept for reuse.
-	maxSpareBatches = 256
+	// maxFreeBatches is how many finished batches are kept for reuse.
+	maxFreeBatches = 256
 )
 
 // batchFirst replaces the first calls of a queue by a batch, if there are several that fit together. They have
@@ -67,7 +67,9 @@ func (p *partition) newBatchFor(first *Call) *batch {
 	a := p.actor
 	b := a.newBatch()
 	b.begin(a)
-	b.batch, b.partition, b.write, b.readyAt = b, p, first.write, first.readyAt
+	b.kind, b.batch = batchOfCalls, b
+	b.partition = p
+	b.write, b.readyAt = first.write, first.readyAt
 	b.layout, b.needsLeader = first.layout, first.needsLeader
 	b.Pipelined, b.Timeout = first.Pipelined, first.Timeout
 	b.Session, b.Linearizable = first.Session, first.Linearizable
@@ -77,12 +79,12 @@ func (p *partition) newBatchFor(first *Call) *batch {
 }
 
 func (a *Actor) newBatch() *batch {
-	last := len(a.spareBatches) - 1
+	last := len(a.freeBatches) - 1
 	if last < 0 {
 		return new(batch)
 	}
-	b := a.spareBatches[last]
-	a.spareBatches = a.spareBatches[:last]
+	b := a.freeBatches[last]
+	a.freeBatches = a.freeBatches[:last]
 	return b
 }
 
@@ -143,7 +145,7 @@ func (b *batch) unblocks(c *Call) bool {
 // batchable reports whether c may share a command that writes, or one that reads. Calls without a stream stay
 // alone because they are often cancelled, and a write that leaves its batch cannot be known to have had no effect.
 func (c *Call) batchable(write bool) bool {
-	if c.Stream == 0 || c.alone || c.keyless() {
+	if c.Stream == 0 || c.unbatched || c.keyless() {
 		return false
 	}
 	s := c.actor.config.Scale
@@ -249,7 +251,7 @@ func (a *Actor) finishBatch(b *batch, err error) {
 			c.observe(b.observed)
 			a.finish(c, nil)
 		case len(b.appliedOf(m)) > 0:
-			c.Stamp, c.alone = b.Stamp, true
+			c.Stamp, c.unbatched = b.Stamp, true
 			c.observe(b.observed)
 			c.shareDeadline(&b.Call)
 			a.divide(c, b.appliedOf(m))
@@ -268,8 +270,8 @@ func (a *Actor) finishBatch(b *batch, err error) {
 	clear(b.Ops)
 	clear(b.members)
 	*b = batch{Call: Call{Ops: b.Ops[:0]}, members: b.members[:0]}
-	if len(a.spareBatches) < maxSpareBatches && cap(b.Ops) <= 2*maxBatchOps {
-		a.spareBatches = append(a.spareBatches, b)
+	if len(a.freeBatches) < maxFreeBatches && cap(b.Ops) <= 2*maxBatchOps {
+		a.freeBatches = append(a.freeBatches, b)
 	}
 }
 

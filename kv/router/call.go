@@ -86,6 +86,7 @@ type Call struct {
 // A callState is what the actor knows about a call that is not done.
 type callState struct {
 	actor     *Actor
+	kind      callKind
 	stage     stage
 	queue     link[*Call] // its place in the queue of its stage
 	dependent link[*Call] // its place in serviceState.dependents
@@ -108,18 +109,18 @@ type callState struct {
 	request
 
 	// These are nil for a plain call.
-	batch   *batch      // the batch that the call is, or is a member of
-	twice   *doubleRead // set in readingTwice
-	waiter  *waiter     // set in blocking
-	upload  *upload     // set from uploading until the Join has ended
-	owner   *Call       // set for a piece: the call that is being uploaded
-	singles []*Call     // set in divided
+	batch   *batch  // the batch that the call is, or is a member of
+	fanOut  *fanOut // set in readingParts
+	waiter  *waiter // set in blocking
+	upload  *upload // set from uploading until the Join has ended
+	owner   *Call   // set for a piece: the call that is being uploaded
+	singles []*Call // set in divided
 }
 
 // A form is what earlier requests of a call have shown about how to send it. Restarts change it, and it lasts until the
 // call is done.
 type form struct {
-	alone       bool // it joins no batch
+	unbatched   bool // it joins no batch
 	bounced     bool // it has run out of room, so it is sent as a large command
 	withScripts bool // the texts of its scripts are sent along
 	inRound     bool // the coordinator reads for it, because reading twice has failed
@@ -226,7 +227,7 @@ func (a *Actor) locate(c *Call) (*partition, error) {
 		return nil, err
 	case number != Everywhere && !a.hasSpannedBefore(c):
 		return a.partitions[number], nil
-	case !MaySpan(a.maps.current) && !c.gathers():
+	case !MaySpan(a.maps.current) && !c.readsKeyspace():
 		return nil, errManyPartitions
 	}
 	return a.coordinator, nil

@@ -120,7 +120,7 @@ func (p *partition) queueConfirmations() {
 			f.partDone()
 		}
 	}}
-	p.adopt(c)
+	p.adopt(c, confirmationRead)
 	s.pacer.sent(c)
 	c.moveTo(queuedForReplica)
 }

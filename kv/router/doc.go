@@ -17,7 +17,7 @@
 //	blocking            its waiter                        waiter.finish               finished
 //	awaitingStream      earlier calls of its stream       Actor.release               headOfStream, batched, or see below
 //	batched             the end of its batch              Actor.finishBatch           finished
-//	readingTwice        its part in each partition        doubleRead.end              finished
+//	readingParts        its part in each partition        fanOut.partDone             finished
 //	divided             a call for each operation         Actor.divide                finished
 //	awaitingMap         the first cluster map             Actor.resume                routing
 //	awaitingToken       the check of its session token    Actor.verifyTokens          routing
@@ -37,7 +37,7 @@
 //	resendingToReplica  the choice of a replica           partition.sendSessionReads  atReplica
 //
 // A call is ready when it has a partition and waits for no other call of its stream. Then partition.enqueue moves it to
-// awaitingLevel, readingTwice, divided, awaitingFreshness, queuedForReplica, queuedRead or queuedWrite.
+// awaitingLevel, readingParts, divided, awaitingFreshness, queuedForReplica, queuedRead or queuedWrite.
 //
 // Actor.route moves a call that is not ready to awaitingMap, awaitingToken, awaitingLevel, blocking or awaitingStream. It
 // moves the first call of an ordered stream to headOfStream. Later, Actor.startRuns makes that call ready or batched.
@@ -55,8 +55,7 @@
 //   - A series moves from batched to divided if the coordinator has run only its first operations: see series.go.
 //   - Actor.abandonRuns moves an unsent run from queuedWrite or throttled back to headOfStream if the coordinator is unreachable.
 //
-// The router makes calls of its own, which pass through the same stages: batches, the parts of a double read, the pops of
-// a waiter, the reads of partition.refresh and of confirmations, and the pieces and acknowledgements of an upload. A piece
+// The router makes calls of its own, which pass through the same stages. The type callKind lists them. A piece of an upload
 // has its serial from the start, so it goes from routing straight to throttled.
 //
 // # Why a write runs at most once

@@ -56,10 +56,10 @@ func (a *Actor) finish(c *Call, err error) {
 	}
 	c.deadline.remove()
 	a.endRequest(c)
-	if c.twice != nil {
-		c.twice.abandon()
+	if c.fanOut != nil {
+		c.fanOut.abandon()
 	}
-	if c.batch != nil {
+	if c.isBatch() {
 		a.finishBatch(c.batch, err)
 		return
 	}
@@ -89,7 +89,7 @@ func (a *Actor) finish(c *Call, err error) {
 // for its members, which may belong to different sessions.
 func (c *Call) observe(stamp raft.Stamp) {
 	switch {
-	case c.batch != nil:
+	case c.isBatch():
 		c.batch.observed = stamp
 	case c.Session != nil:
 		c.Session.Observe(stamp)

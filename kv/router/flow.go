@@ -41,7 +41,7 @@ const (
 // isLongWrite reports whether the window applies to c. It does not apply to pops or to the steps of a round, for which the
 // calls in flight may be waiting.
 func (c *Call) isLongWrite() bool {
-	return c.owner != nil || (c.write && c.isLong() && c.ticket == nil && c.Ops[0].Kind < kv.OpenEpoch)
+	return c.isPiece() || (c.write && c.isLong() && c.ticket == nil && c.Ops[0].Kind < kv.OpenEpoch)
 }
 
 func (c *Call) isLong() bool { return c.bytes > c.actor.config.Scale.Bytes(quickBytes) }
@@ -57,7 +57,7 @@ func (p *partition) window() int {
 
 // mustThrottle reports whether the first call of a stage has to wait for the window.
 func (p *partition) mustThrottle(c *Call, s stage) bool {
-	if !c.isLong() && c.owner == nil {
+	if !c.isLong() && !c.isPiece() {
 		return false
 	}
 	isFull := p.inFlightLoad.bytes >= p.window() // also for a step, because its flow has to start again after a pause

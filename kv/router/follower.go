@@ -38,7 +38,7 @@ func (p *partition) sendFollowerRead(ctx actors.Context, c *Call) {
 
 // leaveFollower sends a read to the leader. A read for confirmations fails instead, because it is about the follower.
 func (p *partition) leaveFollower(c *Call) {
-	if len(c.Ops) == 0 {
+	if c.kind == confirmationRead {
 		p.actor.finish(c, c.newError(Unavailable, errNoReplica))
 		return
 	}

@@ -89,7 +89,7 @@ func (c *Call) isLarge() bool {
 	if len(c.Ops) > 0 && c.Ops[0].Kind >= kv.OpenEpoch {
 		return c.write || c.Ops[0].Kind >= kv.MeasureRange // the step that releases a round's locks may be long
 	}
-	if c.batch != nil || c.actor.maps.current.Level < kv.LargeLevel || (len(c.Ops) == 1 && c.keyless()) {
+	if c.isBatch() || c.actor.maps.current.Level < kv.LargeLevel || (len(c.Ops) == 1 && c.keyless()) {
 		return false
 	}
 	for i := range c.Ops {
@@ -103,7 +103,7 @@ func (c *Call) isLarge() bool {
 
 // advanced restarts the default timeout of a call that has made progress. The progress of a piece counts for its owner.
 func (c *Call) advanced() {
-	if c.owner != nil {
+	if c.isPiece() {
 		c = c.owner
 	}
 	if c.Timeout <= 0 {
@@ -172,7 +172,7 @@ func (p *partition) continueUpload(c *Call) {
 		if c.prepared.level > kv.LargeLevel {
 			op.Limit = int(c.prepared.level)
 		}
-		piece := p.ownCall(kv.Command{Session: u.header(u.sent, 0), Ops: []kv.Op{op}})
+		piece := p.ownWrite(pieceOfUpload, kv.Command{Session: u.header(u.sent, 0), Ops: []kv.Op{op}})
 		piece.owner, piece.Done = c, u.pieceDone
 		piece.moveTo(throttled)
 		u.open = append(u.open, piece)
@@ -189,33 +189,10 @@ func (u *upload) header(serial, acked int) kv.Session {
 	return kv.Session{ID: u.session.ID, Born: u.session.Born, Serial: uint64(serial), Acked: uint64(acked)}
 }
 
-// ownCall queues a write that no caller has asked for. A command without a session uses the partition's write session.
-func (p *partition) ownCall(command kv.Command) *Call {
-	c := &Call{Ops: command.Ops}
-	p.adopt(c)
-	c.write = true
-	if command.Session.ID == 0 {
-		p.enqueue(c)
-	} else {
-		c.body = command.AppendTo(make([]byte, 0, c.bytes+2*opBytes))
-		p.retry(c)
-	}
-	return c
-}
-
-// adopt begins a call of the router's own, without queueing it.
-func (p *partition) adopt(c *Call) {
-	c.begin(p.actor)
-	c.home, c.partition, c.readyAt = p, p, p.actor.now
-	c.bytes, c.args = sizeOf(c.Ops)
-	p.actor.pending++
-	p.pending.add(c)
-}
-
 // acknowledge lets the store free the pieces or the long reply that it keeps for a session.
 func (p *partition) acknowledge(s kv.Session) {
 	if a := p.actor; !a.closed {
-		c := p.ownCall(kv.Command{Session: s})
+		c := p.ownWrite(acknowledgement, kv.Command{Session: s})
 		a.timers.set(&c.deadline, c, a.deadlineAfter(0))
 	}
 }

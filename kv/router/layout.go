@@ -48,7 +48,7 @@ func (p *partition) handleMisplaced(ctx actors.Context, from actors.NodeID, c *C
 		why = replicaBehind
 	}
 	switch {
-	case c.batch != nil:
+	case c.isBatch():
 		c.batch.refusal = why
 		a.disband(c.batch)
 	case c.ticket != nil:
@@ -93,7 +93,7 @@ func (c *Call) assumedLayout() (assumes uint64) {
 		return 0
 	case c.Partition == Everywhere:
 		return c.layout + 1
-	case c.batch == nil:
+	case !c.isBatch():
 		return c.Assumes
 	}
 	for _, m := range c.batch.members {

@@ -33,7 +33,7 @@ func (u upgradeTimer) expire(ctx actors.Context) { u.actor.askForMap(ctx) }
 func (p *partition) handlePremature(from actors.NodeID, c *Call) {
 	a := p.actor
 	c.obstacle = premature
-	if c.owner != nil && p.sendWhole(c.owner) {
+	if c.isPiece() && p.sendWhole(c.owner) {
 		return
 	}
 	if !c.isWith(from) {
@@ -41,7 +41,7 @@ func (p *partition) handlePremature(from actors.NodeID, c *Call) {
 	}
 	a.note(markPremature)
 	switch {
-	case c.owner != nil || c.upload != nil: // an upload has a write session of its own
+	case c.isPiece() || c.upload != nil: // an upload has a write session of its own
 		p.retryAfterPause(c)
 	case c.failureCode() == Unavailable:
 		a.restartPremature(c)
@@ -57,9 +57,9 @@ func (p *partition) handlePremature(from actors.NodeID, c *Call) {
 // restartPremature restarts a premature call whose request can never run. A batch is split, because some of its members
 // may not need the level.
 func (a *Actor) restartPremature(c *Call) {
-	if b := c.batch; b != nil {
-		b.refusal = batchLacksLevel
-		a.disband(b)
+	if c.isBatch() {
+		c.batch.refusal = batchLacksLevel
+		a.disband(c.batch)
 		return
 	}
 	a.restart(c, lacksLevel)

@@ -44,11 +44,11 @@ func (a *Actor) isolateIfMoving(c *Call) {
 		a.sample = nil
 		return
 	}
-	if c.alone || c.partition == a.coordinator || len(c.Ops) == 0 {
+	if c.unbatched || c.partition == a.coordinator || len(c.Ops) == 0 {
 		return
 	}
 	if a.sample == nil {
 		a.sample = new(keySample)
 	}
-	c.alone = a.sample.isAboutToMove(c.Ops[0].Key, a.layout)
+	c.unbatched = a.sample.isAboutToMove(c.Ops[0].Key, a.layout)
 }

@@ -106,7 +106,7 @@ func (a *Actor) runFrom(first *Call) []*Call {
 func (a *Actor) mayJoinRun(first, c *Call) bool {
 	a.relocate(c)
 	switch {
-	case c.alone || c.deadline.tick > first.deadline.tick || c.home.isUnreachable():
+	case c.unbatched || c.deadline.tick > first.deadline.tick || c.home.isUnreachable():
 		return false
 	case first.write:
 		return c.batchable(true) && (c.home == a.coordinator || !c.publishes()) // a round would move its message to partition 0
@@ -130,7 +130,7 @@ func (a *Actor) abandonRuns() {
 		for k := a.coordinator.queues[s].first; k != nil; {
 			c := k.value
 			k = k.next
-			if c.batch == nil && (c.home != a.coordinator || c.isSpanningSeries()) {
+			if !c.isBatch() && (c.home != a.coordinator || c.isSpanningSeries()) {
 				c.moveTo(headOfStream)
 			}
 		}

@@ -78,7 +78,7 @@ func (p *partition) gathersWrites() bool {
 
 // streamCount returns about how many streams have calls in c.
 func (c *Call) streamCount() int {
-	if c.batch != nil {
+	if c.isBatch() {
 		return c.batch.streams
 	}
 	return 1

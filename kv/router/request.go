@@ -95,7 +95,7 @@ func (a *Actor) encode(c *Call) []byte {
 	if c.session != nil {
 		command.Session = c.session.header(c.serial)
 	}
-	if c.batch != nil && c.batch.parted {
+	if c.isBatch() && c.batch.parted {
 		command.Parts = c.batch.parts()
 	}
 	if c.bytes > a.config.Scale.Bytes(copiedBytes) {

@@ -93,7 +93,7 @@ func (p *partition) handleResponse(ctx actors.Context, from actors.NodeID, c *Ca
 	}
 }
 
-func (c *Call) isPieceOfStep() bool { return c.owner != nil && c.owner.Ops[0].Kind == kv.Step }
+func (c *Call) isPieceOfStep() bool { return c.isPiece() && c.owner.Ops[0].Kind == kv.Step }
 
 // handleOverload retries a call that the leader cannot take now, or fails it if waiting would not help.
 func (p *partition) handleOverload(ctx actors.Context, from actors.NodeID, c *Call, refusal answer) {
@@ -101,7 +101,7 @@ func (p *partition) handleOverload(ctx actors.Context, from actors.NodeID, c *Ca
 	c.obstacle = refusal
 	switch refusal {
 	case diskFull:
-		if c.owner != nil { // another copy of the piece may be stored, but has no effect without a Join
+		if c.isPiece() { // another copy of the piece may be stored, but has no effect without a Join
 			a.failWith(c, Overloaded, ErrDiskFull)
 			return
 		}
@@ -166,7 +166,7 @@ func (p *partition) handleResults(c *Call, r message.Response, results []kv.Resu
 		a.restartPremature(c)
 		return
 	}
-	if neverRan && c.batch != nil {
+	if neverRan && c.isBatch() {
 		a.disband(c.batch)
 		return
 	}

@@ -48,9 +48,9 @@ func (a *Actor) restart(c *Call, why restartReason) {
 	switch why {
 	case needsRoom:
 		c.bounced = true
-		c.alone = c.alone || c.blockedBy == 0
+		c.unbatched = c.unbatched || c.blockedBy == 0
 	case batchLacksLevel:
-		c.alone = c.alone || c.blockedBy == 0
+		c.unbatched = c.unbatched || c.blockedBy == 0
 	case lacksScript:
 		a.note(markScriptAttached)
 		c.withScripts = true
@@ -98,7 +98,7 @@ func (c *Call) restartReason(results []kv.Result) restartReason {
 	a := c.actor
 	hadUsualLimits := !c.write && !c.large && !c.bounced && !c.keyless()
 	switch {
-	case c.batch != nil: // each member has a reason of its own
+	case c.isBatch(): // each member has a reason of its own
 		return noRestart
 	case c.needsCoordinator(results):
 		return spansPartitions

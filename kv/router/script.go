@@ -13,7 +13,7 @@ func (c *Call) needsScripts(results []kv.Result) bool {
 
 // scriptTexts returns the texts that travel with c.
 func (c *Call) scriptTexts() [][]byte {
-	if c.batch != nil {
+	if c.isBatch() {
 		return c.batch.scripts.texts
 	}
 	return kv.ScriptTexts(c.Ops, c.withScripts)

@@ -14,8 +14,8 @@ func (p *partition) enqueue(c *Call) {
 	switch {
 	case c.isSpanningSeries() && !p.actor.suitsRound(c):
 		p.actor.divide(c, nil)
-	case p == p.actor.coordinator && c.gathers():
-		p.actor.gather(c)
+	case p == p.actor.coordinator && c.readsKeyspace():
+		p.actor.readKeyspace(c)
 	case p.actor.isPremature(c):
 		p.actor.holdBack(c)
 	case p == p.actor.coordinator && !c.inRound && c.mayReadTwice():
@@ -72,7 +72,7 @@ func (p *partition) sendFrom(ctx actors.Context, s stage) {
 			c.moveTo(throttled)
 			continue
 		}
-		if s != resending && c.batch == nil && c.owner == nil && a.needsUpload(c) {
+		if s != resending && !c.isBatch() && !c.isPiece() && a.needsUpload(c) {
 			if !p.mayBeginSession(ctx) {
 				return
 			}
@@ -87,7 +87,7 @@ func (p *partition) sendFrom(ctx actors.Context, s stage) {
 		if !p.inFlightLoad.hasRoom(c, window, a.config.FlightBytes) {
 			return
 		}
-		if isNewWrite && c.owner == nil && !p.numberWrite(ctx, c) {
+		if isNewWrite && !c.isPiece() && !p.numberWrite(ctx, c) {
 			return
 		}
 		if isNewWrite {

@@ -77,7 +77,7 @@ func (a *Actor) divide(c *Call, applied []kv.Result) {
 	c.home.pending.remove(c)
 	c.home, c.partition = nil, nil
 	first := c.singles[0]
-	first.alone = c.alone
+	first.unbatched = c.unbatched
 	a.release(first)
 }
 

@@ -108,12 +108,12 @@ func (p *partition) retryBlocked(from actors.NodeID, c *Call) {
 	}
 	switch {
 	case !c.isWith(from):
-	case c.batch == nil && c.isBlockedTooLong():
+	case !c.isBatch() && c.isBlockedTooLong():
 		c.moveTo(expiring)
 		a.timers.set(&c.deadline, c, a.now)
-	case c.batch == nil && p.wouldEndInDoubt(c):
+	case !c.isBatch() && p.wouldEndInDoubt(c):
 		c.moveTo(expiring)
-	case c.batch == nil:
+	case !c.isBatch():
 		p.retryAfterPause(c)
 	case !c.write:
 		a.disband(c.batch)

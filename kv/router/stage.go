@@ -11,7 +11,7 @@ const (
 	blocking
 	awaitingStream
 	batched
-	readingTwice
+	readingParts
 	divided
 
 	// Each of these stages has a queue in the actor.

@@ -70,7 +70,7 @@ func (p *partition) refresh() {
 			p.enqueueSessionRead(waiting.first.value)
 		}
 	}}
-	p.adopt(c)
+	p.adopt(c, freshnessRead)
 	a.timers.set(&c.deadline, c, a.deadlineAfter(0))
 	p.enqueue(c)
 }

@@ -10,19 +10,8 @@ import (
 // with their versions. When every partition has answered, it checks every version again. If none has changed, all
 // values were current between the two passes.
 type doubleRead struct {
-	call  *Call // a single call, or the batch of an ordered run
-	parts []*readPart
-	open  int               // parts that are not done
-	next  func(*doubleRead) // continues when all parts are done
-}
-
-// A readPart is the call that reads the keys of one partition.
-type readPart struct {
-	Call
-	to *partition
-	// origins maps each operation of the part to its index in the original call. An operation with several keys is
-	// followed by an Exists for each further key, whose origin is the bitwise complement of that index.
-	origins []int
+	fanOut
+	checking bool // this is the second pass
 }
 
 // mayReadTwice reports whether c only reads, and each of its operations has its keys in one partition.
@@ -41,10 +30,10 @@ func (c *Call) mayReadTwice() bool {
 
 // readTwice begins the first pass.
 func (a *Actor) readTwice(c *Call) {
-	d := &doubleRead{call: c, parts: make([]*readPart, 0, min(len(c.Ops), a.layout.Span())), next: (*doubleRead).check}
-	c.twice, c.Results = d, make([]kv.Result, len(c.Ops))
-	c.moveTo(readingTwice)
-	c.deadline.remove() // the parts share the deadline, and their failure ends the call
+	d := new(doubleRead)
+	d.fanOut = fanOut{call: c, owner: d, parts: make([]*readPart, 0, min(len(c.Ops), a.layout.Span()))}
+	d.start()
+	c.Results = make([]kv.Result, len(c.Ops))
 	done := d.partDone
 	for i := range c.Ops {
 		o := &c.Ops[i]
@@ -66,12 +55,12 @@ func (a *Actor) readTwice(c *Call) {
 	d.send()
 }
 
-// At most maxSpareParts finished parts are kept for reuse, each with room for at most maxSparePartOps operations.
-const maxSpareParts, maxSparePartOps = 1024, 8
+// At most maxFreeParts finished parts are kept for reuse, each with room for at most maxFreePartOps operations.
+const maxFreeParts, maxFreePartOps = 1024, 8
 
 func (p *partition) newReadPart(c *Call) (part *readPart) {
-	if a, last := p.actor, len(p.actor.spareParts)-1; last >= 0 {
-		part, a.spareParts = a.spareParts[last], a.spareParts[:last]
+	if a, last := p.actor, len(p.actor.freeParts)-1; last >= 0 {
+		part, a.freeParts = a.freeParts[last], a.freeParts[:last]
 	} else {
 		part = new(readPart)
 	}
@@ -82,10 +71,10 @@ func (p *partition) newReadPart(c *Call) (part *readPart) {
 
 // recycle keeps a finished part for reuse.
 func (part *readPart) recycle() {
-	if a := part.to.actor; len(a.spareParts) < maxSpareParts && cap(part.Ops) <= maxSparePartOps {
+	if a := part.to.actor; len(a.freeParts) < maxFreeParts && cap(part.Ops) <= maxFreePartOps {
 		clear(part.Ops)
 		part.Ops, part.origins, part.Results, part.Session, part.Done = part.Ops[:0], part.origins[:0], nil, nil, nil
-		a.spareParts = append(a.spareParts, part)
+		a.freeParts = append(a.freeParts, part)
 	}
 }
 
@@ -101,33 +90,20 @@ func (part *readPart) add(o *kv.Op, origin int) {
 	}
 }
 
-func (d *doubleRead) send() {
-	d.open = len(d.parts)
-	for _, part := range d.parts {
-		part.to.adopt(&part.Call)
-		part.shareDeadline(d.call)
-		part.to.enqueue(&part.Call)
-	}
-}
-
-func (d *doubleRead) partDone(part *Call) {
-	c := d.call
-	if failure, failed := part.Err.(*Error); failed {
-		c.actor.finish(c, c.newError(failure.Code, failure.Err))
-		return
-	}
-	d.open--
-	if d.open == 0 {
-		d.next(d)
+func (d *doubleRead) partsDone() {
+	if d.checking {
+		d.end()
+	} else {
+		d.check()
 	}
 }
 
 // check keeps the results of the first pass, and begins the second.
 func (d *doubleRead) check() {
 	c := d.call
-	c.Stamp, d.next = d.parts[0].Stamp, (*doubleRead).end
+	c.Stamp = d.oldestStamp()
+	d.checking = true
 	for _, part := range d.parts {
-		c.Stamp = min(c.Stamp, part.Stamp)
 		for i, origin := range part.origins {
 			o, result := &part.Ops[i], &part.Results[i]
 			if origin >= 0 {
@@ -154,7 +130,7 @@ func (d *doubleRead) end() {
 		}
 		part.recycle()
 	}
-	c.twice, c.Results = nil, c.Results[:unchanged]
+	c.fanOut, c.Results = nil, c.Results[:unchanged]
 	changed := unchanged < len(c.Ops)
 	if changed {
 		a.note(markReadChanged)
@@ -163,22 +139,9 @@ func (d *doubleRead) end() {
 		return r.Code == kv.Mismatch || r.Code == kv.TooLarge || r.Code == kv.OnlyRanges || r.Code == kv.Internal
 	}
 	aborted := c.Ops[0].Kind == kv.Begin && slices.ContainsFunc(c.Results, aborts)
-	if c.batch != nil || (!changed && !aborted) {
+	if c.isBatch() || (!changed && !aborted) {
 		a.finish(c, nil)
 		return
 	}
-	c.Results, c.Stamp = nil, 0
-	c.shareDeadline(c) // readTwice has stopped the timer
-	a.restart(c, keysChanged)
-}
-
-// abandon cancels the parts of a read that has ended.
-func (d *doubleRead) abandon() {
-	d.call.twice, d.call.Results = nil, nil
-	for _, part := range d.parts {
-		part.Done = nil
-		if part.actor != nil {
-			part.actor.cancel(&part.Call, errCanceled)
-		}
-	}
+	d.restart(keysChanged)
 }
