@@ -13,7 +13,8 @@ import (
 
 // serverPackages are the packages whose thresholds a simulation must reach.
 var serverPackages = []string{
-	"kv", "kv/router", "kv/node", "kv/pubsub", "kv/server/resp", "kv/internal/coordinator", "kv/internal/feed", "kv/internal/space",
+	"kv", "kv/router", "kv/node", "kv/pubsub", "kv/server/resp", "kv/server/resp/internal/parser",
+	"kv/internal/coordinator", "kv/internal/feed", "kv/internal/space",
 	"raft", "raft/field", "raft/journal", "raft/message", "raft/peer", "raft/snapshot", "raft/internal/waitlist",
 }
 
@@ -24,7 +25,7 @@ var unscaled = map[string]string{
 		kv.MaxLargeValueBytes kv.MaxOps kv.MaxPatternBytes kv.MaxSessionWindow kv.MaxSessions kv.maxAttachedBytes
 		kv.maxScriptRoundBytes kv.maxScriptWriteBytes kv.shortScriptBytes coordinator.maxCalls coordinator.maxQueueBytes
 		coordinator.maxRoundSteps coordinator.minAttempts coordinator.maxUploadBytes node.maxAskers peer.MaxBodyBytes
-		resp.MaxInlineBytes resp.MaxNameBytes resp.MaxSkippedBytes resp.loginArguments resp.loginBulkBytes
+		parser.MaxInlineBytes resp.MaxNameBytes parser.MaxSkippedBytes parser.loginArguments parser.loginBulkBytes
 		resp.maxBlockingBytes resp.maxKeysBytes resp.maxPrefixes resp.maxPushBytes resp.maxSubscriptionBytes
 		resp.maxSubscriptions router.maxAdminCalls router.maxCalls router.maxConditionBytes router.maxWaiterKeys
 		raft.maxQuestions snapshot.maxUploads snapshot.maxUploadsPerNode waitlist.maxWaiterBytes`,
@@ -33,7 +34,8 @@ var unscaled = map[string]string{
 	"it is part of a format or of the protocol": `
 		kv.FirstLevel kv.TypesLevel kv.LargeLevel kv.SessionLevel kv.ApplicationLevel kv.KeyspaceLevel kv.CorrectionLevel
 		kv.LayoutLevel kv.StandaloneLevel kv.databaseSection kv.maxSerial kv.minHashBits kv.removalBuckets kv.stateSumBytes kv.stepIDBytes
-		message.maxListed message.maxNameBytes raft.maxMembers raft.maxMessageEntries resp.maxCommandName resp.maxHeaderBytes
+		message.maxListed message.maxNameBytes raft.maxMembers raft.maxMessageEntries parser.MaxCommandName
+		parser.MaxHeaderBytes
 		snapshot.maxPieces space.noCredit`,
 	"it is small already, or workloads with long values and small volumes reach it": `
 		coordinator.shortCallBytes kv.MaxShortOps kv.attemptsForRefusals kv.chunkBytes kv.keysPerStem kv.tiesPerStem kv.tries
@@ -43,7 +45,7 @@ var unscaled = map[string]string{
 		node.roundTripSamples node.unstableLapses space.passSnapshots space.plentyBytes space.restedAfter waitlist.maxSilentSweeps`,
 	"it only decides which memory is kept, or how it is copied": `
 		coordinator.keptOps coordinator.maxSlowShapes field.longBytes field.longItems kv.fillBatch kv.keptBytes kv.keptLocks
-		peer.maxReused journal.maxReusedBytes resp.maxPooled router.maxSpareBatches router.maxSparePartOps router.maxSpareParts
+		peer.maxReused journal.maxReusedBytes resp.maxPooled router.maxFreeBatches router.maxFreePartOps router.maxFreeParts
 		waitlist.keptKeys`,
 	"it only affects logs and error texts": `
 		kv.shown resp.maxErrorCodes resp.maxShownBytes resp.maxSlowLogArgs resp.microseconds router.longest`,

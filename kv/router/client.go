@@ -335,7 +335,7 @@ func (c *Client) Close() error {
 type submitQueue struct {
 	mu        sync.Mutex
 	calls     []*Call
-	taken     []*Call // the other of two buffers
+	drained   []*Call // the other of two buffers
 	signalled bool    // a message is on its way
 	closed    bool
 	send      func(actors.Message) // to the actor; never blocks
@@ -374,9 +374,9 @@ func (q *submitQueue) submit(calls []*Call) bool {
 func (q *submitQueue) take() []*Call {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	clear(q.taken)
+	clear(q.drained)
 	taken := q.calls
-	q.calls, q.taken = q.taken[:0], taken
+	q.calls, q.drained = q.drained[:0], taken
 	q.signalled = false
 	return taken
 }

@@ -16,9 +16,9 @@ func (c *conn) check(spec *command, args [][]byte) (problem string, denial acl.D
 	switch {
 	case c.unauthenticated && (spec == nil || !spec.Is(noauth)):
 		return noLogin, denial
-	case c.parser.tooLarge != "":
-		return c.parser.tooLarge, denial
-	case c.parser.noMemory:
+	case c.parser.TooLarge != "":
+		return c.parser.TooLarge, denial
+	case c.parser.NoMemory:
 		return noMemory, denial
 	case spec == nil || !c.offers(spec):
 		return unknownCommand(args), denial
@@ -92,7 +92,7 @@ func (c *conn) admit(spec *command, args [][]byte) (_ admitted, ok bool) {
 // admitAhead is [conn.admit] for the command that begins offset bytes into the unparsed input, after the command before.
 // It returns where the command ends, or zero if it is incomplete, long or not admitted. The arguments use the memory of room.
 func (c *conn) admitAhead(before admitted, offset int, room [][]byte) (next admitted, end int) {
-	args, end := c.parser.peek(room[:0], offset)
+	args, end := c.parser.Peek(room[:0], offset)
 	if end == 0 {
 		return admitted{}, 0
 	}

@@ -242,7 +242,7 @@ func (w *replyWriter) overflow() {
 		w.sendBacklog()
 		return
 	}
-	dropped := make([]byte, maxChunkBytes)
+	dropped := make([]byte, discardBytes)
 	for {
 		now := time.Now()
 		_ = w.socket.SetReadDeadline(now.Add(w.server.config.WriteTimeout))

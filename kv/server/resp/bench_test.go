@@ -58,26 +58,3 @@ func BenchmarkPipeline(b *testing.B) {
 		}
 	}
 }
-
-func BenchmarkParser(b *testing.B) {
-	request := []byte(strings.Repeat("*3\r\n$3\r\nSET\r\n$8\r\nkey:0001\r\n$16\r\n0123456789abcdef\r\n", 100))
-	p := newParser(new(scaledSizes(0)))
-	b.ReportAllocs()
-	for n := 0; n < b.N; {
-		for rest := request; len(rest) > 0; {
-			size := copy(p.buffer(), rest)
-			p.received(size)
-			rest = rest[size:]
-			for {
-				args, _, err := p.next()
-				if err != nil {
-					b.Fatal(err)
-				}
-				if args == nil {
-					break
-				}
-				n++
-			}
-		}
-	}
-}

@@ -126,7 +126,7 @@ func (c *conn) receiveBlocked(b *blockedCall) error {
 		if c.replies.shuttingDown.Load() || !c.isOpen() {
 			return net.ErrClosed
 		}
-		if c.parser.unparsedBytes() < ownBytes {
+		if c.parser.UnparsedBytes() < ownBytes {
 			if _, err := c.read(); err != nil && !b.isAnswered() {
 				return err
 			}

@@ -3,6 +3,8 @@ package resp
 import (
 	"bytes"
 	"slices"
+
+	"github.com/understudy-kv/understudy/kv/server/resp/internal/parser"
 )
 
 // Copies of a blocking command that directly follow it in a pipeline may run with it: see [router.Call.Repeats]. They stay
@@ -10,7 +12,7 @@ import (
 
 // offerRepeats counts the copies that follow a blocking command.
 func (c *conn) offerRepeats(b *blockedCall) {
-	var room [maxPeekedArgs][]byte
+	var room [parser.MaxPeekedArgs][]byte
 	first, ok := c.admit(b.command, b.args)
 	for offset := 0; ok && b.Repeats < c.server.sizes.maxRepeats; {
 		next, end := c.admitAhead(first, offset, room[:])
@@ -26,7 +28,7 @@ func (c *conn) offerRepeats(b *blockedCall) {
 func (c *conn) skipRepeats(b *blockedCall) {
 	for range b.Repeated {
 		c.showToMonitors(b.command, b.args)
-		c.parser.skip(b.repeatBytes)
+		c.parser.Skip(b.repeatBytes)
 		c.server.commands.Add(1)
 	}
 }

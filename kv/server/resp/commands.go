@@ -11,6 +11,7 @@ import (
 	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/kv/reply"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/server/resp/internal/parser"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -42,9 +43,6 @@ const (
 	// local commands read no data, although Redis gives them the readonly flag.
 	local
 )
-
-// maxCommandName is longer than every name in the table.
-const maxCommandName = 32
 
 // table holds every command. byName indexes the commands by name, and the subcommands as container|sub. They are filled
 // at startup, because some commands describe the table.
@@ -95,7 +93,7 @@ func lookupAfter(before admitted, args [][]byte) *command {
 
 // lookup returns the command that args name, or nil. If a subcommand is missing or unknown, it returns the container.
 func lookup(args [][]byte) *command {
-	var room [2*maxCommandName + 1]byte
+	var room [2*parser.MaxCommandName + 1]byte
 	name, ok := appendLower(room[:0], args[0])
 	if !ok {
 		return nil
@@ -114,7 +112,7 @@ func lookup(args [][]byte) *command {
 
 // appendLower appends a name in lower case. It reports false if the name cannot be a command name.
 func appendLower(b, name []byte) ([]byte, bool) {
-	if len(name) > maxCommandName {
+	if len(name) > parser.MaxCommandName {
 		return b, false
 	}
 	for _, c := range name {

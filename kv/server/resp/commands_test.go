@@ -11,6 +11,7 @@ import (
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/server/resp/internal/parser"
 )
 
 // A row is a command typed by hand and its reply in both versions of the protocol;
@@ -348,7 +349,7 @@ func TestCommandDescribesTheTable(t *testing.T) {
 func TestEveryCommandIsDescribedAndCanBeRun(t *testing.T) {
 	_, address := start(t, Config{})
 	for _, c := range table {
-		if c.Summary == "" || c.Group == "" || c.run == nil || c.Arity == 0 || len(c.Name) > maxCommandName {
+		if c.Summary == "" || c.Group == "" || c.run == nil || c.Arity == 0 || len(c.Name) > parser.MaxCommandName {
 			t.Errorf("%s is incomplete", c.Name)
 		}
 		if c.Keys.First > 0 && (c.Keys.Step == 0 || (!c.usesStore() && c.Name != "watch")) {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/server/resp/internal/parser"
 )
 
 // A confirmer lets followers answer a connection's direct reads: see [router.Confirmation]. A confirmation covers the
@@ -81,7 +82,7 @@ func (c *conn) confirm(cmd admitted, partition int) bool {
 
 // partitionsAhead adds the partitions of the short reads that follow a command to a set.
 func (c *conn) partitionsAhead(cmd admitted, partitions []int) []int {
-	var room [maxPeekedArgs][]byte
+	var room [parser.MaxPeekedArgs][]byte
 	limit := c.server.config.Scale.Count(maxConfirmedAhead)
 	for n, end := 0, 0; n < limit && len(partitions) < c.direct.layout.Span(); n++ {
 		var next admitted

@@ -11,6 +11,7 @@ import (
 
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/server/resp/internal/parser"
 )
 
 // A conn is one client. One goroutine receives its commands and submits them, in run; another writes the replies, in
@@ -21,7 +22,7 @@ type conn struct {
 	port     portKind
 	id       uint64
 	created  time.Time
-	parser   *parser
+	parser   *parser.Parser
 	queue    queue
 	throttle throttle
 	replies  replyWriter
@@ -84,7 +85,7 @@ func newConn(s *Server, socket net.Conn) *conn {
 		socket:  socket,
 		id:      s.lastID.Add(1),
 		created: time.Now(),
-		parser:  newParser(&s.sizes),
+		parser:  parser.New(s.config.Scale),
 	}
 	c.lastActive.Store(c.created.UnixNano())
 	c.queued.Store(-1)
@@ -146,13 +147,13 @@ func (c *conn) receive() error {
 
 // read hands the parser what one read of the socket returns.
 func (c *conn) read() (int, error) {
-	n, err := c.socket.Read(c.parser.buffer())
+	n, err := c.socket.Read(c.parser.Buffer())
 	if n > 0 {
 		now := time.Now()
 		c.lastActive.Store(now.UnixNano())
 		c.server.received.Add(uint64(n))
 		c.replies.extendWriteDeadline(now)
-		c.parser.received(n)
+		c.parser.Received(n)
 	}
 	return n, err
 }
@@ -212,10 +213,10 @@ func (c *conn) receiveError(err error) {
 
 // protocolError ends the connection when the start of the next command cannot be found.
 func (c *conn) protocolError(err error) {
-	if err == errTLS {
+	if err == parser.ErrTLS {
 		c.server.warnTLS(c.socket.RemoteAddr())
 	}
-	if c.loginUndecided() && (err == errLoginArguments || err == errLoginBulkBytes) {
+	if c.loginUndecided() && (err == parser.ErrLoginArguments || err == parser.ErrLoginBulkBytes) {
 		c.closeWithError(usersUnconfirmed)
 		return
 	}

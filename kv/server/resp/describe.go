@@ -8,6 +8,7 @@ import (
 
 	"github.com/understudy-kv/understudy/kv/internal/acl"
 	"github.com/understudy-kv/understudy/kv/redis"
+	"github.com/understudy-kv/understudy/kv/server/resp/internal/parser"
 )
 
 // COMMAND
@@ -107,7 +108,7 @@ func (r *request) listKeysOf(item func(key []byte, access acl.Access)) {
 
 // lookupName returns the command, or container|subcommand, of that name, or nil.
 func lookupName(name []byte) *command {
-	if len(name) > 2*maxCommandName {
+	if len(name) > 2*parser.MaxCommandName {
 		return nil
 	}
 	return byName[strings.ToLower(string(name))]

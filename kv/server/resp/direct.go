@@ -9,6 +9,7 @@ import (
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/reply"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/server/resp/internal/parser"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -43,8 +44,8 @@ type directReader struct {
 // A readRoom is the memory for direct reads. Connections take turns with a few rooms, which therefore stay in the CPU's cache.
 type readRoom struct {
 	read     router.DirectRead
-	commands []shortRead                              // of read
-	args     [maxCombinedReads * maxPeekedArgs][]byte // of all commands but the first
+	commands []shortRead                                     // of read
+	args     [maxCombinedReads * parser.MaxPeekedArgs][]byte // of all commands but the first
 	out      reply.Writer
 	gaps     []valueGap // in out
 }
@@ -161,7 +162,7 @@ func (c *conn) readDirectly(cmd admitted) bool {
 		d.combines = false
 		return d.read.Combined && c.readDirectly(cmd)
 	}
-	c.parser.skip(end)
+	c.parser.Skip(end)
 	d.confirmer.served += len(d.commands)
 	c.timeDirectRead(cmd, began)
 	results := d.read.Results
@@ -170,7 +171,7 @@ func (c *conn) readDirectly(cmd admitted) bool {
 		c.renderShortRead(&d.commands[i], results[:n])
 		results = results[n:]
 	}
-	c.parser.giveBack()
+	c.parser.GiveBack()
 	if len(d.out.Buf) >= c.server.sizes.flushBytes {
 		c.submit()
 	}

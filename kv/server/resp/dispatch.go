@@ -31,7 +31,7 @@ func (c *conn) run() {
 // nextCommand returns the arguments of the next command, or nil if it has not arrived in full or the connection ends.
 func (c *conn) nextCommand() [][]byte {
 	for c.isOpen() {
-		args, needBytes, err := c.parser.next()
+		args, needBytes, err := c.parser.Next()
 		if err != nil {
 			c.protocolError(err)
 			return nil
@@ -41,7 +41,7 @@ func (c *conn) nextCommand() [][]byte {
 		}
 		// A long argument follows. Earlier commands must not wait for its memory, and may hold the memory that it needs.
 		c.submit()
-		c.parser.reserve(c.reserveIncoming(c.incomingBytes + needBytes))
+		c.parser.Reserve(c.reserveIncoming(c.incomingBytes + needBytes))
 	}
 	return nil
 }
@@ -120,9 +120,9 @@ func (c *conn) runsAlone(spec *command, args [][]byte) bool {
 func (c *conn) execute(spec *command, args [][]byte) {
 	c.queueDirectReplies()
 	r := newRequest(c, spec, args)
-	r.bytes = c.parser.commandBytes + c.server.sizes.argumentsBytes(len(args))
+	r.bytes = c.parser.CommandBytes + c.server.sizes.argumentsBytes(len(args))
 	r.unordered = c.runsAlone(spec, args)
-	r.alone = c.parser.unparsedBytes() == 0
+	r.alone = c.parser.UnparsedBytes() == 0
 	if problem := c.validate(r); problem != "" {
 		c.reject(r, problem)
 	} else if c.tx != nil && !spec.Is(direct) {

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/server/resp/internal/parser"
 )
 
 // INFO [section [section ...]]
@@ -203,7 +204,7 @@ func procKiB(file, name string) uint64 {
 		return 0
 	}
 	_, rest, _ := bytes.Cut(text, []byte(name))
-	fields := bytes.Fields(rest[:min(len(rest), maxHeaderBytes)])
+	fields := bytes.Fields(rest[:min(len(rest), parser.MaxHeaderBytes)])
 	if len(fields) == 0 {
 		return 0
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/kv/reply"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/server/resp/internal/parser"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -254,7 +255,7 @@ func listKeys(r *request) {
 	}
 	r.bytes += list.bytes
 	r.render = func(w *reply.Writer, _ *request) {
-		w.Buf = slices.Grow(w.Buf, maxHeaderBytes+list.bytes)
+		w.Buf = slices.Grow(w.Buf, parser.MaxHeaderBytes+list.bytes)
 		w.Array(list.count)
 		for _, page := range list.pages {
 			for _, key := range page {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/redis"
+	"github.com/understudy-kv/understudy/kv/server/resp/internal/parser"
 	"github.com/understudy-kv/understudy/raft/scale"
 )
 
@@ -15,15 +16,15 @@ import (
 // is closed only where Redis closes it too: at MaxInlineBytes and MaxSkippedBytes.
 const (
 	// MaxInlineBytes is the longest command that is not sent as an array.
-	MaxInlineBytes = 64 << 10
+	MaxInlineBytes = parser.MaxInlineBytes
 	// MaxArguments is how many arguments one command may have, its name included.
-	MaxArguments = kv.MaxLargeArgs
+	MaxArguments = parser.MaxArguments
 	// MaxBulkBytes is the longest argument that is kept. A command with a longer argument is answered with an error.
-	MaxBulkBytes = kv.MaxLargeValueBytes
+	MaxBulkBytes = parser.MaxBulkBytes
 	// MaxRequestBytes limits the total length of one command's arguments. Arguments beyond the limit are discarded too.
-	MaxRequestBytes = kv.MaxLargeCommandBytes
+	MaxRequestBytes = parser.MaxRequestBytes
 	// MaxSkippedBytes is the longest argument that is read at all. Redis has the same limit.
-	MaxSkippedBytes = 512 << 20
+	MaxSkippedBytes = parser.MaxSkippedBytes
 	// MaxNameBytes is the longest name, library name or version of a client.
 	MaxNameBytes = 256
 )
@@ -40,21 +41,15 @@ const (
 const maxLongBytes = kv.MaxLongBytes
 
 // A command or transaction with more than manyArguments runs alone on its connection. That keeps it in order with
-// the others at less cost than a queue for each of its keys would. Each further argument takes sliceBytes of the
-// memory for incoming commands.
-const (
-	manyArguments = 16 << 10
-	sliceBytes    = 32
-)
+// the others at less cost than a queue for each of its keys would.
+const manyArguments = parser.ManyArguments
 
 // Buffers of a connection.
 const (
-	minChunkBytes  = 4 << 10
-	maxChunkBytes  = 64 << 10
-	maxHeaderBytes = 64       // the limit of a line that holds one number
-	flushBytes     = 64 << 10 // a reply buffer this long is written before more is added
-	ownBytes       = 64 << 10 // what a connection may have in flight regardless of other connections
-	argumentBytes  = 256      // the overhead of an argument while it is in flight
+	discardBytes  = 64 << 10        // how much of the input of a connection that is ending is read at a time
+	flushBytes    = 64 << 10        // a reply buffer this long is written before more is added
+	ownBytes      = parser.OwnBytes // what a connection may have in flight regardless of other connections
+	argumentBytes = 256             // the overhead of an argument while it is in flight
 )
 
 // The limits of a throttle.
@@ -81,21 +76,19 @@ const (
 
 // sizes holds the thresholds of the same names, reduced by [Config.Scale].
 type sizes struct {
-	partBytes, manyArguments                 int
-	minChunkBytes, maxChunkBytes, flushBytes int
-	ownBytes, argumentBytes                  int
-	stepsInFlight                            int64
-	longResultBytes, ownResultBytes          int
-	maxSeriesOps, maxSeriesBytes             int
-	maxRepeats, keysPagesInFlight            int
+	partBytes, manyArguments        int
+	flushBytes                      int
+	ownBytes, argumentBytes         int
+	stepsInFlight                   int64
+	longResultBytes, ownResultBytes int
+	maxSeriesOps, maxSeriesBytes    int
+	maxRepeats, keysPagesInFlight   int
 }
 
 func scaledSizes(s scale.Percent) sizes {
 	return sizes{
 		partBytes:         s.Bytes(partBytes),
 		manyArguments:     s.Count(manyArguments),
-		minChunkBytes:     s.Bytes(minChunkBytes),
-		maxChunkBytes:     s.Bytes(maxChunkBytes),
 		flushBytes:        s.Bytes(flushBytes),
 		ownBytes:          s.Bytes(ownBytes),
 		argumentBytes:     s.Count(argumentBytes),
@@ -111,7 +104,7 @@ func scaledSizes(s scale.Percent) sizes {
 
 // argumentsBytes returns the memory overhead of n arguments while they are in flight.
 func (z *sizes) argumentsBytes(n int) int {
-	return min(n, kv.MaxOps)*z.argumentBytes + max(n-kv.MaxOps, 0)*sliceBytes
+	return min(n, kv.MaxOps)*z.argumentBytes + max(n-kv.MaxOps, 0)*parser.SliceBytes
 }
 
 // A budget is memory, or turns, that many connections share. Requests are granted in order, and it is safe for

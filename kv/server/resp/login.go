@@ -14,18 +14,10 @@ import (
 // connections is limited too. Beyond that limit the oldest is closed, because a client that knows the password sends it
 // immediately.
 
-// The limits of a command from an unauthenticated connection. They are enough for HELLO with all options.
+// The number of unauthenticated connections.
 const (
-	loginArguments = 10
-	loginBulkBytes = 16 << 10
-	loginShare     = 2 // one in this many connections may be unauthenticated
-	minLogins      = 16
-)
-
-// The errors of a command that exceeds those limits.
-var (
-	errLoginArguments error = protocolError("unauthenticated multibulk length")
-	errLoginBulkBytes error = protocolError("unauthenticated bulk length")
+	loginShare = 2 // one in this many connections may be unauthenticated
+	minLogins  = 16
 )
 
 const (
@@ -104,7 +96,7 @@ func (c *conn) requireLogin() {
 	if c.unauthenticated {
 		return
 	}
-	c.unauthenticated, c.parser.unauthenticated = true, true
+	c.unauthenticated, c.parser.Unauthenticated = true, true
 	c.loginDeadline = time.Now().Add(c.server.config.LoginTimeout)
 	s := c.server
 	s.mu.Lock()
@@ -123,7 +115,7 @@ func (c *conn) finishLogin() {
 	if !c.unauthenticated {
 		return
 	}
-	c.unauthenticated, c.parser.unauthenticated = false, false
+	c.unauthenticated, c.parser.Unauthenticated = false, false
 	c.server.mu.Lock()
 	defer c.server.mu.Unlock()
 	c.server.unauthenticated.remove(c)

@@ -55,7 +55,7 @@ func (c *conn) submit() {
 		return
 	}
 	if c.queue.reserve(p.bytes) {
-		c.releaseIncoming(c.parser.reserved())
+		c.releaseIncoming(c.parser.Reserved())
 		c.server.commands.Add(uint64(p.uncounted))
 		if p.callCount > 0 {
 			p.stampSubmission(c.server.uptime())

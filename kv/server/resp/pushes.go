@@ -9,6 +9,7 @@ import (
 	"github.com/understudy-kv/understudy/kv/pubsub"
 	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/kv/reply"
+	"github.com/understudy-kv/understudy/kv/server/resp/internal/parser"
 )
 
 // A push is output that answers no command. Its bytes may be shared with the pushes of other connections, and never
@@ -46,7 +47,7 @@ const (
 func (p *push) size() int {
 	size := pushOverhead + len(p.encoded) + len(p.message.Pattern) + len(p.message.Channel) + len(p.message.Payload)
 	for _, key := range p.keys {
-		size += sliceBytes + len(key)
+		size += parser.SliceBytes + len(key)
 	}
 	return size
 }

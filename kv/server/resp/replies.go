@@ -14,6 +14,7 @@ import (
 	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/kv/reply"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/server/resp/internal/parser"
 )
 
 // A replyWriter writes the replies of a connection, in the order of the commands. One goroutine encodes and sends them
@@ -276,7 +277,7 @@ func (w *replyWriter) discardInput() {
 	dropped := make([]byte, 1<<10)
 	overflowed := w.backlog.overflowed.Load()
 	if overflowed {
-		dropped = make([]byte, maxChunkBytes)
+		dropped = make([]byte, discardBytes)
 	}
 	_ = w.socket.SetReadDeadline(began.Add(lingerTime))
 	for reads := 0; reads < lingerReads || (overflowed && time.Since(began) < w.server.config.WriteTimeout); reads++ {
@@ -315,7 +316,7 @@ func (w *replyWriter) encodeLongValue(r *request) (taken int64) {
 		w.encodeLongError(r, errTooManyLongValues)
 		return 0
 	}
-	value := reply.Writer{Buf: make([]byte, 0, to-from+maxHeaderBytes)}
+	value := reply.Writer{Buf: make([]byte, 0, to-from+parser.MaxHeaderBytes)}
 	value.Header('$', to-from)
 	partBytes := int64(cmp.Or(w.server.config.LongValueBytes, w.server.sizes.partBytes))
 	for at := from; at < to; at += partBytes {

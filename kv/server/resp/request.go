@@ -11,6 +11,7 @@ import (
 	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/kv/reply"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/server/resp/internal/parser"
 	"github.com/understudy-kv/understudy/raft/field"
 )
 
@@ -199,7 +200,7 @@ func (r *request) encodeReply(w *reply.Writer) {
 		r.joinResults()
 	}
 	if r.resultBytes > 0 {
-		w.Buf = field.GrowLong(w.Buf, r.resultBytes+len(r.call.Results)*maxHeaderBytes, nil)
+		w.Buf = field.GrowLong(w.Buf, r.resultBytes+len(r.call.Results)*parser.MaxHeaderBytes, nil)
 	}
 	r.render(w, r)
 }

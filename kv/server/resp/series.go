@@ -42,7 +42,7 @@ func (c *conn) extendSeries(cmd admitted) bool {
 		return false
 	}
 	s, z := r.series, &c.server.sizes
-	bytes := c.parser.commandBytes + z.argumentsBytes(len(cmd.args))
+	bytes := c.parser.CommandBytes + z.argumentsBytes(len(cmd.args))
 	hasRoom := len(s.ops) < z.maxSeriesOps && r.bytes+bytes <= z.maxSeriesBytes
 	if !hasRoom || c.runsAlone(cmd.spec, cmd.args) || !c.sharesDestination(r, cmd) || !s.add(r, cmd) {
 		return false
@@ -50,7 +50,7 @@ func (c *conn) extendSeries(cmd admitted) bool {
 	c.showToMonitors(cmd.spec, cmd.args)
 	c.noteCommand(cmd.spec)
 	r.call.Ops, r.call.Series = s.ops, true
-	r.alone = c.parser.unparsedBytes() == 0
+	r.alone = c.parser.UnparsedBytes() == 0
 	c.pipeline.grow(r, bytes)
 	return true
 }

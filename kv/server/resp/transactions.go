@@ -177,7 +177,7 @@ func (c *conn) addToTransaction(r *request) (problem string) {
 	}
 	t.commands = append(t.commands, part)
 	t.ops += max(len(part.call.Ops), 1)
-	t.args, t.size, t.bytes = t.args+len(r.args), t.size+c.parser.commandBytes, t.bytes+part.bytes
+	t.args, t.size, t.bytes = t.args+len(r.args), t.size+c.parser.CommandBytes, t.bytes+part.bytes
 	keepsItsPlace := r.keyed || (c.ordered && r.spec.publishes()) // the router orders it with the connection's other commands
 	t.barrier, t.everywhere, t.spans = t.barrier || !keepsItsPlace, t.everywhere || everywhere, t.spans || r.spans
 	switch {

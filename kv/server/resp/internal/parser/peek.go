@@ -1,15 +1,15 @@
-package resp
+package parser
 
-// maxPeekedArgs limits the commands that peek returns.
-const maxPeekedArgs = 16
+// MaxPeekedArgs limits the commands that Peek returns.
+const MaxPeekedArgs = 16
 
-// peek appends the arguments of the command that begins offset bytes into the unparsed input, and returns where it
+// Peek appends the arguments of the command that begins offset bytes into the unparsed input, and returns where it
 // ends. It returns zero unless the command is complete, well formed, and so short that no limit applies. The parser
 // must be between two commands, and does not change.
-func (p *parser) peek(args [][]byte, offset int) (_ [][]byte, end int) {
+func (p *Parser) Peek(args [][]byte, offset int) (_ [][]byte, end int) {
 	b := p.chunk[p.pos:min(len(p.chunk), p.pos+offset+p.sizes.ownBytes)]
 	count, end := shortHeader(b, offset, '*')
-	if end == 0 || count > min(maxPeekedArgs, p.sizes.manyArguments) || p.unauthenticated {
+	if end == 0 || count > min(MaxPeekedArgs, p.sizes.manyArguments) || p.Unauthenticated {
 		return args, 0
 	}
 	all := args
@@ -39,5 +39,5 @@ func shortHeader(b []byte, at int, kind byte) (n, end int) {
 	return n, end + len("\r\n")
 }
 
-// skip consumes the commands that peek has returned, up to the end of one of them.
-func (p *parser) skip(end int) { p.pos += end }
+// Skip consumes the commands that Peek has returned, up to the end of one of them.
+func (p *Parser) Skip(end int) { p.pos += end }

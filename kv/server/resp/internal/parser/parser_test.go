@@ -1,4 +1,4 @@
-package resp
+package parser
 
 import (
 	"bytes"
@@ -12,24 +12,24 @@ import (
 
 // feed gives a parser its input in pieces and returns the commands, printed, and
 // the error that ended them.
-func feed(p *parser, input []byte, piece int) (commands []string, err error) {
+func feed(p *Parser, input []byte, piece int) (commands []string, err error) {
 	return feedWith(p, input, piece, func(int) bool { return true })
 }
 
 // feedWith grants memory as it is told.
-func feedWith(p *parser, input []byte, piece int, grant func(bytes int) bool) (commands []string, err error) {
+func feedWith(p *Parser, input []byte, piece int, grant func(bytes int) bool) (commands []string, err error) {
 	for len(input) > 0 {
-		room := p.buffer()
+		room := p.Buffer()
 		n := copy(room[:min(len(room), piece)], input)
-		p.received(n)
+		p.Received(n)
 		input = input[n:]
 		for {
-			args, needBytes, err := p.next()
+			args, needBytes, err := p.Next()
 			if err != nil {
 				return commands, err
 			}
 			if needBytes > 0 {
-				p.reserve(grant(needBytes))
+				p.Reserve(grant(needBytes))
 				continue
 			}
 			if args == nil {
@@ -58,7 +58,7 @@ func TestCommandsAreCutTheSameHoweverTheyArrive(t *testing.T) {
 		fmt.Sprintf("[%q %q]", "GET", long),
 	}, slices.Repeat([]string{`["GET" "k"]`}, 100)...)
 	for _, piece := range []int{1, 2, 3, 7, 64, 1000, 4096, 1 << 20} {
-		got, err := feed(newParser(new(scaledSizes(0))), []byte(input), piece)
+		got, err := feed(New(0), []byte(input), piece)
 		if err != nil || !slices.Equal(got, want) {
 			t.Errorf("in pieces of %d: %d commands, %v", piece, len(got), err)
 		}
@@ -83,7 +83,7 @@ func TestWhatIsNotTheProtocolIsRefusedAsRedisDoes(t *testing.T) {
 		"*1\r\n$" + strings.Repeat("1", 80): "too big bulk count string",
 		strings.Repeat("a", MaxInlineBytes): "too big inline request",
 	} {
-		_, err := feed(newParser(new(scaledSizes(0))), []byte(input), 1<<20)
+		_, err := feed(New(0), []byte(input), 1<<20)
 		if err == nil || err.Error() != "Protocol error: "+want {
 			t.Errorf("%.40q: %v, want %s", input, err, want)
 		}
@@ -104,78 +104,78 @@ func TestCommandsBeyondALimitAreDropped(t *testing.T) {
 		{"*3\r\n" + long(1) + long(maxChunkBytes) + long(3), MaxRequestBytes - maxChunkBytes + 1, "exceed the limit of 512 MiB"},
 		{fmt.Sprintf("*%d\r\n", MaxArguments+1) + strings.Repeat(long(1), MaxArguments+1), 0, "the limit is 4194304"},
 	} {
-		p := newParser(new(scaledSizes(0)))
+		p := New(0)
 		header := strings.Index(c.input, "\n") + 1
 		feed(p, []byte(c.input[:header]), 1<<20)
-		p.commandBytes = c.begun
+		p.CommandBytes = c.begun
 		got, err := feed(p, []byte(c.input[header:]), 1<<20)
-		if err != nil || len(got) != 1 || !strings.Contains(p.tooLarge, c.want) {
-			t.Errorf("%.60q: %.60q, %q, %v", c.input, got, p.tooLarge, err)
+		if err != nil || len(got) != 1 || !strings.Contains(p.TooLarge, c.want) {
+			t.Errorf("%.60q: %.60q, %q, %v", c.input, got, p.TooLarge, err)
 		}
-		if cap(p.chunk) > 2*maxChunkBytes || cap(p.args) > 2*manyArguments {
+		if cap(p.chunk) > 2*maxChunkBytes || cap(p.args) > 2*ManyArguments {
 			t.Errorf("%.60q: holds %d bytes and %d arguments", c.input, cap(p.chunk), cap(p.args))
 		}
-		if next, err := feed(p, []byte("*1\r\n"+long(1)), 1000); err != nil || next[0] != `["a"]` || p.tooLarge != "" {
-			t.Errorf("%.60q: then %q, %q, %v", c.input, next, p.tooLarge, err)
+		if next, err := feed(p, []byte("*1\r\n"+long(1)), 1000); err != nil || next[0] != `["a"]` || p.TooLarge != "" {
+			t.Errorf("%.60q: then %q, %q, %v", c.input, next, p.TooLarge, err)
 		}
 	}
 }
 
 // A client that got no memory for one argument may send more of them, of any length.
 func TestArgumentsWithoutMemoryAreDropped(t *testing.T) {
-	p := newParser(new(scaledSizes(0)))
+	p := New(0)
 	argument := func(n int) string { return fmt.Sprintf("$%d\r\n%s\r\n", n, strings.Repeat("a", n)) }
-	input := "*6\r\n" + argument(1) + argument(ownBytes) + argument(ownBytes+1) + argument(MaxBulkBytes+1) + argument(0) + argument(2)
+	input := "*6\r\n" + argument(1) + argument(OwnBytes) + argument(OwnBytes+1) + argument(MaxBulkBytes+1) + argument(0) + argument(2)
 	var asked []int
 	got, err := feedWith(p, []byte(input), 1<<20, func(bytes int) bool {
 		asked = append(asked, bytes)
-		return bytes == ownBytes
+		return bytes == OwnBytes
 	})
-	want := fmt.Sprintf("%q", []string{"a", strings.Repeat("a", ownBytes), "", "", "", ""})
-	if err != nil || len(got) != 1 || got[0] != want || !slices.Equal(asked, []int{ownBytes, ownBytes + 1}) {
+	want := fmt.Sprintf("%q", []string{"a", strings.Repeat("a", OwnBytes), "", "", "", ""})
+	if err != nil || len(got) != 1 || got[0] != want || !slices.Equal(asked, []int{OwnBytes, OwnBytes + 1}) {
 		t.Errorf("%d commands, asked for %d bytes, %v", len(got), asked, err)
 	}
-	if !p.noMemory || p.tooLarge == "" {
-		t.Errorf("no memory %v, too large %q", p.noMemory, p.tooLarge)
+	if !p.NoMemory || p.TooLarge == "" {
+		t.Errorf("no memory %v, too large %q", p.NoMemory, p.TooLarge)
 	}
-	if got, err := feed(p, []byte("PING\r\n"), 100); len(got) != 1 || p.noMemory || err != nil {
+	if got, err := feed(p, []byte("PING\r\n"), 100); len(got) != 1 || p.NoMemory || err != nil {
 		t.Errorf("then %q, %v", got, err)
 	}
 }
 
 func TestAnnouncedLengthsReserveNothing(t *testing.T) {
-	p := newParser(new(scaledSizes(0)))
+	p := New(0)
 	if _, err := feed(p, []byte("*60000\r\n$16777216\r\nabc"), 1<<20); err != nil {
 		t.Fatal(err)
 	}
-	if room := p.buffer(); cap(p.chunk) > 2*minChunkBytes || cap(p.args) > 16 || len(room) == 0 {
+	if room := p.Buffer(); cap(p.chunk) > 2*minChunkBytes || cap(p.args) > 16 || len(room) == 0 {
 		t.Errorf("holds %d bytes and %d arguments for a command of 23 bytes", cap(p.chunk), cap(p.args))
 	}
 }
 
 func TestLongArgumentIsReadIntoItsPlace(t *testing.T) {
 	const n = 1 << 20
-	p, value := newParser(new(scaledSizes(0))), strings.Repeat("abcd", n/4)
+	p, value := New(0), strings.Repeat("abcd", n/4)
 	head := fmt.Sprintf("*1\r\n$%d\r\n", n)
 	feed(p, []byte(head+value+"\r\n"+head+value[:3]), 1000)
-	if room := len(p.buffer()); room != n-3+len("\r\n") {
+	if room := len(p.Buffer()); room != n-3+len("\r\n") {
 		t.Errorf("room for %d bytes of the second argument", room)
 	}
 	got, err := feed(p, fmt.Appendf(nil, "%s\r\n*1\r\n$%d\r\n", value[3:], 3*n), 1000)
 	if err != nil || len(got) != 1 || got[0] != fmt.Sprintf("%q", []string{value}) {
 		t.Errorf("%d commands, %v", len(got), err)
 	}
-	if room := len(p.buffer()); room > maxChunkBytes {
+	if room := len(p.Buffer()); room > maxChunkBytes {
 		t.Errorf("room for %d bytes of an argument far longer than any before", room)
 	}
 }
 
 func TestArgumentsStayWhatTheyAre(t *testing.T) {
-	p := newParser(new(scaledSizes(0)))
+	p := New(0)
 	var kept [][]byte
 	for i := range 10_000 {
-		p.received(copy(p.buffer(), fmt.Sprintf("*1\r\n$5\r\n%05d\r\n", i)))
-		args, _, err := p.next()
+		p.Received(copy(p.Buffer(), fmt.Sprintf("*1\r\n$5\r\n%05d\r\n", i)))
+		args, _, err := p.Next()
 		if err != nil || len(args) != 1 {
 			t.Fatal(args, err)
 		}
@@ -192,11 +192,11 @@ func TestArgumentsStayWhatTheyAre(t *testing.T) {
 }
 
 func TestSteadyTrafficAllocatesChunksOnly(t *testing.T) {
-	p := newParser(new(scaledSizes(0)))
+	p := New(0)
 	input := []byte("*3\r\n$3\r\nSET\r\n$3\r\nkey\r\n$5\r\nvalue\r\n")
 	allocs := testing.AllocsPerRun(10_000, func() {
-		p.received(copy(p.buffer(), input))
-		if args, _, err := p.next(); err != nil || len(args) != 3 {
+		p.Received(copy(p.Buffer(), input))
+		if args, _, err := p.Next(); err != nil || len(args) != 3 {
 			t.Fatal(args, err)
 		}
 	})
@@ -213,8 +213,8 @@ func FuzzParser(f *testing.F) {
 		if piece < 1 {
 			return
 		}
-		whole, wholeErr := feed(newParser(new(scaledSizes(0))), input, len(input)+1)
-		parts, partsErr := feed(newParser(new(scaledSizes(0))), input, piece)
+		whole, wholeErr := feed(New(0), input, len(input)+1)
+		parts, partsErr := feed(New(0), input, piece)
 		if !slices.Equal(whole, parts) || fmt.Sprint(wholeErr) != fmt.Sprint(partsErr) {
 			t.Errorf("whole %v %v, in pieces of %d %v %v", whole, wholeErr, piece, parts, partsErr)
 		}
@@ -234,7 +234,7 @@ func FuzzCommands(f *testing.F) {
 		for _, arg := range args {
 			w.Bulk(arg)
 		}
-		got, err := feed(newParser(new(scaledSizes(0))), w.Buf, 13)
+		got, err := feed(New(0), w.Buf, 13)
 		if err != nil || len(got) != 1 || got[0] != fmt.Sprintf("%q", args) {
 			t.Errorf("%q came back as %v, %v", args, got, err)
 		}
@@ -265,17 +265,17 @@ func TestWordsAreCutAsRedisCutsThem(t *testing.T) {
 }
 
 func TestParserReusesOnlyWhatWasGivenBack(t *testing.T) {
-	p := newParser(new(scaledSizes(0)))
+	p := New(0)
 	receive := func(text string) [][]byte {
-		p.received(copy(p.buffer(), text))
-		args, _, _ := p.next()
+		p.Received(copy(p.Buffer(), text))
+		args, _, _ := p.Next()
 		return args
 	}
 	const get = "*2\r\n$3\r\nGET\r\n$5\r\nother\r\n"
 	read := func() {
 		for range minChunkBytes {
 			receive(get)
-			p.giveBack()
+			p.GiveBack()
 		}
 	}
 	receive("*2\r\n$4\r\nINCR\r\n")
@@ -292,18 +292,41 @@ func TestParserReusesOnlyWhatWasGivenBack(t *testing.T) {
 func TestRepeatedPipelineIsReadAtOnce(t *testing.T) {
 	for _, commands := range []int{3, 16, 100} {
 		pipeline := strings.Repeat("ECHO "+strings.Repeat("v", 300)+"\r\n", commands)
-		p := newParser(new(scaledSizes(0)))
+		p := New(0)
 		for round := range 50 {
 			for rest := pipeline; rest != ""; {
-				n := copy(p.buffer(), rest)
+				n := copy(p.Buffer(), rest)
 				if round > 5 && n < len(pipeline) {
 					t.Fatalf("round %d read %d of %d bytes", round, n, len(pipeline))
 				}
-				p.received(n)
+				p.Received(n)
 				rest = rest[n:]
-				for args, _, _ := p.next(); args != nil; {
-					args, _, _ = p.next()
+				for args, _, _ := p.Next(); args != nil; {
+					args, _, _ = p.Next()
 				}
+			}
+		}
+	}
+}
+
+func BenchmarkParser(b *testing.B) {
+	request := []byte(strings.Repeat("*3\r\n$3\r\nSET\r\n$8\r\nkey:0001\r\n$16\r\n0123456789abcdef\r\n", 100))
+	p := New(0)
+	b.ReportAllocs()
+	for n := 0; n < b.N; {
+		for rest := request; len(rest) > 0; {
+			size := copy(p.Buffer(), rest)
+			p.Received(size)
+			rest = rest[size:]
+			for {
+				args, _, err := p.Next()
+				if err != nil {
+					b.Fatal(err)
+				}
+				if args == nil {
+					break
+				}
+				n++
 			}
 		}
 	}

@@ -1,0 +1,57 @@
+package parser
+
+import (
+	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/raft/scale"
+)
+
+// The limits of a command. Package resp exports and documents them.
+const (
+	MaxInlineBytes  = 64 << 10
+	MaxArguments    = kv.MaxLargeArgs
+	MaxBulkBytes    = kv.MaxLargeValueBytes
+	MaxRequestBytes = kv.MaxLargeCommandBytes
+	MaxSkippedBytes = 512 << 20
+)
+
+// The limits of a command from an unauthenticated connection. They are enough for HELLO with all options.
+const (
+	loginArguments = 10
+	loginBulkBytes = 16 << 10
+)
+
+const (
+	// MaxHeaderBytes is the limit of a line that holds one number.
+	MaxHeaderBytes = 64
+	// MaxCommandName is longer than the name of every command.
+	MaxCommandName = 32
+)
+
+// The memory of a connection. A command may have OwnBytes and ManyArguments regardless of other connections. Each further
+// argument needs a reservation for its bytes, and beyond ManyArguments for SliceBytes more.
+const (
+	OwnBytes      = 64 << 10
+	ManyArguments = 16 << 10
+	SliceBytes    = 32
+)
+
+// The socket is read into chunks of these sizes, unless one argument is longer.
+const (
+	minChunkBytes = 4 << 10
+	maxChunkBytes = 64 << 10
+)
+
+// sizes holds the thresholds of the same names, which a simulation scales down.
+type sizes struct {
+	ownBytes, manyArguments      int
+	minChunkBytes, maxChunkBytes int
+}
+
+func scaledSizes(s scale.Percent) sizes {
+	return sizes{
+		ownBytes:      s.Bytes(OwnBytes),
+		manyArguments: s.Count(ManyArguments),
+		minChunkBytes: s.Bytes(minChunkBytes),
+		maxChunkBytes: s.Bytes(maxChunkBytes),
+	}
+}

@@ -1,0 +1,295 @@
+// Package parser splits the bytes of a Redis connection into commands, within limits on their memory. It accepts arrays of
+// bulk strings, which libraries send, and inline commands, which people type.
+package parser
+
+import (
+	"bytes"
+	"fmt"
+	"math"
+
+	"github.com/understudy-kv/understudy/kv/redis"
+	"github.com/understudy-kv/understudy/raft/field"
+	"github.com/understudy-kv/understudy/raft/scale"
+)
+
+// A Parser splits the bytes of a connection into commands. It copies nothing: the arguments it returns lie in the
+// chunks that the socket is read into. Arguments remain valid as long as they are referenced, because a chunk is reused
+// only after all its commands were given back.
+//
+// Its memory is bounded by [MaxRequestBytes] and by twice what was received, so a length that is only announced takes
+// no memory.
+type Parser struct {
+	sizes       sizes
+	chunk       []byte // the bytes received; further bytes are appended, up to its capacity
+	pos         int    // in chunk, the first byte that is not parsed
+	chunkBytes  int    // capacity of the next chunk
+	burstBytes  int    // length of the last read
+	provenBytes int    // length of the longest argument that has arrived in full
+	lent        int    // commands that end in chunk and have not been given back
+
+	// The current command.
+	args          [][]byte
+	missingArgs   int
+	argBytes      int // length of the next argument, or unknownLength
+	skipBytes     int // the remaining bytes of a dropped argument, which is empty in args
+	CommandBytes  int // the length of all arguments that are not dropped
+	reservedBytes int // the part of CommandBytes that has reserved memory beyond ownBytes
+
+	TooLarge string // the error for a limit that the command exceeds; its further arguments are dropped
+	NoMemory bool   // an argument was dropped because there was no memory for it
+
+	Unauthenticated bool // only short commands are accepted
+}
+
+// unknownLength is the length of an argument whose header has not been read.
+const unknownLength = -1
+
+// New returns the parser of a new connection. A simulation passes a scale that reduces the thresholds.
+func New(s scale.Percent) *Parser {
+	z := scaledSizes(s)
+	return &Parser{sizes: z, chunkBytes: z.minChunkBytes, argBytes: unknownLength}
+}
+
+// Buffer returns the buffer for the next read. The caller reports the bytes read to Received.
+func (p *Parser) Buffer() []byte {
+	rest, whole := p.chunk[p.pos:], p.argBytes+len("\r\n")
+	switch {
+	case p.lent == 0 && len(rest) == 0 && p.missingArgs == 0 && cap(p.chunk) == p.chunkBytes:
+		p.chunk, p.pos = p.chunk[:0], 0
+	case p.argBytes >= p.sizes.maxChunkBytes/2 && p.argBytes <= 2*p.provenBytes && len(rest) < whole:
+		// A connection that has sent long arguments before is trusted, and the next argument is read directly into its
+		// final buffer.
+		if cap(rest) < whole {
+			p.chunk, p.pos, p.lent = append(make([]byte, 0, whole), rest...), 0, 0
+		}
+	case cap(p.chunk)-len(p.chunk) < p.sizes.minChunkBytes/8:
+		// For an incomplete argument, expect as many bytes as have already arrived, so that chunks double.
+		expected := 0
+		if p.argBytes != unknownLength {
+			expected = max(0, min(whole-len(rest), len(rest)))
+		}
+		chunk := make([]byte, 0, max(p.chunkBytes, len(rest)+max(expected, p.sizes.minChunkBytes/2)))
+		p.chunk, p.pos, p.lent = field.AppendLong(chunk, rest, nil), 0, 0
+	case len(rest) == 0 && p.missingArgs == 0 && cap(p.chunk)-len(p.chunk) <= p.burstBytes:
+		// The next pipeline is probably as long as the last. If it were read in two parts, the second part might have to
+		// wait for the commit of the first.
+		p.chunk, p.pos, p.lent = make([]byte, 0, p.chunkBytes), 0, 0
+	}
+	return p.chunk[len(p.chunk):cap(p.chunk)]
+}
+
+// Received records that the first n bytes of Buffer have been read. Chunks grow until they hold three reads, and
+// shrink while reads are short.
+func (p *Parser) Received(n int) {
+	p.chunk, p.burstBytes = p.chunk[:len(p.chunk)+n], n
+	switch {
+	case p.argBytes >= p.sizes.maxChunkBytes/2:
+		p.chunkBytes = p.sizes.minChunkBytes // bytes of another long argument that land in the next chunk have to be copied
+	case n > p.chunkBytes/3:
+		p.chunkBytes = min(2*p.chunkBytes, p.sizes.maxChunkBytes)
+	case n < p.chunkBytes/8:
+		p.chunkBytes = max(p.chunkBytes/2, p.sizes.minChunkBytes)
+	}
+}
+
+// UnparsedBytes returns how much has been received after the last command.
+func (p *Parser) UnparsedBytes() int { return len(p.chunk) - p.pos }
+
+// Next returns the arguments of the next command: at least one, or none if the command has
+// not arrived in full. The slice, not what it points to, is valid until the next call. After
+// an error there is nothing more to parse.
+//
+// If it returns needBytes instead, the next argument makes the command longer than a connection's own allowance. The
+// caller must then try to reserve that much memory, and report the outcome to Reserve before it calls Next again.
+func (p *Parser) Next() (args [][]byte, needBytes int, err error) {
+	for {
+		if p.missingArgs == 0 {
+			if begun, err := p.parseHeader(); !begun {
+				return nil, 0, err
+			}
+		}
+		for p.missingArgs > 0 {
+			if p.argBytes == unknownLength {
+				if known, err := p.parseLength(); !known {
+					return nil, 0, err
+				}
+				if need := p.sharedBytes(); need > 0 && p.TooLarge == "" {
+					if !p.NoMemory {
+						return nil, need, nil
+					}
+					p.dropArgument()
+				}
+				p.CommandBytes += p.argBytes
+			}
+			if complete, err := p.parseArgument(); !complete {
+				return nil, 0, err
+			}
+		}
+		if len(p.args) > 0 {
+			p.lent++
+			return p.args, 0, nil
+		}
+	}
+}
+
+// GiveBack declares that nothing refers to the arguments that Next has just returned.
+func (p *Parser) GiveBack() { p.lent-- }
+
+// sharedBytes returns what the next argument needs beyond the memory that each connection has to itself.
+func (p *Parser) sharedBytes() int {
+	switch {
+	case len(p.args) >= p.sizes.manyArguments:
+		return p.argBytes + SliceBytes
+	case p.CommandBytes+p.argBytes > p.sizes.ownBytes:
+		return p.argBytes
+	}
+	return 0
+}
+
+// Reserve records whether memory was granted for the argument that Next asked about. If not, the argument is discarded
+// as it arrives, and so are the command's later arguments that do not fit into ownBytes.
+func (p *Parser) Reserve(granted bool) {
+	if granted {
+		p.reservedBytes += p.sharedBytes()
+	} else {
+		p.NoMemory = true
+		p.dropArgument()
+	}
+	p.CommandBytes += p.argBytes
+}
+
+// Reserved returns the memory that is reserved for a partly received command.
+func (p *Parser) Reserved() int {
+	if p.missingArgs == 0 {
+		return 0
+	}
+	return p.reservedBytes
+}
+
+// parseHeader reads the header of a command, or a whole command if it is inline or short. It reports
+// false if that has not arrived in full.
+func (p *Parser) parseHeader() (bool, error) {
+	if cap(p.args) > p.sizes.minChunkBytes {
+		p.args = nil // one long command must not hold memory forever
+	}
+	p.args, p.CommandBytes = p.args[:0], 0
+	if p.pos == len(p.chunk) {
+		return false, nil
+	}
+	p.TooLarge, p.reservedBytes, p.NoMemory = "", 0, false
+	if p.chunk[p.pos] != '*' {
+		return p.parseInline()
+	}
+	if args, end := p.Peek(p.args, 0); end > 0 {
+		p.args = args
+		p.Skip(end)
+		for _, arg := range args {
+			p.CommandBytes += len(arg)
+		}
+		return true, nil
+	}
+	line, err := p.parseLine("too big mbulk count string")
+	if line == nil {
+		return false, err
+	}
+	count, ok := redis.ParseInt(line)
+	if !ok || count > math.MaxInt32 {
+		return false, Error("invalid multibulk length")
+	}
+	if count > MaxArguments {
+		p.TooLarge = fmt.Sprintf("ERR the command has %d arguments; the limit is %d", count, MaxArguments)
+	}
+	if p.Unauthenticated && count > loginArguments {
+		return false, ErrLoginArguments
+	}
+	p.missingArgs = int(max(count, 0))
+	return true, nil
+}
+
+// parseLength reads the header of a bulk string. A string that is too long will be dropped.
+func (p *Parser) parseLength() (bool, error) {
+	if p.pos == len(p.chunk) {
+		return false, nil
+	}
+	if kind := p.chunk[p.pos]; kind != '$' {
+		return false, Error(fmt.Sprintf("expected '$', got '%s'", printable(kind)))
+	}
+	line, err := p.parseLine("too big bulk count string")
+	if line == nil {
+		return false, err
+	}
+	n, ok := redis.ParseInt(line)
+	if !ok || n < 0 || n > MaxSkippedBytes {
+		return false, Error("invalid bulk length")
+	}
+	if p.Unauthenticated && n > loginBulkBytes {
+		return false, ErrLoginBulkBytes
+	}
+	p.argBytes = int(n)
+	switch {
+	case p.TooLarge != "":
+	case p.argBytes > MaxBulkBytes:
+		p.TooLarge = fmt.Sprintf("ERR an argument has %d bytes; the limit is %d (%d MiB). "+
+			"Use APPEND or SETRANGE for longer strings", p.argBytes, MaxBulkBytes, MaxBulkBytes>>20)
+	case p.CommandBytes+p.argBytes > MaxRequestBytes:
+		p.TooLarge = fmt.Sprintf("ERR the arguments of the command exceed the limit of %d MiB", MaxRequestBytes>>20)
+	}
+	if p.TooLarge != "" && (len(p.args) > 0 || p.argBytes > MaxCommandName) { // the name is kept, to recognize an EXEC
+		p.dropArgument()
+	}
+	return true, nil
+}
+
+func (p *Parser) dropArgument() { p.skipBytes, p.argBytes = p.argBytes, 0 }
+
+// parseArgument reads a bulk string after its header.
+func (p *Parser) parseArgument() (bool, error) {
+	skipped := min(p.skipBytes, len(p.chunk)-p.pos)
+	p.pos += skipped
+	if p.skipBytes -= skipped; p.skipBytes > 0 {
+		return false, nil
+	}
+	end := p.pos + p.argBytes
+	if len(p.chunk) < end+len("\r\n") {
+		return false, nil
+	}
+	if p.chunk[end] != '\r' || p.chunk[end+1] != '\n' {
+		return false, Error("expected CRLF after a bulk string")
+	}
+	if refused := p.TooLarge != "" || p.NoMemory; !refused || len(p.args) < p.sizes.manyArguments {
+		p.args = field.Push(p.args, p.chunk[p.pos:end:end], nil)
+	}
+	p.provenBytes = max(p.provenBytes, p.argBytes)
+	p.pos, p.argBytes = end+len("\r\n"), unknownLength
+	p.missingArgs--
+	return true, nil
+}
+
+// parseLine reads a line such as $12 and returns what follows its first byte, or nil if the line has not ended yet.
+func (p *Parser) parseLine(tooLong Error) ([]byte, error) {
+	rest := p.chunk[p.pos:]
+	end := bytes.IndexByte(rest[:min(len(rest), MaxHeaderBytes)], '\n')
+	switch {
+	case end < 0 && len(rest) >= MaxHeaderBytes:
+		return nil, tooLong
+	case end < 0:
+		return nil, nil
+	}
+	p.pos += end + 1
+	return trimCR(rest[1:end]), nil
+}
+
+func trimCR(line []byte) []byte {
+	if n := len(line); n > 0 && line[n-1] == '\r' {
+		return line[:n-1]
+	}
+	return line
+}
+
+// printable shows one byte in an error.
+func printable(c byte) string {
+	if c < ' ' || c > '~' {
+		return "?"
+	}
+	return string(rune(c))
+}
