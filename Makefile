@@ -152,19 +152,19 @@ fuzz: ## run every fuzz target for TIME
 			$(GO) test -run '^$$' -fuzz "^$$target$$" -fuzztime $(TIME) $$package || exit 1; done; done
 
 suite: build ## the test suite of Redis in the directory SUITE, or UNITS of it, against three nodes on PORT with PARTITIONS (1 and 16)
-	@kv/server/resp/suite.sh bin/understudy "$(SUITE)" $(PORT) bin/suite $(UNITS)
+	@kv/internal/compat/suite/run.sh bin/understudy "$(SUITE)" $(PORT) bin/suite $(UNITS)
 
 hosts: build ## nodes in network namespaces, with cuts and limited links, or only the tests RUN; needs root, iproute2 and nftables
 	$(GO) test -c -o bin/hosts ./cmd/internal/hosts
 	bin/hosts -test.v -test.timeout 1h -test.run '$(RUN)' -program $(CURDIR)/bin/understudy -seed $(SEED) $(FLAGS)
 
 libraries: build ## client libraries against three processes whose leader is killed; needs redis-cli and npm
-	cd kv/server/resp/libraries && npm ci --ignore-scripts --no-audit --no-fund && $(GO) vet . && \
+	cd kv/internal/compat/libraries && npm ci --ignore-scripts --no-audit --no-fund && $(GO) vet . && \
 		$(STATICCHECK) . && $(GO) test -count=1 -v .
 
 apps: build ## real applications, or only APP, against three processes whose leader is killed; see docs/applications.md
-	kv/server/resp/apps/install.sh
-	cd kv/server/resp/apps && $(GO) vet ./... && $(STATICCHECK) ./... && \
+	kv/internal/compat/apps/install.sh
+	cd kv/internal/compat/apps && $(GO) vet ./... && $(STATICCHECK) ./... && \
 		$(GO) build -o $(CURDIR)/bin/apps/driver ./drivers && \
 		$(GO) test -count=1 -timeout 90m -v -run 'TestApps/$(APP)' . $(if $(PARTITIONS),-partitions '$(PARTITIONS)')
 

@@ -1,4 +1,4 @@
-module github.com/understudy-kv/understudy/kv/server/resp/apps
+module github.com/understudy-kv/understudy/kv/internal/compat/apps
 
 go 1.26.0
 

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Runs units of the test suite of Redis 7.0.15 against one node of a cluster of three.
 #
-#   suite.sh PROGRAM SUITE PORT LOGS [UNIT...]
+#   run.sh PROGRAM SUITE PORT LOGS [UNIT...]
 #
 # It uses the ports PORT to PORT+302, and keeps the clusters' data below TMPDIR. Each unit runs once for each partition
 # count in PARTITIONS ("1 16"), and has LIMIT seconds (1200). See docs/internals/testing.md.
@@ -18,7 +18,7 @@ shift 4
 profile=(
 	--durable --cluster-mode --ignore-encoding --ignore-digest
 	--tags "-needs:debug -needs:repl -needs:save -needs:config-maxmemory -needs:config-resetstat"
-	--skipfile "$(realpath "$(dirname "$0")")/testdata/suite-skip.txt"
+	--skipfile "$(realpath "$(dirname "$0")")/skip.txt"
 )
 
 # A test that fails leaves keys and settings behind, so each unit has a cluster of its own.

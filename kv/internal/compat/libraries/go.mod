@@ -1,4 +1,4 @@
-module github.com/understudy-kv/understudy/kv/server/resp/libraries
+module github.com/understudy-kv/understudy/kv/internal/compat/libraries
 
 go 1.26.0
 
