@@ -93,7 +93,7 @@ interop: ## simulate other Raft libraries, and groups that mix them with ours
 		echo "$$module"; (cd $$module && $(GO) vet ./... && \
 			$(STATICCHECK) ./... && $(GO) test -vet=off ./...) || exit 1; done
 
-# The deterministic packages hold no goroutine, as a test in docs sees to, so there is nothing
+# The deterministic packages hold no goroutine, which cmd/internal/lint enforces, so there is nothing
 # in them for the race detector to find.
 # CI has time only for the packages of a server, whose tests also use the router and the client.
 # The detector multiplies the memory that a heap needs, so garbage is collected at the default rate.

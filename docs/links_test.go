@@ -134,3 +134,12 @@ func headings(text string) (list []string) {
 	}
 	return list
 }
+
+func read(t *testing.T, file string) string {
+	t.Helper()
+	text, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(text)
+}

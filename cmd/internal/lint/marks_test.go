@@ -1,4 +1,4 @@
-package docs_test
+package lint
 
 import (
 	"fmt"
@@ -25,7 +25,7 @@ var marking = map[string]string{
 // the list, so that reaching a mark means one thing.
 func TestEachMarkIsLeftInOnePlace(t *testing.T) {
 	for pkg, list := range marking {
-		for _, fault := range faultsOfMarks(t, filepath.Join("..", pkg), list) {
+		for _, fault := range faultsOfMarks(t, filepath.Join(root, pkg), list) {
 			t.Errorf("%s: %s", pkg, fault)
 		}
 	}

@@ -1,4 +1,4 @@
-package docs_test
+package lint
 
 import (
 	"go/ast"
@@ -58,7 +58,7 @@ var unscaled = map[string]string{
 func TestThresholdsAreScaledOrListed(t *testing.T) {
 	numeric, compared, scaled := map[string]bool{}, map[string]bool{}, map[string]bool{}
 	for _, dir := range serverPackages {
-		files, _ := filepath.Glob("../" + dir + "/*.go")
+		files, _ := filepath.Glob(root + "/" + dir + "/*.go")
 		for _, file := range files {
 			if !strings.HasSuffix(file, "_test.go") {
 				findThresholds(parseFile(t, file), path.Base(dir), numeric, compared, scaled)

@@ -1,4 +1,4 @@
-package docs_test
+package lint
 
 import (
 	"go/ast"
@@ -6,7 +6,6 @@ import (
 	"go/token"
 	"go/types"
 	"slices"
-	"strings"
 	"testing"
 )
 
@@ -17,10 +16,7 @@ const (
 
 func TestHeadersAndConditionsArePlain(t *testing.T) {
 	fset := token.NewFileSet()
-	for _, path := range files(t, ".go") {
-		if strings.Contains(path, "testdata") {
-			continue
-		}
+	for _, path := range goFiles(t) {
 		file, err := parser.ParseFile(fset, path, nil, parser.SkipObjectResolution)
 		if err != nil {
 			t.Fatal(err)

@@ -1,4 +1,4 @@
-package docs_test
+package lint
 
 import (
 	"bufio"
@@ -46,7 +46,7 @@ var forbiddenNames = []string{
 func TestDeterministicPackagesHoldNoCauseOfChance(t *testing.T) {
 	patterns := make([]string, len(deterministic))
 	for i, pkg := range deterministic {
-		patterns[i] = "../" + pkg
+		patterns[i] = root + "/" + pkg
 	}
 	for _, pkg := range load(t, patterns...) {
 		for _, cause := range causes(pkg) {
@@ -112,7 +112,7 @@ func (c cause) String() string { return fmt.Sprintf("%s: %s", c.at, c.what) }
 
 // file is the place's file relative to the top of the module.
 func (c cause) file() string {
-	top, err := filepath.Abs("..")
+	top, err := filepath.Abs(root)
 	if err != nil {
 		return c.at.Filename
 	}

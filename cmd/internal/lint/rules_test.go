@@ -1,13 +1,12 @@
-package docs_test
+package lint
 
 import (
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 )
 
-const scriptFolder = "../raft/testdata"
+const scriptFolder = root + "/raft/testdata"
 
 // A script about the literature begins with what it shows, where that was written,
 // and what goes wrong otherwise.
@@ -28,13 +27,4 @@ func literature(t *testing.T) []string {
 		t.Fatalf("no scripts of the literature: %v", err)
 	}
 	return files
-}
-
-func read(t *testing.T, file string) string {
-	t.Helper()
-	text, err := os.ReadFile(file)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return string(text)
 }

@@ -1,4 +1,4 @@
-package docs_test
+package lint
 
 import (
 	"go/ast"
@@ -20,10 +20,10 @@ func (f importerFunc) Import(path string) (*types.Package, error) { return f(pat
 func TestOtherPlatformsTypeCheck(t *testing.T) {
 	fset, parsed := token.NewFileSet(), map[string]*ast.File{}
 	for _, target := range []struct{ os, arch, pattern string }{
-		{"windows", "amd64", "../client"},
-		{"darwin", "arm64", "../cmd/understudy"}, // includes the client
-		{"linux", "386", "../cmd/understudy"},
-		{"linux", "arm", "../cmd/understudy"},
+		{"windows", "amd64", root + "/client"},
+		{"darwin", "arm64", root + "/cmd/understudy"}, // includes the client
+		{"linux", "386", root + "/cmd/understudy"},
+		{"linux", "arm", root + "/cmd/understudy"},
 	} {
 		roots, err := packages.Load(&packages.Config{
 			Mode: packages.NeedName | packages.NeedFiles | packages.NeedImports | packages.NeedDeps | packages.NeedModule,

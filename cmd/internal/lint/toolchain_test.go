@@ -1,4 +1,4 @@
-package docs_test
+package lint
 
 import (
 	"os"
@@ -33,7 +33,7 @@ esac
 		{"go1.28rc1", "static", "go1.26."},
 		{"go1.28.1", "build", "local"},
 	} {
-		cmd := exec.Command("make", "-s", "-C", "..", "GO="+fake, c.target)
+		cmd := exec.Command("make", "-s", "-C", root, "GO="+fake, c.target)
 		cmd.Env = append(os.Environ(), "VERSION="+c.version, "GOTOOLCHAIN=local", "MAKEFLAGS=")
 		if out, err := cmd.CombinedOutput(); err != nil || !strings.Contains(string(out), "toolchain "+c.want) {
 			t.Errorf("make %s with %s: %v, %s; want the toolchain %s", c.target, c.version, err, out, c.want)

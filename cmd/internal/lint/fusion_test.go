@@ -1,4 +1,4 @@
-package docs_test
+package lint
 
 import (
 	"go/ast"
@@ -10,7 +10,7 @@ import (
 // On some processors, the compiler fuses a multiplication with a later addition, which changes the rounding. A
 // conversion forbids that. Most machines that run the tests never fuse, so this test reads the source.
 func TestReplicasRoundEveryProduct(t *testing.T) {
-	for _, pkg := range load(t, "../kv/internal/portable", "../kv/internal/geo", "../kv/internal/hyperloglog", "../kv/internal/lua") {
+	for _, pkg := range load(t, root+"/kv/internal/portable", root+"/kv/internal/geo", root+"/kv/internal/hyperloglog", root+"/kv/internal/lua") {
 		isVariableFloat := func(e ast.Expr) bool {
 			v := pkg.TypesInfo.Types[e]
 			basic, ok := v.Type.Underlying().(*types.Basic)
