@@ -6,6 +6,7 @@ import (
 	"go/token"
 	"io/fs"
 	"os"
+	"path"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -20,6 +21,9 @@ func TestImportsAreThoseOfTheTable(t *testing.T) {
 	code := importsOfTheCode(t)
 	for pkg, imports := range code {
 		allowed, listed := table[pkg]
+		for dir := pkg; !listed && dir != "."; dir = path.Dir(dir) {
+			allowed, listed = table[dir+"/..."]
+		}
 		if !listed {
 			t.Errorf("package %s is not in the table of docs/internals/packages.md", pkg)
 			continue
@@ -29,7 +33,7 @@ func TestImportsAreThoseOfTheTable(t *testing.T) {
 		}
 	}
 	for pkg := range table {
-		if code[pkg] == nil {
+		if code[strings.TrimSuffix(pkg, "/...")] == nil {
 			t.Errorf("the table of docs/internals/packages.md lists %s, which does not exist", pkg)
 		}
 	}

@@ -5,11 +5,11 @@ import (
 	"os"
 	"os/exec"
 
-	"github.com/understudy-kv/understudy/cmd/internal/bench"
+	"github.com/understudy-kv/understudy/cmd/internal/processes"
 )
 
 // A localCluster runs each node in a process of its own.
-type localCluster = bench.Cluster
+type localCluster = processes.Cluster
 
 // startNodes starts n nodes with their data in a directory, and waits until they accept writes.
 func startNodes(ctx context.Context, n int, data string, flags ...string) (*localCluster, error) {

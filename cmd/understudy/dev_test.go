@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/client"
-	"github.com/understudy-kv/understudy/cmd/internal/bench"
+	"github.com/understudy-kv/understudy/cmd/internal/processes"
 	"github.com/understudy-kv/understudy/kv/server"
 	"github.com/understudy-kv/understudy/ring"
 )
@@ -98,7 +98,7 @@ func devPort(t *testing.T) int {
 func reserveDevPorts(first int) bool {
 	for _, offset := range []int{0, peerPortOffset, replicaPortOffset, standalonePortOffset} {
 		for i := range 3 {
-			if !bench.Reserve(first + offset + i) {
+			if !processes.Reserve(first + offset + i) {
 				return false
 			}
 		}
@@ -193,12 +193,12 @@ func TestWrongPort(t *testing.T) {
 		if code != exitFailure || !strings.Contains(errs, "this address is a Redis port") {
 			t.Errorf("a Go client at the port for Redis clients: exit code %d, %s", code, errs)
 		}
-		redis, err := bench.Dial(t.Context(), address, nil)
+		redis, err := processes.Dial(t.Context(), address, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer redis.Close()
-		if err := redis.Do(bench.AppendCommand(nil, []byte("PING")), 1); err == nil || !strings.Contains(err.Error(), "this is the peer port") {
+		if err := redis.Do(processes.AppendCommand(nil, []byte("PING")), 1); err == nil || !strings.Contains(err.Error(), "this is the peer port") {
 			t.Errorf("a Redis client at the port for Go clients sees %v", err)
 		}
 	})

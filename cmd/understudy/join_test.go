@@ -15,7 +15,7 @@ import (
 	"github.com/understudy-kv/understudy/actors/disk"
 	"github.com/understudy-kv/understudy/actors/tcp/tcptest"
 	"github.com/understudy-kv/understudy/client"
-	"github.com/understudy-kv/understudy/cmd/internal/bench"
+	"github.com/understudy-kv/understudy/cmd/internal/processes"
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/node"
 	"github.com/understudy-kv/understudy/ring"
@@ -45,7 +45,7 @@ func newMachine(t *testing.T) *testMachine {
 
 func unusedAddress(t *testing.T) string {
 	t.Helper()
-	ports, err := bench.FreePorts(1)
+	ports, err := processes.FreePorts(1)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -397,7 +397,7 @@ func TestDevOutlivesRemovedNode(t *testing.T) {
 		err := devClusterOf(t, f, func(c *client.Client, _ string) {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 			defer cancel()
-			for removed := false; ctx.Err() == nil && !(removed && bench.IsFree(f.port+1)); sleep(ctx, 250*time.Millisecond) {
+			for removed := false; ctx.Err() == nil && !(removed && processes.IsFree(f.port+1)); sleep(ctx, 250*time.Millisecond) {
 				m, _ := c.Admin(ctx, directory.Command{Kind: directory.Remove, Nodes: []ring.NodeID{2}})
 				removed = m.WasRemoved(2)
 			}

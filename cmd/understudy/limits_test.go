@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/understudy-kv/understudy/cmd/internal/bench"
+	"github.com/understudy-kv/understudy/cmd/internal/processes"
 )
 
 // TestManyIdleClients has more clients connect than files may be open, and
@@ -36,17 +36,17 @@ func TestManyIdleClients(t *testing.T) {
 	if err := p.Begin(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	c, err := bench.Dial(t.Context(), p.Redis[0], nil)
+	c, err := processes.Dial(t.Context(), p.Redis[0], nil)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	if err := c.Do(bench.AppendCommand(nil, []byte("PING")), 1); err != nil {
+	if err := c.Do(processes.AppendCommand(nil, []byte("PING")), 1); err != nil {
 		t.Fatal(err) // it is in
 	}
-	var last *bench.Conn
+	var last *processes.Conn
 	for range 300 {
-		if last, err = bench.Dial(t.Context(), p.Redis[0], nil); err != nil {
+		if last, err = processes.Dial(t.Context(), p.Redis[0], nil); err != nil {
 			t.Fatal(err)
 		}
 		defer last.Close()
@@ -55,7 +55,7 @@ func TestManyIdleClients(t *testing.T) {
 		t.Errorf("the last client was told %q, %v", line, err)
 	}
 	for i := range 10 {
-		if err := c.Do(bench.AppendCommand(nil, []byte("SET"), []byte("long"), make([]byte, 1<<20)), 1); err != nil {
+		if err := c.Do(processes.AppendCommand(nil, []byte("SET"), []byte("long"), make([]byte, 1<<20)), 1); err != nil {
 			t.Fatalf("after %d values: %v", i, err)
 		}
 	}

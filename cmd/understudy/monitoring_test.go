@@ -22,7 +22,7 @@ import (
 	"github.com/goccy/go-yaml"
 
 	"github.com/understudy-kv/understudy/actors/tcp/tcptest"
-	"github.com/understudy-kv/understudy/cmd/internal/bench"
+	"github.com/understudy-kv/understudy/cmd/internal/processes"
 )
 
 const (
@@ -186,7 +186,7 @@ func startWatchedCluster(t *testing.T, certificate tlsFlags) *localCluster {
 		t.Fatal(err)
 	}
 	t.Cleanup(p.Stop)
-	conn, err := bench.Dial(t.Context(), p.Redis[0], p.TLS)
+	conn, err := processes.Dial(t.Context(), p.Redis[0], p.TLS)
 	if err != nil {
 		t.Fatal(err)
 	}

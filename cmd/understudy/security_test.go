@@ -22,7 +22,7 @@ import (
 
 	"github.com/understudy-kv/understudy/actors/tcp/tcptest"
 	"github.com/understudy-kv/understudy/client"
-	"github.com/understudy-kv/understudy/cmd/internal/bench"
+	"github.com/understudy-kv/understudy/cmd/internal/processes"
 )
 
 const oldSecret, newSecret = "0ld-5ecret-0123456789", "n3w-5ecret-0123456789"
@@ -47,12 +47,12 @@ func redisGet(ctx context.Context, address, password string) error {
 	if password != "" {
 		auth = []byte(password)
 	}
-	c, err := bench.DialAs(ctx, address, nil, auth)
+	c, err := processes.DialAs(ctx, address, nil, auth)
 	if err != nil {
 		return err
 	}
 	defer c.Close()
-	return c.Do(bench.AppendCommand(nil, []byte("GET"), []byte("k")), 1)
+	return c.Do(processes.AppendCommand(nil, []byte("GET"), []byte("k")), 1)
 }
 
 func TestSecretProtectsEveryPort(t *testing.T) {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/understudy-kv/understudy/client"
 	"github.com/understudy-kv/understudy/cmd/internal/bench"
+	"github.com/understudy-kv/understudy/cmd/internal/processes"
 )
 
 // onSmallVolumes starts nodes on volumes of so many MiB. Only a process in a user namespace may mount them, so the
@@ -60,7 +61,7 @@ func startForSpace(t *testing.T, nodes int, data string) *localCluster {
 
 // sendCommand sends one Redis command to the first node, and returns its error reply.
 func sendCommand(t *testing.T, p *localCluster, words ...string) error {
-	c, err := bench.Dial(t.Context(), p.Redis[0], nil)
+	c, err := processes.Dial(t.Context(), p.Redis[0], nil)
 	if err != nil {
 		return err
 	}
@@ -69,7 +70,7 @@ func sendCommand(t *testing.T, p *localCluster, words ...string) error {
 	for _, w := range words {
 		command = append(command, []byte(w))
 	}
-	return c.Do(bench.AppendCommand(nil, command...), 1)
+	return c.Do(processes.AppendCommand(nil, command...), 1)
 }
 
 func refusedForDisk(err error) bool {

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/cmd/internal/bench"
+	"github.com/understudy-kv/understudy/cmd/internal/processes"
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/server"
 	"github.com/understudy-kv/understudy/kv/server/admin"
@@ -139,7 +139,7 @@ func TestMappedPortAndDeletedFile(t *testing.T) {
 func TestDeletedDirectories(t *testing.T) {
 	p := startLoggedCluster(t, "--partitions", "1")
 	waitUntil(t, p.localCluster, "the cluster is sound", func(s clusterStatus) bool { return s.Sound() && s.Level.Level == kv.Level })
-	c, err := bench.DialAs(t.Context(), p.Redis[2], nil, nil)
+	c, err := processes.DialAs(t.Context(), p.Redis[2], nil, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/understudy-kv/understudy/cmd/internal/bench"
+	"github.com/understudy-kv/understudy/cmd/internal/processes"
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/server/status"
 	"github.com/understudy-kv/understudy/kv/wire"
@@ -80,7 +80,7 @@ func TestLocksOfKilledCoordinator(t *testing.T) {
 	loading, stopLoad := context.WithCancel(ctx)
 	defer stopLoad()
 	for _, command := range []string{"MSET a 1 b 1 c 1 d 1", "GET a"} {
-		conn, err := bench.Dial(loading, p.Redis[1], nil)
+		conn, err := processes.Dial(loading, p.Redis[1], nil)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/understudy-kv/understudy/cmd/internal/bench"
+	"github.com/understudy-kv/understudy/cmd/internal/processes"
 	"github.com/understudy-kv/understudy/kv/server/status"
 )
 
@@ -86,7 +86,7 @@ func TestStatusPrintsWarningsFirst(t *testing.T) {
 
 func TestFullMemoryIsShown(t *testing.T) {
 	p := startLoggedCluster(t, "--partitions", "1", "--max-memory", "1MiB")
-	c, err := bench.DialAs(t.Context(), p.Redis[0], nil, nil)
+	c, err := processes.DialAs(t.Context(), p.Redis[0], nil, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -96,7 +96,7 @@ func TestFullMemoryIsShown(t *testing.T) {
 	}
 	waitUntil(t, p.localCluster, "status and INFO tell it", func(s clusterStatus) bool {
 		info, _ := c.Ask("INFO memory")
-		data, _ := strconv.Atoi(bench.InfoField(info, "used_memory_dataset"))
+		data, _ := strconv.Atoi(processes.InfoField(info, "used_memory_dataset"))
 		return data > 2_000_000 && strings.Contains(strings.Join(s.Warnings, "\n"), "node 3 has reached --max-memory")
 	})
 }

@@ -12,7 +12,7 @@ import (
 
 	"github.com/understudy-kv/understudy/actors/tcp/tcptest"
 	"github.com/understudy-kv/understudy/client"
-	"github.com/understudy-kv/understudy/cmd/internal/bench"
+	"github.com/understudy-kv/understudy/cmd/internal/processes"
 )
 
 // certified makes the flags of a process that is dialled at 127.0.0.1.
@@ -50,7 +50,7 @@ func TestTLSCluster(t *testing.T) {
 		if err := dial(&tls.Config{RootCAs: known.RootCAs}).Get(ctx, "k").Err(); err == nil {
 			t.Error("a Redis client without a certificate was let in")
 		}
-		if plain, err := bench.Dial(ctx, loopback(f.port), nil); err != nil {
+		if plain, err := processes.Dial(ctx, loopback(f.port), nil); err != nil {
 			t.Error(err)
 		} else if err := plain.Do([]byte("PING\r\n"), 1); err == nil || !strings.Contains(err.Error(), "this port requires TLS") {
 			t.Errorf("a Redis client without TLS sees %v", err)

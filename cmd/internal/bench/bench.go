@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/client"
+	"github.com/understudy-kv/understudy/cmd/internal/processes"
 )
 
 const mib = 1 << 20
@@ -33,15 +34,15 @@ type Options struct {
 }
 
 // start starts a cluster of so many processes, with flags for them.
-func (f Options) start(ctx context.Context, nodes int, serve ...string) (*Cluster, error) {
+func (f Options) start(ctx context.Context, nodes int, serve ...string) (*processes.Cluster, error) {
 	flags := slices.Concat([]string{"--partitions", strconv.Itoa(f.Partitions)}, f.TLSFlags, serve)
-	p := &Cluster{Program: f.Program, Data: f.Data, Flags: flags, TLS: f.TLS, Errors: os.Stderr, Commands: make([]*exec.Cmd, nodes)}
+	p := &processes.Cluster{Program: f.Program, Data: f.Data, Flags: flags, TLS: f.TLS, Errors: os.Stderr, Commands: make([]*exec.Cmd, nodes)}
 	p.ReplicaPorts = f.replicaPorts
 	return p, p.Begin(ctx)
 }
 
 // with starts a cluster, hands it over with a client of it, and ends both.
-func (f Options) with(ctx context.Context, nodes int, serve []string, do func(*Cluster, *client.Client) error) error {
+func (f Options) with(ctx context.Context, nodes int, serve []string, do func(*processes.Cluster, *client.Client) error) error {
 	cluster, err := f.start(ctx, nodes, serve...)
 	if err != nil {
 		return err

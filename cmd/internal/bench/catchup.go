@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/client"
+	"github.com/understudy-kv/understudy/cmd/internal/processes"
 	"github.com/understudy-kv/understudy/cmd/internal/terminal"
 	"github.com/understudy-kv/understudy/kv/wire"
 )
@@ -50,7 +51,7 @@ type CatchUpReport struct {
 }
 
 func (f *CatchUp) Measure(ctx context.Context, out, progress io.Writer) error {
-	return f.with(ctx, 3, f.Serve, func(cluster *Cluster, c *client.Client) error {
+	return f.with(ctx, 3, f.Serve, func(cluster *processes.Cluster, c *client.Client) error {
 		r := newCatchUpRun(*f, cluster, c, progress)
 		if err := r.run(ctx); err != nil {
 			return err
@@ -131,7 +132,7 @@ type catchUpRun struct {
 	progress  io.Writer
 }
 
-func newCatchUpRun(f CatchUp, p *Cluster, c *client.Client, progress io.Writer) *catchUpRun {
+func newCatchUpRun(f CatchUp, p *processes.Cluster, c *client.Client, progress io.Writer) *catchUpRun {
 	return &catchUpRun{
 		CatchUp: f, observer: observer{cluster: p, client: c}, progress: progress,
 		report: CatchUpReport{

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/client"
+	"github.com/understudy-kv/understudy/cmd/internal/processes"
 	"github.com/understudy-kv/understudy/cmd/internal/terminal"
 	"github.com/understudy-kv/understudy/ring"
 )
@@ -69,7 +70,7 @@ type failoverRun struct {
 const failoverTimeout = time.Minute
 
 func (f *Failover) Measure(ctx context.Context, out, progress io.Writer) error {
-	return f.with(ctx, f.Nodes, nil, func(cluster *Cluster, c *client.Client) error {
+	return f.with(ctx, f.Nodes, nil, func(cluster *processes.Cluster, c *client.Client) error {
 		r := failoverRun{Failover: *f, observer: observer{cluster: cluster, client: c}, table: out}
 		if f.JSON {
 			r.table = io.Discard
@@ -111,7 +112,7 @@ func (r *failoverRun) loseLeaders(ctx context.Context, progress io.Writer) error
 
 // round takes away a node, or the next one that leads a partition, and starts it again.
 func (r *failoverRun) round(ctx context.Context, node int) (failoverRound, error) {
-	if err := r.cluster.awaitLeaders(ctx); err != nil {
+	if err := awaitLeaders(ctx, r.cluster); err != nil {
 		return failoverRound{}, err
 	}
 	load := &closedLoop{cluster: r.cluster, client: r.client}
@@ -134,7 +135,7 @@ func (r *failoverRun) round(ctx context.Context, node int) (failoverRound, error
 	load.take("")
 	began := time.Now()
 	if r.Freeze {
-		r.cluster.freeze(node)
+		r.cluster.Freeze(node)
 	} else {
 		_ = r.cluster.Commands[node].Process.Kill() // not waited for: freeing its memory takes time
 	}
@@ -175,7 +176,7 @@ func (r *failoverRun) probe(ctx context.Context, node int, keys [][]byte, began 
 	var wait sync.WaitGroup
 	for i, key := range keys {
 		wait.Go(func() {
-			for ctx.Err() == nil && !r.cluster.answers(ctx, node, []byte("SET"), key, key) {
+			for ctx.Err() == nil && !r.cluster.Answers(ctx, node, []byte("SET"), key, key) {
 				sleep(ctx, 10*time.Millisecond)
 			}
 			times[i] = time.Since(began).Seconds()
@@ -196,7 +197,7 @@ func (r *failoverRun) countElections(ctx context.Context, progress io.Writer) er
 	if r.FullLoad == 0 {
 		return nil
 	}
-	if err := r.cluster.awaitLeaders(ctx); err != nil { // a leader that goes back begins a term, too
+	if err := awaitLeaders(ctx, r.cluster); err != nil { // a leader that goes back begins a term, too
 		return err
 	}
 	printLine(r.table, 12, "connections", "in flight", "value", "puts/s", "longest s", "elections")

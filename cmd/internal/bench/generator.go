@@ -9,6 +9,8 @@ import (
 	"net"
 	"sync"
 	"time"
+
+	"github.com/understudy-kv/understudy/cmd/internal/processes"
 )
 
 // A workload is what the clients do in one cell of the table.
@@ -86,10 +88,10 @@ func newGenerator(ctx context.Context, t *target, routes []route, w workload) (g
 	if err != nil {
 		return nil, err
 	}
-	value := appendBulk(nil, randomValue(w.ValueBytes))
+	value := processes.AppendBulk(nil, randomValue(w.ValueBytes))
 	script := map[string]string{scriptMix: limiterScript, jobMix: jobScript}[w.Mix]
 	for i, r := range routes {
-		c, err := DialAs(ctx, r.address, t.tls, t.password)
+		c, err := processes.DialAs(ctx, r.address, t.tls, t.password)
 		if err == nil && script != "" {
 			err = c.Do(commandOf("SCRIPT", "LOAD", script), 1)
 		}
@@ -186,7 +188,7 @@ func (g generator) close() {
 // A loadConn is one connection of a generator.
 type loadConn struct {
 	workload
-	conn      *Conn
+	conn      *processes.Conn
 	route     route
 	reads     int    // percent
 	value     []byte // encoded, and shared by all connections
@@ -203,7 +205,7 @@ const maxCopiedBytes = 4 << 10
 
 func (c *loadConn) run(began time.Time, d time.Duration) error {
 	c.latencies = c.latencies[:0]
-	_ = c.conn.SetDeadline(began.Add(d + replyTimeout)) // if it fails, so does the write
+	_ = c.conn.SetDeadline(began.Add(d + processes.ReplyTimeout)) // if it fails, so does the write
 	for {
 		if c.mover != nil {
 			if err := c.mover.reserve(c.conn, c.Pipeline); err != nil {
@@ -218,7 +220,7 @@ func (c *loadConn) run(began time.Time, d time.Duration) error {
 		now := time.Since(began)
 		c.latencies = append(c.latencies, now-sent)
 		if len(c.unwritten) > 0 {
-			_ = c.conn.SetDeadline(began.Add(now + replyTimeout))
+			_ = c.conn.SetDeadline(began.Add(now + processes.ReplyTimeout))
 		} else if now >= d || c.Mix == FillMix {
 			return nil
 		}
@@ -239,35 +241,35 @@ func (c *loadConn) encode() {
 	for range c.Pipeline {
 		key := appendKey(room[:0], c.nextKey())
 		if rand.N(100) < c.reads {
-			text = appendBulk(append(text, "*2\r\n$3\r\nGET\r\n"...), key)
+			text = processes.AppendBulk(append(text, "*2\r\n$3\r\nGET\r\n"...), key)
 			continue
 		}
 		switch c.Mix {
 		case hashMix:
-			text = appendBulk(appendBulk(append(text, "*4\r\n$4\r\nHSET\r\n"...), []byte(collectionKey)), key)
+			text = processes.AppendBulk(processes.AppendBulk(append(text, "*4\r\n$4\r\nHSET\r\n"...), []byte(collectionKey)), key)
 		case listMix:
-			text = appendBulk(append(text, "*3\r\n$5\r\nLPUSH\r\n"...), []byte(collectionKey))
+			text = processes.AppendBulk(append(text, "*3\r\n$5\r\nLPUSH\r\n"...), []byte(collectionKey))
 		case streamMix:
-			text = appendBulk(append(text, "*5\r\n$4\r\nXADD\r\n"...), []byte(collectionKey))
+			text = processes.AppendBulk(append(text, "*5\r\n$4\r\nXADD\r\n"...), []byte(collectionKey))
 			text = append(text, "$1\r\n*\r\n$5\r\nfield\r\n"...)
 		case publishMix:
-			text = appendBulk(append(text, "*3\r\n$7\r\nPUBLISH\r\n"...), []byte(collectionKey))
+			text = processes.AppendBulk(append(text, "*3\r\n$7\r\nPUBLISH\r\n"...), []byte(collectionKey))
 		case scriptMix:
 			var counter [48]byte
-			text = appendBulk(append(text, limiterCall...), append(append(append(counter[:0], '{'), key...), "}:limit"...))
+			text = processes.AppendBulk(append(text, limiterCall...), append(append(append(counter[:0], '{'), key...), "}:limit"...))
 			text = append(text, "$5\r\n60000\r\n$3\r\n100\r\n"...)
 			continue
 		case msetMix:
-			text = appendBulk(append(text, "*5\r\n$4\r\nMSET\r\n"...), key)
+			text = processes.AppendBulk(append(text, "*5\r\n$4\r\nMSET\r\n"...), key)
 			addValue()
-			text = appendBulk(text, appendKey(room[:0], c.nextKey()))
+			text = processes.AppendBulk(text, appendKey(room[:0], c.nextKey()))
 		case moveMix, workerMix:
 			text = append(text, c.mover.move...)
 			continue
 		case jobMix:
 			text = append(text, jobCall...)
 		default:
-			text = appendBulk(append(text, "*3\r\n$3\r\nSET\r\n"...), key)
+			text = processes.AppendBulk(append(text, "*3\r\n$3\r\nSET\r\n"...), key)
 		}
 		addValue()
 	}
@@ -299,7 +301,7 @@ func (c *loadConn) exchange() error {
 	c.unsent = c.parts // WriteTo consumes its receiver
 	_, err := c.unsent.WriteTo(c.conn.Conn)
 	for i := 0; i < c.Pipeline && err == nil; i++ {
-		err = c.conn.skipReply()
+		err = c.conn.SkipReply()
 	}
 	return err
 }

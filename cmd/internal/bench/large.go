@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/client"
+	"github.com/understudy-kv/understudy/cmd/internal/processes"
 	"github.com/understudy-kv/understudy/kv/reply"
 )
 
@@ -45,12 +46,12 @@ func (f *Large) cases() []largeCase {
 			for i := range n {
 				text = fmt.Appendf(text, " "+format, i, i+n/2)
 			}
-			return AppendCommand(nil, bytes.Fields(bytes.ReplaceAll(text, []byte("@"), []byte(largeTag)))...), 1
+			return processes.AppendCommand(nil, bytes.Fields(bytes.ReplaceAll(text, []byte("@"), []byte(largeTag)))...), 1
 		}
 	}
 	short := func(text string) func() ([]byte, int) { return command(text, "", 0) }
 	set := func() ([]byte, int) {
-		return AppendCommand(nil, []byte("SET"), []byte(largeTag+"v"), make([]byte, valueBytes)), 1
+		return processes.AppendCommand(nil, []byte("SET"), []byte(largeTag+"v"), make([]byte, valueBytes)), 1
 	}
 	transaction := func() ([]byte, int) {
 		return slices.Concat([]byte("MULTI\r\n"), bytes.Repeat([]byte("RPUSH "+largeTag+"l x\r\n"), n/10), []byte("EXEC\r\n")), n/10 + 2
@@ -84,7 +85,7 @@ type LargeRow struct {
 }
 
 func (f *Large) Measure(ctx context.Context, out, _ io.Writer) error {
-	return f.with(ctx, 3, nil, func(cluster *Cluster, c *client.Client) error {
+	return f.with(ctx, 3, nil, func(cluster *processes.Cluster, c *client.Client) error {
 		const width = 12
 		if !f.JSON {
 			printLine(out, width, fmt.Sprintf("%-20s", "command"), "seconds", "others p99", "others max", "elections", "resident")
@@ -119,18 +120,18 @@ const largeAftermath = time.Second
 
 func (f *Large) run(ctx context.Context, w *observer, test largeCase) (row LargeRow, err error) {
 	commands, count := test.commands()
-	conn, err := DialAs(ctx, w.cluster.Redis[0], f.TLS, nil)
+	conn, err := processes.DialAs(ctx, w.cluster.Redis[0], f.TLS, nil)
 	if err != nil {
 		return row, err
 	}
 	defer conn.Close()
-	_ = conn.SetDeadline(time.Now().Add(10 * replyTimeout)) // if it fails, so does the write
+	_ = conn.SetDeadline(time.Now().Add(10 * processes.ReplyTimeout)) // if it fails, so does the write
 	before, began := w.views(ctx), time.Now()
 	stop := f.startOthers(ctx, w)
 	go conn.Write(commands) // a failure shows in the replies
 	got := 0
 	for i := 0; i < count && err == nil; i++ {
-		got, err = conn.measureReply()
+		got, err = measureReply(conn)
 	}
 	row = LargeRow{Command: test.name, Seconds: time.Since(began).Seconds()}
 	sleep(ctx, largeAftermath*time.Duration(f.Percent)/100)
@@ -155,7 +156,7 @@ func (f *Large) startOthers(ctx context.Context, w *observer) (stop func() ([]ti
 	m, began := w.client.Map(), time.Now()
 	for i := range clients {
 		running.Go(func() {
-			conn, err := DialAs(ctx, w.cluster.Redis[0], f.TLS, nil)
+			conn, err := processes.DialAs(ctx, w.cluster.Redis[0], f.TLS, nil)
 			failures[i] = err
 			if err != nil {
 				return
@@ -166,15 +167,15 @@ func (f *Large) startOthers(ctx context.Context, w *observer) (stop func() ([]ti
 				if m.Locate(key) == m.Locate([]byte(largeTag)) {
 					continue
 				}
-				command := AppendCommand(nil, []byte("GET"), key)
+				command := processes.AppendCommand(nil, []byte("GET"), key)
 				if i%2 == 0 {
-					command = AppendCommand(nil, []byte("SET"), key, key)
+					command = processes.AppendCommand(nil, []byte("SET"), key, key)
 				}
 				sleep(stopped, time.Until(due))
 				if time.Now().Before(due) {
 					return
 				}
-				_ = conn.SetDeadline(time.Now().Add(replyTimeout)) // if it fails, so does the write
+				_ = conn.SetDeadline(time.Now().Add(processes.ReplyTimeout)) // if it fails, so does the write
 				failures[i] = conn.Do(command, 1)
 				latencies[i], due = append(latencies[i], time.Since(due)), due.Add(interval)
 			}
@@ -188,12 +189,12 @@ func (f *Large) startOthers(ctx context.Context, w *observer) (stop func() ([]ti
 }
 
 // measureReply reads one reply, and returns its integer, the length of its string, or the number of its elements.
-func (c *Conn) measureReply() (int, error) {
+func measureReply(c *processes.Conn) (int, error) {
 	switch v, err := reply.Skip(c.Replies); {
 	case err != nil || v.IsError():
-		return 0, c.refusal(v, err)
+		return 0, c.Refusal(v, err)
 	case len(v.Items) > 0:
-		return 0, c.refusal(v.Items[0], nil)
+		return 0, c.Refusal(v.Items[0], nil)
 	case v.Kind == ':':
 		return strconv.Atoi(string(v.Text))
 	default:

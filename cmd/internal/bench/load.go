@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/client"
+	"github.com/understudy-kv/understudy/cmd/internal/processes"
 	"github.com/understudy-kv/understudy/kv"
 )
 
@@ -59,7 +60,7 @@ func (f *keyWriter) write(ctx context.Context, n int, progress func(int)) error 
 // drive is one connection, which takes a batch after the other of those that n keys are
 // cut into.
 func (f *keyWriter) drive(ctx context.Context, address string, taken *atomic.Int64, n int, progress func(int)) error {
-	c, err := DialAs(ctx, address, f.tls, f.password)
+	c, err := processes.DialAs(ctx, address, f.tls, f.password)
 	if err != nil {
 		return err
 	}
@@ -75,9 +76,9 @@ func (f *keyWriter) drive(ctx context.Context, address string, taken *atomic.Int
 				number = f.numbers[number]
 			}
 			key = appendKey(key[:0], number)
-			commands = AppendCommand(commands, []byte("SET"), key, value)
+			commands = processes.AppendCommand(commands, []byte("SET"), key, value)
 		}
-		_ = c.SetDeadline(time.Now().Add(replyTimeout)) // if it fails, so does the write
+		_ = c.SetDeadline(time.Now().Add(processes.ReplyTimeout)) // if it fails, so does the write
 		if err := c.Do(commands, count); err != nil {
 			return err
 		}
@@ -191,7 +192,7 @@ func (s *openLoop) stop() {
 func (s *openLoop) drive(ctx context.Context, number int, write bool) {
 	random := rand.New(rand.NewPCG(uint64(number), 0))
 	due := time.Now().Add(time.Duration(random.Int64N(int64(s.interval) + 1)))
-	var c *Conn
+	var c *processes.Conn
 	for ; ctx.Err() == nil; due = due.Add(s.interval) {
 		if s.interval == 0 {
 			due = time.Now()
@@ -203,7 +204,7 @@ func (s *openLoop) drive(ctx context.Context, number int, write bool) {
 		}
 		var err error
 		if c == nil {
-			c, err = Dial(ctx, s.addresses[number/2%len(s.addresses)], s.tls)
+			c, err = processes.Dial(ctx, s.addresses[number/2%len(s.addresses)], s.tls)
 		}
 		if err == nil {
 			err = c.Do(setOrGet(s.keys[random.IntN(len(s.keys))], s.value, write), 1)
@@ -224,9 +225,9 @@ func (s *openLoop) drive(ctx context.Context, number int, write bool) {
 // setOrGet encodes a SET of the value if write is true, and otherwise a GET.
 func setOrGet(key, value []byte, write bool) []byte {
 	if write {
-		return AppendCommand(nil, []byte("SET"), key, value)
+		return processes.AppendCommand(nil, []byte("SET"), key, value)
 	}
-	return AppendCommand(nil, []byte("GET"), key)
+	return processes.AppendCommand(nil, []byte("GET"), key)
 }
 
 func (s *openLoop) note(taken sample) {
@@ -266,7 +267,7 @@ func (s *openLoop) between(begin, end time.Time, write bool) latency {
 
 // settle writes every key once: reads of what is absent would be too easy.
 func (s *openLoop) settle(ctx context.Context) error {
-	c, err := Dial(ctx, s.addresses[0], s.tls)
+	c, err := processes.Dial(ctx, s.addresses[0], s.tls)
 	if err != nil {
 		return err
 	}

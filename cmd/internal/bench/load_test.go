@@ -6,12 +6,14 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/understudy-kv/understudy/cmd/internal/processes"
 )
 
 // sleepy answers every line that begins a command with OK, but nothing before woken.
 func sleepy(t *testing.T, woken <-chan struct{}) (address string) {
 	t.Helper()
-	l, err := net.Listen("tcp", loopback(0))
+	l, err := net.Listen("tcp", processes.Loopback(0))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -72,7 +74,7 @@ func TestSteadyLoadStopped(t *testing.T) {
 }
 
 func TestSteadyLoadFailures(t *testing.T) {
-	l, err := net.Listen("tcp", loopback(0))
+	l, err := net.Listen("tcp", processes.Loopback(0))
 	if err != nil {
 		t.Fatal(err)
 	}

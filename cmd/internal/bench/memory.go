@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strconv"
 	"time"
+
+	"github.com/understudy-kv/understudy/cmd/internal/processes"
 )
 
 // Memory says which collections to weigh.
@@ -86,7 +88,7 @@ func (f *Memory) Measure(ctx context.Context, out, _ io.Writer) error {
 
 // weigh fills an empty server with collections of one size.
 func (f *Memory) weigh(ctx context.Context, t *target, kind string, size int) (MemoryRow, error) {
-	c, err := DialAs(ctx, t.addresses[0], nil, nil)
+	c, err := processes.DialAs(ctx, t.addresses[0], nil, nil)
 	if err != nil {
 		return MemoryRow{}, err
 	}
@@ -113,7 +115,7 @@ func (f *Memory) weigh(ctx context.Context, t *target, kind string, size int) (M
 	return MemoryRow{kind, size, t.Name, usage / float64(size), (after - before) / n, (idle - before) / n}, cmp.Or(err, malformed)
 }
 
-func (f filling) write(c *Conn, elements, size int) error {
+func (f filling) write(c *processes.Conn, elements, size int) error {
 	const perCommand, pipelined = 100, 100
 	for n := 0; n < elements; {
 		var commands []byte
@@ -123,9 +125,9 @@ func (f filling) write(c *Conn, elements, size int) error {
 			for end := n + min(perCommand, size-n%size); n < end; n++ {
 				line = fmt.Appendf(line, f.element, n, uint64(n)*6_180_339%10_000_000) // scores in no order
 			}
-			commands = AppendCommand(commands, bytes.Fields(line)...)
+			commands = processes.AppendCommand(commands, bytes.Fields(line)...)
 		}
-		_ = c.SetDeadline(time.Now().Add(replyTimeout)) // if it fails, so does the write
+		_ = c.SetDeadline(time.Now().Add(processes.ReplyTimeout)) // if it fails, so does the write
 		if err := c.Do(commands, count); err != nil {
 			return err
 		}
@@ -134,9 +136,9 @@ func (f filling) write(c *Conn, elements, size int) error {
 }
 
 // residentBytes returns the memory of a server's process, or zero if the system does not tell.
-func residentBytes(ctx context.Context, c *Conn) (float64, error) {
+func residentBytes(ctx context.Context, c *processes.Conn) (float64, error) {
 	sleep(ctx, idleWindow) // Redis reads it that often
 	info, err := c.Ask("INFO memory")
-	resident, _ := strconv.ParseFloat(InfoField(info, "used_memory_rss"), 64)
+	resident, _ := strconv.ParseFloat(processes.InfoField(info, "used_memory_rss"), 64)
 	return resident, err
 }

@@ -19,6 +19,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/understudy-kv/understudy/cmd/internal/processes"
 )
 
 // Migration measures "understudy import" against "redis-cli --pipe", and "understudy backup" against Redis's BGSAVE.
@@ -70,7 +72,7 @@ type migrationRun struct {
 	program, dir string
 	commands     string // the file for redis-cli --pipe
 	snapshot     string // the same data, as Redis saves it
-	redis        *Conn
+	redis        *processes.Conn
 }
 
 func (f *Migration) Measure(ctx context.Context, out, progress io.Writer) (err error) {
@@ -144,10 +146,10 @@ func (r *migrationRun) fillRedis(ctx context.Context, address string) (err error
 	if err := r.writeCommands(); err != nil {
 		return err
 	}
-	if r.redis, err = DialAs(ctx, address, nil, nil); err != nil {
+	if r.redis, err = processes.DialAs(ctx, address, nil, nil); err != nil {
 		return err
 	}
-	if err := r.redis.Do(AppendCommand(nil, bytes.Fields([]byte("CONFIG SET appendonly no"))...), 1); err != nil {
+	if err := r.redis.Do(processes.AppendCommand(nil, bytes.Fields([]byte("CONFIG SET appendonly no"))...), 1); err != nil {
 		return err
 	}
 	dir, err := r.redis.Ask("CONFIG GET dir")
@@ -166,8 +168,8 @@ func (r *migrationRun) writeCommands() error {
 	}
 	w, random, value := bufio.NewWriter(file), rand.NewChaCha8([32]byte{}), make([]byte, r.Value)
 	for i := range r.Keys {
-		_, _ = random.Read(value)                                                              // it never fails
-		_, _ = w.Write(AppendCommand(w.AvailableBuffer(), []byte("SET"), keyNumber(i), value)) // Flush reports a failure
+		_, _ = random.Read(value)                                                                        // it never fails
+		_, _ = w.Write(processes.AppendCommand(w.AvailableBuffer(), []byte("SET"), keyNumber(i), value)) // Flush reports a failure
 	}
 	return cmp.Or(w.Flush(), file.Close())
 }
@@ -176,14 +178,14 @@ func (r *migrationRun) round(ctx context.Context, m *MigrationRound) (err error)
 	if m.BGSave, err = r.bgsave(ctx); err != nil {
 		return err
 	}
-	err = r.withEmptyCluster(ctx, func(c *Cluster) (err error) {
+	err = r.withEmptyCluster(ctx, func(c *processes.Cluster) (err error) {
 		m.Pipe, err = r.pipe(ctx, c.Redis[0])
 		return err
 	})
 	if err != nil {
 		return err
 	}
-	return r.withEmptyCluster(ctx, func(c *Cluster) (err error) {
+	return r.withEmptyCluster(ctx, func(c *processes.Cluster) (err error) {
 		if m.Import, m.ImportMiB, err = r.understudy(ctx, c, "import", r.snapshot); err != nil {
 			return err
 		}
@@ -192,7 +194,7 @@ func (r *migrationRun) round(ctx context.Context, m *MigrationRound) (err error)
 }
 
 // withEmptyCluster starts a cluster for fill, and checks that it holds all keys afterwards.
-func (r *migrationRun) withEmptyCluster(ctx context.Context, fill func(*Cluster) error) (err error) {
+func (r *migrationRun) withEmptyCluster(ctx context.Context, fill func(*processes.Cluster) error) (err error) {
 	options := r.Options
 	if options.Data, err = tempDirIn(r.dir); err != nil {
 		return err
@@ -203,15 +205,15 @@ func (r *migrationRun) withEmptyCluster(ctx context.Context, fill func(*Cluster)
 		return err
 	}
 	defer cluster.Stop()
-	if err := cluster.awaitLeaders(ctx); err != nil {
+	if err := awaitLeaders(ctx, cluster); err != nil {
 		return err
 	}
-	c, err := DialAs(ctx, cluster.Redis[0], nil, nil)
+	c, err := processes.DialAs(ctx, cluster.Redis[0], nil, nil)
 	if err != nil {
 		return err
 	}
 	defer c.Close()
-	if err := c.Do(AppendCommand(nil, []byte("FLUSHALL")), 1); err != nil {
+	if err := c.Do(processes.AppendCommand(nil, []byte("FLUSHALL")), 1); err != nil {
 		return err
 	}
 	if err := fill(cluster); err != nil {
@@ -236,7 +238,7 @@ func (r *migrationRun) pipe(ctx context.Context, address string) (seconds float6
 	return seconds, err
 }
 
-func (r *migrationRun) understudy(ctx context.Context, c *Cluster, args ...string) (seconds, peakMiB float64, err error) {
+func (r *migrationRun) understudy(ctx context.Context, c *processes.Cluster, args ...string) (seconds, peakMiB float64, err error) {
 	_, address, _ := strings.Cut(c.Members[0], "=")
 	address, _, _ = strings.Cut(address, "/")
 	return timeProcess(exec.CommandContext(ctx, r.program, append(args, "--addr", address)...))
@@ -246,12 +248,12 @@ func (r *migrationRun) understudy(ctx context.Context, c *Cluster, args ...strin
 // include the memory of this process.
 func timeProcess(cmd *exec.Cmd) (seconds, peakMiB float64, err error) {
 	var output bytes.Buffer
-	cmd.Stdout, cmd.Stderr, cmd.Env = &output, &output, withoutCredentials(os.Environ())
+	cmd.Stdout, cmd.Stderr, cmd.Env = &output, &output, processes.WithoutCredentials(os.Environ())
 	began := time.Now()
 	if err := cmd.Start(); err != nil {
 		return 0, 0, err
 	}
-	ended, process := make(chan error, 1), Cluster{Commands: []*exec.Cmd{cmd}}
+	ended, process := make(chan error, 1), processes.Cluster{Commands: []*exec.Cmd{cmd}}
 	go func() { ended <- cmd.Wait() }()
 	for {
 		select {
@@ -261,32 +263,32 @@ func timeProcess(cmd *exec.Cmd) (seconds, peakMiB float64, err error) {
 			}
 			return time.Since(began).Seconds(), peakMiB, err
 		case <-time.After(10 * time.Millisecond):
-			peakMiB = max(peakMiB, float64(process.procStatus(0, "VmHWM:"))/mib)
+			peakMiB = max(peakMiB, float64(process.ProcStatus(0, "VmHWM:"))/mib)
 		}
 	}
 }
 
 func (r *migrationRun) bgsave(ctx context.Context) (seconds float64, err error) {
 	// Redis notices the end of its child process only hz times per second.
-	_ = r.redis.SetDeadline(time.Now().Add(replyTimeout)) // if it fails, so does the write
-	if err := r.redis.Do(AppendCommand(nil, bytes.Fields([]byte("CONFIG SET hz 100"))...), 1); err != nil {
+	_ = r.redis.SetDeadline(time.Now().Add(processes.ReplyTimeout)) // if it fails, so does the write
+	if err := r.redis.Do(processes.AppendCommand(nil, bytes.Fields([]byte("CONFIG SET hz 100"))...), 1); err != nil {
 		return 0, err
 	}
 	began := time.Now()
-	err = r.redis.Do(AppendCommand(nil, []byte("BGSAVE")), 1)
+	err = r.redis.Do(processes.AppendCommand(nil, []byte("BGSAVE")), 1)
 	info := ""
-	for ; err == nil && InfoField(info, "rdb_bgsave_in_progress") != "0"; sleep(ctx, 2*time.Millisecond) {
+	for ; err == nil && processes.InfoField(info, "rdb_bgsave_in_progress") != "0"; sleep(ctx, 2*time.Millisecond) {
 		info, err = r.redis.Ask("INFO persistence")
 	}
-	if err == nil && InfoField(info, "rdb_last_bgsave_status") != "ok" {
+	if err == nil && processes.InfoField(info, "rdb_last_bgsave_status") != "ok" {
 		err = fmt.Errorf("BGSAVE has failed in %s", filepath.Dir(r.snapshot))
 	}
 	return time.Since(began).Seconds(), err
 }
 
 // measureBackups times a backup of the idle cluster, and then measures two loads without and with backups.
-func (r *migrationRun) measureBackups(ctx context.Context, c *Cluster, m *MigrationRound) (err error) {
-	for sleep(ctx, r.Duration/5); c.writesSnapshot() && ctx.Err() == nil; { // the nodes finish the work of the import
+func (r *migrationRun) measureBackups(ctx context.Context, c *processes.Cluster, m *MigrationRound) (err error) {
+	for sleep(ctx, r.Duration/5); writesSnapshot(c) && ctx.Err() == nil; { // the nodes finish the work of the import
 		sleep(ctx, r.Duration/5)
 	}
 	file := filepath.Join(r.dir, "backup.rdb")
@@ -328,7 +330,7 @@ func (r *migrationRun) measureBackups(ctx context.Context, c *Cluster, m *Migrat
 }
 
 // busyP99 returns the p99, in milliseconds, of connections that each send one SET after the other while work runs.
-func (r *migrationRun) busyP99(ctx context.Context, c *Cluster, work func() error) (float64, error) {
+func (r *migrationRun) busyP99(ctx context.Context, c *processes.Cluster, work func() error) (float64, error) {
 	const connections = 64
 	ctx, stop := context.WithCancel(ctx) // closes the connections
 	defer stop()
@@ -336,10 +338,10 @@ func (r *migrationRun) busyP99(ctx context.Context, c *Cluster, work func() erro
 	var clients sync.WaitGroup
 	for i := range connections {
 		clients.Go(func() {
-			conn, err := DialAs(ctx, c.Redis[i%len(c.Redis)], nil, nil)
+			conn, err := processes.DialAs(ctx, c.Redis[i%len(c.Redis)], nil, nil)
 			for n := i; err == nil; n += connections {
 				began := time.Now()
-				if err = conn.Do(AppendCommand(nil, []byte("SET"), keyNumber(n%r.Keys), value), 1); err == nil {
+				if err = conn.Do(processes.AppendCommand(nil, []byte("SET"), keyNumber(n%r.Keys), value), 1); err == nil {
 					latencies[i] = append(latencies[i], time.Since(began))
 				}
 			}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/client"
+	"github.com/understudy-kv/understudy/cmd/internal/processes"
 	"github.com/understudy-kv/understudy/cmd/internal/terminal"
 	"github.com/understudy-kv/understudy/kv/directory"
 )
@@ -42,7 +43,7 @@ type ResizeRow struct {
 func (f *Resize) Measure(ctx context.Context, out, progress io.Writer) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, f.Limit, fmt.Errorf("timed out after %v", f.Limit))
 	defer cancel()
-	return f.with(ctx, 3, nil, func(cluster *Cluster, c *client.Client) error {
+	return f.with(ctx, 3, nil, func(cluster *processes.Cluster, c *client.Client) error {
 		bar := terminal.NewCountBar(progress, f.Keys, "keys")
 		writer := keyWriter{addresses: cluster.Redis, keys: f.Keys, valueBytes: f.Value, tls: cluster.TLS}
 		err := writer.write(ctx, f.Keys, func(n int) { _ = bar.Add(n) })

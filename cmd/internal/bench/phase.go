@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/understudy-kv/understudy/cmd/internal/processes"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft/message"
 
@@ -84,7 +85,7 @@ type moment struct {
 
 // An observer looks at a cluster from outside.
 type observer struct {
-	cluster *Cluster
+	cluster *processes.Cluster
 	client  *client.Client
 	others  *openLoop // load on the partitions that are left alone
 	same    *openLoop
@@ -130,7 +131,7 @@ func (w *observer) takeResident() []int64 {
 
 // look returns what is seen now.
 func (w *observer) look(ctx context.Context) moment {
-	return moment{at: time.Now(), cpu: w.cluster.cpu(), views: w.views(ctx)}
+	return moment{at: time.Now(), cpu: w.cluster.CPU(), views: w.views(ctx)}
 }
 
 // phase returns what was seen from one moment to another, but for the loads.

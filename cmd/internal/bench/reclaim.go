@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/client"
+	"github.com/understudy-kv/understudy/cmd/internal/processes"
 	"github.com/understudy-kv/understudy/cmd/internal/terminal"
 	"github.com/understudy-kv/understudy/ring"
 )
@@ -50,7 +51,7 @@ type reclaimRow struct {
 
 func (f *Reclaim) Measure(ctx context.Context, out, progress io.Writer) error {
 	serve := []string{"--journal-generation", strconv.Itoa(f.Generation), "--snapshot-every", strconv.Itoa(f.Snapshots)}
-	return f.with(ctx, 3, serve, func(cluster *Cluster, c *client.Client) error {
+	return f.with(ctx, 3, serve, func(cluster *processes.Cluster, c *client.Client) error {
 		r := &reclaimRun{Reclaim: *f, observer: observer{cluster: cluster, client: c}, progress: progress}
 		if err := r.run(ctx); err != nil {
 			return err
@@ -123,7 +124,7 @@ func (r *reclaimRun) run(ctx context.Context) error {
 		return err
 	}
 	for i := range r.cluster.Commands {
-		r.report.Disk += r.cluster.written(i)
+		r.report.Disk += r.cluster.Written(i)
 	}
 	r.report.Bound = 4*int64(r.Generation)*mib + 2*r.useful(ctx)
 	return r.revisit(ctx)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/client"
+	"github.com/understudy-kv/understudy/cmd/internal/processes"
 	"github.com/understudy-kv/understudy/cmd/internal/terminal"
 	"github.com/understudy-kv/understudy/raft"
 )
@@ -35,7 +36,7 @@ func (f *Restart) Measure(ctx context.Context, out, progress io.Writer) error {
 	}
 	each := restartTable(out, f.JSON)
 	for _, n := range f.Clusters {
-		err := f.with(ctx, n, serve, func(cluster *Cluster, c *client.Client) error {
+		err := f.with(ctx, n, serve, func(cluster *processes.Cluster, c *client.Client) error {
 			r := &restartRun{Restart: *f, observer: observer{cluster: cluster, client: c}, progress: progress}
 			return r.run(ctx, each)
 		})
@@ -229,7 +230,7 @@ func (r *restartRun) restart(ctx context.Context, n int) (row RestartRow, err er
 		row.LogBytes += l.bytes
 	}
 	for i := range r.nodes() {
-		row.BytesPerKey = max(row.BytesPerKey, r.cluster.procStatus(i, "VmHWM:")/int64(r.Keys))
+		row.BytesPerKey = max(row.BytesPerKey, r.cluster.ProcStatus(i, "VmHWM:")/int64(r.Keys))
 	}
 	for i := range n {
 		r.cluster.End(i, os.Kill)
@@ -252,7 +253,7 @@ func (r *restartRun) follow(ctx context.Context, n int, row *RestartRow) error {
 	var wait sync.WaitGroup
 	for i, key := range r.probes {
 		wait.Go(func() {
-			for ctx.Err() == nil && !r.cluster.answers(ctx, 0, []byte("GET"), key) {
+			for ctx.Err() == nil && !r.cluster.Answers(ctx, 0, []byte("GET"), key) {
 				sleep(ctx, 10*time.Millisecond)
 			}
 			reads[i] = time.Since(began)
@@ -271,9 +272,9 @@ func (r *restartRun) follow(ctx context.Context, n int, row *RestartRow) error {
 	wait.Wait()
 	row.First, row.Reads = slices.Min(reads).Seconds(), slices.Max(reads).Seconds()
 	for i := range n {
-		row.CPU += r.cluster.cpuOf(i).Seconds()
+		row.CPU += r.cluster.CPUOf(i).Seconds()
 	}
-	row.Resident, row.Peak = r.cluster.Resident(0), r.cluster.procStatus(0, "VmHWM:")
+	row.Resident, row.Peak = r.cluster.Resident(0), r.cluster.ProcStatus(0, "VmHWM:")
 	return context.Cause(ctx)
 }
 

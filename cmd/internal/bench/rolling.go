@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/client"
+	"github.com/understudy-kv/understudy/cmd/internal/processes"
 )
 
 // Rolling says what cluster to restart, and under what load.
@@ -63,9 +64,9 @@ func (f *Rolling) Measure(ctx context.Context, out, _ io.Writer) error {
 	if err != nil {
 		return err
 	}
-	return f.with(ctx, f.Nodes, nil, func(cluster *Cluster, c *client.Client) error {
+	return f.with(ctx, f.Nodes, nil, func(cluster *processes.Cluster, c *client.Client) error {
 		for i := range f.Nodes {
-			if err := f.AwaitReady(ctx, cluster.peerAddress(i)); err != nil {
+			if err := f.AwaitReady(ctx, cluster.PeerAddress(i)); err != nil {
 				return err
 			}
 		}
@@ -84,7 +85,7 @@ func (f *Rolling) Measure(ctx context.Context, out, _ io.Writer) error {
 					return err
 				}
 			}
-			if err := f.AwaitReady(ctx, cluster.peerAddress(step.node)); err != nil {
+			if err := f.AwaitReady(ctx, cluster.PeerAddress(step.node)); err != nil {
 				return fmt.Errorf("%s: %w", step.name, err)
 			}
 			sleep(ctx, f.Pause)
@@ -109,7 +110,7 @@ const rollingKeys = 10_000
 // one has finished. Unlike an openLoop, it keeps operations in flight at all times, and resends a command whose
 // connection was closed, as client libraries do.
 type closedLoop struct {
-	cluster *Cluster
+	cluster *processes.Cluster
 	client  *client.Client
 
 	mu      sync.Mutex
@@ -141,13 +142,13 @@ func (l *closedLoop) start(ctx context.Context, clients int) (stop func()) {
 
 // driveRedis is one connection, which begins at a node and tries each of them once for a command.
 func (l *closedLoop) driveRedis(ctx, working context.Context, node int) {
-	var c *Conn
+	var c *processes.Conn
 	addresses := l.cluster.Redis
 	l.repeat(working, func(key []byte, write bool) (err error) {
 		command := setOrGet(key, key, write)
 		for last := node + len(addresses); node < last; node++ {
 			if c == nil {
-				if c, err = Dial(ctx, addresses[node%len(addresses)], l.cluster.TLS); err != nil {
+				if c, err = processes.Dial(ctx, addresses[node%len(addresses)], l.cluster.TLS); err != nil {
 					continue
 				}
 			}

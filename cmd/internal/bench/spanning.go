@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/understudy-kv/understudy/cmd/internal/processes"
 )
 
 // The mixes whose commands use keys of several partitions.
@@ -50,18 +52,18 @@ var jobKeys = strings.Fields("key:job key:job:meta key:job:waiting key:job:activ
 	"key:job:marker key:job:limiter key:job:events")
 
 // jobCall lacks only its last argument, the job's data.
-var jobCall = appendWords(appendHeader(nil, '*', len(jobKeys)+4),
+var jobCall = appendWords(processes.AppendHeader(nil, '*', len(jobKeys)+4),
 	append([]string{"EVALSHA", fmt.Sprintf("%x", sha1.Sum([]byte(jobScript))), fmt.Sprint(len(jobKeys))}, jobKeys...)...)
 
 func appendWords(b []byte, words ...string) []byte {
 	for _, w := range words {
-		b = appendBulk(b, []byte(w))
+		b = processes.AppendBulk(b, []byte(w))
 	}
 	return b
 }
 
 func commandOf(words ...string) []byte {
-	return appendWords(appendHeader(nil, '*', len(words)), words...)
+	return appendWords(processes.AppendHeader(nil, '*', len(words)), words...)
 }
 
 // A mover is a connection of the mix lmove or worker. It adds as many elements to the shared list as it takes, so the list is
@@ -84,7 +86,7 @@ func newMover(connection, pipeline int) *mover {
 func movedKey(connection int) string { return fmt.Sprintf("key:%d:moved", connection) }
 
 // reserve makes sure that the shared list has n elements for this connection.
-func (m *mover) reserve(c *Conn, n int) error {
+func (m *mover) reserve(c *processes.Conn, n int) error {
 	if m.left -= n; m.left >= 0 {
 		return nil
 	}

@@ -16,6 +16,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/understudy-kv/understudy/cmd/internal/processes"
 	"github.com/understudy-kv/understudy/cmd/internal/terminal"
 	"github.com/understudy-kv/understudy/ring"
 )
@@ -28,13 +29,13 @@ type target struct {
 	replicas  []string // the addresses of its replica ports, if they are known
 	tls       *tls.Config
 	password  []byte
-	cluster   *Cluster // if it is one of our own
-	stop      func()   // nil unless it was started for the benchmark
+	cluster   *processes.Cluster // if it is one of our own
+	stop      func()             // nil unless it was started for the benchmark
 
-	sharded   bool      // it tells which node leads a slot
-	forwards  bool      // any node answers for any key
-	processes []*Conn   // for INFO: a connection to each process that answers it
-	used      []float64 // the CPU seconds of each of those, at the last call of activity
+	sharded   bool              // it tells which node leads a slot
+	forwards  bool              // any node answers for any key
+	processes []*processes.Conn // for INFO: a connection to each process that answers it
+	used      []float64         // the CPU seconds of each of those, at the last call of activity
 
 	benchmarkValueBytes int // the size of the values that redis-benchmark has filled it with, or zero
 }
@@ -56,7 +57,7 @@ type facts struct {
 // startRedis runs a Redis on the loopback interface that syncs each write, with its data in a
 // new directory in parent.
 func startRedis(ctx context.Context, program, parent string) (*target, error) {
-	ports, err := FreePorts(1)
+	ports, err := processes.FreePorts(1)
 	if err != nil {
 		return nil, err
 	}
@@ -77,13 +78,13 @@ func startRedis(ctx context.Context, program, parent string) (*target, error) {
 		cancel()
 	}()
 	var exit error
-	t := &target{facts: facts{Name: "redis"}, addresses: []string{loopback(ports[0])}, stop: func() {
+	t := &target{facts: facts{Name: "redis"}, addresses: []string{processes.Loopback(ports[0])}, stop: func() {
 		cancel()
 		exit = <-ended
 		os.RemoveAll(dir)
 	}}
-	for end := time.Now().Add(replyTimeout); ctx.Err() == nil && time.Now().Before(end); sleep(ctx, 10*time.Millisecond) {
-		if c, err := Dial(ctx, t.addresses[0], nil); err == nil {
+	for end := time.Now().Add(processes.ReplyTimeout); ctx.Err() == nil && time.Now().Before(end); sleep(ctx, 10*time.Millisecond) {
+		if c, err := processes.Dial(ctx, t.addresses[0], nil); err == nil {
 			c.Close()
 			return t, nil
 		}
@@ -94,44 +95,37 @@ func startRedis(ctx context.Context, program, parent string) (*target, error) {
 
 // inspect asks the target what it is. What it refuses to tell stays unknown.
 func (t *target) inspect(ctx context.Context) error {
-	c, err := DialAs(ctx, t.addresses[0], t.tls, t.password)
+	c, err := processes.DialAs(ctx, t.addresses[0], t.tls, t.password)
 	if err != nil {
 		return err
 	}
 	defer c.Close()
-	if err := c.Do(AppendCommand(nil, []byte("GET"), keyNumber(0)), 1); err != nil && strings.Contains(err.Error(), "NOAUTH") {
+	if err := c.Do(processes.AppendCommand(nil, []byte("GET"), keyNumber(0)), 1); err != nil && strings.Contains(err.Error(), "NOAUTH") {
 		return fmt.Errorf("%w: see --password-file and --against-password-file", err)
-	} else if err != nil && !errors.Is(err, errRefused) {
+	} else if err != nil && !errors.Is(err, processes.ErrRefused) {
 		return err
 	}
 	info, err := c.Ask("INFO")
-	if err != nil && !errors.Is(err, errRefused) {
+	if err != nil && !errors.Is(err, processes.ErrRefused) {
 		return err
 	}
 	here, there := c.LocalAddr().(*net.TCPAddr).IP, c.RemoteAddr().(*net.TCPAddr).IP
-	name := cmp.Or(InfoField(info, "server_name"), "redis")
-	if version := InfoField(info, name+"_version"); version != "" {
+	name := cmp.Or(processes.InfoField(info, "server_name"), "redis")
+	if version := processes.InfoField(info, name+"_version"); version != "" {
 		t.Version = terminal.Printable(name + " " + version)
 	}
 	t.Local, t.Majority = there.IsLoopback() || there.Equal(here), name == "understudy"
-	t.sharded = InfoField(info, "cluster_enabled") == "1"
+	t.sharded = processes.InfoField(info, "cluster_enabled") == "1"
 	t.forwards = t.Majority || !t.sharded
-	if n, err := strconv.Atoi(InfoField(info, "connected_slaves")); err == nil && !t.Majority {
+	if n, err := strconv.Atoi(processes.InfoField(info, "connected_slaves")); err == nil && !t.Majority {
 		t.Copies = 1 + n
 	}
-	if InfoField(info, "aof_enabled") == "0" {
+	if processes.InfoField(info, "aof_enabled") == "0" {
 		t.Sync = "off"
 	} else if sync, err := c.Ask("CONFIG GET appendfsync"); err == nil {
 		t.Sync = terminal.Printable(sync)
 	}
 	return nil
-}
-
-// InfoField returns a value from the reply to INFO, empty if it is absent.
-func InfoField(info, name string) string {
-	_, rest, _ := strings.Cut("\n"+info, "\n"+name+":")
-	value, _, _ := strings.Cut(rest, "\n")
-	return strings.TrimSpace(value)
 }
 
 // watch connects to each process of the target until ctx ends. If one does not tell its CPU time
@@ -145,23 +139,24 @@ func (t *target) watch(ctx context.Context) {
 		}
 		addresses = nodes.addresses
 	}
-	var processes []*Conn
+	var watched []*processes.Conn
 	seen := map[[2]string]bool{}
 	for _, address := range addresses {
-		c, err := DialAs(ctx, address, t.tls, t.password)
+		c, err := processes.DialAs(ctx, address, t.tls, t.password)
 		if err != nil {
 			return
 		}
 		info, _ := c.Ask("INFO")
-		if InfoField(info, "used_cpu_user") == "" {
+		if processes.InfoField(info, "used_cpu_user") == "" {
 			return
 		}
 		host, _, _ := net.SplitHostPort(address)
-		if id := [2]string{host, InfoField(info, "process_id")}; !seen[id] { // the nodes of dev share a process
-			seen[id], processes = true, append(processes, c)
+		if id := [2]string{host, processes.InfoField(info, "process_id")}; !seen[id] { // the nodes of dev share a process
+			seen[id] = true
+			watched = append(watched, c)
 		}
 	}
-	t.processes, t.Processes = processes, len(processes)
+	t.processes, t.Processes = watched, len(watched)
 }
 
 // activity returns the CPU seconds that the target has used, those of ended children included, and
@@ -174,19 +169,19 @@ func (t *target) activity() (cpu float64, background bool, err error) {
 			return 0, false, err
 		}
 		for _, name := range []string{"aof_rewrite_in_progress", "aof_rewrite_scheduled", "rdb_bgsave_in_progress"} {
-			background = background || InfoField(persistence, name) == "1"
+			background = background || processes.InfoField(persistence, name) == "1"
 		}
 		info, err := c.Ask("INFO cpu")
 		if err != nil {
 			return 0, false, err
 		}
 		for _, name := range []string{"used_cpu_user", "used_cpu_sys", "used_cpu_user_children", "used_cpu_sys_children"} {
-			used, _ := time.ParseDuration(InfoField(info, name) + "s") // zero if it is absent
+			used, _ := time.ParseDuration(processes.InfoField(info, name) + "s") // zero if it is absent
 			cpu += used.Seconds()
 			t.used[i] += used.Seconds()
 		}
 	}
-	return cpu, background || (t.cluster != nil && t.cluster.writesSnapshot()), nil
+	return cpu, background || (t.cluster != nil && writesSnapshot(t.cluster)), nil
 }
 
 // A target is idle when each process uses less than idleShare of a core for idleWindow. That is
@@ -222,7 +217,7 @@ type slotOwners struct {
 func (t *target) clusterNodes(ctx context.Context) (*slotOwners, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	c, err := DialAs(ctx, t.addresses[0], t.tls, t.password)
+	c, err := processes.DialAs(ctx, t.addresses[0], t.tls, t.password)
 	if err != nil {
 		return nil, err
 	}
@@ -300,7 +295,7 @@ func (t *target) flush(ctx context.Context) error {
 	if t.stop == nil {
 		return errors.New("only a server that the benchmark has started may be emptied")
 	}
-	c, err := DialAs(ctx, t.addresses[0], t.tls, t.password)
+	c, err := processes.DialAs(ctx, t.addresses[0], t.tls, t.password)
 	if err != nil {
 		return err
 	}
@@ -323,7 +318,7 @@ func (t *target) delete(ctx context.Context, keys []string) error {
 		}
 		address = routes[0].address
 	}
-	c, err := DialAs(ctx, address, t.tls, t.password)
+	c, err := processes.DialAs(ctx, address, t.tls, t.password)
 	if err != nil {
 		return err
 	}

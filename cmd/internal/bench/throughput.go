@@ -163,9 +163,9 @@ func (f *Throughput) startCluster(ctx context.Context, factor, partitions int, f
 		}
 	}
 	cluster, err := own.start(ctx, cmp.Or(f.Nodes, factor), append([]string{"--replication-factor", strconv.Itoa(factor)}, f.serve...)...)
-	cluster.own = cluster.own || fresh
+	cluster.RemovesData = cluster.RemovesData || fresh
 	if err == nil {
-		err = cluster.awaitLeaders(ctx)
+		err = awaitLeaders(ctx, cluster)
 	}
 	if err != nil {
 		cluster.Stop()

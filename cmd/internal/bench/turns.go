@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/understudy-kv/understudy/cmd/internal/processes"
 	"github.com/understudy-kv/understudy/cmd/internal/terminal"
 )
 
@@ -260,10 +261,10 @@ func busyCores(ctx context.Context) float64 {
 		var user, nice, system time.Duration
 		stat, _ := os.ReadFile("/proc/stat")
 		_, _ = fmt.Sscanf(string(stat), "cpu %d %d %d", &user, &nice, &system)
-		return (user + nice + system) * procTick
+		return (user + nice + system) * processes.ProcTick
 	}
 	before, began := used(), time.Now()
-	sleep(ctx, 20*procTick)
+	sleep(ctx, 20*processes.ProcTick)
 	return float64(used()-before) / float64(time.Since(began))
 }
 

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/cmd/internal/bench/benchtest"
+	"github.com/understudy-kv/understudy/cmd/internal/processes"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -147,7 +148,7 @@ func TestGeneratorAllocations(t *testing.T) {
 	for _, size := range []int{256, mib} {
 		c := loadConn{
 			workload: workload{Pipeline: 16, Keys: 100_000}, reads: 50, value: make([]byte, size),
-			conn: &Conn{Conn: instantConn{}, Replies: bufio.NewReader(instantConn{})},
+			conn: &processes.Conn{Conn: instantConn{}, Replies: bufio.NewReader(instantConn{})},
 		}
 		var err error
 		n := testing.AllocsPerRun(100, func() {

@@ -46,7 +46,7 @@ func (c *loadConn) work() error {
 			return err
 		}
 		if v, err := reply.Read(c.conn.Replies); err != nil || len(v.Items) != 3 {
-			return c.conn.refusal(v, err)
+			return c.conn.Refusal(v, err)
 		}
 	}
 	return nil

@@ -61,12 +61,12 @@ func (f *WriteCost) run(ctx context.Context, test writeTest, progress io.Writer)
 		return row, err
 	}
 	cluster, err := options.start(ctx, 1, "--replication-factor", "1")
-	cluster.own = true
+	cluster.RemovesData = true
 	defer cluster.Stop()
 	if err != nil {
 		return row, err
 	}
-	if cluster.procIO(0, "wchar") == 0 {
+	if cluster.ProcIO(0, "wchar") == 0 {
 		return row, errors.New("this system does not report how many bytes a process writes; the benchmark needs Linux")
 	}
 	t := &target{addresses: cluster.Redis, tls: f.TLS, cluster: cluster}
@@ -78,12 +78,12 @@ func (f *WriteCost) run(ctx context.Context, test writeTest, progress io.Writer)
 	if _, _, err := t.awaitIdle(ctx, time.Minute); err != nil {
 		return row, err
 	}
-	written, charged := cluster.procIO(0, "wchar"), cluster.written(0)
+	written, charged := cluster.ProcIO(0, "wchar"), cluster.Written(0)
 	units, err := test.load(ctx, t, writer, progress)
 	if err == nil {
 		_, _, err = t.awaitIdle(ctx, time.Minute)
 	}
-	written, charged = cluster.procIO(0, "wchar")-written, cluster.written(0)-charged
+	written, charged = cluster.ProcIO(0, "wchar")-written, cluster.Written(0)-charged
 	return WriteCostRow{test.name, test.unit, float64(written) / float64(units), float64(charged) / float64(units)}, err
 }
 

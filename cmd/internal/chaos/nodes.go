@@ -13,7 +13,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/understudy-kv/understudy/cmd/internal/bench"
+	"github.com/understudy-kv/understudy/cmd/internal/processes"
 	"github.com/understudy-kv/understudy/ring"
 	"github.com/understudy-kv/understudy/sim/check"
 )
@@ -29,7 +29,7 @@ type machine struct {
 const portsPerMachine = 6
 
 func newMachines(count int) ([]*machine, error) {
-	ports, err := bench.FreePorts(portsPerMachine * count)
+	ports, err := processes.FreePorts(portsPerMachine * count)
 	var machines []*machine
 	for p := range slices.Chunk(ports, portsPerMachine) {
 		machines = append(machines, &machine{
@@ -42,7 +42,7 @@ func newMachines(count int) ([]*machine, error) {
 
 // hasLostPort reports whether some port of a machine is in use, although its node is not running.
 func (m *machine) hasLostPort() bool {
-	return !bench.IsFree(m.listenPort) || slices.ContainsFunc(m.clientPorts, func(port int) bool { return !bench.IsFree(port) })
+	return !processes.IsFree(m.listenPort) || slices.ContainsFunc(m.clientPorts, func(port int) bool { return !processes.IsFree(port) })
 }
 
 func loopback(port int) string { return fmt.Sprint("127.0.0.1:", port) }
@@ -50,7 +50,7 @@ func loopback(port int) string { return fmt.Sprint("127.0.0.1:", port) }
 // A node is a data directory, and the processes that run on it one after another.
 type node struct {
 	*machine
-	slot    int         // its index in the [bench.Cluster]
+	slot    int         // its index in the [processes.Cluster]
 	id      ring.NodeID // zero until it is known to have joined
 	member  []string    // the flags that say which member it is
 	program string

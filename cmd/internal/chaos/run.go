@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/client"
-	"github.com/understudy-kv/understudy/cmd/internal/bench"
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox"
+	"github.com/understudy-kv/understudy/cmd/internal/processes"
 	"github.com/understudy-kv/understudy/ring"
 	"github.com/understudy-kv/understudy/sim/check"
 )
@@ -32,7 +32,7 @@ type run struct {
 	result     *Result
 	failure    error // why the run cannot continue
 
-	cluster  *bench.Cluster
+	cluster  *processes.Cluster
 	network  *network
 	machines []*machine
 	nodes    []*node
@@ -70,7 +70,7 @@ func newRun(ctx context.Context, c Config) *run {
 	}
 	r.ctx, r.cancel = context.WithCancel(ctx)
 	r.network = newNetwork(r.ctx, c.Plan)
-	r.cluster = &bench.Cluster{Data: c.Dir, Flags: serveFlags(c.Plan), Prepare: func(_ int, cmd *exec.Cmd) { isolateCommand(cmd) }}
+	r.cluster = &processes.Cluster{Data: c.Dir, Flags: serveFlags(c.Plan), Prepare: func(_ int, cmd *exec.Cmd) { isolateCommand(cmd) }}
 	return r
 }
 

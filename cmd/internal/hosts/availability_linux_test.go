@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/understudy-kv/understudy/cmd/internal/bench"
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox"
+	"github.com/understudy-kv/understudy/cmd/internal/processes"
 )
 
 // The phases of a test. The guarantee allows ten seconds, so a fault lasts long enough to see what happens afterwards.
@@ -92,7 +92,7 @@ var outages = []outage{
 			c.drop(other, "meta length > 1400 ip saddr "+master.ip())
 		}
 		writer := c.connect(master)
-		go writer.Do(bench.AppendCommand(nil, []byte("SET"), []byte("long"), make([]byte, 200_000)), 1) // it may fail
+		go writer.Do(processes.AppendCommand(nil, []byte("SET"), []byte("long"), make([]byte, 200_000)), 1) // it may fail
 		return fault(blackbox.Impaired, master)
 	}},
 	{

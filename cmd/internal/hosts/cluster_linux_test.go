@@ -12,8 +12,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/understudy-kv/understudy/cmd/internal/bench"
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox"
+	"github.com/understudy-kv/understudy/cmd/internal/processes"
 	"github.com/understudy-kv/understudy/kv/reply"
 )
 
@@ -115,9 +115,9 @@ func (c *cluster) Dial(ctx context.Context, address string) (net.Conn, error) {
 }
 
 // connect opens a connection to the standalone port of a host.
-func (c *cluster) connect(h host) *bench.Conn {
+func (c *cluster) connect(h host) *processes.Conn {
 	c.t.Helper()
-	conn, err := bench.DialAs(c.t.Context(), h.address(standalonePort), nil, nil)
+	conn, err := processes.DialAs(c.t.Context(), h.address(standalonePort), nil, nil)
 	if err != nil {
 		c.t.Fatal(err)
 	}

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/understudy-kv/understudy/cmd/internal/bench"
+	"github.com/understudy-kv/understudy/cmd/internal/processes"
 	"github.com/understudy-kv/understudy/kv/reply"
 )
 
@@ -51,7 +51,7 @@ func writeThroughBalancer(ctx context.Context, command string) (longest time.Dur
 	const interval = 100 * time.Millisecond
 	served := time.Now()
 	for ; ctx.Err() == nil; time.Sleep(interval) {
-		conn, err := bench.DialAs(ctx, clientHost.address(standalonePort), nil, nil)
+		conn, err := processes.DialAs(ctx, clientHost.address(standalonePort), nil, nil)
 		if err != nil {
 			continue
 		}

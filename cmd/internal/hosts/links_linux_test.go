@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/understudy-kv/understudy/cmd/internal/bench"
+	"github.com/understudy-kv/understudy/cmd/internal/processes"
 )
 
 // A link is a limited link, and the data that has to cross it.
@@ -43,7 +43,7 @@ func (l link) write(c *cluster, h host) {
 	value, count := make([]byte, l.valueBytes), l.bytes()/l.valueBytes
 	for i := range count {
 		rand.Read(value)
-		commands = bench.AppendCommand(commands, []byte("SET"), fmt.Append(nil, i), value)
+		commands = processes.AppendCommand(commands, []byte("SET"), fmt.Append(nil, i), value)
 	}
 	conn := c.connect(h)
 	defer conn.Close()

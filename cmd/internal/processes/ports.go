@@ -1,4 +1,4 @@
-package bench
+package processes
 
 import (
 	"fmt"
@@ -28,7 +28,7 @@ var reservations sync.Map
 // Reserve reports whether a TCP port is free and has not been reserved by any running process. The reservation is the UDP
 // port with the same number, which stays bound until the process exits.
 func Reserve(port int) bool {
-	lock, err := net.ListenPacket("udp", loopback(port))
+	lock, err := net.ListenPacket("udp", Loopback(port))
 	if err != nil {
 		return false
 	}
@@ -38,6 +38,6 @@ func Reserve(port int) bool {
 
 // IsFree reports whether a server can listen on a TCP port of the loopback interface.
 func IsFree(port int) bool {
-	l, err := net.Listen("tcp", loopback(port))
+	l, err := net.Listen("tcp", Loopback(port))
 	return err == nil && l.Close() == nil
 }

@@ -1,4 +1,4 @@
-package bench
+package processes
 
 import (
 	"bufio"
@@ -9,16 +9,17 @@ import (
 	"fmt"
 	"net"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/understudy-kv/understudy/kv/reply"
 )
 
-// replyTimeout is how long a server under measurement may be silent.
-const replyTimeout = 30 * time.Second
+// ReplyTimeout is how long a server under measurement may be silent.
+const ReplyTimeout = 30 * time.Second
 
-// errRefused marks a reply that is an error, or of a kind that was not asked for.
-var errRefused = errors.New("answered")
+// ErrRefused marks a reply that is an error, or of a kind that was not asked for.
+var ErrRefused = errors.New("answered")
 
 // A Conn speaks just enough RESP2 to be fast.
 type Conn struct {
@@ -42,16 +43,16 @@ func Dial(ctx context.Context, address string, secured *tls.Config) (*Conn, erro
 }
 
 // DialAs connects, and logs in if there is a password. The connection is closed when ctx ends,
-// and has a deadline of [replyTimeout], which the caller renews.
+// and has a deadline of [ReplyTimeout], which the caller renews.
 func DialAs(ctx context.Context, address string, secured *tls.Config, password []byte) (*Conn, error) {
-	dialing, cancel := context.WithTimeout(ctx, replyTimeout)
+	dialing, cancel := context.WithTimeout(ctx, ReplyTimeout)
 	defer cancel()
 	c, err := Dial(dialing, address, secured)
 	if err != nil {
 		return nil, err
 	}
 	context.AfterFunc(ctx, func() { c.Close() })
-	_ = c.SetDeadline(time.Now().Add(replyTimeout)) // if it fails, so does the first write
+	_ = c.SetDeadline(time.Now().Add(ReplyTimeout)) // if it fails, so does the first write
 	if password != nil {
 		err = c.Do(AppendCommand(nil, []byte("AUTH"), password), 1)
 	}
@@ -59,18 +60,18 @@ func DialAs(ctx context.Context, address string, secured *tls.Config, password [
 }
 
 func AppendCommand(b []byte, words ...[]byte) []byte {
-	b = appendHeader(b, '*', len(words))
+	b = AppendHeader(b, '*', len(words))
 	for _, w := range words {
-		b = appendBulk(b, w)
+		b = AppendBulk(b, w)
 	}
 	return b
 }
 
-func appendBulk(b, word []byte) []byte {
-	return append(append(appendHeader(b, '$', len(word)), word...), "\r\n"...)
+func AppendBulk(b, word []byte) []byte {
+	return append(append(AppendHeader(b, '$', len(word)), word...), "\r\n"...)
 }
 
-func appendHeader(b []byte, kind byte, n int) []byte {
+func AppendHeader(b []byte, kind byte, n int) []byte {
 	return append(strconv.AppendInt(append(b, kind), int64(n), 10), "\r\n"...)
 }
 
@@ -80,25 +81,25 @@ func (c *Conn) Do(commands []byte, replies int) error {
 		return err
 	}
 	for range replies {
-		if err := c.skipReply(); err != nil {
+		if err := c.SkipReply(); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// skipReply reads one simple reply, and fails if it is an error.
-func (c *Conn) skipReply() error {
+// SkipReply reads one simple reply, and fails if it is an error.
+func (c *Conn) SkipReply() error {
 	v, err := reply.Skip(c.Replies)
 	if err != nil || v.IsError() || v.IsAggregate() {
-		return c.refusal(v, err)
+		return c.Refusal(v, err)
 	}
 	return nil
 }
 
 // Ask sends a command whose reply is a string, an integer or a short list of them, and returns the last.
 func (c *Conn) Ask(command string) (string, error) {
-	_ = c.SetDeadline(time.Now().Add(replyTimeout)) // if it fails, so does the write
+	_ = c.SetDeadline(time.Now().Add(ReplyTimeout)) // if it fails, so does the write
 	if _, err := c.Write(AppendCommand(nil, bytes.Fields([]byte(command))...)); err != nil {
 		return "", err
 	}
@@ -107,18 +108,25 @@ func (c *Conn) Ask(command string) (string, error) {
 		v = v.Items[len(v.Items)-1]
 	}
 	if err != nil || v.Null || (v.Kind != '$' && v.Kind != ':' && v.Kind != '*') {
-		return "", c.refusal(v, err)
+		return "", c.Refusal(v, err)
 	}
 	return string(v.Text), nil
 }
 
-// refusal returns the error for a reply that could not be read, or that was not expected.
-func (c *Conn) refusal(v reply.Value, err error) error {
+// Refusal returns the error for a reply that could not be read, or that was not expected.
+func (c *Conn) Refusal(v reply.Value, err error) error {
 	switch {
 	case errors.Is(err, reply.ErrMalformed):
-		return fmt.Errorf("%v %w with a %w", c.RemoteAddr(), errRefused, err)
+		return fmt.Errorf("%v %w with a %w", c.RemoteAddr(), ErrRefused, err)
 	case err != nil:
 		return err
 	}
-	return fmt.Errorf("%v %w %.200q", c.RemoteAddr(), errRefused, string(v.Kind)+string(v.Text))
+	return fmt.Errorf("%v %w %.200q", c.RemoteAddr(), ErrRefused, string(v.Kind)+string(v.Text))
+}
+
+// InfoField returns a value from the reply to INFO, empty if it is absent.
+func InfoField(info, name string) string {
+	_, rest, _ := strings.Cut("\n"+info, "\n"+name+":")
+	value, _, _ := strings.Cut(rest, "\n")
+	return strings.TrimSpace(value)
 }

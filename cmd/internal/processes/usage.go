@@ -1,0 +1,75 @@
+package processes
+
+import (
+	"bytes"
+	"fmt"
+	"os"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// CPU returns the CPU time that the processes have used, where the system tells.
+func (p *Cluster) CPU() (total time.Duration) {
+	for i := range p.Commands {
+		total += p.CPUOf(i)
+	}
+	return total
+}
+
+// ProcTick is the unit of times in /proc: USER_HZ is 100 on every Linux port of Go.
+const ProcTick = 10 * time.Millisecond
+
+// CPUOf is [Cluster.CPU] of one node, zero if it does not run.
+func (p *Cluster) CPUOf(i int) time.Duration {
+	cmd := p.Commands[i]
+	if cmd == nil {
+		return 0
+	}
+	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", cmd.Process.Pid))
+	if err != nil {
+		return 0
+	}
+	fields := bytes.Fields(stat[bytes.LastIndexByte(stat, ')')+1:])
+	user, _ := strconv.Atoi(string(fields[11]))
+	system, _ := strconv.Atoi(string(fields[12]))
+	return time.Duration(user+system) * ProcTick
+}
+
+// Resident returns the memory that the process of a node occupies, in bytes, or zero if
+// it does not run or the system does not tell.
+func (p *Cluster) Resident(i int) int64 { return p.ProcStatus(i, "VmRSS:") }
+
+// ProcStatus returns a number of bytes from what Linux says about a process.
+func (p *Cluster) ProcStatus(i int, field string) int64 {
+	cmd := p.Commands[i]
+	if cmd == nil {
+		return 0
+	}
+	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", cmd.Process.Pid))
+	if err != nil {
+		return 0
+	}
+	_, rest, _ := strings.Cut(string(text), field)
+	words := strings.Fields(rest)
+	if len(words) == 0 {
+		return 0
+	}
+	kib, _ := strconv.ParseInt(words[0], 10, 64) // zero if it is no number
+	return kib << 10
+}
+
+// Written returns how many bytes the process of a node has written to disks since it was started, by the kernel's
+// count, or zero. The kernel counts whole pages of its cache, so the disk may receive less.
+func (p *Cluster) Written(i int) int64 { return p.ProcIO(i, "write_bytes") }
+
+// ProcIO returns one of the I/O counters that Linux keeps for a process, or zero.
+func (p *Cluster) ProcIO(i int, counter string) int64 {
+	cmd := p.Commands[i]
+	if cmd == nil {
+		return 0
+	}
+	text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/io", cmd.Process.Pid))
+	n, _ := strconv.ParseInt(InfoField(string(text), counter), 10, 64)
+	return n
+}
