@@ -2,7 +2,7 @@
 
 // Command bare is a yardstick for benchmarks: about the least work that a Go server needs to sync each SET on a
 // majority of three processes. It has no elections, recovery, checksums, snapshots, key order or limits, so it is not a
-// store. It serves only the SET and GET of redis-benchmark. See docs/internals/speed.md.
+// store. It serves only the SET and GET of redis-benchmark. See docs/internals/request-path.md.
 package main
 
 import (
