@@ -1104,9 +1104,8 @@
   checks: [TestSimulatedCommandsOfAKeyKeepTheirOrder]
   package: kv/server/resp
 - id: H27
-  bug: a write joins an earlier one although a write to another partition lies between them
-  scenarios: [leader-crash]
-  checks: [TestSimulatedPipelinesKeepTheirOrderAcrossPartitions]
+  bug: a series of a connection in key order spans partitions
+  checks: [TestConsecutiveShortWritesShareASeries]
   package: kv/server/resp
 
 # Session reads
@@ -1776,7 +1775,7 @@
   checks: [permissions-enforced]
   frontend: true
 - id: UF01
-  bug: only the first SET of a restricted user's series is checked
+  bug: only the first write of a restricted user's series is checked
   scenarios: [calm-features]
   checks: [permissions-enforced]
   frontend: true
@@ -1790,6 +1789,10 @@
   scenarios: [calm-features]
   checks: [permissions-enforced]
   frontend: true
+- id: RP01
+  bug: the fast paths ignore a user's permissions
+  checks: [TestFastPathsCheckEveryCommand]
+  package: kv/server/resp
 - id: NF01
   bug: CONFIG SET turns keyspace notifications on only in partition 0
   scenarios: [key-events]
